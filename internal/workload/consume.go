@@ -23,8 +23,6 @@ func ParseValue(text []byte) history.Value {
 // poll waits for records or an error.
 func (c *client) poll(ctx context.Context) []history.Record {
 	fetches := c.kafka.PollFetches(ctx)
-	// An ErrDataLoss proves nothing. franz-go also reports it when it has read a
-	// marker of a newer leader epoch than its last record.
 	c.note(fetches.Err())
 	var records []history.Record
 	for r := range fetches.RecordsAll() {
