@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"ottla/internal/mutant"
 	"ottla/internal/protocol"
 	"ottla/internal/replica"
 	"ottla/internal/storage"
@@ -85,7 +86,7 @@ func (s *followerSession) read(f *followed) {
 // count tells the partition where the follower is. Only the arrival of a request
 // proves that, not a later read.
 func (s *followerSession) count(f *followed) {
-	if f.ends() {
+	if f.err != nil || f.read.Diverging != nil && !mutant.Is("diverging-fetch-counted") {
 		return
 	}
 	f.counted, f.err = true, f.partition.ReplicaFetched(s.from, f.at)

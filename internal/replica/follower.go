@@ -137,7 +137,7 @@ func (f *Follower) Truncate(leader EpochEnd) error {
 	p := f.Partition
 	return f.write(func(log *storage.Log) error {
 		to := leader.EndOffset
-		if _, own := log.EpochEnd(leader.LeaderEpoch); own >= 0 {
+		if _, own := log.EpochEnd(leader.LeaderEpoch); own >= 0 && !mutant.Is("own-epoch-end-ignored") {
 			to = min(to, own)
 		}
 		if hw := p.hw.Load(); to < hw {

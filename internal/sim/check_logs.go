@@ -39,10 +39,11 @@ type batchID struct {
 
 // replicaView is what the last inspection saw of a replica.
 type replicaView struct {
-	partition                 *replica.Partition
-	committed                 *committedLog
-	start, end, highWatermark int64
-	checked                   [6]int64 // all that checkOffsets depends on
+	partition          *replica.Partition
+	committed          *committedLog
+	end, highWatermark int64
+	empty              bool
+	checked            [6]int64 // all that checkOffsets depends on
 	// compared is the offset up to which it equals the committed log, and epoch
 	// that of the last batch below.
 	compared int64
@@ -104,6 +105,7 @@ func (r placed) String() string {
 func (m *machine) checkOffsets(v *replicaView, committed *committedLog) {
 	r, log, now := placed{m, v}, v.partition.Log(), time.Now()
 	start, end, kept, highWatermark := log.StartOffset(), log.EndOffset(), log.FlushedOffset(), v.partition.HighWatermark()
+	empty := start == end || log.LatestEpoch() == storage.NoEpoch
 	if time.Since(now) > 0 || log != v.partition.Log() {
 		return // it has waited for a lock, so the offsets are not of one moment
 	}
@@ -113,21 +115,21 @@ func (m *machine) checkOffsets(v *replicaView, committed *committedLog) {
 	}
 	v.checked = state
 	// An empty replica that starts inside a batch of its leader moves back to the
-	// start of that batch.
+	// start of that batch: first its start, then its end.
 	m.check("P1", highWatermark <= end || start == end, "%v has the high watermark %d above its end %d", r, highWatermark, end)
-	m.check("P11", end >= v.highWatermark || v.start == v.end, "%v was truncated to %d, below its high watermark %d", r, end, v.highWatermark)
+	m.check("P11", end >= v.highWatermark || v.empty, "%v was truncated to %d, below its high watermark %d", r, end, v.highWatermark)
 	if end < v.end {
 		m.reach("log-truncated")
 	} else if start > v.end && v.end > 0 {
 		m.reach("log-start-jumped")
 	}
-	if m.durable() && end > v.end && (v.end == 0 || m.rand.IntN(50) == 0) {
+	if m.plan.Durable() && end > v.end && (v.end == 0 || m.rand.IntN(50) == 0) {
 		m.checkFlushed(r, log)
 	}
-	v.start, v.end, v.highWatermark = start, end, highWatermark
+	v.end, v.highWatermark, v.empty = end, highWatermark, empty
 	committed.end = max(committed.end, highWatermark)
 
-	if !m.durable() {
+	if !m.plan.Durable() {
 		kept = end
 	}
 	id := v.partition.TopicPartition()

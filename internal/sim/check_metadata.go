@@ -108,7 +108,7 @@ func (c *metadataChecker) checkPartition(p described) {
 	// If no replica is known to be complete, the last leader is elected (KIP-966).
 	// Nothing is promised if that one may have lost data.
 	if len(p.ISR)+len(p.ELR) == 0 && len(p.LastKnownELR) > 0 {
-		if last := c.machines[p.LastKnownELR[0]-1]; last.lossy() && (last.wiped || !c.durable()) {
+		if last := c.machines[p.LastKnownELR[0]-1]; last.lossy() && (last.wiped || !c.plan.Durable()) {
 			c.reach("beyond-guarantees")
 			c.end()
 		}

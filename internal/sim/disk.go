@@ -94,7 +94,7 @@ func (f file) Sync() error {
 	err := f.File.Sync()
 	synced, _ := f.Size()
 	m.halfSync()
-	if size, _ := f.Size(); size > synced && m.durable() && m.rand.IntN(5) == 0 {
+	if size, _ := f.Size(); size > synced && m.plan.Durable() && m.rand.IntN(5) == 0 {
 		time.AfterFunc(1, func() { m.checkOvertaken(p, f.Name()) })
 	}
 	return err

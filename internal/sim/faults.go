@@ -32,11 +32,13 @@ var injectors = map[plan.Kind]func(*machine, plan.Fault) func(){
 	plan.Reset:     (*machine).reset,
 	plan.SlowLink:  (*machine).slowDownLinks,
 	plan.LossyRaft: func(m *machine, f plan.Fault) func() { return set(&m.raftOdds, 4+int(f.Seed%12)) },
+	plan.Seesaw:    (*machine).seesaw,
 	plan.Ghost:     (*machine).haunt,
 	plan.SlowDisk:  func(m *machine, _ plan.Fault) func() { return set(&m.disk.slow, true) },
 	plan.StallDisk: func(m *machine, f plan.Fault) func() { return set(&m.disk.stalledTo, time.Now().Add(f.For)) },
 	plan.FullDisk:  (*machine).fillDisk,
 	plan.DiskError: (*machine).failDisk,
+	plan.Lull:      (*machine).lull,
 	plan.ClockJump: func(m *machine, _ plan.Fault) func() { return set(&m.skew, m.upTo(2*time.Hour)-time.Hour) },
 }
 
@@ -109,6 +111,11 @@ func (w *world) onAll(begin func(*machine) func()) func() {
 			end()
 		}
 	}
+}
+
+func (m *machine) lull(f plan.Fault) func() {
+	m.load.SlowDown(f.For)
+	return func() { m.result.Lull += f.For }
 }
 
 func (m *machine) blackout(f plan.Fault) func() {
@@ -232,7 +239,7 @@ func (m *machine) fillDisk(plan.Fault) func() {
 
 // failDisk fails the next write or fsync. A failed fsync loses its data.
 func (m *machine) failDisk(f plan.Fault) func() {
-	if m.process == nil || m.process.node == nil || !m.durable() && !m.lossy() {
+	if m.process == nil || m.process.node == nil || !m.plan.Durable() && !m.lossy() {
 		return nil
 	}
 	p := m.process

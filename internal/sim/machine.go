@@ -177,13 +177,10 @@ func (m *machine) losePower(seed uint64) {
 		m.Freeze(p.id, true)
 		p.host.PowerOff()
 	}
-	if m.durable() || m.lossy() {
+	if m.plan.Durable() || m.lossy() {
 		m.disk.mem = m.disk.mem.CrashClone(vfs.CrashOptions{Seed: seed, KeepProbability: []float64{0, 0, 0.5, 0.9}[seed%4]})
 	}
 }
-
-// durable reports whether nodes acknowledge only what is on their disks.
-func (w *world) durable() bool { return w.plan.Settings["ottla.durability"] != "page-cache" }
 
 // lossy reports whether the cluster must survive that this machine loses data.
 func (m *machine) lossy() bool { return len(m.machines) > 1 && int(m.id) == m.plan.Lossy }

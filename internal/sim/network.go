@@ -13,6 +13,7 @@ import (
 	"ottla/internal/interbroker"
 	"ottla/internal/protocol"
 	"ottla/internal/sim/plan"
+	"ottla/internal/workload"
 )
 
 // dialer returns the Dial of a process.
@@ -24,7 +25,7 @@ func (m *machine) dialer(p *process) func(context.Context, string, string) (net.
 		}
 		for _, to := range m.machines {
 			if strings.HasPrefix(addr, to.name+":") {
-				return &nodeConn{Conn: conn, process: p, from: m, to: to}, nil
+				return &nodeConn{Conn: conn, process: p, from: m, to: to, toBroker: strings.HasSuffix(addr, ":9092")}, nil
 			}
 		}
 		return conn, nil
@@ -36,6 +37,7 @@ type nodeConn struct {
 	net.Conn
 	process  *process
 	from, to *machine
+	toBroker bool
 	held     []byte // a raft message that others overtake
 }
 
@@ -46,6 +48,8 @@ func (c *nodeConn) Write(request []byte) (int, error) {
 	switch odds := max(c.from.raftOdds, c.to.raftOdds); {
 	case key == protocol.QuorumMessage && odds > 0 && !bytes.HasPrefix(r.Src, []byte(msgSnap)):
 		return c.disturb(request, odds)
+	case key == kmsg.Fetch.Int16() && c.toBroker:
+		time.Sleep(time.Until(c.from.fetchesHeldTo))
 	case key == kmsg.WriteTxnMarkers.Int16():
 		kmsg.SkipTags(&r)
 		if req := (kmsg.WriteTxnMarkersRequest{Version: version}); req.ReadFrom(r.Src) == nil {
@@ -71,6 +75,23 @@ func (c *nodeConn) disturb(request []byte, odds int) (int, error) {
 	}
 	_, err := c.Conn.Write(sent)
 	return len(request), err
+}
+
+// seesaw lets two replicas lead in turn before either has fetched from the other.
+// Each then has leader epochs that the other lacks (KIP-279). Random faults hardly
+// ever do that, because a follower truncates within milliseconds of an election.
+func (m *machine) seesaw(plan.Fault) func() {
+	t := m.metadata.newest.TopicByName(workload.Topic)
+	if t == nil || len(m.brokers) == 1 || time.Now().Before(m.fetchesHeldTo) {
+		return nil
+	}
+	m.fetchesHeldTo = time.Now().Add(3 * time.Second)
+	ctx, cancel := context.WithDeadline(context.Background(), m.fetchesHeldTo)
+	go func() {
+		defer cancel()
+		m.load.Alternate(ctx, t.Partition(0).Replicas[:3], 500*time.Millisecond+m.upTo(time.Second))
+	}()
+	return func() { <-ctx.Done() }
 }
 
 // haunt sends the last heartbeat of a broker's former process, as if the network

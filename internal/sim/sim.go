@@ -41,11 +41,8 @@ type Runtime struct {
 }
 
 const (
-	// convergeTimeout is how long the cluster may take to recover from faults.
+	// convergeTimeout is how long the cluster and its clients may take to recover from faults.
 	convergeTimeout = 30 * time.Second
-	// progressTimeout also allows for the timeouts of clients that keep asking a
-	// node that is gone.
-	progressTimeout = 2 * convergeTimeout
 	clientHost      = "clients"
 )
 
@@ -60,12 +57,14 @@ type world struct {
 	brokers   []int32
 	processes int
 	slowLinks map[string]bool // by host
-	load      *workload.Workload
-	metadata  metadataChecker
-	logs      map[partitionID]*committedLog
-	codecs    *record.Codecs
-	result    plan.Result
-	end       context.CancelFunc
+	// fetchesHeldTo is the time until which no follower's Fetch leaves its node.
+	fetchesHeldTo time.Time
+	load          *workload.Workload
+	metadata      metadataChecker
+	logs          map[partitionID]*committedLog
+	codecs        *record.Codecs
+	result        plan.Result
+	end           context.CancelFunc
 }
 
 // Run runs a plan until its end or the first violation. Call it in a synctest
@@ -113,25 +112,25 @@ func Run(p plan.Plan, rt Runtime) plan.Result {
 
 func (w *world) play() {
 	if !w.plan.Early {
-		w.within(progressTimeout, "before the faults", w.load.AwaitProgress)
+		w.converge("before the faults", w.load.AwaitProgress)
 	}
 	w.injectAll()
-	// Without fsync, the one node may be the only one known to have all records.
-	if f := w.plan.Lasting; f != nil && !w.plan.Early && w.durable() {
+	// An edited plan may not allow its lasting fault.
+	if f := w.plan.Lasting; f != nil && !w.plan.Early && w.plan.Durable() {
 		heal := w.inject(*f)
-		w.within(progressTimeout, "without one node", w.load.AwaitProgress)
+		w.converge("without one node", w.load.AwaitProgress)
 		w.reach("liveness-mode")
 		heal()
 	}
-	w.within(progressTimeout, "after the faults", w.load.AwaitProgress)
-	w.within(convergeTimeout, "at the final read", w.load.Finish)
-	w.within(convergeTimeout, "at rest", w.awaitRest)
+	w.converge("after the faults", w.load.AwaitProgress)
+	w.converge("at the final read", w.load.Finish)
+	w.converge("at rest", w.awaitRest)
 }
 
-// within fails the run unless wait succeeds in time.
-func (w *world) within(timeout time.Duration, when string, wait func(context.Context) error) {
+// converge fails the run unless wait succeeds in time.
+func (w *world) converge(when string, wait func(context.Context) error) {
 	w.logf("waiting %s", when)
-	ctx, cancel := context.WithTimeout(context.Background(), timeout)
+	ctx, cancel := context.WithTimeout(context.Background(), convergeTimeout)
 	defer cancel()
 	if err := wait(ctx); err != nil {
 		w.fail("liveness", "%s: %v", when, err)
@@ -141,7 +140,7 @@ func (w *world) within(timeout time.Duration, when string, wait func(context.Con
 func (w *world) startClients() {
 	host := w.net.Host(clientHost)
 	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
-		ctx, cancel := context.WithTimeout(ctx, 2*time.Second)
+		ctx, cancel := context.WithTimeout(ctx, time.Second)
 		defer cancel()
 		return host.Dial(ctx, network, addr)
 	}

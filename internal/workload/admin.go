@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -142,4 +143,22 @@ func (c *client) changeLogDir(ctx context.Context, broker int32, replica kadm.To
 	}
 	_, err = c.admin().AlterBrokerReplicaLogDirs(ctx, broker, kadm.AlterReplicaLogDirsReq{dirs.Sorted()[c.rand.IntN(len(dirs))].Dir: replica})
 	return err
+}
+
+// Alternate assigns partition 0 of Topic to replicas. After each pause it elects the
+// other one of the first two, until ctx ends.
+func (w *Workload) Alternate(ctx context.Context, replicas []int32, pause time.Duration) {
+	c := w.newClient("alternator", -1)
+	if !c.note(c.connect(ctx)) {
+		return
+	}
+	defer c.kafka.Close()
+	for replicas = slices.Clone(replicas); sleep(ctx, pause); {
+		replicas[0], replicas[1] = replicas[1], replicas[0]
+		_, err := c.admin().AlterPartitionAssignments(ctx, kadm.AlterPartitionAssignmentsReq{Topic: {0: replicas}})
+		if c.note(err) {
+			_, err = c.admin().ElectLeaders(ctx, kadm.ElectPreferredReplica, kadm.TopicsSet{Topic: {0: {}}})
+			c.note(err)
+		}
+	}
 }

@@ -36,7 +36,7 @@ func (c *client) poll(ctx context.Context) []history.Record {
 func (c *client) read(ctx context.Context) error {
 	// franz-go stays with a dead follower until this interval ends or the leader
 	// epoch changes. As in Kafka, a smaller ISR does not change the epoch.
-	recheck := kgo.RecheckPreferredReplicaInterval(30 * time.Second)
+	recheck := kgo.RecheckPreferredReplicaInterval(5 * time.Second)
 	if err := c.connect(ctx, kgo.ConsumeTopics(Topic), kgo.Rack("rack1"), recheck); err != nil {
 		return err
 	}

@@ -102,6 +102,7 @@ type Workload struct {
 	clients []*client
 	stop    context.CancelFunc
 	running sync.WaitGroup
+	slowTo  atomic.Int64 // the end of SlowDown, in Unix ns
 }
 
 // Start creates the topics and starts the clients, both in the background.
@@ -144,6 +145,9 @@ func (w *Workload) AwaitProgress(ctx context.Context) error {
 	}
 	return nil
 }
+
+// SlowDown adds up to half a minute to each pause of a client, for the time d.
+func (w *Workload) SlowDown(d time.Duration) { w.slowTo.Store(time.Now().Add(d).UnixNano()) }
 
 // Stop ends the clients and waits for them. It may be called again.
 func (w *Workload) Stop() {
@@ -205,15 +209,16 @@ func (c *client) note(err error) bool {
 	return err == nil
 }
 
-// requestTimeout is how long a broker may take for a request. The client waits
-// that long again before it gives up the connection.
+// requestTimeout is how long a broker may take for a request. The client waits half
+// as long again before it gives up the connection. That is short, because its requests
+// for a silent broker, also those for metadata, time out one after the other.
 const requestTimeout = 2 * time.Second
 
 // with returns the options of every client, followed by more.
 func (c *client) with(ctx context.Context, more ...kgo.Opt) []kgo.Opt {
 	opts := []kgo.Opt{
 		kgo.WithContext(ctx), kgo.ClientID(c.name), kgo.DisableClientMetrics(),
-		kgo.RequestTimeoutOverhead(requestTimeout), kgo.ProduceRequestTimeout(requestTimeout), kgo.RetryTimeout(3 * requestTimeout),
+		kgo.RequestTimeoutOverhead(requestTimeout / 2), kgo.ProduceRequestTimeout(requestTimeout), kgo.RetryTimeout(3 * requestTimeout),
 		kgo.RetryBackoffFn(func(tries int) time.Duration { return time.Duration(min(tries+1, 8)) * 50 * time.Millisecond }),
 		kgo.MetadataMinAge(250 * time.Millisecond), kgo.MetadataMaxAge(3 * time.Second), kgo.UnknownTopicRetries(-1),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0), kgo.ProducerBatchCompression(kgo.NoCompression()),
@@ -248,7 +253,8 @@ func (c *client) repeat(ctx context.Context, slowness int, operation func(contex
 }
 
 func (c *client) drawPause(slowness int) time.Duration {
-	return time.Duration(c.rand.Int64N(2 * int64(slowness) * int64(c.options.Pace)))
+	slow := min(max(0, c.slowTo.Load()-time.Now().UnixNano()), int64(30*time.Second))
+	return time.Duration(c.rand.Int64N(2*int64(slowness)*int64(c.options.Pace) + slow))
 }
 
 func (c *client) pause(ctx context.Context) bool { return sleep(ctx, c.drawPause(1)) }

@@ -135,7 +135,7 @@ func readPlans(pattern string) ([]plan.Plan, error) {
 type summary struct {
 	runs, failed         int
 	operations, requests int
-	simulated, cpu       time.Duration
+	simulated, lull, cpu time.Duration
 	traces               uint64
 	coverage             map[string]int
 }
@@ -148,6 +148,7 @@ func (s *summary) add(o outcome) {
 	s.operations += o.Operations
 	s.requests += o.Requests
 	s.simulated += o.Simulated
+	s.lull += o.Lull
 	s.cpu += o.cpu
 	s.traces += o.Trace
 	for name, n := range o.Coverage {
@@ -170,7 +171,7 @@ func (s *summary) print() {
 
 func (s *summary) printTotals() {
 	seconds := s.simulated.Seconds()
-	fmt.Printf("%d runs, %d failed; %v simulated in %v of CPU (%.0f × real time); %.0f requests and %.0f operations a second; traces %016x\n",
-		s.runs, s.failed, s.simulated.Round(time.Second), s.cpu.Round(time.Second), seconds/s.cpu.Seconds(),
+	fmt.Printf("%d runs, %d failed; %v simulated (%v in lulls) in %v of CPU (%.0f × real time); %.0f requests and %.0f operations a second; traces %016x\n",
+		s.runs, s.failed, s.simulated.Round(time.Second), s.lull.Round(time.Second), s.cpu.Round(time.Second), seconds/s.cpu.Seconds(),
 		float64(s.requests)/seconds, float64(s.operations)/seconds, s.traces)
 }

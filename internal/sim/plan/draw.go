@@ -30,7 +30,7 @@ var shapes = [][]string{
 // knobs are keys with values that make rare events frequent. A plan sets about
 // half of them.
 var knobs = [][]string{
-	{"ottla.durability", "fsync", "page-cache"},
+	{"ottla.durability", "fsync", "fsync", "page-cache"},
 	{"ottla.flush.method", "fdatasync", "syncfs"},
 	{"log.dirs", "/data", "/data,/more"},
 	{"controller.quorum.auto.join.enable", "true"}, // a wiped voter replaces itself
@@ -69,11 +69,23 @@ func Draw(seed uint64) Plan {
 		{"member", "member"}, {"transactor", "transactor"}, {"copier", "copier"},
 	}, 0.5)...)...)
 	p.drawFaults(r)
+	if r.IntN(5) == 0 {
+		p.drawLull(r)
+	}
 	return p
 }
 
 func (p *Plan) drawFaults(r *rand.Rand) {
 	kinds := append(subset(r, Kinds, pick(r, 0.1, 0.3, 0.6)), pick(r, Kill, PowerLoss, Isolate, Pause))
+	// Four in five of the plans that allow liveness mode have it. That is half of all.
+	// Without fsync, the failed node may be the only one known to have all records.
+	lasting := len(p.Roles) > 1 && !p.Early && p.Durable() && r.IntN(5) > 0
+	if lasting {
+		// A lost or damaged disk would use up the one failure that the cluster tolerates.
+		kinds = slices.DeleteFunc(kinds, func(k Kind) bool { return k == Wipe || k == BitFlip })
+	} else if p.Durable() {
+		kinds = append(kinds, pick(r, Wipe, BitFlip))
+	}
 	target := func() int {
 		node := 1 + r.IntN(len(p.Roles))
 		return pick(r, node, node, Controller, Leader)
@@ -87,10 +99,22 @@ func (p *Plan) drawFaults(r *rand.Rand) {
 			Node: target(), Peer: target(), Seed: uint64(r.Uint32()),
 		})
 	}
-	// A lost or damaged disk has used up the one failure that the cluster tolerates.
-	if len(p.Roles) > 1 && !slices.Contains(kinds, Wipe) && !slices.Contains(kinds, BitFlip) && r.IntN(5) > 0 {
+	if lasting {
 		p.Lasting = &Fault{Kind: pick(r, Kill, Pause, Isolate), Node: target()}
 	}
+}
+
+// drawLull puts some minutes between two faults. Only then do the slow timers of a node
+// fire: checkpoints, the removal of deleted files, idle connections and sessions. The
+// fault before the lull may last through it.
+func (p *Plan) drawLull(r *rand.Rand) {
+	i, lull := r.IntN(len(p.Faults)), between(r, 4*time.Minute, 24*time.Minute)
+	p.Duration += lull
+	p.Faults[i].For += pick(r, 0, lull)
+	for later := i + 1; later < len(p.Faults); later++ {
+		p.Faults[later].At += lull
+	}
+	p.Faults = slices.Insert(p.Faults, i+1, Fault{Kind: Lull, At: p.Faults[i].At, For: lull})
 }
 
 func pick[T any](r *rand.Rand, of ...T) T { return of[r.IntN(len(of))] }

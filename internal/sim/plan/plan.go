@@ -39,6 +39,9 @@ type Plan struct {
 	Mutant string `json:",omitempty"`
 }
 
+// Durable reports whether nodes acknowledge only what is on their disks.
+func (p *Plan) Durable() bool { return p.Settings["ottla.durability"] != "page-cache" }
+
 // Kind is a kind of fault.
 type Kind string
 
@@ -59,6 +62,7 @@ const (
 	Reset     Kind = "reset"      // all connections of a node break
 	SlowLink  Kind = "slow-link"  // a node's packets take up to 300 ms
 	LossyRaft Kind = "lossy-raft" // raft messages from and to a node are lost, doubled and overtaken
+	Seesaw    Kind = "seesaw"     // followers cannot fetch, while the leadership of a partition goes to and fro
 	Ghost     Kind = "ghost"      // a request to shut down arrives from an earlier process of a broker
 	LateCalls Kind = "late-calls" // open connections from clients to a node hang
 	LostAcks  Kind = "lost-acks"  // a node's responses to clients are lost
@@ -69,10 +73,13 @@ const (
 	ClockJump Kind = "clock-jump" // the wall clock is wrong by up to an hour
 )
 
+// Lull is planned like a fault: the clients slow down for minutes.
+const Lull Kind = "lull"
+
 // Kinds lists all kinds of fault.
 var Kinds = []Kind{
 	Kill, Stop, Pause, PowerLoss, PowerSync, Blackout, Wipe, BitFlip, Isolate, Cut, Deaf, Stall, Reset, SlowLink,
-	LossyRaft, Ghost, LateCalls, LostAcks, SlowDisk, StallDisk, FullDisk, DiskError, ClockJump,
+	LossyRaft, Seesaw, Ghost, LateCalls, LostAcks, SlowDisk, StallDisk, FullDisk, DiskError, ClockJump,
 }
 
 // Targets that are looked up when a fault begins.
@@ -105,8 +112,9 @@ type Result struct {
 	// describes it. Both are empty after a clean run.
 	Violated, Detail string
 	// Trace is a hash of the time and place of every packet and disk operation.
-	Trace     uint64
-	Simulated time.Duration
+	Trace uint64
+	// Simulated is the time of the run, and Lull the part of it with slow clients.
+	Simulated, Lull time.Duration
 	// Operations counts what clients did successfully, such as a whole transaction.
 	// Requests counts their requests that got a response.
 	Operations, Requests int
