@@ -18,6 +18,8 @@ const maxThrottle = math.MaxInt32 * time.Millisecond
 //  3. Bytes and request time get a full credit only as an advance on the next
 //     window. So the usage since an idle period stays below
 //     quota × max(window, elapsed).
+//  4. The clock costs as much as all the rest. While there is credit, it is read only
+//     once in each millisecond of usage. So a burst may be that much larger.
 //
 // The throttle time of a burst is Kafka's: usage / quota − window.
 //
@@ -27,6 +29,8 @@ type account struct {
 	limit        float64
 	paid, lentTo time.Duration
 	window       time.Duration
+	// unclocked is the usage that may be charged without the clock (step 4).
+	unclocked time.Duration
 	// closed tells a Payer that the Manager has dropped the account.
 	closed bool
 
@@ -56,4 +60,16 @@ func (a *account) debt(now time.Duration) time.Duration { return a.paid - max(no
 func (a *account) charge(now time.Duration, amount float64, most time.Duration) {
 	a.used += amount
 	a.paid += time.Duration(min(amount/a.limit*float64(time.Second), float64(most-a.debt(now))))
+}
+
+// chargeUnclocked is step 4. It returns false, and charges nothing, if the clock is needed.
+func (a *account) chargeUnclocked(amount, limit float64) bool {
+	takes := amount / limit * float64(time.Second)
+	if a == nil || a.closed || a.limit != limit || takes >= float64(a.unclocked) {
+		return false
+	}
+	a.used += amount
+	a.paid += time.Duration(takes)
+	a.unclocked -= time.Duration(takes)
+	return true
 }

@@ -117,7 +117,18 @@ func (m *Manager) with(kind Kind, p *Payer, f func(a *account, now time.Duration
 	a.refill(now, rate.window, rate.limit, kind < Mutation)
 	throttle := max(0, f(a, now))
 	a.throttled += throttle
+	a.unclocked = min(-a.debt(now), time.Millisecond)
 	return throttle
+}
+
+// chargeSmall charges an amount if that needs no clock, or if there is no quota.
+func (m *Manager) chargeSmall(kind Kind, p *Payer, amount float64) bool {
+	if !p.Has(kind) {
+		return true
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return p.rates[kind].account.chargeUnclocked(amount, p.rates[kind].limit)
 }
 
 // window is the time whose quota a burst may use. Kafka does not count the running
@@ -155,6 +166,9 @@ func (m *Manager) open(k key, now time.Duration) *account {
 
 // ChargeBytes charges bytes of Produce or Fetch and returns the throttle time.
 func (m *Manager) ChargeBytes(kind Kind, p *Payer, bytes int) time.Duration {
+	if m.chargeSmall(kind, p, float64(bytes)) {
+		return 0
+	}
 	return m.with(kind, p, func(a *account, now time.Duration) time.Duration {
 		a.charge(now, float64(bytes), maxThrottle)
 		return a.debt(now)
@@ -164,6 +178,9 @@ func (m *Manager) ChargeBytes(kind Kind, p *Payer, bytes int) time.Duration {
 // ChargeTime charges the time of a request and returns the throttle time. It is one
 // sample at most, so that a pause of the process does not expel a group's members.
 func (m *Manager) ChargeTime(p *Payer, took time.Duration) time.Duration {
+	if m.chargeSmall(Request, p, 100*took.Seconds()) {
+		return 0
+	}
 	return m.with(Request, p, func(a *account, now time.Duration) time.Duration {
 		a.charge(now, 100*took.Seconds(), a.window)
 		return min(a.debt(now), m.sample())

@@ -82,6 +82,22 @@ func TestPrecedence(t *testing.T) {
 	}
 }
 
+// Small requests rarely read the clock. After an idle hour a burst is still one window.
+func TestSmallRequests(t *testing.T) {
+	n, readings := newNode(t), 0
+	n.elapsed = func() time.Duration { readings++; return n.now }
+	n.set("user", Produce, 1e6)
+	n.charge(Produce, alice, 100)
+	n.now += time.Hour
+	requests := 0
+	for n.charge(Produce, alice, 100) == 0 {
+		requests++
+	}
+	if requests < 100_000 || requests > 100_020 || readings > requests/5 {
+		t.Errorf("%d requests passed with %d readings of the clock", requests, readings)
+	}
+}
+
 func TestThrottleTimes(t *testing.T) {
 	n := newNode(t)
 	want := func(what string, got, want time.Duration) {
