@@ -96,6 +96,9 @@ func (c *call) existing(s *state, n *candidate, wanted func(*version) bool) (*ve
 }
 
 func (c content) sortedReferences() []format.Reference {
+	if len(c.References) < 2 {
+		return c.References
+	}
 	return slices.SortedStableFunc(slices.Values(c.References), func(a, b format.Reference) int { return cmp.Compare(a.Name, b.Name) })
 }
 

@@ -35,7 +35,28 @@ func (s *state) config(scope string) document {
 	return config
 }
 
-func (s *state) settings(subject string) settings { return s.config(subject).settings() }
+// mergedSettings are the settings of some configs, the strongest first.
+type mergedSettings struct {
+	configs []document
+	settings
+}
+
+// settings keeps its last result. Most subjects have no config of their own, and
+// merging costs a quarter of a lookup.
+func (s *state) settings(subject string) settings {
+	var configs []document
+	for _, scope := range scopesOf(subject) {
+		if own, ok := s.configs.Get(scope); ok {
+			configs = append(configs, own)
+		}
+	}
+	last := s.merged.Load()
+	if last == nil || !slices.Equal(last.configs, configs) {
+		last = &mergedSettings{configs, s.config(subject).settings()}
+		s.merged.Store(last)
+	}
+	return last.settings
+}
 
 func (d document) settings() (all settings) {
 	_ = d.into(&all) // apply has checked the types

@@ -89,6 +89,8 @@ type state struct {
 	// spellings has the keys with a value that are not written as ours, each after our
 	// key and a zero byte. Early versions of Karapace had another order of members.
 	spellings *btree.Map[string, string]
+
+	merged *atomic.Pointer[mergedSettings] // a cache that all clones share
 }
 
 // itemBytes is what a version or setting takes beyond its texts.
@@ -96,7 +98,7 @@ const itemBytes = 400
 
 func newState(log incarnation, start int64) *state {
 	return &state{
-		log: log, end: start,
+		log: log, end: start, merged: new(atomic.Pointer[mergedSettings]),
 		byName: newIndex(versionKey.compare), byID: newIndex(cmp.Compare[int32]), byReference: newIndex(versionKey.compare),
 		byDigest: newIndex(func(a, b uuid.UUID) int { return bytes.Compare(a[:], b[:]) }),
 		configs:  new(btree.Map[string, document]), modes: new(btree.Map[string, mode]),
@@ -108,7 +110,7 @@ func newState(log incarnation, start int64) *state {
 func (s *state) clone() *state {
 	return &state{
 		s.log, s.end, s.size, s.byName.clone(), s.byID.clone(), s.byDigest.clone(), s.byReference.clone(),
-		s.configs.Copy(), s.modes.Copy(), s.maxIDs.Copy(), s.contexts.Copy(), s.spellings.Copy(),
+		s.configs.Copy(), s.modes.Copy(), s.maxIDs.Copy(), s.contexts.Copy(), s.spellings.Copy(), s.merged,
 	}
 }
 
