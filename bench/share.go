@@ -10,6 +10,7 @@ import (
 var shareNeeds = []string{"share.coordinator.state.topic.replication.factor=1", "share.coordinator.state.topic.min.isr=1"}
 
 // shares are the cases of share groups. Both brokers acknowledge from the page cache.
+// Kafka's cost grows with the bytes that a request allows, so each allows only what it needs.
 func shares(with func(...string) []string) []*testCase {
 	perSecond := metric{name: "records/s", of: func(s sample) float64 { return s.Records / s.Seconds }, higher: true}
 	cpu := cpuPerRc.to("a third of Kafka's", share(1.0/3))
@@ -17,13 +18,13 @@ func shares(with func(...string) []string) []*testCase {
 	for _, partitions := range []string{"1", "100"} {
 		for _, members := range []string{"1", "10", "100"} {
 			bulk = append(bulk, &testCase{
-				name: fmt.Sprintf("%s on %sp", members, partitions), load: with("share", "p"+partitions, "--members", members), metrics: []metric{cpu, perSecond},
+				name: fmt.Sprintf("%s on %sp", members, partitions), load: with("share", "p"+partitions, "--members", members, "--max-bytes", "65536"), metrics: []metric{cpu, perSecond},
 			})
 		}
 	}
 	for _, members := range []string{"1", "16"} {
 		single = append(single, &testCase{
-			name: members + " singly", load: with("share", "single", "--members", members, "--max-records", "1"), metrics: []metric{cpu, perSecond},
+			name: members + " singly", load: with("share", "single", "--members", members, "--max-records", "1", "--max-bytes", "200"), metrics: []metric{cpu, perSecond},
 		})
 	}
 	latency := &testCase{name: "e2e", load: with("e2e", "ping", "--share", "--rate", "1000"), metrics: []metric{p50, p99.to("half of Kafka's", share(0.5))}}

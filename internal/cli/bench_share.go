@@ -21,6 +21,7 @@ type benchShareFlags struct {
 	quiet, hold bool
 	members     int
 	maxRecords  int32
+	maxBytes    int32
 }
 
 func (a *App) benchShare(l *link) *cobra.Command {
@@ -35,8 +36,8 @@ ottla bench share load --members 10
 # one record at a time
 ottla bench share load --members 16 --max-records 1`),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if f.members < 1 || f.members > mostConnections || f.maxRecords < 1 {
-				return usagef("--members is 1 to %d, --max-records above 0", mostConnections)
+			if f.members < 1 || f.members > mostConnections || f.maxRecords < 1 || f.maxBytes < 1 {
+				return usagef("--members is 1 to %d, --max-records and --max-bytes above 0", mostConnections)
 			}
 			return a.runBenchShare(cmd.Context(), l, f, args[0])
 		},
@@ -46,6 +47,7 @@ ottla bench share load --members 16 --max-records 1`),
 	flags.BoolVarP(&f.quiet, "quiet", "q", false, "no progress on standard error")
 	flags.IntVar(&f.members, "members", 1, "members of the group")
 	flags.Int32Var(&f.maxRecords, "max-records", sharePoll, "records that one request acquires")
+	flags.Int32Var(&f.maxBytes, "max-bytes", 50<<20, "bytes that the broker may read for one request")
 	flags.BoolVar(&f.hold, "hold", false, "acknowledge nothing, to measure the memory of records in flight")
 	return cmd
 }
@@ -70,7 +72,7 @@ func (a *App) runBenchShare(ctx context.Context, l *link, f *benchShareFlags, to
 	if err != nil {
 		return err
 	}
-	load := bench.Share{TopicID: found.Topics[topic].ID, Partitions: map[int32][]int32{}, MaxRecords: f.maxRecords, Hold: f.hold, Span: span}
+	load := bench.Share{TopicID: found.Topics[topic].ID, Partitions: map[int32][]int32{}, MaxRecords: f.maxRecords, MaxBytes: f.maxBytes, Hold: f.hold, Span: span}
 	for _, p := range found.Topics[topic].Partitions.Sorted() {
 		load.Partitions[p.Leader] = append(load.Partitions[p.Leader], p.Partition)
 		load.Total += t.ends[p.Partition] - t.start[p.Partition]

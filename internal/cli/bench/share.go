@@ -23,6 +23,8 @@ type Share struct {
 	Total int64
 	// MaxRecords is the exact limit of a request.
 	MaxRecords int32
+	// MaxBytes limits what the broker reads for a request.
+	MaxBytes int32
 	// Hold acknowledges nothing, and counts the acquired records instead.
 	Hold bool
 	Span Span
@@ -77,7 +79,7 @@ const shareWait = 20 // ms
 
 func (s *shareSession) fetch(ctx context.Context, l *Share) (bytes int64, err error) {
 	req := &kmsg.ShareFetchRequest{
-		GroupID: &l.Group, MemberID: &s.member, ShareSessionEpoch: s.epoch, MaxWaitMillis: shareWait, MinBytes: 1, MaxBytes: 50 << 20,
+		GroupID: &l.Group, MemberID: &s.member, ShareSessionEpoch: s.epoch, MaxWaitMillis: shareWait, MinBytes: 1, MaxBytes: l.MaxBytes,
 		MaxRecords: l.MaxRecords, BatchSize: l.MaxRecords, ShareAcquireMode: 1, Topics: []kmsg.ShareFetchRequestTopic{{TopicID: l.TopicID, Partitions: s.next}},
 	}
 	resp, err := req.RequestWith(ctx, s.broker)
