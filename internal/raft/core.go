@@ -165,7 +165,7 @@ func (c *core) config(o *Options) *etcd.Config {
 	return &etcd.Config{
 		ID:                        c.id,
 		ElectionTick:              electionTicks,
-		HeartbeatTick:             1,
+		HeartbeatTick:             2,
 		Storage:                   c.store,
 		Applied:                   c.applied.index,
 		AsyncStorageWrites:        true,

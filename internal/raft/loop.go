@@ -15,6 +15,7 @@ type loop struct {
 	job                            *snapshotJob // the next job of the snapshotter
 	unsaved                        []*saveTask  // failed because the disk is full; retried at the next tick
 	full                           bool         // a full disk was logged
+	ticks                          int          // since the start
 	savingTicks                    int          // since the saver got its work
 	changed                        bool         // something was applied since the last snapshot
 }
@@ -132,9 +133,10 @@ func (l *loop) takeApplied(r result) error {
 	return l.core.campaignAlone()
 }
 
-// checkpoint makes the idle applier check whether a snapshot is due by time.
+// checkpoint makes the idle applier check whether a snapshot is due by time. It does
+// so only at some ticks, because waking a goroutine is most of an idle node's work.
 func (l *loop) checkpoint() {
-	if l.changed && !l.applying && len(l.core.toApply) == 0 {
+	if l.ticks++; l.ticks%electionTicks == 0 && l.changed && !l.applying && len(l.core.toApply) == 0 {
 		l.core.toApply = append(l.core.toApply, &applyTask{})
 	}
 }

@@ -127,7 +127,7 @@ type Options struct {
 	RetentionAge   time.Duration
 
 	// Tick is raft's unit of time; 0 is 100 ms. An election begins after 10 to
-	// 20 ticks without a leader, a heartbeat is sent each tick.
+	// 20 ticks without a leader, a heartbeat is sent every second tick.
 	Tick time.Duration
 	// Send sends messages to other voters (Message.To is a RaftID). It is
 	// called by the node's goroutine, must not block, and may drop messages.

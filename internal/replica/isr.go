@@ -169,23 +169,26 @@ func (p *Partition) leaveIfFull(err error) {
 
 // Check is called about twice a second with a monotonic time. A leader proposes
 // to remove the followers that have not reached, within lagMax, the log end of an
-// earlier call. The result is how long a write or flush of the log
-// has made no progress.
+// earlier call. stalled is how long a write or flush of the log has made no progress.
+// idle means that nothing was written since the last call and nothing is outstanding.
+// The next call may then come later.
 //
 // Rejected: a timestamp with each fetch, as in Kafka. Each fetch would have to
 // visit the idle partitions, too.
-func (p *Partition) Check(now, lagMax time.Duration) (stalled time.Duration) {
+func (p *Partition) Check(now, lagMax time.Duration) (stalled time.Duration, idle bool) {
 	p.mu.Lock()
 	if p.closed != nil {
 		p.mu.Unlock()
-		return 0
+		return 0, true
 	}
 	end, flushed := p.Log().EndOffset(), p.Log().FlushedOffset()
+	idle = p.proposal == nil && p.appending == 0 && p.appended == p.writes.done && (!p.durable || flushed >= end)
 	stalled = max(p.writes.observe(now, p.appending > 0, p.appended), p.flushes.observe(now, p.durable && flushed < end, flushed))
 	var lagging []int32
 	for i := range p.remotes {
 		r := &p.remotes[i]
 		r.awaited = max(0, r.awaited-1)
+		idle = idle && r.inSync && r.offset >= end
 		switch {
 		case !r.inSync || r.offset >= r.goal:
 			r.goal, r.goalSet = end, now
@@ -202,7 +205,7 @@ func (p *Partition) Check(now, lagMax time.Duration) (stalled time.Duration) {
 		p.options.Log.Warn("removing followers from the ISR: they lag by more than replica.lag.time.max.ms", "topic", p.tp.Topic, "partition", p.tp.Partition, "followers", lagging)
 	}
 	p.advance()
-	return stalled
+	return stalled, idle
 }
 
 // stall measures how long work has been in progress without a result.

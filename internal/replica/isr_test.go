@@ -145,6 +145,23 @@ func TestShrink(t *testing.T) {
 	l.want(12, "", "the controller has agreed")
 }
 
+func TestIdle(t *testing.T) {
+	l := newLeader(t, self, other, third)
+	want := func(want bool, when string) {
+		t.Helper()
+		if _, idle := l.Check(0, time.Minute); idle != want {
+			t.Errorf("%s: idle is %t", when, idle)
+		}
+	}
+	l.fetch(other, 10)
+	want(false, "after a write")
+	want(false, "a follower is behind")
+	l.fetch(third, 10)
+	want(true, "all have caught up")
+	l.commit(self, other)
+	want(false, "a follower is outside the ISR")
+}
+
 func TestThrottle(t *testing.T) {
 	now, rate, copied := time.Hour, int64(1000), 0
 	throttle := NewThrottle(func() time.Duration { return now }, func() int64 { return rate })

@@ -2,6 +2,7 @@ package replication
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -15,6 +16,9 @@ const (
 	// checkInterval is the time between two calls of Partition.Check. A proposal
 	// without a result is sent again after it.
 	checkInterval = 500 * time.Millisecond
+	// idleRounds is the number of such intervals for an idle partition. Visiting 5,000 of
+	// them in every round took 0.7 % of a core.
+	idleRounds = 5
 	// stallLimit is how long a write or a flush may take before the broker gives
 	// up its leaderships.
 	stallLimit = 10 * time.Second
@@ -119,17 +123,23 @@ func addProposal(req *kmsg.AlterPartitionRequest, k key, proposal *replica.Propo
 // check looks for lagging followers, open proposals and a stalled disk. It does no
 // I/O.
 func (s *Service) check(m *replica.Manager) {
-	for sleep(s.ctx, checkInterval, nil) {
+	var active []*replica.Partition
+	for round := 0; sleep(s.ctx, checkInterval, nil); round++ {
+		if round%idleRounds == 0 {
+			active = append(active[:0], m.Replicated()...)
+		}
 		now, lagMax := s.o.Elapsed(), s.o.Config().Replication.LagTimeMax
 		var stalled *replica.Partition
-		for _, p := range m.Replicated() {
+		active = slices.DeleteFunc(active, func(p *replica.Partition) bool {
 			if p.Proposal() != nil {
 				s.Proposed(p)
 			}
-			if p.Check(now, lagMax) >= stallLimit {
+			stuck, idle := p.Check(now, lagMax)
+			if stuck >= stallLimit {
 				stalled = p
 			}
-		}
+			return idle
+		})
 		switch was := s.stalled.Swap(stalled != nil); {
 		case stalled != nil && !was:
 			s.o.Log.Error("a disk does not respond; the broker asks to be fenced until it does", "log", stalled.Log().Path(), "for", stallLimit)

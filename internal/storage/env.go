@@ -32,9 +32,12 @@ type env struct {
 
 	mu  sync.Mutex
 	rng *rand.Rand
+	// flushed has a token for each task of Manager.afterFlushes after any log was flushed.
+	flushed [2]chan struct{}
 }
 
 func newEnv(e *env, openFilesMax, openFilesLimit int, seed uint64) *env {
+	e.flushed = [...]chan struct{}{make(chan struct{}, 1), make(chan struct{}, 1)}
 	if e.scanBytes == 0 {
 		e.scanBytes = scanBytes
 	}

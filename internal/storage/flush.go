@@ -134,6 +134,12 @@ func (l *Log) settle(j flushJob, err error) {
 		l.flushed = l.end
 	}
 	l.flushedMs = l.env.nowMs()
+	for _, task := range l.env.flushed {
+		select {
+		case task <- struct{}{}:
+		default:
+		}
+	}
 }
 
 // namedUpTo records that the captured names are durable. The caller holds mu.

@@ -122,8 +122,8 @@ func (m *Manager) start() {
 	m.every(o.Logs.RetentionCheckInterval, func() { _, _ = m.CheckRetention() })
 	m.every(o.Logs.RecoveryCheckpointInterval, func() { _ = m.Checkpoint() })
 	if o.Logs.RecoveryCheckpointInterval > 0 {
-		m.every(recentInterval, func() { _ = m.eachDir((*dir).writeRecent) })
-		m.every(flushedInterval, func() { _ = m.eachDir((*dir).writeFlushed) })
+		m.tasks.Go(func() { m.afterFlushes(m.env.flushed[0], recentInterval, (*dir).writeRecent) })
+		m.tasks.Go(func() { m.afterFlushes(m.env.flushed[1], flushedInterval, (*dir).writeFlushed) })
 	}
 	m.every(o.Logs.StartOffsetCheckpointInterval, func() { _ = m.eachDir((*dir).writeStarts) })
 	m.every(o.HighWatermarkInterval, func() { _ = m.eachDir((*dir).writeHighWatermarks) })
@@ -176,6 +176,26 @@ func (m *Manager) every(interval time.Duration, do func()) {
 			}
 		}
 	})
+}
+
+// afterFlushes calls write at an interval until Close. While no log is flushed, it does
+// so ten times less often: an idle node should neither wake nor visit all logs for nothing.
+func (m *Manager) afterFlushes(flushed <-chan struct{}, interval time.Duration, write func(*dir) error) {
+	for m.sleep(interval, nil) {
+		_ = m.eachDir(write) // the dir is offline, or the next call retries
+		m.sleep(9*interval, flushed)
+	}
+}
+
+// sleep waits for d, or for a token of wake. It returns false at Close.
+func (m *Manager) sleep(d time.Duration, wake <-chan struct{}) bool {
+	select {
+	case <-time.After(d):
+	case <-wake:
+	case <-m.stop:
+		return false
+	}
+	return true
 }
 
 // stopping tells a long task that Close waits for it.
