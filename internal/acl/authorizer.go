@@ -29,6 +29,7 @@ type Authorizer struct {
 	Audit func(Decision)
 
 	index atomic.Pointer[index]
+	loads atomic.Uint64 // counts after the index has changed
 }
 
 // Caller is who makes a request.
@@ -59,7 +60,10 @@ type Verdict struct {
 }
 
 // Load replaces all ACLs. A concurrent decision sees all old or all new ones.
-func (a *Authorizer) Load(bindings iter.Seq[Binding]) { a.index.Store(newIndex(bindings)) }
+func (a *Authorizer) Load(bindings iter.Seq[Binding]) {
+	a.index.Store(newIndex(bindings))
+	a.loads.Add(1)
+}
 
 // Authorize decides an operation that the caller has asked for, and reports it
 // to Audit.
@@ -72,6 +76,35 @@ func (a *Authorizer) Authorize(c Caller, op Operation, t ResourceType, name stri
 		a.Audit(Decision{c, op, t, name, v})
 	}
 	return v.Allowed
+}
+
+// Memo is the last decision on one connection. A producer or a consumer mostly asks for
+// the same right again. The zero value is empty. One goroutine at a time may use a Memo,
+// always with the same Authorizer.
+type Memo struct {
+	loads uint64
+	last  Decision // without its Name, which may alias a request
+	name  []byte
+}
+
+// maxMemoName is the length of the longest topic name.
+const maxMemoName = 249
+
+// AuthorizeWith is Authorize. It repeats the verdict in m if neither the question nor
+// the ACLs have changed. a must not be nil.
+func (a *Authorizer) AuthorizeWith(m *Memo, c *Caller, op Operation, t ResourceType, name string) bool {
+	if len(name) > maxMemoName {
+		return a.Authorize(*c, op, t, name)
+	}
+	d, loads := &m.last, a.loads.Load()
+	if m.loads != loads || d.Operation != op || d.Type != t || string(m.name) != name || d.Caller != *c {
+		d.Caller, d.Operation, d.Type, d.Verdict = *c, op, t, a.decide(c, op, t, name)
+		m.loads, m.name = loads, append(m.name[:0], name...)
+	}
+	if a.Audit != nil {
+		a.Audit(Decision{d.Caller, op, t, name, d.Verdict})
+	}
+	return d.Allowed
 }
 
 // Probe is Authorize without the audit log. It is for filtering a list, and for a
@@ -133,7 +166,7 @@ func (a *Authorizer) ProbeAny(c Caller, op Operation, t ResourceType) bool {
 	}
 	own, everyone := x[t].byPrincipal[c.Principal], x[t].everyone
 	for _, set := range [...]rules{own, everyone} {
-		for _, r := range set {
+		for _, r := range set.sorted {
 			// A literal denial cannot cover a whole prefix.
 			s := search{host: c.Host, operation: 1 << op, onlyPrefixes: r.prefix}
 			if !r.allows || !s.applies(&r) {

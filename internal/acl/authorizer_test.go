@@ -80,6 +80,27 @@ func TestModel(t *testing.T) {
 	}
 }
 
+// TestMemo changes one part of the question at a time, or the ACLs, or nothing.
+func TestMemo(t *testing.T) {
+	r := rand.New(rand.NewPCG(1, 2))
+	var memo Memo
+	var audited []Decision
+	a := &Authorizer{Audit: func(d Decision) { audited = append(audited, d) }}
+	c, op, kind, name := Caller{}, Read, Topic, ""
+	for range 5000 {
+		q := randomBinding(r, 0)
+		pick(r, func() {}, func() { c.Principal = q.Principal }, func() { c.Host = netip.MustParseAddr(pick(r, "10.0.0.1", "::1")) },
+			func() { op = max(q.Operation, Read) }, func() { kind = q.Type }, func() { name = q.Name },
+			func() {
+				a.Load(slices.Values([]Binding{q, {kind, name, Literal, c.Principal, q.Host, op, q.Permission}}))
+			})()
+		audited = nil
+		if a.AuthorizeWith(&memo, &c, op, kind, name) != a.Authorize(c, op, kind, name) || audited[0] != audited[1] {
+			t.Fatalf("with and without the memo: %+v", audited)
+		}
+	}
+}
+
 func TestBeforeLoad(t *testing.T) {
 	a := &Authorizer{SuperUsers: []string{"User:root", Everyone}, AllowIfNoACL: true}
 	for principal, want := range map[string]bool{"User:root": true, Internal: true, "User:a": false} {
@@ -133,11 +154,12 @@ func BenchmarkAuthorize(b *testing.B) {
 		}
 		b.Run(name, func(b *testing.B) {
 			b.ReportAllocs()
+			var memo Memo
 			for i := 0; b.Loop(); i++ {
 				if i == len(asked) {
 					i = 0
 				}
-				a.Authorize(Caller{Principal: asked[i].Principal}, Read, Topic, asked[i].Name)
+				a.AuthorizeWith(&memo, &Caller{Principal: asked[i].Principal}, Read, Topic, asked[i].Name)
 			}
 		})
 	}

@@ -14,7 +14,8 @@ import (
 //  2. Those rules are sorted by name. The wildcard is the empty prefix.
 //  3. Each rule points to the nearest earlier rule that covers its name.
 //  4. A binary search finds the last rule that does not sort after a name. All rules
-//     that cover the name are on the chain that begins there.
+//     that cover the name are on the chain that begins there. In a long list, a hash map
+//     finds that rule if it has the very name.
 //  5. A change of the ACLs builds a new index.
 //
 // Rejected: changing the index in place. Readers would need a lock, and a wrong
@@ -27,7 +28,10 @@ type index [User + 1]struct {
 }
 
 // rules are sorted and linked (steps 2 and 3).
-type rules []rule
+type rules struct {
+	sorted []rule
+	byName map[string]*rule // nil if a binary search is as fast
+}
 
 // rule is a binding that is prepared for decisions.
 type rule struct {
@@ -40,7 +44,7 @@ type rule struct {
 }
 
 func newIndex(bindings iter.Seq[Binding]) *index {
-	var byType [User + 1]rules
+	var byType [User + 1][]rule
 	for b := range bindings {
 		if b.Type >= Topic && b.Type <= User {
 			byType[b.Type] = append(byType[b.Type], newRule(&b))
@@ -49,16 +53,16 @@ func newIndex(bindings iter.Seq[Binding]) *index {
 	x := new(index)
 	for t, all := range byType {
 		slices.SortFunc(all, comparePatterns)
-		byPrincipal := map[string]rules{}
+		byPrincipal := map[string][]rule{}
 		for _, r := range all {
 			byPrincipal[r.binding.Principal] = append(byPrincipal[r.binding.Principal], r)
 		}
-		for _, own := range byPrincipal {
-			own.link()
+		x[t].byPrincipal = make(map[string]rules, len(byPrincipal))
+		for principal, own := range byPrincipal {
+			x[t].byPrincipal[principal] = link(own)
 		}
-		x[t].byPrincipal, x[t].everyone = byPrincipal, byPrincipal[Everyone]
-		x[t].patterns = slices.CompactFunc(all, func(a, b rule) bool { return comparePatterns(a, b) == 0 })
-		x[t].patterns.link()
+		x[t].everyone = x[t].byPrincipal[Everyone]
+		x[t].patterns = link(slices.CompactFunc(all, func(a, b rule) bool { return comparePatterns(a, b) == 0 }))
 	}
 	return x
 }
@@ -87,16 +91,29 @@ func newRule(b *Binding) rule {
 func canonical(a netip.Addr) netip.Addr { return a.Unmap().WithZone("") }
 
 // link is step 3.
-func (set rules) link() {
-	for i := 1; i < len(set); i++ {
-		set[i].next = set[i-1].covering(set[i].name)
+func link(sorted []rule) rules {
+	for i := 1; i < len(sorted); i++ {
+		sorted[i].next = sorted[i-1].covering(sorted[i].name)
 	}
+	list := rules{sorted: sorted}
+	if len(sorted) > 16 {
+		list.byName = make(map[string]*rule, len(sorted))
+		for i := range sorted {
+			list.byName[sorted[i].name] = &sorted[i]
+		}
+	}
+	return list
 }
 
 // find returns the first rule of step 4 that covers a name, or nil.
-func (set rules) find(name string) *rule {
+func (list rules) find(name string) *rule {
 	var last *rule
-	for len(set) > 0 {
+	if list.byName != nil {
+		if last = list.byName[name]; last != nil {
+			return last
+		}
+	}
+	for set := list.sorted; len(set) > 0; {
 		if half := len(set) / 2; set[half].name <= name {
 			last, set = &set[half], set[half+1:]
 		} else {
