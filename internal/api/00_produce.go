@@ -160,7 +160,7 @@ func (c *produceCall) topicName(t *protocol.ProduceTopic, r *Request) (string, e
 		}
 		name = topic.Name
 	}
-	if !c.h.allows(r, acl.Write, acl.Topic, name) {
+	if !c.h.allowsRecords(r, acl.Write, name) {
 		return name, protocol.TopicAuthorizationFailed
 	}
 	if isInternalTopic(name) && r.Header.ClientID != adminClientID && c.topic(t.Name, t.ID) != nil {

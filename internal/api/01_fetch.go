@@ -206,6 +206,7 @@ func (c *fetchCall) openSession() error {
 
 // list collects the partitions of the request.
 func (c *fetchCall) list(byID bool) {
+	c.changed = slices.Grow(c.changed, c.req.Partitions())
 	for i := range c.req.Topics {
 		t := &c.req.Topics[i]
 		for j := range t.Partitions {
@@ -268,9 +269,9 @@ func (c *fetchCall) mayRead(r *Request, want *fetchPartition) bool {
 	case c.req.ReplicaID >= 0:
 		return !c.impostor
 	case c.version < 13:
-		return c.h.allows(r, acl.Read, acl.Topic, want.topic)
+		return c.h.allowsRecords(r, acl.Read, want.topic)
 	}
-	return want.known == "" || c.h.allows(r, acl.Read, acl.Topic, want.known)
+	return want.known == "" || c.h.allowsRecords(r, acl.Read, want.known)
 }
 
 // absent tells whether a partition that was not found does not exist for the client.

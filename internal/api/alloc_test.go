@@ -247,7 +247,7 @@ func BenchmarkGuards(b *testing.B) {
 			}
 			e := *find(int16(kmsg.Produce))
 			e.Handle = func(h *Handler, _ context.Context, r *Request) (Reply, error) {
-				return Reply{None: !h.allows(r, acl.Write, acl.Topic, "p") || h.Quotas.AnyStorage()}, nil
+				return Reply{None: !h.allowsRecords(r, acl.Write, "p") || h.Quotas.AnyStorage()}, nil
 			}
 			handle, ctx, r := throttling(&e), b.Context(), &Request{Principal: Anonymous, Session: new(Session), Body: make([]byte, 200)}
 			b.ReportAllocs()

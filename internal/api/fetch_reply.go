@@ -2,6 +2,7 @@ package api
 
 import (
 	"errors"
+	"slices"
 
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
@@ -24,6 +25,9 @@ func (c *fetchCall) encode(dst []byte) (Payload, error) {
 			continue
 		}
 		topic := c.topicOf(f.want)
+		if len(topic.Partitions) == 0 && !c.incremental {
+			topic.Partitions = slices.Grow(topic.Partitions, ofOneTopic(c.found[i:]))
+		}
 		topic.Partitions = append(topic.Partitions, out)
 		if out.RecordsLen > 0 {
 			c.regions = append(c.regions, Region{Source: &f.read.Records})
@@ -38,6 +42,14 @@ func (c *fetchCall) encode(dst []byte) (Payload, error) {
 	}
 	c.slots = slots
 	return Payload{Bytes: body, Regions: c.regions}, nil
+}
+
+// ofOneTopic counts the partitions at the start of found that have the same topic.
+func ofOneTopic(found []fetched) (n int) {
+	for n < len(found) && found[n].want.id == found[0].want.id && found[n].want.topic == found[0].want.topic {
+		n++
+	}
+	return n
 }
 
 // rotate moves the partitions that returned records to the end of the session.

@@ -105,6 +105,9 @@ func (s *fetchSession) update(changed []fetchPartition, forgotten []fetchKey) {
 // borrow is like update for a temporary session, but does not copy. The session ends
 // before partitions is modified.
 func (s *fetchSession) borrow(partitions []fetchPartition) {
+	if n := len(partitions); n > mostReused { // growing in steps would leave three times the garbage
+		s.index, s.partitions = make(map[fetchKey]*fetchPartition, n), make([]*fetchPartition, 0, n)
+	}
 	for i := range partitions {
 		c := &partitions[i]
 		if p := s.index[c.fetchKey]; p != nil {

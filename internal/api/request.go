@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/acl"
 	"ottla/internal/meter"
 	"ottla/internal/protocol"
 	"ottla/internal/quota"
@@ -100,6 +101,7 @@ type Session struct {
 	// fetchThrottled tells that the connection was muted after its last fetch.
 	fetchThrottled bool
 	payer          *quota.Payer // nil until a request is charged
+	decided        acl.Memo
 	// client caches the result of Request.client.
 	client string
 
@@ -108,3 +110,6 @@ type Session struct {
 
 // ClientHost returns the peer's address with a leading slash, as in Kafka's responses.
 func (s *Session) ClientHost() string { return "/" + s.Peer.Addr().Unmap().String() }
+
+// Replicates reports whether the connection is that of a follower or of a voter.
+func (s *Session) Replicates() bool { return s.follower != nil || s.voter != nil }

@@ -106,6 +106,16 @@ func (h *Handler) allows(r *Request, op acl.Operation, t acl.ResourceType, name 
 	return h.Authorizer == nil || h.Authorizer.Authorize(r.caller(), op, t, name)
 }
 
+// allowsRecords is allows for the topics of Produce and Fetch. Only the connection's
+// goroutine may call it.
+func (h *Handler) allowsRecords(r *Request, op acl.Operation, topic string) bool {
+	if h.Authorizer == nil {
+		return true
+	}
+	caller := r.caller()
+	return h.Authorizer.AuthorizeWith(&r.Session.decided, &caller, op, acl.Topic, topic)
+}
+
 // probes is allows without the audit log, for filtering a list.
 func (h *Handler) probes(r *Request, op acl.Operation, t acl.ResourceType, name string) bool {
 	return h.Authorizer == nil || h.Authorizer.Probe(r.caller(), op, t, name)

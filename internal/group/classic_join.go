@@ -1,6 +1,7 @@
 package group
 
 import (
+	"bytes"
 	"time"
 
 	"github.com/google/uuid"
@@ -49,6 +50,9 @@ func (m *Machine) JoinGroup(at coordinator.Moment, to coordinator.Ticket, c Clie
 	}
 	if err := j.admit(m); err != nil {
 		return j.refuse(err, req.MemberID)
+	}
+	for i, p := range j.protocols { // a member must not keep the whole request alive
+		j.protocols[i].metadata = bytes.Clone(p.metadata)
 	}
 	if g, ok := m.groups[req.Group].(*consumerGroup); ok && !g.empty() {
 		return j.joinConsumers(g)

@@ -69,7 +69,7 @@ func (c *classicMember) matches(protocols []classicProtocol) bool {
 	return slices.EqualFunc(c.protocols, protocols, classicProtocol.equal)
 }
 
-// classicProtocols copies the protocols of a request. If a name is repeated, the first
+// classicProtocols lists the protocols of a request. If a name is repeated, the first
 // entry wins, as in Kafka.
 func classicProtocols(from []kmsg.JoinGroupRequestProtocol) []classicProtocol {
 	protocols := make([]classicProtocol, 0, len(from))
@@ -77,7 +77,7 @@ func classicProtocols(from []kmsg.JoinGroupRequestProtocol) []classicProtocol {
 	for _, p := range from {
 		if !seen[p.Name] {
 			seen[p.Name] = true
-			protocols = append(protocols, classicProtocol{p.Name, slices.Clone(p.Metadata)})
+			protocols = append(protocols, classicProtocol{p.Name, p.Metadata})
 		}
 	}
 	return protocols
