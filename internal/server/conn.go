@@ -248,6 +248,7 @@ func (c *conn) requests() (err error) {
 			return err
 		}
 		err := c.handle()
+		c.out.leaveLane()
 		c.release()
 		if err != nil {
 			return err
@@ -320,6 +321,9 @@ func (c *conn) handle() error {
 	r.Wait = c.wait
 	c.server.metrics.BytesIn.Add(int64(len(c.frame.bytes)) + 4)
 	if err := c.foresee(e, r); err != nil {
+		return err
+	}
+	if err := c.enterLane(e, r); err != nil {
 		return err
 	}
 	reply, err := e.Handle(c.server.options.Handler, c.ctx, r)

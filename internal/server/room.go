@@ -107,13 +107,16 @@ func (c *conn) takeWaiter(n int) bool {
 	}
 	c.metered = 0
 	c.out.give(0)
+	c.out.leaveLane()
 	return true
 }
 
 // take waits for room.
 func (o *output) take(n int64) error {
-	if !o.share.take(n, o.conn.dead) {
-		return o.conn.reason
+	if !o.share.tryTake(n) {
+		if o.leaveLane(); !o.share.take(n, o.conn.dead) {
+			return o.conn.reason
+		}
 	}
 	o.conn.charged.Store(o.share.held)
 	return nil

@@ -19,7 +19,6 @@ import (
 	"log/slog"
 	"net"
 	"net/netip"
-	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -76,6 +75,8 @@ type Server struct {
 	waiters   waiters  // requests that wait for other clients
 	// handshakes has a place for each TLS handshake that may compute at once.
 	handshakes chan struct{}
+	// lanes has a place for each large request that may compute at once (lanes.go).
+	lanes chan struct{}
 	// answerMost is the maximum memory of one response, in bytes.
 	answerMost int64
 	limits     [2]*limits // for client listeners, and for controller listeners
@@ -108,7 +109,8 @@ func New(o Options) (*Server, error) {
 		leaving:    newBudget(budgetBytes(o.Config) / leavingShare),
 		answerMost: max(leastAnswer, o.Config.Ottla.MemoryMax/8),
 		metrics:    o.Metrics,
-		handshakes: make(chan struct{}, (runtime.GOMAXPROCS(0)+1)/2),
+		handshakes: make(chan struct{}, halfOfProcessors()),
+		lanes:      make(chan struct{}, halfOfProcessors()),
 	}
 	s.waiters.most = max(leastWaiters, o.Config.Ottla.MemoryMax/waitersShare)
 	if s.metrics == nil {

@@ -33,6 +33,7 @@ type output struct {
 	share  share // of the budget for a large response
 	buffer *buffer
 	bytes  []byte // in buffer, unless it has outgrown it
+	lane   func() // frees the lane of the request; nil if it has none
 }
 
 func newOutput(c *conn) output { return output{conn: c, share: share{budget: c.listener.leaving}} }
@@ -50,6 +51,7 @@ func (o *output) append(p *parked) error {
 		return o.nothing(p)
 	}
 	payload, start, err := o.encode(p)
+	o.leaveLane()
 	if err == nil && (len(payload.Bytes)-start > freeResponse || o.share.held > 0) {
 		payload, start, err = o.settle(p, payload, start)
 	}

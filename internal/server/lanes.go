@@ -1,0 +1,58 @@
+package server
+
+import (
+	"runtime"
+	"sync"
+	"time"
+
+	"ottla/internal/api"
+)
+
+// A large request takes milliseconds of a processor, and Go runs goroutines in turn.
+// Beside a hundred large requests, a small one would wait for all of them at each of its
+// steps. So large requests take at most half of the processors:
+//
+//  1. A request is large if it, or its expected response, has more than largeRequest
+//     bytes. Produce and the fetches of followers never count: they are the node's work.
+//  2. It waits for a lane after it has its memory, and before it is decoded.
+//  3. It leaves the lane when its response is encoded, or when it begins to wait for
+//     other clients or for memory.
+//  4. It loses the lane after laneLease in any case. So a handler that waits for a
+//     disk or another node delays the next large request only that long.
+//
+// Rejected: a pool of workers for all requests, as in Kafka. Large requests fill it, too.
+const (
+	largeRequest = 64 << 10
+	laneLease    = 20 * time.Millisecond
+)
+
+func halfOfProcessors() int { return (runtime.GOMAXPROCS(0) + 1) / 2 }
+
+// enterLane does steps 1, 2 and 4.
+func (c *conn) enterLane(e *api.Endpoint, r *api.Request) error {
+	if e.Kind == api.Pipelined || max(int64(len(r.Body)), c.out.share.held) <= largeRequest || c.session.Replicates() {
+		return nil
+	}
+	c.enter(waiting)
+	defer c.enter(handling)
+	select {
+	case c.server.lanes <- struct{}{}:
+	case <-c.dead:
+		return c.reason
+	}
+	free := sync.OnceFunc(func() { <-c.server.lanes })
+	lease := time.AfterFunc(laneLease, free)
+	c.out.lane = func() {
+		lease.Stop()
+		free()
+	}
+	return nil
+}
+
+// leaveLane does step 3.
+func (o *output) leaveLane() {
+	if o.lane != nil {
+		o.lane()
+		o.lane = nil
+	}
+}
