@@ -19,9 +19,7 @@ var faults = []fault{
 	{"SIGSTOP", func(nodes []*node) func() { return nodes[0].pause() }},
 	{"one-way blackhole", func(nodes []*node) func() { return nodes[0].dropTo(nodes[1]) }},
 	{"SIGTERM", func(nodes []*node) func() { return nodes[0].terminate() }},
-	{"isolation", func(nodes []*node) func() {
-		return each(nodes[1:], func(n *node) func() { return all(n.dropTo(nodes[0]), nodes[0].dropTo(n)) })
-	}},
+	{"isolation", isolate},
 	{"power loss", func(nodes []*node) func() { return losePower(nodes[:1]) }},
 	{"kill -9 of a majority", func(nodes []*node) func() { return each(nodes[:len(nodes)/2+1], (*node).kill) }},
 	{"kill -9 beside SIGSTOP", func(nodes []*node) func() { return all(nodes[1].pause(), nodes[0].kill()) }},
@@ -44,6 +42,11 @@ func each(nodes []*node, begin func(*node) func()) func() {
 		ends = append(ends, begin(n))
 	}
 	return all(ends...)
+}
+
+// isolate cuts the first node off from the others, but not from the clients.
+func isolate(nodes []*node) func() {
+	return each(nodes[1:], func(n *node) func() { return all(n.dropTo(nodes[0]), nodes[0].dropTo(n)) })
 }
 
 func (n *node) kill() func() {
