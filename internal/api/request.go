@@ -111,5 +111,5 @@ type Session struct {
 // ClientHost returns the peer's address with a leading slash, as in Kafka's responses.
 func (s *Session) ClientHost() string { return "/" + s.Peer.Addr().Unmap().String() }
 
-// Replicates reports whether the connection is that of a follower or of a voter.
-func (s *Session) Replicates() bool { return s.follower != nil || s.voter != nil }
+// IsFollower reports whether a follower has fetched on the connection.
+func (s *Session) IsFollower() bool { return s.follower != nil }

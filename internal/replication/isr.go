@@ -16,8 +16,9 @@ const (
 	// checkInterval is the time between two calls of Partition.Check. A proposal
 	// without a result is sent again after it.
 	checkInterval = 500 * time.Millisecond
-	// idleRounds is the number of such intervals for an idle partition. Visiting 5,000 of
-	// them in every round took 0.7 % of a core.
+	// idleRounds is the number of such intervals for an idle partition. So the first check
+	// after its next write or proposal may be 2 s late. Visiting 5,000 of them in every
+	// round took 0.7 % of a core.
 	idleRounds = 5
 	// stallLimit is how long a write or a flush may take before the broker gives
 	// up its leaderships.

@@ -5,6 +5,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"ottla/internal/api"
 )
 
@@ -13,12 +15,12 @@ import (
 // steps. So large requests take at most half of the processors:
 //
 //  1. A request is large if it, or its expected response, has more than largeRequest
-//     bytes. Produce and the fetches of followers never count: they are the node's work.
+//     bytes.
 //  2. It waits for a lane after it has its memory, and before it is decoded.
 //  3. It leaves the lane when its response is encoded, or when it begins to wait for
 //     other clients or for memory.
 //  4. It loses the lane after laneLease in any case. So a handler that waits for a
-//     disk or another node delays the next large request only that long.
+//     disk delays the next large request only that long.
 //
 // Rejected: a pool of workers for all requests, as in Kafka. Large requests fill it, too.
 const (
@@ -28,17 +30,27 @@ const (
 
 func halfOfProcessors() int { return (runtime.GOMAXPROCS(0) + 1) / 2 }
 
-// enterLane does steps 1, 2 and 4.
+// needsLane does step 1. The traffic between nodes needs no lane. Nor do writes, such as
+// Produce, OffsetCommit and CreateTopics: they would hold it while they wait for a log.
+func (c *conn) needsLane(e *api.Endpoint, r *api.Request) bool {
+	switch {
+	case max(int64(len(r.Body)), c.out.share.held) <= largeRequest:
+		return false
+	case c.listener.protected || c.session.Controller || c.session.IsFollower():
+		return false
+	}
+	return e.Kind == api.Describes || e.Kind == api.Waits || e.Key == kmsg.Fetch.Int16()
+}
+
+// enterLane does steps 2 and 4.
 func (c *conn) enterLane(e *api.Endpoint, r *api.Request) error {
-	if e.Kind == api.Pipelined || max(int64(len(r.Body)), c.out.share.held) <= largeRequest || c.session.Replicates() {
+	if !c.needsLane(e, r) {
 		return nil
 	}
-	c.enter(waiting)
-	defer c.enter(handling)
 	select {
 	case c.server.lanes <- struct{}{}:
-	case <-c.dead:
-		return c.reason
+	case <-c.ctx.Done(): // the client has gone, or the node shuts down
+		return c.refused(c.ctx.Err())
 	}
 	free := sync.OnceFunc(func() { <-c.server.lanes })
 	lease := time.AfterFunc(laneLease, free)

@@ -55,6 +55,19 @@ func TestLanes(t *testing.T) {
 	}
 }
 
+func TestWhoNeedsALane(t *testing.T) {
+	fetch, commit := &api.Endpoint{Key: 1}, &api.Endpoint{Key: 8}
+	client, large := &conn{listener: &listener{}}, &api.Request{Body: make([]byte, largeRequest+1)}
+	if !client.needsLane(fetch, large) || client.needsLane(commit, large) {
+		t.Error("a large Fetch needs a lane, a large OffsetCommit does not")
+	}
+	for _, node := range []*conn{{listener: &listener{protected: true}}, {listener: &listener{}, session: api.Session{Controller: true}}} {
+		if node.needsLane(fetch, large) {
+			t.Error("a node waits for clients")
+		}
+	}
+}
+
 func actInLane(x *test, what string, r *api.Request, end <-chan struct{}) (api.Reply, error) {
 	switch what {
 	case "responds": // and its client does not read

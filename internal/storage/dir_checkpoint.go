@@ -154,7 +154,8 @@ func (d *dir) writeRecent() error {
 		return nil
 	}
 	if !d.writing.TryLock() {
-		return nil // another file is being written; the next call comes soon
+		d.env.noteFlush() // another file is being written; try again soon
+		return nil
 	}
 	defer d.writing.Unlock()
 	logs, points := d.manager.list(d), d.pointsLine()
@@ -322,7 +323,7 @@ func checkpointLines(logs []*Log, offset func(*Log) (int64, bool), more ...offse
 	}
 }
 
-// sameLines compares without allocating, because an idle node does it every second.
+// sameLines compares without allocating, because an idle node does it often.
 func sameLines(old map[partitionKey]int64, lines iter.Seq[offsetLine]) bool {
 	n := 0
 	for line := range lines {

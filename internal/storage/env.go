@@ -91,3 +91,13 @@ func (e *env) jitterMs(limit time.Duration) int64 {
 	defer e.mu.Unlock()
 	return e.rng.Int64N(limit.Milliseconds())
 }
+
+// noteFlush wakes the tasks of Manager.afterFlushes.
+func (e *env) noteFlush() {
+	for _, task := range e.flushed {
+		select {
+		case task <- struct{}{}:
+		default:
+		}
+	}
+}

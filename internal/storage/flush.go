@@ -134,12 +134,7 @@ func (l *Log) settle(j flushJob, err error) {
 		l.flushed = l.end
 	}
 	l.flushedMs = l.env.nowMs()
-	for _, task := range l.env.flushed {
-		select {
-		case task <- struct{}{}:
-		default:
-		}
-	}
+	l.env.noteFlush()
 }
 
 // namedUpTo records that the captured names are durable. The caller holds mu.

@@ -182,8 +182,9 @@ func (m *Manager) every(interval time.Duration, do func()) {
 // so ten times less often: an idle node should neither wake nor visit all logs for nothing.
 func (m *Manager) afterFlushes(flushed <-chan struct{}, interval time.Duration, write func(*dir) error) {
 	for m.sleep(interval, nil) {
-		_ = m.eachDir(write) // the dir is offline, or the next call retries
-		m.sleep(9*interval, flushed)
+		if m.eachDir(write) == nil { // otherwise a dir has gone offline, or the next call retries
+			m.sleep(9*interval, flushed)
+		}
 	}
 }
 
