@@ -16,7 +16,7 @@ DATE     := $(shell date -u -d @$(SOURCE_DATE_EPOCH) +%Y-%m-%dT%H:%M:%SZ 2>/dev/
 STAMP    := -X ottla/internal/cli.version=$(VERSION) -X ottla/internal/cli.commit=$(COMMIT) -X ottla/internal/cli.date=$(DATE)
 
 .DEFAULT_GOAL := help
-.PHONY: help vulncheck build serve test test-long test-full unit test-tools race vet vet-ports lint tidy interop interop-nodes interop-login peers powerloss sim-fixed sim mutants chaos bench bench-kafka bench-cluster bench-groups fuzz golden golden-data generate docs dist dist-check clean
+.PHONY: help vulncheck build serve test test-long test-full unit test-tools race vet vet-ports lint tidy interop interop-nodes interop-login peers powerloss sim-short sim mutants chaos bench bench-kafka bench-cluster bench-groups fuzz golden golden-data generate docs dist dist-check clean
 
 help: ## list the tasks
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -27,11 +27,11 @@ build: ## build ./ottla, static and stripped
 serve: ## run a node on 127.0.0.1:9092 with its data in ./ottla-data
 	$(GO) run ./cmd/ottla serve
 
-test: vet lint race sim-fixed interop test-tools ## all checks that every change must pass; installs what it needs (about 18 minutes; more with an empty build cache)
+test: vet lint race sim-short interop test-tools ## all checks that every change must pass; installs what it needs (about 18 minutes; more with an empty build cache)
 
 test-long: vulncheck vet-ports ## the long form of the tests: complete matrices, more seeds, some fuzzing (about 25 minutes)
 	$(LONG) $(GO) test -timeout 25m ./...
-	$(SIM) -first 101 -seeds 100
+	$(SIM) -of-code -first 100 -seeds 200
 	$(GO) test -count=1 -tags sim -run TestMutants ./internal/txn
 	scripts/fuzz.sh 5s ./internal/storage ./internal/record ./internal/raft ./internal/protocol ./internal/server
 	$(LONG) $(MAKE) interop
@@ -90,8 +90,8 @@ test-tools: peers ## test the programs that measure Ottla and build its releases
 powerloss: peers ## 20 power losses under load (as root on Linux), and a check that the test can fail
 	cd interop && OTTLA_POWERLOSS=$(or $(CYCLES),20) $(GO) test -v -count=1 -timeout 20m -run TestPowerLoss ./crash
 
-sim-fixed: ## simulate the kept plans and a fixed range of seeds; the same code gives the same result
-	$(SIM) -plans 'internal/sim/testdata/*.json' -first 1 -seeds 25 -twice 5
+sim-short: ## simulate the kept plans and a minute of seeds that are fresh for each change of the code
+	$(SIM) -plans 'internal/sim/testdata/*.json' -of-code -first 0 -seeds 50 -twice 5
 
 sim: ## simulate clusters under faults, with fresh seeds; options: SEEDS=100 FIRST=seed TWICE=n MINUTES=n HOURS=n JOBS=n PLAN=file
 	$(SIM) $(if $(PLAN),-plans '$(PLAN)' -seeds 0 -shrink 0 -v,-seeds $(or $(SEEDS),100)) $(FIRST:%=-first %) $(TWICE:%=-twice %) $(MINUTES:%=-for %m) $(HOURS:%=-hours %) $(JOBS:%=-jobs %)

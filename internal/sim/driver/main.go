@@ -11,6 +11,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"hash/crc32"
 	"iter"
 	"math/rand/v2"
 	"os"
@@ -30,24 +31,25 @@ const (
 )
 
 type driver struct {
-	interrupted   context.Context
-	worker        string
-	profiles      string
-	hours         float64
-	first         uint64
-	seeds, twice  int
-	jobs, shrinks int
-	limit, search time.Duration
-	plans, mutant string
-	with          []byte
-	mutants       bool
-	keepGoing     bool
-	verbose       bool
+	interrupted     context.Context
+	worker          string
+	profiles        string
+	hours           float64
+	first           uint64
+	seeds, twice    int
+	jobs, shrinks   int
+	limit, search   time.Duration
+	plans, mutant   string
+	with            []byte
+	mutants, ofCode bool
+	keepGoing       bool
+	verbose         bool
 }
 
 func main() {
 	var d driver
 	flag.Uint64Var(&d.first, "first", rand.Uint64N(1e12), "the first seed; a fresh one by default")
+	flag.BoolVar(&d.ofCode, "of-code", false, "add a hash of the simulated code to -first: each change gets fresh seeds, and repeats its result")
 	flag.IntVar(&d.seeds, "seeds", 100, "the number of seeds")
 	flag.DurationVar(&d.limit, "for", 0, "run seeds for this time, however many they are")
 	flag.Float64Var(&d.hours, "hours", 0, "run seeds until so many hours are simulated")
@@ -79,6 +81,13 @@ func (d *driver) main() error {
 		if err := build(d.worker); err != nil {
 			return err
 		}
+	}
+	if d.ofCode {
+		code, err := os.ReadFile(d.worker)
+		if err != nil {
+			return err
+		}
+		d.first += uint64(crc32.ChecksumIEEE(code)) * 1000
 	}
 	var stop context.CancelFunc
 	d.interrupted, stop = signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
