@@ -303,6 +303,10 @@ func (c *fetchCall) locate(want *fetchPartition, img *metadata.Image) (*replica.
 // errFollower refuses a replica that is no follower: NOT_LEADER_OR_FOLLOWER, without a leader.
 var errFollower = fmt.Errorf("a follower must be another broker and send its broker epoch: %w", replica.ErrNotLeader)
 
+// errMaybeReplaced refuses an offset that a newer leader may have: NOT_LEADER_OR_FOLLOWER,
+// without a leader. After OFFSET_OUT_OF_RANGE the consumer would give up its position.
+var errMaybeReplaced = fmt.Errorf("the broker has lost contact with the controller: %w", replica.ErrNotLeader)
+
 func (c *fetchCall) readAll() {
 	for i := range c.found {
 		c.read(&c.found[i])
@@ -322,6 +326,9 @@ func (c *fetchCall) read(f *fetched) {
 		Isolation: c.isolation, CurrentLeaderEpoch: c.epochOf(f.want), LastFetchedEpoch: f.want.lastFetchedEpoch,
 		AnyReplica: c.version >= 11 || c.req.ReplicaID == debugConsumer,
 	})
+	if f.want.offset > f.read.LogEnd && errors.Is(f.err, storage.ErrOffsetOutOfRange) && c.h.SessionExpired != nil && c.h.SessionExpired() {
+		f.err = errMaybeReplaced
+	}
 	c.redirect(f)
 	c.bytes += f.read.Records.Len()
 	if f.err == nil && (c.req.MaxBytes < 0 || f.want.maxBytes < 0) && f.want.offset < f.read.Limit(c.isolation) {

@@ -95,7 +95,8 @@ func (c *fetchCall) partition(f *fetched) protocol.FetchResponsePartition {
 		switch {
 		case f.absent:
 			out.AbortedTransactions = []protocol.AbortedTransaction{} // matches Kafka
-		case out.Error == protocol.NotLeaderOrFollower && !errors.Is(f.err, errFollower), out.Error == protocol.FencedLeaderEpoch:
+		case errors.Is(f.err, errFollower), errors.Is(f.err, errMaybeReplaced):
+		case out.Error == protocol.NotLeaderOrFollower, out.Error == protocol.FencedLeaderEpoch:
 			out.CurrentLeader = currentLeader(c.wanted(f.want), f.want.partition)
 			c.response.NodeEndpoints = c.h.withEndpoint(c.response.NodeEndpoints, out.CurrentLeader, c.listener)
 		}

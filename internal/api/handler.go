@@ -61,6 +61,9 @@ type Handler struct {
 	Transport *raft.Transport
 	// Quorum describes the metadata quorum.
 	Quorum func() raft.Status
+	// SessionExpired reports whether the controller may have fenced this broker and
+	// elected other leaders, without this broker's knowledge. It may be nil.
+	SessionExpired func() bool
 	// ProducerID allocates an unused producer id (T1).
 	ProducerID func(context.Context) (int64, error)
 	// ValidateSchemas checks a batch for a topic that has schema validation.

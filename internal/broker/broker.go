@@ -65,6 +65,8 @@ type Node struct {
 	monitoring *monitoring.Server
 	monitored  atomic.Pointer[monitoring.Node]
 	retiring   atomic.Bool
+	// sessionEnd is the Env.Elapsed before which the controller keeps the session of this broker.
+	sessionEnd atomic.Int64
 
 	transactions *txn.Coordinator
 	shares       *share.Manager
@@ -219,7 +221,7 @@ const sessionShare = 8
 func (n *Node) equip() {
 	ids := newProducerIDs(n.env.random("producer ids"), n.allocateProducerIDs)
 	n.handler.ClusterID = n.clusterID
-	n.handler.Quorum = n.quorum.Status
+	n.handler.Quorum, n.handler.SessionExpired = n.quorum.Status, n.sessionExpired
 	n.handler.Replicas, n.handler.Groups, n.handler.Storage = n.replicas, n.groups, n.storage
 	n.handler.ProducerID = ids.Next
 	n.handler.Sessions = api.NewFetchSessions(n.env.Now, n.env.random("fetch sessions"), n.static.Ottla.MemoryMax/sessionShare, func() int {

@@ -132,8 +132,18 @@ func (n *Node) heartbeat(ctx context.Context, wantShutdown bool) (*kmsg.BrokerHe
 	// The next heartbeat must leave in time, also if this one waits for a slow commit.
 	ctx, cancel := context.WithTimeout(ctx, n.static.Metadata.BrokerSessionTimeout/2)
 	defer cancel()
+	sent := n.env.Elapsed()
 	resp := askController(ctx, n, req, n.controller.BrokerHeartbeat)
+	if resp.ErrorCode == 0 && !resp.IsFenced {
+		n.sessionEnd.Store(int64(sent + n.static.Metadata.BrokerSessionTimeout))
+	}
 	return resp, protocol.Code(resp.ErrorCode)
+}
+
+// sessionExpired is api.Handler.SessionExpired. A pause of this process counts, because
+// it does for the controller.
+func (n *Node) sessionExpired() bool {
+	return !n.static.Standalone() && int64(n.env.Elapsed()) >= n.sessionEnd.Load()
 }
 
 // catchUp waits until the image has this incarnation's registration. It then has all

@@ -278,6 +278,26 @@ func TestReplicasGoOnWithoutABadDisk(t *testing.T) {
 	}
 }
 
+// A consumer gives up its position after OFFSET_OUT_OF_RANGE. A leader that is cut off
+// must not say that of records that its successor has acknowledged.
+func TestReplicasReplacedLeaderDeniesNoOffset(t *testing.T) {
+	onReplicas(t, allThree, func(t *testing.T, r *replicaSet) {
+		fetch := func() int16 {
+			req := &kmsg.FetchRequest{ReplicaID: -1, Topics: []kmsg.FetchRequestTopic{{Topic: "t", Partitions: []kmsg.FetchRequestTopicPartition{{FetchOffset: 1}}}}}
+			return ask[*kmsg.FetchResponse](r.connect(1), 4, req).Topics[0].Partitions[0].ErrorCode
+		}
+		time.Sleep(time.Minute)
+		wantCode(t, "beyond the end of the true leader", fetch(), protocol.OffsetOutOfRange)
+		r.net.Cut("n1", "n9")
+		r.net.Cut("n9", "n1")
+		r.awaitISR(2, 3)
+		r.write("a", "b")
+		wantCode(t, "beyond the end of the replaced leader", fetch(), protocol.NotLeaderOrFollower)
+		r.net.HealAll()
+		r.agree(1, 2, 3)
+	})
+}
+
 func TestReplicasDeleteRecords(t *testing.T) {
 	onReplicas(t, allThree, func(t *testing.T, r *replicaSet) {
 		r.stop(3)
