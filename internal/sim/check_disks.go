@@ -63,8 +63,13 @@ func (m *machine) checkFlushed(r placed, log *storage.Log) {
 // checkOvertaken checks the log of a segment that was written during its fsync.
 func (m *machine) checkOvertaken(p *process, segment string) {
 	defer withoutNaps()()
-	for _, v := range p.replicas {
-		if log := v.partition.Log(); log.Path() == path.Dir(segment) {
+	for id, v := range p.replicas {
+		log := v.partition.Log()
+		if log.Path() != path.Dir(segment) {
+			continue
+		}
+		// A replica that was removed and added again has a new log at the old path.
+		if current, _ := p.node.Inspect().Replicas.Partition(id.Topic, id.Partition); current == v.partition {
 			m.checkFlushed(placed{m, v}, log)
 		}
 	}

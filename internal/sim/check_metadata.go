@@ -105,19 +105,28 @@ func (c *metadataChecker) checkPartition(p described) {
 		sound = sound && slices.Contains(p.Replicas, id) && !slices.Contains(p.ELR, id) && !c.newest.Broker(id).Fenced
 	}
 	c.check("R3", sound, "the ISR lacks the leader, or has a broker that is fenced, eligible or no replica: %v", p)
-	// If no replica is known to be complete, the last leader is elected (KIP-966).
-	// Nothing is promised if that one may have lost data.
 	if len(p.ISR)+len(p.ELR) == 0 && len(p.LastKnownELR) > 0 {
-		if last := c.machines[p.LastKnownELR[0]-1]; last.lossy() && (last.wiped || !c.plan.Durable()) {
-			c.reach("beyond-guarantees")
-			c.end()
-		}
+		c.lastResort(p.LastKnownELR[0])
+	}
+}
+
+// lastResort is called if no replica is known to be complete. The last leader is then
+// elected (KIP-966). Nothing is promised if that one may have lost data.
+func (c *metadataChecker) lastResort(leader int32) {
+	if last := c.machines[leader-1]; last.lossy() && (last.wiped || !c.plan.Durable()) {
+		c.reach("beyond-guarantees")
+		c.end()
 	}
 }
 
 func (c *metadataChecker) checkStep(was *metadata.Partition, is described) {
 	c.check("R1", is.Leader == was.Leader || is.LeaderEpoch > was.LeaderEpoch, "broker %d led in the same epoch: %v", was.Leader, is)
 	c.check("R2", is.LeaderEpoch >= was.LeaderEpoch && is.PartitionEpoch > was.PartitionEpoch, "the epochs were %d/%d: %v", was.LeaderEpoch, was.PartitionEpoch, is)
+	// One change may remove the last eligible replica, as it registers, and elect the last leader.
+	if len(was.ISR) == 0 && len(was.ELR) == 1 && was.ELR[0] != is.Leader && slices.Index(was.LastKnownELR, is.Leader) == 0 &&
+		c.newest.Broker(was.ELR[0]).Epoch == c.newest.Offset {
+		c.lastResort(is.Leader)
+	}
 	for event, happened := range map[string]bool{
 		"leader-failover": is.Leader != was.Leader && is.Leader != metadata.NoLeader,
 		"no-leader":       is.Leader != was.Leader && is.Leader == metadata.NoLeader,

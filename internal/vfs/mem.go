@@ -76,8 +76,9 @@ type entry struct {
 // nameChange is one atomic change of names that is not durable yet: a creation
 // (a name gets a node), a removal (a name gets nil) or a rename (both).
 type nameChange struct {
-	set   []nameSet
-	waits map[*memNode]bool // folders that must still be synced
+	set     []nameSet
+	waits   map[*memNode]bool // folders that must still be synced
+	settled bool
 }
 
 type nameSet struct {
@@ -85,13 +86,20 @@ type nameSet struct {
 	node *memNode
 }
 
-func (c *nameChange) touches(entries map[entry]bool) bool {
-	return slices.ContainsFunc(c.set, func(s nameSet) bool { return entries[s.entry] })
+// entrySet lists folders by name. The simulator allows no large map with pointers as keys.
+type entrySet map[string][]*memNode
+
+func (set entrySet) has(e entry) bool { return slices.Contains(set[e.name], e.dir) }
+
+func (c *nameChange) touches(entries entrySet) bool {
+	return slices.ContainsFunc(c.set, func(s nameSet) bool { return entries.has(s.entry) })
 }
 
-func (c *nameChange) addTo(entries map[entry]bool) {
+func (c *nameChange) addTo(entries entrySet) {
 	for _, s := range c.set {
-		entries[s.entry] = true
+		if !entries.has(s.entry) {
+			entries[s.name] = append(entries[s.name], s.dir)
+		}
 	}
 }
 
@@ -129,22 +137,21 @@ func (m *Mem) SyncDir(name string) error {
 // settle makes durable each pending change that no longer waits for a folder,
 // and each earlier one that it depends on because they share a name.
 func (m *Mem) settle() {
-	needed := make(map[entry]bool)
-	chosen := make(map[*nameChange]bool)
+	needed := make(entrySet)
 	for _, c := range slices.Backward(m.pending) {
 		if len(c.waits) == 0 || c.touches(needed) {
 			c.addTo(needed)
-			chosen[c] = true
+			c.settled = true
 		}
 	}
 	for _, c := range m.pending {
-		if chosen[c] {
+		if c.settled {
 			for _, s := range c.set {
 				s.apply(s.dir.durable)
 			}
 		}
 	}
-	m.pending = slices.DeleteFunc(m.pending, func(c *nameChange) bool { return chosen[c] })
+	m.pending = slices.DeleteFunc(m.pending, func(c *nameChange) bool { return c.settled })
 }
 
 func (s nameSet) apply(names map[string]*memNode) {

@@ -64,7 +64,7 @@ type crash struct {
 
 // resolve decides which pending changes survive.
 func (c *crash) resolve(pending []*nameChange) {
-	lost := make(map[entry]bool)
+	lost := make(entrySet)
 	for _, change := range pending {
 		if !c.keep() || change.touches(lost) {
 			change.addTo(lost)
