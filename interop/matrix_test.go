@@ -42,6 +42,39 @@ func TestClients(t *testing.T) {
 	}
 }
 
+// TestClientsSkipEmptyBatches reads a compacted log in which several leader epochs have
+// left only an empty batch, before and between records.
+func TestClientsSkipEmptyBatches(t *testing.T) {
+	if !target.Full() || target.Nodes() > 1 {
+		t.Skip("make test-full runs it")
+	}
+	broker := target.Start(t, target.Options{Set: quickCleaner})
+	createMoved(t, broker, []moved{{topic: "t", configs: compactConfigs}}, true)
+	// The last record ends the segment of all others.
+	for _, key := range "aaabaaaaz" {
+		broker.Kill()
+		start(t, broker) // in a new leader epoch
+		record := clients.Record{Key: []byte{byte(key)}, Value: noise(map[bool]int{false: 300, true: 9000}[key == 'z'])}
+		if _, err := clients.NewFranz(broker.Addr).Produce(callContext(t), clients.Produce{Topic: "t", Acks: "all", Codec: "none", Records: []clients.Record{record}}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	awaitCompacted(t, broker, "t-0")
+	for _, f := range clients.All() {
+		t.Run(f.Name, func(t *testing.T) {
+			t.Parallel()
+			client := f.Start(t, broker.Addr)
+			if !client.Can().Consume {
+				t.Skip("it has no consumer")
+			}
+			got, err := client.Consume(callContext(t), clients.Consume{Topic: "t", Count: 3})
+			if err != nil || got[0].Offset != 3 || got[1].Offset != 7 || got[2].Offset != 8 {
+				t.Errorf("the %d records are not those at 3, 7 and 8: %v", len(got), err)
+			}
+		})
+	}
+}
+
 // matrix is the run of one client.
 type matrix struct {
 	t      *testing.T

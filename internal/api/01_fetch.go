@@ -111,7 +111,7 @@ type fetchCall struct {
 	found              []fetched // for each partition of the session
 	present            int       // partitions that exist
 	bytes              int       // total size of the records read
-	failed             bool      // a partition needs an immediate response
+	urgent             bool      // a partition needs an immediate response
 
 	response protocol.FetchResponse
 	// Scratch space for the request and the response.
@@ -154,7 +154,7 @@ func (c *fetchCall) release() {
 	clear(c.changed)
 	clear(c.regions)
 	c.session, c.kept, c.incremental = nil, false, false
-	c.found, c.present, c.bytes, c.failed = c.found[:0], 0, 0, false
+	c.found, c.present, c.bytes, c.urgent = c.found[:0], 0, 0, false
 	c.changed, c.forgotten, c.slots, c.regions = c.changed[:0], c.forgotten[:0], c.slots[:0], c.regions[:0]
 	c.h.fetches.Put(c)
 }
@@ -316,7 +316,7 @@ func (c *fetchCall) readAll() {
 // read reads one partition and replaces any earlier result.
 func (c *fetchCall) read(f *fetched) {
 	if f.unresolved != nil {
-		f.err, c.failed = f.unresolved, c.failed || !f.absent
+		f.err, c.urgent = f.unresolved, c.urgent || !f.absent
 		return
 	}
 	c.bytes -= f.read.Records.Len()
@@ -324,7 +324,7 @@ func (c *fetchCall) read(f *fetched) {
 	f.read, f.err = f.partition.Read(replica.ReadOptions{
 		Offset: f.want.offset, MaxBytes: max(0, min(int(f.want.maxBytes), c.maxBytes-c.bytes)), MinOne: c.bytes == 0 && !c.withheld,
 		Isolation: c.isolation, CurrentLeaderEpoch: c.epochOf(f.want), LastFetchedEpoch: f.want.lastFetchedEpoch,
-		AnyReplica: c.version >= 11 || c.req.ReplicaID == debugConsumer,
+		AnyReplica: c.version >= 11 || c.req.ReplicaID == debugConsumer, SkipEmpty: c.req.ReplicaID != debugConsumer,
 	})
 	if f.want.offset > f.read.LogEnd && errors.Is(f.err, storage.ErrOffsetOutOfRange) && c.h.SessionExpired != nil && c.h.SessionExpired() {
 		f.err = errMaybeReplaced
@@ -334,8 +334,8 @@ func (c *fetchCall) read(f *fetched) {
 	if f.err == nil && (c.req.MaxBytes < 0 || f.want.maxBytes < 0) && f.want.offset < f.read.Limit(c.isolation) {
 		f.err = protocol.UnknownServerError // matches Kafka when there is data to read
 	}
-	if f.err != nil || f.read.Diverging != nil || f.elsewhere {
-		c.failed = true
+	if f.err != nil || f.read.Diverging != nil || f.elsewhere || f.read.Behind && f.read.Records.Len() > 0 {
+		c.urgent = true
 	}
 }
 
@@ -360,7 +360,7 @@ func (c *fetchCall) epochOf(want *fetchPartition) int32 {
 
 // satisfied reports whether the response can be sent before MaxWait expires.
 func (c *fetchCall) satisfied() bool {
-	return c.failed || c.bytes >= c.minBytes || c.present == 0
+	return c.urgent || c.bytes >= c.minBytes || c.present == 0
 }
 
 // wait rereads changed partitions until the fetch is satisfied or times out.

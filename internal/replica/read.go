@@ -47,6 +47,8 @@ type ReadOptions struct {
 	LastFetchedEpoch int32
 	// AnyReplica allows a follower in the ISR to answer (KIP-392).
 	AnyReplica bool
+	// SkipEmpty leaves out batches that compaction has emptied; see storage.Log.SkipEmpty.
+	SkipEmpty bool
 }
 
 // Read is the result of Partition.Read.
@@ -61,6 +63,9 @@ type Read struct {
 	// Diverging is set, and Records empty, if the reader's log diverges from
 	// this one below Offset. The reader must truncate to Diverging.
 	Diverging *EpochEnd
+	// Behind means that SkipEmpty has found more batches after Records, which only another
+	// read returns.
+	Behind bool
 }
 
 // Read returns a region of the log from o.Offset, without copying.
@@ -111,6 +116,9 @@ func (p *Partition) read(epoch int32, o ReadOptions) (r Read, err error) {
 	limit := r.Limit(o.Isolation)
 	if o.Offset >= limit {
 		return r, nil
+	}
+	if o.SkipEmpty {
+		o.Offset, limit, r.Behind = p.Log().SkipEmpty(o.Offset, limit)
 	}
 	if o.Isolation == ReadCommitted {
 		r.Records, r.Aborted, err = p.Log().ReadCommitted(o.Offset, limit, o.MaxBytes, o.MinOne)

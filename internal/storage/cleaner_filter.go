@@ -23,6 +23,10 @@ import (
 //     with a state in the log, because it carries epoch and sequence, and the last
 //     batch of a segment. So a segment still ends where the next one begins, and a
 //     gap between two segments always means a loss, never compaction.
+//  6. The first batch of each leader epoch above 0 stays, if necessary without records and
+//     producer. A replica that copies the log learns the epochs from its batches. With a
+//     wrong one, it would later cut committed records off a follower, or miss that the
+//     follower diverges.
 //
 // Kafka also sets a horizon for tombstones after the map's last offset; these may be
 // removed in the same pass as the records that they delete. And Kafka keeps only the
@@ -35,6 +39,7 @@ type cleanFilter struct {
 	retainMs  int64 // delete.retention.ms
 	producers map[int64]lastOfProducer
 	builder   *record.Builder
+	epoch     int32 // the highest leader epoch so far
 }
 
 // lastOfProducer is the state of a producer's last batch: its last offset, -1 if there is
@@ -48,6 +53,8 @@ type lastOfProducer struct {
 // kept is the transaction index entry of a marker that must be kept. ends is true if b is
 // the last batch of a segment.
 func (f *cleanFilter) batch(b record.Batch, ends bool) (out record.Batch, kept *abortedTxn, err error) {
+	begins := b.LeaderEpoch() > f.epoch
+	f.epoch = max(f.epoch, b.LeaderEpoch())
 	var useless, drop bool
 	if b.IsControl() {
 		useless, kept = f.txns.control(b)
@@ -57,7 +64,7 @@ func (f *cleanFilter) batch(b record.Batch, ends bool) (out record.Batch, kept *
 		drop = f.txns.data(b)
 	}
 	if drop {
-		out, err = f.empty(b, ends)
+		out, err = f.empty(b, begins, ends)
 		return out, nil, err
 	}
 	out, left, tombstones, err := f.rewrite(b, f.horizonOf(b))
@@ -66,7 +73,7 @@ func (f *cleanFilter) batch(b record.Batch, ends bool) (out record.Batch, kept *
 		out, left, _, err = f.rewrite(b, &horizon)
 	}
 	if err == nil && left == 0 {
-		out, err = f.empty(b, ends)
+		out, err = f.empty(b, begins, ends)
 	}
 	return out, kept, err
 }
@@ -118,12 +125,16 @@ func (f *cleanFilter) keep(b record.Batch, r *record.Record) bool {
 	return r.Value != nil || !ok || f.nowMs < horizon
 }
 
-// empty does step 5.
-func (f *cleanFilter) empty(b record.Batch, ends bool) (record.Batch, error) {
-	if !ends && !f.lastOfItsProducer(b) {
+// empty does steps 5 and 6. begins is true if b is the first batch of a leader epoch.
+func (f *cleanFilter) empty(b record.Batch, begins, ends bool) (record.Batch, error) {
+	o := f.options(b)
+	switch {
+	case ends || f.lastOfItsProducer(b):
+	case begins:
+		o.Producer, o.Transactional, o.Control = nil, false, false
+	default:
 		return nil, nil
 	}
-	o := f.options(b)
 	o.MaxTimestamp = b.MaxTimestamp()
 	f.builder.Reset(o)
 	return f.builder.Build()

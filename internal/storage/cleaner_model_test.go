@@ -3,6 +3,7 @@ package storage
 import (
 	"bytes"
 	"fmt"
+	"slices"
 
 	"ottla/internal/record"
 )
@@ -129,6 +130,7 @@ func (w *world) compareCompacted(l *Log, batches []record.Batch) {
 			w.fatal("partition %d: key %x is found at offset %d, its last record was %d", l.tp.Partition, key, at, offset)
 		}
 	}
+	w.compareEpochStarts(l, batches, found)
 	w.compareReads(l, found)
 	w.compareTimestamps(l, found)
 	w.compareAborted(l, batches, present)
@@ -136,10 +138,27 @@ func (w *world) compareCompacted(l *Log, batches []record.Batch) {
 	w.compareProducers(l, batches)
 }
 
+// compareEpochStarts checks that the first batch of each leader epoch above 0 is left.
+func (w *world) compareEpochStarts(l *Log, appended, found []record.Batch) {
+	w.t.Helper()
+	epoch := int32(0)
+	for _, first := range appended {
+		same := func(b record.Batch) bool { return b.BaseOffset() == first.BaseOffset() }
+		if first.LeaderEpoch() > epoch && first.BaseOffset() >= l.StartOffset() && first.BaseOffset() < l.EndOffset() && !slices.ContainsFunc(found, same) {
+			w.fatal("partition %d has lost %v, which begins an epoch", l.tp.Partition, first)
+		}
+		epoch = first.LeaderEpoch()
+	}
+}
+
 // sameBatch compares what is left of a batch with what it was.
 func (w *world) sameBatch(l *Log, b, original record.Batch) {
 	w.t.Helper()
+	anonymous := b.Count() == 0 && !b.HasProducer() // as the first batch of an epoch may be
 	header := func(b record.Batch) string {
+		if anonymous {
+			return fmt.Sprint(b.BaseOffset(), b.LastOffset(), b.LeaderEpoch())
+		}
 		return fmt.Sprint(b.BaseOffset(), b.LastOffset(), b.LeaderEpoch(), b.ProducerID(), b.ProducerEpoch(), b.BaseSequence(), b.IsTransactional(), b.IsControl(), b.TimestampType())
 	}
 	switch {

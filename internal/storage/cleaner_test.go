@@ -162,6 +162,46 @@ func (c *cleanTest) holds(want ...string) {
 	}
 }
 
+// A replica that copies a compacted log learns the leader epochs from its batches. As a
+// leader it must tell followers the same ends of epochs as the original would.
+func TestCleanKeepsLeaderEpochs(t *testing.T) {
+	c, replica := newCleanTest(t, nil), newCleanTest(t, nil)
+	for i, epoch := range []int32{0, 0, 2, 2, 3, 3, 5, 5} {
+		b := record.NewBuilder(record.BuilderOptions{Producer: &record.ProducerInfo{ID: 7, BaseSequence: int32(i)}})
+		b.Append(c.clock.ms, []byte("k"), []byte("v"))
+		must(c.AppendAsLeader(must(b.Build())(t), AppendOptions{LeaderEpoch: epoch, Origin: record.Client}))(t)
+		if i == 6 {
+			c.roll()
+		}
+	}
+	c.roll()
+	c.clean(1)
+	for b := range c.Batches(0, c.EndOffset()) {
+		if err := replica.AppendAsFollower(b); err != nil || b.BaseOffset() < 6 && b.HasProducer() {
+			t.Fatalf("offset %d: producer %d, %v", b.BaseOffset(), b.ProducerID(), err)
+		}
+	}
+	for _, epoch := range []int32{0, 2, 3, 4, 5} {
+		if got, want := fmt.Sprint(replica.EpochEnd(epoch)), fmt.Sprint(c.EpochEnd(epoch)); got != want {
+			t.Errorf("epoch %d ends with %s in the copy, with %s in the original", epoch, got, want)
+		}
+	}
+	c.holds("2-2", "4-4", "6-6 6:k=v", "7-7 7:k=v")
+	// Consumers do not get the empty batches, unless nothing follows.
+	for upTo, want := range map[int64]string{8: "5 8 true", 7: "5 7 false", 5: "3 5 false"} {
+		if got := fmt.Sprint(c.SkipEmpty(0, upTo)); got != want {
+			t.Errorf("a consumer's range below %d is %s, want %s", upTo, got, want)
+		}
+	}
+	b := record.NewBuilder(record.BuilderOptions{})
+	b.Append(c.clock.ms, []byte("k"), nil)
+	must(replica.AppendAsLeader(must(b.Build())(t), AppendOptions{LeaderEpoch: 6, Origin: record.Client}))(t)
+	if got := fmt.Sprint(replica.SkipEmpty(0, 9)); got != "5 8 true" {
+		t.Errorf("a consumer's range does not end with its epoch: %s", got)
+	}
+	c.close()
+}
+
 // TestCleanRules appends, compacts, and compares what is left: a rule a row.
 // Every row ends with two batches that no pass touches.
 func TestCleanRules(t *testing.T) {
