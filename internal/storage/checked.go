@@ -180,6 +180,9 @@ func (l *Log) check(p *readPlan, h vfs.File, length int) (int, error) {
 			return length, nil
 		}
 		reached, err := l.checkSpan(p, h, gap)
+		if err == nil && reached < gap.to && gap.to < from+int64(length) {
+			err = l.corruptAt(s, max(p.checked, p.from.offset), reached, "its length reaches into a later batch")
+		}
 		l.mu.Lock()
 		if l.generation == p.generation && gap.from < s.foreign {
 			s.noted().add(span{gap.from, reached})

@@ -79,7 +79,6 @@ type recovery struct {
 	cut          bool  // the end of the log was removed
 	rebuilt      bool  // indexes were wrong and were rebuilt
 	compacted    bool  // a batch shows traces of compaction
-	wrongEpoch   bool  // the last batch contradicts the epoch checkpoint
 	flushed      int64 // offset in .ottla_flushed, 0 if unknown
 	closedAt     int64 // log end at the clean stop, 0 if unknown
 	bound        int64 // see step 4
@@ -478,12 +477,7 @@ func (r *recovery) checkBatch(s *segment, scan *scanner) error {
 		return fmt.Errorf("%w: its leader epoch %d is below %d", errBroken, b.LeaderEpoch(), r.epoch)
 	}
 	err := scan.checkCRC()
-	switch {
-	case err == nil:
-		r.checkEpoch(s, scan)
-		return nil
-	case isInvalid(err):
-	default:
+	if !isInvalid(err) {
 		return err
 	}
 	if l.end >= r.point || l.keepsDamage() {
@@ -498,17 +492,19 @@ func (r *recovery) markBad(s *segment, scan *scanner, why string) {
 	_ = r.log.damaged(s, r.log.corruptAt(s, scan.header.BaseOffset(), scan.pos, why), r.log.generation) // damaged logs it
 }
 
-// checkEpoch compares the leader epoch of a batch, which the CRC does not cover,
-// with the checkpoint of a clean stop. The checkpoint counts as correct, because a
-// wrong high epoch would fence all future leaders.
-func (r *recovery) checkEpoch(s *segment, scan *scanner) {
+// epochOf returns the leader epoch of a batch. The CRC does not cover it, and a wrong
+// high epoch would fence all future leaders. So the checkpoint overrules a batch where it
+// is complete: after a clean stop, and below the recovery point of a Manager.
+func (r *recovery) epochOf(s *segment, scan *scanner) int32 {
 	b := scan.header
 	onFile := epochs{entries: r.epochsOnFile}
 	at := onFile.at(b.BaseOffset())
-	r.wrongEpoch = r.point == afterCleanStop && at != NoEpoch && b.LeaderEpoch() > at
-	if r.wrongEpoch {
-		r.markBad(s, scan, fmt.Sprintf("its leader epoch is %d, that of the checkpoint %d", b.LeaderEpoch(), at))
+	complete := r.point == afterCleanStop || r.log.keepsDamage() && b.BaseOffset() < r.point
+	if !complete || at == NoEpoch || b.LeaderEpoch() <= at {
+		return b.LeaderEpoch()
 	}
+	r.markBad(s, scan, fmt.Sprintf("its leader epoch is %d, that of the checkpoint %d", b.LeaderEpoch(), at))
+	return max(at, r.epoch)
 }
 
 // isInvalid tells whether the error is a wrong CRC and not a failed read.
@@ -521,10 +517,8 @@ func isInvalid(err error) bool {
 func (r *recovery) noteBatch(s *segment, scan *scanner) error {
 	l, b := r.log, scan.header
 	r.compacted = r.compacted || b.Count() <= b.LastOffsetDelta()
-	if !r.wrongEpoch {
-		r.epoch = b.LeaderEpoch()
-		l.epochs.assignNewer(b.LeaderEpoch(), b.BaseOffset())
-	}
+	r.epoch = r.epochOf(s, scan)
+	l.epochs.assignNewer(r.epoch, b.BaseOffset())
 	if b.HasProducer() && b.BaseOffset() >= r.snapshot {
 		end, timestamp, err := scan.marker(l.env.codecs)
 		if err != nil {

@@ -77,6 +77,11 @@ func (r *recovery) passDamage(s *segment, scan *scanner) (next int64, cut bool, 
 		d.To, r.seal = max(l.end+1, r.known), true
 	}
 	l.addDamage(s, d)
+	for _, e := range r.epochsOnFile {
+		if e.start >= d.From && e.start < min(d.To, r.point) {
+			l.epochs.assignNewer(e.epoch, e.start) // no batch may be left that tells it
+		}
+	}
 	l.end = d.To
 	return d.End, false, nil
 }

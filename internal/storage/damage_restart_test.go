@@ -1,0 +1,70 @@
+package storage
+
+import (
+	"bytes"
+	"encoding/binary"
+	"testing"
+
+	"ottla/internal/record"
+)
+
+// restartedWith stops a log of three batches in the epochs 1, 1 and 2, changes its file,
+// and opens it again. size is that of one batch.
+func restartedWith(t *testing.T, change func(file []byte, size int)) *oneLog {
+	o := newLogTest(t, func(o *Options) { o.Default.SegmentBytes, o.Default.IndexIntervalBytes = 1<<20, 1<<20 })
+	for _, epoch := range []int32{1, 1, 2} {
+		must(o.AppendAsLeader(batch(t, 1, record.BuilderOptions{}, "value"), AppendOptions{LeaderEpoch: epoch}))(t)
+	}
+	o.down(true)
+	o.edit(segmentName(0, logSuffix), func(file []byte) []byte {
+		change(file, len(file)/3)
+		return file
+	})
+	if err := o.up(); err != nil {
+		t.Fatal(err)
+	}
+	return o
+}
+
+// A follower with a wrong last epoch can never fetch again.
+func TestFlippedEpochAfterAKill(t *testing.T) {
+	o := restartedWith(t, func(file []byte, size int) { file[2*size+15] |= 0x80 })
+	o.down(false)
+	if err := o.up(); err != nil || o.LatestEpoch() != 2 {
+		t.Errorf("the latest epoch is %d: %v", o.LatestEpoch(), err)
+	}
+	if _, known := o.FirstDamage(); !known {
+		t.Error("the damage is not known")
+	}
+}
+
+// Without the epoch, the leader would tell this follower to truncate committed records.
+func TestDamagedEndKeepsItsEpoch(t *testing.T) {
+	o := restartedWith(t, func(file []byte, _ int) { file[len(file)-2]++ })
+	if o.LatestEpoch() != 2 || o.EndOffset() != 3 {
+		t.Errorf("the log ends at %d in epoch %d", o.EndOffset(), o.LatestEpoch())
+	}
+}
+
+// A wrong length may reach into batches that need no check.
+func TestLengthReachesIntoNewBatches(t *testing.T) {
+	o, batches := damaged(t)
+	size := len(batches[0])
+	o.down(true)
+	o.edit(segmentName(51, logSuffix), func(file []byte) []byte {
+		binary.BigEndian.PutUint32(file[size+8:], uint32(9*size))
+		return file
+	})
+	if err := o.up(); err != nil {
+		t.Fatal(err)
+	}
+	for range 3 {
+		must(o.AppendAsLeader(batch(t, 1, record.BuilderOptions{}, "value"), AppendOptions{LeaderEpoch: 2}))(t)
+	}
+	slice := must(o.Read(51, o.EndOffset(), 1<<20, true))(t)
+	defer slice.Release()
+	got := make([]byte, slice.Len())
+	if _, _ = slice.ReadAt(got, 0); !bytes.Equal(got, batches[51]) {
+		t.Errorf("%d bytes are served, %d are sound", len(got), size)
+	}
+}
