@@ -117,7 +117,7 @@ func (p *Partition) read(epoch int32, o ReadOptions) (r Read, err error) {
 	if o.Offset >= limit {
 		return r, nil
 	}
-	if o.SkipEmpty {
+	if o.SkipEmpty && (o.MaxBytes > 0 || o.MinOne) {
 		o.Offset, limit, r.Behind = p.Log().SkipEmpty(o.Offset, limit)
 	}
 	if o.Isolation == ReadCommitted {

@@ -130,12 +130,12 @@ func (f *cleanFilter) empty(b record.Batch, begins, ends bool) (record.Batch, er
 	o := f.options(b)
 	switch {
 	case ends || f.lastOfItsProducer(b):
-	case begins:
+		o.MaxTimestamp = b.MaxTimestamp()
+	case begins: // it stays for ever, so it has no timestamp that could hold retention back
 		o.Producer, o.Transactional, o.Control = nil, false, false
 	default:
 		return nil, nil
 	}
-	o.MaxTimestamp = b.MaxTimestamp()
 	f.builder.Reset(o)
 	return f.builder.Build()
 }

@@ -202,6 +202,21 @@ func TestCleanKeepsLeaderEpochs(t *testing.T) {
 	c.close()
 }
 
+// kafka-go asks for the offset after the last record of a compressed batch, for ever.
+func TestSkipEmptyEndOfABatch(t *testing.T) {
+	c := newCleanTest(t, nil)
+	c.put(record.BuilderOptions{Compression: record.Gzip, Level: record.DefaultLevel}, kv("a", "1"), kv("b", "1"), kv("c", "1"))
+	c.put(record.BuilderOptions{}, kv("c", "2"))
+	c.roll()
+	c.settled()
+	c.clean(1)
+	for from, want := range []int64{0, 1, 3, 3} {
+		if got, _, _ := c.SkipEmpty(int64(from), c.EndOffset()); got != want {
+			t.Errorf("a read at %d begins at %d, want %d", from, got, want)
+		}
+	}
+}
+
 // TestCleanRules appends, compacts, and compares what is left: a rule a row.
 // Every row ends with two batches that no pass touches.
 func TestCleanRules(t *testing.T) {

@@ -13,8 +13,8 @@ const maxSkipped = 10_000
 // records (see cleanFilter). kafka-go and Platformatic do not get past a response of only
 // those, and kafka-go panics at two in a row. So:
 //
-//  1. The range begins after leading empty batches. The last one below upTo stays, so that
-//     a consumer reaches the end.
+//  1. The range begins after the batches that have no record from there on. The last one
+//     below upTo stays, so that a consumer reaches the end.
 //  2. It ends with its leader epoch, because the next epoch may begin with an empty batch.
 //
 // behind is true if the Read will end before upTo, in an older epoch or segment. Waiting
@@ -23,20 +23,18 @@ func (l *Log) SkipEmpty(from, upTo int64) (newFrom, newUpTo int64, behind bool) 
 	if !l.config.Load().Compact && !l.wasCleaned() {
 		return from, upTo, false
 	}
-	for skipped := 0; ; skipped++ {
-		if at := l.surroundings(from); !at.old {
-			return from, upTo, false
+	for skipped := 0; skipped > 0 || l.surroundings(from).old; skipped++ {
+		next, empty := l.peek(from, upTo)
+		if next <= from {
+			break
 		}
-		first := l.firstHeader(from, upTo)
-		if first == nil {
-			return from, upTo, false
-		}
-		if first.Count() > 0 || first.NextOffset() >= upTo || skipped == maxSkipped {
-			at := l.surroundings(first.LastOffset())
+		if !empty || next >= upTo || skipped == maxSkipped {
+			at := l.surroundings(next - 1)
 			return from, min(upTo, at.epochEnd), min(at.epochEnd, at.segmentEnd) < upTo
 		}
-		from = first.NextOffset()
+		from = next
 	}
+	return from, upTo, false
 }
 
 func (l *Log) wasCleaned() bool {
@@ -68,16 +66,21 @@ func (l *Log) surroundings(offset int64) surroundings {
 	return at
 }
 
-// firstHeader returns the header of the first batch that Read would return, or nil.
-func (l *Log) firstHeader(from, upTo int64) record.Batch {
+// peek looks at the first batch that Read would return. next is the offset after it, 0 if
+// there is none. empty means that it has no record at or after from.
+func (l *Log) peek(from, upTo int64) (next int64, empty bool) {
 	slice, err := l.Read(from, upTo, 1, true)
 	defer slice.Release()
 	if err != nil || slice.Len() == 0 {
-		return nil
+		return 0, false
 	}
-	header := make(record.Batch, record.HeaderLen)
-	if n, _ := slice.ReadAt(header, 0); n < len(header) {
-		return nil
+	b := make(record.Batch, record.HeaderLen)
+	if n, _ := slice.ReadAt(b, 0); n < len(b) {
+		return 0, false
 	}
-	return header
+	if b.Count() == 0 || from <= b.BaseOffset() || b.Count() > b.LastOffsetDelta() {
+		return b.NextOffset(), b.Count() == 0
+	}
+	_, _, found, err := l.firstOf(&slice, from)
+	return b.NextOffset(), !found && err == nil
 }

@@ -12,7 +12,7 @@ const (
 	// fixed fields of its first record.
 	headBytes = record.HeaderLen + 32
 	// firstMost is the maximum number of skipped batches without a record.
-	firstMost = 1000
+	firstMost = maxSkipped
 )
 
 // FirstRecord returns the first record with an offset in [from, upTo), or in
