@@ -20,6 +20,8 @@ type Follower struct {
 	Log *storage.Log
 
 	begun bool
+	// matched is set by the first response without divergence.
+	matched bool
 	// committed is the leader's high watermark in the last response.
 	committed int64
 	lag       atomic.Int64
@@ -115,6 +117,13 @@ func (f *Follower) Position() (at Position, err error) {
 // The errors are those of storage.Log.AppendFetched.
 func (f *Follower) Append(batches []byte, highWatermark, logStart int64) error {
 	return f.write(func(log *storage.Log) error {
+		// A leader has forgotten the epochs below its log start, so it finds no divergence there.
+		if end := log.EndOffset(); !f.matched && end == logStart && log.HighWatermark() < end {
+			if err := log.TruncateFullyAndStartAt(logStart); err != nil {
+				return err
+			}
+		}
+		f.matched = true
 		// The offsets count also after a failed append: on a full disk a new log
 		// start frees space.
 		err := log.AppendFetched(batches, f.Epoch)

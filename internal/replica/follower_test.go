@@ -87,6 +87,18 @@ func TestFollowersConverge(t *testing.T) {
 	}
 }
 
+// A leader whose log starts at the follower's end cannot tell whether the follower's last
+// records diverge. They must never count as committed, also if a crash undoes the new start.
+func TestFollowerDropsWhatNobodyCanVerify(t *testing.T) {
+	p := newTestPartition(t, true)
+	p.apply(led(self, 1, self, other), topicConfig())
+	mustAppend(t, p, 3)
+	p.apply(led(other, 2, other), topicConfig())
+	if err := p.Follower().Append(nil, 3, 3); err != nil || p.Log().Size() > 0 || p.Log().EndOffset() != 3 {
+		t.Errorf("%d bytes are left, the log ends at %d: %v", p.Log().Size(), p.Log().EndOffset(), err)
+	}
+}
+
 func TestFollowerRefuses(t *testing.T) {
 	l := newLeader(t, self)
 	batches := content(t, l.Partition, 0)
