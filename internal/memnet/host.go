@@ -138,6 +138,9 @@ func (h *Host) Dial(ctx context.Context, network, addr string) (net.Conn, error)
 	return &conn{network: h.network, in: in, out: out, local: from, remote: at}, nil
 }
 
+// maxBacklog limits the connections that wait for Accept. Further ones get no answer, as on Linux.
+const maxBacklog = 256
+
 // handshake waits until a packet has gone to addr and back.
 func (h *Host) handshake(ctx context.Context, addr string) (*listener, netip.AddrPort, error) {
 	n := h.network
@@ -151,13 +154,14 @@ func (h *Host) handshake(ctx context.Context, addr string) (*listener, netip.Add
 			return nil, at, err
 		}
 		there, back := link{h.name, to.name}, link{to.name, h.name}
-		if h.paused || to.off || n.cut[there] || n.cut[back] {
+		l := to.listeners[at.Port()]
+		if h.paused || to.off || l != nil && len(l.backlog) == maxBacklog || n.cut[there] || n.cut[back] {
 			answered = time.Time{}
 		} else if answered.IsZero() {
 			answered = time.Now().Add(n.delay(there) + n.delay(back))
 		}
 		if passed(answered) {
-			if l := to.listeners[at.Port()]; l != nil {
+			if l != nil {
 				return l, at, nil
 			}
 			return nil, at, os.NewSyscallError("connect", syscall.ECONNREFUSED)
@@ -226,6 +230,9 @@ func (l *listener) Accept() (net.Conn, error) {
 	defer n.mu.Unlock()
 	for l.open() {
 		if len(l.backlog) > 0 && !l.host.paused {
+			if len(l.backlog) == maxBacklog {
+				l.host.network.changed.notify()
+			}
 			c := l.backlog[0]
 			l.backlog = l.backlog[1:]
 			return c, nil
