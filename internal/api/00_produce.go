@@ -210,6 +210,9 @@ func (c *produceCall) appendOne(ctx context.Context, result *protocol.ProduceRes
 func (c *produceCall) write(result *protocol.ProduceResponsePartition, partition *replica.Partition, batch record.Batch, check storage.TxnCheck, at produceWait) error {
 	appended, err := partition.Append(batch, replica.AppendOptions{Acks: c.request.Acks, Origin: record.Client, Txn: check})
 	if err != nil {
+		if errors.Is(err, storage.ErrOutOfOrderSequence) {
+			err = c.h.unlessReplaced(err)
+		}
 		if tellsLogStart(code(err)) {
 			result.LogStartOffset = partition.Log().StartOffset()
 		}
@@ -250,7 +253,7 @@ func (c *produceCall) fail(topic *protocol.ProduceResponseTopic, result *protoco
 		c.failed = err
 	}
 	result.Error = code(err)
-	if result.Error == protocol.NotLeaderOrFollower {
+	if result.Error == protocol.NotLeaderOrFollower && !errors.Is(err, errMaybeReplaced) {
 		result.CurrentLeader = currentLeader(c.topic(topic.Name, topic.ID), result.Index)
 		c.response.NodeEndpoints = c.h.withEndpoint(c.response.NodeEndpoints, result.CurrentLeader, c.listener)
 	}

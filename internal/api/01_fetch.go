@@ -303,10 +303,6 @@ func (c *fetchCall) locate(want *fetchPartition, img *metadata.Image) (*replica.
 // errFollower refuses a replica that is no follower: NOT_LEADER_OR_FOLLOWER, without a leader.
 var errFollower = fmt.Errorf("a follower must be another broker and send its broker epoch: %w", replica.ErrNotLeader)
 
-// errMaybeReplaced refuses an offset that a newer leader may have: NOT_LEADER_OR_FOLLOWER,
-// without a leader. After OFFSET_OUT_OF_RANGE the consumer would give up its position.
-var errMaybeReplaced = fmt.Errorf("the broker has lost contact with the controller: %w", replica.ErrNotLeader)
-
 func (c *fetchCall) readAll() {
 	for i := range c.found {
 		c.read(&c.found[i])
@@ -326,8 +322,8 @@ func (c *fetchCall) read(f *fetched) {
 		Isolation: c.isolation, CurrentLeaderEpoch: c.epochOf(f.want), LastFetchedEpoch: f.want.lastFetchedEpoch,
 		AnyReplica: c.version >= 11 || c.req.ReplicaID == debugConsumer, SkipEmpty: c.req.ReplicaID != debugConsumer,
 	})
-	if f.want.offset > f.read.LogEnd && errors.Is(f.err, storage.ErrOffsetOutOfRange) && c.h.SessionExpired != nil && c.h.SessionExpired() {
-		f.err = errMaybeReplaced
+	if f.err != nil && f.want.offset >= f.read.LogStart && errors.Is(f.err, storage.ErrOffsetOutOfRange) {
+		f.err = c.h.unlessReplaced(f.err)
 	}
 	c.redirect(f)
 	c.bytes += f.read.Records.Len()

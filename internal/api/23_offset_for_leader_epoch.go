@@ -38,6 +38,9 @@ func (h *Handler) epochEnd(topic string, asked kmsg.OffsetForLeaderEpochRequestT
 		end, findErr := p.OffsetForLeaderEpoch(asked.LeaderEpoch, asked.CurrentLeaderEpoch)
 		out.LeaderEpoch, out.EndOffset, err = end.LeaderEpoch, end.EndOffset, findErr
 	}
+	if err == nil && out.EndOffset < 0 {
+		err = h.unlessReplaced(nil)
+	}
 	out.ErrorCode = int16(code(err))
 	return out
 }

@@ -61,9 +61,9 @@ type Handler struct {
 	Transport *raft.Transport
 	// Quorum describes the metadata quorum.
 	Quorum func() raft.Status
-	// SessionExpired reports whether the controller may have fenced this broker and
-	// elected other leaders, without this broker's knowledge. It may be nil.
-	SessionExpired func() bool
+	// Outdated reports whether the controller may have elected other leaders without this
+	// broker's knowledge: its session has expired, or its metadata lags. It may be nil.
+	Outdated func() bool
 	// ProducerID allocates an unused producer id (T1).
 	ProducerID func(context.Context) (int64, error)
 	// ValidateSchemas checks a batch for a topic that has schema validation.

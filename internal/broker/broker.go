@@ -66,7 +66,8 @@ type Node struct {
 	monitored  atomic.Pointer[monitoring.Node]
 	retiring   atomic.Bool
 	// sessionEnd is the Env.Elapsed before which the controller keeps the session of this broker.
-	sessionEnd atomic.Int64
+	// controllerOffset is the controller's metadata offset at the last heartbeat.
+	sessionEnd, controllerOffset atomic.Int64
 
 	transactions *txn.Coordinator
 	shares       *share.Manager
@@ -221,7 +222,7 @@ const sessionShare = 8
 func (n *Node) equip() {
 	ids := newProducerIDs(n.env.random("producer ids"), n.allocateProducerIDs)
 	n.handler.ClusterID = n.clusterID
-	n.handler.Quorum, n.handler.SessionExpired = n.quorum.Status, n.sessionExpired
+	n.handler.Quorum, n.handler.Outdated = n.quorum.Status, n.outdated
 	n.handler.Replicas, n.handler.Groups, n.handler.Storage = n.replicas, n.groups, n.storage
 	n.handler.ProducerID = ids.Next
 	n.handler.Sessions = api.NewFetchSessions(n.env.Now, n.env.random("fetch sessions"), n.static.Ottla.MemoryMax/sessionShare, func() int {

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"encoding/binary"
 	"fmt"
 	"time"
 
@@ -134,16 +135,18 @@ func (n *Node) heartbeat(ctx context.Context, wantShutdown bool) (*kmsg.BrokerHe
 	defer cancel()
 	sent := n.env.Elapsed()
 	resp := askController(ctx, n, req, n.controller.BrokerHeartbeat)
-	if resp.ErrorCode == 0 && !resp.IsFenced {
+	if offset, _ := protocol.Tag(&resp.UnknownTags, protocol.OffsetTag); len(offset) == 8 {
+		n.controllerOffset.Store(int64(binary.BigEndian.Uint64(offset)))
 		n.sessionEnd.Store(int64(sent + n.static.Metadata.BrokerSessionTimeout))
 	}
 	return resp, protocol.Code(resp.ErrorCode)
 }
 
-// sessionExpired is api.Handler.SessionExpired. A pause of this process counts, because
-// it does for the controller.
-func (n *Node) sessionExpired() bool {
-	return !n.static.Standalone() && int64(n.env.Elapsed()) >= n.sessionEnd.Load()
+// outdated is api.Handler.Outdated. A pause of this process counts towards the end of its
+// session, because it does for the controller.
+func (n *Node) outdated() bool {
+	published, _ := n.publisher.published()
+	return !n.static.Standalone() && (published < n.controllerOffset.Load() || int64(n.env.Elapsed()) >= n.sessionEnd.Load())
 }
 
 // catchUp waits until the image has this incarnation's registration. It then has all

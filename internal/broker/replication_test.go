@@ -278,21 +278,36 @@ func TestReplicasGoOnWithoutABadDisk(t *testing.T) {
 	}
 }
 
-// A consumer gives up its position after OFFSET_OUT_OF_RANGE. A leader that is cut off
-// must not say that of records that its successor has acknowledged.
-func TestReplicasReplacedLeaderDeniesNoOffset(t *testing.T) {
+// A leader that does not know of its successor must not deny an offset, an epoch or a
+// sequence. Clients would give up their position, or write duplicates.
+func TestReplicasReplacedLeaderDeniesNothing(t *testing.T) {
 	onReplicas(t, allThree, func(t *testing.T, r *replicaSet) {
-		fetch := func() int16 {
-			req := &kmsg.FetchRequest{ReplicaID: -1, Topics: []kmsg.FetchRequestTopic{{Topic: "t", Partitions: []kmsg.FetchRequestTopicPartition{{FetchOffset: 1}}}}}
-			return ask[*kmsg.FetchResponse](r.connect(1), 4, req).Topics[0].Partitions[0].ErrorCode
+		want := func(when string, offset, epoch, sequence protocol.Code) {
+			c := r.connect(1)
+			fetch := &kmsg.FetchRequest{ReplicaID: -1, Topics: []kmsg.FetchRequestTopic{{Topic: "t", Partitions: []kmsg.FetchRequestTopicPartition{{FetchOffset: 2}}}}}
+			wantCode(t, when+": offset", ask[*kmsg.FetchResponse](c, 4, fetch).Topics[0].Partitions[0].ErrorCode, offset)
+			end := &kmsg.OffsetForLeaderEpochRequest{Topics: []kmsg.OffsetForLeaderEpochRequestTopic{{
+				Topic: "t", Partitions: []kmsg.OffsetForLeaderEpochRequestTopicPartition{{LeaderEpoch: 1}},
+			}}}
+			wantCode(t, when+": epoch", ask[*kmsg.OffsetForLeaderEpochResponse](c, 2, end).Topics[0].Partitions[0].ErrorCode, epoch)
+			produce := produceOf("t", 0, -1, batch(&record.ProducerInfo{ID: 1, BaseSequence: 3}, "d"))
+			wantCode(t, when+": sequence", ask[*kmsg.ProduceResponse](c, 9, produce).Topics[0].Partitions[0].ErrorCode, sequence)
 		}
+		const retry = protocol.NotLeaderOrFollower
+		r.write("a")
 		time.Sleep(time.Minute)
-		wantCode(t, "beyond the end of the true leader", fetch(), protocol.OffsetOutOfRange)
+		want("the true leader", protocol.OffsetOutOfRange, protocol.None, protocol.OutOfOrderSequenceNumber)
+		r.world(1).faults.Add(vfs.Rule{Op: vfs.OpWrite, Path: "__cluster_metadata", Err: syscall.ENOSPC})
+		r.reassign(1, 3, 2)
+		time.Sleep(time.Second)
+		want("its metadata lags", retry, retry, retry)
+		r.world(1).faults.Clear()
+		r.settle()
 		r.net.Cut("n1", "n9")
 		r.net.Cut("n9", "n1")
 		r.awaitISR(2, 3)
-		r.write("a", "b")
-		wantCode(t, "beyond the end of the replaced leader", fetch(), protocol.NotLeaderOrFollower)
+		r.write("b", "c")
+		want("it is cut off", retry, retry, retry)
 		r.net.HealAll()
 		r.agree(1, 2, 3)
 	})

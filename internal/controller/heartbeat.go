@@ -2,6 +2,7 @@ package controller
 
 import (
 	"context"
+	"encoding/binary"
 	"math"
 	"slices"
 
@@ -83,6 +84,7 @@ func heartbeat(v *view, req *kmsg.BrokerHeartbeatRequest, p pulse) ([]metadata.M
 	resp.IsCaughtUp = req.CurrentMetadataOffset >= p.registered
 	resp.IsFenced = state == fenced || state == shutdownNow
 	resp.ShouldShutdown = state == shutdownNow
+	resp.UnknownTags.Set(protocol.OffsetTag, binary.BigEndian.AppendUint64(nil, uint64(v.img.Offset)))
 	return records, resp, nil
 }
 

@@ -23,6 +23,10 @@ var privateShapes = map[int16]*shape{
 // a value. In the response it names the client that writes a producer's open transaction.
 const ClientTag = 10_061
 
+// OffsetTag is a tagged field of the response to BrokerHeartbeat that only Ottla knows: the
+// controller's metadata offset, as an int64.
+const OffsetTag = 10_063
+
 // Tag returns the value of a tagged field that kmsg does not know.
 func Tag(tags *kmsg.Tags, tag uint32) (value []byte, found bool) {
 	tags.Each(func(number uint32, b []byte) {
