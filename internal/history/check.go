@@ -16,6 +16,9 @@ package history
 //	nonmonotonic-poll     a reader outside a group went back
 //	copied-twice          two transactions consumed the same record
 //	copy-skip             the transactions left out a record
+//
+// A cycle of transactions that read from each other (G1c) needs no search. One of them
+// must have read before its writer asked to commit, which is a precommitted-read.
 func (h *History) Check(final []Record) {
 	h.mu.Lock()
 	defer h.mu.Unlock()

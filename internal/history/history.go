@@ -10,6 +10,7 @@ package history
 import (
 	"fmt"
 	"sync"
+	"time"
 )
 
 // Partition names a partition.
@@ -87,6 +88,10 @@ type History struct {
 	acks      []Record
 	reads     []read
 	anomalies []Anomaly
+
+	ends         map[series]End
+	toStabilize  map[Partition]End // nil before Calm
+	stableWithin time.Duration
 }
 
 type read struct {

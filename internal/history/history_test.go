@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 )
 
 // play records the events of a script on one partition and checks the history.
@@ -12,7 +13,7 @@ import (
 // offset 0; 0 is a marker or an aborted record.
 func play(script string, final []Value) []string {
 	var h History
-	p, txn := Partition{"t", 0}, new(Txn)
+	p, txn, now := Partition{"t", 0}, new(Txn), time.Time{}
 	for event := range strings.SplitSeq(script, ", ") {
 		verb, rest, _ := strings.Cut(event, " ")
 		value, at, _ := strings.Cut(rest, "@")
@@ -29,6 +30,10 @@ func play(script string, final []Value) []string {
 			"commit?":   func() { h.SetState(txn, Committing) },
 			"commit":    func() { h.SetState(txn, Committed) },
 			"abort":     func() { h.SetState(txn, Aborted) },
+			"epoch":     func() { h.Listed("w", End{p, false, int32(v), offset, now}) },
+			"stable":    func() { h.Listed("w", End{p, true, int32(v), offset, now}) },
+			"calm":      func() { h.Calm(15 * time.Second) },
+			"wait":      func() { now = now.Add(time.Duration(v) * time.Second) },
 		}[verb]()
 	}
 	var log []Record
@@ -60,6 +65,9 @@ func TestPlantedHistories(t *testing.T) {
 		{"txn, txn, commit?, read 1@0", []Value{1, 2}, ""},
 		{"send, send, txn 1, commit", []Value{1, 2, 3}, ""},
 		{"plain, txn 1, txn 1, commit", []Value{1, 1, 2, 3}, ""},
+		{"epoch 2@5, epoch 1@4, stable 2@3, epoch 2@5", nil, ""},
+		{"epoch 1@5, wait 60, stable 1@3", nil, ""},
+		{"calm, epoch 1@5, wait 15, stable 1@3, epoch 1@9, wait 1, stable 1@5", nil, ""},
 
 		{"send", []Value{2}, "phantom"},
 		{"elsewhere, read 1@0", nil, "phantom"},
@@ -79,6 +87,9 @@ func TestPlantedHistories(t *testing.T) {
 		{"txn, txn, commit?", []Value{1}, "torn-txn"},
 		{"send, txn 1, txn 1, commit", []Value{1, 2, 3}, "copied-twice"},
 		{"send, send, txn 2, commit", []Value{1, 2, 3}, "copy-skip"},
+		{"epoch 1@5, epoch 2@4", nil, "end-regress"},
+		{"stable 1@5, stable 1@4", nil, "lso-regress"},
+		{"calm, epoch 1@5, wait 16, stable 2@4", nil, "stuck-lso"},
 	} {
 		if got := strings.Join(play(c.script, c.final), " "); got != c.want {
 			t.Errorf("%s; final log %v: found %q, want %q", c.script, c.final, got, c.want)

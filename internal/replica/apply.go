@@ -7,6 +7,7 @@ import (
 
 	"ottla/internal/config"
 	"ottla/internal/metadata"
+	"ottla/internal/mutant"
 	"ottla/internal/storage"
 )
 
@@ -28,7 +29,7 @@ func (m *Manager) Apply(img *metadata.Image, delta *metadata.Delta) error {
 	defer m.applying.Unlock()
 	m.image.Store(img)
 	var errs []error
-	if !m.begun {
+	if !m.begun && !mutant.Is("stray-data-served") {
 		errs = m.deleteReplayed(img)
 	}
 	for _, d := range delta.Topics {
@@ -211,7 +212,7 @@ func (m *Manager) openLog(tp storage.TopicPartition, part *metadata.Partition, c
 				return nil, err
 			}
 		}
-		if log.TP().TopicID == tp.TopicID {
+		if log.TP().TopicID == tp.TopicID || mutant.Is("stray-data-served") {
 			log.UpdateConfig(c)
 			return log, nil
 		}

@@ -79,7 +79,9 @@ func (p *Partition) setState(next *state) {
 		switch old := p.remote(id); {
 		case old == nil:
 		case old.inSync && !inSync:
-			r.brokerEpoch = old.brokerEpoch
+			if r.brokerEpoch = old.brokerEpoch; mutant.Is("highest-offset-kept") {
+				r.offset = old.offset
+			}
 			p.options.Metrics.Replication.ISRShrinks.Add(1)
 		case !old.inSync && inSync:
 			r = *old

@@ -70,6 +70,9 @@ func (p *Partition) ReplicaFetched(from Member, at Position) error {
 		p.mu.Unlock()
 		return err
 	}
+	if mutant.Is("highest-offset-kept") {
+		at.Offset = max(at.Offset, r.offset)
+	}
 	// A lower offset may be a late request of a closed connection. The follower's
 	// session must then repeat its position.
 	tell := at.Offset < r.offset

@@ -65,9 +65,13 @@ func (m *machine) inspect(p *process) {
 	inside := p.node.Inspect()
 	m.inspectReplicas(p, inside.Replicas)
 	m.checkStarted(p)
-	for ; !p.stopping; time.Sleep(m.upTo(2 * inspectInterval)) {
+	for !p.stopping {
 		m.metadata.checkQuorum(m, inside.Quorum())
 		m.inspectReplicas(p, inside.Replicas)
+		select {
+		case <-time.After(m.upTo(2 * inspectInterval)):
+		case <-p.joinedISR:
+		}
 	}
 }
 
@@ -117,6 +121,7 @@ func (m *machine) checkOffsets(v *replicaView, committed *committedLog) {
 	// An empty replica that starts inside a batch of its leader moves back to the
 	// start of that batch: first its start, then its end.
 	m.check("P1", highWatermark <= end || start == end, "%v has the high watermark %d above its end %d", r, highWatermark, end)
+	m.check("P12", kept <= end || start == end, "%v counts offset %d as flushed, and ends at %d", r, kept, end)
 	m.check("P11", end >= v.highWatermark || v.empty, "%v was truncated to %d, below its high watermark %d", r, end, v.highWatermark)
 	if end < v.end {
 		m.reach("log-truncated")

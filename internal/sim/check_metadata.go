@@ -127,6 +127,11 @@ func (c *metadataChecker) checkStep(was *metadata.Partition, is described) {
 		c.newest.Broker(was.ELR[0]).Epoch == c.newest.Offset {
 		c.lastResort(is.Leader)
 	}
+	for _, id := range is.ISR {
+		if p := c.machines[id-1].process; p != nil && !slices.Contains(was.ISR, id) && len(p.joinedISR) == 0 {
+			p.joinedISR <- struct{}{}
+		}
+	}
 	for event, happened := range map[string]bool{
 		"leader-failover": is.Leader != was.Leader && is.Leader != metadata.NoLeader,
 		"no-leader":       is.Leader != was.Leader && is.Leader == metadata.NoLeader,

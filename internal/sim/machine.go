@@ -44,6 +44,8 @@ type process struct {
 	image        *metadata.Image // the last one that it applied
 	registered   *metadata.Image // the first one with the newest registration of its broker
 	replicas     map[partitionID]*replicaView
+	// joinedISR asks for an inspection, before the replica can catch up.
+	joinedISR chan struct{}
 }
 
 func (w *world) startMachines() {
@@ -92,7 +94,7 @@ func (m *machine) start() {
 		return
 	}
 	m.processes++
-	p := &process{id: m.processes, image: metadata.Empty(), replicas: map[partitionID]*replicaView{}, hadDiskFault: m.disk.full}
+	p := &process{id: m.processes, image: metadata.Empty(), replicas: map[partitionID]*replicaView{}, hadDiskFault: m.disk.full, joinedISR: make(chan struct{}, 1)}
 	m.process, p.host = p, m.net.Host(m.name)
 	m.logf("%s starts", m.name)
 	go func() {

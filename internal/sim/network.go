@@ -80,7 +80,8 @@ func (c *nodeConn) disturb(request []byte, odds int) (int, error) {
 // seesaw lets two replicas lead in turn before either has fetched from the other.
 // Each then has leader epochs that the other lacks (KIP-279). Random faults hardly
 // ever do that, because a follower truncates within milliseconds of an election.
-func (m *machine) seesaw(plan.Fault) func() {
+// In half of the cases the first replica's disk is slow, so it truncates during a flush.
+func (m *machine) seesaw(f plan.Fault) func() {
 	t := m.metadata.newest.TopicByName(workload.Topic)
 	if t == nil || len(m.brokers) == 1 || time.Now().Before(m.fetchesHeldTo) {
 		return nil
@@ -91,7 +92,11 @@ func (m *machine) seesaw(plan.Fault) func() {
 		defer cancel()
 		m.load.Alternate(ctx, t.Partition(0).Replicas[:3], 500*time.Millisecond+m.upTo(time.Second))
 	}()
-	return func() { <-ctx.Done() }
+	speedUp := set(&m.machines[t.Partition(0).Replicas[0]-1].disk.slow, f.Seed%2 == 0)
+	return func() {
+		<-ctx.Done()
+		speedUp()
+	}
 }
 
 // haunt sends the last heartbeat of a broker's former process, as if the network

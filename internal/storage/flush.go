@@ -121,7 +121,7 @@ func (l *Log) settle(j flushJob, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	j.release()
-	if err != nil || j.generation != l.generation {
+	if err != nil || j.generation != l.generation && !mutant.Is("flush-outlives-truncation") {
 		return
 	}
 	for _, s := range j.segments {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -88,6 +89,26 @@ func (c *client) createAndDelete(ctx context.Context) error {
 		t.deleting, t.deleted = true, err == nil
 		return err
 	})
+}
+
+// recreate creates a topic, writes to it and deletes it, always under one name. A broker
+// that was down meanwhile must not take the old records for the new topic's (P14).
+func (c *client) recreate(ctx context.Context) error {
+	if err := c.connect(ctx, kgo.DefaultProduceTopic(c.name), kgo.DisableIdempotentWrite()); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, 3*requestTimeout)
+	defer cancel()
+	if _, err := c.admin().CreateTopic(ctx, 1, -1, nil, c.name); err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
+		return err
+	}
+	c.note(c.kafka.ProduceSync(ctx, kgo.StringRecord(c.instance())).FirstErr())
+	sleep(ctx, min(c.drawPause(4), time.Second))
+	_, err := c.admin().DeleteTopic(ctx, c.name)
+	if err == nil {
+		c.successes.Add(1)
+	}
+	return err
 }
 
 // checkTopics fails unless the acknowledged creations and deletions are in

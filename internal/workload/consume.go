@@ -3,7 +3,9 @@ package workload
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 	"strconv"
 	"time"
 
@@ -160,41 +162,68 @@ func commitOffset(ctx context.Context, broker kmsg.Requestor, group string, topi
 	return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
 }
 
-// watchEnd asks for the high watermarks of Topic. One must not go back, unless a
-// leader of an older epoch answers (P10).
+// watchEnd lists the high watermarks and the last stable offsets of Topic.
 func (c *client) watchEnd(ctx context.Context) error {
-	var highest [Partitions]kmsg.ListOffsetsResponseTopicPartition
 	return c.repeat(ctx, 1, func(ctx context.Context) error {
-		p := c.anyPartition()
-		req := kmsg.ListOffsetsRequest{ReplicaID: -1, Topics: []kmsg.ListOffsetsRequestTopic{{
-			Topic: Topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Partition: p.ID, CurrentLeaderEpoch: -1, Timestamp: -1}},
-		}}}
-		resp, err := req.RequestWith(ctx, c.kafka)
-		if err != nil {
-			return err
-		}
-		was, is := highest[p.ID], resp.Topics[0].Partitions[0]
-		if is.ErrorCode == 0 && is.LeaderEpoch >= was.LeaderEpoch {
-			if highest[p.ID] = is; is.Offset < was.Offset {
-				c.History.Report("end-regress", "%v ended at %d in epoch %d, then at %d in epoch %d", p, was.Offset, was.LeaderEpoch, is.Offset, is.LeaderEpoch)
-			}
-		}
-		return kerr.ErrorForCode(is.ErrorCode)
+		_, err := c.listEnd(ctx, c.anyPartition(), c.rand.IntN(2) == 0)
+		return err
 	})
 }
 
-// checkLogs writes a last record to each partition, reads up to these records,
-// and checks the history. A transaction that never ends hides them (T13).
-func (c *client) checkLogs(ctx context.Context) error {
-	if err := c.connect(ctx, kgo.ConsumeTopics(Topic, copiesTopic)); err != nil {
-		return err
+func (c *client) listEnd(ctx context.Context, p history.Partition, stable bool) (int64, error) {
+	req := kmsg.ListOffsetsRequest{ReplicaID: -1, Topics: []kmsg.ListOffsetsRequestTopic{{
+		Topic: p.Topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Partition: p.ID, CurrentLeaderEpoch: -1, Timestamp: -1}},
+	}}}
+	if stable {
+		req.IsolationLevel = 1
 	}
+	asked := time.Now()
+	resp, err := req.RequestWith(ctx, c.kafka)
+	if err != nil {
+		return 0, err
+	}
+	is := resp.Topics[0].Partitions[0]
+	if is.ErrorCode == 0 {
+		c.History.Listed(c.name, history.End{Partition: p, Stable: stable, Epoch: is.LeaderEpoch, Offset: is.Offset, At: asked})
+	}
+	return is.Offset, kerr.ErrorForCode(is.ErrorCode)
+}
+
+// checkedPartitions are those that the history covers.
+func checkedPartitions() []history.Partition {
 	partitions := []history.Partition{{Topic: copiesTopic}}
 	for id := range int32(Partitions) {
 		partitions = append(partitions, history.Partition{Topic: Topic, ID: id})
 	}
+	return partitions
+}
+
+// awaitStable waits until the transactions that the clients have left open have ended.
+func (c *client) awaitStable(ctx context.Context) error {
+	if err := c.connect(ctx); err != nil {
+		return err
+	}
+	for open := checkedPartitions(); len(open) > 0; {
+		open = slices.DeleteFunc(open, func(p history.Partition) bool {
+			end, err1 := c.listEnd(ctx, p, false)
+			stable, err2 := c.listEnd(ctx, p, true)
+			return c.note(errors.Join(err1, err2)) && stable >= end
+		})
+		if !c.pause(ctx) {
+			return fmt.Errorf("transactions stay open in %v", open)
+		}
+	}
+	return nil
+}
+
+// checkLogs writes a last record to each partition, reads up to these records,
+// and checks the history.
+func (c *client) checkLogs(ctx context.Context) error {
+	if err := c.connect(ctx, kgo.ConsumeTopics(Topic, copiesTopic)); err != nil {
+		return err
+	}
 	unread := map[history.Value]history.Partition{}
-	for _, p := range partitions {
+	for _, p := range checkedPartitions() {
 		unread[c.send(ctx, history.Send{To: p, Producer: c.instance()}, func(_ *kgo.Record, err error) { c.note(err) })] = p
 	}
 	var final []history.Record

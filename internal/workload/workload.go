@@ -49,6 +49,7 @@ var kinds = map[string]func(*client, context.Context) error{
 	"committer":      (*client).commitOffsets,
 	"watcher":        (*client).watchEnd,
 	"admin":          (*client).createAndDelete,
+	"recreator":      (*client).recreate,
 	"mover":          (*client).move,
 }
 
@@ -161,7 +162,8 @@ func (w *Workload) Stop() {
 func (w *Workload) Finish(ctx context.Context) error {
 	w.Stop()
 	last := w.newClient("final", len(w.clients))
-	return errors.Join(last.retry(ctx, (*client).checkLogs), last.retry(ctx, (*client).checkTopics))
+	w.History.Calm(transactionTimeout + 10*time.Second)
+	return errors.Join(last.retry(ctx, (*client).awaitStable), last.retry(ctx, (*client).checkLogs), last.retry(ctx, (*client).checkTopics))
 }
 
 // client is the state of one client over all its lives.

@@ -157,15 +157,17 @@ func (s *summary) add(o outcome) {
 }
 
 func (s *summary) print() {
-	var reached, missed []string
+	var reached, missed, unchecked []string
 	for _, name := range slices.Sorted(maps.Keys(s.coverage)) {
-		if n := s.coverage[name]; n > 0 {
+		if invariant, ok := strings.CutPrefix(name, plan.Unchecked); ok {
+			unchecked = append(unchecked, invariant)
+		} else if n := s.coverage[name]; n > 0 {
 			reached = append(reached, fmt.Sprint(name, " ", n))
 		} else {
 			missed = append(missed, name)
 		}
 	}
-	fmt.Printf("reached: %s\nnot reached: %s\n", strings.Join(reached, ", "), strings.Join(missed, ", "))
+	fmt.Printf("reached: %s\nnot reached: %s\nno check of their own: %s\n", strings.Join(reached, ", "), strings.Join(missed, ", "), strings.Join(unchecked, ", "))
 	s.printTotals()
 }
 

@@ -65,7 +65,7 @@ func Draw(seed uint64) Plan {
 		p.Settings[knob[0]] = pick(r, knob[1:]...)
 	}
 	p.Clients = append(p.Clients, slices.Concat(subset(r, [][]string{
-		{"plain-producer"}, {"churner"}, {"committer"}, {"watcher"}, {"admin"}, {"mover"}, {"sharer"},
+		{"plain-producer"}, {"churner"}, {"committer"}, {"watcher"}, {"admin"}, {"recreator"}, {"mover"}, {"sharer"},
 		{"member", "member"}, {"transactor", "transactor"}, {"copier", "copier"},
 	}, 0.5)...)...)
 	p.drawFaults(r)

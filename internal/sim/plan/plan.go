@@ -106,6 +106,9 @@ func (f Fault) String() string {
 	return fmt.Sprintf("at %v: %s of %s for %v", f.At, f.Kind, target, f.For)
 }
 
+// Unchecked begins the names in Result.Coverage of invariants that have no check.
+const Unchecked = "unchecked:"
+
 // Result is the outcome of a run.
 type Result struct {
 	// Violated names the invariant or anomaly that ended the run, and Detail
