@@ -43,7 +43,7 @@ const (
 func (p *partition) forwardDeadLetters() {
 	for {
 		var window *inflight.Window
-		var ranges []inflight.Batch
+		var ranges []inflight.Failure
 		p.change(func() {
 			window, ranges = p.window, p.window.NextDeadLetters(maxLetterRanges)
 			p.forwarding = len(ranges) > 0
@@ -68,7 +68,7 @@ func (p *partition) forwardDeadLetters() {
 }
 
 // forward writes the letters of the offsets in ranges that are below end.
-func (p *partition) forward(ranges []inflight.Batch) (end int64, err error) {
+func (p *partition) forward(ranges []inflight.Failure) (end int64, err error) {
 	o := p.m.options
 	l := letters{p: p, config: p.m.GroupConfig(p.key.Group), now: o.Now().UnixMilli()}
 	// A letter in the record's own topic would fail again, without end.
@@ -114,7 +114,7 @@ type letters struct {
 
 // collect adds letters until the batch is full, and returns the offset to go on
 // from. A record that is no longer in the log gets no letter.
-func (l *letters) collect(ranges []inflight.Batch) (int64, error) {
+func (l *letters) collect(ranges []inflight.Failure) (int64, error) {
 	log, end := l.p.replica.Log(), ranges[len(ranges)-1].Last+1
 	for batch, err := range log.Batches(max(ranges[0].First, log.StartOffset()), log.EndOffset()) {
 		if err != nil || batch.BaseOffset() >= end {
@@ -130,7 +130,7 @@ func (l *letters) collect(ranges []inflight.Batch) (int64, error) {
 			for ranges[0].Last < r.Offset {
 				ranges = ranges[1:]
 			}
-			if r.Offset >= ranges[0].First && !l.add(r, ranges[0].Deliveries) {
+			if r.Offset >= ranges[0].First && !l.add(r, ranges[0]) {
 				return r.Offset, nil
 			}
 		}
@@ -145,12 +145,17 @@ const (
 	exhausted = "Offset delivery count exceeded the threshold."
 )
 
-// add adds the letter of a record. It reports false if the batch is full.
-func (l *letters) add(r record.Record, deliveries int16) bool {
-	why := rejected
-	if deliveries >= l.config.DeliveryLimit {
-		why = exhausted
+// message says why records failed. The delivery count tells the likely cause if it is unknown.
+func (l *letters) message(f inflight.Failure) string {
+	if f.Cause == inflight.Exhausted || f.Cause == inflight.Unknown && f.Deliveries >= l.config.DeliveryLimit {
+		return exhausted
 	}
+	return rejected
+}
+
+// add adds the letter of a record. It reports false if the batch is full.
+func (l *letters) add(r record.Record, f inflight.Failure) bool {
+	deliveries, why := f.Deliveries, l.message(f)
 	letter := record.Record{Headers: l.headers(r.Offset, deliveries, why)}
 	switch {
 	case !l.config.DeadLetterCopy:

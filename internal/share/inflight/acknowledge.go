@@ -95,7 +95,7 @@ func (w *Window) acknowledge(runs []run, kind int8, deadline time.Duration) {
 		case Release:
 			w.release(r)
 		case Reject:
-			w.fail(r)
+			w.fail(r, Rejected)
 		case Renew:
 			r.deadline = deadline
 		}
@@ -131,15 +131,16 @@ func (w *Window) Expire(now time.Duration) (expired int64, next time.Duration) {
 
 func (w *Window) release(r *run) {
 	if r.Deliveries >= w.Rules.DeliveryLimit {
-		w.fail(r)
+		w.fail(r, Exhausted)
 		return
 	}
 	w.move(r, Available)
 }
 
-func (w *Window) fail(r *run) {
+func (w *Window) fail(r *run, cause Cause) {
 	if w.Rules.DeadLetters {
 		w.move(r, Archiving)
+		r.cause = cause
 		return
 	}
 	w.move(r, Archived)

@@ -68,7 +68,7 @@ func (w *Window) acquireRun(a *Acquisition, first, last, size int64) int64 {
 	}
 	last = min(last, found.Last)
 	if found.Deliveries >= w.Rules.DeliveryLimit { // the limit was lowered
-		w.fail(&w.cut(first, last)[0])
+		w.fail(&w.cut(first, last)[0], Exhausted)
 		return last + 1
 	}
 	if most, suspect := w.suspects(found.Deliveries, size); suspect {

@@ -59,7 +59,12 @@ type run struct {
 	Batch
 	member   string        // who holds it, if Acquired
 	deadline time.Duration // of the lock, if Acquired
+	cause    Cause         // if Archiving
 	unsaved  bool
+}
+
+func (r *run) joins(next *run) bool {
+	return r.continuedBy(next.Batch) && r.deadline == next.deadline && r.member == next.member && r.cause == next.cause
 }
 
 // New returns the window of a stored state. batches are a result of Merge for
@@ -134,11 +139,27 @@ func (w *Window) Skip(first, last int64) {
 	w.archive(first, last, Available)
 }
 
+// Cause says why a record failed.
+type Cause int8
+
+// The causes.
+const (
+	Unknown   Cause = iota // the record failed before its state was loaded; Kafka's records have no field for a cause
+	Rejected               // by a member
+	Exhausted              // it reached the delivery limit
+)
+
+// Failure is a range of offsets that are Archiving for the same cause.
+type Failure struct {
+	Batch
+	Cause Cause
+}
+
 // NextDeadLetters returns the first n ranges that are Archiving.
-func (w *Window) NextDeadLetters(n int) (letters []Batch) {
+func (w *Window) NextDeadLetters(n int) (letters []Failure) {
 	for i := range w.runs {
 		if w.runs[i].State == Archiving && len(letters) < n {
-			letters = append(letters, w.runs[i].Batch)
+			letters = append(letters, Failure{w.runs[i].Batch, w.runs[i].cause})
 		}
 	}
 	return letters
@@ -190,7 +211,7 @@ func (w *Window) Unsaved() {
 
 // move gives a run a state that is stored.
 func (w *Window) move(r *run, to State) {
-	r.State, r.member, r.deadline = to, "", 0
+	r.State, r.member, r.deadline, r.cause = to, "", 0, Unknown
 	r.unsaved, w.changed = true, true
 }
 
@@ -231,7 +252,7 @@ func (w *Window) settle() {
 		switch {
 		case n == 0 && r.State.done():
 			w.start = r.Last + 1
-		case n > 0 && w.runs[n-1].continuedBy(r.Batch) && w.runs[n-1].deadline == r.deadline && w.runs[n-1].member == r.member:
+		case n > 0 && w.runs[n-1].joins(&r):
 			w.runs[n-1].Last = r.Last
 			w.runs[n-1].unsaved = w.runs[n-1].unsaved || r.unsaved
 		default:
