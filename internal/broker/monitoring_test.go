@@ -42,6 +42,20 @@ func scrape(t *testing.T, n *Node) map[string]string {
 	return found
 }
 
+// gauge scrapes a node without HTTP, and returns the first series of a gauge. It returns -1 if there is none.
+func (w *world) gauge(n *Node, name string) float64 {
+	registry := prometheus.NewRegistry()
+	w.must(registry.Register(&monitoring.Collector{Node: n.monitored.Load}))
+	families, err := registry.Gather()
+	w.must(err)
+	for _, f := range families {
+		if f.GetName() == name {
+			return f.GetMetric()[0].GetGauge().GetValue()
+		}
+	}
+	return -1
+}
+
 func startWatched(t *testing.T, set ...string) (*Node, error) {
 	t.Helper()
 	flags := map[string]string{"log.dirs": t.TempDir(), "listeners": "PLAINTEXT://127.0.0.1:0"}

@@ -81,17 +81,18 @@ func TestHangingRecordsMayBeCommitted(t *testing.T) {
 }
 
 func TestHangingTransactionIsOnlyReported(t *testing.T) {
+	const late = "kafka_server_replicamanager_partitionswithlatetransactionscount"
 	bubble(t, func(t *testing.T, w *world) {
 		n, _, x := w.transacting(unverified, "ottla.transaction.hanging=report")
 		x.stray()
 		time.Sleep(90 * time.Second)
 		synctest.Wait()
-		before := n.transactions.Figures().Hanging
+		before := w.gauge(n, late)
 		x.ok(x.abortIn("a", 0))
 		time.Sleep(10 * time.Second)
 		synctest.Wait()
-		if lines, after := strings.Count(w.log.String(), "a hanging transaction"), n.transactions.Figures().Hanging; lines != 1 || before != 1 || after != 0 {
-			t.Errorf("logged %d times; %d partitions hang, %d after the abort", lines, before, after)
+		if lines, after := strings.Count(w.log.String(), "a hanging transaction"), w.gauge(n, late); lines != 1 || before != 1 || after != 0 {
+			t.Errorf("logged %d times; %v partitions hang, %v after the abort", lines, before, after)
 		}
 		w.close(n)
 	})

@@ -17,6 +17,7 @@ import (
 
 	"ottla/internal/metrics"
 	"ottla/internal/raft"
+	"ottla/internal/txn"
 )
 
 func testHandler(t testing.TB, node *Node, checks []Check, names ...string) http.Handler {
@@ -251,6 +252,30 @@ func TestQuorum(t *testing.T) {
 		`current_state{current_state="follower"} 1, current_vote -1, election_latency_avg NaN, election_latency_max NaN, ` +
 		"fetch_records_rate 3, high_watermark 90, log_end_epoch 3, log_end_offset 92, number_of_voters 3, " +
 		"number_unknown_voter_connections 2, poll_idle_ratio_avg 0.75")
+}
+
+// Each figure of transactions has its own name.
+func TestTransactionFigures(t *testing.T) {
+	node := &Node{Metrics: new(metrics.Metrics), Transactions: func() txn.Figures {
+		return txn.Figures{Hanging: 1, Unverified: 2, IDs: 3, Bytes: 4, Open: 5, Committed: 6, Aborted: 7, TimedOut: 8, HangingEnded: 9, MarkerRetries: 10}
+	}}
+	_, text := get(testHandler(t, node, nil), "/metrics", "192.0.2.7:5")
+	for _, line := range []string{
+		"kafka_server_replicamanager_partitionswithlatetransactionscount 1",
+		"kafka_server_addpartitionstotxnmanager_verificationfailurerate_count 2",
+		"ottla_transactional_ids 3",
+		"ottla_transactional_ids_bytes 4",
+		"ottla_transactions_open 5",
+		"ottla_transactions_committed_total 6",
+		"ottla_transactions_aborted_total 7",
+		"ottla_transactions_timed_out_total 8",
+		"ottla_transactions_hanging_ended_total 9",
+		"ottla_transaction_marker_retries_total 10",
+	} {
+		if !strings.Contains(text, "\n"+line+"\n") {
+			t.Errorf("no line %s", line)
+		}
+	}
 }
 
 // serve starts a server whose node has not started.
