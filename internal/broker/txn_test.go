@@ -3,6 +3,7 @@ package broker
 import (
 	"bytes"
 	"cmp"
+	"encoding/binary"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -15,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/group"
+	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/record"
 	"ottla/internal/txn"
@@ -301,6 +303,111 @@ func TestTransactionTimes(t *testing.T) {
 		x.work(6)
 		x.ok(x.end(true))
 		x.wantDone("012346")
+		w.close(n)
+	})
+}
+
+// At transaction.version 0 and 1 a transaction commits, aborts, times out, is fenced, and survives a
+// restart. The level selects the version of the stored records. An upgrade keeps the open transaction.
+func TestOlderTransactionVersions(t *testing.T) {
+	for level := range int16(2) {
+		bubble(t, func(t *testing.T, w *world) {
+			n := w.start(oneCoordinator...)
+			c := w.connect(n)
+			c.setTransactionVersion(level, safeDowngrade)
+			c.mustCreate("a", 1)
+			c.mustCreate("b", 1)
+			x := c.transactor()
+			x.old = true
+			x.initialize()
+			for i := range int64(2) {
+				x.work(i)
+				x.ok(x.end(i == 0))
+			}
+			x.work(2)
+			x.wantDone("0") // waits for the timeout
+			x.initialize()
+			x.work(3)
+			zombie := *x
+			x.initialize()
+			x.want(zombie.end(true), protocol.ProducerFenced)
+			x.work(4)
+			w.close(n)
+			n = w.start(oneCoordinator...)
+			*c = *w.connect(n)
+			x.ok(x.end(true))
+			x.work(5)
+			if got := w.valueVersions(n, txn.Topic); !slices.Equal(got, []int16{level}) {
+				t.Errorf("level %d: records of the versions %v", level, got)
+			}
+			c.setTransactionVersion(2, upgrade)
+			x.ok(x.end(true))
+			x.old = false
+			x.work(6)
+			x.ok(x.end(true))
+			x.wantDone("0456")
+			w.close(n)
+		})
+	}
+}
+
+// The upgrade types of UpdateFeatures.
+const upgrade, safeDowngrade = 1, 2
+
+func (c *client) setTransactionVersion(level int16, upgradeType int8) {
+	c.Helper()
+	req := kmsg.NewPtrUpdateFeaturesRequest()
+	req.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: metadata.FeatureTransactionVersion, MaxVersionLevel: level, UpgradeType: upgradeType}}
+	wantCode(c, "transaction.version", ask[*kmsg.UpdateFeaturesResponse](c, 2, req).ErrorCode, protocol.None)
+	synctest.Wait()
+}
+
+// valueVersions returns the versions of the values in partition 0 of an internal topic, without repetitions.
+func (w *world) valueVersions(n *Node, topic string) (versions []int16) {
+	log := n.storage.Log(topic, 0)
+	for batch, err := range log.Batches(0, log.EndOffset()) {
+		w.must(err)
+		for r, err := range batch.Records(record.NewCodecs()) {
+			w.must(err)
+			versions = append(versions, int16(binary.BigEndian.Uint16(r.Value)))
+		}
+	}
+	return slices.Compact(versions)
+}
+
+// An id expires after transactional.id.expiration.ms without a transaction, and a restart does not
+// bring it back. Its producer is refused until it initializes again.
+func TestTransactionalIDExpires(t *testing.T) {
+	bubble(t, func(t *testing.T, w *world) {
+		n, c, x := w.transacting("transactional.id.expiration.ms=20000", "transaction.remove.expired.transaction.cleanup.interval.ms=1000")
+		described := func() protocol.Code {
+			return x.retry(func() int16 {
+				return ask[*kmsg.DescribeTransactionsResponse](c, 0, &kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{"x"}}).TransactionStates[0].ErrorCode
+			})
+		}
+		x.work(1)
+		time.Sleep(30 * time.Second) // an open transaction keeps its id
+		x.ok(x.end(true))
+		time.Sleep(19 * time.Second)
+		x.ok(described())
+		time.Sleep(3 * time.Second)
+		x.want(described(), protocol.TransactionalIDNotFound)
+		if f := n.transactions.Figures(); f.IDs != 0 || f.Bytes != 0 {
+			t.Errorf("figures: %+v", f)
+		}
+		w.close(n)
+		n = w.start(oneCoordinator...)
+		*c = *w.connect(n)
+		x.want(described(), protocol.TransactionalIDNotFound)
+		x.want(x.produce("a", "expired"), protocol.InvalidProducerIDMapping)
+		x.want(x.end(true), protocol.InvalidProducerIDMapping)
+		expired := x.ID
+		if x.initialize(); x.ID == expired || x.Epoch != 0 {
+			t.Errorf("producer %v after the id %d", x.Producer, expired)
+		}
+		x.work(2)
+		x.ok(x.end(true))
+		x.wantDone("12")
 		w.close(n)
 	})
 }
