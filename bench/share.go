@@ -9,6 +9,10 @@ import (
 // shareNeeds lets a single Kafka create __share_group_state.
 var shareNeeds = []string{"share.coordinator.state.topic.replication.factor=1", "share.coordinator.state.topic.min.isr=1"}
 
+// warmShares takes all records of the topic "single", one a request. Kafka's JVM compiles code
+// after thousands of calls, and a cold one answers only some hundreds in a short round.
+var warmShares = []string{"share", "single", "--members", "16", "--max-records", "1", "--max-bytes", "200", "--records", "50000", "--duration", "0"}
+
 // shares are the cases of share groups. Both brokers acknowledge from the page cache.
 // Kafka's cost grows with the bytes that a request allows, so each allows only what it needs.
 func shares(with func(...string) []string) []*testCase {
@@ -32,7 +36,7 @@ func shares(with func(...string) []string) []*testCase {
 		inSeries(&testCase{
 			name: "share-speed", about: "N members accept 500 records of 100 B a request on P partitions, or one; then 1,000 records/s from a producer to a member",
 			setOttla: pageCache, setKafka: shareNeeds,
-			prepare: [][]string{fillQueue("p1", 1, 100, 4_000_000), fillQueue("p100", 100, 100, 4_000_000), fillQueue("single", 1, 1, 50_000)},
+			prepare: [][]string{fillQueue("p1", 1, 100, 4_000_000), fillQueue("p100", 100, 100, 4_000_000), fillQueue("single", 1, 1, 50_000), warmShares},
 		}, append(slices.Concat(single, bulk), latency)),
 		{
 			name: "share-memory", about: "2,000 records in flight in each of 1,000 partitions",
