@@ -64,8 +64,9 @@ func (o Origin) String() string {
 
 // layer holds the settings of one source.
 type layer struct {
-	origin  Origin
-	entries []entry
+	origin   Origin
+	entries  []entry
+	warnings []string
 }
 
 type entry struct{ name, value, where string }
@@ -84,7 +85,7 @@ func (l *layer) add(name, value, where string) {
 //  4. Check types and ranges.
 //  5. Make the snapshot and check conditions over several keys.
 func Load(s Sources) (*Broker, error) {
-	static, fail := collect(s)
+	static, warnings, fail := collect(s)
 	if fail == nil {
 		fail = provide(static, &s)
 	}
@@ -105,23 +106,23 @@ func Load(s Sources) (*Broker, error) {
 		}
 		return nil, fail
 	}
-	b.Warnings = append(v.unknown(), b.Warnings...)
+	b.Warnings = slices.Concat(warnings, v.unknown(), b.Warnings)
 	return b, nil
 }
 
 // collect reads the sources and merges them by priority.
-func collect(s Sources) (map[string]setting, *Error) {
+func collect(s Sources) (static map[string]setting, warnings []string, fail *Error) {
 	defaults, fail := fromFile(FromDefaultsFile, s.DefaultsName, s.Defaults)
 	if fail != nil {
-		return nil, fail
+		return nil, nil, fail
 	}
 	file, fail := fromFile(FromFile, s.FileName, s.File)
 	if fail != nil {
-		return nil, fail
+		return nil, nil, fail
 	}
 	set, fail := fromSet(s.Set)
 	if fail != nil {
-		return nil, fail
+		return nil, nil, fail
 	}
 	kafkaEnv, ottlaEnv := fromEnv(s.Env)
 	flags := layer{origin: FromFlag}
@@ -132,10 +133,10 @@ func collect(s Sources) (map[string]setting, *Error) {
 	if slices.ContainsFunc(layers[1:], layer.setsListeners) {
 		layers[0].entries = slices.DeleteFunc(defaults.entries, entry.isListeners)
 	}
-	static := map[string]setting{}
+	static = map[string]setting{}
 	for _, l := range layers {
 		if fail := l.over(static); fail != nil {
-			return nil, fail
+			return nil, nil, fail
 		}
 	}
 	if a, ok := static["advertised.listeners"]; ok && a.origin == FromKafkaEnv && a.value != "" {
@@ -144,9 +145,9 @@ func collect(s Sources) (map[string]setting, *Error) {
 		}
 	}
 	if fail := sameID(static); fail != nil {
-		return nil, fail
+		return nil, nil, fail
 	}
-	return static, nil
+	return static, file.warnings, nil
 }
 
 // isListeners reports whether the entry sets the addresses that the node binds
@@ -213,6 +214,9 @@ func fromFile(origin Origin, name, content string) (layer, *Error) {
 	}
 	for _, p := range all {
 		l.add(p.Name, p.Value, fmt.Sprintf("%s:%d", name, p.Line))
+		if p.Replaces > 0 {
+			l.warnings = append(l.warnings, fmt.Sprintf("%s is set twice in %s; line %d replaces line %d", p.Name, name, p.Line, p.Replaces))
+		}
 	}
 	return l, nil
 }

@@ -206,7 +206,7 @@ func TestRefusals(t *testing.T) {
 	for _, c := range []struct{ name, file, want string }{
 		{"type", "log.retention.ms=abc", "Invalid value abc for configuration log.retention.ms: Not a number of type LONG (set by server.properties:1)"},
 		{"range", "a=b\nnum.partitions=0", "Invalid value 0 for configuration num.partitions: Value must be at least 1 (set by server.properties:2)"},
-		{"duplicate", "a=1\na=2", "line 2: a is set a second time (first in line 1) (set by server.properties)"},
+		{"no name", "a=1\n=2", `line 2: a name is missing before "=2" (set by server.properties)`},
 		{"ids", "node.id=1\nbroker.id=2", "You must set `node.id` to the same value as `broker.id`. (set by server.properties:1)"},
 		{"negative id", "node.id=-1", "Invalid value -1 for configuration node.id: Value must be at least 0 (set by server.properties:1)"},
 		{"authorizer", "authorizer.class.name=com.example.StandardAuthorizer", "authorizer.class.name names a Java class that Ottla cannot run; write org.apache.kafka.metadata.authorizer.StandardAuthorizer (set by server.properties:1)"},
@@ -275,6 +275,14 @@ func TestSecretsStaySecret(t *testing.T) {
 		if s.Value != "[hidden]" {
 			t.Errorf("%s shows %s", s.Name, s.Value)
 		}
+	}
+}
+
+// Scripts append their settings to the server.properties that comes with Kafka.
+func TestAppendedKey(t *testing.T) {
+	b := mustLoad(t, "node.id=1\nnode.id=2")
+	if want := "node.id is set twice in server.properties; line 2 replaces line 1"; b.NodeID != 2 || !slices.Equal(b.Warnings, []string{want}) {
+		t.Errorf("node %d, warnings %q", b.NodeID, b.Warnings)
 	}
 }
 

@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode/utf16"
@@ -15,15 +16,16 @@ const maxFileBytes = 1 << 20
 type Property struct {
 	Name, Value string
 	Line        int // line number of the entry's first character, from 1
+	Replaces    int // line of an earlier entry with this name, 0 for none
 }
 
 // ParseProperties parses Java's properties format: lines "name=value",
 // "name:value" or "name value", comments after # or !, a backslash at the end
 // of a line to continue it, and the escapes \t \n \r \f \uXXXX. Any other
 // escaped character stands for itself. The text is UTF-8. (Java reads ISO
-// 8859-1, which is the same for ASCII.) A duplicate name is refused. Java uses
-// the last one, but a duplicate is usually a mistake. The error is an *Error
-// whose message begins with the line.
+// 8859-1, which is the same for ASCII.) Of several entries with one name only
+// the last is returned, as in Java. The error is an *Error whose message begins
+// with the line.
 //
 // The algorithm has three steps:
 //
@@ -53,13 +55,10 @@ func parseProperties(text string) ([]Property, *Error) {
 	for {
 		logical, line, ok := reader.next()
 		if !ok {
-			return all, nil
+			return slices.DeleteFunc(all, func(p Property) bool { return seen[p.Name] != p.Line }), nil
 		}
 		p, why := splitProperty(logical)
-		p.Line = line
-		if first, twice := seen[p.Name]; twice && why == "" {
-			why = fmt.Sprintf("%s is set a second time (first in line %d)", p.Name, first)
-		}
+		p.Line, p.Replaces = line, seen[p.Name]
 		if why != "" {
 			return nil, &Error{Name: p.Name, Message: fmt.Sprintf("line %d: %s", line, why)}
 		}

@@ -34,6 +34,7 @@ func TestProperties(t *testing.T) {
 		{"surrogates", `a=\ud83d\ude00`, `1 "a"="😀"`},
 		{"half a surrogate", `a=\ud83dx`, `1 "a"="` + "\ufffd" + `x"`},
 		{"two halves that do not match", `a=\ud83d\u0041`, `1 "a"="` + "\ufffd" + `A"`},
+		{"the last one counts", "ab=1\nc=2\n\\u0061b=3", `2 "c"="2" 3 "ab"="3"`},
 		{"byte order mark", "\ufeffa=1", `1 "a"="1"`},
 		{"a name of escapes", `\=\==1`, `1 "=="="1"`},
 	} {
@@ -55,8 +56,6 @@ func TestProperties(t *testing.T) {
 
 func TestPropertiesRefused(t *testing.T) {
 	for _, c := range []struct{ name, text, want string }{
-		{"twice", "a=1\nb=2\n\na=3", "line 4: a is set a second time (first in line 1)"},
-		{"twice, escaped once", "ab=1\n\\u0061b=3", "line 2: ab is set a second time (first in line 1)"},
 		{"no name", "a=1\n = 2", `line 2: a name is missing before "= 2"`},
 		{"unicode cut short", `a=\u12`, `line 1: \u is not followed by four hexadecimal digits`},
 		{"unicode in a name", `\uzzzz=1`, `line 1: \u is not followed by four hexadecimal digits`},
