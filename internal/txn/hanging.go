@@ -93,10 +93,11 @@ func (s *search) suspects() (suspects []*watched) {
 	before, now := s.open, s.options.Elapsed()
 	s.open = map[place]*watched{}
 	for p := range s.options.Replicas.All() {
-		if p.Leads(replica.NoEpoch) != nil {
+		open := p.Log().OpenTransactions()
+		if len(open) == 0 || p.Leads(replica.NoEpoch) != nil {
 			continue
 		}
-		for _, producer := range p.Log().OpenTransactions() {
+		for _, producer := range open {
 			at := place{p, producer.TxnFirstOffset}
 			w := before[at]
 			if w == nil {
