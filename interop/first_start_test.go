@@ -19,7 +19,7 @@ func TestKafkaAfterACrashOfOttlasFirstStart(t *testing.T) {
 	t.Parallel()
 	target.Jars(t)
 	if !target.Long() {
-		return // the model is in internal/broker
+		t.Skip("make test-long runs it; the model is in internal/broker")
 	}
 	root, err := target.ModuleRoot()
 	if err != nil {

@@ -80,6 +80,9 @@ func TestControllerKilled(t *testing.T) {
 	for i := 0; target.Full() && i < 20; i++ {
 		created = append(created, createAt(t.Context(), nodeClient(t, c[i%3]).SeedBrokers()[0], fmt.Sprint("many", i), 500)...)
 	}
+	if target.Full() && len(created) != 10_000 {
+		t.Fatalf("%d topics were created", len(created))
+	}
 	leader := quorumLeader(t, c)
 	node := nodeClient(t, c[(leader+1)%3]).SeedBrokers()[0]
 	ctx, stop := context.WithCancel(t.Context())
@@ -116,6 +119,26 @@ func TestControllerKilled(t *testing.T) {
 		if _, ok := topics[name]; !ok {
 			t.Fatalf("%s is lost, of %d topics: %v", name, len(created), err)
 		}
+	}
+}
+
+// TestClusterFromKafkasFiles starts three nodes with the server.properties of Kafka's, in
+// folders that kafka-storage has formatted.
+func TestClusterFromKafkasFiles(t *testing.T) {
+	if !target.Long() {
+		t.Skip("make test-long runs it")
+	}
+	c := target.StartCluster(t, 3, target.Options{KafkasFiles: true})
+	leader := quorumLeader(t, c)
+	c[leader].Kill()
+	node := nodeClient(t, c[(leader+1)%3]).SeedBrokers()[0]
+	tries := 0
+	untilTrue(t, "a topic without the first controller", func() bool {
+		tries++
+		return len(createAt(t.Context(), node, fmt.Sprint("try", tries), 1)) == 1
+	})
+	if resp, err := kmsg.NewPtrMetadataRequest().RequestWith(t.Context(), node); err != nil || *resp.ClusterID != target.KafkaClusterID {
+		t.Errorf("the cluster is not the formatted one: %+v, %v", resp, err)
 	}
 }
 

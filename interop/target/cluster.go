@@ -32,7 +32,13 @@ func StartCluster(t Scope, nodes int, opts Options) Cluster {
 			Kind: cmp.Or(opts.Kind, Ottla), JVM: opts.JVM, HTTP: opts.HTTP, Format: []string{}, controllerPort: ports[i],
 			Set: orDefault(set, "default.replication.factor=", strconv.Itoa(min(nodes, 3))),
 		}
-		if c[i], err = newBroker(t, node); err != nil {
+		if opts.KafkasFiles {
+			node.Kind = Kafka
+		}
+		if c[i], err = newBroker(t, node); err == nil && opts.KafkasFiles {
+			c[i], err = TakeOver(t, c[i])
+		}
+		if err != nil {
 			t.Fatal(err)
 		}
 		c[i].Controller = fmt.Sprint("127.0.0.1:", ports[i])

@@ -10,6 +10,9 @@ import (
 	"strings"
 )
 
+// KafkaClusterID is the id with which folders of Kafka are formatted.
+const KafkaClusterID = "T3R0bGEtaW50ZXJvcC0wMA"
+
 // smallJVM is sufficient for the small topics of the suite on a shared machine.
 var smallJVM = []string{"-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"}
 
@@ -47,7 +50,7 @@ func (b *Broker) prepareKafka(t Scope, opts Options) error {
 		return nil
 	}
 	argv := append([]string{"-Xmx128m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", jars,
-		"kafka.tools.StorageTool", "format", "-t", "T3R0bGEtaW50ZXJvcC0wMA", "-c", file}, format...)
+		"kafka.tools.StorageTool", "format", "-t", KafkaClusterID, "-c", file}, format...)
 	if out, err := exec.Command("java", argv...).CombinedOutput(); err != nil {
 		return fmt.Errorf("formatting: %w\n%s", err, out)
 	}

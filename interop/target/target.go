@@ -58,6 +58,9 @@ type Options struct {
 	// JVM are the JVM flags of Kafka; nil: those of the suite, for small topics
 	// and a fast start.
 	JVM []string
+	// KafkasFiles lets the nodes of StartCluster begin with a server.properties and a
+	// formatted folder of Kafka's.
+	KafkasFiles bool
 
 	controllerPort int // of Kafka; 0: a free one
 }
