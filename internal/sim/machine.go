@@ -82,6 +82,8 @@ func (m *machine) config() (*config.Broker, error) {
 		"listeners": strings.Join(listeners, ","), "controller.listener.names": "CONTROLLER", "controller.quorum.voters": strings.Join(voters, ","),
 		"log.dirs": dataDir, "ottla.http.listener": "none", "ottla.disk.reserve.bytes": "131072", "log.cleaner.dedupe.buffer.size": "2097152",
 		"initial.broker.registration.timeout.ms": "600000",
+		// Connections pile up behind a stalled disk. The overlay's maps hold only some hundred of them.
+		"listener.name.plaintext.max.connections": "500",
 	}
 	maps.Copy(settings, workload.Settings(min(3, len(m.brokers))))
 	maps.Copy(settings, m.plan.Settings)
