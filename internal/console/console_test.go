@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/cli"
@@ -64,6 +65,9 @@ func TestMasking(t *testing.T) {
 		`{"c\u0061rd":1,"card":2}`:                     `{"card":"***"}`,
 		`{"card":"4111"`:                               "***",
 		"\x00\x00\x00\x00\x01\x084111":                 "***",
+		`{"payload":"{\"card\":\"4111\"}","n":"x"}`:    `{"n":"x","payload":"***"}`,
+		`["{\"c\\u0061rd\":4111}","card=4111"]`:        `["***","***"]`,
+		`{"method":"card"}`:                            `{"method":"card"}`,
 		"hello":                                        "hello",
 	} {
 		m := newDecoder(nil, Options{Masked: []string{"card"}}).message(t.Context(), &kgo.Record{Value: []byte(value), Headers: []kgo.RecordHeader{{Key: "card", Value: []byte("4111")}}})
@@ -115,5 +119,25 @@ func TestRatesAndLagHistory(t *testing.T) {
 	second.follow(first)
 	if rate, lags := second.topics["t"].rate, second.groups["g"].lags; rate != 10 || !slices.Equal(lags, []lagPoint{{10, 5}, {15, 8}}) {
 		t.Errorf("rate %v, lags %v", rate, lags)
+	}
+}
+
+// A partition without a leader has no known end. Its readers have not caught up.
+func TestUnknownEndIsNoLagOfZero(t *testing.T) {
+	s := &survey{topics: map[string]*topicFigures{"t": {ends: []int64{10, -1}}}, groups: map[string]*groupFigures{}}
+	committed := kadm.FetchOffsetsResponses{}
+	for name, partitions := range map[string][]int32{"both": {0, 1}, "first": {0}, "second": {1}} {
+		offsets := map[int32]kadm.OffsetResponse{}
+		for _, p := range partitions {
+			offsets[p] = kadm.OffsetResponse{Offset: kadm.Offset{Topic: "t", Partition: p, At: 3}}
+		}
+		s.groups[name] = &groupFigures{lagOf: map[string]int64{}}
+		committed[name] = kadm.FetchOffsetsResponse{Fetched: kadm.OffsetResponses{"t": offsets}}
+	}
+	s.addLags(committed)
+	s.follow(&survey{})
+	rows := groupTable(s, func(g *groupFigures) (int64, bool) { return g.lag, true }).Rows
+	if got := fmt.Sprint(rows, s.topics["t"].lag, s.lag, s.lags, s.groups["second"].lags); got != "[[both   unknown] [first   7] [second   unknown]] -1 -1 [] []" {
+		t.Error(got)
 	}
 }

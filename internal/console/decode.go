@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -208,28 +209,54 @@ func (d *decoder) isMasked(name string) bool {
 }
 
 // mask hides the masked fields. Data whose fields cannot be found is hidden as a
-// whole, unless it is text that mentions none of them.
+// whole, unless it is text that mentions none of them. A string in JSON is such text:
+// it may hold a whole document.
 func (d *decoder) mask(data datum) datum {
 	if len(d.masked) == 0 {
 		return data
 	}
 	if tree, ok := data.tree(); ok {
-		var text strings.Builder
-		encoder := json.NewEncoder(&text)
+		var encoded strings.Builder
+		encoder := json.NewEncoder(&encoded)
 		encoder.SetEscapeHTML(false)
 		_ = encoder.Encode(rewrite("", tree, func(name string, value any) any { // a decoded tree can be encoded
-			if d.isMasked(name) {
+			text, _ := value.(string)
+			if d.isMasked(name) || !d.isMasked(text) && d.mentions(text) { // a bare name reveals nothing
 				return maskText
 			}
 			return value
 		}))
-		data.Text = strings.TrimSpace(text.String())
+		data.Text = strings.TrimSpace(encoded.String())
 		return data
 	}
-	lower := strings.ToLower(data.Text)
-	mentioned := func(name string) bool { return strings.Contains(lower, strings.ToLower(name)) }
-	if data.isJSON || data.Format == hexFormat || slices.ContainsFunc(d.masked, mentioned) {
+	if data.isJSON || data.Format == hexFormat || d.mentions(data.Text) {
 		return datum{Format: "masked", Text: maskText}
 	}
 	return data
+}
+
+// mentions reports whether a text has a masked name, as it is or with JSON's escapes.
+func (d *decoder) mentions(text string) bool {
+	lower, unescaped := strings.ToLower(text), strings.ToLower(unescape(text))
+	return slices.ContainsFunc(d.masked, func(name string) bool {
+		name = strings.ToLower(name)
+		return strings.Contains(lower, name) || strings.Contains(unescaped, name)
+	})
+}
+
+// unescape replaces each \uXXXX by its character. Nested JSON has several backslashes there.
+func unescape(text string) string {
+	var b strings.Builder
+	for {
+		before, after, found := strings.Cut(text, `\u`)
+		if !found || len(after) < 4 {
+			return b.String() + text
+		}
+		b.WriteString(strings.TrimRight(before, `\`))
+		if code, err := strconv.ParseUint(after[:4], 16, 16); err == nil {
+			b.WriteRune(rune(code))
+			after = after[4:]
+		}
+		text = after
+	}
 }

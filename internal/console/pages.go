@@ -81,7 +81,7 @@ func (v *visit) overview() {
 			{"Without a leader", count(s.offline), Path + "cluster", s.offline > 0},
 			{"On disk", cli.Size(s.bytes), Path + "topics?sort=-SIZE", false},
 			{"Groups", count(len(s.groups)), Path + "groups", false},
-			{"Records of lag", count(s.lag), Path + "groups?sort=-LAG", false},
+			{"Records of lag", lagText(s.lag), Path + "groups?sort=-LAG", false},
 		}
 		p.Plots = append(v.loadPlots(), lagPlot(s.lags))
 	})
@@ -120,7 +120,7 @@ func (v *visit) topics() {
 			if t.rate >= 0 {
 				rate = decimal(t.rate)
 			}
-			table.Rows = append(table.Rows, []string{name, count(len(t.ends)), count(t.replicas), cli.Size(t.bytes), rate, count(t.groups), count(t.lag)})
+			table.Rows = append(table.Rows, []string{name, count(len(t.ends)), count(t.replicas), cli.Size(t.bytes), rate, count(t.groups), lagText(t.lag)})
 		}
 		v.add("", nil, table)
 	})
@@ -184,7 +184,7 @@ func groupTable(s *survey, lagOf func(*groupFigures) (int64, bool)) cli.Block {
 		if lag, listed := lagOf(g); listed {
 			text := "-"
 			if len(g.lagOf) > 0 {
-				text = count(lag)
+				text = lagText(lag)
 			}
 			table.Rows = append(table.Rows, []string{name, strings.ToLower(g.kind), g.state, text})
 		}

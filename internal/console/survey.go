@@ -19,7 +19,8 @@ import (
 //
 //  1. Metadata, the sizes of the logs and the offsets of the groups are requested
 //     at the same time. The ends of the partitions follow the metadata.
-//  2. A figure that a broker refuses or cannot give is left out.
+//  2. A figure that a broker refuses or cannot give is left out. A sum of lags
+//     with such a part is unknownLag.
 //  3. Rates and the history of lags come from the user's survey before.
 type survey struct {
 	at, until                                     time.Time // it is shown again until then
@@ -45,6 +46,29 @@ type groupFigures struct {
 }
 
 type lagPoint struct{ unix, lag int64 }
+
+const unknownLag = -1
+
+func sumOfLags(a, b int64) int64 {
+	if a == unknownLag || b == unknownLag {
+		return unknownLag
+	}
+	return a + b
+}
+
+func lagBetween(committed, end int64) int64 {
+	if end < 0 {
+		return unknownLag
+	}
+	return max(0, end-committed)
+}
+
+func lagText(lag int64) string {
+	if lag == unknownLag {
+		return "unknown"
+	}
+	return count(lag)
+}
 
 const (
 	// surveyLife is how long a survey is shown again, while a user sorts and filters.
@@ -269,16 +293,15 @@ func (s *survey) addLags(committed kadm.FetchOffsetsResponses) {
 	for name, g := range s.groups {
 		committed[name].Fetched.Each(func(o kadm.OffsetResponse) {
 			if end := s.end(o.Topic, o.Partition); end != nil && o.Err == nil && o.At >= 0 {
-				g.lagOf[o.Topic] += max(0, *end-o.At)
+				g.lagOf[o.Topic] = sumOfLags(g.lagOf[o.Topic], lagBetween(o.At, *end))
 			}
 		})
 		for topic, lag := range g.lagOf {
 			t := cmp.Or(s.topics[topic], &topicFigures{})
 			t.groups++
-			t.lag += lag
-			g.lag += lag
+			t.lag, g.lag = sumOfLags(t.lag, lag), sumOfLags(g.lag, lag)
 		}
-		s.lag += g.lag
+		s.lag = sumOfLags(s.lag, g.lag)
 	}
 }
 
@@ -305,7 +328,11 @@ func (s *survey) follow(last *survey) {
 }
 
 // extend returns a copy of the last points of a history, and one new point.
+// An unknown lag adds none.
 func (s *survey) extend(history []lagPoint, lag int64, keep int) []lagPoint {
+	if lag == unknownLag {
+		return history
+	}
 	return slices.Concat(history[max(0, len(history)-keep):], []lagPoint{{s.at.Unix(), lag}})
 }
 
