@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
+	"maps"
 	"net/http"
 	"net/netip"
 	"slices"
@@ -61,14 +62,17 @@ func (n *Node) Authenticate(r *http.Request) (Identity, error) {
 // successful login. The error is for the log.
 func (n *Node) Login(ctx context.Context, peer netip.Addr, user, secret string) (Identity, error) {
 	if user != "" {
-		// One password at a time, also against the cache. Otherwise concurrent guesses
-		// would all pass the limit.
-		n.logins.checking.Lock()
-		defer n.logins.checking.Unlock()
+		// One password of an origin at a time, also against the cache. Otherwise
+		// concurrent guesses would all pass the limit.
+		defer n.logins.takeTurn(Origin(peer))()
 	}
 	key := loginKey{n.Stamp(user), user, string(scram256.mac([]byte(n.logins.salt), secret))}
 	if who, err := n.logins.find(n.env.Now(), peer, key); err != nil || who.Principal != "" {
 		return who, err
+	}
+	if user != "" {
+		n.logins.deriving.Lock()
+		defer n.logins.deriving.Unlock()
 	}
 	who, err := n.login(ctx, n.users.Load(), user, secret)
 	n.logins.add(peer, key, who)
@@ -102,17 +106,49 @@ func Origin(peer netip.Addr) netip.Addr {
 	return peer
 }
 
-// recentLogins has the results of the current minute. HTTP clients log in with
-// each request, and a password costs milliseconds.
+// recentLogins has the accepted credentials, and the failures of the current minute.
+// HTTP clients log in with each request, and a password costs milliseconds.
 type recentLogins struct {
-	salt     string
-	checking xsync.Mutex
+	salt string
+	// deriving is held while a password is hashed, so guesses take one processor at most.
+	deriving xsync.Mutex
 
 	mu       sync.Mutex
+	turns    map[netip.Addr]*turn // by origin
 	since    time.Time
 	accepted map[loginKey]Identity
 	failures map[netip.Addr]int
 	byOrigin map[netip.Addr]int // failures
+}
+
+// turn is the lock of an origin. It exists while requests hold it or wait for it.
+type turn struct {
+	xsync.Mutex
+	requests int
+}
+
+// takeTurn waits for the earlier logins of an origin.
+func (r *recentLogins) takeTurn(origin netip.Addr) (end func()) {
+	r.mu.Lock()
+	if r.turns == nil {
+		r.turns = map[netip.Addr]*turn{}
+	}
+	t := r.turns[origin]
+	if t == nil {
+		t = new(turn)
+		r.turns[origin] = t
+	}
+	t.requests++
+	r.mu.Unlock()
+	t.Lock()
+	return func() {
+		t.Unlock()
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		if t.requests--; t.requests == 0 {
+			delete(r.turns, origin)
+		}
+	}
 }
 
 // loginKey includes the user's Stamp, so that a changed password counts at once.
@@ -120,9 +156,9 @@ type loginKey struct{ stamp, user, digest string }
 
 // The limits of one minute.
 const (
-	maxFailures       = 10   // of one address
-	maxOriginFailures = 1000 // of one IPv6 network
-	maxRemembered     = 10_000
+	maxFailures       = 10     // of one address
+	maxOriginFailures = 1000   // of one IPv6 network
+	maxRemembered     = 10_000 // addresses; also accepted credentials
 )
 
 // find returns the zero Identity and no error if the credentials must be checked.
@@ -130,10 +166,12 @@ const (
 func (r *recentLogins) find(now time.Time, peer netip.Addr, key loginKey) (Identity, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.accepted == nil || now.Sub(r.since).Abs() >= time.Minute || len(r.accepted)+len(r.failures) >= maxRemembered {
-		r.since, r.accepted, r.failures, r.byOrigin = now, map[loginKey]Identity{}, map[netip.Addr]int{}, map[netip.Addr]int{}
+	if r.failures == nil || now.Sub(r.since).Abs() >= time.Minute {
+		r.since, r.failures, r.byOrigin = now, map[netip.Addr]int{}, map[netip.Addr]int{}
+		// The key of a token may have been withdrawn. A password has its stamp.
+		maps.DeleteFunc(r.accepted, func(key loginKey, _ Identity) bool { return key.user == "" })
 	}
-	if r.failures[peer] >= maxFailures || r.byOrigin[Origin(peer)] >= maxOriginFailures {
+	if r.failures[r.countedAs(peer)] >= maxFailures || r.byOrigin[Origin(peer)] >= maxOriginFailures {
 		return Identity{}, ErrTooManyLogins
 	}
 	if who := r.accepted[key]; who.Expires.IsZero() || now.Before(who.Expires) {
@@ -146,9 +184,23 @@ func (r *recentLogins) add(peer netip.Addr, key loginKey, who Identity) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if who.Principal == "" {
+		peer = r.countedAs(peer)
 		r.failures[peer]++
 		r.byOrigin[Origin(peer)]++
-	} else {
-		r.accepted[key] = who
+		return
 	}
+	if r.accepted == nil || len(r.accepted) >= maxRemembered {
+		r.accepted = map[loginKey]Identity{}
+	}
+	r.accepted[key] = who
+}
+
+// countedAs returns the address under which the failures of a peer count. When
+// there is no room for more addresses, it is the peer's /16 network. So the table
+// has a bound, and no failure is forgotten.
+func (r *recentLogins) countedAs(peer netip.Addr) netip.Addr {
+	if len(r.failures) < maxRemembered || r.failures[peer] > 0 {
+		return peer
+	}
+	return netip.PrefixFrom(peer.Unmap(), 16).Masked().Addr()
 }
