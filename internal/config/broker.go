@@ -218,8 +218,9 @@ type Own struct {
 	HTTPServices  []string      // ottla.http.services
 	HTTPInsecure  bool          // ottla.http.insecure
 
-	ConsoleReadOnly bool     // ottla.console.read.only
-	ConsoleMasked   []string // ottla.console.masked.fields
+	RegistryReadOnly bool     // ottla.registry.read.only
+	ConsoleReadOnly  bool     // ottla.console.read.only
+	ConsoleMasked    []string // ottla.console.masked.fields
 	// MetricsPartitionsMax is ottla.metrics.partitions.max.
 	MetricsPartitionsMax int32
 }

@@ -109,9 +109,19 @@ func reads[R any](want freshness, answer func(*call, *state) (R, error)) func(*c
 // written. It changes nothing itself and may be called again.
 type decision func(*call, *state) ([]entry, any, error)
 
-// writes serves an endpoint that changes the state.
+// writes serves an endpoint that changes the state. With the parameter dryRun it
+// only decides.
 func writes(decide decision) func(*call) (any, error) {
 	return func(c *call) (reply any, err error) {
+		switch {
+		case c.options.ReadOnly:
+			return nil, forbidden.errorf("This registry is read-only.")
+		case c.flag("dryRun"):
+			return reads(current, func(c *call, s *state) (any, error) {
+				_, reply, err := decide(c, s)
+				return reply, err
+			})(c)
+		}
 		err = c.store.write(c.ctx, func(s *state) (entries []entry, err error) {
 			if err = c.resolve(s); err == nil {
 				entries, reply, err = decide(c, s)

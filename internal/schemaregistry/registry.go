@@ -56,6 +56,8 @@ type Options struct {
 	// SplitSubject. A subject without a name stands for a whole context or the
 	// whole registry. Nil allows everything.
 	Authorize func(r *http.Request, access Access, subject string) bool
+	// ReadOnly refuses all changes, whatever the mode and the caller's rights.
+	ReadOnly bool
 	// ClusterID and Version are reported under /v1/metadata.
 	ClusterID, Version string
 	// Now is the wall clock.

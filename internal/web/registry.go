@@ -20,7 +20,7 @@ import (
 
 // newRegistry gives a broker its schema registry. A broker without an HTTP
 // listener has one too, for the validation of records.
-func newRegistry(node *broker.Node, env broker.Env) *schemaregistry.Registry {
+func newRegistry(node *broker.Node, env broker.Env, readOnly bool) *schemaregistry.Registry {
 	registry := schemaregistry.New(schemaregistry.Options{
 		Client: func() []kgo.Opt {
 			return []kgo.Opt{kgo.SeedBrokers(node.Seed()), kgo.Dialer(node.DialAs(acl.Internal, netip.IPv6Loopback()))}
@@ -29,6 +29,7 @@ func newRegistry(node *broker.Node, env broker.Env) *schemaregistry.Registry {
 			caller, ok := r.Context().Value(callerKey{}).(acl.Caller)
 			return ok && allowsSubject(node.Security().Authorizer, caller, access, subject)
 		},
+		ReadOnly:          readOnly,
 		ReplicationFactor: node.SchemasReplicationFactor,
 		ClusterID:         node.ClusterID(), Version: env.Version, Now: env.Now, Log: env.Log,
 	})

@@ -63,3 +63,37 @@ func TestRegistryFollowsACLs(t *testing.T) {
 		}
 	}
 }
+
+// A read-only registry still answers a serializer that registers a known schema.
+func TestReadOnlyRegistry(t *testing.T) {
+	node := ottlatest.Start(t, ottlatest.With(map[string]string{"ottla.http.listener": "127.0.0.1:0", "ottla.registry.read.only": "true"}))
+	client, err := kgo.NewClient(kgo.SeedBrokers(node.Addr()), kgo.DefaultProduceTopic("_schemas"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	if _, err := kadm.NewClient(client).CreateTopic(t.Context(), 1, 1, map[string]*string{"cleanup.policy": new("compact")}, "_schemas"); err != nil {
+		t.Fatal(err)
+	}
+	known := kgo.KeyStringRecord(`{"keytype":"SCHEMA","subject":"s","version":1,"magic":1}`, `{"subject":"s","version":1,"id":1,"schema":"\"int\""}`)
+	if err := client.ProduceSync(t.Context(), known).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		method, path string
+		want         int
+	}{
+		{"POST", "/subjects/s/versions", 200}, {"POST", "/subjects/new/versions", 403}, {"DELETE", "/subjects/s", 403},
+		{"PUT", "/config", 403}, {"PUT", "/mode", 403}, {"GET", "/subjects/s/versions/1", 200},
+	} {
+		request, _ := http.NewRequest(c.method, "http://"+node.HTTPAddr()+c.path, strings.NewReader(`{"schema":"\"int\""}`))
+		response, err := http.DefaultClient.Do(request)
+		if err != nil {
+			t.Fatal(err)
+		}
+		response.Body.Close()
+		if response.StatusCode != c.want {
+			t.Errorf("%+v: %s", c, response.Status)
+		}
+	}
+}

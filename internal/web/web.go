@@ -47,7 +47,7 @@ func Start(ctx context.Context, cfg *config.Broker, env broker.Env) (Node, error
 	}
 	n := Node{Node: node, Root: http.NotFoundHandler()}
 	if cfg.BrokerRole {
-		if registry := newRegistry(node, env); Serves(cfg, Registry) {
+		if registry := newRegistry(node, env, cfg.Ottla.RegistryReadOnly); Serves(cfg, Registry) {
 			n.Root, n.registry = registryFront(node, registry), registry
 		}
 	}
