@@ -130,7 +130,7 @@ func (n *Node) writeAudit(ctx context.Context) {
 	defer client.Close()
 	minute := time.NewTicker(time.Minute)
 	defer minute.Stop()
-	n.createAuditTopic(ctx)
+	n.awaitAuditTopic(ctx)
 	for ctx.Err() == nil {
 		select {
 		case e := <-n.audit.events:
@@ -161,12 +161,26 @@ func (n *Node) produceAudit(client *kgo.Client, e auditEvent) {
 	})
 }
 
-// createAuditTopic creates the topic with the cluster's defaults. If that fails, the
-// next minute tries again.
-func (n *Node) createAuditTopic(ctx context.Context) {
-	if name := n.static.Security.AuditTopic; n.controller.Image().TopicByName(name) == nil {
+// awaitAuditTopic returns when the topic exists or ctx ends. A new cluster cannot
+// create it before enough brokers are unfenced. The events wait in their queue.
+func (n *Node) awaitAuditTopic(ctx context.Context) {
+	for pause := 100 * time.Millisecond; !n.createAuditTopic(ctx); pause = min(2*pause, 10*time.Second) {
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// createAuditTopic creates a missing topic with the cluster's defaults. It reports
+// whether the node knows the topic.
+func (n *Node) createAuditTopic(ctx context.Context) bool {
+	name := n.static.Security.AuditTopic
+	if n.controller.Image().TopicByName(name) == nil {
 		req := kmsg.NewPtrCreateTopicsRequest()
 		req.Version, req.Topics = 7, []kmsg.CreateTopicsRequestTopic{{Topic: name, NumPartitions: -1, ReplicationFactor: -1}}
 		n.handler.CreateTopics(ctx, req)
 	}
+	return n.controller.Image().TopicByName(name) != nil
 }

@@ -28,12 +28,8 @@ type guarded struct {
 
 func withAuthorizer(t *testing.T, test func(t *testing.T, g *guarded), set ...string) {
 	bubble(t, func(t *testing.T, w *world) {
-		g := &guarded{world: w, node: w.start(append([]string{
-			"authorizer.class.name=StandardAuthorizer", "super.users=User:admin", "delegation.token.secret.key=hush",
-			"listeners=PLAINTEXT://127.0.0.1:9092,CONTROLLER://127.0.0.1:9093", "ottla.disk.reserve.bytes=0",
-			"offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1", "share.coordinator.state.topic.num.partitions=1",
-		}, set...)...)}
-		g.admin = g.as("User:admin", "PLAINTEXT")
+		g := &guarded{world: w}
+		g.startNode(set...)
 		g.admin.mustCreate("topic", 1)
 		g.id = g.node.controller.Image().TopicByName("topic").ID
 		for kind := range int8(2) {
@@ -43,6 +39,15 @@ func withAuthorizer(t *testing.T, test func(t *testing.T, g *guarded), set ...st
 		synctest.Wait()
 		test(t, g)
 	})
+}
+
+func (g *guarded) startNode(set ...string) {
+	g.node = g.start(append([]string{
+		"authorizer.class.name=StandardAuthorizer", "super.users=User:admin", "delegation.token.secret.key=hush",
+		"listeners=PLAINTEXT://127.0.0.1:9092,CONTROLLER://127.0.0.1:9093", "ottla.disk.reserve.bytes=0",
+		"offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1", "share.coordinator.state.topic.num.partitions=1",
+	}, set...)...)
+	g.admin = g.as("User:admin", "PLAINTEXT")
 }
 
 func (g *guarded) as(principal, listener string) *client {
@@ -312,4 +317,23 @@ func TestAudit(t *testing.T) {
 			t.Errorf("the log:\n%s", log)
 		}
 	}, "ottla.audit.topic=audit", "compression.type=uncompressed")
+}
+
+// A new cluster cannot create the audit topic before its brokers are there. The node
+// tries again soon, and keeps the events meanwhile.
+func TestAuditBeginsWithTheCluster(t *testing.T) {
+	withSecurity(t, func(t *testing.T, s *secured) {
+		s.start(1)
+		s.login(1, "alice").create("early", 1)
+		s.own[2] = []string{"process.roles=broker", "listeners=SSL://:9094,SASL_SSL://:9095", "ottla.audit.topic="}
+		s.start(2)
+		time.Sleep(15 * time.Second)
+		topic := s.image().TopicByName("audit")
+		if topic == nil {
+			t.Fatal("there is no audit topic")
+		}
+		if values, _ := s.login(topic.Partition(0).Leader, "admin").fetch("audit", 0); !strings.Contains(fmt.Sprint(values), `"resource":"early"`) {
+			t.Errorf("the topic has %q", values)
+		}
+	}, "ottla.audit.topic=audit", "default.replication.factor=2", "inter.broker.listener.name=SSL", "compression.type=uncompressed")
 }
