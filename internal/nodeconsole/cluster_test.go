@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"net/url"
 	"strings"
 	"testing"
 
@@ -90,6 +91,7 @@ func TestSecuredCluster(t *testing.T) {
 		return err
 	}
 	b.expect("POST login secret="+token, 200, "User:ann")
+	b.expectProtection(url.Values{"secret": {token}})
 	for _, topic := range []string{"far", "near"} {
 		b.until(func() error { return register(topic) })
 		b.await("POST do/produce schema=latest&value=7&name="+topic, 200)

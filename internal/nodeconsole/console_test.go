@@ -184,7 +184,7 @@ func TestConsoleStory(t *testing.T) {
 	b.expect("GET topics", 200, "again 1 1", "!orders")
 }
 
-func TestShareGroupsHaveALag(t *testing.T) {
+func TestShareGroupPages(t *testing.T) {
 	t.Parallel()
 	b := openConsole(t, nil)
 	b.expect("POST do/create-topic name=jobs", 200)
@@ -201,6 +201,7 @@ func TestShareGroupsHaveALag(t *testing.T) {
 	})
 	b.await("GET groups", 200, "workers share Empty 1")
 	b.await("GET topic?name=__consumer_offsets", 200, `"Type":"ShareGroupMetadataKey"`)
+	b.expectInFlight(client)
 }
 
 func (b *browser) awaitEvent(events *bufio.Scanner, text string) {
@@ -235,8 +236,19 @@ func TestHostileTextOnEveryPage(t *testing.T) {
 	t.Parallel()
 	const hostile = `-"'></pre><evil onload=x>` + "\x1b\u202e"
 	name := url.QueryEscape(hostile)
-	b := openConsole(t, nil)
+	b := openConsole(t, map[string]string{"broker.rack": hostile})
+	harmless := func(what, page string) {
+		if strings.Contains(page, "<evil") || !utf8.ValidString(page) || len(page) > 1<<20 {
+			t.Errorf("%s has markup, invalid UTF-8 or too many bytes (%d)", what, len(page))
+		}
+	}
 	b.expect("POST do/create-topic name=t&config=max.message.bytes=20000000", 200)
+	// No config of a topic takes free text. The refusal and its form repeat it.
+	for _, setting := range []string{name + "=1", "cleanup.policy=" + name, "confluent.value.subject.name.strategy=" + name} {
+		harmless(setting, b.expect("POST do/alter-topic name=t&confirm=t&set="+setting, 422, "<evil onload=x>"))
+		harmless(setting, b.expect("POST do/create-topic name=u&config="+setting, 422, "<evil onload=x>"))
+	}
+	harmless("a broker's config", b.expect("GET broker?name=1&q=broker.rack", 200, `<evil onload=x>\x1b\u202e`))
 	b.expect("POST do/reset-offsets topic=t&goal=to-earliest&name="+name+"&confirm="+name, 200)
 	b.expect(`POST do/create-schema name=<evil>&type=json&schema={"title":"</pre><evil>"}`, 200)
 	client := b.client(kgo.ClientID(hostile), kgo.TransactionalID(hostile), kgo.DefaultProduceTopic("t"), kgo.ProducerBatchMaxBytes(20e6))
@@ -256,9 +268,7 @@ func TestHostileTextOnEveryPage(t *testing.T) {
 		}
 		seen[path] = true
 		page := b.expect("GET "+path, 200, "!\x1b", "!\u202e", "!--help")
-		if strings.Contains(page, "<evil") || !utf8.ValidString(page) || len(page) > 1<<20 {
-			t.Errorf("%s has markup, invalid UTF-8 or too many bytes (%d)", path, len(page))
-		}
+		harmless(path, page)
 		for _, link := range links.FindAllStringSubmatch(page, -1) {
 			queue = append(queue, html.UnescapeString(link[1]))
 		}
@@ -282,6 +292,7 @@ func TestConsoleFollowsACLs(t *testing.T) {
 	b.expect("POST do/create-topic name=t", 401)
 	b.expect("POST login user=root&secret=wrong", 401)
 	b.expect("POST login user=root&secret=p", 200, "User:root")
+	b.expectProtection(url.Values{"user": {"root"}, "secret": {"p"}})
 	for _, topic := range []string{"orders", "salaries"} {
 		b.expect("POST do/create-topic name="+topic, 200)
 		b.expect("POST do/produce value=content&name="+topic, 200)

@@ -1,9 +1,9 @@
-// Usage: browse.js CHROMIUM URL FORM. FORM is short or long.
+// Usage: browse.js CHROMIUM URL FORM [USER PASSWORD]. FORM is short or long.
 // With OTTLA_SCREENSHOTS set to a folder, it saves a picture of each page there.
 const assert = require('node:assert');
 const { chromium } = require('playwright-core');
 
-const [executablePath, base, form] = process.argv.slice(2);
+const [executablePath, base, form, user, password] = process.argv.slice(2);
 const pages = [
   '', 'topics', 'topic?name=orders', 'topic/partitions?name=orders', 'topic/config?name=orders', 'topic/clients?name=orders',
   'groups', 'group?name=billing', 'schemas', 'subject?name=orders-value', 'transactions', 'transaction?name=checkout',
@@ -21,6 +21,33 @@ async function act(page, path, action, values) {
 }
 
 const see = (page, text) => page.getByText(text).first().waitFor();
+
+// logIn fails once, and then arrives at the page that was asked for.
+async function logIn(page) {
+  await page.goto(base + 'topics');
+  for (const [secret, answer] of [['wrong', 'is not valid'], [password, `User:${user}`]]) {
+    await page.getByLabel('User').fill(user);
+    await page.getByLabel('Password').fill(secret);
+    await page.getByRole('button', { name: 'Log in' }).click();
+    await see(page, answer);
+  }
+  assert.equal(page.url(), base + 'topics');
+}
+
+// withoutScripts reads, searches and acts with JavaScript off.
+async function withoutScripts(page) {
+  await page.goto(base);
+  await see(page, 'Brokers');
+  assert.equal(await page.locator('canvas').count(), 0, 'a script has run');
+  await page.getByRole('link', { name: 'Topics', exact: true }).click();
+  await page.getByRole('link', { name: 'orders' }).click();
+  await page.fill('[name=where]', 'record.value.amount == 70');
+  await page.press('[name=where]', 'Enter');
+  await see(page, '1 shown');
+  await see(page, 'customer-7');
+  await act(page, 'topics', 'create-topic', { name: 'plain' });
+  await see(page, 'Done');
+}
 
 async function flows(page, other) {
   await page.goto(base + 'topics');
@@ -71,7 +98,14 @@ async function look(page, width, colorScheme) {
 (async () => {
   const browser = await chromium.launch({ executablePath, args: ['--disable-gpu', '--disable-quic'] });
   try {
+    const plain = await browser.newContext({ javaScriptEnabled: false });
+    plain.setDefaultTimeout(120_000);
+    const first = await plain.newPage();
+    if (user) await logIn(first);
+    await withoutScripts(first);
     const context = await browser.newContext();
+    await context.addCookies(await plain.cookies());
+    await plain.close();
     context.setDefaultTimeout(120_000);
     const errors = [];
     context.on('console', (message) => message.type() === 'error' && errors.push(message.text()));
@@ -79,6 +113,7 @@ async function look(page, width, colorScheme) {
     const page = await context.newPage();
     await flows(page, await context.newPage());
     for (const [width, colorScheme] of looks) await look(page, width, colorScheme);
+    assert.equal(await page.evaluate(() => document.cookie), '', 'a script can read the session');
     // Leaving a page cancels its reload, if one is on its way.
     assert.deepEqual(errors.filter((error) => !/Failed to fetch|AbortError/.test(error)), []);
   } finally {

@@ -31,12 +31,19 @@ func TestDeadMethodsAreRemoved(t *testing.T) {
 }
 
 func TestBrowser(t *testing.T) {
-	node := target.Start(t, target.Options{Kind: target.Ottla, HTTP: true, Set: []string{"num.partitions=3"}})
+	port, err := target.FreePort()
+	if err != nil {
+		t.Fatal(err)
+	}
+	// A listener that authenticates makes the console ask for a login.
+	node := target.Start(t, target.Options{Kind: target.Ottla, HTTP: true, Listeners: []string{fmt.Sprint("SASL_PLAINTEXT://127.0.0.1:", port)}, Set: []string{
+		"num.partitions=3", "sasl.enabled.mechanisms=SCRAM-SHA-256", "ottla.bootstrap.scram=SCRAM-SHA-256=[name=ann,password=secret]",
+	}})
 	form := "short"
 	if target.Long() {
 		form = "long"
 	}
-	browse(t, node, node.HTTP+"/console/", form)
+	browse(t, node, node.HTTP+"/console/", form, "ann", "secret")
 }
 
 // TestConsoleOfKafka does the same with `ottla console` beside Apache Kafka.
@@ -66,7 +73,7 @@ func TestConsoleOfKafka(t *testing.T) {
 
 // browse leaves a transaction open. browse.js clicks through the main flows, which
 // abort it, and opens every page.
-func browse(t *testing.T, node *target.Broker, url, form string) {
+func browse(t *testing.T, node *target.Broker, url string, args ...string) {
 	check := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -85,7 +92,7 @@ func browse(t *testing.T, node *target.Broker, url, form string) {
 	}
 	check(client.ProduceSync(t.Context(), orders...).FirstErr())
 
-	browse := exec.CommandContext(t.Context(), target.Program(t, "node"), "browse.js", chromium, url, form)
+	browse := exec.CommandContext(t.Context(), target.Program(t, "node"), append([]string{"browse.js", chromium, url}, args...)...)
 	browse.Env = append(os.Environ(), "NODE_PATH="+modules)
 	if out, err := browse.CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
