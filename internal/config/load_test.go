@@ -320,6 +320,31 @@ func TestHarmlessGuards(t *testing.T) {
 		"security.inter.broker.protocol=PLAINTEXT\nconfig.providers=env\nlog.dirs=/a$b\ncontroller.quorum.bootstrap.servers=localhost:9093")
 }
 
+// Kafka's own callback handlers are accepted under each form of their key. Any other
+// class is refused with what to write instead.
+func TestCallbackHandlers(t *testing.T) {
+	const kafka = "org.apache.kafka.common.security."
+	for _, c := range []struct{ side, class, instead string }{
+		{"server", "plain.internals.PlainServerCallbackHandler", "use SCRAM users"},
+		{"server", "scram.internals.ScramServerCallbackHandler", "use SCRAM users"},
+		{"server", "oauthbearer.OAuthBearerValidatorCallbackHandler", "sasl.oauthbearer.jwks.endpoint.url"},
+		{"login", "oauthbearer.OAuthBearerLoginCallbackHandler", "use sasl.oauthbearer.token.endpoint.url"},
+		{"login", "oauthbearer.secured.OAuthBearerLoginCallbackHandler", "use sasl.oauthbearer.token.endpoint.url"},
+		{"client", "authenticator.SaslClientCallbackHandler", "use sasl.jaas.config"},
+	} {
+		for _, prefix := range []string{"", "listener.name.a.", "listener.name.a.oauthbearer."} {
+			key := prefix + "sasl." + c.side + ".callback.handler.class"
+			mustLoad(t, key+"="+kafka+c.class)
+			for _, class := range []string{"com.example." + c.class, kafka + "oauthbearer.internals.unsecured.OAuthBearerUnsecuredValidatorCallbackHandler"} {
+				_, err := Load(Sources{Flags: map[string]string{key: class}})
+				if err == nil || !strings.HasPrefix(err.Error(), key+" names a Java class") || !strings.Contains(err.Error(), c.instead) {
+					t.Errorf("%s=%s: %v", key, class, err)
+				}
+			}
+		}
+	}
+}
+
 func TestOwnKeys(t *testing.T) {
 	b := mustLoad(t, "ottla.durability=page-cache\nottla.flush.method=syncfs\nottla.open.files.max=7\nottla.disk.reserve.bytes=4096\nottla.memory.max=99999999999\n"+
 		"ottla.http.listener=:8080\nottla.http.hosts=a, b.example\nottla.log.level=WARN\nbroker.rack=r1\nmetadata.log.dir=/m\ncordoned.log.dirs=*\n"+

@@ -277,3 +277,41 @@ func TestBannerOfASecuredListener(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+// Each --add-scram makes a user who can log in at once.
+func TestAddScram(t *testing.T) {
+	node := startCommand(t, "serve", "--data", t.TempDir(), "--listen", "SASL_PLAINTEXT://127.0.0.1:0",
+		"--set", "sasl.enabled.mechanisms=SCRAM-SHA-256,SCRAM-SHA-512", "--set", "inter.broker.listener.name=SASL_PLAINTEXT",
+		"--set", "sasl.mechanism.inter.broker.protocol=SCRAM-SHA-256",
+		"--add-scram", `SCRAM-SHA-256=[name=ann,password="hush,a"]`, "--add-scram", "SCRAM-SHA-512=[name=bob,password=hush-b]")
+	for _, c := range []struct {
+		mechanism, user, password string
+		want                      int
+	}{{"SCRAM-SHA-256", "ann", "hush,a", cli.ExitOK}, {"SCRAM-SHA-512", "bob", "hush-b", cli.ExitOK}, {"SCRAM-SHA-256", "ann", "hush-b", cli.ExitFailed}} {
+		code, out, errs := call(t, cli.Streams{}, "user", "list", "-b", node.Bootstrap, "--timeout", "1m", "-X", "security.protocol=SASL_PLAINTEXT",
+			"-X", "sasl.mechanism="+c.mechanism, "-X", "sasl.username="+c.user, "-X", "sasl.password="+c.password)
+		if code != c.want || code == cli.ExitOK && !strings.Contains(out, c.user) {
+			t.Errorf("%+v: exit %d, %q, %q", c, code, out, errs)
+		}
+	}
+	if _, log := node.stop(); strings.Contains(log, "hush") {
+		t.Errorf("the log has a password:\n%s", log)
+	}
+}
+
+// The console has no login, so other machines must not reach it by mistake.
+func TestConsoleStaysOnLoopback(t *testing.T) {
+	node := startServe(t, "--data", t.TempDir())
+	for args, want := range map[string]int{
+		"--listen :0": cli.ExitUsage, "--listen 0.0.0.0:0": cli.ExitUsage, "--listen [::]:0": cli.ExitUsage, "--listen example.invalid:0": cli.ExitUsage,
+		"--listen 127.0.0.1:0": cli.ExitOK, "--listen :0 --insecure": cli.ExitOK,
+	} {
+		ctx, cancel := context.WithCancel(t.Context())
+		var errs bytes.Buffer
+		code := New(cli.Streams{Out: started(cancel), Err: &errs, ReadFile: os.ReadFile}).Execute(ctx, strings.Fields("console --timeout 1m -b "+node.Bootstrap+" "+args))
+		if served := ctx.Err() != nil; served != (want == cli.ExitOK) || !served && (code != want || !strings.Contains(errs.String(), "--insecure")) {
+			t.Errorf("%s: exit %d, served %t, %q", args, code, served, errs.String())
+		}
+		cancel()
+	}
+}
