@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"net/http/cookiejar"
 	"net/http/httptest"
+	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -58,7 +60,8 @@ func startSecured(t *testing.T) *securedNode {
 		"ssl.truststore.location=" + s.file(t, "trust.pem", s.ca.TrustStore(), string(javaCertificate)), `ssl.principal.mapping.rules=RULE:.*DC=com/alice/,RULE:CN=(.*)/$1/`,
 		"sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER", "sasl.oauthbearer.jwks.endpoint.url=" + provider.URL,
 		"listener.name.sasl_ssl.plain." + jaasOf + "plain.PlainLoginModule required user_alice=hush-alice;",
-		"ottla.bootstrap.scram=SCRAM-SHA-256=[name=alice,password=hush-alice],SCRAM-SHA-512=[name=alice,password=hush-alice]",
+		"ottla.bootstrap.scram=SCRAM-SHA-256=[name=alice,password=hush-alice],SCRAM-SHA-512=[name=alice,password=hush-alice],SCRAM-SHA-256=[name=auditor,password=hush-auditor]",
+		"ottla.audit.topic=audit",
 		"delegation.token.secret.key=hush", "group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1",
 	}, guarded...)})
 	withAdmin(t, s.Addr, func(ctx context.Context, admin *kadm.Client) error {
@@ -132,18 +135,44 @@ func TestClientsLogIn(t *testing.T) {
 	}
 }
 
-// showsNoSecret searches the log, the metrics and the profiles of the process.
+// showsNoSecret searches the log, the metrics, the profiles, the console and the audit topic.
 func (s *securedNode) showsNoSecret(t *testing.T) {
-	shown := s.Log()
-	for _, path := range []string{"/metrics", "/debug/pprof/cmdline", "/debug/pprof/heap?debug=1", "/debug/pprof/goroutine?debug=2"} {
-		resp, err := http.Get(s.HTTP + path)
+	withAdmin(t, s.Addr, func(ctx context.Context, admin *kadm.Client) error {
+		_, err := admin.CreateACLs(ctx, kadm.NewACLs().Topics("*").Groups("*").Clusters().
+			ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpAll).Allow("User:auditor").AllowHosts())
+		return err
+	})
+	jar, _ := cookiejar.New(nil)
+	browser := &http.Client{Jar: jar}
+	read := func(resp *http.Response, err error) string {
 		if err != nil {
 			t.Fatal(err)
 		}
+		defer resp.Body.Close()
 		body, _ := io.ReadAll(resp.Body)
-		resp.Body.Close()
-		shown += string(body)
+		return string(body)
 	}
+	var shown, audit string
+	for _, password := range []string{"hush-wrong", "hush-auditor"} {
+		shown += read(browser.PostForm(s.HTTP+"/console/login", url.Values{"user": {"auditor"}, "secret": {password}}))
+	}
+	// The auditor's own decisions come after those of the clients.
+	for ctx := callContext(t); ctx.Err() == nil && !strings.Contains(audit, `"principal":"User:auditor"`); <-time.After(20 * time.Millisecond) {
+		audit = read(browser.Get(s.HTTP + "/console/download?name=audit&offset=beginning"))
+	}
+	mustMatch(t, audit, `(?s)"principal":"User:alice".*"principal":"User:auditor"`)
+	for _, path := range []string{
+		"/metrics", "/debug/pprof/cmdline", "/debug/pprof/heap?debug=1", "/debug/pprof/goroutine?debug=2",
+		"/console/cluster", "/console/groups", "/console/access", "/console/node", "/console/topic?name=audit",
+	} {
+		shown += read(browser.Get(s.HTTP + path))
+	}
+	for from, page := 0, ">Next<"; strings.Contains(page, ">Next<"); from += 100 {
+		page = read(browser.Get(fmt.Sprint(s.HTTP, "/console/broker?name=1&from=", from)))
+		shown += page
+	}
+	shown += audit + s.Log()
+	mustMatch(t, shown, `(?s)SCRAM-SHA-512.*Connections.*<td[^>]*>delegation\.token\.secret\.key.*<td[^>]*>ottla\.bootstrap\.scram`)
 	mustMatch(t, shown, `(?s)ottla_certificate_expiry.*heap profile.*goroutine \d+`)
 	if found := regexp.MustCompile(`.*(\bhush\b|PRIVATE KEY|eyJhbGci).*`).FindString(shown); found != "" {
 		t.Errorf("a secret is shown: %s", found)

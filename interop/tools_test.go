@@ -96,6 +96,11 @@ func toolRuns(deletion string) []toolRun {
 			want: []string{`retention\.ms=100000 sensitive=false synonyms=\{DYNAMIC_TOPIC_CONFIG:retention\.ms=100000\}`}},
 		{class: configCommand, args: []string{"--entity-type", "brokers", "--entity-name", "1", "--describe", "--all"}, long: true,
 			want: []string{`num\.partitions=1 sensitive=false synonyms=\{DEFAULT_CONFIG:num\.partitions=1\}`}},
+		{class: configCommand, args: []string{"--user", "ann", "--client-defaults", "--alter", "--add-config", "producer_byte_rate=1024,request_percentage=12.5"},
+			long: true, want: []string{`Completed updating config for user ann\.`}},
+		{class: configCommand, args: []string{"--user", "ann", "--client-defaults", "--alter", "--delete-config", "producer_byte_rate"}, long: true},
+		{class: configCommand, args: []string{"--entity-type", "users", "--entity-type", "clients", "--describe"}, long: true,
+			want: []string{`(?m)^Quota configs for user-principal 'ann', the default client-id are request_percentage=12\.5$`}},
 		{class: "org.apache.kafka.tools.DeleteRecordsCommand", args: []string{"--offset-json-file", deletion},
 			want: []string{`partition: tools-1\s+low_watermark: 1`}},
 		{class: "org.apache.kafka.tools.BrokerApiVersionsCommand", want: []string{
