@@ -56,6 +56,31 @@ func BenchmarkStart(b *testing.B) {
 	b.ReportMetric(float64(info.Size())/1e6, "MB-binary")
 }
 
+// BenchmarkIdleServices reports what console and schema registry add to the memory
+// of a node that nobody looks at, in MB: the median with them, less the median with
+// no HTTP listener. Both nodes run the same binary. The goal is 6 MB.
+func BenchmarkIdleServices(b *testing.B) {
+	binary := buildBinary(b)
+	resident := func(listener string) float64 {
+		addr := freeAddr(b)
+		node := exec.Command(binary, "serve", "--listen", addr, "--data", b.TempDir(), "--set", "ottla.http.listener="+listener)
+		if err := node.Start(); err != nil {
+			b.Fatal(err)
+		}
+		defer node.Wait()
+		defer node.Process.Kill()
+		firstAck(b, addr)
+		return residentMB(b, node.Process.Pid)
+	}
+	var with, without []float64
+	for b.Loop() {
+		with, without = append(with, resident("127.0.0.1:0")), append(without, resident("none"))
+	}
+	b.ReportMetric(0, "ns/op")
+	b.ReportMetric(median(with), "MB-resident")
+	b.ReportMetric(median(with)-median(without), "MB-added")
+}
+
 // BenchmarkRestart kills a node with 10,000 partitions, each with records, and
 // starts it again. It reports the time from the start of the process to the
 // first acknowledged record in seconds, and the memory that the process then
