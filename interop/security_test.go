@@ -9,7 +9,6 @@ import (
 	"net/http"
 	"net/http/cookiejar"
 	"net/http/httptest"
-	"net/url"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -144,7 +143,10 @@ func (s *securedNode) showsNoSecret(t *testing.T) {
 	})
 	jar, _ := cookiejar.New(nil)
 	browser := &http.Client{Jar: jar}
-	read := func(resp *http.Response, err error) string {
+	read := func(method, path, form string) string {
+		req, _ := http.NewRequest(method, s.HTTP+path, strings.NewReader(form))
+		req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+		resp, err := browser.Do(req)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -154,21 +156,21 @@ func (s *securedNode) showsNoSecret(t *testing.T) {
 	}
 	var shown, audit string
 	for _, password := range []string{"hush-wrong", "hush-auditor"} {
-		shown += read(browser.PostForm(s.HTTP+"/console/login", url.Values{"user": {"auditor"}, "secret": {password}}))
+		shown += read(http.MethodPost, "/console/login", "user=auditor&secret="+password)
 	}
 	// The auditor's own decisions come after those of the clients.
 	for ctx := callContext(t); ctx.Err() == nil && !strings.Contains(audit, `"principal":"User:auditor"`); <-time.After(20 * time.Millisecond) {
-		audit = read(browser.Get(s.HTTP + "/console/download?name=audit&offset=beginning"))
+		audit = read(http.MethodGet, "/console/download?name=audit&offset=beginning", "")
 	}
 	mustMatch(t, audit, `(?s)"principal":"User:alice".*"principal":"User:auditor"`)
 	for _, path := range []string{
 		"/metrics", "/debug/pprof/cmdline", "/debug/pprof/heap?debug=1", "/debug/pprof/goroutine?debug=2",
 		"/console/cluster", "/console/groups", "/console/access", "/console/node", "/console/topic?name=audit",
 	} {
-		shown += read(browser.Get(s.HTTP + path))
+		shown += read(http.MethodGet, path, "")
 	}
 	for from, page := 0, ">Next<"; strings.Contains(page, ">Next<"); from += 100 {
-		page = read(browser.Get(fmt.Sprint(s.HTTP, "/console/broker?name=1&from=", from)))
+		page = read(http.MethodGet, fmt.Sprint("/console/broker?name=1&from=", from), "")
 		shown += page
 	}
 	shown += audit + s.Log()
