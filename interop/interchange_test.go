@@ -90,6 +90,10 @@ func TestInterchange(t *testing.T) {
 	transactional := want["k-transactions"]
 	told := abortedOf(t, kafka, "k-transactions", transactional.End)
 	commit(t, kafka, "k-none")
+	// This gives the folder a topic id. Without one, a start after a crash would set it aside.
+	if _, err := clients.NewFranz(ottla.Addr).Produce(callContext(t), clients.Produce{Topic: "k-bare", Acks: "all", Codec: "none", Records: []clients.Record{{}}}); err != nil {
+		t.Fatal(err)
+	}
 
 	for _, b := range []*target.Broker{ottla, kafka} {
 		if err := b.Stop(); err != nil {

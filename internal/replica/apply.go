@@ -29,8 +29,11 @@ func (m *Manager) Apply(img *metadata.Image, delta *metadata.Delta) error {
 	defer m.applying.Unlock()
 	m.image.Store(img)
 	var errs []error
+	if !m.begun {
+		errs = append(errs, m.options.Storage.SettleTwins(func(id [16]byte) bool { return img.TopicByID(id) != nil }))
+	}
 	if !m.begun && !mutant.Is("stray-data-served") {
-		errs = m.deleteReplayed(img)
+		errs = append(errs, m.deleteReplayed(img)...)
 	}
 	for _, d := range delta.Topics {
 		errs = append(errs, m.leave(d)...)
@@ -199,12 +202,10 @@ func (m *Manager) obtain(t *metadata.Topic, part *metadata.Partition, c config.T
 }
 
 // openLog returns the log that was found at start, or creates a new one. A
-// folder without a topic id, as left by a crash before its first flush, belongs
-// to the topic of its name, as in Kafka. Rejected: setting such a folder aside.
-// That would leave one more after each crash, and if the id was lost in another
-// way, the records would be lost, too. A log of another topic id with the same
-// name was left by a crash between commit and delete: names are unique, so the
-// other topic no longer exists. It is set aside, not deleted (M13).
+// folder without a topic id belongs to the topic of its name, as in Kafka. Storage
+// has set it aside if its records may be those of another topic. A log of another
+// topic id with the same name was left by a crash between commit and delete: names
+// are unique, so the other topic no longer exists. It is set aside, not deleted (M13).
 func (m *Manager) openLog(tp storage.TopicPartition, part *metadata.Partition, c config.Topic) (*storage.Log, error) {
 	if log := m.options.Storage.Log(tp.Topic, tp.Partition); log != nil {
 		if log.TP().TopicID == [16]byte{} {

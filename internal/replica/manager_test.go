@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -315,6 +316,65 @@ func TestFolderWithoutID(t *testing.T) {
 				t.Errorf("the second start logged: %s", n.said.String())
 			}
 		})
+	}
+}
+
+// A power loss may keep the first records of a folder and lose its topic id. A later topic
+// of that name must not get them.
+func TestUnflushedFolderWithoutID(t *testing.T) {
+	fsys := vfs.NewMem()
+	n := startNode(t, fsys, config.PageCache)
+	n.mustCommit(topic("a", topicA, 1)...)
+	mustAppend(t, n.mustServe("a", 0), 4)
+	left := fsys.CrashClone(vfs.CrashOptions{KeepProbability: 1})
+	n.stop()
+	if err := left.Remove("/data/a-0/partition.metadata"); err != nil {
+		t.Fatal(err)
+	}
+	n = startNode(t, left, config.PageCache)
+	defer n.stop()
+	n.mustCommit(topic("a", topicB, 1)...)
+	if end := n.mustServe("a", 0).Log().EndOffset(); end != 0 || strays(t, left, "/data") != 1 {
+		t.Errorf("the new topic has %d records, and %d folders are set aside", end, strays(t, left, "/data"))
+	}
+}
+
+func strays(t *testing.T, fsys vfs.FS, dir string) int {
+	entries, err := fsys.ReadDir(dir)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return len(slices.DeleteFunc(entries, func(e fs.DirEntry) bool { return !strings.HasSuffix(e.Name(), "-stray") }))
+}
+
+// A replica that is deleted while its dir is offline may be created again in another dir.
+// The node must start when both are back.
+func TestPartitionInTwoDirs(t *testing.T) {
+	type folder struct {
+		id      metadata.UUID
+		records int
+	}
+	for name, c := range map[string]struct{ stale, current folder }{
+		"of an earlier topic": {folder{topicA, 5}, folder{topicB, 2}},
+		"of the same topic":   {folder{topicB, 2}, folder{topicB, 5}},
+	} {
+		for _, dirs := range [][]string{{"/stale", "/current"}, {"/current", "/stale"}} {
+			fsys := vfs.NewMem()
+			for dir, f := range map[string]folder{"/stale": c.stale, "/current": c.current} {
+				n := startNode(t, fsys, config.Fsync, dir)
+				n.mustCommit(topic("a", f.id, 1)...)
+				mustAppend(t, n.mustServe("a", 0), f.records)
+				n.stop()
+			}
+			startNode(t, fsys, config.Fsync, dirs...).stop() // before it has the metadata
+			n := startNode(t, fsys, config.Fsync, dirs...)
+			n.mustCommit(topic("a", topicB, 1)...)
+			log := n.mustServe("a", 0).Log()
+			if log.Path() != "/current/a-0" || log.EndOffset() != int64(c.current.records) || strays(t, fsys, "/stale") != 1 {
+				t.Errorf("%s, dirs %v: %s is served with %d records", name, dirs, log.Path(), log.EndOffset())
+			}
+			n.stop()
+		}
 	}
 }
 

@@ -275,13 +275,12 @@ func (m *Manager) loadDir(ctx context.Context, d *dir) error {
 	if m.options.manual {
 		width = 1
 	}
-	errs := make([]error, len(keys))
 	parallel(len(keys), max(1, width), func(i int) {
-		if errs[i] = ctx.Err(); errs[i] == nil && d.failed() == nil {
-			errs[i] = m.loadLog(d, keys[i])
+		if ctx.Err() == nil && d.failed() == nil {
+			m.loadLog(d, keys[i])
 		}
 	})
-	if err := errors.Join(errs...); err != nil {
+	if err := ctx.Err(); err != nil {
 		return err
 	}
 	if m.env.durable && d.failed() == nil {
@@ -331,7 +330,7 @@ func (d *dir) partitions() ([]partitionKey, error) {
 
 // loadLog opens one partition. If it is damaged, only this partition stays closed. A
 // disk error takes the dir offline.
-func (m *Manager) loadLog(d *dir, key partitionKey) error {
+func (m *Manager) loadLog(d *dir, key partitionKey) {
 	c, known := m.options.Default, false
 	if m.options.TopicConfig != nil {
 		if own, ok := m.options.TopicConfig(key.topic); ok {
@@ -343,13 +342,13 @@ func (m *Manager) loadLog(d *dir, key partitionKey) error {
 	if cleaned, ok := d.cleaned[key]; ok {
 		l.cleaned = cleaned
 	}
-	point := d.points[key]
+	point, on := d.points[key], d.written(key)
 	if d.clean {
 		point = afterCleanStop
 	}
 	err := l.readTopicID()
 	if err == nil {
-		err = l.load(point, d.written(key))
+		err = l.load(point, on)
 	}
 	if err == nil && d.clean {
 		err = l.checkEnd(d.points[key])
@@ -358,24 +357,29 @@ func (m *Manager) loadLog(d *dir, key partitionKey) error {
 		l.retire(ErrClosed)
 		if isFatal(err) {
 			_ = d.fail(err)
-			return nil
+			return
 		}
 		m.env.log.Error("a partition cannot be opened", "partition", l.name(), "dir", d.path, "err", err)
 	} else {
 		l.SetHighWatermark(d.highWatermarks[key])
 	}
+	if err == nil && l.nameless(on) {
+		_ = l.setAside("it has no topic id, and its records were never flushed") // the dir is offline
+		return
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if other := m.logs[key]; other != nil {
-		return fmt.Errorf("partition %s has two folders, in %s and in %s: remove the one that is older", l.name(), other.dir.path, d.path)
-	}
-	if err != nil {
+	switch {
+	case err != nil:
 		m.broken[key] = err
-	} else {
-		m.logs[key], m.sorted = l, nil
-		d.logs++
+		return
+	case m.logs[key] != nil:
+		m.twins = append(m.twins, l)
+	default:
+		m.logs[key] = l
 	}
-	return nil
+	m.sorted = nil
+	d.logs++
 }
 
 // flushLoaded makes the data above the recovery points durable. After kill -9 it is

@@ -83,10 +83,9 @@ func (m *Manager) settleFuture(d *dir, name string) error {
 }
 
 func (m *Manager) loadPromoted(d *dir, key partitionKey) error {
-	err := m.loadLog(d, key)
-	l := m.logs[key]
-	if err != nil || l == nil {
-		return err
+	m.loadLog(d, key)
+	if l := m.logs[key]; l != nil {
+		return l.Flush()
 	}
-	return l.Flush()
+	return nil
 }

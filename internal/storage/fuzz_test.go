@@ -3,6 +3,7 @@ package storage
 import (
 	"bytes"
 	"context"
+	"errors"
 	"encoding/binary"
 	"slices"
 	"strings"
@@ -40,7 +41,8 @@ func FuzzSegment(f *testing.F) {
 		if err := mem.MkdirAll("/data/t-0", 0o755); err != nil {
 			t.Fatal(err)
 		}
-		if err := writeFile(mem, "/data/t-0/00000000000000000000.log", data); err != nil {
+		id := encodePartitionMetadata([16]byte{1})
+		if err := errors.Join(writeFile(mem, "/data/t-0/"+partitionName, id), writeFile(mem, "/data/t-0/00000000000000000000.log", data)); err != nil {
 			t.Fatal(err)
 		}
 		m, err := OpenManager(context.Background(), o)

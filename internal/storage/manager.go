@@ -28,7 +28,8 @@ type Manager struct {
 
 	mu     sync.Mutex
 	logs   map[partitionKey]*Log
-	sorted []*Log // logs by name; nil after a change
+	twins  []*Log // further logs with a name of logs, until SettleTwins
+	sorted []*Log // logs and twins by name; nil after a change
 	broken map[partitionKey]error
 	// reserved has the partitions that are being created.
 	reserved map[partitionKey]bool
@@ -268,7 +269,8 @@ func (m *Manager) Broken() map[TopicPartition]error {
 func (m *Manager) list(d *dir) []*Log {
 	m.mu.Lock()
 	if m.sorted == nil {
-		m.sorted = slices.SortedFunc(maps.Values(m.logs), func(a, b *Log) int { return a.key().compare(b.key()) })
+		m.sorted = slices.AppendSeq(slices.Clone(m.twins), maps.Values(m.logs))
+		slices.SortFunc(m.sorted, func(a, b *Log) int { return a.key().compare(b.key()) })
 	}
 	logs := slices.Clone(m.sorted)
 	m.mu.Unlock()

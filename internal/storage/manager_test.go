@@ -331,26 +331,6 @@ func (o *oneLog) kill0() {
 	o.m = openManager(o.t, o.o)
 }
 
-// TestTwoFoldersOfOnePartition: the start is refused, with both names.
-func TestTwoFoldersOfOnePartition(t *testing.T) {
-	mem := vfs.NewMem()
-	o := testOptions(mem)
-	o.Dirs = []string{"/a", "/b"}
-	m := openManager(t, o)
-	for _, d := range m.Dirs() {
-		if _, err := m.Create(TopicPartition{Topic: "t", Partition: int32(len(d.Path)), TopicID: [16]byte{1}}, o.Default, d.ID); err != nil && !errors.Is(err, ErrExists) {
-			t.Fatal(err)
-		}
-	}
-	m.Close(-1)
-	if err := errors.Join(mem.MkdirAll("/b/t-2", 0o755), mem.MkdirAll("/a/t-2", 0o755)); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := OpenManager(context.Background(), o); err == nil || !strings.Contains(err.Error(), "/a") || !strings.Contains(err.Error(), "/b") {
-		t.Fatal(err)
-	}
-}
-
 // TestTopicID: the id of a folder is never changed, but given to one without.
 func TestTopicID(t *testing.T) {
 	o := newLogTest(t, nil).made()

@@ -1,0 +1,52 @@
+package storage
+
+import (
+	"cmp"
+	"errors"
+)
+
+// nameless tells whether a power loss took the topic id of a loaded log, and left records.
+// They may be of an earlier topic with this name (P14). None of them was flushed, because
+// a flush includes the id. A log that was flushed has lost its id in another way.
+func (l *Log) nameless(on lines) bool {
+	return l.tp.TopicID == [16]byte{} && l.end > l.start && !l.dir.clean && on.point == 0 && on.flushed == 0
+}
+
+// setAside closes a log that the Manager does not list, and durably renames its folder
+// to …-stray.
+func (l *Log) setAside(why string) error {
+	item, err := l.giveUp(strayDirSuffix)
+	if err != nil {
+		return err
+	}
+	l.env.log.Warn("set aside the folder of a partition", "reason", why, "partition", l.name(), "path", item.path)
+	if err := l.env.fs.SyncDir(l.dir.path); err != nil {
+		return l.dir.fail(err)
+	}
+	return nil
+}
+
+// SettleTwins keeps one log of each partition that was found in several dirs. That happens
+// if a replica is deleted while its dir is offline, and is then created in another one.
+//
+// The log with a current topic id stays. Of two such logs it is the one with the later last
+// record. The others are renamed to …-stray. Call SettleTwins before any log is used.
+func (m *Manager) SettleTwins(current func(topicID [16]byte) bool) error {
+	m.mu.Lock()
+	twins := m.twins
+	m.mu.Unlock()
+	var errs []error
+	for _, twin := range twins {
+		kept := m.Log(twin.tp.Topic, twin.tp.Partition)
+		later := cmp.Or(cmp.Compare(twin.LatestEpoch(), kept.LatestEpoch()), cmp.Compare(twin.EndOffset(), kept.EndOffset())) > 0
+		if current(twin.TP().TopicID) && (later || !current(kept.TP().TopicID)) {
+			twin, kept = kept, twin
+		}
+		m.mu.Lock()
+		m.logs[kept.key()], m.twins, m.sorted = kept, m.twins[1:], nil
+		twin.dir.logs--
+		m.mu.Unlock()
+		errs = append(errs, twin.setAside("another log dir has a newer one"))
+	}
+	return errors.Join(errs...)
+}
