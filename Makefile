@@ -70,8 +70,8 @@ lint: $(LINT) ## golangci-lint over all modules
 tidy: ## check the laws of the repository: rooms, levels, sizes
 	$(GO) test -count=1 ./internal/tidy
 
-interop-nodes: peers ## the tests of clients and groups against a cluster of three nodes
-	cd interop && OTTLA_INTEROP_NODES=3 $(GO) test -count=1 -timeout 20m -run 'TestClients|TestMixedGroup|TestGroupTools' . ./groups
+interop-nodes: peers ## the tests of clients, tools, groups, transactions and the registry against a cluster of three nodes
+	cd interop && OTTLA_INTEROP_NODES=3 $(GO) test -count=1 -timeout 20m . ./groups ./txn ./registry
 
 interop-login: peers ## the tests with peers over SASL_SSL, with SCRAM and with OAUTHBEARER; option: LOGIN=mechanism
 	cd interop && for login in $(or $(LOGIN),SCRAM-SHA-512 OAUTHBEARER); do \
