@@ -440,6 +440,24 @@ func TestRetentionByAge(t *testing.T) {
 	w.mustRecover(t, 15)
 }
 
+// The leader's snapshot replaces the older ones while retention looks at them.
+func TestRetentionBesideAnInstall(t *testing.T) {
+	w := writeFolder(t, 3, 5, true)
+	o := w.options
+	faults := vfs.NewFault(o.FS)
+	o.FS = faults
+	s, _, err := openStore(&o, testLog)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer s.log.Close()
+	installed := errors.New("no snapshot was opened")
+	faults.Add(vfs.Rule{Op: vfs.OpOpen, Path: snapshotSuffix, Count: 1, Hook: func(vfs.Event) { _, installed = s.install(w.snapshots[2]) }})
+	if err := s.clean(retention{bytes: -1, age: time.Hour}, o.Now().UnixMilli()); err != nil || installed != nil || !s.has(w.snapshots[2]) {
+		t.Errorf("retention: %v; install: %v; snapshots: %v", err, installed, s.snapshots)
+	}
+}
+
 func TestAnotherDirectoryIsAnotherVoter(t *testing.T) {
 	w := writeFolder(t, 1, 3, false)
 	w.options.DirectoryID = metadata.UUID{1: 8}

@@ -154,10 +154,12 @@ func (s *store) oldestTwo() (oldest, next SnapshotID, total int64, ok bool) {
 
 // snapshotTimestamp reads from a snapshot's header when the last batch in it
 // was appended, in ms. A header that cannot be read counts as timestamp 0: the
-// file is useless.
+// file is useless. So does a missing file, which install may just have removed.
 func (s *store) snapshotTimestamp(id SnapshotID) (int64, error) {
 	r, err := openBatches(s.fs, id.file(s.folder))
-	if err != nil {
+	if errors.Is(err, fs.ErrNotExist) {
+		return 0, nil
+	} else if err != nil {
 		return 0, err
 	}
 	defer r.close()
