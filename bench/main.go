@@ -26,6 +26,7 @@ import (
 type options struct {
 	rounds   int
 	duration time.Duration
+	warmup   time.Duration
 	match    *regexp.Regexp
 	format   string
 	svg      string
@@ -66,6 +67,7 @@ func parseFlags(args []string) (*options, error) {
 	f := flag.NewFlagSet("bench", flag.ContinueOnError)
 	f.IntVar(&o.rounds, "rounds", 3, "rounds of each case; figures are medians")
 	f.DurationVar(&o.duration, "duration", 5*time.Second, "duration of each load")
+	f.DurationVar(&o.warmup, "warmup", 0, "repeat each load on Kafka for so long before its first round; its JVM needs about a minute")
 	f.StringVar(&match, "cases", "", "regular expression: only the cases whose name matches")
 	f.StringVar(&o.format, "format", "text", "text (a table), markdown or json")
 	f.StringVar(&o.svg, "svg", "", "folder for plots; empty: no plots")

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"ottla/interop/target"
 )
@@ -69,10 +70,8 @@ func runLoads(ctx context.Context, s *scope, c *testCase, o *options, r *result)
 			return err
 		}
 		sides = append(sides, x)
-		for _, args := range append(slices.Clone(c.prepare), c.load) {
-			if _, err := x.load(ctx, args); err != nil {
-				return err
-			}
+		if err := warmUp(ctx, x, c, o.warmup); err != nil {
+			return err
 		}
 	}
 	for range o.rounds {
@@ -87,6 +86,20 @@ func runLoads(ctx context.Context, s *scope, c *testCase, o *options, r *result)
 		}
 	}
 	return nil
+}
+
+// warmUp prepares a side and runs the load once, on Kafka for at least the time d.
+func warmUp(ctx context.Context, x *side, c *testCase, d time.Duration) error {
+	for _, args := range c.prepare {
+		if _, err := x.load(ctx, args); err != nil {
+			return err
+		}
+	}
+	for began := time.Now(); ; {
+		if _, err := x.load(ctx, c.load); err != nil || x.kind != kafka || time.Since(began) >= d {
+			return err
+		}
+	}
 }
 
 // measure runs the load of a case on a side, and concurrently the load
