@@ -158,7 +158,8 @@ func (l *Log) damaged(s *segment, bad *CorruptError, generation uint64) error {
 // bytes that may be sent.
 func (l *Log) check(p *readPlan, h vfs.File, length int) (int, error) {
 	s, from := p.segment, p.from.pos
-	for all := p.checking == checkAll; ; all = false {
+	// The spans may forget what this call has verified, so it keeps its own position.
+	for all, verified := p.checking == checkAll, from; ; all = false {
 		l.mu.Lock()
 		bad, gap := (*CorruptError)(nil), span{}
 		if s.checks != nil {
@@ -169,8 +170,8 @@ func (l *Log) check(p *readPlan, h vfs.File, length int) (int, error) {
 		}
 		if upTo := min(from+int64(length), s.foreign); all {
 			gap = span{from, from + int64(length)}
-		} else if upTo > from {
-			gap = s.noted().gap(from, upTo)
+		} else if upTo > verified {
+			gap = s.noted().gap(verified, upTo)
 		}
 		l.mu.Unlock()
 		if bad != nil && int64(length) < p.from.size {
@@ -184,12 +185,16 @@ func (l *Log) check(p *readPlan, h vfs.File, length int) (int, error) {
 			err = l.corruptAt(s, max(p.checked, p.from.offset), reached, "its length reaches into a later batch")
 		}
 		l.mu.Lock()
-		if l.generation == p.generation && gap.from < s.foreign {
+		current := l.generation == p.generation
+		if current && gap.from < s.foreign {
 			s.noted().add(span{gap.from, reached})
 		}
 		l.mu.Unlock()
+		verified = reached
 		var corrupt *CorruptError
 		switch {
+		case !current:
+			return 0, errAgain
 		case errors.As(err, &corrupt): // the next iteration finds it
 			if err := l.damaged(s, corrupt, p.generation); errors.Is(err, errAgain) || corrupt.Pos == from {
 				return 0, err

@@ -303,6 +303,39 @@ func TestStaleCheck(t *testing.T) {
 	}
 }
 
+// A check must end although its span is not recorded: because the log is truncated
+// meanwhile, or because it is the shortest of too many. Otherwise it reads for ever.
+func TestUnrecordedCheckEnds(t *testing.T) {
+	for name, disturb := range map[string]func(o *oneLog){
+		"truncation": func(o *oneLog) {
+			o.fs.Add(vfs.Rule{Op: vfs.OpRead, Path: segmentName(17, logSuffix), Count: 1, Hook: func(vfs.Event) {
+				if err := o.TruncateTo(55); err != nil {
+					t.Error(err)
+				}
+			}})
+		},
+		"many spans": func(o *oneLog) {
+			for i := range int64(maxSpans) {
+				o.segments[1].noted().add(span{1000 * (2*i + 1), 1000 * (2*i + 2)})
+			}
+		},
+	} {
+		o, batches := damaged(t)
+		o.down(true)
+		if err := o.up(); err != nil {
+			t.Fatal(err)
+		}
+		disturb(o)
+		o.fs.Add(vfs.Rule{Op: vfs.OpRead, Path: segmentName(17, logSuffix), Skip: 100, Err: syscall.EIO})
+		slice, err := o.Read(17, 18, 1, true)
+		if err != nil || slice.Len() != len(batches[17]) {
+			t.Errorf("%s: %d bytes, %v", name, slice.Len(), err)
+		}
+		slice.Release()
+		o.down(false)
+	}
+}
+
 // TestChecks compares the spans with a plain set of bytes.
 func TestChecks(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
