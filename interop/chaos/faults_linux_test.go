@@ -1,9 +1,12 @@
 package chaos
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"syscall"
+
+	"ottla/interop/target"
 )
 
 // fault begins with the nodes in a random order. It returns the function that
@@ -56,7 +59,9 @@ func (n *node) kill() func() {
 
 // terminate does not judge the exit status, because the node may still be starting.
 func (n *node) terminate() func() {
-	if err := n.Stop(); err != nil {
+	if err := n.Stop(); errors.Is(err, target.ErrHangs) {
+		n.t.Fatalf("%s: %v", n.name, err)
+	} else if err != nil {
 		n.t.Logf("%s ended with %v", n.name, err)
 	}
 	return n.restart

@@ -269,10 +269,23 @@ func (b *Broker) PID() int { return b.run.pid }
 // Kill ends the process with SIGKILL and waits for its end.
 func (b *Broker) Kill() { b.signal(syscall.SIGKILL) }
 
+// stopLimit is how long a process may take to end, on a busy machine.
+const stopLimit = 5 * time.Minute
+
+// ErrHangs is the error of Stop for a process that ignores SIGTERM.
+var ErrHangs = errors.New("the process did not end after SIGTERM; its log has a dump of its threads")
+
 // Stop ends the process with SIGTERM, waits, and returns its exit status: nil
 // for exit code 0 (and for Kafka's JVM, whose code after SIGTERM is 143).
+// A process that does not end in time is killed, and the error is ErrHangs.
 func (b *Broker) Stop() error {
+	process, _ := os.FindProcess(b.PID()) // fails only on Windows, after the end
+	dump := time.AfterFunc(stopLimit, func() { _ = process.Signal(syscall.SIGQUIT) })
+	kill := time.AfterFunc(stopLimit+10*time.Second, func() { _ = process.Kill() })
 	b.signal(syscall.SIGTERM)
+	if kill.Stop(); !dump.Stop() {
+		return ErrHangs
+	}
 	var exit *exec.ExitError
 	if b.Kind == Kafka && errors.As(b.run.err, &exit) && exit.ExitCode() == 143 {
 		return nil
