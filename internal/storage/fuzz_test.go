@@ -3,8 +3,8 @@ package storage
 import (
 	"bytes"
 	"context"
-	"errors"
 	"encoding/binary"
+	"errors"
 	"slices"
 	"strings"
 	"testing"
