@@ -22,7 +22,7 @@ import (
 func subscribed(t *testing.T) *telemetry.Receiver {
 	t.Helper()
 	img, delta, err := metadata.Empty().Apply([]metadata.Message{
-		&metadata.ConfigRecord{ResourceType: int8(metadata.ResourceClientMetrics), ResourceName: "s", Name: "metrics", Value: new("*")},
+		&metadata.ConfigRecord{ResourceType: metadata.ResourceClientMetrics, ResourceName: "s", Name: "metrics", Value: new("*")},
 	}, 1, 1)
 	if err != nil {
 		t.Fatal(err)
