@@ -17,6 +17,9 @@ type metadataChecker struct {
 	hashes  map[int64]uint32 // of the image at an offset
 	leaders map[int32]int32  // of the quorum, by epoch
 	epoch   int32            // the highest key of leaders
+	// thinned is set when a cancelled reassignment leaves one replica that may lead. Kafka
+	// allows that, too. The partition then depends on this node.
+	thinned bool
 }
 
 func newMetadataChecker(w *world) metadataChecker {
@@ -127,6 +130,8 @@ func (c *metadataChecker) checkStep(was *metadata.Partition, is described) {
 		c.newest.Broker(was.ELR[0]).Epoch == c.newest.Offset {
 		c.lastResort(is.Leader)
 	}
+	cancelled := len(was.Adding) > 0 && !slices.Contains(is.Replicas, was.Adding[0])
+	c.thinned = c.thinned || cancelled && len(is.ISR)+len(is.ELR) == 1 && len(was.ISR)+len(was.ELR) > 1
 	for _, id := range is.ISR {
 		if p := c.machines[id-1].process; p != nil && !slices.Contains(was.ISR, id) && len(p.joinedISR) == 0 {
 			p.joinedISR <- struct{}{}

@@ -118,7 +118,12 @@ func (w *world) play() {
 	// An edited plan may not allow its lasting fault.
 	if f := w.plan.Lasting; f != nil && !w.plan.Early && w.plan.Durable() {
 		heal := w.inject(*f)
-		w.converge("without one node", w.load.AwaitProgress)
+		w.converge("without one node", func(ctx context.Context) error {
+			if err := w.load.AwaitProgress(ctx); !w.metadata.thinned {
+				return err
+			}
+			return nil
+		})
 		w.reach("liveness-mode")
 		heal()
 	}

@@ -102,7 +102,10 @@ func (c *client) recreate(ctx context.Context) error {
 	if _, err := c.admin().CreateTopic(ctx, 1, -1, nil, c.name); err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
 		return err
 	}
-	c.note(c.kafka.ProduceSync(ctx, kgo.StringRecord(c.instance())).FirstErr())
+	// A topic that was created with one broker alive may never get a leader again.
+	writing, stop := context.WithTimeout(ctx, requestTimeout)
+	defer stop()
+	c.note(c.kafka.ProduceSync(writing, kgo.StringRecord(c.instance())).FirstErr())
 	sleep(ctx, min(c.drawPause(4), time.Second))
 	_, err := c.admin().DeleteTopic(ctx, c.name)
 	if err == nil {
