@@ -194,8 +194,6 @@ func (m *Manager) identify(d *dir) error {
 	meta, err := ReadMetaProperties(m.env.fs, d.path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		// An earlier start may have made the dir and failed before it was durable.
-		syncAbove(m.env.fs, d.path)
 		meta = MetaProperties{ClusterID: m.options.ClusterID, NodeID: m.options.NodeID}
 	case err != nil:
 		return err

@@ -3,6 +3,7 @@ package storage
 import (
 	"bytes"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"hash/crc32"
 	"maps"
@@ -242,5 +243,17 @@ func TestNames(t *testing.T) {
 	long := retiredDirName(strings.Repeat("t", 249), 7, [16]byte{1}, deleteDirSuffix)
 	if len(long) != maxNameBytes || !strings.HasSuffix(long, "-7.01000000000000000000000000000000-delete") {
 		t.Error(len(long), long)
+	}
+}
+
+// A first start was killed after it made the dir. A power loss must not take the dir that
+// the second start has formatted.
+func TestFormattedDirIsDurable(t *testing.T) {
+	mem := vfs.NewMem()
+	if err := errors.Join(mem.MkdirAll("/var/data", 0o755), WriteMetaProperties(mem, "/var/data", MetaProperties{ClusterID: "c"})); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := ReadMetaProperties(mem.CrashClone(vfs.CrashOptions{}), "/var/data"); err != nil {
+		t.Error(err)
 	}
 }

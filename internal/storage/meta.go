@@ -46,6 +46,7 @@ func ReadMetaProperties(fsys vfs.FS, dir string) (MetaProperties, error) {
 
 // WriteMetaProperties writes meta.properties, durably.
 func WriteMetaProperties(fsys vfs.FS, dir string, p MetaProperties) error {
+	syncAbove(fsys, dir) // an earlier start may have made the dir and ended before it was durable
 	return vfs.WriteFileAtomic(fsys, filepath.Join(dir, metaName), encodeMeta(p), 0o644)
 }
 
