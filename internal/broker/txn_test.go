@@ -343,6 +343,7 @@ func TestOlderTransactionVersions(t *testing.T) {
 			c.setTransactionVersion(2, upgrade)
 			x.ok(x.end(true))
 			x.old = false
+			x.initialize() // as Java's producer does; the old EndTxn has not raised the epoch
 			x.work(6)
 			x.ok(x.end(true))
 			x.wantDone("0456")
