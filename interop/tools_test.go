@@ -1,6 +1,7 @@
 package interop
 
 import (
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -161,7 +162,11 @@ func TestAdminClients(t *testing.T) {
 			client := f.Start(t, broker.Addr).(*clients.Process)
 			prepareTour(t, client, topic)
 			if f.Name == "java" {
-				compareTour(t, client, "admin", topic, adminTour)
+				want := maps.Clone(adminTour)
+				if target.LoginAt(broker.Addr) != nil { // there is a user, who may ask for tokens
+					want["scram"], want["tokens"] = "1", "DelegationTokenDisabledException"
+				}
+				compareTour(t, client, "admin", topic, want)
 				return
 			}
 			compareTour(t, client, "admin", topic, map[string]any{"brokers": 1.0, "partitions": 2.0, "listed": true, "latest": 3.0,
