@@ -107,7 +107,8 @@ func TestDifferential(t *testing.T) {
 		kafka, ottla := up[0][properties(s)], up[1][properties(s)]
 		t.Run(s.Name, func(t *testing.T) { compareScript(t, s, kafka, ottla, accepted) })
 	}
-	if *only == "" && target.Default() == target.Ottla {
+	// A login changes the listeners, and with them the differences.
+	if *only == "" && target.Default() == target.Ottla && target.LoginAt(up[1][properties(all[0])].Addr) == nil {
 		for _, rule := range accepted.Unused() {
 			t.Errorf("%s lists a difference that does not exist: %s", differencesPage, rule)
 		}
@@ -133,7 +134,7 @@ func compareScript(t *testing.T, s *Script, kafka, ottla *target.Broker, accepte
 }
 
 // showsLogin matches the answers that depend on a target.Login. Kafka has none.
-var showsLogin = regexp.MustCompile(`^cluster/(token|scram)|^describe_configs/broker .*(ssl|sasl|listener)`)
+var showsLogin = regexp.MustCompile(`^cluster/(token|scram|handshake)|^describe_configs/broker .*(ssl|sasl|listener)`)
 
 // mostTries is the maximum number of runs of a timed script until both sides
 // agree.
