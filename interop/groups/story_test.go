@@ -102,8 +102,8 @@ func storyOn(t *testing.T, broker *target.Broker, kinds []Kind, commands []clien
 // tell runs the story: members 0 to 2 from the beginning, member 3 later.
 func tell(t *testing.T, kinds []Kind, commands []clients.Command) {
 	s := newStory(t, kinds, commands)
-	a, b, c := s.spawn(0), s.spawn(1), s.spawn(2)
-	s.await("a, b and c share the partitions", stable(partitions, "a", "b", "c"))
+	first := s.join(kinds[0].Protocol, "a", "b", "c")
+	a, b, c := first[0], first[1], first[2]
 	s.progress("after the start")
 	a.Kill()
 	s.await("b and c share the partitions of a, which was killed", stable(partitions, "b", "c"))
@@ -119,6 +119,24 @@ func tell(t *testing.T, kinds []Kind, commands []clients.Command) {
 	s.finish(b, d)
 }
 
+// join starts the first members and waits until they share the partitions.
+//
+// Members of the consumer protocol join one after the other. Java's consumer
+// confirms an empty assignment while it does not know the name of a topic id, and
+// takes the partitions when the name arrives. If another member joins in between,
+// the coordinator has handed them on, and two members read them for one heartbeat.
+// Kafka's coordinator follows the same rule (KIP-848).
+func (s *story) join(protocol string, names ...string) (members []*Worker) {
+	s.t.Helper()
+	for i := range names {
+		members = append(members, s.spawn(i))
+		if in := names[:i+1]; protocol == consumer || len(in) == len(names) {
+			s.await(strings.Join(in, ", ")+" own the partitions", stable(partitions, in...))
+		}
+	}
+	return members
+}
+
 // finish lets the last members read everything, and checks the history.
 func (s *story) finish(last ...*Worker) {
 	ends := s.load.finish(s.t)
@@ -126,8 +144,8 @@ func (s *story) finish(last ...*Worker) {
 	for _, w := range last {
 		s.stop(w)
 	}
-	for _, wrong := range s.history.Check(ends) {
-		s.t.Error(wrong)
+	if wrong := s.history.Check(ends); len(wrong) > 0 {
+		s.t.Errorf("%s\n%s", strings.Join(wrong, "\n"), s.history.summary())
 	}
 	s.checkCommitted(ends)
 }
