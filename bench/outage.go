@@ -80,7 +80,7 @@ func observe(c ownCase, k kind, factor int, measure func(*observed) ([]float64, 
 		return nil, err
 	}
 	defer x.killAll()
-	client, err := kgo.NewClient(kgo.SeedBrokers(x.nodes.Addrs()...), kgo.DefaultProduceTopic("t"), kgo.UnknownTopicRetries(-1),
+	client, err := kgo.NewClient(kgo.SeedBrokers(x.nodes.Addrs()...), kgo.AlwaysRetryEOF(), kgo.DefaultProduceTopic("t"), kgo.UnknownTopicRetries(-1),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0), kgo.MetadataMinAge(10*time.Millisecond),
 		kgo.RetryBackoffFn(func(int) time.Duration { return 5 * time.Millisecond }),
 		kgo.ProduceRequestTimeout(100*time.Millisecond), kgo.RequestTimeoutOverhead(200*time.Millisecond))

@@ -17,7 +17,7 @@ func TestNodesFail(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	connect := func(options ...kgo.Opt) *kgo.Client {
-		client, err := kgo.NewClient(append(options, kgo.SeedBrokers(cluster.Addrs()...), kgo.MetadataMinAge(50*time.Millisecond))...)
+		client, err := kgo.NewClient(append(options, kgo.SeedBrokers(cluster.Addrs()...), kgo.AlwaysRetryEOF(), kgo.MetadataMinAge(50*time.Millisecond))...)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -39,7 +39,7 @@ func TestInDir(t *testing.T) {
 	})
 	t.Run("read", func(t *testing.T) {
 		node := ottlatest.Start(t, ottlatest.InDir(dir))
-		client, err := kgo.NewClient(kgo.SeedBrokers(node.Addr()), kgo.ConsumeTopics("t"))
+		client, err := kgo.NewClient(kgo.SeedBrokers(node.Addr()), kgo.AlwaysRetryEOF(), kgo.ConsumeTopics("t"))
 		if err != nil {
 			t.Fatal(err)
 		}

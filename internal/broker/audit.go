@@ -120,7 +120,7 @@ func (a *audit) nextMinute() {
 // writeAudit produces the events until ctx ends, and then for one more second.
 func (n *Node) writeAudit(ctx context.Context) {
 	client, err := kgo.NewClient(
-		kgo.SeedBrokers(n.Seed()), kgo.Dialer(n.DialAs(acl.Internal, netip.IPv6Loopback())), kgo.ClientID("ottla-audit"),
+		kgo.SeedBrokers(n.Seed()), kgo.Dialer(n.DialAs(acl.Internal, netip.IPv6Loopback())), kgo.ClientID("ottla-audit"), kgo.AlwaysRetryEOF(),
 		kgo.DefaultProduceTopic(n.static.Security.AuditTopic), kgo.UnknownTopicRetries(-1), kgo.MaxBufferedRecords(maxAuditEvents), kgo.DisableClientMetrics(),
 	)
 	if err != nil {

@@ -212,7 +212,7 @@ func (h *queueHistory) count() (processed, confirmed int) {
 }
 
 func (c *cluster) queueClient(opts ...kgo.Opt) *kgo.Client {
-	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers("n1:9092", "n2:9092", "n3:9092"), kgo.Dialer(c.outside.Dial), kgo.MetadataMinAge(200*time.Millisecond))...)
+	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers("n1:9092", "n2:9092", "n3:9092"), kgo.AlwaysRetryEOF(), kgo.Dialer(c.outside.Dial), kgo.MetadataMinAge(200*time.Millisecond))...)
 	if err != nil {
 		panic(err)
 	}

@@ -41,7 +41,7 @@ const churnKeeps = 12
 func startChurn(addr, prefix string) (*churn, error) {
 	// Not idempotent: an idempotent producer would wait without limit for the
 	// response.
-	cl, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+	cl, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.AlwaysRetryEOF(), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.DisableIdempotentWrite(), kgo.RecordRetries(0), kgo.MetadataMinAge(10*time.Millisecond))
 	if err != nil {
 		return nil, err

@@ -56,7 +56,7 @@ func startLoad(ctx context.Context, o loadOptions) (*load, error) {
 	l := &load{loadOptions: o, stop: cancel, acked: make(map[position]string), more: make(chan struct{}, 1)}
 	for i := range o.idempotent + o.plain {
 		opts := []kgo.Opt{
-			kgo.SeedBrokers(o.addr), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+			kgo.SeedBrokers(o.addr), kgo.AlwaysRetryEOF(), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 			kgo.MaxBufferedRecords(window), kgo.ProducerBatchMaxBytes(10_000),
 			kgo.ProducerBatchCompression(loadCodecs[i%len(loadCodecs)]),
 		}

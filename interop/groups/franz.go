@@ -47,7 +47,7 @@ func franzWorker(ctx context.Context, addr string, m Member, out *printer) error
 
 func franzOptions(addr string, m Member) []kgo.Opt {
 	opts := []kgo.Opt{
-		kgo.SeedBrokers(addr), kgo.ConsumerGroup(m.Group), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
+		kgo.SeedBrokers(addr), kgo.AlwaysRetryEOF(), kgo.ConsumerGroup(m.Group), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 		kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(), kgo.FetchMaxWait(200 * time.Millisecond),
 		kgo.SessionTimeout(time.Duration(m.Session) * time.Millisecond), kgo.HeartbeatInterval(time.Duration(m.Interval) * time.Millisecond),
 		kgo.MetadataMinAge(100 * time.Millisecond), kgo.ConsumeTopics(m.Topics...),

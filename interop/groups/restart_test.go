@@ -74,7 +74,7 @@ func newCrowd(t *testing.T, addr string, groups int) *crowd {
 			m := &crowdMember{group: g, owned: map[int32]bool{}}
 			gain := func(_ context.Context, _ *kgo.Client, p map[string][]int32) { c.move(m, p, true) }
 			lose := func(_ context.Context, _ *kgo.Client, p map[string][]int32) { c.move(m, p, false) }
-			cl, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.ConsumerGroup(fmt.Sprintf("crowd-%d", g)), kgo.ConsumeTopics("crowded"),
+			cl, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.AlwaysRetryEOF(), kgo.ConsumerGroup(fmt.Sprintf("crowd-%d", g)), kgo.ConsumeTopics("crowded"),
 				kgo.Balancers(kgo.RangeBalancer()), kgo.DisableAutoCommit(), kgo.SessionTimeout(crowdSession), kgo.HeartbeatInterval(time.Second),
 				kgo.OnPartitionsAssigned(gain), kgo.OnPartitionsRevoked(lose), kgo.OnPartitionsLost(lose), kgo.FetchMaxWait(30*time.Second))
 			if err != nil {

@@ -72,7 +72,7 @@ var streamsSettings = slices.Concat(settings, []string{
 
 func startApplication(t *testing.T, protocol string, nodes ...*target.Broker) *application {
 	java, addrs := clients.Java(t, "StreamsWorker"), target.Cluster(nodes).Addrs()
-	client, err := kgo.NewClient(kgo.SeedBrokers(addrs...), kgo.MetadataMinAge(250*time.Millisecond), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	client, err := kgo.NewClient(kgo.SeedBrokers(addrs...), kgo.AlwaysRetryEOF(), kgo.MetadataMinAge(250*time.Millisecond), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -226,7 +226,7 @@ func TestLeaderIsKilled(t *testing.T) {
 
 // leaderOf returns the leader of _schemas when all replicas are in sync.
 func leaderOf(ctx context.Context, t *testing.T, cluster target.Cluster) (leader *target.Broker) {
-	client, err := kgo.NewClient(kgo.SeedBrokers(cluster.Addrs()...))
+	client, err := kgo.NewClient(kgo.SeedBrokers(cluster.Addrs()...), kgo.AlwaysRetryEOF())
 	check(t, err)
 	defer client.Close()
 	check(t, await(ctx, func() error {

@@ -41,7 +41,7 @@ func patiently(t *testing.T) context.Context {
 
 func connect(t *testing.T, addr string, opts ...kgo.Opt) *kgo.Client {
 	t.Helper()
-	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(addr), kgo.MetadataMinAge(100*time.Millisecond))...)
+	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(addr), kgo.AlwaysRetryEOF(), kgo.MetadataMinAge(100*time.Millisecond))...)
 	must(t, err)
 	t.Cleanup(client.Close)
 	return client
