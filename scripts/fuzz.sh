@@ -18,13 +18,13 @@ go list -f '{{.ImportPath}} {{.Dir}}' "${packages[@]:-./...}" | while read -r pa
     go test -c -fuzz . -o "$work/test"
     for target in $("$work/test" -test.list '^Fuzz'); do
         echo "fuzz $package $target for $time"
-        if "$work/test" -test.run '^$' -test.fuzz "^$target\$" -test.fuzztime "$time" \
-            -test.fuzzcachedir "$corpus/$package" </dev/null 2>&1 | tee "$work/output"; then
-            continue
+        if ! "$work/test" -test.run '^$' -test.fuzz "^$target\$" -test.fuzztime "$time" \
+            -test.fuzzcachedir "$corpus/$package" </dev/null >"$work/output" 2>&1; then
+            if ! grep -q '^ *context deadline exceeded$' "$work/output" || grep -q 'Failing input' "$work/output"; then
+                cat "$work/output"
+                exit 1
+            fi
         fi
-        if ! grep -q '^ *context deadline exceeded$' "$work/output" || grep -q 'Failing input' "$work/output"; then
-            exit 1
-        fi
-        echo "no finding: the time ended while an input was running"
+        grep '^fuzz: ' "$work/output" | tail -n 1
     done
 done
