@@ -15,6 +15,7 @@ import (
 	"ottla/internal/record"
 	"ottla/internal/replica"
 	"ottla/internal/storage"
+	"ottla/internal/workload"
 )
 
 // inspectInterval is the mean time between two inspections of a node.
@@ -183,7 +184,8 @@ func fetch(log *storage.Log, from, upTo int64) ([]byte, error) {
 
 func (m *machine) checkBatch(v *replicaView, committed *committedLog, b record.Batch) {
 	r, is := placed{m, v}, batchID{epoch: b.LeaderEpoch()}
-	if compacted := strings.HasPrefix(v.partition.TopicPartition().Topic, "__"); !compacted {
+	topic := v.partition.TopicPartition().Topic
+	if compacted := strings.HasPrefix(topic, "__") || topic == workload.CompactedTopic; !compacted {
 		is.crc = b.CRC()
 		m.check("P3", b.BaseOffset() <= v.compared, "%v lacks the offsets from %d to %d", r, v.compared, b.BaseOffset())
 	}
@@ -194,7 +196,7 @@ func (m *machine) checkBatch(v *replicaView, committed *committedLog, b record.B
 		}
 		committed.batches[offset] = is
 	}
-	if v.partition.TopicPartition().Topic == "__consumer_offsets" {
+	if topic == "__consumer_offsets" {
 		m.checkGroups(committed, b)
 	}
 	v.compared, v.epoch = b.NextOffset(), is.epoch

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"ottla/internal/config"
+	"ottla/internal/mutant"
 	"ottla/internal/record"
 	"ottla/internal/vfs"
 )
@@ -133,7 +134,7 @@ func (p *cleanPass) noteSegment(s *segment, txns *cleanedTxns) (full bool, err e
 		switch {
 		case b.IsControl():
 			_, _ = txns.control(b)
-		case txns.data(b):
+		case txns.data(b) && !mutant.Is("aborted-record-replaces-key"):
 		default:
 			if full, err = p.noteBatch(b); err != nil || full {
 				return stopUnless(err)

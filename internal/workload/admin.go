@@ -49,6 +49,7 @@ func (c *client) createTopics(ctx context.Context) error {
 		{Topic, Partitions, nil},
 		{copiesTopic, 1, nil},
 		{churnTopic, 1, map[string]*string{"segment.ms": new("1000"), "retention.ms": new("3000")}},
+		{CompactedTopic, 1, map[string]*string{"cleanup.policy": new("compact"), "segment.ms": new("2000"), "min.cleanable.dirty.ratio": new("0.1")}},
 	} {
 		if _, err := c.admin().CreateTopic(ctx, t.partitions, -1, t.configs, t.name); err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
 			return err
@@ -138,7 +139,7 @@ func (c *client) checkTopics(ctx context.Context) error {
 // move reassigns partitions, cancels reassignments, elects preferred leaders, and
 // moves replicas between log dirs.
 func (c *client) move(ctx context.Context) error {
-	topics := []string{Topic, Topic, Topic, churnTopic, "__consumer_offsets", "__transaction_state"}
+	topics := []string{Topic, Topic, Topic, churnTopic, CompactedTopic, "__consumer_offsets", "__transaction_state"}
 	return c.repeat(ctx, 6, func(ctx context.Context) error {
 		replicas := slices.Clone(c.options.Brokers)
 		c.rand.Shuffle(len(replicas), func(i, j int) { replicas[i], replicas[j] = replicas[j], replicas[i] })

@@ -3,7 +3,7 @@
 // it.
 //
 // A test calls Start, injects its faults, heals them, and calls AwaitProgress and
-// Finish. The kinds of clients are in produce.go, consume.go and admin.go.
+// Finish. The kinds of clients are in produce.go, consume.go, compact.go and admin.go.
 package workload
 
 import (
@@ -31,6 +31,8 @@ const (
 	Topic       = "data"
 	copiesTopic = "copies"
 	churnTopic  = "churn"
+	// CompactedTopic is compacted every few seconds.
+	CompactedTopic = "table"
 	// Partitions is the number of partitions of Topic. The others have one.
 	Partitions = 3
 )
@@ -43,6 +45,7 @@ var kinds = map[string]func(*client, context.Context) error{
 	"transactor":     (*client).transact,
 	"copier":         (*client).copyExactlyOnce,
 	"churner":        (*client).churn,
+	"compactor":      (*client).rewriteKeys,
 	"reader":         (*client).read,
 	"member":         (*client).readInGroup,
 	"sharer":         (*client).readShared,
@@ -163,7 +166,7 @@ func (w *Workload) Finish(ctx context.Context) error {
 	w.Stop()
 	last := w.newClient("final", len(w.clients))
 	w.History.Calm(transactionTimeout + 10*time.Second)
-	return errors.Join(last.retry(ctx, (*client).awaitStable), last.retry(ctx, (*client).checkLogs), last.retry(ctx, (*client).checkTopics))
+	return errors.Join(last.retry(ctx, (*client).awaitStable), last.retry(ctx, (*client).checkLogs), last.retry(ctx, (*client).checkTopics), w.checkTables(ctx))
 }
 
 // client is the state of one client over all its lives.
@@ -175,10 +178,14 @@ type client struct {
 	kafka      *kgo.Client // of this life
 	successes  atomic.Int64
 	topics     []topic // what an admin has done
+	table      table   // what a compactor has done
 }
 
 func (w *Workload) newClient(kind string, i int) *client {
-	return &client{Workload: w, kind: kind, name: fmt.Sprint(kind, i+1), rand: rand.New(rand.NewPCG(w.options.Seed, uint64(i)))}
+	return &client{
+		Workload: w, kind: kind, name: fmt.Sprint(kind, i+1), rand: rand.New(rand.NewPCG(w.options.Seed, uint64(i))),
+		table: table{readable: map[history.Value]bool{}, committed: map[string]history.Value{}},
+	}
 }
 
 // retry runs lives of the client until one returns nil or ctx ends.

@@ -32,6 +32,7 @@ var shapes = [][]string{
 var knobs = [][]string{
 	{"ottla.durability", "fsync", "fsync", "page-cache"},
 	{"ottla.flush.method", "fdatasync", "syncfs"},
+	{"ottla.scrub.interval.ms", "20000", "200000"},
 	{"log.dirs", "/data", "/data,/more"},
 	{"controller.quorum.auto.join.enable", "true"}, // a wiped voter replaces itself
 	{"log.roll.ms", "2000", "10000"},
@@ -65,7 +66,7 @@ func Draw(seed uint64) Plan {
 		p.Settings[knob[0]] = pick(r, knob[1:]...)
 	}
 	p.Clients = append(p.Clients, slices.Concat(subset(r, [][]string{
-		{"plain-producer"}, {"churner"}, {"committer"}, {"watcher"}, {"admin"}, {"recreator"}, {"mover"}, {"sharer"},
+		{"plain-producer"}, {"churner"}, {"committer"}, {"watcher"}, {"admin"}, {"recreator"}, {"mover"}, {"sharer"}, {"compactor"},
 		{"member", "member"}, {"transactor", "transactor"}, {"copier", "copier"},
 	}, 0.5)...)...)
 	p.drawFaults(r)
