@@ -137,6 +137,7 @@ func (w *world) converge(when string, wait func(context.Context) error) {
 	w.logf("waiting %s", when)
 	ctx, cancel := context.WithTimeout(context.Background(), convergeTimeout)
 	defer cancel()
+	defer time.AfterFunc(2*convergeTimeout, func() { w.fail("liveness", "%s: a client does not end", when) }).Stop()
 	if err := wait(ctx); err != nil {
 		w.fail("liveness", "%s: %v", when, err)
 	}

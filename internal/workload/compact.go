@@ -38,11 +38,11 @@ func (c *client) overwrite(ctx context.Context, commit kgo.TransactionEndTry, ke
 		return err
 	}
 	c.table.last++
-	var records []*kgo.Record
+	results := make(chan error, len(keys))
 	for _, key := range keys {
-		records = append(records, kgo.KeyStringRecord(key, fmt.Sprint(c.table.last)))
+		c.kafka.Produce(ctx, kgo.KeyStringRecord(key, fmt.Sprint(c.table.last)), func(_ *kgo.Record, err error) { results <- err })
 	}
-	if err := c.kafka.ProduceSync(ctx, records...).FirstErr(); err != nil {
+	if err := awaitAll(ctx, results); err != nil {
 		return err
 	}
 	c.table.readable[c.table.last] = bool(commit)

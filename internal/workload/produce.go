@@ -68,12 +68,18 @@ func (c *client) produce(ctx context.Context, producer string, opts ...kgo.Opt) 
 }
 
 // sendAll produces records and waits for their acknowledgements.
-func (c *client) sendAll(ctx context.Context, sends []history.Send) (errs error) {
+func (c *client) sendAll(ctx context.Context, sends []history.Send) error {
 	results := make(chan error, len(sends))
 	for _, s := range sends {
 		c.send(ctx, s, func(_ *kgo.Record, err error) { results <- err })
 	}
-	for range sends {
+	return awaitAll(ctx, results)
+}
+
+// awaitAll waits for as many results as the channel has room for. ProduceSync would
+// not return at the end of ctx while an idempotent batch is in flight.
+func awaitAll(ctx context.Context, results <-chan error) (errs error) {
+	for range cap(results) {
 		select {
 		case err := <-results:
 			errs = errors.Join(errs, err)
