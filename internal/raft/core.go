@@ -32,6 +32,8 @@ const (
 	// electionTicks is the number of ticks without a leader after which an
 	// election begins.
 	electionTicks = 10
+	// heartbeatTicks is the number of ticks between two heartbeats of a leader.
+	heartbeatTicks = 2
 )
 
 // core is the state machine of this voter: raft.RawNode, and the translation
@@ -165,7 +167,7 @@ func (c *core) config(o *Options) *etcd.Config {
 	return &etcd.Config{
 		ID:                        c.id,
 		ElectionTick:              electionTicks,
-		HeartbeatTick:             2,
+		HeartbeatTick:             heartbeatTicks,
 		Storage:                   c.store,
 		Applied:                   c.applied.index,
 		AsyncStorageWrites:        true,

@@ -16,13 +16,14 @@ type loop struct {
 	unsaved                        []*saveTask  // failed because the disk is full; retried at the next tick
 	full                           bool         // a full disk was logged
 	ticks                          int          // since the start
+	stride                         int          // ticks per period of the ticker
 	savingTicks                    int          // since the saver got its work
 	changed                        bool         // something was applied since the last snapshot
 }
 
 // run is the node's goroutine.
 func (n *Node) run() {
-	l := &loop{Node: n}
+	l := &loop{Node: n, stride: 1}
 	l.stop(guard(l.serve))
 }
 
@@ -37,16 +38,19 @@ func (l *loop) serve() error {
 		if err := l.dispatch(); err != nil {
 			return err
 		}
+		l.pace(ticker)
 		l.core.watch.turn(false)
 		select {
 		case <-l.closing:
 			return nil
 		case <-ticker.C:
 			l.core.watch.turn(true)
-			l.core.tick()
-			l.checkpoint()
+			for range l.stride {
+				l.core.tick()
+				l.checkpoint()
+				l.checkDisk()
+			}
 			l.retry()
-			l.checkDisk()
 		case f := <-l.inbox:
 			l.core.watch.turn(true)
 			l.drain(f)
@@ -56,6 +60,19 @@ func (l *loop) serve() error {
 				return err
 			}
 		}
+	}
+}
+
+// pace sets the period of the ticker. While a leader is known, the loop wakes only as
+// often as heartbeats are sent. An election needs every tick, because voters take turns.
+func (l *loop) pace(ticker *time.Ticker) {
+	stride := 1
+	if l.core.leader >= 0 {
+		stride = heartbeatTicks
+	}
+	if stride != l.stride {
+		l.stride = stride
+		ticker.Reset(time.Duration(stride) * l.tick)
 	}
 }
 
