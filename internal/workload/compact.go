@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -26,7 +27,7 @@ func (c *client) rewriteKeys(ctx context.Context) error {
 	err := c.checkTable(ctx)
 	for err == nil && sleep(ctx, c.drawPause(3)) && c.rand.IntN(20) > 0 {
 		// High keys are rare. Their records must survive many compactions.
-		key := func() string { return fmt.Sprint(c.rand.IntN(1 + c.rand.IntN(30))) }
+		key := func() string { return strconv.Itoa(c.rand.IntN(1 + c.rand.IntN(30))) }
 		err = c.overwrite(ctx, c.rand.IntN(4) > 0, key(), key())
 	}
 	return err
