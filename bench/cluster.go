@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"time"
 
 	"ottla/interop/target"
@@ -37,7 +38,7 @@ func clusterCases(d time.Duration) []*testCase {
 	for _, n := range []int{6, 100, 1000} {
 		c := load(fmt.Sprint("partitions-", n), fmt.Sprintf("10 KB batches, %d partitions, page cache", n), 3, pageCache, spread(n), cpuPerGB, mbPerSec)
 		// Kafka needs longer than a load to create the logs of 1,000 partitions.
-		c.prepare = [][]string{produceArgs(n, 3, 10, 1, 100, "all", "--records", fmt.Sprint(n), "--duration", "0")}
+		c.prepare = [][]string{produceArgs(n, 3, 10, 1, 100, "all", "--records", strconv.Itoa(n), "--duration", "0")}
 		c.family, c.at = "replicated partitions", float64(n)
 		list = append(list, c)
 	}
