@@ -118,14 +118,13 @@ func (h *History) checkReads(log *finalLog) {
 }
 
 func (h *History) checkTransactions(log *finalLog) {
-	for i, r := range log.records {
-		if txn := h.sends[r.Value-1].Txn; txn != nil {
-			txn.visible = &log.records[i]
-		}
+	visible := map[*Txn]Record{}
+	for _, r := range log.records {
+		visible[h.sends[r.Value-1].Txn] = r
 	}
 	for i, s := range h.sends {
-		if s.Txn != nil && s.Txn.visible != nil && log.count[Value(i+1)] == 0 {
-			h.report("torn-txn", "%v is in the log, value %d of the same transaction is not in %v", *s.Txn.visible, i+1, s.To)
+		if r, ok := visible[s.Txn]; ok && s.Txn != nil && log.count[Value(i+1)] == 0 {
+			h.report("torn-txn", "%v is in the log, value %d of the same transaction is not in %v", r, i+1, s.To)
 		}
 	}
 }

@@ -39,12 +39,7 @@ type Send struct {
 }
 
 // Txn is a transaction. Its zero value is Open.
-type Txn struct {
-	state TxnState
-	// visible is one of its records in the final log, nil for none. It is not in a map
-	// by *Txn, because the simulator allows only small maps with pointers as keys.
-	visible *Record
-}
+type Txn struct{ state TxnState }
 
 // TxnState is what the producer knows of its transaction.
 type TxnState int

@@ -74,6 +74,12 @@ var edits = []edit{
 		file: "internal/runtime/maps/table.go", find: "func (t *table) split(typ *abi.MapType, m *Map) {",
 		with: `@ if simHasAddress(typ.Key) { fatal("a map with pointers as keys is too large for the simulation") }`,
 	},
+	// Such a map has one table. The table is larger, and does not grow for deleted keys.
+	{file: "internal/runtime/maps/table.go", find: "const maxTableCapacity = 1024", with: "const maxTableCapacity = 8192"},
+	{
+		file: "internal/runtime/maps/table.go", find: "newCapacity := 2 * t.capacity",
+		with: "@; if simHasAddress(typ.Key) && t.used < t.capacity/2 { newCapacity = t.capacity }",
+	},
 	{file: "sync/pool.go", find: "func poolCleanup() {", with: "@ return"},
 	{file: "runtime/debug/garbage.go", find: "func FreeOSMemory() {", with: "@ return"},
 
