@@ -48,9 +48,9 @@ func (l *loop) serve() error {
 			for range l.stride {
 				l.core.tick()
 				l.checkpoint()
+				l.retry()
 				l.checkDisk()
 			}
-			l.retry()
 		case f := <-l.inbox:
 			l.core.watch.turn(true)
 			l.drain(f)

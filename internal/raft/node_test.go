@@ -481,6 +481,33 @@ func TestEndpointsFollow(t *testing.T) {
 	})
 }
 
+// TestIdleLeader checks that the loop wakes at every second tick, and that no tick
+// is lost: the tenth one finds that a snapshot is due.
+func TestIdleLeader(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		fsys, owner, begin := vfs.NewMem(), newOwner(), time.Now()
+		o := testOptions(fsys)
+		o.Now, o.Tick, o.SnapshotSource, o.SnapshotInterval = time.Now, time.Second, owner.source, 5*time.Second
+		var awake sync.Map // by the time since begin; the loop reads the clock when it wakes
+		o.Elapsed = func() time.Duration {
+			awake.Store(time.Since(begin), true)
+			return time.Since(begin)
+		}
+		n := startNode(t, o, owner)
+		defer closeNode(t, n)
+		untilLeads(n, owner)
+		<-time.After(11 * o.Tick)
+		for tick := range time.Duration(11) {
+			if _, woke := awake.Load(tick * o.Tick); woke != (tick%2 == 0) {
+				t.Errorf("awake at tick %d: %v", tick, woke)
+			}
+		}
+		if ids, _, err := listSnapshots(fsys, testFolder); err != nil || len(ids) != 2 {
+			t.Errorf("%d snapshots after ten ticks, want 2; error %v", len(ids), err)
+		}
+	})
+}
+
 func TestLeaderChangedIsTold(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		o := testOptions(vfs.NewMem())
