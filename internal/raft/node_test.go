@@ -497,8 +497,8 @@ func TestIdleLeader(t *testing.T) {
 		defer closeNode(t, n)
 		untilLeads(n, owner)
 		<-time.After(11 * o.Tick)
-		for tick := range time.Duration(11) {
-			if _, woke := awake.Load(tick * o.Tick); woke != (tick%2 == 0) {
+		for tick := range 11 {
+			if _, woke := awake.Load(time.Duration(tick) * o.Tick); woke != (tick%2 == 0) {
 				t.Errorf("awake at tick %d: %v", tick, woke)
 			}
 		}
