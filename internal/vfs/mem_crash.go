@@ -86,11 +86,15 @@ func (c *crash) fill(from, to *memNode, only []string) {
 	if !changed {
 		names = from.durable
 	}
-	for _, name := range slices.Sorted(maps.Keys(names)) {
-		if len(only) > 0 && name != only[0] {
+	wanted := only[:min(1, len(only))]
+	if len(only) == 0 {
+		wanted = slices.Sorted(maps.Keys(names))
+	}
+	for _, name := range wanted {
+		old := names[name]
+		if old == nil {
 			continue
 		}
-		old := names[name]
 		var n *memNode
 		if old.isDir() {
 			n = newMemDir(old.perm)
@@ -114,17 +118,16 @@ func (c *memContent) crash(keep func() bool) memContent {
 		if !keep() {
 			continue
 		}
-		b := *c.blocks[i]
 		disk = extend(disk, i+1)
-		disk[i] = &b
+		disk[i] = c.blocks[i]
 		size = max(size, min(int64(i+1)*BlockSize, c.size))
 	}
 	if c.size > size && keep() {
 		size = c.size
 	}
 	left := memContent{blocks: disk, disk: slices.Clone(disk), size: size, diskSize: size, minSize: size}
-	for _, b := range disk {
-		if b != nil {
+	for i, b := range disk {
+		if left.blocks[i] = b.cut(BlockSize); b != nil {
 			left.space += BlockSize
 		}
 	}

@@ -15,19 +15,30 @@ const BlockSize = 4096
 // an error and does not create gigabytes of empty blocks.
 const maxMemFile = 1 << 36
 
-// block is the content of one block. A nil *block reads as zeros.
-type block [BlockSize]byte
+// block is the start of one block. The rest reads as zeros, and a nil block takes
+// no space. Its bytes never change, so both versions of a file and any number of
+// crash clones share them. Only the version that programs see appends in place.
+type block []byte
 
-// memContent is the content of a file, twice: as programs see it, and as on
-// disk. A block that is not dirty is never changed in place, so both versions
-// and any number of crash clones share it.
+// with returns the block after a write of p at an offset in it.
+func (b block) with(p []byte, at int) block {
+	if at >= len(b) {
+		return append(append(b, make([]byte, at-len(b))...), p...)
+	}
+	return slices.Concat(b[:at], p, b[min(at+len(p), len(b)):])
+}
+
+// cut returns at most n bytes of the block. An append to them copies them.
+func (b block) cut(n int) block { return slices.Clip(b[:min(n, len(b))]) }
+
+// memContent is the content of a file, twice: as programs see it, and as on disk.
 type memContent struct {
-	blocks []*block
+	blocks []block
 	size   int64
 	space  int64 // bytes of the non-nil blocks: the used space
 
 	dirty    map[int]bool // blocks written since they were last durable
-	disk     []*block
+	disk     []block
 	diskSize int64
 	minSize  int64 // the smallest size since the last sync
 	listed   int   // its place in Mem.unsynced, from 1; 0 if it is not there
@@ -62,17 +73,14 @@ func (c *memContent) readAt(p []byte, off int64) int {
 	for done := 0; done < n; {
 		i, in := int((off+int64(done))/BlockSize), int((off+int64(done))%BlockSize)
 		part := p[done:min(n, done+BlockSize-in)]
-		if b := c.block(i); b != nil {
-			copy(part, b[in:])
-		} else {
-			clear(part)
-		}
+		b := c.block(i)
+		clear(part[copy(part, b[min(in, len(b)):]):])
 		done += len(part)
 	}
 	return n
 }
 
-func (c *memContent) block(i int) *block {
+func (c *memContent) block(i int) block {
 	if i < len(c.blocks) {
 		return c.blocks[i]
 	}
@@ -90,34 +98,23 @@ func (c *memContent) writeAt(p []byte, off, room int64) (n int, took int64) {
 			}
 			took += BlockSize
 		}
-		n += copy(c.own(i)[in:], p[n:])
+		part := p[n:min(len(p), n+BlockSize-in)]
+		c.set(i, c.block(i).with(part, in))
+		n += len(part)
 		c.size = max(c.size, off+int64(n))
 	}
 	c.space += took
 	return n, took
 }
 
-// own returns block i for writing. A dirty block is not shared.
-func (c *memContent) own(i int) *block {
-	if i >= len(c.blocks) {
-		c.blocks = append(c.blocks, make([]*block, i+1-len(c.blocks))...)
+// set replaces block i, which is then dirty.
+func (c *memContent) set(i int, b block) {
+	if c.dirty == nil {
+		c.dirty = make(map[int]bool)
 	}
-	if !c.dirty[i] {
-		b := new(block)
-		if c.blocks[i] != nil {
-			*b = *c.blocks[i]
-		}
-		c.blocks[i] = b
-		if c.dirty == nil {
-			c.dirty = make(map[int]bool)
-		}
-		c.dirty[i] = true
-	}
-	return c.blocks[i]
+	c.blocks = extend(c.blocks, i+1)
+	c.blocks[i], c.dirty[i] = b, true
 }
-
-// zeroBlock is the content of an allocated block that was not written.
-var zeroBlock = new(block)
 
 // allocate takes the space of the first size bytes as far as room suffices.
 // After a crash the file may have that length, but the space is not taken.
@@ -132,7 +129,7 @@ func (c *memContent) allocate(size, room int64) (took int64, ok bool) {
 			c.space += took
 			return took, false
 		}
-		c.blocks[i] = zeroBlock
+		c.blocks[i] = block{}
 		took += BlockSize
 	}
 	c.space += took
@@ -152,7 +149,7 @@ func (c *memContent) truncate(size int64) (freed int64) {
 		}
 		c.blocks = c.blocks[:min(keep, len(c.blocks))]
 		if in := size % BlockSize; in != 0 && c.block(keep-1) != nil {
-			clear(c.own(keep - 1)[in:])
+			c.set(keep-1, c.block(keep-1).cut(int(in)))
 		}
 		c.minSize = min(c.minSize, size)
 	}
@@ -181,25 +178,23 @@ func (c *memContent) lose() { clear(c.dirty) }
 
 // cut returns the blocks after a truncation to size, without changing the
 // originals.
-func cut(blocks []*block, size int64) []*block {
+func cut(blocks []block, size int64) []block {
 	keep := blockCount(size)
 	if keep > len(blocks) {
 		return blocks
 	}
 	blocks = slices.Clone(blocks[:keep])
-	if in := size % BlockSize; in != 0 && blocks[keep-1] != nil {
-		b := *blocks[keep-1]
-		clear(b[in:])
-		blocks[keep-1] = &b
+	if in := size % BlockSize; in != 0 {
+		blocks[keep-1] = blocks[keep-1].cut(int(in))
 	}
 	return blocks
 }
 
-func extend(blocks []*block, n int) []*block {
+func extend(blocks []block, n int) []block {
 	if n <= len(blocks) {
 		return blocks
 	}
-	return append(blocks, make([]*block, n-len(blocks))...)
+	return append(blocks, make([]block, n-len(blocks))...)
 }
 
 // memFile is an open file of a Mem.

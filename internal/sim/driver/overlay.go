@@ -83,9 +83,22 @@ var edits = []edit{
 	{file: "sync/pool.go", find: "func poolCleanup() {", with: "@ return"},
 	{file: "runtime/debug/garbage.go", find: "func FreeOSMemory() {", with: "@ return"},
 
-	// Speed: a heap of huge pages, and no statistics of the scheduler.
+	// Speed: a heap of huge pages, stacks that seldom grow, and no statistics of the scheduler.
 	{file: "runtime/mem_linux.go", find: "if debug.disablethp != 0 {", with: "sysHugePageOS(v, n); @"},
+	{file: "runtime/stack.go", find: "func gcComputeStartingStackSize() {", with: "@ return"},
+	{file: "runtime/stack.go", find: "var startingStackSize uint32 = fixedStack", with: "@ * 8"},
+	{file: "runtime/proc.go", find: "newg = malg(stackMin)", with: "newg = malg(int32(startingStackSize))"},
 	{file: "runtime/proc.go", find: "if !gp.tracking {", with: "if true {"},
+
+	// Speed: there is one P, so what only its holder touches needs no atomic instructions.
+	{file: "runtime/proc.go", find: "func wakep() {", with: "@ if sim.current != 0 && getg().m.p != 0 { return }"},
+	{file: "runtime/lock_spinbit.go", find: "func lock2(l *mutex) {", with: "@ if l.key == simSolo { acquirem(); return }"},
+	{file: "runtime/lock_spinbit.go", find: "func unlock2(l *mutex) {", with: "@ if l.key == simSolo { releasem(getg().m); return }"},
+	{file: "runtime/chan.go", find: "c.bubble = b\n", with: "c.bubble, c.lock.key = b, simSolo\n"},
+	{file: "runtime/time.go", find: "\n\t\tt.isFake = true", with: "@; t.mu.key, t.sendLock.key = simSolo, simSolo"},
+	{file: "runtime/synctest.go", find: "bubble.now = synctestBaseTime", with: "@; bubble.mu.key, bubble.timers.mu.key = simSolo, simSolo"},
+	{file: "internal/sync/mutex.go", find: "if atomic.CompareAndSwapInt32(&m.state, 0, mutexLocked) {", with: "if m.state == 0 { m.state = mutexLocked"},
+	{file: "internal/sync/mutex.go", find: "new := atomic.AddInt32(&m.state, -mutexLocked)", with: "m.state -= mutexLocked; new := m.state"},
 }
 
 // overlay returns the changed and added files for src, the folder src of GOROOT.

@@ -37,7 +37,7 @@ type outcome struct {
 
 // run runs a plan in a process of its own, so that no pool or cache of an
 // earlier run changes it. A worker without a result has violated "crash".
-func (d *driver) run(p plan.Plan) outcome { return d.runWith(p, "GOGC=600") }
+func (d *driver) run(p plan.Plan) outcome { return d.runWith(p, "GOGC=200") }
 
 func (d *driver) runWith(p plan.Plan, collector string) outcome {
 	ctx, cancel := context.WithTimeout(context.Background(), hangTimeout)
@@ -74,7 +74,7 @@ func (d *driver) runWith(p plan.Plan, collector string) outcome {
 // collects its garbage at other moments, so its objects have other addresses.
 func (d *driver) runTwice(p plan.Plan) outcome {
 	o := d.run(p)
-	if again := d.runWith(p, "GOGC=250"); again.ended {
+	if again := d.runWith(p, "GOGC=500"); again.ended {
 		o.ended = true
 	} else if again.Trace != o.Trace {
 		o.Violated, o.Detail = "determinism", fmt.Sprintf("the traces of two runs are %x and %x", o.Trace, again.Trace)
