@@ -103,6 +103,7 @@ type Controller struct {
 	deciding xsync.Mutex
 	tip      *metadata.Image // includes uncommitted proposals
 	tipEpoch int32           // the epoch that tip belongs to, -1 for none
+	altered  *config.Broker  // the last result of configured
 }
 
 // role is this node's state in the quorum.

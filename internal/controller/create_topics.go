@@ -272,10 +272,7 @@ func (v *view) partitionRecord(topic metadata.UUID, index int32, a assignment) *
 func describeNewTopic(v *view, configs map[string]string) []kmsg.CreateTopicsResponseTopicConfig {
 	out := []kmsg.CreateTopicsResponseTopicConfig{}
 	dyn := v.dynamic()
-	if v.current == nil {
-		v.current, _ = v.cfg.With(dyn.PerNode, dyn.ClusterWide)
-	}
-	for _, e := range v.current.DescribeCreated(configs, dyn) {
+	for _, e := range v.configured(dyn).DescribeCreated(configs, dyn) {
 		c := kmsg.NewCreateTopicsResponseTopicConfig()
 		c.Name, c.Value, c.Source, c.IsSensitive = e.Name, e.Value, int8(e.Source), e.Sensitive
 		out = append(out, c)

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ottla/internal/config"
 	"ottla/internal/metadata"
 	"ottla/internal/mutant"
 	"ottla/internal/protocol"
@@ -146,7 +147,17 @@ func decideAndPropose[R any](ctx context.Context, c *Controller, decide func(*vi
 
 // view returns a decision's view of the tip. The caller holds deciding.
 func (c *Controller) view() *view {
-	return &view{img: c.tip, kraftVersion: c.KRaftVersion(), bootstrap: c.o.Bootstrap, nodeID: c.o.NodeID, clusterID: c.o.ClusterID, cfg: c.o.Config, rand: c.o.Rand}
+	return &view{
+		img: c.tip, kraftVersion: c.KRaftVersion(), bootstrap: c.o.Bootstrap, nodeID: c.o.NodeID, clusterID: c.o.ClusterID,
+		cfg: c.o.Config, configured: c.configured, rand: c.o.Rand,
+	}
+}
+
+// configured returns the node's config with alterations. It is built again only when
+// they have changed. The caller holds deciding.
+func (c *Controller) configured(altered config.DynamicValues) *config.Broker {
+	c.altered, _ = cmp.Or(c.altered, c.o.Config).With(altered.PerNode, altered.ClusterWide)
+	return c.altered
 }
 
 // prepareTip returns the epoch in which this node is the active controller. It resets

@@ -26,7 +26,8 @@ type view struct {
 	bootstrap    []metadata.Message
 
 	altered *config.DynamicValues // computed from img on first use
-	current *config.Broker        // cfg with altered, computed on first use
+	// configured returns cfg with alterations.
+	configured func(config.DynamicValues) *config.Broker
 	// checked holds the results of checkMatches, which ran before the lock was taken.
 	checked map[string]error
 	// collides finds the existing topic with which a new one collides.
