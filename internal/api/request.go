@@ -101,6 +101,7 @@ type Session struct {
 	// fetchThrottled tells that the connection was muted after its last fetch.
 	fetchThrottled bool
 	payer          *quota.Payer // nil until a request is charged
+	drawn          uint64       // see Request.weight
 	decided        acl.Memo
 	// client caches the result of Request.client.
 	client string

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"encoding/binary"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -29,6 +30,10 @@ const (
 	// decisionTime is the most that is charged for a request that a coordinator or
 	// the controller decides. The rest of its time is a wait for a log.
 	decisionTime = 200 * time.Microsecond
+	// Of Produce requests below smallProduce bytes, one in timedEvery is timed, and
+	// counts for all. Two readings of the clock would add 2 % to each.
+	smallProduce = 4 << 10
+	timedEvery   = 16
 )
 
 // usage is what a handler reports for the quotas.
@@ -37,8 +42,8 @@ type usage struct {
 	quotas *quota.Manager
 	// fetched is the number of bytes of records in the response.
 	fetched int
-	// timed means that the client has a quota of request time.
-	timed bool
+	// weight is how many times the handler's time is charged; 0: it is not measured.
+	weight time.Duration
 	// parked is when the handler began to wait; 0 if it did not.
 	parked time.Duration
 }
@@ -89,18 +94,21 @@ func throttling(e *Endpoint) Handle {
 			return handle(h, ctx, r)
 		}
 		payer := h.Quotas.Payer(r.Session.payer, c)
-		r.Session.payer, r.usage.quotas, r.usage.timed = payer, h.Quotas, payer.Has(quota.Request)
+		r.Session.payer, r.usage.quotas = payer, h.Quotas
+		if payer.Has(quota.Request) {
+			r.usage.weight = r.weight(key)
+		}
 		size, began := len(r.Body)+len(c.ID), r.usage.now()
 		reply, err := handle(h, ctx, r)
 		if err != nil || r.usage.quotas == nil {
 			return reply, err
 		}
 		r.usage.stop()
-		took := r.usage.parked - began
+		took := (r.usage.parked - began) * r.usage.weight
 		if !measured {
 			took = min(took, decisionTime)
 		}
-		if r.usage.timed && !reply.None {
+		if payer.Has(quota.Request) && !reply.None {
 			r.Mute = max(r.Mute, h.Quotas.ChargeTime(payer, took+networkTime))
 		}
 		if key == kmsg.Produce {
@@ -116,9 +124,23 @@ func throttling(e *Endpoint) Handle {
 	}
 }
 
+// weight returns usage.weight. The nanoseconds of arrival draw the sample, so a client
+// cannot know which of its requests is timed.
+func (r *Request) weight(key kmsg.Key) time.Duration {
+	if key != kmsg.Produce || len(r.Body) >= smallProduce {
+		return 1
+	}
+	const spread = 0x9e3779b97f4a7c15 // Fibonacci hashing
+	r.Session.drawn = (r.Session.drawn + uint64(r.Received.Nanosecond()) + 1) * spread
+	if r.Session.drawn > math.MaxUint64/timedEvery {
+		return 0
+	}
+	return timedEvery
+}
+
 // now reads the clock only if time is charged.
 func (u *usage) now() time.Duration {
-	if !u.timed || u.quotas == nil {
+	if u.weight == 0 || u.quotas == nil {
 		return 0
 	}
 	return u.quotas.Now()
