@@ -43,7 +43,7 @@ type usage struct {
 	// fetched is the number of bytes of records in the response.
 	fetched int
 	// weight is how many times the handler's time is charged; 0: it is not measured.
-	weight time.Duration
+	weight int64
 	// parked is when the handler began to wait; 0 if it did not.
 	parked time.Duration
 }
@@ -104,7 +104,7 @@ func throttling(e *Endpoint) Handle {
 			return reply, err
 		}
 		r.usage.stop()
-		took := (r.usage.parked - began) * r.usage.weight
+		took := time.Duration(int64(r.usage.parked-began) * r.usage.weight)
 		if !measured {
 			took = min(took, decisionTime)
 		}
@@ -126,7 +126,7 @@ func throttling(e *Endpoint) Handle {
 
 // weight returns usage.weight. The nanoseconds of arrival draw the sample, so a client
 // cannot know which of its requests is timed.
-func (r *Request) weight(key kmsg.Key) time.Duration {
+func (r *Request) weight(key kmsg.Key) int64 {
 	if key != kmsg.Produce || len(r.Body) >= smallProduce {
 		return 1
 	}
