@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -17,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/interop/target"
+	"ottla/interop/wire"
 )
 
 // untilTrue waits for a condition of real processes.
@@ -171,4 +173,32 @@ func TestQuorumTool(t *testing.T) {
 		t.Fatal(err)
 	}
 	tool("Added", "--bootstrap-server", b.Addr, "--command-config", file, "add-controller")
+}
+
+// Both kinds of listeners advertise Kafka's APIs at Kafka's versions.
+func TestAPIVersionsBesideKafka(t *testing.T) {
+	if !target.Long() {
+		t.Skip("only with OTTLA_TEST=long: it starts Apache Kafka")
+	}
+	advertised := func(addr string) (list []string) {
+		conn, err := wire.Dial(addr)
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer conn.Close()
+		answer, err := conn.Request(kmsg.NewPtrApiVersionsRequest())
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, k := range answer.Response.(*kmsg.ApiVersionsResponse).ApiKeys {
+			list = append(list, fmt.Sprint(k.ApiKey, ":", k.MinVersion, "-", k.MaxVersion))
+		}
+		return slices.Sorted(slices.Values(list))
+	}
+	kafka, ottla := target.StartCluster(t, 1, target.Options{Kind: target.Kafka})[0], target.StartCluster(t, 3, target.Options{})[0]
+	for listener, addrs := range map[string][2]string{"broker": {kafka.Addr, ottla.Addr}, "controller": {kafka.Controller, ottla.Controller}} {
+		if want, got := advertised(addrs[0]), advertised(addrs[1]); !slices.Equal(got, want) {
+			t.Errorf("the %s advertises\n%v\nKafka's\n%v", listener, got, want)
+		}
+	}
 }

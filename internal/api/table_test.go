@@ -113,13 +113,11 @@ func TestAdvertisesWhatKafkaDoes(t *testing.T) {
 	})
 }
 
-// Every API of Kafka is served on Kafka's listeners. The exceptions are the three
-// with which Kafka's controllers elect a leader (docs/differences.md).
+// Every API of Kafka is served on Kafka's listeners.
 func TestServes(t *testing.T) {
 	apis, _, _ := kafkaFacts(t)
 	for key := range int16(kmsg.DeleteShareGroupOffsets) + 1 {
-		removed, elects := 4 <= key && key <= 7, int16(kmsg.Vote) <= key && key <= int16(kmsg.EndQuorumEpoch)
-		if (find(key) == nil) != (removed || elects) {
+		if removed := 4 <= key && key <= 7; (find(key) == nil) != removed {
 			t.Errorf("%s is served: %t", kmsg.NameForKey(key), find(key) != nil)
 		}
 	}

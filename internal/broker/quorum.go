@@ -53,6 +53,7 @@ func (n *Node) openController(context.Context) error {
 	o := raft.TransportOptions{
 		NodeID: n.static.NodeID, Incarnation: n.incarnation, Endpoints: n.voterEndpoints(), Dial: n.dialController,
 		Voters: n.static.Voters, Bootstrap: n.static.Controllers, Log: n.env.Log, RequestTimeout: m.RequestTimeout,
+		RetryBackoff: m.RetryBackoff, FetchMaxBytes: m.FetchMaxBytes, SnapshotMaxBytes: m.FetchSnapshotMaxBytes,
 		// A broker must find a new controller before its session there ends.
 		FetchTimeout: min(m.FetchTimeout, m.BrokerSessionTimeout*3/4),
 		Ended:        func(id int32) { n.controller.BrokerEnded(id) },

@@ -367,6 +367,105 @@ func TestStrangersAreRefused(t *testing.T) {
 	}, "initial.broker.registration.timeout.ms=3000")
 }
 
+// A greeting that waits for its answer may outlive its sender. It is no sign of a twin.
+func TestRestartIsNoTwin(t *testing.T) {
+	inCluster(t, func(t *testing.T, c *cluster) {
+		<-time.After(1100 * time.Millisecond) // all links are up, and their greetings wait
+		leader := c.active()
+		restarted := c.others(leader)[0]
+		c.kill(restarted)
+		c.start(restarted)
+		<-time.After(2 * time.Second)
+		if log := c.world(leader).log.String(); strings.Contains(log, "refused by the quorum") {
+			t.Error(log)
+		}
+	})
+}
+
+func TestKafkasElectionsChangeNothing(t *testing.T) {
+	inCluster(t, func(t *testing.T, c *cluster) {
+		leader, epoch := c.active(), c.image().Epoch
+		kafka := c.dial(hostOf(leader) + ":9093")
+		for claimed, code := range map[int32]protocol.Code{epoch - 1: protocol.FencedLeaderEpoch, epoch + 1: protocol.InconsistentVoterSet} {
+			vote := ask[*kmsg.VoteResponse](kafka, 2, &kmsg.VoteRequest{Topics: []kmsg.VoteRequestTopic{{
+				Topic: raft.Topic, Partitions: []kmsg.VoteRequestTopicPartition{{CandidateID: 7, CandidateEpoch: claimed, LastOffset: 1e6}},
+			}}}).Topics[0].Partitions[0]
+			begin := ask[*kmsg.BeginQuorumEpochResponse](kafka, 1, &kmsg.BeginQuorumEpochRequest{Topics: []kmsg.BeginQuorumEpochRequestTopic{{
+				Topic: raft.Topic, Partitions: []kmsg.BeginQuorumEpochRequestTopicPartition{{LeaderID: 7, LeaderEpoch: claimed}},
+			}}}).Topics[0].Partitions[0]
+			end := ask[*kmsg.EndQuorumEpochResponse](kafka, 1, &kmsg.EndQuorumEpochRequest{Topics: []kmsg.EndQuorumEpochRequestTopic{{
+				Topic: raft.Topic, Partitions: []kmsg.EndQuorumEpochRequestTopicPartition{{LeaderID: 7, LeaderEpoch: claimed}},
+			}}}).Topics[0].Partitions[0]
+			want := [3]int32{int32(code), leader, epoch}
+			if got := [][3]int32{
+				{int32(vote.ErrorCode), vote.LeaderID, vote.LeaderEpoch}, {int32(begin.ErrorCode), begin.LeaderID, begin.LeaderEpoch}, {int32(end.ErrorCode), end.LeaderID, end.LeaderEpoch},
+			}; vote.VoteGranted || !slices.Equal(got, [][3]int32{want, want, want}) {
+				t.Errorf("epoch %d: code, leader and epoch are %v, want %v; granted: %t", claimed, got, want, vote.VoteGranted)
+			}
+		}
+		wantCode(kafka, "no partition", ask[*kmsg.VoteResponse](kafka, 2, kmsg.NewPtrVoteRequest()).ErrorCode, protocol.InvalidRequest)
+		c.awaitLog(leader, "all voters must run Ottla")
+		<-time.After(3 * time.Second)
+		if c.image().Epoch != epoch {
+			t.Errorf("the epoch has changed from %d to %d", epoch, c.image().Epoch)
+		}
+	})
+}
+
+// askedBytes records the MaxBytes of requests for the metadata log.
+type askedBytes struct {
+	net.Conn
+	asked *sync.Map
+}
+
+func (c askedBytes) Write(request []byte) (int, error) {
+	var h protocol.RequestHeader
+	if body, err := h.Parse(request[4:]); err == nil {
+		switch req, _ := protocol.Decode(h.Key, h.Version, body); req := req.(type) {
+		case *kmsg.FetchRequest:
+			c.asked.Store(fmt.Sprint("fetch ", req.MaxBytes), true)
+		case *kmsg.FetchSnapshotRequest:
+			c.asked.Store(fmt.Sprint("snapshot ", req.MaxBytes), true)
+		}
+	}
+	return c.Conn.Write(request)
+}
+
+func TestQuorumBackoffAndSizes(t *testing.T) {
+	inCluster(t, func(t *testing.T, c *cluster) {
+		w := c.world(4)
+		var asked sync.Map
+		var dials atomic.Int32
+		env := w.env()
+		env.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+			conn, err := w.host.Dial(ctx, network, addr)
+			return askedBytes{conn, &asked}, err
+		}
+		n, err := Start(t.Context(), load(t, slices.Concat(c.set, brokerOnly, []string{
+			"node.id=4", "controller.quorum.fetch.max.bytes=70", "controller.quorum.fetch.snapshot.max.bytes=50",
+		})...), env)
+		w.must(err)
+		w.close(n)
+		for _, want := range []string{"fetch 70", "snapshot 50"} {
+			if _, ok := asked.Load(want); !ok {
+				t.Errorf("no request asks for %s", want)
+			}
+		}
+
+		env = c.world(5).env()
+		env.Dial = func(context.Context, string, string) (net.Conn, error) {
+			dials.Add(1)
+			return nil, syscall.ECONNREFUSED
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), 2500*time.Millisecond)
+		defer cancel()
+		_, err = Start(ctx, load(t, slices.Concat(c.set, brokerOnly, []string{"node.id=5", "controller.quorum.retry.backoff.ms=1000"})...), env)
+		if err == nil || dials.Load() != 3*3 {
+			t.Errorf("three controllers were dialed %d times in 2.5 s: %v", dials.Load(), err)
+		}
+	})
+}
+
 // A broker that was replaced while it was cut off must not lead for its successor.
 func TestReplacedBrokerEnds(t *testing.T) {
 	inCluster(t, func(t *testing.T, c *cluster) {

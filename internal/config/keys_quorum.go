@@ -22,8 +22,8 @@ var quorumKeys = []Key{
 			"A leader that hears no majority for as long steps down.",
 		atLeast(0), used),
 	key("controller.quorum.election.backoff.max.ms", Int, "1000",
-		"Upper bound in milliseconds of the random pause between two elections, which prevents voters from "+
-			"colliding repeatedly.",
+		"The longest time in milliseconds that a successor waits after a leader has resigned. In Ottla none "+
+			"waits: the leader hands over to one voter.",
 		atLeast(0)),
 	key("controller.quorum.fetch.timeout.ms", Int, "2000",
 		"An observer whose fetch of the metadata log is not answered within this many milliseconds asks "+
@@ -33,18 +33,20 @@ var quorumKeys = []Key{
 		"How long, in milliseconds, a node waits for the response to a request of the quorum.",
 		atLeast(0), used),
 	key("controller.quorum.retry.backoff.ms", Int, "20",
-		"How long, in milliseconds, a node waits at first before it repeats a failed request of the quorum.",
-		atLeast(0)),
+		"How long, in milliseconds, a node waits before it repeats a failed request of the quorum. The pause "+
+			"then grows to half a second.",
+		atLeast(0), used),
 	key("controller.quorum.append.linger.ms", Int, "25",
-		"How long, in milliseconds, the leader collects metadata records before it writes them. Ottla writes "+
-			"the collected records when the disk is free.",
+		"The longest time in milliseconds that the leader collects metadata records before it writes them. "+
+			"Ottla does not wait: it writes the collected records as soon as the disk is free.",
 		atLeast(0)),
 	key("controller.quorum.fetch.max.bytes", Int, "1048576",
-		"Bytes in one response to a fetch of the metadata log; the first batch is always sent completely.",
-		atLeast(1)),
+		"The bytes that an observer asks for in one fetch of the metadata log. Ottla sends at most 1 MiB. The "+
+			"first batch is always sent completely.",
+		atLeast(1), used),
 	key("controller.quorum.fetch.snapshot.max.bytes", Int, "1048576",
-		"Bytes of a metadata snapshot in one response.",
-		atLeast(1)),
+		"The bytes of a metadata snapshot that a node asks for in one request. Ottla sends at most 1 MiB.",
+		atLeast(1), used),
 	key("controller.performance.sample.period.ms", Long, "60000",
 		"Milliseconds between two log lines on how long the controller's work took.",
 		atLeast(100), internal),

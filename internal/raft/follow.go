@@ -49,7 +49,7 @@ const (
 var errNotOnePartition = errors.New("the response does not have exactly one partition")
 
 func (f *follower) run(ctx context.Context) {
-	addr, backoff := "", minBackoff
+	addr, backoff := "", f.o.RetryBackoff
 	for f.needed(ctx) {
 		if addr == "" {
 			addr = f.next()
@@ -62,10 +62,10 @@ func (f *follower) run(ctx context.Context) {
 		}
 		if v := f.node.view.Load(); v.leader >= 0 && !v.votes(f.node.core.self) {
 			f.node.post(func(c *core) { c.leaderLost(v.leader) })
-			backoff = minBackoff
+			backoff = f.o.RetryBackoff
 		}
 		sleep(ctx, backoff)
-		addr, backoff = leader, min(2*backoff, searchBackoff)
+		addr, backoff = leader, f.longer(backoff, searchBackoff)
 	}
 }
 
@@ -145,7 +145,7 @@ func (t *Transport) fetch(ctx context.Context, conn *interbroker.Conn, clusterID
 	p.CurrentLeaderEpoch, p.FetchOffset, p.LastFetchedEpoch, p.ReplicaDirectoryID = epoch, from.offset, from.term, self.Key.DirectoryID
 	req := kmsg.NewPtrFetchRequest()
 	req.Version, req.ClusterID, req.ReplicaState.ID = fetchVersion, &clusterID, self.Key.NodeID
-	req.MaxWaitMillis, req.MaxBytes = int32(wait.Milliseconds()), maxMessageBytes
+	req.MaxWaitMillis, req.MaxBytes = int32(wait.Milliseconds()), t.o.FetchMaxBytes
 	req.Topics = []kmsg.FetchRequestTopic{{TopicID: metadataTopicID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
 	resp, err := req.RequestWith(ctx, conn)
 	switch {
@@ -233,7 +233,7 @@ func (t *Transport) download(ctx context.Context, addr, clusterID string, id Sna
 	}
 	defer conn.Close()
 	req := kmsg.NewPtrFetchSnapshotRequest()
-	req.ClusterID, req.ReplicaID, req.MaxBytes = &clusterID, t.o.NodeID, maxMessageBytes
+	req.ClusterID, req.ReplicaID, req.MaxBytes = &clusterID, t.o.NodeID, t.o.SnapshotMaxBytes
 	req.Topics = []kmsg.FetchSnapshotRequestTopic{{Topic: Topic, Partitions: make([]kmsg.FetchSnapshotRequestTopicPartition, 1)}}
 	part := &req.Topics[0].Partitions[0]
 	part.CurrentLeaderEpoch, part.SnapshotID.EndOffset, part.SnapshotID.Epoch = -1, id.EndOffset, id.Epoch

@@ -81,18 +81,19 @@ func (t *Transport) Greeted(ctx context.Context, body []byte) (answer []byte, fr
 	if err := json.Unmarshal(body, &g); err != nil {
 		return nil, nil, fmt.Errorf("%w: %w", protocol.ErrMalformed, err)
 	}
-	if g.Hold {
-		sleep(ctx, holdTime)
-	}
 	w := *t.self.Load()
+	// The check comes before the hold. After it the sender's successor may be connected.
 	if w.Refusal = t.refusal(&w.identity, &g); w.Refusal != "" {
 		t.logRefusal(w.Refusal)
 	} else if n := t.node.Load(); n != nil {
-		w.Snapshot, w.Hash = new(n.store.newestSnapshot().id), n.hashes.newest()
 		if g.To != nil {
 			from = &g.Key
 			t.called(&g)
 		}
+		if g.Hold {
+			sleep(ctx, holdTime)
+		}
+		w.Snapshot, w.Hash = new(n.store.newestSnapshot().id), n.hashes.newest()
 	}
 	answer, err = json.Marshal(w)
 	return answer, from, err

@@ -80,7 +80,7 @@ func (l *link) send(m *Message) {
 // run connects again and again until the link is closed.
 func (l *link) run() {
 	node, log := l.t.node.Load(), l.t.o.Log
-	backoff, reached := minBackoff, false
+	backoff, reached := l.t.o.RetryBackoff, false
 	for {
 		err := l.connect(node)
 		if l.ctx.Err() != nil {
@@ -89,7 +89,7 @@ func (l *link) run() {
 		switch {
 		case l.incarnation.Swap(nil) != nil:
 			log.Info("the connection to a voter is lost", "voter", l.to.NodeID, "error", err)
-			backoff, reached = minBackoff, true
+			backoff, reached = l.t.o.RetryBackoff/2, true // the next dial tells whether the process has ended
 		case errors.Is(err, errRefused):
 			log.Warn("a voter cannot be reached", "voter", l.to.NodeID, "error", err)
 			backoff = refusedBackoff
@@ -106,7 +106,7 @@ func (l *link) run() {
 		case <-l.ctx.Done():
 			return
 		}
-		backoff = min(2*backoff, maxBackoff)
+		backoff = l.t.longer(backoff, maxBackoff)
 		l.drop(node)
 	}
 }

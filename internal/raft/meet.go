@@ -64,7 +64,7 @@ const meetingReport = 20
 // found a second cluster while the third is down.
 func (t *Transport) Meet(ctx context.Context, clusterID string, dir metadata.UUID) (Meeting, error) {
 	t.identify(clusterID, dir, true)
-	for round, backoff := 1, minBackoff; ; round, backoff = round+1, min(backoff*3/2, maxBackoff) {
+	for round, backoff := 1, t.o.RetryBackoff; ; round, backoff = round+1, t.longer(backoff*3/4, maxBackoff) {
 		answers, missing := t.greetAll(ctx)
 		if err := t.checkCluster(answers); err != nil {
 			return Meeting{}, err

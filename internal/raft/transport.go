@@ -33,7 +33,13 @@ type TransportOptions struct {
 	// RequestTimeout and FetchTimeout are controller.quorum.request.timeout.ms
 	// and controller.quorum.fetch.timeout.ms.
 	RequestTimeout, FetchTimeout time.Duration
-	Log                          *slog.Logger
+	// RetryBackoff is controller.quorum.retry.backoff.ms: the first pause after a failed
+	// request. It doubles up to maxBackoff.
+	RetryBackoff time.Duration
+	// FetchMaxBytes and SnapshotMaxBytes are what this node asks for in one request:
+	// controller.quorum.fetch.max.bytes and controller.quorum.fetch.snapshot.max.bytes.
+	FetchMaxBytes, SnapshotMaxBytes int32
+	Log                             *slog.Logger
 	// Ended is called when the process of a voter has ended, see Transport.Ended.
 	// It must not block.
 	Ended func(nodeID int32)
@@ -65,14 +71,17 @@ type Transport struct {
 	told    map[int32]string      // addresses that other nodes have sent
 }
 
-// The pause before a node is dialed again doubles from minBackoff to maxBackoff.
-const (
-	minBackoff = 10 * time.Millisecond
-	maxBackoff = 500 * time.Millisecond
-)
+// maxBackoff is the longest pause before a node is dialed again, unless RetryBackoff is longer.
+const maxBackoff = 500 * time.Millisecond
+
+// longer returns the pause that follows one, with a limit.
+func (t *Transport) longer(pause, most time.Duration) time.Duration {
+	return max(t.o.RetryBackoff, min(2*pause, most))
+}
 
 // NewTransport returns a transport that only answers greetings until Start.
 func NewTransport(o TransportOptions) *Transport {
+	o.RetryBackoff = max(o.RetryBackoff, time.Millisecond)
 	t := &Transport{o: o, links: map[uint64]*link{}, callers: map[uint64]ReplicaKey{}, told: map[int32]string{}}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	t.identify("", metadata.UUID{}, false)
@@ -160,7 +169,7 @@ func (t *Transport) called(g *greeting) {
 		clear(t.callers) // voters greet again within holdTime
 	}
 	t.callers[g.Key.RaftID()] = g.Key
-	if l := t.links[g.Key.RaftID()]; l != nil && !g.Hold { // a held greeting may have outlived its sender
+	if l := t.links[g.Key.RaftID()]; l != nil && !g.Hold {
 		l.ended.Store(false)
 		wake(l.called)
 	}
