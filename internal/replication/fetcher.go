@@ -160,6 +160,9 @@ func (f *fetcher) take(c *cursor, p *protocol.FetchedPartition) error {
 		} else {
 			f.written = append(f.written, c.Log)
 		}
+		if !f.service.o.Config().Replication.RackAware { // else consumers read this copy
+			c.Log.Uncache()
+		}
 		f.service.o.Metrics.BytesIn.Add(int64(len(p.Records)))
 		if c.throttled {
 			f.service.throttle.Add(len(p.Records))

@@ -25,6 +25,8 @@ type segment struct {
 	// while synced is less than size.
 	synced int64
 	pinned vfs.File
+	// uncached is the position up to which Log.Uncache has dropped the bytes.
+	uncached int64
 	// writing is true while an append uses pinned. Guarded by Log.mu.
 	writing bool
 	// lastIndexed is the position of the batch of the last index entry.
