@@ -60,12 +60,12 @@ func (m *machine) checkFlushed(r placed, log *storage.Log) {
 	m.check("P12", left >= flushed || endOnDisk(m.disk.mem, dir) < flushed, "%v counts offset %d as flushed, but only %d is durable", r, flushed, left)
 }
 
-// checkOvertaken checks the log of a segment that was written during its fsync.
-func (m *machine) checkOvertaken(p *process, segment string) {
+// checkOvertaken checks the logs that were changed during an fsync, by their folders.
+func (m *machine) checkOvertaken(p *process, changed func(dir string) bool) {
 	defer withoutNaps()()
 	for id, v := range p.replicas {
 		log := v.partition.Log()
-		if log.Path() != path.Dir(segment) {
+		if !changed(log.Path()) {
 			continue
 		}
 		// A replica that was removed and added again has a new log at the old path.

@@ -22,7 +22,7 @@ var unchecked = []string{
 var events = []string{
 	"controller-failover", "leader-failover", "no-leader", "isr-shrink", "isr-expand", "elr-election", "reassignment",
 	"log-truncated", "log-damaged", "log-start-jumped", "node-gave-up", "liveness-mode", "beyond-guarantees",
-	"raft-lost", "raft-doubled", "raft-overtaken",
+	"raft-lost", "raft-doubled", "raft-overtaken", "syncfs-held",
 }
 
 // emptyCoverage lists all that a run can reach, so that a summary can name what

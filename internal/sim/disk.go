@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"path"
 	"time"
 
 	"ottla/internal/vfs"
@@ -21,6 +22,9 @@ type disk struct {
 	faults     *vfs.Fault // of the running process
 	slow, full bool
 	stalledTo  time.Time
+	// heldTo is the time until which an fsync of the whole disk does not return, once it
+	// has made the data durable. Other operations go on.
+	heldTo time.Time
 	// beforeSync, if set, is called at the start of each fsync.
 	beforeSync func(path string)
 }
@@ -95,7 +99,34 @@ func (f file) Sync() error {
 	synced, _ := f.Size()
 	m.halfSync()
 	if size, _ := f.Size(); size > synced && m.plan.Durable() && m.rand.IntN(5) == 0 {
-		time.AfterFunc(1, func() { m.checkOvertaken(p, f.Name()) })
+		time.AfterFunc(1, func() { m.checkOvertaken(p, func(dir string) bool { return dir == path.Dir(f.Name()) }) })
+	}
+	return err
+}
+
+func (d mounted) OpenSyncer(dir string) (vfs.Syncer, error) {
+	s, err := d.FS.OpenSyncer(dir)
+	if err != nil {
+		return nil, err
+	}
+	return syncer{s, d.machine}, nil
+}
+
+type syncer struct {
+	vfs.Syncer
+	machine *machine
+}
+
+func (s syncer) Sync() error {
+	m, p := s.machine, s.machine.process
+	err := s.Syncer.Sync()
+	m.halfSync()
+	if m.plan.Durable() && time.Now().Before(m.disk.heldTo) {
+		m.reach("syncfs-held")
+		for time.Now().Before(m.disk.heldTo) { // the end of the fault moves it
+			time.Sleep(100 * time.Millisecond)
+		}
+		time.AfterFunc(1, func() { m.checkOvertaken(p, func(string) bool { return true }) })
 	}
 	return err
 }

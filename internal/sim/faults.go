@@ -197,17 +197,24 @@ func (m *machine) deafen(plan.Fault) func() {
 }
 
 // isolate leaves the node to the clients, so that a replaced leader still gets
-// requests. In liveness mode the clients cannot reach it either.
+// requests. In liveness mode the clients cannot reach it either. In half of the cases a
+// syncfs lasts beyond the fault, so that the node truncates during a flush.
 func (m *machine) isolate(f plan.Fault) func() {
 	if f.For == 0 {
 		m.net.Isolate(m.name)
 		return m.net.HealAll
+	}
+	if f.Seed%2 == 0 {
+		m.disk.heldTo = time.Now().Add(time.Hour)
 	}
 	hear := m.deafen(f)
 	speak := m.onAll(func(other *machine) func() { return m.block(m.net.Cut, m.name, other.name) })
 	return func() {
 		hear()
 		speak()
+		if f.Seed%2 == 0 {
+			m.disk.heldTo = time.Now().Add(m.upTo(3 * time.Second))
+		}
 	}
 }
 

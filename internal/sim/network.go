@@ -80,7 +80,7 @@ func (c *nodeConn) disturb(request []byte, odds int) (int, error) {
 // seesaw lets two replicas lead in turn before either has fetched from the other.
 // Each then has leader epochs that the other lacks (KIP-279). Random faults hardly
 // ever do that, because a follower truncates within milliseconds of an election.
-// In half of the cases the first replica's disk is slow, so it truncates during a flush.
+// In half of the cases the first replica's disk is slow.
 func (m *machine) seesaw(f plan.Fault) func() {
 	t := m.metadata.newest.TopicByName(workload.Topic)
 	if t == nil || len(m.brokers) == 1 || time.Now().Before(m.fetchesHeldTo) {
