@@ -30,6 +30,9 @@ func clusterCases(d time.Duration) []*testCase {
 		load("durable", "100 KB batches, 6 partitions, only Ottla flushes", 3, nil, large, cpu(0.35), mbPerSec, p99.to("≤ Kafka's", share(1)), memory),
 		load("e2e", "1,000 records/s through a client, page cache", 3, pageCache, []string{"e2e", "ping", "--rate", "1000"}, p50, p99, cpuPerRc),
 	}
+	// Their floor is three times the CPU of one program that only receives, checks and writes.
+	list[0].floor = true
+	list[3].floor, list[3].setFloor = true, []string{floorFlush}
 	for factor := 1; factor <= clusterNodes; factor++ {
 		c := load(fmt.Sprint("replicas-", factor), "100 KB batches, 6 partitions, page cache", factor, pageCache, large, cpuPerGB, mbPerSec)
 		c.family, c.at = "replicas", float64(factor)

@@ -65,6 +65,10 @@ func runLoads(ctx context.Context, s *scope, c *testCase, o *options, r *result)
 		start = startTLSSide
 	}
 	for _, k := range o.wanted(c.floor) {
+		start := start
+		if k == floor && c.cluster {
+			start = startSide
+		}
 		x, err := start(s, k, c.settings(k))
 		if err != nil {
 			return err
@@ -123,6 +127,9 @@ func measure(ctx context.Context, x *side, c *testCase) (sample, error) {
 	}
 	taken, err := x.load(ctx, c.load)
 	beside.Wait()
+	if x.kind == floor && c.cluster {
+		taken.cpu *= clusterNodes // each node stores a copy; sending it is free
+	}
 	return taken, cmp.Or(err, failed)
 }
 

@@ -14,7 +14,8 @@ var shareNeeds = []string{"share.coordinator.state.topic.replication.factor=1", 
 var warmShares = []string{"share", "single", "--members", "16", "--max-records", "1", "--max-bytes", "200", "--records", "50000", "--duration", "0"}
 
 // shares are the cases of share groups. Both brokers acknowledge from the page cache.
-// Kafka's cost grows with the bytes that a request allows, so each allows only what it needs.
+// The clients have their default fetch.max.bytes. Kafka's cost grows with the bytes that a
+// request allows, so the rows "tuned" and "singly" allow only what they need.
 func shares(with func(...string) []string) []*testCase {
 	perSecond := metric{name: "records/s", of: func(s sample) float64 { return s.Records / s.Seconds }, higher: true}
 	cpu := cpuPerRc.to("a third of Kafka's", share(1.0/3))
@@ -22,9 +23,14 @@ func shares(with func(...string) []string) []*testCase {
 	for _, partitions := range []string{"1", "100"} {
 		for _, members := range []string{"1", "10", "100"} {
 			bulk = append(bulk, &testCase{
-				name: fmt.Sprintf("%s on %sp", members, partitions), load: with("share", "p"+partitions, "--members", members, "--max-bytes", "65536"), metrics: []metric{cpu, perSecond},
+				name: fmt.Sprintf("%s on %sp", members, partitions), load: with("share", "p"+partitions, "--members", members), metrics: []metric{cpu, perSecond},
 			})
 		}
+	}
+	for _, n := range []string{"1", "100"} {
+		bulk = append(bulk, &testCase{
+			name: fmt.Sprintf("%s on %[1]sp, tuned", n), load: with("share", "p"+n, "--members", n, "--max-bytes", "65536"), metrics: []metric{cpuPerRc, perSecond},
+		})
 	}
 	for _, members := range []string{"1", "16"} {
 		single = append(single, &testCase{

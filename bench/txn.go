@@ -13,6 +13,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
+// sameRates are transactions per second that Kafka can bear, by producers and partitions.
+// Without a rate the faster broker gets more load, and its commits wait for the clients' CPU.
+var sameRates = map[[2]int]string{{50, 100}: "30", {128, 1}: "2000"}
+
 // transactions are the cases of transactions. Kafka always answers from the page cache.
 func transactions(with func(...string) []string) (list []*testCase) {
 	for _, shape := range [][2]int{{1, 1}, {1, 10}, {1, 100}, {50, 1}, {50, 10}, {50, 100}, {128, 1}} {
@@ -33,6 +37,13 @@ func transactions(with func(...string) []string) (list []*testCase) {
 		list = append(list,
 			&testCase{name: name, about: about + ", page cache", setOttla: pageCache, load: load, metrics: []metric{rate, cpu, p50, p99.to("≤ half of Kafka's", share(0.5))}},
 			&testCase{name: name + "-durable", about: about + ", flushed by Ottla alone", load: load, metrics: flushed})
+		if perSecond, ok := sameRates[shape]; ok {
+			rate.goal, rate.met = "", nil
+			list = append(list, &testCase{
+				name: name + "-paced", about: about + ", " + perSecond + " transactions/s, page cache", setOttla: pageCache,
+				load: slices.Concat(load, []string{"--rate", perSecond}), metrics: []metric{rate, p50, p99.to("≤ half of Kafka's", share(0.5))},
+			})
+		}
 	}
 	return append(list, &testCase{
 		name: "txn-read", about: "page-cached transactions, 1 reader, both isolation levels in turn", own: readLevels(with("consume", "load", "--raw")),

@@ -26,7 +26,8 @@ func (a *App) benchTxn(l *link) *cobra.Command {
 		Short: "Measure transactions",
 		Long: `Each producer commits one transaction after the other. The records of a transaction go to
 the partitions in turn. The report counts a transaction as one request. Its latency is the
-time from its first record until the commit is answered.`,
+time from its first record until the commit is answered. With --rate it begins when the
+transaction is due.`,
 		Args:    usageArgs(cobra.ExactArgs(1)),
 		Example: example("ottla bench txn load --producers 50 --partitions 10 --records-per-txn 10"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -44,6 +45,7 @@ time from its first record until the commit is answered.`,
 	flags.Int32VarP(&f.load.Partitions, "partitions", "p", 1, "partitions to write to; the topic is created if it does not exist")
 	flags.IntVar(&f.load.Records, "records-per-txn", 1, "records in each transaction")
 	flags.IntVar(&f.load.RecordBytes, "record-bytes", 100, "size of each value")
+	flags.Float64Var(&f.load.Rate, "rate", 0, "transactions per second of all producers; 0: no limit")
 	flags.BoolVar(&f.load.CommitLatency, "commit-latency", false, "measure the latency of the commit alone")
 	return cmd
 }

@@ -16,7 +16,9 @@ type Transactions struct {
 	Records, RecordBytes int
 	// CommitLatency measures only the commit, which begins when the records are acknowledged.
 	CommitLatency bool
-	Span          Span
+	// Rate is in transactions per second over all clients; 0: one after the other.
+	Rate float64
+	Span Span
 }
 
 // Run runs the load. Each client needs a transactional id and the manual partitioner.
@@ -27,24 +29,26 @@ func (l *Transactions) Run(ctx context.Context, clients []*kgo.Client, report fu
 		late, cancel := lingering(ctx)
 		defer cancel()
 		values, records, partition := newValues(l.RecordBytes), make([]*kgo.Record, l.Records), int32(number)
-		for ctx.Err() == nil && left.take(count, size) {
+		for pace := newPace(l.Rate, number, len(clients)); ; {
+			due, ended := pace.due(ctx, func() error { return nil })
+			if ended != nil || !left.take(count, size) {
+				return nil // the span is over
+			}
 			for i := range records {
 				partition = (partition + 1) % l.Partitions
 				records[i] = &kgo.Record{Topic: l.Topic, Partition: partition, Value: values.next()}
 			}
-			began, err := l.transact(late, clients[number], records)
+			began, err := l.transact(late, clients[number], records, due)
 			if err != nil {
 				return err
 			}
 			m.done(number, began, count, size)
 		}
-		return nil
 	})
 }
 
-// transact runs one transaction, and returns the start of its latency.
-func (l *Transactions) transact(ctx context.Context, client *kgo.Client, records []*kgo.Record) (time.Time, error) {
-	began := time.Now()
+// transact runs one transaction that was due at began, and returns the start of its latency.
+func (l *Transactions) transact(ctx context.Context, client *kgo.Client, records []*kgo.Record, began time.Time) (time.Time, error) {
 	if err := client.BeginTransaction(); err != nil {
 		return began, err
 	}
