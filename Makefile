@@ -31,7 +31,7 @@ test: vet lint race sim-short interop test-tools ## all checks that every change
 
 test-long: vulncheck vet-ports ## the long form of the tests: complete matrices, more seeds, some fuzzing (about 25 minutes)
 	$(LONG) $(GO) test -timeout 25m ./...
-	$(SIM) -of-code -first 100 -seeds 200
+	$(SIM) -of-code -first 100 -seeds 700
 	$(GO) test -count=1 -tags sim -run TestMutants ./internal/txn
 	scripts/fuzz.sh 5s ./internal/storage ./internal/record ./internal/raft ./internal/protocol ./internal/server
 	$(LONG) $(MAKE) interop
@@ -75,7 +75,8 @@ interop-nodes: peers ## the tests of clients, tools, groups, transactions and th
 
 interop-login: peers ## the tests with peers over SASL_SSL, with SCRAM and with OAUTHBEARER; option: LOGIN=mechanism
 	cd interop && for login in $(or $(LOGIN),SCRAM-SHA-512 OAUTHBEARER); do \
-		OTTLA_INTEROP_LOGIN=$$login $(GO) test -count=1 -timeout 30m . ./differential ./groups ./txn ./crash || exit; done
+		OTTLA_INTEROP_LOGIN=$$login $(GO) test -count=1 -timeout 30m ./... && \
+		OTTLA_INTEROP_LOGIN=$$login OTTLA_TEST=long $(GO) test -count=1 -run TestChaos ./chaos || exit; done
 
 peers: ## install the other clients and Apache Kafka, which the tests use
 	scripts/peers.sh
@@ -90,8 +91,8 @@ test-tools: peers ## test the programs that measure Ottla and build its releases
 powerloss: peers ## 20 power losses under load (as root on Linux), and a check that the test can fail
 	cd interop && OTTLA_POWERLOSS=$(or $(CYCLES),20) $(GO) test -v -count=1 -timeout 20m -run TestPowerLoss ./crash
 
-sim-short: ## simulate the kept plans and a minute of seeds that are fresh for each change of the code
-	$(SIM) -plans 'internal/sim/testdata/*.json' -of-code -first 0 -seeds 50 -twice 5
+sim-short: ## simulate the kept plans and a CPU minute of seeds that are fresh for each change of the code
+	$(SIM) -plans 'internal/sim/testdata/*.json' -of-code -first 0 -seeds 70 -twice 5
 
 sim: ## simulate clusters under faults, with fresh seeds; options: SEEDS=100 FIRST=seed TWICE=n MINUTES=n HOURS=n JOBS=n PLAN=file
 	$(SIM) $(if $(PLAN),-plans '$(PLAN)' -seeds 0 -shrink 0 -v,-seeds $(or $(SEEDS),100)) $(FIRST:%=-first %) $(TWICE:%=-twice %) $(MINUTES:%=-for %m) $(HOURS:%=-hours %) $(JOBS:%=-jobs %)

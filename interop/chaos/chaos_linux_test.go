@@ -105,18 +105,21 @@ func pace(t *testing.T) time.Duration {
 func startLoad(t *testing.T, nodes []*node) (load *workload.Workload, bootstrap string) {
 	var log target.Output
 	o := workload.Options{Clients: append(workload.Kinds(), "member", "copier"), Pace: pace(t), Seed: rand.Uint64(), Log: &log}
-	var seeds []string
 	for _, n := range nodes {
-		seeds, o.Brokers = append(seeds, n.ip+":9092"), append(o.Brokers, n.id)
+		o.Brokers = append(o.Brokers, n.id)
 	}
-	o.Connect = []kgo.Opt{kgo.SeedBrokers(seeds...), kgo.DialTimeout(2 * time.Second)}
+	bootstrap = bootstrapOf(nodes)
+	o.Connect = []kgo.Opt{kgo.SeedBrokers(strings.Split(bootstrap, ",")...), kgo.DialTimeout(2 * time.Second)}
+	if l := target.LoginAt(bootstrap); l != nil {
+		o.Connect = append(o.Connect, kgo.DialTLSConfig(l.TLS), kgo.SASL(l.SASL))
+	}
 	load = workload.Start(o)
 	t.Cleanup(func() {
 		if load.Stop(); t.Failed() {
 			t.Logf("the last errors of the clients:\n%s", log.Tail(60))
 		}
 	})
-	return load, strings.Join(seeds, ",")
+	return load, bootstrap
 }
 
 // startOtherClients lets Java's client and librdkafka write and read.

@@ -3,6 +3,7 @@ package chaos
 import (
 	"bufio"
 	"fmt"
+	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -96,26 +97,52 @@ func startCluster(t *testing.T, size int) []*node {
 		run(t, "ip -n %s link set lo up", n.name)
 		nodes, voters = append(nodes, n), append(voters, fmt.Sprintf("%d@%s:9093", n.id, n.ip))
 	}
+	protocol, set := "PLAINTEXT", []string{"controller.quorum.voters=" + strings.Join(voters, ",")}
+	if target.LoginMechanism() != "" {
+		protocol, set = "SASL_SSL", append(set, secure(t, nodes)...)
+	}
 	for _, n := range nodes {
-		n.start(strings.Join(voters, ","))
+		n.start(protocol, set)
 	}
 	return nodes
 }
 
-func (n *node) start(voters string) {
+// secure returns the settings for OTTLA_INTEROP_LOGIN. Clients and brokers log in over
+// SASL_SSL. Controllers require a certificate.
+func secure(t *testing.T, nodes []*node) []string {
+	var err error
+	target.ProviderListener, err = net.Listen("tcp", "10.0.0.254:0")
+	must(t, err)
+	_, set, err := target.NewLogin(t, bootstrapOf(nodes))
+	must(t, err)
+	return append(set, "listener.security.protocol.map=SASL_SSL:SASL_SSL,CONTROLLER:SSL", "listener.name.controller.ssl.client.auth=required")
+}
+
+func bootstrapOf(nodes []*node) string {
+	var seeds []string
+	for _, n := range nodes {
+		seeds = append(seeds, n.ip+":9092")
+	}
+	return strings.Join(seeds, ",")
+}
+
+func (n *node) start(protocol string, set []string) {
 	binary, err := target.Binary()
 	must(n.t, err)
 	// `ip netns exec` would copy the mounts, and so keep the other disks in use.
 	argv := []string{"nsenter", "--net=/run/netns/" + n.name, binary, "serve", "--data", filepath.Join(n.disk.Dir, "data") + "," + filepath.Join(n.disk.Dir, "more")}
 	for _, settings := range []map[string]string{workload.Settings(3), {
-		"node.id": fmt.Sprint(n.id), "controller.quorum.voters": voters, "controller.listener.names": "CONTROLLER",
-		"listeners":           fmt.Sprintf("PLAINTEXT://%[1]s:9092,CONTROLLER://%[1]s:9093", n.ip),
+		"node.id": fmt.Sprint(n.id), "controller.listener.names": "CONTROLLER",
+		"listeners":           fmt.Sprintf("%s://%[2]s:9092,CONTROLLER://%[2]s:9093", protocol, n.ip),
 		"ottla.http.listener": "none", "replica.lag.time.max.ms": "3000", "log.roll.ms": "20000", "leader.imbalance.check.interval.seconds": "5",
 		"ottla.scrub.interval.ms": "60000",
 	}} {
 		for key, value := range settings {
 			argv = append(argv, "--set", key+"="+value)
 		}
+	}
+	for _, setting := range set {
+		argv = append(argv, "--set", setting)
 	}
 	n.Broker, err = target.Spawn(argv...)
 	must(n.t, err)

@@ -26,7 +26,7 @@ const see = (page, text) => page.getByText(text).first().waitFor();
 async function logIn(page) {
   await page.goto(base + 'topics');
   for (const [secret, answer] of [['wrong', 'is not valid'], [password, `User:${user}`]]) {
-    await page.getByLabel('User').fill(user);
+    await page.getByLabel('User').fill(process.env.OTTLA_INTEROP_LOGIN === 'OAUTHBEARER' ? '' : user); // a token names its user
     await page.getByLabel('Password').fill(secret);
     await page.getByRole('button', { name: 'Log in' }).click();
     await see(page, answer);

@@ -36,14 +36,20 @@ func TestBrowser(t *testing.T) {
 		t.Fatal(err)
 	}
 	// A listener that authenticates makes the console ask for a login.
-	node := target.Start(t, target.Options{Kind: target.Ottla, HTTP: true, Listeners: []string{fmt.Sprint("SASL_PLAINTEXT://127.0.0.1:", port)}, Set: []string{
-		"num.partitions=3", "sasl.enabled.mechanisms=SCRAM-SHA-256", "ottla.bootstrap.scram=SCRAM-SHA-256=[name=ann,password=secret]",
-	}})
+	options := target.Options{Kind: target.Ottla, HTTP: true, Set: []string{"num.partitions=3"}}
+	if target.LoginMechanism() == "" {
+		options.Listeners = []string{fmt.Sprint("SASL_PLAINTEXT://127.0.0.1:", port)}
+		options.Set = append(options.Set, "sasl.enabled.mechanisms=SCRAM-SHA-256", "ottla.bootstrap.scram=SCRAM-SHA-256=[name=ann,password=secret]")
+	}
+	node, user, secret := target.Start(t, options), "ann", "secret"
+	if l := target.LoginAt(node.Addr); l != nil {
+		user, secret = l.User, l.Secret
+	}
 	form := "short"
 	if target.Long() {
 		form = "long"
 	}
-	browse(t, node, node.HTTP+"/console/", form, "ann", "secret")
+	browse(t, node, node.HTTP+"/console/", form, user, secret)
 }
 
 // TestConsoleOfKafka does the same with `ottla console` beside Apache Kafka.

@@ -13,8 +13,10 @@ const schemas = {
 }
 
 async function main (host) {
-  const writing = new SchemaRegistry({ host })
-  const reading = new SchemaRegistry({ host })
+  const login = () => ({ request: (request) => request.enhance({ headers: { authorization: process.env.LOGIN_HTTP } }) })
+  const options = { host, middlewares: process.env.LOGIN_HTTP ? [login] : [] }
+  const writing = new SchemaRegistry(options)
+  const reading = new SchemaRegistry(options)
   for (const [type, [name, inner, schema]] of Object.entries(schemas)) {
     await writing.register({ type, schema: inner }, { subject: `${type}-inner` })
     await writing.register({ type, schema, references: [{ name, subject: `${type}-inner`, version: 1 }] }, { subject: type })

@@ -18,6 +18,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/interop/target"
 )
 
 // Crowd is a set of badly behaved connections.
@@ -37,15 +39,25 @@ func (c *Crowd) Close() {
 // dialWidth is the number of connections that are opened concurrently.
 const dialWidth = 64
 
-// gather opens n connections and calls begin for each.
+// gather opens n connections, logs in if the broker has a target.Login, and calls begin
+// for each. It avoids the relay, whose buffers would hide a client that does not read.
 func gather(ctx context.Context, addr string, n int, begin func(net.Conn) error) (*Crowd, error) {
+	return gatherBy(n, begin, func(i int) (net.Conn, error) {
+		if l := target.LoginAt(addr); l != nil {
+			return l.Dial(ctx, target.Listener(addr))
+		}
+		return dialer(i).DialContext(ctx, "tcp", addr)
+	})
+}
+
+func gatherBy(n int, begin func(net.Conn) error, dial func(i int) (net.Conn, error)) (*Crowd, error) {
 	c := &Crowd{}
 	var running sync.WaitGroup
 	numbers := make(chan int)
 	for range min(n, dialWidth) {
 		running.Go(func() {
 			for i := range numbers {
-				conn, err := dialer(i).DialContext(ctx, "tcp", addr)
+				conn, err := dial(i)
 				if err == nil {
 					err = begin(conn)
 				}
@@ -105,7 +117,16 @@ func Idle(ctx context.Context, addr string, n int) (*Crowd, error) {
 // Silent opens n connections that send nothing. Connections that the broker
 // does not accept stay in the kernel's queue.
 func Silent(ctx context.Context, addr string, n int) (*Crowd, error) {
-	return gather(ctx, addr, n, func(net.Conn) error { return nil })
+	return gatherBy(n, func(net.Conn) error { return nil }, func(i int) (net.Conn, error) {
+		return dialer(i).DialContext(ctx, "tcp", target.Listener(addr))
+	})
+}
+
+// readLittle makes the kernel take few bytes for a connection that does not read.
+func readLittle(conn net.Conn) {
+	if tcp, ok := conn.(*net.TCPConn); ok {
+		_ = tcp.SetReadBuffer(4096) // a hint
+	}
 }
 
 // readAnswer reads a response and discards it.
@@ -135,7 +156,7 @@ func SlowReaders(ctx context.Context, addr, topic string, n int) (*Crowd, error)
 	req.Topics = append(req.Topics, t)
 	request := frame(req)
 	return gather(ctx, addr, n, func(conn net.Conn) error {
-		_ = conn.(*net.TCPConn).SetReadBuffer(4096) // a hint
+		readLittle(conn)
 		for range 4 {
 			if _, err := conn.Write(request); err != nil {
 				return err
@@ -152,7 +173,7 @@ func Askers(ctx context.Context, addr string, n int) (*Crowd, error) {
 	req.Version = 12 // no topics means all
 	request := frame(req)
 	return gather(ctx, addr, n, func(conn net.Conn) error {
-		_ = conn.(*net.TCPConn).SetReadBuffer(4096) // a hint
+		readLittle(conn)
 		// One write: a broker that is stuck in its first response reads no later one.
 		_, err := conn.Write(bytes.Repeat(request, 4))
 		return err

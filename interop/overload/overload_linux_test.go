@@ -213,7 +213,7 @@ func TestAskers(t *testing.T) {
 // not read.
 func (x *overloaded) unreadRequests() (n int) {
 	x.Helper()
-	_, port, err := net.SplitHostPort(x.broker.Addr)
+	_, port, err := net.SplitHostPort(target.Listener(x.broker.Addr))
 	if err != nil {
 		x.Fatal(err)
 	}
@@ -289,6 +289,9 @@ func TestDescriptors(t *testing.T) {
 // were measured.
 const perIdle = 12 << 10
 
+// perTLS is what TLS may add to that; 32 KiB in all were measured.
+const perTLS = 28 << 10
+
 // TestIdleConnections: 10,000 idle connections, or as many as a process may
 // have open.
 func TestIdleConnections(t *testing.T) {
@@ -302,14 +305,19 @@ func TestIdleConnections(t *testing.T) {
 	if n < 100 {
 		t.Skipf("only %d files may be open", limit.Max)
 	}
+	most := perIdle
+	if target.LoginMechanism() != "" {
+		most += perTLS
+		n = n * perIdle / most // as many as fit into the same memory
+	}
 	x.rounds(10)
 	before := x.memory("VmRSS")
 	x.gathered(Idle(x.patient(), x.broker.Addr, n))
 	x.rounds(200)
 	each := (x.memory("VmRSS") - before) / n
 	t.Logf("%d connections, %.1f KiB each", n, float64(each)/1024)
-	if each > perIdle {
-		t.Errorf("an idle connection takes %d bytes, at most %d are allowed", each, perIdle)
+	if each > most {
+		t.Errorf("an idle connection takes %d bytes, at most %d are allowed", each, most)
 	}
 	x.bounded()
 }

@@ -4,6 +4,7 @@ Writes one record to the topic of each language. Then it prints the first two
 records of each: one that the test has encoded, and its own.
 """
 import json
+import os
 import sys
 
 from confluent_kafka import Consumer, Producer, TopicPartition
@@ -15,8 +16,16 @@ from confluent_kafka.serialization import MessageField, SerializationContext
 from google.protobuf import json_format
 from google.rpc.error_details_pb2 import Help
 
+import secured
+
 bootstrap, url = sys.argv[1:]
-writing, reading = SchemaRegistryClient({"url": url}), SchemaRegistryClient({"url": url})
+registry = {"url": url}
+if os.environ.get("LOGIN_MECHANISM") == "OAUTHBEARER":
+    registry |= {"bearer.auth.credentials.source": "STATIC_TOKEN", "bearer.auth.token": os.environ["LOGIN_SECRET"],
+                 "bearer.auth.logical.cluster": "unused", "bearer.auth.identity.pool.id": "unused"}
+elif "LOGIN_MECHANISM" in os.environ:
+    registry["basic.auth.user.info"] = f"{os.environ['LOGIN_USER']}:{os.environ['LOGIN_SECRET']}"
+writing, reading = SchemaRegistryClient(dict(registry)), SchemaRegistryClient(dict(registry))
 value = {"description": "python", "url": "ü"}
 avro = json.dumps({"name": "Link", "type": "record", "doc": "a new version",
                    "fields": [{"name": "description", "type": "string"}, {"name": "url", "type": ["null", "string"]}]})
@@ -27,8 +36,8 @@ languages = {
     # A nested message of a real file, which is sent as a descriptor.
     "protobuf": (ProtobufSerializer(Help.Link, writing), ProtobufDeserializer(Help.Link, schema_registry_client=reading), Help.Link(**value)),
 }
-producer = Producer({"bootstrap.servers": bootstrap})
-consumer = Consumer({"bootstrap.servers": bootstrap, "group.id": "python", "enable.auto.commit": False, "fetch.wait.max.ms": 10})
+producer = Producer({"bootstrap.servers": bootstrap, **secured.confluent()})
+consumer = Consumer({"bootstrap.servers": bootstrap, **secured.confluent(), "group.id": "python", "enable.auto.commit": False, "fetch.wait.max.ms": 10})
 
 
 def delivered(error, _):

@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sr"
 
+	"ottla/internal/security"
 	"ottla/interop/clients"
 	"ottla/interop/target"
 )
@@ -34,14 +35,15 @@ func check(t *testing.T, err error) {
 	}
 }
 
-func output(t *testing.T, input string, c clients.Command, args ...string) string {
+// output runs a client of a broker, with its login in the environment.
+func output(t *testing.T, b *target.Broker, input string, c clients.Command, args ...string) string {
 	t.Helper()
 	argv := slices.Concat(c.Argv, args)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
 	var stderr strings.Builder
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
-	cmd.Env, cmd.Stdin, cmd.Stderr = append(os.Environ(), c.Env...), strings.NewReader(input), &stderr
+	cmd.Env, cmd.Stdin, cmd.Stderr = slices.Concat(os.Environ(), c.Env, target.LoginAt(b.Addr).Env()), strings.NewReader(input), &stderr
 	out, err := cmd.Output()
 	if err != nil {
 		t.Fatalf("%q: %v\n%s%s", argv, err, out, &stderr)
@@ -54,7 +56,14 @@ func ottla(t *testing.T, b *target.Broker, input, line string) string {
 	t.Helper()
 	binary, err := target.Binary()
 	check(t, err)
-	return output(t, input, clients.Command{Argv: []string{binary}}, strings.Fields(line+" --timeout 1m -b "+b.Addr)...)
+	switch l := target.LoginAt(b.Addr); {
+	case l == nil:
+	case l.Mechanism == security.OAuthBearer:
+		line += " -X bearer.auth.token=" + l.Secret
+	default:
+		line += " -X basic.auth.user.info=" + l.User + ":" + l.Secret
+	}
+	return output(t, b, input, clients.Command{Argv: []string{binary}}, strings.Fields(line+" --timeout 1m -b "+b.Addr)...)
 }
 
 // await repeats an attempt until it succeeds or ctx ends.
@@ -72,7 +81,12 @@ func connect(t *testing.T, brokers ...*target.Broker) *sr.Client {
 	for _, b := range brokers {
 		urls = append(urls, b.HTTP)
 	}
-	client, err := sr.NewClient(sr.URLs(urls...), sr.HTTPClient(&http.Client{Timeout: patience}))
+	client, err := sr.NewClient(sr.URLs(urls...), sr.HTTPClient(&http.Client{Timeout: patience}), sr.PreReq(func(r *http.Request) error {
+		if l := target.LoginAt(brokers[0].Addr); l != nil {
+			r.Header.Set("Authorization", l.Authorization())
+		}
+		return nil
+	}))
 	check(t, err)
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
@@ -98,7 +112,7 @@ func TestPython(t *testing.T) {
 		ottla(t, b, schema, "schema create "+topic+"-value")
 		ottla(t, b, fmt.Sprintf(value, "ottla"), "produce --schema latest --message Help.Link "+topic)
 	}
-	if got := output(t, "", python, b.Addr, b.HTTP); got != "avro ottla\navro python\njson ottla\njson python\nprotobuf ottla\nprotobuf python\n" {
+	if got := output(t, b, "", python, b.Addr, b.HTTP); got != "avro ottla\navro python\njson ottla\njson python\nprotobuf ottla\nprotobuf python\n" {
 		t.Errorf("Python has read\n%s", got)
 	}
 	for topic := range schemas {
@@ -122,7 +136,7 @@ func TestApicurio(t *testing.T) {
 	ottla(t, b, `{"name": "shop.Note", "fields": [{"type": {"type": "string"}, "name": "by"}], "type": "record"}`, "schema create notes-value")
 	ottla(t, b, `{"by":"ottla"}`, "produce --schema latest notes")
 	const want = "version 1\nversion 2\nrefused 409\n" + `{"by": "ottla"}{"by": "java"}{"by": "java", "n": 7}`
-	if got := output(t, "", java, b.Addr, b.HTTP); got != want {
+	if got := output(t, b, "", java, b.Addr, b.HTTP); got != want {
 		t.Errorf("Java has printed\n%s", got)
 	}
 	if got := ottla(t, b, "", "consume -o 2 -c 1 notes"); got != `{"by":"java","n":7}`+"\n" {
@@ -136,7 +150,7 @@ func TestKafkaJS(t *testing.T) {
 	target.Installed(t, "node", "node_modules", "@kafkajs", "confluent-schema-registry")
 	b := target.Start(t, target.Options{Kind: target.Ottla, HTTP: true})
 	connect(t, b)
-	lines := strings.Split(strings.TrimSpace(output(t, "", clients.Node(t, "schemas.cjs"), b.HTTP)), "\n")
+	lines := strings.Split(strings.TrimSpace(output(t, b, "", clients.Node(t, "schemas.cjs"), b.HTTP)), "\n")
 	if len(lines) != 3 {
 		t.Fatal(lines)
 	}

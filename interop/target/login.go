@@ -3,6 +3,7 @@ package target
 import (
 	"bufio"
 	"context"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
@@ -20,7 +21,7 @@ import (
 
 // Login is how clients get into a broker whose only listener for them is SASL_SSL.
 // OTTLA_INTEROP_LOGIN=SCRAM-SHA-512 or OAUTHBEARER starts each Ottla that way, unless
-// its test asks for further listeners, also HTTP, or for a limit of files.
+// its test asks for further listeners.
 //
 // Broker.Addr is then a relay. It passes TLS on unchanged: the nodes and the clients
 // of package clients log in themselves. For a connection without TLS the relay logs
@@ -43,28 +44,79 @@ func LoginAt(addr string) *Login {
 	return l
 }
 
+// Listener returns the address at which the broker of addr listens itself, not its relay.
+func Listener(addr string) string {
+	if l := LoginAt(addr); l != nil {
+		return l.listener
+	}
+	return addr
+}
+
 // Env returns the Login as the environment of a client program. l may be nil.
 func (l *Login) Env() []string {
 	if l == nil {
 		return nil
 	}
-	return []string{"LOGIN_MECHANISM=" + l.Mechanism, "LOGIN_USER=" + l.User, "LOGIN_SECRET=" + l.Secret, "LOGIN_CA=" + l.CAFile}
+	return []string{
+		"LOGIN_MECHANISM=" + l.Mechanism, "LOGIN_USER=" + l.User, "LOGIN_SECRET=" + l.Secret, "LOGIN_CA=" + l.CAFile, "LOGIN_HTTP=" + l.Authorization(),
+	}
 }
+
+// Authorization returns the Login as the value of that HTTP header. l may be nil.
+func (l *Login) Authorization() string {
+	switch {
+	case l == nil:
+		return ""
+	case l.Mechanism == security.OAuthBearer:
+		return "Bearer " + l.Secret
+	}
+	return "Basic " + base64.StdEncoding.EncodeToString([]byte(l.User+":"+l.Secret))
+}
+
+// ProviderListener may be set before the first login, for nodes that cannot reach the
+// test's 127.0.0.1. The identity provider then serves there.
+var ProviderListener net.Listener
 
 // All brokers of a test process have the same authority and identity provider.
 var (
 	authority = sync.OnceValue(securitytest.NewAuthority)
 	provider  = sync.OnceValues(func() (*securitytest.Provider, string) {
 		p := securitytest.NewProvider()
-		return p, httptest.NewServer(p).URL
+		server := httptest.NewUnstartedServer(p)
+		if ProviderListener != nil {
+			_ = server.Listener.Close() // it was never used
+			server.Listener = ProviderListener
+		}
+		server.Start()
+		return p, server.URL
 	})
 )
 
 // secure gives the broker a Login if one is requested, and returns the settings for it.
-func (b *Broker) secure(t Scope, opts Options) (set []string, err error) {
-	l := &Login{Mechanism: os.Getenv("OTTLA_INTEROP_LOGIN"), User: "alice"}
-	if l.Mechanism == "" || len(opts.Listeners) > 0 || opts.HTTP || opts.Descriptors > 0 {
+func (b *Broker) secure(t Scope, opts Options) ([]string, error) {
+	if LoginMechanism() == "" || len(opts.Listeners) > 0 {
 		return nil, nil
+	}
+	l, set, err := NewLogin(t, b.Addr)
+	if err != nil {
+		return nil, err
+	}
+	port, err := FreePort()
+	l.listener = fmt.Sprint("127.0.0.1:", port)
+	return append(set, "advertised.listeners=SASL_SSL://"+b.Addr), err
+}
+
+// LoginMechanism is OTTLA_INTEROP_LOGIN; empty if the tests use no login.
+func LoginMechanism() string { return os.Getenv("OTTLA_INTEROP_LOGIN") }
+
+// NewLogin returns the Login for a bootstrap address, and the settings of nodes that have
+// a listener named SASL_SSL at its hosts. LoginAt then finds it. It starts no relay.
+func NewLogin(t Scope, bootstrap string) (l *Login, set []string, err error) {
+	l = &Login{Mechanism: LoginMechanism(), User: "alice"}
+	var hosts []string
+	for addr := range strings.SplitSeq(bootstrap, ",") {
+		host, _, _ := strings.Cut(addr, ":")
+		hosts = append(hosts, host)
 	}
 	idp, url := provider()
 	password := securitytest.Password(l.User)
@@ -73,20 +125,19 @@ func (b *Broker) secure(t Scope, opts Options) (set []string, err error) {
 		jaas, l.Secret = fmt.Sprintf("OAuthBearerLoginModule required clientId=%s clientSecret=%s;", l.User, password), idp.Token(l.User, nil)
 	}
 	dir := t.TempDir()
-	port, err := FreePort()
-	l.CAFile, l.listener = filepath.Join(dir, "ca.pem"), fmt.Sprint("127.0.0.1:", port)
+	l.CAFile = filepath.Join(dir, "ca.pem")
 	key := filepath.Join(dir, "node.pem")
-	if err := errors.Join(err, os.WriteFile(l.CAFile, []byte(authority().TrustStore()), 0o600),
-		os.WriteFile(key, []byte(authority().KeyStore("node", 99, "127.0.0.1")), 0o600)); err != nil {
-		return nil, err
+	if err := errors.Join(os.WriteFile(l.CAFile, []byte(authority().TrustStore()), 0o600),
+		os.WriteFile(key, []byte(authority().KeyStore("node", 99, hosts...)), 0o600)); err != nil {
+		return nil, nil, err
 	}
 	l.Client, err = security.NewClient(security.SettingsOf(map[string]string{
 		"security.protocol": "SASL_SSL", "ssl.truststore.location": l.CAFile,
 		"sasl.mechanism": l.Mechanism, "sasl.jaas.config": jaas, "sasl.oauthbearer.token.endpoint.url": url,
 	}), security.Env{ReadFile: os.ReadFile, Dial: new(net.Dialer).DialContext, Now: time.Now})
-	logins.Store(b.Addr, l)
-	return []string{
-		"advertised.listeners=SASL_SSL://" + b.Addr, "ssl.keystore.location=" + key, "ssl.truststore.location=" + l.CAFile,
+	logins.Store(bootstrap, l)
+	return l, []string{
+		"ssl.keystore.location=" + key, "ssl.truststore.location=" + l.CAFile,
 		"listener.security.protocol.map=SASL_SSL:SASL_SSL,CONTROLLER:PLAINTEXT", "inter.broker.listener.name=SASL_SSL",
 		"sasl.enabled.mechanisms=" + l.Mechanism, "sasl.mechanism.inter.broker.protocol=" + l.Mechanism,
 		"listener.name.sasl_ssl." + strings.ToLower(l.Mechanism) + ".sasl.jaas.config=" + jaas,

@@ -33,6 +33,9 @@ public class Serdes {
 
   static JsonNode call(String url, Object body) throws Exception {
     var http = (HttpURLConnection) URI.create(url).toURL().openConnection();
+    if (System.getenv("LOGIN_HTTP") != null) {
+      http.setRequestProperty("Authorization", System.getenv("LOGIN_HTTP"));
+    }
     if (body != null) {
       http.setDoOutput(true);
       http.setRequestProperty("Content-Type", "application/vnd.schemaregistry.v1+json");
