@@ -46,6 +46,22 @@ func TestDamagedEndKeepsItsEpoch(t *testing.T) {
 	}
 }
 
+// The CRC does not cover the base offset. One that was too high moved the end of the log, and
+// the sound batches after it were cut as a torn tail.
+func TestFlippedBaseOffsetCostsOneBatch(t *testing.T) {
+	for bad := range 3 {
+		for _, bit := range []byte{4, 64} {
+			o := restartedWith(t, func(file []byte, size int) { file[bad*size+7] |= bit })
+			if damage := o.Damaged(); o.EndOffset() != 3 || len(damage) != 1 || damage[0].From != int64(bad) || damage[0].To != int64(bad+1) {
+				t.Errorf("batch %d, bit %d: the log ends at %d, with the damage %+v", bad, bit, o.EndOffset(), damage)
+			}
+			if list, err := o.readAll(int64(bad+1), 1<<20); err != nil || len(list) != 2-bad {
+				t.Errorf("batch %d, bit %d: %d later batches are served: %v", bad, bit, len(list), err)
+			}
+		}
+	}
+}
+
 // A wrong length may reach into batches that need no check.
 func TestLengthReachesIntoNewBatches(t *testing.T) {
 	o, batches := damaged(t)

@@ -476,6 +476,9 @@ func (r *recovery) checkBatch(s *segment, scan *scanner) error {
 	case b.LeaderEpoch() < r.epoch:
 		return fmt.Errorf("%w: its leader epoch %d is below %d", errBroken, b.LeaderEpoch(), r.epoch)
 	}
+	if err := r.checkJump(s, scan); err != nil {
+		return err
+	}
 	err := scan.checkCRC()
 	if !isInvalid(err) {
 		return err

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"os"
@@ -47,6 +48,29 @@ func (r *recovery) below(s *segment) int64 {
 		return r.log.segments[r.from+i+1].base
 	}
 	return afterCleanStop
+}
+
+// checkJump returns errBroken for a batch whose base offset is too high. The CRC does not
+// cover it, and compaction leaves such gaps too. But here the next batch, or the end at
+// a clean stop, is exactly where it would be without the gap.
+func (r *recovery) checkJump(s *segment, scan *scanner) error {
+	l, b := r.log, scan.header
+	if b.BaseOffset() <= max(l.end, s.base) || r.fromPos > 0 && scan.pos == r.fromPos {
+		return nil
+	}
+	var next int64
+	if at, field := scan.pos+scan.size, [8]byte{}; at+int64(len(field)) <= s.size {
+		if err := readFull(scan.f, field[:], at); err != nil {
+			return err
+		}
+		next = int64(binary.BigEndian.Uint64(field[:]))
+	} else if s == l.active() {
+		next = r.closedAt
+	}
+	if next != max(l.end, s.base)+int64(b.LastOffsetDelta())+1 {
+		return nil
+	}
+	return fmt.Errorf("%w: its base offset is %d, but offset %d follows it", errBroken, b.BaseOffset(), next)
 }
 
 // passDamage handles data that is not a valid batch: either the log is truncated
