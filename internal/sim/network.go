@@ -32,6 +32,18 @@ func (m *machine) dialer(p *process) func(context.Context, string, string) (net.
 	}
 }
 
+// clientConn is a connection of a client. franz-go waits 30 s for the answer to a ListOffsets,
+// has no option for that time, and may queue its Metadata behind it. With an isolated broker
+// it would miss convergeTimeout, whatever the others do.
+type clientConn struct{ net.Conn }
+
+func (c clientConn) SetReadDeadline(t time.Time) error {
+	if latest := time.Now().Add(convergeTimeout / 3); t.After(latest) {
+		t = latest
+	}
+	return c.Conn.SetReadDeadline(t)
+}
+
 // nodeConn is a connection between two nodes. Each write is one request.
 type nodeConn struct {
 	net.Conn

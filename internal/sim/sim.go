@@ -148,7 +148,11 @@ func (w *world) startClients() {
 	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
 		ctx, cancel := context.WithTimeout(ctx, time.Second)
 		defer cancel()
-		return host.Dial(ctx, network, addr)
+		conn, err := host.Dial(ctx, network, addr)
+		if err != nil {
+			return nil, err
+		}
+		return clientConn{conn}, nil
 	}
 	var seeds []string
 	for _, id := range w.brokers {
