@@ -38,6 +38,9 @@ class Listener(ConsumerRebalanceListener):
         line("assigned", -1, *places(assigned))
 
     def on_partitions_revoked(self, revoked):
+        # kafka-python 3.0.12 may rejoin only because its metadata has changed. If poll's time ends
+        # during that join, it sees no reason to finish it, and never sends a heartbeat again.
+        consumer._coordinator.request_rejoin()
         commit()
         line("revoked", -1, *places(revoked))
 
