@@ -103,7 +103,7 @@ func (b *Broker) secure(t Scope, opts Options) ([]string, error) {
 	}
 	port, err := FreePort()
 	l.listener = fmt.Sprint("127.0.0.1:", port)
-	return append(set, "advertised.listeners=SASL_SSL://"+b.Addr), err
+	return append(set, "advertised.listeners=SASL_SSL://"+b.Addr, "listener.security.protocol.map=SASL_SSL:SASL_SSL,CONTROLLER:PLAINTEXT"), err
 }
 
 // LoginMechanism is OTTLA_INTEROP_LOGIN; empty if the tests use no login.
@@ -133,17 +133,17 @@ func NewLogin(t Scope, bootstrap string) (l *Login, set []string, err error) {
 	}
 	l.Client, err = security.NewClient(security.SettingsOf(map[string]string{
 		"security.protocol": "SASL_SSL", "ssl.truststore.location": l.CAFile,
-		"sasl.mechanism": l.Mechanism, "sasl.jaas.config": jaas, "sasl.oauthbearer.token.endpoint.url": url,
+		"sasl.mechanism": l.Mechanism, "sasl.jaas.config": jaas, "sasl.oauthbearer.token.endpoint.url": url, "ottla.oauthbearer.allow.http": "true",
 	}), security.Env{ReadFile: os.ReadFile, Dial: new(net.Dialer).DialContext, Now: time.Now})
 	logins.Store(bootstrap, l)
 	return l, []string{
 		"ssl.keystore.location=" + key, "ssl.truststore.location=" + l.CAFile,
-		"listener.security.protocol.map=SASL_SSL:SASL_SSL,CONTROLLER:PLAINTEXT", "inter.broker.listener.name=SASL_SSL",
+		"inter.broker.listener.name=SASL_SSL",
 		"sasl.enabled.mechanisms=" + l.Mechanism, "sasl.mechanism.inter.broker.protocol=" + l.Mechanism,
 		"listener.name.sasl_ssl." + strings.ToLower(l.Mechanism) + ".sasl.jaas.config=" + jaas,
 		fmt.Sprintf("ottla.bootstrap.scram=SCRAM-SHA-512=[name=%s,password=%s]", l.User, password),
 		"sasl.oauthbearer.jwks.endpoint.url=" + url, "sasl.oauthbearer.token.endpoint.url=" + url,
-		"sasl.oauthbearer.expected.issuer=idp", "sasl.oauthbearer.expected.audience=kafka",
+		"sasl.oauthbearer.expected.issuer=idp", "sasl.oauthbearer.expected.audience=kafka", "ottla.oauthbearer.allow.http=true",
 	}, err
 }
 
