@@ -15,7 +15,8 @@ import (
 func TestMain(m *testing.M) { os.Exit(target.Main(m)) }
 
 // TestFloor: the floor accepts the records of `ottla bench` and returns the
-// same number, flushed or not, and lets consumers at the end of the log wait.
+// same number, flushed or not, lets consumers at the end of the log wait, and
+// answers transactions.
 func TestFloor(t *testing.T) {
 	binary, err := target.Binary()
 	if err != nil {
@@ -31,6 +32,7 @@ func TestFloor(t *testing.T) {
 		"produce load --raw --partitions 3 --connections 3 --records-per-batch 10 --record-bytes 100 --records 3000 --duration 0 --acks 1",
 		"consume load --raw --once --duration 0",
 		"e2e ping --raw --rate 10000 --records 3000 --duration 0",
+		"txn orders --producers 3 --partitions 10 --records-per-txn 10 --records 3000 --duration 0",
 	} {
 		out, err := exec.Command(binary, strings.Fields("bench "+args+" -q --format json -b "+l.Addr().String())...).Output()
 		if err != nil {

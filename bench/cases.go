@@ -60,6 +60,12 @@ var (
 	peak     = metric{name: "peak resident MB", of: func(s sample) float64 { return s.peakMB }}
 )
 
+// named returns a metric under another name.
+func (m metric) named(name string) metric {
+	m.name = name
+	return m
+}
+
 // to sets the goal of a metric.
 func (m metric) to(goal string, met func(kafka, ottla, floor float64) bool) metric {
 	m.goal, m.met = goal, met

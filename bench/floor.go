@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"math"
 	"net"
 	"os"
 	"path/filepath"
@@ -30,8 +31,9 @@ const (
 // floorServer does the minimum work of a broker. On Produce it reads a frame,
 // checks the CRC of the batch, writes the batch to a file and responds. On
 // Fetch it sends the written data by sendfile. It has no index and no limits,
-// and flushes only on request. It implements the part of the protocol that
-// `ottla bench --raw` needs.
+// and flushes only on request. It answers EndTxn at once, and keeps neither a
+// log of transactions nor markers. It implements the part of the protocol that
+// `ottla bench --raw` and `ottla bench txn` need.
 type floorServer struct {
 	addr  *net.TCPAddr
 	dir   string
@@ -173,6 +175,14 @@ func (s *floorServer) answer(out []byte, key, version int16, body []byte) ([]byt
 		}
 	case *kmsg.ListOffsetsRequest:
 		s.listOffsets(req, resp.(*kmsg.ListOffsetsResponse))
+	case *kmsg.FindCoordinatorRequest:
+		r := resp.(*kmsg.FindCoordinatorResponse)
+		r.NodeID, r.Host, r.Port = 1, "127.0.0.1", int32(s.addr.Port)
+	case *kmsg.InitProducerIDRequest:
+		resp.(*kmsg.InitProducerIDResponse).ProducerID = 1
+	case *kmsg.EndTxnRequest:
+		r := resp.(*kmsg.EndTxnResponse)
+		r.ProducerID, r.ProducerEpoch = req.ProducerID, (req.ProducerEpoch+1)%math.MaxInt16
 	case *kmsg.ProduceRequest:
 		if err := s.produce(req, resp.(*kmsg.ProduceResponse)); err != nil {
 			return nil, err
@@ -182,11 +192,13 @@ func (s *floorServer) answer(out []byte, key, version int16, body []byte) ([]byt
 }
 
 func (s *floorServer) apiVersions(resp *kmsg.ApiVersionsResponse) {
-	for key, most := range map[int16]int16{0: 9, 1: 12, 2: 6, 3: 9, 18: 3, 19: 6} {
+	for key, most := range map[int16]int16{0: 12, 1: 12, 2: 6, 3: 9, 10: 3, 18: 3, 19: 6, 22: 4, 26: 5} {
 		k := kmsg.NewApiVersionsResponseApiKey()
 		k.ApiKey, k.MaxVersion = key, most
 		resp.ApiKeys = append(resp.ApiKeys, k)
 	}
+	resp.FinalizedFeaturesEpoch = 1
+	resp.FinalizedFeatures = []kmsg.ApiVersionsResponseFinalizedFeature{{Name: "transaction.version", MinVersionLevel: 2, MaxVersionLevel: 2}}
 }
 
 func (s *floorServer) metadata(req *kmsg.MetadataRequest, resp *kmsg.MetadataResponse) {

@@ -115,15 +115,18 @@ type sample struct {
 
 // loaded is what `ottla bench` reports.
 type loaded struct {
-	Seconds   float64 `json:"seconds"`
-	Records   float64 `json:"records"`
-	Bytes     float64 `json:"bytes"`
-	Requests  float64 `json:"requests"`
-	LatencyMs struct {
-		P50  float64 `json:"p50"`
-		P99  float64 `json:"p99"`
-		P999 float64 `json:"p99_9"`
-	} `json:"latency_ms"`
+	Seconds   float64     `json:"seconds"`
+	Records   float64     `json:"records"`
+	Bytes     float64     `json:"bytes"`
+	Requests  float64     `json:"requests"`
+	LatencyMs percentiles `json:"latency_ms"`
+	CommitMs  percentiles `json:"commit_ms"`
+}
+
+type percentiles struct {
+	P50  float64 `json:"p50"`
+	P99  float64 `json:"p99"`
+	P999 float64 `json:"p99_9"`
 }
 
 // load runs `ottla bench` on a side and measures the CPU time of the broker

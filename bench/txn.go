@@ -17,31 +17,43 @@ import (
 // Without a rate the faster broker gets more load, and its commits wait for the clients' CPU.
 var sameRates = map[[2]int]string{{50, 100}: "30", {128, 1}: "2000"}
 
+// The figures of transactions. The latency of one lasts from its first record until its commit is
+// answered. Kafka refuses that record until the markers of the transaction before are written, so
+// the time of EndTxn alone shows only a part of what a commit costs the producer.
+var (
+	txnPerSec = rqPerSec.named("transactions/s")
+	cpuPerTxn = cpuPerRq.named("broker CPU µs/transaction")
+	endTxnP50 = metric{name: "EndTxn p50 ms", of: func(s sample) float64 { return s.CommitMs.P50 }}
+	endTxnP99 = metric{name: "EndTxn p99 ms", of: func(s sample) float64 { return s.CommitMs.P99 }}
+)
+
 // transactions are the cases of transactions. Kafka always answers from the page cache.
 func transactions(with func(...string) []string) (list []*testCase) {
+	const half = "≤ half of Kafka's"
+	latencies := []metric{p50, p99.to(half, share(0.5)), endTxnP50, endTxnP99.to(half, share(0.5))}
 	for _, shape := range [][2]int{{1, 1}, {1, 10}, {1, 100}, {50, 1}, {50, 10}, {50, 100}, {128, 1}} {
 		producers, partitions := strconv.Itoa(shape[0]), strconv.Itoa(shape[1])
 		name := "txn-" + producers + "x" + partitions
 		about := fmt.Sprintf("%s producers, one 100 B record to each of %s partitions a transaction", producers, partitions)
-		load := with("txn", "load", "--producers", producers, "--partitions", partitions, "--records-per-txn", partitions, "--commit-latency")
-		rate, cpu, p50, p99 := rqPerSec, cpuPerRq, p50, p99
-		p50.name, p99.name = "commit p50 ms", "commit p99 ms"
-		rate.name, cpu.name = "transactions/s", "broker CPU µs/transaction"
-		flushed := []metric{rate.to("≥ Kafka's from the page cache", times(1)), cpu, p50, p99}
+		load := with("txn", "load", "--producers", producers, "--partitions", partitions, "--records-per-txn", partitions)
+		rate, cpu := txnPerSec, cpuPerTxn
 		switch shape {
 		case [2]int{1, 1}:
 			rate = rate.to("≥ 20 × Kafka's", times(20))
 		case [2]int{128, 1}:
 			cpu = cpu.to("≤ a third of Kafka's", share(1.0/3))
 		}
-		list = append(list,
-			&testCase{name: name, about: about + ", page cache", setOttla: pageCache, load: load, metrics: []metric{rate, cpu, p50, p99.to("≤ half of Kafka's", share(0.5))}},
-			&testCase{name: name + "-durable", about: about + ", flushed by Ottla alone", load: load, metrics: flushed})
+		list = append(list, &testCase{
+			name: name, about: about + ", page cache", floor: true, setOttla: pageCache, load: load,
+			metrics: append([]metric{rate, cpu}, latencies...),
+		}, &testCase{
+			name: name + "-durable", about: about + ", flushed by Ottla alone", load: load,
+			metrics: []metric{txnPerSec.to("≥ Kafka's from the page cache", times(1)), cpuPerTxn, p50, p99, endTxnP50, endTxnP99},
+		})
 		if perSecond, ok := sameRates[shape]; ok {
-			rate.goal, rate.met = "", nil
 			list = append(list, &testCase{
 				name: name + "-paced", about: about + ", " + perSecond + " transactions/s, page cache", setOttla: pageCache,
-				load: slices.Concat(load, []string{"--rate", perSecond}), metrics: []metric{rate, p50, p99.to("≤ half of Kafka's", share(0.5))},
+				load: slices.Concat(load, []string{"--rate", perSecond}), metrics: append([]metric{txnPerSec}, latencies...),
 			})
 		}
 	}

@@ -185,6 +185,7 @@ type benchReport struct {
 	MBPerSecond       float64        `json:"mb_per_second"`
 	RequestsPerSecond float64        `json:"requests_per_second,omitempty"`
 	LatencyMs         benchLatencies `json:"latency_ms"`
+	CommitMs          benchLatencies `json:"commit_ms,omitzero"`
 }
 
 type benchLatencies struct {
@@ -199,13 +200,19 @@ type benchLatencies struct {
 	Max   float64 `json:"max"`
 }
 
+func latenciesOf(of string, l *bench.Latency) benchLatencies {
+	return benchLatencies{of, l.Count, millisOf(l.Mean), millisOf(l.Lowest), millisOf(l.P50), millisOf(l.P90), millisOf(l.P99), millisOf(l.P999), millisOf(l.Highest)}
+}
+
 // printBench prints a result. of names the operation that was timed.
 func (a *App) printBench(r *bench.Result, of string) error {
-	l := &r.Latency
 	report := benchReport{
 		Seconds: r.Elapsed.Round(time.Microsecond).Seconds(), Records: r.Records, Bytes: r.Bytes, Requests: r.Requests, Failed: r.Failed,
 		RecordsPerSecond: round(r.PerSecond(r.Records)), MBPerSecond: round(r.PerSecond(r.Bytes) / 1e6), RequestsPerSecond: round(r.PerSecond(r.Requests)),
-		LatencyMs: benchLatencies{of, l.Count, millisOf(l.Mean), millisOf(l.Lowest), millisOf(l.P50), millisOf(l.P90), millisOf(l.P99), millisOf(l.P999), millisOf(l.Highest)},
+		LatencyMs: latenciesOf(of, &r.Latency),
+	}
+	if r.Commit.Count > 0 {
+		report.CommitMs = latenciesOf("commit", &r.Commit)
 	}
 	err := a.Print(report, func(w io.Writer) {
 		fmt.Fprintf(w, "%d records in %.2f s: %.0f a second, %.1f MB/s", r.Records, r.Elapsed.Seconds(), report.RecordsPerSecond, report.MBPerSecond)
@@ -216,9 +223,12 @@ func (a *App) printBench(r *bench.Result, of string) error {
 			fmt.Fprintf(w, "; %d failed", r.Failed)
 		}
 		fmt.Fprintln(w)
-		m := &report.LatencyMs
 		t := newTable("latency of a "+of+" (ms)", "#mean", "#min", "#p50", "#p90", "#p99", "#p99.9", "#max")
-		t.row("", m.Mean, m.Min, m.P50, m.P90, m.P99, m.P999, m.Max)
+		row := func(name string, m *benchLatencies) { t.row(name, m.Mean, m.Min, m.P50, m.P90, m.P99, m.P999, m.Max) }
+		row("", &report.LatencyMs)
+		if r.Commit.Count > 0 {
+			row("of its commit", &report.CommitMs)
+		}
 		t.write(w)
 	})
 	if err == nil && r.Failed > 0 {

@@ -27,7 +27,7 @@ func (a *App) benchTxn(l *link) *cobra.Command {
 		Long: `Each producer commits one transaction after the other. The records of a transaction go to
 the partitions in turn. The report counts a transaction as one request. Its latency is the
 time from its first record until the commit is answered. With --rate it begins when the
-transaction is due.`,
+transaction is due. A second row has the commit alone, from the last acknowledgement on.`,
 		Args:    usageArgs(cobra.ExactArgs(1)),
 		Example: example("ottla bench txn load --producers 50 --partitions 10 --records-per-txn 10"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -46,7 +46,6 @@ transaction is due.`,
 	flags.IntVar(&f.load.Records, "records-per-txn", 1, "records in each transaction")
 	flags.IntVar(&f.load.RecordBytes, "record-bytes", 100, "size of each value")
 	flags.Float64Var(&f.load.Rate, "rate", 0, "transactions per second of all producers; 0: no limit")
-	flags.BoolVar(&f.load.CommitLatency, "commit-latency", false, "measure the latency of the commit alone")
 	return cmd
 }
 
@@ -72,9 +71,6 @@ func (a *App) runBenchTxn(ctx context.Context, l *link, f *benchTxnFlags) (err e
 	result, err := f.load.Run(ctx, clients, a.progress(f.quiet))
 	if err != nil {
 		return err
-	}
-	if f.load.CommitLatency {
-		return a.printBench(result, "commit")
 	}
 	return a.printBench(result, "transaction")
 }

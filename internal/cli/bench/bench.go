@@ -24,7 +24,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/HdrHistogram/hdrhistogram-go"
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
@@ -40,17 +39,12 @@ type Result struct {
 	Elapsed time.Duration
 	// Latency has one value per request, or per record in client loads.
 	Latency Latency
+	// Commit has one value per transaction: the time of its commit alone. Other loads leave it empty.
+	Commit Latency
 }
 
 // PerSecond is n divided by the measured time in seconds.
 func (r *Result) PerSecond(n int64) float64 { return float64(n) / r.Elapsed.Seconds() }
-
-// Latency is the summary of a histogram of times since the due time.
-type Latency struct {
-	Count                             int64
-	Mean, P50, P90, P99, P999, Lowest time.Duration
-	Highest                           time.Duration
-}
 
 // Span says when a load ends: when one of its limits is reached or ctx is done.
 // At least one limit must be set.
@@ -69,19 +63,14 @@ type Progress struct {
 	Records, Bytes int64 // so far, including the warm-up
 }
 
-// slowest is the upper end of the histograms. They begin at a microsecond and
-// have three significant digits.
-const slowest = 10 * time.Minute
-
-// meter counts the results of a load. Its histogram has several shards, so that
-// connections do not contend for one lock.
+// meter counts the results of a load.
 type meter struct {
 	start                            time.Time
 	measured                         atomic.Int64 // nanoseconds from start to the end of the warm-up; 0: not ended yet
 	records, bytes, requests, failed atomic.Int64
 	warmed, stopped                  tally
 	ended                            time.Duration
-	shards                           []shard
+	latency, commit                  histogram
 	firstFailure                     atomic.Pointer[error]
 }
 
@@ -92,20 +81,7 @@ func (m *meter) tally() tally {
 	return tally{m.records.Load(), m.bytes.Load(), m.requests.Load(), m.failed.Load()}
 }
 
-type shard struct {
-	mu   sync.Mutex
-	hist *hdrhistogram.Histogram
-}
-
-const meterShards = 8
-
-func newMeter() *meter {
-	m := &meter{start: time.Now(), shards: make([]shard, meterShards)}
-	for i := range m.shards {
-		m.shards[i].hist = hdrhistogram.New(1, slowest.Microseconds(), 3)
-	}
-	return m
-}
+func newMeter() *meter { return &meter{start: time.Now()} }
 
 // done records a response on connection number from.
 func (m *meter) done(from int, due time.Time, records, bytes int64) {
@@ -116,15 +92,13 @@ func (m *meter) done(from int, due time.Time, records, bytes int64) {
 }
 
 // waited records the time since due, with or without a response.
-func (m *meter) waited(from int, due time.Time) {
-	now := time.Now()
-	if m.measured.Load() == 0 {
-		return
+func (m *meter) waited(from int, due time.Time) { m.observe(&m.latency, from, due) }
+
+// observe records the time since began, unless the warm-up still lasts.
+func (m *meter) observe(h *histogram, from int, began time.Time) {
+	if m.measured.Load() != 0 {
+		h.add(from, time.Since(began))
 	}
-	s := &m.shards[from%meterShards]
-	s.mu.Lock()
-	_ = s.hist.RecordValue(min(max(now.Sub(due).Microseconds(), 1), slowest.Microseconds())) // never out of range
-	s.mu.Unlock()
 }
 
 // fail records a refused request.
@@ -150,13 +124,9 @@ func (m *meter) stop() {
 }
 
 func (m *meter) result() (*Result, error) {
-	all := hdrhistogram.New(1, slowest.Microseconds(), 3)
-	for i := range m.shards {
-		all.Merge(m.shards[i].hist)
-	}
 	r := &Result{
 		Records: m.stopped.records - m.warmed.records, Bytes: m.stopped.bytes - m.warmed.bytes, Requests: m.stopped.requests - m.warmed.requests,
-		Failed: m.stopped.failed, Elapsed: m.ended - time.Duration(m.measured.Load()), Latency: summary(all),
+		Failed: m.stopped.failed, Elapsed: m.ended - time.Duration(m.measured.Load()), Latency: m.latency.summary(), Commit: m.commit.summary(),
 	}
 	if r.Records == 0 {
 		if first := m.firstFailure.Load(); first != nil {
@@ -165,17 +135,6 @@ func (m *meter) result() (*Result, error) {
 		return nil, errors.New("nothing was transferred during the measurement")
 	}
 	return r, nil
-}
-
-func summary(h *hdrhistogram.Histogram) Latency {
-	at := func(percent float64) time.Duration {
-		return time.Duration(h.ValueAtQuantile(percent)) * time.Microsecond
-	}
-	return Latency{
-		Count: h.TotalCount(), Mean: time.Duration(h.Mean() * float64(time.Microsecond)),
-		P50: at(50), P90: at(90), P99: at(99), P999: at(99.9),
-		Lowest: time.Duration(h.Min()) * time.Microsecond, Highest: time.Duration(h.Max()) * time.Microsecond,
-	}
 }
 
 // run runs the workers of a load over its span and returns the result. work is

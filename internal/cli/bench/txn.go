@@ -14,8 +14,6 @@ type Transactions struct {
 	Partitions int32
 	// Records is the number of records in a transaction. They go to the partitions in turn.
 	Records, RecordBytes int
-	// CommitLatency measures only the commit, which begins when the records are acknowledged.
-	CommitLatency bool
 	// Rate is in transactions per second over all clients; 0: one after the other.
 	Rate float64
 	Span Span
@@ -38,28 +36,27 @@ func (l *Transactions) Run(ctx context.Context, clients []*kgo.Client, report fu
 				partition = (partition + 1) % l.Partitions
 				records[i] = &kgo.Record{Topic: l.Topic, Partition: partition, Value: values.next()}
 			}
-			began, err := l.transact(late, clients[number], records, due)
+			commitBegan, err := l.transact(late, clients[number], records)
 			if err != nil {
 				return err
 			}
-			m.done(number, began, count, size)
+			m.observe(&m.commit, number, commitBegan)
+			m.done(number, due, count, size)
 		}
 	})
 }
 
-// transact runs one transaction that was due at began, and returns the start of its latency.
-func (l *Transactions) transact(ctx context.Context, client *kgo.Client, records []*kgo.Record, began time.Time) (time.Time, error) {
+// transact runs one transaction. Its commit begins when the records are acknowledged.
+func (l *Transactions) transact(ctx context.Context, client *kgo.Client, records []*kgo.Record) (commitBegan time.Time, err error) {
 	if err := client.BeginTransaction(); err != nil {
-		return began, err
+		return time.Time{}, err
 	}
-	err := client.ProduceSync(ctx, records...).FirstErr()
+	err = client.ProduceSync(ctx, records...).FirstErr()
 	if err == nil && len(records) > 0 {
 		err = AwaitPartition(ctx, client, l.Topic, records[0].Partition)
 	}
-	if l.CommitLatency {
-		began = time.Now()
-	}
-	return began, cmp.Or(err, client.EndTransaction(ctx, kgo.TransactionEndTry(err == nil)))
+	commitBegan = time.Now()
+	return commitBegan, cmp.Or(err, client.EndTransaction(ctx, kgo.TransactionEndTry(err == nil)))
 }
 
 // AwaitPartition waits until a client knows the leader of a partition that it has written to. Call
