@@ -33,6 +33,7 @@ func TestFloor(t *testing.T) {
 		"consume load --raw --once --duration 0",
 		"e2e ping --raw --rate 10000 --records 3000 --duration 0",
 		"txn orders --producers 3 --partitions 10 --records-per-txn 10 --records 3000 --duration 0",
+		"txn orders --raw --producers 3 --partitions 10 --records-per-txn 10 --records 3000 --duration 0",
 	} {
 		out, err := exec.Command(binary, strings.Fields("bench "+args+" -q --format json -b "+l.Addr().String())...).Output()
 		if err != nil {

@@ -47,6 +47,9 @@ func transactions(with func(...string) []string) (list []*testCase) {
 			name: name, about: about + ", page cache", floor: true, setOttla: pageCache, load: load,
 			metrics: append([]metric{rate, cpu}, latencies...),
 		}, &testCase{
+			name: name + "-raw", about: about + ", page cache, without a client", floor: true, setOttla: pageCache, load: slices.Concat(load, []string{"--raw"}),
+			metrics: append([]metric{rate, cpu}, latencies...),
+		}, &testCase{
 			name: name + "-durable", about: about + ", flushed by Ottla alone", load: load,
 			metrics: []metric{txnPerSec.to("≥ Kafka's from the page cache", times(1)), cpuPerTxn, p50, p99, endTxnP50, endTxnP99},
 		})

@@ -51,6 +51,22 @@ func TestBench(t *testing.T) {
 	}
 }
 
+// TestBenchRawTransactions: with several leaders and coordinators, each counted record is committed.
+func TestBenchRawTransactions(t *testing.T) {
+	cluster := ottlatest.Start(t, ottlatest.Nodes(3), ottlatest.With(map[string]string{"transaction.state.log.num.partitions": "3"}))
+	s := Streams{Env: []string{BootstrapEnv + "=" + cluster.Addr()}}
+	code, out, errs := run(t, s, strings.Fields("bench txn t --raw --producers 4 -p 6 --records-per-txn 8 --records 160 --duration 0 --timeout 1m --format json")...)
+	if code != 0 || !strings.Contains(out, `"requests": 20,`) {
+		t.Fatalf("exit %d, %s%s", code, out, errs)
+	}
+	if code, out, errs = run(t, s, strings.Fields("consume t --isolation read_committed -n 160 --timeout 1m")...); code != 0 || strings.Count(out, "\n") != 160 {
+		t.Errorf("exit %d, %d records, %s", code, strings.Count(out, "\n"), errs)
+	}
+	if code, _, errs = run(t, s, strings.Fields("bench txn t --raw -p 7 --records-per-txn 7 --timeout 1m")...); code != 1 || !strings.Contains(errs, "1 of the partitions do not exist") {
+		t.Errorf("a missing partition: exit %d, %s", code, errs)
+	}
+}
+
 // TestBenchRefused: what the broker refuses is counted as failed, and the exit
 // code says so.
 func TestBenchRefused(t *testing.T) {

@@ -1,11 +1,15 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"net"
+	"strconv"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/cli/bench"
@@ -13,10 +17,10 @@ import (
 
 // benchTxnFlags are the flags of bench txn.
 type benchTxnFlags struct {
-	span      spanFlags
-	load      bench.Transactions
-	producers int
-	quiet     bool
+	span       spanFlags
+	load       bench.Transactions
+	producers  int
+	raw, quiet bool
 }
 
 func (a *App) benchTxn(l *link) *cobra.Command {
@@ -41,6 +45,7 @@ transaction is due. A second row has the commit alone, from the last acknowledge
 	flags := cmd.Flags()
 	f.span.add(flags, 10*time.Second)
 	flags.BoolVarP(&f.quiet, "quiet", "q", false, "no progress on standard error")
+	flags.BoolVar(&f.raw, "raw", false, "send the requests without a client; needs the protocol of Kafka 4.0")
 	flags.IntVar(&f.producers, "producers", 1, "producers, each with a transactional id of its own")
 	flags.Int32VarP(&f.load.Partitions, "partitions", "p", 1, "partitions to write to; the topic is created if it does not exist")
 	flags.IntVar(&f.load.Records, "records-per-txn", 1, "records in each transaction")
@@ -65,12 +70,30 @@ func (a *App) runBenchTxn(ctx context.Context, l *link, f *benchTxnFlags) (err e
 			return err
 		}
 	}
-	if _, err := a.benchTopic(ctx, l, clients[0], f.load.Topic, f.load.Partitions); err != nil {
+	topic, err := a.benchTopic(ctx, l, clients[0], f.load.Topic, f.load.Partitions)
+	if err != nil {
 		return err
 	}
-	result, err := f.load.Run(ctx, clients, a.progress(f.quiet))
+	producers := make([]bench.Producer, len(clients))
+	for i, client := range clients {
+		if !f.raw {
+			producers[i] = bench.ClientProducer{Client: client}
+		} else if producers[i], err = rawProducer(ctx, client, topic); err != nil {
+			return err
+		}
+	}
+	result, err := f.load.Run(ctx, producers, a.progress(f.quiet))
 	if err != nil {
 		return err
 	}
 	return a.printBench(result, "transaction")
+}
+
+// rawProducer takes over the transactional id of a client.
+func rawProducer(ctx context.Context, client *kgo.Client, topic *benchTopic) (p *bench.RawProducer, err error) {
+	p = &bench.RawProducer{ID: client.OptValue(kgo.TransactionalID).(string), Brokers: topic.brokers}
+	found := kadm.NewClient(client).FindTxnCoordinators(ctx, p.ID)[p.ID]
+	p.Coordinator = net.JoinHostPort(found.Host, strconv.Itoa(int(found.Port)))
+	p.ProducerID, p.Epoch, err = client.ProducerID(ctx)
+	return p, cmp.Or(found.Err, err)
 }

@@ -5,7 +5,7 @@
 //
 //   - Raw loads use connections that send prepared record batches, with several
 //     requests in flight. They measure the broker and not the client. See
-//     produce_raw.go and consume_raw.go.
+//     produce_raw.go, consume_raw.go and txn_raw.go.
 //   - Client loads use franz-go, as applications do. See client.go and e2e.go.
 //
 // Loads with a rate are open loops: each record or request has a due time that

@@ -8,26 +8,35 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// Transactions is a load of transactions through clients. Result.Requests counts them.
+// Transactions is a load of transactions. Result.Requests counts them.
 type Transactions struct {
 	Topic      string
 	Partitions int32
-	// Records is the number of records in a transaction. They go to the partitions in turn.
+	// Records is the number of records in a transaction, at least 1. They go to the partitions in turn.
 	Records, RecordBytes int
-	// Rate is in transactions per second over all clients; 0: one after the other.
+	// Rate is in transactions per second over all producers; 0: one after the other.
 	Rate float64
 	Span Span
 }
 
-// Run runs the load. Each client needs a transactional id and the manual partitioner.
-func (l *Transactions) Run(ctx context.Context, clients []*kgo.Client, report func(Progress)) (*Result, error) {
+// Producer runs one transaction after the other. It is a ClientProducer or a RawProducer. Every
+// call gets the same context, which is done when the load is over.
+type Producer interface {
+	// produce begins a transaction, and returns when the records are acknowledged. They are of
+	// one topic.
+	produce(ctx context.Context, records []*kgo.Record) error
+	end(ctx context.Context, commit bool) error
+}
+
+// Run runs the load.
+func (l *Transactions) Run(ctx context.Context, producers []Producer, report func(Progress)) (*Result, error) {
 	left := allowance{span: &l.Span}
 	count, size := int64(l.Records), int64(l.Records*l.RecordBytes)
-	return run(ctx, l.Span, len(clients), report, func(ctx context.Context, m *meter, number int) error {
+	return run(ctx, l.Span, len(producers), report, func(ctx context.Context, m *meter, number int) error {
 		late, cancel := lingering(ctx)
 		defer cancel()
 		values, records, partition := newValues(l.RecordBytes), make([]*kgo.Record, l.Records), int32(number)
-		for pace := newPace(l.Rate, number, len(clients)); ; {
+		for pace := newPace(l.Rate, number, len(producers)); ; {
 			due, ended := pace.due(ctx, func() error { return nil })
 			if ended != nil || !left.take(count, size) {
 				return nil // the span is over
@@ -36,8 +45,9 @@ func (l *Transactions) Run(ctx context.Context, clients []*kgo.Client, report fu
 				partition = (partition + 1) % l.Partitions
 				records[i] = &kgo.Record{Topic: l.Topic, Partition: partition, Value: values.next()}
 			}
-			commitBegan, err := l.transact(late, clients[number], records)
-			if err != nil {
+			err := producers[number].produce(late, records)
+			commitBegan := time.Now()
+			if err := cmp.Or(err, producers[number].end(late, err == nil)); err != nil {
 				return err
 			}
 			m.observe(&m.commit, number, commitBegan)
@@ -46,17 +56,21 @@ func (l *Transactions) Run(ctx context.Context, clients []*kgo.Client, report fu
 	})
 }
 
-// transact runs one transaction. Its commit begins when the records are acknowledged.
-func (l *Transactions) transact(ctx context.Context, client *kgo.Client, records []*kgo.Record) (commitBegan time.Time, err error) {
-	if err := client.BeginTransaction(); err != nil {
-		return time.Time{}, err
+// ClientProducer uses franz-go. The client needs a transactional id and the manual partitioner.
+type ClientProducer struct{ Client *kgo.Client }
+
+func (p ClientProducer) produce(ctx context.Context, records []*kgo.Record) error {
+	if err := p.Client.BeginTransaction(); err != nil {
+		return err
 	}
-	err = client.ProduceSync(ctx, records...).FirstErr()
-	if err == nil && len(records) > 0 {
-		err = AwaitPartition(ctx, client, l.Topic, records[0].Partition)
+	if err := p.Client.ProduceSync(ctx, records...).FirstErr(); err != nil {
+		return err
 	}
-	commitBegan = time.Now()
-	return commitBegan, cmp.Or(err, client.EndTransaction(ctx, kgo.TransactionEndTry(err == nil)))
+	return AwaitPartition(ctx, p.Client, records[0].Topic, records[0].Partition)
+}
+
+func (p ClientProducer) end(ctx context.Context, commit bool) error {
+	return p.Client.EndTransaction(ctx, kgo.TransactionEndTry(commit))
 }
 
 // AwaitPartition waits until a client knows the leader of a partition that it has written to. Call
