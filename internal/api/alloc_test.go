@@ -93,7 +93,7 @@ func TestAllocations(t *testing.T) {
 	}{
 		{"produce, acks=0", acks, 0, 1},
 		{"produce, acks=1", acks, 1, 0},
-		{"produce, acks=all", acks, -1, 4},
+		{"produce, acks=all", acks, -1, 1},
 		{"fetch", fetch, 0, 0},
 	} {
 		var got [2]float64

@@ -55,7 +55,9 @@ func ParseControlKey(key []byte) (ControlType, error) {
 
 // ControlBatch makes a batch of one control record. o.Control is set for it.
 func ControlBatch(o BuilderOptions, timestampMs int64, kind ControlType, value []byte) (Batch, error) {
-	b := NewBuilder(o)
+	const overhead = 24 // of the record, with its key
+	b := Builder{buf: make([]byte, 0, HeaderLen+overhead+len(value))}
+	b.Reset(o)
 	b.AppendControl(timestampMs, kind, value)
 	return b.Build()
 }

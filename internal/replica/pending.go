@@ -25,14 +25,24 @@ const maxAcksWaiting = 1 << 17
 //
 // Add and Start are called by one goroutine, in that order; the rest by any.
 type Pending struct {
-	done chan struct{}
+	mu    sync.Mutex
+	waits []*ackWait
+	left  int // undecided waits
+	// done and timer are nil unless Start found undecided waits.
+	done  chan struct{}
+	timer *time.Timer
 
-	mu      sync.Mutex
-	waits   []*ackWait
-	left    int // undecided waits
-	started bool
-	timer   *time.Timer
+	// Most requests have one partition. It needs no further allocation.
+	first ackWait
+	room  [1]*ackWait
 }
+
+// closedChannel is the channel of a Pending that had nothing to wait for.
+var closedChannel = func() <-chan struct{} {
+	c := make(chan struct{})
+	close(c)
+	return c
+}()
 
 // ackWait waits for one partition's high watermark.
 type ackWait struct {
@@ -46,14 +56,22 @@ type ackWait struct {
 }
 
 // NewPending returns a Pending without waits.
-func NewPending() *Pending { return &Pending{done: make(chan struct{})} }
+func NewPending() *Pending {
+	w := &Pending{}
+	w.waits = w.room[:0]
+	return w
+}
 
 // Add registers a wait until the high watermark of p has passed the appended
 // records, and returns the index for Err. The high watermark may have passed
 // them already.
 func (w *Pending) Add(p *Partition, a storage.Appended) int {
-	wait := &ackWait{owner: w, partition: p, offset: a.LastOffset + 1, epoch: a.LeaderEpoch}
 	w.mu.Lock()
+	wait := &w.first
+	if len(w.waits) > 0 {
+		wait = &ackWait{}
+	}
+	*wait = ackWait{owner: w, partition: p, offset: a.LastOffset + 1, epoch: a.LeaderEpoch}
 	w.waits = append(w.waits, wait)
 	w.left++
 	index := len(w.waits) - 1
@@ -67,11 +85,10 @@ func (w *Pending) Add(p *Partition, a storage.Appended) int {
 func (w *Pending) Start(timeout time.Duration) <-chan struct{} {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.started = true
 	if w.left == 0 {
-		close(w.done)
-		return w.done
+		return closedChannel
 	}
+	w.done = make(chan struct{})
 	w.timer = time.AfterFunc(timeout, w.Cancel)
 	return w.done
 }
@@ -109,7 +126,7 @@ func (w *Pending) settle(n int) {
 		return
 	}
 	w.left -= n
-	if w.left == 0 && w.started {
+	if w.left == 0 && w.done != nil {
 		w.timer.Stop()
 		close(w.done)
 	}

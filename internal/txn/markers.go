@@ -1,8 +1,8 @@
 package txn
 
 import (
+	"cmp"
 	"context"
-	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -64,16 +64,15 @@ func (d delivery) run(ctx context.Context, left Partitions, attempt int) {
 	defer others.Wait()
 	for ; ; attempt++ {
 		shares := byLeader(d.c.options.Image(), left)
-		leaders := slices.Sorted(maps.Keys(shares))
-		if len(leaders) == 0 {
+		if len(shares) == 0 {
 			return
 		}
-		for _, leader := range leaders[1:] {
+		for _, other := range shares[1:] {
 			attempts := attempt
-			others.Go(func() { d.run(ctx, shares[leader], attempts) })
+			others.Go(func() { d.run(ctx, other.partitions, attempts) })
 		}
 		var reason error
-		if left, reason = d.send(ctx, leaders[0], shares[leaders[0]]); len(left) == 0 {
+		if left, reason = d.send(ctx, shares[0].leader, shares[0].partitions); len(left) == 0 {
 			return
 		}
 		if attempt%warnEvery == warnEvery-1 {
@@ -88,12 +87,24 @@ func (d delivery) run(ctx context.Context, left Partitions, attempt int) {
 	}
 }
 
-func byLeader(img *metadata.Image, ps Partitions) map[int32]Partitions {
-	shares := map[int32]Partitions{}
+// share is the partitions of a transaction that one broker leads.
+type share struct {
+	leader     int32
+	partitions Partitions
+}
+
+// byLeader returns the shares in the order of their leaders' ids.
+func byLeader(img *metadata.Image, ps Partitions) (shares []share) {
 	for topic, partition := range ps.all {
-		if p := find(img, topic, partition); p != nil {
-			shares[p.Leader] = shares[p.Leader].Append(topic, partition)
+		p := find(img, topic, partition)
+		if p == nil {
+			continue
 		}
+		i, found := slices.BinarySearchFunc(shares, p.Leader, func(s share, leader int32) int { return cmp.Compare(s.leader, leader) })
+		if !found {
+			shares = slices.Insert(shares, i, share{leader: p.Leader})
+		}
+		shares[i].partitions = shares[i].partitions.Append(topic, partition)
 	}
 	return shares
 }
