@@ -90,6 +90,7 @@ func (d *devCluster) run(user context.Context, app *cli.App) error {
 		if err := d.print(app); err != nil {
 			return err
 		}
+		go paceCollector(ctx)
 	}
 	if <-ctx.Done(); interrupted(user) {
 		return nil

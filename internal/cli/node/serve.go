@@ -126,6 +126,7 @@ func run(ctx context.Context, app *cli.App, cfg *config.Broker) error {
 	if err := systemd.tell("READY=1"); err != nil {
 		env.Log.Warn("systemd was not told that the node is ready", "error", err)
 	}
+	go paceCollector(ctx)
 	ended := make(chan error, 1)
 	go func() { ended <- node.Wait() }()
 	select {
