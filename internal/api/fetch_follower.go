@@ -80,7 +80,7 @@ func (s *followerSession) read(f *followed) {
 	}
 	f.counted = false
 	s.urgent = s.urgent || f.ends() || f.read.LogStart != f.toldLogStart ||
-		!s.waiter.Lazy && f.read.HighWatermark != f.toldHighWatermark
+		!s.waiter.Lazy.Load() && f.read.HighWatermark != f.toldHighWatermark
 }
 
 // count tells the partition where the follower is. Only the arrival of a request

@@ -98,7 +98,7 @@ func newFollowerSession(h *Handler) *followerSession {
 		h: h, index: map[followedKey]*followed{}, waiter: replica.NewWaiter(),
 		elected: h.Replicas.Elected(), patience: leastPatience, timer: time.NewTimer(0),
 	}
-	s.waiter.Lazy = !h.Static.Replication.RackAware
+	s.waiter.Lazy.Store(!h.Static.Replication.RackAware)
 	s.reply = Reply{Encode: s.encode, Release: s.release}
 	return s
 }

@@ -27,12 +27,12 @@ type Shard[M Machine] struct {
 // reportRetry is the pause of Report when the shard's queue is full.
 const reportRetry = 10 * time.Millisecond
 
-// Report tells the machine the result of an action, and returns when the step is queued. The step
+// Report tells the machine the result of an action, and returns when the step is queued or done. The step
 // gets NoTicket. It never reaches the machine of a later epoch (KAFKA-16352). If its append fails,
 // nobody is told: a machine that must try again sets a timer.
 func (s Shard[M]) Report(ctx context.Context, step Step[M]) {
 	call := &Call[M]{ctx: ctx, step: step, report: true, done: make(chan struct{})}
-	for errors.Is(s.shard.enqueue(call), ErrLoading) {
+	for !s.shard.serveHere(call) && errors.Is(s.shard.enqueue(call), ErrLoading) {
 		select {
 		case <-ctx.Done():
 			return

@@ -19,8 +19,8 @@ import (
 	"ottla/internal/storage"
 )
 
-// Machine is the state machine of one partition of an internal topic. A single
-// goroutine calls its methods.
+// Machine is the state machine of one partition of an internal topic. Its methods are
+// called one at a time.
 //
 // It has two kinds of state:
 //

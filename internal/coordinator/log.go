@@ -19,7 +19,8 @@ type Log interface {
 	Batches() iter.Seq2[record.Batch, error]
 	// EndOffset is the offset of the next record.
 	EndOffset() int64
-	// Append writes a batch at the end, if this node still leads in the epoch.
+	// Append writes a batch at the end, if this node still leads in the epoch. Changed need not
+	// report a HighWatermark that rises meanwhile, so the caller must look at it afterwards.
 	Append(batch record.Batch, check storage.TxnCheck) (baseOffset int64, err error)
 	// HighWatermark is the offset below which all records are committed.
 	HighWatermark() int64
@@ -79,6 +80,8 @@ func (l *replicaLog) Batches() iter.Seq2[record.Batch, error] {
 func (l *replicaLog) EndOffset() int64 { return l.partition.Log().EndOffset() }
 
 func (l *replicaLog) Append(batch record.Batch, check storage.TxnCheck) (int64, error) {
+	l.waiter.Lazy.Store(true)
+	defer l.waiter.Lazy.Store(false)
 	appended, err := l.partition.AppendInEpoch(l.epoch, batch, replica.AppendOptions{Acks: replica.AcksAll, Origin: record.Coordinator, Txn: check})
 	if err != nil {
 		tp := l.partition.TopicPartition()
@@ -103,7 +106,7 @@ func (l *replicaLog) MaxBatchBytes() int {
 
 func (l *replicaLog) Changed() <-chan struct{} { return l.waiter.C }
 
-func (l *replicaLog) Seen() { l.waiter.Changed() }
+func (l *replicaLog) Seen() { l.waiter.AppendChanged(make([]int, 0, 1)) }
 
 // errReplaced means that a log which could not be read was repaired or moved.
 var errReplaced = errors.New("the log was replaced")

@@ -81,7 +81,8 @@ type Options[M Machine] struct {
 //     committed or not. Its records are appended as one batch and then applied. The
 //     append uses the shard's leader epoch, so a stale shard cannot write. An expired
 //     deadline is handled after the requests that were queued when it was noticed, so
-//     a queued heartbeat counts as on time.
+//     a queued heartbeat counts as on time. If the shard is idle, Do runs the step in
+//     the caller's goroutine, which saves two switches of goroutines.
 //  4. Replies are parked in order until the high watermark passes the last applied
 //     record. This includes steps that wrote nothing, because they may expose
 //     uncommitted records. The replica wakes the shard; nothing polls. While the
@@ -213,32 +214,47 @@ func (r *Runtime[M]) Led() []int32 {
 	return ids
 }
 
-// Step handles a request. It runs in the shard's goroutine and must not block. It
+// Step handles a request. No other step of the shard runs meanwhile. It must not block. It
 // replies to the ticket or leaves that to a later step. The caller owns the request's
 // memory, so records and state must use copies.
 type Step[M Machine] func(m M, at Moment, to Ticket) Output
 
 // Do runs a request on a shard and returns the response once its state is committed.
 // The error is one of this package's errors, an append error, or ctx's cause.
+// An idle shard runs the step and its append in the caller's goroutine. ctx does not
+// interrupt that.
 func (r *Runtime[M]) Do(ctx context.Context, partition int32, step Step[M]) (kmsg.Response, error) {
-	return r.Begin(ctx, partition, step).Wait()
+	c := &Call[M]{ctx: ctx, step: step, done: make(chan struct{})}
+	if s := r.shard(partition); s == nil || !s.serveHere(c) {
+		c.send(s)
+	}
+	return c.Wait()
 }
 
-// Begin is an asynchronous Do, for requests to several shards. Wait returns the
-// response.
+// Begin is an asynchronous Do, for requests to several shards. It does not block. Wait returns
+// the response.
 func (r *Runtime[M]) Begin(ctx context.Context, partition int32, step Step[M]) *Call[M] {
 	c := &Call[M]{ctx: ctx, step: step, done: make(chan struct{})}
+	c.send(r.shard(partition))
+	return c
+}
+
+// shard returns nil if this node does not lead the partition.
+func (r *Runtime[M]) shard(partition int32) *shard[M] {
 	r.mu.RLock()
-	s := r.shards[partition]
-	r.mu.RUnlock()
-	if s == nil {
-		c.finish(nil, ErrNotCoordinator)
-		return c
+	defer r.mu.RUnlock()
+	return r.shards[partition]
+}
+
+// send queues the call or fails it. s may be nil.
+func (c *Call[M]) send(s *shard[M]) {
+	err := ErrNotCoordinator
+	if s != nil {
+		err = s.enqueue(c)
 	}
-	if err := s.enqueue(c); err != nil {
+	if err != nil {
 		c.finish(nil, err)
 	}
-	return c
 }
 
 // Refused returns a call that reaches no shard. Its Wait returns err.

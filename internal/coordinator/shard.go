@@ -53,7 +53,10 @@ type shard[M Machine] struct {
 	// reported is set while news is pending.
 	reported atomic.Bool
 
-	// The shard's goroutine owns the fields below.
+	// turn has a token while the shard's goroutine waits for work. Whoever takes it owns the
+	// fields below (turn.go).
+	turn    chan struct{}
+	ctx     context.Context // of the actions
 	image   *metadata.Image // the machine has seen all changes up to it
 	machine M
 	log     Log
@@ -111,7 +114,7 @@ func newShard[M Machine](r *Runtime[M], topic metadata.UUID, partition, epoch in
 	return &shard[M]{
 		runtime: r, topic: topic, partition: partition, epoch: epoch, before: before, image: r.Image(),
 		called: make(chan struct{}, 1), topics: make(chan struct{}, 1),
-		stopping: make(chan struct{}), done: make(chan struct{}), idle: make(chan Action),
+		stopping: make(chan struct{}), done: make(chan struct{}), idle: make(chan Action), turn: make(chan struct{}, 1),
 		waiting: map[Ticket]*Call[M]{}, sweepAt: minSweep,
 	}
 }
@@ -273,36 +276,6 @@ func (s *shard[M]) open() (err error) {
 	return err
 }
 
-// loop serves requests until the shard is stopped or the log becomes unusable.
-func (s *shard[M]) loop() error {
-	ctx, cancel := context.WithCancel(context.Background())
-	defer cancel()
-	for {
-		s.tick()
-		s.release()
-		s.act(ctx)
-		s.arm()
-		select {
-		case <-s.stopping:
-			return ErrNotCoordinator
-		case <-s.log.Changed():
-			s.log.Seen()
-			if err := s.log.Err(); err != nil {
-				return err
-			}
-		case <-s.timer.C:
-			s.set = false
-		case <-s.topics:
-			s.now()
-		case <-s.ready():
-			if c := s.dequeue(); c != nil {
-				s.ahead = max(0, s.ahead-1)
-				s.serve(c)
-			}
-		}
-	}
-}
-
 // ready returns s.called, or nil if the parked replies use too much memory.
 func (s *shard[M]) ready() <-chan struct{} {
 	if o := &s.runtime.options; o.ParkedMost != nil && s.size > o.ParkedMost() {
@@ -362,7 +335,7 @@ func (s *shard[M]) arm() {
 			s.timer.Stop()
 			s.set = false
 		}
-	case !s.set || next != s.armed:
+	case !s.set || next < s.armed: // a timer that is too early costs one turn
 		s.timer.Reset(max(next-s.runtime.options.Elapsed(), 0))
 		s.armed, s.set = next, true
 	}

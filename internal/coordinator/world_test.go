@@ -292,8 +292,7 @@ func (l *diskLog) Append(b record.Batch, _ storage.TxnCheck) (int64, error) {
 		}
 	}
 	base := l.disk.end
-	l.disk.add(b, nil)
-	l.disk.wake()
+	l.disk.add(b, nil) // without a token, as in a replica
 	return base, nil
 }
 
@@ -322,8 +321,8 @@ type world struct {
 	runtime *Runtime[*toy]
 	img     *metadata.Image
 	log     bytes.Buffer
-	// machine is the newest; it belongs to its shard's goroutine, which rests
-	// after synctest.Wait.
+	// machine is the newest; it belongs to its shard, which rests after
+	// synctest.Wait.
 	machine *toy
 	// stood is how long the process stood still, of the time since the start.
 	stood atomic.Int64

@@ -1,6 +1,9 @@
 package replica
 
-import "sync"
+import (
+	"sync"
+	"sync/atomic"
+)
 
 // maxWatches limits the fetches that wait for one partition; a connection has
 // one at a time.
@@ -22,10 +25,9 @@ type Waiter struct {
 	// C gets a token when Changed is not empty.
 	C chan struct{}
 
-	// Lazy is for a follower's session. A new high watermark then appears in
-	// Changed without a token, because it can wait for the next records. Set it
-	// before the first Watch.
-	Lazy bool
+	// While Lazy is set, a new high watermark appears in Changed without a token. A follower's
+	// session can wait for the next records. A coordinator looks after its own append.
+	Lazy atomic.Bool
 
 	watches []*watch
 
@@ -164,7 +166,7 @@ func (p *Partition) wake(reach Isolation) {
 // reportCommit reports a new high watermark. Called with mu held.
 func (p *Partition) reportCommit() {
 	for _, one := range p.watches {
-		one.report(!one.waiter.Lazy)
+		one.report(!one.waiter.Lazy.Load())
 	}
 }
 

@@ -189,11 +189,14 @@ func (c *Coordinator) submit(ctx context.Context, id string, r request) (Produce
 }
 
 func (c *Coordinator) ask(ctx context.Context, id string, step coordinator.Step[*Machine]) *result {
-	answer, err := coordinator.Await[*result](c.begin(ctx, id, step))
+	if !validID(id) {
+		return &result{code: protocol.InvalidRequest}
+	}
+	answer, err := c.runtime.Do(ctx, c.runtime.Partition(id), step)
 	if err != nil {
 		return &result{code: c.options.Code(err)}
 	}
-	return answer
+	return answer.(*result)
 }
 
 func (c *Coordinator) begin(ctx context.Context, id string, step coordinator.Step[*Machine]) *coordinator.Call[*Machine] {
