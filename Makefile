@@ -89,7 +89,7 @@ test-tools: peers ## test the programs that measure Ottla and build its releases
 	cd tools/dist && $(GO) test -count=1 ./...
 
 powerloss: peers ## 20 power losses under load (as root on Linux), and a check that the test can fail
-	cd interop && OTTLA_POWERLOSS=$(or $(CYCLES),20) $(GO) test -v -count=1 -timeout 20m -run TestPowerLoss ./crash
+	cd interop && OTTLA_POWERLOSS=$(or $(CYCLES),20) $(GO) test -v -count=1 -timeout 20m -run 'TestPowerLoss|TestCut' ./crash
 
 sim-short: ## simulate the kept plans and a CPU minute of seeds that are fresh for each change of the code
 	$(SIM) -plans 'internal/sim/testdata/*.json' -of-code -first 0 -seeds 70 -twice 5

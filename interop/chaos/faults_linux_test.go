@@ -86,7 +86,7 @@ func (n *node) slowDown() func() {
 
 // failDisk lets every operation on the disk fail. What was not synced is lost.
 func (n *node) failDisk() func() {
-	must(n.t, n.disk.Cut())
+	must(n.t, n.disk.Cut(n.PID()))
 	return func() {
 		n.Kill()
 		must(n.t, n.disk.Power())

@@ -67,7 +67,7 @@ func TestPowerLossControl(t *testing.T) {
 		if err := l.await(patient(t), 2000); err != nil {
 			t.Fatal(err)
 		}
-		if err := w.disk.Cut(); err != nil {
+		if err := w.disk.Cut(w.broker.PID()); err != nil {
 			t.Fatal(err)
 		}
 		l.stop()
@@ -184,7 +184,7 @@ func (w *powerWorld) cycle(t *testing.T, cycle int) {
 		err = l.await(patient(t), moment)
 	}
 	if err == nil {
-		err = w.disk.Cut()
+		err = w.disk.Cut(w.broker.PID())
 	}
 	// Only the idempotent producers wait for the broker to come back.
 	l.stop()

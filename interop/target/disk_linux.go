@@ -6,7 +6,10 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"syscall"
+	"time"
 	"unsafe"
 )
 
@@ -96,7 +99,33 @@ func (d *Disk) unmount() error { return Run("umount", d.Dir) }
 // Cut stops all I/O of the file system at once, without writing its journal,
 // with the ioctl EXT4_IOC_SHUTDOWN and EXT4_GOING_FLAGS_NOLOGFLUSH. From then
 // on every operation fails with EIO. Files stay open until their owners end.
-func (d *Disk) Cut() error {
+//
+// The process that uses the disk is stopped meanwhile; it may have ended. An fdatasync that is
+// under way at the ioctl can return success although its data is lost. No real disk does that.
+func (d *Disk) Cut(pid int) error {
+	if syscall.Kill(pid, syscall.SIGSTOP) == nil {
+		defer func() { _ = syscall.Kill(pid, syscall.SIGCONT) }() // it may have ended
+	}
+	for began := time.Now(); hasActiveThread(pid); time.Sleep(time.Millisecond) {
+		if time.Since(began) > stopLimit {
+			return fmt.Errorf("process %d does not stop", pid)
+		}
+	}
+	return d.shutDown()
+}
+
+// hasActiveThread tells whether a process has a thread that is neither stopped nor dead.
+func hasActiveThread(pid int) bool {
+	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", pid)) // the pattern is valid
+	return slices.ContainsFunc(threads, func(name string) bool {
+		status, err := os.ReadFile(name)
+		return err == nil && !inactive.Match(status)
+	})
+}
+
+var inactive = regexp.MustCompile(`(?m)^State:\t[TZX]`)
+
+func (d *Disk) shutDown() error {
 	const shutdown, noLogFlush = 0x8004587d, 2
 	dir, err := os.Open(d.Dir)
 	if err != nil {
