@@ -84,7 +84,8 @@ func TestCrashKeepsAborted(t *testing.T) {
 }
 
 // TestCrashOfRestart: TruncateFullyAndStartAt of a compacted log leaves all of
-// it or nothing, wherever the new start lies.
+// it or nothing, wherever the new start lies. An empty log is at that start: with a
+// higher one a follower would skip records.
 func TestCrashOfRestart(t *testing.T) {
 	race.Skip(t)
 	for _, offset := range []int64{0, 20, 1000} {
@@ -98,8 +99,8 @@ func TestCrashOfRestart(t *testing.T) {
 				switch {
 				case l.StartOffset() == l.EndOffset():
 					both[0] = true
-					if p := l.Producers(); len(p) > 0 {
-						t.Fatalf("%s: empty, but producers %v", what, p)
+					if p := l.Producers(); len(p) > 0 || l.StartOffset() != offset {
+						t.Fatalf("%s: empty at %d, with the producers %v", what, l.StartOffset(), p)
 					}
 				case l.EndOffset() != end || fmt.Sprint(l.Producers()) != producers || committed(t, l, c.o.Codecs) != want:
 					t.Fatalf("%s: the log reaches from %d to %d, with %v", what, l.StartOffset(), l.EndOffset(), l.Producers())

@@ -281,6 +281,12 @@ func (m *Manager) loadDir(ctx context.Context, d *dir) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
+	for _, l := range m.list(d) {
+		if err := l.finishRestart(); err != nil {
+			_ = d.fail(err) // its start cannot be trusted
+			break
+		}
+	}
 	if m.env.durable && d.failed() == nil {
 		d.flushLoaded(m.list(d))
 	}

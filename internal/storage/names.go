@@ -25,6 +25,7 @@ const (
 	epochsName    = "leader-epoch-checkpoint"
 	partitionName = "partition.metadata"
 	completeName  = ".ottla_complete" // in a complete Future: topic and partition
+	restartName   = ".ottla_restart"  // during TruncateFullyAndStartAt: the new start
 )
 
 // The files of a log dir.

@@ -4,8 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-
-	"ottla/internal/vfs"
 )
 
 // TruncateTo removes the batches with an offset at or above offset. The log then
@@ -79,102 +77,6 @@ func (l *Log) dropEmptyEpoch() {
 	defer l.mu.Unlock()
 	l.epochs.truncateEnd(l.end)
 	l.touched = l.touched || l.epochs.changed
-}
-
-// TruncateFullyAndStartAt removes everything. The log is then empty and begins at
-// offset. It is for followers whose leader no longer has the next offset.
-//
-// A crash leaves the whole old log or an empty one, because a part of a compacted
-// log does not show the state of its producers:
-//
-//  1. A start above all records is written to log-start-offset-checkpoint. From
-//     then on a recovery begins with an empty log there.
-//  2. The old log is removed, and the new one is made durable.
-//  3. The start of the new log replaces the first one in the checkpoint.
-//
-// A log outside a Manager has no such checkpoint. It is never compacted, and a
-// crash leaves a prefix of it.
-func (l *Log) TruncateFullyAndStartAt(offset int64) error {
-	l.reshaping.Lock()
-	defer l.reshaping.Unlock()
-	l.write.Lock()
-	defer l.write.Unlock()
-	l.flushing.Lock()
-	defer l.flushing.Unlock()
-	if err := l.usable(); err != nil {
-		return err
-	}
-	return l.restart(offset)
-}
-
-func (l *Log) restart(offset int64) error {
-	if err := l.putOnDisk(); err != nil {
-		return err
-	}
-	if err := l.giveUpAll(max(offset, l.end+1)); err != nil {
-		return err
-	}
-	err := l.lowerRecoveryPoint(offset)
-	if err == nil {
-		err = l.forgetCleaned()
-	}
-	if err != nil {
-		return l.dir.fail(err) // on disk the log is already given up
-	}
-	old := l.segments
-	s := openSegment(l.env.files, l.path, offset)
-	s.startEmpty(l.env.nowMs())
-	l.mu.Lock()
-	l.shorten([]*segment{s}, offset)
-	l.start, l.hw, l.flushed = offset, offset, offset
-	l.damage = nil
-	l.epochs.clear()
-	l.producers.reset()
-	l.truncations++
-	l.countProducers()
-	l.mu.Unlock()
-	if err := l.dropSegments(old); err != nil {
-		return err
-	}
-	l.dropSnapshots(func(int64) bool { return true })
-	fresh, err := l.createSegment(offset, l.config.Load())
-	if err != nil {
-		return l.dir.fail(err) // there is no active segment now
-	}
-	l.mu.Lock()
-	l.replaceSegments([]*segment{fresh})
-	l.names++
-	l.mu.Unlock()
-	// A recovery must not load the epochs of the old log: there are no batches that
-	// would correct them.
-	if err := vfs.WriteFileAtomic(l.env.fs, l.epochsPath(), encodeEpochs(nil), 0o644); err != nil {
-		return l.dir.fail(err)
-	}
-	if err := l.flushHeld(); err != nil {
-		return err
-	}
-	if err := l.giveUpAll(0); err != nil {
-		return l.dir.fail(err)
-	}
-	return nil
-}
-
-// giveUpAll writes a log start above all records to disk, so that a recovery begins
-// with an empty log there; 0 removes it. The caller holds write.
-func (l *Log) giveUpAll(above int64) error {
-	if l.dir.flusher == nil {
-		return nil
-	}
-	l.mu.Lock()
-	l.givenUp = above
-	l.mu.Unlock()
-	err := l.dir.writeStarts()
-	if err != nil {
-		l.mu.Lock()
-		l.givenUp = 0
-		l.mu.Unlock()
-	}
-	return err
 }
 
 // shorten publishes the state after a truncation to end.

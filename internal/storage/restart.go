@@ -1,0 +1,154 @@
+package storage
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"strconv"
+	"strings"
+
+	"ottla/internal/vfs"
+)
+
+// TruncateFullyAndStartAt removes everything. The log is then empty and begins at
+// offset. It is for followers whose leader no longer has the next offset.
+//
+// A crash leaves the whole old log or an empty one at offset, because a part of a
+// compacted log does not show the state of its producers:
+//
+//  1. offset is written to the file .ottla_restart.
+//  2. A start above all records is written to log-start-offset-checkpoint. From
+//     then on a recovery begins with an empty log there. That start may be above
+//     committed records, so finishRestart then does all steps again.
+//  3. The old log is removed, and the new one is made durable.
+//  4. The start of the new log replaces the first one in the checkpoint.
+//  5. .ottla_restart is removed.
+//
+// A log outside a Manager has no such checkpoint. It is never compacted, and a
+// crash leaves a prefix of it.
+func (l *Log) TruncateFullyAndStartAt(offset int64) error {
+	l.reshaping.Lock()
+	defer l.reshaping.Unlock()
+	l.write.Lock()
+	defer l.write.Unlock()
+	l.flushing.Lock()
+	defer l.flushing.Unlock()
+	if err := l.usable(); err != nil {
+		return err
+	}
+	return l.restart(offset)
+}
+
+func (l *Log) restart(offset int64) error {
+	if err := l.putOnDisk(); err != nil {
+		return err
+	}
+	if l.dir.flusher == nil {
+		return l.beginAnew(offset)
+	}
+	err := vfs.WriteFileAtomic(l.env.fs, l.restartPath(), fmt.Appendln(nil, offset), 0o644)
+	if err == nil {
+		err = l.giveUpAll(max(offset, l.end+1))
+	}
+	if err != nil {
+		return errors.Join(err, l.endRestart())
+	}
+	if err := l.beginAnew(offset); err != nil {
+		return err
+	}
+	if err := l.giveUpAll(0); err != nil {
+		return l.dir.fail(err)
+	}
+	return l.endRestart()
+}
+
+func (l *Log) restartPath() string { return filepath.Join(l.path, restartName) }
+
+// endRestart is step 5.
+func (l *Log) endRestart() error {
+	err := ignoreMissing(l.env.fs.Remove(l.restartPath()))
+	if err == nil {
+		err = l.env.fs.SyncDir(l.path)
+	}
+	if err != nil {
+		return l.dir.fail(err)
+	}
+	return nil
+}
+
+// finishRestart completes a TruncateFullyAndStartAt that a crash has interrupted. A log with
+// records stays: the crash was before step 2, or Kafka has used the folder since. It is called
+// when all logs of the dir are loaded, because it writes their checkpoints.
+func (l *Log) finishRestart() error {
+	text, err := vfs.ReadFile(l.env.fs, l.restartPath())
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return err
+	}
+	if l.StartOffset() < l.EndOffset() {
+		return l.endRestart()
+	}
+	offset, err := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 63)
+	if err != nil {
+		return fmt.Errorf("%s: %w", l.restartPath(), err)
+	}
+	return l.TruncateFullyAndStartAt(int64(offset))
+}
+
+// beginAnew is step 3.
+func (l *Log) beginAnew(offset int64) error {
+	err := l.lowerRecoveryPoint(offset)
+	if err == nil {
+		err = l.forgetCleaned()
+	}
+	if err != nil {
+		return l.dir.fail(err) // on disk the log is already given up
+	}
+	old := l.segments
+	s := openSegment(l.env.files, l.path, offset)
+	s.startEmpty(l.env.nowMs())
+	l.mu.Lock()
+	l.shorten([]*segment{s}, offset)
+	l.start, l.hw, l.flushed = offset, offset, offset
+	l.damage = nil
+	l.epochs.clear()
+	l.producers.reset()
+	l.truncations++
+	l.countProducers()
+	l.mu.Unlock()
+	if err := l.dropSegments(old); err != nil {
+		return err
+	}
+	l.dropSnapshots(func(int64) bool { return true })
+	fresh, err := l.createSegment(offset, l.config.Load())
+	if err != nil {
+		return l.dir.fail(err) // there is no active segment now
+	}
+	l.mu.Lock()
+	l.replaceSegments([]*segment{fresh})
+	l.names++
+	l.mu.Unlock()
+	// A recovery must not load the epochs of the old log: there are no batches that
+	// would correct them.
+	if err := vfs.WriteFileAtomic(l.env.fs, l.epochsPath(), encodeEpochs(nil), 0o644); err != nil {
+		return l.dir.fail(err)
+	}
+	return l.flushHeld()
+}
+
+// giveUpAll writes a log start above all records to disk, so that a recovery begins
+// with an empty log there; 0 removes it. The caller holds write.
+func (l *Log) giveUpAll(above int64) error {
+	l.mu.Lock()
+	l.givenUp = above
+	l.mu.Unlock()
+	err := l.dir.writeStarts()
+	if err != nil {
+		l.mu.Lock()
+		l.givenUp = 0
+		l.mu.Unlock()
+	}
+	return err
+}
