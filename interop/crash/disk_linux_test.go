@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"sync"
 	"syscall"
@@ -46,7 +47,7 @@ func TestCutKeepsWhatWasSynced(t *testing.T) {
 		for i := range syncers {
 			name := filepath.Join(disk.Dir, strconv.Itoa(i))
 			kept, _ := os.ReadFile(name) // it is missing if nothing was synced
-			if want := bytes.Count(append(synced, rest...), []byte{byte(i)}); len(kept) < want {
+			if want := bytes.Count(slices.Concat(synced, rest), []byte{byte(i)}); len(kept) < want {
 				t.Fatalf("cut %d: %d bytes were synced, %d are left", cut, want, len(kept))
 			}
 			must(t, os.RemoveAll(name))
