@@ -54,7 +54,9 @@ func (l *Log) flushHeld() error {
 	if err != nil {
 		return err
 	}
-	err = job.run()
+	if err = job.run(); err == nil {
+		err = l.dir.failed() // another flush may have lost these pages, and taken the error
+	}
 	l.settle(job, err)
 	return err
 }
