@@ -283,6 +283,16 @@ func TestFailedFlush(t *testing.T) {
 	}
 }
 
+// TestFlushBesideAFailure: a flush that succeeds does not count if its dir failed meanwhile.
+func TestFlushBesideAFailure(t *testing.T) {
+	o := newLogTest(t, nil)
+	o.write(1, record.BuilderOptions{})
+	o.fs.Add(vfs.Rule{Op: vfs.OpSync, Count: 1, Hook: func(vfs.Event) { _ = o.dir.fail(syscall.EIO) }})
+	if err := o.Flush(); !errors.Is(err, ErrStorage) || o.FlushedOffset() != 0 {
+		t.Errorf("%v, flushed up to %d", err, o.FlushedOffset())
+	}
+}
+
 // TestFullDisk: the part of a batch that was written is cut off, the error
 // says what it is, the dir stays online; when there is room again, it goes on.
 func TestFullDisk(t *testing.T) {
