@@ -118,12 +118,16 @@ func (w *world) play() {
 	// An edited plan may not allow its lasting fault.
 	if f := w.plan.Lasting; f != nil && !w.plan.Early && w.plan.Durable() {
 		heal := w.inject(*f)
-		w.converge("without one node", func(ctx context.Context) error {
-			if err := w.load.AwaitProgress(ctx); !w.metadata.thinned {
-				return err
-			}
-			return nil
-		})
+		// The producer comes first. franz-go can need most of the time to give up on a silent
+		// broker, and the readers get no records meanwhile.
+		for _, await := range []func(context.Context) error{w.load.AwaitProducer, w.load.AwaitProgress} {
+			w.converge("without one node", func(ctx context.Context) error {
+				if err := await(ctx); !w.metadata.thinned {
+					return err
+				}
+				return nil
+			})
+		}
 		w.reach("liveness-mode")
 		heal()
 	}
