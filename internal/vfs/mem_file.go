@@ -33,9 +33,10 @@ func (b block) cut(n int) block { return slices.Clip(b[:min(n, len(b))]) }
 
 // memContent is the content of a file, twice: as programs see it, and as on disk.
 type memContent struct {
-	blocks []block
-	size   int64
-	space  int64 // bytes of the non-nil blocks: the used space
+	failures int // failed syncs of the whole file system that lost pages of this file
+	blocks   []block
+	size     int64
+	space    int64 // bytes of the non-nil blocks: the used space
 
 	dirty    map[int]bool // blocks written since they were last durable
 	disk     []block
@@ -199,6 +200,7 @@ func extend(blocks []block, n int) []block {
 
 // memFile is an open file of a Mem.
 type memFile struct {
+	failures           int // of the content, when the file was opened or last reported one
 	fs                 *Mem
 	node               *memNode
 	name               string
@@ -310,6 +312,11 @@ func (f *memFile) Allocate(size int64) error {
 func (f *memFile) Sync() error {
 	err := f.begin("sync", true, 0)
 	defer f.fs.mu.Unlock()
+	if err == nil && f.failures != f.node.content.failures {
+		// Linux reports a failed write-back once to each open descriptor of the file.
+		f.failures = f.node.content.failures
+		return pathErr("sync", f.name, syscall.EIO)
+	}
 	if err == nil {
 		f.node.content.sync()
 		f.fs.unlist(&f.node.content)
