@@ -176,6 +176,21 @@ func TestFailedSyncLosesData(t *testing.T) {
 	}
 }
 
+// A file that was open during a failed syncfs learns once that it has lost data. A later one does not.
+func TestOpenFileSeesAFailedSyncFS(t *testing.T) {
+	f, _ := newFaultOverMem(t, vfs.Rule{Op: vfs.OpSyncFS, Count: 1, Err: syscall.EIO})
+	before, err := f.OpenFile("/d/kept.log", os.O_RDWR, 0)
+	must(t, err)
+	s, err := f.OpenSyncer("/")
+	must(t, err)
+	wantErr(t, s.Sync(), syscall.EIO)
+	after, err := f.OpenFile("/d/kept.log", os.O_RDWR, 0)
+	must(t, err)
+	must(t, after.Sync())
+	wantErr(t, before.Sync(), syscall.EIO)
+	must(t, before.Sync())
+}
+
 // Two log dirs on one file system both learn that it has lost data.
 func TestEverySyncerSeesAFailure(t *testing.T) {
 	f, _ := newFaultOverMem(t, vfs.Rule{Op: vfs.OpSyncFS, Count: 1, Err: syscall.EIO})

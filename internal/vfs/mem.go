@@ -226,7 +226,7 @@ func (m *Mem) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
 	}
 	n.handles++
 	writable := flag&(os.O_WRONLY|os.O_RDWR) != 0
-	return &memFile{fs: m, node: n, failures: n.content.failures, name: name, writable: writable, readable: flag&os.O_WRONLY == 0}, nil
+	return &memFile{fs: m, node: n, name: name, writable: writable, readable: flag&os.O_WRONLY == 0, reported: n.content.losses}, nil
 }
 
 func (m *Mem) open(name string, flag int, perm fs.FileMode) (*memNode, error) {

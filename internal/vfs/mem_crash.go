@@ -182,7 +182,7 @@ func (s *memSyncer) loseUnsynced() {
 	defer s.m.mu.Unlock()
 	s.reported = s.m.losses.Add(1)
 	for _, c := range s.m.unsynced {
-		c.failures++
+		c.losses++
 		c.lose()
 	}
 }

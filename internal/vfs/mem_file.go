@@ -33,16 +33,16 @@ func (b block) cut(n int) block { return slices.Clip(b[:min(n, len(b))]) }
 
 // memContent is the content of a file, twice: as programs see it, and as on disk.
 type memContent struct {
-	failures int // failed syncs of the whole file system that lost pages of this file
-	blocks   []block
-	size     int64
-	space    int64 // bytes of the non-nil blocks: the used space
+	blocks []block
+	size   int64
+	space  int64 // bytes of the non-nil blocks: the used space
 
 	dirty    map[int]bool // blocks written since they were last durable
 	disk     []block
 	diskSize int64
 	minSize  int64 // the smallest size since the last sync
 	listed   int   // its place in Mem.unsynced, from 1; 0 if it is not there
+	losses   int   // failed calls of Syncer.Sync while it was unsynced
 }
 
 // changing returns the content of a file, and lists it as unsynced.
@@ -200,12 +200,12 @@ func extend(blocks []block, n int) []block {
 
 // memFile is an open file of a Mem.
 type memFile struct {
-	failures           int // of the content, when the file was opened or last reported one
 	fs                 *Mem
 	node               *memNode
 	name               string
 	readable, writable bool
 	closed             bool
+	reported           int // of the content's losses
 }
 
 var _ File = (*memFile)(nil)
@@ -312,9 +312,9 @@ func (f *memFile) Allocate(size int64) error {
 func (f *memFile) Sync() error {
 	err := f.begin("sync", true, 0)
 	defer f.fs.mu.Unlock()
-	if err == nil && f.failures != f.node.content.failures {
+	if err == nil && f.reported != f.node.content.losses {
 		// Linux reports a failed write-back once to each open descriptor of the file.
-		f.failures = f.node.content.failures
+		f.reported = f.node.content.losses
 		return pathErr("sync", f.name, syscall.EIO)
 	}
 	if err == nil {
