@@ -55,7 +55,7 @@ func (l *Log) flushHeld() error {
 		return err
 	}
 	if err = job.run(); err == nil {
-		err = l.dir.failed() // another flush may have lost these pages, and taken the error
+		err = l.dir.failed() // a flush that failed meanwhile may have lost these pages
 	}
 	l.settle(job, err)
 	return err
