@@ -50,6 +50,9 @@ func (w *world) injectAll() {
 	start := time.Now()
 	for _, f := range w.plan.Faults {
 		time.Sleep(f.At - time.Since(start))
+		if f.Kind == plan.StallDisk { // an operation that sleeps cannot be woken
+			f.For = min(f.For, w.plan.Duration-f.At)
+		}
 		heal := w.inject(f)
 		active.Go(func() {
 			select {

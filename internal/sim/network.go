@@ -5,6 +5,7 @@ import (
 	"context"
 	"net"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kbin"
@@ -29,6 +30,26 @@ func (m *machine) dialer(p *process) func(context.Context, string, string) (net.
 			}
 		}
 		return conn, nil
+	}
+}
+
+// clientDialer returns the Dial of the clients. In liveness mode a dial of the failed broker
+// fails fast. franz-go has one queue for each broker, and sends Metadata to all in turn.
+// Behind five Produce requests that each dial twice, a Metadata would wait for 10 s.
+func (w *world) clientDialer() func(context.Context, string, string) (net.Conn, error) {
+	host := w.net.Host(clientHost)
+	return func(ctx context.Context, network, addr string) (net.Conn, error) {
+		if addr == w.unreachable {
+			time.Sleep(10 * time.Millisecond) // franz-go repeats some requests without a pause
+			return nil, &net.OpError{Op: "dial", Net: network, Err: syscall.EHOSTUNREACH}
+		}
+		ctx, cancel := context.WithTimeout(ctx, time.Second)
+		defer cancel()
+		conn, err := host.Dial(ctx, network, addr)
+		if err != nil {
+			return nil, err
+		}
+		return clientConn{conn}, nil
 	}
 }
 

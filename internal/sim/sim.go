@@ -12,7 +12,6 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"net"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -59,12 +58,14 @@ type world struct {
 	slowLinks map[string]bool // by host
 	// fetchesHeldTo is the time until which no follower's Fetch leaves its node.
 	fetchesHeldTo time.Time
-	load          *workload.Workload
-	metadata      metadataChecker
-	logs          map[partitionID]*committedLog
-	codecs        *record.Codecs
-	result        plan.Result
-	end           context.CancelFunc
+	// unreachable is the address of the failed broker in liveness mode.
+	unreachable string
+	load        *workload.Workload
+	metadata    metadataChecker
+	logs        map[partitionID]*committedLog
+	codecs      *record.Codecs
+	result      plan.Result
+	end         context.CancelFunc
 }
 
 // Run runs a plan until its end or the first violation. Call it in a synctest
@@ -117,23 +118,24 @@ func (w *world) play() {
 	w.injectAll()
 	// An edited plan may not allow its lasting fault.
 	if f := w.plan.Lasting; f != nil && !w.plan.Early && w.plan.Durable() {
-		heal := w.inject(*f)
-		// The producer comes first. franz-go can need most of the time to give up on a silent
-		// broker, and the readers get no records meanwhile.
-		for _, await := range []func(context.Context) error{w.load.AwaitProducer, w.load.AwaitProgress} {
-			w.converge("without one node", func(ctx context.Context) error {
-				if err := await(ctx); !w.metadata.thinned {
-					return err
-				}
-				return nil
-			})
-		}
-		w.reach("liveness-mode")
-		heal()
+		w.goOnWithout(*f)
 	}
 	w.converge("after the faults", w.load.AwaitProgress)
 	w.converge("at the final read", w.load.Finish)
 	w.converge("at rest", w.awaitRest)
+}
+
+// goOnWithout is the liveness mode: a node fails, and the others must serve all clients.
+func (w *world) goOnWithout(f plan.Fault) {
+	defer set(&w.unreachable, w.target(f.Node).name+":9092")()
+	defer w.inject(f)()
+	w.converge("without one node", func(ctx context.Context) error {
+		if err := w.load.AwaitProgress(ctx); !w.metadata.thinned {
+			return err
+		}
+		return nil
+	})
+	w.reach("liveness-mode")
 }
 
 // converge fails the run unless wait succeeds in time.
@@ -148,22 +150,12 @@ func (w *world) converge(when string, wait func(context.Context) error) {
 }
 
 func (w *world) startClients() {
-	host := w.net.Host(clientHost)
-	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
-		ctx, cancel := context.WithTimeout(ctx, time.Second)
-		defer cancel()
-		conn, err := host.Dial(ctx, network, addr)
-		if err != nil {
-			return nil, err
-		}
-		return clientConn{conn}, nil
-	}
 	var seeds []string
 	for _, id := range w.brokers {
 		seeds = append(seeds, w.machines[id-1].name+":9092")
 	}
 	w.load = workload.Start(workload.Options{
-		Clients: w.plan.Clients, Connect: []kgo.Opt{kgo.Dialer(dial), kgo.SeedBrokers(seeds...), kgo.WithHooks(w)}, Brokers: w.brokers,
+		Clients: w.plan.Clients, Connect: []kgo.Opt{kgo.Dialer(w.clientDialer()), kgo.SeedBrokers(seeds...), kgo.WithHooks(w)}, Brokers: w.brokers,
 		Pace: w.plan.Pace, Seed: w.plan.Seed, Log: logWriter{w, "client"}, Verbose: w.Verbose, Created: w.metadata.created,
 	})
 }

@@ -137,17 +137,9 @@ func (w *Workload) Operations() map[string]int {
 
 // AwaitProgress waits until every kind of client has had some more successful
 // operations. If ctx ends before, the error names the kinds that had not.
-func (w *Workload) AwaitProgress(ctx context.Context) error { return w.await(ctx, w.Operations()) }
-
-// AwaitProducer is AwaitProgress for the idempotent producer alone, whose records the readers need.
-func (w *Workload) AwaitProducer(ctx context.Context) error {
-	waiting := w.Operations()
-	maps.DeleteFunc(waiting, func(kind string, _ int) bool { return kind != "producer" })
-	return w.await(ctx, waiting)
-}
-
-func (w *Workload) await(ctx context.Context, waiting map[string]int) error {
+func (w *Workload) AwaitProgress(ctx context.Context) error {
 	const enough = 3
+	waiting := w.Operations()
 	for len(waiting) > 0 {
 		if !sleep(ctx, 100*time.Millisecond) {
 			return fmt.Errorf("no progress of %s", strings.Join(slices.Sorted(maps.Keys(waiting)), ", "))
