@@ -127,7 +127,11 @@ func (w *world) play() {
 
 // goOnWithout is the liveness mode: a node fails, and the others must serve all clients.
 func (w *world) goOnWithout(f plan.Fault) {
-	defer set(&w.unreachable, w.target(f.Node).name+":9092")()
+	m := w.target(f.Node)
+	if m.process == nil && f.Kind == plan.Pause {
+		f.Kind = plan.Kill // it is down, and must stay so
+	}
+	defer set(&w.unreachable, m.name+":9092")()
 	defer w.inject(f)()
 	w.converge("without one node", func(ctx context.Context) error {
 		if err := w.load.AwaitProgress(ctx); !w.metadata.thinned {
