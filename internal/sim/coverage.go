@@ -8,14 +8,14 @@ import (
 // invariants are those that a run checks inside the nodes. docs/simulation.md
 // says what each means.
 var invariants = []string{
-	"G1", "G2", "G3", "M1", "M2", "M5", "M6", "M8", "M11", "M12", "P1", "P3", "P4", "P5", "P11", "P12", "R1", "R2", "R3", "R4", "R12", "T8",
+	"G1", "G2", "G3", "M1", "M2", "M5", "M6", "M8", "M11", "M12", "P1", "P3", "P4", "P5", "P11", "P12", "R1", "R2", "R3", "R4", "R12", "R14", "T8",
 }
 
 // unchecked are the other invariants of groups, metadata, logs and replication. A run sees
 // a violation only by its consequences.
 var unchecked = []string{
 	"G4", "G6", "G7", "G8", "G9", "M3", "M4", "M7", "M9", "M10", "M13", "P2", "P6", "P7", "P8", "P9", "P13", "P15", "P16",
-	"R5", "R6", "R7", "R8", "R9", "R10", "R11", "R13", "R14", "R15", "R16",
+	"R5", "R6", "R7", "R8", "R9", "R10", "R11", "R13", "R15", "R16",
 }
 
 // events are rare situations that the faults should bring about.

@@ -132,25 +132,55 @@ func (m *machine) seesaw(f plan.Fault) func() {
 	}
 }
 
-// haunt sends the last heartbeat of a broker's former process, as if the network
-// had held it until now. The controller must refuse it (R12).
+// haunt sends requests of former times, as if the network had held them until now.
 func (m *machine) haunt(plan.Fault) func() {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	go m.sendOldHeartbeat(ctx)
+	go m.sendOldFetch(ctx)
+	return cancel
+}
+
+// sendOldHeartbeat speaks for the broker's former process. The controller must refuse it (R12).
+func (m *machine) sendOldHeartbeat(ctx context.Context) {
 	to := m.target(plan.Controller)
 	if m.formerEpoch == 0 || to.process == nil || to.process.image.Offset < m.metadata.newest.Offset {
-		return nil
+		return
 	}
 	req := kmsg.BrokerHeartbeatRequest{BrokerID: m.id, BrokerEpoch: m.formerEpoch, CurrentMetadataOffset: m.formerEpoch, WantShutdown: true}
-	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-	go func() {
-		conn, err := m.net.Host(clientHost).Dial(ctx, "tcp", to.name+":9093")
-		if err != nil {
-			return
-		}
-		controller := interbroker.New(conn, "ghost")
-		defer controller.Close()
+	m.asGhost(ctx, to.name+":9093", func(controller *interbroker.Conn) {
 		if resp, err := req.RequestWith(ctx, controller); err == nil {
 			m.check("R12", resp.ErrorCode != 0, "a heartbeat of %s with its former epoch %d is accepted", m.name, req.BrokerEpoch)
 		}
-	}()
-	return cancel
+	})
+}
+
+// sendOldFetch fetches from a leader in its epoch, and then in the one before. If it has served
+// the first, it must refuse the second (R14).
+func (w *world) sendOldFetch(ctx context.Context) {
+	t, to := w.metadata.newest.TopicByName(workload.Topic), w.target(plan.Leader)
+	if t == nil || t.Partition(0).LeaderEpoch == 0 {
+		return
+	}
+	w.asGhost(ctx, to.name+":9092", func(leader *interbroker.Conn) {
+		serves := func(epoch int32) bool {
+			p := kmsg.NewFetchRequestTopicPartition()
+			p.CurrentLeaderEpoch = epoch
+			req := kmsg.NewPtrFetchRequest()
+			req.Version, req.Topics = 12, []kmsg.FetchRequestTopic{{Topic: t.Name, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
+			resp, err := req.RequestWith(ctx, leader)
+			return err == nil && len(resp.Topics) == 1 && resp.Topics[0].Partitions[0].ErrorCode == 0
+		}
+		if epoch := t.Partition(0).LeaderEpoch; serves(epoch) {
+			w.check("R14", !serves(epoch-1), "%s serves a fetch of the leader epoch %d after one of %d", to.name, epoch-1, epoch)
+		}
+	})
+}
+
+// asGhost calls use with a connection to addr, if there is one.
+func (w *world) asGhost(ctx context.Context, addr string, use func(*interbroker.Conn)) {
+	if nc, err := w.net.Host(clientHost).Dial(ctx, "tcp", addr); err == nil {
+		conn := interbroker.New(nc, "ghost")
+		defer conn.Close()
+		use(conn)
+	}
 }
