@@ -133,3 +133,28 @@ func TestHangingNeedsEveryCoordinator(t *testing.T) {
 		})
 	}
 }
+
+// A deposed leader has missed the marker. It must not take its open transaction for a hanging one.
+func TestDeposedLeaderReportsNoHangingTransaction(t *testing.T) {
+	inCluster(t, func(t *testing.T, c *cluster) {
+		controller := c.active()
+		deposed, heir := c.others(controller)[0], c.others(controller)[1]
+		x := c.transactorOn(heir, controller)
+		c.place("c", deposed, heir, controller)
+		x.old = true
+		x.initialize()
+		x.add("c")
+		x.ok(x.produce("c", "committed"))
+		c.net.Cut(hostOf(controller), hostOf(deposed))
+		c.net.Cut(hostOf(deposed), hostOf(controller))
+		c.await("a new leader", func() bool { return c.image().TopicByName("c").Partition(0).Leader == heir })
+		x.ok(x.end(true))
+		x.wantRead("c", "committed")
+		time.Sleep(20 * time.Second)
+		synctest.Wait()
+		if f := c.nodes[deposed].transactions.Figures(); f.Hanging != 0 || strings.Contains(c.worlds[deposed].log.String(), "hanging") {
+			t.Errorf("the deposed leader has found a hanging transaction: %+v", f)
+		}
+		c.net.HealAll()
+	})
+}

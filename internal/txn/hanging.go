@@ -25,7 +25,8 @@ const (
 // happens with verification turned off, after a loss of records, or in a folder of Kafka.
 //
 //  1. A transaction that is open in two searches is a suspect. All coordinators are asked for it.
-//     If one will end it, it is left alone until its timeout.
+//     If one will end it, it is left alone until its timeout. If one knows a later leader epoch of
+//     the partition, this node may have missed the marker, and asks again in the next search.
 //  2. Otherwise the log is told to doubt it, and the coordinators are asked again, with a proof
 //     that they are in office.
 //  3. If still none will end it, the leader writes the marker. It commits if a coordinator knows
@@ -63,11 +64,12 @@ type place struct {
 // watched is an open transaction of a partition that this node leads.
 type watched struct {
 	place
-	producer storage.ProducerState
-	due      time.Duration // of the next inquiry
-	verdict  verdict
-	check    storage.TxnCheck // of step 2
-	hanging  bool             // step 2 has proven it
+	producer    storage.ProducerState
+	leaderEpoch int32
+	due         time.Duration // of the next inquiry
+	verdict     verdict
+	check       storage.TxnCheck // of step 2
+	hanging     bool             // step 2 has proven it
 }
 
 func (s *search) run(ctx context.Context) {
@@ -94,7 +96,11 @@ func (s *search) suspects() (suspects []*watched) {
 	s.open = map[place]*watched{}
 	for p := range s.options.Replicas.All() {
 		open := p.Log().OpenTransactions()
-		if len(open) == 0 || p.Leads(replica.NoEpoch) != nil {
+		if len(open) == 0 {
+			continue
+		}
+		epoch := p.LeaderEpoch()
+		if p.Leads(epoch) != nil {
 			continue
 		}
 		for _, producer := range open {
@@ -105,7 +111,7 @@ func (s *search) suspects() (suspects []*watched) {
 			} else if w.due <= now {
 				suspects = append(suspects, w)
 			}
-			s.open[at], w.producer = w, producer
+			s.open[at], w.producer, w.leaderEpoch = w, producer, epoch
 		}
 	}
 	return suspects
@@ -119,7 +125,7 @@ func (s *search) unowned(ctx context.Context, suspects []*watched, proof bool) (
 	q := inquiry{proof: proof}
 	for _, w := range suspects {
 		tp := w.partition.TopicPartition()
-		q.suspects = append(q.suspects, suspect{topicPartition{tp.Topic, tp.Partition}, Producer{w.producer.ProducerID, w.producer.Epoch}})
+		q.suspects = append(q.suspects, suspect{topicPartition{tp.Topic, tp.Partition}, Producer{w.producer.ProducerID, w.producer.Epoch}, w.leaderEpoch})
 	}
 	verdicts, err := s.inquireAll(ctx, q)
 	if err != nil {

@@ -18,7 +18,7 @@ import (
 //
 // Between nodes it is the field InquiryTag of an empty AddPartitionsToTxn 5:
 //
-//	request:  proof bool, [shard int32], [producer int64, epoch int16, topic string, partition int32]
+//	request:  proof bool, [shard int32], [producer int64, epoch int16, topic string, partition int32, leader epoch int32]
 //	response: a verdict int32 for each suspect
 //
 // Rejected: ListTransactions. It silently omits shards that have moved or failed, and ids that the
@@ -42,6 +42,7 @@ const (
 type suspect struct {
 	topicPartition
 	Producer
+	leaderEpoch int32 // of the node that asks
 }
 
 // verdict is what a shard knows about a suspect. The highest verdict of all shards counts. From 0
@@ -52,6 +53,7 @@ const (
 	unknown    verdict = -3
 	ambiguous  verdict = -2 // an older client has committed: the marker is lost, or a batch came after it
 	lostCommit verdict = -1 // the transaction was committed, and the partition has lost its marker
+	askAgain   verdict = 0  // in the next search
 )
 
 func (v verdict) hangs() bool { return v < 0 }
@@ -156,7 +158,24 @@ func (c *Coordinator) inquireHere(ctx context.Context, q *inquiry) (verdicts []v
 			verdicts[i] = max(verdicts[i], v)
 		}
 	})
+	// A deposed leader has missed the marker. The node that sent it knows the new leader.
+	img := c.options.Image()
+	for i, x := range q.suspects {
+		if x.deposed(img) {
+			verdicts[i] = max(verdicts[i], askAgain)
+		}
+	}
 	return verdicts, failed
+}
+
+// deposed tells whether the partition has a later leader epoch than the node that asks.
+func (x suspect) deposed(img *metadata.Image) bool {
+	topic := img.TopicByName(x.topic)
+	if topic == nil {
+		return false
+	}
+	p := topic.Partition(x.partition)
+	return p != nil && p.LeaderEpoch > x.leaderEpoch
 }
 
 // Inquire answers a node that searches for hanging transactions. body is the value of its
@@ -188,6 +207,7 @@ func (q *inquiry) encode() []byte {
 	for _, x := range q.suspects {
 		b = kbin.AppendInt16(kbin.AppendInt64(b, x.ID), x.Epoch)
 		b = kbin.AppendInt32(kbin.AppendString(b, x.topic), x.partition)
+		b = kbin.AppendInt32(b, x.leaderEpoch)
 	}
 	return b
 }
@@ -203,7 +223,7 @@ func parseInquiry(body []byte) (q *inquiry, ok bool) {
 	n := r.ArrayLen()
 	for range min(n, maxSuspects) {
 		p := Producer{r.Int64(), r.Int16()}
-		q.suspects = append(q.suspects, suspect{topicPartition{r.String(), r.Int32()}, p})
+		q.suspects = append(q.suspects, suspect{topicPartition{r.String(), r.Int32()}, p, r.Int32()})
 	}
 	return q, n <= maxSuspects && r.Ok()
 }

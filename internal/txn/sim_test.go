@@ -357,7 +357,7 @@ func (s *sim) end(in *instance, a *attempt, commit bool) {
 func (s *sim) checkOwned() {
 	for i, log := range s.partitions {
 		for _, p := range log.OpenTransactions() {
-			x := suspect{topicPartition{"t", int32(i)}, Producer{p.ProducerID, p.Epoch}}
+			x := suspect{topicPartition{"t", int32(i)}, Producer{p.ProducerID, p.Epoch}, 0}
 			owns := func(id string) bool {
 				t := s.machine.ids[id]
 				return t != nil && t.ProducerID == x.ID && !t.judge(s.at, x).hangs()
