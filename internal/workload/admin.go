@@ -106,7 +106,7 @@ func (c *client) recreate(ctx context.Context) error {
 	// A topic that was created with one broker alive may never get a leader again.
 	writing, stop := context.WithTimeout(ctx, requestTimeout)
 	defer stop()
-	c.note(c.kafka.ProduceSync(writing, kgo.StringRecord(c.instance())).FirstErr())
+	c.note(c.write(writing, kgo.StringRecord(c.instance())))
 	sleep(ctx, min(c.drawPause(4), time.Second))
 	_, err := c.admin().DeleteTopic(ctx, c.name)
 	if err == nil {

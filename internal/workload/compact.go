@@ -39,11 +39,11 @@ func (c *client) overwrite(ctx context.Context, commit kgo.TransactionEndTry, ke
 		return err
 	}
 	c.table.last++
-	results := make(chan error, len(keys))
+	var records []*kgo.Record
 	for _, key := range keys {
-		c.kafka.Produce(ctx, kgo.KeyStringRecord(key, fmt.Sprint(c.table.last)), func(_ *kgo.Record, err error) { results <- err })
+		records = append(records, kgo.KeyStringRecord(key, fmt.Sprint(c.table.last)))
 	}
-	if err := awaitAll(ctx, results); err != nil {
+	if err := c.write(ctx, records...); err != nil {
 		return err
 	}
 	c.table.readable[c.table.last] = bool(commit)

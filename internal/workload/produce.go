@@ -76,8 +76,17 @@ func (c *client) sendAll(ctx context.Context, sends []history.Send) error {
 	return awaitAll(ctx, results)
 }
 
-// awaitAll waits for as many results as the channel has room for. ProduceSync would
-// not return at the end of ctx while an idempotent batch is in flight.
+// write produces records that are not in the history, and waits for their acknowledgements.
+func (c *client) write(ctx context.Context, records ...*kgo.Record) error {
+	results := make(chan error, len(records))
+	for _, r := range records {
+		c.kafka.Produce(ctx, r, func(_ *kgo.Record, err error) { results <- err })
+	}
+	return awaitAll(ctx, results)
+}
+
+// awaitAll waits for as many results as the channel has room for. ProduceSync would not return at
+// the end of ctx while an idempotent batch is in flight, or while a batch waits for metadata.
 func awaitAll(ctx context.Context, results <-chan error) (errs error) {
 	for range cap(results) {
 		select {
@@ -194,12 +203,12 @@ func (c *client) churn(ctx context.Context) error {
 		for i := range batch {
 			batch[i] = &kgo.Record{Topic: churnTopic, Value: make([]byte, c.rand.IntN(2000))}
 		}
-		r, err := c.kafka.ProduceSync(ctx, batch...).First()
+		err := c.write(ctx, batch...)
 		if err != nil || c.rand.IntN(20) > 0 {
 			return err
 		}
 		var below kadm.Offsets
-		below.AddOffset(churnTopic, 0, max(r.Offset-3, 0), -1)
+		below.AddOffset(churnTopic, 0, max(batch[0].Offset-3, 0), -1)
 		_, err = c.admin().DeleteRecords(ctx, below)
 		return err
 	}, kgo.DisableIdempotentWrite(), kgo.RequiredAcks(kgo.LeaderAck()))
