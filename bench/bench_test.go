@@ -1,10 +1,15 @@
 package main
 
 import (
+	"encoding/binary"
 	"encoding/json"
+	"fmt"
+	"io"
 	"net"
 	"os"
 	"os/exec"
+	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -27,7 +32,7 @@ func TestFloor(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	go serveFloor(l, t.TempDir(), true)
+	go newFloor(l, t.TempDir(), true).accept(l)
 	for _, args := range []string{
 		"produce load --raw --partitions 3 --connections 3 --records-per-batch 10 --record-bytes 100 --records 3000 --duration 0 --acks 1",
 		"consume load --raw --once --duration 0",
@@ -43,6 +48,94 @@ func TestFloor(t *testing.T) {
 		if err := json.Unmarshal(out, &got); err != nil || got.Records != 3000 {
 			t.Errorf("%s: %v records (%v)", args, got.Records, err)
 		}
+	}
+}
+
+// floorCluster starts three nodes of the floor that replicate. last serves in place of
+// the third, if it is not nil.
+func floorCluster(t *testing.T, last func(net.Listener)) (addrs, dirs []string) {
+	t.Helper()
+	var listeners []net.Listener
+	for range clusterNodes {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Cleanup(func() { l.Close() })
+		listeners, addrs, dirs = append(listeners, l), append(addrs, l.Addr().String()), append(dirs, t.TempDir())
+	}
+	for i, l := range listeners {
+		s := newFloor(l, dirs[i], false)
+		if err := s.join(addrs, true); err != nil {
+			t.Fatal(err)
+		}
+		if i == clusterNodes-1 && last != nil {
+			go last(l)
+		} else {
+			go s.accept(l)
+		}
+	}
+	return addrs, dirs
+}
+
+// produceTo writes 300 batches.
+func produceTo(t *testing.T, addr string, partitions int) (sample, error) {
+	t.Helper()
+	binary, err := target.Binary()
+	if err != nil {
+		t.Fatal(err)
+	}
+	x := &side{kind: floor, binary: binary, addr: addr}
+	return x.load(t.Context(), produceArgs(partitions, partitions, 5, 10, 1000, "all", "--records", "3000", "--duration", "0"))
+}
+
+// TestFloorReplicates: when the load has its answers, every node has every batch.
+func TestFloorReplicates(t *testing.T) {
+	const partitions = 6
+	addrs, dirs := floorCluster(t, nil)
+	got, err := produceTo(t, addrs[0], partitions)
+	if err != nil {
+		t.Fatal(err)
+	}
+	stored := 0
+	for p := range partitions {
+		var copies []string
+		for _, dir := range dirs {
+			content, err := os.ReadFile(filepath.Join(dir, fmt.Sprint("load-", p)))
+			if err != nil {
+				t.Fatal(err)
+			}
+			copies = append(copies, string(content))
+		}
+		if stored += len(copies[0]); len(slices.Compact(copies)) != 1 {
+			t.Errorf("the copies of partition %d differ", p)
+		}
+	}
+	if got.Records != 3000 || float64(stored) != got.Bytes {
+		t.Errorf("%v records in %v bytes were acknowledged, %d bytes are stored", got.Records, got.Bytes, stored)
+	}
+}
+
+// TestFloorWaitsForFollowers: batches that a follower does not confirm are not
+// acknowledged. Otherwise the floor would do less than acks=all asks.
+func TestFloorWaitsForFollowers(t *testing.T) {
+	addrs, dirs := floorCluster(t, func(l net.Listener) {
+		for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
+			go func() {
+				defer conn.Close()
+				var head [6]byte // size and key
+				if _, err := io.ReadFull(conn, head[:]); err == nil && binary.BigEndian.Uint16(head[4:]) != floorCopy {
+					conn.Write(head[:]) // for the relayed CreateTopics
+					io.Copy(io.Discard, conn)
+				}
+			}()
+		}
+	})
+	if got, err := produceTo(t, addrs[0], 1); err == nil {
+		t.Errorf("%v records were acknowledged", got.Records)
+	}
+	if info, err := os.Stat(filepath.Join(dirs[0], "load-0")); err != nil || info.Size() == 0 {
+		t.Errorf("the load failed before the leader had a batch (%v)", err)
 	}
 }
 
@@ -70,6 +163,20 @@ func TestRows(t *testing.T) {
 		var b strings.Builder
 		if err := report(&b, format, []*result{r}); err != nil || !strings.Contains(b.String(), "cost") {
 			t.Errorf("%s: %v\n%s", format, err, b.String())
+		}
+	}
+}
+
+// TestNoVerdictWithoutKafka: a goal that is a share of Kafka's figure is neither met nor
+// missed when Kafka did not run.
+func TestNoVerdictWithoutKafka(t *testing.T) {
+	got := rows([]*result{{
+		testCase: &testCase{metrics: []metric{metric{}.to("half", share(0.5)), metric{higher: true}.to("3 ×", times(3)), metric{}.to("≤ 5", atMost(5))}},
+		values:   []map[kind][]float64{{ottla: {6}}, {ottla: {6}}, {ottla: {6}}},
+	}})
+	for i, want := range []string{"half", "3 ×", "≤ 5: no"} {
+		if cells := got[i].cells(); cells[len(cells)-1] != want {
+			t.Errorf("%q, want %q", cells[len(cells)-1], want)
 		}
 	}
 }

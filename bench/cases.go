@@ -28,6 +28,8 @@ type testCase struct {
 	load, beside []string
 	// cold drops the data from the page cache before each load.
 	cold bool
+	// base, if set, runs on brokers of its own after each load. Metrics compare the two.
+	base *testCase
 	// own replaces prepare and load.
 	own func(c *ownCase) ([]map[kind]float64, error)
 	// metrics are the reported figures.

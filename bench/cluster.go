@@ -30,12 +30,16 @@ func clusterCases(d time.Duration) []*testCase {
 		load("durable", "100 KB batches, 6 partitions, only Ottla flushes", 3, nil, large, cpu(0.35), mbPerSec, p99.to("≤ Kafka's", share(1)), memory),
 		load("e2e", "1,000 records/s through a client, page cache", 3, pageCache, []string{"e2e", "ping", "--rate", "1000"}, p50, p99, cpuPerRc),
 	}
-	// Their floor is three times the CPU of one program that only receives, checks and writes.
-	list[0].floor = true
-	list[3].floor, list[3].setFloor = true, []string{floorFlush}
+	list[0].floor, list[0].setFloor = true, []string{floorReplicate}
+	list[3].floor, list[3].setFloor = true, []string{floorReplicate, floorFlush}
+	for _, shape := range []loadShape{{"100KB", 6, 3, 100, 600e6}, {"1KB", 6, 6, 1, 60e6}, {"300p", 300, 6, 10, 180e6}} {
+		list = append(list, costOfReplicas(shape))
+		shape.connections = 48 // so that a follower gets many batches with each fetch
+		list = append(list, costOfReplicas(shape))
+	}
 	for factor := 1; factor <= clusterNodes; factor++ {
 		c := load(fmt.Sprint("replicas-", factor), "100 KB batches, 6 partitions, page cache", factor, pageCache, large, cpuPerGB, mbPerSec)
-		c.family, c.at = "replicas", float64(factor)
+		c.family, c.at, c.cold = "replicas", float64(factor), true // cold: see costOfReplicas
 		list = append(list, c)
 	}
 	for _, n := range []int{6, 100, 1000} {
@@ -52,12 +56,50 @@ func replicas(factor int) []string {
 	return []string{fmt.Sprint("default.replication.factor=", factor), fmt.Sprint("min.insync.replicas=", min(factor, 2))}
 }
 
+// loadShape is a raw load with records of 1,000 bytes and five requests in flight.
+type loadShape struct {
+	name                              string
+	partitions, connections, perBatch int
+	written                           int // bytes of all replicas together
+}
+
+// costOfReplicas compares the CPU of three replicas with that of one. The two loads
+// alternate and write the same number of bytes.
+//
+// Each load gets the pages that the last one used. A virtual machine may have to ask
+// its host for other pages. That can triple the cost of a write, and so hides the cost
+// of replication.
+func costOfReplicas(l loadShape) *testCase {
+	with := func(factor int) *testCase {
+		return &testCase{
+			cluster: true, cold: true, set: replicas(factor), setOttla: pageCache,
+			load: produceArgs(l.partitions, l.connections, 5, l.perBatch, 1000, "all", "--bytes", strconv.Itoa(l.written/factor), "--duration", "0"),
+		}
+	}
+	c := with(clusterNodes)
+	c.name = fmt.Sprintf("cluster-ratio-%s-%d", l.name, l.connections)
+	c.about = fmt.Sprintf("%d KB batches, %d partitions, %d connections, acks=all, page cache, 3 replicas and 1 in turn", l.perBatch, l.partitions, l.connections)
+	c.base, c.floor, c.setFloor = with(1), true, []string{floorReplicate}
+	one := metric{name: "CPU s/GB, 1 replica", of: func(s sample) float64 { return cpuPerGB.of(*s.base) }}
+	ratio := metric{name: "CPU of 3 ÷ CPU of 1", of: func(s sample) float64 { return cpuPerGB.of(s) / one.of(s) }}
+	c.metrics = []metric{one, cpuPerGB.named("CPU s/GB, 3 replicas"), ratio.to("≤ 3.3", atMost(3.3))}
+	return c
+}
+
 // startCluster is startSide for three nodes.
 func startCluster(s *scope, k kind, set []string) (*side, error) {
 	binary, err := target.Binary()
 	if err != nil {
 		return nil, err
 	}
-	nodes := target.StartCluster(s, clusterNodes, target.Options{Kind: target.Kind(k), Set: set, JVM: defaultJVM})
-	return &side{kind: k, binary: binary, addr: nodes[0].Addr, nodes: nodes}, nil
+	x := &side{kind: k, binary: binary}
+	if k == floor {
+		return x, x.startFloor(s, clusterNodes, set)
+	}
+	x.nodes = target.StartCluster(s, clusterNodes, target.Options{Kind: target.Kind(k), Set: set, JVM: defaultJVM})
+	for _, b := range x.nodes {
+		x.dirs = append(x.dirs, b.Dir)
+	}
+	x.addr = x.nodes[0].Addr
+	return x, nil
 }

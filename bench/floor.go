@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -21,11 +22,14 @@ import (
 )
 
 // floorCommand runs this program as the floor. The data folder follows as an
-// argument, then floorFlush if writes must be flushed, or floorTLS and a PEM key store.
+// argument. Then come floorFlush if writes must be flushed and floorReplicate for a
+// copy on every node, or floorTLS and a PEM key store. The floor prints its address, and
+// then reads the addresses of all nodes from standard input.
 const (
-	floorCommand = "floor"
-	floorFlush   = "flush"
-	floorTLS     = "tls"
+	floorCommand   = "floor"
+	floorFlush     = "flush"
+	floorReplicate = "replicate"
+	floorTLS       = "tls"
 )
 
 // floorServer does the minimum work of a broker. On Produce it reads a frame,
@@ -35,9 +39,11 @@ const (
 // log of transactions nor markers. It implements the part of the protocol that
 // `ottla bench --raw` and `ottla bench txn` need.
 type floorServer struct {
-	addr  *net.TCPAddr
-	dir   string
-	flush bool
+	nodes      []*net.TCPAddr
+	node       int // its own index in nodes
+	dir        string
+	flush      bool
+	replicator *floorReplicator // nil with one replica
 
 	mu     sync.Mutex
 	topics map[string][]*floorLog
@@ -45,6 +51,9 @@ type floorServer struct {
 
 // floorLog is a partition, stored in one file.
 type floorLog struct {
+	topic     string
+	partition int32
+
 	mu    sync.Mutex // held by the writer
 	grown sync.Cond
 	file  *os.File
@@ -53,7 +62,7 @@ type floorLog struct {
 	size, batchBytes, batchRecords atomic.Int64
 }
 
-func floorMain(dir string, more []string) int {
+func floorMain(dir string, more []string) error {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err == nil && len(more) == 2 && more[0] == floorTLS {
 		var key tls.Certificate
@@ -61,17 +70,28 @@ func floorMain(dir string, more []string) int {
 		l = tls.NewListener(l, &tls.Config{Certificates: []tls.Certificate{key}, DynamicRecordSizingDisabled: true})
 	}
 	if err != nil {
-		fmt.Fprintln(os.Stderr, "floor:", err)
-		return 1
+		return err
 	}
 	fmt.Println(l.Addr())
-	serveFloor(l, dir, slices.Contains(more, floorFlush))
-	return 0
+	addrs, err := io.ReadAll(os.Stdin)
+	if err != nil {
+		return err
+	}
+	s := newFloor(l, dir, slices.Contains(more, floorFlush))
+	if err := s.join(strings.Fields(string(addrs)), slices.Contains(more, floorReplicate)); err != nil {
+		return err
+	}
+	s.accept(l)
+	return nil
 }
 
-// serveFloor serves until the listener is closed.
-func serveFloor(l net.Listener, dir string, flush bool) {
-	s := &floorServer{addr: l.Addr().(*net.TCPAddr), dir: dir, flush: flush, topics: map[string][]*floorLog{}}
+// newFloor returns a single node.
+func newFloor(l net.Listener, dir string, flush bool) *floorServer {
+	return &floorServer{nodes: []*net.TCPAddr{l.Addr().(*net.TCPAddr)}, dir: dir, flush: flush, topics: map[string][]*floorLog{}}
+}
+
+// accept serves until the listener is closed.
+func (s *floorServer) accept(l net.Listener) {
 	for {
 		conn, err := l.Accept()
 		if err != nil {
@@ -88,15 +108,28 @@ func serveFloor(l net.Listener, dir string, flush bool) {
 	}
 }
 
+// floorConn is a connection of a client or of a leader.
+type floorConn struct {
+	net.Conn
+	reply   *bufio.Writer
+	out     []byte
+	written []floorPosition // by the current request
+	waiting chan floorReply // nil until a response must wait for followers
+}
+
 // serve answers one request after the other. Responses to requests that arrived
 // together are flushed together.
 func (s *floorServer) serve(conn net.Conn) error {
-	in, reply := bufio.NewReaderSize(conn, 16<<10), bufio.NewWriterSize(conn, 16<<10)
-	buf := make([]byte, 64<<10)
-	out := make([]byte, 0, 4096)
+	c := &floorConn{Conn: conn, reply: bufio.NewWriterSize(conn, 16<<10)}
+	defer func() {
+		if c.waiting != nil {
+			close(c.waiting)
+		}
+	}()
+	in, buf := bufio.NewReaderSize(conn, 16<<10), make([]byte, 64<<10)
 	for {
 		if in.Buffered() == 0 {
-			if err := reply.Flush(); err != nil {
+			if err := c.reply.Flush(); err != nil {
 				return err
 			}
 		}
@@ -110,28 +143,42 @@ func (s *floorServer) serve(conn net.Conn) error {
 		if _, err := io.ReadFull(in, buf[:n]); err != nil {
 			return err
 		}
-		req := buf[:n]
-		key, version := int16(binary.BigEndian.Uint16(req)), int16(binary.BigEndian.Uint16(req[2:]))
-		body := requestBody(key, version, req)
-		out = append(out[:0], 0, 0, 0, 0, req[4], req[5], req[6], req[7])
-		if isFlexible(key, version) && key != 18 { // ApiVersions responses keep the old header
-			out = append(out, 0)
-		}
-		if key == 1 {
-			if err := s.fetch(conn, out, body, version); err != nil {
-				return err
-			}
-			continue
-		}
-		var err error
-		if out, err = s.answer(out, key, version, body); err != nil {
-			return err
-		}
-		binary.BigEndian.PutUint32(out, uint32(len(out)-4))
-		if _, err := reply.Write(out); err != nil {
+		if err := s.handle(c, buf[:n]); err != nil {
 			return err
 		}
 	}
+}
+
+func (s *floorServer) handle(c *floorConn, req []byte) (err error) {
+	key, version := int16(binary.BigEndian.Uint16(req)), int16(binary.BigEndian.Uint16(req[2:]))
+	if key == floorCopy {
+		if err := s.follow(req); err != nil {
+			return err
+		}
+		return c.reply.WriteByte(0)
+	}
+	body := requestBody(key, version, req)
+	c.out, c.written = append(c.out[:0], 0, 0, 0, 0, req[4], req[5], req[6], req[7]), c.written[:0]
+	if isFlexible(key, version) && key != 18 { // ApiVersions responses keep the old header
+		c.out = append(c.out, 0)
+	}
+	if key == 1 {
+		return s.fetch(c.Conn, c.out, body, version)
+	}
+	if err := s.answer(c, key, version, body); err != nil {
+		return err
+	}
+	binary.BigEndian.PutUint32(c.out, uint32(len(c.out)-4))
+	if len(c.written) == 0 && c.waiting == nil {
+		_, err = c.reply.Write(c.out)
+		return err
+	}
+	if c.waiting == nil {
+		c.waiting, err = make(chan floorReply, 64), c.reply.Flush()
+		go s.replicator.reply(c.Conn, c.waiting)
+	}
+	c.waiting <- floorReply{slices.Clone(c.out), slices.Clone(c.written)}
+	return err
 }
 
 func isFlexible(key, version int16) bool {
@@ -153,15 +200,15 @@ func requestBody(key, version int16, req []byte) []byte {
 	return req[at:]
 }
 
-// answer appends the response to any request except Fetch.
-func (s *floorServer) answer(out []byte, key, version int16, body []byte) ([]byte, error) {
+// answer appends the response to any request except Fetch to c.out.
+func (s *floorServer) answer(c *floorConn, key, version int16, body []byte) (err error) {
 	req := kmsg.RequestForKey(key)
 	if req == nil {
-		return nil, fmt.Errorf("request %d is not supported", key)
+		return fmt.Errorf("request %d is not supported", key)
 	}
 	req.SetVersion(version)
 	if err := req.ReadFrom(body); err != nil {
-		return nil, err
+		return err
 	}
 	resp := req.ResponseKind()
 	switch req := req.(type) {
@@ -170,25 +217,22 @@ func (s *floorServer) answer(out []byte, key, version int16, body []byte) ([]byt
 	case *kmsg.MetadataRequest:
 		s.metadata(req, resp.(*kmsg.MetadataResponse))
 	case *kmsg.CreateTopicsRequest:
-		if err := s.createTopics(req, resp.(*kmsg.CreateTopicsResponse)); err != nil {
-			return nil, err
-		}
+		err = errors.Join(s.relay(req), s.createTopics(req, resp.(*kmsg.CreateTopicsResponse)))
 	case *kmsg.ListOffsetsRequest:
 		s.listOffsets(req, resp.(*kmsg.ListOffsetsResponse))
 	case *kmsg.FindCoordinatorRequest:
 		r := resp.(*kmsg.FindCoordinatorResponse)
-		r.NodeID, r.Host, r.Port = 1, "127.0.0.1", int32(s.addr.Port)
+		r.NodeID, r.Host, r.Port = 1, "127.0.0.1", int32(s.nodes[0].Port)
 	case *kmsg.InitProducerIDRequest:
 		resp.(*kmsg.InitProducerIDResponse).ProducerID = 1
 	case *kmsg.EndTxnRequest:
 		r := resp.(*kmsg.EndTxnResponse)
 		r.ProducerID, r.ProducerEpoch = req.ProducerID, (req.ProducerEpoch+1)%math.MaxInt16
 	case *kmsg.ProduceRequest:
-		if err := s.produce(req, resp.(*kmsg.ProduceResponse)); err != nil {
-			return nil, err
-		}
+		err = s.produce(c, req, resp.(*kmsg.ProduceResponse))
 	}
-	return resp.AppendTo(out), nil
+	c.out = resp.AppendTo(c.out)
+	return err
 }
 
 func (s *floorServer) apiVersions(resp *kmsg.ApiVersionsResponse) {
@@ -202,9 +246,11 @@ func (s *floorServer) apiVersions(resp *kmsg.ApiVersionsResponse) {
 }
 
 func (s *floorServer) metadata(req *kmsg.MetadataRequest, resp *kmsg.MetadataResponse) {
-	b := kmsg.NewMetadataResponseBroker()
-	b.NodeID, b.Host, b.Port = 1, "127.0.0.1", int32(s.addr.Port)
-	resp.Brokers = append(resp.Brokers, b)
+	for i, addr := range s.nodes {
+		b := kmsg.NewMetadataResponseBroker()
+		b.NodeID, b.Host, b.Port = int32(i+1), "127.0.0.1", int32(addr.Port)
+		resp.Brokers = append(resp.Brokers, b)
+	}
 	resp.ControllerID = 1
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -213,7 +259,8 @@ func (s *floorServer) metadata(req *kmsg.MetadataRequest, resp *kmsg.MetadataRes
 		t.Topic = asked.Topic
 		for i := range s.topics[*asked.Topic] {
 			p := kmsg.NewMetadataResponseTopicPartition()
-			p.Partition, p.Leader, p.Replicas, p.ISR = int32(i), 1, []int32{1}, []int32{1}
+			p.Partition, p.Leader = int32(i), int32(i%len(s.nodes)+1)
+			p.Replicas, p.ISR = []int32{p.Leader}, []int32{p.Leader}
 			t.Partitions = append(t.Partitions, p)
 		}
 		if len(t.Partitions) == 0 {
@@ -240,7 +287,7 @@ func (s *floorServer) createTopics(req *kmsg.CreateTopicsRequest, resp *kmsg.Cre
 			if err != nil {
 				return err
 			}
-			logs[i] = &floorLog{file: f}
+			logs[i] = &floorLog{topic: asked.Topic, partition: int32(i), file: f}
 			logs[i].grown.L = &logs[i].mu
 		}
 		s.topics[asked.Topic] = logs
@@ -281,19 +328,31 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-func (s *floorServer) produce(req *kmsg.ProduceRequest, resp *kmsg.ProduceResponse) error {
+func checkBatch(batch []byte) error {
+	if crc32.Checksum(batch[batchChecked:], castagnoli) != binary.BigEndian.Uint32(batch[batchCRC:]) {
+		return errors.New("a batch with a wrong CRC")
+	}
+	return nil
+}
+
+func (s *floorServer) produce(c *floorConn, req *kmsg.ProduceRequest, resp *kmsg.ProduceResponse) error {
 	for i := range req.Topics {
 		asked := &req.Topics[i]
 		t := kmsg.NewProduceResponseTopic()
 		t.Topic = asked.Topic
 		for j := range asked.Partitions {
 			part := &asked.Partitions[j]
-			batch := part.Records
-			if crc32.Checksum(batch[batchChecked:], castagnoli) != binary.BigEndian.Uint32(batch[batchCRC:]) {
-				return errors.New("a batch with a wrong CRC")
-			}
-			if err := s.log(asked.Topic, part.Partition).append(batch, s.flush); err != nil {
+			if err := checkBatch(part.Records); err != nil {
 				return err
+			}
+			log := s.log(asked.Topic, part.Partition)
+			end, err := log.append(part.Records, s.flush)
+			if err != nil {
+				return err
+			}
+			if s.replicator != nil {
+				s.replicator.appended(log)
+				c.written = append(c.written, floorPosition{log, end})
 			}
 			p := kmsg.NewProduceResponseTopicPartition()
 			p.Partition = part.Partition
@@ -304,8 +363,8 @@ func (s *floorServer) produce(req *kmsg.ProduceRequest, resp *kmsg.ProduceRespon
 	return nil
 }
 
-// append writes a batch and wakes the waiting fetches.
-func (l *floorLog) append(batch []byte, flush bool) error {
+// append writes a batch and wakes the waiting fetches. It returns the new size.
+func (l *floorLog) append(batch []byte, flush bool) (int64, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	at := l.size.Load()
@@ -313,16 +372,15 @@ func (l *floorLog) append(batch []byte, flush bool) error {
 	l.batchRecords.Store(int64(binary.BigEndian.Uint32(batch[batchCount:])))
 	binary.BigEndian.PutUint64(batch, uint64(at/int64(len(batch))*l.batchRecords.Load()))
 	if _, err := l.file.WriteAt(batch, at); err != nil {
-		return err
+		return 0, err
 	}
 	if flush {
 		if err := dataSync(l.file); err != nil {
-			return err
+			return 0, err
 		}
 	}
-	l.size.Add(int64(len(batch)))
 	l.grown.Broadcast()
-	return nil
+	return l.size.Add(int64(len(batch))), nil
 }
 
 // position is the file position of an offset, which may be past the end.

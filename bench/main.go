@@ -8,7 +8,8 @@
 // independent check.
 //
 // Start reading at cases.go (the cases), then run.go (how they run), side.go
-// (the brokers), floor.go (the minimum work of a broker), report.go.
+// (the brokers), floor.go and floor_cluster.go (the minimum work of a broker),
+// report.go.
 package main
 
 import (
@@ -46,7 +47,11 @@ func (o *options) outagesOf(k kind) int {
 
 func main() {
 	if len(os.Args) > 2 && os.Args[1] == floorCommand {
-		os.Exit(floorMain(os.Args[2], os.Args[3:]))
+		if err := floorMain(os.Args[2], os.Args[3:]); err != nil {
+			fmt.Fprintln(os.Stderr, "floor:", err)
+			os.Exit(1)
+		}
+		return
 	}
 	o, err := parseFlags(os.Args[1:])
 	if err != nil {

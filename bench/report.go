@@ -4,6 +4,8 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
+	"math"
 	"slices"
 	"strings"
 	"text/tabwriter"
@@ -37,14 +39,26 @@ func rows(results []*result) (list []row) {
 				x.Median[k] = median(values)
 			}
 			x.ratio(m.higher)
-			if m.met != nil {
-				met := m.met(x.Median[kafka], x.Median[ottla], x.Median[floor])
-				x.Met = &met
-			}
+			x.judge(m)
 			list = append(list, x)
 		}
 	}
 	return list
+}
+
+// judge sets Met, unless the verdict depends on a side that did not run.
+func (x *row) judge(m metric) {
+	if m.met == nil {
+		return
+	}
+	met := func(absent float64) bool {
+		all := map[kind]float64{kafka: absent, ottla: absent, floor: absent}
+		maps.Copy(all, x.Median)
+		return m.met(all[kafka], all[ottla], all[floor])
+	}
+	if verdict := met(0); verdict == met(math.Inf(1)) {
+		x.Met = &verdict
+	}
 }
 
 // ratio computes the ratio of each round.

@@ -57,26 +57,12 @@ func (c *testCase) settings(k kind) []string {
 // load on each in turn.
 func runLoads(ctx context.Context, s *scope, c *testCase, o *options, r *result) error {
 	var sides []*side
-	start := startSide
-	if c.cluster {
-		start = startCluster
-	}
-	if c.tls {
-		start = startTLSSide
-	}
 	for _, k := range o.wanted(c.floor) {
-		start := start
-		if k == floor && c.cluster {
-			start = startSide
-		}
-		x, err := start(s, k, c.settings(k))
+		x, err := c.start(ctx, s, k, o.warmup)
 		if err != nil {
 			return err
 		}
 		sides = append(sides, x)
-		if err := warmUp(ctx, x, c, o.warmup); err != nil {
-			return err
-		}
 	}
 	for range o.rounds {
 		for _, x := range sides {
@@ -90,6 +76,25 @@ func runLoads(ctx context.Context, s *scope, c *testCase, o *options, r *result)
 		}
 	}
 	return nil
+}
+
+// start starts a side and warms it up.
+func (c *testCase) start(ctx context.Context, s *scope, k kind, warmup time.Duration) (*side, error) {
+	start := startSide
+	if c.cluster {
+		start = startCluster
+	}
+	if c.tls {
+		start = startTLSSide
+	}
+	x, err := start(s, k, c.settings(k))
+	if err == nil {
+		err = warmUp(ctx, x, c, warmup)
+	}
+	if err == nil && c.base != nil {
+		x.base, err = c.base.start(ctx, s, k, warmup)
+	}
+	return x, err
 }
 
 // warmUp prepares a side and runs the load once, on Kafka for at least the time d.
@@ -107,7 +112,7 @@ func warmUp(ctx context.Context, x *side, c *testCase, d time.Duration) error {
 }
 
 // measure runs the load of a case on a side, and concurrently the load
-// c.beside.
+// c.beside. Then it measures c.base.
 func measure(ctx context.Context, x *side, c *testCase) (sample, error) {
 	settle()
 	if c.cold {
@@ -127,10 +132,12 @@ func measure(ctx context.Context, x *side, c *testCase) (sample, error) {
 	}
 	taken, err := x.load(ctx, c.load)
 	beside.Wait()
-	if x.kind == floor && c.cluster {
-		taken.cpu *= clusterNodes // each node stores a copy; sending it is free
+	if err = cmp.Or(err, failed); err != nil || c.base == nil {
+		return taken, err
 	}
-	return taken, cmp.Or(err, failed)
+	base, err := measure(ctx, x.base, c.base)
+	taken.base = &base
+	return taken, err
 }
 
 // ownCase is the argument of a case with its own measurement code.

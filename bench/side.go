@@ -2,10 +2,12 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -44,12 +46,14 @@ type side struct {
 	kind   kind
 	binary string // also the load generator
 	addr   string
-	dir    string
+	dirs   []string // of all nodes
 	pid    int
 	broker *target.Broker // nil for the floor
 	jars   string
 	client []string       // further arguments of each load
-	nodes  target.Cluster // instead of broker, dir and pid
+	nodes  target.Cluster // instead of broker and pid
+	floors []int          // the processes of the floor, likewise
+	base   *side          // runs testCase.base
 }
 
 // startSide starts a broker on an empty folder.
@@ -70,39 +74,45 @@ func startListening(s *scope, k kind, set []string, listeners ...string) (*side,
 	case ottla:
 		x.broker, err = target.Launch(s, target.Options{Kind: target.Ottla, Set: set, Listeners: listeners})
 	default:
-		return x, x.startFloor(s, set)
+		return x, x.startFloor(s, 1, set)
 	}
 	if err != nil {
 		return nil, err
 	}
-	x.addr, x.dir, x.pid = x.broker.Addr, x.broker.Dir, x.broker.PID()
+	x.addr, x.dirs, x.pid = x.broker.Addr, []string{x.broker.Dir}, x.broker.PID()
 	return x, nil
 }
 
-// startFloor runs this program as the floor, with additional arguments.
-func (x *side) startFloor(s *scope, more []string) error {
+// startFloor runs this program as the nodes of the floor, with additional arguments.
+func (x *side) startFloor(s *scope, nodes int, more []string) error {
 	self, err := os.Executable()
 	if err != nil {
 		return err
 	}
-	x.dir = s.TempDir()
-	cmd := exec.Command(self, append([]string{floorCommand, x.dir}, more...)...)
-	out, err := cmd.StdoutPipe()
-	if err != nil {
-		return err
+	addrs, inputs := make([]string, nodes), make([]io.WriteCloser, nodes)
+	for i := range nodes {
+		x.dirs = append(x.dirs, s.TempDir())
+		cmd := exec.Command(self, append([]string{floorCommand, x.dirs[i]}, more...)...)
+		cmd.Stderr = os.Stderr
+		out, err1 := cmd.StdoutPipe()
+		in, err2 := cmd.StdinPipe()
+		if err := cmp.Or(err1, err2, cmd.Start()); err != nil {
+			return err
+		}
+		s.Cleanup(func() {
+			_ = cmd.Process.Kill() // it has no data to save
+			_ = cmd.Wait()
+		})
+		x.floors, inputs[i] = append(x.floors, cmd.Process.Pid), in
+		if _, err := fmt.Fscan(out, &addrs[i]); err != nil {
+			return err
+		}
 	}
-	cmd.Stderr = os.Stderr
-	if err := cmd.Start(); err != nil {
-		return err
+	for _, in := range inputs {
+		_, failed := io.WriteString(in, strings.Join(addrs, " "))
+		err = errors.Join(err, failed, in.Close())
 	}
-	x.pid = cmd.Process.Pid
-	s.Cleanup(func() {
-		_ = cmd.Process.Kill() // it has no data to save
-		_ = cmd.Wait()
-	})
-	line := make([]byte, 64)
-	n, err := out.Read(line)
-	x.addr = strings.TrimSpace(string(line[:n]))
+	x.addr = addrs[0]
 	return err
 }
 
@@ -111,6 +121,7 @@ type sample struct {
 	loaded
 	cpu    float64 // of the broker, in seconds
 	peakMB float64 // resident, 10⁶ bytes
+	base   *sample // of testCase.base in the same round
 }
 
 // loaded is what `ottla bench` reports.
@@ -154,13 +165,13 @@ func (x *side) load(ctx context.Context, args []string) (sample, error) {
 
 // pids lists the processes of a side.
 func (x *side) pids() (pids []int) {
-	if x.nodes == nil {
+	if x.broker != nil {
 		return []int{x.pid}
 	}
 	for _, b := range x.nodes {
 		pids = append(pids, b.PID())
 	}
-	return pids
+	return append(pids, x.floors...)
 }
 
 // usage returns the CPU seconds of all processes, and the largest peak of memory.
@@ -214,10 +225,17 @@ func forgetPeak(pid int) error {
 	return os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", pid), []byte("5"), 0o200)
 }
 
-// cold drops the files of a side from the page cache. It syncs them first,
-// because only clean pages can be dropped.
-func (x *side) cold() error {
-	return filepath.WalkDir(x.dir, func(name string, entry os.DirEntry, err error) error {
+// cold drops the files of a side from the page cache.
+func (x *side) cold() (err error) {
+	for _, dir := range x.dirs {
+		err = errors.Join(err, dropFiles(dir))
+	}
+	return err
+}
+
+// dropFiles syncs each file first, because only clean pages can be dropped.
+func dropFiles(dir string) error {
+	return filepath.WalkDir(dir, func(name string, entry os.DirEntry, err error) error {
 		if err != nil || entry.IsDir() {
 			return err
 		}
