@@ -65,7 +65,7 @@ func floorCluster(t *testing.T, last func(net.Listener)) (addrs, dirs []string) 
 		listeners, addrs, dirs = append(listeners, l), append(addrs, l.Addr().String()), append(dirs, t.TempDir())
 	}
 	for i, l := range listeners {
-		s := newFloor(l, dirs[i], false)
+		s := newFloor(l, dirs[i], true)
 		if err := s.join(addrs, true); err != nil {
 			t.Fatal(err)
 		}

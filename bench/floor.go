@@ -346,7 +346,7 @@ func (s *floorServer) produce(c *floorConn, req *kmsg.ProduceRequest, resp *kmsg
 				return err
 			}
 			log := s.log(asked.Topic, part.Partition)
-			end, err := log.append(part.Records, s.flush)
+			end, err := log.append(part.Records, s.flush && s.replicator == nil)
 			if err != nil {
 				return err
 			}

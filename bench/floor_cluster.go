@@ -28,7 +28,8 @@ const floorCopy = 0x7fff
 //  4. Release the responses whose batches all followers have.
 //
 // These are the rounds of Kafka's Fetch, without its fields. There are no epochs, no
-// ISR, no timeouts and no recovery.
+// ISR, no timeouts and no recovery. If writes must be flushed, the leader's own disk
+// counts as a further follower. So the batches of a round share one flush for each log.
 type floorReplicator struct {
 	mu               sync.Mutex
 	grown, committed sync.Cond
@@ -38,7 +39,7 @@ type floorReplicator struct {
 
 // floorFollower is the leader's view of another node.
 type floorFollower struct {
-	conn   net.Conn
+	conn   net.Conn // nil for the leader's disk
 	dirty  []*floorLog         // guarded by the replicator's mu
 	copied map[*floorLog]int64 // bytes; likewise
 	// files have their position at the first byte that is not sent.
@@ -52,7 +53,7 @@ type floorPosition struct {
 }
 
 // replicateTo connects to the followers. Their goroutines end with the process.
-func replicateTo(addrs []*net.TCPAddr) (*floorReplicator, error) {
+func replicateTo(addrs []*net.TCPAddr, flush bool) (*floorReplicator, error) {
 	r := &floorReplicator{}
 	r.grown.L, r.committed.L = &r.mu, &r.mu
 	for _, addr := range addrs {
@@ -60,11 +61,29 @@ func replicateTo(addrs []*net.TCPAddr) (*floorReplicator, error) {
 		if err != nil {
 			return nil, err
 		}
-		f := &floorFollower{conn: conn, copied: map[*floorLog]int64{}, files: map[*floorLog]*os.File{}}
-		r.followers = append(r.followers, f)
-		go r.feed(f)
+		r.add(conn)
+	}
+	if flush {
+		r.add(nil)
 	}
 	return r, nil
+}
+
+func (r *floorReplicator) add(conn net.Conn) {
+	f := &floorFollower{conn: conn, copied: map[*floorLog]int64{}, files: map[*floorLog]*os.File{}}
+	r.followers = append(r.followers, f)
+	send := f.send
+	if conn == nil {
+		send = flushRound
+	}
+	go r.feed(f, send)
+}
+
+func flushRound(round []floorPosition) (err error) {
+	for _, p := range round {
+		err = errors.Join(err, dataSync(p.log.file))
+	}
+	return err
 }
 
 // appended tells the followers' goroutines that a log has grown.
@@ -79,7 +98,7 @@ func (r *floorReplicator) appended(l *floorLog) {
 	r.grown.Broadcast()
 }
 
-func (r *floorReplicator) feed(f *floorFollower) {
+func (r *floorReplicator) feed(f *floorFollower, send func([]floorPosition) error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	var round []floorPosition
@@ -93,7 +112,7 @@ func (r *floorReplicator) feed(f *floorFollower) {
 		}
 		f.dirty = f.dirty[:0]
 		r.mu.Unlock()
-		err := f.send(round)
+		err := send(round)
 		r.mu.Lock()
 		if err != nil {
 			r.err, round = err, nil
@@ -243,7 +262,7 @@ func (s *floorServer) join(addrs []string, replicate bool) (err error) {
 		s.nodes = append(s.nodes, addr)
 	}
 	if replicate {
-		s.replicator, err = replicateTo(slices.Delete(slices.Clone(s.nodes), s.node, s.node+1))
+		s.replicator, err = replicateTo(slices.Delete(slices.Clone(s.nodes), s.node, s.node+1), s.flush)
 	}
 	return err
 }
