@@ -39,7 +39,7 @@ type floorReplicator struct {
 
 // floorFollower is the leader's view of another node.
 type floorFollower struct {
-	conn   net.Conn // nil for the leader's disk
+	conn   net.Conn            // nil for the leader's disk
 	dirty  []*floorLog         // guarded by the replicator's mu
 	copied map[*floorLog]int64 // bytes; likewise
 	// files have their position at the first byte that is not sent.

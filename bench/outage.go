@@ -29,6 +29,13 @@ func outages(d time.Duration) []*testCase {
 		}
 	}
 	ofDisk := metric{name: "% of the disk's MB/s", higher: true, goal: "≥ 80", met: func(_, ottla, _ float64) bool { return ottla >= 80 }}
+	behind := func(fetchers int) *testCase {
+		set := fmt.Sprint("num.replica.fetchers=", fetchers)
+		return &testCase{
+			name: fmt.Sprint("cluster-catch-up-", fetchers), about: "a follower is 200 MB behind for each second of -duration, " + set,
+			own: onCluster(3, catchUp(int(200*d.Seconds())), set), metrics: []metric{{name: "MB/s", higher: true}, ofDisk},
+		}
+	}
 	return []*testCase{
 		gap("kill", "kill -9 of a leader", 3, outage{notController, killNode, startNode}, 500),
 		gap("kill-controller", "kill -9 of a leader that is the controller", 3, outage{theController, killNode, startNode}, 1000),
@@ -36,10 +43,8 @@ func outages(d time.Duration) []*testCase {
 		gap("roll", "SIGTERM and start of each node in turn", 3, outage{inTurn, stopNode, startNode}, 100),
 		gap("drain", "ottla broker drain of each node in turn, 2 replicas", 2, outage{inTurn, moveNode("drain"), moveNode("add")}, 100),
 		{name: "cluster-start", about: "start of all nodes after kill -9", own: onCluster(3, clusterStart), metrics: []metric{{name: "ms to the first ack"}}},
-		{
-			name: "cluster-catch-up", about: "a follower is 200 MB behind for each second of -duration", own: onCluster(3, catchUp(int(200*d.Seconds()))),
-			metrics: []metric{{name: "MB/s", higher: true}, ofDisk},
-		},
+		behind(1),
+		behind(3),
 		{
 			name: "cluster-5000p", about: "5,000 idle partitions, then kill -9 of a node", own: onCluster(3, manyReplicas(d)),
 			metrics: []metric{within("idle CPU % of a core per node", 2), within("ms until all have a new leader", 1000)},
@@ -56,10 +61,11 @@ type observed struct {
 }
 
 // onCluster measures a new cluster of each side, one after the other.
-func onCluster(factor int, measure func(*observed) ([]float64, error)) func(*ownCase) ([]map[kind]float64, error) {
+func onCluster(factor int, measure func(*observed) ([]float64, error), set ...string) func(*ownCase) ([]map[kind]float64, error) {
+	set = slices.Concat(set, replicas(factor), []string{fmt.Sprint("num.partitions=", clusterNodes)})
 	return func(c *ownCase) (values []map[kind]float64, _ error) {
 		for _, k := range c.kinds {
-			found, err := observe(*c, k, factor, measure)
+			found, err := observe(*c, k, set, measure)
 			if err != nil {
 				return nil, fmt.Errorf("%s: %w", k, err)
 			}
@@ -74,8 +80,8 @@ func onCluster(factor int, measure func(*observed) ([]float64, error)) func(*own
 	}
 }
 
-func observe(c ownCase, k kind, factor int, measure func(*observed) ([]float64, error)) ([]float64, error) {
-	x, err := startCluster(c.scope, k, append(replicas(factor), fmt.Sprint("num.partitions=", clusterNodes)))
+func observe(c ownCase, k kind, set []string, measure func(*observed) ([]float64, error)) ([]float64, error) {
+	x, err := startCluster(c.scope, k, set)
 	if err != nil {
 		return nil, err
 	}
