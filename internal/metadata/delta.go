@@ -165,17 +165,7 @@ func compareTopics(old, next *Topic) (d TopicDelta, changed bool) {
 	if next != nil {
 		b = next.partitions
 	}
-	for id, p := range a.All() {
-		if q, ok := b.Get(id); !ok || !p.Equal(q) {
-			d.Partitions = append(d.Partitions, id)
-		}
-	}
-	for id := range b.All() {
-		if _, ok := a.Get(id); !ok {
-			d.Partitions = append(d.Partitions, id)
-		}
-	}
-	slices.Sort(d.Partitions)
+	d.Partitions = a.differingKeys(b, (*Partition).Equal)
 	return d, old == nil || next == nil || len(d.Partitions) > 0
 }
 

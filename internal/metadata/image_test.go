@@ -247,6 +247,22 @@ func BenchmarkChange(b *testing.B) {
 	}
 }
 
+// BenchmarkChangeInLargeTopic applies a change of one partition among 5,000 of a topic.
+func BenchmarkChangeInLargeTopic(b *testing.B) {
+	var records []Message
+	for p := range int32(5000) {
+		records = append(records, &PartitionRecord{TopicID: topicID(0), PartitionID: p, Replicas: []int32{1}, ISR: []int32{1}, Leader: 1})
+	}
+	img := topics(b, 1)
+	for ; b.Loop(); records = []Message{change(0)} {
+		next, _, err := img.Apply(records, img.Offset+1, 1)
+		if err != nil {
+			b.Fatal(err)
+		}
+		img = next
+	}
+}
+
 // TestApplyErrors lists records that do not fit the Image. The Image must not
 // change.
 func TestApplyErrors(t *testing.T) {

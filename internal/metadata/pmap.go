@@ -56,6 +56,35 @@ func (m Map[K, V]) From(from K) iter.Seq2[K, V] {
 	}
 }
 
+// differingKeys returns the keys that only one map has, or whose values are not equal,
+// ascending. It walks both maps side by side, which is faster than a search for each key.
+func (m Map[K, V]) differingKeys(other Map[K, V], equal func(a, b V) bool) (keys []K) {
+	a, b := m.iterator(), other.iterator()
+	for inA, inB := a.First(), b.First(); inA || inB; {
+		switch {
+		case !inB || inA && a.Key() < b.Key():
+			keys = append(keys, a.Key())
+			inA = a.Next()
+		case !inA || b.Key() < a.Key():
+			keys = append(keys, b.Key())
+			inB = b.Next()
+		default:
+			if !equal(a.Value(), b.Value()) {
+				keys = append(keys, a.Key())
+			}
+			inA, inB = a.Next(), b.Next()
+		}
+	}
+	return keys
+}
+
+func (m Map[K, V]) iterator() (it btree.MapIter[K, V]) {
+	if m.tree != nil {
+		it = m.tree.Iter()
+	}
+	return it
+}
+
 // edit begins a changed copy. It copies nothing until the first set or remove.
 func (m Map[K, V]) edit() mapEdit[K, V] { return mapEdit[K, V]{base: m} }
 
