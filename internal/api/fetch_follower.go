@@ -37,9 +37,13 @@ func (h *Handler) fetchForFollower(ctx context.Context, r *Request, req *protoco
 	s.update(req)
 	s.room = max(0, int(min(req.MaxBytes, h.Config().Network.FetchMaxBytes)))
 	s.collect(false)
+	// The last eighth of the room is not worth a search among thousands of partitions.
+	full := max(1, int(req.MinBytes), s.room-s.room/8)
 	for _, f := range s.queue {
-		s.read(f)
-		s.count(f)
+		if !f.counted || s.bytes < full {
+			s.read(f)
+			s.count(f)
+		}
 	}
 	s.wait(ctx, int(req.MinBytes), time.Duration(req.MaxWaitMillis)*time.Millisecond)
 	return s.reply, nil

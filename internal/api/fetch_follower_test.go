@@ -55,31 +55,43 @@ func (f *fakeFollower) at(partition int32, offset int64) {
 	f.req.Add(followedTopic, protocol.FetchPartition{Index: partition, FetchOffset: offset, LastFetchedEpoch: -1, MaxBytes: 1 << 20})
 }
 
-func (f *fakeFollower) append(partition int32) {
-	p, err := f.h.Replicas.Partition("t", partition)
+func (f *fakeFollower) partition(index int32) *replica.Partition {
+	p, err := f.h.Replicas.Partition("t", index)
 	f.must(err)
-	_, err = p.Append(batch("v"), replica.AppendOptions{Acks: replica.AcksLeader})
+	return p
+}
+
+func (f *fakeFollower) append(partition int32) {
+	_, err := f.partition(partition).Append(batch("v"), replica.AppendOptions{Acks: replica.AcksLeader})
 	f.must(err)
 }
 
-// fetch returns how many partitions the leader visited, and what it answered.
-func (f *fakeFollower) fetch(maxBytes int32) string {
+// send returns when the leader has its reply.
+func (f *fakeFollower) send(maxBytes int32) *flight {
 	f.req.ReplicaID, f.req.MaxWaitMillis, f.req.MinBytes, f.req.MaxBytes = 2, 500, 1, maxBytes
 	req := &kmsg.FetchRequest{Version: protocol.FollowerFetchVersion}
 	f.must(req.ReadFrom(protocol.AppendFetchRequest(nil, &f.req)))
 	flight, err := f.begin(f.ctx, req)
 	f.must(err)
+	return flight
+}
+
+// fetch returns how many partitions the leader had in its queue, and what it answered.
+func (f *fakeFollower) fetch(maxBytes int32) string {
+	flight := f.send(maxBytes)
 	text := fmt.Sprint(len(f.session.follower.queue), " visited")
 	body, err := flight.end()
 	f.must(err)
-	var resp protocol.Fetched
-	f.must(protocol.ParseFetchResponse(body, &resp))
+	resp := kmsg.FetchResponse{Version: protocol.FollowerFetchVersion}
+	f.must(resp.ReadFrom(body))
 	f.req = protocol.FetchRequest{SessionID: resp.SessionID, SessionEpoch: f.req.SessionEpoch + 1}
-	if resp.Error != protocol.None {
-		return resp.Error.Name()
+	if resp.ErrorCode != 0 {
+		return protocol.Code(resp.ErrorCode).Name()
 	}
-	for _, p := range resp.Partitions[:min(5, len(resp.Partitions))] {
-		text += fmt.Sprintf("; %d: %s hw %d %v", p.Index, p.Error.Name(), p.HighWatermark, values(f, p.Records))
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions[:min(5, len(t.Partitions))] {
+			text += fmt.Sprintf("; %d: %s hw %d %v", p.Partition, protocol.Code(p.ErrorCode).Name(), p.HighWatermark, values(f, p.RecordBatches))
+		}
 	}
 	return text
 }
@@ -132,5 +144,25 @@ func TestFollowerSession(t *testing.T) {
 		if synctest.Wait(); x.h.Followers.partitions.Load() != 0 {
 			t.Errorf("%d partitions are watched after the connection has ended", x.h.Followers.partitions.Load())
 		}
+	})
+}
+
+// A follower that is far behind on thousands of partitions needs hundreds of responses.
+func TestFullResponseReadsOnlyWhatChanged(t *testing.T) {
+	story(t, map[string]string{"ottla.durability": "page-cache"}, func(t *testing.T, x *fixture) {
+		f := newFakeFollower(x, 4)
+		for p := range int32(4) {
+			f.append(p)
+		}
+		f.want(1, "4 visited; 0: NONE hw 0 [v]")
+		f.append(3)
+		index := f.session.follower.index
+		unchanged, changed := index[followedKey{followedTopic, 2}], index[followedKey{followedTopic, 3}]
+		unchanged.read.LogEnd++ // a read would set it back
+		if f.want(1, "4 visited; 1: NONE hw 0 [v]"); unchanged.read.LogEnd != 2 || changed.read.LogEnd != 2 {
+			t.Errorf("log ends %d and %d, want 2 and 2", unchanged.read.LogEnd, changed.read.LogEnd)
+		}
+		f.want(1, "4 visited; 2: NONE hw 0 [v]")
+		f.want(1, "4 visited; 3: NONE hw 0 [v]")
 	})
 }

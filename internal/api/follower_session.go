@@ -28,7 +28,8 @@ type Followers struct {
 //
 //  1. One Waiter watches all partitions for the life of the session.
 //  2. A fetch visits the queue: the partitions that the request names, those that
-//     the Waiter reports, and those that the last response left unfinished.
+//     the Waiter reports, and those that the last response left unfinished. Once the
+//     response is full, it passes over the unfinished ones that have not changed.
 //  3. Records, an error or a new log start end the wait. A new high watermark goes
 //     with the next response, unless consumers read from followers.
 //  4. A partition leaves the session with an error or a divergence. The follower
@@ -85,7 +86,8 @@ type followed struct {
 	sent      int // bytes of records in the last response
 
 	toldHighWatermark, toldLogStart int64
-	queued, counted                 bool
+	queued                          bool
+	counted                         bool // since its last change and its last read
 	read                            replica.Read
 	err                             error
 }
@@ -185,7 +187,9 @@ func (s *followerSession) remove(f *followed) {
 	s.h.Followers.partitions.Add(-1)
 }
 
+// enqueue makes the session read a partition that has changed.
 func (s *followerSession) enqueue(f *followed) {
+	f.counted = false
 	if !f.queued {
 		f.queued, s.queue = true, append(s.queue, f)
 	}

@@ -114,10 +114,10 @@ func (p *Partition) read(epoch int32, o ReadOptions) (r Read, err error) {
 		return r, fmt.Errorf("%w: %d is not in [%d, %d] of %s-%d", storage.ErrOffsetOutOfRange, o.Offset, r.LogStart, r.LogEnd, p.tp.Topic, p.tp.Partition)
 	}
 	limit := r.Limit(o.Isolation)
-	if o.Offset >= limit {
+	if o.Offset >= limit || o.MaxBytes <= 0 && !o.MinOne { // a full response opens no more files
 		return r, nil
 	}
-	if o.SkipEmpty && (o.MaxBytes > 0 || o.MinOne) {
+	if o.SkipEmpty {
 		o.Offset, limit, r.Behind = p.Log().SkipEmpty(o.Offset, limit)
 	}
 	if o.Isolation == ReadCommitted {
