@@ -9,6 +9,7 @@ import (
 	"ottla/internal/protocol"
 	"ottla/internal/replica"
 	"ottla/internal/storage"
+	"ottla/internal/vfs"
 )
 
 // isFollower tells whether another broker sent a Fetch with its broker epoch.
@@ -134,7 +135,7 @@ func (s *followerSession) encode(dst []byte) (Payload, error) {
 		}
 		topic.Partitions = append(topic.Partitions, out)
 		if out.RecordsLen > 0 {
-			s.regions = append(s.regions, Region{Source: &f.read.Records})
+			s.regions = append(s.regions, Region{Source: uncommitted{&f.read.Records}})
 		}
 	}
 	s.h.Followers.Metrics.BytesOut.Add(int64(s.bytes))
@@ -156,4 +157,28 @@ func (f *followed) answer() protocol.FetchResponsePartition {
 		describeRead(&out, &f.read)
 	}
 	return out
+}
+
+// uncommitted are records for a follower. While a response waits for the network, this
+// node may lose the partition and replace them with the new leader's. Those need not
+// continue the follower's log, so the response breaks off.
+type uncommitted struct{ *storage.Slice }
+
+var errTruncated = errors.New("the log was truncated while a follower received it")
+
+func (u uncommitted) ReadAt(p []byte, off int64) (int, error) {
+	n, err := u.Slice.ReadAt(p, off)
+	if u.Stale() {
+		return 0, errTruncated
+	}
+	return n, err
+}
+
+// File is asked once, right before sendfile. A later truncation of bytes that are sent
+// breaks the CRC of the next batch, unless sendfile has paused exactly between two.
+func (u uncommitted) File() (vfs.File, int64) {
+	if u.Stale() {
+		return nil, 0
+	}
+	return u.Slice.File()
 }

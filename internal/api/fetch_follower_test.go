@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"testing"
 	"testing/synctest"
@@ -164,5 +165,26 @@ func TestFullResponseReadsOnlyWhatChanged(t *testing.T) {
 		}
 		f.want(1, "4 visited; 2: NONE hw 0 [v]")
 		f.want(1, "4 visited; 3: NONE hw 0 [v]")
+	})
+}
+
+func TestResponseBreaksOffAfterTruncation(t *testing.T) {
+	story(t, map[string]string{"ottla.durability": "page-cache"}, func(t *testing.T, x *fixture) {
+		f := newFakeFollower(x, 1)
+		f.append(0)
+		flight := f.send(1000)
+		defer flight.drop()
+		payload, err := flight.reply.Encode(nil)
+		f.must(err)
+		region := payload.Regions[0]
+		if file, _ := region.File(); file == nil {
+			t.Error("no file for sendfile")
+		}
+		f.must(f.partition(0).Log().TruncateTo(0))
+		f.append(0) // the same size at the same position
+		file, _ := region.File()
+		if _, err := region.ReadAt(make([]byte, region.Len()), 0); !errors.Is(err, errTruncated) || file != nil {
+			t.Errorf("the other batch can be sent: %v, file %v", err, file != nil)
+		}
 	})
 }

@@ -19,6 +19,9 @@ type Slice struct {
 	handle vfs.File
 	pos    int64
 	length int
+
+	log        *Log
+	generation uint64 // of the log when it was read
 }
 
 // Len returns the length in bytes.
@@ -42,6 +45,14 @@ func (s *Slice) ReadAt(p []byte, off int64) (int, error) {
 // File returns the open file and the position of the region's first byte, for
 // sendfile. The file must not be used after Release.
 func (s *Slice) File() (vfs.File, int64) { return s.handle, s.pos }
+
+// Stale tells whether the log was truncated since the Read. A region above the high
+// watermark may then hold other batches. The Slice must not be empty.
+func (s *Slice) Stale() bool {
+	s.log.mu.Lock()
+	defer s.log.mu.Unlock()
+	return s.log.generation != s.generation
+}
 
 // Release releases the file. It may be called again on the same variable. A copy of
 // the Slice must not be released as well.
@@ -199,7 +210,7 @@ func (l *Log) read(p *readPlan, maxBytes int, minOne bool) (Slice, error) {
 	}
 	n, err := l.region(p, h, maxBytes, minOne)
 	if err == nil && n > 0 {
-		return Slice{file: s.file, handle: h, pos: p.from.pos, length: n}, nil
+		return Slice{file: s.file, handle: h, pos: p.from.pos, length: n, log: l, generation: p.generation}, nil
 	}
 	s.file.release()
 	var corrupt *CorruptError
