@@ -23,20 +23,35 @@ func TestFollowersLeaveThePageCache(t *testing.T) {
 		t.Skipf("needs ext4 or XFS, not the type %#x (%v)", disk.Type, err)
 	}
 	binary, _ := target.Binary() // it runs
-	for _, line := range []string{
-		"topic create t --replica-assignment 1:2:3 --timeout 1m",
-		"bench produce t --raw --partitions 1 --acks all --connections 1 --in-flight 1 --records-per-batch 500 --record-bytes 1000 --duration 0 --bytes 40000000",
-	} {
+	run := func(line string) {
 		if out, err := ottla(t.Context(), binary, cluster[0].Addr, strings.Fields(line)...); err != nil {
 			t.Fatal(err, out)
 		}
 	}
+	const produce = "bench produce t --raw --partitions 1 --acks all --connections 1 --in-flight 1 --records-per-batch 500 --record-bytes 1000 --duration 0 --bytes "
+	segment := func(b *target.Broker) (size, cached int) {
+		return cachedBytes(t, filepath.Join(b.Dir, "t-0", "00000000000000000000.log"))
+	}
+	run("topic create t --replica-assignment 1:2:3 --timeout 1m")
+	run(produce + "40000000")
 	for _, follower := range cluster[1:] {
-		size, cached := cachedBytes(t, filepath.Join(follower.Dir, "t-0", "00000000000000000000.log"))
-		if size < written*9/10 || cached > most {
+		if size, cached := segment(follower); size < written*9/10 || cached > most {
 			t.Errorf("%d of %d bytes of a follower's segment are cached", cached, size)
 		}
 	}
+
+	// What a follower copies outside the ISR leaves the cache entirely.
+	if err := cluster[2].Stop(); err != nil {
+		t.Fatal(err)
+	}
+	run(produce + "10000000")
+	if err := cluster[2].Up(); err != nil {
+		t.Fatal(err)
+	}
+	untilTrue(t, "the follower has caught up, and less than 3 MB are cached", func() bool {
+		size, cached := segment(cluster[2])
+		return size > written+8_000_000 && cached < 3<<20
+	})
 }
 
 func cachedBytes(t *testing.T, name string) (size, cached int) {

@@ -7,18 +7,14 @@
 //
 // Nothing here retries a request: only the caller knows whether that is safe.
 //
-// Start reading at Conn, then pool.go.
+// Start reading at Conn, then body.go and pool.go.
 package interbroker
 
 import (
-	"bufio"
 	"context"
 	"encoding/binary"
-	"errors"
 	"fmt"
-	"io"
 	"net"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -35,11 +31,11 @@ type Dial func(ctx context.Context, addr string) (net.Conn, error)
 // context, close the connection.
 type Conn struct {
 	nc          net.Conn
-	reader      *bufio.Reader
 	clientID    string
 	versions    map[int16]kmsg.ApiVersionsResponseApiKey
 	correlation int32
-	out, in     []byte // reused by the next request
+	out         []byte // reused by the next request
+	in          Body
 }
 
 // API names a request for RoundTrip and Send.
@@ -48,15 +44,6 @@ type API struct {
 	// Flexible means that the headers have tagged fields (KIP-482).
 	Flexible bool
 }
-
-const (
-	// maxResponse is the size of the largest response in bytes. A fetch returns
-	// at least one batch, however large.
-	maxResponse = 1 << 30
-	// readStep is how far the buffer grows beyond the bytes that have arrived. So
-	// a wrong length costs little memory.
-	readStep = 4 << 20
-)
 
 // Open dials a node and asks for its API versions.
 func Open(ctx context.Context, dial Dial, addr, clientID string) (*Conn, error) {
@@ -76,7 +63,9 @@ func Open(ctx context.Context, dial Dial, addr, clientID string) (*Conn, error) 
 // version that the caller has set. A handshake can use it and go on with nc
 // afterwards.
 func New(nc net.Conn, clientID string) *Conn {
-	return &Conn{nc: nc, reader: bufio.NewReader(nc), clientID: clientID}
+	c := &Conn{nc: nc, clientID: clientID}
+	c.in.conn = c
+	return c
 }
 
 func (c *Conn) negotiate(ctx context.Context) error {
@@ -137,14 +126,22 @@ func (c *Conn) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, er
 // of the response, which is valid until the next request.
 func (c *Conn) RoundTrip(ctx context.Context, api API, appendBody func([]byte) []byte) ([]byte, error) {
 	defer context.AfterFunc(ctx, c.Close)()
+	body, err := c.Stream(ctx, api, appendBody)
+	if err != nil {
+		return nil, err
+	}
+	whole, err := body.Peek(body.Len())
+	body.Discard(len(whole))
+	return whole, err
+}
+
+// Stream is RoundTrip for a large response. It returns when the body begins. The caller
+// must read all of it before the next request. Only Close interrupts a read, not ctx.
+func (c *Conn) Stream(ctx context.Context, api API, appendBody func([]byte) []byte) (*Body, error) {
 	if err := c.write(ctx, api, appendBody); err != nil {
 		return nil, err
 	}
-	body, err := c.read(api)
-	if err != nil {
-		return nil, c.fail(ctx, api.Key, err)
-	}
-	return body, nil
+	return &c.in, c.in.begin(ctx, api)
 }
 
 // Send sends a request that has no response.
@@ -156,13 +153,13 @@ func (c *Conn) Send(ctx context.Context, api API, appendBody func([]byte) []byte
 // Wait blocks until the peer or Close closes the connection. It is for a
 // connection that expects no further response, and may run beside Send.
 func (c *Conn) Wait() {
-	_, _ = c.reader.Peek(1) // any result means that the connection is of no more use
+	_, _ = c.nc.Read(make([]byte, 1)) // any result means that the connection is of no more use
 	c.Close()
 }
 
 // Release drops the buffers, which have the size of the largest request and
 // response so far. The last response stays valid.
-func (c *Conn) Release() { c.out, c.in = nil, nil }
+func (c *Conn) Release() { c.out, c.in.buffer, c.in.unread = nil, nil, nil }
 
 // Close closes the connection and ends a request in progress. It may be called
 // more than once.
@@ -183,43 +180,6 @@ func (c *Conn) write(ctx context.Context, api API, appendBody func([]byte) []byt
 	binary.BigEndian.PutUint32(c.out, uint32(len(c.out)-4))
 	if _, err := c.nc.Write(c.out); err != nil {
 		return c.fail(ctx, api.Key, err)
-	}
-	return nil
-}
-
-var errNoResponse = errors.New("the answer is no Kafka response to this request; check the listener's port and security protocol")
-
-func (c *Conn) read(api API) ([]byte, error) {
-	const prefix = 8 // length and correlation id
-	c.in = c.in[:0]
-	if err := c.fill(prefix); err != nil {
-		return nil, err
-	}
-	size := binary.BigEndian.Uint32(c.in)
-	if size < 4 || size > maxResponse || int32(binary.BigEndian.Uint32(c.in[4:])) != c.correlation {
-		return nil, errNoResponse
-	}
-	if err := c.fill(4 + int(size)); err != nil {
-		return nil, err
-	}
-	r := kbin.Reader{Src: c.in[prefix:]}
-	if api.Flexible && api.Key != kmsg.ApiVersions.Int16() { // KIP-511
-		for tags := r.Uvarint(); tags > 0 && r.Ok(); tags-- {
-			r.Uvarint()
-			r.Span(int(r.Uvarint()))
-		}
-	}
-	return r.Src, r.Complete()
-}
-
-// fill reads until the buffer holds size bytes.
-func (c *Conn) fill(size int) error {
-	for have := len(c.in); have < size; have = len(c.in) {
-		step := min(size-have, max(have, readStep))
-		c.in = slices.Grow(c.in, step)[:have+step]
-		if _, err := io.ReadFull(c.reader, c.in[have:]); err != nil {
-			return err
-		}
 	}
 	return nil
 }

@@ -1,6 +1,9 @@
 package protocol
 
-import "fmt"
+import (
+	"encoding/binary"
+	"fmt"
+)
 
 // FollowerFetchVersion is the version of Fetch that followers send. It is the
 // first with the follower's broker epoch (KIP-903).
@@ -68,16 +71,25 @@ func (r *FetchRequest) Add(topic [16]byte, p FetchPartition) {
 	r.Topics[n-1].Partitions = append(r.Topics[n-1].Partitions, p)
 }
 
-// Fetched is what a follower needs of a response to Fetch.
-type Fetched struct {
-	// Error is the error of the whole request.
-	Error Code
-	// SessionID is 0 if the leader keeps no session.
-	SessionID  int32
-	Partitions []FetchedPartition
+// Stream is the body of a response that is still arriving.
+type Stream interface {
+	// Len is the number of unread bytes, also of those that have not arrived.
+	Len() int
+	// Peek waits for the next n bytes, and returns all unread bytes that are there.
+	// They are valid until the next Peek. n is at most Len.
+	Peek(n int) ([]byte, error)
+	// Discard marks n bytes of the last Peek as read.
+	Discard(n int)
 }
 
-// FetchedPartition is the answer for one partition. Unknown offsets are −1.
+// Fetched is the part of a response to Fetch that is about the whole request.
+type Fetched struct {
+	Error Code
+	// SessionID is 0 if the leader keeps no session.
+	SessionID int32
+}
+
+// FetchedPartition is the answer for one partition, or a part of it. Unknown offsets are −1.
 type FetchedPartition struct {
 	Topic                         [16]byte
 	Index                         int32
@@ -85,47 +97,201 @@ type FetchedPartition struct {
 	HighWatermark, LogStartOffset int64
 	// Diverging has a negative EndOffset unless the follower must truncate.
 	Diverging EpochEndOffset
-	// Records aliases the body. Its last batch may be incomplete.
+	// Records begins with a batch. In the last part its last batch may be incomplete.
 	Records []byte
 }
 
-// ParseFetchResponse parses a body in FollowerFetchVersion. It reuses the memory
-// of into. Errors wrap ErrMalformed.
-func ParseFetchResponse(body []byte, into *Fetched) error {
-	p := fetchParser{reader: reader{src: body}, version: FollowerFetchVersion, flexible: true}
-	clear(into.Partitions)
-	p.int32() // throttle time
-	*into = Fetched{Error: Code(p.int16()), SessionID: p.int32(), Partitions: into.Partitions[:0]}
-	const leastPartition = 4 + 2 + 3*8 + 1 + 4 + 1 + 1
-	for range p.arrayLen(p.leastTopic()) {
-		topic := p.uuid()
-		for range p.arrayLen(leastPartition) {
-			into.Partitions = append(into.Partitions, p.fetched(topic))
-		}
-		p.noTags()
-	}
-	if p.noTags(); p.bad {
-		return fmt.Errorf("%w: body of a response to Fetch", ErrMalformed)
-	}
-	return nil
+const (
+	// longestFields is the most bytes that FetchReader takes with one call of fields.
+	longestFields = 64
+	// leastPart is how many bytes of records must be there for a part that is not the
+	// last. Each part costs the follower a write.
+	leastPart = 64 << 10
+	// batchPrefix is the base offset and the length of a batch.
+	batchPrefix = 8 + 4
+)
+
+// FetchReader reads responses to Fetch in FollowerFetchVersion while they arrive:
+//
+//  1. Begin reads the fields of the whole request.
+//  2. Next returns one partition after the other. Many records come in several parts,
+//     cut between batches.
+//
+// So a follower writes a part while the kernel receives the next ones, and a part is
+// still in the processor's cache when it is checked and written. Rejected: to read the
+// whole response first. It takes up to replica.fetch.response.max.bytes of memory, and
+// the link is idle during the writes.
+//
+// The zero value is ready for Begin.
+type FetchReader struct {
+	body Stream
+	err  error
+	// What is left of the response, of the topic, and of the partition in bytes.
+	topics, partitions, records int
+	// Whether the tagged fields of the topic and of the partition are still to come.
+	inTopic, inPartition bool
+	part                 FetchedPartition
 }
 
-func (p *fetchParser) fetched(topic [16]byte) FetchedPartition {
-	f := FetchedPartition{Topic: topic, Index: p.int32(), Error: Code(p.int16()), HighWatermark: p.int64(), Diverging: EpochEndOffset{-1, -1}}
-	p.int64() // last stable offset
-	f.LogStartOffset = p.int64()
-	for range p.bytesLen(true) { // aborted transactions
-		p.span(8 + 8)
-		p.noTags()
+var errFetchResponse = fmt.Errorf("%w: body of a response to Fetch", ErrMalformed)
+
+// Begin starts to read a response. Its errors are those of Err.
+func (f *FetchReader) Begin(body Stream) (Fetched, error) {
+	*f = FetchReader{body: body}
+	r, size := f.fields()
+	r.int32() // throttle time
+	head := Fetched{Error: Code(r.int16()), SessionID: r.int32()}
+	f.topics = r.uvarint() - 1
+	f.consume(&r, size)
+	return head, f.err
+}
+
+// Next returns the next part, which is valid until the next call. It returns nil at
+// the end of the response, or after an error. Then Err tells which.
+func (f *FetchReader) Next() *FetchedPartition {
+	if f.records == 0 && !f.nextPartition() {
+		f.part.Records = nil // keeps no buffer alive
+		return nil
 	}
-	p.int32() // preferred read replica
-	f.Records = p.span(max(0, p.bytesLen(true)))
-	for tags := p.tags(); tags > 0 && !p.bad; tags-- {
-		if number, r := p.tag(); number == 0 {
-			if f.Diverging = (EpochEndOffset{r.int32(), r.int64()}); r.bad {
-				p.fail()
-			}
+	if f.records > 0 {
+		f.readRecords()
+	} else {
+		f.endPartition() // a divergence is a tagged field, and has no records
+	}
+	if f.err != nil {
+		return nil
+	}
+	return &f.part
+}
+
+// Err returns the error of the Stream, or one that wraps ErrMalformed. Parts before
+// the error are valid.
+func (f *FetchReader) Err() error { return f.err }
+
+// nextPartition reads up to the records of the next partition, if there is one.
+func (f *FetchReader) nextPartition() bool {
+	if f.inPartition {
+		if f.endPartition(); f.part.Diverging.EndOffset >= 0 {
+			f.fail(errFetchResponse)
 		}
 	}
-	return f
+	for f.partitions <= 0 && f.err == nil {
+		if f.inTopic {
+			f.readTags()
+		}
+		if f.inTopic = f.topics > 0; !f.inTopic {
+			f.readTags()
+			f.skip(f.body.Len())
+			return false
+		}
+		r, size := f.fields()
+		f.part.Topic, f.partitions = r.uuid(), r.uvarint()-1
+		f.consume(&r, size)
+		f.topics--
+	}
+	f.beginPartition()
+	return f.err == nil
+}
+
+func (f *FetchReader) beginPartition() {
+	f.partitions--
+	r, size := f.fields()
+	f.part = FetchedPartition{Topic: f.part.Topic, Index: r.int32(), Error: Code(r.int16()), HighWatermark: r.int64(), Diverging: EpochEndOffset{-1, -1}}
+	r.int64() // last stable offset
+	f.part.LogStartOffset = r.int64()
+	aborted := r.uvarint() - 1
+	for f.consume(&r, size); aborted > 0 && f.err == nil; aborted-- {
+		f.skip(8 + 8)
+		f.readTags()
+	}
+	r, size = f.fields()
+	r.int32() // preferred read replica
+	f.records, f.inPartition = max(0, r.uvarint()-1), true
+	if f.consume(&r, size); f.records > f.body.Len() {
+		f.fail(errFetchResponse)
+	}
+}
+
+func (f *FetchReader) endPartition() {
+	f.part.Diverging, f.inPartition = f.readTags(), false
+}
+
+// readRecords takes the batches that have begun to arrive. After an impossible length
+// it takes the rest: whoever checks the batches reports it.
+func (f *FetchReader) readRecords() {
+	there, end := f.peek(min(f.records, leastPart)), 0
+	if len(there) >= f.records {
+		end = f.records
+	}
+	for end < f.records && end+batchPrefix <= len(there) {
+		length := int64(binary.BigEndian.Uint32(there[end+8:]))
+		end = int(min(int64(end)+batchPrefix+length, int64(f.records)))
+	}
+	if there = f.peek(end); f.err == nil {
+		f.part.Records = there[:end:end]
+		f.records -= end
+		f.body.Discard(end)
+	}
+}
+
+// readTags reads the tagged fields that end a structure. It returns field 0 of a
+// partition, the diverging epoch.
+func (f *FetchReader) readTags() EpochEndOffset {
+	diverging := EpochEndOffset{-1, -1}
+	r, size := f.fields()
+	tags := r.uvarint()
+	for f.consume(&r, size); tags > 0 && f.err == nil; tags-- {
+		r, size = f.fields()
+		number, length := r.uvarint(), r.uvarint()
+		if number == 0 && f.inPartition {
+			diverging, length = EpochEndOffset{r.int32(), r.int64()}, length-4-8
+		}
+		f.consume(&r, size)
+		f.skip(length)
+	}
+	return diverging
+}
+
+// fields returns a reader of the next few fields, and its size for consume.
+func (f *FetchReader) fields() (r reader, size int) {
+	there := f.peek(min(longestFields, f.body.Len()))
+	return reader{src: there}, len(there)
+}
+
+// consume discards what r has read.
+func (f *FetchReader) consume(r *reader, size int) {
+	if r.bad {
+		f.fail(errFetchResponse)
+	} else {
+		f.body.Discard(size - len(r.src))
+	}
+}
+
+func (f *FetchReader) skip(n int) {
+	if f.peek(n); f.err == nil {
+		f.body.Discard(n)
+	}
+}
+
+// peek returns nothing after an error.
+func (f *FetchReader) peek(n int) []byte {
+	if n < 0 || n > f.body.Len() {
+		f.fail(errFetchResponse)
+	}
+	if f.err != nil {
+		return nil
+	}
+	there, err := f.body.Peek(n)
+	if err != nil {
+		f.fail(err)
+		return nil
+	}
+	return there
+}
+
+// fail keeps the first error.
+func (f *FetchReader) fail(err error) {
+	if f.err == nil {
+		f.err = err
+	}
 }

@@ -186,20 +186,29 @@ func (c *copier) fetchFrom(broker int32, offset int64) ([]byte, error) {
 		return nil, err
 	}
 	defer conn.Close()
+	context.AfterFunc(ctx, conn.Close)
 	k := keyOf(c.partition)
 	req := protocol.FetchRequest{ReplicaID: anyReplica, ReplicaEpoch: -1, SessionEpoch: -1, MaxWaitMillis: 1000, MinBytes: 1, MaxBytes: borrowBytes}
 	req.Add(k.topic, protocol.FetchPartition{
 		Index: k.partition, CurrentLeaderEpoch: c.partition.LeaderEpoch(), FetchOffset: offset,
 		LastFetchedEpoch: replica.NoEpoch, LogStartOffset: -1, MaxBytes: borrowBytes,
 	})
-	var resp protocol.Fetched
-	switch err := fetch(ctx, conn, &req, &resp); {
-	case err != nil:
+	var response protocol.FetchReader
+	if _, err := fetch(ctx, conn, &req, &response); err != nil {
 		return nil, err
-	case len(resp.Partitions) != 1:
-		return nil, protocol.ErrMalformed
-	case len(resp.Partitions[0].Records) == 0:
-		return nil, cmp.Or(resp.Partitions[0].Error, protocol.OffsetNotAvailable)
 	}
-	return resp.Partitions[0].Records, nil
+	return recordsOf(&response)
+}
+
+// recordsOf returns the records of a response with one partition.
+func recordsOf(response *protocol.FetchReader) ([]byte, error) {
+	var records []byte
+	code := protocol.None
+	for p := response.Next(); p != nil; p = response.Next() {
+		records, code = append(records, p.Records...), p.Error
+	}
+	if len(records) == 0 && response.Err() == nil {
+		return nil, cmp.Or(code, protocol.OffsetNotAvailable)
+	}
+	return records, response.Err()
 }

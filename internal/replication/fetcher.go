@@ -16,11 +16,12 @@ import (
 // goroutine and one connection, and repeats these steps:
 //
 //  1. Name the partitions whose position has changed (session.go).
-//  2. Wait for the response.
-//  3. Append to each log, or truncate it. The batches stay in the connection's
-//     buffer.
+//  2. Wait until the response begins.
+//  3. Append to each log, or truncate it, while the rest of the response arrives
+//     (protocol.FetchReader). The batches stay in the connection's buffer.
 //  4. Flush all these logs in one round. Do not wait for a log that is still below the
-//     high watermark: it catches up with disk and network at work together.
+//     high watermark: it catches up with disk and network at work together. Then drop
+//     from the page cache what nobody will read.
 //
 // The next request thereby acknowledges only durable records. What the leader gets
 // meanwhile shares the next round. A partition that fails leaves the session for a
@@ -45,8 +46,9 @@ type fetcher struct {
 	resume  time.Duration // when the first pause ends
 	pause   time.Duration // after the last failure of the connection
 	request protocol.FetchRequest
-	fetched protocol.Fetched
-	written []*storage.Log
+	fetched protocol.FetchReader
+	// Logs of this round: those that must be flushed, and those outside the ISR.
+	written, rejoining []*storage.Log
 }
 
 var fetchAPI = interbroker.API{Key: 1, Version: protocol.FollowerFetchVersion, Flexible: true}
@@ -105,43 +107,41 @@ func (f *fetcher) connection(ctx context.Context) error {
 
 // round does steps 2 to 4.
 func (f *fetcher) round(conn *interbroker.Conn) error {
-	if err := fetch(context.Background(), conn, &f.request, &f.fetched); err != nil {
+	session, err := fetch(context.Background(), conn, &f.request, &f.fetched)
+	if err != nil {
 		return err
 	}
-	f.continueSession(f.fetched.SessionID)
-	for i := range f.fetched.Partitions {
-		p := &f.fetched.Partitions[i]
+	f.continueSession(session)
+	idle := true
+	for p := f.fetched.Next(); p != nil; p = f.fetched.Next() {
+		idle = false
 		if c := f.cursors[key{p.Topic, p.Index}]; c != nil && c.inSession {
 			if err := f.take(c, p); err != nil {
 				f.fail(c, err)
 			}
 		}
 	}
-	storage.FlushFetched(f.written)
-	clear(f.written)
-	f.written = f.written[:0]
-	if len(f.fetched.Partitions) == 0 {
+	f.flush()
+	if idle {
 		conn.Release() // an idle fetcher keeps no buffer
 	}
-	return nil
+	return f.fetched.Err()
 }
 
-// fetch sends a request. The records of the response are valid until the next one.
-func fetch(ctx context.Context, conn *interbroker.Conn, req *protocol.FetchRequest, into *protocol.Fetched) error {
-	body, err := conn.RoundTrip(ctx, fetchAPI, func(dst []byte) []byte { return protocol.AppendFetchRequest(dst, req) })
+// fetch sends a request and begins to read the response. It returns the id of the session.
+func fetch(ctx context.Context, conn *interbroker.Conn, req *protocol.FetchRequest, response *protocol.FetchReader) (int32, error) {
+	body, err := conn.Stream(ctx, fetchAPI, func(dst []byte) []byte { return protocol.AppendFetchRequest(dst, req) })
 	if err != nil {
-		return err
+		return 0, err
 	}
-	if err := protocol.ParseFetchResponse(body, into); err != nil {
-		return err
+	head, err := response.Begin(body)
+	if err == nil && head.Error != protocol.None {
+		err = head.Error
 	}
-	if into.Error != protocol.None {
-		return into.Error
-	}
-	return nil
+	return head.SessionID, err
 }
 
-// take applies the leader's answer to a partition.
+// take applies the leader's answer to a partition, or a part of it.
 func (f *fetcher) take(c *cursor, p *protocol.FetchedPartition) error {
 	switch {
 	case p.Error == protocol.OffsetOutOfRange:
@@ -155,18 +155,7 @@ func (f *fetcher) take(c *cursor, p *protocol.FetchedPartition) error {
 	}
 	err := c.Append(p.Records, p.HighWatermark, p.LogStartOffset)
 	if len(p.Records) > 0 {
-		if c.Lag() > 0 {
-			c.Log.FlushBehind(len(p.Records))
-		} else {
-			f.written = append(f.written, c.Log)
-		}
-		if !f.service.o.Config().Replication.RackAware { // else consumers read this copy
-			c.Log.Uncache()
-		}
-		f.service.o.Metrics.BytesIn.Add(int64(len(p.Records)))
-		if c.throttled {
-			f.service.throttle.Add(len(p.Records))
-		}
+		f.appended(c, len(p.Records))
 	}
 	if err != nil {
 		return err
@@ -175,6 +164,45 @@ func (f *fetcher) take(c *cursor, p *protocol.FetchedPartition) error {
 		f.move(c)
 	}
 	return nil
+}
+
+// appended counts bytes that a log has got, and prepares step 4.
+func (f *fetcher) appended(c *cursor, bytes int) {
+	f.service.o.Metrics.BytesIn.Add(int64(bytes))
+	if c.throttled {
+		f.service.throttle.Add(bytes)
+	}
+	if c.Lag() > 0 {
+		c.Log.FlushBehind(bytes)
+	} else {
+		f.written = appendOnce(f.written, c.Log)
+	}
+	switch {
+	case f.service.o.Config().Replication.RackAware: // consumers read this copy
+	case c.InSync():
+		c.Log.Uncache()
+	default:
+		f.rejoining = appendOnce(f.rejoining, c.Log)
+	}
+}
+
+// appendOnce relies on the parts of a partition being consecutive.
+func appendOnce(logs []*storage.Log, log *storage.Log) []*storage.Log {
+	if len(logs) > 0 && logs[len(logs)-1] == log {
+		return logs
+	}
+	return append(logs, log)
+}
+
+// flush does step 4.
+func (f *fetcher) flush() {
+	storage.FlushFetched(f.written)
+	for _, log := range f.rejoining {
+		log.UncacheAll()
+	}
+	clear(f.written)
+	clear(f.rejoining)
+	f.written, f.rejoining = f.written[:0], f.rejoining[:0]
 }
 
 // fail pauses a partition. No error ends it: a corrupt batch is fetched again.

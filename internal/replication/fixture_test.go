@@ -119,26 +119,53 @@ func (x *fixture) wantFetch(want string) {
 
 type answer = kmsg.FetchResponseTopicPartition
 
+// response is the frame that answers the waiting fetch.
+func (x *fixture) response(partitions ...answer) []byte {
+	resp := kmsg.FetchResponse{Version: protocol.FollowerFetchVersion, SessionID: 1, Topics: []kmsg.FetchResponseTopic{{TopicID: topicID, Partitions: partitions}}}
+	body := resp.AppendTo(slices.Concat(x.correlation, []byte{0}))
+	return append(binary.BigEndian.AppendUint32(nil, uint32(len(body))), body...)
+}
+
+// send writes to the follower in small packets.
+func (x *fixture) send(bytes []byte) {
+	x.Helper()
+	for packet := range slices.Chunk(bytes, 1500) {
+		_, err := x.conn.Write(packet)
+		x.must(err)
+	}
+}
+
 // reply answers the waiting fetch and reads the next one.
 func (x *fixture) reply(next string, partitions ...answer) {
 	x.Helper()
-	resp := kmsg.FetchResponse{Version: protocol.FollowerFetchVersion, SessionID: 1, Topics: []kmsg.FetchResponseTopic{{TopicID: topicID, Partitions: partitions}}}
-	body := resp.AppendTo(slices.Concat(x.correlation, []byte{0}))
-	_, err := x.conn.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(body))), body...))
-	x.must(err)
+	x.send(x.response(partitions...))
 	x.wantFetch(next)
 }
 
-// records is an answer with one record.
-func (x *fixture) records(partition int32, offset int64, epoch int32, highWatermark int64) answer {
+// large is an answer with three batches of 100 KB, from an offset on.
+func (x *fixture) large(partition int32, offset int64) answer {
+	a := x.records(partition, offset, 5, 0)
+	a.RecordBatches = nil
+	for i := range int64(3) {
+		a.RecordBatches = append(a.RecordBatches, x.batch(offset+i, 5, make([]byte, 100_000))...)
+	}
+	return a
+}
+
+func (x *fixture) batch(offset int64, epoch int32, value []byte) record.Batch {
 	builder := record.NewBuilder(record.BuilderOptions{})
-	builder.Append(time.Now().UnixMilli(), nil, []byte("value"))
+	builder.Append(time.Now().UnixMilli(), nil, value)
 	b, err := builder.Build()
 	x.must(err)
 	b.SetBaseOffset(offset)
 	b.SetLeaderEpoch(epoch)
+	return b
+}
+
+// records is an answer with one record.
+func (x *fixture) records(partition int32, offset int64, epoch int32, highWatermark int64) answer {
 	a := kmsg.NewFetchResponseTopicPartition()
-	a.Partition, a.HighWatermark, a.LogStartOffset, a.RecordBatches = partition, highWatermark, 0, b
+	a.Partition, a.HighWatermark, a.LogStartOffset, a.RecordBatches = partition, highWatermark, 0, x.batch(offset, epoch, []byte("value"))
 	return a
 }
 

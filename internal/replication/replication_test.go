@@ -2,6 +2,7 @@ package replication
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -69,6 +70,33 @@ func TestFailedPartitionIsFetchedAgain(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestFollowerWritesWhileTheResponseArrives(t *testing.T) {
+	inBubble(t, func(x *fixture) {
+		log := x.follow().Log()
+		x.reply("next 0@3/5 1@3/5", x.large(0, 0), x.large(1, 0))
+		x.send(x.response(x.large(0, 3))[:250_000])
+		if synctest.Wait(); log.EndOffset() != 5 {
+			x.Errorf("the log ends at %d, want two more batches", log.EndOffset())
+		}
+		x.must(x.conn.Close())
+		if x.wantFetch("new 0@5/5 1@3/5"); log.FlushedOffset() != 5 {
+			x.Errorf("offset 5 is acknowledged, but only %d is flushed", log.FlushedOffset())
+		}
+	})
+}
+
+// A follower accepts gaps, because compaction leaves them.
+func TestNoPartFollowsACorruptOne(t *testing.T) {
+	inBubble(t, func(x *fixture) {
+		x.follow()
+		bad := x.large(0, 0)
+		bad.RecordBatches[150_000]++
+		x.reply("next -0 1@3/5", bad, x.large(1, 0))
+		x.pass(firstPause)
+		x.reply("next 0@1/5")
+	})
 }
 
 func TestFollowerTruncatesAndRestarts(t *testing.T) {

@@ -1,6 +1,10 @@
 package storage
 
-import "ottla/internal/vfs"
+import (
+	"os"
+
+	"ottla/internal/vfs"
+)
 
 const (
 	// keptCached is how many of the newest bytes Uncache leaves. After a failover,
@@ -16,15 +20,22 @@ const (
 // costs less CPU than others.
 //
 // A compacted log stays cached, because the cleaner and coordinators read it.
-func (l *Log) Uncache() {
+func (l *Log) Uncache() { l.uncache(keptCached, uncacheStep) }
+
+// UncacheAll is Uncache up to the last page, for a follower outside the ISR. While it catches
+// up on thousands of partitions, their kept ends would fill the whole cache.
+func (l *Log) UncacheAll() { l.uncache(0, int64(os.Getpagesize())) }
+
+// uncache keeps that many durable bytes, and ends at a multiple of step.
+func (l *Log) uncache(kept, step int64) {
 	l.mu.Lock()
 	if l.usable() != nil || l.config.Load().Compact {
 		l.mu.Unlock()
 		return
 	}
 	s := l.active()
-	from, to := s.uncached, max(0, s.synced-keptCached)/uncacheStep*uncacheStep
-	s.uncached = to
+	from, to := s.uncached, max(0, s.synced-kept)/step*step
+	s.uncached = to / uncacheStep * uncacheStep
 	l.mu.Unlock()
 	if to <= from {
 		return
