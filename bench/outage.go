@@ -4,17 +4,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"ottla/interop/target"
 )
 
 // outages are the cases in which nodes start and end. Ottla flushes.
@@ -28,14 +24,6 @@ func outages(d time.Duration) []*testCase {
 			metrics: []metric{{name: "outages"}, {name: "median write gap ms"}, within("p99 write gap ms", limit)},
 		}
 	}
-	ofDisk := metric{name: "% of the disk's MB/s", higher: true, goal: "≥ 80", met: func(_, ottla, _ float64) bool { return ottla >= 80 }}
-	behind := func(fetchers int) *testCase {
-		set := fmt.Sprint("num.replica.fetchers=", fetchers)
-		return &testCase{
-			name: fmt.Sprint("cluster-catch-up-", fetchers), about: "a follower is 200 MB behind for each second of -duration, " + set,
-			own: onCluster(3, catchUp(int(200*d.Seconds())), set), metrics: []metric{{name: "MB/s", higher: true}, ofDisk},
-		}
-	}
 	return []*testCase{
 		gap("kill", "kill -9 of a leader", 3, outage{notController, killNode, startNode}, 500),
 		gap("kill-controller", "kill -9 of a leader that is the controller", 3, outage{theController, killNode, startNode}, 1000),
@@ -43,8 +31,8 @@ func outages(d time.Duration) []*testCase {
 		gap("roll", "SIGTERM and start of each node in turn", 3, outage{inTurn, stopNode, startNode}, 100),
 		gap("drain", "ottla broker drain of each node in turn, 2 replicas", 2, outage{inTurn, moveNode("drain"), moveNode("add")}, 100),
 		{name: "cluster-start", about: "start of all nodes after kill -9", own: onCluster(3, clusterStart), metrics: []metric{{name: "ms to the first ack"}}},
-		behind(1),
-		behind(3),
+		catchUpCase(6, d),
+		catchUpCase(5000, d),
 		{
 			name: "cluster-5000p", about: "5,000 idle partitions, then kill -9 of a node", own: onCluster(3, manyReplicas(d)),
 			metrics: []metric{within("idle CPU % of a core per node", 2), within("ms until all have a new leader", 1000)},
@@ -235,52 +223,6 @@ func clusterStart(x *observed) ([]float64, error) {
 	}
 	err := firstAck(x.ctx, x.addr, "t")
 	return []float64{msSince(began)}, err
-}
-
-// catchUp pauses a node while the others get records. It measures from SIGCONT until
-// the node is in every ISR.
-func catchUp(megabytes int) func(*observed) ([]float64, error) {
-	return func(x *observed) ([]float64, error) {
-		controller, err := x.heal()
-		if err != nil {
-			return nil, err
-		}
-		await := func(holds func(partitionState) bool) error {
-			return x.until(func() bool { return x.all(controller, holds) })
-		}
-		node := notController(0, controller)
-		x.addr = x.nodes[controller].Addr
-		if err := errors.Join(signalNode("-STOP")(x, node), await(func(p partitionState) bool { return !inSync(p) })); err != nil {
-			return nil, err
-		}
-		written, err := x.load(x.ctx, produceArgs(6, 2, 5, 100, 1000, "all", "--bytes", strconv.Itoa(megabytes*1e6), "--duration", "0"))
-		if err != nil {
-			return nil, err
-		}
-		settle()
-		began := time.Now()
-		if err := errors.Join(signalNode("-CONT")(x, node), await(inSync)); err != nil {
-			return nil, err
-		}
-		rate := written.Bytes / 1e6 / time.Since(began).Seconds()
-		settle()
-		disk, err := diskRate(x.scope, megabytes)
-		return []float64{rate, 100 * rate / disk}, err
-	}
-}
-
-// diskRate returns the MB/s at which one file is written and flushed.
-func diskRate(s target.Scope, megabytes int) (float64, error) {
-	f, err := os.Create(filepath.Join(s.TempDir(), "floor"))
-	if err != nil {
-		return 0, err
-	}
-	block, began := slices.Repeat([]byte{1}, 1e6), time.Now()
-	for i := 0; i < megabytes && err == nil; i++ {
-		_, err = f.Write(block)
-	}
-	err = errors.Join(err, f.Sync(), f.Close())
-	return float64(megabytes) / time.Since(began).Seconds(), err
 }
 
 func manyReplicas(d time.Duration) func(*observed) ([]float64, error) {
