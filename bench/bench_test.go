@@ -1,8 +1,10 @@
 package main
 
 import (
+	"bytes"
 	"encoding/binary"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -136,6 +138,27 @@ func TestFloorWaitsForFollowers(t *testing.T) {
 	}
 	if info, err := os.Stat(filepath.Join(dirs[0], "load-0")); err != nil || info.Size() == 0 {
 		t.Errorf("the load failed before the leader had a batch (%v)", err)
+	}
+}
+
+// A rate of the bare copy means something only if all bytes were written.
+func TestBareCopy(t *testing.T) {
+	const files, each = 3, 2*bareBlock + 5
+	from := filepath.Join(t.TempDir(), "from")
+	to, err := emptyFiles(t.TempDir(), files)
+	if err := errors.Join(err, os.WriteFile(from, bytes.Repeat([]byte{7}, 100_000), 0o600)); err != nil {
+		t.Fatal(err)
+	}
+	if err := (&bareCopy{from: from, fromBytes: 100_000, to: to, files: files, each: each}).run(); err != nil {
+		t.Fatal(err)
+	}
+	for _, path := range to {
+		if got, err := os.ReadFile(path); err != nil || !bytes.Equal(got, bytes.Repeat([]byte{7}, each)) {
+			t.Errorf("%s has %d bytes, want %d of the sender's (%v)", path, len(got), each, err)
+		}
+	}
+	if err := (&bareCopy{from: from + "-missing", files: files, each: each}).run(); err == nil {
+		t.Error("a failure of the sender is not reported")
 	}
 }
 
