@@ -157,8 +157,8 @@ func (c *Conn) Wait() {
 	c.Close()
 }
 
-// Release drops the buffers, which have the size of the largest request and
-// response so far. The last response stays valid.
+// Release drops the buffers for requests and responses. They only grow otherwise.
+// The last response stays valid.
 func (c *Conn) Release() { c.out, c.in.buffer, c.in.unread = nil, nil, nil }
 
 // Close closes the connection and ends a request in progress. It may be called

@@ -265,6 +265,22 @@ func TestReadBounds(t *testing.T) {
 }
 
 // TestDiverging checks the answer to a replica whose log diverges (R14).
+// A full response passes thousands of partitions that have records.
+func TestReadWithoutRoomReadsNoFile(t *testing.T) {
+	fsys := vfs.NewFault(vfs.NewMem())
+	log := openLog(t, fsys)
+	p := newPartition(log.TP(), testOptions(false), log)
+	p.apply(led(self, 3, self), topicConfig())
+	for range 100 { // the log does not remember the position of each
+		mustAppend(t, p, 1)
+	}
+	before := fsys.Count(vfs.OpRead)
+	r, err := p.Read(ReadOptions{Offset: 7, Isolation: LogEnd, CurrentLeaderEpoch: 3, LastFetchedEpoch: NoEpoch})
+	if n := fsys.Count(vfs.OpRead) - before; err != nil || r.Records.Len() > 0 || n > 0 {
+		t.Errorf("%d bytes, %d reads, %v", r.Records.Len(), n, err)
+	}
+}
+
 func TestDiverging(t *testing.T) {
 	p := newTestPartition(t, false)
 	p.apply(led(self, 3, self), topicConfig())
