@@ -197,14 +197,19 @@ func (c *copier) fetchFrom(broker int32, offset int64) ([]byte, error) {
 	if _, err := fetch(ctx, conn, &req, &response); err != nil {
 		return nil, err
 	}
-	return recordsOf(&response)
+	return recordsOf(&response, k)
 }
 
-// recordsOf returns the records of a response with one partition.
-func recordsOf(response *protocol.FetchReader) ([]byte, error) {
+var errOtherPartition = errors.New("the response has a partition that was not requested")
+
+// recordsOf returns the records of a response that must name only one partition.
+func recordsOf(response *protocol.FetchReader, k key) ([]byte, error) {
 	var records []byte
 	code := protocol.None
 	for p := response.Next(); p != nil; p = response.Next() {
+		if (key{p.Topic, p.Index}) != k {
+			return nil, errOtherPartition
+		}
 		records, code = append(records, p.Records...), p.Error
 	}
 	if len(records) == 0 && response.Err() == nil {

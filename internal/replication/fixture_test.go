@@ -36,6 +36,7 @@ type fixture struct {
 	conns       chan net.Conn
 	conn        net.Conn
 	correlation []byte // of the fetch that waits for its answer
+	maxWait     int32  // of that fetch
 	proposed    chan *kmsg.AlterPartitionRequest
 	decided     chan protocol.Code
 }
@@ -87,13 +88,8 @@ func (x *fixture) connect(context.Context, int32) (*interbroker.Conn, error) {
 	return interbroker.New(theirs, ""), nil
 }
 
-// wantFetch reads the next fetch. want is "new" or "next" for the session, then
-// -PARTITION for each forgotten partition and PARTITION@OFFSET/EPOCH for each named one.
-func (x *fixture) wantFetch(want string) {
+func (x *fixture) readFetch() kmsg.FetchRequest {
 	x.Helper()
-	if strings.HasPrefix(want, "new") {
-		x.conn = <-x.conns
-	}
 	var size uint32
 	x.must(binary.Read(x.conn, binary.BigEndian, &size))
 	frame := make([]byte, size)
@@ -102,14 +98,27 @@ func (x *fixture) wantFetch(want string) {
 	const header = 11 // with an empty client id
 	req := kmsg.FetchRequest{Version: protocol.FollowerFetchVersion}
 	x.must(req.ReadFrom(frame[header:]))
-	x.correlation = frame[4:8]
+	x.correlation, x.maxWait = frame[4:8], req.MaxWaitMillis
+	return req
+}
+
+// wantFetch reads the next fetch. want is "new" or "next" for the session, then
+// -PARTITION for each forgotten partition and PARTITION@OFFSET/EPOCH for each named one.
+// A partition of which no bytes are requested has the suffix :held.
+func (x *fixture) wantFetch(want string) {
+	x.Helper()
+	if strings.HasPrefix(want, "new") {
+		x.conn = <-x.conns
+	}
+	req := x.readFetch()
 	words := []string{map[bool]string{true: "new", false: "next"}[req.SessionEpoch == 0]}
 	for _, t := range req.ForgottenTopics {
 		words = append(words, fmt.Sprint("-", t.Partitions[0]))
 	}
 	for _, t := range req.Topics {
 		for _, p := range t.Partitions {
-			words = append(words, fmt.Sprintf("%d@%d/%d", p.Partition, p.FetchOffset, p.LastFetchedEpoch))
+			held := map[bool]string{true: ":held"}[p.PartitionMaxBytes == 0]
+			words = append(words, fmt.Sprintf("%d@%d/%d%s", p.Partition, p.FetchOffset, p.LastFetchedEpoch, held))
 		}
 	}
 	if slices.Sort(words[1:]); strings.Join(words, " ") != want || req.ReplicaState.Epoch != 7 {

@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -43,6 +44,19 @@ func TestFetchOffsetIsFlushedFromTheHighWatermarkOn(t *testing.T) {
 			if x.reply(step.fetch, x.records(0, int64(offset), 5, 3)); log.FlushedOffset() != step.flushed {
 				x.Errorf("%s with %d flushed", step.fetch, log.FlushedOffset())
 			}
+		}
+	})
+}
+
+func TestBorrowedRecordsMustBeOfTheRequestedPartition(t *testing.T) {
+	inBubble(t, func(x *fixture) {
+		c, result := copier{service: x.service, partition: x.elect(0, 1, 5, 1, 2)}, make(chan error)
+		go func() { _, err := c.fetchFrom(2, 0); result <- err }()
+		x.conn = <-x.conns
+		x.readFetch()
+		x.send(x.response(x.records(1, 0, 5, 1)))
+		if err := <-result; !errors.Is(err, errOtherPartition) {
+			x.Error(err)
 		}
 	})
 }
