@@ -68,7 +68,7 @@ func (s *followerSession) read(f *followed) {
 		s.bytes -= f.read.Records.Len()
 		f.read.Records.Release()
 		o := replica.ReadOptions{
-			Offset: f.at.Offset, MaxBytes: max(0, min(f.maxBytes, s.room-s.bytes)), MinOne: s.bytes == 0,
+			Offset: f.at.Offset, MaxBytes: max(0, min(f.maxBytes, s.room-s.bytes)), MinOne: s.bytes == 0 && !f.held(),
 			Isolation: replica.LogEnd, CurrentLeaderEpoch: f.at.LeaderEpoch, LastFetchedEpoch: f.at.LastEpoch,
 		}
 		throttled := f.partition.Throttles(s.from.ID)
@@ -94,7 +94,9 @@ func (s *followerSession) count(f *followed) {
 	if f.err != nil || f.read.Diverging != nil && !mutant.Is("diverging-fetch-counted") {
 		return
 	}
-	f.counted, f.err = true, f.partition.ReplicaFetched(s.from, f.at)
+	if f.counted = true; !f.held() {
+		f.err = f.partition.ReplicaFetched(s.from, f.at)
+	}
 	s.urgent = s.urgent || f.err != nil
 }
 

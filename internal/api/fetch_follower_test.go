@@ -168,6 +168,24 @@ func TestFullResponseReadsOnlyWhatChanged(t *testing.T) {
 	})
 }
 
+func TestHeldPartitionGivesNothingAndDoesNotCount(t *testing.T) {
+	story(t, map[string]string{"ottla.durability": "page-cache"}, func(t *testing.T, x *fixture) {
+		f := newFakeFollower(x, 1)
+		f.append(0)
+		f.append(0)
+		f.req.Add(followedTopic, protocol.FetchPartition{FetchOffset: 1, LastFetchedEpoch: -1})
+		f.want(1000, "1 visited")
+		f.want(1000, "1 visited")
+		if hw := f.partition(0).HighWatermark(); hw != 0 {
+			t.Errorf("high watermark %d", hw)
+		}
+		f.at(0, 1)
+		if f.fetch(1000); f.partition(0).HighWatermark() != 1 || f.session.follower.slots[0].sent == 0 {
+			t.Error("the partition is still held")
+		}
+	})
+}
+
 func TestResponseBreaksOffAfterTruncation(t *testing.T) {
 	story(t, map[string]string{"ottla.durability": "page-cache"}, func(t *testing.T, x *fixture) {
 		f := newFakeFollower(x, 1)

@@ -34,6 +34,8 @@ type Followers struct {
 //     with the next response, unless consumers read from followers.
 //  4. A partition leaves the session with an error or a divergence. The follower
 //     names it again.
+//  5. A follower asks for 0 bytes of a partition while it flushes the last records. It gets
+//     none, not even a first batch, and its old position does not count again.
 //
 // A follower cannot add a partition while its fetch waits. So an election on this
 // node ends the wait, and the next waits are short. Rejected: a new connection
@@ -94,6 +96,9 @@ type followed struct {
 
 // ends tells whether the partition leaves the session with this response.
 func (f *followed) ends() bool { return f.err != nil || f.read.Diverging != nil }
+
+// held tells whether step 5 applies.
+func (f *followed) held() bool { return f.maxBytes == 0 }
 
 func newFollowerSession(h *Handler) *followerSession {
 	s := &followerSession{

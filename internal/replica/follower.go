@@ -103,7 +103,7 @@ func (f *Follower) Position() (at Position, err error) {
 			f.begun = true
 		}
 		at = Position{LeaderEpoch: f.Epoch, LastEpoch: log.LatestEpoch(), Offset: end, LogStart: log.StartOffset()}
-		if f.Partition.durable && end >= f.committed && log.FlushedOffset() < end {
+		if f.MustFlush() {
 			return log.Flush()
 		}
 		return nil
@@ -111,9 +111,15 @@ func (f *Follower) Position() (at Position, err error) {
 	return at, err
 }
 
+// MustFlush tells whether Position would wait for a flush.
+func (f *Follower) MustFlush() bool {
+	end := f.Log.EndOffset()
+	return f.Partition.durable && end >= f.committed && f.Log.FlushedOffset() < end
+}
+
 // Append takes a response without divergence: the batches from Position on, if
 // any, and the leader's offsets. After batches the caller must call
-// storage.FlushFetched, or with a Lag storage.Log.FlushBehind.
+// storage.FlushFetched or storage.FlushBehind.
 // The errors are those of storage.Log.AppendFetched.
 func (f *Follower) Append(batches []byte, highWatermark, logStart int64) error {
 	return f.write(func(log *storage.Log) error {

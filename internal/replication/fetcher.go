@@ -3,6 +3,7 @@ package replication
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -19,16 +20,21 @@ import (
 //  2. Wait until the response begins.
 //  3. Append to each log, or truncate it, while the rest of the response arrives
 //     (protocol.FetchReader). The batches stay in the connection's buffer.
-//  4. Flush all these logs in one round. Do not wait for a log that is still below the
-//     high watermark: it catches up with disk and network at work together. Then drop
-//     from the page cache what nobody will read.
+//  4. Flush these logs in one round. Do not wait for those that were behind the high
+//     watermark: they catch up with disk and network at work together. Drop from the
+//     page cache what nobody will read.
+//  5. Such a log may now have reached the high watermark, so its end must not be told
+//     before it is durable. If the backlog filled half of the response, hold the partition:
+//     ask for 0 bytes at its old position until it is flushed. Otherwise there is little
+//     else to fetch, so wait for its flush.
 //
-// The next request thereby acknowledges only durable records. What the leader gets
+// A request thereby acknowledges only durable records. What the leader gets
 // meanwhile shares the next round. A partition that fails leaves the session for a
 // pause, and the others go on.
 //
 // Rejected: the next fetch during every flush. It needs a second offset in the
-// request, and makes the rounds smaller, which costs CPU.
+// request, and makes the rounds smaller, which costs CPU. Also rejected: taking a held
+// partition out of the session. The leader would take that for a corrupt batch.
 type fetcher struct {
 	service    *Service
 	route      route
@@ -42,13 +48,15 @@ type fetcher struct {
 	// The rest belongs to the goroutine.
 	cursors map[key]*cursor
 	moved   []*cursor // to be named in the next request
+	held    []*cursor // see step 5
 	paused  []*cursor
 	resume  time.Duration // when the first pause ends
 	pause   time.Duration // after the last failure of the connection
 	request protocol.FetchRequest
 	fetched protocol.FetchReader
-	// Logs of this round: those that must be flushed, and those outside the ISR.
-	written, rejoining []*storage.Log
+	// Of this round: the logs that the leader waits for, and the bytes that the others got.
+	urgent  []*storage.Log
+	backlog int
 }
 
 var fetchAPI = interbroker.API{Key: 1, Version: protocol.FollowerFetchVersion, Flexible: true}
@@ -105,7 +113,7 @@ func (f *fetcher) connection(ctx context.Context) error {
 	}
 }
 
-// round does steps 2 to 4.
+// round does steps 2 to 5.
 func (f *fetcher) round(conn *interbroker.Conn) error {
 	session, err := fetch(context.Background(), conn, &f.request, &f.fetched)
 	if err != nil {
@@ -155,54 +163,64 @@ func (f *fetcher) take(c *cursor, p *protocol.FetchedPartition) error {
 	}
 	err := c.Append(p.Records, p.HighWatermark, p.LogStartOffset)
 	if len(p.Records) > 0 {
-		f.appended(c, len(p.Records))
+		f.appended(c, len(p.Records), c.told.Offset < p.HighWatermark)
 	}
 	if err != nil {
 		return err
 	}
-	if c.pause = 0; len(p.Records) > 0 || p.LogStartOffset > c.logStart {
+	if c.pause = 0; len(p.Records) > 0 || p.LogStartOffset > c.told.LogStart {
 		f.move(c)
 	}
 	return nil
 }
 
 // appended counts bytes that a log has got, and prepares step 4.
-func (f *fetcher) appended(c *cursor, bytes int) {
+func (f *fetcher) appended(c *cursor, bytes int, behind bool) {
 	f.service.o.Metrics.BytesIn.Add(int64(bytes))
 	if c.throttled {
 		f.service.throttle.Add(bytes)
 	}
-	if c.Lag() > 0 {
-		c.Log.FlushBehind(bytes)
-	} else {
-		f.written = appendOnce(f.written, c.Log)
+	if behind {
+		if f.backlog += bytes; !c.held {
+			c.held, f.held = true, append(f.held, c)
+		}
+		return
 	}
-	switch {
-	case f.service.o.Config().Replication.RackAware: // consumers read this copy
-	case c.InSync():
+	if last := len(f.urgent) - 1; last < 0 || f.urgent[last] != c.Log { // its parts are consecutive
+		f.urgent = append(f.urgent, c.Log)
+	}
+	if !f.consumersRead() {
 		c.Log.Uncache()
-	default:
-		f.rejoining = appendOnce(f.rejoining, c.Log)
 	}
 }
 
-// appendOnce relies on the parts of a partition being consecutive.
-func appendOnce(logs []*storage.Log, log *storage.Log) []*storage.Log {
-	if len(logs) > 0 && logs[len(logs)-1] == log {
-		return logs
-	}
-	return append(logs, log)
-}
+func (f *fetcher) consumersRead() bool { return f.service.o.Config().Replication.RackAware }
 
-// flush does step 4.
+// flush does steps 4 and 5.
 func (f *fetcher) flush() {
-	storage.FlushFetched(f.written)
-	for _, log := range f.rejoining {
-		log.UncacheAll()
+	busy := f.backlog > int(f.service.o.Config().Replication.FetchResponseMaxBytes)/2
+	var later []*storage.Log
+	for _, c := range f.held {
+		if !busy && c.MustFlush() {
+			f.urgent = append(f.urgent, c.Log)
+		} else {
+			later = append(later, c.Log)
+		}
 	}
-	clear(f.written)
-	clear(f.rejoining)
-	f.written, f.rejoining = f.written[:0], f.rejoining[:0]
+	storage.FlushFetched(f.urgent)
+	storage.FlushBehind(later, f.backlog)
+	clear(f.urgent)
+	f.urgent, f.backlog = f.urgent[:0], 0
+	f.held = slices.DeleteFunc(f.held, func(c *cursor) bool {
+		if busy && c.MustFlush() {
+			return false
+		}
+		c.held = false
+		if f.move(c); !f.consumersRead() {
+			c.Log.UncacheAll()
+		}
+		return true
+	})
 }
 
 // fail pauses a partition. No error ends it: a corrupt batch is fetched again.

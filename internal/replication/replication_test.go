@@ -2,6 +2,7 @@ package replication
 
 import (
 	"errors"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -46,6 +47,44 @@ func TestFetchOffsetIsFlushedFromTheHighWatermarkOn(t *testing.T) {
 			}
 		}
 	})
+}
+
+// backlog is an answer that fills a response and ends at the high watermark.
+func (x *fixture) backlog(partition int32, offset int64) answer {
+	a := x.large(partition, offset)
+	a.HighWatermark = offset + 3
+	return a
+}
+
+func TestFetcherGoesOnWhileABacklogIsFlushed(t *testing.T) {
+	inBubble(t, func(x *fixture) {
+		first, second := x.follow().Log(), x.Storage.Log("t", 1)
+		wantFlushed := func(want ...int64) {
+			x.Helper()
+			if got := []int64{first.FlushedOffset(), second.FlushedOffset()}; !slices.Equal(got, want) {
+				x.Errorf("flushed %v, want %v", got, want)
+			}
+		}
+		x.Faults.Add(vfs.Rule{Op: vfs.OpSyncFS, Delay: time.Second})
+		x.reply("next 0@0/-1:held", x.backlog(0, 0))
+		if wantFlushed(0, 0); x.maxWait != 1 {
+			x.Errorf("the leader may keep the request for %d ms", x.maxWait)
+		}
+		x.pass(1500 * time.Millisecond)
+		x.reply("next 0@3/5 1@0/-1:held", x.backlog(1, 0))
+		wantFlushed(3, 0)
+		x.reply("next 1@3/5") // nothing else to fetch
+		wantFlushed(3, 3)
+
+		// The leader waits for records above the high watermark.
+		x.reply("next 0@6/5", x.large(0, 3))
+		wantFlushed(6, 3)
+
+		x.reply("next 1@3/5:held", x.backlog(1, 3))
+		x.must(x.conn.Close())
+		x.wantFetch("new 0@6/5 1@6/5")
+		wantFlushed(6, 6)
+	}, "replica.fetch.response.max.bytes=400000")
 }
 
 func TestBorrowedRecordsMustBeOfTheRequestedPartition(t *testing.T) {

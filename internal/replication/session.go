@@ -27,12 +27,12 @@ type cursor struct {
 	fetcher *fetcher
 
 	// The rest belongs to the fetcher's goroutine.
-	inSession     bool // the leader has its position
-	moved, paused bool // it is in that list
-	throttled     bool
-	logStart      int64         // as told to the leader
-	pause         time.Duration // after the last failure
-	resume        time.Duration
+	inSession           bool // the leader has its position
+	moved, held, paused bool // it is in that list
+	throttled           bool
+	told                replica.Position
+	pause               time.Duration // after the last failure
+	resume              time.Duration
 }
 
 func newCursor(f *replica.Follower) *cursor { return &cursor{Follower: f, key: keyOf(f.Partition)} }
@@ -148,7 +148,7 @@ func (f *fetcher) prepare() {
 	}
 	for _, c := range f.moved {
 		if c.moved = false; !c.paused && !f.ended(c) {
-			f.name(c, cfg.FetchMaxBytes)
+			f.name(c, max(1, cfg.FetchMaxBytes)) // 0 means held
 		}
 	}
 	clear(f.moved)
@@ -156,6 +156,9 @@ func (f *fetcher) prepare() {
 	wait := cfg.FetchWaitMax
 	if len(f.paused) > 0 {
 		wait = min(wait, f.resume-o.Elapsed()+time.Millisecond)
+	}
+	if len(f.held) > 0 {
+		wait = 0 // the leader may have nothing else
 	}
 	r := &f.request
 	r.ReplicaID, r.ReplicaEpoch = o.NodeID, o.BrokerEpoch()
@@ -170,12 +173,17 @@ func (f *fetcher) name(c *cursor, maxBytes int32) {
 			return
 		}
 	}
-	at, err := c.Position()
-	if err != nil {
+	if c.held && c.inSession {
+		f.tell(c, c.told, 0)
+	} else if at, err := c.Position(); err != nil {
 		f.fail(c, err)
-		return
+	} else {
+		f.tell(c, at, maxBytes)
 	}
-	c.inSession, c.logStart = true, at.LogStart
+}
+
+func (f *fetcher) tell(c *cursor, at replica.Position, maxBytes int32) {
+	c.inSession, c.told = true, at
 	f.request.Add(c.key.topic, protocol.FetchPartition{
 		Index: c.key.partition, CurrentLeaderEpoch: at.LeaderEpoch, FetchOffset: at.Offset,
 		LastFetchedEpoch: at.LastEpoch, LogStartOffset: at.LogStart, MaxBytes: maxBytes,

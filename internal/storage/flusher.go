@@ -95,13 +95,16 @@ func (f *flusher) enqueue(l *Log) {
 
 // appended queues a log after an append of bytes, and waits while too many bytes are
 // unflushed. The caller holds no lock.
-func (f *flusher) appended(l *Log, bytes int64) { f.appendedWithin(l, bytes, unflushedMax) }
+func (f *flusher) appended(l *Log, bytes int64) { f.appendedWithin(unflushedMax, bytes, l) }
 
-func (f *flusher) appendedWithin(l *Log, bytes, limit int64) {
+func (f *flusher) appendedWithin(limit, bytes int64, logs ...*Log) {
 	f.mu.Lock()
 	f.bytes += bytes
+	for _, l := range logs {
+		f.enqueue(l)
+	}
 	f.mu.Unlock()
-	f.add(l)
+	f.signal()
 	if f.serial {
 		return // the caller itself does the rounds
 	}
@@ -142,10 +145,10 @@ func FlushFetched(logs []*Log) {
 
 // FlushBehind is FlushFetched for bytes that nobody waits for. The next ones can arrive
 // while the disk writes these. It waits only while the disk is far behind.
-func (l *Log) FlushBehind(bytes int) {
-	if l.env.durable {
+func FlushBehind(logs []*Log, bytes int) {
+	if len(logs) > 0 && logs[0].env.durable {
 		// Half of the limit is left for producers.
-		l.dir.flusher.appendedWithin(l, int64(bytes), unflushedMax/2)
+		logs[0].dir.flusher.appendedWithin(unflushedMax/2, int64(bytes), logs...)
 	}
 }
 

@@ -41,6 +41,7 @@ var knobs = [][]string{
 	{"metadata.max.retention.ms", "1", "2000"},
 	{"replica.lag.time.max.ms", "1000", "4000"},
 	{"replica.fetch.max.bytes", "500", "4000"},
+	{"replica.fetch.response.max.bytes", "1000", "8000"},
 	{"replica.high.watermark.checkpoint.interval.ms", "500", "60000"},
 	{"replica.selector.class", "org.apache.kafka.common.replica.RackAwareReplicaSelector"},
 	{"leader.imbalance.check.interval.seconds", "2", "10"},
