@@ -118,6 +118,7 @@ func (c *metadataChecker) checkPartition(p described) {
 func (c *metadataChecker) lastResort(leader int32) {
 	if last := c.machines[leader-1]; last.lossy() && (last.wiped || !c.plan.Durable()) {
 		c.reach("beyond-guarantees")
+		c.unpromised = true
 		c.end()
 	}
 }

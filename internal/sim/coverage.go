@@ -45,7 +45,7 @@ func (w *world) reach(event string) { w.result.Coverage["event:"+event]++ }
 // check counts a check of an invariant, and ends the run if it does not hold.
 func (w *world) check(invariant string, holds bool, format string, args ...any) {
 	w.result.Coverage[invariant]++
-	if !holds {
+	if !holds && !w.unpromised {
 		w.fail(invariant, format, args...)
 	}
 }

@@ -66,6 +66,8 @@ type world struct {
 	codecs      *record.Codecs
 	result      plan.Result
 	end         context.CancelFunc
+	// unpromised is set when data may be lost by design. An inspection may follow before the run ends.
+	unpromised bool
 }
 
 // Run runs a plan until its end or the first violation. Call it in a synctest
