@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"slices"
 	"sort"
+
+	"ottla/internal/vfs"
 )
 
 // Damage is a range of a log that cannot be served: its bytes are not the written
@@ -162,8 +164,9 @@ func (l *Log) learnDamage(s *segment, bad *CorruptError, generation uint64) (boo
 	defer l.env.scan.Put(buf)
 	d := Damage{File: bad.File, Segment: s.base, From: s.base, To: next, Pos: bad.Pos, End: size, Reason: bad.Reason}
 	scan := s.scanner(h, 0, size, *buf)
+	previous := d // the damage if it begins a batch earlier
 	for scan.next() && scan.pos < bad.Pos {
-		d.From = scan.header.NextOffset()
+		previous.From, previous.Pos, d.From = d.From, scan.pos, scan.header.NextOffset()
 	}
 	switch {
 	case scan.err == nil && scan.pos >= size:
@@ -178,7 +181,9 @@ func (l *Log) learnDamage(s *segment, bad *CorruptError, generation uint64) (boo
 	case !isDamage(scan.err):
 		return false, l.readFailed(scan.err)
 	}
-	d.Pos = scan.pos
+	if d.Pos = scan.pos; scan.err != nil && previous.Pos < d.Pos && wrongCRC(h, previous.Pos, size, *buf) {
+		d = previous // its length may have led the scan astray
+	}
 	find := resync{h: h, size: size, from: d.From, below: next, epoch: NoEpoch, fits: s.fits, buf: *buf}
 	pos, header, err := find.after(d.Pos)
 	if err != nil {
@@ -194,6 +199,12 @@ func (l *Log) learnDamage(s *segment, bad *CorruptError, generation uint64) (boo
 	}
 	l.addDamage(s, d)
 	return true, nil
+}
+
+// wrongCRC tells whether the batch at pos has a valid header, but a wrong CRC.
+func wrongCRC(h vfs.File, pos, end int64, buf []byte) bool {
+	scan := newScanner(h, pos, end, buf)
+	return scan.next() && isInvalid(scan.checkCRC())
 }
 
 // learnGap checks the end of a segment where a read found no more batches, although

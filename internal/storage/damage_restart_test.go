@@ -84,3 +84,33 @@ func TestLengthReachesIntoNewBatches(t *testing.T) {
 		t.Errorf("%d bytes are served, %d are sound", len(got), size)
 	}
 }
+
+// After a clean stop, a truncation may be the first to meet a wrong length. It failed for
+// ever, or took the log dir offline (seed 11001842).
+func TestTruncationMeetsUnknownDamage(t *testing.T) {
+	for name, bad := range map[string]int{"before the last index entry": 4, "after it": 26} {
+		t.Run(name, func(t *testing.T) {
+			o := newLogTest(t, func(o *Options) { o.Default.SegmentBytes, o.Default.IndexIntervalBytes = 1<<20, 400 })
+			for sequence := range int32(60) {
+				must(o.from(1, 0, sequence, 1))(t)
+			}
+			o.down(true)
+			o.edit(segmentName(0, logSuffix), func(file []byte) []byte {
+				file[bad*len(file)/60+11] += 32
+				return file
+			})
+			if err := o.up(); err != nil || len(o.Damaged()) > 0 {
+				t.Fatal(err, o.Damaged())
+			}
+			if err := o.TruncateTo(28); err != nil {
+				t.Fatal(err)
+			}
+			if d := o.Damaged(); o.EndOffset() != 28 || len(d) != 1 || d[0].From != int64(bad) || d[0].To != int64(bad+1) {
+				t.Errorf("the log ends at %d, with the damage %+v", o.EndOffset(), d)
+			}
+			if a, err := o.from(1, 0, 28, 1); err != nil || a.BaseOffset != 28 {
+				t.Errorf("the producer's next batch: %+v, %v", a, err)
+			}
+		})
+	}
+}

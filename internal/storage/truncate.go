@@ -42,8 +42,8 @@ func (l *Log) TruncateTo(offset int64) error {
 		return l.restart(offset)
 	}
 	s := l.segments[floor(l.segments, offset)]
-	pos, end, err := l.findCut(s, offset)
-	if err != nil {
+	var pos, end int64
+	if err := l.pastDamage(func() (err error) { pos, end, err = l.findCut(s, offset); return err }); err != nil {
 		return err
 	}
 	if err := l.lowerRecoveryPoint(end); err != nil {
@@ -66,7 +66,25 @@ func (l *Log) TruncateTo(offset int64) error {
 	if l.dirty() {
 		l.dir.flushSoon(l) // an earlier flush does not cover the new state
 	}
-	return l.reloadProducers()
+	if err := l.pastDamage(l.reloadProducers); err != nil {
+		return l.dir.fail(err)
+	}
+	return nil
+}
+
+// pastDamage runs a scan of the log. If that meets damage that no read has found yet, the
+// damage is recorded and the scan repeated, which then skips it. The caller holds write.
+func (l *Log) pastDamage(scan func() error) error {
+	for try := 0; ; try++ {
+		err := scan()
+		bad, corrupt := errors.AsType[*CorruptError](err)
+		if !corrupt || !l.keepsDamage() || try == maxDamage {
+			return err
+		}
+		if found, failed := l.learnDamage(l.segments[floor(l.segments, bad.Segment)], bad, l.generation); !found {
+			return errors.Join(err, failed)
+		}
+	}
 }
 
 // dropEmptyEpoch removes an epoch in which this replica led and appended nothing.
@@ -260,7 +278,7 @@ func (l *Log) reloadProducers() error {
 	}
 	for _, s := range l.segments[floor(l.segments, from):] {
 		if err := l.replayProducers(&state, s, from); err != nil {
-			return l.dir.fail(err)
+			return err
 		}
 	}
 	l.mu.Lock()
