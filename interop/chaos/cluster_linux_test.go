@@ -2,6 +2,8 @@ package chaos
 
 import (
 	"bufio"
+	"cmp"
+	"errors"
 	"fmt"
 	"net"
 	"os"
@@ -171,8 +173,11 @@ var forbidden = regexp.MustCompile(`(?m)^panic: .*|(is damaged|are damaged|trunc
 // check ends the test if the node has ended, or has lost records.
 func (n *node) check() {
 	log := n.Log()
-	if line := forbidden.FindString(log[n.checked:]); line != "" || n.ended() {
-		n.t.Fatalf("%s has ended by itself: %t; it logged %q", n.name, n.ended(), line)
+	if line := forbidden.FindString(log[n.checked:]); line != "" {
+		n.t.Fatalf("%s logged %q", n.name, line)
+	}
+	if n.ended() {
+		n.t.Fatalf("%s has ended by itself: %v", n.name, cmp.Or(n.Stop(), errors.New("exit status 0")))
 	}
 	n.checked = len(log)
 }
