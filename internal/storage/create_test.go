@@ -295,3 +295,34 @@ func TestCreateBesideCheckpoint(t *testing.T) {
 		o.close()
 	}
 }
+
+// TestNewLogForgetsRecentOffset: .ottla_flushed.recent is not durable, so a power loss
+// may restore a version with the line of a deleted log. That line must not apply to a
+// new log of the same name: its torn tail would be kept as damage (P14).
+func TestNewLogForgetsRecentOffset(t *testing.T) {
+	for _, killed := range []bool{false, true} {
+		for seed := range uint64(50) {
+			o := newLogTest(t, nil)
+			o.write(5, record.BuilderOptions{})
+			d := o.m.dirs[0]
+			if err := errors.Join(o.Flush(), d.writeRecent(), syncFile(o.fs, "/data/"+recentName), o.m.Delete("t", 0), d.writeRecent()); err != nil {
+				t.Fatal(err)
+			}
+			if killed { // within dropRecent, before the folder is synced
+				if err := o.fs.Remove("/data/" + recentName); err != nil {
+					t.Fatal(err)
+				}
+				o.kill0()
+			}
+			o.Log = must(o.m.Create(TopicPartition{Topic: "t", TopicID: [16]byte{2}}, o.o.Default, [16]byte{}))(t)
+			o.write(1, record.BuilderOptions{})
+			o.o.FS = o.mem.CrashClone(vfs.CrashOptions{Seed: seed, KeepProbability: 0.5})
+			crashed := openManager(t, o.o)
+			if l := crashed.Log("t", 0); l != nil && (l.EndOffset() > 1 || len(l.Damaged()) > 0) {
+				t.Fatalf("killed %t, seed %d: the new log ends at %d, with the damage %+v", killed, seed, l.EndOffset(), l.Damaged())
+			}
+			crashed.abandon()
+			o.m.abandon()
+		}
+	}
+}

@@ -145,7 +145,8 @@ func flushedOffset(l *Log) (int64, bool) { return l.flushed, l.flushed > 0 && l.
 // writeRecent writes the same content to .ottla_flushed.recent every recentInterval. It
 // is not made durable: it is for a process crash, after which the page cache still
 // exists. A power loss may leave a part of the file, which the number of lines or the
-// text reveals, or an older version, which is still valid.
+// text reveals, or an older version. That is still valid, because a truncation and a
+// new log first drop the file.
 func (d *dir) writeRecent() error {
 	d.manager.mu.Lock()
 	many := d.logs > recentLogs
@@ -218,7 +219,8 @@ func (d *dir) pointsLine() offsetLine {
 }
 
 // readFlushed reads .ottla_flushed and .ottla_flushed.recent. It removes them durably if
-// they are not from the last run of the dir.
+// they are not from the last run of the dir. After a crash of the process it also syncs
+// the dir: a power loss must not restore an older version of a file that was read.
 func (d *dir) readFlushed() error {
 	hash, removed := d.pointsLine().offset, false
 	for _, x := range []struct {
@@ -244,7 +246,7 @@ func (d *dir) readFlushed() error {
 		removed = true
 	}
 	d.recentThere = d.recent != nil
-	if removed {
+	if removed || !d.clean {
 		return d.env.fs.SyncDir(d.path)
 	}
 	return nil
@@ -412,12 +414,16 @@ func (d *dir) lowerRecoveryPoint(l *Log, offset int64) error {
 }
 
 // forget removes the lines of a partition that is created: they belong to an earlier
-// log with the same name.
+// log with the same name. An older version of .ottla_flushed.recent may have such a
+// line even if the current one has none, so that file is always dropped.
 func (d *dir) forget(key partitionKey) error {
+	if err := d.dropRecent(); err != nil {
+		return err
+	}
 	if known := d.written(key); known == (lines{}) {
 		return nil
 	}
-	for _, write := range []func() error{d.dropRecent, d.writeFlushed, d.writePoints, d.writeStarts, d.writeHighWatermarks, d.writeCleaned} {
+	for _, write := range []func() error{d.writeFlushed, d.writePoints, d.writeStarts, d.writeHighWatermarks, d.writeCleaned} {
 		if err := write(); err != nil {
 			return err
 		}
