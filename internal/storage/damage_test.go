@@ -30,6 +30,7 @@ var harms = []harm{
 	{"a zero block", func(b []byte, n int) []byte { clear(b[2*n : 4*n]); return b }, 2, 4, false},
 	{"a zero block across batches", func(b []byte, n int) []byte { clear(b[2*n+5 : 3*n+9]); return b }, 2, 4, false},
 	{"a flipped bit", func(b []byte, n int) []byte { b[3*n+70] ^= 1; return b }, 3, 4, false},
+	{"a flipped bit, and a lower base offset behind it", func(b []byte, n int) []byte { b[2*n+70] ^= 1; b[3*n+7]--; return b }, 2, 4, false},
 	{"another magic", func(b []byte, n int) []byte { b[3*n+16] = 1; return b }, 3, 4, false},
 	{"a length that lies", func(b []byte, n int) []byte { b[3*n+8] = 0x7f; return b }, 3, 4, false},
 	{"garbage over the first batch", func(b []byte, n int) []byte { copy(b, bytes.Repeat([]byte{2}, n)); return b }, 0, 1, false},

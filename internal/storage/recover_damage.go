@@ -1,7 +1,6 @@
 package storage
 
 import (
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"os"
@@ -58,17 +57,13 @@ func (r *recovery) checkJump(s *segment, scan *scanner) error {
 	if b.BaseOffset() <= max(l.end, s.base) || r.fromPos > 0 && scan.pos == r.fromPos {
 		return nil
 	}
-	var next int64
-	if at, field := scan.pos+scan.size, [8]byte{}; at+int64(len(field)) <= s.size {
-		if err := readFull(scan.f, field[:], at); err != nil {
-			return err
-		}
-		next = int64(binary.BigEndian.Uint64(field[:]))
-	} else if s == l.active() {
-		next = r.closedAt
+	var atEnd int64
+	if s == l.active() {
+		atEnd = r.closedAt
 	}
-	if next != max(l.end, s.base)+int64(b.LastOffsetDelta())+1 {
-		return nil
+	next, err := baseOffsetAt(scan.f, scan.pos+scan.size, s.size, atEnd)
+	if err != nil || next != max(l.end, s.base)+int64(b.LastOffsetDelta())+1 {
+		return err
 	}
 	return fmt.Errorf("%w: its base offset is %d, but offset %d follows it", errBroken, b.BaseOffset(), next)
 }

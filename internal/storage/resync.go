@@ -2,6 +2,7 @@ package storage
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"math"
 
@@ -13,7 +14,8 @@ import (
 //
 //  1. At the end of the damaged batch, if its header is plausible and a valid
 //     batch is there. So a batch with damaged content is skipped as a whole, and
-//     no bytes within a record are taken for a batch.
+//     no bytes within a record are taken for a batch. If the base offset of that
+//     batch is wrong, it is skipped too, see misplaced.
 //  2. Otherwise at the first position where everything matches: magic 2, a length
 //     within the file, offsets after the previous batch and below the next known
 //     one, a leader epoch that does not decrease, and finally the CRC.
@@ -27,7 +29,8 @@ import (
 //
 // The content of a record may look like a batch. If the header of the enclosing
 // batch is lost, it may be taken for one. But the producer of that record could
-// also have sent these records directly.
+// also have sent these records directly. After a lost header, nothing shows that the
+// base offset of the next batch is too low: it looks like a gap of compaction.
 type resync struct {
 	h    vfs.File
 	size int64
@@ -53,13 +56,48 @@ func isDamage(err error) bool { return errors.Is(err, errTorn) || errors.Is(err,
 func (x *resync) after(pos int64) (int64, record.Batch, error) {
 	crc := make([]byte, len(x.buf))
 	damaged := newScanner(x.h, pos, x.size, crc)
-	if damaged.next() {
-		if at := pos + damaged.size; at < x.size {
-			if b, err := x.soundAt(at, crc); b != nil || err != nil {
-				return at, b, err
-			}
+	if !damaged.next() {
+		return x.search(pos, crc)
+	}
+	at, want := pos+damaged.size, damaged.header.NextOffset()
+	b, err := x.soundAt(at, crc)
+	if b != nil {
+		var wrong bool
+		if wrong, err = x.misplaced(b, at, want); wrong {
+			pos, at = at, at+int64(b.Length())+record.OverheadLen
+			b, err = x.soundAt(at, crc)
 		}
 	}
+	if b != nil || err != nil {
+		return at, b, err
+	}
+	return x.search(pos, crc)
+}
+
+// misplaced tells whether the batch at pos should begin at the offset want, but does
+// not. The CRC does not cover the base offset, and the damaged batch that gave want
+// proves nothing alone. So the next batch must also be where want puts it.
+func (x *resync) misplaced(b record.Batch, pos, want int64) (bool, error) {
+	if b.BaseOffset() == want {
+		return false, nil
+	}
+	next, err := baseOffsetAt(x.h, pos+int64(b.Length())+record.OverheadLen, x.size, x.below)
+	return err == nil && next == want+int64(b.LastOffsetDelta())+1, err
+}
+
+// baseOffsetAt returns the base offset of the batch at pos, or atEnd if the file of
+// size bytes ends before it.
+func baseOffsetAt(h vfs.File, pos, size, atEnd int64) (int64, error) {
+	var field [8]byte
+	if pos+int64(len(field)) > size {
+		return atEnd, nil
+	}
+	err := readFull(h, field[:], pos)
+	return int64(binary.BigEndian.Uint64(field[:])), err
+}
+
+// search does step 2 after pos.
+func (x *resync) search(pos int64, crc []byte) (int64, record.Batch, error) {
 	budget := checksFactor*(x.size-pos) + int64(len(crc))
 	for at := pos + 1; at+record.HeaderLen <= x.size; {
 		n := int(min(int64(len(x.buf)), x.size-at))
