@@ -133,6 +133,7 @@ func run(ctx context.Context, app *cli.App, cfg *config.Broker) error {
 	case err := <-ended:
 		return errors.Join(err, node.Close())
 	case <-ctx.Done():
+		env.Log.Info("shutting down", "reason", context.Cause(ctx))
 		_ = systemd.tell("STOPPING=1") // this is only shown to the operator
 		err := node.Close()
 		if why := <-ended; err == nil {

@@ -174,7 +174,8 @@ func TestQuitDumps(t *testing.T) {
 	p.endsInOrder(t)
 }
 
-// TestHangupEnds: SIGHUP stops the node cleanly. Under nohup it does nothing.
+// TestHangupEnds: SIGHUP stops the node cleanly, and the log says so. Under nohup it
+// does nothing.
 func TestHangupEnds(t *testing.T) {
 	// If the tests run under nohup, the node would inherit the ignored SIGHUP.
 	// A signal that is caught here has its default action in a child process.
@@ -183,6 +184,9 @@ func TestHangupEnds(t *testing.T) {
 	defer signal.Stop(caught)
 	p := startProcess(t, nil)
 	p.signal(t, syscall.SIGHUP)
+	if line := p.line(t, p.errs, "time="); !strings.Contains(line, `msg="shutting down" reason="hangup signal received"`) {
+		t.Errorf("logged %q", line)
+	}
 	p.endsInOrder(t)
 
 	p = startProcess(t, nil, "nohup")
