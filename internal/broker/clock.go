@@ -18,11 +18,11 @@ import (
 type clock struct {
 	elapsed func() time.Duration // Env.Elapsed
 	log     *slog.Logger
-	// paused is the sum of all pauses. looked is Env.Elapsed at the last sample. Both are
-	// written with mu held.
-	mu             sync.Mutex
-	paused, looked atomic.Int64
-	stop           func()
+	// paused is the sum of all pauses. looked is Env.Elapsed at the last sample, resumed
+	// at the end of the last pause. They are written with mu held.
+	mu                      sync.Mutex
+	paused, looked, resumed atomic.Int64
+	stop                    func()
 }
 
 // The clock is sampled every lookInterval. The part of a gap that exceeds pauseLeast
@@ -56,6 +56,12 @@ func (c *clock) Elapsed() time.Duration {
 	}
 }
 
+// pausedWithin tells whether a pause ended less than d ago.
+func (c *clock) pausedWithin(d time.Duration) bool {
+	c.look()
+	return c.paused.Load() > 0 && c.elapsed()-time.Duration(c.resumed.Load()) < d
+}
+
 // look takes a sample and records any pause since the previous one.
 func (c *clock) look() {
 	c.mu.Lock()
@@ -63,6 +69,7 @@ func (c *clock) look() {
 	now := c.elapsed()
 	pause := now - time.Duration(c.looked.Load()) - pauseLeast
 	if pause > 0 {
+		c.resumed.Store(int64(now))
 		c.paused.Add(int64(pause))
 	}
 	c.looked.Store(int64(now))

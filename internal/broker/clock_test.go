@@ -3,7 +3,6 @@ package broker
 import (
 	"log/slog"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -70,17 +69,14 @@ func TestClockHeldUp(t *testing.T) {
 // served before; one that stays silent goes.
 func TestMembersOutliveAPause(t *testing.T) {
 	bubble(t, func(t *testing.T, w *world) {
-		env, paused := w.env(), atomic.Int64{}
-		running := env.Elapsed
-		env.Elapsed = func() time.Duration { return running() + time.Duration(paused.Load()) }
-		n, err := Start(t.Context(), load(t, fewGroups, "group.initial.rebalance.delay.ms=0"), env)
+		n, err := w.tryStart(fewGroups, "group.initial.rebalance.delay.ms=0")
 		w.must(err)
 		defer w.close(n)
 		c := w.connect(n)
 		c.findCoordinator("g")
 		member := c.member("g")
 		<-time.After(2 * time.Second)
-		paused.Add(int64(time.Minute))
+		w.paused.Add(int64(time.Minute))
 		for range 3 {
 			wantCode(t, "the heartbeat of a stranger", c.beat("g", "stranger"), protocol.UnknownMemberID)
 		}
@@ -90,6 +86,27 @@ func TestMembersOutliveAPause(t *testing.T) {
 		wantCode(t, "a second heartbeat", c.beat("g", member), protocol.None)
 		<-time.After(7 * time.Second)
 		wantCode(t, "a heartbeat after the session", c.beat("g", member), protocol.UnknownMemberID)
+	})
+}
+
+// TestPausedControllerDeniesNoOffset: after a pause, the active controller may have been
+// replaced without knowing it. So may its broker, whose heartbeats it still answers.
+func TestPausedControllerDeniesNoOffset(t *testing.T) {
+	inCluster(t, func(t *testing.T, c *cluster) {
+		id := c.active()
+		c.place("t", append([]int32{id}, c.others(id)...)...)
+		beyondEnd := func() int16 {
+			req := &kmsg.FetchRequest{ReplicaID: -1, Topics: []kmsg.FetchRequestTopic{{Topic: "t", Partitions: []kmsg.FetchRequestTopicPartition{{FetchOffset: 1}}}}}
+			return ask[*kmsg.FetchResponse](c.connect(id), 4, req).Topics[0].Partitions[0].ErrorCode
+		}
+		time.Sleep(time.Minute)
+		wantCode(t, "before the pause", beyondEnd(), protocol.OffsetOutOfRange)
+		c.world(id).paused.Add(int64(time.Minute))
+		time.Sleep(c.nodes[id].static.Metadata.BrokerHeartbeatInterval)
+		synctest.Wait()
+		wantCode(t, "after a heartbeat to itself", beyondEnd(), protocol.NotLeaderOrFollower)
+		time.Sleep(time.Minute)
+		wantCode(t, "when it has kept its quorum", beyondEnd(), protocol.OffsetOutOfRange)
 	})
 }
 

@@ -137,16 +137,21 @@ func (n *Node) heartbeat(ctx context.Context, wantShutdown bool) (*kmsg.BrokerHe
 	resp := askController(ctx, n, req, n.controller.BrokerHeartbeat)
 	if offset, _ := protocol.Tag(&resp.UnknownTags, protocol.OffsetTag); len(offset) == 8 {
 		n.controllerOffset.Store(int64(binary.BigEndian.Uint64(offset)))
-		n.sessionEnd.Store(int64(sent + n.static.Metadata.BrokerSessionTimeout))
+		// After a pause the answer may come from a replaced controller in this process.
+		// That one notices the loss of its quorum within two election timeouts.
+		if !n.clock.pausedWithin(2 * n.static.Metadata.ElectionTimeout) {
+			n.sessionEnd.Store(int64(sent + n.static.Metadata.BrokerSessionTimeout))
+		}
 	}
 	return resp, protocol.Code(resp.ErrorCode)
 }
 
 // outdated is api.Handler.Outdated. A pause of this process counts towards the end of its
-// session, because it does for the controller.
+// session, because it does for the controller. It reads the session before the offset,
+// because heartbeat writes them in the other order.
 func (n *Node) outdated() bool {
 	published, _ := n.publisher.published()
-	return !n.static.Standalone() && (published < n.controllerOffset.Load() || int64(n.env.Elapsed()) >= n.sessionEnd.Load())
+	return !n.static.Standalone() && (int64(n.env.Elapsed()) >= n.sessionEnd.Load() || published < n.controllerOffset.Load())
 }
 
 // catchUp waits until the image has this incarnation's registration. It then has all

@@ -42,6 +42,8 @@ type world struct {
 	faults *vfs.Fault
 	host   *memnet.Host
 	log    *journal
+	// paused is added to Env.Elapsed, as if the process had stood still.
+	paused atomic.Int64
 }
 
 // seeds gives each start of a node its own: an incarnation is never repeated.
@@ -85,7 +87,8 @@ func load(t testing.TB, set ...string) *config.Broker {
 func (w *world) env() Env {
 	start := time.Now()
 	return Env{
-		Now: time.Now, Elapsed: func() time.Duration { return time.Since(start) }, FS: w.faults, Seed: seeds.Add(1), Log: slog.New(w.log),
+		Now: time.Now, Elapsed: func() time.Duration { return time.Since(start) + time.Duration(w.paused.Load()) },
+		FS: w.faults, Seed: seeds.Add(1), Log: slog.New(w.log),
 		Listen: w.host.Listen, Dial: w.host.Dial, Resolve: w.host.Resolve, Hostname: w.host.Hostname,
 	}
 }
