@@ -86,7 +86,7 @@ func (d *dir) syncSaves(saves []saved, count func(*saved) int, each func(*saved)
 		total += count(&saves[i])
 	}
 	if d.flusher.bulk(total) {
-		if err := d.flusher.syncer.Sync(); err != nil {
+		if err := d.flusher.saveSyncer.Sync(); err != nil {
 			return d.fail(err)
 		}
 		return nil

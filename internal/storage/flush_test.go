@@ -293,6 +293,46 @@ func TestFlushBesideAFailure(t *testing.T) {
 	}
 }
 
+// lateSyncers is a file system that calls failed before a syncfs returns an error.
+type lateSyncers struct {
+	vfs.FS
+	failed func()
+}
+
+func (l *lateSyncers) OpenSyncer(dir string) (vfs.Syncer, error) {
+	s, err := l.FS.OpenSyncer(dir)
+	return lateSyncer{s, l}, err
+}
+
+type lateSyncer struct {
+	vfs.Syncer
+	fs *lateSyncers
+}
+
+func (s lateSyncer) Sync() error {
+	err := s.Syncer.Sync()
+	if failed := s.fs.failed; err != nil && failed != nil {
+		s.fs.failed = nil
+		failed()
+	}
+	return err
+}
+
+// TestFlushBesideAFailedCheckpoint: the syncfs of a checkpoint loses a record. A flush
+// that ends before it must not count that record (P12).
+func TestFlushBesideAFailedCheckpoint(t *testing.T) {
+	late := &lateSyncers{}
+	o := newLogTest(t, func(o *Options) { late.FS, o.FS, o.FlushMethod = o.FS, late, config.FlushSyncfs })
+	o.write(1, record.BuilderOptions{})
+	o.dir.flusher.round()
+	o.fs.Add(vfs.Rule{Op: vfs.OpSyncFS, Count: 1, Err: syscall.EIO})
+	o.write(1, record.BuilderOptions{})
+	late.failed = o.dir.flusher.round
+	if err := o.m.Checkpoint(); !errors.Is(err, ErrStorage) || late.failed != nil || o.FlushedOffset() != 1 {
+		t.Errorf("%v, flushed up to %d", err, o.FlushedOffset())
+	}
+}
+
 // TestFullDisk: the part of a batch that was written is cut off, the error
 // says what it is, the dir stays online; when there is room again, it goes on.
 func TestFullDisk(t *testing.T) {

@@ -29,7 +29,9 @@ import (
 type flusher struct {
 	dir    *dir
 	method config.FlushMethod
-	syncer vfs.Syncer // nil: not supported
+	// syncer is for rounds, saveSyncer for checkpoints; nil if not supported. The kernel
+	// reports a failure once per descriptor, so a shared one would tell only one of them.
+	syncer, saveSyncer vfs.Syncer
 	// serial flushes one log at a time, for tests that count I/Os.
 	serial bool
 
@@ -72,6 +74,9 @@ func newFlusher(d *dir, method config.FlushMethod) (*flusher, error) {
 			return f, nil
 		}
 		return nil, err
+	}
+	if f.saveSyncer, err = d.env.fs.OpenSyncer(d.path); err != nil {
+		return nil, errors.Join(err, syncer.Close())
 	}
 	f.syncer = syncer
 	return f, nil
@@ -193,12 +198,12 @@ func (f *flusher) end() {
 	f.settled.Broadcast()
 }
 
-// close closes the descriptor for syncfs.
+// close closes the descriptors for syncfs.
 func (f *flusher) close() error {
 	if f.syncer == nil {
 		return nil
 	}
-	return f.syncer.Close()
+	return errors.Join(f.syncer.Close(), f.saveSyncer.Close())
 }
 
 // round flushes the queued logs. An error takes the dir offline, which informs the

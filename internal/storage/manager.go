@@ -460,8 +460,8 @@ func (m *Manager) abandon() {
 		l.retire(ErrClosed)
 	}
 	for _, d := range m.dirs {
-		if d.flusher != nil && d.flusher.syncer != nil {
-			_ = d.flusher.syncer.Close()
+		if d.flusher != nil {
+			_ = d.flusher.close()
 		}
 		_ = d.reserve.close() // the error of the open is returned
 		_ = d.lock.Close()

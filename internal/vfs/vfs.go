@@ -91,7 +91,8 @@ type File interface {
 
 // Syncer makes a whole file system durable.
 type Syncer interface {
-	// Sync returns when everything written before the call is durable.
+	// Sync returns when everything written before the call is durable. Only one call
+	// reports a failure, so callers that run at once need a Syncer each.
 	Sync() error
 	io.Closer
 }
