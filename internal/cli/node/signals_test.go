@@ -184,8 +184,8 @@ func TestHangupEnds(t *testing.T) {
 	defer signal.Stop(caught)
 	p := startProcess(t, nil)
 	p.signal(t, syscall.SIGHUP)
-	if line := p.line(t, p.errs, "time="); !strings.Contains(line, `msg="shutting down" reason="hangup signal received"`) {
-		t.Errorf("logged %q", line)
+	for logged := false; !logged; { // line fails at the end of the output
+		logged = strings.Contains(p.line(t, p.errs, "time="), `msg="shutting down" reason="hangup signal received"`)
 	}
 	p.endsInOrder(t)
 
