@@ -337,3 +337,27 @@ func TestAuditBeginsWithTheCluster(t *testing.T) {
 		}
 	}, "ottla.audit.topic=audit", "default.replication.factor=2", "inter.broker.listener.name=SSL", "compression.type=uncompressed")
 }
+
+// A leader that stops ends new connections at once. By default franz-go takes that for
+// wrong settings, and fails its records.
+func TestAuditOutlastsEndedConnections(t *testing.T) {
+	withSecurity(t, func(t *testing.T, s *secured) {
+		s.start(1)
+		s.await("node 1 leads the audit topic", func() bool { return s.image().TopicByName("audit") != nil })
+		s.own[2] = []string{"process.roles=broker", "listeners=SSL://:9094,SASL_SSL://:9095"}
+		s.world(2).hangsUp.Store("n1:9094")
+		s.start(2)
+		s.login(2, "alice").fetch("audit", 0)
+		time.Sleep(15 * time.Second)
+		admin := s.login(1, "admin")
+		written := func() bool {
+			values, _ := admin.fetch("audit", 0)
+			return strings.Contains(fmt.Sprint(values), "User:alice")
+		}
+		if written() {
+			t.Fatal("node 2 has reached the leader")
+		}
+		s.world(2).hangsUp.Store("")
+		s.await("the event is in the topic", written)
+	}, "ottla.audit.topic=audit", "inter.broker.listener.name=SSL", "compression.type=uncompressed")
+}

@@ -44,6 +44,8 @@ type world struct {
 	log    *journal
 	// paused is added to Env.Elapsed, as if the process had stood still.
 	paused atomic.Int64
+	// hangsUp is an address. New connections to it end before their first byte.
+	hangsUp atomic.Value
 }
 
 // seeds gives each start of a node its own: an incarnation is never repeated.
@@ -89,9 +91,22 @@ func (w *world) env() Env {
 	return Env{
 		Now: time.Now, Elapsed: func() time.Duration { return time.Since(start) + time.Duration(w.paused.Load()) },
 		FS: w.faults, Seed: seeds.Add(1), Log: slog.New(w.log),
-		Listen: w.host.Listen, Dial: w.host.Dial, Resolve: w.host.Resolve, Hostname: w.host.Hostname,
+		Listen: w.host.Listen, Dial: w.dialOut, Resolve: w.host.Resolve, Hostname: w.host.Hostname,
 	}
 }
+
+// dialOut opens the connections of the node.
+func (w *world) dialOut(ctx context.Context, network, addr string) (net.Conn, error) {
+	conn, err := w.host.Dial(ctx, network, addr)
+	if err == nil && addr == w.hangsUp.Load() {
+		conn = endedConn{conn}
+	}
+	return conn, err
+}
+
+type endedConn struct{ net.Conn }
+
+func (endedConn) Read([]byte) (int, error) { return 0, io.EOF }
 
 // tryStart starts a node; the test closes it.
 func (w *world) tryStart(set ...string) (*Node, error) {
