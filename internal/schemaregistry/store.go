@@ -275,7 +275,7 @@ func (s *store) run() {
 // has removed since the last round.
 func (s *store) refresh(known *state) (*state, error) {
 	if s.log == nil {
-		client, err := kgo.NewClient(append(s.options.Client(), kgo.ClientID("schema-registry"), kgo.DisableClientMetrics(), kgo.AlwaysRetryEOF())...)
+		client, err := kgo.NewClient(append(s.options.Client(), kgo.ClientID("schema-registry"), kgo.DisableClientMetrics())...)
 		if err != nil {
 			return nil, err
 		}

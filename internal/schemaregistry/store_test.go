@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"encoding/json"
 	"fmt"
+	"io"
 	"net"
 	"strings"
 	"sync"
@@ -136,6 +137,26 @@ func TestLostResponse(t *testing.T) {
 	})
 	expect(t, r, "DELETE /subjects/s/versions/latest", "200 2")
 	expect(t, r, "GET /subjects/s/versions", "200 [1,3]")
+}
+
+// endedConn is a connection to a node that has just stopped.
+type endedConn struct{ net.Conn }
+
+func (endedConn) Read([]byte) (int, error) { return 0, io.EOF }
+
+// TestConnectionEndsAtOnce: franz-go takes this for wrong settings, and gives up. The
+// store must try again.
+func TestConnectionEndsAtOnce(t *testing.T) {
+	var dials atomic.Int32
+	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
+		conn, err := new(net.Dialer).DialContext(ctx, network, addr)
+		if dials.Add(1) == 1 {
+			conn = endedConn{conn}
+		}
+		return conn, err
+	}
+	r := open(t, time.Now, kgo.SeedBrokers(ottlatest.Start(t).Addr()), kgo.Dialer(dial)).BePatient()
+	expect(t, r, "GET /subjects", "200 []")
 }
 
 // TestUnfitTopic: the registry follows a topic that is replaced, and does not write
