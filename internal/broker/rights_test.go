@@ -348,7 +348,7 @@ func TestAuditOutlastsEndedConnections(t *testing.T) {
 		s.world(2).hangsUp.Store("n1:9094")
 		s.start(2)
 		s.login(2, "alice").fetch("audit", 0)
-		time.Sleep(15 * time.Second)
+		time.Sleep(15 * time.Second) // how long the fault lasts, in the bubble's time
 		admin := s.login(1, "admin")
 		written := func() bool {
 			values, _ := admin.fetch("audit", 0)
