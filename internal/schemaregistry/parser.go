@@ -111,13 +111,24 @@ func (p *parser) compare(ctx context.Context, reader, writer format.Schema, leni
 // fingerprints identify a schema whatever its layout. Texts cannot be compared:
 // another registry may have stored them in its own layout.
 type fingerprints struct {
-	canonical, normalized [sha256.Size]byte
+	exact fingerprint
+	java  fingerprint // also equal for the spellings that Avro's Java library does not tell apart
 	// sorted means that the stored text may have lost the order in which it was sent.
 	sorted bool
 }
 
+type fingerprint struct{ canonical, normalized [sha256.Size]byte }
+
+func newFingerprint(canonical, normalized string) fingerprint {
+	return fingerprint{sha256.Sum256([]byte(canonical)), sha256.Sum256([]byte(normalized))}
+}
+
+func (f fingerprint) matches(other fingerprint, normalize bool) bool {
+	return f.canonical == other.canonical || normalize && f.normalized == other.normalized
+}
+
 func newFingerprints(s format.Schema) *fingerprints {
-	return &fingerprints{canonical: sha256.Sum256([]byte(s.Canonical())), normalized: sha256.Sum256([]byte(s.Normalized()))}
+	return &fingerprints{exact: newFingerprint(s.Canonical(), s.Normalized()), java: newFingerprint(format.JavaForms(s))}
 }
 
 // fingerprints are zero for a version that does not parse.

@@ -63,7 +63,25 @@ func (c *call) candidate(s *state, sent content) (*candidate, error) {
 	if len(n.Schema) > maxSchemaBytes {
 		return nil, tooLarge.errorf("The stored form of the schema has more than %d bytes.", maxSchemaBytes)
 	}
-	return n, nil
+	return n, c.checkJava(s, n)
+}
+
+// checkJava refuses a new schema that Java's clients could not parse. One that is
+// stored already, here or in the registry that an import comes from, stays in use.
+func (c *call) checkJava(s *state, n *candidate) error {
+	refusal := format.JavaError(n.parsed)
+	if refusal == nil || s.mode(c.subject) == modeImport {
+		return nil
+	}
+	for v := range s.byDigest.find(n.digest()) {
+		if v.equal(n.content) {
+			return nil
+		}
+	}
+	if v, err := c.existing(s, n, withDeleted.has); v != nil || err != nil {
+		return err
+	}
+	return invalidSchema.errorf("Invalid schema: %v", refusal)
 }
 
 // inherit completes metadata and rule set: the config's defaults, then those of
@@ -78,9 +96,12 @@ func (n *candidate) inherit(previous *version) {
 
 // existing finds the newest version of the subject that wanted selects and that
 // has the candidate's schema and references. It returns nil if there is none.
+//
+// A subject may hold several spellings of one Avro schema. Each finds its own version.
 func (c *call) existing(s *state, n *candidate, wanted func(*version) bool) (*version, error) {
 	own := sync.OnceValue(func() *fingerprints { return newFingerprints(n.parsed) })
 	references := n.sortedReferences()
+	var respelled *version
 	for v := range s.newestFirst(c.subject, withDeleted) {
 		if v.Type != n.Type || !wanted(v) || !slices.Equal(v.sortedReferences(), references) {
 			continue
@@ -88,11 +109,19 @@ func (c *call) existing(s *state, n *candidate, wanted func(*version) bool) (*ve
 		if v.Schema == n.Schema {
 			return v, nil
 		}
-		if f := c.parser.fingerprints(c.ctx, s, v); f.canonical == own().canonical || (n.settings.Normalize || f.sorted) && f.normalized == own().normalized {
+		f := c.parser.fingerprints(c.ctx, s, v)
+		normalize := n.settings.Normalize || f.sorted
+		if f.exact.matches(own().exact, normalize) {
 			return v, nil
 		}
+		if respelled == nil && f.java.matches(own().java, normalize) {
+			respelled = v
+		}
 	}
-	return nil, c.ctx.Err()
+	if err := c.ctx.Err(); err != nil { // some versions were not compared
+		return nil, err
+	}
+	return respelled, nil
 }
 
 func (c content) sortedReferences() []format.Reference {
@@ -247,7 +276,7 @@ func (c *call) importAs(s *state, n *candidate, v *version, request schemaReques
 		if contextOf(old.Subject) != contextOf(c.subject) {
 			continue
 		}
-		if c.parser.fingerprints(c.ctx, s, old).canonical == newFingerprints(n.parsed).canonical {
+		if c.parser.fingerprints(c.ctx, s, old).java.canonical == newFingerprints(n.parsed).java.canonical {
 			v.Schema, v.GUID = old.Schema, old.GUID
 		}
 		if !old.equal(v.content) {
