@@ -15,6 +15,7 @@ import (
 
 	"ottla/internal/client"
 	"ottla/internal/client/display"
+	"ottla/internal/textfile"
 )
 
 // The environment variables that select the profile and the profiles file.
@@ -117,7 +118,7 @@ func (p *profiles) find(name string) (client.Properties, error) {
 	if found, ok := p.Profiles[name]; ok {
 		return found, nil
 	}
-	near := client.Nearest(name, slices.Collect(maps.Keys(p.Profiles)))
+	near := textfile.Nearest(name, slices.Collect(maps.Keys(p.Profiles)))
 	if near != "" {
 		return nil, usagef("there is no profile %s; did you mean %s?", name, near)
 	}

@@ -7,7 +7,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
-	"ottla/internal/client"
+	"ottla/internal/textfile"
 )
 
 // suggest adds a suggestion to the error for a mistyped command or flag.
@@ -23,13 +23,13 @@ func suggest(cmd *cobra.Command, err error) error {
 				names = append(append(names, c.Name()), c.Aliases...)
 			}
 		}
-		near = client.Nearest(typed, names)
+		near = textfile.Nearest(typed, names)
 	case errors.As(err, &unknown) && len(unknown.GetSpecifiedName()) > 1:
 		var names []string
 		collect := func(f *pflag.Flag) { names = append(names, f.Name) }
 		cmd.Flags().VisitAll(collect)
 		cmd.InheritedFlags().VisitAll(collect)
-		if near = client.Nearest(unknown.GetSpecifiedName(), names); near != "" {
+		if near = textfile.Nearest(unknown.GetSpecifiedName(), names); near != "" {
 			near = "--" + near
 		}
 	}

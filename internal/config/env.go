@@ -122,7 +122,7 @@ func (l *layer) readSecrets(s *Sources) *Error {
 			if err != nil {
 				return &Error{Name: name, Where: e.where, Message: "cannot read " + name + ": " + err.Error()}
 			}
-			value = strings.TrimRight(content, "\r\n")
+			value = strings.Trim(content, "\r\n")
 		}
 		l.entries = slices.DeleteFunc(l.entries, func(other entry) bool { return other.name == name || other == e })
 		l.add(name, value, e.where)

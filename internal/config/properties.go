@@ -7,6 +7,8 @@ import (
 	"strings"
 	"unicode/utf16"
 	"unicode/utf8"
+
+	"ottla/internal/textfile"
 )
 
 // maxFileBytes is the maximum size of a properties file.
@@ -22,8 +24,8 @@ type Property struct {
 // ParseProperties parses Java's properties format: lines "name=value",
 // "name:value" or "name value", comments after # or !, a backslash at the end
 // of a line to continue it, and the escapes \t \n \r \f \uXXXX. Any other
-// escaped character stands for itself. The text is UTF-8. (Java reads ISO
-// 8859-1, which is the same for ASCII.) Of several entries with one name only
+// escaped character stands for itself. The encodings are those of
+// textfile.DecodeProperties. Of several entries with one name only
 // the last is returned, as in Java. The error is an *Error whose message begins
 // with the line.
 //
@@ -46,10 +48,11 @@ func parseProperties(text string) ([]Property, *Error) {
 	if len(text) > maxFileBytes {
 		return nil, &Error{Message: fmt.Sprintf("the file has %d bytes, more than %d", len(text), maxFileBytes)}
 	}
-	if !utf8.ValidString(text) {
-		return nil, &Error{Message: "the file is not UTF-8"}
+	decoded, err := textfile.DecodeProperties([]byte(text))
+	if err != nil {
+		return nil, &Error{Message: err.Error()}
 	}
-	reader := lineReader{rest: strings.TrimPrefix(text, "\ufeff")}
+	reader := lineReader{rest: string(decoded)}
 	seen := map[string]int{}
 	var all []Property
 	for {

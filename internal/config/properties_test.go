@@ -59,7 +59,6 @@ func TestPropertiesRefused(t *testing.T) {
 		{"no name", "a=1\n = 2", `line 2: a name is missing before "= 2"`},
 		{"unicode cut short", `a=\u12`, `line 1: \u is not followed by four hexadecimal digits`},
 		{"unicode in a name", `\uzzzz=1`, `line 1: \u is not followed by four hexadecimal digits`},
-		{"not UTF-8", "a=\xff", "the file is not UTF-8"},
 		{"too large", strings.Repeat("#", maxFileBytes+1), "the file has 1048577 bytes, more than 1048576"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -82,6 +81,8 @@ func encodeProperties(all []Property) string {
 				out.WriteString(`\n`)
 			case r == '\ufeff':
 				out.WriteString(`\ufeff`) // no byte order mark
+			case r == 0:
+				out.WriteString(`\u0000`)
 			case r == '\r':
 				out.WriteString(`\r`)
 			case strings.ContainsRune(" \t\f=:#!\\", r):

@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"ottla/internal/textfile"
 )
 
 const referenceSyntax = `\$\{([^}:]*):(?:([^}:]*):)?([^}]*)\}`
@@ -114,6 +116,9 @@ func (s *Sources) read(file string) (string, error) {
 		return "", errors.New("files cannot be read here")
 	}
 	content, err := s.ReadFile(file)
+	if err == nil {
+		content, err = textfile.Decode(content)
+	}
 	return string(content), err
 }
 

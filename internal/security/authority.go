@@ -32,7 +32,7 @@ func NewAuthority(name string, from, until time.Time) (*KeyPair, error) {
 // ParseKeyPair reads KeyPair.PEM.
 func ParseKeyPair(text []byte) (*KeyPair, error) {
 	var st store
-	if err := st.parsePEM(string(text)); err != nil {
+	if err := st.parse(text); err != nil {
 		return nil, err
 	}
 	if len(st.keys) != 1 || len(st.certificates) != 1 {

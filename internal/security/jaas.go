@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"ottla/internal/config"
+	"ottla/internal/textfile"
 )
 
 // module is a login module of a JAAS configuration: class flag name=value … ;
@@ -54,6 +55,9 @@ func (in *inputs) jaas(mechanism string) (map[string]string, error) {
 // jaasFile looks into the section LISTENER.KafkaServer, or else KafkaServer.
 func (in *inputs) jaasFile(file, mechanism string) (map[string]string, error) {
 	text, err := in.readFile(file)
+	if err == nil {
+		text, err = textfile.Decode(text)
+	}
 	if err != nil {
 		return nil, err
 	}

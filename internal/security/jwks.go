@@ -17,6 +17,8 @@ import (
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
+
+	"ottla/internal/textfile"
 )
 
 // keySet caches the public keys of an identity provider (RFC 7517).
@@ -191,7 +193,11 @@ func checkRedirect(to *http.Request, via []*http.Request) error {
 
 func (e *endpoint) fetch(ctx context.Context, method, body string, headers map[string]string) ([]byte, error) {
 	if e.file != "" {
-		return e.env.ReadFile(e.file)
+		content, err := e.env.ReadFile(e.file)
+		if err != nil {
+			return nil, err
+		}
+		return textfile.Decode(content)
 	}
 	ctx, cancel := context.WithTimeout(ctx, fetchTimeout)
 	defer cancel()

@@ -12,6 +12,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"ottla/internal/textfile"
 )
 
 type readFile = func(name string) ([]byte, error)
@@ -104,6 +106,8 @@ func (st *store) parse(content []byte) error {
 	switch {
 	case bytes.HasPrefix(content, []byte(jksMagic)):
 		return st.parseJKS(content)
+	case bytes.Contains(content, []byte(pemBeginUTF16)):
+		return st.parseUTF16(content)
 	case bytes.Contains(content, []byte(pemBegin)):
 		return st.parsePEM(string(content))
 	case bytes.HasPrefix(content, []byte{0x30}):
@@ -112,7 +116,21 @@ func (st *store) parse(content []byte) error {
 	return errors.New("the content is not PEM, PKCS12 or JKS")
 }
 
-const pemBegin = "-----BEGIN "
+const (
+	pemBegin      = "-----BEGIN "
+	pemBeginUTF16 = "-\x00B\x00E\x00G\x00I\x00N\x00 " // in both byte orders
+)
+
+func (st *store) parseUTF16(content []byte) error {
+	if bytes.Contains(content, []byte(pemBegin)) {
+		return fmt.Errorf("only some of the PEM blocks are UTF-16; %w", textfile.ErrEncoding)
+	}
+	text, err := textfile.Decode(content)
+	if err != nil {
+		return err
+	}
+	return st.parsePEM(string(text))
+}
 
 // parsePEM also reads text without line breaks, which encoding/pem does not. A
 // value of a properties file has none.

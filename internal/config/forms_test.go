@@ -1,0 +1,45 @@
+package config
+
+import (
+	"testing"
+
+	"ottla/internal/testkit/textforms"
+)
+
+func TestFormsOfFiles(t *testing.T) {
+	const key, provider = "ssl.key.password", "config.providers=p\nconfig.providers.p.class="
+	const properties = key + "=pässword\n# a comment\n"
+	for name, c := range map[string]struct {
+		clean   string
+		sources func(content string) Sources
+	}{
+		"server.properties": {properties, func(s string) Sources { return Sources{File: s} }},
+		"defaults":          {properties, func(s string) Sources { return Sources{Defaults: s} }},
+		"file provider": {properties, func(string) Sources {
+			return Sources{File: provider + "FileConfigProvider\n" + key + "=${p:f:" + key + "}"}
+		}},
+		"directory provider": {"pässword\n", func(string) Sources {
+			return Sources{File: provider + "DirectoryConfigProvider\n" + key + "=${p:d:f}"}
+		}},
+		"credentials": {"pässword\n", func(string) Sources {
+			return Sources{Env: []string{"KAFKA_ADVERTISED_LISTENERS=SSL://h:1", "KAFKA_SSL_KEY_CREDENTIALS=f"}}
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			read := func(content []byte) (any, error) {
+				s := c.sources(string(content))
+				s.ReadFile = func(string) ([]byte, error) { return content, nil }
+				b, err := Load(s)
+				if err != nil {
+					return nil, err
+				}
+				value, _, _ := b.Value(key)
+				return trim(value), nil
+			}
+			textforms.Check(t, c.clean, "pässword", read)
+			if got, err := read([]byte(key + "=p\xe4ssword")); c.clean == properties && got != "pässword" {
+				t.Errorf("Latin-1: %q, %v", got, err)
+			}
+		})
+	}
+}

@@ -1,0 +1,239 @@
+package textfile
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode/utf16"
+	"unicode/utf8"
+)
+
+// Value is a JSON value with its place in the input. Unlike encoding/json, its methods give
+// no default for what is missing, null or unknown, and strings keep bytes that are not UTF-8.
+type Value struct {
+	// Raw is valid JSON without space around it, or nil for a field that is missing.
+	Raw  []byte
+	Line int
+
+	parent, name string
+}
+
+// ParseJSON reads a file of one JSON value.
+func ParseJSON(content []byte) (Value, error) {
+	text, err := DecodeUnicode(content)
+	if err != nil {
+		return Value{}, err
+	}
+	values := NewValues(bytes.NewReader(text), math.MaxInt)
+	v, err := values.Next()
+	if errors.Is(err, io.EOF) {
+		return v, errors.New("the file is empty")
+	} else if err != nil {
+		return v, err
+	}
+	if _, err := values.Next(); !errors.Is(err, io.EOF) {
+		return v, fmt.Errorf("line %d: more text follows the JSON", values.source.Number)
+	}
+	return v, nil
+}
+
+// Errorf returns an error that begins with the line and the field of v.
+func (v Value) Errorf(format string, args ...any) error {
+	err := fmt.Errorf(format, args...)
+	if v.name != "" {
+		err = fmt.Errorf("%s: %w", v.path(), err)
+	}
+	return atLine(v.Line, err)
+}
+
+func (v Value) path() string {
+	if v.parent == "" {
+		return v.name
+	}
+	return v.name + " of " + v.parent
+}
+
+// Missing reports whether v is a field that its object does not have.
+func (v Value) Missing() bool { return v.Raw == nil }
+
+// IsNull reports whether v is an explicit null.
+func (v Value) IsNull() bool { return v.begins('n') }
+
+// IsSet reports whether v is neither missing nor null.
+func (v Value) IsSet() bool { return !v.Missing() && !v.IsNull() }
+
+// IsString reports whether v is a string.
+func (v Value) IsString() bool { return v.begins('"') }
+
+// IsObject reports whether v is an object.
+func (v Value) IsObject() bool { return v.begins('{') }
+
+func (v Value) begins(c byte) bool { return len(v.Raw) > 0 && v.Raw[0] == c }
+
+func (v Value) mustBe(kind string) error {
+	if v.Missing() {
+		return fmt.Errorf("line %d: %s is missing", v.Line, v.path())
+	}
+	start := bytes.Fields(v.Raw[:min(len(v.Raw), 40)])
+	return v.Errorf("expected %s, found %s", kind, bytes.Join(start, []byte(" ")))
+}
+
+// Bool returns true or false.
+func (v Value) Bool() (bool, error) {
+	if !v.begins('t') && !v.begins('f') {
+		return false, v.mustBe("true or false")
+	}
+	return v.begins('t'), nil
+}
+
+// Int returns a whole number that fits into so many bits.
+func (v Value) Int(bits int) (int64, error) {
+	n, err := strconv.ParseInt(string(v.Raw), 10, bits)
+	if err != nil {
+		return 0, v.mustBe(fmt.Sprintf("a whole number of %d bits", bits))
+	}
+	return n, nil
+}
+
+// Text returns the bytes of a string. They may be part of Raw.
+func (v Value) Text() ([]byte, error) {
+	if !v.IsString() {
+		return nil, v.mustBe("a string")
+	}
+	rest := v.Raw[1 : len(v.Raw)-1]
+	if bytes.IndexByte(rest, '\\') < 0 {
+		return slices.Clip(rest), nil
+	}
+	text := make([]byte, 0, len(rest))
+	for {
+		i := bytes.IndexByte(rest, '\\')
+		if i < 0 {
+			return append(text, rest...), nil
+		}
+		r, n := escaped(rest[i:])
+		if utf16.IsSurrogate(r) {
+			second, more := escaped(rest[i+n:])
+			if r = utf16.DecodeRune(r, second); r == utf8.RuneError {
+				return nil, v.Errorf("%s is half a character", rest[i:i+n])
+			}
+			n += more
+		}
+		text, rest = utf8.AppendRune(append(text, rest[:i]...), r), rest[i+n:]
+	}
+}
+
+// escaped returns the character and the length of the escape that text begins with, if any.
+func escaped(text []byte) (rune, int) {
+	switch {
+	case len(text) == 0 || text[0] != '\\':
+		return 0, 0
+	case text[1] == 'u':
+		unit, _ := strconv.ParseUint(string(text[2:6]), 16, 16) // the JSON is valid
+		return rune(unit), 6
+	}
+	return rune("\"\\/\b\f\n\r\t"[strings.IndexByte(`"\/bfnrt`, text[1])]), 2
+}
+
+// Array returns the entries of an array.
+func (v Value) Array() (entries []Value, _ error) {
+	if !v.begins('[') {
+		return nil, v.mustBe("an array")
+	}
+	for entry := range v.parts() {
+		entry.name = "entry " + strconv.Itoa(len(entries)+1)
+		entries = append(entries, entry)
+	}
+	return entries, nil
+}
+
+// Object is a JSON object whose fields are all known.
+type Object struct {
+	Value
+	fields []Value
+}
+
+// Object returns an object that has no other fields than names, in any case, and none twice.
+func (v Value) Object(names ...string) (Object, error) {
+	if !v.IsObject() {
+		return Object{}, v.mustBe("an object")
+	}
+	o, name := Object{v, make([]Value, 0, min(len(names), 10))}, ""
+	for part := range v.parts() {
+		if name != "" {
+			part.name, name = name, ""
+			o.fields = append(o.fields, part)
+			continue
+		}
+		v.Line = part.Line
+		text, err := part.Text()
+		if err != nil {
+			return o, err
+		}
+		typed := string(text)
+		i := slices.IndexFunc(names, func(name string) bool { return strings.EqualFold(name, typed) })
+		if i < 0 {
+			return o, v.Errorf("%w", Unknown("field", typed, names))
+		}
+		if name = names[i]; !o.Field(name).Missing() {
+			return o, v.Errorf("the field %s is given twice", name)
+		}
+	}
+	return o, nil
+}
+
+// Field returns a field, which may be missing.
+func (o Object) Field(name string) Value {
+	for _, field := range o.fields {
+		if field.name == name {
+			return field
+		}
+	}
+	return Value{Line: o.Line, parent: o.path(), name: name}
+}
+
+// parts yields the entries of an array, or the names and values of an object in turn.
+func (v Value) parts() iter.Seq[Value] {
+	return func(yield func(Value) bool) {
+		const space = " \t\r\n"
+		line, parent := v.Line, v.path()
+		for rest := v.Raw[1:]; len(rest) > 0; {
+			end := endOfPart(rest)
+			part := bytes.TrimLeft(rest[:end], space)
+			line += newlines(rest[:end-len(part)])
+			if len(part) == 0 || !yield(Value{Raw: slices.Clip(bytes.TrimRight(part, space)), Line: line, parent: parent}) {
+				return
+			}
+			line, rest = line+newlines(part), rest[end+1:]
+		}
+	}
+}
+
+// endOfPart returns the index of the comma, colon or bracket after the first value of text.
+func endOfPart(text []byte) int {
+	for i, depth := 0, 0; ; i++ {
+		switch text[i] {
+		case '"':
+			for i++; text[i] != '"'; i++ {
+				if text[i] == '\\' {
+					i++
+				}
+			}
+		case '{', '[':
+			depth++
+		case '}', ']':
+			if depth--; depth < 0 {
+				return i
+			}
+		case ',', ':':
+			if depth == 0 {
+				return i
+			}
+		}
+	}
+}
