@@ -99,6 +99,7 @@ echo hello | ottla produce greetings
 ottla consume greetings`),
 	}
 	a.Root.SetIn(s.In)
+	a.Root.SetGlobalNormalizationFunc(normalizeFlag)
 	a.Root.SetOut(s.Out)
 	a.Root.SetErr(s.Err)
 	a.Root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usage(err) })

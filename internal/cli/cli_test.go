@@ -69,6 +69,10 @@ func TestExitCodes(t *testing.T) {
 		{"produce t --acks 7", 2, "none of 0, 1, all"},
 		{"produce t -J -f %s", 2, "exclude each other"},
 		{"produce t -D \\x", 2, "two hex digits"},
+		{"produce t --whole -K :", 2, "--whole excludes"},
+		{"produce t -J --missing-value nil", 2, "must be error, null or empty"},
+		{"produce t -q --brokers " + nobody, 1, "0 records written to t\nottla: no Kafka at " + nobody},
+		{"topic list --brokers " + nobody, 1, "no Kafka at " + nobody},
 		{"produce t -p -2", 2, "a partition is a number from 0"},
 		{"produce t -b " + nobody, 1, "no Kafka at"},
 		{"consume", 2, "requires at least 1 arg"},
@@ -232,13 +236,13 @@ func TestBootstrapPrecedence(t *testing.T) {
 
 func TestClientConfigFile(t *testing.T) {
 	p := client.Properties{}
-	err := p.Load("# comment\n! too\n\nbootstrap.servers = a:1\nkey.serializer=x.y.Z\ncompression.codec=lz4\nretries=3\n"+
+	warnings, err := p.Load("# comment\n! too\n\nbootstrap.servers = a:1\nkey.serializer=x.y.Z\ncompression.codec=lz4\nretries=3\n"+
 		"config.providers=e\nconfig.providers.e.class=EnvVarConfigProvider\nsasl.password=${e:P}", config.Sources{Env: []string{"P=p"}})
-	if err != nil || fmt.Sprint(p) != "map[bootstrap.servers:a:1 compression.type:lz4 sasl.password:p]" {
+	if err != nil || warnings != nil || fmt.Sprint(p) != "map[bootstrap.servers:a:1 compression.type:lz4 sasl.password:p]" {
 		t.Errorf("%v, %v", p, err)
 	}
 	for _, bad := range []string{"sasl.quite.new=1", "a=1\nssl.crl.location=x"} {
-		if err := p.Load(bad, config.Sources{}); err == nil {
+		if _, err := p.Load(bad, config.Sources{}); err == nil {
 			t.Errorf("%q was accepted: a client that asked for security would go without", bad)
 		}
 	}

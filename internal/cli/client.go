@@ -5,8 +5,10 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -33,12 +35,28 @@ type link struct {
 	profile    string
 	timeout    time.Duration
 	verbose    bool
+	// fileSettings reads file once: it may be a pipe, and its warnings must not repeat.
+	fileSettings func() (client.Properties, error)
+}
+
+func (a *App) newLink() *link {
+	l := &link{app: a}
+	l.fileSettings = sync.OnceValues(l.loadFile)
+	return l
+}
+
+// normalizeFlag lets --brokers, as rpk calls it, stand for --bootstrap-server.
+func normalizeFlag(_ *pflag.FlagSet, name string) pflag.NormalizedName {
+	if name == "brokers" {
+		return "bootstrap-server"
+	}
+	return pflag.NormalizedName(name)
 }
 
 // linkFlags adds the connection flags to a command or a command tree.
 func (a *App) linkFlags(f *pflag.FlagSet) *link {
-	l := &link{app: a}
-	f.StringVarP(&l.servers, "bootstrap-server", "b", "", "`host:port`,… to begin with (default: $"+BootstrapEnv+", the current profile, "+defaultBootstrap+")")
+	l := a.newLink()
+	f.StringVarP(&l.servers, "bootstrap-server", "b", "", "`host:port`,… to begin with; also --brokers (default: $"+BootstrapEnv+", the current profile, "+defaultBootstrap+")")
 	f.StringArrayVarP(&l.properties, "property", "X", nil, "client setting `name=value` with Kafka's or librdkafka's name (repeatable)")
 	f.StringVarP(&l.file, "command-config", "F", "", "`file` of client settings; -X overrides it")
 	f.StringVar(&l.profile, "profile", "", "use the settings of this profile (see ottla profile)")
@@ -62,7 +80,7 @@ func (l *link) settings() (client.Properties, error) {
 			continue
 		}
 		if err := p.Set(name + "=" + value); err != nil {
-			return nil, usagef("profile: %w", err)
+			return nil, usagef("%s: profile: %w", l.app.profilesFile(), err)
 		}
 	}
 	return p, nil
@@ -72,13 +90,11 @@ func (l *link) settings() (client.Properties, error) {
 func (l *link) given() (client.Properties, error) {
 	p := client.Properties{}
 	if l.file != "" {
-		content, err := l.app.ReadFile(l.file)
+		fromFile, err := l.fileSettings()
 		if err != nil {
 			return nil, usage(err)
 		}
-		if err := p.Load(string(content), config.Sources{Env: l.app.Env, ReadFile: l.app.ReadFile}); err != nil {
-			return nil, usagef("%s: %w", l.file, err)
-		}
+		maps.Copy(p, fromFile)
 	}
 	for _, x := range l.properties {
 		if err := p.Set(x); err != nil {
@@ -86,6 +102,17 @@ func (l *link) given() (client.Properties, error) {
 		}
 	}
 	return p, nil
+}
+
+func (l *link) loadFile() (client.Properties, error) {
+	return parseFile(l.app.Streams, l.file, func(content []byte) (client.Properties, error) {
+		p := client.Properties{}
+		warnings, err := p.Load(string(content), config.Sources{Env: l.app.Env, ReadFile: l.app.ReadFile})
+		for _, warning := range warnings {
+			l.app.Notef("ottla: %s: %s", l.file, warning)
+		}
+		return p, err
+	})
 }
 
 // bootstrap picks the servers: flag, settings, environment, default.

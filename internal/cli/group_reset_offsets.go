@@ -1,14 +1,13 @@
 package cli
 
 import (
-	"bytes"
 	"cmp"
 	"context"
-	"encoding/csv"
 	"errors"
 	"fmt"
 	"io"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -16,6 +15,7 @@ import (
 
 	"ottla/internal/client"
 	"ottla/internal/client/display"
+	"ottla/internal/textfile"
 )
 
 // resetFlags are the flags of group reset-offsets.
@@ -126,32 +126,28 @@ func exportOffsets(w io.Writer, changes []client.OffsetChange) {
 // importOffsets parses the lines that Kafka's tool exports: "topic,partition,offset"
 // or "group,topic,partition,offset". It skips lines of other groups.
 func importOffsets(content []byte, group string) (map[client.Partition]int64, error) {
-	r := csv.NewReader(bytes.NewReader(content))
-	r.FieldsPerRecord, r.TrimLeadingSpace = -1, true
-	rows, err := r.ReadAll()
+	rows, err := textfile.ParseCSV(content, []string{"topic", "partition", "offset"}, []string{"group", "topic", "partition", "offset"})
 	if err != nil {
 		return nil, err
 	}
 	offsets := map[client.Partition]int64{}
-	for i, row := range rows {
-		if len(row) == 4 {
-			if row[0] != group {
-				continue
-			}
-			row = row[1:]
+	for _, row := range rows {
+		owner, named := row.Cells["group"]
+		if row.Cells["topic"] == "" || named && owner == "" {
+			return nil, fmt.Errorf("line %d: the topic or the group is empty", row.Line)
 		}
-		if len(row) != 3 {
-			return nil, fmt.Errorf("line %d is not topic,partition,offset", i+1)
+		if named && owner != strings.TrimSpace(group) {
+			continue
 		}
-		number, err := strconv.ParseInt(row[1], 10, 32)
+		number, err := strconv.ParseInt(row.Cells["partition"], 10, 32)
 		if err != nil || number < 0 {
-			return nil, fmt.Errorf("line %d: %q is not a partition", i+1, row[1])
+			return nil, fmt.Errorf("line %d: %q is not a partition", row.Line, row.Cells["partition"])
 		}
-		offset, err := strconv.ParseInt(row[2], 10, 64)
+		offset, err := strconv.ParseInt(row.Cells["offset"], 10, 64)
 		if err != nil || offset < 0 {
-			return nil, fmt.Errorf("line %d: %q is not an offset", i+1, row[2])
+			return nil, fmt.Errorf("line %d: %q is not an offset; write all its digits and nothing else", row.Line, row.Cells["offset"])
 		}
-		offsets[client.Partition{Topic: row[0], Number: int32(number)}] = offset
+		offsets[client.Partition{Topic: row.Cells["topic"], Number: int32(number)}] = offset
 	}
 	if len(offsets) == 0 {
 		return nil, fmt.Errorf("no offsets of group %s", group)
@@ -181,13 +177,8 @@ func (f *resetFlags) reset(a *App, group string) (*client.OffsetReset, error) {
 	case f.fromFile != "" && (scoped || f.allTopics):
 		return nil, errors.New("--from-file names the partitions: it excludes --topic and --all-topics")
 	case f.fromFile != "":
-		content, err := a.ReadFile(f.fromFile)
-		if err != nil {
-			return nil, err
-		}
-		if r.Fixed, err = importOffsets(content, group); err != nil {
-			return nil, fmt.Errorf("%s: %w", f.fromFile, err)
-		}
+		r.Fixed, err = parseFile(a.Streams, f.fromFile, func(content []byte) (map[client.Partition]int64, error) { return importOffsets(content, group) })
+		return r, err
 	case scoped == f.allTopics:
 		return nil, errors.New("give --topic or --all-topics")
 	}

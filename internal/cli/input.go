@@ -1,15 +1,17 @@
 package cli
 
 import (
-	"bufio"
 	"bytes"
 	"errors"
 	"fmt"
 	"io"
+	"time"
+	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/client"
+	"ottla/internal/textfile"
 )
 
 // maxInputRecord is the maximum size in bytes of an input record for produce.
@@ -20,34 +22,92 @@ type recordReader interface{ next() (*kgo.Record, error) }
 
 // inputOptions describes the input format.
 type inputOptions struct {
-	delimiter, keyDelimiter string
-	key                     []byte // for records without a key of their own; nil is null
-	headers                 []kgo.RecordHeader
-	emptyIsNull             bool
-	envelopes               bool
-	format                  string
+	delimiter    string // "" for lines of text
+	keyDelimiter string
+	key          []byte // for records without a key of their own; nil is null
+	headers      []kgo.RecordHeader
+	emptyIsNull  bool
+	envelopes    bool
+	parser       client.EnvelopeParser
+	whole        bool
+	format       string
+	notef        func(format string, args ...any)
 }
 
-// newRecordReader reads records from in: one per line (or delimiter), one envelope per
-// line, or in a format parsed by franz-go's reader.
-func newRecordReader(in io.Reader, o inputOptions) (recordReader, error) {
-	if o.format != "" {
+// input reads the records of produce.
+type input struct {
+	inputOptions
+	read func() (*kgo.Record, error)
+	// line is where the last record began. It is 0 after an error, and if the input is not text.
+	line   int
+	warned map[string]bool
+}
+
+// newInput reads records from text (lines or envelopes) or from bytes (by a format, between
+// delimiters, or as a whole).
+func newInput(from io.Reader, o inputOptions) (*input, error) {
+	in := &input{inputOptions: o, warned: map[string]bool{}}
+	switch {
+	case o.format != "":
 		layout, err := inputLayout(o.format)
 		if err != nil {
 			return nil, err
 		}
-		r, err := kgo.NewRecordReader(in, layout)
+		r, err := kgo.NewRecordReader(from, layout)
 		if err != nil {
 			return nil, fmt.Errorf("format %q: %w", o.format, err)
 		}
-		return &formatReader{r, o}, nil
+		in.read = r.ReadRecord
+	case o.envelopes:
+		values := textfile.NewValues(from, maxInputRecord)
+		in.parser.Warn = in.warn
+		in.read = func() (*kgo.Record, error) { return in.nextEnvelope(values) }
+	case o.whole:
+		in.read = func() (*kgo.Record, error) { return in.readWhole(from) }
+	case o.delimiter != "":
+		pieces := textfile.NewPieces(from, o.delimiter, maxInputRecord)
+		in.read = func() (*kgo.Record, error) { return in.split(pieces.Next()) }
+	default:
+		lines := textfile.NewLines(from, maxInputRecord)
+		in.read = func() (*kgo.Record, error) { return in.split(in.nextLine(lines)) }
 	}
-	pieces := &pieceReader{in: bufio.NewReaderSize(in, 64<<10), delimiter: []byte(o.delimiter), limit: maxInputRecord}
-	if o.envelopes {
-		pieces.delimiter = []byte{'\n'}
-		return &envelopeReader{pieces, o}, nil
+	return in, nil
+}
+
+func (in *input) next() (*kgo.Record, error) {
+	r, err := in.read()
+	if err == nil {
+		err = in.checkUnicode(r)
 	}
-	return &lineReader{pieces, o}, nil
+	if err != nil {
+		in.line = 0
+		return nil, err
+	}
+	return in.finish(r), nil
+}
+
+// checkUnicode refuses JSON for a schema that is not UTF-8: its letters would be replaced.
+func (in *input) checkUnicode(r *kgo.Record) error {
+	if in.parser.EncodesKey && !utf8.Valid(r.Key) || in.parser.EncodesValue && !utf8.Valid(r.Value) {
+		return fmt.Errorf("%s%w", linePrefix(in.line), textfile.ErrNotUTF8)
+	}
+	return nil
+}
+
+// linePrefix begins a message about a record, if it has a line.
+func linePrefix(line int) string {
+	if line == 0 {
+		return ""
+	}
+	return fmt.Sprintf("line %d: ", line)
+}
+
+// warn prints each text once.
+func (in *input) warn(line int, text string) {
+	if !in.warned[text] {
+		in.warned[text] = true
+		in.notef("ottla: line %d: %s", line, text)
+	}
 }
 
 // finish applies the options that affect every record.
@@ -58,6 +118,9 @@ func (o *inputOptions) finish(r *kgo.Record) *kgo.Record {
 	if o.emptyIsNull && len(r.Key) == 0 {
 		r.Key = nil
 	}
+	if o.parser.Now {
+		r.Timestamp = time.Time{}
+	}
 	if r.Key == nil {
 		r.Key = o.key
 	}
@@ -65,61 +128,55 @@ func (o *inputOptions) finish(r *kgo.Record) *kgo.Record {
 	return r
 }
 
-// lineReader turns each piece into a record. The key is the text before the first key
-// delimiter, or null if there is none.
-type lineReader struct {
-	pieces *pieceReader
-	o      inputOptions
-}
-
-func (l *lineReader) next() (*kgo.Record, error) {
-	piece, err := l.pieces.next()
-	if err != nil {
-		return nil, err
+// split turns a piece into a record. The key is the text before the first key delimiter, or
+// null if there is none.
+func (o *inputOptions) split(piece []byte, err error) (*kgo.Record, error) {
+	if key, value, ok := bytes.Cut(piece, []byte(o.keyDelimiter)); ok && o.keyDelimiter != "" {
+		return &kgo.Record{Key: key, Value: value}, err
 	}
-	r := &kgo.Record{Value: piece}
-	if l.o.keyDelimiter != "" {
-		if key, value, ok := bytes.Cut(piece, []byte(l.o.keyDelimiter)); ok {
-			r.Key, r.Value = key, value
-		}
-	}
-	return l.o.finish(r), nil
+	return &kgo.Record{Value: piece}, err
 }
 
-// envelopeReader turns each JSON line into a record. It skips empty lines.
-type envelopeReader struct {
-	pieces *pieceReader
-	o      inputOptions
-}
-
-func (e *envelopeReader) next() (*kgo.Record, error) {
+// nextLine skips blank lines, unless -Z asks for them as tombstones.
+func (in *input) nextLine(lines *textfile.Lines) ([]byte, error) {
+	const keep = `-D '\n' keeps every byte`
 	for {
-		piece, err := e.pieces.next()
-		if err != nil {
-			return nil, err
-		}
-		if len(bytes.TrimSpace(piece)) == 0 {
+		line, err := lines.Next()
+		switch in.line = lines.Number; {
+		case errors.Is(err, textfile.ErrEncoding):
+			return nil, fmt.Errorf("%w; if it is binary data, %s", err, keep)
+		case err != nil, len(line) == 0 && in.emptyIsNull && in.keyDelimiter == "":
+		case len(bytes.Trim(line, " \t")) == 0:
+			if !in.parser.EncodesValue {
+				in.warn(in.line, "blank lines are skipped; "+keep)
+			}
 			continue
+		case bytes.IndexByte(line, 0) >= 0:
+			in.warn(in.line, "NUL bytes are sent as they are; save UTF-16 as UTF-8, and for binary data "+keep)
+		case bytes.IndexByte(line, '\r') >= 0:
+			in.warn(in.line, `a CR without LF does not end a record; -D '\r' splits there`)
 		}
-		r, err := client.ParseEnvelope(piece)
-		if err != nil {
-			return nil, fmt.Errorf("line %d: %w", e.pieces.count, err)
-		}
-		return e.o.finish(r), nil
+		return line, err
 	}
 }
 
-type formatReader struct {
-	r *kgo.RecordReader
-	o inputOptions
-}
-
-func (f *formatReader) next() (*kgo.Record, error) {
-	r, err := f.r.ReadRecord()
+func (in *input) nextEnvelope(values *textfile.Values) (*kgo.Record, error) {
+	v, err := values.Next()
 	if err != nil {
 		return nil, err
 	}
-	return f.o.finish(r), nil
+	in.line = v.Line
+	return in.parser.Parse(v)
+}
+
+// readWhole returns the only record. JSON for a schema is text; anything else keeps its bytes.
+func (in *input) readWhole(from io.Reader) (*kgo.Record, error) {
+	in.read = func() (*kgo.Record, error) { return nil, io.EOF }
+	value, err := textfile.ReadAll(from, maxInputRecord)
+	if err == nil && len(value) > 0 && in.parser.EncodesValue {
+		value, err = textfile.DecodeUnicode(value)
+	}
+	return &kgo.Record{Value: value}, err
 }
 
 // inputLayout lets -f of produce use kcat's %s and %S for franz-go's %v and %V.
@@ -142,36 +199,4 @@ func inputLayout(layout string) (string, error) {
 		b.WriteString(item)
 	}
 	return b.String(), nil
-}
-
-// pieceReader splits the input at a delimiter. Any data after the last delimiter is
-// also a piece.
-type pieceReader struct {
-	in        *bufio.Reader
-	delimiter []byte
-	limit     int // maximum bytes per piece
-	count     int // pieces returned
-}
-
-// next returns the next piece in a new slice.
-func (p *pieceReader) next() ([]byte, error) {
-	var piece []byte
-	last := p.delimiter[len(p.delimiter)-1]
-	for {
-		part, err := p.in.ReadSlice(last)
-		piece = append(piece, part...)
-		switch {
-		case len(piece) > p.limit:
-			return nil, fmt.Errorf("record %d is longer than %d bytes", p.count+1, p.limit)
-		case errors.Is(err, bufio.ErrBufferFull):
-		case errors.Is(err, io.EOF) && len(piece) > 0:
-			p.count++
-			return piece, nil
-		case err != nil:
-			return nil, err
-		case bytes.HasSuffix(piece, p.delimiter):
-			p.count++
-			return piece[:len(piece)-len(p.delimiter)], nil
-		}
-	}
 }

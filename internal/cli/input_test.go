@@ -1,8 +1,8 @@
 package cli
 
 import (
-	"bufio"
 	"errors"
+	"fmt"
 	"io"
 	"strings"
 	"testing"
@@ -14,10 +14,10 @@ import (
 // readInput gives all records as text: key=value, with ~ for null.
 func readInput(t *testing.T, input string, o inputOptions) (all []string, err error) {
 	t.Helper()
-	if o.delimiter == "" {
-		o.delimiter = "\n"
+	if o.notef == nil {
+		o.notef = t.Logf
 	}
-	in, err := newRecordReader(iotest.OneByteReader(strings.NewReader(input)), o)
+	in, err := newInput(iotest.OneByteReader(strings.NewReader(input)), o)
 	if err != nil {
 		return nil, err
 	}
@@ -52,7 +52,7 @@ func TestInput(t *testing.T) {
 	}{
 		{"lines", "a\nb\n", inputOptions{}, "~=a|~=b"},
 		{"last line without its end", "a\nb", inputOptions{}, "~=a|~=b"},
-		{"an empty line is an empty value", "a\n\nb\n", inputOptions{}, "~=a|~=|~=b"},
+		{"an empty piece is an empty value", "a\n\nb\n", inputOptions{delimiter: "\n"}, "~=a|~=|~=b"},
 		{"nothing", "", inputOptions{}, ""},
 		{"empty as null", "a\n\n", inputOptions{emptyIsNull: true}, "~=a|~=~"},
 		{"another delimiter", "a;b;", inputOptions{delimiter: ";"}, "~=a|~=b"},
@@ -64,7 +64,11 @@ func TestInput(t *testing.T) {
 		{"a fixed key", "v\n", inputOptions{key: []byte("d")}, "d=v"},
 		{"a fixed empty key", "v\n", inputOptions{key: []byte{}}, "=v"},
 		{"headers", "v\n", inputOptions{headers: []kgo.RecordHeader{{Key: "h", Value: []byte("1")}, {Key: "n"}}}, "~=v h:1 n:~"},
-		{"windows line ends are kept", "v\r\n", inputOptions{}, "~=v\r"},
+		{"a delimiter keeps every byte", "\xff\xfev\r\n", inputOptions{delimiter: "\n"}, "~=\xff\xfev\r"},
+		{"so does a format", "\ufeffv\r\n", inputOptions{format: `%s\n`}, "~=\ufeffv\r"},
+		{"and a whole file", "\ufeffv\r\n\n", inputOptions{whole: true}, "~=\ufeffv\r\n\n"},
+		{"an empty file is no tombstone", "", inputOptions{whole: true}, "~="},
+		{"binary lines", "\x00\x00\x00\x00\x01a\n\xe4\xff\n", inputOptions{}, "~=\x00\x00\x00\x00\x01a|~=\xe4\xff"},
 		{"envelopes", `{"key":"k","payload":"v","headers":["h","x"]}` + "\n\n" + `{"payload":null}`, inputOptions{envelopes: true, delimiter: ";"}, "k=v h:x|~=~"},
 		{"a format", "k1 v1\nk2 v2\n", inputOptions{format: `%k %s\n`}, "k1=v1|k2=v2"},
 		{"a format of lengths", "2 5k1hello", inputOptions{format: `%K %S%k%s`}, "k1=hello"},
@@ -78,33 +82,35 @@ func TestInput(t *testing.T) {
 }
 
 func TestInputErrors(t *testing.T) {
-	got, err := readInput(t, "{}\n\nx\n", inputOptions{envelopes: true})
+	got, err := readInput(t, `{"payload":1}`+"\n\nx\n", inputOptions{envelopes: true})
 	if len(got) != 1 || err == nil || !strings.Contains(err.Error(), "line 3") {
 		t.Errorf("a broken third line: %q, %v", got, err)
 	}
-	if _, err := newRecordReader(strings.NewReader(""), inputOptions{format: "%"}); err == nil {
+	if _, err := newInput(strings.NewReader(""), inputOptions{format: "%"}); err == nil {
 		t.Error("a broken format was accepted")
 	}
-	in, err := newRecordReader(iotest.ErrReader(io.ErrUnexpectedEOF), inputOptions{delimiter: "\n"})
+	in, err := newInput(iotest.ErrReader(io.ErrUnexpectedEOF), inputOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	if _, err := in.next(); !errors.Is(err, io.ErrUnexpectedEOF) {
 		t.Errorf("a broken input: %v", err)
 	}
-	endless := &pieceReader{in: bufio.NewReader(zeros{}), delimiter: []byte("\n"), limit: 100_000}
-	if _, err := endless.next(); err == nil || !strings.Contains(err.Error(), "longer than") {
-		t.Errorf("a record without an end: %v", err)
+}
+
+func TestInputWarnsOnce(t *testing.T) {
+	for input, want := range map[string]string{"a\n\n\n": "line 2: blank lines", "a\nb\x00\n\x00": "UTF-16", "a\rb\r": "a CR without LF"} {
+		var notes []string
+		_, err := readInput(t, input, inputOptions{notef: func(format string, args ...any) { notes = append(notes, fmt.Sprintf(format, args...)) }})
+		if err != nil || len(notes) != 1 || !strings.Contains(notes[0], want) {
+			t.Errorf("%q: %q, %v", input, notes, err)
+		}
 	}
 }
 
-type zeros struct{}
-
-func (zeros) Read(p []byte) (int, error) { clear(p); return len(p), nil }
-
 // TestInputOwnsItsMemory: a record must not change when the next one is read.
 func TestInputOwnsItsMemory(t *testing.T) {
-	in, err := newRecordReader(strings.NewReader("first\nsecond\n"), inputOptions{delimiter: "\n"})
+	in, err := newInput(strings.NewReader("first\nsecond\n"), inputOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"slices"
@@ -225,24 +224,8 @@ ottla cluster reassign --cancel`),
 
 func (a *App) readReassignment(file string, args []string) (wanted []placement.Partition, err error) {
 	if file != "" {
-		var plan struct {
-			Partitions []struct {
-				placement.Partition
-				LogDirs []string `json:"log_dirs"`
-			}
-		}
-		text, err := a.ReadFile(file)
-		if err != nil {
+		if wanted, err = parseFile(a.Streams, file, parseReassignment); err != nil {
 			return nil, err
-		}
-		if err := json.Unmarshal(text, &plan); err != nil {
-			return nil, fmt.Errorf("%s: %w", file, err)
-		}
-		for _, p := range plan.Partitions {
-			if slices.ContainsFunc(p.LogDirs, func(dir string) bool { return dir != "any" }) {
-				return nil, fmt.Errorf("%s: log_dirs need kafka-reassign-partitions", file)
-			}
-			wanted = append(wanted, p.Partition)
 		}
 	}
 	for _, arg := range args {

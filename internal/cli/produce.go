@@ -33,6 +33,10 @@ type produceFlags struct {
 	input     inputOptions
 	encoding  encoding
 
+	delimiterSet bool
+	// deliveryTimeout is 0 if the client applies it.
+	deliveryTimeout time.Duration
+
 	txnID      string
 	txnTimeout time.Duration
 }
@@ -42,8 +46,15 @@ func (a *App) produce() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "produce TOPIC",
 		Short: "Write records from standard input to a topic",
-		Long: `Write records from standard input to a topic: one per line, unless -D, -J or -f is
-given. The exit code is 0 if every record was acknowledged.`,
+		Long: `Write records from standard input to a topic. The exit code is 0 if every record was
+acknowledged.
+
+Each line of text is a record: UTF-16 becomes UTF-8, and a byte order mark, the CR of CRLF
+and blank lines are dropped. -D, -f and --whole keep every byte.
+
+-J reads what consume -J, kcat -J, rpk topic consume and the console's download write.
+Records keep their timestamps, so the topic's retention may soon delete old ones: --now
+gives them the current time.`,
 		Args:              usageArgs(cobra.ExactArgs(1)),
 		ValidArgsFunction: a.completeTopics(func() *link { return f.link }, 1),
 		Example: example(`
@@ -52,10 +63,13 @@ echo hello | ottla produce greetings
 printf 'k1:v1\nk2:v2\n' | ottla produce orders -K:
 # JSON, encoded with the latest schema of the subject orders-value
 echo '{"id": 7}' | ottla produce orders --schema latest
-# copy a topic with keys, headers and bytes as they are
+# a file as one value
+cat logo.png | ottla produce images -k logo --whole
+# copy a topic with keys, headers, timestamps and bytes as they are
 ottla consume orders -J -e | ottla produce orders-copy -J`),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			f.keySet = cmd.Flags().Changed("key")
+			f.delimiterSet = cmd.Flags().Changed("delimiter")
 			f.codecSet = cmd.Flags().Changed("compression")
 			f.acksSet = cmd.Flags().Changed("acks")
 			return a.runProduce(cmd.Context(), f, args[0])
@@ -66,18 +80,21 @@ ottla consume orders -J -e | ottla produce orders-copy -J`),
 	f.encoding.flags(f.link, flags)
 	flags.StringVarP(&f.key, "key", "k", "", "key of every record without a key (default: null)")
 	flags.StringVarP(&f.input.keyDelimiter, "key-delimiter", "K", "", "delimiter between key and value")
-	flags.StringVarP(&f.input.delimiter, "delimiter", "D", `\n`, "delimiter between records")
+	flags.StringVarP(&f.input.delimiter, "delimiter", "D", `\n`, "delimiter between records; if it is given, all other bytes are kept")
+	flags.BoolVar(&f.input.whole, "whole", false, "send all of the input as one value")
 	flags.StringArrayVarP(&f.headers, "header", "H", nil, "header `name=value` of every record (repeatable); without \"=\" the value is null")
 	flags.StringVarP(&f.codec, "compression", "z", "none", "none, gzip, snappy, lz4 or zstd")
 	flags.Int32VarP(&f.partition, "partition", "p", -1, "partition of every record (default: by key)")
 	flags.StringVar(&f.acks, "acks", "all", "replicas that must have a record: 0 (nobody), 1 (the leader) or all (-1)")
 	flags.Int64VarP(&f.count, "count", "c", 0, "stop after this many records")
-	flags.BoolVarP(&f.input.emptyIsNull, "null", "Z", false, "send empty keys and values as null")
+	flags.BoolVarP(&f.input.emptyIsNull, "null", "Z", false, "send empty keys and values as null; without -K, empty lines too")
 	flags.BoolVarP(&f.input.envelopes, "json", "J", false, "read JSON objects as printed by consume -J")
+	flags.BoolVar(&f.input.parser.Now, "now", false, "give records the current time, not the timestamps of the input")
+	flags.StringVar(&f.input.parser.MissingValue, "missing-value", "error", "what an object of -J without a value is: error, null (a tombstone) or empty")
 	flags.StringVarP(&f.input.format, "input-format", "f", "", `read records by a format, such as '%k %s\n'`)
 	flags.StringVar(&f.txnID, "transactional-id", "", "write all records in one transaction of this `id`; a failure or an interrupt aborts it")
 	flags.DurationVar(&f.txnTimeout, "transaction-timeout", time.Minute, "`time` after which the cluster aborts the transaction")
-	flags.BoolVarP(&f.quiet, "quiet", "q", false, "no summary on standard error")
+	flags.BoolVarP(&f.quiet, "quiet", "q", false, "no summary on standard error, unless something fails")
 	return cmd
 }
 
@@ -96,6 +113,17 @@ func (f *produceFlags) check() ([]kgo.Opt, error) {
 	if f.input.delimiter == "" {
 		return nil, usagef("-D must not be empty")
 	}
+	if !f.delimiterSet {
+		f.input.delimiter = ""
+	}
+	if f.input.whole && (f.input.envelopes || f.input.format+f.input.delimiter+f.input.keyDelimiter != "") {
+		return nil, usagef("--whole excludes -J, -f, -D and -K")
+	}
+	if missing := f.input.parser.MissingValue; !slices.Contains([]string{"error", "null", "empty"}, missing) {
+		return nil, usagef("--missing-value %s: must be error, null or empty", missing)
+	}
+	f.input.parser.EncodesKey, f.input.parser.EncodesValue = f.encoding.key.text != "", f.encoding.value.text != ""
+	f.input.notef = f.link.app.Notef
 	if f.keySet {
 		f.input.key = []byte(f.key)
 	}
@@ -170,20 +198,28 @@ func parseAcks(text, idempotence string) (kgo.Acks, bool, error) {
 
 func (a *App) runProduce(ctx context.Context, f *produceFlags, topic string) error {
 	opts, err := f.check()
+	if err == nil {
+		err = f.takeDeliveryTimeout(opts)
+	}
 	if err != nil {
 		return err
 	}
-	in, err := newRecordReader(a.In, f.input)
+	source, err := newInput(a.In, f.input)
 	if err != nil {
 		return usage(err)
 	}
 	defer f.encoding.link.close()
-	if in, err = f.encoding.wrap(ctx, in, topic); err != nil {
+	notStarted := func(err error) error {
+		a.Notef("0 records written to %s", topic)
 		return err
+	}
+	in, err := f.encoding.wrap(ctx, source, topic)
+	if err != nil {
+		return notStarted(err)
 	}
 	cl, err := f.link.connect(ctx, opts...)
 	if err != nil {
-		return err
+		return notStarted(err)
 	}
 	defer cl.Close()
 	needs := client.Needs{Topics: []string{topic}, Writes: true, AcksAll: cl.OptValue(kgo.RequiredAcks) == kgo.AllISRAcks(), TransactionalID: f.txnID}
@@ -193,18 +229,19 @@ func (a *App) runProduce(ctx context.Context, f *produceFlags, topic string) err
 	defer f.link.explainWaits(ctx, needs)()
 	if f.txnID != "" {
 		if err := cl.BeginTransaction(); err != nil {
-			return err
+			return notStarted(err)
 		}
 	}
-	if a.InTTY && !f.quiet {
+	if a.InTTY && !f.quiet && !f.input.whole {
 		a.Notef("One record a line; end with Ctrl-D.")
 	}
 	t := &tally{app: a, topic: topic, parts: map[int32]*partitionTally{}}
-	readErr := t.send(ctx, cl, in, f)
+	readErr := t.send(ctx, cl, readAhead(ctx, in, source), f)
 	err = errors.Join(readErr, f.flush(ctx, cl))
 	if f.txnID != "" {
 		err = t.endTransaction(ctx, cl, f, err)
 	}
+	t.warnOfRetention(ctx, cl, f.link.timeout)
 	return t.finish(err, f.quiet)
 }
 
@@ -212,6 +249,8 @@ func (a *App) runProduce(ctx context.Context, f *produceFlags, topic string) err
 type tally struct {
 	app   *App
 	topic string
+	// greatestAge is that of the oldest timestamp of the input.
+	greatestAge time.Duration
 
 	mu       sync.Mutex
 	sent     int64 // also the record number in messages
@@ -229,12 +268,11 @@ type partitionTally struct {
 	LastOffset  int64 `json:"last_offset"`
 }
 
-// send produces all records from in without waiting for responses. The client blocks
+// send produces all records without waiting for responses. The client blocks
 // when too many are in flight. send stops on invalid input, at the count or on an
 // interrupt. Records already read are still sent.
-func (t *tally) send(ctx context.Context, cl *kgo.Client, in recordReader, f *produceFlags) error {
+func (t *tally) send(ctx context.Context, cl *kgo.Client, read <-chan readRecord, f *produceFlags) error {
 	sending := context.WithoutCancel(ctx)
-	read := readAhead(ctx, in)
 	for f.count == 0 || t.sent < f.count {
 		var next readRecord
 		select {
@@ -242,17 +280,20 @@ func (t *tally) send(ctx context.Context, cl *kgo.Client, in recordReader, f *pr
 		case <-ctx.Done():
 			return nil
 		}
-		if errors.Is(next.err, io.EOF) {
+		if errors.Is(next.err, io.EOF) && next.line == 0 { // with a line, its JSON has ended early
 			return nil
 		}
 		if next.err != nil {
-			return fmt.Errorf("reading records: %w", next.err)
+			return fmt.Errorf("reading records: %s%w", linePrefix(next.line), next.err)
 		}
 		r := next.record
 		r.Topic, r.Partition = t.topic, f.partition
 		t.sent++
-		number := t.sent
-		cl.Produce(sending, r, func(r *kgo.Record, err error) { t.done(number, r, err) })
+		if r.Timestamp.UnixMilli() >= 0 {
+			t.greatestAge = max(t.greatestAge, time.Since(r.Timestamp))
+		}
+		number, line := t.sent, next.line
+		f.deliver(sending, cl, r, func(r *kgo.Record, err error) { t.done(number, line, r, err) })
 	}
 	return nil
 }
@@ -261,18 +302,19 @@ func (t *tally) send(ctx context.Context, cl *kgo.Client, in recordReader, f *pr
 type readRecord struct {
 	record *kgo.Record
 	err    error
+	line   int // see input.line
 }
 
 // readAhead reads records in a separate goroutine, because a read from standard input
 // cannot be interrupted. After an interrupt the goroutine stays blocked until the
-// process exits.
-func readAhead(ctx context.Context, in recordReader) <-chan readRecord {
+// process exits. in is source, or a later stage of it.
+func readAhead(ctx context.Context, in recordReader, source *input) <-chan readRecord {
 	read := make(chan readRecord, 256)
 	go func() {
 		for {
 			record, err := in.next()
 			select {
-			case read <- readRecord{record, err}:
+			case read <- readRecord{record, err, source.line}:
 			case <-ctx.Done():
 				return
 			}
@@ -301,7 +343,7 @@ func (f *produceFlags) flush(ctx context.Context, cl *kgo.Client) error {
 const maxReportedFailures = 10
 
 // done is called when a record has succeeded or failed.
-func (t *tally) done(number int64, r *kgo.Record, err error) {
+func (t *tally) done(number int64, line int, r *kgo.Record, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if err != nil {
@@ -310,7 +352,7 @@ func (t *tally) done(number int64, r *kgo.Record, err error) {
 			t.first = err
 		}
 		if t.failed <= maxReportedFailures && !t.finished {
-			t.app.Notef("ottla: record %d: %s", number, client.NewProblem(err, ""))
+			t.app.Notef("ottla: %srecord %d: %s", linePrefix(line), number, client.NewProblem(err, ""))
 		}
 		return
 	}
@@ -332,7 +374,7 @@ func (t *tally) finish(err error, quiet bool) error {
 	if t.failed > maxReportedFailures {
 		t.app.Notef("ottla: and %d more records failed", t.failed-maxReportedFailures)
 	}
-	if !quiet {
+	if !quiet || err != nil || t.failed > 0 {
 		t.app.Notef("%d of %d records written to %s", t.produced, t.sent, t.topic)
 	}
 	if t.app.structured() {

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -80,20 +81,34 @@ func (a *App) profilesFile() string {
 
 // loadProfiles reads the profiles file. A missing file means no profiles.
 func (a *App) loadProfiles() (*profiles, error) {
-	all := &profiles{Profiles: map[string]client.Properties{}}
-	file := a.profilesFile()
-	if file == "" {
-		return all, nil
+	if file := a.profilesFile(); file != "" {
+		if all, err := parseFile(a.Streams, file, parseProfiles); !errors.Is(err, fs.ErrNotExist) {
+			return all, usage(err)
+		}
 	}
-	content, err := a.ReadFile(file)
-	if errors.Is(err, fs.ErrNotExist) {
-		return all, nil
-	}
+	return parseProfiles(nil)
+}
+
+func parseProfiles(content []byte) (*profiles, error) {
+	text, err := textfile.DecodeUnicode(content)
 	if err != nil {
-		return nil, usage(err)
+		return nil, err
 	}
-	if err := yaml.Unmarshal(content, all); err != nil {
-		return nil, usagef("%s: %w", file, err)
+	var document yaml.Node
+	all := &profiles{}
+	var wrong *yaml.TypeError
+	if err := cmp.Or(yaml.Unmarshal(text, &document), yaml.Unmarshal(text, all)); errors.As(err, &wrong) {
+		return nil, errors.New(wrong.Errors[0]) // the first line of its own text has no cause
+	} else if err != nil {
+		return nil, err
+	}
+	fields := []string{"current", "previous", "profiles"}
+	for _, top := range document.Content {
+		for pair := range slices.Chunk(top.Content, 2) {
+			if name := pair[0]; !slices.Contains(fields, name.Value) && pair[1].Anchor == "" { // profiles can share an anchor
+				return nil, fmt.Errorf("line %d: %w", name.Line, textfile.Unknown("field", name.Value, fields))
+			}
+		}
 	}
 	if all.Profiles == nil {
 		all.Profiles = map[string]client.Properties{}
@@ -137,7 +152,10 @@ func (l *link) profileSettings() (settings client.Properties, chosen bool, err e
 		name = l.app.lookupEnv(ProfileEnv)
 	}
 	if name == "" {
-		return all.Profiles[all.Current], false, nil
+		if settings, err = all.find(all.Current); err != nil && all.Current != "" {
+			return nil, false, fmt.Errorf("%s: current: %w", l.app.profilesFile(), err)
+		}
+		return settings, false, nil
 	}
 	settings, err = all.find(name)
 	return settings, true, err
@@ -211,7 +229,7 @@ func (a *App) profileShow() *cobra.Command {
 }
 
 func (a *App) profileCreate() *cobra.Command {
-	l := &link{app: a}
+	l := a.newLink()
 	cmd := &cobra.Command{
 		Use:     "create NAME",
 		Short:   "Create a profile, or replace one",
@@ -222,6 +240,9 @@ func (a *App) profileCreate() *cobra.Command {
 				return usagef("%q is not a valid profile name", args[0])
 			}
 			settings, err := l.given()
+			if err == nil {
+				err = settings.MakePathsAbsolute()
+			}
 			if err != nil {
 				return err
 			}

@@ -14,6 +14,7 @@ import (
 
 	"ottla/internal/client"
 	"ottla/internal/schemaregistry/format"
+	"ottla/internal/textfile"
 )
 
 // schemaFile holds the flags of a command that reads a schema.
@@ -35,9 +36,9 @@ func (f *schemaFile) read(a *App, args []string) (s sr.Schema, err error) {
 	var text []byte
 	name := cmp.Or(strings.Join(args, ""), "-")
 	if name == "-" {
-		text, err = io.ReadAll(io.LimitReader(a.In, format.MaxBytes))
+		text, err = parseStdin(a.Streams, format.MaxBytes, textfile.DecodeUnicode)
 	} else {
-		text, err = a.ReadFile(name)
+		text, err = parseFile(a.Streams, name, textfile.DecodeUnicode)
 	}
 	if err != nil {
 		return s, usage(err)

@@ -27,9 +27,11 @@ func (l *link) security() (*security.Client, error) {
 	}
 	for file, inline := range map[string]string{"ssl.key.location": "ssl.keystore.key", "ssl.certificate.location": "ssl.keystore.certificate.chain"} {
 		if p[file] != "" {
-			if p[inline], err = readNamed(l.app.Streams, p[file]); err != nil {
-				return nil, err
+			text, err := parseFile(l.app.Streams, p[file], security.DecodePEM)
+			if err != nil {
+				return nil, usage(err)
 			}
+			p[inline] = string(text)
 		}
 	}
 	c, err := security.NewClient(security.SettingsOf(p), security.Env{ReadFile: l.app.ReadFile, Dial: new(net.Dialer).DialContext, Now: time.Now})

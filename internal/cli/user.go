@@ -6,7 +6,6 @@ import (
 	"crypto/rand"
 	"fmt"
 	"io"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -14,6 +13,7 @@ import (
 
 	"ottla/internal/client"
 	"ottla/internal/security"
+	"ottla/internal/textfile"
 )
 
 func (a *App) user() *cobra.Command {
@@ -68,7 +68,7 @@ func (a *App) userSet(l *link) *cobra.Command {
 }
 
 func (a *App) password(file string, generate bool) (string, error) {
-	var text []byte
+	var password string
 	var err error
 	switch {
 	case generate && file != "":
@@ -76,11 +76,10 @@ func (a *App) password(file string, generate bool) (string, error) {
 	case generate:
 		return rand.Text(), nil
 	case file != "":
-		text, err = a.ReadFile(file)
+		password, err = parseFile(a.Streams, file, textfile.Password)
 	case !a.InTTY && a.In != nil:
-		text, err = io.ReadAll(io.LimitReader(a.In, 1<<20))
+		password, err = parseStdin(a.Streams, 1<<20, textfile.Password)
 	}
-	password := strings.TrimRight(string(text), "\r\n")
 	if err == nil && password == "" {
 		return "", usagef("no password: pipe it to standard input, or give --password-file or --generate")
 	}

@@ -1,11 +1,7 @@
 package client
 
 import (
-	"encoding/json"
-	"errors"
-	"fmt"
 	"strconv"
-	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -94,88 +90,4 @@ func appendJSONString(b, data []byte) []byte {
 		}
 	}
 	return append(b, '"')
-}
-
-// envelope holds the fields that produce uses. The other fields describe the record's
-// origin.
-type envelope struct {
-	Headers []*string       `json:"headers"`
-	Key     json.RawMessage `json:"key"`
-	Payload json.RawMessage `json:"payload"`
-}
-
-// ParseEnvelope parses a line into a record. A key or payload that is not a string
-// (kcat -s avro prints objects) becomes its JSON text.
-//
-// JSON is UTF-8, but an envelope holds raw bytes. A line with invalid UTF-8 is
-// therefore decoded as Latin-1 for the parser and converted back to bytes afterwards.
-func ParseEnvelope(line []byte) (*kgo.Record, error) {
-	back := func(s string) []byte { return []byte(s) }
-	if !utf8.Valid(line) {
-		line, back = latin1(line), fromLatin1
-	}
-	var e envelope
-	if err := json.Unmarshal(line, &e); err != nil {
-		return nil, fmt.Errorf("not a JSON envelope: %w", err)
-	}
-	r := &kgo.Record{}
-	var err error
-	if r.Key, err = field(e.Key, back); err != nil {
-		return nil, fmt.Errorf("key: %w", err)
-	}
-	if r.Value, err = field(e.Payload, back); err != nil {
-		return nil, fmt.Errorf("payload: %w", err)
-	}
-	if len(e.Headers)%2 != 0 {
-		return nil, fmt.Errorf("headers: %d strings are not pairs of name and value", len(e.Headers))
-	}
-	for i := 0; i < len(e.Headers); i += 2 {
-		if e.Headers[i] == nil {
-			return nil, errors.New("headers: a name is null")
-		}
-		h := kgo.RecordHeader{Key: string(back(*e.Headers[i]))}
-		if v := e.Headers[i+1]; v != nil {
-			h.Value = back(*v)
-		}
-		r.Headers = append(r.Headers, h)
-	}
-	return r, nil
-}
-
-// field decodes a key or payload. It returns nil if the field is null or missing.
-func field(raw json.RawMessage, back func(string) []byte) ([]byte, error) {
-	if len(raw) == 0 || string(raw) == "null" {
-		return nil, nil
-	}
-	if raw[0] != '"' {
-		return back(string(raw)), nil
-	}
-	var s string
-	if err := json.Unmarshal(raw, &s); err != nil {
-		return nil, err
-	}
-	return back(s), nil
-}
-
-// latin1 converts each byte to a character.
-func latin1(data []byte) []byte {
-	out := make([]byte, 0, len(data)+len(data)/4)
-	for _, c := range data {
-		out = utf8.AppendRune(out, rune(c))
-	}
-	return out
-}
-
-// fromLatin1 reverses latin1. Characters above 255 came from escapes in the line and
-// stay UTF-8.
-func fromLatin1(s string) []byte {
-	out := make([]byte, 0, len(s))
-	for _, c := range s {
-		if c < 256 {
-			out = append(out, byte(c))
-		} else {
-			out = utf8.AppendRune(out, c)
-		}
-	}
-	return out
 }

@@ -3,12 +3,15 @@ package client
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"strings"
 	"testing"
 	"time"
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/textfile"
 )
 
 // TestEnvelope holds lines as kcat prints them.
@@ -43,25 +46,102 @@ func TestParseEnvelope(t *testing.T) {
 		in   string
 		want kgo.Record
 	}{
-		{`{}`, kgo.Record{}},
-		{`{"key":null,"payload":null,"topic":"x","unknown":[1]}`, kgo.Record{}},
+		{`{"key":"k","value":"v"}`, kgo.Record{Key: []byte("k"), Value: []byte("v")}},
+		{`{"payload":{"hex":"ff"}}`, kgo.Record{Value: []byte(`{"hex":"ff"}`)}},
+		{`{"value_base64":"/w=="}`, kgo.Record{Value: []byte{0xff}}},
+		{"{\"payload\":\"\xff\\u00e4\"}", kgo.Record{Value: []byte("\xffä")}},
+		{`{"key":null,"payload":null,"topic":"x"}`, kgo.Record{}},
 		{`{"key":"","payload":""}`, kgo.Record{Key: []byte{}, Value: []byte{}}},
 		{`{"payload":"\u00e9\ud83d\ude00 ä"}`, kgo.Record{Value: []byte("é😀 ä")}},
 		{`{"payload":{"a": 1}}`, kgo.Record{Value: []byte(`{"a": 1}`)}},
 		{`{"key":7,"payload":true}`, kgo.Record{Key: []byte("7"), Value: []byte("true")}},
-		{`{"headers":["a","1","b",null]}`, kgo.Record{Headers: []kgo.RecordHeader{{Key: "a", Value: []byte("1")}, {Key: "b"}}}},
+		{`{"payload":null,"headers":["a","1","b",null]}`, kgo.Record{Headers: []kgo.RecordHeader{{Key: "a", Value: []byte("1")}, {Key: "b"}}}},
 		{"{\"payload\":\"\xff\\u0000ä\"}", kgo.Record{Value: []byte("\xff\x00ä")}},
 		{"{\"key\":\"\xff\",\"payload\":\"\\u20ac\"}", kgo.Record{Key: []byte("\xff"), Value: []byte("€")}},
 	}
 	for _, c := range cases {
-		got, err := ParseEnvelope([]byte(c.in))
+		got, err := parseEnvelope(EnvelopeParser{}, []byte(c.in))
 		if err != nil || !sameRecord(got, &c.want) {
 			t.Errorf("%s = %+v, %v; want %+v", c.in, got, err, c.want)
 		}
 	}
-	for _, in := range []string{``, `x`, `[]`, `"a"`, `{"headers":["a"]}`, `{"headers":[null,"a"]}`, `{"headers":{}}`, `{"headers":[1,2]}`, `{"key":"a`} {
-		if got, err := ParseEnvelope([]byte(in)); err == nil {
-			t.Errorf("%s = %+v, want an error", in, got)
+}
+
+func parseEnvelope(p EnvelopeParser, text []byte) (*kgo.Record, error) {
+	v, err := textfile.NewValues(bytes.NewReader(text), 1<<30).Next()
+	if err != nil {
+		return nil, err
+	}
+	p.Warn = func(int, string) {}
+	return p.Parse(v)
+}
+
+func TestEnvelopesOfOtherTools(t *testing.T) {
+	const rpk = `{
+  "topic": "t",
+  "key": "k",%s
+  "headers": [
+    {
+      "key": "h",
+      "value": "1"
+    }
+  ],
+  "timestamp": 5,
+  "partition": 0,
+  "offset": 0
+}`
+	const console = `{"partition":0,"offset":0,"timestamp":"1970-01-01T00:00:00.005Z","key":"k","headers":[{"name":"h","value":"1"}],%s}`
+	for _, c := range []struct {
+		format, value string
+		p             EnvelopeParser
+		want          []byte
+	}{
+		{rpk, `"value": "\u003cv\\ufffd",`, EnvelopeParser{}, []byte(`<v\ufffd`)},
+		{rpk, "", EnvelopeParser{MissingValue: "null"}, nil},
+		{rpk, "", EnvelopeParser{MissingValue: "empty"}, []byte{}},
+		{console, `"value":{"a": 1}`, EnvelopeParser{}, []byte(`{"a":1}`)},
+		{console, `"value":{"hex":"00"}`, EnvelopeParser{}, []byte{0}},
+		{console, `"value":{"hex":"41"}`, EnvelopeParser{}, []byte(`{"hex":"41"}`)},
+		{console, `"value":"a","value_base64":"AA==","masked":false`, EnvelopeParser{}, []byte{0}},
+		{console, `"value":"a","value_base64":"AA==","masked":false`, EnvelopeParser{EncodesValue: true}, []byte(`"a"`)},
+	} {
+		in := fmt.Appendf(nil, c.format, c.value)
+		want := &kgo.Record{Key: []byte("k"), Value: c.want, Headers: ParseHeaders([]string{"h=1"})}
+		if got, err := parseEnvelope(c.p, in); err != nil || !sameRecord(got, want) || got.Timestamp.UnixMilli() != 5 {
+			t.Errorf("%s = %+v, %v", in, got, err)
+		}
+	}
+}
+
+func TestEnvelopesThatAreRefused(t *testing.T) {
+	for _, c := range [][2]string{
+		{`x`, "line 1: not JSON"},
+		{`[]`, "expected an object"},
+		{"\n{\"payload\":1\n", "line 2: the input ends"},
+		{"{\"payload\":1\n{}", "begins in line 1"},
+		{`{"key":"k"}`, "a tombstone needs"},
+		{`{"id":7}`, "leave out -J"},
+		{"{\n\"paylaod\":1}", `line 2: unknown field "paylaod"; did you mean payload?`},
+		{`{"payload":1,"payload":null}`, "given twice"},
+		{`{"payload":1,"value":2}`, "either"},
+		{`{"payload":"\ud83d"}`, "half a character"},
+		{`{"payload":1,"partition":"x"}`, "partition: expected a whole number"},
+		{`{"payload":1,"ts":"today"}`, "ts: expected milliseconds"},
+		{`{"payload":1,"ts":1798356354409000}`, "not between"},
+		{`{"payload":1,"headers":["a"]}`, "entry 1 of headers: a name without a value"},
+		{`{"payload":1,"headers":[null,"a"]}`, "expected a string"},
+		{`{"payload":1,"headers":["a",2]}`, "expected a string"},
+		{`{"payload":1,"headers":{}}`, "expected an array"},
+		{`{"payload":1,"headers":[{"name":"a"}]}`, `no "value"`},
+		{`{"payload":1,"headers":[{"value":"a"}]}`, "name of entry 1 of headers is missing"},
+		{`{"payload":null,"payload_error":"x"}`, "kcat could not decode"},
+		{`{"value_size":3}`, "--meta-only"},
+		{`{"value":"\ufffd","timestamp":1,"offset":0}`, "binary data"},
+		{`{"value":{"card":"***"},"timestamp":"2026-01-01T00:00:00Z"}`, "may have masked"},
+		{`{"value":[2],"value_base64":"WyAxXQ=="}`, "value_base64: differs"},
+	} {
+		if got, err := parseEnvelope(EnvelopeParser{}, []byte(c[0])); !strings.Contains(fmt.Sprint(err), c[1]) {
+			t.Errorf("%s = %+v, %v; want %s", c[0], got, err, c[1])
 		}
 	}
 }
@@ -86,7 +166,7 @@ func FuzzEnvelope(f *testing.F) {
 	f.Add([]byte("\xff\xfe"), []byte("ä\u2028\ufffd"), "\xc3", []byte("\x00\x1f\x7f\x80"), byte(0))
 	f.Add([]byte("\xed\xa0\x80"), []byte(`"\u0041\`), "", []byte(nil), byte(7))
 	f.Fuzz(func(t *testing.T, key, value []byte, name string, header []byte, nulls byte) {
-		r := &kgo.Record{Key: key, Value: value, Headers: []kgo.RecordHeader{{Key: name, Value: header}}}
+		r := &kgo.Record{Timestamp: time.UnixMilli(0), Key: key, Value: value, Headers: []kgo.RecordHeader{{Key: name, Value: header}}}
 		for i, field := range []*[]byte{&r.Key, &r.Value, &r.Headers[0].Value} {
 			if nulls>>i&1 == 1 {
 				*field = nil
@@ -98,7 +178,7 @@ func FuzzEnvelope(f *testing.F) {
 		if strings.Count(string(line), "\n") != 1 {
 			t.Fatalf("not one line: %q", line)
 		}
-		got, err := ParseEnvelope(line[:len(line)-1])
+		got, err := parseEnvelope(EnvelopeParser{}, line[:len(line)-1])
 		if err != nil || !sameRecord(got, r) {
 			t.Fatalf("%q\nread back %+v, %v\nwant %+v", line, got, err, r)
 		}
@@ -108,7 +188,7 @@ func FuzzEnvelope(f *testing.F) {
 func FuzzParseEnvelope(f *testing.F) {
 	f.Add([]byte(`{"headers":["a",null],"key":"k","payload":{"x":"\u20ac"}}`))
 	f.Fuzz(func(t *testing.T, line []byte) {
-		if r, err := ParseEnvelope(line); err == nil && len(r.Key)+len(r.Value) > 4*len(line)+8 {
+		if r, err := parseEnvelope(EnvelopeParser{}, line); err == nil && len(r.Key)+len(r.Value) > 4*len(line)+8 {
 			t.Errorf("%d bytes became %d", len(line), len(r.Key)+len(r.Value))
 		}
 	})

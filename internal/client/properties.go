@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -122,6 +123,9 @@ func (p Properties) Set(assignment string) error {
 		name = java
 	}
 	if _, ok := known[name]; !ok {
+		if hint := suggestProperty(name); hint != "" {
+			return fmt.Errorf("property %s is not known%s", name, hint)
+		}
 		return fmt.Errorf("property %s is not known; known are %s", name,
 			strings.Join(slices.Sorted(maps.Keys(known)), " "))
 	}
@@ -148,25 +152,29 @@ func (p Properties) Options() ([]kgo.Opt, error) {
 	return opts, nil
 }
 
-// Load adds the settings of a Java properties file. What only a
-// Java client understands (serializers and the like) is passed over, as it is
-// by Java's own tools when they do not need it. Config providers read from sources.
-func (p Properties) Load(content string, sources config.Sources) error {
+// Load adds the settings of a Java properties file. What only other clients understand
+// (serializers and the like) is passed over. A name that no client knows gets a warning.
+// Config providers read from sources.
+func (p Properties) Load(content string, sources config.Sources) (warnings []string, _ error) {
 	entries, err := config.ParseProperties(content)
-	if err := sources.Provide(entries); err != nil {
-		return err
+	if err := cmp.Or(err, sources.Provide(entries)); err != nil {
+		return nil, err
 	}
 	for _, e := range entries {
-		_, isKnown := known[e.Name]
-		_, isSynonym := synonyms[e.Name]
-		if !isKnown && !isSynonym && !IsSecurityProperty(e.Name) {
-			continue
-		}
-		if err := p.Set(e.Name + "=" + e.Value); err != nil {
-			return fmt.Errorf("line %d: %w", e.Line, err)
+		name := strings.TrimPrefix(e.Name, "topic.")
+		_, isKnown := known[name]
+		_, isSynonym := synonyms[name]
+		switch {
+		case isKnown, isSynonym, IsSecurityProperty(name):
+			if err := p.Set(name + "=" + e.Value); err != nil {
+				return warnings, fmt.Errorf("line %d: %w", e.Line, err)
+			}
+		case isOtherProperty(e.Name):
+		default: // the name is not quoted: it may be the rest of a secret in the line above
+			warnings = append(warnings, fmt.Sprintf("line %d: an unknown property is ignored%s", e.Line, suggestProperty(e.Name)))
 		}
 	}
-	return err
+	return warnings, nil
 }
 
 // The client settings for the schema registry, named as by Confluent's clients.

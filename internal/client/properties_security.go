@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"net/url"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -33,7 +35,7 @@ func IsSecurityProperty(name string) bool {
 func (p Properties) setSecurity(name, value string) error {
 	name = cmp.Or(securitySynonyms[name], name)
 	if _, ok := config.Lookup(config.ScopeBroker, name); !ok && !slices.Contains(clientSecurityKeys, name) {
-		return fmt.Errorf("property %s is not supported", name)
+		return fmt.Errorf("property %s is not supported%s", name, suggestProperty(name))
 	}
 	p[name] = value
 	return nil
@@ -48,4 +50,26 @@ func (p Properties) Redacted() Properties {
 		}
 	}
 	return shown
+}
+
+// MakePathsAbsolute lets the settings name the same files from any working directory.
+func (p Properties) MakePathsAbsolute() error {
+	for name, value := range p {
+		path, isURL := strings.CutPrefix(value, "file:")
+		isURL = isURL && strings.HasSuffix(name, ".url")
+		if !isURL && !strings.HasSuffix(name, ".location") || path == "" || path[0] == '/' {
+			continue
+		}
+		path, err := filepath.Abs(path)
+		switch {
+		case err != nil:
+			return fmt.Errorf("%s: %w", name, err)
+		case isURL && path[0] == '/':
+			path = (&url.URL{Scheme: "file", Path: path}).String()
+		case isURL: // it begins with a drive
+			path = "file:" + filepath.ToSlash(path)
+		}
+		p[name] = path
+	}
+	return nil
 }

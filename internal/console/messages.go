@@ -82,7 +82,7 @@ func (v *visit) search() (*search, error) {
 
 // read calls each for the records of a search until it returns false. The end of ctx
 // while records are read is no error.
-func (v *visit) read(ctx context.Context, s *search, each func(m *message, matches bool) bool) error {
+func (v *visit) read(ctx context.Context, s *search, each func(r *kgo.Record, m *message, matches bool) bool) error {
 	select {
 	case v.readers <- struct{}{}:
 		defer func() { <-v.readers }()
@@ -105,7 +105,7 @@ func (v *visit) read(ctx context.Context, s *search, each func(m *message, match
 	defer stop()
 	reader := client.Reader{Client: cl, Left: plan, Each: func(r *kgo.Record, _ int32) error {
 		if ctx.Err() == nil {
-			if m := s.decoder.message(ctx, r); !each(m, s.filter.matches(m)) {
+			if m := s.decoder.message(ctx, r); !each(r, m, s.filter.matches(m)) {
 				stop()
 			}
 		}
@@ -156,7 +156,7 @@ func (v *visit) collect(s *search, list *messageList) error {
 	ctx, cancel := context.WithTimeout(v.ctx, searchTime)
 	defer cancel()
 	read := 0
-	err := v.read(ctx, s, func(m *message, matches bool) bool {
+	err := v.read(ctx, s, func(_ *kgo.Record, m *message, matches bool) bool {
 		read++
 		at := len(list.Rows)
 		if s.newest {
@@ -211,7 +211,7 @@ func (v *visit) follow(s *search) (filtered time.Duration, _ error) {
 	var failure error
 	var second time.Time // when the current one ends
 	var rows, size int
-	err := v.read(v.ctx, s, func(m *message, matches bool) bool {
+	err := v.read(v.ctx, s, func(_ *kgo.Record, m *message, matches bool) bool {
 		if now := time.Now(); now.After(second) {
 			second, rows, size, filtered = now.Add(time.Second), 0, 0, 0
 		}
@@ -247,21 +247,22 @@ func (v *visit) download() {
 		http.Error(v.w, err.Error(), http.StatusBadRequest)
 		return
 	}
-	extension, write := "ndjson", func(m *message) error { return json.NewEncoder(v.w).Encode(m) }
+	extension, write := "ndjson", func(r *kgo.Record, m *message) error { return s.decoder.writeLine(v.w, r, m) }
 	if v.r.Form.Get("format") == "csv" {
-		extension, write = "csv", csvWriter(csv.NewWriter(v.w))
+		row := csvWriter(csv.NewWriter(v.w))
+		extension, write = "csv", func(_ *kgo.Record, m *message) error { return row(m) }
 	}
 	v.w.Header().Set("Content-Type", "application/octet-stream")
 	v.w.Header().Set("Content-Disposition", "attachment; filename=messages."+extension)
 	ctx, cancel := context.WithTimeout(v.ctx, downloadTime)
 	defer cancel()
 	written := 0
-	err = v.read(ctx, s, func(m *message, matches bool) bool {
+	err = v.read(ctx, s, func(r *kgo.Record, m *message, matches bool) bool {
 		if !matches {
 			return true
 		}
 		written++
-		return write(m) == nil && written < downloadMessages
+		return write(r, m) == nil && written < downloadMessages
 	})
 	switch err = cmp.Or(err, ctx.Err()); {
 	case err != nil && written == 0:

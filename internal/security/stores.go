@@ -103,11 +103,11 @@ func (st *store) load(s Settings, read readFile, location string, inline ...stri
 // parse finds the format by the content. Java also reads PKCS #12 if the type is
 // JKS, so the keys ssl.*.type are often wrong.
 func (st *store) parse(content []byte) error {
-	switch {
+	switch content, err := DecodePEM(content); {
+	case err != nil:
+		return err
 	case bytes.HasPrefix(content, []byte(jksMagic)):
 		return st.parseJKS(content)
-	case bytes.Contains(content, []byte(pemBeginUTF16)):
-		return st.parseUTF16(content)
 	case bytes.Contains(content, []byte(pemBegin)):
 		return st.parsePEM(string(content))
 	case bytes.HasPrefix(content, []byte{0x30}):
@@ -121,15 +121,15 @@ const (
 	pemBeginUTF16 = "-\x00B\x00E\x00G\x00I\x00N\x00 " // in both byte orders
 )
 
-func (st *store) parseUTF16(content []byte) error {
-	if bytes.Contains(content, []byte(pemBegin)) {
-		return fmt.Errorf("only some of the PEM blocks are UTF-16; %w", textfile.ErrEncoding)
+// DecodePEM converts PEM in UTF-16. Any other content, such as a binary store, stays as it is.
+func DecodePEM(content []byte) ([]byte, error) {
+	switch {
+	case !bytes.Contains(content, []byte(pemBeginUTF16)):
+		return content, nil
+	case bytes.Contains(content, []byte(pemBegin)):
+		return nil, fmt.Errorf("only some of the PEM blocks are UTF-16; %w", textfile.ErrEncoding)
 	}
-	text, err := textfile.Decode(content)
-	if err != nil {
-		return err
-	}
-	return st.parsePEM(string(text))
+	return textfile.Decode(content)
 }
 
 // parsePEM also reads text without line breaks, which encoding/pem does not. A
