@@ -102,7 +102,7 @@ func (g *avroGenerator) named(kind, outer string, depth int) string {
 	}
 	members := []string{`"type":"` + kind + `"`, pick(g.spelling, names), pick(g.shape, `||"doc":"d"`), g.rarely(8, `"items":"int"|"values":1`)}
 	if alias := pick(g.shape, "||||Old|long|map"); alias != "" {
-		members = append(members, fmt.Sprintf(`"aliases":["%s%s","x.Y"%s]`, g.rarely(2, space+"."), alias, g.rarely(3, `,"x.Y"`)))
+		members = append(members, fmt.Sprintf(`"aliases":["%s%s","x.Y"%s]`, g.rarely(2, strings.TrimPrefix(space+".", ".")), alias, g.rarely(3, `,"x.Y"`)))
 	}
 	switch kind {
 	case "enum":
@@ -158,7 +158,10 @@ func (g *avroGenerator) number() string {
 	f := g.shape.NormFloat64() * float64(int64(1)<<g.shape.IntN(60)) / 1e6
 	numbers := []string{
 		`0.0|0.00|0e0|0|-0|-0.0|1e-400`, `1.5|1.50|15E-1|"1.5"|" +1.5f"|"0x1.8p0"|"1,5"|"1_5"|"0x1"`, `0.0001|1e-4|".0001"`, `2e23|20.0E22|200000000000000000000000`,
-		`1e400|"Infinity"|"+Infinity"|"inf"|"NaN"|"-NaN"|"nan"`, fmt.Sprintf("%g|%.20[1]e|%.30[1]f|%.14[1]e", f),
+		fmt.Sprintf("%g|%.20[1]e|%.30[1]f|%.14[1]e", f),
+	}
+	if !g.repeated { // there Java compares values, and the registry their texts
+		numbers = append(numbers, `1e400|"Infinity"|"+Infinity"|"inf"|"NaN"|"-NaN"|"nan"`)
 	}
 	return pick(g.spelling, numbers[g.shape.IntN(len(numbers))])
 }

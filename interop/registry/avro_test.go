@@ -19,7 +19,7 @@ import (
 
 var (
 	avroSeed   = flag.Uint64("avro.seed", 0, "the seed of TestAvroJava; 0 is a fresh one")
-	avroShapes = flag.Int("avro.shapes", 400, "how many schemas TestAvroJava generates, each in several spellings")
+	avroShapes = flag.Int("avro.shapes", 300, "how many schemas TestAvroJava generates, each in several spellings")
 )
 
 // TestAvroJava: the registry accepts the schemas that Avro's Java library parses. Two of

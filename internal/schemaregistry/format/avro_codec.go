@@ -1,6 +1,7 @@
 package format
 
 import (
+	"cmp"
 	"encoding/json"
 	"math"
 	"slices"
@@ -41,7 +42,8 @@ func (t *avroType) setLogicalOfField(rewritten any, field *object) {
 	merged := newObject()
 	copyMembers(merged, field, "logicalType", "precision", "scale")
 	if own, ok := rewritten.(*object); ok {
-		copyMembers(merged, own, "logicalType", "precision", "scale")
+		copyMembers(merged, own, "precision", "scale")
+		merged.set("logicalType", cmp.Or(own.text("logicalType"), field.text("logicalType")))
 	} else if t.name != "" {
 		return // it is defined elsewhere
 	}

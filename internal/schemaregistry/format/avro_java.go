@@ -54,7 +54,7 @@ func javaText(stored string) (string, error) {
 }
 
 // javaMeaning is equal for two definitions of a name that Java allows in one schema.
-func javaMeaning(rewritten *object) string {
+func javaMeaning(rewritten *object) (string, error) {
 	var w javaWriter
 	o := w.schema(w.value(rewritten), "").(*object)
 	o.remove("doc", "aliases")
@@ -67,7 +67,7 @@ func javaMeaning(rewritten *object) string {
 	for _, field := range o.list("fields") {
 		field.(*object).remove("doc", "aliases")
 	}
-	return jsonText(o, sorted)
+	return jsonText(o, sorted), w.err
 }
 
 // javaWriter takes from a rewritten schema what Java does not keep.
@@ -153,7 +153,8 @@ func (w *javaWriter) namedType(o *object, space, content string) {
 	setAliases(o, func(alias string) string {
 		_, short := splitAvroName(alias)
 		w.checkName("alias", short)
-		return avroReference(avroFullName(alias, space), space, avroKinds)
+		// Java prints ".A" as "A", which then means the type's own namespace.
+		return avroReference(avroFullName(strings.TrimPrefix(alias, "."), space), space, avroKinds)
 	})
 	if size, _ := avroInteger(o.values["size"]); size > javaMaxFixedSize {
 		w.fail("the size of %s is more than %d", o.text("name"), javaMaxFixedSize)

@@ -46,6 +46,14 @@ func TestAvroJavaText(t *testing.T) {
 	}
 }
 
+// TestAvroAliasWithoutNamespace: Java's text loses the dot, and must find the schema.
+func TestAvroAliasWithoutNamespace(t *testing.T) {
+	file, _ := JavaForms(mustParse(t, Avro, oneField(`"type":{FIXED,"aliases":[".Old",".map"]}`)))
+	if java, _ := JavaForms(mustParse(t, Avro, oneField(`"type":{FIXED,"aliases":["Old","map"]}`))); file != java {
+		t.Errorf("%s and %s", file, java)
+	}
+}
+
 func TestAvroJavaRefuses(t *testing.T) {
 	for _, c := range []struct {
 		members, want string
@@ -61,6 +69,7 @@ func TestAvroJavaRefuses(t *testing.T) {
 		{`"type":{"type":"enum","name":"E"}`, `needs an array "symbols"`, false},
 		{`"type":["F",{FIXED}]`, "duplicate", false},
 		{`"type":{FIXED} | "type":{FIXED,"x":1}`, "defined twice", false},
+		{`"type":{FIXED} | "type":{FIXED,"aliases":[""]}`, "not a valid alias", false},
 		{`"type":"F" | "type":{FIXED,"namespace":""}`, "not defined", false},
 		{`"type":{FIXED,"aliases":["a-b"]}`, "not a valid alias", true},
 		{`"type":{FIXED,"name":"𐐀"}`, "not a valid name", true},
@@ -91,6 +100,7 @@ func TestAvroOddSchemasHaveData(t *testing.T) {
 		{`"type":["null","bytes"],` + decimal + `,"precision":4,"scale":2`, `"type":["null",{"type":"bytes",` + decimal + `,"precision":4,"scale":2}]`, `{"f":1.5}`},
 		{`"type":{"type":"map","name":"m","values":"int","size":1}`, `"type":{"type":"map","values":"int"}`, `{"f":{"a":1}}`},
 		{`"type":"int","aliases":["f","g"] | "type":"long","default":3`, `"type":"int" | "type":"long","default":3`, `{"f":1}`},
+		{`"type":{FIXED,"aliases":["a-b"]}`, `"type":{FIXED}`, text},
 		{`"type":{ENUM,"default":null}`, `"type":{ENUM}`, `{"f":"A"}`},
 		{`"type":"F" | "type":{FIXED}`, `"type":{FIXED} | "type":"F"`, `{"f":"a","g":"b"}`},
 		{`"type":"double","default":"1.5d"`, `"type":"double","default":1.5`, `{}`},

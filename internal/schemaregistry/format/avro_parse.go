@@ -112,6 +112,9 @@ func (p *avroParser) lookup(name, space string) (*avroType, any) {
 	if slices.Contains(avroPrimitives, name) {
 		return &avroType{kind: name}, name
 	}
+	if slices.Contains(avroKinds, name) && !p.spend(len(space)) { // Java and the codec spell it in full
+		return p.fail("%v", errTooComplex)
+	}
 	for _, full := range []string{avroFullName(name, space), name} {
 		if t := p.named[full]; t != nil {
 			return t, avroReference(full, space, avroPrimitives)
@@ -183,6 +186,9 @@ func (p *avroParser) definition(in *object, space string) (*avroType, any) {
 			return t, p.namedType(t, in, space)
 		}
 		if p.inline == nil && p.sources[t.name] != in {
+			if !p.spend(len(t.name)) {
+				return p.fail("%v", errTooComplex)
+			}
 			p.repeated = append(p.repeated, avroRepetition{t.name, in})
 		}
 		return p.named[t.name], avroReference(t.name, space, avroPrimitives)
@@ -210,7 +216,7 @@ func (p *avroParser) checkRepetitions() {
 	meaning := func(name string, in *object) string {
 		if meanings[in] == "" {
 			if out := p.namedType(&avroType{kind: in.text("type"), name: name}, in, ""); p.err == nil {
-				meanings[in] = javaMeaning(out)
+				meanings[in], p.err = javaMeaning(out)
 			}
 		}
 		return meanings[in]

@@ -73,6 +73,7 @@ func fuzzSchemas(f *testing.F, language Type, changes []change, payload string) 
 		if o, err := parse(t, language, other); err == nil {
 			Compare(s, o, true)
 		}
+		JavaForms(s)
 		s.Name(payload)
 		s.Validate(payload)
 		if value, err := s.Decode(payload); err == nil {

@@ -41,6 +41,7 @@ func longService() string {
 func TestMemoryIsBounded(t *testing.T) {
 	race.Skip(t) // it changes what is allocated
 	const limit = 32 << 20
+	longSpace := `{"type":"record","name":"` + strings.Repeat("n", 1000) + `.R","fields":[{"name":"a","type":`
 	leaf := `{"type":"record","name":"R0","fields":[{"name":"a","type":"int","default":1}]},`
 	for _, c := range []struct {
 		name          string
@@ -53,6 +54,8 @@ func TestMemoryIsBounded(t *testing.T) {
 		{"a value that two branches begin to fit", Avro, avroRecord(`{"name":"a","type":["R",{"type":"record","name":"S","fields":[{"name":"a","type":["R","S"]}]}]}`),
 			strings.Repeat(`{"a":`, 40) + "1" + strings.Repeat("}", 40)},
 		{"a default that contains itself", Avro, avroRecord(`{"name":"a","type":"R","default":{}}`), ""},
+		{"a name that is spelled in full", Avro, longSpace + `[{"type":"fixed","name":"map","size":1},` + numbered(50_000, `"map"`, ",") + `]}]}`, ""},
+		{"repeated definitions", Avro, longSpace + `[` + numbered(10_000, `{"type":"fixed","name":"F","size":1}`, ",") + `]}]}`, ""},
 		{"the scale of a decimal", Avro, `{"type":"fixed","name":"F","size":1,"logicalType":"decimal","precision":5000000,"scale":5000000}`, "\x01"},
 		{"many decimals", Avro, `{"type":"array","items":{"type":"bytes","logicalType":"decimal","precision":60000,"scale":60000}}`, strings.Repeat("\x02\x02\x01", 500) + "\x00"},
 		{"names of groups", Protobuf, "message M {" + numbered(25, "optional group G"+strings.Repeat("g", 900)+" = 9999 [deprecated = true] {", "") +
@@ -70,6 +73,7 @@ func TestMemoryIsBounded(t *testing.T) {
 			runtime.ReadMemStats(&before)
 			if s, err := parse(t, c.language, c.text); err == nil {
 				s.Normalized()
+				JavaForms(s)
 				s.Validate([]byte(c.payload))
 				s.Decode([]byte(c.payload))
 				s.Encode(nil, "", []byte(c.payload))
