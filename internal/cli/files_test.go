@@ -2,11 +2,14 @@ package cli
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/security"
 	"ottla/internal/testkit/textforms"
@@ -119,5 +122,23 @@ func TestProduceKeepsOldTimestamps(t *testing.T) {
 	}
 	if got := ottla("consume t -J -e", ""); strings.Count(got, `"ts":1000,`) != 1 || strings.Count(got, `"ts":`) != 2 {
 		t.Error(got)
+	}
+}
+
+func TestDeliveryTimeoutOfEnvelopes(t *testing.T) {
+	f := &produceFlags{link: appWith(nil).newLink(), input: inputOptions{envelopes: true}}
+	f.link.servers, f.link.properties = nobody, []string{"delivery.timeout.ms=1000"}
+	if err := f.takeDeliveryTimeout(nil); err != nil || f.deliveryTimeout != time.Second {
+		t.Fatalf("%v, %v", f.deliveryTimeout, err)
+	}
+	cl, _, err := f.link.newClient()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	done := make(chan error, 1)
+	f.deliver(t.Context(), cl, &kgo.Record{Topic: "t"}, func(_ *kgo.Record, err error) { done <- err })
+	if err := <-done; !errors.Is(err, kgo.ErrRecordTimeout) {
+		t.Error(err)
 	}
 }

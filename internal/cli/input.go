@@ -155,6 +155,8 @@ func (in *input) nextLine(lines *textfile.Lines) ([]byte, error) {
 			in.warn(in.line, "NUL bytes are sent as they are; save UTF-16 as UTF-8, and for binary data "+keep)
 		case bytes.IndexByte(line, '\r') >= 0:
 			in.warn(in.line, `a CR without LF does not end a record; -D '\r' splits there`)
+		case in.key == nil && !bytes.Contains(line, []byte(in.keyDelimiter)):
+			in.warn(in.line, "a line without the delimiter of -K gets a null key")
 		}
 		return line, err
 	}

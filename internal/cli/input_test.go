@@ -99,9 +99,11 @@ func TestInputErrors(t *testing.T) {
 }
 
 func TestInputWarnsOnce(t *testing.T) {
-	for input, want := range map[string]string{"a\n\n\n": "line 2: blank lines", "a\nb\x00\n\x00": "UTF-16", "a\rb\r": "a CR without LF"} {
+	for input, want := range map[string]string{
+		"a,\n\n\n": "line 2: blank lines", "a,\nb\x00\n\x00": "UTF-16", "a\rb\r": "a CR without LF", "a;1\nb;2\n": "null key",
+	} {
 		var notes []string
-		_, err := readInput(t, input, inputOptions{notef: func(format string, args ...any) { notes = append(notes, fmt.Sprintf(format, args...)) }})
+		_, err := readInput(t, input, inputOptions{keyDelimiter: ",", notef: func(format string, args ...any) { notes = append(notes, fmt.Sprintf(format, args...)) }})
 		if err != nil || len(notes) != 1 || !strings.Contains(notes[0], want) {
 			t.Errorf("%q: %q, %v", input, notes, err)
 		}

@@ -80,8 +80,8 @@ func (v Value) mustBe(kind string) error {
 	if v.Missing() {
 		return fmt.Errorf("line %d: %s is missing", v.Line, v.path())
 	}
-	start := bytes.Fields(v.Raw[:min(len(v.Raw), 40)])
-	return v.Errorf("expected %s, found %s", kind, bytes.Join(start, []byte(" ")))
+	start := bytes.Fields(v.Raw[:min(len(v.Raw), 200)])
+	return v.Errorf("expected %s, found %.40s", kind, bytes.Join(start, []byte(" ")))
 }
 
 // Bool returns true or false.
