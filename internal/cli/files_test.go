@@ -83,7 +83,7 @@ func TestMistakesInFiles(t *testing.T) {
 		{"group reset-offsets g --from-file f", "f", "\nt;0;1.234", `f: line 2: "1.234" is not an offset`},
 		{"topic list -F f", "f", "batch.size=1\nbootstrap.server=x", "f: line 2: an unknown property is ignored; did you mean bootstrap.servers?"},
 		{"topic list -F f", "f", "sasl.pasword=x", "did you mean sasl.password?"},
-		{"topic list", "p", "\ncurent: a", `p: line 2: unknown field "curent"; did you mean current?`},
+		{"topic list", "p", "\ncurrnt: a", `p: line 2: unknown field "currnt"; did you mean current?`},
 		{"topic list", "p", "profiles: 7", "p: line 1: "},
 		{"topic list", "p", "current: prd\nprofiles: {prod: {}}", "did you mean prod?"},
 		{"topic list", "p", "current: a\nprofiles: {a: {akcs: 1}}", "did you mean acks?"},

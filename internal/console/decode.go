@@ -20,16 +20,16 @@ import (
 	"ottla/internal/schemaregistry/serde"
 )
 
-// message is a decoded and masked record. Its JSON is a line of a download.
+// message is a decoded and masked record.
 type message struct {
-	Partition int32     `json:"partition"`
-	Offset    int64     `json:"offset"`
-	Time      time.Time `json:"timestamp"`
-	Key       datum     `json:"key"`
-	Value     datum     `json:"value"`
-	Headers   []header  `json:"headers"`
+	Partition int32
+	Offset    int64
+	Time      time.Time
+	Key       datum
+	Value     datum
+	Headers   []header
 	// Size is the number of bytes before decoding.
-	Size  int `json:"-"`
+	Size  int
 	topic string
 }
 
