@@ -89,6 +89,9 @@ func (f *consumeFlags) printer(json bool) (formatter, error) {
 	if f.envelopes && f.format != "" {
 		return nil, errors.New("-J and -f exclude each other")
 	}
+	if f.decoding.raw && f.decoding.typed {
+		return nil, errors.New("--raw and --typed exclude each other")
+	}
 	if f.decoding.raw && f.decoding.always {
 		return nil, errors.New("--raw and --decode exclude each other")
 	}

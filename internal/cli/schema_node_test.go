@@ -42,3 +42,22 @@ func TestConsumeWithoutRegistry(t *testing.T) {
 		t.Errorf("--decode: exit %d, %q, %s", code, out, errs)
 	}
 }
+
+func TestTypedValues(t *testing.T) {
+	node := ottlatest.Start(t, ottlatest.With(map[string]string{"ottla.http.listener": "127.0.0.1:0"}))
+	env := []string{BootstrapEnv + "=" + node.Addr(), RegistryEnv + "=http://" + node.HTTPAddr()}
+	for _, c := range []struct{ command, input, want string }{
+		{"schema create t-value --type avro", `{"type":"record","name":"R","fields":[{"name":"sum","type":{"type":"bytes","logicalType":"decimal","precision":10,"scale":2}}]}`, "has id 1"},
+		{"produce t --schema latest --typed", `{"sum":"9.99"}`, "1 of 1"},
+		{"produce t --schema latest", `{"sum":"9.99"}`, `field sum: "9.99" is stored as 9593306.17`},
+		{"produce t --schema latest", `{"Sum":1}`, "there is no field Sum; did you mean sum?"},
+		{"consume t -e --typed -f %s", "", `{"sum":9.99}{"sum":9593306.17}`},
+		{"consume t -e -f %s", "", `{"sum":"\u0003\u00e7"}{"sum":"9.99"}`},
+		{"produce t --typed", "1", "--typed needs --schema"},
+		{"consume t -e --typed --raw", "", "exclude each other"},
+	} {
+		if _, out, errs := run(t, Streams{Env: env, In: strings.NewReader(c.input)}, strings.Fields(c.command)...); !strings.Contains(out+errs, c.want) {
+			t.Errorf("%s: %s%s, want %s", c.command, out, errs, c.want)
+		}
+	}
+}

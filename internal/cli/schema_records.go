@@ -18,6 +18,7 @@ import (
 type encoding struct {
 	link       *registryLink
 	key, value schemaChoice
+	typed      bool
 }
 
 // schemaChoice is the schema of the keys or of the values.
@@ -32,11 +33,24 @@ func (e *encoding) flags(l *link, f *pflag.FlagSet) {
 	f.StringVar(&e.key.text, "key-schema", "", "the same for keys, with the `schema` latest of TOPIC-key")
 	f.StringVar(&e.value.message, "message", "", "Protobuf message of the values (default: the first of the schema)")
 	f.StringVar(&e.key.message, "key-message", "", "Protobuf message of the keys")
+	f.BoolVar(&e.typed, "typed", false, "with a schema, read "+typedForm)
+}
+
+const typedForm = "decimals and 64-bit integers as exact numbers; timestamps, dates, times and UUIDs as text"
+
+func newCodec(registry *sr.Client, typed bool) *serde.Codec {
+	if typed {
+		return serde.NewTyped(registry)
+	}
+	return serde.New(registry)
 }
 
 // wrap returns a reader that encodes the records of in.
 func (e *encoding) wrap(ctx context.Context, in recordReader, topic string) (recordReader, error) {
 	if e.key.text == "" && e.value.text == "" {
+		if e.typed {
+			return nil, errors.New("--typed needs --schema or --key-schema")
+		}
 		return in, nil
 	}
 	registry, err := e.link.open(ctx)
@@ -44,7 +58,7 @@ func (e *encoding) wrap(ctx context.Context, in recordReader, topic string) (rec
 		return nil, err
 	}
 	err = errors.Join(e.key.resolve(ctx, registry, topic+"-key"), e.value.resolve(ctx, registry, topic+"-value"))
-	return &encodingReader{encoding: e, ctx: ctx, in: in, codec: serde.New(registry)}, err
+	return &encodingReader{encoding: e, ctx: ctx, in: in, codec: newCodec(registry, e.typed)}, err
 }
 
 func (c *schemaChoice) resolve(ctx context.Context, registry *sr.Client, own string) error {
@@ -55,10 +69,11 @@ func (c *schemaChoice) resolve(ctx context.Context, registry *sr.Client, own str
 
 type encodingReader struct {
 	*encoding
-	ctx   context.Context
-	in    recordReader
-	codec *serde.Codec
-	count int
+	ctx      context.Context
+	in       recordReader
+	codec    *serde.Codec
+	count    int
+	warnings int
 }
 
 func (e *encodingReader) next() (*kgo.Record, error) {
@@ -80,12 +95,23 @@ func (e *encodingReader) encode(c schemaChoice, data []byte) ([]byte, error) {
 	if c.id == 0 || data == nil {
 		return data, nil
 	}
-	return e.codec.Encode(e.ctx, c.id, c.message, data)
+	return e.codec.Encode(e.ctx, c.id, c.message, data, e.warn)
+}
+
+const maxSchemaWarnings = 10
+
+func (e *encodingReader) warn(text string) {
+	if e.warnings++; e.warnings <= maxSchemaWarnings {
+		e.link.app.Notef("ottla: warning: record %d: %s", e.count, text)
+	} else if e.warnings == maxSchemaWarnings+1 {
+		e.link.app.Notef("ottla: further warnings about fields are not shown")
+	}
 }
 
 const decodeGrammar = `Keys and values that have a schema in the schema registry are printed as JSON; --raw
 prints their bytes. -J, --format and an -f with sizes (%S, %R, %K) are for exact copies
-and decode only with --decode.`
+and decode only with --decode or --typed. Without --typed the JSON is the encoding of Avro
+or Protobuf, in which a decimal is a string of bytes.`
 
 // maxUndecoded is how many keys or values in a row may look as if they had a
 // schema and have none. Binary data can look so, and each costs a request.
@@ -94,8 +120,8 @@ const maxUndecoded = 1000
 // decoding replaces keys and values that have a schema by their JSON. It looks for
 // the registry only when it meets the first one.
 type decoding struct {
-	link        *registryLink
-	raw, always bool
+	link               *registryLink
+	raw, always, typed bool
 
 	codec     *serde.Codec
 	undecoded [2]int // keys and values in a row
@@ -106,11 +132,13 @@ func (d *decoding) flags(l *link, f *pflag.FlagSet) {
 	d.link = l.registryFlag(f)
 	f.BoolVar(&d.raw, "raw", false, "do not decode by the schema registry")
 	f.BoolVar(&d.always, "decode", false, "decode in every output format, and fail if a record with a schema cannot be decoded")
+	f.BoolVar(&d.typed, "typed", false, "like --decode, but print "+typedForm)
 }
 
 // decoder returns the function that prepares a record for printing, or nil.
 func (f *consumeFlags) decoder(ctx context.Context, format formatter) func(*kgo.Record) error {
 	d := &f.decoding
+	d.always = d.always || d.typed
 	exact := format == nil || strings.Contains(f.format, "%S") || strings.Contains(f.format, "%R") || strings.Contains(f.format, "%K")
 	if d.raw || exact && !d.always {
 		return nil
@@ -141,7 +169,7 @@ func (d *decoding) decode(ctx context.Context, r *kgo.Record) error {
 		if err != nil {
 			return err
 		}
-		d.codec = serde.New(registry)
+		d.codec = newCodec(registry, d.typed)
 	}
 	one := func(data *[]byte, undecoded *int, decode func(context.Context, *kgo.Record) (serde.Decoded, error)) error {
 		if *undecoded >= maxUndecoded && !d.always {

@@ -46,8 +46,8 @@ func ProduceOptions(partition int32) []kgo.Opt {
 }
 
 // Produce writes one record; by key if its partition is negative. With a schema, as
-// ResolveSchemaID reads it, the value is JSON and is encoded first.
-func Produce(ctx context.Context, c Cluster, r kgo.Record, schema string) error {
+// ResolveSchemaID reads it, the value is JSON in the typed form and is encoded first.
+func Produce(ctx context.Context, c Cluster, r kgo.Record, schema string, warn func(string)) error {
 	if schema != "" {
 		if c.Registry == nil {
 			return ErrNoRegistry
@@ -56,7 +56,7 @@ func Produce(ctx context.Context, c Cluster, r kgo.Record, schema string) error 
 		if err != nil {
 			return err
 		}
-		if r.Value, err = serde.New(c.Registry).Encode(ctx, id, "", r.Value); err != nil {
+		if r.Value, err = serde.NewTyped(c.Registry).Encode(ctx, id, "", r.Value, warn); err != nil {
 			return fmt.Errorf("encoding the value: %w", err)
 		}
 	}

@@ -49,7 +49,7 @@ var actions = map[string]action{
 	// With this delimiter the command too takes a value of several lines as one record.
 	"produce": {"Produce", (*call).produce, `produce --delimiter=\0`, "topic", harmless, []field{
 		named("Topic"), {Name: "key", Label: "Key", Hint: "null"}, {Name: "partition", Label: "Partition", Hint: "by key"},
-		{Name: "schema", Label: "Schema of the value", Hint: "none, latest or an id"},
+		{Name: "schema", Label: "Schema of the value", Hint: "none, latest or an id", use: asSchema},
 		{Name: "value", Label: "Value", Type: textarea, Required: true, use: asInput},
 		{Name: "header", Label: "Headers, one a line", Hint: "name=value", Type: textarea},
 	}},

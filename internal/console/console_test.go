@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/client"
+	"ottla/internal/console/expression"
 )
 
 func TestLibrariesAreUnchanged(t *testing.T) {
@@ -30,7 +31,7 @@ func TestExpressions(t *testing.T) {
 		Partition: 2, Offset: 7, Key: []byte("alice"), Headers: []kgo.RecordHeader{{Key: "tenant", Value: []byte("x")}},
 		Value: []byte(`{"id":9007199254740993,"amount":1.5,"tags":["a","b"],"pay":{"card":"4111"}}`),
 	})
-	for expression, want := range map[string]string{
+	for text, want := range map[string]string{
 		`record.value.id == 9007199254740993`:                        "true",
 		`record.value.id == 9007199254740992`:                        "false",
 		`record.value.amount > 1 && record.partition == 2`:           "true",
@@ -46,15 +47,25 @@ func TestExpressions(t *testing.T) {
 		`record.value.tags.exists(t, t == 'b')`:                      "true",
 		`record.headers.size() == 1 && !has(record.headers.k1)`:      "true",
 		`record.value.id`:    "false",
+		`record.offset`:      "refused",
 		`recrod.offset == 7`: "refused",
 	} {
 		got := "refused"
-		program, err := compile(expression)
+		program, err := expression.Compile(text)
 		if err == nil {
-			got = fmt.Sprint((&filter{program: program}).matches(m))
+			got = fmt.Sprint((&filter{program: program}).matches(t.Context(), m))
 		}
 		if got != want {
-			t.Errorf("%s: %s (%v), want %s", expression, got, err, want)
+			t.Errorf("%s: %s (%v), want %s", text, got, err, want)
+		}
+	}
+}
+
+func TestSearchFindsEscapedText(t *testing.T) {
+	const text = `{"a":"M\u00FCller \ud83d\ude00 a\/b \"c\"","b":"{\"c\":\"K\\u00f6ln\"}"} \u12`
+	for part, want := range map[string]bool{"Müller 😀": true, `a/b "c"`: true, "Köln": true, `M\u00FC`: true, "Muller": false} {
+		if containsText(text, part) != want {
+			t.Errorf("%s: want %v", part, want)
 		}
 	}
 }

@@ -16,7 +16,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sr"
 
-	"ottla/internal/console/cel"
 	"ottla/internal/schemaregistry/serde"
 )
 
@@ -44,6 +43,8 @@ type datum struct {
 	// Line is the start of Text in one line; see shortened.
 	Line   string
 	isJSON bool
+	// typed, if set, returns the masked value with the types of its schema, or nil.
+	typed func() any
 }
 
 const (
@@ -84,18 +85,17 @@ func (d datum) tree() (value any, ok bool) {
 	return value, err == nil
 }
 
-// parsed is the datum for an expression. Integers of 64 bits stay exact.
+// parsed is the datum for an expression.
 func (d datum) parsed() any {
-	tree, ok := d.tree()
-	if !ok {
-		return d.Text
-	}
-	return rewrite("", tree, func(_ string, value any) any {
-		if number, ok := value.(json.Number); ok {
-			return cel.Number(string(number))
+	if d.typed != nil && len(d.Text) <= maxParsed {
+		if tree := d.typed(); tree != nil {
+			return tree
 		}
-		return value
-	})
+	}
+	if tree, ok := d.tree(); ok {
+		return tree
+	}
+	return d.Text
 }
 
 // rewrite replaces each value of a tree by the result of f. name is that of the
@@ -129,7 +129,7 @@ func (m *message) shortened() *message {
 }
 
 func (d datum) shortened(limit int) datum {
-	d.Line = cut(d.Text, maxLine)
+	d.Line, d.typed = cut(d.Text, maxLine), nil
 	var indented bytes.Buffer
 	if d.isJSON && len(d.Text) <= limit && strings.Count(d.Text, "{")+strings.Count(d.Text, "[") <= maxIndented &&
 		json.Indent(&indented, []byte(d.Text), "", "  ") == nil && indented.Len() <= 2*limit {
@@ -151,9 +151,17 @@ type decoder struct {
 func newDecoder(registry *sr.Client, o Options) *decoder {
 	d := &decoder{masked: o.Masked, internal: o.Internal}
 	if registry != nil {
-		d.codec = serde.New(registry)
+		d.codec = serde.NewTyped(registry)
 	}
 	return d
+}
+
+// standard returns a decoder for the standard form of values with a schema.
+func (d decoder) standard(registry *sr.Client) *decoder {
+	if registry != nil {
+		d.codec = serde.New(registry)
+	}
+	return &d
 }
 
 func (d *decoder) message(ctx context.Context, r *kgo.Record) *message {
@@ -183,7 +191,11 @@ func (d *decoder) decode(data []byte, internal any, registered func() (serde.Dec
 	if d.codec != nil {
 		decoded, err := registered()
 		if err == nil {
-			return datum{Format: fmt.Sprint(decoded.Type, " schema ", decoded.ID), Text: string(decoded.JSON), isJSON: true}
+			if len(d.masked) > 0 {
+				decoded.Hide(d.isMasked, maskText)
+			}
+			typed := func() any { return rewrite("", decoded.Tree(), d.maskField) }
+			return datum{Format: fmt.Sprint(decoded.Type, " schema ", decoded.ID), Text: string(decoded.JSON), isJSON: true, typed: typed}
 		}
 		if errors.Is(err, serde.ErrRegistry) {
 			d.codec = nil
@@ -219,13 +231,7 @@ func (d *decoder) mask(data datum) datum {
 		var encoded strings.Builder
 		encoder := json.NewEncoder(&encoded)
 		encoder.SetEscapeHTML(false)
-		_ = encoder.Encode(rewrite("", tree, func(name string, value any) any { // a decoded tree can be encoded
-			text, _ := value.(string)
-			if d.isMasked(name) || !d.isMasked(text) && d.mentions(text) { // a bare name reveals nothing
-				return maskText
-			}
-			return value
-		}))
+		_ = encoder.Encode(rewrite("", tree, d.maskField)) // a decoded tree can be encoded
 		data.Text = strings.TrimSpace(encoded.String())
 		return data
 	}
@@ -233,6 +239,14 @@ func (d *decoder) mask(data datum) datum {
 		return datum{Format: "masked", Text: maskText}
 	}
 	return data
+}
+
+func (d *decoder) maskField(name string, value any) any {
+	text, _ := value.(string)
+	if len(d.masked) > 0 && (d.isMasked(name) || !d.isMasked(text) && d.mentions(text)) { // a bare name reveals nothing
+		return maskText
+	}
+	return value
 }
 
 // mentions reports whether a text has a masked name, as it is or with JSON's escapes.

@@ -1,12 +1,15 @@
 package console
 
 import (
-	"errors"
+	"context"
+	"encoding/json"
+	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
-	"ottla/internal/console/cel"
+	"ottla/internal/console/expression"
 )
 
 // filter selects messages. It sees them decoded and masked, so that it cannot be
@@ -14,7 +17,7 @@ import (
 type filter struct {
 	// key, value and header are texts that must occur. A header is name=value.
 	key, value, header string
-	program            *cel.Program // nil without an expression
+	program            *expression.Program // nil without an expression
 
 	// failures counts the messages for which the expression had no answer. They do
 	// not match. failure is the last reason.
@@ -24,12 +27,10 @@ type filter struct {
 	spent time.Duration
 }
 
-func compile(expression string) (*cel.Program, error) { return cel.Compile(expression, "record") }
-
-func (f *filter) matches(m *message) bool {
-	hasHeader := func(h header) bool { return strings.Contains(h.Name+"="+h.Value.Text, f.header) }
+func (f *filter) matches(ctx context.Context, m *message) bool {
+	hasHeader := func(h header) bool { return containsText(h.Name+"="+h.Value.Text, f.header) }
 	switch {
-	case !strings.Contains(m.Key.Text, f.key), !strings.Contains(m.Value.Text, f.value):
+	case !containsText(m.Key.Text, f.key), !containsText(m.Value.Text, f.value):
 		return false
 	case f.header != "" && !slices.ContainsFunc(m.Headers, hasHeader):
 		return false
@@ -37,16 +38,33 @@ func (f *filter) matches(m *message) bool {
 		return true
 	}
 	began := time.Now()
-	result, err := f.program.Eval(m.variable())
+	matches, err := f.program.Matches(ctx, m.variable())
 	f.spent += time.Since(began)
-	matches, ok := result.(bool)
-	if !ok {
+	if err != nil && ctx.Err() == nil {
 		f.failures++
-		if f.failure = err; err == nil {
-			f.failure = errors.New("its value is neither true nor false")
-		}
+		f.failure = err
 	}
 	return matches
+}
+
+// jsonEscapes finds escapes in a row, so that the halves of a surrogate pair stay together.
+var jsonEscapes = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`\\(?:u[[:xdigit:]]{4}|["\\/bfnrt])(?:\\u[[:xdigit:]]{4})*`)
+})
+
+// containsText also finds a part that is written with JSON's escapes.
+func containsText(text, part string) bool {
+	const maxNesting = 3 // of JSON in a string of JSON
+	for level := 0; !strings.Contains(text, part); level++ {
+		if level == maxNesting || !strings.Contains(text, `\`) {
+			return false
+		}
+		text = jsonEscapes().ReplaceAllStringFunc(text, func(escapes string) (characters string) {
+			_ = json.Unmarshal([]byte(`"`+escapes+`"`), &characters) // they are valid
+			return characters
+		})
+	}
+	return true
 }
 
 // variable is the record of kafbat UI's filters. It lacks a key or value that is null.

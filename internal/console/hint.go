@@ -17,6 +17,7 @@ const (
 	asArgument            // the next argument
 	asInput               // standard input
 	asChoice              // one of Choices names the flag; the field "to" has its value
+	asSchema              // --schema=value with --typed
 	asNothing
 )
 
@@ -30,6 +31,10 @@ func (a action) hint(get func(name string) string) string {
 		case asFlag:
 			for _, line := range lines(value) {
 				flags = append(flags, "--"+f.Name+"="+line)
+			}
+		case asSchema:
+			if value != "" {
+				flags = append(flags, "--schema="+value, "--typed")
 			}
 		case asArgument:
 			names = append(names, value)

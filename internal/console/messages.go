@@ -16,6 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/client"
+	"ottla/internal/console/expression"
+	"ottla/internal/schemaregistry/serde"
 )
 
 // messageList is the part of a panel that shows records.
@@ -68,8 +70,8 @@ func (v *visit) search() (*search, error) {
 	if s.partitions, err = parsePartitions(strings.Trim(get("partition"), ", \t")); err != nil {
 		return nil, err
 	}
-	if expression := get("where"); expression != "" {
-		if s.filter.program, err = compile(expression); err != nil {
+	if text := get("where"); text != "" {
+		if s.filter.program, err = expression.Compile(text); err != nil {
 			return nil, err
 		}
 	}
@@ -105,7 +107,7 @@ func (v *visit) read(ctx context.Context, s *search, each func(r *kgo.Record, m 
 	defer stop()
 	reader := client.Reader{Client: cl, Left: plan, Each: func(r *kgo.Record, _ int32) error {
 		if ctx.Err() == nil {
-			if m := s.decoder.message(ctx, r); !each(r, m, s.filter.matches(m)) {
+			if m := s.decoder.message(ctx, r); !each(r, m, s.filter.matches(ctx, m)) {
 				stop()
 			}
 		}
@@ -256,10 +258,13 @@ func (v *visit) download() {
 	v.w.Header().Set("Content-Disposition", "attachment; filename=messages."+extension)
 	ctx, cancel := context.WithTimeout(v.ctx, downloadTime)
 	defer cancel()
-	written := 0
+	written, standard := 0, s.decoder.standard(v.cluster.Registry)
 	err = v.read(ctx, s, func(r *kgo.Record, m *message, matches bool) bool {
 		if !matches {
 			return true
+		}
+		if serde.MayHaveSchema(r) { // the filter has seen the typed form
+			m = standard.message(ctx, r)
 		}
 		written++
 		return write(r, m) == nil && written < downloadMessages

@@ -39,7 +39,8 @@ func (c *call) produce() error {
 	if key := c.value("key"); key != "" {
 		r.Key = []byte(key)
 	}
-	if err := client.Produce(c.visit.ctx, c.cluster, r, c.value("schema")); err != nil {
+	warn := func(text string) { c.addText("warning: %s", text) }
+	if err := client.Produce(c.visit.ctx, c.cluster, r, c.value("schema"), warn); err != nil {
 		return err
 	}
 	c.addText("1 of 1 records written to %s", c.name)

@@ -96,7 +96,7 @@ func BenchmarkValidate(b *testing.B) {
 		expect(b, r, fmt.Sprintf(`POST /subjects/%s-value/versions {"schemaType":%[1]q,"schema":%q}`, c.language, c.text), "200 ")
 		schema, err := format.Parse(b.Context(), c.language, format.Source{Text: c.text}, nil)
 		check(b, err)
-		value, err := schema.Encode(format.Prefix(int32(i+1)), "", []byte(`{"id":7,"customer":"`+strings.Repeat("c", 90)+`"}`))
+		value, err := schema.Encode(format.Prefix(int32(i+1)), format.Encoding{}, []byte(`{"id":7,"customer":"`+strings.Repeat("c", 90)+`"}`))
 		check(b, err)
 		builder := record.NewBuilder(record.BuilderOptions{})
 		for range 100 {

@@ -58,6 +58,33 @@ func TestMaskedFieldsStayHidden(t *testing.T) {
 	}
 }
 
+func TestTypedValues(t *testing.T) {
+	t.Parallel()
+	b := openConsole(t, map[string]string{"ottla.console.masked.fields": "pin,year"})
+	for _, c := range []struct{ language, schema, more, downloaded, where string }{
+		{
+			"avro", `{"type":"record","name":"R","fields":[{"name":"id","type":"long"},{"name":"price","type":"double"},{"name":"pin","type":"long"},
+			{"name":"sum","type":{"type":"bytes","logicalType":"decimal","precision":4,"scale":2}},{"name":"at","type":{"type":"long","logicalType":"timestamp-millis"}}]}`,
+			"", `"sum":"\u0003`, "v.at == 1000",
+		},
+		{
+			"protobuf", `syntax="proto3"; import "confluent/type/decimal.proto"; import "google/protobuf/timestamp.proto"; import "google/type/date.proto";
+			message R { int64 id = 1; double price = 2; int64 pin = 3; confluent.type.Decimal sum = 4; google.protobuf.Timestamp at = 5;
+			string coupon = 6; google.type.Date born = 7; }`,
+			`,"born":"1987-06-05"`, `"id":"42"`, "!has(v.coupon) && has(v.id) && v.id == '42' && v.sum.scale == 2 && v.born == '***'",
+		},
+	} {
+		name := "name=" + c.language
+		b.expect("POST do/create-topic "+name, 200)
+		b.expect("POST do/create-schema "+name+"-value&type="+c.language+"&schema="+url.QueryEscape(c.schema), 200)
+		b.expect("POST do/produce "+name+`&schema=latest&value={"id":42,"price":5,"pin":7,"sum":"9.99","at":"1970-01-01T00:00:01Z"`+c.more+"}", 200, "--typed")
+		b.expect("GET topic?"+name, 200, `"id": 42`, `"sum": 9.99`, `"at": "1970-01-01T00:00:01Z"`, "!1987-")
+		for _, where := range []string{"v.id == 42", "v.price / 2 > 2", "v.sum == 9.99", "v.at == timestamp(1)", "v.pin == '***'", c.where} {
+			b.expect("GET download?"+name+"&where="+url.QueryEscape(strings.ReplaceAll(where, "v.", "record.value.")), 200, c.downloaded)
+		}
+	}
+}
+
 // oldProduce has a version that does not add its partition to the transaction.
 type oldProduce struct{ *kmsg.ProduceRequest }
 

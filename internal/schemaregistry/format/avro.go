@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/avro"
 )
 
-// avroSchema is an Avro schema. The library converts data. The graph of types is
+// avroSchema is an Avro schema. The library decodes data. The graph of types is
 // for what the library does not do: all differences of two schemas, and a check of
 // data without allocations.
 type avroSchema struct {
@@ -33,7 +33,7 @@ type avroType struct {
 	symbols    []string
 	hasDefault bool        // of an enum
 	size       int64       // of a fixed
-	logical    string      // the logical type; "decimal" only if that is valid
+	logical    string      // the logical type, if it is known and valid
 	digits     int64       // of a decimal: its precision
 	scale      int64       // of a decimal
 	element    *avroType   // of an array or map

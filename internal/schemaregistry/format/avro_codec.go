@@ -10,11 +10,13 @@ import (
 	"github.com/twmb/avro"
 )
 
-// setLogical takes the logical type from a definition. An invalid decimal is ignored,
-// as the specification says, and so is one that would cost too much. The library
-// ignores the other logical types where they do not fit.
+// setLogical takes the logical type from a definition. An invalid one is ignored,
+// as the specification says, and so is a decimal that would cost too much.
 func (t *avroType) setLogical(in *object) {
 	if t.logical, t.digits, t.scale = in.text("logicalType"), 0, 0; t.logical != "decimal" {
+		if !t.logicalFits() {
+			t.logical = ""
+		}
 		return
 	}
 	capacity := 0.0
@@ -54,36 +56,12 @@ func (t *avroType) setLogicalOfField(rewritten any, field *object) {
 // refuses much that Java ignores. It finds duplicate fields, symbols and branches.
 func newAvroCodec(root *avroType) (*avro.Schema, error) {
 	w := codecWriter{defined: map[*avroType]bool{}}
-	tree := w.write(root, "")
-	// The library goes through a default several times for each union around it.
-	defaults := avroSearch{budget: budget{steps: 20_000 + 50*len(w.fields)}, passes: 4}
-	for _, f := range w.fields {
-		if f.hasDefault {
-			defaults.try(f.typ, f.fallback)
-		}
-	}
-	if !defaults.exhausted() {
-		if codec, err := avro.Parse(jsonText(tree, asWritten), avro.WithLaxNames(nil)); err == nil {
-			return codec, nil
-		}
-	}
-	// Other registries accept a default that does not fit its type, and many
-	// schemas in use have one. The codec of such a schema has no defaults.
-	for _, f := range w.fields {
-		f.json.remove("default")
-	}
-	return avro.Parse(jsonText(tree, asWritten), avro.WithLaxNames(nil))
+	return avro.Parse(jsonText(w.write(root, ""), asWritten), avro.WithLaxNames(nil))
 }
 
 // codecWriter turns a graph of types into JSON.
 type codecWriter struct {
 	defined map[*avroType]bool
-	fields  []codecField // of all records
-}
-
-type codecField struct {
-	avroField
-	json *object
 }
 
 func (w *codecWriter) write(t *avroType, space string) any {
@@ -125,27 +103,11 @@ func (w *codecWriter) write(t *avroType, space string) any {
 	return out
 }
 
-// recordFields leaves out an alias that is also the name of a field or an earlier alias.
+// recordFields leaves out aliases and defaults: the library only decodes.
 func (w *codecWriter) recordFields(t *avroType, space string) []any {
-	taken := make(map[string]bool, len(t.fields))
-	for _, f := range t.fields {
-		taken[f.name] = true
-	}
 	return jsonList(t.fields, func(f avroField) any {
-		out := newObject()
-		out.set("name", f.name)
+		out := objectWith("name", f.name)
 		out.set("type", w.write(f.typ, space))
-		for _, alias := range f.aliases {
-			if !taken[alias] {
-				out.set("aliases", append(out.list("aliases"), alias))
-				taken[alias] = true
-			}
-		}
-		if f.hasDefault {
-			fallback, _ := javaDefault(f.typ.kind, f.fallback)
-			out.set("default", fallback)
-		}
-		w.fields = append(w.fields, codecField{f, out})
 		return out
 	})
 }

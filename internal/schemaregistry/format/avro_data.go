@@ -1,13 +1,10 @@
 package format
 
 import (
-	"cmp"
 	"encoding/binary"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"math"
-	"strings"
 
 	"github.com/twmb/avro"
 )
@@ -39,91 +36,13 @@ func (s *avroSchema) Decode(payload []byte) ([]byte, error) {
 		return nil, err
 	}
 	if s.raw() {
-		payload = append(binary.AppendVarint(nil, int64(len(payload))), payload...)
+		payload = appendAvroBytes(nil, payload)
 	}
 	var v any
 	if _, err := s.codec.Decode(payload, &v, avro.TaggedUnions()); err != nil {
 		return nil, err
 	}
 	return s.codec.EncodeJSON(v)
-}
-
-func (s *avroSchema) Encode(dst []byte, _ string, value []byte) ([]byte, error) {
-	v, err := parseJSON(value)
-	if err != nil {
-		return nil, err
-	}
-	search := avroSearch{budget: budget{steps: maxSteps}, passes: 1}
-	if search.try(s.root, v); search.exhausted() {
-		return nil, errTooComplex
-	}
-	v = nil
-	if err := s.codec.DecodeJSON(value, &v, avro.TaggedUnions()); err != nil {
-		return nil, err
-	}
-	payload, err := s.codec.Encode(v)
-	if err != nil {
-		return nil, err
-	}
-	if s.raw() {
-		_, n := binary.Varint(payload)
-		payload = payload[n:]
-	}
-	return append(dst, payload...), nil
-}
-
-// avroSearch counts the steps that the library may take to fit JSON to a type. The
-// library tries each branch of a union and fills in defaults. Both can double the
-// work with each level, and it cannot be stopped.
-type avroSearch struct {
-	budget
-	passes int // through each union
-}
-
-func (s *avroSearch) try(t *avroType, value any) {
-	if !s.enter() {
-		return
-	}
-	defer s.leave()
-	for i := 0; i < s.passes*len(t.branches) && !s.exhausted(); i++ {
-		s.try(t.branches[i/s.passes], value)
-	}
-	switch v := value.(type) {
-	case string:
-		s.spend(len(v) / 16)
-	case json.Number:
-		s.spend(len(v)/16 + int((min(max(t.size, 0), maxDecodedBytes)+t.digits)/16))
-	case []any:
-		for i := 0; i < len(v) && t.kind == "array" && !s.exhausted(); i++ {
-			s.try(t.element, v[i])
-		}
-	case *object:
-		s.tryObject(t, v)
-	}
-}
-
-func (s *avroSearch) tryObject(t *avroType, o *object) {
-	if !s.spend(len(o.names) + len(t.fields)) {
-		return
-	}
-	for _, f := range t.fields {
-		for _, name := range append([]string{f.name}, f.aliases...) {
-			if s.spend(1) && o.has(name) {
-				s.try(f.typ, o.values[name])
-			}
-		}
-		if f.hasDefault && !o.has(f.name) {
-			s.try(f.typ, f.fallback)
-		}
-	}
-	for i := 0; i < len(o.names) && t.kind == "map"; i++ {
-		s.try(t.element, o.values[o.names[i]])
-	}
-	for _, branch := range t.branches { // {"name of a branch": value}
-		if len(o.names) == 1 && strings.HasSuffix(cmp.Or(branch.name, branch.kind), o.names[0]) {
-			s.try(branch, o.values[o.names[0]])
-		}
-	}
 }
 
 // avroReader walks over Avro's binary encoding. After an error it does nothing.

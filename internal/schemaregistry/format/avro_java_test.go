@@ -107,7 +107,7 @@ func TestAvroOddSchemasHaveData(t *testing.T) {
 	} {
 		odd, plain := mustParse(t, Avro, oneField(c.odd)), mustParse(t, Avro, oneField(c.plain))
 		convert := func(s Schema) string {
-			payload, encodeErr := s.Encode(nil, "", []byte(c.value))
+			payload, encodeErr := s.Encode(nil, Encoding{}, []byte(c.value))
 			value, decodeErr := s.Decode(payload)
 			if err := errors.Join(encodeErr, decodeErr, s.Validate(payload)); err != nil {
 				t.Errorf("%s: %v", s.Text(), err)

@@ -63,11 +63,12 @@ type Schema interface {
 	// follows the schema id in a record; for Protobuf it starts with the message
 	// indexes.
 	Validate(payload []byte) error
-	// Decode converts a payload to compact JSON.
+	// Decode converts a payload to compact JSON in the standard form.
 	Decode(payload []byte) ([]byte, error)
-	// Encode converts JSON to a payload and appends it to dst. message names a
-	// Protobuf message; empty is the first one. Other languages ignore it.
-	Encode(dst []byte, message string, value []byte) ([]byte, error)
+	// DecodeTyped converts a payload to the typed form.
+	DecodeTyped(payload []byte) (Typed, error)
+	// Encode converts JSON to a payload and appends it to dst.
+	Encode(dst []byte, how Encoding, value []byte) ([]byte, error)
 
 	// compare reports why this schema cannot read data of writer, which has the
 	// same type.

@@ -76,8 +76,11 @@ func fuzzSchemas(f *testing.F, language Type, changes []change, payload string) 
 		JavaForms(s)
 		s.Name(payload)
 		s.Validate(payload)
+		if value, err := s.DecodeTyped(payload); err == nil {
+			s.Encode(nil, Encoding{Typed: true}, value.JSON)
+		}
 		if value, err := s.Decode(payload); err == nil {
-			s.Encode(nil, "", value)
+			s.Encode(nil, Encoding{}, value)
 		}
 	})
 }
@@ -155,7 +158,7 @@ func TestData(t *testing.T) {
 		{JSON, `{"title":"T"}`, "T", `[1]`, "5b315d"},
 	} {
 		s := mustParse(t, c.language, c.text)
-		payload, err := s.Encode(nil, c.name, []byte(c.value))
+		payload, err := s.Encode(nil, Encoding{Message: c.name}, []byte(c.value))
 		if hex.EncodeToString(payload) != c.payloadHex {
 			t.Errorf("%s is encoded as %x, want %s: %v", c.value, payload, c.payloadHex, err)
 			continue

@@ -76,7 +76,8 @@ func TestMemoryIsBounded(t *testing.T) {
 				JavaForms(s)
 				s.Validate([]byte(c.payload))
 				s.Decode([]byte(c.payload))
-				s.Encode(nil, "", []byte(c.payload))
+				s.DecodeTyped([]byte(c.payload))
+				s.Encode(nil, Encoding{}, []byte(c.payload))
 			}
 			runtime.ReadMemStats(&after)
 			if used := after.TotalAlloc - before.TotalAlloc; used > limit {

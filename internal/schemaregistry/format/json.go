@@ -173,7 +173,7 @@ const (
 func jsonText(v any, style jsonStyle) string { return string(appendJSON(nil, v, style)) }
 
 func appendJSON(dst []byte, v any, style jsonStyle) []byte {
-	switch v := v.(type) {
+	switch v := asJSON(v).(type) {
 	case bool:
 		return strconv.AppendBool(dst, v)
 	case json.Number:

@@ -253,9 +253,7 @@ func (s *jsonSchema) Name([]byte) string { return s.title }
 
 func (s *jsonSchema) Decode(payload []byte) ([]byte, error) { return compactJSON(nil, payload) }
 
-func (s *jsonSchema) Encode(dst []byte, _ string, value []byte) ([]byte, error) {
-	if err := s.Validate(value); err != nil {
-		return nil, err
-	}
-	return compactJSON(dst, value)
+func (s *jsonSchema) DecodeTyped(payload []byte) (Typed, error) {
+	text, err := s.Decode(payload)
+	return Typed{JSON: text}, err
 }

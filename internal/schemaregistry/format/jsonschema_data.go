@@ -26,8 +26,9 @@ func (s *jsonSchema) Validate(payload []byte) error {
 
 // mismatch is the first rule that a value breaks.
 type mismatch struct {
-	rule *rule
-	what string
+	rule  *rule
+	what  string
+	steps []any // the names and indexes that lead to the value, the last first
 }
 
 func (m *mismatch) Error() string { return shorten("the value " + m.what + " (" + m.rule.path + ")") }
@@ -48,6 +49,8 @@ type validator struct {
 	*budget
 	// scope has the anchors of the resources that were entered, the outermost first.
 	scope []map[string]*rule
+	// applied, if set, collects the rules with properties that each object has met.
+	applied map[*object][]*rule
 }
 
 // target resolves a dynamic reference. If its static target is a dynamic anchor, the
@@ -68,7 +71,7 @@ func (v validator) check(r *rule, value any, seen evaluated) *mismatch {
 		return nil
 	}
 	if !v.enter() {
-		return &mismatch{r, "is too complex"}
+		return &mismatch{rule: r, what: "is too complex"}
 	}
 	defer v.leave()
 	switch r.op {
@@ -84,11 +87,11 @@ func (v validator) check(r *rule, value any, seen evaluated) *mismatch {
 			}
 		}
 		if fitting == 0 || fitting > 1 && r.op == opOne {
-			return &mismatch{r, "fits " + strconv.Itoa(fitting) + " of the alternatives"}
+			return &mismatch{rule: r, what: "fits " + strconv.Itoa(fitting) + " of the alternatives"}
 		}
 	case opNot:
 		if v.fits(r.parts[0], value, nil) {
-			return &mismatch{r, "is excluded"}
+			return &mismatch{rule: r, what: "is excluded"}
 		}
 	case opIf:
 		if v.fits(r.parts[0], value, seen) {
@@ -156,23 +159,23 @@ func (v validator) all(r *rule, value any, seen evaluated) *mismatch {
 
 func (v validator) plain(r *rule, value any, seen evaluated) *mismatch {
 	if r.types == 0 {
-		return &mismatch{r, "is not allowed"}
+		return &mismatch{rule: r, what: "is not allowed"}
 	}
 	if r.enum != nil && !r.enum.has(v.identity(value)) {
-		return &mismatch{r, "is none of the allowed values"}
+		return &mismatch{rule: r, what: "is none of the allowed values"}
 	}
 	if r.types&typesOf(value) == 0 {
-		return &mismatch{r, "must be " + r.types.String()}
+		return &mismatch{rule: r, what: "must be " + r.types.String()}
 	}
 	switch value := value.(type) {
 	case json.Number:
 		return v.number(r, value)
 	case string:
 		if !v.spend(len(value)/16) || !r.length.has(utf8.RuneCountInString(value)) {
-			return &mismatch{r, "is too short or too long"}
+			return &mismatch{rule: r, what: "is too short or too long"}
 		}
 		if r.pattern != nil && r.pattern.compiled != nil && !v.matches(r.pattern, value) {
-			return &mismatch{r, "does not match the pattern"}
+			return &mismatch{rule: r, what: "does not match the pattern"}
 		}
 	case []any:
 		return v.array(r, value, seen)
@@ -217,15 +220,15 @@ func (v validator) number(r *rule, text json.Number) *mismatch {
 	}
 	switch n := exactNumber(text); {
 	case n == nil || !v.spend(bytesOf(n, r.minimum.limit, r.maximum.limit, r.multipleOf)/4):
-		return &mismatch{r, "has too many digits"}
+		return &mismatch{rule: r, what: "has too many digits"}
 	case r.types&typeFraction == 0 && !n.IsInt():
-		return &mismatch{r, "must be " + r.types.String()}
+		return &mismatch{rule: r, what: "must be " + r.types.String()}
 	case !r.minimum.covers(bound{limit: n}, lower):
-		return &mismatch{r, "is too small"}
+		return &mismatch{rule: r, what: "is too small"}
 	case !r.maximum.covers(bound{limit: n}, upper):
-		return &mismatch{r, "is too large"}
+		return &mismatch{rule: r, what: "is too large"}
 	case r.multipleOf != nil && !isMultiple(n, r.multipleOf):
-		return &mismatch{r, "is not a multiple of " + r.multipleOf.RatString()}
+		return &mismatch{rule: r, what: "is not a multiple of " + r.multipleOf.RatString()}
 	}
 	return nil
 }
@@ -251,11 +254,12 @@ func (k *keywords) item(i int) *rule {
 
 func (v validator) array(r *rule, items []any, seen evaluated) *mismatch {
 	if !v.spend(len(items)) || !r.itemCount.has(len(items)) {
-		return &mismatch{r, "has too few or too many items"}
+		return &mismatch{rule: r, what: "has too few or too many items"}
 	}
 	contained, distinct := 0, map[string]bool{}
 	for i, item := range items {
 		if m := v.check(r.item(i), item, nil); m != nil {
+			m.steps = append(m.steps, i)
 			return m
 		}
 		counts := r.contains != nil && v.fits(r.contains, item, nil)
@@ -267,12 +271,12 @@ func (v validator) array(r *rule, items []any, seen evaluated) *mismatch {
 		}
 		if r.uniqueItems {
 			if distinct[v.identity(item)] = true; len(distinct) <= i {
-				return &mismatch{r, "has an item twice"}
+				return &mismatch{rule: r, what: "has an item twice"}
 			}
 		}
 	}
 	if r.contains != nil && !r.containsCount.has(contained) {
-		return &mismatch{r, "has too few or too many items that fit contains"}
+		return &mismatch{rule: r, what: "has too few or too many items that fit contains"}
 	}
 	return nil
 }
@@ -297,12 +301,15 @@ func (v validator) propertyRules(k *keywords, name string) (rules []*rule) {
 }
 
 func (v validator) object(r *rule, o *object, seen evaluated) *mismatch {
+	if v.applied != nil && len(r.properties) > 0 {
+		v.applied[o] = append(v.applied[o], r)
+	}
 	if !v.spend(len(o.names)+len(r.required)) || !r.propertyCount.has(len(o.names)) {
-		return &mismatch{r, "has too few or too many properties"}
+		return &mismatch{rule: r, what: "has too few or too many properties"}
 	}
 	for _, name := range r.required {
 		if !v.spend(len(name)/64) || !o.has(name) {
-			return &mismatch{r, "lacks the required property " + shorten(name)}
+			return &mismatch{rule: r, what: "lacks the required property " + shorten(name)}
 		}
 	}
 	for _, name := range o.names {
@@ -315,6 +322,7 @@ func (v validator) object(r *rule, o *object, seen evaluated) *mismatch {
 				if m.rule == r.additionalProperties {
 					m.what = "of " + shorten(name) + " " + m.what
 				}
+				m.steps = append(m.steps, name)
 				return m
 			}
 		}

@@ -319,14 +319,14 @@ func (s *protoSchema) weighValue(b *budget, f protoreflect.FieldDescriptor, valu
 	}
 }
 
-func (s *protoSchema) Encode(dst []byte, message string, value []byte) (_ []byte, err error) {
+func (s *protoSchema) Encode(dst []byte, how Encoding, value []byte) (_ []byte, err error) {
 	defer recoverRuntime(&err)
-	descriptor := s.findMessage(message)
+	descriptor := s.findMessage(how.Message)
 	if descriptor == nil {
-		return nil, fmt.Errorf("the schema has no message %q", message)
+		return nil, fmt.Errorf("the schema has no message %q", how.Message)
 	}
-	m := dynamicpb.NewMessage(descriptor)
-	if err := (protojson.UnmarshalOptions{Resolver: s.dynamic, RecursionLimit: maxDepth}).Unmarshal(value, m); err != nil {
+	m, err := s.readJSON(descriptor, value, how.Typed)
+	if err != nil {
 		return nil, err
 	}
 	var path []int64

@@ -34,6 +34,7 @@ const maxCached = 1000
 // unknown ids, so make one for each command or page. It is safe for concurrent use.
 type Codec struct {
 	client *sr.Client
+	typed  bool
 
 	mu    sync.Mutex
 	cache map[format.SchemaID]cached
@@ -44,9 +45,17 @@ type cached struct {
 	err    error
 }
 
-// New returns a Codec. It asks the registry only when it needs a schema.
+// New returns a Codec. It asks the registry only when it needs a schema. Its JSON
+// has the standard form.
 func New(client *sr.Client) *Codec {
 	return &Codec{client: client, cache: map[format.SchemaID]cached{}}
+}
+
+// NewTyped returns a Codec whose JSON has the typed form; see format.Typed.
+func NewTyped(client *sr.Client) *Codec {
+	c := New(client)
+	c.typed = true
+	return c
 }
 
 // Decoded is a key or value as JSON.
@@ -56,9 +65,9 @@ type Decoded struct {
 	Type format.Type
 	// Name is the full name of the record or message, if it has one.
 	Name string
-	// JSON is compact. Avro's unions are not wrapped. Protobuf has the field names
-	// of the schema, and 64-bit integers as strings.
-	JSON []byte
+	// In the standard form only JSON is set. There Avro's unions are not wrapped.
+	// Protobuf has the field names of the schema.
+	format.Typed
 }
 
 // Decode decodes data that starts with its schema id. The error wraps ErrNoSchema
@@ -105,21 +114,27 @@ func (c *Codec) decode(ctx context.Context, header, data []byte) (Decoded, error
 	if len(payload) > format.MaxPayloadBytes {
 		return Decoded{}, fmt.Errorf("more than %d bytes are not decoded", format.MaxPayloadBytes)
 	}
-	text, err := schema.Decode(payload)
+	var value format.Typed
+	if c.typed {
+		value, err = schema.DecodeTyped(payload)
+	} else {
+		value.JSON, err = schema.Decode(payload)
+	}
 	if err != nil {
 		return Decoded{}, fmt.Errorf("the data does not fit schema %s: %w", id, err)
 	}
-	return Decoded{int(id.ID), schema.Type(), schema.Name(payload), text}, nil
+	return Decoded{int(id.ID), schema.Type(), schema.Name(payload), value}, nil
 }
 
 // Encode converts JSON to the wire format of the schema with this id. message
-// names a Protobuf message; empty is the first one.
-func (c *Codec) Encode(ctx context.Context, id int, message string, value []byte) ([]byte, error) {
+// names a Protobuf message; empty is the first one. warn is told of a value that is
+// valid but probably a mistake.
+func (c *Codec) Encode(ctx context.Context, id int, message string, value []byte, warn func(string)) ([]byte, error) {
 	schema, err := c.schema(ctx, format.SchemaID{ID: int32(id)})
 	if err != nil {
 		return nil, err
 	}
-	data, err := schema.Encode(format.Prefix(int32(id)), message, value)
+	data, err := schema.Encode(format.Prefix(int32(id)), format.Encoding{Message: message, Typed: c.typed, Warn: warn}, value)
 	if err != nil {
 		return nil, fmt.Errorf("the JSON does not fit schema %d: %w", id, err)
 	}
