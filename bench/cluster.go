@@ -96,7 +96,7 @@ func startCluster(s *scope, k kind, set []string) (*side, error) {
 	if k == floor {
 		return x, x.startFloor(s, clusterNodes, set)
 	}
-	x.nodes = target.StartCluster(s, clusterNodes, target.Options{Kind: target.Kind(k), Set: set, JVM: defaultJVM})
+	x.nodes = target.StartCluster(s, clusterNodes, target.Options{Kind: target.Kind(k), Set: set, JVM: target.DefaultJVM})
 	for _, b := range x.nodes {
 		x.dirs = append(x.dirs, b.Dir)
 	}

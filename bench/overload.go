@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"ottla/interop/overload"
+
+	"ottla/interop/target"
 )
 
 // overloads are the cases with badly behaved clients. They measure the latency
@@ -72,7 +74,7 @@ func (c *ownCase) beside(d time.Duration, gather func(x *side) (*overload.Crowd,
 		if err != nil {
 			return nil, err
 		}
-		resident, err := residentMB(x.pid, "VmRSS")
+		resident, err := target.ResidentMB(x.pid, "VmRSS")
 		return []float64{alone.LatencyMs.P99, with.LatencyMs.P99, with.LatencyMs.P99 / alone.LatencyMs.P99, resident}, err
 	})
 }
@@ -91,11 +93,11 @@ func memoryAfter(c *ownCase) ([]map[kind]float64, error) {
 		if err := rest(c.ctx, 5*time.Second); err != nil {
 			return nil, err
 		}
-		after, err := residentMB(x.pid, "VmRSS")
+		after, err := target.ResidentMB(x.pid, "VmRSS")
 		if err != nil {
 			return nil, err
 		}
-		peak, err := residentMB(x.pid, "VmHWM")
+		peak, err := target.ResidentMB(x.pid, "VmHWM")
 		return []float64{after, peak}, err
 	})
 }

@@ -7,6 +7,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/interop/groupbench"
+
+	"ottla/interop/target"
 )
 
 // idleMemory is the memory of an idle broker after the start, with one topic
@@ -20,7 +22,7 @@ func idleMemory(c *ownCase) ([]map[kind]float64, error) {
 		case <-time.After(3 * time.Second): // until it is idle
 		case <-c.ctx.Done():
 		}
-		return residentMB(x.pid, "VmRSS")
+		return target.ResidentMB(x.pid, "VmRSS")
 	})
 }
 
@@ -65,7 +67,7 @@ func restartMemory(c *ownCase) ([]map[kind]float64, error) {
 		if _, err := c.restart(x); err != nil {
 			return 0, err
 		}
-		return residentMB(x.pid, "VmRSS")
+		return target.ResidentMB(x.pid, "VmRSS")
 	})
 }
 
@@ -118,17 +120,17 @@ func groupCommits(groups int, d time.Duration) func(c *ownCase) ([]map[kind]floa
 			}
 			var before float64
 			n, err := groupbench.Commits(x.addr, 16, groups, d, func() (err error) {
-				before, err = cpuSeconds(x.pid)
+				before, err = target.CPUSeconds(x.pid)
 				return err
 			})
 			if err != nil {
 				return nil, err
 			}
-			after, err := cpuSeconds(x.pid)
+			after, err := target.CPUSeconds(x.pid)
 			if err != nil {
 				return nil, err
 			}
-			resident, err := residentMB(x.pid, "VmRSS")
+			resident, err := target.ResidentMB(x.pid, "VmRSS")
 			return []float64{(after - before) / float64(n) * 1e6, float64(n) / d.Seconds(), resident}, err
 		})
 	}

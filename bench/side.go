@@ -12,7 +12,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -29,12 +28,6 @@ const (
 	ottla kind = "ottla"
 	floor kind = "floor"
 )
-
-// defaultJVM are the JVM flags that kafka-server-start.sh uses.
-var defaultJVM = []string{
-	"-Xmx1G", "-Xms1G", "-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20",
-	"-XX:InitiatingHeapOccupancyPercent=35", "-XX:+ExplicitGCInvokesConcurrent",
-}
 
 // kafkaNeeds is set for Kafka in all cases. Without the first setting a single
 // node has no consumer groups. Without the second, which is 50 by default,
@@ -70,7 +63,7 @@ func startListening(s *scope, k kind, set []string, listeners ...string) (*side,
 	case kafka:
 		x.jars = target.Jars(s)
 		set = append(slices.Clone(kafkaNeeds), set...)
-		x.broker, err = target.Launch(s, target.Options{Kind: target.Kafka, Set: set, Listeners: listeners, JVM: defaultJVM})
+		x.broker, err = target.Launch(s, target.Options{Kind: target.Kafka, Set: set, Listeners: listeners, JVM: target.DefaultJVM})
 	case ottla:
 		x.broker, err = target.Launch(s, target.Options{Kind: target.Ottla, Set: set, Listeners: listeners})
 	default:
@@ -177,47 +170,11 @@ func (x *side) pids() (pids []int) {
 // usage returns the CPU seconds of all processes, and the largest peak of memory.
 func (x *side) usage() (cpu, peakMB float64, err error) {
 	for _, pid := range x.pids() {
-		seconds, err1 := cpuSeconds(pid)
-		mb, err2 := residentMB(pid, "VmHWM")
+		seconds, err1 := target.CPUSeconds(pid)
+		mb, err2 := target.ResidentMB(pid, "VmHWM")
 		cpu, peakMB, err = cpu+seconds, max(peakMB, mb), errors.Join(err, err1, err2)
 	}
 	return cpu, peakMB, err
-}
-
-// ticksPerSecond is the kernel's unit of CPU time in /proc. It is 100 on every
-// Linux that Go supports.
-const ticksPerSecond = 100
-
-// cpuSeconds is the CPU time of a process in user and kernel mode.
-func cpuSeconds(pid int) (float64, error) {
-	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	if err != nil {
-		return 0, err
-	}
-	_, rest, _ := strings.Cut(string(stat), ") ")
-	fields := strings.Fields(rest)
-	if len(fields) < 13 {
-		return 0, errors.New("cannot read the process's stat")
-	}
-	user, err1 := strconv.ParseFloat(fields[11], 64)
-	system, err2 := strconv.ParseFloat(fields[12], 64)
-	return (user + system) / ticksPerSecond, errors.Join(err1, err2)
-}
-
-// residentMB reads a memory figure of a process: VmRSS (current) or VmHWM
-// (peak).
-func residentMB(pid int, figure string) (float64, error) {
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
-	if err != nil {
-		return 0, err
-	}
-	for line := range strings.Lines(string(status)) {
-		if value, ok := strings.CutPrefix(line, figure+":"); ok {
-			kib, err := strconv.ParseFloat(strings.Fields(value)[0], 64)
-			return kib * 1024 / 1e6, err
-		}
-	}
-	return 0, errors.New("no such memory figure: " + figure)
 }
 
 // forgetPeak resets VmHWM.

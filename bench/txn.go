@@ -11,6 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/interop/target"
 )
 
 // sameRates are transactions per second that Kafka can bear, by producers and partitions.
@@ -125,7 +127,7 @@ func loadIDs(c *ownCase) ([]map[kind]float64, error) {
 		defer client.Close()
 		err = askUntil(ctx, client, kmsg.NewPtrListTransactionsRequest(), func(r *kmsg.ListTransactionsResponse) bool { return len(r.TransactionStates) == manyIDs })
 		took := time.Since(began)
-		resident, unknown := residentMB(x.broker.PID(), "VmRSS")
+		resident, unknown := target.ResidentMB(x.broker.PID(), "VmRSS")
 		return []float64{took.Seconds() * 1000, resident}, errors.Join(err, unknown)
 	})
 }

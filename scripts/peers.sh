@@ -8,6 +8,8 @@
 # Debian the script installs them with apt. Everything else goes into .peers (or
 # $OTTLA_PEERS_DIR). The script reports missing peers, and their tests skip. It then
 # fails only with OTTLA_PEERS=required. A second run does nothing.
+#
+# The long and full forms and the argument "migration" add Apache Kafka 3.9.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 dir=${OTTLA_PEERS_DIR:-$PWD/.peers}
@@ -71,6 +73,9 @@ esac
 if system java default-jdk-headless && system javac default-jdk-headless && system mvn maven; then
   part java interop/java/pom.xml install_java
   part apicurio interop/registry/apicurio/pom.xml install_java
+  case "${OTTLA_TEST:-}-${1:-}" in
+    long-* | full-* | *-migration) part kafka-3.9 interop/migration/kafka-3.9/pom.xml install_java ;;
+  esac
 fi
 if system python3 python3-venv; then
   part python interop/python/requirements.txt install_python

@@ -13,8 +13,14 @@ import (
 // KafkaClusterID is the id with which folders of Kafka are formatted.
 const KafkaClusterID = "T3R0bGEtaW50ZXJvcC0wMA"
 
-// smallJVM is sufficient for the small topics of the suite on a shared machine.
-var smallJVM = []string{"-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"}
+// SmallJVM is sufficient for the small topics of the suite on a shared machine.
+var SmallJVM = []string{"-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1"}
+
+// DefaultJVM are the JVM flags that kafka-server-start.sh uses.
+var DefaultJVM = []string{
+	"-Xmx1G", "-Xms1G", "-server", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20",
+	"-XX:InitiatingHeapOccupancyPercent=35", "-XX:+ExplicitGCInvokesConcurrent",
+}
 
 // prepareKafka writes server.properties. It formats the data folder if this has
 // not been done.
@@ -38,14 +44,11 @@ func (b *Broker) prepareKafka(t Scope, opts Options) error {
 	if err := os.WriteFile(file, []byte(kafkaProperties(b, cmp.Or(opts.controllerPort, controller), slices.Contains(format, "--standalone"), opts.Set)), 0o644); err != nil {
 		return err
 	}
-	b.Properties = file
-	b.env = []string{"LC_ALL=C.UTF-8"}
 	flags := opts.JVM
 	if flags == nil {
-		flags = smallJVM
+		flags = SmallJVM
 	}
-	b.argv = append([]string{"java"}, flags...)
-	b.argv = append(b.argv, quietJava, "-cp", jars, "kafka.Kafka", file)
+	b.kafkaCommand(file, append([]string{"-cp", jars}, flags...)...)
 	if _, err := os.Stat(filepath.Join(b.Dir, "meta.properties")); err == nil {
 		return nil
 	}
