@@ -57,7 +57,7 @@ func (c *Cluster) secure(n *Node) {
 		"listener.name.controller.sasl.enabled.mechanisms=PLAIN", "sasl.mechanism.controller.protocol=PLAIN",
 		fmt.Sprintf("listener.name.controller.plain.sasl.jaas.config=%s user_%s=%q;", jaasEntry("plain.PlainLoginModule", SuperUser), SuperUser, securitytest.Password(SuperUser)))
 	if c.options.Empty {
-		n.Set("ottla.bootstrap.scram=" + scramCredential(SuperUser) + ";" + scramCredential(User))
+		n.Set("ottla.bootstrap.scram=" + scramCredential(SuperUser) + "," + scramCredential(User))
 	}
 }
 
