@@ -30,7 +30,7 @@ type configFlags struct {
 
 func (f *configFlags) add(cmd *cobra.Command, scope config.Scope) {
 	flags := cmd.Flags()
-	flags.StringArrayVar(&f.set, "set", nil, "set `name=value` (repeatable)")
+	flags.StringArrayVar(&f.set, "set", nil, "set `name=value`; a time or size may have a unit, as in 7d or 2GiB (repeatable)")
 	flags.StringArrayVar(&f.remove, "delete", nil, "reset `name` to its default (repeatable)")
 	if scope == config.ScopeTopic {
 		f.all = true

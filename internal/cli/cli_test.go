@@ -318,10 +318,11 @@ func TestAcksAndCodecs(t *testing.T) {
 }
 
 func TestNodeSourcesLeaveTheClientsVariable(t *testing.T) {
-	n := NodeFlags{Set: []string{"a=1"}}
-	s, err := n.Sources(Streams{Env: []string{"X=1", BootstrapEnv + "=h:1", BootstrapEnv + "S=2"}})
-	if err != nil || strings.Join(s.Env, " ") != "X=1 "+BootstrapEnv+"S=2" {
-		t.Errorf("%q, %v", s.Env, err)
+	var n NodeFlags
+	s, _ := n.Sources(Streams{Env: []string{BootstrapEnv + "=h:1", BootstrapEnv + "S=2", RegistryEnv + "=u", ProfileEnv + "=p", ConfigEnv + "=f"}})
+	cfg, err := config.Load(s)
+	if err != nil || len(cfg.Warnings) != 1 || !strings.Contains(cfg.Warnings[0], "SERVERSS") {
+		t.Errorf("%+v, %v", cfg, err)
 	}
 	n.File = "server.properties"
 	s, err = n.Sources(Streams{ReadFile: func(string) ([]byte, error) { return []byte("node.id=1"), nil }})

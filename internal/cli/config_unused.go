@@ -25,15 +25,9 @@ func (n *NodeFlags) Add(f *pflag.FlagSet) {
 	f.StringArrayVar(&n.Set, "set", nil, "config `name=value`, with the highest priority (repeatable)")
 }
 
-// Sources reads the files and collects the input for config.Load. It omits
-// BootstrapEnv, which is a client setting and not a node config.
+// Sources reads the files and collects the input for config.Load.
 func (n *NodeFlags) Sources(s Streams) (config.Sources, error) {
-	sources := config.Sources{Set: n.Set, ReadFile: s.ReadFile}
-	for _, line := range s.Env {
-		if len(line) <= len(BootstrapEnv) || line[:len(BootstrapEnv)+1] != BootstrapEnv+"=" {
-			sources.Env = append(sources.Env, line)
-		}
-	}
+	sources := config.Sources{Set: n.Set, Env: s.Env, ReadFile: s.ReadFile}
 	var err error
 	if sources.Defaults, err = readNamed(s, n.Defaults); err != nil {
 		return sources, err

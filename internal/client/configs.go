@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/config"
 )
 
 // ResourceConfigs is a resource with its configs.
@@ -122,7 +124,7 @@ func AlterConfigs(ctx context.Context, cl *kgo.Client, kind kmsg.ConfigResourceT
 	return altered, nil
 }
 
-// ParseConfigs reads a list of "name=value".
+// ParseConfigs reads a list of "name=value". Times and sizes may have a unit.
 func ParseConfigs(list []string) (map[string]string, error) {
 	m := map[string]string{}
 	for _, text := range list {
@@ -133,7 +135,10 @@ func ParseConfigs(list []string) (map[string]string, error) {
 		if _, twice := m[name]; twice {
 			return nil, fmt.Errorf("%s is given twice", name)
 		}
-		m[name] = value
+		var err error
+		if m[name], err = config.WithoutUnit(name, value); err != nil {
+			return nil, err
+		}
 	}
 	return m, nil
 }

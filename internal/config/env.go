@@ -13,6 +13,9 @@ var notConfigs = []string{
 	"KAFKA_TOOLS_LOG4J_LOGLEVEL", "KAFKA_JMX_HOSTNAME", "KAFKA_JMX_PORT",
 }
 
+// clientVariables configure the commands that are clients, which may share a shell with a node.
+var clientVariables = []string{"OTTLA_BOOTSTRAP_SERVERS", "OTTLA_SCHEMA_REGISTRY_URL", "OTTLA_PROFILE", "OTTLA_CONFIG"}
+
 // KafkaEnvName returns the config key that a KAFKA_ variable sets, by the rules
 // of the apache/kafka image: without the prefix, in lower case, "_" for ".",
 // "__" for "_" and "___" for "-". ok is false for variables that do not
@@ -30,7 +33,7 @@ func KafkaEnvName(variable string) (name string, ok bool) {
 // in KafkaEnvName.
 func OttlaEnvName(variable string) (name string, ok bool) {
 	rest, ok := strings.CutPrefix(variable, "OTTLA_")
-	if !ok || rest == "" {
+	if !ok || rest == "" || slices.Contains(clientVariables, variable) {
 		return "", false
 	}
 	return "ottla." + envToKey(rest), true

@@ -232,6 +232,10 @@ func fromSet(args []string) (layer, *Error) {
 		if name = trim(name); !ok || name == "" {
 			return l, &Error{Message: fmt.Sprintf("--set wants name=value, not %q", arg)}
 		}
+		value, err := WithoutUnit(name, value)
+		if err != nil {
+			return l, &Error{Name: name, Message: "--set " + err.Error()}
+		}
 		l.add(name, value, "--set")
 	}
 	return l, nil

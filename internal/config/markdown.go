@@ -28,6 +28,9 @@ A source of higher priority also hides synonyms of a key: ` + "`log.retention.ho
 effect; ` + "`ottla config unused`" + ` lists those that are set. A node does not start if a key names a Java class that protects
 something and that Ottla cannot run; see [security](security.md).
 
+At the command line and in the console a time or size may have a unit: ` + "`retention.ms=7d`, `segment.bytes=1.5GiB`" + `. The units are
+ms, s, m, h, d, w; B, kB, MB, GB, TB; and KiB, MiB, GiB, TiB. Files and environment variables take Kafka's plain numbers.
+
 "Alterable" says whether a running node accepts a new value by ` + "`kafka-configs --alter`" + `: per broker, or cluster-wide
 (for one broker or for all); "no" requires a restart.
 `

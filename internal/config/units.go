@@ -1,0 +1,53 @@
+package config
+
+import (
+	"fmt"
+	"math/big"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+var (
+	timeUnits = map[string]int64{"ms": 1, "s": 1e3, "m": 60e3, "h": 3600e3, "d": 24 * 3600e3, "w": 7 * 24 * 3600e3}
+	sizeUnits = map[string]int64{
+		"B": 1, "kB": 1e3, "KB": 1e3, "MB": 1e6, "GB": 1e9, "TB": 1e12, "KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30, "TiB": 1 << 40,
+	}
+	// timeKeys has the unit of a key by the last word of its name.
+	timeKeys = map[string]string{"ms": "ms", "seconds": "s", "minutes": "m", "hours": "h"}
+	quantity = regexp.MustCompile(`(\d{1,20}(?:\.\d{1,20})?) ?([a-zA-Z]+)`)
+)
+
+// WithoutUnit converts a typed time or size, such as 7d, 1h30m or 1.5GiB, to the number
+// that the key takes. It returns other values as they are.
+func WithoutUnit(key, value string) (string, error) {
+	units, own := unitsOf(key)
+	if units == nil || value == "" || quantity.ReplaceAllString(value, "") != "" {
+		return value, nil
+	}
+	sum := new(big.Rat)
+	for _, part := range quantity.FindAllStringSubmatch(value, -1) {
+		factor, known := units[part[2]]
+		if !known {
+			return "", fmt.Errorf("%s=%s: the unit %s is none of %s", key, value, part[2], strings.Join(sortedNames(units), ", "))
+		}
+		number, _ := new(big.Rat).SetString(part[1]) // the pattern admits only numbers
+		sum.Add(sum, number.Mul(number, big.NewRat(factor, units[own])))
+	}
+	if !sum.IsInt() {
+		return "", fmt.Errorf("%s=%s: give a multiple of 1%s", key, value, own)
+	}
+	return sum.Num().String(), nil
+}
+
+// unitsOf goes by the name, so that it also knows the keys of other brokers.
+func unitsOf(key string) (units map[string]int64, own string) {
+	words := strings.Split(key, ".")
+	if own, ok := timeKeys[words[len(words)-1]]; ok {
+		return timeUnits, own
+	}
+	if slices.Contains(words, "bytes") || slices.Contains(words, "memory") {
+		return sizeUnits, "B"
+	}
+	return nil, ""
+}
