@@ -90,13 +90,19 @@ func New(s Streams) *App {
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		Args:          usageArgs(cobra.NoArgs),
-		RunE:          func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 		Example: example(`
 # a broker on 127.0.0.1:9092 with its data in ./ottla-data
 ottla serve
 # in another terminal
 echo hello | ottla produce greetings
 ottla consume greetings`),
+	}
+	version := a.Root.Flags().Bool("version", false, "print the version")
+	a.Root.RunE = func(cmd *cobra.Command, _ []string) error {
+		if *version {
+			return a.version().RunE(cmd, nil)
+		}
+		return cmd.Help()
 	}
 	a.Root.SetIn(s.In)
 	a.Root.SetGlobalNormalizationFunc(normalizeFlag)
@@ -147,7 +153,7 @@ func (a *App) report(cmd *cobra.Command, err error) {
 	if errors.Is(err, errItems) {
 		return
 	}
-	first, _, _ := strings.Cut(err.Error(), "\n")
+	first, _, _ := strings.Cut(client.Explain(err), "\n")
 	fmt.Fprintf(a.Err, "ottla: %s\n", first)
 	var u *client.InputError
 	if errors.As(err, &u) {

@@ -5,10 +5,12 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"net"
 	"strings"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -204,11 +206,14 @@ func (l *link) ping(ctx context.Context, cl *kgo.Client, servers []string) error
 	if err == nil {
 		return nil
 	}
-	reason := err.Error()
+	reason := client.Explain(err)
 	var op *net.OpError
 	switch {
 	case errors.As(err, new(*kerr.Error)), errors.As(err, new(*tls.CertificateVerificationError)), isAlert(err):
 		return fmt.Errorf("no login at %s: %w (ottla doctor says what to change)", strings.Join(servers, ","), security.Explain(err))
+	case errors.As(err, new(*kgo.ErrFirstReadEOF)):
+	case cl.OptValue(kgo.DialTLS) == true && (errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)):
+		reason = client.NoTLS
 	case errors.As(err, &op):
 		reason = op.Err.Error()
 	case errors.Is(err, context.DeadlineExceeded):
@@ -250,6 +255,7 @@ func (a *App) ClusterFlags(cmd *cobra.Command) func() (client.Cluster, error) {
 		defer cl.Close()
 		registry, err := l.open(cmd.Context())
 		if errors.Is(err, client.ErrNoRegistry) {
+			a.Notef("ottla: schemas are not shown: %s", client.Explain(err))
 			err = nil
 		}
 		return client.Cluster{Options: cl.Opts(), Registry: registry}, err

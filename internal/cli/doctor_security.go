@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"ottla/internal/client"
 	"ottla/internal/protocol"
 	"ottla/internal/security"
 )
@@ -48,7 +49,7 @@ func tlsAdvice(err error) string {
 	case isAlert(err):
 		return "set ssl.keystore.location to a valid certificate that the node trusts, and compare ssl.enabled.protocols"
 	}
-	return "the port probably has no TLS: set security.protocol to PLAINTEXT or SASL_PLAINTEXT, or name another port"
+	return client.NoTLS
 }
 
 // isAlert reports whether the server has refused the handshake. With TLS 1.3 a client

@@ -217,7 +217,8 @@ func (a *App) runProduce(ctx context.Context, f *produceFlags, topic string) err
 	if err != nil {
 		return notStarted(err)
 	}
-	cl, err := f.link.connect(ctx, opts...)
+	t := &tally{app: a, topic: topic, parts: map[int32]*partitionTally{}}
+	cl, err := t.refusals.Connect(ctx, f.link.connect, opts...)
 	if err != nil {
 		return notStarted(err)
 	}
@@ -235,7 +236,6 @@ func (a *App) runProduce(ctx context.Context, f *produceFlags, topic string) err
 	if a.InTTY && !f.quiet && !f.input.whole {
 		a.Notef("One record a line; end with Ctrl-D.")
 	}
-	t := &tally{app: a, topic: topic, parts: map[int32]*partitionTally{}}
 	readErr := t.send(ctx, cl, readAhead(ctx, in, source), f)
 	err = errors.Join(readErr, f.flush(ctx, cl))
 	if f.txnID != "" {
@@ -251,11 +251,13 @@ type tally struct {
 	topic string
 	// greatestAge is that of the oldest timestamp of the input.
 	greatestAge time.Duration
+	refusals    client.Refusals
 
 	mu       sync.Mutex
 	sent     int64 // also the record number in messages
 	produced int64
 	failed   int64
+	reported int64 // of the failed ones
 	first    error
 	finished bool // closing the client fails the rest, after the result is printed
 	parts    map[int32]*partitionTally
@@ -340,6 +342,7 @@ func (f *produceFlags) flush(ctx context.Context, cl *kgo.Client) error {
 }
 
 // maxReportedFailures is the number of failed records that are reported individually.
+// As many again are reported if the broker names them: they made their batch fail.
 const maxReportedFailures = 10
 
 // done is called when a record has succeeded or failed.
@@ -347,11 +350,13 @@ func (t *tally) done(number int64, line int, r *kgo.Record, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if err != nil {
+		atFault, err := t.refusals.Explain(r, err)
 		t.failed++
 		if t.first == nil {
 			t.first = err
 		}
-		if t.failed <= maxReportedFailures && !t.finished {
+		if !t.finished && (t.reported < maxReportedFailures || atFault && t.reported < 2*maxReportedFailures) {
+			t.reported++
 			t.app.Notef("ottla: %srecord %d: %s", linePrefix(line), number, client.NewProblem(err, ""))
 		}
 		return
@@ -371,8 +376,8 @@ func (t *tally) finish(err error, quiet bool) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.finished = true
-	if t.failed > maxReportedFailures {
-		t.app.Notef("ottla: and %d more records failed", t.failed-maxReportedFailures)
+	if t.failed > t.reported {
+		t.app.Notef("ottla: and %d more records failed", t.failed-t.reported)
 	}
 	if !quiet || err != nil || t.failed > 0 {
 		t.app.Notef("%d of %d records written to %s", t.produced, t.sent, t.topic)

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -61,13 +62,16 @@ func (f *schemaFile) read(a *App, args []string) (s sr.Schema, err error) {
 	return s, nil
 }
 
+// leadingComments may begin a schema of Avro or of Protobuf.
+var leadingComments = regexp.MustCompile(`^(?:\s|//.*|/\*(?s:.*?)\*/)*`)
+
 // guessSchemaType looks at the content too: Avro files are often named *.json.
 func guessSchemaType(name string, text []byte) sr.SchemaType {
 	var members map[string]any
 	switch {
 	case filepath.Ext(name) == ".avsc":
 		return sr.TypeAvro
-	case strings.IndexAny(strings.TrimSpace(string(text)), `{["`) != 0:
+	case strings.IndexAny(leadingComments.ReplaceAllString(string(text), ""), `{["`) != 0:
 		return sr.TypeProtobuf
 	case json.Unmarshal(text, &members) == nil && (members["$schema"] != nil || members["type"] == nil || members["type"] == "object"):
 		return sr.TypeJSON

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/tls"
+	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -45,9 +46,24 @@ func (l *registryLink) open(ctx context.Context) (*sr.Client, error) {
 	}
 	l.transport = &http.Transport{}
 	if urls := cmp.Or(l.urls, p[client.RegistryURL], l.app.lookupEnv(RegistryEnv)); urls != "" {
+		l.transport.DialTLSContext = l.dialTLS
 		return l.client(p, strings.Split(urls, ",")...)
 	}
 	return l.discover(ctx, p)
+}
+
+// dialTLS trusts the system's authorities, and then those of the brokers. Only a server
+// of the latter gets the client's certificate.
+func (l *registryLink) dialTLS(ctx context.Context, network, addr string) (net.Conn, error) {
+	conn, untrusted := new(tls.Dialer).DialContext(ctx, network, addr)
+	if !errors.As(untrusted, new(*tls.CertificateVerificationError)) {
+		return conn, untrusted
+	}
+	brokers, err := l.security()
+	if err != nil || brokers.TLS == nil {
+		return nil, cmp.Or(err, untrusted)
+	}
+	return (&tls.Dialer{Config: brokers.TLS}).DialContext(ctx, network, addr)
 }
 
 func (l *registryLink) close() {
@@ -85,6 +101,7 @@ func (l *registryLink) discover(ctx context.Context, p client.Properties) (*sr.C
 		return nil, err
 	}
 	reason := "no broker has an HTTP listener"
+	var refused error
 	for _, b := range cluster.Brokers {
 		url := httpListenerOf(ctx, admin, b, brokerTLS != nil, defaultHTTPPort)
 		if url == "" {
@@ -96,16 +113,32 @@ func (l *registryLink) discover(ctx context.Context, p client.Properties) (*sr.C
 		}
 		var answer struct{ ID string }
 		switch err := registry.Do(ctx, http.MethodGet, "/v1/metadata/id", nil, &answer); {
+		case refusesClient(err):
+			refused = refusedRegistry{err}
 		case err != nil:
-			reason = err.Error()
+			reason = client.Explain(err)
 		case answer.ID != cluster.Cluster:
 			reason = url + " belongs to another cluster"
 		default:
 			return registry, nil
 		}
 	}
-	return nil, fmt.Errorf("%w (%s): name one with --registry", client.ErrNoRegistry, reason)
+	return nil, cmp.Or(refused, fmt.Errorf("%w (%s): name one with --registry", client.ErrNoRegistry, reason))
 }
+
+// refusesClient reports whether a server is there, and login or TLS do not fit.
+func refusesClient(err error) bool {
+	if answer, ok := errors.AsType[*sr.ResponseError](err); ok {
+		return answer.StatusCode != http.StatusNotFound
+	}
+	return errors.Is(err, http.ErrSchemeMismatch) || errors.As(err, new(*tls.CertificateVerificationError)) || isAlert(err)
+}
+
+// refusedRegistry names the cause. Callers that can do without a registry go on.
+type refusedRegistry struct{ cause error }
+
+func (r refusedRegistry) Error() string        { return client.Explain(r.cause) }
+func (r refusedRegistry) Is(target error) bool { return target == client.ErrNoRegistry }
 
 // withBrokerLogin uses the SASL user for a broker's registry, but only over TLS:
 // SCRAM never shows the password, and HTTP Basic does.

@@ -156,7 +156,7 @@ func (f *consumeFlags) decoder(ctx context.Context, format formatter) func(*kgo.
 			return err
 		}
 		if !d.told {
-			d.link.app.Notef("ottla: %v", err)
+			d.link.app.Notef("ottla: %s", client.Explain(err))
 		}
 		d.told, d.raw = true, d.codec == nil || errors.Is(err, serde.ErrRegistry)
 		return nil

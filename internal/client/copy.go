@@ -70,10 +70,11 @@ type CopyResult struct {
 // it are counted.
 type copying struct {
 	CopyOptions
-	to     ConnectFunc
-	exact  bool // keep the partition numbers
-	writer *kgo.Client
-	stop   context.CancelFunc // stops reading
+	to       ConnectFunc
+	exact    bool // keep the partition numbers
+	writer   *kgo.Client
+	refusals Refusals
+	stop     context.CancelFunc // stops reading
 
 	mu     sync.Mutex
 	result CopyResult
@@ -104,7 +105,7 @@ func (c *copying) connect(ctx context.Context, partitions int) (*kgo.Client, err
 	if c.exact {
 		opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	}
-	return c.to(ctx, opts...)
+	return c.refusals.Connect(ctx, c.to, opts...)
 }
 
 func (c *copying) run(ctx context.Context, reader, writer *kgo.Client, plan map[Partition]*OffsetRange) (*CopyResult, error) {
@@ -140,7 +141,7 @@ func (c *copying) one(from *kgo.Record, _ int32) error {
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		if err != nil && c.failed == nil {
-			c.failed = err
+			_, c.failed = c.refusals.Explain(r, err)
 			c.stop()
 		}
 		if c.failed != nil {

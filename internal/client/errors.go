@@ -28,7 +28,7 @@ func NewProblem(err error, message string) *Problem {
 		}
 	}
 	if p.Message == "" {
-		p.Message = err.Error()
+		p.Message = Explain(err)
 	}
 	return p
 }

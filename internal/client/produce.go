@@ -60,7 +60,8 @@ func Produce(ctx context.Context, c Cluster, r kgo.Record, schema string, warn f
 			return fmt.Errorf("encoding the value: %w", err)
 		}
 	}
-	cl, err := c.Connect(ctx, ProduceOptions(r.Partition)...)
+	var refusals Refusals
+	cl, err := refusals.Connect(ctx, c.Connect, ProduceOptions(r.Partition)...)
 	if err != nil {
 		return err
 	}
@@ -69,6 +70,7 @@ func Produce(ctx context.Context, c Cluster, r kgo.Record, schema string, warn f
 	cl.Produce(ctx, &r, func(_ *kgo.Record, err error) { done <- err })
 	select {
 	case err := <-done:
+		_, err = refusals.Explain(&r, err)
 		return err
 	case <-ctx.Done(): // an idempotent producer does not give up a record that it has sent
 		return errors.New("the record was not acknowledged in time; it may have been written")

@@ -37,7 +37,7 @@ func (v *visit) addPanel(title, command string, fill func(*call) error) *panel {
 		err = errors.New("the cluster did not answer in time")
 	}
 	if err = errors.Join(append(c.failures, err)...); err != nil {
-		c.panel.Error = err.Error()
+		c.panel.Error = client.Explain(err)
 	}
 	return c.panel
 }

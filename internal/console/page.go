@@ -13,6 +13,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"ottla/internal/client"
 	"ottla/internal/client/display"
 )
 
@@ -88,7 +89,7 @@ func (p *page) send(w http.ResponseWriter) {
 func (v *visit) add(title string, err error, blocks ...block) *panel {
 	p := &panel{Title: title, Blocks: blocks}
 	if err != nil {
-		p.Error = err.Error()
+		p.Error = client.Explain(err)
 	}
 	v.page.Panels = append(v.page.Panels, p)
 	return p
