@@ -203,7 +203,7 @@ func (v *visit) tail() {
 		}
 	}
 	if err != nil {
-		_ = v.event("failure", err.Error()) // it fails if the browser has gone
+		_ = v.event("failure", client.Explain(err)) // it fails if the browser has gone
 	}
 }
 
@@ -246,7 +246,7 @@ func (v *visit) event(name, text string) error {
 func (v *visit) download() {
 	s, err := v.search()
 	if err != nil {
-		http.Error(v.w, err.Error(), http.StatusBadRequest)
+		http.Error(v.w, client.Explain(err), http.StatusBadRequest)
 		return
 	}
 	extension, write := "ndjson", func(r *kgo.Record, m *message) error { return s.decoder.writeLine(v.w, r, m) }
@@ -272,32 +272,8 @@ func (v *visit) download() {
 	switch err = cmp.Or(err, ctx.Err()); {
 	case err != nil && written == 0:
 		v.w.Header().Del("Content-Disposition")
-		http.Error(v.w, err.Error(), http.StatusBadGateway)
+		http.Error(v.w, client.Explain(err), http.StatusBadGateway)
 	case err != nil:
 		panic(http.ErrAbortHandler) // the browser must not take a part for the whole file
 	}
-}
-
-func csvWriter(w *csv.Writer) func(*message) error {
-	rows := [][]string{{"partition", "offset", "timestamp", "key", "value", "headers"}}
-	return func(m *message) error {
-		headers, err := json.Marshal(m.Headers)
-		if err != nil {
-			return err
-		}
-		err = w.WriteAll(append(rows, []string{
-			strconv.Itoa(int(m.Partition)), strconv.FormatInt(m.Offset, 10), m.Time.Format(time.RFC3339Nano),
-			noFormula(m.Key.Text), noFormula(m.Value.Text), string(headers),
-		}))
-		rows = nil
-		return err
-	}
-}
-
-// noFormula keeps a spreadsheet from executing a cell.
-func noFormula(text string) string {
-	if _, err := strconv.ParseFloat(text, 64); err != nil && strings.IndexAny(text, "=+-@\t\r") == 0 {
-		return "'" + text
-	}
-	return text
 }
