@@ -58,6 +58,9 @@ func (a *App) printLags(lags []client.GroupLag) error {
 
 func writeLag(w io.Writer, lag client.GroupLag) {
 	fmt.Fprintf(w, "%s  %s  %s  lag %d  age %s\n", lag.Name, lag.Type, lag.State, lag.Lag, display.Age(&lag.LagSeconds))
+	if lag.Uncommitted > 0 {
+		fmt.Fprintf(w, "  partitions without a commit: %d (their records are not in the lag)\n", lag.Uncommitted)
+	}
 	if len(lag.Partitions) == 0 {
 		fmt.Fprintln(w, "  no partitions")
 		return

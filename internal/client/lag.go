@@ -13,13 +13,14 @@ import (
 // GroupLag is how far a group is behind. The sums are over the partitions for
 // which it has committed an offset.
 type GroupLag struct {
-	Name       string         `json:"name"`
-	Type       string         `json:"type"`
-	State      string         `json:"state"`
-	Lag        int64          `json:"lag"`         // records
-	LagSeconds float64        `json:"lag_seconds"` // of the partition that is furthest behind
-	Partitions []PartitionLag `json:"partitions"`
-	Error      *Problem       `json:"error,omitempty"`
+	Name        string         `json:"name"`
+	Type        string         `json:"type"`
+	State       string         `json:"state"`
+	Lag         int64          `json:"lag"`         // records
+	LagSeconds  float64        `json:"lag_seconds"` // of the partition that is furthest behind
+	Uncommitted int            `json:"partitions_without_commit"`
+	Partitions  []PartitionLag `json:"partitions"`
+	Error       *Problem       `json:"error,omitempty"`
 }
 
 // PartitionLag is the lag of one partition. Unknown values are null. Without a
@@ -70,6 +71,11 @@ func (lag *GroupLag) measure(ctx context.Context, cl *kgo.Client, admin *kadm.Cl
 	if err != nil {
 		return err
 	}
+	ends.Each(func(end kadm.ListedOffset) { // the other partitions of the group's topics
+		if p := (Partition{end.Topic, end.Partition}); rows[p] == nil && p.Number >= 0 {
+			rows[p] = &PartitionLag{Topic: p.Topic, Partition: p.Number}
+		}
+	})
 	behind := map[Partition]int64{}
 	for p, row := range rows {
 		end, ok := ends.Lookup(p.Topic, p.Number)
@@ -151,6 +157,9 @@ func (lag *GroupLag) add(rows map[Partition]*PartitionLag) {
 	for _, p := range slices.SortedFunc(maps.Keys(rows), comparePartitions) {
 		row := *rows[p]
 		lag.Partitions = append(lag.Partitions, row)
+		if row.Committed == nil {
+			lag.Uncommitted++
+		}
 		if row.Lag != nil {
 			lag.Lag += *row.Lag
 		}

@@ -26,6 +26,7 @@ type devCluster struct {
 	cli.NodeFlags
 	size, port int
 	data       string
+	temporary  bool // data is removed at exit
 
 	// controllers are bound before the nodes start, because each node must know all.
 	controllers []net.Listener
@@ -49,7 +50,7 @@ New topics have up to three replicas. The data is removed at the end unless
 			if d.size < 1 || d.size > maxDevNodes {
 				return cli.Usagef("--nodes must be from 1 to %d", maxDevNodes)
 			}
-			if d.data == "" {
+			if d.temporary = d.data == ""; d.temporary {
 				if d.data, err = os.MkdirTemp("", "ottla-dev-"); err != nil {
 					return err
 				}
@@ -155,7 +156,7 @@ func (d *devCluster) start(ctx context.Context, i int, cfg *config.Broker, log *
 
 func (d *devCluster) print(app *cli.App) error {
 	b := bannerOf(d.nodes[0])
-	b.Nodes, b.Data = d.size, []string{d.data}
+	b.Nodes, b.Data, b.Temporary = d.size, []string{d.data}, d.temporary
 	for _, n := range d.nodes[1:] {
 		b.Bootstrap += "," + n.Addr()
 	}

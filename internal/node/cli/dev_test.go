@@ -38,3 +38,11 @@ func TestDev(t *testing.T) {
 	cluster = startCommand(t, args...)
 	until("cluster info", "topic list", "orders")
 }
+
+func TestDevSaysThatItsDataGoes(t *testing.T) {
+	var text strings.Builder
+	startCommand(t, "dev", "-n", "1", "--port", "0", "--set", "ottla.disk.reserve.bytes=0").write(&text, "ottla")
+	if !strings.Contains(text.String(), "removed at exit") {
+		t.Error(&text)
+	}
+}

@@ -161,6 +161,7 @@ type banner struct {
 	Data      []string `json:"data"`
 	Bootstrap string   `json:"bootstrap"`
 	Durable   bool     `json:"durable"`
+	Temporary bool     `json:"temporary,omitempty"` // Data is removed at exit, by dev
 	nodeconsole.URLs
 
 	protocol string // of Bootstrap; empty for PLAINTEXT
@@ -194,6 +195,9 @@ func (b banner) write(w io.Writer, program string) {
 	kept := "an acknowledged record (acks=all) is on disk"
 	if !b.Durable {
 		kept = "in the page cache first: a power loss may take acknowledged records"
+	}
+	if b.Temporary {
+		kept = "removed at exit; --data FOLDER keeps it"
 	}
 	var dirs []string
 	for _, dir := range b.Data {
