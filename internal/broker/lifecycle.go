@@ -117,7 +117,7 @@ func (n *Node) registration() *kmsg.BrokerRegistrationRequest {
 		feature.Name, feature.MinSupportedVersion, feature.MaxSupportedVersion = f.Name, f.Min, f.Max
 		req.Features = append(req.Features, feature)
 	}
-	if !n.static.Standalone() || n.quorum.NumVoters() > 1 {
+	if !n.static.Standalone() || len(n.controllerListeners) > 0 { // others can join
 		mode := kmsg.BrokerRegistrationRequestFeature{Name: controller.FeatureDurability}
 		if n.static.Ottla.Durability == config.Fsync {
 			mode.MaxSupportedVersion = 1

@@ -144,6 +144,7 @@ type Metadata struct {
 	FetchMaxBytes             int32         // controller.quorum.fetch.max.bytes
 	FetchSnapshotMaxBytes     int32         // controller.quorum.fetch.snapshot.max.bytes
 	BrokerSessionTimeout      time.Duration // broker.session.timeout.ms
+	KafkaSessionTimeout       time.Duration // the same, with Kafka's default
 	BrokerHeartbeatInterval   time.Duration // broker.heartbeat.interval.ms
 	BrokerRegistrationTimeout time.Duration // initial.broker.registration.timeout.ms
 	LeaderRebalance           bool          // auto.leader.rebalance.enable

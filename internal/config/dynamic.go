@@ -93,7 +93,7 @@ func checkAlterations(changes map[string]string, perBroker bool) *Error {
 		}
 	}
 	for _, name := range names {
-		if fail := checkPlugin(name, changes[name]); fail != nil {
+		if fail := CheckPlugin(name, changes[name]); fail != nil {
 			return fail
 		}
 	}

@@ -58,7 +58,7 @@ var quorumKeys = []Key{
 		"How long, in milliseconds, a broker waits for the response of a controller."),
 	key("broker.session.timeout.ms", Int, "2000",
 		"A broker whose heartbeats are missing for this many milliseconds is fenced and loses all its leaderships. "+
-			"Ottla's default is 2 s (Kafka's 9 s) for a fast failover.",
+			"Ottla's default is 2 s for a fast failover. Unless it is set, a broker that runs Apache Kafka gets 9 s.",
 		kafka("9000"), used),
 	key("broker.heartbeat.interval.ms", Int, "500",
 		"Milliseconds between two heartbeats of a broker to the controller; at most half of "+

@@ -57,7 +57,7 @@ func TestWithoutAnything(t *testing.T) {
 			MaxIdleInterval: 500 * time.Millisecond, ControlledShutdown: true, ElectionTimeout: time.Second, ElectionBackoffMax: time.Second,
 			FetchTimeout: 2 * time.Second, RequestTimeout: 2 * time.Second, RetryBackoff: 20 * time.Millisecond,
 			AppendLinger: 25 * time.Millisecond, FetchMaxBytes: 1048576, FetchSnapshotMaxBytes: 1048576,
-			BrokerSessionTimeout: 2 * time.Second, BrokerHeartbeatInterval: 500 * time.Millisecond,
+			BrokerSessionTimeout: 2 * time.Second, KafkaSessionTimeout: 9 * time.Second, BrokerHeartbeatInterval: 500 * time.Millisecond,
 			BrokerRegistrationTimeout: time.Minute, LeaderRebalance: true, LeaderRebalanceInterval: 5 * time.Minute,
 		}},
 		"replication": {b.Replication, Replication{

@@ -33,7 +33,7 @@ var plugins = map[string]struct {
 // refuse refuses plugins. Other keys without effect are listed by Unused.
 func (v *values) refuse() *Error {
 	for _, name := range sortedNames(v.static) {
-		if fail := checkPlugin(name, v.static[name].value); fail != nil {
+		if fail := CheckPlugin(name, v.static[name].value); fail != nil {
 			fail.Where = v.static[name].where
 			return fail
 		}
@@ -41,8 +41,9 @@ func (v *values) refuse() *Error {
 	return nil
 }
 
-// checkPlugin accepts a built-in class with or without its package.
-func checkPlugin(name, class string) *Error {
+// CheckPlugin refuses a key that names a Java class which protects something. It accepts a
+// built-in class with or without its package.
+func CheckPlugin(name, class string) *Error {
 	plugin, ok := plugins[listenerBase(name)]
 	if class = trim(class); strings.HasPrefix(class, "org.apache.kafka.") {
 		class = class[strings.LastIndexByte(class, '.')+1:]

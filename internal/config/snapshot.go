@@ -219,6 +219,7 @@ func (v *values) metadata() Metadata {
 		FetchMaxBytes:             v.int32("controller.quorum.fetch.max.bytes"),
 		FetchSnapshotMaxBytes:     v.int32("controller.quorum.fetch.snapshot.max.bytes"),
 		BrokerSessionTimeout:      v.ms("broker.session.timeout.ms"),
+		KafkaSessionTimeout:       v.kafkaSessionTimeout(),
 		BrokerHeartbeatInterval:   v.ms("broker.heartbeat.interval.ms"),
 		BrokerRegistrationTimeout: v.ms("initial.broker.registration.timeout.ms"),
 		LeaderRebalance:           v.bool("auto.leader.rebalance.enable"),

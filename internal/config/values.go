@@ -169,3 +169,11 @@ func checkBrokerType(name, value string) *Error {
 
 // refusal is an error about a key that is not about its type or range.
 func refusal(name, message string) *Error { return &Error{Name: name, Message: message} }
+
+// kafkaSessionTimeout is the session of a broker that runs Apache Kafka.
+func (v *values) kafkaSessionTimeout() time.Duration {
+	if v.isSet("broker.session.timeout.ms") {
+		return v.ms("broker.session.timeout.ms")
+	}
+	return 9 * time.Second
+}

@@ -29,7 +29,9 @@ func (c *Controller) RegisterBroker(ctx context.Context, req *kmsg.BrokerRegistr
 		if !errors.Is(err, protocol.NotController) {
 			c.o.Log.Warn("the registration of a broker is refused", "broker", req.BrokerID, "error", err)
 		}
+		return resp
 	}
+	c.warnOfExtensions(req.BrokerID)
 	return resp
 }
 

@@ -16,8 +16,13 @@ import (
 func (c *Controller) AlterClientQuotas(ctx context.Context, req *kmsg.AlterClientQuotasRequest) *kmsg.AlterClientQuotasResponse {
 	var records []metadata.Message
 	errs := make([]error, len(req.Entries))
+	ignored := checkOnlyOttla(&view{img: c.Image(), nodeID: c.o.NodeID}, protocol.InvalidRequest, quota.StorageKey)
+	limitsStorage := func(op kmsg.AlterClientQuotasRequestEntryOp) bool { return op.Key == quota.StorageKey && !op.Remove }
 	for i := range req.Entries {
 		more, err := quotaRecords(&req.Entries[i])
+		if ignored != nil && slices.ContainsFunc(req.Entries[i].Ops, limitsStorage) {
+			more, err = nil, ignored
+		}
 		if errs[i] = err; !req.ValidateOnly && len(records) <= maxRecordsPerBatch {
 			records = append(records, more...)
 		}

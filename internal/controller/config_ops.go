@@ -57,6 +57,9 @@ func alterResource(v *view, at metadata.ConfigResource, ops []configOp, created 
 				return nil, protocol.Errorf(protocol.InvalidConfig,
 					"The configuration value cannot be added because it exceeds the maximum value size of %d bytes.", math.MaxInt16)
 			}
+			if err := checkExtension(v, at, op.name); err != nil {
+				return nil, err
+			}
 			next[op.name] = *value
 		}
 		records = append(records, &metadata.ConfigRecord{ResourceType: at.Type, ResourceName: at.Name, Name: op.name, Value: value})

@@ -199,6 +199,7 @@ func registration(id int32, incarnation byte) *kmsg.BrokerRegistrationRequest {
 	for _, f := range metadata.SupportedFeatures() {
 		req.Features = append(req.Features, kmsg.BrokerRegistrationRequestFeature{Name: f.Name, MinSupportedVersion: f.Min, MaxSupportedVersion: f.Max})
 	}
+	req.Features = append(req.Features, kmsg.BrokerRegistrationRequestFeature{Name: FeatureDurability, MaxSupportedVersion: 1})
 	return req
 }
 

@@ -11,13 +11,14 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/config"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/testkit/golden"
 )
 
 // allFeatures is long, and the same in every registration.
-var allFeatures = regexp.MustCompile(`Features=\[(\{[^}]*\} ?){7}\]`)
+var allFeatures = regexp.MustCompile(`Features=\[(\{[^}]*\} ?){8}\]`)
 
 // TestScripts plays the scripts of testdata. A command leads to records and a
 // reply:
@@ -93,6 +94,9 @@ func (s *scriptRunner) register(c golden.Command) any {
 		}
 	}
 	req.Rack = c.Text("rack")
+	if s.c.o.Config.Ottla.Durability != config.Fsync {
+		req.Features[len(req.Features)-1].MaxSupportedVersion = 0
+	}
 	if slices.Contains(c.Words, "clean") {
 		req.PreviousBrokerEpoch = s.epochs[id]
 	}

@@ -65,7 +65,7 @@ func (s *session) stop() {
 func (c *Controller) startTimer(broker int32, s *session) {
 	s.stop()
 	s.heard++
-	s.ends = c.o.Elapsed() + c.o.Config.Metadata.BrokerSessionTimeout
+	s.ends = c.o.Elapsed() + c.sessionTimeout(broker)
 	c.armTimer(broker, s)
 }
 
