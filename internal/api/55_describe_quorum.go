@@ -2,10 +2,12 @@ package api
 
 import (
 	"context"
+	"encoding/json"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/controller"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/raft"
@@ -33,8 +35,16 @@ func (h *Handler) describeQuorum(_ context.Context, _ *Request, req *kmsg.Descri
 	topic := kmsg.NewDescribeQuorumResponseTopic()
 	topic.Topic = metadataTopic
 	topic.Partitions = append(topic.Partitions, QuorumPartition(status))
+	img := h.Controller.Image()
+	if _, asked := protocol.Tag(&req.UnknownTags, protocol.MigrationTag); asked {
+		text, err := json.Marshal(protocol.Migration{KafkaBrokers: controller.KafkaBrokers(img, h.Static.NodeID), Extensions: controller.Extensions(img)})
+		if err != nil {
+			return nil, err
+		}
+		topic.Partitions[0].UnknownTags.Set(protocol.MigrationTag, text)
+	}
 	resp.Topics = append(resp.Topics, topic)
-	resp.Nodes = quorumNodes(status, h.Controller.Image())
+	resp.Nodes = quorumNodes(status, img)
 	return resp, nil
 }
 

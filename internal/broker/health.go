@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/api"
+	"ottla/internal/controller"
 	"ottla/internal/health"
 	"ottla/internal/httpserver"
 	"ottla/internal/metadata"
@@ -82,6 +83,7 @@ func (n *Node) checkStop(ctx context.Context) health.Report {
 	}
 	img := n.controller.Image()
 	c := health.Cluster{Quorum: quorum, Controllers: len(n.static.Controllers), Brokers: activeBrokers(img)}
+	c.KafkaBrokers = controller.KafkaBrokers(img, n.static.NodeID)
 	if c.Topics, err = n.healthTopics(img); err != nil {
 		return health.Unknown(err)
 	}

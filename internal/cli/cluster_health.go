@@ -113,12 +113,8 @@ func (h *healthCheck) print(r health.Report) error {
 		default:
 			fmt.Fprintf(w, "Node %d may not stop.\n", h.node)
 		}
-		for _, f := range r.Problems {
-			fmt.Fprintln(w, "problem:", f)
-		}
-		for _, f := range r.Warnings {
-			fmt.Fprintln(w, "warning:", f)
-		}
+		writeFindings(w, "problem:", r.Problems)
+		writeFindings(w, "warning:", r.Warnings)
 	})
 	if err == nil && !result.MayStop {
 		return errItems

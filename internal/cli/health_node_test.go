@@ -185,3 +185,13 @@ func TestDebugBundle(t *testing.T) {
 	}
 	node.Resume(1)
 }
+
+func TestMigrateCheck(t *testing.T) {
+	t.Parallel()
+	o := newOperator(t, ottlatest.Start(t).Addr())
+	o.want("migrate check", `1 broker,controller ottla 127\S+ .*all nodes run Ottla. exit 0`)
+	o.want("migrate check --to kafka", `next: Stop node 1. .* exit 0`)
+	o.want("topic create t -c confluent.value.schema.validation=true", "exit 0")
+	o.want("migrate check --to kafka", `obstacle: Apache Kafka does not have confluent.value.schema.validation \(t\).* exit 1`)
+	o.want("migrate check --to java", "exit 2")
+}

@@ -44,7 +44,10 @@ func readHealth(ctx context.Context, cl *kgo.Client) (*health.Cluster, error) {
 		return nil, fmt.Errorf("no broker answers: %w", err)
 	}
 	c := &health.Cluster{Brokers: brokerIDs(meta)}
-	if c.Quorum, err = observeQuorum(ctx, cl, c.Brokers); err != nil {
+	if c.Quorum, err = observeQuorum(ctx, cl, c.Brokers); c.Quorum != nil {
+		c.KafkaBrokers, err = kafkaBrokers(ctx, cl, c.Brokers)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("the leader of the quorum cannot be asked: %w", err)
 	}
 	id, found := meta.ControllerID, meta.ControllerID >= 0
@@ -63,12 +66,12 @@ func readHealth(ctx context.Context, cl *kgo.Client) (*health.Cluster, error) {
 // observeQuorum asks the leader until it has heard from all nodes, or should have. A
 // cluster that runs on ZooKeeper has no quorum.
 func observeQuorum(ctx context.Context, cl *kgo.Client, brokers []int32) (q *health.Quorum, err error) {
-	versions, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, cl)
+	versions, err := apiVersions(ctx, cl)
 	if err != nil {
 		return nil, err
 	}
 	if !slices.ContainsFunc(versions.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == kmsg.DescribeQuorum.Int16() }) {
-		return nil, ErrorForCode(versions.ErrorCode, nil)
+		return nil, nil
 	}
 	q = &health.Quorum{}
 	for range quorumSilence / quorumPoll {
@@ -86,6 +89,16 @@ func observeQuorum(ctx context.Context, cl *kgo.Client, brokers []int32) (q *hea
 		}
 	}
 	return q, nil
+}
+
+func apiVersions(ctx context.Context, from kmsg.Requestor) (*kmsg.ApiVersionsResponse, error) {
+	req := kmsg.NewPtrApiVersionsRequest()
+	req.ClientSoftwareName, req.ClientSoftwareVersion = "ottla", "1"
+	resp, err := req.RequestWith(ctx, from)
+	if err != nil {
+		return nil, err
+	}
+	return resp, ErrorForCode(resp.ErrorCode, nil)
 }
 
 func readTopicHealth(ctx context.Context, broker kmsg.Requestor, id int32, c *health.Cluster) error {
@@ -170,6 +183,18 @@ func minISRs(ctx context.Context, from kmsg.Requestor, topics []string) (map[str
 // configValues returns some configs by resource and key.
 func configValues(ctx context.Context, from kmsg.Requestor, kind kmsg.ConfigResourceType, names []string, keys ...string) (map[string]map[string]string, error) {
 	values := map[string]map[string]string{}
+	return values, eachConfig(ctx, from, kind, names, keys, func(resource string, c describedConfig) {
+		if values[resource] == nil {
+			values[resource] = map[string]string{}
+		}
+		values[resource][c.Name] = deref(c.Value)
+	})
+}
+
+type describedConfig = kmsg.DescribeConfigsResponseResourceConfig
+
+// eachConfig visits some configs of resources, or all if keys is nil.
+func eachConfig(ctx context.Context, from kmsg.Requestor, kind kmsg.ConfigResourceType, names, keys []string, visit func(resource string, c describedConfig)) error {
 	for some := range slices.Chunk(names, topicsPerRequest) {
 		req := kmsg.NewPtrDescribeConfigsRequest()
 		for _, name := range some {
@@ -177,17 +202,16 @@ func configValues(ctx context.Context, from kmsg.Requestor, kind kmsg.ConfigReso
 		}
 		resp, err := req.RequestWith(ctx, from)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		for _, r := range resp.Resources {
 			if err := ErrorForCode(r.ErrorCode, r.ErrorMessage); err != nil {
-				return nil, fmt.Errorf("the configs of %s: %w", r.ResourceName, err)
+				return fmt.Errorf("the configs of %s: %w", r.ResourceName, err)
 			}
-			values[r.ResourceName] = map[string]string{}
 			for _, c := range r.Configs {
-				values[r.ResourceName][c.Name] = deref(c.Value)
+				visit(r.ResourceName, c)
 			}
 		}
 	}
-	return values, nil
+	return nil
 }

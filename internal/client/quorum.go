@@ -39,7 +39,10 @@ type QuorumReplica struct {
 
 // DescribeQuorum returns the state of the metadata quorum.
 func DescribeQuorum(ctx context.Context, cl *kgo.Client) (*Quorum, error) {
-	req := kmsg.NewPtrDescribeQuorumRequest()
+	return describeQuorum(ctx, cl, kmsg.NewPtrDescribeQuorumRequest())
+}
+
+func describeQuorum(ctx context.Context, cl *kgo.Client, req *kmsg.DescribeQuorumRequest) (*Quorum, error) {
 	req.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata", Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{Partition: 0}}}}
 	resp, err := req.RequestWith(ctx, cl)
 	switch {

@@ -29,7 +29,9 @@ type Cluster struct {
 	Controllers int
 	// Brokers are those that are neither fenced nor shutting down.
 	Brokers []int32
-	Topics  []Topic
+	// KafkaBrokers run Apache Kafka in a cluster that also has Ottla.
+	KafkaBrokers []int32
+	Topics       []Topic
 }
 
 // Report is the result of a check.
@@ -54,6 +56,12 @@ func (c *Cluster) Check(node int32) Report {
 		c.checkQuorum(&r, node)
 	}
 	c.checkTopics(&r, node)
+	if len(c.KafkaBrokers) > 0 {
+		r.Warnings = append(r.Warnings, Finding{
+			Message: "Apache Kafka on " + Nodes("broker", c.KafkaBrokers) + " acknowledges records before they are on disk, so a power loss of several brokers can lose some",
+			Remedy:  "run Ottla on all brokers",
+		})
+	}
 	return r
 }
 
@@ -112,8 +120,8 @@ func (f Finding) String() string {
 	return text
 }
 
-// nodes returns a text such as "voter 1" or "voters 1, 2".
-func nodes(role string, ids []int32) string {
+// Nodes returns a text such as "voter 1" or "voters 1, 2".
+func Nodes(role string, ids []int32) string {
 	if len(ids) > 1 {
 		role += "s"
 	}

@@ -85,7 +85,7 @@ func (c *Cluster) checkQuorum(r *Report, node int32) {
 		remaining--
 	}
 	if len(lagging) > 0 && (node == AnyNode || remaining <= voters/2) {
-		r.Problems = append(r.Problems, Finding{Message: "the quorum waits for " + nodes("voter", lagging) + " to run and catch up"})
+		r.Problems = append(r.Problems, Finding{Message: "the quorum waits for " + Nodes("voter", lagging) + " to run and catch up"})
 	}
 	switch {
 	case voters >= safeReplicas:

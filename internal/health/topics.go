@@ -80,7 +80,7 @@ func (t *tally) report(r *Report, c condition) {
 		return
 	}
 	if len(t.awaited) > 0 {
-		f.Message += ", waiting for " + nodes("broker", t.awaited)
+		f.Message += ", waiting for " + Nodes("broker", t.awaited)
 	}
 	r.Problems = append(r.Problems, f)
 }

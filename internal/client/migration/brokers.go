@@ -1,0 +1,103 @@
+package migration
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"ottla/internal/config"
+	"ottla/internal/health"
+	"ottla/internal/metadata"
+	"ottla/internal/security"
+)
+
+// checkBrokers names each finding once, with the brokers that have it.
+func (c *Cluster) checkBrokers(r *Report) {
+	var all Report
+	brokers := map[string][]int32{}
+	for _, n := range c.Nodes {
+		if n.Program != Kafka || n.Configs == nil {
+			continue
+		}
+		var own Report
+		n.checkRelease(&own)
+		n.checkConfigs(&own)
+		seen := func(f health.Finding) bool {
+			brokers[f.Message] = append(brokers[f.Message], n.ID)
+			return len(brokers[f.Message]) > 1
+		}
+		all.Obstacles = append(all.Obstacles, slices.DeleteFunc(own.Obstacles, seen)...)
+		all.Warnings = append(all.Warnings, slices.DeleteFunc(own.Warnings, seen)...)
+	}
+	for _, f := range all.Obstacles {
+		r.obstacle(health.Nodes("broker", brokers[f.Message])+": "+f.Message, f.Remedy)
+	}
+	for _, f := range all.Warnings {
+		r.warn(health.Nodes("broker", brokers[f.Message])+": "+f.Message, f.Remedy)
+	}
+}
+
+func (n Node) checkRelease(r *Report) {
+	switch {
+	case n.Release == 0: // ZooKeeper
+	case n.Release < oldestRelease:
+		r.obstacle("Kafka is older than 3.9", "upgrade it first")
+	case n.Release == oldestRelease:
+		r.warn("Kafka 3.9 serves clients older than 2.1, which Ottla and Kafka 4 do not", "see that its metric DeprecatedRequestsPerSec is 0")
+	case n.Release > metadata.CurrentLevel:
+		r.warn("Kafka is newer than 4.3, the newest that is tested", "")
+	}
+}
+
+// checkConfigs reads a broker's configuration as a start of Ottla would.
+func (n Node) checkConfigs(r *Report) {
+	shown := map[string]string{}
+	for _, name := range slices.Sorted(maps.Keys(n.Configs)) {
+		switch value := n.Configs[name]; {
+		case name == "config.providers": // their parameters are hidden
+			r.warn("values come from config providers", "check that Ottla has them, with 'ottla config unused -c server.properties'")
+		case value == nil:
+		case name == "zookeeper.metadata.migration.enable" && *value == "true":
+			r.obstacle("the move from ZooKeeper is not finished", "finalize it with Kafka 3.9")
+		case config.CheckPlugin(name, *value) != nil:
+			r.obstacle(config.CheckPlugin(name, *value).Message, "")
+		default:
+			shown[name] = *value
+		}
+	}
+	if shown["process.roles"] == "" { // ZooKeeper, which is named already
+		return
+	}
+	cfg, err := config.Load(config.Sources{Flags: shown})
+	if err != nil {
+		r.obstacle("Ottla would not start: "+err.Error(), "")
+		return
+	}
+	checkLogins(r, cfg)
+	unused := cfg.Unused()
+	if shown["replica.selector.class"] != "" && !cfg.Replication.RackAware {
+		unused = append(unused, "replica.selector.class")
+	}
+	if len(unused) > 0 {
+		r.warn("without effect in Ottla: "+strings.Join(unused, ", "), "")
+	}
+}
+
+func checkLogins(r *Report, cfg *config.Broker) {
+	check := func(l config.Listener, key string) {
+		list, _, own := cfg.Value("listener.name." + strings.ToLower(l.Name) + "." + key)
+		if !own {
+			list, _, _ = cfg.Value(key)
+		}
+		for name := range strings.FieldsSeq(strings.ReplaceAll(list, ",", " ")) {
+			if strings.HasPrefix(l.Protocol, "SASL") && name != security.Plain && name != security.OAuthBearer && security.SCRAMByName(name) == 0 {
+				r.obstacle(key+" of the listener "+l.Name+" has "+strings.Replace(name, "GSSAPI", "GSSAPI (Kerberos)", 1),
+					"move its users to SCRAM, PLAIN, OAUTHBEARER or client certificates")
+			}
+		}
+	}
+	for _, l := range cfg.Listeners {
+		check(l, "sasl.enabled.mechanisms")
+	}
+	check(cfg.Security.Controller, "sasl.mechanism.controller.protocol")
+}

@@ -1,0 +1,74 @@
+package migration
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"ottla/internal/config"
+	"ottla/internal/health"
+	"ottla/internal/metadata"
+)
+
+// oldestRelease is the metadata.version 3.9-IV0.
+const oldestRelease = 21
+
+func (c *Cluster) checkCluster(r *Report) {
+	if !slices.ContainsFunc(c.Nodes, func(n Node) bool { return n.Controller }) {
+		r.obstacle("the cluster shows no KRaft quorum, so it runs on ZooKeeper or is a hosted service", "move it to KRaft with Kafka 3.9")
+	}
+	if unseen := c.ids(func(n Node) bool { return !n.Broker && n.Program == Kafka }); len(unseen) > 0 {
+		r.warn("brokers do not show the configuration of "+health.Nodes("controller", unseen), "check it there with 'ottla config unused -c server.properties'")
+	}
+	if absent := c.ids(func(n Node) bool { return n.Broker && n.Address == "" }); len(absent) > 0 {
+		r.warn("registered by Kafka and not running: "+health.Nodes("broker", absent), "unregister a broker that is gone for good")
+	}
+	supported := map[string]metadata.FeatureLevels{}
+	for _, f := range metadata.SupportedFeatures() {
+		supported[f.Name] = f
+	}
+	for _, name := range slices.Sorted(maps.Keys(c.Features)) {
+		switch level, f := c.Features[name], supported[name]; {
+		case level < f.Min || level > f.Max:
+			r.obstacle(fmt.Sprintf("the feature %s is at level %d, and Ottla serves %d to %d", name, level, f.Min, f.Max), "change it with kafka-features")
+		case name == metadata.FeatureMetadataVersion && level < oldestRelease:
+			r.warn(fmt.Sprintf("metadata.version %d is older than 3.9, the oldest that is tested", level), "raise it with kafka-features upgrade --metadata 3.9")
+		}
+	}
+}
+
+func (c *Cluster) checkTopics(r *Report) {
+	refused := map[string][]string{} // topics by reason
+	var tiered []string
+	for _, topic := range slices.Sorted(maps.Keys(c.Topics)) {
+		for name, value := range c.Topics[topic] {
+			if name == "remote.storage.enable" && strings.EqualFold(value, "true") {
+				tiered = append(tiered, topic)
+			} else if err := config.ValidateTopicConfig(name, value); err != nil {
+				refused[err.Error()] = append(refused[err.Error()], topic)
+			}
+		}
+	}
+	if len(tiered) > 0 {
+		r.obstacle("topics use tiered storage", "copy them to topics without it, or turn it off, which deletes the remote records", tiered...)
+	}
+	for _, reason := range slices.Sorted(maps.Keys(refused)) {
+		r.obstacle(reason, "change or delete it with 'ottla topic config'", refused[reason]...)
+	}
+}
+
+func (c *Cluster) checkWayBack(r *Report) {
+	topics := slices.Sorted(maps.Keys(c.Topics))
+	for _, name := range c.Extensions {
+		lacks := func(topic string) bool { _, set := c.Topics[topic][name]; return !set }
+		add := r.obstacle
+		if name == config.TargetReplicas || name == config.TargetMinISR { // no user relies on them
+			add = r.warn
+		}
+		add("Apache Kafka does not have "+name, "delete the setting", slices.DeleteFunc(slices.Clone(topics), lacks)...)
+	}
+	if slices.Contains(topics, "_schemas") {
+		r.warn("Apache Kafka has no schema registry", "if clients use Ottla's, give them another one on the topic _schemas")
+	}
+}
