@@ -21,7 +21,7 @@ const metadataTopic = raft.Topic
 // name only partition 0 of __cluster_metadata.
 //
 // Describe on the cluster.
-func (h *Handler) describeQuorum(_ context.Context, _ *Request, req *kmsg.DescribeQuorumRequest) (kmsg.Response, error) {
+func (h *Handler) describeQuorum(_ context.Context, r *Request, req *kmsg.DescribeQuorumRequest) (kmsg.Response, error) {
 	resp := kmsg.NewPtrDescribeQuorumResponse()
 	resp.ErrorMessage = new(string)
 	if len(req.Topics) != 1 || req.Topics[0].Topic != metadataTopic ||
@@ -36,7 +36,7 @@ func (h *Handler) describeQuorum(_ context.Context, _ *Request, req *kmsg.Descri
 	topic.Topic = metadataTopic
 	topic.Partitions = append(topic.Partitions, QuorumPartition(status))
 	img := h.Controller.Image()
-	if _, asked := protocol.Tag(&req.UnknownTags, protocol.MigrationTag); asked {
+	if _, asked := r.privateTag(req, protocol.MigrationTag); asked {
 		text, err := json.Marshal(protocol.Migration{KafkaBrokers: controller.KafkaBrokers(img, h.Static.NodeID), Extensions: controller.Extensions(img)})
 		if err != nil {
 			return nil, err
