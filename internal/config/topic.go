@@ -100,6 +100,9 @@ func (b *Broker) Topic(overrides map[string]string) (Topic, error) {
 			continue
 		}
 		value, why := k.parse(text)
+		if name == "segment.bytes" || name == "cleanup.policy" {
+			value, why = k.convert(text) // Kafka 3.9 stores segments below 1 MiB, and a policy twice
+		}
 		if why != "" {
 			return Topic{}, &Error{Name: name, Value: text, Message: why}
 		}

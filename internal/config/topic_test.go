@@ -215,3 +215,14 @@ func TestValidateGroup(t *testing.T) {
 		}
 	}
 }
+
+// A topic would otherwise get the broker's defaults, and lose records by their retention.
+func TestTopicKeepsWhatKafka39HasStored(t *testing.T) {
+	b, stored := mustLoad(t, ""), map[string]string{"segment.bytes": "5000", "cleanup.policy": "compact,compact"}
+	if got, err := b.Topic(stored); err != nil || got.SegmentBytes != 5000 || !got.Compact || got.Delete {
+		t.Errorf("%+v, %v", got, err)
+	}
+	if b.ValidateTopic(stored) == nil {
+		t.Error("a new topic may have these values")
+	}
+}
