@@ -16,7 +16,7 @@ import (
 //     metadata brings a new partition epoch. Only the metadata changes the ISR.
 //  3. Until then the high watermark waits for the old and the new members (R6).
 //  4. If the controller refuses a member, the leader proposes the unchanged ISR,
-//     which also ends the partition epoch.
+//     which also ends the partition epoch. For Kafka's controller see Forget.
 //
 // Rejected: forgetting a refused proposal at once, as Kafka does. An earlier copy
 // of the request may still arrive and succeed. The ISR then has a member for which
@@ -43,6 +43,21 @@ func (p *Partition) Withdraw(refused *Proposal) {
 	if p.proposal == refused && len(refused.ISR) > len(p.state.isr) {
 		p.propose(nil, nil)
 	}
+}
+
+// Forget drops a proposal that will bring no new partition epoch. Kafka's controller makes
+// none for an unchanged ISR, and lets no replica remove itself.
+func (p *Partition) Forget(ended *Proposal) {
+	p.mu.Lock()
+	if p.proposal == ended {
+		p.proposal = nil
+		for i := range p.followers {
+			p.followers[i].proposed = false
+		}
+		p.expand()
+	}
+	p.mu.Unlock()
+	p.advance()
 }
 
 // propose proposes the ISR with and without some replicas. Called with mu held.

@@ -46,14 +46,15 @@ type fetcher struct {
 	wake    chan struct{}
 
 	// The rest belongs to the goroutine.
-	cursors map[key]*cursor
-	moved   []*cursor // to be named in the next request
-	held    []*cursor // see step 5
-	paused  []*cursor
-	resume  time.Duration // when the first pause ends
-	pause   time.Duration // after the last failure of the connection
-	request protocol.FetchRequest
-	fetched protocol.FetchReader
+	cursors   map[key]*cursor
+	moved     []*cursor // to be named in the next request
+	held      []*cursor // see step 5
+	paused    []*cursor
+	forgotten map[key]bool  // by the next request
+	resume    time.Duration // when the first pause ends
+	pause     time.Duration // after the last failure of the connection
+	request   protocol.FetchRequest
+	fetched   protocol.FetchReader
 	// Of this round: the logs that the leader waits for, and the bytes that the others got.
 	urgent  []*storage.Log
 	backlog int
@@ -106,10 +107,14 @@ func (f *fetcher) connection(ctx context.Context) error {
 	for {
 		f.prepare()
 		watchdog.Reset(timeout)
+		unchanged, wait := len(f.request.Topics)+len(f.request.Forgotten) == 0, f.request.MaxWaitMillis
 		if err := f.round(conn); err != nil {
 			return errors.Join(context.Cause(ctx), err)
 		}
 		f.pause = 0
+		if unchanged && f.request.SessionID == 0 { // Kafka ends a session without partitions, and does not wait
+			sleep(ctx, time.Duration(wait)*time.Millisecond, f.wake)
+		}
 	}
 }
 
@@ -121,10 +126,13 @@ func (f *fetcher) round(conn *interbroker.Conn) error {
 	}
 	f.continueSession(session)
 	idle := true
+	var outOfRange []*cursor
 	for p := f.fetched.Next(); p != nil; p = f.fetched.Next() {
 		idle = false
 		if c := f.cursors[key{p.Topic, p.Index}]; c != nil && c.inSession {
-			if err := f.take(c, p); err != nil {
+			if p.Error == protocol.OffsetOutOfRange && p.LogStartOffset < 0 {
+				outOfRange = append(outOfRange, c)
+			} else if err := f.take(c, p); err != nil {
 				f.fail(c, err)
 			}
 		}
@@ -133,7 +141,10 @@ func (f *fetcher) round(conn *interbroker.Conn) error {
 	if idle {
 		conn.Release() // an idle fetcher keeps no buffer
 	}
-	return f.fetched.Err()
+	if err := f.fetched.Err(); err != nil {
+		return err
+	}
+	return f.restartOutOfRange(conn, outOfRange)
 }
 
 // fetch sends a request and begins to read the response. It returns the id of the session.
@@ -160,6 +171,8 @@ func (f *fetcher) take(c *cursor, p *protocol.FetchedPartition) error {
 	case p.Diverging.EndOffset >= 0:
 		f.move(c)
 		return c.Truncate(replica.EpochEnd{LeaderEpoch: p.Diverging.Epoch, EndOffset: p.Diverging.EndOffset})
+	case c.toldHeld:
+		p.Records = nil // Kafka sends one batch also for 0 bytes
 	}
 	err := c.Append(p.Records, p.HighWatermark, p.LogStartOffset)
 	if len(p.Records) > 0 {

@@ -9,6 +9,7 @@ import (
 	"net"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -39,6 +40,7 @@ type fixture struct {
 	maxWait     int32  // of that fetch
 	proposed    chan *kmsg.AlterPartitionRequest
 	decided     chan protocol.Code
+	kafka       atomic.Bool // the controller runs Apache Kafka
 }
 
 func inBubble(t *testing.T, test func(x *fixture), set ...string) {
@@ -51,7 +53,7 @@ func inBubble(t *testing.T, test func(x *fixture), set ...string) {
 		begin := time.Now()
 		x.service = New(Options{
 			NodeID: 1, BrokerEpoch: func() int64 { return 7 }, Config: func() *config.Broker { return x.Config },
-			Connect: x.connect, AlterPartition: x.alterPartition, Storage: x.Storage,
+			Connect: x.connect, AlterPartition: x.alterPartition, KafkaLeads: x.kafka.Load, Storage: x.Storage,
 			Elapsed: func() time.Duration { return time.Since(begin) }, Metrics: new(metrics.Replication), Log: slog.New(slog.DiscardHandler),
 		})
 		x.service.Start(x.Replicas)
@@ -88,17 +90,23 @@ func (x *fixture) connect(context.Context, int32) (*interbroker.Conn, error) {
 	return interbroker.New(theirs, ""), nil
 }
 
-func (x *fixture) readFetch() kmsg.FetchRequest {
+func (x *fixture) readFrame() []byte {
 	x.Helper()
 	var size uint32
 	x.must(binary.Read(x.conn, binary.BigEndian, &size))
 	frame := make([]byte, size)
 	_, err := io.ReadFull(x.conn, frame)
 	x.must(err)
+	x.correlation = frame[4:8]
+	return frame
+}
+
+func (x *fixture) readFetch() kmsg.FetchRequest {
+	x.Helper()
 	const header = 11 // with an empty client id
 	req := kmsg.FetchRequest{Version: protocol.FollowerFetchVersion}
-	x.must(req.ReadFrom(frame[header:]))
-	x.correlation, x.maxWait = frame[4:8], req.MaxWaitMillis
+	x.must(req.ReadFrom(x.readFrame()[header:]))
+	x.maxWait = req.MaxWaitMillis
 	return req
 }
 
@@ -131,7 +139,15 @@ type answer = kmsg.FetchResponseTopicPartition
 // response is the frame that answers the waiting fetch.
 func (x *fixture) response(partitions ...answer) []byte {
 	resp := kmsg.FetchResponse{Version: protocol.FollowerFetchVersion, SessionID: 1, Topics: []kmsg.FetchResponseTopic{{TopicID: topicID, Partitions: partitions}}}
-	body := resp.AppendTo(slices.Concat(x.correlation, []byte{0}))
+	return x.frame(&resp)
+}
+
+func (x *fixture) frame(resp kmsg.Response) []byte {
+	body := slices.Clone(x.correlation)
+	if resp.IsFlexible() {
+		body = append(body, 0)
+	}
+	body = resp.AppendTo(body)
 	return append(binary.BigEndian.AppendUint32(nil, uint32(len(body))), body...)
 }
 
@@ -184,8 +200,12 @@ func (x *fixture) alterPartition(ctx context.Context, req *kmsg.AlterPartitionRe
 	case <-ctx.Done():
 		return &kmsg.AlterPartitionResponse{ErrorCode: int16(protocol.RequestTimedOut)}
 	case code := <-x.decided:
+		epoch := req.Topics[0].Partitions[0].PartitionEpoch
+		if !x.kafka.Load() { // the tests let Kafka accept only an unchanged ISR
+			epoch++
+		}
 		return &kmsg.AlterPartitionResponse{Topics: []kmsg.AlterPartitionResponseTopic{{
-			TopidID: topicID, Partitions: []kmsg.AlterPartitionResponseTopicPartition{{ErrorCode: int16(code)}},
+			TopidID: topicID, Partitions: []kmsg.AlterPartitionResponseTopicPartition{{ErrorCode: int16(code), PartitionEpoch: epoch}},
 		}}}
 	}
 }

@@ -66,6 +66,7 @@ type FollowerSession struct {
 	slots     []*Followed // by their index in the waiter
 	free      []int       // slots that are nil
 	queue     []*Followed
+	dropped   map[key]bool // ended by the last response
 	waiter    *replica.Waiter
 	elected   <-chan struct{}
 	maxWait   time.Duration // limits the next wait
@@ -146,8 +147,41 @@ func (s *FollowerSession) open(req *protocol.FetchRequest) error {
 	case req.SessionEpoch != s.epoch:
 		return protocol.InvalidFetchSessionEpoch
 	}
+	if !s.knowsDropped(req) {
+		return protocol.FetchSessionIDNotFound
+	}
 	s.from, s.epoch = from, protocol.NextSessionEpoch(req.SessionEpoch)
 	return nil
+}
+
+// knowsDropped tells whether a request names or forgets each partition that the last response
+// has ended. Kafka's leaders keep such a partition, so its followers may do neither.
+func (s *FollowerSession) knowsDropped(req *protocol.FetchRequest) bool {
+	dropped := s.dropped
+	if s.dropped = nil; dropped == nil {
+		return true
+	}
+	for _, t := range req.Forgotten {
+		for _, partition := range t.Partitions {
+			delete(dropped, key{t.ID, partition})
+		}
+	}
+	for _, t := range req.Topics {
+		for i := range t.Partitions {
+			delete(dropped, key{t.ID, t.Partitions[i].Index})
+		}
+	}
+	return len(dropped) == 0
+}
+
+// drop ends a partition with the current response.
+func (s *FollowerSession) drop(f *Followed) {
+	if s.remove(f); s.dropped == nil {
+		s.dropped = map[key]bool{}
+	}
+	if len(s.dropped) < maxReused {
+		s.dropped[f.key] = true
+	}
 }
 
 // update applies the changes that a request names.
@@ -230,7 +264,7 @@ func (s *FollowerSession) Release() {
 	for _, f := range all {
 		switch f.sent = f.Read.Records.Len(); {
 		case f.ends():
-			s.remove(f)
+			s.drop(f)
 		case f.sent > 0:
 			served = append(served, f)
 		case !f.counted || f.at.Offset < f.Read.LogEnd:
@@ -255,7 +289,7 @@ func (s *FollowerSession) clear() {
 	for _, f := range s.slots {
 		s.remove(f)
 	}
-	s.id, s.queue = 0, nil
+	s.id, s.queue, s.dropped = 0, nil, nil
 }
 
 // Close ends the session with its connection.

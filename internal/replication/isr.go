@@ -75,19 +75,22 @@ func (s *Service) sendProposals() {
 	}
 }
 
-// alterPartitions sends the proposals of partitions. Their results come with the
-// metadata, so only a refused member needs an action.
+// alterPartitions sends the proposals of partitions.
 func (s *Service) alterPartitions(partitions []*replica.Partition) {
 	req := kmsg.NewPtrAlterPartitionRequest()
 	req.Version, req.BrokerID, req.BrokerEpoch = 3, s.o.NodeID, s.o.BrokerEpoch()
-	withdraw := map[key]func(){}
+	answered := map[key]func(protocol.Code, int32){}
 	for _, p := range partitions {
-		if proposal := p.Proposal(); proposal != nil {
+		switch proposal := p.Proposal(); {
+		case proposal == nil:
+		case s.leavesUnderKafka(proposal):
+			p.Forget(proposal)
+		default:
 			addProposal(req, keyOf(p), proposal)
-			withdraw[keyOf(p)] = func() { p.Withdraw(proposal) }
+			answered[keyOf(p)] = func(code protocol.Code, epoch int32) { settle(p, proposal, code, epoch) }
 		}
 	}
-	if len(withdraw) == 0 {
+	if len(answered) == 0 {
 		return
 	}
 	ctx, cancel := context.WithTimeout(s.ctx, proposalTimeout)
@@ -102,10 +105,26 @@ func (s *Service) alterPartitions(partitions []*replica.Partition) {
 			if code != protocol.None && code != protocol.NewLeaderElected {
 				s.o.Metrics.FailedISRUpdates.Add(1)
 			}
-			if do := withdraw[key{t.TopidID, p.Partition}]; do != nil && code == protocol.IneligibleReplica {
-				do()
+			if do := answered[key{t.TopidID, p.Partition}]; do != nil {
+				do(code, p.PartitionEpoch)
 			}
 		}
+	}
+}
+
+// leavesUnderKafka tells whether Kafka's controller would refuse a proposal because it
+// lacks this replica.
+func (s *Service) leavesUnderKafka(proposal *replica.Proposal) bool {
+	return s.o.KafkaLeads != nil && s.o.KafkaLeads() && !slices.ContainsFunc(proposal.ISR, func(m replica.Member) bool { return m.ID == s.o.NodeID })
+}
+
+// settle acts on an answer that no change of the metadata will follow.
+func settle(p *replica.Partition, proposal *replica.Proposal, code protocol.Code, partitionEpoch int32) {
+	switch {
+	case code == protocol.IneligibleReplica:
+		p.Withdraw(proposal)
+	case code == protocol.None && partitionEpoch == proposal.PartitionEpoch:
+		p.Forget(proposal)
 	}
 }
 

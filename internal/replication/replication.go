@@ -34,6 +34,8 @@ type Options struct {
 	Connect func(ctx context.Context, broker int32) (*interbroker.Conn, error)
 	// AlterPartition asks the active controller. A failure is in the response.
 	AlterPartition func(context.Context, *kmsg.AlterPartitionRequest) *kmsg.AlterPartitionResponse
+	// KafkaLeads tells whether the active controller runs Apache Kafka. It may be nil.
+	KafkaLeads func() bool
 	// AssignDir tells the controller the log dir of a replica.
 	AssignDir func(ctx context.Context, tp storage.TopicPartition, dir [16]byte) error
 	Storage   *storage.Manager
@@ -130,7 +132,7 @@ func (s *Service) fetcherOf(c *cursor) *fetcher {
 	f := s.fetchers[r]
 	if f == nil {
 		ctx, stop := context.WithCancel(s.ctx)
-		f = &fetcher{service: s, route: r, stop: stop, wake: make(chan struct{}, 1), cursors: map[key]*cursor{}}
+		f = &fetcher{forgotten: map[key]bool{}, service: s, route: r, stop: stop, wake: make(chan struct{}, 1), cursors: map[key]*cursor{}}
 		s.fetchers[r] = f
 		s.running.Go(func() { f.run(ctx) })
 	}

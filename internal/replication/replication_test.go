@@ -169,7 +169,8 @@ func TestLateResponseIsDropped(t *testing.T) {
 	inBubble(t, func(x *fixture) {
 		p := x.follow()
 		x.elect(0, 2, 6, 2)
-		x.reply("next -0 0@0/-1", x.records(0, 0, 5, 1))
+		x.reply("next -0", x.records(0, 0, 5, 1))
+		x.reply("next 0@0/-1") // in one request Kafka would forget it last
 		x.elect(0, 1, 7, 1)
 		if x.reply("next -0", x.records(0, 0, 6, 1)); p.Log().EndOffset() != 0 {
 			x.Error("a leader took the record")

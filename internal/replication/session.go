@@ -31,6 +31,7 @@ type cursor struct {
 	moved, held, paused bool // it is in that list
 	throttled           bool
 	told                replica.Position
+	toldHeld            bool
 	pause               time.Duration // after the last failure
 	resume              time.Duration
 }
@@ -73,6 +74,7 @@ func (f *fetcher) applyChanges() {
 func (f *fetcher) newSession() {
 	f.applyChanges()
 	f.request.Reset()
+	clear(f.forgotten)
 	f.moved = slices.DeleteFunc(f.moved, f.ended)
 	for _, c := range f.cursors {
 		c.inSession = false
@@ -84,6 +86,7 @@ func (f *fetcher) newSession() {
 func (f *fetcher) continueSession(id int32) {
 	epoch := f.request.SessionEpoch%math.MaxInt32 + 1
 	f.request.Reset()
+	clear(f.forgotten)
 	if id != 0 {
 		f.request.SessionID, f.request.SessionEpoch = id, epoch
 		return
@@ -105,7 +108,7 @@ func (f *fetcher) move(c *cursor) {
 // forget takes a partition out of the session with the next request.
 func (f *fetcher) forget(c *cursor) {
 	if c.inSession {
-		c.inSession = false
+		c.inSession, f.forgotten[c.key] = false, true
 		f.request.Forgotten = append(f.request.Forgotten, protocol.ForgottenTopic{ID: c.key.topic, Partitions: []int32{c.key.partition}})
 	}
 }
@@ -146,18 +149,19 @@ func (f *fetcher) prepare() {
 	if len(f.paused) > 0 {
 		f.resumeDue(o.Elapsed())
 	}
-	for _, c := range f.moved {
-		if c.moved = false; !c.paused && !f.ended(c) {
+	f.moved = slices.DeleteFunc(f.moved, func(c *cursor) bool {
+		due := !c.paused && !f.ended(c)
+		// Kafka forgets after it has added, so a forgotten partition returns one request later.
+		if c.moved = due && f.forgotten[c.key]; due && !c.moved {
 			f.name(c, max(1, cfg.FetchMaxBytes)) // 0 means held
 		}
-	}
-	clear(f.moved)
-	f.moved = f.moved[:0]
+		return !c.moved
+	})
 	wait := cfg.FetchWaitMax
 	if len(f.paused) > 0 {
 		wait = min(wait, f.resume-o.Elapsed()+time.Millisecond)
 	}
-	if len(f.held) > 0 {
+	if len(f.held)+len(f.moved) > 0 {
 		wait = 0 // the leader may have nothing else
 	}
 	r := &f.request
@@ -183,7 +187,7 @@ func (f *fetcher) name(c *cursor, maxBytes int32) {
 }
 
 func (f *fetcher) tell(c *cursor, at replica.Position, maxBytes int32) {
-	c.inSession, c.told = true, at
+	c.inSession, c.told, c.toldHeld = true, at, maxBytes == 0
 	f.request.Add(c.key.topic, protocol.FetchPartition{
 		Index: c.key.partition, CurrentLeaderEpoch: at.LeaderEpoch, FetchOffset: at.Offset,
 		LastFetchedEpoch: at.LastEpoch, LogStartOffset: at.LogStart, MaxBytes: maxBytes,
