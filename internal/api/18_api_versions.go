@@ -68,6 +68,7 @@ func (h *Handler) advertised(s *Session) []kmsg.ApiVersionsResponseApiKey {
 	var keys []kmsg.ApiVersionsResponseApiKey
 	for _, e := range WithUnstable(Table(), h.Static != nil && h.Static.UnstableAPIs) {
 		if e.Listeners&kind != 0 {
+			e.Max = h.forwardable(e.Key, e.Max)
 			keys = append(keys, advertise(&e))
 		}
 	}

@@ -46,8 +46,17 @@ const actAs = "ottla-act-as "
 func ActAs(ctx context.Context, conn kmsg.Requestor, principal string, peer netip.Addr) error {
 	req := &kmsg.SASLAuthenticateRequest{Version: 1, SASLAuthBytes: append(peer.AppendTo([]byte(actAs)), " "+principal...)}
 	resp, err := req.RequestWith(ctx, conn)
-	if err == nil && resp.ErrorCode != 0 {
-		err = fmt.Errorf("acting as %s: %w", principal, protocol.Code(resp.ErrorCode))
+	if err != nil {
+		return err
 	}
-	return err
+	switch code := protocol.Code(resp.ErrorCode); {
+	case code == protocol.None:
+		return nil
+	case code != protocol.IllegalSaslState:
+		return fmt.Errorf("acting as %s: %w", principal, code)
+	case principal == acl.Internal:
+		return nil // the node's own clients go on with the node's rights
+	default:
+		return fmt.Errorf("a broker that runs Apache Kafka cannot be asked in the name of %s; run 'ottla console' with that user's login instead: %w", principal, code)
+	}
 }

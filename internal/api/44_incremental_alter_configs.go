@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"maps"
@@ -26,7 +27,7 @@ func (h *Handler) incrementalAlterConfigs(ctx context.Context, r *Request, req *
 	var places []int // response indexes of the forwarded resources
 	for i := range req.Resources {
 		resource := &req.Resources[i]
-		err := h.checkSecurity(resource)
+		err := cmp.Or(h.checkAlteredForKafka(resource), h.checkSecurity(resource))
 		if int8(resource.ResourceType) == metadata.ResourceBrokerLogger {
 			err = h.alterLogger(resource, req.ValidateOnly)
 		} else if err == nil {

@@ -52,6 +52,9 @@ var coordinatorTypes = [...]coordinatorType{
 	},
 }
 
+// kafkaReplicas is Kafka's default replication factor of these topics.
+const kafkaReplicas = 3
+
 // CreateInternalTopic creates the internal topic of that name unless it exists. It reports no
 // failure: the caller finds no coordinator and tries again.
 func (h *Handler) CreateInternalTopic(ctx context.Context, name string) {
@@ -61,6 +64,9 @@ func (h *Handler) CreateInternalTopic(ctx context.Context, name string) {
 	for i := range coordinatorTypes {
 		if kind := &coordinatorTypes[i]; kind.topic == name {
 			shape := kind.shape(h.Config())
+			if !shape.FactorSet && h.kafkaController() != nil { // it lets no topic grow
+				shape.ReplicationFactor, shape.FactorSet = kafkaReplicas, true
+			}
 			_ = h.CreateReplicated(ctx, kind.newTopic(shape), shape) // it logs the error
 		}
 	}
@@ -92,7 +98,7 @@ func (h *Handler) CreateReplicated(ctx context.Context, t kmsg.CreateTopicsReque
 		return protocol.UnknownServerError
 	}
 	code := create()
-	if code == protocol.InvalidConfig { // the controller of an older release knows no targets
+	if code == protocol.InvalidConfig { // the controller of Kafka or of an older release knows no targets
 		t.Configs = slices.DeleteFunc(t.Configs, func(c kmsg.CreateTopicsRequestTopicConfig) bool {
 			return c.Name == config.TargetReplicas || c.Name == config.TargetMinISR
 		})

@@ -38,6 +38,9 @@ const catchUpTimeout = 5 * time.Second
 // forwarding returns a Handle that runs local on the active controller.
 func forwarding(local Handle) Handle {
 	return func(h *Handler, ctx context.Context, r *Request) (reply Reply, err error) {
+		if r.Header.Version > h.forwardable(r.Header.Key, r.Header.Version) {
+			return Reply{}, errControllerVersion
+		}
 		h.auditForwarded(r)
 		answer, failed := h.forward(ctx, r, r.Body, func(ctx context.Context) { reply, err = local(h, ctx, r) })
 		switch {
@@ -88,6 +91,9 @@ func (h *Handler) forward(ctx context.Context, r *Request, body []byte, local fu
 	if err != nil {
 		return nil, err
 	}
+	if err := h.checkReplacedForKafka(r, req); err != nil {
+		return nil, err
+	}
 	timeout := h.Static.Network.RequestTimeout
 	if timed, ok := req.(kmsg.TimeoutRequest); ok && timed.Timeout() > 0 {
 		timeout = min(timeout, time.Duration(timed.Timeout())*time.Millisecond)
@@ -103,7 +109,7 @@ func (h *Handler) forward(ctx context.Context, r *Request, body []byte, local fu
 		if err != nil || protocol.Code(resp.ErrorCode) == protocol.NotController {
 			return false
 		}
-		offset, _ = int64Tag(&resp.UnknownTags, offsetTag)
+		offset = h.decidedAt(within, to, resp)
 		answer, failed = openEnvelope(r, resp)
 		return true
 	})
@@ -135,7 +141,11 @@ func (h *Handler) catchUp(ctx context.Context, offset int64, timeout time.Durati
 // controller.quorum.request.timeout.ms. Otherwise a late CreateTopics could bring
 // back a topic that its client has created and deleted since. The clocks of two
 // nodes may differ, so an empty envelope asks for the controller's time first.
+// Kafka knows no such limit, and would log an empty envelope as an error.
 func (h *Handler) sendEnvelope(ctx context.Context, to kmsg.Requestor, envelope *kmsg.EnvelopeRequest) (*kmsg.EnvelopeResponse, error) {
+	if h.kafkaController() != nil {
+		return envelope.RequestWith(ctx, to)
+	}
 	probing, cancel := context.WithTimeout(ctx, h.Static.Metadata.RequestTimeout)
 	defer cancel()
 	probe, err := kmsg.NewPtrEnvelopeRequest().RequestWith(probing, to)
@@ -146,6 +156,15 @@ func (h *Handler) sendEnvelope(ctx context.Context, to kmsg.Requestor, envelope 
 		setInt64Tag(&envelope.UnknownTags, clockTag, now+h.Static.Metadata.RequestTimeout.Milliseconds())
 	}
 	return envelope.RequestWith(ctx, to)
+}
+
+// decidedAt returns a metadata offset that has the change of an answered envelope, or -1.
+func (h *Handler) decidedAt(ctx context.Context, to kmsg.Requestor, resp *kmsg.EnvelopeResponse) int64 {
+	if offset, found := int64Tag(&resp.UnknownTags, offsetTag); found {
+		return offset
+	}
+	end, _ := h.Transport.HighWatermark(ctx, to) // the change is made, so the client gets its answer anyway
+	return end - 1
 }
 
 func newEnvelope(r *Request, flexible bool, body []byte) *kmsg.EnvelopeRequest {
@@ -192,6 +211,7 @@ func (h *Handler) CreateTopics(ctx context.Context, req *kmsg.CreateTopicsReques
 		if to == nil {
 			return h.runActive(ctx, req.Key(), func(ctx context.Context) { resp = h.Controller.CreateTopics(ctx, req) })
 		}
+		h.setTopicDefaults(req)
 		var err error
 		resp, err = req.RequestWith(ctx, to)
 		return err == nil && (len(resp.Topics) == 0 || protocol.Code(resp.Topics[0].ErrorCode) != protocol.NotController)

@@ -65,6 +65,9 @@ func (n *Node) bootstrap(ctx context.Context) (err error) {
 	if n.bootstrapped, err = n.transport.Bootstrap(ctx, known, id, empty); err != nil {
 		return err
 	}
+	if err := n.checkKafkaFeatures(); err != nil {
+		return err
+	}
 	meta.ClusterID, meta.NodeID = cmp.Or(n.bootstrapped.ClusterID, newClusterID(n.env)), n.static.NodeID
 	return logfile.WriteMetaProperties(fsys, dir, withDirectoryID(meta, id))
 }

@@ -95,6 +95,9 @@ func (c *DataCheck) Run(ctx context.Context) error {
 		return nil
 	}
 	self := raft.ReplicaKey{NodeID: c.NodeID, DirectoryID: d.Meta.DirectoryID}
+	if done, err := c.brokerOnly(ctx, self); done {
+		return err
+	}
 	folder := raft.Survey(c.FS, d.Path, self, c.Codecs)
 	served := folder.OttlaOnce || slices.ContainsFunc(c.Dirs, func(d SurveyedDir) bool { return d.OttlaFiles })
 	c.takeover = folder.KafkaLast || folder.Started && !served
@@ -142,8 +145,6 @@ func (c *DataCheck) quorum(f *raft.Folder) {
 	case f.Err != nil:
 		c.unreadableMetadata(f.Err)
 	case c.Config == nil:
-	case !c.Config.ControllerRole && (c.takeover || f.Static):
-		c.refuse("set process.roles=broker,controller", "node %d is the only voter of its metadata log, but no controller", c.NodeID)
 	case len(c.Config.Controllers) > 1 && c.takeover && f.Static:
 		c.refuse("name only this node, or first let Kafka upgrade to kraft.version 1", "several controllers are configured, but the voters of kraft.version 0 cannot change")
 	}
@@ -179,6 +180,10 @@ func (c *DataCheck) brokers(img *metadata.Image) {
 	if others > 0 && c.takeover {
 		c.refuse("Ottla takes over only a single node; remove the others first (kafka-reassign-partitions, then kafka-cluster unregister)", "%d other brokers are registered", others)
 	}
+	c.logDirs(img)
+}
+
+func (c *DataCheck) logDirs(img *metadata.Image) {
 	for _, id := range cmp.Or(img.Broker(c.NodeID), &metadata.Broker{}).LogDirs {
 		if !slices.ContainsFunc(c.Dirs, func(d SurveyedDir) bool { return d.Meta != nil && d.Meta.DirectoryID == id }) {
 			c.refuseTakeover("name all log dirs; one whose meta.properties was lost needs that directory.id there; to give it up, start the program that ran last once without it",

@@ -93,20 +93,17 @@ func TestRefusedTakeoverChangesNothing(t *testing.T) {
 		change func(*world)
 		want   string
 	}{
-		"a broker of static voters":   {"killed", static("7", ""), "larger cluster"},
-		"a broker of recorded voters": {"killed", recordVoter7, "larger cluster"},
-		"a broker with a snapshot":    {"stopped", recordVoter7, "larger cluster"},
-		"several voters":              {"killed", static("-1", `{"voterId":1},{"voterId":2}`), "larger cluster"},
-		"another broker":              {"stopped", recording(&metadata.RegisterBrokerRecord{BrokerID: 2}), "1 other brokers"},
-		"another log dir":             {"stopped", recording(&metadata.RegisterBrokerRecord{BrokerID: 1, LogDirs: []metadata.UUID{{9}}}), "another log dir"},
-		"an unknown feature":          {"stopped", recording(&metadata.FeatureLevelRecord{Name: "new.version", FeatureLevel: 1}), "new.version"},
-		"tiered storage":              {"stopped", tierOrders, "orders has tiered storage"},
-		"tiered, amid an election":    {"killed", func(w *world) { tierOrders(w); static("-1", `{"voterId":1}`)(w) }, "tiered"},
-		"tiered, after a way back":    {"stopped", func(w *world) { tierOrders(w); replacing("/data/.ottla_reserve", "")(w) }, "tiered"},
-		"magic 0":                     {"stopped", replacing(ordersSegment, oldMessage(0)), ordersSegment},
-		"magic 1 after magic 2":       {"killed", replacing(ordersSegment, "…"+oldMessage(1)), ordersSegment},
-		"damaged groups":              {"stopped", replacing("/data/__consumer_offsets-0/00000000000000000000.log", strings.Repeat("x", 200)), "storage verify"},
-		"a damaged quorum-state":      {"stopped", replacing(quorumStatePath, "{"), "from a backup"},
+		"several voters":           {"killed", static("-1", `{"voterId":1},{"voterId":2}`), "larger cluster"},
+		"another broker":           {"stopped", recording(&metadata.RegisterBrokerRecord{BrokerID: 2}), "1 other brokers"},
+		"another log dir":          {"stopped", recording(&metadata.RegisterBrokerRecord{BrokerID: 1, LogDirs: []metadata.UUID{{9}}}), "another log dir"},
+		"an unknown feature":       {"stopped", recording(&metadata.FeatureLevelRecord{Name: "new.version", FeatureLevel: 1}), "new.version"},
+		"tiered storage":           {"stopped", tierOrders, "orders has tiered storage"},
+		"tiered, amid an election": {"killed", func(w *world) { tierOrders(w); static("-1", `{"voterId":1}`)(w) }, "tiered"},
+		"tiered, after a way back": {"stopped", func(w *world) { tierOrders(w); replacing("/data/.ottla_reserve", "")(w) }, "tiered"},
+		"magic 0":                  {"stopped", replacing(ordersSegment, oldMessage(0)), ordersSegment},
+		"magic 1 after magic 2":    {"killed", replacing(ordersSegment, "…"+oldMessage(1)), ordersSegment},
+		"damaged groups":           {"stopped", replacing("/data/__consumer_offsets-0/00000000000000000000.log", strings.Repeat("x", 200)), "storage verify"},
+		"a damaged quorum-state":   {"stopped", replacing(quorumStatePath, "{"), "from a backup"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble(t, func(t *testing.T, w *world) {

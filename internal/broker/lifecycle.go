@@ -66,7 +66,7 @@ func lasting(code protocol.Code) error {
 
 // conflicts are the refusals of a registration that end with another broker's session.
 var conflicts = map[protocol.Code]string{
-	protocol.DuplicateBrokerRegistration: "another process runs with this node.id",
+	protocol.DuplicateBrokerRegistration: "another process runs with this node.id, or the session of a killed one has not ended",
 	protocol.InvalidRegistration:         "another broker has a different ottla.durability, or a copy of a log dir of this one",
 }
 
@@ -140,20 +140,38 @@ func (n *Node) heartbeat(ctx context.Context, wantShutdown bool) (*kmsg.BrokerHe
 	req.WantShutdown = wantShutdown
 	req.WantFence = n.replication.Stalled()
 	req.OfflineLogDirs, req.CordonedLogDirs = n.offlineDirs(), n.cordonedDirs()
+	session := n.static.Metadata.BrokerSessionTimeout
+	timeout := session / 2
+	if n.transport.KafkaLeads() { // only the controller knows its session, so the broker relies on a short one
+		timeout, session = max(session, kafkaSession)/2, max(session, 2*n.static.Metadata.BrokerHeartbeatInterval)
+	}
 	// The next heartbeat must leave in time, also if this one waits for a slow commit.
-	ctx, cancel := context.WithTimeout(ctx, n.static.Metadata.BrokerSessionTimeout/2)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	sent := n.env.Elapsed()
 	resp := askController(ctx, n, req, n.controller.BrokerHeartbeat)
-	if offset, _ := protocol.Tag(&resp.UnknownTags, protocol.OffsetTag); len(offset) == 8 {
-		n.controllerOffset.Store(int64(binary.BigEndian.Uint64(offset)))
+	if offset, known := n.heartbeatOffset(ctx, resp); known {
+		n.controllerOffset.Store(offset)
 		// After a pause the answer may come from a replaced controller in this process.
 		// That one notices the loss of its quorum within two election timeouts.
 		if !n.clock.pausedWithin(2 * n.static.Metadata.ElectionTimeout) {
-			n.sessionEnd.Store(int64(sent + n.static.Metadata.BrokerSessionTimeout))
+			n.sessionEnd.Store(int64(sent + session))
 		}
 	}
 	return resp, protocol.Code(resp.ErrorCode)
+}
+
+// heartbeatOffset returns an offset of the metadata that has all that the controller had
+// decided when it renewed the session.
+func (n *Node) heartbeatOffset(ctx context.Context, resp *kmsg.BrokerHeartbeatResponse) (offset int64, known bool) {
+	if tag, _ := protocol.Tag(&resp.UnknownTags, protocol.OffsetTag); len(tag) == 8 {
+		return int64(binary.BigEndian.Uint64(tag)), true
+	}
+	if resp.ErrorCode != 0 || resp.IsFenced || !n.transport.KafkaLeads() {
+		return 0, false
+	}
+	end, err := n.transport.HighWatermark(ctx, remote{n.link.current.Load(), n.link.kafka})
+	return end - 1, err == nil
 }
 
 // outdated is api.Handler.Outdated. A pause of this process counts towards the end of its
@@ -250,7 +268,11 @@ func (n *Node) retire(ctx context.Context) {
 	if !n.static.BrokerRole || !n.static.Metadata.ControlledShutdown {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, retireTimeout)
+	timeout := retireTimeout
+	if n.transport.KafkaLeads() { // it waits for a heartbeat of every broker
+		timeout = kafkaSession
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	err := n.repeat(ctx, "hand over its partitions", func() (bool, error) {
 		if n.transport.MajorityEnded() {

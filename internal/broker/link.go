@@ -20,6 +20,8 @@ type link struct {
 	// Each kind of request has its own connections, so that none waits for another
 	// kind. The controller watches the connection of the heartbeats.
 	heartbeats, own, forwarded *interbroker.Pool
+	// kafka replaces heartbeats and own under Kafka's controllers. It waits longer.
+	kafka *interbroker.Pool
 }
 
 // leadership is a period in which this node knows the same leader of the quorum.
@@ -36,6 +38,9 @@ const (
 	maxRetry = 200 * time.Millisecond
 )
 
+// kafkaSession is Kafka's default of broker.session.timeout.ms.
+const kafkaSession = 9 * time.Second
+
 func (n *Node) newLink() *link {
 	pool := func(timeout time.Duration) *interbroker.Pool {
 		return interbroker.NewPool(interbroker.PoolOptions{
@@ -46,6 +51,7 @@ func (n *Node) newLink() *link {
 	l := &link{
 		self: n.static.NodeID, publisher: n.publisher,
 		heartbeats: pool(m.BrokerSessionTimeout / 2), own: pool(max(m.RequestTimeout, m.BrokerSessionTimeout)), forwarded: pool(n.static.Network.RequestTimeout),
+		kafka: pool(max(m.BrokerSessionTimeout, kafkaSession) / 2),
 	}
 	l.follow(-1)
 	return l
@@ -62,6 +68,7 @@ func (l *link) follow(leader int32) {
 func (l *link) close() {
 	l.heartbeats.Close()
 	l.own.Close()
+	l.kafka.Close()
 	l.forwarded.Close()
 }
 
@@ -121,7 +128,9 @@ func askController[Q kmsg.Request, R kmsg.Response](ctx context.Context, n *Node
 	if to.leader < 0 || to.leader == n.static.NodeID {
 		return local(ctx, req)
 	}
-	if key := kmsg.Key(req.Key()); key == kmsg.BrokerHeartbeat || key == kmsg.BrokerRegistration {
+	if n.transport.KafkaLeads() {
+		to.pool = n.link.kafka
+	} else if key := kmsg.Key(req.Key()); key == kmsg.BrokerHeartbeat || key == kmsg.BrokerRegistration {
 		to.pool = n.link.heartbeats
 	}
 	resp, err := to.Request(ctx, req)

@@ -4,8 +4,10 @@ import (
 	"context"
 	"net"
 	"net/netip"
+	"slices"
 	"strconv"
 
+	"ottla/internal/controller"
 	"ottla/internal/interbroker"
 )
 
@@ -27,6 +29,10 @@ func (n *Node) brokerAddr(id int32) (string, bool) {
 	}
 	l, ok := b.Listener(n.static.InterBrokerListener)
 	return net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port))), ok
+}
+
+func (n *Node) runsKafka(broker int32) bool {
+	return slices.Contains(controller.KafkaBrokers(n.controller.Image(), n.static.NodeID), broker)
 }
 
 // newBrokerPool returns the pool for short requests to other brokers.

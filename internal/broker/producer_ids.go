@@ -20,6 +20,7 @@ type producerIDs struct {
 	turn       chan struct{} // a one-token lock for the fields below
 	random     *rand.Rand
 	next, last int64 // the unused ids of the block: [next, last)
+	gap        int64 // the most ids that are skipped in this block
 }
 
 // producerIDGap sets the maximum gap: the remaining ids divided by producerIDGap,
@@ -44,14 +45,17 @@ func (p *producerIDs) Next(ctx context.Context) (int64, error) {
 	case <-ctx.Done():
 		return -1, context.Cause(ctx)
 	}
-	skip := p.random.Int64N(1 + (math.MaxInt64-p.next)/producerIDGap)
+	skip := p.random.Int64N(1 + p.gap)
 	if skip >= p.last-p.next {
 		first, count, err := p.allocate(ctx)
 		if err != nil {
 			return -1, err
 		}
 		p.next, p.last = first, first+int64(count)
-		skip = p.random.Int64N(min(1+(math.MaxInt64-first)/producerIDGap, int64(count)))
+		if p.gap = (math.MaxInt64 - first) / producerIDGap; p.gap >= int64(count) {
+			p.gap = 0 // Kafka's blocks of 1,000 ids are too small to hide one
+		}
+		skip = p.random.Int64N(1 + p.gap)
 	}
 	id := p.next + skip
 	p.next = id + 1

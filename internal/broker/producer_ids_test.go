@@ -24,7 +24,7 @@ func TestProducerIDsHaveGaps(t *testing.T) {
 	}{
 		{"a new cluster", 1 << 59, math.MaxInt32, 1 << 28, 17, 5},
 		{"half used up", 1 << 62, math.MaxInt32, 1 << 27, 33, 8},
-		{"blocks of Apache Kafka", 5000, 1000, 1000, 1, 1},
+		{"blocks of Apache Kafka", 5000, 1000, 1, 1000, 0},
 		{"little left", math.MaxInt64 - 1<<36, 1000, 3, 500, 150},
 		{"next to nothing left", math.MaxInt64 - 300_000, 1000, 1, 1000, 0},
 	} {

@@ -95,7 +95,7 @@ func (n *Node) openQuorum(context.Context) error {
 		SegmentBytes: m.SegmentBytes, SegmentAge: m.SegmentAge,
 		SnapshotSource: n.controller.Records, SnapshotBytes: m.SnapshotBytes, SnapshotInterval: m.SnapshotInterval,
 		RetentionBytes: m.RetentionBytes, RetentionAge: m.Retention,
-		LeaderChanged: n.leaderChanged,
+		LeaderChanged: n.leaderChanged, BrokerOnly: !n.static.ControllerRole,
 	})
 	if err != nil {
 		return err
@@ -176,6 +176,7 @@ func (n *Node) apply(b raft.Committed) error {
 	if err := n.controller.Apply(b); err != nil {
 		return err
 	}
+	n.kraftVersion.Store(int32(n.quorum.KRaftVersion())) // a broker of Kafka learns it from the log
 	n.publisher.advance(n.controller.Image().Offset)
 	return nil
 }

@@ -22,7 +22,8 @@ func (n *Node) openReplicas() {
 		AlterPartition: func(ctx context.Context, req *kmsg.AlterPartitionRequest) *kmsg.AlterPartitionResponse {
 			return askController(ctx, n, req, n.controller.AlterPartition)
 		},
-		AssignDir: n.assignDir, Storage: n.storage, Elapsed: n.clock.Elapsed, Metrics: &n.metrics.Replication, Log: n.env.Log,
+		KafkaLeads: n.transport.KafkaLeads,
+		AssignDir:  n.assignDir, Storage: n.storage, Elapsed: n.clock.Elapsed, Metrics: &n.metrics.Replication, Log: n.env.Log,
 	})
 	n.replicas = replica.NewManager(replica.Options{
 		NodeID: n.static.NodeID, Storage: n.storage, Durability: n.static.Ottla.Durability, TopicConfig: n.topicConfig,

@@ -12,8 +12,8 @@ func (n *Node) openTransactions() {
 	n.markers = n.newBrokerPool()
 	n.transactions = txn.NewCoordinator(txn.Options{
 		NodeID: n.static.NodeID, Replicas: n.replicas, Config: n.config.Load, Image: n.controller.Image,
-		ProducerID: n.producerIDs.Next,
-		Ask:        n.brokers.Request, SendMarkers: n.markers.Request,
+		ProducerID: n.producerIDs.Next, RunsKafka: n.runsKafka,
+		Ask: n.brokers.Request, SendMarkers: n.markers.Request,
 		WriteGroupMarker: n.groups.WriteMarker, GroupTopic: group.Topic, MarkerCode: api.MarkerCode,
 		Code: api.CoordinatorCode, Now: n.env.Now, Elapsed: n.clock.Elapsed, Codecs: n.codecs, Log: n.env.Log,
 	})

@@ -173,8 +173,10 @@ type Replication struct {
 type TopicDefaults struct {
 	Partitions        int32 // num.partitions
 	ReplicationFactor int16 // default.replication.factor
-	AutoCreate        bool  // auto.create.topics.enable
-	DeleteEnable      bool  // delete.topic.enable
+	// PartitionsSet and FactorSet tell that these two keys are configured.
+	PartitionsSet, FactorSet bool
+	AutoCreate               bool // auto.create.topics.enable
+	DeleteEnable             bool // delete.topic.enable
 }
 
 // Producers is the configuration for idempotent and transactional producers.

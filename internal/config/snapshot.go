@@ -83,8 +83,9 @@ func (b *Broker) fill(v *values) *Error {
 	b.Topics = TopicDefaults{
 		Partitions:        v.int32("num.partitions"),
 		ReplicationFactor: int16(min(v.int64("default.replication.factor"), math.MaxInt16)),
-		AutoCreate:        v.bool("auto.create.topics.enable"),
-		DeleteEnable:      v.bool("delete.topic.enable"),
+		PartitionsSet:     v.isSet("num.partitions"), FactorSet: v.isSet("default.replication.factor"),
+		AutoCreate:   v.bool("auto.create.topics.enable"),
+		DeleteEnable: v.bool("delete.topic.enable"),
 	}
 	b.Producers = Producers{
 		IDExpiration:            v.ms("producer.id.expiration.ms"),

@@ -32,10 +32,17 @@ type Dial func(ctx context.Context, addr string) (net.Conn, error)
 type Conn struct {
 	nc          net.Conn
 	clientID    string
-	versions    map[int16]kmsg.ApiVersionsResponseApiKey
+	versions    *Versions
 	correlation int32
 	out         []byte // reused by the next request
 	in          Body
+}
+
+// Versions is a node's answer to ApiVersions. It is immutable.
+type Versions struct {
+	APIs map[int16]kmsg.ApiVersionsResponseApiKey
+	// Features are the finalized levels of its cluster.
+	Features map[string]int16
 }
 
 // API names a request for RoundTrip and Send.
@@ -52,7 +59,7 @@ func Open(ctx context.Context, dial Dial, addr, clientID string) (*Conn, error) 
 		return nil, err
 	}
 	c := New(nc, clientID)
-	if err := c.negotiate(ctx); err != nil {
+	if _, err := c.Negotiate(ctx); err != nil {
 		c.Close()
 		return nil, err
 	}
@@ -68,27 +75,31 @@ func New(nc net.Conn, clientID string) *Conn {
 	return c
 }
 
-func (c *Conn) negotiate(ctx context.Context) error {
+// Negotiate asks for the versions that Request uses from now on.
+func (c *Conn) Negotiate(ctx context.Context) (*Versions, error) {
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.Version, req.ClientSoftwareName, req.ClientSoftwareVersion = 3, "ottla", "node"
 	resp, err := req.RequestWith(ctx, c)
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if code := protocol.Code(resp.ErrorCode); code != protocol.None {
-		return fmt.Errorf("ApiVersions of %s: %w", c.nc.RemoteAddr(), code)
+		return nil, fmt.Errorf("ApiVersions of %s: %w", c.nc.RemoteAddr(), code)
 	}
-	c.versions = make(map[int16]kmsg.ApiVersionsResponseApiKey, len(resp.ApiKeys))
+	c.versions = &Versions{APIs: make(map[int16]kmsg.ApiVersionsResponseApiKey, len(resp.ApiKeys)), Features: map[string]int16{}}
 	for _, k := range resp.ApiKeys {
-		c.versions[k.ApiKey] = k
+		c.versions.APIs[k.ApiKey] = k
 	}
-	return nil
+	for _, f := range resp.FinalizedFeatures {
+		c.versions.Features[f.Name] = f.MaxVersionLevel
+	}
+	return c.versions, nil
 }
 
 // Version returns the highest version of an API that the peer serves, at most
 // highest. If there is none, the error wraps protocol.UnsupportedVersion.
 func (c *Conn) Version(key, highest int16) (int16, error) {
-	served, ok := c.versions[key]
+	served, ok := c.versions.APIs[key]
 	if !ok || served.MinVersion > highest {
 		return 0, fmt.Errorf("%s of %s: %w", protocol.APIName(key), c.nc.RemoteAddr(), protocol.UnsupportedVersion)
 	}

@@ -184,3 +184,10 @@ func (img *Image) AllConfigs() iter.Seq2[ConfigResource, map[string]string] {
 		}
 	}
 }
+
+// MigratesFromZooKeeper tells whether a migration has begun and is not finalized (KIP-866).
+func (img *Image) MigratesFromZooKeeper() bool {
+	const migration, preMigration = 1, 2
+	m := img.zkMigration
+	return m != nil && (m.ZkMigrationState == migration || m.ZkMigrationState == preMigration)
+}

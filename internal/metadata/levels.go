@@ -11,6 +11,9 @@ const (
 	MinLevel int16 = 7
 	// CurrentLevel is 4.3-IV0, the level at which Ottla formats a cluster.
 	CurrentLevel int16 = 30
+	// FollowerEpochLevel is 3.5-IV1, from which Kafka's followers fetch with their
+	// broker epoch (KIP-903).
+	FollowerEpochLevel int16 = 10
 	// DirectoriesLevel is 3.7-IV2, which added log dirs to registrations and
 	// partitions (KIP-858).
 	DirectoriesLevel int16 = 17

@@ -19,7 +19,8 @@ import (
 	"ottla/internal/vfs"
 )
 
-// BootstrapResult is how a node gets its first metadata log. Either Voters or Seed is set.
+// BootstrapResult is how a node gets its first metadata log. Either Voters or Seed is set,
+// unless a broker begins with an empty log under Kafka's controllers.
 type BootstrapResult struct {
 	// ClusterID is empty if this node founds the cluster and no voter has an id.
 	ClusterID string
@@ -71,16 +72,22 @@ func (t *Transport) Bootstrap(ctx context.Context, clusterID string, dir metadat
 	defer t.reportFounding(false)
 	for round, backoff := 1, t.o.RetryBackoff; ; round, backoff = round+1, t.longer(backoff*3/4, maxBackoff) {
 		answers, missing := t.handshakeAll(ctx)
+		if errors.Is(missing, errOldKafka) {
+			return BootstrapResult{}, missing
+		}
 		if err := t.checkCluster(answers); err != nil {
 			return BootstrapResult{}, err
 		}
 		founding = founding && !slices.ContainsFunc(answers, func(w handshakeResponse) bool { return w.Snapshot != nil })
 		t.reportFounding(founding)
 		for i, w := range answers {
+			if w.kafka {
+				return BootstrapResult{ClusterID: w.ClusterID}, nil
+			}
 			if w.Snapshot == nil {
 				continue
 			}
-			content, err := t.download(ctx, t.o.Bootstrap[i], w.ClusterID, *w.Snapshot)
+			content, err := t.download(ctx, t.o.Bootstrap[i], w.ClusterID, *w.Snapshot, noEpoch)
 			if err == nil {
 				t.identify(w.ClusterID, dir, false)
 				return BootstrapResult{ClusterID: w.ClusterID, Seed: &Seed{*w.Snapshot, content}}, nil
@@ -149,14 +156,14 @@ func (t *Transport) handshakeOnce(ctx context.Context, addr string) (handshakeRe
 	}
 	defer conn.Close()
 	if len(t.o.Endpoints) == 0 {
-		return t.inquire(ctx, conn)
+		w, err := t.inquire(ctx, conn)
+		return w, t.explain(ctx, addr, err)
 	}
 	return t.handshake(ctx, conn, handshakeRequest{})
 }
 
 // inquire is the handshake of a broker, which sends only Kafka's requests.
-// DescribeCluster gives the cluster id, unless the broker has one. A Fetch without
-// epochs gives the newest snapshot.
+// DescribeCluster gives the cluster id, unless the broker has one. A probe gives the rest.
 func (t *Transport) inquire(ctx context.Context, conn *interbroker.Conn) (w handshakeResponse, err error) {
 	ctx, cancel := context.WithTimeout(ctx, t.o.RequestTimeout)
 	defer cancel()
@@ -171,14 +178,16 @@ func (t *Transport) inquire(ctx context.Context, conn *interbroker.Conn) (w hand
 		}
 		w.ClusterID = resp.ClusterID
 	}
-	switch p, err := t.fetch(ctx, conn, w.ClusterID, noEpoch, anchor{term: noEpoch}, 0); {
+	switch p, kafka, err := t.probe(ctx, conn, w.ClusterID); {
 	case errors.Is(err, protocol.InconsistentClusterID):
 		w.Refusal = fmt.Sprintf("node %d belongs to cluster %s, they to another one", t.o.NodeID, w.ClusterID)
 		return w, err
 	case err != nil:
 		return w, err
-	case p.ErrorCode != 0:
-		return w, protocol.Code(p.ErrorCode)
+	case kafka != nil:
+		t.kafka.Store(kafka)
+		w.kafka = true
+		return w, nil
 	default:
 		w.Snapshot = &SnapshotID{p.SnapshotID.EndOffset, p.SnapshotID.Epoch}
 		w.Generation = generationOf(w.Snapshot.EndOffset)
@@ -224,14 +233,17 @@ func (t *Transport) checkCluster(answers []handshakeResponse) error {
 // them are in this node's cluster. It is an error if most are in another one, and
 // if any shows that n must not run: ErrOutdated or ErrSuperseded. n need not have started.
 func (t *Transport) Verify(ctx context.Context, n *Node, clusterID string) (accepted bool, err error) {
-	t.identify(clusterID, n.core.self.DirectoryID, false)
-	answers, _ := t.handshakeAll(ctx) // a controller that is down counts for neither
+	t.identify(clusterID, n.directory, false)
+	answers, missing := t.handshakeAll(ctx) // a controller that is down counts for neither
+	if errors.Is(missing, errOldKafka) {
+		return false, missing
+	}
 	for i := range answers {
 		if err := n.checkAnswer(&answers[i]); err != nil {
 			return false, err
 		}
 	}
 	err = t.checkCluster(answers)
-	accepting := slices.DeleteFunc(answers, func(w handshakeResponse) bool { return w.Snapshot == nil })
+	accepting := slices.DeleteFunc(answers, func(w handshakeResponse) bool { return w.Snapshot == nil && !w.kafka })
 	return 2*len(accepting) >= len(t.o.Bootstrap), err
 }

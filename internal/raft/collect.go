@@ -63,7 +63,7 @@ func (c *core) collectSave(m *Message) error {
 		}
 		task.snapshot = &id
 		meta := m.GetSnapshot().GetMetadata()
-		c.restored = meta.GetIndex()
+		c.restored, task.snapshotIndex = meta.GetIndex(), meta.GetIndex()
 		clear(c.own) // none of them will be applied
 		c.tip = anchor{meta.GetIndex(), id.Epoch, id.EndOffset}
 	}

@@ -135,6 +135,8 @@ type saveTask struct {
 	// appended and fetched are the numbers of records in the entries: those of
 	// this node as the leader, and those of another leader.
 	appended, fetched int
+	// snapshotIndex is the index that raft has for the snapshot.
+	snapshotIndex uint64
 	// installed is the snapshot, once it is installed.
 	installed *snapshot
 }
@@ -151,6 +153,9 @@ type applyTask struct {
 
 func newCore(o *Options, s *store) (*core, error) {
 	key := ReplicaKey{o.NodeID, o.DirectoryID}
+	if s.private.Load() {
+		key.DirectoryID = metadata.UUID{} // it may have been a voter in a part of the log
+	}
 	newest := s.newestSnapshot()
 	c := &core{
 		self: key, id: key.RaftID(), store: s, now: o.Now, watch: newWatch(o.Elapsed), leaderChanged: o.LeaderChanged, endpoints: o.Endpoints,

@@ -52,7 +52,7 @@ func (c *core) campaignInTurn() {
 		return
 	}
 	rank := slices.IndexFunc(c.voters.Voters, func(v metadata.Voter) bool { return keyOf(&v) == c.self })
-	if (electionTicks-c.earlyElection.ticks)%len(c.voters.Voters) == rank {
+	if rank >= 0 && (electionTicks-c.earlyElection.ticks)%len(c.voters.Voters) == rank {
 		_ = c.raw.Campaign() // fails only for a message of an unknown peer
 		c.observe()
 	}

@@ -54,6 +54,9 @@ func (c *core) finished(task *applyTask) error {
 		delete(c.own, e.index)
 		c.applied = anchor{e.index, e.term(), e.batch.NextOffset()}
 	}
+	if !c.static {
+		c.store.kraft.Store(maxKRaftVersion)
+	}
 	c.store.log.SetHighWatermark(c.applied.offset)
 	if c.active() && !c.updated {
 		c.updated = true
@@ -80,6 +83,10 @@ func (c *core) applyVoters(index uint64, batch record.Batch) error {
 	voters, err := votersOf(batch)
 	if err != nil {
 		return err
+	}
+	if c.store.private.Load() {
+		c.voters, c.static = voters, false
+		return nil
 	}
 	change, err := confChange(c.voters, voters)
 	if err != nil {

@@ -19,8 +19,8 @@ import (
 // follower copies the log to a node that is no voter.
 //
 //  1. It asks the controllers in turn until one names the leader.
-//  2. It fetches from its applied offset. The leader sends committed batches
-//     only, so the log of an observer never diverges.
+//  2. It fetches from its applied offset. It takes committed batches only, so
+//     what it has applied never diverges. Kafka also sends others.
 //  3. It gives them to raft as the message that the leader would have sent to a
 //     voter. So they are stored, applied and snapshotted by the same code, and
 //     the node can become a voter at any time.
@@ -38,7 +38,10 @@ type follower struct {
 }
 
 const (
+	// fetchVersion is the newest of Kafka 3.9.
 	fetchVersion = 17
+	// commitBackoff is the first pause before batches that were not committed are fetched again.
+	commitBackoff = 2 * time.Millisecond
 	// searchBackoff is the longest pause of an observer without a leader. It must be
 	// well below a broker's session.
 	searchBackoff = 100 * time.Millisecond
@@ -57,6 +60,8 @@ func (f *follower) run(ctx context.Context) {
 		leader, err := f.follow(ctx, addr)
 		if errors.Is(err, protocol.OffsetOutOfRange) {
 			f.o.Log.Warn("the metadata log of this node is no part of the leader's log", "leader", addr, "remedy", RecoveryHint)
+		} else if errors.Is(err, protocol.SaslAuthenticationFailed) || errors.Is(err, protocol.ClusterAuthorizationFailed) {
+			f.o.Log.Warn("a controller refuses this node", "controller", addr, "error", err)
 		} else if err != nil {
 			f.o.Log.Debug("the metadata log cannot be fetched", "from", addr, "error", err)
 		}
@@ -110,43 +115,94 @@ func (f *follower) follow(ctx context.Context, addr string) (leader string, err 
 	if at := slices.Index(f.controllers(), addr); at >= 0 {
 		f.turn = at // after a failure another one is next
 	}
-	dialing, cancel := context.WithTimeout(ctx, f.o.FetchTimeout/2)
-	defer cancel()
-	conn, err := f.dial(dialing, addr)
+	conn, kafka, err := f.connect(ctx, addr)
 	if err != nil {
 		return "", err
 	}
 	defer conn.Close()
-	for wait := time.Duration(0); ; wait = f.o.FetchTimeout / 4 {
+	for wait, pause := time.Duration(0), time.Duration(0); ; wait = f.o.FetchTimeout / 4 {
 		from := f.node.view.Load().applied
-		p, err := f.fetch(ctx, conn, f.self.Load().ClusterID, f.epoch, from, wait)
+		req := f.fetchRequest(f.self.Load().ClusterID, f.epoch, from)
+		req.MaxWaitMillis = int32(wait.Milliseconds())
+		p, err := f.fetch(ctx, conn, req)
 		if err != nil {
 			return "", err
 		}
 		if code := protocol.Code(p.ErrorCode); code != protocol.None {
-			if p.CurrentLeader.LeaderEpoch >= f.node.view.Load().epoch {
-				f.epoch = p.CurrentLeader.LeaderEpoch
-				leader, _ = f.Addr(p.CurrentLeader.LeaderID)
-			}
-			return leader, code
+			return f.hint(p), code
+		}
+		if p.DivergingEpoch.EndOffset >= 0 {
+			return f.hint(p), protocol.OffsetOutOfRange
 		}
 		f.tell(p.CurrentLeader.LeaderID, addr)
-		if err := f.take(ctx, addr, from, p); err != nil || f.node.view.Load().votes(f.node.core.self) {
+		f.kafka.Store(kafka)
+		if err := f.take(ctx, addr, from, p, kafka != nil); err != nil || f.node.view.Load().votes(f.node.core.self) {
 			return "", err
+		}
+		// Kafka answers at once as long as it has batches that are not committed.
+		if len(p.RecordBatches) > 0 && p.HighWatermark <= from.offset {
+			pause = min(max(2*pause, commitBackoff), searchBackoff)
+			sleep(ctx, pause)
+		} else {
+			pause = 0
 		}
 	}
 }
 
-func (t *Transport) fetch(ctx context.Context, conn *interbroker.Conn, clusterID string, epoch int32, from anchor, wait time.Duration) (*kmsg.FetchResponseTopicPartition, error) {
-	ctx, cancel := context.WithTimeout(ctx, t.o.FetchTimeout)
+// connect dials a controller, and finds out anew whether that runs Kafka.
+func (f *follower) connect(ctx context.Context, addr string) (conn *interbroker.Conn, kafka *interbroker.Versions, err error) {
+	dialing, cancel := context.WithTimeout(ctx, f.fetchTimeout()/2)
 	defer cancel()
+	if conn, err = f.dial(dialing, addr); err != nil {
+		return nil, nil, err
+	}
+	probing, cancel := context.WithTimeout(ctx, f.fetchTimeout())
+	defer cancel()
+	p, kafka, err := f.probe(probing, conn, f.self.Load().ClusterID)
+	if kafka != nil && !f.node.store.brokerOnly {
+		err = errors.New("it runs Apache Kafka, which only a node without the controller role may follow")
+	}
+	if err != nil {
+		conn.Close()
+		return nil, nil, err
+	}
+	if kafka != nil {
+		f.hint(p)
+	}
+	return conn, kafka, nil
+}
+
+// hint takes the epoch that a refusal names, and returns the address of its leader, if any.
+func (f *follower) hint(p *kmsg.FetchResponseTopicPartition) (leader string) {
+	if p.CurrentLeader.LeaderEpoch >= f.node.view.Load().epoch {
+		f.epoch = p.CurrentLeader.LeaderEpoch
+		leader, _ = f.Addr(p.CurrentLeader.LeaderID)
+	}
+	return leader
+}
+
+// fetchTimeout is longer under Kafka, whose sessions and pauses are longer.
+func (t *Transport) fetchTimeout() time.Duration {
+	if t.KafkaLeads() {
+		return 2 * t.o.FetchTimeout
+	}
+	return t.o.FetchTimeout
+}
+
+// fetchRequest returns a Fetch that does not wait.
+func (t *Transport) fetchRequest(clusterID string, epoch int32, from anchor) *kmsg.FetchRequest {
 	self := t.self.Load()
 	p := kmsg.NewFetchRequestTopicPartition()
 	p.CurrentLeaderEpoch, p.FetchOffset, p.LastFetchedEpoch, p.ReplicaDirectoryID = epoch, from.offset, from.term, self.Key.DirectoryID
 	req := kmsg.NewPtrFetchRequest()
-	req.Version, req.ClusterID, req.ReplicaState.ID = fetchVersion, &clusterID, self.Key.NodeID
-	req.MaxWaitMillis, req.MaxBytes = int32(wait.Milliseconds()), t.o.FetchMaxBytes
+	req.Version, req.ClusterID, req.ReplicaState.ID, req.MaxBytes = fetchVersion, &clusterID, self.Key.NodeID, t.o.FetchMaxBytes
 	req.Topics = []kmsg.FetchRequestTopic{{TopicID: metadataTopicID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
+	return req
+}
+
+func (t *Transport) fetch(ctx context.Context, conn kmsg.Requestor, req *kmsg.FetchRequest) (*kmsg.FetchResponseTopicPartition, error) {
+	ctx, cancel := context.WithTimeout(ctx, t.fetchTimeout())
+	defer cancel()
 	resp, err := req.RequestWith(ctx, conn)
 	switch {
 	case err != nil:
@@ -163,22 +219,36 @@ func (t *Transport) fetch(ctx context.Context, conn *interbroker.Conn, clusterID
 }
 
 // take gives raft what the leader has sent, and waits until it is applied.
-func (f *follower) take(ctx context.Context, addr string, from anchor, p *kmsg.FetchResponseTopicPartition) error {
+func (f *follower) take(ctx context.Context, addr string, from anchor, p *kmsg.FetchResponseTopicPartition, kafka bool) error {
 	if err := f.node.halt(f.node.checkGeneration(generationOf(p.HighWatermark))); err != nil {
 		return err
 	}
 	m, end, err := appendMessage(from, p.RecordBatches, p.HighWatermark)
-	if p.SnapshotID.EndOffset > from.offset {
+	var snap *snapshot
+	if err == nil && p.SnapshotID.EndOffset > from.offset {
 		end = p.SnapshotID.EndOffset
-		m, err = f.copySnapshot(ctx, addr, SnapshotID{end, p.SnapshotID.Epoch})
+		snap, err = f.copySnapshot(ctx, addr, SnapshotID{end, p.SnapshotID.Epoch}, p.CurrentLeader.LeaderEpoch)
 	}
 	if err != nil {
 		return err
 	}
-	// No link leads to a key without a directory id, so raft's answer is dropped.
-	leader := ReplicaKey{NodeID: p.CurrentLeader.LeaderID}
-	m.From, m.To, m.Term = new(leader.RaftID()), new(f.node.core.id), new(uint64(p.CurrentLeader.LeaderEpoch))
-	if err := f.node.Step(leader, m); err != nil {
+	err = f.node.do(func(c *core) error {
+		if kafka {
+			c.numberPrivately()
+		}
+		if snap != nil && c.restored <= c.applied.index { // otherwise one is being installed
+			if c.store.brokerOnly && findVoter(c.voters, c.id) == nil {
+				c.numberSnapshot(snap, kafka)
+			}
+			m = &Message{Type: raftpb.MsgSnap.Enum(), Snapshot: snap.forRaft()}
+		}
+		// No link leads to a key without a directory id, so raft's answer is dropped.
+		leader := ReplicaKey{NodeID: p.CurrentLeader.LeaderID}
+		m.From, m.To, m.Term = new(leader.RaftID()), new(c.id), new(uint64(p.CurrentLeader.LeaderEpoch))
+		c.step(leader, m)
+		return nil
+	})
+	if err != nil {
 		return err
 	}
 	f.awaitBriefly(ctx, func(v *view) bool { return v.applied.offset >= end })
@@ -192,6 +262,9 @@ func appendMessage(from anchor, batches []byte, highWatermark int64) (m *Message
 	for end = from.offset; len(batches) > 0 && end < highWatermark; {
 		var batch record.Batch
 		if batch, batches, err = record.Next(batches); err != nil {
+			if end > from.offset {
+				break // Kafka cuts a response at its limit of bytes
+			}
 			return nil, 0, err
 		}
 		if batch.BaseOffset() != end {
@@ -207,13 +280,12 @@ func appendMessage(from anchor, batches []byte, highWatermark int64) (m *Message
 	return m, end, nil
 }
 
-// copySnapshot stores the snapshot of a controller. It returns the message that
-// installs it.
-func (t *Transport) copySnapshot(ctx context.Context, addr string, id SnapshotID) (*Message, error) {
+// copySnapshot stores the snapshot of a controller. Kafka needs its leader epoch.
+func (t *Transport) copySnapshot(ctx context.Context, addr string, id SnapshotID, epoch int32) (*snapshot, error) {
 	t.copying.Lock()
 	defer t.copying.Unlock()
 	n := t.node.Load()
-	content, err := t.download(ctx, addr, t.self.Load().ClusterID, id)
+	content, err := t.download(ctx, addr, t.self.Load().ClusterID, id, epoch)
 	if err != nil {
 		return nil, err
 	}
@@ -225,11 +297,11 @@ func (t *Transport) copySnapshot(ctx context.Context, addr string, id SnapshotID
 		return nil, fmt.Errorf("the snapshot %s of %s: %w", id, addr, err)
 	}
 	t.o.Log.Info("a snapshot of the metadata was copied", "from", addr, "offset", id.EndOffset, "bytes", len(content))
-	return &Message{Type: raftpb.MsgSnap.Enum(), Snapshot: snap.forRaft()}, nil
+	return snap, nil
 }
 
 // download reads the file of a snapshot with FetchSnapshot.
-func (t *Transport) download(ctx context.Context, addr, clusterID string, id SnapshotID) (content []byte, err error) {
+func (t *Transport) download(ctx context.Context, addr, clusterID string, id SnapshotID, epoch int32) (content []byte, err error) {
 	conn, err := t.dial(ctx, addr)
 	if err != nil {
 		return nil, err
@@ -239,7 +311,7 @@ func (t *Transport) download(ctx context.Context, addr, clusterID string, id Sna
 	req.ClusterID, req.ReplicaID, req.MaxBytes = &clusterID, t.o.NodeID, t.o.SnapshotMaxBytes
 	req.Topics = []kmsg.FetchSnapshotRequestTopic{{Topic: Topic, Partitions: make([]kmsg.FetchSnapshotRequestTopicPartition, 1)}}
 	part := &req.Topics[0].Partitions[0]
-	part.CurrentLeaderEpoch, part.SnapshotID.EndOffset, part.SnapshotID.Epoch = -1, id.EndOffset, id.Epoch
+	part.CurrentLeaderEpoch, part.SnapshotID.EndOffset, part.SnapshotID.Epoch = epoch, id.EndOffset, id.Epoch
 	for {
 		p, err := t.downloadPart(ctx, conn, req)
 		if err != nil {
@@ -282,6 +354,9 @@ func (c *core) including(m *Message) *Message {
 	voters := meta.GetConfState().GetVoters()
 	if m.GetType() != raftpb.MsgSnap || slices.Contains(voters, c.id) {
 		return m
+	}
+	if len(voters) == 0 { // raft needs one
+		voters = []uint64{m.GetFrom()}
 	}
 	state := &raftpb.ConfState{Voters: voters, Learners: []uint64{c.id}, AutoLeave: new(false)}
 	return &Message{Type: m.Type, From: m.From, To: m.To, Term: m.Term, Snapshot: &raftpb.Snapshot{

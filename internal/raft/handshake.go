@@ -54,6 +54,8 @@ type handshakeResponse struct {
 	Generation generation `json:"generation,omitempty"`
 	Progress   progress   `json:"progress,omitzero"`
 	Seen       progress   `json:"seen,omitzero"`
+
+	kafka bool // inquire has found a controller of Apache Kafka
 }
 
 // holdTime is the interval at which a link checks that the other voter answers.
@@ -168,7 +170,7 @@ func (t *Transport) Receive(ctx context.Context, from ReplicaKey, body []byte) (
 			return false, err
 		}
 		addr, _ := t.Addr(from.NodeID)
-		if _, err := t.copySnapshot(ctx, addr, id); err != nil {
+		if _, err := t.copySnapshot(ctx, addr, id, noEpoch); err != nil {
 			return false, err
 		}
 	}

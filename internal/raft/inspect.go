@@ -56,6 +56,10 @@ func Inspect(fsys vfs.FS, dir string, self ReplicaKey, codecs *record.Codecs) (*
 	if img.MetadataVersion() == 0 && !l.vote.found {
 		return inspectionOf(bootstrap, self)
 	}
+	return l.inspection(img), nil
+}
+
+func (l *loading) inspection(img *metadata.Image) *Inspection {
 	in := &Inspection{
 		Image: img, KRaftVersion: maxKRaftVersion, Epoch: l.vote.epoch, EndOffset: max(l.scan.end(), l.snapshot.id.EndOffset),
 		Snapshots: len(l.ids), Started: l.vote.found,
@@ -69,7 +73,7 @@ func Inspect(fsys vfs.FS, dir string, self ReplicaKey, codecs *record.Codecs) (*
 	if l.scan.torn != nil {
 		in.Torn = l.scan.torn
 	}
-	return in, nil
+	return in
 }
 
 // readFolder does the steps of openStore that only read, and applies the whole log.

@@ -48,6 +48,9 @@ type store struct {
 	log    segmentLog
 	vote   *quorumState // used by the saving goroutine once the store is open
 	kraft  atomic.Int32 // kraft.version
+	// brokerOnly is Options.BrokerOnly. private is never unset, see private.go.
+	brokerOnly bool
+	private    atomic.Bool
 
 	mu        sync.Mutex
 	index     index
@@ -308,10 +311,13 @@ func (s *store) write(group []entry) error {
 // install replaces the log with a snapshot that another voter made and
 // ReceiveSnapshot stored. A crash at any point leaves the file, and openStore
 // then does the same with it.
-func (s *store) install(id SnapshotID) (*snapshot, error) {
+func (s *store) install(id SnapshotID, index uint64) (*snapshot, error) {
 	snap, err := loadSnapshot(s.fs, s.folder, id, s.codecs)
 	if err != nil {
 		return nil, err
+	}
+	if s.private.Load() {
+		snap.renumber(index)
 	}
 	if err := s.restart(&snap.snapshotMeta); err != nil {
 		return nil, err

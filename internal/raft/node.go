@@ -40,6 +40,7 @@ type Node struct {
 	send      func([]*Message)
 	tick      time.Duration
 	logger    *slog.Logger
+	directory metadata.UUID
 
 	inbox   chan func(*core)
 	closing chan struct{}
@@ -90,9 +91,12 @@ func open(o Options, openLog func(storage.LogOptions) (segmentLog, error)) (*Nod
 	if err != nil {
 		return nil, errors.Join(err, s.log.Close())
 	}
+	if s.private.Load() && snap.anchored {
+		c.supersede(snap.id.EndOffset)
+	}
 	n := &Node{
 		core: c, store: s, snapshot: snap, retention: newRetention(&o), send: o.Send, tick: o.Tick, logger: o.Log,
-		applier: newApplier(&o, c),
+		applier: newApplier(&o, c), directory: o.DirectoryID,
 		inbox:   make(chan func(*core), inboxSize),
 		closing: make(chan struct{}), served: make(chan struct{}), done: make(chan struct{}),
 		saves: make(chan []*saveTask, 1), applies: make(chan *applyTask, 1), jobs: make(chan *snapshotJob, 1),

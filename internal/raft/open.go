@@ -46,7 +46,7 @@ var metadataTopicID = [16]byte{15: 1}
 //
 // The records of the snapshot are returned for the owner.
 func openStore(o *Options, open func(storage.LogOptions) (segmentLog, error)) (*store, *snapshot, error) {
-	s := &store{fs: o.FS, folder: filepath.Join(o.Dir, TopicPartition), logger: o.Log, codecs: o.Codecs}
+	s := &store{fs: o.FS, folder: filepath.Join(o.Dir, TopicPartition), logger: o.Log, codecs: o.Codecs, brokerOnly: o.BrokerOnly}
 	if err := s.fs.MkdirAll(s.folder, 0o700); err != nil { // it has SCRAM keys and passwords
 		return nil, nil, err
 	}
@@ -111,7 +111,7 @@ func (l *loading) read() error {
 	switch {
 	case l.scan.index.before.offset == 0 && (l.vote.static || len(l.scan.voters) > 0):
 		return nil // the log has everything
-	case fresh && l.options.Static:
+	case fresh && (l.options.Static || l.options.BrokerOnly && l.options.Seed == nil):
 		l.vote.static = true
 		return nil
 	case !fresh:
@@ -159,6 +159,9 @@ func (l *loading) choose() error {
 // imply adds the voters to a snapshot with static voters: this node. The log
 // may contain recorded voters since then.
 func (l *loading) imply() error {
+	if l.choosePrivate() {
+		return nil
+	}
 	l.static = l.snapshot.static && len(l.scan.voters) == 0
 	if l.vote.voted && l.vote.vote == (ReplicaKey{NodeID: l.self.NodeID}) {
 		l.vote.vote = l.self // kraft.version 0 knows voters by their node id
@@ -232,7 +235,7 @@ func (l *loading) mayFallBack(chosen int, corrupt *CorruptError) error {
 func (l *loading) place() error {
 	snap, x := l.snapshot, &l.scan.index
 	sole := l.ownSnapshot()
-	if !snap.anchored {
+	if !snap.anchored && !l.private.Load() {
 		if !sole && snap.id.EndOffset > 0 {
 			return &CorruptError{File: snap.id.file(l.folder), Offset: -1, Reason: "written by Kafka: with several voters their indexes would differ"}
 		}
@@ -264,7 +267,7 @@ func (l *loading) place() error {
 
 // ownSnapshot tells whether the snapshot can only have been made of this log.
 func (l *loading) ownSnapshot() bool {
-	return soleVoter(l.snapshot.voters, l.self) && !l.snapshot.id.recovered()
+	return soleVoter(l.snapshot.voters, l.self) && !l.snapshot.id.recovered() && !l.private.Load()
 }
 
 // lastVoters returns the voters at the end of the log.
@@ -384,6 +387,9 @@ func (l *loading) align() error {
 	l.initial = &raftpb.HardState{Term: new(uint64(l.vote.epoch)), Vote: new(uint64(0)), Commit: new(l.committed())}
 	if l.vote.voted {
 		l.initial.Vote = new(l.vote.vote.RaftID())
+	}
+	if err := l.forgetLeader(); err != nil {
+		return err
 	}
 	return l.keepSnapshots()
 }

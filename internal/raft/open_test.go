@@ -452,7 +452,7 @@ func TestRetentionBesideAnInstall(t *testing.T) {
 	}
 	defer s.log.Close()
 	installed := errors.New("no snapshot was opened")
-	faults.Add(vfs.Rule{Op: vfs.OpOpen, Path: snapshotSuffix, Count: 1, Hook: func(vfs.Event) { _, installed = s.install(w.snapshots[2]) }})
+	faults.Add(vfs.Rule{Op: vfs.OpOpen, Path: snapshotSuffix, Count: 1, Hook: func(vfs.Event) { _, installed = s.install(w.snapshots[2], 0) }})
 	if err := s.clean(retention{bytes: -1, age: time.Hour}, o.Now().UnixMilli()); err != nil || installed != nil || !s.has(w.snapshots[2]) {
 		t.Errorf("retention: %v; install: %v; snapshots: %v", err, installed, s.snapshots)
 	}

@@ -89,6 +89,9 @@ type Options struct {
 	Seed *Seed
 	// Observe lets a node that is no voter open the folder.
 	Observe bool
+	// BrokerOnly says that the node has no controller role. It may then open the folder of a
+	// Kafka broker, and follow Kafka's controllers (private.go).
+	BrokerOnly bool
 	// Static makes the first start leave the voters to the configuration, like
 	// a Kafka that was formatted for controller.quorum.voters (kraft.version
 	// 0). Later starts take this from the folder. It is supported only for a

@@ -40,6 +40,9 @@ func (s *store) check(file string, id SnapshotID) error {
 		return err
 	}
 	snap, pos, err := parseSnapshot(id, data, s.codecs)
+	if err == nil && s.brokerOnly {
+		return nil
+	}
 	if err == nil && snap.static {
 		err = errors.New("the voters are missing")
 	}

@@ -61,6 +61,9 @@ func (n *Node) generation() generation { return generationOf(n.store.newestSnaps
 
 // checkGeneration compares this node's log with that of a controller of its cluster.
 func (n *Node) checkGeneration(other generation) error {
+	if n.store.private.Load() && n.store.end().offset == 0 {
+		return nil // it has no log yet
+	}
 	if other.supersedes(n.generation()) {
 		return ErrSuperseded
 	}

@@ -107,6 +107,8 @@ type snapshotMeta struct {
 	// static is true if the voters are not stored (kraft.version 0). The
 	// configuration has them; for a single node that is this node.
 	static bool
+	// private keeps the index out of the file.
+	private bool
 }
 
 func (m *snapshotMeta) anchor() anchor { return anchor{m.index, m.id.Epoch, m.id.EndOffset} }
@@ -167,6 +169,9 @@ func (w *snapshotWriter) write(m *snapshotMeta, records iter.Seq[metadata.Messag
 	header := metadata.SnapshotHeaderRecord{
 		LastContainedLogTimestamp: m.timestamp,
 		UnknownTags:               []metadata.Tag{{Number: indexTag, Value: binary.BigEndian.AppendUint64(nil, m.index)}},
+	}
+	if m.private {
+		header.UnknownTags = nil
 	}
 	head.AppendControl(w.nowMs, record.ControlSnapshotHeader, header.AppendTo(nil, 0))
 	if !m.static {

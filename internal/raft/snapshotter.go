@@ -78,6 +78,7 @@ func (s *store) snapshot(job *snapshotJob, r retention) error {
 	if job.id.compare(s.newestSnapshot().id) <= 0 {
 		return nil // a snapshot of another voter is newer
 	}
+	job.private = s.private.Load()
 	if err := writeSnapshot(s.fs, s.folder, job.snapshotMeta, job.nowMs, job.records); err != nil {
 		return err
 	}

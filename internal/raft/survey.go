@@ -3,6 +3,7 @@ package raft
 import (
 	"log/slog"
 	"path/filepath"
+	"slices"
 
 	"ottla/internal/record"
 	"ottla/internal/vfs"
@@ -49,4 +50,38 @@ func Survey(fsys vfs.FS, dir string, self ReplicaKey, codecs *record.Codecs) (f 
 		f.Err = l.checkVote()
 	}
 	return f
+}
+
+// SurveyBroker is Survey for a node with Options.BrokerOnly. If the folder is Started and has
+// no error, inspect applies its records.
+func SurveyBroker(fsys vfs.FS, dir string, self ReplicaKey, codecs *record.Codecs) (f Folder, inspect func() (*Inspection, error)) {
+	if formatted, err := Formatted(fsys, dir); !formatted {
+		return Folder{Err: err}, nil
+	}
+	s := &store{fs: fsys, folder: filepath.Join(dir, TopicPartition), logger: slog.New(slog.DiscardHandler), codecs: codecs}
+	l := &loading{store: s, options: &Options{NodeID: self.NodeID, DirectoryID: self.DirectoryID, Observe: true, BrokerOnly: true, inspect: true}, self: self}
+	for _, step := range []func() error{l.read, l.choose, l.place, l.checkVote} {
+		if f.Err = step(); f.Err != nil {
+			return f, nil
+		}
+	}
+	led, voted := l.vote.leader == self.NodeID, l.vote.votedFor(self.NodeID)
+	f = Folder{Started: l.vote.found, KafkaLast: l.vote.leader != noLeader && (!led || !voted), OttlaOnce: l.snapshot.anchored, Static: l.static}
+	for _, v := range l.lastVoters().Voters {
+		f.Voters = append(f.Voters, v.VoterID)
+	}
+	if f.Voters == nil {
+		if f.Voters = l.vote.listed; (led || voted) && !slices.Contains(f.Voters, self.NodeID) {
+			f.Voters = append(f.Voters, self.NodeID)
+		}
+	}
+	return f, func() (*Inspection, error) {
+		img, err := l.fold()
+		if err != nil {
+			return nil, err
+		}
+		in := l.inspection(img)
+		in.Voters = f.Voters
+		return in, nil
+	}
 }

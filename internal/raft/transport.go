@@ -55,7 +55,8 @@ type TransportOptions struct {
 //  2. A voter has a link to each other voter, which carries its raft messages
 //     (link.go). Messages of others arrive at Receive (handshake.go).
 //  3. Any other node is an observer. It copies the committed log with Kafka's
-//     Fetch and FetchSnapshot (follow.go, fetch.go).
+//     Fetch and FetchSnapshot (follow.go, fetch.go). A broker's leader may run Kafka
+//     (kafka_leader.go, private.go).
 //  4. A node stops if its folder is an older copy (progress.go), or if its quorum was
 //     replaced (recovery.go).
 //
@@ -70,7 +71,8 @@ type Transport struct {
 	running sync.WaitGroup
 	copying xsync.Mutex // one snapshot at a time
 	seen    progressTable
-	listed  atomic.Bool // see Listed
+	listed  atomic.Bool                          // see Listed
+	kafka   atomic.Pointer[interbroker.Versions] // see KafkaVersions
 
 	mu      sync.Mutex
 	links   map[uint64]*link      // by raft id
@@ -102,7 +104,7 @@ func (t *Transport) identify(clusterID string, dir metadata.UUID, empty bool) {
 
 // Start connects a node that has started, and whose Options.Send is t.Send.
 func (t *Transport) Start(n *Node, clusterID string) {
-	t.identify(clusterID, n.core.self.DirectoryID, false)
+	t.identify(clusterID, n.directory, false)
 	t.node.Store(n)
 	t.running.Go(func() { t.keepLinks(n) })
 	t.running.Go(func() { (&follower{Transport: t, node: n}).run(t.ctx) })
@@ -229,7 +231,7 @@ func (t *Transport) MajorityEnded() bool {
 			left++
 		}
 	}
-	return left <= len(voters)/2
+	return len(voters) > 0 && left <= len(voters)/2
 }
 
 // Addr returns the host:port of a controller: the configured one, else the one

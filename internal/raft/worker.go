@@ -40,7 +40,7 @@ func (s *store) save(tasks []*saveTask) error {
 		}
 		if task.snapshot != nil {
 			var err error
-			if task.installed, err = s.install(*task.snapshot); err != nil {
+			if task.installed, err = s.install(*task.snapshot, task.snapshotIndex); err != nil {
 				return err
 			}
 		}

@@ -33,6 +33,8 @@ type Options struct {
 	// Ask reaches other coordinators, SendMarkers other leaders. They must not share connections:
 	// the requests of Ask may wait for markers.
 	Ask, SendMarkers Send
+	// RunsKafka tells whether a broker runs Apache Kafka. It may be nil.
+	RunsKafka func(broker int32) bool
 	// WriteGroupMarker starts the write of a marker to a partition of GroupTopic, which only the
 	// group coordinator writes. wait returns when it is committed.
 	WriteGroupMarker func(ctx context.Context, partition int32, end *coordinator.Transaction) (wait func() error)

@@ -51,7 +51,7 @@ type verdict int32
 
 const (
 	unknown    verdict = -3
-	ambiguous  verdict = -2 // an older client has committed: the marker is lost, or a batch came after it
+	ambiguous  verdict = -2 // an older client has committed: the marker is lost, or a batch came after it; see also inquireKafka
 	lostCommit verdict = -1 // the transaction was committed, and the partition has lost its marker
 	askAgain   verdict = 0  // in the next search
 )
@@ -122,9 +122,13 @@ func (c *Coordinator) inquireAt(ctx context.Context, leader int32, q *inquiry) (
 	if leader == c.options.NodeID {
 		return c.inquireHere(ctx, q)
 	}
+	to := peer{c.options.Ask, c.options.Image, leader, Partitions{}.Append(Topic, q.shards...)}
+	if c.options.RunsKafka != nil && c.options.RunsKafka(leader) {
+		return inquireKafka(ctx, to, q.suspects)
+	}
 	req := &kmsg.AddPartitionsToTxnRequest{Version: 5}
 	req.UnknownTags.Set(InquiryTag, q.encode())
-	resp, err := req.RequestWith(ctx, peer{c.options.Ask, c.options.Image, leader, Partitions{}.Append(Topic, q.shards...)})
+	resp, err := req.RequestWith(ctx, to)
 	if err != nil {
 		return nil, err
 	}
