@@ -24,6 +24,7 @@ func (c *Cluster) checkCluster(r *Report) {
 	if absent := c.ids(func(n Node) bool { return n.Broker && n.Address == "" }); len(absent) > 0 {
 		r.warn("registered by Kafka and not running: "+health.Nodes("broker", absent), "unregister a broker that is gone for good")
 	}
+	const raise = "raise it with 'kafka-features upgrade --metadata 3.9'"
 	supported := map[string]metadata.FeatureLevels{}
 	for _, f := range metadata.SupportedFeatures() {
 		supported[f.Name] = f
@@ -32,22 +33,25 @@ func (c *Cluster) checkCluster(r *Report) {
 		switch level, f := c.Features[name], supported[name]; {
 		case level < f.Min || level > f.Max:
 			r.obstacle(fmt.Sprintf("the feature %s is at level %d, and Ottla serves %d to %d", name, level, f.Min, f.Max), "change it with kafka-features")
+		case name == metadata.FeatureMetadataVersion && level < metadata.FollowerEpochLevel && len(c.Nodes) > 1:
+			r.obstacle("metadata.version is "+metadata.LevelName(level)+", at which the two programs cannot replicate", raise)
 		case name == metadata.FeatureMetadataVersion && level < oldestRelease:
-			r.warn(fmt.Sprintf("metadata.version %d is older than 3.9, the oldest that is tested", level), "raise it with kafka-features upgrade --metadata 3.9")
+			r.warn("metadata.version is "+metadata.LevelName(level)+", and clusters are tested from 3.9 on", raise)
 		}
 	}
 }
 
 func (c *Cluster) checkTopics(r *Report) {
-	refused := map[string][]string{} // topics by reason
+	defaults, _ := config.Load(config.Sources{})                      // they are valid
+	refused, outdated := map[string][]string{}, map[string][]string{} // topics by reason
 	var tiered []string
 	for _, topic := range slices.Sorted(maps.Keys(c.Topics)) {
-		for name, value := range c.Topics[topic] {
-			if name == "remote.storage.enable" && strings.EqualFold(value, "true") {
-				tiered = append(tiered, topic)
-			} else if err := config.ValidateTopicConfig(name, value); err != nil {
-				refused[err.Error()] = append(refused[err.Error()], topic)
-			}
+		if strings.EqualFold(c.Topics[topic]["remote.storage.enable"], "true") {
+			tiered = append(tiered, topic)
+		} else if _, err := defaults.Topic(c.Topics[topic]); err != nil {
+			refused[err.Error()] = append(refused[err.Error()], topic)
+		} else if err := defaults.ValidateTopic(c.Topics[topic]); err != nil {
+			outdated[err.Error()] = append(outdated[err.Error()], topic)
 		}
 	}
 	if len(tiered) > 0 {
@@ -55,6 +59,9 @@ func (c *Cluster) checkTopics(r *Report) {
 	}
 	for _, reason := range slices.Sorted(maps.Keys(refused)) {
 		r.obstacle(reason, "change or delete it with 'ottla topic config'", refused[reason]...)
+	}
+	for _, reason := range slices.Sorted(maps.Keys(outdated)) {
+		r.warn(reason, "Ottla serves such a topic, and its controllers change its configs only together with this one", outdated[reason]...)
 	}
 }
 

@@ -71,7 +71,8 @@ func TestObstacles(t *testing.T) {
 		`runs on ZooKeeper`:         {"process.roles=", func(c *Cluster) { c.Nodes = c.Nodes[:2] }},
 		`broker 2: Kafka is older`:  {"", func(c *Cluster) { c.Nodes[1].Release = 20 }},
 		`tiered storage \(a\)`:      {"", func(c *Cluster) { c.Topics["a"]["remote.storage.enable"] = "true" }},
-		`format.version \(b\)`:      {"", func(c *Cluster) { c.Topics["b"]["message.format.version"] = "2.8" }},
+		`cannot replicate`:          {"", func(c *Cluster) { c.Features["metadata.version"] = 9 }},
+		`compression.type.* \(b\)`:  {"", func(c *Cluster) { c.Topics["b"]["compression.type"] = "brotli" }},
 		`metadata.version is at level 31.*new.version is at level 1`: {
 			"", func(c *Cluster) { c.Features = map[string]int16{"metadata.version": 31, "new.version": 1} },
 		},
@@ -84,8 +85,10 @@ func TestObstacles(t *testing.T) {
 			t.Errorf("want %s: %v", want, r.Obstacles)
 		}
 	}
-	r := kafkaCluster("metric.reporters=x.Y replica.selector.class=x.Z").Check(Ottla)
-	if got := fmt.Sprint(r.Warnings); len(r.Obstacles) > 0 || !strings.Contains(got, "metric.reporters, replica.selector.class") {
-		t.Errorf("plugins that protect nothing: %v, %s", r.Obstacles, got)
+	c := kafkaCluster("metric.reporters=x.Y replica.selector.class=x.Z")
+	c.Topics["b"]["message.format.version"] = "2.8"
+	r := c.Check(Ottla)
+	if got := fmt.Sprint(r.Warnings); len(r.Obstacles) > 0 || !regexp.MustCompile("metric.reporters, replica.selector.class.*format.version").MatchString(got) {
+		t.Errorf("what has no effect: %v, %s", r.Obstacles, got)
 	}
 }
