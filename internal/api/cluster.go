@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -28,7 +29,8 @@ type Cluster interface {
 //
 // A controller listener opens before the node has its metadata log. Until ready is
 // closed it answers only handshakes and what a login needs. Other requests wait.
-// Envelopes wait until current is closed, because clients have no rights before.
+// Envelopes, and all but super users, wait until current is closed: they have no rights
+// before, and a refusal would end a broker of Apache Kafka.
 func Served(ready, current <-chan struct{}) []Endpoint {
 	table := slices.Clone(Table())
 	for i := range table {
@@ -38,11 +40,11 @@ func Served(ready, current <-chan struct{}) []Endpoint {
 		}
 		switch key := kmsg.Key(e.Key); {
 		case key == kmsg.Envelope:
-			e.Handle = byListener(current, e.Handle, e.Handle)
+			e.Handle = byListener(current, current, e.Handle, e.Handle)
 		case key == kmsg.Fetch:
-			e.Handle = byListener(ready, e.Handle, nodesOnly.enforce(whole(Plain, (*Handler).fetchMetadata)))
+			e.Handle = byListener(ready, current, e.Handle, nodesOnly.enforce(whole(Plain, (*Handler).fetchMetadata)))
 		case e.Listeners&OnController != 0 && key != kmsg.ApiVersions && key != kmsg.SASLHandshake && key != kmsg.SASLAuthenticate:
-			e.Handle = byListener(ready, e.Handle, e.Handle)
+			e.Handle = byListener(ready, current, e.Handle, e.Handle)
 		}
 	}
 	private := func(key int16, maxFrame int32, handle Handle) Endpoint {
@@ -58,17 +60,38 @@ var nodesOnly = onCluster(acl.ClusterAction)
 // handshakeFrame is the cap of a handshake, which has two ids and a few addresses.
 const handshakeFrame = 8 << 10
 
-func byListener(ready <-chan struct{}, broker, controller Handle) Handle {
+// startWait bounds how long a request waits for the start. Its sender may have left long ago.
+const startWait = 30 * time.Second
+
+func byListener(ready, current <-chan struct{}, broker, controller Handle) Handle {
 	return func(h *Handler, ctx context.Context, r *Request) (Reply, error) {
 		if !r.Session.Controller {
 			return broker(h, ctx, r)
 		}
-		select {
-		case <-ready:
-			return controller(h, ctx, r)
-		case <-ctx.Done():
-			return Reply{}, ctx.Err()
+		started := ready
+		if h.Authorizer != nil && !h.Authorizer.IsSuperUser(r.Principal) {
+			started = current
 		}
+		if err := awaitStart(ctx, started); err != nil {
+			return Reply{}, err
+		}
+		return controller(h, ctx, r)
+	}
+}
+
+func awaitStart(ctx context.Context, started <-chan struct{}) error {
+	select {
+	case <-started:
+		return nil // without a timer
+	default:
+	}
+	select {
+	case <-started:
+		return nil
+	case <-time.After(startWait):
+		return errors.New("the controller has not started yet")
+	case <-ctx.Done():
+		return ctx.Err()
 	}
 }
 

@@ -20,6 +20,27 @@ import (
 // log yet. It is in the metadata log dir.
 const joiningFile = ".ottla_joining"
 
+// adopt takes over the metadata log of a controller of Apache Kafka, with the other voters.
+func (n *Node) adopt(ctx context.Context) (err error) {
+	if !n.adopts {
+		return nil
+	}
+	fsys, dir := n.env.FS, n.static.MetadataLogDir
+	lock, err := storage.LockDir(fsys, dir)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, lock.Close()) }()
+	meta, err := logfile.ReadMetaProperties(fsys, dir)
+	if err != nil {
+		return err
+	}
+	n.server.Serve(n.static.ControllerListenerNames...)
+	return n.transport.Adopt(ctx, raft.Options{
+		FS: fsys, Dir: dir, NodeID: n.static.NodeID, DirectoryID: meta.DirectoryID, Now: n.env.Now, Log: n.env.Log, Codecs: n.codecs,
+	}, meta.ClusterID)
+}
+
 // bootstrap gives a new node of a cluster its identity:
 //
 //  1. It draws a directory id and writes it to joiningFile. The founder may make

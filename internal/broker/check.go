@@ -46,6 +46,8 @@ type DataCheck struct {
 	Problems, Tolerated []Problem
 	// Metadata is nil if it was not read.
 	Metadata *raft.Inspection
+	// Adopts tells that the start waits until all voters run Ottla.
+	Adopts bool
 
 	takeover bool
 }
@@ -65,6 +67,7 @@ func (n *Node) checkData(ctx context.Context) error {
 		}
 	}
 	errs := []error{c.Run(ctx)}
+	n.adopts = c.Adopts
 	for _, p := range c.Problems {
 		errs = append(errs, p)
 	}
@@ -111,7 +114,7 @@ func (c *DataCheck) Run(ctx context.Context) error {
 	}
 	c.Metadata = in
 	c.features(in.Image, served)
-	c.brokers(in.Image)
+	c.logDirs(in.Image)
 	c.tieredTopics(in.Image)
 	return c.partitions(ctx, in.Image)
 }
@@ -128,26 +131,32 @@ func (c *DataCheck) refuseTakeover(remedy, format string, args ...any) {
 	}
 }
 
-const onlySingleNode = "Ottla takes over only a single node that is broker and controller; a node of a larger cluster must stay Kafka's"
-
 func (c *DataCheck) quorum(f *raft.Folder) {
-	mustVote := slices.Equal(f.Voters, []int32{c.NodeID})
+	voter := slices.Contains(f.Voters, c.NodeID)
+	mustVote := voter && len(f.Voters) == 1
 	if c.Config != nil {
 		mustVote = c.Config.Standalone()
 	}
+	c.Adopts = !f.Alone && (c.takeover || f.Unadopted)
 	switch {
 	case errors.Is(f.Err, raft.ErrNotVoter):
-		c.refuse(onlySingleNode, "%w", f.Err)
-	case c.takeover && f.Voters != nil && !slices.Equal(f.Voters, []int32{c.NodeID}):
-		c.refuse(onlySingleNode, "the quorum has the voters %v, and this is node %d", f.Voters, c.NodeID)
-	case f.NotVoter != nil && (mustVote || c.takeover):
-		c.refuse("if the node is a voter, meta.properties must be as it left it, with its directory.id", "%w", f.NotVoter)
+		c.refuse("set process.roles=broker, as under Kafka", "%w", f.Err)
+	case f.NotVoter != nil && (mustVote || c.takeover && voter && !f.Static):
+		c.refuse("a voter needs the directory.id in meta.properties that the quorum has for it, any other node its process.roles and the addresses of the controllers", "%w", f.NotVoter)
 	case f.Err != nil:
 		c.unreadableMetadata(f.Err)
+	case c.Adopts && c.MetadataDir.Meta.DirectoryID == metadata.UUID{}:
+		c.refuse("first run Kafka 3.9 or later on it", "meta.properties in %s has no directory.id", c.MetadataDir.Path)
 	case c.Config == nil:
-	case len(c.Config.Controllers) > 1 && c.takeover && f.Static:
-		c.refuse("name only this node, or first let Kafka upgrade to kraft.version 1", "several controllers are configured, but the voters of kraft.version 0 cannot change")
+	case c.Adopts && len(c.Config.ControllerListenerNames) == 0:
+		c.refuse("use the server.properties of Kafka", "the quorum has the voters %v, but this node has no controller listener", f.Voters)
+	case f.Static && (c.Adopts || c.takeover && len(c.Config.Controllers) > 1) && !sameVoters(c.Config.Voters, f.Voters):
+		c.refuse("list exactly these in controller.quorum.voters, or first let Kafka upgrade to kraft.version 1", "the voters are %v, and the voters of kraft.version 0 cannot change", f.Voters)
 	}
+}
+
+func sameVoters(configured []config.Voter, ids []int32) bool {
+	return len(configured) == len(ids) && !slices.ContainsFunc(configured, func(v config.Voter) bool { return !slices.Contains(ids, v.ID) })
 }
 
 func (c *DataCheck) unreadableMetadata(err error) {
@@ -155,6 +164,9 @@ func (c *DataCheck) unreadableMetadata(err error) {
 }
 
 func (c *DataCheck) features(img *metadata.Image, served bool) {
+	if img.MigratesFromZooKeeper() {
+		c.refuseTakeover("finalize the migration with Kafka first", "the cluster is migrating from ZooKeeper")
+	}
 	supported := map[string]metadata.FeatureLevels{}
 	for _, f := range metadata.SupportedFeatures() {
 		supported[f.Name] = f
@@ -169,20 +181,7 @@ func (c *DataCheck) features(img *metadata.Image, served bool) {
 	}
 }
 
-// brokers looks for other brokers, and for log dirs of this one that were not named.
-func (c *DataCheck) brokers(img *metadata.Image) {
-	others := 0
-	for b := range img.Brokers() {
-		if b.ID != c.NodeID {
-			others++
-		}
-	}
-	if others > 0 && c.takeover {
-		c.refuse("Ottla takes over only a single node; remove the others first (kafka-reassign-partitions, then kafka-cluster unregister)", "%d other brokers are registered", others)
-	}
-	c.logDirs(img)
-}
-
+// logDirs looks for log dirs of this broker that were not named.
 func (c *DataCheck) logDirs(img *metadata.Image) {
 	for _, id := range cmp.Or(img.Broker(c.NodeID), &metadata.Broker{}).LogDirs {
 		if !slices.ContainsFunc(c.Dirs, func(d SurveyedDir) bool { return d.Meta != nil && d.Meta.DirectoryID == id }) {

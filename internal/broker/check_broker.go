@@ -46,9 +46,6 @@ func (c *DataCheck) brokerMetadata(ctx context.Context, inspect func() (*raft.In
 	if c.takeover {
 		c.followerEpochs(img.MetadataVersion())
 	}
-	if img.MigratesFromZooKeeper() {
-		c.refuseTakeover("finalize the migration with Kafka first", "the cluster is migrating from ZooKeeper")
-	}
 	c.logDirs(img)
 	c.tieredTopics(img)
 	return c.partitions(ctx, img)

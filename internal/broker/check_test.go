@@ -93,8 +93,7 @@ func TestRefusedTakeoverChangesNothing(t *testing.T) {
 		change func(*world)
 		want   string
 	}{
-		"several voters":           {"killed", static("-1", `{"voterId":1},{"voterId":2}`), "larger cluster"},
-		"another broker":           {"stopped", recording(&metadata.RegisterBrokerRecord{BrokerID: 2}), "1 other brokers"},
+		"ZooKeeper":                {"stopped", recording(&metadata.ZkMigrationStateRecord{ZkMigrationState: 1}), "ZooKeeper"},
 		"another log dir":          {"stopped", recording(&metadata.RegisterBrokerRecord{BrokerID: 1, LogDirs: []metadata.UUID{{9}}}), "another log dir"},
 		"an unknown feature":       {"stopped", recording(&metadata.FeatureLevelRecord{Name: "new.version", FeatureLevel: 1}), "new.version"},
 		"tiered storage":           {"stopped", tierOrders, "orders has tiered storage"},

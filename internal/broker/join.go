@@ -30,6 +30,8 @@ func (n *Node) planJoin(ctx context.Context) error {
 	id, m := n.static.NodeID, n.static.Metadata
 	switch replaced := n.quorum.Voter(id) != nil; {
 	case err != nil || n.votes():
+	case n.quorum.KRaftVersion() == 0:
+		n.joinFailed(errors.New("its disk is not that of a voter, and the voters of kraft.version 0 cannot change: run Apache Kafka on all controllers once, then Ottla again"))
 	case !replaced && !n.transport.Listed() && !m.AutoJoin:
 		n.env.Log.Info("this controller does not vote until 'ottla quorum add' adds it", "id", id)
 	case m.NeverJoin && replaced:
@@ -62,6 +64,9 @@ func (n *Node) notVoting() error {
 // removes the voter of its old disk, adds itself, or updates its endpoints. The majority
 // commits each step, and until the last one the node only observes.
 func (n *Node) reconcileVoter(ctx context.Context) {
+	if n.quorum.KRaftVersion() == 0 {
+		return
+	}
 	for pause := probeDelay; n.static.ControllerRole && !n.static.Standalone(); pause = min(2*pause, time.Second) {
 		_, published := n.publisher.published()
 		switch v := n.quorum.Voter(n.static.NodeID); {

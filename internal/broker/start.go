@@ -30,8 +30,8 @@ import (
 //
 //  1. The listeners are bound, so a port conflict is detected before any write. The
 //     HTTP listener starts serving. The log dirs are checked (check.go).
-//  2. A new cluster node contacts the controllers (bootstrap.go). The log dirs are locked,
-//     opened and recovered from any crash.
+//  2. A new cluster node contacts the controllers (bootstrap.go), and so does a controller
+//     that replaces one of Kafka. The log dirs are locked, opened and recovered from any crash.
 //  3. The quorum replays the metadata. A single voter elects itself.
 //  4. The broker registers. Once the registration is committed and applied, it knows
 //     all topics and opens their partitions.
@@ -80,7 +80,7 @@ func start(ctx context.Context, cfg *config.Broker, env Env) (*Node, error) {
 		return nil
 	}
 	for _, step := range []func(context.Context) error{
-		n.openSecurity, n.listen, n.openMonitoring, n.openController, n.checkData, n.bootstrap, n.openStorage, n.openQuorum, n.verifyFirst,
+		n.openSecurity, n.listen, n.openMonitoring, n.openController, n.checkData, n.adopt, n.bootstrap, n.openStorage, n.openQuorum, n.verifyFirst,
 		n.openBrokerServices, n.startQuorum, n.register, n.registerController, n.catchUp, n.planJoin, secure, n.unfence,
 	} {
 		if err := step(ctx); err != nil {

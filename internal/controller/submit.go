@@ -176,6 +176,11 @@ func (c *Controller) prepareTip() (epoch int32, err error) {
 		// Nothing was proposed in this epoch yet, so the Image is the log's end.
 		c.tip, c.tipEpoch = c.image.Load(), r.epoch
 	}
+	if c.tip.InTransaction() { // a controller of Apache Kafka ended in it
+		if _, err := c.propose(r.epoch, []metadata.Message{&metadata.AbortTransactionRecord{}}); err != nil {
+			return 0, err
+		}
+	}
 	if c.tip.MetadataVersion() == 0 {
 		if _, err := c.propose(r.epoch, append(bootstrapRecords(c.view()), c.o.FirstUsers...)); err != nil {
 			return 0, err

@@ -23,6 +23,8 @@ type QuorumState struct {
 	Version int16 `json:"-"`
 	// Voters are the node ids of the voters, in version 0 only.
 	Voters []int32 `json:"-"`
+	// Ottla is a mark that Kafka ignores, and drops when it starts.
+	Ottla bool `json:"ottla"`
 }
 
 // quorumStateFile is the JSON form. Version 0 also has a clusterId and an
@@ -40,8 +42,11 @@ type quorumStateVoter struct {
 
 // Append appends the file's content in version s.Version.
 func (s QuorumState) Append(dst []byte) []byte {
+	if dst = append(dst, '{'); s.Ottla {
+		dst = append(dst, `"ottla":true,`...)
+	}
 	if s.Version == 0 {
-		dst = fmt.Appendf(dst, `{"clusterId":"","leaderId":%d,"leaderEpoch":%d,"votedId":%d,"appliedOffset":0,"currentVoters":[`, s.LeaderID, s.LeaderEpoch, s.VotedID)
+		dst = fmt.Appendf(dst, `"clusterId":"","leaderId":%d,"leaderEpoch":%d,"votedId":%d,"appliedOffset":0,"currentVoters":[`, s.LeaderID, s.LeaderEpoch, s.VotedID)
 		for i, id := range s.Voters {
 			if i > 0 {
 				dst = append(dst, ',')
@@ -50,7 +55,7 @@ func (s QuorumState) Append(dst []byte) []byte {
 		}
 		return append(dst, `],"data_version":0}`...)
 	}
-	return fmt.Appendf(dst, `{"leaderId":%d,"leaderEpoch":%d,"votedId":%d,"votedDirectoryId":"%s","data_version":1}`,
+	return fmt.Appendf(dst, `"leaderId":%d,"leaderEpoch":%d,"votedId":%d,"votedDirectoryId":"%s","data_version":1}`,
 		s.LeaderID, s.LeaderEpoch, s.VotedID, FormatUUID(s.VotedDirectoryID))
 }
 

@@ -61,7 +61,7 @@ func (r *singleRun) checkStatic() {
 	}
 	for _, f := range s.snapshots {
 		snap, err := loadSnapshot(s.fs, s.folder, f.id, s.codecs)
-		if err != nil || snap.static != static || (snap.voters == nil) != static {
+		if err != nil || snap.static != static {
 			r.t.Fatalf("snapshot %s: static %t, voters %v, %v; want static %t", f.id, snap.static, snap.voters, err, static)
 		}
 	}

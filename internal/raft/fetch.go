@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"io/fs"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -37,6 +38,9 @@ func (t *Transport) Fetch(ctx context.Context, req *kmsg.FetchRequest) (*kmsg.Fe
 	}
 	if asked.CurrentLeaderEpoch == noEpoch && asked.LastFetchedEpoch == noEpoch {
 		newest := n.store.newestSnapshot().id
+		if !n.store.has(newest) { // a single static voter has no file 0-0; the sender will ask again
+			n.post((*core).snapshotSoon)
+		}
 		p.SnapshotID.EndOffset, p.SnapshotID.Epoch = newest.EndOffset, newest.Epoch
 		return resp, nil
 	}
@@ -45,19 +49,51 @@ func (t *Transport) Fetch(ctx context.Context, req *kmsg.FetchRequest) (*kmsg.Fe
 	})
 	ctx, cancel := context.WithTimeout(ctx, min(time.Duration(req.MaxWaitMillis)*time.Millisecond, maxFetchWait))
 	defer cancel()
-	v := n.await(ctx, func(v *view) bool {
-		return v.applied.offset > asked.FetchOffset || t.checkLeader(v, asked.CurrentLeaderEpoch) != protocol.None
-	})
-	p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch, p.HighWatermark = v.leader, v.epoch, v.applied.offset
-	if p.ErrorCode = int16(t.checkLeader(v, asked.CurrentLeaderEpoch)); p.ErrorCode == 0 {
-		if err := n.store.read(asked, p, int(min(req.MaxBytes, maxMessageBytes))); err != nil {
-			return nil, err
-		}
-	} else if leader := v.voter(v.leader); leader != nil {
+	v, err := t.answerFetch(ctx, asked, p, int(min(req.MaxBytes, maxMessageBytes)))
+	if leader := v.voter(v.leader); leader != nil {
 		e, _ := t.endpointOf(leader.Endpoints)
 		resp.Brokers = []kmsg.FetchResponseBroker{{NodeID: v.leader, Host: e.Host, Port: int32(e.Port)}}
 	}
-	return resp, nil
+	return resp, err
+}
+
+// answerFetch fills p when there is something new, or when ctx is done.
+func (t *Transport) answerFetch(ctx context.Context, asked *kmsg.FetchRequestTopicPartition, p *kmsg.FetchResponseTopicPartition, maxBytes int) (*view, error) {
+	n := t.node.Load()
+	refused := func(v *view) bool { return t.checkLeader(v, asked.CurrentLeaderEpoch) != protocol.None }
+	v := n.await(ctx, func(v *view) bool {
+		return refused(v) || v.applied.term == v.epoch && v.applied.offset > asked.FetchOffset
+	})
+	// The first voters are in no batch, and Kafka's brokers do not fetch the snapshot 0-0.
+	needsVoters := asked.FetchOffset == 0 && n.KRaftVersion() > 0 && n.applier.source != nil
+	if needsVoters && !refused(v) && v.snapshot.EndOffset == 0 {
+		n.await(ctx, func(v *view) bool { return v.applied.index > 1 })
+		n.post((*core).snapshotSoon)
+		v = n.await(ctx, func(v *view) bool { return refused(v) || v.snapshot.EndOffset > 0 })
+	}
+	p.CurrentLeader.LeaderID, p.CurrentLeader.LeaderEpoch, p.HighWatermark = v.leader, v.epoch, v.applied.offset
+	p.ErrorCode, p.RecordBatches = int16(t.checkLeader(v, asked.CurrentLeaderEpoch)), []byte{}
+	switch {
+	case p.ErrorCode != 0:
+	case v.applied.term != v.epoch || needsVoters && v.snapshot.EndOffset == 0:
+		p.HighWatermark = -1 // the last leader may have told a higher one, and Kafka's brokers end if it falls
+	case needsVoters:
+		p.SnapshotID.EndOffset, p.SnapshotID.Epoch = v.snapshot.EndOffset, v.snapshot.Epoch
+	default:
+		diverges, err := n.store.read(asked, p, maxBytes)
+		if diverges {
+			<-ctx.Done() // brokers of earlier releases ask again at once
+		}
+		return v, err
+	}
+	return v, nil
+}
+
+// snapshotSoon makes a snapshot due, if the cluster has records. The first entry is a LeaderChange.
+func (c *core) snapshotSoon() {
+	if c.applied.index > 1 && !slices.ContainsFunc(c.toApply, func(task *applyTask) bool { return task.saveVoters }) {
+		c.toApply = append(c.toApply, &applyTask{saveVoters: true})
+	}
 }
 
 func (t *Transport) checkRequest(sender int32, clusterID *string, valid bool) protocol.Code {
@@ -85,16 +121,22 @@ func (t *Transport) checkLeader(v *view, epoch int32) protocol.Code {
 }
 
 // read fills p with the batches below its high watermark, or with the id of the
-// snapshot that has replaced them.
-func (s *store) read(asked *kmsg.FetchRequestTopicPartition, p *kmsg.FetchResponseTopicPartition, maxBytes int) error {
+// snapshot that has replaced them. The log of a broker of Kafka diverges if a
+// controller of Kafka has sent it batches that were never committed.
+func (s *store) read(asked *kmsg.FetchRequestTopicPartition, p *kmsg.FetchResponseTopicPartition, maxBytes int) (diverges bool, err error) {
 	s.mu.Lock()
 	at, found := s.index.find(asked.FetchOffset)
+	end, known := s.index.endOfTerm(asked.LastFetchedEpoch)
 	start, newest := s.index.before.offset, s.newest.id
 	s.mu.Unlock()
-	p.LogStartOffset, p.RecordBatches = start, []byte{}
+	p.LogStartOffset = start
 	switch {
-	case asked.FetchOffset < start:
+	case asked.FetchOffset < start || !known && start > 0:
 		p.SnapshotID.EndOffset, p.SnapshotID.Epoch = newest.EndOffset, newest.Epoch
+		return newest.EndOffset <= asked.FetchOffset, nil
+	case known && asked.LastFetchedEpoch < p.CurrentLeader.LeaderEpoch && (end.term < asked.LastFetchedEpoch || end.offset < asked.FetchOffset):
+		p.DivergingEpoch.Epoch, p.DivergingEpoch.EndOffset = end.term, end.offset
+		return true, nil
 	case !found || at.term != asked.LastFetchedEpoch:
 		p.ErrorCode = int16(protocol.OffsetOutOfRange)
 	case asked.FetchOffset < p.HighWatermark && maxBytes < 0:
@@ -102,7 +144,7 @@ func (s *store) read(asked *kmsg.FetchRequestTopicPartition, p *kmsg.FetchRespon
 	case asked.FetchOffset < p.HighWatermark:
 		for batch, err := range s.log.Batches(asked.FetchOffset, p.HighWatermark) {
 			if err != nil {
-				return err
+				return false, err
 			}
 			if len(p.RecordBatches) > 0 && len(p.RecordBatches)+len(batch) > maxBytes {
 				break
@@ -110,7 +152,7 @@ func (s *store) read(asked *kmsg.FetchRequestTopicPartition, p *kmsg.FetchRespon
 			p.RecordBatches = append(p.RecordBatches, batch...)
 		}
 	}
-	return nil
+	return false, nil
 }
 
 // FetchSnapshot answers with at most 1 MiB of a snapshot's file (KIP-630). Every

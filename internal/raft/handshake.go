@@ -38,6 +38,8 @@ type handshakeRequest struct {
 	// Seen is what the sender has seen of To. Generation is that of the sender's log.
 	Seen       progress   `json:"seen,omitzero"`
 	Generation generation `json:"generation,omitempty"`
+	// Adopting is the newest snapshot of a sender that waits in Adopt.
+	Adopting *SnapshotID `json:"adopting,omitempty"`
 }
 
 // handshakeResponse is the answer to a handshake, as JSON.
@@ -54,6 +56,8 @@ type handshakeResponse struct {
 	Generation generation `json:"generation,omitempty"`
 	Progress   progress   `json:"progress,omitzero"`
 	Seen       progress   `json:"seen,omitzero"`
+	// Log is set if either node waits in Adopt.
+	Log *logReport `json:"log,omitempty"`
 
 	kafka bool // inquire has found a controller of Apache Kafka
 }
@@ -104,6 +108,9 @@ func (t *Transport) AnswerHandshake(ctx context.Context, body []byte) (answer []
 			}
 			from = &g.Key
 			t.called(&g)
+		}
+		if g.Adopting != nil {
+			w.Log = n.report(*g.Adopting)
 		}
 		if g.Hold {
 			sleep(ctx, holdTime)

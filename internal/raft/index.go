@@ -128,6 +128,19 @@ func (x *index) find(offset int64) (anchor, bool) {
 	return x.at(x.before.index + uint64(k)), true
 }
 
+// endOfTerm returns the position after the last entry of a term or an earlier one, or false
+// if the table begins in a later term.
+func (x *index) endOfTerm(term int32) (anchor, bool) {
+	switch later := sort.Search(len(x.terms), func(k int) bool { return x.terms[k].term > term }); later {
+	case 0:
+		return anchor{}, false
+	case len(x.terms):
+		return x.end(), true
+	default:
+		return x.at(x.terms[later].from - 1), true
+	}
+}
+
 // truncate drops entry i and all later entries.
 func (x *index) truncate(i uint64) {
 	x.next = x.offset(i)

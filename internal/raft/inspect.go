@@ -62,13 +62,10 @@ func Inspect(fsys vfs.FS, dir string, self ReplicaKey, codecs *record.Codecs) (*
 func (l *loading) inspection(img *metadata.Image) *Inspection {
 	in := &Inspection{
 		Image: img, KRaftVersion: maxKRaftVersion, Epoch: l.vote.epoch, EndOffset: max(l.scan.end(), l.snapshot.id.EndOffset),
-		Snapshots: len(l.ids), Started: l.vote.found,
+		Snapshots: len(l.ids), Started: l.vote.found, Voters: nodeIDs(l.lastVoters()),
 	}
 	if l.static {
 		in.KRaftVersion = 0
-	}
-	for _, v := range l.lastVoters().Voters {
-		in.Voters = append(in.Voters, v.VoterID)
 	}
 	if l.scan.torn != nil {
 		in.Torn = l.scan.torn

@@ -84,8 +84,10 @@ type loading struct {
 	leftovers []string
 	scan      *logScan
 	snapshot  *snapshot
-	reset     bool // the log is emptied and begins after the snapshot
-	static    bool // neither snapshot nor log contains the voters
+	reset     bool    // the log is emptied and begins after the snapshot
+	static    bool    // neither snapshot nor log contains the voters
+	implied   bool    // the file of the snapshot has no voters
+	listed    []int32 // the static voters of quorum-state, if this node is one of them
 }
 
 func (l *loading) read() error {
@@ -156,8 +158,8 @@ func (l *loading) choose() error {
 	return l.imply()
 }
 
-// imply adds the voters to a snapshot with static voters: this node. The log
-// may contain recorded voters since then.
+// imply adds the voters to a snapshot that has none. The log may contain recorded
+// voters since then.
 func (l *loading) imply() error {
 	if l.choosePrivate() {
 		return nil
@@ -172,25 +174,27 @@ func (l *loading) imply() error {
 	if !l.snapshot.static {
 		return nil
 	}
-	for _, id := range l.vote.listed {
-		if id != l.self.NodeID {
-			return fmt.Errorf("%w: %s lists the voters %v (controller.quorum.voters), and only a quorum of this node alone, %d, can be served", ErrNotVoter, l.vote.file, l.vote.listed, l.self.NodeID)
+	if slices.Contains(l.vote.listed, l.self.NodeID) {
+		l.listed = l.vote.listed
+	}
+	// A single static voter is this node with any directory id and address.
+	if l.implied = l.snapshot.voters == nil || slices.Equal(nodeIDs(l.snapshot.voters), []int32{l.self.NodeID}); l.implied {
+		if l.static && !l.wasVoter() {
+			return fmt.Errorf("%w: node %d has only observed the log in %s", ErrNotVoter, l.self.NodeID, l.folder)
 		}
+		l.snapshot.voters = l.kafkaVoters()
+	} else if slices.Contains(nodeIDs(l.snapshot.voters), l.self.NodeID) {
+		l.vote.adopted = true // also on the new disk of a voter
 	}
-	if !l.wasVoter() {
-		return fmt.Errorf("%w: node %d has only observed the log in %s", ErrNotVoter, l.self.NodeID, l.folder)
+	if l.listed == nil {
+		l.vote.listed = nodeIDs(l.snapshot.voters)
 	}
-	l.vote.listed = []int32{l.self.NodeID}
-	l.snapshot.voters = newVoters(l.options)
 	return nil
 }
 
-// wasVoter is false for the folder of a Kafka broker, which must not elect itself.
+// wasVoter is false for the folder of a broker of static voters, which must not elect itself.
 func (l *loading) wasVoter() bool {
-	if recorded := l.scan.lastVoters; recorded != nil {
-		return slices.ContainsFunc(recorded.Voters, func(v metadata.Voter) bool { return v.VoterID == l.self.NodeID })
-	}
-	return !l.vote.found || len(l.vote.listed) > 0 || l.vote.leader == l.self.NodeID || l.vote.votedFor(l.self.NodeID)
+	return !l.vote.found || l.listed != nil || len(l.vote.listed) == 0 && (l.vote.leader == l.self.NodeID || l.vote.votedFor(l.self.NodeID))
 }
 
 // load loads the newest intact snapshot.
@@ -235,11 +239,11 @@ func (l *loading) mayFallBack(chosen int, corrupt *CorruptError) error {
 func (l *loading) place() error {
 	snap, x := l.snapshot, &l.scan.index
 	sole := l.ownSnapshot()
-	if !snap.anchored && !l.private.Load() {
-		if !sole && snap.id.EndOffset > 0 {
-			return &CorruptError{File: snap.id.file(l.folder), Offset: -1, Reason: "written by Kafka: with several voters their indexes would differ"}
-		}
-		// With one voter any numbering is valid, if no index is below 1.
+	if l.unadopted() && !l.private.Load() && !l.options.inspect {
+		return fmt.Errorf("%s is as Apache Kafka left it, and its voters %v have not taken it over", l.folder, nodeIDs(l.lastVoters()))
+	}
+	if !snap.anchored {
+		// With one voter, and on a broker, any numbering is valid, if no index is below 1.
 		snap.index = uint64(snap.id.EndOffset)
 	}
 	if snap.id.EndOffset < x.before.offset {
@@ -257,7 +261,8 @@ func (l *loading) place() error {
 		l.trim()
 		return nil
 	}
-	if sole {
+	// A snapshot that ends within a batch does not replace the log after it.
+	if end, _ := x.endOfTerm(snap.id.Epoch); sole || !found && end.term == snap.id.Epoch && end.offset > snap.id.EndOffset {
 		return &CorruptError{File: snap.id.file(l.folder), Offset: snap.id.EndOffset,
 			Reason: fmt.Sprintf("the log [%d, %d) has no batch of epoch %d that ends there", x.before.offset, x.next, snap.id.Epoch)}
 	}
@@ -415,6 +420,9 @@ func (l *loading) committed() uint64 {
 	c := l.snapshot.index
 	if n := len(l.scan.voters); n >= 2 && !l.reset {
 		c = max(c, l.scan.voters[n-2])
+	}
+	if n := len(l.scan.voters); n > 0 && !l.reset && l.vote.adopted && soleVoter(l.lastVoters(), l.self) {
+		c = max(c, l.scan.voters[n-1]) // Kafka has removed the last other voter, and made no snapshot
 	}
 	return c
 }

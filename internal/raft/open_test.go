@@ -532,7 +532,7 @@ func TestStaticVoters(t *testing.T) {
 	}{
 		{"of this node alone", alone, false, 5, ""},
 		{"of this node alone, moved into the log", alone, true, 5, ""},
-		{"of several nodes", several, false, 0, "controller.quorum.voters"},
+		{"of several nodes", several, false, 0, "have not taken it over"},
 		{"recorded, but the first snapshot is gone", recorded, false, 0, "no snapshot"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

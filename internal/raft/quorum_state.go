@@ -36,6 +36,8 @@ type quorumState struct {
 	static bool
 	// listed are the node ids of the voters in a file of data version 0.
 	listed []int32
+	// adopted makes each write add Ottla's mark, see adoptedFile. marked tells that the file had it.
+	adopted, marked bool
 	// durable is epoch, for other goroutines.
 	durable atomic.Int32
 }
@@ -54,7 +56,10 @@ func openQuorumState(fsys vfs.FS, folder string) (*quorumState, error) {
 	if err != nil {
 		return nil, &CorruptError{File: s.file, Offset: -1, Reason: err.Error()}
 	}
-	s.found = true
+	if _, err = fsys.Stat(filepath.Join(folder, adoptedFile)); vfs.IgnoreNotExist(err) != nil {
+		return nil, err
+	}
+	s.found, s.adopted, s.marked = true, err == nil, q.Ottla
 	s.epoch, s.leader = q.LeaderEpoch, q.LeaderID
 	s.durable.Store(s.epoch)
 	s.static, s.listed = q.Version == 0, q.Voters
@@ -105,7 +110,7 @@ func (s *quorumState) saveLeadership(batch record.Batch) error {
 }
 
 func (s *quorumState) write(epoch, leader int32, next ReplicaKey, voted bool) error {
-	q := metadata.QuorumState{LeaderID: leader, LeaderEpoch: epoch, VotedID: -1, Version: 1}
+	q := metadata.QuorumState{LeaderID: leader, LeaderEpoch: epoch, VotedID: -1, Version: 1, Ottla: s.adopted}
 	if s.static {
 		q.Version, q.Voters = 0, s.listed
 	}

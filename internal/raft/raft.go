@@ -94,8 +94,8 @@ type Options struct {
 	BrokerOnly bool
 	// Static makes the first start leave the voters to the configuration, like
 	// a Kafka that was formatted for controller.quorum.voters (kraft.version
-	// 0). Later starts take this from the folder. It is supported only for a
-	// quorum of this node alone.
+	// 0). Later starts take this from the folder. Such a first start makes this
+	// node the only voter.
 	Static bool
 
 	// Now is the wall clock of the records' timestamps and of retention.

@@ -43,7 +43,7 @@ func (s *store) check(file string, id SnapshotID) error {
 	if err == nil && s.brokerOnly {
 		return nil
 	}
-	if err == nil && snap.static {
+	if err == nil && snap.voters == nil {
 		err = errors.New("the voters are missing")
 	}
 	if err == nil && !snap.anchored && id.EndOffset > 0 {

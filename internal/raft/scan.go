@@ -1,6 +1,7 @@
 package raft
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -35,6 +36,8 @@ type logScan struct {
 	// lastVoters is the last of these changes, and votersOffset its offset.
 	lastVoters   *metadata.VotersRecord
 	votersOffset int64
+	// firstVoters is the first of them.
+	firstVoters *metadata.VotersRecord
 	// timestamp is that of the last batch.
 	timestamp int64
 	// torn is the damage that ended the scan in the last segment, nil if the
@@ -169,6 +172,7 @@ func (s *logScan) take(batch record.Batch) error {
 		s.voters = append(s.voters, s.index.last())
 		s.votersOffset = batch.BaseOffset()
 		s.lastVoters, err = votersOf(batch)
+		s.firstVoters = cmp.Or(s.firstVoters, s.lastVoters)
 	}
 	s.timestamp = batch.MaxTimestamp()
 	return err

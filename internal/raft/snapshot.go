@@ -1,6 +1,7 @@
 package raft
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -104,8 +105,7 @@ type snapshotMeta struct {
 	// timestamp is the timestamp of the last batch in it, in ms.
 	timestamp int64
 	voters    *metadata.VotersRecord
-	// static is true if the voters are not stored (kraft.version 0). The
-	// configuration has them; for a single node that is this node.
+	// static is true if the voters are in votersTag, or not stored (kraft.version 0).
 	static bool
 	// private keeps the index out of the file.
 	private bool
@@ -117,6 +117,10 @@ func (m *snapshotMeta) anchor() anchor { return anchor{m.index, m.id.Epoch, m.id
 // 8 bytes, big endian. Kafka does not know it, and preserves it when it copies
 // the record. The number is far from those that Kafka assigns.
 const indexTag = 10_053
+
+// votersTag holds static voters as a VotersRecord. Kafka knows them without directory ids,
+// and so lets one vote that has lost its disk.
+const votersTag = 10_054
 
 // snapshotBatchBytes is the size at which a batch of a snapshot is closed.
 const snapshotBatchBytes = 1 << 20
@@ -172,6 +176,8 @@ func (w *snapshotWriter) write(m *snapshotMeta, records iter.Seq[metadata.Messag
 	}
 	if m.private {
 		header.UnknownTags = nil
+	} else if m.static && m.voters != nil {
+		header.UnknownTags = append(header.UnknownTags, metadata.Tag{Number: votersTag, Value: m.voters.AppendTo(nil, 0)})
 	}
 	head.AppendControl(w.nowMs, record.ControlSnapshotHeader, header.AppendTo(nil, 0))
 	if !m.static {
@@ -254,8 +260,8 @@ func loadSnapshot(fsys vfs.FS, folder string, id SnapshotID, codecs *record.Code
 	return s, nil
 }
 
-// parseSnapshot reads the content of a snapshot. A snapshot with static voters
-// contains none, and its voters are nil. With an error it returns the position
+// parseSnapshot reads the content of a snapshot. With static voters and without
+// votersTag its voters are nil. With an error it returns the position
 // of the invalid batch.
 func parseSnapshot(id SnapshotID, data []byte, codecs *record.Codecs) (*snapshot, int, error) {
 	s := &snapshot{snapshotMeta: snapshotMeta{id: id}}
@@ -279,6 +285,7 @@ func parseSnapshot(id SnapshotID, data []byte, codecs *record.Codecs) (*snapshot
 	if s.static != (s.voters == nil) {
 		return nil, len(data), fmt.Errorf("kraft.version %d, but the voters are there: %t", r.kraft, s.voters != nil)
 	}
+	s.voters = cmp.Or(s.voters, r.tagged)
 	return s, 0, nil
 }
 
@@ -289,7 +296,8 @@ type snapshotReader struct {
 	begun    bool
 	ended    bool
 	next     int64
-	kraft    int16 // kraft.version
+	kraft    int16                  // kraft.version
+	tagged   *metadata.VotersRecord // of votersTag
 }
 
 func (r *snapshotReader) take(batch record.Batch) error {
@@ -358,6 +366,12 @@ func (r *snapshotReader) header(value []byte) error {
 		if tag.Number == indexTag && len(tag.Value) == 8 {
 			r.snapshot.index = binary.BigEndian.Uint64(tag.Value)
 			r.snapshot.anchored = true
+		}
+		if tag.Number == votersTag {
+			r.tagged = &metadata.VotersRecord{}
+			if err := cmp.Or(r.tagged.Parse(tag.Value, 0), checkVoters(r.tagged)); err != nil {
+				return err
+			}
 		}
 	}
 	return nil

@@ -18,6 +18,9 @@ type Folder struct {
 	KafkaLast, OttlaOnce bool
 	// Static tells that the voters are not recorded (kraft.version 0).
 	Static bool
+	// Alone tells that the node is the only voter. Otherwise a controller needs Adopt
+	// after Kafka, which Unadopted proves.
+	Alone, Unadopted bool
 	// Voters are node ids; nil if they could not be read.
 	Voters []int32
 	// Err is the error of Open for an observer, NotVoter an additional one for a node that must vote.
@@ -43,7 +46,11 @@ func Survey(fsys vfs.FS, dir string, self ReplicaKey, codecs *record.Codecs) (f 
 		return f
 	}
 	f.OttlaOnce, f.Static, f.NotVoter = f.OttlaOnce || l.snapshot.anchored, l.static, l.checkVoter()
-	for _, v := range l.lastVoters().Voters {
+	if l.vote.adopted {
+		f.KafkaLast = l.vote.found && !l.vote.marked
+	}
+	f.Alone, f.Unadopted = l.alone(), l.unadopted()
+	for _, v := range l.report().Voters {
 		f.Voters = append(f.Voters, v.VoterID)
 	}
 	if f.Err = l.place(); f.Err == nil {

@@ -52,6 +52,7 @@ type TransportOptions struct {
 // Any goroutine may use it.
 //
 //  1. A node without a metadata log finds or founds its cluster (bootstrap.go).
+//     Voters on the folders of Apache Kafka first agree on a snapshot (adopt.go).
 //  2. A voter has a link to each other voter, which carries its raft messages
 //     (link.go). Messages of others arrive at Receive (handshake.go).
 //  3. Any other node is an observer. It copies the committed log with Kafka's

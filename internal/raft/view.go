@@ -12,16 +12,17 @@ type view struct {
 	leader, epoch int32
 	voters        *metadata.VotersRecord
 	applied       anchor
+	snapshot      SnapshotID    // the newest
 	stale         chan struct{} // closed when there is a newer view
 }
 
 // publishView replaces the view if the core has changed.
 func (n *Node) publishView() {
-	c, old := n.core, n.view.Load()
-	if old != nil && *old == (view{c.leader, c.epoch, c.voters, c.applied, old.stale}) {
+	c, old, snapshot := n.core, n.view.Load(), n.store.newestSnapshot().id
+	if old != nil && *old == (view{c.leader, c.epoch, c.voters, c.applied, snapshot, old.stale}) {
 		return
 	}
-	n.view.Store(&view{c.leader, c.epoch, c.voters, c.applied, make(chan struct{})})
+	n.view.Store(&view{c.leader, c.epoch, c.voters, c.applied, snapshot, make(chan struct{})})
 	if old != nil {
 		close(old.stale)
 	}

@@ -91,6 +91,13 @@ func findVoter(r *metadata.VotersRecord, id uint64) *metadata.Voter {
 	return nil
 }
 
+func nodeIDs(r *metadata.VotersRecord) (ids []int32) {
+	for i := range r.Voters {
+		ids = append(ids, r.Voters[i].VoterID)
+	}
+	return ids
+}
+
 // soleVoter tells whether key alone is the quorum.
 func soleVoter(r *metadata.VotersRecord, key ReplicaKey) bool {
 	return len(r.Voters) == 1 && keyOf(&r.Voters[0]) == key

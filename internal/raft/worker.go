@@ -65,6 +65,8 @@ type applier struct {
 	// last is the position after the last applied batch.
 	last      anchor
 	timestamp int64
+	// inTransaction delays snapshots: Kafka loads none with a part of a transaction.
+	inTransaction bool
 }
 
 func newApplier(o *Options, c *core) *applier {
@@ -89,7 +91,7 @@ func (a *applier) run(task *applyTask) (*snapshotJob, error) {
 
 // restore hands a snapshot to the owner.
 func (a *applier) restore(s *snapshot) error {
-	a.last, a.timestamp = s.anchor(), s.timestamp
+	a.last, a.timestamp, a.inTransaction = s.anchor(), s.timestamp, false
 	a.policy.taken(a.now())
 	return a.apply(Committed{
 		LastOffset: s.id.EndOffset - 1, Epoch: s.id.Epoch, Timestamp: s.timestamp,
@@ -110,13 +112,21 @@ func (a *applier) one(e entry) error {
 	}
 	a.last, a.timestamp = anchor{e.index, e.term(), e.batch.NextOffset()}, e.batch.MaxTimestamp()
 	a.policy.applied += int64(len(e.batch))
+	for _, m := range c.Records {
+		switch m.(type) {
+		case *metadata.BeginTransactionRecord:
+			a.inTransaction = true
+		case *metadata.EndTransactionRecord, *metadata.AbortTransactionRecord:
+			a.inTransaction = false
+		}
+	}
 	return nil
 }
 
 // checkpoint takes the owner's state for a snapshot if one is due.
 func (a *applier) checkpoint(due bool) *snapshotJob {
 	now := a.now()
-	if a.source == nil || !due && !a.policy.due(now) {
+	if a.source == nil || a.inTransaction || !due && !a.policy.due(now) {
 		return nil
 	}
 	a.policy.taken(now)

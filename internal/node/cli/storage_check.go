@@ -173,6 +173,9 @@ func (c *checker) contents(ctx context.Context) error {
 		return nil
 	}
 	c.metadata(data.Metadata)
+	if data.Adopts {
+		c.note("stop Kafka on all of them, then start Ottla with the same server.properties", "the node waits, and changes nothing, until all voters %v run Ottla", data.Metadata.Voters)
+	}
 	c.features()
 	c.logDirs()
 	c.partitions()

@@ -104,7 +104,6 @@ func TestStorageCheckProblems(t *testing.T) {
 		{"a damaged meta.properties", "stopped", write("meta.properties", "version=7\n"), "meta.properties"},
 		{"no metadata log", "stopped", remove("__cluster_metadata-0"), "metadata log is missing"},
 		{"a damaged snapshot", "stopped", write("__cluster_metadata-0/00000000000000000000-0000000000.checkpoint", "x"), "from a backup"},
-		{"several voters", "killed", write(quorum, `{"clusterId":"","leaderId":1,"leaderEpoch":1,"votedId":-1,"appliedOffset":0,"currentVoters":[{"voterId":1},{"voterId":2},{"voterId":3}],"data_version":0}`), "larger cluster"},
 		{"an epoch that was lost", "stopped", write(quorum, `{"leaderId":-1,"leaderEpoch":0,"votedId":-1,"votedDirectoryId":"AAAAAAAAAAAAAAAAAAAAAA","data_version":1}`), "a backup"},
 		{"a log dir that was not named", "stopped", write("meta.properties", "version=1\nnode.id=1\ncluster.id=T3R0bGEtaW50ZXJvcC0wMA\ndirectory.id=AAAAAAAAQACAAAAAAAAAAA\n"), "not among the voters"},
 		{"a damaged log of the groups", "stopped", write("__consumer_offsets-0/00000000000000000000.log", strings.Repeat("x", 200)), "storage verify"},
