@@ -17,7 +17,7 @@ DATE     := $(shell date -u -d @$(SOURCE_DATE_EPOCH) +%Y-%m-%dT%H:%M:%SZ 2>/dev/
 STAMP    := -X ottla/internal/cli.version=$(VERSION) -X ottla/internal/cli.commit=$(COMMIT) -X ottla/internal/cli.date=$(DATE)
 
 .DEFAULT_GOAL := help
-.PHONY: help vulncheck build serve test test-long test-full unit test-tools race compat interop-short mutants-txn fuzz-short vet vet-ports lint tidy interop interop-nodes interop-login peers powerloss sim-short sim mutants chaos bench bench-kafka bench-cluster bench-groups fuzz golden golden-data generate docs dist dist-check clean
+.PHONY: help vulncheck build serve test test-long test-full unit test-tools race compat interop-short mutants-txn fuzz-short vet vet-ports lint tidy interop interop-nodes interop-login peers powerloss sim-short sim mutants chaos migration bench bench-kafka bench-cluster bench-groups fuzz golden golden-data generate docs dist dist-check clean
 
 help: ## list the tasks
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -111,6 +111,10 @@ mutants-txn: ## check that the model test of transactions finds each of its muta
 
 chaos: peers ## real processes under faults (as root on Linux); options: MINUTES=5 NODES=3 (3,3,5: three clusters at once) PACE=50ms
 	cd interop && OTTLA_CHAOS_MINUTES=$(or $(MINUTES),5) OTTLA_CHAOS_NODES=$(NODES) OTTLA_CHAOS_PACE=$(PACE) $(GO) test -v -count=1 -timeout 0 ./chaos
+
+migration: ## replace Apache Kafka by Ottla and go back, under load; option: CASE=4.3, 3.9 or kill
+	scripts/peers.sh migration
+	OTTLA_TEST=full OTTLA_PEERS=required $(INTEROP) -v -run '^TestTrip$$/$(CASE)' ./migration
 
 bench: ## micro-benchmarks, and start time, memory and size of the real binary
 	$(GO) test -run '^$$' -bench . -benchmem ./...

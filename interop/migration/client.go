@@ -69,7 +69,17 @@ func (n *Node) Request(req kmsg.Request) (kmsg.Response, error) {
 	}
 	ctx, cancel := context.WithTimeout(c.t.Context(), limit)
 	defer cancel()
+	if n.Addr == "" { // a client that stays asks for Metadata, which Kafka's controller logs as an error
+		defer n.disconnect()
+	}
 	return n.client.SeedBrokers()[0].Request(ctx, req)
+}
+
+func (n *Node) disconnect() {
+	if n.client != nil {
+		n.client.Close()
+		n.client = nil
+	}
 }
 
 // Eventually calls try until it returns nil.

@@ -33,7 +33,7 @@ type Node struct {
 	lines   []string // of Properties
 	runs    []*target.Broker
 	paused  bool
-	client  *kgo.Client // of Request; a new process has other API versions
+	client  *kgo.Client // of Request
 }
 
 func (c *Cluster) add(id int, broker, controller bool) *Node {
@@ -113,7 +113,8 @@ func (n *Node) Spawn(kind target.Kind) {
 	}
 	run, err := n.spawn(kind)
 	c.check(err)
-	n.Broker, n.runs, n.paused, n.client = run, append(n.runs, run), false, nil
+	n.disconnect()
+	n.Broker, n.runs, n.paused = run, append(n.runs, run), false
 }
 
 func (n *Node) spawn(kind target.Kind) (*target.Broker, error) {

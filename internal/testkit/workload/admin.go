@@ -22,6 +22,9 @@ func (c *client) admin() *kadm.Client {
 const shareGroup = "sharers"
 
 func (c *client) configureShareGroup(ctx context.Context) error {
+	if c.options.NoShareGroups {
+		return nil
+	}
 	req := kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
 		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: shareGroup,
 		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "share.isolation.level", Value: new("read_committed")}},

@@ -94,6 +94,8 @@ type Options struct {
 	Connect []kgo.Opt
 	// Brokers are the node ids of all brokers.
 	Brokers []int32
+	// NoShareGroups is for a cluster that has none, as one of Kafka 3.9.
+	NoShareGroups bool
 	// Pace is the mean pause between two operations of a client.
 	Pace time.Duration
 	Seed uint64
