@@ -136,6 +136,7 @@ func TestFollowerSession(t *testing.T) {
 		f.want(1000, "2 visited; 2: OFFSET_OUT_OF_RANGE hw 0 []; 100: UNKNOWN_TOPIC_OR_PARTITION hw -1 []")
 		f.append(1)
 		f.append(2)
+		f.req.Forgotten = []protocol.ForgottenTopic{{ID: followedTopic, Partitions: []int32{2, 100}}}
 		f.want(1000, "0 visited")
 
 		f.req.SessionEpoch++
