@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"net/netip"
 	"slices"
@@ -59,4 +60,14 @@ func (n *Node) DialAs(principal string, peer netip.Addr) func(ctx context.Contex
 		}
 		return n.dialBrokerAs(ctx, addr, principal, peer)
 	}
+}
+
+// CheckDialAs names the running brokers that DialAs cannot reach in the name of a user.
+func (n *Node) CheckDialAs() error {
+	img := n.controller.Image()
+	ids := slices.DeleteFunc(controller.KafkaBrokers(img, n.static.NodeID), func(id int32) bool { return img.Broker(id).Fenced })
+	if len(ids) == 0 || n.security.Authorizer == nil {
+		return nil
+	}
+	return fmt.Errorf("the brokers %v run Apache Kafka, which cannot be asked in your name: their partitions, groups and transactions are missing here; run 'ottla console' with your login to see all", ids)
 }

@@ -40,6 +40,8 @@ type Options struct {
 	Internal func(*kgo.Record) (key, value any)
 	// Node is the node that serves the console; nil if it runs alone.
 	Node Node
+	// Incomplete returns why all pages lack a part of the cluster, if they do. It may be nil.
+	Incomplete func() error
 	// ReadOnly refuses all actions.
 	ReadOnly bool
 	// Masked are the names of fields and headers whose values are hidden. Case does
@@ -170,6 +172,11 @@ func (v *visit) show(section string, fill func(*visit)) {
 	v.ctx = ctx
 	v.page = page{Title: section, Sections: sections(section), Principal: v.user.Principal, ReadOnly: v.ReadOnly, status: http.StatusOK}
 	began := time.Now()
+	if v.Incomplete != nil {
+		if err := v.Incomplete(); err != nil {
+			v.add("", err)
+		}
+	}
 	fill(v)
 	v.page.Pause = pauseAfter(time.Since(began), minPause)
 	v.page.send(v.w)

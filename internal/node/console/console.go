@@ -79,7 +79,7 @@ type nodeView struct {
 
 func (v *nodeView) mount() {
 	own := v.node.Config().Ottla
-	o := console.Options{Connect: v.connect, Node: v, Internal: Internal, ReadOnly: own.ConsoleReadOnly, Masked: own.ConsoleMasked}
+	o := console.Options{Connect: v.connect, Node: v, Incomplete: v.node.CheckDialAs, Internal: Internal, ReadOnly: own.ConsoleReadOnly, Masked: own.ConsoleMasked}
 	if v.node.Security().Secured() {
 		o.Login, o.Stamp = v.login, v.node.Security().Stamp
 	}
