@@ -228,3 +228,18 @@ func (h *Handler) CreateTopics(ctx context.Context, req *kmsg.CreateTopicsReques
 	h.Cluster.Published(ctx, h.Controller.Image().Offset)
 	return resp
 }
+
+// setTopicDefaults gives the topics that this broker creates its configured size, as a Kafka
+// broker does. The files of dedicated controllers often lack these keys.
+func (h *Handler) setTopicDefaults(req *kmsg.CreateTopicsRequest) {
+	own := h.Config().Topics
+	for i := range req.Topics {
+		t := &req.Topics[i]
+		if t.NumPartitions == -1 && own.PartitionsSet {
+			t.NumPartitions = own.Partitions
+		}
+		if t.ReplicationFactor == -1 && own.FactorSet {
+			t.ReplicationFactor = own.ReplicationFactor
+		}
+	}
+}

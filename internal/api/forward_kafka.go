@@ -33,24 +33,6 @@ func (h *Handler) forwardable(key, version int16) int16 {
 	return version
 }
 
-// setTopicDefaults gives the topics that this broker creates its configured size, as a Kafka
-// broker does. The files of Kafka's controllers often lack these keys.
-func (h *Handler) setTopicDefaults(req *kmsg.CreateTopicsRequest) {
-	if h.kafkaController() == nil {
-		return
-	}
-	own := h.Config().Topics
-	for i := range req.Topics {
-		t := &req.Topics[i]
-		if t.NumPartitions == -1 && own.PartitionsSet {
-			t.NumPartitions = own.Partitions
-		}
-		if t.ReplicationFactor == -1 && own.FactorSet {
-			t.ReplicationFactor = own.ReplicationFactor
-		}
-	}
-}
-
 // checkAlteredForKafka validates new values of broker configs. Kafka's controller would store any.
 func (h *Handler) checkAlteredForKafka(resource *kmsg.IncrementalAlterConfigsRequestResource) error {
 	if resource.ResourceType != kmsg.ConfigResourceTypeBroker || h.kafkaController() == nil {

@@ -71,6 +71,9 @@ func (n *Node) checkData(ctx context.Context) error {
 	for _, p := range c.Problems {
 		errs = append(errs, p)
 	}
+	if c.takeover && len(c.Problems) == 0 && !n.static.ControllerRole {
+		errs = append(errs, n.transport.CheckControllers(ctx, c.MetadataDir.Meta.ClusterID))
+	}
 	return errors.Join(errs...)
 }
 
@@ -116,6 +119,7 @@ func (c *DataCheck) Run(ctx context.Context) error {
 	c.features(in.Image, served)
 	c.logDirs(in.Image)
 	c.tieredTopics(in.Image)
+	c.topicConfigs(in.Image)
 	return c.partitions(ctx, in.Image)
 }
 

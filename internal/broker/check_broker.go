@@ -48,6 +48,7 @@ func (c *DataCheck) brokerMetadata(ctx context.Context, inspect func() (*raft.In
 	}
 	c.logDirs(img)
 	c.tieredTopics(img)
+	c.topicConfigs(img)
 	return c.partitions(ctx, img)
 }
 

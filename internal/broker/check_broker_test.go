@@ -20,6 +20,7 @@ func TestFolderOfAKafkaBroker(t *testing.T) {
 		"another log dir":         {"stopped", recording(&metadata.RegisterBrokerRecord{BrokerID: 1, LogDirs: []metadata.UUID{{9}}}), "another log dir"},
 		"an unknown feature":      {"stopped", recording(&metadata.FeatureLevelRecord{Name: "new.version", FeatureLevel: 1}), "new.version"},
 		"tiered storage":          {"stopped", tierOrders, "orders has tiered storage"},
+		"an invalid topic config": {"stopped", recording(&metadata.ConfigRecord{ResourceType: 2, ResourceName: "orders", Name: "flush.messages", Value: new("0")}), "kafka-configs"},
 		"magic 0":                 {"stopped", replacing(ordersSegment, oldMessage(0)), ordersSegment},
 	} {
 		t.Run(name, func(t *testing.T) {

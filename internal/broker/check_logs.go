@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"ottla/internal/config"
 	"ottla/internal/group"
 	"ottla/internal/metadata"
 	"ottla/internal/record"
@@ -19,6 +20,19 @@ func (c *DataCheck) tieredTopics(img *metadata.Image) {
 		if enabled, _ := img.Config(metadata.ResourceTopic, t.Name, "remote.storage.enable"); strings.EqualFold(strings.TrimSpace(enabled), "true") {
 			c.refuseTakeover("with Kafka, copy it to a topic without and delete it, or turn tiered storage off, which deletes the remote records",
 				"topic %s has tiered storage, which Ottla does not serve", t.Name)
+		}
+	}
+}
+
+// topicConfigs looks for topics that would get the broker's defaults, also their retention.
+func (c *DataCheck) topicConfigs(img *metadata.Image) {
+	cfg := c.Config
+	if cfg == nil {
+		cfg, _ = config.Load(config.Sources{}) // the defaults are valid
+	}
+	for t := range img.Topics() {
+		if _, err := cfg.Topic(img.Configs(metadata.ResourceTopic, t.Name)); err != nil {
+			c.refuseTakeover("change it with kafka-configs", "topic %s has a config that Ottla cannot apply: %w", t.Name, err)
 		}
 	}
 }

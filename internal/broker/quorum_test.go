@@ -730,3 +730,14 @@ func TestLeaderWithAFullDiskHandsOver(t *testing.T) {
 		admin.mustCreate("second", 1)
 	}, "default.replication.factor=1")
 }
+
+func TestAutomaticTopicHasTheSizeOfItsBroker(t *testing.T) {
+	inCluster(t, func(t *testing.T, c *cluster) {
+		c.own[4] = append([]string{"num.partitions=5", "default.replication.factor=2"}, brokerOnly...)
+		c.start(4)
+		req := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{{Topic: new("t")}}, AllowAutoTopicCreation: true}
+		if got := ask[*kmsg.MetadataResponse](c.connect(4), 12, req).Topics[0].Partitions; len(got) != 5 || len(got[0].Replicas) != 2 {
+			t.Errorf("partitions %+v", got)
+		}
+	})
+}

@@ -60,7 +60,7 @@ func (f *follower) run(ctx context.Context) {
 		leader, err := f.follow(ctx, addr)
 		if errors.Is(err, protocol.OffsetOutOfRange) {
 			f.o.Log.Warn("the metadata log of this node is no part of the leader's log", "leader", addr, "remedy", RecoveryHint)
-		} else if errors.Is(err, protocol.SaslAuthenticationFailed) || errors.Is(err, protocol.ClusterAuthorizationFailed) {
+		} else if isDenied(err) {
 			f.o.Log.Warn("a controller refuses this node", "controller", addr, "error", err)
 		} else if err != nil {
 			f.o.Log.Debug("the metadata log cannot be fetched", "from", addr, "error", err)

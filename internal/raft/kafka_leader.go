@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/interbroker"
+	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 )
 
@@ -53,6 +55,25 @@ func (t *Transport) HighWatermark(ctx context.Context, leader kmsg.Requestor) (i
 	default:
 		return p.HighWatermark, nil
 	}
+}
+
+// CheckControllers tells a broker whether it could follow the controllers, before it takes
+// over a folder. Those that do not answer are no obstacle.
+func (t *Transport) CheckControllers(ctx context.Context, clusterID string) error {
+	t.identify(clusterID, metadata.UUID{}, false)
+	answers, missing := t.handshakeAll(ctx)
+	accepted := slices.ContainsFunc(answers, func(w handshakeResponse) bool { return w.kafka || w.Snapshot != nil })
+	switch {
+	case errors.Is(missing, errOldKafka):
+		return missing
+	case !accepted && isDenied(missing):
+		return fmt.Errorf("%w: check this node's login for the controller listener, and that it is in super.users", missing)
+	}
+	return t.checkCluster(answers)
+}
+
+func isDenied(err error) bool {
+	return errors.Is(err, protocol.SaslAuthenticationFailed) || errors.Is(err, protocol.ClusterAuthorizationFailed)
 }
 
 var errOldKafka = errors.New("it runs a Kafka before 3.9: upgrade the controllers first")

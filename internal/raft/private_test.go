@@ -3,6 +3,7 @@ package raft
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"io"
 	"net"
 	"path/filepath"
@@ -10,6 +11,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -25,6 +27,7 @@ type fakeLeader struct {
 	*testing.T
 	mu        sync.Mutex
 	ottla     bool
+	old       bool // Kafka 3.8
 	conns     []net.Conn
 	epoch     int32
 	log       []record.Batch // of one record each
@@ -46,6 +49,7 @@ func (k *fakeLeader) change(edit func()) {
 	edit()
 	k.mu.Unlock()
 	time.Sleep(2 * time.Second)
+	synctest.Wait()
 }
 
 func (k *fakeLeader) add(batch record.Batch, err error) {
@@ -100,7 +104,8 @@ func (k *fakeLeader) serve(conn net.Conn) {
 		_, _ = io.ReadFull(conn, frame)
 		h, body, _ := protocol.ParseRequestHeader(frame)
 		req, err := protocol.Decode(h.Key, h.Version, body)
-		if err != nil {
+		if err != nil || h.Version > k.maxFetch() {
+			conn.Close()
 			return
 		}
 		resp, wait := k.answer(req)
@@ -109,6 +114,13 @@ func (k *fakeLeader) serve(conn net.Conn) {
 		out := resp.AppendTo(protocol.AppendResponseHeader(nil, h.Key, h.Version, h.CorrelationID))
 		_, _ = conn.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(out))), out...))
 	}
+}
+
+func (k *fakeLeader) maxFetch() int16 {
+	if k.old {
+		return fetchVersion - 1
+	}
+	return fetchVersion
 }
 
 func (k *fakeLeader) answer(req kmsg.Request) (_ kmsg.Response, wait time.Duration) {
@@ -128,7 +140,7 @@ func (k *fakeLeader) answer(req kmsg.Request) (_ kmsg.Response, wait time.Durati
 		}
 		return &kmsg.FetchSnapshotResponse{Topics: []kmsg.FetchSnapshotResponseTopic{{Partitions: []kmsg.FetchSnapshotResponseTopicPartition{p}}}}, 0
 	}
-	return &kmsg.ApiVersionsResponse{ApiKeys: []kmsg.ApiVersionsResponseApiKey{{ApiKey: kmsg.Fetch.Int16(), MaxVersion: fetchVersion}}}, 0
+	return &kmsg.ApiVersionsResponse{ApiKeys: []kmsg.ApiVersionsResponseApiKey{{ApiKey: kmsg.Fetch.Int16(), MaxVersion: k.maxFetch()}}}, 0
 }
 
 func (k *fakeLeader) fetch(asked *kmsg.FetchRequestTopicPartition) kmsg.FetchResponseTopicPartition {
@@ -151,9 +163,13 @@ func (k *fakeLeader) fetch(asked *kmsg.FetchRequestTopicPartition) kmsg.FetchRes
 	return p
 }
 
+func (k *fakeLeader) transport() *Transport {
+	return NewTransport(TransportOptions{NodeID: 1, Log: quiet, Dial: k.dial, Bootstrap: []string{"leader:1"}, RequestTimeout: time.Second, FetchTimeout: time.Second})
+}
+
 // observe runs broker 1 during a function. want compares its topics.
 func (k *fakeLeader) observe(mem *vfs.Mem, during func(n *Node, want func(string))) {
-	transport := NewTransport(TransportOptions{NodeID: 1, Log: quiet, Dial: k.dial, Bootstrap: []string{"leader:1"}, RequestTimeout: time.Second, FetchTimeout: time.Second})
+	transport := k.transport()
 	o, state := testOptions(mem), newOwner()
 	o.Observe, o.BrokerOnly, o.Send, o.SnapshotSource, o.Tick = true, true, transport.Send, state.source, 10*time.Millisecond
 	if k.ottla {
@@ -268,4 +284,37 @@ func TestBrokerStoresNoPrivateIndex(t *testing.T) {
 		k.change(func() { k.trim(snapshotMeta{index: 3, voters: voters}, "h") }) // numbered anew meanwhile
 		k.observe(mem, func(_ *Node, want func(string)) { want("h") })
 	})
+}
+
+func TestOlderKafkaIsRefused(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		transport := (&fakeLeader{T: t, old: true}).transport()
+		_, err := transport.Bootstrap(t.Context(), "cluster", metadata.UUID{1}, true)
+		for _, err := range []error{err, transport.CheckControllers(t.Context(), "cluster")} {
+			if !errors.Is(err, errOldKafka) {
+				t.Error(err)
+			}
+		}
+	})
+}
+
+func TestQuorumIsRecoveredFromABrokerOfKafka(t *testing.T) {
+	for _, m := range []snapshotMeta{{private: true, static: true}, {private: true, voters: votersWithIDs(8, 9)}} {
+		bubble(t, func(t *testing.T) {
+			k, mem := &fakeLeader{T: t}, vfs.NewMem()
+			k.elect()
+			k.trim(m)
+			k.add(newDataBatch(0, 0, []metadata.Message{&metadata.FeatureLevelRecord{Name: metadata.FeatureMetadataVersion, FeatureLevel: metadata.CurrentLevel}}))
+			k.commit("a")
+			k.observe(mem, func(_ *Node, want func(string)) { want("a") })
+			survivor, err := ReadSurvivor(testOptions(mem))
+			k.must(err)
+			k.must(survivor.Recover("data/backup", survivor.Image.Records()))
+			state := newOwner()
+			defer closeNode(t, startNode(t, testOptions(mem), state))
+			if <-state.leads; !slices.Equal(state.list(), []string{"a"}) {
+				t.Errorf("topics %v", state.list())
+			}
+		})
+	}
 }

@@ -86,6 +86,10 @@ type Survivor struct {
 func ReadSurvivor(o Options) (*Survivor, error) {
 	o.Observe, o.inspect, o.Log = true, true, slog.New(slog.DiscardHandler)
 	l, img, err := readFolder(&o)
+	if errors.Is(err, ErrNotVoter) { // a broker that has followed static voters
+		o.BrokerOnly = true
+		l, img, err = readFolder(&o)
+	}
 	if err != nil {
 		return nil, err
 	}
