@@ -20,7 +20,7 @@ func (c *DataCheck) brokerOnly(ctx context.Context, self raft.ReplicaKey) (bool,
 	}
 	folder, inspect := raft.SurveyBroker(c.FS, c.MetadataDir.Path, self, c.Codecs)
 	votes := slices.Contains(folder.Voters, c.NodeID)
-	if c.Config == nil && (votes || !folder.Started || folder.Err != nil) {
+	if c.Config == nil && (votes || !folder.Started) {
 		return false, nil
 	}
 	served := folder.OttlaOnce || slices.ContainsFunc(c.Dirs, func(d SurveyedDir) bool { return d.OttlaFiles })

@@ -59,8 +59,8 @@ func Survey(fsys vfs.FS, dir string, self ReplicaKey, codecs *record.Codecs) (f 
 	return f
 }
 
-// SurveyBroker is Survey for a node with Options.BrokerOnly. If the folder is Started and has
-// no error, inspect applies its records.
+// SurveyBroker is Survey for a node with Options.BrokerOnly. A folder with an error is not
+// Started. For one that is, inspect applies its records.
 func SurveyBroker(fsys vfs.FS, dir string, self ReplicaKey, codecs *record.Codecs) (f Folder, inspect func() (*Inspection, error)) {
 	if formatted, err := Formatted(fsys, dir); !formatted {
 		return Folder{Err: err}, nil

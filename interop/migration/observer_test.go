@@ -393,7 +393,11 @@ func (m *mixed) checkConsole() {
 	m.check(err)
 	browser := http.Client{Jar: jar, Timeout: limit}
 	defer browser.CloseIdleConnections()
-	want := func(text string, resp *http.Response, err error) {
+	want := func(text, method, target, contentType, body string) {
+		req, err := http.NewRequestWithContext(m.ctx, method, target, strings.NewReader(body))
+		m.check(err)
+		req.Header.Set("Content-Type", contentType)
+		resp, err := browser.Do(req)
 		m.check(err)
 		defer resp.Body.Close()
 		if page, err := io.ReadAll(resp.Body); err != nil || !strings.Contains(string(page), text) {
@@ -401,17 +405,15 @@ func (m *mixed) checkConsole() {
 		}
 	}
 	password := securitytest.Password(SuperUser)
-	resp, err := browser.PostForm(m.ottla.HTTP+"/console/login", url.Values{"user": {SuperUser}, "secret": {password}, "next": {"/console/groups"}})
-	want("the brokers [1] run Apache Kafka", resp, err)
-	resp, err = browser.Get(m.ottla.HTTP + "/console/broker?name=1")
-	want("cannot be asked in the name of User:"+SuperUser, resp, err)
+	login := url.Values{"user": {SuperUser}, "secret": {password}, "next": {"/console/groups"}}
+	want("the brokers [1] run Apache Kafka", http.MethodPost, m.ottla.HTTP+"/console/login", "application/x-www-form-urlencoded", login.Encode())
+	want("cannot be asked in the name of User:"+SuperUser, http.MethodGet, m.ottla.HTTP+"/console/broker?name=1", "", "")
 
 	schemas := topicOn("_schemas", []int32{m.java.ID})
 	schemas.Topics[0].Configs = []kmsg.CreateTopicsRequestTopicConfig{{Name: "cleanup.policy", Value: new("compact")}}
 	m.check(kerr.ErrorForCode(answerOf[*kmsg.CreateTopicsResponse](m.ottla, schemas).Topics[0].ErrorCode))
 	registry := strings.Replace(m.ottla.HTTP, "//", "//"+url.UserPassword(SuperUser, password).String()+"@", 1)
-	resp, err = browser.Post(registry+"/subjects/s/versions", "application/json", strings.NewReader(`{"schema":"\"int\""}`))
-	want(`"id":1`, resp, err)
+	want(`"id":1`, http.MethodPost, registry+"/subjects/s/versions", "application/json", `{"schema":"\"int\""}`)
 }
 
 // checkDeposedLeader shows that a leader that cannot know of its successor resets no consumer.
