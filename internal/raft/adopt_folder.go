@@ -87,5 +87,5 @@ func (l *loading) adopt(id SnapshotID, write func() error) error {
 		return err
 	}
 	l.vote.adopted = true
-	return l.vote.save(max(l.vote.epoch, id.Epoch)+1, nil)
+	return l.vote.save(max(l.vote.epoch+1, id.Epoch), nil)
 }
