@@ -1,7 +1,9 @@
 package broker
 
 import (
+	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -259,6 +261,40 @@ func TestNewBrokerJoinsASingleAdoptedVoter(t *testing.T) {
 			k.killAll()
 		}
 	})
+}
+
+func TestNoSnapshotWithinKafkasTransaction(t *testing.T) {
+	afterKafka(t, func(t *testing.T, k *kafkaQuorum) {
+		k.set = append(k.set, "metadata.log.max.record.bytes.between.snapshots=1")
+		k.run(map[int32]part{1: {log: 7}, 2: {log: 7}, 3: {log: 7}})
+		k.start(1, 2, 3)
+		k.wantServed("aborted")
+		k.killAll()
+		uncommitted := metadata.UUID{1, committedBatches + 1}
+		for name, content := range k.world(1).files() {
+			if strings.HasSuffix(name, ".checkpoint") && strings.Contains(content, string(uncommitted[:])) {
+				t.Errorf("%s has a record of the transaction", name)
+			}
+		}
+	})
+}
+
+// A broker of Kafka may have its rights from ACLs, and ends if its Fetch is refused.
+func TestControllerRefusesNobodyBeforeItHasTheACLs(t *testing.T) {
+	withSecurity(t, func(t *testing.T, s *secured) {
+		s.start(1, 2, 3)
+		s.kill(1, 2, 3)
+		ended := make(chan error)
+		go func() { ended <- s.tryStart(1) }()
+		synctest.Wait()
+		c := s.open("n1:9093", "ssl.keystore.location="+s.ca.KeyStore("alice", 20))
+		if resp, err := c.try(&kmsg.FetchRequest{Version: 17}); !errors.Is(err, io.EOF) {
+			t.Errorf("got %+v, %v", resp, err)
+		}
+		if <-ended == nil {
+			t.Error("one of three voters has started")
+		}
+	}, "controller.quorum.voters=1@n1:9093,2@n2:9093,3@n3:9093", "inter.broker.listener.name=SSL")
 }
 
 func TestRefusedAdoptionChangesNothing(t *testing.T) {
