@@ -118,6 +118,16 @@ func TestRefusedTakeoverChangesNothing(t *testing.T) {
 	}
 }
 
+func TestBrokerOfStaticVotersDoesNotElectItself(t *testing.T) {
+	for _, voters := range []string{"", `{"voterId":7}`} {
+		bubble(t, func(_ *testing.T, w *world) {
+			w.copyIn(filepath.Join(kafkaDir, "killed"))
+			replacing(quorumStatePath, `{"leaderId":7,"leaderEpoch":2,"votedId":-1,"currentVoters":[`+voters+`],"data_version":0}`)(w)
+			w.wantRefusal("process.roles=broker")
+		})
+	}
+}
+
 func TestRefusedRestartChangesNothing(t *testing.T) {
 	bubble(t, func(_ *testing.T, w *world) {
 		const dirs = "log.dirs=/data,/more"
