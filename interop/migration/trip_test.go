@@ -118,17 +118,21 @@ func (tr *trip) replaceControllers(kind target.Kind) time.Duration {
 	return gap
 }
 
-// replace ends the processes of nodes and starts a program on their folders.
+// replace ends the processes of nodes and starts a program on their folders, with the
+// checks of the runbook.
 func (tr *trip) replace(kind target.Kind, kill bool, nodes ...*Node) time.Duration {
 	end, how := tr.Stop, "stopped"
 	if kill {
 		end, how = tr.Kill, "killed"
 	}
 	step := fmt.Sprint(nodes, " ", how, ", started as ", kind)
+	tr.Eventually("a safe moment", func() error {
+		return tr.runOttla("migrate", "check", "--to", string(kind), "-b", tr.Brokers[0].Addr, "-F", tr.ClientProperties(SuperUser))
+	})
 	end(nodes...)
 	for _, n := range nodes {
 		if n.Kind == Kafka && kind == Ottla {
-			tr.runOttla(append([]string{"storage", "check"}, n.LogDirs...)...)
+			tr.check(tr.runOttla(append([]string{"storage", "check"}, n.LogDirs...)...))
 		}
 	}
 	tr.Start(kind, nodes...)
@@ -138,12 +142,13 @@ func (tr *trip) replace(kind target.Kind, kill bool, nodes ...*Node) time.Durati
 	return max(away, back)
 }
 
-func (tr *trip) runOttla(args ...string) {
+func (tr *trip) runOttla(args ...string) error {
 	binary, err := target.Binary()
 	tr.check(err)
 	if out, err := exec.CommandContext(tr.t.Context(), binary, args...).CombinedOutput(); err != nil {
-		tr.t.Fatalf("ottla %v: %v\n%s", args, err, out)
+		return fmt.Errorf("ottla %v: %w\n%s", args, err, out)
 	}
+	return nil
 }
 
 // settle ends a step: the ISRs are full, every broker leads its partitions and applies
