@@ -97,7 +97,8 @@ func (q *inquiry) allUnknown() []verdict { return slices.Repeat([]verdict{unknow
 // inquireAll asks every shard of the cluster. It fails unless all answer.
 func (c *Coordinator) inquireAll(ctx context.Context, q inquiry) ([]verdict, error) {
 	verdicts, shards := q.allUnknown(), map[int32][]int32{}
-	if topic := c.options.Image().TopicByName(Topic); topic != nil {
+	topic := c.options.Image().TopicByName(Topic)
+	if topic != nil {
 		for p := range topic.Partitions() {
 			shards[p.Leader] = append(shards[p.Leader], p.ID)
 		}
@@ -107,7 +108,7 @@ func (c *Coordinator) inquireAll(ctx context.Context, q inquiry) ([]verdict, err
 		return nil, protocol.CoordinatorNotAvailable
 	}
 	for _, leader := range slices.Sorted(maps.Keys(shards)) {
-		found, err := c.inquireAt(ctx, leader, &inquiry{q.proof, shards[leader], q.suspects})
+		found, err := c.inquireAt(ctx, leader, &inquiry{q.proof, shards[leader], q.suspects}, int32(topic.NumPartitions()))
 		if err != nil {
 			return nil, err
 		}
@@ -118,13 +119,13 @@ func (c *Coordinator) inquireAll(ctx context.Context, q inquiry) ([]verdict, err
 	return verdicts, nil
 }
 
-func (c *Coordinator) inquireAt(ctx context.Context, leader int32, q *inquiry) ([]verdict, error) {
+func (c *Coordinator) inquireAt(ctx context.Context, leader int32, q *inquiry, partitions int32) ([]verdict, error) {
 	if leader == c.options.NodeID {
 		return c.inquireHere(ctx, q)
 	}
 	to := peer{c.options.Ask, c.options.Image, leader, Partitions{}.Append(Topic, q.shards...)}
 	if c.options.RunsKafka != nil && c.options.RunsKafka(leader) {
-		return inquireKafka(ctx, to, q.suspects)
+		return inquireKafka(ctx, to, q, partitions)
 	}
 	req := &kmsg.AddPartitionsToTxnRequest{Version: 5}
 	req.UnknownTags.Set(InquiryTag, q.encode())
