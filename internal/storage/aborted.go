@@ -147,7 +147,7 @@ func (l *Log) abortedTxns(from, upTo int64) ([]logfile.AbortedTxn, error) {
 //     of the file, and this is logged.
 //  4. In a compacted segment the rebuilt entries may differ, because first batches are
 //     removed. The remaining records are still skipped correctly. Then step 3 logs
-//     nothing.
+//     nothing. Nor does it for the entries of Kafka's follower (AbortedTxn.StoredAs).
 //
 // A segment without such entries costs nothing. The cost is one scan over the headers of
 // a segment before its first read_committed read.
@@ -252,7 +252,8 @@ func (l *Log) prove(p *txnPlan) error {
 		return err
 	}
 	p.foreign.wrong, p.foreign.instead = true, made
-	if !p.compacted {
+	undamaged := func(t, stored logfile.AbortedTxn) bool { return t.StoredAs(stored, p.below) }
+	if !p.compacted && !slices.EqualFunc(made, inFile, undamaged) {
 		name := p.s.txns.File.Path()
 		l.env.log.Error("a transaction index is wrong, going on with what the record batches say", "file", name, "segment", p.s.base)
 	}

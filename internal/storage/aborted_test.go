@@ -2,8 +2,11 @@ package storage
 
 import (
 	"fmt"
+	"log/slog"
+	"math/bits"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"ottla/internal/storage/logfile"
@@ -122,4 +125,23 @@ func TestTransactionIndexAfterTruncation(t *testing.T) {
 	if got := must(l.abortedBetween(base, l.EndOffset()))(t); !slices.Equal(got, all) {
 		t.Fatal(got, all)
 	}
+}
+
+// TestTransactionIndexOfKafkaFollower: a last stable offset beyond the marker is no damage.
+func TestTransactionIndexOfKafkaFollower(t *testing.T) {
+	mem, o := full(t, true)
+	want := windows(t, openT(t, o, mem.CrashClone(vfs.CrashOptions{KeepProbability: 1})).Log)
+	name := filepath.Join(folderPath, logfile.SegmentName(0, logfile.TxnIndexSuffix))
+	entry := logfile.DecodeAbortedTxn(must(vfs.ReadFile(mem, name))(t)[logfile.TxnEntryLen:])
+	if entry.LastStable != entry.Last+1 {
+		t.Fatalf("another transaction is open at %+v", entry)
+	}
+	flipBit(t, mem, name, 2*logfile.TxnEntryLen-1, bits.TrailingZeros64(^uint64(entry.LastStable)))
+	var logged strings.Builder
+	o.Log = slog.New(slog.NewTextHandler(&logged, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	l := openT(t, o, mem.CrashClone(vfs.CrashOptions{KeepProbability: 1}))
+	if got := windows(t, l.Log); !slices.Equal(got, want) || logged.Len() > 0 {
+		t.Errorf("difference: %s; log: %s", difference(got, want), &logged)
+	}
+	verifyClean(t, mem)
 }

@@ -386,7 +386,7 @@ func (c *segmentCheck) transactions() error {
 			return c.indexProblem(&c.txnIndex.Index, i, c.aborted[i].Last, "the transaction of producer %d that begins at %d was aborted but is not there", c.aborted[i].ProducerID, c.aborted[i].First)
 		case i >= len(c.aborted):
 			return c.indexProblem(&c.txnIndex.Index, i, found[i].Last, "entry %d is about no aborted transaction", i)
-		case found[i] != c.aborted[i]:
+		case !c.aborted[i].StoredAs(found[i], c.end):
 			return c.indexProblem(&c.txnIndex.Index, i, found[i].Last, "entry %d is %s, the batches say %s", i, formatTxn(found[i]), formatTxn(c.aborted[i]))
 		}
 	}

@@ -20,6 +20,16 @@ type AbortedTxn struct {
 	ProducerID, First, Last, LastStable int64
 }
 
+// StoredAs reports whether an undamaged index may have stored for t, which was built from the
+// batches. end is the end of the segment. Kafka's follower notes all transactions that begin in
+// a fetch response before it ends any. So its last stable offset may lie beyond the marker.
+func (t AbortedTxn) StoredAs(stored AbortedTxn, end int64) bool {
+	if t.Last < t.LastStable && t.LastStable < stored.LastStable && stored.LastStable < end {
+		stored.LastStable = t.LastStable
+	}
+	return t == stored
+}
+
 // NewTxnIndex returns an empty index.
 func NewTxnIndex(f *File) TxnIndex { return TxnIndex{Index{File: f, Width: TxnEntryLen}} }
 
