@@ -15,7 +15,7 @@ import (
 
 const (
 	probeTopic    = "probe"
-	probeInterval = 25 * time.Millisecond
+	probeInterval = 50 * time.Millisecond
 	usageWindow   = 20 * time.Second
 )
 
@@ -60,6 +60,9 @@ func (p *probe) take() (gap time.Duration) {
 	return gap.Round(time.Millisecond)
 }
 
+// compilerSeconds is the part of a JVM's CPU time that an older one would not need.
+func compilerSeconds(n *Node) float64 { return target.ThreadSeconds(n.PID(), "CompilerThre") }
+
 // reportUsage logs CPU and memory of all brokers over the same usageWindow.
 func (tr *trip) reportUsage() {
 	if runtime.GOOS != "linux" {
@@ -67,9 +70,10 @@ func (tr *trip) reportUsage() {
 	}
 	topics, err := tr.admin.ListTopicsWithInternal(tr.t.Context())
 	tr.check(err)
-	leads, before := map[int32]int{}, map[int32]float64{}
+	leads, before, compiled := map[int32]int{}, map[int32]float64{}, map[int32]float64{}
 	topics.EachPartition(func(p kadm.PartitionDetail) { leads[p.Leader]++ })
 	for _, n := range tr.Brokers {
+		compiled[n.ID] = compilerSeconds(n)
 		before[n.ID], err = target.CPUSeconds(n.PID())
 		tr.check(err)
 	}
@@ -78,7 +82,8 @@ func (tr *trip) reportUsage() {
 		cpu, err1 := target.CPUSeconds(n.PID())
 		resident, err2 := target.ResidentMB(n.PID(), "VmRSS")
 		tr.check(errors.Join(err1, err2))
-		tr.logf("  %v leads %d partitions: %.1f %% of a core, %.0f MB resident", n, leads[n.ID], 100*(cpu-before[n.ID])/usageWindow.Seconds(), resident)
+		tr.logf("  %v leads %d partitions: %.1f %% of a core (JIT compilers: %.1f %%), %.0f MB resident", n, leads[n.ID],
+			100*(cpu-before[n.ID])/usageWindow.Seconds(), 100*(compilerSeconds(n)-compiled[n.ID])/usageWindow.Seconds(), resident)
 	}
 	tr.logf("  write gap without a restart: %v", tr.probe.take())
 }

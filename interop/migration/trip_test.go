@@ -7,6 +7,7 @@ import (
 	"log"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"testing"
 	"time"
 
@@ -76,6 +77,7 @@ func (tc tripCase) run(t *testing.T) {
 	if tc.measure {
 		tr.logf("longest write gap: %v in Kafka's own rolling restart, %v on the way to Ottla, %v on the way back", own, there, back)
 	}
+	tr.checkFolders()
 }
 
 func (tc tripCase) clusterOptions() Options {
@@ -280,6 +282,24 @@ func (tr *trip) finish() {
 	tr.within(tr.load.Finish)
 	tr.within(tr.checkCompacted)
 	tr.logf("%d clients without a restart; each group read their %d records; other operations: %v", len(tr.apps.all), records, tr.load.Operations())
+}
+
+// checkFolders stops the cluster and verifies its files. Ottla must have logged no error.
+func (tr *trip) checkFolders() {
+	tr.Stop(tr.Brokers...)
+	tr.Stop(tr.Controllers...)
+	for _, n := range tr.Nodes {
+		if err := tr.runOttla(append([]string{"storage", "verify"}, n.LogDirs...)...); err != nil {
+			tr.t.Error(err)
+		}
+		for _, run := range n.runs {
+			for line := range strings.Lines(run.Log()) {
+				if strings.Contains(line, " level=ERROR ") {
+					tr.t.Errorf("node %d: %s", n.ID, line)
+				}
+			}
+		}
+	}
 }
 
 // checkCompacted reads the compacted topic up to the first offset that is gone.

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strconv"
 	"strings"
 )
@@ -18,6 +19,22 @@ func CPUSeconds(pid int) (float64, error) {
 	if err != nil {
 		return 0, err
 	}
+	return statSeconds(stat)
+}
+
+// ThreadSeconds is CPUSeconds for the living threads whose names contain a text.
+func ThreadSeconds(pid int, name string) (sum float64) {
+	threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/stat", pid)) // the pattern is valid
+	for _, path := range threads {
+		stat, _ := os.ReadFile(path) // empty if the thread has ended
+		if seconds, err := statSeconds(stat); err == nil && strings.Contains(string(stat), name) {
+			sum += seconds
+		}
+	}
+	return sum
+}
+
+func statSeconds(stat []byte) (float64, error) {
 	_, rest, _ := strings.Cut(string(stat), ") ")
 	fields := strings.Fields(rest)
 	if len(fields) < 13 {
