@@ -43,7 +43,7 @@ func TestRunbook(t *testing.T) {
 		c.Start(kind, c.Node(id))
 	}
 	const plugin = "listener.name.sasl_ssl.scram-sha-512.sasl.login.class="
-	c.Node(2).Set(plugin + "org.apache.kafka.common.security.kerberos.KerberosLogin")
+	c.Node(2).Set(plugin+"org.apache.kafka.common.security.kerberos.KerberosLogin", "sasl.kerberos.service.name=kafka")
 	c.Start(Kafka, c.Nodes...)
 	c.awaitCommand("migrate check", `obstacle: broker 2: \S+sasl.login.class names a Java class .* exit 1`)
 	c.Node(2).Set(plugin)
