@@ -74,7 +74,7 @@ func readBroker(ctx context.Context, broker kmsg.Requestor, c *migration.Cluster
 		}
 	}
 	n.Program, n.Configs = migration.Kafka, map[string]*string{}
-	return eachConfig(ctx, broker, kmsg.ConfigResourceTypeBroker, []string{fmt.Sprint(n.ID)}, nil, func(_ string, c describedConfig) {
+	return eachConfig(ctx, broker, kmsg.ConfigResourceTypeBroker, []string{strconv.Itoa(int(n.ID))}, nil, func(_ string, c describedConfig) {
 		if c.Name == ottlaKey && c.Value != nil {
 			n.Program = migration.Ottla
 		}
@@ -146,7 +146,7 @@ func kafkaBrokers(ctx context.Context, cl *kgo.Client, brokers []int32) ([]int32
 	defer cancel()
 	byProgram := map[bool][]int32{}
 	for _, id := range brokers {
-		name := fmt.Sprint(id)
+		name := strconv.Itoa(int(id))
 		if configs, err := configValues(ctx, cl.Broker(int(id)), kmsg.ConfigResourceTypeBroker, []string{name}, ottlaKey); err == nil {
 			isOttla := configs[name][ottlaKey] != ""
 			byProgram[isOttla] = append(byProgram[isOttla], id)
