@@ -7,6 +7,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"runtime"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -488,4 +489,17 @@ func readThrough(l *Log, slices *atomic.Int64, check func(record.Batch) error) e
 		from = next
 	}
 	return nil
+}
+
+// A leader that runs Kafka may send messages from before 0.11, which can be shorter than
+// the header of a batch. They must not pass for the cut end of a response.
+func TestFollowerNamesOldFormats(t *testing.T) {
+	o := newLogTest(t, func(*Options) {})
+	for magic := range byte(2) {
+		message := make([]byte, 26+8*magic)
+		message[11], message[16] = 14+8*magic, magic
+		if err := o.AppendFetched(message, 0); err == nil || !strings.Contains(err.Error(), fmt.Sprint("has magic ", magic)) || o.EndOffset() != 0 {
+			t.Errorf("magic %d: %v, and the log ends at %d", magic, err, o.EndOffset())
+		}
+	}
 }
