@@ -1,6 +1,7 @@
 package api
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"slices"
@@ -25,7 +26,7 @@ type Cluster interface {
 }
 
 // Served returns the rows of the Table as a node serves them: with forwarding, and
-// with the private requests of the quorum.
+// with the private requests of nodes.
 //
 // A controller listener opens before the node has its metadata log. Until ready is
 // closed it answers only handshakes and what a login needs. Other requests wait.
@@ -47,12 +48,14 @@ func Served(ready, current <-chan struct{}) []Endpoint {
 			e.Handle = byListener(ready, current, e.Handle, e.Handle)
 		}
 	}
-	private := func(key int16, maxFrame int32, handle Handle) Endpoint {
-		return Endpoint{Key: key, Name: protocol.APIName(key), Listeners: OnController, MaxFrame: maxFrame, Service: Service{Plain, handle}}
+	private := func(key int16, on Listeners, maxFrame int32, handle Handle) Endpoint {
+		return Endpoint{Key: key, Name: protocol.APIName(key), Listeners: on, MaxFrame: maxFrame, Service: Service{Plain, handle}}
 	}
 	return append(table,
-		private(protocol.QuorumHandshake, handshakeFrame, nodesOnly.enforce((*Handler).quorumHandshake)),
-		private(protocol.QuorumMessage, raft.MaxBatchBytes+smallFrame, (*Handler).quorumMessage))
+		private(protocol.TierRequest, OnBroker, listFrame, (*Handler).opaque),
+		private(protocol.BackupRequest, OnBroker, listFrame, (*Handler).opaque),
+		private(protocol.QuorumHandshake, OnController, handshakeFrame, nodesOnly.enforce((*Handler).quorumHandshake)),
+		private(protocol.QuorumMessage, OnController, raft.MaxBatchBytes+smallFrame, (*Handler).quorumMessage))
 }
 
 var nodesOnly = onCluster(acl.ClusterAction)
@@ -120,6 +123,28 @@ func (h *Handler) quorumMessage(ctx context.Context, r *Request) (Reply, error) 
 		return verbatim(nil), err
 	}
 	return Reply{None: true}, err
+}
+
+// opaque passes the body of a TierRequest or BackupRequest to its service.
+func (h *Handler) opaque(ctx context.Context, r *Request) (Reply, error) {
+	serve := h.Tier
+	if r.Header.Key == protocol.BackupRequest {
+		serve = h.Backup
+	}
+	result := func(body []byte, err error) (Reply, error) {
+		return verbatim(protocol.AppendResult(nil, body, err)), nil
+	}
+	switch {
+	case !h.allows(r, acl.ClusterAction, acl.Cluster, acl.ClusterName):
+		return result(nil, protocol.ClusterAuthorizationFailed)
+	case serve == nil:
+		return result(nil, protocol.Errorf(protocol.InvalidRequest, "broker %d has no bucket; set ottla.bucket.url on all brokers", h.Static.NodeID))
+	}
+	body := bytes.Clone(r.Body)
+	if !r.park(len(body)) {
+		return result(nil, protocol.Errorf(protocol.RequestTimedOut, "too many requests wait on broker %d", h.Static.NodeID))
+	}
+	return result(serve(ctx, body))
 }
 
 // verbatim is the reply that sends an encoded body.

@@ -60,6 +60,9 @@ type Handler struct {
 	Cluster Cluster
 	// Transport answers the requests of the metadata quorum.
 	Transport *raft.Transport
+	// Tier and Backup answer the private requests of other brokers. They own the body.
+	// They are nil without a bucket.
+	Tier, Backup func(ctx context.Context, body []byte) ([]byte, error)
 	// Quorum describes the metadata quorum.
 	Quorum func() raft.Status
 	// Outdated reports whether the controller may have elected other leaders without this

@@ -80,7 +80,7 @@ func Throttled(table []Endpoint) []Endpoint {
 // reads nothing from the connection for that time (KIP-219).
 func throttling(e *Endpoint) Handle {
 	key, handle := kmsg.Key(e.Key), e.Handle
-	if slices.Contains(unthrottled, key) || e.Listeners&OnBroker == 0 {
+	if slices.Contains(unthrottled, key) || e.Listeners&OnBroker == 0 || e.Key >= protocol.TierRequest {
 		return handle
 	}
 	fetches := key == kmsg.Fetch || key == kmsg.ShareFetch

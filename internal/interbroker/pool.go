@@ -71,13 +71,37 @@ func NewPool(o PoolOptions) *Pool {
 // Request sends req to a node as Conn.Request does. After an error the node may
 // or may not have executed the request. The error for an unknown node wraps
 // protocol.BrokerNotAvailable.
-func (p *Pool) Request(ctx context.Context, nodeID int32, req kmsg.Request) (kmsg.Response, error) {
+func (p *Pool) Request(ctx context.Context, nodeID int32, req kmsg.Request) (resp kmsg.Response, err error) {
+	err = p.with(ctx, nodeID, func(ctx context.Context, conn *Conn) (err error) {
+		resp, err = conn.Request(ctx, req)
+		return err
+	})
+	return resp, err
+}
+
+// Private sends a protocol.TierRequest or BackupRequest. The caller owns the answer. An error
+// of the node's service arrives as a *protocol.Error with its code and text.
+func (p *Pool) Private(ctx context.Context, nodeID int32, key int16, body []byte) ([]byte, error) {
+	var response []byte
+	err := p.with(ctx, nodeID, func(ctx context.Context, conn *Conn) (err error) {
+		response, err = conn.RoundTrip(ctx, API{Key: key}, func(b []byte) []byte { return append(b, body...) })
+		conn.Release()
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return protocol.ParseResult(response)
+}
+
+// with calls use with a connection to a node.
+func (p *Pool) with(ctx context.Context, nodeID int32, use func(context.Context, *Conn) error) error {
 	if p.closed.Err() != nil {
-		return nil, net.ErrClosed
+		return net.ErrClosed
 	}
 	addr, ok := p.options.Addr(nodeID)
 	if !ok {
-		return nil, fmt.Errorf("node %d: %w", nodeID, protocol.BrokerNotAvailable)
+		return fmt.Errorf("node %d: %w", nodeID, protocol.BrokerNotAvailable)
 	}
 	ctx, cancel := context.WithTimeout(ctx, p.options.Timeout)
 	defer cancel()
@@ -87,15 +111,15 @@ func (p *Pool) Request(ctx context.Context, nodeID int32, req kmsg.Request) (kms
 	case to.slots <- struct{}{}:
 		defer func() { <-to.slots }()
 	case <-ctx.Done():
-		return nil, fmt.Errorf("wait for a connection to node %d: %w", nodeID, context.Cause(ctx))
+		return fmt.Errorf("wait for a connection to node %d: %w", nodeID, context.Cause(ctx))
 	}
 	conn, err := p.take(ctx, to)
 	if err != nil {
-		return nil, err
+		return err
 	}
-	resp, err := conn.Request(ctx, req)
+	err = use(ctx, conn)
 	p.put(to, conn, err == nil && ctx.Err() == nil)
-	return resp, err
+	return err
 }
 
 // Close ends the requests in progress and closes all connections.

@@ -1,23 +1,54 @@
 package protocol
 
 import (
+	"errors"
 	"math"
 
+	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// The keys of Ottla's own requests between controllers. They have Kafka's framing
+// The keys of Ottla's own requests between nodes. They have Kafka's framing
 // and the header without tagged fields. They are not advertised, and Decode does
 // not know them.
 const (
+	TierRequest     int16 = 124
+	BackupRequest   int16 = 125
 	QuorumHandshake int16 = 126
 	QuorumMessage   int16 = 127
 )
 
 // The names appear in metrics and in the audit log.
 var privateShapes = map[int16]*shape{
+	TierRequest:     {name: "Tier", max: -1, flexible: math.MaxInt16},
+	BackupRequest:   {name: "Backup", max: -1, flexible: math.MaxInt16},
 	QuorumHandshake: {name: "QuorumGreeting", max: -1, flexible: math.MaxInt16},
 	QuorumMessage:   {name: "QuorumMessage", max: -1, flexible: math.MaxInt16},
+}
+
+// AppendResult appends the response to a TierRequest or BackupRequest: an error code, then
+// the body or the error's text.
+func AppendResult(dst, body []byte, err error) []byte {
+	dst = kbin.AppendInt16(dst, int16(CodeOf(err)))
+	switch {
+	case err == nil:
+		return append(dst, body...)
+	case CodeOf(err) == UnknownServerError && !errors.Is(err, UnknownServerError):
+		return append(dst, err.Error()...)
+	}
+	return append(dst, *MessageOf(err)...)
+}
+
+// ParseResult is the inverse of AppendResult. The error is an *Error.
+func ParseResult(response []byte) ([]byte, error) {
+	r := kbin.Reader{Src: response}
+	switch code := Code(r.Int16()); {
+	case !r.Ok():
+		return nil, Errorf(CorruptMessage, "the response has no error code")
+	case code != None:
+		return nil, Errorf(code, "%s", r.Src)
+	}
+	return r.Src, nil
 }
 
 // ClientTag is a tagged field of DescribeProducers that only Ottla knows. A request has it without
