@@ -27,6 +27,7 @@ import (
 	"ottla/internal/metadata"
 	"ottla/internal/metrics"
 	"ottla/internal/monitoring"
+	"ottla/internal/objstore"
 	"ottla/internal/quota"
 	"ottla/internal/record"
 	"ottla/internal/replica"
@@ -56,6 +57,7 @@ type Node struct {
 	bootstrapRecords []metadata.Message
 	codecs           *record.Codecs
 	storage          *storage.Manager
+	bucket           objstore.Store // nil without ottla.bucket.url
 	replicas         *replica.Manager
 	groups           *group.Coordinator
 	server           *server.Server

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"ottla/internal/metadata"
+	"ottla/internal/objstore"
 	"ottla/internal/vfs"
 )
 
@@ -29,6 +30,8 @@ type Env struct {
 	Elapsed func() time.Duration
 	// FS holds every file of the node.
 	FS vfs.FS
+	// Bucket, if set, replaces the store that ottla.bucket.url names.
+	Bucket objstore.Store
 	// Listen opens the listeners of the node.
 	Listen func(network, addr string) (net.Listener, error)
 	// Dial connects to other nodes.

@@ -80,7 +80,7 @@ func start(ctx context.Context, cfg *config.Broker, env Env) (*Node, error) {
 		return nil
 	}
 	for _, step := range []func(context.Context) error{
-		n.openSecurity, n.listen, n.openMonitoring, n.openController, n.checkData, n.adopt, n.bootstrap, n.openStorage, n.openQuorum, n.verifyFirst,
+		n.openSecurity, n.openBucket, n.listen, n.openMonitoring, n.openController, n.checkData, n.adopt, n.bootstrap, n.openStorage, n.openQuorum, n.verifyFirst,
 		n.openBrokerServices, n.startQuorum, n.register, n.registerController, n.catchUp, n.planJoin, secure, n.unfence,
 	} {
 		if err := step(ctx); err != nil {

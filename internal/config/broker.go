@@ -61,6 +61,8 @@ type Broker struct {
 	Audit       InternalTopic // only the replication factor
 	Security    Security
 	Ottla       Own
+	Bucket      Bucket
+	Backup      Backup
 
 	ConsumerGroups ConsumerGroups
 	ShareGroups    ShareGroups

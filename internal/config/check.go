@@ -70,6 +70,8 @@ var rules = []rule{
 	{"max.connections.per.ip", func(b *Broker, _ *values) bool {
 		return b.Network.MaxConnectionsPerIP == 0 && len(b.Network.MaxConnectionsPerIPOverrides) == 0
 	}, "max.connections.per.ip can be set to zero only if max.connections.per.ip.overrides property is set."},
+	{"ottla.backup.enable", func(b *Broker, _ *values) bool { return b.Backup.Enable && b.Bucket.URL == "" },
+		"ottla.backup.enable=true needs ottla.bucket.url, the place of the backup"},
 	{"group.coordinator.rebalance.protocols", func(_ *Broker, v *values) bool {
 		return !slices.Contains(v.list("group.coordinator.rebalance.protocols"), "classic")
 	}, "Disabling the 'classic' protocol is not supported."},

@@ -107,6 +107,7 @@ func Load(s Sources) (*Broker, error) {
 		return nil, fail
 	}
 	b.Security.JavaProperties = javaProperties(s.Env)
+	b.Bucket.Variables = awsVariables(s.Env)
 	b.Warnings = slices.Concat(warnings, v.unknown(), v.placeholders(), b.Warnings)
 	return b, nil
 }

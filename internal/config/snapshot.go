@@ -105,6 +105,10 @@ func (b *Broker) fill(v *values) *Error {
 	if b.ConsumerGroups, fail = v.consumerGroups(); fail != nil {
 		return fail
 	}
+	if b.Bucket, fail = v.bucket(); fail != nil {
+		return fail
+	}
+	b.Backup = v.backup()
 	b.Ottla = Own{
 		OpenFilesMax:  v.int32("ottla.open.files.max"),
 		ScrubInterval: v.ms("ottla.scrub.interval.ms"),

@@ -28,6 +28,7 @@ var sections = []section{
 	{"Streams groups", ScopeBroker, streamsKeys},
 	{"Quotas", ScopeBroker, quotaKeys},
 	{"Metrics", ScopeBroker, metricsKeys},
+	{"Object storage", ScopeBroker, bucketKeys},
 	{"Tiered storage", ScopeBroker, remoteKeys},
 	{"Security", ScopeBroker, securityKeys},
 	{"TLS", ScopeBroker, sslKeys},

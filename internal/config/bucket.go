@@ -1,0 +1,119 @@
+package config
+
+import (
+	"net/url"
+	"path/filepath"
+	"strings"
+	"time"
+)
+
+// Bucket is the object store of tiered topics and backups.
+type Bucket struct {
+	URL string // ottla.bucket.url; empty: there is no bucket
+	// The parts of URL: a Folder, or the Name of an S3 bucket and a Prefix without outer slashes.
+	Folder, Name, Prefix string
+
+	Endpoint            string // ottla.bucket.endpoint
+	Region              string // ottla.bucket.region
+	Addressing          string // ottla.bucket.addressing
+	CAFile              string // ottla.bucket.ca.file
+	Credentials         string // ottla.bucket.credentials
+	CredentialsEndpoint string // ottla.bucket.credentials.endpoint
+	AccessKey           Secret // ottla.bucket.access.key
+	SecretKey           Secret // ottla.bucket.secret.key
+	// Variables are the AWS_ variables of the environment, in the snapshot of Load.
+	Variables map[string]Secret
+
+	CacheBytes    int64         // ottla.bucket.cache.bytes; 0: a share of the memory
+	ExtentBytes   int64         // ottla.bucket.extent.bytes
+	PageRefs      int           // ottla.bucket.page.refs
+	SweepInterval time.Duration // ottla.bucket.sweep.interval.ms
+}
+
+// Backup is the configuration of restore points.
+type Backup struct {
+	Enable    bool          // ottla.backup.enable
+	Interval  time.Duration // ottla.backup.interval.ms
+	Retention time.Duration // ottla.backup.retention.ms
+	Hold      time.Duration // ottla.backup.hold.ms
+}
+
+func (v *values) backup() Backup {
+	return Backup{
+		Enable:    v.bool("ottla.backup.enable"),
+		Interval:  v.ms("ottla.backup.interval.ms"),
+		Retention: v.ms("ottla.backup.retention.ms"),
+		Hold:      v.ms("ottla.backup.hold.ms"),
+	}
+}
+
+func (v *values) bucket() (Bucket, *Error) {
+	b := Bucket{
+		URL:                 v.str("ottla.bucket.url"),
+		Endpoint:            v.str("ottla.bucket.endpoint"),
+		Region:              v.str("ottla.bucket.region"),
+		Addressing:          v.str("ottla.bucket.addressing"),
+		CAFile:              v.str("ottla.bucket.ca.file"),
+		Credentials:         v.str("ottla.bucket.credentials"),
+		CredentialsEndpoint: v.str("ottla.bucket.credentials.endpoint"),
+		AccessKey:           Secret(v.str("ottla.bucket.access.key")),
+		SecretKey:           Secret(v.str("ottla.bucket.secret.key")),
+		CacheBytes:          v.int64("ottla.bucket.cache.bytes"),
+		ExtentBytes:         v.int64("ottla.bucket.extent.bytes"),
+		PageRefs:            int(v.int32("ottla.bucket.page.refs")),
+		SweepInterval:       v.ms("ottla.bucket.sweep.interval.ms"),
+	}
+	// The errors do not repeat a URL, into which a user may have written a secret.
+	if why := b.parseURL(); why != "" {
+		return b, refusal("ottla.bucket.url", "ottla.bucket.url "+why)
+	}
+	for _, name := range []string{"ottla.bucket.endpoint", "ottla.bucket.credentials.endpoint"} {
+		if v.str(name) != "" && !isServerURL(v.str(name)) {
+			return b, refusal(name, name+" must be https://HOST[:PORT] or http://HOST[:PORT], without user, bucket or path")
+		}
+	}
+	return b, nil
+}
+
+// parseURL sets the parts of b.URL, or says what is wrong with it.
+func (b *Bucket) parseURL() (why string) {
+	switch scheme, rest, _ := strings.Cut(b.URL, "://"); {
+	case b.URL == "":
+	case scheme == "file":
+		path, err := url.PathUnescape(rest)
+		if err != nil || !strings.HasPrefix(path, "/") {
+			return "must name an absolute folder after file://, such as file:///mnt/ottla; write % as %25"
+		}
+		if filepath.VolumeName(path[1:]) != "" { // file:///C:/ottla
+			path = path[1:]
+		}
+		b.Folder = filepath.Clean(path)
+	case scheme == "s3":
+		b.Name, b.Prefix, _ = strings.Cut(strings.TrimSuffix(rest, "/"), "/")
+		if b.Name == "" || strings.Contains(b.Name, ":") || strings.ContainsAny(rest, "@?") {
+			return "must be s3://BUCKET/PREFIX: the server belongs in ottla.bucket.endpoint, the key in ottla.bucket.access.key and ottla.bucket.secret.key"
+		}
+		if strings.Contains(rest, "//") || strings.Contains(rest, "/.") {
+			return "has a prefix with a name that is empty or begins with a dot"
+		}
+	default:
+		return "must be s3://BUCKET/PREFIX or file:///FOLDER; the address of an S3 server belongs in ottla.bucket.endpoint"
+	}
+	return ""
+}
+
+func isServerURL(text string) bool {
+	u, err := url.Parse(text)
+	return err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Hostname() != "" &&
+		strings.TrimSuffix(text, "/") == u.Scheme+"://"+u.Host
+}
+
+func awsVariables(env []string) map[string]Secret {
+	variables := map[string]Secret{}
+	for _, entry := range env {
+		if name, value, _ := strings.Cut(entry, "="); strings.HasPrefix(name, "AWS_") {
+			variables[name] = Secret(value)
+		}
+	}
+	return variables
+}
