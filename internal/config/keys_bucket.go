@@ -23,7 +23,7 @@ var bucketKeys = []Key{
 		"The only source of S3 credentials. static: ottla.bucket.access.key and ottla.bucket.secret.key. "+
 			"environment: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN. "+
 			"web-identity: AWS_WEB_IDENTITY_TOKEN_FILE and AWS_ROLE_ARN. "+
-			"instance-role: the role of the EC2 instance or, with AWS_CONTAINER_CREDENTIALS_FULL_URI or _RELATIVE_URI, of the container.",
+			"instance-role: the role of the EC2 instance or container.",
 		oneOf("static", "environment", "web-identity", "instance-role"), used),
 	key("ottla.bucket.credentials.endpoint", String, null,
 		"URL of the token service for web-identity, or of the metadata service for instance-role. Not set: Amazon's.",
