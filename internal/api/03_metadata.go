@@ -366,9 +366,9 @@ func isLostDir(b *metadata.Broker, dir metadata.UUID) bool {
 	return !b.HasLogDir(dir)
 }
 
-// isInternalTopic reports whether name is one of Kafka's internal topics.
+// isInternalTopic reports whether name is a topic that only brokers write.
 func isInternalTopic(name string) bool {
-	return name == "__consumer_offsets" || name == "__transaction_state" || name == "__share_group_state"
+	return name == "__consumer_offsets" || name == "__transaction_state" || name == "__share_group_state" || name == metadata.TierTopic
 }
 
 // Handlers answer with all operations of a resource. Their Rights reduce them.

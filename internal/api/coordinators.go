@@ -52,6 +52,20 @@ var coordinatorTypes = [...]coordinatorType{
 	},
 }
 
+// catalogType is the catalog of the bucket, which clients do not look for.
+var catalogType = coordinatorType{
+	topic: config.TierTopic,
+	shape: func(c *config.Broker) config.InternalTopic {
+		shape := c.Offsets
+		shape.Partitions, shape.SegmentBytes = 1, 16<<20
+		return shape
+	},
+	configs: [][2]string{
+		{"cleanup.policy", "compact"}, {"compression.type", "producer"}, {"unclean.leader.election.enable", "false"},
+		{"max.message.bytes", "8388608"},
+	},
+}
+
 // kafkaReplicas is Kafka's default replication factor of these topics.
 const kafkaReplicas = 3
 
@@ -61,8 +75,8 @@ func (h *Handler) CreateInternalTopic(ctx context.Context, name string) {
 	if h.Controller.Image().TopicByName(name) != nil {
 		return
 	}
-	for i := range coordinatorTypes {
-		if kind := &coordinatorTypes[i]; kind.topic == name {
+	for _, kind := range append(coordinatorTypes[:], catalogType) {
+		if kind.topic == name {
 			shape := kind.shape(h.Config())
 			if !shape.FactorSet && h.kafkaController() != nil { // it lets no topic grow
 				shape.ReplicationFactor, shape.FactorSet = kafkaReplicas, true

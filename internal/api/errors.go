@@ -30,6 +30,7 @@ var sentinels = []struct {
 	{replica.ErrPolicyViolation, protocol.PolicyViolation},
 	{replica.ErrTimedOut, protocol.RequestTimedOut},
 	{storage.ErrOffsetOutOfRange, protocol.OffsetOutOfRange},
+	{storage.ErrEvicted, protocol.OffsetMovedToTieredStorage},
 	{storage.ErrFencedEpoch, protocol.NotLeaderOrFollower},
 	{storage.ErrBatchTooLarge, protocol.RecordListTooLarge},
 	{storage.ErrOutOfOrderSequence, protocol.OutOfOrderSequenceNumber},

@@ -124,6 +124,12 @@ func (n *Node) registration() *kmsg.BrokerRegistrationRequest {
 		}
 		req.Features = append(req.Features, mode)
 	}
+	if n.bucket != nil {
+		req.Features = append(req.Features, kmsg.BrokerRegistrationRequestFeature{Name: controller.FeatureBucket, MaxSupportedVersion: 1})
+		if n.static.Backup.Enable {
+			req.Features = append(req.Features, kmsg.BrokerRegistrationRequestFeature{Name: controller.FeatureBackup, MaxSupportedVersion: 1})
+		}
+	}
 	for _, dir := range n.storage.Dirs() {
 		req.LogDirs = append(req.LogDirs, dir.ID)
 	}

@@ -52,6 +52,7 @@ type Broker struct {
 	Logs        Logs
 	Metadata    Metadata
 	Replication Replication
+	Remote      Remote
 	Topics      TopicDefaults
 	Producers   Producers
 	Offsets     InternalTopic // __consumer_offsets

@@ -66,6 +66,6 @@ var replicationKeys = []Key{
 	key("num.replica.alter.log.dirs.threads", Int, null,
 		"How many replicas move between log dirs in parallel. Not set: one per log dir."),
 	key("follower.fetch.last.tiered.offset.enable", Boolean, "false",
-		"Whether an empty follower skips the data in remote storage and starts after it (KIP-1023).",
-		clusterWide),
+		"Whether an empty follower copies only what is not in the bucket yet, instead of all that its leader has on disk (KIP-1023).",
+		clusterWide, used),
 }

@@ -54,13 +54,13 @@ var topicKeys = []Key{
 		"Replaces segment.bytes without its minimum of 1 MiB. For tests.",
 		internal, used),
 	key("local.retention.bytes", Long, "-2",
-		"Bytes of copied segments per partition that stay on local disk with remote storage; -2 means "+
+		"Bytes per partition of a tiered topic beyond which uploaded segments leave the local disk; -2 means "+
 			"retention.bytes, which it must not exceed.",
-		atLeast(-2), from(same("log.local.retention.bytes"))),
+		atLeast(-2), from(same("log.local.retention.bytes")), used),
 	key("local.retention.ms", Long, "-2",
-		"Milliseconds that segments stay on local disk after they were copied to remote storage; -2 means "+
+		"Age in milliseconds at which an uploaded segment of a tiered topic leaves the local disk; -2 means "+
 			"retention.ms, which it must not exceed.",
-		atLeast(-2), from(same("log.local.retention.ms"))),
+		atLeast(-2), from(same("log.local.retention.ms")), used),
 	key("max.compaction.lag.ms", Long, "9223372036854775807",
 		"Milliseconds after which a record must become eligible for compaction, however small the uncompacted "+
 			"share is.",
@@ -107,12 +107,17 @@ var topicKeys = []Key{
 		"Whether the full size of a new segment file is allocated on disk at once.",
 		from(same("log.preallocate"))),
 	key("remote.log.copy.disable", Boolean, "false",
-		"Whether a topic with remote storage stops copying segments and only reads the existing ones."),
+		"Whether a tiered topic stops uploading. What is in the bucket stays readable. local.retention.* must "+
+			"then be -2 or equal retention.*. Not for compacted topics.",
+		used),
 	key("remote.log.delete.on.disable", Boolean, "false",
-		"Whether disabling remote storage deletes the topic's data there."),
+		"Allows turning remote.storage.enable off, which deletes the records that are only in the bucket. "+
+			"Not for compacted topics.",
+		used),
 	key("remote.storage.enable", Boolean, "false",
-		"Whether old segments move to remote storage. Cannot be undone without deleting them. Not supported yet: "+
-			"true is refused."),
+		"Whether closed segments move to the bucket. Every broker needs ottla.bucket.url. Turning it off "+
+			"requires remote.log.delete.on.disable.",
+		used),
 	key("retention.bytes", Long, "-1",
 		"Size in bytes that a partition may reach before its oldest segments are deleted; -1 means no limit. It "+
 			"applies to each partition, not to the topic.",

@@ -80,6 +80,7 @@ func (b *Broker) fill(v *values) *Error {
 	b.Logs = v.logs(b.LogDirs)
 	b.Metadata = v.metadata()
 	b.Replication = v.replication()
+	b.Remote = v.remote()
 	b.Topics = TopicDefaults{
 		Partitions:        v.int32("num.partitions"),
 		ReplicationFactor: int16(min(v.int64("default.replication.factor"), math.MaxInt16)),

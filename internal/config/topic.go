@@ -37,6 +37,7 @@ type Topic struct {
 	LeaderThrottled, FollowerThrottled ThrottledReplicas
 	// Schemas is the validation of records against the schema registry.
 	Schemas SchemaValidation
+	Remote  TopicRemote
 
 	levels             levels
 	segmentForTests    int32
@@ -117,8 +118,7 @@ func (b *Broker) Topic(overrides map[string]string) (Topic, error) {
 	return t, nil
 }
 
-// topicFields sets each key of the table in the snapshot. Keys for remote
-// storage have no field yet.
+// topicFields sets each key of the table in the snapshot.
 var topicFields = map[string]func(t *Topic, value any){
 	"errors.deadletterqueue.group.enable": func(t *Topic, v any) { t.DeadLetters = v.(bool) },
 
@@ -152,6 +152,11 @@ var topicFields = map[string]func(t *Topic, value any){
 	"min.compaction.lag.ms":                   func(t *Topic, v any) { t.MinCompactionLagMs = v.(int64) },
 	"min.insync.replicas":                     func(t *Topic, v any) { t.MinInsyncReplicas = int32(v.(int64)) },
 	"preallocate":                             func(t *Topic, v any) { t.Preallocate = v.(bool) },
+	"local.retention.bytes":                   func(t *Topic, v any) { t.Remote.localBytes = v.(int64) },
+	"local.retention.ms":                      func(t *Topic, v any) { t.Remote.localMs = v.(int64) },
+	"remote.log.copy.disable":                 func(t *Topic, v any) { t.Remote.CopyDisable = v.(bool) },
+	"remote.log.delete.on.disable":            func(t *Topic, v any) { t.Remote.DeleteOnDisable = v.(bool) },
+	"remote.storage.enable":                   func(t *Topic, v any) { t.Remote.Enable = v.(bool) },
 	"retention.bytes":                         func(t *Topic, v any) { t.RetentionBytes = v.(int64) },
 	"retention.ms":                            func(t *Topic, v any) { t.RetentionMs = v.(int64) },
 	"segment.bytes":                           func(t *Topic, v any) { t.SegmentBytes = int32(v.(int64)) },
@@ -177,6 +182,8 @@ func (t *Topic) settle() {
 	if t.hasSegmentForTests {
 		t.SegmentBytes = t.segmentForTests
 	}
+	t.Remote.LocalRetentionMs = localRetention(t.Remote.localMs, t.RetentionMs)
+	t.Remote.LocalRetentionBytes = localRetention(t.Remote.localBytes, t.RetentionBytes)
 	t.Compression.Level = 0
 	switch t.Compression.Codec {
 	case Gzip:
@@ -271,14 +278,11 @@ func (b *Broker) ValidateTopic(overrides map[string]string) error {
 			return err
 		}
 	}
-	if _, err := b.Topic(overrides); err != nil {
+	t, err := b.Topic(overrides)
+	if err != nil {
 		return err
 	}
-	if remote, _ := lookup(ScopeTopic, "remote.storage.enable").parse(overrides["remote.storage.enable"]); remote == true {
-		return &Error{Name: "remote.storage.enable", Value: "true", Message: "Tiered Storage functionality is disabled " +
-			"in the broker. Topic cannot be configured with remote log storage."}
-	}
-	return nil
+	return t.checkRemote()
 }
 
 // ValidateTopicConfig checks one topic config by name, type and range.

@@ -21,6 +21,7 @@ func TestTopicDefaults(t *testing.T) {
 		FlushMs: math.MaxInt64, TimestampBeforeMaxMs: math.MaxInt64, TimestampAfterMaxMs: 3600000,
 		Compression: Compression{Codec: Producer}, MinInsyncReplicas: 1,
 		levels: levels{gzip: -1, lz4: 9, zstd: 3},
+		Remote: TopicRemote{LocalRetentionMs: 604800000, LocalRetentionBytes: -1, localMs: -2, localBytes: -2},
 	}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("got  %+v\nwant %+v", got, want)
@@ -37,6 +38,7 @@ func TestTopicOverrides(t *testing.T) {
 		MaxCompactionLagMs: 13, MaxMessageBytes: 14, FlushMessages: 15, FlushMs: 16, TimestampType: LogAppendTime,
 		TimestampBeforeMaxMs: 17, TimestampAfterMaxMs: 18, Compression: Compression{Zstd, 19}, MinInsyncReplicas: 2,
 		UncleanLeader: true, levels: levels{gzip: 8, lz4: 2, zstd: 19},
+		Remote: TopicRemote{LocalRetentionMs: 5, LocalRetentionBytes: 9, localMs: 5, localBytes: -2},
 	}
 	byBroker, err := mustLoad(t, `
 log.segment.bytes=2097152
@@ -54,6 +56,7 @@ log.cleaner.min.cleanable.ratio=0.25
 log.cleaner.min.compaction.lag.ms=12
 log.cleaner.max.compaction.lag.ms=13
 message.max.bytes=14
+log.local.retention.ms=5
 log.flush.interval.messages=15
 log.flush.scheduler.interval.ms=16
 log.message.timestamp.type=LogAppendTime
@@ -81,7 +84,7 @@ unclean.leader.election.enable=true
 		"message.timestamp.before.max.ms": "17", "message.timestamp.after.max.ms": "18", "compression.type": "zstd",
 		"compression.gzip.level": "8", "compression.lz4.level": "2", "compression.zstd.level": "19",
 		"min.insync.replicas": "2", "unclean.leader.election.enable": "true", "of.a.newer.version": "x",
-		"local.retention.ms": "5", "remote.log.copy.disable": "true",
+		"local.retention.ms": "5",
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -134,7 +137,7 @@ func TestValidateTopic(t *testing.T) {
 		{map[string]string{"segment.bytes": "1000"}, "Invalid value 1000 for configuration segment.bytes: Value must be at least 1048576"},
 		{map[string]string{"internal.segment.bytes": "1000"}, ""},
 		{map[string]string{"internal.segment.bytes": "0"}, ""},
-		{map[string]string{"remote.storage.enable": "true"}, "Tiered Storage functionality is disabled in the broker. Topic cannot be configured with remote log storage."},
+		{map[string]string{"remote.storage.enable": "true"}, ""},
 		{map[string]string{"remote.storage.enable": "false"}, ""},
 		{map[string]string{"cleanup.policy": ""}, ""},
 		{map[string]string{"cleanup.policy": "compact,delete"}, ""},

@@ -171,7 +171,7 @@ func validateConfigs(v *view, at metadata.ConfigResource, configs map[string]str
 		if err := ValidTopicName(at.Name); err != nil {
 			return err
 		}
-		return configError(v.cfg.ValidateTopic(configs))
+		return validateTopic(v, at.Name, configs)
 	case metadata.ResourceBroker:
 		dynamic := v.dynamic()
 		now, _ := v.cfg.With(dynamic.PerNode, dynamic.ClusterWide)

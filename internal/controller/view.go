@@ -143,7 +143,7 @@ func (v *view) minISR(t *metadata.Topic) int {
 }
 
 func (v *view) uncleanElections(topic string) bool {
-	return strings.EqualFold(trimmed(v.topicConfig(topic, uncleanKey)), "true")
+	return topic != metadata.TierTopic && strings.EqualFold(trimmed(v.topicConfig(topic, uncleanKey)), "true")
 }
 
 // trimmed removes the padding that package config accepts around a value.

@@ -15,7 +15,7 @@ type Topic struct {
 
 // Internal tells whether a topic is that of a coordinator, the schema registry or the audit log.
 func Internal(topic, auditTopic string) bool {
-	return slices.Contains([]string{"__consumer_offsets", "__transaction_state", "__share_group_state", "_schemas", auditTopic}, topic)
+	return slices.Contains([]string{"__consumer_offsets", "__transaction_state", "__share_group_state", "__ottla_tier", "_schemas", auditTopic}, topic)
 }
 
 // Partition is the state of a partition's replicas.

@@ -3,7 +3,12 @@ package metadata
 import (
 	"iter"
 	"slices"
+
+	"ottla/internal/config"
 )
+
+// TierTopic is the internal topic with the catalog of the bucket.
+const TierTopic = config.TierTopic
 
 // Special broker ids of Partition.Leader and PartitionChangeRecord.Leader.
 const (

@@ -40,6 +40,8 @@ type Options struct {
 	Log     *slog.Logger
 	// Replicator talks to the other nodes; nil: there are none.
 	Replicator Replicator
+	// Tier is nil without a bucket.
+	Tier Tier
 
 	image func() *metadata.Image // set by NewManager
 }

@@ -45,6 +45,8 @@ type Partition struct {
 
 	// hw is the high watermark. It is written under mu and read without it.
 	hw atomic.Int64
+	// downloads counts the calls of Downloaded.
+	downloads atomic.Uint32
 
 	mu    sync.Mutex
 	state *state
@@ -102,7 +104,7 @@ func (s *state) underMinISR() bool { return len(s.isr) < s.minISR() }
 
 func newPartition(tp storage.TopicPartition, o *Options, log *storage.Log) *Partition {
 	p := &Partition{
-		tp: tp, node: o.NodeID, options: o, durable: o.Durability == config.Fsync,
+		tp: tp, node: o.NodeID, options: o, durable: o.Durability == config.Fsync || tp.Topic == metadata.TierTopic,
 		topic: o.Metrics.Topic(tp.Topic), all: &o.Metrics.Topics,
 	}
 	p.log.Store(log)

@@ -29,6 +29,8 @@ const NoEpoch int32 = -1
 type Progress struct {
 	LogStart, LastStable, HighWatermark, LogEnd int64
 	LeaderEpoch                                 int32
+
+	downloads uint32
 }
 
 // ReadOptions are the options of Read.
@@ -48,6 +50,8 @@ type ReadOptions struct {
 	AnyReplica bool
 	// SkipEmpty leaves out batches that compaction has emptied; see storage.Log.SkipEmpty.
 	SkipEmpty bool
+	// EvictedBytes is what the response already holds of evicted records; see Tier.FetchBytes.
+	EvictedBytes int
 }
 
 // Read is the result of Partition.Read.
@@ -65,6 +69,9 @@ type Read struct {
 	// Behind means that SkipEmpty has found more batches after Records, which only another
 	// read returns.
 	Behind bool
+	// Evicted means that the offset is only in the bucket. The caller must not wait while it
+	// holds such Records. With Downloading there are none yet, and a Waiter learns of them.
+	Evicted, Downloading bool
 }
 
 // Read returns a region of the log from o.Offset, without copying.
@@ -75,12 +82,16 @@ type Read struct {
 // case, too. An offset above the limit of the isolation, but not above the log
 // end, reads nothing yet. If the epoch is not the leader's, the error is
 // ErrFencedLeaderEpoch or ErrUnknownLeaderEpoch; if this node does not lead, it
-// is ErrNotLeader.
+// is ErrNotLeader. With the isolation LogEnd an evicted offset is storage.ErrEvicted.
 func (p *Partition) Read(o ReadOptions) (Read, error) {
 	s, err := p.checkLeader(o.CurrentLeaderEpoch)
 	switch {
 	case err == nil:
-		return p.read(s.leaderEpoch, o)
+		r, err := p.read(s.leaderEpoch, o)
+		if errors.Is(err, storage.ErrEvicted) && o.Isolation != LogEnd {
+			err = p.readEvicted(&r, o)
+		}
+		return r, err
 	case o.AnyReplica && errors.Is(err, ErrNotLeader):
 		return p.readAsFollower(o)
 	}
@@ -89,14 +100,14 @@ func (p *Partition) Read(o ReadOptions) (Read, error) {
 
 // readAsFollower reads below the follower's high watermark (R15). Only the leader
 // may say that an offset does not exist, because the reader then gives up its
-// position.
+// position. Only the leader reads the bucket.
 func (p *Partition) readAsFollower(o ReadOptions) (Read, error) {
 	f := p.Follower()
 	if f == nil || !f.InSync() {
 		return Read{}, p.notLeader()
 	}
 	r, err := p.read(f.Epoch, o)
-	if r.Diverging != nil || errors.Is(err, storage.ErrOffsetOutOfRange) {
+	if r.Diverging != nil || errors.Is(err, storage.ErrOffsetOutOfRange) || errors.Is(err, storage.ErrEvicted) {
 		return Read{}, p.notLeader()
 	}
 	return r, err
@@ -112,26 +123,31 @@ func (p *Partition) read(epoch int32, o ReadOptions) (r Read, err error) {
 	if o.Offset < r.LogStart || o.Offset > r.LogEnd {
 		return r, fmt.Errorf("%w: %d is not in [%d, %d] of %s-%d", storage.ErrOffsetOutOfRange, o.Offset, r.LogStart, r.LogEnd, p.tp.Topic, p.tp.Partition)
 	}
+	err = p.readLocal(&r, o)
+	return r, err
+}
+
+func (p *Partition) readLocal(r *Read, o ReadOptions) (err error) {
 	limit := r.Limit(o.Isolation)
 	if o.Offset >= limit || o.MaxBytes <= 0 && !o.MinOne { // a full response opens no more files
-		return r, nil
+		return nil
 	}
 	if o.SkipEmpty {
 		o.Offset, limit, r.Behind = p.Log().SkipEmpty(o.Offset, limit)
 	}
 	if o.Isolation == ReadCommitted {
 		r.Records, r.Aborted, err = p.Log().ReadCommitted(o.Offset, limit, o.MaxBytes, o.MinOne)
-		return r, err
+		return err
 	}
 	r.Records, err = p.Log().Read(o.Offset, limit, o.MaxBytes, o.MinOne)
-	return r, err
+	return err
 }
 
 // progress reads the offsets in an order that preserves P1 during concurrent
 // appends, flushes and retention: of two growing offsets, the one that must not
 // be smaller is read later.
 func (p *Partition) progress(epoch int32) Progress {
-	r := Progress{LeaderEpoch: epoch}
+	r := Progress{LeaderEpoch: epoch, downloads: p.downloads.Load()}
 	r.LogStart = p.Log().StartOffset()
 	r.HighWatermark = max(p.hw.Load(), r.LogStart)
 	r.LastStable = min(max(p.Log().LastStableOffset(r.HighWatermark), r.LogStart), r.HighWatermark)

@@ -173,5 +173,5 @@ func (p *Partition) reportCommit() {
 // changedSince compares the partition with the Progress that a reader saw.
 func (p *Partition) changedSince(i Isolation, seen Progress) bool {
 	now := p.progress(p.LeaderEpoch())
-	return now.Limit(i) != seen.Limit(i) || now.LogStart != seen.LogStart || now.LeaderEpoch != seen.LeaderEpoch
+	return now.Limit(i) != seen.Limit(i) || now.LogStart != seen.LogStart || now.LeaderEpoch != seen.LeaderEpoch || now.downloads != seen.downloads
 }

@@ -82,7 +82,7 @@ func (l *Log) regionBound(p *readPlan, region *Slice) (int64, error) {
 // AbortedTxns lists the aborted transactions that overlap [from, upTo), by the
 // offset of their markers (T11).
 func (l *Log) AbortedTxns(from, upTo int64) ([]AbortedTxn, error) {
-	list, err := l.abortedBetween(from, upTo)
+	list, err := l.AbortedBetween(from, upTo)
 	var found []AbortedTxn
 	for _, t := range list {
 		found = append(found, AbortedTxn{t.ProducerID, t.First})
@@ -90,8 +90,9 @@ func (l *Log) AbortedTxns(from, upTo int64) ([]AbortedTxn, error) {
 	return found, err
 }
 
-// abortedBetween is AbortedTxns with all fields of the index.
-func (l *Log) abortedBetween(from, upTo int64) (found []logfile.AbortedTxn, err error) {
+// AbortedBetween is AbortedTxns with all fields of the index. It finds only
+// transactions whose marker is on disk.
+func (l *Log) AbortedBetween(from, upTo int64) (found []logfile.AbortedTxn, err error) {
 	for range 4 { // retry if a segment was removed meanwhile
 		if found, err = l.abortedTxns(from, upTo); !isClosed(err) {
 			break
@@ -111,7 +112,7 @@ func (l *Log) abortedTxns(from, upTo int64) ([]logfile.AbortedTxn, error) {
 	for i, s := range segments {
 		plans[i] = txnPlan{
 			s: s, inFile: s.txns.TailStart(), tail: slices.Clone(s.txns.Tail), size: s.size, foreign: s.foreignTxns,
-			first: s == l.segments[0], compacted: s.base < l.cleaned, below: l.end, epoch: l.latestEpoch(), generation: l.generation,
+			first: s == l.segments[0] && l.evictedTo == 0, compacted: s.base < l.cleaned, below: l.end, epoch: l.latestEpoch(), generation: l.generation,
 		}
 		if i+1 < len(segments) {
 			plans[i].below = segments[i+1].base

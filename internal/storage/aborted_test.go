@@ -111,18 +111,18 @@ func TestTransactionIndexAfterTruncation(t *testing.T) {
 	base := bases[len(bases)-1]
 	flipBit(t, mem, filepath.Join(folderPath, logfile.SegmentName(base, logfile.TxnIndexSuffix)), 17, 4)
 	l := openT(t, o, mem)
-	all := must(l.abortedBetween(base, l.EndOffset()))(t)
+	all := must(l.AbortedBetween(base, l.EndOffset()))(t)
 	last := all[len(all)-1]
 	if err := l.TruncateTo(last.Last); err != nil {
 		t.Fatal(err)
 	}
-	if got := must(l.abortedBetween(base, l.EndOffset()))(t); !slices.Equal(got, all[:len(all)-1]) {
+	if got := must(l.AbortedBetween(base, l.EndOffset()))(t); !slices.Equal(got, all[:len(all)-1]) {
 		t.Fatal(got, all)
 	}
 	if err := l.mark(last.ProducerID, 3, false, 1); err != nil {
 		t.Fatal(err)
 	}
-	if got := must(l.abortedBetween(base, l.EndOffset()))(t); !slices.Equal(got, all) {
+	if got := must(l.AbortedBetween(base, l.EndOffset()))(t); !slices.Equal(got, all) {
 		t.Fatal(got, all)
 	}
 }

@@ -97,7 +97,7 @@ func (c *Cleaner) clean(t cleanable) (*cleanPass, error) {
 // note does step 2.
 func (p *cleanPass) note() error {
 	l := p.log
-	aborted, err := l.abortedBetween(p.dirty, p.end)
+	aborted, err := l.AbortedBetween(p.dirty, p.end)
 	if err != nil {
 		return err
 	}
@@ -247,7 +247,7 @@ func (l *Log) cleaningAllowed(generation uint64) error {
 	if err := l.usable(); err != nil {
 		return err
 	}
-	if l.generation != generation || !l.config.Load().Compact || l.copying.Load() {
+	if l.generation != generation || !l.compactsLocally() || l.copying.Load() {
 		return errCleaningAborted
 	}
 	return nil
@@ -308,7 +308,7 @@ func (p *cleanPass) filterGroup(group []*segment, filter *cleanFilter, w *cleanW
 	for _, s := range group {
 		size := l.sizeOf(s)
 		p.before += size
-		aborted, err := l.abortedBetween(s.base, p.next(floor(p.segments, s.base)))
+		aborted, err := l.AbortedBetween(s.base, p.next(floor(p.segments, s.base)))
 		if err != nil {
 			return err
 		}

@@ -241,7 +241,7 @@ func (w *world) compareTimestamps(l *Log, found []record.Batch) {
 // not.
 func (w *world) compareAborted(l *Log, batches []record.Batch, present map[int64]bool) {
 	w.t.Helper()
-	list, err := l.abortedBetween(l.segments[0].base, l.EndOffset()+1)
+	list, err := l.AbortedBetween(l.segments[0].base, l.EndOffset()+1)
 	w.must(err)
 	var state logfile.Producers
 	state.Reset()

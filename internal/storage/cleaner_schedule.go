@@ -59,9 +59,9 @@ func (l *Log) cleanable(nowMs int64) (cleanable, bool, error) {
 	c := l.config.Load()
 	t := cleanable{log: l, generation: l.generation, dirty: l.cleaned}
 	segments, limit := l.segments, l.hw
-	ready := l.configured && c.Compact && l.uncleanable == nil && !l.cleaning && !l.copying.Load() && l.usable() == nil
+	ready := l.configured && l.compactsLocally() && l.uncleanable == nil && !l.cleaning && !l.copying.Load() && l.usable() == nil
 	start := max(l.dir.startOnDisk(l), segments[0].base)
-	limit = min(min(limit, max(l.producers.FirstUnstable(), start))-1, l.active().base)
+	limit = min(min(limit, max(l.producers.FirstUnstable(), start))-1, l.reach.limit(l.active().base))
 	if t.dirty < start || t.dirty > l.end {
 		t.dirty = start
 	}
@@ -213,7 +213,7 @@ func (c *Cleaner) once(skip map[*Log]bool) (passed, more bool, err error) {
 		l.cleaning = false
 		l.mu.Unlock()
 	}()
-	if t, err = c.bounded(t); err != nil || t.dirtyBytes == 0 {
+	if t, err = c.bounded(t); err != nil || t.dirtyBytes == 0 || !l.beginPass(t.end) {
 		skip[l] = true
 		return false, true, err
 	}
@@ -266,6 +266,7 @@ func (l *Log) cleanedTo(offset int64, generation uint64) error {
 	err := l.cleaningAllowed(generation)
 	if err == nil {
 		l.cleaned = offset
+		l.reach.passes++
 	}
 	l.mu.Unlock()
 	l.write.Unlock()
@@ -280,7 +281,7 @@ func (l *Log) cleanedTo(offset int64, generation uint64) error {
 func (l *Log) forgetCleaned() error {
 	l.mu.Lock()
 	known := l.cleaned != logfile.NoOffset
-	l.cleaned = logfile.NoOffset
+	l.cleaned, l.reach.upTo = logfile.NoOffset, 0
 	l.mu.Unlock()
 	if !known {
 		return nil

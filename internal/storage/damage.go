@@ -49,15 +49,15 @@ func (l *Log) FirstDamage() (offset int64, ok bool) {
 	defer l.mu.Unlock()
 	for _, d := range l.damage {
 		if d.From < d.To {
-			return max(d.From, l.start), true
+			return max(d.From, l.localStart()), true
 		}
 	}
-	for _, s := range l.segments[floor(l.segments, l.start):] {
+	for _, s := range l.segments[floor(l.segments, l.localStart()):] {
 		if s.checks != nil && len(s.checks.bad) > 0 {
-			return max(min(s.checks.bad[0].Offset, l.end-1), l.start), true
+			return max(min(s.checks.bad[0].Offset, l.end-1), l.localStart()), true
 		}
 	}
-	if at := l.unreadable; at != nil && l.start <= *at && *at < l.end {
+	if at := l.unreadable; at != nil && l.localStart() <= *at && *at < l.end {
 		return *at, true
 	}
 	return 0, false

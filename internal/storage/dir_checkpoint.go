@@ -108,7 +108,7 @@ func (d *dir) writeStarts() error {
 		if l.givenUp > 0 {
 			return l.givenUp, true
 		}
-		return l.start, l.start > l.segments[0].base
+		return l.start, l.start > l.segments[0].base || l.evictedTo > 0
 	})
 }
 
@@ -386,7 +386,7 @@ func (d *dir) lowerRecoveryPoint(l *Log, offset int64) error {
 	l.mu.Lock()
 	l.generation++
 	l.point, l.start, l.cleaned = min(l.point, offset), min(l.start, offset), min(l.cleaned, offset)
-	l.flushed = min(l.flushed, offset)
+	l.flushed, l.reach.upTo = min(l.flushed, offset), min(l.reach.upTo, offset)
 	l.mu.Unlock()
 	if err := d.dropRecent(); err != nil {
 		return err

@@ -8,6 +8,7 @@ import (
 	"io"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -33,6 +34,7 @@ type dir struct {
 	// reserve is nil for a log outside a Manager.
 	reserve *reserve
 	trash   trash
+	space   lowSpace
 	// futures are the names of the …-future folders that were found at open.
 	futures []string
 	// logs is the number of the Manager's logs in the dir; guarded by its lock.
@@ -202,6 +204,7 @@ func (m *Manager) identify(d *dir) error {
 		}
 	}
 	d.id = meta.DirectoryID
+	m.mark.some = m.mark.some || meta.Evicted
 	return nil
 }
 
@@ -274,8 +277,8 @@ func (m *Manager) loadDir(ctx context.Context, d *dir) error {
 			break
 		}
 	}
-	if m.env.durable && d.failed() == nil {
-		d.flushLoaded(m.list(d))
+	if durable := slices.DeleteFunc(m.list(d), func(l *Log) bool { return !l.Durable() }); len(durable) > 0 && d.failed() == nil {
+		d.flushLoaded(durable)
 	}
 	return m.anyOnline()
 }

@@ -15,6 +15,9 @@ var (
 	// ErrOffsetOutOfRange: an offset below the log's start or above its end, or
 	// a start offset above the high watermark. OFFSET_OUT_OF_RANGE.
 	ErrOffsetOutOfRange = errors.New("offset out of range")
+	// ErrEvicted: an offset between the log start and the local start.
+	// OFFSET_MOVED_TO_TIERED_STORAGE for a follower.
+	ErrEvicted = errors.New("the offset is only in the bucket")
 	// ErrStorage: the disk failed, or it is full. KAFKA_STORAGE_ERROR, which a
 	// client retries. IsNoSpace detects a full disk, whose dir stays online.
 	ErrStorage = errors.New("storage error")

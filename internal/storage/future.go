@@ -58,7 +58,10 @@ func (m *Manager) NewFuture(l *Log, dirID [16]byte) (*Future, error) {
 	// A dir of its own keeps the copy out of the checkpoints.
 	f := &Future{source: l, dir: d, copy: newLog(&dir{env: m.env, path: d.path}, l.TP(), d.retiredPath(l.TP(), logfile.FutureDirSuffix), l.Config())}
 	if _, err = f.copy.makeFolder(); err == nil {
-		err = f.copy.load(0, lines{start: l.StartOffset()})
+		err = f.copy.load(0, lines{start: l.LocalStartOffset()})
+	}
+	if err == nil && l.HasEvicted() {
+		err = f.restartAt(f.EndOffset())
 	}
 	if err == nil {
 		err = f.copy.Flush()
@@ -89,7 +92,7 @@ func (f *Future) Copy(upTo int64) (int, error) {
 	switch {
 	case isClosed(err):
 		return 0, err
-	case errors.Is(err, ErrOffsetOutOfRange), errors.Is(err, ErrTruncated):
+	case errors.Is(err, ErrOffsetOutOfRange), errors.Is(err, ErrEvicted), errors.Is(err, ErrTruncated):
 		return f.Copy(upTo) // the log has changed since align
 	case err == nil:
 		if err = f.append(f.buf); err == nil || errors.Is(err, ErrStorage) {
@@ -99,20 +102,31 @@ func (f *Future) Copy(upTo int64) (int, error) {
 	return 0, fmt.Errorf("%w: %s at offset %d: %w", ErrUnreadable, f.source.name(), f.EndOffset(), err)
 }
 
-// align begins again if retention has passed the copy, or if copied records were
+// align begins again if retention or eviction has passed the copy, or if copied records were
 // truncated.
 func (f *Future) align() error {
 	l, end, epoch := f.source, f.EndOffset(), f.copy.LatestEpoch()
 	l.mu.Lock()
-	start := l.start
+	start := l.localStart()
 	truncated := l.generation != f.generation && end > start && l.epochs.At(end-1) != epoch
 	again := truncated || end < start || end > l.end
 	f.generation = l.generation
 	l.mu.Unlock()
 	if again || f.copy.StartOffset() > start {
-		return f.copy.TruncateFullyAndStartAt(start)
+		return f.restartAt(start)
 	}
 	return nil
+}
+
+// restartAt empties the copy. It inherits the transactions that began among evicted records.
+func (f *Future) restartAt(start int64) error {
+	l, e := f.source, Evicted{LogStart: start, LocalStart: start}
+	l.write.Lock()
+	if l.hasEvicted() && l.hasSnapshot(start) {
+		e.Producers, _ = l.readSnapshot(start)
+	}
+	l.write.Unlock()
+	return f.copy.StartEvicted(e)
 }
 
 func (f *Future) append(batches []byte) error {
@@ -190,9 +204,15 @@ func (f *Future) complete() (err error) {
 			f.copy.producers.Load(*p)
 		}
 	}
+	evicted := l.evictedBelow(l.evictedTo)
 	l.mu.Unlock()
 	if err := f.copy.Close(); err != nil {
 		return err
+	}
+	if evicted.LogStart < evicted.LocalStart {
+		if err := f.copy.writeEvicted(evicted); err != nil {
+			return err
+		}
 	}
 	if f.dir != l.dir {
 		if err := f.dir.forget(l.key()); err != nil {

@@ -53,6 +53,8 @@ type Log struct {
 	segments []*segment
 	// start ≤ hw ≤ end (P1). Records below start may still be on disk.
 	start, end, hw int64
+	// evictedTo is the local start in .ottla_tier, 0 without that file. It is at most hw.
+	evictedTo int64
 	// givenUp is the start offset after a crash while the whole log is being
 	// removed, otherwise 0.
 	givenUp int64
@@ -93,6 +95,7 @@ type Log struct {
 	cleaning    bool
 	uncleanable error
 	configured  bool
+	reach       cleanerReach
 
 	// unmade is true while nothing of the log is on disk, see create.go. With
 	// halfMade, a failed attempt has left a part.
@@ -131,7 +134,7 @@ func (l *Log) Path() string {
 // DirID returns the id of the log dir; zero outside a Manager.
 func (l *Log) DirID() [16]byte { return l.dir.id }
 
-// StartOffset returns the first offset that may be read.
+// StartOffset returns the first offset that may be read, from disk or from the bucket.
 func (l *Log) StartOffset() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -162,12 +165,12 @@ func (l *Log) HighWatermark() int64 {
 }
 
 // SetHighWatermark sets the offset up to which the log is committed. The value is
-// limited to the range from start to end (P1). The caller must not decrease it
+// limited to the range from the local start to the end (P1). The caller must not decrease it
 // within one leader epoch (P10).
 func (l *Log) SetHighWatermark(hw int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.hw = min(max(hw, l.start), l.end)
+	l.hw = min(max(hw, l.localStart()), l.end)
 	l.producers.Replicated(l.hw)
 }
 
@@ -304,6 +307,10 @@ func (l *Log) usable() error {
 	}
 	return l.dir.failed()
 }
+
+// Durable tells whether records count only when they are flushed. The catalog of the bucket
+// is durable in every mode, because replicas remove records on its word.
+func (l *Log) Durable() bool { return l.env.durable || l.tp.Topic == config.TierTopic }
 
 // active returns the segment for appends.
 func (l *Log) active() *segment { return l.segments[len(l.segments)-1] }

@@ -26,6 +26,7 @@ type Manager struct {
 	offline []DirFailure
 	// interrupted does not change after open.
 	interrupted []Move
+	mark        evictionMark
 
 	mu     sync.Mutex
 	logs   map[logfile.PartitionKey]*Log
@@ -74,6 +75,7 @@ func OpenManager(ctx context.Context, o Options) (*Manager, error) {
 		return nil, err
 	}
 	m.trimProducers()
+	m.settleMark()
 	m.start()
 	return m, nil
 }
@@ -388,7 +390,8 @@ func (m *Manager) CheckRetention() (int, error) {
 	err := m.eachDir(func(d *dir) error {
 		var failed error
 		for _, l := range m.list(d) {
-			if _, err := l.retireSegments(); err != nil && !errors.Is(err, logfile.ErrClosed) {
+			_, err := l.retireSegments()
+			if err = cmp.Or(err, l.rollForUpload(l.overstays)); err != nil && !errors.Is(err, logfile.ErrClosed) {
 				failed = err
 			}
 		}
@@ -403,6 +406,7 @@ func (m *Manager) CheckRetention() (int, error) {
 		}
 		return failed
 	})
+	m.settleMark()
 	m.EmptyTrash()
 	return removed, err
 }
@@ -449,6 +453,7 @@ func (m *Manager) Close(brokerEpoch int64) error {
 	m.mu.Unlock()
 	close(m.stop)
 	m.tasks.Wait()
+	m.settleMarkAtClose()
 	errs := make([]error, len(m.dirs))
 	parallel(len(m.dirs), len(m.dirs), func(i int) { errs[i] = m.dirs[i].close(brokerEpoch) })
 	m.tells.Wait()

@@ -32,6 +32,9 @@ type Options struct {
 	// jitter of segment.jitter.ms.
 	Seed uint64
 
+	// MetadataDir is metadata.log.dir. An eviction also marks its meta.properties.
+	MetadataDir string
+
 	// NodeID and ClusterID are compared with meta.properties of each dir, and
 	// written there if the dir is new.
 	NodeID    int32

@@ -17,7 +17,8 @@ import (
 // maxBytes is returned completely if minOne is true, otherwise not at all.
 //
 // The Slice is empty if there are no batches (yet) in this range. An offset below
-// StartOffset or above EndOffset is ErrOffsetOutOfRange. upTo is the high watermark
+// StartOffset or above EndOffset is ErrOffsetOutOfRange, another one below
+// LocalStartOffset is ErrEvicted. upTo is the high watermark
 // or the last stable offset for consumers, EndOffset for followers.
 //
 // Batches written by another process are verified on first read (see checks). A bad
@@ -111,6 +112,9 @@ func (l *Log) planRead(from, upTo int64) (readPlan, error) {
 	}
 	if from < l.start || from > l.end {
 		return readPlan{}, l.outOfRange(from)
+	}
+	if from < l.evictedTo {
+		return readPlan{}, ErrEvicted
 	}
 	if upTo = min(upTo, l.end); from >= upTo {
 		return readPlan{}, nil

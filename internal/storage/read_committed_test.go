@@ -104,7 +104,7 @@ func abortedLog(t *testing.T) (*oneLog, []logfile.AbortedTxn) {
 	if len(o.segments) < 2 || o.segments[0].offsets.Count < 2*logfile.KeepEntries {
 		t.Fatal(len(o.segments), o.segments[0].offsets.Count)
 	}
-	return o, must(o.abortedBetween(0, math.MaxInt64))(t)
+	return o, must(o.AbortedBetween(0, math.MaxInt64))(t)
 }
 
 // committedReads reads at many places and sees that no transaction is missing

@@ -69,7 +69,8 @@ type recovery struct {
 	log          *Log
 	folder       logfile.Folder
 	point        int64 // everything below is durable
-	start        int64 // start offset in the checkpoint
+	start        int64 // start offset in the checkpoint, or the local start
+	evicted      Evicted
 	snapshot     int64 // P
 	epoch        int32 // epoch of the last batch
 	haveEpochs   bool
@@ -96,18 +97,22 @@ func (l *Log) load(point int64, on lines) error {
 	if point == afterCleanStop {
 		r.closedAt = on.point
 	}
-	start := on.start
 	var err error
 	if r.folder, err = cleanUpFolder(l.env.fs, l.path); err != nil {
 		return err
 	}
-	if err := l.openSegments(r.folder, start); err != nil {
+	if err := r.readEvicted(); err != nil {
+		return err
+	}
+	if err := l.openSegments(r.folder, r.start); err != nil {
 		return err
 	}
 	if r.haveEpochs, err = l.loadEpochs(); err != nil {
 		return err
 	}
-	r.epochsOnFile = slices.Clone(l.epochs.Entries)
+	if r.epochsOnFile = slices.Clone(l.epochs.Entries); len(r.epochsOnFile) > 0 {
+		r.mergeEvictedEpochs()
+	}
 	if err := r.finishRetention(); err != nil {
 		return err
 	}
@@ -564,6 +569,7 @@ func (r *recovery) finish() error {
 			return err
 		}
 	}
+	r.restoreEvicted()
 	l.producers.Expire(l.env.nowMs(), l.env.producerExpiryMs.Load())
 	l.countProducers()
 	l.epochs.TruncateEnd(l.end)
@@ -571,11 +577,11 @@ func (r *recovery) finish() error {
 	l.epochs.Changed = !r.haveEpochs || !slices.Equal(l.epochs.Entries, r.epochsOnFile)
 	l.dropSnapshotsAbove(l.end)
 	r.dropStraySnapshots()
-	l.hw = l.start
+	l.hw = l.localStart()
 	l.touched = !clean || l.epochs.Changed || r.rebuilt || !l.active().leftClean()
 	l.flushed = min(r.point, l.end)
 	l.point = l.flushed
-	l.forgetDamage(l.start, math.MaxInt64)
+	l.forgetDamage(l.localStart(), math.MaxInt64)
 	l.compacted = r.compacted
 	if r.point != afterCleanStop || r.folder.Changed {
 		// The previous process may have ended before it made the created, renamed

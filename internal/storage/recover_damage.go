@@ -29,7 +29,7 @@ func (r *recovery) setBound() {
 	}
 	r.known = max(r.point, r.flushed)
 	r.bound = r.known
-	if l.env.durable || l.config.Load().Compact {
+	if l.Durable() || l.config.Load().Compact {
 		r.bound = max(r.bound, l.active().base)
 	}
 }
@@ -275,16 +275,21 @@ func (r *recovery) missStart() error {
 			return err
 		}
 	}
-	first := l.segments[0]
 	if l.config.Load().Compact || l.cleaned > 0 || len(r.epochsOnFile) == 0 {
 		return nil
 	}
-	if begin := max(r.start, r.epochsOnFile[0].Start); begin < first.base {
-		l.addDamage(first, Damage{File: filepath.Join(l.path, logfile.SegmentName(begin, logfile.LogSuffix)), Segment: begin, From: begin, To: first.base,
-			Reason: fmt.Sprintf("the log began at offset %d, its first segment begins at %d", begin, first.base)})
-		l.start = begin
+	if begin := max(r.start, r.epochsOnFile[0].Start); begin < l.segments[0].base {
+		r.missFrom(begin)
 	}
 	return nil
+}
+
+// missFrom adds the offsets from begin to the first segment as damage.
+func (r *recovery) missFrom(begin int64) {
+	l, first := r.log, r.log.segments[0]
+	l.addDamage(first, Damage{File: filepath.Join(l.path, logfile.SegmentName(begin, logfile.LogSuffix)), Segment: begin, From: begin, To: first.base,
+		Reason: fmt.Sprintf("the log began at offset %d, its first segment begins at %d", begin, first.base)})
+	l.start = begin
 }
 
 // sealLast starts a new segment at the end, so that nothing is appended after

@@ -194,6 +194,7 @@ func (m *Manager) freeSpaceFor(name string) bool {
 // retention immediately.
 func (m *Manager) reclaimSpace() {
 	m.EmptyTrash()
+	m.rollLarge()
 	if m.anyFull() {
 		_, _ = m.CheckRetention() // errors are logged there and retried
 		m.anyFull()

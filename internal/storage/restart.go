@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -29,6 +30,23 @@ import (
 // A log outside a Manager has no such checkpoint. It is never compacted, and a
 // crash leaves a prefix of it.
 func (l *Log) TruncateFullyAndStartAt(offset int64) error {
+	return l.lockAndRestart(Evicted{LogStart: offset, LocalStart: offset})
+}
+
+// StartEvicted is TruncateFullyAndStartAt(e.LocalStart) for a log whose earlier records are in
+// the bucket. .ottla_restart then also has e.
+func (l *Log) StartEvicted(e Evicted) error {
+	if e.LogStart < 0 || e.LogStart > e.LocalStart {
+		return fmt.Errorf("%w: %s cannot start at %d with the local start %d", ErrOffsetOutOfRange, l.name(), e.LogStart, e.LocalStart)
+	}
+	epochs := logfile.EpochCache{Entries: slices.Clone(e.Epochs)}
+	epochs.TruncateStart(e.LogStart)
+	epochs.TruncateEnd(e.LocalStart)
+	e.Epochs = epochs.Entries
+	return l.dir.manager.whileMarked(func() error { return l.lockAndRestart(e) })
+}
+
+func (l *Log) lockAndRestart(e Evicted) error {
 	l.reshaping.Lock()
 	defer l.reshaping.Unlock()
 	l.write.Lock()
@@ -38,24 +56,28 @@ func (l *Log) TruncateFullyAndStartAt(offset int64) error {
 	if err := l.usable(); err != nil {
 		return err
 	}
-	return l.restart(offset)
+	return l.restart(e)
 }
 
-func (l *Log) restart(offset int64) error {
+func (l *Log) restart(e Evicted) error {
 	if err := l.putOnDisk(); err != nil {
 		return err
 	}
 	if l.dir.flusher == nil {
-		return l.startEmptyAt(offset)
+		return l.startEmptyAt(e)
 	}
-	err := vfs.WriteFileAtomic(l.env.fs, l.restartPath(), fmt.Appendln(nil, offset), 0o644)
+	plan := fmt.Appendln(nil, e.LocalStart)
+	if e.LogStart < e.LocalStart || len(e.Producers) > 0 {
+		plan = append(plan, logfile.EncodeEvicted(e)...)
+	}
+	err := vfs.WriteFileAtomic(l.env.fs, l.restartPath(), plan, 0o644)
 	if err == nil {
-		err = l.saveStartAboveAll(max(offset, l.end+1))
+		err = l.saveStartAboveAll(max(e.LocalStart, l.end+1))
 	}
 	if err != nil {
 		return errors.Join(err, l.endRestart())
 	}
-	if err := l.startEmptyAt(offset); err != nil {
+	if err := l.startEmptyAt(e); err != nil {
 		return err
 	}
 	if err := l.saveStartAboveAll(0); err != nil {
@@ -91,6 +113,13 @@ func (l *Log) finishRestart() error {
 	if l.StartOffset() < l.EndOffset() {
 		return l.endRestart()
 	}
+	if _, rest, _ := strings.Cut(string(text), "\n"); rest != "" {
+		e, err := logfile.DecodeEvicted([]byte(rest))
+		if err != nil {
+			return fmt.Errorf("%s: %w", l.restartPath(), err)
+		}
+		return l.StartEvicted(e)
+	}
 	offset, err := strconv.ParseUint(strings.TrimSpace(string(text)), 10, 63)
 	if err != nil {
 		return fmt.Errorf("%s: %w", l.restartPath(), err)
@@ -99,10 +128,14 @@ func (l *Log) finishRestart() error {
 }
 
 // startEmptyAt is step 3.
-func (l *Log) startEmptyAt(offset int64) error {
+func (l *Log) startEmptyAt(e Evicted) error {
+	offset := e.LocalStart
 	err := l.lowerRecoveryPoint(offset)
 	if err == nil {
 		err = l.forgetCleaned()
+	}
+	if err == nil && l.evictedTo > 0 {
+		err = l.removeEvicted()
 	}
 	if err != nil {
 		return l.dir.fail(err) // on disk the log is already given up
@@ -112,12 +145,7 @@ func (l *Log) startEmptyAt(offset int64) error {
 	s.startEmpty(l.env.nowMs())
 	l.mu.Lock()
 	l.shorten([]*segment{s}, offset)
-	l.start, l.hw, l.flushed = offset, offset, offset
-	l.damage = nil
-	l.epochs.Clear()
-	l.producers.Reset()
-	l.truncations++
-	l.countProducers()
+	l.inherit(e)
 	l.mu.Unlock()
 	if err := l.dropSegments(old); err != nil {
 		return err
@@ -133,10 +161,46 @@ func (l *Log) startEmptyAt(offset int64) error {
 	l.mu.Unlock()
 	// A recovery must not load the epochs of the old log: there are no batches that
 	// would correct them.
-	if err := vfs.WriteFileAtomic(l.env.fs, l.epochsPath(), logfile.EncodeEpochs(nil), 0o644); err != nil {
+	if err := vfs.WriteFileAtomic(l.env.fs, l.epochsPath(), logfile.EncodeEpochs(e.Epochs), 0o644); err != nil {
+		return l.dir.fail(err)
+	}
+	if err := l.saveInherited(e); err != nil {
 		return l.dir.fail(err)
 	}
 	return l.flushHeld()
+}
+
+// inherit sets the state of an empty log. The caller holds write and mu.
+func (l *Log) inherit(e Evicted) {
+	l.start, l.evictedTo, l.hw, l.flushed = e.LogStart, 0, e.LocalStart, e.LocalStart
+	if e.LogStart < e.LocalStart {
+		l.evictedTo = e.LocalStart
+	}
+	l.damage = nil
+	l.epochs.Clear()
+	for _, x := range e.Epochs {
+		l.epochs.Assign(x.Epoch, x.Start)
+	}
+	l.producers.Reset()
+	for _, p := range e.Producers {
+		l.producers.Load(p)
+	}
+	l.truncations++
+	l.countProducers()
+}
+
+// saveInherited makes durable what no batch of the new log will show.
+func (l *Log) saveInherited(e Evicted) error {
+	if len(e.Producers) > 0 {
+		if err := vfs.WriteFileAtomic(l.env.fs, l.snapshotPath(e.LocalStart), logfile.EncodeSnapshot(e.Producers), 0o644); err != nil {
+			return err
+		}
+		l.snapshots.offsets = append(l.snapshots.offsets, e.LocalStart)
+	}
+	if !l.hasEvicted() {
+		return nil
+	}
+	return l.writeEvicted(e)
 }
 
 // saveStartAboveAll writes a log start above all records to disk, so that a recovery begins

@@ -54,7 +54,7 @@ func (l *Log) retireSegments() (bool, error) {
 	}
 	c := l.config.Load()
 	before := l.start
-	if !c.Delete {
+	if !c.Delete || l.hasEvicted() { // then retention begins in the bucket
 		return false, nil
 	}
 	n, err := l.expired(c)
@@ -89,7 +89,7 @@ func (l *Log) expired(c *config.Topic) (int, error) {
 			return i, nil
 		}
 		tooMuch := c.RetentionBytes >= 0 && excess-s.size >= 0
-		tooOld, err := l.tooOld(s, c, now)
+		tooOld, err := l.tooOld(s, c.RetentionMs, now)
 		if err != nil {
 			return 0, err
 		}
@@ -101,10 +101,10 @@ func (l *Log) expired(c *config.Topic) (int, error) {
 	return len(l.segments), nil
 }
 
-// tooOld tells whether the newest record of a segment is older than retention.ms.
+// tooOld tells whether the newest record of a segment is older than retentionMs.
 // For a segment without timestamps the modification time of its file counts.
-func (l *Log) tooOld(s *segment, c *config.Topic, now int64) (bool, error) {
-	if c.RetentionMs < 0 {
+func (l *Log) tooOld(s *segment, retentionMs, now int64) (bool, error) {
+	if retentionMs < 0 {
 		return false, nil
 	}
 	largest, err := l.largest(s)
@@ -112,13 +112,13 @@ func (l *Log) tooOld(s *segment, c *config.Topic, now int64) (bool, error) {
 		return false, err
 	}
 	if largest.Timestamp >= 0 {
-		return now-largest.Timestamp > c.RetentionMs, nil
+		return now-largest.Timestamp > retentionMs, nil
 	}
 	modified, ok := l.lastModifiedMs(s)
-	return ok && now-modified > c.RetentionMs, nil
+	return ok && now-modified > retentionMs, nil
 }
 
-// DeleteBelowStart removes the segments that are completely below the log start, and
+// DeleteBelowStart removes the segments that are completely below the local start, and
 // returns their number. A Manager calls it after the start is durable, so that a
 // crash that leaves some of the files shows no hole. A log without a Manager removes
 // the oldest first, and each removal is durable before the next one.
@@ -167,7 +167,7 @@ func (l *Log) belowStart() (gone []*segment, begin int64, err error) {
 		limit = min(limit, l.dir.startOnDisk(l))
 	}
 	n := 0
-	for n+1 < len(l.segments) && l.segments[n+1].base <= limit {
+	for n+1 < len(l.segments) && l.segments[n+1].base <= max(limit, l.evictedTo) {
 		n++
 	}
 	if covered := l.coveredUpTo(n); covered < n {
@@ -249,7 +249,7 @@ func (l *Log) keepSnapshots(gone []*segment, begin int64) error {
 // later.
 func (l *Log) discard(gone []*segment) error {
 	delay := l.config.Load().FileDeleteDelay
-	if l.dir.flusher == nil || delay <= 0 {
+	if l.dir.flusher == nil || delay <= 0 || l.HasEvicted() {
 		return l.removeNow(gone)
 	}
 	due := l.env.now().Add(delay)

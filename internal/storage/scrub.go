@@ -101,7 +101,7 @@ func (s *scrubber) spend(logs []*Log) {
 
 // scrub verifies about so many bytes of the batches in [from, upTo). next is above from.
 func (l *Log) scrub(from, upTo int64, maxBytes int) (next int64, bytes int) {
-	from = max(from, l.StartOffset())
+	from = max(from, l.LocalStartOffset())
 	slice, p, err := l.readChecked(from, upTo, maxBytes, true, checkAll)
 	defer slice.Release()
 	if slice.Len() > 0 {

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"bytes"
 	"io"
 
 	"ottla/internal/vfs"
@@ -29,6 +30,18 @@ type Slice struct {
 
 	log        *Log
 	generation uint64 // of the log when it was read
+
+	memory *memory // replaces all but length
+}
+
+type memory struct {
+	bytes.Reader
+	release func()
+}
+
+// MemorySlice returns a Slice of batches in memory. Its Release calls release, which may be nil.
+func MemorySlice(b []byte, release func()) Slice {
+	return Slice{length: len(b), memory: &memory{*bytes.NewReader(b), release}}
 }
 
 // Len returns the length in bytes.
@@ -43,6 +56,9 @@ func (s *Slice) ReadAt(p []byte, off int64) (int, error) {
 	if off < 0 || off >= int64(s.length) {
 		return 0, io.EOF
 	}
+	if s.memory != nil {
+		return s.memory.ReadAt(p, off)
+	}
 	n := min(int64(len(p)), int64(s.length)-off)
 	got, err := s.handle.ReadAt(p[:n], s.pos+off)
 	if s.truncated() {
@@ -56,7 +72,11 @@ func (s *Slice) ReadAt(p []byte, off int64) (int, error) {
 
 // File returns the open file and the position of the region's first byte, for
 // sendfile. The file may be used only between Pin and Unpin. The Slice must not be empty.
+// A MemorySlice has no file, and must not be pinned.
 func (s *Slice) File() (vfs.File, int64) {
+	if s.memory != nil {
+		return nil, 0
+	}
 	s.log.mu.Lock()
 	defer s.log.mu.Unlock()
 	s.segment.sent = max(s.segment.sent, s.end())
@@ -81,8 +101,10 @@ func (s *Slice) Unpin() { s.segment.sending.RUnlock() }
 func (s *Slice) Release() {
 	if s.segment != nil {
 		s.segment.file.Release()
-		*s = Slice{}
+	} else if s.memory != nil && s.memory.release != nil {
+		s.memory.release()
 	}
+	*s = Slice{}
 }
 
 // truncation is the size to which a segment was cut, and the generation of the log since.

@@ -15,7 +15,7 @@ type TimestampOffset struct {
 	LeaderEpoch int32
 }
 
-// OffsetForTimestamp returns the first record at or after StartOffset whose timestamp
+// OffsetForTimestamp returns the first record at or after LocalStartOffset whose timestamp
 // is at least timestampMs (P8), or false if there is none.
 //
 //  1. Find the first segment whose largest timestamp is at least timestampMs.
@@ -39,7 +39,7 @@ func (l *Log) searchAgain(search func() (TimestampOffset, bool, error)) (found T
 
 func (l *Log) offsetForTimestamp(timestampMs int64) (TimestampOffset, bool, error) {
 	l.mu.Lock()
-	segments, start, err := l.segments, l.start, l.usable()
+	segments, start, err := l.segments, l.localStart(), l.usable()
 	empty := start == l.end
 	l.mu.Unlock()
 	if err != nil || empty {
@@ -67,7 +67,7 @@ func (l *Log) MaxTimestamp() (TimestampOffset, bool, error) { return l.searchAga
 
 func (l *Log) maxTimestamp() (TimestampOffset, bool, error) {
 	l.mu.Lock()
-	segments, start, err := l.segments, l.start, l.usable()
+	segments, start, err := l.segments, l.localStart(), l.usable()
 	l.mu.Unlock()
 	if err != nil {
 		return TimestampOffset{}, false, err

@@ -53,13 +53,16 @@ func (l *Log) truncate(offset int64) error {
 		l.dropEmptyEpoch()
 		return nil
 	}
-	if offset < l.segments[0].base {
-		return l.restart(offset)
+	if offset < max(l.segments[0].base, l.evictedTo) {
+		return l.restartBelow(offset)
 	}
 	s := l.segments[floor(l.segments, offset)]
 	var pos, end int64
 	if err := l.pastDamage(func() (err error) { pos, end, err = l.findCut(s, offset); return err }); err != nil {
 		return err
+	}
+	if end < l.evictedTo {
+		return l.restartBelow(end)
 	}
 	if err := l.lowerRecoveryPoint(end); err != nil {
 		return err
@@ -86,6 +89,15 @@ func (l *Log) truncate(offset int64) error {
 		return l.dir.fail(err)
 	}
 	return nil
+}
+
+// restartBelow is a truncation below the batches on disk. The producers at an evicted offset are
+// unknown, so the evicted records are given up, too.
+func (l *Log) restartBelow(offset int64) error {
+	if l.hasEvicted() {
+		offset = min(offset, l.start)
+	}
+	return l.restart(Evicted{LogStart: offset, LocalStart: offset})
 }
 
 // pastDamage runs a scan of the log. If that meets damage that no read has found yet, the

@@ -27,9 +27,15 @@ type MetaProperties struct {
 	DirectoryID [16]byte
 	// FormerDirectoryID is ottla.former.directory.id, zero unless the dir got a new id. Kafka ignores it.
 	FormerDirectoryID [16]byte
+	// Evicted is version=1001: the node has logs whose first records are only in the bucket.
+	// Programs that would take those for lost refuse this version.
+	Evicted bool
 }
 
-const metaVersion = "1"
+const (
+	metaVersion        = "1"
+	evictedMetaVersion = "1001"
+)
 
 // ReadMetaProperties reads meta.properties of a dir. It returns fs.ErrNotExist if there is
 // no such file.
@@ -53,7 +59,11 @@ func WriteMetaProperties(fsys vfs.FS, dir string, p MetaProperties) error {
 }
 
 func encodeMetaProperties(p MetaProperties) []byte {
-	text := fmt.Appendf(nil, "#\ncluster.id=%s\ndirectory.id=%s\nnode.id=%d\nversion=%s\n", p.ClusterID, FormatID(p.DirectoryID), p.NodeID, metaVersion)
+	version := metaVersion
+	if p.Evicted {
+		version = evictedMetaVersion
+	}
+	text := fmt.Appendf(nil, "#\ncluster.id=%s\ndirectory.id=%s\nnode.id=%d\nversion=%s\n", p.ClusterID, FormatID(p.DirectoryID), p.NodeID, version)
 	if p.FormerDirectoryID != [16]byte{} {
 		text = fmt.Appendf(text, "ottla.former.directory.id=%s\n", FormatID(p.FormerDirectoryID))
 	}
@@ -63,14 +73,14 @@ func encodeMetaProperties(p MetaProperties) []byte {
 // DecodeMetaProperties parses meta.properties.
 func DecodeMetaProperties(data []byte) (MetaProperties, error) {
 	values := properties(string(data))
-	if version := values["version"]; version != metaVersion {
-		return MetaProperties{}, fmt.Errorf("version %q is unknown; only 1 is supported", version)
+	if version := values["version"]; version != metaVersion && version != evictedMetaVersion {
+		return MetaProperties{}, fmt.Errorf("version %q is unknown; only 1 and 1001 are supported", version)
 	}
 	node, err := strconv.ParseInt(values["node.id"], 10, 32)
 	if err != nil || node < 0 {
 		return MetaProperties{}, fmt.Errorf("node.id is %q", values["node.id"])
 	}
-	p := MetaProperties{ClusterID: values["cluster.id"], NodeID: int32(node)}
+	p := MetaProperties{ClusterID: values["cluster.id"], NodeID: int32(node), Evicted: values["version"] == evictedMetaVersion}
 	if p.ClusterID == "" {
 		return MetaProperties{}, errors.New("cluster.id is missing")
 	}

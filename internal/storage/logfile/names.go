@@ -25,6 +25,7 @@ const (
 	LeaderEpochsFile      = "leader-epoch-checkpoint"
 	PartitionMetadataFile = "partition.metadata"
 	CompleteFile          = ".ottla_complete" // in a complete Future: topic and partition
+	TierFile              = ".ottla_tier"     // while records are only in the bucket, see Evicted
 	RestartFile           = ".ottla_restart"  // during TruncateFullyAndStartAt: the new start
 )
 

@@ -1,0 +1,61 @@
+package storage
+
+import (
+	"slices"
+	"sync"
+)
+
+// cleanerReach lets a reader copy a compacted log without mixing the states before and after a
+// pass. Log.mu guards it.
+type cleanerReach struct {
+	limits []int64
+	// upTo is the highest end of a pass that has begun.
+	upTo   int64
+	passes int64
+}
+
+func (r *cleanerReach) limit(offset int64) int64 {
+	for _, limit := range r.limits {
+		offset = min(offset, limit)
+	}
+	return offset
+}
+
+// LimitCleaning keeps new passes of the cleaner below an offset until release is called.
+func (l *Log) LimitCleaning(offset int64) (release func()) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.reach.limits = append(l.reach.limits, offset)
+	return sync.OnceFunc(func() {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		i := slices.Index(l.reach.limits, offset)
+		l.reach.limits = slices.Delete(l.reach.limits, i, i+1)
+	})
+}
+
+// Cleaning returns how far the passes of the cleaner went or the running one will go, 0 without
+// any, and how many have finished since the log was opened.
+func (l *Log) Cleaning() (upTo, passes int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return max(l.reach.upTo, l.cleaned), l.reach.passes
+}
+
+// beginPass returns false if a limit below end was set since the pass was planned.
+func (l *Log) beginPass(end int64) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.reach.limit(end) < end {
+		return false
+	}
+	l.reach.upTo = max(l.reach.upTo, end)
+	return true
+}
+
+// compactsLocally is false for a tiered log: a tombstone must stay until the records that it
+// cancels have left the bucket. The caller holds mu.
+func (l *Log) compactsLocally() bool {
+	c := l.config.Load()
+	return c.Compact && !c.Remote.Enable && l.evictedTo == 0
+}

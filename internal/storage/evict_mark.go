@@ -1,0 +1,102 @@
+package storage
+
+import (
+	"errors"
+	"io/fs"
+	"slices"
+
+	"ottla/internal/storage/logfile"
+	"ottla/internal/xsync"
+)
+
+// evictionMark is the state of logfile.MetaProperties.Evicted in the dirs of a node.
+type evictionMark struct {
+	mu xsync.Mutex // held during I/O; taken after Log.reshaping and before Log.mu
+	// some is true if a dir may have the mark, all if each online one has it.
+	some, all bool
+	// holders counts the calls of whileMarked.
+	holders int
+}
+
+// whileMarked calls evict while all dirs have the mark. m is nil for a log outside a Manager.
+func (m *Manager) whileMarked(evict func() error) error {
+	if m == nil {
+		return evict()
+	}
+	m.mark.mu.Lock()
+	m.mark.holders++
+	err := m.setMark(true)
+	m.mark.mu.Unlock()
+	if err == nil {
+		err = evict()
+	}
+	m.mark.mu.Lock()
+	defer m.mark.mu.Unlock()
+	m.mark.holders--
+	return err
+}
+
+// settleMark removes the mark if no log needs it, and otherwise gives it to new dirs.
+func (m *Manager) settleMark() {
+	for _, l := range m.list(nil) {
+		l.settleEvicted()
+	}
+	m.mark.mu.Lock()
+	defer m.mark.mu.Unlock()
+	needed := slices.ContainsFunc(m.list(nil), func(l *Log) bool {
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		return l.evictedTo > 0
+	})
+	if !needed && (m.mark.holders > 0 || !m.AllOnline() || len(m.Broken()) > 0) {
+		return
+	}
+	if err := m.setMark(needed); err != nil {
+		m.env.log.Warn("cannot change the version in meta.properties", "err", err)
+	}
+}
+
+// setMark rewrites meta.properties where necessary. The caller holds mark.mu.
+func (m *Manager) setMark(on bool) error {
+	if on && m.mark.all || !on && !m.mark.some {
+		return nil
+	}
+	m.mark.some, m.mark.all = true, false
+	var paths []string
+	for _, d := range m.Dirs() {
+		paths = append(paths, d.Path)
+	}
+	if m.options.MetadataDir != "" {
+		paths = append(paths, m.options.MetadataDir)
+	}
+	if !on {
+		slices.Reverse(paths) // the next open looks only at the log dirs
+	}
+	all := on
+	for _, path := range paths {
+		meta, err := logfile.ReadMetaProperties(m.env.fs, path)
+		if err == nil && meta.Evicted != on {
+			meta.Evicted = on
+			err = logfile.WriteMetaProperties(m.env.fs, path, meta)
+		} else if err == nil {
+			err = m.env.fs.SyncDir(path) // an earlier attempt may have ended before this
+		}
+		if errors.Is(err, fs.ErrNotExist) { // a new metadata dir
+			all = false
+		} else if err != nil {
+			return &StorageError{Dir: path, Err: err}
+		}
+	}
+	m.mark.some, m.mark.all = on, all
+	return nil
+}
+
+// settleMarkAtClose does not wait for the periodic checkpoint of the log starts.
+func (m *Manager) settleMarkAtClose() {
+	m.mark.mu.Lock()
+	marked := m.mark.some
+	m.mark.mu.Unlock()
+	if marked && m.eachDir((*dir).writeStarts) == nil {
+		m.settleMark()
+	}
+}

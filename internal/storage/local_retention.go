@@ -1,0 +1,101 @@
+package storage
+
+import (
+	"math"
+	"sync/atomic"
+
+	"ottla/internal/config"
+)
+
+// Evictable returns the offset below which local.retention.* or a nearly full disk wants the
+// closed segments gone. It is at most LocalStartOffset if there are none.
+func (l *Log) Evictable() int64 {
+	c := l.config.Load()
+	if !c.Remote.Enable {
+		return 0
+	}
+	if l.dir.nearlyFull() {
+		return l.SegmentBase(math.MaxInt64)
+	}
+	return l.SegmentBase(l.pastLocalRetention(c))
+}
+
+// pastLocalRetention returns the base of the first segment that local retention keeps, or the
+// largest offset if it does not even keep the active one.
+func (l *Log) pastLocalRetention(c *config.Topic) int64 {
+	now, excess := l.env.nowMs(), l.Size()-c.Remote.LocalRetentionBytes
+	l.mu.Lock()
+	segments, first := l.segments, floor(l.segments, l.localStart())
+	l.mu.Unlock()
+	for i, s := range segments {
+		if excess -= l.sizeOf(s); i < first || c.Remote.LocalRetentionBytes >= 0 && excess >= 0 {
+			continue
+		}
+		if old, _ := l.tooOld(s, c.Remote.LocalRetentionMs, now); !old { // readers report the error
+			return s.base
+		}
+	}
+	return math.MaxInt64
+}
+
+// rollForUpload closes the active segment of a tiered log if due says so. Only closed segments
+// are uploaded, and so evicted or compacted.
+func (l *Log) rollForUpload(due func(*segment, *config.Topic) bool) error {
+	c := l.config.Load()
+	if !c.Remote.Enable || c.Remote.CopyDisable && !l.HasEvicted() {
+		return nil
+	}
+	l.write.Lock()
+	defer l.write.Unlock()
+	if err := l.usable(); err != nil || l.active().size == 0 || !due(l.active(), c) {
+		return err
+	}
+	_, err := l.roll(l.end, c)
+	return err
+}
+
+// overstays tells whether the active segment has passed local retention or
+// max.compaction.lag.ms. The caller holds write.
+func (l *Log) overstays(s *segment, c *config.Topic) bool {
+	return l.pastLocalRetention(c) > s.base || c.Compact && l.age(s, l.env.nowMs()) > c.MaxCompactionLagMs
+}
+
+// A disk is nearly full when less than a tenth of it and less than lowSpaceBytes are free.
+// Active segments are then closed at a hundredth of the disk, or at lowSpaceSegment.
+const (
+	lowSpaceBytes   = 10 << 30
+	lowSpaceSegment = 16 << 20
+	lowSpaceCheckMs = 500
+)
+
+// lowSpace is the last look at the free space of a dir. Only tiered logs cause one.
+type lowSpace struct {
+	checkedMs atomic.Int64
+	// rollAt is the size at which active segments are closed; 0 while there is enough space.
+	rollAt atomic.Int64
+}
+
+func (d *dir) nearlyFull() bool {
+	now, last := d.env.nowMs(), d.space.checkedMs.Load()
+	if (now < last || now-last >= lowSpaceCheckMs) && d.space.checkedMs.CompareAndSwap(last, now) {
+		var rollAt uint64
+		full := d.reserve != nil && d.reserve.gone.Load()
+		if u, err := d.env.fs.Usage(d.path); err == nil && (full || u.Free < min(u.Total/10, lowSpaceBytes)) {
+			rollAt = min(u.Total/100+1, lowSpaceSegment)
+		}
+		d.space.rollAt.Store(int64(rollAt))
+	}
+	return d.space.rollAt.Load() > 0
+}
+
+// rollLarge closes the large active segments of tiered logs on nearly full disks.
+func (m *Manager) rollLarge() {
+	for _, d := range m.dirs {
+		if limit := d.space.rollAt.Load(); limit > 0 && d.nearlyFull() {
+			for _, l := range m.list(d) {
+				// After an error the dir is offline, or the next call retries.
+				_ = l.rollForUpload(func(s *segment, _ *config.Topic) bool { return s.size >= limit })
+			}
+		}
+	}
+}
