@@ -35,6 +35,7 @@ import (
 	"ottla/internal/server"
 	"ottla/internal/share"
 	"ottla/internal/storage"
+	"ottla/internal/tier"
 	"ottla/internal/txn"
 )
 
@@ -80,6 +81,7 @@ type Node struct {
 
 	transactions *txn.Coordinator
 	shares       *share.Manager
+	tier         *tier.Service     // nil without a bucket
 	markers      *interbroker.Pool // for WriteTxnMarkers alone
 
 	// incarnation identifies this run of the process. previousEpoch is the broker epoch of
@@ -204,6 +206,9 @@ func (n *Node) close(orderly bool) error {
 		cancel()
 	}
 	n.closePublisher()
+	if n.tier != nil {
+		n.tier.Close()
+	}
 	n.brokers.Close()
 	n.closeTransactions()
 	if n.groups != nil {

@@ -48,6 +48,9 @@ func (n *Node) publish(img *metadata.Image, delta *metadata.Delta) {
 	n.shares.Coordinator.Follow(img, delta)
 	n.groups.Follow(img, delta)
 	n.transactions.Follow(img, delta)
+	if n.tier != nil {
+		n.tier.Follow(img, delta)
+	}
 	n.noteAssignments(img, delta)
 	if len(delta.Brokers) > 0 { // a controlled shutdown waits for the offsets of all brokers
 		n.publisher.reach(img.Offset)

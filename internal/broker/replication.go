@@ -27,8 +27,11 @@ func (n *Node) openReplicas() {
 	})
 	n.replicas = replica.NewManager(replica.Options{
 		NodeID: n.static.NodeID, Storage: n.storage, Durability: n.static.Ottla.Durability, TopicConfig: n.topicConfig,
-		Log: n.env.Log, Metrics: &n.metrics, Replicator: n.replication, FormerDirs: n.formerDirs,
+		Log: n.env.Log, Metrics: &n.metrics, Replicator: n.replication, FormerDirs: n.formerDirs, Tier: n.openTier(),
 	})
+	if n.tier != nil {
+		n.tier.Start(n.replicas)
+	}
 	n.controller.Subscribe(n.replicas.Replayed)
 	n.replication.Start(n.replicas)
 }

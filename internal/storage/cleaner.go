@@ -131,17 +131,8 @@ func (p *cleanPass) noteSegment(s *segment, txns *cleanedTxns) (full bool, err e
 		}
 	}
 	err = p.walk(s, pos, func(b record.Batch, _ int64) error {
-		switch {
-		case b.IsControl():
-			_, _ = txns.control(b)
-		case txns.data(b):
-		default:
-			if full, err = p.noteBatch(b); err != nil || full {
-				return stopUnless(err)
-			}
-		}
-		if b.LastOffset() >= p.dirty {
-			p.keys.latest = b.LastOffset()
+		if full, err = noteKeys(p.keys, txns, b, p.dirty); err != nil || full {
+			return stopUnless(err)
 		}
 		return nil
 	})
@@ -158,18 +149,26 @@ func stopUnless(err error) error {
 	return errStopWalk
 }
 
-func (p *cleanPass) noteBatch(b record.Batch) (full bool, err error) {
-	for r, err := range b.Records(p.log.env.codecs) {
-		if err != nil {
-			return false, err
+// noteKeys adds the committed keys of a batch to the map, from the offset dirty on.
+func noteKeys(keys *keyMap, txns *cleanedTxns, b record.Batch, dirty int64) (full bool, err error) {
+	if b.IsControl() {
+		_, _ = txns.control(b)
+	} else if !txns.data(b) {
+		for r, err := range b.Records(txns.codecs) {
+			if err != nil {
+				return false, err
+			}
+			if r.Offset < dirty {
+				continue
+			}
+			if r.Key != nil && !keys.put(r.Key, r.Offset) {
+				return true, nil
+			}
+			keys.latest = r.Offset
 		}
-		if r.Offset < p.dirty {
-			continue
-		}
-		if r.Key != nil && !p.keys.put(r.Key, r.Offset) {
-			return true, nil
-		}
-		p.keys.latest = r.Offset
+	}
+	if b.LastOffset() >= dirty {
+		keys.latest = b.LastOffset()
 	}
 	return false, nil
 }

@@ -1,0 +1,116 @@
+package tier
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"ottla/internal/replica"
+	"ottla/internal/storage"
+	"ottla/internal/storage/logfile"
+	"ottla/internal/tier/extent"
+)
+
+// evictor removes local records that the bucket has. It is one goroutine.
+type evictor struct {
+	*Service
+	// shares has the leaders whose objects this node has found in its own bucket. A folder with
+	// the same path on each machine is not one bucket.
+	shares map[int32]bool
+	// nextFloors is when followers of compacted topics ask for Head.Floor again.
+	nextFloors time.Duration
+}
+
+func (e *evictor) run() {
+	e.mu.Lock()
+	members := e.members
+	e.mu.Unlock()
+	img, now := e.image(), e.options.Elapsed()
+	floors := now >= e.nextFloors
+	if floors {
+		e.nextFloors = now + e.interval()
+	}
+	var followers []*replica.Partition
+	for _, p := range members {
+		switch log, t := p.Log(), img.TopicByID(keyOf(p).TopicID); {
+		case t == nil:
+		case !isTiered(img, t.Name): // the objects are being deleted
+			if local := log.LocalStartOffset(); local > log.StartOffset() && img == e.image() {
+				e.warn(p, p.RaiseStart(local))
+			}
+		case p.Follower() == nil:
+			_, h := e.headOf(p)
+			e.evict(p, h)
+		case log.Evictable() > log.LocalStartOffset() || floors && log.Config().Compact:
+			followers = append(followers, p)
+		}
+	}
+	e.report("evicting on followers", e.evictFollowers(followers))
+}
+
+func (e *evictor) evictFollowers(followers []*replica.Partition) (failed error) {
+	refused := map[int32]bool{}
+	for chunk := range slices.Chunk(followers, maxItems) {
+		req := request{op: opLast}
+		for _, p := range chunk {
+			req.items = append(req.items, item{Key: keyOf(p)})
+		}
+		heads, err := e.ask(e.ctx, req)
+		if err != nil {
+			return err
+		}
+		for i, p := range chunk {
+			if leader := p.Leader(); evictTo(p.Log(), heads[i]) > 0 && !refused[leader] {
+				if err := e.checkShared(leader, heads[i]); err != nil {
+					failed, refused[leader] = err, !extent.IsDamage(err)
+					continue
+				}
+				e.evict(p, heads[i])
+			}
+		}
+	}
+	return failed
+}
+
+func (e *evictor) checkShared(leader int32, h *extent.Head) error {
+	if e.shares[leader] {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(e.ctx, catalogTimeout)
+	defer cancel()
+	last, _ := h.Last()
+	_, err := e.objects(h).Footer(ctx, last)
+	if extent.IsDamage(err) {
+		return fmt.Errorf("%w: ottla.bucket.url must name the same store here and on broker %d", err, leader)
+	}
+	// An older claim's object may be this node's own.
+	e.shares[leader] = err == nil && last.Name.Claim == h.Claim
+	return err
+}
+
+// evictTo returns the new local start, or 0.
+func evictTo(log *storage.Log, h *extent.Head) int64 {
+	if h == nil || !h.Tiered || len(h.Refs) == 0 {
+		return 0
+	}
+	to := max(min(log.Evictable(), h.End), h.Floor)
+	if to <= log.LocalStartOffset() || log.Config().Remote.CopyDisable {
+		return 0
+	}
+	return to
+}
+
+func (e *evictor) evict(p *replica.Partition, h *extent.Head) {
+	log := p.Log()
+	if to := evictTo(log, h); to > 0 {
+		e.warn(p, log.Evict(to, func() bool { return h.Matches(log) }))
+	}
+}
+
+func (e *evictor) warn(p *replica.Partition, err error) {
+	if tp := p.TopicPartition(); errors.Is(err, storage.ErrStorage) && !errors.Is(err, logfile.ErrClosed) {
+		e.options.Log.Warn("cannot evict", "topic", tp.Topic, "partition", tp.Partition, "error", err)
+	}
+}

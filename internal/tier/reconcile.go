@@ -1,0 +1,162 @@
+package tier
+
+import (
+	"bytes"
+	"slices"
+
+	"ottla/internal/storage/logfile"
+	"ottla/internal/tier/extent"
+)
+
+// reconcile makes the head fit the log, which wins. They differ after an unclean election, or a
+// power loss without fsync. With one commit it
+//
+//  1. keeps the extents that match,
+//  2. rewrites the next ones as far as the log has evicted the same batches, because their
+//     transactions may have ended otherwise, and
+//  3. copies the local log.
+//
+// If that leaves a hole, the log begins after it.
+func (l *leader) reconcile() error {
+	old, log := *l.claimed, l.log()
+	if err := l.partition.RaiseStart(min(old.Start, log.LocalStartOffset())); err != nil {
+		return err
+	}
+	if len(old.Refs) == 0 {
+		return l.restart(old)
+	}
+	reach := min(old.End, l.endAtClaim)
+	if l.partition.LastStableOffset() < reach {
+		return errLater
+	}
+	kept, err := l.matching(old)
+	if err != nil {
+		return err
+	}
+	d, err := l.newDraft(kept)
+	if err == nil {
+		err = d.salvage(old.Refs)
+	}
+	if err != nil {
+		return err
+	}
+	if d.head.End < log.LocalStartOffset() {
+		return l.restart(old)
+	}
+	if err := d.copyAll(reach); err != nil {
+		return err
+	}
+	if old.Floor > kept.End {
+		d.head.Floor = d.head.End
+	}
+	l.options.Log.Warn("replacing records in the bucket that the new leader does not have", "topic", old.Topic, "partition", old.Partition, "from", kept.End, "to", old.End)
+	return d.commit()
+}
+
+// restart gives up all extents, and the evicted offsets with them.
+func (l *leader) restart(old extent.Head) error {
+	start, local := l.log().StartOffset(), l.log().LocalStartOffset()
+	if start < local {
+		l.options.Log.Error("the bucket no longer has all records that this replica evicted: the log start rises",
+			"topic", old.Topic, "partition", old.Partition, "from", start, "to", local)
+	}
+	if err := l.partition.RaiseStart(local); err != nil {
+		return err
+	}
+	h := emptied(old, local)
+	h.Tiered = false // a compacted log needs its first copy again
+	return l.commit(h)
+}
+
+// matching does step 1. Nothing is kept of a log that its replicas compacted themselves, and that
+// is still whole on this one.
+func (l *leader) matching(h extent.Head) (extent.Head, error) {
+	log, objects, refs := l.log(), l.objects(&h), h.Refs
+	start := log.StartOffset()
+	if cleaned, _ := log.Cleaning(); log.LocalStartOffset() == start && (log.Config().Compact || cleaned > 0) {
+		return emptied(h, start), nil
+	}
+	for len(refs) > 0 {
+		last := refs[len(refs)-1]
+		if last.Level == 0 && last.Matches(log) {
+			break
+		}
+		if refs = refs[:len(refs)-1]; last.Level > 0 {
+			inner, err := objects.Page(l.ctx, last)
+			if err != nil {
+				return h, err
+			}
+			refs = slices.Concat(refs, inner)
+		}
+		h.Dropped++
+	}
+	if len(refs) == 0 || refs[len(refs)-1].End <= start {
+		return emptied(h, start), nil
+	}
+	h.Refs, h.End = refs, refs[len(refs)-1].End
+	if h.Cleaned > h.End {
+		h.Cleaned = h.End
+		h.CleanBytes, _ = h.Size()
+	}
+	return h, nil
+}
+
+// salvage does step 2.
+func (d *draft) salvage(old []extent.Ref) error {
+	l, upTo := d.leader, d.log.LocalStartOffset()
+	if d.head.End >= upTo {
+		return nil
+	}
+	if err := acquire(l.ctx, l.rewriting); err != nil {
+		return err
+	}
+	defer func() { <-l.rewriting }()
+	for ref, err := range l.objects(&d.head).Extents(l.ctx, old, d.head.End) {
+		if err != nil || ref.Base > d.head.End || d.head.End >= upTo {
+			return err
+		}
+		if err := d.salvageExtent(ref, min(upTo, ref.End)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// salvageExtent appends the batches of an extent below upTo, unless they are of other epochs.
+func (d *draft) salvageExtent(old extent.Ref, upTo int64) error {
+	l, objects := d.leader, d.leader.objects(&d.head)
+	footer, err := objects.Footer(l.ctx, old)
+	if err != nil {
+		return err
+	}
+	var data []byte
+	w := l.newBuilder(d.head.End)
+	for b, err := range objects.Batches(l.ctx, old, footer, w.Base) {
+		if err != nil {
+			return err
+		}
+		if b.BaseOffset() >= upTo {
+			break
+		}
+		if b.NextOffset() > upTo || max(0, b.LeaderEpoch()) != extent.EpochBefore(d.log, b.NextOffset()) {
+			return nil
+		}
+		if err := d.add(w, b); err != nil {
+			return err
+		}
+		data = append(data, b...)
+	}
+	local, err := d.log.AbortedBetween(w.Base, upTo)
+	if err != nil {
+		return err
+	}
+	markerIsLocal := func(t logfile.AbortedTxn) bool { return t.Last >= d.log.LocalStartOffset() }
+	local = slices.DeleteFunc(local, func(t logfile.AbortedTxn) bool { return !markerIsLocal(t) })
+	w.End, w.Aborted = upTo, append(slices.DeleteFunc(footer.Aborted, markerIsLocal), local...)
+	ref, tail, producers := d.finish(w)
+	if err := l.put(&ref, bytes.NewReader(append(data, tail...))); err != nil {
+		return err
+	}
+	d.append(ref, producers)
+	return nil
+}

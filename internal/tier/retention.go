@@ -1,0 +1,73 @@
+package tier
+
+import (
+	"math"
+	"slices"
+
+	"ottla/internal/tier/extent"
+)
+
+// expire applies retention.ms and retention.bytes to the extents, and commits the log start.
+// Records in both tiers count once. When nothing is evicted any more, the log's own retention
+// takes over.
+func (l *leader) expire() error {
+	h := *l.claimed
+	r := l.retention(&h)
+	for len(h.Refs) > 0 {
+		first := h.Refs[0]
+		if r.expires(&first) {
+			r.start, r.excess = max(r.start, first.End), r.excess-first.Bytes
+			h.Refs, h.Dropped, h.CleanBytes = h.Refs[1:], h.Dropped+first.Extents, max(0, h.CleanBytes-first.Bytes)
+			continue
+		}
+		if first.Level == 0 {
+			break
+		}
+		inner, err := l.objects(&h).Page(l.ctx, first)
+		if err != nil {
+			return err
+		}
+		h.Refs = slices.Concat(inner, h.Refs[1:])
+	}
+	if r.start > l.log().StartOffset() {
+		if err := l.partition.Leads(l.epoch); err != nil {
+			return err
+		}
+		if err := l.partition.RaiseStart(r.start); err != nil {
+			return err
+		}
+	}
+	if r.start == h.Start {
+		return nil
+	}
+	h.Start, h.End = r.start, max(h.End, r.start)
+	return l.commit(h)
+}
+
+// retention decides which extents go, the oldest first.
+type retention struct {
+	start, highWatermark int64
+	// excess is the number of bytes above retention.bytes. Extents before the time oldest go.
+	excess, oldest int64
+}
+
+func (l *leader) retention(h *extent.Head) retention {
+	c := l.log().Config()
+	r := retention{start: max(h.Start, l.log().StartOffset()), highWatermark: l.partition.HighWatermark(), excess: -1, oldest: math.MinInt64}
+	if !c.Remote.Enable || !c.Delete {
+		return r
+	}
+	if c.RetentionMs >= 0 {
+		r.oldest = l.options.Now().UnixMilli() - c.RetentionMs
+	}
+	if c.RetentionBytes >= 0 {
+		remote, _ := h.Size()
+		local, _ := l.log().BytesFrom(h.End)
+		r.excess = remote + local - c.RetentionBytes
+	}
+	return r
+}
+
+func (r *retention) expires(ref *extent.Ref) bool {
+	return ref.End <= r.start || ref.End <= r.highWatermark && (ref.Time < r.oldest || ref.Bytes <= r.excess)
+}

@@ -1,0 +1,146 @@
+package tier
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"ottla/internal/controller"
+	"ottla/internal/metadata"
+	"ottla/internal/replica"
+	"ottla/internal/tier/extent"
+)
+
+// schedule hands the leaders that have work to the copiers. It does no I/O.
+func (s *Service) schedule() {
+	s.catalog.Retry()
+	s.survey()
+	s.blocks.expire()
+	s.indexes.expire()
+	now := s.options.Elapsed()
+	s.streams.expire(now)
+	due := s.take(func(l *leader) bool { return l.claimed != nil && l.isDue(now) })
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.due = append(s.due, due...)
+	for range min(len(s.due), s.options.Config().Remote.Copiers-s.copiers) {
+		s.copiers++
+		s.tasks.Go(s.copier)
+	}
+}
+
+// survey finds the members and their leaders after a change of the metadata. It also looks now
+// and then, for logs that could not be opened at first.
+func (s *Service) survey() {
+	img, now := s.image(), s.options.Elapsed()
+	if img == s.surveyed && now < s.nextSurvey {
+		return
+	}
+	var members []*replica.Partition
+	for p := range s.replicas.All() {
+		if usesBucket(img, p.TopicPartition().Topic) || p.Log().HasEvicted() {
+			members = append(members, p)
+			s.leaderOf(p)
+		}
+	}
+	s.counters.forgetDeleted(img)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.members, s.surveyed, s.nextSurvey = members, img, now+s.interval()
+	maps.DeleteFunc(s.leaders, func(_ extent.Key, l *leader) bool {
+		if l.partition.Leads(l.epoch) != nil || !usesBucket(img, l.topic()) {
+			l.stop()
+		}
+		return l.ctx.Err() != nil
+	})
+}
+
+// leaderOf returns nil unless this node leads the partition, and its topic uses the bucket.
+func (s *Service) leaderOf(p *replica.Partition) *leader {
+	key, epoch := keyOf(p), p.LeaderEpoch()
+	if p.Leads(epoch) != nil || !usesBucket(s.image(), p.TopicPartition().Topic) {
+		return nil
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if old := s.leaders[key]; old != nil {
+		if old.epoch >= epoch {
+			return old
+		}
+		old.stop()
+	}
+	s.leaders[key] = newLeader(s, p, epoch)
+	signal(s.claimSoon)
+	return s.leaders[key]
+}
+
+// take returns the idle leaders that wanted selects. The caller owns them until it clears busy.
+func (s *Service) take(wanted func(*leader) bool) (taken []*leader) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, l := range s.leaders {
+		if !l.busy.Load() && wanted(l) {
+			l.busy.Store(true)
+			taken = append(taken, l)
+		}
+	}
+	return taken
+}
+
+// copier works for the due leaders in turn, so that a long backlog delays no other partition.
+func (s *Service) copier() {
+	for l := s.nextDue(nil); l != nil; {
+		if l.run() {
+			l = s.nextDue(l)
+		} else {
+			l.busy.Store(false)
+			l = s.nextDue(nil)
+		}
+	}
+}
+
+// nextDue queues again, unless it is nil, and returns the first leader. nil ends the copier.
+func (s *Service) nextDue(again *leader) *leader {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if again != nil {
+		s.due = append(s.due, again)
+	}
+	if len(s.due) == 0 || s.ctx.Err() != nil || s.copiers > s.options.Config().Remote.Copiers {
+		s.copiers--
+		return nil
+	}
+	l := s.due[0]
+	s.due[0], s.due = nil, s.due[1:]
+	return l
+}
+
+// claim claims the heads of new leaders. Reads wait for it, so it does not queue behind uploads.
+func (s *Service) claim() {
+	unclaimed := s.take(func(l *leader) bool { return l.claimed == nil })
+	if s.root() == "" && (len(unclaimed) > 0 || controller.BackupEnabled(s.image())) {
+		ctx, cancel := context.WithTimeout(s.ctx, catalogTimeout)
+		s.options.CreateInternalTopic(ctx, metadata.TierTopic)
+		cancel()
+	}
+	var err error
+	for leaders := range slices.Chunk(unclaimed, maxItems) {
+		req := request{op: opClaim}
+		for _, l := range leaders {
+			req.items = append(req.items, item{keyOf(l.partition), l.epoch})
+		}
+		var heads []*extent.Head
+		if err == nil {
+			heads, err = s.ask(s.ctx, req)
+		}
+		for i, l := range leaders {
+			if err != nil {
+				l.note(err)
+			} else if heads[i] != nil {
+				l.begin(heads[i])
+			}
+			l.busy.Store(false)
+		}
+		signal(s.scheduleSoon)
+	}
+}

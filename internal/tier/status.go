@@ -1,0 +1,129 @@
+package tier
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"sync"
+	"time"
+
+	"ottla/internal/coordinator"
+	"ottla/internal/replica"
+	"ottla/internal/tier/extent"
+)
+
+// Status describes a partition that this node leads.
+type Status struct {
+	// Known is false until the leader has the head. Tiered is false for a mere backup.
+	Known, Tiered bool
+	// The bucket has RemoteBytes of batches in so many Extents, up to the offset End.
+	RemoteBytes, Extents, End int64
+	// Closed segments wait for their upload, and some have been waiting for Lag.
+	LagBytes    int64
+	LagSegments int
+	Lag         time.Duration
+	// Err is why the last attempt failed, or nil.
+	Err error
+}
+
+// Status is zero unless this node leads the partition, and its topic uses the bucket.
+func (s *Service) Status(p *replica.Partition) (status Status) {
+	l, h := s.headOf(p)
+	if l == nil {
+		return status
+	}
+	if err := l.failure.Load(); err != nil {
+		status.Err = *err
+	}
+	if h == nil {
+		return status
+	}
+	status.Known, status.Tiered, status.End = true, h.Tiered, h.End
+	status.RemoteBytes, status.Extents = h.Size()
+	if closed := p.Log().SegmentBase(math.MaxInt64); closed > h.End && !p.Log().Config().Remote.CopyDisable {
+		status.LagBytes, status.LagSegments = l.between(h.End, closed)
+		if since := l.behindSince.Load(); since != never {
+			status.Lag = s.options.Elapsed() - time.Duration(since)
+		}
+	}
+	return status
+}
+
+// problems has what is wrong, by subject.
+type problems struct {
+	mu  sync.Mutex
+	all map[string]problem
+}
+
+type problem struct {
+	text  string
+	until time.Duration
+}
+
+const (
+	maxProblems = 32
+	// Nothing repeats a read, so its problem counts for a time.
+	readProblem   = time.Minute
+	damageProblem = time.Hour
+)
+
+// set tells whether the subject is new. An empty text ends the problem.
+func (p *problems) set(subject, text string, now, until time.Duration) (isNew bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	maps.DeleteFunc(p.all, func(_ string, x problem) bool { return x.until < now })
+	_, known := p.all[subject]
+	if delete(p.all, subject); text != "" && len(p.all) < maxProblems {
+		p.all[subject] = problem{text, until}
+	}
+	return text != "" && !known
+}
+
+// report keeps the outcome of a repeated task, and logs the first of a series of failures.
+func (s *Service) report(subject string, err error) { s.reportFor(math.MaxInt64/2, subject, err) }
+
+func (s *Service) reportFor(lasts time.Duration, subject string, err error) {
+	text, now := "", s.options.Elapsed()
+	if err != nil && !errors.Is(err, context.Canceled) && !errors.Is(err, coordinator.ErrNotCoordinator) {
+		text = fmt.Sprintf("%s fails: %v", subject, err)
+	}
+	if s.problems.set(subject, text, now, now+lasts) {
+		s.options.Log.Warn(subject+" fails, trying again", "error", err)
+	}
+}
+
+func (s *Service) reportDamage(h *extent.Head, damage *extent.DamageError) {
+	named, now := *damage, s.options.Elapsed()
+	named.Object = s.root() + named.Object
+	text := fmt.Sprintf("%s-%d: %v; put it back, or delete the records up to its end", h.Topic, h.Partition, &named)
+	if s.problems.set(named.Object, text, now, now+damageProblem) {
+		s.options.Log.Error("records in the bucket cannot be served", "error", text)
+	}
+}
+
+// Problems says what is wrong between this node and the bucket, for an operator.
+func (s *Service) Problems() (texts []string) {
+	s.problems.mu.Lock()
+	for _, p := range s.problems.all {
+		if p.until >= s.options.Elapsed() {
+			texts = append(texts, p.text)
+		}
+	}
+	s.problems.mu.Unlock()
+	var failures []string
+	s.mu.Lock()
+	for key, l := range s.leaders {
+		if err := l.failure.Load(); err != nil {
+			failures = append(failures, fmt.Sprintf("%s-%d: %v", l.topic(), key.Partition, *err))
+		}
+	}
+	s.mu.Unlock()
+	if len(failures) > 0 {
+		texts = append(texts, fmt.Sprintf("uploads fail for %d of this broker's partitions, such as %s", len(failures), slices.Min(failures)))
+	}
+	slices.Sort(texts)
+	return texts
+}
