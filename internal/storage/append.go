@@ -522,7 +522,7 @@ func (l *Log) applyProducer(s *segment, b record.Batch, m marker) {
 // too many files must stay open until they are flushed.
 func (l *Log) appendedSome(c *config.Topic, bytes int64) error {
 	l.keepLimits()
-	if l.Durable() {
+	if l.durable() {
 		if l.dir.flusher != nil {
 			l.dir.flusher.appended(l, bytes)
 		}

@@ -247,6 +247,9 @@ func (s *survivor) partition(p *model, l *Log) {
 			return // the deletion of the topic before it was not on disk; its folder is another topic's (P14)
 		}
 	}
+	if p.inherited != nil && l.EndOffset() > p.end {
+		p = p.inherited
+	}
 	batches := slices.Concat(p.batches, p.pending)
 	start, end := l.StartOffset(), l.EndOffset()
 	if p.restarting >= 0 && start == end {

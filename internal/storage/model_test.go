@@ -37,10 +37,13 @@ func (w *world) compare(l *Log, batches []record.Batch) {
 		return
 	}
 	i := 0
-	for i < len(batches) && batches[i].LastOffset() < l.StartOffset() {
+	for i < len(batches) && batches[i].LastOffset() < l.LocalStartOffset() {
+		if b := batches[i]; b.BaseOffset() >= l.StartOffset() && l.EpochAt(b.BaseOffset()) != b.LeaderEpoch() {
+			w.fatal("partition %d has the epochs %v, and has evicted %v", l.tp.Partition, l.Epochs(), b)
+		}
 		i++
 	}
-	for b, err := range l.Batches(l.StartOffset(), l.EndOffset()) {
+	for b, err := range l.Batches(l.LocalStartOffset(), l.EndOffset()) {
 		w.must(err)
 		if i == len(batches) || !bytes.Equal(b, batches[i]) {
 			w.fatal("partition %d holds %v at place %d of %d", l.tp.Partition, b, i, len(batches))
@@ -54,6 +57,7 @@ func (w *world) compare(l *Log, batches []record.Batch) {
 		w.fatal("partition %d ends before %v", l.tp.Partition, batches[i])
 	}
 	w.compareIndexes(l)
+	w.checkEvicted(l)
 	w.compareProducers(l, batches)
 }
 
@@ -169,6 +173,7 @@ func TestModel(t *testing.T) {
 		t.Run(fmt.Sprint("seed", seed), func(t *testing.T) {
 			t.Parallel()
 			w := newWorld(t, seed, config.Durability(seed%2))
+			w.evicting = seed%3 == 1
 			for step := range 400 {
 				w.step()
 				for _, p := range w.partitions {

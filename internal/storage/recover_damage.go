@@ -29,7 +29,7 @@ func (r *recovery) setBound() {
 	}
 	r.known = max(r.point, r.flushed)
 	r.bound = r.known
-	if l.Durable() || l.config.Load().Compact {
+	if l.durable() || l.config.Load().Compact {
 		r.bound = max(r.bound, l.active().base)
 	}
 }

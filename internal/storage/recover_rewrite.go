@@ -13,7 +13,7 @@ const maxRewriteBytes = 64 << 20
 // then keeps the pages and marks them clean: they can be read, and no later fsync
 // writes them. The batches would count as durable, and be a hole after a reboot.
 func (r *recovery) rewriteUnflushed(s *segment) error {
-	if !r.log.Durable() || r.point == afterCleanStop || r.unflushedPos >= s.size {
+	if !r.log.durable() || r.point == afterCleanStop || r.unflushedPos >= s.size {
 		return nil
 	}
 	h, err := s.file.Acquire()

@@ -158,7 +158,7 @@ func (l *Log) roll(base int64, c *config.Topic) (*segment, error) {
 
 // secure does step 1 of roll.
 func (l *Log) secure(old *segment, c *config.Topic) error {
-	if l.Durable() || c.Compact {
+	if l.durable() || c.Compact {
 		l.mu.Lock()
 		dirty := old.size > old.synced || l.names != l.namesSynced // a truncation syncs no name
 		l.mu.Unlock()

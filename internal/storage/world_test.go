@@ -39,6 +39,8 @@ type world struct {
 	// compacted: the topics are; passes and gone count what compaction did.
 	compacted    bool
 	passes, gone int
+	// evicting adds Evict and StartEvicted to the operations.
+	evicting bool
 }
 
 // model is what a partition must hold.
@@ -61,6 +63,8 @@ type model struct {
 	// anything between it and the end may be found. restarting is the offset of
 	// a TruncateFullyAndStartAt that is under way.
 	cutting, restarting int64
+	// inherited is the argument of a StartEvicted that is under way.
+	inherited *model
 	// creating and deleting: the folder may be there or not; unflushed: it was
 	// never flushed.
 	creating, deleting, unflushed bool
@@ -161,7 +165,7 @@ func (p *model) settle(l *Log, d config.Durability) {
 		p.durable = p.end
 		p.unflushed = false
 	}
-	p.hw = min(max(p.hw, p.start), p.end)
+	p.hw = min(max(p.hw, l.LocalStartOffset()), p.end)
 }
 
 func (w *world) watch(p *model, l *Log) {
@@ -233,6 +237,10 @@ func (w *world) step() {
 	w.time.ms += w.rng.Int64N(50)
 	if w.compacted && w.rng.IntN(9) == 0 {
 		w.clean()
+		return
+	}
+	if w.evicting && w.rng.IntN(7) == 0 {
+		w.evict(p)
 		return
 	}
 	switch n := w.rng.IntN(100); {

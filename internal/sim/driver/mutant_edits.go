@@ -66,7 +66,7 @@ var mutantEdits = []edit{
 	{file: "storage/logfile/producer_snapshot.go", find: `decodeEarlierBatches(b, list)`, with: `if !mutant.Is("snapshot-keeps-one-batch") { @ }`},
 	{file: "storage/logfile/producer_state.go", find: `if p.Epoch != b.ProducerEpoch()`, with: `@ || mutant.Is("retry-not-recognized")`},
 	{
-		file: "storage/recover_rewrite.go", find: `if !r.log.Durable() || r.point == afterCleanStop || r.unflushedPos >= s.size`,
+		file: "storage/recover_rewrite.go", find: `if !r.log.durable() || r.point == afterCleanStop || r.unflushedPos >= s.size`,
 		with: `@ || mutant.Is("failed-fsync-forgotten")`,
 	},
 	{

@@ -333,6 +333,15 @@ func (d *dumper) small(base string) error {
 			add("partition.metadata", DumpField{"topic_id", logfile.FormatID(id)})
 			return err
 		}
+	case base == logfile.TierFile:
+		parse = func(data []byte) error {
+			e, err := logfile.DecodeEvicted(data)
+			add("evicted", DumpField{"logStartOffset", e.LogStart}, DumpField{"localStartOffset", e.LocalStart})
+			for _, x := range e.Epochs {
+				add("epoch", DumpField{"leaderEpoch", x.Epoch}, DumpField{"startOffset", x.Start})
+			}
+			return err
+		}
 	case base == logfile.CleanShutdownFile:
 		parse = func(data []byte) error { add("clean shutdown", DumpField{"content", string(data)}); return nil }
 	case base == logfile.LeaderEpochsFile:

@@ -344,10 +344,17 @@ func (v *verifier) partition(path string, clean bool) (extent, error) {
 // missing reports segments that are not there: between others, or, after a clean
 // stop, before the first one. Of a compacted log that cannot be told.
 func (p *partitionCheck) missing() error {
+	evicted, err := logfile.ReadEvicted(p.FS, p.path)
+	if err != nil {
+		return p.unreadable(filepath.Join(p.path, logfile.TierFile), err)
+	}
 	if p.compacted {
 		return nil
 	}
 	for _, gap := range p.gaps {
+		if gap.To <= evicted.LocalStart {
+			continue // a crash has interrupted the eviction
+		}
 		err := p.report(Problem{File: p.path, Invariant: "P12", Segment: -1, Offset: gap.From, Pos: -1,
 			Message: fmt.Sprintf("the offsets from %d to %d are missing before the next segment", gap.From, gap.To-1)})
 		if err != nil {
@@ -355,11 +362,12 @@ func (p *partitionCheck) missing() error {
 		}
 	}
 	list, first := p.epochs.Entries, p.folder.Bases[0]
-	if !p.clean || len(list) == 0 || list[0].Start >= first {
+	if !p.clean || len(list) == 0 || max(list[0].Start, evicted.LocalStart) >= first {
 		return nil
 	}
-	return p.report(Problem{File: p.path, Invariant: "P12", Segment: -1, Offset: list[0].Start, Pos: -1,
-		Message: fmt.Sprintf("the log began at offset %d, but its first segment begins at %d", list[0].Start, first)})
+	began := max(list[0].Start, evicted.LocalStart)
+	return p.report(Problem{File: p.path, Invariant: "P12", Segment: -1, Offset: began, Pos: -1,
+		Message: fmt.Sprintf("the log began at offset %d, but its first segment begins at %d", began, first)})
 }
 
 // readEpochs reads the leader epoch checkpoint, whose entries must ascend.
