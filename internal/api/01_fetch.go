@@ -29,7 +29,7 @@ import (
 //
 // From version 11 a follower in the ISR also serves fetches, and the leader may
 // redirect to one in the consumer's rack (KIP-392). fetch_follower.go handles fetches
-// from followers.
+// from followers, fetch_evicted.go offsets in the bucket.
 //
 // Read on the topic; with a replica id, ClusterAction on the cluster instead.
 func (h *Handler) fetch(ctx context.Context, r *Request) (Reply, error) {
@@ -66,12 +66,12 @@ func (h *Handler) fetch(ctx context.Context, r *Request) (Reply, error) {
 	call.limits(r)
 	defer func() { r.usage.fetched = call.bytes }()
 	call.resolve(r)
-	call.readAll()
-	if call.satisfied() || call.req.MaxWaitMillis <= 0 {
+	call.readAll(r)
+	if (call.satisfied() || call.req.MaxWaitMillis <= 0) && call.downloadWait() == 0 {
 		return call.reply, nil
 	}
 	if !r.park(waitingRequest + len(call.found)*(parsedPartition+foundPartition+watchedPartition)) {
-		call.response.ThrottleMillis = min(call.req.MaxWaitMillis, crowdedPause)
+		call.response.ThrottleMillis = min(max(call.req.MaxWaitMillis, int32(call.downloadWait().Milliseconds())), crowdedPause)
 		return call.reply, nil
 	}
 	call.wait(ctx, time.Duration(call.req.MaxWaitMillis)*time.Millisecond)
@@ -112,6 +112,7 @@ type fetchCall struct {
 	present            int       // partitions that exist
 	bytes              int       // total size of the records read
 	urgent             bool      // a partition needs an immediate response
+	evicted            evictedReads
 
 	response protocol.FetchResponse
 	// Scratch space for the request and the response.
@@ -154,7 +155,7 @@ func (c *fetchCall) release() {
 	clear(c.changed)
 	clear(c.regions)
 	c.session, c.kept, c.incremental = nil, false, false
-	c.found, c.present, c.bytes, c.urgent = c.found[:0], 0, 0, false
+	c.found, c.present, c.bytes, c.urgent, c.evicted = c.found[:0], 0, 0, false, evictedReads{}
 	c.changed, c.forgotten, c.slots, c.regions = c.changed[:0], c.forgotten[:0], c.slots[:0], c.regions[:0]
 	c.h.fetches.Put(c)
 }
@@ -303,14 +304,8 @@ func (c *fetchCall) locate(want *fetchPartition, img *metadata.Image) (*replica.
 // errFollower refuses a replica that is no follower: NOT_LEADER_OR_FOLLOWER, without a leader.
 var errFollower = fmt.Errorf("a follower must be another broker and send its broker epoch: %w", replica.ErrNotLeader)
 
-func (c *fetchCall) readAll() {
-	for i := range c.found {
-		c.read(&c.found[i])
-	}
-}
-
 // read reads one partition and replaces any earlier result.
-func (c *fetchCall) read(f *fetched) {
+func (c *fetchCall) read(f *fetched, evictedBytes int) {
 	if f.unresolved != nil {
 		f.err, c.urgent = f.unresolved, c.urgent || !f.absent
 		return
@@ -321,23 +316,27 @@ func (c *fetchCall) read(f *fetched) {
 		Offset: f.want.offset, MaxBytes: max(0, min(int(f.want.maxBytes), c.maxBytes-c.bytes)), MinOne: c.bytes == 0 && !c.withheld,
 		Isolation: c.isolation, CurrentLeaderEpoch: c.epochOf(f.want), LastFetchedEpoch: f.want.lastFetchedEpoch,
 		AnyReplica: c.version >= 11 || c.req.ReplicaID == debugConsumer, SkipEmpty: c.req.ReplicaID != debugConsumer,
+		EvictedBytes: evictedBytes,
 	})
 	if f.err != nil && f.want.offset >= f.read.LogStart && errors.Is(f.err, storage.ErrOffsetOutOfRange) {
 		f.err = c.h.unlessReplaced(f.err)
 	}
 	c.redirect(f)
 	c.bytes += f.read.Records.Len()
+	if f.read.Evicted {
+		c.evicted = evictedReads{seen: true, bytes: c.evicted.bytes + f.read.Records.Len()}
+	}
 	if f.err == nil && (c.req.MaxBytes < 0 || f.want.maxBytes < 0) && f.want.offset < f.read.Limit(c.isolation) {
 		f.err = protocol.UnknownServerError // matches Kafka when there is data to read
 	}
-	if f.err != nil || f.read.Diverging != nil || f.elsewhere || f.read.Behind && f.read.Records.Len() > 0 {
+	if f.err != nil || f.read.Diverging != nil || f.elsewhere || (f.read.Behind || f.read.Evicted) && f.read.Records.Len() > 0 {
 		c.urgent = true
 	}
 }
 
 // redirect sends a consumer to a follower in its rack, without records.
 func (c *fetchCall) redirect(f *fetched) {
-	if c.version < 11 || c.req.Rack == "" || f.err != nil || !c.h.Static.Replication.RackAware {
+	if c.version < 11 || c.req.Rack == "" || f.err != nil || f.read.Evicted || !c.h.Static.Replication.RackAware {
 		return
 	}
 	f.preferred = f.partition.ReplicaInRack(c.req.Rack, f.want.offset)
@@ -371,14 +370,19 @@ func (c *fetchCall) wait(ctx context.Context, limit time.Duration) {
 	}
 	timer := time.NewTimer(limit)
 	defer timer.Stop()
-	for !c.satisfied() {
+	for overdue := false; !overdue && !c.satisfied() || c.downloadWait() > 0; {
 		select {
 		case <-waiter.C:
 			for _, i := range waiter.Changed() {
-				c.read(&c.found[i])
+				c.read(&c.found[i], c.evicted.bytes)
 			}
 		case <-timer.C:
-			return
+			more := c.downloadWait() - max(0, limit)
+			if overdue || more <= 0 {
+				return
+			}
+			overdue = true
+			timer.Reset(more)
 		case <-ctx.Done():
 			return
 		}

@@ -3,12 +3,16 @@ package api
 import (
 	"context"
 	"errors"
+	"sync"
+	"sync/atomic"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/meter"
 	"ottla/internal/protocol"
 	"ottla/internal/replica"
+	"ottla/internal/storage"
 )
 
 // listOffsets answers ListOffsets, versions 1–11: the first offset whose record
@@ -17,9 +21,10 @@ import (
 // earliest-pending-upload 11).
 //
 // Describe on the topic.
-func (h *Handler) listOffsets(_ context.Context, r *Request, req *kmsg.ListOffsetsRequest) (kmsg.Response, error) {
+func (h *Handler) listOffsets(ctx context.Context, r *Request, req *kmsg.ListOffsetsRequest) (kmsg.Response, error) {
 	resp := kmsg.NewPtrListOffsetsResponse()
 	twice := duplicatePartitions(req)
+	var evicted []offsetSearch
 	for _, t := range req.Topics {
 		topic := kmsg.NewListOffsetsResponseTopic()
 		topic.Topic = t.Topic
@@ -34,7 +39,10 @@ func (h *Handler) listOffsets(_ context.Context, r *Request, req *kmsg.ListOffse
 			case !validIsolation(req.IsolationLevel):
 				err = protocol.UnknownServerError // matches Kafka
 			case !twice[fetchKey{topic: t.Topic, partition: p.Partition}]:
-				found, err = h.listOffset(t.Topic, p, req, r.Header.Version)
+				found, err = h.listOffset(t.Topic, p, req, r.Header.Version, (*replica.Partition).ListOffset)
+			}
+			if errors.Is(err, storage.ErrEvicted) {
+				evicted, err = append(evicted, offsetSearch{len(resp.Topics), len(topic.Partitions)}), protocol.RequestTimedOut
 			}
 			out.Offset, out.Timestamp, out.LeaderEpoch = found.Offset, found.Timestamp, found.LeaderEpoch
 			out.ErrorCode = int16(code(err))
@@ -42,8 +50,52 @@ func (h *Handler) listOffsets(_ context.Context, r *Request, req *kmsg.ListOffse
 		}
 		resp.Topics = append(resp.Topics, topic)
 	}
+	if len(evicted) > 0 && r.park(waitingRequest+waitingSearch*len(r.Body)) {
+		h.searchBucket(ctx, req, resp, evicted)
+	}
 	return resp, nil
 }
+
+// offsetSearch is the place of a partition in both request and response.
+type offsetSearch struct{ topic, partition int }
+
+const (
+	// bucketSearches is the number of partitions that one request searches at a time.
+	bucketSearches = 32
+	// waitingSearch is the memory of request and response for each byte of the request.
+	waitingSearch = 16
+)
+
+// searchBucket repeats the searches by time that met evicted records. Those that do not end in
+// time keep REQUEST_TIMED_OUT (KIP-1075).
+func (h *Handler) searchBucket(ctx context.Context, req *kmsg.ListOffsetsRequest, resp *kmsg.ListOffsetsResponse, searches []offsetSearch) {
+	timeout := h.Config().Remote.ListOffsetsTimeout
+	if req.Version >= 10 && req.TimeoutMillis > 0 {
+		timeout = time.Duration(req.TimeoutMillis) * time.Millisecond
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	search := func(p *replica.Partition, timestamp int64, i replica.Isolation, epoch int32) (replica.Offset, error) {
+		return p.SearchOffset(ctx, timestamp, i, epoch)
+	}
+	var taken atomic.Int64
+	var workers sync.WaitGroup
+	for range min(len(searches), bucketSearches) {
+		workers.Go(func() {
+			for n := taken.Add(1); n <= int64(len(searches)) && ctx.Err() == nil; n = taken.Add(1) {
+				at := searches[n-1]
+				t, out := &req.Topics[at.topic], &resp.Topics[at.topic].Partitions[at.partition]
+				if found, err := h.listOffset(t.Topic, t.Partitions[at.partition], req, req.Version, search); err == nil || ctx.Err() == nil {
+					out.Offset, out.Timestamp, out.LeaderEpoch, out.ErrorCode = found.Offset, found.Timestamp, found.LeaderEpoch, int16(code(err))
+				}
+			}
+		})
+	}
+	workers.Wait()
+}
+
+// offsetFinder is replica.Partition.ListOffset or SearchOffset.
+type offsetFinder func(p *replica.Partition, timestamp int64, i replica.Isolation, epoch int32) (replica.Offset, error)
 
 // offsetLookup is charged for a lookup by time: two index blocks, and a part of a
 // segment.
@@ -63,7 +115,7 @@ func duplicatePartitions(req *kmsg.ListOffsetsRequest) map[fetchKey]bool {
 	return twice
 }
 
-func (h *Handler) listOffset(topic string, asked kmsg.ListOffsetsRequestTopicPartition, req *kmsg.ListOffsetsRequest, version int16) (replica.Offset, error) {
+func (h *Handler) listOffset(topic string, asked kmsg.ListOffsetsRequestTopicPartition, req *kmsg.ListOffsetsRequest, version int16, find offsetFinder) (replica.Offset, error) {
 	none := replica.Offset{Offset: -1, Timestamp: -1, LeaderEpoch: -1}
 	if asked.Timestamp < 0 && version < firstVersionOf(asked.Timestamp) {
 		return none, protocol.UnsupportedVersion
@@ -80,7 +132,7 @@ func (h *Handler) listOffset(topic string, asked kmsg.ListOffsetsRequestTopicPar
 	if version < 4 {
 		epoch = replica.NoEpoch
 	}
-	found, err := p.ListOffset(asked.Timestamp, isolation, epoch)
+	found, err := find(p, asked.Timestamp, isolation, epoch)
 	if version < 5 && errors.Is(err, replica.ErrOffsetNotAvailable) {
 		err = protocol.LeaderNotAvailable // KIP-207
 	}

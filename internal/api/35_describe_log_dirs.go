@@ -83,7 +83,7 @@ func logDirPartition(p *replica.Partition, dir storage.Dir) (out kmsg.DescribeLo
 	case move == nil || move.To != dir.ID:
 		return out, false
 	default:
-		out.IsFuture, out.OffsetLag = true, log.EndOffset()-log.StartOffset()
+		out.IsFuture, out.OffsetLag = true, log.EndOffset()-log.LocalStartOffset()
 		if f := move.Future.Load(); f != nil {
 			out.Size, out.OffsetLag = f.Size(), max(0, log.EndOffset()-f.EndOffset())
 		}

@@ -31,6 +31,7 @@ func (h *Handler) handleInner(ctx context.Context, r *Request, req *kmsg.Envelop
 	if failed != protocol.None {
 		return nil, failed
 	}
+	inner.forwarded = true
 	key, version := inner.Header.Key, inner.Header.Version
 	e := find(key)
 	switch {

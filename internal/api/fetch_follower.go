@@ -88,7 +88,7 @@ func followerAnswer(p *replication.Followed) protocol.FetchResponsePartition {
 		Index: p.Index(), Error: code(p.Err),
 		HighWatermark: -1, LastStableOffset: -1, LogStartOffset: -1, PreferredReadReplica: -1,
 	}
-	if p.Err == nil || errors.Is(p.Err, storage.ErrOffsetOutOfRange) {
+	if p.Err == nil || errors.Is(p.Err, storage.ErrOffsetOutOfRange) || errors.Is(p.Err, storage.ErrEvicted) {
 		describeRead(&out, &p.Read)
 	}
 	return out

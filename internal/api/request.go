@@ -51,7 +51,8 @@ type Request struct {
 	Mute  time.Duration
 	usage usage
 
-	checks []check // the checks of Rights that have not run yet
+	forwarded bool    // it came in an Envelope
+	checks    []check // the checks of Rights that have not run yet
 }
 
 // privateTag returns a tagged field of the request that protocol.Decode has dropped. It finds the
@@ -89,6 +90,8 @@ type Session struct {
 	ConnectionID string
 	// Peer is the remote address.
 	Peer netip.AddrPort
+	// evictedTurn is step 4 of evictedReads.
+	evictedTurn *fetchKey
 	// ActingAs replaces the principal of the connection, if it is not empty (ActAs).
 	ActingAs string
 	// Controller is true for a connection to a controller listener.

@@ -98,7 +98,7 @@ func rows() []Endpoint {
 	return []Endpoint{
 		{0, "Produce", 3, 13, OnBroker, 0, Service{Pipelined, (*Handler).produce}, inHandler},
 		{1, "Fetch", 4, 18, OnBroker | OnController, listFrame, Service{Plain, (*Handler).fetch}, inHandler},
-		{2, "ListOffsets", 1, 11, OnBroker, listFrame, plain((*Handler).listOffsets), needs(eachTopic(acl.Describe))},
+		{2, "ListOffsets", 1, 11, OnBroker, listFrame, waits((*Handler).listOffsets), needs(eachTopic(acl.Describe))},
 		{3, "Metadata", 0, 13, OnBroker, listFrame, describes((*Handler).metadata), inHandler},
 		{8, "OffsetCommit", 2, 10, OnBroker, largeFrame, plain((*Handler).offsetCommit), needs(onGroup(acl.Read), eachTopic(acl.Read))},
 		{9, "OffsetFetch", 1, 10, OnBroker, listFrame, describes((*Handler).offsetFetch), groupOffsetsRights},

@@ -2,10 +2,11 @@ package broker
 
 import (
 	"context"
+	"fmt"
 	"path/filepath"
-	"strings"
 
 	"ottla/internal/config"
+	"ottla/internal/controller"
 	"ottla/internal/group"
 	"ottla/internal/metadata"
 	"ottla/internal/record"
@@ -14,14 +15,28 @@ import (
 	"ottla/internal/txn"
 )
 
-// tieredTopics looks for topics whose remote segments would pass for lost.
+// tieredTopics looks for topics that Kafka has tiered. Their remote segments would pass for lost.
 func (c *DataCheck) tieredTopics(img *metadata.Image) {
-	for t := range img.Topics() {
-		if enabled, _ := img.Config(metadata.ResourceTopic, t.Name, "remote.storage.enable"); strings.EqualFold(strings.TrimSpace(enabled), "true") {
-			c.refuseTakeover("with Kafka, copy it to a topic without and delete it, or turn tiered storage off, which deletes the remote records",
-				"topic %s has tiered storage, which Ottla does not serve", t.Name)
+	if with, _ := controller.BucketBrokers(img); !c.takeover && (len(with) > 0 || img.TopicByName(metadata.TierTopic) != nil) {
+		return
+	}
+	for _, topic := range controller.TieredTopics(img) {
+		c.refuseTakeover("with Kafka, copy it to a topic without and delete it, or turn tiered storage off, which deletes the remote records",
+			"topic %s has tiered storage of Kafka, whose remote segments Ottla cannot read", topic)
+	}
+}
+
+// checkEvicted refuses to serve logs without the bucket that has their first records.
+func (n *Node) checkEvicted() error {
+	for l := range n.storage.All() {
+		if n.bucket == nil && l.HasEvicted() {
+			return Problem{
+				fmt.Errorf("the offsets %d to %d of %s are only in a bucket", l.StartOffset(), l.LocalStartOffset()-1, l.Path()),
+				"set ottla.bucket.url as before; it can be removed after each tiered topic is deleted or has remote.storage.enable=false",
+			}
 		}
 	}
+	return nil
 }
 
 // topicConfigs looks for topics that would get the broker's defaults, also their retention.

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"ottla/internal/protocol"
 	"ottla/internal/record"
 	"ottla/internal/replica"
+	"ottla/internal/storage"
 )
 
 // The lag of a group needs the logs of its partitions. The coordinator reads its own
@@ -138,7 +140,9 @@ func (r remoteLags) requests(timestamp int64) (all []*kmsg.ListOffsetsRequest) {
 func (n *Node) firstRecord(topic string, partition int32, from, end int64) (timestamp int64, found bool, err error) {
 	if p := n.replicaInSync(topic, partition); p != nil {
 		first, found, err := p.Log().FirstRecord(from, end)
-		return first.Timestamp, found, err
+		if !errors.Is(err, storage.ErrEvicted) {
+			return first.Timestamp, found, err
+		}
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), leaderTimeout)
 	defer cancel()
@@ -158,8 +162,13 @@ func (n *Node) firstRecord(topic string, partition int32, from, end int64) (time
 	return 0, false, protocol.OffsetNotAvailable
 }
 
-// fetchBatch fetches the batch at an offset from another broker.
+// fetchBatch fetches the batch at an offset from another broker or from the bucket.
 func (n *Node) fetchBatch(ctx context.Context, topic string, partition int32, offset int64) (record.Batch, error) {
+	if p := n.replicaInSync(topic, partition); p != nil && p.Leader() == n.static.NodeID {
+		for b, err := range p.Batches(ctx, offset) {
+			return b, err
+		}
+	}
 	id, p := n.ledElsewhere(n.controller.Image(), topic, partition)
 	if p == nil {
 		return nil, protocol.LeaderNotAvailable

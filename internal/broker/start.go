@@ -148,7 +148,7 @@ func (n *Node) openStorage(ctx context.Context) (err error) {
 	if epoch, clean := n.storage.CleanStop(); clean {
 		n.previousEpoch = epoch
 	}
-	return nil
+	return n.checkEvicted()
 }
 
 // openFiles returns how many segment files stay open, out of a limit of most. The

@@ -51,6 +51,9 @@ func alterResource(v *view, at metadata.ConfigResource, ops []configOp, created 
 		if err := checkMinISR(v, at, op.name, value); err != nil {
 			return nil, err
 		}
+		if err := checkCatalogConfig(at, op.name); err != nil && !created {
+			return nil, err
+		}
 		delete(next, op.name)
 		if value != nil {
 			if len(*value) > math.MaxInt16 {

@@ -115,7 +115,10 @@ func (d *deletion) decide() (records []metadata.Message) {
 }
 
 func (d *deletion) remove(records []metadata.Message, t *metadata.Topic) []metadata.Message {
-	err := d.v.mutate(t.NumPartitions())
+	err := checkDeletable(d.v, t.Name)
+	if err == nil {
+		err = d.v.mutate(t.NumPartitions())
+	}
 	if d.answer(&t.Name, t.ID, err); err != nil {
 		return records
 	}

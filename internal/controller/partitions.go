@@ -60,6 +60,8 @@ func growTopic(v *view, t *kmsg.CreatePartitionsRequestTopic, limit int) ([]meta
 	}
 	have := int32(topic.NumPartitions())
 	switch {
+	case t.Topic == metadata.TierTopic:
+		return nil, protocol.Errorf(protocol.InvalidPartitions, "The internal topic %s must have one partition.", t.Topic)
 	case t.Count == have:
 		return nil, protocol.Errorf(protocol.InvalidPartitions, "Topic already has %d partition(s).", have)
 	case t.Count < have:

@@ -2,6 +2,7 @@ package controller
 
 import (
 	"slices"
+	"strings"
 
 	"ottla/internal/config"
 	"ottla/internal/metadata"
@@ -61,15 +62,61 @@ func validateTopic(v *view, topic string, configs map[string]string) error {
 
 func checkTierable(v *view, topic string) error {
 	const disabled = "Tiered Storage functionality is disabled in the broker. Topic cannot be configured with remote log storage."
-	brokers := slices.Collect(v.img.Brokers())
-	without := slices.DeleteFunc(slices.Clone(brokers), func(b *metadata.Broker) bool { return hasFeature(b, FeatureBucket) })
-	switch {
-	case len(without) == len(brokers):
+	switch with, without := BucketBrokers(v.img); {
+	case len(with) == 0:
 		return protocol.Errorf(protocol.InvalidConfig, disabled)
 	case len(without) > 0:
-		return protocol.Errorf(protocol.InvalidConfig, disabled+" Start broker %d with ottla.bucket.url, or unregister it.", without[0].ID)
+		return protocol.Errorf(protocol.InvalidConfig, disabled+" Start broker %d with ottla.bucket.url, or unregister it.", without[0])
 	case slices.Contains(neverTiered, topic):
 		return protocol.Errorf(protocol.InvalidConfig, "The internal topic %s cannot be configured with remote log storage.", topic)
 	}
 	return nil
+}
+
+// catalogConfigs are the configs of the catalog that can neither lose nor refuse its records.
+var catalogConfigs = []string{
+	minISRKey, config.TargetReplicas, config.TargetMinISR, "leader.replication.throttled.replicas", "follower.replication.throttled.replicas",
+	"segment.ms", "min.cleanable.dirty.ratio", "max.compaction.lag.ms", "file.delete.delay.ms",
+}
+
+// checkCatalogConfig refuses the change of any other config of the catalog.
+func checkCatalogConfig(at metadata.ConfigResource, name string) error {
+	if at.Type != metadata.ResourceTopic || at.Name != metadata.TierTopic || slices.Contains(catalogConfigs, name) {
+		return nil
+	}
+	return protocol.Errorf(protocol.InvalidConfig, "%s of %s cannot be changed, because the records in the bucket depend on that topic.", name, at.Name)
+}
+
+// TieredTopics returns the names of the topics with remote.storage.enable, sorted.
+func TieredTopics(img *metadata.Image) (names []string) {
+	for at, configs := range img.AllConfigs() {
+		if at.Type == metadata.ResourceTopic && strings.EqualFold(trimmed(configs[config.RemoteEnable]), "true") {
+			names = append(names, at.Name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// BucketBrokers returns the registered brokers with and without ottla.bucket.url.
+func BucketBrokers(img *metadata.Image) (with, without []int32) {
+	for b := range img.Brokers() {
+		if hasFeature(b, FeatureBucket) {
+			with = append(with, b.ID)
+		} else {
+			without = append(without, b.ID)
+		}
+	}
+	return with, without
+}
+
+// checkDeletable keeps the catalog while the cluster uses a bucket.
+func checkDeletable(v *view, topic string) error {
+	if topic != metadata.TierTopic {
+		return nil
+	}
+	if with, _ := BucketBrokers(v.img); len(with)+len(TieredTopics(v.img)) == 0 {
+		return nil
+	}
+	return protocol.Errorf(protocol.InvalidRequest, "%s lists the records in the bucket. It can be deleted when no topic is tiered and no broker has ottla.bucket.url.", topic)
 }

@@ -124,6 +124,9 @@ func (r *followerState) counts() bool {
 // at an offset: the in-sync one with the longest log (KIP-392). It returns -1 if
 // the consumer should stay with this node.
 func (p *Partition) ReplicaInRack(rack string, offset int64) int32 {
+	if p.mayBeEvicted(offset) {
+		return -1
+	}
 	inRack := func(id int32) bool {
 		b := p.options.image().Broker(id)
 		return b != nil && b.Rack != nil && *b.Rack == rack

@@ -38,10 +38,21 @@ type EpochEnd struct {
 //
 // A record at or above the limit of the isolation counts as not found. While
 // the high watermark is below the start of the leader's epoch, consumers get
-// ErrOffsetNotAvailable for offsets in between (P10). There is no tiered
-// storage, so EarliestLocal equals Earliest, and LatestTiered and
-// EarliestPendingUpload find nothing.
+// ErrOffsetNotAvailable for offsets in between (P10). A search by time in a log with
+// evicted records is storage.ErrEvicted; see SearchOffset.
 func (p *Partition) ListOffset(timestamp int64, i Isolation, currentLeaderEpoch int32) (Offset, error) {
+	return p.listOffset(timestamp, i, currentLeaderEpoch, func(timestamp int64) (found storage.TimestampOffset, ok bool, err error) {
+		if !p.Log().HasEvicted() {
+			found, ok, err = p.searchDisk(timestamp)
+		}
+		if p.Log().HasEvicted() { // possibly since the search began
+			err = storage.ErrEvicted
+		}
+		return found, ok, err
+	})
+}
+
+func (p *Partition) listOffset(timestamp int64, i Isolation, currentLeaderEpoch int32, search func(int64) (storage.TimestampOffset, bool, error)) (Offset, error) {
 	s, err := p.checkLeader(currentLeaderEpoch)
 	if err != nil {
 		return noOffset, err
@@ -57,12 +68,14 @@ func (p *Partition) ListOffset(timestamp int64, i Isolation, currentLeaderEpoch 
 			return noOffset, behind
 		}
 		return Offset{Offset: at.Limit(i), Timestamp: -1, LeaderEpoch: s.leaderEpoch}, nil
-	case Earliest, EarliestLocal:
-		return Offset{Offset: at.LogStart, Timestamp: -1, LeaderEpoch: p.Log().EpochAt(at.LogStart)}, nil
+	case Earliest:
+		return p.offsetAt(at.LogStart), nil
+	case EarliestLocal:
+		return p.offsetAt(p.Log().LocalStartOffset()), nil
 	case LatestTiered, EarliestPendingUpload:
-		return noOffset, nil
+		return p.tieredOffset(timestamp, at.LogStart), nil
 	}
-	found, ok, err := p.lookUp(timestamp)
+	found, ok, err := search(timestamp)
 	switch {
 	case err != nil:
 		return noOffset, err
@@ -72,7 +85,11 @@ func (p *Partition) ListOffset(timestamp int64, i Isolation, currentLeaderEpoch 
 	return Offset{Offset: found.Offset, Timestamp: found.Timestamp, LeaderEpoch: found.LeaderEpoch}, nil
 }
 
-func (p *Partition) lookUp(timestamp int64) (storage.TimestampOffset, bool, error) {
+func (p *Partition) offsetAt(offset int64) Offset {
+	return Offset{Offset: offset, Timestamp: -1, LeaderEpoch: p.Log().EpochAt(offset)}
+}
+
+func (p *Partition) searchDisk(timestamp int64) (storage.TimestampOffset, bool, error) {
 	if timestamp == MaxTimestamp {
 		return p.Log().MaxTimestamp()
 	}

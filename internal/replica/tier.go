@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 
+	"ottla/internal/record"
 	"ottla/internal/storage"
 )
 
@@ -76,4 +78,129 @@ func (p *Partition) RaiseStart(to int64) error {
 	}
 	p.wake(ReadUncommitted)
 	return nil
+}
+
+// tieredOffset answers LatestTiered (KIP-1005) and EarliestPendingUpload (KIP-1023).
+func (p *Partition) tieredOffset(timestamp, logStart int64) Offset {
+	if !p.tiered() {
+		return noOffset
+	}
+	end, known := p.options.Tier.End(p)
+	switch {
+	case timestamp == LatestTiered && known && end > logStart:
+		return p.offsetAt(end - 1)
+	case timestamp == LatestTiered:
+	case known:
+		return p.offsetAt(max(end, logStart))
+	case !p.Log().HasEvicted():
+		return p.offsetAt(logStart)
+	}
+	return noOffset
+}
+
+func (p *Partition) tiered() bool { return p.options.Tier != nil && p.Log().Config().Remote.Enable }
+
+// mayBeEvicted tells whether another replica may have evicted an offset.
+func (p *Partition) mayBeEvicted(offset int64) bool {
+	if !p.tiered() {
+		return false
+	}
+	end, known := p.options.Tier.End(p)
+	return !known || offset < end
+}
+
+// SearchOffset is ListOffset that also searches the evicted records, until ctx ends.
+func (p *Partition) SearchOffset(ctx context.Context, timestamp int64, i Isolation, currentLeaderEpoch int32) (Offset, error) {
+	return p.listOffset(timestamp, i, currentLeaderEpoch, func(timestamp int64) (storage.TimestampOffset, bool, error) {
+		// The disk comes first: what leaves it meanwhile is then found in the bucket.
+		local, isLocal, localErr := p.searchDisk(timestamp)
+		if !p.Log().HasEvicted() {
+			return local, isLocal, localErr
+		}
+		if p.options.Tier == nil {
+			return local, false, errNoBucket
+		}
+		found, ok, err := p.options.Tier.OffsetForTimestamp(ctx, p, timestamp, p.Log().StartOffset(), p.Log().LocalStartOffset())
+		if err != nil || ok && (timestamp != MaxTimestamp || localErr == nil && (!isLocal || found.Timestamp >= local.Timestamp)) {
+			return found, ok, err
+		}
+		return local, isLocal, localErr
+	})
+}
+
+// Batches is storage.Log.Batches below the high watermark. On the leader it includes the
+// evicted batches, for which it waits until ctx ends.
+func (p *Partition) Batches(ctx context.Context, from int64) iter.Seq2[record.Batch, error] {
+	return func(yield func(record.Batch, error) bool) {
+		for next := from; ; {
+			var failed error
+			for b, err := range p.Log().Batches(next, p.hw.Load()) {
+				if failed = err; err != nil {
+					break
+				}
+				if next = b.NextOffset(); !yield(b, nil) {
+					return
+				}
+			}
+			var batches []byte
+			if errors.Is(failed, storage.ErrEvicted) {
+				batches, failed = p.download(ctx, next)
+			}
+			if failed != nil {
+				yield(nil, failed)
+				return
+			}
+			before := next
+			for b, rest, err := record.Next(batches); err == nil; b, rest, err = record.Next(rest) {
+				if next = b.NextOffset(); !yield(b, nil) {
+					return
+				}
+			}
+			if next == before {
+				return
+			}
+		}
+	}
+}
+
+// download returns a copy of some batches from an offset on.
+func (p *Partition) download(ctx context.Context, offset int64) ([]byte, error) {
+	w := NewWaiter()
+	defer w.Close()
+	w.Subscribe(p, 0, ReadUncommitted)
+	for {
+		r, err := p.Read(ReadOptions{Offset: offset, MaxBytes: 256 << 10, MinOne: true, CurrentLeaderEpoch: NoEpoch, LastFetchedEpoch: NoEpoch})
+		if !r.Downloading {
+			batches := make([]byte, r.Records.Len())
+			if len(batches) > 0 {
+				_, err = r.Records.ReadAt(batches, 0)
+			}
+			r.Records.Release()
+			return batches, err
+		}
+		select {
+		case <-w.C:
+		case <-ctx.Done():
+			return nil, ctx.Err()
+		}
+	}
+}
+
+// FindStart is Tier.StartAt. It changes nothing, so any goroutine may call it.
+func (f *Follower) FindStart(ctx context.Context, from int64) (storage.Evicted, error) {
+	p := f.Partition
+	if p.options.Tier == nil {
+		return storage.Evicted{}, errNoBucket
+	}
+	return p.options.Tier.StartAt(ctx, p, from)
+}
+
+// StartEvicted takes the result of FindStart, after the leader has evicted Position.
+func (f *Follower) StartEvicted(e storage.Evicted) error {
+	return f.write(func(log *storage.Log) error {
+		if end := log.EndOffset(); e.LocalStart <= end {
+			return fmt.Errorf("the leader has evicted offset %d, but the records in the bucket end at %d", end, e.LocalStart)
+		}
+		return log.StartEvicted(e)
+	})
 }

@@ -126,12 +126,14 @@ func (f *fetcher) round(conn *interbroker.Conn) error {
 	}
 	f.continueSession(session)
 	idle := true
-	var outOfRange []*cursor
+	var outOfRange, evicted []*cursor
 	for p := f.fetched.Next(); p != nil; p = f.fetched.Next() {
 		idle = false
 		if c := f.cursors[key{p.Topic, p.Index}]; c != nil && c.inSession {
 			if p.Error == protocol.OffsetOutOfRange && p.LogStartOffset < 0 {
 				outOfRange = append(outOfRange, c)
+			} else if p.Error == protocol.OffsetMovedToTieredStorage {
+				evicted = append(evicted, c)
 			} else if err := f.take(c, p); err != nil {
 				f.fail(c, err)
 			}
@@ -144,7 +146,10 @@ func (f *fetcher) round(conn *interbroker.Conn) error {
 	if err := f.fetched.Err(); err != nil {
 		return err
 	}
-	return f.restartOutOfRange(conn, outOfRange)
+	if err := f.restartAt(conn, replica.Earliest, outOfRange); err != nil {
+		return err
+	}
+	return f.restartAt(conn, replica.EarliestLocal, evicted)
 }
 
 // fetch sends a request and begins to read the response. It returns the id of the session.

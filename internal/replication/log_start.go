@@ -2,24 +2,29 @@ package replication
 
 import (
 	"context"
+	"math"
+	"sync/atomic"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/protocol"
+	"ottla/internal/replica"
+	"ottla/internal/storage"
 )
 
-// earliest is the timestamp that asks ListOffsets for the log start.
-const earliest = -2
-
-// restartOutOfRange begins logs again at the leader's log start. Kafka does not send that
-// with OFFSET_OUT_OF_RANGE.
-func (f *fetcher) restartOutOfRange(leader kmsg.Requestor, cursors []*cursor) error {
+// restartAt begins logs again, after it has asked the leader for an offset: for the log start
+// after OFFSET_OUT_OF_RANGE, with which Kafka does not send it, and for the local start after
+// OFFSET_MOVED_TO_TIERED_STORAGE.
+func (f *fetcher) restartAt(leader kmsg.Requestor, timestamp int64, cursors []*cursor) error {
 	for _, c := range cursors {
 		tp := c.Partition.TopicPartition()
 		req := kmsg.NewPtrListOffsetsRequest()
-		req.Version, req.ReplicaID = 7, f.service.o.NodeID
+		if req.Version, req.ReplicaID = 7, f.service.o.NodeID; timestamp == replica.EarliestLocal {
+			req.Version = 8
+		}
 		req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: tp.Topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{
-			{Partition: tp.Partition, CurrentLeaderEpoch: c.Epoch, Timestamp: earliest},
+			{Partition: tp.Partition, CurrentLeaderEpoch: c.Epoch, Timestamp: timestamp},
 		}}}
 		resp, err := req.RequestWith(context.Background(), leader) // the watchdog closes the connection
 		if err != nil {
@@ -31,9 +36,60 @@ func (f *fetcher) restartOutOfRange(leader kmsg.Requestor, cursors []*cursor) er
 		f.move(c)
 		if p := resp.Topics[0].Partitions[0]; p.ErrorCode != 0 {
 			f.fail(c, protocol.Code(p.ErrorCode))
+		} else if timestamp == replica.EarliestLocal {
+			c.start = f.newEvictedStart(c, p.Offset)
 		} else if err := c.Restart(p.Offset); err != nil {
 			f.fail(c, err)
 		}
 	}
 	return nil
+}
+
+// evictedStart is the search in the bucket for the state with which a log begins again. It has
+// its own goroutine, and the partition pauses, so that the others do not wait for the bucket.
+type evictedStart struct {
+	pause time.Duration // between two looks at done
+	done  atomic.Bool
+	state storage.Evicted
+	err   error
+}
+
+// maxStartSearches is the number of such searches that a node runs at a time.
+const maxStartSearches = 16
+
+func (f *fetcher) newEvictedStart(c *cursor, from int64) *evictedStart {
+	s, start := f.service, &evictedStart{}
+	if s.o.Config().Remote.FollowFromEnd && c.Log.LocalStartOffset() == c.Log.EndOffset() {
+		from = math.MaxInt64 // KIP-1023
+	}
+	s.running.Go(func() {
+		defer start.done.Store(true)
+		ctx, cancel := context.WithTimeout(s.ctx, time.Minute)
+		defer cancel()
+		select {
+		case s.startSearches <- struct{}{}:
+			start.state, start.err = c.FindStart(ctx, from)
+			<-s.startSearches
+		case <-ctx.Done():
+			start.err = ctx.Err()
+		}
+	})
+	return start
+}
+
+// startEvicted applies the result of the search. It returns false if the partition pauses.
+func (f *fetcher) startEvicted(c *cursor) bool {
+	start := c.start
+	if !start.done.Load() {
+		start.pause, _ = f.longer(start.pause)
+		f.suspend(c, start.pause)
+		return false
+	}
+	if c.start = nil; start.err == nil {
+		start.err = c.StartEvicted(start.state)
+	}
+	if start.err != nil {
+		f.fail(c, start.err)
+	}
+	return start.err == nil
 }

@@ -55,7 +55,8 @@ type Service struct {
 	running  sync.WaitGroup
 	stalled  atomic.Bool
 
-	proposals proposals
+	proposals     proposals
+	startSearches chan struct{} // has a token for each running evictedStart
 
 	mu       sync.Mutex // memory only; taken before a partition's lock
 	fetchers map[route]*fetcher
@@ -74,8 +75,9 @@ type route struct {
 func New(o Options) *Service {
 	s := &Service{
 		o: o, fetchers: map[route]*fetcher{}, assigned: map[*replica.Partition]*cursor{},
-		throttle:  replica.NewThrottle(o.Elapsed, func() int64 { return o.Config().Replication.FollowerRate }),
-		proposals: proposals{queued: map[*replica.Partition]bool{}, wake: make(chan struct{}, 1)},
+		throttle:      replica.NewThrottle(o.Elapsed, func() int64 { return o.Config().Replication.FollowerRate }),
+		startSearches: make(chan struct{}, maxStartSearches),
+		proposals:     proposals{queued: map[*replica.Partition]bool{}, wake: make(chan struct{}, 1)},
 	}
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	return s

@@ -34,6 +34,7 @@ type cursor struct {
 	toldHeld            bool
 	pause               time.Duration // after the last failure
 	resume              time.Duration
+	start               *evictedStart // nil unless the leader has evicted its position
 }
 
 func newCursor(f *replica.Follower) *cursor { return &cursor{Follower: f, key: keyOf(f.Partition)} }
@@ -171,6 +172,9 @@ func (f *fetcher) prepare() {
 
 // name adds the position of a partition to the request.
 func (f *fetcher) name(c *cursor, maxBytes int32) {
+	if c.start != nil && !f.startEvicted(c) {
+		return
+	}
 	if c.throttled = c.Throttled(); c.throttled && c.Lag() > 0 {
 		if delay := f.service.throttle.Delay(); delay > 0 {
 			f.suspend(c, delay)

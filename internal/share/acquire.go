@@ -60,6 +60,7 @@ func (s source) readLog(f *Fetch, maxBytes int, use func(from int64, read *repli
 		}
 		from, _ := s.window.Next()
 		o := replica.ReadOptions{Offset: from, MaxBytes: maxBytes, MinOne: f.bytes == 0, CurrentLeaderEpoch: s.epoch, LastFetchedEpoch: replica.NoEpoch}
+		o.EvictedBytes = f.evictedBytes
 		if s.config.ReadCommitted {
 			o.Isolation = replica.ReadCommitted
 		}
@@ -81,7 +82,9 @@ func (s source) readLog(f *Fetch, maxBytes int, use func(from int64, read *repli
 // available returns the bytes from the next acquirable offset on, up to about limit.
 func (s source) available(f *Fetch, limit int) (n int, err error) {
 	err = s.readLog(f, limit, func(_ int64, read *replica.Read) error {
-		n = read.Records.Len()
+		if n = read.Records.Len(); read.Evicted {
+			n = limit // waiting would not make it more
+		}
 		read.Records.Release()
 		return nil
 	})
@@ -107,6 +110,9 @@ func (s source) acquire(f *Fetch) error {
 		result := f.request.result(s.key.TopicPartition)
 		result.Acquired, result.Records = a.Ranges, regions
 		f.slices, f.records, f.bytes = append(f.slices, &read.Records), f.records+a.Records, f.bytes+result.Bytes()
+		if read.Evicted {
+			f.evictedBytes += read.Records.Len()
+		}
 		s.replica.CountFetch(result.Bytes(), true)
 		s.m.counters.Acquired.Add(a.Records)
 		return nil

@@ -89,7 +89,7 @@ func (p *partition) forward(ranges []inflight.Failure) (end int64, err error) {
 	}
 	l.maxBytes = maxBytes
 	l.builder.Reset(record.BuilderOptions{Codecs: o.Codecs})
-	if end, err = l.collect(ranges); err != nil || l.builder.Count() == 0 {
+	if end, err = l.collect(ctx, ranges); err != nil || l.builder.Count() == 0 {
 		return end, err
 	}
 	batch, err := l.builder.Build()
@@ -114,9 +114,9 @@ type letters struct {
 
 // collect adds letters until the batch is full, and returns the offset to go on
 // from. A record that is no longer in the log gets no letter.
-func (l *letters) collect(ranges []inflight.Failure) (int64, error) {
+func (l *letters) collect(ctx context.Context, ranges []inflight.Failure) (int64, error) {
 	log, end := l.p.replica.Log(), ranges[len(ranges)-1].Last+1
-	for batch, err := range log.Batches(max(ranges[0].First, log.StartOffset()), log.EndOffset()) {
+	for batch, err := range l.p.replica.Batches(ctx, max(ranges[0].First, log.StartOffset())) {
 		if err != nil || batch.BaseOffset() >= end {
 			return end, err
 		}

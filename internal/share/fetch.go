@@ -44,6 +44,8 @@ type Fetch struct {
 	bytes   int
 	failed  bool
 	slices  []*storage.Slice
+	// evictedBytes is the size of the slices from the bucket.
+	evictedBytes int
 }
 
 // source is a share partition that a fetch may acquire from.

@@ -169,7 +169,12 @@ func (p *partition) begin(stateEpoch int32) (int64, error) {
 		timestamp = max(0, p.m.options.Now().Add(-back).UnixMilli())
 	}
 	end := p.replica.HighWatermark()
-	found, err := p.replica.ListOffset(timestamp, replica.ReadUncommitted, p.epoch)
+	ctx, cancel := context.WithTimeout(p.ctx, p.m.options.Config().Remote.ListOffsetsTimeout)
+	defer cancel()
+	found, err := p.replica.SearchOffset(ctx, timestamp, replica.ReadUncommitted, p.epoch)
+	if err != nil && ctx.Err() != nil {
+		return 0, protocol.CoordinatorNotAvailable // the bucket is away; handle tries again
+	}
 	if err != nil {
 		return 0, err
 	}

@@ -44,18 +44,15 @@ func (c *Cluster) checkCluster(r *Report) {
 func (c *Cluster) checkTopics(r *Report) {
 	defaults, _ := config.Load(config.Sources{})                      // they are valid
 	refused, outdated := map[string][]string{}, map[string][]string{} // topics by reason
-	var tiered []string
 	for _, topic := range slices.Sorted(maps.Keys(c.Topics)) {
-		if strings.EqualFold(c.Topics[topic]["remote.storage.enable"], "true") {
-			tiered = append(tiered, topic)
-		} else if _, err := defaults.Topic(c.Topics[topic]); err != nil {
+		if _, err := defaults.Topic(c.Topics[topic]); err != nil {
 			refused[err.Error()] = append(refused[err.Error()], topic)
 		} else if err := defaults.ValidateTopic(c.Topics[topic]); err != nil {
 			outdated[err.Error()] = append(outdated[err.Error()], topic)
 		}
 	}
-	if len(tiered) > 0 {
-		r.obstacle("topics use tiered storage", "copy them to topics without it, or turn it off, which deletes the remote records", tiered...)
+	if len(c.ids(func(n Node) bool { return n.Program == Kafka })) > 0 {
+		c.checkTiered(r)
 	}
 	for _, reason := range slices.Sorted(maps.Keys(refused)) {
 		r.obstacle(reason, "change or delete it with 'ottla topic config'", refused[reason]...)
@@ -65,7 +62,18 @@ func (c *Cluster) checkTopics(r *Report) {
 	}
 }
 
+// checkTiered names the tiered topics: neither program reads what the other has uploaded.
+func (c *Cluster) checkTiered(r *Report) {
+	tiered := slices.DeleteFunc(slices.Sorted(maps.Keys(c.Topics)), func(topic string) bool {
+		return !strings.EqualFold(c.Topics[topic][config.RemoteEnable], "true")
+	})
+	if len(tiered) > 0 {
+		r.obstacle("topics use tiered storage", "copy them to topics without it, or turn it off, which deletes the remote records", tiered...)
+	}
+}
+
 func (c *Cluster) checkWayBack(r *Report) {
+	c.checkTiered(r)
 	topics := slices.Sorted(maps.Keys(c.Topics))
 	for _, name := range c.Extensions {
 		lacks := func(topic string) bool { _, set := c.Topics[topic][name]; return !set }
@@ -74,6 +82,9 @@ func (c *Cluster) checkWayBack(r *Report) {
 			add = r.warn
 		}
 		add("Apache Kafka does not have "+name, "delete the setting", slices.DeleteFunc(slices.Clone(topics), lacks)...)
+	}
+	if slices.Contains(topics, config.TierTopic) {
+		r.warn("Apache Kafka does not use Ottla's bucket, so backups end", "restart the brokers without ottla.bucket.url, then delete the topic "+config.TierTopic)
 	}
 	if slices.Contains(topics, "_schemas") {
 		r.warn("Apache Kafka has no schema registry", "if clients use Ottla's, give them another one on the topic _schemas")

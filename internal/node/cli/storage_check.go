@@ -181,6 +181,9 @@ func (c *checker) contents(ctx context.Context) error {
 	c.partitions()
 	c.configs()
 	c.notServed()
+	if slices.ContainsFunc(c.dirs, func(d broker.SurveyedDir) bool { return d.Meta != nil && d.Meta.Evicted }) {
+		c.note("the node needs its ottla.bucket.url, and Kafka refuses these log dirs", "older records of tiered topics are only in the bucket")
+	}
 	c.internalTopics(internal[group.Topic], internal[txn.Topic])
 	c.note("ottla.durability=page-cache is what Kafka does", "a record (acks=all) is acknowledged when it is on disk, unless ottla.durability says otherwise")
 	return nil
