@@ -9,6 +9,9 @@
 # $OTTLA_PEERS_DIR). The script reports missing peers, and their tests skip. It then
 # fails only with OTTLA_PEERS=required. A second run does nothing.
 #
+# The S3 servers come from conda-forge, by micromamba, mamba or conda, pinned by
+# internal/testkit/s3test/*.txt: MinIO, and Garage in the long and full forms.
+#
 # The long and full forms and the argument "migration" add Apache Kafka 3.9.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -60,6 +63,10 @@ install_node() {
   (cd "$1" && npm ci --silent --ignore-scripts)
 }
 
+install_conda() {
+  "$conda" create -q -y -p "$1/env" --override-channels -c conda-forge "$(cat "$2")" >/dev/null
+}
+
 system kcat kcat || true
 # The power loss test mounts a disk.
 system mkfs.ext4 e2fsprogs || true
@@ -86,6 +93,14 @@ if system npm npm; then
   if system chromium chromium; then
     part browser interop/console/package-lock.json install_node
   fi
+fi
+if conda=$(command -v micromamba || command -v mamba || command -v conda); then
+  part minio internal/testkit/s3test/minio.txt install_conda
+  case "${OTTLA_TEST:-}" in
+    long | full) part garage internal/testkit/s3test/garage.txt install_conda ;;
+  esac
+else
+  missing+=("MinIO and Garage (they need micromamba, mamba or conda)")
 fi
 
 if [ ${#missing[@]} -gt 0 ]; then

@@ -58,7 +58,7 @@ type Node struct {
 	bootstrapRecords []metadata.Message
 	codecs           *record.Codecs
 	storage          *storage.Manager
-	bucket           objstore.Store // nil without ottla.bucket.url
+	bucket           *objstore.Bucket // nil without ottla.bucket.url
 	replicas         *replica.Manager
 	groups           *group.Coordinator
 	server           *server.Server
@@ -218,6 +218,9 @@ func (n *Node) close(orderly bool) error {
 	if n.replicas != nil {
 		n.replication.Close()
 		n.replicas.Close()
+	}
+	if n.bucket != nil {
+		n.bucket.Close()
 	}
 	errs = append(errs, n.closeQuorum())
 	if n.storage != nil {

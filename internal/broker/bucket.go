@@ -2,14 +2,57 @@ package broker
 
 import (
 	"context"
+	"fmt"
+	"path/filepath"
+	"time"
 
+	"ottla/internal/config"
+	"ottla/internal/metadata"
 	"ottla/internal/objstore"
 )
 
-// openBucket sets n.bucket. It makes no request, so a start never waits for the store.
-func (n *Node) openBucket(context.Context) error {
-	if n.static.Bucket.URL != "" && n.env.Bucket != nil {
-		n.bucket = objstore.WithDeadlines(n.env.Bucket)
+// OpenBucket returns the store that cfg names, without any request to it.
+func OpenBucket(cfg *config.Broker, env Env, retries int) (*objstore.Bucket, error) {
+	if env.Bucket != nil {
+		return &objstore.Bucket{Store: objstore.WithDeadlines(env.Bucket)}, nil
 	}
-	return nil
+	for _, dir := range allDirs(cfg) {
+		if cfg.Bucket.Folder != "" && isInside(cfg.Bucket.Folder, dir) {
+			return nil, fmt.Errorf("ottla.bucket.url=%s is inside the log dir %s, and would be lost with it: choose a folder on another disk", cfg.Bucket.URL, dir)
+		}
+	}
+	return objstore.Open(cfg.Bucket, objstore.Options{FS: env.FS, Dial: env.Dial, Random: env.random("bucket"), Retries: retries})
+}
+
+func isInside(path, dir string) bool {
+	if abs, err := filepath.Abs(dir); err == nil {
+		dir = abs
+	}
+	rel, err := filepath.Rel(dir, path)
+	return err == nil && filepath.IsLocal(rel)
+}
+
+// openBucket opens the store without retries: its users have their own.
+func (n *Node) openBucket(context.Context) (err error) {
+	if n.static.Bucket.URL != "" && n.static.BrokerRole {
+		n.bucket, err = OpenBucket(n.static, n.env, 0)
+	}
+	return err
+}
+
+// createBucket creates the folder of ottla.bucket.url in the background, unless the cluster
+// may have objects already. Then a missing folder is an outage.
+func (n *Node) createBucket(ctx context.Context) {
+	if n.bucket == nil || n.controller.Image().TopicByName(metadata.TierTopic) != nil {
+		return
+	}
+	n.background.Go(func() {
+		for err := n.bucket.Create(ctx); err != nil && ctx.Err() == nil; err = n.bucket.Create(ctx) {
+			n.env.Log.Warn("the folder of ottla.bucket.url cannot be created", "error", err)
+			select {
+			case <-time.After(time.Minute):
+			case <-ctx.Done():
+			}
+		}
+	})
 }

@@ -76,6 +76,7 @@ func start(ctx context.Context, cfg *config.Broker, env Env) (*Node, error) {
 	}
 	secure := func(context.Context) error {
 		n.enforceSecurity(running)
+		n.createBucket(running)
 		close(n.current)
 		return nil
 	}

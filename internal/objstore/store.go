@@ -1,7 +1,7 @@
 // Package objstore keeps immutable objects under keys: in an S3 bucket, in a folder, or in
 // memory.
 //
-// Start reading at Store, then mem.go, which is its shortest implementation.
+// Start reading at Store, then Open, s3.go and folder.go. Mem and Faulty are for tests.
 package objstore
 
 import (

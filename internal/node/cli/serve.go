@@ -25,6 +25,7 @@ type serveFlags struct {
 	data   string
 	listen string
 	users  []string
+	bucket string // an argument of the commands that open a bucket
 }
 
 func serve(app *cli.App) *cobra.Command {
@@ -82,6 +83,9 @@ func (f *serveFlags) load(s cli.Streams) (*config.Broker, error) {
 	}
 	if f.data != "" {
 		sources.Flags["log.dirs"] = f.data
+	}
+	if f.bucket != "" {
+		sources.Flags["ottla.bucket.url"] = f.bucket
 	}
 	if f.listen != "" {
 		sources.Flags["listeners"] = listener(f.listen)

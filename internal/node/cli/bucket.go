@@ -1,0 +1,50 @@
+package cli
+
+import (
+	"log/slog"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"ottla/internal/broker"
+	"ottla/internal/cli"
+	"ottla/internal/objstore"
+)
+
+func bucketCommand(app *cli.App) *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "bucket",
+		Short: "Inspect the object store of tiered topics and backups",
+		Args:  cli.UsageArgs(cobra.NoArgs),
+		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+	}
+	cmd.AddCommand(bucketCheck(app))
+	return cmd
+}
+
+// bucketRetries is how often a command repeats a request after a transient error.
+const bucketRetries = 4
+
+// openBucket opens the store at url, or at ottla.bucket.url if url is empty. Server and
+// credentials come from the sources of a node's configuration.
+func openBucket(app *cli.App, f *serveFlags, url string) (store *objstore.Bucket, closeStore func(), err error) {
+	flags := *f
+	if url != "" {
+		const key = "ottla.bucket.url="
+		flags.Set = slices.DeleteFunc(slices.Clone(f.Set), func(s string) bool { return strings.HasPrefix(s, key) })
+		flags.bucket = url
+	}
+	cfg, err := flags.load(app.Streams)
+	if err != nil {
+		return nil, nil, err
+	}
+	if cfg.Bucket.URL == "" {
+		return nil, nil, cli.Usagef("no bucket is named: give its URL, or a node's configuration with ottla.bucket.url by -c")
+	}
+	store, err = broker.OpenBucket(cfg, broker.OS(slog.New(slog.DiscardHandler)), bucketRetries)
+	if err != nil {
+		return nil, nil, cli.Usagef("%w", err)
+	}
+	return store, store.Close, nil
+}

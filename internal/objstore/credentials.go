@@ -1,0 +1,92 @@
+package objstore
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"ottla/internal/config"
+	"ottla/internal/vfs"
+)
+
+// newCredentials returns the one source that cfg names. No other is tried when it fails.
+// Its requests end with open.
+func newCredentials(open context.Context, cfg config.Bucket, fsys vfs.FS) (*credentials.Credentials, error) {
+	variable := func(name string) string { return strings.TrimSpace(string(cfg.Variables[name])) }
+	setting, endpoint := "ottla.bucket.credentials="+cfg.Credentials, strings.TrimSuffix(cfg.CredentialsEndpoint, "/")
+	if cfg.Credentials != "static" && cfg.AccessKey+cfg.SecretKey != "" {
+		return nil, errors.New(setting + " does not use ottla.bucket.access.key and ottla.bucket.secret.key: remove them, or choose static")
+	}
+	tokenFile := variable("AWS_WEB_IDENTITY_TOKEN_FILE")
+	r := &role{open: open, setting: setting}
+	switch cfg.Credentials {
+	case "environment":
+		id, secret := variable("AWS_ACCESS_KEY_ID"), variable("AWS_SECRET_ACCESS_KEY")
+		if id == "" || secret == "" {
+			return nil, errors.New(setting + " needs the variables AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
+		}
+		return credentials.NewStaticV4(id, secret, variable("AWS_SESSION_TOKEN")), nil
+	case "web-identity":
+		if tokenFile == "" || endpoint == "" && variable("AWS_ROLE_ARN") == "" {
+			return nil, errors.New(setting + " needs the variables AWS_WEB_IDENTITY_TOKEN_FILE and AWS_ROLE_ARN")
+		}
+		if endpoint == "" && !strings.Contains(cfg.Endpoint, ".amazonaws.com") {
+			return nil, errors.New(setting + " needs ottla.bucket.credentials.endpoint, the token service of " + cfg.Endpoint)
+		}
+		r.Provider = webIdentity(cmp.Or(endpoint, amazon("sts", cfg.Region)), variable("AWS_ROLE_ARN"), tokenFile, fsys)
+	case "instance-role":
+		if tokenFile != "" { // the library would use it
+			return nil, errors.New(setting + " conflicts with the variable AWS_WEB_IDENTITY_TOKEN_FILE: remove it, or choose web-identity")
+		}
+		r.Provider = &credentials.IAM{Endpoint: endpoint}
+	default:
+		if cfg.AccessKey == "" || cfg.SecretKey == "" {
+			return nil, errors.New("an S3 bucket needs credentials: set ottla.bucket.access.key and ottla.bucket.secret.key, " +
+				"or set ottla.bucket.credentials to environment, web-identity or instance-role")
+		}
+		return credentials.NewStaticV4(string(cfg.AccessKey), string(cfg.SecretKey), ""), nil
+	}
+	return credentials.New(r), nil
+}
+
+// webIdentity reads the token for each renewal, because Kubernetes replaces it.
+func webIdentity(endpoint, roleARN, tokenFile string, fsys vfs.FS) credentials.Provider {
+	return &credentials.STSWebIdentity{
+		STSEndpoint: endpoint, RoleARN: roleARN,
+		GetWebIDTokenExpiry: func() (*credentials.WebIdentityToken, error) {
+			token, err := vfs.ReadFile(fsys, tokenFile)
+			return &credentials.WebIdentityToken{Token: strings.TrimSpace(string(token))}, err
+		},
+	}
+}
+
+// renewalTimeout is below StallTimeout, so that the error names the right service.
+const renewalTimeout = 10 * time.Second
+
+var errNoCredentials = errors.New("got no credentials")
+
+// role limits the time of a renewal, which the library does not, and explains its failure.
+type role struct {
+	credentials.Provider
+	open    context.Context
+	setting string
+}
+
+func (r *role) RetrieveWithCredContext(cc *credentials.CredContext) (credentials.Value, error) {
+	ctx, cancel := context.WithTimeout(r.open, renewalTimeout)
+	defer cancel()
+	value, err := r.Provider.RetrieveWithCredContext(&credentials.CredContext{Client: cc.Client, Context: ctx})
+	if err == nil && value.SecretAccessKey == "" {
+		err = errors.New("the answer has no key")
+	}
+	if err != nil {
+		return value, fmt.Errorf("%s %w: check that this machine may assume the role, and ottla.bucket.credentials.endpoint (%s)",
+			r.setting, errNoCredentials, err.Error())
+	}
+	return value, nil
+}

@@ -1,0 +1,212 @@
+package objstore
+
+import (
+	"cmp"
+	"context"
+	"crypto/md5"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"io"
+	"iter"
+	"math"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
+
+	"ottla/internal/config"
+	"ottla/internal/textfile"
+	"ottla/internal/vfs"
+)
+
+// s3 is a Store in an S3 bucket. A call is one request; a listing is one for each page.
+type s3 struct {
+	cfg    config.Bucket // with Region and Endpoint
+	client *minio.Core
+	close  func()
+}
+
+func newS3(cfg config.Bucket, o Options) (*s3, error) {
+	if err := s3utils.CheckValidBucketName(cfg.Name); err != nil {
+		return nil, fmt.Errorf("ottla.bucket.url: %w", err)
+	}
+	if err := locate(&cfg); err != nil {
+		return nil, err
+	}
+	transport, err := newTransport(cfg.CAFile, o)
+	if err != nil {
+		return nil, fmt.Errorf("ottla.bucket.ca.file: %w", err)
+	}
+	open, cancel := context.WithCancel(context.Background())
+	s := &s3{cfg: cfg, close: func() {
+		cancel()
+		transport.CloseIdleConnections()
+	}}
+	creds, err := newCredentials(open, cfg, o.FS)
+	if err != nil {
+		return nil, err
+	}
+	scheme, host, _ := strings.Cut(cfg.Endpoint, "://")
+	lookup := map[string]minio.BucketLookupType{"path": minio.BucketLookupPath, "host": minio.BucketLookupDNS}
+	s.client, err = minio.NewCore(host, &minio.Options{
+		Creds: creds, Secure: scheme == "https", Transport: transport, Region: cfg.Region,
+		BucketLookup: lookup[cfg.Addressing], MaxRetries: 1 + o.Retries,
+	})
+	if err != nil {
+		return nil, fmt.Errorf("ottla.bucket.endpoint: %w", err)
+	}
+	s.client.SetS3EnableDualstack(strings.Contains(host, ".dualstack."))
+	return s, nil
+}
+
+// locate fills in region and endpoint. Without a region the client would ask the server for
+// it, which needs another right.
+func locate(cfg *config.Bucket) error {
+	if cfg.Credentials != "static" {
+		cfg.Region = cmp.Or(cfg.Region, string(cfg.Variables["AWS_REGION"]), string(cfg.Variables["AWS_DEFAULT_REGION"]))
+	}
+	if cfg.Endpoint == "" && cfg.Region == "" {
+		return errors.New("the place of the bucket is unknown: set ottla.bucket.region for Amazon S3, or ottla.bucket.endpoint for another server")
+	}
+	cfg.Region = cmp.Or(cfg.Region, "us-east-1")
+	cfg.Endpoint = cmp.Or(strings.TrimSuffix(cfg.Endpoint, "/"), amazon("s3", cfg.Region))
+	return nil
+}
+
+// amazon returns the URL of a service of AWS.
+func amazon(service, region string) string {
+	url := "https://" + service + "." + region + ".amazonaws.com"
+	if strings.HasPrefix(region, "cn-") {
+		url += ".cn"
+	}
+	return url
+}
+
+func newTransport(caFile string, o Options) (*http.Transport, error) {
+	t := &http.Transport{
+		DialContext:         o.Dial,
+		TLSClientConfig:     &tls.Config{},
+		TLSHandshakeTimeout: StallTimeout,
+		MaxIdleConnsPerHost: 64,
+		IdleConnTimeout:     15 * time.Second, // before servers close them, which would fail a PUT
+		DisableCompression:  true,
+	}
+	if caFile == "" {
+		return t, nil
+	}
+	pem, err := vfs.ReadFile(o.FS, caFile)
+	if err == nil {
+		pem, err = textfile.Decode(pem)
+	}
+	if err != nil {
+		return nil, err
+	}
+	t.TLSClientConfig.RootCAs = x509.NewCertPool()
+	if !t.TLSClientConfig.RootCAs.AppendCertsFromPEM(pem) {
+		return nil, fmt.Errorf("%s has no certificate in PEM format", caFile)
+	}
+	return t, nil
+}
+
+// Put reads the body twice, because Content-MD5 precedes it. The signature covers that
+// header, so the body needs no SHA-256.
+func (s *s3) Put(ctx context.Context, key string, body io.ReaderAt, size int64) error {
+	u, sum := &upload{body: body, size: size}, md5.New()
+	err := u.copyTo(sum)
+	if err == nil {
+		_, err = s.client.PutObject(ctx, s.cfg.Name, key, io.NewSectionReader(u, 0, size), size,
+			base64.StdEncoding.EncodeToString(sum.Sum(nil)), "", minio.PutObjectOptions{DisableContentSha256: true})
+	}
+	if err := u.end(); err != nil {
+		return fmt.Errorf("put %s: %w", key, err)
+	}
+	return s.explain(OpPut, key, err)
+}
+
+func (s *s3) Get(ctx context.Context, key string, pos, length int64) (io.ReadCloser, error) {
+	var options minio.GetObjectOptions
+	from := strconv.FormatInt(pos, 10) + "-"
+	if length >= 0 && length < math.MaxInt64-pos {
+		// HTTP has no empty range.
+		options.Set("Range", "bytes="+from+strconv.FormatInt(pos+max(length, 1)-1, 10))
+	} else if length = math.MaxInt64; pos > 0 {
+		options.Set("Range", "bytes="+from)
+	}
+	body, info, header, err := s.client.GetObject(ctx, s.cfg.Name, key, options)
+	if minio.ToErrorResponse(err).StatusCode == http.StatusRequestedRangeNotSatisfiable {
+		return http.NoBody, nil
+	}
+	if err != nil {
+		return nil, s.explain(OpGet, key, err)
+	}
+	if pos > 0 && info.Size != 0 && !strings.HasPrefix(header.Get("Content-Range"), "bytes "+from) {
+		_ = body.Close()
+		return nil, s.explain(OpGet, key, errors.New("the answer is not the range that was asked for: let every proxy pass the header Range"))
+	}
+	return &download{s, key, io.LimitReader(body, length), body}, nil
+}
+
+// download is the body of a Get.
+type download struct {
+	store *s3
+	key   string
+	body  io.Reader
+	io.Closer
+}
+
+func (d *download) Read(p []byte) (int, error) {
+	n, err := d.body.Read(p)
+	if err != io.EOF {
+		err = d.store.explain(OpGet, d.key, err)
+	}
+	return n, err
+}
+
+func (s *s3) List(ctx context.Context, prefix string) iter.Seq2[Object, error] {
+	return s.list(ctx, prefix, true)
+}
+
+func (s *s3) list(ctx context.Context, prefix string, recursive bool) iter.Seq2[Object, error] {
+	return func(yield func(Object, error) bool) {
+		options := minio.ListObjectsOptions{Prefix: prefix, Recursive: recursive, FetchOwner: new(false)}
+		for o := range s.client.ListObjectsIter(ctx, s.cfg.Name, options) {
+			if recursive && strings.HasSuffix(o.Key, "/") {
+				continue // consoles and copy tools make such objects for folders
+			}
+			if !yield(Object{o.Key, o.Size}, s.explain(OpList, prefix, o.Err)) || o.Err != nil {
+				return
+			}
+		}
+		// The client ends a canceled listing as if it were complete.
+		if err := ctx.Err(); err != nil {
+			yield(Object{}, s.explain(OpList, prefix, err))
+		}
+	}
+}
+
+func (s *s3) Folders(ctx context.Context, prefix string) ([]string, error) {
+	var folders []Object
+	for o, err := range s.list(ctx, prefix, false) {
+		if err != nil {
+			return nil, err
+		}
+		if strings.HasPrefix(o.Key, prefix) && strings.HasSuffix(o.Key, "/") {
+			folders = append(folders, o)
+		}
+	}
+	return foldersOf(folders, prefix), nil
+}
+
+func (s *s3) Delete(ctx context.Context, key string) error {
+	err := s.explain(OpDelete, key, s.client.RemoveObject(ctx, s.cfg.Name, key, minio.RemoveObjectOptions{}))
+	if errors.Is(err, ErrNotFound) {
+		return nil
+	}
+	return err
+}

@@ -1,0 +1,140 @@
+package objstore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"ottla/internal/config"
+	"ottla/internal/testkit/s3test"
+	"ottla/internal/vfs"
+)
+
+// tryOpen opens a store that can dial only addr. A change is a key after "ottla.bucket.", or
+// a variable of the environment, with its value.
+func tryOpen(t *testing.T, addr string, changes ...string) (*Bucket, error) {
+	sources := config.Sources{Flags: (&s3test.Server{Addr: addr}).Settings("pre/fix")}
+	for _, change := range changes {
+		if strings.HasPrefix(change, "AWS_") {
+			sources.Env = append(sources.Env, change)
+		} else {
+			sources.Set = append(sources.Set, "ottla.bucket."+change)
+		}
+	}
+	cfg, err := config.Load(sources)
+	if err != nil {
+		return nil, err
+	}
+	return Open(cfg.Bucket, Options{FS: vfs.OS{}, Dial: func(_ context.Context, network, to string) (net.Conn, error) {
+		if to != addr {
+			t.Errorf("dials %s", to)
+			return nil, net.ErrClosed
+		}
+		return net.Dial(network, addr)
+	}})
+}
+
+func open(t *testing.T, addr string, changes ...string) *Bucket {
+	t.Helper()
+	b, err := tryOpen(t, addr, changes...)
+	must(t, err)
+	t.Cleanup(b.Close)
+	return b
+}
+
+// from returns the changes that select a source of credentials.
+func from(source string, changes ...string) []string {
+	return append(changes, "credentials="+source, "access.key=", "secret.key=")
+}
+
+func TestGarage(t *testing.T) { testServer(t, s3test.Garage(t)) }
+
+func TestMinIO(t *testing.T) {
+	server := s3test.MinIO(t)
+	t.Run("rights", func(t *testing.T) { testRights(t, server) })
+	testServer(t, server)
+}
+
+func testServer(t *testing.T, server *s3test.Server) {
+	s := open(t, server.Addr)
+	t.Run("conformance", func(t *testing.T) { conformance(t, s) })
+	t.Run("mistakes", func(t *testing.T) {
+		for change, want := range map[string]string{
+			"access.key=" + s3test.SecretKey: "correct ottla.bucket.access.key",
+			"secret.key=wrong":               "correct ottla.bucket.secret.key",
+			"region=other-1":                 "set ottla.bucket.region to " + s3test.Region,
+			"url=s3://other":                 "has no bucket other",
+		} {
+			for _, err := range everyCall(t.Context(), open(t, server.Addr, change)) {
+				wantError(t, err, want)
+				if strings.Contains(fmt.Sprint(err), s3test.SecretKey) {
+					t.Errorf("the secret is in %v", err)
+				}
+			}
+		}
+	})
+	t.Run("clock", func(t *testing.T) {
+		synctest.Test(t, func(t *testing.T) { // where it is the year 2000
+			wantError(t, put(t.Context(), open(t, server.Addr), "a", "x"), "clocks")
+		})
+	})
+	t.Run("body changes on its way", func(t *testing.T) {
+		var reads byte
+		wantError(t, s.Put(t.Context(), "a", readerAt(func(p []byte, _ int64) (int, error) {
+			reads++
+			return copy(p, []byte{reads}), nil
+		}), 1), "Digest")
+	})
+	t.Run("outage", func(t *testing.T) {
+		must(t, put(t.Context(), s, "a/1", "x"))
+		server.Kill()
+		wantError(t, put(t.Context(), s, "a/1", "x"), "that the server runs")
+		server.Restart()
+		must(t, errors.Join(everyCall(t.Context(), s)...))
+	})
+}
+
+// testRights shows that the four rights suffice, and that a check names each missing one.
+func testRights(t *testing.T, server *s3test.Server) {
+	const objects = " on arn:aws:s3:::ottla/rights/*"
+	rights := map[Op]string{
+		OpPut: "s3:PutObject" + objects, OpGet: "s3:GetObject" + objects, OpDelete: "s3:DeleteObject" + objects,
+		OpList: "s3:ListBucket on arn:aws:s3:::ottla",
+	}
+	for _, missing := range append(slices.Sorted(maps.Keys(rights)), "none") {
+		var statements []string
+		for op, right := range rights {
+			if action, resource, _ := strings.Cut(right, " on "); op != missing {
+				statements = append(statements, fmt.Sprintf(`{"Effect":"Allow","Action":%q,"Resource":%q}`, action, resource))
+			}
+		}
+		session, err := credentials.NewSTSAssumeRole("http://"+server.Addr, credentials.STSAssumeRoleOptions{
+			AccessKey: s3test.AccessKey, SecretKey: s3test.SecretKey, Location: s3test.Region,
+			Policy: `{"Version":"2012-10-17","Statement":[` + strings.Join(statements, ",") + `]}`,
+		})
+		must(t, err)
+		key, err := session.GetWithContext(server.Client.CredContext())
+		must(t, err)
+		s := open(t, server.Addr, from("environment", "url=s3://ottla/rights",
+			"AWS_ACCESS_KEY_ID="+key.AccessKeyID, "AWS_SECRET_ACCESS_KEY="+key.SecretAccessKey, "AWS_SESSION_TOKEN="+key.SessionToken)...)
+		steps, _ := s.Check(t.Context(), "check-"+string(missing))
+		if len(steps) != len(rights) {
+			t.Errorf("without %s: %v", missing, steps)
+		}
+		for _, step := range steps {
+			if step.Op == missing {
+				wantError(t, step.Err, "allow "+rights[missing])
+			} else if step.Err != nil {
+				t.Errorf("without %s: %v", missing, step.Err)
+			}
+		}
+	}
+}
