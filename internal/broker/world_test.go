@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/config"
+	"ottla/internal/objstore"
 	"ottla/internal/protocol"
 	"ottla/internal/record"
 	"ottla/internal/testkit/leaks"
@@ -42,6 +43,7 @@ type world struct {
 	faults *vfs.Fault
 	host   *memnet.Host
 	log    *journal
+	bucket objstore.Store
 	// paused is added to Env.Elapsed, as if the process had stood still.
 	paused atomic.Int64
 	// hangsUp is an address. New connections to it end before their first byte.
@@ -90,7 +92,7 @@ func (w *world) env() Env {
 	start := time.Now()
 	return Env{
 		Now: time.Now, Elapsed: func() time.Duration { return time.Since(start) + time.Duration(w.paused.Load()) },
-		FS: w.faults, Seed: seeds.Add(1), Log: slog.New(w.log),
+		FS: w.faults, Bucket: w.bucket, Seed: seeds.Add(1), Log: slog.New(w.log),
 		Listen: w.host.Listen, Dial: w.dialOut, Resolve: w.host.Resolve, Hostname: w.host.Hostname,
 	}
 }
