@@ -157,7 +157,7 @@ func TestFetchesWaitForTheCatalog(t *testing.T) {
 		r.configure(evictAll...)
 		r.send(20)
 		r.awaitEvicted()
-		req := &kmsg.AlterPartitionAssignmentsRequest{AllowReplicationFactorChange: true, Topics: []kmsg.AlterPartitionAssignmentsRequestTopic{{
+		req := &kmsg.AlterPartitionAssignmentsRequest{TimeoutMillis: 5000, AllowReplicationFactorChange: true, Topics: []kmsg.AlterPartitionAssignmentsRequestTopic{{
 			Topic: metadata.TierTopic, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Replicas: []int32{3}}},
 		}}}
 		r.nodes[9].controller.AlterPartitionReassignments(context.Background(), req)
