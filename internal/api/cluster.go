@@ -53,7 +53,7 @@ func Served(ready, current <-chan struct{}) []Endpoint {
 	}
 	return append(table,
 		private(protocol.TierRequest, OnBroker, listFrame, (*Handler).opaque),
-		private(protocol.BackupRequest, OnBroker, listFrame, (*Handler).opaque),
+		private(protocol.BackupRequest, OnBroker|OnController, listFrame, byListener(ready, current, (*Handler).opaque, (*Handler).opaque)),
 		private(protocol.QuorumHandshake, OnController, handshakeFrame, nodesOnly.enforce((*Handler).quorumHandshake)),
 		private(protocol.QuorumMessage, OnController, raft.MaxBatchBytes+smallFrame, (*Handler).quorumMessage))
 }
@@ -128,7 +128,9 @@ func (h *Handler) quorumMessage(ctx context.Context, r *Request) (Reply, error) 
 // opaque passes the body of a TierRequest or BackupRequest to its service.
 func (h *Handler) opaque(ctx context.Context, r *Request) (Reply, error) {
 	serve := h.Tier
-	if r.Header.Key == protocol.BackupRequest {
+	if r.Session.Controller {
+		serve = h.BackupAsController
+	} else if r.Header.Key == protocol.BackupRequest {
 		serve = h.Backup
 	}
 	result := func(body []byte, err error) (Reply, error) {

@@ -57,13 +57,10 @@ var catalogType = coordinatorType{
 	topic: config.TierTopic,
 	shape: func(c *config.Broker) config.InternalTopic {
 		shape := c.Offsets
-		shape.Partitions, shape.SegmentBytes = 1, 16<<20
+		shape.Partitions, shape.SegmentBytes = 1, config.TierSegmentBytes
 		return shape
 	},
-	configs: [][2]string{
-		{"cleanup.policy", "compact"}, {"compression.type", "producer"}, {"unclean.leader.election.enable", "false"},
-		{"max.message.bytes", "8388608"},
-	},
+	configs: config.TierTopicConfigs(),
 }
 
 // kafkaReplicas is Kafka's default replication factor of these topics.

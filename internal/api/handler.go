@@ -61,8 +61,8 @@ type Handler struct {
 	// Transport answers the requests of the metadata quorum.
 	Transport *raft.Transport
 	// Tier and Backup answer the private requests of other brokers. They own the body.
-	// They are nil without a bucket.
-	Tier, Backup func(ctx context.Context, body []byte) ([]byte, error)
+	// They are nil without a bucket. BackupAsController is Backup on a controller listener.
+	Tier, Backup, BackupAsController func(ctx context.Context, body []byte) ([]byte, error)
 	// Quorum describes the metadata quorum.
 	Quorum func() raft.Status
 	// Outdated reports whether the controller may have elected other leaders without this

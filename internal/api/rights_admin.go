@@ -6,9 +6,23 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/acl"
+	"ottla/internal/config"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 )
+
+// restoredTopics requires Alter on the cluster for a topic that is filled from a restore point. It
+// can get the records of any other.
+func restoredTopics(g *guard) error {
+	for _, t := range g.req.(*kmsg.CreateTopicsRequest).Topics {
+		for _, c := range t.Configs {
+			if c.Name == config.RestoreFrom {
+				return g.require(acl.Alter, acl.Cluster, acl.ClusterName)
+			}
+		}
+	}
+	return nil
+}
 
 // createdConfigs hides the configs of a new topic from a sender without
 // DescribeConfigs on it (KIP-525).

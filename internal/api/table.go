@@ -111,7 +111,7 @@ func rows() []Endpoint {
 		{16, "ListGroups", 0, 5, OnBroker, smallFrame, describes((*Handler).listGroups), needs(clusterOr(acl.Describe, listedGroups))},
 		{17, "SaslHandshake", 0, 1, OnBroker | OnController, smallFrame, plain((*Handler).saslHandshake), anybody},
 		{18, "ApiVersions", 0, 4, OnBroker | OnController, smallFrame, Service{Plain, (*Handler).apiVersions}, anybody},
-		{19, "CreateTopics", 2, 7, OnBroker | OnController, largeFrame, plain((*Handler).createTopics), needs(clusterOr(acl.Create, eachTopic(acl.Create)), createdConfigs)},
+		{19, "CreateTopics", 2, 7, OnBroker | OnController, largeFrame, plain((*Handler).createTopics), needs(restoredTopics, clusterOr(acl.Create, eachTopic(acl.Create)), createdConfigs)},
 		{20, "DeleteTopics", 1, 6, OnBroker | OnController, listFrame, plain((*Handler).deleteTopics), needs(clusterOr(acl.Delete, deletedTopics))},
 		{21, "DeleteRecords", 0, 2, OnBroker, listFrame, waits((*Handler).deleteRecords), needs(eachTopic(acl.Delete))},
 		{22, "InitProducerId", 0, 5, OnBroker, smallFrame, plain((*Handler).initProducerID), initProducerIDRights},

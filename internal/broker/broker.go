@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"ottla/internal/api"
+	"ottla/internal/backup"
 	"ottla/internal/config"
 	"ottla/internal/group"
 	"ottla/internal/httpserver"
@@ -78,6 +79,9 @@ type Node struct {
 	// sessionEnd is the Env.Elapsed before which the controller keeps the session of this broker.
 	// controllerOffset is the controller's metadata offset at the last heartbeat.
 	sessionEnd, controllerOffset atomic.Int64
+
+	backup      *backup.Service // nil like tier
+	backupPeers *interbroker.Pool
 
 	transactions *txn.Coordinator
 	shares       *share.Manager
@@ -208,6 +212,7 @@ func (n *Node) close(orderly bool) error {
 	n.closePublisher()
 	if n.tier != nil {
 		n.tier.Close()
+		n.closeBackup()
 	}
 	n.brokers.Close()
 	n.closeTransactions()

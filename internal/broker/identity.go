@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"ottla/internal/backup/restore"
 	"ottla/internal/config"
 	"ottla/internal/metadata"
 	"ottla/internal/raft"
@@ -57,6 +58,8 @@ type SurveyedDir struct {
 	Marks []string
 	// OttlaFiles is true if the dir has a file that Kafka does not write.
 	OttlaFiles bool
+	// Restoring is true until `ottla restore` has finished.
+	Restoring bool
 	// Err is the error from reading the dir. A missing dir counts as empty.
 	Err error
 }
@@ -104,6 +107,8 @@ func (d *SurveyedDir) look(fsys vfs.FS) error {
 			d.Partitions = append(d.Partitions, name)
 		case !e.IsDir() && (strings.HasSuffix(name, "-offset-checkpoint") || name == ".kafka_cleanshutdown"):
 			d.Marks = append(d.Marks, name)
+		case name == restore.MarkFile:
+			d.Restoring = true
 		case strings.HasPrefix(name, ".ottla_"):
 			d.OttlaFiles = true
 		}
@@ -129,6 +134,8 @@ func CheckDirs(dirs []SurveyedDir, node int32, cluster, metadataDir string) erro
 		switch {
 		case errors.As(d.Err, &corrupt):
 			return fmt.Errorf("log dir %s: %w", d.Path, d.Err)
+		case d.Restoring:
+			return fmt.Errorf("log dir %s is only partly restored: run 'ottla restore' again to finish it", d.Path)
 		case d.Meta == nil:
 			continue
 		case d.Meta.NodeID != node:

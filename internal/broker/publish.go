@@ -81,5 +81,5 @@ func (n *Node) reconfigure(img *metadata.Image, delta *metadata.Delta) {
 
 // topicConfig applies a topic's overrides to the current configuration.
 func (n *Node) topicConfig(overrides map[string]string) (config.Topic, error) {
-	return n.config.Load().Topic(overrides)
+	return n.config.Load().TopicInForce(overrides)
 }

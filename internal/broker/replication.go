@@ -30,6 +30,7 @@ func (n *Node) openReplicas() {
 		Log: n.env.Log, Metrics: &n.metrics, Replicator: n.replication, FormerDirs: n.formerDirs, Tier: n.openTier(),
 	})
 	if n.tier != nil {
+		n.backup.Attach(n.tier, n.replicas)
 		n.tier.Start(n.replicas)
 	}
 	n.controller.Subscribe(n.replicas.Replayed)

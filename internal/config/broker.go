@@ -64,6 +64,8 @@ type Broker struct {
 	Ottla       Own
 	Bucket      Bucket
 	Backup      Backup
+	// RetentionPaused is ottla.retention.paused.
+	RetentionPaused bool
 
 	ConsumerGroups ConsumerGroups
 	ShareGroups    ShareGroups

@@ -53,6 +53,10 @@ var bucketKeys = []Key{
 		"Milliseconds for which a restore point is kept. The newest always stays. Deleted records stay in the bucket as long.",
 		atLeast(0), used),
 	key("ottla.backup.hold.ms", Long, "100",
-		"Milliseconds for which transaction coordinators may pause while a restore point is made.",
+		"Milliseconds for which transaction coordinators may pause while a restore point is made. While that is too short, it is "+
+			"doubled, up to eight times the value.",
 		atLeast(1), used),
+	key(RetentionPaused, Boolean, "false",
+		"Whether retention.ms, retention.bytes and the expiry of committed offsets are suspended. `ottla restore` sets it for all brokers.",
+		clusterWide, extension, used),
 }

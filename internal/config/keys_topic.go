@@ -91,6 +91,13 @@ var topicKeys = []Key{
 		"Number of in-sync replicas that a write with acks=all requires; with fewer, producers get "+
 			"NOT_ENOUGH_REPLICAS.",
 		atLeast(1), used, from(same("min.insync.replicas"))),
+	key(RestoreFrom, String, null,
+		"The restore point and topic from which this topic is being filled. `ottla restore --topic` sets it, and the cluster deletes it "+
+			"when clients may use the topic.",
+		extension, used),
+	key(RestoreProblem, String, null,
+		"Why the restore of this topic does not advance. Only the cluster sets it.",
+		extension, used),
 	key(TargetReplicas, Int, null,
 		"The controller adds replicas up to this number as brokers join, and then deletes the key. "+
 			"An internal topic gets it if it starts with fewer than three replicas.",

@@ -110,3 +110,14 @@ func (t *Topic) CheckChange(next *Topic) error {
 	}
 	return nil
 }
+
+// TierSegmentBytes is segment.bytes of TierTopic.
+const TierSegmentBytes = 16 << 20
+
+// TierTopicConfigs returns the other configs of TierTopic.
+func TierTopicConfigs() [][2]string {
+	return [][2]string{
+		{"cleanup.policy", "compact"}, {"compression.type", "producer"}, {"unclean.leader.election.enable", "false"},
+		{"max.message.bytes", "8388608"},
+	}
+}

@@ -109,7 +109,7 @@ func (b *Broker) fill(v *values) *Error {
 	if b.Bucket, fail = v.bucket(); fail != nil {
 		return fail
 	}
-	b.Backup = v.backup()
+	b.Backup, b.RetentionPaused = v.backup(), v.bool(RetentionPaused)
 	b.Ottla = Own{
 		OpenFilesMax:  v.int32("ottla.open.files.max"),
 		ScrubInterval: v.ms("ottla.scrub.interval.ms"),

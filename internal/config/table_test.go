@@ -207,7 +207,7 @@ func TestSynonymsExist(t *testing.T) {
 				t.Errorf("%s falls back to %v", k.Name, s)
 			}
 		}
-		if k.Scope == ScopeTopic && (topicFields[k.Name] == nil) != slices.Contains(noField, k.Name) {
+		if k.Scope == ScopeTopic && (topicFields[k.Name] == nil) != slices.Contains(noField, k.Name) && k.Name != RestoreProblem {
 			t.Errorf("%s has no field in Topic", k.Name)
 		}
 	}

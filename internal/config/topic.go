@@ -38,6 +38,8 @@ type Topic struct {
 	// Schemas is the validation of records against the schema registry.
 	Schemas SchemaValidation
 	Remote  TopicRemote
+	// Restoring closes the topic to clients.
+	Restoring bool
 
 	levels             levels
 	segmentForTests    int32
@@ -121,6 +123,7 @@ func (b *Broker) Topic(overrides map[string]string) (Topic, error) {
 // topicFields sets each key of the table in the snapshot.
 var topicFields = map[string]func(t *Topic, value any){
 	"errors.deadletterqueue.group.enable": func(t *Topic, v any) { t.DeadLetters = v.(bool) },
+	RestoreFrom:                           func(t *Topic, _ any) { t.Restoring = true },
 
 	"cleanup.policy": func(t *Topic, v any) {
 		t.Delete = slices.Contains(v.([]string), "delete")

@@ -23,13 +23,9 @@ type Recovery struct {
 // Recover decides the state after a loss of the voters lost. They may have gone on
 // without the survivor, so all epochs and producer ids skip what they can have used.
 func Recover(img *metadata.Image, survivor int32, lost []int32) (*Recovery, error) {
-	const producerIDGap = raft.EpochGap * maxProducerIDBlock
-	next := img.NextProducerID()
-	if next <= 0 {
-		next = firstProducerIDs
-	}
-	if next > math.MaxInt64-2*producerIDGap {
-		return nil, fmt.Errorf("the producer id %d is too high for another recovery", next)
+	producerIDs, err := SkipProducerIDs(img)
+	if err != nil {
+		return nil, err
 	}
 	r := &Recovery{}
 	for m := range img.Records() {
@@ -54,8 +50,21 @@ func Recover(img *metadata.Image, survivor int32, lost []int32) (*Recovery, erro
 		}
 		r.Records = append(r.Records, m)
 	}
-	r.Records = append(r.Records, &metadata.ProducerIdsRecord{BrokerID: -1, BrokerEpoch: -1, NextProducerID: next + producerIDGap})
+	r.Records = append(r.Records, producerIDs)
 	return r, nil
+}
+
+// SkipProducerIDs returns a record that skips all ids which a cluster can have used after img.
+func SkipProducerIDs(img *metadata.Image) (*metadata.ProducerIdsRecord, error) {
+	const producerIDGap = raft.EpochGap * maxProducerIDBlock
+	next := img.NextProducerID()
+	if next <= 0 {
+		next = firstProducerIDs
+	}
+	if next > math.MaxInt64-2*producerIDGap {
+		return nil, fmt.Errorf("the producer id %d is too high for another recovery", next)
+	}
+	return &metadata.ProducerIdsRecord{BrokerID: -1, BrokerEpoch: -1, NextProducerID: next + producerIDGap}, nil
 }
 
 // elect takes the lost voters out of a partition's ISR. Otherwise the brokers that start

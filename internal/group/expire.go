@@ -48,7 +48,7 @@ func (m *Machine) expireGroup(at coordinator.Moment, g group) (records []coordin
 	switch {
 	case offsets == nil:
 		return nil, false
-	case !g.expires():
+	case !g.expires() || m.config().RetentionPaused:
 		return nil, true
 	}
 	since, empty := g.emptySince()

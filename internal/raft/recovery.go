@@ -119,6 +119,17 @@ func (s *Survivor) Recover(backup string, records iter.Seq[metadata.Message]) er
 	return writeSnapshot(s.o.FS, folder, m, now, records)
 }
 
+// WriteRestored gives a log dir the metadata log of a new quorum with one voter, whose state is
+// records. Like that of a recovery, its snapshot needs no log before it.
+func WriteRestored(fsys vfs.FS, dir string, voter ReplicaKey, nowMs int64, records iter.Seq[metadata.Message]) error {
+	folder, offset := filepath.Join(dir, TopicPartition), generation(0).next(voter.NodeID).firstOffset()
+	if err := errors.Join(fsys.MkdirAll(folder, 0o700), fsys.SyncDir(dir)); err != nil {
+		return err
+	}
+	voters := &metadata.VotersRecord{Voters: []metadata.Voter{newVoter(voter, nil)}}
+	return writeSnapshot(fsys, folder, snapshotMeta{id: SnapshotID{offset, 1}, index: uint64(offset), timestamp: nowMs, voters: voters}, nowMs, records)
+}
+
 // copyFolder makes a durable copy of the files of a folder.
 func copyFolder(fsys vfs.FS, from, to string) error {
 	entries, err := fsys.ReadDir(from)

@@ -57,6 +57,9 @@ func (p *Partition) listOffset(timestamp int64, i Isolation, currentLeaderEpoch 
 	if err != nil {
 		return noOffset, err
 	}
+	if s.config.Restoring && i != LogEnd {
+		return noOffset, fmt.Errorf("%w: %s is being restored", ErrOffsetNotAvailable, p.tp.Topic)
+	}
 	at := p.progress(s.leaderEpoch)
 	var behind error
 	if i != LogEnd && at.HighWatermark < s.epochStart {

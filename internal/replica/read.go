@@ -86,6 +86,8 @@ type Read struct {
 func (p *Partition) Read(o ReadOptions) (Read, error) {
 	s, err := p.checkLeader(o.CurrentLeaderEpoch)
 	switch {
+	case err == nil && s.config.Restoring && o.Isolation != LogEnd:
+		return Read{}, errRestoring
 	case err == nil:
 		r, err := p.read(s.leaderEpoch, o)
 		if errors.Is(err, storage.ErrEvicted) && o.Isolation != LogEnd {
@@ -103,7 +105,7 @@ func (p *Partition) Read(o ReadOptions) (Read, error) {
 // position. Only the leader reads the bucket.
 func (p *Partition) readAsFollower(o ReadOptions) (Read, error) {
 	f := p.Follower()
-	if f == nil || !f.InSync() {
+	if f == nil || !f.InSync() || p.restoring() {
 		return Read{}, p.notLeader()
 	}
 	r, err := p.read(f.Epoch, o)

@@ -16,7 +16,8 @@ func (l *leader) upload() (more bool, err error) {
 	tiered, c := isTiered(l.image(), l.topic()), l.log().Config()
 	cleaned, passes := l.log().Cleaning()
 	switch h := *l.claimed; {
-	case tiered && c.Remote.CopyDisable && !controller.BackupEnabled(l.image()):
+	case tiered && c.Remote.CopyDisable && !controller.BackupEnabled(l.image()),
+		!tiered && c.Restoring: // each compacted segment would cause a fresh copy
 		l.behindSince.Store(never)
 		return false, nil
 	case tiered && !h.Tiered && (c.Compact || cleaned > 0), !tiered && passes != l.passes:

@@ -96,7 +96,7 @@ func (s *search) suspects() (suspects []*watched) {
 	s.open = map[place]*watched{}
 	for p := range s.options.Replicas.All() {
 		open := p.Log().OpenTransactions()
-		if len(open) == 0 {
+		if len(open) == 0 || p.Log().Config().Restoring {
 			continue
 		}
 		epoch := p.LeaderEpoch()

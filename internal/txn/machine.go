@@ -250,14 +250,18 @@ func (m *Machine) write(at coordinator.Moment, id string, s *state) (out coordin
 	if s == nil {
 		return out
 	}
-	// Version 0 has no field for what a client of transaction.version 2 relies on.
-	s.Version = min(1, max(at.Image.Feature(metadata.FeatureTransactionVersion), s.ClientTransactionVersion))
-	out.Records = []coordinator.Record{{Key: encodeKey(id), Value: s.AppendTo(make([]byte, 0, 128))}}
+	out.Records = []coordinator.Record{s.record(at, id)}
 	if s.prepared() {
 		out.Actions = []coordinator.Action{markers{id: id, state: s}}
 		out.Ending = len(s.Topics) > 0
 	}
 	return out
+}
+
+func (s *state) record(at coordinator.Moment, id string) coordinator.Record {
+	// Version 0 has no field for what a client of transaction.version 2 relies on.
+	s.Version = min(1, max(at.Image.Feature(metadata.FeatureTransactionVersion), s.ClientTransactionVersion))
+	return coordinator.Record{Key: encodeKey(id), Value: s.AppendTo(make([]byte, 0, 128))}
 }
 
 // marked completes a transaction whose markers are all committed. A machine starts one action for

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/controller"
 	"ottla/internal/coordinator"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
@@ -126,6 +127,7 @@ func (d delivery) send(ctx context.Context, leader int32, ps Partitions) (left P
 	for topic, partition := range ps.all {
 		switch code := codes.of(topic, partition); {
 		case code == protocol.None:
+		case controller.Restoring(d.c.options.Image(), topic): // it has replaced the topic of the transaction, or refused its records
 		case isFenced(code):
 			d.c.options.Log.Warn("a partition refused the marker of a transaction", "transactional_id", d.id, "topic", topic, "partition", partition, "error", code)
 		default:

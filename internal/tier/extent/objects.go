@@ -51,17 +51,21 @@ func IsDamage(err error) bool {
 // attempts is how often a part must be wrong to count as damaged. The network can change bytes too.
 const attempts = 3
 
-// Reader reads consecutive parts of an object, normally with one request.
+// Reader reads ascending parts of an object, normally with one request.
 type Reader struct {
 	store objstore.Store
 	path  string
 	end   int64
 	body  io.ReadCloser
+	pos   int64 // of body
 }
 
 // Open returns a Reader for parts below the position end. The caller must close it.
-func (o Objects) Open(n Name, end int64) *Reader {
-	return &Reader{store: o.Store, path: o.Path(n), end: end}
+func (o Objects) Open(n Name, end int64) *Reader { return NewReader(o.Store, o.Path(n), end) }
+
+// NewReader is Objects.Open for any object.
+func NewReader(store objstore.Store, path string, end int64) *Reader {
+	return &Reader{store: store, path: path, end: end}
 }
 
 // Read fills dst, which has the size of the part.
@@ -85,8 +89,13 @@ func (r *Reader) fill(ctx context.Context, pos int64, dst []byte) (err error) {
 		} else if err != nil {
 			return err
 		}
+	} else if pos > r.pos {
+		if _, err := io.CopyN(io.Discard, r.body, pos-r.pos); err != nil && !errors.Is(err, io.EOF) {
+			return err
+		}
 	}
 	n, err := io.ReadFull(r.body, dst)
+	r.pos = pos + int64(n)
 	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 		return &DamageError{r.path, pos + int64(n), errors.New("it is too short")}
 	}

@@ -42,6 +42,9 @@ type Ref struct {
 // ObjectSize is the size of the whole object.
 func (r *Ref) ObjectSize() int64 { return r.Index.Pos + r.Index.Size + trailerLen }
 
+// Trailer is the last part of the object.
+func (r *Ref) Trailer() Part { return partOf(r.Index.Pos+r.Index.Size, appendTrailer(nil, r)) }
+
 // Log is what Matches needs of a replica.
 type Log interface {
 	StartOffset() int64

@@ -1,0 +1,193 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"ottla/internal/backup/point"
+	"ottla/internal/config"
+	"ottla/internal/metadata"
+	"ottla/internal/objstore"
+	"ottla/internal/record"
+	"ottla/internal/replica"
+	"ottla/internal/storage"
+	"ottla/internal/tier/extent"
+	"ottla/internal/txn"
+)
+
+const (
+	// maxFills is the number of a topic's partitions that a broker fills at once.
+	maxFills = 4
+	// commitTimeout limits the wait for the followers, and roomCheck is the pause of one for the bucket.
+	commitTimeout = 30 * time.Second
+	roomCheck     = 50 * time.Millisecond
+)
+
+// fillTopic fills partitions that this node leads, and reports each step forward.
+func (s *Service) fillTopic(ctx context.Context, id metadata.UUID, terms []term, progress func(t term, done bool)) error {
+	img, root := s.o.Image(), s.tier.Store()
+	t := img.TopicByID(id)
+	if t == nil || root == nil {
+		return errNewLeaders
+	}
+	from, _ := img.Config(metadata.ResourceTopic, t.Name, config.RestoreFrom)
+	p, old, err := readSource(ctx, root, from)
+	if err != nil {
+		return err
+	}
+	if _, more := p.Partitions[extent.Key{TopicID: old, Partition: int32(t.NumPartitions())}]; more {
+		return fmt.Errorf("%s has more partitions than %s: add them", from, t.Name)
+	}
+	unfinished, err := s.unfinished(ctx, root, p)
+	if err != nil {
+		return err
+	}
+	var fills errgroup.Group
+	fills.SetLimit(maxFills)
+	for _, t := range terms {
+		fills.Go(func() (err error) {
+			f := filler{Service: s, term: t, unfinished: unfinished, progress: progress}
+			if f.to, err = s.led(extent.Key{TopicID: id, Partition: t.Partition}, t.LeaderEpoch); err != nil {
+				return err
+			}
+			return f.fill(ctx, root, p, extent.Key{TopicID: old, Partition: t.Partition})
+		})
+	}
+	return fills.Wait()
+}
+
+// readSource returns the point that config.RestoreFrom names, and the id of the topic in it.
+func readSource(ctx context.Context, root objstore.Store, from string) (_ *point.Point, id metadata.UUID, _ error) {
+	source, err := point.ParseTopic(from)
+	if err != nil {
+		return nil, id, err
+	}
+	names, err := point.List(ctx, root)
+	if err != nil {
+		return nil, id, err
+	}
+	p, err := point.Read(ctx, root, names, source.Point, source.Name, txn.Topic)
+	if err != nil {
+		return nil, id, err
+	}
+	if t := p.Image.TopicByName(source.Name); t != nil {
+		return p, t.ID, nil
+	}
+	return nil, id, fmt.Errorf("the point %s has no topic %s", source.Point, source.Name)
+}
+
+// unfinished reads the transaction log of a point.
+func (s *Service) unfinished(ctx context.Context, root objstore.Store, p *point.Point) (txn.Unfinished, error) {
+	u, from := txn.Unfinished{}, map[extent.Key]int64{}
+	for _, k := range p.KeysOf(txn.Topic) {
+		from[k] = 0
+	}
+	return u, p.ReadAll(ctx, root, from, func(_ extent.Key, batches []byte) error { return u.Read(batches, s.o.Codecs) })
+}
+
+// filler fills one partition. The log is all its state, so any leader can continue.
+//
+//  1. It appends the batches above the log end, at their offsets. Followers copy them, and the tier
+//     service uploads and evicts them, like any others.
+//  2. It ends the open transactions as the point's transaction log decides.
+//  3. It waits until all replicas have that, and the log start.
+type filler struct {
+	*Service
+	term
+	to         *replica.Partition
+	start      int64
+	unfinished txn.Unfinished
+	progress   func(t term, done bool)
+}
+
+func (f *filler) fill(ctx context.Context, root objstore.Store, p *point.Point, from extent.Key) error {
+	f.start = p.Partitions[from].Start
+	err := p.ReadAll(ctx, root, map[extent.Key]int64{from: f.to.Log().EndOffset()}, func(_ extent.Key, batches []byte) error { return f.append(ctx, batches) })
+	if err != nil {
+		return err
+	}
+	last, err := f.lastBatches(p.Partitions[from].End, p.Name.Time)
+	if err == nil && len(last) > 0 {
+		err = f.append(ctx, last)
+	}
+	if err != nil {
+		return err
+	}
+	if err := f.commit(ctx); err != nil {
+		return err
+	}
+	err = f.await(ctx, func() bool {
+		low, err := f.to.LowWatermark()
+		return err == nil && low >= f.start
+	})
+	f.progress(f.term, err == nil)
+	return err
+}
+
+// lastBatches returns what the log lacks after step 1.
+func (f *filler) lastBatches(end, timestamp int64) (batches []byte, err error) {
+	log := f.to.Log()
+	if log.EndOffset() < end {
+		if batches, err = point.EmptyBatch(end, f.LeaderEpoch); err != nil {
+			return nil, err
+		}
+	}
+	for i, open := range log.OpenTransactions() {
+		producer := record.ProducerInfo{ID: open.ProducerID, Epoch: open.Epoch, BaseSequence: record.NoSequence}
+		marker, err := record.EndTxnBatch(record.BuilderOptions{BaseOffset: max(end, log.EndOffset()) + int64(i), Producer: &producer}, timestamp,
+			record.EndTxnMarker{Commit: f.unfinished.Commits(open.ProducerID), CoordinatorEpoch: max(open.CoordinatorEpoch, 0)})
+		if err != nil {
+			return nil, err
+		}
+		batches = append(batches, marker...)
+	}
+	return batches, nil
+}
+
+// append waits for the batches before, which the followers have copied during the download.
+func (f *filler) append(ctx context.Context, batches []byte) error {
+	if err := f.commit(ctx); err != nil {
+		return err
+	}
+	if err := f.await(ctx, f.hasRoom); err != nil {
+		return err
+	}
+	if err := f.to.AppendRestored(f.LeaderEpoch, batches); err != nil {
+		return err
+	}
+	f.progress(f.term, false)
+	return nil
+}
+
+// commit waits until the whole log is committed, and raises its start.
+func (f *filler) commit(ctx context.Context) error {
+	end, pending := f.to.Log().EndOffset(), replica.NewPending()
+	pending.Add(f.to, storage.Appended{LastOffset: end - 1, LeaderEpoch: f.LeaderEpoch})
+	defer context.AfterFunc(ctx, pending.Cancel)()
+	<-pending.Start(commitTimeout)
+	if err := pending.Err(0); err != nil {
+		return err
+	}
+	return f.to.RaiseStart(min(f.start, end))
+}
+
+// hasRoom keeps a tiered topic from arriving faster than it leaves the disk.
+func (f *filler) hasRoom() bool {
+	log := f.to.Log()
+	local, _ := log.BytesFrom(log.SegmentBase(log.LocalStartOffset()))
+	staying, _ := log.BytesFrom(log.SegmentBase(f.to.LastStableOffset()))
+	return !log.Config().Remote.Enable || local-staying <= f.extents(1)
+}
+
+func (f *filler) await(ctx context.Context, holds func() bool) error {
+	for !holds() {
+		if err := f.to.Leads(f.LeaderEpoch); err != nil || !sleep(ctx, roomCheck) {
+			return cmp.Or(err, ctx.Err())
+		}
+	}
+	return nil
+}

@@ -1,0 +1,124 @@
+package restore
+
+import (
+	"crypto/sha256"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+
+	"ottla/internal/backup/point"
+	"ottla/internal/config"
+	"ottla/internal/metadata"
+	"ottla/internal/raft"
+)
+
+// Plan is what all nodes of the new cluster must agree on. Each derives the same metadata from
+// it, so they need not reach each other.
+type Plan struct {
+	Point point.Name
+	// First is the only voter at first, and the node that copies the objects of tiered topics. So
+	// the cluster cannot run without them.
+	First int32
+	// SeparateDir says that its metadata.log.dir is not among its log.dirs.
+	SeparateDir bool
+	// Brokers get the replicas. They are sorted.
+	Brokers []int32
+	// Seed is random. The new ids are derived from it.
+	Seed [16]byte
+}
+
+// NewPlan makes the plan on the first node. Without brokers, the voters of its configuration are
+// the brokers, or the node alone.
+func NewPlan(cfg *config.Broker, name point.Name, brokers []int32, seed [16]byte) (Plan, error) {
+	voters := []int32{cfg.NodeID}
+	for _, v := range cfg.Voters {
+		voters = append(voters, v.ID)
+	}
+	switch {
+	case !cfg.ControllerRole || slices.Min(voters) != cfg.NodeID:
+		return Plan{}, errors.New("begin on the controller with the lowest node.id, and give this node the --plan that it prints")
+	case len(brokers) > 0:
+	case cfg.BrokerRole && (len(cfg.Voters) > 0 || cfg.Standalone()):
+		brokers = voters
+	default:
+		return Plan{}, errors.New("the configuration does not say which nodes are brokers: list their ids with --broker-ids")
+	}
+	p := Plan{name, cfg.NodeID, folders(cfg)[0].number == separateDir, slices.Compact(slices.Sorted(slices.Values(brokers))), seed}
+	return p, p.check(cfg)
+}
+
+// check tells why a node cannot follow the plan.
+func (p Plan) check(cfg *config.Broker) error {
+	first := cfg.NodeID == p.First
+	switch {
+	case len(p.Brokers) == 0 || p.Brokers[0] < 0:
+		return fmt.Errorf("%v are no ids of brokers", p.Brokers)
+	case slices.Contains(p.Brokers, cfg.NodeID) && !cfg.BrokerRole:
+		return fmt.Errorf("node %d is among the brokers %v, but not by its process.roles: begin again with other --broker-ids", cfg.NodeID, p.Brokers)
+	case first && (!cfg.ControllerRole || p.SeparateDir != (folders(cfg)[0].number == separateDir)):
+		return fmt.Errorf("node %d has made the plan with other roles or folders: begin again", cfg.NodeID)
+	case cfg.Standalone() && (!first || len(cfg.Controllers) == 0 && !slices.Equal(p.Brokers, []int32{cfg.NodeID})):
+		return fmt.Errorf("the plan is for the brokers %v, but node %d is configured to run alone: give it controller.quorum.voters", p.Brokers, cfg.NodeID)
+	}
+	return nil
+}
+
+func (p Plan) voter() raft.ReplicaKey {
+	if p.SeparateDir {
+		return raft.ReplicaKey{NodeID: p.First, DirectoryID: p.dirID(p.First, separateDir)}
+	}
+	return raft.ReplicaKey{NodeID: p.First, DirectoryID: p.dirID(p.First, 0)}
+}
+
+// planVersion changes when the same plan would give other folders.
+const planVersion = 1
+
+// String returns the plan as one word with a checksum.
+func (p Plan) String() string {
+	b := kbin.AppendBool(kbin.AppendUuid([]byte{planVersion}, p.Seed), p.SeparateDir)
+	for _, n := range []int64{p.Point.Series.Number, int64(p.Point.Series.Random), p.Point.Number, p.Point.Time, int64(p.First), int64(len(p.Brokers))} {
+		b = kbin.AppendVarlong(b, n)
+	}
+	for _, id := range p.Brokers {
+		b = kbin.AppendVarint(b, id)
+	}
+	return base64.RawURLEncoding.EncodeToString(kbin.AppendUint32(b, point.Checksum(b)))
+}
+
+// ParsePlan is the inverse of Plan.String.
+func ParsePlan(text string) (p Plan, _ error) {
+	b, _ := base64.RawURLEncoding.DecodeString(text) // the comparison finds all errors
+	r := kbin.Reader{Src: b}
+	r.Int8()
+	p.Seed, p.SeparateDir = r.Uuid(), r.Bool()
+	p.Point = point.Name{Series: point.Series{Number: r.Varlong(), Random: uint64(r.Varlong())}, Number: r.Varlong(), Time: r.Varlong()}
+	p.First = r.Varint()
+	for n := r.Varint(); n > 0 && r.Ok(); n-- {
+		p.Brokers = append(p.Brokers, r.Varint())
+	}
+	if p.String() != text {
+		return Plan{}, fmt.Errorf("%q is no plan: copy all of it from the first node, and use the same version of Ottla", text)
+	}
+	return p, nil
+}
+
+// id derives a new id. It has the form of Kafka's: version 4, and no hyphen at the beginning.
+func (p Plan) id(format string, args ...any) metadata.UUID {
+	sum := sha256.Sum256(fmt.Appendf([]byte(p.String()), format, args...))
+	sum[0], sum[6], sum[8] = sum[0]&0x7f, sum[6]&0x0f|0x40, sum[8]&0x3f|0x80
+	return metadata.UUID(sum[:16])
+}
+
+// dirID is the id of a node's folder.
+func (p Plan) dirID(node int32, folder int) metadata.UUID { return p.id("folder %d %d", node, folder) }
+
+// replicas places the n-th partition. Leaders take turns, and so do the followers of each.
+func (p Plan) replicas(n int, wanted int32) []int32 {
+	first := n % len(p.Brokers)
+	others := slices.Concat(p.Brokers[first+1:], p.Brokers[:first])
+	shift := n / len(p.Brokers) % max(len(others), 1)
+	return slices.Concat(p.Brokers[first:first+1], others[shift:], others[:shift])[:min(int(wanted), len(p.Brokers))]
+}

@@ -1,0 +1,169 @@
+// Package restore fills the empty folders of a new cluster from a restore point, and verifies
+// the objects of a cluster. It needs no running node.
+//
+// Start reading at Node, then Plan.
+package restore
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"ottla/internal/backup/point"
+	"ottla/internal/config"
+	"ottla/internal/metadata"
+	"ottla/internal/objstore"
+	"ottla/internal/raft"
+	"ottla/internal/record"
+	"ottla/internal/tier/extent"
+	"ottla/internal/vfs"
+)
+
+// Options are those of one node.
+type Options struct {
+	Plan Plan
+	// Source is the root of the old cluster, which is only read. Target is the whole bucket of
+	// the new one.
+	Source, Target objstore.Store
+	// Config is the one with which the node will start.
+	Config *config.Broker
+	// DryRun only makes the Report.
+	DryRun bool
+	// Begin, if set, is called when the download begins. Done counts its bytes.
+	Begin func(r *Report, done *atomic.Int64)
+
+	FS  vfs.FS
+	Now func() time.Time
+	Log *slog.Logger
+}
+
+// Report describes the restore of a node.
+type Report struct {
+	Point string    `json:"point"`
+	Time  time.Time `json:"time"`
+	// ClusterID, Brokers, Topics and Partitions are those of the new cluster.
+	ClusterID  string  `json:"cluster_id"`
+	Brokers    []int32 `json:"brokers"`
+	Topics     int     `json:"topics"`
+	Partitions int     `json:"partitions"`
+	// Tiered topics need a bucket. Fewer have lost replicas, for lack of brokers.
+	Tiered []string `json:"tiered_topics"`
+	Fewer  []string `json:"topics_with_fewer_replicas"`
+	// The node gets Replicas with about DiskBytes, and copies about BucketBytes within the bucket.
+	NodeID      int32 `json:"node_id"`
+	Replicas    int   `json:"replicas"`
+	DiskBytes   int64 `json:"disk_bytes"`
+	BucketBytes int64 `json:"bucket_bytes"`
+}
+
+// restorer is the work on one node.
+type restorer struct {
+	Options
+	point  *point.Point
+	codecs *record.Codecs
+	// records are the metadata of the new cluster, and img their result.
+	records []metadata.Message
+	img     *metadata.Image
+	// own are the partitions of this node. Those in tiered keep their heads in the bucket.
+	own    []extent.Key
+	tiered map[extent.Key]extent.Head
+	done   atomic.Int64
+}
+
+// workers is the number of concurrent downloads.
+const workers = 4
+
+// Node restores one node. After an error or a crash, a call with the same plan continues.
+//
+//  1. The folders are marked, so that no node starts on them, and get their ids.
+//  2. The first node copies the objects of tiered topics to the root of the new cluster.
+//  3. The node's replicas are downloaded. Ongoing transactions are decided to abort; the
+//     coordinators write their markers, and those of prepared ones, when they start.
+//  4. The metadata is written as the first snapshot of a new quorum.
+//  5. The marks are removed.
+func Node(ctx context.Context, o Options) (_ *Report, err error) {
+	r := &restorer{Options: o, codecs: record.NewCodecs()}
+	if err := cmp.Or(o.Plan.check(o.Config), r.checkFolders()); err != nil {
+		return nil, err
+	}
+	names, err := point.List(ctx, o.Source)
+	if err != nil {
+		return nil, err
+	}
+	if r.point, err = point.Read(ctx, o.Source, names, o.Plan.Point); err != nil {
+		return nil, err
+	}
+	if err := r.planCluster(); err != nil {
+		return nil, fmt.Errorf("the metadata of the point: %w", err)
+	}
+	report := r.report()
+	if o.DryRun {
+		return report, nil
+	}
+	if err := r.markFolders(); err != nil {
+		return nil, err
+	}
+	if o.Begin != nil {
+		o.Begin(report, &r.done)
+	}
+	if err := r.fill(ctx); err != nil {
+		return nil, err
+	}
+	return report, r.unmarkFolders()
+}
+
+// fill does steps 2 to 4, while it has the folders locked.
+func (r *restorer) fill(ctx context.Context) (err error) {
+	logs, err := r.openStorage(ctx)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, logs.Close(brokerEpoch)) }()
+	if r.Config.NodeID == r.Plan.First {
+		if err := r.copyObjects(ctx); err != nil {
+			return err
+		}
+	}
+	if err := r.fillLogs(ctx, logs); err != nil {
+		return err
+	}
+	return raft.WriteRestored(r.FS, r.Config.MetadataLogDir, r.Plan.voter(), r.Plan.Point.Time, slices.Values(r.records))
+}
+
+func (r *restorer) clusterID() string {
+	return cmp.Or(r.Config.ClusterID, metadata.FormatUUID(r.Plan.id("cluster")))
+}
+
+func (r *restorer) report() *Report {
+	rep := &Report{
+		Point: r.Plan.Point.String(), Time: r.Plan.Point.UTC(), ClusterID: r.clusterID(), Brokers: r.Plan.Brokers,
+		Topics: r.point.Image.NumTopics(), Partitions: len(r.point.Partitions), Tiered: []string{}, Fewer: []string{},
+		NodeID: r.Config.NodeID, Replicas: len(r.own),
+	}
+	for t := range r.point.Image.Topics() {
+		if r.isTiered(t.Name) {
+			rep.Tiered = append(rep.Tiered, t.Name)
+		}
+		if r.shrinks(t) {
+			rep.Fewer = append(rep.Fewer, t.Name)
+		}
+	}
+	for _, k := range r.own {
+		head, tail := r.point.Size(k)
+		if _, stays := r.tiered[k]; stays {
+			head = 0
+		}
+		rep.DiskBytes += head + tail
+	}
+	for _, head := range r.tiered {
+		if bytes, _ := head.Size(); r.Config.NodeID == r.Plan.First {
+			rep.BucketBytes += bytes
+		}
+	}
+	return rep
+}

@@ -1,0 +1,28 @@
+package coordinator
+
+import (
+	"context"
+	"slices"
+)
+
+// Hold pauses the loaded shards until ctx ends, which must be soon. It returns when their running
+// steps are over. Requests wait meanwhile, and actions that have started go on.
+func (r *Runtime[M]) Hold(ctx context.Context) {
+	for _, partition := range slices.Sorted(slices.Values(r.Led())) {
+		if s := r.shard(partition); s != nil && s.active() {
+			select {
+			case <-s.turn:
+				context.AfterFunc(ctx, s.giveBack)
+			case <-s.done:
+			case <-ctx.Done():
+				return
+			}
+		}
+	}
+}
+
+func (s *shard[M]) active() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.state == active
+}

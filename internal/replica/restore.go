@@ -1,0 +1,37 @@
+package replica
+
+import (
+	"fmt"
+
+	"ottla/internal/record"
+	"ottla/internal/storage"
+)
+
+// errRestoring refuses clients while a topic is being restored. They all repeat such a request.
+var errRestoring = fmt.Errorf("%w: the topic is being restored", ErrNotLeader)
+
+// AppendRestored appends whole batches at their own offsets to a topic that is being restored. It
+// writes the leader epoch into them. The caller must wait as for AcksAll.
+func (p *Partition) AppendRestored(leaderEpoch int32, batches []byte) error {
+	appended := storage.Appended{LeaderEpoch: leaderEpoch}
+	for rest := batches; len(rest) > 0; {
+		b, left, err := record.Next(rest)
+		if err != nil {
+			return err
+		}
+		b.SetLeaderEpoch(leaderEpoch)
+		appended.LastOffset, rest = b.LastOffset(), left
+	}
+	if _, err := p.beginAppend(leaderEpoch, AcksAll, true); err != nil {
+		return err
+	}
+	err := p.Log().AppendAsFollower(batches)
+	p.endAppend(appended, err == nil)
+	return err
+}
+
+func (p *Partition) restoring() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.state.config.Restoring
+}
