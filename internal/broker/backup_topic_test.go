@@ -168,6 +168,7 @@ func TestRestoreOfATopicNeedsAlterOnTheCluster(t *testing.T) {
 			wantCode(t, "the request of a broker", int16(protocol.CodeOf(err)), protocol.ClusterAuthorizationFailed)
 		}
 		g.admin.createACLs(forAlice(acl.Cluster, acl.Alter))
+		wantCode(t, "an internal topic", int16(alice.create("_schemas", 1, config.RestoreFrom, from)), protocol.InvalidConfig)
 		alice.mustCreate("copy", 1, config.RestoreFrom, from)
 	}, "ottla.bucket.url=file:///bucket", "ottla.backup.enable=true")
 }

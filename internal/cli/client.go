@@ -243,6 +243,12 @@ func (l *link) doWith(cmd *cobra.Command, more []kgo.Opt, run func(ctx context.C
 	return err
 }
 
+// ClientFlags adds the flags that name a cluster to a command. The result connects to it.
+func (a *App) ClientFlags(cmd *cobra.Command) func() (*kgo.Client, error) {
+	l := a.linkFlags(cmd.Flags())
+	return func() (*kgo.Client, error) { return l.connect(cmd.Context()) }
+}
+
 // ClusterFlags adds the flags that name a cluster and its registry to a command. The
 // result checks that the cluster answers, and returns how to reach it.
 func (a *App) ClusterFlags(cmd *cobra.Command) func() (client.Cluster, error) {

@@ -197,7 +197,7 @@ func TestSynonymsExist(t *testing.T) {
 	none := []string{"remote.storage.enable", "remote.log.copy.disable", "remote.log.delete.on.disable",
 		"leader.replication.throttled.replicas", "follower.replication.throttled.replicas", "internal.segment.bytes",
 		"share.auto.offset.reset", "share.isolation.level", "share.renew.acknowledge.enable"}
-	noField := []string{TargetReplicas, TargetMinISR, "ottla.quota.storage.bytes"}
+	noField := []string{RestoreProblem, TargetReplicas, TargetMinISR, "ottla.quota.storage.bytes"}
 	for _, k := range slices.Concat(Keys(ScopeTopic), Keys(ScopeGroup)) {
 		if (len(k.BrokerSynonyms) == 0) != (k.Extension || slices.Contains(none, k.Name)) {
 			t.Errorf("%s falls back to %v", k.Name, k.BrokerSynonyms)
@@ -207,7 +207,7 @@ func TestSynonymsExist(t *testing.T) {
 				t.Errorf("%s falls back to %v", k.Name, s)
 			}
 		}
-		if k.Scope == ScopeTopic && (topicFields[k.Name] == nil) != slices.Contains(noField, k.Name) && k.Name != RestoreProblem {
+		if k.Scope == ScopeTopic && (topicFields[k.Name] == nil) != slices.Contains(noField, k.Name) {
 			t.Errorf("%s has no field in Topic", k.Name)
 		}
 	}

@@ -54,7 +54,7 @@ func alterResource(v *view, at metadata.ConfigResource, ops []configOp, created 
 		if err := checkCatalogConfig(at, op.name); err != nil && !created {
 			return nil, err
 		}
-		if err := checkRestoreConfig(v, op.name, created); err != nil {
+		if err := checkRestoreConfig(v, at.Name, op.name, created); err != nil {
 			return nil, err
 		}
 		delete(next, op.name)

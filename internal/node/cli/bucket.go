@@ -19,7 +19,7 @@ func bucketCommand(app *cli.App) *cobra.Command {
 		Args:  cli.UsageArgs(cobra.NoArgs),
 		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	cmd.AddCommand(bucketCheck(app))
+	cmd.AddCommand(bucketCheck(app), bucketPoints(app), bucketVerify(app))
 	return cmd
 }
 

@@ -10,5 +10,9 @@
 //
 //	go test ./internal/testkit/compat -run TestGolden -program /path/to/ottla -golden NAME
 //
+// testdata/buckets has a backup in each version of the format of objects. For a new one:
+//
+//	go test ./internal/testkit/compat -run TestBucket -bucket NAME
+//
 // Start reading at checkList in list_test.go.
 package compat

@@ -73,6 +73,9 @@ func TestOutput(t *testing.T) {
 	if clusters {
 		r.cluster(metrics)
 	}
+	if strings.Contains(r.must("--help"), "\n  restore ") {
+		r.backup(metrics)
+	}
 
 	// The removed voter is an observer only from its next fetch on.
 	delete(r.fields, "ottla quorum remove .observers[].listeners[] string")

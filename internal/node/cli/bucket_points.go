@@ -1,0 +1,133 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"path"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"ottla/internal/backup/point"
+	"ottla/internal/cli"
+	"ottla/internal/client/display"
+	"ottla/internal/objstore"
+)
+
+const bucketURLHelp = `URL is s3://BUCKET/PREFIX or file:///FOLDER; the default is ottla.bucket.url. The keys
+ottla.bucket.* come from --set, the environment and the file of -c, as for 'ottla serve'.`
+
+func bucketPoints(app *cli.App) *cobra.Command {
+	f, cluster, all := &serveFlags{}, "", false
+	cmd := &cobra.Command{
+		Use:   "points [URL]",
+		Short: "List the restore points in a bucket",
+		Long: `List the clusters in a bucket and their restore points. An idle cluster makes no new
+points. The command only lists; 'ottla bucket verify' reads.
+
+` + bucketURLHelp,
+		Args:    cli.UsageArgs(cobra.MaximumNArgs(1)),
+		Example: "  ottla bucket points -c server.properties\n  ottla bucket points file:///mnt/ottla --all",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			bucket, closeBucket, err := openBucket(app, f, strings.Join(args, ""))
+			if err != nil {
+				return err
+			}
+			defer closeBucket()
+			clusters, err := findClusters(cmd.Context(), bucket, cluster)
+			if err != nil {
+				return err
+			}
+			return app.Print(map[string]any{"clusters": clusters}, func(w io.Writer) { writePoints(w, clusters, all) })
+		},
+	}
+	f.Add(cmd.Flags())
+	clusterFlag(cmd, &cluster)
+	cmd.Flags().BoolVarP(&all, "all", "a", false, "show each point; JSON always does")
+	return cmd
+}
+
+func clusterFlag(cmd *cobra.Command, cluster *string) {
+	cmd.Flags().StringVar(cluster, "cluster", "", "the cluster in the bucket: its `id`, or its name in 'ottla bucket points'")
+}
+
+// storedCluster is a cluster in a bucket.
+type storedCluster struct {
+	// Name is CLUSTER-ID/CATALOG-ID, because two clusters can have one id.
+	Name   string        `json:"name"`
+	Points []storedPoint `json:"points"`
+
+	root  objstore.Store
+	names []point.Name
+}
+
+type storedPoint struct {
+	Name string    `json:"name"`
+	Time time.Time `json:"time"`
+}
+
+// findClusters returns the clusters with an id or name, or all.
+func findClusters(ctx context.Context, bucket objstore.Store, wanted string) ([]storedCluster, error) {
+	roots, err := point.Roots(ctx, bucket)
+	if err != nil {
+		return nil, err
+	}
+	clusters := []storedCluster{}
+	for _, root := range roots {
+		c := storedCluster{Name: path.Clean(root), Points: []storedPoint{}, root: objstore.Prefixed(bucket, root)}
+		if wanted != "" && wanted != c.Name && wanted != path.Dir(c.Name) {
+			continue
+		}
+		if c.names, err = point.List(ctx, c.root); err != nil {
+			return nil, err
+		}
+		for _, n := range c.names {
+			c.Points = append(c.Points, storedPoint{n.String(), n.UTC()})
+		}
+		clusters = append(clusters, c)
+	}
+	if wanted != "" && len(clusters) == 0 {
+		return nil, fmt.Errorf("the bucket has nothing of cluster %s: 'ottla bucket points' lists what it has", wanted)
+	}
+	return clusters, nil
+}
+
+const noCluster = "the bucket has no cluster: the URL must be the cluster's ottla.bucket.url"
+
+func (c storedCluster) String() string {
+	switch n := len(c.names); n {
+	case 0:
+		return c.Name + "  no points"
+	case 1:
+		return fmt.Sprintf("%s  1 point at %s", c.Name, display.UnixMilli(c.names[0].Time))
+	default:
+		return fmt.Sprintf("%s  %d points from %s to %s", c.Name, n, display.UnixMilli(c.names[0].Time), display.UnixMilli(c.names[n-1].Time))
+	}
+}
+
+// until returns the points up to the last one at or before a time. There is at least one.
+func (c storedCluster) until(atMs int64) ([]point.Name, error) {
+	for n := len(c.names); n > 0; n-- {
+		if c.names[n-1].Time <= atMs {
+			return c.names[:n], nil
+		}
+	}
+	if len(c.names) == 0 {
+		return nil, fmt.Errorf("cluster %s has no restore points: they need ottla.backup.enable=true", c.Name)
+	}
+	return nil, fmt.Errorf("there is no point at or before %s: the oldest is of %s", display.UnixMilli(atMs), display.UnixMilli(c.names[0].Time))
+}
+
+func writePoints(w io.Writer, clusters []storedCluster, all bool) {
+	if len(clusters) == 0 {
+		fmt.Fprintln(w, noCluster)
+	}
+	for _, c := range clusters {
+		fmt.Fprintln(w, c)
+		for i := 0; all && i < len(c.names); i++ {
+			fmt.Fprintf(w, "  %s  %s\n", display.UnixMilli(c.names[i].Time), c.names[i])
+		}
+	}
+}

@@ -1,0 +1,110 @@
+package cli
+
+import (
+	"math"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"ottla/internal/cli"
+	"ottla/internal/client"
+)
+
+// restoreFlags are the flags of restore.
+type restoreFlags struct {
+	serveFlags
+	url, at string
+	atMs    int64
+	dryRun  bool
+	// For a node:
+	cluster, plan string
+	brokers       []int32
+	// For a topic:
+	topic, as string
+	configs   []string
+}
+
+const restoreHelp = `Fill the empty folders of a new cluster from a restore point: records at their offsets,
+configs, ACLs, users, quotas, schemas, committed offsets and whole transactions. Tiered
+topics stay in the bucket, as a copy. The objects of the old cluster are not changed.
+
+Run it on each node, with the configuration that 'ottla serve' will get. Begin on the
+controller with the lowest id, which prints the --plan for the others. The number of nodes
+may differ from the old cluster's. After an interruption, the same command continues.
+
+With --topic it restores one deleted topic into the running cluster, which does the work.
+Clients wait until the topic is whole. This needs the right to alter the cluster.
+
+`
+
+func restoreCommand(app *cli.App) *cobra.Command {
+	f := &restoreFlags{}
+	cmd := &cobra.Command{
+		Use:   "restore [URL]",
+		Short: "Restore a cluster, or a deleted topic, from its bucket",
+		Long:  restoreHelp + bucketURLHelp,
+		Args:  cli.UsageArgs(cobra.MaximumNArgs(1)),
+		Example: "  ottla restore file:///mnt/ottla --data /var/lib/ottla\n" +
+			"  ottla restore -c server.properties --at -2h --dry-run\n" +
+			"  ottla restore file:///mnt/ottla --topic orders -b localhost:9092",
+	}
+	connect := app.ClientFlags(cmd)
+	cmd.RunE = func(cmd *cobra.Command, args []string) error {
+		f.url = strings.Join(args, "")
+		if err := f.check(cmd); err != nil {
+			return err
+		}
+		bucket, closeBucket, err := openBucket(app, &f.serveFlags, f.url)
+		if err != nil {
+			return err
+		}
+		defer closeBucket()
+		if f.topic == "" {
+			return f.restoreNode(cmd.Context(), app, bucket)
+		}
+		cl, err := connect()
+		if err != nil {
+			return err
+		}
+		defer cl.Close()
+		return f.restoreTopic(cmd.Context(), app, bucket, cl)
+	}
+	f.add(cmd)
+	clusterFlag(cmd, &f.cluster)
+	flags := cmd.Flags()
+	flags.StringVar(&f.at, "at", "", "take the last point at or before this `time`: 2025-06-01T12:00:00Z (UTC without a zone), -2h, or ms since 1970")
+	flags.BoolVar(&f.dryRun, "dry-run", false, "show what would be restored, and change nothing")
+	flags.Int32SliceVar(&f.brokers, "broker-ids", nil, "the `ids` of the new brokers (default: those of controller.quorum.voters, or this node)")
+	flags.StringVar(&f.plan, "plan", "", "the `plan` that the first node has printed")
+	flags.StringVarP(&f.topic, "topic", "t", "", "restore only this `topic`, into the running cluster")
+	flags.StringVar(&f.as, "as", "", "give the restored topic another `name`")
+	flags.StringArrayVar(&f.configs, "topic-config", nil, "give the restored topic the config `name=value` (repeatable)")
+	return cmd
+}
+
+// check refuses flags that would have no effect, and reads --at.
+func (f *restoreFlags) check(cmd *cobra.Command) error {
+	for _, rule := range []struct {
+		applies    bool
+		flags, why string
+	}{
+		{f.topic == "", "topic as topic-config bootstrap-server property command-config profile", "needs --topic with a name; --broker-ids names the brokers of a new cluster"},
+		{f.topic != "", "data listen cluster broker-ids plan", "is for a new cluster, not for --topic"},
+		{f.plan != "", "at broker-ids", "is part of --plan"},
+	} {
+		for name := range strings.FieldsSeq(rule.flags) {
+			if rule.applies && cmd.Flags().Changed(name) {
+				return cli.Usagef("--%s %s", name, rule.why)
+			}
+		}
+	}
+	if f.atMs = math.MaxInt64; !cmd.Flags().Changed("at") {
+		return nil
+	}
+	at, err := client.ParsePosition("@"+f.at, time.Now())
+	if f.atMs = at.N; err != nil {
+		return cli.Usagef("--at: %w; write 2025-06-01T12:00:00Z or -2h", err)
+	}
+	return nil
+}

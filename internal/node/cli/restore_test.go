@@ -1,0 +1,129 @@
+package cli
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"reflect"
+	"strings"
+	"testing"
+	"time"
+
+	"ottla/internal/cli"
+)
+
+// operator runs command lines against one node. $DIR is a temporary folder, and $URL a bucket in it.
+type operator struct {
+	*testing.T
+	dir  string
+	node served
+}
+
+func (o *operator) args(line string) []string {
+	args, url := strings.Fields(line), "file:///"+strings.TrimPrefix(filepath.ToSlash(o.dir), "/")+"/bucket"
+	for i := range args {
+		args[i] = strings.NewReplacer("$DIR", o.dir, "$URL", url).Replace(args[i])
+	}
+	return args
+}
+
+func (o *operator) serve(folder string) {
+	o.node = startServe(o.T, o.args("--set ottla.bucket.url=$URL --set ottla.backup.enable=true --set ottla.backup.interval.ms=50 "+
+		"--set ottla.disk.reserve.bytes=0 --data $DIR/"+folder)...)
+}
+
+func (o *operator) try(line string) (code int, out, errs string) {
+	return call(o.T, cli.Streams{In: strings.NewReader("a\nb\n"), Env: []string{cli.BootstrapEnv + "=" + o.node.Bootstrap}}, o.args(line)...)
+}
+
+func (o *operator) want(line string, wantCode int, part string) string {
+	o.Helper()
+	code, out, errs := o.try(line)
+	if code != wantCode || !strings.Contains(out+errs, part) {
+		o.Fatalf("ottla %s: exit code %d, want %d and %q in\n%s%s", line, code, wantCode, part, out, errs)
+	}
+	return out
+}
+
+// awaitPoint creates a topic, and returns the time of a point that has it.
+func (o *operator) awaitPoint(topic string) string {
+	o.want("topic create "+topic, 0, "")
+	for tick, end := time.Tick(20*time.Millisecond), time.Now().Add(time.Minute); (<-tick).Before(end); {
+		var r restoredTopic
+		if code, out, _ := o.try("restore $URL --dry-run --at now --as other --format json --topic " + topic); code == 0 && json.Unmarshal([]byte(out), &r) == nil {
+			return r.Time.Format(time.RFC3339Nano)
+		}
+	}
+	o.Fatal("no point has ", topic)
+	return ""
+}
+
+func TestRestoreOfANode(t *testing.T) {
+	o := &operator{T: t, dir: t.TempDir()}
+	o.serve("old")
+	o.want("topic create orders -c remote.storage.enable=true", 0, "")
+	o.want("produce orders", 0, "")
+	early := o.awaitPoint("early")
+	o.want("produce orders", 0, "")
+	o.awaitPoint("late")
+	o.node.stop()
+	old := filepath.Join(o.dir, "bucket", o.node.ClusterID)
+	objects := filesOf(t, old)
+
+	o.want("bucket points $URL --all", 0, o.node.ClusterID)
+	o.want("restore $URL --data $DIR/old", 1, "is not empty")
+	o.want("restore $URL --data $DIR/new --at 2001-01-01", 1, "the oldest is of")
+	o.want("restore $URL --data $DIR/new --at=", 2, "is not a time")
+	o.want("restore $URL --data $DIR/new --plan AQID", 2, "is no plan")
+	o.want("restore $URL --data $DIR/new --brokers 1,2", 2, "--broker-ids")
+	o.want("restore $URL --data $DIR/new --broker-ids 1,2", 2, "to run alone")
+	o.want("restore $URL --data $DIR/new --dry-run", 0, "Nothing was changed")
+	if _, err := os.Stat(filepath.Join(o.dir, "new")); err == nil {
+		t.Fatal("the folder was created")
+	}
+
+	packs, _ := filepath.Glob(filepath.Join(old, "*", "packs"))
+	if err := os.Rename(packs[0], packs[0]+"-away"); err != nil {
+		t.Fatal(err)
+	}
+	o.want("bucket verify $URL", 1, "is missing")
+	o.want("restore $URL --data $DIR/new --at "+early, 1, "is missing")
+	o.want("storage check $DIR/new", 1, "only partly restored")
+	o.want("restore $URL --data $DIR/new --at 2200-01-01", 1, "has an unfinished restore")
+	if err := os.Rename(packs[0]+"-away", packs[0]); err != nil {
+		t.Fatal(err)
+	}
+	o.want("restore $URL --data $DIR/new --set delegation.token.secret.key=hush", 0, "secret.key=... --set ")
+	o.want("storage verify $DIR/new", 0, "")
+	o.serve("new")
+	if got := o.want("consume orders -e", 0, ""); got != "a\nb\n" {
+		t.Errorf("the early point has %q", got)
+	}
+	o.want("config broker --delete ottla.retention.paused", 0, "")
+	o.awaitPoint("late")
+	o.want("restore $URL --data $DIR/third", 2, "--cluster "+o.node.ClusterID)
+	o.want("restore $URL --data $DIR/third --cluster "+o.node.ClusterID, 0, "Restored as cluster")
+	o.want("bucket verify $URL", 0, "problems: 0")
+	if !reflect.DeepEqual(objects, filesOf(t, old)) {
+		t.Error("the objects of the old cluster have changed")
+	}
+}
+
+func TestRestoreOfATopicThatWasCreatedAgain(t *testing.T) {
+	o := &operator{T: t, dir: t.TempDir()}
+	o.serve("data")
+	o.want("topic create orders -p 2 -c max.message.bytes=54321", 0, "")
+	o.want("produce orders -p 1", 0, "")
+	o.awaitPoint("before")
+	o.want("restore $URL --topic orders --as old", 1, "give --at")
+	o.want("topic delete orders", 0, "")
+	o.want("topic create orders", 0, "")
+	o.awaitPoint("after")
+	o.want("restore $URL --topic orders", 1, "--as")
+	o.want("restore $URL --topic order", 1, "has a topic order")
+	o.want("restore $URL --topic orders --as old --topic-config retention.ms=-1", 0, "partitions 2")
+	o.want("consume old -e -f %p:%o:%s,", 0, "1:0:a,1:1:b,")
+	if got := o.want("topic config old --overrides", 0, "54321"); !strings.Contains(got, "retention.ms") || strings.Contains(got, "restore") {
+		t.Errorf("configs: %s", got)
+	}
+}

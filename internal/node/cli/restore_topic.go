@@ -1,0 +1,224 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/backup/point"
+	"ottla/internal/cli"
+	"ottla/internal/client/display"
+	"ottla/internal/config"
+	"ottla/internal/metadata"
+	"ottla/internal/objstore"
+	"ottla/internal/tier"
+)
+
+// restoredTopic is the result of restoreTopic.
+type restoredTopic struct {
+	Topic      string    `json:"topic"`
+	Point      string    `json:"point"`
+	Time       time.Time `json:"time"`
+	Partitions int       `json:"partitions"`
+	Replicas   int       `json:"replication_factor"`
+	Bytes      int64     `json:"bytes"`
+	DryRun     bool      `json:"dry_run"`
+}
+
+// topicRestore creates a topic that the cluster fills, and watches it.
+type topicRestore struct {
+	*restoreFlags
+	app    *cli.App
+	client *kgo.Client
+	admin  *kadm.Client
+	name   string
+	live   kadm.Metadata
+	point  *point.Point
+}
+
+const restorePoll = 250 * time.Millisecond
+
+func (f *restoreFlags) restoreTopic(ctx context.Context, app *cli.App, bucket objstore.Store, cl *kgo.Client) (err error) {
+	t := &topicRestore{restoreFlags: f, app: app, client: cl, admin: kadm.NewClient(cl), name: cmp.Or(f.as, f.topic)}
+	if t.live, err = t.admin.Metadata(ctx); err != nil {
+		return err
+	}
+	if t.point, err = t.findPoint(ctx, bucket); err != nil {
+		return err
+	}
+	r := t.result()
+	if !t.live.Topics.Has(t.name) {
+		err = t.create(ctx, &r)
+	}
+	if err == nil && !f.dryRun {
+		app.Notef("The cluster restores %s, about %s. It goes on without this command; deleting the topic ends it.", t.name, display.Size(r.Bytes))
+		err = t.await(ctx)
+	}
+	if err != nil {
+		return err
+	}
+	return app.Print(r, r.write)
+}
+
+func (t *topicRestore) findPoint(ctx context.Context, bucket objstore.Store) (*point.Point, error) {
+	wanted := t.live.Cluster
+	if catalog, visible := t.live.Topics[metadata.TierTopic]; visible {
+		wanted = strings.TrimSuffix(tier.Root(wanted, catalog.ID), "/")
+	}
+	clusters, err := findClusters(ctx, bucket, wanted)
+	if err != nil {
+		return nil, err
+	}
+	if len(clusters) != 1 {
+		return nil, fmt.Errorf("several clusters in the bucket have the id %s: you need the right to describe the topic %s", wanted, metadata.TierTopic)
+	}
+	if t.live.Topics.Has(t.name) {
+		return t.pointInUse(ctx, clusters[0])
+	}
+	names, err := clusters[0].until(t.atMs)
+	if err != nil {
+		return nil, err
+	}
+	var except metadata.UUID
+	if t.at == "" {
+		except = t.live.Topics[t.topic].ID // a client may have created the deleted topic again
+	}
+	p, found, err := point.LastWith(ctx, clusters[0].root, names, t.topic, except)
+	switch {
+	case found || err != nil:
+		return p, err
+	case except != metadata.UUID{}:
+		return nil, fmt.Errorf("no point has a deleted topic %s; for a copy of the present one, give --at", t.topic)
+	}
+	return nil, fmt.Errorf("no point from %s to %s has a topic %s", display.UnixMilli(names[0].Time), display.UnixMilli(names[len(names)-1].Time), t.topic)
+}
+
+// pointInUse returns the point of a restore that is under way.
+func (t *topicRestore) pointInUse(ctx context.Context, c storedCluster) (*point.Point, error) {
+	configs, err := t.describe(ctx)
+	if err != nil {
+		return nil, err
+	}
+	from, err := point.ParseTopic(configs[config.RestoreFrom])
+	if err != nil || from.Name != t.topic {
+		return nil, fmt.Errorf("topic %s exists, and a restore overwrites nothing: give another name with --as", t.name)
+	}
+	return point.Read(ctx, c.root, c.names, from.Point, from.Name)
+}
+
+func (t *topicRestore) result() restoredTopic {
+	r := restoredTopic{Topic: t.name, Point: t.point.Name.String(), Time: t.point.Name.UTC(), DryRun: t.dryRun}
+	for _, k := range t.point.KeysOf(t.topic) {
+		head, tail := t.point.Size(k)
+		r.Partitions, r.Bytes, r.Replicas = r.Partitions+1, r.Bytes+head+tail, max(r.Replicas, int(t.point.Partitions[k].Replicas))
+	}
+	return r
+}
+
+// create lowers the replication factor only if the cluster has too few brokers, stopped ones included.
+func (t *topicRestore) create(ctx context.Context, r *restoredTopic) error {
+	configs := map[string]*string{}
+	for name, value := range t.point.Image.Configs(metadata.ResourceTopic, t.topic) {
+		configs[name] = &value
+	}
+	for _, setting := range t.configs {
+		name, value, ok := strings.Cut(setting, "=")
+		if configs[name] = &value; !ok {
+			return cli.Usagef("--topic-config %q is not name=value", setting)
+		}
+	}
+	configs[config.RestoreFrom] = new(point.Topic{Point: t.point.Name, Name: t.topic}.String())
+	create := t.admin.CreateTopics
+	if t.dryRun {
+		create = t.admin.ValidateCreateTopics
+	}
+	for ; ; r.Replicas-- {
+		results, err := create(ctx, int32(r.Partitions), int16(r.Replicas), configs, t.name)
+		switch got := results[t.name]; {
+		case err != nil || got.Err == nil:
+			return err
+		case r.Replicas == 1 || !errors.Is(got.Err, kerr.InvalidReplicationFactor):
+			return fmt.Errorf("create topic %s: %w %s", t.name, got.Err, got.ErrMessage)
+		}
+	}
+}
+
+func (t *topicRestore) describe(ctx context.Context) (map[string]string, error) {
+	resources, err := t.admin.DescribeTopicConfigs(ctx, t.name)
+	if err != nil {
+		return nil, err
+	}
+	resource, err := resources.On(t.name, nil)
+	configs := map[string]string{}
+	for _, c := range resource.Configs {
+		configs[c.Key] = c.MaybeValue()
+	}
+	return configs, cmp.Or(err, resource.Err)
+}
+
+// await returns when the topic is open to clients, or the cluster reports a problem.
+func (t *topicRestore) await(ctx context.Context) error {
+	const maxErrors = 40 // a broker may not know the topic yet, or restart
+	defer showProgress(t.app, func() string { return t.progress(ctx) })()
+	for errs := 0; ; {
+		switch configs, err := t.describe(ctx); {
+		case err != nil:
+			if errs++; errs == maxErrors {
+				return fmt.Errorf("the state of topic %s is unknown: %w", t.name, err)
+			}
+		case configs[config.RestoreProblem] != "":
+			return fmt.Errorf("%s; the cluster tries again until topic %s is restored or deleted", configs[config.RestoreProblem], t.name)
+		case configs[config.RestoreFrom] == "":
+			return nil
+		default:
+			errs = 0
+		}
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(restorePoll):
+		}
+	}
+}
+
+// progress asks for the log ends as a tool, because consumers get no answer yet.
+func (t *topicRestore) progress(ctx context.Context) string {
+	ctx, cancel := context.WithTimeout(ctx, progressInterval)
+	defer cancel()
+	req, ranges := kmsg.NewPtrListOffsetsRequest(), map[int32]point.Range{}
+	req.ReplicaID, req.Topics = -2, []kmsg.ListOffsetsRequestTopic{{Topic: t.name}}
+	var done, total int64
+	for _, k := range t.point.KeysOf(t.topic) {
+		p, r := kmsg.NewListOffsetsRequestTopicPartition(), t.point.Partitions[k].Range
+		p.Partition, p.Timestamp = k.Partition, -1
+		req.Topics[0].Partitions, ranges[k.Partition], total = append(req.Topics[0].Partitions, p), r, total+r.End-r.Start
+	}
+	resp, err := req.RequestWith(ctx, t.client)
+	if err != nil {
+		return "waiting for the leaders"
+	}
+	for _, topic := range resp.Topics {
+		for _, p := range topic.Partitions {
+			done += max(0, min(p.Offset, ranges[p.Partition].End)-ranges[p.Partition].Start)
+		}
+	}
+	return fmt.Sprintf("%d of %d offsets (%d%%)", done, total, 100*done/max(total, 1))
+}
+
+func (r restoredTopic) write(w io.Writer) {
+	verb := "restored"
+	if r.DryRun {
+		verb = "would restore"
+	}
+	fmt.Fprintf(w, "%s %s as of %s: partitions %d, replication factor %d, %s\n", verb, r.Topic, display.Time(&r.Time), r.Partitions, r.Replicas, display.Size(r.Bytes))
+	fmt.Fprintln(w, "Groups have no offsets in it. Its retention applies, unless you gave --topic-config retention.ms=-1.")
+}
