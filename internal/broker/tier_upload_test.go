@@ -432,3 +432,23 @@ func TestBucketIsUnusedUntilATopicIsTiered(t *testing.T) {
 		}
 	}, "ottla.bucket.sweep.interval.ms=86400000")
 }
+
+// Otherwise a follower whose disk fills up while it copies could never catch up.
+func TestFollowerEvictsWhileItIsBehindTheBucket(t *testing.T) {
+	withTiering(t, 3, func(t *testing.T, r *tierRig) {
+		r.place("t", 1, 2)
+		r.configure("internal.segment.bytes", "1100", "follower.replication.throttled.replicas", "*")
+		r.send(20)
+		r.stop(2)
+		r.send(40)
+		r.configure("remote.storage.enable", "true")
+		r.await("the uploads", func() bool { return r.head().End > 50 })
+		r.alter(kmsg.ConfigResourceTypeBroker, "", "follower.replication.throttled.rate", "1")
+		r.own[2] = append(r.own[2], "log.local.retention.bytes=1", "replica.fetch.max.bytes=200")
+		r.start(2)
+		r.await("an eviction on the follower", r.logOn(2).HasEvicted)
+		if end := r.logOn(2).EndOffset(); end > 30 {
+			t.Errorf("it had copied up to offset %d by then", end)
+		}
+	})
+}

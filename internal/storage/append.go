@@ -191,7 +191,7 @@ func (l *Log) appendLeader(list *batchList, c *config.Topic, o AppendOptions, lo
 	if err := l.usable(); err != nil {
 		return Appended{}, err
 	}
-	if err := l.dir.takesRecords(); err != nil && (!o.Txn.Ending || !vfs.IsNoSpace(err)) {
+	if err := l.dir.takesRecordsOf(l.tp.Topic); err != nil && (!o.Txn.Ending || !vfs.IsNoSpace(err)) {
 		return Appended{}, err
 	}
 	if err := l.mayOpen(); err != nil {
@@ -394,7 +394,7 @@ func (l *Log) appendFollower(list *batchList, c *config.Topic) error {
 	if err := l.usable(); err != nil {
 		return err
 	}
-	if err := l.dir.takesRecords(); err != nil {
+	if err := l.dir.takesRecordsOf(l.tp.Topic); err != nil {
 		return err
 	}
 	first := list.batches[0]

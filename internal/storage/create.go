@@ -35,7 +35,7 @@ import (
 // create does step 1.
 func (l *Log) create() error {
 	d := l.dir
-	if err := errors.Join(d.failed(), d.takesRecords()); err != nil {
+	if err := errors.Join(d.failed(), d.takesRecordsOf(l.tp.Topic)); err != nil {
 		return err
 	}
 	if err := d.forget(l.key()); err != nil {

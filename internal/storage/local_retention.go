@@ -20,6 +20,9 @@ func (l *Log) Evictable() int64 {
 	return l.SegmentBase(l.pastLocalRetention(c))
 }
 
+// DiskNearlyFull tells whether a tiered log should give up its closed segments soon.
+func (l *Log) DiskNearlyFull() bool { return l.config.Load().Remote.Enable && l.dir.nearlyFull() }
+
 // pastLocalRetention returns the base of the first segment that local retention keeps, or the
 // largest offset if it does not even keep the active one.
 func (l *Log) pastLocalRetention(c *config.Topic) int64 {

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"syscall"
 
+	"ottla/internal/config"
 	"ottla/internal/storage/logfile"
 	"ottla/internal/vfs"
 	"ottla/internal/xsync"
@@ -151,6 +152,15 @@ func (d *dir) takesRecords() error {
 	return nil
 }
 
+// takesRecordsOf is takesRecords for one topic. The catalog of tiering may use the reserve,
+// because nothing is evicted without it.
+func (d *dir) takesRecordsOf(topic string) error {
+	if err := d.takesRecords(); topic != config.TierTopic || !vfs.IsNoSpace(err) {
+		return err
+	}
+	return nil
+}
+
 // placementCost returns the cost of placing a new partition in the dir. A full disk outweighs
 // the partition count.
 func (d *dir) placementCost(partitions int) int {
@@ -179,7 +189,7 @@ func (m *Manager) FS() vfs.FS { return m.env.fs }
 func (m *Manager) freeSpaceFor(name string) bool {
 	folder := filepath.Base(filepath.Dir(name))
 	topic, _, isPartition := logfile.ParsePartitionDir(folder)
-	if isPartition && topic != logfile.MetadataTopic && strings.Contains(filepath.Base(name), logfile.LogSuffix) {
+	if isPartition && topic != logfile.MetadataTopic && topic != config.TierTopic && strings.Contains(filepath.Base(name), logfile.LogSuffix) {
 		return false
 	}
 	for _, d := range m.dirs {

@@ -42,7 +42,7 @@ func (e *evictor) run() {
 			}
 		case p.Follower() == nil:
 			_, h := e.headOf(p)
-			e.evict(p, h)
+			e.evict(p, h, h.Matches)
 		case log.Evictable() > log.LocalStartOffset() || floors && log.Config().Compact:
 			followers = append(followers, p)
 		}
@@ -63,31 +63,38 @@ func (e *evictor) evictFollowers(followers []*replica.Partition) (failed error) 
 		}
 		for i, p := range chunk {
 			if leader := p.Leader(); evictTo(p.Log(), heads[i]) > 0 && !refused[leader] {
-				if err := e.checkShared(leader, heads[i]); err != nil {
+				if err := e.evictFollower(p, leader, heads[i]); err != nil {
 					failed, refused[leader] = err, !extent.IsDamage(err)
-					continue
 				}
-				e.evict(p, heads[i])
 			}
 		}
 	}
 	return failed
 }
 
-func (e *evictor) checkShared(leader int32, h *extent.Head) error {
-	if e.shares[leader] {
+// evictFollower reads the last extent if the leader is new, or if the log is too short for the
+// head. It may then be a prefix of what the bucket has, and need the space to catch up.
+func (e *evictor) evictFollower(p *replica.Partition, leader int32, h *extent.Head) error {
+	if e.shares[leader] && h.Matches(p.Log()) {
+		e.evict(p, h, h.Matches)
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(e.ctx, catalogTimeout)
 	defer cancel()
 	last, _ := h.Last()
-	_, err := e.objects(h).Footer(ctx, last)
+	state, err := stateOf(ctx, e.objects(h), last)
 	if extent.IsDamage(err) {
 		return fmt.Errorf("%w: ottla.bucket.url must name the same store here and on broker %d", err, leader)
+	} else if err != nil {
+		return err
 	}
 	// An older claim's object may be this node's own.
-	e.shares[leader] = err == nil && last.Name.Claim == h.Claim
-	return err
+	e.shares[leader] = e.shares[leader] || last.Name.Claim == h.Claim
+	e.evict(p, h, func(log extent.Log) bool {
+		end, epochs := min(log.EndOffset(), h.End), logfile.EpochCache{Entries: state.Epochs}
+		return h.Matches(log) || log.EndOffset() < last.Decided && epochs.At(end-1) == extent.EpochBefore(log, end)
+	})
+	return nil
 }
 
 // evictTo returns the new local start, or 0.
@@ -95,17 +102,18 @@ func evictTo(log *storage.Log, h *extent.Head) int64 {
 	if h == nil || !h.Tiered || len(h.Refs) == 0 {
 		return 0
 	}
-	to := max(min(log.Evictable(), h.End), h.Floor)
-	if to <= log.LocalStartOffset() || log.Config().Remote.CopyDisable {
+	stable := log.LastStableOffset(log.HighWatermark())
+	to := max(min(log.Evictable(), h.End, stable), h.Floor)
+	if to <= log.LocalStartOffset() || to > stable || log.Config().Remote.CopyDisable {
 		return 0
 	}
 	return to
 }
 
-func (e *evictor) evict(p *replica.Partition, h *extent.Head) {
+func (e *evictor) evict(p *replica.Partition, h *extent.Head, matches func(extent.Log) bool) {
 	log := p.Log()
 	if to := evictTo(log, h); to > 0 {
-		e.warn(p, log.Evict(to, func() bool { return h.Matches(log) }))
+		e.warn(p, log.Evict(to, func() bool { return matches(log) }))
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"math"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -89,8 +90,15 @@ func (l *leader) publish(h *extent.Head) {
 	l.partition.Downloaded()
 }
 
-// closedEnd returns the end of the closed segments whose transactions are decided.
-func (l *leader) closedEnd() int64 { return l.log().SegmentBase(l.partition.LastStableOffset()) }
+// closedEnd returns the end of the closed segments whose transactions are decided. On full disks
+// a part of a segment counts too: the rest may wait for a follower that waits for space.
+func (l *leader) closedEnd() int64 {
+	log, stable := l.log(), l.partition.LastStableOffset()
+	if log.DiskNearlyFull() {
+		return min(stable, log.SegmentBase(math.MaxInt64))
+	}
+	return log.SegmentBase(stable)
+}
 
 func (l *leader) isDue(now time.Duration) bool {
 	return now >= l.next || l.backoff == 0 && (l.uploadNow.Load() || l.closedEnd() != l.seen)

@@ -175,13 +175,12 @@ type result[T any] struct {
 	value         T
 }
 
-// do runs a step on this node, and returns its result once that is committed. A full disk accepts
-// the records, because eviction needs them.
+// do runs a step on this node, and returns its result once that is committed.
 func do[T any](ctx context.Context, s *Service, decide step[T]) (value T, err error) {
 	r, err := coordinator.Await[*result[T]](s.catalog.Begin(ctx, 0, func(m *machine, at coordinator.Moment, to coordinator.Ticket) coordinator.Output {
 		value, records := decide(m, at.Image)
 		out := coordinator.Answer(to, &result[T]{value: value})
-		out.Records, out.Split, out.Ending = records, true, true
+		out.Records, out.Split = records, true
 		return out
 	}))
 	if err != nil {

@@ -42,7 +42,8 @@ func (l *leader) upload() (more bool, err error) {
 }
 
 // plan says how many extents to upload, and from below which offset. Less than a full extent
-// waits for remote.log.manager.task.interval.ms, so that a busy partition makes few requests.
+// waits for remote.log.manager.task.interval.ms, so that a busy partition makes few requests,
+// unless the disk needs the space.
 func (l *leader) plan(asked bool) (upTo int64, extents int) {
 	now, c, end := l.options.Elapsed(), l.options.Config(), l.claimed.End
 	stable, closed := l.partition.LastStableOffset(), l.closedEnd()
@@ -61,7 +62,7 @@ func (l *leader) plan(asked bool) (upTo int64, extents int) {
 		return end, 0
 	}
 	due := max(l.uploaded, time.Duration(l.behindSince.Load())) + l.interval()
-	if now >= due {
+	if now >= due || l.log().DiskNearlyFull() {
 		return closed, parallelExtents
 	}
 	l.next = min(l.next, due)

@@ -32,6 +32,9 @@ func StartCluster(t Scope, nodes int, opts Options) Cluster {
 			Kind: cmp.Or(opts.Kind, Ottla), JVM: opts.JVM, HTTP: opts.HTTP, Format: []string{}, controllerPort: ports[i],
 			Set: orDefault(set, "default.replication.factor=", strconv.Itoa(min(nodes, 3))),
 		}
+		if opts.Dirs != nil {
+			node.Dir = opts.Dirs[i]
+		}
 		if opts.KafkasFiles {
 			node.Kind = Kafka
 		}

@@ -42,6 +42,8 @@ type Options struct {
 	Kind Kind
 	// Dir is the data folder; empty means a temporary one.
 	Dir string
+	// Dirs is Dir for each node of StartCluster.
+	Dirs []string
 	// Set holds "key=value" lines of server.properties.
 	Set []string
 	// HTTP gives Ottla an HTTP listener on a free port.
