@@ -452,3 +452,30 @@ func TestFollowerEvictsWhileItIsBehindTheBucket(t *testing.T) {
 		}
 	})
 }
+
+// Each full leader hands over, and is in sync again at once. That must not go on for ever, or no
+// upload would end.
+func TestFullDisksDrainIntoASlowBucket(t *testing.T) {
+	withTiering(t, 3, func(t *testing.T, r *tierRig) {
+		r.inject(objstore.OpPut, objstore.Fault{Delay: 3 * time.Second})
+		r.to(1).mustCreate("t", 1, "remote.storage.enable", "true", "min.insync.replicas", "2")
+		r.head()
+		const room, recordBytes = 1 << 20, 50_000
+		for _, id := range allThree {
+			u, _ := r.world(id).mem.Usage("/")
+			r.world(id).mem.SetCapacity(int64(u.Total-u.Free) + room)
+		}
+		for n := range int32(3 * room / recordBytes) {
+			r.sent = append(r.sent, fmt.Sprintf("%-*d", recordBytes, n))
+			req := produceOf("t", 0, -1, batch(&record.ProducerInfo{ID: 1, BaseSequence: n}, r.sent[n]))
+			r.await("space", func() bool {
+				time.Sleep(50 * time.Millisecond)
+				return ask[*kmsg.ProduceResponse](r.to(r.leader()), 9, req).Topics[0].Partitions[0].ErrorCode == 0
+			})
+		}
+		r.wantAll(0)
+		if epoch := r.replicaOn(r.leader()).LeaderEpoch(); epoch == 0 || epoch > 15 {
+			t.Errorf("%d changes of the leader", epoch)
+		}
+	}, "ottla.disk.reserve.bytes=100000", "ottla.bucket.extent.bytes=1000000")
+}

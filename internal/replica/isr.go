@@ -176,8 +176,30 @@ func (p *Partition) leaveIfFull(err error) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if p.handedOver = p.handedOver && p.leading; p.handedOver { // as a follower it sees that another has space
+		return
+	}
 	if p.proposal == nil && len(p.state.isr) > max(1, p.state.minISR()) && slices.Contains(p.state.isr, p.node) {
 		p.propose(nil, []int32{p.node})
+		p.handedOver, p.handedOverAt = p.leading, p.Log().EndOffset()
+	}
+}
+
+// A full leader that is elected again, with nothing written meanwhile, stays for a while: all
+// disks are full. That of a tiered topic needs the time for an upload.
+const (
+	handOverPause       = 10 * time.Second
+	tieredHandOverPause = 2 * time.Minute
+)
+
+// allowHandOver ends that pause. Called with mu held.
+func (p *Partition) allowHandOver(now time.Duration, end int64) {
+	pause := handOverPause
+	if p.state.config.Remote.Enable {
+		pause = tieredHandOverPause
+	}
+	if p.handOver.observe(now, p.handedOver, end) > pause || end != p.handedOverAt {
+		p.handedOver = false
 	}
 }
 
@@ -198,6 +220,7 @@ func (p *Partition) Check(now, lagMax time.Duration) (stalled time.Duration, idl
 	end, flushed := p.Log().EndOffset(), p.Log().FlushedOffset()
 	idle = p.proposal == nil && p.appending == 0 && p.appended == p.writes.done && (!p.durable || flushed >= end)
 	stalled = max(p.writes.observe(now, p.appending > 0, p.appended), p.flushes.observe(now, p.durable && flushed < end, flushed))
+	p.allowHandOver(now, end)
 	var lagging []int32
 	for i := range p.followers {
 		r := &p.followers[i]

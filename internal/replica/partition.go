@@ -69,6 +69,10 @@ type Partition struct {
 	// shows a stalled disk.
 	appended        int64
 	writes, flushes stall
+	// handedOver is set after a full leader left the ISR, at the log end handedOverAt.
+	handedOver   bool
+	handedOverAt int64
+	handOver     stall
 	// appending counts the appends in flight; idle is closed when it falls to 0.
 	appending int
 	idle      chan struct{}
