@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"encoding/json"
 	"slices"
 	"strings"
 
@@ -40,8 +41,21 @@ func (h *Handler) describeLogDirs(_ context.Context, r *Request, req *kmsg.Descr
 		}
 		resp.Dirs = append(resp.Dirs, out)
 	}
+	if _, asked := r.privateTag(req, protocol.BucketTag); asked && h.Bucket != nil {
+		text, err := json.Marshal(h.Bucket(func(topic string, partition int32) bool {
+			return wanted[fetchKey{topic: topic, partition: partition}] && r.Meter.Charge(bucketPartition) == nil
+		}))
+		if err != nil {
+			return nil, err
+		}
+		resp.UnknownTags.Set(protocol.BucketTag, text)
+		return resp, r.Meter.Charge(len(text))
+	}
 	return resp, nil
 }
+
+// bucketPartition is the memory of a health.BucketPartition while it is encoded.
+const bucketPartition = 512
 
 // partitionsIn lists the requested partitions in a dir, grouped by topic.
 func (h *Handler) partitionsIn(m *meter.Meter, dir storage.Dir, wanted map[fetchKey]bool) []kmsg.DescribeLogDirsResponseDirTopic {

@@ -21,6 +21,7 @@ import (
 	"ottla/internal/config"
 	"ottla/internal/controller"
 	"ottla/internal/group"
+	"ottla/internal/health"
 	"ottla/internal/metadata"
 	"ottla/internal/quota"
 	"ottla/internal/raft"
@@ -63,6 +64,8 @@ type Handler struct {
 	// Tier and Backup answer the private requests of other brokers. They own the body.
 	// They are nil without a bucket. BackupAsController is Backup on a controller listener.
 	Tier, Backup, BackupAsController func(ctx context.Context, body []byte) ([]byte, error)
+	// Bucket describes tiering and backup, with the partitions that wanted selects. It may be nil.
+	Bucket func(wanted func(topic string, partition int32) bool) *health.Bucket
 	// Quorum describes the metadata quorum.
 	Quorum func() raft.Status
 	// Outdated reports whether the controller may have elected other leaders without this

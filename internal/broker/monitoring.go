@@ -14,6 +14,7 @@ import (
 	"strings"
 	"time"
 
+	"ottla/internal/health"
 	"ottla/internal/httpserver"
 	"ottla/internal/metrics"
 	"ottla/internal/monitoring"
@@ -147,6 +148,7 @@ func (n *Node) offlinePaths() []string {
 func (n *Node) exposeMetrics() {
 	n.monitored.Store(&monitoring.Node{
 		Quotas: n.quotas, Telemetry: n.handler.Telemetry,
+		Tier: n.tier, Bucket: func() *health.Bucket { return n.describeBucket(nil) },
 		Security: n.security, Audit: n.audit.Counts,
 		ID: n.static.NodeID, Version: n.env.Version, Metrics: &n.metrics, Started: n.env.Now(), LogDirs: len(n.static.LogDirs),
 		Replicas: n.replicas, Storage: n.storage, Image: n.controller.Image, Quorum: n.quorum.Metrics, Connections: n.server.Connections,

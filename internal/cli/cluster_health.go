@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/client"
+	"ottla/internal/client/display"
 	"ottla/internal/health"
 )
 
@@ -112,6 +113,9 @@ func (h *healthCheck) print(r health.Report) error {
 			fmt.Fprintf(w, "Node %d may stop.\n", h.node)
 		default:
 			fmt.Fprintf(w, "Node %d may not stop.\n", h.node)
+		}
+		if r.Bucket != nil {
+			fmt.Fprintln(w, "bucket:", display.Bucket(r.Bucket))
 		}
 		writeFindings(w, "problem:", r.Problems)
 		writeFindings(w, "warning:", r.Warnings)

@@ -88,6 +88,22 @@ func writeTopic(w io.Writer, t client.Topic) {
 			unlessNegative(p.StartOffset), unlessNegative(p.EndOffset), failure)
 	}
 	table.write(w)
+	if t.Bucket != nil {
+		writeTiers(w, t)
+	}
+}
+
+func writeTiers(w io.Writer, t client.Topic) {
+	fmt.Fprintf(w, "\ntiered: %s\n", display.Bucket(t.Bucket))
+	table := newTable("#PARTITION", "#LOCAL-START", "#REMOTE-END", "#LOCAL", "#REMOTE", "#UPLOAD-LAG", "ERROR")
+	for _, p := range t.Partitions {
+		if b := p.Bucket; b != nil && b.Unknown > 0 {
+			table.row(p.Partition, b.LocalStart, "", display.Size(b.LocalBytes), "", "", b.Error)
+		} else if b != nil {
+			table.row(p.Partition, b.LocalStart, b.RemoteEnd, display.Size(b.LocalBytes), display.Size(b.RemoteBytes), display.UploadLag(b.BucketUse), b.Error)
+		}
+	}
+	table.write(w)
 }
 
 func unlessNegative(n int64) string {

@@ -35,6 +35,7 @@ func CheckHealth(ctx context.Context, cl *kgo.Client, node int32) (health.Report
 	if node != health.AnyNode && !c.Has(node) {
 		return health.Report{}, fmt.Errorf("the cluster knows no node %d", node)
 	}
+	c.Bucket = describeBucket(ctx, cl, c.Brokers)
 	return c.Check(node), nil
 }
 

@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/health"
 )
 
 // Summary has the sizes, end offsets and lags of all topics and groups. A value that a
@@ -19,6 +21,7 @@ type Summary struct {
 	Bytes, Lag                                    int64
 	Topics                                        map[string]*TopicSummary
 	Groups                                        map[string]*GroupSummary
+	Bucket                                        *health.Bucket
 }
 
 // TopicSummary is a topic in a Summary. Bytes counts all replicas, Lag all groups.
@@ -67,6 +70,7 @@ func (s *Summary) askTopics(ctx context.Context, cl *kgo.Client) error {
 		}
 	}
 	var leaders sync.WaitGroup
+	leaders.Go(func() { s.Bucket = describeBucket(ctx, cl, brokerIDs(metadata)) })
 	for leader, topics := range led {
 		leaders.Go(func() {
 			req := kmsg.NewPtrListOffsetsRequest()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -16,11 +17,18 @@ import (
 
 // CheckTails stops reading each partition that has no more records before its bound.
 func (r *Reader) CheckTails(ctx context.Context) error {
+	began := time.Now()
 	for p, plan := range r.Left {
 		if plan.Until < 0 {
 			continue
 		}
+		if time.Since(began) > IdleTime {
+			break // each fetch of evicted records waits; the next call has another order
+		}
 		empty, err := r.tailIsEmpty(ctx, p, plan)
+		if ctx.Err() != nil {
+			return nil //nolint:nilerr // the caller sees that the read has ended
+		}
 		if err != nil {
 			return fmt.Errorf("%s [%d]: %w", p.Topic, p.Number, err)
 		}
@@ -60,7 +68,7 @@ func (r *Reader) tailIsEmpty(ctx context.Context, p Partition, plan *OffsetRange
 	}
 	next, records := skipEmpty(got.RecordBatches, plan.Next)
 	plan.Next = next
-	return !records && (next >= plan.Until || len(got.RecordBatches) == 0), nil
+	return !records && (next >= plan.Until || len(got.RecordBatches) == 0 && !isEvicted(ctx, r.Client, p, next)), nil
 }
 
 // The batch layout that skipEmpty uses: an 8-byte base offset, a 4-byte length, the

@@ -8,6 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/health"
 )
 
 // ListedTopic is a topic in a list.
@@ -27,20 +29,23 @@ type Topic struct {
 	Partitions []PartitionDetail `json:"partitions"`
 	// Configs holds the topic's overrides.
 	Configs map[string]string `json:"configs"`
-	Error   *Problem          `json:"error,omitempty"`
+	// Bucket is nil unless the topic is tiered by Ottla, and the caller may describe the cluster.
+	Bucket *health.Bucket `json:"bucket,omitempty"`
+	Error  *Problem       `json:"error,omitempty"`
 }
 
 // PartitionDetail is a partition with its replicas and offsets.
 type PartitionDetail struct {
-	Partition   int32    `json:"partition"`
-	Leader      int32    `json:"leader"`
-	LeaderEpoch int32    `json:"leader_epoch"`
-	Replicas    []int32  `json:"replicas"`
-	ISR         []int32  `json:"isr"`
-	Offline     []int32  `json:"offline_replicas"`
-	StartOffset int64    `json:"start_offset"` // -1: not known
-	EndOffset   int64    `json:"end_offset"`   // -1: not known
-	Error       *Problem `json:"error,omitempty"`
+	Partition   int32                   `json:"partition"`
+	Leader      int32                   `json:"leader"`
+	LeaderEpoch int32                   `json:"leader_epoch"`
+	Replicas    []int32                 `json:"replicas"`
+	ISR         []int32                 `json:"isr"`
+	Offline     []int32                 `json:"offline_replicas"`
+	StartOffset int64                   `json:"start_offset"` // -1: not known
+	EndOffset   int64                   `json:"end_offset"`   // -1: not known
+	Bucket      *health.BucketPartition `json:"bucket,omitempty"`
+	Error       *Problem                `json:"error,omitempty"`
 }
 
 // ListTopics lists the topics by name, with or without the internal ones.
@@ -79,6 +84,7 @@ func DescribeTopics(ctx context.Context, cl *kgo.Client, names []string) ([]Topi
 	for _, t := range topics.Sorted() {
 		all = append(all, describeTopic(t, starts, ends, configs[t.Topic]))
 	}
+	addBucket(ctx, cl, all)
 	return all, nil
 }
 

@@ -20,6 +20,7 @@ func (v *visit) overview() {
 			{"Records of lag", lagCell(s.Lag).Text, Path + "groups?sort=-LAG", false},
 		}
 		p.Plots = append(v.loadPlots(), lagPlot(s.lags))
+		v.addBucket(s.Bucket)
 	})
 	v.addPanel("Metadata quorum", hint("quorum describe"), (*call).showQuorum)
 }

@@ -16,13 +16,20 @@ func (v *visit) topics() {
 	v.offer("create-topic")
 	v.searchBy(rowFilter)
 	v.withSnapshot(func(s *snapshot) {
-		table := newTableData("TOPIC", "#PARTITIONS", "#REPLICAS", "#SIZE", "#RECORDS/S", "#GROUPS", "#LAG")
+		columns := []string{"TOPIC", "#PARTITIONS", "#REPLICAS", "#SIZE", "#RECORDS/S", "#GROUPS", "#LAG"}
+		if s.Bucket.Configured {
+			columns = append(columns, "#REMOTE", "#UPLOAD-LAG")
+		}
+		table := newTableData(columns...)
 		for _, name := range slices.SortedFunc(maps.Keys(s.Topics), internalLast) {
 			t, rate := s.Topics[name], emptyCell
 			if r, known := s.rates[name]; known {
 				rate = cell{Text: decimal(r), value: r}
 			}
-			table.add(linkCell("topic", name), numberCell(len(t.Ends)), numberCell(t.Replicas), sizeCell(t.Bytes), rate, numberCell(t.Groups), lagCell(t.Lag))
+			use, tiered := s.Bucket.Topics[name]
+			remote, lag := remoteCells(use, tiered)
+			row := []cell{linkCell("topic", name), numberCell(len(t.Ends)), numberCell(t.Replicas), sizeCell(t.Bytes), rate, numberCell(t.Groups), lagCell(t.Lag), remote, lag}
+			table.add(row[:len(columns)]...)
 		}
 		v.add("", nil, v.table(table))
 	})
@@ -94,6 +101,9 @@ func (c *call) showPartitions() error {
 				offsetCell(p.StartOffset), offsetCell(p.EndOffset), textCell(cmp.Or(p.Error, &client.Problem{}).Code))
 		}
 		c.addTable(t)
+		if topic.Bucket != nil {
+			c.showTiers(topic)
+		}
 	}
 	return err
 }

@@ -32,6 +32,7 @@ type Cluster struct {
 	// KafkaBrokers run Apache Kafka in a cluster that also has Ottla.
 	KafkaBrokers []int32
 	Topics       []Topic
+	Bucket       *Bucket // may be nil
 }
 
 // Report is the result of a check.
@@ -40,12 +41,15 @@ type Report struct {
 	Problems []Finding `json:"problems"`
 	// Warnings are risks that no waiting removes.
 	Warnings []Finding `json:"warnings"`
+	// Bucket has the totals; nil without a bucket.
+	Bucket *Bucket `json:"bucket,omitempty"`
 }
 
-// Finding is one problem or warning. Only Topics holds names of topics.
+// Finding is one problem or warning. Only Topics and Detail hold names of topics.
 type Finding struct {
 	Message string   `json:"message"`
 	Topics  []string `json:"topics,omitempty"`
+	Detail  string   `json:"detail,omitempty"`
 	Remedy  string   `json:"remedy,omitempty"`
 }
 
@@ -56,6 +60,7 @@ func (c *Cluster) Check(node int32) Report {
 		c.checkQuorum(&r, node)
 	}
 	c.checkTopics(&r, node)
+	c.checkBucket(&r)
 	if len(c.KafkaBrokers) > 0 {
 		r.Warnings = append(r.Warnings, Finding{
 			Message: "Apache Kafka on " + Nodes("broker", c.KafkaBrokers) + " acknowledges records before they are on disk, so a power loss of several brokers can lose some",
@@ -97,11 +102,11 @@ func (r Report) WithoutTopics() Report {
 	strip := func(findings []Finding) []Finding {
 		findings = slices.Clone(findings)
 		for i := range findings {
-			findings[i].Topics = nil
+			findings[i].Topics, findings[i].Detail = nil, ""
 		}
 		return findings
 	}
-	return Report{strip(r.Problems), strip(r.Warnings)}
+	return Report{strip(r.Problems), strip(r.Warnings), r.Bucket}
 }
 
 // maxNames limits the topics in the text of a finding.
@@ -113,6 +118,9 @@ func (f Finding) String() string {
 		text += fmt.Sprintf(" (%s and %d more)", strings.Join(f.Topics[:maxNames], ", "), more)
 	} else if len(f.Topics) > 0 {
 		text += " (" + strings.Join(f.Topics, ", ") + ")"
+	}
+	if f.Detail != "" {
+		text += ": " + f.Detail
 	}
 	if f.Remedy != "" {
 		text += ": " + f.Remedy

@@ -7,6 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"ottla/internal/health"
 	"ottla/internal/metadata"
 	"ottla/internal/metrics"
 	"ottla/internal/protocol"
@@ -17,6 +18,7 @@ import (
 	"ottla/internal/share"
 	"ottla/internal/storage"
 	"ottla/internal/telemetry"
+	"ottla/internal/tier"
 	"ottla/internal/txn"
 	"ottla/internal/xsync"
 )
@@ -48,6 +50,9 @@ type Node struct {
 	// FirstRecord finds the first record of a partition with an offset in
 	// [from, end), and its timestamp in ms.
 	FirstRecord func(topic string, partition int32, from, end int64) (timestamp int64, found bool, err error)
+	// Tier is nil without a bucket. Otherwise Bucket is set, too.
+	Tier   *tier.Service
+	Bucket func() *health.Bucket
 	// Quotas and Telemetry may be nil.
 	Quotas    *quota.Manager
 	Telemetry *telemetry.Receiver
@@ -139,6 +144,9 @@ func (c *Collector) collect(out output) {
 	}
 	if n.Storage != nil {
 		s.dirs()
+	}
+	if n.Tier != nil {
+		s.bucket(n.Bucket(), n.Tier.Counters())
 	}
 	if n.Image != nil {
 		s.cluster(n.Image())

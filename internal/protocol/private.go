@@ -59,6 +59,10 @@ const ClientTag = 10_061
 // controller's metadata offset, as an int64.
 const OffsetTag = 10_063
 
+// BucketTag is a tagged field of DescribeLogDirs. A request has it without a value. The response
+// then has the broker's health.Bucket as JSON.
+const BucketTag = 10_080
+
 // Tag returns the value of a tagged field that kmsg does not know.
 func Tag(tags *kmsg.Tags, tag uint32) (value []byte, found bool) {
 	tags.Each(func(number uint32, b []byte) {

@@ -1,0 +1,104 @@
+package client
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/health"
+	"ottla/internal/protocol"
+)
+
+// bucketTimeout keeps a silent broker from failing what the state of the bucket only adds to.
+const bucketTimeout = 2 * time.Second
+
+// describeBucket adds up what brokers know of tiering and backup. It needs Describe on the
+// cluster. Apache Kafka tells nothing.
+func describeBucket(ctx context.Context, cl *kgo.Client, brokers []int32, topics ...kmsg.DescribeLogDirsRequestTopic) *health.Bucket {
+	ctx, cancel := context.WithTimeout(ctx, bucketTimeout)
+	defer cancel()
+	brokers = slices.Compact(slices.Sorted(slices.Values(brokers)))
+	parts, errs := make([]health.Bucket, len(brokers)), make([]error, len(brokers))
+	var requests sync.WaitGroup
+	for i, id := range brokers {
+		requests.Go(func() { errs[i] = askBucket(ctx, cl.Broker(int(id)), topics, &parts[i]) })
+	}
+	requests.Wait()
+	sum := health.NewBucket()
+	var silent []int32
+	for i, id := range brokers {
+		if sum.Add(&parts[i]); errs[i] != nil {
+			silent = append(silent, id)
+		}
+	}
+	if sum.Configured && len(silent) > 0 {
+		sum.Warnings = append(sum.Warnings, health.Finding{Message: "the figures of the bucket lack " + health.Nodes("broker", silent) + ", which did not answer"})
+	}
+	return sum
+}
+
+func askBucket(ctx context.Context, broker kmsg.Requestor, topics []kmsg.DescribeLogDirsRequestTopic, into *health.Bucket) error {
+	req := &kmsg.DescribeLogDirsRequest{Topics: append([]kmsg.DescribeLogDirsRequestTopic{}, topics...)} // nil would mean all
+	req.UnknownTags.Set(protocol.BucketTag, nil)
+	resp, err := req.RequestWith(ctx, broker)
+	if err != nil {
+		return err
+	}
+	if text, found := protocol.Tag(&resp.UnknownTags, protocol.BucketTag); found {
+		return json.Unmarshal(text, into)
+	}
+	return nil
+}
+
+// addBucket sets Bucket of the tiered topics and their partitions.
+func addBucket(ctx context.Context, cl *kgo.Client, topics []Topic) {
+	var leaders []int32
+	var tiered []kmsg.DescribeLogDirsRequestTopic
+	for _, t := range topics {
+		if !strings.EqualFold(strings.TrimSpace(t.Configs["remote.storage.enable"]), "true") {
+			continue
+		}
+		asked := kmsg.DescribeLogDirsRequestTopic{Topic: t.Name}
+		for _, p := range t.Partitions {
+			if p.Leader >= 0 {
+				leaders, asked.Partitions = append(leaders, p.Leader), append(asked.Partitions, p.Partition)
+			}
+		}
+		tiered = append(tiered, asked)
+	}
+	b := describeBucket(ctx, cl, leaders, tiered...)
+	for i := range topics {
+		t := &topics[i]
+		told := b.Partitions[t.Name]
+		if told == nil {
+			continue
+		}
+		t.Bucket = &health.Bucket{Configured: true, BucketUse: b.Topics[t.Name], Backup: b.Backup}
+		t.Bucket.Unknown += len(t.Partitions) - len(told)
+		for j := range t.Partitions {
+			t.Partitions[j].Bucket = told[t.Partitions[j].Partition]
+		}
+	}
+}
+
+// isEvicted tells whether an offset is only in remote storage, or may be. A leader answers a
+// fetch there without records until it has downloaded them.
+func isEvicted(ctx context.Context, cl *kgo.Client, p Partition, offset int64) bool {
+	const earliestLocal, since = -4, 8 // KIP-405
+	req, asked := kmsg.NewPtrListOffsetsRequest(), kmsg.NewListOffsetsRequestTopicPartition()
+	asked.Partition, asked.Timestamp = p.Number, earliestLocal
+	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: p.Topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{asked}}}
+	resp, err := req.RequestWith(ctx, cl)
+	if err != nil || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+		return true
+	}
+	got := resp.Topics[0].Partitions[0]
+	return resp.Version >= since && (kerr.IsRetriable(kerr.ErrorForCode(got.ErrorCode)) || offset < got.Offset)
+}

@@ -1,0 +1,35 @@
+package display
+
+import (
+	"fmt"
+
+	"ottla/internal/health"
+)
+
+// Bucket prints the totals of tiering and backup in one line.
+func Bucket(b *health.Bucket) string {
+	text := fmt.Sprintf("%s on the leaders' disks, %s in the bucket, upload lag %s", Size(b.LocalBytes), Size(b.RemoteBytes), UploadLag(b.BucketUse))
+	if b.Unknown > 0 {
+		text += fmt.Sprintf(", unknown for %d of the partitions", b.Unknown)
+	}
+	if b.Backup != nil {
+		text += "; last restore point: " + LastPoint(b.Backup)
+	}
+	return text
+}
+
+// UploadLag prints what waits for its upload, such as "2.0 MiB for 1m5s".
+func UploadLag(u health.BucketUse) string {
+	if u.LagBytes == 0 || u.LagSeconds < 1 {
+		return Size(u.LagBytes)
+	}
+	return Size(u.LagBytes) + " for " + Age(&u.LagSeconds)
+}
+
+// LastPoint prints the age of the newest restore point.
+func LastPoint(b *health.Backup) string {
+	if !b.Known {
+		return "not known"
+	}
+	return Age(&b.AgeSeconds) + " ago"
+}

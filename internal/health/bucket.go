@@ -1,0 +1,102 @@
+package health
+
+import "slices"
+
+// Bucket is the state of tiering and backup, on one broker or in the cluster. The sizes are
+// those of the leaders.
+type Bucket struct {
+	// Configured is false without ottla.bucket.url.
+	Configured bool `json:"configured"`
+	BucketUse
+	// Backup is nil while backup is off.
+	Backup *Backup `json:"backup,omitempty"`
+	// Warnings never forbid a stop: produce and local reads do not need the bucket.
+	Warnings []Finding `json:"warnings,omitempty"`
+	// Topics has the tiered topics. Partitions has those that were asked for, by topic.
+	Topics     map[string]BucketUse                  `json:"topics,omitempty"`
+	Partitions map[string]map[int32]*BucketPartition `json:"partitions,omitempty"`
+}
+
+// BucketUse describes partitions that are tiered or backed up. Records may be in both places.
+type BucketUse struct {
+	LocalBytes  int64 `json:"local_bytes"`
+	RemoteBytes int64 `json:"remote_bytes"`
+	Extents     int64 `json:"extents"`
+	// Closed segments wait for their upload, for at most LagSeconds so far.
+	LagBytes    int64   `json:"upload_lag_bytes"`
+	LagSegments int     `json:"upload_lag_segments"`
+	LagSeconds  float64 `json:"upload_lag_seconds"`
+	// Unknown counts the partitions whose leader has not reached the catalog yet. Only their
+	// LocalBytes count.
+	Unknown int `json:"unknown_partitions"`
+}
+
+// BucketPartition is one such partition.
+type BucketPartition struct {
+	BucketUse
+	LocalStart int64 `json:"local_start_offset"`
+	// RemoteEnd is the offset after the last one in the bucket; -1: not known.
+	RemoteEnd int64 `json:"remote_end_offset"`
+	// Error is why the last upload failed.
+	Error string `json:"error,omitempty"`
+}
+
+// Backup is the state of the restore points.
+type Backup struct {
+	// AgeSeconds is the time since the newest point was last seen to equal the cluster. Unless
+	// a point is Known, it is the time that the broker has waited for one.
+	AgeSeconds float64 `json:"last_point_age_seconds"`
+	Known      bool    `json:"last_point_known"`
+	Overdue    bool    `json:"overdue"`
+}
+
+// Plus returns the sum of two uses.
+func (u BucketUse) Plus(v BucketUse) BucketUse {
+	return BucketUse{
+		u.LocalBytes + v.LocalBytes, u.RemoteBytes + v.RemoteBytes, u.Extents + v.Extents,
+		u.LagBytes + v.LagBytes, u.LagSegments + v.LagSegments, max(u.LagSeconds, v.LagSeconds), u.Unknown + v.Unknown,
+	}
+}
+
+// NewBucket returns the state without any partition.
+func NewBucket() *Bucket {
+	return &Bucket{Topics: map[string]BucketUse{}, Partitions: map[string]map[int32]*BucketPartition{}}
+}
+
+// SetPartition adds an entry to Partitions.
+func (b *Bucket) SetPartition(topic string, partition int32, p *BucketPartition) {
+	if b.Partitions[topic] == nil {
+		b.Partitions[topic] = map[int32]*BucketPartition{}
+	}
+	b.Partitions[topic][partition] = p
+}
+
+// Add adds the state of another broker. A warning about the whole cluster is kept once.
+func (b *Bucket) Add(other *Bucket) {
+	b.Configured, b.BucketUse = b.Configured || other.Configured, b.Plus(other.BucketUse)
+	if o := other.Backup; b.Backup == nil || o != nil && o.Known && (!b.Backup.Known || o.AgeSeconds < b.Backup.AgeSeconds) {
+		b.Backup = o
+	}
+	known := b.Warnings
+	for _, w := range other.Warnings {
+		if !slices.ContainsFunc(known, func(k Finding) bool { return k.Message == w.Message }) {
+			b.Warnings = append(b.Warnings, w)
+		}
+	}
+	for topic, use := range other.Topics {
+		b.Topics[topic] = b.Topics[topic].Plus(use)
+	}
+	for topic, partitions := range other.Partitions {
+		for partition, p := range partitions {
+			b.SetPartition(topic, partition, p)
+		}
+	}
+}
+
+func (c *Cluster) checkBucket(r *Report) {
+	if b := c.Bucket; b != nil {
+		if r.Warnings = append(r.Warnings, b.Warnings...); b.Configured {
+			r.Bucket = &Bucket{Configured: true, BucketUse: b.BucketUse, Backup: b.Backup}
+		}
+	}
+}

@@ -1,0 +1,46 @@
+package monitoring
+
+import (
+	"maps"
+	"slices"
+
+	"ottla/internal/health"
+	"ottla/internal/tier"
+)
+
+// bucket emits the metrics of tiering and backup.
+func (s *scrape) bucket(b *health.Bucket, c tier.Counters) {
+	s.remote(b.BucketUse, c.All)
+	untold := 0
+	for _, topic := range slices.Sorted(maps.Keys(b.Topics)) {
+		s.within(&s.bound.topics, &untold, func() { s.remote(b.Topics[topic], c.Topics[topic], "topic", topic) })
+	}
+	s.omitted.topics = max(s.omitted.topics, untold)
+	s.gauge("ottla_bucket_cache_bytes", "Memory of downloaded records.", float64(c.CacheBytes))
+	s.gauge("ottla_bucket_downloads_queued", "Downloads that wait for memory or a reader.", float64(c.Queued))
+	s.gauge("ottla_bucket_downloads_running", "Downloads that are under way.", float64(c.Running))
+	s.gauge("ottla_bucket_warnings", "Warnings of 'ottla cluster health' about the bucket, such as damaged objects.", float64(len(b.Warnings)))
+	if b.Backup != nil {
+		s.gauge("ottla_backup_last_point_age_seconds", "Time since the newest restore point was last seen to equal the cluster.", b.Backup.AgeSeconds)
+	}
+}
+
+// remote emits the series of KIP-405 and KIP-963, of one topic or of all.
+func (s *scrape) remote(use health.BucketUse, t tier.Traffic, labels ...string) {
+	const kafka = "kafka_server_brokertopicmetrics_"
+	s.counter(kafka+"remotecopybytes_total", "Bytes uploaded to the bucket.", t.Copy.Bytes, labels...)
+	s.counter(kafka+"remotecopyrequests_total", "Uploads.", t.Copy.Count, labels...)
+	s.counter(kafka+"remotecopyerrors_total", "Uploads that failed.", t.Copy.Errors, labels...)
+	s.counter(kafka+"remotefetchbytes_total", "Bytes downloaded from the bucket.", t.Fetch.Bytes, labels...)
+	s.counter(kafka+"remotefetchrequests_total", "Downloads.", t.Fetch.Count, labels...)
+	s.counter(kafka+"remotefetcherrors_total", "Downloads that failed.", t.Fetch.Errors, labels...)
+	s.counter(kafka+"remotedeleterequests_total", "Deletions of objects.", t.Delete.Count, labels...)
+	s.counter(kafka+"remotedeleteerrors_total", "Deletions of objects that failed.", t.Delete.Errors, labels...)
+	s.counter(kafka+"buildremotelogauxstaterequests_total", "Starts of a follower from the state in the bucket.", t.Start.Count, labels...)
+	s.counter(kafka+"buildremotelogauxstateerrors_total", "Such starts that failed.", t.Start.Errors, labels...)
+	s.gauge(kafka+"remotecopylagbytes", "Bytes of closed segments that wait for their upload.", float64(use.LagBytes), labels...)
+	s.gauge(kafka+"remotecopylagsegments", "Closed segments that wait for their upload.", float64(use.LagSegments), labels...)
+	s.gauge(kafka+"remotelogsizebytes", "Bytes in the bucket, of the partitions that the node leads.", float64(use.RemoteBytes), labels...)
+	s.gauge(kafka+"remotelogmetadatacount", "Extents in the bucket, of the partitions that the node leads.", float64(use.Extents), labels...)
+	s.gauge("ottla_bucket_upload_lag_seconds", "Longest time for which a partition has had segments to upload.", use.LagSeconds, labels...)
+}
