@@ -79,6 +79,7 @@ case "${OTTLA_TEST:-}-$(uname -sm)" in
 esac
 if system java default-jdk-headless && system javac default-jdk-headless && system mvn maven; then
   part java interop/java/pom.xml install_java
+  part kafka-tiered interop/differential/tiered/pom.xml install_java
   part apicurio interop/registry/apicurio/pom.xml install_java
   case "${OTTLA_TEST:-}-${1:-}" in
     long-* | full-* | *-migration) part kafka-3.9 interop/migration/kafka-3.9/pom.xml install_java ;;

@@ -76,7 +76,10 @@ func (p *Partition) listOffset(timestamp int64, i Isolation, currentLeaderEpoch 
 	case EarliestLocal:
 		return p.offsetAt(p.Log().LocalStartOffset()), nil
 	case LatestTiered, EarliestPendingUpload:
-		return p.tieredOffset(timestamp, at.LogStart), nil
+		if found := p.tieredOffset(timestamp, at.LogStart); found.Offset < at.Limit(i) {
+			return found, nil
+		}
+		return noOffset, behind
 	}
 	found, ok, err := search(timestamp)
 	switch {

@@ -111,7 +111,9 @@ func TestDifferential(t *testing.T) {
 	// A login changes the listeners, and with them the differences.
 	if *only == "" && *timed && target.Default() == target.Ottla && target.LoginAt(up[1][properties(all[0])].Addr) == nil {
 		for _, rule := range accepted.Unused() {
-			t.Errorf("%s lists a difference that does not exist: %s", differencesPage, rule)
+			if !isTieredRule(rule) {
+				t.Errorf("%s lists a difference that does not exist: %s", differencesPage, rule)
+			}
 		}
 	}
 }

@@ -18,6 +18,7 @@ import (
 //	broker KEY=VALUE …            properties of the broker; such a script gets its own brokers
 //	send CASE API VERSIONS FIELDS  a request; VERSIONS is 3, 2..7, or all
 //	keep NAME PATH                sets $NAME to the value at PATH in the last answer
+//	until PATH VALUE              repeats the last send, of one version, until it has that answer
 //	mask GLOB                     values at matching paths are not compared in this file
 //	frame CASE BYTES              raw bytes after their length (bytes.go has the words)
 //	bytes CASE BYTES              raw bytes
@@ -43,7 +44,7 @@ type Script struct {
 // Step is one statement.
 type Step struct {
 	Line     int
-	Verb     string // send, keep, mask, frame, bytes, connect, begin, end
+	Verb     string // send, keep, until, mask, frame, bytes, connect, begin, end
 	Case     string // send, frame, bytes, begin, end: the name; keep: the variable; mask: the glob
 	API      string
 	Key      int16
@@ -138,7 +139,7 @@ func parseStep(st statement) (Step, error) {
 	case "mask", "end":
 		step.Case = strings.TrimSpace(rest)
 		return step, nil
-	case "keep", "frame", "bytes":
+	case "keep", "until", "frame", "bytes":
 		step.Case, step.Text = cutWord(rest)
 		return step, nil
 	case "send", "begin":

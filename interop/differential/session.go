@@ -39,6 +39,7 @@ type session struct {
 	vars    map[string]string
 	ids     map[string][16]byte
 	last    *printer
+	sent    Step // the last send
 	version int16
 	dirty   bool // metadata changed since the last settle
 	answers []Answer
@@ -110,6 +111,8 @@ func (s *session) step(step Step) error {
 		return nil
 	case "keep":
 		return s.keep(step.Case, step.Text)
+	case "until":
+		return s.until(step.Case, step.Text)
 	case "frame", "bytes":
 		return s.raw(step)
 	case "begin":
@@ -117,9 +120,26 @@ func (s *session) step(step Step) error {
 	case "end":
 		return s.await(step)
 	}
+	s.sent = step
 	for _, v := range step.Versions {
 		if err := s.send(step, v); err != nil {
 			return fmt.Errorf("v%d: %w", v, err)
+		}
+	}
+	return nil
+}
+
+func (s *session) until(path, value string) error {
+	if s.sent.Verb == "" {
+		return errors.New("nothing was sent yet")
+	}
+	for deadline := time.Now().Add(settleLimit); s.last.raw[path] != value; <-time.After(50 * time.Millisecond) {
+		if time.Now().After(deadline) {
+			return fmt.Errorf("%s did not become %s:\n%s", path, value, text(s.last.lines))
+		}
+		s.answers = s.answers[:len(s.answers)-1]
+		if err := s.send(s.sent, s.version); err != nil {
+			return err
 		}
 	}
 	return nil

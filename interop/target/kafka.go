@@ -25,7 +25,7 @@ var DefaultJVM = []string{
 // prepareKafka writes server.properties. It formats the data folder if this has
 // not been done.
 func (b *Broker) prepareKafka(t Scope, opts Options) error {
-	jars := Jars(t)
+	jars := strings.Join(append([]string{Jars(t)}, opts.Jars...), string(os.PathListSeparator))
 	port, err := FreePort()
 	if err != nil {
 		return err

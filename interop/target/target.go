@@ -60,6 +60,8 @@ type Options struct {
 	// JVM are the JVM flags of Kafka; nil: those of the suite, for small topics
 	// and a fast start.
 	JVM []string
+	// Jars are added to the class path of a single Kafka node.
+	Jars []string
 	// KafkasFiles lets the nodes of StartCluster begin with a server.properties and a
 	// formatted folder of Kafka's.
 	KafkasFiles bool
