@@ -64,15 +64,19 @@ func (l *Log) overstays(s *segment, c *config.Topic) bool {
 }
 
 // A disk is nearly full when less than a tenth of it and less than lowSpaceBytes are free.
-// Active segments are then closed at a hundredth of the disk, or at lowSpaceSegment.
+// Active segments are then closed at a hundredth of the disk, or at lowSpaceSegment; on a full
+// disk at fullDiskSegment.
 const (
 	lowSpaceBytes   = 10 << 30
 	lowSpaceSegment = 16 << 20
+	fullDiskSegment = 1 << 20
 	lowSpaceCheckMs = 500
 )
 
-// lowSpace is the last look at the free space of a dir. Only tiered logs cause one.
+// lowSpace is the last look at the free space of a dir.
 type lowSpace struct {
+	// watched is true once the dir has had a tiered log.
+	watched   atomic.Bool
 	checkedMs atomic.Int64
 	// rollAt is the size at which active segments are closed; 0 while there is enough space.
 	rollAt atomic.Int64
@@ -86,6 +90,9 @@ func (d *dir) nearlyFull() bool {
 		if u, err := d.env.fs.Usage(d.path); err == nil && (full || u.Free < min(u.Total/10, lowSpaceBytes)) {
 			rollAt = min(u.Total/100+1, lowSpaceSegment)
 		}
+		if full {
+			rollAt = min(rollAt, fullDiskSegment)
+		}
 		d.space.rollAt.Store(int64(rollAt))
 	}
 	return d.space.rollAt.Load() > 0
@@ -94,11 +101,18 @@ func (d *dir) nearlyFull() bool {
 // rollLarge closes the large active segments of tiered logs on nearly full disks.
 func (m *Manager) rollLarge() {
 	for _, d := range m.dirs {
-		if limit := d.space.rollAt.Load(); limit > 0 && d.nearlyFull() {
+		if d.space.watched.Load() && d.nearlyFull() {
+			limit := d.space.rollAt.Load()
 			for _, l := range m.list(d) {
 				// After an error the dir is offline, or the next call retries.
-				_ = l.rollForUpload(func(s *segment, _ *config.Topic) bool { return s.size >= limit })
+				_ = l.rollForUpload(func(s *segment, _ *config.Topic) bool { return s.size >= limit && d.hasSpaceToRoll() })
 			}
 		}
 	}
+}
+
+// hasSpaceToRoll keeps the files of new segments from using up a released reserve.
+func (d *dir) hasSpaceToRoll() bool {
+	u, err := d.env.fs.Usage(d.path)
+	return err == nil && (!d.reserve.gone.Load() || u.Free >= uint64(d.reserve.bytes)/4)
 }

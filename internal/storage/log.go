@@ -204,8 +204,14 @@ func (l *Log) SchemaValidation() config.SchemaValidation { return l.config.Load(
 func (l *Log) UpdateConfig(c config.Topic) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.config.Store(&c)
+	l.setConfig(c)
 	l.configured = true
+}
+
+func (l *Log) setConfig(c config.Topic) {
+	if l.config.Store(&c); c.Remote.Enable {
+		l.dir.space.watched.Store(true)
+	}
 }
 
 // EpochEnd returns the largest known leader epoch that is at most epoch, and its

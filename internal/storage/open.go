@@ -43,7 +43,7 @@ func OpenLog(o LogOptions) (*Log, error) {
 
 func newLog(d *dir, tp TopicPartition, path string, c config.Topic) *Log {
 	l := &Log{env: d.env, dir: d, tp: tp, path: path, cleaned: logfile.NoOffset}
-	l.config.Store(&c)
+	l.setConfig(c)
 	l.producers.Reset()
 	return l
 }
