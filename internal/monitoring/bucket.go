@@ -1,9 +1,7 @@
 package monitoring
 
 import (
-	"maps"
-	"slices"
-
+	"ottla/internal/controller"
 	"ottla/internal/health"
 	"ottla/internal/tier"
 )
@@ -12,7 +10,7 @@ import (
 func (s *scrape) bucket(b *health.Bucket, c tier.Counters) {
 	s.remote(b.BucketUse, c.All)
 	untold := 0
-	for _, topic := range slices.Sorted(maps.Keys(b.Topics)) {
+	for _, topic := range controller.TieredTopics(s.Image()) {
 		s.within(&s.bound.topics, &untold, func() { s.remote(b.Topics[topic], c.Topics[topic], "topic", topic) })
 	}
 	s.omitted.topics = max(s.omitted.topics, untold)
