@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -250,8 +251,9 @@ func TestFullDisksDrainIntoTheBucket(t *testing.T) {
 			r.to(1).mustCreate("t", 1, "min.insync.replicas", "2")
 			r.settle()
 			for id := range r.nodes {
-				r.world(id).mem.SetCapacity(2<<20 + int64(id)<<17)
+				r.world(id).mem.SetCapacity(2 << 20)
 			}
+			r.world(r.leader()).mem.SetCapacity(2<<20 + 100_000) // its last batch is not committed
 			produce := func() bool {
 				advanceClock(100 * time.Millisecond)
 				_, code := r.to(r.leader()).produce("t", 0, strings.Repeat("v", 16*vfs.BlockSize))
@@ -308,4 +310,20 @@ func TestToolsWithASlowOrFailingBucket(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestHealthWarnsOfOverduePointsAndPausedRetention(t *testing.T) {
+	withTiering(t, 1, func(t *testing.T, r *tierRig) {
+		n := r.nodes[1]
+		r.create()
+		r.await("a point", func() bool { return n.describeBucket(nil).Backup.Known })
+		r.bucket.SetHook(func(context.Context, objstore.Call) objstore.Fault { return objstore.Fault{Err: errSlowDown} })
+		r.send(1)
+		r.alter(kmsg.ConfigResourceTypeBroker, "", "ottla.retention.paused", "true")
+		advanceClock(10 * time.Second)
+		report, age := n.stopReport(t.Context()), r.world(1).gauge(n, "ottla_backup_last_point_age_seconds")
+		if text := fmt.Sprint(report.Warnings); report.Err() != nil || age < 10 || !strings.Contains(text, "overdue") || !strings.Contains(text, "paused") {
+			t.Errorf("the last point is %v s old: %+v", age, report)
+		}
+	}, "ottla.backup.enable=true", "ottla.backup.interval.ms=1000")
 }
