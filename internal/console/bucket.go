@@ -6,24 +6,30 @@ import (
 	"ottla/internal/health"
 )
 
-// addBucket adds the panel of tiering and backup, if there is anything to tell.
-func (v *visit) addBucket(b *health.Bucket) {
-	if !b.Configured && len(b.Warnings) == 0 {
+// addBucketWarnings adds a panel if something is wrong with tiering or backup.
+func (v *visit) addBucketWarnings(b *health.Bucket) {
+	if len(b.Warnings) == 0 {
 		return
 	}
 	p := v.add("Object storage", nil)
-	if p.Command = hint("cluster health"); b.Configured {
-		p.Stats = []stat{
-			{"In the bucket", display.Size(b.RemoteBytes), Path + "topics?sort=-REMOTE", false},
+	p.Command = hint("cluster health")
+	for _, warning := range b.Warnings {
+		p.Error += warning.String() + "\n"
+	}
+}
+
+func bucketStats(b *health.Bucket) (stats []stat) {
+	if b.Configured {
+		remote, _ := remoteCells(b.BucketUse, true)
+		stats = []stat{
+			{"In the bucket", remote.Text, Path + "topics?sort=-REMOTE", false},
 			{"To upload", display.Size(b.LagBytes), Path + "topics?sort=-UPLOAD-LAG", false},
 		}
 	}
 	if b.Backup != nil {
-		p.Stats = append(p.Stats, stat{"Last restore point", display.LastPoint(b.Backup), Path + "cluster", b.Backup.Overdue})
+		stats = append(stats, stat{"Last restore point", display.LastPoint(b.Backup), Path + "cluster", b.Backup.Overdue})
 	}
-	for _, warning := range b.Warnings {
-		p.Error += warning.String() + "\n"
-	}
+	return stats
 }
 
 // remoteCells are the columns REMOTE and UPLOAD-LAG.

@@ -8,6 +8,7 @@ import (
 
 func (v *visit) overview() {
 	v.withSnapshot(func(s *snapshot) {
+		v.addBucketWarnings(s.Bucket)
 		p := v.add("", nil)
 		p.Stats = []stat{
 			{"Brokers", count(s.Brokers), Path + "cluster", false},
@@ -19,8 +20,8 @@ func (v *visit) overview() {
 			{"Groups", count(len(s.Groups)), Path + "groups", false},
 			{"Records of lag", lagCell(s.Lag).Text, Path + "groups?sort=-LAG", false},
 		}
+		p.Stats = append(p.Stats, bucketStats(s.Bucket)...)
 		p.Plots = append(v.loadPlots(), lagPlot(s.lags))
-		v.addBucket(s.Bucket)
 	})
 	v.addPanel("Metadata quorum", hint("quorum describe"), (*call).showQuorum)
 }
