@@ -741,3 +741,22 @@ func TestAutomaticTopicHasTheSizeOfItsBroker(t *testing.T) {
 		}
 	})
 }
+
+// The defaults are not the config of a topic whose metadata has not arrived yet.
+func TestNodeThatWaitsForItsQuorumAppliesNoRetention(t *testing.T) {
+	inCluster(t, func(t *testing.T, c *cluster) {
+		c.place("kept", 1)
+		c.connect(1).setConfigs(kmsg.ConfigResourceTypeTopic, "kept", map[string]string{"retention.ms": "-1"})
+		c.connect(1).mustProduce("kept", 0, "for ever")
+		c.stop(1)
+		c.kill(2, 3)
+		time.Sleep(8 * 24 * time.Hour)
+		if c.tryStart(1) == nil {
+			t.Fatal("it has started alone")
+		}
+		c.start(1, 2, 3)
+		if got, code := c.connect(1).fetch("kept", 0); len(got) != 1 {
+			t.Errorf("got %v, %v", got, code)
+		}
+	}, "log.retention.check.interval.ms=1000")
+}

@@ -133,6 +133,7 @@ func (n *Node) openStorage(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
+	defaults.Delete = false // a log has no retention until the metadata gives it its topic's
 	openFiles, openFilesLimit := openFiles(int(n.static.Ottla.OpenFilesMax))
 	n.storage, err = storage.OpenManager(ctx, storage.Options{
 		FS: n.env.FS, Dirs: n.static.LogDirs, Now: n.env.Now, Log: n.env.Log, Codecs: n.codecs, Seed: n.env.random("storage").Uint64(),
