@@ -153,6 +153,9 @@ func (f *filler) append(ctx context.Context, batches []byte) error {
 	if err := f.commit(ctx); err != nil {
 		return err
 	}
+	if !f.hasRoom() {
+		f.tier.UploadNow(f.to) // it would wait for a full extent
+	}
 	if err := f.await(ctx, f.hasRoom); err != nil {
 		return err
 	}

@@ -2,17 +2,20 @@ package broker
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"maps"
 	"os"
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/backup/point"
 	"ottla/internal/backup/restore"
 	"ottla/internal/config"
 	"ottla/internal/metadata"
@@ -259,5 +262,23 @@ func TestVerifyWithoutPoints(t *testing.T) {
 		want(extents[1].Name.String() + " is damaged")
 		r.mem.Remove(key)
 		want(fmt.Sprintf("offsets %d to %d of t-0", extents[1].Base, extents[1].End-1))
+	})
+}
+
+func TestRestoreOutlastsBrokenTransfers(t *testing.T) {
+	withBackup(t, 1, func(t *testing.T, r *tierRig) {
+		r.create(untiered...)
+		r.send(40)
+		time.Sleep(2 * time.Second)
+		n := r.plan(r.awaitPoint(), 1)
+		var reads atomic.Int64
+		roots, _ := point.Roots(t.Context(), r.mem)
+		n.source = objstore.Prefixed(objstore.NewFaulty(r.mem, func(_ context.Context, call objstore.Call) (f objstore.Fault) {
+			if strings.Contains(call.Key, "/data/") && reads.Add(1)%8 == 0 {
+				f.Body = func(b []byte) ([]byte, error) { return b[:1], errSlowDown }
+			}
+			return f
+		}), roots[0])
+		n.run().wantAll(0)
 	})
 }

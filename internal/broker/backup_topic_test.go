@@ -172,3 +172,17 @@ func TestRestoreOfATopicNeedsAlterOnTheCluster(t *testing.T) {
 		alice.mustCreate("copy", 1, config.RestoreFrom, from)
 	}, "ottla.bucket.url=file:///bucket", "ottla.backup.enable=true")
 }
+
+func TestRestoreOfATieredTopicDoesNotWaitForFullExtents(t *testing.T) {
+	withBackup(t, 1, func(_ *testing.T, r *tierRig) {
+		configs := []string{"remote.storage.enable", "true", "internal.segment.bytes", "30000"}
+		r.create(configs...)
+		for range 6 {
+			r.put("k", strings.Repeat("v", 13000), time.Now().UnixMilli())
+			r.awaitPoint()
+		}
+		r.bringBack(r.awaitPoint(), "t", configs...)
+		r.awaitRestored("t")
+		r.wantAll(0)
+	}, "ottla.bucket.extent.bytes=20000", "remote.log.manager.task.interval.ms=3600000", "log.retention.check.interval.ms=3600000")
+}

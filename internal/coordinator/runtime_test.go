@@ -736,3 +736,19 @@ func TestEndAnswersTheQueue(t *testing.T) {
 		}
 	})
 }
+
+func TestHoldDelaysRequestsUntilItEnds(t *testing.T) {
+	bubble(t, func(w *world) {
+		w.lead(self)
+		synctest.Wait()
+		held, release := context.WithCancel(context.Background())
+		w.runtime.Hold(held)
+		wrote := make(chan error, 1)
+		go func() { wrote <- w.write("a") }()
+		synctest.Wait()
+		w.wantValues()
+		release()
+		w.must(<-wrote)
+		w.wantValues("a")
+	})
+}

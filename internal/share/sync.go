@@ -2,6 +2,7 @@ package share
 
 import (
 	"context"
+	"errors"
 
 	"ottla/internal/config"
 	"ottla/internal/protocol"
@@ -172,8 +173,8 @@ func (p *partition) begin(stateEpoch int32) (int64, error) {
 	ctx, cancel := context.WithTimeout(p.ctx, p.m.options.Config().Remote.ListOffsetsTimeout)
 	defer cancel()
 	found, err := p.replica.SearchOffset(ctx, timestamp, replica.ReadUncommitted, p.epoch)
-	if err != nil && ctx.Err() != nil {
-		return 0, protocol.CoordinatorNotAvailable // the bucket is away; handle tries again
+	if err != nil && ctx.Err() != nil || errors.Is(err, replica.ErrOffsetNotAvailable) {
+		return 0, protocol.CoordinatorNotAvailable // the bucket is away, or the log end is not known yet; handle tries again
 	}
 	if err != nil {
 		return 0, err

@@ -24,7 +24,7 @@ func (o object) path() string { return extent.Objects{Key: o.key}.Path(o.Name) }
 
 // copyObjects copies what the heads of tiered topics name, unless an earlier attempt has.
 func (r *restorer) copyObjects(ctx context.Context) error {
-	if len(r.tiered) == 0 {
+	if len(r.tiered) == 0 || r.Config.NodeID != r.Plan.First {
 		return nil
 	}
 	target, copied := objstore.Prefixed(r.Target, tier.Root(r.clusterID(), r.catalogID())), map[string]bool{}
@@ -47,7 +47,7 @@ func (r *restorer) copyObjects(ctx context.Context) error {
 		if !copied[o.path()] {
 			err = o.copy(ctx, r.Source, target)
 		}
-		if o.Level == 0 {
+		if o.Level == 0 && err == nil {
 			r.done.Add(o.Bytes)
 		}
 		return err

@@ -20,6 +20,7 @@ import (
 	"ottla/internal/objstore"
 	"ottla/internal/raft"
 	"ottla/internal/record"
+	"ottla/internal/storage"
 	"ottla/internal/tier/extent"
 	"ottla/internal/vfs"
 )
@@ -124,15 +125,23 @@ func (r *restorer) fill(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, logs.Close(brokerEpoch)) }()
-	if r.Config.NodeID == r.Plan.First {
-		if err := r.copyObjects(ctx); err != nil {
-			return err
-		}
-	}
-	if err := r.fillLogs(ctx, logs); err != nil {
+	if err := r.download(ctx, logs); err != nil {
 		return err
 	}
 	return raft.WriteRestored(r.FS, r.Config.MetadataLogDir, r.Plan.voter(), r.Plan.Point.Time, slices.Values(r.records))
+}
+
+// download does steps 2 and 3. Some transfer breaks in any long restore, so it goes on while each
+// attempt gets further.
+func (r *restorer) download(ctx context.Context, logs *storage.Manager) (err error) {
+	for reached := int64(-1); ; reached = r.done.Swap(0) {
+		if err = r.copyObjects(ctx); err == nil {
+			err = r.fillLogs(ctx, logs)
+		}
+		if err == nil || ctx.Err() != nil || extent.IsDamage(err) || errors.Is(err, storage.ErrStorage) || r.done.Load() <= reached {
+			return err
+		}
+	}
 }
 
 func (r *restorer) clusterID() string {

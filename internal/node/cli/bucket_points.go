@@ -101,9 +101,9 @@ func (c storedCluster) String() string {
 	case 0:
 		return c.Name + "  no points"
 	case 1:
-		return fmt.Sprintf("%s  1 point at %s", c.Name, display.UnixMilli(c.names[0].Time))
+		return fmt.Sprintf("%s  1 point at %s", c.Name, pointTime(c.names[0].Time))
 	default:
-		return fmt.Sprintf("%s  %d points from %s to %s", c.Name, n, display.UnixMilli(c.names[0].Time), display.UnixMilli(c.names[n-1].Time))
+		return fmt.Sprintf("%s  %d points from %s to %s", c.Name, n, pointTime(c.names[0].Time), pointTime(c.names[n-1].Time))
 	}
 }
 
@@ -117,7 +117,7 @@ func (c storedCluster) until(atMs int64) ([]point.Name, error) {
 	if len(c.names) == 0 {
 		return nil, fmt.Errorf("cluster %s has no restore points: they need ottla.backup.enable=true", c.Name)
 	}
-	return nil, fmt.Errorf("there is no point at or before %s: the oldest is of %s", display.UnixMilli(atMs), display.UnixMilli(c.names[0].Time))
+	return nil, fmt.Errorf("there is no point at or before %s: the oldest is of %s", pointTime(atMs), pointTime(c.names[0].Time))
 }
 
 func writePoints(w io.Writer, clusters []storedCluster, all bool) {
@@ -127,7 +127,10 @@ func writePoints(w io.Writer, clusters []storedCluster, all bool) {
 	for _, c := range clusters {
 		fmt.Fprintln(w, c)
 		for i := 0; all && i < len(c.names); i++ {
-			fmt.Fprintf(w, "  %s  %s\n", display.UnixMilli(c.names[i].Time), c.names[i])
+			fmt.Fprintf(w, "  %s  %s\n", pointTime(c.names[i].Time), c.names[i])
 		}
 	}
 }
+
+// pointTime has milliseconds, so that --at with it chooses that very point.
+func pointTime(ms int64) string { return display.Time(new(time.UnixMilli(ms))) }

@@ -88,7 +88,7 @@ func (c verifiedCluster) write(w io.Writer) {
 	switch newest, some := point.ParseName(c.Newest); {
 	case c.Restorable == c.Points:
 	case some:
-		fmt.Fprintf(w, "  %d of the points can be restored, the newest with --at %s\n", c.Restorable, display.UnixMilli(newest.Time))
+		fmt.Fprintf(w, "  %d of the points can be restored, the newest with --at %s\n", c.Restorable, pointTime(newest.Time))
 	default:
 		fmt.Fprintln(w, "  No point can be restored whole.")
 	}

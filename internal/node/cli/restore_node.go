@@ -86,7 +86,7 @@ func (f *restoreFlags) choosePlan(ctx context.Context, bucket objstore.Store, o 
 	if known {
 		clusters = slices.DeleteFunc(clusters, func(c storedCluster) bool { return !slices.Contains(c.names, plan.Point) })
 		if len(clusters) == 0 {
-			return source, fmt.Errorf("this restore began with the point of %s, but %w: begin again on empty folders", display.UnixMilli(plan.Point.Time), point.ErrNoPoint)
+			return source, fmt.Errorf("this restore began with the point of %s, but %w: begin again on empty folders", pointTime(plan.Point.Time), point.ErrNoPoint)
 		}
 	}
 	if source, err = onlyOne(clusters); err != nil {

@@ -51,7 +51,7 @@ func (o *operator) awaitPoint(topic string) string {
 	for tick, end := time.Tick(20*time.Millisecond), time.Now().Add(time.Minute); (<-tick).Before(end); {
 		var r restoredTopic
 		if code, out, _ := o.try("restore $URL --dry-run --at now --as other --format json --topic " + topic); code == 0 && json.Unmarshal([]byte(out), &r) == nil {
-			return r.Time.Format(time.RFC3339Nano)
+			return r.Time.Format("2006-01-02T15:04:05.000Z")
 		}
 	}
 	o.Fatal("no point has ", topic)
@@ -70,7 +70,7 @@ func TestRestoreOfANode(t *testing.T) {
 	old := filepath.Join(o.dir, "bucket", o.node.ClusterID)
 	objects := filesOf(t, old)
 
-	o.want("bucket points $URL --all", 0, o.node.ClusterID)
+	o.want("bucket points $URL --all", 0, early)
 	o.want("restore $URL --data $DIR/old", 1, "is not empty")
 	o.want("restore $URL --data $DIR/new --at 2001-01-01", 1, "the oldest is of")
 	o.want("restore $URL --data $DIR/new --at=", 2, "is not a time")

@@ -99,7 +99,7 @@ func (t *topicRestore) findPoint(ctx context.Context, bucket objstore.Store) (*p
 	case except != metadata.UUID{}:
 		return nil, fmt.Errorf("no point has a deleted topic %s; for a copy of the present one, give --at", t.topic)
 	}
-	return nil, fmt.Errorf("no point from %s to %s has a topic %s", display.UnixMilli(names[0].Time), display.UnixMilli(names[len(names)-1].Time), t.topic)
+	return nil, fmt.Errorf("no point from %s to %s has a topic %s", pointTime(names[0].Time), pointTime(names[len(names)-1].Time), t.topic)
 }
 
 // pointInUse returns the point of a restore that is under way.
