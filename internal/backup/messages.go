@@ -63,8 +63,9 @@ func readList[T any](r *kbin.Reader) (list []T) {
 }
 
 const (
-	// askTimeout limits a request that needs no bucket, PackTimeout one that does.
-	askTimeout  = 5 * time.Second
+	// askTimeout limits a request that needs no bucket.
+	askTimeout = 5 * time.Second
+	// PackTimeout limits a request for packs.
 	PackTimeout = 10 * time.Minute
 	// brokerCheck is how often a request without an answer looks whether its broker still runs.
 	brokerCheck = 250 * time.Millisecond

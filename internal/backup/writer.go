@@ -110,10 +110,10 @@ func (w *writer) prepare(ctx context.Context) error {
 
 // endsWithin tells whether the series ends within so many tenths of its length. One with a single
 // point keeps no deleted record, so an idle cluster needs no next one.
-func (w *writer) endsWithin(tenths time.Duration) bool {
+func (w *writer) endsWithin(tenths int) bool {
 	c := w.o.Config.Backup
 	length := min(max(c.Retention/2, minSeries*c.Interval), maxSeries*c.Interval)
-	return w.series != nil && w.series.points > 1 && w.o.Elapsed() >= w.series.began+length-length/10*tenths
+	return w.series != nil && w.series.points > 1 && w.o.Elapsed() >= w.series.began+length-length/10*time.Duration(tenths)
 }
 
 // upload is step 5.

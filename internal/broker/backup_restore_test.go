@@ -135,10 +135,10 @@ func TestRestoreKeepsOldRecordsAndOffsetsUntilResumed(t *testing.T) {
 		wantCode(t, "acknowledge", int16(m.acknowledge("0-0:accept")), protocol.None)
 		name := r.awaitPoint()
 		r.powerOff(1)
-		time.Sleep(time.Hour)
+		elapse(time.Hour)
 
 		r = r.plan(name, 1, set...).run()
-		time.Sleep(5 * time.Second)
+		elapse(5 * time.Second)
 		r.wantAll(0)
 		m, acquired := r.world(1).joinShare(r.nodes[1]), ""
 		r.await("shared records", func() bool { acquired = m.acquire(1); return acquired != "" })
@@ -208,7 +208,7 @@ func TestRestoreNamesEachFaultyObject(t *testing.T) {
 		r.to(1).mustProduce("u", 0, "closed")
 		r.awaitPoint()
 		r.to(1).mustProduce("u", 0, "active")
-		time.Sleep(2 * time.Second)
+		elapse(2 * time.Second)
 		name := r.awaitPoint()
 		r.powerOff(1)
 		r.wantIntact()
@@ -269,7 +269,7 @@ func TestRestoreOutlastsBrokenTransfers(t *testing.T) {
 	withBackup(t, 1, func(t *testing.T, r *tierRig) {
 		r.create(untiered...)
 		r.send(40)
-		time.Sleep(2 * time.Second)
+		elapse(2 * time.Second)
 		n := r.plan(r.awaitPoint(), 1)
 		var reads atomic.Int64
 		roots, _ := point.Roots(t.Context(), r.mem)

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"ottla/internal/backup/point"
@@ -159,4 +160,10 @@ func wantErrorWith(t testing.TB, err error, part string) {
 	if err == nil || !strings.Contains(err.Error(), part) {
 		t.Fatalf("got %v, want an error with %q", err, part)
 	}
+}
+
+// elapse advances the clock of the bubble, and lets the nodes do all that was due.
+func elapse(d time.Duration) {
+	time.Sleep(d)
+	synctest.Wait()
 }

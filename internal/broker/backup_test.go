@@ -26,9 +26,9 @@ func TestIdleClusterGetsItsLastPointAndThenMakesNoRequests(t *testing.T) {
 		r.awaitPoint()
 		r.send(20)
 		r.restart(1)
-		time.Sleep(30 * time.Second)
+		elapse(30 * time.Second)
 		before, offset := r.requests(), r.image().Offset
-		time.Sleep(30 * time.Second)
+		elapse(30 * time.Second)
 		if s := r.nodes[1].backup.Status(); r.requests() != before || r.image().Offset != offset || s.Age > time.Second || s.Problem != "" {
 			t.Errorf("idle: %d requests, %d records of metadata, %+v", r.requests()-before, r.image().Offset-offset, s)
 		}
@@ -39,7 +39,7 @@ func TestIdleClusterGetsItsLastPointAndThenMakesNoRequests(t *testing.T) {
 func TestPointOfManyPartitionsCostsFewRequests(t *testing.T) {
 	withBackup(t, 3, func(t *testing.T, r *tierRig) {
 		r.to(1).mustCreate("t", int32(race.Less(600, 60)))
-		time.Sleep(4 * time.Second)
+		elapse(4 * time.Second)
 		for range 2 {
 			puts := r.bucket.Count(objstore.OpPut)
 			r.awaitPoint()
@@ -98,7 +98,7 @@ func TestRequestsAtAStartDoNotGrowWithThePoints(t *testing.T) {
 			}
 			before := r.requests()
 			r.restart(1)
-			time.Sleep(5 * time.Second)
+			elapse(5 * time.Second)
 			costs = append(costs, r.requests()-before)
 		}
 		if costs[1] > costs[0]+costs[0]/5+1 { // the claim may come before or after the first point
@@ -145,13 +145,13 @@ func TestPointsOfACompactedTopic(t *testing.T) {
 				delete(state, fmt.Sprint(round-1))
 				for i := 0; round == 2 && i < 5; i++ {
 					churn()
-					time.Sleep(2 * time.Second)
+					elapse(2 * time.Second)
 				}
 				churn()
 				r.faultOn("/data/", objstore.Fault{Delay: 500 * time.Millisecond})
 				want[r.awaitPoint()] = maps.Clone(state)
 			}
-			time.Sleep(6 * time.Second)
+			elapse(6 * time.Second)
 			r.powerOff(1)
 			for name, state := range want {
 				n := r.plan(name, 1).run()
@@ -192,7 +192,7 @@ func TestPointsExpireAndStayExpired(t *testing.T) {
 		r.to(1).delete("t")
 		deleted := time.Now()
 		r.await("the erasure of the topic", func() bool {
-			time.Sleep(500 * time.Millisecond)
+			elapse(500 * time.Millisecond)
 			r.wantIntact()
 			return len(r.keys("/data/"))+len(r.keys("/packs/")) == 0
 		})
@@ -222,9 +222,9 @@ func TestFirstPointThatArrivesAfterItsWriterDiedIsWhole(t *testing.T) {
 		r.restart(1)
 		arrive := <-delayed
 		r.deleteRecords(20)
-		time.Sleep(time.Second)
+		elapse(time.Second)
 		r.restart(1)
-		time.Sleep(10 * time.Second)
+		elapse(10 * time.Second)
 		arrive()
 		r.plan(r.points()[0], 1).run().wantAll(0)
 	})
@@ -234,10 +234,10 @@ func TestSwitchingBackupOffLetsEverythingExpire(t *testing.T) {
 	withBackup(t, 1, func(_ *testing.T, r *tierRig) {
 		r.create(untiered...)
 		r.send(20)
-		time.Sleep(3 * time.Second)
+		elapse(3 * time.Second)
 		r.set = append(r.set, "ottla.backup.enable=false")
 		r.restart(1)
-		time.Sleep(5 * time.Second)
+		elapse(5 * time.Second)
 		r.wantIntact()
 		r.await("an empty bucket", func() bool { return len(r.keys("/data/"))+len(r.keys("/packs/"))+len(r.points()) == 0 })
 		r.set = append(r.set, backupEachSecond...)

@@ -68,7 +68,7 @@ func TestTieredTopicIsRestoredThroughAFailoverOnLittleDisk(t *testing.T) {
 		r.powerOff(r.leader())
 		reach(80)
 		r.awaitRestored("t")
-		if largest > 80*4000/5 {
+		if largest > 80*4000/2 { // a follower evicts a little later
 			t.Errorf("%d bytes were on disk", largest)
 		}
 		r.send(1)
@@ -106,7 +106,7 @@ func TestCompactedAndEmptyTopicsAreRestoredAtTheirOffsets(t *testing.T) {
 			r.create(configs...)
 			r.put("first", "v", time.Now().UnixMilli())
 			r.send(30)
-			time.Sleep(5 * time.Second)
+			elapse(5 * time.Second)
 			r.bringBack(r.awaitPoint(), "t", configs...)
 			r.awaitRestored("t")
 			r.send(1)
@@ -143,7 +143,7 @@ func TestRestoreOfATopicNamesDamageAndKeepsItsPoint(t *testing.T) {
 			problem, _ := r.image().Config(metadata.ResourceTopic, "t", config.RestoreProblem)
 			return strings.Contains(problem, "packs/"+name.Series.String())
 		})
-		time.Sleep(20 * time.Second)
+		elapse(20 * time.Second)
 		r.bucket.SetHook(nil)
 		r.awaitRestored("t")
 		r.wantAll(0)
