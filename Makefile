@@ -17,7 +17,7 @@ DATE     := $(shell date -u -d @$(SOURCE_DATE_EPOCH) +%Y-%m-%dT%H:%M:%SZ 2>/dev/
 STAMP    := -X ottla/internal/cli.version=$(VERSION) -X ottla/internal/cli.commit=$(COMMIT) -X ottla/internal/cli.date=$(DATE)
 
 .DEFAULT_GOAL := help
-.PHONY: help vulncheck build serve test test-long test-full unit test-tools race compat interop-short mutants-txn fuzz-short vet vet-ports lint tidy interop interop-nodes interop-login peers powerloss sim-short sim mutants chaos migration bench bench-kafka bench-cluster bench-groups fuzz golden golden-data generate docs dist dist-check clean
+.PHONY: help vulncheck build serve test test-long test-full unit test-tools race compat interop-short mutants-txn fuzz-short vet vet-ports lint tidy interop interop-nodes interop-login peers powerloss sim-short sim sim-bucket mutants chaos migration bench bench-kafka bench-cluster bench-groups fuzz golden golden-data generate docs dist dist-check clean
 
 help: ## list the tasks
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -32,7 +32,7 @@ test: ## the gate: what every change must pass, with fixed seeds; installs what 
 	@scripts/steps.sh peers vet lint tidy compat race sim-short interop-short
 
 test-long: ## the searches and the heavy peers: fresh seeds, fuzzing, chaos, whole matrices, other platforms
-	@$(LONG) scripts/steps.sh peers vulncheck vet-ports unit sim mutants-txn fuzz-short interop test-tools
+	@$(LONG) scripts/steps.sh peers vulncheck vet-ports unit sim sim-bucket mutants-txn fuzz-short interop test-tools
 
 test-full: ## the full form of the tests with peers: every client and matrix, long runs under faults
 	OTTLA_TEST=full scripts/peers.sh
@@ -99,9 +99,13 @@ powerloss: peers ## 20 power losses under load (as root on Linux), and a check t
 
 sim-short: ## simulate the kept plans and fixed seeds
 	$(SIM) -plans 'internal/sim/testdata/*.json' -first 0 -seeds 60 -twice 5
+	$(SIM) -bucket -no-lulls -first 0 -seeds 8 -twice 1
 
-sim: ## simulate clusters under faults, with fresh seeds; options: SEEDS=100 FIRST=seed TWICE=n MINUTES=n HOURS=n JOBS=n PLAN=file
-	$(SIM) $(if $(PLAN),-plans '$(PLAN)' -seeds 0 -shrink 0 -v,-seeds $(or $(SEEDS),100)) $(FIRST:%=-first %) $(TWICE:%=-twice %) $(MINUTES:%=-for %m) $(HOURS:%=-hours %) $(JOBS:%=-jobs %)
+sim: ## simulate clusters under faults, with fresh seeds; options: SEEDS=100 FIRST=seed TWICE=n MINUTES=n HOURS=n JOBS=n BUCKET=1 PLAN=file
+	$(SIM) $(BUCKET:%=-bucket) $(if $(PLAN),-plans '$(PLAN)' -seeds 0 -shrink 0 -v,-seeds $(or $(SEEDS),100)) $(FIRST:%=-first %) $(TWICE:%=-twice %) $(MINUTES:%=-for %m) $(HOURS:%=-hours %) $(JOBS:%=-jobs %)
+
+sim-bucket: ## simulate 30 fresh seeds with a bucket
+	$(SIM) -bucket -seeds 30
 
 mutants: ## check that the simulator finds each mutant; options: MUTANT=name FIRST=seed
 	$(SIM) -mutants $(MUTANT:%=-mutant %) $(FIRST:%=-first %)

@@ -18,7 +18,7 @@ const metadataDir = dataDir + "/__cluster_metadata-0"
 // and its epoch if all lost their power now. So a missing fsync is found without a
 // power loss at the right moment.
 func (w *world) checkDurable(img *metadata.Image) {
-	if len(w.machines) > len(w.plan.Roles) {
+	if len(w.machines) > len(w.plan.Roles) || w.rebuilt {
 		return // the voters have changed
 	}
 	voters, withEpoch, withRecords := 0, 0, 0
@@ -54,7 +54,7 @@ func quorumEpoch(disk vfs.FS) int32 {
 
 // checkFlushed checks that a power loss would leave what a log calls flushed.
 func (m *machine) checkFlushed(r placed, log *storage.Log) {
-	dir, start, flushed := log.Path(), log.StartOffset(), log.FlushedOffset()
+	dir, start, flushed := log.Path(), log.LocalStartOffset(), log.FlushedOffset()
 	if m.damaged || flushed <= start {
 		return
 	}

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -27,11 +26,28 @@ type partitionID = storage.TopicPartition
 
 // committedLog is all that was ever below the high watermark of any replica.
 type committedLog struct {
-	end     int64
-	batches map[int64]batchID // by each of their offsets
+	id         partitionID
+	start, end int64
+	batches    map[int64]batchID // by each of their offsets
 	// groups is the state of __consumer_offsets below the offset folded.
 	groups map[string]*groupState
 	folded int64
+	// These are kept only with a bucket.
+	writes  map[int64]write // by offset
+	markers map[txnID]marker
+	txnEnds map[txnID]int64 // the offset after the last record
+}
+
+func (l *committedLog) String() string { return fmt.Sprint(l.id.Topic, "-", l.id.Partition) }
+
+func (w *world) committedLog(id partitionID) *committedLog {
+	if w.logs[id] == nil {
+		w.logs[id] = &committedLog{
+			id: id, batches: map[int64]batchID{}, groups: map[string]*groupState{},
+			writes: map[int64]write{}, markers: map[txnID]marker{}, txnEnds: map[txnID]int64{},
+		}
+	}
+	return w.logs[id]
 }
 
 type batchID struct {
@@ -41,11 +57,11 @@ type batchID struct {
 
 // replicaView is what the last inspection saw of a replica.
 type replicaView struct {
-	partition          *replica.Partition
-	committed          *committedLog
-	end, highWatermark int64
-	empty              bool
-	checked            [6]int64 // all that checkOffsets depends on
+	partition                      *replica.Partition
+	committed                      *committedLog
+	localStart, end, highWatermark int64
+	empty                          bool
+	checked                        [7]int64 // all that checkOffsets depends on
 	// compared is the offset up to which it equals the committed log, and epoch
 	// that of the last batch below.
 	compared int64
@@ -83,10 +99,7 @@ func (m *machine) inspectReplicas(p *process, replicas *replica.Manager) {
 		id := partition.TopicPartition()
 		v := p.replicas[id]
 		if v == nil || v.partition != partition {
-			if m.logs[id] == nil {
-				m.logs[id] = &committedLog{batches: map[int64]batchID{}, groups: map[string]*groupState{}}
-			}
-			v = &replicaView{partition: partition, committed: m.logs[id]}
+			v = &replicaView{partition: partition, committed: m.committedLog(id)}
 			p.replicas[id] = v
 		}
 		if id.Topic == workload.UncleanTopic && !m.uncleanSettled {
@@ -94,6 +107,9 @@ func (m *machine) inspectReplicas(p *process, replicas *replica.Manager) {
 		}
 		m.checkOffsets(v, v.committed)
 		m.checkBatches(v, v.committed)
+		if id.Topic == metadata.TierTopic {
+			m.checkHeads(v)
+		}
 	}
 	if len(p.replicas) > len(all) {
 		maps.DeleteFunc(p.replicas, func(_ partitionID, v *replicaView) bool { return !slices.Contains(all, v.partition) })
@@ -113,14 +129,17 @@ func (r placed) String() string {
 
 func (m *machine) checkOffsets(v *replicaView, committed *committedLog) {
 	r, log, now := placed{m, v}, v.partition.Log(), time.Now()
-	start, end, kept, highWatermark := log.StartOffset(), log.EndOffset(), log.FlushedOffset(), v.partition.HighWatermark()
-	empty := start == end || log.LatestEpoch() == logfile.NoEpoch
+	start, end, kept, highWatermark := log.LocalStartOffset(), log.EndOffset(), log.FlushedOffset(), v.partition.HighWatermark()
+	logStart, empty := log.StartOffset(), start == end || log.LatestEpoch() == logfile.NoEpoch
 	if time.Since(now) > 0 || log != v.partition.Log() {
 		return // it has waited for a lock, so the offsets are not of one moment
 	}
-	state := [...]int64{start, end, kept, highWatermark, committed.end, m.metadata.newest.Offset}
+	state := [...]int64{logStart, start, end, kept, highWatermark, committed.end, m.metadata.newest.Offset}
 	if state == v.checked {
 		return
+	}
+	if m.bucket != nil {
+		m.checkStarts(v, logStart, start)
 	}
 	v.checked = state
 	// An empty replica that starts inside a batch of its leader moves back to the
@@ -154,7 +173,7 @@ func (m *machine) checkOffsets(v *replicaView, committed *committedLog) {
 // other replicas and earlier processes.
 func (m *machine) checkBatches(v *replicaView, committed *committedLog) {
 	log := v.partition.Log()
-	for v.compared = max(v.compared, log.StartOffset()); v.compared < v.highWatermark; {
+	for v.compared = max(v.compared, log.LocalStartOffset()); v.compared < v.highWatermark; {
 		batches, err := fetch(log, v.compared, v.highWatermark)
 		_, corrupt := errors.AsType[*logfile.CorruptError](err)
 		m.check("P5", !corrupt || m.damaged, "%v: %v", placed{m, v}, err)
@@ -189,7 +208,7 @@ func fetch(log *storage.Log, from, upTo int64) ([]byte, error) {
 func (m *machine) checkBatch(v *replicaView, committed *committedLog, b record.Batch) {
 	r, is := placed{m, v}, batchID{epoch: b.LeaderEpoch()}
 	topic := v.partition.TopicPartition().Topic
-	if compacted := strings.HasPrefix(topic, "__") || topic == workload.CompactedTopic; !compacted {
+	if !isCompacted(topic) {
 		is.crc = b.CRC()
 		m.check("P3", b.BaseOffset() <= v.compared, "%v lacks the offsets from %d to %d", r, v.compared, b.BaseOffset())
 	}
@@ -202,6 +221,11 @@ func (m *machine) checkBatch(v *replicaView, committed *committedLog, b record.B
 	}
 	if topic == "__consumer_offsets" {
 		m.checkGroups(committed, b)
+	}
+	if topic == metadata.TierTopic {
+		m.foldCatalog(committed, b)
+	} else if m.bucket != nil {
+		m.noteRecords(committed, b)
 	}
 	v.compared, v.epoch = b.NextOffset(), is.epoch
 }

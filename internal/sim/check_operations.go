@@ -22,7 +22,7 @@ func isInternal(t *metadata.Topic) bool { return strings.HasPrefix(t.Name, "__")
 
 // checkFactor checks that an internal topic has its configured replicas from its start.
 func (w *world) checkFactor(p described) {
-	if isInternal(p.topic) {
+	if isInternal(p.topic) && !w.rebuilt {
 		w.check("R18", len(p.Replicas) >= min(3, len(w.brokers)), "too few replicas: %v", p)
 	}
 }

@@ -26,22 +26,37 @@ var events = []string{
 	"raft-lost", "raft-doubled", "raft-overtaken", "syncfs-held", "unclean-election", "older-copy-noticed", "quorum-recovered",
 }
 
+// bucketInvariants and bucketEvents are those of runs with a bucket.
+var (
+	bucketInvariants = []string{"O1", "O2", "O3", "O4", "O5"}
+	bucketEvents     = []string{
+		"evicted", "cold-read", "follower-began-in-bucket", "page-written", "head-cut", "head-start-raised", "head-retired", "extents-swapped",
+		"copied-afresh", "object-swept", "point-made", "points-expired", "cluster-restored", "restore-resumed",
+	}
+)
+
 // emptyCoverage lists all that a run can reach, so that a summary can name what
 // no run did.
-func emptyCoverage() map[string]int {
+func emptyCoverage(withBucket bool) map[string]int {
 	coverage := map[string]int{}
-	for prefix, names := range map[string][]string{"": invariants, plan.Unchecked: unchecked, "event:": events, "client:": workload.Kinds()} {
-		for _, name := range names {
-			coverage[prefix+name] = 0
-		}
-	}
-	for _, kind := range plan.Kinds {
-		coverage["fault:"+string(kind)] = 0
-	}
-	for _, kind := range plan.OperationKinds {
-		coverage["operation:"+string(kind)] = 0
+	list(coverage, "", invariants)
+	list(coverage, plan.Unchecked, unchecked)
+	list(coverage, "event:", events)
+	list(coverage, "client:", workload.Kinds())
+	list(coverage, "fault:", plan.Kinds)
+	list(coverage, "operation:", plan.OperationKinds)
+	if withBucket {
+		list(coverage, "", bucketInvariants)
+		list(coverage, "event:", bucketEvents)
+		list(coverage, "fault:", plan.BucketKinds)
 	}
 	return coverage
+}
+
+func list[Name ~string](coverage map[string]int, prefix string, names []Name) {
+	for _, name := range names {
+		coverage[prefix+string(name)] = 0
+	}
 }
 
 func (w *world) reach(event string) { w.result.Coverage["event:"+event]++ }

@@ -5,6 +5,7 @@ import (
 	"io"
 	"io/fs"
 	"path"
+	"slices"
 	"time"
 
 	"ottla/internal/testkit/workload"
@@ -58,7 +59,13 @@ func (m *machine) halfSync() {
 
 // damageLog flips a bit in the first segment of a partition.
 func (m *machine) damageLog(seed uint64) error {
-	name := fmt.Sprintf("%s/%s-%d/%020d.log", dataDir, workload.Topic, seed%workload.Partitions, 0)
+	dir := fmt.Sprintf("%s/%s-%d", dataDir, workload.Topic, seed%workload.Partitions)
+	files, err := m.disk.mem.ReadDir(dir)
+	first := slices.IndexFunc(files, func(f fs.DirEntry) bool { return path.Ext(f.Name()) == ".log" })
+	if first < 0 {
+		return err
+	}
+	name := path.Join(dir, files[first].Name())
 	content, err := vfs.ReadFile(m.disk.mem, name)
 	if err != nil || len(content) == 0 {
 		return err

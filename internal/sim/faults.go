@@ -2,11 +2,13 @@ package sim
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
 	"time"
 
+	"ottla/internal/metadata"
 	"ottla/internal/sim/plan"
 	"ottla/internal/testkit/workload"
 	"ottla/internal/vfs"
@@ -72,7 +74,11 @@ func (w *world) inject(f plan.Fault) (heal func()) {
 	if f.Kind == plan.Wipe || f.Kind == plan.BitFlip {
 		m = w.target(w.plan.Lossy)
 	}
-	end := injectors[f.Kind](m, f)
+	begin := injectors[f.Kind]
+	if slices.Contains(plan.BucketKinds, f.Kind) {
+		begin = (*machine).disturbBucket
+	}
+	end := begin(m, f)
 	if end == nil {
 		return func() {}
 	}
@@ -87,16 +93,26 @@ func (w *world) inject(f plan.Fault) (heal func()) {
 // target returns the machine of a node id or a role. The first machine stands in
 // for a role that no node has.
 func (w *world) target(node int) *machine {
-	switch t := w.metadata.newest.TopicByName(workload.Topic); {
-	case node == plan.Controller:
+	switch node {
+	case plan.Controller:
 		node = int(w.metadata.leaders[w.metadata.epoch])
-	case node == plan.Leader && t != nil:
-		node = int(t.Partition(0).Leader)
+	case plan.Leader:
+		node = int(w.leaderOf(workload.Topic))
+	case plan.Catalog:
+		node = int(w.leaderOf(metadata.TierTopic))
 	}
 	if m := w.machines[max(node-1, 0)%len(w.machines)]; !m.removed {
 		return m
 	}
 	return w.machines[len(w.machines)-1] // its replacement
+}
+
+// leaderOf returns the leader of the first partition of a topic.
+func (w *world) leaderOf(topic string) int32 {
+	if t := w.metadata.newest.TopicByName(topic); t != nil {
+		return t.Partition(0).Leader
+	}
+	return metadata.NoLeader
 }
 
 // set sets a variable, and returns the function that clears it.
@@ -137,6 +153,9 @@ func (m *machine) blackout(f plan.Fault) func() {
 // time hardly ever meets a vote or a snapshot.
 func (m *machine) losePowerInSync(f plan.Fault) func() {
 	kinds := []string{"", "quorum-state", "__cluster_metadata", ".checkpoint", "leader-epoch", ".snapshot", workload.Topic + "-"}
+	if m.bucket != nil {
+		kinds = append(kinds, "ottla_tier", ".ottla_", "meta.properties")
+	}
 	return set(&m.disk.beforeSync, func(path string) {
 		if !strings.Contains(path, kinds[f.Seed%uint64(len(kinds))]) {
 			return

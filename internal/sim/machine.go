@@ -32,6 +32,7 @@ type machine struct {
 	superseded        bool          // it has the disk of a voter from before a recovery
 	skew              time.Duration // of the wall clock
 	raftOdds          int           // one of so many raft messages is lost, one doubled, one overtaken; 0 none
+	unfetchedTo       time.Time     // until then no follower's Fetch leaves for it
 	formerEpoch       int64         // the broker epoch before the present one
 	process           *process      // nil while the node is down
 	keptDown          int           // by so many faults
@@ -53,14 +54,11 @@ type process struct {
 	joinedISR chan struct{}
 }
 
-func (w *world) startMachines() {
+func (w *world) addMachines() {
 	for _, roles := range w.plan.Roles {
 		if m := w.addMachine(roles); m.broker {
 			w.brokers = append(w.brokers, m.id)
 		}
-	}
-	for _, m := range w.machines {
-		m.start()
 	}
 }
 
@@ -110,6 +108,15 @@ func (m *machine) config() (*config.Broker, error) {
 	return config.Load(config.Sources{Flags: settings})
 }
 
+// settings returns the configuration of any node.
+func (w *world) settings() *config.Broker {
+	cfg, err := w.present()[0].config()
+	if err != nil {
+		panic(err) // the plan is wrong
+	}
+	return cfg
+}
+
 // start starts a node, unless one runs or a fault keeps the machine down.
 func (m *machine) start() {
 	if m.process != nil || m.keptDown > 0 {
@@ -137,7 +144,7 @@ func (m *machine) serve(p *process) error {
 	p.node, err = broker.Start(context.Background(), cfg, broker.Env{
 		Now: func() time.Time { return time.Now().Add(m.skew) }, Elapsed: func() time.Duration { return time.Since(started) },
 		FS: m.mount(), Listen: p.host.Listen, Dial: m.dialer(p), Resolve: p.host.Resolve, Hostname: p.host.Hostname,
-		Seed: m.rand.Uint64(), Log: slog.New(slog.NewTextHandler(logWriter{m.world, m.name}, &slog.HandlerOptions{ReplaceAttr: dropTime})),
+		Seed: m.rand.Uint64(), Log: m.logger(), Bucket: m.store(),
 		Applied: func(img *metadata.Image, _ *metadata.Delta) { m.metadata.applied(m, p, img) },
 	})
 	if err != nil {
@@ -146,6 +153,10 @@ func (m *machine) serve(p *process) error {
 	m.logf("%s has started", m.name)
 	go m.inspect(p)
 	return p.node.Wait()
+}
+
+func (m *machine) logger() *slog.Logger {
+	return slog.New(slog.NewTextHandler(logWriter{m.world, m.name}, &slog.HandlerOptions{ReplaceAttr: dropTime}))
 }
 
 func dropTime(_ []string, a slog.Attr) slog.Attr {

@@ -83,6 +83,7 @@ func (c *nodeConn) Write(request []byte) (int, error) {
 		return c.disturb(request, odds)
 	case key == kmsg.Fetch.Int16() && c.toBroker:
 		time.Sleep(time.Until(c.from.fetchesHeldTo))
+		time.Sleep(time.Until(c.to.unfetchedTo))
 	case key == kmsg.WriteTxnMarkers.Int16():
 		kmsg.SkipTags(&r)
 		if req := (kmsg.WriteTxnMarkersRequest{Version: version}); req.ReadFrom(r.Src) == nil {
@@ -138,10 +139,15 @@ func (m *machine) killLastReplica(plan.Fault) func() {
 	if m.metadata.newest.TopicByName(workload.UncleanTopic) == nil || time.Now().Before(m.fetchesHeldTo) {
 		return nil
 	}
-	m.fetchesHeldTo = time.Now().Add(3 * time.Second)
+	leader := func() *machine { return m.target(int(max(1, m.leaderOf(workload.UncleanTopic)))) }
+	held, heldTo := 3*time.Second, &m.fetchesHeldTo
+	if m.bucket != nil { // the last replica needs time and a working catalog for its uploads
+		held, heldTo = 6*time.Second, &leader().unfetchedTo
+	}
+	*heldTo = time.Now().Add(held)
 	killed := make(chan func(), 1)
-	time.AfterFunc(2900*time.Millisecond, func() {
-		leader := m.target(int(max(1, m.metadata.newest.TopicByName(workload.UncleanTopic).Partition(0).Leader)))
+	time.AfterFunc(held-100*time.Millisecond, func() {
+		leader := leader()
 		leader.kill()
 		killed <- leader.keepDown()
 	})

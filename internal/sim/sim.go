@@ -3,7 +3,7 @@
 //
 // Start reading at Run. machine.go starts and kills nodes, disk.go is their disk,
 // faults.go and network.go inject the faults, operator.go does maintenance.
-// The files check_*.go check the
+// bucket.go is the object store, from which disaster.go restores a cluster. The files check_*.go check the
 // invariants inside the nodes. Package history checks what the clients saw.
 package sim
 
@@ -19,6 +19,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/objstore"
 	"ottla/internal/record"
 	"ottla/internal/sim/plan"
 	"ottla/internal/testkit/memnet"
@@ -66,6 +67,7 @@ type world struct {
 	load        *workload.Workload
 	metadata    metadataChecker
 	logs        map[partitionID]*committedLog
+	bucket      *bucket // nil without one
 	codecs      *record.Codecs
 	result      plan.Result
 	end         context.CancelFunc
@@ -74,6 +76,8 @@ type world struct {
 	// calm is set when the faults have ended, uncleanSettled when the topic with unclean
 	// elections has all replicas in sync after the last record.
 	calm, uncleanSettled bool
+	// rebuilt is set when the cluster is one that was restored from the bucket.
+	rebuilt bool
 }
 
 // Run runs a plan until its end or the first violation. Call it in a synctest
@@ -86,6 +90,7 @@ type world struct {
 //  4. All nodes run again. The clients must make progress.
 //  5. The history is checked against the final logs.
 //  6. The cluster must come to rest: equal metadata, full ISRs, equal logs.
+//  7. The bucket must drain. With a backup, a new cluster is restored and does steps 4 to 6.
 func Run(p plan.Plan, rt Runtime) plan.Result {
 	ctx, end := context.WithCancel(context.Background())
 	defer end()
@@ -94,10 +99,17 @@ func Run(p plan.Plan, rt Runtime) plan.Result {
 		slowLinks: map[string]bool{}, logs: map[partitionID]*committedLog{}, codecs: record.NewCodecs(), end: end,
 	}
 	w.metadata = newMetadataChecker(w)
-	w.result.Coverage = emptyCoverage()
+	w.result.Coverage = emptyCoverage(p.Bucket != nil)
 	w.net.SetLatency(w.latency)
-	w.startMachines()
-	w.startClients()
+	w.addMachines()
+	if p.Bucket != nil {
+		w.bucket = newBucket(objstore.NewMem())
+		go w.watchPoints(w.bucket)
+	}
+	for _, m := range w.machines {
+		m.start()
+	}
+	w.load = workload.Start(w.clientOptions())
 	go func() {
 		w.play()
 		end()
@@ -125,7 +137,11 @@ func (w *world) play() {
 	}
 	var operator sync.WaitGroup
 	operator.Go(w.operate)
+	copied := w.copyBucket()
 	w.injectAll()
+	if w.bucket != nil {
+		time.Sleep(time.Until(w.bucket.hangsTo))
+	}
 	w.calm = true
 	operator.Wait()
 	// An edited plan may not allow its lasting fault.
@@ -135,6 +151,12 @@ func (w *world) play() {
 	w.converge("after the faults", w.load.AwaitProgress)
 	w.converge("at the final read", w.load.Finish)
 	w.converge("at rest", w.awaitRest)
+	if w.bucket != nil {
+		w.awaitDrained()
+	}
+	if copied != nil {
+		w.survive(<-copied)
+	}
 }
 
 // goOnWithout is the liveness mode: a node fails, and the others must serve all clients.
@@ -157,23 +179,31 @@ func (w *world) goOnWithout(f plan.Fault) {
 // converge fails the run unless wait succeeds in time.
 func (w *world) converge(when string, wait func(context.Context) error) {
 	w.logf("waiting %s", when)
-	ctx, cancel := context.WithTimeout(context.Background(), convergeTimeout)
+	timeout := convergeTimeout
+	if w.bucket != nil {
+		timeout *= 2 // a reader needs two calls for each tiny extent
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
-	defer time.AfterFunc(2*convergeTimeout, func() { w.fail("liveness", "%s: a client does not end", when) }).Stop()
+	defer time.AfterFunc(2*timeout, func() { w.fail("liveness", "%s: a client does not end", when) }).Stop()
 	if err := wait(ctx); err != nil {
 		w.fail("liveness", "%s: %v", when, err)
 	}
 }
 
-func (w *world) startClients() {
+func (w *world) clientOptions() workload.Options {
 	var seeds []string
 	for _, id := range w.brokers {
 		seeds = append(seeds, w.machines[id-1].name+":9092")
 	}
-	w.load = workload.Start(workload.Options{
+	o := workload.Options{
 		Clients: w.plan.Clients, Connect: []kgo.Opt{kgo.Dialer(w.clientDialer()), kgo.SeedBrokers(seeds...), kgo.WithHooks(w)}, Brokers: w.brokers,
 		Pace: w.plan.Pace, Seed: w.plan.Seed, Log: logWriter{w, "client"}, Verbose: w.Verbose, Created: w.metadata.created,
-	})
+	}
+	if w.bucket != nil {
+		o.Tiered = w.plan.Bucket.Tiered
+	}
+	return o
 }
 
 // OnBrokerRead is franz-go's hook for a response.

@@ -17,6 +17,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"runtime"
+	"strings"
 	"syscall"
 	"time"
 
@@ -40,6 +41,8 @@ type driver struct {
 	limit, search time.Duration
 	plans, mutant string
 	with          []byte
+	bucket        bool
+	noLulls       bool
 	mutants       bool
 	txnMutants    bool
 	keepGoing     bool
@@ -54,6 +57,8 @@ func main() {
 	flag.Float64Var(&d.hours, "hours", 0, "run seeds until so many hours are simulated")
 	flag.IntVar(&d.twice, "twice", 0, "run so many of the plans twice, and compare their traces")
 	flag.StringVar(&d.plans, "plans", "", "run the plan files that match this pattern, before the seeds")
+	flag.BoolVar(&d.bucket, "bucket", false, "add a bucket with its faults to the plan of each seed")
+	flag.BoolVar(&d.noLulls, "no-lulls", false, "skip the seeds whose plan has a lull")
 	flag.StringVar(&d.mutant, "mutant", "", "enable this mutant")
 	flag.BoolVar(&d.mutants, "mutants", false, "search a failing seed for each mutant, or for that of -mutant")
 	flag.BoolVar(&d.txnMutants, "txn-mutants", false, "only check that the model test of package txn catches its mutants")
@@ -135,7 +140,10 @@ func (d *driver) work(kept []plan.Plan) iter.Seq[plan.Plan] {
 		start := time.Now()
 		for i := 0; d.limit == 0 && (i < d.seeds || d.hours > 0) || time.Since(start) < d.limit; i++ {
 			p := plan.Draw(d.first + uint64(i))
-			if p.Mutant = d.mutant; d.mutants && p.Duration > time.Minute {
+			if d.bucket || strings.HasPrefix(d.mutant, "bucket-") {
+				p.DrawBucket()
+			}
+			if p.Mutant = d.mutant; (d.mutants || d.noLulls) && p.HasLull() {
 				continue // a lull takes much time, and no mutant needs one
 			}
 			if adapt := mutantPlans[d.mutant]; adapt != nil {

@@ -60,7 +60,7 @@ var mutantEdits = []edit{
 		with: `if mutant.Is("highest-offset-kept") { at.Offset = max(at.Offset, r.offset) }; @`,
 	},
 	{file: "replica/follower_state.go", find: `return r.inSync || r.proposed`, with: `@ && !mutant.Is("maximal-isr-forgotten")`},
-	{file: "storage/cleaner.go", find: `case txns.data(b)`, with: `@ && !mutant.Is("aborted-record-replaces-key")`},
+	{file: "storage/cleaner.go", find: `if !txns.data(b)`, with: `@ || mutant.Is("aborted-record-replaces-key")`},
 	{file: "storage/flush.go", find: `if err != nil || j.generation != l.generation`, with: `@ && !mutant.Is("flush-outlives-truncation")`},
 	{file: "storage/flush.go", find: `l.flushed = max(l.flushed, j.end)`, with: `@; if mutant.Is("flush-counts-later-writes") { l.flushed = l.end }`},
 	{file: "storage/logfile/producer_snapshot.go", find: `decodeEarlierBatches(b, list)`, with: `if !mutant.Is("snapshot-keeps-one-batch") { @ }`},
@@ -97,4 +97,16 @@ var mutantEdits = []edit{
 	{file: "raft/recovery.go", find: `if other.supersedes(n.generation())`, with: `@ && !mutant.Is("old-voters-return")`},
 	{file: "controller/growth.go", find: `replicas = int(shape.ReplicationFactor)`, with: `@; if mutant.Is("configured-factor-lowered") { replicas = min(replicas, max(active, 1)) }`},
 	{file: "controller/growth.go", find: `case replicas < wantReplicas`, with: `@ && !mutant.Is("internal-topic-stays-small")`},
+
+	// Object storage. A name that begins with "bucket-" gets plans with a bucket.
+	{file: "tier/evict.go", find: `func evictTo(log *storage.Log, h *extent.Head) int64 {`, with: `@ if h != nil && h.Tiered && mutant.Is("bucket-evicts-before-upload") { return log.Evictable() }`},
+	{file: "tier/sweep.go", find: `h.Settled(name)`, with: `(@ || mutant.Is("bucket-sweeps-running-upload"))`},
+	{file: "tier/sweep.go", find: `err == nil && backup != nil`, with: `@ && !mutant.Is("bucket-sweep-ignores-points")`},
+	{file: "tier/machine.go", find: `old.Claim != h.Claim || old.Version+1 != h.Version`, with: `(@) && !mutant.Is("bucket-old-claim-commits")`},
+	{file: "tier/sweep.go", find: `!named[name]`, with: `@ && (name.Claim == h.Claim || !mutant.Is("bucket-keeps-older-claims"))`},
+	{file: "tier/extent/ref.go", find: `EpochBefore(log, r.Decided) == r.Epoch`, with: `(@ || mutant.Is("bucket-epochs-not-compared"))`},
+	{file: "tier/extent/objects.go", find: `crc32.Checksum(dst, castagnoli) != p.CRC`, with: `@ && !mutant.Is("bucket-body-not-verified")`},
+	{file: "tier/read.go", find: `t.First < end`, with: `@ && (t.Last < ref.End || !mutant.Is("bucket-later-abort-forgotten"))`},
+	{file: "backup/ends.go", find: `s == stepRelease && now != ends[k]`, with: `@ && !mutant.Is("bucket-expired-hold-ignored")`},
+	{file: "backup/ends.go", find: `return s == stepData`, with: `if mutant.Is("bucket-data-before-offsets") { return s == stepHold }; @`},
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"slices"
 	"time"
 
 	"ottla/internal/sim/plan"
@@ -12,6 +13,23 @@ var mutantPlans = map[string]func(*plan.Plan){
 		p.Settings["ottla.durability"], p.Settings["ottla.flush.method"] = "fsync", "syncfs"
 		repeatFault(p, plan.Fault{Kind: plan.Isolate, For: 5 * time.Second, Node: plan.Leader}, 13*time.Second)
 	},
+	"bucket-expired-hold-ignored": backUpTransactions,
+	"bucket-data-before-offsets":  backUpTransactions,
+	"bucket-old-claim-commits": func(p *plan.Plan) {
+		repeatFault(p, plan.Fault{Kind: plan.Stall, For: 6 * time.Second, Node: plan.Leader, Peer: plan.Catalog}, 8*time.Second)
+	},
+	"bucket-epochs-not-compared": func(p *plan.Plan) {
+		p.Clients, p.Bucket.Tiered = slices.Repeat([]string{"unclean-producer"}, 2), []string{"unclean"}
+		p.Settings["replica.lag.time.max.ms"], p.Settings["unclean.leader.election.interval.ms"] = "1000", "1000"
+		repeatFault(p, plan.Fault{Kind: plan.LastReplica, For: 14 * time.Second}, 10*time.Second)
+	},
+}
+
+// backUpTransactions makes many points, for which the hold is often too short.
+func backUpTransactions(p *plan.Plan) {
+	p.Clients, p.Pace = []string{"producer", "member", "copier", "transactor"}, 20*time.Millisecond
+	p.Settings["ottla.backup.enable"], p.Settings["ottla.backup.interval.ms"] = "true", "200"
+	repeatFault(p, plan.Fault{Kind: plan.SlowLink, For: 10 * time.Second, Node: plan.Catalog}, 13*time.Second)
 }
 
 // repeatFault makes f the only fault of a plan.

@@ -117,8 +117,12 @@ func (p *Plan) drawFaults(r *rand.Rand) {
 // fault before the lull may last through it.
 func (p *Plan) drawLull(r *rand.Rand) {
 	i, lull := r.IntN(len(p.Faults)), between(r, 4*time.Minute, 24*time.Minute)
-	p.Duration += lull
 	p.Faults[i].For += pick(r, 0, lull)
+	p.insertLull(i, lull)
+}
+
+func (p *Plan) insertLull(i int, lull time.Duration) {
+	p.Duration += lull
 	for later := i + 1; later < len(p.Faults); later++ {
 		p.Faults[later].At += lull
 	}

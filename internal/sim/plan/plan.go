@@ -5,6 +5,7 @@ package plan
 
 import (
 	"fmt"
+	"slices"
 	"time"
 )
 
@@ -37,12 +38,22 @@ type Plan struct {
 	// Lasting is a fault that begins after the others and stays until every
 	// client has made progress (liveness mode).
 	Lasting *Fault `json:",omitempty"`
+	// Bucket is nil for a cluster without one.
+	Bucket *Bucket `json:",omitempty"`
 	// Mutant is the name of a known bug to switch on.
 	Mutant string `json:",omitempty"`
 }
 
 // Durable reports whether nodes acknowledge only what is on their disks.
 func (p *Plan) Durable() bool { return p.Settings["ottla.durability"] != "page-cache" }
+
+// HasLull reports whether one of the faults is a Lull.
+func (p *Plan) HasLull() bool {
+	return slices.ContainsFunc(p.Faults, func(f Fault) bool { return f.Kind == Lull })
+}
+
+// Backup reports whether the cluster makes restore points.
+func (p *Plan) Backup() bool { return p.Settings["ottla.backup.enable"] == "true" }
 
 // Kind is a kind of fault.
 type Kind string
@@ -81,7 +92,7 @@ const LastReplica Kind = "last-replica"
 // Lull is planned like a fault: the clients slow down for minutes.
 const Lull Kind = "lull"
 
-// Kinds lists all kinds of fault.
+// Kinds lists the kinds of fault of nodes, disks and the network.
 var Kinds = []Kind{
 	Kill, Stop, Pause, PowerLoss, PowerSync, Blackout, Wipe, BitFlip, Isolate, Cut, Deaf, Stall, Reset, SlowLink,
 	LossyRaft, Seesaw, Ghost, LateCalls, LostAcks, SlowDisk, StallDisk, FullDisk, DiskError, ClockJump,
@@ -91,20 +102,21 @@ var Kinds = []Kind{
 const (
 	Controller = -1 // the active controller
 	Leader     = -2 // the leader of the first partition
+	Catalog    = -3 // the leader of the bucket's catalog
 )
 
 // Fault begins At a time after the start of the faults and lasts For a time.
 type Fault struct {
 	Kind    Kind
 	At, For time.Duration
-	// Node and Peer are node ids, Controller or Leader.
+	// Node and Peer are node ids, Controller, Leader or Catalog.
 	Node, Peer int
 	// Seed decides the details.
 	Seed uint64
 }
 
 func (f Fault) String() string {
-	target := map[int]string{Controller: "the controller", Leader: "the leader"}[f.Node]
+	target := map[int]string{Controller: "the controller", Leader: "the leader", Catalog: "the catalog's leader"}[f.Node]
 	if target == "" {
 		target = fmt.Sprint("n", f.Node)
 	}
@@ -119,7 +131,7 @@ type Result struct {
 	// Violated names the invariant or anomaly that ended the run, and Detail
 	// describes it. Both are empty after a clean run.
 	Violated, Detail string
-	// Trace is a hash of the time and place of every packet and disk operation.
+	// Trace is a hash of the time and place of every packet, disk operation and call of the bucket.
 	Trace uint64
 	// Simulated is the time of the run, and Lull the part of it with slow clients.
 	Simulated, Lull time.Duration

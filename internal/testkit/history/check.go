@@ -102,12 +102,13 @@ func (h *History) checkAcks(log *finalLog) {
 
 func (h *History) checkReads(log *finalLog) {
 	next := map[stream]int{}
-	for _, r := range h.reads {
-		if !h.kept(log, r.Record, "read") || r.by.Shared {
+	for i, r := range h.reads {
+		if i < h.formerReads && log.value[place{r.Partition, r.Offset}] != r.Value || !h.kept(log, r.Record, "read") || r.by.Shared {
 			continue
 		}
 		s, rank := stream{r.by.Name, r.Partition}, log.rank[place{r.Partition, r.Offset}]
 		switch {
+		case r.by.Midway && next[s] == 0:
 		case rank > next[s]:
 			h.report("poll-skip", "%s left out %d records before %v", s.client, rank-next[s], r.Record)
 		case rank < next[s] && !r.by.Group:
@@ -133,7 +134,10 @@ func (h *History) checkTransactions(log *finalLog) {
 func (h *History) checkCopies(log *finalLog) {
 	copies := map[Value]int{}
 	for _, r := range log.records {
-		copies[h.sends[r.Value-1].CopyOf]++
+		original := h.sends[r.Value-1].CopyOf
+		if copies[original]++; original != 0 && log.count[original] == 0 {
+			h.report("lost-write", "%v is a copy of value %d, which is not in the log", r, original)
+		}
 	}
 	skipped := map[Partition]Record{}
 	for _, r := range log.records {

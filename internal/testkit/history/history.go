@@ -70,6 +70,8 @@ type Reader struct {
 	Group bool
 	// Shared allows any order and gaps, as in a share group.
 	Shared bool
+	// Midway allows it to begin anywhere.
+	Midway bool
 }
 
 // Anomaly is something that a correct cluster never shows.
@@ -88,6 +90,8 @@ type History struct {
 	acks      []Record
 	reads     []read
 	anomalies []Anomaly
+	// formerReads is the number of reads from before Rewind.
+	formerReads int
 
 	ends         map[series]End
 	toStabilize  map[Partition]End // nil before Calm

@@ -54,7 +54,7 @@ func (c *client) createTopics(ctx context.Context) error {
 		{churnTopic, 1, map[string]*string{"segment.ms": new("1000"), "retention.ms": new("3000")}},
 		{CompactedTopic, 1, map[string]*string{"cleanup.policy": new("compact"), "segment.ms": new("2000"), "min.cleanable.dirty.ratio": new("0.1")}},
 	} {
-		if _, err := c.admin().CreateTopic(ctx, t.partitions, -1, t.configs, t.name); err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
+		if _, err := c.admin().CreateTopic(ctx, t.partitions, -1, c.tiered(t.name, t.configs), t.name); err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
 			return err
 		}
 	}
@@ -103,7 +103,7 @@ func (c *client) recreate(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, 3*requestTimeout)
 	defer cancel()
-	if _, err := c.admin().CreateTopic(ctx, 1, -1, nil, c.name); err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
+	if _, err := c.admin().CreateTopic(ctx, 1, -1, c.tiered(c.kind, nil), c.name); err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
 		return err
 	}
 	// A topic that was created with one broker alive may never get a leader again.
@@ -143,6 +143,9 @@ func (c *client) checkTopics(ctx context.Context) error {
 // moves replicas between log dirs.
 func (c *client) move(ctx context.Context) error {
 	topics := []string{Topic, Topic, Topic, churnTopic, CompactedTopic, "__consumer_offsets", "__transaction_state"}
+	if len(c.options.Tiered) > 0 {
+		topics = append(topics, "__ottla_tier", ErasedTopic)
+	}
 	return c.repeat(ctx, 6, func(ctx context.Context) error {
 		replicas := slices.Clone(c.options.Brokers)
 		c.rand.Shuffle(len(replicas), func(i, j int) { replicas[i], replicas[j] = replicas[j], replicas[i] })

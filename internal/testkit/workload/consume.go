@@ -22,13 +22,17 @@ func ParseValue(text []byte) history.Value {
 	return history.Value(v)
 }
 
+func recordOf(r *kgo.Record) history.Record {
+	return history.Record{Partition: history.Partition{Topic: r.Topic, ID: r.Partition}, Offset: r.Offset, Value: ParseValue(r.Value)}
+}
+
 // poll waits for records or an error.
 func (c *client) poll(ctx context.Context) []history.Record {
 	fetches := c.kafka.PollFetches(ctx)
 	c.note(fetches.Err())
 	var records []history.Record
 	for r := range fetches.RecordsAll() {
-		records = append(records, history.Record{Partition: history.Partition{Topic: r.Topic, ID: r.Partition}, Offset: r.Offset, Value: ParseValue(r.Value)})
+		records = append(records, recordOf(r))
 	}
 	return records
 }
@@ -171,22 +175,27 @@ func (c *client) watchEnd(ctx context.Context) error {
 }
 
 func (c *client) listEnd(ctx context.Context, p history.Partition, stable bool) (int64, error) {
+	asked := time.Now()
+	is, err := c.listOffset(ctx, p, -1, stable)
+	if err == nil {
+		c.History.Listed(c.name, history.End{Partition: p, Stable: stable, Epoch: is.LeaderEpoch, Offset: is.Offset, At: asked})
+	}
+	return is.Offset, err
+}
+
+func (c *client) listOffset(ctx context.Context, p history.Partition, timestamp int64, stable bool) (is kmsg.ListOffsetsResponseTopicPartition, _ error) {
 	req := kmsg.ListOffsetsRequest{ReplicaID: -1, Topics: []kmsg.ListOffsetsRequestTopic{{
-		Topic: p.Topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Partition: p.ID, CurrentLeaderEpoch: -1, Timestamp: -1}},
+		Topic: p.Topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Partition: p.ID, CurrentLeaderEpoch: -1, Timestamp: timestamp}},
 	}}}
 	if stable {
 		req.IsolationLevel = 1
 	}
-	asked := time.Now()
 	resp, err := req.RequestWith(ctx, c.kafka)
 	if err != nil {
-		return 0, err
+		return is, err
 	}
-	is := resp.Topics[0].Partitions[0]
-	if is.ErrorCode == 0 {
-		c.History.Listed(c.name, history.End{Partition: p, Stable: stable, Epoch: is.LeaderEpoch, Offset: is.Offset, At: asked})
-	}
-	return is.Offset, kerr.ErrorForCode(is.ErrorCode)
+	is = resp.Topics[0].Partitions[0]
+	return is, kerr.ErrorForCode(is.ErrorCode)
 }
 
 // checkedPartitions are those that the history covers.

@@ -217,15 +217,21 @@ func (c *client) churn(ctx context.Context) error {
 
 // produceUnclean writes to a topic that may lose its records.
 func (c *client) produceUnclean(ctx context.Context) error {
+	configs := map[string]*string{"unclean.leader.election.enable": new("true"), "min.insync.replicas": new("1")}
+	return c.createAndWrite(ctx, UncleanTopic, c.tiered(UncleanTopic, configs), func() *kgo.Record {
+		return &kgo.Record{Topic: UncleanTopic, Value: make([]byte, c.rand.IntN(100))}
+	})
+}
+
+func (c *client) createAndWrite(ctx context.Context, topic string, configs map[string]*string, next func() *kgo.Record) error {
 	created := false
 	return c.repeat(ctx, 1, func(ctx context.Context) error {
 		if !created {
-			configs := map[string]*string{"unclean.leader.election.enable": new("true"), "min.insync.replicas": new("1")}
-			_, err := c.admin().CreateTopic(ctx, 1, -1, configs, UncleanTopic)
+			_, err := c.admin().CreateTopic(ctx, 1, -1, configs, topic)
 			if created = err == nil || errors.Is(err, kerr.TopicAlreadyExists); !created {
 				return err
 			}
 		}
-		return c.write(ctx, &kgo.Record{Topic: UncleanTopic, Value: make([]byte, c.rand.IntN(100))})
+		return c.write(ctx, next())
 	}, kgo.DisableIdempotentWrite())
 }

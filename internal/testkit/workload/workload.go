@@ -3,7 +3,7 @@
 // it.
 //
 // A test calls Start, injects its faults, heals them, and calls AwaitProgress and
-// Finish. The kinds of clients are in produce.go, consume.go, compact.go and admin.go.
+// Finish. The kinds of clients are in produce.go, consume.go, compact.go, admin.go and bucket.go.
 package workload
 
 import (
@@ -57,14 +57,18 @@ var kinds = map[string]func(*client, context.Context) error{
 	"admin":          (*client).createAndDelete,
 	"recreator":      (*client).recreate,
 	"mover":          (*client).move,
+	"rereader":       (*client).reread,
+	"eraser":         (*client).erase,
+	"tierer":         (*client).switchTiering,
 }
 
 const uncleanProducer = "unclean-producer"
 
 // Kinds returns the names of all kinds of clients, but for the one that lets nodes lose
-// committed records.
+// committed records, and those for a cluster with a bucket.
 func Kinds() []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(kinds)), func(kind string) bool { return kind == uncleanProducer })
+	special := []string{uncleanProducer, "rereader", "eraser", "tierer"}
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(kinds)), func(kind string) bool { return slices.Contains(special, kind) })
 }
 
 // Settings returns the configuration that the nodes need: short sessions, small
@@ -94,6 +98,8 @@ type Options struct {
 	Connect []kgo.Opt
 	// Brokers are the node ids of all brokers.
 	Brokers []int32
+	// Tiered are the topics that are created with remote.storage.enable; "recreator" stands for its topics.
+	Tiered []string
 	// NoShareGroups is for a cluster that has none, as one of Kafka 3.9.
 	NoShareGroups bool
 	// Pace is the mean pause between two operations of a client.
@@ -121,19 +127,25 @@ type Workload struct {
 
 // Start creates the topics and starts the clients, both in the background.
 func Start(o Options) *Workload {
-	ctx, stop := context.WithCancel(context.Background())
-	w := &Workload{options: o, stop: stop}
-	setUp := sync.OnceValue(func() error { return w.newClient("setup", -1).retry(ctx, (*client).createTopics) })
+	w := &Workload{options: o}
 	for i, kind := range o.Clients {
-		c := w.newClient(kind, i)
-		w.clients = append(w.clients, c)
+		w.clients = append(w.clients, w.newClient(kind, i))
+	}
+	w.start()
+	return w
+}
+
+func (w *Workload) start() {
+	ctx, stop := context.WithCancel(context.Background())
+	w.stop = stop
+	setUp := sync.OnceValue(func() error { return w.newClient("setup", -1).retry(ctx, (*client).createTopics) })
+	for _, c := range w.clients {
 		w.running.Go(func() {
 			for err := setUp(); err == nil; {
-				err = c.retry(ctx, kinds[kind])
+				err = c.retry(ctx, kinds[c.kind])
 			}
 		})
 	}
-	return w
 }
 
 // Operations returns the number of successful operations by kind of client.
