@@ -49,7 +49,7 @@ func (e *expiry) run(ctx context.Context) error {
 		return err
 	}
 	mayDelete := sync.OnceValue(func() error { return c.MayDelete(ctx) })
-	if oldest := min(x.oldestFor(e.o.Now().Add(-e.o.Config.Backup.Retention).UnixMilli()), oldestInUse(e.o.Image())); oldest > x.Oldest {
+	if oldest := min(x.oldestFor(e.o.Now(), e.o.Config.Backup.Retention), oldestInUse(e.o.Image())); oldest > x.Oldest {
 		if err := mayDelete(); err != nil {
 			return err
 		}
@@ -73,19 +73,26 @@ func (e *expiry) run(ctx context.Context) error {
 	return nil
 }
 
-// oldestFor returns the lowest series that is needed to restore every moment since a time.
-func (x *index) oldestFor(sinceMs int64) int64 {
+// oldestFor returns the lowest series that is needed to restore every moment of the retention.
+// A series from the future had a wrong clock. It must not keep all later ones until then.
+func (x *index) oldestFor(now time.Time, retention time.Duration) int64 {
+	sinceMs := now.Add(-retention).UnixMilli()
 	if x.Off != 0 && x.Off <= sinceMs {
 		return x.Next
 	}
-	kept := x.Firsts
-	for len(kept) > maxKept || len(kept) > 1 && kept[1].Time <= sinceMs {
-		kept = kept[1:]
-	}
+	kept := x.Firsts[max(0, len(x.Firsts)-maxKept):]
 	if len(kept) == 0 {
 		return x.Oldest
 	}
-	return kept[0].Series.Number
+	oldest := kept[0]
+	for _, next := range kept[1:] {
+		if next.Time <= sinceMs {
+			oldest = next
+		} else if next.Time <= now.UnixMilli() {
+			break
+		}
+	}
+	return oldest.Series.Number
 }
 
 // deleteBelow stops listing at the first series that stays.
