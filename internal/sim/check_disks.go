@@ -65,6 +65,9 @@ func (m *machine) checkFlushed(r placed, log *storage.Log) {
 
 // checkOvertaken checks the logs that were changed during an fsync, by their folders.
 func (m *machine) checkOvertaken(p *process, changed func(dir string) bool) {
+	if p == nil {
+		return // a restore writes the disk
+	}
 	defer withoutNaps()()
 	for id, v := range p.replicas {
 		log := v.partition.Log()

@@ -104,6 +104,9 @@ func (m *machine) config() (*config.Broker, error) {
 			return strings.HasSuffix(key, ".replication.factor") || strings.HasSuffix(key, ".min.isr") || key == "min.insync.replicas"
 		})
 	}
+	if m.rebuilt { // restored members keep their partitions for one session
+		settings["group.share.min.session.timeout.ms"], settings["group.share.session.timeout.ms"] = "6000", "6000"
+	}
 	maps.Copy(settings, m.plan.Settings)
 	return config.Load(config.Sources{Flags: settings})
 }

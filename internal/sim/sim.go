@@ -181,7 +181,7 @@ func (w *world) converge(when string, wait func(context.Context) error) {
 	w.logf("waiting %s", when)
 	timeout := convergeTimeout
 	if w.bucket != nil {
-		timeout *= 2 // a reader needs two calls for each tiny extent
+		timeout = 2*timeout + w.plan.Duration/20 // the final read needs a fetch for each tiny block
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()

@@ -15,6 +15,10 @@ var mutantPlans = map[string]func(*plan.Plan){
 	},
 	"bucket-expired-hold-ignored": backUpTransactions,
 	"bucket-data-before-offsets":  backUpTransactions,
+	"bucket-body-not-verified": func(p *plan.Plan) {
+		p.Clients = []string{"producer", "rereader", "eraser"}
+		repeatFault(p, plan.Fault{Kind: plan.BucketGarbled, For: 10 * time.Second}, 13*time.Second)
+	},
 	"bucket-old-claim-commits": func(p *plan.Plan) {
 		repeatFault(p, plan.Fault{Kind: plan.Stall, For: 6 * time.Second, Node: plan.Leader, Peer: plan.Catalog}, 8*time.Second)
 	},
