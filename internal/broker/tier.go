@@ -18,7 +18,7 @@ func (n *Node) openTier() replica.Tier {
 		Ask: func(ctx context.Context, broker int32, request []byte) ([]byte, error) {
 			return n.brokers.Private(ctx, broker, protocol.TierRequest, request)
 		},
-		CreateInternalTopic: n.handler.CreateInternalTopic, Backup: n.openBackup(),
+		CreateInternalTopic: n.createCatalog, Backup: n.openBackup(),
 		Now: n.env.Now, Elapsed: n.clock.Elapsed, Random: n.env.random("tier"), Codecs: n.codecs, Log: n.env.Log,
 	})
 	n.handler.Tier = n.tier.Answer
