@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"strconv"
 	"time"
 )
 
@@ -71,7 +72,7 @@ func (t *Topic) checkRemote() error {
 		name         string
 		local, total int64
 	}{{"retention.bytes", r.LocalRetentionBytes, t.RetentionBytes}, {"retention.ms", r.LocalRetentionMs, t.RetentionMs}} {
-		name, value := "local."+limit.name, fmt.Sprint(limit.local)
+		name, value := "local."+limit.name, strconv.FormatInt(limit.local, 10)
 		switch {
 		case limit.total < 0 || limit.local == limit.total:
 		case limit.local == -1:
