@@ -26,15 +26,20 @@ func (l *Log) ReadCommitted(from, upTo int64, maxBytes int, minOne bool) (Slice,
 	if err != nil || slice.Len() == 0 {
 		return slice, nil, err
 	}
+	var aborted []AbortedTxn
 	bound, err := l.regionBound(&p, &slice)
 	if err == nil {
-		var aborted []AbortedTxn
-		if aborted, err = l.AbortedTxns(from, bound); err == nil {
-			return slice, aborted, nil
-		}
+		aborted, err = l.AbortedTxns(from, bound)
 	}
-	slice.Release()
-	return Slice{}, nil, err
+	if err == nil {
+		// Retention or eviction may have removed the transaction index meanwhile.
+		_, err = l.planRead(from, from)
+	}
+	if err != nil {
+		slice.Release()
+		return Slice{}, nil, err
+	}
+	return slice, aborted, nil
 }
 
 // regionBound returns an upper limit of the offsets of a region:

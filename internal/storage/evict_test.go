@@ -253,3 +253,21 @@ func TestCatalogIsDurableInPageCacheMode(t *testing.T) {
 		t.Errorf("flushed: %d of a topic, %d of the catalog", o.FlushedOffset(), catalog.FlushedOffset())
 	}
 }
+
+// The transaction index goes with its segment, while a Slice keeps the batches readable.
+func TestReadCommittedDuringAnEviction(t *testing.T) {
+	o := newLogTest(t, func(o *Options) { o.Default.SegmentBytes = 200 })
+	o.write(1, record.BuilderOptions{Transactional: true, Producer: &record.ProducerInfo{ID: 1}})
+	err := o.mark(1, 0, false, 0)
+	o.write(1, record.BuilderOptions{})
+	o.SetHighWatermark(3)
+	if err := errors.Join(err, o.Flush(), o.m.Checkpoint()); err != nil {
+		t.Fatal(err)
+	}
+	o.fs.Add(vfs.Rule{Op: vfs.OpRead, Path: "*.log", Count: 1, Hook: func(vfs.Event) { o.Evict(2, stillHolds) }})
+	slice, aborted, err := o.ReadCommitted(0, 3, 1<<20, true)
+	if !errors.Is(err, ErrEvicted) {
+		t.Errorf("%d bytes with the aborted transactions %v, %v", slice.Len(), aborted, err)
+	}
+	slice.Release()
+}
