@@ -273,3 +273,21 @@ func TestRequestsOfABusyTopic(t *testing.T) {
 		}
 	}, "ottla.bucket.extent.bytes=262144", "ottla.bucket.page.refs=16", "ottla.bucket.cache.bytes=524288", "remote.log.manager.task.interval.ms=30000")
 }
+
+func TestRecentTimesAreFoundWithoutTheBucket(t *testing.T) {
+	withTiering(t, 1, func(t *testing.T, r *tierRig) {
+		r.create()
+		r.send(20)
+		r.awaitEvicted()
+		r.send(1)
+		now, p := time.Now(), r.replicaOn(1)
+		r.inject(objstore.OpGet, objstore.Fault{Delay: time.Hour})
+		go p.SearchOffset(t.Context(), 0, replica.ReadUncommitted, replica.NoEpoch) // takes the only reader
+		synctest.Wait()
+		for _, timestamp := range []int64{now.UnixMilli(), replica.MaxTimestamp} {
+			if got := r.offsetAt(timestamp); got.Offset != 20 || time.Since(now) > 0 {
+				t.Errorf("time %d: %+v after %v of the bubble's time", timestamp, got, time.Since(now))
+			}
+		}
+	}, "remote.log.reader.threads=1")
+}

@@ -479,3 +479,20 @@ func TestFullDisksDrainIntoASlowBucket(t *testing.T) {
 		}
 	}, "ottla.disk.reserve.bytes=100000", "ottla.bucket.extent.bytes=1000000")
 }
+
+func TestCompactionsOfManyPartitionsFollowEachOther(t *testing.T) {
+	withTiering(t, 1, func(t *testing.T, r *tierRig) {
+		const partitions = 10
+		r.inject(objstore.OpGet, objstore.Fault{Delay: 10 * time.Millisecond})
+		r.to(1).mustCreate("t", partitions, append([]string{"cleanup.policy", "compact"}, evictAll...)...)
+		for i := range int32(3 * partitions) {
+			r.to(1).mustProduce("t", i%partitions, strings.Repeat("v", 600))
+		}
+		time.Sleep(time.Minute)
+		for p := range r.nodes[1].replicas.All() {
+			if h, ok := r.nodes[1].tier.Head(p); ok && h.Cleaned == 0 {
+				t.Errorf("partition %d is not compacted after two intervals", h.Partition)
+			}
+		}
+	}, "remote.log.manager.task.interval.ms=30000")
+}

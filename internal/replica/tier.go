@@ -120,7 +120,15 @@ func (p *Partition) SearchOffset(ctx context.Context, timestamp int64, i Isolati
 		if p.options.Tier == nil {
 			return local, false, errNoBucket
 		}
-		found, ok, err := p.options.Tier.OffsetForTimestamp(ctx, p, timestamp, p.Log().StartOffset(), p.Log().LocalStartOffset())
+		search := func(timestamp int64) (storage.TimestampOffset, bool, error) {
+			return p.options.Tier.OffsetForTimestamp(ctx, p, timestamp, p.Log().StartOffset(), p.Log().LocalStartOffset())
+		}
+		if timestamp == MaxTimestamp && isLocal { // usually the head alone shows that nothing is later
+			if _, later, err := search(local.Timestamp); !later {
+				return local, true, err
+			}
+		}
+		found, ok, err := search(timestamp)
 		if err != nil || ok && (timestamp != MaxTimestamp || localErr == nil && (!isLocal || found.Timestamp >= local.Timestamp)) {
 			return found, ok, err
 		}

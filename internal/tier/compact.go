@@ -37,18 +37,19 @@ type compaction struct {
 
 func (l *leader) compact() error {
 	c, h, logs := l.log().Config(), l.claimed, &l.options.Config().Logs
-	if !c.Compact || !c.Remote.Enable || !h.Tiered || !logs.CleanerEnable || logs.CleanerThreads == 0 {
+	if !c.Compact || !c.Remote.Enable || !h.Tiered || h.Cleaned >= h.End || !logs.CleanerEnable || logs.CleanerThreads == 0 {
 		return nil
-	}
-	upTo, err := l.compactionEnd(&c)
-	if err != nil || upTo == 0 {
-		return err
 	}
 	select {
 	case l.rewriting <- struct{}{}:
 		defer func() { <-l.rewriting }()
 	default:
+		l.next = 0 // it asks again soon
 		return nil
+	}
+	upTo, err := l.compactionEnd(&c)
+	if err != nil || upTo == 0 {
+		return err
 	}
 	pass := &compaction{leader: l, rules: l.log().NewCompaction(logs, max(h.Cleaned, h.Start)), stored: l.objects(h)}
 	if err := pass.noteKeys(upTo); err != nil {

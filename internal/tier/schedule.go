@@ -11,7 +11,7 @@ import (
 	"ottla/internal/tier/extent"
 )
 
-// schedule hands the leaders that have work to the copiers. It does no I/O.
+// schedule hands the leaders that have work to the copiers.
 func (s *Service) schedule() {
 	s.catalog.Retry()
 	s.survey()
@@ -19,7 +19,14 @@ func (s *Service) schedule() {
 	s.indexes.expire()
 	now := s.options.Elapsed()
 	s.streams.expire(now)
-	due := s.take(func(l *leader) bool { return l.claimed != nil && l.isDue(now) })
+	var due []*leader
+	for _, l := range s.take(true) {
+		if l.isDue(now) {
+			due = append(due, l)
+		} else {
+			l.busy.Store(false)
+		}
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.due = append(s.due, due...)
@@ -74,12 +81,12 @@ func (s *Service) leaderOf(p *replica.Partition) *leader {
 	return s.leaders[key]
 }
 
-// take returns the idle leaders that wanted selects. The caller owns them until it clears busy.
-func (s *Service) take(wanted func(*leader) bool) (taken []*leader) {
+// take returns the idle leaders with or without a claim. The caller owns them until it clears busy.
+func (s *Service) take(claimed bool) (taken []*leader) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, l := range s.leaders {
-		if !l.busy.Load() && wanted(l) {
+		if !l.busy.Load() && claimed == (l.claimed != nil) {
 			l.busy.Store(true)
 			taken = append(taken, l)
 		}
@@ -117,7 +124,7 @@ func (s *Service) nextDue(again *leader) *leader {
 
 // claim claims the heads of new leaders. Reads wait for it, so it does not queue behind uploads.
 func (s *Service) claim() {
-	unclaimed := s.take(func(l *leader) bool { return l.claimed == nil })
+	unclaimed := s.take(false)
 	if s.root() == "" && (len(unclaimed) > 0 || controller.BackupEnabled(s.image())) {
 		ctx, cancel := context.WithTimeout(s.ctx, catalogTimeout)
 		s.options.CreateInternalTopic(ctx, metadata.TierTopic)

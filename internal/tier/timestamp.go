@@ -3,6 +3,7 @@ package tier
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"ottla/internal/record"
@@ -47,6 +48,9 @@ type lookup struct {
 }
 
 func (q *lookup) run(ctx context.Context, timestamp int64) (err error) {
+	if q.least = timestamp; !slices.ContainsFunc(q.head.Refs, func(r extent.Ref) bool { return q.opens(r.Base, r.End, r.MaxTimestamp) }) {
+		return nil // a recent time does not wait for other lookups
+	}
 	if err := acquire(ctx, q.lookups); err != nil {
 		return err
 	}

@@ -12,7 +12,7 @@ import (
 // Footer is the index of an extent. The object has the blocks, the State, the footer and a
 // trailer, in this order.
 type Footer struct {
-	// Key and Topic say where the extent was written. A restore may use it for another topic.
+	// Key and Topic say where the extent was written.
 	Key
 	Topic     string
 	Base, End int64
