@@ -496,3 +496,18 @@ func TestCompactionsOfManyPartitionsFollowEachOther(t *testing.T) {
 		}
 	}, "remote.log.manager.task.interval.ms=30000")
 }
+
+func TestFollowerOnASmallerDiskAsksForUploads(t *testing.T) {
+	withTiering(t, 3, func(t *testing.T, r *tierRig) {
+		r.place("t", 1, 2)
+		r.configure("remote.storage.enable", "true", "min.insync.replicas", "2")
+		u, _ := r.world(2).mem.Usage("/")
+		r.world(2).mem.SetCapacity(int64(u.Total-u.Free) + 1<<20)
+		for range 40 {
+			r.put("k", strings.Repeat("v", 50_000), time.Now().UnixMilli())
+		}
+		if r.logOn(1).HasEvicted() || !r.logOn(2).HasEvicted() {
+			t.Error("only the follower should have evicted")
+		}
+	}, "ottla.disk.reserve.bytes=100000", "ottla.bucket.extent.bytes=1000000", "replica.lag.time.max.ms=30000")
+}

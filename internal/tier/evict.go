@@ -40,7 +40,7 @@ func (e *evictor) run() {
 			if local := log.LocalStartOffset(); local > log.StartOffset() && img == e.image() {
 				e.warn(p, p.RaiseStart(local))
 			}
-		case p.Follower() == nil:
+		case p.Leader() == e.options.NodeID:
 			_, h := e.headOf(p)
 			e.evict(p, h, h.Matches)
 		case log.Evictable() > log.LocalStartOffset() || floors && log.Config().Compact:
@@ -61,6 +61,7 @@ func (e *evictor) evictFollowers(followers []*replica.Partition) (failed error) 
 		if err != nil {
 			return err
 		}
+		e.askForUploads(chunk, heads)
 		for i, p := range chunk {
 			if leader := p.Leader(); evictTo(p.Log(), heads[i]) > 0 && !refused[leader] {
 				if err := e.evictFollower(p, leader, heads[i]); err != nil {
@@ -70,6 +71,33 @@ func (e *evictor) evictFollowers(followers []*replica.Partition) (failed error) 
 		}
 	}
 	return failed
+}
+
+// askForUploads does not wait for a leader with more space to close its segment.
+func (e *evictor) askForUploads(followers []*replica.Partition, heads []*extent.Head) {
+	items := map[int32][]item{}
+	for i, p := range followers {
+		if log := p.Log(); heads[i] != nil && log.DiskNearlyFull() && log.Evictable() > heads[i].End && !log.Config().Remote.CopyDisable {
+			items[p.Leader()] = append(items[p.Leader()], item{Key: heads[i].Key})
+		}
+	}
+	ctx, cancel := context.WithTimeout(e.ctx, catalogTimeout)
+	defer cancel()
+	for leader, items := range items {
+		_, _ = e.askBroker(ctx, leader, request{op: opUpload, items: items}) // the next run asks again
+	}
+}
+
+// uploadFor answers askForUploads.
+func (s *Service) uploadFor(items []item) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, it := range items {
+		if l := s.leaders[it.Key]; l != nil {
+			l.uploadNow.Store(true)
+		}
+	}
+	signal(s.scheduleSoon)
 }
 
 // evictFollower reads the last extent if the leader is new, or if the log is too short for the
@@ -89,7 +117,7 @@ func (e *evictor) evictFollower(p *replica.Partition, leader int32, h *extent.He
 		return err
 	}
 	// An older claim's object may be this node's own.
-	e.shares[leader] = e.shares[leader] || last.Name.Claim == h.Claim
+	e.shares[leader] = e.shares[leader] || last.Name.Claim == h.Claim && leader >= 0
 	e.evict(p, h, func(log extent.Log) bool {
 		end, epochs := min(log.EndOffset(), h.End), logfile.EpochCache{Entries: state.Epochs}
 		return h.Matches(log) || log.EndOffset() < last.Decided && epochs.At(end-1) == extent.EpochBefore(log, end)

@@ -37,6 +37,7 @@ const (
 	opHead
 	opLast    // the head with only its last extent
 	opConfirm // opHead with a write, which a deposed leader of the catalog cannot commit
+	opUpload  // goes to the leader of the partitions instead, and refuses all items
 )
 
 const (
@@ -85,7 +86,7 @@ func (s *Service) askBroker(ctx context.Context, broker int32, req request) ([]*
 	return heads, err
 }
 
-// Answer answers the request of another broker to the catalog.
+// Answer answers the request of another broker.
 func (s *Service) Answer(ctx context.Context, body []byte) (response []byte, err error) {
 	r := kbin.Reader{Src: body}
 	req := request{op: op(r.Int8())}
@@ -96,7 +97,12 @@ func (s *Service) Answer(ctx context.Context, body []byte) (response []byte, err
 	if req.head, err = readHead(&r); err != nil || n > maxItems || req.op == opCommit && (req.head == nil || n != 1) {
 		return nil, errors.Join(protocol.InvalidRequest, err)
 	}
-	heads, err := s.decide(ctx, req)
+	heads := make([]*extent.Head, len(req.items))
+	if req.op == opUpload {
+		s.uploadFor(req.items)
+	} else {
+		heads, err = s.decide(ctx, req)
+	}
 	for _, h := range heads {
 		response = appendHead(response, h)
 	}

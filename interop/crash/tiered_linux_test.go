@@ -18,7 +18,7 @@ import (
 
 // TestTopicOfTenDisks writes a tiered topic with three replicas to three nodes, whose disks each
 // hold a tenth of it. Nodes are killed, and the bucket is away until the disks are full. Besides
-// the bucket and remote.storage.enable, all settings are the defaults.
+// the bucket, remote.storage.enable and min.insync.replicas, all settings are the defaults.
 func TestTopicOfTenDisks(t *testing.T) {
 	const (
 		diskMiB, partitions = 100, 3
@@ -33,7 +33,7 @@ func TestTopicOfTenDisks(t *testing.T) {
 		opts.Set = append(opts.Set, key+"="+value)
 	}
 	nodes := target.StartCluster(t, 3, opts)
-	ctx, cancel := context.WithTimeout(t.Context(), 6*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()
 	check := func(err error) {
 		t.Helper()
@@ -47,7 +47,7 @@ func TestTopicOfTenDisks(t *testing.T) {
 		t.Cleanup(client.Close)
 		return client
 	}
-	check(clients.NewFranz(nodes[0].Addr).Create(ctx, "large", partitions, map[string]string{"remote.storage.enable": "true"}))
+	check(clients.NewFranz(nodes[0].Addr).Create(ctx, "large", partitions, map[string]string{"remote.storage.enable": "true", "min.insync.replicas": "2"}))
 	producer := connect(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.UnknownTopicRetries(-1))
 	value := func(n int64) []byte { return bytes.Repeat(fmt.Appendf(nil, "%16d", n), recordBytes/16) }
 	var sent int64
