@@ -17,7 +17,7 @@ DATE     := $(shell date -u -d @$(SOURCE_DATE_EPOCH) +%Y-%m-%dT%H:%M:%SZ 2>/dev/
 STAMP    := -X ottla/internal/cli.version=$(VERSION) -X ottla/internal/cli.commit=$(COMMIT) -X ottla/internal/cli.date=$(DATE)
 
 .DEFAULT_GOAL := help
-.PHONY: help vulncheck build serve test test-long test-full unit test-tools race compat interop-short mutants-txn fuzz-short vet vet-ports lint tidy interop interop-nodes interop-login peers powerloss sim-short sim sim-bucket mutants chaos migration bench bench-kafka bench-cluster bench-groups fuzz golden golden-data generate docs dist dist-check clean
+.PHONY: help vulncheck build serve test test-long test-full unit test-tools race compat interop-short mutants-txn fuzz-short vet vet-ports lint tidy interop interop-nodes interop-login peers powerloss sim-short sim sim-bucket mutants chaos migration bench bench-kafka bench-cluster bench-tier bench-groups fuzz golden golden-data generate docs dist dist-check clean
 
 help: ## list the tasks
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -128,6 +128,9 @@ bench-kafka: peers ## compare Ottla with Apache Kafka and the machine's floor; o
 
 bench-cluster: peers ## compare three nodes with three of Apache Kafka: replication, failover; options as for bench-kafka
 	cd bench && $(GO) run . -cluster $(BENCH)
+
+bench-tier: peers ## compare tiering with a bare loop on MinIO, and with Kafka's on a folder; options as for bench-kafka
+	cd bench && $(GO) run . -tier $(BENCH)
 
 bench-groups: peers ## compare group coordinators with Apache Kafka's: commits, rebalances, heartbeats (3 minutes)
 	cd interop && OTTLA_BENCH=groups $(GO) test -count=1 -run TestBench -timeout 10m ./groupbench -v

@@ -222,7 +222,7 @@ func TestPlot(t *testing.T) {
 // TestCases: names are unique, and every case has figures.
 func TestCases(t *testing.T) {
 	seen := map[string]bool{}
-	for _, c := range append(cases(time.Second), clusterCases(time.Second)...) {
+	for _, c := range slices.Concat(cases(time.Second), clusterCases(time.Second), tierCases(time.Second)) {
 		if seen[c.name] || len(c.metrics) == 0 || (c.load == nil) == (c.own == nil) {
 			t.Errorf("%s: %+v", c.name, c)
 		}

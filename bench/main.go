@@ -33,6 +33,7 @@ type options struct {
 	svg      string
 	sides    string
 	cluster  bool
+	tier     bool
 
 	outages, kafkaOutages int
 }
@@ -78,6 +79,7 @@ func parseFlags(args []string) (*options, error) {
 	f.StringVar(&o.svg, "svg", "", "folder for plots; empty: no plots")
 	f.StringVar(&o.sides, "sides", "kafka,ottla,floor", "what is measured; without kafka there are no ratios")
 	f.BoolVar(&o.cluster, "cluster", false, "run the cases of three nodes instead of those of one")
+	f.BoolVar(&o.tier, "tier", false, "run the cases of tiered storage instead")
 	f.IntVar(&o.outages, "outages", 30, "with -cluster: how often a round takes a node of Ottla away")
 	f.IntVar(&o.kafkaOutages, "kafka-outages", 3, "the same for Kafka, where each takes about half a minute")
 	if err := f.Parse(args); err != nil {
@@ -99,6 +101,8 @@ func runAll(ctx context.Context, o *options) error {
 	list := cases
 	if o.cluster {
 		list = clusterCases
+	} else if o.tier {
+		list = tierCases
 	}
 	for _, c := range list(o.duration) {
 		if !o.match.MatchString(c.name) {

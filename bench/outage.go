@@ -57,12 +57,7 @@ func onCluster(factor int, measure func(*observed) ([]float64, error), set ...st
 			if err != nil {
 				return nil, fmt.Errorf("%s: %w", k, err)
 			}
-			for i, v := range found {
-				if i == len(values) {
-					values = append(values, map[kind]float64{})
-				}
-				values[i][k] = v
-			}
+			values = column(values, k, found...)
 		}
 		return values, nil
 	}

@@ -171,3 +171,14 @@ func runOwn(ctx context.Context, s *scope, c *testCase, o *options, r *result) e
 	}
 	return nil
 }
+
+// column adds the figures of a side to those of a round.
+func column(values []map[kind]float64, k kind, figures ...float64) []map[kind]float64 {
+	for i, v := range figures {
+		if i == len(values) {
+			values = append(values, map[kind]float64{})
+		}
+		values[i][k] = v
+	}
+	return values
+}
