@@ -176,7 +176,7 @@ func TestRestoreContinuesAfterACrashAtAnyIO(t *testing.T) {
 			buckets = append(buckets, first.mem.Clone())
 		}})
 		w.must(first.restore(1))
-		wantErrorWith(t, first.restore(1), "is not empty")
+		wantErrorWith(t, first.restore(1), "is complete")
 		for _, c := range sample(disks) {
 			if c.point%5 != 0 && os.Getenv("OTTLA_TEST") != "long" {
 				continue

@@ -3,6 +3,7 @@ package sim
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"maps"
 	"time"
 
@@ -98,7 +99,7 @@ func (m *machine) restoreFrom(agreed restore.Plan, source objstore.Store) {
 		}()
 		select {
 		case err := <-done:
-			m.check("O5", err == nil, "the restore of %s: %v", m.name, err)
+			m.check("O5", err == nil || errors.Is(err, restore.ErrComplete), "the restore of %s: %v", m.name, err)
 			finished = true
 		case <-time.After(patience):
 			m.logf("%s loses its power during the restore", m.name)

@@ -54,6 +54,9 @@ func Unfinished(fsys vfs.FS, cfg *config.Broker) (_ Plan, found bool, _ error) {
 	return plan, true, nil
 }
 
+// ErrComplete means that the folders were restored by the same plan, perhaps just before a crash.
+var ErrComplete = errors.New("this restore is complete, so start the node")
+
 // checkFolders accepts empty folders, and those that this restore has begun to fill.
 func (r *restorer) checkFolders() error {
 	begun, resumes, err := Unfinished(r.FS, r.Config)
@@ -65,8 +68,13 @@ func (r *restorer) checkFolders() error {
 			r.Config.MetadataLogDir, begun.Point.UTC().Format("2006-01-02T15:04:05.000Z"))
 	}
 	for _, f := range folders(r.Config) {
-		if meta, _ := logfile.ReadMetaProperties(r.FS, f.path); resumes && meta.DirectoryID == r.Plan.dirID(r.Config.NodeID, f.number) {
-			continue
+		if meta, _ := logfile.ReadMetaProperties(r.FS, f.path); meta.DirectoryID == r.Plan.dirID(r.Config.NodeID, f.number) {
+			if !resumes && f.path == r.Config.MetadataLogDir {
+				return fmt.Errorf("%s is not empty: %w", f.path, ErrComplete)
+			}
+			if resumes {
+				continue
+			}
 		}
 		entries, err := r.FS.ReadDir(f.path)
 		if vfs.IgnoreNotExist(err) != nil {
