@@ -162,7 +162,7 @@ type download struct {
 
 func (d *download) Read(p []byte) (int, error) {
 	n, err := d.body.Read(p)
-	if err != io.EOF {
+	if !errors.Is(err, io.EOF) {
 		err = d.store.explain(OpGet, d.key, err)
 	}
 	return n, err

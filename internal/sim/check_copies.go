@@ -96,8 +96,8 @@ func (w *world) checkCompacted(invariant string, log *committedLog, from, upTo i
 			return
 		}
 		w.noteRecords(log, b)
-		for r := range b.Records(w.codecs) {
-			has[r.Offset] = true
+		for r, err := range b.Records(w.codecs) {
+			has[r.Offset] = err == nil
 		}
 	}
 	want, got := map[string]int64{}, map[string]int64{} // the offset after a key's value
