@@ -207,6 +207,19 @@ func TestUploadsResumeAfterEverythingExpired(t *testing.T) {
 	})
 }
 
+// A follower that has evicted records has no retention of its own.
+func TestIdleFollowersLearnTheStartFromLocalRetention(t *testing.T) {
+	withTiering(t, 3, func(t *testing.T, r *tierRig) {
+		r.create()
+		r.send(20)
+		r.awaitEvicted()
+		time.Sleep(3 * time.Second)
+		leader := r.leader()
+		r.world(leader).must(r.logOn(leader).IncrementStartOffset(20)) // as the log's retention does
+		r.await("the new start", func() bool { return r.logOn(leader%3+1).StartOffset() == 20 })
+	})
+}
+
 func TestSwitchingTieringOffAndOn(t *testing.T) {
 	withTiering(t, 1, func(t *testing.T, r *tierRig) {
 		r.create()

@@ -29,7 +29,8 @@ func (l *leader) expire() error {
 		}
 		h.Refs = slices.Concat(inner, h.Refs[1:])
 	}
-	if r.start > l.log().StartOffset() {
+	// RaiseStart also tells idle followers, which the log's own retention does not.
+	if r.start > min(h.Start, l.log().StartOffset()) {
 		if err := l.partition.Leads(l.epoch); err != nil {
 			return err
 		}
