@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"iter"
 	"strings"
@@ -43,14 +44,14 @@ func (l *committedLog) compare(from, upTo int64, copied batches) error {
 }
 
 // txnID identifies a transaction by the producer epoch of its records. That of its markers and
-// its decision is one higher (T6).
+// its decision is one higher (T6), unless a new client has fallen back to version 1.
 type txnID struct {
 	producer int64
 	epoch    int16
 }
 
 type marker struct {
-	offset int64
+	txn    txnID
 	commit bool
 }
 
@@ -76,10 +77,7 @@ func (w *world) noteRecords(log *committedLog, b record.Batch) {
 			w.fail("P5", "offset %d of %v: %v", b.BaseOffset(), log, err)
 		case b.IsControl():
 			end, _ := record.ParseEndTxnMarker(&r) // the checksum was right
-			txn.epoch--
-			if first, repeated := log.markers[txn]; !repeated || r.Offset < first.offset {
-				log.markers[txn] = marker{r.Offset, end.Commit}
-			}
+			log.markers[r.Offset] = marker{txnID{txn.producer, txn.epoch - 1}, end.Commit}
 		default:
 			log.writes[r.Offset] = write{string(r.Key), r.Value == nil, b.IsTransactional(), txn}
 			w.noteState(log, r)
@@ -100,25 +98,29 @@ func (w *world) checkCompacted(invariant string, log *committedLog, from, upTo i
 			has[r.Offset] = err == nil
 		}
 	}
-	want, got := map[string]int64{}, map[string]int64{} // the offset after a key's value
-	for offset := from; offset < upTo; offset++ {
+	want, got := map[string]int64{}, map[string]int64{} // the offset after a key's value; -1 if it is deleted
+	next := map[int64]marker{}                          // by producer
+	for offset := upTo - 1; offset >= from; offset-- {
+		if m, ok := log.markers[offset]; ok {
+			next[m.txn.producer] = m
+		}
 		x, known := log.writes[offset]
-		end, ended := log.markers[x.txn]
+		end, ended := next[x.txn.producer]
 		value := offset + 1
 		if x.tombstone {
-			value = 0
+			value = -1
 		}
 		switch {
 		case !known:
-		case x.transactional && (!ended || end.offset >= upTo):
+		case x.transactional && !ended:
 			w.check(invariant, has[offset], "a copy of %v up to %d lacks offset %d of an open transaction", log, upTo, offset)
 		case !x.transactional || end.commit:
-			if want[x.key] = value; has[offset] {
-				got[x.key] = value
+			if want[x.key] = cmp.Or(want[x.key], value); has[offset] {
+				got[x.key] = cmp.Or(got[x.key], value)
 			}
 		}
 	}
 	for key, value := range want {
-		w.check(invariant, got[key] == value, "in a copy of %v up to %d, key %q has the value of offset %d, not %d", log, upTo, key, got[key]-1, value-1)
+		w.check(invariant, cmp.Or(got[key], -1) == value, "in a copy of %v up to %d, key %q has the value of offset %d, not %d", log, upTo, key, got[key]-1, value-1)
 	}
 }

@@ -33,9 +33,9 @@ type committedLog struct {
 	groups map[string]*groupState
 	folded int64
 	// These are kept only with a bucket.
-	writes  map[int64]write // by offset
-	markers map[txnID]marker
-	txnEnds map[txnID]int64 // the offset after the last record
+	writes  map[int64]write  // by offset
+	markers map[int64]marker // by offset
+	txnEnds map[txnID]int64  // the offset after the last record
 }
 
 func (l *committedLog) String() string { return fmt.Sprint(l.id.Topic, "-", l.id.Partition) }
@@ -44,7 +44,7 @@ func (w *world) committedLog(id partitionID) *committedLog {
 	if w.logs[id] == nil {
 		w.logs[id] = &committedLog{
 			id: id, batches: map[int64]batchID{}, groups: map[string]*groupState{},
-			writes: map[int64]write{}, markers: map[txnID]marker{}, txnEnds: map[txnID]int64{},
+			writes: map[int64]write{}, markers: map[int64]marker{}, txnEnds: map[txnID]int64{},
 		}
 	}
 	return w.logs[id]

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -67,7 +68,8 @@ func (w *world) noteState(log *committedLog, r record.Record) {
 	case "__transaction_state":
 		var v kmsg.TxnMetadataValue
 		if v.ReadFrom(r.Value) == nil && (v.State == kmsg.TransactionStatePrepareCommit || v.State == kmsg.TransactionStatePrepareAbort) {
-			w.bucket.decisions[txnID{v.ProducerID, v.ProducerEpoch - 1}] = at
+			txn := txnID{v.ProducerID, v.ProducerEpoch - 1}
+			w.bucket.decisions[txn] = cmp.Or(w.bucket.decisions[txn], at)
 		}
 	case "__consumer_offsets":
 		var k kmsg.OffsetCommitKey
@@ -129,14 +131,14 @@ func (w *world) checkPoint(p *point.Point, sample bool) {
 func (w *world) checkConsistent() {
 	b := w.bucket
 	for _, log := range w.logs {
-		for txn, m := range log.markers {
-			decision, known := b.decisions[txn]
+		for offset, m := range log.markers {
+			decision, known := b.decisions[m.txn]
 			if !known { // the cleaner was faster than the inspection
 				continue
 			}
-			b.require(position{log, m.offset}, decision, "a marker without its decision")
+			b.require(position{log, offset}, decision, "a marker without its decision")
 			if m.commit {
-				b.require(decision, position{log, log.txnEnds[txn] - 1}, "a commit without its records")
+				b.require(decision, position{log, log.txnEnds[m.txn] - 1}, "a commit without its records")
 			}
 		}
 	}

@@ -75,7 +75,7 @@ func (w *world) rewind(p *point.Point) {
 		log.end, log.batches, log.writes, log.markers = part.End, old.batches, old.writes, old.markers
 		maps.DeleteFunc(log.batches, func(offset int64, _ batchID) bool { return offset >= log.end })
 		maps.DeleteFunc(log.writes, func(offset int64, _ write) bool { return offset >= log.end })
-		maps.DeleteFunc(log.markers, func(_ txnID, m marker) bool { return m.offset >= log.end })
+		maps.DeleteFunc(log.markers, func(offset int64, _ marker) bool { return offset >= log.end })
 		ends[history.Partition{Topic: id.Topic, ID: id.Partition}] = log.end
 	}
 	w.load.History.Rewind(ends)
