@@ -215,6 +215,21 @@ func TestEvictable(t *testing.T) {
 	}
 }
 
+func TestOldestSegmentIsEvictableWhenDamaged(t *testing.T) {
+	o, batches := inTwoDirs(t)
+	o.down(true)
+	o.edit(logfile.SegmentName(0, logfile.LogSuffix), func(b []byte) []byte { b[len(batches[0])+65] ^= 1; return b })
+	if err := o.up(); err != nil {
+		t.Fatal(err)
+	}
+	topic := o.Config()
+	topic.Remote = config.TopicRemote{Enable: true, LocalRetentionMs: math.MaxInt64, LocalRetentionBytes: -1}
+	o.UpdateConfig(topic)
+	if _, err := o.readAll(3, 1<<20); !isCorrupt(err) || o.Evictable() != 4 {
+		t.Errorf("%d is evictable after %v", o.Evictable(), err)
+	}
+}
+
 func TestBytesFrom(t *testing.T) {
 	o, batches := inTwoDirs(t)
 	for offset := int64(0); offset <= 8; offset += 2 {

@@ -17,7 +17,16 @@ func (l *Log) Evictable() int64 {
 	if l.dir.nearlyFull() {
 		return l.SegmentBase(math.MaxInt64)
 	}
-	return l.SegmentBase(l.pastLocalRetention(c))
+	return l.pastDamagedSegment(l.SegmentBase(l.pastLocalRetention(c)))
+}
+
+// pastDamagedSegment returns the end of the segment at base if that is closed and damaged, else
+// base. Its age may be unknown, and the replicas that could repair it may have evicted it.
+func (l *Log) pastDamagedSegment(base int64) int64 {
+	if damage, ok := l.FirstDamage(); ok && l.SegmentBase(damage) == base {
+		return l.SegmentBase(l.surroundings(base).segmentEnd)
+	}
+	return base
 }
 
 // DiskNearlyFull tells whether a tiered log should give up its closed segments soon.
