@@ -76,9 +76,9 @@ func (p *delayingProxy) start(s *scope, to string, delay time.Duration) (addr st
 
 // The shape of the bare loop.
 const (
-	bareStreams = 4
-	barePut     = 64 << 20
-	bareGet     = 8 << 20
+	bareRequests = 4
+	barePut      = 64 << 20
+	bareGet      = 8 << 20
 )
 
 // bareLoop returns the MB/s of writing objects from memory and of reading them, with the
@@ -93,7 +93,7 @@ func bareLoop(ctx context.Context, addr string, size int) ([]float64, error) {
 	each := func(step int, do func(key string, pos int64) error) (float64, error) {
 		return megabytesPerSecond(size, func() error {
 			var streams errgroup.Group
-			streams.SetLimit(bareStreams)
+			streams.SetLimit(bareRequests)
 			for at := 0; at < size; at += step {
 				streams.Go(func() error { return do("bare/"+strconv.Itoa(at/barePut), int64(at%barePut)) })
 			}
