@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"strings"
@@ -23,6 +24,7 @@ var errDenied = errors.New("access is denied")
 func (s *s3) explain(op Op, key string, err error) error {
 	var response minio.ErrorResponse
 	var request *url.Error
+	var network *net.OpError
 	switch {
 	case err == nil:
 		return nil
@@ -31,9 +33,11 @@ func (s *s3) explain(op Op, key string, err error) error {
 		err = fmt.Errorf("%w (the server says: %s)", s.refusal(op, response), s.quote(response))
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		// These must not look like the end of the object.
-		err = fmt.Errorf("the answer of %s broke off", s.cfg.Endpoint)
+		err = fmt.Errorf("the answer of %s broke off: if that lasts, check the server and ottla.bucket.endpoint", s.cfg.Endpoint)
 	case errors.As(err, &request):
 		err = s.unreachable(op, request.Err)
+	case errors.As(err, &network):
+		err = s.unreachable(op, network)
 	}
 	return fmt.Errorf("%s s3://%s/%s: %w", op, s.cfg.Name, key, err)
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"log"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -88,6 +89,13 @@ func TestBadAnswers(t *testing.T) {
 		if errors.Is(err, ErrNotFound) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
 			t.Errorf("%v looks like damage", err)
 		}
+	}
+}
+
+// A server with TLS answers plain HTTP and resets the connection, before or after its answer is read.
+func TestResetDuringAnAnswer(t *testing.T) {
+	for _, err := range []error{&net.OpError{Op: "read", Err: errors.New("connection reset by peer")}, io.ErrUnexpectedEOF} {
+		wantError(t, new(s3).explain(OpPut, "a", err), "ottla.bucket.endpoint")
 	}
 }
 
