@@ -160,7 +160,7 @@ func (o *output) drop() {
 //     fits, it takes one write.
 //  2. A region of at least the size of the buffer is sent with sendfile, at an
 //     explicit offset, if the region has a file and the connection is a socket.
-//     Otherwise it is copied through the buffer.
+//     One in memory is written from there. Others are copied through the buffer.
 //
 // A region that is shorter than announced is an error, because the length of the
 // response is already written.
@@ -246,7 +246,16 @@ func (g *gather) bytes(b []byte) error {
 	return nil
 }
 
+// inMemory is an api.Source whose bytes may be in memory already.
+type inMemory interface{ Memory() []byte }
+
 func (g *gather) region(r api.Region) error {
+	if m, ok := r.Source.(inMemory); ok && len(m.Memory()) >= staging {
+		if err := g.flush(); err != nil {
+			return err
+		}
+		return g.conn.write(m.Memory())
+	}
 	if canSendfile && r.Len() >= staging && g.conn.raw != nil {
 		if file, pos := r.File(); file != nil {
 			if fd, ok := file.Fd(); ok {
@@ -257,6 +266,10 @@ func (g *gather) region(r api.Region) error {
 			}
 		}
 	}
+	return g.copy(r)
+}
+
+func (g *gather) copy(r api.Region) error {
 	for off := 0; off < r.Len(); {
 		free, err := g.free()
 		if err != nil {

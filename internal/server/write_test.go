@@ -188,6 +188,26 @@ func TestLargeRegionsGoBySendfile(t *testing.T) {
 	c.expect(1, string(content[1000:1000+staging]))
 }
 
+// cached is a region that must not be copied.
+type cached struct{ memory }
+
+func (*cached) ReadAt([]byte, int64) (int, error) { return 0, errors.New("was copied") }
+func (c *cached) Memory() []byte                  { return c.b }
+
+func TestLargeRegionsInMemoryAreNotCopied(t *testing.T) {
+	_, content := testFile(t, staging+1)
+	x := newTest(t)
+	x.onSockets()
+	x.echo = func(context.Context, *api.Request) (api.Reply, error) {
+		return api.Reply{Encode: func(dst []byte) (api.Payload, error) {
+			return api.Payload{Bytes: append(dst, "<>"...), Regions: []api.Region{{At: len(dst) + 1, Source: &cached{memory{content}}}}}, nil
+		}}, nil
+	}
+	c := x.dial()
+	c.echo(1, "")
+	c.expect(1, "<"+string(content)+">")
+}
+
 // Responses wait for no memory, neither what requests hold nor what other
 // responses do.
 func TestResponsesNeedNoBudget(t *testing.T) {

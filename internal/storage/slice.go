@@ -35,13 +35,13 @@ type Slice struct {
 }
 
 type memory struct {
-	bytes.Reader
+	b       []byte
 	release func()
 }
 
 // MemorySlice returns a Slice of batches in memory. Its Release calls release, which may be nil.
 func MemorySlice(b []byte, release func()) Slice {
-	return Slice{length: len(b), memory: &memory{*bytes.NewReader(b), release}}
+	return Slice{length: len(b), memory: &memory{b, release}}
 }
 
 // Len returns the length in bytes.
@@ -57,7 +57,7 @@ func (s *Slice) ReadAt(p []byte, off int64) (int, error) {
 		return 0, io.EOF
 	}
 	if s.memory != nil {
-		return s.memory.ReadAt(p, off)
+		return bytes.NewReader(s.memory.b).ReadAt(p, off)
 	}
 	n := min(int64(len(p)), int64(s.length)-off)
 	got, err := s.handle.ReadAt(p[:n], s.pos+off)
@@ -68,6 +68,14 @@ func (s *Slice) ReadAt(p []byte, off int64) (int, error) {
 		err = io.EOF
 	}
 	return got, err
+}
+
+// Memory returns the bytes of a MemorySlice, and nil for a region of a file.
+func (s *Slice) Memory() []byte {
+	if s.memory == nil {
+		return nil
+	}
+	return s.memory.b
 }
 
 // File returns the open file and the position of the region's first byte, for
