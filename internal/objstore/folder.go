@@ -27,6 +27,7 @@ const (
 	leftoverAge = time.Hour
 	// maxFolderCalls bounds the goroutines that a hanging file system can hold.
 	maxFolderCalls = 1024
+	flushBytes     = 4 << 20
 
 	dirMode, fileMode = 0o750, 0o640
 )
@@ -144,16 +145,25 @@ func (f *folder) put(key string, u *upload) error {
 		return err
 	}
 	f.removeLeftovers(file.Name())
-	if err = u.copyTo(io.NewOffsetWriter(file, 0)); err == nil {
-		err = file.Sync()
-	}
-	if err = errors.Join(err, file.Close()); err == nil {
+	if err = errors.Join(writeDurably(file, u), file.Close()); err == nil {
 		err = f.publish(file.Name(), path)
 	}
 	if err != nil {
 		_ = f.fs.Remove(file.Name()) // or else it is a leftover
 	}
 	return err
+}
+
+// writeDurably flushes in steps: on a disk that also has logs, their flushes wait for each one.
+func writeDurably(file vfs.File, u *upload) error {
+	for pos := int64(0); ; pos += flushBytes {
+		if _, err := transfer(io.NewOffsetWriter(file, pos), u, pos, min(flushBytes, u.size-pos)); err != nil {
+			return err
+		}
+		if err := file.Sync(); err != nil || pos+flushBytes >= u.size {
+			return err
+		}
+	}
 }
 
 func (f *folder) createTemp() (vfs.File, error) {

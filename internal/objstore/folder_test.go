@@ -108,3 +108,16 @@ func TestKeysStayInTheFolder(t *testing.T) {
 		}
 	}
 }
+
+func TestObjectsOfSeveralFlushes(t *testing.T) {
+	b, err := Open(config.Bucket{Folder: filepath.Clean("/bucket")}, Options{FS: vfs.NewMem(), Random: rand.New(rand.NewPCG(1, 2))})
+	must(t, err)
+	must(t, b.Create(t.Context()))
+	for _, size := range []int{flushBytes, flushBytes + 1} {
+		content := strings.Repeat("abc", size/3+1)[:size]
+		must(t, put(t.Context(), b, "a", content))
+		if got, err := get(t.Context(), b, "a", 0, -1); got != content {
+			t.Errorf("got %d of %d bytes, %v", len(got), size, err)
+		}
+	}
+}

@@ -12,6 +12,7 @@ import (
 	"io"
 	"iter"
 	"math"
+	"net"
 	"net/http"
 	"strconv"
 	"strings"
@@ -90,7 +91,13 @@ func amazon(service, region string) string {
 
 func newTransport(caFile string, o Options) (*http.Transport, error) {
 	t := &http.Transport{
-		DialContext:         o.Dial,
+		DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
+			c, err := o.Dial(ctx, network, addr)
+			if err != nil {
+				return nil, err
+			}
+			return uploadConn{c}, nil
+		},
 		TLSClientConfig:     &tls.Config{},
 		TLSHandshakeTimeout: StallTimeout,
 		MaxIdleConnsPerHost: 64,

@@ -3,6 +3,7 @@ package objstore
 import (
 	"errors"
 	"io"
+	"net"
 	"sync"
 )
 
@@ -13,9 +14,20 @@ var transferBuffers = sync.Pool{New: func() any { return new([transferBytes]byte
 
 // transfer copies size bytes of src from pos, or fewer if src ends.
 func transfer(dst io.Writer, src io.ReaderAt, pos, size int64) (int64, error) {
+	return copyBuffered(dst, io.NewSectionReader(src, pos, size))
+}
+
+func copyBuffered(dst io.Writer, src io.Reader) (int64, error) {
 	buf := transferBuffers.Get().(*[transferBytes]byte)
 	defer transferBuffers.Put(buf)
-	return io.CopyBuffer(dst, io.NewSectionReader(src, pos, size), buf[:])
+	return io.CopyBuffer(dst, src, buf[:])
+}
+
+// uploadConn sends a body in steps of transferBytes. net/http would take 32 KiB.
+type uploadConn struct{ net.Conn }
+
+func (c uploadConn) ReadFrom(body io.Reader) (int64, error) {
+	return copyBuffered(struct{ io.Writer }{c.Conn}, body)
 }
 
 // upload is the body of a Put for a goroutine that may outlive the call.
