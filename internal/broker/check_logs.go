@@ -39,7 +39,7 @@ func (n *Node) checkEvicted() error {
 	return nil
 }
 
-// topicConfigs looks for topics that would get the broker's defaults, also their retention.
+// topicConfigs looks for topics that would get the broker's defaults, and no retention.
 func (c *DataCheck) topicConfigs(img *metadata.Image) {
 	cfg := c.Config
 	if cfg == nil {

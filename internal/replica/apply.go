@@ -159,7 +159,7 @@ func (m *Manager) enter(img *metadata.Image, d metadata.TopicDelta) (errs []erro
 
 // topicConfig returns the config of a topic. If the overrides are invalid,
 // which the controller should have prevented, it returns the broker's defaults
-// and an error.
+// without any deletion, and an error.
 func (m *Manager) topicConfig(img *metadata.Image, topic string) (config.Topic, error) {
 	c, err := m.options.TopicConfig(img.Configs(metadata.ResourceTopic, topic))
 	if err == nil {
@@ -167,6 +167,7 @@ func (m *Manager) topicConfig(img *metadata.Image, topic string) (config.Topic, 
 	}
 	err = fmt.Errorf("config of topic %s: %w", topic, err)
 	c, defaultErr := m.options.TopicConfig(nil)
+	c.Delete, c.Compact, c.RetentionMs, c.RetentionBytes = false, false, -1, -1
 	return c, errors.Join(err, defaultErr)
 }
 

@@ -435,6 +435,9 @@ func TestConfigChange(t *testing.T) {
 	if p.UnderMinISR() {
 		t.Error("the default does not apply")
 	}
+	if c := p.Log().Config(); c.Delete || c.Compact || c.RetentionMs >= 0 {
+		t.Error("the default retention may delete what the topic was to keep")
+	}
 	// A broker's default affects every topic.
 	n.mustCommit(&metadata.ConfigRecord{ResourceType: metadata.ResourceTopic, ResourceName: "b", Name: "min.insync.replicas", Value: &two})
 	if p.UnderMinISR() {
