@@ -89,8 +89,8 @@ func checkCatalogConfig(at metadata.ConfigResource, name string) error {
 
 // TieredTopics returns the names of the topics with remote.storage.enable, sorted.
 func TieredTopics(img *metadata.Image) (names []string) {
-	for at, configs := range img.AllConfigs() {
-		if at.Type == metadata.ResourceTopic && strings.EqualFold(trimmed(configs[config.RemoteEnable]), "true") {
+	for at := range img.AllConfigs() {
+		if at.Type == metadata.ResourceTopic && Tiered(img, at.Name) {
 			names = append(names, at.Name)
 		}
 	}
@@ -119,4 +119,11 @@ func checkDeletable(v *view, topic string) error {
 		return nil
 	}
 	return protocol.Errorf(protocol.InvalidRequest, "%s lists the records in the bucket. It can be deleted when no topic is tiered and no broker has ottla.bucket.url.", topic)
+}
+
+// Tiered reads remote.storage.enable from the metadata. The config of a log would not do: it
+// falls back to the defaults after an error, and that must not delete anything.
+func Tiered(img *metadata.Image, topic string) bool {
+	value, _ := img.Config(metadata.ResourceTopic, topic, config.RemoteEnable)
+	return strings.EqualFold(trimmed(value), "true")
 }

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"ottla/internal/controller"
 	"ottla/internal/replica"
 	"ottla/internal/storage"
 	"ottla/internal/storage/logfile"
@@ -36,7 +37,7 @@ func (e *evictor) run() {
 	for _, p := range members {
 		switch log, t := p.Log(), img.TopicByID(keyOf(p).TopicID); {
 		case t == nil:
-		case !isTiered(img, t.Name): // the objects are being deleted
+		case !controller.Tiered(img, t.Name): // the objects are being deleted
 			if local := log.LocalStartOffset(); local > log.StartOffset() && img == e.image() {
 				e.warn(p, p.RaiseStart(local))
 			}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 
+	"ottla/internal/controller"
 	"ottla/internal/replica"
 	"ottla/internal/storage"
 	"ottla/internal/storage/logfile"
@@ -24,7 +25,7 @@ func (s *Service) StartAt(ctx context.Context, p *replica.Partition, from int64)
 	}
 	// With older metadata this node would take the evicted offsets for deleted ones.
 	h := heads[0]
-	if h == nil || !h.Tiered || len(h.Refs) == 0 || !isTiered(s.image(), topic) {
+	if h == nil || !h.Tiered || len(h.Refs) == 0 || !controller.Tiered(s.image(), topic) {
 		return start, errNotTiered
 	}
 	if err := acquire(ctx, s.lookups); err != nil {

@@ -20,7 +20,6 @@ import (
 	"context"
 	"log/slog"
 	"math/rand/v2"
-	"strings"
 	"sync"
 	"time"
 
@@ -183,16 +182,9 @@ func (s *Service) repeat(soon <-chan struct{}, step func()) {
 	})
 }
 
-// isTiered reads remote.storage.enable from the metadata. The config of a log would not do: it
-// falls back to the defaults after an error, and that must not delete anything.
-func isTiered(img *metadata.Image, topic string) bool {
-	value, _ := img.Config(metadata.ResourceTopic, topic, "remote.storage.enable")
-	return strings.EqualFold(strings.TrimSpace(value), "true")
-}
-
 // usesBucket tells whether the partitions of a topic have heads.
 func usesBucket(img *metadata.Image, topic string) bool {
-	return topic != metadata.TierTopic && (isTiered(img, topic) || controller.BackupEnabled(img))
+	return topic != metadata.TierTopic && (controller.Tiered(img, topic) || controller.BackupEnabled(img))
 }
 
 func keyOf(p *replica.Partition) extent.Key {

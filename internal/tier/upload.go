@@ -13,7 +13,7 @@ const activeIntervals = 360
 
 // upload appends a few extents, exactly at the tiered end: replicas roll at different offsets.
 func (l *leader) upload() (more bool, err error) {
-	tiered, c := isTiered(l.image(), l.topic()), l.log().Config()
+	tiered, c := controller.Tiered(l.image(), l.topic()), l.log().Config()
 	cleaned, passes := l.log().Cleaning()
 	switch h := *l.claimed; {
 	case tiered && c.Remote.CopyDisable && !controller.BackupEnabled(l.image()),

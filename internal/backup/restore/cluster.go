@@ -5,7 +5,6 @@ import (
 	"math"
 	"slices"
 	"strconv"
-	"strings"
 
 	"ottla/internal/config"
 	"ottla/internal/controller"
@@ -60,8 +59,7 @@ func (r *restorer) planCluster() error {
 }
 
 func (r *restorer) isTiered(topic string) bool {
-	enabled, _ := r.point.Image.Config(metadata.ResourceTopic, topic, "remote.storage.enable")
-	return strings.EqualFold(strings.TrimSpace(enabled), "true")
+	return controller.Tiered(r.point.Image, topic)
 }
 
 func (r *restorer) shrinks(t *metadata.Topic) bool {
