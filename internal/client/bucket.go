@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -62,7 +61,7 @@ func addBucket(ctx context.Context, cl *kgo.Client, topics []Topic) {
 	var leaders []int32
 	var tiered []kmsg.DescribeLogDirsRequestTopic
 	for _, t := range topics {
-		if !strings.EqualFold(strings.TrimSpace(t.Configs["remote.storage.enable"]), "true") {
+		if !isTrue(t.Configs["remote.storage.enable"]) {
 			continue
 		}
 		asked := kmsg.DescribeLogDirsRequestTopic{Topic: t.Name}

@@ -10,8 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"ottla/internal/config"
 )
 
 // ResourceConfigs is a resource with its configs.
@@ -136,7 +134,7 @@ func ParseConfigs(list []string) (map[string]string, error) {
 			return nil, fmt.Errorf("%s is given twice", name)
 		}
 		var err error
-		if m[name], err = config.WithoutUnit(name, value); err != nil {
+		if m[name], err = ParseConfigValue(name, value); err != nil {
 			return nil, err
 		}
 	}

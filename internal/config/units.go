@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"math/big"
 	"regexp"
@@ -15,10 +16,14 @@ var (
 	}
 	// timeKeys has the unit of a key by the last word of its name.
 	timeKeys = map[string]string{"ms": "ms", "seconds": "s", "minutes": "m", "hours": "h"}
-	quantity = regexp.MustCompile(`(\d{1,20}(?:\.\d{1,20})?) ?([a-zA-Z]+)`)
+	quantity = regexp.MustCompile(`(\d{1,20}(?:\.\d{1,20})?) ?([a-zA-Z]+) ?`)
+	// unitWords has no month and no year: their lengths vary.
+	unitWords = map[string]string{
+		"millisecond": "ms", "second": "s", "sec": "s", "minute": "m", "min": "m", "hour": "h", "day": "d", "week": "w", "byte": "B",
+	}
 )
 
-// WithoutUnit converts a typed time or size, such as 7d, 1h30m or 1.5GiB, to the number
+// WithoutUnit converts a typed time or size, such as 7 days, 1h30m or 1.5GiB, to the number
 // that the key takes. It returns other values as they are.
 func WithoutUnit(key, value string) (string, error) {
 	units, own := unitsOf(key)
@@ -27,7 +32,7 @@ func WithoutUnit(key, value string) (string, error) {
 	}
 	sum := new(big.Rat)
 	for _, part := range quantity.FindAllStringSubmatch(value, -1) {
-		factor, known := units[part[2]]
+		factor, known := units[cmp.Or(unitWords[strings.TrimSuffix(strings.ToLower(part[2]), "s")], part[2])]
 		if !known {
 			return "", fmt.Errorf("%s=%s: the unit %s is none of %s", key, value, part[2], strings.Join(sortedNames(units), ", "))
 		}
@@ -38,6 +43,12 @@ func WithoutUnit(key, value string) (string, error) {
 		return "", fmt.Errorf("%s=%s: give a multiple of 1%s", key, value, own)
 	}
 	return sum.Num().String(), nil
+}
+
+// UnitOf returns what the number of a key counts: ms, s, m, h or B. It is empty for other keys.
+func UnitOf(key string) string {
+	_, own := unitsOf(key)
+	return own
 }
 
 // unitsOf goes by the name, so that it also knows the keys of other brokers.
