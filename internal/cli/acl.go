@@ -3,13 +3,11 @@ package cli
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/acl"
 	"ottla/internal/client"
@@ -55,31 +53,15 @@ func (a *App) aclCreate(l *link, verb string, permission acl.Permission) *cobra.
 			if err != nil {
 				return err
 			}
-			return l.do(cmd, func(ctx context.Context, cl *kgo.Client) error { return a.createACLs(ctx, cl, bindings) })
+			return l.do(cmd, func(ctx context.Context, cl *kgo.Client) error {
+				return a.changeACLs(ctx, cl, bindings, client.CreateACLs)
+			})
 		},
 	}
 	f.add(cmd.Flags())
 	cmd.Flags().BoolVar(&f.producer, "producer", false, "what a producer needs: write on the topics and transactional ids")
 	cmd.Flags().BoolVar(&f.consumer, "consumer", false, "what a consumer needs: read on the topics and groups")
 	return cmd
-}
-
-func (a *App) createACLs(ctx context.Context, cl *kgo.Client, bindings []acl.Binding) error {
-	req := kmsg.NewPtrCreateACLsRequest()
-	for _, b := range bindings {
-		req.Creations = append(req.Creations, kmsg.CreateACLsRequestCreation{
-			ResourceType: b.Type, ResourceName: b.Name, ResourcePatternType: b.Pattern, Principal: b.Principal, Host: b.Host, Operation: b.Operation, PermissionType: b.Permission,
-		})
-	}
-	resp, err := req.RequestWith(ctx, cl)
-	if err != nil {
-		return err
-	}
-	var errs []error
-	for _, r := range resp.Results {
-		errs = append(errs, client.ErrorForCode(r.ErrorCode, r.ErrorMessage))
-	}
-	return a.printChangedACLs(bindings, errs)
 }
 
 func (a *App) aclList(l *link) *cobra.Command {
@@ -124,7 +106,7 @@ func (a *App) aclDelete(l *link) *cobra.Command {
 				case dryRun || len(bindings) == 0:
 					return a.printACLs(bindings)
 				}
-				return a.deleteACLs(ctx, cl, bindings)
+				return a.changeACLs(ctx, cl, bindings, client.DeleteACLs)
 			})
 		},
 	}
@@ -134,28 +116,11 @@ func (a *App) aclDelete(l *link) *cobra.Command {
 	return cmd
 }
 
-func (a *App) deleteACLs(ctx context.Context, cl *kgo.Client, bindings []acl.Binding) error {
-	req := kmsg.NewPtrDeleteACLsRequest()
-	for _, b := range bindings {
-		req.Filters = append(req.Filters, kmsg.DeleteACLsRequestFilter{
-			ResourceType: b.Type, ResourceName: &b.Name, ResourcePatternType: b.Pattern, Principal: &b.Principal, Host: &b.Host, Operation: b.Operation, PermissionType: b.Permission,
-		})
-	}
-	resp, err := req.RequestWith(ctx, cl)
+// changeACLs prints the bindings that were changed, and reports the others.
+func (a *App) changeACLs(ctx context.Context, cl *kgo.Client, bindings []acl.Binding, change func(context.Context, *kgo.Client, []acl.Binding) ([]error, error)) error {
+	errs, err := change(ctx, cl, bindings)
 	if err != nil {
 		return err
-	}
-	var errs []error
-	for _, r := range resp.Results {
-		errs = append(errs, client.ErrorForCode(r.ErrorCode, r.ErrorMessage))
-	}
-	return a.printChangedACLs(bindings, errs)
-}
-
-// printChangedACLs prints the bindings without an error, and reports the others.
-func (a *App) printChangedACLs(bindings []acl.Binding, errs []error) error {
-	if len(errs) != len(bindings) {
-		return fmt.Errorf("the cluster has answered for %d of %d ACLs", len(errs), len(bindings))
 	}
 	if !slices.Contains(errs, nil) {
 		return errs[0]

@@ -44,7 +44,7 @@ func (f *aclFlags) resources() (all []acl.Binding) {
 		for _, name := range names {
 			b := acl.Binding{Type: acl.ResourceType(t), Name: name, Pattern: acl.Literal}
 			if b.Type == acl.User && name != acl.Wildcard {
-				b.Name = principalOf(name)
+				b.Name = client.PrincipalOf(name)
 			}
 			if prefix, ok := strings.CutSuffix(b.Name, "*"); ok && prefix != "" {
 				b.Name, b.Pattern = prefix, acl.Prefixed
@@ -88,7 +88,7 @@ func (f *aclFlags) bindings(principals []string, permission acl.Permission) (all
 			return nil, cmp.Or(err, usagef("no operation on %s: give --operation, --producer or --consumer", b.Name))
 		}
 		for _, principal := range principals {
-			b.Principal, b.Permission = principalOf(principal), permission
+			b.Principal, b.Permission = client.PrincipalOf(principal), permission
 			for _, b.Operation = range ops {
 				for _, b.Host = range hosts {
 					all = append(all, b)
@@ -117,7 +117,7 @@ func (f *aclFlags) find(ctx context.Context, cl *kgo.Client, principals []string
 	all, err := client.ListACLs(ctx, cl)
 	return slices.DeleteFunc(all, func(b acl.Binding) bool {
 		return permission != acl.Any && permission != b.Permission ||
-			excludes(principals, func(p string) bool { return principalOf(p) == b.Principal }) ||
+			excludes(principals, func(p string) bool { return client.PrincipalOf(p) == b.Principal }) ||
 			excludes(f.hosts, func(h string) bool { return h == b.Host }) ||
 			excludes(ops, func(op acl.Operation) bool { return op == b.Operation }) ||
 			excludes(resources, func(r acl.Binding) bool {

@@ -6,7 +6,6 @@ import (
 	"maps"
 	"net"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -63,12 +62,4 @@ func dialLike(cl *kgo.Client) func(context.Context, string) (net.Conn, error) {
 		}
 		return conn, nil
 	}
-}
-
-// principalOf adds the type User to a bare name.
-func principalOf(name string) string {
-	if strings.Contains(name, ":") {
-		return name
-	}
-	return "User:" + name
 }

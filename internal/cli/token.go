@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/client"
 )
 
 // shownToken is a delegation token. Only create shows the HMAC.
@@ -34,7 +36,7 @@ func showToken(t kadm.DelegationToken) shownToken {
 }
 
 func adminPrincipal(name string) (p kadm.Principal) {
-	p.Type, p.Name, _ = strings.Cut(principalOf(name), ":")
+	p.Type, p.Name, _ = strings.Cut(client.PrincipalOf(name), ":")
 	return p
 }
 

@@ -1,14 +1,12 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
 	"io"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/client"
@@ -47,11 +45,8 @@ func (a *App) userSet(l *link) *cobra.Command {
 				return err
 			}
 			return l.do(cmd, func(ctx context.Context, cl *kgo.Client) error {
-				for _, m := range []kadm.ScramMechanism{kadm.ScramSha256, kadm.ScramSha512} { // a request may name a user once
-					altered, err := kadm.NewClient(cl).AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{{User: args[0], Mechanism: m, Iterations: iterations, Password: password}})
-					if err = cmp.Or(err, altered.Error()); err != nil {
-						return err
-					}
+				if err := client.SetPassword(ctx, cl, args[0], password, iterations); err != nil {
+					return err
 				}
 				result, text := map[string]string{"name": args[0]}, "set the password of "+args[0]
 				if generate {
@@ -118,16 +113,9 @@ func (a *App) userDelete(l *link) *cobra.Command {
 		Example: example("ottla user delete alice"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return l.do(cmd, func(ctx context.Context, cl *kgo.Client) error {
-				admin, name := kadm.NewClient(cl), args[0]
-				users, err := admin.DescribeUserSCRAMs(ctx, name)
-				if err = cmp.Or(err, users.Error()); err != nil {
+				name := args[0]
+				if err := client.DeleteUser(ctx, cl, name); err != nil {
 					return err
-				}
-				for _, c := range users[name].CredInfos {
-					altered, err := admin.AlterUserSCRAMs(ctx, []kadm.DeleteSCRAM{{User: name, Mechanism: c.Mechanism}}, nil)
-					if err = cmp.Or(err, altered.Error()); err != nil {
-						return err
-					}
 				}
 				return a.Print(map[string]any{"name": name, "deleted": true}, func(w io.Writer) { fmt.Fprintln(w, "deleted", name) })
 			})

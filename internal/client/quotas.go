@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -10,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// defaultEntity is how Kafka's tools show the default of an entity type.
-const defaultEntity = "<default>"
+// DefaultEntity is how Kafka's tools show the default of an entity type.
+const DefaultEntity = "<default>"
 
 // Quota is one quota of an entity.
 type Quota struct {
@@ -26,13 +27,29 @@ type Quota struct {
 func NewQuota(entity kadm.ClientQuotaEntity, key string, value float64) Quota {
 	names := map[string]string{}
 	for _, part := range entity {
-		names[part.Type] = *cmp.Or(part.Name, new(defaultEntity))
+		names[part.Type] = *cmp.Or(part.Name, new(DefaultEntity))
 	}
 	return Quota{names["user"], names["client-id"], names["ip"], key, value}
 }
 
+// EntityQuota has the entity beside its names, which do not tell an empty name from none.
+type EntityQuota struct {
+	Quota
+	Entity kadm.ClientQuotaEntity
+}
+
 // ListQuotas lists the quotas whose entity has the given parts, sorted.
 func ListQuotas(ctx context.Context, cl *kgo.Client, entity kadm.ClientQuotaEntity) ([]Quota, error) {
+	found, err := ListEntityQuotas(ctx, cl, entity)
+	quotas := make([]Quota, len(found))
+	for i, q := range found {
+		quotas[i] = q.Quota
+	}
+	return quotas, err
+}
+
+// ListEntityQuotas is ListQuotas with the entities.
+func ListEntityQuotas(ctx context.Context, cl *kgo.Client, entity kadm.ClientQuotaEntity) ([]EntityQuota, error) {
 	filter := make([]kadm.DescribeClientQuotaComponent, len(entity))
 	for i, part := range entity {
 		if filter[i].Type, filter[i].MatchName = part.Type, part.Name; part.Name == nil {
@@ -43,19 +60,30 @@ func ListQuotas(ctx context.Context, cl *kgo.Client, entity kadm.ClientQuotaEnti
 	if err != nil {
 		return nil, FirstError(err)
 	}
-	quotas := []Quota{}
+	var quotas []EntityQuota
 	for _, d := range described {
 		for _, v := range d.Values {
-			quotas = append(quotas, NewQuota(d.Entity, v.Key, v.Value))
+			quotas = append(quotas, EntityQuota{NewQuota(d.Entity, v.Key, v.Value), d.Entity})
 		}
 	}
-	SortQuotas(quotas)
+	slices.SortFunc(quotas, func(x, y EntityQuota) int { return compareQuotas(x.Quota, y.Quota) })
 	return quotas, nil
 }
 
 // SortQuotas sorts by entity and name.
-func SortQuotas(quotas []Quota) {
-	slices.SortFunc(quotas, func(x, y Quota) int {
-		return slices.Compare([]string{x.IP, x.User, x.ClientID, x.Quota}, []string{y.IP, y.User, y.ClientID, y.Quota})
-	})
+func SortQuotas(quotas []Quota) { slices.SortFunc(quotas, compareQuotas) }
+
+func compareQuotas(x, y Quota) int {
+	return slices.Compare([]string{x.IP, x.User, x.ClientID, x.Quota}, []string{y.IP, y.User, y.ClientID, y.Quota})
+}
+
+// AlterQuotas sets or removes quotas of one entity.
+func AlterQuotas(ctx context.Context, cl *kgo.Client, entity kadm.ClientQuotaEntity, ops ...kadm.AlterClientQuotaOp) error {
+	results, err := kadm.NewClient(cl).AlterClientQuotas(ctx, []kadm.AlterClientQuotaEntry{{Entity: entity, Ops: ops}})
+	for _, r := range results {
+		if r.Err != nil {
+			return errors.New(NewProblem(r.Err, r.ErrMessage).String())
+		}
+	}
+	return err
 }

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -27,4 +28,31 @@ func ListUsers(ctx context.Context, cl *kgo.Client) ([]Credential, error) {
 		}
 	}
 	return all, nil
+}
+
+// SetPassword creates or changes the credentials of a user for both SCRAM mechanisms.
+func SetPassword(ctx context.Context, cl *kgo.Client, name, password string, iterations int32) error {
+	for _, m := range []kadm.ScramMechanism{kadm.ScramSha256, kadm.ScramSha512} { // a request may name a user once
+		altered, err := kadm.NewClient(cl).AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{{User: name, Mechanism: m, Iterations: iterations, Password: password}})
+		if err = cmp.Or(err, altered.Error()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// DeleteUser deletes all credentials of a user.
+func DeleteUser(ctx context.Context, cl *kgo.Client, name string) error {
+	admin := kadm.NewClient(cl)
+	users, err := admin.DescribeUserSCRAMs(ctx, name)
+	if err = cmp.Or(err, users.Error()); err != nil {
+		return err
+	}
+	for _, c := range users[name].CredInfos {
+		altered, err := admin.AlterUserSCRAMs(ctx, []kadm.DeleteSCRAM{{User: name, Mechanism: c.Mechanism}}, nil)
+		if err = cmp.Or(err, altered.Error()); err != nil {
+			return err
+		}
+	}
+	return nil
 }
