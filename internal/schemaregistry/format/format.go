@@ -73,6 +73,8 @@ type Schema interface {
 	// compare reports why this schema cannot read data of writer, which has the
 	// same type.
 	compare(writer Schema, c *comparison)
+	// example returns a value for Example.
+	example(*exampleBuilder) (any, bool)
 }
 
 // Reference names a schema that another one imports.

@@ -19,6 +19,7 @@ type rule struct {
 	*keywords          // of opPlain
 	property   string  // of opDependent
 	hasDefault bool
+	source     *object // of a whole subschema, for its annotations
 	// Of opAll: the rules for what no part has evaluated; nil if there are none.
 	unevaluatedProperties, unevaluatedItems *rule
 	// Of opAll: the dynamic anchors of the rule's resource, and the anchor that a dynamic
@@ -155,7 +156,7 @@ func (c *jsonCompiler) rule(at place) *rule {
 		return anything
 	}
 	defer c.leave()
-	r := &rule{op: opAll, path: at.path, hasDefault: o.has("default")}
+	r := &rule{op: opAll, path: at.path, hasDefault: o.has("default"), source: o}
 	c.rules[o] = r
 	s := subschema{c, at, o}
 	r.anchors = c.anchors(at)

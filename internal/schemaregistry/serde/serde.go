@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"net/http"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sr"
@@ -139,6 +140,15 @@ func (c *Codec) Encode(ctx context.Context, id int, message string, value []byte
 		return nil, fmt.Errorf("the JSON does not fit schema %d: %w", id, err)
 	}
 	return data, nil
+}
+
+// Example returns a value of the schema with this id, in the typed form.
+func (c *Codec) Example(ctx context.Context, id int, now time.Time) ([]byte, error) {
+	schema, err := c.schema(ctx, format.SchemaID{ID: int32(id)})
+	if err != nil {
+		return nil, err
+	}
+	return format.Example(schema, now)
 }
 
 func (c *Codec) schema(ctx context.Context, id format.SchemaID) (format.Schema, error) {
