@@ -21,7 +21,7 @@ import (
 var envelopeFields = []string{
 	"key", "payload", "value", "headers", "ts", "timestamp",
 	"topic", "partition", "offset", "tstype", "broker", // where the record was; not used
-	"masked", "key_base64", "value_base64", // the console
+	"masked", "key_base64", "value_base64", "key_decoder", "value_decoder", // the console
 	"key_error", "payload_error", "key_schema_id", "value_schema_id", // kcat -s
 	"value_size", // rpk --meta-only
 }
@@ -78,12 +78,12 @@ func (p *EnvelopeParser) Parse(v textfile.Value) (*kgo.Record, error) {
 		return nil, err
 	}
 	r := &kgo.Record{}
-	if r.Key, err = p.data(format, o.Field("key"), o.Field("key_base64"), p.EncodesKey); err != nil {
+	if r.Key, err = p.decoded(format, o.Field("key"), o.Field("key_base64"), o.Field("key_decoder"), p.EncodesKey); err != nil {
 		return nil, err
 	}
 	switch exact := o.Field("value_base64"); {
 	case !value.Missing() || !exact.Missing():
-		r.Value, err = p.data(format, value, exact, p.EncodesValue)
+		r.Value, err = p.decoded(format, value, exact, o.Field("value_decoder"), p.EncodesValue)
 	case p.MissingValue == "empty":
 		r.Value = []byte{}
 	case p.MissingValue != "null":
@@ -216,6 +216,16 @@ func (p *EnvelopeParser) header(format envelopeFormat, v textfile.Value) (name, 
 		value, err = p.data(format, o.Field("value"), o.Field("value_base64"), false)
 	}
 	return name, value, err
+}
+
+// decoded is data for what the console may have shown with a chosen decoder. That form
+// cannot be compared with the exact bytes.
+func (p *EnvelopeParser) decoded(format envelopeFormat, shown, exact, decoder textfile.Value, encodes bool) ([]byte, error) {
+	if decoder.Missing() || exact.Missing() || encodes {
+		return p.data(format, shown, exact, encodes)
+	}
+	p.Warn(exact.Line, "the original bytes in *_base64 are written, not what a decoder has made of them")
+	return parseBase64(exact)
 }
 
 // data returns the bytes of a key or value. JSON other than a string stands for its own text.

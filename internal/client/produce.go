@@ -3,11 +3,12 @@ package client
 import (
 	"context"
 	"errors"
-	"fmt"
+	"net/http"
 	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sr"
 
 	"ottla/internal/schemaregistry/serde"
 )
@@ -45,21 +46,37 @@ func ProduceOptions(partition int32) []kgo.Opt {
 	return opts
 }
 
-// Produce writes one record; by key if its partition is negative. With a schema, as
-// ResolveSchemaID reads it, the value is JSON in the typed form and is encoded first.
-func Produce(ctx context.Context, c Cluster, r kgo.Record, schema string, warn func(string)) error {
-	if schema != "" {
-		if c.Registry == nil {
-			return ErrNoRegistry
-		}
-		id, err := ResolveSchemaID(ctx, c.Registry, schema, r.Topic+"-value")
-		if err != nil {
-			return err
-		}
-		if r.Value, err = serde.NewTyped(c.Registry).Encode(ctx, id, "", r.Value, warn); err != nil {
-			return fmt.Errorf("encoding the value: %w", err)
-		}
+// EncodeTyped encodes JSON in the typed form with a schema, as ResolveSchemaID reads it.
+// Null, and data without a schema, stay as they are.
+func EncodeTyped(ctx context.Context, registry *sr.Client, schema, subject string, data []byte, warn func(string)) ([]byte, error) {
+	switch {
+	case schema == "" || data == nil:
+		return data, nil
+	case registry == nil:
+		return nil, ErrNoRegistry
 	}
+	id, err := ResolveSchemaID(ctx, registry, schema, subject)
+	if err != nil {
+		return nil, err
+	}
+	return serde.NewTyped(registry).Encode(ctx, id, "", data, warn)
+}
+
+// ExampleOf returns JSON that EncodeTyped accepts for the latest schema of a subject. found
+// tells whether there is such a schema, also after an error.
+func ExampleOf(ctx context.Context, registry *sr.Client, subject string) (example []byte, found bool, _ error) {
+	s, err := GetSchema(ctx, registry, subject, latestVersion)
+	if refusal, ok := errors.AsType[*sr.ResponseError](err); ok && refusal.StatusCode == http.StatusNotFound {
+		return nil, false, nil
+	} else if err != nil {
+		return nil, false, err
+	}
+	example, err = serde.NewTyped(registry).Example(ctx, s.ID, time.Now())
+	return example, true, err
+}
+
+// Produce writes one record; by key if its partition is negative.
+func Produce(ctx context.Context, c Cluster, r kgo.Record) error {
 	var refusals Refusals
 	cl, err := refusals.Connect(ctx, c.Connect, ProduceOptions(r.Partition)...)
 	if err != nil {

@@ -12,7 +12,7 @@ import (
 type action struct {
 	title string
 	run   func(*call) error
-	// command begins the hint.
+	// command begins the hint. Without it, run sets the hint.
 	command string
 	// next is the path of the page to go on with.
 	next   string
@@ -26,6 +26,7 @@ const (
 	harmless    risk = iota
 	destructive      // the user must type the name
 	previewed        // the same, after a dry run
+	guarded          // the same, after the warnings of run if it has any
 )
 
 func named(label string) field {
@@ -48,9 +49,11 @@ var actions = map[string]action{
 	}},
 	// With this delimiter the command too takes a value of several lines as one record.
 	"produce": {"Produce", (*call).produce, `produce --delimiter=\0`, "topic", harmless, []field{
-		named("Topic"), {Name: "key", Label: "Key", Hint: "null"}, {Name: "partition", Label: "Partition", Hint: "by key"},
-		{Name: "schema", Label: "Schema of the value", Hint: "none, latest or an id", use: asSchema},
+		named("Topic"), {Name: "key", Label: "Key", Hint: "null"},
 		{Name: "value", Label: "Value", Type: textarea, Required: true, use: asInput},
+		{Name: "key-schema", Label: "Schema of the key", Hint: "none, latest or an id", use: asSchema},
+		{Name: "schema", Label: "Schema of the value", Hint: "none, latest or an id", use: asSchema},
+		{Name: "partition", Label: "Partition", Hint: "by key"},
 		{Name: "header", Label: "Headers, one a line", Hint: "name=value", Type: textarea},
 	}},
 	"replay": {"Replay", (*call).replay, "copy", "topic", harmless, []field{
@@ -62,8 +65,10 @@ var actions = map[string]action{
 	}},
 	// A config can delete records: retention.ms=1.
 	"alter-topic": {"Change a config", (*call).alterTopic, "topic config", "topic/config", destructive, []field{
-		named("Topic"), {Name: "set", Label: "Set", Hint: "retention.ms=86400000"}, {Name: "delete", Label: "Reset to its default", Hint: "segment.bytes"},
+		named("Topic"), {Name: "set", Label: "Set", Hint: "retention.ms=7 days"}, {Name: "delete", Label: "Reset to its default", Hint: "segment.bytes"},
 	}},
+	"set-config":   {"Change a config", (*call).setConfig, "", "topic/config", guarded, configFields},
+	"reset-config": {"Reset a config", (*call).resetConfig, "", "topic/config", guarded, configFields[:2]},
 	"delete-records": {"Delete records", (*call).deleteRecords, "topic trim", "topic/partitions", previewed, []field{
 		named("Topic"), {Name: "before", Label: "Before", Hint: "42, @-7d, end", Required: true}, partitionsField,
 	}},
@@ -86,7 +91,18 @@ var actions = map[string]action{
 		{Name: "topic", Label: "Topic", Required: true}, {Name: "partition", Label: "Partition", Required: true},
 		{Name: "first-offset", Label: "First offset", Required: true},
 	}},
+	"create-acl":   {"Create an ACL", (*call).createACL, "", "access", guarded, aclFields},
+	"change-acl":   {"Change the ACL", (*call).changeACL, "", "access", guarded, append(slices.Clone(aclFields), idField)},
+	"delete-acl":   {"Delete the ACL", (*call).deleteACL, "", "access", guarded, []field{{Name: "name", Label: "Principal", Type: hidden, Required: true}, idField}},
+	"create-user":  {"Create a user", (*call).createUser, setUser, "access", harmless, userFields},
+	"set-password": {"Change the password", (*call).setPassword, setUser, "access", destructive, userFields},
+	"delete-user":  {"Delete the user", (*call).deleteUser, "user delete", "access", guarded, userFields[:1]},
+	"set-quota":    {"Set a quota", (*call).setQuota, "", "access", harmless, quotaFields},
+	"change-quota": {"Change the quota", (*call).changeQuota, "", "access", harmless, []field{idField, quotaValue}},
+	"delete-quota": {"Delete the quota", (*call).deleteQuota, "", "access", harmless, []field{idField}},
 }
+
+var errReadOnly = errors.New("this console is read-only")
 
 // offer adds the forms of actions to a page.
 func (v *visit) offer(names ...string) {
@@ -123,28 +139,33 @@ func (v *visit) act(name string, a action) {
 	v.page.Title = a.title
 	if v.ReadOnly {
 		v.page.status = http.StatusForbidden
-		v.add("", errors.New("this console is read-only"))
+		v.add("", errReadOnly)
 		return
 	}
 	again := a.form(name)
 	v.filled(again.Fields)
-	dryRun := a.risk == previewed && !v.confirmed()
+	dryRun := (a.risk == previewed || a.risk == guarded) && !v.confirmed()
 	p := v.execute(a, dryRun)
 	switch {
 	case p.Error != "":
-		v.page.status, p.Form = http.StatusUnprocessableEntity, again
-	case dryRun:
+		v.page.status, p.Form, p.Warnings = http.StatusUnprocessableEntity, again, nil
+	case dryRun && (a.risk == previewed || p.Warnings != nil):
 		for i := range again.Fields {
 			again.Fields[i].Type = hidden
 		}
 		a.askForName(again)
-		p.Title, p.Form = "Nothing is changed yet", again
+		again.Fields[len(again.Fields)-1].Hint = v.name
+		p.Title, p.Form, p.Links = "Nothing is changed yet", again, []link{{Text: "Cancel", URL: v.nextURL(a)}}
 	default:
-		p.Title, p.Links = "Done", []link{{Text: "Continue", URL: about(a.next, v.name)}}
-		if slices.ContainsFunc(v.page.Sections, func(l link) bool { return l.URL == Path+a.next }) {
-			p.Links[0].URL = Path + a.next // a list is about no name
-		}
+		p.Title, p.Warnings, p.Links = "Done", nil, []link{{Text: "Continue", URL: v.nextURL(a)}}
 	}
+}
+
+func (v *visit) nextURL(a action) string {
+	if slices.ContainsFunc(v.page.Sections, func(l link) bool { return l.URL == Path+a.next }) {
+		return Path + a.next // a list is about no name
+	}
+	return about(a.next, v.name)
 }
 
 func (v *visit) execute(a action, dryRun bool) *panel {
@@ -166,3 +187,11 @@ func (v *visit) execute(a action, dryRun bool) *panel {
 
 // confirmed tells a previewed action from its dry run. execute checks the typed name.
 func (v *visit) confirmed() bool { return v.r.Form.Has("confirm") }
+
+// warn notes what a guarded action is about to do.
+func (c *call) warn(format string, args ...any) {
+	c.panel.Warnings = append(c.panel.Warnings, fmt.Sprintf(format, args...))
+}
+
+// mustConfirm reports whether a guarded action must change nothing yet.
+func (c *call) mustConfirm() bool { return c.panel.Warnings != nil && !c.confirmed() }

@@ -6,18 +6,6 @@ import (
 	"ottla/internal/health"
 )
 
-// addBucketWarnings adds a panel if something is wrong with tiering or backup.
-func (v *visit) addBucketWarnings(b *health.Bucket) {
-	if len(b.Warnings) == 0 {
-		return
-	}
-	p := v.add("Object storage", nil)
-	p.Command = hint("cluster health")
-	for _, warning := range b.Warnings {
-		p.Error += warning.String() + "\n"
-	}
-}
-
 func bucketStats(b *health.Bucket) (stats []stat) {
 	if b.Configured {
 		remote, _ := remoteCells(b.BucketUse, true)

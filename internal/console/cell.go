@@ -2,6 +2,7 @@ package console
 
 import (
 	"math"
+	"net/url"
 	"strings"
 
 	"ottla/internal/client"
@@ -12,6 +13,10 @@ import (
 type cell struct {
 	Text, URL, Class string
 	Numeric          bool
+	// Number is what a Text in words stands for.
+	Number string
+	// Form is shown in place of the Text, and Button after it.
+	Form, Button *form
 	// value orders a column of numbers. What is no number comes first.
 	value float64
 }
@@ -34,6 +39,14 @@ func linkCell(path, name string) cell {
 		c.URL = about(path, name)
 	}
 	return c
+}
+
+// controlsCell changes and deletes a row. Its column has no name.
+func (v *visit) controlsCell(change link, deletion string, row url.Values) cell {
+	if v.ReadOnly {
+		return cell{}
+	}
+	return cell{Text: change.Text, URL: change.URL, Button: v.rowForm(deletion, "Delete", row)}
 }
 
 func numberCell[N int | int16 | int32 | int64](n N) cell {
@@ -91,14 +104,14 @@ func lagCell(lag int64) cell {
 
 func stateCell(state string) cell { return styledCell(state, "state "+stateClass(state)) }
 
-// stateClass is the colour of the state of a group, transaction, broker or voter.
+// stateClass is the colour of the state of a group, transaction, broker, voter, ACL or cluster.
 func stateClass(state string) string {
 	switch strings.ToLower(state) {
-	case "stable", "completecommit", "leader", "follower", "active", "online":
+	case "stable", "completecommit", "leader", "follower", "active", "online", "allow", "healthy":
 		return "good"
-	case "preparingrebalance", "completingrebalance", "assigning", "reconciling", "notready", "ongoing", "preparecommit", "prepareabort":
+	case "preparingrebalance", "completingrebalance", "assigning", "reconciling", "notready", "ongoing", "preparecommit", "prepareabort", "warning":
 		return "busy"
-	case "dead", "fenced", "offline":
+	case "dead", "fenced", "offline", "deny", "not healthy", "problem":
 		return "bad"
 	}
 	return ""

@@ -8,7 +8,7 @@
 // second implementation of every right, and would not work with Apache Kafka.
 //
 // Start reading at pages (pages.go) and actions (actions.go). snapshot.go has the
-// metrics of all topics and groups, messages.go the browser of records.
+// metrics of all topics and groups, message_pages.go the browser of records.
 package console
 
 import (
@@ -178,7 +178,7 @@ func (v *visit) show(section string, fill func(*visit)) {
 		}
 	}
 	fill(v)
-	v.page.Pause = pauseAfter(time.Since(began), minPause)
+	v.page.Pause = pauseAfter(time.Since(began)-v.page.waited, minPause)
 	v.page.send(v.w)
 }
 

@@ -28,8 +28,9 @@ type message struct {
 	Value     datum
 	Headers   []header
 	// Size is the number of bytes before decoding.
-	Size  int
-	topic string
+	Size     int
+	topic    string
+	decoders decoderNames
 }
 
 type header struct {
@@ -41,8 +42,12 @@ type header struct {
 type datum struct {
 	Format, Text string
 	// Line is the start of Text in one line; see shortened.
-	Line   string
-	isJSON bool
+	Line string
+	// Misfit says why the chosen decoder was not used.
+	Misfit string
+	// noSchema is why a schema did not decode data that names one.
+	noSchema error
+	isJSON   bool
 	// typed, if set, returns the masked value with the types of its schema, or nil.
 	typed func() any
 }
@@ -62,6 +67,8 @@ const (
 	// indentation grows with the square of their depth.
 	maxIndented = 500
 )
+
+var maskedDatum = datum{Format: "masked", Text: maskText}
 
 // MarshalJSON writes JSON as it is, text as a string, and bytes as {"hex": …}.
 func (d datum) MarshalJSON() ([]byte, error) {
@@ -140,12 +147,14 @@ func (d datum) shortened(limit int) datum {
 	return d
 }
 
-// decoder makes messages of records. The first format that fits is taken: a record
-// of an internal topic, a registered schema, JSON, text, hex.
+// decoder makes messages of records. Unless one is named, the first format that fits is
+// taken: a record of an internal topic, a registered schema, JSON, text, hex.
 type decoder struct {
 	codec    *serde.Codec // nil without a registry, and after it has failed
 	masked   []string
 	internal func(*kgo.Record) (key, value any)
+	names    decoderNames
+	misfits  int // records that a named decoder did not fit
 }
 
 func newDecoder(registry *sr.Client, o Options) *decoder {
@@ -170,8 +179,11 @@ func (d *decoder) message(ctx context.Context, r *kgo.Record) *message {
 	if d.internal != nil && m.Size <= maxParsed {
 		key, value = d.internal(r)
 	}
-	m.Key = d.mask(d.decode(r.Key, key, func() (serde.Decoded, error) { return d.codec.DecodeKey(ctx, r) }))
-	m.Value = d.mask(d.decode(r.Value, value, func() (serde.Decoded, error) { return d.codec.DecodeValue(ctx, r) }))
+	m.Key = d.chosen(d.names.key, r.Key, d.decode(r.Key, key, func() (serde.Decoded, error) { return d.codec.DecodeKey(ctx, r) }))
+	m.Value = d.chosen(d.names.value, r.Value, d.decode(r.Value, value, func() (serde.Decoded, error) { return d.codec.DecodeValue(ctx, r) }))
+	if m.decoders = d.names; m.Key.Misfit != "" || m.Value.Misfit != "" {
+		d.misfits++
+	}
 	for _, h := range r.Headers {
 		m.Size += len(h.Key) + len(h.Value)
 		if d.isMasked(h.Key) {
@@ -199,6 +211,11 @@ func (d *decoder) decode(data []byte, internal any, registered func() (serde.Dec
 		}
 		if errors.Is(err, serde.ErrRegistry) {
 			d.codec = nil
+		}
+		if errors.Is(err, serde.ErrUnknownID) || !errors.Is(err, serde.ErrNoSchema) {
+			found := plain(data)
+			found.noSchema = err
+			return found
 		}
 	}
 	return plain(data)
@@ -236,7 +253,7 @@ func (d *decoder) mask(data datum) datum {
 		return data
 	}
 	if data.isJSON || data.Format == hexFormat || d.mentions(data.Text) {
-		return datum{Format: "masked", Text: maskText}
+		return maskedDatum
 	}
 	return data
 }

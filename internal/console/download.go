@@ -25,6 +25,9 @@ type downloadLine struct {
 	Headers    []downloadHeader `json:"headers"`
 	ExactKey   []byte           `json:"key_base64,omitzero"`
 	ExactValue []byte           `json:"value_base64,omitzero"`
+	// The chosen decoders, or why they do not fit.
+	KeyDecoder   string `json:"key_decoder,omitempty"`
+	ValueDecoder string `json:"value_decoder,omitempty"`
 	// Masked means that the line lacks a part of the record.
 	Masked bool `json:"masked"`
 
@@ -44,6 +47,7 @@ func (d *decoder) writeLine(w io.Writer, r *kgo.Record, m *message) error {
 	l := &downloadLine{Partition: m.Partition, Offset: m.Offset, Time: m.Time, Headers: make([]downloadHeader, len(m.Headers)), masking: len(d.masked) > 0}
 	l.Key, l.ExactKey = l.forms(m.Key, r.Key)
 	l.Value, l.ExactValue = l.forms(m.Value, r.Value)
+	l.KeyDecoder, l.ValueDecoder = m.decoderNotes()
 	for i, from := range r.Headers {
 		h := &l.Headers[i]
 		h.Value, h.ExactValue = l.forms(m.Headers[i].Value, from.Value)
@@ -55,6 +59,10 @@ func (d *decoder) writeLine(w io.Writer, r *kgo.Record, m *message) error {
 		return l.err
 	}
 	return json.NewEncoder(w).Encode(l)
+}
+
+func (m *message) decoderNotes() (key, value string) {
+	return cmp.Or(m.Key.Misfit, m.decoders.key), cmp.Or(m.Value.Misfit, m.decoders.value)
 }
 
 // forms returns how data is shown, and its bytes if they are needed. With masking, bytes are

@@ -16,10 +16,16 @@ func csvWriter(w *csv.Writer) func(*message) error {
 		if err != nil {
 			return err
 		}
-		err = w.WriteAll(append(rows, []string{
+		row := []string{
 			strconv.Itoa(int(m.Partition)), strconv.FormatInt(m.Offset, 10), m.Time.Format(time.RFC3339Nano),
 			noFormula(m.Key.Text), noFormula(m.Value.Text), strings.ReplaceAll(string(headers), ";", `\u003b`),
-		}))
+		}
+		if key, value := m.decoderNotes(); key != "" || value != "" {
+			if row = append(row, noFormula(key), noFormula(value)); rows != nil {
+				rows[0] = append(rows[0], "key_decoder", "value_decoder")
+			}
+		}
+		err = w.WriteAll(append(rows, row))
 		rows = nil
 		return err
 	}

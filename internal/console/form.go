@@ -3,15 +3,19 @@ package console
 import (
 	"cmp"
 	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 )
 
 // form is an HTML form.
 type form struct {
-	ID, Title, URL, Method, Button string
-	Danger                         bool
-	Fields                         []field
+	ID, Title, URL, Method, Button, Note string
+	Danger                               bool
+	Fields                               []field
 }
 
 // field is an input of a form.
@@ -27,6 +31,8 @@ type field struct {
 const (
 	hidden   = "hidden"
 	textarea = "textarea"
+	password = "password"
+	dateTime = "datetime-local"
 )
 
 // filled sets the values of fields to those of the request.
@@ -35,6 +41,47 @@ func (v *visit) filled(fields []field) []field {
 		fields[i].Value = v.r.Form.Get(fields[i].Name)
 	}
 	return fields
+}
+
+// with sets some fields.
+func (f *form) with(values url.Values) *form {
+	for i, field := range f.Fields {
+		if values.Has(field.Name) {
+			f.Fields[i].Value = values.Get(field.Name)
+		}
+	}
+	return f
+}
+
+// rowForm is a button that runs an action on a row of a table; nil in a read-only console.
+func (v *visit) rowForm(action, button string, row url.Values) *form {
+	if v.ReadOnly {
+		return nil
+	}
+	f := &form{URL: Path + "do/" + action, Method: http.MethodPost, Button: button}
+	for _, name := range slices.Sorted(maps.Keys(row)) {
+		f.Fields = append(f.Fields, field{Name: name, Type: hidden, Value: row.Get(name)})
+	}
+	return f
+}
+
+// editor is a rowForm that changes a value in place.
+func (v *visit) editor(action, label, value string, row url.Values) *form {
+	f := v.rowForm(action, "Save", row)
+	if f != nil {
+		f.Fields = append(f.Fields, field{Name: "shown", Type: hidden, Value: value}, field{Name: "value", Label: label, Value: value})
+	}
+	return f
+}
+
+// untouched reports whether an editor was saved as it was shown. Writing that value would
+// make a default the topic's own, or undo what somebody else has changed since.
+func (c *call) untouched(name string) bool {
+	same := c.r.Form.Has("shown") && c.value("shown") == c.value("value")
+	if same {
+		c.addText("%s is unchanged", name)
+	}
+	return same
 }
 
 // value returns a field of the request. Browsers send a line break as CR LF.

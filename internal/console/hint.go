@@ -1,6 +1,7 @@
 package console
 
 import (
+	"slices"
 	"strings"
 	"unicode"
 )
@@ -17,12 +18,15 @@ const (
 	asArgument            // the next argument
 	asInput               // standard input
 	asChoice              // one of Choices names the flag; the field "to" has its value
-	asSchema              // --schema=value with --typed
+	asSchema              // --name=value with --typed
 	asNothing
 )
 
 // hint is the command line that does the same as an action with these values.
 func (a action) hint(get func(name string) string) string {
+	if a.command == "" {
+		return ""
+	}
 	var flags, names []string
 	pipe := ""
 	for _, f := range a.fields {
@@ -34,7 +38,7 @@ func (a action) hint(get func(name string) string) string {
 			}
 		case asSchema:
 			if value != "" {
-				flags = append(flags, "--schema="+value, "--typed")
+				flags = append(slices.DeleteFunc(flags, func(flag string) bool { return flag == "--typed" }), "--"+f.Name+"="+value, "--typed")
 			}
 		case asArgument:
 			names = append(names, value)

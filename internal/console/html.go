@@ -2,6 +2,7 @@ package console
 
 import (
 	"cmp"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -56,6 +57,7 @@ func (p *page) content() g.Node {
 	}
 	return h.Main(h.ID("main"),
 		h.Div(h.Class("title"), h.H1(shown(p.Title)), g.Map(p.Actions, (*form).folded)),
+		g.If(p.Summary != nil, block{Facts: p.Summary}.html("")),
 		g.If(p.Tabs != nil, h.Nav(h.Class("tabs"), h.Aria("label", "Views"), g.Map(p.Tabs, link.html))),
 		g.If(p.Search != nil, g.El("search", p.Search.html())),
 		h.Div(h.ID("panels"), g.If(p.Live != "", reload), g.Map(p.Panels, (*panel).html)),
@@ -73,6 +75,7 @@ func (p *panel) html() g.Node {
 		g.If(p.Error+p.Command != "" || p.Blocks != nil || p.Messages != nil || p.Form != nil, h.Section(
 			g.If(p.Title != "", h.H2(shown(p.Title))),
 			g.If(p.Error != "", h.P(h.Class("error"), h.Role("alert"), shown(p.Error))),
+			g.Map(p.Warnings, func(text string) g.Node { return h.P(h.Class("warning"), h.Role("alert"), shown(text)) }),
 			g.Map(p.Blocks, func(b block) g.Node { return b.html(p.Syntax) }),
 			p.Messages.html(),
 			p.Form.html(),
@@ -93,6 +96,8 @@ func (b block) html(syntax string) g.Node {
 	switch {
 	case b.Table != nil:
 		return b.Table.html()
+	case b.State != "":
+		return h.P(h.Class("finding"), stateCell(b.State).content(), h.Span(shown(b.Text)))
 	case b.Facts == nil && (b.Text == "" || syntax == "" && !strings.Contains(b.Text, "\n")):
 		return h.P(h.Class("bar"), shown(cmp.Or(b.Text, "None.")))
 	case b.Facts != nil:
@@ -106,14 +111,29 @@ func (t *table) html() g.Node {
 		return h.P(h.Class("bar"), g.Text("None."))
 	}
 	head := func(c cell) g.Node { return h.Th(g.Attr("scope", "col"), classIf(c.Numeric, "number"), c.content()) }
-	data := func(c cell) g.Node { return h.Td(classIf(c.Numeric, "number"), c.content()) }
 	return g.Group{
-		h.Div(h.Class("scroll"), h.Table(
+		h.Div(h.Class("scroll"), h.Table(classIf(t.stacks(), "stacks"),
 			h.THead(h.Tr(g.Map(t.Heads, head))),
-			h.TBody(g.Map(t.Rows, func(row []cell) g.Node { return h.Tr(g.Map(row, data)) })),
+			h.TBody(g.Map(t.Rows, t.row)),
 		)),
 		g.If(t.Range != "", h.P(h.Class("bar"), g.Text(t.Range), g.Map(t.Pages, link.html))),
 	}
+}
+
+// stacks reports whether a phone shows a row as several lines, so that lag and buttons are in view.
+func (t *table) stacks() bool { return slices.Contains(t.Names, "LAG") || slices.Contains(t.Names, "") }
+
+func (t *table) row(row []cell) g.Node {
+	cells := make(g.Group, len(row))
+	for i, c := range row {
+		content := c.content()
+		if c.Form != nil {
+			content = c.Form.html()
+		}
+		named := t.stacks() && (c.Text != emptyCell.Text || c.Class != emptyCell.Class)
+		cells[i] = h.Td(classIf(c.Numeric, "number"), g.If(named, h.Data("name", t.Names[i])), content, g.If(c.Number != "", h.Small(shown(c.Number))), c.Button.html())
+	}
+	return h.Tr(cells)
 }
 
 func (c cell) content() g.Node {
@@ -136,7 +156,9 @@ func (f *form) html() g.Node {
 	if f == nil {
 		return nil
 	}
-	return h.Form(h.Method(f.Method), h.Action(f.URL), g.Map(f.Fields, field.html), h.Button(classIf(f.Danger, "danger"), g.Text(f.Button)))
+	return h.Form(h.Method(f.Method), h.Action(f.URL),
+		g.If(f.Note != "", h.P(shown(f.Note))), g.Map(f.Fields, field.html), h.Button(classIf(f.Danger, "danger"), g.Text(f.Button)),
+	)
 }
 
 func (f field) html() g.Node {
@@ -146,8 +168,12 @@ func (f field) html() g.Node {
 	switch {
 	case f.Type == hidden:
 		return h.Input(h.Type(hidden), h.Name(f.Name), h.Value(value))
+	case f.Type == password: // its value is never sent back, and only the login takes a stored one
+		input = h.Input(h.Type(password), typed, g.If(f.Name != "secret", h.AutoComplete("new-password")))
+	case f.Type == dateTime:
+		input = h.Input(h.Type(dateTime), typed, h.Value(value), h.Step("1"))
 	case f.Type == textarea:
-		input = h.Textarea(typed, h.Rows("5"), g.Text("\n"+value)) // browsers drop the first line break
+		input = h.Textarea(typed, h.Rows(count(min(max(4, 1+strings.Count(value, "\n")), 16))), g.Text("\n"+value)) // browsers drop the first line break
 	case f.Choices != nil:
 		input = h.Select(h.Name(f.Name), g.Map(f.Choices, func(choice string) g.Node {
 			return h.Option(g.If(choice == value, h.Selected()), g.Text(choice))
@@ -165,26 +191,33 @@ func (l *messageList) html() g.Node {
 		h.P(h.Class("bar"),
 			h.Button(h.ID("tail"), h.Class("plain"), h.Data("url", l.Tail), g.Attr("hidden"), g.Text("Live tail")),
 			h.Span(h.ID("status"), h.Role("status"), shown(l.Summary)),
+			l.pages(),
 		),
 		h.Div(h.Class("line heads"), g.Map(heads, func(head string) g.Node { return h.Span(g.Text(head)) })),
 		h.Div(h.ID("messages"), g.Map(l.Rows, (*message).html)),
+		g.If(l.Pages != nil && l.Rows != nil, h.P(h.Class("bar"), l.pages())),
 	}
+}
+
+func (l *messageList) pages() g.Node {
+	return g.If(l.Pages != nil, h.Span(h.Class("pages"), g.Map(l.Pages, func(to link) g.Node {
+		return h.A(g.If(to.URL != "", h.Href(to.URL)), g.Text(to.Text))
+	})))
 }
 
 // html needs a shortened message.
 func (m *message) html() g.Node {
 	partition, offset := strconv.Itoa(int(m.Partition)), count(m.Offset)
-	from := "&partition=" + partition + "&offset=" + offset
-	only := from + ":" + count(m.Offset+1)
+	only := offset + ":" + count(m.Offset+1)
 	links := []link{
-		{Text: "Only this record", URL: about("topic", m.topic) + only},
-		{Text: "Read on from here", URL: about("topic", m.topic) + from},
-		{Text: "Download", URL: about("download", m.topic) + only},
+		{Text: "Only this record", URL: m.recordURL("topic", only)},
+		{Text: "Read on from here", URL: m.recordURL("topic", offset)},
+		{Text: "Download", URL: m.recordURL("download", only)},
 	}
 	return h.Details(h.Class("message"),
 		h.Summary(h.Class("line"),
 			h.Time(g.Text(m.Time.Format("2006-01-02 15:04:05.000"))), h.Span(g.Text(partition+" @ "+offset)),
-			h.Span(m.Key.syntax(), shown(m.Key.Line)), h.Span(m.Value.syntax(), shown(m.Value.Line)),
+			m.Key.line(), m.Value.line(),
 		),
 		h.Dl(m.Key.html("Key", ""), m.Value.html("Value", ""), g.Map(m.Headers, func(x header) g.Node { return x.Value.html(x.Name, "header, ") })),
 		h.P(h.Class("bar"), g.Map(links, link.html)),
@@ -192,7 +225,11 @@ func (m *message) html() g.Node {
 }
 
 func (d datum) html(name, kind string) g.Node {
-	return g.Group{h.Dt(shown(name+" "), tag(kind+d.Format)), h.Dd(h.Pre(d.syntax(), shown(d.Text)))}
+	return g.Group{h.Dt(shown(name+" "), tag(kind+d.Format)), h.Dd(g.If(d.Misfit != "", h.Div(h.Class("busy"), shown(d.Misfit))), h.Pre(d.syntax(), shown(d.Text)))}
+}
+
+func (d datum) line() g.Node {
+	return h.Span(g.If(d.Misfit != "", h.Span(h.Class("tag busy"), g.Text("does not fit"))), h.Span(d.syntax(), shown(d.Line)))
 }
 
 func (d datum) syntax() g.Node { return g.If(d.isJSON, h.Data("syntax", "code")) }

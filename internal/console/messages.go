@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -19,14 +18,6 @@ import (
 	"ottla/internal/console/expression"
 	"ottla/internal/schemaregistry/serde"
 )
-
-// messageList is the part of a panel that shows records.
-type messageList struct {
-	Rows    []*message
-	Summary string
-	// Tail is the URL of the events with new rows.
-	Tail string
-}
 
 const (
 	pageMessages     = 50
@@ -48,8 +39,12 @@ const (
 
 // search is what the form of the messages page asks for.
 type search struct {
-	partitions []int32 // empty: all
-	offsets    string  // as client.ParseOffsets reads them
+	partitions []int32     // empty: all
+	offsets    string      // as client.ParseOffsets reads them
+	span       client.Span // the same, parsed
+	// cursor, if set, is where a page begins, or ends if backward is set.
+	cursor   string
+	backward bool
 	// following, if set, makes a read wait for new records. It is called once the start
 	// offsets are known.
 	following func()
@@ -65,8 +60,18 @@ func (v *visit) search() (*search, error) {
 		offsets: strings.TrimSpace(get("offset")),
 		filter:  filter{key: get("key"), value: get("value"), header: get("header")},
 		decoder: newDecoder(v.cluster.Registry, v.Options),
+		cursor:  cmp.Or(get("before"), get("after")), backward: get("before") != "",
+	}
+	if at := strings.TrimSpace(get("time")); at != "" {
+		if s.offsets != "" {
+			return nil, errors.New("a search starts at an offset or at a time: clear one of the two fields")
+		}
+		s.offsets = "@" + at
 	}
 	var err error
+	if s.decoder.names, err = parseDecoders(get("key-decoder"), get("value-decoder")); err != nil {
+		return nil, err
+	}
 	if s.partitions, err = parsePartitions(strings.Trim(get("partition"), ", \t")); err != nil {
 		return nil, err
 	}
@@ -79,12 +84,12 @@ func (v *visit) search() (*search, error) {
 		s.offsets = strconv.Itoa(-pageMessages)
 	}
 	s.offsets = cmp.Or(s.offsets, "beginning")
-	return s, nil
+	s.span, err = client.ParseOffsets([]string{s.offsets}, time.Now())
+	return s, err
 }
 
-// read calls each for the records of a search until it returns false. The end of ctx
-// while records are read is no error.
-func (v *visit) read(ctx context.Context, s *search, each func(r *kgo.Record, m *message, matches bool) bool) error {
+// withReader calls read with a client, if a slot is free.
+func (v *visit) withReader(ctx context.Context, read func(*kgo.Client) error) error {
 	select {
 	case v.readers <- struct{}{}:
 		defer func() { <-v.readers }()
@@ -96,87 +101,45 @@ func (v *visit) read(ctx context.Context, s *search, each func(r *kgo.Record, m 
 		return err
 	}
 	defer cl.Close()
-	plan, err := s.plan(ctx, cl, v.name)
-	if err != nil {
-		return err
-	}
-	if s.following != nil {
-		s.following()
-	}
-	ctx, stop := context.WithCancel(ctx)
-	defer stop()
-	reader := client.Reader{Client: cl, Left: plan, Each: func(r *kgo.Record, _ int32) error {
-		if ctx.Err() == nil {
-			if m := s.decoder.message(ctx, r); !each(r, m, s.filter.matches(ctx, m)) {
-				stop()
-			}
+	return read(cl)
+}
+
+// read calls each for the records of a search until it returns false. The end of ctx
+// while records are read is no error.
+func (v *visit) read(ctx context.Context, s *search, each func(r *kgo.Record, m *message, matches bool) bool) error {
+	return v.withReader(ctx, func(cl *kgo.Client) error {
+		plan, err := s.plan(ctx, cl, v.name)
+		if err != nil {
+			return err
 		}
-		return nil
-	}}
-	return reader.Run(ctx)
+		if s.following != nil {
+			s.following()
+		}
+		ctx, stop := context.WithCancel(ctx)
+		defer stop()
+		reader := client.Reader{Client: cl, Left: plan, Each: func(r *kgo.Record, _ int32) error {
+			if ctx.Err() == nil {
+				if m := s.decoder.message(ctx, r); !each(r, m, s.filter.matches(ctx, m)) {
+					stop()
+				}
+			}
+			return nil
+		}}
+		return reader.Run(ctx)
+	})
 }
 
 func (s *search) plan(ctx context.Context, cl *kgo.Client, topic string) (map[client.Partition]*client.OffsetRange, error) {
-	span, err := client.ParseOffsets([]string{s.offsets}, time.Now())
-	if err != nil {
-		return nil, err
-	}
+	span := s.span
 	if s.following == nil && span.Until.Kind == client.Unset {
 		span.Until = client.AtEnd
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
+	if s.cursor != "" {
+		return client.PlanReadAfter(ctx, cl, topic, s.partitions, s.span, s.cursor)
+	}
 	return client.PlanRead(ctx, cl, client.Selection{Topics: []string{topic}, Partitions: s.partitions, Span: span})
-}
-
-// messages adds the search form and the records that it selects.
-func (v *visit) messages() {
-	v.searchBy(
-		field{Name: "offset", Label: "From", Hint: "0, -100, @-15m"}, field{Name: "partition", Label: "Partitions", Hint: "all"},
-		field{Name: "key", Label: "Key contains"}, field{Name: "value", Label: "Value contains"}, field{Name: "header", Label: "Header", Hint: "name=value"},
-		field{Name: "where", Label: "Expression", Hint: `record.value.amount > 100 && record.keyAsText.startsWith("a")`},
-	)
-	s, err := v.search()
-	if err != nil {
-		v.add("", err)
-		return
-	}
-	query := "?" + v.r.Form.Encode()
-	list := &messageList{Tail: Path + "tail" + query}
-	p := v.add("", v.collect(s, list))
-	p.Messages = list
-	flags := []string{"--offset=" + s.offsets, "--exit", "--json"}
-	for _, number := range s.partitions {
-		flags = append(flags, "--partition="+strconv.Itoa(int(number)))
-	}
-	p.Command = shellLine(arguments("consume", flags, []string{v.name}))
-	p.Links = []link{{Text: "Download NDJSON", URL: Path + "download" + query}, {Text: "Download CSV", URL: Path + "download" + query + "&format=csv"}}
-}
-
-// collect fills the list with the first matches, or with the newest records.
-func (v *visit) collect(s *search, list *messageList) error {
-	ctx, cancel := context.WithTimeout(v.ctx, searchTime)
-	defer cancel()
-	read := 0
-	err := v.read(ctx, s, func(_ *kgo.Record, m *message, matches bool) bool {
-		read++
-		at := len(list.Rows)
-		if s.newest {
-			at, _ = slices.BinarySearchFunc(list.Rows, m, func(x, y *message) int { return y.Time.Compare(x.Time) })
-		}
-		if matches && at < pageMessages {
-			list.Rows = slices.Insert(list.Rows[:min(len(list.Rows), pageMessages-1)], at, m.shortened())
-		}
-		return s.newest || len(list.Rows) < pageMessages
-	})
-	list.Summary = fmt.Sprintf("%d shown, %d read", len(list.Rows), read)
-	if s.filter.failures > 0 {
-		list.Summary += fmt.Sprintf("; the expression has no answer for %d: %v", s.filter.failures, s.filter.failure)
-	}
-	if ctx.Err() != nil {
-		list.Summary += fmt.Sprintf("; stopped after %v: choose a later start or fewer partitions", searchTime)
-	}
-	return err
 }
 
 // tail sends new messages as server-sent events. The data of an event is a JSON
@@ -185,7 +148,7 @@ func (v *visit) tail() {
 	v.w.Header().Set("Content-Type", "text/event-stream")
 	s, err := v.search()
 	for status, rest := "Live", minTailRest; err == nil && v.ctx.Err() == nil; rest = min(2*rest, maxTailRest) {
-		s.offsets = "end"
+		s.span, s.cursor = client.Span{From: client.AtEnd}, ""
 		s.following = func() { _ = v.event("status", status) } // the next event fails too
 		began := time.Now()
 		var filtered time.Duration
@@ -245,6 +208,9 @@ func (v *visit) event(name, text string) error {
 // download sends the matches of a search, uncut, as NDJSON or CSV.
 func (v *visit) download() {
 	s, err := v.search()
+	if err == nil && s.backward {
+		err = errors.New("a download reads forward: give after, not before")
+	}
 	if err != nil {
 		http.Error(v.w, client.Explain(err), http.StatusBadRequest)
 		return

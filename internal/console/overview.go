@@ -1,14 +1,19 @@
 package console
 
 import (
+	"errors"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"ottla/internal/client"
 	"ottla/internal/client/display"
+	"ottla/internal/health"
 )
 
 func (v *visit) overview() {
+	v.addPanel("", hint("cluster health"), (*call).showHealth)
 	v.withSnapshot(func(s *snapshot) {
-		v.addBucketWarnings(s.Bucket)
 		p := v.add("", nil)
 		p.Stats = []stat{
 			{"Brokers", count(s.Brokers), Path + "cluster", false},
@@ -24,6 +29,37 @@ func (v *visit) overview() {
 		p.Plots = append(v.loadPlots(), lagPlot(s.lags))
 	})
 	v.addPanel("Metadata quorum", hint("quorum describe"), (*call).showQuorum)
+}
+
+func (c *call) showHealth() error {
+	say := func(state, text string) { c.panel.Blocks = append(c.panel.Blocks, block{State: state, Text: text}) }
+	began := time.Now()
+	report, err := client.CheckHealth(c.ctx, c.kafka, health.AnyNode)
+	c.page.waited = time.Since(began) // for the quorum's leader to hear from each node
+	refusal, refused := errors.AsType[*kerr.Error](err)
+	switch {
+	case refused && (refusal.Code == kerr.ClusterAuthorizationFailed.Code || refusal.Code == kerr.TopicAuthorizationFailed.Code):
+		say("Unknown", "To see the health you need Describe and DescribeConfigs on the cluster, and DescribeConfigs on your topics.")
+	case err != nil:
+		report = health.Unknown(err)
+		fallthrough
+	case report.Err() != nil:
+		say("Not healthy", "The cluster is not healthy.")
+	default:
+		say("Healthy", "The cluster is healthy: all voters and replicas are in sync.")
+	}
+	if err != nil { // the state of the bucket needs fewer rights, and no quorum
+		if s, err := c.snapshot(); err == nil {
+			report.Warnings = s.Bucket.Warnings
+		}
+	}
+	for _, finding := range report.Problems {
+		say("Problem", finding.String())
+	}
+	for _, finding := range report.Warnings {
+		say("Warning", finding.String())
+	}
+	return nil
 }
 
 func (v *visit) loadPlots() []plot {

@@ -23,6 +23,7 @@ type page struct {
 	Principal string
 	ReadOnly  bool
 	Sections  []link
+	Summary   []fact
 	Tabs      []link
 	// Actions are folded forms.
 	Actions []*form
@@ -34,6 +35,8 @@ type page struct {
 	Panels []*panel
 
 	status int
+	// waited is time that was no work, and so does not lengthen Pause.
+	waited time.Duration
 }
 
 type link struct {
@@ -44,6 +47,7 @@ type link struct {
 // panel is one box of a page. Any of its parts may be missing.
 type panel struct {
 	Title, Error string
+	Warnings     []string
 	// Command is the line that shows or does the same in a shell.
 	Command string
 	// Syntax tells console.js how to colour the text: code, diff or log.
@@ -64,7 +68,9 @@ type stat struct {
 
 // block is text, facts or a table.
 type block struct {
-	Text  string
+	Text string
+	// State, if set, is shown as a tag before the Text.
+	State string
 	Facts []fact
 	Table *table
 }

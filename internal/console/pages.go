@@ -26,6 +26,8 @@ var pages = []struct {
 	{"cluster", "Cluster", (*visit).brokers},
 	{"broker", "Cluster", (*visit).broker},
 	{"access", "Access", (*visit).access},
+	{"acl", "Access", (*visit).editACL},
+	{"user", "Access", (*visit).editUser},
 	{"node", "Node", (*visit).node},
 }
 

@@ -121,7 +121,7 @@ func setCookie(w http.ResponseWriter, r *http.Request, value string, maxAge int)
 func showLogin(w http.ResponseWriter, failure, next string) {
 	login := &form{URL: Path + "login", Method: http.MethodPost, Button: "Log in", Fields: []field{
 		{Name: "user", Label: "User", Hint: "empty for a token"},
-		{Name: "secret", Label: "Password or bearer token", Type: "password", Required: true},
+		{Name: "secret", Label: "Password or bearer token", Type: password, Required: true},
 		{Name: "next", Type: hidden, Value: next},
 	}}
 	p := page{Title: "Log in", Panels: []*panel{{Error: failure, Form: login}}, status: http.StatusUnauthorized}

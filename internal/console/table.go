@@ -38,6 +38,7 @@ func (d *tableData) add(row ...cell) {
 // table is the part of a tableData that the parameters q, sort and from
 // select.
 type table struct {
+	Names []string
 	Heads []cell
 	Rows  [][]cell
 	// Range says which rows are shown, if not all are.
@@ -54,14 +55,18 @@ const (
 
 func (v *visit) table(d *tableData) block {
 	order := v.r.Form.Get("sort")
-	t := &table{}
+	t := &table{Names: d.heads}
 	for i, name := range d.heads {
 		head := cell{Text: name, URL: v.with("sort", name), Numeric: d.numeric[i]}
 		switch order {
+		case "":
 		case name:
 			head.Text, head.URL = name+" ↑", v.with("sort", "-"+name)
 		case "-" + name:
 			head.Text += " ↓"
+		}
+		if name == "" {
+			head = cell{}
 		}
 		t.Heads = append(t.Heads, head)
 	}
@@ -108,11 +113,14 @@ func (v *visit) with(parameter, value string) string {
 func (d *tableData) selected(text, order string) [][]cell {
 	text = strings.ToLower(text)
 	rows := slices.DeleteFunc(slices.Clone(d.rows), func(row []cell) bool {
-		return !slices.ContainsFunc(row, func(c cell) bool { return strings.Contains(strings.ToLower(c.Text), text) })
+		return !slices.ContainsFunc(row, func(c cell) bool {
+			isControl := c.Button != nil && c.URL != ""
+			return !isControl && strings.Contains(strings.ToLower(c.Text), text) || strings.Contains(c.Number, text)
+		})
 	})
 	name, descending := strings.CutPrefix(order, "-")
 	column := slices.Index(d.heads, name)
-	if column < 0 {
+	if column < 0 || name == "" {
 		return rows
 	}
 	slices.SortStableFunc(rows, func(x, y []cell) int {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/client"
@@ -28,23 +27,6 @@ func (c *call) createTopic() error {
 		}
 	}
 	return err
-}
-
-func (c *call) produce() error {
-	partition, err := c.number("partition", 32)
-	if err != nil {
-		return err
-	}
-	r := kgo.Record{Topic: c.name, Partition: int32(partition), Value: []byte(c.value("value")), Headers: client.ParseHeaders(lines(c.value("header")))}
-	if key := c.value("key"); key != "" {
-		r.Key = []byte(key)
-	}
-	warn := func(text string) { c.addText("warning: %s", text) }
-	if err := client.Produce(c.visit.ctx, c.cluster, r, c.value("schema"), warn); err != nil {
-		return err
-	}
-	c.addText("1 of 1 records written to %s", c.name)
-	return nil
 }
 
 func (c *call) replay() error {

@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"ottla/internal/client"
 	"ottla/internal/client/display"
 )
@@ -49,6 +47,9 @@ func internalLast(a, b string) int {
 // topicTabs begins a page about a topic.
 func (v *visit) topicTabs() {
 	v.page.Title = v.name
+	if v.r.Header.Get("HX-Request") == "" { // a reload takes only the panels
+		v.page.Summary = v.topicSummary()
+	}
 	for _, tab := range [][2]string{{"Messages", "topic"}, {"Partitions", "topic/partitions"}, {"Config", "topic/config"}, {"Clients", "topic/clients"}} {
 		v.page.Tabs = append(v.page.Tabs, link{tab[0], about(tab[1], v.name), v.r.URL.Path == Path+tab[1]})
 	}
@@ -57,6 +58,9 @@ func (v *visit) topicTabs() {
 func (v *visit) topicMessages() {
 	v.topicTabs()
 	v.offer("produce", "replay")
+	if !v.ReadOnly && v.cluster.Registry != nil {
+		v.fillFromSchemas(v.page.Actions[0])
+	}
 	v.messages()
 }
 
@@ -91,8 +95,11 @@ func (c *call) showPartitions() error {
 		if !c.checkTopic(topic.Name, topic.Error) {
 			continue
 		}
+		for name, value := range topic.Configs {
+			topic.Configs[name] = client.FormatConfigValue(name, value)
+		}
 		c.addFacts([]fact{
-			{"ID", textCell(topic.ID)}, {"PARTITIONS", numberCell(len(topic.Partitions))},
+			{"ID", textCell(topic.ID)},
 			{"CONFIGS", textCell(strings.Join(display.Configs(topic.Configs), "\n"))},
 		})
 		t := newTableData("#PARTITION", "#LEADER", "#EPOCH", "REPLICAS", "ISR", "OFFLINE", "#START", "#END", "ERROR")
@@ -104,32 +111,6 @@ func (c *call) showPartitions() error {
 		if topic.Bucket != nil {
 			c.showTiers(topic)
 		}
-	}
-	return err
-}
-
-func (c *call) showTopicConfigs() error {
-	return c.showConfigs(kmsg.ConfigResourceTypeTopic, "topic", c.name)
-}
-
-func (c *call) showConfigs(kind kmsg.ConfigResourceType, what, name string) error {
-	resources, err := client.DescribeConfigs(c.ctx, c.kafka, kind, []string{name}, client.ConfigQuery{All: true, Doc: true})
-	for _, r := range resources {
-		if !c.checkAmong(what+" "+r.Name, r.Error, client.TopicNames(c.ctx, c.kafka)) {
-			continue
-		}
-		t := newTableData("NAME", "VALUE", "SOURCE", "DOC")
-		for _, config := range r.Configs {
-			source, doc := textCell(config.Source), config.Doc
-			if config.Source == "default" {
-				source.Class = "faint"
-			}
-			if config.Fallback != "" {
-				doc = "Default: " + config.Fallback + ". " + doc
-			}
-			t.add(textCell(config.Name), textCell(config.ValueText()), source, styledCell(doc, "faint doc"))
-		}
-		c.addTable(t)
 	}
 	return err
 }

@@ -9,7 +9,7 @@ const pages = [
   'groups', 'group?name=billing', 'schemas', 'subject?name=orders-value', 'transactions', 'transaction?name=checkout',
   'cluster', 'broker?name=1', 'access', 'node',
 ];
-const looks = [[1280, 'light'], [400, 'dark'], [3840, 'dark'], [400, 'light']].slice(0, form === 'long' ? 4 : 1);
+const looks = [[1280, 'light'], [390, 'dark'], [3840, 'dark'], [390, 'light']].slice(0, form === 'long' ? 4 : 1);
 
 // act opens a form on a page, fills it and sends it.
 async function act(page, path, action, values) {
@@ -38,6 +38,7 @@ async function logIn(page) {
 async function withoutScripts(page) {
   await page.goto(base);
   await see(page, 'Brokers');
+  await see(page, 'The cluster is healthy');
   assert.equal(await page.locator('canvas').count(), 0, 'a script has run');
   await page.getByRole('link', { name: 'Topics', exact: true }).click();
   await page.getByRole('link', { name: 'orders' }).click();
@@ -68,15 +69,73 @@ async function flows(page, other) {
 
   await page.goto(base + 'groups');
   await act(other, 'group?name=billing', 'reset-offsets', { topic: 'orders' });
-  await other.fill('[name=confirm]', 'billing');
-  await other.click('main button');
-  await see(other, 'Done');
+  await confirm(other, 'billing');
   await see(page, 'billing'); // the page reloads by itself
 
   await act(page, 'schemas', 'create-schema', { name: 'orders-value', schema: '{"type":"record","name":"Order","fields":[{"name":"amount","type":"long"}]}' });
   await see(page, 'Done');
   await act(page, 'transaction?name=checkout', 'abort-transaction', { confirm: 'checkout' });
   await see(page, 'Done');
+}
+
+async function confirm(page, name) {
+  await page.fill('[name=confirm]', name);
+  await page.press('[name=confirm]', 'Enter');
+  await see(page, /^Done$/);
+}
+
+// records turns pages, picks a time and a decoder, and produces the example of a schema.
+async function records(page) {
+  const rows = () => page.locator('.message summary').allTextContents();
+  await page.goto(base + 'topic?name=orders');
+  const newest = await rows();
+  await page.getByRole('link', { name: 'Older' }).first().click();
+  await page.waitForURL(/before=/);
+  assert.equal(new Set([...newest, ...await rows()]).size, 61);
+  await page.getByRole('link', { name: 'Newer' }).first().click();
+  await page.waitForURL(/after=/);
+  assert.deepEqual(await rows(), newest);
+
+  await page.getByLabel('From time (UTC)').fill('2020-01-31T12:00:30');
+  await page.getByLabel('Key decoder').selectOption('hex');
+  await page.click('search button');
+  await see(page, Buffer.from('customer-').toString('hex'));
+  await see(page, '--offset=@2020-01-31T12:00:30');
+
+  await act(page, 'topic?name=orders', 'produce', {});
+  await see(page, '1 of 1 records written');
+  await see(page, '--schema=latest');
+}
+
+// edits changes a config and a quota in place, and creates and deletes a user.
+async function edits(page) {
+  const save = async (name, shown, value) => {
+    const input = page.getByRole('textbox', { name, exact: true });
+    assert.equal(await input.inputValue(), shown);
+    await input.fill(value);
+    await input.press('Enter');
+  };
+  await act(page, 'access', 'create-user', { name: 'eve', password: 'p', again: 'p' });
+  await act(page, 'access', 'set-quota', { user: 'eve', value: '1048576' });
+  await page.goto(base + 'topic/config?name=orders');
+  await save('retention.ms', '7 days', '36 hours');
+  await see(page, 'can delete records');
+  await confirm(page, 'orders');
+  await page.goto(base + 'access?q=eve');
+  await save('producer_byte_rate', '1 MiB', '2 MiB');
+  await see(page, 'producer_byte_rate=2097152');
+  await page.goto(base + 'access?q=eve');
+  await page.click('[action$=delete-user] button');
+  await confirm(page, 'eve');
+}
+
+async function lagOnAPhone(page) {
+  await page.setViewportSize({ width: 390, height: 800 });
+  for (const path of ['topics', 'groups', 'group?name=billing']) {
+    await page.goto(base + path);
+    const right = await page.evaluate(() => document.querySelector('[data-name=LAG]').getBoundingClientRect().right);
+    assert(right > 0 && right <= 390, `the lag of ${path} ends at ${right} px`);
+  }
 }
 
 async function look(page, width, colorScheme) {
@@ -112,6 +171,7 @@ async function look(page, width, colorScheme) {
     context.on('weberror', (event) => errors.push(event.error().message));
     const page = await context.newPage();
     await flows(page, await context.newPage());
+    for (const flow of [records, edits, lagOnAPhone]) await flow(page);
     for (const [width, colorScheme] of looks) await look(page, width, colorScheme);
     assert.equal(await page.evaluate(() => document.cookie), '', 'a script can read the session');
     // Leaving a page cancels its reload, if one is on its way.

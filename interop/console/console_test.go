@@ -93,7 +93,7 @@ func browse(t *testing.T, node *target.Broker, url string, args ...string) {
 	defer client.Close()
 	check(client.BeginTransaction())
 	var orders []*kgo.Record
-	for i := range 20 {
+	for i := range 60 {
 		orders = append(orders, kgo.KeyStringRecord(fmt.Sprint("customer-", i), fmt.Sprintf(`{"amount":%d,"currency":"EUR"}`, 10*i)))
 	}
 	check(client.ProduceSync(t.Context(), orders...).FirstErr())

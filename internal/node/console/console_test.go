@@ -169,7 +169,7 @@ func TestActions(t *testing.T) {
 	b.expect("GET topic?name=__consumer_offsets", 200, `"Group":"billing"`)
 
 	b.expect("POST do/create-topic name=again&config=segment.bytes=2000000", 200)
-	b.expect("GET topic/config?name=again&q=2000000", 200, "2000000 topic Default: log.segment.bytes=")
+	b.expect("GET topic/config?name=again&q=2000000", 200, "2000000 topic Reset Default: log.segment.bytes=")
 	b.expect("POST do/replay name=orders&target=again&offset=0:1", 200)
 	b.expect("GET topic?name=again", 200, "1 shown", "ann")
 	b.expect("POST do/delete-records name=orders&before=1&confirm=orders", 200)
@@ -177,7 +177,7 @@ func TestActions(t *testing.T) {
 	b.expect("POST do/alter-topic name=orders&set=retention.ms=123456789&confirm=orders", 200)
 	b.expect("POST do/add-partitions name=orders&count=3&confirm=orders", 200)
 	b.expect("POST do/delete-topic name=orders", 422)
-	b.expect("GET topic/partitions?name=orders", 200, "retention.ms=123456789")
+	b.expect("GET topic/partitions?name=orders", 200, "retention.ms=1 day 10 hours 17 minutes 36 seconds 789 milliseconds")
 	b.expect("POST do/delete-group name=billing&confirm=billing", 200)
 	b.expect("POST do/delete-subject name=orders-value&confirm=orders-value", 200)
 	b.expect("POST do/delete-topic name=orders&confirm=orders", 200)
@@ -280,14 +280,16 @@ func TestHostileTextOnEveryPage(t *testing.T) {
 	}
 }
 
+var secured = map[string]string{
+	"listeners": "SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms": "SCRAM-SHA-256",
+	"inter.broker.listener.name": "SASL_PLAINTEXT", "sasl.mechanism.inter.broker.protocol": "SCRAM-SHA-256",
+	"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:root",
+	"ottla.bootstrap.scram": "SCRAM-SHA-256=[name=root,password=p],SCRAM-SHA-256=[name=bob,password=p]",
+}
+
 func TestConsoleFollowsACLs(t *testing.T) {
 	t.Parallel()
-	b := openConsole(t, map[string]string{
-		"listeners": "SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms": "SCRAM-SHA-256",
-		"inter.broker.listener.name": "SASL_PLAINTEXT", "sasl.mechanism.inter.broker.protocol": "SCRAM-SHA-256",
-		"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:root",
-		"ottla.bootstrap.scram": "SCRAM-SHA-256=[name=root,password=p],SCRAM-SHA-256=[name=bob,password=p]",
-	})
+	b := openConsole(t, secured)
 	b.expect("GET topics", 401)
 	b.expect("POST do/create-topic name=t", 401)
 	b.expect("POST login user=root&secret=wrong", 401)
@@ -306,7 +308,7 @@ func TestConsoleFollowsACLs(t *testing.T) {
 
 	b.expect("POST login user=bob&secret=p", 200, "User:bob")
 	b.expect("GET topics", 200, "orders", "!salaries")
-	b.expect("GET topic?name=orders", 200, "1 shown")
+	b.await("GET topic?name=orders", 200, "1 shown", "Records at most 1 Size of one copy unknown", "Policy unknown")
 	b.expect("GET topic?name=salaries", 200, "AUTHORIZATION_FAILED", "0 shown")
 	b.expect("GET download?name=salaries", 502, "!content")
 	b.expect("POST do/delete-topic name=orders&confirm=orders", 422, "AUTHORIZATION_FAILED")
@@ -343,6 +345,10 @@ func TestConsoleRefuses(t *testing.T) {
 	b = openConsole(t, map[string]string{"ottla.console.read.only": "true"})
 	b.expect("POST do/create-topic name=t", 403)
 	b.expect("GET topics", 200, "None.", "!Create a topic")
+	_, err := kadm.NewClient(b.client()).CreateTopic(t.Context(), 1, 1, map[string]*string{"segment.ms": new("60000")}, "t")
+	b.check(err)
+	b.await("GET topic/config?name=t", 200, "segment.ms 1 minute", "!Save", "!Reset")
+	b.expect("GET user?name=ann", 200, "is read-only", "!New password")
 	openConsole(t, map[string]string{"ottla.http.services": ""}).expect("GET topics", 404)
 }
 

@@ -178,6 +178,7 @@ func TestReassignmentProgress(t *testing.T) {
 	moved, err := kadm.NewClient(b.client()).AlterPartitionAssignments(t.Context(), kadm.AlterPartitionAssignmentsReq{"t": {0: {1, 2, 3}}})
 	b.check(cmp.Or(err, moved.Error()))
 	b.await("GET cluster", 200, "PROGRESS t 0 1 1,2,3 ", " 50% ")
+	b.await("GET ?", 200, "Not healthy", "Problem", "(t)")
 }
 
 // A value that cannot be read must not become a default such as "all".

@@ -1,0 +1,147 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"net/url"
+	"slices"
+	"strconv"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/client"
+	"ottla/internal/client/display"
+)
+
+// messageList is the part of a panel that shows records.
+type messageList struct {
+	Rows    []*message
+	Summary string
+	// Pages lead up and down from the rows. A link that leads nowhere has no URL.
+	Pages []link
+	// Tail is the URL of the events with new rows.
+	Tail string
+}
+
+// messages adds the search form and one page of the records that it selects.
+func (v *visit) messages() {
+	v.searchBy(
+		field{Name: "offset", Label: "From offset", Hint: "0, -100, @-15m"}, field{Name: "time", Label: "From time (UTC)", Type: dateTime},
+		field{Name: "partition", Label: "Partitions", Hint: "all"},
+		field{Name: "key", Label: "Key contains"}, field{Name: "value", Label: "Value contains"}, field{Name: "header", Label: "Header", Hint: "name=value"},
+		field{Name: "key-decoder", Label: "Key decoder", Choices: decoders}, field{Name: "value-decoder", Label: "Value decoder", Choices: decoders},
+		field{Name: "where", Label: "Expression", Hint: `record.value.amount > 100 && record.keyAsText.startsWith("a")`},
+	)
+	s, err := v.search()
+	if err != nil {
+		v.add("", err)
+		return
+	}
+	page, read, err := v.readPage(s)
+	p := v.add("", err)
+	p.Command = s.hint(v.name, page.Rows)
+	p.Messages = &messageList{Rows: page.Rows, Summary: s.summary(page, read), Pages: v.pageLinks(page, err != nil && s.cursor != ""), Tail: v.searchURL("tail", "", "")}
+	if s.newest {
+		slices.Reverse(p.Messages.Rows)
+		slices.Reverse(p.Messages.Pages)
+	}
+	download, from := v.searchURL("download", "", ""), ""
+	if s.cursor != "" && page.Start != "" {
+		download, from = v.searchURL("download", "after", page.Start), " from here on"
+	}
+	p.Links = []link{{Text: "Download NDJSON" + from, URL: download}, {Text: "Download CSV" + from, URL: download + "&format=csv"}}
+}
+
+// readPage also counts the records that the filter has seen.
+func (v *visit) readPage(s *search) (page client.Page[*message], read int, err error) {
+	ctx, cancel := context.WithTimeout(v.ctx, searchTime)
+	defer cancel()
+	q := client.PageQuery[*message]{Topic: v.name, Partitions: s.partitions, Span: s.span, Cursor: s.cursor, Backward: s.backward, Limit: pageMessages}
+	if s.newest && s.cursor == "" {
+		q.Cursor, q.Backward = client.CursorEnd, true
+	}
+	q.Row = func(r *kgo.Record) (*message, bool) {
+		read++
+		if m := s.decoder.message(ctx, r); s.filter.matches(ctx, m) {
+			return m.shortened(), true
+		}
+		return nil, false
+	}
+	err = v.withReader(ctx, func(cl *kgo.Client) (err error) {
+		page, err = client.ReadPage(ctx, cl, q)
+		return err
+	})
+	return page, read, err
+}
+
+func (s *search) summary(page client.Page[*message], read int) string {
+	order := "oldest"
+	if s.newest {
+		order = "newest"
+	}
+	text := fmt.Sprintf("%d shown, %d read; %s first", len(page.Rows), read, order)
+	if s.decoder.misfits > 0 {
+		text += fmt.Sprintf("; the decoder does not fit %d", s.decoder.misfits)
+	}
+	if s.filter.failures > 0 {
+		text += fmt.Sprintf("; the expression has no answer for %d: %v", s.filter.failures, s.filter.failure)
+	}
+	if page.Stopped {
+		text += fmt.Sprintf("; stopped after %v: the next page searches on", searchTime)
+	}
+	if page.Start == "" && (page.HasOlder || page.HasNewer) {
+		text += "; to turn pages, choose fewer partitions"
+	}
+	return text
+}
+
+// hint reads a range that includes the rows.
+func (s *search) hint(topic string, rows []*message) string {
+	flags := []string{"--offset=" + s.offsets, "--exit", "--json"}
+	if s.cursor != "" && len(rows) > 0 && s.span.Until.Kind == client.Unset {
+		oldest := slices.MinFunc(rows, func(a, b *message) int { return a.Time.Compare(b.Time) })
+		flags[0] = "--offset=@" + display.Time(&oldest.Time)
+	}
+	for _, number := range s.partitions {
+		flags = append(flags, "--partition="+strconv.Itoa(int(number)))
+	}
+	return shellLine(arguments("consume", flags, []string{topic}))
+}
+
+// pageLinks keeps the way to both ends open after a position has failed.
+func (v *visit) pageLinks(page client.Page[*message], failed bool) []link {
+	if !cmp.Or(page.HasOlder, page.HasNewer, failed) {
+		return nil
+	}
+	to := func(text string, exists bool, side, cursor string) link {
+		if !exists || cursor == "" {
+			return link{Text: text}
+		}
+		return link{Text: text, URL: v.searchURL("topic", side, cursor)}
+	}
+	return []link{
+		to("Oldest", page.HasOlder || failed, "after", client.CursorStart), to("Older", page.HasOlder, "before", page.Start),
+		to("Newer", page.HasNewer, "after", page.End), to("Newest", page.HasNewer || failed, "before", client.CursorEnd),
+	}
+}
+
+// searchURL returns the URL of the same search on one side of a cursor, or without one.
+func (v *visit) searchURL(path, side, cursor string) string {
+	query := maps.Clone(v.r.Form)
+	maps.DeleteFunc(query, func(name string, values []string) bool { return name == "before" || name == "after" || values[0] == "" })
+	if side != "" {
+		query.Set(side, cursor)
+	}
+	return Path + path + "?" + query.Encode()
+}
+
+// recordURL returns a URL about a message's partition that keeps its decoders.
+func (m *message) recordURL(path, offsets string) string {
+	target := about(path, m.topic) + "&partition=" + strconv.Itoa(int(m.Partition)) + "&offset=" + offsets
+	if m.decoders != (decoderNames{}) {
+		target += "&" + url.Values{"key-decoder": {m.decoders.key}, "value-decoder": {m.decoders.value}}.Encode()
+	}
+	return target
+}
