@@ -65,7 +65,7 @@ var ottlaKeys = []Key{
 	key("ottla.http.hosts", List, "",
 		"Host names that the HTTP listener accepts, in addition to localhost, IP addresses, "+
 			"the machine's name and the host of ottla.http.listener; *: any name. Requests with other names are refused, "+
-			"because a web page could make a browser send them (DNS rebinding). Health accepts every name.",
+			"because a web page could make a browser send them (DNS rebinding). Health, and /metrics outside a browser, accept every name.",
 		used),
 	key("ottla.metrics.partitions.max", Int, "10000",
 		"Number of partitions of the cluster above which /metrics has only sums, no series of single partitions.",

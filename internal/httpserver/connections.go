@@ -110,12 +110,19 @@ func hosts(names []string, next http.Handler) http.Handler {
 			host = h
 		}
 		host = hostKey(host)
-		if _, err := netip.ParseAddr(host); err != nil && !known[host] && !known["*"] {
+		if _, err := netip.ParseAddr(host); err != nil && !known[host] && !known["*"] && !isScraper(r) {
 			http.Error(w, "this is not a name of the node: ask by its address, or add the name to ottla.http.hosts", http.StatusForbidden)
 			return
 		}
 		next.ServeHTTP(w, r)
 	})
+}
+
+// isScraper tells whether a program other than a browser asks for metrics. It may know
+// the node by any name. Some browsers let a page replace User-Agent, so Accept-Language
+// counts too.
+func isScraper(r *http.Request) bool {
+	return r.URL.Path == "/metrics" && !strings.HasPrefix(r.UserAgent(), "Mozilla/") && r.Header["Accept-Language"] == nil
 }
 
 // hostKey normalizes a host for comparison.

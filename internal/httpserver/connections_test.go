@@ -125,6 +125,7 @@ func TestHosts(t *testing.T) {
 	ask := func(h http.Handler, path, host string) int {
 		r := httptest.NewRequest(http.MethodGet, path, nil)
 		r.RemoteAddr, r.Host = "127.0.0.1:5", host
+		r.Header.Set("User-Agent", "Mozilla/5.0")
 		w := httptest.NewRecorder()
 		h.ServeHTTP(w, r)
 		return w.Code
@@ -150,6 +151,22 @@ func TestHosts(t *testing.T) {
 			if got := ask(h, path, host); got != http.StatusOK {
 				t.Errorf("%s of %q: %d", path, host, got)
 			}
+		}
+	}
+}
+
+func TestScrapersMayUseAnyName(t *testing.T) {
+	for _, c := range []struct {
+		path, language string
+		want           int
+	}{{"/metrics", "", http.StatusOK}, {"/metrics", "en", http.StatusForbidden}, {"/debug/pprof/cmdline", "", http.StatusForbidden}} {
+		r, w := httptest.NewRequest(http.MethodGet, "http://ottla.kafka.svc:9644"+c.path, nil), httptest.NewRecorder()
+		r.RemoteAddr = "127.0.0.1:5"
+		if r.Header.Set("User-Agent", "Prometheus/3.5.0"); c.language != "" {
+			r.Header.Set("Accept-Language", c.language)
+		}
+		if testHandler(t, nil).ServeHTTP(w, r); w.Code != c.want {
+			t.Errorf("%+v: %d", c, w.Code)
 		}
 	}
 }
