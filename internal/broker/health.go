@@ -36,6 +36,23 @@ const quorumPoll = 100 * time.Millisecond
 // Ready is the answer of /readyz: nil, or why the node is not ready.
 func (n *Node) Ready() error { return httpserver.Failed(n.ready()) }
 
+// synced tells whether a ready node is in the ISR wherever it can be. Unlike MayStop it does
+// not depend on nodes that are down, so it can decide where clients are routed.
+func (n *Node) synced() error {
+	id, behind := n.static.NodeID, 0
+	for t := range n.controller.Image().Topics() {
+		for p := range t.Partitions() {
+			if p.Leader != metadata.NoLeader && slices.Contains(p.Replicas, id) && !slices.Contains(p.ISR, id) && !slices.Contains(p.Adding, id) {
+				behind++
+			}
+		}
+	}
+	if behind > 0 {
+		return fmt.Errorf("replicas that are catching up: %d", behind)
+	}
+	return nil
+}
+
 // MayStop is the answer of /readyz?safe: nil if the node is ready and the cluster can do
 // without it, otherwise why not.
 func (n *Node) MayStop(ctx context.Context) error { return n.stopReport(ctx).Err() }

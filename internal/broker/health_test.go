@@ -100,3 +100,24 @@ func TestMayStopLetsAnOrderedFirstStartGoOn(t *testing.T) {
 		}
 	})
 }
+
+func TestSyncedWaitsOnlyForOwnReplicas(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		for _, id := range []int32{4, 5} {
+			c.own[id] = []string{"process.roles=broker", "listeners=PLAINTEXT://:9092", "controller.listener.names=CONTROLLER"}
+		}
+		c.start(1, 2, 3, 4, 5)
+		c.place("t", 4, 5, 3)
+		c.stop(3)
+		c.stop(5)
+		c.connect(4).mustProduce("t", 0, "x")
+		c.net.Cut(hostOf(5), hostOf(4))
+		c.start(5)
+		if ready, synced := c.nodes[5].Ready(), c.nodes[5].synced(); ready != nil || synced == nil {
+			t.Errorf("a broker that cannot fetch: ready %v, synced %v", ready, synced)
+		}
+		c.net.HealAll()
+		c.await("broker 5 in sync while 3 is down", func() bool { return c.nodes[5].synced() == nil })
+	})
+}

@@ -59,7 +59,7 @@ func (n *Node) openMonitoring(context.Context) error {
 		return errors.Join(err, l.Close())
 	}
 	n.monitoring = httpserver.Serve(l, httpserver.Options{
-		Ready: n.ready, MayStop: n.stopReport, Require: n.requireOnCluster, Metrics: scrapes, Profiles: monitoring.ProfilesHandler(), Hosts: n.httpHosts(host), Log: n.env.Log,
+		Ready: n.ready, Synced: n.synced, MayStop: n.stopReport, Require: n.requireOnCluster, Metrics: scrapes, Profiles: monitoring.ProfilesHandler(), Hosts: n.httpHosts(host), Log: n.env.Log,
 	})
 	return nil
 }

@@ -57,7 +57,11 @@ func readiness(o Options, guarded http.Handler) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		switch query := r.URL.Query(); {
 		case !query.Has("safe"):
-			ready(w, o.Ready(), query.Has("verbose"))
+			checks := o.Ready()
+			if query.Has("synced") && Failed(checks) == nil {
+				checks = append(checks, Check{"replicas are in sync", o.Synced()})
+			}
+			ready(w, checks, query.Has("verbose"))
 		case query.Has("verbose"):
 			guarded.ServeHTTP(w, r)
 		default:

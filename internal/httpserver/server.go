@@ -23,6 +23,7 @@ import (
 //	/metrics          Options.Metrics
 //	/livez            200 while the process can answer at all
 //	/readyz           200 while the node serves clients, else 503; ?verbose says why
+//	/readyz?synced    200 if its replicas are also in sync
 //	/readyz?safe      200 if it also may stop now; &verbose names topics, guarded as /metrics
 //	/healthz          the same as /livez
 //	/v1/status/ready  the same as /readyz, as JSON
@@ -45,6 +46,8 @@ type Server struct {
 type Options struct {
 	// Ready returns the results of the readiness checks. It is also called during startup.
 	Ready func() []Check
+	// Synced tells whether the replicas of the node have caught up.
+	Synced func() error
 	// MayStop tells whether the node may stop now. It must bound its own work.
 	MayStop func(context.Context) health.Report
 	// Metrics serves /metrics, and Profiles /debug/pprof/. Both are required.

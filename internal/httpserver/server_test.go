@@ -186,3 +186,13 @@ func TestSafeNamesTopicsOnlyToReadersOfMetrics(t *testing.T) {
 	want("/readyz?safe", http.StatusServiceUnavailable, false)
 	want("/readyz", http.StatusOK, false)
 }
+
+func TestSynced(t *testing.T) {
+	o := testOptions(t, nil)
+	o.Synced = func() error { return errors.New("catching up") }
+	for path, want := range map[string]int{"/readyz": http.StatusOK, "/readyz?synced": http.StatusServiceUnavailable} {
+		if code, body := get(handler(o), path, "10.0.0.1:5"); code != want {
+			t.Errorf("%s: %d %s", path, code, body)
+		}
+	}
+}
