@@ -28,6 +28,9 @@ const BootstrapEnv = "OTTLA_BOOTSTRAP_SERVERS"
 
 const defaultBootstrap = "localhost:9092"
 
+// ErrNoKafka means that no bootstrap server answers.
+var ErrNoKafka = errors.New("no Kafka")
+
 // link holds a command's flags for connecting to the cluster.
 type link struct {
 	app        *App
@@ -219,7 +222,7 @@ func (l *link) ping(ctx context.Context, cl *kgo.Client, servers []string) error
 	case errors.Is(err, context.DeadlineExceeded):
 		reason = fmt.Sprintf("no answer within %v", l.timeout)
 	}
-	return fmt.Errorf("no Kafka at %s: %s", strings.Join(servers, ","), reason)
+	return fmt.Errorf("%w at %s: %s", ErrNoKafka, strings.Join(servers, ","), reason)
 }
 
 // do connects, runs a short command within its timeout, and closes.

@@ -17,6 +17,7 @@ import (
 	"ottla/internal/cli"
 	"ottla/internal/config"
 	nodeconsole "ottla/internal/node/console"
+	"ottla/internal/node/container"
 )
 
 // serveFlags are the flags of serve.
@@ -26,6 +27,8 @@ type serveFlags struct {
 	listen string
 	users  []string
 	bucket string // an argument of the commands that open a bucket
+
+	container bool
 }
 
 func serve(app *cli.App) *cobra.Command {
@@ -56,10 +59,17 @@ SIGQUIT writes the stacks of all goroutines to standard error; the node continue
 			if err != nil {
 				return err
 			}
-			return run(cmd.Context(), app, cfg)
+			if f.container {
+				if err := container.DropRoot(cfg); err != nil {
+					app.Notef("ottla: %v", err)
+				}
+			}
+			return f.run(cmd.Context(), app, cfg)
 		},
 	}
 	f.add(cmd)
+	cmd.Flags().BoolVar(&f.container, "container", false, "run as the node of the container image")
+	cmd.Flag("container").Hidden = true
 	cmd.Flags().StringArrayVar(&f.users, "add-scram", nil, "first `user` of a new cluster: SCRAM-SHA-256=[name=N,password=P]; $OTTLA_BOOTSTRAP_SCRAM keeps it off the command line")
 	return cmd
 }
@@ -76,6 +86,9 @@ func (f *serveFlags) load(s cli.Streams) (*config.Broker, error) {
 	sources, err := f.Sources(s)
 	if err != nil {
 		return nil, err
+	}
+	if f.container {
+		sources.Defaults = container.Defaults(os.DirFS("/"), sources.Defaults)
 	}
 	sources.Flags = map[string]string{}
 	if len(f.users) > 0 {
@@ -110,7 +123,7 @@ func listener(address string) string {
 
 // run starts the node and prints the banner. It returns when the context is
 // done or the node has ended.
-func run(ctx context.Context, app *cli.App, cfg *config.Broker) error {
+func (f *serveFlags) run(ctx context.Context, app *cli.App, cfg *config.Broker) error {
 	defer takeSignals(app.Err)()
 	level := new(slog.LevelVar)
 	level.Set(cfg.LogLevel)
@@ -130,6 +143,9 @@ func run(ctx context.Context, app *cli.App, cfg *config.Broker) error {
 	b := bannerOf(node)
 	if err := app.Print(b, func(w io.Writer) { b.write(w, app.Program) }); err != nil {
 		env.Log.Warn("nobody reads standard output", "error", err)
+	}
+	if f.container {
+		app.Notef(container.ReadyLine)
 	}
 	systemd := newSystemd(app.Env)
 	if err := systemd.tell("READY=1"); err != nil {

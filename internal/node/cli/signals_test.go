@@ -167,7 +167,7 @@ func TestQuitDumps(t *testing.T) {
 	for range 2 {
 		p.signal(t, syscall.SIGQUIT)
 		p.line(t, p.errs, "goroutine ")
-		p.line(t, p.errs, "ottla/internal/node/cli.run(")
+		p.line(t, p.errs, "ottla/internal/node/cli.Main(")
 	}
 	p.serves(t)
 	p.signal(t, syscall.SIGTERM)

@@ -1,0 +1,25 @@
+package config
+
+import "strings"
+
+// Files returns the files that the static configuration names for the node to read: key
+// stores, JAAS files, keys and tokens.
+func (b *Broker) Files() (files []string) {
+	for _, name := range sortedNames(b.values.static) {
+		switch value := trim(b.values.static[name].value); {
+		case strings.HasSuffix(name, ".location"), strings.HasSuffix(name, ".file"):
+			files = append(files, value)
+		case strings.HasSuffix(name, ".endpoint.url") && strings.HasPrefix(value, "file:"):
+			files = append(files, strings.TrimPrefix(value, "file:"))
+		case strings.HasSuffix(name, "sasl.jaas.config"):
+			for _, rest := range strings.Split(value, `.location="`)[1:] {
+				file, _, _ := strings.Cut(rest, `"`)
+				files = append(files, file)
+			}
+		}
+	}
+	if token, ok := b.Bucket.Variables["AWS_WEB_IDENTITY_TOKEN_FILE"]; ok {
+		files = append(files, string(token))
+	}
+	return files
+}
