@@ -12,6 +12,8 @@ type Problem struct {
 	// Code is the Kafka error name. It is empty for other errors.
 	Code    string `json:"code,omitempty"`
 	Message string `json:"message"`
+
+	cause error
 }
 
 // NewProblem describes err. message is the broker's error message, if any.
@@ -19,7 +21,7 @@ func NewProblem(err error, message string) *Problem {
 	if err == nil {
 		return nil
 	}
-	p := &Problem{Message: message}
+	p := &Problem{Message: message, cause: err}
 	var k *kerr.Error
 	if errors.As(err, &k) {
 		p.Code = k.Message
@@ -40,6 +42,20 @@ func (p *Problem) String() string {
 	return p.Code + ": " + p.Message
 }
 
+// Err returns the problem as an error that wraps its cause, or nil for no problem.
+func (p *Problem) Err() error {
+	if p == nil {
+		return nil
+	}
+	return problemError{p}
+}
+
+type problemError struct{ *Problem }
+
+func (e problemError) Error() string { return e.String() }
+
+func (e problemError) Unwrap() error { return e.cause }
+
 // InputError is an error in what the caller asked for. Nothing was changed.
 type InputError struct{ Err error }
 
@@ -59,7 +75,7 @@ func FirstError(err error) error {
 	if errors.As(err, &shards) && len(shards.Errs) > 0 {
 		err = shards.Errs[0].Err
 	}
-	return errors.New(NewProblem(err, "").String())
+	return NewProblem(err, "").Err()
 }
 
 // ErrorForCode returns the error of a code, with the broker's message if there is one.

@@ -19,7 +19,7 @@ func GroupOffsets(ctx context.Context, cl *kgo.Client, group string, share bool)
 		offsets, err = kadm.NewClient(cl).FetchOffsets(ctx, group)
 	}
 	if err != nil {
-		return nil, nil, fmt.Errorf("group %s: %s", group, NewProblem(err, ""))
+		return nil, nil, fmt.Errorf("group %s: %w", group, NewProblem(err, "").Err())
 	}
 	return offsets, lags, nil
 }

@@ -43,7 +43,6 @@ type PartitionLag struct {
 // assignments, the committed offsets, the end offsets, and the timestamp of the first
 // record at or after each committed offset.
 func Lags(ctx context.Context, cl *kgo.Client, names []string) ([]GroupLag, error) {
-	admin := kadm.NewClient(cl)
 	groups, err := DescribeGroups(ctx, cl, names)
 	if err != nil {
 		return nil, err
@@ -52,7 +51,7 @@ func Lags(ctx context.Context, cl *kgo.Client, names []string) ([]GroupLag, erro
 	for _, g := range groups {
 		lag := GroupLag{Name: g.Name, Type: g.Type, State: g.State, Partitions: []PartitionLag{}, Error: g.Error}
 		if g.Error == nil {
-			if err := lag.measure(ctx, cl, admin, g); err != nil {
+			if err := lag.measure(ctx, cl, g, true); err != nil {
 				return nil, err
 			}
 		}
@@ -61,13 +60,21 @@ func Lags(ctx context.Context, cl *kgo.Client, names []string) ([]GroupLag, erro
 	return lags, nil
 }
 
-func (lag *GroupLag) measure(ctx context.Context, cl *kgo.Client, admin *kadm.Client, g Group) error {
+// LagInRecords is the lag of one group without its seconds. It reads no record, so it
+// needs neither ProbeOptions nor the right to read.
+func LagInRecords(ctx context.Context, cl *kgo.Client, g Group) (GroupLag, error) {
+	lag := GroupLag{Name: g.Name, Type: g.Type, State: g.State}
+	err := lag.measure(ctx, cl, g, false)
+	return lag, err
+}
+
+func (lag *GroupLag) measure(ctx context.Context, cl *kgo.Client, g Group, withSeconds bool) error {
 	committed, shareLags, err := GroupOffsets(ctx, cl, g.Name, g.Type == ShareGroup)
 	if err != nil {
 		return err
 	}
 	rows := lagRows(g, committed)
-	ends, err := endsOf(ctx, admin, rows)
+	ends, err := endsOf(ctx, kadm.NewClient(cl), rows)
 	if err != nil {
 		return err
 	}
@@ -96,6 +103,10 @@ func (lag *GroupLag) measure(ctx context.Context, cl *kgo.Client, admin *kadm.Cl
 		} else {
 			row.LagSeconds = new(float64)
 		}
+	}
+	if !withSeconds {
+		lag.add(rows)
+		return nil
 	}
 	first, err := firstRecords(ctx, cl, behind)
 	if err != nil {

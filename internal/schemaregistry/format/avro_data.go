@@ -31,7 +31,18 @@ func (s *avroSchema) walk(payload []byte, maxNames int64) error {
 	return r.err
 }
 
-func (s *avroSchema) Decode(payload []byte) ([]byte, error) {
+func (s *avroSchema) Decode(payload []byte) ([]byte, error) { return s.decode(payload) }
+
+// DecodeTagged is Schema.Decode, but a value of an Avro union names its branch, as in
+// {"int": 1}.
+func DecodeTagged(s Schema, payload []byte) ([]byte, error) {
+	if a, ok := s.(*avroSchema); ok {
+		return a.decode(payload, avro.TaggedUnions())
+	}
+	return s.Decode(payload)
+}
+
+func (s *avroSchema) decode(payload []byte, opts ...avro.Opt) ([]byte, error) {
 	if err := s.walk(payload, maxDecodedBytes); err != nil { // this bounds what the codec allocates
 		return nil, err
 	}
@@ -42,7 +53,7 @@ func (s *avroSchema) Decode(payload []byte) ([]byte, error) {
 	if _, err := s.codec.Decode(payload, &v, avro.TaggedUnions()); err != nil {
 		return nil, err
 	}
-	return s.codec.EncodeJSON(v)
+	return s.codec.EncodeJSON(v, opts...)
 }
 
 // avroReader walks over Avro's binary encoding. After an error it does nothing.

@@ -1,5 +1,5 @@
 // Package serde converts keys and values in Confluent's wire format to JSON and
-// back, with the schemas of any registry. The command line and the console use it.
+// back, with the schemas of any registry. Command line, console and package rest use it.
 //
 // Start reading at Codec.
 package serde
@@ -36,6 +36,7 @@ const maxCached = 1000
 type Codec struct {
 	client *sr.Client
 	typed  bool
+	tagged bool
 
 	mu    sync.Mutex
 	cache map[format.SchemaID]cached
@@ -57,6 +58,22 @@ func NewTyped(client *sr.Client) *Codec {
 	c := New(client)
 	c.typed = true
 	return c
+}
+
+// NewTagged returns a Codec whose JSON is that of format.DecodeTagged.
+func NewTagged(client *sr.Client) *Codec {
+	c := New(client)
+	c.tagged = true
+	return c
+}
+
+// Type returns the language of the schema with this id.
+func (c *Codec) Type(ctx context.Context, id int) (format.Type, error) {
+	schema, err := c.schema(ctx, format.SchemaID{ID: int32(id)})
+	if err != nil {
+		return "", err
+	}
+	return schema.Type(), nil
 }
 
 // Decoded is a key or value as JSON.
@@ -116,9 +133,12 @@ func (c *Codec) decode(ctx context.Context, header, data []byte) (Decoded, error
 		return Decoded{}, fmt.Errorf("more than %d bytes are not decoded", format.MaxPayloadBytes)
 	}
 	var value format.Typed
-	if c.typed {
+	switch {
+	case c.typed:
 		value, err = schema.DecodeTyped(payload)
-	} else {
+	case c.tagged:
+		value.JSON, err = format.DecodeTagged(schema, payload)
+	default:
 		value.JSON, err = schema.Decode(payload)
 	}
 	if err != nil {
