@@ -90,6 +90,11 @@ func (n *Node) Mount(pattern string, handler http.Handler, stop func()) {
 	n.monitoring.Mount(pattern, handler, stop)
 }
 
+// MountLimited is Mount for a handler that itself refuses more than so many requests at once.
+func (n *Node) MountLimited(patterns []string, handler http.Handler, requests int, stop func()) {
+	n.monitoring.MountLimited(patterns, handler, requests, stop)
+}
+
 // Metrics returns the counters of the node.
 func (n *Node) Metrics() *metrics.Metrics { return &n.metrics }
 

@@ -7,6 +7,7 @@ import (
 	"net/netip"
 	"strings"
 	"sync"
+	"sync/atomic"
 )
 
 // connections limits the listener to maxConnections. A new connection is always
@@ -17,6 +18,8 @@ import (
 // (maxRequests) than slots. A health check also counts as idle: its response is sent
 // immediately, unless the caller does not read it.
 type connections struct {
+	extra atomic.Int64 // slots beyond maxConnections; see MountLimited
+
 	mu   sync.Mutex
 	all  map[net.Conn]*connection
 	last uint64 // the newest turn
@@ -39,7 +42,7 @@ func (cs *connections) opened(ctx context.Context, c net.Conn) context.Context {
 	cs.last++
 	own := &connection{of: cs, turn: cs.last}
 	cs.all[c] = own
-	if len(cs.all) > maxConnections {
+	if len(cs.all) > maxConnections+int(cs.extra.Load()) {
 		cs.closeOldest()
 	}
 	return context.WithValue(ctx, ownConnection{}, own)

@@ -78,11 +78,10 @@ func Serve(l net.Listener, o Options) *Server {
 	s := &Server{addr: l.Addr(), done: make(chan struct{})}
 	s.services.init()
 	o.services = &s.services
-	conns := connections{all: make(map[net.Conn]*connection)}
 	s.http = &http.Server{
 		Handler:           handler(o),
 		ReadHeaderTimeout: readTimeout, ReadTimeout: readTimeout, WriteTimeout: writeTimeout, MaxHeaderBytes: maxHeaderSize,
-		ConnContext: conns.opened, ConnState: conns.changed, ErrorLog: slog.NewLogLogger(o.Log.Handler(), slog.LevelDebug),
+		ConnContext: s.conns.opened, ConnState: s.conns.changed, ErrorLog: slog.NewLogLogger(o.Log.Handler(), slog.LevelDebug),
 	}
 	go func() {
 		defer close(s.done)

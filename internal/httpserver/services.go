@@ -2,6 +2,7 @@ package httpserver
 
 import (
 	"context"
+	"net"
 	"net/http"
 	"sync"
 	"sync/atomic"
@@ -13,9 +14,10 @@ import (
 const maxServiceRequests = 32
 
 // services are the handlers that share the listener with metrics and health: the
-// console and the schema registry.
+// console, the schema registry and records over HTTP.
 type services struct {
 	mux     http.ServeMux
+	conns   connections
 	slots   chan struct{}
 	started atomic.Bool
 	// mounted ends with Unmount, and with it the requests in progress.
@@ -27,6 +29,7 @@ type services struct {
 }
 
 func (s *services) init() {
+	s.conns.all = make(map[net.Conn]*connection)
 	s.slots = make(chan struct{}, maxServiceRequests)
 	s.mounted, s.cancel = context.WithCancel(context.Background())
 }
@@ -34,8 +37,27 @@ func (s *services) init() {
 // Mount serves handler for an http.ServeMux pattern until Unmount, which calls
 // stop. Before the first call all paths of services answer 503.
 func (s *services) Mount(pattern string, handler http.Handler, stop func()) {
-	s.mux.Handle(pattern, handler)
+	s.mux.Handle(pattern, s.queued(working(handler)))
 	s.started.Store(true)
+	s.onUnmount(stop)
+}
+
+// MountLimited is Mount for a handler that itself refuses more than so many requests at
+// once. From its first request on the listener has as many more connections. So long
+// requests take nothing from health checks or other services. It does not end the 503.
+func (s *services) MountLimited(patterns []string, handler http.Handler, requests int, stop func()) {
+	var first sync.Once
+	handler = working(handler)
+	for _, pattern := range patterns {
+		s.mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
+			first.Do(func() { s.conns.extra.Add(int64(requests)) })
+			handler.ServeHTTP(w, r)
+		})
+	}
+	s.onUnmount(stop)
+}
+
+func (s *services) onUnmount(stop func()) {
 	s.mu.Lock()
 	s.stops = append(s.stops, stop)
 	s.mu.Unlock()
@@ -60,15 +82,30 @@ func (s *services) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithCancel(r.Context())
 	defer cancel()
 	defer context.AfterFunc(s.mounted, cancel)()
-	select {
-	case s.slots <- struct{}{}:
-		defer func() { <-s.slots }()
-	case <-ctx.Done():
-	}
-	// Not 404: a serializer would take that for an unknown schema and give up.
-	if ctx.Err() != nil || s.mounted.Err() != nil || !s.started.Load() {
-		http.Error(w, "the node is starting or shutting down", http.StatusServiceUnavailable)
+	if s.mounted.Err() != nil || !s.started.Load() {
+		unavailable(w)
 		return
 	}
-	working(&s.mux).ServeHTTP(w, r.WithContext(ctx))
+	s.mux.ServeHTTP(w, r.WithContext(ctx))
+}
+
+// queued lets a request wait for one of the slots.
+func (s *services) queued(next http.Handler) http.HandlerFunc {
+	return func(w http.ResponseWriter, r *http.Request) {
+		select {
+		case s.slots <- struct{}{}:
+			defer func() { <-s.slots }()
+		case <-r.Context().Done():
+		}
+		if r.Context().Err() != nil || s.mounted.Err() != nil {
+			unavailable(w)
+			return
+		}
+		next.ServeHTTP(w, r)
+	}
+}
+
+// unavailable is not 404: a serializer would take that for an unknown schema and give up.
+func unavailable(w http.ResponseWriter) {
+	http.Error(w, "the node is starting or shutting down", http.StatusServiceUnavailable)
 }
