@@ -94,7 +94,7 @@ func start(ctx context.Context, c Config) (*broker.Node, error) {
 // listener.
 func (n *Node) Addr() string { return n.node.Addr() }
 
-// HTTPAddr is the host:port of the schema registry, metrics and health checks.
+// HTTPAddr is the host:port of the schema registry, records over HTTP, metrics and health checks.
 // It is empty unless Properties sets ottla.http.listener, for example to
 // "127.0.0.1:0".
 func (n *Node) HTTPAddr() string {

@@ -99,8 +99,8 @@ func (c *Cluster) Addrs() (addrs []string) {
 // ClusterID is the id of the cluster, in Kafka's format.
 func (c *Cluster) ClusterID() string { return c.members[0].node.ClusterID() }
 
-// HTTPAddr is the host:port of the first node's schema registry. It is empty unless
-// With sets ottla.http.listener, for example to "127.0.0.1:0".
+// HTTPAddr is the host:port of the first node's schema registry and records over HTTP.
+// It is empty unless With sets ottla.http.listener, for example to "127.0.0.1:0".
 func (c *Cluster) HTTPAddr() string { return c.members[0].node.HTTPAddr() }
 
 func (c *Cluster) member(id int) *member {

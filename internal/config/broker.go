@@ -245,6 +245,7 @@ type Own struct {
 	HTTPServices  []string      // ottla.http.services
 	HTTPInsecure  bool          // ottla.http.insecure
 
+	HTTPServicesSet  bool     // HTTPServices is not the default
 	RegistryReadOnly bool     // ottla.registry.read.only
 	ConsoleReadOnly  bool     // ottla.console.read.only
 	ConsoleMasked    []string // ottla.console.masked.fields

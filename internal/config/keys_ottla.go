@@ -44,14 +44,16 @@ var ottlaKeys = []Key{
 			"producer.id.expiration.ms.",
 		atLeast(1000), used),
 	key("ottla.http.listener", String, null,
-		"Address host:port of console, schema registry, metrics, health and profiles over HTTP; none disables it. Not set: "+
+		"Address host:port of console, schema registry, records, metrics, health and profiles over HTTP; none disables it. Not set: "+
 			"127.0.0.1:9644, unless another program uses it.",
 		used),
 	key("ottla.http.services", List, "console,registry",
-		"What the HTTP listener of a broker serves besides metrics, health and profiles: console, registry, both or nothing.",
+		"What the HTTP listener of a broker serves besides metrics, health and profiles: any of console, registry and rest "+
+			"(records over HTTP). If the key is not set, a listener on loopback also serves rest, unless ottla.http.hosts, "+
+			"ottla.http.insecure, masked fields or a read-only console or registry are set.",
 		used),
 	key("ottla.http.insecure", Boolean, "false",
-		"Allows console and schema registry without ottla.http.tls on an address that other machines can reach.",
+		"Allows the services of ottla.http.services without ottla.http.tls on an address that other machines can reach.",
 		used),
 	key("ottla.console.read.only", Boolean, "false",
 		"Whether the console refuses all changes, whatever rights its user has. The API of the schema registry has ottla.registry.read.only.",

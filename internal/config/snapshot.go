@@ -116,8 +116,8 @@ func (b *Broker) fill(v *values) *Error {
 		DiskReserve:   v.int64("ottla.disk.reserve.bytes"),
 		MemoryMax:     v.int64("ottla.memory.max"),
 		HTTPServices:  v.list("ottla.http.services"), HTTPInsecure: v.bool("ottla.http.insecure"),
-		RegistryReadOnly: v.bool("ottla.registry.read.only"),
-		ConsoleReadOnly:  v.bool("ottla.console.read.only"), ConsoleMasked: v.list("ottla.console.masked.fields"),
+		RegistryReadOnly: v.bool("ottla.registry.read.only"), HTTPServicesSet: v.isSet("ottla.http.services"),
+		ConsoleReadOnly: v.bool("ottla.console.read.only"), ConsoleMasked: v.list("ottla.console.masked.fields"),
 		HTTPListener: v.str("ottla.http.listener"), HTTPHosts: v.list("ottla.http.hosts"), MetricsPartitionsMax: v.int32("ottla.metrics.partitions.max"),
 	}
 	if v.str("ottla.durability") == "page-cache" {

@@ -31,6 +31,8 @@ type Metrics struct {
 	UncleanElections Counter
 	// Replication counts the work of leaders and followers.
 	Replication Replication
+	// REST counts the use of records over HTTP.
+	REST REST
 
 	apis [maxAPI]atomic.Pointer[API]
 

@@ -139,6 +139,7 @@ func (c *Collector) collect(out output) {
 	s.topics()
 	s.requests()
 	s.security()
+	s.rest()
 	if n.Connections != nil {
 		s.gauge("kafka_server_socket_server_metrics_connection_count", "Open connections.", float64(n.Connections()))
 	}

@@ -1,6 +1,6 @@
 // Package node adds services to a node's HTTP listener. It starts the schema
-// registry, gives it connections into the node, and tells it who is asking. Package
-// node/console adds the console.
+// registry and records over HTTP, gives them connections into the node, and tells them
+// who is asking. Package node/console adds the console.
 //
 // Start reading at Start.
 package node
@@ -20,11 +20,13 @@ import (
 const (
 	Console  = "console"
 	Registry = "registry"
+	REST     = "rest"
 )
 
 // Serves reports whether a node serves a service.
 func Serves(cfg *config.Broker, service string) bool {
-	return cfg.BrokerRole && cfg.Ottla.HTTPListener != "none" && slices.Contains(cfg.Ottla.HTTPServices, service) && !needsTLS(cfg)
+	wanted := slices.Contains(cfg.Ottla.HTTPServices, service) || service == REST && restByDefault(cfg.Ottla)
+	return cfg.BrokerRole && cfg.Ottla.HTTPListener != "none" && wanted && !needsTLS(cfg)
 }
 
 // needsTLS reports whether services would send records and passwords over the
@@ -42,7 +44,7 @@ type Node struct {
 	registry *schemaregistry.Registry // nil if it is not served
 }
 
-// Start is broker.Start with a schema registry, which ends with the node.
+// Start is broker.Start with a schema registry and records over HTTP, which end with the node.
 func Start(ctx context.Context, cfg *config.Broker, env broker.Env) (Node, error) {
 	if err := checkServices(cfg.Ottla.HTTPServices); err != nil {
 		return Node{}, err
@@ -62,6 +64,7 @@ func Start(ctx context.Context, cfg *config.Broker, env broker.Env) (Node, error
 		}
 	}
 	if node.MonitoringAddr() != nil {
+		n.mountREST(cfg, env.Version)
 		node.Mount("/", n.Root, func() {})
 	}
 	return n, nil
@@ -69,8 +72,8 @@ func Start(ctx context.Context, cfg *config.Broker, env broker.Env) (Node, error
 
 func checkServices(services []string) error {
 	for _, service := range services {
-		if service != Console && service != Registry {
-			return &config.Error{Name: "ottla.http.services", Message: "ottla.http.services names " + service + ": there are console and registry"}
+		if service != Console && service != Registry && service != REST {
+			return &config.Error{Name: "ottla.http.services", Message: "ottla.http.services names " + service + ": there are console, registry and rest"}
 		}
 	}
 	return nil

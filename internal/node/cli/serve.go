@@ -234,7 +234,7 @@ func (b banner) write(w io.Writer, program string) {
 	}
 	fmt.Fprintf(w, "  data       %s (%s)\n", strings.Join(dirs, ", "), kept)
 	fmt.Fprintf(w, "  bootstrap  %s\n", b.Bootstrap)
-	for _, service := range [][2]string{{"console", b.Console}, {"registry", b.Registry}, {"metrics", b.Metrics}} {
+	for _, service := range [][2]string{{"console", b.Console}, {"registry", b.Registry}, {"rest", b.REST}, {"metrics", b.Metrics}} {
 		if service[1] != "" {
 			fmt.Fprintf(w, "  %-10s %s\n", service[0], service[1])
 		}

@@ -17,8 +17,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kgo"
-
 	"ottla/internal/acl"
 	"ottla/internal/broker"
 	"ottla/internal/client"
@@ -46,6 +44,7 @@ func Start(ctx context.Context, cfg *config.Broker, env broker.Env) (*broker.Nod
 type URLs struct {
 	Console  string `json:"console,omitempty"`
 	Registry string `json:"registry,omitempty"`
+	REST     string `json:"rest,omitempty"`
 	Metrics  string `json:"metrics,omitempty"`
 }
 
@@ -64,6 +63,9 @@ func URLsOf(n *broker.Node) (urls URLs) {
 	}
 	if node.Serves(cfg, node.Registry) {
 		urls.Registry = base
+	}
+	if node.Serves(cfg, node.REST) {
+		urls.REST = base
 	}
 	urls.Metrics = base + "/metrics"
 	return urls
@@ -95,13 +97,7 @@ func (v *nodeView) login(ctx context.Context, from netip.Addr, name, secret stri
 func principalOf(u console.User) string { return cmp.Or(u.Principal, security.Anonymous) }
 
 func (v *nodeView) connect(u console.User) client.Cluster {
-	return client.Cluster{
-		Options: []kgo.Opt{
-			kgo.ClientID("ottla-console"), kgo.SoftwareNameAndVersion("ottla", v.version), kgo.DisableClientMetrics(),
-			kgo.SeedBrokers(v.node.Seed()), kgo.Dialer(v.node.DialAs(principalOf(u), u.Addr)),
-		},
-		Registry: v.node.RegistryAs(principalOf(u), u.Addr),
-	}
+	return v.node.ClusterAs(principalOf(u), u.Addr, "ottla-console", v.version)
 }
 
 func (v *nodeView) require(u console.User, op acl.Operation) error {

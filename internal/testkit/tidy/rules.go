@@ -78,10 +78,10 @@ var allowed = map[string][]string{
 }
 
 // atTheEdge lists the packages that may use the outside world: vfs opens files,
-// broker fills Env, command line and console are clients. The packages of the last
+// broker fills Env, command line, console and rest are clients. The packages of the last
 // two lines are not part of a node.
 var atTheEdge = []string{
-	"internal/vfs", "internal/client", "internal/cli", "internal/cli/bench", "internal/node/cli", "internal/console",
+	"internal/vfs", "internal/client", "internal/cli", "internal/cli/bench", "internal/node/cli", "internal/console", "internal/rest",
 	"internal/testkit/tidy", "internal/testkit/golden", "internal/testkit/securitytest", "internal/testkit/replicatest", "internal/schema/gen",
 	"internal/testkit/memnet", "internal/testkit/s3test", "internal/testkit/workload", "internal/sim", "internal/sim/worker", "internal/sim/driver",
 }
