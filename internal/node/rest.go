@@ -35,6 +35,7 @@ func (n Node) mountREST(cfg *config.Broker, version string) {
 	limits := rest.LimitsFor(cfg.Ottla.MemoryMax, int(cfg.Ottla.OpenFilesMax))
 	service := rest.New(rest.Options{
 		Authenticate: n.authenticate, ClusterID: n.ClusterID(), Limits: limits, Metrics: &n.Metrics().REST,
+		MetadataOffset: func() int64 { return n.Inspect().Image().Offset },
 		Connect: func(c rest.Caller) client.Cluster {
 			return n.ClusterAs(c.Principal, c.Addr, "ottla-rest", cmp.Or(version, "devel"))
 		},

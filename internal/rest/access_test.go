@@ -135,7 +135,7 @@ func TestStreamsLeaveRoom(t *testing.T) {
 // limited serves the node of u with other limits. It believes every user name.
 func (u user) limited(l rest.Limits) (user, *rest.Service) {
 	s := rest.New(rest.Options{
-		Limits: l, Metrics: new(metrics.REST), ClusterID: u.node.ClusterID(),
+		Limits: l, Metrics: new(metrics.REST), ClusterID: u.node.ClusterID(), MetadataOffset: func() int64 { return 0 },
 		Connect: func(rest.Caller) client.Cluster {
 			return client.Cluster{Options: []kgo.Opt{kgo.SeedBrokers(u.node.Addr())}}
 		},

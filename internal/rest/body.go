@@ -1,18 +1,20 @@
 package rest
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/go-json-experiment/json"
 	"github.com/go-json-experiment/json/jsontext"
 )
 
-// body reads the request's body within the limits.
-func (c *call) body(limit int) ([]byte, error) {
+// body reads the request's body within the limits, into buffer if it fits.
+func (c *call) body(buffer []byte, limit int) ([]byte, error) {
 	size := c.r.ContentLength
 	if size > int64(limit) {
 		return nil, bodyTooLarge(limit)
@@ -23,7 +25,7 @@ func (c *call) body(limit int) ([]byte, error) {
 	if err := c.reserve(bodyCopies * int(size)); err != nil {
 		return nil, err
 	}
-	body := make([]byte, size)
+	body := slices.Grow(buffer[:0], int(size))[:size]
 	if _, err := io.ReadFull(c.r.Body, body); err != nil {
 		return nil, badRequest.errorf("reading the body: %v", err)
 	}
@@ -53,7 +55,7 @@ func (b *meteredBody) Read(p []byte) (int, error) {
 
 // decode reads a body without records. An empty one leaves v as it is.
 func (c *call) decode(v any) error {
-	body, err := c.body(maxBodyBytes)
+	body, err := c.body(nil, maxBodyBytes)
 	if err != nil || len(body) == 0 {
 		return err
 	}
@@ -105,26 +107,46 @@ type list[T any] []T
 
 // UnmarshalJSONFrom implements json.UnmarshalerFrom.
 func (l *list[T]) UnmarshalJSONFrom(d *jsontext.Decoder) error {
-	if d.PeekKind() != '[' {
-		return json.UnmarshalDecode(d, (*[]T)(l))
+	if d.PeekKind() == 'n' {
+		return d.SkipValue()
 	}
 	*l = list[T]{}
-	_, err := d.ReadToken()
-	for err == nil && d.PeekKind() != ']' {
-		if len(*l) == maxItems {
+	return eachItem(d, func() error {
+		*l = append(*l, *new(T))
+		return json.UnmarshalDecode(d, &(*l)[len(*l)-1])
+	})
+}
+
+// eachItem reads an array of at most maxItems. item reads one of them.
+func eachItem(d *jsontext.Decoder, item func() error) error {
+	err := expectToken(d, '[', "an array")
+	for n := 0; err == nil && d.PeekKind() != ']'; n++ {
+		if n == maxItems {
 			return tooLarge.errorf("%s has more than %d items: send fewer at once", place(d.StackPointer().Parent()), maxItems)
 		}
-		if d.PeekKind() == 'n' {
-			_ = d.SkipValue() // for its place
-			return invalid.errorf("%s must not be null", place(d.StackPointer()))
-		}
-		*l = append(*l, *new(T))
-		err = json.UnmarshalDecode(d, &(*l)[len(*l)-1])
+		err = item()
 	}
 	if err == nil {
 		_, err = d.ReadToken()
 	}
 	return err
+}
+
+func expectToken(d *jsontext.Decoder, kind jsontext.Kind, what string) error {
+	token, err := d.ReadToken()
+	if err == nil && token.Kind() != kind {
+		return invalid.errorf("%s must be %s", place(d.StackPointer()), what)
+	}
+	return err
+}
+
+// unquote returns the text of a valid JSON string, if possible as a part of it.
+func unquote(quoted []byte) []byte {
+	if bytes.IndexByte(quoted, '\\') < 0 {
+		return quoted[1 : len(quoted)-1]
+	}
+	text, _ := jsontext.AppendUnquote(nil, quoted)
+	return text
 }
 
 // setting is the value of a config. Callers send it as a string, number or boolean.

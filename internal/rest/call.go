@@ -36,6 +36,7 @@ type call struct {
 	mediaType string
 	started   bool // the status was sent
 
+	spare    []byte // its capacity is free for decoded base64
 	reserved int64
 	cleanups []func()
 }

@@ -83,18 +83,19 @@ func (c *call) encode(e encoding, v jsontext.Value) ([]byte, error) {
 	case v[0] != '"':
 		return nil, invalid.errorf("the format %s needs a string; for other values use the format json", e.format)
 	}
-	text := []byte(v[1 : len(v)-1])
-	if bytes.IndexByte(text, '\\') >= 0 {
-		text, _ = jsontext.AppendUnquote(nil, v) // it was checked
-	}
-	if e.format == asString {
+	text := unquote(v)
+	if e.format == asString || len(text) == 0 {
 		return text, nil
 	}
-	data, err := base64.RawStdEncoding.AppendDecode([]byte{}, bytes.TrimRight(text, "="))
+	data, err := base64.RawStdEncoding.AppendDecode(c.spare[:0], bytes.TrimRight(text, "="))
+	if err == nil && len(data) == 0 {
+		err = base64.CorruptInputError(0)
+	}
 	if err != nil {
 		return nil, invalid.errorf("%v; for text use the format string or json", err)
 	}
-	return data, nil
+	c.spare = data[len(data):]
+	return slices.Clip(data), nil
 }
 
 func (c *call) encodeBySchema(e encoding, v jsontext.Value) ([]byte, error) {

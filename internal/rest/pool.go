@@ -29,14 +29,17 @@ type pool struct {
 // kafkaClient is used by one request at a time.
 type kafkaClient struct {
 	*kgo.Client
-	caller   Caller
-	registry *sr.Client // nil if the node has none
-	refusals client.Refusals
-	written  map[string]topicShape
-	throttle atomic.Int64 // see throttles.note
-	spent    bool         // it must be replaced: refusals explains only the first failure
-	close    func()
-	expiry   *time.Timer
+	caller     Caller
+	registry   *sr.Client // nil if the node has none
+	refusals   client.Refusals
+	byKey      kgo.TopicPartitioner
+	last       topicMetadata // that was written
+	lastOffset int64         // of the metadata then
+	written    map[string]topicShape
+	throttle   atomic.Int64 // see throttles.note
+	spent      bool         // it must be replaced: refusals explains only the first failure
+	close      func()
+	expiry     *time.Timer
 
 	codec      *serde.Codec
 	codecSince time.Time

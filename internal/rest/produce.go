@@ -26,15 +26,23 @@ type partitioner struct {
 }
 
 func (c *call) partitioner() (partitioner, error) {
-	t, err := c.topic(true)
-	if err != nil {
-		return partitioner{}, err
+	k := c.kafka
+	if offset := c.options.MetadataOffset(); k.last.Topic == nil || *k.last.Topic != c.r.PathValue("topic") || k.lastOffset != offset {
+		t, err := c.topic(true)
+		if err != nil {
+			return partitioner{}, err
+		}
+		k.last, k.lastOffset = t, offset
 	}
+	if k.byKey == nil { // it seeds a random source, which is slow
+		k.byKey = kgo.StickyKeyPartitioner(nil).ForTopic("")
+	}
+	t := k.last
 	i := rand.IntN(len(t.Partitions))
 	for tries := len(t.Partitions); tries > 0 && t.Partitions[i].Leader < 0; tries-- {
 		i = (i + 1) % len(t.Partitions)
 	}
-	return partitioner{t, kgo.StickyKeyPartitioner(nil).ForTopic(*t.Topic), int32(i)}, nil
+	return partitioner{t, k.byKey, int32(i)}, nil
 }
 
 // place sets the topic and partition of a record, and checks its size.

@@ -39,10 +39,12 @@ type Login struct {
 type Options struct {
 	Authenticate func(*http.Request) (Login, error)
 	// Connect returns the cluster with the rights of a caller.
-	Connect   func(Caller) client.Cluster
-	ClusterID string
-	Limits    Limits
-	Metrics   *metrics.REST
+	Connect func(Caller) client.Cluster
+	// MetadataOffset changes with the metadata of the node.
+	MetadataOffset func() int64
+	ClusterID      string
+	Limits         Limits
+	Metrics        *metrics.REST
 }
 
 // Service is the handler of all paths in Patterns. It does nothing until it is used.

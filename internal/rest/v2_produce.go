@@ -5,23 +5,8 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/go-json-experiment/json/jsontext"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
-
-type produceRequest struct {
-	KeySchema     string         `json:"key_schema"`
-	KeySchemaID   int32          `json:"key_schema_id"`
-	ValueSchema   string         `json:"value_schema"`
-	ValueSchemaID int32          `json:"value_schema_id"`
-	Records       list[recordV2] `json:"records"`
-}
-
-type recordV2 struct {
-	Key       jsontext.Value `json:"key"`
-	Value     jsontext.Value `json:"value"`
-	Partition *int32         `json:"partition"`
-}
 
 // produceV2 checks all records before it writes one.
 func produceV2(c *call) (any, error) {
@@ -29,19 +14,20 @@ func produceV2(c *call) (any, error) {
 	if f == "" {
 		return nil, unsupportedMedia.errorf("the Content-Type must name the format of the records, such as %s or %s", asJSON.mediaType(), asBinary.mediaType())
 	}
-	req, err := c.readProduceRequest()
+	req := produceRequests.Get().(*produceRequest)
+	c.atEnd(req.release)
+	if err := c.readProduceRequest(req); err != nil {
+		return nil, err
+	}
+	key, err := c.encodingV2("key", f, req.keySchema)
 	if err != nil {
 		return nil, err
 	}
-	key, err := c.encodingV2("key", f, req.KeySchemaID, req.KeySchema)
+	value, err := c.encodingV2("value", f, req.valueSchema)
 	if err != nil {
 		return nil, err
 	}
-	value, err := c.encodingV2("value", f, req.ValueSchemaID, req.ValueSchema)
-	if err != nil {
-		return nil, err
-	}
-	records, err := c.encodeRecords(req.Records, key, value)
+	records, err := c.encodeRecords(req, key, value)
 	if err != nil {
 		return nil, err
 	}
@@ -50,7 +36,7 @@ func produceV2(c *call) (any, error) {
 		return nil, err
 	}
 	for i, r := range records {
-		if err := p.place(r, req.Records[i].Partition); err != nil {
+		if err := p.place(r, req.items[i].wanted); err != nil {
 			return nil, fmt.Errorf("records[%d]: %w", i, err)
 		}
 	}
@@ -61,61 +47,65 @@ func produceV2(c *call) (any, error) {
 	if len(failed) == len(records) {
 		return nil, fmt.Errorf("records[%d]: %w", slices.Index(records, cause), failed[cause])
 	}
-	return produceResponse(records, failed, key, value), nil
+	req.response = appendOffsets(req.response[:0], records, failed, key, value)
+	return req.response, nil
 }
 
-func (c *call) readProduceRequest() (req produceRequest, _ error) {
-	body, err := c.body(maxProduceBytes)
-	if err != nil {
-		return req, err
+func (c *call) readProduceRequest(req *produceRequest) (err error) {
+	if req.body, err = c.body(req.body, maxProduceBytes); err != nil {
+		return err
 	}
-	if err := unmarshal(body, &req); err != nil {
-		return req, err
+	if err := req.parse(); err != nil {
+		return err
 	}
-	if len(req.Records) == 0 {
-		return req, invalid.errorf(`the request has no records: send {"records": [{"value": …}]}`)
+	if len(req.items) == 0 {
+		return invalid.errorf(`the request has no records: send {"records": [{"value": …}]}`)
 	}
 	if text := c.r.PathValue("partition"); text != "" {
 		number, err := parsePartition(text)
 		if err != nil {
-			return req, err
+			return err
 		}
-		for i, r := range req.Records {
-			if *cmp.Or(r.Partition, &number) != number {
-				return req, invalid.errorf("records[%d].partition differs from the partition of the path", i)
+		for i, r := range req.items {
+			if *cmp.Or(r.wanted, &number) != number {
+				return invalid.errorf("records[%d].partition differs from the partition of the path", i)
 			}
-			req.Records[i].Partition = &number
+			req.items[i].wanted = &number
 		}
 	}
-	return req, c.reserve(len(req.Records) * recordOverhead)
+	return c.reserve(len(req.items) * recordOverhead)
 }
 
-func (c *call) encodingV2(part string, f dataFormat, id int32, text string) (encoding, error) {
-	e := encoding{part: part, format: f, schemaID: int(id), subject: c.r.PathValue("topic") + "-" + part}
-	if id == 0 && text == "" {
+func (c *call) encodingV2(part string, f dataFormat, schema schemaV2) (encoding, error) {
+	e := encoding{part: part, format: f, schemaID: int(schema.id), subject: c.r.PathValue("topic") + "-" + part}
+	if schema == (schemaV2{}) {
 		return e, nil
 	}
 	if !f.hasSchema() {
 		return e, invalid.errorf("the format %s has no %s_schema: use a Content-Type such as %s", f, part, asAvro.mediaType())
 	}
-	if err := c.findSchema(&e, text); err != nil {
+	if err := c.findSchema(&e, schema.text); err != nil {
 		return e, fmt.Errorf("%s_schema: %w", part, err)
 	}
 	return e, nil
 }
 
-func (c *call) encodeRecords(in []recordV2, key, value encoding) (records []*kgo.Record, err error) {
-	records, all := make([]*kgo.Record, len(in)), make([]kgo.Record, len(in))
-	for i, r := range in {
-		records[i] = &all[i]
-		if all[i].Key, err = c.encode(key, r.Key); err != nil {
+func (c *call) encodeRecords(req *produceRequest, key, value encoding) (_ []*kgo.Record, err error) {
+	if value.format == asBinary {
+		req.decoded = slices.Grow(req.decoded, len(req.body))
+		c.spare = req.decoded
+	}
+	for i := range req.items {
+		r := &req.items[i].Record
+		if r.Key, err = c.encode(key, r.Key); err != nil {
 			return nil, fmt.Errorf("records[%d].key: %w", i, err)
 		}
-		if all[i].Value, err = c.encode(value, r.Value); err != nil {
+		if r.Value, err = c.encode(value, r.Value); err != nil {
 			return nil, fmt.Errorf("records[%d].value: %w", i, err)
 		}
+		req.records = append(req.records, r)
 	}
-	return records, nil
+	return req.records, nil
 }
 
 // The error codes of single records.
@@ -124,9 +114,9 @@ const (
 	recordRetriable = 2
 )
 
-// produceResponse is written by hand, because it has an entry for each record.
-func produceResponse(records []*kgo.Record, failed map[*kgo.Record]error, key, value encoding) []byte {
-	out := append(make([]byte, 0, 80+72*len(records)), `{"offsets":[`...)
+// appendOffsets writes the response by hand, because it has an entry for each record.
+func appendOffsets(out []byte, records []*kgo.Record, failed map[*kgo.Record]error, key, value encoding) []byte {
+	out = append(out, `{"offsets":[`...)
 	for _, r := range records {
 		if err := failed[r]; err != nil {
 			entry := object{"partition": nil, "offset": nil, "error_code": recordRefused, "error": err.Error()}

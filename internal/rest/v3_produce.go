@@ -134,7 +134,7 @@ func (s *produceStream) flush() error {
 }
 
 func produceBatch(c *call) (any, error) {
-	body, err := c.body(maxProduceBytes)
+	body, err := c.body(nil, maxProduceBytes)
 	if err != nil {
 		return nil, err
 	}
