@@ -143,7 +143,9 @@ func onInstance(serve func(*call, *instance) (any, error)) func(*call) (any, err
 			<-in.turn
 		}()
 		c.renew()
-		c.extend(c.control.SetReadDeadline, 2*maxWait) // the body may have waited for a poll
+		if c.r.ContentLength != 0 { // the body may have waited for a poll
+			c.extend(c.control.SetReadDeadline, writeTimeout)
+		}
 		return serve(c, in)
 	}
 }
