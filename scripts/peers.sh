@@ -55,7 +55,7 @@ install_java() {
 }
 
 install_python() {
-  python3 -m venv "$1" && "$1/bin/pip" install -q --disable-pip-version-check -r interop/python/requirements.txt
+  python3 -m venv "$1" && "$1/bin/pip" install -q --disable-pip-version-check -r "$2"
 }
 
 install_node() {
@@ -87,6 +87,9 @@ if system java default-jdk-headless && system javac default-jdk-headless && syst
 fi
 if system python3 python3-venv; then
   part python interop/python/requirements.txt install_python
+  case "${OTTLA_TEST:-}" in
+    long | full) part schemathesis interop/rest/requirements.txt install_python ;;
+  esac
 fi
 if system npm npm; then
   part node interop/node/package-lock.json install_node
