@@ -1,11 +1,13 @@
-# Ottla under the environment of the apache/kafka image: KAFKA_… and CLUSTER_ID.
-FROM golang:1.26 AS build
+# The image of `make dist`: tools/dist lays out its files, and reads its settings from the
+# lines after the last COPY.
+FROM golang:1.26-bookworm AS build
 COPY . /src
-RUN cd /src && make build && mv ottla /ottla
+WORKDIR /src
+RUN make build && go -C tools/dist run . -root ../.. -newer -rootfs /rootfs.tar && mkdir /rootfs && tar -xpf /rootfs.tar -C /rootfs
 FROM scratch
-COPY --from=build /ottla /ottla
-COPY LICENSE NOTICE /
-COPY docker/server.properties /etc/ottla/server.properties
+COPY --from=build /rootfs /
+ENV PATH=/usr/local/bin:/usr/bin:/opt/kafka/bin
 VOLUME /var/lib/kafka/data
 EXPOSE 9092
-ENTRYPOINT ["/ottla", "serve", "--defaults", "/etc/ottla/server.properties"]
+# It starts as root to take over a volume. The node runs as user 1000.
+ENTRYPOINT ["/ottla", "container", "run"]

@@ -15,9 +15,12 @@ COMMIT   ?= $(shell git rev-parse HEAD 2>/dev/null)
 SOURCE_DATE_EPOCH ?= $(shell git log -1 --format=%ct 2>/dev/null || echo 0)
 DATE     := $(shell date -u -d @$(SOURCE_DATE_EPOCH) +%Y-%m-%dT%H:%M:%SZ 2>/dev/null || date -u -r $(SOURCE_DATE_EPOCH) +%Y-%m-%dT%H:%M:%SZ)
 STAMP    := -X ottla/internal/cli.version=$(VERSION) -X ottla/internal/cli.commit=$(COMMIT) -X ottla/internal/cli.date=$(DATE)
+IMAGE    := true
+DIST     := $(GO) run . -root ../.. -out ../../dist -version $(VERSION) -commit=$(COMMIT) -epoch $(SOURCE_DATE_EPOCH) \
+	-image=$(IMAGE) -debs '$(CURDIR)/.peers/debian' -apt-sources '$(abspath $(APT_SOURCES))'
 
 .DEFAULT_GOAL := help
-.PHONY: help vulncheck build serve test test-long test-full unit test-tools race compat interop-short mutants-txn fuzz-short vet vet-ports lint tidy interop interop-nodes interop-login peers powerloss sim-short sim sim-bucket mutants chaos migration bench bench-kafka bench-cluster bench-tier bench-groups fuzz golden golden-data generate docs dist dist-check clean
+.PHONY: help vulncheck build serve test test-long test-full unit test-tools race compat interop-short mutants-txn fuzz-short vet vet-ports lint tidy interop interop-nodes interop-login peers powerloss sim-short sim sim-bucket mutants chaos migration bench bench-kafka bench-cluster bench-tier bench-groups fuzz golden golden-data generate docs dist dist-check image-pins clean
 
 help: ## list the tasks
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -154,14 +157,17 @@ generate: ## regenerate code and docs/configuration.md
 	$(GO) generate ./...
 	$(GO) run ./cmd/ottla config docs > docs/configuration.md
 
-dist: ## build a release in dist/: static binaries, SBOMs, deb, rpm, checksums
-	cd tools/dist && $(GO) run . -root ../.. -out ../../dist -version $(VERSION) -commit $(COMMIT) -epoch $(SOURCE_DATE_EPOCH)
+dist: ## build a release in dist/: static binaries, SBOMs, deb, rpm, images, checksums; options: IMAGE=false APT_SOURCES=file
+	cd tools/dist && $(DIST)
 
 dist-check: dist ## build the committed release again in another folder; its checksums must be the same
 	rm -rf dist/again && git clone -q . dist/again
-	cd dist/again/tools/dist && $(GO) run . -root ../.. -out ../../dist -version $(VERSION) -commit $(COMMIT) -epoch $(SOURCE_DATE_EPOCH)
+	cd dist/again/tools/dist && $(DIST)
 	cmp dist/SHA256SUMS dist/again/dist/SHA256SUMS
 	rm -rf dist/again
+
+image-pins: ## pin the current versions of the Debian packages in the image
+	cd tools/dist && $(DIST) -pin
 
 clean: ## remove build outputs
 	rm -rf ottla dist .peers .sim

@@ -3,16 +3,13 @@ package main
 import (
 	"archive/tar"
 	"bytes"
-	"compress/gzip"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"path/filepath"
 	"runtime"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -23,6 +20,9 @@ import (
 // the SBOM lists the modules.
 func TestRelease(t *testing.T) {
 	r := release{root: "../..", version: "1.2.3", commit: "abc", date: time.Unix(1_750_000_000, 0).UTC()}
+	r.debian = debian{cache: t.TempDir(), pins: "../../docker/packages.txt", newer: true}
+	system, _ := os.ReadFile("/etc/debian_version")
+	r.image = bytes.HasPrefix(system, []byte("12."))
 	only := []target{{"linux", runtime.GOARCH}}
 	var sums [2][]byte
 	for i := range sums {
@@ -46,13 +46,16 @@ func TestRelease(t *testing.T) {
 		}
 	}
 	checkSBOM(t, program+".cdx.json")
+	if r.image {
+		checkSBOM(t, program+".oci.tar.cdx.json", "bash", "ca-certificates")
+	}
 	checkDeb(t, filepath.Join(r.out, "ottla_1.2.3-1_"+runtime.GOARCH+".deb"), program)
 	if rpms, _ := filepath.Glob(filepath.Join(r.out, "*.rpm")); len(rpms) != 1 {
 		t.Errorf("rpm packages: %q", rpms)
 	}
 }
 
-func checkSBOM(t *testing.T, name string) {
+func checkSBOM(t *testing.T, name string, more ...string) {
 	t.Helper()
 	text, err := os.ReadFile(name)
 	if err != nil {
@@ -62,7 +65,7 @@ func checkSBOM(t *testing.T, name string) {
 	if err := json.Unmarshal(text, &doc); err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"std", "github.com/twmb/franz-go", "go.etcd.io/raft/v3"} {
+	for _, want := range append(more, "std", "github.com/twmb/franz-go", "go.etcd.io/raft/v3") {
 		if !slices.ContainsFunc(doc.Components, func(c component) bool { return c.Name == want && c.Version != "" }) {
 			t.Errorf("%s is not in the SBOM", want)
 		}
@@ -75,8 +78,7 @@ func checkSBOM(t *testing.T, name string) {
 // checkDeb reads the package as dpkg does.
 func checkDeb(t *testing.T, name, program string) {
 	t.Helper()
-	members := readAr(t, name)
-	control := readTar(t, members["control.tar.gz"])
+	control := readTar(t, name, "control")
 	if got := string(control["conffiles"]); got != "/etc/ottla/server.properties\n" {
 		t.Errorf("conffiles: %q", got)
 	}
@@ -90,7 +92,7 @@ func checkDeb(t *testing.T, name, program string) {
 			t.Errorf("%s: %q", script, control[script])
 		}
 	}
-	data := readTar(t, members["data.tar.gz"])
+	data := readTar(t, name, "data")
 	want, err := os.ReadFile(program)
 	if err != nil {
 		t.Fatal(err)
@@ -106,43 +108,22 @@ func checkDeb(t *testing.T, name, program string) {
 	}
 }
 
-// readAr reads an archive of ar(1): a header of 60 bytes, with the name first
-// and the size at 48, before each member.
-func readAr(t *testing.T, name string) map[string][]byte {
+func readTar(t *testing.T, name, member string) map[string][]byte {
 	t.Helper()
-	text, err := os.ReadFile(name)
-	if err != nil {
+	files := map[string][]byte{}
+	if err := walkDeb(name, member, func(h *tar.Header, content []byte) { files[h.Name] = content }); err != nil {
 		t.Fatal(err)
 	}
-	members := map[string][]byte{}
-	for rest := text[len("!<arch>\n"):]; len(rest) >= 60; {
-		size, err := strconv.Atoi(strings.TrimSpace(string(rest[48:58])))
-		if err != nil {
-			t.Fatal(err)
-		}
-		members[strings.TrimRight(string(rest[:16]), "/ ")] = rest[60 : 60+size]
-		rest = rest[min(len(rest), 60+size+size%2):]
-	}
-	return members
+	return files
 }
 
-func readTar(t *testing.T, zipped []byte) map[string][]byte {
-	t.Helper()
-	plain, err := gzip.NewReader(bytes.NewReader(zipped))
-	if err != nil {
+func TestDamagedPackageIsRefused(t *testing.T) {
+	d := debian{cache: t.TempDir(), pins: filepath.Join(t.TempDir(), "packages.txt")}
+	p := deb{"bash", "amd64", "1", strings.Repeat("0", 64)}
+	if err := errors.Join(os.WriteFile(d.pins, []byte(p.line()), 0o644), os.WriteFile(d.file(p), []byte("other"), 0o644)); err != nil {
 		t.Fatal(err)
 	}
-	files := map[string][]byte{}
-	for archive := tar.NewReader(plain); ; {
-		h, err := archive.Next()
-		if errors.Is(err, io.EOF) {
-			return files
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		if files[strings.TrimPrefix(strings.TrimPrefix(h.Name, "."), "/")], err = io.ReadAll(archive); err != nil {
-			t.Fatal(err)
-		}
+	if _, err := d.packages("amd64"); err == nil || !strings.Contains(err.Error(), "checksum") {
+		t.Error(err)
 	}
 }

@@ -1,5 +1,6 @@
 // Command dist writes what a release consists of into a folder: static programs
-// for each platform, an SBOM beside each, deb and rpm packages, and SHA256SUMS.
+// for each platform, an SBOM beside each, deb and rpm packages, container images, and
+// SHA256SUMS.
 //
 // All of it depends on the source, the Go version and the flags alone, so that
 // two builds in different folders give the same bytes: paths are trimmed, and
@@ -20,6 +21,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime"
 	"slices"
 	"strings"
 	"time"
@@ -32,6 +34,8 @@ type release struct {
 	version string
 	commit  string
 	date    time.Time
+	image   bool // whether Linux programs get a container image
+	debian  debian
 }
 
 // target is a platform.
@@ -49,9 +53,28 @@ func main() {
 	flag.StringVar(&r.version, "version", "", "the version, such as 1.2.3")
 	flag.StringVar(&r.commit, "commit", "", "the commit")
 	flag.Int64Var(&epoch, "epoch", 0, "the time of the commit, seconds since 1970")
+	flag.BoolVar(&r.image, "image", true, "write container images")
+	flag.StringVar(&r.debian.cache, "debs", "../../.peers/debian", "the folder that keeps the Debian packages of the image")
+	flag.StringVar(&r.debian.sources, "apt-sources", "", "a sources.list with Debian 12, in place of the sources of this machine")
+	flag.BoolVar(&r.debian.newer, "newer", false, "take the current version of a pinned package that the mirror has dropped")
+	native := flag.Bool("native", false, "only Linux on this processor")
+	rootfs := flag.String("rootfs", "", "write only the files of the image for this processor, into this tar file")
+	pin := flag.Bool("pin", false, "only pin the current versions of the Debian packages")
 	flag.Parse()
 	r.date = time.Unix(epoch, 0).UTC()
-	if err := r.make(targets); err != nil {
+	r.debian.pins = filepath.Join(r.root, "docker", "packages.txt")
+	var err error
+	switch here := (target{"linux", runtime.GOARCH}); {
+	case *pin:
+		err = r.debian.pin()
+	case *rootfs != "":
+		err = r.writeRootFS(here.arch, filepath.Join(r.root, "ottla"), *rootfs)
+	case *native:
+		err = r.make([]target{here})
+	default:
+		err = r.make(targets)
+	}
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "dist:", err)
 		os.Exit(1)
 	}
@@ -70,12 +93,13 @@ func (r release) make(targets []target) error {
 			return err
 		}
 	}
+	var noImage error
 	for _, t := range targets {
 		program := filepath.Join(r.out, r.name(t))
 		if err := r.build(t, program); err != nil {
 			return err
 		}
-		if err := r.writeSBOM(program); err != nil {
+		if err := r.writeSBOM(program, program, nil); err != nil {
 			return err
 		}
 		if t.os == "linux" {
@@ -83,8 +107,14 @@ func (r release) make(targets []target) error {
 				return err
 			}
 		}
+		if t.os == "linux" && r.image && noImage == nil {
+			noImage = r.writeImage(t.arch, program)
+		}
 	}
-	return writeSums(r.out)
+	if noImage != nil {
+		noImage = fmt.Errorf("all is written but the image (IMAGE=false leaves it out): %w", noImage)
+	}
+	return errors.Join(noImage, writeSums(r.out))
 }
 
 // name is the file of a program.

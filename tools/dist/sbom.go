@@ -6,6 +6,7 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"fmt"
+	"net/url"
 	"os"
 	"path/filepath"
 	"runtime/debug"
@@ -43,20 +44,20 @@ type hash struct {
 	Content   string `json:"content"`
 }
 
-// writeSBOM writes PROGRAM.cdx.json: the modules that are linked into the
-// program, and Go's library.
-func (r release) writeSBOM(program string) error {
+// writeSBOM writes FILE.cdx.json for a program or its image: the modules that are
+// linked into the program, Go's library, and the packages.
+func (r release) writeSBOM(file, program string, packages []deb) error {
 	info, err := buildinfo.ReadFile(program)
 	if err != nil {
 		return err
 	}
-	sum, err := sumFile(program)
+	sum, err := sumFile(file)
 	if err != nil {
 		return err
 	}
 	doc := bom{Format: "CycloneDX", Spec: "1.5", Version: 1, Metadata: metadata{
 		Timestamp: r.date.Format(time.RFC3339),
-		Component: component{Type: "application", Ref: "ottla", Name: filepath.Base(program), Version: r.version, Hashes: []hash{{"SHA-256", sum}}},
+		Component: component{Type: "application", Ref: "ottla", Name: filepath.Base(file), Version: r.version, Hashes: []hash{{"SHA-256", sum}}},
 	}}
 	goVersion := strings.TrimPrefix(info.GoVersion, "go")
 	doc.Components = []component{{Type: "library", Ref: "pkg:golang/std@" + goVersion, Name: "std", Version: goVersion, PURL: "pkg:golang/std@" + goVersion}}
@@ -67,11 +68,15 @@ func (r release) writeSBOM(program string) error {
 		}
 		doc.Components = append(doc.Components, c)
 	}
+	for _, p := range packages {
+		purl := "pkg:deb/debian/" + p.name + "@" + url.QueryEscape(p.version) + "?arch=" + p.arch + "&distro=debian-12"
+		doc.Components = append(doc.Components, component{Type: "library", Ref: purl, Name: p.name, Version: p.version, PURL: purl, Hashes: []hash{{"SHA-256", p.sum}}})
+	}
 	text, err := json.MarshalIndent(doc, "", "  ")
 	if err != nil {
 		return err
 	}
-	return os.WriteFile(program+".cdx.json", append(text, '\n'), 0o644)
+	return os.WriteFile(file+".cdx.json", append(text, '\n'), 0o644)
 }
 
 // moduleComponent is a module as the program names it. Its hash is the module's
