@@ -56,9 +56,9 @@ type Streams struct {
 	WriteFile func(name string, content []byte) error
 }
 
-// lookupEnv returns the value of an environment variable, or "" if it is not set. The
+// Getenv returns the value of an environment variable, or "" if it is not set. The
 // last entry wins.
-func (s Streams) lookupEnv(name string) (value string) {
+func (s Streams) Getenv(name string) (value string) {
 	for _, line := range s.Env {
 		if rest, ok := strings.CutPrefix(line, name+"="); ok {
 			value = rest
@@ -112,7 +112,7 @@ ottla consume greetings`),
 	a.Root.PersistentFlags().StringVar(&a.format, "format", "text", "output format: text, json or yaml")
 	a.Root.PersistentPreRunE = func(*cobra.Command, []string) error { return a.checkFormat() }
 	a.Root.AddCommand(a.topic(), a.group(), a.txn(), a.produce(), a.consume(), a.copy(), a.bench(), a.cluster(), a.quorum(), a.quota(), a.clients(), a.config(), a.acl(), a.user(), a.token(), a.doctor(), a.profile(), a.version())
-	a.Root.AddCommand(a.schema(), a.broker(), a.debug(), a.migrate())
+	a.Root.AddCommand(a.schema(), a.broker(), a.debug(), a.migrate(), a.apply(), a.export())
 	return a
 }
 

@@ -81,7 +81,7 @@ func (l *link) settings() (client.Properties, error) {
 		return nil, err
 	}
 	for name, value := range profile {
-		if _, set := p[name]; set || name == "bootstrap.servers" && !chosen && l.app.lookupEnv(BootstrapEnv) != "" {
+		if _, set := p[name]; set || name == "bootstrap.servers" && !chosen && l.app.Getenv(BootstrapEnv) != "" {
 			continue
 		}
 		if err := p.Set(name + "=" + value); err != nil {
@@ -123,7 +123,7 @@ func (l *link) loadFile() (client.Properties, error) {
 // bootstrap picks the servers: flag, settings, environment, default.
 func (l *link) bootstrap(p client.Properties) ([]string, error) {
 	servers := l.servers
-	for _, other := range []string{p["bootstrap.servers"], l.app.lookupEnv(BootstrapEnv), defaultBootstrap} {
+	for _, other := range []string{p["bootstrap.servers"], l.app.Getenv(BootstrapEnv), defaultBootstrap} {
 		if servers == "" {
 			servers = other
 		}

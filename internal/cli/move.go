@@ -78,11 +78,15 @@ func (m *mover) run(cmd *cobra.Command, plan func(placement.Cluster) ([]placemen
 		if err := m.setCordons(ctx, c.Brokers); err != nil || len(moves) == 0 {
 			return err
 		}
-		if err := m.executePlan(ctx, moves); err != nil {
-			return fmt.Errorf("%w; moves and throttles stay until ottla cluster reassign --wait or --cancel", err)
-		}
-		return nil
+		return explainInterrupted(m.executePlan(ctx, moves))
 	})
+}
+
+func explainInterrupted(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%w; moves and throttles stay until ottla cluster reassign --wait or --cancel", err)
 }
 
 // requireNoMoves waits for the moves that the controller starts when a broker joins, and

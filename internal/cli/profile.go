@@ -63,15 +63,15 @@ ottla topic list --profile local`),
 // profilesFile returns the path of the profiles file, or "" if there is no location
 // for it.
 func (a *App) profilesFile() string {
-	if file := a.lookupEnv(ConfigEnv); file != "" {
+	if file := a.Getenv(ConfigEnv); file != "" {
 		return file
 	}
-	folder := a.lookupEnv("XDG_CONFIG_HOME")
-	if home := a.lookupEnv("HOME"); folder == "" && home != "" {
+	folder := a.Getenv("XDG_CONFIG_HOME")
+	if home := a.Getenv("HOME"); folder == "" && home != "" {
 		folder = filepath.Join(home, ".config")
 	}
 	if folder == "" {
-		folder = a.lookupEnv("APPDATA") // on Windows
+		folder = a.Getenv("APPDATA") // on Windows
 	}
 	if folder == "" {
 		return ""
@@ -149,7 +149,7 @@ func (l *link) profileSettings() (settings client.Properties, chosen bool, err e
 	}
 	name := l.profile
 	if name == "" {
-		name = l.app.lookupEnv(ProfileEnv)
+		name = l.app.Getenv(ProfileEnv)
 	}
 	if name == "" {
 		if settings, err = all.find(all.Current); err != nil && all.Current != "" {

@@ -3,11 +3,8 @@ package cli
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
-	"path/filepath"
-	"regexp"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -44,7 +41,7 @@ func (f *schemaFile) read(a *App, args []string) (s sr.Schema, err error) {
 	if err != nil {
 		return s, usage(err)
 	}
-	s.Schema, s.Type = string(text), guessSchemaType(name, text)
+	s.Schema, s.Type = string(text), client.SchemaTypeOf(name, text)
 	if f.language != "" && s.Type.UnmarshalText([]byte(strings.ToUpper(f.language))) != nil {
 		return s, usagef("--type %s: must be avro, protobuf or json", f.language)
 	}
@@ -60,23 +57,6 @@ func (f *schemaFile) read(a *App, args []string) (s sr.Schema, err error) {
 		s.References = append(s.References, sr.SchemaReference{Name: name, Subject: subject, Version: int(version)})
 	}
 	return s, nil
-}
-
-// leadingComments may begin a schema of Avro or of Protobuf.
-var leadingComments = regexp.MustCompile(`^(?:\s|//.*|/\*(?s:.*?)\*/)*`)
-
-// guessSchemaType looks at the content too: Avro files are often named *.json.
-func guessSchemaType(name string, text []byte) sr.SchemaType {
-	var members map[string]any
-	switch {
-	case filepath.Ext(name) == ".avsc":
-		return sr.TypeAvro
-	case strings.IndexAny(leadingComments.ReplaceAllString(string(text), ""), `{["`) != 0:
-		return sr.TypeProtobuf
-	case json.Unmarshal(text, &members) == nil && (members["$schema"] != nil || members["type"] == nil || members["type"] == "object"):
-		return sr.TypeJSON
-	}
-	return sr.TypeAvro
 }
 
 func (a *App) schemaCreate(l *registryLink) *cobra.Command {

@@ -45,7 +45,7 @@ func (l *registryLink) open(ctx context.Context) (*sr.Client, error) {
 		return nil, err
 	}
 	l.transport = &http.Transport{}
-	if urls := cmp.Or(l.urls, p[client.RegistryURL], l.app.lookupEnv(RegistryEnv)); urls != "" {
+	if urls := cmp.Or(l.urls, p[client.RegistryURL], l.app.Getenv(RegistryEnv)); urls != "" {
 		l.transport.DialTLSContext = l.dialTLS
 		return l.client(p, strings.Split(urls, ",")...)
 	}

@@ -3,11 +3,32 @@ package client
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"net/http"
 	"net/url"
+	"path/filepath"
+	"regexp"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/sr"
 )
+
+// leadingComments may begin a schema of Avro or of Protobuf.
+var leadingComments = regexp.MustCompile(`^(?:\s|//.*|/\*(?s:.*?)\*/)*`)
+
+// SchemaTypeOf tells the type of a file. It looks at the content too: Avro files are often named *.json.
+func SchemaTypeOf(name string, text []byte) sr.SchemaType {
+	var members map[string]any
+	switch {
+	case filepath.Ext(name) == ".avsc":
+		return sr.TypeAvro
+	case strings.IndexAny(leadingComments.ReplaceAllString(string(text), ""), `{["`) != 0:
+		return sr.TypeProtobuf
+	case json.Unmarshal(text, &members) == nil && (members["$schema"] != nil || members["type"] == nil || members["type"] == "object"):
+		return sr.TypeJSON
+	}
+	return sr.TypeAvro
+}
 
 // RegisterSchema adds a version to a subject, unless the subject has the schema already.
 func RegisterSchema(ctx context.Context, registry *sr.Client, subject string, s sr.Schema, normalize bool) (Schema, error) {

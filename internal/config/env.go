@@ -13,6 +13,9 @@ var notConfigs = []string{
 	"KAFKA_TOOLS_LOG4J_LOGLEVEL", "KAFKA_JMX_HOSTNAME", "KAFKA_JMX_PORT",
 }
 
+// ApplyVariable names the file that serve and dev apply. It is no config key.
+const ApplyVariable = "OTTLA_APPLY"
+
 // clientVariables configure the commands that are clients, which may share a shell with a node.
 var clientVariables = []string{"OTTLA_BOOTSTRAP_SERVERS", "OTTLA_SCHEMA_REGISTRY_URL", "OTTLA_PROFILE", "OTTLA_CONFIG"}
 
@@ -33,7 +36,7 @@ func KafkaEnvName(variable string) (name string, ok bool) {
 // in KafkaEnvName.
 func OttlaEnvName(variable string) (name string, ok bool) {
 	rest, ok := strings.CutPrefix(variable, "OTTLA_")
-	if !ok || rest == "" || slices.Contains(clientVariables, variable) {
+	if !ok || rest == "" || variable == ApplyVariable || slices.Contains(clientVariables, variable) {
 		return "", false
 	}
 	return "ottla." + envToKey(rest), true

@@ -41,7 +41,7 @@ type Node struct {
 	// Root answers the paths that no other service has.
 	Root http.Handler
 
-	registry *schemaregistry.Registry // nil if it is not served
+	registry *schemaregistry.Registry // nil on a pure controller
 }
 
 // Start is broker.Start with a schema registry and records over HTTP, which end with the node.
@@ -59,8 +59,8 @@ func Start(ctx context.Context, cfg *config.Broker, env broker.Env) (Node, error
 			env.Log.Warn("the HTTP listener serves only metrics and health, because other machines can reach it without TLS; "+
 				"to add console and schema registry, set ottla.http.tls=true or ottla.http.insecure=true", "address", cfg.Ottla.HTTPListener)
 		}
-		if registry := newRegistry(node, env, cfg.Ottla.RegistryReadOnly); Serves(cfg, Registry) {
-			n.Root, n.registry = registryFront(node, registry), registry
+		if n.registry = newRegistry(node, env, cfg.Ottla.RegistryReadOnly); Serves(cfg, Registry) {
+			n.Root = registryFront(node, n.registry)
 		}
 	}
 	if node.MonitoringAddr() != nil {

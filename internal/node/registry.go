@@ -14,6 +14,7 @@ import (
 
 	"ottla/internal/acl"
 	"ottla/internal/broker"
+	"ottla/internal/client"
 	"ottla/internal/schemaregistry"
 	"ottla/internal/security"
 )
@@ -22,9 +23,7 @@ import (
 // listener has one too, for the validation of records.
 func newRegistry(node *broker.Node, env broker.Env, readOnly bool) *schemaregistry.Registry {
 	registry := schemaregistry.New(schemaregistry.Options{
-		Client: func() []kgo.Opt {
-			return []kgo.Opt{kgo.SeedBrokers(node.Seed()), kgo.Dialer(node.DialAs(acl.Internal, netip.IPv6Loopback()))}
-		},
+		Client: func() []kgo.Opt { return ownOptions(node) },
 		Authorize: func(r *http.Request, access schemaregistry.Access, subject string) bool {
 			caller, ok := r.Context().Value(callerKey{}).(acl.Caller)
 			return ok && allowsSubject(node.Security().Authorizer, caller, access, subject)
@@ -88,11 +87,24 @@ func registryFront(node *broker.Node, registry *schemaregistry.Registry) http.Ha
 // RegistryAs returns a client that calls the registry in this process as principal.
 // It returns nil if the registry is not served.
 func (n Node) RegistryAs(principal string, peer netip.Addr) *sr.Client {
-	if n.registry == nil {
+	if !Serves(n.Config(), Registry) {
 		return nil
 	}
-	client, _ := sr.NewClient(sr.HTTPClient(&http.Client{Transport: inProcess{n.registry, principal, peer}})) // fails only without a URL, and has a default
-	return client
+	return n.registryClient(principal, peer)
+}
+
+// OwnCluster returns the cluster for a client that acts as this broker, with all rights.
+func (n Node) OwnCluster() client.Cluster {
+	return client.Cluster{Options: ownOptions(n.Node), Registry: n.registryClient(acl.Internal, netip.IPv6Loopback())}
+}
+
+func ownOptions(node *broker.Node) []kgo.Opt {
+	return []kgo.Opt{kgo.SeedBrokers(node.Seed()), kgo.Dialer(node.DialAs(acl.Internal, netip.IPv6Loopback()))}
+}
+
+func (n Node) registryClient(principal string, peer netip.Addr) *sr.Client {
+	registry, _ := sr.NewClient(sr.HTTPClient(&http.Client{Transport: inProcess{n.registry, principal, peer}})) // fails only without a URL, and has a default
+	return registry
 }
 
 // inProcess is a transport that calls a handler.

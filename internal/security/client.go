@@ -27,6 +27,8 @@ type Client struct {
 	// TLS and SASL are nil if the security protocol does not have them.
 	TLS  *tls.Config
 	SASL sasl.Mechanism
+	// User is the name in a login with a password.
+	User string
 
 	env Env
 }
@@ -59,6 +61,7 @@ func NewClient(s Settings, env Env) (c *Client, err error) {
 			m.options[name] = value
 		}
 	}
+	c.User = m.options["username"]
 	c.SASL, err = clientMechanism("sasl.mechanism", strings.ToUpper(s("sasl.mechanism")), s, m.options, env)
 	return c, err
 }

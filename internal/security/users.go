@@ -106,11 +106,22 @@ const javaSalt = "0123456789abcdefghijklmnopqrstuvwxyz"
 func (u *users) check(name, password string) (ok bool) {
 	for _, m := range []SCRAM{scram256, scram512} {
 		if u.models[m] != nil {
-			c, who := u.find(m, name, false)
-			ok = hmac.Equal(m.derive(name, password, c.Salt, c.Iterations).StoredKey, c.StoredKey) && who != nil || ok
+			ok = u.matches(m, name, password) || ok
 		}
 	}
 	return ok
+}
+
+func (u *users) matches(m SCRAM, name, password string) bool {
+	c, who := u.find(m, name, false)
+	return hmac.Equal(m.derive(name, password, c.Salt, c.Iterations).StoredKey, c.StoredKey) && who != nil
+}
+
+// HasPassword compares a password of the node's own files with a credential. Unlike Login, it
+// does not limit guesses.
+func (n *Node) HasPassword(user, mechanism, password string) bool {
+	all, m := n.users.Load(), SCRAMByName(mechanism)
+	return all != nil && m.Valid() && all.matches(m, user, password)
 }
 
 // ParseUsers reads users in the form of kafka-storage format --add-scram, separated

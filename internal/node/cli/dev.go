@@ -18,6 +18,7 @@ import (
 	"ottla/internal/broker"
 	"ottla/internal/cli"
 	"ottla/internal/config"
+	"ottla/internal/node"
 	nodeconsole "ottla/internal/node/console"
 )
 
@@ -26,12 +27,13 @@ type devCluster struct {
 	cli.NodeFlags
 	size, port int
 	data       string
+	manifest   startManifest
 	temporary  bool // data is removed at exit
 
 	// controllers are bound before the nodes start, because each node must know all.
 	controllers []net.Listener
 	voters      []string
-	nodes       []*broker.Node
+	nodes       []node.Node
 }
 
 const maxDevNodes = 9
@@ -50,6 +52,9 @@ New topics have up to three replicas. The data is removed at the end unless
 			if d.size < 1 || d.size > maxDevNodes {
 				return cli.Usagef("--nodes must be from 1 to %d", maxDevNodes)
 			}
+			if err := d.manifest.read(app.Streams); err != nil {
+				return err
+			}
 			if d.temporary = d.data == ""; d.temporary {
 				if d.data, err = os.MkdirTemp("", "ottla-dev-"); err != nil {
 					return err
@@ -60,6 +65,7 @@ New topics have up to three replicas. The data is removed at the end unless
 		},
 	}
 	d.Add(cmd.Flags())
+	d.manifest.addFlag(cmd.Flags())
 	cmd.Flags().IntVarP(&d.size, "nodes", "n", 3, "`number` of nodes")
 	cmd.Flags().IntVar(&d.port, "port", 9092, "`port` of node 1; the others follow it (0: free ports)")
 	cmd.Flags().StringVar(&d.data, "data", "", "`folder` that keeps the data, with a subfolder for each node")
@@ -76,7 +82,7 @@ func (d *devCluster) run(user context.Context, app *cli.App) error {
 	ctx, fail := context.WithCancelCause(user)
 	defer fail(nil)
 	log := slog.New(slog.NewTextHandler(app.Err, &slog.HandlerOptions{Level: configs[0].LogLevel}))
-	d.nodes = make([]*broker.Node, d.size)
+	d.nodes = make([]node.Node, d.size)
 	var starting sync.WaitGroup
 	for i, cfg := range configs {
 		starting.Go(func() {
@@ -88,6 +94,9 @@ func (d *devCluster) run(user context.Context, app *cli.App) error {
 		})
 	}
 	if starting.Wait(); ctx.Err() == nil {
+		if err := d.manifest.applyOnce(ctx, d.nodes[0], log); err != nil {
+			return err
+		}
 		if err := d.print(app); err != nil {
 			return err
 		}
@@ -155,7 +164,7 @@ func (d *devCluster) start(ctx context.Context, i int, cfg *config.Broker, log *
 }
 
 func (d *devCluster) print(app *cli.App) error {
-	b := bannerOf(d.nodes[0])
+	b := bannerOf(d.nodes[0].Node)
 	b.Nodes, b.Data, b.Temporary = d.size, []string{d.data}, d.temporary
 	for _, n := range d.nodes[1:] {
 		b.Bootstrap += "," + n.Addr()
@@ -168,7 +177,7 @@ func (d *devCluster) close() error {
 	errs := make([]error, len(d.nodes))
 	var closing sync.WaitGroup
 	for i, n := range d.nodes {
-		if n != nil {
+		if n.Node != nil {
 			closing.Go(func() { errs[i] = n.Abort() })
 		}
 	}

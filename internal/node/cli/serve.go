@@ -26,6 +26,7 @@ type serveFlags struct {
 	data   string
 	listen string
 	users  []string
+	apply  startManifest
 	bucket string // an argument of the commands that open a bucket
 
 	container bool
@@ -55,6 +56,9 @@ SIGQUIT writes the stacks of all goroutines to standard error; the node continue
 			"  ottla serve -c server.properties --set num.partitions=3\n" +
 			"  ottla serve --listen a:9092 --set node.id=1 --set controller.quorum.voters=1@a:9093,2@b:9093,3@c:9093",
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if err := f.apply.read(app.Streams); err != nil {
+				return err
+			}
 			cfg, err := f.load(app.Streams)
 			if err != nil {
 				return err
@@ -71,6 +75,7 @@ SIGQUIT writes the stacks of all goroutines to standard error; the node continue
 	cmd.Flags().BoolVar(&f.container, "container", false, "run as the node of the container image")
 	cmd.Flag("container").Hidden = true
 	cmd.Flags().StringArrayVar(&f.users, "add-scram", nil, "first `user` of a new cluster: SCRAM-SHA-256=[name=N,password=P]; $OTTLA_BOOTSTRAP_SCRAM keeps it off the command line")
+	f.apply.addFlag(cmd.Flags())
 	return cmd
 }
 
@@ -140,7 +145,8 @@ func (f *serveFlags) run(ctx context.Context, app *cli.App, cfg *config.Broker) 
 		}
 		return err
 	}
-	b := bannerOf(node)
+	f.apply.apply(ctx, node, env.Log)
+	b := bannerOf(node.Node)
 	if err := app.Print(b, func(w io.Writer) { b.write(w, app.Program) }); err != nil {
 		env.Log.Warn("nobody reads standard output", "error", err)
 	}

@@ -27,7 +27,7 @@ import (
 )
 
 // Start is node.Start with the console, if ottla.http.services names it.
-func Start(ctx context.Context, cfg *config.Broker, env broker.Env) (*broker.Node, error) {
+func Start(ctx context.Context, cfg *config.Broker, env broker.Env) (node.Node, error) {
 	log, served := &logTail{}, node.Serves(cfg, node.Console)
 	if served {
 		env.Log = slog.New(slog.NewMultiHandler(env.Log.Handler(), slog.NewTextHandler(log, nil)))
@@ -37,7 +37,7 @@ func Start(ctx context.Context, cfg *config.Broker, env broker.Env) (*broker.Nod
 		view := &nodeView{node: n, version: cmp.Or(env.Version, "devel"), log: log, history: &history{metrics: n.Metrics(), now: env.Now}}
 		view.mount()
 	}
-	return n.Node, err
+	return n, err
 }
 
 // URLs are the addresses of a node's services; empty for what it does not serve.

@@ -54,7 +54,8 @@ func start(t testing.TB, set map[string]string, opened ...net.Listener) (*broker
 		}
 		return net.Listen(network, addr)
 	}
-	return Start(t.Context(), cfg, env)
+	n, err := Start(t.Context(), cfg, env)
+	return n.Node, err
 }
 
 func openConsole(t testing.TB, set map[string]string) *browser {

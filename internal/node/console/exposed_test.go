@@ -37,7 +37,7 @@ func TestExposedListener(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer n.Close()
-			base := strings.TrimSuffix(URLsOf(n).Metrics, "/metrics")
+			base := strings.TrimSuffix(URLsOf(n.Node).Metrics, "/metrics")
 			for path, want := range map[string]int{"/metrics": http.StatusOK, "/readyz": http.StatusOK, "/console/": c.status, "/subjects": c.status} {
 				response, err := http.Get(base + path)
 				if err != nil {

@@ -1,0 +1,177 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"path/filepath"
+	"sync"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl"
+	"github.com/twmb/franz-go/pkg/sasl/scram"
+	"github.com/twmb/franz-go/pkg/sr"
+
+	"ottla/internal/manifest"
+	"ottla/internal/protocol"
+)
+
+const maxManifestBytes = 64 << 20
+
+// ReadManifest reads the file of apply, or standard input for "-".
+func (s Streams) ReadManifest(file string) (m *manifest.Manifest, err error) {
+	parse := func(content []byte) (*manifest.Manifest, error) {
+		return manifest.Parse(content, manifest.Sources{Dir: filepath.Dir(file), ReadFile: s.ReadFile, Getenv: s.Getenv})
+	}
+	if file == "-" {
+		m, err = parseStdin(s, maxManifestBytes, parse)
+	} else {
+		m, err = parseFile(s, file, parse)
+	}
+	return m, usage(err)
+}
+
+// applier is the command apply.
+type applier struct {
+	mover
+	registry *registryLink
+	files    []string
+	options  manifest.Options
+}
+
+func (a *App) apply() *cobra.Command {
+	p := &applier{}
+	cmd := &cobra.Command{
+		Use:   "apply -f FILE",
+		Short: "Bring topics, configs, users, ACLs, quotas and schemas to the state of a file",
+		Long: "Compare a YAML file with the cluster and show the plan. --execute runs it, unless the cluster refuses a part.\n" +
+			"Nothing is deleted without --prune. 'ottla export' writes such a file:\n\n" +
+			"  topics:\n    - name: orders\n      partitions: 6\n      configs: {retention.ms: 30 days}",
+		Args:    usageArgs(cobra.NoArgs),
+		Example: example("ottla apply -f cluster.yaml\nottla apply -f cluster.yaml --execute"),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if len(p.files) != 1 {
+				return usagef("name one file with -f")
+			}
+			m, err := a.ReadManifest(p.files[0])
+			if err != nil {
+				return err
+			}
+			defer p.registry.close()
+			return p.connected(cmd, func(ctx context.Context) error { return p.apply(ctx, m) })
+		},
+	}
+	f := cmd.Flags()
+	p.link = a.linkFlags(f)
+	p.registry = p.registryFlag(f)
+	f.StringArrayVarP(&p.files, "file", "f", nil, "YAML `file` with the wanted state; - is standard input")
+	f.BoolVar(&p.execute, "execute", false, "run the plan")
+	f.BoolVar(&p.options.Prune, "prune", false, "delete what a section of the file does not list")
+	f.BoolVar(&p.options.ResetPasswords, "reset-passwords", false, "set the passwords without comparing them")
+	f.Var(&p.throttle, "throttle", "bytes per second that each broker may send and receive for new replicas, such as 50M (default: no limit)")
+	return cmd
+}
+
+func (p *applier) apply(ctx context.Context, m *manifest.Manifest) error {
+	o := p.options
+	o.Client, o.Timeout, o.Self, o.HasPassword, o.Resize = p.client, p.timeout, p.userName(), p.hasPassword, p.resize
+	o.Registry = sync.OnceValues(func() (*sr.Client, error) { return p.registry.open(ctx) })
+	plan, err := manifest.NewPlan(ctx, m, o)
+	if err != nil {
+		return err
+	}
+	if !p.app.structured() { // a change of replicas takes long
+		if err := p.app.Print(nil, func(w io.Writer) { writePlanned(w, plan.Changes) }); err != nil {
+			return err
+		}
+	}
+	if err = plan.Err(); err == nil && p.execute {
+		err = plan.Execute(ctx)
+	}
+	for _, warning := range plan.Warnings {
+		p.app.Notef("ottla: %s", warning)
+	}
+	return errors.Join(err, p.app.Print(plan, func(w io.Writer) { writeOutcome(w, plan, err) }))
+}
+
+func writePlanned(w io.Writer, changes []*manifest.Change) {
+	for _, c := range changes {
+		fmt.Fprintln(w, c)
+		for _, detail := range c.Details {
+			fmt.Fprintln(w, "   ", detail)
+		}
+		if c.Warning != "" {
+			fmt.Fprintln(w, "    WARNING:", c.Warning)
+		}
+		if c.Error != nil {
+			fmt.Fprintln(w, "    REFUSED:", c.Error)
+		}
+	}
+}
+
+func writeOutcome(w io.Writer, plan *manifest.Plan, err error) {
+	done := 0
+	for ; done < len(plan.Changes) && plan.Changes[done].Done; done++ {
+	}
+	switch {
+	case len(plan.Changes) == 0:
+		fmt.Fprintln(w, "Nothing to change.")
+	case done == 0 && err == nil:
+		fmt.Fprintln(w, "Nothing was changed. Add --execute to run this plan.")
+	default:
+		fmt.Fprintf(w, "Made %d of %d changes.\n", done, len(plan.Changes))
+	}
+	if plan.Unlisted > 0 {
+		fmt.Fprintf(w, "Not in the file, and kept: %d. --prune adds their deletion to the plan.\n", plan.Unlisted)
+	}
+}
+
+// resize is 'topic alter' for one topic.
+func (p *applier) resize(ctx context.Context, topic string, replicas int, dryRun bool) error {
+	if err := p.requireNoMoves(ctx); err != nil {
+		return err
+	}
+	c, err := readPlacement(ctx, p.client)
+	if err != nil {
+		return err
+	}
+	p.readCordons(ctx, c.Brokers)
+	moves, err := c.Resize(replicas, topic)
+	if err != nil || dryRun || len(moves) == 0 {
+		return err
+	}
+	return explainInterrupted(p.executePlan(ctx, moves))
+}
+
+// userName returns the user of the command's own login, if it has one.
+func (p *applier) userName() string {
+	if own, err := p.security(); err == nil {
+		return own.User
+	}
+	return ""
+}
+
+// hasPassword tries a login: no request of Kafka returns or compares a password.
+func (p *applier) hasPassword(ctx context.Context, user, mechanism, password string) (bool, error) {
+	other, err := p.security()
+	if err != nil || other.SASL == nil {
+		return false, errors.New("that needs a listener with SASL")
+	}
+	auth := scram.Auth{User: user, Pass: password}
+	other.SASL = map[string]sasl.Mechanism{"SCRAM-SHA-256": auth.AsSha256Mechanism(), "SCRAM-SHA-512": auth.AsSha512Mechanism()}[mechanism]
+	ctx, cancel := context.WithTimeout(ctx, p.timeout)
+	defer cancel()
+	seeds, _ := p.client.OptValue(kgo.SeedBrokers).([]string)
+	for _, addr := range seeds {
+		var conn net.Conn
+		if conn, err = other.Dial(ctx, addr); err == nil {
+			return true, conn.Close()
+		} else if protocol.CodeOf(err) == protocol.SaslAuthenticationFailed {
+			return false, nil
+		}
+	}
+	return false, err
+}

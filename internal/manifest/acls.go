@@ -1,0 +1,181 @@
+package manifest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/acl"
+	"ottla/internal/client"
+)
+
+// ACL allows or denies a principal operations on one resource. As in 'ottla acl', a name that
+// ends in * is a prefix, unless Literal is set.
+type ACL struct {
+	Principal       string   `yaml:"principal"`
+	Topic           string   `yaml:"topic,omitempty"`
+	Group           string   `yaml:"group,omitempty"`
+	TransactionalID string   `yaml:"transactionalId,omitempty"`
+	DelegationToken string   `yaml:"delegationToken,omitempty"`
+	TokensOf        string   `yaml:"tokensOf,omitempty"`
+	Cluster         bool     `yaml:"cluster,omitempty"`
+	Literal         bool     `yaml:"literal,omitempty"`
+	Host            string   `yaml:"host,omitempty"`
+	Allow           []string `yaml:"allow,omitempty,flow"`
+	Deny            []string `yaml:"deny,omitempty,flow"`
+
+	bindings []acl.Binding
+}
+
+// names returns the field of each type of resource that has names.
+func (a *ACL) names() map[acl.ResourceType]*string {
+	return map[acl.ResourceType]*string{
+		acl.Topic: &a.Topic, acl.Group: &a.Group, acl.TransactionalID: &a.TransactionalID, acl.DelegationToken: &a.DelegationToken, acl.User: &a.TokensOf,
+	}
+}
+
+func (a *ACL) resolve(Sources) (string, error) {
+	resources := a.resources()
+	switch {
+	case a.Principal == "":
+		return "", errors.New("principal is missing")
+	case len(resources) != 1:
+		return "", errors.New("give exactly one of topic, group, transactionalId, delegationToken, tokensOf and cluster")
+	case len(a.Allow)+len(a.Deny) == 0:
+		return "", errors.New("give operations in allow or deny, such as [read, write]")
+	}
+	b := resources[0]
+	if prefix, ok := strings.CutSuffix(b.Name, "*"); ok && prefix != "" && !a.Literal {
+		b.Name, b.Pattern = prefix, acl.Prefixed
+	}
+	b.Principal, b.Host = client.PrincipalOf(a.Principal), cmp.Or(a.Host, acl.Wildcard)
+	return "", cmp.Or(a.bind(b, acl.Deny, a.Deny), a.bind(b, acl.Allow, a.Allow))
+}
+
+func (a *ACL) resources() (all []acl.Binding) {
+	if a.Cluster {
+		all = append(all, acl.Binding{Type: acl.Cluster, Name: acl.ClusterName, Pattern: acl.Literal})
+	}
+	for t, name := range a.names() {
+		if *name != "" {
+			all = append(all, acl.Binding{Type: t, Name: *name, Pattern: acl.Literal})
+		}
+	}
+	return all
+}
+
+func (a *ACL) bind(b acl.Binding, permission acl.Permission, operations []string) (err error) {
+	b.Permission = permission
+	for _, name := range operations {
+		if b.Operation, err = kmsg.ParseACLOperation(name); err != nil {
+			return fmt.Errorf("%q is no operation such as all, read, write or describe-configs", name)
+		}
+		if err := b.Check(); err != nil {
+			return err
+		}
+		a.bindings = append(a.bindings, b)
+	}
+	return nil
+}
+
+func (p *Plan) compareACLs(ctx context.Context) error {
+	current, err := client.ListACLs(ctx, p.options.Client)
+	if err != nil {
+		return err
+	}
+	listed := map[acl.Binding]bool{}
+	for _, b := range current {
+		listed[b] = false
+	}
+	var missing []acl.Binding
+	for _, a := range p.manifest.ACLs {
+		for _, b := range a.bindings {
+			if _, exists := listed[b]; !exists && p.mayCreate(b) {
+				missing = append(missing, b)
+			}
+			listed[b] = true
+		}
+	}
+	unlisted := slices.DeleteFunc(current, func(b acl.Binding) bool { return listed[b] || !p.prunes() })
+	// A denial comes before and goes after the permissions that it limits.
+	slices.SortStableFunc(missing, func(a, b acl.Binding) int { return cmp.Compare(a.Permission, b.Permission) })
+	slices.SortStableFunc(unlisted, func(a, b acl.Binding) int { return cmp.Compare(b.Permission, a.Permission) })
+	p.changeACLs(Create, building, missing, client.CreateACLs)
+	p.changeACLs(Delete, revoking, unlisted, client.DeleteACLs)
+	return nil
+}
+
+// mayCreate refuses an ACL that brokers accept and never match.
+func (p *Plan) mayCreate(b acl.Binding) bool {
+	switch c := (Change{Action: Create, Kind: "acl", Name: b.String()}); {
+	case b.Host != acl.Wildcard && net.ParseIP(b.Host) == nil:
+		p.refuse(c, "host takes an IP address; a name or a network would match no client")
+	case b.Type == acl.User && b.Name != acl.Wildcard && !strings.Contains(b.Name, ":"):
+		p.refuse(c, "tokensOf takes a principal, such as User:"+b.Name)
+	default:
+		return true
+	}
+	return false
+}
+
+// changeACLs sends many in one request: the first ACL of a resource may close it to all others.
+func (p *Plan) changeACLs(action string, when phase, all []acl.Binding, send func(context.Context, *kgo.Client, []acl.Binding) ([]error, error)) {
+	const perRequest = 1000
+	for some := range slices.Chunk(all, perRequest) {
+		s := step{phase: when, run: unvalidated(func(ctx context.Context) error {
+			errs, err := send(ctx, p.options.Client, some)
+			return cmp.Or(err, cmp.Or(errs...))
+		})}
+		for _, b := range some {
+			c := &Change{Action: action, Kind: "acl", Name: b.String()}
+			if b.Principal == "User:"+p.options.Self && (action == Delete) == (b.Permission == acl.Allow) {
+				c.Warning = "you may lose this right yourself"
+			}
+			s.changes = append(s.changes, c)
+		}
+		p.steps = append(p.steps, s)
+	}
+}
+
+func (m *Manifest) exportACLs(ctx context.Context, o Options) error {
+	all, err := client.ListACLs(ctx, o.Client)
+	m.ACLs = section[ACL]{}
+	entries := map[acl.Binding]int{}
+	for _, b := range all {
+		operation, denies := strings.ReplaceAll(strings.ToLower(b.Operation.String()), "_", "-"), b.Permission == acl.Deny
+		b.Operation, b.Permission = 0, 0
+		if _, ok := entries[b]; !ok {
+			entries[b], m.ACLs = len(m.ACLs), append(m.ACLs, aclOf(b))
+		}
+		if a := &m.ACLs[entries[b]]; denies {
+			a.Deny = append(a.Deny, operation)
+		} else {
+			a.Allow = append(a.Allow, operation)
+		}
+	}
+	return err
+}
+
+// aclOf returns the entry of a binding without its operation.
+func aclOf(b acl.Binding) ACL {
+	a := ACL{Principal: b.Principal, Cluster: b.Type == acl.Cluster}
+	if b.Host != acl.Wildcard {
+		a.Host = b.Host
+	}
+	if b.Pattern == acl.Prefixed {
+		b.Name += "*"
+	} else {
+		a.Literal = b.Name != acl.Wildcard && strings.HasSuffix(b.Name, "*")
+	}
+	if name := a.names()[b.Type]; name != nil {
+		*name = b.Name
+	}
+	return a
+}

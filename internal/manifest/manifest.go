@@ -1,0 +1,127 @@
+// Package manifest brings a Kafka cluster to the state of a YAML file, and writes that file.
+//
+// Parse reads the file. NewPlan compares it with the cluster, and Plan.Execute makes the
+// changes. Export does the reverse. Each section of the file has a Go file with its type,
+// its checks, its comparison and its export.
+//
+// Start reading at Manifest and NewPlan.
+package manifest
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"path"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"go.yaml.in/yaml/v3"
+)
+
+// Manifest is the wanted state of a cluster. A section that is nil is neither read nor changed.
+type Manifest struct {
+	Cluster Cluster          `yaml:"cluster,omitempty"`
+	Topics  section[Topic]   `yaml:"topics,omitempty"`
+	Users   section[User]    `yaml:"users,omitempty"`
+	ACLs    section[ACL]     `yaml:"acls,omitempty"`
+	Quotas  section[Quota]   `yaml:"quotas,omitempty"`
+	Schemas section[Subject] `yaml:"schemas,omitempty"`
+	Keep    Keep             `yaml:"keep,omitempty"`
+}
+
+// section is a list that is written even if it is empty.
+type section[T any] []T
+
+func (s section[T]) IsZero() bool { return s == nil }
+
+// Cluster has the settings of the whole cluster.
+type Cluster struct {
+	Configs             Configs `yaml:"configs,omitempty"`
+	SchemaCompatibility string  `yaml:"schemaCompatibility,omitempty"`
+}
+
+// Keep has patterns of the names that pruning leaves alone.
+type Keep struct {
+	Topics   []string `yaml:"topics,omitempty"`
+	Users    []string `yaml:"users,omitempty"`
+	Subjects []string `yaml:"subjects,omitempty"`
+}
+
+func (k Keep) check() error {
+	for _, pattern := range slices.Concat(k.Topics, k.Users, k.Subjects) {
+		if _, err := path.Match(pattern, ""); err != nil {
+			return fmt.Errorf("keep: %q is no pattern such as connect-*", pattern)
+		}
+	}
+	return nil
+}
+
+func matches(patterns []string, name string) bool {
+	return slices.ContainsFunc(patterns, func(pattern string) bool {
+		ok, _ := path.Match(hideSlashes.Replace(pattern), hideSlashes.Replace(name)) // Parse has checked it
+		return ok
+	})
+}
+
+// hideSlashes lets * match the slashes of a subject such as google/type/date.proto.
+var hideSlashes = strings.NewReplacer("/", "\x00")
+
+// Sources gives a manifest the files and variables that it names.
+type Sources struct {
+	Dir      string // of the manifest
+	ReadFile func(name string) ([]byte, error)
+	Getenv   func(name string) string
+}
+
+func (s Sources) read(name string) ([]byte, error) {
+	if !filepath.IsAbs(name) {
+		name = filepath.Join(s.Dir, name)
+	}
+	return s.ReadFile(name)
+}
+
+// Parse reads and checks a manifest, with the passwords and schemas that it names.
+func Parse(content []byte, s Sources) (*Manifest, error) {
+	m := new(Manifest)
+	if err := decode(content, m); err != nil {
+		return nil, err
+	}
+	return m, cmp.Or(
+		m.Cluster.Configs.resolve(), resolveLevel(&m.Cluster.SchemaCompatibility), m.Keep.check(),
+		resolveAll("topics", m.Topics, s), resolveAll("users", m.Users, s), resolveAll("acls", m.ACLs, s),
+		resolveAll("quotas", m.Quotas, s), resolveAll("schemas", m.Schemas, s),
+	)
+}
+
+// entry is an item of a section.
+type entry[T any] interface {
+	*T
+	// resolve checks the item and converts it to what a cluster takes. No other item of the
+	// section may have its name, unless that is empty.
+	resolve(Sources) (name string, err error)
+}
+
+func resolveAll[T any, E entry[T]](title string, items section[T], s Sources) error {
+	seen := map[string]bool{}
+	for i := range items {
+		name, err := E(&items[i]).resolve(s)
+		if name != "" && seen[name] {
+			err = errors.New("it is listed twice")
+		}
+		if seen[name] = true; err != nil {
+			return fmt.Errorf("%s: %s: %w", title, cmp.Or(name, fmt.Sprint("entry ", i+1)), err)
+		}
+	}
+	return nil
+}
+
+// YAML returns the file of an exported manifest.
+func (m *Manifest) YAML() ([]byte, error) {
+	var b bytes.Buffer
+	e := yaml.NewEncoder(&b)
+	e.SetIndent(2)
+	err := errors.Join(e.Encode(m), e.Close())
+	return b.Bytes(), err
+}

@@ -1,0 +1,230 @@
+package manifest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sr"
+
+	"ottla/internal/client"
+)
+
+// Options say how to reach a cluster, and what may change there.
+type Options struct {
+	Client *kgo.Client
+	// Registry is called only if schemas are needed.
+	Registry func() (*sr.Client, error)
+	// Timeout is how long the cluster may take for one change.
+	Timeout time.Duration
+	// Self is the user that Client logs in as, if any.
+	Self string
+	// HasPassword tells whether a user has a password, or why it cannot know.
+	HasPassword func(ctx context.Context, user, mechanism, password string) (bool, error)
+	// Resize changes the replication factor of a topic. Unattended needs none.
+	Resize func(ctx context.Context, topic string, replicas int, dryRun bool) error
+
+	// Prune deletes what a section of the manifest does not list.
+	Prune bool
+	// ResetPasswords sets the passwords without comparing them.
+	ResetPasswords bool
+	// Unattended means that nobody reads the plan. Changes that delete records or move replicas
+	// become warnings.
+	Unattended bool
+}
+
+// The actions of a Change.
+const (
+	Create = "create"
+	Update = "update"
+	Delete = "delete"
+)
+
+// Change is one difference between manifest and cluster.
+type Change struct {
+	Action  string   `json:"action"`
+	Kind    string   `json:"kind"`
+	Name    string   `json:"name"`
+	Details []string `json:"details,omitempty"`
+	// Warning names a consequence that cannot be undone.
+	Warning string          `json:"warning,omitempty"`
+	Done    bool            `json:"done"`
+	Error   *client.Problem `json:"error,omitempty"`
+}
+
+func (c *Change) String() string { return c.Action + " " + c.Kind + " " + c.Name }
+
+// Plan has the changes in the order of their execution.
+type Plan struct {
+	Changes []*Change `json:"changes"`
+	// Unlisted is the number of things that pruning would delete.
+	Unlisted int      `json:"unlisted"`
+	Warnings []string `json:"warnings"`
+
+	options  Options
+	manifest *Manifest
+	steps    []step
+	// hasTopics is false for a new cluster, where no change can delete records.
+	hasTopics bool
+}
+
+// step is a request that makes one or more changes. Making them twice does no harm.
+type step struct {
+	changes []*Change
+	phase   phase
+	// run with dryRun only validates, as far as the cluster can.
+	run func(ctx context.Context, dryRun bool) error
+}
+
+// phase orders the steps. Nothing is deleted before its replacement exists, and the caller loses
+// no access before the end.
+type phase int
+
+const (
+	building phase = iota
+	deleting
+	changingOwnPassword
+	revoking
+)
+
+// NewPlan compares a manifest with the cluster, and lets the cluster validate each change.
+func NewPlan(ctx context.Context, m *Manifest, o Options) (*Plan, error) {
+	p, err := compare(ctx, m, o)
+	if err != nil {
+		return nil, err
+	}
+	for _, s := range p.steps {
+		s.fail(s.run(ctx, true))
+	}
+	return p, ctx.Err()
+}
+
+func compare(ctx context.Context, m *Manifest, o Options) (*Plan, error) {
+	p := &Plan{Changes: []*Change{}, Warnings: []string{}, options: o, manifest: m}
+	for _, s := range sections {
+		if !s.listed(m) {
+			continue
+		}
+		if err := s.compare(p, ctx); err != nil {
+			return nil, fmt.Errorf("reading the %s: %w", s.name, err)
+		}
+	}
+	slices.SortStableFunc(p.steps, func(a, b step) int { return cmp.Compare(a.phase, b.phase) })
+	for _, s := range p.steps {
+		p.Changes = append(p.Changes, s.changes...)
+	}
+	return p, nil
+}
+
+// add plans one change. Without Prune a deletion is only counted.
+func (p *Plan) add(c Change, run func(ctx context.Context, dryRun bool) error) {
+	switch {
+	case c.Action != Delete:
+		p.steps = append(p.steps, step{[]*Change{&c}, building, run})
+	case p.prunes():
+		p.steps = append(p.steps, step{[]*Change{&c}, deleting, run})
+	}
+}
+
+// prunes tells whether to delete one unlisted thing, and counts it if not.
+func (p *Plan) prunes() bool {
+	if !p.options.Prune {
+		p.Unlisted++
+	}
+	return p.options.Prune
+}
+
+// refuse plans a change that is impossible.
+func (p *Plan) refuse(c Change, reason string) {
+	p.add(c, func(context.Context, bool) error { return errors.New(reason) })
+}
+
+func (p *Plan) warnf(format string, args ...any) {
+	p.Warnings = append(p.Warnings, fmt.Sprintf(format, args...))
+}
+
+// unvalidated adapts a request that has no dry run.
+func unvalidated(run func(context.Context) error) func(context.Context, bool) error {
+	return func(ctx context.Context, dryRun bool) error {
+		if dryRun {
+			return nil
+		}
+		return run(ctx)
+	}
+}
+
+func (s step) fail(err error) {
+	problem := client.NewProblem(err, "")
+	if r, ok := errors.AsType[refusal](err); ok {
+		problem = r.Problem
+	}
+	for _, c := range s.changes {
+		c.Error = problem
+	}
+}
+
+// refusal is the problem of an item as an error.
+type refusal struct{ *client.Problem }
+
+func (r refusal) Error() string { return r.String() }
+
+func errorOf(p *client.Problem) error {
+	if p == nil {
+		return nil
+	}
+	return refusal{p}
+}
+
+// Err returns the error of the first change that is refused or has failed.
+func (p *Plan) Err() error {
+	for _, c := range p.Changes {
+		if c.Error != nil {
+			return fmt.Errorf("cannot %s: %s", c, c.Error)
+		}
+	}
+	return nil
+}
+
+// Execute makes the changes, unless one is refused. It stops at the first that fails.
+func (p *Plan) Execute(ctx context.Context) error {
+	if err := p.Err(); err != nil || len(p.steps) == 0 {
+		return err
+	}
+	for _, s := range p.steps {
+		if err := s.run(ctx, false); err != nil {
+			s.fail(err)
+			return p.Err()
+		}
+		for _, c := range s.changes {
+			c.Done = true
+		}
+	}
+	return p.confirm(ctx)
+}
+
+// confirm waits until the cluster shows the changes: brokers learn of them a little later.
+func (p *Plan) confirm(ctx context.Context) error {
+	o := p.options
+	o.ResetPasswords = false
+	for pause, expired := 10*time.Millisecond, time.After(o.Timeout); ; pause *= 2 {
+		rest, err := compare(ctx, p.manifest, o)
+		if err != nil { // the changes may have ended the caller's access
+			p.warnf("the changes were accepted, but could not be read back: %s", client.Explain(err))
+			return nil
+		}
+		if len(rest.Changes) == 0 {
+			return nil
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-expired:
+			return fmt.Errorf("the changes were accepted, but a new plan would still %s: see whether something else changes it", rest.Changes[0])
+		}
+	}
+}

@@ -1,0 +1,145 @@
+package manifest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/sr"
+
+	"ottla/internal/client"
+	"ottla/internal/textfile"
+)
+
+// Subject is a subject of the registry with its last versions, the oldest first.
+type Subject struct {
+	Subject       string   `yaml:"subject"`
+	Compatibility string   `yaml:"compatibility,omitempty"`
+	Versions      []Schema `yaml:"versions"`
+}
+
+// Schema is a version of a subject, from a file or as text.
+type Schema struct {
+	// Version is the number by which references in the manifest name it. A registry may give it
+	// another one.
+	Version    int32       `yaml:"version,omitempty"`
+	File       string      `yaml:"file,omitempty"`
+	Type       string      `yaml:"type,omitempty"`
+	Schema     string      `yaml:"schema,omitempty"`
+	References []Reference `yaml:"references,omitempty"`
+
+	language sr.SchemaType
+}
+
+// Reference is a schema that another one imports.
+type Reference struct {
+	Name    string `yaml:"name"`
+	Subject string `yaml:"subject"`
+	Version int32  `yaml:"version"`
+}
+
+func (s *Subject) resolve(sources Sources) (string, error) {
+	switch {
+	case s.Subject == "":
+		return "", errors.New("subject is missing")
+	case len(s.Versions) == 0:
+		return s.Subject, errors.New("versions is missing, such as [{file: order.avsc}]")
+	}
+	for i := range s.Versions {
+		if err := s.Versions[i].resolve(sources); err != nil {
+			return s.Subject, fmt.Errorf("entry %d of versions: %w", i+1, err)
+		}
+	}
+	return s.Subject, resolveLevel(&s.Compatibility)
+}
+
+func (s *Schema) resolve(sources Sources) error {
+	switch {
+	case (s.File == "") == (s.Schema == ""):
+		return errors.New("give either file or schema")
+	case slices.ContainsFunc(s.References, func(r Reference) bool { return r.Name == "" || r.Subject == "" || r.Version == 0 }):
+		return errors.New("a reference needs name, subject and version")
+	case s.File != "":
+		content, readErr := sources.read(s.File)
+		text, err := textfile.DecodeUnicode(content)
+		if err = cmp.Or(readErr, err); err != nil {
+			return err
+		}
+		s.Schema = string(text)
+	}
+	s.language = client.SchemaTypeOf(s.File, []byte(s.Schema))
+	if s.Type != "" && s.language.UnmarshalText([]byte(strings.ToUpper(s.Type))) != nil {
+		return errors.New("type must be avro, protobuf or json")
+	}
+	return nil
+}
+
+func resolveLevel(level *string) error {
+	known := []string{"NONE", "BACKWARD", "FORWARD", "FULL", "BACKWARD_TRANSITIVE", "FORWARD_TRANSITIVE", "FULL_TRANSITIVE"}
+	if *level = strings.ToUpper(*level); *level != "" && !slices.Contains(known, *level) {
+		return textfile.Unknown("compatibility level", *level, known)
+	}
+	return nil
+}
+
+func configPath(subject string) string {
+	return strings.TrimSuffix("/config/"+url.PathEscape(subject), "/")
+}
+
+// readLevel returns the compatibility level that is set on a subject, or on the registry for "".
+func readLevel(ctx context.Context, registry *sr.Client, subject string) (string, error) {
+	var answer struct{ CompatibilityLevel string }
+	if err := registry.Do(ctx, http.MethodGet, configPath(subject), nil, &answer); err != nil && !isNotFound(err) {
+		return "", err
+	}
+	return answer.CompatibilityLevel, nil
+}
+
+func isNotFound(err error) bool {
+	answer, ok := errors.AsType[*sr.ResponseError](err)
+	return ok && answer.StatusCode == http.StatusNotFound
+}
+
+func (m *Manifest) exportSchemas(ctx context.Context, o Options) error {
+	registry, err := o.Registry()
+	if err != nil {
+		return err
+	}
+	names, err := registry.Subjects(ctx)
+	if err != nil {
+		return err
+	}
+	m.Schemas = section[Subject]{}
+	for _, name := range slices.Sorted(slices.Values(names)) {
+		s, err := readSubject(ctx, registry, name)
+		if err != nil {
+			return fmt.Errorf("subject %s: %w", name, err)
+		}
+		m.Schemas = append(m.Schemas, s)
+	}
+	m.Cluster.SchemaCompatibility, err = readLevel(ctx, registry, "")
+	return err
+}
+
+func readSubject(ctx context.Context, registry *sr.Client, name string) (Subject, error) {
+	s := Subject{Subject: name}
+	versions, err := client.ListVersions(ctx, registry, name, false)
+	if err != nil {
+		return s, err
+	}
+	slices.SortFunc(versions, func(a, b client.Schema) int { return a.Version - b.Version })
+	for _, v := range versions {
+		schema := Schema{Version: int32(v.Version), Type: strings.ToLower(v.Type), Schema: v.Schema}
+		for _, r := range v.References {
+			schema.References = append(schema.References, Reference{r.Name, r.Subject, int32(r.Version)})
+		}
+		s.Versions = append(s.Versions, schema)
+	}
+	s.Compatibility, err = readLevel(ctx, registry, name)
+	return s, err
+}

@@ -1,0 +1,191 @@
+package manifest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/client"
+	"ottla/internal/health"
+)
+
+// Topic is a topic. A number that is 0 is left to the cluster.
+type Topic struct {
+	Name              string  `yaml:"name"`
+	Partitions        int32   `yaml:"partitions,omitempty"`
+	ReplicationFactor int16   `yaml:"replicationFactor,omitempty"`
+	Configs           Configs `yaml:"configs,omitempty"`
+}
+
+func (t *Topic) resolve(Sources) (string, error) {
+	switch {
+	case t.Name == "":
+		return "", errors.New("name is missing")
+	case health.Internal(t.Name, ""):
+		return t.Name, errors.New("the cluster manages this topic: remove it from the file")
+	}
+	return t.Name, t.Configs.resolve()
+}
+
+// readTopics returns the topics that are not internal, without their configs. A partition
+// that moves counts with the replicas that it will have.
+func readTopics(ctx context.Context, o Options) (map[string]Topic, error) {
+	moves, _ := client.ListMoves(ctx, o.Client, o.Timeout) // the owner of a topic may lack the right
+	meta, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, o.Client)
+	if err != nil {
+		return nil, err
+	}
+	topics := map[string]Topic{}
+	for _, t := range meta.Topics {
+		if t.Topic == nil || t.IsInternal || health.Internal(*t.Topic, "") || len(t.Partitions) == 0 {
+			continue
+		}
+		fewest := slices.MinFunc(t.Partitions, func(a, b kmsg.MetadataResponseTopicPartition) int { return len(a.Replicas) - len(b.Replicas) })
+		topics[*t.Topic] = Topic{Name: *t.Topic, Partitions: int32(len(t.Partitions)), ReplicationFactor: int16(len(fewest.Replicas))}
+	}
+	for _, move := range moves {
+		if t, ok := topics[move.Topic]; ok {
+			t.ReplicationFactor = min(t.ReplicationFactor, int16(len(move.Replicas)))
+			topics[t.Name] = t
+		}
+	}
+	return topics, nil
+}
+
+func (p *Plan) readTopics(ctx context.Context) (map[string]Topic, error) {
+	topics, err := readTopics(ctx, p.options)
+	p.hasTopics = len(topics) > 0
+	return topics, err
+}
+
+func (p *Plan) compareTopics(ctx context.Context) error {
+	current, err := p.readTopics(ctx)
+	if err != nil {
+		return err
+	}
+	var existing []string
+	for _, t := range p.manifest.Topics {
+		if _, ok := current[t.Name]; ok {
+			existing = append(existing, t.Name)
+		}
+	}
+	configs, err := readConfigs(ctx, p.options, kmsg.ConfigResourceTypeTopic, existing...)
+	if err != nil {
+		return err
+	}
+	for _, t := range p.manifest.Topics {
+		if now, ok := current[t.Name]; ok {
+			p.updateTopic(now, t, configs[t.Name])
+		} else {
+			p.createTopic(t)
+		}
+		delete(current, t.Name)
+	}
+	p.deleteTopics(ctx, slices.Sorted(maps.Keys(current)))
+	return nil
+}
+
+func (p *Plan) createTopic(t Topic) {
+	c := Change{Action: Create, Kind: "topic", Name: t.Name}
+	if t.Partitions > 0 {
+		c.Details = append(c.Details, fmt.Sprint("partitions: ", t.Partitions))
+	}
+	if t.ReplicationFactor > 0 {
+		c.Details = append(c.Details, fmt.Sprint("replicationFactor: ", t.ReplicationFactor))
+	}
+	for _, name := range t.Configs.names() {
+		c.Details = append(c.Details, name+": "+shown(name, t.Configs[name]))
+	}
+	p.add(c, func(ctx context.Context, dryRun bool) error {
+		created, err := client.CreateTopics(ctx, p.options.Client, client.NewTopics{
+			Names: []string{t.Name}, Partitions: cmp.Or(t.Partitions, -1), ReplicationFactor: cmp.Or(t.ReplicationFactor, -1),
+			Configs: t.Configs, IfNotExists: true, DryRun: dryRun, Timeout: p.options.Timeout,
+		})
+		for _, c := range created {
+			err = errorOf(c.Error)
+		}
+		return err
+	})
+}
+
+// updateTopic adds replicas before min.insync.replicas may rise, and removes them after it may
+// have fallen.
+func (p *Plan) updateTopic(now, want Topic, configs resource) {
+	c := Change{Action: Update, Kind: "topic", Name: want.Name}
+	if want.ReplicationFactor > now.ReplicationFactor {
+		p.changeReplicas(c, now.ReplicationFactor, want.ReplicationFactor)
+	}
+	p.compareConfigs(c, configs, want.Configs)
+	if want.ReplicationFactor > 0 && want.ReplicationFactor < now.ReplicationFactor {
+		p.changeReplicas(c, now.ReplicationFactor, want.ReplicationFactor)
+	}
+	if want.Partitions > 0 && want.Partitions != now.Partitions {
+		p.changePartitions(c, now.Partitions, want.Partitions)
+	}
+}
+
+func (p *Plan) changeReplicas(c Change, from, to int16) {
+	if p.options.Unattended {
+		p.warnf("topic %s keeps %d replicas, because a change moves data: run 'ottla apply'", c.Name, from)
+		return
+	}
+	c.Details = []string{fmt.Sprintf("replicationFactor: %d -> %d", from, to)}
+	p.add(c, func(ctx context.Context, dryRun bool) error { return p.options.Resize(ctx, c.Name, int(to), dryRun) })
+}
+
+func (p *Plan) changePartitions(c Change, from, to int32) {
+	c.Details = []string{fmt.Sprintf("partitions: %d -> %d", from, to)}
+	switch reason := fmt.Sprintf("partitions cannot be removed: write 'partitions: %d', or copy the records to a new topic", from); {
+	case to < from && p.options.Unattended:
+		p.warnf("topic %s: %s", c.Name, reason)
+	case to < from:
+		p.refuse(c, reason)
+	default:
+		c.Warning = "new records of a key may go to another partition"
+		p.add(c, func(ctx context.Context, dryRun bool) error {
+			added, err := client.AddPartitions(ctx, p.options.Client, c.Name, int(to), false, dryRun)
+			return cmp.Or(err, errorOf(added.Error))
+		})
+	}
+}
+
+func (p *Plan) deleteTopics(ctx context.Context, unlisted []string) {
+	if len(unlisted) == 0 {
+		return
+	}
+	audit := readBroker(ctx, p.options).find("ottla.audit.topic").ValueText()
+	for _, name := range unlisted {
+		// By custom, tools and services begin the names of their topics with an underscore.
+		if strings.HasPrefix(name, "_") || name == audit || matches(p.manifest.Keep.Topics, name) {
+			continue
+		}
+		p.add(Change{Action: Delete, Kind: "topic", Name: name, Warning: "this deletes its records"}, unvalidated(func(ctx context.Context) error {
+			problems, err := client.DeleteTopics(ctx, p.options.Client, []string{name}, false)
+			return cmp.Or(err, errorOf(problems[name]))
+		}))
+	}
+}
+
+func (m *Manifest) exportTopics(ctx context.Context, o Options) error {
+	topics, err := readTopics(ctx, o)
+	if err != nil {
+		return err
+	}
+	names := slices.Sorted(maps.Keys(topics))
+	configs, err := readConfigs(ctx, o, kmsg.ConfigResourceTypeTopic, names...)
+	m.Topics = section[Topic]{}
+	for _, name := range names {
+		t := topics[name]
+		if own := configs[name].declared(); len(own) > 0 {
+			t.Configs = own
+		}
+		m.Topics = append(m.Topics, t)
+	}
+	return err
+}

@@ -1,0 +1,63 @@
+package cli
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"ottla/internal/cli"
+)
+
+func writeManifest(t *testing.T, dir, text, password string) string {
+	t.Helper()
+	for name, content := range map[string]string{"cluster.yaml": text, "password": password} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	return filepath.Join(dir, "cluster.yaml")
+}
+
+// A restart follows the file, but undoes nothing at the cost of records.
+func TestServeAppliesAFile(t *testing.T) {
+	const text = `
+topics: [{name: orders, partitions: 2, configs: {retention.ms: 1 day}}]
+users: [{name: alice, passwordFile: password}]
+acls: [{principal: alice, topic: orders, allow: [all]}]
+schemas: [{subject: orders-value, versions: [{schema: '"string"'}]}]`
+	dir, data := t.TempDir(), t.TempDir()
+	session := func(password string, commands ...string) (output string) {
+		n := startServe(t, "--data", data, "--apply", writeManifest(t, dir, text, password), "--set", "listeners=SASL_PLAINTEXT://127.0.0.1:0",
+			"--set", "sasl.enabled.mechanisms=SCRAM-SHA-256", "--set", "authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer")
+		for _, command := range commands {
+			code, out, errs := call(t, cli.Streams{}, strings.Fields(command+" -b "+n.Bootstrap+
+				" -X security.protocol=SASL_PLAINTEXT -X sasl.mechanism=SCRAM-SHA-256 -X sasl.username=alice -X sasl.password="+password)...)
+			if output += out; code != 0 {
+				t.Errorf("%s: %s", command, errs)
+			}
+		}
+		_, log := n.stop()
+		return output + log
+	}
+	got := session("first", "topic config orders --set retention.ms=30d", "topic add-partitions orders 3") + session("second", "topic config orders --overrides") + session("second")
+	for _, want := range []string{"changes=4", "changes=1", "changes=0", "2592000000", "retention.ms stays", "partitions cannot be removed"} {
+		if !strings.Contains(got, want) {
+			t.Errorf("no %q in:\n%s", want, got)
+		}
+	}
+}
+
+func TestDevAppliesAFile(t *testing.T) {
+	args := []string{"dev", "-n", "1", "--port", "0", "--set", "ottla.disk.reserve.bytes=0"}
+	n := startCommand(t, append(args, "--apply", writeManifest(t, t.TempDir(), "topics: [{name: orders}]", ""))...)
+	if _, out, errs := call(t, cli.Streams{}, "topic", "list", "-b", n.Bootstrap); !strings.Contains(out, "orders") {
+		t.Error(out, errs)
+	}
+	for text, want := range map[string]string{"topic: []": "did you mean topics", "topics: [{name: a, replicationFactor: 2}]": "INVALID_REPLICATION_FACTOR"} {
+		streams := cli.Streams{ReadFile: os.ReadFile, Env: []string{"OTTLA_APPLY=" + writeManifest(t, t.TempDir(), text, "")}}
+		if code, _, errs := call(t, streams, append(args, "--set", "ottla.http.listener=none")...); code == 0 || !strings.Contains(errs, want) {
+			t.Errorf("%s: exit %d, want %q in %s", text, code, want, errs)
+		}
+	}
+}
