@@ -21,8 +21,7 @@ import (
 func TestRelease(t *testing.T) {
 	r := release{root: "../..", version: "1.2.3", commit: "abc", date: time.Unix(1_750_000_000, 0).UTC()}
 	r.debian = debian{cache: t.TempDir(), pins: "../../docker/packages.txt", newer: true}
-	system, _ := os.ReadFile("/etc/debian_version")
-	r.image = bytes.HasPrefix(system, []byte("12."))
+	r.image = onDebian12()
 	only := []target{{"linux", runtime.GOARCH}}
 	var sums [2][]byte
 	for i := range sums {
@@ -125,5 +124,30 @@ func TestDamagedPackageIsRefused(t *testing.T) {
 	}
 	if _, err := d.packages("amd64"); err == nil || !strings.Contains(err.Error(), "checksum") {
 		t.Error(err)
+	}
+}
+
+func onDebian12() bool {
+	system, _ := os.ReadFile("/etc/debian_version")
+	return bytes.HasPrefix(system, []byte("12."))
+}
+
+func TestVersionThatTheMirrorHasDropped(t *testing.T) {
+	if !onDebian12() {
+		t.Skip("needs the sources of Debian 12")
+	}
+	a, dropped := &apt{debian: debian{cache: t.TempDir()}, archs: "arm64"}, deb{"libmd0", "arm64", "0.1", "0"}
+	defer a.close()
+	if _, err := a.fetch(dropped); err == nil || !strings.Contains(err.Error(), "make image-pins") {
+		t.Errorf("a release: %v", err)
+	}
+	a.newer = true
+	current, err := a.fetch(dropped)
+	if err != nil || current.version == dropped.version {
+		t.Fatalf("with -newer: %v, %v", current, err)
+	}
+	current.sum = dropped.sum
+	if _, err := a.fetch(current); err == nil || !strings.Contains(err.Error(), "checksum") {
+		t.Errorf("other bytes under a pinned version: %v", err)
 	}
 }
