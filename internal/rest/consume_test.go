@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/ottlatest"
 )
 
 const firstPartition = `{"partitions":[{"topic":"t","partition":0}]}`
@@ -94,6 +96,36 @@ func TestRebalance(t *testing.T) {
 		got = append(got, parse[[]number](u, in.expect("GET /records", 200, "value"))...)
 	}
 	expectEachOnce(t, got, 8)
+}
+
+func TestRebalanceWithoutCommitSkipsNothing(t *testing.T) {
+	t.Parallel()
+	u := start(t, nil)
+	u.fill("t", 1, 1)
+	u.fill("other", 1, 1)
+	const a = "/consumers/g/instances/a"
+	u.expect(`POST /consumers/g {"name":"a","auto.commit.enable":"false"}`, 200)
+	u.expect("POST "+a+`/subscription {"topics":["t"]}`, 204)
+	u.await("GET "+a+"/assignments", 200, "topic")
+	u.expect("GET "+a+"/records?timeout=0", 200, "[]")
+	u.fill("t", 1, 1)
+	b := u.consumer("b", "json", "")
+	b.expect(`POST /subscription {"topics":["other"]}`, 204)
+	b.await("GET /assignments", 200, "topic")
+	u.await("GET "+a+"/records", 200, `"offset":1`)
+}
+
+func TestLeaderFails(t *testing.T) {
+	t.Parallel()
+	u := start(t, map[string]string{"broker.session.timeout.ms": "4000", "broker.heartbeat.interval.ms": "500"}, ottlatest.Nodes(3))
+	u.fill("new", 1, 1)
+	u.expect(`POST ~/topics {"topic_name":"t","replicas_assignments":[{"partition_id":0,"broker_ids":[2,3]}]}`, 201)
+	s := u.stream("/topics/t/stream")
+	u.fill("t", 1, 1)
+	s.next("", `"offset":0`)
+	u.node.Kill(2)
+	u.fill("t", 1, 1)
+	s.next("", `"offset":1`)
 }
 
 func TestSubscriptionOutlivesATopic(t *testing.T) {

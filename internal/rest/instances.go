@@ -38,6 +38,7 @@ type instance struct {
 	mu        sync.Mutex
 	cursor    cursor // has all assigned partitions
 	committed positions
+	former    positions // before a rebalance
 }
 
 // unknownPosition is the position of a partition before its first poll or seek.
@@ -169,7 +170,7 @@ func createInstance(c *call) (any, error) {
 	in := &instance{
 		instanceKey: instanceKey{c.login.Principal, c.r.PathValue("group"), cmp.Or(config.Name, config.ID, "rest-consumer-"+uuid.NewString())},
 		revoked:     c.login.Revoked, ended: make(chan struct{}), turn: make(chan struct{}, 1), used: time.Now(),
-		cursor: cursor{next: positions{}}, committed: positions{}, closing: c.instances.open,
+		cursor: cursor{next: positions{}}, committed: positions{}, former: positions{}, closing: c.instances.open,
 	}
 	if err := in.configure(config); err != nil {
 		return nil, invalidConsumer.errorf("%v", err)

@@ -157,6 +157,11 @@ func (in *instance) locate(c *call) error {
 		return partitionError(unknown[0], positionLost.errorf("it has no committed offset, and auto.offset.reset is none: POST one to the instance's positions"))
 	}
 	found, err := c.listOffsets(unknown, end, in.cursor.isolation)
-	maps.Copy(in.cursor.next, found)
+	for p, offset := range found {
+		if former, ok := in.former[p]; ok { // otherwise each rebalance would skip to the end
+			offset = min(offset, former)
+		}
+		in.cursor.next[p] = offset
+	}
 	return err
 }

@@ -65,6 +65,7 @@ func TestSchemas(t *testing.T) {
 		in.expect(`POST /assignments {"partitions":[{"topic":"`+c.format+`","partition":0}]}`, 204)
 		in.expect("GET /records", 200, `"value":`+c.value, `"value":null`, `"value":`+c.value, `"key":`+c.value)
 	}
+	u.format("avro").expect(`POST /topics/ids {"key_schema":"{\"name\":\"id\",\"type\":\"int\"}","records":[{"key":1}]}`, 200, `"key_schema_id":4`)
 }
 
 func TestProduceV3(t *testing.T) {

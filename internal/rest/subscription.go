@@ -145,6 +145,9 @@ func (in *instance) drop(partitions map[string][]int32) {
 	for topic, numbers := range partitions {
 		for _, number := range numbers {
 			p := client.Partition{Topic: topic, Number: number}
+			if offset, ok := in.cursor.next[p]; ok && offset != unknownPosition {
+				in.former[p] = offset
+			}
 			delete(in.cursor.next, p)
 			delete(in.committed, p)
 		}
@@ -176,6 +179,7 @@ func (in *instance) setAssignment(all []client.Partition) {
 	}
 	in.cursor.next = next
 	clear(in.committed)
+	clear(in.former)
 }
 
 func (in *instance) assigned() []client.Partition {

@@ -39,7 +39,7 @@ func produceV3(c *call) (any, error) {
 		c.w.Header().Del("Connection") // nothing of the body is left in it
 	} else {
 		s.deliveries = append(s.deliveries, &delivery{err: jsonError(err)})
-		c.atEnd(func() { _ = c.control.SetReadDeadline(time.Now()) })
+		c.atEnd(s.drain)
 	}
 	if !c.started && len(s.deliveries) == 0 {
 		return nil, invalid.errorf(`the request has no record: send {"value": {"type": "JSON", "data": …}}`)
@@ -49,6 +49,12 @@ func produceV3(c *call) (any, error) {
 		return append(appendJSON(nil, d.report(c.options.ClusterID)), '\n'), d.err
 	}
 	return nil, s.flush()
+}
+
+// drain gives the caller a moment to read the error. Closing with unread input resets the connection.
+func (s *produceStream) drain() {
+	s.extend(s.control.SetReadDeadline, time.Second)
+	_, _ = io.Copy(io.Discard, s.input)
 }
 
 func (s *produceStream) decodeAll() error {
