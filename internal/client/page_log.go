@@ -168,8 +168,8 @@ func (l *topicLog) fetchFrom(ctx context.Context, leader int32, scans []*scan) (
 		return nil, err
 	}
 	for _, t := range resp.Topics {
-		// A leader leaves out records only in favour of other records.
-		empty := !slices.ContainsFunc(t.Partitions, func(p kmsg.FetchResponseTopicPartition) bool { return len(p.RecordBatches) > 0 })
+		// A leader leaves out records only for a quota, or in favour of other records.
+		empty := resp.ThrottleMillis == 0 && !slices.ContainsFunc(t.Partitions, func(p kmsg.FetchResponseTopicPartition) bool { return len(p.RecordBatches) > 0 })
 		for _, p := range t.Partitions {
 			if asked[p.Partition] == nil {
 				continue

@@ -67,8 +67,8 @@ var actions = map[string]action{
 	"alter-topic": {"Change a config", (*call).alterTopic, "topic config", "topic/config", destructive, []field{
 		named("Topic"), {Name: "set", Label: "Set", Hint: "retention.ms=7 days"}, {Name: "delete", Label: "Reset to its default", Hint: "segment.bytes"},
 	}},
-	"set-config":   {"Change a config", (*call).setConfig, "", "topic/config", guarded, configFields},
-	"reset-config": {"Reset a config", (*call).resetConfig, "", "topic/config", guarded, configFields[:2]},
+	"set-config":   {"Change the config", (*call).setConfig, "", "topic/config", guarded, configFields},
+	"reset-config": {"Reset the config", (*call).resetConfig, "", "topic/config", guarded, configFields[:2]},
 	"delete-records": {"Delete records", (*call).deleteRecords, "topic trim", "topic/partitions", previewed, []field{
 		named("Topic"), {Name: "before", Label: "Before", Hint: "42, @-7d, end", Required: true}, partitionsField,
 	}},
@@ -95,8 +95,8 @@ var actions = map[string]action{
 	"change-acl":   {"Change the ACL", (*call).changeACL, "", "access", guarded, append(slices.Clone(aclFields), idField)},
 	"delete-acl":   {"Delete the ACL", (*call).deleteACL, "", "access", guarded, []field{{Name: "name", Label: "Principal", Type: hidden, Required: true}, idField}},
 	"create-user":  {"Create a user", (*call).createUser, setUser, "access", harmless, userFields},
-	"set-password": {"Change the password", (*call).setPassword, setUser, "access", destructive, userFields},
-	"delete-user":  {"Delete the user", (*call).deleteUser, "user delete", "access", guarded, userFields[:1]},
+	"set-password": {"Change the password", (*call).setPassword, setUser, "access", destructive, ofRow(userFields)},
+	"delete-user":  {"Delete the user", (*call).deleteUser, "user delete", "access", guarded, ofRow(userFields[:1])},
 	"set-quota":    {"Set a quota", (*call).setQuota, "", "access", harmless, quotaFields},
 	"change-quota": {"Change the quota", (*call).changeQuota, "", "access", harmless, []field{idField, quotaValue}},
 	"delete-quota": {"Delete the quota", (*call).deleteQuota, "", "access", harmless, []field{idField}},

@@ -57,7 +57,7 @@ func (p *page) content() g.Node {
 	}
 	return h.Main(h.ID("main"),
 		h.Div(h.Class("title"), h.H1(shown(p.Title)), g.Map(p.Actions, (*form).folded)),
-		g.If(p.Summary != nil, block{Facts: p.Summary}.html("")),
+		g.If(p.Summary != nil, h.Div(h.ID("summary"), g.Attr("hx-swap-oob", "true"), block{Facts: p.Summary}.html(""))),
 		g.If(p.Tabs != nil, h.Nav(h.Class("tabs"), h.Aria("label", "Views"), g.Map(p.Tabs, link.html))),
 		g.If(p.Search != nil, g.El("search", p.Search.html())),
 		h.Div(h.ID("panels"), g.If(p.Live != "", reload), g.Map(p.Panels, (*panel).html)),

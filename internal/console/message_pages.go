@@ -28,7 +28,7 @@ type messageList struct {
 // messages adds the search form and one page of the records that it selects.
 func (v *visit) messages() {
 	v.searchBy(
-		field{Name: "offset", Label: "From offset", Hint: "0, -100, @-15m"}, field{Name: "time", Label: "From time (UTC)", Type: dateTime},
+		field{Name: "offset", Label: "From offset", Hint: "0, -100"}, field{Name: "time", Label: "From time (UTC)", Type: dateTime},
 		field{Name: "partition", Label: "Partitions", Hint: "all"},
 		field{Name: "key", Label: "Key contains"}, field{Name: "value", Label: "Value contains"}, field{Name: "header", Label: "Header", Hint: "name=value"},
 		field{Name: "key-decoder", Label: "Key decoder", Choices: decoders}, field{Name: "value-decoder", Label: "Value decoder", Choices: decoders},
@@ -83,7 +83,7 @@ func (s *search) summary(page client.Page[*message], read int) string {
 	}
 	text := fmt.Sprintf("%d shown, %d read; %s first", len(page.Rows), read, order)
 	if s.decoder.misfits > 0 {
-		text += fmt.Sprintf("; the decoder does not fit %d", s.decoder.misfits)
+		text += fmt.Sprintf("; %d of those read do not fit the decoder", s.decoder.misfits)
 	}
 	if s.filter.failures > 0 {
 		text += fmt.Sprintf("; the expression has no answer for %d: %v", s.filter.failures, s.filter.failure)

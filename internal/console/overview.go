@@ -40,6 +40,8 @@ func (c *call) showHealth() error {
 	switch {
 	case refused && (refusal.Code == kerr.ClusterAuthorizationFailed.Code || refusal.Code == kerr.TopicAuthorizationFailed.Code):
 		say("Unknown", "To see the health you need Describe and DescribeConfigs on the cluster, and DescribeConfigs on your topics.")
+	case err != nil && c.Incomplete != nil && c.Incomplete() != nil:
+		say("Unknown", "This console cannot ask all brokers. The command below can.")
 	case err != nil:
 		report = health.Unknown(err)
 		fallthrough

@@ -35,13 +35,16 @@ func (v *visit) topicSummary() []fact {
 	if t.Bytes >= 0 {
 		size = sizeCell(t.Bytes)
 	}
+	if t.Bytes >= 0 && t.Replicas > 1 {
+		size.Text += " a copy"
+	}
 	if t.RemoteBytes >= 0 {
 		size.Text += " on disk, " + display.Size(t.RemoteBytes) + " in the bucket"
 	}
 	if t.Policy != nil {
 		policy = cell{Text: policyInWords(t.Policy), URL: about("topic/config", v.name)}
 	}
-	return []fact{{"Records", records}, {"Size of one copy", size}, {"Partitions", numberCell(t.Partitions)}, {"Replicas", numberCell(t.Replicas)}, {"Policy", policy}}
+	return []fact{{"Records", records}, {"Size", size}, {"Partitions", numberCell(t.Partitions)}, {"Replicas", numberCell(t.Replicas)}, {"Policy", policy}}
 }
 
 func policyInWords(configs map[string]string) string {

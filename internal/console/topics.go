@@ -47,9 +47,7 @@ func internalLast(a, b string) int {
 // topicTabs begins a page about a topic.
 func (v *visit) topicTabs() {
 	v.page.Title = v.name
-	if v.r.Header.Get("HX-Request") == "" { // a reload takes only the panels
-		v.page.Summary = v.topicSummary()
-	}
+	v.page.Summary = v.topicSummary()
 	for _, tab := range [][2]string{{"Messages", "topic"}, {"Partitions", "topic/partitions"}, {"Config", "topic/config"}, {"Clients", "topic/clients"}} {
 		v.page.Tabs = append(v.page.Tabs, link{tab[0], about(tab[1], v.name), v.r.URL.Path == Path+tab[1]})
 	}

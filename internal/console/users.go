@@ -16,6 +16,13 @@ var userFields = []field{
 	{Name: "again", Label: "The password again", Type: password, Required: true, use: asNothing},
 }
 
+// ofRow returns fields whose first one cannot be edited: the warnings are about it.
+func ofRow(fields []field) []field {
+	fields = slices.Clone(fields)
+	fields[0].Type = hidden
+	return fields
+}
+
 func (c *call) showUsers() error {
 	users, err := client.ListUsers(c.ctx, c.kafka)
 	if err != nil {
@@ -39,7 +46,7 @@ func (c *call) showUsers() error {
 
 func (v *visit) editUser() {
 	v.edit("set-password", func(c *call) (url.Values, error) {
-		c.warn("Clients can no longer log in as %s with the old password.", c.name)
+		c.warn("Afterwards no client can log in as %s with the old password.", c.name)
 		c.warnOfOwnUser("This is your own user: your session ends, and you need the new password.")
 		return url.Values{"name": {c.name}}, nil
 	})
@@ -88,7 +95,7 @@ func (c *call) writePassword(exists bool) error {
 const setUser = "user set --password-file=FILE"
 
 func (c *call) deleteUser() error {
-	c.warn("Clients can no longer log in as %s. Its ACLs, tokens and open connections stay.", c.name)
+	c.warn("Afterwards no client can log in as %s. Its ACLs, tokens and open connections stay.", c.name)
 	c.warnOfOwnUser("You lock yourself out: this is your own user, and your session ends.")
 	if c.mustConfirm() {
 		return nil

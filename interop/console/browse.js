@@ -38,7 +38,7 @@ async function logIn(page) {
 async function withoutScripts(page) {
   await page.goto(base);
   await see(page, 'Brokers');
-  await see(page, 'The cluster is healthy');
+  await open(page, '', 'text=The cluster is healthy');
   assert.equal(await page.locator('canvas').count(), 0, 'a script has run');
   await page.getByRole('link', { name: 'Topics', exact: true }).click();
   await page.getByRole('link', { name: 'orders' }).click();
@@ -78,6 +78,14 @@ async function flows(page, other) {
   await see(page, 'Done');
 }
 
+// open loads a page until it has what the cluster applies or tells a little later.
+async function open(page, path, selector) {
+  for (const end = Date.now() + 120_000; ; assert(Date.now() < end, `${path} has no ${selector}`)) {
+    await page.goto(base + path);
+    if (await page.locator(selector).count()) return;
+  }
+}
+
 async function confirm(page, name) {
   await page.fill('[name=confirm]', name);
   await page.press('[name=confirm]', 'Enter');
@@ -102,12 +110,14 @@ async function records(page) {
   await see(page, Buffer.from('customer-').toString('hex'));
   await see(page, '--offset=@2020-01-31T12:00:30');
 
-  await act(page, 'topic?name=orders', 'produce', {});
+  await open(page, 'topic?name=orders', '[name=schema][value=latest]');
+  await page.click('#produce summary');
+  await page.click('#produce button');
   await see(page, '1 of 1 records written');
   await see(page, '--schema=latest');
 }
 
-// edits changes a config and a quota in place, and creates and deletes a user.
+// edits changes a config and a quota in place, and creates and deletes a user and an ACL.
 async function edits(page) {
   const save = async (name, shown, value) => {
     const input = page.getByRole('textbox', { name, exact: true });
@@ -121,12 +131,17 @@ async function edits(page) {
   await save('retention.ms', '7 days', '36 hours');
   await see(page, 'can delete records');
   await confirm(page, 'orders');
-  await page.goto(base + 'access?q=eve');
+  await open(page, 'access?q=eve', '[action$=change-quota]');
   await save('producer_byte_rate', '1 MiB', '2 MiB');
   await see(page, 'producer_byte_rate=2097152');
   await page.goto(base + 'access?q=eve');
   await page.click('[action$=delete-user] button');
   await confirm(page, 'eve');
+  if (!user || process.env.OTTLA_INTEROP_LOGIN) return; // only the test's own login comes with an open authorizer
+  await act(page, 'access', 'create-acl', { name: 'eve', resource: 'salaries' });
+  await open(page, 'access?q=eve', '[action$=delete-acl]');
+  await page.click('[action$=delete-acl] button');
+  await confirm(page, 'User:eve');
 }
 
 async function lagOnAPhone(page) {
@@ -171,7 +186,8 @@ async function look(page, width, colorScheme) {
     context.on('weberror', (event) => errors.push(event.error().message));
     const page = await context.newPage();
     await flows(page, await context.newPage());
-    for (const flow of [records, edits, lagOnAPhone]) await flow(page);
+    for (const flow of [records, lagOnAPhone]) await flow(page);
+    if (form === 'long' || !user) await edits(page); // also beside Apache Kafka, which has no login
     for (const [width, colorScheme] of looks) await look(page, width, colorScheme);
     assert.equal(await page.evaluate(() => document.cookie), '', 'a script can read the session');
     // Leaving a page cancels its reload, if one is on its way.

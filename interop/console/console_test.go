@@ -39,7 +39,8 @@ func TestBrowser(t *testing.T) {
 	options := target.Options{Kind: target.Ottla, HTTP: true, Set: []string{"num.partitions=3"}}
 	if target.LoginMechanism() == "" {
 		options.Listeners = []string{fmt.Sprint("SASL_PLAINTEXT://127.0.0.1:", port)}
-		options.Set = append(options.Set, "sasl.enabled.mechanisms=SCRAM-SHA-256", "ottla.bootstrap.scram=SCRAM-SHA-256=[name=ann,password=secret]")
+		options.Set = append(options.Set, "sasl.enabled.mechanisms=SCRAM-SHA-256", "ottla.bootstrap.scram=SCRAM-SHA-256=[name=ann,password=secret]",
+			"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found=true")
 	}
 	node, user, secret := target.Start(t, options), "ann", "secret"
 	if l := target.LoginAt(node.Addr); l != nil {

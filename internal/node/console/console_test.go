@@ -309,7 +309,7 @@ func TestConsoleFollowsACLs(t *testing.T) {
 
 	b.expect("POST login user=bob&secret=p", 200, "User:bob")
 	b.expect("GET topics", 200, "orders", "!salaries")
-	b.await("GET topic?name=orders", 200, "1 shown", "Records at most 1 Size of one copy unknown", "Policy unknown")
+	b.await("GET topic?name=orders", 200, "1 shown", "Records at most 1 Size unknown", "Policy unknown")
 	b.expect("GET topic?name=salaries", 200, "AUTHORIZATION_FAILED", "0 shown")
 	b.expect("GET download?name=salaries", 502, "!content")
 	b.expect("POST do/delete-topic name=orders&confirm=orders", 422, "AUTHORIZATION_FAILED")

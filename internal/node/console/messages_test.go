@@ -87,7 +87,7 @@ func TestChosenDecoders(t *testing.T) {
 	b.expect("POST do/produce name=t&key=%00%00%01%02&value=abc", 200)
 	b.expect("POST do/produce name=t&key=ann&value=x", 200)
 	b.awaitEvent(events, "YWJj")
-	page := b.expect("GET topic"+query, 200, "258 YWJj", "does not fit integer: its length is 3, not 4 bytes ann", "the decoder does not fit 1")
+	page := b.expect("GET topic"+query, 200, "258 YWJj", "does not fit integer: its length is 3, not 4 bytes ann", "1 of those read do not fit")
 	b.expect("GET "+linksTo(page, "Only this record")[1], 200, "1 shown", "258 YWJj")
 	b.expect("GET download"+query+"&where=record.key==258", 200, `"key":258,"value":"YWJj"`, "!ann")
 	b.expect("GET download"+query+"&format=csv", 200, "key_decoder,value_decoder", "258,YWJj,[],integer,base64", `"does not fit integer`)
