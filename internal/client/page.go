@@ -80,6 +80,7 @@ type rank struct {
 // scan is the progress of a page in one partition.
 type scan struct {
 	partition  int32
+	logStart   int64
 	start, end int64 // what pages may show
 	cursor     int64
 	// Everything between cursor and reached is read. Nothing else is nearer than unread.

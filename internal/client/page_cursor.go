@@ -66,7 +66,8 @@ func seek(scans []*scan, topicID [16]byte, cursor string) error {
 		case !ok || len(offsets) > len(scans):
 			return errCursor
 		default:
-			s.cursor = clamp(offsets[i], s.start, s.end)
+			s.cursor = clamp(offsets[i], s.logStart, s.end)
+			s.start = min(s.start, s.cursor) // a range such as -100:end moves between pages
 		}
 	}
 	return nil

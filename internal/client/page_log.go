@@ -117,7 +117,7 @@ func openTopicLog(ctx context.Context, cl *kgo.Client, topic string, partitions 
 			return nil, nil, fmt.Errorf("topic %s has no partition %d", topic, number)
 		}
 		from, until := span.resolve(*b)
-		s := &scan{partition: number, start: b.Start, cursor: from, end: b.End}
+		s := &scan{partition: number, logStart: b.Start, start: b.Start, cursor: from, end: b.End}
 		if until >= 0 {
 			s.start, s.end = from, until
 		}

@@ -114,7 +114,7 @@ func (l *memoryLog) page(t *testing.T, cursor string, backward bool) Page[*kgo.R
 		return r, r.Key != nil && ctx.Err() == nil
 	}
 	for i := range l.partitions {
-		p.scans = append(p.scans, &scan{partition: int32(i), start: l.starts[i], end: l.ends[i]})
+		p.scans = append(p.scans, &scan{partition: int32(i), logStart: l.starts[i], start: l.starts[i], end: l.ends[i]})
 	}
 	page, err := p.read(ctx)
 	more := backward && page.HasOlder || !backward && page.HasNewer
@@ -192,5 +192,12 @@ func TestCursorsAreBoundedAndChecked(t *testing.T) {
 	}
 	if p.scans = slices.Repeat(p.scans, 2); p.page().Start != "" {
 		t.Error("a cursor is too long")
+	}
+}
+
+func TestAMovingRangeDoesNotPassItsCursor(t *testing.T) {
+	s := &scan{logStart: 10, start: 70, end: 170}
+	if err := seek([]*scan{s}, [16]byte{}, formatCursor([16]byte{}, []int64{50})); err != nil || s.cursor != 50 {
+		t.Error(s.cursor, err)
 	}
 }
