@@ -16,7 +16,7 @@ import (
 )
 
 var (
-	quotaValue  = field{Name: "value", Label: "Value; a rate is per second", Hint: "10 MiB, or a number", Required: true}
+	quotaValue  = field{Name: "value", Label: "Value; a rate is per second", Hint: "10 MiB or 50", Required: true}
 	quotaFields = []field{
 		{Name: "user", Label: "User", Hint: "alice or " + client.DefaultEntity}, {Name: "client-id", Label: "Client id", Hint: "shop or " + client.DefaultEntity},
 		{Name: "ip", Label: "IP address", Hint: "for connections only"},

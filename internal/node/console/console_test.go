@@ -166,7 +166,9 @@ func TestActions(t *testing.T) {
 	b.expect(reset+"&confirm=orders", 422, "nothing was changed")
 	b.expect("GET groups", 200, "!billing")
 	b.expect(reset+"&confirm=billing", 200, "--execute")
-	b.expect("GET groups", 200, "billing classic Empty 2")
+	if page := b.expect("GET groups", 200, "billing classic Empty 2"); findAll(page, `class="stacks".*data-name="LAG">(2)<`) == nil {
+		t.Error("the lag is not marked for the layout of a phone")
+	}
 	b.expect("GET topic?name=__consumer_offsets", 200, `"Group":"billing"`)
 
 	b.expect("POST do/create-topic name=again&config=segment.bytes=2000000", 200)
