@@ -35,7 +35,8 @@ func TestAmbiguousConfigValuesAreRefused(t *testing.T) {
 		"retention.ms=1 month", "retention.ms=6M", "retention.ms=1,5 days", "retention.ms=1h30", "retention.ms=-1 day", "retention.ms=1 000 ms",
 		"segment.ms=unlimited", "retention.bytes=1G", "retention.bytes=1 gb", "retention.bytes=7 days",
 	} {
-		if got, err := ParseConfigs([]string{setting}); err == nil || !strings.Contains(err.Error(), "such as") {
+		name, text, _ := strings.Cut(setting, "=")
+		if got, err := ParseConfigValue(name, text); err == nil || !strings.Contains(err.Error(), "such as") {
 			t.Errorf("%s: %v, %v", setting, got, err)
 		}
 	}

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -10,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/config"
 )
 
 // ResourceConfigs is a resource with its configs.
@@ -122,7 +125,8 @@ func AlterConfigs(ctx context.Context, cl *kgo.Client, kind kmsg.ConfigResourceT
 	return altered, nil
 }
 
-// ParseConfigs reads a list of "name=value". Times and sizes may have a unit.
+// ParseConfigs reads a list of "name=value". Times and sizes may have a unit. Only a wrong
+// unit is an error: other text is left to the cluster, whose refusal scripts rely on.
 func ParseConfigs(list []string) (map[string]string, error) {
 	m := map[string]string{}
 	for _, text := range list {
@@ -133,10 +137,11 @@ func ParseConfigs(list []string) (map[string]string, error) {
 		if _, twice := m[name]; twice {
 			return nil, fmt.Errorf("%s is given twice", name)
 		}
-		var err error
-		if m[name], err = ParseConfigValue(name, value); err != nil {
-			return nil, err
+		number, err := ParseConfigValue(name, value)
+		if _, badUnit := config.WithoutUnit(name, value); badUnit != nil {
+			return nil, cmp.Or(err, badUnit)
 		}
+		m[name] = cmp.Or(number, value)
 	}
 	return m, nil
 }

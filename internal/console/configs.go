@@ -112,3 +112,14 @@ func (c *call) changeConfig(config client.Config, value, flag string, change cli
 	}
 	return err
 }
+
+// parseConfigs also refuses, with a remedy, what the commands leave to the cluster.
+func parseConfigs(text string) (map[string]string, error) {
+	configs, err := client.ParseConfigs(lines(text))
+	for name, value := range configs {
+		if _, err := client.ParseConfigValue(name, value); err != nil {
+			return nil, err
+		}
+	}
+	return configs, err
+}

@@ -14,7 +14,7 @@ import (
 func (c *call) createTopic() error {
 	partitions, badPartitions := c.number("partitions", 32)
 	replicas, badReplicas := c.number("replication-factor", 16)
-	configs, badConfigs := client.ParseConfigs(lines(c.value("config")))
+	configs, badConfigs := parseConfigs(c.value("config"))
 	if err := cmp.Or(badPartitions, badReplicas, badConfigs); err != nil {
 		return err
 	}
@@ -65,7 +65,7 @@ func (c *call) addPartitions() error {
 }
 
 func (c *call) alterTopic() error {
-	set, err := client.ParseConfigs(lines(c.value("set")))
+	set, err := parseConfigs(c.value("set"))
 	if err != nil {
 		return err
 	}

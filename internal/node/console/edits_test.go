@@ -12,6 +12,7 @@ func TestConfigsAreEditedInWords(t *testing.T) {
 	const page, set = "GET topic/config?name=t&q=retention", "POST do/set-config name=t&config=retention.ms&shown=7+days&value="
 	b.expect(set+"7+days", 200, "retention.ms is unchanged")
 	b.expect(set+"1+month", 422, `such as "30 days"`)
+	b.expect("POST do/alter-topic name=t&confirm=t&set=retention.ms=1h30", 422, `such as "30 days"`)
 	b.expect(set+"3", 200, "Nothing is changed yet", "from 7 days to 3 milliseconds can delete records")
 	b.expect(set+"3&confirm=u", 422, "nothing was changed")
 	b.await(page, 200, "retention.ms Save 604800000 default", "delete after 7 days or beyond 1 GiB a partition")
