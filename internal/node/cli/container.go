@@ -12,7 +12,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ottla/internal/cli"
-	"ottla/internal/cli/kafkatool"
+	"ottla/internal/kafkatool"
 	"ottla/internal/node/container"
 )
 
