@@ -18,6 +18,7 @@ type debian struct {
 	pins    string // the file that lists the packages
 	cache   string
 	sources string // a sources.list; empty: those of the machine
+	native  bool   // the machine runs Debian 12
 	newer   bool   // a version that the mirror has dropped is replaced by the current one
 }
 
@@ -28,6 +29,14 @@ const (
 	suite      = "bookworm"
 	pinsHeader = "# The packages of Debian 12 in the image: name, architecture, version, SHA-256. `make image-pins` renews them.\n"
 )
+
+var errNoSources = errors.New("the image needs packages of Debian 12: run 'docker build', name such sources by APT_SOURCES, " +
+	"or copy .peers/debian from a machine that has built this release")
+
+func onDebian12() bool {
+	system, _ := os.ReadFile("/etc/debian_version") // missing on other systems
+	return strings.HasPrefix(string(system), "12.")
+}
 
 func (p deb) line() string { return fmt.Sprintln(p.name, p.arch, p.version, p.sum) }
 
@@ -59,6 +68,8 @@ func (d debian) packages(arch string) ([]deb, error) {
 	defer a.close()
 	for i, p := range all {
 		switch sum, err := sumFile(d.file(p)); {
+		case errors.Is(err, fs.ErrNotExist) && !d.native && d.sources == "":
+			return nil, errNoSources
 		case errors.Is(err, fs.ErrNotExist):
 			if all[i], err = a.fetch(p); err != nil {
 				return nil, err

@@ -21,7 +21,7 @@ import (
 func TestRelease(t *testing.T) {
 	r := release{root: "../..", version: "1.2.3", commit: "abc", date: time.Unix(1_750_000_000, 0).UTC()}
 	r.debian = debian{cache: t.TempDir(), pins: "../../docker/packages.txt", newer: true}
-	r.image = onDebian12()
+	r.image, r.debian.native = true, onDebian12()
 	only := []target{{"linux", runtime.GOARCH}}
 	var sums [2][]byte
 	for i := range sums {
@@ -45,7 +45,7 @@ func TestRelease(t *testing.T) {
 		}
 	}
 	checkSBOM(t, program+".cdx.json")
-	if r.image {
+	if r.debian.native {
 		checkSBOM(t, program+".oci.tar.cdx.json", "bash", "ca-certificates")
 	}
 	checkDeb(t, filepath.Join(r.out, "ottla_1.2.3-1_"+runtime.GOARCH+".deb"), program)
@@ -116,6 +116,13 @@ func readTar(t *testing.T, name, member string) map[string][]byte {
 	return files
 }
 
+func TestOtherSystemsLeaveTheImageOut(t *testing.T) {
+	r := release{root: "../..", debian: debian{cache: t.TempDir(), pins: "../../docker/packages.txt"}}
+	if err := r.writeImage("amd64", filepath.Join(t.TempDir(), "ottla")); !errors.Is(err, errNoSources) {
+		t.Error(err)
+	}
+}
+
 func TestDamagedPackageIsRefused(t *testing.T) {
 	d := debian{cache: t.TempDir(), pins: filepath.Join(t.TempDir(), "packages.txt")}
 	p := deb{"bash", "amd64", "1", strings.Repeat("0", 64)}
@@ -127,13 +134,8 @@ func TestDamagedPackageIsRefused(t *testing.T) {
 	}
 }
 
-func onDebian12() bool {
-	system, _ := os.ReadFile("/etc/debian_version")
-	return bytes.HasPrefix(system, []byte("12."))
-}
-
 func TestVersionThatTheMirrorHasDropped(t *testing.T) {
-	if !onDebian12() {
+	if !onDebian12() && os.Getenv("OTTLA_PEERS") != "required" {
 		t.Skip("needs the sources of Debian 12")
 	}
 	a, dropped := &apt{debian: debian{cache: t.TempDir()}, archs: "arm64"}, deb{"libmd0", "arm64", "0.1", "0"}

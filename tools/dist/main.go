@@ -63,6 +63,7 @@ func main() {
 	flag.Parse()
 	r.date = time.Unix(epoch, 0).UTC()
 	r.debian.pins = filepath.Join(r.root, "docker", "packages.txt")
+	r.debian.native = onDebian12()
 	var err error
 	switch here := (target{"linux", runtime.GOARCH}); {
 	case *pin:
@@ -111,7 +112,10 @@ func (r release) make(targets []target) error {
 			noImage = r.writeImage(t.arch, program)
 		}
 	}
-	if noImage != nil {
+	if errors.Is(noImage, errNoSources) {
+		fmt.Fprintln(os.Stderr, "dist: no image is written:", noImage)
+		noImage = nil
+	} else if noImage != nil {
 		noImage = fmt.Errorf("all is written but the image (IMAGE=false leaves it out): %w", noImage)
 	}
 	return errors.Join(noImage, writeSums(r.out))
