@@ -13,6 +13,7 @@
 # internal/testkit/s3test/*.txt: MinIO, and Garage in the long and full forms.
 #
 # The long and full forms and the argument "migration" add Apache Kafka 3.9.
+# The full form adds Flink, Debezium and PostgreSQL.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 dir=${OTTLA_PEERS_DIR:-$PWD/.peers}
@@ -80,6 +81,10 @@ esac
 if system java default-jdk-headless && system javac default-jdk-headless && system mvn maven; then
   part java interop/java/pom.xml install_java
   part kafka-tiered interop/differential/tiered/pom.xml install_java
+  if [ "${OTTLA_TEST:-}" = full ]; then
+    part flink interop/txn/flink/pom.xml install_java
+    part debezium interop/txn/debezium/pom.xml install_java
+  fi
   part apicurio interop/registry/apicurio/pom.xml install_java
   case "${OTTLA_TEST:-}-${1:-}" in
     long-* | full-* | *-migration) part kafka-3.9 interop/migration/kafka-3.9/pom.xml install_java ;;
@@ -99,6 +104,7 @@ if system npm npm; then
   fi
 fi
 if conda=$(command -v micromamba || command -v mamba || command -v conda); then
+  [ "${OTTLA_TEST:-}" != full ] || part postgresql interop/txn/debezium/postgresql.txt install_conda
   part minio internal/testkit/s3test/minio.txt install_conda
   case "${OTTLA_TEST:-}" in
     long | full) part garage internal/testkit/s3test/garage.txt install_conda ;;

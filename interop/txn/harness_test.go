@@ -25,6 +25,32 @@ var single = []string{
 	"transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1", "transaction.state.log.num.partitions=1",
 }
 
+// replicated are the settings of three nodes that may lose one.
+var replicated = []string{
+	"min.insync.replicas=2", "offsets.topic.replication.factor=3", "offsets.topic.num.partitions=3",
+	"transaction.state.log.replication.factor=3", "transaction.state.log.min.isr=2", "transaction.state.log.num.partitions=3",
+}
+
+// replace starts a killed node, and kills another one when the cluster is healthy again.
+func replace(t *testing.T, down, next *target.Broker) {
+	t.Helper()
+	must(t, down.Up())
+	binary, _ := target.Binary()
+	await(t, func() error { return target.Run(binary, "cluster", "health", "-b", down.Addr) })
+	next.Kill()
+}
+
+// await repeats a function until it succeeds.
+func await(t *testing.T, try func() error) {
+	t.Helper()
+	ctx, tick := patiently(t), time.Tick(200*time.Millisecond)
+	for err := try(); err != nil; err = try() {
+		if <-tick; ctx.Err() != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
 func must(t *testing.T, err error) {
 	t.Helper()
 	if err != nil {
@@ -49,7 +75,12 @@ func connect(t *testing.T, addr string, opts ...kgo.Opt) *kgo.Client {
 
 func create(t *testing.T, addr string, partitions int32, topics ...string) {
 	t.Helper()
-	made, err := kadm.NewClient(connect(t, addr)).CreateTopics(patiently(t), partitions, 1, nil, topics...)
+	createReplicated(t, addr, partitions, 1, topics...)
+}
+
+func createReplicated(t *testing.T, addr string, partitions int32, replicas int16, topics ...string) {
+	t.Helper()
+	made, err := kadm.NewClient(connect(t, addr)).CreateTopics(patiently(t), partitions, replicas, nil, topics...)
 	must(t, err)
 	must(t, made.Error())
 }
@@ -71,10 +102,13 @@ func reader(t *testing.T, addr, topic string) func(n int) []string {
 
 // tool is a main class of Apache Kafka.
 func tool(t *testing.T, class string) clients.Command {
-	return clients.Command{Argv: []string{
-		"java", "-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
-		"-cp", target.Jars(t), "org.apache.kafka." + class,
-	}}
+	return java(target.Jars(t), "org.apache.kafka."+class)
+}
+
+func java(classPath string, args ...string) clients.Command {
+	return clients.Command{Argv: append([]string{
+		"java", "-Xmx512m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-cp", classPath,
+	}, args...)}
 }
 
 func command(ctx context.Context, c clients.Command, args []string) (cmd *exec.Cmd, log *bytes.Buffer) {
@@ -98,10 +132,16 @@ func run(t *testing.T, c clients.Command, args ...string) string {
 func spawn(t *testing.T, c clients.Command, args ...string) (kill func()) {
 	t.Helper()
 	c.Argv = slices.Concat(c.Argv[:1], []string{"-Djava.io.tmpdir=" + t.TempDir()}, c.Argv[1:])
-	cmd, log := command(t.Context(), c, args)
+	return spawnUntil(t, os.Kill, c, args...)
+}
+
+// spawnUntil starts a program, and returns a function that ends it with a signal.
+func spawnUntil(t *testing.T, signal os.Signal, c clients.Command, args ...string) (kill func()) {
+	t.Helper()
+	cmd, log := command(context.Background(), c, args)
 	must(t, cmd.Start())
 	kill = sync.OnceFunc(func() {
-		cmd.Process.Kill()
+		cmd.Process.Signal(signal)
 		cmd.Wait()
 	})
 	t.Cleanup(func() {

@@ -2,13 +2,13 @@ package txn
 
 import (
 	"fmt"
+	"io"
 	"net/http"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -25,24 +25,28 @@ type pipeline struct {
 	instances int
 }
 
-// check feeds the pipeline in rounds. In the full form it kills the program or the broker with
-// SIGKILL when the first result of a round is visible.
+// check starts the pipeline. In the full form it kills the broker and the program with SIGKILL.
 func (p pipeline) check(t *testing.T) {
-	const perRound = 20_000
 	var kill func()
 	for range p.instances {
 		kill = p.start()
 	}
-	faults := []func(){func() {}}
+	var faults []func()
 	if target.Full() {
 		faults = []func(){
 			func() { p.broker.Kill(); must(t, p.broker.Up()) },
 			func() { kill(); p.start() },
-			func() {}, // late duplicates show in this round
 		}
 	}
+	p.checkRounds(t, faults...)
+}
+
+// checkRounds feeds the pipeline in rounds, and causes a fault when the first result of one is
+// visible. Late duplicates show in a last round without one.
+func (p pipeline) checkRounds(t *testing.T, faults ...func()) {
+	const perRound = 20_000
 	read := reader(t, p.broker.Addr, p.out)
-	for round, fault := range faults {
+	for round, fault := range append(faults, func() {}) {
 		numbers, missing := make([]string, perRound), map[string]bool{}
 		for i := range numbers {
 			numbers[i] = strconv.Itoa(round*perRound + i)
@@ -63,6 +67,10 @@ func (p pipeline) check(t *testing.T) {
 // feedTopic writes to the topic "in".
 func feedTopic(t *testing.T, addr string) func([]string) {
 	create(t, addr, 2, "in")
+	return feedExisting(t, addr)
+}
+
+func feedExisting(t *testing.T, addr string) func([]string) {
 	client := connect(t, addr, kgo.DefaultProduceTopic("in"), kgo.MaxBufferedRecords(1<<20))
 	return func(numbers []string) {
 		var records []*kgo.Record
@@ -93,9 +101,11 @@ func TestStreams(t *testing.T) {
 	p.check(t)
 }
 
-// worker are the settings of Kafka Connect with exactly-once sources (KIP-618).
-const worker = ` exactly.once.source.support=enabled plugin.discovery=service_load scheduled.rebalance.max.delay.ms=0
-	config.storage.replication.factor=1 offset.storage.replication.factor=1 status.storage.replication.factor=1 `
+// exactlyOnce are the settings of Kafka Connect with exactly-once sources (KIP-618).
+const exactlyOnce = " exactly.once.source.support=enabled plugin.discovery=service_load scheduled.rebalance.max.delay.ms=0 "
+
+// worker adds those for a single node.
+const worker = exactlyOnce + `config.storage.replication.factor=1 offset.storage.replication.factor=1 status.storage.replication.factor=1 `
 
 // checkSource runs a source connector in Kafka Connect. It must write to the topic "out".
 func checkSource(t *testing.T, partitions int32, connector string, feed func([]string)) {
@@ -104,17 +114,22 @@ func checkSource(t *testing.T, partitions int32, connector string, feed func([]s
 	}
 	b := target.Start(t, target.Options{Set: single})
 	create(t, b.Addr, partitions, "out")
+	pipeline{b, "out", feed, connectWorker(t, b.Addr, connector, worker+`
+		key.converter=org.apache.kafka.connect.storage.StringConverter value.converter=org.apache.kafka.connect.storage.StringConverter`), 1}.check(t)
+}
+
+// connectWorker returns a function that starts Kafka Connect with one connector.
+func connectWorker(t *testing.T, brokers, connector, settings string) (start func() (kill func())) {
 	port, err := target.FreePort()
 	must(t, err)
 	url := fmt.Sprint("http://127.0.0.1:", port)
-	config := properties(t, worker+"bootstrap.servers="+b.Addr+" listeners="+url+` group.id=connect
-		config.storage.topic=configs offset.storage.topic=offsets status.storage.topic=status
-		key.converter=org.apache.kafka.connect.storage.StringConverter value.converter=org.apache.kafka.connect.storage.StringConverter`)
-	pipeline{b, "out", feed, func() func() {
+	config := properties(t, settings+" bootstrap.servers="+brokers+" listeners="+url+` group.id=connect
+		config.storage.topic=configs offset.storage.topic=offsets status.storage.topic=status`)
+	return func() func() {
 		kill := spawn(t, tool(t, "connect.cli.ConnectDistributed"), config)
 		putConnector(t, url, connector)
 		return kill
-	}, 1}.check(t)
+	}
 }
 
 func TestConnectFile(t *testing.T) {
@@ -134,17 +149,19 @@ func TestConnectGenerator(t *testing.T) {
 
 // putConnector repeats the request until the worker is ready.
 func putConnector(t *testing.T, url, config string) {
-	ctx := patiently(t)
-	for range time.Tick(200 * time.Millisecond) {
-		must(t, ctx.Err())
-		req, _ := http.NewRequestWithContext(ctx, http.MethodPut, url+"/connectors/numbers/config", strings.NewReader(config))
+	await(t, func() error {
+		req, _ := http.NewRequestWithContext(patiently(t), http.MethodPut, url+"/connectors/numbers/config", strings.NewReader(config))
 		req.Header.Set("Content-Type", "application/json")
-		if resp, err := http.DefaultClient.Do(req); err == nil {
-			if resp.Body.Close(); resp.StatusCode < http.StatusMultipleChoices {
-				return
-			}
+		resp, err := http.DefaultClient.Do(req)
+		if err != nil {
+			return err
 		}
-	}
+		defer resp.Body.Close()
+		if body, _ := io.ReadAll(resp.Body); resp.StatusCode >= http.StatusMultipleChoices {
+			return fmt.Errorf("%s: %s", resp.Status, body)
+		}
+		return nil
+	})
 }
 
 func TestMirrorMaker(t *testing.T) {
