@@ -1,0 +1,102 @@
+# Each cluster is one job of Prometheus, whose name begins with "ottla".
+groups:
+  - name: ottla
+    rules:
+      - alert: OttlaNodeDown
+        expr: up{job=~"ottla.*"} == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} does not answer."
+          description: Start the node. If it runs, check the login and certificate of the scrape.
+      - alert: OttlaNoActiveController
+        expr: (sum by (job) (kafka_controller_kafkacontroller_activecontrollercount{job=~"ottla.*"}) or 0 * count by (job) (up{job=~"ottla.*"})) != 1
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.job }} does not have exactly one active controller."
+          description: Start the voters. If most are lost for good, see 'ottla quorum recover'.
+      - alert: OttlaVoterMissing
+        expr: max by (job) (kafka_server_raftmetrics_number_of_voters{job=~"ottla.*"}) % 2 == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.job }} has an even number of voters."
+          description: A controller has not joined again. Its /readyz says why.
+      - alert: OttlaOfflinePartitions
+        expr: max by (job) (kafka_controller_kafkacontroller_offlinepartitionscount{job=~"ottla.*"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Partitions of {{ $labels.job }} have no leader."
+          description: Start their brokers. The last resort is 'ottla cluster elect --unclean'.
+      - alert: OttlaUnderMinISR
+        expr: kafka_server_replicamanager_underminisrpartitioncount{job=~"ottla.*"} > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "Partitions on {{ $labels.instance }} refuse acks=all."
+          description: Start the brokers that 'ottla cluster health' names.
+      - alert: OttlaUnderReplicated
+        expr: kafka_server_replicamanager_underreplicatedpartitions{job=~"ottla.*"} > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Followers of {{ $labels.instance }} are down or slow."
+          description: Pause maintenance. Check their disks and network.
+      - alert: OttlaLogDirOffline
+        expr: kafka_log_logmanager_offlinelogdirectorycount{job=~"ottla.*"} > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "A disk of {{ $labels.instance }} has failed."
+          description: Replace the disk.
+      - alert: OttlaDiskAlmostFull
+        expr: ottla_log_dir_free_bytes{job=~"ottla.*"} / ottla_log_dir_total_bytes{job=~"ottla.*"} < 0.15
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A disk of {{ $labels.instance }} has less than 15% free."
+          description: Lower retention, enlarge the disk, or add a broker.
+      - alert: OttlaDamagedPartitions
+        expr: ottla_log_damaged_partitions{job=~"ottla.*"} > 0
+        for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "No replica has repaired the damage on {{ $labels.instance }}."
+          description: The log names file and offsets. Start the other replicas, and check the disk.
+      - alert: OttlaMetadataDiverged
+        expr: ottla_metadata_diverged{job=~"ottla.*"} > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The metadata of {{ $labels.instance }} differs from that of another voter."
+          description: Keep a copy of the voter that differs from both others, and start it without its metadata folder.
+      - alert: OttlaLateTransactions
+        expr: kafka_server_replicamanager_partitionswithlatetransactionscount{job=~"ottla.*"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A transaction on {{ $labels.instance }} holds consumers back."
+          description: Find it with 'ottla txn'.
+      - alert: OttlaCertificateExpires
+        expr: ottla_certificate_expiry_timestamp_seconds{job=~"ottla.*"} - time() < 14 * 86400
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A certificate of {{ $labels.instance }} ends within 14 days."
+          description: Replace its file. The node needs no restart.
+      - alert: OttlaConsumerGroupBehind
+        expr: max by (job, group) (kafka_consumergroup_group_max_lag_seconds{job=~"ottla.*"}) > 86400
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Group {{ $labels.group }} is more than a day behind."
+          description: Add consumers, or raise retention.ms before it misses records. Delete the group if it is unused.
+      - alert: OttlaBucketWarnings
+        expr: ottla_bucket_warnings{job=~"ottla.*"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Uploads or restore points of {{ $labels.instance }} fail or are late."
+          description: Run 'ottla cluster health' and 'ottla bucket check'.

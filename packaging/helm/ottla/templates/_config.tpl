@@ -1,0 +1,100 @@
+{{- define "ottla.stores" -}}
+ssl.keystore.type=PEM
+ssl.keystore.location=/etc/ottla/tls/tls-combined.pem
+ssl.truststore.type=PEM
+ssl.truststore.location=/etc/ottla/tls/ca.crt
+{{- end -}}
+
+{{/* The settings of all nodes. Those of .Values.config come last, and win. */}}
+{{- define "ottla.common" -}}
+{{- $nodes := ternary "PLAINTEXT" "SSL" (empty .Values.tls.secret) -}}
+{{- $clients := include "ottla.clientProtocol" . -}}
+log.dirs=/var/lib/kafka/data/log
+controller.listener.names=CONTROLLER
+inter.broker.listener.name=INTERNAL
+listener.security.protocol.map=CONTROLLER:{{ $nodes }},INTERNAL:{{ $nodes }},CLIENT:{{ $clients }},EXTERNAL:{{ $clients }}
+ottla.http.listener=:9644
+config.providers=env
+config.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider
+{{- if ge (int .Values.brokers.count) 3 }}
+default.replication.factor=3
+min.insync.replicas=2
+{{- end }}
+{{- if .Values.tls.secret }}
+{{ include "ottla.stores" . }}
+listener.name.controller.ssl.client.auth=required
+listener.name.internal.ssl.client.auth=required
+ottla.http.tls=true
+{{- end }}
+{{- if .Values.auth.secret }}
+sasl.enabled.mechanisms=SCRAM-SHA-512
+authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
+super.users=User:{{ .Values.tls.nodeSubject | replace "\\" "\\\\" }}{{ range .Values.auth.superUsers }};User:{{ . }}{{ end }}
+{{- end }}
+{{- range $key, $value := .Values.config }}
+{{- /* toJson keeps a large number from becoming 6.048e+08. */}}
+{{ $key }}={{ if kindIs "string" $value }}{{ $value | replace "\\" "\\\\" | replace "\n" "\\n" }}{{ else }}{{ toJson $value }}{{ end }}
+{{- end }}
+{{- end -}}
+
+{{- define "ottla.bucket" -}}
+{{- with .Values.bucket }}
+{{- if .url -}}
+ottla.bucket.url={{ .url }}
+ottla.bucket.credentials={{ ternary "web-identity" "environment" (empty .secret) }}
+ottla.backup.enable={{ .backup }}
+{{ with .region }}ottla.bucket.region={{ . }}{{ end }}
+{{ with .endpoint }}ottla.bucket.endpoint={{ . }}{{ end }}
+{{- end }}
+{{- end }}
+{{- end -}}
+
+{{/* The settings of one broker. It takes the root and the ordinal. */}}
+{{- define "ottla.broker" -}}
+{{- $root := first . }}{{ $i := last . -}}
+{{- $set := (include "ottla.sets" $root | fromYaml).broker -}}
+{{- $host := printf "%s-%d.%s" $set.name $i $set.domain -}}
+{{- $roles := "broker" -}}
+{{- $bound := "CLIENT://:9092,INTERNAL://:9091" -}}
+{{- $advertised := printf "CLIENT://%s:9092,INTERNAL://%s:9091" $host $host -}}
+{{- if and (not $root.Values.controllers.dedicated) (lt $i (include "ottla.controllers" $root | int)) -}}
+  {{- $roles = "broker,controller" -}}
+  {{- $bound = print $bound ",CONTROLLER://:9093" -}}
+  {{- $advertised = printf "%s,CONTROLLER://%s:9093" $advertised $host -}}
+{{- end -}}
+{{- $external := $root.Values.external -}}
+{{- if $external.type -}}
+  {{- $outside := "${env:HOST_IP}" -}}
+  {{- if lt $i (len $external.hosts) }}{{ $outside = index $external.hosts $i }}{{ end -}}
+  {{- $bound = print $bound ",EXTERNAL://:9094" -}}
+  {{- $advertised = printf "%s,EXTERNAL://%s:%d" $advertised $outside (ternary (add $external.firstNodePort $i) 9094 (eq $external.type "NodePort")) -}}
+{{- end -}}
+{{- $http := printf "%s-http.%s" $set.name $root.Release.Namespace -}}
+node.id={{ $i }}
+process.roles={{ $roles }}
+listeners={{ $bound }}
+advertised.listeners={{ $advertised }}
+ottla.http.hosts={{ $host }},{{ $set.name }}-http,{{ $http }},{{ $http }}.svc,{{ $http }}.svc.{{ $root.Values.clusterDomain }}
+{{- with get $root.Values.config "ottla.http.hosts" }},{{ . }}{{ end }}
+{{- end -}}
+
+{{/* .Values.apply with the users of the secrets; empty if there is nothing to apply. */}}
+{{- define "ottla.apply" -}}
+{{- $file := deepCopy .Values.apply -}}
+{{- if .Values.auth.secret -}}
+  {{- $passwords := dict -}}
+  {{- range concat .Values.auth.superUsers .Values.auth.users -}}
+    {{- $_ := set $passwords . (print "/etc/ottla/users/" .) -}}
+  {{- end -}}
+  {{- if .Values.monitoring.secret -}}
+    {{- $_ := set $passwords "prometheus" "/etc/ottla/monitoring/password" -}}
+    {{- $acl := dict "principal" "User:prometheus" "cluster" true "allow" (list "describe") -}}
+    {{- $_ := set $file "acls" (append ($file.acls | default list) $acl) -}}
+  {{- end -}}
+  {{- range $name, $path := $passwords -}}
+    {{- $user := dict "name" $name "mechanisms" (list "SCRAM-SHA-512") "passwordFile" $path -}}
+    {{- $_ := set $file "users" (append ($file.users | default list) $user) -}}
+  {{- end -}}
+{{- end -}}
+{{- if $file }}{{ toYaml $file }}{{ end -}}
+{{- end -}}

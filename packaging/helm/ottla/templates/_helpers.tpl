@@ -1,0 +1,48 @@
+{{- define "ottla.controllers" -}}
+{{- with .Values.controllers -}}
+{{- if ne (toString .count) "auto" }}{{ .count }}{{ else if or .dedicated (ge (int $.Values.brokers.count) 3) }}3{{ else }}1{{ end -}}
+{{- end -}}
+{{- end -}}
+
+{{- define "ottla.quorum" -}}
+{{ include "ottla.controllers" . }}-{{ ternary "dedicated" "combined" .Values.controllers.dedicated }}
+{{- end -}}
+
+{{/* The StatefulSets by role. Each has a headless service of its name. */}}
+{{- define "ottla.sets" -}}
+{{- $domain := printf "%s.svc.%s" .Release.Namespace .Values.clusterDomain -}}
+broker:
+  name: {{ quote .Release.Name }}
+  domain: {{ .Release.Name }}.{{ $domain }}
+  count: {{ .Values.brokers.count }}
+  firstID: 0
+{{- if .Values.controllers.dedicated }}
+controller:
+  name: {{ .Release.Name }}-controller
+  domain: {{ .Release.Name }}-controller.{{ $domain }}
+  count: {{ include "ottla.controllers" . }}
+  firstID: 1000
+{{- end }}
+{{- end -}}
+
+{{- define "ottla.voters" -}}
+{{- $sets := include "ottla.sets" . | fromYaml -}}
+{{- $set := $sets.controller | default $sets.broker -}}
+{{- range $i := until (include "ottla.controllers" . | int) -}}
+{{ if $i }},{{ end }}{{ add $set.firstID $i }}@{{ $set.name }}-{{ $i }}.{{ $set.domain }}:9093
+{{- end -}}
+{{- end -}}
+
+{{/* Labels, for use between braces. */}}
+{{- define "ottla.labels" -}}
+app.kubernetes.io/name: ottla, app.kubernetes.io/instance: {{ quote .Release.Name }}
+{{- end -}}
+
+{{- define "ottla.metadata" -}}
+namespace: {{ quote .Release.Namespace }}
+  labels: { {{ include "ottla.labels" . }} }
+{{- end -}}
+
+{{- define "ottla.clientProtocol" -}}
+{{ if .Values.auth.secret }}SASL_SSL{{ else if .Values.tls.secret }}SSL{{ else }}PLAINTEXT{{ end }}
+{{- end -}}

@@ -1,0 +1,77 @@
+{{- /* Refuses values that cannot work or would lose data. It renders nothing. */ -}}
+{{- $v := .Values }}
+{{- $brokers := int $v.brokers.count }}
+{{- if not (regexMatch "^[a-z][-a-z0-9]{0,39}$" .Release.Name) }}
+  {{- fail "the name of the release becomes a host name: begin with a letter, and use at most 40 letters, digits and hyphens" }}
+{{- end }}
+{{- if and (not $v.controllers.dedicated) (gt (include "ottla.controllers" . | int) $brokers) }}
+  {{- fail "controllers.count is above brokers.count: add brokers, or set controllers.dedicated=true" }}
+{{- end }}
+{{- if and $v.auth.secret (not $v.tls.secret) }}
+  {{- fail "auth.secret needs tls.secret: the nodes know each other by its certificate" }}
+{{- end }}
+{{- if and (or $v.auth.users $v.monitoring.secret) (not $v.auth.secret) }}
+  {{- fail "auth.users and monitoring.secret need auth.secret: without it nobody logs in" }}
+{{- end }}
+{{- if and $v.auth.secret $v.monitoring.operator (not $v.monitoring.secret) }}
+  {{- fail "with auth.secret Prometheus must log in: set monitoring.secret" }}
+{{- end }}
+{{- if and (not $v.bucket.url) (or $v.bucket.backup $v.bucket.secret $v.bucket.endpoint $v.bucket.region) }}
+  {{- fail "bucket.url is missing" }}
+{{- end }}
+
+{{- with $v.external }}
+  {{- if and .hosts (not .type) }}
+    {{- fail "external.hosts needs external.type" }}
+  {{- end }}
+  {{- if and .type (not $v.auth.secret) (not .insecure) }}
+    {{- fail "external.type would let anybody read and delete all topics: set auth.secret, or external.insecure=true" }}
+  {{- end }}
+  {{- if and .type (or .hosts $v.tls.secret (eq .type "LoadBalancer")) (lt (len .hosts) $brokers) }}
+    {{- fail (printf "external.hosts needs a name for each of the %d brokers" $brokers) }}
+  {{- end }}
+  {{- if and (eq .type "LoadBalancer") (ne (len .hosts) (len (uniq .hosts))) }}
+    {{- fail "external.hosts has a name twice: each load balancer needs its own" }}
+  {{- end }}
+  {{- if and .sourceRanges (ne .type "LoadBalancer") }}
+    {{- fail "external.sourceRanges works only with external.type=LoadBalancer" }}
+  {{- end }}
+{{- end }}
+
+{{- range list "node.id" "broker.id" "process.roles" "listeners" "advertised.listeners" "listener.security.protocol.map"
+    "inter.broker.listener.name" "controller.listener.names" "controller.quorum.voters" "controller.quorum.bootstrap.servers"
+    "log.dir" "log.dirs" "metadata.log.dir" "ottla.http.listener" "ottla.http.tls" "super.users" }}
+  {{- if hasKey $v.config . }}
+    {{- fail (printf "config has %s, which the chart derives from its other values: remove it" .) }}
+  {{- end }}
+{{- end }}
+{{- range $key, $value := $v.config }}
+  {{- if and (regexMatch "replication\\.factor$|^min\\.insync\\.replicas$" $key) (gt (int $value) $brokers) }}
+    {{- fail (printf "config has %s=%v, but brokers.count is %d" $key $value $brokers) }}
+  {{- end }}
+{{- end }}
+
+{{- /* lookup finds nothing under helm template. A volume outlives its release. */}}
+{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name }}
+{{- $volume := lookup "v1" "PersistentVolumeClaim" .Release.Namespace (printf "data-%s-0" .Release.Name) }}
+{{- range list (dig "spec" "selector" "matchLabels" dict $running) (dig "metadata" "labels" dict $volume) }}
+  {{- $quorum := get . "ottla/controllers" }}
+  {{- if and $quorum (ne $quorum (include "ottla.quorum" $)) }}
+    {{- fail (printf "the controllers cannot change from %s to %s: set controllers.count and controllers.dedicated as they were, or install another release" $quorum (include "ottla.quorum" $)) }}
+  {{- end }}
+{{- end }}
+{{- with $running }}
+  {{- range untilStep $brokers (max .spec.replicas (dig "metadata" "annotations" "ottla/count" 0 .) | int) 1 }}
+    {{- if not (has (toString .) (toStrings $v.brokers.drained)) }}
+      {{- fail (printf "broker %d would go with its replicas: run 'ottla broker drain %d --execute', then add it to brokers.drained" . .) }}
+    {{- end }}
+  {{- end }}
+  {{- if and (gt (int .spec.replicas) 0) (ne (dig "metadata" "annotations" "ottla/protocol" "" .) (include "ottla.clientProtocol" $)) }}
+    {{- fail (printf "a roll cannot turn tls or auth on or off: stop the nodes first with 'kubectl scale statefulset -n %s -l app.kubernetes.io/instance=%s --replicas 0'" $.Release.Namespace $.Release.Name) }}
+  {{- end }}
+{{- end }}
+{{- range $v.brokers.drained }}
+  {{- if lt (int .) $brokers }}
+    {{- fail (printf "broker %v is in brokers.drained but would run: lower brokers.count, or take it off the list" .) }}
+  {{- end }}
+{{- end }}

@@ -1,0 +1,103 @@
+# docs/kubernetes.md has an example for each section.
+
+image:
+  # Required: where you have pushed the image of `make dist`.
+  repository: ""
+  # Empty: the chart's appVersion.
+  tag: ""
+  pullPolicy: IfNotPresent
+  pullSecrets: []
+
+brokers:
+  count: 3
+  # The ids that `ottla broker drain` has emptied. Only those can be scaled away.
+  drained: []
+  storage: {size: 20Gi, className: ""}
+  # The page cache counts towards the limit. The process takes a quarter of it.
+  resources:
+    requests: {cpu: 250m, memory: 1Gi}
+    limits: {memory: 4Gi}
+
+# count and dedicated cannot change after the installation.
+controllers:
+  # 1, 3 or 5. auto: 1 beside fewer than three brokers, otherwise 3.
+  count: auto
+  # true: pods of their own. false: the first brokers are the controllers.
+  dedicated: false
+  storage: {size: 5Gi, className: ""}
+  resources:
+    requests: {cpu: 100m, memory: 256Mi}
+    limits: {memory: 2Gi}
+
+# Keys of server.properties for all nodes.
+config: {}
+# A file of `ottla apply`: topics, acls, quotas, schemas. Each broker applies it at its start.
+apply: {}
+
+tls:
+  # A secret with ca.crt and tls-combined.pem (key and certificate). It turns on TLS everywhere.
+  secret: ""
+  # The subject of that certificate. Whoever has this subject is a super user.
+  nodeSubject: CN=ottla-node
+
+auth:
+  # A secret with the password of each user under its name. It turns on SCRAM-SHA-512 and ACLs.
+  secret: ""
+  superUsers: [admin]
+  users: []
+
+external:
+  # LoadBalancer or NodePort: one service for each broker.
+  type: ""
+  # The name of each broker for clients outside. With NodePort and no TLS it defaults to the machine's address.
+  hosts: []
+  # With NodePort, broker N has this port plus N.
+  firstNodePort: 30092
+  sourceRanges: []
+  # Of each service. {host} stands for the broker's name.
+  annotations: {}
+  # Allows outside access without auth.secret.
+  insecure: false
+
+bucket:
+  # s3://bucket/prefix
+  url: ""
+  region: ""
+  endpoint: ""
+  # A secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Empty: the web identity of the service account.
+  secret: ""
+  backup: false
+
+monitoring:
+  # A PodMonitor and a PrometheusRule, for the Prometheus Operator.
+  operator: false
+  labels: {}
+  # With auth: a secret with username=prometheus and a password. The chart creates that user.
+  secret: ""
+  # A ConfigMap for Grafana's sidecar.
+  dashboard: false
+
+# The longest time that a pod delays its stop while the cluster cannot do without it.
+stopWaitSeconds: 300
+# Lets only the nodes reach the ports between nodes.
+networkPolicy: true
+clusterDomain: cluster.local
+serviceAccountAnnotations: {}
+
+pod:
+  # required or preferred: whether the pods of a StatefulSet must be on different machines.
+  antiAffinity: preferred
+  annotations: {}
+  nodeSelector: {}
+  tolerations: []
+  priorityClassName: ""
+  env: []
+  volumes: []
+  volumeMounts: []
+  securityContext:
+    runAsNonRoot: true
+    runAsUser: 1000
+    runAsGroup: 1000
+    fsGroup: 1000
+    fsGroupChangePolicy: OnRootMismatch
+    seccompProfile: {type: RuntimeDefault}
