@@ -65,7 +65,12 @@ install_node() {
 }
 
 install_conda() {
-  "$conda" create -q -y -p "$1/env" --override-channels -c conda-forge "$(cat "$2")" >/dev/null
+  "$conda" create -q -y -p "$1/env" --override-channels -c conda-forge --file "$2" >/dev/null
+}
+
+# Unpacked, because an installation would start the service. conda-forge has no promtool.
+install_prometheus() {
+  (cd "$1" && apt-get download -qq prometheus && dpkg-deb -x prometheus_*.deb .)
 }
 
 system kcat kcat || true
@@ -112,6 +117,18 @@ if conda=$(command -v micromamba || command -v mamba || command -v conda); then
 else
   missing+=("MinIO and Garage (they need micromamba, mamba or conda)")
 fi
+# interop/deploy runs the image and the Helm chart.
+case "${OTTLA_TEST:-}-$(uname -s)" in
+  long-Linux | full-Linux)
+    for program in runc podman iptables /usr/lib/podman/{netavark,aardvark-dns}; do system "$program" "${program##*/}" || true; done
+    [ -z "$conda" ] || part kubernetes interop/deploy/peers.txt install_conda
+    ! have apt-get || part prometheus /etc/debian_version install_prometheus
+    if have mvn; then
+      part testcontainers interop/deploy/testcontainers/pom.xml install_java
+      [ "$OTTLA_TEST" = long ] || part testcontainers-1 interop/deploy/testcontainers/pom-1.xml install_java
+    fi
+    ;;
+esac
 
 if [ ${#missing[@]} -gt 0 ]; then
   echo "missing peers (their tests will skip): ${missing[*]}" >&2

@@ -1,0 +1,97 @@
+# Each series is healthy for 20 minutes and then is not. Its alert must wait, and then fire alone.
+rule_files: [../../../packaging/helm/ottla/files/alerts.yaml]
+tests:
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="ottla"}', values: 1+0x19 0+0x20}
+      - {series: 'kafka_controller_kafkacontroller_activecontrollercount{job="ottla"}', values: 1+0x19 1+0x20}
+    promql_expr_test:
+      - expr: &firing count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 24m
+      - {expr: *firing, eval_time: 25m, exp_samples: [{labels: '{alertname="OttlaNodeDown"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'kafka_controller_kafkacontroller_activecontrollercount{job="ottla"}', values: 1+0x19 0+0x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 20m}
+      - {expr: *firing, eval_time: 21m, exp_samples: [{labels: '{alertname="OttlaNoActiveController"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'kafka_server_raftmetrics_number_of_voters{job="ottla"}', values: 3+0x19 2+0x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 24m}
+      - {expr: *firing, eval_time: 25m, exp_samples: [{labels: '{alertname="OttlaVoterMissing"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'kafka_controller_kafkacontroller_offlinepartitionscount{job="ottla"}', values: 0+0x19 1+0x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 20m}
+      - {expr: *firing, eval_time: 21m, exp_samples: [{labels: '{alertname="OttlaOfflinePartitions"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'kafka_server_replicamanager_underminisrpartitioncount{job="ottla"}', values: 0+0x19 1+0x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 20m}
+      - {expr: *firing, eval_time: 21m, exp_samples: [{labels: '{alertname="OttlaUnderMinISR"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'kafka_server_replicamanager_underreplicatedpartitions{job="ottla"}', values: 0+0x19 1+0x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 29m}
+      - {expr: *firing, eval_time: 30m, exp_samples: [{labels: '{alertname="OttlaUnderReplicated"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'kafka_log_logmanager_offlinelogdirectorycount{job="ottla"}', values: 0+0x19 1+0x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 20m}
+      - {expr: *firing, eval_time: 21m, exp_samples: [{labels: '{alertname="OttlaLogDirOffline"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_log_dir_free_bytes{job="ottla"}', values: 16+0x19 14+0x20}
+      - {series: 'ottla_log_dir_total_bytes{job="ottla"}', values: 100+0x19 100+0x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 24m}
+      - {expr: *firing, eval_time: 25m, exp_samples: [{labels: '{alertname="OttlaDiskAlmostFull"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_log_damaged_partitions{job="ottla"}', values: 0+0x19 1+0x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 29m}
+      - {expr: *firing, eval_time: 30m, exp_samples: [{labels: '{alertname="OttlaDamagedPartitions"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_metadata_diverged{job="ottla"}', values: 0+0x19 1+0x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 20m}
+      - {expr: *firing, eval_time: 21m, exp_samples: [{labels: '{alertname="OttlaMetadataDiverged"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'kafka_server_replicamanager_partitionswithlatetransactionscount{job="ottla"}', values: 0+0x19 1+0x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 24m}
+      - {expr: *firing, eval_time: 25m, exp_samples: [{labels: '{alertname="OttlaLateTransactions"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_certificate_expiry_timestamp_seconds{job="ottla"}', values: 1296000+0x19 1123200+0x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 24m}
+      - {expr: *firing, eval_time: 25m, exp_samples: [{labels: '{alertname="OttlaCertificateExpires"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'kafka_consumergroup_group_max_lag_seconds{job="ottla"}', values: 86000+0x19 87000+0x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 34m}
+      - {expr: *firing, eval_time: 35m, exp_samples: [{labels: '{alertname="OttlaConsumerGroupBehind"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_bucket_warnings{job="ottla"}', values: 0+0x19 1+0x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 24m}
+      - {expr: *firing, eval_time: 25m, exp_samples: [{labels: '{alertname="OttlaBucketWarnings"}', value: 1}]}
+  # Nodes that wait for a quorum at their start have no metrics of it. Other jobs do not count.
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="ottla"}', values: 1+0x20}
+      - {series: 'up{job="other"}', values: 0+0x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 10m, exp_samples: [{labels: '{alertname="OttlaNoActiveController"}', value: 1}]}
