@@ -4,7 +4,11 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"math"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -87,3 +91,21 @@ func AlterQuotas(ctx context.Context, cl *kgo.Client, entity kadm.ClientQuotaEnt
 	}
 	return err
 }
+
+// ParseQuota reads the value of a quota. Bytes may have a unit.
+func ParseQuota(name, text string) (float64, error) {
+	number, badUnit := ParseConfigValue(asConfig(name), strings.TrimSpace(text))
+	value, err := strconv.ParseFloat(number, 64)
+	if badUnit != nil || err != nil || math.IsNaN(value) || math.IsInf(value, 0) || value <= 0 {
+		return 0, fmt.Errorf(`%s: %q is not a number above 0; bytes may have a unit, as in "10 MiB". For no limit, delete the quota`, name, text)
+	}
+	return value, nil
+}
+
+// FormatQuota is the reverse of ParseQuota.
+func FormatQuota(name string, value float64) string {
+	return FormatConfigValue(asConfig(name), strconv.FormatFloat(value, 'f', -1, 64))
+}
+
+// asConfig gives a rate of bytes the name of a size, so that it has the same words.
+func asConfig(quota string) string { return strings.Replace(quota, "_byte_rate", ".bytes", 1) }

@@ -3,8 +3,6 @@ package console
 import (
 	"cmp"
 	"errors"
-	"fmt"
-	"math"
 	"net/url"
 	"slices"
 	"strconv"
@@ -26,11 +24,6 @@ var (
 		quotaValue,
 	}
 )
-
-// asConfig gives a rate of bytes the name of a size, so that it has the same words.
-func asConfig(quota string) string { return strings.Replace(quota, "_byte_rate", ".bytes", 1) }
-
-func quotaNumber(value float64) string { return strconv.FormatFloat(value, 'f', -1, 64) }
 
 func entityFlags(entity kadm.ClientQuotaEntity) (flags []string) {
 	for _, part := range entity {
@@ -56,7 +49,7 @@ func (c *call) showQuotas() error {
 	t := newTableData("QUOTA", "USER", "CLIENT-ID", "IP", "#VALUE", "")
 	for _, q := range quotas {
 		name, row := q.Quota.Quota, url.Values{"id": {quotaID(q)}}
-		value := cell{Text: client.FormatConfigValue(asConfig(name), quotaNumber(q.Value)), value: q.Value}
+		value := cell{Text: client.FormatQuota(name, q.Value), value: q.Value}
 		value.Form = c.editor("change-quota", name, value.Text, row)
 		t.add(textCell(name), textCell(q.User), textCell(q.ClientID), textCell(q.IP), value, c.controlsCell(link{}, "delete-quota", row))
 	}
@@ -96,16 +89,15 @@ func (c *call) changeQuota() error {
 }
 
 func (c *call) writeQuota(entity kadm.ClientQuotaEntity, name string) error {
-	number, badUnit := client.ParseConfigValue(asConfig(name), strings.TrimSpace(c.value("value")))
-	value, err := strconv.ParseFloat(number, 64)
-	if badUnit != nil || err != nil || math.IsNaN(value) || math.IsInf(value, 0) || value <= 0 {
-		return fmt.Errorf(`%s: %q is not a number above 0; bytes may have a unit, as in "10 MiB". For no limit, delete the quota`, name, c.value("value"))
+	value, err := client.ParseQuota(name, c.value("value"))
+	if err != nil {
+		return err
 	}
-	c.panel.Command = shellLine(arguments("quota set", entityFlags(entity), []string{name + "=" + quotaNumber(value)}))
+	c.panel.Command = shellLine(arguments("quota set", entityFlags(entity), []string{name + "=" + strconv.FormatFloat(value, 'f', -1, 64)}))
 	if err := client.AlterQuotas(c.ctx, c.kafka, entity, kadm.AlterClientQuotaOp{Key: name, Value: value}); err != nil {
 		return err
 	}
-	c.addText("%s is now %s", name, client.FormatConfigValue(asConfig(name), quotaNumber(value)))
+	c.addText("%s is now %s", name, client.FormatQuota(name, value))
 	return nil
 }
 
@@ -119,6 +111,6 @@ func (c *call) deleteQuota() error {
 	if err := client.AlterQuotas(c.ctx, c.kafka, q.Entity, kadm.AlterClientQuotaOp{Key: name, Remove: true}); err != nil {
 		return err
 	}
-	c.addText("deleted %s, which was %s", name, client.FormatConfigValue(asConfig(name), quotaNumber(q.Value)))
+	c.addText("deleted %s, which was %s", name, client.FormatQuota(name, q.Value))
 	return nil
 }

@@ -36,7 +36,7 @@ func TestMistakes(t *testing.T) {
 		"acls: [{principal: a, topic: b}]":             "allow or deny",
 		"acls: [{principal: a, topic: b, deny: [rd]}]": `"rd" is no operation`,
 		"quotas: [{limits: {}}]":                       "give user",
-		"quotas: [{user: a, limits: {x: NaN}}]":        "no number above 0",
+		"quotas: [{user: a, limits: {x: NaN}}]":        "not a number above 0",
 		"schemas: [{subject: a, versions: [{}]}]":      "either file or schema",
 		"keep: {topics: ['[']}":                        "no pattern",
 	} {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -55,24 +54,20 @@ func (q *Quota) resolve(Sources) (string, error) {
 	}
 	q.values = map[string]float64{}
 	for _, key := range slices.Sorted(maps.Keys(q.Limits)) {
-		text, _ := client.ParseConfigValue(configLike(key), q.Limits[key]) // then it is empty
-		value, err := strconv.ParseFloat(text, 64)
-		if err != nil || !(value > 0) || math.IsInf(value, 0) {
-			return name, fmt.Errorf("%s: %q is no number above 0, or for a byte rate a size such as 10 MiB", key, q.Limits[key])
+		value, err := client.ParseQuota(key, q.Limits[key])
+		if err != nil {
+			return name, err
 		}
 		q.values[key] = value
 	}
 	return name, nil
 }
 
-// configLike returns the name of a config with the unit of a quota.
-func configLike(key string) string { return strings.Replace(key, "_byte_rate", ".bytes", 1) }
-
 func limitText(key string, value float64) string {
 	if value == 0 {
 		return "not set"
 	}
-	return client.FormatConfigValue(configLike(key), strconv.FormatFloat(value, 'f', -1, 64))
+	return client.FormatQuota(key, value)
 }
 
 func readQuotas(ctx context.Context, o Options) (map[string]Quota, error) {
