@@ -42,6 +42,9 @@ func explainKafka(err error) string {
 	if n, _ := fmt.Sscanf(text, "invalid record partitioning choice of %d from %d", &partition, &partitions); n == 2 {
 		return fmt.Sprintf("the topic has no partition %d; it has 0 to %d", partition, partitions-1)
 	}
+	if large, ok := errors.AsType[*kgo.ErrDecompressTooLarge](err); ok {
+		return fmt.Sprintf("%s [%d]: the batch at offset %d is too large after decompression: read it with another client, or go on at offset %d", large.Topic, large.Partition, large.Offset, large.NextOffset)
+	}
 	badSize := strings.HasPrefix(text, "invalid large response size") || strings.HasPrefix(text, "invalid negative response size")
 	switch {
 	case badSize && strings.Contains(text, "tls alert"):

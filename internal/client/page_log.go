@@ -85,11 +85,14 @@ type topicLog struct {
 	served   map[int32]int
 	fetches  int
 	failures int
+	// decompressed counts the bytes of the current fetch.
+	decompressed int
 }
 
 const (
 	// pageFetchBytes is small because the reader may share the memory of a node.
 	pageFetchBytes    = 2 << 20
+	maxDecompressed   = 2 * pageFetchBytes // and one more batch
 	minPartitionBytes = 32 << 10
 	maxFetchFailures  = 20
 	fetchRetryPause   = 250 * time.Millisecond
@@ -131,7 +134,7 @@ func openTopicLog(ctx context.Context, cl *kgo.Client, topic string, partitions 
 func (l *topicLog) fetch(ctx context.Context, scans []*scan) ([]chunk, error) {
 	scans = slices.SortedStableFunc(slices.Values(scans), func(a, b *scan) int { return cmp.Compare(l.served[a.partition], l.served[b.partition]) })
 	leader := l.leaders[scans[0].partition]
-	l.fetches++
+	l.fetches, l.decompressed = l.fetches+1, 0
 	l.served[scans[0].partition] = l.fetches
 	chunks, err := l.fetchFrom(ctx, leader, slices.DeleteFunc(scans, func(s *scan) bool { return l.leaders[s.partition] != leader }))
 	if refusal, ok := errors.AsType[*kerr.Error](err); err == nil || ok && !refusal.Retriable || l.failures == maxFetchFailures {
@@ -189,8 +192,10 @@ func (l *topicLog) fetchFrom(ctx context.Context, leader int32, scans []*scan) (
 func (l *topicLog) chunkOf(ctx context.Context, s *scan, p *kmsg.FetchResponseTopicPartition, empty bool) (chunk, error) {
 	const earliest = -2
 	opts := kgo.ProcessFetchPartitionOpts{KeepControlRecords: true, Offset: s.next, Topic: l.topic, Partition: s.partition}
-	got, after := kgo.ProcessFetchPartition(opts, p, kgo.DefaultDecompressor(), nil)
+	got, after := kgo.ProcessFetchPartition(opts, p, l, nil)
 	switch {
+	case errors.Is(got.Err, errFetchFull):
+		got.Err = nil
 	case errors.Is(got.Err, kerr.OffsetOutOfRange): // retention may have passed the scan
 		if start, err := l.firstSince(ctx, map[int32]int64{s.partition: earliest}); err == nil && start[0].offset > s.next {
 			return chunk{s, nil, start[0].offset}, nil
@@ -199,6 +204,18 @@ func (l *topicLog) chunkOf(ctx context.Context, s *scan, p *kmsg.FetchResponseTo
 		after = s.until // compaction has left nothing
 	}
 	return chunk{s, got.Records, after}, got.Err
+}
+
+var errFetchFull = errors.New("the rest is left to the next fetch")
+
+// Decompress implements kgo.Decompressor. It bounds a fetch of well compressed batches.
+func (l *topicLog) Decompress(src []byte, codec kgo.CompressionCodecType) ([]byte, error) {
+	if l.decompressed >= maxDecompressed {
+		return nil, errFetchFull
+	}
+	data, err := l.client.OptValue(kgo.WithDecompressor).(kgo.Decompressor).Decompress(src, codec)
+	l.decompressed += len(data)
+	return data, err
 }
 
 func (l *topicLog) firstSince(ctx context.Context, times map[int32]int64) (found []rank, _ error) {

@@ -26,6 +26,7 @@ const (
 	downloadTime     = time.Minute
 	// fetchBytes is small because the reader shares the memory of a node.
 	fetchBytes = 2 << 20
+	batchBytes = 32 << 20 // after decompression
 	// A live tail shows, reads and filters at most this much in a second. Then it rests and
 	// skips to the end of the topic. The rest doubles while the topic stays that busy,
 	// so that it costs the broker little.
@@ -96,7 +97,7 @@ func (v *visit) withReader(ctx context.Context, read func(*kgo.Client) error) er
 	default:
 		return fmt.Errorf("%d searches, downloads and live tails are running; try again later", maxReaders)
 	}
-	cl, err := v.cluster.Connect(ctx, kgo.KeepControlRecords(), kgo.FetchMaxWait(client.FetchWait), kgo.FetchMaxBytes(fetchBytes))
+	cl, err := v.cluster.Connect(ctx, kgo.KeepControlRecords(), kgo.FetchMaxWait(client.FetchWait), kgo.FetchMaxBytes(fetchBytes), kgo.MaxDecompressBatchBytes(batchBytes))
 	if err != nil {
 		return err
 	}

@@ -16,6 +16,7 @@ import (
 
 	"ottla/internal/broker"
 	"ottla/internal/record"
+	"ottla/internal/testkit/race"
 )
 
 // expectProtection logs in, and checks the cookie and the policy of each kind of answer.
@@ -208,4 +209,23 @@ func TestBadFormValuesChangeNothing(t *testing.T) {
 	b.expect("POST do/delete-records name=t&before=end", 200, "Nothing is changed yet")
 	b.expect("GET topic?name=t", 200, "1 shown", "kept")
 	b.expect("GET groups", 200, "None.")
+}
+
+// A small fetch can hold gigabytes, and the console shares the memory of its node.
+func TestWellCompressedRecords(t *testing.T) {
+	if race.Enabled {
+		t.Skip("too large for the race detector")
+	}
+	t.Parallel()
+	b := openConsole(t, nil)
+	b.expect("POST do/create-topic name=t", 200)
+	client := b.client(kgo.DefaultProduceTopic("t"), kgo.ProducerBatchCompression(kgo.Lz4Compression()), kgo.ProducerBatchMaxBytes(64<<20))
+	produce := func(megabytes int) {
+		b.check(client.ProduceSync(t.Context(), &kgo.Record{Value: []byte(strings.Repeat("a", megabytes<<20))}).FirstErr())
+	}
+	produce(5)
+	produce(1)
+	b.expect("GET topic?name=t", 200, "2 shown")
+	produce(33)
+	b.expect("GET topic?name=t&offset=2", 200, "too large after decompression", "offset 3")
 }
