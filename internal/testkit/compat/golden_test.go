@@ -294,7 +294,10 @@ func startGolden(s *shell, m manifest) {
 		check(s.t, err)
 		env := broker.OS(shared.Log.With("node", i+1))
 		env.Now, env.Listen, env.Dial = shared.Now, shared.Listen, shared.Dial
-		starting.Go(func() { nodes[i], errs[i] = console.Start(ctx, cfg, env) })
+		starting.Go(func() {
+			n, err := console.Start(ctx, cfg, env)
+			nodes[i], errs[i] = n.Node, err
+		})
 	}
 	starting.Wait()
 	for _, n := range nodes {
