@@ -213,9 +213,7 @@ func TestBadFormValuesChangeNothing(t *testing.T) {
 
 // A small fetch can hold gigabytes, and the console shares the memory of its node.
 func TestWellCompressedRecords(t *testing.T) {
-	if race.Enabled {
-		t.Skip("too large for the race detector")
-	}
+	race.Skip(t)
 	t.Parallel()
 	b := openConsole(t, nil)
 	b.expect("POST do/create-topic name=t", 200)
