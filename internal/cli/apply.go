@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"path/filepath"
+	"strings"
 	"sync"
 
 	"github.com/spf13/cobra"
@@ -99,16 +100,7 @@ func (p *applier) apply(ctx context.Context, m *manifest.Manifest) error {
 
 func writePlanned(w io.Writer, changes []*manifest.Change) {
 	for _, c := range changes {
-		fmt.Fprintln(w, c)
-		for _, detail := range c.Details {
-			fmt.Fprintln(w, "   ", detail)
-		}
-		if c.Warning != "" {
-			fmt.Fprintln(w, "    WARNING:", c.Warning)
-		}
-		if c.Error != nil {
-			fmt.Fprintln(w, "    REFUSED:", c.Error)
-		}
+		fmt.Fprintln(w, strings.Join(c.Lines(), "\n    "))
 	}
 }
 

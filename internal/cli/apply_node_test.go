@@ -1,11 +1,14 @@
 package cli
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/sr"
 
 	"ottla/ottlatest"
 )
@@ -112,4 +115,65 @@ func TestApplyChangesReplicas(t *testing.T) {
 	a.step(execute, "topics: [{name: orders, replicationFactor: 4}]", 1, "REFUSED")
 	a.step(execute, "topics: [{name: orders, partitions: 2, replicationFactor: 3, configs: {min.insync.replicas: 2}}]", 0, "1 -> 3 .* min.insync.replicas.* 1 -> 2 .*Made 3")
 	a.step("consume orders -p 0 -c 1", "", 0, "^kept")
+}
+
+func openCluster(t *testing.T) applying {
+	c := ottlatest.Start(t, ottlatest.With(map[string]string{"ottla.http.listener": "127.0.0.1:0"}))
+	return applying{t, " -b " + c.Addr(), []string{RegistryEnv + "=http://" + c.HTTPAddr(), "OTHER=secret"}}
+}
+
+func TestApplyExplains(t *testing.T) {
+	a := openCluster(t)
+	const plan = "apply -f -"
+	a.step(prune, "acls: []", 0, "^Nothing to change")
+	a.step(plan, "acls: [{principal: a, topic: b, allow: [read]}]", 1, "set authorizer.class.name")
+	a.step(plan, `topics: [{name: "a\e[2J\nb", configs: {"\e": x}}]`, 1, `^create topic a\\x1b\[2J\\nb [^\x1b]*$`)
+	a.step(execute, "cluster: {configs: {retention.ms: 1 day}}", 1, "REFUSED: .*write log.retention.ms")
+	a.step(plan, "cluster: {configs: {log.retension.ms: 1}}", 0, "do not know log.retension.ms")
+	a.step(plan, "cluster: {configs: {log.retention.ms: 8 days, log.cleanup.policy: delete}}", 0, "8 days Nothing")
+	a.step(plan, "cluster: {configs: {log.retention.ms: 6 days}}", 0, "may delete records")
+	a.step(execute, "cluster: {configs: {ottla.retention.paused: true}}", 0, "true Made 1")
+	a.step(plan, "cluster: {configs: {ottla.retention.paused: false}}", 0, "may delete records")
+}
+
+func TestPruneWithUnknownSuperUsers(t *testing.T) {
+	a := securedCluster(t)
+	a.step(execute, `
+users: [{name: ops, passwordEnv: OTHER}, {name: old, passwordEnv: OTHER}]
+acls: [{principal: ops, cluster: true, allow: [alter]}, {principal: nodes, cluster: true, allow: [cluster-action]}]`, 0, "Made 4")
+	a.step("apply -f - --prune", "acls: []", 0, `CLUSTER_ACTION \S+ WARNING: a broker`)
+	ops := applying{t, a.flags + " -X sasl.username=ops -X sasl.password=secret", a.env}
+	ops.step(prune, "users: []", 1, `delete user nodes \S+ \S+ REFUSED: .*keep`)
+	ops.step(prune, "{users: [], keep: {users: [admin, nodes]}}", 0, "^delete user old .*Made 2 of 2")
+}
+
+func TestPruneKeepsReferencedSubjects(t *testing.T) {
+	a := openCluster(t)
+	const top = `{subject: top, versions: [{schema: '["B"]', references: [{name: B, subject: b, version: 1}]}]}`
+	a.step(execute, `
+schemas:
+- {subject: a, versions: [{schema: '{"type":"fixed","name":"A","size":1}'}]}
+- {subject: b, versions: [{schema: '{"type":"record","name":"B","fields":[{"name":"a","type":"A"}]}', references: [{name: A, subject: a, version: 1}]}]}`, 0, "Made 2")
+	a.step(prune, "schemas: ["+top+"]", 0, "Made 1 of 1")
+	a.step(prune, "{schemas: [], keep: {subjects: [top]}}", 0, "^Nothing to change.$")
+}
+
+func TestExportOfAnIncompatibleHistory(t *testing.T) {
+	from, to := openCluster(t), openCluster(t)
+	const history = `schemas: [{subject: a, %s versions: [{schema: '"int"'}, {schema: '"string"'}, {schema: '"bytes"'}]}]`
+	from.step(execute, fmt.Sprintf(history, "compatibility: NONE,"), 0, "Made 4")
+	from.step(prune, fmt.Sprintf(history, ""), 0, "NONE -> not set")
+	exported := from.step("export", "", 0, "")
+	to.step(execute, exported, 0, "Made 3 of 3")
+	if again := to.step("export", "", 0, ""); again != exported || strings.Count(again, "unchecked") != 1 {
+		t.Errorf("exported\n%s\nand then\n%s", exported, again)
+	}
+	to.step(execute, fmt.Sprintf(history, "compatibility: NONE,"), 0, "Made 1") // as a killed run leaves it
+	to.step(execute, exported, 0, "NONE -> not set")
+
+	registry, _ := sr.NewClient(sr.URLs(strings.TrimPrefix(from.env[0], RegistryEnv+"=")))
+	if _, err := registry.CreateSchema(t.Context(), "b", sr.Schema{Schema: `"int"`, SchemaMetadata: &sr.SchemaMetadata{Properties: map[string]string{"a": "b"}}}); err != nil {
+		t.Fatal(err)
+	}
+	from.step("export", "", 0, `rule sets of subject "b" are left out`)
 }

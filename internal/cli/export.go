@@ -34,6 +34,11 @@ func (a *App) export() *cobra.Command {
 		defer l.close()
 		registry := func() (*sr.Client, error) { return l.openForExport(cmd.Context()) }
 		m, failures := manifest.Export(cmd.Context(), manifest.Options{Client: cl, Registry: registry, Timeout: l.timeout})
+		for _, s := range m.Schemas {
+			if s.LacksRules() {
+				a.Notef("ottla: the metadata and rule sets of subject %q are left out", s.Subject)
+			}
+		}
 		return cmp.Or(a.printManifest(m), a.reportFailures(failures))
 	}
 	return cmd

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -87,7 +88,12 @@ func (a *ACL) bind(b acl.Binding, permission acl.Permission, operations []string
 
 func (p *Plan) compareACLs(ctx context.Context) error {
 	current, err := client.ListACLs(ctx, p.options.Client)
-	if err != nil {
+	switch disabled := hasCode(err, kerr.SecurityDisabled); {
+	case disabled && len(p.manifest.ACLs) == 0:
+		return nil
+	case disabled:
+		return fmt.Errorf("%w: set authorizer.class.name on the nodes, or remove acls from the file", err)
+	case err != nil:
 		return err
 	}
 	listed := map[acl.Binding]bool{}
@@ -134,14 +140,21 @@ func (p *Plan) changeACLs(action string, when phase, all []acl.Binding, send fun
 			return cmp.Or(err, cmp.Or(errs...))
 		})}
 		for _, b := range some {
-			c := &Change{Action: action, Kind: "acl", Name: b.String()}
-			if b.Principal == "User:"+p.options.Self && (action == Delete) == (b.Permission == acl.Allow) {
-				c.Warning = "you may lose this right yourself"
-			}
-			s.changes = append(s.changes, c)
+			s.changes = append(s.changes, &Change{Action: action, Kind: "acl", Name: b.String(), Warning: p.lockOut(action, b)})
 		}
 		p.steps = append(p.steps, s)
 	}
+}
+
+// lockOut returns the warning for a change that takes a right from the caller or the brokers.
+func (p *Plan) lockOut(action string, b acl.Binding) string {
+	switch takes := (action == Delete) == (b.Permission == acl.Allow); {
+	case takes && (b.Principal == "User:"+p.options.Self || b.Principal == "User:*"):
+		return "you may lose this right yourself"
+	case takes && b.Type == acl.Cluster && (b.Operation == kmsg.ACLOperationClusterAction || b.Operation == kmsg.ACLOperationAll):
+		return "a broker with this principal needs this right, unless it is a super user"
+	}
+	return ""
 }
 
 func (m *Manifest) exportACLs(ctx context.Context, o Options) error {

@@ -56,17 +56,6 @@ func readConfigs(ctx context.Context, o Options, kind kmsg.ConfigResourceType, n
 	return all, nil
 }
 
-// readBroker returns the configs of any broker, or none if the caller lacks the right.
-func readBroker(ctx context.Context, o Options) resource {
-	meta, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}).RequestWith(ctx, o.Client)
-	if err != nil || len(meta.Brokers) == 0 {
-		return resource{}
-	}
-	id := fmt.Sprint(meta.Brokers[0].NodeID)
-	all, _ := readConfigs(ctx, o, kmsg.ConfigResourceTypeBroker, id)
-	return all[id]
-}
-
 func (r resource) find(name string) client.Config {
 	if i := slices.IndexFunc(r.configs, func(c client.Config) bool { return c.Name == name }); i >= 0 {
 		return r.configs[i]
@@ -98,6 +87,9 @@ func (p *Plan) compareConfigs(c Change, r resource, want Configs) {
 	for _, name := range want.names() {
 		now := r.find(name)
 		deletes := deletesRecords(name, now.ValueText(), want[name])
+		if deletes && r.name == "" && !r.sets(now) {
+			deletes = p.brokers().loseRecords(name, want[name])
+		}
 		switch {
 		case r.sets(now) && now.Sensitive:
 			p.warnf("%s is secret and cannot be compared: change it with 'ottla config broker'", name)
@@ -136,6 +128,9 @@ func (c *Change) addConfig(detail string, deletes bool) {
 
 // deletesRecords takes the names of topics' configs and of their defaults.
 func deletesRecords(name, from, to string) bool {
+	if name == config.RetentionPaused {
+		return !sameValue(from, "false") && !sameValue(to, "true")
+	}
 	return client.DeletesRecords(strings.TrimPrefix(strings.TrimPrefix(name, "log."), "cleaner."), from, to)
 }
 
@@ -190,8 +185,25 @@ func (p *Plan) compareCluster(ctx context.Context) error {
 	if _, err := p.readTopics(ctx); err != nil {
 		return err
 	}
-	p.compareConfigs(Change{Action: Update, Kind: "cluster", Name: "configs"}, defaults[""], p.manifest.Cluster.Configs)
+	c := Change{Action: Update, Kind: "cluster", Name: "configs"}
+	for _, name := range p.manifest.Cluster.Configs.names() {
+		if defaults[""].find(name).Name == "" {
+			p.checkKnown(c, name)
+		}
+	}
+	p.compareConfigs(c, defaults[""], p.manifest.Cluster.Configs)
 	return nil
+}
+
+// checkKnown is needed because a cluster stores any name for its brokers: a plug-in may read it.
+func (p *Plan) checkKnown(c Change, name string) {
+	switch b := p.brokers(); {
+	case len(b) == 0, b.know(name), strings.HasPrefix(name, "listener.name."), strings.Contains(name, ".replication.throttled."):
+	case b.know("log." + name):
+		p.refuse(c, name+" would have no effect on brokers: write log."+name)
+	default:
+		p.warnf("the brokers do not know %s, so it may have no effect: check its spelling", name)
+	}
 }
 
 func (m *Manifest) exportCluster(ctx context.Context, o Options) error {

@@ -5,7 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
+	"strconv"
+	"strings"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -56,7 +60,35 @@ type Change struct {
 	Error   *client.Problem `json:"error,omitempty"`
 }
 
-func (c *Change) String() string { return c.Action + " " + c.Kind + " " + c.Name }
+func (c *Change) String() string { return c.Action + " " + c.Kind + " " + printable(c.Name) }
+
+// Lines describes a change for a reader.
+func (c *Change) Lines() []string {
+	lines := append([]string{c.String()}, c.Details...)
+	if c.Warning != "" {
+		lines = append(lines, "WARNING: "+c.Warning)
+	}
+	if c.Error != nil {
+		lines = append(lines, "REFUSED: "+c.Error.String())
+	}
+	for i := range lines {
+		lines[i] = printable(lines[i])
+	}
+	return lines
+}
+
+// printable escapes control characters, with which a name could hide or forge lines of a plan.
+func printable(text string) string {
+	var b strings.Builder
+	for _, r := range text {
+		if strconv.IsPrint(r) {
+			b.WriteRune(r)
+		} else {
+			b.WriteString(strings.Trim(strconv.QuoteRune(r), "'"))
+		}
+	}
+	return b.String()
+}
 
 // Plan has the changes in the order of their execution.
 type Plan struct {
@@ -68,6 +100,7 @@ type Plan struct {
 	options  Options
 	manifest *Manifest
 	steps    []step
+	brokers  func() brokers // reads them at the first call
 	// hasTopics is false for a new cluster, where no change can delete records.
 	hasTopics bool
 }
@@ -97,14 +130,28 @@ func NewPlan(ctx context.Context, m *Manifest, o Options) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, s := range p.steps {
-		s.fail(s.run(ctx, true))
-	}
+	p.validate(ctx)
 	return p, ctx.Err()
+}
+
+// validate ends when the cluster does not answer, or each step would wait for its timeout.
+func (p *Plan) validate(ctx context.Context) {
+	for _, s := range p.steps {
+		err := s.run(ctx, true)
+		if err == nil {
+			continue
+		}
+		s.fail(err)
+		_, unreachable := errors.AsType[net.Error](err)
+		if code := s.changes[0].Error.Code; unreachable || code == "REQUEST_TIMED_OUT" || code == "NOT_CONTROLLER" {
+			return
+		}
+	}
 }
 
 func compare(ctx context.Context, m *Manifest, o Options) (*Plan, error) {
 	p := &Plan{Changes: []*Change{}, Warnings: []string{}, options: o, manifest: m}
+	p.brokers = sync.OnceValue(func() brokers { return readBrokers(ctx, o) })
 	for _, s := range sections {
 		if !s.listed(m) {
 			continue
@@ -144,7 +191,7 @@ func (p *Plan) refuse(c Change, reason string) {
 }
 
 func (p *Plan) warnf(format string, args ...any) {
-	p.Warnings = append(p.Warnings, fmt.Sprintf(format, args...))
+	p.Warnings = append(p.Warnings, printable(fmt.Sprintf(format, args...)))
 }
 
 // unvalidated adapts a request that has no dry run.
@@ -183,7 +230,7 @@ func errorOf(p *client.Problem) error {
 func (p *Plan) Err() error {
 	for _, c := range p.Changes {
 		if c.Error != nil {
-			return fmt.Errorf("cannot %s: %s", c, c.Error)
+			return fmt.Errorf("cannot %s: %s", c, printable(c.Error.String()))
 		}
 	}
 	return nil
@@ -196,6 +243,9 @@ func (p *Plan) Execute(ctx context.Context) error {
 	}
 	for _, s := range p.steps {
 		if err := s.run(ctx, false); err != nil {
+			if ctx.Err() != nil {
+				err = errors.New("the run was interrupted, so this change may have been made: the next run does the rest")
+			}
 			s.fail(err)
 			return p.Err()
 		}

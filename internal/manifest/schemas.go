@@ -21,7 +21,12 @@ type Subject struct {
 	Subject       string   `yaml:"subject"`
 	Compatibility string   `yaml:"compatibility,omitempty"`
 	Versions      []Schema `yaml:"versions"`
+
+	lacksRules bool
 }
+
+// LacksRules tells whether an export has left out metadata or a rule set of the subject.
+func (s *Subject) LacksRules() bool { return s.lacksRules }
 
 // Schema is a version of a subject, from a file or as text.
 type Schema struct {
@@ -32,6 +37,8 @@ type Schema struct {
 	Type       string      `yaml:"type,omitempty"`
 	Schema     string      `yaml:"schema,omitempty"`
 	References []Reference `yaml:"references,omitempty"`
+	// Unchecked marks a version from the time of a laxer compatibility level.
+	Unchecked bool `yaml:"unchecked,omitempty"`
 
 	language sr.SchemaType
 }
@@ -100,6 +107,17 @@ func readLevel(ctx context.Context, registry *sr.Client, subject string) (string
 	return answer.CompatibilityLevel, nil
 }
 
+// writeLevel removes the subject's own config for the level "".
+func writeLevel(ctx context.Context, registry *sr.Client, subject, level string) error {
+	if level != "" {
+		return registry.Do(ctx, http.MethodPut, configPath(subject), map[string]string{"compatibility": level}, nil)
+	}
+	if err := registry.Do(ctx, http.MethodDelete, configPath(subject), nil, nil); !isNotFound(err) {
+		return err
+	}
+	return nil
+}
+
 func isNotFound(err error) bool {
 	answer, ok := errors.AsType[*sr.ResponseError](err)
 	return ok && answer.StatusCode == http.StatusNotFound
@@ -114,32 +132,52 @@ func (m *Manifest) exportSchemas(ctx context.Context, o Options) error {
 	if err != nil {
 		return err
 	}
+	if m.Cluster.SchemaCompatibility, err = readLevel(ctx, registry, ""); err != nil {
+		return err
+	}
 	m.Schemas = section[Subject]{}
 	for _, name := range slices.Sorted(slices.Values(names)) {
-		s, err := readSubject(ctx, registry, name)
+		s, err := readSubject(ctx, registry, name, m.Cluster.SchemaCompatibility)
 		if err != nil {
 			return fmt.Errorf("subject %s: %w", name, err)
 		}
 		m.Schemas = append(m.Schemas, s)
 	}
-	m.Cluster.SchemaCompatibility, err = readLevel(ctx, registry, "")
-	return err
+	return nil
 }
 
-func readSubject(ctx context.Context, registry *sr.Client, name string) (Subject, error) {
+func readSubject(ctx context.Context, registry *sr.Client, name, defaultLevel string) (Subject, error) {
 	s := Subject{Subject: name}
-	versions, err := client.ListVersions(ctx, registry, name, false)
+	versions, err := registry.Schemas(ctx, name)
 	if err != nil {
 		return s, err
 	}
-	slices.SortFunc(versions, func(a, b client.Schema) int { return a.Version - b.Version })
-	for _, v := range versions {
-		schema := Schema{Version: int32(v.Version), Type: strings.ToLower(v.Type), Schema: v.Schema}
+	if s.Compatibility, err = readLevel(ctx, registry, name); err != nil {
+		return s, err
+	}
+	slices.SortFunc(versions, func(a, b sr.SubjectSchema) int { return a.Version - b.Version })
+	for i, v := range versions {
+		schema := Schema{Version: int32(v.Version), Type: strings.ToLower(v.Type.String()), Schema: v.Schema.Schema}
+		schema.Unchecked = breaksLevel(ctx, registry, cmp.Or(s.Compatibility, defaultLevel), v, versions[:i])
+		s.lacksRules = s.lacksRules || v.SchemaMetadata != nil || v.SchemaRuleSet != nil
 		for _, r := range v.References {
 			schema.References = append(schema.References, Reference{r.Name, r.Subject, int32(r.Version)})
 		}
 		s.Versions = append(s.Versions, schema)
 	}
-	s.Compatibility, err = readLevel(ctx, registry, name)
-	return s, err
+	return s, nil
+}
+
+// breaksLevel tells whether the registry would now refuse a version after the earlier ones.
+// A check that fails costs no export: apply names such a version.
+func breaksLevel(ctx context.Context, registry *sr.Client, level string, v sr.SubjectSchema, earlier []sr.SubjectSchema) bool {
+	if !strings.HasSuffix(level, "_TRANSITIVE") {
+		earlier = earlier[max(0, len(earlier)-1):]
+	}
+	for _, e := range earlier {
+		if result, err := registry.CheckCompatibility(ctx, v.Subject, e.Version, v.Schema); err != nil || !result.Is {
+			return err == nil
+		}
+	}
+	return false
 }

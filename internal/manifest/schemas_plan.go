@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 
@@ -21,6 +20,8 @@ type schemaPlan struct {
 	subjects map[string][]*version
 	// newLevel has the subjects whose compatibility level changes; "" is the registry.
 	newLevel map[string]bool
+	// levels has the own level that each subject has after the plan.
+	levels map[string]string
 }
 
 // version is a schema of the manifest with its state in the registry.
@@ -38,7 +39,7 @@ func (p *Plan) compareSchemas(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	s := schemaPlan{p, registry, map[string][]*version{}, map[string]bool{}}
+	s := schemaPlan{p, registry, map[string][]*version{}, map[string]bool{}, map[string]string{}}
 	if level := p.manifest.Cluster.SchemaCompatibility; level != "" {
 		if err := s.compareLevel(ctx, "", level); err != nil || p.manifest.Schemas == nil {
 			return err
@@ -62,7 +63,10 @@ func (p *Plan) compareSchemas(ctx context.Context) error {
 
 func (s schemaPlan) compareLevel(ctx context.Context, subject, want string) error {
 	now, err := readLevel(ctx, s.registry, subject)
-	if err != nil || now == want || want == "" && !s.prunes() {
+	// A run that is killed in registerUnchecked leaves NONE.
+	leftOver := now == "NONE" && slices.ContainsFunc(s.subjects[subject], func(v *version) bool { return v.Unchecked })
+	if err != nil || now == want || want == "" && !leftOver && !s.prunes() {
+		s.levels[subject] = now
 		return err
 	}
 	c := Change{Action: Update, Kind: "subject", Name: subject}
@@ -70,13 +74,8 @@ func (s schemaPlan) compareLevel(ctx context.Context, subject, want string) erro
 		c.Kind, c.Name = "cluster", "schemaCompatibility"
 	}
 	c.Details = []string{"compatibility: " + cmp.Or(now, "not set") + " -> " + cmp.Or(want, "not set")}
-	s.newLevel[subject] = true
-	s.add(c, unvalidated(func(ctx context.Context) error {
-		if want == "" {
-			return s.registry.Do(ctx, http.MethodDelete, configPath(subject), nil, nil)
-		}
-		return s.registry.Do(ctx, http.MethodPut, configPath(subject), map[string]string{"compatibility": want}, nil)
-	}))
+	s.newLevel[subject], s.levels[subject] = true, want
+	s.add(c, unvalidated(func(ctx context.Context) error { return writeLevel(ctx, s.registry, subject, want) }))
 	return nil
 }
 
@@ -144,16 +143,35 @@ func (s schemaPlan) register(versions []*version) {
 			s.register(first)
 		}
 		source := cmp.Or(v.File, fmt.Sprintf("entry %d of versions", v.index+1))
-		s.add(Change{Action: Create, Kind: "schema", Name: v.subject, Details: []string{v.language.String() + " from " + source}}, func(ctx context.Context, dryRun bool) error {
+		c, run := Change{Action: Create, Kind: "schema", Name: v.subject, Details: []string{v.language.String() + " from " + source}}, s.registerOne
+		if v.Unchecked {
+			c.Warning, run = "its compatibility is not checked", s.registerUnchecked
+		}
+		s.add(c, func(ctx context.Context, dryRun bool) error {
 			if dryRun {
 				return s.validate(ctx, v)
 			}
-			schema, _ := s.request(ctx, v) // the registry names a missing reference
-			registered, err := client.RegisterSchema(ctx, s.registry, v.subject, schema, false)
-			v.number = registered.Version
-			return err
+			return run(ctx, v)
 		})
 	}
+}
+
+func (s schemaPlan) registerOne(ctx context.Context, v *version) error {
+	schema, _ := s.request(ctx, v) // the registry names a missing reference
+	registered, err := client.RegisterSchema(ctx, s.registry, v.subject, schema, false)
+	v.number = registered.Version
+	return err
+}
+
+// registerUnchecked turns the subject's check off for one request.
+func (s schemaPlan) registerUnchecked(ctx context.Context, v *version) error {
+	err := writeLevel(ctx, s.registry, v.subject, "NONE")
+	if err == nil {
+		err = s.registerOne(ctx, v)
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), s.options.Timeout)
+	defer cancel()
+	return cmp.Or(err, writeLevel(ctx, s.registry, v.subject, s.levels[v.subject]))
 }
 
 // validate checks a schema, unless the answer depends on an earlier change of the plan.
@@ -166,58 +184,8 @@ func (s schemaPlan) validate(ctx context.Context, v *version) error {
 	switch {
 	case isNotFound(err):
 		return nil
-	case err != nil, result.Is, s.newLevel[""], s.newLevel[v.subject], v.index > 0 && s.subjects[v.subject][v.index-1].number == 0:
+	case err != nil, result.Is, v.Unchecked, s.newLevel[""], s.newLevel[v.subject], v.index > 0 && s.subjects[v.subject][v.index-1].number == 0:
 		return err
 	}
 	return errors.New("it is not compatible: " + strings.Join(result.Messages, "; "))
-}
-
-func (s schemaPlan) compareUnlisted(ctx context.Context) error {
-	all, err := client.ListSubjects(ctx, s.registry, false)
-	var unlisted []string
-	for _, latest := range all {
-		if listed := s.subjects[latest.Subject]; listed == nil && !matches(s.manifest.Keep.Subjects, latest.Subject) {
-			unlisted = append(unlisted, latest.Subject)
-		} else if n := len(listed) - 1; n >= 0 && listed[n].number > 0 && listed[n].number < latest.Version {
-			s.warnf("subject %s has the newer version %d, which stays: add it to the file, or remove it with 'ottla schema delete'", latest.Subject, latest.Version)
-		}
-	}
-	if err != nil || !s.options.Prune {
-		s.Unlisted += len(unlisted)
-		return err
-	}
-	return s.deleteSubjects(ctx, slices.Sorted(slices.Values(unlisted)))
-}
-
-// deleteSubjects plans soft deletions, after which records can still be decoded. A subject goes
-// after those that refer to it.
-func (s schemaPlan) deleteSubjects(ctx context.Context, names []string) error {
-	referrers := map[string][]string{}
-	for _, name := range names {
-		versions, err := client.ListVersions(ctx, s.registry, name, false)
-		if err != nil {
-			return err
-		}
-		for _, v := range versions {
-			for _, r := range v.References {
-				referrers[r.Subject] = append(referrers[r.Subject], name)
-			}
-		}
-	}
-	s.deleteInOrder(names, referrers, map[string]bool{})
-	return nil
-}
-
-func (s schemaPlan) deleteInOrder(names []string, referrers map[string][]string, planned map[string]bool) {
-	for _, name := range names {
-		if planned[name] {
-			continue
-		}
-		planned[name] = true
-		s.deleteInOrder(referrers[name], referrers, planned)
-		s.add(Change{Action: Delete, Kind: "subject", Name: name}, unvalidated(func(ctx context.Context) error {
-			_, err := client.DeleteSchemas(ctx, s.registry, name, 0, false)
-			return err
-		}))
-	}
 }

@@ -156,13 +156,12 @@ func (p *Plan) changePartitions(c Change, from, to int32) {
 }
 
 func (p *Plan) deleteTopics(ctx context.Context, unlisted []string) {
-	if len(unlisted) == 0 {
+	if p.options.Unattended {
 		return
 	}
-	audit := readBroker(ctx, p.options).find("ottla.audit.topic").ValueText()
 	for _, name := range unlisted {
 		// By custom, tools and services begin the names of their topics with an underscore.
-		if strings.HasPrefix(name, "_") || name == audit || matches(p.manifest.Keep.Topics, name) {
+		if strings.HasPrefix(name, "_") || matches(p.manifest.Keep.Topics, name) || p.brokers().auditTo(name) {
 			continue
 		}
 		p.add(Change{Action: Delete, Kind: "topic", Name: name, Warning: "this deletes its records"}, unvalidated(func(ctx context.Context) error {

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -163,14 +162,24 @@ func (p *Plan) setPassword(ctx context.Context, now credentials, u User) error {
 
 // deleteUsers keeps the caller and the super users, as which the brokers may log in.
 func (p *Plan) deleteUsers(ctx context.Context, unlisted map[string]credentials) {
-	superUsers := strings.Split(readBroker(ctx, p.options).find("super.users").ValueText(), ";")
+	if p.options.Unattended {
+		return
+	}
 	for _, name := range slices.Sorted(maps.Keys(unlisted)) {
-		isSuper := slices.ContainsFunc(superUsers, func(principal string) bool { return strings.TrimSpace(principal) == "User:"+name })
-		if isSuper || name == p.options.Self || matches(p.manifest.Keep.Users, name) {
+		if len(unlisted[name]) == 0 || name == p.options.Self || matches(p.manifest.Keep.Users, name) {
+			continue
+		}
+		superUsers, complete := p.brokers().superUsers()
+		if slices.Contains(superUsers, "User:"+name) {
 			continue
 		}
 		for _, m := range unlisted[name].mechanisms() {
-			p.add(Change{Action: Delete, Kind: "user", Name: name, Details: []string{"mechanism: " + m}}, unvalidated(func(ctx context.Context) error {
+			c := Change{Action: Delete, Kind: "user", Name: name, Details: []string{"mechanism: " + m}}
+			if !complete && p.manifest.Keep.Users == nil {
+				p.refuse(c, "the cluster does not show which users its brokers and administrators have: list them in 'keep: {users: [...]}'")
+				continue
+			}
+			p.add(c, unvalidated(func(ctx context.Context) error {
 				altered, err := kadm.NewClient(p.options.Client).AlterUserSCRAMs(ctx, []kadm.DeleteSCRAM{{User: name, Mechanism: mechanisms[m]}}, nil)
 				return cmp.Or(err, altered.Error())
 			}))
