@@ -162,7 +162,7 @@ func TestExportOfAnIncompatibleHistory(t *testing.T) {
 	from, to := openCluster(t), openCluster(t)
 	const history = `schemas: [{subject: a, %s versions: [{schema: '"int"'}, {schema: '"string"'}, {schema: '"bytes"'}]}]`
 	from.step(execute, fmt.Sprintf(history, "compatibility: NONE,"), 0, "Made 4")
-	from.step(prune, fmt.Sprintf(history, ""), 0, "NONE -> not set")
+	from.step(prune, fmt.Sprintf(history, ""), 0, "NONE -> not set WARNING: .*other settings")
 	exported := from.step("export", "", 0, "")
 	to.step(execute, exported, 0, "Made 3 of 3")
 	if again := to.step("export", "", 0, ""); again != exported || strings.Count(again, "unchecked") != 1 {
@@ -176,4 +176,13 @@ func TestExportOfAnIncompatibleHistory(t *testing.T) {
 		t.Fatal(err)
 	}
 	from.step("export", "", 0, `rule sets of subject "b" are left out`)
+}
+
+func TestFirstACLOfTheCluster(t *testing.T) {
+	c := ottlatest.Start(t, ottlatest.With(map[string]string{
+		"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found": "true",
+	}))
+	a := applying{T: t, flags: " -b " + c.Addr()}
+	a.step("apply -f -", "acls: [{principal: a, cluster: true, allow: [describe]}]", 0, "closes it")
+	a.step("apply -f -", "acls: [{principal: a, topic: b, allow: [describe]}]", 0, "this plan.$")
 }

@@ -109,6 +109,7 @@ func (p *Plan) compareACLs(ctx context.Context) error {
 			listed[b] = true
 		}
 	}
+	p.warnOfClosing(current, missing)
 	unlisted := slices.DeleteFunc(current, func(b acl.Binding) bool { return listed[b] || !p.prunes() })
 	// A denial comes before and goes after the permissions that it limits.
 	slices.SortStableFunc(missing, func(a, b acl.Binding) int { return cmp.Compare(a.Permission, b.Permission) })
@@ -116,6 +117,17 @@ func (p *Plan) compareACLs(ctx context.Context) error {
 	p.changeACLs(Create, building, missing, client.CreateACLs)
 	p.changeACLs(Delete, revoking, unlisted, client.DeleteACLs)
 	return nil
+}
+
+// warnOfClosing is for a caller who has rights only by allow.everyone.if.no.acl.found.
+func (p *Plan) warnOfClosing(current, missing []acl.Binding) {
+	onCluster := func(b acl.Binding) bool { return b.Type == acl.Cluster }
+	if p.options.Unattended || slices.ContainsFunc(current, onCluster) || !slices.ContainsFunc(missing, onCluster) {
+		return
+	}
+	if superUsers, _ := p.brokers().superUsers(); !slices.Contains(superUsers, "User:"+p.options.Self) {
+		p.warnf("the first ACL of the cluster closes it to all others but super users: see that you and the brokers keep your rights")
+	}
 }
 
 // mayCreate refuses an ACL that brokers accept and never match.

@@ -74,6 +74,9 @@ func (s schemaPlan) compareLevel(ctx context.Context, subject, want string) erro
 		c.Kind, c.Name = "cluster", "schemaCompatibility"
 	}
 	c.Details = []string{"compatibility: " + cmp.Or(now, "not set") + " -> " + cmp.Or(want, "not set")}
+	if want == "" {
+		c.Warning = "this also resets the other settings of the subject"
+	}
 	s.newLevel[subject], s.levels[subject] = true, want
 	s.add(c, unvalidated(func(ctx context.Context) error { return writeLevel(ctx, s.registry, subject, want) }))
 	return nil
