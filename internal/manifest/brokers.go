@@ -2,7 +2,6 @@ package manifest
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -25,7 +24,7 @@ func readBrokers(ctx context.Context, o Options) brokers {
 	var reading sync.WaitGroup
 	for i, b := range meta.Brokers {
 		reading.Go(func() {
-			id := fmt.Sprint(b.NodeID)
+			id := strconv.Itoa(int(b.NodeID))
 			one, _ := readConfigs(ctx, o, kmsg.ConfigResourceTypeBroker, id)
 			all[i] = one[id]
 		})
@@ -51,10 +50,10 @@ func (b brokers) loseRecords(name, to string) bool {
 func (r resource) effective(name string) string {
 	if name == "log.retention.ms" && r.find(name).Value == nil {
 		if n, err := strconv.ParseInt(r.find("log.retention.minutes").ValueText(), 10, 32); err == nil {
-			return fmt.Sprint(n * 60_000)
+			return strconv.FormatInt(n*60_000, 10)
 		}
 		if n, err := strconv.ParseInt(r.find("log.retention.hours").ValueText(), 10, 32); err == nil {
-			return fmt.Sprint(n * 3_600_000)
+			return strconv.FormatInt(n*3_600_000, 10)
 		}
 	}
 	return r.find(name).ValueText()
