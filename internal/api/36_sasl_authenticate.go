@@ -13,10 +13,15 @@ import (
 )
 
 // saslAuthenticate answers SaslAuthenticate, versions 0–2, outside of a login. It is
-// an error, except for ActAs.
+// an error, except for ActAs and ChargeTo.
 func (h *Handler) saslAuthenticate(_ context.Context, r *Request, req *kmsg.SASLAuthenticateRequest) (kmsg.Response, error) {
+	between := !r.Session.Controller && r.Listener == h.Static.InterBrokerListener
+	if user, ok := strings.CutPrefix(string(req.SASLAuthBytes), chargeTo+"User:"); ok && between && h.Authorizer == nil && len(user) <= maxChargedUser {
+		r.Session.chargedUser = user
+		return kmsg.NewPtrSASLAuthenticateResponse(), nil
+	}
 	wish, ok := strings.CutPrefix(string(req.SASLAuthBytes), actAs)
-	if !ok || h.Authorizer == nil || r.Session.Controller || r.Listener != h.Static.InterBrokerListener || r.Session.ActingAs != "" {
+	if !ok || h.Authorizer == nil || !between || r.Session.ActingAs != "" {
 		return refusal(r.Meter, req, protocol.Errorf(protocol.IllegalSaslState, "SaslAuthenticate request received after successful authentication")), nil
 	}
 	host, principal, _ := strings.Cut(wish, " ")
@@ -38,7 +43,18 @@ func (h *Handler) mayActAs(r *Request, principal string) bool {
 	return principal == acl.Internal || user && name != "" && h.allows(r, acl.CreateTokens, acl.User, principal)
 }
 
-const actAs = "ottla-act-as "
+const (
+	actAs, chargeTo = "ottla-act-as ", "ottla-charge-to "
+	maxChargedUser  = 4096 // bytes
+)
+
+// ChargeTo is ActAs for a broker without an authorizer, where any client may change quotas. It
+// concerns only those: the controller may have an authorizer, and trusts a forwarded principal.
+// A broker that refuses it charges the node.
+func ChargeTo(ctx context.Context, conn kmsg.Requestor, principal string) error {
+	_, err := (&kmsg.SASLAuthenticateRequest{Version: 1, SASLAuthBytes: []byte(chargeTo + principal)}).RequestWith(ctx, conn)
+	return err
+}
 
 // ActAs gives a connection to an inter-broker listener the rights of a principal at
 // an address, for the rest of its life. A node does this for the users of its HTTP

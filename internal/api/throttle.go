@@ -52,6 +52,9 @@ type usage struct {
 // no quotas.
 func (r *Request) quotaClient() (c quota.Client, limited bool) {
 	user, limited := strings.CutPrefix(r.Principal, "User:")
+	if r.Session.chargedUser != "" {
+		user = r.Session.chargedUser
+	}
 	return quota.Client{User: user, ID: r.Header.ClientID}, limited
 }
 

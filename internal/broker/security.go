@@ -107,14 +107,19 @@ func (n *Node) removeExpiredTokens(ctx context.Context) {
 	}
 }
 
-// dialBrokerAs is dialBroker for a connection with the rights of a principal.
+// dialBrokerAs is dialBroker for a connection with the rights and quotas of a principal.
 func (n *Node) dialBrokerAs(ctx context.Context, addr, principal string, peer netip.Addr) (net.Conn, error) {
 	conn, err := n.dialBroker(ctx, addr)
-	if err != nil || n.security.Authorizer == nil {
+	if err != nil || n.security.Authorizer == nil && (principal == acl.Internal || !n.security.Secured()) {
 		return conn, err
 	}
 	c := interbroker.New(conn, "ottla")
-	if err := api.ActAs(ctx, c, principal, peer); err != nil {
+	if n.security.Authorizer == nil {
+		err = api.ChargeTo(ctx, c, principal)
+	} else {
+		err = api.ActAs(ctx, c, principal, peer)
+	}
+	if err != nil {
 		c.Close()
 		return nil, err
 	}

@@ -1,0 +1,39 @@
+package rest_test
+
+import (
+	"net/http/httptest"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sasl/plain"
+
+	"ottla/internal/testkit/securitytest"
+	"ottla/ottlatest"
+)
+
+// TestLoginsWithoutAnAuthorizer asks node 1 for a topic on node 2.
+func TestLoginsWithoutAnAuthorizer(t *testing.T) {
+	t.Parallel()
+	provider := securitytest.NewProvider()
+	keys := httptest.NewServer(provider)
+	t.Cleanup(keys.Close)
+	u := start(t, map[string]string{
+		"listener.security.protocol.map": "PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT", "inter.broker.listener.name": "PLAINTEXT",
+		"sasl.enabled.mechanisms": "PLAIN,OAUTHBEARER", "sasl.mechanism.inter.broker.protocol": "PLAIN",
+		"listener.name.plaintext.plain.sasl.jaas.config": "PlainLoginModule required username=root password=p user_root=p;",
+		"sasl.oauthbearer.jwks.endpoint.url":             keys.URL, "sasl.oauthbearer.expected.audience": "kafka", "ottla.oauthbearer.allow.http": "true",
+	}, ottlatest.Nodes(2))
+	root, ann := u.as("root"), u.with("Authorization", "Bearer "+provider.Token("ann", nil))
+	u.with("Authorization", "Bearer "+provider.Token("ann", map[string]any{"exp": time.Now().Add(-time.Hour).Unix()})).expect("GET /topics", 401)
+	root.expect(`POST ~/topics {"topic_name":"t","replicas_assignments":[{"partition_id":0,"broker_ids":[2]}]}`, 201)
+	_, admin := u.kafka(kgo.SASL(plain.Auth{User: "root", Pass: "p"}.AsMechanism()))
+	u.check(admin.AlterClientQuotas(t.Context(), []kadm.AlterClientQuotaEntry{{
+		Entity: kadm.ClientQuotaEntity{{Type: "user", Name: new("ann")}}, Ops: []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: 1000}},
+	}}))
+	large := `POST /topics/t {"records":[{"value":"` + strings.Repeat("x", 50_000) + `"}]}`
+	ann.await(large, 429, "User:ann has exceeded a quota")
+	root.expect(large, 200)
+}
