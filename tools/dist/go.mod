@@ -4,6 +4,7 @@ go 1.26.4
 
 require (
 	github.com/blakesmith/ar v0.0.0-20190502131153-809d4375e1fb
+	github.com/distribution/reference v0.6.0
 	github.com/goreleaser/nfpm/v2 v2.48.0
 	github.com/opencontainers/go-digest v1.0.0
 	github.com/opencontainers/image-spec v1.1.1

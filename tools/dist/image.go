@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/distribution/reference"
 	"github.com/opencontainers/go-digest"
 	"github.com/opencontainers/image-spec/specs-go"
 	oci "github.com/opencontainers/image-spec/specs-go/v1"
@@ -23,7 +24,11 @@ func (r release) writeImage(arch, program string) error {
 	if err != nil {
 		return err
 	}
-	archive, err := r.layout(arch, settings, files).tar(r.date)
+	name, err := reference.ParseNormalizedNamed("ottla:" + strings.ReplaceAll(r.version, "+", "_"))
+	if err != nil {
+		return fmt.Errorf("the version %s cannot be the tag of an image: %w", r.version, err)
+	}
+	archive, err := r.layout(name, arch, settings, files).tar(r.date)
 	if err != nil {
 		return err
 	}
@@ -35,9 +40,9 @@ func (r release) writeImage(arch, program string) error {
 
 // layout returns the OCI layout of an image with one layer. Docker's classic image store
 // reads manifest.json instead.
-func (r release) layout(arch string, settings oci.ImageConfig, files []byte) tree {
+func (r release) layout(name reference.Named, arch string, settings oci.ImageConfig, files []byte) tree {
 	t, v2 := tree{}, specs.Versioned{SchemaVersion: 2}
-	name, platform := "ottla:"+strings.ReplaceAll(r.version, "+", "_"), oci.Platform{OS: "linux", Architecture: arch}
+	short, platform := reference.FamiliarString(name), oci.Platform{OS: "linux", Architecture: arch}
 	layer := t.blob(oci.MediaTypeImageLayer, entry{mode: 0o644, content: files})
 	config := t.blob(oci.MediaTypeImageConfig, jsonFile(oci.Image{
 		Created: &r.date, Platform: platform, Config: settings, History: []oci.History{{Created: &r.date, CreatedBy: "make dist"}},
@@ -48,10 +53,10 @@ func (r release) layout(arch string, settings oci.ImageConfig, files []byte) tre
 		Annotations: map[string]string{oci.AnnotationVersion: r.version, oci.AnnotationRevision: r.commit},
 	}))
 	// containerd finds the short name only under its full form.
-	manifest.Platform, manifest.Annotations = &platform, map[string]string{oci.AnnotationRefName: name, "io.containerd.image.name": "docker.io/library/" + name}
+	manifest.Platform, manifest.Annotations = &platform, map[string]string{oci.AnnotationRefName: short, "io.containerd.image.name": name.String()}
 	t[oci.ImageIndexFile] = jsonFile(oci.Index{Versioned: v2, MediaType: oci.MediaTypeImageIndex, Manifests: []oci.Descriptor{manifest}})
 	t[oci.ImageLayoutFile] = jsonFile(oci.ImageLayout{Version: oci.ImageLayoutVersion})
-	t["manifest.json"] = jsonFile([]map[string]any{{"Config": blobPath(config), "Layers": []string{blobPath(layer)}, "RepoTags": []string{name}}})
+	t["manifest.json"] = jsonFile([]map[string]any{{"Config": blobPath(config), "Layers": []string{blobPath(layer)}, "RepoTags": []string{short}}})
 	return t
 }
 
