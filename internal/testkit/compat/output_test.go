@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -87,7 +88,8 @@ func TestOutput(t *testing.T) {
 	}
 	checkList(t, "metrics.txt", metrics)
 	for path, cmd := range r.commands {
-		if !cmd.HasSubCommands() && !r.ran[path] && *program == "" {
+		printsJSON := !cmd.HasSubCommands() && !strings.HasPrefix(path, "ottla container ")
+		if printsJSON && !r.ran[path] && *program == "" {
 			t.Errorf("%s: add a line that runs it to testdata/scripts, then run `%s`", path, howToAdd)
 		}
 	}
@@ -105,6 +107,7 @@ func (r *recorder) services(metrics entries) {
 	r.joinStreamsGroup()
 	r.hangTransaction()
 	r.script("services")
+	r.request(http.MethodGet, "/topics") // for its metric
 	r.scrape(metrics)
 
 	var token struct{ ID string }
