@@ -32,7 +32,7 @@ func (h *Handler) describeConfigs(_ context.Context, r *Request, req *kmsg.Descr
 		if err := r.Meter.Charge(listedConfigs(resource.ResourceType) * meter.Size[config.Entry]()); err != nil {
 			return nil, err
 		}
-		entries, err := h.configEntries(r.Meter, int8(resource.ResourceType), resource.ResourceName)
+		entries, err := h.configEntries(r.Meter, resource)
 		if err != nil {
 			out.ErrorCode = int16(code(err))
 		}
@@ -95,11 +95,11 @@ func describedSize(e *config.Entry, req *kmsg.DescribeConfigsRequest) int {
 }
 
 // configEntries lists the configs of one resource.
-func (h *Handler) configEntries(reqMeter *meter.Meter, kind int8, name string) ([]config.Entry, error) {
-	img := h.Controller.Image()
+func (h *Handler) configEntries(reqMeter *meter.Meter, r *kmsg.DescribeConfigsRequestResource) ([]config.Entry, error) {
+	img, kind, name := h.Controller.Image(), int8(r.ResourceType), r.ResourceName
 	switch kind {
 	case metadata.ResourceTopic:
-		return h.topicEntries(img, name)
+		return h.topicEntries(img, name, r.ConfigNames)
 	case metadata.ResourceBroker:
 		if name == "" {
 			return h.Static.DescribeBrokerDefault(img.Configs(metadata.ResourceBroker, "")), nil
@@ -133,14 +133,14 @@ func (h *Handler) configEntries(reqMeter *meter.Meter, kind int8, name string) (
 	return nil, protocol.InvalidRequest
 }
 
-func (h *Handler) topicEntries(img *metadata.Image, name string) ([]config.Entry, error) {
+func (h *Handler) topicEntries(img *metadata.Image, name string, only []string) ([]config.Entry, error) {
 	if err := controller.ValidTopicName(name); err != nil {
 		return nil, err
 	}
 	if img.TopicByName(name) == nil {
 		return nil, protocol.UnknownTopicOrPartition
 	}
-	return h.Static.DescribeTopic(img.Configs(metadata.ResourceTopic, name), h.dynamic(img)), nil
+	return h.Config().DescribeTopic(img.Configs(metadata.ResourceTopic, name), h.dynamic(img), only...), nil
 }
 
 // dynamic returns this broker's dynamic configs.

@@ -47,12 +47,15 @@ type DynamicValues struct {
 	ClusterWide map[string]string // of all brokers
 }
 
-// DescribeTopic lists a topic's configs, sorted by name.
-func (b *Broker) DescribeTopic(overrides map[string]string, dyn DynamicValues) []Entry {
+// DescribeTopic lists a topic's configs, sorted by name; only some, if they are named.
+func (b *Broker) DescribeTopic(overrides map[string]string, dyn DynamicValues, only ...string) []Entry {
 	altered, _ := b.With(dyn.PerNode, dyn.ClusterWide)
 	v := altered.values
 	var all []Entry
 	for _, name := range described(ScopeTopic, overrides) {
+		if len(only) > 0 && !slices.Contains(only, name) {
+			continue
+		}
 		k := lookup(ScopeTopic, name)
 		e := newEntry(name, k)
 		if k != nil && len(k.BrokerSynonyms) > 0 {
