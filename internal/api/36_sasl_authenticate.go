@@ -15,13 +15,12 @@ import (
 // saslAuthenticate answers SaslAuthenticate, versions 0–2, outside of a login. It is
 // an error, except for ActAs and ChargeTo.
 func (h *Handler) saslAuthenticate(_ context.Context, r *Request, req *kmsg.SASLAuthenticateRequest) (kmsg.Response, error) {
-	between := !r.Session.Controller && r.Listener == h.Static.InterBrokerListener
-	if user, ok := strings.CutPrefix(string(req.SASLAuthBytes), chargeTo+"User:"); ok && between && h.Authorizer == nil && len(user) <= maxChargedUser {
+	if user, ok := strings.CutPrefix(string(req.SASLAuthBytes), chargeTo+"User:"); ok && h.betweenBrokers(r) && h.Authorizer == nil && len(user) <= maxChargedUser {
 		r.Session.chargedUser = user
 		return kmsg.NewPtrSASLAuthenticateResponse(), nil
 	}
 	wish, ok := strings.CutPrefix(string(req.SASLAuthBytes), actAs)
-	if !ok || h.Authorizer == nil || !between || r.Session.ActingAs != "" {
+	if !ok || h.Authorizer == nil || !h.betweenBrokers(r) || r.Session.ActingAs != "" {
 		return refusal(r.Meter, req, protocol.Errorf(protocol.IllegalSaslState, "SaslAuthenticate request received after successful authentication")), nil
 	}
 	host, principal, _ := strings.Cut(wish, " ")
@@ -31,6 +30,10 @@ func (h *Handler) saslAuthenticate(_ context.Context, r *Request, req *kmsg.SASL
 	addr, _ := netip.ParseAddr(host) // the zero address matches only ACLs for all hosts
 	r.Session.ActingAs, r.Session.Peer = principal, netip.AddrPortFrom(addr, 0)
 	return kmsg.NewPtrSASLAuthenticateResponse(), nil
+}
+
+func (h *Handler) betweenBrokers(r *Request) bool {
+	return !r.Session.Controller && r.Listener == h.Static.InterBrokerListener
 }
 
 // mayActAs allows only super users, so nobody gains a right. The audit log gets it
