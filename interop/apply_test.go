@@ -43,6 +43,6 @@ quotas: [{user: <default>, clientId: a, limits: {producer_byte_rate: 10 MiB}}, {
 	ottla(kafka, apply, user, "create user billing")
 	ottla(kafka, apply, user, "the password of billing was not compared")
 	ottla(kafka, apply, "topics: [{name: orders, partitions: 3}]", "Made 2 of 2")
-	ottla(kafka, apply, "{cluster: {configs: {}}, topics: [], users: [], acls: [], quotas: []}", "Made 8 of 8")
+	ottla(kafka, apply, "{cluster: {configs: {}}, topics: [], users: [], acls: [], quotas: [], keep: {users: []}}", "Made 8 of 8")
 	ottla(kafka, "export", "", "topics: []\nusers: []\nacls: []\nquotas: []\n")
 }
