@@ -1,0 +1,22 @@
+package client
+
+import (
+	"errors"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+func TestAFetchStopsDecompressingAtItsLimit(t *testing.T) {
+	cl, err := kgo.NewClient(kgo.SeedBrokers("127.0.0.1:0"), kgo.DisableClientMetrics()) // it never dials
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	log, batch := &topicLog{client: cl}, make([]byte, maxDecompressed/2+1)
+	for i, want := range []error{nil, nil, errFetchFull} {
+		if _, err := log.Decompress(batch, kgo.CodecNone); !errors.Is(err, want) {
+			t.Errorf("batch %d: got %v, want %v", i, err, want)
+		}
+	}
+}
