@@ -33,6 +33,8 @@ func outages(d time.Duration) []*testCase {
 		{name: "cluster-start", about: "start of all nodes after kill -9", own: onCluster(3, clusterStart), metrics: []metric{{name: "ms to the first ack"}}},
 		catchUpCase(6, d),
 		catchUpCase(5000, d),
+		scaleCase(20_000, d),
+		scaleCase(100_000, d),
 		{
 			name: "cluster-5000p", about: "5,000 idle partitions, then kill -9 of a node", own: onCluster(3, manyReplicas(d)),
 			metrics: []metric{within("idle CPU % of a core per node", 2), within("ms until all have a new leader", 1000)},
