@@ -198,8 +198,8 @@ func TestNoVerdictWithoutKafka(t *testing.T) {
 		values:   []map[kind][]float64{{ottla: {6}}, {ottla: {6}}, {ottla: {6}}},
 	}})
 	for i, want := range []string{"half", "3 ×", "≤ 5: no"} {
-		if cells := got[i].cells(); cells[len(cells)-1] != want {
-			t.Errorf("%q, want %q", cells[len(cells)-1], want)
+		if text := got[i].goals(); text != want {
+			t.Errorf("%q, want %q", text, want)
 		}
 	}
 }

@@ -17,6 +17,8 @@ type testCase struct {
 	setFloor []string
 	// floor reports whether the floor supports the case.
 	floor bool
+	// defaults marks a leading case. It also runs on the page-cache sides.
+	defaults bool
 	// cluster gives each side three nodes.
 	cluster bool
 	// tls runs the loads over TLS.
@@ -37,59 +39,6 @@ type testCase struct {
 	// family names a plot; at is the position of the case on the plot's x axis.
 	family string
 	at     float64
-}
-
-// metric is one figure of a load.
-type metric struct {
-	name string
-	of   func(sample) float64
-	// higher means that higher values are better; otherwise lower values are.
-	higher bool
-	// goal describes what Ottla's median must reach; met is the check.
-	goal string
-	met  func(kafka, ottla, floor float64) bool
-}
-
-// The figures.
-var (
-	cpuPerGB = metric{name: "broker CPU s/GB", of: func(s sample) float64 { return s.cpu / (s.Bytes / 1e9) }}
-	cpuPerRq = metric{name: "broker CPU µs/request", of: func(s sample) float64 { return s.cpu / s.Requests * 1e6 }}
-	cpuPerRc = metric{name: "broker CPU µs/record", of: func(s sample) float64 { return s.cpu / s.Records * 1e6 }}
-	mbPerSec = metric{name: "MB/s", of: func(s sample) float64 { return s.Bytes / 1e6 / s.Seconds }, higher: true}
-	rqPerSec = metric{name: "requests/s", of: func(s sample) float64 { return s.Requests / s.Seconds }, higher: true}
-	p50      = metric{name: "p50 ms", of: func(s sample) float64 { return s.LatencyMs.P50 }}
-	p99      = metric{name: "p99 ms", of: func(s sample) float64 { return s.LatencyMs.P99 }}
-	peak     = metric{name: "peak resident MB", of: func(s sample) float64 { return s.peakMB }}
-)
-
-// named returns a metric under another name.
-func (m metric) named(name string) metric {
-	m.name = name
-	return m
-}
-
-// to sets the goal of a metric.
-func (m metric) to(goal string, met func(kafka, ottla, floor float64) bool) metric {
-	m.goal, m.met = goal, met
-	return m
-}
-
-func atMost(limit float64) func(k, o, f float64) bool {
-	return func(_, o, _ float64) bool { return o <= limit }
-}
-
-func atLeast(limit float64) func(k, o, f float64) bool {
-	return func(_, o, _ float64) bool { return o >= limit }
-}
-
-// share is met when Ottla's figure is at most the given fraction of Kafka's.
-func share(of float64) func(k, o, f float64) bool {
-	return func(k, o, _ float64) bool { return o <= of*k }
-}
-
-// times is met when Ottla's figure is at least n times Kafka's.
-func times(n float64) func(k, o, f float64) bool {
-	return func(k, o, _ float64) bool { return o >= n*k }
 }
 
 // pageCache makes Ottla acknowledge from the page cache, as Kafka does. durable

@@ -49,7 +49,7 @@ func clusterCases(d time.Duration) []*testCase {
 		c.family, c.at = "replicated partitions", float64(n)
 		list = append(list, c)
 	}
-	return append(list, outages(d)...)
+	return slices.Concat(clusterDefaults(d), list, outages(d))
 }
 
 func replicas(factor int) []string {

@@ -1,8 +1,11 @@
 package main
 
 import (
+	"fmt"
 	"os"
 	"syscall"
+
+	"golang.org/x/sys/unix"
 )
 
 // dropCache asks the kernel to drop the cached pages of a file.
@@ -18,4 +21,18 @@ func dropCache(f *os.File) error {
 // read it.
 func dataSync(f *os.File) error {
 	return os.NewSyscallError("fdatasync", syscall.Fdatasync(int(f.Fd())))
+}
+
+// diskStat returns the stat file of the disk that holds dir, or "" if there is none.
+func diskStat(dir string) string {
+	var info unix.Stat_t
+	if unix.Stat(dir, &info) != nil {
+		return ""
+	}
+	device := fmt.Sprintf("/sys/dev/block/%d:%d", unix.Major(info.Dev), unix.Minor(info.Dev))
+	if _, err := os.Stat(device + "/partition"); err == nil {
+		device += "/.." // only the whole disk counts flushes
+	}
+	stat, _ := os.ReadFile(device + "/stat") // not every file system has a block device
+	return string(stat)
 }

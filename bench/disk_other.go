@@ -10,3 +10,5 @@ import (
 func dropCache(*os.File) error { return errors.ErrUnsupported }
 
 func dataSync(f *os.File) error { return f.Sync() }
+
+func diskStat(string) string { return "" }

@@ -77,7 +77,7 @@ func parseFlags(args []string) (*options, error) {
 	f.StringVar(&match, "cases", "", "regular expression: only the cases whose name matches")
 	f.StringVar(&o.format, "format", "text", "text (a table), markdown or json")
 	f.StringVar(&o.svg, "svg", "", "folder for plots; empty: no plots")
-	f.StringVar(&o.sides, "sides", "kafka,ottla,floor", "what is measured; without kafka there are no ratios")
+	f.StringVar(&o.sides, "sides", "kafka,ottla,floor,ottla-page-cache,floor-page-cache", "what is measured; without kafka there are no ratios")
 	f.BoolVar(&o.cluster, "cluster", false, "run the cases of three nodes instead of those of one")
 	f.BoolVar(&o.tier, "tier", false, "run the cases of tiered storage instead")
 	f.IntVar(&o.outages, "outages", 30, "with -cluster: how often a round takes a node of Ottla away")

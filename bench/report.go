@@ -4,89 +4,13 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"maps"
-	"math"
 	"slices"
 	"strings"
 	"text/tabwriter"
 )
 
-// row is one figure of one case.
-type row struct {
-	Case   string             `json:"case"`
-	About  string             `json:"about"`
-	Load   string             `json:"load"`
-	Metric string             `json:"metric"`
-	Median map[kind]float64   `json:"median"`
-	Rounds map[kind][]float64 `json:"rounds"`
-	// Ratio says how many times better Ottla is. It is Kafka's figure divided
-	// by Ottla's if lower is better, otherwise Ottla's divided by Kafka's.
-	// Ratio is the median of the rounds; RatioLow and RatioHigh are the
-	// extremes.
-	Ratio, RatioLow, RatioHigh float64
-	Goal                       string `json:"goal,omitempty"`
-	Met                        *bool  `json:"met,omitempty"`
-}
-
-func rows(results []*result) (list []row) {
-	for _, r := range results {
-		for i, m := range r.testCase.metrics {
-			x := row{
-				Case: r.testCase.name, About: r.testCase.about, Load: r.testCase.describe(), Metric: m.name,
-				Median: map[kind]float64{}, Rounds: r.values[i], Goal: m.goal,
-			}
-			for k, values := range r.values[i] {
-				x.Median[k] = median(values)
-			}
-			x.ratio(m.higher)
-			x.judge(m)
-			list = append(list, x)
-		}
-	}
-	return list
-}
-
-// judge sets Met, unless the verdict depends on a side that did not run.
-func (x *row) judge(m metric) {
-	if m.met == nil {
-		return
-	}
-	met := func(absent float64) bool {
-		all := map[kind]float64{kafka: absent, ottla: absent, floor: absent}
-		maps.Copy(all, x.Median)
-		return m.met(all[kafka], all[ottla], all[floor])
-	}
-	if verdict := met(0); verdict == met(math.Inf(1)) {
-		x.Met = &verdict
-	}
-}
-
-// ratio computes the ratio of each round.
-func (x *row) ratio(higher bool) {
-	var ratios []float64
-	for i, o := range x.Rounds[ottla] {
-		if i >= len(x.Rounds[kafka]) || o == 0 || x.Rounds[kafka][i] == 0 {
-			continue
-		}
-		if higher {
-			ratios = append(ratios, o/x.Rounds[kafka][i])
-		} else {
-			ratios = append(ratios, x.Rounds[kafka][i]/o)
-		}
-	}
-	if len(ratios) > 0 {
-		x.Ratio, x.RatioLow, x.RatioHigh = median(ratios), slices.Min(ratios), slices.Max(ratios)
-	}
-}
-
-func median(values []float64) float64 {
-	if len(values) == 0 {
-		return 0
-	}
-	sorted := slices.Sorted(slices.Values(values))
-	n := len(sorted)
-	return (sorted[(n-1)/2] + sorted[n/2]) / 2
-}
+// titles are the names of the sides in tables.
+var titles = map[kind]string{kafka: "Kafka", ottla: "Ottla", floor: "floor", ottlaCached: "Ottla, page cache", floorCached: "floor, page cache"}
 
 // report prints the results.
 func report(w io.Writer, format string, results []*result) error {
@@ -97,49 +21,128 @@ func report(w io.Writer, format string, results []*result) error {
 		e.SetIndent("", "  ")
 		return e.Encode(list)
 	case "markdown":
-		fmt.Fprintln(w, "| case | figure | floor | Apache Kafka | Ottla | better by (rounds) | goal |\n|---|---|---|---|---|---|---|")
-		for _, x := range list {
-			fmt.Fprintf(w, "| %s |\n", strings.Join(x.cells(), " | "))
-		}
-		return nil
+		_, err := io.WriteString(w, markdown(list))
+		return err
 	}
 	t := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(t, "case\tfigure\tfloor\tApache Kafka\tOttla\tbetter by (rounds)\tgoal")
-	for _, x := range list {
-		fmt.Fprintln(t, strings.Join(x.cells(), "\t"))
+	for _, cells := range table(list, slices.Concat([]field{caseField}, figureFields(), []field{goalField})) {
+		fmt.Fprintln(t, strings.Join(cells, "\t"))
 	}
 	return t.Flush()
 }
 
-func (x *row) cells() []string {
-	better := "–"
-	if x.Ratio > 0 {
-		better = fmt.Sprintf("%s × (%s–%s)", figure(x.Ratio), figure(x.RatioLow), figure(x.RatioHigh))
-	}
-	goal := x.Goal
-	if x.Met != nil && len(x.Rounds[ottla]) > 0 {
-		verdict := "no"
-		if *x.Met {
-			verdict = "yes"
+// markdown returns up to four tables: the leading cases, their details, the other
+// cases, and the targets.
+func markdown(list []row) string {
+	var tables []string
+	add := func(has func(row) bool, fields ...field) {
+		lines := table(slices.DeleteFunc(slices.Clone(list), func(x row) bool { return !has(x) }), fields)
+		if len(lines) == 1 {
+			return
 		}
-		goal += ": " + verdict
+		var b strings.Builder
+		last := ""
+		for _, cells := range slices.Insert(lines, 1, slices.Repeat([]string{"---"}, len(lines[0]))) {
+			if cells[0] == last {
+				cells[0] = ""
+			} else {
+				last = cells[0]
+			}
+			fmt.Fprintf(&b, "| %s |\n", strings.Join(cells, " | "))
+		}
+		tables = append(tables, b.String())
 	}
-	return []string{x.Case, x.Metric, x.figure(floor), x.figure(kafka), x.figure(ottla), better, goal}
+	byLoad, byCase := append([]field{loadField}, figureFields()...), append([]field{caseField}, figureFields()...)
+	add(func(x row) bool { return x.defaults && !x.detail }, byLoad...)
+	add(func(x row) bool { return x.defaults && x.detail }, byLoad...)
+	add(func(x row) bool { return !x.defaults }, byCase...)
+	add(func(x row) bool { return x.goals() != "" }, caseField, metricField, goalField)
+	return strings.Join(tables, "\n")
 }
 
-func (x *row) figure(k kind) string {
-	v, ok := x.Median[k]
-	if !ok {
-		return "–"
-	}
-	return figure(v)
+// field is a column of a table. cell returns "" for a row without a value.
+type field struct {
+	title string
+	cell  func(*row) string
 }
 
-// figure prints a number with three digits.
+var (
+	caseField   = field{"case", func(x *row) string { return x.Case }}
+	loadField   = field{"load", func(x *row) string { return x.About }}
+	metricField = field{"figure", func(x *row) string { return x.Metric }}
+	goalField   = field{"target", (*row).goals}
+)
+
+func figureFields() []field {
+	of := func(k kind) field {
+		return field{titles[k], func(x *row) string {
+			if v, ok := x.Median[k]; ok {
+				return figure(v)
+			}
+			return ""
+		}}
+	}
+	return []field{metricField, of(kafka), of(ottla), {"Ottla is (range of rounds)", (*row).againstKafka}, of(floor), of(ottlaCached), of(floorCached)}
+}
+
+// table returns the titles and then the cells of each row. It leaves out empty columns.
+func table(list []row, fields []field) [][]string {
+	lines := make([][]string, 1+len(list))
+	for _, f := range fields {
+		if !slices.ContainsFunc(list, func(x row) bool { return f.cell(&x) != "" }) {
+			continue
+		}
+		lines[0] = append(lines[0], f.title)
+		for i := range list {
+			lines[1+i] = append(lines[1+i], f.cell(&list[i]))
+		}
+	}
+	return lines
+}
+
+// againstKafka states a loss in the same way as a gain: as a factor above 1.
+func (x *row) againstKafka() string {
+	switch {
+	case x.Ratio == 0 || x.detail:
+		return ""
+	case x.Ratio < 1:
+		return spread{1 / x.Ratio, 1 / x.RatioHigh, 1 / x.RatioLow}.times("worse")
+	}
+	return spread{x.Ratio, x.RatioLow, x.RatioHigh}.times("better")
+}
+
+func (s spread) times(what string) string {
+	return fmt.Sprintf("%s × %s (%s–%s)", figure(s.Median), what, figure(s.Low), figure(s.High))
+}
+
+// goals lists the targets of a row, and whether they are met.
+func (x *row) goals() string {
+	answer := map[bool]string{true: "yes", false: "no"}
+	var all []string
+	if x.Met != nil && len(x.Rounds[ottla]) > 0 {
+		all = append(all, x.Goal+": "+answer[*x.Met])
+	} else if x.Goal != "" {
+		all = append(all, x.Goal)
+	}
+	sign := "≤"
+	if x.higher {
+		sign = "≥"
+	}
+	for _, v := range x.Targets {
+		all = append(all, fmt.Sprintf("%s %s %g: %s", v.Ratio.times(titles[v.Side]), sign, v.Target, answer[v.Met]))
+	}
+	return strings.Join(all, "; ")
+}
+
+// figure prints a number with at least three digits.
 func figure(v float64) string {
 	switch {
 	case v >= 100:
-		return fmt.Sprintf("%.0f", v)
+		digits := fmt.Sprintf("%.0f", v)
+		for i := len(digits) - 3; i > 0; i -= 3 {
+			digits = digits[:i] + "," + digits[i:]
+		}
+		return digits
 	case v >= 10:
 		return fmt.Sprintf("%.1f", v)
 	}

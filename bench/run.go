@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"math"
 	"slices"
 	"strings"
 	"sync"
@@ -34,9 +35,9 @@ func runCase(ctx context.Context, c *testCase, o *options) (*result, error) {
 }
 
 // wanted are the sides selected by the case and the flags.
-func (o *options) wanted(withFloor bool) (kinds []kind) {
+func (o *options) wanted(c *testCase) (kinds []kind) {
 	for _, name := range strings.Split(o.sides, ",") {
-		if k := kind(name); k != floor || withFloor {
+		if k := kind(name); (k.program() != floor || c.floor && c.own == nil) && (k == k.program() || c.defaults) {
 			kinds = append(kinds, k)
 		}
 	}
@@ -49,6 +50,10 @@ func (c *testCase) settings(k kind) []string {
 		return append(slices.Clone(c.set), c.setKafka...)
 	case ottla:
 		return append(slices.Clone(c.set), c.setOttla...)
+	case ottlaCached:
+		return append(c.settings(ottla), pageCache...)
+	case floorCached:
+		return slices.DeleteFunc(slices.Clone(c.setFloor), func(arg string) bool { return arg != floorReplicate })
 	}
 	return c.setFloor
 }
@@ -57,7 +62,7 @@ func (c *testCase) settings(k kind) []string {
 // load on each in turn.
 func runLoads(ctx context.Context, s *scope, c *testCase, o *options, r *result) error {
 	var sides []*side
-	for _, k := range o.wanted(c.floor) {
+	for _, k := range o.wanted(c) {
 		x, err := c.start(ctx, s, k, o.warmup)
 		if err != nil {
 			return err
@@ -71,7 +76,9 @@ func runLoads(ctx context.Context, s *scope, c *testCase, o *options, r *result)
 				return err
 			}
 			for i, m := range c.metrics {
-				r.values[i][x.kind] = append(r.values[i][x.kind], m.of(taken))
+				if v := m.of(taken); !math.IsNaN(v) {
+					r.values[i][x.kind] = append(r.values[i][x.kind], v)
+				}
 			}
 		}
 	}
@@ -87,8 +94,9 @@ func (c *testCase) start(ctx context.Context, s *scope, k kind, warmup time.Dura
 	if c.tls {
 		start = startTLSSide
 	}
-	x, err := start(s, k, c.settings(k))
+	x, err := start(s, k.program(), c.settings(k))
 	if err == nil {
+		x.kind = k
 		err = warmUp(ctx, x, c, warmup)
 	}
 	if err == nil && c.base != nil {
@@ -157,7 +165,7 @@ func runOwn(ctx context.Context, s *scope, c *testCase, o *options, r *result) e
 	for range o.rounds {
 		round := &scope{name: s.name}
 		err := round.run(func() error {
-			values, err := c.own(&ownCase{ctx, round, o.wanted(false), o})
+			values, err := c.own(&ownCase{ctx, round, o.wanted(c), o})
 			for i := range values {
 				for k, v := range values[i] {
 					r.values[i][k] = append(r.values[i][k], v)

@@ -27,7 +27,16 @@ const (
 	kafka kind = "kafka"
 	ottla kind = "ottla"
 	floor kind = "floor"
+	// Where Ottla and the floor flush and Kafka does not, these show what that costs.
+	ottlaCached kind = "ottla-page-cache"
+	floorCached kind = "floor-page-cache"
 )
+
+// program returns kafka, ottla or floor.
+func (k kind) program() kind {
+	name, _, _ := strings.Cut(string(k), "-")
+	return kind(name)
+}
 
 // kafkaNeeds is set for Kafka in all cases. Without the first setting a single
 // node has no consumer groups. Without the second, which is 50 by default,
@@ -112,6 +121,7 @@ func (x *side) startFloor(s *scope, nodes int, more []string) error {
 // sample is the result of one load on one side.
 type sample struct {
 	loaded
+	counters
 	cpu    float64 // of the broker, in seconds
 	peakMB float64 // resident, 10⁶ bytes
 	base   *sample // of testCase.base in the same round
@@ -140,6 +150,7 @@ func (x *side) load(ctx context.Context, args []string) (sample, error) {
 	if err != nil {
 		return sample{}, err
 	}
+	counted := x.counters()
 	cmd := exec.CommandContext(ctx, x.binary, slices.Concat([]string{"bench"}, args, x.client)...)
 	cmd.Args = append(cmd.Args, "-q", "--format", "json", "-b", x.addr, "--timeout", "2m") // time to create 10,000 partitions
 	var out, errs bytes.Buffer
@@ -153,6 +164,7 @@ func (x *side) load(ctx context.Context, args []string) (sample, error) {
 	}
 	s.cpu, s.peakMB, err = x.usage()
 	s.cpu -= before
+	s.counters = x.counters().since(counted)
 	return s, err
 }
 

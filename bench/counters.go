@@ -1,0 +1,80 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"os"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// counters are what Linux counts for the processes of a side and for its disk. A
+// counter that the machine does not have is NaN.
+type counters struct {
+	// calls are the system calls that read or write. sendfile counts twice.
+	calls float64
+	// switches are the context switches of the threads that still run.
+	switches float64
+	// The disk is shared, so these include the work of other programs.
+	diskWrites, diskFlushes float64
+}
+
+func (c counters) since(before counters) counters {
+	return counters{c.calls - before.calls, c.switches - before.switches, c.diskWrites - before.diskWrites, c.diskFlushes - before.diskFlushes}
+}
+
+// perBatch are the counters for each batch of a load that sends one batch in a request.
+var perBatch = []metric{
+	{name: "read and write calls/batch", detail: true, of: func(s sample) float64 { return s.calls / s.Requests }},
+	{name: "context switches/batch", detail: true, of: func(s sample) float64 { return s.switches / s.Requests }},
+	{name: "disk writes/batch", detail: true, of: func(s sample) float64 { return s.diskWrites / s.Requests }},
+	{name: "disk flushes/batch", detail: true, of: func(s sample) float64 { return s.diskFlushes / s.Requests }},
+}
+
+func (x *side) counters() (c counters) {
+	for _, pid := range x.pids() {
+		c.calls += sumOf(fmt.Sprintf("/proc/%d/io", pid), "syscr", "syscw")
+		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", pid)) // the pattern is valid
+		for _, path := range threads {
+			if n := sumOf(path, "voluntary_ctxt_switches", "nonvoluntary_ctxt_switches"); !math.IsNaN(n) {
+				c.switches += n
+			}
+		}
+	}
+	if len(x.dirs) > 0 {
+		c.diskWrites, c.diskFlushes = parseDiskStat(diskStat(x.dirs[0]))
+	}
+	return c
+}
+
+// sumOf adds values of a file with lines of "key: value". It returns NaN if one is missing.
+func sumOf(path string, keys ...string) (sum float64) {
+	text, _ := os.ReadFile(path) // a missing file has no keys
+	found := 0
+	for line := range strings.Lines(string(text)) {
+		key, value, _ := strings.Cut(line, ":")
+		if n, err := strconv.ParseFloat(strings.TrimSpace(value), 64); err == nil && slices.Contains(keys, key) {
+			sum, found = sum+n, found+1
+		}
+	}
+	if found < len(keys) {
+		return math.NaN()
+	}
+	return sum
+}
+
+// parseDiskStat reads the stat file of a block device. Linux counts flushes since 5.5.
+func parseDiskStat(stat string) (writes, flushes float64) {
+	const writesAt, flushesAt = 4, 15
+	if fields := strings.Fields(stat); len(fields) > flushesAt {
+		writes, err1 := strconv.ParseFloat(fields[writesAt], 64)
+		flushes, err2 := strconv.ParseFloat(fields[flushesAt], 64)
+		if errors.Join(err1, err2) == nil {
+			return writes, flushes
+		}
+	}
+	return math.NaN(), math.NaN()
+}
