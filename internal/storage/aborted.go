@@ -108,7 +108,7 @@ func (l *Log) AbortedBetween(from, upTo int64) (found []logfile.AbortedTxn, err 
 
 func (l *Log) abortedTxns(from, upTo int64) ([]logfile.AbortedTxn, error) {
 	l.mu.Lock()
-	if err := l.usable(); err != nil {
+	if err := l.usable(); err != nil || l.unmade {
 		l.mu.Unlock()
 		return nil, err
 	}

@@ -142,6 +142,7 @@ func (l *Log) damaged(s *segment, bad *logfile.CorruptError, generation uint64) 
 	l.mu.Lock()
 	current := l.generation == generation
 	fresh := current && s.noted().addBad(bad)
+	l.join(damagedLogs)
 	l.mu.Unlock()
 	if !current {
 		return errAgain

@@ -165,7 +165,7 @@ func (l *Log) recoverable(limit int64) int64 {
 func (c *Cleaner) pick(skip map[*Log]bool) (best cleanable, ok bool) {
 	nowMs := c.manager.env.nowMs()
 	for _, l := range c.manager.list(nil) {
-		if skip[l] {
+		if !l.config.Load().Compact || skip[l] {
 			continue
 		}
 		t, due, err := l.cleanable(nowMs)

@@ -18,7 +18,8 @@ import (
 // idle at first, and clients wait for the response.
 //
 //  1. create checks that the name is unused and that the dir accepts records. The log
-//     is empty and exists only in memory.
+//     is empty and exists only in memory. It has no segment of its own, and the periodic
+//     tasks do not visit it.
 //  2. The first append creates the folder, partition.metadata and the segment before
 //     it writes. So a record is never in a folder without its topic id (P14). The
 //     flush that makes the record durable also makes their names durable.
@@ -44,7 +45,7 @@ func (l *Log) create() error {
 	if err := l.nameIsFree(); err != nil {
 		return err
 	}
-	l.segments = []*segment{l.newSegment(0, l.config.Load())}
+	l.segments = l.env.unmade
 	l.unmade, l.configured = true, true
 	l.notified = logfile.NoOffset
 	return nil
@@ -72,15 +73,20 @@ func (l *Log) putOnDisk() error {
 	if !l.unmade {
 		return nil
 	}
-	h, newFiles, err := l.makeFiles()
+	s := l.newSegment(0, l.config.Load())
+	h, newFiles, err := l.makeFiles(s)
 	if err != nil {
 		l.halfMade = true
 		return l.dir.writeFailed(err)
 	}
+	s.pinned = h // for the append
+	m := l.dir.manager
+	m.mu.Lock()
+	m.addToLists(l)
+	m.mu.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.unmade = false
-	l.active().pinned = h // for the append
+	l.unmade, l.segments = false, []*segment{s}
 	l.newFolder, l.newFiles = true, newFiles
 	l.names++
 	l.touched, l.epochs.Changed = true, true
@@ -89,7 +95,7 @@ func (l *Log) putOnDisk() error {
 
 // makeFiles makes the folder with its first files: the segment, which is returned open,
 // and small files, whose content must be flushed.
-func (l *Log) makeFiles() (segment vfs.File, small []string, err error) {
+func (l *Log) makeFiles(s *segment) (h vfs.File, small []string, err error) {
 	if err := l.env.fs.MkdirAll(l.path, 0o755); err != nil {
 		return nil, nil, err
 	}
@@ -99,8 +105,8 @@ func (l *Log) makeFiles() (segment vfs.File, small []string, err error) {
 		}
 		small = []string{logfile.PartitionMetadataFile}
 	}
-	segment, err = l.active().file.Open(os.O_RDWR | os.O_CREATE | os.O_TRUNC)
-	return segment, small, err
+	h, err = s.file.Open(os.O_RDWR | os.O_CREATE | os.O_TRUNC)
+	return h, small, err
 }
 
 // Delete removes partitions of a topic. Their folders are renamed to …-delete at once,

@@ -47,6 +47,10 @@ func (l *Log) Damaged() []Damage {
 func (l *Log) FirstDamage() (offset int64, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	return l.firstDamage()
+}
+
+func (l *Log) firstDamage() (offset int64, ok bool) {
 	for _, d := range l.damage {
 		if d.From < d.To {
 			return max(d.From, l.localStart()), true
@@ -66,7 +70,7 @@ func (l *Log) FirstDamage() (offset int64, ok bool) {
 // Damaged counts the known damaged ranges of all logs, and the partitions with
 // damage. A partition that could not be opened counts as one range.
 func (m *Manager) Damaged() (partitions, parts int) {
-	for _, l := range m.list(nil) {
+	for _, l := range m.WithDamage() {
 		l.mu.Lock()
 		n := len(l.damage)
 		l.mu.Unlock()
@@ -99,6 +103,7 @@ func (l *Log) addDamage(s *segment, d Damage) {
 		l.damage = slices.Insert(l.damage, i, d)
 	}
 	l.setHoles(s)
+	l.join(damagedLogs)
 }
 
 // setHoles publishes the bytes of a segment that a scan skips. The caller holds mu

@@ -117,6 +117,14 @@ func (d *dir) writeHighWatermarks() error {
 	return d.write(logfile.HighWatermarksFile, &d.highWatermarks, func(l *Log) (int64, bool) { return l.hw, true })
 }
 
+// refreshHighWatermarks is writeHighWatermarks, unless the dir is idle.
+func (d *dir) refreshHighWatermarks() error {
+	if len(d.subset(changedLogs)) == 0 {
+		return nil
+	}
+	return d.writeHighWatermarks()
+}
+
 // writeCleaned writes cleaner-offset-checkpoint, with a line for each log that
 // was ever compacted.
 func (d *dir) writeCleaned() error {
@@ -126,7 +134,8 @@ func (d *dir) writeCleaned() error {
 // writeFlushed writes .ottla_flushed, the flushed offset of each log, with which a
 // recovery distinguishes a torn tail from damage. It is written every flushedInterval,
 // and no append waits for it. Every line stays valid after it was written, because a
-// truncation first rewrites the file.
+// truncation first rewrites the file. A log needs no line once its recovery point on disk
+// has reached that offset, so the file grows only with the busy logs.
 //
 // Another program may open the dir after this one was killed, and make other logs with
 // the same names. So the first line has a hash of the recovery points, which that
@@ -140,7 +149,9 @@ func (d *dir) writeFlushed() error {
 	return err
 }
 
-func flushedOffset(l *Log) (int64, bool) { return l.flushed, l.flushed > 0 && l.givenUp == 0 }
+func flushedOffset(l *Log) (int64, bool) {
+	return l.flushed, l.flushed > l.dir.pointOnDisk(l) && l.givenUp == 0
+}
 
 // writeRecent writes the same content to .ottla_flushed.recent every recentInterval. It
 // is not made durable: it is for a process crash, after which the page cache still
@@ -159,7 +170,7 @@ func (d *dir) writeRecent() error {
 		return nil
 	}
 	defer d.writing.Unlock()
-	logs, points := d.manager.list(d), d.pointsLine()
+	logs, points := d.subset(changedLogs), d.pointsLine()
 	if d.recentThere && sameLines(d.recent, checkpointLines(logs, flushedOffset, points)) {
 		return nil
 	}
@@ -282,7 +293,13 @@ func (d *dir) write(name string, onDisk *map[logfile.PartitionKey]int64, offset 
 	if name == logfile.StartOffsetsFile {
 		more = slices.Clone(d.arriving)
 	}
-	current := checkpointLines(d.manager.list(d), offset, more...)
+	var logs []*Log
+	if name == logfile.FlushedFile {
+		logs = d.subset(changedLogs)
+	} else {
+		logs = d.manager.list(d)
+	}
+	current := checkpointLines(logs, offset, more...)
 	d.mu.Lock()
 	old := *onDisk // replaced, never changed
 	d.mu.Unlock()

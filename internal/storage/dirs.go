@@ -35,6 +35,7 @@ type dir struct {
 	reserve *reserve
 	trash   trash
 	space   lowSpace
+	subsets [numSubsets]members
 	// futures are the names of the …-future folders that were found at open.
 	futures []string
 	// logs is the number of the Manager's logs in the dir; guarded by its lock.
@@ -372,7 +373,7 @@ func (m *Manager) loadLog(d *dir, key logfile.PartitionKey) {
 	default:
 		m.logs[key] = l
 	}
-	m.sorted = nil
+	m.addToLists(l)
 	d.logs++
 }
 
@@ -422,8 +423,10 @@ func (d *dir) close(brokerEpoch int64) error {
 	if err == nil {
 		err = d.stop(logs, brokerEpoch)
 	}
-	for _, l := range logs {
-		l.retire(logfile.ErrClosed)
+	for _, l := range d.manager.all() {
+		if l.dir == d {
+			l.retire(logfile.ErrClosed)
+		}
 	}
 	return errors.Join(err, d.flusher.close(), d.reserve.close(), d.lock.Close())
 }

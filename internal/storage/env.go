@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ottla/internal/config"
 	"ottla/internal/metrics"
 	"ottla/internal/record"
 	"ottla/internal/storage/logfile"
@@ -28,6 +29,10 @@ type env struct {
 	metrics          *metrics.Metrics
 	scanBytes        int // the constant logfile.ScanBytes, except in tests
 
+	configs config.SharedTopics
+	// unmade are the segments of every log without files: an empty one that never changes.
+	unmade []*segment
+
 	// Pools: buffers of searches and of recoveries, and lists of batches.
 	search, scan, lists sync.Pool
 
@@ -46,6 +51,9 @@ func newEnv(e *env, openFilesMax, openFilesLimit int, seed uint64) *env {
 		openFilesMax = DefaultOpenFiles
 	}
 	e.files = logfile.NewFileCache(e.fs, openFilesMax, openFilesLimit)
+	e.unmade = []*segment{openSegment(e.files, "", 0)}
+	e.unmade[0].startEmpty(0)
+	e.unmade[0].retire() // it opens no file
 	e.limit.set(0)
 	if e.metrics == nil {
 		e.metrics = new(metrics.Metrics)

@@ -131,6 +131,7 @@ func (l *Log) settle(j flushJob, err error) {
 	}
 	l.namedUpTo(j)
 	l.flushed = max(l.flushed, j.end)
+	l.join(changedLogs)
 	l.flushedMs = l.env.nowMs()
 	l.env.noteFlush()
 }

@@ -181,6 +181,7 @@ func (f *Future) Promote() (*Log, error) {
 		return nil, errors.Join(logfile.ErrClosed, err)
 	}
 	m.logs[key] = l
+	m.addToLists(l)
 	f.dir.logs++
 	m.mu.Unlock()
 	_ = m.env.fs.Remove(filepath.Join(l.path, logfile.CompleteFile)) // it means nothing in this folder

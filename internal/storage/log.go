@@ -100,6 +100,10 @@ type Log struct {
 	// unmade is true while nothing of the log is on disk, see create.go. With
 	// halfMade, a failed attempt has left a part.
 	unmade, halfMade bool
+	// listed is true if Manager.list has the log. Guarded by the Manager's lock.
+	listed bool
+	// left is true for the subsets that have removed the log.
+	left [numSubsets]bool
 
 	// compacted is true if a recovery found traces of compaction.
 	compacted bool
@@ -170,7 +174,10 @@ func (l *Log) HighWatermark() int64 {
 func (l *Log) SetHighWatermark(hw int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.hw = min(max(hw, l.localStart()), l.end)
+	if hw = min(max(hw, l.localStart()), l.end); hw != l.hw {
+		l.hw = hw
+		l.join(changedLogs)
+	}
 	l.producers.Replicated(l.hw)
 }
 
@@ -209,7 +216,7 @@ func (l *Log) UpdateConfig(c config.Topic) {
 }
 
 func (l *Log) setConfig(c config.Topic) {
-	if l.config.Store(&c); c.Remote.Enable {
+	if l.config.Store(l.env.configs.Share(c)); c.Remote.Enable {
 		l.dir.space.watched.Store(true)
 	}
 }

@@ -31,7 +31,7 @@ type Manager struct {
 	mu     sync.Mutex
 	logs   map[logfile.PartitionKey]*Log
 	twins  []*Log // further logs with a name of logs, until SettleTwins
-	sorted []*Log // logs and twins by name; nil after a change
+	sorted []*Log // the result of list; nil after a change
 	broken map[logfile.PartitionKey]error
 	// reserved has the partitions that are being created.
 	reserved map[logfile.PartitionKey]bool
@@ -130,7 +130,7 @@ func (m *Manager) start() {
 		m.tasks.Go(func() { m.afterFlushes(m.env.flushed[1], flushedInterval, (*dir).writeFlushed) })
 	}
 	m.every(o.Logs.StartOffsetCheckpointInterval, func() { _ = m.eachDir((*dir).writeStarts) })
-	m.every(o.HighWatermarkInterval, func() { _ = m.eachDir((*dir).writeHighWatermarks) })
+	m.every(o.HighWatermarkInterval, func() { _ = m.eachDir((*dir).refreshHighWatermarks) })
 	m.every(o.Producers.IDExpirationCheck, m.ExpireProducers)
 	m.startScrubbers(o.ScrubInterval)
 	if o.Durability == config.PageCache {
@@ -254,7 +254,11 @@ func (m *Manager) Log(topic string, partition int32) *Log {
 }
 
 // All iterates over the logs, by topic and partition.
-func (m *Manager) All() iter.Seq[*Log] { return slices.Values(m.list(nil)) }
+func (m *Manager) All() iter.Seq[*Log] {
+	logs := m.all()
+	sortLogs(logs)
+	return slices.Values(logs)
+}
 
 // Broken lists the partitions whose folder could not be opened because it is damaged,
 // with the reason. Their files are unchanged.
@@ -268,16 +272,47 @@ func (m *Manager) Broken() map[TopicPartition]error {
 	return broken
 }
 
-// list returns the logs of a dir, or of all, sorted.
+// list returns the logs with files, of a dir or of all dirs, sorted.
 func (m *Manager) list(d *dir) []*Log {
 	m.mu.Lock()
 	if m.sorted == nil {
-		m.sorted = slices.AppendSeq(slices.Clone(m.twins), maps.Values(m.logs))
-		slices.SortFunc(m.sorted, func(a, b *Log) int { return a.key().Compare(b.key()) })
+		m.sorted = append([]*Log{}, m.twins...)
+		for _, l := range m.logs {
+			if l.listed {
+				m.sorted = append(m.sorted, l)
+			}
+		}
+		sortLogs(m.sorted)
 	}
 	logs := slices.Clone(m.sorted)
 	m.mu.Unlock()
 	return slices.DeleteFunc(logs, func(l *Log) bool { return d != nil && l.dir != d })
+}
+
+// addToLists shows a log with files to the periodic tasks. The caller holds mu.
+func (m *Manager) addToLists(l *Log) {
+	l.listed, m.sorted = true, nil
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.joinAll()
+}
+
+// all returns the logs with and without files, in no order.
+func (m *Manager) all() []*Log {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return slices.AppendSeq(slices.Clone(m.twins), maps.Values(m.logs))
+}
+
+// has is false for a log that was deleted or replaced.
+func (m *Manager) has(l *Log) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.logs[l.key()] == l || slices.Contains(m.twins, l)
+}
+
+func sortLogs(logs []*Log) {
+	slices.SortFunc(logs, func(a, b *Log) int { return a.key().Compare(b.key()) })
 }
 
 // Create makes the log of a new partition in the dir with an id. For the zero id it
@@ -302,7 +337,7 @@ func (m *Manager) Create(tp TopicPartition, c config.Topic, dirID [16]byte) (*Lo
 		d.logs--
 		return nil, err
 	}
-	m.logs[key], m.sorted = l, nil
+	m.logs[key] = l
 	return l, nil
 }
 
@@ -423,7 +458,7 @@ func (m *Manager) EmptyTrash() {
 // ExpireProducers removes the producers of all logs that were idle for
 // producer.id.expiration.ms.
 func (m *Manager) ExpireProducers() {
-	for _, l := range m.list(nil) {
+	for _, l := range m.all() {
 		l.ExpireProducers()
 	}
 }

@@ -40,6 +40,9 @@ func (p *producerLimit) exceeded() bool { return p.known.Load() > p.above.Load()
 // countProducers updates the count after a change of the producers' state. The caller holds
 // mu or owns the log.
 func (l *Log) countProducers() {
+	if len(l.producers.Open) > 0 {
+		l.join(transactionalLogs)
+	}
 	if n := len(l.producers.ByID); n != l.counted {
 		l.env.limit.known.Add(int64(n - l.counted))
 		l.counted = n

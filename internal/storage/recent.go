@@ -21,8 +21,8 @@ func (r *recent) reset() { *r = recent{} }
 
 // add notes a batch that follows those before without a gap in the file.
 func (r *recent) add(lastOffset, pos, size int64) {
-	if r.last == nil {
-		r.last, r.pos = make([]int64, recentBatches), make([]int32, recentBatches)
+	if r.next < recentBatches {
+		r.last, r.pos = append(r.last, 0), append(r.pos, 0)
 	}
 	r.last[r.next%recentBatches], r.pos[r.next%recentBatches] = lastOffset, int32(pos)
 	r.next++

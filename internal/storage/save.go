@@ -96,8 +96,15 @@ func (l *Log) saveEpochs(s *saved) error {
 }
 
 // spillAll writes the new index entries of all segments. With closing it also
-// creates missing index files.
+// creates missing index files. A log without appends since the last save gives up the
+// memory that speeds up reads at its end.
 func (l *Log) spillAll(closing bool) error {
+	l.mu.Lock()
+	idle := l.point == l.end
+	if idle {
+		l.recent.reset()
+	}
+	l.mu.Unlock()
 	for _, s := range l.segments {
 		err := s.spill()
 		if err == nil && closing {
@@ -107,7 +114,7 @@ func (l *Log) spillAll(closing bool) error {
 			return l.dir.writeFailed(err)
 		}
 		keep := logfile.KeepEntries
-		if s != l.active() {
+		if idle || s != l.active() {
 			keep = 0
 		}
 		l.mu.Lock()

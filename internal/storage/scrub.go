@@ -27,6 +27,9 @@ type scrubber struct {
 	share  float64 // of the dir's bytes, per step
 	credit float64 // bytes
 	steps  int
+	// size is the bytes of the dir. It is used for sizeSteps more steps.
+	size      float64
+	sizeSteps int
 
 	at   logfile.OffsetLine // the next offset to verify
 	goal int64              // the end of this turn
@@ -37,6 +40,8 @@ const (
 	scrubSteps = 100_000
 	// scrubSaves is the number of steps between two saves: an hour by default.
 	scrubSaves = 600
+	// sizesPerStep is the number of logs whose size a step reads, on average.
+	sizesPerStep = 1000
 	// leastScrubPause is the shortest time between two steps.
 	leastScrubPause = 100 * time.Millisecond
 )
@@ -60,10 +65,7 @@ func newScrubber(d *dir, share float64) *scrubber {
 }
 
 func (s *scrubber) step() {
-	logs, size := s.dir.manager.list(s.dir), 0.0
-	for _, l := range logs {
-		size += float64(l.Size())
-	}
+	size := s.dirSize()
 	if size == 0 || s.dir.failed() != nil {
 		return
 	}
@@ -72,15 +74,29 @@ func (s *scrubber) step() {
 		s.steps++
 		return
 	}
-	s.spend(logs)
+	s.spend(s.dir.manager.list(s.dir))
 	if s.steps++; s.steps >= scrubSaves {
 		s.steps = 0
 		_ = s.dir.write(logfile.ScrubFile, &s.dir.scrubbed, noLine, s.at) // the next save tries again
 	}
 }
 
+func (s *scrubber) dirSize() float64 {
+	if s.sizeSteps--; s.sizeSteps < 0 {
+		logs := s.dir.manager.list(s.dir)
+		s.size, s.sizeSteps = 0, len(logs)/sizesPerStep
+		for _, l := range logs {
+			s.size += float64(l.Size())
+		}
+	}
+	return s.size
+}
+
 // spend verifies until the credit is used, or every log has had a turn.
 func (s *scrubber) spend(logs []*Log) {
+	if len(logs) == 0 {
+		return
+	}
 	i, found := slices.BinarySearchFunc(logs, s.at.PartitionKey, func(l *Log, key logfile.PartitionKey) int { return l.key().Compare(key) })
 	for turn := range len(logs) + 1 {
 		l := logs[(i+turn)%len(logs)]
@@ -116,6 +132,7 @@ func (l *Log) scrub(from, upTo int64, maxBytes int) (next int64, bytes int) {
 		l.env.log.Error("records of a partition cannot be read", "log", l.Path(), "offset", from, "error", err)
 		l.mu.Lock()
 		l.unreadable = &from
+		l.join(damagedLogs)
 		l.mu.Unlock()
 	}
 	return l.nextBase(from), 0

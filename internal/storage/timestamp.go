@@ -68,8 +68,9 @@ func (l *Log) MaxTimestamp() (TimestampOffset, bool, error) { return l.searchAga
 func (l *Log) maxTimestamp() (TimestampOffset, bool, error) {
 	l.mu.Lock()
 	segments, start, err := l.segments, l.localStart(), l.usable()
+	unmade := l.unmade
 	l.mu.Unlock()
-	if err != nil {
+	if err != nil || unmade {
 		return TimestampOffset{}, false, err
 	}
 	segments = segments[floor(segments, start):]

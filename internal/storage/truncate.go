@@ -131,6 +131,7 @@ func (l *Log) shorten(segments []*segment, end int64) {
 	l.replaceSegments(segments)
 	l.end = end
 	l.hw, l.flushed = min(l.hw, end), min(l.flushed, end)
+	l.join(changedLogs)
 	l.start = min(l.start, end)
 	l.notified = logfile.NoOffset // the same offset now means other records
 	l.epochs.TruncateEnd(end)

@@ -29,7 +29,7 @@ func (l *Log) UncacheAll() { l.uncache(0, int64(os.Getpagesize())) }
 // uncache keeps that many durable bytes, and ends at a multiple of step.
 func (l *Log) uncache(kept, step int64) {
 	l.mu.Lock()
-	if l.usable() != nil || l.config.Load().Compact {
+	if l.usable() != nil || l.unmade || l.config.Load().Compact {
 		l.mu.Unlock()
 		return
 	}

@@ -116,7 +116,9 @@ func decodeOffsets(data []byte) (map[PartitionKey]int64, error) {
 // EncodeOffsets returns the content of a log dir's checkpoint.
 func EncodeOffsets(list []OffsetLine) []byte {
 	return encodeCheckpoint(len(list), func(b *bytes.Buffer, i int) {
-		fmt.Fprintf(b, "%s %d %d", list[i].Topic, list[i].Partition, list[i].Offset)
+		line := append(b.AvailableBuffer(), list[i].Topic...)
+		line = strconv.AppendInt(append(line, ' '), int64(list[i].Partition), 10)
+		b.Write(strconv.AppendInt(append(line, ' '), list[i].Offset, 10))
 	})
 }
 
