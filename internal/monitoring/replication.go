@@ -11,7 +11,7 @@ func (s *scrape) replication() {
 	s.counter("ottla_log_repairs_total", "Damaged partitions that were repaired from another replica.", m.Repairs.Load())
 	s.counter("ottla_log_scrubbed_bytes_total", "Bytes of record batches that were verified in the background.", s.Metrics.ScrubbedBytes.Load())
 	var lag int64
-	for _, p := range s.Replicas.Replicated() {
+	for p := range s.Replicas.All() {
 		if f := p.Follower(); f != nil {
 			lag = max(lag, f.Lag())
 		}

@@ -102,7 +102,7 @@ func (p *Partition) beginAppend(wanted int32, acks int16, restores bool) (epoch 
 	case acks == AcksAll && p.state.underMinISR():
 		return 0, fmt.Errorf("%w: %d of at least %d for %s-%d", ErrNotEnoughReplicas, len(p.state.isr), p.state.minISR(), p.tp.Topic, p.tp.Partition)
 	}
-	p.appending++
+	p.beginWrite()
 	return p.state.leaderEpoch, nil
 }
 
@@ -122,6 +122,12 @@ func (p *Partition) endAppend(appended storage.Appended, written bool) {
 	if written {
 		p.wake(LogEnd)
 	}
+}
+
+// beginWrite begins a change of the log. Called with mu held.
+func (p *Partition) beginWrite() {
+	p.appending++
+	p.activate()
 }
 
 // endWrite ends a change of the log by a leader or a follower. Called with mu

@@ -52,7 +52,7 @@ func (m *Manager) Apply(img *metadata.Image, delta *metadata.Delta) error {
 		errs = append(errs, m.resumeMoves())
 	}
 	if len(delta.Brokers) > 0 {
-		for _, p := range m.Replicated() {
+		for p := range m.All() {
 			p.brokersChanged()
 		}
 	}
@@ -123,7 +123,6 @@ func (m *Manager) end(t *metadata.Topic, partition int32) bool {
 	delete(m.failed, k)
 	if p != nil && p.tp.TopicID == t.ID {
 		delete(m.partitions, k)
-		m.replicated = nil
 	}
 	m.mu.Unlock()
 	if p != nil && p.tp.TopicID == t.ID {
@@ -153,26 +152,28 @@ func (m *Manager) enter(img *metadata.Image, d metadata.TopicDelta) (errs []erro
 		p.apply(now, c)
 		elected = elected || now.Leader == m.options.NodeID && len(now.Replicas) > 1
 	}
-	m.announce(elected)
+	if elected {
+		m.announce()
+	}
 	return errs
 }
 
 // topicConfig returns the config of a topic. If the overrides are invalid,
 // which the controller should have prevented, it returns the broker's defaults
 // without any deletion, and an error.
-func (m *Manager) topicConfig(img *metadata.Image, topic string) (config.Topic, error) {
+func (m *Manager) topicConfig(img *metadata.Image, topic string) (*config.Topic, error) {
 	c, err := m.options.TopicConfig(img.Configs(metadata.ResourceTopic, topic))
 	if err == nil {
-		return c, nil
+		return m.configs.Share(c), nil
 	}
 	err = fmt.Errorf("config of topic %s: %w", topic, err)
 	c, defaultErr := m.options.TopicConfig(nil)
 	c.Delete, c.Compact, c.RetentionMs, c.RetentionBytes = false, false, -1, -1
-	return c, errors.Join(err, defaultErr)
+	return m.configs.Share(c), errors.Join(err, defaultErr)
 }
 
 // obtain returns the partition of t, opening or creating its log if necessary.
-func (m *Manager) obtain(t *metadata.Topic, part *metadata.Partition, c config.Topic) (*Partition, error) {
+func (m *Manager) obtain(t *metadata.Topic, part *metadata.Partition, c *config.Topic) (*Partition, error) {
 	k := key{t.Name, part.ID}
 	m.mu.RLock()
 	p := m.partitions[k]
@@ -206,7 +207,7 @@ func (m *Manager) obtain(t *metadata.Topic, part *metadata.Partition, c config.T
 // has set it aside if its records may be those of another topic. A log of another
 // topic id with the same name was left by a crash between commit and delete: names
 // are unique, so the other topic no longer exists. It is set aside, not deleted (M13).
-func (m *Manager) openLog(tp storage.TopicPartition, part *metadata.Partition, c config.Topic) (*storage.Log, error) {
+func (m *Manager) openLog(tp storage.TopicPartition, part *metadata.Partition, c *config.Topic) (*storage.Log, error) {
 	if log := m.options.Storage.Log(tp.Topic, tp.Partition); log != nil {
 		if log.TP().TopicID == [16]byte{} {
 			if err := log.AssignTopicID(tp.TopicID); err != nil {
@@ -214,7 +215,7 @@ func (m *Manager) openLog(tp storage.TopicPartition, part *metadata.Partition, c
 			}
 		}
 		if log.TP().TopicID == tp.TopicID {
-			log.UpdateConfig(c)
+			log.UpdateConfig(*c)
 			return log, nil
 		}
 		m.options.Log.Warn("set aside the folder of a topic that was replaced", "topic", tp.Topic, "partition", tp.Partition, "path", log.Path(), "id", metadata.FormatUUID(log.TP().TopicID))
@@ -229,7 +230,7 @@ func (m *Manager) openLog(tp storage.TopicPartition, part *metadata.Partition, c
 	case dir == metadata.DirLost:
 		return nil, errors.New("its log dir is lost")
 	}
-	log, err := m.options.Storage.Create(tp, c, dir)
+	log, err := m.options.Storage.Create(tp, *c, dir)
 	if err != nil && len(part.Replicas) == 1 && dir != (metadata.UUID{}) && m.gone(dir) {
 		err = fmt.Errorf("%w: put the disk of this only replica back, or set unclean.leader.election.enable=true on the topic and restart to begin empty", err)
 	}
@@ -241,7 +242,7 @@ func (m *Manager) openLog(tp storage.TopicPartition, part *metadata.Partition, c
 // log may still be there. A replica that the controller would elect stays offline:
 // the others would truncate their logs to its empty one. So does an only replica,
 // unless its dir just has a new id, or its topic accepts a loss.
-func (m *Manager) replaced(dir metadata.UUID, part *metadata.Partition, c config.Topic) bool {
+func (m *Manager) replaced(dir metadata.UUID, part *metadata.Partition, c *config.Topic) bool {
 	stays := slices.Contains(slices.Concat(part.ISR, part.ELR, part.LastKnownELR), m.options.NodeID)
 	if len(part.Replicas) == 1 {
 		stays = !slices.Contains(m.options.FormerDirs, dir) && !c.UncleanLeader
@@ -277,7 +278,7 @@ func (m *Manager) affected(img *metadata.Image, changed []metadata.ConfigResourc
 
 // reconfigure does step 4.
 func (m *Manager) reconfigure(img *metadata.Image, changed []metadata.ConfigResource) (errs []error) {
-	configs := map[string]config.Topic{}
+	configs := map[string]*config.Topic{}
 	for _, p := range m.affected(img, changed) {
 		c, ok := configs[p.tp.Topic]
 		if !ok {

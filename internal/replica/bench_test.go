@@ -20,7 +20,7 @@ func BenchmarkAdvance(b *testing.B) {
 			b.Fatal(err)
 		}
 		parts[i] = newPartition(log.TP(), testOptions(false), log)
-		parts[i].apply(led(self, 1, self), topicConfig())
+		parts[i].apply(led(self, 1, self), new(topicConfig()))
 		fetch.Watch(parts[i], i, ReadUncommitted, parts[i].progress(1))
 	}
 	b.ReportAllocs()

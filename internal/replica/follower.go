@@ -68,7 +68,7 @@ func (f *Follower) write(change func(*storage.Log) error) error {
 		p.mu.Unlock()
 		return ErrFencedLeaderEpoch
 	}
-	p.appending++
+	p.beginWrite()
 	p.mu.Unlock()
 	err := change(f.Log)
 	p.mu.Lock()

@@ -76,6 +76,9 @@ func (p *Partition) ReplicaFetched(from Member, at Position) error {
 	if !r.inSync {
 		p.approach(r, moved)
 	}
+	if tell || r.awaited > 0 {
+		p.activate()
+	}
 	p.mu.Unlock()
 	if moved {
 		p.advance()

@@ -62,7 +62,7 @@ func TestFollowersConverge(t *testing.T) {
 		for epoch := range int32(20) {
 			leader := all[rng.IntN(3)]
 			for _, p := range all {
-				p.apply(led(leader.node, epoch, leader.node), topicConfig())
+				p.apply(led(leader.node, epoch, leader.node), new(topicConfig()))
 			}
 			for range rng.IntN(3) {
 				mustAppend(t, leader, 1+rng.IntN(3))
@@ -91,9 +91,9 @@ func TestFollowersConverge(t *testing.T) {
 // records diverge. They must never count as committed, also if a crash undoes the new start.
 func TestFollowerDropsWhatNobodyCanVerify(t *testing.T) {
 	p := newTestPartition(t, true)
-	p.apply(led(self, 1, self, other), topicConfig())
+	p.apply(led(self, 1, self, other), new(topicConfig()))
 	mustAppend(t, p, 3)
-	p.apply(led(other, 2, other), topicConfig())
+	p.apply(led(other, 2, other), new(topicConfig()))
 	if err := p.Follower().Append(nil, 3, 3); err != nil || p.Log().Size() > 0 || p.Log().EndOffset() != 3 {
 		t.Errorf("%d bytes are left, the log ends at %d: %v", p.Log().Size(), p.Log().EndOffset(), err)
 	}
@@ -103,12 +103,12 @@ func TestFollowerRefuses(t *testing.T) {
 	l := newLeader(t, self)
 	batches := content(t, l.Partition, 0)
 	p := newTestPartition(t, true)
-	p.apply(led(other, 2, other), topicConfig())
+	p.apply(led(other, 2, other), new(topicConfig()))
 	old := p.Follower()
 	if err := old.Append(batches, 10, 0); !errors.Is(err, storage.ErrFencedEpoch) {
 		t.Errorf("a batch of a later epoch: %v", err)
 	}
-	p.apply(led(other, 3, other), topicConfig())
+	p.apply(led(other, 3, other), new(topicConfig()))
 	if err := old.Append(batches, 10, 0); !errors.Is(err, ErrFencedLeaderEpoch) {
 		t.Errorf("a response of an earlier epoch: %v", err)
 	}

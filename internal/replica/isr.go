@@ -69,6 +69,7 @@ func (p *Partition) propose(add []Member, remove []int32) {
 		}
 	}
 	p.proposal = &Proposal{LeaderEpoch: p.state.leaderEpoch, PartitionEpoch: p.state.partitionEpoch, ISR: append(isr, add...)}
+	p.activate()
 	if p.options.Replicator != nil {
 		p.options.Replicator.Proposed(p)
 	}
@@ -84,7 +85,8 @@ func (p *Partition) setState(next *state) {
 	if next.leader != p.node {
 		return
 	}
-	var followers []followerState
+	p.activate()
+	followers := make([]followerState, 0, max(0, len(next.replicas)-1))
 	for _, id := range next.replicas {
 		if id == p.node {
 			continue
@@ -203,46 +205,54 @@ func (p *Partition) allowHandOver(now time.Duration, end int64) {
 	}
 }
 
-// Check is called about twice a second with a monotonic time. A leader proposes
-// to remove the followers that have not reached, within lagMax, the log end of an
-// earlier call. stalled is how long a write or flush of the log has made no progress.
-// idle means that nothing was written since the last call and nothing is outstanding.
-// The next call may then come later.
+// Check is called about twice a second with a monotonic time, while Manager.TakeActive
+// returns the partition. A leader proposes to remove the followers that have not reached,
+// within lagMax, the log end of an earlier call, and returns them. stalled is how long a
+// write or flush of the log has made no progress.
 //
 // Rejected: a timestamp with each fetch, as in Kafka. Each fetch would have to
 // visit the idle partitions, too.
-func (p *Partition) Check(now, lagMax time.Duration) (stalled time.Duration, idle bool) {
+func (p *Partition) Check(now, lagMax time.Duration) (stalled time.Duration, removed []int32) {
 	p.mu.Lock()
-	if p.closed != nil {
+	if p.active = false; p.closed != nil {
 		p.mu.Unlock()
-		return 0, true
+		return 0, nil
 	}
 	end, flushed := p.Log().EndOffset(), p.Log().FlushedOffset()
-	idle = p.proposal == nil && p.appending == 0 && p.appended == p.writes.done && (!p.durable || flushed >= end)
-	stalled = max(p.writes.observe(now, p.appending > 0, p.appended), p.flushes.observe(now, p.durable && flushed < end, flushed))
+	flushing := p.durable && flushed < end
+	if p.proposal != nil || p.appending > 0 || flushing || p.handedOver {
+		p.activate()
+	}
+	stalled = max(p.writes.observe(now, p.appending > 0, p.appended), p.flushes.observe(now, flushing, flushed))
 	p.allowHandOver(now, end)
-	var lagging []int32
+	if lagging := p.checkFollowers(now, lagMax, end); lagging != nil && p.leading && p.proposal == nil {
+		p.propose(nil, lagging)
+		removed = lagging
+	}
+	p.mu.Unlock()
+	p.advance()
+	return stalled, removed
+}
+
+// checkFollowers returns the members of the ISR that lag. Called with mu held.
+func (p *Partition) checkFollowers(now, lagMax time.Duration, end int64) (lagging []int32) {
 	for i := range p.followers {
 		r := &p.followers[i]
 		r.awaited = max(0, r.awaited-1)
-		idle = idle && r.inSync && r.offset >= end
+		behind := r.inSync && r.offset < end
+		if behind || r.awaited > 0 {
+			p.activate()
+		}
 		switch {
-		case !r.inSync || r.offset >= r.goal:
+		case !behind:
+			r.goal = -1 // the time until the next call is no lag
+		case r.offset >= r.goal:
 			r.goal, r.goalSet = end, now
 		case now-r.goalSet > lagMax:
 			lagging = append(lagging, r.id)
 		}
 	}
-	shrink := lagging != nil && p.leading && p.proposal == nil
-	if shrink {
-		p.propose(nil, lagging)
-	}
-	p.mu.Unlock()
-	if shrink {
-		p.options.Log.Warn("removing followers from the ISR: they lag by more than replica.lag.time.max.ms", "topic", p.tp.Topic, "partition", p.tp.Partition, "followers", lagging)
-	}
-	p.advance()
-	return stalled, idle
+	return lagging
 }
 
 // stall measures how long work has been in progress without a result.

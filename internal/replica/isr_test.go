@@ -18,7 +18,7 @@ type leader struct {
 func newLeader(t *testing.T, isr ...int32) leader {
 	l := leader{newTestPartition(t, false), t}
 	l.register(1, false)
-	l.apply(led(self, 3, isr...), topicConfig())
+	l.apply(led(self, 3, isr...), new(topicConfig()))
 	mustAppend(t, l.Partition, 10)
 	return l
 }
@@ -47,7 +47,7 @@ func (l leader) fetch(follower int32, offset int64) {
 func (l leader) commit(isr ...int32) {
 	next := led(self, l.LeaderEpoch(), isr...)
 	next.PartitionEpoch = l.state.partitionEpoch + 1
-	l.apply(next, topicConfig())
+	l.apply(next, new(topicConfig()))
 }
 
 func (l leader) want(hw int64, proposal, when string) {
@@ -101,7 +101,7 @@ func TestOnlyTheRegistrationThatFetchedJoins(t *testing.T) {
 
 func TestJoinNeedsTheStartOfTheEpoch(t *testing.T) {
 	l := newLeader(t, self, third)
-	l.apply(led(self, 4, self, third), topicConfig())
+	l.apply(led(self, 4, self, third), new(topicConfig()))
 	l.fetch(other, 5)
 	l.want(0, "", "an earlier leader may have committed all 10")
 	l.fetch(other, 10)
@@ -145,21 +145,57 @@ func TestShrink(t *testing.T) {
 	l.want(12, "", "the controller has agreed")
 }
 
-func TestIdle(t *testing.T) {
+// checkActive checks the partition if it asks for that, and tells whether it did.
+func (l *leader) checkActive(now time.Duration) bool {
+	active := (&Manager{options: *l.options}).TakeActive()
+	for _, p := range active {
+		p.Check(now, time.Minute)
+	}
+	return len(active) > 0
+}
+
+func TestOnlyActivePartitionsAreChecked(t *testing.T) {
+	const forever = 10
 	l := newLeader(t, self, other, third)
-	want := func(want bool, when string) {
+	want := func(want int, when string) {
 		t.Helper()
-		if _, idle := l.Check(0, time.Minute); idle != want {
-			t.Errorf("%s: idle is %t", when, idle)
+		checks := 0
+		for checks < forever && l.checkActive(0) {
+			checks++
+		}
+		if checks != want {
+			t.Errorf("%s: %d checks, want %d", when, checks, want)
 		}
 	}
 	l.fetch(other, 10)
-	want(false, "after a write")
-	want(false, "a follower is behind")
+	want(forever, "a follower is behind")
 	l.fetch(third, 10)
-	want(true, "all have caught up")
+	want(1, "all have caught up")
+	l.fetch(third, 10)
+	want(0, "a fetch without news")
 	l.commit(self, other)
-	want(false, "a follower is outside the ISR")
+	want(1, "a follower is outside the ISR")
+	l.fetch(third, 5)
+	mustAppend(t, l.Partition, 1)
+	l.fetch(other, 11)
+	want(1, "after a write")
+	l.fetch(third, 10)
+	want(awaitedChecks, "the high watermark waits for a follower outside the ISR")
+	l.fetch(third, 11)
+	want(forever, "a proposal is open")
+}
+
+func TestIdleTimeIsNoLag(t *testing.T) {
+	l := newLeader(t, self, other, third)
+	l.checkActive(0)
+	l.fetch(other, 10)
+	l.fetch(third, 10)
+	l.checkActive(0)
+	l.fetch(third, 5)
+	l.checkActive(time.Hour)
+	l.want(10, "", "a follower has just fallen back")
+	l.checkActive(2 * time.Hour)
+	l.want(10, "[{1 -1} {2 -1}]", "it has stayed behind")
 }
 
 func TestThrottle(t *testing.T) {

@@ -7,7 +7,7 @@ import (
 
 // apply applies the partition's state in the metadata. Only Manager.Apply calls
 // it, one call at a time. A state older than the current one is ignored (R2).
-func (p *Partition) apply(m *metadata.Partition, c config.Topic) {
+func (p *Partition) apply(m *metadata.Partition, c *config.Topic) {
 	p.mu.Lock()
 	old := p.state
 	if m.PartitionEpoch < old.partitionEpoch || m.LeaderEpoch < old.leaderEpoch || p.closed != nil {
@@ -117,8 +117,8 @@ func (p *Partition) close(reason error) {
 
 // configure sets a new config. A smaller min.insync.replicas may allow the high
 // watermark to advance.
-func (p *Partition) configure(c config.Topic) {
-	p.Log().UpdateConfig(c)
+func (p *Partition) configure(c *config.Topic) {
+	p.Log().UpdateConfig(*c)
 	p.mu.Lock()
 	next := *p.state
 	next.config = c

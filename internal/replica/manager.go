@@ -43,7 +43,9 @@ type Options struct {
 	// Tier is nil without a bucket.
 	Tier Tier
 
-	image func() *metadata.Image // set by NewManager
+	// Set by NewManager.
+	image  func() *metadata.Image
+	active *activeList
 }
 
 // Replicator does the network part of replication (package replication). Its
@@ -66,6 +68,7 @@ func (o *Options) roleChanged(p *Partition) {
 // goroutines at once.
 type Manager struct {
 	options Options
+	configs config.SharedTopics
 
 	// applying serializes the changes; it is held during I/O.
 	applying xsync.Mutex
@@ -88,8 +91,6 @@ type Manager struct {
 	deleted map[metadata.UUID]bool
 	// elected is closed and replaced by announce.
 	elected chan struct{}
-	// replicated is the result of Replicated; nil after a change.
-	replicated []*Partition
 }
 
 // key identifies a partition. It has the topic's name, because most requests
@@ -107,7 +108,7 @@ func NewManager(o Options) *Manager {
 	m := &Manager{options: o, partitions: map[key]*Partition{}, failed: map[key]error{}, offline: map[[16]byte]storage.DirFailure{}}
 	m.image.Store(metadata.Empty())
 	m.deleted = topicsOnDisk(o.Storage)
-	m.options.image = m.image.Load
+	m.options.image, m.options.active = m.image.Load, new(activeList)
 	m.elected, m.moved = make(chan struct{}), make(chan struct{}, 1)
 	return m
 }
@@ -136,20 +137,22 @@ func (m *Manager) Partition(topic string, partition int32) (*Partition, error) {
 	return nil, fmt.Errorf("%w: %s-%d", ErrUnknownTopicOrPartition, topic, partition)
 }
 
-// Replicated lists the partitions that have other replicas, too. The caller must
-// not change the list.
-func (m *Manager) Replicated() []*Partition {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	if m.replicated == nil {
-		m.replicated = []*Partition{}
-		for _, p := range m.partitions {
-			if p.replicated() {
-				m.replicated = append(m.replicated, p)
-			}
+// WithDamage lists the served partitions whose log has known damage.
+func (m *Manager) WithDamage() []*Partition { return m.owners(m.options.Storage.WithDamage()) }
+
+// WithOpenTransactions lists the served partitions whose log has an open transaction.
+func (m *Manager) WithOpenTransactions() []*Partition {
+	return m.owners(m.options.Storage.WithOpenTransactions())
+}
+
+func (m *Manager) owners(logs []*storage.Log) (owners []*Partition) {
+	for _, log := range logs {
+		tp := log.TP()
+		if p, err := m.Partition(tp.Topic, tp.Partition); err == nil && p.Log() == log {
+			owners = append(owners, p)
 		}
 	}
-	return m.replicated
+	return owners
 }
 
 // Elected returns a channel that is closed when this node next gets followers
@@ -160,14 +163,12 @@ func (m *Manager) Elected() <-chan struct{} {
 	return m.elected
 }
 
-// announce ends a change of partitions.
-func (m *Manager) announce(elected bool) {
+// announce closes the channel of Elected.
+func (m *Manager) announce() {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	if m.replicated = nil; elected {
-		close(m.elected)
-		m.elected = make(chan struct{})
-	}
+	close(m.elected)
+	m.elected = make(chan struct{})
 }
 
 // All iterates over the partitions of the node in no particular order,

@@ -574,7 +574,7 @@ func TestManyAtOnce(t *testing.T) {
 			change := led(self, epoch, self)
 			change.Replicas = []int32{self}
 			for id := range int32(3) {
-				n.mustServe("a", id).apply(change, topicConfig())
+				n.mustServe("a", id).apply(change, new(topicConfig()))
 			}
 		}
 	})

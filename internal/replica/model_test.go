@@ -93,7 +93,7 @@ func (s *story) metadata(i int) {
 	part.PartitionEpoch = m.change
 	c := topicConfig()
 	c.MinInsyncReplicas = int32(m.minISR)
-	s.real[i].apply(part, c)
+	s.real[i].apply(part, new(c))
 	for _, w := range s.pends {
 		for j, at := range w.at {
 			if at == i && w.want[j] == nil && m.under() {
@@ -136,7 +136,7 @@ func (s *story) step() {
 		c := topicConfig()
 		c.MinInsyncReplicas = int32(m.minISR)
 		s.note("%d min isr %d", i, m.minISR)
-		p.configure(c)
+		p.configure(new(c))
 	case op < 15:
 		s.deleteRecords(i)
 	case op < 16 && len(s.pends) > 0:

@@ -53,6 +53,8 @@ type Partition struct {
 	// leading is true while appends are admitted; false while the leadership
 	// changes.
 	leading bool
+	// active is true while a call of Check is due; see activeList.
+	active bool
 	// closed is the reason why the partition is no longer served: it was
 	// deleted, or its log dir is offline.
 	closed error
@@ -94,10 +96,13 @@ type state struct {
 	// epochStart is the log end when this node began to lead in leaderEpoch.
 	epochStart    int64
 	replicas, isr []int32
-	config        config.Topic
+	config        *config.Topic
 	// source is the partition in the metadata, nil before the first.
 	source *metadata.Partition
 }
+
+// noState is the state before the first one from the metadata.
+var noState = &state{leader: metadata.NoLeader, leaderEpoch: NoEpoch, partitionEpoch: -1, config: new(config.Topic)}
 
 // minISR returns min.insync.replicas, but at most the number of replicas.
 func (s *state) minISR() int { return min(int(s.config.MinInsyncReplicas), len(s.replicas)) }
@@ -112,7 +117,7 @@ func newPartition(tp storage.TopicPartition, o *Options, log *storage.Log) *Part
 		topic: o.Metrics.Topic(tp.Topic), all: &o.Metrics.Topics,
 	}
 	p.log.Store(log)
-	p.state = &state{leader: metadata.NoLeader, leaderEpoch: NoEpoch, partitionEpoch: -1}
+	p.state = noState
 	// After a power loss a checkpoint may be ahead of the log (P1).
 	p.hw.Store(min(max(log.HighWatermark(), log.StartOffset()), log.EndOffset()))
 	log.NotifyFlushed(p.flushed)
@@ -161,12 +166,6 @@ func (p *Partition) UnderMinISR() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.leading && p.state.underMinISR()
-}
-
-func (p *Partition) replicated() bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	return len(p.state.replicas) > 1
 }
 
 // err returns the reason why the partition is not served, nil if it is served.

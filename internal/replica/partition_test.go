@@ -13,7 +13,7 @@ import (
 
 func TestHighWatermarkNeedsTheFlush(t *testing.T) {
 	p := newTestPartition(t, true)
-	p.apply(led(self, 3, self), topicConfig())
+	p.apply(led(self, 3, self), new(topicConfig()))
 	mustAppend(t, p, 5)
 	wantHW(t, p, 0, "written, not flushed")
 	mustFlush(t, p)
@@ -22,7 +22,7 @@ func TestHighWatermarkNeedsTheFlush(t *testing.T) {
 	wantHW(t, p, 5, "more written")
 
 	p = newTestPartition(t, false)
-	p.apply(led(self, 3, self), topicConfig())
+	p.apply(led(self, 3, self), new(topicConfig()))
 	mustAppend(t, p, 5)
 	wantHW(t, p, 5, "page cache: written is enough")
 }
@@ -30,7 +30,7 @@ func TestHighWatermarkNeedsTheFlush(t *testing.T) {
 // TestHighWatermarkIsTheLowestOfTheISR checks R6, R7 and P10.
 func TestHighWatermarkIsTheLowestOfTheISR(t *testing.T) {
 	p := newTestPartition(t, false)
-	p.apply(led(self, 3, self, other), topicConfig())
+	p.apply(led(self, 3, self, other), new(topicConfig()))
 	mustAppend(t, p, 10)
 	wantHW(t, p, 0, "the follower has not fetched")
 	if err := fetched(p, other, 3, 4); err != nil {
@@ -63,7 +63,7 @@ func TestHighWatermarkIsTheLowestOfTheISR(t *testing.T) {
 	mustAppend(t, p, 1)
 	shrunk := led(self, 3, self)
 	shrunk.PartitionEpoch = 4
-	p.apply(shrunk, topicConfig())
+	p.apply(shrunk, new(topicConfig()))
 	wantHW(t, p, 11, "the ISR shrank to the leader")
 }
 
@@ -72,7 +72,7 @@ func TestMinISR(t *testing.T) {
 	p := newTestPartition(t, false)
 	c := topicConfig()
 	c.MinInsyncReplicas = 2
-	p.apply(led(self, 3, self), c)
+	p.apply(led(self, 3, self), new(c))
 	if _, err := p.Append(batch(t, 1), AppendOptions{Acks: AcksAll}); !errors.Is(err, ErrNotEnoughReplicas) || p.Log().EndOffset() != 0 {
 		t.Errorf("acks=all below min.insync.replicas: %v", err)
 	}
@@ -82,10 +82,10 @@ func TestMinISR(t *testing.T) {
 		t.Error("UnderMinISR is false")
 	}
 	c.MinInsyncReplicas = 1
-	p.configure(c)
+	p.configure(new(c))
 	wantHW(t, p, 3, "the new config frees it")
 	c.MinInsyncReplicas = 2
-	p.configure(c)
+	p.configure(new(c))
 	pending := NewPending()
 	i := pending.Add(p, storage.Appended{LastOffset: 1, LeaderEpoch: p.LeaderEpoch()})
 	if !closed(pending.Start(0)) || !errors.Is(pending.Err(i), ErrNotEnoughReplicasAfterAppend) {
@@ -96,7 +96,7 @@ func TestMinISR(t *testing.T) {
 	c.MinInsyncReplicas = 9
 	alone := led(self, 4, self)
 	alone.Replicas = []int32{self}
-	p.apply(alone, c)
+	p.apply(alone, new(c))
 	mustAppend(t, p, 1)
 	wantHW(t, p, 4, "one replica of one")
 }
@@ -116,12 +116,12 @@ func TestLeaderEpochs(t *testing.T) {
 		}
 	}
 	check("no metadata yet", NoEpoch, ErrNotLeader)
-	p.apply(led(self, 3, self), topicConfig())
+	p.apply(led(self, 3, self), new(topicConfig()))
 	check("no epoch named", NoEpoch, nil)
 	check("the same epoch", 3, nil)
 	check("older", 2, ErrFencedLeaderEpoch)
 	check("newer", 4, ErrUnknownLeaderEpoch)
-	p.apply(led(other, 5, other), topicConfig())
+	p.apply(led(other, 5, other), new(topicConfig()))
 	check("another leads", NoEpoch, ErrNotLeader)
 	check("another leads, older", 3, ErrFencedLeaderEpoch)
 	if _, err := p.Append(batch(t, 1), AppendOptions{}); !errors.Is(err, ErrNotLeader) {
@@ -137,7 +137,7 @@ func TestLeaderEpochs(t *testing.T) {
 		t.Errorf("leader %d in epoch %d", p.Leader(), p.LeaderEpoch())
 	}
 	// An older state is ignored (R2).
-	p.apply(led(self, 4, self), topicConfig())
+	p.apply(led(self, 4, self), new(topicConfig()))
 	if p.Leader() != other || p.LeaderEpoch() != 5 {
 		t.Errorf("an older state was applied: leader %d in epoch %d", p.Leader(), p.LeaderEpoch())
 	}
@@ -149,13 +149,13 @@ func second[T any](_ T, err error) error { return err }
 // if it writes nothing.
 func TestEpochCache(t *testing.T) {
 	p := newTestPartition(t, false)
-	p.apply(led(self, 3, self), topicConfig())
+	p.apply(led(self, 3, self), new(topicConfig()))
 	mustAppend(t, p, 4)
-	p.apply(led(self, 5, self), topicConfig())
+	p.apply(led(self, 5, self), new(topicConfig()))
 	if got, err := p.OffsetForLeaderEpoch(5, NoEpoch); err != nil || got != (EpochEnd{5, 4}) {
 		t.Errorf("epoch 5 before its first record: %+v, %v", got, err)
 	}
-	p.apply(led(self, 8, self), topicConfig())
+	p.apply(led(self, 8, self), new(topicConfig()))
 	mustAppend(t, p, 2)
 	for _, test := range []struct {
 		epoch int32
@@ -182,7 +182,7 @@ func TestAppendsOfAnEpochEndWithIt(t *testing.T) {
 		fault := vfs.NewFault(vfs.NewMem())
 		log := openLog(t, fault)
 		p := newPartition(log.TP(), testOptions(false), log)
-		p.apply(led(self, 3, self), topicConfig())
+		p.apply(led(self, 3, self), new(topicConfig()))
 		goOn := make(chan struct{})
 		fault.Add(vfs.Rule{Op: vfs.OpWrite, Path: ".log", Count: 1, Hook: func(vfs.Event) { <-goOn }})
 		appended, changed := make(chan error, 1), make(chan struct{})
@@ -192,7 +192,7 @@ func TestAppendsOfAnEpochEndWithIt(t *testing.T) {
 		}()
 		synctest.Wait() // the append hangs in its write
 		go func() {
-			p.apply(led(other, 4, other), topicConfig())
+			p.apply(led(other, 4, other), new(topicConfig()))
 			close(changed)
 		}()
 		synctest.Wait() // the change waits for it
@@ -215,7 +215,7 @@ func TestAppendsOfAnEpochEndWithIt(t *testing.T) {
 
 func TestReadBounds(t *testing.T) {
 	p := newTestPartition(t, true)
-	p.apply(led(self, 3, self), topicConfig())
+	p.apply(led(self, 3, self), new(topicConfig()))
 	mustAppend(t, p, 5)
 	mustFlush(t, p)
 	mustAppend(t, p, 5)
@@ -270,7 +270,7 @@ func TestReadWithoutSpaceReadsNoFile(t *testing.T) {
 	fsys := vfs.NewFault(vfs.NewMem())
 	log := openLog(t, fsys)
 	p := newPartition(log.TP(), testOptions(false), log)
-	p.apply(led(self, 3, self), topicConfig())
+	p.apply(led(self, 3, self), new(topicConfig()))
 	for range 100 { // the log does not remember the position of each
 		mustAppend(t, p, 1)
 	}
@@ -283,9 +283,9 @@ func TestReadWithoutSpaceReadsNoFile(t *testing.T) {
 
 func TestDiverging(t *testing.T) {
 	p := newTestPartition(t, false)
-	p.apply(led(self, 3, self), topicConfig())
+	p.apply(led(self, 3, self), new(topicConfig()))
 	mustAppend(t, p, 4)
-	p.apply(led(self, 6, self), topicConfig())
+	p.apply(led(self, 6, self), new(topicConfig()))
 	mustAppend(t, p, 4)
 	for _, test := range []struct {
 		offset int64
@@ -313,7 +313,7 @@ func TestDiverging(t *testing.T) {
 
 func TestListOffsets(t *testing.T) {
 	p := newTestPartition(t, true)
-	p.apply(led(self, 3, self), topicConfig())
+	p.apply(led(self, 3, self), new(topicConfig()))
 	mustAppend(t, p, 5) // someTime … +4
 	mustFlush(t, p)
 	mustAppend(t, p, 5) // the same times again, above the high watermark
@@ -349,9 +349,9 @@ func TestListOffsets(t *testing.T) {
 // expose a lower offset than the old leader did.
 func TestOffsetNotAvailable(t *testing.T) {
 	p := newTestPartition(t, false)
-	p.apply(led(self, 3, self, other), topicConfig())
+	p.apply(led(self, 3, self, other), new(topicConfig()))
 	mustAppend(t, p, 5)
-	p.apply(led(self, 4, self, other), topicConfig())
+	p.apply(led(self, 4, self, other), new(topicConfig()))
 	for _, test := range []struct {
 		timestamp int64
 		isolation Isolation
@@ -374,7 +374,7 @@ func TestOffsetNotAvailable(t *testing.T) {
 
 func TestDeleteRecords(t *testing.T) {
 	p := newTestPartition(t, true)
-	p.apply(led(self, 3, self), topicConfig())
+	p.apply(led(self, 3, self), new(topicConfig()))
 	mustAppend(t, p, 6)
 	mustFlush(t, p)
 	mustAppend(t, p, 6)
@@ -391,7 +391,7 @@ func TestDeleteRecords(t *testing.T) {
 	}
 	c := topicConfig()
 	c.Delete, c.Compact = false, true
-	p.configure(c)
+	p.configure(new(c))
 	if _, err := p.DeleteRecords(6); !errors.Is(err, ErrPolicyViolation) {
 		t.Errorf("a compacted topic: %v", err)
 	}
@@ -402,13 +402,13 @@ func TestDeleteRecords(t *testing.T) {
 func TestRestartKeepsTheHighWatermark(t *testing.T) {
 	log := openLog(t, vfs.NewMem())
 	first := newPartition(log.TP(), testOptions(true), log)
-	first.apply(led(self, 3, self), topicConfig())
+	first.apply(led(self, 3, self), new(topicConfig()))
 	mustAppend(t, first, 4)
 	mustFlush(t, first)
 	mustAppend(t, first, 4)
 	again := newPartition(log.TP(), testOptions(true), log)
 	wantHW(t, again, 4, "after the restart")
-	again.apply(led(self, 4, self), topicConfig())
+	again.apply(led(self, 4, self), new(topicConfig()))
 	wantHW(t, again, 4, "leading again")
 	mustFlush(t, again)
 	wantHW(t, again, 8, "after the flush")
@@ -416,7 +416,7 @@ func TestRestartKeepsTheHighWatermark(t *testing.T) {
 
 func TestProducers(t *testing.T) {
 	p := newTestPartition(t, false)
-	p.apply(led(self, 3, self), topicConfig())
+	p.apply(led(self, 3, self), new(topicConfig()))
 	send := func() (storage.Appended, error) {
 		b := record.NewBuilder(record.BuilderOptions{Producer: &record.ProducerInfo{ID: 77, Epoch: 2}})
 		b.Append(someTime, nil, []byte("v"))
@@ -448,7 +448,7 @@ func TestProducers(t *testing.T) {
 // records up to it.
 func TestLogKnowsTheHighWatermark(t *testing.T) {
 	p := newTestPartition(t, false)
-	p.apply(led(self, 3, self), topicConfig())
+	p.apply(led(self, 3, self), new(topicConfig()))
 	const batches = 5000
 	var readers sync.WaitGroup
 	for range 4 {

@@ -13,8 +13,8 @@ import (
 // TestPendingWaitsForAll checks that one channel covers several partitions.
 func TestPendingWaitsForAll(t *testing.T) {
 	a, b := newTestPartition(t, true), newTestPartition(t, true)
-	a.apply(led(self, 3, self), topicConfig())
-	b.apply(led(self, 3, self), topicConfig())
+	a.apply(led(self, 3, self), new(topicConfig()))
+	b.apply(led(self, 3, self), new(topicConfig()))
 	pending := NewPending()
 	i := pending.Add(a, mustAppend(t, a, 2))
 	j := pending.Add(b, mustAppend(t, b, 3))
@@ -59,8 +59,8 @@ func TestPendingWaitsForAll(t *testing.T) {
 func TestPendingTimesOut(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a, b := newTestPartition(t, true), newTestPartition(t, true)
-		a.apply(led(self, 3, self), topicConfig())
-		b.apply(led(self, 3, self), topicConfig())
+		a.apply(led(self, 3, self), new(topicConfig()))
+		b.apply(led(self, 3, self), new(topicConfig()))
 		pending, other := NewPending(), NewPending()
 		i := pending.Add(a, mustAppend(t, a, 1))
 		j := pending.Add(b, mustAppend(t, b, 1))
@@ -94,12 +94,12 @@ func TestWaitersLearnOfTheEnd(t *testing.T) {
 		end  func(p *Partition)
 		want error
 	}{
-		{"another leader", func(p *Partition) { p.apply(led(other, 4, other), topicConfig()) }, ErrNotLeader},
+		{"another leader", func(p *Partition) { p.apply(led(other, 4, other), new(topicConfig())) }, ErrNotLeader},
 		{"closed", func(p *Partition) { p.close(gone) }, gone},
 		{"failed", func(p *Partition) { p.fail(gone); p.fail(errors.New("again")) }, gone},
 	} {
 		p := newTestPartition(t, true)
-		p.apply(led(self, 3, self), topicConfig())
+		p.apply(led(self, 3, self), new(topicConfig()))
 		pending, waiter := NewPending(), NewWaiter()
 		i := pending.Add(p, mustAppend(t, p, 1))
 		waiter.Watch(p, 7, ReadCommitted, p.progress(3))
@@ -132,12 +132,12 @@ func TestWaitersLearnOfTheEnd(t *testing.T) {
 func TestProduceWhileTheLeaderResigns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newTestPartition(t, true)
-		p.apply(led(self, 3, self), topicConfig())
+		p.apply(led(self, 3, self), new(topicConfig()))
 		appended := mustAppend(t, p, 1)
 		if _, err := p.beginAppend(NoEpoch, AcksAll, false); err != nil {
 			t.Fatal(err)
 		}
-		go p.apply(led(other, 4, other), topicConfig())
+		go p.apply(led(other, 4, other), new(topicConfig()))
 		synctest.Wait() // until apply waits for the append
 		pending := NewPending()
 		i := pending.Add(p, appended)
@@ -155,11 +155,11 @@ func TestProduceWhileTheLeaderResigns(t *testing.T) {
 // answers.
 func TestProduceOutlivesAnEpoch(t *testing.T) {
 	p := newTestPartition(t, true)
-	p.apply(led(self, 3, self), topicConfig())
+	p.apply(led(self, 3, self), new(topicConfig()))
 	pending := NewPending()
 	i := pending.Add(p, mustAppend(t, p, 1))
 	done := pending.Start(time.Hour)
-	p.apply(led(self, 4, self), topicConfig())
+	p.apply(led(self, 4, self), new(topicConfig()))
 	if closed(done) {
 		t.Fatalf("answered with %v", pending.Err(i))
 	}
@@ -174,15 +174,15 @@ func TestProduceOutlivesAnEpoch(t *testing.T) {
 // are there now.
 func TestProduceOfAnEarlierTerm(t *testing.T) {
 	p := newTestPartition(t, false)
-	p.apply(led(self, 3, self, other), topicConfig())
+	p.apply(led(self, 3, self, other), new(topicConfig()))
 	lost := mustAppend(t, p, 2)
-	p.apply(led(other, 4, self, other), topicConfig())
+	p.apply(led(other, 4, self, other), new(topicConfig()))
 	if err := p.Log().TruncateTo(0); err != nil {
 		t.Fatal(err)
 	}
-	p.apply(led(self, 5, self), topicConfig())
+	p.apply(led(self, 5, self), new(topicConfig()))
 	kept := mustAppend(t, p, 2)
-	p.apply(led(self, 6, self), topicConfig())
+	p.apply(led(self, 6, self), new(topicConfig()))
 	wantHW(t, p, 2, "of other records")
 	pending := NewPending()
 	i, j := pending.Add(p, lost), pending.Add(p, kept)
@@ -193,7 +193,7 @@ func TestProduceOfAnEarlierTerm(t *testing.T) {
 
 func TestWaiter(t *testing.T) {
 	p := newTestPartition(t, true)
-	p.apply(led(self, 3, self), topicConfig())
+	p.apply(led(self, 3, self), new(topicConfig()))
 	consumer, replica := NewWaiter(), NewWaiter()
 	seen := p.progress(3)
 	consumer.Watch(p, 0, ReadUncommitted, seen)
@@ -225,7 +225,7 @@ func TestWaiter(t *testing.T) {
 		t.Fatal(err)
 	}
 	woken("records deleted", true, true)
-	p.apply(led(self, 4, self), topicConfig())
+	p.apply(led(self, 4, self), new(topicConfig()))
 	woken("a new epoch", true, true)
 
 	// A change between reading and watching is not lost.
@@ -252,7 +252,7 @@ func TestWaiter(t *testing.T) {
 // TestManyWatches removes watches in another order than they were added.
 func TestManyWatches(t *testing.T) {
 	p := newTestPartition(t, false)
-	p.apply(led(self, 3, self), topicConfig())
+	p.apply(led(self, 3, self), new(topicConfig()))
 	var waiters []*Waiter
 	for i := range 20 {
 		w := NewWaiter()

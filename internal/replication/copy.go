@@ -72,7 +72,7 @@ func (s *Service) repairs(m *replica.Manager) {
 	failed := map[*storage.Log]retry{}
 	for sleep(s.ctx, repairInterval, nil) {
 		maps.DeleteFunc(failed, func(_ *storage.Log, r retry) bool { return s.o.Elapsed() > r.at+copyPause })
-		for _, p := range m.Replicated() {
+		for _, p := range m.WithDamage() {
 			log := p.Log()
 			offset, damaged := log.FirstDamage()
 			if !damaged || s.o.Elapsed() < failed[log].at || p.Move() != nil {

@@ -13,16 +13,6 @@ import (
 )
 
 const (
-	// checkInterval is the time between two calls of Partition.Check. A proposal
-	// without a result is sent again after it.
-	checkInterval = 500 * time.Millisecond
-	// idleRounds is the number of such intervals for an idle partition. So the first check
-	// after its next write or proposal may be 2 s late. Visiting 5,000 of them in every
-	// round took 0.7 % of a core.
-	idleRounds = 5
-	// stallLimit is how long a write or a flush may take before the broker gives
-	// up its leaderships.
-	stallLimit = 10 * time.Second
 	// maxProposals is the number of partitions in one AlterPartition request.
 	maxProposals = 2000
 	// proposalTimeout limits the wait for the controller.
@@ -139,37 +129,3 @@ func addProposal(req *kmsg.AlterPartitionRequest, k key, proposal *replica.Propo
 	topic := &req.Topics[len(req.Topics)-1]
 	topic.Partitions = append(topic.Partitions, p)
 }
-
-// check looks for lagging followers, open proposals and a stalled disk. It does no
-// I/O.
-func (s *Service) check(m *replica.Manager) {
-	var active []*replica.Partition
-	for round := 0; sleep(s.ctx, checkInterval, nil); round++ {
-		if round%idleRounds == 0 {
-			active = append(active[:0], m.Replicated()...)
-		}
-		now, lagMax := s.o.Elapsed(), s.o.Config().Replication.LagTimeMax
-		var stalled *replica.Partition
-		active = slices.DeleteFunc(active, func(p *replica.Partition) bool {
-			if p.Proposal() != nil {
-				s.Proposed(p)
-			}
-			stuck, idle := p.Check(now, lagMax)
-			if stuck >= stallLimit {
-				stalled = p
-			}
-			return idle
-		})
-		switch was := s.stalled.Swap(stalled != nil); {
-		case stalled != nil && !was:
-			s.o.Log.Error("a disk does not respond; the broker asks to be fenced until it does", "log", stalled.Log().Path(), "for", stallLimit)
-		case stalled == nil && was:
-			s.o.Log.Info("the disk responds again")
-		}
-	}
-}
-
-// Stalled tells whether a write or a flush of a replicated partition has made no
-// progress for ten seconds. The broker should then ask to be fenced, so that the
-// other replicas go on without it.
-func (s *Service) Stalled() bool { return s.stalled.Load() }

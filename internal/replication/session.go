@@ -49,8 +49,10 @@ type change struct {
 func (f *fetcher) notify(c change) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.changes = append(f.changes, c)
-	signal(f.wake)
+	// The partitions that leave a dead leader must not each cause another attempt to connect.
+	if f.changes = append(f.changes, c); !c.ended {
+		signal(f.wake)
+	}
 }
 
 func (f *fetcher) applyChanges() {
@@ -71,7 +73,7 @@ func (f *fetcher) applyChanges() {
 	}
 }
 
-// newSession makes the next request name all partitions (KIP-227).
+// newSession makes the next requests name all partitions (KIP-227).
 func (f *fetcher) newSession() {
 	f.applyChanges()
 	f.request.Reset()
@@ -142,6 +144,10 @@ func (f *fetcher) resumeDue(now time.Duration) {
 	})
 }
 
+// maxAdded is the number of partitions that one request adds to the session. A leader limits
+// the size of a request, and both sides keep buffers as large as the largest one.
+const maxAdded = 2000
+
 // prepare completes the next request.
 func (f *fetcher) prepare() {
 	o := &f.service.o
@@ -150,10 +156,17 @@ func (f *fetcher) prepare() {
 	if len(f.paused) > 0 {
 		f.resumeDue(o.Elapsed())
 	}
+	added := 0
 	f.moved = slices.DeleteFunc(f.moved, func(c *cursor) bool {
+		if !c.inSession && added == maxAdded {
+			return false
+		}
 		due := !c.paused && !f.ended(c)
 		// Kafka forgets after it has added, so a forgotten partition returns one request later.
 		if c.moved = due && f.forgotten[c.key]; due && !c.moved {
+			if !c.inSession {
+				added++
+			}
 			f.name(c, max(1, cfg.FetchMaxBytes)) // 0 means held
 		}
 		return !c.moved

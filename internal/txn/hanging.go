@@ -94,7 +94,7 @@ func (s *search) run(ctx context.Context) {
 func (s *search) suspects() (suspects []*watched) {
 	before, now := s.open, s.options.Elapsed()
 	s.open = map[place]*watched{}
-	for p := range s.options.Replicas.All() {
+	for _, p := range s.options.Replicas.WithOpenTransactions() {
 		open := p.Log().OpenTransactions()
 		if len(open) == 0 || p.Log().Config().Restoring {
 			continue

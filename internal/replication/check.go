@@ -1,0 +1,65 @@
+package replication
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"ottla/internal/replica"
+)
+
+const (
+	// checkInterval is the time between two calls of Partition.Check. A proposal
+	// without a result is sent again after it.
+	checkInterval = 500 * time.Millisecond
+	// stallLimit is how long a write or a flush may take before the broker gives
+	// up its leaderships.
+	stallLimit = 10 * time.Second
+)
+
+// check looks for lagging followers, open proposals and a stalled disk. It does no
+// I/O.
+func (s *Service) check(m *replica.Manager) {
+	for sleep(s.ctx, checkInterval, nil) {
+		stalled := s.checkEach(m.TakeActive())
+		switch was := s.stalled.Swap(stalled != nil); {
+		case stalled != nil && !was:
+			s.o.Log.Error("a disk does not respond; the broker asks to be fenced until it does", "log", stalled.Log().Path(), "for", stallLimit)
+		case stalled == nil && was:
+			s.o.Log.Info("the disk responds again")
+		}
+	}
+}
+
+// checkEach returns a partition whose disk has stalled, if there is one.
+func (s *Service) checkEach(partitions []*replica.Partition) (stalled *replica.Partition) {
+	now, lagMax := s.o.Elapsed(), s.o.Config().Replication.LagTimeMax
+	var shrunk []*replica.Partition
+	followers := map[int32]bool{}
+	for _, p := range partitions {
+		if p.Proposal() != nil {
+			s.Proposed(p)
+		}
+		stuck, removed := p.Check(now, lagMax)
+		if stuck >= stallLimit {
+			stalled = p
+		}
+		if removed != nil {
+			shrunk = append(shrunk, p)
+		}
+		for _, id := range removed {
+			followers[id] = true
+		}
+	}
+	if shrunk != nil {
+		first := shrunk[0].TopicPartition()
+		s.o.Log.Warn("removing followers from the ISR: they lag by more than replica.lag.time.max.ms",
+			"topic", first.Topic, "partition", first.Partition, "other partitions", len(shrunk)-1, "followers", slices.Sorted(maps.Keys(followers)))
+	}
+	return stalled
+}
+
+// Stalled tells whether a write or a flush of a replicated partition has made no
+// progress for ten seconds. The broker should then ask to be fenced, so that the
+// other replicas go on without it.
+func (s *Service) Stalled() bool { return s.stalled.Load() }
