@@ -41,7 +41,7 @@ ottla bench consume load --raw
 ottla bench e2e ping --rate 1000`),
 	}
 	l := a.linkFlags(cmd.PersistentFlags())
-	cmd.AddCommand(a.benchProduce(l), a.benchConsume(l), a.benchEndToEnd(l), a.benchTxn(l), a.benchShare(l))
+	cmd.AddCommand(a.benchProduce(l), a.benchConsume(l), a.benchEndToEnd(l), a.benchMixed(l), a.benchTxn(l), a.benchShare(l))
 	return cmd
 }
 
@@ -164,6 +164,15 @@ func (t *benchTopic) bounds(ctx context.Context, l *link, cl *kgo.Client, topic 
 	return err
 }
 
+// deleteBenchGroup deletes a group that a load has made, also after an interrupt.
+func (a *App) deleteBenchGroup(ctx context.Context, l *link, cl *kgo.Client, group string) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), l.timeout)
+	defer cancel()
+	if _, err := kadm.NewClient(cl).DeleteGroup(ctx, group); err != nil {
+		a.Notef("ottla: group %s is left over: %s", group, client.NewProblem(err, ""))
+	}
+}
+
 // progress returns a function that prints a benchmark's progress to standard error.
 func (a *App) progress(quiet bool) func(bench.Progress) {
 	if quiet {
@@ -227,7 +236,11 @@ func (a *App) printBench(r *bench.Result, of string) error {
 		t := newTable("latency of a "+of+" (ms)", "#mean", "#min", "#p50", "#p90", "#p99", "#p99.9", "#max")
 		row := func(name string, m *benchLatencies) { t.row(name, m.Mean, m.Min, m.P50, m.P90, m.P99, m.P999, m.Max) }
 		row("", &report.LatencyMs)
-		if r.Commit.Count > 0 {
+		switch {
+		case r.Commit.Count == 0:
+		case of == "request":
+			row("of an offset commit", &report.CommitMs)
+		default:
 			row("of its commit", &report.CommitMs)
 		}
 		t.write(w)

@@ -51,6 +51,36 @@ func TestBench(t *testing.T) {
 	}
 }
 
+// TestBenchMixed: the broker stores batches that are sent again with new sequences. The
+// groups of a second load begin after the first, and none is left over.
+func TestBenchMixed(t *testing.T) {
+	node := ottlatest.Start(t, ottlatest.With(map[string]string{"group.initial.rebalance.delay.ms": "0"}))
+	ottla := func(args string) string {
+		t.Helper()
+		code, out, errs := run(t, Streams{Env: []string{BootstrapEnv + "=" + node.Addr()}}, strings.Fields(args+" --timeout 1m")...)
+		if code != 0 {
+			t.Fatalf("%s: exit %d, %s", args, code, errs)
+		}
+		return out
+	}
+	for range 2 {
+		var r benchReport
+		out := ottla("bench mixed t -p 3 --producers 2 --groups 2 --records-per-batch 2 --records 200 --duration 0 --rate 0 --commit-interval 1h --format json")
+		if err := json.Unmarshal([]byte(out), &r); err != nil || r.Records != 200 || r.Requests != 100 || r.CommitMs.Count != 2 {
+			t.Fatalf("%s (%v)", out, err)
+		}
+	}
+	values := ottla("consume t -n 400")
+	for value := range strings.Lines(values) {
+		if !json.Valid([]byte(value)) {
+			t.Fatalf("not JSON: %s", value)
+		}
+	}
+	if n, groups := strings.Count(values, "\n"), ottla("group list"); n != 400 || strings.Contains(groups, "ottla-bench") {
+		t.Errorf("%d records, and the groups %s", n, groups)
+	}
+}
+
 // TestBenchRawTransactions: with several leaders and coordinators, each counted record is committed.
 func TestBenchRawTransactions(t *testing.T) {
 	cluster := ottlatest.Start(t, ottlatest.Nodes(3), ottlatest.With(map[string]string{"transaction.state.log.num.partitions": "3"}))
@@ -97,6 +127,13 @@ func TestBenchRefused(t *testing.T) {
 		{"bench e2e small --rate 0", 2, "--rate"},
 		{"bench e2e small --raw --acks 0", 2, "no"},
 		{"bench e2e small --raw --record-bytes 1000", 1, "MESSAGE_TOO_LARGE"},
+		{"bench mixed small --groups 0 --records 100 --duration 0 --producers 1", 1, "MESSAGE_TOO_LARGE"},
+		{"bench mixed small --producers 0", 2, "--producers"},
+		{"bench mixed small --groups -1", 2, "--groups"},
+		{"bench mixed small --records-per-batch 2001", 2, "1 to 2000"},
+		{"bench mixed small --rate -1", 2, "negative"},
+		{"bench mixed small -z lz4,rar", 2, "none of"},
+		{"bench mixed small --compression=", 2, "needs a codec"},
 		{"bench", 2, "needs a command"},
 	} {
 		code, _, errs := run(t, s, strings.Fields(c.args)...)

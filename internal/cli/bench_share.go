@@ -101,13 +101,8 @@ func (a *App) withShareGroup(ctx context.Context, l *link, cl *kgo.Client, topic
 	if err := createShareGroup(ctx, cl, group, offsets, l.timeout); err != nil {
 		return fmt.Errorf("group %s: %w", group, err)
 	}
-	err := use(group)
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), l.timeout)
-	defer cancel()
-	if _, err := kadm.NewClient(cl).DeleteGroup(ctx, group); err != nil {
-		a.Notef("ottla: group %s is left over: %s", group, client.NewProblem(err, ""))
-	}
-	return err
+	defer a.deleteBenchGroup(ctx, l, cl, group)
+	return use(group)
 }
 
 // createShareGroup sets the first offsets of a group. A new cluster refuses that until

@@ -8,6 +8,8 @@
 //     produce_raw.go, consume_raw.go and txn_raw.go.
 //   - Client loads use franz-go, as applications do. See client.go and e2e.go.
 //
+// mixed.go has raw producers and client consumers.
+//
 // Loads with a rate are open loops: each record or request has a due time that
 // does not depend on earlier ones, and its latency counts from its due time. A
 // stalled broker is therefore charged for everything that was due during the
@@ -39,7 +41,8 @@ type Result struct {
 	Elapsed time.Duration
 	// Latency has one value per request, or per record in client loads.
 	Latency Latency
-	// Commit has one value per transaction: the time of its commit alone. Other loads leave it empty.
+	// Commit has one value per transaction: the time of its commit alone. A mixed load has
+	// one per offset commit. Other loads leave it empty.
 	Commit Latency
 }
 

@@ -134,6 +134,27 @@ func TestRun(t *testing.T) {
 	})
 }
 
+// TestInFlight: a broker that does not answer gets as many requests as may be in flight.
+func TestInFlight(t *testing.T) {
+	for _, want := range []int{1, 5} {
+		synctest.Test(t, func(t *testing.T) {
+			near, far := net.Pipe()
+			load := RawProduce{
+				Brokers:     []Broker{{Partitions: []int32{0}, Dial: func(context.Context, string) (net.Conn, error) { return near, nil }}},
+				Connections: 1, InFlight: want, BatchesPerRequest: 1, RecordsPerBatch: 1, Span: Span{Duration: time.Second},
+			}
+			go load.Run(t.Context(), nil)
+			got := 0
+			for sent, _ := io.ReadAll(far); len(sent) > 0; got++ {
+				sent = sent[4+binary.BigEndian.Uint32(sent):]
+			}
+			if got != want {
+				t.Errorf("%d requests in flight, want %d", got, want)
+			}
+		})
+	}
+}
+
 func TestAllowance(t *testing.T) {
 	for _, c := range []struct {
 		span Span
@@ -252,7 +273,7 @@ func TestStallAtTheEnd(t *testing.T) {
 		r, err := run(t.Context(), span, 1, nil, func(ctx context.Context, m *meter, _ int) error {
 			defer client.Close()
 			p := producing{load: load, wire: newWire(client), meter: m, left: &allowance{span: &span}, pending: make(chan sentRequest, load.InFlight)}
-			p.prepare(batch, []int32{0})
+			p.frames = load.requests(batch, []int32{0})
 			return p.run(ctx)
 		})
 		if err != nil {

@@ -68,12 +68,12 @@ func (l *RawEndToEnd) Run(ctx context.Context, report func(Progress)) (*Result, 
 
 // send sends records at their due times, and reads the responses concurrently.
 func (l *RawEndToEnd) send(ctx context.Context, w *wire, batch []byte, due chan<- time.Time, left *allowance) error {
-	p := producing{load: &RawProduce{Topic: l.Topic, BatchesPerRequest: 1, RecordsPerBatch: 1, Acks: l.Acks, Timeout: l.Timeout}, wire: w}
-	p.prepare(batch, l.Broker.Partitions[:1])
+	load := RawProduce{Topic: l.Topic, BatchesPerRequest: 1, RecordsPerBatch: 1, Acks: l.Acks, Timeout: l.Timeout}
+	requests := load.requests(batch, l.Broker.Partitions[:1])
 	answers := make(chan error, 1)
 	sent := make(chan struct{}, maxDue)
 	go func() { answers <- l.answers(w, sent) }()
-	err := l.sendAll(ctx, w, &p.frames[0], due, sent, left)
+	err := l.sendAll(ctx, w, &requests[0], due, sent, left)
 	close(sent)
 	return cmp.Or(<-answers, err) // a refusal also ends the sender
 }

@@ -46,16 +46,23 @@ func (l *RawProduce) Run(ctx context.Context, report func(Progress)) (*Result, e
 	}
 	left := allowance{span: &l.Span}
 	return run(ctx, l.Span, l.Connections, report, func(ctx context.Context, m *meter, number int) error {
-		addr, partitions := share(l.Brokers, number, l.Connections)
-		w, err := dialWire(ctx, Broker{Addr: addr, Dial: l.Brokers[0].Dial})
-		if err != nil {
-			return err
-		}
-		defer w.conn.Close() //nolint:errcheck // the load is over
-		p := producing{load: l, wire: w, meter: m, number: number, left: &left, pending: make(chan sentRequest, l.InFlight)}
-		p.prepare(batch, partitions)
-		return p.run(ctx)
+		_, partitions := share(l.Brokers, number, l.Connections)
+		return l.produce(ctx, m, number, &left, l.requests(batch, partitions))
 	})
+}
+
+// produce runs one connection, which sends the requests in turn.
+func (l *RawProduce) produce(ctx context.Context, m *meter, number int, left *allowance, requests []preparedRequest) error {
+	addr, _ := share(l.Brokers, number, l.Connections)
+	w, err := dialWire(ctx, Broker{Addr: addr, Dial: l.Brokers[0].Dial})
+	if err != nil {
+		return err
+	}
+	defer w.conn.Close() //nolint:errcheck // the load is over
+	// The receiver holds one more request than the channel.
+	pending := make(chan sentRequest, l.InFlight-1)
+	p := producing{load: l, wire: w, meter: m, number: number, left: left, frames: requests, pending: pending}
+	return p.run(ctx)
 }
 
 // batch encodes the record batch that is sent repeatedly. Half of each value is
@@ -93,6 +100,7 @@ type producing struct {
 type preparedRequest struct {
 	frame          frame
 	records, bytes int64
+	update         func() // if not nil, changes the frame before each use
 }
 
 // sentRequest is a request without a response yet. Responses arrive in request
@@ -102,9 +110,8 @@ type sentRequest struct {
 	records, bytes int64
 }
 
-// prepare encodes the requests that the connection sends in turn.
-func (p *producing) prepare(batch []byte, partitions []int32) {
-	l := p.load
+// requests encodes the requests that bring a batch to each partition.
+func (l *RawProduce) requests(batch []byte, partitions []int32) (list []preparedRequest) {
 	for len(partitions) > 0 {
 		n := min(l.BatchesPerRequest, len(partitions))
 		req := kmsg.NewPtrProduceRequest()
@@ -117,9 +124,10 @@ func (p *producing) prepare(batch []byte, partitions []int32) {
 			topic.Partitions = append(topic.Partitions, part)
 		}
 		req.Topics = append(req.Topics, topic)
-		p.frames = append(p.frames, preparedRequest{newFrame(req), int64(n * l.RecordsPerBatch), int64(n * len(batch))})
+		list = append(list, preparedRequest{frame: newFrame(req), records: int64(n * l.RecordsPerBatch), bytes: int64(n * len(batch))})
 		partitions = partitions[n:]
 	}
+	return list
 }
 
 // run sends until ctx is done or the limit is reached. Then it waits for
@@ -160,6 +168,9 @@ func (p *producing) send(ctx context.Context) error {
 			case <-ctx.Done():
 				return nil
 			}
+		}
+		if r.update != nil {
+			r.update()
 		}
 		if err := p.wire.send(r.frame); err != nil {
 			return err
