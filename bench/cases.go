@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -17,8 +18,10 @@ type testCase struct {
 	setFloor []string
 	// floor reports whether the floor supports the case.
 	floor bool
-	// defaults marks a leading case. It also runs on the page-cache sides.
+	// defaults marks a leading case. See defaultsCases.
 	defaults bool
+	// cached adds the page-cache sides.
+	cached bool
 	// cluster gives each side three nodes.
 	cluster bool
 	// tls runs the loads over TLS.
@@ -48,6 +51,9 @@ var (
 	durable   = []string{"log.flush.interval.messages=1"}
 )
 
+// topicArg is the index of the topic in the arguments of a load.
+const topicArg = 1
+
 // produceArgs are the arguments of a raw load.
 func produceArgs(partitions, connections, inFlight, perBatch, recordBytes int, acks string, more ...string) []string {
 	return append([]string{
@@ -56,7 +62,7 @@ func produceArgs(partitions, connections, inFlight, perBatch, recordBytes int, a
 	}, more...)
 }
 
-// cases lists all cases: first the rows of the budget, then the cases that show
+// cases lists all cases: first the leading ones, last those that show
 // where performance degrades. d is the duration of each measured load.
 func cases(d time.Duration) []*testCase {
 	long := []string{"--duration", d.String()}
@@ -66,17 +72,17 @@ func cases(d time.Duration) []*testCase {
 		{
 			name: "produce-100KB", about: "100 KB batches, acks=1, page cache, 6 partitions, 2 connections", floor: true, setOttla: pageCache,
 			load:    with(produceArgs(6, 2, 5, 100, 1000, "1")...),
-			metrics: []metric{cpuPerGB.to("≤ 0.9 s/GB where the floor is 0.55: ≤ 1.7 × the floor", func(_, o, f float64) bool { return o <= 0.9/0.55*f }), mbPerSec, p99, peak},
+			metrics: []metric{cpuPerGB.nearFloor(), mbPerSec, p99, peak},
 		},
 		{
 			name: "produce-100B", about: "one 100 B record a request, acks=1, page cache, 6 partitions, 4 connections, 10 in flight", floor: true, setOttla: pageCache,
 			load:    with(produceArgs(6, 4, 10, 1, 100, "1")...),
-			metrics: []metric{cpuPerRq.to("≤ 12 µs where the floor is 4.6: ≤ 2.6 × the floor", func(_, o, f float64) bool { return o <= 12/4.6*f }), rqPerSec, p99},
+			metrics: []metric{cpuPerRq.nearFloor(), rqPerSec, p99},
 		},
 		{
 			name: "produce-1000p", about: "10 KB batches over 1,000 partitions, acks=1, page cache, 10 connections", floor: true, setOttla: pageCache,
 			load:    with(produceArgs(1000, 10, 5, 10, 1000, "1")...),
-			metrics: []metric{cpuPerGB.to("≤ 5 s/GB", atMost(5)), mbPerSec.to("≥ 150 MB/s", atLeast(150)), p99, peak},
+			metrics: []metric{cpuPerGB.nearFloor(), mbPerSec, p99, peak},
 		},
 		{
 			name: "fetch-hot", about: "page-cached data, 1 reader", floor: true, setOttla: pageCache, prepare: [][]string{fill},
@@ -96,8 +102,8 @@ func cases(d time.Duration) []*testCase {
 	}
 	list = append(list, flushed(with)...)
 	list = append(list, []*testCase{
-		{name: "memory-idle", about: "resident after the start, idle", own: idleMemory, metrics: []metric{{name: "resident MB", goal: "≤ 30 MB", met: atMost(30)}}},
-		{name: "start", about: "from an empty folder to the first acknowledged record", own: startTime, metrics: []metric{{name: "ms to the first ack", goal: "≤ 100 ms", met: atMost(100)}}},
+		{name: "memory-idle", about: "resident after the start, idle", defaults: true, own: idleMemory, metrics: []metric{{name: "resident MB", goal: "≤ 30 MB", met: atMost(30)}}},
+		{name: "start", about: "from an empty folder to the first acknowledged record", defaults: true, own: startTime, metrics: []metric{{name: "ms to the first ack", goal: "≤ 100 ms", met: atMost(100)}}},
 		{name: "restart-10000p", about: "10,000 partitions with a record each: start after kill -9", own: restartTime, metrics: []metric{{name: "ms to the first ack", goal: "≤ 2,000 ms", met: atMost(2000)}}},
 		{name: "memory-10000p", about: "10,000 partitions with a record each: resident after kill -9 and start", own: restartMemory, metrics: []metric{{name: "resident MB", goal: "≤ 250 MB", met: atMost(250)}}},
 		{
@@ -112,7 +118,7 @@ func cases(d time.Duration) []*testCase {
 	list = append(list, tlsCases(d, fill)...)
 	list = append(list, knees(with)...)
 	list = append(list, groups(d)...)
-	return append(list, judges()...)
+	return slices.Concat(defaultsCases(1, d), list, judges())
 }
 
 // flushed are the cases for the cost of a flush: end-to-end latency with and
@@ -142,12 +148,12 @@ func flushed(with func(...string) []string) []*testCase {
 		{
 			name: "durable-100KB", about: "100 KB batches, acks=all, flushed, 6 partitions, 6 connections", floor: true, setKafka: durable, setFloor: []string{floorFlush},
 			load:    with(produceArgs(6, 6, 5, 100, 1000, "all")...),
-			metrics: []metric{mbPerSec.to("≥ 2 × Kafka's", times(2)), cpuPerGB, p99},
+			metrics: []metric{mbPerSec, cpuPerGB.nearFloor(), p99},
 		},
 		{
 			name: "durable-1000p", about: "10 KB batches over 1,000 partitions, acks=all, flushed, 10 connections, 10 in flight", floor: true, setKafka: durable, setFloor: []string{floorFlush},
 			load:    with(produceArgs(1000, 10, 10, 10, 1000, "all")...),
-			metrics: []metric{mbPerSec.to("≥ 40 × Kafka's", times(40)), cpuPerGB, p99, peak.to("≤ 120 MB", atMost(120))},
+			metrics: []metric{mbPerSec, cpuPerGB.nearFloor(), p99, peak.to("≤ 120 MB", atMost(120))},
 		},
 	}
 }

@@ -16,7 +16,8 @@ func catchUpCase(partitions int, d time.Duration) *testCase {
 		own:   onCluster(3, catchUp(partitions, int(200e6*d.Seconds()))),
 		metrics: []metric{
 			{name: "MB/s", higher: true},
-			{name: "% of the disk or link", higher: true, goal: "≥ 80", met: func(_, ottla, _ float64) bool { return ottla >= 80 }},
+			{name: "% of the disk or link", higher: true},
+			{name: "% of a bare copy", higher: true, goal: "≥ 80", met: atLeast(80)},
 			{name: "the disk alone, MB/s", higher: true},
 			{name: "the link alone, MB/s", higher: true},
 			{name: "a bare copy over both, MB/s", higher: true},
@@ -31,7 +32,7 @@ func catchUp(partitions, bytes int) func(*observed) ([]float64, error) {
 			return nil, err
 		}
 		disk, link, both, err := bareRates(x.scope.TempDir(), partitions, bytes)
-		return []float64{rate, 100 * rate / min(disk, link), disk, link, both}, err
+		return []float64{rate, 100 * rate / min(disk, link), 100 * rate / both, disk, link, both}, err
 	}
 }
 

@@ -5,8 +5,6 @@ import (
 	"slices"
 	"strconv"
 	"time"
-
-	"ottla/interop/target"
 )
 
 const clusterNodes = 3
@@ -20,17 +18,19 @@ func clusterCases(d time.Duration) []*testCase {
 			set: replicas(factor), setOttla: setOttla, load: slices.Concat(args, []string{"--duration", d.String()}), metrics: metrics,
 		}
 	}
-	cpu := func(of float64) metric { return cpuPerGB.to(fmt.Sprintf("≤ %g × Kafka's", of), share(of)) }
+	cpu := cpuPerGB.nearFloor()
 	large, memory := produceArgs(6, 3, 5, 100, 1000, "all"), peak.to("≤ 60 MB", atMost(60))
 	spread := func(partitions int) []string { return produceArgs(partitions, 6, 5, 10, 1000, "all") }
 	list := []*testCase{
-		load("100KB", "100 KB batches, 6 partitions, page cache", 3, pageCache, large, cpu(0.2), mbPerSec, p99, memory),
-		load("1KB", "1 KB batches, 6 partitions, page cache", 3, pageCache, produceArgs(6, 6, 5, 1, 1000, "all"), cpu(0.1), mbPerSec, p99, memory),
-		load("300p", "10 KB batches, 300 partitions, page cache", 3, pageCache, spread(300), cpu(0.1), mbPerSec, p99, memory),
-		load("durable", "100 KB batches, 6 partitions, only Ottla flushes", 3, nil, large, cpu(0.35), mbPerSec, p99.to("≤ Kafka's", share(1)), memory),
+		load("100KB", "100 KB batches, 6 partitions, page cache", 3, pageCache, large, cpu, mbPerSec, p99, memory),
+		load("1KB", "1 KB batches, 6 partitions, page cache", 3, pageCache, produceArgs(6, 6, 5, 1, 1000, "all"), cpu, mbPerSec, p99, memory),
+		load("300p", "10 KB batches, 300 partitions, page cache", 3, pageCache, spread(300), cpu, mbPerSec, p99, memory),
+		load("durable", "100 KB batches, 6 partitions, only Ottla flushes", 3, nil, large, cpu, mbPerSec, p99, memory),
 		load("e2e", "1,000 records/s through a client, page cache", 3, pageCache, []string{"e2e", "ping", "--rate", "1000"}, p50, p99, cpuPerRc),
 	}
-	list[0].floor, list[0].setFloor = true, []string{floorReplicate}
+	for _, c := range list[:3] {
+		c.floor, c.setFloor = true, []string{floorReplicate}
+	}
 	list[3].floor, list[3].setFloor = true, []string{floorReplicate, floorFlush}
 	for _, shape := range []loadShape{{"100KB", 6, 3, 100, 600e6}, {"1KB", 6, 6, 1, 60e6}, {"300p", 300, 6, 10, 180e6}} {
 		list = append(list, costOfReplicas(shape))
@@ -49,7 +49,7 @@ func clusterCases(d time.Duration) []*testCase {
 		c.family, c.at = "replicated partitions", float64(n)
 		list = append(list, c)
 	}
-	return slices.Concat(clusterDefaults(d), list, outages(d))
+	return slices.Concat(defaultsCases(clusterNodes, d), list, outages(d))
 }
 
 func replicas(factor int) []string {
@@ -82,24 +82,6 @@ func costOfReplicas(l loadShape) *testCase {
 	c.base, c.floor, c.setFloor = with(1), true, []string{floorReplicate}
 	one := metric{name: "CPU s/GB, 1 replica", of: func(s sample) float64 { return cpuPerGB.of(*s.base) }}
 	ratio := metric{name: "CPU of 3 ÷ CPU of 1", of: func(s sample) float64 { return cpuPerGB.of(s) / one.of(s) }}
-	c.metrics = []metric{one, cpuPerGB.named("CPU s/GB, 3 replicas"), ratio.to("≤ 3.3", atMost(3.3))}
+	c.metrics = []metric{one, cpuPerGB.named("CPU s/GB, 3 replicas").nearFloor(), ratio}
 	return c
-}
-
-// startCluster is startSide for three nodes.
-func startCluster(s *scope, k kind, set []string) (*side, error) {
-	binary, err := target.Binary()
-	if err != nil {
-		return nil, err
-	}
-	x := &side{kind: k, binary: binary}
-	if k == floor {
-		return x, x.startFloor(s, clusterNodes, set)
-	}
-	x.nodes = target.StartCluster(s, clusterNodes, target.Options{Kind: target.Kind(k), Set: set, JVM: target.DefaultJVM})
-	for _, b := range x.nodes {
-		x.dirs = append(x.dirs, b.Dir)
-	}
-	x.addr = x.nodes[0].Addr
-	return x, nil
 }

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"ottla/interop/target"
 )
 
 // counters are what Linux counts for the processes of a side and for its disk. A
@@ -20,10 +22,16 @@ type counters struct {
 	switches float64
 	// The disk is shared, so these include the work of other programs.
 	diskWrites, diskFlushes float64
+	// compiling is the CPU of the JVM's compilers, in seconds. A broker that has run for
+	// days needs none, so it is not counted as Kafka's.
+	compiling float64
 }
 
 func (c counters) since(before counters) counters {
-	return counters{c.calls - before.calls, c.switches - before.switches, c.diskWrites - before.diskWrites, c.diskFlushes - before.diskFlushes}
+	return counters{
+		c.calls - before.calls, c.switches - before.switches, c.diskWrites - before.diskWrites, c.diskFlushes - before.diskFlushes,
+		max(0, c.compiling-before.compiling), // an idle compiler thread may end
+	}
 }
 
 // perBatch are the counters for each batch of a load that sends one batch in a request.
@@ -34,9 +42,15 @@ var perBatch = []metric{
 	{name: "disk flushes/batch", detail: true, of: func(s sample) float64 { return s.diskFlushes / s.Requests }},
 }
 
+// compilers shows how warm Kafka is: a warm JVM compiles next to nothing.
+var compilers = metric{name: "JVM's compilers, % of a core", detail: true, only: kafka, of: func(s sample) float64 { return 100 * s.compiling / s.Seconds }}
+
 func (x *side) counters() (c counters) {
 	for _, pid := range x.pids() {
 		c.calls += sumOf(fmt.Sprintf("/proc/%d/io", pid), "syscr", "syscw")
+		if x.kind == kafka {
+			c.compiling += target.ThreadSeconds(pid, " CompilerThre")
+		}
 		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", pid)) // the pattern is valid
 		for _, path := range threads {
 			if n := sumOf(path, "voluntary_ctxt_switches", "nonvoluntary_ctxt_switches"); !math.IsNaN(n) {

@@ -1,22 +1,82 @@
 package main
 
 import (
+	"fmt"
 	"slices"
+	"strconv"
 	"time"
 )
 
-// clusterDefaults are the leading cases of three nodes.
-func clusterDefaults(d time.Duration) []*testCase {
-	produce := func(name, about string, partitions, recordBytes int) *testCase {
+// defaultsCases are the leading cases, of one node or of three. Each broker has its
+// defaults: Ottla flushes before it answers, and Kafka does not.
+//
+// They share Kafka's processes. The cases at full speed come first, because they warm
+// the JVM most.
+func defaultsCases(nodes int, d time.Duration) []*testCase {
+	list := append(defaultsProduce(nodes, d), mixedCases(nodes, d)...)
+	list = append(list, &testCase{
+		name: "e2e", about: "from producer to consumer, 1,000 records/s", cached: true,
+		load: []string{"e2e", "", "--rate", "1000", "--duration", d.String()}, metrics: []metric{p50, p99, cpuPerRc},
+	})
+	if nodes == 1 {
+		list = append(list, &testCase{
+			name: "fetch", about: "one reader, from the page cache", floor: true,
+			prepare: [][]string{produceArgs(6, 2, 5, 100, 1000, "all", "--bytes", strconv.Itoa(maxLoadBytes), "--duration", "0")},
+			load:    []string{"consume", "", "--raw", "--duration", d.String()}, metrics: []metric{mbPerSec, cpuPerGB},
+		})
+	}
+	for _, c := range list {
+		c.name, c.defaults, c.cluster = "defaults-"+c.name, true, nodes > 1
+		// Without a delay, no idle seconds count for a load with groups.
+		c.set, c.setKafka = append(replicas(nodes), "group.initial.rebalance.delay.ms=0"), deletesSoon
+		c.setFloor = []string{floorFlush}
+		if c.cluster {
+			c.name, c.setFloor = "cluster-"+c.name, append(c.setFloor, floorReplicate)
+		}
+		for _, args := range append(c.prepare, c.load) {
+			args[topicArg] = c.name
+		}
+		c.metrics = append(c.metrics, compilers)
+	}
+	return list
+}
+
+// maxLoadBytes limits what one load writes to all replicas, so that a case fits on a disk.
+const maxLoadBytes = 1_000_000_000
+
+// defaultsProduce have one connection to each leader, with five requests in flight.
+func defaultsProduce(nodes int, d time.Duration) []*testCase {
+	produce := func(name, about string, partitions, records, recordBytes int, metrics ...metric) *testCase {
 		return &testCase{
-			name: "cluster-defaults-" + name, about: about, cluster: true, floor: true, defaults: true,
-			set: replicas(clusterNodes), setFloor: []string{floorReplicate, floorFlush},
-			load:    produceArgs(partitions, clusterNodes, 5, 10, recordBytes, "all", "--duration", d.String()),
-			metrics: slices.Concat([]metric{rcPerSec.within(0.5, ottlaCached), cpuPerGB.within(1.8, ottlaCached).nearFloor(), p99}, perBatch),
+			name: name, about: about, floor: true, cached: true, metrics: slices.Concat(metrics, perBatch),
+			load: produceArgs(partitions, nodes, 5, records, recordBytes, "all", "--duration", d.String(), "--bytes", strconv.Itoa(maxLoadBytes/nodes)),
 		}
 	}
+	rate, cpu := rcPerSec, cpuPerGB.nearFloor()
+	if nodes > 1 {
+		rate, cpu = rate.within(0.5, ottlaCached), cpu.within(1.8, ottlaCached)
+	}
 	return []*testCase{
-		produce("small", "batches of 10 × 100 B, 6 partitions", 6, 100),
-		produce("300p", "batches of 10 × 1 KiB, 300 partitions", 300, 1024),
+		produce("small", "batches of 10 × 100 B, 6 partitions", 6, 10, 100, rate, cpu, p99),
+		produce("300p", "batches of 10 × 1 KiB, 300 partitions", 300, 10, 1024, rate, cpu, p99, peak),
+		produce("large", "batches of 100 KB, 6 partitions", 6, 100, 1000, mbPerSec, cpuPerGB.nearFloor(), p99),
+	}
+}
+
+// mixedCases end when the groups have read a fixed number of records, so all sides do
+// the same work. At full speed, batches share flushes and fetches. At a rate, few do.
+func mixedCases(nodes int, d time.Duration) []*testCase {
+	const about, recordsPerBatch = "lz4 and zstd JSON over TLS, 3 groups read", 100
+	load := func(rate, batchesPerSecond int) []string {
+		records := recordsPerBatch * max(1, int(float64(batchesPerSecond)*d.Seconds()))
+		return []string{"mixed", "", "--rate", strconv.Itoa(rate), "--records", strconv.Itoa(records), "--duration", "0"}
+	}
+	rate, cpu := 600/nodes, cpuPerRc.within(0.4, kafka)
+	return []*testCase{
+		{name: "mixed", about: about, tls: true, cached: true, load: load(0, 3*rate), metrics: slices.Concat([]metric{rcPerSec, cpu}, perBatch)},
+		{
+			name: "mixed-paced", about: fmt.Sprintf("%s, %s records/s", about, figure(float64(rate*recordsPerBatch))),
+			tls: true, cached: true, load: load(rate, rate), metrics: slices.Concat([]metric{cpu, p99}, perBatch),
+		},
 	}
 }

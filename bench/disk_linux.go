@@ -8,14 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// dropCache asks the kernel to drop the cached pages of a file.
-func dropCache(f *os.File) error {
-	const dontNeed = 4 // POSIX_FADV_DONTNEED
-	if _, _, errno := syscall.Syscall6(syscall.SYS_FADVISE64, f.Fd(), 0, 0, dontNeed, 0, 0); errno != 0 {
-		return errno
-	}
-	return nil
-}
+// dropCache asks the kernel to drop the cached pages of the first n bytes of a file; 0: of all.
+func dropCache(f *os.File, n int64) error { return unix.Fadvise(int(f.Fd()), 0, n, unix.FADV_DONTNEED) }
 
 // dataSync makes the data of a file durable, and the metadata that is needed to
 // read it.

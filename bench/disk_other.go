@@ -7,7 +7,7 @@ import (
 	"os"
 )
 
-func dropCache(*os.File) error { return errors.ErrUnsupported }
+func dropCache(*os.File, int64) error { return errors.ErrUnsupported }
 
 func dataSync(f *os.File) error { return f.Sync() }
 

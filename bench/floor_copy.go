@@ -170,7 +170,7 @@ func (c *bareCopy) flush() (err error) {
 				if !many {
 					err = errors.Join(err, dataSync(f))
 				}
-				_ = dropCache(f) // only a hint
+				_ = dropCache(f, 0) // only a hint
 			}
 			done[f.Name()], err = true, errors.Join(err, f.Close())
 		}

@@ -1,14 +1,17 @@
 // Command bench compares Ottla with Apache Kafka 4.3.1 and with the floor of
 // the machine, in one run: `make bench-kafka`.
 //
-// Every case starts both brokers on empty folders and warms them up. It then
-// runs the same load on each in turn (A B A B) for several rounds, so that
-// other activity on the machine affects both. The results are the ratios of
-// each round. The load generator is `ottla bench`. Kafka's own tools are an
-// independent check.
+// A case starts the brokers and warms them up. It then runs the same load on each in
+// turn for several rounds, so that other activity on the machine affects all. The
+// results are the ratios of each round. The load generator is `ottla bench`. Kafka's
+// own tools are an independent check.
 //
-// Start reading at cases.go (the cases), then run.go (how they run), side.go
-// (the brokers), floor.go and floor_cluster.go (the minimum work of a broker),
+// CPU is that of the broker's processes during a load. It includes neither the JVM's
+// compilers nor the kernel's threads. So a side that does not flush never pays for
+// writing its pages to the disk, which happens between the loads.
+//
+// Start reading at defaults.go and cases.go (the cases), then run.go (how they run),
+// side.go (the brokers), floor.go and floor_cluster.go (the minimum work of a broker),
 // report.go.
 package main
 
@@ -20,6 +23,7 @@ import (
 	"os"
 	"os/signal"
 	"regexp"
+	"strings"
 	"time"
 )
 
@@ -31,11 +35,15 @@ type options struct {
 	match    *regexp.Regexp
 	format   string
 	svg      string
-	sides    string
+	sides    []kind
+	before   string
 	cluster  bool
 	tier     bool
 
 	outages, kafkaOutages int
+
+	shared       sharedKafka
+	sharedWarmup time.Duration
 }
 
 // outagesOf returns how often a case takes a node of a side away.
@@ -68,22 +76,36 @@ func main() {
 }
 
 func parseFlags(args []string) (*options, error) {
-	o := &options{}
-	var match string
+	o := &options{sharedWarmup: 45 * time.Second}
+	var match, sides string
 	f := flag.NewFlagSet("bench", flag.ContinueOnError)
 	f.IntVar(&o.rounds, "rounds", 3, "rounds of each case; figures are medians")
 	f.DurationVar(&o.duration, "duration", 5*time.Second, "duration of each load")
-	f.DurationVar(&o.warmup, "warmup", 0, "repeat each load on Kafka for so long before its first round; its JVM needs about a minute")
+	f.Func("warmup", "repeat each load on Kafka for this `time` before its first round, the first defaults case twice as long\n(default 45s in the defaults cases, else 0)", func(text string) (err error) {
+		o.warmup, err = time.ParseDuration(text)
+		o.sharedWarmup = o.warmup
+		return err
+	})
+	f.StringVar(&o.before, "before", "", "`path` of another build of Ottla, which runs each load in the same rounds")
 	f.StringVar(&match, "cases", "", "regular expression: only the cases whose name matches")
 	f.StringVar(&o.format, "format", "text", "text (a table), markdown or json")
 	f.StringVar(&o.svg, "svg", "", "folder for plots; empty: no plots")
-	f.StringVar(&o.sides, "sides", "kafka,ottla,floor,ottla-page-cache,floor-page-cache", "what is measured; without kafka there are no ratios")
+	f.StringVar(&sides, "sides", "kafka,ottla,floor,ottla-page-cache,floor-page-cache", "what is measured; without kafka there are no ratios")
 	f.BoolVar(&o.cluster, "cluster", false, "run the cases of three nodes instead of those of one")
 	f.BoolVar(&o.tier, "tier", false, "run the cases of tiered storage instead")
 	f.IntVar(&o.outages, "outages", 30, "with -cluster: how often a round takes a node of Ottla away")
 	f.IntVar(&o.kafkaOutages, "kafka-outages", 3, "the same for Kafka, where each takes about half a minute")
 	if err := f.Parse(args); err != nil {
 		return nil, err
+	}
+	for name := range strings.SplitSeq(sides, ",") {
+		if titles[kind(name)] == "" || kind(name) == ottlaBefore {
+			return nil, fmt.Errorf("-sides: %q is none of %s", name, f.Lookup("sides").DefValue)
+		}
+		o.sides = append(o.sides, kind(name))
+	}
+	if o.before != "" {
+		o.sides = append(o.sides, ottlaBefore)
 	}
 	var err error
 	o.match, err = regexp.Compile(match)
@@ -96,6 +118,7 @@ func parseFlags(args []string) (*options, error) {
 // runAll runs the selected cases and prints their results. Failed cases are
 // listed at the end; the results of the others are still printed.
 func runAll(ctx context.Context, o *options) error {
+	defer o.shared.stop()
 	var results []*result
 	var failed error
 	list := cases

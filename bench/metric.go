@@ -14,6 +14,8 @@ type metric struct {
 	bounds []bound
 	// detail marks a figure that explains others. Markdown has these in a table of their own.
 	detail bool
+	// only is the one side that has this figure; empty: all have it.
+	only kind
 }
 
 // The figures.

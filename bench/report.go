@@ -10,7 +10,9 @@ import (
 )
 
 // titles are the names of the sides in tables.
-var titles = map[kind]string{kafka: "Kafka", ottla: "Ottla", floor: "floor", ottlaCached: "Ottla, page cache", floorCached: "floor, page cache"}
+var titles = map[kind]string{
+	kafka: "Kafka", ottla: "Ottla", floor: "floor", ottlaCached: "Ottla, page cache", floorCached: "floor, page cache", ottlaBefore: "Ottla before",
+}
 
 // report prints the results.
 func report(w io.Writer, format string, results []*result) error {
@@ -82,7 +84,10 @@ func figureFields() []field {
 			return ""
 		}}
 	}
-	return []field{metricField, of(kafka), of(ottla), {"Ottla is (range of rounds)", (*row).againstKafka}, of(floor), of(ottlaCached), of(floorCached)}
+	return []field{
+		metricField, of(kafka), of(ottla), {"Ottla is (range of rounds)", (*row).againstKafka}, of(floor), of(ottlaCached), of(floorCached),
+		of(ottlaBefore), {"change", (*row).change},
+	}
 }
 
 // table returns the titles and then the cells of each row. It leaves out empty columns.
@@ -109,6 +114,13 @@ func (x *row) againstKafka() string {
 		return spread{1 / x.Ratio, 1 / x.RatioHigh, 1 / x.RatioLow}.times("worse")
 	}
 	return spread{x.Ratio, x.RatioLow, x.RatioHigh}.times("better")
+}
+
+func (x *row) change() string {
+	if r := x.ratio(ottla, ottlaBefore); r.Median > 0 {
+		return r.times("before")
+	}
+	return ""
 }
 
 func (s spread) times(what string) string {

@@ -29,6 +29,9 @@ type row struct {
 func rows(results []*result) (list []row) {
 	for _, r := range results {
 		for i, m := range r.testCase.metrics {
+			if len(r.values[i]) == 0 {
+				continue
+			}
 			x := row{
 				Case: r.testCase.name, About: r.testCase.about, Load: r.testCase.describe(), Metric: m.name,
 				Median: map[kind]float64{}, Rounds: r.values[i], Goal: m.goal,

@@ -5,7 +5,6 @@ import (
 	"context"
 	"math"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -24,6 +23,9 @@ func runCase(ctx context.Context, c *testCase, o *options) (*result, error) {
 	for range c.metrics {
 		r.values = append(r.values, map[kind][]float64{})
 	}
+	if !c.sharesKafka() {
+		o.shared.stop()
+	}
 	s := &scope{name: c.name}
 	err := s.run(func() error {
 		if c.own != nil {
@@ -31,24 +33,29 @@ func runCase(ctx context.Context, c *testCase, o *options) (*result, error) {
 		}
 		return runLoads(ctx, s, c, o, r)
 	})
+	if err != nil {
+		o.shared.stop() // it may be the cause
+	} else if o.shared.side != nil {
+		err = o.shared.deleteTopic(ctx, c.load[topicArg])
+	}
 	return r, err
 }
 
 // wanted are the sides selected by the case and the flags.
-func (o *options) wanted(c *testCase) (kinds []kind) {
-	for _, name := range strings.Split(o.sides, ",") {
-		if k := kind(name); (k.program() != floor || c.floor && c.own == nil) && (k == k.program() || c.defaults) {
-			kinds = append(kinds, k)
+func (o *options) wanted(c *testCase) []kind {
+	return slices.DeleteFunc(slices.Clone(o.sides), func(k kind) bool {
+		if c.own != nil {
+			return k != kafka && k != ottla
 		}
-	}
-	return kinds
+		return k.program() == floor && !c.floor || (k == ottlaCached || k == floorCached) && !c.cached
+	})
 }
 
 func (c *testCase) settings(k kind) []string {
 	switch k {
 	case kafka:
 		return append(slices.Clone(c.set), c.setKafka...)
-	case ottla:
+	case ottla, ottlaBefore:
 		return append(slices.Clone(c.set), c.setOttla...)
 	case ottlaCached:
 		return append(c.settings(ottla), pageCache...)
@@ -59,70 +66,102 @@ func (c *testCase) settings(k kind) []string {
 }
 
 // runLoads starts the sides, prepares them and warms them up, and then runs the
-// load on each in turn.
+// load on each in turn. Each round begins with another side.
 func runLoads(ctx context.Context, s *scope, c *testCase, o *options, r *result) error {
 	var sides []*side
 	for _, k := range o.wanted(c) {
-		x, err := c.start(ctx, s, k, o.warmup)
+		x, err := c.start(ctx, s, k, o)
 		if err != nil {
 			return err
 		}
 		sides = append(sides, x)
 	}
-	for range o.rounds {
-		for _, x := range sides {
+	for round := range o.rounds {
+		for turn := range sides {
+			x := sides[(round+turn)%len(sides)]
+			awaitIdle(sides)
 			taken, err := measure(ctx, x, c)
 			if err != nil {
 				return err
 			}
-			for i, m := range c.metrics {
-				if v := m.of(taken); !math.IsNaN(v) {
-					r.values[i][x.kind] = append(r.values[i][x.kind], v)
-				}
-			}
+			r.add(x.kind, taken)
 		}
 	}
 	return nil
 }
 
-// start starts a side and warms it up.
-func (c *testCase) start(ctx context.Context, s *scope, k kind, warmup time.Duration) (*side, error) {
-	start := startSide
+func (r *result) add(k kind, taken sample) {
+	for i, m := range r.testCase.metrics {
+		if v := m.of(taken); !math.IsNaN(v) && cmp.Or(m.only, k) == k {
+			r.values[i][k] = append(r.values[i][k], v)
+		}
+	}
+}
+
+func (c *testCase) nodes() int {
 	if c.cluster {
-		start = startCluster
+		return clusterNodes
+	}
+	return 1
+}
+
+// start starts a side and warms it up.
+func (c *testCase) start(ctx context.Context, s *scope, k kind, o *options) (x *side, err error) {
+	how, warmup := setup{kind: k, nodes: c.nodes(), set: c.settings(k), tls: c.tls}, o.warmup
+	if k == ottlaBefore {
+		how.binary = o.before
+	}
+	if k == kafka && c.sharesKafka() {
+		if warmup = o.sharedWarmup; o.shared.side == nil {
+			warmup *= 2
+		}
+		x, err = o.shared.get(how)
+	} else {
+		x, err = how.start(s)
+	}
+	if err != nil {
+		return nil, err
 	}
 	if c.tls {
-		start = startTLSSide
+		x = x.withTLS()
 	}
-	x, err := start(s, k.program(), c.settings(k))
-	if err == nil {
-		x.kind = k
-		err = warmUp(ctx, x, c, warmup)
-	}
-	if err == nil && c.base != nil {
-		x.base, err = c.base.start(ctx, s, k, warmup)
+	if err = warmUp(ctx, x, c, warmup); err == nil && c.base != nil {
+		x.base, err = c.base.start(ctx, s, k, o)
 	}
 	return x, err
 }
 
-// warmUp prepares a side and runs the load once, on Kafka for at least the time d.
+// maxWarmupBytes ends the warm-up of a leading case before it fills the disk.
+const maxWarmupBytes = 8e9
+
+// warmUp prepares a side and runs the load once. On Kafka it repeats the load for the time d.
 func warmUp(ctx context.Context, x *side, c *testCase, d time.Duration) error {
 	for _, args := range c.prepare {
 		if _, err := x.load(ctx, args); err != nil {
 			return err
 		}
 	}
-	for began := time.Now(); ; {
-		if _, err := x.load(ctx, c.load); err != nil || x.kind != kafka || time.Since(began) >= d {
+	for began, written := time.Now(), 0.0; ; {
+		taken, err := x.load(ctx, c.load)
+		if c.isDefaultsProduce() {
+			written += taken.Bytes * float64(c.nodes())
+		}
+		if err != nil || x.kind != kafka || time.Since(began) >= d || written >= maxWarmupBytes {
 			return err
 		}
 	}
 }
 
+// isDefaultsProduce reports whether the case is one of defaultsProduce.
+func (c *testCase) isDefaultsProduce() bool { return c.defaults && c.load[0] == "produce" }
+
 // measure runs the load of a case on a side, and concurrently the load
 // c.beside. Then it measures c.base.
 func measure(ctx context.Context, x *side, c *testCase) (sample, error) {
 	settle()
+	if c.isDefaultsProduce() {
+		x.freePages(c.load[topicArg])
+	}
 	if c.cold {
 		if err := x.cold(); err != nil {
 			return sample{}, err

@@ -4,15 +4,10 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
-	"fmt"
 	"net"
-	"os/exec"
-	"path/filepath"
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"ottla/interop/target"
 )
 
 // tlsCases measure a listener with TLS 1.3 and a P-256 key.
@@ -21,7 +16,7 @@ func tlsCases(d time.Duration, fill []string) []*testCase {
 	return []*testCase{
 		{
 			name: "tls-produce", about: "produce-100KB over TLS", tls: true, floor: true, setOttla: pageCache,
-			load: produceArgs(6, 2, 5, 100, 1000, "1", "--duration", d.String()), metrics: []metric{cpu, mbPerSec, p99},
+			load: produceArgs(6, 2, 5, 100, 1000, "1", "--duration", d.String()), metrics: []metric{cpuPerGB.nearFloor(), mbPerSec, p99},
 		},
 		{
 			name: "tls-fetch", about: "fetch-hot over TLS", tls: true, floor: true, setOttla: pageCache, prepare: [][]string{fill},
@@ -38,37 +33,14 @@ func tlsCases(d time.Duration, fill []string) []*testCase {
 	}
 }
 
-// startTLSSide is startSide for loads that use TLS.
-func startTLSSide(s *scope, k kind, set []string) (*side, error) {
-	binary, err1 := target.Binary()
-	port, err2 := target.FreePort()
-	dir := s.TempDir()
-	if err := errors.Join(err1, err2, exec.Command(binary, "cluster", "certs", "127.0.0.1", "--dir", dir).Run()); err != nil {
-		return nil, err
-	}
-	addr, key := fmt.Sprint("127.0.0.1:", port), filepath.Join(dir, "127.0.0.1.pem")
-	set = append([]string{"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SSL:SSL", "ssl.keystore.type=PEM", "ssl.keystore.location=" + key}, set...)
-	if k == floor {
-		set = []string{floorTLS, key}
-	}
-	x, err := startListening(s, k, set, "SSL://"+addr)
-	if err != nil {
-		return nil, err
-	}
-	if x.client = []string{"-X", "security.protocol=SSL", "-X", "ssl.ca.location=" + filepath.Join(dir, "ca.pem")}; k != floor {
-		x.addr = addr
-	}
-	return x, nil
-}
-
 // overTLS measures two figures on each side, after a warm-up.
 func overTLS(d time.Duration, measure func(context.Context, *side, time.Duration) (float64, float64, error)) func(*ownCase) ([]map[kind]float64, error) {
 	return func(c *ownCase) ([]map[kind]float64, error) {
 		values := []map[kind]float64{{}, {}}
 		for _, k := range c.kinds {
-			x, err := startTLSSide(c.scope, k, map[kind][]string{ottla: pageCache}[k])
+			x, err := setup{kind: k, nodes: 1, tls: true, set: map[kind][]string{ottla: pageCache}[k]}.start(c.scope)
 			for i := 0; i < 2 && err == nil; i++ {
-				values[0][k], values[1][k], err = measure(c.ctx, x, d)
+				values[0][k], values[1][k], err = measure(c.ctx, x.withTLS(), d)
 			}
 			if err != nil {
 				return nil, err

@@ -29,11 +29,14 @@ func StartCluster(t Scope, nodes int, opts Options) Cluster {
 		set := slices.Concat(opts.Set, []string{fmt.Sprint("node.id=", i+1), "controller.quorum.voters=" + strings.Join(voters, ",")})
 		var err error
 		node := Options{
-			Kind: cmp.Or(opts.Kind, Ottla), JVM: opts.JVM, HTTP: opts.HTTP, Format: []string{}, controllerPort: ports[i],
+			Kind: cmp.Or(opts.Kind, Ottla), Binary: opts.Binary, JVM: opts.JVM, HTTP: opts.HTTP, Format: []string{}, controllerPort: ports[i],
 			Set: orDefault(set, "default.replication.factor=", strconv.Itoa(min(nodes, 3))),
 		}
 		if opts.Dirs != nil {
 			node.Dir = opts.Dirs[i]
+		}
+		if opts.NodeListeners != nil {
+			node.Listeners = opts.NodeListeners[i]
 		}
 		if opts.KafkasFiles {
 			node.Kind = Kafka

@@ -1,6 +1,7 @@
 package target
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"os/exec"
@@ -37,7 +38,7 @@ func (b *Broker) prepareOttla(t Scope, opts Options) error {
 	if l := LoginAt(b.Addr); l != nil {
 		listen = "SASL_SSL://" + l.listener
 	}
-	b.argv = []string{binary, "serve", "--data", b.Dir, "--listen", listen, "--set", "ottla.http.listener=" + listener}
+	b.argv = []string{cmp.Or(opts.Binary, binary), "serve", "--data", b.Dir, "--listen", listen, "--set", "ottla.http.listener=" + listener}
 	for _, kv := range append(set, opts.Set...) {
 		b.argv = append(b.argv, "--set", kv)
 	}

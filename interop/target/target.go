@@ -50,6 +50,10 @@ type Options struct {
 	HTTP bool
 	// Listeners are further listeners of a single node, each NAME://host:port.
 	Listeners []string
+	// NodeListeners is Listeners for each node of StartCluster.
+	NodeListeners [][]string
+	// Binary is the path of Ottla's program; empty means that of the function Binary.
+	Binary string
 	// Descriptors is the limit of open files of Ottla's process; 0: the test's
 	// limit.
 	Descriptors int

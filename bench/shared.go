@@ -1,0 +1,67 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// sharedKafka is the Kafka of the leading cases. It runs on from one to the next,
+// because a JVM needs minutes to compile a broker. The other sides start anew.
+type sharedKafka struct {
+	scope scope
+	side  *side // nil while it does not run
+}
+
+// deletesSoon lets Kafka remove the files of a topic before the next case begins.
+var deletesSoon = []string{"log.initial.task.delay.ms=1000", "log.segment.delete.delay.ms=1000"}
+
+// sharesKafka reports whether a case runs on the sharedKafka.
+func (c *testCase) sharesKafka() bool { return c.defaults && c.own == nil }
+
+// get starts Kafka unless it runs. The leading cases differ in no setting but TLS.
+func (k *sharedKafka) get(how setup) (_ *side, err error) {
+	if k.side == nil {
+		how.tls = true
+		k.side, err = how.start(&k.scope)
+	}
+	return k.side, err
+}
+
+func (k *sharedKafka) stop() {
+	k.scope.close()
+	k.side = nil
+}
+
+// deleteTopic returns when the files of a topic are gone. Its partitions would cost CPU
+// and disk space in the next case.
+func (k *sharedKafka) deleteTopic(ctx context.Context, topic string) error {
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
+	defer cancel()
+	admin, err := kadm.NewOptClient(kgo.SeedBrokers(k.side.addr))
+	if err != nil {
+		return err
+	}
+	defer admin.Close()
+	_, err = admin.DeleteTopic(ctx, topic)
+	for err == nil && slices.ContainsFunc(k.side.dirs, func(dir string) bool { return len(logsOf(dir, topic)) > 0 }) {
+		<-time.After(100 * time.Millisecond)
+		err = ctx.Err()
+	}
+	if err != nil && !errors.Is(err, context.Canceled) {
+		return fmt.Errorf("deleting Kafka's topic: %w", err)
+	}
+	return err
+}
+
+// logsOf lists the folders of a topic's partitions, or the floor's files.
+func logsOf(dir, topic string) []string {
+	logs, _ := filepath.Glob(filepath.Join(dir, topic+"-[0-9]*")) // the pattern is valid
+	return logs
+}

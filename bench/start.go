@@ -1,0 +1,138 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"ottla/interop/target"
+)
+
+// kafkaNeeds is set for one node of Kafka. Without the first setting a single
+// node has no consumer groups. Without the second, which is 50 by default,
+// Kafka resets connections when some hundreds are opened at once.
+var kafkaNeeds = []string{"offsets.topic.replication.factor=1", "transaction.state.log.replication.factor=1", "transaction.state.log.min.isr=1", "socket.listen.backlog.size=4096"}
+
+// setup says how to start a side.
+type setup struct {
+	kind   kind
+	nodes  int
+	set    []string // server.properties, or the arguments of the floor
+	tls    bool     // adds a listener for side.withTLS
+	binary string   // of Ottla's nodes; empty: the load generator's
+}
+
+// startSide starts a broker on an empty folder.
+func startSide(s *scope, k kind, set []string) (*side, error) {
+	return setup{kind: k, nodes: 1, set: set}.start(s)
+}
+
+// startCluster is startSide for three nodes.
+func startCluster(s *scope, k kind, set []string) (*side, error) {
+	return setup{kind: k, nodes: clusterNodes, set: set}.start(s)
+}
+
+func (how setup) start(s *scope) (*side, error) {
+	binary, err := target.Binary()
+	if err != nil {
+		return nil, err
+	}
+	x := &side{kind: how.kind, binary: binary}
+	o := target.Options{
+		Kind: target.Kind(how.kind.program()), Binary: how.binary, Set: how.set, JVM: target.DefaultJVM, NodeListeners: make([][]string, how.nodes),
+	}
+	if how.tls {
+		if err := x.addTLS(s.TempDir(), &o); err != nil {
+			return nil, err
+		}
+	}
+	switch {
+	case how.kind.program() == floor:
+		return x, x.startFloor(s, how.nodes, o.Set)
+	case how.nodes > 1:
+		x.nodes = target.StartCluster(s, how.nodes, o)
+		for _, b := range x.nodes {
+			x.dirs = append(x.dirs, b.Dir)
+		}
+		x.addr = x.nodes[0].Addr
+		return x, nil
+	case how.kind == kafka:
+		o.Set = slices.Concat(kafkaNeeds, o.Set)
+	}
+	o.Listeners = o.NodeListeners[0]
+	if x.broker, err = target.Launch(s, o); err != nil {
+		return nil, err
+	}
+	x.addr, x.dirs, x.pid = x.broker.Addr, []string{x.broker.Dir}, x.broker.PID()
+	return x, nil
+}
+
+// addTLS makes certificates in dir, and gives each node a listener with TLS for clients.
+// The floor has no other listener.
+func (x *side) addTLS(dir string, o *target.Options) error {
+	if out, err := exec.Command(x.binary, "cluster", "certs", "127.0.0.1", "--dir", dir).CombinedOutput(); err != nil {
+		return fmt.Errorf("making certificates: %w: %s", err, out)
+	}
+	key := filepath.Join(dir, "127.0.0.1.pem")
+	x.ca = filepath.Join(dir, "ca.pem")
+	if x.kind.program() == floor {
+		o.Set = []string{floorTLS, key}
+		return nil
+	}
+	o.Set = append([]string{"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SSL:SSL", "ssl.keystore.type=PEM", "ssl.keystore.location=" + key}, o.Set...)
+	for i := range o.NodeListeners {
+		port, err := target.FreePort()
+		if err != nil {
+			return err
+		}
+		x.tlsAddr = fmt.Sprint("127.0.0.1:", port)
+		o.NodeListeners[i] = []string{"SSL://" + x.tlsAddr}
+	}
+	return nil
+}
+
+// withTLS returns the same processes, for loads that use TLS.
+func (x *side) withTLS() *side {
+	secure := *x
+	secure.addr, secure.client = cmp.Or(x.tlsAddr, x.addr), []string{"-X", "security.protocol=SSL", "-X", "ssl.ca.location=" + x.ca}
+	return &secure
+}
+
+// startFloor runs this program as the nodes of the floor, with additional arguments.
+func (x *side) startFloor(s *scope, nodes int, more []string) error {
+	self, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	addrs, inputs := make([]string, nodes), make([]io.WriteCloser, nodes)
+	for i := range nodes {
+		x.dirs = append(x.dirs, s.TempDir())
+		cmd := exec.Command(self, append([]string{floorCommand, x.dirs[i]}, more...)...)
+		cmd.Stderr = os.Stderr
+		out, err1 := cmd.StdoutPipe()
+		in, err2 := cmd.StdinPipe()
+		if err := cmp.Or(err1, err2, cmd.Start()); err != nil {
+			return err
+		}
+		s.Cleanup(func() {
+			_ = cmd.Process.Kill() // it has no data to save
+			_ = cmd.Wait()
+		})
+		x.floors, inputs[i] = append(x.floors, cmd.Process.Pid), in
+		if _, err := fmt.Fscan(out, &addrs[i]); err != nil {
+			return err
+		}
+	}
+	for _, in := range inputs {
+		_, failed := io.WriteString(in, strings.Join(addrs, " "))
+		err = errors.Join(err, failed, in.Close())
+	}
+	x.addr = addrs[0]
+	return err
+}
