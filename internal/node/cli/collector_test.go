@@ -4,6 +4,7 @@ import (
 	"context"
 	"runtime"
 	"runtime/metrics"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -25,6 +26,33 @@ func TestGCPercent(t *testing.T) {
 	} {
 		if got := gcPercent(c.allocated, c.live); got != c.want {
 			t.Errorf("%s: GOGC is %d, want %d", name, got, c.want)
+		}
+	}
+}
+
+func TestReleaser(t *testing.T) {
+	var r releaser
+	for _, step := range []struct {
+		name                      string
+		seconds                   int
+		allocated, live, resident uint64 // MiB
+		want                      []int  // the seconds with a release
+	}{
+		{"a small heap", 60, 0, 10, 100, nil},
+		{"a burst", 60, 50, 200, 400, nil},
+		{"after it", 2, 0, 200, 400, []int{2}},
+		{"released", 1, 0, 200, 220, nil},
+		{"grown again at once", 60, 0, 200, 300, []int{releaseSeconds - 1}},
+		{"grown a little", 60, 0, 200, 310, nil},
+	} {
+		var got []int
+		for second := range step.seconds {
+			if r.due(step.allocated<<20, step.live<<20, step.resident<<20) {
+				got = append(got, second+1)
+			}
+		}
+		if !slices.Equal(got, step.want) {
+			t.Errorf("%s: releases after %v seconds, want %v", step.name, got, step.want)
 		}
 	}
 }
