@@ -45,7 +45,7 @@ func (l *Log) create() error {
 	if err := l.nameIsFree(); err != nil {
 		return err
 	}
-	l.segments = l.env.unmade
+	l.segments, l.snapshots = l.env.unmade.segments, &l.env.unmade.snapshots
 	l.unmade, l.configured = true, true
 	l.notified = logfile.NoOffset
 	return nil
@@ -86,7 +86,7 @@ func (l *Log) putOnDisk() error {
 	m.mu.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.unmade, l.segments = false, []*segment{s}
+	l.unmade, l.segments, l.snapshots = false, []*segment{s}, new(snapshots)
 	l.newFolder, l.newFiles = true, newFiles
 	l.names++
 	l.touched, l.epochs.Changed = true, true

@@ -30,8 +30,12 @@ type env struct {
 	scanBytes        int // the constant logfile.ScanBytes, except in tests
 
 	configs config.SharedTopics
-	// unmade are the segments of every log without files: an empty one that never changes.
-	unmade []*segment
+	// unmade is what the logs without files share: an empty segment and no snapshots.
+	// It never changes.
+	unmade struct {
+		segments  []*segment
+		snapshots snapshots
+	}
 
 	// Pools: buffers of searches and of recoveries, and lists of batches.
 	search, scan, lists sync.Pool
@@ -51,9 +55,10 @@ func newEnv(e *env, openFilesMax, openFilesLimit int, seed uint64) *env {
 		openFilesMax = DefaultOpenFiles
 	}
 	e.files = logfile.NewFileCache(e.fs, openFilesMax, openFilesLimit)
-	e.unmade = []*segment{openSegment(e.files, "", 0)}
-	e.unmade[0].startEmpty(0)
-	e.unmade[0].retire() // it opens no file
+	empty := openSegment(e.files, "", 0)
+	empty.startEmpty(0)
+	empty.retire() // it opens no file
+	e.unmade.segments = []*segment{empty}
 	e.limit.set(0)
 	if e.metrics == nil {
 		e.metrics = new(metrics.Metrics)

@@ -77,7 +77,7 @@ type Log struct {
 	// truncations counts how often a truncation replaced producers.
 	truncations int64
 	counted     int // number of its producers in env.limit
-	snapshots   snapshots
+	snapshots   *snapshots
 	recent      recent
 	// appendTime is the last assigned LogAppendTime. It never decreases.
 	appendTime int64

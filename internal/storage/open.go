@@ -42,9 +42,8 @@ func OpenLog(o LogOptions) (*Log, error) {
 }
 
 func newLog(d *dir, tp TopicPartition, path string, c config.Topic) *Log {
-	l := &Log{env: d.env, dir: d, tp: tp, path: path, cleaned: logfile.NoOffset}
+	l := &Log{env: d.env, dir: d, tp: tp, path: path, cleaned: logfile.NoOffset, snapshots: new(snapshots)}
 	l.setConfig(c)
-	l.producers.Reset()
 	return l
 }
 

@@ -130,8 +130,16 @@ type Producers struct {
 	firsts []FirstBatch
 }
 
-// Reset removes all producers. The zero value needs it before use.
-func (s *Producers) Reset() { *s = Producers{ByID: make(map[int64]*Producer)} }
+// Reset removes all producers.
+func (s *Producers) Reset() { *s = Producers{} }
+
+// put makes the map with the first producer, because many logs never have one.
+func (s *Producers) put(p *Producer) {
+	if s.ByID == nil {
+		s.ByID = make(map[int64]*Producer)
+	}
+	s.ByID[p.ID] = p
+}
 
 // Apply updates the state for a batch of an idempotent producer. If a marker ends a
 // transaction, Apply returns it; lastStable is then the offset below which all transactions
@@ -141,7 +149,7 @@ func (s *Producers) Apply(b record.Batch, marker *record.EndTxnMarker, markerTim
 	if p == nil {
 		fresh := NewProducer(b.ProducerID())
 		p = &fresh
-		s.ByID[p.ID] = p
+		s.put(p)
 		s.firsts = slices.DeleteFunc(s.firsts, func(b FirstBatch) bool { return b.ProducerID == p.ID })
 	}
 	if marker != nil {
@@ -229,7 +237,7 @@ func (p *Producer) expired(nowMs, expiryMs int64) bool {
 
 // Load adds a producer of a snapshot to the state.
 func (s *Producers) Load(p Producer) {
-	s.ByID[p.ID] = &p
+	s.put(&p)
 	if p.TxnFirst != NoOffset {
 		s.opened(OpenTxn{First: p.TxnFirst, ProducerID: p.ID})
 	}
