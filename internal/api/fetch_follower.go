@@ -89,7 +89,7 @@ func followerAnswer(p *replication.Followed) protocol.FetchResponsePartition {
 		HighWatermark: -1, LastStableOffset: -1, LogStartOffset: -1, PreferredReadReplica: -1,
 	}
 	if p.Err == nil || errors.Is(p.Err, storage.ErrOffsetOutOfRange) || errors.Is(p.Err, storage.ErrEvicted) {
-		describeRead(&out, &p.Read)
+		describeRead(&out, p.Read)
 	}
 	return out
 }

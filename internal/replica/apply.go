@@ -45,8 +45,9 @@ func (m *Manager) Apply(img *metadata.Image, delta *metadata.Delta) error {
 			errs = append(errs, m.enter(img, d)...)
 		}
 	}
-	errs = append(errs, m.reconfigure(img, delta.Configs)...)
-	if !m.begun {
+	if m.begun {
+		errs = append(errs, m.reconfigure(img, delta.Configs)...)
+	} else {
 		m.begun = true
 		errs = append(errs, m.findStrays(img)...)
 		errs = append(errs, m.resumeMoves())

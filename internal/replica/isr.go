@@ -200,7 +200,7 @@ func (p *Partition) allowHandOver(now time.Duration, end int64) {
 	if p.state.config.Remote.Enable {
 		pause = tieredHandOverPause
 	}
-	if p.handOver.observe(now, p.handedOver, end) > pause || end != p.handedOverAt {
+	if p.stalls.handOver.observe(now, p.handedOver, end) > pause || end != p.handedOverAt {
 		p.handedOver = false
 	}
 }
@@ -223,11 +223,17 @@ func (p *Partition) Check(now, lagMax time.Duration) (stalled time.Duration, rem
 	if p.proposal != nil || p.appending > 0 || flushing || p.handedOver {
 		p.activate()
 	}
-	stalled = max(p.writes.observe(now, p.appending > 0, p.appended), p.flushes.observe(now, flushing, flushed))
+	if p.stalls == nil {
+		p.stalls = new(stalls)
+	}
+	stalled = max(p.stalls.writes.observe(now, p.appending > 0, p.appended), p.stalls.flushes.observe(now, flushing, flushed))
 	p.allowHandOver(now, end)
 	if lagging := p.checkFollowers(now, lagMax, end); lagging != nil && p.leading && p.proposal == nil {
 		p.propose(nil, lagging)
 		removed = lagging
+	}
+	if !p.active {
+		p.stalls = nil
 	}
 	p.mu.Unlock()
 	p.advance()
@@ -254,6 +260,9 @@ func (p *Partition) checkFollowers(now, lagMax time.Duration, end int64) (laggin
 	}
 	return lagging
 }
+
+// stalls is what one call of Check leaves for the next.
+type stalls struct{ writes, flushes, handOver stall }
 
 // stall measures how long work has been in progress without a result.
 type stall struct {

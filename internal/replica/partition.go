@@ -67,14 +67,13 @@ type Partition struct {
 	proposal *Proposal
 	// follower may write the log; nil unless another node leads.
 	follower *Follower
-	// appended counts the appends that have ended. With writes and flushes it
+	// appended counts the appends that have ended. With stalls it
 	// shows a stalled disk.
-	appended        int64
-	writes, flushes stall
+	appended int64
+	stalls   *stalls // nil while the partition is idle
 	// handedOver is set after a full leader left the ISR, at the log end handedOverAt.
 	handedOver   bool
 	handedOverAt int64
-	handOver     stall
 	// appending counts the appends in flight; idle is closed when it falls to 0.
 	appending int
 	idle      chan struct{}

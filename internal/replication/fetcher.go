@@ -53,6 +53,7 @@ type fetcher struct {
 	forgotten map[key]bool  // by the next request
 	resume    time.Duration // when the first pause ends
 	pause     time.Duration // after the last failure of the connection
+	failures  failures
 	request   protocol.FetchRequest
 	fetched   protocol.FetchReader
 	// Of this round: the logs that the leader waits for, and the bytes that the others got.
@@ -245,8 +246,7 @@ func (f *fetcher) flush() {
 func (f *fetcher) fail(c *cursor, err error) {
 	var lasting bool
 	if c.pause, lasting = f.longer(c.pause); lasting {
-		tp := c.Partition.TopicPartition()
-		f.service.o.Log.Warn("cannot copy a partition from its leader; trying again", "topic", tp.Topic, "partition", tp.Partition, "leader", c.Leader, "error", err)
+		f.failures.add(c.Partition.TopicPartition(), err)
 	}
 	f.suspend(c, c.pause)
 }

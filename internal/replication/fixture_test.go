@@ -33,6 +33,7 @@ type fixture struct {
 	*testing.T
 	*replicatest.Node
 	service *Service
+	log     logged
 
 	conns       chan net.Conn
 	conn        net.Conn
@@ -54,7 +55,7 @@ func inBubble(t *testing.T, test func(x *fixture), set ...string) {
 		x.service = New(Options{
 			NodeID: 1, BrokerEpoch: func() int64 { return 7 }, Config: func() *config.Broker { return x.Config },
 			Connect: x.connect, AlterPartition: x.alterPartition, KafkaLeads: x.kafka.Load, Storage: x.Storage,
-			Elapsed: func() time.Duration { return time.Since(begin) }, Metrics: new(metrics.Replication), Log: slog.New(slog.DiscardHandler),
+			Elapsed: func() time.Duration { return time.Since(begin) }, Metrics: new(metrics.Replication), Log: slog.New(slog.NewTextHandler(&x.log, nil)),
 		})
 		x.service.Start(x.Replicas)
 		defer x.service.Close()

@@ -69,7 +69,7 @@ func (s *FollowerSession) read(f *Followed) {
 				o.MaxBytes, o.MinOne, s.maxWait = 0, false, min(s.maxWait, delay)
 			}
 		}
-		f.Read, f.Err = f.partition.Read(o)
+		*f.Read, f.Err = f.partition.Read(o)
 		s.bytes += f.Read.Records.Len()
 		if throttled {
 			s.shared.Throttle.Add(f.Read.Records.Len())

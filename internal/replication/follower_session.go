@@ -78,6 +78,7 @@ type FollowerSession struct {
 
 	changed []int // reused
 	served  []*Followed
+	spare   []*replica.Read
 }
 
 // minWait limits the first wait after an election. Each wait that ends
@@ -95,11 +96,10 @@ type Followed struct {
 	sent      int // bytes of records in the last response
 
 	toldHighWatermark, toldLogStart int64
-	queued                          bool
 	counted                         bool // since its last change and its last read
 
-	// Read and Err are the result for the current request.
-	Read replica.Read
+	// Read and Err are the result for the current request. Read is nil outside the queue.
+	Read *replica.Read
 	Err  error
 }
 
@@ -251,9 +251,25 @@ func (s *FollowerSession) remove(f *Followed) {
 // enqueue makes the session read a partition that has changed.
 func (s *FollowerSession) enqueue(f *Followed) {
 	f.counted = false
-	if !f.queued {
-		f.queued, s.queue = true, append(s.queue, f)
+	if f.Read != nil {
+		return
 	}
+	if last := len(s.spare) - 1; last >= 0 {
+		f.Read, s.spare = s.spare[last], s.spare[:last]
+	} else {
+		f.Read = new(replica.Read)
+	}
+	s.queue = append(s.queue, f)
+}
+
+// dequeued takes the Read of a partition that has left the queue. It would be most of the
+// memory of an idle one.
+func (s *FollowerSession) dequeued(f *Followed) {
+	if len(s.spare) < maxReused {
+		*f.Read = replica.Read{}
+		s.spare = append(s.spare, f.Read)
+	}
+	f.Read = nil
 }
 
 // Release ends a request. The queue keeps the unfinished partitions. Those that
@@ -262,7 +278,9 @@ func (s *FollowerSession) Release() {
 	all, served, shrink := s.queue, s.served[:0], s.MostlyErrors()
 	s.queue = all[:0]
 	for _, f := range all {
-		switch f.sent = f.Read.Records.Len(); {
+		f.sent = f.Read.Records.Len()
+		f.Read.Records.Release()
+		switch {
 		case f.ends():
 			s.drop(f)
 		case f.sent > 0:
@@ -270,9 +288,8 @@ func (s *FollowerSession) Release() {
 		case !f.counted || f.at.Offset < f.Read.LogEnd:
 			s.queue = append(s.queue, f)
 		default:
-			f.queued = false
+			s.dequeued(f)
 		}
-		f.Read.Records.Release()
 	}
 	s.queue = append(s.queue, served...)
 	clear(all[len(s.queue):])

@@ -171,6 +171,7 @@ func (f *fetcher) prepare() {
 		}
 		return !c.moved
 	})
+	f.logFailures()
 	wait := cfg.FetchWaitMax
 	if len(f.paused) > 0 {
 		wait = min(wait, f.resume-o.Elapsed()+time.Millisecond)

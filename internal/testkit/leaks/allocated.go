@@ -19,3 +19,18 @@ func Allocated(limit uint64, f func()) (bytes uint64) {
 	}
 	return bytes
 }
+
+// Retained returns the bytes by which f makes the live heap grow. The caller must use
+// what f has made afterwards, and no other test may run meanwhile.
+func Retained(f func()) int {
+	live := func() int {
+		runtime.GC()
+		runtime.GC() // the second empties the pools
+		var stats runtime.MemStats
+		runtime.ReadMemStats(&stats)
+		return int(stats.HeapAlloc)
+	}
+	before := live()
+	f()
+	return live() - before
+}
