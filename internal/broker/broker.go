@@ -97,6 +97,8 @@ type Node struct {
 
 	stop       context.CancelFunc // stops the background goroutines
 	background sync.WaitGroup
+	// stopHeartbeats is separate, because those goroutines may take longer than a session to end.
+	stopHeartbeats func()
 	// failures buffers one failure per log dir, because a dir may fail before the node can
 	// handle it. beatSoon holds one token, which requests an early heartbeat.
 	failures chan storage.DirFailure
@@ -199,6 +201,7 @@ func (n *Node) close(orderly bool) error {
 	n.schemas.close()
 	n.stop()
 	n.background.Wait()
+	n.stopHeartbeats()
 	if n.server != nil && orderly {
 		n.retire(context.Background())
 		n.resign()

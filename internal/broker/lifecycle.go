@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -248,6 +249,17 @@ func (n *Node) live(ctx context.Context) {
 	}
 }
 
+// startHeartbeats runs beat until stopHeartbeats is called.
+func (n *Node) startHeartbeats() {
+	ctx, cancel := context.WithCancel(context.Background())
+	var running sync.WaitGroup
+	running.Go(func() { n.beat(ctx) })
+	n.stopHeartbeats = func() {
+		cancel()
+		running.Wait()
+	}
+}
+
 // beat sends heartbeats until ctx is done. It touches no disk, so a slow disk alone
 // does not end the session. A failed heartbeat is repeated soon.
 func (n *Node) beat(ctx context.Context) {
@@ -259,11 +271,13 @@ func (n *Node) beat(ctx context.Context) {
 		case <-n.beatSoon:
 		case <-time.After(pause):
 		}
-		pause = interval
-		if _, code := n.heartbeat(ctx, false); lasting(code) != nil {
+		sent := n.env.Elapsed()
+		_, code := n.heartbeat(ctx, false)
+		pause = interval - (n.env.Elapsed() - sent)
+		if lasting(code) != nil {
 			n.env.Log.Warn("heartbeat refused", "error", code)
 		} else if code != protocol.None {
-			pause = min(interval, probeDelay/2)
+			pause = min(pause, probeDelay/2)
 		}
 	}
 }

@@ -70,7 +70,7 @@ func start(ctx context.Context, cfg *config.Broker, env Env) (*Node, error) {
 	n.clock = newClock(env.Elapsed, env.Log)
 	n.clock.start()
 	running, stop := context.WithCancel(context.Background())
-	n.stop = stop
+	n.stop, n.stopHeartbeats = stop, func() {}
 	for _, warning := range cfg.Warnings {
 		env.Log.Warn(warning)
 	}
@@ -91,9 +91,9 @@ func start(ctx context.Context, cfg *config.Broker, env Env) (*Node, error) {
 			return nil, err
 		}
 	}
+	n.startHeartbeats()
 	n.exposeMetrics()
 	n.server.Serve()
-	n.background.Go(func() { n.beat(running) })
 	n.background.Go(func() { n.live(running) })
 	n.background.Go(func() { n.watch(running) })
 	n.background.Go(func() { n.assignDirs(running) })

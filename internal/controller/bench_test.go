@@ -55,3 +55,20 @@ func BenchmarkHeartbeat(b *testing.B) {
 		}
 	}
 }
+
+// BenchmarkFence decides and applies the fencing of one of three brokers with 100,000 partitions.
+func BenchmarkFence(b *testing.B) {
+	c, _ := oneNode(b, "default.replication.factor=3")
+	start(b, c, 2)
+	epoch := start(b, c, 3)
+	for i := range 100 {
+		create(b, c, fmt.Sprint("topic-", i), 1000)
+	}
+	v := c.view()
+	b.ReportAllocs()
+	for b.Loop() {
+		if _, err := v.after(fence(v, 3, epoch)); err != nil {
+			b.Fatal(err)
+		}
+	}
+}

@@ -31,7 +31,6 @@ import (
 	"ottla/internal/config"
 	"ottla/internal/metadata"
 	"ottla/internal/raft"
-	"ottla/internal/xsync"
 )
 
 // Quorum commits records. *raft.Node implements it.
@@ -95,12 +94,13 @@ type Controller struct {
 	role    role
 	waiters []*waiter // by offset
 	// appliedOffset is the Image's offset. It advances after subscribers are notified.
-	appliedOffset int64
-	sessions      map[int32]*session
-	closed        bool
-	former        int32 // the last leader before the current one, -1 for none
+	appliedOffset  int64
+	proposedOffset int64 // of the tip
+	sessions       map[int32]*session
+	closed         bool
+	former         int32 // the last leader before the current one, -1 for none
 
-	deciding xsync.Mutex
+	deciding chan struct{}   // a lock whose waiters are served in order, and can give up
 	tip      *metadata.Image // includes uncommitted proposals
 	tipEpoch int32           // the epoch that tip belongs to, -1 for none
 	altered  *config.Broker  // the last result of configured
@@ -125,6 +125,7 @@ func New(o Options) *Controller {
 	c := &Controller{
 		o: o, pending: make(chan struct{}, maxPending), role: role{leader: -1, epoch: -1},
 		sessions: map[int32]*session{}, appliedOffset: -1, tipEpoch: -1, former: -1, changed: make(chan struct{}, 1),
+		deciding: make(chan struct{}, 1),
 	}
 	c.image.Store(metadata.Empty())
 	return c
@@ -191,6 +192,12 @@ func (c *Controller) Apply(b raft.Committed) error {
 		}
 	}
 	c.applied(next, b.LeaderChange != nil)
+	select {
+	case c.deciding <- struct{}{}:
+		c.shareTip()
+		<-c.deciding
+	default: // the next decision or batch does it
+	}
 	c.wakeGrowth()
 	return nil
 }
@@ -208,7 +215,7 @@ func (c *Controller) applied(img *metadata.Image, leaderChange bool) {
 	}
 	c.waiters = c.waiters[n:]
 	if leaderChange && !c.role.active && !c.closed && c.role.leader == c.o.NodeID && c.role.epoch == img.Epoch {
-		c.role.active = true
+		c.role.active, c.proposedOffset = true, img.Offset
 		c.openSessions(img)
 		c.background.Go(c.bootstrap)
 	}

@@ -14,15 +14,62 @@ import (
 
 // BrokerHeartbeat keeps a broker's session alive and moves the broker between
 // fenced, unfenced and shutting down.
+//
+// No work on metadata delays the renewal of a session, or the next heartbeat:
+//
+//  1. The session is renewed on arrival.
+//  2. A heartbeat that changes nothing is answered at once, unless a change of that very
+//     broker is being decided or committed.
+//  3. Any other is decided in its own goroutine, because that may visit every partition.
+//     So the broker in this process, too, can stop waiting.
 func (c *Controller) BrokerHeartbeat(ctx context.Context, req *kmsg.BrokerHeartbeatRequest) *kmsg.BrokerHeartbeatResponse {
-	// Renew the session before queueing, so that a controller's backlog does not get
-	// brokers fenced.
-	if err := c.touch(req); err != nil {
-		return failedHeartbeat(req, err)
+	resp, decided := c.receiveHeartbeat(ctx, req)
+	if resp != nil {
+		return resp
 	}
+	select {
+	case resp := <-decided:
+		return resp
+	case <-ctx.Done():
+		return failedHeartbeat(req, protocol.RequestTimedOut)
+	}
+}
+
+// receiveHeartbeat returns the answer, or the channel that will get it.
+func (c *Controller) receiveHeartbeat(ctx context.Context, req *kmsg.BrokerHeartbeatRequest) (*kmsg.BrokerHeartbeatResponse, <-chan *kmsg.BrokerHeartbeatResponse) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	s, err := c.touch(req)
+	if err != nil {
+		return failedHeartbeat(req, err), nil
+	}
+	if img := c.Image(); s.epoch == req.BrokerEpoch && s.changed <= img.Offset && changesNothing(img.Broker(req.BrokerID), req) {
+		return heartbeatResponse(req, unfenced, s.registered, max(img.Offset, c.proposedOffset)), nil
+	}
+	decided := make(chan *kmsg.BrokerHeartbeatResponse, 1)
+	c.background.Go(func() { decided <- c.decideHeartbeat(ctx, req) })
+	return nil, decided
+}
+
+// changesNothing tells whether a heartbeat leaves an active broker as it is.
+func changesNothing(b *metadata.Broker, req *kmsg.BrokerHeartbeatRequest) bool {
+	return b != nil && b.Epoch == req.BrokerEpoch && b.Active() && !req.WantFence && !req.WantShutdown &&
+		!slices.ContainsFunc(req.OfflineLogDirs, b.HasLogDir) && !changesCordons(b, req)
+}
+
+func changesCordons(b *metadata.Broker, req *kmsg.BrokerHeartbeatRequest) bool {
+	return req.CordonedLogDirs != nil && !sameIDs(b.CordonedLogDirs, req.CordonedLogDirs)
+}
+
+func (c *Controller) decideHeartbeat(ctx context.Context, req *kmsg.BrokerHeartbeatRequest) *kmsg.BrokerHeartbeatResponse {
 	resp, err := submit(ctx, c, func(v *view) (outcome[*kmsg.BrokerHeartbeatResponse], error) {
+		changed := c.markChanged(req.BrokerID, undecided)
 		records, resp, err := heartbeat(v, req, c.pulse(req.BrokerID))
 		return outcome[*kmsg.BrokerHeartbeatResponse]{records: records, reply: resp, proposed: func(last int64) {
+			if len(records) > 0 || changed == undecided {
+				changed = last
+			}
+			c.markChanged(req.BrokerID, changed)
 			c.heartbeatProposed(req, resp, last)
 		}}, err
 	})
@@ -77,15 +124,20 @@ func heartbeat(v *view, req *kmsg.BrokerHeartbeatRequest, p pulse) ([]metadata.M
 	}
 	more := directoriesOffline(v, b.ID, req.OfflineLogDirs)
 	records = append(records, more...)
-	if req.CordonedLogDirs != nil && !sameIDs(b.CordonedLogDirs, req.CordonedLogDirs) {
+	if changesCordons(b, req) {
 		records = append(records, &metadata.BrokerRegistrationChangeRecord{BrokerID: b.ID, BrokerEpoch: b.Epoch, CordonedLogDirs: req.CordonedLogDirs})
 	}
+	return records, heartbeatResponse(req, state, p.registered, v.img.Offset), nil
+}
+
+// heartbeatResponse takes the offsets of the broker's registration and of the last decision.
+func heartbeatResponse(req *kmsg.BrokerHeartbeatRequest, state brokerState, registered, decided int64) *kmsg.BrokerHeartbeatResponse {
 	resp := req.ResponseKind().(*kmsg.BrokerHeartbeatResponse)
-	resp.IsCaughtUp = req.CurrentMetadataOffset >= p.registered
+	resp.IsCaughtUp = req.CurrentMetadataOffset >= registered
 	resp.IsFenced = state == fenced || state == shutdownNow
 	resp.ShouldShutdown = state == shutdownNow
-	resp.UnknownTags.Set(protocol.OffsetTag, binary.BigEndian.AppendUint64(nil, uint64(v.img.Offset)))
-	return records, resp, nil
+	resp.UnknownTags.Set(protocol.OffsetTag, binary.BigEndian.AppendUint64(nil, uint64(decided)))
+	return resp
 }
 
 // nextState is Kafka's BrokerHeartbeatManager.calculateNextBrokerState:

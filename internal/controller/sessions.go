@@ -3,6 +3,7 @@ package controller
 import (
 	"context"
 	"errors"
+	"math"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -31,6 +32,22 @@ type session struct {
 	// registered, shutdown and offset are the inputs of pulse. offset is the broker's
 	// applied offset as of its last heartbeat.
 	registered, shutdown, offset int64
+	// changed is the offset from which the Image has the broker's latest state, or undecided.
+	changed int64
+}
+
+// undecided is session.changed from the start of a decision about the broker until one
+// of its heartbeats is proposed.
+const undecided = math.MaxInt64
+
+// markChanged sets session.changed and returns its former value.
+func (c *Controller) markChanged(broker int32, offset int64) (former int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if s := c.sessions[broker]; s != nil {
+		former, s.changed = s.changed, offset
+	}
+	return former
 }
 
 // openSessions starts sessions for all registered brokers. Unfenced brokers get a full
@@ -100,7 +117,6 @@ func (c *Controller) expire(broker int32, s *session, heard uint64) {
 		return
 	}
 	defer c.background.Done()
-	c.o.Log.Warn("fencing a broker: its session has timed out or its process has ended", "broker", broker, "epoch", s.epoch)
 	c.fence(broker, s, heard)
 }
 
@@ -108,16 +124,20 @@ func (c *Controller) expire(broker int32, s *session, heard uint64) {
 // requests, and does nothing if a heartbeat arrives meanwhile. On failure, fence is
 // retried after another session timeout, unless the controller is no longer active.
 func (c *Controller) fence(broker int32, s *session, heard uint64) {
-	ctx, cancel := context.WithTimeout(context.Background(), c.o.Config.Metadata.BrokerSessionTimeout)
-	defer cancel()
-	_, err := submit(ctx, c, func(v *view) (outcome[struct{}], error) {
+	_, err := submit(context.Background(), c, func(v *view) (out outcome[struct{}], _ error) {
 		c.mu.Lock()
 		silent := c.silent(broker, s, heard)
-		c.mu.Unlock()
-		if !silent {
-			return outcome[struct{}]{}, nil
+		if silent {
+			s.changed = undecided
 		}
-		return outcome[struct{}]{records: fence(v, broker, s.epoch)}, nil
+		c.mu.Unlock()
+		if silent {
+			out.records = fence(v, broker, s.epoch)
+		}
+		if len(out.records) > 0 {
+			c.o.Log.Warn("fencing a broker: its session has timed out or its process has ended", "broker", broker, "epoch", s.epoch)
+		}
+		return out, nil
 	})
 	if err == nil || errors.Is(err, protocol.NotController) {
 		return
@@ -163,22 +183,20 @@ func (c *Controller) endSession(broker int32) {
 	}
 }
 
-// touch records a heartbeat in the broker's session.
-func (c *Controller) touch(req *kmsg.BrokerHeartbeatRequest) error {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+// touch records a heartbeat in the broker's session. The caller holds mu.
+func (c *Controller) touch(req *kmsg.BrokerHeartbeatRequest) (*session, error) {
 	if !c.role.active {
-		return c.notController()
+		return nil, c.notController()
 	}
 	s := c.sessions[req.BrokerID]
 	if s == nil {
-		return errNoSession(req.BrokerID)
+		return nil, errNoSession(req.BrokerID)
 	}
 	if s.epoch == req.BrokerEpoch {
 		s.offset, s.connected = req.CurrentMetadataOffset, true
 		c.startTimer(req.BrokerID, s)
 	}
-	return nil
+	return s, nil
 }
 
 // pulse returns the session state needed to decide a heartbeat.

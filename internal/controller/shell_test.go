@@ -329,7 +329,7 @@ func TestLateFence(t *testing.T) {
 				runtime.Gosched()
 			}
 		}
-		c.deciding.Lock()
+		c.deciding <- struct{}{}
 		pass(9 * time.Second)
 		until(false) // the session is over, and its fence waits
 		beaten := make(chan *kmsg.BrokerHeartbeatResponse, 1)
@@ -337,7 +337,7 @@ func TestLateFence(t *testing.T) {
 			beaten <- c.BrokerHeartbeat(context.Background(), &kmsg.BrokerHeartbeatRequest{BrokerID: 1, BrokerEpoch: before.Broker(1).Epoch, CurrentMetadataOffset: before.Offset})
 		}()
 		until(true)
-		c.deciding.Unlock()
+		<-c.deciding
 		if resp := <-beaten; resp.ErrorCode != 0 || resp.IsFenced {
 			t.Errorf("%+v", resp)
 		}

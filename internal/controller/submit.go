@@ -118,8 +118,13 @@ func submitWithin[R any](ctx context.Context, c *Controller, timeoutMs int32, de
 }
 
 func decideAndPropose[R any](ctx context.Context, c *Controller, decide func(*view) (outcome[R], error)) (w *waiter, reply R, err error) {
-	c.deciding.Lock()
-	defer c.deciding.Unlock()
+	select {
+	case c.deciding <- struct{}{}:
+		defer func() { <-c.deciding }()
+	case <-ctx.Done():
+		_, err := c.activeRole()
+		return nil, reply, cmp.Or(err, error(protocol.RequestTimedOut))
+	}
 	epoch, err := c.prepareTip()
 	if err != nil {
 		return nil, reply, err
@@ -163,12 +168,7 @@ func (c *Controller) configured(altered config.DynamicValues) *config.Broker {
 // the tip if the epoch is new. A cluster without a metadata.version is new, so its
 // bootstrap records are proposed first.
 func (c *Controller) prepareTip() (epoch int32, err error) {
-	c.mu.Lock()
-	r := c.role
-	if !r.active {
-		err = c.notController()
-	}
-	c.mu.Unlock()
+	r, err := c.activeRole()
 	if err != nil {
 		return 0, err
 	}
@@ -176,6 +176,7 @@ func (c *Controller) prepareTip() (epoch int32, err error) {
 		// Nothing was proposed in this epoch yet, so the Image is the log's end.
 		c.tip, c.tipEpoch = c.image.Load(), r.epoch
 	}
+	c.shareTip()
 	if c.tip.InTransaction() { // a controller of Apache Kafka ended in it
 		if _, err := c.propose(r.epoch, []metadata.Message{&metadata.AbortTransactionRecord{}}); err != nil {
 			return 0, err
@@ -187,6 +188,24 @@ func (c *Controller) prepareTip() (epoch int32, err error) {
 		}
 	}
 	return r.epoch, nil
+}
+
+// activeRole returns NOT_CONTROLLER unless this controller is active.
+func (c *Controller) activeRole() (role, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if !c.role.active {
+		return c.role, c.notController()
+	}
+	return c.role, nil
+}
+
+// shareTip replaces a tip that is committed by the Image, so that the metadata is not in
+// memory twice. The caller holds deciding.
+func (c *Controller) shareTip() {
+	if img := c.Image(); c.tip != nil && img.Epoch == c.tipEpoch && img.Offset >= c.tip.Offset {
+		c.tip = img
+	}
 }
 
 // propose passes records to the quorum in batches of at most maxRecordsPerBatch and
@@ -230,6 +249,11 @@ func (c *Controller) proposeBatch(epoch int32, records []metadata.Message) (done
 		next = &moved
 	}
 	c.tip = next
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.role.epoch == epoch {
+		c.proposedOffset = last
+	}
 	return done, nil
 }
 

@@ -29,6 +29,9 @@ const (
 	// maxInflightMessages is the number of messages sent to a voter before it
 	// answers.
 	maxInflightMessages = 256
+	// maxInflightBytes is their size. It bounds what the loop reads from the log between
+	// two ticks for a voter that catches up.
+	maxInflightBytes = 4 * maxMessageBytes
 	// electionTicks is the number of ticks without a leader after which an
 	// election begins.
 	electionTicks = 10
@@ -186,6 +189,7 @@ func (c *core) config(o *Options) *etcd.Config {
 		MaxCommittedSizePerReady:  maxMessageBytes,
 		MaxUncommittedEntriesSize: maxUncommittedBytes,
 		MaxInflightMsgs:           maxInflightMessages,
+		MaxInflightBytes:          maxInflightBytes,
 		CheckQuorum:               true,
 		PreVote:                   true,
 		DisableProposalForwarding: true,

@@ -218,7 +218,7 @@ func (t *Transport) fetch(ctx context.Context, conn kmsg.Requestor, req *kmsg.Fe
 	return &resp.Topics[0].Partitions[0], nil
 }
 
-// take gives raft what the leader has sent, and waits until it is applied.
+// take gives raft what the leader has sent, and waits a while for it to be applied.
 func (f *follower) take(ctx context.Context, addr string, from anchor, p *kmsg.FetchResponseTopicPartition, kafka bool) error {
 	if err := f.node.halt(f.node.checkGeneration(generationOf(p.HighWatermark))); err != nil {
 		return err
@@ -250,6 +250,11 @@ func (f *follower) take(ctx context.Context, addr string, from anchor, p *kmsg.F
 	})
 	if err != nil {
 		return err
+	}
+	if snap == nil { // only the next fetch shows that the leader is gone, and heartbeats must follow it
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithTimeout(ctx, f.o.FetchTimeout/8)
+		defer cancel()
 	}
 	f.awaitBriefly(ctx, func(v *view) bool { return v.applied.offset >= end })
 	return nil
