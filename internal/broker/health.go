@@ -39,15 +39,7 @@ func (n *Node) Ready() error { return httpserver.Failed(n.ready()) }
 // synced tells whether a ready node is in the ISR wherever it can be. Unlike MayStop it does
 // not depend on nodes that are down, so it can decide where clients are routed.
 func (n *Node) synced() error {
-	id, behind := n.static.NodeID, 0
-	for t := range n.controller.Image().Topics() {
-		for p := range t.Partitions() {
-			if p.Leader != metadata.NoLeader && slices.Contains(p.Replicas, id) && !slices.Contains(p.ISR, id) && !slices.Contains(p.Adding, id) {
-				behind++
-			}
-		}
-	}
-	if behind > 0 {
+	if behind := n.controller.Image().ReplicasOn(n.static.NodeID).Behind; behind > 0 {
 		return fmt.Errorf("replicas that are catching up: %d", behind)
 	}
 	return nil

@@ -78,10 +78,10 @@ func assignReplica(v *view, broker int32, dir, topic metadata.UUID, index int32)
 		return nil, protocol.NotLeaderOrFollower
 	}
 	change := v.change(t, p)
-	change.directories[broker] = dir
-	if b, active := v.img.Broker(broker), change.acceptable; leaderless(p) && b.Active() && b.HasLogDir(dir) {
+	change.directories = map[int32]metadata.UUID{broker: dir}
+	if b := v.img.Broker(broker); leaderless(p) && b.Active() && b.HasLogDir(dir) {
 		// The replica was offline only because the metadata had its former dir.
-		change.acceptable = func(id int32) bool { return id == broker || active(id) }
+		change.returning = broker
 	}
 	if m := change.build(); m != nil {
 		return m, nil

@@ -60,6 +60,9 @@ func electLeaders(v *view, req *kmsg.ElectLeadersRequest) ([]metadata.Message, *
 		}
 		resp.Topics = append(resp.Topics, t)
 	}
+	if req.Topics == nil { // the caller cannot split it, and each election stands alone
+		return records, resp, nil
+	}
 	return records, resp, bounded(records)
 }
 
@@ -133,18 +136,20 @@ func electedPartition(p int32, err error) kmsg.ElectLeadersResponseTopicPartitio
 // brokers.
 func leaderChanges(v *view, remove, unclean int32, affected func(*metadata.Partition) bool) (records []metadata.Message) {
 	for t := range v.img.Topics() {
+		var common partitionChange
 		for p := range t.Partitions() {
 			if !affected(p) {
 				continue
 			}
-			change := v.change(t, p)
-			if v.uncleanElections(t.Name) {
-				change.election = electUnclean
+			if common.view == nil {
+				common = v.changes(t)
+				common.leaving, common.uncleanShutdown = remove, unclean
+				if v.uncleanElections(t.Name) {
+					common.election = electUnclean
+				}
 			}
-			change.uncleanShutdown = unclean
+			change := common.of(p)
 			change.isr = without(p.ISR, []int32{remove, unclean})
-			live := change.acceptable
-			change.acceptable = func(broker int32) bool { return broker != remove && broker != unclean && live(broker) }
 			if m := change.build(); m != nil {
 				records = append(records, m)
 			}

@@ -239,6 +239,9 @@ func checkInvariants(img *metadata.Image) error {
 			dirs[d] = b.ID
 		}
 	}
+	if err := checkCounts(img); err != nil {
+		return err
+	}
 	for t := range img.Topics() {
 		want := int32(0)
 		for p := range t.Partitions() {
@@ -249,6 +252,29 @@ func checkInvariants(img *metadata.Image) error {
 			if err := checkPartition(img, p); err != nil {
 				return fmt.Errorf("%s-%d: %w: %+v", t.Name, p.ID, err, *p)
 			}
+		}
+	}
+	return nil
+}
+
+// checkCounts compares the counts of an Image with its partitions.
+func checkCounts(img *metadata.Image) error {
+	partitions, all, leaders, behind := 0, map[int32]int{}, map[int32]int{}, map[int32]int{}
+	for t := range img.Topics() {
+		for p := range t.Partitions() {
+			partitions++
+			leaders[p.Leader]++
+			for _, id := range p.Replicas {
+				if all[id]++; !leaderless(p) && !slices.Contains(p.ISR, id) && !slices.Contains(p.Adding, id) {
+					behind[id]++
+				}
+			}
+		}
+	}
+	for b := range img.Brokers() {
+		n := img.ReplicasOn(b.ID)
+		if got, want := [4]int{img.NumPartitions(), n.All, n.Leaders, n.Behind}, [4]int{partitions, all[b.ID], leaders[b.ID], behind[b.ID]}; got != want {
+			return fmt.Errorf("broker %d has the counts %v, want %v", b.ID, got, want)
 		}
 	}
 	return nil

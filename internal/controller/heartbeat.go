@@ -117,7 +117,8 @@ func heartbeat(v *view, req *kmsg.BrokerHeartbeatRequest, p pulse) ([]metadata.M
 	if err != nil {
 		return nil, nil, err
 	}
-	if len(records) > 0 {
+	decided := v.img.Offset + int64(len(records))
+	if len(records) > 0 && len(req.OfflineLogDirs) > 0 {
 		if v, err = v.after(records); err != nil {
 			return nil, nil, err
 		}
@@ -127,7 +128,7 @@ func heartbeat(v *view, req *kmsg.BrokerHeartbeatRequest, p pulse) ([]metadata.M
 	if changesCordons(b, req) {
 		records = append(records, &metadata.BrokerRegistrationChangeRecord{BrokerID: b.ID, BrokerEpoch: b.Epoch, CordonedLogDirs: req.CordonedLogDirs})
 	}
-	return records, heartbeatResponse(req, state, p.registered, v.img.Offset), nil
+	return records, heartbeatResponse(req, state, p.registered, decided), nil
 }
 
 // heartbeatResponse takes the offsets of the broker's registration and of the last decision.
@@ -227,16 +228,7 @@ func directoriesOffline(v *view, broker int32, offline []metadata.UUID) []metada
 
 func leaderless(p *metadata.Partition) bool { return p.Leader == metadata.NoLeader }
 
-func leads(v *view, broker int32) bool {
-	for t := range v.img.Topics() {
-		for p := range t.Partitions() {
-			if p.Leader == broker {
-				return true
-			}
-		}
-	}
-	return false
-}
+func leads(v *view, broker int32) bool { return v.img.ReplicasOn(broker).Leaders > 0 }
 
 func sameIDs(a, b []metadata.UUID) bool {
 	if a == nil || len(a) != len(b) {

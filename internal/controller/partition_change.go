@@ -34,36 +34,44 @@ const (
 type partitionChange struct {
 	topic metadata.UUID
 	old   *metadata.Partition
-	// acceptable reports whether a broker may lead.
-	acceptable func(broker int32) bool
-	election   election
-	minISR     int
-	elr        bool // KIP-966 is on
+	view  *view
+	// leaving may not lead. returning may, although the metadata has its replica in an
+	// offline log dir. NoLeader is no broker.
+	leaving, returning int32
+	election           election
+	minISR             int
+	elr                bool // KIP-966 is on
 	// uncleanShutdown is a broker that lost its unflushed data, or NoLeader for none.
 	uncleanShutdown int32
-	// defaultDir is the log dir of a replica that has none yet.
-	defaultDir func(broker int32) metadata.UUID
 
 	isr, replicas, removing, adding []int32
 	targetELR                       []int32
-	directories                     map[int32]metadata.UUID
+	directories                     map[int32]metadata.UUID // those that change
 }
 
 // change returns an empty change of p.
 func (v *view) change(t *metadata.Topic, p *metadata.Partition) *partitionChange {
-	c := &partitionChange{
-		topic: t.ID, old: p, election: electOnline, minISR: v.minISR(t), elr: v.elrEnabled(),
-		uncleanShutdown: metadata.NoLeader, defaultDir: v.defaultDir,
-		isr: p.ISR, replicas: p.Replicas, removing: p.Removing, adding: p.Adding,
-		targetELR: p.ELR, directories: map[int32]metadata.UUID{},
+	return new(v.changes(t).of(p))
+}
+
+// changes returns what the changes of all partitions of a topic have in common.
+func (v *view) changes(t *metadata.Topic) partitionChange {
+	return partitionChange{
+		view: v, topic: t.ID, election: electOnline, minISR: v.minISR(t), elr: v.elrEnabled(),
+		uncleanShutdown: metadata.NoLeader, leaving: metadata.NoLeader, returning: metadata.NoLeader,
 	}
-	for _, id := range p.Replicas {
-		if dir, ok := p.Directory(id); ok {
-			c.directories[id] = dir
-		}
-	}
-	c.acceptable = func(broker int32) bool { return v.img.ReplicaActive(p, broker) }
+}
+
+// of returns a copy of c that starts from the state of p.
+func (c partitionChange) of(p *metadata.Partition) partitionChange {
+	c.old, c.isr, c.replicas, c.removing, c.adding, c.targetELR = p, p.ISR, p.Replicas, p.Removing, p.Adding, p.ELR
 	return c
+}
+
+// acceptable reports whether a broker may lead.
+func (c *partitionChange) acceptable(broker int32) bool {
+	return broker != c.leaving && broker != c.uncleanShutdown && broker != metadata.NoLeader &&
+		(broker == c.returning || c.view.img.ReplicaActive(c.old, broker))
 }
 
 // build returns the record, nil when nothing changes.
@@ -190,12 +198,15 @@ func (c *partitionChange) recordLastLeader(m *metadata.PartitionChangeRecord) {
 }
 
 func (c *partitionChange) recordAssignment(m *metadata.PartitionChangeRecord) {
-	if len(c.replicas) > 0 {
+	if len(c.replicas) > 0 && (c.directories != nil || !slices.Equal(c.replicas, c.old.Replicas)) {
 		directories := make([]metadata.UUID, len(c.replicas))
 		for i, id := range c.replicas {
 			dir, ok := c.directories[id]
 			if !ok {
-				dir = c.defaultDir(id)
+				dir, ok = c.old.Directory(id)
+			}
+			if !ok {
+				dir = c.view.defaultDir(id)
 			}
 			directories[i] = dir
 		}

@@ -88,12 +88,16 @@ type editor struct {
 	acls        mapEdit[string, *AccessControlEntryRecord]
 
 	touched touched
-	// open holds the topics whose partitions are being edited, by idKey.
-	open map[string]*topicEdit
+	// open holds the topics whose partitions are being edited, by id.
+	open map[UUID]*topicEdit
 	// ownedConfigs and ownedQuotas mark the values that this editor cloned and
 	// may therefore change.
 	ownedConfigs map[string]bool
 	ownedQuotas  map[string]bool
+	ownedCounts  bool
+
+	brokerLists sharedLists[int32]
+	dirLists    sharedLists[UUID]
 }
 
 func newEditor(img *Image) *editor {
@@ -103,7 +107,7 @@ func newEditor(img *Image) *editor {
 		topics: img.topics.edit(), topicNames: img.topicNames.edit(), brokers: img.brokers.edit(),
 		controllers: img.controllers.edit(), configs: img.configs.edit(), features: img.features.edit(),
 		quotas: img.quotas.edit(), scram: img.scram.edit(), tokens: img.tokens.edit(), acls: img.acls.edit(),
-		open: map[string]*topicEdit{}, ownedConfigs: map[string]bool{}, ownedQuotas: map[string]bool{},
+		open: map[UUID]*topicEdit{}, ownedConfigs: map[string]bool{}, ownedQuotas: map[string]bool{},
 	}
 }
 

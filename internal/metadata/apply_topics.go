@@ -27,16 +27,15 @@ func (e *editor) foldTopic(m Message) error {
 // editTopic begins or continues the edit of a topic; nil if no topic has that
 // id.
 func (e *editor) editTopic(id UUID) *topicEdit {
-	key := idKey(id)
-	if t := e.open[key]; t != nil {
+	if t := e.open[id]; t != nil {
 		return t
 	}
-	topic, ok := e.topics.get(key)
+	topic, ok := e.topics.get(idKey(id))
 	if !ok {
 		return nil
 	}
 	t := &topicEdit{topic: topic, partitions: topic.partitions.edit()}
-	e.open[key] = t
+	e.open[id] = t
 	e.touched.topics = append(e.touched.topics, id)
 	return t
 }
@@ -44,12 +43,11 @@ func (e *editor) editTopic(id UUID) *topicEdit {
 // closeTopics puts the edited topics into the maps of topics.
 func (e *editor) closeTopics() {
 	for _, id := range e.touched.topics {
-		key := idKey(id)
-		t := e.open[key]
+		t := e.open[id]
 		if t == nil {
 			continue // deleted again, or listed twice
 		}
-		delete(e.open, key)
+		delete(e.open, id)
 		e.putTopic(&Topic{Name: t.topic.Name, ID: id, partitions: t.partitions.freeze()})
 	}
 }
@@ -77,7 +75,10 @@ func (e *editor) removeTopic(m *RemoveTopicRecord) error {
 	if t == nil {
 		return inconsistent("no topic of that id")
 	}
-	delete(e.open, idKey(m.TopicID))
+	for _, p := range t.partitions.current().All() {
+		e.count(p, -1)
+	}
+	delete(e.open, m.TopicID)
 	e.topics.remove(idKey(m.TopicID))
 	e.topicNames.remove(t.topic.Name)
 	e.removeConfigs(ConfigResource{ResourceTopic, t.topic.Name})
@@ -93,14 +94,43 @@ func (e *editor) partition(m *PartitionRecord) error {
 	if err != nil {
 		return err
 	}
-	t.partitions.set(m.PartitionID, &Partition{
-		ID: m.PartitionID, Replicas: orNil(m.Replicas), Directories: directories, ISR: orNil(m.ISR),
+	e.putPartition(t, &Partition{
+		ID: m.PartitionID, Replicas: e.brokerLists.share(m.Replicas), Directories: e.dirLists.share(directories), ISR: e.brokerLists.share(m.ISR),
 		ELR: orNil(m.EligibleLeaderReplicas), LastKnownELR: orNil(m.LastKnownELR),
 		Removing: orNil(m.RemovingReplicas), Adding: orNil(m.AddingReplicas),
 		Leader: m.Leader, LeaderEpoch: m.LeaderEpoch, PartitionEpoch: m.PartitionEpoch,
 		Recovering: m.LeaderRecoveryState != 0,
 	})
 	return nil
+}
+
+func (e *editor) putPartition(t *topicEdit, p *Partition) {
+	e.count(p, 1)
+	if old, replaced := t.partitions.set(p.ID, p); replaced {
+		e.count(old, -1)
+	}
+}
+
+// sharedLists lets partitions share equal lists. Few brokers have few of them, and
+// it is there that each broker has a replica of most partitions.
+type sharedLists[T comparable] [][]T
+
+const maxSharedLists = 24
+
+// share returns a list that equals the given one, nil if that is empty.
+func (s *sharedLists[T]) share(list []T) []T {
+	for _, known := range *s {
+		if slices.Equal(known, list) {
+			return known
+		}
+	}
+	if len(list) == 0 {
+		return nil
+	}
+	if list = slices.Clip(list); len(*s) < maxSharedLists {
+		*s = append(*s, list)
+	}
+	return list
 }
 
 // partitionChange makes the next state of a partition. Every record increments
@@ -124,7 +154,9 @@ func (e *editor) partitionChange(m *PartitionChangeRecord) error {
 	if m.LeaderRecoveryState >= 0 {
 		next.Recovering = m.LeaderRecoveryState != 0
 	}
-	replace(&next.ISR, m.ISR)
+	if m.ISR != nil {
+		next.ISR = e.brokerLists.share(m.ISR)
+	}
 	replace(&next.Replicas, m.Replicas)
 	replace(&next.Removing, m.RemovingReplicas)
 	replace(&next.Adding, m.AddingReplicas)
@@ -138,7 +170,7 @@ func (e *editor) partitionChange(m *PartitionChangeRecord) error {
 	if next.Directories, err = checkDirectories(directories, next.Replicas); err != nil {
 		return err
 	}
-	t.partitions.set(next.ID, &next)
+	e.putPartition(t, &next)
 	return nil
 }
 
@@ -161,7 +193,7 @@ func (e *editor) clearELR(m *ClearElrRecord) error {
 
 func (e *editor) clearTopicELR(topic *Topic) {
 	partitions := topic.partitions
-	if t := e.open[idKey(topic.ID)]; t != nil {
+	if t := e.open[topic.ID]; t != nil {
 		partitions = t.partitions.current()
 	}
 	var cleared []*Partition

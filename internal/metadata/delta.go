@@ -2,6 +2,7 @@ package metadata
 
 import (
 	"cmp"
+	"iter"
 	"maps"
 	"reflect"
 	"slices"
@@ -39,16 +40,26 @@ type TopicDelta struct {
 	Partitions []int32
 }
 
+// Changed iterates over the old and the new state of the partitions that have both.
+func (t TopicDelta) Changed() iter.Seq2[*Partition, *Partition] {
+	return func(yield func(was, is *Partition) bool) {
+		if t.Old == nil || t.New == nil {
+			return
+		}
+		for _, id := range t.Partitions {
+			if was, is := t.Old.Partition(id), t.New.Partition(id); was != nil && is != nil && !yield(was, is) {
+				return
+			}
+		}
+	}
+}
+
 // UncleanElections counts the partitions whose new leader was neither in sync
 // nor eligible before, so records may be lost.
 func (d *Delta) UncleanElections() (n int) {
 	for _, t := range d.Topics {
-		if t.Old == nil || t.New == nil {
-			continue
-		}
-		for _, id := range t.Partitions {
-			was, is := t.Old.Partition(id), t.New.Partition(id)
-			if was == nil || is == nil || is.Leader == NoLeader || is.Leader == was.Leader {
+		for was, is := range t.Changed() {
+			if is.Leader == NoLeader || is.Leader == was.Leader {
 				continue
 			}
 			if !slices.Contains(was.ISR, is.Leader) && !slices.Contains(was.ELR, is.Leader) {

@@ -25,6 +25,9 @@ type Image struct {
 	tokens      Map[string, *DelegationTokenRecord]
 	acls        Map[string, *AccessControlEntryRecord] // by idKey
 
+	partitions int
+	counts     []ReplicaCounts // by broker id
+
 	nextProducerID int64 // -1 before the first ProducerIdsRecord
 	zkMigration    *ZkMigrationStateRecord
 	open           *transaction // nil outside BeginTransaction … EndTransaction

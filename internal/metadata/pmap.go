@@ -101,9 +101,9 @@ func (e *mapEdit[K, V]) get(key K) (V, bool) {
 	return e.base.Get(key)
 }
 
-func (e *mapEdit[K, V]) set(key K, value V) {
+func (e *mapEdit[K, V]) set(key K, value V) (old V, replaced bool) {
 	e.own()
-	e.tree.Set(key, value)
+	return e.tree.Set(key, value)
 }
 
 func (e *mapEdit[K, V]) remove(key K) {

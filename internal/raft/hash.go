@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"ottla/internal/metadata"
 )
@@ -21,7 +22,8 @@ type stateHash struct {
 //
 //  1. Each voter hashes the records of its state at the same offsets: after each
 //     LeaderChange, and after the batch that passes a multiple of hashInterval.
-//     This runs in the background, on the newest such state.
+//     This runs in the background, on the newest such state, once no newer one has
+//     come for hashDelay. So a change of many partitions is hashed once, afterwards.
 //  2. The answer to a handshake has the newest hash. The receiver compares it with
 //     its own hash of that offset.
 //
@@ -42,6 +44,7 @@ type hashJob struct {
 
 const (
 	hashInterval = 1 << 14 // offsets
+	hashDelay    = 2 * time.Second
 	keptHashes   = 8
 )
 
@@ -63,6 +66,9 @@ func (h *hashes) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case job := <-h.due:
+			if !sleep(ctx, hashDelay) || len(h.due) > 0 {
+				continue
+			}
 			sum := fnv.New64a()
 			var value []byte
 			for m := range job.records {
