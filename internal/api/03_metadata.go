@@ -140,8 +140,8 @@ func failMetadata(req *kmsg.MetadataRequest, resp *kmsg.MetadataResponse, err er
 	return resp
 }
 
-// autoCreate creates missing requested topics with the broker's defaults. It ignores
-// failures: the response then reports an unknown topic or an invalid name. Clients
+// autoCreate creates missing requested topics with the broker's defaults. After a
+// failure the response reports an unknown topic or an invalid name. Clients
 // cannot auto-create internal topics.
 func (h *Handler) autoCreate(ctx context.Context, r *Request, topics []kmsg.MetadataRequestTopic) {
 	img := h.Controller.Image()
@@ -163,8 +163,14 @@ func (h *Handler) autoCreate(ctx context.Context, r *Request, topics []kmsg.Meta
 		topic.Topic, topic.NumPartitions, topic.ReplicationFactor = *t.Topic, -1, -1
 		create.Topics = append(create.Topics, topic)
 	}
-	if len(create.Topics) > 0 {
-		h.CreateTopics(ctx, create)
+	if len(create.Topics) == 0 {
+		return
+	}
+	for _, t := range h.CreateTopics(ctx, create).Topics {
+		if protocol.Code(t.ErrorCode) == protocol.PolicyViolation { // the response has no field for the reason
+			h.Log.Warn("a topic is not created automatically", "topic", t.Topic, "reason", deref(t.ErrorMessage))
+			return
+		}
 	}
 }
 

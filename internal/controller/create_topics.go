@@ -113,7 +113,7 @@ func createTopic(v *view, t *kmsg.CreateTopicsRequestTopic) ([]metadata.Message,
 	}
 	partitions, err := newPartitions(v, t)
 	if err == nil {
-		err = v.mutate(len(partitions))
+		err = v.admitPartitions(t.Topic, partitions)
 	}
 	if err != nil {
 		return nil, none, err

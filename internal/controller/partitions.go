@@ -79,7 +79,7 @@ func growTopic(v *view, t *kmsg.CreatePartitionsRequestTopic, limit int) ([]meta
 	factor := len(topic.Partition(0).Replicas)
 	assignments, err := growth(v, t, have, more, factor)
 	if err == nil {
-		err = v.mutate(more)
+		err = v.admitPartitions(t.Topic, assignments)
 	}
 	if err != nil {
 		return nil, err

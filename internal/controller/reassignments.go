@@ -73,6 +73,9 @@ func reassign(v *view, name string, index int32, target []int32, anyFactor bool)
 	} else {
 		err = beginReassignment(v, p, target, anyFactor, change)
 	}
+	if err == nil {
+		err = v.admitReplicas(name, without(target, p.Replicas))
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -31,6 +31,8 @@ type view struct {
 	checked map[string]error
 	// collides finds the existing topic with which a new one collides.
 	collides func(name string) string
+	// admitted is what the earlier parts of the request add.
+	admitted additions
 	// quota is the mutation quota of the request; nil is none.
 	quota MutationQuota
 	// done reports whether the caller has stopped waiting for the decision. nil means
