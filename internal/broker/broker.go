@@ -104,6 +104,7 @@ type Node struct {
 	failures chan storage.DirFailure
 	beatSoon chan struct{}
 
+	changes     partitionChanges
 	assign      assignments
 	replication *replication.Service
 
@@ -235,6 +236,7 @@ func (n *Node) close(orderly bool) error {
 		errs = append(errs, n.storage.Close(max(n.epoch, n.previousEpoch)))
 	}
 	errs = append(errs, n.closeMonitoring())
+	n.changes.report(n.env.Log, n.env.Elapsed()+changesPause)
 	n.logs.Report(context.Background(), n.env.Now())
 	n.clock.stop()
 	return errors.Join(errs...)

@@ -124,6 +124,7 @@ func (n *Node) registration() *kmsg.BrokerRegistrationRequest {
 			mode.MaxSupportedVersion = 1
 		}
 		req.Features = append(req.Features, mode)
+		req.Features = append(req.Features, controller.MemoryFeature(n.static.Ottla.MemoryMax)...)
 	}
 	if n.bucket != nil {
 		req.Features = append(req.Features, kmsg.BrokerRegistrationRequestFeature{Name: controller.FeatureBucket, MaxSupportedVersion: 1})
@@ -227,7 +228,7 @@ func (n *Node) unfence(ctx context.Context) error {
 }
 
 // live periodically retries work that failed for lack of resources, and reports
-// suppressed log lines. It runs until ctx is done.
+// changes of partitions and suppressed log lines. It runs until ctx is done.
 func (n *Node) live(ctx context.Context) {
 	ticker := time.NewTicker(n.static.Metadata.BrokerHeartbeatInterval)
 	defer ticker.Stop()
@@ -244,6 +245,7 @@ func (n *Node) live(ctx context.Context) {
 			n.groups.Retry()
 			n.shares.Coordinator.Retry()
 			n.transactions.Retry()
+			n.changes.report(n.env.Log, n.env.Elapsed())
 			n.logs.Report(ctx, n.env.Now())
 		}
 	}

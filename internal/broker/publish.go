@@ -19,6 +19,9 @@ func (n *Node) publish(img *metadata.Image, delta *metadata.Delta) {
 	n.followSecurity(delta)
 	n.handler.Telemetry.Follow(img, delta)
 	n.quotas.Follow(img, delta)
+	if _, active := n.controller.Active(); active && !n.static.Standalone() {
+		n.changes.add(delta, n.env.Elapsed())
+	}
 	if !n.static.BrokerRole {
 		n.reconfigure(img, delta)
 		return
