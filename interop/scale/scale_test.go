@@ -1,0 +1,48 @@
+package scale
+
+import (
+	"context"
+	"os"
+	"testing"
+	"time"
+
+	"ottla/interop/target"
+)
+
+func TestMain(m *testing.M) { os.Exit(target.Main(m)) }
+
+func TestOneKillFencesOneBroker(t *testing.T) {
+	if os.Getenv("OTTLA_TEST") != "long" {
+		t.Skip("100,000 partitions: only with OTTLA_TEST=long")
+	}
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
+	defer cancel()
+	c, err := Fill(ctx, t, target.StartCluster(t, 3, target.Options{}), 100_000)
+	must(err)
+	for kills, victim := range []string{"the active controller", "another node"} {
+		controller, err := c.Controller(ctx)
+		must(err)
+		node := (controller + kills) % len(c.Nodes)
+		c.Nodes[node].Kill()
+		must(c.AwaitLeaders(ctx, node))
+		must(c.Nodes[node].Up())
+		must(c.AwaitInSync(ctx, node))
+		if n := c.Fencings(); n != kills+1 {
+			t.Fatalf("%d fencings after the kill of %s, want %d", n, victim, kills+1)
+		}
+	}
+	must(c.Nodes[0].Stop())
+	must(c.AwaitLeaders(ctx, 0))
+	if n := c.Fencings(); n != 2 {
+		t.Errorf("%d fencings after a controlled shutdown, want 2", n)
+	}
+	if n := c.Logged("\n"); n > 150 {
+		t.Errorf("%d log lines", n)
+	}
+}
