@@ -34,7 +34,7 @@ func TestFloor(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	go newFloor(l, t.TempDir(), true).accept(l)
+	go durableFloor(t, l, t.TempDir()).accept(l)
 	for _, args := range []string{
 		"produce load --raw --partitions 3 --connections 3 --records-per-batch 10 --record-bytes 100 --records 3000 --duration 0 --acks 1",
 		"consume load --raw --once --duration 0",
@@ -53,6 +53,16 @@ func TestFloor(t *testing.T) {
 	}
 }
 
+func durableFloor(t *testing.T, l net.Listener, dir string) *floorServer {
+	t.Helper()
+	s := newFloor(l, dir)
+	var err error
+	if s.journal, err = openJournal(t.TempDir()); err != nil {
+		t.Fatal(err)
+	}
+	return s
+}
+
 // floorCluster starts three nodes of the floor that replicate. last serves in place of
 // the third, if it is not nil.
 func floorCluster(t *testing.T, last func(net.Listener)) (addrs, dirs []string) {
@@ -67,7 +77,7 @@ func floorCluster(t *testing.T, last func(net.Listener)) (addrs, dirs []string) 
 		listeners, addrs, dirs = append(listeners, l), append(addrs, l.Addr().String()), append(dirs, t.TempDir())
 	}
 	for i, l := range listeners {
-		s := newFloor(l, dirs[i], true)
+		s := durableFloor(t, l, dirs[i])
 		if err := s.join(addrs, true); err != nil {
 			t.Fatal(err)
 		}

@@ -30,3 +30,8 @@ func diskStat(dir string) string {
 	stat, _ := os.ReadFile(device + "/stat") // not every file system has a block device
 	return string(stat)
 }
+
+// directWrites are durable when they return, and bypass the page cache.
+const directWrites = unix.O_DIRECT | unix.O_DSYNC
+
+func syncFileSystem(f *os.File) error { return unix.Syncfs(int(f.Fd())) }

@@ -42,7 +42,7 @@ type floorServer struct {
 	nodes      []*net.TCPAddr
 	node       int // its own index in nodes
 	dir        string
-	flush      bool
+	journal    *floorJournal    // nil if writes need no flush
 	replicator *floorReplicator // nil with one replica
 
 	mu     sync.Mutex
@@ -77,7 +77,12 @@ func floorMain(dir string, more []string) error {
 	if err != nil {
 		return err
 	}
-	s := newFloor(l, dir, slices.Contains(more, floorFlush))
+	s := newFloor(l, dir)
+	if slices.Contains(more, floorFlush) {
+		if s.journal, err = openJournal(dir); err != nil {
+			return err
+		}
+	}
 	if err := s.join(strings.Fields(string(addrs)), slices.Contains(more, floorReplicate)); err != nil {
 		return err
 	}
@@ -86,8 +91,8 @@ func floorMain(dir string, more []string) error {
 }
 
 // newFloor returns a single node.
-func newFloor(l net.Listener, dir string, flush bool) *floorServer {
-	return &floorServer{nodes: []*net.TCPAddr{l.Addr().(*net.TCPAddr)}, dir: dir, flush: flush, topics: map[string][]*floorLog{}}
+func newFloor(l net.Listener, dir string) *floorServer {
+	return &floorServer{nodes: []*net.TCPAddr{l.Addr().(*net.TCPAddr)}, dir: dir, topics: map[string][]*floorLog{}}
 }
 
 // accept serves until the listener is closed.
@@ -112,6 +117,7 @@ func (s *floorServer) accept(l net.Listener) {
 type floorConn struct {
 	net.Conn
 	reply   *bufio.Writer
+	more    bool // further requests have arrived, which can share a flush
 	out     []byte
 	written []floorPosition // by the current request
 	waiting chan floorReply // nil until a response must wait for followers
@@ -143,6 +149,7 @@ func (s *floorServer) serve(conn net.Conn) error {
 		if _, err := io.ReadFull(in, buf[:n]); err != nil {
 			return err
 		}
+		c.more = in.Buffered() > 0
 		if err := s.handle(c, buf[:n]); err != nil {
 			return err
 		}
@@ -346,7 +353,7 @@ func (s *floorServer) produce(c *floorConn, req *kmsg.ProduceRequest, resp *kmsg
 				return err
 			}
 			log := s.log(asked.Topic, part.Partition)
-			end, err := log.append(part.Records, s.flush && s.replicator == nil)
+			end, err := log.append(part.Records, s.journal, s.replicator == nil && !c.more)
 			if err != nil {
 				return err
 			}
@@ -364,7 +371,7 @@ func (s *floorServer) produce(c *floorConn, req *kmsg.ProduceRequest, resp *kmsg
 }
 
 // append writes a batch and wakes the waiting fetches. It returns the new size.
-func (l *floorLog) append(batch []byte, flush bool) (int64, error) {
+func (l *floorLog) append(batch []byte, journal *floorJournal, flush bool) (int64, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	at := l.size.Load()
@@ -374,8 +381,8 @@ func (l *floorLog) append(batch []byte, flush bool) (int64, error) {
 	if _, err := l.file.WriteAt(batch, at); err != nil {
 		return 0, err
 	}
-	if flush {
-		if err := dataSync(l.file); err != nil {
+	if journal.add(l.file, batch); flush {
+		if err := journal.flush(); err != nil {
 			return 0, err
 		}
 	}

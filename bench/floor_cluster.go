@@ -29,7 +29,7 @@ const floorCopy = 0x7fff
 //
 // These are the rounds of Kafka's Fetch, without its fields. There are no epochs, no
 // ISR, no timeouts and no recovery. If writes must be flushed, the leader's own disk
-// counts as a further follower. So the batches of a round share one flush for each log.
+// counts as a further follower. So the batches of a round share one flush.
 type floorReplicator struct {
 	mu               sync.Mutex
 	grown, committed sync.Cond
@@ -53,7 +53,7 @@ type floorPosition struct {
 }
 
 // replicateTo connects to the followers. Their goroutines end with the process.
-func replicateTo(addrs []*net.TCPAddr, flush bool) (*floorReplicator, error) {
+func replicateTo(addrs []*net.TCPAddr, journal *floorJournal) (*floorReplicator, error) {
 	r := &floorReplicator{}
 	r.grown.L, r.committed.L = &r.mu, &r.mu
 	for _, addr := range addrs {
@@ -61,29 +61,19 @@ func replicateTo(addrs []*net.TCPAddr, flush bool) (*floorReplicator, error) {
 		if err != nil {
 			return nil, err
 		}
-		r.add(conn)
+		f := r.add(conn)
+		go r.feed(f, f.send)
 	}
-	if flush {
-		r.add(nil)
+	if journal != nil {
+		go r.feed(r.add(nil), func([]floorPosition) error { return journal.flush() })
 	}
 	return r, nil
 }
 
-func (r *floorReplicator) add(conn net.Conn) {
+func (r *floorReplicator) add(conn net.Conn) *floorFollower {
 	f := &floorFollower{conn: conn, copied: map[*floorLog]int64{}, files: map[*floorLog]*os.File{}}
 	r.followers = append(r.followers, f)
-	send := f.send
-	if conn == nil {
-		send = flushRound
-	}
-	go r.feed(f, send)
-}
-
-func flushRound(round []floorPosition) (err error) {
-	for _, p := range round {
-		err = errors.Join(err, dataSync(p.log.file))
-	}
-	return err
+	return f
 }
 
 // appended tells the followers' goroutines that a log has grown.
@@ -220,14 +210,10 @@ func (s *floorServer) follow(req []byte) error {
 		if _, err := r.log.file.Write(req[:r.size]); err != nil {
 			return err
 		}
-		if s.flush {
-			if err := dataSync(r.log.file); err != nil {
-				return err
-			}
-		}
+		s.journal.add(r.log.file, req[:r.size])
 		req = req[r.size:]
 	}
-	return nil
+	return s.journal.flush()
 }
 
 // relay passes a request of the first node on to the others, and waits for their answers.
@@ -262,7 +248,7 @@ func (s *floorServer) join(addrs []string, replicate bool) (err error) {
 		s.nodes = append(s.nodes, addr)
 	}
 	if replicate {
-		s.replicator, err = replicateTo(slices.Delete(slices.Clone(s.nodes), s.node, s.node+1), s.flush)
+		s.replicator, err = replicateTo(slices.Delete(slices.Clone(s.nodes), s.node, s.node+1), s.journal)
 	}
 	return err
 }
