@@ -138,7 +138,7 @@ func (n *Node) openStorage(ctx context.Context) (err error) {
 	n.storage, err = storage.OpenManager(ctx, storage.Options{
 		FS: n.env.FS, Dirs: n.static.LogDirs, Now: n.env.Now, Log: n.env.Log, Codecs: n.codecs, Seed: n.env.random("storage").Uint64(),
 		NodeID: n.static.NodeID, ClusterID: n.clusterID, MetadataDir: n.static.MetadataLogDir,
-		Durability: n.static.Ottla.Durability, FlushMethod: n.static.Ottla.FlushMethod,
+		Durability: n.static.Ottla.Durability, FlushMethod: n.static.Ottla.FlushMethod, JournalBytes: int64(n.static.Ottla.JournalBytes),
 		OpenFilesMax: openFiles, OpenFilesLimit: openFilesLimit,
 		ReserveBytes: n.static.Ottla.DiskReserve, ScrubInterval: n.static.Ottla.ScrubInterval,
 		Default: defaults, Logs: n.static.Logs, HighWatermarkInterval: n.static.Replication.CheckpointInterval,

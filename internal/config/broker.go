@@ -238,6 +238,7 @@ type Own struct {
 	FlushMethod   FlushMethod   // ottla.flush.method
 	OpenFilesMax  int32         // ottla.open.files.max; 0: not known
 	ScrubInterval time.Duration // ottla.scrub.interval.ms; 0: never
+	JournalBytes  int32         // ottla.journal.bytes, of each log dir; 0: none
 	DiskReserve   int64         // ottla.disk.reserve.bytes, of each log dir; 0: none
 	MemoryMax     int64         // ottla.memory.max, bytes; 0: not known
 	HTTPListener  string        // ottla.http.listener, host:port or none; empty: not set

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"os"
 	"path"
 	"slices"
 	"strconv"
@@ -9,6 +10,7 @@ import (
 	"ottla/internal/metadata"
 	"ottla/internal/record"
 	"ottla/internal/storage"
+	"ottla/internal/storage/logfile"
 	"ottla/internal/vfs"
 )
 
@@ -59,8 +61,27 @@ func (m *machine) checkFlushed(r placed, log *storage.Log) {
 		return
 	}
 	left := endOnDisk(m.disk.mem.CrashClone(vfs.CrashOptions{Only: dir}), dir)
+	if left < flushed {
+		left = m.endWithJournal(dir, left)
+	}
 	// A log that is being truncated or deleted lacks the records before a power loss, too.
 	m.check("P12", left >= flushed || endOnDisk(m.disk.mem, dir) < flushed, "%v counts offset %d as flushed, but only %d is durable", r, flushed, left)
+}
+
+// endWithJournal returns how far the durable entries of the journal continue a log that ends at end.
+func (m *machine) endWithJournal(dir string, end int64) int64 {
+	name := path.Join(path.Dir(dir), logfile.JournalFile)
+	entries, _ := logfile.ReadJournal(m.disk.mem.CrashClone(vfs.CrashOptions{Only: name}), name)
+	disk := m.disk.mem.CrashClone(vfs.CrashOptions{Only: dir})
+	disk.SetCapacity(0)
+	for _, e := range entries {
+		segment := path.Join(path.Dir(dir), logfile.PartitionDirName(e.Topic, e.Partition), logfile.SegmentName(e.Segment, logfile.LogSuffix))
+		if f, err := disk.OpenFile(segment, os.O_RDWR, 0); err == nil {
+			m.reach("only-in-journal")
+			_, _ = f.WriteAt(e.Batches, e.Pos) // what cannot be written does not count
+		}
+	}
+	return max(end, endOnDisk(disk, dir))
 }
 
 // checkOvertaken checks the logs that were changed during an fsync, by their folders.

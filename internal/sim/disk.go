@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"ottla/internal/storage/logfile"
 	"ottla/internal/testkit/workload"
 	"ottla/internal/vfs"
 )
@@ -105,6 +106,9 @@ func (f file) Sync() error {
 	err := f.File.Sync()
 	synced, _ := f.Size()
 	m.halfSync()
+	if path.Base(f.Name()) == logfile.JournalFile && m.rand.IntN(100) == 0 {
+		time.AfterFunc(1, func() { m.checkOvertaken(p, func(string) bool { return true }) })
+	}
 	if size, _ := f.Size(); size > synced && m.plan.Durable() && m.rand.IntN(5) == 0 {
 		time.AfterFunc(1, func() { m.checkOvertaken(p, func(dir string) bool { return dir == path.Dir(f.Name()) }) })
 	}

@@ -93,7 +93,8 @@ func (m *machine) config() (*config.Broker, error) {
 	settings := map[string]string{
 		"node.id": strconv.Itoa(int(m.id)), "process.roles": m.roles, "broker.rack": fmt.Sprint("rack", m.id%3),
 		"listeners": strings.Join(listeners, ","), "controller.listener.names": "CONTROLLER", "controller.quorum.voters": strings.Join(voters, ","),
-		"log.dirs": dataDir, "ottla.http.listener": "none", "ottla.disk.reserve.bytes": "131072", "log.cleaner.dedupe.buffer.size": "2097152",
+		"log.dirs": dataDir, "ottla.journal.bytes": "262144",
+		"ottla.http.listener": "none", "ottla.disk.reserve.bytes": "131072", "log.cleaner.dedupe.buffer.size": "2097152",
 		"initial.broker.registration.timeout.ms": "600000",
 		// Connections pile up behind a stalled disk. The overlay's maps hold only some hundred of them.
 		"listener.name.plaintext.max.connections": "500",

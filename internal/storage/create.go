@@ -184,6 +184,9 @@ func (l *Log) retireFolder(suffix string) (trashItem, error) {
 	if err := l.usable(); err != nil {
 		return trashItem{}, err
 	}
+	if err := l.leaveJournal(); err != nil {
+		return trashItem{}, err
+	}
 	d := l.dir
 	l.mu.Lock()
 	l.closed = logfile.ErrClosed

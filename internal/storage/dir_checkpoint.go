@@ -21,6 +21,9 @@ import (
 func (d *dir) checkpoint(closing bool) error {
 	d.checkpoints.Lock()
 	defer d.checkpoints.Unlock()
+	if err := d.journal.checkpoint(); err != nil {
+		return err
+	}
 	saves, err := d.saveLogs(closing)
 	for i := range saves {
 		if err != nil {
@@ -403,7 +406,7 @@ func (d *dir) lowerRecoveryPoint(l *Log, offset int64) error {
 	l.mu.Lock()
 	l.generation++
 	l.point, l.start, l.cleaned = min(l.point, offset), min(l.start, offset), min(l.cleaned, offset)
-	l.flushed, l.reach.upTo = min(l.flushed, offset), min(l.reach.upTo, offset)
+	l.flushed, l.synced, l.reach.upTo = min(l.flushed, offset), min(l.synced, offset), min(l.reach.upTo, offset)
 	l.mu.Unlock()
 	if err := d.dropRecent(); err != nil {
 		return err

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -29,8 +30,12 @@ type dir struct {
 	id   [16]byte
 	// flusher is nil for a log outside a Manager, whose owner flushes.
 	flusher *flusher
-	lock    io.Closer
-	manager *Manager
+	// journal is nil unless the flusher may use one. recovered has the entries that a crash
+	// has left, while the logs are loaded.
+	journal   *journal
+	recovered map[logfile.PartitionKey][]logfile.JournalEntry
+	lock      io.Closer
+	manager   *Manager
 	// reserve is nil for a log outside a Manager.
 	reserve *reserve
 	trash   trash
@@ -136,6 +141,9 @@ func (m *Manager) openDir(path string) (*dir, error) {
 	d := &dir{env: m.env, path: path, lock: lock, manager: m}
 	d.tell = func(err error) { m.reportFailure(DirFailure{Path: path, ID: d.id, Err: err}) }
 	if err = m.identify(d); err == nil {
+		err = d.readJournal()
+	}
+	if err == nil {
 		err = d.readState()
 	}
 	if err == nil {
@@ -272,6 +280,9 @@ func (m *Manager) loadDir(ctx context.Context, d *dir) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
+	if err := d.finishJournal(); err != nil {
+		_ = d.fail(err)
+	}
 	for _, l := range m.list(d) {
 		if err := l.finishRestart(); err != nil {
 			_ = d.fail(err) // its start cannot be trusted
@@ -281,6 +292,7 @@ func (m *Manager) loadDir(ctx context.Context, d *dir) error {
 	if durable := slices.DeleteFunc(m.list(d), func(l *Log) bool { return !l.durable() }); len(durable) > 0 && d.failed() == nil {
 		d.flushLoaded(durable)
 	}
+	d.journal = newJournal(d, m.options.JournalBytes)
 	return m.anyOnline()
 }
 
@@ -419,7 +431,7 @@ func (d *dir) emptyTrash(now time.Time) {
 func (d *dir) close(brokerEpoch int64) error {
 	d.flusher.end()
 	logs := d.manager.list(d)
-	err := d.failed()
+	err := cmp.Or(d.journal.close(), d.failed())
 	if err == nil {
 		err = d.stop(logs, brokerEpoch)
 	}

@@ -109,9 +109,6 @@ func (e *env) jitterMs(limit time.Duration) int64 {
 // noteFlush wakes the tasks of Manager.afterFlushes.
 func (e *env) noteFlush() {
 	for _, task := range e.flushed {
-		select {
-		case task <- struct{}{}:
-		default:
-		}
+		signal(task)
 	}
 }

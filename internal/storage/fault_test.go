@@ -72,7 +72,7 @@ func newFaultRun(t *testing.T, seed uint64, reserve int64) *faultRun {
 	f.fs = vfs.NewFault(f.mem)
 	f.o = testOptions(f.fs)
 	f.o.Default.SegmentBytes, f.o.Default.IndexIntervalBytes, f.o.Seed = 1500, 200, seed
-	f.o.ReserveBytes = reserve
+	f.o.ReserveBytes, f.o.JournalBytes = reserve, minJournalBytes
 	f.o.OnDirFailure = func(DirFailure) { f.offline = true }
 	return f
 }
@@ -139,6 +139,7 @@ func (f *faultRun) life(m *Manager) {
 			f.truncate(l)
 		}
 		m.dirs[0].flusher.round()
+		maintainJournal(m.dirs[0])
 	}
 }
 

@@ -25,11 +25,17 @@ type flushSegment struct {
 	size    int64
 }
 
-// dirty tells whether the log has records that are not durable.
+// dirty tells whether the log has records that are not durable in its segments.
 func (l *Log) dirty() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.flushed < l.end
+	return l.synced < l.end
+}
+
+func (l *Log) syncedOffset() int64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.synced
 }
 
 // Flush makes all records durable that were appended before the call, and notifies
@@ -39,7 +45,7 @@ func (l *Log) Flush() error { return l.flush(true) }
 
 func (l *Log) flush(tell bool) error {
 	l.flushing.Lock()
-	err := l.flushHeld()
+	err := l.syncFiles()
 	l.flushing.Unlock()
 	if err == nil && tell {
 		l.reportFlushed()
@@ -47,8 +53,10 @@ func (l *Log) flush(tell bool) error {
 	return err
 }
 
-// flushHeld is Flush for a caller that holds flushing.
-func (l *Log) flushHeld() error {
+// syncFiles is Flush for a caller that keeps truncations away, and notifies nobody.
+func (l *Log) syncFiles() error {
+	l.syncing.Lock()
+	defer l.syncing.Unlock()
 	job, err := l.capture()
 	if err != nil {
 		return err
@@ -58,6 +66,26 @@ func (l *Log) flushHeld() error {
 	}
 	l.settle(job, err)
 	return err
+}
+
+// syncTogether is syncFiles for many logs with one syncfs. An error takes the dir offline.
+func (d *dir) syncTogether(logs []*Log, syncer vfs.Syncer) {
+	jobs := make([]flushJob, 0, len(logs))
+	for _, l := range logs {
+		if job, err := l.capture(); err == nil {
+			jobs = append(jobs, job)
+		}
+	}
+	if len(jobs) == 0 {
+		return
+	}
+	err := syncer.Sync()
+	if err != nil {
+		err = d.fail(err)
+	}
+	for i := range jobs {
+		jobs[i].log.settle(jobs[i], err)
+	}
 }
 
 // capture lists the dirty segments and keeps their files open.
@@ -130,7 +158,13 @@ func (l *Log) settle(j flushJob, err error) {
 		s.segment.unpinSynced()
 	}
 	l.namedUpTo(j)
-	l.flushed = max(l.flushed, j.end)
+	l.synced = max(l.synced, j.end)
+	l.flushedUpTo(j.end)
+}
+
+// flushedUpTo records that the offsets below end are durable. The caller holds mu.
+func (l *Log) flushedUpTo(end int64) {
+	l.flushed = max(l.flushed, end)
 	l.join(changedLogs)
 	l.flushedMs = l.env.nowMs()
 	l.env.noteFlush()

@@ -16,22 +16,22 @@ import (
 //
 //  1. Take the queue and capture the state of each log: end offset, dirty segments,
 //     generation.
-//  2. Few logs: fdatasync each of them, several at once. Many logs: one syncfs, which
-//     needs one journal commit for all (ottla.flush.method).
+//  2. Write small appends to the journal. Sync the other logs: a few by fdatasync, several
+//     at once; many by one syncfs, which is one commit of the file system (ottla.flush.method).
 //  3. Record for each log what is durable now, unless it was truncated meanwhile.
 //     Notify its owner without holding a lock.
 //  4. Wake appenders that were faster than the disk. Unflushed data is at most
 //     unflushedMax bytes plus one batch per appender.
 //
-// Rejected: one flusher per log. It needs as many journal commits as there are logs.
+// Rejected: one flusher per log. It needs as many commits as there are logs.
 // Also rejected: a delay to collect more appends. It slows down a single producer,
 // and with many producers a round collects enough without it.
 type flusher struct {
 	dir    *dir
 	method config.FlushMethod
-	// syncer is for rounds, saveSyncer for checkpoints; nil if not supported. The kernel
+	// syncer is for rounds, the others for checkpoints; nil if not supported. The kernel
 	// reports a failure once per descriptor, so a shared one would tell only one of them.
-	syncer, saveSyncer vfs.Syncer
+	syncer, saveSyncer, journalSyncer vfs.Syncer
 	// serial flushes one log at a time, for tests that count I/Os.
 	serial bool
 
@@ -81,6 +81,9 @@ func newFlusher(d *dir, method config.FlushMethod) (*flusher, error) {
 	if f.saveSyncer, err = d.env.fs.OpenSyncer(d.path); err != nil {
 		return nil, errors.Join(err, syncer.Close())
 	}
+	if f.journalSyncer, err = d.env.fs.OpenSyncer(d.path); err != nil {
+		return nil, errors.Join(err, syncer.Close(), f.saveSyncer.Close())
+	}
 	f.syncer = syncer
 	return f, nil
 }
@@ -90,7 +93,7 @@ func (f *flusher) add(l *Log) {
 	f.mu.Lock()
 	f.enqueue(l)
 	f.mu.Unlock()
-	f.signal()
+	signal(f.wake)
 }
 
 // enqueue adds a log to the queue. The caller holds mu.
@@ -112,7 +115,7 @@ func (f *flusher) appendedWithin(limit, bytes int64, logs ...*Log) {
 		f.enqueue(l)
 	}
 	f.mu.Unlock()
-	f.signal()
+	signal(f.wake)
 	if f.serial {
 		return // the caller itself does the rounds
 	}
@@ -163,27 +166,34 @@ func FlushBehind(logs []*Log, bytes int) {
 // awaitRound waits for the end of a round that begins after the call. The caller
 // holds mu.
 func (f *flusher) awaitRound() {
-	f.signal()
+	signal(f.wake)
 	for next := f.begun + 1; f.done < next && !f.ended && f.dir.failed() == nil; {
 		f.settled.Wait()
 	}
 }
 
-// signal wakes the flusher.
-func (f *flusher) signal() {
+// signal leaves a token in a channel that has space for one.
+func signal(wake chan<- struct{}) {
 	select {
-	case f.wake <- struct{}{}:
+	case wake <- struct{}{}:
 	default:
 	}
 }
 
 // start starts the flushing, which continues until end.
 func (f *flusher) start() {
+	f.onSignal(f.wake, f.round)
+	if j := f.dir.journal; j != nil {
+		f.onSignal(j.wake, j.maintain)
+	}
+}
+
+func (f *flusher) onSignal(wake <-chan struct{}, do func()) {
 	f.running.Go(func() {
 		for {
 			select {
-			case <-f.wake:
-				f.round()
+			case <-wake:
+				do()
 			case <-f.stop:
 				return
 			}
@@ -206,18 +216,22 @@ func (f *flusher) close() error {
 	if f.syncer == nil {
 		return nil
 	}
-	return errors.Join(f.syncer.Close(), f.saveSyncer.Close())
+	return errors.Join(f.syncer.Close(), f.saveSyncer.Close(), f.journalSyncer.Close())
 }
 
 // round flushes the queued logs. An error takes the dir offline, which informs the
 // owners.
 func (f *flusher) round() {
-	logs := f.take()
+	logs, all := f.take()
 	start := f.dir.env.now()
-	if f.bulk(len(logs)) {
-		f.flushTogether(logs)
+	rest := logs
+	if !all { // a file stays open until it is synced
+		rest = f.dir.journal.flush(logs)
+	}
+	if f.bulk(len(rest)) {
+		f.flushTogether(rest)
 	} else {
-		f.flushEach(logs)
+		f.flushEach(rest)
 	}
 	if len(logs) > 0 {
 		f.dir.env.metrics.Flush.Observe(f.dir.env.now().Sub(start))
@@ -231,10 +245,10 @@ func (f *flusher) round() {
 }
 
 // take begins a round.
-func (f *flusher) take() []*Log {
+func (f *flusher) take() (logs []*Log, all bool) {
 	f.mu.Lock()
 	f.begun++
-	all := f.all
+	all = f.all
 	f.all = false
 	f.mu.Unlock()
 	var others []*Log
@@ -243,7 +257,7 @@ func (f *flusher) take() []*Log {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	logs := f.queue
+	logs = f.queue
 	for _, l := range others {
 		if !l.queued {
 			logs = append(logs, l)
@@ -254,7 +268,7 @@ func (f *flusher) take() []*Log {
 	for _, l := range logs {
 		l.queued = false
 	}
-	return logs
+	return logs, all
 }
 
 // bulk tells whether n logs are flushed with syncfs.
@@ -275,24 +289,11 @@ func (f *flusher) flushEach(logs []*Log) {
 }
 
 func (f *flusher) flushTogether(logs []*Log) {
-	jobs := make([]flushJob, 0, len(logs))
-	for _, l := range logs {
-		if job, err := l.capture(); err == nil {
-			jobs = append(jobs, job)
-		}
-	}
-	if len(jobs) == 0 {
+	if f.dir.syncTogether(logs, f.syncer); f.dir.failed() != nil {
 		return
 	}
-	err := f.syncer.Sync()
-	if err != nil {
-		err = f.dir.fail(err)
-	}
-	for i := range jobs {
-		jobs[i].log.settle(jobs[i], err)
-		if err == nil {
-			jobs[i].log.reportFlushed()
-		}
+	for _, l := range logs {
+		l.reportFlushed()
 	}
 }
 

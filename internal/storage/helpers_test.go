@@ -60,3 +60,10 @@ func batch(t testing.TB, n int, o record.BuilderOptions, value string) []byte {
 	}
 	return out
 }
+
+// maintainJournal does the work of the journal's goroutine, and makes the file at once.
+func maintainJournal(d *dir) {
+	if d.journal != nil {
+		d.journal.maintain()
+	}
+}

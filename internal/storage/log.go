@@ -15,7 +15,7 @@ import (
 // Log is the log of one partition on this node. All methods may be called by
 // several goroutines.
 //
-// Four locks, taken in this order:
+// Five locks, taken in this order:
 //
 //   - reshaping is held while existing segments are replaced, removed or
 //     truncated, or the folder is renamed: by the swap of a compaction,
@@ -28,6 +28,8 @@ import (
 //     while they change the list of segments, without I/O.
 //   - flushing is held while bytes are made durable. Truncations also take it, so
 //     that a file does not shrink during a flush.
+//   - syncing is held while files are synced. A checkpoint of the journal takes only
+//     this one. The kernel would report a failure to just one of two syncs.
 //   - mu guards the fields in memory and is held for a few instructions. Readers
 //     take only mu, so a slow write or flush does not block them.
 //
@@ -46,6 +48,7 @@ type Log struct {
 	reshaping xsync.Mutex
 	write     xsync.Mutex
 	flushing  xsync.Mutex
+	syncing   xsync.Mutex
 	mu        sync.Mutex
 
 	// segments is sorted by base and never empty. The slice is replaced, never
@@ -58,9 +61,12 @@ type Log struct {
 	// givenUp is the start offset after a crash while the whole log is being
 	// removed, otherwise 0.
 	givenUp int64
-	// flushed is the offset below which everything is durable.
-	flushed int64
-	// point is the recovery point: the value of flushed at the last save.
+	// flushed is the offset below which everything is durable. Below synced it is
+	// so without the journal.
+	flushed, synced int64
+	// journalEnd is the position after its last entry in the journal. Guarded by flushing.
+	journalEnd int64
+	// point is the recovery point: the value of synced at the last save.
 	point int64
 	// generation counts truncations. A flush that began before a truncation does
 	// not cover the bytes written after it.

@@ -42,6 +42,8 @@ type Options struct {
 
 	Durability  config.Durability
 	FlushMethod config.FlushMethod
+	// JournalBytes is ottla.journal.bytes; 0: none.
+	JournalBytes int64
 	// OpenFilesMax is the number of segment files that stay open. More are open only
 	// while they are read or dirty. 0: DefaultOpenFiles.
 	OpenFilesMax int

@@ -28,7 +28,8 @@ const afterCleanStop int64 = math.MaxInt64
 //     worst case the scan begins at the first batch.
 //  3. Check all batches from there: CRC, ascending offsets (P2), leader epochs
 //     that do not decrease (P4). Add each to the indexes and epochs, and from P
-//     on to the producers' state, with the same code as for an append.
+//     on to the producers' state, with the same code as for an append. Where the
+//     valid batches end, write those that the journal has from there on.
 //  4. Data that is not a valid batch is a torn tail or damage. Below the offset
 //     that is known to be flushed (bound) it is damage. It is kept unchanged and
 //     logged, and the scan continues at the next valid batch, see Damage and
@@ -86,7 +87,7 @@ type recovery struct {
 	closedAt     int64 // log end at the clean stop, 0 if unknown
 	bound        int64 // see step 4
 	known        int64 // the log end was at least this offset
-	unflushedPos int64 // of the first batch at or above bound in the scanned segment
+	unflushedPos int64 // of the first batch in the scanned segment that may not be synced
 	seal         bool  // the last segment must not be appended to
 }
 
@@ -429,10 +430,24 @@ func (r *recovery) scanSegment(s *segment, pos int64) (torn bool, err error) {
 	}
 	s.foreign = pos // the scan checks the rest
 	r.unflushedPos = math.MaxInt64
+	entries := r.journalEntries(s)
+	if len(entries) > 0 {
+		r.unflushedPos = entries[0].Pos
+	}
 	scan := logfile.NewScanner(h, pos, s.size, r.buf)
 	for {
 		if err := r.walk(s, &scan); err != nil {
 			return false, err
+		}
+		if pos = scan.Pos; scan.Err == nil {
+			pos = s.size
+		}
+		if missing := r.continuation(entries, pos); len(missing) > 0 {
+			if err := r.restore(s, missing); err != nil {
+				return false, err
+			}
+			entries, scan = nil, logfile.NewScanner(h, pos, s.size, r.buf)
+			continue
 		}
 		if scan.Err == nil {
 			if s.synced == s.size {
@@ -580,7 +595,7 @@ func (r *recovery) finish() error {
 	l.hw = l.localStart()
 	l.touched = !clean || l.epochs.Changed || r.rebuilt || !l.active().leftClean()
 	l.flushed = min(r.point, l.end)
-	l.point = l.flushed
+	l.point, l.synced = l.flushed, l.flushed
 	l.forgetDamage(l.localStart(), math.MaxInt64)
 	l.compacted = r.compacted
 	if r.point != afterCleanStop || r.folder.Changed {

@@ -5,11 +5,12 @@ import (
 )
 
 // maxRewriteBytes limits what rewriteUnflushed writes. A failed fsync ends all
-// appends, so the bytes that it lost are at the end of the segment.
-const maxRewriteBytes = 64 << 20
+// appends, so the bytes that it lost are at the end of the segment: those in the
+// largest journal, and the unflushed ones.
+const maxRewriteBytes = 256<<20 + unflushedMax
 
 // rewriteUnflushed writes the scanned batches of s again that are not known to be
-// flushed. The previous process may have ended because their fsync failed. Linux
+// synced. The previous process may have ended because their fsync failed. Linux
 // then keeps the pages and marks them clean: they can be read, and no later fsync
 // writes them. The batches would count as durable, and be a hole after a reboot.
 func (r *recovery) rewriteUnflushed(s *segment) error {

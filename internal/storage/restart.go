@@ -66,6 +66,9 @@ func (l *Log) restart(e Evicted) error {
 	if l.dir.flusher == nil {
 		return l.startEmptyAt(e)
 	}
+	if err := l.leaveJournal(); err != nil {
+		return err
+	}
 	plan := fmt.Appendln(nil, e.LocalStart)
 	if e.LogStart < e.LocalStart || len(e.Producers) > 0 {
 		plan = append(plan, logfile.EncodeEvicted(e)...)
@@ -167,12 +170,12 @@ func (l *Log) startEmptyAt(e Evicted) error {
 	if err := l.saveInherited(e); err != nil {
 		return l.dir.fail(err)
 	}
-	return l.flushHeld()
+	return l.syncFiles()
 }
 
 // inherit sets the state of an empty log. The caller holds write and mu.
 func (l *Log) inherit(e Evicted) {
-	l.start, l.evictedTo, l.hw, l.flushed = e.LogStart, 0, e.LocalStart, e.LocalStart
+	l.start, l.evictedTo, l.hw, l.flushed, l.synced = e.LogStart, 0, e.LocalStart, e.LocalStart, e.LocalStart
 	if e.LogStart < e.LocalStart {
 		l.evictedTo = e.LocalStart
 	}

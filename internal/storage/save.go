@@ -25,7 +25,7 @@ type saved struct {
 	newNames   bool // files were created, or will be by rename
 }
 
-// save writes the data that a recovery from the flushed offset needs: index entries,
+// save writes the data that a recovery from the synced offset needs: index entries,
 // leader epochs, a producer snapshot. With closing it also does what Kafka does when
 // it closes a log: the last time index entry, indexes truncated to their entries, a
 // snapshot at the end. Appends wait while the files are written to the page cache, at
@@ -42,7 +42,7 @@ func (l *Log) save(closing bool) (saved, error) {
 	if err := l.usable(); err != nil {
 		return saved{}, err
 	}
-	s := saved{log: l, point: l.FlushedOffset(), generation: l.generation}
+	s := saved{log: l, point: l.syncedOffset(), generation: l.generation}
 	if !l.touched || l.unmade {
 		return s, nil
 	}

@@ -23,10 +23,12 @@ type segment struct {
 	txns    logfile.TxnIndex
 
 	size int64
-	// synced is the number of bytes known to be durable. pinned keeps the file open
+	// synced is the number of bytes known to be durable in the file. pinned keeps the file open
 	// while synced is less than size.
 	synced int64
 	pinned vfs.File
+	// journaled is the end of its last entry in the journal.
+	journaled int64
 	// uncached is the position up to which Log.Uncache has dropped the bytes.
 	uncached int64
 	// writing is true while an append uses pinned. Guarded by Log.mu.

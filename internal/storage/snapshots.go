@@ -83,15 +83,15 @@ func (l *Log) findLoose() {
 }
 
 // dropCheckpointSnapshots removes the snapshots that are not at a segment base,
-// because a newer one replaces them. It keeps the latest one at or below the flushed
-// offset. Recovery uses that one until the flushed offset reaches the new one.
+// because a newer one replaces them. It keeps the latest one at or below the synced
+// offset. Recovery uses that one until the synced offset reaches the new one.
 func (l *Log) dropCheckpointSnapshots() {
 	if len(l.snapshots.loose) == 0 {
 		return
 	}
-	keep, flushed := logfile.NoOffset, l.FlushedOffset()
-	if i, found := slices.BinarySearch(l.snapshots.offsets, flushed); found {
-		keep = flushed
+	keep, synced := logfile.NoOffset, l.syncedOffset()
+	if i, found := slices.BinarySearch(l.snapshots.offsets, synced); found {
+		keep = synced
 	} else if i > 0 {
 		keep = l.snapshots.offsets[i-1]
 	}

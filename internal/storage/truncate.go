@@ -64,6 +64,9 @@ func (l *Log) truncate(offset int64) error {
 	if end < l.evictedTo {
 		return l.restartBelow(end)
 	}
+	if err := l.leaveJournal(); err != nil {
+		return err
+	}
 	if err := l.lowerRecoveryPoint(end); err != nil {
 		return err
 	}
@@ -130,7 +133,7 @@ func (l *Log) shorten(segments []*segment, end int64) {
 	l.generation++
 	l.replaceSegments(segments)
 	l.end = end
-	l.hw, l.flushed = min(l.hw, end), min(l.flushed, end)
+	l.hw, l.flushed, l.synced = min(l.hw, end), min(l.flushed, end), min(l.synced, end)
 	l.join(changedLogs)
 	l.start = min(l.start, end)
 	l.notified = logfile.NoOffset // the same offset now means other records
@@ -219,7 +222,7 @@ func (l *Log) cutSegment(s *segment, size, end int64) error {
 		return err
 	}
 	l.mu.Lock()
-	s.synced = s.size
+	s.synced, s.journaled = s.size, 0
 	s.cutChecks(s.size)
 	s.unpin()
 	s.offsets.Truncate(offsets.n)

@@ -91,6 +91,9 @@ func newWorld(t testing.TB, seed uint64, durability config.Durability) *world {
 	w.o = testOptions(w.fs)
 	w.o.Now, w.o.Codecs, w.o.Durability, w.o.Seed, w.o.scanBytes = w.time.now, w.codecs, durability, seed, 8<<10
 	w.o.Default = worldConfig(seed%2 == 1 || seed%3 == 2)
+	if seed%5 != 4 {
+		w.o.JournalBytes = minJournalBytes
+	}
 	if seed%3 == 0 {
 		w.o.ReserveBytes = 2 * vfs.BlockSize
 	}
@@ -408,6 +411,7 @@ func (w *world) flush() {
 			}
 		}
 		d.flusher.round()
+		maintainJournal(d)
 		if w.rng.IntN(2) == 0 { // as every second
 			w.must(d.writeFlushed())
 		} else {

@@ -14,6 +14,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
+// Direct is a flag of OpenFile for a file that is synced after each write and not read.
+// Writes bypass the page cache, and must be aligned to DirectAlignment. A file system that
+// cannot do this fails with EINVAL, at the latest in the first write.
+const Direct = unix.O_DIRECT | unix.O_DSYNC
+
 // iovMax is the kernel's limit for the number of buffers in one call
 // (UIO_MAXIOV).
 const iovMax = 1024
@@ -70,6 +75,9 @@ func (f *osFile) Allocate(size int64) error {
 // Sync calls fdatasync, which syncs content and length, but not the
 // modification time, which would cost a second write of the journal.
 func (f *osFile) Sync() error {
+	if f.flag&unix.O_DSYNC != 0 {
+		return nil // each write has done it
+	}
 	defer runtime.KeepAlive(f)
 	return f.pathError("fdatasync", retryInterrupted(func() error { return unix.Fdatasync(int(f.fd)) }))
 }

@@ -4,6 +4,9 @@ package vfs
 
 import "errors"
 
+// Direct is a flag of OpenFile that has no effect on this platform.
+const Direct = 0
+
 // Writev writes one buffer at a time: on this platform os.File has no call that
 // writes several buffers at a position.
 func (f *osFile) Writev(bufs [][]byte, off int64) (int, error) {

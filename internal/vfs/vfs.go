@@ -35,7 +35,7 @@ var ErrLocked = errors.New("locked by another process")
 // without it.
 type FS interface {
 	// OpenFile opens name with the flags of package os (O_RDONLY, O_RDWR,
-	// O_CREATE, O_EXCL, O_TRUNC). O_APPEND is refused: every write has an
+	// O_CREATE, O_EXCL, O_TRUNC) and Direct. O_APPEND is refused: every write has an
 	// explicit position.
 	OpenFile(name string, flag int, perm fs.FileMode) (File, error)
 	// Remove removes a file or an empty folder.

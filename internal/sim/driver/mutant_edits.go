@@ -62,7 +62,7 @@ var mutantEdits = []edit{
 	{file: "replica/follower_state.go", find: `return r.inSync || r.proposed`, with: `@ && !mutant.Is("maximal-isr-forgotten")`},
 	{file: "storage/cleaner.go", find: `if !txns.data(b)`, with: `@ || mutant.Is("aborted-record-replaces-key")`},
 	{file: "storage/flush.go", find: `if err != nil || j.generation != l.generation`, with: `@ && !mutant.Is("flush-outlives-truncation")`},
-	{file: "storage/flush.go", find: `l.flushed = max(l.flushed, j.end)`, with: `@; if mutant.Is("flush-counts-later-writes") { l.flushed = l.end }`},
+	{file: "storage/flush.go", find: `l.flushed = max(l.flushed, end)`, with: `@; if mutant.Is("flush-counts-later-writes") { l.flushed = l.end }`},
 	{file: "storage/logfile/producer_snapshot.go", find: `decodeEarlierBatches(b, list)`, with: `if !mutant.Is("snapshot-keeps-one-batch") { @ }`},
 	{file: "storage/logfile/producer_state.go", find: `if p.Epoch != b.ProducerEpoch()`, with: `@ || mutant.Is("retry-not-recognized")`},
 	{

@@ -10,7 +10,7 @@ import (
 // mutantPlans adapt the drawn plans for mutants that need a rare combination.
 var mutantPlans = map[string]func(*plan.Plan){
 	"flush-outlives-truncation": func(p *plan.Plan) {
-		p.Settings["ottla.durability"], p.Settings["ottla.flush.method"] = "fsync", "syncfs"
+		p.Settings["ottla.durability"], p.Settings["ottla.flush.method"], p.Settings["ottla.journal.bytes"] = "fsync", "syncfs", "0"
 		repeatFault(p, plan.Fault{Kind: plan.Isolate, For: 5 * time.Second, Node: plan.Leader}, 13*time.Second)
 	},
 	"bucket-expired-hold-ignored": backUpTransactions,

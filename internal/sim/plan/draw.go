@@ -32,6 +32,7 @@ var shapes = [][]string{
 var knobs = [][]string{
 	{"ottla.durability", "fsync", "fsync", "page-cache"},
 	{"ottla.flush.method", "fdatasync", "syncfs"},
+	{"ottla.journal.bytes", "0", "65536"},
 	{"ottla.scrub.interval.ms", "20000", "200000"},
 	{"log.dirs", "/data", "/data,/more"},
 	{"controller.quorum.auto.join.enable", "true"},

@@ -63,6 +63,8 @@ func Dump(name string, o DumpOptions, emit func(DumpLine) error) error {
 		d.base = offset
 	}
 	switch {
+	case strings.HasPrefix(base, logfile.JournalFile):
+		return d.journal()
 	case strings.HasSuffix(base, ".checkpoint") || strings.HasSuffix(base, ".checkpoint.part"):
 		return d.batches(logfile.MetadataTopic)
 	case ok && suffix == logfile.LogSuffix:
@@ -170,6 +172,10 @@ func (d *dumper) records(topic string, scan *logfile.Scanner) error {
 	if err != nil {
 		return err
 	}
+	return d.recordsOf(topic, b)
+}
+
+func (d *dumper) recordsOf(topic string, b record.Batch) error {
 	for r, err := range b.Records(d.Codecs) {
 		if err != nil {
 			return err

@@ -65,7 +65,7 @@ const defaultProblems = 1000
 //
 //	batches     P2 ascending offsets, P4 leader epochs, P5 CRC, P6 offset
 //	            deltas, P8 largest timestamp
-//	segments    P12: none is missing
+//	segments    P12: none is missing, and none lacks records of the journal
 //	indexes     P9: every entry matches its batch, and none is missing at
 //	            the end
 //	producers   every snapshot is readable and equals the previous one plus the
@@ -120,6 +120,9 @@ func (v *verifier) dir(path string) error {
 		}
 	}
 	if err := v.identity(path); err != nil {
+		return err
+	}
+	if err := v.journal(path); err != nil {
 		return err
 	}
 	entries, err := v.FS.ReadDir(path)

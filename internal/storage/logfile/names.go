@@ -40,6 +40,7 @@ const (
 	CleanerOffsetsFile = "cleaner-offset-checkpoint"
 	FlushedFile        = ".ottla_flushed"        // flushed offset of each log, see dir.writeFlushed
 	RecentFlushedFile  = ".ottla_flushed.recent" // the same, not durable
+	JournalFile        = ".ottla_journal"        // the newest appends of all logs, see storage.journal
 	MovesFile          = ".ottla_moves"          // the logs that will move into this dir
 	ScrubFile          = ".ottla_scrub"          // the position of the scrubber
 	ReserveFile        = ".ottla_reserve"        // reserved space for a full disk; Kafka reads only folders

@@ -1,0 +1,137 @@
+package logfile
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+
+	"ottla/internal/vfs"
+)
+
+// The layout of .ottla_journal; see docs/formats.md.
+const (
+	// JournalBlock is the size of the file's header. Frames are padded to a multiple of it,
+	// so that a write never touches a block of an earlier one.
+	JournalBlock = vfs.DirectAlignment
+	// FrameHeaderLen is the number of bytes before the entries of a frame.
+	FrameHeaderLen = 40
+
+	journalVersion = 1
+	entryFixedLen  = 42
+)
+
+// ErrJournalVersion means that a later release wrote the journal.
+var ErrJournalVersion = errors.New("the journal has an unknown version; start and stop the release that wrote it")
+
+// JournalID is random and begins each frame. So the records in a partly overwritten frame
+// cannot pass for a frame.
+type JournalID [16]byte
+
+// JournalEntry is a copy of whole batches of a segment.
+type JournalEntry struct {
+	PartitionKey
+	TopicID [16]byte
+	// Segment is the base offset of the segment, Pos the position of Batches in it.
+	Segment, Pos int64
+	Batches      []byte
+}
+
+// PutHeader writes the header of the file to a block of zeros.
+func (id JournalID) PutHeader(block []byte) {
+	binary.BigEndian.PutUint16(block[4:], journalVersion)
+	copy(block[6:], id[:])
+	binary.BigEndian.PutUint32(block, crc32.Checksum(block[4:JournalBlock], castagnoli))
+}
+
+// JournalEntryLen returns the size of an entry with n bytes of batches.
+func JournalEntryLen(topic string, n int) int { return entryFixedLen + len(topic) + n }
+
+// AppendHeader appends the entry up to its batches. The caller adds n bytes of them.
+func (e *JournalEntry) AppendHeader(frame []byte, n int) []byte {
+	frame = kbin.AppendString(frame, e.Topic)
+	frame = kbin.AppendInt32(frame, e.Partition)
+	frame = kbin.AppendUuid(frame, e.TopicID)
+	frame = kbin.AppendInt64(frame, e.Segment)
+	frame = kbin.AppendInt64(frame, e.Pos)
+	return kbin.AppendInt32(frame, int32(n))
+}
+
+// PaddedLen returns the space that a frame of n bytes takes.
+func PaddedLen(n int) int { return (n + JournalBlock - 1) / JournalBlock * JournalBlock }
+
+// SealFrame fills in the header of a frame, and pads it within its capacity. Positions
+// count all bytes that the journal has passed. The frames below start are obsolete.
+func (id JournalID) SealFrame(frame []byte, position, start int64) []byte {
+	n := len(frame)
+	copy(frame, id[:])
+	binary.BigEndian.PutUint32(frame[20:], uint32(n))
+	binary.BigEndian.PutUint64(frame[24:], uint64(position))
+	binary.BigEndian.PutUint64(frame[32:], uint64(start))
+	binary.BigEndian.PutUint32(frame[16:], crc32.Checksum(frame[20:], castagnoli))
+	frame = frame[:PaddedLen(n)]
+	clear(frame[n:])
+	return frame
+}
+
+type journalFrame struct {
+	position, start int64
+	entries         []byte
+}
+
+// frameAt returns the frame at the beginning of b, if there is a whole one.
+func (id JournalID) frameAt(b []byte) (journalFrame, bool) {
+	n := int64(binary.BigEndian.Uint32(b[20:]))
+	if JournalID(b) != id || n < FrameHeaderLen || n > int64(len(b)) || binary.BigEndian.Uint32(b[16:]) != crc32.Checksum(b[20:n], castagnoli) {
+		return journalFrame{}, false
+	}
+	return journalFrame{int64(binary.BigEndian.Uint64(b[24:])), int64(binary.BigEndian.Uint64(b[32:])), b[FrameHeaderLen:n]}, true
+}
+
+// ReadJournal returns the entries that are not obsolete, the oldest first. It looks for a
+// frame in every block, so a damaged frame hides no other. Besides the errors of the file
+// system it returns ErrJournalVersion and *CorruptError.
+func ReadJournal(fsys vfs.FS, name string) ([]JournalEntry, error) {
+	data, err := vfs.ReadFile(fsys, name)
+	if err != nil {
+		return nil, err
+	}
+	ring := data[min(len(data), JournalBlock):]
+	switch {
+	case len(bytes.TrimLeft(ring, "\x00")) == 0:
+		return nil, nil // it has no frame, and may be unfinished
+	case binary.BigEndian.Uint32(data) != crc32.Checksum(data[4:JournalBlock], castagnoli):
+		return nil, &CorruptError{File: name, Segment: -1, Offset: -1, Reason: "the CRC of its header is wrong"}
+	case binary.BigEndian.Uint16(data[4:]) != journalVersion:
+		return nil, fmt.Errorf("%s: %w", name, ErrJournalVersion)
+	}
+	var entries []JournalEntry
+	for _, f := range JournalID(data[6:]).currentFrames(ring) {
+		for r := (kbin.Reader{Src: f.entries}); len(r.Src) > 0; {
+			e := JournalEntry{PartitionKey{r.String(), r.Int32()}, r.Uuid(), r.Int64(), r.Int64(), r.Bytes()}
+			if !r.Ok() || e.Pos < 0 {
+				return nil, &CorruptError{File: name, Segment: -1, Offset: -1, Pos: JournalBlock + f.position%int64(len(ring)), Reason: "a frame has an invalid entry"}
+			}
+			entries = append(entries, e)
+		}
+	}
+	return entries, nil
+}
+
+// currentFrames lists the frames that no other has made obsolete, by position.
+func (id JournalID) currentFrames(ring []byte) (frames []journalFrame) {
+	var start int64
+	for ; len(ring) >= JournalBlock; ring = ring[JournalBlock:] {
+		if f, ok := id.frameAt(ring); ok {
+			frames, start = append(frames, f), max(start, f.start)
+		}
+	}
+	frames = slices.DeleteFunc(frames, func(f journalFrame) bool { return f.position < start })
+	slices.SortFunc(frames, func(a, b journalFrame) int { return cmp.Compare(a.position, b.position) })
+	return frames
+}

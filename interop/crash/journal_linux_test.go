@@ -1,0 +1,100 @@
+package crash
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/interop/clients"
+	"ottla/interop/target"
+)
+
+// smallJournal is made after a few rounds, and is soon overwritten.
+const smallJournal = "ottla.journal.bytes=1048576"
+
+// writeRounds writes one record to each partition of "journal" at a time.
+func writeRounds(t *testing.T, addr string, rounds int, acked map[position]string) {
+	t.Helper()
+	const partitions = 12
+	if len(acked) == 0 {
+		if err := clients.NewFranz(addr).Create(patient(t), "journal", partitions, nil); err != nil {
+			t.Fatal(err)
+		}
+	}
+	cl, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	for range rounds {
+		var records []*kgo.Record
+		for p := range partitions {
+			records = append(records, &kgo.Record{Topic: "journal", Partition: int32(p), Value: fmt.Appendf(nil, "%d %d", p, len(acked))})
+		}
+		if err := cl.ProduceSync(patient(t), records...).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+		for _, r := range records {
+			acked[position{r.Partition, r.Offset}] = string(r.Value)
+		}
+	}
+}
+
+// TestPowerLossOfJournal cuts the power until acknowledged records are only in the journal.
+// A checkpoint or the kernel may have synced them just before.
+func TestPowerLossOfJournal(t *testing.T) {
+	binary, err := target.Binary()
+	if err != nil {
+		t.Fatal(err)
+	}
+	w := &powerWorld{disk: target.NewDisk(t), acked: map[position]string{}}
+	w.broker = target.Start(t, target.Options{Kind: target.Ottla, Dir: filepath.Join(w.disk.Dir, "data"), Set: []string{smallJournal}})
+	for try := range 5 {
+		writeRounds(t, w.broker.Addr, 300+17*try, w.acked)
+		if err := w.disk.Cut(w.broker.PID()); err != nil {
+			t.Fatal(err)
+		}
+		w.broker.Kill()
+		if err := w.disk.Power(); err != nil {
+			t.Fatal(err)
+		}
+		problems, _ := exec.CommandContext(t.Context(), binary, "storage", "verify", w.broker.Dir).CombinedOutput()
+		if err := w.broker.Up(); err != nil {
+			t.Fatal(err)
+		}
+		if report(t, w.broker.Addr, "journal", w.acked); strings.Contains(string(problems), "start and stop Ottla") {
+			return
+		}
+	}
+	t.Error("the segments never lacked a record: the test proves nothing")
+}
+
+// TestKafkaBesideJournal: Kafka finds all records of an Ottla that was killed with a journal.
+// It writes more and is killed, too. The outdated journal then does no harm.
+func TestKafkaBesideJournal(t *testing.T) {
+	kafka := target.Start(t, target.Options{Kind: target.Kafka, Set: []string{"broker.session.timeout.ms=3000", "broker.heartbeat.interval.ms=500"}})
+	if err := kafka.Stop(); err != nil {
+		t.Fatal(err)
+	}
+	ottla, err := target.TakeOver(t, kafka, smallJournal)
+	if err != nil {
+		t.Fatal(err)
+	}
+	acked := map[position]string{}
+	for _, b := range []*target.Broker{ottla, kafka, ottla} {
+		if err := b.Up(); err != nil {
+			t.Fatal(err)
+		}
+		writeRounds(t, b.Addr, 200, acked)
+		report(t, b.Addr, "journal", acked)
+		b.Kill()
+		if _, err := os.Stat(filepath.Join(b.Dir, ".ottla_journal")); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
