@@ -19,12 +19,14 @@ const (
 	proposalTimeout = 5 * time.Second
 )
 
-// proposals is the queue of partitions whose proposal must be sent.
+// proposals is the queue of partitions whose proposal must be sent. Topics take turns:
+// a change of the metadata costs each node a visit to all partitions of the topics in it.
 type proposals struct {
-	mu     sync.Mutex
-	queue  []*replica.Partition
-	queued map[*replica.Partition]bool
-	wake   chan struct{}
+	mu      sync.Mutex
+	topics  [][16]byte
+	byTopic map[[16]byte][]*replica.Partition
+	queued  map[*replica.Partition]bool
+	wake    chan struct{}
 }
 
 // Proposed queues the proposal of a partition for the next request.
@@ -32,19 +34,36 @@ func (s *Service) Proposed(p *replica.Partition) {
 	q := &s.proposals
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if !q.queued[p] {
-		q.queued[p], q.queue = true, append(q.queue, p)
-		signal(q.wake)
+	if q.queued[p] {
+		return
 	}
+	if q.byTopic == nil {
+		q.byTopic, q.queued = map[[16]byte][]*replica.Partition{}, map[*replica.Partition]bool{}
+	}
+	topic := keyOf(p).topic
+	if q.byTopic[topic] == nil {
+		q.topics = append(q.topics, topic)
+	}
+	q.queued[p], q.byTopic[topic] = true, append(q.byTopic[topic], p)
+	signal(q.wake)
 }
 
-func (q *proposals) take() []*replica.Partition {
+func (q *proposals) take() (taken []*replica.Partition) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	taken := q.queue
-	if q.queue = nil; len(taken) > maxProposals {
-		taken, q.queue = taken[:maxProposals], taken[maxProposals:]
+	for len(q.topics) > 0 && len(taken) < maxProposals {
+		topic := q.topics[0]
+		waiting := q.byTopic[topic]
+		n := min(len(waiting), maxProposals-len(taken))
+		taken, q.topics = append(taken, waiting[:n]...), q.topics[1:]
+		if delete(q.byTopic, topic); n < len(waiting) {
+			q.topics, q.byTopic[topic] = append(q.topics, topic), waiting[n:]
+		}
+	}
+	if len(q.topics) > 0 {
 		signal(q.wake)
+	} else {
+		q.byTopic, q.queued = nil, nil // a map never shrinks
 	}
 	for _, p := range taken {
 		delete(q.queued, p)

@@ -77,7 +77,7 @@ func New(o Options) *Service {
 		o: o, fetchers: map[route]*fetcher{}, assigned: map[*replica.Partition]*cursor{},
 		throttle:      replica.NewThrottle(o.Elapsed, func() int64 { return o.Config().Replication.FollowerRate }),
 		startSearches: make(chan struct{}, maxStartSearches),
-		proposals:     proposals{queued: map[*replica.Partition]bool{}, wake: make(chan struct{}, 1)},
+		proposals:     proposals{wake: make(chan struct{}, 1)},
 	}
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	return s
