@@ -21,7 +21,9 @@ func scaleCase(partitions int, d time.Duration) *testCase {
 		metrics: []metric{
 			{name: "s to create"},
 			within("resident MB of the largest node", 300), within("idle CPU % of a core per node", 2),
-			within("ms until all have a new leader", 1000), within("s from the start until in sync", 10),
+			within("ms until all have a new leader", 1000),
+			{name: "ms until it has left all ISRs"},
+			within("s from the start until in sync", 10),
 			{name: "peak MB"},
 			within("fencings", 1),
 			{name: "log lines"},
@@ -50,14 +52,14 @@ func measureScale(c *ownCase, partitions int, d time.Duration) ([]float64, error
 	if err != nil {
 		return nil, err
 	}
-	moved, inSync, err1 := killAndStart(ctx, cluster)
+	times, err1 := killAndStart(ctx, cluster)
 	_, peakMB, err2 := x.usage()
-	return []float64{created, resident, cpu, moved.Seconds() * 1000, inSync.Seconds(), peakMB, float64(cluster.Fencings()), float64(cluster.Logged("\n"))}, errors.Join(err1, err2)
+	return slices.Concat([]float64{created, resident, cpu}, times, []float64{peakMB, float64(cluster.Fencings()), float64(cluster.Logged("\n"))}), errors.Join(err1, err2)
 }
 
-// idleCost waits for the time d, and then measures for that long.
+// idleCost measures for the time d.
 func (x *side) idleCost(d time.Duration) (residentMB, cpuPercent float64, err error) {
-	<-time.After(d)
+	<-time.After(4 * d) // a node frees the garbage of a burst within 20 s
 	before, _, err1 := x.usage()
 	<-time.After(d)
 	after, _, err2 := x.usage()
@@ -68,20 +70,24 @@ func (x *side) idleCost(d time.Duration) (residentMB, cpuPercent float64, err er
 	return residentMB, (after - before) / d.Seconds() / clusterNodes * 100, errors.Join(err, err1, err2)
 }
 
-func killAndStart(ctx context.Context, c *scale.Cluster) (moved, inSync time.Duration, err error) {
+// killAndStart returns the three times of the case.
+func killAndStart(ctx context.Context, c *scale.Cluster) (times []float64, err error) {
 	controller, err := c.Controller(ctx)
 	if err != nil {
-		return 0, 0, err
+		return nil, err
 	}
 	node, began := notController(0, controller), time.Now()
 	c.Nodes[node].Kill()
-	if err := c.AwaitLeaders(ctx, node); err != nil {
-		return 0, 0, err
+	for _, await := range []func(context.Context, int) error{c.AwaitLeaders, c.AwaitShrunk} {
+		if err := await(ctx, node); err != nil {
+			return nil, err
+		}
+		times = append(times, msSince(began))
 	}
-	moved, began = time.Since(began), time.Now()
+	began = time.Now()
 	if err := c.Nodes[node].Up(); err != nil {
-		return 0, 0, err
+		return nil, err
 	}
 	err = c.AwaitInSync(ctx, node)
-	return moved, time.Since(began), err
+	return append(times, time.Since(began).Seconds()), err
 }

@@ -155,5 +155,22 @@ func leaderChanges(v *view, remove, unclean int32, affected func(*metadata.Parti
 			}
 		}
 	}
+	if len(records) > maxRecordsPerBatch {
+		return electionsFirst(records)
+	}
 	return records
+}
+
+// electionsFirst moves the changes of leaders into the first batches. Their partitions serve
+// nobody until then, whereas one that has lost a follower can still be read.
+func electionsFirst(changes []metadata.Message) []metadata.Message {
+	elections, others := changes[:0], make([]metadata.Message, 0, len(changes))
+	for _, m := range changes {
+		if m.(*metadata.PartitionChangeRecord).Leader == metadata.NoLeaderChange {
+			others = append(others, m)
+		} else {
+			elections = append(elections, m)
+		}
+	}
+	return append(elections, others...)
 }

@@ -61,6 +61,11 @@ func (c *Cluster) AwaitLeaders(ctx context.Context, gone int) error {
 	return c.await(ctx, (gone+1)%len(c.Nodes), func(p partition) bool { return int(p.Leader) != gone+1 })
 }
 
+// AwaitShrunk waits until the node gone is in no ISR. Only then are writes acknowledged everywhere.
+func (c *Cluster) AwaitShrunk(ctx context.Context, gone int) error {
+	return c.await(ctx, (gone+1)%len(c.Nodes), func(p partition) bool { return !slices.Contains(p.ISR, int32(gone+1)) })
+}
+
 // await waits for each topic in turn, until all its partitions have a leader and meet a
 // condition, and the leaders serve the last of them.
 func (c *Cluster) await(ctx context.Context, node int, holds func(partition) bool) error {

@@ -30,7 +30,7 @@ func TestOneKillFencesOneBroker(t *testing.T) {
 		must(err)
 		node := (controller + kills) % len(c.Nodes)
 		c.Nodes[node].Kill()
-		must(c.AwaitLeaders(ctx, node))
+		must(c.AwaitShrunk(ctx, node))
 		must(c.Nodes[node].Up())
 		must(c.AwaitInSync(ctx, node))
 		if n := c.Fencings(); n != kills+1 {
@@ -38,7 +38,7 @@ func TestOneKillFencesOneBroker(t *testing.T) {
 		}
 	}
 	must(c.Nodes[0].Stop())
-	must(c.AwaitLeaders(ctx, 0))
+	must(c.AwaitShrunk(ctx, 0))
 	if n := c.Fencings(); n != 2 {
 		t.Errorf("%d fencings after a controlled shutdown, want 2", n)
 	}
