@@ -68,7 +68,7 @@ func (l *Log) join(s subset) {
 	set.joined = append(set.joined, l)
 }
 
-// subset does step 2, and returns the remaining logs, sorted.
+// subset does step 2, and returns the remaining logs, sorted. The caller must not change the list.
 func (d *dir) subset(s subset) []*Log {
 	set := &d.subsets[s]
 	set.mu.Lock()
