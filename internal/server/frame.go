@@ -30,8 +30,10 @@ type frame struct {
 type input struct {
 	buffer *buffer
 	r, w   int // unread bytes are buffer.b[r:w]
-	// first is conn.readFirst, allocated once; n and err are its results.
+	// first is conn.readFirst, and count is for conn.arrived. They are allocated once;
+	// n and err are their results.
 	first func(fd uintptr) (done bool)
+	count func(fd uintptr)
 	n     int
 	err   error
 	// grown is the size of the largest request of this connection. The next
@@ -50,6 +52,10 @@ const (
 	// half of the memory is in use.
 	firstBuffer  = 64 << 10
 	scarceBuffer = 2 * inputSize
+	// maxAwaited is the largest request for which earlier replies are held back, and only
+	// while they are smaller than maxAwaiting: about eight replies to Produce.
+	maxAwaited  = 32 << 10
+	maxAwaiting = 512
 	// freeDecoding is the memory for decoding a request that is not charged.
 	freeDecoding = 64 << 10
 )
@@ -149,7 +155,8 @@ func (c *conn) readSmall(size int) error {
 	return nil
 }
 
-// readLarge reads a request into a pooled buffer that grows as bytes arrive.
+// readLarge reads a request into a pooled buffer that grows as bytes arrive. The last
+// read also takes the start of the next request, which saves that one a system call.
 func (c *conn) readLarge(size int) error {
 	c.size.Store(int64(size))
 	first := min(size, max(firstBuffer, c.in.grown))
@@ -157,6 +164,9 @@ func (c *conn) readLarge(size int) error {
 		c.frame.charged = n
 	} else {
 		first = min(size, scarceBuffer)
+		if err := c.out.flush(); err != nil { // no reply may wait for memory
+			return err
+		}
 	}
 	if err := c.grow(0, first); err != nil {
 		return err
@@ -170,7 +180,7 @@ func (c *conn) readLarge(size int) error {
 				return err
 			}
 		}
-		m, err := c.nc.Read(f.buffer.b[n:min(size, len(f.buffer.b))])
+		m, err := c.nc.Read(f.buffer.b[n:min(size+inputSize, len(f.buffer.b))])
 		c.clock = time.Time{}
 		if m > 0 {
 			c.touch()
@@ -179,6 +189,7 @@ func (c *conn) readLarge(size int) error {
 			return c.ended(err, true)
 		}
 	}
+	c.in.r, c.in.w = 0, copy(c.in.buffer.b, f.buffer.b[size:n])
 	c.in.grown = max(c.in.grown, min(size, 1<<maxClass))
 	f.bytes = f.buffer.b[:size:size]
 	return nil
@@ -322,5 +333,9 @@ func (c *conn) more() bool {
 	size := int32(binary.BigEndian.Uint32(unread))
 	key, _, _ := protocol.PeekRequestHeader(unread[4:])
 	e := c.server.endpoint(key)
-	return e != nil && e.Kind == api.Pipelined && size >= minFrame && int(size) <= len(unread)-4
+	if e == nil || e.Kind != api.Pipelined || size < minFrame {
+		return false
+	}
+	missing, held := int(size)-(len(unread)-4), len(c.out.bytes)
+	return missing <= 0 || size <= maxAwaited && held > 0 && held < maxAwaiting && c.arrived() >= missing
 }

@@ -15,3 +15,19 @@ func (c *conn) peerGone() (gone bool) {
 	})
 	return err == nil && gone
 }
+
+// arrived returns the number of bytes that can be read without waiting, or 0 if that is
+// not known. Asking costs far less than a write.
+func (c *conn) arrived() int {
+	if c.raw == nil {
+		return 0
+	}
+	in := &c.in
+	if in.count == nil {
+		in.count = func(fd uintptr) { in.n, in.err = unix.IoctlGetInt(int(fd), unix.SIOCINQ) }
+	}
+	if c.raw.Control(in.count) != nil || in.err != nil {
+		return 0
+	}
+	return in.n
+}
