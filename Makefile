@@ -126,7 +126,7 @@ migration: ## replace Apache Kafka by Ottla and go back, under load; option: CAS
 bench: ## micro-benchmarks, and start time, memory and size of the real binary
 	$(GO) test -run '^$$' -bench . -benchmem ./...
 
-bench-kafka: peers ## compare Ottla with Apache Kafka and the machine's floor; options: BENCH='-cases e2e -rounds 5'
+bench-kafka: peers ## compare Ottla with Apache Kafka and the machine's floor; only the leading cases: BENCH='-cases defaults'
 	cd bench && $(GO) run . $(BENCH)
 
 bench-cluster: peers ## compare three nodes with three of Apache Kafka: replication, failover; options as for bench-kafka

@@ -45,12 +45,22 @@ var perBatch = []metric{
 // compilers shows how warm Kafka is: a warm JVM compiles next to nothing.
 var compilers = metric{name: "JVM's compilers, % of a core", detail: true, only: kafka, of: func(s sample) float64 { return 100 * s.compiling / s.Seconds }}
 
+// otherSides shows how much the sides that wait for their turn disturb a load.
+var otherSides = metric{name: "the other sides, % of a core", detail: true, of: func(s sample) float64 { return 100 * s.others }}
+
+func (x *side) compiling() (seconds float64) {
+	if x.kind == kafka {
+		for _, pid := range x.pids() {
+			seconds += target.ThreadSeconds(pid, " CompilerThre")
+		}
+	}
+	return seconds
+}
+
 func (x *side) counters() (c counters) {
+	c.compiling = x.compiling()
 	for _, pid := range x.pids() {
 		c.calls += sumOf(fmt.Sprintf("/proc/%d/io", pid), "syscr", "syscw")
-		if x.kind == kafka {
-			c.compiling += target.ThreadSeconds(pid, " CompilerThre")
-		}
 		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", pid)) // the pattern is valid
 		for _, path := range threads {
 			if n := sumOf(path, "voluntary_ctxt_switches", "nonvoluntary_ctxt_switches"); !math.IsNaN(n) {

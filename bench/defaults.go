@@ -28,7 +28,7 @@ func defaultsCases(nodes int, d time.Duration) []*testCase {
 	for _, c := range list {
 		c.name, c.defaults, c.cluster = "defaults-"+c.name, true, nodes > 1
 		// Without a delay, no idle seconds count for a load with groups.
-		c.set, c.setKafka = append(replicas(nodes), "group.initial.rebalance.delay.ms=0"), deletesSoon
+		c.set, c.setKafka = append(replicas(nodes), "group.initial.rebalance.delay.ms=0"), sharedSettings
 		c.setFloor = []string{floorFlush}
 		if c.cluster {
 			c.name, c.setFloor = "cluster-"+c.name, append(c.setFloor, floorReplicate)
@@ -36,7 +36,7 @@ func defaultsCases(nodes int, d time.Duration) []*testCase {
 		for _, args := range append(c.prepare, c.load) {
 			args[topicArg] = c.name
 		}
-		c.metrics = append(c.metrics, compilers)
+		c.metrics = append(c.metrics, compilers, otherSides)
 	}
 	return list
 }
@@ -49,7 +49,9 @@ func defaultsProduce(nodes int, d time.Duration) []*testCase {
 	produce := func(name, about string, partitions, records, recordBytes int, metrics ...metric) *testCase {
 		return &testCase{
 			name: name, about: about, floor: true, cached: true, metrics: slices.Concat(metrics, perBatch),
-			load: produceArgs(partitions, nodes, 5, records, recordBytes, "all", "--duration", d.String(), "--bytes", strconv.Itoa(maxLoadBytes/nodes)),
+			// A new Kafka may need longer than a load for its first answer.
+			prepare: [][]string{produceArgs(partitions, nodes, 5, 1, 100, "all", "--records", strconv.Itoa(3*partitions), "--duration", "0")},
+			load:    produceArgs(partitions, nodes, 5, records, recordBytes, "all", "--duration", d.String(), "--bytes", strconv.Itoa(maxLoadBytes/nodes)),
 		}
 	}
 	rate, cpu := rcPerSec, cpuPerGB.nearFloor()

@@ -79,8 +79,7 @@ func runLoads(ctx context.Context, s *scope, c *testCase, o *options, r *result)
 	for round := range o.rounds {
 		for turn := range sides {
 			x := sides[(round+turn)%len(sides)]
-			awaitIdle(sides)
-			taken, err := measure(ctx, x, c)
+			taken, err := takeTurn(ctx, x, sides, c, &o.shared)
 			if err != nil {
 				return err
 			}
@@ -88,6 +87,22 @@ func runLoads(ctx context.Context, s *scope, c *testCase, o *options, r *result)
 		}
 	}
 	return nil
+}
+
+// takeTurn measures one of the sides while the others rest. The shared Kafka is paused
+// for that, because the compilers of three JVMs can take most of a core for minutes.
+func takeTurn(ctx context.Context, x *side, sides []*side, c *testCase, shared *sharedKafka) (taken sample, err error) {
+	if shared.side != nil && x.kind != kafka {
+		if err := shared.signal("-STOP"); err != nil {
+			return taken, err
+		}
+		defer func() { err = cmp.Or(err, shared.signal("-CONT")) }()
+	}
+	awaitIdle(sides)
+	began, before := time.Now(), besides(x, sides)
+	taken, err = measure(ctx, x, c)
+	taken.others = (besides(x, sides) - before) / time.Since(began).Seconds()
+	return taken, err
 }
 
 func (r *result) add(k kind, taken sample) {

@@ -41,23 +41,35 @@ func settle() {
 	<-time.After(200 * time.Millisecond)
 }
 
-// awaitIdle waits up to 3 s until the sides together take at most a fifth of a core. A JVM
-// goes on compiling and collecting after its load, and would slow down the next side.
+// awaitIdle waits up to 3 s until the sides rest. A JVM goes on compiling and collecting
+// after its load, and would slow down the next side. Idle brokers need some CPU, too.
 func awaitIdle(sides []*side) {
 	const step = 200 * time.Millisecond
-	cpu := func() (sum float64) {
+	used := func() (all, compiling float64) {
 		for _, x := range sides {
 			seconds, _, _ := x.usage() // a failure shows in the load
-			sum += seconds
+			all, compiling = all+seconds, compiling+x.compiling()
 		}
-		return sum
+		return all, compiling
 	}
 	for range 3 * time.Second / step {
-		before := cpu()
-		if <-time.After(step); cpu()-before <= step.Seconds()/5 {
+		all, compiling := used()
+		<-time.After(step)
+		if a, c := used(); a-all <= step.Seconds()/2 && c-compiling <= step.Seconds()/8 {
 			return
 		}
 	}
+}
+
+// besides returns the CPU seconds of all sides but one.
+func besides(x *side, sides []*side) (sum float64) {
+	for _, other := range sides {
+		if other != x {
+			seconds, _, _ := other.usage() // a failure shows in its own load
+			sum += seconds
+		}
+	}
+	return sum
 }
 
 // freePages drops the flushed records of a topic from the page cache, so that the next

@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -19,8 +21,12 @@ type sharedKafka struct {
 	side  *side // nil while it does not run
 }
 
-// deletesSoon lets Kafka remove the files of a topic before the next case begins.
-var deletesSoon = []string{"log.initial.task.delay.ms=1000", "log.segment.delete.delay.ms=1000"}
+// sharedSettings let Kafka remove the files of a topic before the next case begins, and
+// keep its nodes from taking a pause for a failure.
+var sharedSettings = []string{
+	"log.initial.task.delay.ms=1000", "log.segment.delete.delay.ms=1000",
+	"controller.quorum.fetch.timeout.ms=600000", "broker.session.timeout.ms=600000", "replica.lag.time.max.ms=600000",
+}
 
 // sharesKafka reports whether a case runs on the sharedKafka.
 func (c *testCase) sharesKafka() bool { return c.defaults && c.own == nil }
@@ -37,6 +43,15 @@ func (k *sharedKafka) get(how setup) (_ *side, err error) {
 func (k *sharedKafka) stop() {
 	k.scope.close()
 	k.side = nil
+}
+
+// signal pauses or continues the processes.
+func (k *sharedKafka) signal(name string) error {
+	args := []string{name}
+	for _, pid := range k.side.pids() {
+		args = append(args, strconv.Itoa(pid))
+	}
+	return exec.Command("kill", args...).Run()
 }
 
 // deleteTopic returns when the files of a topic are gone. Its partitions would cost CPU

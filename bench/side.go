@@ -57,6 +57,7 @@ type sample struct {
 	loaded
 	counters
 	cpu    float64 // of the broker, in seconds, without compiling
+	others float64 // cores that the other sides took meanwhile
 	peakMB float64 // resident, 10⁶ bytes
 	base   *sample // of testCase.base in the same round
 }
