@@ -11,9 +11,10 @@ import (
 // defaults: Ottla flushes before it answers, and Kafka does not.
 //
 // They share Kafka's processes. The cases at full speed come first, because they warm
-// the JVM most.
+// the JVM most. That of many partitions is last, so that Kafka need not delete them.
 func defaultsCases(nodes int, d time.Duration) []*testCase {
-	list := append(defaultsProduce(nodes, d), mixedCases(nodes, d)...)
+	small, large, many := defaultsProduce(nodes, d)
+	list := append([]*testCase{small, large}, mixedCases(nodes, d)...)
 	list = append(list, &testCase{
 		name: "e2e", about: "from producer to consumer, 1,000 records/s", cached: true,
 		load: []string{"e2e", "", "--rate", "1000", "--duration", d.String()}, metrics: []metric{p50, p99, cpuPerRc},
@@ -25,6 +26,7 @@ func defaultsCases(nodes int, d time.Duration) []*testCase {
 			load:    []string{"consume", "", "--raw", "--duration", d.String()}, metrics: []metric{mbPerSec, cpuPerGB},
 		})
 	}
+	list = append(list, many)
 	for _, c := range list {
 		c.name, c.defaults, c.cluster = "defaults-"+c.name, true, nodes > 1
 		// Without a delay, no idle seconds count for a load with groups.
@@ -45,7 +47,7 @@ func defaultsCases(nodes int, d time.Duration) []*testCase {
 const maxLoadBytes = 1_000_000_000
 
 // defaultsProduce have one connection to each leader, with five requests in flight.
-func defaultsProduce(nodes int, d time.Duration) []*testCase {
+func defaultsProduce(nodes int, d time.Duration) (small, large, many *testCase) {
 	produce := func(name, about string, partitions, records, recordBytes int, metrics ...metric) *testCase {
 		return &testCase{
 			name: name, about: about, floor: true, cached: true, metrics: slices.Concat(metrics, perBatch),
@@ -58,11 +60,10 @@ func defaultsProduce(nodes int, d time.Duration) []*testCase {
 	if nodes > 1 {
 		rate, cpu = rate.within(0.5, ottlaCached), cpu.within(1.8, ottlaCached)
 	}
-	return []*testCase{
-		produce("small", "batches of 10 × 100 B, 6 partitions", 6, 10, 100, rate, cpu, p99),
-		produce("300p", "batches of 10 × 1 KiB, 300 partitions", 300, 10, 1024, rate, cpu, p99, peak),
-		produce("large", "batches of 100 KB, 6 partitions", 6, 100, 1000, mbPerSec, cpuPerGB.nearFloor(), p99),
-	}
+	small = produce("small", "batches of 10 × 100 B, 6 partitions", 6, 10, 100, rate, cpu, p99)
+	many = produce("300p", "batches of 10 × 1 KiB, 300 partitions", 300, 10, 1024, rate, cpu, p99, peak)
+	large = produce("large", "batches of 100 KB, 6 partitions", 6, 100, 1000, mbPerSec, cpuPerGB.nearFloor(), p99)
+	return small, large, many
 }
 
 // mixedCases end when the groups have read a fixed number of records, so all sides do

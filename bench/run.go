@@ -35,8 +35,6 @@ func runCase(ctx context.Context, c *testCase, o *options) (*result, error) {
 	})
 	if err != nil {
 		o.shared.stop() // it may be the cause
-	} else if o.shared.side != nil {
-		err = o.shared.deleteTopic(ctx, c.load[topicArg])
 	}
 	return r, err
 }
@@ -130,7 +128,7 @@ func (c *testCase) start(ctx context.Context, s *scope, k kind, o *options) (x *
 		if warmup = o.sharedWarmup; o.shared.side == nil {
 			warmup *= 2
 		}
-		x, err = o.shared.get(how)
+		x, err = o.shared.get(ctx, how, c.load[topicArg])
 	} else {
 		x, err = how.start(s)
 	}

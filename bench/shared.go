@@ -2,8 +2,6 @@ package main
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -18,7 +16,8 @@ import (
 // because a JVM needs minutes to compile a broker. The other sides start anew.
 type sharedKafka struct {
 	scope scope
-	side  *side // nil while it does not run
+	side  *side  // nil while it does not run
+	topic string // of the last case
 }
 
 // sharedSettings let Kafka remove the files of a topic before the next case begins, and
@@ -31,12 +30,15 @@ var sharedSettings = []string{
 // sharesKafka reports whether a case runs on the sharedKafka.
 func (c *testCase) sharesKafka() bool { return c.defaults && c.own == nil }
 
-// get starts Kafka unless it runs. The leading cases differ in no setting but TLS.
-func (k *sharedKafka) get(how setup) (_ *side, err error) {
+// get returns Kafka for a case with that topic. The leading cases differ in no setting but TLS.
+func (k *sharedKafka) get(ctx context.Context, how setup, topic string) (_ *side, err error) {
 	if k.side == nil {
 		how.tls = true
 		k.side, err = how.start(&k.scope)
+	} else if err := k.deleteTopic(ctx, k.topic); err != nil {
+		k.scope.Logf("Kafka still has files of %s, which may cost it CPU: %v", k.topic, err)
 	}
+	k.topic = topic
 	return k.side, err
 }
 
@@ -57,7 +59,7 @@ func (k *sharedKafka) signal(name string) error {
 // deleteTopic returns when the files of a topic are gone. Its partitions would cost CPU
 // and disk space in the next case.
 func (k *sharedKafka) deleteTopic(ctx context.Context, topic string) error {
-	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
+	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
 	defer cancel()
 	admin, err := kadm.NewOptClient(kgo.SeedBrokers(k.side.addr))
 	if err != nil {
@@ -68,9 +70,6 @@ func (k *sharedKafka) deleteTopic(ctx context.Context, topic string) error {
 	for err == nil && slices.ContainsFunc(k.side.dirs, func(dir string) bool { return len(logsOf(dir, topic)) > 0 }) {
 		<-time.After(100 * time.Millisecond)
 		err = ctx.Err()
-	}
-	if err != nil && !errors.Is(err, context.Canceled) {
-		return fmt.Errorf("deleting Kafka's topic: %w", err)
 	}
 	return err
 }
