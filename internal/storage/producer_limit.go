@@ -37,8 +37,8 @@ func (p *producerLimit) set(maxIDs int64) {
 
 func (p *producerLimit) exceeded() bool { return p.known.Load() > p.above.Load() }
 
-// countProducers updates the count after a change of the producers' state. The caller holds
-// mu or owns the log.
+// countProducers updates the count and transactionalLogs after a change of the producers'
+// state. The caller holds mu or owns the log.
 func (l *Log) countProducers() {
 	if len(l.producers.Open) > 0 {
 		l.join(transactionalLogs)
