@@ -17,7 +17,8 @@ func defaultsCases(nodes int, d time.Duration) []*testCase {
 	list := append([]*testCase{small, large}, mixedCases(nodes, d)...)
 	list = append(list, &testCase{
 		name: "e2e", about: "from producer to consumer, 1,000 records/s", cached: true,
-		load: []string{"e2e", "", "--rate", "1000", "--duration", d.String()}, metrics: []metric{p50, p99, cpuPerRc},
+		prepare: [][]string{{"e2e", "", "--records", "1000", "--duration", "0"}},
+		load:    []string{"e2e", "", "--rate", "1000", "--duration", d.String()}, metrics: []metric{p50, p99, cpuPerRc},
 	})
 	if nodes == 1 {
 		list = append(list, &testCase{
