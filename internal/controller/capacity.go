@@ -18,11 +18,11 @@ const featureMemory = "ottla.memory"
 // each of its replicas, in bytes. docs/operations.md has the measurement.
 const (
 	partitionBytes = 512
-	replicaBytes   = 2560
+	replicaBytes   = 3584
 )
 
 // MemoryFeature returns what a broker registers for its ottla.memory.max. That is nothing
-// from 32 GiB, which hold ten million replicas.
+// from 32 GiB, which hold eight million replicas.
 func MemoryFeature(limit int64) []kmsg.BrokerRegistrationRequestFeature {
 	if limit <= 0 || limit > math.MaxInt16<<20 {
 		return nil
