@@ -42,7 +42,7 @@ func (j *journal) create() {
 	id := logfile.JournalID(d.env.newID())
 	buf := vfs.AlignedBuffer(logfile.PaddedLen(int(min(maxFrameBytes, bytes/4))))
 	file, err := d.writeEmptyJournal(vfs.Direct, id, bytes, buf)
-	if errors.Is(err, syscall.EINVAL) {
+	if errors.Is(err, syscall.EINVAL) || errors.Is(err, errors.ErrUnsupported) {
 		file, err = d.writeEmptyJournal(0, id, bytes, buf)
 	}
 	if err != nil {
@@ -63,10 +63,12 @@ func (d *dir) writeEmptyJournal(flag int, id logfile.JournalID, bytes int64, zer
 		return nil, err
 	}
 	step := min(int64(len(zeros)), journalBytesPerRound)
-	id.PutHeader(zeros)
-	for at := int64(0); at < bytes && err == nil; at += step {
+	header := zeros[:logfile.JournalBlock]
+	id.PutHeader(header)
+	_, err = f.WriteAt(header, 0) // alone: a disk with larger blocks must refuse now, not the first frame
+	clear(header)
+	for at := int64(len(header)); at < bytes && err == nil; at += step {
 		_, err = f.WriteAt(zeros[:min(step, bytes-at)], at)
-		clear(zeros[:logfile.JournalBlock])
 	}
 	if err == nil {
 		err = f.Sync()

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 
@@ -28,11 +29,14 @@ type journalRig struct {
 	fs    *vfs.Fault
 	m     *Manager
 	epoch int32
+
+	segmentWrites atomic.Int64
 }
 
 func openJournalRig(t *testing.T, mem *vfs.Mem, change ...func(*Options)) *journalRig {
 	t.Helper()
 	r := &journalRig{t: t, mem: mem, fs: vfs.NewFault(mem)}
+	r.fs.Add(vfs.Rule{Op: vfs.OpWrite, Path: "*.log", Hook: func(vfs.Event) { r.segmentWrites.Add(1) }})
 	o := testOptions(r.fs)
 	o.JournalBytes = minJournalBytes
 	for _, c := range change {
@@ -131,6 +135,13 @@ func (r *journalRig) syncs(do func()) int {
 	return r.fs.Count(all) - before
 }
 
+// cutToFirst truncates the first segment of partition 0 in place, as Kafka does.
+func (r *journalRig) cutToFirst(disk vfs.FS) {
+	f, err := disk.OpenFile(r.log(0).segments[0].file.Path(), os.O_RDWR, 0)
+	r.must(err)
+	r.must(errors.Join(f.Truncate(int64(len(batch(r.t, 1, record.BuilderOptions{}, "first")))), f.Close()))
+}
+
 func withoutSyncfs(o *Options) { o.FlushMethod = config.FlushFdatasync }
 
 func TestJournalFlushesManyLogsAtOnce(t *testing.T) {
@@ -216,10 +227,10 @@ func TestJournalDoesNotUndoRemovals(t *testing.T) {
 				}
 				remove(r)
 				r.powerLoss().want(0, "first")
-				r.round("instead", "b")
+				r.round("another", "b")
 				after := r.powerLoss()
-				after.want(0, "first", "instead", "b")
-				after.want(1, "first", "removed", "instead", "b")
+				after.want(0, "first", "another", "b")
+				after.want(1, "first", "removed", "another", "b")
 			})
 		}
 	}
@@ -229,8 +240,11 @@ func TestJournalDoesNotUndoRemovals(t *testing.T) {
 func TestJournalAfterAnotherProgram(t *testing.T) {
 	for name, change := range map[string]func(*journalRig){
 		"the same positions in a later epoch": func(r *journalRig) { r.epoch = 1; r.round("c") },
-		"other positions":                     func(r *journalRig) { r.round("longer") },
-		"a clean stop":                        func(*journalRig) {},
+		"the same positions with later offsets": func(r *journalRig) {
+			r.must(r.log(0).AppendAsFollower(batch(r.t, 1, record.BuilderOptions{BaseOffset: 9}, "c")))
+		},
+		"other positions": func(r *journalRig) { r.round("longer") },
+		"a clean stop":    func(*journalRig) {},
 		"another topic": func(r *journalRig) {
 			r.must(vfs.WriteFileAtomic(r.mem, "/data/t-0/"+logfile.PartitionMetadataFile, logfile.EncodePartitionMetadata([16]byte{2}), 0o644))
 		},
@@ -240,9 +254,8 @@ func TestJournalAfterAnotherProgram(t *testing.T) {
 			r.round("a", "b", "b")
 			r.m.abandon()
 			r.must(r.mem.Rename(journalPath, "/hidden"))
+			r.cutToFirst(r.mem)
 			other := openJournalRig(t, r.mem)
-			other.want(0, "first", "a", "b", "b")
-			r.must(other.log(0).TruncateTo(1))
 			change(other)
 			want := other.values(0)
 			if name == "a clean stop" {
@@ -251,7 +264,11 @@ func TestJournalAfterAnotherProgram(t *testing.T) {
 				other.m.abandon()
 			}
 			r.must(r.mem.Rename("/hidden", journalPath))
-			openJournalRig(t, r.mem).want(0, want...)
+			back := openJournalRig(t, r.mem)
+			back.want(0, want...)
+			if writes := back.segmentWrites.Load(); writes > 1 { // recovery rewrites what may not be synced
+				t.Errorf("%d writes to the segment", writes)
+			}
 		})
 	}
 }
@@ -387,5 +404,33 @@ func TestJournalBesideEverything(t *testing.T) {
 			after.want(p, r.values(p)...)
 		}
 		r.must(r.m.Close(-1))
+	}
+}
+
+// The journal has no names, so it cannot replace the sync of a new folder or segment.
+func TestJournalLeavesNewFiles(t *testing.T) {
+	r := newJournalRig(t, 1)
+	r.round("a")
+	_, err := r.m.Create(TopicPartition{Topic: "t", TopicID: [16]byte{1}, Partition: 1}, testConfig(), [16]byte{})
+	r.must(err)
+	r.log(0).active().sealed = true
+	r.round("b")
+	after := r.powerLoss()
+	after.want(0, "first", "a", "b")
+	after.want(1, "b")
+
+	// As after Kafka's compaction: the first segment is shorter than its entry.
+	disk := r.lost()
+	r.cutToFirst(disk)
+	openJournalRig(t, disk, func(o *Options) { o.Default.Compact = true }).want(0, "first", "b")
+}
+
+func TestJournaledFilesCanBeClosed(t *testing.T) {
+	r := newJournalRig(t, 3)
+	r.round("a")
+	r.m.dirs[0].flusher.all = true // as at the limit of open files
+	r.round()
+	if r.m.env.files.CloseIdle(); r.m.env.files.OpenCount() > 0 {
+		t.Errorf("%d files stay open", r.m.env.files.OpenCount())
 	}
 }

@@ -88,7 +88,7 @@ func (osNames) OpenFile(name string, flag int, perm fs.FileMode) (File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &osFile{File: f, fd: f.Fd(), flag: flag}, nil
+	return &osFile{File: f, fd: f.Fd(), durableWrites: hasDurableWrites(f, flag)}, nil
 }
 
 func (osNames) Remove(name string) error             { return os.Remove(name) }
@@ -100,8 +100,9 @@ func (osNames) Rename(oldname, newname string) error { return os.Rename(oldname,
 // concurrently with other calls.
 type osFile struct {
 	*os.File
-	fd   uintptr
-	flag int // of OpenFile
+	fd uintptr
+	// durableWrites is true if Sync has nothing to do.
+	durableWrites bool
 }
 
 var _ File = (*osFile)(nil)

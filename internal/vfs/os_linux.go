@@ -75,8 +75,8 @@ func (f *osFile) Allocate(size int64) error {
 // Sync calls fdatasync, which syncs content and length, but not the
 // modification time, which would cost a second write of the journal.
 func (f *osFile) Sync() error {
-	if f.flag&unix.O_DSYNC != 0 {
-		return nil // each write has done it
+	if f.durableWrites {
+		return nil
 	}
 	defer runtime.KeepAlive(f)
 	return f.pathError("fdatasync", retryInterrupted(func() error { return unix.Fdatasync(int(f.fd)) }))
@@ -106,11 +106,20 @@ func checkSyncfs(release string, fsType uint32) error {
 	if !atLeast(release, 5, 17) {
 		return fmt.Errorf("%w: syncfs reports all errors only from Linux 5.17 on, this is %s", errors.ErrUnsupported, release)
 	}
-	switch fsType {
-	case unix.EXT4_SUPER_MAGIC, unix.XFS_SUPER_MAGIC, unix.BTRFS_SUPER_MAGIC:
+	if wellKnown(fsType) {
 		return nil
 	}
 	return fmt.Errorf("%w: syncfs is known to be durable only on ext4, XFS and Btrfs, this file system has the type %#x", errors.ErrUnsupported, fsType)
+}
+
+func wellKnown(fsType uint32) bool {
+	return fsType == unix.EXT4_SUPER_MAGIC || fsType == unix.XFS_SUPER_MAGIC || fsType == unix.BTRFS_SUPER_MAGIC
+}
+
+// hasDurableWrites trusts O_DSYNC only on some file systems. FUSE leaves it to its server.
+func hasDurableWrites(f *os.File, flag int) bool {
+	var stat unix.Statfs_t
+	return flag&unix.O_DSYNC != 0 && unix.Fstatfs(int(f.Fd()), &stat) == nil && wellKnown(uint32(stat.Type))
 }
 
 // blockSize is the unit of the counts of statfs. Bsize is only the best size of an I/O.

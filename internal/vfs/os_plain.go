@@ -2,10 +2,15 @@
 
 package vfs
 
-import "errors"
+import (
+	"errors"
+	"os"
+)
 
 // Direct is a flag of OpenFile that has no effect on this platform.
 const Direct = 0
+
+func hasDurableWrites(*os.File, int) bool { return false }
 
 // Writev writes one buffer at a time: on this platform os.File has no call that
 // writes several buffers at a position.
