@@ -105,8 +105,9 @@ func (j *journal) writeJobs(jobs []journalJob, size int) bool {
 	if _, free := j.place(size); !free || size > len(j.buf) || j.noSpace || j.dir.failed() != nil {
 		return false
 	}
-	frame, ok := j.buf[:logfile.FrameHeaderLen], false
+	frame := j.buf[:logfile.FrameHeaderLen]
 	for i := range jobs {
+		var ok bool
 		if frame, ok = jobs[i].appendTo(frame); !ok {
 			return false
 		}
