@@ -239,7 +239,7 @@ func TestDiskFull(t *testing.T) {
 // there and reads.
 func TestReserveOnAFullDisk(t *testing.T) {
 	bubble(t, func(t *testing.T, w *world) {
-		n := w.start("ottla.disk.reserve.bytes=65536")
+		n := w.start("ottla.disk.reserve.bytes=65536", "ottla.journal.bytes=0") // a start would free its space
 		c := w.connect(n)
 		c.mustCreate("a", 1)
 		c.mustCreate("victim", 1)

@@ -20,9 +20,9 @@ var ottlaKeys = []Key{
 			"Elsewhere every value means fdatasync, and syncfs logs a warning.",
 		oneOf("auto", "fdatasync", "syncfs"), used),
 	key("ottla.journal.bytes", Int, "33554432",
-		"Size of the journal of each log dir, which makes small appends to many partitions durable with one write. It takes "+
+		"Bytes of the journal of each log dir, which makes small appends to many partitions durable with one write. It takes "+
 			"at least 64 KiB and at most a twentieth of the disk, and exists only while a node runs with ottla.durability=fsync. "+
-			"0: no journal; every flush syncs the segments, so that Kafka finds all records even after a power loss.",
+			"0: none; Kafka then finds all records even after a power loss.",
 		between(0, 256<<20), used),
 	key("ottla.open.files.max", Int, "0",
 		"Maximum number of open segment and index files. Beyond it appends wait until files are flushed and "+
