@@ -382,7 +382,7 @@ func TestInspectJournal(t *testing.T) {
 func TestJournalBesideEverything(t *testing.T) {
 	const logs = 10
 	for _, files := range []int{0, 4} {
-		r := newJournalRig(t, logs, func(o *Options) { o.manual, o.OpenFilesMax, o.OpenFilesLimit = false, files, 2*files })
+		r := newJournalRig(t, logs, func(o *Options) { o.manual, o.OpenFilesMax = false, files })
 		var writers sync.WaitGroup
 		for p := range logs {
 			writers.Go(func() {
@@ -432,5 +432,19 @@ func TestJournaledFilesCanBeClosed(t *testing.T) {
 	r.round()
 	if r.m.env.files.CloseIdle(); r.m.env.files.OpenCount() > 0 {
 		t.Errorf("%d files stay open", r.m.env.files.OpenCount())
+	}
+}
+
+// Logs with entries keep their files open. At the limit a truncation must still search its indexes.
+func TestTruncationAtTheLimitOfFiles(t *testing.T) {
+	r := newJournalRig(t, 1, func(o *Options) { o.OpenFilesMax, o.OpenFilesLimit = 1, 2 })
+	r.round(slices.Repeat([]string{"a"}, 30)...)
+	r.must(errors.Join(r.m.Checkpoint(), r.m.Checkpoint())) // the index is now only in its file
+	for _, name := range []string{"/a", "/b"} {
+		_, err := r.m.env.files.File(name).Create()
+		r.must(err)
+	}
+	if err := r.log(0).TruncateTo(20); err != nil || !r.m.AllOnline() {
+		t.Errorf("%v; online: %v", err, r.m.AllOnline())
 	}
 }

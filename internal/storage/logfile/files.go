@@ -20,8 +20,8 @@ import (
 //     a failed write-back, and the next flush would succeed although bytes are lost.
 //     If more than max files are used, an append requests a flush of all of them and
 //     waits for it (flusher.flushDirty).
-//  3. At the limit, appends, reads and searches get ErrTooManyFiles, a retriable error,
-//     because their number is not limited. Flushes, checkpoints and compaction may
+//  3. At the limit, appends and reads get ErrTooManyFiles, a retriable error,
+//     because their number is not limited. Flushes, checkpoints, compaction and searches in indexes may
 //     always open files. They need few at a time, so they do not reach the limit of
 //     the process.
 type FileCache struct {

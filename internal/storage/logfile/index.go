@@ -77,7 +77,7 @@ const PageEntries = 64
 // searchFile returns the number of the first of n entries in the file for which before is
 // false. It copies the previous entry, if there is one, to previous.
 func (x *Index) searchFile(n int, previous []byte, before func(entry []byte) bool) (int, error) {
-	h, err := x.File.AcquireWithinLimit()
+	h, err := x.File.Acquire() // also at the limit: a truncation cannot be retried halfway
 	if err != nil {
 		return 0, err
 	}
