@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"fmt"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -50,7 +51,7 @@ func TestKillFencesOneBrokerWhileApplyStalls(t *testing.T) {
 
 func TestBusyObserverFindsTheNextController(t *testing.T) {
 	inCluster(t, func(t *testing.T, c *cluster) {
-		c.own[4] = []string{"process.roles=broker", "listeners=PLAINTEXT://:9092"}
+		c.own[4] = brokerOnly
 		c.start(4)
 		leader := c.active()
 		defer c.stallApply(4)()
@@ -60,6 +61,30 @@ func TestBusyObserverFindsTheNextController(t *testing.T) {
 		<-time.After(10 * time.Second)
 		c.wantFencings(1)
 	})
+}
+
+func TestObserverFindsTheNextControllerDuringASnapshot(t *testing.T) {
+	const copied = "a snapshot of the metadata was copied"
+	inCluster(t, func(t *testing.T, c *cluster) {
+		c.own[4] = brokerOnly
+		c.start(4)
+		copies := func() int { return strings.Count(c.worlds[4].log.String(), copied) }
+		leader, before, resume := c.active(), copies(), c.stallApply(4)
+		defer resume()
+		admin := c.connect(leader)
+		for i := range 12 {
+			admin.mustCreate(fmt.Sprint("t", i), 1)
+		}
+		c.await("a snapshot", func() bool { return copies() > before })
+		c.powerOff(leader)
+		<-time.After(10 * time.Second)
+		c.wantFencings(1)
+		if got := copies() - before; got != 1 {
+			t.Errorf("%d snapshots were copied while the first was not installed", got)
+		}
+		resume()
+		c.wantTopics("t0", "t11")
+	}, shortLog...)
 }
 
 func TestHeartbeatsOutlastBackgroundWork(t *testing.T) {

@@ -227,7 +227,9 @@ func (f *follower) take(ctx context.Context, addr string, from anchor, p *kmsg.F
 	var snap *snapshot
 	if err == nil && p.SnapshotID.EndOffset > from.offset {
 		end = p.SnapshotID.EndOffset
-		snap, err = f.copySnapshot(ctx, addr, SnapshotID{end, p.SnapshotID.Epoch}, p.CurrentLeader.LeaderEpoch)
+		if f.lacks(end) {
+			snap, err = f.copySnapshot(ctx, addr, SnapshotID{end, p.SnapshotID.Epoch}, p.CurrentLeader.LeaderEpoch)
+		}
 	}
 	if err != nil {
 		return err
@@ -236,7 +238,7 @@ func (f *follower) take(ctx context.Context, addr string, from anchor, p *kmsg.F
 		if kafka {
 			c.numberPrivately()
 		}
-		if snap != nil && c.restored <= c.applied.index { // otherwise one is being installed
+		if snap != nil && !c.installing() {
 			if c.store.brokerOnly && findVoter(c.voters, c.id) == nil {
 				c.numberSnapshot(snap, kafka)
 			}
@@ -251,14 +253,25 @@ func (f *follower) take(ctx context.Context, addr string, from anchor, p *kmsg.F
 	if err != nil {
 		return err
 	}
-	if snap == nil { // only the next fetch shows that the leader is gone, and heartbeats must follow it
-		var cancel context.CancelFunc
-		ctx, cancel = context.WithTimeout(ctx, f.o.FetchTimeout/8)
-		defer cancel()
-	}
-	f.awaitBriefly(ctx, func(v *view) bool { return v.applied.offset >= end })
+	// Only the next fetch shows that the leader is gone, and heartbeats must follow it.
+	ctx, cancel := context.WithTimeout(ctx, f.o.FetchTimeout/8)
+	defer cancel()
+	f.node.await(ctx, func(v *view) bool { return v.applied.offset >= end })
 	return nil
 }
+
+// lacks tells whether the node has use for a snapshot that ends at an offset.
+func (f *follower) lacks(end int64) bool {
+	var lacks bool
+	err := f.node.do(func(c *core) error {
+		lacks = !c.installing() && c.applied.offset < end
+		return nil
+	})
+	return err == nil && lacks
+}
+
+// installing tells whether raft has taken a snapshot that is not applied yet.
+func (c *core) installing() bool { return c.restored > c.applied.index }
 
 // appendMessage returns the message that appends and commits the batches below a
 // high watermark, and the offset after them.
