@@ -12,7 +12,7 @@ import (
 func TestMain(m *testing.M) { os.Exit(target.Main(m)) }
 
 func TestOneKillFencesOneBroker(t *testing.T) {
-	if os.Getenv("OTTLA_TEST") != "long" {
+	if !target.Long() {
 		t.Skip("100,000 partitions: only with OTTLA_TEST=long")
 	}
 	must := func(err error) {

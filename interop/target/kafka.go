@@ -22,6 +22,10 @@ var DefaultJVM = []string{
 	"-XX:InitiatingHeapOccupancyPercent=35", "-XX:+ExplicitGCInvokesConcurrent",
 }
 
+// noLog4j keeps Log4j from using the configuration in Kafka's test jar, which makes a log
+// file in the working directory.
+const noLog4j = "-Dlog4j2.configurationFile=none"
+
 // prepareKafka writes server.properties. It formats the data folder if this has
 // not been done.
 func (b *Broker) prepareKafka(t Scope, opts Options) error {
@@ -48,11 +52,11 @@ func (b *Broker) prepareKafka(t Scope, opts Options) error {
 	if flags == nil {
 		flags = SmallJVM
 	}
-	b.kafkaCommand(file, append([]string{"-cp", jars}, flags...)...)
+	b.kafkaCommand(file, append([]string{noLog4j, "-cp", jars}, flags...)...)
 	if _, err := os.Stat(filepath.Join(b.Dir, "meta.properties")); err == nil {
 		return nil
 	}
-	argv := append([]string{"-Xmx128m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-cp", jars,
+	argv := append([]string{"-Xmx128m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", noLog4j, "-cp", jars,
 		"kafka.tools.StorageTool", "format", "-t", KafkaClusterID, "-c", file}, format...)
 	if out, err := exec.Command("java", argv...).CombinedOutput(); err != nil {
 		return fmt.Errorf("formatting: %w\n%s", err, out)
