@@ -76,12 +76,12 @@ func main() {
 }
 
 func parseFlags(args []string) (*options, error) {
-	o := &options{sharedWarmup: 45 * time.Second}
+	o := &options{sharedWarmup: 8 * time.Minute}
 	var match, sides string
 	f := flag.NewFlagSet("bench", flag.ContinueOnError)
 	f.IntVar(&o.rounds, "rounds", 3, "rounds of each case; figures are medians")
 	f.DurationVar(&o.duration, "duration", 5*time.Second, "duration of each load")
-	f.Func("warmup", "repeat each load on Kafka for this `time` before its first round, the first defaults case twice as long\n(default 45s in the defaults cases, else 0)", func(text string) (err error) {
+	f.Func("warmup", "repeat each load on Kafka for this `time` before its first round; the defaults cases stop once it is warm\n(default 8m in the defaults cases, else 0)", func(text string) (err error) {
 		o.warmup, err = time.ParseDuration(text)
 		o.sharedWarmup = o.warmup
 		return err

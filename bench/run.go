@@ -125,9 +125,7 @@ func (c *testCase) start(ctx context.Context, s *scope, k kind, o *options) (x *
 		how.binary = o.before
 	}
 	if k == kafka && c.sharesKafka() {
-		if warmup = o.sharedWarmup; o.shared.side == nil {
-			warmup *= 2
-		}
+		warmup = o.sharedWarmup
 		x, err = o.shared.get(ctx, how, c.load[topicArg])
 	} else {
 		x, err = how.start(s)
@@ -142,27 +140,6 @@ func (c *testCase) start(ctx context.Context, s *scope, k kind, o *options) (x *
 		x.base, err = c.base.start(ctx, s, k, o)
 	}
 	return x, err
-}
-
-// maxWarmupBytes ends the warm-up of a leading case before it fills the disk.
-const maxWarmupBytes = 8e9
-
-// warmUp prepares a side and runs the load once. On Kafka it repeats the load for the time d.
-func warmUp(ctx context.Context, x *side, c *testCase, d time.Duration) error {
-	for _, args := range c.prepare {
-		if _, err := x.load(ctx, args); err != nil {
-			return err
-		}
-	}
-	for began, written := time.Now(), 0.0; ; {
-		taken, err := x.load(ctx, c.load)
-		if c.isDefaultsProduce() {
-			written += taken.Bytes * float64(c.nodes())
-		}
-		if err != nil || x.kind != kafka || time.Since(began) >= d || written >= maxWarmupBytes {
-			return err
-		}
-	}
 }
 
 // isDefaultsProduce reports whether the case is one of defaultsProduce.
