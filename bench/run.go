@@ -63,8 +63,8 @@ func (c *testCase) settings(k kind) []string {
 	return c.setFloor
 }
 
-// runLoads starts the sides, prepares them and warms them up, and then runs the
-// load on each in turn. Each round begins with another side.
+// runLoads starts the sides, prepares them and warms them up, and then runs the rounds.
+// A JVM that seemed warm may begin to compile again. Then no side's rounds count.
 func runLoads(ctx context.Context, s *scope, c *testCase, o *options, r *result) error {
 	var sides []*side
 	for _, k := range o.wanted(c) {
@@ -74,6 +74,27 @@ func runLoads(ctx context.Context, s *scope, c *testCase, o *options, r *result)
 		}
 		sides = append(sides, x)
 	}
+	at := slices.IndexFunc(sides, func(x *side) bool { return x.kind == kafka })
+	for attempt := 1; ; attempt++ {
+		if err := runRounds(ctx, sides, c, o, r); err != nil || !r.kafkaWasCold() {
+			return err
+		}
+		if attempt == maxWarmups || o.sharedWarmup == 0 {
+			s.Logf("Kafka was not warm; see the row %q, and -warmup", compilers.name)
+			return nil
+		}
+		s.Logf("Kafka's JVM compiled during the rounds; repeating them after another warm-up")
+		for _, values := range r.values {
+			clear(values)
+		}
+		if err := warmUp(ctx, sides[at], c, o.sharedWarmup); err != nil {
+			return err
+		}
+	}
+}
+
+// runRounds runs the load on each side in turn. Each round begins with another side.
+func runRounds(ctx context.Context, sides []*side, c *testCase, o *options, r *result) error {
 	for round := range o.rounds {
 		for turn := range sides {
 			x := sides[(round+turn)%len(sides)]
@@ -135,6 +156,11 @@ func (c *testCase) start(ctx context.Context, s *scope, k kind, o *options) (x *
 	}
 	if c.tls {
 		x = x.withTLS()
+	}
+	for _, args := range c.prepare {
+		if _, err := x.load(ctx, args); err != nil {
+			return nil, err
+		}
 	}
 	if err = warmUp(ctx, x, c, warmup); err == nil && c.base != nil {
 		x.base, err = c.base.start(ctx, s, k, o)

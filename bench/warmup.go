@@ -2,8 +2,7 @@ package main
 
 import (
 	"context"
-	"fmt"
-	"os"
+	"slices"
 	"time"
 )
 
@@ -14,16 +13,13 @@ const (
 	// warmSeconds of load. No fixed time would do: it depends on the cores and the nodes.
 	warmShare   = 0.1
 	warmSeconds = 15
+	// maxWarmups limits the warm-ups of one case.
+	maxWarmups = 2
 )
 
-// warmUp prepares a side and runs the load once. On Kafka it repeats the load for the time d,
+// warmUp runs the load once. On Kafka it repeats the load for the time d,
 // in a leading case only until Kafka is warm.
 func warmUp(ctx context.Context, x *side, c *testCase, d time.Duration) error {
-	for _, args := range c.prepare {
-		if _, err := x.load(ctx, args); err != nil {
-			return err
-		}
-	}
 	var loads []sample
 	for began, written := time.Now(), 0.0; ; {
 		taken, err := x.load(ctx, c.load)
@@ -34,13 +30,9 @@ func warmUp(ctx context.Context, x *side, c *testCase, d time.Duration) error {
 			written += taken.Bytes * float64(c.nodes())
 		}
 		if time.Since(began) >= d || written >= maxWarmupBytes {
-			break
+			return nil
 		}
 	}
-	if c.defaults {
-		fmt.Fprintf(os.Stderr, "%s: the warm-up reached its limit of time or bytes, so Kafka may be cold; see the row %q\n", c.name, compilers.name)
-	}
-	return nil
 }
 
 // isWarm tells whether the last of the loads ran on a warm Kafka.
@@ -50,4 +42,10 @@ func isWarm(loads []sample) bool {
 		seconds, compiling = seconds+loads[i].Seconds, compiling+loads[i].compiling
 	}
 	return seconds >= warmSeconds && compiling < warmShare*seconds
+}
+
+// kafkaWasCold tells whether the JVM compiled much in most rounds of a leading case.
+func (r *result) kafkaWasCold() bool {
+	i := slices.IndexFunc(r.testCase.metrics, func(m metric) bool { return m.name == compilers.name })
+	return i >= 0 && len(r.values[i][kafka]) > 0 && median(r.values[i][kafka]) > 100*warmShare
 }

@@ -21,3 +21,21 @@ func TestIsWarm(t *testing.T) {
 		}
 	}
 }
+
+func TestKafkaWasCold(t *testing.T) {
+	for name, c := range map[string]struct {
+		metric  metric
+		percent []float64
+		want    bool
+	}{
+		"most rounds":     {compilers, []float64{2, 70, 60}, true},
+		"one round":       {compilers, []float64{2, 70, 6}, false},
+		"without Kafka":   {compilers, nil, false},
+		"no leading case": {p99, []float64{70}, false},
+	} {
+		r := result{testCase: &testCase{metrics: []metric{c.metric}}, values: []map[kind][]float64{{kafka: c.percent}}}
+		if got := r.kafkaWasCold(); got != c.want {
+			t.Errorf("%s: cold is %v, want %v", name, got, c.want)
+		}
+	}
+}
