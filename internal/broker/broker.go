@@ -76,6 +76,7 @@ type Node struct {
 	monitored  atomic.Pointer[monitoring.Node]
 	retiring   atomic.Bool
 	stopChecks stopChecks
+	reported   reported
 	// sessionEnd is the Env.Elapsed before which the controller keeps the session of this broker.
 	// controllerOffset is the controller's metadata offset at the last heartbeat.
 	sessionEnd, controllerOffset atomic.Int64

@@ -25,7 +25,7 @@ func (n *Node) initBrokerHandler() {
 	h.ClusterID, h.Quorum, h.Outdated = n.clusterID, n.quorum.Status, n.outdated
 	h.Storage, h.Replicas, h.ValidateSchemas = n.storage, n.replicas, n.validateSchemas
 	h.Groups, h.Transactions, h.Shares, h.ProducerID = n.groups, n.transactions, n.shares, n.producerIDs.Next
-	h.Bucket = n.describeBucket
+	h.Bucket = n.describeHealth
 	h.Sessions = api.NewFetchSessions(n.env.Now, n.env.random("fetch sessions"), config.MemoryFetchSessions.Of(n.static.Ottla.MemoryMax), func() int {
 		return int(n.config.Load().Network.FetchSessions)
 	})

@@ -91,7 +91,7 @@ func (n *Node) checkStop(ctx context.Context) health.Report {
 		return health.Unknown(err)
 	}
 	img := n.controller.Image()
-	c := health.Cluster{Quorum: quorum, Controllers: len(n.static.Controllers), Brokers: activeBrokers(img), Bucket: n.describeBucket(nil)}
+	c := health.Cluster{Quorum: quorum, Controllers: len(n.static.Controllers), Brokers: activeBrokers(img), Bucket: n.describeHealth(nil)}
 	c.KafkaBrokers = controller.KafkaBrokers(img, n.static.NodeID)
 	if c.Topics, err = n.healthTopics(img); err != nil {
 		return health.Unknown(err)

@@ -1,0 +1,50 @@
+package broker
+
+import (
+	"maps"
+	"slices"
+	"sync"
+
+	"ottla/internal/health"
+)
+
+// reported holds the warnings that were given to SetWarnings.
+type reported struct {
+	mu       sync.Mutex
+	bySource map[string][]health.Finding
+}
+
+// SetWarnings replaces the warnings of one source, which health shows for this node.
+// Of the warnings of several brokers with the same Message, a client shows those of the first.
+func (n *Node) SetWarnings(source string, warnings []health.Finding) {
+	r := &n.reported
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.bySource == nil {
+		r.bySource = map[string][]health.Finding{}
+	}
+	r.bySource[source] = warnings
+}
+
+func (r *reported) all() (warnings []health.Finding) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	for _, source := range slices.Sorted(maps.Keys(r.bySource)) {
+		warnings = append(warnings, r.bySource[source]...)
+	}
+	return warnings
+}
+
+// warnings returns what needs an operator and is known only to this node. It does no I/O.
+func (n *Node) warnings() []health.Finding {
+	return slices.Concat(
+		n.reported.all(),
+	)
+}
+
+// describeHealth adds the warnings to the state of the bucket. Released clients show them from there.
+func (n *Node) describeHealth(wanted func(topic string, partition int32) bool) *health.Bucket {
+	b := n.describeBucket(wanted)
+	b.Warnings = append(n.warnings(), b.Warnings...)
+	return b
+}
