@@ -178,6 +178,7 @@ func (k *kafkaQuorum) killAll() {
 }
 
 func TestAdoptionRoundTrips(t *testing.T) {
+	t.Parallel()
 	afterKafka(t, func(_ *testing.T, k *kafkaQuorum) {
 		for trip, parts := range []map[int32]part{
 			noSnapshots,
@@ -203,6 +204,7 @@ func TestAdoptionRoundTrips(t *testing.T) {
 }
 
 func TestAdoptionWaitsForAllVoters(t *testing.T) {
+	t.Parallel()
 	afterKafka(t, func(t *testing.T, k *kafkaQuorum) {
 		for _, parts := range []map[int32]part{uneven, noSnapshots} {
 			k.run(parts)
@@ -225,6 +227,7 @@ func TestAdoptionWaitsForAllVoters(t *testing.T) {
 
 // A controller of Kafka follows a leader of Ottla, and makes its own snapshots.
 func TestAdoptionUnderALeader(t *testing.T) {
+	t.Parallel()
 	afterKafka(t, func(_ *testing.T, k *kafkaQuorum) {
 		k.run(uneven)
 		k.start(1, 2, 3)
@@ -238,6 +241,7 @@ func TestAdoptionUnderALeader(t *testing.T) {
 }
 
 func TestAdoptionOfAShrunkQuorum(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		k := newKafkaQuorum(t, false)
 		for left := 3; left > 0; left-- {
@@ -250,6 +254,7 @@ func TestAdoptionOfAShrunkQuorum(t *testing.T) {
 }
 
 func TestNewBrokerJoinsASingleAdoptedVoter(t *testing.T) {
+	t.Parallel()
 	afterKafka(t, func(_ *testing.T, k *kafkaQuorum) {
 		k.voters.Voters, k.own[4] = k.voters.Voters[:1], brokerOnly
 		k.set = append(k.set, "controller.quorum.voters=1@n1:9093")
@@ -264,6 +269,7 @@ func TestNewBrokerJoinsASingleAdoptedVoter(t *testing.T) {
 }
 
 func TestNoSnapshotWithinKafkasTransaction(t *testing.T) {
+	t.Parallel()
 	afterKafka(t, func(t *testing.T, k *kafkaQuorum) {
 		k.set = append(k.set, "metadata.log.max.record.bytes.between.snapshots=1")
 		k.run(map[int32]part{1: {log: 7}, 2: {log: 7}, 3: {log: 7}})
@@ -281,6 +287,7 @@ func TestNoSnapshotWithinKafkasTransaction(t *testing.T) {
 
 // A broker of Kafka may have its rights from ACLs, and ends if its Fetch is refused.
 func TestControllerRefusesNobodyBeforeItHasTheACLs(t *testing.T) {
+	t.Parallel()
 	withSecurity(t, func(t *testing.T, s *secured) {
 		s.start(1, 2, 3)
 		s.kill(1, 2, 3)
@@ -298,6 +305,7 @@ func TestControllerRefusesNobodyBeforeItHasTheACLs(t *testing.T) {
 }
 
 func TestRefusedAdoptionChangesNothing(t *testing.T) {
+	t.Parallel()
 	afterKafka(t, func(_ *testing.T, k *kafkaQuorum) {
 		k.run(uneven)
 		w := k.world(1)
@@ -313,6 +321,7 @@ func TestRefusedAdoptionChangesNothing(t *testing.T) {
 }
 
 func TestWipedStaticVoterObserves(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		k := newKafkaQuorum(t, true)
 		k.run(uneven)
@@ -335,6 +344,7 @@ func TestWipedStaticVoterObserves(t *testing.T) {
 
 // All machines lose power before each I/O in a metadata folder, up to that voter's first election.
 func TestCrashDuringAdoption(t *testing.T) {
+	t.Parallel()
 	for _, static := range []bool{true, false} {
 		var crashes map[string][3]*vfs.Mem
 		synctest.Test(t, func(t *testing.T) { crashes = newKafkaQuorum(t, static).crashes() })
@@ -404,6 +414,7 @@ func (c *cluster) fetchAsKafka(leader int32, offset int64, epoch int32) kmsg.Fet
 }
 
 func TestEmptyObserverGetsTheVoters(t *testing.T) {
+	t.Parallel()
 	inCluster(t, func(t *testing.T, c *cluster) {
 		if p := c.fetchAsKafka(c.active(), 0, 0); p.SnapshotID.EndOffset <= 1 || len(p.RecordBatches) > 0 {
 			t.Errorf("got %+v, want a snapshot", p)
@@ -412,6 +423,7 @@ func TestEmptyObserverGetsTheVoters(t *testing.T) {
 }
 
 func TestObserverThatIsAheadDiverges(t *testing.T) {
+	t.Parallel()
 	afterKafka(t, func(t *testing.T, k *kafkaQuorum) {
 		k.run(map[int32]part{1: {6, 2}, 2: {6, 2}, 3: {6, 2}})
 		end := k.inspect(1).EndOffset
@@ -426,6 +438,7 @@ func TestObserverThatIsAheadDiverges(t *testing.T) {
 
 // A new leader may know less to be committed than the last one has told.
 func TestHighWatermarkOfObserversNeverFalls(t *testing.T) {
+	t.Parallel()
 	inCluster(t, func(t *testing.T, c *cluster) {
 		old, img := c.active(), c.image()
 		for _, id := range c.others(old) {

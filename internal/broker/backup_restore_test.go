@@ -27,6 +27,7 @@ import (
 
 // Nothing is written after the last commit, so only the backup itself can cause the last point.
 func TestRestoreOntoOtherNumbersOfNodes(t *testing.T) {
+	t.Parallel()
 	withBackup(t, 3, func(t *testing.T, r *tierRig) {
 		x := r.transactor()
 		r.create()
@@ -59,6 +60,7 @@ func TestRestoreOntoOtherNumbersOfNodes(t *testing.T) {
 }
 
 func TestRestoredVotersJoinAndAnEmptyNodeLeadsNothing(t *testing.T) {
+	t.Parallel()
 	withBackup(t, 1, func(t *testing.T, r *tierRig) {
 		r.to(1).mustCreate("t", 3)
 		for p := range int32(3) {
@@ -93,6 +95,7 @@ func TestRestoredVotersJoinAndAnEmptyNodeLeadsNothing(t *testing.T) {
 
 // Transactions follow each other without a pause, so points meet them in every state (O5).
 func TestEveryPointHasWholeTransactions(t *testing.T) {
+	t.Parallel()
 	withBackup(t, 3, func(t *testing.T, r *tierRig) {
 		x := r.transactor()
 		r.awaitPoint()
@@ -122,6 +125,7 @@ func TestEveryPointHasWholeTransactions(t *testing.T) {
 }
 
 func TestRestoreKeepsOldRecordsAndOffsetsUntilResumed(t *testing.T) {
+	t.Parallel()
 	set := append([]string{"offsets.retention.minutes=1", "offsets.retention.check.interval.ms=1000"}, smallShares...)
 	withBackup(t, 1, func(t *testing.T, r *tierRig) {
 		r.create("retention.ms", "60000")
@@ -151,6 +155,7 @@ func TestRestoreKeepsOldRecordsAndOffsetsUntilResumed(t *testing.T) {
 }
 
 func TestRestoreContinuesAfterACrashAtAnyIO(t *testing.T) {
+	t.Parallel()
 	withBackup(t, 1, func(t *testing.T, r *tierRig) {
 		r.create()
 		r.send(9)
@@ -200,6 +205,7 @@ func TestRestoreContinuesAfterACrashAtAnyIO(t *testing.T) {
 }
 
 func TestRestoreNamesEachFaultyObject(t *testing.T) {
+	t.Parallel()
 	withBackup(t, 1, func(t *testing.T, r *tierRig) {
 		r.create()
 		r.send(32)
@@ -242,6 +248,7 @@ func TestRestoreNamesEachFaultyObject(t *testing.T) {
 }
 
 func TestVerifyWithoutPoints(t *testing.T) {
+	t.Parallel()
 	withTiering(t, 1, func(t *testing.T, r *tierRig) {
 		r.create()
 		r.send(40)
@@ -266,6 +273,7 @@ func TestVerifyWithoutPoints(t *testing.T) {
 }
 
 func TestRestoreOutlastsBrokenTransfers(t *testing.T) {
+	t.Parallel()
 	withBackup(t, 1, func(t *testing.T, r *tierRig) {
 		r.create(untiered...)
 		r.send(40)

@@ -87,7 +87,7 @@ func (r *tierRig) plan(name point.Name, brokers int32, set ...string) *restorati
 	n.sent = slices.Clone(r.sent)
 	ids := slices.Sorted(maps.Keys(n.worlds))
 	var seed [16]byte
-	binary.BigEndian.PutUint64(seed[:], seeds.Add(1))
+	binary.BigEndian.PutUint64(seed[:], nextSeed(r))
 	var err error
 	n.plan, err = restore.NewPlan(n.configOf(slices.Max(ids)), name, ids[:brokers], seed)
 	r.world(1).must(err)

@@ -21,6 +21,7 @@ const (
 
 // The node dies right after a commit, and nothing is written again.
 func TestIdleClusterGetsItsLastPointAndThenMakesNoRequests(t *testing.T) {
+	t.Parallel()
 	withBackup(t, 1, func(t *testing.T, r *tierRig) {
 		r.create()
 		r.awaitPoint()
@@ -37,6 +38,7 @@ func TestIdleClusterGetsItsLastPointAndThenMakesNoRequests(t *testing.T) {
 }
 
 func TestPointOfManyPartitionsCostsFewRequests(t *testing.T) {
+	t.Parallel()
 	withBackup(t, 3, func(t *testing.T, r *tierRig) {
 		r.to(1).mustCreate("t", int32(race.Less(600, 60)))
 		elapse(4 * time.Second)
@@ -62,6 +64,7 @@ func TestPointOfManyPartitionsCostsFewRequests(t *testing.T) {
 
 // An extent has 64 KiB here, so a MiB stands for a GiB.
 func TestBusyTopicNeedsFewPacksAndItsBacklogNone(t *testing.T) {
+	t.Parallel()
 	withBackup(t, 1, func(t *testing.T, r *tierRig) {
 		r.to(1).mustCreate("t", 1)
 		write := func(kib int) {
@@ -88,6 +91,7 @@ func TestBusyTopicNeedsFewPacksAndItsBacklogNone(t *testing.T) {
 }
 
 func TestRequestsAtAStartDoNotGrowWithThePoints(t *testing.T) {
+	t.Parallel()
 	withBackup(t, 1, func(t *testing.T, r *tierRig) {
 		r.to(1).mustCreate("t", 1)
 		var costs []int
@@ -108,6 +112,7 @@ func TestRequestsAtAStartDoNotGrowWithThePoints(t *testing.T) {
 }
 
 func TestOutageShowsOnAllBrokersAndHoldsNoCleanerBack(t *testing.T) {
+	t.Parallel()
 	withBackup(t, 3, func(t *testing.T, r *tierRig) {
 		r.create(append(untiered, "cleanup.policy", "compact", "min.cleanable.dirty.ratio", "0.01")...)
 		r.send(1)
@@ -127,6 +132,7 @@ func TestOutageShowsOnAllBrokersAndHoldsNoCleanerBack(t *testing.T) {
 
 // A point may lose neither the value that a later record replaces, nor the tombstone of one that it has.
 func TestPointsOfACompactedTopic(t *testing.T) {
+	t.Parallel()
 	for _, tiered := range []string{"false", "true"} {
 		withBackup(t, 1, func(_ *testing.T, r *tierRig) {
 			r.create("remote.storage.enable", tiered, "cleanup.policy", "compact", "min.cleanable.dirty.ratio", "0.01", "delete.retention.ms", "1")
@@ -163,6 +169,7 @@ func TestPointsOfACompactedTopic(t *testing.T) {
 }
 
 func TestPointAfterAnUncleanElectionHasOnlyTheNewHistory(t *testing.T) {
+	t.Parallel()
 	withBackup(t, 3, func(_ *testing.T, r *tierRig) {
 		r.awaitPoint()
 		others := r.others(r.image().TopicByName(metadata.TierTopic).Partition(0).Leader)
@@ -184,6 +191,7 @@ func TestPointAfterAnUncleanElectionHasOnlyTheNewHistory(t *testing.T) {
 }
 
 func TestPointsExpireAndStayExpired(t *testing.T) {
+	t.Parallel()
 	withBackup(t, 1, func(t *testing.T, r *tierRig) {
 		r.create()
 		r.send(20)
@@ -212,6 +220,7 @@ func TestPointsExpireAndStayExpired(t *testing.T) {
 }
 
 func TestFirstPointThatArrivesAfterItsWriterDiedIsWhole(t *testing.T) {
+	t.Parallel()
 	withTiering(t, 1, func(_ *testing.T, r *tierRig) {
 		r.create()
 		r.send(20)
@@ -231,6 +240,7 @@ func TestFirstPointThatArrivesAfterItsWriterDiedIsWhole(t *testing.T) {
 }
 
 func TestSwitchingBackupOffLetsEverythingExpire(t *testing.T) {
+	t.Parallel()
 	withBackup(t, 1, func(_ *testing.T, r *tierRig) {
 		r.create(untiered...)
 		r.send(20)

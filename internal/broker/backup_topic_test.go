@@ -36,6 +36,7 @@ func (r *tierRig) awaitRestored(topic string) {
 }
 
 func TestTieredTopicIsRestoredThroughAFailoverOnLittleDisk(t *testing.T) {
+	t.Parallel()
 	withBackup(t, 3, func(t *testing.T, r *tierRig) {
 		configs := []string{"remote.storage.enable", "true", "internal.segment.bytes", "9000", "local.retention.bytes", "1"}
 		r.create(configs...)
@@ -78,6 +79,7 @@ func TestTieredTopicIsRestoredThroughAFailoverOnLittleDisk(t *testing.T) {
 }
 
 func TestRestoredTopicEndsItsTransactionsAsDecided(t *testing.T) {
+	t.Parallel()
 	withBackup(t, 3, func(t *testing.T, r *tierRig) {
 		x := r.transactor()
 		x.work(1)
@@ -100,6 +102,7 @@ func TestRestoredTopicEndsItsTransactionsAsDecided(t *testing.T) {
 }
 
 func TestCompactedAndEmptyTopicsAreRestoredAtTheirOffsets(t *testing.T) {
+	t.Parallel()
 	withBackup(t, 1, func(t *testing.T, r *tierRig) {
 		for _, tiered := range []string{"false", "true"} {
 			configs := slices.Concat(evictAll, []string{"remote.storage.enable", tiered, "cleanup.policy", "compact,delete", "min.cleanable.dirty.ratio", "0.01"})
@@ -128,6 +131,7 @@ func TestCompactedAndEmptyTopicsAreRestoredAtTheirOffsets(t *testing.T) {
 }
 
 func TestRestoreOfATopicNamesDamageAndKeepsItsPoint(t *testing.T) {
+	t.Parallel()
 	withBackup(t, 1, func(_ *testing.T, r *tierRig) {
 		r.to(1).mustCreate("t", 1)
 		r.send(3)
@@ -152,6 +156,7 @@ func TestRestoreOfATopicNamesDamageAndKeepsItsPoint(t *testing.T) {
 }
 
 func TestRestoreOfATopicNeedsAlterOnTheCluster(t *testing.T) {
+	t.Parallel()
 	withAuthorizer(t, func(t *testing.T, g *guarded) {
 		g.admin.createACLs(forAlice(acl.Cluster, acl.Create), forAlice(acl.Topic, acl.AlterConfigs))
 		alice, from := g.as("User:alice", "PLAINTEXT"), point.Topic{Name: "secret"}.String()
@@ -174,6 +179,7 @@ func TestRestoreOfATopicNeedsAlterOnTheCluster(t *testing.T) {
 }
 
 func TestRestoreOfATieredTopicDoesNotWaitForFullExtents(t *testing.T) {
+	t.Parallel()
 	withBackup(t, 1, func(_ *testing.T, r *tierRig) {
 		configs := []string{"remote.storage.enable", "true", "internal.segment.bytes", "30000"}
 		r.create(configs...)

@@ -9,6 +9,7 @@ import (
 
 // A node creates the folder of a new bucket, but not one that has vanished.
 func TestFolderOfTheBucket(t *testing.T) {
+	t.Parallel()
 	bubble(t, func(t *testing.T, w *world) {
 		run := func() (entries int) {
 			n := w.start("ottla.bucket.url=file:///mnt/bucket", "ottla.backup.enable=true")

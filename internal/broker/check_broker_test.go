@@ -9,6 +9,7 @@ import (
 )
 
 func TestFolderOfAKafkaBroker(t *testing.T) {
+	t.Parallel()
 	for name, c := range map[string]struct {
 		kind   string
 		change func(*world)

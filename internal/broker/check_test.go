@@ -85,6 +85,7 @@ func (w *world) wantRefusal(want string, set ...string) {
 var onlyBroker = []string{"process.roles=broker", "controller.listener.names=CONTROLLER", "controller.quorum.bootstrap.servers=127.0.0.1:9093"}
 
 func TestRefusedTakeoverChangesNothing(t *testing.T) {
+	t.Parallel()
 	static := func(leader, voters string) func(*world) {
 		return replacing(quorumStatePath, `{"leaderId":`+leader+`,"leaderEpoch":2,"votedId":-1,"currentVoters":[`+voters+`],"data_version":0}`)
 	}
@@ -119,6 +120,7 @@ func TestRefusedTakeoverChangesNothing(t *testing.T) {
 }
 
 func TestBrokerOfStaticVotersDoesNotElectItself(t *testing.T) {
+	t.Parallel()
 	for _, voters := range []string{"", `{"voterId":7}`} {
 		bubble(t, func(_ *testing.T, w *world) {
 			w.copyIn(filepath.Join(kafkaDir, "killed"))
@@ -129,6 +131,7 @@ func TestBrokerOfStaticVotersDoesNotElectItself(t *testing.T) {
 }
 
 func TestRefusedRestartChangesNothing(t *testing.T) {
+	t.Parallel()
 	bubble(t, func(_ *testing.T, w *world) {
 		const dirs = "log.dirs=/data,/more"
 		w.close(w.start(dirs))
@@ -144,6 +147,7 @@ func TestRefusedRestartChangesNothing(t *testing.T) {
 // Zeros look like magic 0, but are a torn tail. What only prevents a takeover does not
 // stop a node that has served the folder.
 func TestServedFolderIsServedAgain(t *testing.T) {
+	t.Parallel()
 	for _, reserve := range []string{"ottla.disk.reserve.bytes=0", "ottla.disk.reserve.bytes=4096"} {
 		bubble(t, func(t *testing.T, w *world) {
 			w.copyIn(filepath.Join(kafkaDir, "killed"))

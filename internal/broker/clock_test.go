@@ -15,6 +15,7 @@ import (
 // TestClock: it runs with time while it is looked at, and stands still over a
 // gap, whoever reads it first.
 func TestClock(t *testing.T) {
+	t.Parallel()
 	for _, first := range []string{"reader", "look"} {
 		now := 100 * time.Second
 		log := &journal{}
@@ -47,6 +48,7 @@ func TestClock(t *testing.T) {
 // TestClockHeldUp: a reader that a pause holds up before it has read the time
 // does not miss the pause, though another noticed it first.
 func TestClockHeldUp(t *testing.T) {
+	t.Parallel()
 	now, held := time.Hour, false
 	var c *clock
 	c = newClock(func() time.Duration {
@@ -68,6 +70,7 @@ func TestClockHeldUp(t *testing.T) {
 // Members whose heartbeats are served after that were not silent, whatever is
 // served before; one that stays silent goes.
 func TestMembersOutliveAPause(t *testing.T) {
+	t.Parallel()
 	bubble(t, func(t *testing.T, w *world) {
 		n, err := w.tryStart(fewGroups, "group.initial.rebalance.delay.ms=0")
 		w.must(err)
@@ -92,6 +95,7 @@ func TestMembersOutliveAPause(t *testing.T) {
 // TestPausedControllerDeniesNoOffset: after a pause, the active controller may have been
 // replaced without knowing it. So may its broker, whose heartbeats it still answers.
 func TestPausedControllerDeniesNoOffset(t *testing.T) {
+	t.Parallel()
 	inCluster(t, func(t *testing.T, c *cluster) {
 		id := c.active()
 		c.place("t", append([]int32{id}, c.others(id)...)...)

@@ -128,6 +128,7 @@ func (c *client) producerID() int64 {
 // A crash at any I/O of a node's life: what was acknowledged is there, once and
 // in order, what is there was sent, and the node goes on (P12, T1).
 func TestCrashAnywhere(t *testing.T) {
+	t.Parallel()
 	crashes := crashAnywhere(t, func(w *world, p *promise) {
 		n := w.start()
 		p.note(func() { p.cluster = n.ClusterID() })
@@ -212,6 +213,7 @@ func (x *crash) check(t *testing.T, w *world, n *Node) {
 // dies, the new one never shows a record of the old one, and what was deleted
 // does not come back (P14, M13).
 func TestCrashAroundADeletion(t *testing.T) {
+	t.Parallel()
 	crashes := crashAnywhere(t, func(w *world, p *promise) {
 		n := w.start()
 		c := w.connect(n)
@@ -260,6 +262,7 @@ func TestCrashAroundADeletion(t *testing.T) {
 // A topic that was deleted stays deleted, and one of the same name begins
 // empty, over clean restarts as well.
 func TestDeletedTopicStaysGone(t *testing.T) {
+	t.Parallel()
 	bubble(t, func(t *testing.T, w *world) {
 		n := w.start()
 		c := w.connect(n)
@@ -288,6 +291,7 @@ func TestDeletedTopicStaysGone(t *testing.T) {
 
 // Producer ids are handed out once, over restarts and beyond a block (T1).
 func TestProducerIDs(t *testing.T) {
+	t.Parallel()
 	bubble(t, func(t *testing.T, w *world) {
 		last := int64(0)
 		take := func(c *client, count int) {

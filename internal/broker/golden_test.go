@@ -31,6 +31,7 @@ var goldenValues = [][]string{{"a0", "a1", "a2", "a3"}, {"b0", "b1"}}
 // after a kill: the folder is sound, the cluster and its topics are there with
 // every record, and more can be written.
 func TestGolden(t *testing.T) {
+	t.Parallel()
 	if *writeGolden != "" {
 		bubble(t, func(t *testing.T, w *world) { w.writeGolden(filepath.Join(goldenDir, *writeGolden)) })
 	}
@@ -105,7 +106,6 @@ func (w *world) copyIn(from string) {
 
 func (w *world) serveGolden() {
 	w.Helper()
-	seeds.Add(1 << 20) // not those that the folder was written with
 	n := w.start()
 	c := w.connect(n)
 	for range 100 { // until the partitions have their leaders again

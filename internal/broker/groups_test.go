@@ -80,6 +80,7 @@ func (c *client) committed(group, topic string) (offset int64) {
 // A commit that was acknowledged is there after a crash at any I/O (G5), and an
 // offset never goes back (G6).
 func TestCrashAroundCommits(t *testing.T) {
+	t.Parallel()
 	crashes := crashAnywhere(t, func(w *world, p *promise) {
 		n := w.start(fewGroups)
 		c := w.connect(n)
@@ -132,6 +133,7 @@ func TestCrashAroundCommits(t *testing.T) {
 
 // A node that restarts, cleanly or not, loads what its groups committed.
 func TestGroupsAfterARestart(t *testing.T) {
+	t.Parallel()
 	bubble(t, func(t *testing.T, w *world) {
 		n := w.start()
 		c := w.connect(n)
@@ -168,6 +170,7 @@ func TestGroupsAfterARestart(t *testing.T) {
 // A disk that fails takes the coordinator along: nobody is told that it
 // committed.
 func TestCommitOnAFailedDisk(t *testing.T) {
+	t.Parallel()
 	bubble(t, func(t *testing.T, w *world) {
 		n := w.start()
 		c := w.connect(n)
@@ -196,6 +199,7 @@ func TestCommitOnAFailedDisk(t *testing.T) {
 // of requests come to be in one generation: who waits for the others holds none
 // of it. Meanwhile somebody else writes.
 func TestLargeMembersJoin(t *testing.T) {
+	t.Parallel()
 	bubble(t, func(t *testing.T, w *world) {
 		n := w.start(fewGroups, "queued.max.request.bytes=1048576", "socket.request.max.bytes=1048576")
 		defer w.close(n)

@@ -48,6 +48,7 @@ func (c *cluster) wantSize(topic string, replicas, minISR int) {
 }
 
 func TestInternalTopicsGrow(t *testing.T) {
+	t.Parallel()
 	for _, clusterMinISR := range []string{"1", "2"} {
 		withFirstBroker(t, func(t *testing.T, c *cluster) {
 			(&replicaSet{cluster: c}).configure(kmsg.ConfigResourceTypeBroker, "", "min.insync.replicas", clusterMinISR)
@@ -70,6 +71,7 @@ func TestInternalTopicsGrow(t *testing.T) {
 }
 
 func TestInternalTopicsKeepAnExplicitFactor(t *testing.T) {
+	t.Parallel()
 	withFirstBroker(t, func(t *testing.T, c *cluster) {
 		create := c.nodes[1].handler.CreateInternalTopic
 		create(t.Context(), group.Topic)
@@ -85,6 +87,7 @@ func TestInternalTopicsKeepAnExplicitFactor(t *testing.T) {
 }
 
 func TestInternalTopicsYieldToTheOperator(t *testing.T) {
+	t.Parallel()
 	withFirstBroker(t, func(t *testing.T, c *cluster) {
 		r := &replicaSet{cluster: c}
 		c.nodes[1].handler.CreateInternalTopic(t.Context(), txn.Topic)

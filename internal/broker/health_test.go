@@ -26,6 +26,7 @@ func (c *cluster) wantNoStop(id int32, reason string) {
 }
 
 func TestMayStopSteersAReplacementOfAllDisks(t *testing.T) {
+	t.Parallel()
 	inCluster(t, func(t *testing.T, c *cluster) {
 		c.place("t", 1, 2, 3)
 		c.connect(1).mustProduce("t", 0, "x")
@@ -46,6 +47,7 @@ func TestMayStopSteersAReplacementOfAllDisks(t *testing.T) {
 }
 
 func TestMayStopDoesNotCountOnABrokerThatIsNotFencedYet(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, "broker.session.timeout.ms=60000")
 		c.own[4] = []string{"process.roles=broker", "listeners=PLAINTEXT://:9092", "controller.listener.names=CONTROLLER"}
@@ -59,6 +61,7 @@ func TestMayStopDoesNotCountOnABrokerThatIsNotFencedYet(t *testing.T) {
 }
 
 func TestMayStopOnASingleNode(t *testing.T) {
+	t.Parallel()
 	bubble(t, func(t *testing.T, w *world) {
 		n := w.start()
 		w.connect(n).mustCreate("t", 1)
@@ -73,6 +76,7 @@ func TestMayStopOnASingleNode(t *testing.T) {
 }
 
 func TestMayStopLetsAnOrderedFirstStartGoOn(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, "ottla.http.listener=:9644")
 		web := &http.Client{Transport: &http.Transport{DialContext: c.outside.Dial, DisableKeepAlives: true}}
@@ -102,6 +106,7 @@ func TestMayStopLetsAnOrderedFirstStartGoOn(t *testing.T) {
 }
 
 func TestSyncedWaitsOnlyForOwnReplicas(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)
 		for _, id := range []int32{4, 5} {

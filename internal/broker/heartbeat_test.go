@@ -34,6 +34,7 @@ func (c *cluster) stallApply(id int32) (resume func()) {
 }
 
 func TestKillFencesOneBrokerWhileApplyStalls(t *testing.T) {
+	t.Parallel()
 	inCluster(t, func(t *testing.T, c *cluster) {
 		c.place("t", 1, 2, 3)
 		leader := c.active()
@@ -50,6 +51,7 @@ func TestKillFencesOneBrokerWhileApplyStalls(t *testing.T) {
 }
 
 func TestBusyObserverFindsTheNextController(t *testing.T) {
+	t.Parallel()
 	inCluster(t, func(t *testing.T, c *cluster) {
 		c.own[4] = brokerOnly
 		c.start(4)
@@ -64,6 +66,7 @@ func TestBusyObserverFindsTheNextController(t *testing.T) {
 }
 
 func TestObserverFindsTheNextControllerDuringASnapshot(t *testing.T) {
+	t.Parallel()
 	const copied = "a snapshot of the metadata was copied"
 	inCluster(t, func(t *testing.T, c *cluster) {
 		c.own[4] = brokerOnly
@@ -88,6 +91,7 @@ func TestObserverFindsTheNextControllerDuringASnapshot(t *testing.T) {
 }
 
 func TestHeartbeatsOutlastBackgroundWork(t *testing.T) {
+	t.Parallel()
 	inCluster(t, func(_ *testing.T, c *cluster) {
 		id := c.others(c.active())[0]
 		c.nodes[id].background.Go(func() { <-time.After(10 * time.Second) })

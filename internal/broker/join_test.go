@@ -50,6 +50,7 @@ func (c *cluster) awaitValues(topic, want string) {
 }
 
 func TestAllDisksAreReplacedInTurn(t *testing.T) {
+	t.Parallel()
 	for _, set := range [][]string{nil, slices.Concat(byBootstrap, shortLog)} {
 		inCluster(t, func(_ *testing.T, c *cluster) {
 			c.place("t", 1, 2, 3)
@@ -69,6 +70,7 @@ func TestAllDisksAreReplacedInTurn(t *testing.T) {
 }
 
 func TestVoterOnAnOlderCopy(t *testing.T) {
+	t.Parallel()
 	inCluster(t, func(t *testing.T, c *cluster) {
 		c.place("t", 1, 2, 3)
 		c.place("no-folder", 1)
@@ -89,6 +91,7 @@ func TestVoterOnAnOlderCopy(t *testing.T) {
 
 // Nodes 1 and 2 have committed a topic that 3 lacks. With the vote of 1, node 3 would lead.
 func TestOlderCopyDoesNotVoteAfterAFullStop(t *testing.T) {
+	t.Parallel()
 	inCluster(t, func(t *testing.T, c *cluster) {
 		old := c.copyOf(1)
 		c.place("seen", 1, 2, 3)
@@ -108,6 +111,7 @@ func TestOlderCopyDoesNotVoteAfterAFullStop(t *testing.T) {
 }
 
 func TestGrowByTheListOfVoters(t *testing.T) {
+	t.Parallel()
 	for _, set := range [][]string{nil, byBootstrap} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(t, set...)
@@ -129,6 +133,7 @@ func TestGrowByTheListOfVoters(t *testing.T) {
 }
 
 func TestRemovedVoterStaysOutUntilItsNextStart(t *testing.T) {
+	t.Parallel()
 	inCluster(t, func(t *testing.T, c *cluster) {
 		c.awaitQuorum(1, "[1 2 3] []")
 		wantCode(t, "removing 3", c.removeVoter(c.connect(1), 3), protocol.None)
@@ -143,6 +148,7 @@ func TestRemovedVoterStaysOutUntilItsNextStart(t *testing.T) {
 }
 
 func TestControllerDoesNotReplaceARunningVoter(t *testing.T) {
+	t.Parallel()
 	inCluster(t, func(t *testing.T, c *cluster) {
 		id := c.others(c.active())[0]
 		c.own[4] = append([]string{fmt.Sprint("node.id=", id)}, controllerOnly...)
@@ -154,6 +160,7 @@ func TestControllerDoesNotReplaceARunningVoter(t *testing.T) {
 }
 
 func TestLostMetadataFolderIsFetchedAgain(t *testing.T) {
+	t.Parallel()
 	inCluster(t, func(t *testing.T, c *cluster) {
 		c.own[4] = brokerOnly
 		c.start(4)
@@ -178,6 +185,7 @@ func TestLostMetadataFolderIsFetchedAgain(t *testing.T) {
 }
 
 func TestOnlyReplicaOnALostDisk(t *testing.T) {
+	t.Parallel()
 	inCluster(t, func(t *testing.T, c *cluster) {
 		c.place("t", 1)
 		c.connect(1).mustProduce("t", 0, "lost")
@@ -197,6 +205,7 @@ func TestOnlyReplicaOnALostDisk(t *testing.T) {
 
 // A start cannot tell from the log that the last change of the voters was committed.
 func TestNewVoterCountsAfterAFullStop(t *testing.T) {
+	t.Parallel()
 	inCluster(t, func(_ *testing.T, c *cluster) {
 		c.stop(1)
 		c.setDisk(1, vfs.NewMem())
@@ -209,6 +218,7 @@ func TestNewVoterCountsAfterAFullStop(t *testing.T) {
 }
 
 func TestReplacedDiskDoesNotVoteAgain(t *testing.T) {
+	t.Parallel()
 	inCluster(t, func(t *testing.T, c *cluster) {
 		old, id := c.copyOf(1), c.nodes[1].directoryID
 		for _, disk := range []*vfs.Mem{vfs.NewMem(), old} {
@@ -226,6 +236,7 @@ func TestReplacedDiskDoesNotVoteAgain(t *testing.T) {
 
 // An eligible replica whose dir is gone could neither begin again nor lose its eligibility.
 func TestCleanStopDoesNotCoverAMissingDir(t *testing.T) {
+	t.Parallel()
 	inCluster(t, func(_ *testing.T, c *cluster) {
 		c.place("t", 2, 1)
 		c.stop(1)
@@ -236,6 +247,7 @@ func TestCleanStopDoesNotCoverAMissingDir(t *testing.T) {
 }
 
 func TestBrokerOnAnOlderCopyIsNotElected(t *testing.T) {
+	t.Parallel()
 	inCluster(t, func(t *testing.T, c *cluster) {
 		c.own[4] = brokerOnly
 		c.start(4)

@@ -145,6 +145,7 @@ func (w *world) serveKafkas(n *Node) {
 // A node serves what Kafka left, and what Kafka must find again is there byte for
 // byte, in the node's own snapshots too.
 func TestKafkasFolder(t *testing.T) {
+	t.Parallel()
 	for _, kind := range []string{"stopped", "killed"} {
 		bubble(t, func(t *testing.T, w *world) {
 			w.copyIn(filepath.Join(kafkaDir, kind))
@@ -197,6 +198,7 @@ func TestKafkasFolder(t *testing.T) {
 // follows: the folder is one that Kafka opens, with everything that Kafka left,
 // and Ottla too.
 func TestCrashOnKafkasFolder(t *testing.T) {
+	t.Parallel()
 	for _, kind := range []string{"stopped", "killed"} {
 		var before *raft.Inspection
 		var meta logfile.MetaProperties

@@ -14,6 +14,7 @@ import (
 // TestFloodOfFaults: clients with long and strange names that break the protocol
 // leave few and short lines in the log, which tell of all of them.
 func TestFloodOfFaults(t *testing.T) {
+	t.Parallel()
 	bubble(t, func(t *testing.T, w *world) {
 		n := w.start()
 		before := len(w.log.String())

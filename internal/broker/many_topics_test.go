@@ -14,6 +14,8 @@ import (
 
 // A change of the metadata allocates about the same among few and among many topics.
 // The memory includes their logs and the disks.
+//
+// It measures the heap of the process, so it is not parallel.
 func TestChangeAmongManyTopics(t *testing.T) {
 	const topics, rounds, perRequest = 10_000, 20, 250
 	if os.Getenv("OTTLA_TEST") == "" {

@@ -77,6 +77,7 @@ func startWatched(t *testing.T, set ...string) (*Node, error) {
 // TestMonitoring: what a client does shows under the names that dashboards ask
 // for.
 func TestMonitoring(t *testing.T) {
+	t.Parallel()
 	n, err := startWatched(t, "ottla.http.listener=127.0.0.1:0", "group.initial.rebalance.delay.ms=0")
 	if err != nil {
 		t.Fatal(err)
@@ -148,6 +149,7 @@ func TestMonitoring(t *testing.T) {
 
 // TestParseIO: what Linux counts of a process, whatever else it counts.
 func TestParseIO(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		text          string
 		read, written int64
@@ -227,6 +229,7 @@ func watchSeconds(t *testing.T, n *Node, oldest time.Time) {
 // TestLagOfANewTopic: a topic that was made again has nothing of the one before
 // it: a record waits in it since it was written there.
 func TestLagOfANewTopic(t *testing.T) {
+	t.Parallel()
 	bubble(t, func(t *testing.T, w *world) {
 		n := w.start()
 		registry := prometheus.NewRegistry()
@@ -258,6 +261,7 @@ func TestLagOfANewTopic(t *testing.T) {
 // TestScrapeHoldsNoLock: wherever a scrape stands still, records are written and
 // offsets committed.
 func TestScrapeHoldsNoLock(t *testing.T) {
+	t.Parallel()
 	bubble(t, func(t *testing.T, w *world) {
 		n := w.start(fewGroups)
 		defer w.close(n)
@@ -289,6 +293,7 @@ func TestScrapeHoldsNoLock(t *testing.T) {
 // TestMonitoringAddress: a chosen address that is taken ends the start, and
 // none opens none.
 func TestMonitoringAddress(t *testing.T) {
+	t.Parallel()
 	taken, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -308,6 +313,7 @@ func TestMonitoringAddress(t *testing.T) {
 // TestMonitoringDefault: the default address is given up when it is taken, with
 // one warning.
 func TestMonitoringDefault(t *testing.T) {
+	t.Parallel()
 	bubble(t, func(t *testing.T, w *world) {
 		w.listenAt("127.0.0.1:9644")
 		n := w.start("ottla.http.listener=")

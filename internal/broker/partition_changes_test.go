@@ -11,6 +11,7 @@ import (
 )
 
 func TestChangesOfPartitionsShareALine(t *testing.T) {
+	t.Parallel()
 	inCluster(t, func(t *testing.T, c *cluster) {
 		leader := c.active()
 		victim := c.others(leader)[0]
@@ -31,6 +32,7 @@ func TestChangesOfPartitionsShareALine(t *testing.T) {
 }
 
 func TestBrokerRegistersItsMemoryLimit(t *testing.T) {
+	t.Parallel()
 	inCluster(t, func(t *testing.T, c *cluster) {
 		small := c.others(c.active())[0]
 		c.stop(small)

@@ -14,6 +14,7 @@ import (
 // those before, within the blocks that the controller gave, down to small ones
 // and to the last ids there are.
 func TestProducerIDsHaveGaps(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		name      string
 		first     int64
@@ -66,6 +67,7 @@ func TestProducerIDsHaveGaps(t *testing.T) {
 // for a producer id longer than for one answer, however many wait; and nobody
 // whose connection is gone.
 func TestProducerIDsWaitTogether(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		silent := true
 		ids := newProducerIDs(rand.New(rand.NewPCG(1, 2)), func(ctx context.Context) (int64, int32, error) {

@@ -38,6 +38,7 @@ func (c *cluster) wantTopics(names ...string) {
 }
 
 func TestThreeNodesAreOneCluster(t *testing.T) {
+	t.Parallel()
 	inCluster(t, func(t *testing.T, c *cluster) {
 		c.net.SetLatency(func(_, _ string) time.Duration { return time.Millisecond })
 		for _, id := range c.running() {
@@ -68,6 +69,7 @@ func TestThreeNodesAreOneCluster(t *testing.T) {
 
 // The times are those of the bubble: they count timers, not work.
 func TestControllerFailover(t *testing.T) {
+	t.Parallel()
 	for name, fault := range map[string]struct {
 		do             func(*cluster, int32)
 		answer, fenced time.Duration
@@ -144,6 +146,7 @@ var (
 )
 
 func TestDedicatedRoles(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, byBootstrap...)
 		c.own = map[int32][]string{1: controllerOnly, 2: controllerOnly, 3: controllerOnly, 4: brokerOnly, 5: brokerOnly}
@@ -175,6 +178,7 @@ func TestDedicatedRoles(t *testing.T) {
 }
 
 func TestCatchUpBySnapshot(t *testing.T) {
+	t.Parallel()
 	inCluster(t, func(t *testing.T, c *cluster) {
 		c.own[4], c.own[5] = brokerOnly, brokerOnly
 		c.start(4)
@@ -204,6 +208,7 @@ func TestCatchUpBySnapshot(t *testing.T) {
 
 // A node may lose power at any sync of its first start. The cluster forms all the same.
 func TestCrashDuringBootstrap(t *testing.T) {
+	t.Parallel()
 	for _, victim := range []int32{1, 3} { // the founder, and one that joins
 		for point, crashed := int32(1), true; crashed; point++ {
 			synctest.Test(t, func(t *testing.T) { crashed = crashDuringBootstrap(newCluster(t), victim, point) })
@@ -250,6 +255,7 @@ func crashDuringBootstrap(c *cluster, victim, point int32) (crashed bool) {
 }
 
 func TestFirstStartNeedsAllVoters(t *testing.T) {
+	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)
 		c.world(3)
@@ -266,6 +272,7 @@ func TestFirstStartNeedsAllVoters(t *testing.T) {
 
 // A voter that has lost its log has forgotten its votes and acknowledgements (M2).
 func TestWipedVoter(t *testing.T) {
+	t.Parallel()
 	for _, lost := range []string{"/data", "/data/" + raft.TopicPartition} {
 		inCluster(t, func(t *testing.T, c *cluster) {
 			c.kill(1)
@@ -292,6 +299,7 @@ func TestWipedVoter(t *testing.T) {
 
 // The other voters saw the old process end. The new one is alive, though it is no voter.
 func TestWipedVoterHasNotEnded(t *testing.T) {
+	t.Parallel()
 	inCluster(t, func(_ *testing.T, c *cluster) {
 		<-time.After(time.Second) // all links are up
 		c.kill(1)
@@ -316,6 +324,7 @@ func (c kafkaOnly) Write(request []byte) (int, error) {
 }
 
 func TestBrokerSendsOnlyKafkasRequests(t *testing.T) {
+	t.Parallel()
 	inCluster(t, func(t *testing.T, c *cluster) {
 		w := c.world(4)
 		for range 2 { // on an empty disk, then with a log
@@ -332,6 +341,7 @@ func TestBrokerSendsOnlyKafkasRequests(t *testing.T) {
 }
 
 func TestForeignNodesAreRefused(t *testing.T) {
+	t.Parallel()
 	inCluster(t, func(t *testing.T, c *cluster) {
 		<-time.After(time.Second) // all links are up
 		leader, before := c.active(), c.image().Offset
@@ -372,6 +382,7 @@ func TestForeignNodesAreRefused(t *testing.T) {
 
 // A handshake that waits for its answer may outlive its sender. It is no sign of a twin.
 func TestRestartIsNoTwin(t *testing.T) {
+	t.Parallel()
 	inCluster(t, func(t *testing.T, c *cluster) {
 		<-time.After(1100 * time.Millisecond) // all links are up, and their handshakes wait
 		leader := c.active()
@@ -386,6 +397,7 @@ func TestRestartIsNoTwin(t *testing.T) {
 }
 
 func TestKafkasElectionsChangeNothing(t *testing.T) {
+	t.Parallel()
 	inCluster(t, func(t *testing.T, c *cluster) {
 		leader, epoch := c.active(), c.image().Epoch
 		kafka := c.dial(hostOf(leader) + ":9093")
@@ -435,6 +447,7 @@ func (c askedBytes) Write(request []byte) (int, error) {
 }
 
 func TestQuorumBackoffAndSizes(t *testing.T) {
+	t.Parallel()
 	inCluster(t, func(t *testing.T, c *cluster) {
 		w := c.world(4)
 		var asked sync.Map
@@ -471,6 +484,7 @@ func TestQuorumBackoffAndSizes(t *testing.T) {
 
 // A broker that was replaced while it was cut off must not lead for its successor.
 func TestReplacedBrokerEnds(t *testing.T) {
+	t.Parallel()
 	inCluster(t, func(t *testing.T, c *cluster) {
 		c.own[4], c.own[5] = brokerOnly, append([]string{"node.id=4"}, brokerOnly...)
 		c.start(4)
@@ -485,6 +499,7 @@ func TestReplacedBrokerEnds(t *testing.T) {
 }
 
 func TestMinorityChangesNothing(t *testing.T) {
+	t.Parallel()
 	inCluster(t, func(t *testing.T, c *cluster) {
 		old := c.active()
 		for _, id := range c.others(old) {
@@ -504,6 +519,7 @@ func TestMinorityChangesNothing(t *testing.T) {
 
 // The broker that forwards a change knows it when it answers.
 func TestForwardedChangesAreReadBack(t *testing.T) {
+	t.Parallel()
 	inCluster(t, func(t *testing.T, c *cluster) {
 		id := c.others(c.active())[0]
 		// The other voters commit without it, while it repeats a write for three ticks.
@@ -536,6 +552,7 @@ func TestForwardedChangesAreReadBack(t *testing.T) {
 // A controller that hands over is still active, but its quorum takes no proposals. The
 // change goes to the next controller.
 func TestChangeDuringHandOver(t *testing.T) {
+	t.Parallel()
 	for _, forwarded := range []bool{false, true} {
 		inCluster(t, func(t *testing.T, c *cluster) {
 			c.own[4] = brokerOnly
@@ -561,6 +578,7 @@ func TestChangeDuringHandOver(t *testing.T) {
 
 // A request that the network holds between broker and controller has no effect later.
 func TestForwardedRequestExpires(t *testing.T) {
+	t.Parallel()
 	inCluster(t, func(t *testing.T, c *cluster) {
 		leader := c.active()
 		id := c.others(leader)[0]
@@ -596,6 +614,7 @@ func (c *cluster) removeVoter(admin *client, id int32) int16 {
 
 // A single node with data becomes a cluster, and then leaves its quorum.
 func TestGrowAndShrink(t *testing.T) {
+	t.Parallel()
 	for _, set := range [][]string{nil, shortLog} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(t, slices.Concat(set, []string{"controller.quorum.voters=", "controller.quorum.bootstrap.servers=n1:9093"})...)
@@ -633,6 +652,7 @@ func TestGrowAndShrink(t *testing.T) {
 
 // A voter that was removed while it was down learns of it, and goes on as an observer.
 func TestRemovedWhileDown(t *testing.T) {
+	t.Parallel()
 	inCluster(t, func(t *testing.T, c *cluster) {
 		remove := &kmsg.RemoveRaftVoterRequest{VoterID: 3, VoterDirectoryID: c.nodes[3].directoryID}
 		c.awaitQuorum(1, "[1 2 3] []")
@@ -646,6 +666,7 @@ func TestRemovedWhileDown(t *testing.T) {
 // A voter that forwards its own removal forgets the leader, maybe before the answer
 // arrives. It must not send the request again, which would get VOTER_NOT_FOUND.
 func TestVoterForwardsItsRemoval(t *testing.T) {
+	t.Parallel()
 	inCluster(t, func(t *testing.T, c *cluster) {
 		c.awaitQuorum(1, "[1 2 3] []")
 		leader := c.active()
@@ -658,6 +679,7 @@ func TestVoterForwardsItsRemoval(t *testing.T) {
 
 // M5: a voter whose state differs from its log is noticed.
 func TestDivergedMetadataIsReported(t *testing.T) {
+	t.Parallel()
 	inCluster(t, func(t *testing.T, c *cluster) {
 		synctest.Wait()
 		rest := c.others(c.active())
@@ -673,6 +695,7 @@ func TestDivergedMetadataIsReported(t *testing.T) {
 // A data disk that stalls while a log is opened stops neither the controller of that
 // node nor its heartbeats. They do not report what the replicas lack (M12).
 func TestStalledPublisher(t *testing.T) {
+	t.Parallel()
 	inCluster(t, func(t *testing.T, c *cluster) {
 		leader := c.active()
 		stalled := make(chan struct{})
@@ -703,6 +726,7 @@ func TestStalledPublisher(t *testing.T) {
 }
 
 func TestSeparateMetadataDir(t *testing.T) {
+	t.Parallel()
 	bubble(t, func(t *testing.T, w *world) {
 		n := w.start("metadata.log.dir=/meta")
 		w.connect(n).mustCreate("t", 4)
@@ -720,6 +744,7 @@ func TestSeparateMetadataDir(t *testing.T) {
 }
 
 func TestLeaderWithAFullDiskHandsOver(t *testing.T) {
+	t.Parallel()
 	inCluster(t, func(t *testing.T, c *cluster) {
 		old := c.active()
 		c.world(old).faults.Add(vfs.Rule{Op: vfs.OpWrite, Path: raft.TopicPartition, Err: syscall.ENOSPC})
@@ -732,6 +757,7 @@ func TestLeaderWithAFullDiskHandsOver(t *testing.T) {
 }
 
 func TestAutomaticTopicHasTheSizeOfItsBroker(t *testing.T) {
+	t.Parallel()
 	inCluster(t, func(t *testing.T, c *cluster) {
 		c.own[4] = append([]string{"num.partitions=5", "default.replication.factor=2"}, brokerOnly...)
 		c.start(4)
@@ -744,6 +770,7 @@ func TestAutomaticTopicHasTheSizeOfItsBroker(t *testing.T) {
 
 // The defaults are not the config of a topic whose metadata has not arrived yet.
 func TestNodeThatWaitsForItsQuorumAppliesNoRetention(t *testing.T) {
+	t.Parallel()
 	inCluster(t, func(t *testing.T, c *cluster) {
 		c.place("kept", 1)
 		c.connect(1).setConfigs(kmsg.ConfigResourceTypeTopic, "kept", map[string]string{"retention.ms": "-1"})

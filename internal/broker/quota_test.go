@@ -34,6 +34,7 @@ func (c *client) fetchOnce(topic string) (bytes int, throttle int32) {
 // TestQuotaHoldsTheRate: a client that ignores throttle times gets its quota, within
 // 5 % over 30 s of virtual time from its first request.
 func TestQuotaHoldsTheRate(t *testing.T) {
+	t.Parallel()
 	records := batch(nil, strings.Repeat("x", 5000))
 	for key, test := range map[string]struct {
 		quota, want float64
@@ -70,6 +71,7 @@ func TestQuotaHoldsTheRate(t *testing.T) {
 // TestLongThrottle: the response leaves at once. The muted connection is not idle, a
 // new one gets no records, and a shutdown does not wait. The quota survives a restart.
 func TestLongThrottle(t *testing.T) {
+	t.Parallel()
 	bubble(t, func(t *testing.T, w *world) {
 		n := w.start()
 		c := w.connect(n)
@@ -119,6 +121,7 @@ func checkMutationQuota(t *testing.T, c *client) {
 }
 
 func TestMutationQuota(t *testing.T) {
+	t.Parallel()
 	bubble(t, func(t *testing.T, w *world) {
 		n := w.start()
 		defer w.close(n)
@@ -127,6 +130,7 @@ func TestMutationQuota(t *testing.T) {
 }
 
 func TestConnectionRates(t *testing.T) {
+	t.Parallel()
 	bubble(t, func(t *testing.T, w *world) {
 		n := w.start("max.connection.creation.rate=2")
 		defer w.close(n)
@@ -151,6 +155,7 @@ func TestConnectionRates(t *testing.T) {
 }
 
 func TestStorageQuota(t *testing.T) {
+	t.Parallel()
 	bubble(t, func(t *testing.T, w *world) {
 		n := w.start()
 		defer w.close(n)
@@ -173,12 +178,14 @@ func TestStorageQuota(t *testing.T) {
 }
 
 func TestForwardedMutationQuota(t *testing.T) {
+	t.Parallel()
 	inCluster(t, func(t *testing.T, c *cluster) { checkMutationQuota(t, c.connect(c.others(c.active())[0])) })
 }
 
 // TestBrokersHaveNoQuota: a default quota slows neither replication nor the other
 // requests between brokers.
 func TestBrokersHaveNoQuota(t *testing.T) {
+	t.Parallel()
 	inCluster(t, func(t *testing.T, c *cluster) {
 		c.place("t", 1, 2, 3)
 		c.connect(1).setQuota("user", "consumer_byte_rate", 1)
@@ -196,6 +203,7 @@ func TestBrokersHaveNoQuota(t *testing.T) {
 
 // A user's storage quota is the sum over the topics that the user may write to.
 func TestStorageQuotaOfAUser(t *testing.T) {
+	t.Parallel()
 	withAuthorizer(t, func(t *testing.T, g *guarded) {
 		right, value := forAlice(acl.Topic, acl.Write), strings.Repeat("x", 600)
 		right.ResourceName, right.ResourcePatternType = "a", kmsg.ACLResourcePatternTypePrefixed
@@ -219,6 +227,7 @@ func TestStorageQuotaOfAUser(t *testing.T) {
 
 // Limits of connections change at run time, for one listener or for all.
 func TestAlteredConnectionLimits(t *testing.T) {
+	t.Parallel()
 	withSecurity(t, func(t *testing.T, s *secured) {
 		s.start(1)
 		admin := s.login(1, "admin")

@@ -25,6 +25,7 @@ func (c *cluster) mustRecover(id int32, execute bool) *Recovery {
 }
 
 func TestRecoveryFromAVoter(t *testing.T) {
+	t.Parallel()
 	inCluster(t, func(t *testing.T, c *cluster) {
 		c.own[4] = brokerOnly
 		c.start(4)
@@ -92,6 +93,7 @@ func TestRecoveryFromAVoter(t *testing.T) {
 }
 
 func TestRecoveryFromABroker(t *testing.T) {
+	t.Parallel()
 	inCluster(t, func(t *testing.T, c *cluster) {
 		c.own[4] = brokerOnly
 		c.start(4)
@@ -113,6 +115,7 @@ func TestRecoveryFromABroker(t *testing.T) {
 }
 
 func TestSecondRecoveryOfAQuorumIsRefused(t *testing.T) {
+	t.Parallel()
 	inCluster(t, func(_ *testing.T, c *cluster) {
 		c.kill(1, 2, 3)
 		c.mustRecover(1, true)
@@ -124,6 +127,7 @@ func TestSecondRecoveryOfAQuorumIsRefused(t *testing.T) {
 
 // After a power loss in the recovery or in the next start, the command can be repeated.
 func TestPowerLossDuringRecovery(t *testing.T) {
+	t.Parallel()
 	inCluster(t, func(t *testing.T, c *cluster) {
 		c.place("t", 1, 2, 3)
 		c.connect(1).mustProduce("t", 0, "x")

@@ -123,6 +123,7 @@ func (r *replicaSet) hasFile(id int32, part string) bool {
 
 // The times in these tests are the bubble's, which no load of the machine changes.
 func TestReplicasNeedNoLongPollToEnd(t *testing.T) {
+	t.Parallel()
 	onReplicas(t, allThree, func(t *testing.T, r *replicaSet) {
 		r.place("other", 2, 3, 1) // 3 already fetches from the next leader of t
 		time.Sleep(100 * time.Second)
@@ -139,6 +140,7 @@ func TestReplicasNeedNoLongPollToEnd(t *testing.T) {
 }
 
 func TestReplicasAcknowledgeWhatIsFlushed(t *testing.T) {
+	t.Parallel()
 	onReplicas(t, allThree, func(t *testing.T, r *replicaSet) {
 		for _, slow := range allThree {
 			r.world(slow).faults.Add(vfs.Rule{Op: vfs.OpSyncFS, Delay: 200 * time.Millisecond})
@@ -155,6 +157,7 @@ func TestReplicasAcknowledgeWhatIsFlushed(t *testing.T) {
 }
 
 func TestReplicasDropWhatOnlyTheOldLeaderHad(t *testing.T) {
+	t.Parallel()
 	onReplicas(t, allThree, func(t *testing.T, r *replicaSet) {
 		r.write("a")
 		r.net.Cut("n1", "n2")
@@ -172,6 +175,7 @@ func TestReplicasDropWhatOnlyTheOldLeaderHad(t *testing.T) {
 }
 
 func TestReplicasShrinkAndExpand(t *testing.T) {
+	t.Parallel()
 	onReplicas(t, allThree, func(t *testing.T, r *replicaSet) {
 		r.net.Cut("n3", "n1")
 		r.write("a")
@@ -192,6 +196,7 @@ func TestReplicasShrinkAndExpand(t *testing.T) {
 }
 
 func TestReplicasElectOnlyWhoHasEverything(t *testing.T) {
+	t.Parallel()
 	for _, unclean := range []bool{false, true} {
 		onReplicas(t, allThree, func(t *testing.T, r *replicaSet) {
 			r.write("a")
@@ -217,6 +222,7 @@ func TestReplicasElectOnlyWhoHasEverything(t *testing.T) {
 }
 
 func TestReplicasFillANewDisk(t *testing.T) {
+	t.Parallel()
 	onReplicas(t, allThree, func(_ *testing.T, r *replicaSet) {
 		r.write("a")
 		r.kill(2)
@@ -228,6 +234,7 @@ func TestReplicasFillANewDisk(t *testing.T) {
 
 // A log that is created at a later attempt must also be reported with its log dir.
 func TestReplicasFillANewDiskLater(t *testing.T) {
+	t.Parallel()
 	onReplicas(t, allThree, func(_ *testing.T, r *replicaSet) {
 		r.write("a")
 		r.kill(2)
@@ -242,6 +249,7 @@ func TestReplicasFillANewDiskLater(t *testing.T) {
 
 // The last leader is not elected with an empty disk: the others would follow it.
 func TestReplicasOutliveTheDiskOfTheLastLeader(t *testing.T) {
+	t.Parallel()
 	onReplicas(t, []int32{1, 2}, func(_ *testing.T, r *replicaSet) {
 		r.configure(kmsg.ConfigResourceTypeTopic, "t", "min.insync.replicas", "1")
 		r.write("a")
@@ -258,6 +266,7 @@ func TestReplicasOutliveTheDiskOfTheLastLeader(t *testing.T) {
 }
 
 func TestReplicasGoOnWithoutABadDisk(t *testing.T) {
+	t.Parallel()
 	for name, fault := range map[string]vfs.Rule{
 		"full":    {Op: vfs.OpWrite, Path: "t-0/", Err: syscall.ENOSPC},
 		"stalled": {Op: vfs.OpSyncFS, Delay: 20 * time.Second},
@@ -281,6 +290,7 @@ func TestReplicasGoOnWithoutABadDisk(t *testing.T) {
 // A leader that does not know of its successor must not deny an offset, an epoch or a
 // sequence. Clients would give up their position, or write duplicates.
 func TestReplicasReplacedLeaderDeniesNothing(t *testing.T) {
+	t.Parallel()
 	onReplicas(t, allThree, func(t *testing.T, r *replicaSet) {
 		want := func(when string, offset, epoch, sequence protocol.Code) {
 			c := r.connect(1)
@@ -314,6 +324,7 @@ func TestReplicasReplacedLeaderDeniesNothing(t *testing.T) {
 }
 
 func TestReplicasDeleteRecords(t *testing.T) {
+	t.Parallel()
 	onReplicas(t, allThree, func(t *testing.T, r *replicaSet) {
 		r.stop(3)
 		r.write("a", "b")
@@ -337,6 +348,7 @@ func TestReplicasDeleteRecords(t *testing.T) {
 }
 
 func TestReplicasDirectClients(t *testing.T) {
+	t.Parallel()
 	onReplicas(t, allThree, func(t *testing.T, r *replicaSet) {
 		r.write("a")
 		r.agree(1, 2, 3)
@@ -369,6 +381,7 @@ func TestReplicasDirectClients(t *testing.T) {
 }
 
 func TestReplicasMoveWithAThrottle(t *testing.T) {
+	t.Parallel()
 	for side, broker := range map[string]string{"leader": "1", "follower": "3"} {
 		onReplicas(t, []int32{1, 2}, func(t *testing.T, r *replicaSet) {
 			r.configure(kmsg.ConfigResourceTypeTopic, "t", side+".replication.throttled.replicas", "0:"+broker)
@@ -389,6 +402,7 @@ func TestReplicasMoveWithAThrottle(t *testing.T) {
 }
 
 func TestReplicasThatMovedAwayAreStrays(t *testing.T) {
+	t.Parallel()
 	onReplicas(t, allThree, func(t *testing.T, r *replicaSet) {
 		r.write("a")
 		r.stop(3)
@@ -413,6 +427,7 @@ func (r *replicaSet) rot(id int32, folder, text string) {
 }
 
 func TestReplicasRepairEachOther(t *testing.T) {
+	t.Parallel()
 	onReplicas(t, []int32{1, 2}, func(_ *testing.T, r *replicaSet) {
 		for _, value := range []string{"first", "second", "third"} {
 			r.write(value)
@@ -430,6 +445,7 @@ func TestReplicasRepairEachOther(t *testing.T) {
 }
 
 func TestReplicasOfACoordinator(t *testing.T) {
+	t.Parallel()
 	onReplicas(t, allThree, func(t *testing.T, r *replicaSet) {
 		r.place("__consumer_offsets", 1, 2, 3)
 		r.connect(1).commit("the group", "t", 7)
@@ -445,6 +461,7 @@ func TestReplicasOfACoordinator(t *testing.T) {
 }
 
 func TestReplicasMoveBetweenLogDirs(t *testing.T) {
+	t.Parallel()
 	onReplicas(t, allThree, func(t *testing.T, r *replicaSet) {
 		move := func(id int32, dir string, want protocol.Code) {
 			req := kmsg.NewPtrAlterReplicaLogDirsRequest()
@@ -492,6 +509,7 @@ func TestReplicasMoveBetweenLogDirs(t *testing.T) {
 }
 
 func TestReplicasQueuedForALogDirMoveAfterARestart(t *testing.T) {
+	t.Parallel()
 	onReplicas(t, allThree, func(t *testing.T, r *replicaSet) {
 		const rate = "replica.alter.log.dirs.io.max.bytes.per.second"
 		r.configure(kmsg.ConfigResourceTypeBroker, "1", rate, "1")
@@ -518,6 +536,7 @@ func TestReplicasQueuedForALogDirMoveAfterARestart(t *testing.T) {
 
 // Nobody reads the damaged records, and the first repair fails.
 func TestReplicasAreScrubbed(t *testing.T) {
+	t.Parallel()
 	onReplicas(t, allThree, func(_ *testing.T, r *replicaSet) {
 		r.write("first")
 		r.write("second")
@@ -532,6 +551,7 @@ func TestReplicasAreScrubbed(t *testing.T) {
 }
 
 func TestReplicasOfATopicThatWasDeletedMeanwhile(t *testing.T) {
+	t.Parallel()
 	onReplicas(t, allThree, func(t *testing.T, r *replicaSet) {
 		r.write("a")
 		r.stop(3)
@@ -543,6 +563,7 @@ func TestReplicasOfATopicThatWasDeletedMeanwhile(t *testing.T) {
 }
 
 func TestReplicasOfNewTopics(t *testing.T) {
+	t.Parallel()
 	onReplicas(t, allThree, func(t *testing.T, r *replicaSet) {
 		create := func(name string, want protocol.Code) {
 			req := kmsg.NewPtrCreateTopicsRequest()
@@ -566,6 +587,7 @@ func TestReplicasOfNewTopics(t *testing.T) {
 }
 
 func TestLagInPartitionsOfOtherLeaders(t *testing.T) {
+	t.Parallel()
 	onReplicas(t, allThree, func(t *testing.T, r *replicaSet) {
 		r.place("__consumer_offsets", 2)
 		r.place("elsewhere", 3)

@@ -171,6 +171,7 @@ func (m *aclModel) check() {
 // TestACLModel creates and deletes among 10,000 ACLs. After a restart they come from
 // the metadata log.
 func TestACLModel(t *testing.T) {
+	t.Parallel()
 	withAuthorizer(t, func(_ *testing.T, g *guarded) {
 		m := &aclModel{guarded: g, random: rand.New(rand.NewPCG(1, 2))}
 		for range 2 {

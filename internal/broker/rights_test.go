@@ -93,6 +93,7 @@ var grants = []struct {
 // each right that it needs, a principal has the other rights, and this one in each
 // way of grants. A new row of the table fails until securitytest has its rights.
 func TestRightsMatrix(t *testing.T) {
+	t.Parallel()
 	withAuthorizer(t, func(t *testing.T, g *guarded) {
 		type trial struct {
 			key, version        int16
@@ -169,6 +170,7 @@ func TestRightsMatrix(t *testing.T) {
 // No answer names a topic, a group or a transactional id that its receiver may not
 // describe. The super user's answer to the same request does.
 func TestHiddenNames(t *testing.T) {
+	t.Parallel()
 	withAuthorizer(t, func(t *testing.T, g *guarded) {
 		g.admin.mustCreate("secret", 1)
 		id := g.node.controller.Image().TopicByName("secret").ID
@@ -215,6 +217,7 @@ func TestHiddenNames(t *testing.T) {
 
 // The allowed part of a request is done, and the denied part is not.
 func TestDeniedHasNoEffect(t *testing.T) {
+	t.Parallel()
 	withAuthorizer(t, func(t *testing.T, g *guarded) {
 		own, seen := forAlice(acl.Topic, acl.Create), forAlice(acl.Topic, acl.Describe)
 		own.ResourceName, own.ResourcePatternType, seen.ResourceName = "own", acl.Prefixed, "*"
@@ -270,6 +273,7 @@ func TestDeniedHasNoEffect(t *testing.T) {
 }
 
 func TestActAs(t *testing.T) {
+	t.Parallel()
 	withAuthorizer(t, func(t *testing.T, g *guarded) {
 		g.admin.createACLs(forAlice(acl.Cluster, acl.All), forAlice(acl.User, acl.All))
 		alice, admin := g.as("User:alice", "PLAINTEXT"), g.as("User:admin", "PLAINTEXT")
@@ -293,6 +297,7 @@ func TestActAs(t *testing.T) {
 }
 
 func TestAudit(t *testing.T) {
+	t.Parallel()
 	withAuthorizer(t, func(t *testing.T, g *guarded) {
 		g.admin.createACLs(forAlice(acl.Topic, acl.Write), forAlice(acl.Topic, acl.Create))
 		alice := g.as("User:alice", "PLAINTEXT")
@@ -323,6 +328,7 @@ func TestAudit(t *testing.T) {
 // A new cluster cannot create the audit topic before its brokers are there. The node
 // tries again soon, and keeps the events meanwhile.
 func TestAuditBeginsWithTheCluster(t *testing.T) {
+	t.Parallel()
 	withSecurity(t, func(t *testing.T, s *secured) {
 		s.start(1)
 		s.login(1, "alice").create("early", 1)
@@ -342,6 +348,7 @@ func TestAuditBeginsWithTheCluster(t *testing.T) {
 // A leader that stops ends new connections at once. By default franz-go takes that for
 // wrong settings, and fails its records.
 func TestAuditOutlastsEndedConnections(t *testing.T) {
+	t.Parallel()
 	withSecurity(t, func(t *testing.T, s *secured) {
 		s.start(1)
 		s.await("node 1 leads the audit topic", func() bool { return s.image().TopicByName("audit") != nil })

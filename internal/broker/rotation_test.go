@@ -77,6 +77,7 @@ func (r *rotation) wantLogin(want bool, mechanism, user, password string) {
 }
 
 func TestRollToANewSCRAMPassword(t *testing.T) {
+	t.Parallel()
 	const mechanism = "SCRAM-SHA-256"
 	with := func(password string) []string {
 		return nodesBySASL(mechanism, "ScramLoginModule required username=admin password="+password+";")
@@ -98,6 +99,7 @@ func TestRollToANewSCRAMPassword(t *testing.T) {
 }
 
 func TestRollToANewPlainUser(t *testing.T) {
+	t.Parallel()
 	const old, next = " user_admin=hush-admin", " user_next=hush-next"
 	as := func(user, known string) []string {
 		return nodesBySASL("PLAIN", "PlainLoginModule required username="+user+" password=hush-"+user+known+";")
@@ -112,6 +114,7 @@ func TestRollToANewPlainUser(t *testing.T) {
 }
 
 func TestRollToANewAuthority(t *testing.T) {
+	t.Parallel()
 	inRotation(t, func(r *rotation) {
 		next := securitytest.NewAuthority()
 		r.trusted += next.TrustStore()

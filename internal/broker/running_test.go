@@ -37,6 +37,7 @@ func (c *client) alter(kind kmsg.ConfigResourceType, resource, name, value strin
 // What is altered at run time is in force at once, for the broker and for its
 // topics, and again after a restart.
 func TestAlteredConfigsAreInForce(t *testing.T) {
+	t.Parallel()
 	bubble(t, func(t *testing.T, w *world) {
 		n := w.start()
 		c := w.connect(n)
@@ -84,6 +85,7 @@ func TestAlteredConfigsAreInForce(t *testing.T) {
 // lets be altered at run time, altered for the cluster, is in force in the log of
 // a topic that has none of its own.
 func TestAlteredDefaultsReachTheLogs(t *testing.T) {
+	t.Parallel()
 	bubble(t, func(t *testing.T, w *world) {
 		n := w.start()
 		c := w.connect(n)
@@ -134,6 +136,7 @@ func TestAlteredDefaultsReachTheLogs(t *testing.T) {
 // TestAlteredRetention: log.retention.ms is altered while the node runs, and the
 // next search for old segments goes by it.
 func TestAlteredRetention(t *testing.T) {
+	t.Parallel()
 	bubble(t, func(t *testing.T, w *world) {
 		n := w.start("log.retention.check.interval.ms=60000")
 		c := w.connect(n)
@@ -156,6 +159,7 @@ func TestAlteredRetention(t *testing.T) {
 
 // TestAlteredCleaner: the cleaner rests for hours, until its backoff is altered.
 func TestAlteredCleaner(t *testing.T) {
+	t.Parallel()
 	bubble(t, func(t *testing.T, w *world) {
 		n := w.start("log.cleaner.backoff.ms=86400000", "log.segment.bytes=1048576")
 		c := w.connect(n)
@@ -182,6 +186,7 @@ func TestAlteredCleaner(t *testing.T) {
 
 // The level of the logger is altered in the node's own logger.
 func TestAlteredLogLevel(t *testing.T) {
+	t.Parallel()
 	bubble(t, func(t *testing.T, w *world) {
 		env := w.env()
 		env.LogLevel = new(slog.LevelVar)
@@ -198,6 +203,7 @@ func TestAlteredLogLevel(t *testing.T) {
 // than it must: not for an idle client, not for one that waits, not for one
 // that does not read.
 func TestStop(t *testing.T) {
+	t.Parallel()
 	bubble(t, func(t *testing.T, w *world) {
 		n := w.start()
 		c := w.connect(n)
@@ -258,6 +264,7 @@ func TestStop(t *testing.T) {
 // A broker that the controller has let go stays gone: no heartbeat that is under
 // way calls it back while it stops.
 func TestStopStaysFenced(t *testing.T) {
+	t.Parallel()
 	bubble(t, func(t *testing.T, w *world) {
 		n := w.start("broker.heartbeat.interval.ms=2")
 		w.connect(n).mustCreate("a", 1)
@@ -283,6 +290,7 @@ func TestStopStaysFenced(t *testing.T) {
 
 // An acks=all record that waits for its flush when the node stops is answered.
 func TestStopAnswersWhatWaits(t *testing.T) {
+	t.Parallel()
 	bubble(t, func(t *testing.T, w *world) {
 		n := w.start()
 		c := w.connect(n)
@@ -316,6 +324,7 @@ func TestStopAnswersWhatWaits(t *testing.T) {
 // A node that runs for long keeps its session, its metadata and its data in
 // order without a client: a day passes in a moment.
 func TestADayPasses(t *testing.T) {
+	t.Parallel()
 	bubble(t, func(t *testing.T, w *world) {
 		n := w.start()
 		c := w.connect(n)
@@ -339,6 +348,7 @@ func TestADayPasses(t *testing.T) {
 // A metadata log that hangs for longer than the broker's session costs the
 // leadership, not the node: it comes back by itself.
 func TestMetadataDiskHangs(t *testing.T) {
+	t.Parallel()
 	bubble(t, func(t *testing.T, w *world) {
 		n := w.start()
 		c := w.connect(n)

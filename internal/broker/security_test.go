@@ -141,6 +141,7 @@ func (s *secured) expect(what, got, want string) {
 
 // Each way to log in gives its principal. Each failure writes one line with the reason.
 func TestLogins(t *testing.T) {
+	t.Parallel()
 	withSecurity(t, func(t *testing.T, s *secured) {
 		revoked := s.ca.KeyStore("alice", 1)
 		s.write(1, "/ca.pem", s.ca.TrustStore(revoked))
@@ -215,6 +216,7 @@ func TestLogins(t *testing.T) {
 // A new key of the identity provider works at once, unknown keys cause few loads,
 // known keys outlive an outage, and a withdrawn key ends with the next refresh.
 func TestProviderKeys(t *testing.T) {
+	t.Parallel()
 	withSecurity(t, func(t *testing.T, s *secured) {
 		s.start(1)
 		time.Sleep(15 * time.Second)
@@ -236,6 +238,7 @@ func TestProviderKeys(t *testing.T) {
 }
 
 func TestCertificateReload(t *testing.T) {
+	t.Parallel()
 	withSecurity(t, func(t *testing.T, s *secured) {
 		s.start(1)
 		admin, tickets := s.login(1, "admin"), tls.NewLRUClientSessionCache(1)
@@ -289,6 +292,7 @@ func TestCertificateReload(t *testing.T) {
 
 // The nodes keep their certificates until they trust the new authority.
 func TestNewAuthority(t *testing.T) {
+	t.Parallel()
 	withSecurity(t, func(t *testing.T, s *secured) {
 		s.start(1, 2)
 		next := securitytest.NewAuthority()
@@ -304,6 +308,7 @@ func TestNewAuthority(t *testing.T) {
 }
 
 func TestDelegationTokens(t *testing.T) {
+	t.Parallel()
 	withSecurity(t, func(t *testing.T, s *secured) {
 		s.start(1)
 		alice, bob := s.login(1, "alice"), s.open("n1:9094", "ssl.keystore.key="+s.ca.KeyStore("bob", 1))
@@ -338,6 +343,7 @@ func TestDelegationTokens(t *testing.T) {
 }
 
 func TestHTTPLogins(t *testing.T) {
+	t.Parallel()
 	withSecurity(t, func(t *testing.T, s *secured) {
 		s.start(1)
 		basic := func(user, password string) string {
@@ -400,6 +406,7 @@ func nodesBySASL(mechanism, module string) []string {
 // A cluster forms, replicates, forwards with the client's rights and restarts with
 // each way in which nodes can log in. Node 4 is only a broker.
 func TestSecuredCluster(t *testing.T) {
+	t.Parallel()
 	for name, set := range map[string][]string{
 		"certificates": nil,
 		"SCRAM":        nodesBySASL("SCRAM-SHA-512", "ScramLoginModule required username=admin password=hush-admin;"),
@@ -452,6 +459,7 @@ func TestSecuredCluster(t *testing.T) {
 
 // A node does not start with settings that protect less than they seem to.
 func TestUnsafeSettings(t *testing.T) {
+	t.Parallel()
 	withSecurity(t, func(t *testing.T, s *secured) {
 		key, _, _ := strings.Cut(s.ca.KeyStore("admin", 1), "-----BEGIN CERT")
 		s.write(1, "/mixed.pem", key+s.ca.TrustStore())
@@ -481,6 +489,7 @@ func TestUnsafeSettings(t *testing.T) {
 }
 
 func TestExposedControllerListener(t *testing.T) {
+	t.Parallel()
 	const plain = "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_SSL:SASL_SSL,CONTROLLER:PLAINTEXT"
 	for settings, want := range map[string]bool{
 		"": false,
@@ -500,6 +509,7 @@ func TestExposedControllerListener(t *testing.T) {
 }
 
 func TestNoExpectedAudience(t *testing.T) {
+	t.Parallel()
 	for allowed, want := range map[string]string{"false": "", "true": "alice"} {
 		withSecurity(t, func(_ *testing.T, s *secured) {
 			s.start(1)

@@ -176,6 +176,7 @@ type shareScript struct {
 // TestShareScripts plays testdata/share_*.txt against a whole node. The methods
 // of shareScript have the commands.
 func TestShareScripts(t *testing.T) {
+	t.Parallel()
 	golden.RunInBubble(t, "testdata/share_*.txt", func(t *testing.T, told *golden.Output) func(golden.Command) {
 		s := &shareScript{world: newWorld(t, vfs.NewMem()), told: told}
 		return func(c golden.Command) {

@@ -32,6 +32,7 @@ func (w *world) joinShare(n *Node) *sharer {
 // pruning of its state. Afterwards exactly the open records come again. Only an
 // acknowledgement that was not answered may or may not count.
 func TestCrashAroundShares(t *testing.T) {
+	t.Parallel()
 	set := append(slices.Clone(smallShares), "share.coordinator.snapshot.update.records.per.snapshot=2", "share.coordinator.state.topic.prune.interval.ms=1500")
 	acks := []string{"2-3:accept", "4-4:release", "0-0:accept", "1-1:reject", "5-5:accept"}
 	open := []string{"0-5×1", "0-1×1 4-5×1", "0-1×1 4-4×2 5-5×1", "1-1×1 4-4×2 5-5×1", "4-4×2 5-5×1", "4-4×2"}
@@ -70,6 +71,7 @@ func TestCrashAroundShares(t *testing.T) {
 // While the share coordinator is away an acknowledgement fails, and no record is
 // given out. The acknowledgement is stored when the coordinator is back.
 func TestShareCoordinatorAway(t *testing.T) {
+	t.Parallel()
 	inCluster(t, func(t *testing.T, c *cluster) {
 		c.place("t", 1)
 		c.place(group.Topic, 1)
@@ -97,6 +99,7 @@ func TestShareCoordinatorAway(t *testing.T) {
 
 // A broker that does not lead a partition tells who does (KIP-951).
 func TestShareLeaderHint(t *testing.T) {
+	t.Parallel()
 	inCluster(t, func(t *testing.T, c *cluster) {
 		c.place("t", 1, 2)
 		m := &sharer{client: c.connect(2), id: "a", topic: c.image().TopicByName("t").ID}
@@ -113,6 +116,7 @@ func TestShareLeaderHint(t *testing.T) {
 // Other errors name no leader. franz-go would take zeros for broker 0, and stay
 // there until the partition gets a new leader.
 func TestShareErrorWithoutLeaderHint(t *testing.T) {
+	t.Parallel()
 	bubble(t, func(t *testing.T, w *world) {
 		n := w.start(smallShares...)
 		w.connect(n).mustCreate("t", 1)
@@ -136,6 +140,7 @@ func TestShareErrorWithoutLeaderHint(t *testing.T) {
 // The leader tells who holds which records. Without members it asks the share
 // coordinator, which is another node here.
 func TestRecordsInFlight(t *testing.T) {
+	t.Parallel()
 	inCluster(t, func(t *testing.T, c *cluster) {
 		c.place("t", 1, 3)
 		c.place(group.Topic, 1)
@@ -223,6 +228,7 @@ func (c *cluster) queueClient(opts ...kgo.Opt) *kgo.Client {
 // coordinator and the group coordinator fail in turn. No record is lost, none comes
 // again after its acknowledgement, and each rejected one has a dead letter.
 func TestSharesInACluster(t *testing.T) {
+	t.Parallel()
 	const each = 60
 	inCluster(t, func(t *testing.T, c *cluster) {
 		admin := c.connect(1)

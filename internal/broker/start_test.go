@@ -30,6 +30,7 @@ import (
 // A node that was stopped finds everything again: cluster, topics, configs,
 // records, producers.
 func TestRestart(t *testing.T) {
+	t.Parallel()
 	bubble(t, func(t *testing.T, w *world) {
 		n := w.start()
 		c := w.connect(n)
@@ -131,6 +132,7 @@ func run(t *testing.T, dir string) *other {
 // A node on the machine's own files and sockets: started, stopped, killed, and
 // refused beside another process.
 func TestOnTheMachine(t *testing.T) {
+	t.Parallel()
 	dir := filepath.Join(t.TempDir(), "data")
 	write := func(addr, value string) {
 		t.Helper()
@@ -189,6 +191,7 @@ func TestOnTheMachine(t *testing.T) {
 // TestRefusals has a row for each way in which a start must not happen: one
 // clear error, and not a byte changed.
 func TestRefusals(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		name    string
 		prepare func(w *world)
@@ -299,6 +302,7 @@ func (w *world) listenAt(addr string) {
 // Nobody connects before the node is ready, a listener on port 0 gets one, and
 // an empty host becomes the machine's name.
 func TestAddresses(t *testing.T) {
+	t.Parallel()
 	bubble(t, func(t *testing.T, w *world) {
 		n := w.start("listeners=PLAINTEXT://:0,INNER://127.0.0.1:0,CONTROLLER://127.0.0.1:0", "listener.security.protocol.map=INNER:PLAINTEXT,PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT", "inter.broker.listener.name=INNER")
 		host, port, err := net.SplitHostPort(n.Addr())
@@ -326,6 +330,7 @@ func TestAddresses(t *testing.T) {
 
 // A start that is cancelled, before or in its midst, leaves nothing behind.
 func TestStartIsCancelled(t *testing.T) {
+	t.Parallel()
 	bubble(t, func(t *testing.T, w *world) {
 		ctx, cancel := context.WithCancel(context.Background())
 		cancel()
@@ -360,6 +365,7 @@ func TestStartIsCancelled(t *testing.T) {
 // Each I/O of a start fails once: it starts all the same, or fails with what
 // happened, gives everything back, and the next start works.
 func TestStartFailsAtEachIO(t *testing.T) {
+	t.Parallel()
 	const kinds = vfs.OpChange | vfs.OpRead | vfs.OpOpen | vfs.OpReadDir | vfs.OpStat | vfs.OpLock
 	for _, again := range []bool{false, true} {
 		var total int
@@ -417,6 +423,7 @@ func (w *world) prepareData() {
 
 // Unknown to the cluster is unknown to the client, also right after the start.
 func TestFreshNodeHasNoTopics(t *testing.T) {
+	t.Parallel()
 	bubble(t, func(t *testing.T, w *world) {
 		c := w.connect(w.start())
 		if _, code := c.fetch("a", 0); code != protocol.UnknownTopicOrPartition {

@@ -18,6 +18,7 @@ import (
 // TestMetricsOfClients: pushed metrics with different labels, and the accounts of
 // quotas, are in both formats of /metrics.
 func TestMetricsOfClients(t *testing.T) {
+	t.Parallel()
 	n, err := startWatched(t, "ottla.http.listener=127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

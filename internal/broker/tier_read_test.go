@@ -23,6 +23,7 @@ import (
 )
 
 func TestDownloadsOutliveTheirFetches(t *testing.T) {
+	t.Parallel()
 	withTiering(t, 1, func(t *testing.T, r *tierRig) {
 		r.create()
 		r.send(20)
@@ -39,6 +40,7 @@ func TestDownloadsOutliveTheirFetches(t *testing.T) {
 }
 
 func TestColdPartitionsAndAHotOneAllAdvance(t *testing.T) {
+	t.Parallel()
 	withTiering(t, 1, func(t *testing.T, r *tierRig) {
 		const cold, maxBytes = 50, 5000
 		c := r.to(1)
@@ -69,6 +71,7 @@ func TestColdPartitionsAndAHotOneAllAdvance(t *testing.T) {
 }
 
 func TestColdReadersStayWithinTheCache(t *testing.T) {
+	t.Parallel()
 	for _, tc := range []struct{ readers, cacheBytes int64 }{{500, 5000}, {20, 200}} { // the second is one block
 		t.Run(fmt.Sprint(tc), func(t *testing.T) {
 			withTiering(t, 1, func(t *testing.T, r *tierRig) {
@@ -100,6 +103,7 @@ func TestColdReadersStayWithinTheCache(t *testing.T) {
 }
 
 func TestAbortAcrossExtentsNeedsOneFooter(t *testing.T) {
+	t.Parallel()
 	withTiering(t, 1, func(t *testing.T, r *tierRig) {
 		r.create()
 		x := r.to(1).transactor()
@@ -130,6 +134,7 @@ func TestAbortAcrossExtentsNeedsOneFooter(t *testing.T) {
 }
 
 func TestCompactionInTheBucketKeepsOnlyCommittedRecords(t *testing.T) {
+	t.Parallel()
 	withTiering(t, 1, func(t *testing.T, r *tierRig) {
 		r.create("cleanup.policy", "compact", "delete.retention.ms", "0", "min.cleanable.dirty.ratio", "0.01")
 		x, state := r.to(1).transactor(), map[string]string{}
@@ -152,6 +157,7 @@ func TestCompactionInTheBucketKeepsOnlyCommittedRecords(t *testing.T) {
 }
 
 func TestFetchesWaitForTheCatalog(t *testing.T) {
+	t.Parallel()
 	withTiering(t, 3, func(t *testing.T, r *tierRig) {
 		r.place("t", 1)
 		r.configure(evictAll...)
@@ -180,6 +186,7 @@ func TestFetchesWaitForTheCatalog(t *testing.T) {
 }
 
 func TestTimesAreFoundInBothTiers(t *testing.T) {
+	t.Parallel()
 	withTiering(t, 1, func(t *testing.T, r *tierRig) {
 		r.create("retention.ms", "-1")
 		random, times := rand.New(rand.NewPCG(5, 6)), []int64{}
@@ -211,6 +218,7 @@ func TestTimesAreFoundInBothTiers(t *testing.T) {
 }
 
 func TestDamagedObjectIsNamedAndNeverServed(t *testing.T) {
+	t.Parallel()
 	flip := func(data []byte, pos int64) []byte {
 		data = bytes.Clone(data)
 		data[pos] ^= 1
@@ -253,6 +261,7 @@ func TestDamagedObjectIsNamedAndNeverServed(t *testing.T) {
 
 // All sizes are a 256th of the defaults, so these are the requests for 1 GiB.
 func TestRequestsOfABusyTopic(t *testing.T) {
+	t.Parallel()
 	withTiering(t, 1, func(t *testing.T, r *tierRig) {
 		r.create()
 		r.configure("internal.segment.bytes", "100000")
@@ -275,6 +284,7 @@ func TestRequestsOfABusyTopic(t *testing.T) {
 }
 
 func TestRecentTimesAreFoundWithoutTheBucket(t *testing.T) {
+	t.Parallel()
 	withTiering(t, 1, func(t *testing.T, r *tierRig) {
 		r.create()
 		r.send(20)

@@ -23,6 +23,7 @@ import (
 )
 
 func TestLeadersThatRollDifferentlyLeaveNoGap(t *testing.T) {
+	t.Parallel()
 	withTiering(t, 3, func(t *testing.T, r *tierRig) {
 		r.create()
 		unaligned := 0
@@ -54,6 +55,7 @@ func TestLeadersThatRollDifferentlyLeaveNoGap(t *testing.T) {
 }
 
 func TestEvictionRestartAndElectionKeepTheLogStart(t *testing.T) {
+	t.Parallel()
 	withTiering(t, 3, func(t *testing.T, r *tierRig) {
 		r.create()
 		r.send(40)
@@ -71,6 +73,7 @@ func TestEvictionRestartAndElectionKeepTheLogStart(t *testing.T) {
 }
 
 func TestNewReplicaCopiesOnlyTheLocalPart(t *testing.T) {
+	t.Parallel()
 	withTiering(t, 3, func(t *testing.T, r *tierRig) {
 		r.place("t", 1)
 		r.configure(evictAll...)
@@ -94,6 +97,7 @@ func TestNewReplicaCopiesOnlyTheLocalPart(t *testing.T) {
 }
 
 func TestStalledUploadIsRepeatedAndShowsAsLag(t *testing.T) {
+	t.Parallel()
 	withTiering(t, 1, func(t *testing.T, r *tierRig) {
 		r.inject(objstore.OpPut, objstore.Fault{Delay: 24 * time.Hour})
 		r.create()
@@ -115,6 +119,7 @@ func TestStalledUploadIsRepeatedAndShowsAsLag(t *testing.T) {
 }
 
 func TestStartAndLocalTrafficDuringAnOutage(t *testing.T) {
+	t.Parallel()
 	for name, fault := range map[string]objstore.Fault{"refused": {Err: errSlowDown}, "hanging": {Delay: 24 * time.Hour}} {
 		t.Run(name, func(t *testing.T) {
 			withTiering(t, 1, func(t *testing.T, r *tierRig) {
@@ -140,6 +145,7 @@ func TestStartAndLocalTrafficDuringAnOutage(t *testing.T) {
 }
 
 func TestRecreatedTopicLosesOnlyItsOldObjects(t *testing.T) {
+	t.Parallel()
 	withTiering(t, 1, func(t *testing.T, r *tierRig) {
 		r.create()
 		r.send(20)
@@ -163,6 +169,7 @@ func TestRecreatedTopicLosesOnlyItsOldObjects(t *testing.T) {
 
 // The model knows the size and the time of each batch. Retention may keep less than a segment more.
 func TestTieredRetentionFollowsAModel(t *testing.T) {
+	t.Parallel()
 	withTiering(t, 1, func(t *testing.T, r *tierRig) {
 		const batchBytes, slack = 168, 6
 		r.create("retention.ms", fmt.Sprint(int64(math.MaxInt64)))
@@ -195,6 +202,7 @@ func TestTieredRetentionFollowsAModel(t *testing.T) {
 }
 
 func TestUploadsResumeAfterEverythingExpired(t *testing.T) {
+	t.Parallel()
 	withTiering(t, 1, func(t *testing.T, r *tierRig) {
 		r.create("retention.ms", "10000")
 		r.send(20)
@@ -209,6 +217,7 @@ func TestUploadsResumeAfterEverythingExpired(t *testing.T) {
 
 // A follower that has evicted records has no retention of its own.
 func TestIdleFollowersLearnTheStartFromLocalRetention(t *testing.T) {
+	t.Parallel()
 	withTiering(t, 3, func(t *testing.T, r *tierRig) {
 		r.create()
 		r.send(20)
@@ -221,6 +230,7 @@ func TestIdleFollowersLearnTheStartFromLocalRetention(t *testing.T) {
 }
 
 func TestSwitchingTieringOffAndOn(t *testing.T) {
+	t.Parallel()
 	withTiering(t, 1, func(t *testing.T, r *tierRig) {
 		r.create()
 		r.send(20)
@@ -243,6 +253,7 @@ func TestSwitchingTieringOffAndOn(t *testing.T) {
 
 // The last extent that the new leader has evicted was uploaded when the log was already longer.
 func TestUncleanLeaderKeepsTheBucketUpToItsDivergence(t *testing.T) {
+	t.Parallel()
 	withTiering(t, 3, func(t *testing.T, r *tierRig) {
 		r.place("t", 1, 2)
 		r.configure(append([]string{"unclean.leader.election.enable", "true"}, evictAll...)...)
@@ -282,6 +293,7 @@ func (r *tierRig) wantState(want map[string]string) int {
 }
 
 func TestCompactionInTheBucketThroughFailovers(t *testing.T) {
+	t.Parallel()
 	withTiering(t, 3, func(t *testing.T, r *tierRig) {
 		r.to(1).mustCreate("t", 1, "cleanup.policy", "compact", "internal.segment.bytes", "1100", "delete.retention.ms", "0", "min.cleanable.dirty.ratio", "0.01")
 		random, state := rand.New(rand.NewPCG(3, 4)), map[string]string{}
@@ -325,6 +337,7 @@ func TestCompactionInTheBucketThroughFailovers(t *testing.T) {
 
 // Compaction merges what the new leader has evicted with what it never had.
 func TestUncleanLeaderKeepsTheBeginningOfAMergedExtent(t *testing.T) {
+	t.Parallel()
 	withTiering(t, 3, func(t *testing.T, r *tierRig) {
 		r.place("t", 1, 2)
 		r.configure(append([]string{"unclean.leader.election.enable", "true", "cleanup.policy", "compact", "min.cleanable.dirty.ratio", "0.01"}, evictAll...)...)
@@ -342,6 +355,7 @@ func TestUncleanLeaderKeepsTheBeginningOfAMergedExtent(t *testing.T) {
 }
 
 func TestTwoClustersWithOneIDAndPrefix(t *testing.T) {
+	t.Parallel()
 	const id = "ottla.cluster.id=MkU3OEVBNTcwNTJENDM2Qg"
 	withTiering(t, 1, func(t *testing.T, a *tierRig) {
 		b := newTierRig(t, a.mem, 1, id)
@@ -360,6 +374,7 @@ func TestTwoClustersWithOneIDAndPrefix(t *testing.T) {
 }
 
 func TestCopyOfAClusterDeletesNothing(t *testing.T) {
+	t.Parallel()
 	withTiering(t, 1, func(t *testing.T, a *tierRig) {
 		a.create()
 		a.send(20)
@@ -385,6 +400,7 @@ func TestCopyOfAClusterDeletesNothing(t *testing.T) {
 }
 
 func TestFollowerWithAnotherStoreEvictsNothing(t *testing.T) {
+	t.Parallel()
 	withTiering(t, 3, func(t *testing.T, r *tierRig) {
 		r.world(2).bucket = objstore.NewMem()
 		r.restart(2)
@@ -399,6 +415,7 @@ func TestFollowerWithAnotherStoreEvictsNothing(t *testing.T) {
 }
 
 func TestTieringQuotas(t *testing.T) {
+	t.Parallel()
 	withTiering(t, 1, func(t *testing.T, r *tierRig) {
 		r.alter(kmsg.ConfigResourceTypeBroker, "", "remote.log.manager.copy.max.bytes.per.second", "1000", "remote.log.manager.fetch.max.bytes.per.second", "1000")
 		r.create()
@@ -413,6 +430,7 @@ func TestTieringQuotas(t *testing.T) {
 }
 
 func TestBucketIsUnusedUntilATopicIsTiered(t *testing.T) {
+	t.Parallel()
 	withTiering(t, 1, func(t *testing.T, r *tierRig) {
 		requests := func() (n int) {
 			for _, op := range []objstore.Op{objstore.OpPut, objstore.OpGet, objstore.OpList, objstore.OpDelete} {
@@ -448,6 +466,7 @@ func TestBucketIsUnusedUntilATopicIsTiered(t *testing.T) {
 
 // Otherwise a follower whose disk fills up while it copies could never catch up.
 func TestFollowerEvictsWhileItIsBehindTheBucket(t *testing.T) {
+	t.Parallel()
 	withTiering(t, 3, func(t *testing.T, r *tierRig) {
 		r.place("t", 1, 2)
 		r.configure("internal.segment.bytes", "1100", "follower.replication.throttled.replicas", "*")
@@ -469,6 +488,7 @@ func TestFollowerEvictsWhileItIsBehindTheBucket(t *testing.T) {
 // Each full leader hands over, and is in sync again at once. That must not go on for ever, or no
 // upload would end.
 func TestFullDisksDrainIntoASlowBucket(t *testing.T) {
+	t.Parallel()
 	withTiering(t, 3, func(t *testing.T, r *tierRig) {
 		r.inject(objstore.OpPut, objstore.Fault{Delay: 3 * time.Second})
 		r.to(1).mustCreate("t", 1, "remote.storage.enable", "true", "min.insync.replicas", "2")
@@ -494,6 +514,7 @@ func TestFullDisksDrainIntoASlowBucket(t *testing.T) {
 }
 
 func TestCompactionsOfManyPartitionsFollowEachOther(t *testing.T) {
+	t.Parallel()
 	withTiering(t, 1, func(t *testing.T, r *tierRig) {
 		const partitions = 10
 		r.inject(objstore.OpGet, objstore.Fault{Delay: 10 * time.Millisecond})
@@ -511,6 +532,7 @@ func TestCompactionsOfManyPartitionsFollowEachOther(t *testing.T) {
 }
 
 func TestFollowerOnASmallerDiskAsksForUploads(t *testing.T) {
+	t.Parallel()
 	withTiering(t, 3, func(t *testing.T, r *tierRig) {
 		r.place("t", 1, 2)
 		r.configure("remote.storage.enable", "true", "min.insync.replicas", "2")

@@ -39,6 +39,7 @@ func (r *tierRig) evictMany(partitions int32) {
 }
 
 func TestTieredOffsets(t *testing.T) {
+	t.Parallel()
 	withTiering(t, 1, func(t *testing.T, r *tierRig) {
 		want := func(offsets ...int64) {
 			t.Helper()
@@ -64,6 +65,7 @@ func TestTieredOffsets(t *testing.T) {
 }
 
 func TestSearchesInTheBucketRunTogetherAndTimeOut(t *testing.T) {
+	t.Parallel()
 	withTiering(t, 1, func(t *testing.T, r *tierRig) {
 		r.evictMany(8)
 		r.inject(objstore.OpGet, objstore.Fault{Delay: 2 * time.Second})
@@ -89,6 +91,7 @@ func TestSearchesInTheBucketRunTogetherAndTimeOut(t *testing.T) {
 
 // The client has no session, does not wait, and always names its partitions in one order.
 func TestEvictedPartitionsTakeTurns(t *testing.T) {
+	t.Parallel()
 	withTiering(t, 1, func(t *testing.T, r *tierRig) {
 		r.evictMany(3)
 		r.inject(objstore.OpGet, objstore.Fault{Delay: 100 * time.Millisecond})
@@ -110,6 +113,7 @@ func TestEvictedPartitionsTakeTurns(t *testing.T) {
 }
 
 func TestShareGroupReadsTheBucket(t *testing.T) {
+	t.Parallel()
 	withTiering(t, 1, func(t *testing.T, r *tierRig) {
 		r.create()
 		r.send(4)
@@ -144,6 +148,7 @@ func TestShareGroupReadsTheBucket(t *testing.T) {
 }
 
 func TestFollowerWaitsForTheBucketWithOnePartitionOnly(t *testing.T) {
+	t.Parallel()
 	withTiering(t, 3, func(t *testing.T, r *tierRig) {
 		r.place("t", 1, 2, 3)
 		r.place("plain", 1, 2, 3)
@@ -179,6 +184,7 @@ func TestFollowerWaitsForTheBucketWithOnePartitionOnly(t *testing.T) {
 }
 
 func TestClientsCannotHarmTieredTopicsOrTheCatalog(t *testing.T) {
+	t.Parallel()
 	withTiering(t, 3, func(t *testing.T, r *tierRig) {
 		const catalog = metadata.TierTopic
 		c := r.to(1)
@@ -221,6 +227,7 @@ func (r *tierRig) dropBucket() {
 }
 
 func TestEvictedLogsNeedTheirBucket(t *testing.T) {
+	t.Parallel()
 	withTiering(t, 1, func(t *testing.T, r *tierRig) {
 		r.evictTwelve()
 		r.stop(1)
@@ -246,6 +253,7 @@ func TestEvictedLogsNeedTheirBucket(t *testing.T) {
 
 // Freeing the disks needs a record in the catalog, which is on them.
 func TestFullDisksDrainIntoTheBucket(t *testing.T) {
+	t.Parallel()
 	for _, brokers := range []int32{1, 3} {
 		withTiering(t, brokers, func(t *testing.T, r *tierRig) {
 			r.to(1).mustCreate("t", 1, "min.insync.replicas", "2")
@@ -272,6 +280,7 @@ func TestFullDisksDrainIntoTheBucket(t *testing.T) {
 }
 
 func TestToolsWithASlowOrFailingBucket(t *testing.T) {
+	t.Parallel()
 	withTiering(t, 1, func(t *testing.T, r *tierRig) {
 		r.evictTwelve()
 		ctx, n := t.Context(), r.nodes[1]
@@ -313,6 +322,7 @@ func TestToolsWithASlowOrFailingBucket(t *testing.T) {
 }
 
 func TestHealthWarnsOfOverduePointsAndPausedRetention(t *testing.T) {
+	t.Parallel()
 	withTiering(t, 1, func(t *testing.T, r *tierRig) {
 		n := r.nodes[1]
 		r.create()

@@ -43,6 +43,7 @@ func goesOn(t *testing.T, n *Node) {
 // A node whose only log dir fails, by a record or by the metadata, ends with
 // that error; nothing that was acknowledged is lost (P12, fsyncgate).
 func TestLogDirFails(t *testing.T) {
+	t.Parallel()
 	for _, c := range []struct {
 		name string
 		rule vfs.Rule
@@ -99,6 +100,7 @@ func createOf(name string) *kmsg.CreateTopicsRequest {
 // Of two log dirs the one without the metadata fails: its partitions are given
 // up, and named offline; the others go on, and a restart brings them back.
 func TestOneLogDirFails(t *testing.T) {
+	t.Parallel()
 	bubble(t, func(t *testing.T, w *world) {
 		const dirs = "log.dirs=/data,/more"
 		n := w.start(dirs)
@@ -168,6 +170,7 @@ func TestOneLogDirFails(t *testing.T) {
 // nothing acknowledged is lost, the node lives, and works again as soon as there
 // is space.
 func TestDiskFull(t *testing.T) {
+	t.Parallel()
 	for _, durability := range []string{"fsync", "page-cache"} {
 		bubble(t, func(t *testing.T, w *world) {
 			n := w.start("ottla.durability="+durability, "log.segment.bytes=1048576", "ottla.disk.reserve.bytes=0")
@@ -238,6 +241,7 @@ func TestDiskFull(t *testing.T) {
 // producers their space back without a restart. A node that is killed starts
 // there and reads.
 func TestReserveOnAFullDisk(t *testing.T) {
+	t.Parallel()
 	bubble(t, func(t *testing.T, w *world) {
 		n := w.start("ottla.disk.reserve.bytes=65536", "ottla.journal.bytes=0") // a start would free its space
 		c := w.connect(n)
@@ -295,6 +299,7 @@ func TestReserveOnAFullDisk(t *testing.T) {
 // A node without a reserve that begins on a full disk says so and waits; it
 // goes on as soon as there is space, with everything that was acknowledged.
 func TestStartOnAFullDisk(t *testing.T) {
+	t.Parallel()
 	bubble(t, func(t *testing.T, w *world) {
 		n := w.start("ottla.disk.reserve.bytes=0")
 		c := w.connect(n)
@@ -329,6 +334,7 @@ func TestStartOnAFullDisk(t *testing.T) {
 // A topic whose logs find no space when it is made gets them as soon as there is
 // some, without a restart.
 func TestTopicWithoutSpace(t *testing.T) {
+	t.Parallel()
 	bubble(t, func(t *testing.T, w *world) {
 		n := w.start()
 		c := w.connect(n)

@@ -40,6 +40,7 @@ func (c *cluster) transactorOn(coordinators ...int32) *transactor {
 
 // Each node loses power while a transaction is ongoing, and while its markers are under way.
 func TestTransactionsFailOver(t *testing.T) {
+	t.Parallel()
 	for victim := int32(1); victim <= 3; victim++ {
 		for _, prepared := range []bool{false, true} {
 			t.Run(fmt.Sprintf("node=%d,prepared=%v", victim, prepared), func(t *testing.T) {
@@ -73,6 +74,7 @@ func TestTransactionsFailOver(t *testing.T) {
 
 // A leader asks a remote coordinator before it opens a transaction.
 func TestRemoteVerification(t *testing.T) {
+	t.Parallel()
 	inCluster(t, func(_ *testing.T, c *cluster) {
 		x := c.transactor()
 		x.old = true
@@ -91,6 +93,7 @@ func TestRemoteVerification(t *testing.T) {
 
 // A marker is not refused for good by a newer one that may still be lost.
 func TestFenceMustBeCommitted(t *testing.T) {
+	t.Parallel()
 	inCluster(t, func(_ *testing.T, c *cluster) {
 		x := c.transactor()
 		x.work(1)
@@ -103,6 +106,7 @@ func TestFenceMustBeCommitted(t *testing.T) {
 
 // A marker does not wait for a silent node once its partition has another leader.
 func TestMarkerLeavesASilentLeader(t *testing.T) {
+	t.Parallel()
 	inCluster(t, func(t *testing.T, c *cluster) {
 		x := c.transactorOn(1, 2)
 		x.work(1)

@@ -37,6 +37,7 @@ func (x *transactor) wantRead(topic string, want ...string) {
 
 // Hanging records and offsets are aborted within 10 seconds. A slow transaction is left alone.
 func TestHangingTransactionIsAborted(t *testing.T) {
+	t.Parallel()
 	inCluster(t, func(t *testing.T, c *cluster) {
 		x := c.transactor()
 		x.stray(func() { x.ok(x.commitOffset(7, "", -1)) })
@@ -60,6 +61,7 @@ func TestHangingTransactionIsAborted(t *testing.T) {
 
 // Records are not aborted while their transaction can commit, or if it may have committed.
 func TestHangingRecordsMayBeCommitted(t *testing.T) {
+	t.Parallel()
 	bubble(t, func(t *testing.T, w *world) {
 		n, _, x := w.transacting(unverified)
 		x.old, x.timeout = true, 20*time.Second
@@ -81,6 +83,7 @@ func TestHangingRecordsMayBeCommitted(t *testing.T) {
 }
 
 func TestHangingTransactionIsOnlyReported(t *testing.T) {
+	t.Parallel()
 	const late = "kafka_server_replicamanager_partitionswithlatetransactionscount"
 	bubble(t, func(t *testing.T, w *world) {
 		n, _, x := w.transacting(unverified, "ottla.transaction.hanging=report")
@@ -100,6 +103,7 @@ func TestHangingTransactionIsOnlyReported(t *testing.T) {
 
 // A partition that has missed the marker of a commit gets a commit, not an abort.
 func TestHangingTransactionIsCommitted(t *testing.T) {
+	t.Parallel()
 	bubble(t, func(_ *testing.T, w *world) {
 		n, _, x := w.transacting()
 		x.ok(x.abortIn("a", 99)) // from now on it refuses the markers of the coordinator
@@ -112,6 +116,7 @@ func TestHangingTransactionIsCommitted(t *testing.T) {
 
 // Nothing is aborted while a coordinator is down, or cannot prove that it is in office.
 func TestHangingNeedsEveryCoordinator(t *testing.T) {
+	t.Parallel()
 	for name, coordinators := range map[string][]int32{"down": {1}, "cannot commit": {2, 1}} {
 		t.Run(name, func(t *testing.T) {
 			inCluster(t, func(t *testing.T, c *cluster) {
@@ -136,6 +141,7 @@ func TestHangingNeedsEveryCoordinator(t *testing.T) {
 
 // A deposed leader has missed the marker. It must not take its open transaction for a hanging one.
 func TestDeposedLeaderReportsNoHangingTransaction(t *testing.T) {
+	t.Parallel()
 	inCluster(t, func(t *testing.T, c *cluster) {
 		controller := c.active()
 		deposed, heir := c.others(controller)[0], c.others(controller)[1]

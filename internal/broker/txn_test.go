@@ -232,6 +232,7 @@ func (w *world) transacting(set ...string) (*Node, *client, *transactor) {
 // After a crash at any I/O, a transaction is everywhere or nowhere, an acknowledged commit holds,
 // and nothing stays open (T8, T12, T13).
 func TestCrashAroundTransactions(t *testing.T) {
+	t.Parallel()
 	crashes := crashAnywhere(t, func(w *world, p *promise) {
 		n, _, x := w.transacting()
 		p.note(func() { p.topics["a"] = true })
@@ -269,6 +270,7 @@ func TestCrashAroundTransactions(t *testing.T) {
 
 // No step of a transaction polls or backs off, and a timeout aborts on time.
 func TestTransactionTimes(t *testing.T) {
+	t.Parallel()
 	bubble(t, func(t *testing.T, w *world) {
 		n, _, x := w.transacting("ottla.durability=page-cache")
 		synctest.Wait()
@@ -310,6 +312,7 @@ func TestTransactionTimes(t *testing.T) {
 // At transaction.version 0 and 1 a transaction commits, aborts, times out, is fenced, and survives a
 // restart. The level selects the version of the stored records. An upgrade keeps the open transaction.
 func TestOlderTransactionVersions(t *testing.T) {
+	t.Parallel()
 	for level := range int16(2) {
 		bubble(t, func(t *testing.T, w *world) {
 			n := w.start(oneCoordinator...)
@@ -379,6 +382,7 @@ func (w *world) valueVersions(n *Node, topic string) (versions []int16) {
 // An id expires after transactional.id.expiration.ms without a transaction, and a restart does not
 // bring it back. Its producer is refused until it initializes again.
 func TestTransactionalIDExpires(t *testing.T) {
+	t.Parallel()
 	bubble(t, func(t *testing.T, w *world) {
 		n, c, x := w.transacting("transactional.id.expiration.ms=20000", "transaction.remove.expired.transaction.cleanup.interval.ms=1000")
 		described := func() protocol.Code {
@@ -415,6 +419,7 @@ func TestTransactionalIDExpires(t *testing.T) {
 
 // A deleted topic, a tiny max.message.bytes and a newer coordinator epoch do not block an id.
 func TestMarkersAlwaysEnd(t *testing.T) {
+	t.Parallel()
 	bubble(t, func(_ *testing.T, w *world) {
 		n, c, x := w.transacting()
 		for _, topic := range []string{"gone", "tiny", "ahead"} {
@@ -434,6 +439,7 @@ func TestMarkersAlwaysEnd(t *testing.T) {
 
 // DeleteRecords may cut into an open transaction. Its rest follows the outcome, over restarts.
 func TestLogStartInsideATransaction(t *testing.T) {
+	t.Parallel()
 	for commit, want := range map[bool][]string{true: {"2"}, false: nil} {
 		bubble(t, func(t *testing.T, w *world) {
 			n, c, x := w.transacting()
@@ -460,6 +466,7 @@ func TestLogStartInsideATransaction(t *testing.T) {
 // Compaction of a topic and of both internal topics changes no outcome. Neither an aborted nor an
 // open record replaces a committed one (P13).
 func TestCompactionOfTransactions(t *testing.T) {
+	t.Parallel()
 	for commit, want := range map[bool]string{true: "6", false: "2"} {
 		bubble(t, func(t *testing.T, w *world) {
 			set := slices.Concat(oneCoordinator, []string{
@@ -512,6 +519,7 @@ func (w *world) dataRecords(n *Node, topic string) (count int) {
 
 // On a full disk a transaction can commit or time out, and none can begin.
 func TestTransactionEndsOnAFullDisk(t *testing.T) {
+	t.Parallel()
 	for commit, want := range map[bool]string{true: "1", false: ""} {
 		bubble(t, func(t *testing.T, w *world) {
 			n, c, x := w.transacting("ottla.disk.reserve.bytes=65536")
@@ -541,6 +549,7 @@ func TestTransactionEndsOnAFullDisk(t *testing.T) {
 
 // A member of a consumer group commits in its own epoch only (KIP-447).
 func TestTransactionalOffsetsOfAMember(t *testing.T) {
+	t.Parallel()
 	bubble(t, func(t *testing.T, w *world) {
 		n, c, x := w.transacting()
 		synctest.Wait()
@@ -561,6 +570,7 @@ func TestTransactionalOffsetsOfAMember(t *testing.T) {
 
 // The transaction that Kafka left open ends at its timeout.
 func TestKafkasOpenTransaction(t *testing.T) {
+	t.Parallel()
 	bubble(t, func(t *testing.T, w *world) {
 		w.copyIn(filepath.Join(kafkaDir, "killed"))
 		n := w.start()
@@ -583,6 +593,7 @@ func (r initV6) AppendTo(dst []byte) []byte {
 }
 
 func TestTwoPhaseCommit(t *testing.T) {
+	t.Parallel()
 	const unstable, enabled = "unstable.api.versions.enable=true", "transaction.two.phase.commit.enable=true"
 	for _, row := range []struct {
 		set          []string

@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/zeebo/xxh3"
 
 	"ottla/internal/config"
 	"ottla/internal/objstore"
@@ -50,8 +51,15 @@ type world struct {
 	hangsUp atomic.Value
 }
 
-// seeds gives each start of a node its own: an incarnation is never repeated.
-var seeds atomic.Uint64
+// seedsDrawn has an *atomic.Uint64 for the name of each test.
+var seedsDrawn sync.Map
+
+// nextSeed returns a new seed, so that an incarnation is never repeated. A test gets the same
+// seeds alone and beside others.
+func nextSeed(t testing.TB) uint64 {
+	drawn, _ := seedsDrawn.LoadOrStore(t.Name(), new(atomic.Uint64))
+	return xxh3.HashStringSeed(t.Name(), drawn.(*atomic.Uint64).Add(1))
+}
 
 func newWorld(t testing.TB, mem *vfs.Mem) *world {
 	return &world{TB: t, mem: mem, faults: vfs.NewFault(mem), host: memnet.New().Host("machine"), log: &journal{}}
@@ -92,7 +100,7 @@ func (w *world) env() Env {
 	start := time.Now()
 	return Env{
 		Now: time.Now, Elapsed: func() time.Duration { return time.Since(start) + time.Duration(w.paused.Load()) },
-		FS: w.faults, Bucket: w.bucket, Seed: seeds.Add(1), Log: slog.New(w.log),
+		FS: w.faults, Bucket: w.bucket, Seed: nextSeed(w), Log: slog.New(w.log),
 		Listen: w.host.Listen, Dial: w.dialOut, Resolve: w.host.Resolve, Hostname: w.host.Hostname,
 	}
 }
