@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"crypto/hmac"
 	"crypto/pbkdf2"
 	"crypto/sha256"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/testkit/securitytest"
 	"ottla/internal/vfs"
@@ -76,26 +78,69 @@ func (r *rotation) wantLogin(want bool, mechanism, user, password string) {
 	}
 }
 
+const nodesMechanism = "SCRAM-SHA-256"
+
+// withPassword returns the settings of nodes whose SCRAM password was hush-old at first.
+func withPassword(password string) []string {
+	set := nodesBySASL(nodesMechanism, "ScramLoginModule required username=admin password="+password+";")
+	return append(set, "ottla.bootstrap.scram=SCRAM-SHA-256=[name=admin,password=hush-old]")
+}
+
+// changePassword sets the nodes' password in the metadata, and for their next starts.
+func (r *rotation) changePassword(password string) {
+	salt := []byte("salt")
+	salted, _ := pbkdf2.Key(sha256.New, password, salt, 4096, sha256.Size)
+	resp := ask[*kmsg.AlterUserSCRAMCredentialsResponse](r.connect(1), 0, &kmsg.AlterUserSCRAMCredentialsRequest{
+		Upsertions: []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{
+			{Name: "admin", Mechanism: 1, Iterations: 4096, Salt: salt, SaltedPassword: salted},
+		},
+	})
+	wantCode(r, "the new password", resp.Results[0].ErrorCode, protocol.None)
+	r.set = slices.Concat(r.set, withPassword(password))
+	r.produce()
+}
+
+// wantNoLoginFrom tries the key that follows from the credential in a copy of the metadata.
+func (r *rotation) wantNoLoginFrom(copies ...*metadata.Image) {
+	r.Helper()
+	for _, img := range copies {
+		c := img.SCRAMCredential("admin", 1)
+		key := hmac.New(sha256.New, c.ServerKey)
+		key.Write([]byte("Node Key"))
+		r.wantLogin(false, nodesMechanism, fmt.Sprintf("ottla-node-key:%d:%x", c.Iterations, c.Salt), fmt.Sprintf("%x", key.Sum(nil)))
+	}
+}
+
 func TestRollToANewSCRAMPassword(t *testing.T) {
 	t.Parallel()
-	const mechanism = "SCRAM-SHA-256"
-	with := func(password string) []string {
-		return nodesBySASL(mechanism, "ScramLoginModule required username=admin password="+password+";")
-	}
 	inRotation(t, func(r *rotation) {
-		salted, _ := pbkdf2.Key(sha256.New, "hush-new", []byte("salt"), 4096, sha256.Size)
-		resp := ask[*kmsg.AlterUserSCRAMCredentialsResponse](r.connect(1), 0, &kmsg.AlterUserSCRAMCredentialsRequest{
-			Upsertions: []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{{Name: "admin", Mechanism: 1, Iterations: 4096, Salt: []byte("salt"), SaltedPassword: salted}},
-		})
-		wantCode(t, "the new password", resp.Results[0].ErrorCode, protocol.None)
-		r.produce()
-		r.wantLogin(false, mechanism, "admin", "hush-old")
-		r.wantLogin(true, mechanism, "admin", "hush-new")
-		r.set = append(r.set, with("hush-new")...)
+		before := r.image()
+		r.wantNoLoginFrom(before)
+		r.changePassword("hush-new")
+		r.wantLogin(false, nodesMechanism, "admin", "hush-old")
+		r.wantLogin(true, nodesMechanism, "admin", "hush-new")
 		r.restart(3, true) // beside two nodes with the old password
+		r.wantNoLoginFrom(before, r.image())
 		r.roll()
-		r.wantLogin(false, mechanism, "admin", "hush-old")
-	}, append(with("hush-old"), "ottla.bootstrap.scram=SCRAM-SHA-256=[name=admin,password=hush-old]")...)
+		r.wantLogin(false, nodesMechanism, "admin", "hush-old")
+	}, withPassword("hush-old")...)
+}
+
+// No controller connects to a node that is only a broker, so they know it only by its
+// registration. It also misses two passwords.
+func TestBrokerWithAnOldSCRAMPassword(t *testing.T) {
+	t.Parallel()
+	inRotation(t, func(r *rotation) {
+		r.own[4] = []string{"process.roles=broker", "listeners=PLAINTEXT://:9092,SSL://:9094"}
+		r.start(4)
+		r.changePassword("hush-mislaid")
+		r.changePassword("hush-new")
+		for _, id := range allThree {
+			r.restart(id, false)
+		}
+		r.place("later", 1, 4) // min.insync.replicas is 2
+		r.connect(1).mustProduce("later", 0, "v")
+	}, withPassword("hush-old")...)
 }
 
 func TestRollToANewPlainUser(t *testing.T) {

@@ -39,14 +39,33 @@ func (n *Node) openSecurity(context.Context) (err error) {
 		return &config.Error{Name: "ottla.bootstrap.scram", Message: "ottla.bootstrap.scram: " + err.Error()}
 	}
 	n.security, err = security.New(n.static, security.Env{
-		ReadFile: n.readStore,
-		Dial:     n.env.Dial, Now: n.env.Now, Log: n.env.Log,
+		ReadFile: n.readStore, Registered: n.hasIncarnation,
+		Dial: n.env.Dial, Now: n.env.Now, Log: n.env.Log,
 	})
 	if err != nil {
 		return err
 	}
+	if id, ok := n.security.IncarnationID(); ok {
+		n.incarnation = id
+	}
 	n.openAudit()
 	return nil
+}
+
+// hasIncarnation reports whether a broker or a controller is registered with an incarnation id.
+func (n *Node) hasIncarnation(id metadata.UUID) bool {
+	img := n.controller.Image()
+	for b := range img.Brokers() {
+		if b.IncarnationID == id {
+			return true
+		}
+	}
+	for _, c := range img.Controllers() {
+		if c.IncarnationID == id {
+			return true
+		}
+	}
+	return false
 }
 
 // readStore reads a key store or a similar file. AlterConfigs can name any path, so
@@ -64,16 +83,21 @@ func (n *Node) readStore(name string) ([]byte, error) {
 
 // enforceSecurity puts the ACLs and users in force. The node must have caught up,
 // and must not serve clients yet. Until now only super users had rights.
-func (n *Node) enforceSecurity(running context.Context) {
+func (n *Node) enforceSecurity(running context.Context) error {
 	n.securing.Lock()
+	defer n.securing.Unlock()
+	img := n.controller.Image()
+	if err := n.reloadSecurity(img); err != nil {
+		return err
+	}
+	n.security.Publish(img)
 	n.enforced = true
-	n.securing.Unlock()
-	n.followSecurity(&metadata.Delta{Security: true, Configs: []metadata.ConfigResource{{Type: metadata.ResourceBroker}}})
 	n.background.Go(func() { n.security.Run(running) })
 	if n.static.Security.TokenKey != "" && n.static.ControllerRole {
 		n.background.Go(func() { n.removeExpiredTokens(running) })
 	}
 	n.background.Go(func() { n.runAudit(running) })
+	return nil
 }
 
 // followSecurity passes changes of ACLs, users and the node's configs on.
@@ -88,9 +112,17 @@ func (n *Node) followSecurity(delta *metadata.Delta) {
 		n.security.Publish(img)
 	}
 	if slices.ContainsFunc(delta.Configs, func(r metadata.ConfigResource) bool { return r.Type == metadata.ResourceBroker }) {
-		next, _ := n.static.With(img.Configs(metadata.ResourceBroker, strconv.Itoa(int(n.static.NodeID))), nil) // reconfigure logs the problems
-		n.security.Reload(next)
+		_ = n.reloadSecurity(img) // the listener keeps its settings, and logs why
 	}
+}
+
+// reloadSecurity gives the node's altered configs to the listeners. The error names one that
+// cannot be decrypted.
+func (n *Node) reloadSecurity(img *metadata.Image) error {
+	altered := img.Configs(metadata.ResourceBroker, strconv.Itoa(int(n.static.NodeID)))
+	next, _ := n.static.With(altered, nil) // reconfigure logs the problems
+	n.security.Reload(next)
+	return n.security.CheckSecrets(altered)
 }
 
 func (n *Node) removeExpiredTokens(ctx context.Context) {

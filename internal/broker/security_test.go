@@ -473,6 +473,7 @@ func TestUnsafeSettings(t *testing.T) {
 			"ssl.cipher.suites=TLS_AES_256_GCM_SHA384":                  "all or none",
 			"ssl.principal.mapping.rules=RULE:(?!x)/a/":                 "lookaround",
 			"sasl.enabled.mechanisms=GSSAPI":                            "sasl.enabled.mechanisms",
+			"ottla.config.encryption.keys=hush":                         "a key needs 32 characters",
 			"sasl.jaas.config=hush":                                     "write listener.name.sasl_ssl.",
 			"sasl.oauthbearer.jwks.endpoint.url=":                       "unsigned tokens",
 			"ottla.oauthbearer.allow.http=false":                        "use https",

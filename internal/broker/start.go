@@ -75,7 +75,9 @@ func start(ctx context.Context, cfg *config.Broker, env Env) (*Node, error) {
 		env.Log.Warn(warning)
 	}
 	secure := func(context.Context) error {
-		n.enforceSecurity(running)
+		if err := n.enforceSecurity(running); err != nil {
+			return err
+		}
 		n.createBucket(running)
 		close(n.current)
 		return nil

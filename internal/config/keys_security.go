@@ -43,6 +43,13 @@ var securityKeys = []Key{
 		perBroker),
 	key("security.providers", String, null,
 		"Java classes that add cryptographic algorithms. Ottla refuses it."),
+	key("ottla.config.encryption.keys", Password, null,
+		"Keys that encrypt altered passwords and private keys in the metadata, the same on all nodes. They have at least "+
+			"32 characters and are separated by commas. The first encrypts, and all decrypt.",
+		used),
+	key("ottla.config.encryption.skip.unreadable", Boolean, "false",
+		"Start although the key of an encrypted config is lost, and use the static value of that config.",
+		used),
 	key("delegation.token.secret.key", Password, null,
 		"Secret from which delegation tokens are made, the same on all brokers; tokens are off without it.",
 		used),

@@ -23,6 +23,9 @@ type Security struct {
 	TokenExpiry      time.Duration // delegation.token.expiry.time.ms
 	TokenCheck       time.Duration // delegation.token.expiry.check.interval.ms
 
+	EncryptionKeys []Secret // ottla.config.encryption.keys
+	SkipUnreadable bool     // ottla.config.encryption.skip.unreadable
+
 	// JavaProperties are the -Dname=value of KAFKA_OPTS, for placeholders in a JAAS file.
 	JavaProperties map[string]Secret
 
@@ -59,6 +62,10 @@ func (v *values) security(b *Broker) Security {
 	if v.isSet("sasl.server.max.receive.size") {
 		s.LoginMaxBytes = v.int32("sasl.server.max.receive.size")
 	}
+	for _, key := range commaList(v.str("ottla.config.encryption.keys")) {
+		s.EncryptionKeys = append(s.EncryptionKeys, Secret(key))
+	}
+	s.SkipUnreadable = v.bool("ottla.config.encryption.skip.unreadable")
 	for user := range strings.SplitSeq(v.str("super.users"), ";") {
 		if user = trim(user); user != "" {
 			s.SuperUsers = append(s.SuperUsers, user)

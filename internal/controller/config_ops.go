@@ -13,6 +13,7 @@ import (
 	"ottla/internal/config"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
+	"ottla/internal/security"
 )
 
 // configOp is one change of one config. value is nil for a deletion.
@@ -59,6 +60,10 @@ func alterResource(v *view, at metadata.ConfigResource, ops []configOp, created 
 		}
 		delete(next, op.name)
 		if value != nil {
+			next[op.name] = *value
+			if at.Type == metadata.ResourceBroker {
+				value = new(security.EncryptConfig(v.cfg.Security.EncryptionKeys, op.name, *value))
+			}
 			if len(*value) > math.MaxInt16 {
 				return nil, protocol.Errorf(protocol.InvalidConfig,
 					"The configuration value cannot be added because it exceeds the maximum value size of %d bytes.", math.MaxInt16)
@@ -66,7 +71,6 @@ func alterResource(v *view, at metadata.ConfigResource, ops []configOp, created 
 			if err := checkExtension(v, at, op.name); err != nil {
 				return nil, err
 			}
-			next[op.name] = *value
 		}
 		records = append(records, &metadata.ConfigRecord{ResourceType: at.Type, ResourceName: at.Name, Name: op.name, Value: value})
 	}

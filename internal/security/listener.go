@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"crypto/tls"
+	"encoding/hex"
 	"fmt"
 	"net"
 	"slices"
@@ -116,7 +117,11 @@ func (l *Listener) Begin(mechanism string) Exchange {
 	case mechanism == OAuthBearer:
 		return s.bearer.begin()
 	}
-	return (&scramServer{mechanism: SCRAMByName(mechanism), users: l.users(), nodes: s.nodes, now: l.node.env.Now, nonce: randomText()}).exchange
+	nonce := randomText()
+	if l.config.Controller && s.nodes != nil {
+		nonce += incarnationMark + hex.EncodeToString(l.node.incarnation.id[:])
+	}
+	return (&scramServer{mechanism: SCRAMByName(mechanism), users: l.users(), nodes: s.nodes, now: l.node.env.Now, nonce: nonce}).exchange
 }
 
 // users returns the SCRAM users. They are in the metadata log, which has no leader
@@ -193,7 +198,11 @@ func (l *Listener) load(cfg *config.Broker) (*state, error) {
 		values: map[string]string{}, files: map[string][sha256.Size]byte{},
 	}}
 	for _, step := range []func(*state) error{l.loadTLS, l.loadSASL, l.loadClient, l.checkUsable} {
-		if err := step(s); err != nil {
+		err := step(s)
+		if s.inputs.unreadable != nil {
+			err = s.inputs.unreadable
+		}
+		if err != nil {
 			return nil, fmt.Errorf("listener %s: %w", l.Name(), err)
 		}
 	}
@@ -323,7 +332,8 @@ func (l *Listener) ownClient(s *state, key string) (c *Client, err error) {
 		return c, nil
 	}
 	s.nodes = &nodeUser{node: l.node, mechanism: m, name: options["username"], password: options["password"]}
-	if c.SASL = s.nodes.client(); l.config.Controller {
+	c.SASL = s.nodes
+	if l.config.Controller {
 		s.early.add(m.derive(options["username"], options["password"], []byte(randomText()), MinIterations))
 	}
 	return c, nil

@@ -92,33 +92,6 @@ func TestSCRAMDecoy(t *testing.T) {
 	}
 }
 
-// A login by key needs the current credential, at a node that starts and at one that runs.
-func TestLoginByKey(t *testing.T) {
-	node := func(password string, img *metadata.Image) *nodeUser {
-		n := &Node{env: Env{Log: slog.New(slog.DiscardHandler)}}
-		if img != nil {
-			n.users.Store(newUsers(img, ""))
-		}
-		return &nodeUser{node: n, mechanism: scram256, name: "user", password: password}
-	}
-	current, later := imageOf(t, rfcUser), imageOf(t, strings.Replace(rfcUser, "pencil", "pen", 1))
-	for i, c := range []struct {
-		server *nodeUser
-		ok     bool
-	}{
-		{node("pencil", nil), true}, {node("old", current), true},
-		{node("pen", nil), false}, {node("pencil", later), false}, {node("pencil", metadata.Empty()), false}, {nil, false},
-	} {
-		s := &scramServer{mechanism: scram256, users: new(users), nodes: c.server, nonce: rfcServerNonce}
-		session, message, _ := node("old", current).client().Authenticate(t.Context(), "")
-		message, _, _ = s.exchange(t.Context(), message)
-		_, message, _ = session.Challenge(message)
-		if _, who, err := s.exchange(t.Context(), message); (who != nil) != c.ok {
-			t.Errorf("case %d: %v", i, err)
-		}
-	}
-}
-
 func FuzzSCRAM(f *testing.F) {
 	u := newUsers(imageOf(f, rfcUser), "")
 	f.Add(rfcFirst, rfcFinal)

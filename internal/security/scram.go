@@ -105,6 +105,7 @@ type scramServer struct {
 
 	credential  *Credential // nil before the first message
 	who         *Identity   // nil with a decoy
+	byKey       bool        // see nodeUser
 	header      string
 	clientNonce string
 	transcript  string
@@ -119,6 +120,8 @@ func (s *scramServer) exchange(_ context.Context, message []byte) ([]byte, *Iden
 	switch {
 	case len(message) > maxSCRAMMessage:
 		return nil, nil, errSCRAM
+	case s.byKey:
+		return s.finalByKey(string(message))
 	case s.credential != nil:
 		return s.final(string(message))
 	}
@@ -143,6 +146,7 @@ func (s *scramServer) first(message string) ([]byte, error) {
 	s.credential, s.who = s.users.find(s.mechanism, user, byToken)
 	if c := s.nodes.find(s.mechanism, user); c != nil && s.who == nil {
 		s.credential, s.who = c, &Identity{Principal: userType + c.Name}
+		s.byKey = true
 	}
 	s.header, s.nonce = message[:len(message)-len(bare)], s.clientNonce+s.nonce
 	answer := "r=" + s.nonce + ",s=" + base64.StdEncoding.EncodeToString(s.credential.Salt) + ",i=" + strconv.Itoa(int(s.credential.Iterations))
@@ -172,6 +176,19 @@ func (s *scramServer) final(message string) ([]byte, *Identity, error) {
 		return nil, nil, errors.New("the delegation token has expired")
 	}
 	return []byte("v=" + base64.StdEncoding.EncodeToString(m.mac(c.ServerKey, s.transcript+signed))), s.who, nil
+}
+
+// finalByKey is final for a message that a running node must have signed.
+func (s *scramServer) finalByKey(message string) ([]byte, *Identity, error) {
+	message, signature, _ := strings.Cut(message, signatureField)
+	answer, who, err := s.final(message)
+	if err != nil {
+		return nil, nil, err
+	}
+	if err := s.nodes.node.incarnation.verify(message, signature); err != nil {
+		return nil, nil, err
+	}
+	return answer, who, nil
 }
 
 // cutHeader cuts the GS2 header (RFC 5801) of a client without channel binding.

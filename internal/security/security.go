@@ -6,7 +6,8 @@
 // Start reading at Node, then listener.go. The other files have one subject each:
 //
 //	TLS      tls.go stores.go jks.go pkcs8.go pkcs12*.go names.go authority.go
-//	SASL     jaas.go plain.go scram.go users.go node_user.go oauth.go jwks.go
+//	SASL     jaas.go plain.go scram.go users.go node_user.go incarnation.go oauth.go jwks.go
+//	configs  settings.go secrets.go
 //	HTTP     http.go
 //	clients  client.go client_oauth.go
 package security
@@ -37,6 +38,9 @@ type Env struct {
 	Now func() time.Time
 	// Log gets reloads and warnings. A Client does not use it.
 	Log *slog.Logger
+	// Registered reports whether a broker or controller has this incarnation id in the
+	// metadata. A Client does not use it.
+	Registered func(incarnation metadata.UUID) bool
 }
 
 // Anonymous is the principal of a client that has not proved who it is.
@@ -66,6 +70,8 @@ type Node struct {
 	logins    recentLogins
 	users     atomic.Pointer[users] // nil before Publish
 
+	incarnation *incarnation // nil without SASL
+
 	reloading xsync.Mutex
 	config    *config.Broker // of the last Reload
 }
@@ -73,6 +79,9 @@ type Node struct {
 // New reads the keys and certificates of all listeners. An error is a
 // *config.Error that names the key to change.
 func New(cfg *config.Broker, env Env) (*Node, error) {
+	if err := checkEncryptionKeys(cfg.Security.EncryptionKeys); err != nil {
+		return nil, err
+	}
 	n := &Node{env: env, static: cfg, config: cfg, logins: recentLogins{salt: randomText()}}
 	if s := &cfg.Security; s.Authorizer {
 		if len(s.SuperUsers) == 0 && cfg.ControllerRole && len(cfg.Voters) > 1 {
@@ -89,6 +98,9 @@ func New(cfg *config.Broker, env Env) (*Node, error) {
 	if cfg.Security.HTTPS {
 		n.https = &Listener{node: n, config: config.Listener{Name: httpListener, Protocol: "SSL"}, bound: true}
 		n.listeners = append(n.listeners, n.https)
+	}
+	if slices.ContainsFunc(n.listeners, (*Listener).SASL) {
+		n.incarnation = newIncarnation(env.Registered)
 	}
 	for _, l := range n.listeners {
 		s, err := l.load(cfg)

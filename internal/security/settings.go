@@ -60,6 +60,8 @@ type inputs struct {
 	prefix string // listener.name.NAME.
 	values map[string]string
 	files  map[string][sha256.Size]byte
+	// unreadable is the error of a value that could not be decrypted.
+	unreadable error
 }
 
 // value returns the key prefix+key. A key that cannot be altered at run time comes
@@ -71,7 +73,14 @@ func (in *inputs) value(prefix, key string) (string, bool) {
 		from = in.config
 		in.values[name], _, _ = from.Value(name)
 	}
-	value, _, ok := from.Value(name)
+	stored, _, ok := from.Value(name)
+	static := in.node.static
+	value, err := decryptConfig(static.Security.EncryptionKeys, name, stored)
+	if err != nil && static.Security.SkipUnreadable {
+		value, _, ok = static.Value(name)
+	} else if err != nil {
+		in.unreadable = err
+	}
 	return strings.TrimSpace(value), ok
 }
 
