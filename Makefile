@@ -6,8 +6,12 @@ export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath
 LONG     := OTTLA_TEST=long
 SIM      := $(GO) run ./internal/sim/driver
 INTEROP  := $(GO) -C interop test -count=1 -timeout 30m
-# The linter is a tool of the module in tools/. It is built once.
+# These are tools of the module in tools/. They are built once.
 LINT     := .peers/bin/golangci-lint
+TESTSUM  := .peers/bin/gotestsum
+# TEST is go test. It repeats the failures at the end, and records the time of each test in .times/TASK.json.
+TEST      = $(TESTSUM) --format standard-quiet --hide-summary skipped --jsonfile-timing-events .times/$@.json \
+	--raw-command -- $(GO) test -json -vet=off -timeout 25m
 # The version of a build or release. CHANGELOG.md lists the changes.
 VERSION  ?= 0.1.0
 COMMIT   ?= $(shell git rev-parse HEAD 2>/dev/null)
@@ -20,7 +24,7 @@ DIST     := $(GO) run . -root ../.. -out ../../dist -version $(VERSION) -commit=
 	-image=$(IMAGE) -debs '$(CURDIR)/.peers/debian' -apt-sources '$(abspath $(APT_SOURCES))'
 
 .DEFAULT_GOAL := help
-.PHONY: help vulncheck build serve test test-long test-full unit test-tools race compat interop-short mutants-txn fuzz-short vet vet-ports lint tidy interop interop-nodes interop-login peers powerloss sim-short sim sim-bucket mutants chaos migration bench bench-kafka bench-cluster bench-tier bench-groups fuzz golden golden-data generate docs dist dist-check image-pins clean
+.PHONY: help vulncheck build serve test test-long test-full quick unit slowest test-tools race compat interop-short mutants-txn fuzz-short vet vet-ports lint tidy interop interop-nodes interop-login peers powerloss sim-short sim sim-bucket mutants chaos migration bench bench-kafka bench-cluster bench-tier bench-groups fuzz golden golden-data generate docs dist dist-check image-pins clean
 
 help: ## list the tasks
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -32,7 +36,7 @@ serve: ## run a node on 127.0.0.1:9092 with its data in ./ottla-data
 	$(GO) run ./cmd/ottla serve
 
 test: ## the gate: what every change must pass, with fixed seeds; installs what it needs
-	@scripts/steps.sh peers vet lint tidy compat race sim-short interop-short
+	@scripts/steps.sh peers vet lint unit race sim-short interop-short
 
 test-long: ## the searches and the heavy peers: fresh seeds, fuzzing, chaos, whole matrices, other platforms
 	@$(LONG) scripts/steps.sh peers vulncheck vet-ports unit sim sim-bucket mutants-txn fuzz-short interop test-tools
@@ -41,11 +45,21 @@ test-full: ## the full form of the tests with peers: every client and matrix, lo
 	OTTLA_TEST=full scripts/peers.sh
 	cd interop && OTTLA_TEST=full $(GO) test -count=1 -p 1 -timeout 60m ./...
 
-unit: ## only the Go tests; the fastest check
-	$(GO) test -timeout 25m ./...
+quick: ## the quick check: the Go tests that a change affects, in their short form; needs only Go
+	$(GO) test -short -timeout 25m ./...
 
-race: ## the Go tests and the saved fuzz inputs with the race detector
-	$(GO) test -race -vet=off -count=1 -timeout 20m $$($(GO) list ./... | grep -vE '/testkit/(tidy|compat)$$')
+# No list of tests or packages here: whatever race skips or reduces must run in this step.
+unit: $(TESTSUM) ## all Go tests in full, without the race detector: also crashes, faults, allocations, tidy and compat
+	$(TEST) -count=1 ./...
+
+race: $(TESTSUM) ## the Go tests and the saved fuzz inputs with the race detector
+	$(TEST) -count=1 -race $$($(GO) list ./... | grep -vE '/testkit/(tidy|compat)$$')
+
+slowest: $(TESTSUM) ## list the slowest tests of the last unit and race
+	@for times in .times/*.json; do echo "== $$times"; $(TESTSUM) tool slowest --num 20 --jsonfile $$times; done
+
+$(TESTSUM): tools/go.mod
+	cd tools && $(GO) build -o ../$@ gotest.tools/gotestsum
 
 compat: ## check that all that a release offered or stored still works
 	$(GO) test -count=1 ./internal/testkit/compat
@@ -170,4 +184,4 @@ image-pins: ## pin the current versions of the Debian packages in the image
 	cd tools/dist && $(DIST) -pin
 
 clean: ## remove build outputs
-	rm -rf ottla dist .peers .sim
+	rm -rf ottla dist .peers .sim .times
