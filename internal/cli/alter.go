@@ -44,7 +44,7 @@ func (f *configFlags) add(cmd *cobra.Command, scope config.Scope) {
 		flags.BoolVarP(&f.all, "all", "a", false, "show every config, not only those set here")
 	}
 	flags.BoolVar(&f.doc, "doc", false, "show the documentation of each config, as returned by the cluster")
-	flags.BoolVar(&f.dryRun, "dry-run", false, "only validate the change on the cluster")
+	flags.BoolVar(&f.dryRun, "dry-run", false, "only validate the change on the cluster, and say what it would delete")
 	mustComplete(cmd, "set", completeKeys("=", scope))
 	mustComplete(cmd, "delete", completeKeys("", scope))
 }
@@ -120,9 +120,14 @@ func (a *App) alterConfigs(ctx context.Context, cl *kgo.Client, kind kmsg.Config
 	if err != nil {
 		return err
 	}
+	deletions := client.EstimateDeletion(ctx, cl, proposalOf(kind, names, change))
 	altered, err := client.AlterConfigs(ctx, cl, kind, names, change)
 	if err != nil {
 		return err
+	}
+	deletions = withoutRefused(deletions, altered)
+	for _, line := range deletions.Lines() {
+		a.Notef("ottla: with this change, %s", line)
 	}
 	failures := &items{app: a, names: client.TopicNames(ctx, cl)}
 	for _, r := range altered {
@@ -132,7 +137,8 @@ func (a *App) alterConfigs(ctx context.Context, cl *kgo.Client, kind kmsg.Config
 	result := struct {
 		Resources []client.AlteredResource `json:"resources"`
 		DryRun    bool                     `json:"dry_run"`
-	}{altered, f.dryRun}
+		Deletions client.Deletions         `json:"deletions,omitempty"`
+	}{altered, f.dryRun, deletions}
 	err = a.Print(result, func(w io.Writer) {
 		for _, r := range altered {
 			switch {

@@ -86,9 +86,16 @@ func (a *App) runCopy(ctx context.Context, f *copyFlags, source, target string) 
 	}
 	defer f.from.explainWaits(ctx, client.Needs{Topics: []string{source}, Partitions: f.partitions})()
 	defer f.target().explainWaits(ctx, client.Needs{Topics: []string{target}, AcksAll: true})()
+	cl, _, err := f.target().newClient()
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	written := &client.Written{Topic: target}
+	defer f.target().watchRetention(ctx, cl, written, "raise the retention, and copy again what is gone")()
 	result, err := client.Copy(ctx, f.from.connect, f.target().connect, client.CopyOptions{
 		Source: source, Target: target, Span: what, Follow: f.follow, Partitions: f.partitions, Count: f.count,
-		ByKey: f.byKey, Codec: codec, Timeout: f.from.timeout, Lost: a.noteDataLoss,
+		ByKey: f.byKey, Codec: codec, Timeout: f.from.timeout, Lost: a.noteDataLoss, Copied: written.Add,
 	})
 	if result == nil || f.quiet {
 		return err

@@ -236,12 +236,14 @@ func (a *App) runProduce(ctx context.Context, f *produceFlags, topic string) err
 	if a.InTTY && !f.quiet && !f.input.whole {
 		a.Notef("One record a line; end with Ctrl-D.")
 	}
+	t.timed.Topic = t.topic
+	warnOfRetention := f.link.watchRetention(ctx, cl, &t.timed, "raise the retention, or write old records with --now")
 	readErr := t.send(ctx, cl, readAhead(ctx, in, source), f)
 	err = errors.Join(readErr, f.flush(ctx, cl))
 	if f.txnID != "" {
 		err = t.endTransaction(ctx, cl, f, err)
 	}
-	t.warnOfRetention(ctx, cl, f.link.timeout)
+	warnOfRetention()
 	return t.finish(err, f.quiet)
 }
 
@@ -249,9 +251,9 @@ func (a *App) runProduce(ctx context.Context, f *produceFlags, topic string) err
 type tally struct {
 	app   *App
 	topic string
-	// greatestAge is that of the oldest timestamp of the input.
-	greatestAge time.Duration
-	refusals    client.Refusals
+	// timed counts the records that have a timestamp in the input.
+	timed    client.Written
+	refusals client.Refusals
 
 	mu       sync.Mutex
 	sent     int64 // also the record number in messages
@@ -292,7 +294,7 @@ func (t *tally) send(ctx context.Context, cl *kgo.Client, read <-chan readRecord
 		r.Topic, r.Partition = t.topic, f.partition
 		t.sent++
 		if r.Timestamp.UnixMilli() >= 0 {
-			t.greatestAge = max(t.greatestAge, time.Since(r.Timestamp))
+			t.timed.Add(r)
 		}
 		number, line := t.sent, next.line
 		f.deliver(sending, cl, r, func(r *kgo.Record, err error) { t.done(number, line, r, err) })

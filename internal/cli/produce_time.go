@@ -3,11 +3,9 @@ package cli
 import (
 	"context"
 	"errors"
-	"strconv"
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -40,26 +38,4 @@ func (f *produceFlags) deliver(ctx context.Context, cl *kgo.Client, r *kgo.Recor
 		}
 		done(r, err)
 	})
-}
-
-// warnOfRetention tells if the topic may delete the records at once. A producer need not have
-// the right to read configs, so a failure is not reported.
-func (t *tally) warnOfRetention(ctx context.Context, cl *kgo.Client, timeout time.Duration) {
-	if t.greatestAge == 0 {
-		return
-	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	topics, err := kadm.NewClient(cl).DescribeTopicConfigs(ctx, t.topic)
-	if err != nil || len(topics) == 0 {
-		return
-	}
-	configs := map[string]string{}
-	for _, c := range topics[0].Configs {
-		configs[c.Key] = c.MaybeValue()
-	}
-	deletes := strings.Contains(configs["cleanup.policy"], "delete") && configs["message.timestamp.type"] == "CreateTime"
-	if ms, err := strconv.ParseInt(configs["retention.ms"], 10, 64); deletes && err == nil && ms >= 0 && t.greatestAge.Milliseconds() > ms {
-		t.app.Notef("ottla: some records are older than retention.ms of %s and may be deleted soon; raise it, or write them with --now", t.topic)
-	}
 }

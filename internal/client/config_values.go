@@ -117,7 +117,7 @@ func DeletesRecords(name, from, to string) bool {
 		return slices.ContainsFunc([]string{"compact", "delete"}, func(policy string) bool {
 			return strings.Contains(to, policy) && !strings.Contains(from, policy)
 		})
-	case "remote.storage.enable":
+	case config.RemoteEnable, config.RetentionPaused:
 		return isTrue(from) && !isTrue(to)
 	case "unclean.leader.election.enable":
 		return !isTrue(from) && isTrue(to)

@@ -56,8 +56,9 @@ func (c Config) ValueText() string {
 
 // ConfigQuery says how much DescribeConfigs returns.
 type ConfigQuery struct {
-	All bool // also the configs that are not set
-	Doc bool // with documentation and synonyms
+	All  bool     // also the configs that are not set
+	Doc  bool     // with documentation and synonyms
+	Keys []string // nil: all
 }
 
 // DescribeConfigs returns the configs of resources of one type.
@@ -66,7 +67,7 @@ func DescribeConfigs(ctx context.Context, cl *kgo.Client, kind kmsg.ConfigResour
 	req.IncludeDocumentation, req.IncludeSynonyms = q.Doc, q.Doc
 	for _, name := range names {
 		r := kmsg.NewDescribeConfigsRequestResource()
-		r.ResourceType, r.ResourceName = kind, name
+		r.ResourceType, r.ResourceName, r.ConfigNames = kind, name, q.Keys
 		req.Resources = append(req.Resources, r)
 	}
 	resources := []ResourceConfigs{}
@@ -87,6 +88,11 @@ type ConfigChange struct {
 	Set    map[string]string
 	Delete []string
 	DryRun bool
+}
+
+// Names returns the configs that are set, sorted, and then those that are reset.
+func (change ConfigChange) Names() []string {
+	return append(slices.Sorted(maps.Keys(change.Set)), change.Delete...)
 }
 
 func (change ConfigChange) request(kind kmsg.ConfigResourceType, names []string) *kmsg.IncrementalAlterConfigsRequest {

@@ -24,11 +24,23 @@ type CopyOptions struct {
 	Codec          kgo.CompressionCodec
 	Timeout        time.Duration          // of the lookups, and of the last flush
 	Lost           func(*kgo.ErrDataLoss) // see Reader
+
+	// Ranges, unless it is empty, replaces Span. Nothing is copied of a partition that it lacks.
+	Ranges map[int32]OffsetRange
+	// Match, if set, selects the records.
+	Match func(context.Context, *kgo.Record) bool
+	// Copied, if set, gets each record of the source that the result counts, one at a time.
+	Copied func(*kgo.Record)
+	// DryRun reads and counts, but writes nothing.
+	DryRun bool
 }
 
 // Copy copies committed records to another topic. Once it has begun to read, it
-// returns a result even with an error. The end of ctx is then no error.
+// returns a result even with an error. The end of ctx is then no error, except during Match.
 func Copy(ctx context.Context, from, to ConnectFunc, o CopyOptions) (*CopyResult, error) {
+	if len(o.Ranges) > 0 {
+		o.Span = Span{From: AtStart, Until: AtEnd}
+	}
 	if !o.Follow && o.Span.Until.Kind == Unset {
 		o.Span.Until = AtEnd
 	}
@@ -42,6 +54,12 @@ func Copy(ctx context.Context, from, to ConnectFunc, o CopyOptions) (*CopyResult
 	plan, err := PlanRead(planning, reader, Selection{Topics: []string{o.Source}, Partitions: o.Partitions, Span: o.Span, Committed: true})
 	if err != nil {
 		return nil, err
+	}
+	if len(o.Ranges) > 0 {
+		for p, stored := range plan {
+			wanted := o.Ranges[p.Number]
+			stored.Next, stored.Until = max(stored.Next, wanted.Next), min(stored.Until, wanted.Until)
+		}
 	}
 	c := &copying{CopyOptions: o, to: to, result: CopyResult{Source: o.Source, Target: o.Target, Next: map[int32]int64{}}}
 	writer, err := c.connect(ctx, len(plan))
@@ -116,7 +134,8 @@ func (c *copying) run(ctx context.Context, reader, writer *kgo.Client, plan map[
 	for p, left := range plan {
 		c.result.Next[p.Number] = left.Next
 	}
-	r := &Reader{Client: reader, Left: plan, Count: c.Count, Each: c.one, Lost: c.Lost}
+	r := &Reader{Client: reader, Left: plan, Count: c.Count, Lost: c.Lost}
+	r.Each = func(from *kgo.Record, _ int32) error { return c.one(ctx, from) }
 	err := r.Run(ctx)
 	flushing, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.Timeout)
 	defer cancel()
@@ -134,9 +153,16 @@ func (c *copying) run(ctx context.Context, reader, writer *kgo.Client, plan map[
 }
 
 // one produces one record. It is called in order for each partition.
-func (c *copying) one(from *kgo.Record, _ int32) error {
+func (c *copying) one(ctx context.Context, from *kgo.Record) error {
+	// After the end of ctx, the answer of Match means nothing.
+	if c.Match != nil && (!c.Match(ctx, from) || ctx.Err() != nil) {
+		return ctx.Err()
+	}
+	if c.DryRun {
+		c.count(from)
+		return nil
+	}
 	r := &kgo.Record{Topic: c.Target, Partition: from.Partition, Key: from.Key, Value: from.Value, Headers: from.Headers, Timestamp: from.Timestamp}
-	source, next := from.Partition, from.Offset+1
 	c.writer.Produce(context.Background(), r, func(r *kgo.Record, err error) {
 		c.mu.Lock()
 		defer c.mu.Unlock()
@@ -147,14 +173,18 @@ func (c *copying) one(from *kgo.Record, _ int32) error {
 		if c.failed != nil {
 			return // records after a gap do not count
 		}
-		c.result.Records++
-		c.result.Bytes += int64(len(r.Key) + len(r.Value))
-		for _, h := range r.Headers {
-			c.result.Bytes += int64(len(h.Key) + len(h.Value))
-		}
-		c.result.Next[source] = max(c.result.Next[source], next)
+		c.count(from)
 	})
 	return nil
+}
+
+func (c *copying) count(from *kgo.Record) {
+	c.result.Records++
+	c.result.Bytes += payloadBytes(from)
+	c.result.Next[from.Partition] = max(c.result.Next[from.Partition], from.Offset+1)
+	if c.Copied != nil {
+		c.Copied(from)
+	}
 }
 
 // String has a line with the totals, and one for each partition.
