@@ -56,15 +56,12 @@ var actions = map[string]action{
 		{Name: "partition", Label: "Partition", Hint: "by key"},
 		{Name: "header", Label: "Headers, one a line", Hint: "name=value", Type: textarea},
 	}},
-	"replay": {"Replay", (*call).replay, "copy", "topic", harmless, []field{
-		named("Topic"), {Name: "target", Label: "To topic", Required: true, use: asArgument},
-		{Name: "offset", Label: "Offsets", Hint: "42:43, -100, @-15m", Required: true}, partitionsField,
-	}},
+	"replay": {"Replay", (*call).replay, "copy", "topic", previewed, replayFields},
 	"add-partitions": {"Add partitions", (*call).addPartitions, "topic add-partitions", "topic/partitions", destructive, []field{
 		named("Topic"), {Name: "count", Label: "Partitions", Hint: "12 or +3", Required: true, use: asArgument},
 	}},
 	// A config can delete records: retention.ms=1.
-	"alter-topic": {"Change a config", (*call).alterTopic, "topic config", "topic/config", destructive, []field{
+	"alter-topic": {"Change a config", (*call).alterTopic, "topic config", "topic/config", guarded, []field{
 		named("Topic"), {Name: "set", Label: "Set", Hint: "retention.ms=7 days"}, {Name: "delete", Label: "Reset to its default", Hint: "segment.bytes"},
 	}},
 	"set-config":   {"Change the config", (*call).setConfig, "", "topic/config", guarded, configFields},
@@ -143,9 +140,9 @@ func (v *visit) act(name string, a action) {
 		return
 	}
 	again := a.form(name)
-	v.filled(again.Fields)
 	dryRun := (a.risk == previewed || a.risk == guarded) && !v.confirmed()
 	p := v.execute(a, dryRun)
+	v.filled(again.Fields) // a dry run may have set some
 	switch {
 	case p.Error != "":
 		v.page.status, p.Form, p.Warnings = http.StatusUnprocessableEntity, again, nil

@@ -189,7 +189,7 @@ func (l *messageList) html() g.Node {
 	heads := []string{"Time (UTC)", "Partition @ offset", "Key", "Value"}
 	return g.Group{
 		h.P(h.Class("bar"),
-			h.Button(h.ID("tail"), h.Class("plain"), h.Data("url", l.Tail), g.Attr("hidden"), g.Text("Live tail")),
+			g.If(l.Tail != "", h.Button(h.ID("tail"), h.Class("plain"), h.Data("url", l.Tail), g.Attr("hidden"), g.Text("Live tail"))),
 			h.Span(h.ID("status"), h.Role("status"), shown(l.Summary)),
 			l.pages(),
 		),

@@ -89,15 +89,28 @@ func (v *visit) search() (*search, error) {
 	return s, err
 }
 
-// withReader calls read with a client, if a slot is free.
-func (v *visit) withReader(ctx context.Context, read func(*kgo.Client) error) error {
+func (v *visit) takeReaderSlot() (release func(), _ error) {
 	select {
 	case v.readers <- struct{}{}:
-		defer func() { <-v.readers }()
+		return func() { <-v.readers }, nil
 	default:
-		return fmt.Errorf("%d searches, downloads and live tails are running; try again later", maxReaders)
+		return nil, fmt.Errorf("%d searches, downloads and live tails are running; try again later", maxReaders)
 	}
-	cl, err := v.cluster.Connect(ctx, kgo.KeepControlRecords(), kgo.FetchMaxWait(client.FetchWait), kgo.FetchMaxBytes(fetchBytes), kgo.MaxDecompressBatchBytes(batchBytes))
+}
+
+// connectReader returns a client that fetches little at a time.
+func (v *visit) connectReader(ctx context.Context, opts ...kgo.Opt) (*kgo.Client, error) {
+	return v.cluster.Connect(ctx, append(opts, kgo.FetchMaxBytes(fetchBytes), kgo.MaxDecompressBatchBytes(batchBytes))...)
+}
+
+// withReader calls read with a client, if a slot is free.
+func (v *visit) withReader(ctx context.Context, read func(*kgo.Client) error) error {
+	release, err := v.takeReaderSlot()
+	if err != nil {
+		return err
+	}
+	defer release()
+	cl, err := v.connectReader(ctx, kgo.KeepControlRecords(), kgo.FetchMaxWait(client.FetchWait))
 	if err != nil {
 		return err
 	}

@@ -2,8 +2,8 @@ package console
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -29,29 +29,6 @@ func (c *call) createTopic() error {
 	return err
 }
 
-func (c *call) replay() error {
-	span, badOffsets := client.ParseOffsets([]string{c.value("offset")}, time.Now())
-	partitions, badPartitions := parsePartitions(c.value("partition"))
-	switch err := cmp.Or(badOffsets, badPartitions); {
-	case err != nil:
-		return err
-	case c.value("target") == c.name:
-		return errors.New("a topic cannot be copied to itself: use another topic")
-	case span.From.Kind == client.Stored:
-		return errors.New("a copy begins at an offset or a time")
-	}
-	result, err := client.Copy(c.visit.ctx, c.cluster.Connect, c.cluster.Connect, client.CopyOptions{
-		Source: c.name, Target: c.value("target"), Span: span, Partitions: partitions, Timeout: requestTimeout,
-	})
-	if result != nil {
-		c.addText("%s", result)
-	}
-	if result != nil && !result.Complete && c.visit.ctx.Err() != nil {
-		return errors.New("only a part was copied, because the time for a page ran out: replay each partition from its next offset, or use ottla copy, which has no limit")
-	}
-	return err
-}
-
 func (c *call) addPartitions() error {
 	n, more, err := client.ParsePartitionCount(c.value("count"))
 	if err != nil {
@@ -73,9 +50,14 @@ func (c *call) alterTopic() error {
 	if len(change.Set)+len(change.Delete) == 0 {
 		return c.showTopicConfigs()
 	}
+	if !c.confirmed() {
+		c.warn("This changes %s of %s.", strings.Join(change.Names(), ", "), c.name)
+		c.warnOfDeletion(change)
+		change.DryRun = true
+	}
 	altered, err := client.AlterConfigs(c.ctx, c.kafka, kmsg.ConfigResourceTypeTopic, []string{c.name}, change)
 	for _, r := range altered {
-		if c.checkTopic(r.Name, r.Error) {
+		if c.checkTopic(r.Name, r.Error) && r.Altered {
 			c.addText("altered topic %s", r.Name)
 		}
 	}

@@ -27,8 +27,9 @@ func TestReplayThatRunsOutOfTimeIsNotDone(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	form := url.Values{"offset": {"beginning"}, "target": {"to"}}
+	form := url.Values{"offset": {"beginning"}, "target": {"to"}, "confirm": {"from"}}
 	c := &call{visit: &visit{ctx: ctx, cluster: cluster, name: "from", r: &http.Request{Form: form}}, panel: &panel{}}
+	c.console = &console{readers: make(chan struct{}, 1)}
 	if err := c.replay(); err == nil || !strings.Contains(err.Error(), "only a part") {
 		t.Errorf("replay: %v, %v", err, c.panel.Blocks)
 	}

@@ -59,6 +59,9 @@ func (v *visit) topicMessages() {
 	if !v.ReadOnly && v.cluster.Registry != nil {
 		v.fillFromSchemas(v.page.Actions[0])
 	}
+	if !v.ReadOnly {
+		v.fillFromSearch(v.page.Actions[1])
+	}
 	v.messages()
 }
 

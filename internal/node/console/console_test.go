@@ -173,7 +173,7 @@ func TestActions(t *testing.T) {
 
 	b.expect("POST do/create-topic name=again&config=segment.bytes=2000000", 200)
 	b.expect("GET topic/config?name=again&q=2000000", 200, "2000000 topic Reset Default: log.segment.bytes=")
-	b.expect("POST do/replay name=orders&target=again&offset=0:1", 200)
+	b.expect("POST do/replay name=orders&target=again&offset=0:1&confirm=orders", 200)
 	b.expect("GET topic?name=again", 200, "1 shown", "ann")
 	b.expect("POST do/delete-records name=orders&before=1&confirm=orders", 200)
 	b.expect("GET topic?name=orders", 200, "1 shown", "bob")
