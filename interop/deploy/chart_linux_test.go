@@ -22,6 +22,7 @@ func TestBadValues(t *testing.T) {
 		"replicas=3":                     "replicas",
 		"controllers.count=2":            "must be one of",
 		"controllers.count=5":            "add brokers",
+		"apply.topics[0].replicas=1":     "replicationFactor",
 		"auth.secret=s":                  "needs tls.secret",
 		"auth.users={a}":                 "need auth.secret",
 		"bucket.backup=true":             "bucket.url is missing",
