@@ -1,9 +1,11 @@
 package interop
 
 import (
+	"fmt"
 	"os/exec"
 	"strings"
 	"testing"
+	"time"
 
 	"ottla/interop/target"
 )
@@ -38,6 +40,14 @@ quotas: [{user: <default>, clientId: a, limits: {producer_byte_rate: 10 MiB}}, {
 	exported := ottla(kafka, "export", "", "the schemas are left out")
 	ottla(own, apply, exported, "Made")
 	ottla(own, "export", "", exported)
+
+	old := strings.Repeat(fmt.Sprintf(`{"key":"k","payload":"v","ts":%d}`+"\n", time.Now().AddDate(0, 0, -10).UnixMilli()), 5)
+	ottla(kafka, "produce orders -J", old, "")
+	ottla(kafka, "topic config orders --dry-run --delete retention.ms", "", " B): they are older than retention.ms of 7 days")
+	ottla(kafka, "topic config orders --dry-run --set retention.bytes=0", "", "orders will lose about 5 records")
+	const defaults = "{cluster: {configs: {log.retention.ms: 1 day}}, topics: [{name: orders}]}"
+	ottla(kafka, "apply -f - --prune", defaults, "older than retention.ms of 1 day")
+	ottla(kafka, "apply -f -", "{cluster: {configs: {log.cleanup.policy: compact}}, topics: [{name: new}]}", "none, while the topics change")
 
 	const user = "users: [{name: billing, passwordEnv: PASSWORD}]"
 	ottla(kafka, apply, user, "create user billing")

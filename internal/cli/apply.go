@@ -22,10 +22,13 @@ import (
 
 const maxManifestBytes = 64 << 20
 
+// ManifestParser is manifest.Parse or manifest.ParseValid.
+type ManifestParser func([]byte, manifest.Sources) (*manifest.Manifest, error)
+
 // ReadManifest reads the file of apply, or standard input for "-".
-func (s Streams) ReadManifest(file string) (m *manifest.Manifest, err error) {
+func (s Streams) ReadManifest(file string, parser ManifestParser) (m *manifest.Manifest, err error) {
 	parse := func(content []byte) (*manifest.Manifest, error) {
-		return manifest.Parse(content, manifest.Sources{Dir: filepath.Dir(file), ReadFile: s.ReadFile, Getenv: s.Getenv})
+		return parser(content, manifest.Sources{Dir: filepath.Dir(file), ReadFile: s.ReadFile, Getenv: s.Getenv})
 	}
 	if file == "-" {
 		m, err = parseStdin(s, maxManifestBytes, parse)
@@ -57,7 +60,7 @@ func (a *App) apply() *cobra.Command {
 			if len(p.files) != 1 {
 				return usagef("name one file with -f")
 			}
-			m, err := a.ReadManifest(p.files[0])
+			m, err := a.ReadManifest(p.files[0], manifest.Parse)
 			if err != nil {
 				return err
 			}

@@ -77,7 +77,7 @@ schemas: [{subject: orders-value, versions: [{schema: '"int"'}]}, {subject: b, v
 	a.step("topic create _tool connect-offsets", "", 0, "")
 	less := "{cluster: {configs: {}}, topics: [{name: orders}], users: [], acls: [], schemas: [], keep: {topics: [connect-*]}}"
 	a.step(execute, less, 0, "^Nothing to change. Not in the file, and kept: 9")
-	a.step(prune, less, 0, "30 days -> the default WARNING: this may delete records delete topic customers WARNING")
+	a.step(prune, less, 0, "30 days -> the default WARNING: this may delete records update cluster .* delete topic customers WARNING")
 	a.step("export", "", 0, `_tool .* connect-offsets .* orders .*users: - name: admin \S+ \S+ - name: nodes \S+ \S+ acls: \[\] quotas: - .* schemas: \[\]$`)
 	a.step(prune, "quotas: []", 0, "^delete quota")
 	a.step(execute, "{users: [{name: admin, passwordEnv: OTHER}], topics: [{name: last}]}", 0, "logged in as this user Made 2 of 2")
@@ -101,7 +101,7 @@ schemas:
 	from.step("schema delete a/money --version 1", "", 0, "")
 	exported := from.step("export", "", 0, "version: 2")
 	to.step(execute, exported, 0, "Made 9 of 9")
-	to.step(prune, exported, 0, "^Nothing to change.$")
+	to.step(prune, exported, 0, "^Nothing to change. ottla: topic 007: preallocate has no effect in Ottla$")
 	if again := to.step("export", "", 0, ""); again != strings.ReplaceAll(exported, "version: 2", "version: 1") {
 		t.Errorf("exported\n%s\nand then\n%s", exported, again)
 	}

@@ -87,7 +87,14 @@ func (a *ACL) bind(b acl.Binding, permission acl.Permission, operations []string
 }
 
 func (p *Plan) compareACLs(ctx context.Context) error {
+	var wanted []acl.Binding
+	for _, a := range p.manifest.ACLs {
+		wanted = append(wanted, a.bindings...)
+	}
 	current, err := client.ListACLs(ctx, p.options.Client)
+	if err != nil {
+		p.missingDenials = append(p.missingDenials, deniedPrincipals(wanted...)...)
+	}
 	switch disabled := hasCode(err, kerr.SecurityDisabled); {
 	case disabled && len(p.manifest.ACLs) == 0:
 		return nil
@@ -101,58 +108,122 @@ func (p *Plan) compareACLs(ctx context.Context) error {
 		listed[b] = false
 	}
 	var missing []acl.Binding
-	for _, a := range p.manifest.ACLs {
-		for _, b := range a.bindings {
-			if _, exists := listed[b]; !exists && p.mayCreate(b) {
-				missing = append(missing, b)
-			}
-			listed[b] = true
+	for _, b := range wanted {
+		if _, exists := listed[b]; !exists {
+			missing = append(missing, b)
 		}
+		listed[b] = true
 	}
+	for _, b := range wanted {
+		p.checkACLEffect(b, listed)
+	}
+	missing = p.creatable(missing)
 	p.warnOfClosing(current, missing)
 	unlisted := slices.DeleteFunc(current, func(b acl.Binding) bool { return listed[b] || !p.prunes() })
 	// A denial comes before and goes after the permissions that it limits.
 	slices.SortStableFunc(missing, func(a, b acl.Binding) int { return cmp.Compare(a.Permission, b.Permission) })
 	slices.SortStableFunc(unlisted, func(a, b acl.Binding) int { return cmp.Compare(b.Permission, a.Permission) })
-	p.changeACLs(Create, building, missing, client.CreateACLs)
+	p.changeACLs(Create, p.phaseOfACLs(missing), missing, client.CreateACLs)
 	p.changeACLs(Delete, revoking, unlisted, client.DeleteACLs)
 	return nil
 }
 
+// aclsPerRequest keeps a request well below the limits of a controller.
+const aclsPerRequest = 1000
+
+// phaseOfACLs lets new ACLs come first, unless they may keep the caller from making the other changes.
+func (p *Plan) phaseOfACLs(missing []acl.Binding) phase {
+	self := "User:" + p.options.Self
+	mayBeSelf := func(principal string) bool { return p.options.Self == "" || overlap(principal, self) }
+	switch {
+	case len(missing) == 0, p.options.Unattended, p.brokers().isSuperUser(self):
+	case p.brokers().mayAllowEveryone(), slices.ContainsFunc(deniedPrincipals(missing...), mayBeSelf):
+		return creatingRiskyACLs
+	}
+	return creatingACLs
+}
+
+func overlap(a, b string) bool { return a == b || a == acl.Everyone || b == acl.Everyone }
+
+func deniedPrincipals(all ...acl.Binding) (principals []string) {
+	for _, b := range all {
+		if b.Permission == acl.Deny {
+			principals = append(principals, b.Principal)
+		}
+	}
+	return principals
+}
+
 // warnOfClosing is for a caller who has rights only by allow.everyone.if.no.acl.found.
 func (p *Plan) warnOfClosing(current, missing []acl.Binding) {
+	if len(missing) > aclsPerRequest && p.brokers().mayAllowEveryone() {
+		p.warnf("the new ACLs need several requests: a resource that has none yet may be closed to some of its users between them")
+	}
 	onCluster := func(b acl.Binding) bool { return b.Type == acl.Cluster }
 	if p.options.Unattended || slices.ContainsFunc(current, onCluster) || !slices.ContainsFunc(missing, onCluster) {
 		return
 	}
-	if superUsers, _ := p.brokers().superUsers(); !slices.Contains(superUsers, "User:"+p.options.Self) {
+	if !p.brokers().isSuperUser("User:" + p.options.Self) {
 		p.warnf("the first ACL of the cluster closes it to all others but super users: see that you and the brokers keep your rights")
 	}
 }
 
-// mayCreate refuses an ACL that brokers accept and never match.
-func (p *Plan) mayCreate(b acl.Binding) bool {
-	switch c := (Change{Action: Create, Kind: "acl", Name: b.String()}); {
-	case b.Host != acl.Wildcard && net.ParseIP(b.Host) == nil:
-		p.refuse(c, "host takes an IP address; a name or a network would match no client")
-	case b.Type == acl.User && b.Name != acl.Wildcard && !strings.Contains(b.Name, ":"):
-		p.refuse(c, "tokensOf takes a principal, such as User:"+b.Name)
-	default:
-		return true
+const waitsForDenial = "it waits for an ACL that was not created, and that may deny this principal something"
+
+// creatable returns the ACLs that are valid, and safe without those that are not. It refuses the others.
+func (p *Plan) creatable(missing []acl.Binding) []acl.Binding {
+	valid := p.refuseACLs(missing, neverMatches)
+	if complete := len(valid) == len(missing) && !p.manifest.rejected.acls; complete || !p.options.Unattended {
+		return valid
 	}
-	return false
+	return p.refuseACLs(valid, func(b acl.Binding) string {
+		limits := func(principal string) bool { return overlap(principal, b.Principal) }
+		switch {
+		case p.brokers().mayAllowEveryone():
+			return "it waits for the ACL that has a mistake, because the first ACL of a resource closes it to all others"
+		case b.Permission == acl.Allow && slices.ContainsFunc(p.missingDenials, limits):
+			return waitsForDenial
+		}
+		return ""
+	})
+}
+
+// refuseACLs refuses those for which there is a reason, and returns the rest.
+func (p *Plan) refuseACLs(all []acl.Binding, reasonFor func(acl.Binding) string) (rest []acl.Binding) {
+	for _, b := range all {
+		if reason := reasonFor(b); reason != "" {
+			p.refuse(Change{Action: Create, Kind: "acl", Name: b.String()}, reason)
+			p.missingDenials = append(p.missingDenials, deniedPrincipals(b)...)
+		} else {
+			rest = append(rest, b)
+		}
+	}
+	return rest
+}
+
+// neverMatches tells what is wrong with an ACL that brokers would accept.
+func neverMatches(b acl.Binding) string {
+	switch {
+	case b.Host != acl.Wildcard && net.ParseIP(b.Host) == nil:
+		return "host takes an IP address; a name or a network would match no client"
+	case b.Type == acl.User && b.Name != acl.Wildcard && !strings.Contains(b.Name, ":"):
+		return "tokensOf takes a principal, such as User:" + b.Name
+	}
+	return ""
 }
 
 // changeACLs sends many in one request: the first ACL of a resource may close it to all others.
 func (p *Plan) changeACLs(action string, when phase, all []acl.Binding, send func(context.Context, *kgo.Client, []acl.Binding) ([]error, error)) {
-	const perRequest = 1000
-	for some := range slices.Chunk(all, perRequest) {
+	for some := range slices.Chunk(all, aclsPerRequest) {
 		s := step{phase: when, run: unvalidated(func(ctx context.Context) error {
 			errs, err := send(ctx, p.options.Client, some)
 			return cmp.Or(err, cmp.Or(errs...))
 		})}
 		for _, b := range some {
 			s.changes = append(s.changes, &Change{Action: action, Kind: "acl", Name: b.String(), Warning: p.lockOut(action, b)})
+		}
+		if action == Create {
+			s.denials = deniedPrincipals(some...)
 		}
 		p.steps = append(p.steps, s)
 	}

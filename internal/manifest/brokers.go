@@ -8,6 +8,8 @@ import (
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/client"
 )
 
 // brokers has the configs of each broker that answers. It is empty if the caller lacks the right.
@@ -33,30 +35,37 @@ func readBrokers(ctx context.Context, o Options) brokers {
 	return slices.DeleteFunc(all, func(r resource) bool { return len(r.configs) == 0 })
 }
 
+func readDefaults(ctx context.Context, o Options) (client.Defaults, error) {
+	ctx, cancel := context.WithTimeout(ctx, o.Timeout)
+	defer cancel()
+	return client.ReadDefaults(ctx, o.Client)
+}
+
+// know tells whether a broker lists a config, and not as a secret, as it does with unknown ones.
 func (b brokers) know(name string) bool {
-	return slices.ContainsFunc(b, func(r resource) bool { return r.find(name).Name != "" })
+	return slices.ContainsFunc(b, func(r resource) bool { return r.find(name).Name != "" && !r.find(name).Sensitive })
 }
 
 func (b brokers) auditTo(topic string) bool {
 	return slices.ContainsFunc(b, func(r resource) bool { return r.find("ottla.audit.topic").ValueText() == topic })
 }
 
-// loseRecords tells whether a new config for all brokers may keep less than one of them does now.
-func (b brokers) loseRecords(name, to string) bool {
-	return len(b) == 0 || slices.ContainsFunc(b, func(r resource) bool { return deletesRecords(name, r.effective(name), to) })
+// runOttla tells whether all do. Apache Kafka hides the value of a config that it does not know.
+func (b brokers) runOttla() bool {
+	return len(b) > 0 && !slices.ContainsFunc(b, func(r resource) bool { return r.find("ottla.durability").Value == nil })
 }
 
-// effective returns a broker's value, for the retention also from its synonyms with other units.
-func (r resource) effective(name string) string {
-	if name == "log.retention.ms" && r.find(name).Value == nil {
-		if n, err := strconv.ParseInt(r.find("log.retention.minutes").ValueText(), 10, 32); err == nil {
-			return strconv.FormatInt(n*60_000, 10)
-		}
-		if n, err := strconv.ParseInt(r.find("log.retention.hours").ValueText(), 10, 32); err == nil {
-			return strconv.FormatInt(n*3_600_000, 10)
-		}
-	}
-	return r.find(name).ValueText()
+// mayAllowEveryone tells whether a resource may be open to all until it has an ACL.
+func (b brokers) mayAllowEveryone() bool {
+	return len(b) == 0 || slices.ContainsFunc(b, func(r resource) bool {
+		c := r.find("allow.everyone.if.no.acl.found")
+		return c.Sensitive || sameValue(c.ValueText(), "true")
+	})
+}
+
+func (b brokers) isSuperUser(principal string) bool {
+	superUsers, _ := b.superUsers()
+	return slices.Contains(superUsers, principal)
 }
 
 // superUsers returns their principals. complete is false if they are hidden, as by Apache Kafka,

@@ -81,61 +81,9 @@ func (r resource) declared() Configs {
 	return own
 }
 
-// compareConfigs plans one request for all configs of a resource: some are valid only together.
-func (p *Plan) compareConfigs(c Change, r resource, want Configs) {
-	change := client.ConfigChange{Set: map[string]string{}}
-	for _, name := range want.names() {
-		now := r.find(name)
-		deletes := deletesRecords(name, now.ValueText(), want[name])
-		if deletes && r.name == "" && !r.sets(now) {
-			deletes = p.brokers().loseRecords(name, want[name])
-		}
-		switch {
-		case r.sets(now) && now.Sensitive:
-			p.warnf("%s is secret and cannot be compared: change it with 'ottla config broker'", name)
-		case r.sets(now) && sameValue(now.ValueText(), want[name]):
-		case deletes && p.options.Unattended && p.hasTopics:
-			p.warnf("%s %s: %s stays, because the change may delete records: run 'ottla apply'", c.Kind, c.Name, name)
-		default:
-			change.Set[name] = want[name]
-			c.addConfig(fmt.Sprintf("%s: %s -> %s", name, r.text(now), shown(name, want[name])), deletes)
-		}
-	}
-	for _, name := range r.declared().names() {
-		// The controller sets min.insync.replicas for the cluster, and refuses to delete it.
-		if _, listed := want[name]; !listed && (r.name != "" || name != "min.insync.replicas") && p.prunes() {
-			change.Delete = append(change.Delete, name)
-			c.addConfig(fmt.Sprintf("%s: %s -> the default", name, r.text(r.find(name))), decidesRetention(name))
-		}
-	}
-	if len(c.Details) > 0 {
-		p.add(c, func(ctx context.Context, dryRun bool) error {
-			change.DryRun = dryRun
-			altered, err := client.AlterConfigs(ctx, p.options.Client, r.kind, []string{r.name}, change)
-			for _, a := range altered {
-				err = errorOf(a.Error)
-			}
-			return err
-		})
-	}
-}
-
-func (c *Change) addConfig(detail string, deletes bool) {
-	if c.Details = append(c.Details, detail); deletes {
-		c.Warning = "this may delete records"
-	}
-}
-
-// deletesRecords takes the names of topics' configs and of their defaults.
-func deletesRecords(name, from, to string) bool {
-	if name == config.RetentionPaused {
-		return !sameValue(from, "false") && !sameValue(to, "true")
-	}
-	return client.DeletesRecords(strings.TrimPrefix(strings.TrimPrefix(name, "log."), "cleaner."), from, to)
-}
-
 func decidesRetention(name string) bool {
-	return strings.Contains(name, "retention.") || strings.HasSuffix(name, "cleanup.policy") || name == config.RemoteEnable
+	return strings.Contains(name, "retention.") || strings.HasSuffix(name, "cleanup.policy") ||
+		name == config.RemoteEnable || name == "min.compaction.lag.ms"
 }
 
 func (r resource) text(c client.Config) string {
@@ -175,39 +123,4 @@ func canonical(value string) string {
 		return lower
 	}
 	return value
-}
-
-func (p *Plan) compareCluster(ctx context.Context) error {
-	defaults, err := readConfigs(ctx, p.options, kmsg.ConfigResourceTypeBroker, "")
-	if err != nil {
-		return err
-	}
-	if _, err := p.readTopics(ctx); err != nil {
-		return err
-	}
-	c := Change{Action: Update, Kind: "cluster", Name: "configs"}
-	for _, name := range p.manifest.Cluster.Configs.names() {
-		if defaults[""].find(name).Name == "" {
-			p.checkKnown(c, name)
-		}
-	}
-	p.compareConfigs(c, defaults[""], p.manifest.Cluster.Configs)
-	return nil
-}
-
-// checkKnown is needed because a cluster stores any name for its brokers: a plug-in may read it.
-func (p *Plan) checkKnown(c Change, name string) {
-	switch b := p.brokers(); {
-	case len(b) == 0, b.know(name), strings.HasPrefix(name, "listener.name."), strings.Contains(name, ".replication.throttled."):
-	case b.know("log." + name):
-		p.refuse(c, name+" would have no effect on brokers: write log."+name)
-	default:
-		p.warnf("the brokers do not know %s, so it may have no effect: check its spelling", name)
-	}
-}
-
-func (m *Manifest) exportCluster(ctx context.Context, o Options) error {
-	defaults, err := readConfigs(ctx, o, kmsg.ConfigResourceTypeBroker, "")
-	m.Cluster.Configs = defaults[""].declared()
-	return err
 }

@@ -17,11 +17,7 @@ import (
 
 // decode reads one YAML document that has exactly the form of a manifest.
 func decode(content []byte, m *Manifest) error {
-	text, err := textfile.DecodeUnicode(content)
-	if err != nil {
-		return err
-	}
-	root, err := onlyDocument(text)
+	root, text, err := readDocument(content)
 	if err != nil {
 		return err
 	}
@@ -30,11 +26,17 @@ func decode(content []byte, m *Manifest) error {
 	}
 	d := yaml.NewDecoder(bytes.NewReader(text))
 	d.KnownFields(true) // behind aliases, which checkForm does not follow
-	err = d.Decode(m)
-	if wrong, ok := errors.AsType[*yaml.TypeError](err); ok {
-		return errors.New(wrong.Errors[0]) // the first line of its own text has no cause
+	return firstMistake(d.Decode(m))
+}
+
+// mergeTag is that of the key <<.
+const mergeTag = "!!merge"
+
+func readDocument(content []byte) (root *yaml.Node, text []byte, err error) {
+	if text, err = textfile.DecodeUnicode(content); err == nil {
+		root, err = onlyDocument(text)
 	}
-	return err
+	return root, text, err
 }
 
 func onlyDocument(text []byte) (*yaml.Node, error) {
@@ -100,7 +102,7 @@ func expected(n *yaml.Node, t reflect.Type) string {
 
 func checkFields(n *yaml.Node, t reflect.Type) error {
 	for pair := range slices.Chunk(n.Content, 2) {
-		if pair[0].Tag == "!!merge" {
+		if pair[0].Tag == mergeTag {
 			continue
 		}
 		field, err := fieldOf(t, pair[0].Value)

@@ -2,7 +2,7 @@
 //
 // Parse reads the file. NewPlan compares it with the cluster, and Plan.Execute makes the
 // changes. Export does the reverse. Each section of the file has a Go file with its type,
-// its checks, its comparison and its export.
+// its checks, its comparison and its export. Startup applies a file when a node starts.
 //
 // Start reading at Manifest and NewPlan.
 package manifest
@@ -29,6 +29,8 @@ type Manifest struct {
 	Quotas  section[Quota]   `yaml:"quotas,omitempty"`
 	Schemas section[Subject] `yaml:"schemas,omitempty"`
 	Keep    Keep             `yaml:"keep,omitempty"`
+
+	rejected rejected
 }
 
 // section is a list that is written even if it is empty.
@@ -108,13 +110,19 @@ func resolveAll[T any, E entry[T]](title string, items section[T], s Sources) er
 	for i := range items {
 		name, err := E(&items[i]).resolve(s)
 		if name != "" && seen[name] {
-			err = errors.New("it is listed twice")
+			err = errListedTwice
 		}
 		if seen[name] = true; err != nil {
-			return fmt.Errorf("%s: %s: %w", title, cmp.Or(name, fmt.Sprint("entry ", i+1)), err)
+			return entryError(title, name, i, err)
 		}
 	}
 	return nil
+}
+
+var errListedTwice = errors.New("it is listed twice")
+
+func entryError(title, name string, index int, err error) error {
+	return fmt.Errorf("%s: %s: %w", title, cmp.Or(name, fmt.Sprint("entry ", index+1)), err)
 }
 
 // YAML returns the file of an exported manifest.

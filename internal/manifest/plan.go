@@ -36,8 +36,7 @@ type Options struct {
 	Prune bool
 	// ResetPasswords sets the passwords without comparing them.
 	ResetPasswords bool
-	// Unattended means that nobody reads the plan. Changes that delete records or move replicas
-	// become warnings.
+	// Unattended is set by Startup.
 	Unattended bool
 }
 
@@ -55,9 +54,11 @@ type Change struct {
 	Name    string   `json:"name"`
 	Details []string `json:"details,omitempty"`
 	// Warning names a consequence that cannot be undone.
-	Warning string          `json:"warning,omitempty"`
-	Done    bool            `json:"done"`
-	Error   *client.Problem `json:"error,omitempty"`
+	Warning string `json:"warning,omitempty"`
+	// Deletions estimates the records that the change gives up.
+	Deletions client.Deletions `json:"deletions,omitempty"`
+	Done      bool             `json:"done"`
+	Error     *client.Problem  `json:"error,omitempty"`
 }
 
 func (c *Change) String() string { return c.Action + " " + c.Kind + " " + printable(c.Name) }
@@ -68,6 +69,7 @@ func (c *Change) Lines() []string {
 	if c.Warning != "" {
 		lines = append(lines, "WARNING: "+c.Warning)
 	}
+	lines = append(lines, c.Deletions.Lines()...)
 	if c.Error != nil {
 		lines = append(lines, "REFUSED: "+c.Error.String())
 	}
@@ -100,25 +102,41 @@ type Plan struct {
 	options  Options
 	manifest *Manifest
 	steps    []step
-	brokers  func() brokers // reads them at the first call
+	brokers  func() brokers                  // reads them at the first call
+	defaults func() (client.Defaults, error) // the same
+	proposal client.Proposal
 	// hasTopics is false for a new cluster, where no change can delete records.
 	hasTopics bool
+	// skipped are the entries that a start has not brought into effect.
+	skipped []string
+	// missingDenials has the principals of the denials that a start has not created.
+	missingDenials []string
 }
 
 // step is a request that makes one or more changes. Making them twice does no harm.
 type step struct {
 	changes []*Change
 	phase   phase
+	section string
+	denials []string // the principals of the denials that it creates
 	// run with dryRun only validates, as far as the cluster can.
 	run func(ctx context.Context, dryRun bool) error
 }
 
-// phase orders the steps. Nothing is deleted before its replacement exists, and the caller loses
-// no access before the end.
+// phase orders the steps, so that a run may end after any of them. What keeps records or access
+// comes first, nothing is deleted before its replacement exists, and the caller loses no access
+// before the end.
 type phase int
 
 const (
-	building phase = iota
+	raisingDefaults phase = iota // see splitDefaults
+	creatingACLs                 // before the users that they limit
+	building
+	growing // adding replicas takes long
+	loweringTopics
+	loweringDefaults
+	removingReplicas
+	creatingRiskyACLs // those that may lock the caller out
 	deleting
 	changingOwnPassword
 	revoking
@@ -131,7 +149,33 @@ func NewPlan(ctx context.Context, m *Manifest, o Options) (*Plan, error) {
 		return nil, err
 	}
 	p.validate(ctx)
+	p.estimate(ctx)
 	return p, ctx.Err()
+}
+
+// estimate adds each topic's loss to the change that causes it: its own, or that of the defaults.
+func (p *Plan) estimate(ctx context.Context) {
+	causes := map[string]*Change{} // by topic; "" for all others
+	for _, c := range p.Changes {
+		if c.Warning != mayDeleteRecords && c.Warning != deletesTopic {
+			continue
+		}
+		if c.Kind == "topic" {
+			causes[c.Name] = c
+		} else {
+			causes[""] = c
+		}
+	}
+	if len(causes) == 0 {
+		return
+	}
+	for _, d := range client.EstimateDeletion(ctx, p.options.Client, p.proposal) {
+		if c := cmp.Or(causes[d.Topic], causes[""]); c != nil {
+			c.Deletions = append(c.Deletions, d)
+		} else {
+			p.warnf("%s", strings.Join(client.Deletions{d}.Lines(), "; "))
+		}
+	}
 }
 
 // validate ends when the cluster does not answer, or each step would wait for its timeout.
@@ -149,32 +193,61 @@ func (p *Plan) validate(ctx context.Context) {
 	}
 }
 
+func newPlan(ctx context.Context, m *Manifest, o Options) *Plan {
+	return &Plan{
+		Changes: []*Change{}, Warnings: []string{}, options: o, manifest: m,
+		brokers:        sync.OnceValue(func() brokers { return readBrokers(ctx, o) }),
+		defaults:       sync.OnceValues(func() (client.Defaults, error) { return readDefaults(ctx, o) }),
+		proposal:       client.Proposal{Topics: map[string]client.ConfigChange{}},
+		missingDenials: slices.Clone(m.rejected.denials),
+	}
+}
+
 func compare(ctx context.Context, m *Manifest, o Options) (*Plan, error) {
-	p := &Plan{Changes: []*Change{}, Warnings: []string{}, options: o, manifest: m}
-	p.brokers = sync.OnceValue(func() brokers { return readBrokers(ctx, o) })
+	p := newPlan(ctx, m, o)
 	for _, s := range sections {
-		if !s.listed(m) {
-			continue
-		}
-		if err := s.compare(p, ctx); err != nil {
-			return nil, fmt.Errorf("reading the %s: %w", s.name, err)
+		if err := p.compareSection(ctx, s); err != nil {
+			return nil, err
 		}
 	}
+	p.sortSteps()
+	return p, nil
+}
+
+func (p *Plan) compareSection(ctx context.Context, s sectionType) error {
+	if !s.listed(p.manifest) {
+		return nil
+	}
+	first := len(p.steps)
+	if err := s.compare(p, ctx); err != nil {
+		p.steps = p.steps[:first]
+		return fmt.Errorf("reading the %s: %w", s.name, err)
+	}
+	for i := first; i < len(p.steps); i++ {
+		p.steps[i].section = s.name
+	}
+	return nil
+}
+
+func (p *Plan) sortSteps() {
 	slices.SortStableFunc(p.steps, func(a, b step) int { return cmp.Compare(a.phase, b.phase) })
 	for _, s := range p.steps {
 		p.Changes = append(p.Changes, s.changes...)
 	}
-	return p, nil
 }
 
 // add plans one change. Without Prune a deletion is only counted.
 func (p *Plan) add(c Change, run func(ctx context.Context, dryRun bool) error) {
 	switch {
 	case c.Action != Delete:
-		p.steps = append(p.steps, step{[]*Change{&c}, building, run})
+		p.addAt(building, c, run)
 	case p.prunes():
-		p.steps = append(p.steps, step{[]*Change{&c}, deleting, run})
+		p.addAt(deleting, c, run)
 	}
+}
+
+func (p *Plan) addAt(when phase, c Change, run func(ctx context.Context, dryRun bool) error) {
+	p.steps = append(p.steps, step{changes: []*Change{&c}, phase: when, run: run})
 }
 
 // prunes tells whether to delete one unlisted thing, and counts it if not.
@@ -194,6 +267,15 @@ func (p *Plan) warnf(format string, args ...any) {
 	p.Warnings = append(p.Warnings, printable(fmt.Sprintf(format, args...)))
 }
 
+// skipf is warnf for what an operator must learn of also after a start.
+func (p *Plan) skipf(format string, args ...any) {
+	if p.options.Unattended {
+		p.skipped = append(p.skipped, printable(fmt.Sprintf(format, args...)))
+	} else {
+		p.warnf(format, args...)
+	}
+}
+
 // unvalidated adapts a request that has no dry run.
 func unvalidated(run func(context.Context) error) func(context.Context, bool) error {
 	return func(ctx context.Context, dryRun bool) error {
@@ -201,6 +283,12 @@ func unvalidated(run func(context.Context) error) func(context.Context, bool) er
 			return nil
 		}
 		return run(ctx)
+	}
+}
+
+func (s step) finish() {
+	for _, c := range s.changes {
+		c.Done = true
 	}
 }
 
@@ -249,9 +337,7 @@ func (p *Plan) Execute(ctx context.Context) error {
 			s.fail(err)
 			return p.Err()
 		}
-		for _, c := range s.changes {
-			c.Done = true
-		}
+		s.finish()
 	}
 	return p.confirm(ctx)
 }
@@ -260,12 +346,17 @@ func (p *Plan) Execute(ctx context.Context) error {
 func (p *Plan) confirm(ctx context.Context) error {
 	o := p.options
 	o.ResetPasswords = false
+	notMade := map[string]bool{}
+	for _, c := range p.Changes {
+		notMade[c.String()] = notMade[c.String()] || !c.Done
+	}
 	for pause, expired := 10*time.Millisecond, time.After(o.Timeout); ; pause *= 2 {
 		rest, err := compare(ctx, p.manifest, o)
 		if err != nil { // the changes may have ended the caller's access
 			p.warnf("the changes were accepted, but could not be read back: %s", client.Explain(err))
 			return nil
 		}
+		rest.Changes = slices.DeleteFunc(rest.Changes, func(c *Change) bool { return notMade[c.String()] })
 		if len(rest.Changes) == 0 {
 			return nil
 		}

@@ -1,6 +1,7 @@
 package manifest
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -63,6 +64,20 @@ func (q *Quota) resolve(Sources) (string, error) {
 	return name, nil
 }
 
+// byPrecedence sorts quotas in the order in which a broker looks for the one that applies.
+func byPrecedence(a, b Quota) int {
+	rank := func(name *string) int {
+		switch {
+		case name == nil:
+			return 2
+		case *name == client.DefaultEntity:
+			return 1
+		}
+		return 0
+	}
+	return cmp.Or(rank(a.User)-rank(b.User), rank(a.ClientID)-rank(b.ClientID), rank(a.IP)-rank(b.IP))
+}
+
 func limitText(key string, value float64) string {
 	if value == 0 {
 		return "not set"
@@ -98,7 +113,9 @@ func (p *Plan) compareQuotas(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	for _, q := range p.manifest.Quotas {
+	// An exemption comes before the default that it overrides, and goes after it.
+	for _, q := range slices.SortedStableFunc(slices.Values(p.manifest.Quotas), byPrecedence) {
+		p.checkQuotaEffect(q)
 		_, name := q.entity()
 		now, action := current[name].values, Update
 		if now == nil {
@@ -109,7 +126,9 @@ func (p *Plan) compareQuotas(ctx context.Context) error {
 		p.changeQuota(action, q, now, changed)
 		maps.DeleteFunc(now, func(key string, _ float64) bool { return q.values[key] != 0 })
 	}
-	for _, name := range slices.Sorted(maps.Keys(current)) {
+	names := slices.Sorted(maps.Keys(current))
+	slices.SortStableFunc(names, func(a, b string) int { return byPrecedence(current[b], current[a]) })
+	for _, name := range names {
 		q, removed := current[name], map[string]float64{}
 		for key := range q.values {
 			removed[key] = 0

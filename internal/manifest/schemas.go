@@ -118,6 +118,11 @@ func writeLevel(ctx context.Context, registry *sr.Client, subject, level string)
 	return nil
 }
 
+func isInvalid(err error) bool {
+	answer, ok := errors.AsType[*sr.ResponseError](err)
+	return ok && answer.StatusCode == http.StatusUnprocessableEntity
+}
+
 func isNotFound(err error) bool {
 	answer, ok := errors.AsType[*sr.ResponseError](err)
 	return ok && answer.StatusCode == http.StatusNotFound
@@ -132,12 +137,16 @@ func (m *Manifest) exportSchemas(ctx context.Context, o Options) error {
 	if err != nil {
 		return err
 	}
-	if m.Cluster.SchemaCompatibility, err = readLevel(ctx, registry, ""); err != nil {
+	level, err := readLevel(ctx, registry, "")
+	if err != nil {
 		return err
+	}
+	if level != "BACKWARD" { // a registry has that if nobody sets one
+		m.Cluster.SchemaCompatibility = level
 	}
 	m.Schemas = section[Subject]{}
 	for _, name := range slices.Sorted(slices.Values(names)) {
-		s, err := readSubject(ctx, registry, name, m.Cluster.SchemaCompatibility)
+		s, err := readSubject(ctx, registry, name, level)
 		if err != nil {
 			return fmt.Errorf("subject %s: %w", name, err)
 		}

@@ -125,7 +125,8 @@ func (s schemaPlan) lookUp(ctx context.Context, versions []*version) error {
 		}
 		if schema, complete := s.request(ctx, v); complete {
 			found, err := s.registry.LookupSchema(ctx, v.subject, schema)
-			if v.number = found.Version; err != nil && !isNotFound(err) {
+			v.number = found.Version
+			if err != nil && !isNotFound(err) && !isInvalid(err) { // its own change names an invalid schema
 				return err
 			}
 		}
@@ -137,10 +138,14 @@ func (s schemaPlan) lookUp(ctx context.Context, versions []*version) error {
 // registered version stays missing: it would become the latest.
 func (s schemaPlan) register(versions []*version) {
 	for _, v := range versions {
-		if v.planned || slices.ContainsFunc(s.subjects[v.subject][v.index:], func(later *version) bool { return later.number > 0 }) {
+		if v.planned || v.number > 0 {
 			continue
 		}
 		v.planned = true
+		if slices.ContainsFunc(s.subjects[v.subject][v.index:], func(later *version) bool { return later.number > 0 }) {
+			s.warnf("subject %s: entry %d of versions has no effect, because a later one is registered", v.subject, v.index+1)
+			continue
+		}
 		for _, r := range v.References {
 			first, _ := s.needed(r)
 			s.register(first)
@@ -160,6 +165,11 @@ func (s schemaPlan) register(versions []*version) {
 }
 
 func (s schemaPlan) registerOne(ctx context.Context, v *version) error {
+	for _, r := range v.References {
+		if slices.Contains(s.manifest.rejected.subjects, r.Subject) { // its versions may have other numbers in the registry
+			return fmt.Errorf("it refers to subject %s, whose entry has a mistake", r.Subject)
+		}
+	}
 	schema, _ := s.request(ctx, v) // the registry names a missing reference
 	registered, err := client.RegisterSchema(ctx, s.registry, v.subject, schema, false)
 	v.number = registered.Version

@@ -9,15 +9,18 @@ import (
 	"ottla/internal/client"
 )
 
-// sections are the parts of a manifest, in the order of their changes.
-var sections = []struct {
+// sectionType has the functions for one part of a manifest.
+type sectionType struct {
 	name    string
 	listed  func(*Manifest) bool
 	compare func(*Plan, context.Context) error
 	export  func(*Manifest, context.Context, Options) error
-}{
-	{"cluster configs", func(m *Manifest) bool { return m.Cluster.Configs != nil }, (*Plan).compareCluster, (*Manifest).exportCluster},
+}
+
+// sections are the parts of a manifest, in the order of their changes within a phase.
+var sections = []sectionType{
 	{"topics", func(m *Manifest) bool { return m.Topics != nil }, (*Plan).compareTopics, (*Manifest).exportTopics},
+	{"cluster configs", func(m *Manifest) bool { return m.Cluster.Configs != nil }, (*Plan).compareCluster, (*Manifest).exportCluster},
 	{"schemas", func(m *Manifest) bool { return m.Schemas != nil || m.Cluster.SchemaCompatibility != "" }, (*Plan).compareSchemas, (*Manifest).exportSchemas},
 	{"quotas", func(m *Manifest) bool { return m.Quotas != nil }, (*Plan).compareQuotas, (*Manifest).exportQuotas},
 	{"users", func(m *Manifest) bool { return m.Users != nil }, (*Plan).compareUsers, (*Manifest).exportUsers},

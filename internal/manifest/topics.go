@@ -83,6 +83,9 @@ func (p *Plan) compareTopics(ctx context.Context) error {
 		if now, ok := current[t.Name]; ok {
 			p.updateTopic(now, t, configs[t.Name])
 		} else {
+			if t.ReplicationFactor, err = p.durableReplicas(t); err != nil {
+				return err
+			}
 			p.createTopic(t)
 		}
 		delete(current, t.Name)
@@ -92,6 +95,7 @@ func (p *Plan) compareTopics(ctx context.Context) error {
 }
 
 func (p *Plan) createTopic(t Topic) {
+	p.checkTopicEffect(t, resource{}, int(t.ReplicationFactor))
 	c := Change{Action: Create, Kind: "topic", Name: t.Name}
 	if t.Partitions > 0 {
 		c.Details = append(c.Details, fmt.Sprint("partitions: ", t.Partitions))
@@ -114,46 +118,98 @@ func (p *Plan) createTopic(t Topic) {
 	})
 }
 
+// durableReplicas returns the replication factor with which a start creates a topic. The export of
+// a single node may have 1 for every topic, with which min.insync.replicas would mean nothing.
+func (p *Plan) durableReplicas(t Topic) (int16, error) {
+	if !p.options.Unattended || t.ReplicationFactor == 0 {
+		return t.ReplicationFactor, nil
+	}
+	defaults, err := p.defaults()
+	if err != nil {
+		return 0, fmt.Errorf("the defaults of the brokers: %w", err)
+	}
+	usual := highest(defaults.Values(defaultReplicas))
+	inSync := highest(p.futureValues(t, resource{}, minISR))
+	if _, own := t.Configs[minISR]; !own { // a start does not lower that of the cluster
+		inSync = max(inSync, highest(defaults.Values(minISR)))
+	}
+	switch wanted := int(t.ReplicationFactor); {
+	case wanted < min(usual, inSync):
+		p.skipf("topic %s gets the default of %d replicas, because %d is below %s", t.Name, usual, wanted, minISR)
+		return int16(usual), nil
+	case wanted < usual:
+		p.warnf("topic %s gets a replication factor of %d, below the default of %d", t.Name, wanted, usual)
+	}
+	return t.ReplicationFactor, nil
+}
+
 // updateTopic adds replicas before min.insync.replicas may rise, and removes them after it may
 // have fallen.
 func (p *Plan) updateTopic(now, want Topic, configs resource) {
 	c := Change{Action: Update, Kind: "topic", Name: want.Name}
-	if want.ReplicationFactor > now.ReplicationFactor {
-		p.changeReplicas(c, now.ReplicationFactor, want.ReplicationFactor)
+	replicas := cmp.Or(want.ReplicationFactor, now.ReplicationFactor)
+	p.checkTopicEffect(want, configs, int(replicas))
+	if replicas != now.ReplicationFactor {
+		p.changeReplicas(c, now.ReplicationFactor, replicas)
 	}
-	p.compareConfigs(c, configs, want.Configs)
-	if want.ReplicationFactor > 0 && want.ReplicationFactor < now.ReplicationFactor {
-		p.changeReplicas(c, now.ReplicationFactor, want.ReplicationFactor)
+	edits := p.permitted(c, p.topicEdits(configs, want.Configs))
+	when := building
+	for _, e := range edits {
+		if e.unknown || e.does(keepsLess) {
+			when = loweringTopics
+		} else if e.name == minISR && replicas > now.ReplicationFactor {
+			when = max(when, growing)
+		}
 	}
+	p.proposal.Topics[want.Name] = changeOf(edits)
+	p.alterConfigs(when, c, configs, edits)
 	if want.Partitions > 0 && want.Partitions != now.Partitions {
 		p.changePartitions(c, now.Partitions, want.Partitions)
 	}
 }
 
+func (p *Plan) topicEdits(now resource, want Configs) []configEdit {
+	edits := p.configEdits(now, want)
+	for i := range edits {
+		if e := &edits[i]; e.value == nil {
+			e.unknown = true
+		} else if e.name == e.key { // the cluster refuses a broker's name for a topic
+			e.before, e.after = []string{now.find(e.name).ValueText()}, []string{*e.value}
+		}
+	}
+	return edits
+}
+
 func (p *Plan) changeReplicas(c Change, from, to int16) {
 	if p.options.Unattended {
-		p.warnf("topic %s keeps %d replicas, because a change moves data: run 'ottla apply'", c.Name, from)
+		p.skipf("topic %s keeps %d replicas, because a start does not add or remove any", c.Name, from)
 		return
 	}
+	when := growing
+	if to < from {
+		when, c.Warning = removingReplicas, lessDurable
+	}
 	c.Details = []string{fmt.Sprintf("replicationFactor: %d -> %d", from, to)}
-	p.add(c, func(ctx context.Context, dryRun bool) error { return p.options.Resize(ctx, c.Name, int(to), dryRun) })
+	p.addAt(when, c, func(ctx context.Context, dryRun bool) error { return p.options.Resize(ctx, c.Name, int(to), dryRun) })
 }
 
 func (p *Plan) changePartitions(c Change, from, to int32) {
 	c.Details = []string{fmt.Sprintf("partitions: %d -> %d", from, to)}
 	switch reason := fmt.Sprintf("partitions cannot be removed: write 'partitions: %d', or copy the records to a new topic", from); {
 	case to < from && p.options.Unattended:
-		p.warnf("topic %s: %s", c.Name, reason)
+		p.skipf("topic %s: %s", c.Name, reason)
 	case to < from:
 		p.refuse(c, reason)
 	default:
 		c.Warning = "new records of a key may go to another partition"
-		p.add(c, func(ctx context.Context, dryRun bool) error {
+		p.addAt(growing, c, func(ctx context.Context, dryRun bool) error {
 			added, err := client.AddPartitions(ctx, p.options.Client, c.Name, int(to), false, dryRun)
 			return cmp.Or(err, errorOf(added.Error))
 		})
 	}
 }
+
+const deletesTopic = "this deletes its records"
 
 func (p *Plan) deleteTopics(ctx context.Context, unlisted []string) {
 	if p.options.Unattended {
@@ -164,7 +220,10 @@ func (p *Plan) deleteTopics(ctx context.Context, unlisted []string) {
 		if strings.HasPrefix(name, "_") || matches(p.manifest.Keep.Topics, name) || p.brokers().auditTo(name) {
 			continue
 		}
-		p.add(Change{Action: Delete, Kind: "topic", Name: name, Warning: "this deletes its records"}, unvalidated(func(ctx context.Context) error {
+		if p.options.Prune {
+			p.proposal.DeletedTopics = append(p.proposal.DeletedTopics, name)
+		}
+		p.add(Change{Action: Delete, Kind: "topic", Name: name, Warning: deletesTopic}, unvalidated(func(ctx context.Context) error {
 			problems, err := client.DeleteTopics(ctx, p.options.Client, []string{name}, false)
 			return cmp.Or(err, errorOf(problems[name]))
 		}))
@@ -179,8 +238,12 @@ func (m *Manifest) exportTopics(ctx context.Context, o Options) error {
 	names := slices.Sorted(maps.Keys(topics))
 	configs, err := readConfigs(ctx, o, kmsg.ConfigResourceTypeTopic, names...)
 	m.Topics = section[Topic]{}
+	singleByDefault := isOneByDefault(ctx, o, defaultReplicas)
 	for _, name := range names {
 		t := topics[name]
+		if t.ReplicationFactor == 1 && singleByDefault { // nobody chose it, and a larger cluster has a better default
+			t.ReplicationFactor = 0
+		}
 		if own := configs[name].declared(); len(own) > 0 {
 			t.Configs = own
 		}

@@ -105,6 +105,7 @@ func (p *Plan) compareUser(ctx context.Context, now credentials, u User) {
 	c := Change{Action: Update, Kind: "user", Name: u.Name}
 	if now == nil {
 		c.Action = Create
+		p.checkUserEffect(u)
 	}
 	for _, m := range u.Mechanisms {
 		if now[m] == 0 {
@@ -123,7 +124,7 @@ func (p *Plan) compareUser(ctx context.Context, now credentials, u User) {
 		p.refuse(c, "that needs the password: add passwordFile or passwordEnv")
 	case u.Name == p.options.Self:
 		c.Warning = "you are logged in as this user"
-		p.steps = append(p.steps, step{[]*Change{&c}, changingOwnPassword, set})
+		p.addAt(changingOwnPassword, c, set)
 	default:
 		p.add(c, set)
 	}

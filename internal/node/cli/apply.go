@@ -3,8 +3,14 @@ package cli
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -12,8 +18,10 @@ import (
 
 	"ottla/internal/cli"
 	"ottla/internal/config"
+	"ottla/internal/health"
 	"ottla/internal/manifest"
 	"ottla/internal/node"
+	"ottla/internal/storage/logfile"
 )
 
 const (
@@ -21,75 +29,164 @@ const (
 	applyTimeout = time.Minute
 	// applyPatience is how long serve tries: a topic may need brokers that start later.
 	applyPatience = 15 * time.Minute
+	// maxApplyPause is how long a warning may outlast its cause.
+	maxApplyPause    = 10 * time.Second
+	maxApplyWarnings = 20
 )
 
 // startManifest is the file of --apply.
 type startManifest struct {
-	file     string
-	manifest *manifest.Manifest // nil without a file
+	file    string
+	streams cli.Streams
+	hasData bool // the node has run before
+
+	manifest   *manifest.Manifest
+	unreadable error // in place of a manifest
+	startup    manifest.Startup
+	// problems are the entries that are not in effect.
+	problems []string
 }
 
 func (s *startManifest) addFlag(flags *pflag.FlagSet) {
 	flags.StringVar(&s.file, "apply", "", "YAML `file` of 'ottla apply' to apply at each start; deletes nothing (default: $"+config.ApplyVariable+")")
 }
 
-// read comes before the start, so that a mistake in the file changes nothing.
-func (s *startManifest) read(streams cli.Streams) (err error) {
-	if s.file = cmp.Or(s.file, streams.Getenv(config.ApplyVariable)); s.file != "" {
-		s.manifest, err = streams.ReadManifest(s.file)
+// read comes before the start. A mistake in the file stops only a new node, which nobody depends on yet.
+func (s *startManifest) read(streams cli.Streams, cfg *config.Broker) error {
+	s.file = cmp.Or(s.file, streams.Getenv(config.ApplyVariable))
+	if s.file == "" {
+		return nil
 	}
-	return err
+	s.streams, s.hasData = streams, hasData(cfg)
+	s.streams.ReadFile = rereadable(streams.ReadFile)
+	if s.hasData {
+		s.manifest, s.unreadable = s.streams.ReadManifest(s.file, manifest.ParseValid)
+		return nil
+	}
+	s.manifest, s.unreadable = s.streams.ReadManifest(s.file, manifest.Parse)
+	return s.unreadable
 }
 
-// applyOnce acts as the node itself, which has all rights. A pure controller leaves it to the brokers.
-func (s *startManifest) applyOnce(ctx context.Context, n node.Node, log *slog.Logger) error {
-	if s.manifest == nil || !n.Config().BrokerRole {
+func hasData(cfg *config.Broker) bool {
+	return slices.ContainsFunc(append([]string{cfg.MetadataLogDir}, cfg.LogDirs...), func(dir string) bool {
+		_, err := os.Stat(filepath.Join(dir, logfile.MetaPropertiesFile))
+		return !errors.Is(err, fs.ErrNotExist)
+	})
+}
+
+// rereadable remembers the files that can be read only once: pipes, and those of root, which a
+// node in a container gives up.
+func rereadable(read func(string) ([]byte, error)) func(string) ([]byte, error) {
+	known := map[string][]byte{}
+	return func(name string) ([]byte, error) {
+		last, seen := known[name]
+		if info, err := os.Stat(name); seen && err == nil && !info.Mode().IsRegular() {
+			return last, nil
+		}
+		content, err := read(name)
+		if seen && errors.Is(err, fs.ErrPermission) {
+			return last, nil
+		}
+		if err == nil {
+			known[name] = content
+		}
+		return content, err
+	}
+}
+
+// apply makes one attempt, reports what is not in effect, and returns the first failure.
+// A pure controller leaves the file to the brokers.
+func (s *startManifest) apply(ctx context.Context, n node.Node, log *slog.Logger) error {
+	if s.file == "" || !n.Config().BrokerRole {
 		return nil
+	}
+	outcome := s.attempt(ctx, n)
+	if interrupted(ctx) {
+		return nil
+	}
+	problems := slices.Concat(outcome.Failed, outcome.Skipped)
+	if more := len(problems) - maxApplyWarnings; more > 0 {
+		problems = append(problems[:maxApplyWarnings], fmt.Sprintf("%d more, which 'ottla apply' shows", more))
+	}
+	first := len(s.problems) == 0 // no attempt follows one without problems
+	if first {
+		for _, note := range outcome.Notes {
+			log.Warn("an entry of the file may not do what it should", "file", s.file, "reason", note)
+		}
+	}
+	if first || outcome.Changes > 0 || len(problems) == 0 {
+		log.Info("applied the file", "file", s.file, "changes", outcome.Changes, "problems", len(problems))
+	}
+	s.report(n, log, problems)
+	if len(outcome.Failed) > 0 {
+		return fmt.Errorf("%s: %s", s.file, outcome.Failed[0])
+	}
+	return nil
+}
+
+// attempt acts as the node itself, which has all rights.
+func (s *startManifest) attempt(ctx context.Context, n node.Node) manifest.Outcome {
+	if s.unreadable != nil {
+		return manifest.Outcome{Failed: []string{"the whole file: " + s.unreadable.Error()}}
 	}
 	ctx, cancel := context.WithTimeout(ctx, applyTimeout)
 	defer cancel()
 	cluster := n.OwnCluster()
 	cl, err := cluster.Connect(ctx)
 	if err != nil {
-		return err
+		return manifest.Outcome{Failed: []string{"the whole file: " + err.Error()}}
 	}
 	defer cl.Close()
-	plan, err := manifest.NewPlan(ctx, s.manifest, manifest.Options{
-		Client: cl, Timeout: applyTimeout / 4, Unattended: true,
+	return s.startup.Apply(ctx, s.manifest, manifest.Options{
+		Client: cl, Timeout: applyTimeout / 4,
 		Registry: func() (*sr.Client, error) { return cluster.Registry, nil },
 		HasPassword: func(_ context.Context, user, mechanism, password string) (bool, error) {
 			return n.Security().HasPassword(user, mechanism, password), nil
 		},
 	})
-	if err == nil {
-		err = plan.Execute(ctx)
-	}
-	if err != nil {
-		return fmt.Errorf("%s: %w", s.file, err)
-	}
-	for _, warning := range plan.Warnings {
-		log.Warn("a part of the file was not applied", "file", s.file, "reason", warning)
-	}
-	log.Info("applied the file", "file", s.file, "changes", len(plan.Changes))
-	return nil
 }
 
-// apply returns after the first attempt, and makes further ones in the background until ctx ends.
-// A failure never stops a node that may have partitions to serve.
-func (s *startManifest) apply(ctx context.Context, n node.Node, log *slog.Logger) {
-	err := s.applyOnce(ctx, n, log)
-	go func() {
-		for pause, waited := time.Second/4, time.Duration(0); err != nil && ctx.Err() == nil; pause = min(2*pause, applyTimeout/2) {
-			if waited += pause; waited > applyPatience {
-				log.Error("the file was not applied: remove the cause, and run 'ottla apply'", "error", err)
-				return
-			}
-			log.Warn("the file is not applied yet", "error", err, "retry", pause)
+// report shows the problems in the node's health, and logs those that are new.
+func (s *startManifest) report(n node.Node, log *slog.Logger, problems []string) {
+	var warnings []health.Finding
+	for _, problem := range problems {
+		if !slices.Contains(s.problems, problem) {
+			log.Warn("a part of the file was not applied", "file", s.file, "reason", problem)
+		}
+		warnings = append(warnings, health.Finding{
+			Message: "a part of the file of --apply is not in effect",
+			Detail:  problem,
+			Remedy:  "correct the file if it is wrong; 'ottla apply -f FILE' shows what is left to do, and --execute does it",
+		})
+	}
+	s.problems = problems
+	n.SetWarnings("apply", warnings)
+}
+
+// watch reads the file and makes further attempts until no problem is left, or stop is called.
+func (s *startManifest) watch(ctx context.Context, n node.Node, log *slog.Logger) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var watcher sync.WaitGroup
+	watcher.Go(func() {
+		var waited time.Duration
+		for pause := time.Second / 4; len(s.problems) > 0; pause = min(2*pause, maxApplyPause) {
 			select {
 			case <-ctx.Done():
+				return
 			case <-time.After(pause):
-				err = s.applyOnce(ctx, n, log)
 			}
+			waited += pause
+			if waited > applyPatience {
+				s.startup.GiveUp()
+			}
+			if s.file != "-" {
+				s.manifest, s.unreadable = s.streams.ReadManifest(s.file, manifest.ParseValid)
+			}
+			_ = s.apply(ctx, n, log) // it has reported the failure
 		}
-	}()
+	})
+	return func() {
+		cancel()
+		watcher.Wait()
+	}
 }

@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"ottla/internal/cli"
 )
@@ -60,4 +61,32 @@ func TestDevAppliesAFile(t *testing.T) {
 			t.Errorf("%s: exit %d, want %q in %s", text, code, want, errs)
 		}
 	}
+}
+
+func TestBadFileStopsNoNodeThatHasData(t *testing.T) {
+	dir, data := t.TempDir(), t.TempDir()
+	startServe(t, "--data", data).stop()
+	file := writeManifest(t, dir, "topics: [", "")
+	n := startServe(t, "--data", data, "--apply", file)
+	await := func(command, text string, present bool) {
+		t.Helper()
+		for tick, end := time.Tick(20*time.Millisecond), time.Now().Add(2*time.Minute); ; <-tick {
+			_, out, errs := call(t, cli.Streams{ReadFile: os.ReadFile}, strings.Fields(command+" -b "+n.Bootstrap)...)
+			if out != "" && strings.Contains(out, text) == present {
+				return
+			}
+			if time.Now().After(end) {
+				t.Fatalf("%s: want %q to be there: %v\n%s%s", command, text, present, out, errs)
+			}
+		}
+	}
+	await("cluster health", "the whole file", true)
+
+	writeManifest(t, dir, "topics: [{name: clicks, replicas: 1}, {name: orders}]", "")
+	await("cluster health", "clicks: line 1: unknown field", true)
+	await("topic list", "orders", true)
+
+	writeManifest(t, dir, "topics: [{name: clicks}, {name: orders}]", "")
+	await("apply --execute -f "+file, "Made 1", true)
+	await("cluster health", "--apply", false)
 }

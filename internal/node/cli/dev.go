@@ -52,9 +52,6 @@ New topics have up to three replicas. The data is removed at the end unless
 			if d.size < 1 || d.size > maxDevNodes {
 				return cli.Usagef("--nodes must be from 1 to %d", maxDevNodes)
 			}
-			if err := d.manifest.read(app.Streams); err != nil {
-				return err
-			}
 			if d.temporary = d.data == ""; d.temporary {
 				if d.data, err = os.MkdirTemp("", "ottla-dev-"); err != nil {
 					return err
@@ -79,6 +76,9 @@ func (d *devCluster) run(user context.Context, app *cli.App) error {
 	if err != nil {
 		return err
 	}
+	if err := d.manifest.read(app.Streams, configs[0]); err != nil {
+		return err
+	}
 	ctx, fail := context.WithCancelCause(user)
 	defer fail(nil)
 	log := slog.New(slog.NewTextHandler(app.Err, &slog.HandlerOptions{Level: configs[0].LogLevel}))
@@ -94,9 +94,10 @@ func (d *devCluster) run(user context.Context, app *cli.App) error {
 		})
 	}
 	if starting.Wait(); ctx.Err() == nil {
-		if err := d.manifest.applyOnce(ctx, d.nodes[0], log); err != nil {
+		if err := d.manifest.apply(ctx, d.nodes[0], log); err != nil && !d.manifest.hasData {
 			return err
 		}
+		defer d.manifest.watch(ctx, d.nodes[0], log)()
 		if err := d.print(app); err != nil {
 			return err
 		}

@@ -56,11 +56,11 @@ SIGQUIT writes the stacks of all goroutines to standard error; the node continue
 			"  ottla serve -c server.properties --set num.partitions=3\n" +
 			"  ottla serve --listen a:9092 --set node.id=1 --set controller.quorum.voters=1@a:9093,2@b:9093,3@c:9093",
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := f.apply.read(app.Streams); err != nil {
-				return err
-			}
 			cfg, err := f.load(app.Streams)
 			if err != nil {
+				return err
+			}
+			if err := f.apply.read(app.Streams, cfg); err != nil {
 				return err
 			}
 			if f.container {
@@ -145,7 +145,8 @@ func (f *serveFlags) run(ctx context.Context, app *cli.App, cfg *config.Broker) 
 		}
 		return err
 	}
-	f.apply.apply(ctx, node, env.Log)
+	_ = f.apply.apply(ctx, node, env.Log) // health names a failure, and other brokers may yet start
+	defer f.apply.watch(ctx, node, env.Log)()
 	b := bannerOf(node.Node)
 	if err := app.Print(b, func(w io.Writer) { b.write(w, app.Program) }); err != nil {
 		env.Log.Warn("nobody reads standard output", "error", err)
