@@ -177,15 +177,20 @@ func (p *Plan) creatable(missing []acl.Binding) []acl.Binding {
 		return valid
 	}
 	return p.refuseACLs(valid, func(b acl.Binding) string {
-		limits := func(principal string) bool { return overlap(principal, b.Principal) }
 		switch {
 		case p.brokers().mayAllowEveryone():
 			return "it waits for the ACL that has a mistake, because the first ACL of a resource closes it to all others"
-		case b.Permission == acl.Allow && slices.ContainsFunc(p.missingDenials, limits):
+		case b.Permission == acl.Allow && p.lacksDenial(b.Principal):
 			return waitsForDenial
 		}
 		return ""
 	})
+}
+
+// lacksDenial tells whether an ACL that was not created may have limited a principal.
+func (p *Plan) lacksDenial(principal string) bool {
+	limits := func(denied string) bool { return overlap(denied, principal) }
+	return slices.ContainsFunc(p.missingDenials, limits) && !p.brokers().isSuperUser(principal)
 }
 
 // refuseACLs refuses those for which there is a reason, and returns the rest.

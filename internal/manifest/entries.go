@@ -7,6 +7,7 @@ import (
 	"maps"
 	"reflect"
 	"slices"
+	"strings"
 
 	"go.yaml.in/yaml/v3"
 
@@ -38,10 +39,29 @@ func ParseValid(content []byte, s Sources) (*Manifest, error) {
 	for _, f := range m.fields(root, "the file") {
 		m.readSection(f, s)
 	}
+	if hasUnreadACLs(root) {
+		m.rejected.note(ACL{}, true)
+	}
 	if len(m.rejected.errs) == 0 {
 		m.reject(mistake)
 	}
 	return m, nil
+}
+
+// hasUnreadACLs tells whether the section of ACLs is misspelt, is no list, or is there twice.
+func hasUnreadACLs(root *yaml.Node) bool {
+	seen := false
+	for pair := range slices.Chunk(root.Content, 2) {
+		name, list := pair[0].Value, cmp.Or(pair[1].Alias, pair[1])
+		if !strings.HasPrefix(strings.ToLower(name), "acl") {
+			continue
+		}
+		if seen || name != "acls" || list.Kind != yaml.SequenceNode {
+			return true
+		}
+		seen = true
+	}
+	return false
 }
 
 func (m *Manifest) reject(err error) {

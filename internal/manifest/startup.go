@@ -130,7 +130,7 @@ func (a *attempt) obstacle(s step) error {
 		return errors.New(waitsForDenial)
 	case c.Kind == "schema" && (a.subjects[c.Name] || a.subjects[""]):
 		return errors.New("it waits for an earlier version or for its compatibility level")
-	case c.Kind == "user" && c.Action == Create && slices.Contains(a.missingDenials, "User:"+c.Name):
+	case c.Kind == "user" && c.Action == Create && a.lacksDenial("User:"+c.Name):
 		return errors.New(waitsForDenial)
 	}
 	return nil

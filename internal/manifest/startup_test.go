@@ -73,6 +73,10 @@ acls:
 		r.expect(r.start(new(Startup), fmt.Sprintf(file, mistake)), "create user ann: it waits")
 		r.expect(r.export(), "!ann", "!salaries", "name: bob", "User:bob")
 	}
+	const users = "users: [{name: ann, passwordEnv: P}, {name: ANONYMOUS, passwordEnv: P}]\n"
+	for _, acls := range []string{"acl: []", "acls: {}", "acls: []\nacls: []", "acls: [{principal: '*', topic: a, deny: [raed]}]"} {
+		r.expect(r.start(new(Startup), users+acls), "create user ann: it waits", "!ANONYMOUS")
+	}
 	open := newRig(t, 1, map[string]string{"allow.everyone.if.no.acl.found": "true"})
 	open.expect(open.start(new(Startup), fmt.Sprintf(file, "allow: [raed]")), "closes it")
 	open.expect(open.export(), `acls: \[\]`)
