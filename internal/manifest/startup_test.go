@@ -95,12 +95,13 @@ func TestLaterAttemptsUndoNothing(t *testing.T) {
 func TestExportOfASingleNodeLowersNoDurability(t *testing.T) {
 	one := newRig(t, 1, nil)
 	one.apply("topics: [{name: a}]")
-	one.expect(one.export(), "!min.insync", "!replicationFactor", "!schemaCompatibility")
+	one.expect(one.export(), "!min.insync", "!schemaCompatibility")
 
 	three := newRig(t, 3, map[string]string{minISR: "2", defaultReplicas: "3"})
 	const earlierExport = `
 cluster: {configs: {min.insync.replicas: "1"}}
 topics: [{name: a, replicationFactor: 1}, {name: meant, replicationFactor: 1, configs: {min.insync.replicas: 1}}]`
+	three.expect(three.plan(earlierExport).Warnings, "topic a gets a replication factor of 1, below the default of 3")
 	three.expect(three.start(new(Startup), earlierExport), "min.insync.replicas stays", "topic a gets the default of 3", "!meant")
 	three.expect(three.export(), `min.insync.replicas: "2"`, "a partitions: 1 replicationFactor: 3", "meant partitions: 1 replicationFactor: 1")
 	three.expect(three.plan("cluster: {configs: {min.insync.replicas: 1}}").Changes[0].Warning, lessDurable)

@@ -118,14 +118,14 @@ func (p *Plan) createTopic(t Topic) {
 	})
 }
 
-// durableReplicas returns the replication factor with which a start creates a topic. The export of
-// a single node may have 1 for every topic, with which min.insync.replicas would mean nothing.
+// durableReplicas returns the replication factor of a new topic. A start may raise it: the export of
+// a single node has 1 for every topic, with which min.insync.replicas would mean nothing.
 func (p *Plan) durableReplicas(t Topic) (int16, error) {
-	if !p.options.Unattended || t.ReplicationFactor == 0 {
+	if t.ReplicationFactor == 0 {
 		return t.ReplicationFactor, nil
 	}
 	defaults, err := p.defaults()
-	if err != nil {
+	if err != nil && p.options.Unattended {
 		return 0, fmt.Errorf("the defaults of the brokers: %w", err)
 	}
 	usual := highest(defaults.Values(defaultReplicas))
@@ -134,7 +134,7 @@ func (p *Plan) durableReplicas(t Topic) (int16, error) {
 		inSync = max(inSync, highest(defaults.Values(minISR)))
 	}
 	switch wanted := int(t.ReplicationFactor); {
-	case wanted < min(usual, inSync):
+	case wanted < min(usual, inSync) && p.options.Unattended:
 		p.skipf("topic %s gets the default of %d replicas, because %d is below %s", t.Name, usual, wanted, minISR)
 		return int16(usual), nil
 	case wanted < usual:
@@ -238,12 +238,8 @@ func (m *Manifest) exportTopics(ctx context.Context, o Options) error {
 	names := slices.Sorted(maps.Keys(topics))
 	configs, err := readConfigs(ctx, o, kmsg.ConfigResourceTypeTopic, names...)
 	m.Topics = section[Topic]{}
-	singleByDefault := isOneByDefault(ctx, o, defaultReplicas)
 	for _, name := range names {
 		t := topics[name]
-		if t.ReplicationFactor == 1 && singleByDefault { // nobody chose it, and a larger cluster has a better default
-			t.ReplicationFactor = 0
-		}
 		if own := configs[name].declared(); len(own) > 0 {
 			t.Configs = own
 		}
