@@ -70,7 +70,8 @@ func TestBadFileStopsNoNodeThatHasData(t *testing.T) {
 	n := startServe(t, "--data", data, "--apply", file)
 	await := func(command, text string, present bool) {
 		t.Helper()
-		for tick, end := time.Tick(20*time.Millisecond), time.Now().Add(2*time.Minute); ; <-tick {
+		// Few calls: cobra keeps the commands of each, and TestPaceCollector needs a small heap.
+		for tick, end := time.Tick(time.Second), time.Now().Add(2*time.Minute); ; <-tick {
 			_, out, errs := call(t, cli.Streams{ReadFile: os.ReadFile}, strings.Fields(command+" -b "+n.Bootstrap)...)
 			if out != "" && strings.Contains(out, text) == present {
 				return
