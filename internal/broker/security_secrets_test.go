@@ -129,3 +129,18 @@ func TestBackupHasNoAlteredSecret(t *testing.T) {
 		}
 	})
 }
+
+// A broker that lacks the controller's key keeps its settings, and says why.
+func TestBrokerWithAnotherEncryptionKey(t *testing.T) {
+	t.Parallel()
+	withSecurity(t, func(t *testing.T, s *secured) {
+		s.own[1] = []string{"process.roles=broker", "listeners=SSL://:9094,SASL_SSL://:9095", encryptionKeys("b")}
+		s.start(1, 2)
+		s.login(1, "admin").setOnBroker("1", plainUsersKey, bobForAlice, protocol.None)
+		s.settle()
+		s.wantPlainUser("after the change", "alice")
+		if !strings.Contains(s.world(1).log.String(), "is encrypted with a key that is not in") {
+			t.Error("the log does not name the cause")
+		}
+	}, "controller.quorum.voters=2@n2:9093", "inter.broker.listener.name=SSL", encryptionKeys("a"))
+}
