@@ -143,6 +143,20 @@ func TestBrokerWithAnOldSCRAMPassword(t *testing.T) {
 	}, withPassword("hush-old")...)
 }
 
+// A voter that was down has outdated registrations, and only the leader can send it the new ones.
+func TestVoterReturnsToNodesWithAnOldSCRAMPassword(t *testing.T) {
+	t.Parallel()
+	inRotation(t, func(r *rotation) {
+		r.stop(3)
+		r.kill(1, 2)
+		r.start(1, 2)
+		r.await("two replicas in sync", func() bool { return len(r.image().TopicByName("t").Partition(0).ISR) == 2 })
+		r.changePassword("hush-new")
+		r.start(3)
+		r.awaitWhole()
+	}, withPassword("hush-old")...)
+}
+
 func TestRollToANewPlainUser(t *testing.T) {
 	t.Parallel()
 	const old, next = " user_admin=hush-admin", " user_next=hush-next"

@@ -87,10 +87,11 @@ func (n *Node) enforceSecurity(running context.Context) error {
 	n.securing.Lock()
 	defer n.securing.Unlock()
 	img := n.controller.Image()
-	if err := n.reloadSecurity(img); err != nil {
+	if err := n.requireSecrets(img); err != nil {
 		return err
 	}
 	n.security.Publish(img)
+	n.reloadSecurity(img)
 	n.enforced = true
 	n.background.Go(func() { n.security.Run(running) })
 	if n.static.Security.TokenKey != "" && n.static.ControllerRole {
@@ -112,17 +113,19 @@ func (n *Node) followSecurity(delta *metadata.Delta) {
 		n.security.Publish(img)
 	}
 	if slices.ContainsFunc(delta.Configs, func(r metadata.ConfigResource) bool { return r.Type == metadata.ResourceBroker }) {
-		_ = n.reloadSecurity(img) // the listener keeps its settings, and logs why
+		n.reloadSecurity(img)
 	}
 }
 
-// reloadSecurity gives the node's altered configs to the listeners. The error names one that
-// cannot be decrypted.
-func (n *Node) reloadSecurity(img *metadata.Image) error {
-	altered := img.Configs(metadata.ResourceBroker, strconv.Itoa(int(n.static.NodeID)))
-	next, _ := n.static.With(altered, nil) // reconfigure logs the problems
+// reloadSecurity gives the node's altered configs to the listeners.
+func (n *Node) reloadSecurity(img *metadata.Image) {
+	next, _ := n.static.With(n.alteredForNode(img), nil) // reconfigure logs the problems
 	n.security.Reload(next)
-	return n.security.CheckSecrets(altered)
+	n.warnOfSecrets(img)
+}
+
+func (n *Node) alteredForNode(img *metadata.Image) map[string]string {
+	return img.Configs(metadata.ResourceBroker, strconv.Itoa(int(n.static.NodeID)))
 }
 
 func (n *Node) removeExpiredTokens(ctx context.Context) {

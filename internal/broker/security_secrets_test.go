@@ -19,7 +19,7 @@ const (
 	plainUsersKey = "listener.name.sasl_ssl.plain.sasl.jaas.config"
 	// bobForAlice removes a user of the static value, and adds one.
 	bobForAlice = "PlainLoginModule required user_admin=hush-admin user_bob=hush-bob;"
-	givesAway   = "gives away an altered secret"
+	asText      = "are text in the metadata log"
 )
 
 func encryptionKeys(names ...string) string {
@@ -76,7 +76,7 @@ func TestMetadataHasNoSecret(t *testing.T) {
 		if !strings.Contains(stored.String(), token.TokenID) || strings.Contains(stored.String(), string(token.HMAC)) {
 			t.Error("the data folder must have the id of the token, and not its secret")
 		}
-		if strings.Contains(s.world(1).log.String(), givesAway) {
+		if strings.Contains(s.world(1).log.String(), asText) {
 			t.Error("the node warns of an encrypted secret")
 		}
 	}, encryptionKeys("a"))
@@ -94,7 +94,7 @@ func TestChangeOfEncryptionKeys(t *testing.T) {
 			s.stop(1)
 		}
 		startAndAlter("alice")
-		if !strings.Contains(s.world(1).log.String(), givesAway) {
+		if !strings.Contains(s.world(1).log.String(), asText) {
 			t.Error("no warning of a secret that is not encrypted")
 		}
 		startAndAlter("bob", encryptionKeys("a"))
@@ -141,6 +141,9 @@ func TestBrokerWithAnotherEncryptionKey(t *testing.T) {
 		s.wantPlainUser("after the change", "alice")
 		if !strings.Contains(s.world(1).log.String(), "is encrypted with a key that is not in") {
 			t.Error("the log does not name the cause")
+		}
+		if got := fmt.Sprint(s.nodes[1].warnings()); !strings.Contains(got, plainUsersKey) {
+			t.Errorf("health has the warnings %s", got)
 		}
 	}, "controller.quorum.voters=2@n2:9093", "inter.broker.listener.name=SSL", encryptionKeys("a"))
 }

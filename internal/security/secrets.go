@@ -70,26 +70,19 @@ func decryptConfig(keys []config.Secret, name, stored string) (string, error) {
 			}
 		}
 	}
-	return "", fmt.Errorf("the altered %s is encrypted with a key that is not in %s: add that key; "+
-		"if it is lost, start with ottla.config.encryption.skip.unreadable=true and alter the config again", name, encryptionKeys)
+	return "", fmt.Errorf("the altered %s is encrypted with a key that is not in %s", name, encryptionKeys)
 }
 
-// CheckSecrets warns of the node's altered configs that a copy of the metadata gives away. It
-// returns a *config.Error for one that cannot be decrypted. The node must not start then: the
-// static value may have users that the altered one has removed.
-func (n *Node) CheckSecrets(altered map[string]string) error {
-	settings := &n.static.Security
+// CheckSecrets names the node's altered secrets that the metadata has as text, and those that the
+// node cannot decrypt.
+func (n *Node) CheckSecrets(altered map[string]string) (asText, unreadable []string) {
 	for _, name := range slices.Sorted(maps.Keys(altered)) {
-		value, err := decryptConfig(settings.EncryptionKeys, name, altered[name])
-		switch {
-		case err != nil && settings.SkipUnreadable:
-			n.env.Log.Warn("an altered secret cannot be decrypted, so its static value is in force: alter it again", "config", name)
-		case err != nil:
-			return &config.Error{Name: encryptionKeys, Message: err.Error()}
-		case isSecret(name) && value != "" && value == altered[name]:
-			n.env.Log.Warn("a copy of the metadata log gives away an altered secret: set "+encryptionKeys+
-				" on all nodes, then change the secret", "config", name)
+		value, err := decryptConfig(n.static.Security.EncryptionKeys, name, altered[name])
+		if err != nil {
+			unreadable = append(unreadable, name)
+		} else if isSecret(name) && value != "" && value == altered[name] {
+			asText = append(asText, name)
 		}
 	}
-	return nil
+	return asText, unreadable
 }
