@@ -9,9 +9,11 @@ INTEROP  := $(GO) -C interop test -count=1 -timeout 30m
 # These are tools of the module in tools/. They are built once.
 LINT     := .peers/bin/golangci-lint
 TESTSUM  := .peers/bin/gotestsum
+# Many tests wait for timers or the disk, so more packages run at once than there are processors.
+PACKAGES_AT_ONCE ?= $(shell expr $$(nproc 2>/dev/null || getconf _NPROCESSORS_ONLN) + 1)
 # TEST is go test. It repeats the failures at the end, and records the time of each test in .times/TASK.json.
 TEST      = $(TESTSUM) --format standard-quiet --hide-summary skipped --jsonfile-timing-events .times/$@.json \
-	--raw-command -- $(GO) test -json -vet=off -timeout 25m
+	--raw-command -- $(GO) test -json -vet=off -p $(PACKAGES_AT_ONCE) -timeout 25m
 # The version of a build or release. CHANGELOG.md lists the changes.
 VERSION  ?= 0.1.0
 COMMIT   ?= $(shell git rev-parse HEAD 2>/dev/null)
@@ -45,15 +47,16 @@ test-full: ## the full form of the tests with peers: every client and matrix, lo
 	OTTLA_TEST=full scripts/peers.sh
 	cd interop && OTTLA_TEST=full $(GO) test -count=1 -p 1 -timeout 60m ./...
 
-quick: ## the quick check: the Go tests that a change affects, in their short form; needs only Go
+quick: ## the quick check: the Go tests that a change affects, in their short form; installs nothing
 	$(GO) test -short -timeout 25m ./...
 
 # No list of tests or packages here: whatever race skips or reduces must run in this step.
 unit: $(TESTSUM) ## all Go tests in full, without the race detector: also crashes, faults, allocations, tidy and compat
 	$(TEST) -count=1 ./...
 
+# By default the detector sleeps for a second at the end of each package.
 race: $(TESTSUM) ## the Go tests and the saved fuzz inputs with the race detector
-	$(TEST) -count=1 -race $$($(GO) list ./... | grep -vE '/testkit/(tidy|compat)$$')
+	GORACE="atexit_sleep_ms=0 $$GORACE" $(TEST) -count=1 -race $$($(GO) list ./... | grep -vE '/testkit/(tidy|compat)$$')
 
 slowest: $(TESTSUM) ## list the slowest tests of the last unit and race
 	@for times in .times/*.json; do echo "== $$times"; $(TESTSUM) tool slowest --num 20 --jsonfile $$times; done

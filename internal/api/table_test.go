@@ -12,11 +12,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/testkit/race"
 	"ottla/internal/testkit/tidy"
 )
 
 // TestTableAndFiles: one file for each API, one row for each file.
 func TestTableAndFiles(t *testing.T) {
+	race.Skip(t)
 	sources, err := tidy.Load("../..")
 	if err != nil {
 		t.Fatal(err)

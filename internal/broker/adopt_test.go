@@ -351,10 +351,10 @@ func TestCrashDuringAdoption(t *testing.T) {
 		if t.Logf("%d distinct states", len(crashes)); len(crashes) < 30 {
 			t.Error("too few to be true")
 		}
-		for _, disks := range crashes {
+		for _, state := range sample(slices.Sorted(maps.Keys(crashes))) {
 			synctest.Test(t, func(t *testing.T) {
 				k := newKafkaQuorum(t, static)
-				for i, disk := range disks {
+				for i, disk := range crashes[state] {
 					k.setDisk(int32(i+1), disk)
 				}
 				for _, id := range []int32{1, 2} {

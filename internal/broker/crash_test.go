@@ -100,7 +100,7 @@ func crashFrom(t *testing.T, prepare func(w *world), story func(w *world, p *pro
 
 // sample returns the crashes that a test checks: all, or every seventh under the race
 // detector.
-func sample(crashes []crash) (some []crash) {
+func sample[T any](crashes []T) (some []T) {
 	for chunk := range slices.Chunk(crashes, race.Less(1, 7)) {
 		some = append(some, chunk[0])
 	}

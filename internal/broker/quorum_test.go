@@ -21,6 +21,7 @@ import (
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/raft"
+	"ottla/internal/testkit/race"
 	"ottla/internal/vfs"
 )
 
@@ -210,7 +211,7 @@ func TestCatchUpBySnapshot(t *testing.T) {
 func TestCrashDuringBootstrap(t *testing.T) {
 	t.Parallel()
 	for _, victim := range []int32{1, 3} { // the founder, and one that joins
-		for point, crashed := int32(1), true; crashed; point++ {
+		for point, crashed := int32(1), true; crashed; point += race.Less[int32](1, 5) {
 			synctest.Test(t, func(t *testing.T) { crashed = crashDuringBootstrap(newCluster(t), victim, point) })
 			if !crashed && point < 5 {
 				t.Fatalf("node %d has only %d syncs", victim, point)

@@ -14,6 +14,7 @@ import (
 
 	"ottla/internal/acl"
 	"ottla/internal/protocol"
+	"ottla/internal/testkit/race"
 )
 
 // aclModel is a list of ACLs with the rules of Kafka's documentation. It uses only the
@@ -171,6 +172,7 @@ func (m *aclModel) check() {
 // TestACLModel creates and deletes among 10,000 ACLs. After a restart they come from
 // the metadata log.
 func TestACLModel(t *testing.T) {
+	race.Skip(t)
 	t.Parallel()
 	withAuthorizer(t, func(_ *testing.T, g *guarded) {
 		m := &aclModel{guarded: g, random: rand.New(rand.NewPCG(1, 2))}

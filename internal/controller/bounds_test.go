@@ -12,11 +12,13 @@ import (
 
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
+	"ottla/internal/testkit/race"
 )
 
 // What the controller does under its lock is linear in the request. Each of these
 // takes a fraction of a second; with the square of the number it takes hours.
 func TestRequestsAreLinear(t *testing.T) {
+	race.Skip(t)
 	const many = 300_000
 	c, _ := oneNode(t)
 	create(t, c, "t", 1)

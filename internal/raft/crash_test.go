@@ -115,7 +115,7 @@ func crashDuringTheFirstStart(t *testing.T, static bool) {
 // accumulated during one fsync. Whatever blocks survive, the result is a torn
 // tail, never corruption.
 func TestCrashOfAGroup(t *testing.T) {
-	for seed := range uint64(20) {
+	for seed := range race.Less[uint64](20, 2) {
 		r := newSingleRun(t, seed, seed%2 == 1)
 		r.node.options.SegmentBytes, r.node.options.SnapshotSource = 1<<20, nil
 		r.reopen()

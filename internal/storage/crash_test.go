@@ -319,8 +319,5 @@ func (s *survivor) goOn() {
 // crashSeeds is how many runs there are, each of more than a thousand crash
 // points: 20,000 in all.
 func crashSeeds() uint64 {
-	if testing.Short() {
-		return seedsOf(3)
-	}
 	return seedsOf(race.Less[uint64](16, 2))
 }

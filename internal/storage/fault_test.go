@@ -13,6 +13,7 @@ import (
 	"ottla/internal/record"
 	"ottla/internal/storage/inspect"
 	"ottla/internal/storage/logfile"
+	"ottla/internal/testkit/race"
 	"ottla/internal/vfs"
 )
 
@@ -40,7 +41,7 @@ func TestFaults(t *testing.T) {
 			clean := newFaultRun(t, 5, fault.reserve)
 			clean.run()
 			total := clean.fs.Count(fault.rule.Op)
-			for i := range total {
+			for i := 0; i < total; i += race.Less(1, 13) {
 				f := newFaultRun(t, 5, fault.reserve)
 				rule := fault.rule
 				rule.Skip, rule.Count = i, 1
