@@ -12,6 +12,7 @@ import (
 
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
+	"ottla/internal/testkit/race"
 )
 
 // TestConsumerSimulation lets members do what clients do – beat, revoke late,
@@ -25,11 +26,7 @@ import (
 // In the end, when faults stop, every member comes to its target, and all
 // partitions are read.
 func TestConsumerSimulation(t *testing.T) {
-	seeds := uint64(60)
-	if testing.Short() {
-		seeds = 10
-	}
-	for seed := range seeds {
+	for seed := range race.Less[uint64](60, 10) {
 		s := newConsumerSim(t, seed)
 		for range 250 {
 			s.step()

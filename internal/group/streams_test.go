@@ -13,6 +13,7 @@ import (
 	"ottla/internal/config"
 	"ottla/internal/group/streams"
 	"ottla/internal/protocol"
+	"ottla/internal/testkit/race"
 )
 
 // application is a streams group with simulated threads. Subtopology 0 has state.
@@ -127,7 +128,7 @@ func (a *application) count(role streams.Role) (n int) {
 // twice in a process. In the end all tasks run, every thread knows all endpoints,
 // and the compacted log gives the same group.
 func TestStreamsModel(t *testing.T) {
-	for seed := range uint64(60) {
+	for seed := range race.Less[uint64](60, 10) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			a := newApplication(t, seed)
 			own := &a.cfg.StreamsGroups.Default

@@ -10,6 +10,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"ottla/internal/testkit/race"
 )
 
 // flatten converts the content of an Image to a comparable map, using only its
@@ -84,7 +86,7 @@ func diffMaps(got, want map[string]string) string {
 // model and the Image agree; the Image's records rebuild it (M8); the Delta
 // equals the comparison of the whole Images; no earlier Image has changed.
 func TestImageProperties(t *testing.T) {
-	for seed := range uint64(8) {
+	for seed := range race.Less[uint64](8, 2) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { propertyRun(t, seed) })
 	}
 }

@@ -94,7 +94,7 @@ func crashDuringTheFirstStart(t *testing.T, static bool) {
 	o.Static = static
 	crashes := 0
 	faults.Add(vfs.Rule{Op: vfs.OpChange, Hook: func(e vfs.Event) {
-		for seed := range uint64(40) {
+		for seed := range race.Less[uint64](40, 5) {
 			crashes++
 			again := testOptions(base.CrashClone(vfs.CrashOptions{Seed: seed, KeepProbability: float64(seed%5) / 4}))
 			again.Static = static
@@ -106,7 +106,7 @@ func crashDuringTheFirstStart(t *testing.T, static bool) {
 	if _, _, err := recoverState(&o); err != nil {
 		t.Fatal(err)
 	}
-	if crashes < 500 {
+	if crashes < race.Less(500, 60) {
 		t.Fatalf("only %d crashes", crashes)
 	}
 }
