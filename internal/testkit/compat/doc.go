@@ -10,6 +10,11 @@
 //
 //	go test ./internal/testkit/compat -run TestGolden -program /path/to/ottla -golden NAME
 //
+// testdata/journals and testdata/tiered have folders whose segments lack records: these are
+// in the journal after a power loss, or in a bucket. For a new release:
+//
+//	go test ./internal/testkit/compat -run TestIncomplete -program /path/to/ottla -incomplete NAME
+//
 // testdata/buckets has a backup in each version of the format of objects. For a new one:
 //
 //	go test ./internal/testkit/compat -run TestBucket -bucket NAME

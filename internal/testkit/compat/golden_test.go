@@ -78,7 +78,10 @@ func TestGolden(t *testing.T) {
 			t.Parallel()
 			s := newShell(t)
 			m := copyGolden(s, dir)
-			startGolden(s, m)
+			for i := range m.nodes() {
+				s.must(fmt.Sprint("storage verify $DIR/", i+1))
+			}
+			startGolden(s, m, "")
 			s.await("cluster info", m.ClusterID)
 			checkTopics(s)
 			if m.clustered() {
@@ -225,9 +228,6 @@ func copyGolden(s *shell, dir string) (m manifest) {
 	text, err := os.ReadFile(filepath.Join(s.dir, "manifest.json"))
 	check(s.t, err)
 	check(s.t, json.Unmarshal(text, &m))
-	for i := range m.nodes() {
-		s.must(fmt.Sprint("storage verify $DIR/", i+1))
-	}
 	return m
 }
 
@@ -276,7 +276,7 @@ func goldenEnv(t *testing.T, m manifest) broker.Env {
 	return env
 }
 
-func startGolden(s *shell, m manifest) {
+func startGolden(s *shell, m manifest, moreSettings string) {
 	ctx, cancel := context.WithTimeout(s.t.Context(), patience)
 	defer cancel()
 	shared := goldenEnv(s.t, m)
@@ -286,7 +286,7 @@ func startGolden(s *shell, m manifest) {
 		flags := map[string]string{"log.dirs": filepath.Join(s.dir, strconv.Itoa(i+1))}
 		// The clients have today's clock, which is ahead of the nodes' by the age of the folder.
 		flags["log.message.timestamp.after.max.ms"] = strconv.FormatInt(math.MaxInt64, 10)
-		for _, setting := range strings.Fields(m.settings(i + 1)) {
+		for _, setting := range s.args(m.settings(i+1) + moreSettings) {
 			key, value, _ := strings.Cut(setting, "=")
 			flags[key] = value
 		}
