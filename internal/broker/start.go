@@ -84,7 +84,7 @@ func start(ctx context.Context, cfg *config.Broker, env Env) (*Node, error) {
 	}
 	for _, step := range []func(context.Context) error{
 		n.openSecurity, n.openBucket, n.listen, n.openMonitoring, n.openController, n.checkData, n.adopt, n.bootstrap, n.openStorage, n.openQuorum, n.verifyFirst,
-		n.openBrokerServices, n.startQuorum, n.register, n.registerController, n.catchUp, n.planJoin, secure, n.unfence,
+		n.openBrokerServices, n.startQuorum, n.register, n.lossReported, n.registerController, n.catchUp, n.planJoin, secure, n.unfence,
 	} {
 		if err := step(ctx); err != nil {
 			err = n.repairStale(err)
@@ -151,6 +151,9 @@ func (n *Node) openStorage(ctx context.Context) (err error) {
 	}
 	if epoch, clean := n.storage.CleanStop(); clean {
 		n.previousEpoch = epoch
+	}
+	if n.storage.RecordsLost() {
+		n.previousEpoch = epochAfterLoss
 	}
 	return n.checkEvicted()
 }

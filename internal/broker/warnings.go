@@ -39,6 +39,7 @@ func (r *reported) all() (warnings []health.Finding) {
 func (n *Node) warnings() []health.Finding {
 	return slices.Concat(
 		n.reported.all(),
+		n.journalWarnings(),
 	)
 }
 

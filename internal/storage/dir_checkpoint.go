@@ -105,13 +105,14 @@ func (d *dir) writePoints() error {
 }
 
 // writeStarts writes log-start-offset-checkpoint, with a line for each log that does
-// not begin at the base of its first segment, as in Kafka.
+// not begin at the base of its first segment, as in Kafka. A line stays while the segments below it
+// may return after a crash.
 func (d *dir) writeStarts() error {
 	return d.write(logfile.StartOffsetsFile, &d.starts, func(l *Log) (int64, bool) {
 		if l.givenUp > 0 {
 			return l.givenUp, true
 		}
-		return l.start, l.start > l.segments[0].base || l.evictedTo > 0
+		return l.start, l.startNeedsLine() || d.deleting.Load() > 0 && d.startOnDisk(l) > 0
 	})
 }
 
@@ -145,7 +146,7 @@ func (d *dir) writeCleaned() error {
 // program rewrites. A file with another hash is not used. A clean stop removes the
 // file.
 func (d *dir) writeFlushed() error {
-	err := d.write(logfile.FlushedFile, &d.flushed, flushedOffset, d.pointsLine())
+	err := d.write(logfile.FlushedFile, &d.flushed, flushedOffset, d.pointsLine(), logfile.OffsetLine{PartitionKey: logfile.JournalNeededKey})
 	if err != nil {
 		d.flushedUnknown() // the file may exist in spite of the error
 	}
@@ -294,7 +295,7 @@ func (d *dir) write(name string, onDisk *map[logfile.PartitionKey]int64, offset 
 	d.writing.Lock()
 	defer d.writing.Unlock()
 	if name == logfile.StartOffsetsFile {
-		more = slices.Clone(d.arriving)
+		more = slices.Concat(d.arriving, d.brokenStarts())
 	}
 	var logs []*Log
 	if name == logfile.FlushedFile {

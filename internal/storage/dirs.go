@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"ottla/internal/storage/logfile"
@@ -30,17 +31,20 @@ type dir struct {
 	id   [16]byte
 	// flusher is nil for a log outside a Manager, whose owner flushes.
 	flusher *flusher
-	// journal is nil unless the flusher may use one. recovered has the entries that a crash
-	// has left, while the logs are loaded.
-	journal   *journal
-	recovered map[logfile.PartitionKey][]logfile.JournalEntry
-	lock      io.Closer
-	manager   *Manager
+	// journal is nil unless the flusher may use one. replay is nil once the logs are loaded.
+	journal *journal
+	replay  *replay
+	// recordsLost is true if the open has found or made logfile.RecordsLostFile.
+	recordsLost bool
+	lock        io.Closer
+	manager     *Manager
 	// reserve is nil for a log outside a Manager.
 	reserve *reserve
 	trash   trash
 	space   lowSpace
 	subsets [numSubsets]members
+	// deleting counts the logs whose first segments are being removed.
+	deleting atomic.Int32
 	// futures are the names of the …-future folders that were found at open.
 	futures []string
 	// logs is the number of the Manager's logs in the dir; guarded by its lock.
@@ -56,6 +60,8 @@ type dir struct {
 
 	mu      sync.Mutex
 	failure *StorageError
+	// keptJournals are paths, see keepJournal.
+	keptJournals []string
 	// These are the contents of the checkpoints on disk.
 	points, starts, highWatermarks, cleaned, flushed, moves, scrubbed map[logfile.PartitionKey]int64
 	// pointsHash is the hash of points, 0 until it is computed.
@@ -264,6 +270,9 @@ func (d *dir) partitionPath(key logfile.PartitionKey) string {
 // Only other errors are returned; they end the open of the Manager.
 func (m *Manager) loadDir(ctx context.Context, d *dir) error {
 	keys, err := d.partitions()
+	if err == nil {
+		err = d.beginReplay()
+	}
 	if err != nil {
 		_ = d.fail(err)
 		return m.anyOnline()
@@ -280,7 +289,7 @@ func (m *Manager) loadDir(ctx context.Context, d *dir) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	if err := d.finishJournal(); err != nil {
+	if err := d.finishReplay(); err != nil {
 		_ = d.fail(err)
 	}
 	for _, l := range m.list(d) {

@@ -18,10 +18,10 @@ import (
 //  2. A round of the flusher copies the new bytes of its logs into one frame and writes it
 //     (journal_round.go). They now count as flushed.
 //  3. A checkpoint syncs the segments, and then writes a frame that makes the earlier ones
-//     obsolete. It runs beside the rounds: when half of the ring is used, and before the
-//     recovery points move. It also runs before a log with entries is truncated or removed,
-//     so an entry never contradicts its segment.
-//  4. After a power loss the recovery appends what the segments lack (recover_journal.go).
+//     obsolete. It runs beside the rounds: when half of the ring is used, when the dir is idle,
+//     and before the recovery points move. It also runs before a log with entries is truncated
+//     or removed, so an entry never contradicts its segment.
+//  4. After a power loss the recovery appends what the segments lack (journal_replay.go).
 //
 // What does not fit is flushed by syncing its segment, so a round never waits for a checkpoint.
 //
@@ -31,7 +31,7 @@ type journal struct {
 	dir *dir
 	// maxBytes is ottla.journal.bytes.
 	maxBytes int64
-	// rounds counts those that had no file. It and jobs belong to the flusher.
+	// rounds counts those that could not use the file. It and jobs belong to the flusher.
 	rounds int64
 	jobs   []journalJob
 	// wake asks for a call of maintain.
@@ -53,6 +53,9 @@ type journal struct {
 	// logs have entries from listedFrom on, where the last checkpoint began.
 	logs       []*Log
 	listedFrom int64
+	// marked is true while rounds may use the file; changed under both locks. used is true if one
+	// has done so since the last syncIfIdle.
+	marked, used bool
 	// noSpace is set if the disk is full and the file system copies on write. The next
 	// checkpoint removes the file.
 	noSpace bool
@@ -94,7 +97,12 @@ func (j *journal) maintain() {
 	defer j.maintaining.Unlock()
 	if j.file == nil {
 		j.create()
+	}
+	if j.file == nil {
 		return
+	}
+	if !j.marked {
+		j.mark()
 	}
 	j.mu.Lock()
 	due := j.needsCheckpoint()

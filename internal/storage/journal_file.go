@@ -103,11 +103,14 @@ func (j *journal) closeFile() (err error) {
 	if j.file != nil {
 		err = j.file.Close()
 	}
-	j.file, j.buf, j.noSpace = nil, nil, false
+	j.file, j.buf, j.noSpace, j.marked = nil, nil, false, false
 	return err
 }
 
 func (d *dir) removeJournal() error {
+	if err := d.unmarkJournal(); err != nil {
+		return err
+	}
 	if err := vfs.IgnoreNotExist(d.env.fs.Remove(d.journalPath())); err != nil {
 		return err
 	}

@@ -95,8 +95,9 @@ func (l *Log) durableUpToActive() bool {
 func (j *journal) writeJobs(jobs []journalJob, size int) bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if j.file == nil {
-		if j.rounds++; j.rounds*journalBytesPerRound >= j.maxBytes {
+	if !j.marked {
+		j.rounds++
+		if j.rounds*journalBytesPerRound >= j.maxBytes || j.file != nil && j.rounds >= roundsPerMarker {
 			j.rounds = 0
 			signal(j.wake)
 		}
@@ -112,6 +113,7 @@ func (j *journal) writeJobs(jobs []journalJob, size int) bool {
 			return false
 		}
 	}
+	j.used = true
 	err := j.write(frame, j.start.Load())
 	for i := range jobs { // also after an error: the frame may be on the disk
 		l := jobs[i].log

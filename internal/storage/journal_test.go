@@ -1,7 +1,6 @@
 package storage
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"os"
@@ -244,7 +243,6 @@ func TestJournalAfterAnotherProgram(t *testing.T) {
 			r.must(r.log(0).AppendAsFollower(batch(r.t, 1, record.BuilderOptions{BaseOffset: 9}, "c")))
 		},
 		"other positions": func(r *journalRig) { r.round("longer") },
-		"a clean stop":    func(*journalRig) {},
 		"another topic": func(r *journalRig) {
 			r.must(vfs.WriteFileAtomic(r.mem, "/data/t-0/"+logfile.PartitionMetadataFile, logfile.EncodePartitionMetadata([16]byte{2}), 0o644))
 		},
@@ -253,18 +251,13 @@ func TestJournalAfterAnotherProgram(t *testing.T) {
 			r := newJournalRig(t, 1)
 			r.round("a", "b", "b")
 			r.m.abandon()
-			r.must(r.mem.Rename(journalPath, "/hidden"))
 			r.cutToFirst(r.mem)
-			other := openJournalRig(t, r.mem)
-			change(other)
-			want := other.values(0)
-			if name == "a clean stop" {
-				r.must(other.m.Close(-1))
-			} else {
-				other.m.abandon()
-			}
-			r.must(r.mem.Rename("/hidden", journalPath))
-			back := openJournalRig(t, r.mem)
+			var want []string
+			back := openJournalRig(t, r.withoutJournal(r.mem, func(other *journalRig) {
+				change(other)
+				want = other.values(0)
+			}))
+			back.wantKept(" b}")
 			back.want(0, want...)
 			if writes := back.segmentWrites.Load(); writes > 1 { // recovery rewrites what may not be synced
 				t.Errorf("%d writes to the segment", writes)
@@ -282,9 +275,7 @@ func TestRecoveryPointNeedsNoJournal(t *testing.T) {
 	if point, err := r.log(0).Checkpoint(); err != nil || point != 2 {
 		t.Errorf("the recovery point is %d, want 2: %v", point, err)
 	}
-	disk := r.lost()
-	r.must(disk.Remove(journalPath))
-	openJournalRig(t, disk).want(0, "first", "a")
+	r.withoutJournal(r.lost(), func(other *journalRig) { other.want(0, "first", "a") })
 }
 
 func TestJournalAndFailedSyncs(t *testing.T) {
@@ -342,9 +333,9 @@ func TestDamagedJournal(t *testing.T) {
 		kept      int
 		damagedTo int64
 	}{
-		"its header":       {func(m *vfs.Mem) { flipByte(t, m, journalPath, 10) }, 1, 3},
-		"its first frame":  {func(m *vfs.Mem) { flipByte(t, m, journalPath, logfile.JournalBlock+33) }, 1, 3},
-		"its last frame":   {func(m *vfs.Mem) { flipByte(t, m, journalPath, 2*logfile.JournalBlock+33) }, 0, 3},
+		"its header":       {func(m *vfs.Mem) { flipByte(t, m, journalPath, 10) }, 1, 0},
+		"its first frame":  {func(m *vfs.Mem) { flipByte(t, m, journalPath, logfile.JournalBlock+33) }, 1, 2},
+		"its last frame":   {func(m *vfs.Mem) { flipByte(t, m, journalPath, 2*logfile.JournalBlock+33) }, 1, 3},
 		"a folder is gone": {func(m *vfs.Mem) { r.must(m.RemoveAll("/data/t-1")) }, 1, 0},
 	} {
 		disk := r.lost()
@@ -368,13 +359,8 @@ func TestInspectJournal(t *testing.T) {
 	if problems, err := inspect.Verify("/data", inspect.VerifyOptions{FS: r.lost()}); err != nil || !strings.Contains(fmt.Sprint(problems), "2 partitions lack; start and stop Ottla") {
 		t.Errorf("after a power loss: %v, %v", problems, err)
 	}
-	var out bytes.Buffer
-	r.must(inspect.Dump(journalPath, inspect.DumpOptions{FS: r.lost(), Records: true, Data: true}, func(line inspect.DumpLine) error {
-		_, err := fmt.Fprintf(&out, "%s\n", line.Fields)
-		return err
-	}))
-	if strings.Count(out.String(), "only here") != 2 {
-		t.Errorf("the dump is\n%s", &out)
+	if out := r.dump(journalPath); strings.Count(out, "only here") != 2 {
+		t.Errorf("the dump is\n%s", out)
 	}
 }
 

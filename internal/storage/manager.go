@@ -51,8 +51,8 @@ type Dir struct {
 
 // OpenManager locks and opens every dir, recovers all partitions, several at once, and
 // makes the recovered state durable. It returns an error if a dir is used by another
-// process, or belongs to another node or cluster, or if no dir can be opened. A dir
-// that fails in another way is offline from the start. Broken lists the partitions
+// process, belongs to another node or cluster, or lacks its journal, or if no dir can be opened.
+// A dir that fails in another way is offline from the start. Broken lists the partitions
 // whose folder could not be opened.
 func OpenManager(ctx context.Context, o Options) (*Manager, error) {
 	m := &Manager{options: o, logs: make(map[logfile.PartitionKey]*Log), broken: make(map[logfile.PartitionKey]error), reserved: make(map[logfile.PartitionKey]bool), stop: make(chan struct{})}
@@ -86,7 +86,7 @@ func (m *Manager) open(ctx context.Context) error {
 		switch {
 		case err == nil:
 			m.dirs = append(m.dirs, d)
-		case errors.Is(err, vfs.ErrLocked) || errors.Is(err, errForeignDir):
+		case errors.Is(err, vfs.ErrLocked) || errors.Is(err, errForeignDir) || errors.Is(err, logfile.ErrJournalMissing):
 			return err
 		default:
 			m.env.log.Error("a log dir cannot be opened, going on without it", "dir", path, "err", err)
@@ -129,6 +129,7 @@ func (m *Manager) start() {
 		m.tasks.Go(func() { m.afterFlushes(m.env.flushed[0], recentInterval, (*dir).writeRecent) })
 		m.tasks.Go(func() { m.afterFlushes(m.env.flushed[1], flushedInterval, (*dir).writeFlushed) })
 	}
+	m.every(journalIdleInterval, m.checkJournals)
 	m.every(o.Logs.StartOffsetCheckpointInterval, func() { _ = m.eachDir((*dir).writeStarts) })
 	m.every(o.HighWatermarkInterval, func() { _ = m.eachDir((*dir).refreshHighWatermarks) })
 	m.every(o.Producers.IDExpirationCheck, m.ExpireProducers)

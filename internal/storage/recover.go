@@ -48,6 +48,7 @@ const afterCleanStop int64 = math.MaxInt64
 //   - the recovery point, which is at most a minute old;
 //   - the flushed offset in .ottla_flushed, which is at most a second old, see
 //     dir.writeFlushed. It adds no cost to an append;
+//   - the newest batch of the journal that is in its segment;
 //   - with ottla.durability=fsync, and in a compacted topic, the base of the last
 //     segment, because a segment is flushed before the next one is started.
 //
@@ -89,6 +90,8 @@ type recovery struct {
 	known        int64 // the log end was at least this offset
 	unflushedPos int64 // of the first batch in the scanned segment that may not be synced
 	seal         bool  // the last segment must not be appended to
+	// journaled are the log's batches in the journal, lacking those to be replayed.
+	journaled, lacking []logfile.JournalBatch
 }
 
 // load opens the existing folder of the log. on has the log's lines of the
@@ -115,6 +118,9 @@ func (l *Log) load(point int64, on lines) error {
 		r.mergeEvictedEpochs()
 	}
 	if err := r.finishRetention(); err != nil {
+		return err
+	}
+	if err := r.useJournal(); err != nil {
 		return err
 	}
 	buf := l.env.scan.Get().(*[]byte)
@@ -430,10 +436,8 @@ func (r *recovery) scanSegment(s *segment, pos int64) (torn bool, err error) {
 	}
 	s.foreign = pos // the scan checks the rest
 	r.unflushedPos = math.MaxInt64
-	entries := r.journalEntries(s)
-	if len(entries) > 0 {
-		r.unflushedPos = entries[0].Pos
-	}
+	r.noteJournaled(s)
+	lacking := inSegment(r.lacking, s)
 	scan := logfile.NewScanner(h, pos, s.size, r.buf)
 	for {
 		if err := r.walk(s, &scan); err != nil {
@@ -442,11 +446,15 @@ func (r *recovery) scanSegment(s *segment, pos int64) (torn bool, err error) {
 		if pos = scan.Pos; scan.Err == nil {
 			pos = s.size
 		}
-		if missing := r.continuation(entries, pos); len(missing) > 0 {
-			if err := r.restore(s, missing); err != nil {
+		n, err := r.fitting(s, lacking, pos)
+		if err != nil {
+			return false, err
+		}
+		if n > 0 {
+			if err := r.restore(s, lacking[:n]); err != nil {
 				return false, err
 			}
-			entries, scan = nil, logfile.NewScanner(h, pos, s.size, r.buf)
+			lacking, scan = lacking[n:], logfile.NewScanner(h, pos, s.size, r.buf)
 			continue
 		}
 		if scan.Err == nil {
@@ -627,13 +635,18 @@ func (r *recovery) dropStraySnapshots() {
 }
 
 // restartAt empties a log whose end is below its start. A power loss has removed
-// records beyond the offset of DeleteRecords, so the rest must not be read.
+// records beyond the offset of DeleteRecords, so the rest must not be read. A wrong
+// checkpoint looks the same, so the segments are moved aside, except in a full truncation.
 func (r *recovery) restartAt(start int64) error {
 	l := r.log
 	l.env.log.Warn("the log ends below its start offset: beginning anew", "log", l.path, "end", l.end, "start", start)
+	remove := r.moveAside
+	if _, truncating := r.folder.Sizes[logfile.RestartFile]; truncating {
+		remove = (*segment).removeFiles
+	}
 	for _, s := range slices.Backward(l.segments) {
 		s.unpin()
-		if err := s.removeFiles(); err != nil {
+		if err := remove(s); err != nil {
 			return err
 		}
 	}

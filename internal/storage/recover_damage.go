@@ -202,7 +202,7 @@ func (r *recovery) cutName(s *segment, pos int64) (string, error) {
 	}
 }
 
-// moveAside removes a segment after the end of the log. If it is not empty, it is
+// moveAside removes a segment outside the offsets of the log. If it is not empty, it is
 // kept under another name.
 func (r *recovery) moveAside(s *segment) error {
 	l := r.log
@@ -214,7 +214,7 @@ func (r *recovery) moveAside(s *segment) error {
 	if err != nil {
 		return err
 	}
-	l.env.log.Error("moving a segment aside behind the end of a log that was not flushed", "log", l.path, "segment", s.base, "end", l.end, "bytes", s.size, "kept in", name)
+	l.env.log.Error("moving a segment aside that is outside the recovered log", "log", l.path, "segment", s.base, "end", l.end, "bytes", s.size, "kept in", name)
 	if err := l.env.fs.Rename(l.logFile(s), name); err != nil {
 		return err
 	}

@@ -1,125 +1,112 @@
 package storage
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
-	"path/filepath"
+	"math"
 	"slices"
 
-	"ottla/internal/record"
 	"ottla/internal/storage/logfile"
 	"ottla/internal/vfs"
 )
 
-// readJournal sets recovered from the journal that a crash has left. It must run while the
-// marker of a clean stop exists: this program leaves no journal beside that, so another
-// one has used the dir since.
-func (d *dir) readJournal() error {
-	entries, err := logfile.ReadJournal(d.env.fs, d.journalPath())
-	if _, corrupt := errors.AsType[*logfile.CorruptError](err); corrupt {
-		return d.setJournalAside(err.Error())
-	} else if err != nil {
-		return vfs.IgnoreNotExist(err)
-	}
-	if _, err := d.env.fs.Stat(filepath.Join(d.path, logfile.CleanShutdownFile)); err == nil {
-		return d.removeJournal()
-	} else if !errors.Is(err, fs.ErrNotExist) {
-		return err
-	}
-	d.recovered = map[logfile.PartitionKey][]logfile.JournalEntry{}
-	for _, e := range entries {
-		d.recovered[e.PartitionKey] = append(d.recovered[e.PartitionKey], e)
-	}
-	return nil
-}
-
-// finishJournal syncs the loaded logs that have entries, and removes the journal.
-func (d *dir) finishJournal() error {
-	if d.recovered == nil {
+// useJournal takes the log's part of a replay.
+func (r *recovery) useJournal() error {
+	l, p := r.log, r.log.dir.replay
+	if p == nil {
 		return nil
 	}
-	for _, l := range d.manager.list(d) {
-		entries := d.recovered[l.key()]
-		if entries != nil {
-			d.flusher.add(l)
-		}
-		if !slices.ContainsFunc(entries, l.endsBefore) {
-			delete(d.recovered, l.key())
-		}
+	otherTopic := func(b logfile.JournalBatch) bool {
+		return b.TopicID != l.tp.TopicID && b.TopicID != [16]byte{} && l.tp.TopicID != [16]byte{}
 	}
-	unused := len(d.recovered)
-	d.recovered = nil
-	d.flusher.round()
-	if err := d.failed(); err != nil {
-		return err
-	}
-	if unused > 0 {
-		return d.setJournalAside(fmt.Sprintf("it has records of %d partitions that are missing, damaged, or were changed by another program", unused))
-	}
-	return d.removeJournal()
+	r.journaled = slices.DeleteFunc(slices.Clone(p.batches[l.key()]), otherTopic)
+	r.lacking = slices.DeleteFunc(slices.Clone(p.lacking[l.key()]), otherTopic)
+	r.flushed = max(r.flushed, p.points[l.key()])
+	return r.dropEmptyLast()
 }
 
-// endsBefore tells whether damage or another program has kept an entry out of its segment.
-func (l *Log) endsBefore(e logfile.JournalEntry) bool {
-	s := l.segments[floor(l.segments, e.Segment)]
-	return s.base == e.Segment && s.size < e.Pos+int64(len(e.Batches)) && (s == l.active() || len(l.damage) > 0)
-}
-
-// setJournalAside keeps a journal that may have the only copy of some records.
-func (d *dir) setJournalAside(why string) error {
-	name := fmt.Sprintf("%s.%x%s", d.journalPath(), d.env.newID(), logfile.CutSuffix)
-	d.env.log.Error("moving the journal aside; after a power loss, partitions may lack records that `ottla storage dump` shows in it", "kept in", name, "reason", why)
-	if err := d.env.fs.Rename(d.journalPath(), name); err != nil {
-		return err
-	}
-	return d.env.fs.SyncDir(d.path)
-}
-
-// journalEntries returns the entries of a segment. Only the last one can need them, because
-// a roll syncs its segment. Compaction may have replaced the others.
-func (r *recovery) journalEntries(s *segment) []logfile.JournalEntry {
-	l, none := r.log, [16]byte{}
-	if s != l.active() {
+// dropEmptyLast removes a last segment without records whose offsets the journal has for the
+// segment before it. A release without a journal begins one after the records that it misses.
+func (r *recovery) dropEmptyLast() error {
+	l, n := r.log, len(r.log.segments)
+	if len(r.lacking) == 0 || n < 2 {
 		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(l.dir.recovered[l.key()]), func(e logfile.JournalEntry) bool {
-		return e.Segment != s.base || e.TopicID != l.tp.TopicID && e.TopicID != none && l.tp.TopicID != none
-	})
-}
-
-// continuation returns the entries from pos on, where the valid batches of the segment
-// end. Kafka may have changed the log since the crash, and was then killed, too. So there
-// are none unless a batch at exactly that position continues the offsets and leader epochs.
-func (r *recovery) continuation(entries []logfile.JournalEntry, pos int64) []logfile.JournalEntry {
-	i := slices.IndexFunc(entries, func(e logfile.JournalEntry) bool { return e.Pos+int64(len(e.Batches)) > pos })
-	if i < 0 {
+	s, newest := l.active(), r.lacking[len(r.lacking)-1]
+	if s.size > 0 || newest.Segment != l.segments[n-2].base || newest.LastOffset() < s.base {
 		return nil
 	}
-	for e := entries[i]; e.Pos <= pos; {
-		b, rest, err := record.Next(e.Batches)
-		if err != nil {
-			break
-		}
-		if e.Pos == pos && b.BaseOffset() >= r.log.end && b.LeaderEpoch() >= r.epoch {
-			return append([]logfile.JournalEntry{e}, entries[i+1:]...)
-		}
-		e.Pos, e.Batches = e.Pos+int64(len(b)), rest
+	l.segments, r.flushed = l.segments[:n-1], max(r.flushed, s.base)
+	if err := s.removeFiles(); err != nil {
+		return err
 	}
-	return nil
+	return l.env.fs.SyncDir(l.path)
 }
 
-// restore writes entries to their segment. The scan then checks them like any other bytes.
-func (r *recovery) restore(s *segment, entries []logfile.JournalEntry) error {
-	for _, e := range entries {
-		_, err := s.pinned.WriteAt(e.Batches, e.Pos)
+func inSegment(batches []logfile.JournalBatch, s *segment) []logfile.JournalBatch {
+	return slices.DeleteFunc(slices.Clone(batches), func(b logfile.JournalBatch) bool { return b.Segment != s.base })
+}
+
+// noteJournaled prepares the scan of a segment. A batch in the journal may not be synced. If the
+// segment has it too, all before it were flushed.
+func (r *recovery) noteJournaled(s *segment) {
+	batches := inSegment(r.journaled, s)
+	if len(batches) == 0 || s != r.log.active() {
+		return
+	}
+	r.unflushedPos = batches[0].Pos
+	lacking := inSegment(r.lacking, s)
+	for _, b := range batches {
+		if len(lacking) > 0 && lacking[0].Pos == b.Pos {
+			lacking = lacking[1:]
+		} else {
+			r.bound = max(r.bound, b.BaseOffset())
+		}
+	}
+}
+
+// fitting returns how many of the lacking batches can be written to a segment whose valid batches
+// end at pos. They must continue its offsets and leader epochs, at pos or after damage. If the
+// first belongs before pos, other records have taken its place, and none fits.
+func (r *recovery) fitting(s *segment, lacking []logfile.JournalBatch, pos int64) (int, error) {
+	if len(lacking) == 0 {
+		return 0, nil
+	}
+	l, first := r.log, lacking[0]
+	switch {
+	case first.Pos < pos || first.BaseOffset() < l.end || first.LeaderEpoch() < r.epoch:
+		return 0, nil
+	case !l.dir.replay.foreign:
+		return len(lacking), nil
+	case first.Pos > pos && pos == s.size:
+		return 0, nil // the other program has truncated the log
+	}
+	// The next valid batch may be the other program's.
+	buf := l.env.scan.Get().(*[]byte)
+	defer l.env.scan.Put(buf)
+	endPos, endOffset := int64(math.MaxInt64), r.below(s)
+	find := resync{h: s.pinned, size: s.size, from: l.end, below: endOffset, epoch: r.epoch, fits: s.fits, buf: *buf}
+	next, header, err := find.after(pos)
+	if header != nil {
+		endPos, endOffset = next, header.BaseOffset()
+	}
+	n := 0
+	for n < len(lacking) && lacking[n].End() <= endPos && lacking[n].LastOffset() < endOffset {
+		n++
+	}
+	return n, err
+}
+
+// restore writes batches to their segment. The scan then checks them like any other bytes.
+func (r *recovery) restore(s *segment, batches []logfile.JournalBatch) error {
+	for _, b := range batches {
+		_, err := s.pinned.WriteAt(b.Batch, b.Pos)
 		if vfs.IsNoSpace(err) && r.log.dir.releaseReserve() {
-			_, err = s.pinned.WriteAt(e.Batches, e.Pos)
+			_, err = s.pinned.WriteAt(b.Batch, b.Pos)
 		}
 		if err != nil {
 			return fmt.Errorf("restoring records from %s: %w", logfile.JournalFile, err)
 		}
-		s.size = max(s.size, e.Pos+int64(len(e.Batches)))
+		s.size, r.bound = max(s.size, b.End()), max(r.bound, b.BaseOffset())
 	}
 	return nil
 }

@@ -136,6 +136,8 @@ func (l *Log) DeleteBelowStart() (int, error) {
 	if err := l.keepSnapshots(gone, begin); err != nil {
 		return 0, err
 	}
+	l.dir.deleting.Add(1)
+	defer l.dir.deleting.Add(-1)
 	l.dropFirst(len(gone))
 	if err := l.discard(gone); err != nil {
 		return len(gone), err

@@ -42,8 +42,8 @@ func TestFrequentCheckpointsSkipIdleLogs(t *testing.T) {
 	o.becomeIdle()
 	o.write(1, record.BuilderOptions{})
 	must(0, errors.Join(o.Flush(), o.dir.writeFlushed()))(t)
-	if got := o.offsetsIn(logfile.FlushedFile); len(got) != 2 || got[o.key()] != 2 || len(o.dir.subset(changedLogs)) != 1 {
-		t.Errorf("flushed offsets %v, want the hash and the busy log", got)
+	if got := o.offsetsIn(logfile.FlushedFile); len(got) != 3 || got[o.key()] != 2 || len(o.dir.subset(changedLogs)) != 1 {
+		t.Errorf("flushed offsets %v, want the hash, the line of the release and the busy log", got)
 	}
 	for _, change := range []func(){func() { o.SetHighWatermark(2) }, func() { must(0, o.TruncateTo(1))(t) }} {
 		o.becomeIdle()

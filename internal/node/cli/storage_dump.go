@@ -29,8 +29,9 @@ func storageDump(app *cli.App) *cobra.Command {
 		Short: "Print a segment, index, snapshot or checkpoint",
 		Long: `Print files of a log dir or partition folder, Ottla's or Kafka's: .log, .index,
 .timeindex, .txnindex, .snapshot, .checkpoint, the checkpoints, quorum-state,
-partition.metadata and meta.properties. The field names are those of Kafka's
-DumpLogSegments. Records of the metadata log are printed by type and field.
+partition.metadata, meta.properties, .ottla_journal, and the .cut files that a
+recovery has kept. The field names are those of Kafka's DumpLogSegments.
+Records of the metadata log are printed by type and field.
 
 For a damaged file the command prints the readable part and then the position of the
 damage; the exit code is 1. With --format json each line is one object.`,

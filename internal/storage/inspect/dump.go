@@ -67,7 +67,7 @@ func Dump(name string, o DumpOptions, emit func(DumpLine) error) error {
 		return d.journal()
 	case strings.HasSuffix(base, ".checkpoint") || strings.HasSuffix(base, ".checkpoint.part"):
 		return d.batches(logfile.MetadataTopic)
-	case ok && suffix == logfile.LogSuffix:
+	case ok && (suffix == logfile.LogSuffix || strings.HasSuffix(suffix, logfile.CutSuffix)):
 		topic, _, _ := logfile.ParsePartitionDir(filepath.Base(filepath.Dir(name)))
 		return d.batches(topic)
 	case ok && suffix == logfile.OffsetIndexSuffix:

@@ -1,77 +1,83 @@
 package inspect
 
 import (
-	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"path/filepath"
+	"slices"
 
 	"ottla/internal/record"
 	"ottla/internal/storage/logfile"
 	"ottla/internal/vfs"
 )
 
-// journal reports records that a power loss has left only in the journal. Beside the marker of
-// a clean stop the journal is outdated.
+// journal reports a journal that is missing, was kept, or has the only copy of records.
 func (v *verifier) journal(dir string) error {
-	if v.clean {
-		return nil
+	state, err := logfile.ReadJournalState(v.FS, dir)
+	if err != nil {
+		return err
+	}
+	for _, name := range state.Kept {
+		const message = "a start has kept this journal, because partitions may lack its records; " +
+			"print them with `ottla storage dump --print-data-log`, then move the file out of the log dir"
+		if err := v.reportJournal(name, message); err != nil {
+			return err
+		}
 	}
 	name := filepath.Join(dir, logfile.JournalFile)
+	if state.Missing() {
+		return v.reportJournal(name, logfile.ErrJournalMissing.Error())
+	}
 	entries, err := logfile.ReadJournal(v.FS, name)
 	if vfs.IgnoreNotExist(err) != nil {
 		return v.unreadable(name, err)
 	}
-	lacking := map[logfile.PartitionKey]bool{}
-	for _, e := range entries {
-		if lacking[e.PartitionKey] {
-			continue
-		}
-		if lacks, err := v.segmentLacks(dir, e); err != nil {
-			return err
-		} else if lacks {
-			lacking[e.PartitionKey] = true
-		}
+	n, err := v.lackingPartitions(dir, entries, state.Clean || state.EarlierRelease)
+	if err != nil || n == 0 {
+		return err
 	}
-	if len(lacking) == 0 {
-		return nil
-	}
-	return v.report(Problem{File: name, Invariant: "P12", Segment: -1, Offset: -1, Pos: -1, Message: fmt.Sprintf(
-		"it has records that the segments of %d partitions lack; start and stop Ottla before Kafka or an older release opens the dir", len(lacking))})
+	return v.reportJournal(name, fmt.Sprintf(
+		"it has records that the segments of %d partitions lack; start and stop Ottla before Kafka or an older release opens the dir", n))
 }
 
-// segmentLacks tells whether an entry belongs to the last segment of its log, and is not in it.
-func (v *verifier) segmentLacks(dir string, e logfile.JournalEntry) (bool, error) {
-	path := filepath.Join(dir, logfile.PartitionDirName(e.Topic, e.Partition))
-	f, err := v.FS.OpenFile(filepath.Join(path, logfile.SegmentName(e.Segment, logfile.LogSuffix)), os.O_RDONLY, 0)
-	if err != nil {
-		return false, vfs.IgnoreNotExist(err)
+func (v *verifier) reportJournal(name, message string) error {
+	return v.report(Problem{File: name, Invariant: "P12", Segment: -1, Offset: -1, Pos: -1, Message: message})
+}
+
+// lackingPartitions counts the partitions that lack a batch of the journal. A roll syncs its
+// segment, so earlier segments count only if another program may have begun the last one.
+func (v *verifier) lackingPartitions(dir string, entries []logfile.JournalEntry, foreign bool) (n int, _ error) {
+	for key, batches := range logfile.JournalBatches(entries) {
+		path := filepath.Join(dir, logfile.PartitionDirName(key.Topic, key.Partition))
+		lacking, err := logfile.Lacking(v.FS, path, batches)
+		if err != nil {
+			return 0, err
+		}
+		if len(lacking) == 0 {
+			continue
+		}
+		folder, err := logfile.ListFolder(v.FS, path)
+		if vfs.IgnoreNotExist(err) != nil {
+			return 0, err
+		}
+		if foreign || len(folder.Bases) == 0 || slices.Max(folder.Bases) <= lacking[len(lacking)-1].Segment {
+			n++
+		}
 	}
-	defer func() { _ = f.Close() }() // it was only read
-	found := make([]byte, len(e.Batches))
-	n, err := f.ReadAt(found, e.Pos)
-	if err != nil && !errors.Is(err, io.EOF) {
-		return false, err
-	}
-	if bytes.Equal(found[:n], e.Batches) {
-		return false, nil
-	}
-	folder, err := logfile.ListFolder(v.FS, path)
-	return len(folder.Bases) > 0 && folder.Bases[len(folder.Bases)-1] == e.Segment, err
+	return n, nil
 }
 
 // journal shows the entries that are not obsolete. Positions are those in the segments.
-func (d *dumper) journal() error {
-	entries, err := logfile.ReadJournal(d.FS, d.name)
+func (d *dumper) journal() (err error) {
+	entries, unreadable := logfile.ReadJournal(d.FS, d.name)
 	for i := 0; i < len(entries) && err == nil; i++ {
 		err = d.journalEntry(entries[i])
 	}
 	if stopped, ok := errors.AsType[*emitError](err); ok {
 		return stopped.err
 	}
-	return err
+	return cmp.Or(err, unreadable)
 }
 
 func (d *dumper) journalEntry(e logfile.JournalEntry) error {

@@ -95,32 +95,37 @@ func (id JournalID) frameAt(b []byte) (journalFrame, bool) {
 
 // ReadJournal returns the entries that are not obsolete, the oldest first. It looks for a
 // frame in every block, so a damaged frame hides no other. Besides the errors of the file
-// system it returns ErrJournalVersion and *CorruptError.
+// system it returns ErrJournalVersion, and *CorruptError together with the readable entries.
 func ReadJournal(fsys vfs.FS, name string) ([]JournalEntry, error) {
 	data, err := vfs.ReadFile(fsys, name)
 	if err != nil {
 		return nil, err
 	}
 	ring := data[min(len(data), JournalBlock):]
-	switch {
-	case len(bytes.TrimLeft(ring, "\x00")) == 0:
+	if len(bytes.TrimLeft(ring, "\x00")) == 0 {
 		return nil, nil // it has no frame, and may be unfinished
+	}
+	id := JournalID(data[6:])
+	switch {
 	case binary.BigEndian.Uint32(data) != crc32.Checksum(data[4:JournalBlock], castagnoli):
-		return nil, &CorruptError{File: name, Segment: -1, Offset: -1, Reason: "the CRC of its header is wrong"}
+		err = &CorruptError{File: name, Segment: -1, Offset: -1, Reason: "the CRC of its header is wrong"}
+		copy(id[:], ring) // no frame wraps around, so one begins here
 	case binary.BigEndian.Uint16(data[4:]) != journalVersion:
 		return nil, fmt.Errorf("%s: %w", name, ErrJournalVersion)
 	}
 	var entries []JournalEntry
-	for _, f := range JournalID(data[6:]).currentFrames(ring) {
+	for _, f := range id.currentFrames(ring) {
 		for r := (kbin.Reader{Src: f.entries}); len(r.Src) > 0; {
 			e := JournalEntry{PartitionKey{r.String(), r.Int32()}, r.Uuid(), r.Int64(), r.Int64(), r.Bytes()}
 			if !r.Ok() || e.Pos < 0 {
-				return nil, &CorruptError{File: name, Segment: -1, Offset: -1, Pos: JournalBlock + f.position%int64(len(ring)), Reason: "a frame has an invalid entry"}
+				pos := JournalBlock + f.position%int64(len(ring))
+				err = &CorruptError{File: name, Segment: -1, Offset: -1, Pos: pos, Reason: "a frame has an invalid entry"}
+				break
 			}
 			entries = append(entries, e)
 		}
 	}
-	return entries, nil
+	return entries, err
 }
 
 // currentFrames lists the frames that no other has made obsolete, by position.

@@ -1,0 +1,67 @@
+package storage
+
+import (
+	"time"
+
+	"ottla/internal/storage/logfile"
+)
+
+// The journal is a hidden file, which `cp dir/*` leaves out. So it takes entries only while the
+// visible logfile.JournalNeededFile exists. An idle dir syncs its segments and removes that marker.
+//
+// Rejected: a visible name for the journal. After a rollback it would not be replayed.
+const (
+	// journalIdleInterval is the time without a frame after which a dir is idle.
+	journalIdleInterval = 3 * time.Second
+	// roundsPerMarker delays the marker until the rounds without it have cost about as much.
+	roundsPerMarker = 4
+)
+
+// mark lets the rounds use the file. The caller holds maintaining.
+func (j *journal) mark() {
+	d := j.dir
+	if d.failed() != nil || d.writeFlushed() != nil { // it may still be that of an earlier release
+		return
+	}
+	if err := d.createMarker(logfile.JournalNeededFile); err != nil {
+		_ = d.writeFailed(err)
+		return
+	}
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.marked, j.used = true, true
+}
+
+func (d *dir) unmarkJournal() error { return d.removeMarker(logfile.JournalNeededFile) }
+
+// syncIfIdle makes the segments complete if no round has used the journal since the last call.
+// j may be nil.
+func (j *journal) syncIfIdle() error {
+	if j == nil {
+		return nil
+	}
+	j.maintaining.Lock()
+	defer j.maintaining.Unlock()
+	j.mu.Lock()
+	idle := j.marked && !j.used
+	j.marked, j.used = j.marked && !idle, false
+	j.mu.Unlock()
+	if !idle {
+		return nil
+	}
+	if err := j.checkpointHeld(); err != nil {
+		return err
+	}
+	if err := j.dir.unmarkJournal(); err != nil {
+		return j.dir.fail(err)
+	}
+	return nil
+}
+
+// checkJournals runs every journalIdleInterval.
+func (m *Manager) checkJournals() {
+	_ = m.eachDir(func(d *dir) error { // the dir is offline
+		d.refreshKeptJournals()
+		return d.journal.syncIfIdle()
+	})
+}

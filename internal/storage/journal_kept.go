@@ -1,0 +1,107 @@
+package storage
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path/filepath"
+	"slices"
+
+	"ottla/internal/storage/logfile"
+	"ottla/internal/vfs"
+)
+
+// keepJournal gives the journal a name under which only an operator removes it.
+func (d *dir) keepJournal(why string, incomplete []string) error {
+	name, err := d.keptJournalName()
+	if err != nil {
+		return err
+	}
+	d.env.log.Error("keeping the journal; partitions may lack records that `ottla storage dump` shows in it",
+		"kept in", name, "reason", why, "not replayed", incomplete)
+	if err := d.markRecordsLost(); err != nil {
+		return err
+	}
+	// Without the journal, only this tells a recovery that the batches after damage are no torn tail.
+	if err := d.writeFlushed(); err != nil {
+		return err
+	}
+	if err := d.unmarkJournal(); err != nil {
+		return err
+	}
+	if err := d.env.fs.Rename(d.journalPath(), name); err != nil {
+		return err
+	}
+	d.keptJournals = append(d.keptJournals, name)
+	return d.env.fs.SyncDir(d.path)
+}
+
+// keptJournalName returns an unused path.
+func (d *dir) keptJournalName() (string, error) {
+	for {
+		name := fmt.Sprintf("%s.%x%s", d.journalPath(), d.env.newID(), logfile.CutSuffix)
+		if _, err := d.env.fs.Stat(name); err != nil {
+			return name, vfs.IgnoreNotExist(err)
+		}
+	}
+}
+
+// KeptJournals returns the paths of the journals that this start or an earlier one has kept.
+// It does no I/O. A file that is removed leaves the list within seconds.
+func (m *Manager) KeptJournals() (paths []string) {
+	for _, d := range m.dirs {
+		d.mu.Lock()
+		paths = append(paths, d.keptJournals...)
+		d.mu.Unlock()
+	}
+	return paths
+}
+
+// refreshKeptJournals is the only writer of the list after the open.
+func (d *dir) refreshKeptJournals() {
+	kept := slices.DeleteFunc(slices.Clone(d.keptJournals), func(name string) bool {
+		_, err := d.env.fs.Stat(name)
+		return errors.Is(err, fs.ErrNotExist)
+	})
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.keptJournals = kept
+}
+
+func (d *dir) markRecordsLost() error {
+	d.recordsLost = true
+	return d.createMarker(logfile.RecordsLostFile)
+}
+
+// RecordsLost tells whether, at the open, a journal was given up or kept, so that the logs may
+// lack flushed records (R11). Each later open tells the same, until LossReported.
+func (m *Manager) RecordsLost() bool {
+	return slices.ContainsFunc(m.dirs, func(d *dir) bool { return d.recordsLost })
+}
+
+// LossReported must be called when the controller knows of RecordsLost.
+func (m *Manager) LossReported() {
+	if m.RecordsLost() {
+		_ = m.eachDir(func(d *dir) error { return d.removeMarker(logfile.RecordsLostFile) }) // the next start reports it again
+	}
+}
+
+// createMarker durably creates an empty file in the dir.
+func (d *dir) createMarker(name string) error {
+	if err := writeFile(d.env.fs, filepath.Join(d.path, name), nil); err != nil {
+		return err
+	}
+	return d.env.fs.SyncDir(d.path)
+}
+
+// removeMarker durably removes a file of the dir, if it exists.
+func (d *dir) removeMarker(name string) error {
+	path := filepath.Join(d.path, name)
+	if _, err := d.env.fs.Stat(path); err != nil {
+		return vfs.IgnoreNotExist(err)
+	}
+	if err := d.env.fs.Remove(path); err != nil {
+		return err
+	}
+	return d.env.fs.SyncDir(d.path)
+}

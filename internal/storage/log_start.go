@@ -1,0 +1,52 @@
+package storage
+
+import (
+	"slices"
+
+	"ottla/internal/storage/logfile"
+)
+
+// SavedStartOffset returns the log start that a recovery would find at least. The owner of a log
+// outside a Manager saves the start itself.
+func (l *Log) SavedStartOffset() int64 {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.dir.flusher == nil || !l.startNeedsLine() {
+		return l.start
+	}
+	saved := l.dir.startOnDisk(l)
+	if l.evictedTo == 0 {
+		saved = max(saved, l.segments[0].base)
+	}
+	return min(saved, l.start)
+}
+
+// SaveStartOffset makes the log start durable. It saves those of all logs of the dir with one
+// file, so move all starts before the first call.
+func (l *Log) SaveStartOffset() error {
+	if l.StartOffset() <= l.SavedStartOffset() {
+		return nil
+	}
+	if err := l.dir.failed(); err != nil {
+		return err
+	}
+	return l.dir.writeStarts()
+}
+
+// startNeedsLine tells whether the segments do not show the log start. The caller holds mu.
+func (l *Log) startNeedsLine() bool { return l.start > l.segments[0].base || l.evictedTo > 0 }
+
+// brokenStarts returns the lines of the logs that could not be opened, for the time after their
+// repair. The caller holds writing.
+func (d *dir) brokenStarts() (lines []logfile.OffsetLine) {
+	d.manager.mu.Lock()
+	broken := sortedKeys(d.manager.broken)
+	d.manager.mu.Unlock()
+	for _, key := range broken {
+		arriving := slices.ContainsFunc(d.arriving, func(x logfile.OffsetLine) bool { return x.PartitionKey == key })
+		if start := d.starts[key]; start > 0 && !arriving && d.manager.Log(key.Topic, key.Partition) == nil {
+			lines = append(lines, logfile.OffsetLine{PartitionKey: key, Offset: start})
+		}
+	}
+	return lines
+}

@@ -1,0 +1,131 @@
+package logfile
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"ottla/internal/record"
+	"ottla/internal/vfs"
+)
+
+// ErrJournalMissing means that a log dir needs its journal and does not have it.
+var ErrJournalMissing = fmt.Errorf("the journal is missing, and may have the only copy of acknowledged records: "+
+	"copy %s and the other hidden files from the original dir; if it is lost, rename %s to %s to start without these records",
+	JournalFile, JournalNeededFile, RecordsLostFile)
+
+// JournalNeededKey has a line in the .ottla_flushed of each release that maintains
+// JournalNeededFile. Earlier releases drop the line. It is not a valid topic name.
+var JournalNeededKey = PartitionKey{Topic: "/journal-needed"}
+
+// JournalState is what the files of a log dir tell about its journal.
+type JournalState struct {
+	// Exists is true if there is a journal that is not an empty file.
+	Exists bool
+	// Needed, Lost and Clean tell whether JournalNeededFile, RecordsLostFile and CleanShutdownFile exist.
+	Needed, Lost, Clean bool
+	// EarlierRelease is true if the last release that ran does not know JournalNeededFile.
+	EarlierRelease bool
+	// Kept are the paths of the journals that recoveries have set aside.
+	Kept []string
+}
+
+// Missing tells whether the dir has lost its journal. An earlier release may have
+// replayed and removed it instead, and has then left JournalNeededFile behind.
+func (s JournalState) Missing() bool { return s.Needed && !s.Exists && !s.Clean && !s.EarlierRelease }
+
+// ReadJournalState looks at a log dir that no node uses.
+func ReadJournalState(fsys vfs.FS, dir string) (s JournalState, _ error) {
+	files, err := fsys.ReadDir(dir)
+	if err != nil {
+		return s, err
+	}
+	for _, f := range files {
+		switch name := f.Name(); {
+		case name == JournalFile:
+			info, err := fsys.Stat(filepath.Join(dir, name))
+			if err != nil {
+				return s, err
+			}
+			s.Exists = info.Size() > 0
+		case name == JournalNeededFile:
+			s.Needed = true
+		case name == RecordsLostFile:
+			s.Lost = true
+		case name == CleanShutdownFile:
+			s.Clean = true
+		case strings.HasPrefix(name, JournalFile) && strings.HasSuffix(name, CutSuffix):
+			s.Kept = append(s.Kept, filepath.Join(dir, name))
+		}
+	}
+	flushed, err := ReadOffsets(fsys, filepath.Join(dir, FlushedFile))
+	if _, corrupt := errors.AsType[*CorruptError](err); corrupt {
+		return s, nil
+	}
+	_, known := flushed[JournalNeededKey]
+	s.EarlierRelease = len(flushed) > 0 && !known
+	return s, err
+}
+
+// JournalBatch is one batch of a JournalEntry.
+type JournalBatch struct {
+	record.Batch
+	TopicID      [16]byte
+	Segment, Pos int64
+}
+
+// End returns the position after the batch in its segment.
+func (b JournalBatch) End() int64 { return b.Pos + int64(len(b.Batch)) }
+
+// JournalBatches returns the batches of each partition, the oldest first.
+func JournalBatches(entries []JournalEntry) map[PartitionKey][]JournalBatch {
+	batches := map[PartitionKey][]JournalBatch{}
+	for _, e := range entries {
+		for b, rest, err := record.Next(e.Batches); err == nil; b, rest, err = record.Next(rest) {
+			batches[e.PartitionKey] = append(batches[e.PartitionKey], JournalBatch{b, e.TopicID, e.Segment, e.Pos})
+			e.Pos += int64(len(b))
+		}
+	}
+	return batches
+}
+
+// Lacking returns the batches of one partition that are not at their positions in its folder.
+func Lacking(fsys vfs.FS, folder string, batches []JournalBatch) (lacking []JournalBatch, _ error) {
+	for len(batches) > 0 {
+		n := 1
+		for n < len(batches) && batches[n].Segment == batches[0].Segment && batches[n].Pos == batches[n-1].End() {
+			n++
+		}
+		from := batches[0].Pos
+		found, err := readRange(fsys, filepath.Join(folder, SegmentName(batches[0].Segment, LogSuffix)), from, batches[n-1].End())
+		if err != nil {
+			return nil, err
+		}
+		for _, b := range batches[:n] {
+			if !bytes.HasPrefix(found[min(int(b.Pos-from), len(found)):], b.Batch) {
+				lacking = append(lacking, b)
+			}
+		}
+		batches = batches[n:]
+	}
+	return lacking, nil
+}
+
+// readRange returns fewer bytes if the file is shorter or missing.
+func readRange(fsys vfs.FS, name string, from, to int64) ([]byte, error) {
+	f, err := fsys.OpenFile(name, os.O_RDONLY, 0)
+	if err != nil {
+		return nil, vfs.IgnoreNotExist(err)
+	}
+	defer func() { _ = f.Close() }() // it was only read
+	found := make([]byte, to-from)
+	n, err := f.ReadAt(found, from)
+	if errors.Is(err, io.EOF) {
+		err = nil
+	}
+	return found[:n], err
+}
