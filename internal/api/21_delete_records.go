@@ -14,7 +14,7 @@ import (
 // deleteRecords answers DeleteRecords, versions 0–2 (KIP-107). It advances the log
 // start offset to the given offset; -1 means the high watermark. The records become
 // unreadable immediately. Retention deletes their segments later. The response waits
-// until the followers on live brokers have also advanced their log start.
+// until the new log start is durable on the leader and on the followers on live brokers.
 //
 // Delete on the topic.
 func (h *Handler) deleteRecords(ctx context.Context, r *Request, req *kmsg.DeleteRecordsRequest) (kmsg.Response, error) {
@@ -28,13 +28,14 @@ func (h *Handler) deleteRecords(ctx context.Context, r *Request, req *kmsg.Delet
 			d, err := h.deleteBelow(t.Topic, p.Partition, p.Offset)
 			d.out = &topic.Partitions[i]
 			d.out.Partition, d.out.LowWatermark, d.out.ErrorCode = p.Partition, -1, int16(code(err))
-			if err == nil && !d.done() {
+			if err == nil {
 				waiting = append(waiting, d)
 			}
 		}
 		resp.Topics = append(resp.Topics, topic)
 		size += len(t.Topic) + (1+len(t.Partitions))*(parsedPartition+watchedPartition)
 	}
+	waiting = slices.DeleteFunc(waiting, deletion.done) // after all have moved, so that one write saves them
 	if len(waiting) > 0 && r.park(size) {
 		awaitDeletions(ctx, waiting, time.Duration(req.TimeoutMillis)*time.Millisecond)
 	}

@@ -98,7 +98,7 @@ func (f *Follower) Position() (at Position, err error) {
 			}
 			f.begun = true
 		}
-		at = Position{LeaderEpoch: f.Epoch, LastEpoch: log.LatestEpoch(), Offset: end, LogStart: log.StartOffset()}
+		at = Position{LeaderEpoch: f.Epoch, LastEpoch: log.LatestEpoch(), Offset: end, LogStart: log.SavedStartOffset()}
 		if f.MustFlush() {
 			return log.Flush()
 		}

@@ -46,7 +46,8 @@ type Position struct {
 	LastEpoch int32
 	// Offset is its log end. If it has reached the high watermark, the records
 	// below are as durable as the cluster's mode requires.
-	Offset   int64
+	Offset int64
+	// LogStart is durable in every mode.
 	LogStart int64
 }
 

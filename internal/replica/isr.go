@@ -151,7 +151,8 @@ func (p *Partition) eligible(r *followerState) bool {
 	return img.ReplicaActive(p.state.source, r.id) && img.Broker(r.id).Epoch == r.brokerEpoch
 }
 
-// expand proposes the followers that have caught up (R9). Called with mu held.
+// expand proposes the followers that have caught up (R9). One with a lower log start would
+// serve deleted records after a failover. Called with mu held.
 func (p *Partition) expand() {
 	if !p.leading || p.proposal != nil {
 		return
@@ -160,7 +161,7 @@ func (p *Partition) expand() {
 	for i := range p.followers {
 		r := &p.followers[i]
 		caughtUp := r.offset >= max(p.hw.Load(), p.state.epochStart)
-		if !r.inSync && caughtUp && p.eligible(r) {
+		if !r.inSync && caughtUp && p.eligible(r) && r.logStart >= p.Log().SavedStartOffset() {
 			r.proposed, r.awaited = true, 0
 			add = append(add, Member{ID: r.id, Epoch: r.brokerEpoch})
 		}

@@ -215,3 +215,16 @@ func TestThrottle(t *testing.T) {
 		t.Errorf("%v after the limit was removed", d)
 	}
 }
+
+func TestFollowerWithDeletedRecordsStaysOutOfTheISR(t *testing.T) {
+	l := newLeader(t, self)
+	if _, err := l.DeleteRecords(4); err != nil {
+		t.Fatal(err)
+	}
+	l.fetch(other, 10)
+	l.want(10, "", "at the old log start")
+	err := l.ReplicaFetched(Member{other, 1}, Position{LeaderEpoch: 3, Offset: 10, LogStart: 4})
+	if err != nil || l.Proposal() == nil {
+		t.Errorf("no proposal at the new log start: %v", err)
+	}
+}

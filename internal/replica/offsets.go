@@ -139,22 +139,42 @@ func (p *Partition) DeleteRecords(offset int64) (lowWatermark int64, err error) 
 	if offset < 0 || offset > hw {
 		return -1, fmt.Errorf("%w: %d is above the high watermark %d of %s-%d", storage.ErrOffsetOutOfRange, offset, hw, p.tp.Topic, p.tp.Partition)
 	}
-	if err := p.Log().IncrementStartOffset(offset); err != nil {
+	if err := p.incrementStart(offset); err != nil {
 		return -1, err
 	}
 	p.wake(ReadUncommitted)
 	return p.Log().StartOffset(), nil
 }
 
-// LowWatermark returns the lowest log start of the leader and of the followers
-// on live brokers, -1 while one of them is unknown.
+// incrementStart keeps the log from being replaced by a copy that has saved the old start.
+func (p *Partition) incrementStart(offset int64) error {
+	p.mu.Lock()
+	p.awaitPromotion()
+	p.beginWrite()
+	p.mu.Unlock()
+	err := p.Log().IncrementStartOffset(offset)
+	p.mu.Lock()
+	p.endWrite()
+	p.mu.Unlock()
+	return err
+}
+
+// LowWatermark returns the lowest durable log start of the leader and of the followers
+// on live brokers, -1 while one of them is unknown. It first saves that of the leader, see
+// storage.Log.SaveStartOffset.
 func (p *Partition) LowWatermark() (int64, error) {
 	if _, err := p.checkLeader(NoEpoch); err != nil {
 		return -1, err
 	}
+	if err := p.Log().SaveStartOffset(); err != nil {
+		return -1, err
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	low := p.Log().StartOffset()
+	if !p.leading { // since the check; it has no followers now
+		return -1, p.notLeader()
+	}
+	low := p.Log().SavedStartOffset()
 	for i := range p.followers {
 		if r := &p.followers[i]; p.options.image().ReplicaActive(p.state.source, r.id) {
 			low = min(low, r.logStart)

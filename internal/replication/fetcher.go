@@ -50,6 +50,8 @@ type fetcher struct {
 	moved     []*cursor // to be named in the next request
 	held      []*cursor // see step 5
 	paused    []*cursor
+	unsaved   []*cursor // see saveStarts
+	nextSave  time.Duration
 	forgotten map[key]bool  // by the next request
 	resume    time.Duration // when the first pause ends
 	pause     time.Duration // after the last failure of the connection
@@ -184,10 +186,13 @@ func (f *fetcher) take(c *cursor, p *protocol.FetchedPartition) error {
 	if len(p.Records) > 0 {
 		f.appended(c, len(p.Records), c.told.Offset < p.HighWatermark)
 	}
+	if p.LogStartOffset > c.told.LogStart {
+		f.saveStartSoon(c)
+	}
 	if err != nil {
 		return err
 	}
-	if c.pause = 0; len(p.Records) > 0 || p.LogStartOffset > c.told.LogStart {
+	if c.pause = 0; len(p.Records) > 0 {
 		f.move(c)
 	}
 	return nil

@@ -29,6 +29,7 @@ type cursor struct {
 	// The rest belongs to the fetcher's goroutine.
 	inSession           bool // the leader has its position
 	moved, held, paused bool // it is in that list
+	unsaved             bool // likewise
 	throttled           bool
 	told                replica.Position
 	toldHeld            bool
@@ -156,6 +157,9 @@ func (f *fetcher) prepare() {
 	if len(f.paused) > 0 {
 		f.resumeDue(o.Elapsed())
 	}
+	if len(f.unsaved) > 0 {
+		f.saveStarts(o.Elapsed())
+	}
 	added := 0
 	f.moved = slices.DeleteFunc(f.moved, func(c *cursor) bool {
 		if !c.inSession && added == maxAdded {
@@ -175,6 +179,9 @@ func (f *fetcher) prepare() {
 	wait := cfg.FetchWaitMax
 	if len(f.paused) > 0 {
 		wait = min(wait, f.resume-o.Elapsed()+time.Millisecond)
+	}
+	if len(f.unsaved) > 0 {
+		wait = min(wait, f.nextSave-o.Elapsed()+time.Millisecond)
 	}
 	if len(f.held)+len(f.moved) > 0 {
 		wait = 0 // the leader may have nothing else
@@ -205,6 +212,9 @@ func (f *fetcher) name(c *cursor, maxBytes int32) {
 }
 
 func (f *fetcher) tell(c *cursor, at replica.Position, maxBytes int32) {
+	if at.LogStart < c.told.LogStart { // the log has begun again with the whole batch of its start
+		f.saveStartSoon(c)
+	}
 	c.inSession, c.told, c.toldHeld = true, at, maxBytes == 0
 	f.request.Add(c.key.topic, protocol.FetchPartition{
 		Index: c.key.partition, CurrentLeaderEpoch: at.LeaderEpoch, FetchOffset: at.Offset,

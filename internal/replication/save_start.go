@@ -1,0 +1,38 @@
+package replication
+
+import (
+	"slices"
+	"time"
+)
+
+// saveStartsInterval is the least time between two saves of a fetcher. A follower cannot tell
+// DeleteRecords from retention, which moves the starts of many logs one after the other.
+const saveStartsInterval = 250 * time.Millisecond
+
+// saveStartSoon notes a log start for which the leader may wait.
+func (f *fetcher) saveStartSoon(c *cursor) {
+	if !c.unsaved {
+		c.unsaved, f.unsaved = true, append(f.unsaved, c)
+	}
+}
+
+// saveStarts makes the noted log starts durable with one write, and has the next request tell them.
+func (f *fetcher) saveStarts(now time.Duration) {
+	if now < f.nextSave {
+		return
+	}
+	var err error
+	f.unsaved = slices.DeleteFunc(f.unsaved, func(c *cursor) bool {
+		if f.ended(c) {
+			return true
+		}
+		if err == nil {
+			err = c.Log.SaveStartOffset() // the disk is full, or the dir has gone offline
+		}
+		if c.unsaved = err != nil; !c.unsaved {
+			f.move(c)
+		}
+		return !c.unsaved
+	})
+	f.nextSave = f.service.o.Elapsed() + saveStartsInterval
+}
