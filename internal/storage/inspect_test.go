@@ -11,6 +11,7 @@ import (
 	"ottla/internal/record"
 	"ottla/internal/storage/inspect"
 	"ottla/internal/storage/logfile"
+	"ottla/internal/testkit/race"
 	"ottla/internal/vfs"
 )
 
@@ -131,6 +132,7 @@ func TestDumpReadsEverything(t *testing.T) {
 // TestDecompressionBombs: a batch that would decompress to more than the cap is
 // refused by a leader, by Verify and by Dump, and named.
 func TestDecompressionBombs(t *testing.T) {
+	race.Skip(t)
 	codecs := record.NewCodecs()
 	for _, codec := range []record.Compression{record.Zstd} { // the others: package record
 		b := record.NewBuilder(record.BuilderOptions{Compression: codec, Codecs: codecs})

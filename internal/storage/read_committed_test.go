@@ -9,6 +9,7 @@ import (
 
 	"ottla/internal/record"
 	"ottla/internal/storage/logfile"
+	"ottla/internal/testkit/race"
 	"ottla/internal/vfs"
 )
 
@@ -167,7 +168,7 @@ func TestReadCommittedWithWrongIndex(t *testing.T) {
 	o.close()
 	name := filepath.Join(folderPath, logfile.SegmentName(0, logfile.OffsetIndexSuffix))
 	size := int(must(o.mem.Stat(name))(t).Size())
-	for bit := 0; bit < size*8; bit += 397 {
+	for bit := 0; bit < size*8; bit += 397 * race.Less(1, 9) {
 		broken := o.mem.CrashClone(vfs.CrashOptions{KeepProbability: 1})
 		flipBit(t, broken, name, int64(bit/8), bit%8)
 		l := openT(t, o.o, broken)
