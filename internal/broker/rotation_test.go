@@ -143,7 +143,7 @@ func TestBrokerWithAnOldSCRAMPassword(t *testing.T) {
 	}, withPassword("hush-old")...)
 }
 
-// A voter that was down has outdated registrations, and only the leader can send it the new ones.
+// A voter that was down has outdated registrations, and there is no leader without its vote.
 func TestVoterReturnsToNodesWithAnOldSCRAMPassword(t *testing.T) {
 	t.Parallel()
 	inRotation(t, func(r *rotation) {
@@ -152,7 +152,10 @@ func TestVoterReturnsToNodesWithAnOldSCRAMPassword(t *testing.T) {
 		r.start(1, 2)
 		r.await("two replicas in sync", func() bool { return len(r.image().TopicByName("t").Partition(0).ISR) == 2 })
 		r.changePassword("hush-new")
+		leader := r.active()
+		r.kill(leader)
 		r.start(3)
+		r.start(leader)
 		r.awaitWhole()
 	}, withPassword("hush-old")...)
 }
