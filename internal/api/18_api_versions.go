@@ -47,6 +47,11 @@ func (h *Handler) apiVersions(_ context.Context, r *Request) (Reply, error) {
 	}
 	resp.SupportedFeatures = supportedFeatures(version)
 	h.finalizedFeatures(resp)
+	if version >= 3 && h.Clock != nil {
+		if _, asked := r.privateTag(req, protocol.ClockTag); asked {
+			resp.UnknownTags.Set(protocol.ClockTag, h.Clock())
+		}
+	}
 	return respond(r, resp), nil
 }
 

@@ -1,10 +1,8 @@
 package api
 
 import (
-	"cmp"
 	"context"
 	"log/slog"
-	"maps"
 	"strconv"
 	"strings"
 
@@ -25,9 +23,12 @@ func (h *Handler) incrementalAlterConfigs(ctx context.Context, r *Request, req *
 	forward := *req
 	forward.Resources = nil
 	var places []int // response indexes of the forwarded resources
+	brokers := h.newBrokerCheck(r)
+	checking, cancel := context.WithTimeout(ctx, brokerCheckTimeout)
+	defer cancel()
 	for i := range req.Resources {
 		resource := &req.Resources[i]
-		err := cmp.Or(h.checkAlteredForKafka(resource), h.checkSecurity(resource))
+		err := brokers.check(checking, resource)
 		if int8(resource.ResourceType) == metadata.ResourceBrokerLogger {
 			err = h.alterLogger(resource, req.ValidateOnly)
 		} else if err == nil {
@@ -52,33 +53,6 @@ func (h *Handler) incrementalAlterConfigs(ctx context.Context, r *Request, req *
 		}
 	}
 	return resp, nil
-}
-
-// checkSecurity refuses settings of this node with which a listener cannot be
-// reloaded. Only the node itself has the files, so the controller cannot check them.
-func (h *Handler) checkSecurity(resource *kmsg.IncrementalAlterConfigsRequestResource) error {
-	if h.CheckSecurity == nil || int8(resource.ResourceType) != metadata.ResourceBroker || resource.ResourceName != strconv.Itoa(int(h.Static.NodeID)) {
-		return nil
-	}
-	values, relevant := map[string]string{}, false
-	maps.Copy(values, h.dynamic(h.Controller.Image()).PerNode)
-	for _, c := range resource.Configs {
-		relevant = relevant || strings.Contains(c.Name, "ssl.") || strings.Contains(c.Name, "sasl.")
-		switch c.Op {
-		case opSet:
-			values[c.Name] = deref(c.Value)
-		case opDelete:
-			delete(values, c.Name)
-		}
-	}
-	if !relevant {
-		return nil
-	}
-	next, _ := h.Static.With(values, nil) // the controller refuses invalid values
-	if err := h.CheckSecurity(next); err != nil {
-		return protocol.Errorf(protocol.InvalidRequest, "%v", err)
-	}
-	return nil
 }
 
 // The operations of IncrementalAlterConfigs.

@@ -35,7 +35,8 @@ func (h *Handler) handleInner(ctx context.Context, r *Request, req *kmsg.Envelop
 	key, version := inner.Header.Key, inner.Header.Version
 	e := find(key)
 	switch {
-	case e == nil || len(inner.Body) > int(e.MaxFrame) || !slices.Contains(forwarded, kmsg.Key(key)) && kmsg.Key(key) != kmsg.IncrementalAlterConfigs:
+	case e == nil || len(inner.Body) > int(e.MaxFrame),
+		!slices.Contains(forwarded, kmsg.Key(key)) && !slices.Contains(partlyForwarded, kmsg.Key(key)):
 		return nil, protocol.InvalidRequest
 	case !e.Serves(version):
 		return nil, protocol.UnsupportedVersion

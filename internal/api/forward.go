@@ -15,13 +15,16 @@ import (
 )
 
 // forwarded lists the APIs whose handler runs on the active controller, whichever
-// broker gets the request. IncrementalAlterConfigs forwards a part by decide.
+// broker gets the request.
 var forwarded = []kmsg.Key{
-	kmsg.CreateTopics, kmsg.DeleteTopics, kmsg.CreateACLs, kmsg.DeleteACLs, kmsg.AlterConfigs, kmsg.CreatePartitions,
+	kmsg.CreateTopics, kmsg.DeleteTopics, kmsg.CreateACLs, kmsg.DeleteACLs, kmsg.CreatePartitions,
 	kmsg.CreateDelegationToken, kmsg.RenewDelegationToken, kmsg.ExpireDelegationToken, kmsg.ElectLeaders,
 	kmsg.AlterPartitionAssignments, kmsg.AlterClientQuotas, kmsg.AlterUserSCRAMCredentials, kmsg.DescribeQuorum,
 	kmsg.UpdateFeatures, kmsg.UnregisterBroker, kmsg.AddRaftVoter, kmsg.RemoveRaftVoter,
 }
+
+// partlyForwarded lists the APIs whose handler forwards a part of the request, by decide.
+var partlyForwarded = []kmsg.Key{kmsg.AlterConfigs, kmsg.IncrementalAlterConfigs}
 
 // Ottla's tagged fields of Envelope, each an int64. Kafka ignores them.
 const (
@@ -89,9 +92,6 @@ func (h *Handler) forward(ctx context.Context, r *Request, body []byte, local fu
 	}
 	req, err := protocol.Decode(r.Header.Key, r.Header.Version, body)
 	if err != nil {
-		return nil, err
-	}
-	if err := h.checkReplacedForKafka(r, req); err != nil {
 		return nil, err
 	}
 	timeout := h.Static.Network.RequestTimeout

@@ -6,7 +6,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/acl"
 	"ottla/internal/interbroker"
 	"ottla/internal/protocol"
 )
@@ -33,9 +32,9 @@ func (h *Handler) forwardable(key, version int16) int16 {
 	return version
 }
 
-// checkAlteredForKafka validates new values of broker configs. Kafka's controller would store any.
+// checkAlteredForKafka validates new values for a broker that cannot be asked. Kafka's controller would store any.
 func (h *Handler) checkAlteredForKafka(resource *kmsg.IncrementalAlterConfigsRequestResource) error {
-	if resource.ResourceType != kmsg.ConfigResourceTypeBroker || h.kafkaController() == nil {
+	if h.kafkaController() == nil {
 		return nil
 	}
 	values := map[string]string{}
@@ -44,32 +43,7 @@ func (h *Handler) checkAlteredForKafka(resource *kmsg.IncrementalAlterConfigsReq
 			values[c.Name] = *c.Value
 		}
 	}
-	return h.checkBrokerConfigs(resource.ResourceName, values)
-}
-
-// checkReplacedForKafka does the same for an AlterConfigs, which is refused as a whole.
-func (h *Handler) checkReplacedForKafka(r *Request, req kmsg.Request) error {
-	replace, ok := req.(*kmsg.AlterConfigsRequest)
-	if !ok || h.kafkaController() == nil || !h.probes(r, acl.AlterConfigs, acl.Cluster, acl.ClusterName) {
-		return nil
-	}
-	for _, resource := range replace.Resources {
-		if resource.ResourceType != kmsg.ConfigResourceTypeBroker {
-			continue
-		}
-		values := map[string]string{}
-		for _, c := range resource.Configs {
-			values[c.Name] = deref(c.Value)
-		}
-		if err := h.checkBrokerConfigs(resource.ResourceName, values); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
-func (h *Handler) checkBrokerConfigs(broker string, values map[string]string) error {
-	if err := h.Config().ValidateBroker(values, broker != ""); err != nil {
+	if err := h.Config().ValidateBroker(values, true); err != nil {
 		return protocol.Errorf(protocol.InvalidRequest, "%v", err)
 	}
 	return nil

@@ -87,6 +87,10 @@ type Handler struct {
 	Authorizer *acl.Authorizer
 	// CheckSecurity tries the key stores of an altered configuration; it may be nil.
 	CheckSecurity func(*config.Broker) error
+	// AskBroker sends a request to another broker; it may be nil.
+	AskBroker func(ctx context.Context, id int32, req kmsg.Request) (kmsg.Response, error)
+	// Clock returns the value of protocol.ClockTag; it may be nil.
+	Clock func() []byte
 	// LogLevel is the level of the node's logger, which clients may alter
 	// (KIP-412).
 	LogLevel *slog.LevelVar

@@ -82,6 +82,10 @@ type Broker struct {
 
 	values *values
 	topic  Topic // the configuration of a topic without overrides
+	// stored are the alterations as With got them. After sets earlier and keeping.
+	stored           DynamicValues
+	earlier, keeping map[string]string
+	ignored          []Ignored
 }
 
 // Network is the configuration of the socket server.
@@ -234,6 +238,9 @@ type Groups struct {
 
 // Own holds Ottla's own keys.
 type Own struct {
+	ClockSkewMax time.Duration // ottla.clock.skew.max.ms
+	ClockConfirm int64         // ottla.clock.confirm, in seconds since 1970
+
 	Durability    Durability    // ottla.durability
 	FlushMethod   FlushMethod   // ottla.flush.method
 	OpenFilesMax  int32         // ottla.open.files.max; 0: not known

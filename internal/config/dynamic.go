@@ -11,40 +11,57 @@ import (
 // With returns the snapshot with alterations made at run time, on top of the
 // values set at the start. Earlier alterations are discarded. perNode are the
 // alterations of this broker, clusterWide those of all brokers (the resource
-// with the empty name). Values that are invalid or cannot be altered are
-// ignored and listed in the second result, one line each, as Kafka does at the
-// start. If the other values are not valid together, all alterations are
-// ignored.
+// with the empty name). A value that is invalid, alone or with the others, is
+// ignored and affects no other key. The second result has a line for each.
 func (b *Broker) With(perNode, clusterWide map[string]string) (*Broker, []string) {
-	if maps.Equal(perNode, b.values.perNode) && maps.Equal(clusterWide, b.values.clusterWide) {
-		return b, nil
+	next := b
+	if !maps.Equal(perNode, b.stored.PerNode) || !maps.Equal(clusterWide, b.stored.ClusterWide) {
+		next = b.altered(DynamicValues{maps.Clone(perNode), maps.Clone(clusterWide)})
 	}
-	node, problems := b.usable(perNode, true)
-	all, more := b.usable(clusterWide, false)
-	problems = append(problems, more...)
-	next, fail := newBroker(newValues(b.values.static, node, all))
-	if fail != nil {
-		problems = append(problems, "dynamic configs are ignored: "+fail.Error())
-		if next, fail = newBroker(newValues(b.values.static, nil, nil)); fail != nil {
-			next = b
+	var problems []string
+	for _, c := range next.ignored {
+		if slices.Contains(dynamicSources, c.Source) {
+			problems = append(problems, "dynamic config is ignored: "+c.Reason)
 		}
 	}
-	next.Warnings, next.Security.JavaProperties = b.Warnings, b.Security.JavaProperties
 	return next, problems
 }
 
-// usable removes the alterations that must not take effect.
-func (b *Broker) usable(changes map[string]string, perBroker bool) (map[string]string, []string) {
-	kept := make(map[string]string, len(changes))
-	var problems []string
-	for _, name := range sortedNames(changes) {
-		if fail := cmp.Or(checkAlterations(map[string]string{name: changes[name]}, perBroker), b.values.checkLiteral(name, changes)); fail != nil {
-			problems = append(problems, "dynamic config is ignored: "+fail.Error())
-			continue
-		}
-		kept[name] = changes[name]
+func (b *Broker) altered(stored DynamicValues) *Broker {
+	perNode, ofNode := b.validAlone(stored.PerNode, SourceDynamicBroker)
+	clusterWide, ofCluster := b.validAlone(stored.ClusterWide, SourceDynamicDefaultBroker)
+	next, conflicts := b.validTogether(DynamicValues{perNode, clusterWide})
+	next.inherit(b)
+	next.stored = stored
+	next.ignored = slices.Concat(ofNode, ofCluster, conflicts, next.misspelt(), next.missing())
+	return next
+}
+
+// inherit copies what the start has learnt from the machine and not from a key.
+func (b *Broker) inherit(from *Broker) {
+	b.Warnings, b.earlier, b.keeping = from.Warnings, from.earlier, from.keeping
+	b.Security.JavaProperties, b.Bucket.Variables = from.Security.JavaProperties, from.Bucket.Variables
+	b.Ottla.MemoryMax, b.Ottla.OpenFilesMax = from.Ottla.MemoryMax, from.Ottla.OpenFilesMax
+	b.Ottla.HTTPListener = from.Ottla.HTTPListener
+	if possible := from.Network.PossibleConnections; possible > 0 {
+		b.Network.PossibleConnections = possible
+		b.Network.MaxConnections = min(b.Network.MaxConnections, possible)
 	}
-	return kept, problems
+}
+
+// withoutIgnored removes the stored values that b ignores, so that they block no other change.
+func (b *Broker) withoutIgnored(changes map[string]string, perBroker bool) map[string]string {
+	source := SourceDynamicDefaultBroker
+	if perBroker {
+		source = SourceDynamicBroker
+	}
+	changes = maps.Clone(changes)
+	for _, c := range b.ignored {
+		if c.Source == source && changes[c.Name] == b.stored.at(source)[c.Name] {
+			delete(changes, c.Name)
+		}
+	}
+	return changes
 }
 
 // ValidateBroker checks alterations of a broker's configs, in Kafka's order and
@@ -53,6 +70,7 @@ func (b *Broker) usable(changes map[string]string, perBroker bool) (map[string]s
 // alterations of the other level (With). The error is an *Error of kind
 // InvalidRequest, which is Kafka's error code in this case.
 func (b *Broker) ValidateBroker(changes map[string]string, perBroker bool) error {
+	changes = b.withoutIgnored(changes, perBroker)
 	fail := checkAlterations(changes, perBroker)
 	for _, name := range sortedNames(changes) {
 		fail = cmp.Or(fail, b.values.checkLiteral(name, changes))

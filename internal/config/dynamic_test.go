@@ -61,11 +61,11 @@ func TestWithBadValues(t *testing.T) {
 		t.Error("good values are left out")
 	}
 	altered, problems = b.With(nil, map[string]string{"log.retention.ms": "0", "max.connections": "7"})
-	if len(problems) != 1 || !strings.HasPrefix(problems[0], "dynamic configs are ignored: log.retention.ms must be unlimited") {
+	if len(problems) != 1 || !strings.HasPrefix(problems[0], "dynamic config is ignored: log.retention.ms must be unlimited") {
 		t.Errorf("problems %v", problems)
 	}
-	if altered.topic.RetentionMs != 604800000 || altered.Network.MaxConnections == 7 {
-		t.Errorf("values that do not fit together are taken: %+v", altered.topic)
+	if altered.topic.RetentionMs == 0 || altered.Network.MaxConnections != 7 {
+		t.Errorf("retention %d, %d connections", altered.topic.RetentionMs, altered.Network.MaxConnections)
 	}
 }
 

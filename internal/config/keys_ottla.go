@@ -1,5 +1,8 @@
 package config
 
+// ClockConfirm is the key by which an operator ends the doubt about a clock.
+const ClockConfirm = "ottla.clock.confirm"
+
 // ottlaKeys: Ottla.
 var ottlaKeys = []Key{
 	key("ottla.cluster.id", String, null,
@@ -77,6 +80,12 @@ var ottlaKeys = []Key{
 	key("ottla.metrics.partitions.max", Int, "10000",
 		"Number of partitions of the cluster above which /metrics has only sums, no series of single partitions.",
 		atLeast(0), used),
+	key("ottla.clock.skew.max.ms", Long, "60000",
+		"Milliseconds by which a node's clock may jump, or differ from those of the other nodes. Beyond that, nothing expires by it.",
+		atLeast(10000), used),
+	key(ClockConfirm, Long, "0",
+		"The true time in seconds since 1970. When the value changes, each running node whose clock agrees with it trusts that clock again.",
+		atLeast(0), clusterWide, used),
 	key("ottla.log.level", String, "info",
 		"Minimum severity of log lines: trace, debug, info, warn or error. KAFKA_LOG4J_ROOT_LOGLEVEL of the "+
 			"environment is the same.",

@@ -8,16 +8,3 @@ const (
 	RestoreFrom    = "ottla.restore.from"
 	RestoreProblem = "ottla.restore.problem"
 )
-
-// TopicInForce is Topic as replicas apply it: without what a restore suspends.
-func (b *Broker) TopicInForce(overrides map[string]string) (Topic, error) {
-	t, err := b.Topic(overrides)
-	if t.Restoring {
-		t.Delete, t.Compact = false, false
-		t.Remote.CopyDisable, t.Remote.LocalRetentionBytes = false, 0
-	}
-	if b.RetentionPaused || t.Restoring {
-		t.RetentionMs, t.RetentionBytes = -1, -1
-	}
-	return t, err
-}

@@ -111,6 +111,8 @@ func (b *Broker) fill(v *values) *Error {
 	}
 	b.Backup, b.RetentionPaused = v.backup(), v.bool(RetentionPaused)
 	b.Ottla = Own{
+		ClockSkewMax:  v.ms("ottla.clock.skew.max.ms"),
+		ClockConfirm:  v.int64(ClockConfirm),
 		OpenFilesMax:  v.int32("ottla.open.files.max"),
 		ScrubInterval: v.ms("ottla.scrub.interval.ms"),
 		JournalBytes:  v.int32("ottla.journal.bytes"),
@@ -262,7 +264,7 @@ func (v *values) groups() Groups {
 		OffsetMetadataMaxBytes: v.int32("offset.metadata.max.bytes"),
 		CommitTimeout:          v.ms("offsets.commit.timeout.ms"),
 		OffsetsCompression:     v.int32("offsets.topic.compression.codec"),
-		OffsetsRetention:       time.Duration(v.int32("offsets.retention.minutes")) * time.Minute,
+		OffsetsRetention:       inUnits(v.int64(OffsetsRetention), time.Minute),
 		RetentionCheckInterval: v.ms("offsets.retention.check.interval.ms"),
 		InitialRebalanceDelay:  v.ms("group.initial.rebalance.delay.ms"),
 		MinSessionTimeout:      v.ms("group.min.session.timeout.ms"),

@@ -1,8 +1,10 @@
 package config
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 )
 
@@ -40,6 +42,8 @@ type Topic struct {
 	Remote  TopicRemote
 	// Restoring closes the topic to clients.
 	Restoring bool
+	// CompactionPaused is set while a config that compaction depends on is not in force.
+	CompactionPaused bool
 
 	levels             levels
 	segmentForTests    int32
@@ -94,30 +98,42 @@ type PartitionReplica struct{ Partition, Broker int32 }
 // Topic returns a topic's snapshot: its own overrides have priority over the
 // broker's log.* keys, and those over the defaults. Unknown names are ignored,
 // because they may come from the metadata of a newer version. The error is an
-// *Error.
+// *Error. An invalid override affects only its own key, and deletes nothing.
 func (b *Broker) Topic(overrides map[string]string) (Topic, error) {
 	t := b.topic
+	var fail *Error
 	for name, text := range overrides {
 		k := lookup(ScopeTopic, name)
 		if k == nil {
 			continue
 		}
-		value, why := k.parse(text)
-		if name == "segment.bytes" || name == "cleanup.policy" {
-			value, why = k.convert(text) // Kafka 3.9 stores segments below 1 MiB, and a policy twice
-		}
+		value, why := k.parseStored(text)
 		if why != "" {
-			return Topic{}, &Error{Name: name, Value: text, Message: why}
-		}
-		if set := topicFields[name]; set != nil {
+			t.keepDespite(name)
+			if fail == nil || name < fail.Name {
+				fail = &Error{Name: name, Value: text, Message: why}
+			}
+		} else if set := topicFields[name]; set != nil {
 			set(&t, value)
 		}
 	}
 	t.settle()
-	if fail := t.conflict(); fail != nil {
-		return Topic{}, fail
+	if fail = cmp.Or(fail, t.conflict()); fail != nil {
+		return t, fail
 	}
 	return t, nil
+}
+
+// parseStored also accepts what Kafka 3.9 stores: segments below 1 MiB, and a policy twice.
+func (k *Key) parseStored(text string) (value any, why string) {
+	switch k.Name {
+	case "segment.bytes":
+		return k.convert(text)
+	case "cleanup.policy":
+		policies, _ := k.convert(text)
+		text = strings.Join(slices.Compact(slices.Sorted(slices.Values(policies.([]string)))), ",")
+	}
+	return k.parse(text)
 }
 
 // topicFields sets each key of the table in the snapshot.

@@ -183,13 +183,7 @@ func validateConfigs(v *view, at metadata.ConfigResource, configs map[string]str
 		}
 		return validateTopic(v, at.Name, configs)
 	case metadata.ResourceBroker:
-		dynamic := v.dynamic()
-		now, _ := v.cfg.With(dynamic.PerNode, dynamic.ClusterWide)
-		if at.Name != "" && at.Name != strconv.Itoa(int(v.nodeID)) {
-			configs = maps.Clone(configs)
-			delete(configs, "cordoned.log.dirs") // only that broker knows its paths
-		}
-		return configError(now.ValidateBroker(configs, at.Name != ""))
+		return configError(validateBroker(v, at.Name, configs))
 	case metadata.ResourceGroup:
 		if at.Name == "" {
 			return protocol.Errorf(protocol.InvalidRequest, "Default group resources are not allowed.")
@@ -199,6 +193,64 @@ func validateConfigs(v *view, at metadata.ConfigResource, configs map[string]str
 		return validateClientMetrics(v, at.Name, configs)
 	}
 	return protocol.Errorf(protocol.InvalidRequest, "Unknown resource type %d", at.Type)
+}
+
+// validateBroker validates the complete new configs of one broker, or of all. The latter must
+// fit the own configs of each broker, or one of the two would be ignored there.
+func validateBroker(v *view, name string, configs map[string]string) error {
+	self := strconv.Itoa(int(v.nodeID))
+	checkable := func(broker string, configs map[string]string) map[string]string {
+		if broker != self {
+			configs = maps.Clone(configs)
+			delete(configs, "cordoned.log.dirs") // only that broker knows its paths
+		}
+		return configs
+	}
+	current := func(broker string) *config.Broker {
+		cfg, _ := v.cfg.With(checkable(broker, v.img.Configs(metadata.ResourceBroker, broker)), v.dynamic().ClusterWide)
+		return cfg
+	}
+	if name != "" {
+		return current(name).ValidateBroker(checkable(name, configs), true)
+	}
+	if err := current(self).ValidateBroker(configs, false); err != nil {
+		return err
+	}
+	for b := range v.img.Brokers() {
+		broker := strconv.Itoa(int(b.ID))
+		// A broker with the same configs as this node needs no check of its own.
+		if maps.Equal(v.img.Configs(metadata.ResourceBroker, broker), v.dynamic().PerNode) {
+			continue
+		}
+		if err := current(broker).ValidateBroker(configs, false); err != nil {
+			return protocol.Errorf(protocol.InvalidRequest, "%v (on broker %s)", err, broker)
+		}
+	}
+	return nil
+}
+
+// Altered returns the configs of a resource after the operations of a request. It returns
+// false for operations that the controller refuses whatever their values are.
+func Altered(img *metadata.Image, r *kmsg.IncrementalAlterConfigsRequestResource) (map[string]string, bool) {
+	at := resourceOf(r.ResourceType, r.ResourceName)
+	next, seen := map[string]string{}, map[string]bool{}
+	maps.Copy(next, img.Configs(at.Type, at.Name))
+	for _, c := range r.Configs {
+		if seen[c.Name] || c.Value == nil && c.Op != kmsg.IncrementalAlterConfigOpDelete {
+			return nil, false
+		}
+		seen[c.Name] = true
+		old, had := next[c.Name]
+		value, err := configOp{c.Name, c.Op, c.Value}.apply(at, old, had)
+		if err != nil {
+			return nil, false
+		}
+		delete(next, c.Name)
+		if value != nil {
+			next[c.Name] = *value
+		}
+	}
+	return next, true
 }
 
 // configError maps a config validation error to its Kafka error code.
@@ -222,6 +274,9 @@ func checkBrokerName(v *view, name string) error {
 	id, err := strconv.ParseInt(name, 10, 32)
 	if err != nil {
 		return protocol.Errorf(protocol.InvalidRequest, "Node id must be an integer, but it is: %s", name)
+	}
+	if plain := strconv.Itoa(int(id)); plain != name && len(v.img.Configs(metadata.ResourceBroker, name)) == 0 {
+		return protocol.Errorf(protocol.InvalidRequest, "No broker would read the configs of %s. Write the id as %s.", name, plain)
 	}
 	if int32(id) != v.nodeID && v.img.Broker(int32(id)) == nil {
 		return protocol.Errorf(protocol.InvalidRequest, "Unexpected broker id, expected %d, but received %s", v.nodeID, name)

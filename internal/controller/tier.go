@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"maps"
 	"slices"
 	"strings"
 
@@ -38,10 +39,19 @@ func BackupEnabled(img *metadata.Image) bool {
 // neverTiered are the topics that a node loads as a whole, which must not wait for the bucket.
 var neverTiered = []string{"__consumer_offsets", "__transaction_state", "__share_group_state", "_schemas", metadata.TierTopic}
 
+// tieringConfigs decide whether a change loses the records in the bucket.
+var tieringConfigs = []string{config.RemoteEnable, "cleanup.policy"}
+
 // validateTopic validates the complete new configs of a topic.
 func validateTopic(v *view, topic string, configs map[string]string) error {
 	cfg := v.cfg
 	current := v.img.Configs(metadata.ResourceTopic, topic)
+	// A stored value that is invalid blocks no change of another key.
+	configs = maps.Clone(configs)
+	maps.DeleteFunc(configs, func(name, value string) bool {
+		stored, ok := current[name]
+		return ok && stored == value && !slices.Contains(tieringConfigs, name) && config.ValidateTopicConfig(name, value) != nil
+	})
 	if configs[config.RemoteEnable] == "" && current[config.RemoteEnable] == "" {
 		return configError(cfg.ValidateTopic(configs))
 	}
@@ -121,9 +131,9 @@ func checkDeletable(v *view, topic string) error {
 	return protocol.Errorf(protocol.InvalidRequest, "%s lists the records in the bucket. It can be deleted when no topic is tiered and no broker has ottla.bucket.url.", topic)
 }
 
-// Tiered reads remote.storage.enable from the metadata. The config of a log would not do: it
-// falls back to the defaults after an error, and that must not delete anything.
+// Tiered reads remote.storage.enable from the metadata. An invalid value counts as true,
+// because false deletes the records in the bucket.
 func Tiered(img *metadata.Image, topic string) bool {
-	value, _ := img.Config(metadata.ResourceTopic, topic, config.RemoteEnable)
-	return strings.EqualFold(trimmed(value), "true")
+	value, set := img.Config(metadata.ResourceTopic, topic, config.RemoteEnable)
+	return set && !strings.EqualFold(trimmed(value), "false")
 }

@@ -63,6 +63,10 @@ const OffsetTag = 10_063
 // then has the broker's health.Bucket as JSON.
 const BucketTag = 10_080
 
+// ClockTag is a tagged field of ApiVersions. A request has it without a value. The response
+// then has the node's wallclock.Reading as JSON.
+const ClockTag = 10_081
+
 // Tag returns the value of a tagged field that kmsg does not know.
 func Tag(tags *kmsg.Tags, tag uint32) (value []byte, found bool) {
 	tags.Each(func(number uint32, b []byte) {

@@ -159,18 +159,16 @@ func (m *Manager) enter(img *metadata.Image, d metadata.TopicDelta) (errs []erro
 	return errs
 }
 
-// topicConfig returns the config of a topic. If the overrides are invalid,
-// which the controller should have prevented, it returns the broker's defaults
-// without any deletion, and an error.
+// topicConfig returns the config of a topic. It is usable also with an error, which
+// names an invalid override.
 func (m *Manager) topicConfig(img *metadata.Image, topic string) (*config.Topic, error) {
-	c, err := m.options.TopicConfig(img.Configs(metadata.ResourceTopic, topic))
-	if err == nil {
-		return m.configs.Share(c), nil
+	overrides := img.Configs(metadata.ResourceTopic, topic)
+	c, err := m.options.TopicConfig(overrides)
+	if err != nil {
+		err = fmt.Errorf("config of topic %s: %w", topic, err)
 	}
-	err = fmt.Errorf("config of topic %s: %w", topic, err)
-	c, defaultErr := m.options.TopicConfig(nil)
-	c.Delete, c.Compact, c.RetentionMs, c.RetentionBytes = false, false, -1, -1
-	return m.configs.Share(c), errors.Join(err, defaultErr)
+	c.KeepState(topic, overrides)
+	return m.configs.Share(c), err
 }
 
 // obtain returns the partition of t, opening or creating its log if necessary.

@@ -61,7 +61,7 @@ func startNode(t testing.TB, fsys vfs.FS, durability config.Durability, dirs ...
 			case "2":
 				c.MinInsyncReplicas = 2
 			default:
-				return config.Topic{}, errors.New("no number")
+				return c, errors.New("no number")
 			}
 			return c, nil
 		},
@@ -435,8 +435,8 @@ func TestConfigChange(t *testing.T) {
 	if p.UnderMinISR() {
 		t.Error("the default does not apply")
 	}
-	if c := p.Log().Config(); c.Delete || c.Compact || c.RetentionMs >= 0 {
-		t.Error("the default retention may delete what the topic was to keep")
+	if !p.Log().Config().Delete {
+		t.Error("an invalid config has changed another key")
 	}
 	// A broker's default affects every topic.
 	n.mustCommit(&metadata.ConfigRecord{ResourceType: metadata.ResourceTopic, ResourceName: "b", Name: "min.insync.replicas", Value: &two})

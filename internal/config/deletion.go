@@ -1,0 +1,160 @@
+package config
+
+import (
+	"math"
+	"slices"
+)
+
+// deletion is a key that decides what is deleted. While its setting is invalid, misspelt or
+// missing, the deletion pauses: the next level or the default may keep less (D1).
+type deletion struct {
+	brokerKey string
+	topicKey  string // "" if topics have none
+	// what names the work that pauses.
+	what      string
+	keepsMore func(a, b *Broker) bool
+	// pause is nil if the key does not concern topics.
+	pause func(*Topic)
+}
+
+// The keys of deletions that do not concern topics, for Broker.Paused.
+const (
+	OffsetsRetention = "offsets.retention.minutes"
+	BackupRetention  = "ottla.backup.retention.ms"
+)
+
+var deletions = []deletion{{
+	"log.retention.ms", "retention.ms", "retention by time",
+	higherLimit(func(b *Broker) int64 { return b.topic.RetentionMs }),
+	func(t *Topic) { t.RetentionMs = -1 },
+}, {
+	"log.retention.bytes", "retention.bytes", "retention by size",
+	higherLimit(func(b *Broker) int64 { return b.topic.RetentionBytes }),
+	func(t *Topic) { t.RetentionBytes = -1 },
+}, {
+	"log.cleanup.policy", "cleanup.policy", "retention and compaction",
+	func(a, b *Broker) bool {
+		return b.topic.Delete && !a.topic.Delete || b.topic.Compact && !a.topic.Compact
+	},
+	func(t *Topic) { t.Delete, t.CompactionPaused = false, true },
+}, {
+	"log.cleaner.min.compaction.lag.ms", "min.compaction.lag.ms", "compaction",
+	higherLimit(func(b *Broker) int64 { return b.topic.MinCompactionLagMs }),
+	func(t *Topic) { t.CompactionPaused = true },
+}, {
+	"log.cleaner.delete.retention.ms", "delete.retention.ms", "compaction",
+	higherLimit(func(b *Broker) int64 { return b.topic.DeleteRetentionMs }),
+	func(t *Topic) { t.CompactionPaused = true },
+}, {
+	RetentionPaused, "", "retention and the expiry of offsets",
+	func(a, b *Broker) bool { return a.RetentionPaused && !b.RetentionPaused },
+	func(t *Topic) { t.RetentionMs, t.RetentionBytes = -1, -1 },
+}, {
+	OffsetsRetention, "", "the expiry of offsets",
+	higherLimit(func(b *Broker) int64 { return b.values.int64(OffsetsRetention) }),
+	nil,
+}, {
+	BackupRetention, "", "the expiry of restore points",
+	higherLimit(func(b *Broker) int64 { return b.values.int64(BackupRetention) }),
+	nil,
+}}
+
+// higherLimit compares a limit that is negative if there is none.
+func higherLimit(limit func(*Broker) int64) func(a, b *Broker) bool {
+	of := func(b *Broker) int64 {
+		if limit(b) < 0 {
+			return math.MaxInt64
+		}
+		return limit(b)
+	}
+	return func(a, b *Broker) bool { return of(a) > of(b) }
+}
+
+// deletionOf returns the deletion that a key of a broker decides, or nil.
+func deletionOf(name string) *deletion {
+	for i := range deletions {
+		if slices.Contains(synonymsOf(name), deletions[i].brokerKey) {
+			return &deletions[i]
+		}
+	}
+	return nil
+}
+
+// Pauses names the work that waits until the setting is corrected; "" if none does.
+func (i Ignored) Pauses() string {
+	if d := deletionOf(i.key); d != nil {
+		return d.what
+	}
+	return ""
+}
+
+// Paused tells whether the deletion by a key of the broker waits for the correction of a setting.
+func (b *Broker) Paused(key string) bool {
+	return slices.ContainsFunc(b.ignored, func(i Ignored) bool { return slices.Contains(synonymsOf(key), i.key) })
+}
+
+// OffsetsExpire tells whether committed offsets may expire.
+func (b *Broker) OffsetsExpire() bool {
+	return !b.RetentionPaused && !b.Paused(RetentionPaused) && !b.Paused(OffsetsRetention)
+}
+
+// TopicInForce is Topic as replicas apply it: without the deletions that are paused.
+// The result is usable also with an error.
+func (b *Broker) TopicInForce(overrides map[string]string) (Topic, error) {
+	t, err := b.Topic(overrides)
+	for _, d := range deletions {
+		if _, own := overrides[d.topicKey]; !own && d.pause != nil && b.Paused(d.brokerKey) {
+			d.pause(&t)
+		}
+	}
+	if t.Restoring {
+		t.Delete, t.Compact = false, false
+		t.Remote.CopyDisable, t.Remote.LocalRetentionBytes = false, 0
+	}
+	if b.RetentionPaused || t.Restoring {
+		t.RetentionMs, t.RetentionBytes = -1, -1
+	}
+	return t, err
+}
+
+// keepDespite sets what deletes nothing in the place of an invalid config.
+func (t *Topic) keepDespite(name string) {
+	if name == RemoteEnable {
+		t.Remote.Enable = true
+	}
+	for _, d := range deletions {
+		if d.topicKey == name {
+			d.pause(t)
+		}
+	}
+}
+
+// stateConfigs are the configs without which the broker's retention would delete offsets,
+// transactions or schemas. AlterConfigs removes every config that a request omits.
+var stateConfigs = map[string][2]string{
+	"__consumer_offsets":  {"cleanup.policy", "compact"},
+	"__transaction_state": {"cleanup.policy", "compact"},
+	"__share_group_state": {"retention.ms", "-1"},
+	"_schemas":            {"cleanup.policy", "compact"},
+}
+
+// MissingStateConfig returns the setting, as name=value, that an internal topic needs and
+// lacks, or "". Such a topic has no retention.
+func MissingStateConfig(topic string, overrides map[string]string) string {
+	needed, internal := stateConfigs[topic]
+	if _, has := overrides[needed[0]]; has || !internal {
+		return ""
+	}
+	return needed[0] + "=" + needed[1]
+}
+
+// KeepState keeps the broker's defaults of retention away from an internal topic.
+func (t *Topic) KeepState(topic string, overrides map[string]string) {
+	if MissingStateConfig(topic, overrides) != "" {
+		t.Delete = false
+	}
+	_, internal := stateConfigs[topic]
+	if _, own := overrides["retention.bytes"]; internal && !own {
+		t.RetentionBytes = -1
+	}
+}
