@@ -49,7 +49,7 @@ func (e *expiry) run(ctx context.Context) error {
 		return err
 	}
 	mayDelete := sync.OnceValue(func() error { return c.MayDelete(ctx) })
-	if oldest := min(x.oldestFor(e.o.Now(), e.o.Config.Backup.Retention), oldestInUse(e.o.Image())); oldest > x.Oldest {
+	if oldest := min(x.oldestFor(time.UnixMilli(e.o.Expiry()), e.o.Config.Backup.Retention), oldestInUse(e.o.Image())); oldest > x.Oldest {
 		if err := mayDelete(); err != nil {
 			return err
 		}

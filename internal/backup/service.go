@@ -40,9 +40,11 @@ type Options struct {
 
 	Now     func() time.Time
 	Elapsed func() time.Duration
-	Random  *rand.Rand
-	Codecs  *record.Codecs
-	Log     *slog.Logger
+	// Expiry returns the time by which points may expire, in ms; 0 lets none expire.
+	Expiry func() int64
+	Random *rand.Rand
+	Codecs *record.Codecs
+	Log    *slog.Logger
 }
 
 // Service is a broker's part in the backup. Any goroutine may use it.

@@ -13,7 +13,7 @@ import (
 
 // openAudit connects the authorizer, if there is one, with the audit log.
 func (n *Node) openAudit() {
-	o := audit.Options{NodeID: n.static.NodeID, CreateTopic: n.createAuditTopic, Now: n.env.Now, Log: n.env.Log}
+	o := audit.Options{NodeID: n.static.NodeID, CreateTopic: n.createAuditTopic, Now: n.wall.Now, Log: n.env.Log}
 	authorizer := n.security.Authorizer
 	if authorizer != nil && n.static.BrokerRole {
 		o.Topic = n.static.Security.AuditTopic

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 
 	"ottla/internal/backup"
+	"ottla/internal/config"
 	"ottla/internal/interbroker"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
@@ -23,10 +24,17 @@ func (n *Node) openBackup() *backup.Service {
 		Send: func(ctx context.Context, broker int32, body []byte) ([]byte, error) {
 			return n.backupPeers.Private(ctx, broker, protocol.BackupRequest, body)
 		},
-		Now: n.env.Now, Elapsed: n.env.Elapsed, Random: n.env.random("backup"), Codecs: n.codecs, Log: n.env.Log,
+		Now: n.wall.Now, Expiry: n.backupExpiry, Elapsed: n.env.Elapsed, Random: n.env.random("backup"), Codecs: n.codecs, Log: n.env.Log,
 	})
 	n.handler.Backup = n.backup.Serve
 	return n.backup
+}
+
+func (n *Node) backupExpiry() int64 {
+	if n.config.Load().Paused(config.BackupRetention) {
+		return 0
+	}
+	return n.wall.Expiry()
 }
 
 func (n *Node) closeBackup() {

@@ -38,18 +38,21 @@ import (
 	"ottla/internal/storage"
 	"ottla/internal/tier"
 	"ottla/internal/txn"
+	"ottla/internal/wallclock"
 )
 
 // Node is a running node: a broker, a controller, or both.
 type Node struct {
 	member
 
-	env       Env
-	logs      *logs.Handler                 // the handler of env.Log
-	static    *config.Broker                // startup configuration
-	config    atomic.Pointer[config.Broker] // includes dynamic changes
-	clusterID string
-	clock     *clock
+	env         Env
+	logs        *logs.Handler                 // the handler of env.Log
+	static      *config.Broker                // startup configuration
+	config      atomic.Pointer[config.Broker] // includes dynamic changes
+	clusterID   string
+	clock       *clock
+	wall        *wallclock.Clock
+	savedExpiry expiryState
 	// formerDirs are the ids that log dirs had before they got new ones.
 	formerDirs []metadata.UUID
 	// advertised holds the listeners advertised to clients.

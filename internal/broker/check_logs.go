@@ -39,7 +39,7 @@ func (n *Node) checkEvicted() error {
 	return nil
 }
 
-// topicConfigs looks for topics that would get the broker's defaults, and no retention.
+// topicConfigs looks for topics that have an invalid config.
 func (c *DataCheck) topicConfigs(img *metadata.Image) {
 	cfg := c.Config
 	if cfg == nil {

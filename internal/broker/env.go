@@ -22,12 +22,14 @@ import (
 // Timers and durations come from package time, which testing/synctest fakes.
 type Env struct {
 	// Now is the wall clock for record timestamps, retention and expiry. It may jump in
-	// either direction. Safety never depends on it.
+	// either direction, so those go through package wallclock.
 	Now func() time.Time
 	// Elapsed is the monotonic time since some point before the node started. Like the
 	// timers of package time, it advances while the process is paused. Sessions use clock,
 	// which does not.
 	Elapsed func() time.Duration
+	// Suspended is the time for which the machine has slept, which Elapsed lacks. It may be nil.
+	Suspended func() time.Duration
 	// FS holds every file of the node.
 	FS vfs.FS
 	// Bucket, if set, replaces the store that ottla.bucket.url names.
@@ -71,9 +73,10 @@ func OS(log *slog.Logger) Env {
 		Resolve: func(host string) ([]netip.Addr, error) {
 			return net.DefaultResolver.LookupNetIP(context.Background(), "ip", host)
 		},
-		Hostname: os.Hostname,
-		Seed:     binary.LittleEndian.Uint64(seed[:]),
-		Log:      log,
+		Hostname:  os.Hostname,
+		Suspended: suspended,
+		Seed:      binary.LittleEndian.Uint64(seed[:]),
+		Log:       log,
 	}
 }
 

@@ -93,9 +93,7 @@ func (n *Node) checkStop(ctx context.Context) health.Report {
 	img := n.controller.Image()
 	c := health.Cluster{Quorum: quorum, Controllers: len(n.static.Controllers), Brokers: activeBrokers(img), Bucket: n.describeHealth(nil)}
 	c.KafkaBrokers = controller.KafkaBrokers(img, n.static.NodeID)
-	if c.Topics, err = n.healthTopics(img); err != nil {
-		return health.Unknown(err)
-	}
+	c.Topics = n.healthTopics(img)
 	return c.Check(n.static.NodeID)
 }
 
@@ -161,15 +159,12 @@ func activeBrokers(img *metadata.Image) (ids []int32) {
 }
 
 // healthTopics returns the partitions that have a replica on this node.
-func (n *Node) healthTopics(img *metadata.Image) (topics []health.Topic, err error) {
+func (n *Node) healthTopics(img *metadata.Image) (topics []health.Topic) {
 	id := n.static.NodeID
 	// n.Config() may be older than img. reconfigure logs the problems.
 	cfg, _ := n.static.With(img.Configs(metadata.ResourceBroker, strconv.Itoa(int(id))), img.Configs(metadata.ResourceBroker, ""))
 	for t := range img.Topics() {
-		configs, err := cfg.Topic(img.Configs(metadata.ResourceTopic, t.Name))
-		if err != nil {
-			return nil, fmt.Errorf("a topic has an invalid config: %w", err)
-		}
+		configs, _ := cfg.Topic(img.Configs(metadata.ResourceTopic, t.Name)) // an invalid config is a warning
 		topic := health.Topic{Name: t.Name, MinISR: int(configs.MinInsyncReplicas), Internal: health.Internal(t.Name, cfg.Security.AuditTopic)}
 		for p := range t.Partitions() {
 			if slices.Contains(p.Replicas, id) {
@@ -178,5 +173,5 @@ func (n *Node) healthTopics(img *metadata.Image) (topics []health.Topic, err err
 		}
 		topics = append(topics, topic)
 	}
-	return topics, nil
+	return topics
 }

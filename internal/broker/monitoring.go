@@ -154,7 +154,7 @@ func (n *Node) exposeMetrics() {
 	n.monitored.Store(&monitoring.Node{
 		Quotas: n.quotas, Telemetry: n.handler.Telemetry,
 		Tier: n.tier, Bucket: func() *health.Bucket { return n.describeBucket(nil) },
-		Security: n.security, Audit: n.audit.Counts,
+		Security: n.security, Audit: n.audit.Counts, Warnings: n.warnings,
 		ID: n.static.NodeID, Version: n.env.Version, Metrics: &n.metrics, Started: n.env.Now(), LogDirs: len(n.static.LogDirs),
 		Replicas: n.replicas, Storage: n.storage, Image: n.controller.Image, Quorum: n.quorum.Metrics, Connections: n.server.Connections,
 		DiskIO: n.diskIO, Groups: n.groupMetrics, Shares: n.shareMetrics, FirstRecord: n.firstRecord, Now: n.env.Now, PartitionsMax: int(n.static.Ottla.MetricsPartitionsMax),

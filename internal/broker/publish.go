@@ -68,14 +68,11 @@ func (n *Node) reconfigure(img *metadata.Image, delta *metadata.Delta) {
 		if r.Type != metadata.ResourceBroker || r.Name != "" && r.Name != self {
 			continue
 		}
-		next, ignored := n.static.With(img.Configs(metadata.ResourceBroker, self), img.Configs(metadata.ResourceBroker, ""))
-		if err := n.server.Reconfigure(next); err != nil {
-			ignored = append(ignored, err.Error())
-		}
-		for _, what := range ignored {
-			n.env.Log.Warn("a dynamic config is not in force", "reason", what)
-		}
+		before := n.config.Load()
+		next, _ := before.With(img.Configs(metadata.ResourceBroker, self), img.Configs(metadata.ResourceBroker, ""))
 		n.config.Store(next)
+		n.reportConfigs(n.server.Reconfigure(next))
+		n.confirmClock(before, next)
 		n.storage.Reconfigure(next.Logs, next.Producers)
 		signal(n.beatSoon) // with the cordoned log dirs
 		return

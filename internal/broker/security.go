@@ -137,7 +137,7 @@ func (n *Node) removeExpiredTokens(ctx context.Context) {
 			return
 		case <-ticker.C:
 			// It fails unless this is the active controller. No expired token can log in.
-			_ = n.controller.RemoveExpiredTokens(ctx, n.env.Now().UnixMilli())
+			_ = n.controller.RemoveExpiredTokens(ctx, n.wall.Expiry())
 		}
 	}
 }

@@ -12,7 +12,7 @@ import (
 func (n *Node) openShares() {
 	n.shares = share.NewManager(share.Options{
 		NodeID: n.static.NodeID, Replicas: n.replicas, Config: n.config.Load, Image: n.controller.Image,
-		Now: n.env.Now, Elapsed: n.clock.Elapsed, Codecs: n.codecs, Log: n.env.Log, Code: api.CoordinatorCode,
+		Now: n.wall.Now, Elapsed: n.clock.Elapsed, Codecs: n.codecs, Log: n.env.Log, Code: api.CoordinatorCode,
 		Request: n.brokers.Request, CreateInternalTopic: n.handler.CreateInternalTopic, CreateTopics: n.handler.CreateTopics,
 	})
 }

@@ -22,6 +22,7 @@ import (
 	"ottla/internal/record"
 	"ottla/internal/server"
 	"ottla/internal/storage"
+	"ottla/internal/wallclock"
 )
 
 // Start starts a node and returns when clients can use it. ctx applies only to
@@ -69,6 +70,7 @@ func start(ctx context.Context, cfg *config.Broker, env Env) (*Node, error) {
 	n.brokers = n.newBrokerPool()
 	n.clock = newClock(env.Elapsed, env.Log)
 	n.clock.start()
+	n.wall = wallclock.New(wallclock.Options{Now: env.Now, Elapsed: env.Elapsed, Suspended: env.Suspended, MaxSkew: cfg.Ottla.ClockSkewMax})
 	running, stop := context.WithCancel(context.Background())
 	n.stop, n.stopHeartbeats = stop, func() {}
 	for _, warning := range cfg.Warnings {
@@ -80,11 +82,13 @@ func start(ctx context.Context, cfg *config.Broker, env Env) (*Node, error) {
 		}
 		n.createBucket(running)
 		close(n.current)
+		n.startClockComparison(running)
 		return nil
 	}
 	for _, step := range []func(context.Context) error{
-		n.openSecurity, n.openBucket, n.listen, n.openMonitoring, n.openController, n.checkData, n.adopt, n.bootstrap, n.openStorage, n.openQuorum, n.verifyFirst,
-		n.openBrokerServices, n.startQuorum, n.register, n.lossReported, n.registerController, n.catchUp, n.planJoin, secure, n.unfence,
+		n.openSecurity, n.openBucket, n.listen, n.openMonitoring, n.openController, n.checkData, n.adopt, n.bootstrap,
+		n.openStorage, n.loadExpiry, n.openQuorum, n.verifyFirst, n.openBrokerServices, n.startQuorum,
+		n.register, n.lossReported, n.registerController, n.catchUp, n.planJoin, secure, n.unfence,
 	} {
 		if err := step(ctx); err != nil {
 			err = n.repairStale(err)
@@ -138,7 +142,8 @@ func (n *Node) openStorage(ctx context.Context) (err error) {
 	defaults.Delete = false // a log has no retention until the metadata gives it its topic's
 	openFiles, openFilesLimit := openFiles(int(n.static.Ottla.OpenFilesMax))
 	n.storage, err = storage.OpenManager(ctx, storage.Options{
-		FS: n.env.FS, Dirs: n.static.LogDirs, Now: n.env.Now, Log: n.env.Log, Codecs: n.codecs, Seed: n.env.random("storage").Uint64(),
+		FS: n.env.FS, Dirs: n.static.LogDirs, Now: n.wall.Now, Expiry: n.expiry,
+		Log: n.env.Log, Codecs: n.codecs, Seed: n.env.random("storage").Uint64(),
 		NodeID: n.static.NodeID, ClusterID: n.clusterID, MetadataDir: n.static.MetadataLogDir,
 		Durability: n.static.Ottla.Durability, FlushMethod: n.static.Ottla.FlushMethod, JournalBytes: int64(n.static.Ottla.JournalBytes),
 		OpenFilesMax: openFiles, OpenFilesLimit: openFilesLimit,
@@ -175,7 +180,7 @@ func (n *Node) openBrokerServices(context.Context) error {
 	n.openReplicas()
 	n.openShares()
 	n.groups = group.NewCoordinator(group.Options{
-		NodeID: n.static.NodeID, Replicas: n.replicas, Config: n.config.Load, Now: n.env.Now, Elapsed: n.clock.Elapsed,
+		NodeID: n.static.NodeID, Replicas: n.replicas, Config: n.config.Load, Now: n.wall.Now, Expiry: n.expiry, Elapsed: n.clock.Elapsed,
 		Random: n.env.random("groups"), Codecs: n.codecs, Log: n.env.Log, Code: api.CoordinatorCode, Shares: n.shares.Persister,
 	})
 	n.openTransactions()

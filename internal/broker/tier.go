@@ -19,7 +19,7 @@ func (n *Node) openTier() replica.Tier {
 			return n.brokers.Private(ctx, broker, protocol.TierRequest, request)
 		},
 		CreateInternalTopic: n.createCatalog, Backup: n.openBackup(),
-		Now: n.env.Now, Elapsed: n.clock.Elapsed, Random: n.env.random("tier"), Codecs: n.codecs, Log: n.env.Log,
+		Now: n.wall.Now, Expiry: n.expiry, Elapsed: n.clock.Elapsed, Random: n.env.random("tier"), Codecs: n.codecs, Log: n.env.Log,
 	})
 	n.handler.Tier = n.tier.Answer
 	return n.tier

@@ -15,7 +15,7 @@ func (n *Node) openTransactions() {
 		ProducerID: n.producerIDs.Next, RunsKafka: n.runsKafka,
 		Ask: n.brokers.Request, SendMarkers: n.markers.Request,
 		WriteGroupMarker: n.groups.WriteMarker, GroupTopic: group.Topic, MarkerCode: api.MarkerCode,
-		Code: api.CoordinatorCode, Now: n.env.Now, Elapsed: n.clock.Elapsed, Codecs: n.codecs, Log: n.env.Log,
+		Code: api.CoordinatorCode, Now: n.wall.Now, Expiry: n.expiry, Elapsed: n.clock.Elapsed, Codecs: n.codecs, Log: n.env.Log,
 	})
 }
 

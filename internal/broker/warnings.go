@@ -38,6 +38,10 @@ func (r *reported) all() (warnings []health.Finding) {
 // warnings returns what needs an operator and is known only to this node. It does no I/O.
 func (n *Node) warnings() []health.Finding {
 	return slices.Concat(
+		n.clockWarnings(),
+		n.configWarnings(),
+		n.topicConfigWarnings(),
+		n.sessionWarnings(),
 		n.reported.all(),
 		n.journalWarnings(),
 	)

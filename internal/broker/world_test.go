@@ -45,8 +45,10 @@ type world struct {
 	host   *memnet.Host
 	log    *journal
 	bucket objstore.Store
-	// paused is added to Env.Elapsed, as if the process had stood still.
+	// paused is added to both clocks, as if the process had stood still.
 	paused atomic.Int64
+	// skew is the error of the wall clock.
+	skew atomic.Int64
 	// hangsUp is an address. New connections to it end before their first byte.
 	hangsUp atomic.Value
 }
@@ -99,8 +101,9 @@ func load(t testing.TB, set ...string) *config.Broker {
 func (w *world) env() Env {
 	start := time.Now()
 	return Env{
-		Now: time.Now, Elapsed: func() time.Duration { return time.Since(start) + time.Duration(w.paused.Load()) },
-		FS: w.faults, Bucket: w.bucket, Seed: nextSeed(w), Log: slog.New(w.log),
+		Now:     func() time.Time { return time.Now().Add(time.Duration(w.skew.Load() + w.paused.Load())) },
+		Elapsed: func() time.Duration { return time.Since(start) + time.Duration(w.paused.Load()) },
+		FS:      w.faults, Bucket: w.bucket, Seed: nextSeed(w), Log: slog.New(w.log),
 		Listen: w.host.Listen, Dial: w.dialOut, Resolve: w.host.Resolve, Hostname: w.host.Hostname,
 	}
 }

@@ -39,6 +39,8 @@ func describeBucket(ctx context.Context, cl *kgo.Client, brokers []int32, topics
 	}
 	if sum.Configured && len(silent) > 0 {
 		sum.Warnings = append(sum.Warnings, health.Finding{Message: "the figures of the bucket lack " + health.Nodes("broker", silent) + ", which did not answer"})
+	} else if len(silent) > 0 {
+		sum.Warnings = append(sum.Warnings, health.Finding{Message: "the warnings lack " + health.Nodes("broker", silent) + ", which did not answer"})
 	}
 	return sum
 }

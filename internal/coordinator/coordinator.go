@@ -55,13 +55,24 @@ type Machine interface {
 
 // Moment is the time and cluster metadata that a step sees.
 type Moment struct {
-	// Wall is the clock of timestamps and expiry, in ms since 1970. It may jump.
+	// Wall is the clock of timestamps, in ms since 1970. It may jump.
 	Wall int64
 	// Mono is the monotonic running time of the process, used for sessions and timeouts.
 	// It does not advance while the process is paused.
 	Mono time.Duration
 	// Image is the committed metadata.
 	Image *metadata.Image
+
+	expiry func() (nowMs int64, configsKnown bool)
+}
+
+// Expiry is the time by which things may expire. It is behind Wall while the clock is in doubt.
+func (m Moment) Expiry() int64 {
+	if m.expiry == nil {
+		return m.Wall
+	}
+	now, _ := m.expiry()
+	return now
 }
 
 // Ticket identifies a request that waits for its reply.

@@ -54,6 +54,8 @@ type Options[M Machine] struct {
 	// stops while the process is paused, so it may lag the timers of package time.
 	Now     func() time.Time
 	Elapsed func() time.Duration
+	// Expiry is storage.Options.Expiry.
+	Expiry func() (nowMs int64, configsKnown bool)
 	// Timeout bounds how long a reply waits for the high watermark.
 	Timeout func() time.Duration
 	// Size estimates a response's size in bytes, or returns 0 if it is small. MaxParked

@@ -299,7 +299,7 @@ func (s *shard[M]) now() Moment {
 
 func (s *shard[M]) moment() Moment {
 	o := &s.runtime.options
-	return Moment{Wall: o.Now().UnixMilli(), Mono: o.Elapsed(), Image: s.image}
+	return Moment{Wall: o.Now().UnixMilli(), Mono: o.Elapsed(), Image: s.image, expiry: o.Expiry}
 }
 
 // tick handles one due event once the requests queued before it are served. The timer

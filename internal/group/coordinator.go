@@ -31,6 +31,8 @@ type Options struct {
 	Config  func() *config.Broker
 	Now     func() time.Time
 	Elapsed func() time.Duration
+	// Expiry is storage.Options.Expiry.
+	Expiry func() (nowMs int64, configsKnown bool)
 	// Random is the source of member ids.
 	Random *rand.Rand
 	Codecs *record.Codecs
@@ -79,7 +81,7 @@ func NewCoordinator(o Options) *Coordinator {
 	c := &Coordinator{options: o, random: o.Random, ledgers: map[int32]*ledger{}, matcher: newMatcher()}
 	c.runtime = coordinator.New(coordinator.Options[*Machine]{
 		Topic: Topic, NodeID: o.NodeID, Open: coordinator.Replicas(o.Replicas, Topic), New: c.machine,
-		Now: o.Now, Elapsed: o.Elapsed, Codecs: o.Codecs, Log: o.Log,
+		Now: o.Now, Expiry: o.Expiry, Elapsed: o.Elapsed, Codecs: o.Codecs, Log: o.Log,
 		Size: sizeOf, MaxParked: c.maxParked,
 		Timeout:     func() time.Duration { return o.Config().Groups.CommitTimeout },
 		Compression: func() record.Compression { return record.Compression(o.Config().Groups.OffsetsCompression) },

@@ -44,11 +44,11 @@ func (m *Machine) expire(at coordinator.Moment, _ timerKey) coordinator.Output {
 
 // expireGroup expires the offsets of one group. left reports whether any remain.
 func (m *Machine) expireGroup(at coordinator.Moment, g group) (records []coordinator.Record, left bool) {
-	offsets := m.offsets[g.id()]
+	offsets, now := m.offsets[g.id()], at.Expiry()
 	switch {
 	case offsets == nil:
 		return nil, false
-	case !g.expires() || m.config().RetentionPaused:
+	case !g.expires() || !m.config().OffsetsExpire():
 		return nil, true
 	}
 	since, empty := g.emptySince()
@@ -65,9 +65,9 @@ func (m *Machine) expireGroup(at coordinator.Moment, g group) (records []coordin
 			if empty {
 				from = since
 			}
-			over := at.Wall-from >= retention
+			over := now-from >= retention
 			if c.expires >= 0 {
-				over = at.Wall >= c.expires
+				over = now >= c.expires
 			}
 			if !over || offsets.unstable(topic, id) {
 				left = true

@@ -53,6 +53,8 @@ type Node struct {
 	// Tier is nil without a bucket. Otherwise Bucket is set, too.
 	Tier   *tier.Service
 	Bucket func() *health.Bucket
+	// Warnings are those of the node in health, without the bucket. It may be nil.
+	Warnings func() []health.Finding
 	// Quotas and Telemetry may be nil.
 	Quotas    *quota.Manager
 	Telemetry *telemetry.Receiver
@@ -145,6 +147,9 @@ func (c *Collector) collect(out output) {
 	}
 	if n.Storage != nil {
 		s.dirs()
+	}
+	if n.Warnings != nil {
+		s.gauge("ottla_node_warnings", "Warnings of 'ottla cluster health' from this node, such as a wrong clock.", float64(len(n.Warnings())))
 	}
 	if n.Tier != nil {
 		s.bucket(n.Bucket(), n.Tier.Counters())

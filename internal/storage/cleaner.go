@@ -82,8 +82,9 @@ func (c *Cleaner) clean(t cleanable) (*cleanPass, error) {
 	}
 	txns := newCleanedTxns(l.env.codecs)
 	filter := &cleanFilter{
-		keys: p.keys, txns: txns, codecs: l.env.codecs, nowMs: p.nowMs, retainMs: p.config.DeleteRetentionMs,
-		builder: record.NewBuilder(record.BuilderOptions{}),
+		keys: p.keys, txns: txns, codecs: l.env.codecs, nowMs: p.nowMs, expiryMs: l.env.expiryMs(),
+		retainMs: p.config.DeleteRetentionMs,
+		builder:  record.NewBuilder(record.BuilderOptions{}),
 	}
 	for _, group := range p.groups() {
 		filter.producers = l.lastOfProducers()

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"math"
 	"ottla/internal/record"
 	"ottla/internal/storage/logfile"
 )
@@ -36,7 +37,8 @@ type cleanFilter struct {
 	keys      *keyMap
 	txns      *cleanedTxns
 	codecs    *record.Codecs
-	nowMs     int64
+	nowMs     int64 // for new horizons
+	expiryMs  int64 // the horizons up to it have passed
 	retainMs  int64 // delete.retention.ms
 	producers map[int64]lastOfProducer
 	builder   *record.Builder
@@ -60,7 +62,7 @@ func (f *cleanFilter) batch(b record.Batch, ends bool) (out record.Batch, kept *
 	if b.IsControl() {
 		useless, kept = f.txns.control(b)
 		horizon, ok := b.DeleteHorizon()
-		drop = useless && ok && horizon <= f.nowMs
+		drop = useless && ok && horizon <= f.expiryMs
 	} else {
 		drop = f.txns.data(b)
 	}
@@ -70,7 +72,7 @@ func (f *cleanFilter) batch(b record.Batch, ends bool) (out record.Batch, kept *
 	}
 	out, left, tombstones, err := f.rewrite(b, f.horizonOf(b))
 	if err == nil && left > 0 && (tombstones || useless) && !b.HasDeleteHorizon() && b.LastOffset() <= f.keys.latest {
-		horizon := f.nowMs + f.retainMs
+		horizon := f.nowMs + min(f.retainMs, math.MaxInt64-f.nowMs)
 		out, left, _, err = f.rewrite(b, &horizon)
 	}
 	if err == nil && left == 0 {
@@ -123,7 +125,7 @@ func (f *cleanFilter) keep(b record.Batch, r *record.Record) bool {
 		return false
 	}
 	horizon, ok := b.DeleteHorizon()
-	return r.Value != nil || !ok || f.nowMs < horizon
+	return r.Value != nil || !ok || f.expiryMs < horizon
 }
 
 // empty does steps 5 and 6. begins is true if b is the first batch of a leader epoch.

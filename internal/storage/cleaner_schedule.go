@@ -163,9 +163,12 @@ func (l *Log) recoverable(limit int64) int64 {
 // pick chooses the log with the largest fraction of uncompacted bytes, and marks it as
 // being compacted. It returns false if none is due. It ignores the logs in skip.
 func (c *Cleaner) pick(skip map[*Log]bool) (best cleanable, ok bool) {
-	nowMs := c.manager.env.nowMs()
+	nowMs, configsKnown := c.manager.env.expiry()
+	if !configsKnown {
+		return best, false
+	}
 	for _, l := range c.manager.list(nil) {
-		if !l.config.Load().Compact || skip[l] {
+		if topic := l.config.Load(); !topic.Compact || topic.CompactionPaused || skip[l] {
 			continue
 		}
 		t, due, err := l.cleanable(nowMs)

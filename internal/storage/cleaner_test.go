@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"math"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -331,6 +332,36 @@ func TestCleanTombstones(t *testing.T) {
 		t.Fatalf("found %+v %t %v", found, ok, err)
 	}
 	c.close()
+}
+
+func TestTombstonesStay(t *testing.T) {
+	for name, keep := range map[string]func(*env, *config.Topic){
+		"clock in doubt":    func(e *env, _ *config.Topic) { e.expiry = func() (int64, bool) { return 0, true } },
+		"longest retention": func(_ *env, topic *config.Topic) { topic.DeleteRetentionMs = math.MaxInt64 },
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := newCleanTest(t, nil)
+			topic := c.Config()
+			keep(c.Log.env, &topic)
+			c.setConfig(topic)
+			c.put(record.BuilderOptions{}, kv("a", ""))
+			for range 2 {
+				c.roll()
+				c.settled()
+				c.clean(1)
+				c.clock.ms += 5000
+			}
+			if found, ok, err := c.OffsetForTimestamp(startMs); err != nil || !ok || found.Offset != 0 {
+				t.Errorf("the first record is %+v: %t, %v", found, ok, err)
+			}
+			c.roll()
+			c.settled()
+			topic.CompactionPaused = true
+			c.setConfig(topic)
+			c.clean(0)
+			c.close()
+		})
+	}
 }
 
 // TestCleanTimestamps: the largest timestamp of a batch is that of the records

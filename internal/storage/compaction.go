@@ -19,7 +19,8 @@ func (l *Log) NewCompaction(o *config.Logs, dirty int64) *Compaction {
 	settings := newCleanerSettings(o)
 	c := &Compaction{dirty: dirty, filter: cleanFilter{
 		keys: newKeyMap(settings.keyBytes, settings.load), txns: newCleanedTxns(l.env.codecs), codecs: l.env.codecs,
-		nowMs: l.env.nowMs(), retainMs: l.config.Load().DeleteRetentionMs, producers: l.lastOfProducers(),
+		nowMs: l.env.nowMs(), expiryMs: l.env.expiryMs(),
+		retainMs: l.config.Load().DeleteRetentionMs, producers: l.lastOfProducers(),
 		builder: record.NewBuilder(record.BuilderOptions{}),
 	}}
 	c.Noted(dirty)

@@ -18,6 +18,7 @@ import (
 type env struct {
 	fs     vfs.FS
 	now    func() time.Time
+	expiry func() (nowMs int64, configsKnown bool)
 	log    *slog.Logger
 	codecs *record.Codecs
 	files  *logfile.FileCache
@@ -60,6 +61,9 @@ func newEnv(e *env, openFilesMax, openFilesLimit int, seed uint64) *env {
 	empty.retire() // it opens no file
 	e.unmade.segments = []*segment{empty}
 	e.limit.set(0)
+	if e.expiry == nil {
+		e.expiry = func() (int64, bool) { return e.nowMs(), true }
+	}
 	if e.metrics == nil {
 		e.metrics = new(metrics.Metrics)
 	}
@@ -74,6 +78,11 @@ func newEnv(e *env, openFilesMax, openFilesLimit int, seed uint64) *env {
 }
 
 func (e *env) nowMs() int64 { return e.now().UnixMilli() }
+
+func (e *env) expiryMs() int64 {
+	now, _ := e.expiry()
+	return now
+}
 
 // newID returns a version 4 UUID. As in Kafka, its text form does not begin with a dash,
 // because Kafka's tools would take it for an option.

@@ -301,7 +301,7 @@ func (l *Log) Producers() []ProducerState {
 // ExpireProducers removes the producers that wrote nothing for
 // producer.id.expiration.ms.
 func (l *Log) ExpireProducers() {
-	now := l.env.nowMs()
+	now := l.env.expiryMs()
 	l.write.Lock()
 	defer l.write.Unlock()
 	l.mu.Lock()

@@ -23,9 +23,12 @@ const DefaultOpenFiles = 4096
 
 // Options are the options of a Manager. Fields without a default must be set.
 type Options struct {
-	FS     vfs.FS
-	Dirs   []string
-	Now    func() time.Time // wall clock for timestamps, retention and expiry
+	FS   vfs.FS
+	Dirs []string
+	Now  func() time.Time // wall clock for timestamps
+	// Expiry returns the time by which things may expire, in ms; 0 lets nothing expire. Unless the
+	// configs are known, nothing is deleted by them. If it is nil, Now counts.
+	Expiry func() (nowMs int64, configsKnown bool)
 	Log    *slog.Logger
 	Codecs *record.Codecs
 	// Seed is the seed for the ids of new dirs and deleted folders, and for the

@@ -593,7 +593,7 @@ func (r *recovery) finish() error {
 		}
 	}
 	r.restoreEvicted()
-	l.producers.Expire(l.env.nowMs(), l.env.producerExpiryMs.Load())
+	l.producers.Expire(l.env.expiryMs(), l.env.producerExpiryMs.Load())
 	l.countProducers()
 	l.epochs.TruncateEnd(l.end)
 	l.epochs.TruncateStart(l.start)

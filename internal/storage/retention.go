@@ -52,12 +52,16 @@ func (l *Log) retireSegments() (bool, error) {
 	if err := l.usable(); err != nil {
 		return false, err
 	}
+	now, configsKnown := l.env.expiry()
+	if !configsKnown {
+		return false, nil
+	}
 	c := l.config.Load()
 	before := l.start
 	if !c.Delete || l.hasEvicted() { // then retention begins in the bucket
 		return false, nil
 	}
-	n, err := l.expired(c)
+	n, err := l.expired(c, now)
 	if err != nil || n == 0 {
 		return false, err
 	}
@@ -71,8 +75,8 @@ func (l *Log) retireSegments() (bool, error) {
 }
 
 // expired counts the expired segments, beginning with the first.
-func (l *Log) expired(c *config.Topic) (int, error) {
-	now, hw := l.env.nowMs(), l.HighWatermark()
+func (l *Log) expired(c *config.Topic, now int64) (int, error) {
+	hw := l.HighWatermark()
 	var total int64
 	for _, s := range l.segments {
 		total += s.size

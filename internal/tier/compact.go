@@ -60,7 +60,11 @@ func (l *leader) compact() error {
 
 // compactionEnd returns the end of the pass that is due, or 0.
 func (l *leader) compactionEnd(c *config.Topic) (upTo int64, err error) {
-	h, now := l.claimed, l.options.Now().UnixMilli()
+	now, configsKnown := l.options.Expiry()
+	if !configsKnown || c.CompactionPaused {
+		return 0, nil
+	}
+	h := l.claimed
 	due := func(dirty, oldest int64) bool {
 		return float64(dirty) > c.MinCleanableRatio*float64(dirty+h.CleanBytes) || oldest < now-c.MaxCompactionLagMs
 	}

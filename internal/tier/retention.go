@@ -53,13 +53,14 @@ type retention struct {
 }
 
 func (l *leader) retention(h *extent.Head) retention {
+	now, configsKnown := l.options.Expiry()
 	c := l.log().Config()
 	r := retention{start: max(h.Start, l.log().StartOffset()), highWatermark: l.partition.HighWatermark(), excess: -1, oldest: math.MinInt64}
-	if !c.Remote.Enable || !c.Delete {
+	if !c.Remote.Enable || !c.Delete || !configsKnown {
 		return r
 	}
-	if c.RetentionMs >= 0 {
-		r.oldest = l.options.Now().UnixMilli() - c.RetentionMs
+	if c.RetentionMs >= 0 && now > 0 {
+		r.oldest = now - c.RetentionMs
 	}
 	if c.RetentionBytes >= 0 {
 		remote, _ := h.Size()

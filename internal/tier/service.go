@@ -48,9 +48,11 @@ type Options struct {
 	Backup  Backup
 	Now     func() time.Time
 	Elapsed func() time.Duration
-	Random  *rand.Rand
-	Codecs  *record.Codecs
-	Log     *slog.Logger
+	// Expiry is storage.Options.Expiry.
+	Expiry func() (nowMs int64, configsKnown bool)
+	Random *rand.Rand
+	Codecs *record.Codecs
+	Log    *slog.Logger
 }
 
 // Service is the tiering of one broker. It is a replica.Tier. All methods may be called by

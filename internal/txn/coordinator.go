@@ -44,8 +44,10 @@ type Options struct {
 
 	Now     func() time.Time
 	Elapsed func() time.Duration
-	Codecs  *record.Codecs
-	Log     *slog.Logger
+	// Expiry is storage.Options.Expiry.
+	Expiry func() (nowMs int64, configsKnown bool)
+	Codecs *record.Codecs
+	Log    *slog.Logger
 }
 
 // Coordinator runs a Machine for each partition of Topic that this node leads. Any goroutine may
@@ -70,7 +72,7 @@ func NewCoordinator(o Options) *Coordinator {
 	c := &Coordinator{options: o, gauges: map[int32]*gauges{}}
 	c.runtime = coordinator.New(coordinator.Options[*Machine]{
 		Topic: Topic, NodeID: o.NodeID, Open: coordinator.Replicas(o.Replicas, Topic), New: c.machine, Act: c.finish,
-		Now: o.Now, Elapsed: o.Elapsed, Codecs: o.Codecs, Log: o.Log,
+		Now: o.Now, Expiry: o.Expiry, Elapsed: o.Elapsed, Codecs: o.Codecs, Log: o.Log,
 		Timeout:     func() time.Duration { return commitTimeout },
 		Compression: func() record.Compression { return record.None },
 	})

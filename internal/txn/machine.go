@@ -289,7 +289,7 @@ func (m *Machine) expire(at coordinator.Moment) coordinator.Output {
 	m.timers.Set(timerKey{kind: expireTimer}, at.Mono+cfg.Transactions.ExpirationCheck)
 	var idle []string
 	for id, t := range m.ids {
-		if !t.open() && len(t.waiting) == 0 && at.Wall-t.LastUpdateTimestamp >= cfg.Producers.TransactionIDExpiration.Milliseconds() {
+		if !t.open() && len(t.waiting) == 0 && at.Expiry()-t.LastUpdateTimestamp >= cfg.Producers.TransactionIDExpiration.Milliseconds() {
 			idle = append(idle, id)
 		}
 	}

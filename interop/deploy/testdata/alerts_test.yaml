@@ -88,6 +88,12 @@ tests:
     promql_expr_test:
       - {expr: *firing, eval_time: 24m}
       - {expr: *firing, eval_time: 25m, exp_samples: [{labels: '{alertname="OttlaBucketWarnings"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_node_warnings{job="ottla"}', values: 0+0x19 1+0x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 24m}
+      - {expr: *firing, eval_time: 25m, exp_samples: [{labels: '{alertname="OttlaNodeWarnings"}', value: 1}]}
   # Nodes that wait for a quorum at their start have no metrics of it. Other jobs do not count.
   - interval: 1m
     input_series:

@@ -100,3 +100,10 @@ groups:
         annotations:
           summary: "Uploads or restore points of {{ $labels.instance }} fail or are late."
           description: Run 'ottla cluster health' and 'ottla bucket check'.
+      - alert: OttlaNodeWarnings
+        expr: ottla_node_warnings{job=~"ottla.*"} > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} reports a wrong clock, config or file. Deletion may be paused."
+          description: Run 'ottla cluster health', which names cause and remedy.

@@ -1,0 +1,67 @@
+package broker
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"maps"
+	"path/filepath"
+	"time"
+
+	"ottla/internal/vfs"
+	"ottla/internal/wallclock"
+)
+
+// expiryFile is in the metadata dir. It keeps a restart from deleting what the last process kept.
+const expiryFile = ".ottla_expiry"
+
+// expiryState is the content of expiryFile. The start owns it, and then the comparison of the clocks.
+type expiryState struct {
+	// Settings are those of config.Broker.Keeping.
+	Settings map[string]string `json:"settings,omitempty"`
+	// Clock is a recent reading while the wall clock is in doubt.
+	Clock wallclock.Reading `json:"clock,omitzero"`
+}
+
+// clockSaveInterval is the age from which a saved reading is renewed.
+const clockSaveInterval = 30 * time.Second
+
+func (n *Node) expiryPath() string { return filepath.Join(n.static.MetadataLogDir, expiryFile) }
+
+func (n *Node) loadExpiry(context.Context) error {
+	text, err := vfs.ReadFile(n.env.FS, n.expiryPath())
+	if err == nil {
+		err = json.Unmarshal(text, &n.savedExpiry)
+	}
+	if vfs.IgnoreNotExist(err) != nil {
+		return Problem{
+			fmt.Errorf("%s cannot be read: %w", n.expiryPath(), err),
+			"check the clock and the settings of retention, then delete the file",
+		}
+	}
+	n.config.Store(n.static.After(n.savedExpiry.Settings))
+	n.wall.Resume(n.savedExpiry.Clock)
+	return nil
+}
+
+// saveExpiry writes the file if it is out of date. After a failure the next call tries again.
+func (n *Node) saveExpiry() {
+	settings := n.config.Load().Keeping()
+	next := expiryState{Settings: settings}
+	if r := n.wall.Reading(); r.Wall != r.Believed {
+		next.Clock = r
+	}
+	age := next.Clock.Wall - n.savedExpiry.Clock.Wall
+	if age >= 0 && age < clockSaveInterval.Milliseconds() && maps.Equal(settings, n.savedExpiry.Settings) {
+		return
+	}
+	text, err := json.Marshal(next)
+	if err == nil {
+		err = vfs.WriteFileAtomic(n.env.FS, n.expiryPath(), text, 0o644)
+	}
+	if err != nil {
+		n.env.Log.Warn("the next start may not notice a wrong clock or a missing setting of retention", "error", err)
+		return
+	}
+	n.savedExpiry = next
+}
