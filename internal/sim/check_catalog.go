@@ -138,7 +138,6 @@ func (w *world) newHead(h extent.Head) {
 // checkStarts checks the log start of a replica, and notes its local start for checkHeads.
 func (m *machine) checkStarts(v *replicaView, start, local int64) {
 	id := v.partition.TopicPartition()
-	m.check("O1", start == 0 || !workload.KeepsRecords(id.Topic), "%v starts at %d", placed{m, v}, start)
 	v.committed.start = max(v.committed.start, start)
 	if local > max(start, v.localStart) {
 		switch {

@@ -138,6 +138,7 @@ func (m *machine) checkOffsets(v *replicaView, committed *committedLog) {
 	if state == v.checked {
 		return
 	}
+	m.checkDeleted(r, logStart)
 	if m.bucket != nil {
 		m.checkStarts(v, logStart, start)
 	}
@@ -218,6 +219,9 @@ func (m *machine) checkBatch(v *replicaView, committed *committedLog, b record.B
 			m.fail("P3", "%v has %+v at the committed offset %d, which had %+v", r, is, offset, was)
 		}
 		committed.batches[offset] = is
+	}
+	if topic == workload.AgingTopic {
+		m.aging.timestamps[b.LastOffset()] = b.MaxTimestamp()
 	}
 	if topic == "__consumer_offsets" {
 		m.checkGroups(committed, b)

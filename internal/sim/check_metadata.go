@@ -64,6 +64,7 @@ func hashOf(img *metadata.Image) (hash uint32) {
 
 // checkChange checks and logs the step to the newest image.
 func (c *metadataChecker) checkChange(delta *metadata.Delta) {
+	c.followRetention(c.newest)
 	for _, b := range delta.Brokers {
 		if b.Old != nil && b.New != nil {
 			c.logf("@%d n%d: epoch %d, fenced %t, shuts down %t", c.newest.Offset, b.ID, b.New.Epoch, b.New.Fenced, b.New.InControlledShutdown)

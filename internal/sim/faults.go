@@ -42,6 +42,7 @@ var injectors = map[plan.Kind]func(*machine, plan.Fault) func(){
 	plan.DiskError:   (*machine).failDisk,
 	plan.LastReplica: (*machine).killLastReplica,
 	plan.Lull:        (*machine).lull,
+	plan.FarClock:    (*machine).setClockFar,
 	plan.ClockJump:   func(m *machine, _ plan.Fault) func() { return set(&m.skew, m.upTo(2*time.Hour)-time.Hour) },
 }
 
@@ -134,6 +135,15 @@ func (w *world) onAll(begin func(*machine) func()) func() {
 			end()
 		}
 	}
+}
+
+func (m *machine) setClockFar(f plan.Fault) func() {
+	const day = 24 * time.Hour
+	skew := 2*day + m.upTo(28*day)
+	if f.Seed%3 == 0 {
+		skew = -skew
+	}
+	return set(&m.skew, skew)
 }
 
 func (m *machine) lull(f plan.Fault) func() {

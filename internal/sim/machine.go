@@ -15,6 +15,7 @@ import (
 	"ottla/internal/config"
 	"ottla/internal/metadata"
 	"ottla/internal/raft"
+	"ottla/internal/sim/plan"
 	"ottla/internal/testkit/memnet"
 	"ottla/internal/testkit/workload"
 	"ottla/internal/vfs"
@@ -108,6 +109,9 @@ func (m *machine) config() (*config.Broker, error) {
 	if m.rebuilt { // restored members keep their partitions for one session
 		settings["group.share.min.session.timeout.ms"], settings["group.share.session.timeout.ms"] = "6000", "6000"
 	}
+	if slices.Contains(m.plan.Clients, workload.Configurer) { // only its dynamic default keeps the records
+		settings["log.retention.ms"] = "3000"
+	}
 	maps.Copy(settings, m.plan.Settings)
 	return config.Load(config.Sources{Flags: settings})
 }
@@ -143,6 +147,9 @@ func (m *machine) serve(p *process) error {
 	cfg, err := m.config()
 	if err != nil {
 		return err
+	}
+	if m.mayStartAlone() {
+		m.skew = 0 // a node that starts alone cannot tell a wrong clock from a long stop
 	}
 	started := time.Now()
 	p.node, err = broker.Start(context.Background(), cfg, broker.Env{
@@ -235,4 +242,9 @@ func (m *machine) keepDown() (release func()) {
 		m.keptDown--
 		m.start()
 	}
+}
+
+// mayStartAlone tells whether a node of this run may be the only voter at its start.
+func (w *world) mayStartAlone() bool {
+	return len(w.plan.Roles) == 1 || slices.ContainsFunc(w.plan.Operations, func(o plan.Operation) bool { return o.Kind == plan.Recover })
 }

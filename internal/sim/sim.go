@@ -67,6 +67,7 @@ type world struct {
 	load        *workload.Workload
 	metadata    metadataChecker
 	logs        map[partitionID]*committedLog
+	aging       retentionChecker
 	bucket      *bucket // nil without one
 	codecs      *record.Codecs
 	result      plan.Result
@@ -98,6 +99,7 @@ func Run(p plan.Plan, rt Runtime) plan.Result {
 		Runtime: rt, plan: p, began: time.Now(), rand: rand.New(rand.NewPCG(p.Seed, 2)), net: memnet.New(),
 		slowLinks: map[string]bool{}, logs: map[partitionID]*committedLog{}, codecs: record.NewCodecs(), end: end,
 	}
+	w.aging.timestamps = map[int64]int64{}
 	w.metadata = newMetadataChecker(w)
 	w.result.Coverage = emptyCoverage(p.Bucket != nil)
 	w.net.SetLatency(w.latency)
@@ -270,6 +272,9 @@ func (l logWriter) Write(line []byte) (int, error) {
 		m := l.world.machines[slices.IndexFunc(l.world.machines, func(m *machine) bool { return m.name == l.source })]
 		m.reach("older-copy-noticed")
 		m.check("M2", m.restored, "%s takes its own folder for a copy", m.name)
+	}
+	if bytes.Contains(line, []byte("cordoned.log.dirs")) {
+		l.world.reach("wrong-config-stored")
 	}
 	return len(line), err
 }

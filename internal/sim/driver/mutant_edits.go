@@ -9,6 +9,15 @@ var mutantEdits = []edit{
 		file: "broker/bootstrap.go", find: `id := newUUID(n.env.random("directory id"))`,
 		with: `@; if mutant.Is("wiped-voter-votes") { id = metadata.UUID{1, byte(n.static.NodeID)} }`,
 	},
+	{
+		file: "config/dynamic.go", find: `next.inherit(b)`,
+		with: `if len(conflicts) > 0 && mutant.Is("wrong-config-drops-all") { next, _ = b.validTogether(DynamicValues{}) }; @`,
+	},
+	{file: "broker/wall_clock.go", find: `if n.outdated()`, with: `@ && !mutant.Is("outdated-configs-delete")`},
+	{
+		file: "broker/wall_clock.go", find: `nowMs = n.wall.Expiry()`,
+		with: `@; if mutant.Is("own-clock-trusted") { nowMs = n.env.Now().UnixMilli() }`,
+	},
 	{file: "broker/publisher.go", find: `signal(p.added)`, with: `@; if mutant.Is("image-ahead-of-replicas") { p.reach(offset) }`},
 	{file: "controller/alter_partition.go", find: `case asked.PartitionEpoch < p.PartitionEpoch`, with: `@ && !mutant.Is("stale-isr-change-accepted")`},
 	{file: "controller/alter_partition.go", find: `if !d.img.ReplicaActive(p, id)`, with: `@ && !mutant.Is("fenced-broker-joins-isr")`},

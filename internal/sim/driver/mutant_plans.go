@@ -13,6 +13,13 @@ var mutantPlans = map[string]func(*plan.Plan){
 		p.Settings["ottla.durability"], p.Settings["ottla.flush.method"], p.Settings["ottla.journal.bytes"] = "fsync", "syncfs", "0"
 		repeatFault(p, plan.Fault{Kind: plan.Isolate, For: 5 * time.Second, Node: plan.Leader}, 13*time.Second)
 	},
+	"wrong-config-drops-all": (*plan.Plan).DrawMistakes,
+	"own-clock-trusted":      (*plan.Plan).DrawMistakes,
+	"outdated-configs-delete": func(p *plan.Plan) {
+		p.Clients, p.Pace = []string{"configurer"}, 20*time.Millisecond
+		p.Duration = 2 * time.Minute
+		repeatFault(p, plan.Fault{Kind: plan.Deaf, For: 15 * time.Second, Node: plan.Leader}, 25*time.Second)
+	},
 	"bucket-expired-hold-ignored": backUpTransactions,
 	"bucket-data-before-offsets":  backUpTransactions,
 	"bucket-body-not-verified": func(p *plan.Plan) {

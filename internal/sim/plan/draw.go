@@ -81,6 +81,9 @@ func Draw(seed uint64) Plan {
 	if r.IntN(6) == 0 && len(p.Roles) > 1 {
 		p.drawUnclean(r)
 	}
+	if r.IntN(3) == 0 {
+		p.DrawMistakes()
+	}
 	return p
 }
 

@@ -25,15 +25,7 @@ func (c *client) configureShareGroup(ctx context.Context) error {
 	if c.options.NoShareGroups {
 		return nil
 	}
-	req := kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
-		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: shareGroup,
-		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "share.isolation.level", Value: new("read_committed")}},
-	}}}
-	resp, err := req.RequestWith(ctx, c.kafka)
-	if err != nil {
-		return err
-	}
-	return kerr.ErrorForCode(resp.Resources[0].ErrorCode)
+	return alter(ctx, c.kafka, kmsg.ConfigResourceTypeGroupConfig, shareGroup, "share.isolation.level", new("read_committed"))
 }
 
 func (c *client) createTopics(ctx context.Context) error {
@@ -42,6 +34,9 @@ func (c *client) createTopics(ctx context.Context) error {
 	}
 	// First, so that each broker that knows the topic knows this, too.
 	if err := c.configureShareGroup(ctx); err != nil {
+		return err
+	}
+	if err := c.prepareConfigurer(ctx); err != nil {
 		return err
 	}
 	for _, t := range []struct {

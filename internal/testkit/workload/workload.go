@@ -60,14 +60,15 @@ var kinds = map[string]func(*client, context.Context) error{
 	"rereader":       (*client).reread,
 	"eraser":         (*client).erase,
 	"tierer":         (*client).switchTiering,
+	Configurer:       (*client).configure,
 }
 
 const uncleanProducer = "unclean-producer"
 
 // Kinds returns the names of all kinds of clients, but for the one that lets nodes lose
-// committed records, and those for a cluster with a bucket.
+// committed records, the Configurer, and those for a cluster with a bucket.
 func Kinds() []string {
-	special := []string{uncleanProducer, "rereader", "eraser", "tierer"}
+	special := []string{uncleanProducer, Configurer, "rereader", "eraser", "tierer"}
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(kinds)), func(kind string) bool { return slices.Contains(special, kind) })
 }
 
