@@ -31,7 +31,7 @@ func (n *Node) openBackup() *backup.Service {
 }
 
 func (n *Node) backupExpiry() int64 {
-	if n.config.Load().Paused(config.BackupRetention) {
+	if cfg := n.config.Load(); cfg.Paused(config.BackupRetention) || cfg.Paused(config.BackupEnable) {
 		return 0
 	}
 	return n.wall.Expiry()

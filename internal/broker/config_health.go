@@ -52,7 +52,7 @@ func (n *Node) configRemedy(c config.Ignored) string {
 	command := "ottla config broker"
 	switch c.Source {
 	case config.SourceDefault:
-		return "start the node with " + c.Name + " again, or with the shorter value that you want"
+		return "start the node with " + c.Name + " again; to give the data up, write the new value out"
 	case config.SourceStaticBroker:
 		return "correct the name, and restart the node"
 	case config.SourceDynamicBroker:

@@ -81,6 +81,27 @@ func TestMissingRetentionSetting(t *testing.T) {
 	})
 }
 
+func TestMissingBackupSetting(t *testing.T) {
+	t.Parallel()
+	withTiering(t, 1, func(t *testing.T, r *tierRig) {
+		r.own[1] = []string{"ottla.backup.enable=true"}
+		r.restart(1)
+		r.create()
+		r.awaitPoint()
+		r.own[1] = nil
+		r.restart(1)
+		r.awaitWarning(1, "pauses the expiry of restore points")
+		letExpire()
+		if len(r.points()) == 0 {
+			t.Fatal("the points are deleted")
+		}
+		r.wantIntact()
+		r.own[1] = []string{"ottla.backup.enable=false"}
+		r.restart(1)
+		r.await("no points", func() bool { return len(r.points()) == 0 })
+	}, "ottla.backup.retention.ms=1000", "ottla.backup.interval.ms=1000")
+}
+
 func TestOffsetsTopicLosesItsPolicy(t *testing.T) {
 	t.Parallel()
 	const offsets = "__consumer_offsets"

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -21,10 +22,15 @@ type expiryState struct {
 	Settings map[string]string `json:"settings,omitempty"`
 	// Clock is a recent reading while the wall clock is in doubt.
 	Clock wallclock.Reading `json:"clock,omitzero"`
+	// Time is a recent time of expiry in ms.
+	Time int64 `json:"time,omitzero"`
 }
 
-// clockSaveInterval is the age from which a saved reading is renewed.
-const clockSaveInterval = 30 * time.Second
+// serves tells whether a saved state is close enough to the present one.
+func (s expiryState) serves(now expiryState) bool {
+	recent := func(ageMs int64, limit time.Duration) bool { return ageMs >= 0 && ageMs < limit.Milliseconds() }
+	return maps.Equal(s.Settings, now.Settings) && recent(now.Clock.Wall-s.Clock.Wall, 30*time.Second) && recent(now.Time-s.Time, time.Hour)
+}
 
 func (n *Node) expiryPath() string { return filepath.Join(n.static.MetadataLogDir, expiryFile) }
 
@@ -41,18 +47,17 @@ func (n *Node) loadExpiry(context.Context) error {
 	}
 	n.config.Store(n.static.After(n.savedExpiry.Settings))
 	n.wall.Resume(n.savedExpiry.Clock)
+	n.wall.Follow(n.savedExpiry.Time)
 	return nil
 }
 
 // saveExpiry writes the file if it is out of date. After a failure the next call tries again.
 func (n *Node) saveExpiry() {
-	settings := n.config.Load().Keeping()
-	next := expiryState{Settings: settings}
+	next := expiryState{Settings: n.config.Load().Keeping(), Time: cmp.Or(n.wall.Expiry(), n.savedExpiry.Time)}
 	if r := n.wall.Reading(); r.Wall != r.Believed {
 		next.Clock = r
 	}
-	age := next.Clock.Wall - n.savedExpiry.Clock.Wall
-	if age >= 0 && age < clockSaveInterval.Milliseconds() && maps.Equal(settings, n.savedExpiry.Settings) {
+	if n.savedExpiry.serves(next) {
 		return
 	}
 	text, err := json.Marshal(next)

@@ -22,6 +22,13 @@ func (n *Node) clockWarnings() []health.Finding {
 			Detail:  "its clock shows " + n.env.Now().UTC().Format(time.RFC3339),
 			Remedy:  clockRemedy,
 		}}
+	case s.AheadMs == 0 && s.StoppedMs > 0:
+		return []health.Finding{{
+			Message: fmt.Sprintf("node %d was stopped for long or has a wrong clock, so that time counts for expiry only an hour after its start",
+				n.static.NodeID),
+			Detail: describeLead(s.StoppedMs) + " of the last run",
+			Remedy: clockRemedy,
+		}}
 	case s.AheadMs == 0:
 		return nil
 	case s.Alone:

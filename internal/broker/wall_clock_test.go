@@ -98,6 +98,13 @@ func TestClockOfOneNodeJumps(t *testing.T) {
 		r.to(1).commit("g", "t", 1)
 		r.awaitPoint()
 		oldest := r.points()[0]
+		r.stop(1)
+		r.world(1).skew.Store(int64(eightDays))
+		r.start(1)
+		r.awaitWarning(1, "8.0 days ahead of the last run")
+		r.wantStart(0)
+		r.world(1).skew.Store(0)
+		r.awaitNoWarnings()
 		r.world(1).skew.Store(int64(eightDays))
 		r.wantStart(0)
 		r.restart(1)

@@ -21,6 +21,7 @@ type deletion struct {
 const (
 	OffsetsRetention = "offsets.retention.minutes"
 	BackupRetention  = "ottla.backup.retention.ms"
+	BackupEnable     = "ottla.backup.enable"
 )
 
 var deletions = []deletion{{
@@ -56,6 +57,10 @@ var deletions = []deletion{{
 }, {
 	BackupRetention, "", "the expiry of restore points",
 	higherLimit(func(b *Broker) int64 { return b.values.int64(BackupRetention) }),
+	nil,
+}, {
+	BackupEnable, "", "the expiry of restore points",
+	func(a, b *Broker) bool { return a.Backup.Enable && !b.Backup.Enable },
 	nil,
 }}
 

@@ -69,9 +69,11 @@ func (r resource) sets(c client.Config) bool {
 }
 
 // declared returns the own configs in words. It leaves out secrets, and what a running
-// reassignment or restore has set.
+// reassignment or restore has set, and a confirmation of the clocks.
 func (r resource) declared() Configs {
-	temporary := []string{config.TargetReplicas, config.TargetMinISR, config.RetentionPaused, config.RestoreFrom, config.RestoreProblem}
+	temporary := []string{
+		config.TargetReplicas, config.TargetMinISR, config.RetentionPaused, config.RestoreFrom, config.RestoreProblem, config.ClockConfirm,
+	}
 	own := Configs{}
 	for _, c := range r.configs {
 		if r.sets(c) && c.Value != nil && !slices.Contains(temporary, c.Name) && !strings.Contains(c.Name, ".replication.throttled.") {

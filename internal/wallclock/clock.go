@@ -4,7 +4,7 @@
 // follows small steps of the wall clock. After a large step, or if most nodes believe another
 // time, the two differ: the wall clock is then in doubt, and nothing expires by it.
 //
-// Start reading at Clock, then compare.go.
+// Start reading at Clock, then compare.go and restart.go.
 package wallclock
 
 import (
@@ -49,6 +49,9 @@ type state struct {
 	// wallsAgree is set while most wall clocks agree with this one, since wallsAgreeSince.
 	wallsAgree      bool
 	wallsAgreeSince time.Duration
+	// stopped is the time without a long stop before this start. It is used until stopCountsAt.
+	stopped      origin
+	stopCountsAt time.Duration
 }
 
 // noise is how far two readings of one clock may differ, in ms.
@@ -100,6 +103,9 @@ func (c *Clock) update(change func(*state)) (time.Time, *state) {
 		s.confirmed, s.wallsAgree = false, false
 	}
 	s.wall, s.believed, s.suspended = wall, s.believed+slept, suspended
+	if c.uncountedStop(&s) > 0 && wall >= s.stopped {
+		s.believed = min(s.believed, wall) // the clock of the start is being corrected
+	}
 	c.believe(&s, s.believed)
 	change(&s)
 	c.state.Store(&s)
@@ -138,7 +144,7 @@ func (c *Clock) Expiry() int64 {
 	if !s.compared || s.peers > 0 && s.believed != s.wall {
 		return 0
 	}
-	return now.UnixMilli() + int64(min(0, s.believed-s.wall))
+	return now.UnixMilli() + min(0, int64(s.believed-s.wall)-c.uncountedStop(s))
 }
 
 // Confirm takes the true time from an operator. If the wall clock agrees, it is trusted until it jumps.
@@ -146,6 +152,7 @@ func (c *Clock) Confirm(now time.Time) (agrees bool) {
 	c.update(func(s *state) {
 		if agrees = c.agree(c.originOf(now.UnixMilli()), s.wall); agrees {
 			s.believed, s.confirmed, s.compared, s.everCompared = s.wall, true, true, true
+			s.stopCountsAt = 0
 		}
 	})
 	return agrees
@@ -159,10 +166,17 @@ type Status struct {
 	Undecided bool
 	// Alone is set if no other node has told its time.
 	Alone bool
+	// StoppedMs is the length of a stop before this start that does not count yet.
+	StoppedMs int64
 }
 
 // Status tells whether the wall clock is in doubt.
 func (c *Clock) Status() Status {
 	_, s := c.current()
-	return Status{AheadMs: int64(s.wall - s.believed), Undecided: !s.compared && s.peers > 0, Alone: s.peers == 0}
+	return Status{
+		AheadMs:   int64(s.wall - s.believed),
+		Undecided: !s.compared && s.peers > 0,
+		Alone:     s.peers == 0,
+		StoppedMs: c.uncountedStop(s),
+	}
 }

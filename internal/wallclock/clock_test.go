@@ -143,6 +143,29 @@ func TestAloneThroughRestarts(t *testing.T) {
 	}
 }
 
+func TestStartAloneWithAnotherTime(t *testing.T) {
+	m := boot(t, 0)
+	restart := func(skew, stop time.Duration) {
+		last := m.clocks[0].Expiry()
+		m.skews[0], m.elapsed = skew, m.elapsed+stop
+		m.start(0)
+		m.clocks[0].Follow(last)
+		m.compare()
+	}
+	for range 2 {
+		restart(30*day, 0)
+		m.want(0, 30*day, 0)
+	}
+	m.skews[0] = 0
+	m.want(0, 0, 0)
+	restart(0, 3*day)
+	m.want(0, 0, -3*day)
+	m.elapsed += LongStopWait
+	m.want(0, 0, 0)
+	restart(-30*day, 0)
+	m.want(0, 0, -30*day)
+}
+
 // BenchmarkNow compares the clock of an append with the machine's.
 func BenchmarkNow(b *testing.B) {
 	start := time.Now()

@@ -91,16 +91,3 @@ func (c *Clock) mostAgree(clocks []origin, with origin) bool {
 	}
 	return 2*agreeing > len(clocks)
 }
-
-// Resume continues the doubt of an earlier process from its last Reading, unless the wall
-// clock has been corrected since. Otherwise a restart would confirm every jump.
-func (c *Clock) Resume(last Reading) {
-	c.update(func(s *state) {
-		wall, believed := c.originOf(last.Wall), c.originOf(last.Believed)
-		stillAhead := wall > believed && (s.wall > wall || c.agree(s.wall, wall))
-		stillBehind := wall < believed && s.wall < believed
-		if stillAhead || stillBehind {
-			c.believe(s, max(believed, s.wall+believed-wall))
-		}
-	})
-}
