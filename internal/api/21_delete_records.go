@@ -14,7 +14,7 @@ import (
 // deleteRecords answers DeleteRecords, versions 0–2 (KIP-107). It advances the log
 // start offset to the given offset; -1 means the high watermark. The records become
 // unreadable immediately. Retention deletes their segments later. The response waits
-// until the new log start is durable on the leader and on the followers on live brokers.
+// until the new log start is durable on the leader and on the followers that are live or may be elected.
 //
 // Delete on the topic.
 func (h *Handler) deleteRecords(ctx context.Context, r *Request, req *kmsg.DeleteRecordsRequest) (kmsg.Response, error) {

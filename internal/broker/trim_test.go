@@ -43,3 +43,21 @@ func TestTrimOfEvictedRecordsOutlastsAPowerLoss(t *testing.T) {
 		r.wantAll(7)
 	})
 }
+
+func TestTrimWaitsForAnEligibleReplica(t *testing.T) {
+	t.Parallel()
+	onReplicas(t, []int32{1, 2}, func(t *testing.T, r *replicaSet) {
+		r.configure(ofTopic, "t", "min.insync.replicas", "2")
+		r.write("a", "b")
+		r.kill(2)
+		r.awaitISR(1)
+		req := &kmsg.DeleteRecordsRequest{TimeoutMillis: 5000}
+		req.Topics = []kmsg.DeleteRecordsRequestTopic{{Topic: "t", Partitions: []kmsg.DeleteRecordsRequestTopicPartition{{Offset: 1}}}}
+		trim := func() int16 {
+			return ask[*kmsg.DeleteRecordsResponse](r.connect(1), 2, req).Topics[0].Partitions[0].ErrorCode
+		}
+		wantCode(t, "without it", trim(), protocol.RequestTimedOut)
+		r.start(2)
+		wantCode(t, "with it", trim(), protocol.None)
+	})
+}

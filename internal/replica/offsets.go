@@ -2,6 +2,7 @@ package replica
 
 import (
 	"fmt"
+	"slices"
 
 	"ottla/internal/storage"
 )
@@ -160,8 +161,8 @@ func (p *Partition) incrementStart(offset int64) error {
 }
 
 // LowWatermark returns the lowest durable log start of the leader and of the followers
-// on live brokers, -1 while one of them is unknown. It first saves that of the leader, see
-// storage.Log.SaveStartOffset.
+// that are live or may be elected, -1 while one of them is unknown. It first saves that of
+// the leader, see storage.Log.SaveStartOffset.
 func (p *Partition) LowWatermark() (int64, error) {
 	if _, err := p.checkLeader(NoEpoch); err != nil {
 		return -1, err
@@ -176,7 +177,8 @@ func (p *Partition) LowWatermark() (int64, error) {
 	}
 	low := p.Log().SavedStartOffset()
 	for i := range p.followers {
-		if r := &p.followers[i]; p.options.image().ReplicaActive(p.state.source, r.id) {
+		r, source := &p.followers[i], p.state.source
+		if slices.Contains(source.ISR, r.id) || slices.Contains(source.ELR, r.id) || p.options.image().ReplicaActive(source, r.id) {
 			low = min(low, r.logStart)
 		}
 	}
