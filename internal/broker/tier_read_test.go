@@ -301,3 +301,25 @@ func TestRecentTimesAreFoundWithoutTheBucket(t *testing.T) {
 		}
 	}, "remote.log.reader.threads=1")
 }
+
+func TestCopyWithoutTheTierFile(t *testing.T) {
+	t.Parallel()
+	const file = "/data/t-0/.ottla_tier"
+	withTiering(t, 1, func(_ *testing.T, r *tierRig) {
+		r.evictTwelve()
+		letExpire()
+		r.stop(1)
+		w := r.world(1)
+		w.must(w.mem.Rename(file, "/original"))
+		for range 2 {
+			r.start(1)
+			r.awaitWarning(1, "copy it from the original folder")
+			letExpire()
+			r.stop(1)
+		}
+		w.must(w.mem.Rename("/original", file))
+		r.start(1)
+		r.wantAll(0)
+		r.awaitNoWarnings()
+	})
+}

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -44,7 +45,24 @@ func (n *Node) warnings() []health.Finding {
 		n.sessionWarnings(),
 		n.reported.all(),
 		n.journalWarnings(),
+		n.brokenWarnings(),
 	)
+}
+
+// brokenWarnings names the partitions whose folder was not opened. The metadata may still show a leader.
+func (n *Node) brokenWarnings() []health.Finding {
+	broken := n.storage.Broken()
+	if len(broken) == 0 {
+		return nil
+	}
+	w := health.Finding{Message: fmt.Sprintf("broker %d does not serve partitions whose folders are damaged", n.static.NodeID)}
+	for tp, err := range broken {
+		w.Topics, w.Detail = append(w.Topics, tp.Topic), max(w.Detail, err.Error())
+	}
+	slices.Sort(w.Topics)
+	w.Topics = slices.Compact(w.Topics)
+	w.Remedy = "stop the node, repair what 'ottla storage verify' and the log name, and start it again"
+	return []health.Finding{w}
 }
 
 // describeHealth adds the warnings to the state of the bucket. Released clients show them from there.

@@ -36,8 +36,10 @@ type dir struct {
 	replay  *replay
 	// recordsLost is true if the open has found or made logfile.RecordsLostFile.
 	recordsLost bool
-	lock        io.Closer
-	manager     *Manager
+	// hadEvicted is true if the open has found the mark of evictions.
+	hadEvicted bool
+	lock       io.Closer
+	manager    *Manager
 	// reserve is nil for a log outside a Manager.
 	reserve *reserve
 	trash   trash
@@ -220,6 +222,7 @@ func (m *Manager) identify(d *dir) error {
 	}
 	d.id = meta.DirectoryID
 	m.mark.some = m.mark.some || meta.Evicted
+	d.hadEvicted = meta.Evicted
 	return nil
 }
 

@@ -44,7 +44,7 @@ func (d *dir) brokenStarts() (lines []logfile.OffsetLine) {
 	d.manager.mu.Unlock()
 	for _, key := range broken {
 		arriving := slices.ContainsFunc(d.arriving, func(x logfile.OffsetLine) bool { return x.PartitionKey == key })
-		if start := d.starts[key]; start > 0 && !arriving && d.manager.Log(key.Topic, key.Partition) == nil {
+		if start, saved := d.starts[key]; saved && !arriving && d.manager.Log(key.Topic, key.Partition) == nil {
 			lines = append(lines, logfile.OffsetLine{PartitionKey: key, Offset: start})
 		}
 	}

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"path/filepath"
 	"slices"
 
 	"ottla/internal/storage/logfile"
@@ -9,12 +10,31 @@ import (
 // readEvicted makes the recovery treat the local start as the log start, until restoreEvicted.
 func (r *recovery) readEvicted() (err error) {
 	if _, ok := r.folder.Sizes[logfile.TierFile]; !ok {
-		return nil
+		return r.checkNotEvicted()
 	}
 	r.evicted, err = logfile.ReadEvicted(r.log.env.fs, r.log.path)
 	r.evicted.LogStart = max(r.evicted.LogStart, r.start)
 	r.start, r.log.evictedTo = max(r.start, r.evicted.LocalStart), r.evicted.LocalStart
 	return err
+}
+
+// checkNotEvicted refuses a folder that has lost its hidden TierFile. The log would begin at its
+// first segment, and the bucket would then delete the earlier records. Only an eviction removes
+// segments above the saved log start.
+func (r *recovery) checkNotEvicted() error {
+	l, d := r.log, r.log.dir
+	d.mu.Lock()
+	start, saved := d.starts[l.key()]
+	d.mu.Unlock()
+	_, restarting := r.folder.Sizes[logfile.RestartFile]
+	if !d.hadEvicted || !saved || restarting || len(r.folder.Bases) == 0 || start >= slices.Min(r.folder.Bases) {
+		return nil
+	}
+	return &logfile.CorruptError{
+		File: filepath.Join(l.path, logfile.TierFile), Segment: -1, Offset: -1,
+		Reason: "it is missing, and the first records are not on disk: copy it from the original folder, " +
+			"or move the folder away if another replica is in sync",
+	}
 }
 
 // mergeEvictedEpochs replaces the epochs below the local start. The checkpoint may be older than
