@@ -18,6 +18,7 @@ import (
 	"ottla/internal/config"
 	nodeconsole "ottla/internal/node/console"
 	"ottla/internal/node/container"
+	"ottla/internal/vfs"
 )
 
 // serveFlags are the flags of serve.
@@ -67,6 +68,9 @@ SIGQUIT writes the stacks of all goroutines to standard error; the node continue
 				if err := container.DropRoot(cfg); err != nil {
 					app.Notef("ottla: %v", err)
 				}
+			}
+			if err := syncDirs(vfs.OS{}, cfg); err != nil {
+				app.Notef("ottla: if the data was just copied, run sync: %v", err)
 			}
 			return f.run(cmd.Context(), app, cfg)
 		},
