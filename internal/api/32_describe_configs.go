@@ -107,7 +107,7 @@ func (h *Handler) configEntries(reqMeter *meter.Meter, r *kmsg.DescribeConfigsRe
 		if err := h.thisBroker(name, " or empty string,"); err != nil {
 			return nil, err
 		}
-		return h.Static.DescribeBroker(h.dynamic(img)), nil
+		return append(h.Static.DescribeBroker(h.dynamic(img)), h.Config().DescribePaused()...), nil
 	case metadata.ResourceBrokerLogger:
 		if name == "" {
 			return nil, protocol.Errorf(protocol.InvalidRequest, "Broker id must not be empty")

@@ -87,9 +87,11 @@ func (n *Node) describeBackup() (backup *health.Backup, warnings []health.Findin
 		}
 	}
 	if n.config.Load().RetentionPaused {
-		warnings = append(warnings, health.Finding{
-			Message: "retention is paused, as after a restore, so the disks fill", Remedy: "resume it with 'ottla config broker --delete ottla.retention.paused'",
-		})
+		remedy := "resume it with 'ottla config broker --delete ottla.retention.paused'"
+		if n.static.RetentionPaused { // deleting the dynamic config would not end it
+			remedy = "resume it with 'ottla config broker --set ottla.retention.paused=false', and remove the key from the nodes' settings"
+		}
+		warnings = append(warnings, health.Finding{Message: "retention is paused, as after a restore, so the disks fill", Remedy: remedy})
 	}
 	restoring := health.Finding{Message: "topics are being restored"}
 	for at, configs := range n.controller.Image().AllConfigs() {

@@ -52,9 +52,9 @@ func (n *Node) configRemedy(c config.Ignored) string {
 	command := "ottla config broker"
 	switch c.Source {
 	case config.SourceDefault:
-		return "start the node with " + c.Name + " again; to give the data up, write the new value out"
+		return "start the node with that setting; to give the data up, start each broker with the value of " + c.Name + " that you want"
 	case config.SourceStaticBroker:
-		return "correct the name, and restart the node"
+		return "check the value and its unit, replace the line, and restart the node"
 	case config.SourceDynamicBroker:
 		command += fmt.Sprint(" ", n.static.NodeID)
 	}

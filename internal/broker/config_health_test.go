@@ -15,6 +15,7 @@ import (
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/testkit/race"
+	"ottla/internal/vfs"
 )
 
 const ofBroker, ofTopic = kmsg.ConfigResourceTypeBroker, kmsg.ConfigResourceTypeTopic
@@ -72,13 +73,39 @@ func TestMissingRetentionSetting(t *testing.T) {
 			r.wantStart(0)
 			r.awaitWarning(1, "pauses retention by time: an earlier start had log.retention.hours=-1")
 		}
-		restart("log.retention.hours=168", "log.retention.mss=-1")
+		restart("log.retention.hours=168", "log.retention.ms=-1")
+		restart("log.retention.hours=168")
 		r.wantStart(0)
-		r.awaitWarning(1, "is log.retention.ms meant?")
+		restart("log.retention.ms=604800000", "log.retention.days=30")
+		r.wantStart(0)
+		r.awaitWarning(1, "is log.retention.hours=720 meant?")
 		restart()
 		r.awaitNoWarnings()
 		r.wantStart(1)
 	})
+}
+
+func TestNewDiskLacksTheSettingOfItsPeers(t *testing.T) {
+	t.Parallel()
+	inCluster(t, func(_ *testing.T, c *cluster) {
+		c.place("t", 1, 2, 3)
+		(&tierRig{cluster: c, conns: map[*Node]*client{}}).put("k", "old", 1)
+		c.set = append(c.set, "log.retention.hours=168")
+		c.stop(3)
+		c.setDisk(3, vfs.NewMem())
+		c.start(3)
+		c.wantStart(0)
+		c.awaitWarning(3, "broker 1 has log.retention.hours=-1")
+		for _, id := range []int32{1, 2} {
+			c.stop(id)
+			c.start(id)
+		}
+		c.awaitNoWarnings()
+		c.wantStart(1)
+		if got := c.nodes[3].storage.Log("t", 0).Config().RetentionMs; got < 0 {
+			c.Error("the pause has not ended on broker 3")
+		}
+	}, append([]string{"log.retention.hours=-1"}, oftenExpiring...)...)
 }
 
 func TestMissingBackupSetting(t *testing.T) {

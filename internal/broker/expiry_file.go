@@ -14,11 +14,12 @@ import (
 )
 
 // expiryFile is in the metadata dir. It keeps a restart from deleting what the last process kept.
-const expiryFile = ".ottla_expiry"
+// It is not hidden, so that `cp dir/*` copies it.
+const expiryFile = "ottla_expiry"
 
 // expiryState is the content of expiryFile. The start owns it, and then the comparison of the clocks.
 type expiryState struct {
-	// Settings are those of config.Broker.Keeping.
+	// Settings are those of config.Broker.ForNextStart.
 	Settings map[string]string `json:"settings,omitempty"`
 	// Clock is a recent reading while the wall clock is in doubt.
 	Clock wallclock.Reading `json:"clock,omitzero"`
@@ -53,7 +54,7 @@ func (n *Node) loadExpiry(context.Context) error {
 
 // saveExpiry writes the file if it is out of date. After a failure the next call tries again.
 func (n *Node) saveExpiry() {
-	next := expiryState{Settings: n.config.Load().Keeping(), Time: cmp.Or(n.wall.Expiry(), n.savedExpiry.Time)}
+	next := expiryState{Settings: n.config.Load().ForNextStart(), Time: cmp.Or(n.wall.Expiry(), n.savedExpiry.Time)}
 	if r := n.wall.Reading(); r.Wall != r.Believed {
 		next.Clock = r
 	}

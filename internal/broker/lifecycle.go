@@ -125,6 +125,7 @@ func (n *Node) registration() *kmsg.BrokerRegistrationRequest {
 		}
 		req.Features = append(req.Features, mode)
 		req.Features = append(req.Features, controller.MemoryFeature(n.static.Ottla.MemoryMax)...)
+		req.Features = append(req.Features, n.keepsFeatures()...)
 	}
 	if n.bucket != nil {
 		req.Features = append(req.Features, kmsg.BrokerRegistrationRequestFeature{Name: controller.FeatureBucket, MaxSupportedVersion: 1})

@@ -22,7 +22,7 @@ func (n *Node) clockWarnings() []health.Finding {
 			Detail:  "its clock shows " + n.env.Now().UTC().Format(time.RFC3339),
 			Remedy:  clockRemedy,
 		}}
-	case s.AheadMs == 0 && s.StoppedMs > 0:
+	case s.StoppedMs > 0:
 		return []health.Finding{{
 			Message: fmt.Sprintf("node %d was stopped for long or has a wrong clock, so that time counts for expiry only an hour after its start",
 				n.static.NodeID),

@@ -86,6 +86,7 @@ type Broker struct {
 	stored           DynamicValues
 	earlier, keeping map[string]string
 	ignored          []Ignored
+	peers            []PeerSetting
 }
 
 // Network is the configuration of the socket server.

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"math"
 	"slices"
 )
@@ -96,6 +97,35 @@ func (i Ignored) Pauses() string {
 // Paused tells whether the deletion by a key of the broker waits for the correction of a setting.
 func (b *Broker) Paused(key string) bool {
 	return slices.ContainsFunc(b.ignored, func(i Ignored) bool { return slices.Contains(synonymsOf(key), i.key) })
+}
+
+// PausedPrefix and a key of topics name an entry that DescribeConfigs of a broker has during a
+// pause. Its value is what the pause amounts to, so a client can tell what a change would delete.
+const PausedPrefix = "ottla.paused."
+
+// DescribePaused returns these entries.
+func (b *Broker) DescribePaused() (entries []Entry) {
+	for _, d := range deletions {
+		if d.topicKey == "" || !b.Paused(d.brokerKey) {
+			continue
+		}
+		keepAll := "-1"
+		if d.topicKey == "cleanup.policy" {
+			keepAll = ""
+		}
+		entries = append(entries, Entry{Name: PausedPrefix + d.topicKey, Value: &keepAll, ReadOnly: true, Source: SourceDefault})
+	}
+	return entries
+}
+
+// DecidedBy returns the key of topics whose deletion a name of a broker's config decides, also
+// if it is misspelt; otherwise "".
+func DecidedBy(name string) string {
+	meant, _ := meantSetting(name, "0")
+	if d := deletionOf(cmp.Or(meant, name)); d != nil {
+		return d.topicKey
+	}
+	return ""
 }
 
 // OffsetsExpire tells whether committed offsets may expire.

@@ -32,8 +32,8 @@ func (b *Broker) altered(stored DynamicValues) *Broker {
 	clusterWide, ofCluster := b.validAlone(stored.ClusterWide, SourceDynamicDefaultBroker)
 	next, conflicts := b.validTogether(DynamicValues{perNode, clusterWide})
 	next.inherit(b)
-	next.stored = stored
-	next.ignored = slices.Concat(ofNode, ofCluster, conflicts, next.misspelt(), next.missing())
+	next.stored, next.peers = stored, b.peers
+	next.ignored = slices.Concat(ofNode, ofCluster, conflicts, next.misspelt(), next.missing(), next.missingBesidePeers())
 	return next
 }
 

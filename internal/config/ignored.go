@@ -11,7 +11,7 @@ import (
 // Ignored is a setting of a broker that is not in force.
 type Ignored struct {
 	Name string
-	// Source is the level of the setting. SourceDefault: it was set at an earlier start, and is missing now.
+	// Source is the level of the setting. SourceDefault: it is missing.
 	Source Source
 	Reason string
 	// key is the key that the setting has, or probably means.
@@ -105,7 +105,7 @@ func (b *Broker) misspeltIn(settings map[string]string, source Source) (found []
 			continue
 		}
 		if b.wouldKeepMore(key, value) {
-			found = append(found, Ignored{name, source, name + " is no key of a broker; is " + key + " meant?", key})
+			found = append(found, Ignored{name, source, name + " is no key of a broker; is " + key + "=" + value + " meant?", key})
 		}
 		if tried++; tried == maxMisspelt {
 			break
@@ -114,22 +114,33 @@ func (b *Broker) misspeltIn(settings map[string]string, source Source) (found []
 	return found
 }
 
+// shortNames are too far from the key that they mean, or nearer to another one.
+var shortNames = map[string]string{
+	"log.retention":      "log.retention.hours",
+	"log.retention.hr":   "log.retention.hours",
+	"log.retention.min":  "log.retention.minutes",
+	"log.retention.mins": "log.retention.minutes",
+}
+
 // meantSetting returns the setting of a deletion that an unknown name resembles. Otherwise key is "".
 func meantSetting(name, text string) (key, value string) {
 	if lookup(ScopeBroker, name) != nil {
 		return "", ""
 	}
+	name = strings.TrimPrefix(strings.ToLower(name), "cfg.") // KAFKA_CFG_… of another image
+	if key := shortNames[name]; key != "" {
+		return key, text
+	}
 	if days, err := strconv.ParseInt(trim(text), 10, 32); err == nil && name == "log.retention.days" {
 		return "log.retention.hours", strconv.FormatInt(24*days, 10)
 	}
-	name = strings.ToLower(name)
-	nearest := 3
+	nearest := 3 // edits; of two names that are as near, the larger unit wins
 	for _, d := range deletions {
 		if d.topicKey != "" && name == d.topicKey {
 			return d.brokerKey, text
 		}
 		for _, candidate := range synonymsOf(d.brokerKey) {
-			if edits := distance(name, candidate, nearest); edits < nearest {
+			if edits := distance(name, candidate, nearest+1); edits <= nearest {
 				key, nearest = candidate, edits
 			}
 		}
@@ -144,56 +155,4 @@ func (b *Broker) wouldKeepMore(key, value string) bool {
 	}
 	other, fail := newBroker(newValues(b.values.static, map[string]string{key: value}, nil))
 	return fail != nil || deletionOf(key).keepsMore(other, b)
-}
-
-// After returns the snapshot of a start that follows one with the given Keeping.
-func (b *Broker) After(keeping map[string]string) *Broker {
-	next := *b
-	next.earlier, next.keeping = keeping, b.keepsMoreThanDefaults()
-	next.ignored = slices.Concat(b.ignored, next.missing())
-	return &next
-}
-
-// missing finds the settings of an earlier start whose place a default has taken.
-func (b *Broker) missing() (found []Ignored) {
-	for _, name := range sortedNames(b.earlier) {
-		if deletionOf(name) != nil && !slices.ContainsFunc(synonymsOf(name), b.values.isChosen) {
-			reason := "an earlier start had " + name + "=" + b.earlier[name] + ", and the default keeps less"
-			found = append(found, Ignored{name, SourceDefault, reason, name})
-		}
-	}
-	return found
-}
-
-// isChosen tells whether an operator has set a key. The file of a container image does not count.
-func (v *values) isChosen(name string) bool {
-	_, perNode := v.perNode[name]
-	_, clusterWide := v.clusterWide[name]
-	return perNode || clusterWide || v.static[name].origin > FromDefaultsFile
-}
-
-// Keeping returns the settings of the start that keep data longer than the defaults, and
-// those of earlier starts that are still missing. b must come from After.
-func (b *Broker) Keeping() map[string]string {
-	keeping := maps.Clone(b.keeping)
-	for _, m := range b.missing() {
-		keeping[m.Name] = b.earlier[m.Name]
-	}
-	return keeping
-}
-
-func (b *Broker) keepsMoreThanDefaults() map[string]string {
-	keeping := map[string]string{}
-	for _, d := range deletions {
-		names := synonymsOf(d.brokerKey)
-		i := slices.IndexFunc(names, func(name string) bool { return b.values.static[name].origin > FromDefaultsFile })
-		if i < 0 || d.brokerKey == RetentionPaused { // removing that key is how the pause ends
-			continue
-		}
-		defaults, _ := Load(Sources{}) // the defaults are valid
-		if value := b.values.static[names[i]].value; defaults.wouldKeepMore(names[i], value) {
-			keeping[names[i]] = value
-		}
-	}
-	return keeping
 }
