@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -80,7 +81,7 @@ func (a *App) showConfigs(ctx context.Context, cl *kgo.Client, kind kmsg.ConfigR
 	}
 	failures := &items{app: a, names: client.TopicNames(ctx, cl)}
 	for _, r := range resources {
-		failures.check(what+" "+r.Name, r.Error)
+		failures.check(strings.TrimSpace(what+" "+r.Name), r.Error)
 	}
 	slices.SortFunc(resources, func(x, y client.ResourceConfigs) int { return strings.Compare(x.Name, y.Name) })
 	result := struct {
@@ -125,13 +126,16 @@ func (a *App) alterConfigs(ctx context.Context, cl *kgo.Client, kind kmsg.Config
 	if err != nil {
 		return err
 	}
+	if kind == kmsg.ConfigResourceTypeBroker {
+		a.noteMisspelt(change)
+	}
 	deletions = withoutRefused(deletions, altered)
 	for _, line := range deletions.Lines() {
 		a.Notef("ottla: with this change, %s", line)
 	}
 	failures := &items{app: a, names: client.TopicNames(ctx, cl)}
 	for _, r := range altered {
-		failures.check(what+" "+r.Name, r.Error)
+		failures.check(strings.TrimSpace(what+" "+r.Name), r.Error)
 	}
 	slices.SortFunc(altered, func(x, y client.AlteredResource) int { return strings.Compare(x.Name, y.Name) })
 	result := struct {
@@ -153,6 +157,15 @@ func (a *App) alterConfigs(ctx context.Context, cl *kgo.Client, kind kmsg.Config
 		return err
 	}
 	return failures.result()
+}
+
+// noteMisspelt warns, because a cluster stores any name for its brokers.
+func (a *App) noteMisspelt(change client.ConfigChange) {
+	for _, name := range slices.Sorted(maps.Keys(change.Set)) {
+		if _, known := config.Lookup(config.ScopeBroker, name); !known && config.DecidedBy(name) != "" {
+			a.Notef("ottla: %s is no key of a broker, so its value has no effect: see 'ottla config list'", name)
+		}
+	}
 }
 
 func (f *configFlags) change() (client.ConfigChange, error) {

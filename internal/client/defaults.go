@@ -83,12 +83,28 @@ func (d Defaults) With(broker string, change ConfigChange) Defaults {
 		next[id] = maps.Clone(d[id])
 		for name, value := range change.Set {
 			next[id][configLevel{name, source}] = value
+			delete(next[id], pausedLevel(TopicConfigName(name)))
 		}
 		for _, name := range change.Delete {
 			delete(next[id], configLevel{name, source})
+			delete(next[id], pausedLevel(config.DecidedBy(name)))
 		}
 	}
 	return next
+}
+
+func pausedLevel(name string) configLevel {
+	return configLevel{config.PausedPrefix + name, kmsg.ConfigSourceDefaultConfig}
+}
+
+// Paused returns what a topic inherits instead of the described value, while a broker pauses a deletion.
+func (d Defaults) Paused(name string) (value string, paused bool) {
+	for _, levels := range d {
+		if value, paused = levels[pausedLevel(name)]; paused {
+			break
+		}
+	}
+	return value, paused
 }
 
 // Values returns what a topic inherits for one of its configs, in the order of the brokers' ids.
@@ -101,6 +117,9 @@ func (d Defaults) Values(name string) (values []string) {
 
 // value follows Kafka: the first synonym that is set at any level counts.
 func (d Defaults) value(broker int32, name string) string {
+	if value, paused := d[broker][pausedLevel(name)]; paused {
+		return value
+	}
 	key, ofTopic := config.Lookup(config.ScopeTopic, name)
 	if !ofTopic {
 		key, _ = config.Lookup(config.ScopeBroker, name)

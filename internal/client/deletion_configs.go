@@ -75,7 +75,9 @@ func (t *affectedTopic) tighten(before, after cleanup) (tighter bool) {
 	return tighter || t.leavesBucket
 }
 
-func isCleanupKey(name string) bool { return slices.Contains(cleanupKeys, TopicConfigName(name)) }
+func isCleanupKey(name string) bool {
+	return slices.Contains(cleanupKeys, name) || config.DecidedBy(name) != ""
+}
 
 func (change ConfigChange) changesCleanup() bool {
 	return slices.ContainsFunc(change.Names(), isCleanupKey)
@@ -126,7 +128,7 @@ func (p Proposal) affectedTopics(ctx context.Context, cl *kgo.Client) (affected 
 
 type defaultsChange struct{ before, after Defaults }
 
-// compare reads the defaults only if it needs them: the owner of a topic may lack the right.
+// compare does without the defaults where it can: the owner of a topic may lack the right.
 func (p Proposal) compare(topic kadm.TopicDetail, configs ResourceConfigs, read func() (defaultsChange, error)) (affectedTopic, error) {
 	t := affectedTopic{name: configs.Name, leaders: map[int32]int32{}, maxAge: -1, maxBytes: -1}
 	t.deleted = slices.Contains(p.DeletedTopics, t.name)
@@ -134,12 +136,12 @@ func (p Proposal) compare(topic kadm.TopicDetail, configs ResourceConfigs, read 
 		return t, fmt.Errorf("reading its configs: %s", configs.Error)
 	}
 	change := p.Topics[t.name]
-	var defaults defaultsChange
-	if p.Defaults.changesCleanup() || slices.ContainsFunc(change.Delete, isCleanupKey) {
-		var err error
-		if defaults, err = read(); err != nil {
-			return t, fmt.Errorf("reading the defaults of the brokers: %w", err)
-		}
+	defaults, err := read()
+	switch {
+	case err != nil && (p.Defaults.changesCleanup() || slices.ContainsFunc(change.Delete, isCleanupKey)):
+		return t, fmt.Errorf("reading the defaults of the brokers: %w", err)
+	case err != nil || t.deleted:
+		defaults = defaultsChange{}
 	}
 	for number, partition := range topic.Partitions {
 		for _, broker := range partition.Replicas {

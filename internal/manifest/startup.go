@@ -31,8 +31,18 @@ type Outcome struct {
 	Notes []string
 }
 
-// GiveUp lets further attempts only compare.
-func (s *Startup) GiveUp() { s.failed = map[string]bool{} }
+// GiveUp lets further attempts only compare, except for the topics that were never created.
+func (s *Startup) GiveUp() {
+	kept := map[string]bool{}
+	for key := range s.failed {
+		if strings.HasPrefix(key, creationKey("")) {
+			kept[key] = true
+		}
+	}
+	s.failed = kept
+}
+
+func creationKey(topic string) string { return "topics\n" + Create + " topic " + printable(topic) }
 
 // Apply makes one attempt.
 func (s *Startup) Apply(ctx context.Context, m *Manifest, o Options) Outcome {
@@ -93,7 +103,13 @@ func (a *attempt) fail(key string, due bool, text string) {
 }
 
 func (a *attempt) run(ctx context.Context, s step) {
-	key := func(c *Change) string { return s.section + "\n" + c.String() }
+	key := func(c *Change) string {
+		// A client may have created the topic meanwhile. It still needs its valid configs.
+		if c.Kind == "topic" && a.repeats[creationKey(c.Name)] {
+			return creationKey(c.Name)
+		}
+		return s.section + "\n" + c.String()
+	}
 	due := a.isDue(s.section) || slices.ContainsFunc(s.changes, func(c *Change) bool { return a.isDue(key(c)) })
 	err := a.obstacle(s)
 	if err == nil {

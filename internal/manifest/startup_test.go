@@ -6,6 +6,11 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/client"
 )
 
 // start returns the problems of an attempt.
@@ -134,4 +139,28 @@ func TestEntriesWithoutEffect(t *testing.T) {
 	} {
 		r.expect(r.plan(file).Warnings, want)
 	}
+}
+
+func TestEndOfAPauseIsADeletion(t *testing.T) {
+	r := newRig(t, 1, nil)
+	r.apply("{cluster: {configs: {log.retention.mss: -1}}, topics: [{name: t}]}")
+	r.settle()
+	r.check(r.Client.ProduceSync(r.Context(), &kgo.Record{Topic: "t", Timestamp: time.Unix(1, 0)}).FirstErr())
+	for _, file := range []string{"topics: [{name: t, configs: {retention.ms: 8 days}}]", "cluster: {configs: {log.retention.ms: 8 days}}"} {
+		r.expect(r.start(new(Startup), file), "may delete records")
+		r.expect(r.plan(file).Changes[0].Lines(), "t will lose about 1 record")
+	}
+	removal := client.Proposal{Defaults: client.ConfigChange{Delete: []string{"log.retention.mss"}}}
+	r.expect(client.EstimateDeletion(r.Context(), r.Client, removal).Lines(), "t will lose about 1 record")
+}
+
+func TestTopicOfAClientGetsTheValidConfigs(t *testing.T) {
+	const file = "topics: [{name: t, configs: {retention.ms: -1, segment.byte: 10000000}}]"
+	r, s := newRig(t, 1, nil), new(Startup)
+	r.expect(r.start(s, file), "segment.byte")
+	s.GiveUp()
+	r.apply("topics: [{name: t}]")
+	r.expect(r.start(s, file), "segment.byte")
+	r.settle()
+	r.expect(r.export(), "retention.ms: unlimited")
 }

@@ -174,10 +174,26 @@ func (p *Plan) topicEdits(now resource, want Configs) []configEdit {
 		if e := &edits[i]; e.value == nil {
 			e.unknown = true
 		} else if e.name == e.key { // the cluster refuses a broker's name for a topic
-			e.before, e.after = []string{now.find(e.name).ValueText()}, []string{*e.value}
+			e.before, e.after = []string{p.valueInForce(now, e.name)}, []string{*e.value}
 		}
 	}
 	return edits
+}
+
+// valueInForce takes a paused deletion into account, which a value of the topic's own would end.
+func (p *Plan) valueInForce(topic resource, name string) string {
+	c := topic.find(name)
+	if topic.sets(c) {
+		return c.ValueText()
+	}
+	defaults, err := p.defaults() // the owner of a topic may lack the right
+	if value, paused := defaults.Paused(name); paused {
+		return value
+	}
+	if err != nil && p.options.Unattended && decidesRetention(name) {
+		return "" // unknown, so any change may delete
+	}
+	return c.ValueText()
 }
 
 func (p *Plan) changeReplicas(c Change, from, to int16) {
