@@ -20,6 +20,10 @@ var mutantPlans = map[string]func(*plan.Plan){
 		p.Duration = 2 * time.Minute
 		repeatFault(p, plan.Fault{Kind: plan.Deaf, For: 15 * time.Second, Node: plan.Leader}, 25*time.Second)
 	},
+	"configured-factor-lowered": func(p *plan.Plan) {
+		p.Early, p.Clients, p.Operations, p.Lasting = true, []string{"committer", "transactor"}, nil, nil
+		p.Faults = []plan.Fault{{Kind: plan.Kill, At: time.Duration(p.Seed%20) * 100 * time.Millisecond, For: 10 * time.Second, Node: len(p.Roles)}}
+	},
 	"bucket-expired-hold-ignored": backUpTransactions,
 	"bucket-data-before-offsets":  backUpTransactions,
 	"bucket-body-not-verified": func(p *plan.Plan) {
