@@ -61,3 +61,17 @@ func TestTrimWaitsForAnEligibleReplica(t *testing.T) {
 		wantCode(t, "with it", trim(), protocol.None)
 	})
 }
+
+func TestIdleFollowerJoinsAfterRetention(t *testing.T) {
+	t.Parallel()
+	onReplicas(t, []int32{1, 2}, func(_ *testing.T, r *replicaSet) {
+		r.write("a", "b")
+		r.net.Cut("n2", hostOf(r.active())) // it is fenced, and goes on fetching
+		r.awaitISR(1)
+		letExpire()
+		r.world(1).must(r.on(1).Log().IncrementStartOffset(2)) // as retention does, without telling anybody
+		r.world(1).must(r.on(1).Log().SaveStartOffset())
+		r.net.HealAll()
+		r.awaitISR(1, 2)
+	})
+}

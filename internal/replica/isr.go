@@ -161,7 +161,11 @@ func (p *Partition) expand() {
 	for i := range p.followers {
 		r := &p.followers[i]
 		caughtUp := r.offset >= max(p.hw.Load(), p.state.epochStart)
-		if !r.inSync && caughtUp && p.eligible(r) && r.logStart >= p.Log().SavedStartOffset() {
+		switch {
+		case r.inSync || !caughtUp || !p.eligible(r):
+		case r.logStart < p.Log().SavedStartOffset():
+			p.wakeLocked(LogEnd) // retention tells no idle follower
+		default:
 			r.proposed, r.awaited = true, 0
 			add = append(add, Member{ID: r.id, Epoch: r.brokerEpoch})
 		}

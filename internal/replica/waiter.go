@@ -156,6 +156,10 @@ func (p *Partition) unwatch(one *watch) {
 func (p *Partition) wake(reach Isolation) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.wakeLocked(reach)
+}
+
+func (p *Partition) wakeLocked(reach Isolation) {
 	for _, one := range p.watches {
 		if reach != LogEnd || one.isolation == LogEnd || p.closed != nil {
 			one.report(true)
