@@ -244,6 +244,7 @@ func TestSwitchingTieringOffAndOn(t *testing.T) {
 		r.wantAll(0)
 		r.configure("remote.storage.enable", "false", "remote.log.delete.on.disable", "true")
 		r.await("an empty bucket", func() bool { return len(r.keys("/data/")) == 0 })
+		r.await("the new log start", func() bool { return r.logOn(1).StartOffset() > 0 }) // another task raises it
 		r.wantAll(end)
 		r.configure(append([]string{"remote.log.copy.disable", "false"}, evictAll...)...)
 		r.awaitEvicted()

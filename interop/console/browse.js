@@ -42,8 +42,8 @@ async function withoutScripts(page) {
   assert.equal(await page.locator('canvas').count(), 0, 'a script has run');
   await page.getByRole('link', { name: 'Topics', exact: true }).click();
   await page.getByRole('link', { name: 'orders' }).click();
-  await page.fill('[name=where]', 'record.value.amount == 70');
-  await page.press('[name=where]', 'Enter');
+  await page.fill('[name=where]:visible', 'record.value.amount == 70');
+  await page.press('[name=where]:visible', 'Enter');
   await see(page, '1 shown');
   await see(page, 'customer-7');
   await act(page, 'topics', 'create-topic', { name: 'plain' });
@@ -56,7 +56,7 @@ async function flows(page, other) {
   await page.keyboard.type('ord\n');
   await page.waitForURL(/q=ord/);
   await page.getByRole('link', { name: 'orders' }).click();
-  await page.fill('[name=where]', '[7, 77].exists(n, record.value.amount == 10 * n)');
+  await page.fill('[name=where]:visible', '[7, 77].exists(n, record.value.amount == 10 * n)');
   await page.click('search button');
   await see(page, '1 shown');
   await see(page, 'customer-7');
