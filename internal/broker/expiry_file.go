@@ -9,15 +9,13 @@ import (
 	"path/filepath"
 	"time"
 
+	"ottla/internal/storage/logfile"
 	"ottla/internal/vfs"
 	"ottla/internal/wallclock"
 )
 
-// expiryFile is in the metadata dir. It keeps a restart from deleting what the last process kept.
-// It is not hidden, so that `cp dir/*` copies it.
-const expiryFile = "ottla_expiry"
-
-// expiryState is the content of expiryFile. The start owns it, and then the comparison of the clocks.
+// expiryState is the content of logfile.ExpiryFile. It keeps a restart from deleting what the last
+// process kept. The start owns it, and then the comparison of the clocks.
 type expiryState struct {
 	// Settings are those of config.Broker.ForNextStart.
 	Settings map[string]string `json:"settings,omitempty"`
@@ -33,7 +31,7 @@ func (s expiryState) serves(now expiryState) bool {
 	return maps.Equal(s.Settings, now.Settings) && recent(now.Clock.Wall-s.Clock.Wall, 30*time.Second) && recent(now.Time-s.Time, time.Hour)
 }
 
-func (n *Node) expiryPath() string { return filepath.Join(n.static.MetadataLogDir, expiryFile) }
+func (n *Node) expiryPath() string { return filepath.Join(n.static.MetadataLogDir, logfile.ExpiryFile) }
 
 func (n *Node) loadExpiry(context.Context) error {
 	text, err := vfs.ReadFile(n.env.FS, n.expiryPath())

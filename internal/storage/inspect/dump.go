@@ -350,6 +350,8 @@ func (d *dumper) small(base string) error {
 		}
 	case base == logfile.CleanShutdownFile:
 		parse = func(data []byte) error { add("clean shutdown", DumpField{"content", string(data)}); return nil }
+	case base == logfile.ExpiryFile, base == logfile.JournalNeededFile, base == logfile.RecordsLostFile:
+		parse = func(data []byte) error { add(base, DumpField{"content", string(data)}); return nil }
 	case base == logfile.LeaderEpochsFile:
 		parse = func(data []byte) error {
 			return logfile.DecodeCheckpoint(data, 2, func(f []string) error {
