@@ -2,6 +2,7 @@ package storage
 
 import (
 	"math"
+
 	"ottla/internal/record"
 	"ottla/internal/storage/logfile"
 )

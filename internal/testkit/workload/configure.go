@@ -3,8 +3,8 @@ package workload
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
+	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -64,7 +64,7 @@ func (c *client) configure(ctx context.Context) error {
 func (c *client) makeMistake(ctx context.Context) {
 	anyBroker := func() int { return int(c.options.Brokers[c.rand.IntN(len(c.options.Brokers))]) }
 	mistake := mistakes[c.rand.IntN(len(mistakes))]
-	resource, value := fmt.Sprint(anyBroker()), &mistake[1]
+	resource, value := strconv.Itoa(anyBroker()), &mistake[1]
 	switch c.rand.IntN(5) {
 	case 0:
 		resource = ""
