@@ -21,6 +21,7 @@ func TestTestcontainers(t *testing.T) {
 	for _, jars := range versions {
 		// Ryuk and the checks would pull images.
 		contains(t, run(t, "env", "DOCKER_HOST=unix://"+socket, "TESTCONTAINERS_RYUK_DISABLED=true", "TESTCONTAINERS_CHECKS_DISABLE=true",
+			"TESTCONTAINERS_HOST_OVERRIDE=localhost", // inside a container it would use a bridge that may not exist
 			"java", "-XX:TieredStopAtLevel=1", "-Duser.home="+t.TempDir(), "-cp", target.Installed(t, jars)+"/*:"+target.Jars(t), "testcontainers/RoundTrip.java", image),
 			"outside: hello", "inside: hello")
 	}
