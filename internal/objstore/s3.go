@@ -136,6 +136,22 @@ func (s *s3) Put(ctx context.Context, key string, body io.ReaderAt, size int64) 
 	return s.explain(OpPut, key, err)
 }
 
+// copy asks for the size first, because a copy would store a truncated object without a word.
+func (s *s3) copy(ctx context.Context, bucket, from, to string, size int64) (bool, error) {
+	info, err := s.client.StatObject(ctx, bucket, from, minio.StatObjectOptions{})
+	if err == nil && info.Size != size {
+		return false, nil
+	}
+	if err == nil {
+		_, err = s.client.Client.CopyObject(ctx, minio.CopyDestOptions{Bucket: s.cfg.Name, Object: to},
+			minio.CopySrcOptions{Bucket: bucket, Object: from})
+	}
+	if _, refused := errors.AsType[minio.ErrorResponse](err); refused {
+		return false, nil
+	}
+	return err == nil, s.explain(OpPut, to, err)
+}
+
 func (s *s3) Get(ctx context.Context, key string, pos, length int64) (io.ReadCloser, error) {
 	var options minio.GetObjectOptions
 	from := strconv.FormatInt(pos, 10) + "-"

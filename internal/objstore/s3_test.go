@@ -66,6 +66,7 @@ func TestMinIO(t *testing.T) {
 func testServer(t *testing.T, server *s3test.Server) {
 	s := open(t, server.Addr)
 	t.Run("conformance", func(t *testing.T) { conformance(t, s) })
+	t.Run("copy", func(t *testing.T) { testCopy(t, server.Addr) })
 	t.Run("mistakes", func(t *testing.T) {
 		for change, want := range map[string]string{
 			"access.key=" + s3test.SecretKey: "correct ottla.bucket.access.key",
