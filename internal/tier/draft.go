@@ -48,7 +48,7 @@ func (l *leader) newDraft(h extent.Head) (*draft, error) {
 	if last, ok := h.Last(); ok && last.Name == l.producersOf {
 		d.producers = l.producers
 	} else if ok {
-		state, err := stateOf(l.ctx, l.objects(&h), last)
+		_, state, err := l.objects(&h).FooterAndState(l.ctx, last)
 		// Uploads go on after damage, or the disks would fill up. Producers that write again are
 		// known again.
 		if err != nil && !l.confirmDamage(l.ctx, l.claimed, err) {

@@ -111,7 +111,7 @@ func (e *evictor) evictFollower(p *replica.Partition, leader int32, h *extent.He
 	ctx, cancel := context.WithTimeout(e.ctx, catalogTimeout)
 	defer cancel()
 	last, _ := h.Last()
-	state, err := stateOf(ctx, e.objects(h), last)
+	_, state, err := e.objects(h).FooterAndState(ctx, last)
 	if extent.IsDamage(err) {
 		return fmt.Errorf("%w: ottla.bucket.url must name the same store here and on broker %d", err, leader)
 	} else if err != nil {

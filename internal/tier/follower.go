@@ -9,7 +9,6 @@ import (
 	"ottla/internal/replica"
 	"ottla/internal/storage"
 	"ottla/internal/storage/logfile"
-	"ottla/internal/tier/extent"
 )
 
 var errNotTiered = errors.New("the bucket has no tiered records of this partition yet")
@@ -37,8 +36,12 @@ func (s *Service) StartAt(ctx context.Context, p *replica.Partition, from int64)
 		if failed != nil {
 			return start, failed
 		}
-		var state extent.State
-		if state, err = stateOf(ctx, objects, ref); err == nil {
+		footer, state, failed := objects.FooterAndState(ctx, ref)
+		if err = failed; err == nil && footer.End > ref.End { // its state is that of a later offset
+			err = errNotTiered
+			continue
+		}
+		if err == nil {
 			epochs := logfile.EpochCache{Entries: slices.Clone(state.Epochs)}
 			epochs.TruncateStart(h.Start)
 			return storage.Evicted{LogStart: h.Start, LocalStart: ref.End, Epochs: epochs.Entries, Producers: state.Producers}, nil
@@ -48,12 +51,4 @@ func (s *Service) StartAt(ctx context.Context, p *replica.Partition, from int64)
 		}
 	}
 	return start, err
-}
-
-func stateOf(ctx context.Context, objects extent.Objects, ref extent.Ref) (extent.State, error) {
-	footer, err := objects.Footer(ctx, ref)
-	if err != nil {
-		return extent.State{}, err
-	}
-	return objects.State(ctx, ref, footer)
 }

@@ -15,15 +15,6 @@ type Builder struct {
 	Codecs     *record.Codecs
 }
 
-// Bytes is the size of the batches so far.
-func (w *Builder) Bytes() int64 {
-	if len(w.Blocks) == 0 {
-		return 0
-	}
-	last := &w.Blocks[len(w.Blocks)-1]
-	return last.Pos + last.Size
-}
-
 // Add takes the next batch.
 func (w *Builder) Add(b record.Batch) error {
 	live, err := Live(b, w.Codecs)
@@ -46,13 +37,7 @@ func (w *Builder) Add(b record.Batch) error {
 // Finish returns the bytes that follow the batches. The caller sets Name, Decided and Epoch of
 // the Ref.
 func (w *Builder) Finish(state State, nowMs int64) (ref Ref, tail []byte) {
-	ref = Ref{Base: w.Base, End: w.End, Bytes: w.Bytes(), Extents: 1, MaxTimestamp: record.NoTimestamp, Time: nowMs}
-	for i := range w.Blocks {
-		ref.MaxTimestamp = max(ref.MaxTimestamp, w.Blocks[i].MaxTimestamp)
-	}
-	if ref.MaxTimestamp >= 0 {
-		ref.Time = ref.MaxTimestamp
-	}
+	ref = w.ref(nowMs)
 	tail = state.append(nil)
 	w.State = partOf(ref.Bytes, tail)
 	tail = w.Footer.append(tail)

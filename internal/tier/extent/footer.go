@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kbin"
 
+	"ottla/internal/record"
 	"ottla/internal/storage/logfile"
 )
 
@@ -36,6 +37,27 @@ type Block struct {
 // Search returns the index of the first block that ends above offset, or len(f.Blocks).
 func (f *Footer) Search(offset int64) int {
 	return sort.Search(len(f.Blocks), func(i int) bool { return f.Blocks[i].End > offset })
+}
+
+// Bytes is the size of the batches.
+func (f *Footer) Bytes() int64 {
+	if len(f.Blocks) == 0 {
+		return 0
+	}
+	last := &f.Blocks[len(f.Blocks)-1]
+	return last.Pos + last.Size
+}
+
+// ref sums up the blocks. Records without timestamps count from nowMs.
+func (f *Footer) ref(nowMs int64) Ref {
+	ref := Ref{Base: f.Base, End: f.End, Bytes: f.Bytes(), Extents: 1, MaxTimestamp: record.NoTimestamp, Time: nowMs}
+	for i := range f.Blocks {
+		ref.MaxTimestamp = max(ref.MaxTimestamp, f.Blocks[i].MaxTimestamp)
+	}
+	if ref.MaxTimestamp >= 0 {
+		ref.Time = ref.MaxTimestamp
+	}
+	return ref
 }
 
 func (f *Footer) append(dst []byte) []byte {

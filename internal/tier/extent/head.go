@@ -26,7 +26,7 @@ type Key struct {
 
 // Prefix is the beginning of the keys of the partition's objects.
 func (k Key) Prefix() string {
-	return fmt.Sprintf("data/%s/%d/", metadata.FormatUUID(k.TopicID), k.Partition)
+	return fmt.Sprintf("%s%s/%d/", Data, metadata.FormatUUID(k.TopicID), k.Partition)
 }
 
 // Compare orders keys by topic id and partition.

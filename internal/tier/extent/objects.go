@@ -138,6 +138,59 @@ func (o Objects) State(ctx context.Context, r Ref, f *Footer) (State, error) {
 	return decode(ctx, o, r.Name, f.State, parseState)
 }
 
+// FooterAndState reads both.
+func (o Objects) FooterAndState(ctx context.Context, r Ref) (*Footer, State, error) {
+	footer, err := o.Footer(ctx, r)
+	if err != nil {
+		return nil, State{}, err
+	}
+	state, err := o.State(ctx, r, footer)
+	return footer, state, err
+}
+
+// Verify reads all bytes of an object, and writes them to w. The footer of a page is empty.
+func (o Objects) Verify(ctx context.Context, r Ref, w io.Writer) (footer *Footer, err error) {
+	footer = &Footer{}
+	var parts []Part
+	if r.Level == 0 {
+		if footer, err = o.Footer(ctx, r); err != nil {
+			return nil, err
+		}
+		if footer.Key != o.Key {
+			return nil, &DamageError{o.Path(r.Name), r.Index.Pos, errors.New("it belongs to " + footer.Prefix())}
+		}
+		for _, b := range footer.Blocks {
+			parts = append(parts, b.Part)
+		}
+		parts = append(parts, footer.State)
+	}
+	reader := o.Open(r.Name, r.ObjectSize())
+	defer reader.Close()
+	var buf []byte
+	for _, part := range append(parts, r.Index, r.Trailer()) {
+		buf = slices.Grow(buf[:0], int(part.Size))[:part.Size]
+		if err := reader.Read(ctx, part, buf); err != nil {
+			return nil, err
+		}
+		if _, err := w.Write(buf); err != nil {
+			return nil, err
+		}
+	}
+	return footer, nil
+}
+
+// Exists returns a *DamageError unless an object has at least size bytes, which is not 0.
+func Exists(ctx context.Context, store objstore.Store, path string, size int64) (err error) {
+	for range attempts {
+		r := NewReader(store, path, size)
+		err = r.fill(ctx, size-1, make([]byte, 1))
+		if r.Close(); !IsDamage(err) || errors.Is(err, objstore.ErrNotFound) {
+			break
+		}
+	}
+	return err
+}
+
 // Batches iterates over the batches of an extent that end above from. A batch is valid until the
 // next iteration. An error ends the loop.
 func (o Objects) Batches(ctx context.Context, r Ref, f *Footer, from int64) iter.Seq2[record.Batch, error] {
@@ -145,6 +198,7 @@ func (o Objects) Batches(ctx context.Context, r Ref, f *Footer, from int64) iter
 		reader := o.Open(r.Name, f.State.Pos)
 		defer reader.Close()
 		var buf []byte
+		from := max(from, r.Base)
 		for _, block := range f.Blocks[f.Search(from):] {
 			buf = slices.Grow(buf[:0], int(block.Size))[:block.Size]
 			if err := reader.Read(ctx, block.Part, buf); err != nil {
@@ -152,7 +206,7 @@ func (o Objects) Batches(ctx context.Context, r Ref, f *Footer, from int64) iter
 				return
 			}
 			for _, b := range Split(buf) {
-				if b.NextOffset() > from && !yield(b, nil) {
+				if b.BaseOffset() >= r.End || b.NextOffset() > from && !yield(b, nil) {
 					return
 				}
 			}
@@ -174,7 +228,20 @@ func Split(block []byte) iter.Seq2[int, record.Batch] {
 }
 
 // Trailer returns Name, Level and Index of an object of that size, for a reader without a head.
-func (o Objects) Trailer(ctx context.Context, n Name, size int64) (Ref, error) {
+func (o Objects) Trailer(ctx context.Context, n Name, size int64) (ref Ref, err error) {
+	// A trailer has no checksum, so only one that leads to its index counts.
+	for range attempts {
+		if ref, err = o.trailer(ctx, n, size); err == nil {
+			_, err = o.Read(ctx, n, ref.Index)
+		}
+		if !IsDamage(err) || errors.Is(err, objstore.ErrNotFound) {
+			break
+		}
+	}
+	return ref, err
+}
+
+func (o Objects) trailer(ctx context.Context, n Name, size int64) (Ref, error) {
 	reader, data, pos := o.Open(n, max(size, trailerLen)), make([]byte, trailerLen), max(0, size-trailerLen)
 	defer reader.Close()
 	if err := reader.fill(ctx, pos, data); err != nil {

@@ -47,6 +47,21 @@ func NextPage(refs []Ref, n int) int {
 
 // Page reads the Refs of a page.
 func (o Objects) Page(ctx context.Context, page Ref) ([]Ref, error) {
+	refs, err := o.wholePage(ctx, page)
+	return Between(refs, page.Base, page.End), err
+}
+
+// Between cuts refs to the offsets from base up to end.
+func Between(refs []Ref, base, end int64) (cut []Ref) {
+	for _, r := range refs {
+		if r.Base, r.End = max(r.Base, base), min(r.End, end); r.Base < r.End {
+			cut = append(cut, r)
+		}
+	}
+	return cut
+}
+
+func (o Objects) wholePage(ctx context.Context, page Ref) ([]Ref, error) {
 	return decode(ctx, o, page.Name, page.Index, func(src []byte) (refs []Ref, err error) {
 		err = parse(src, func(r *kbin.Reader) { refs = readList(r, (*Ref).read) })
 		return refs, err
@@ -67,6 +82,16 @@ func (o Objects) Expand(ctx context.Context, refs []Ref, offset int64) ([]Ref, i
 		}
 		refs = slices.Concat(refs[:i], inner, refs[i+1:])
 	}
+}
+
+// ExpandEnds makes the first and the last of refs extents, as a Head needs them.
+func (o Objects) ExpandEnds(ctx context.Context, refs []Ref) (_ []Ref, err error) {
+	for _, offset := range []int64{refs[0].Base, refs[len(refs)-1].End - 1} {
+		if refs, _, err = o.Expand(ctx, refs, offset); err != nil {
+			break
+		}
+	}
+	return refs, err
 }
 
 // Walk iterates over the pages and extents that end above from, each page before its content.

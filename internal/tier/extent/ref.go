@@ -1,6 +1,7 @@
 package extent
 
 import (
+	"cmp"
 	"fmt"
 	"sort"
 
@@ -16,6 +17,11 @@ type Name struct {
 
 func (n Name) String() string { return fmt.Sprintf("%08d-%010d-%016x", n.Claim, n.Sequence, n.Random) }
 
+// Compare orders names by the time of their uploads.
+func (n Name) Compare(other Name) int {
+	return cmp.Or(cmp.Compare(n.Claim, other.Claim), cmp.Compare(n.Sequence, other.Sequence), cmp.Compare(n.Random, other.Random))
+}
+
 // ParseName is the inverse of Name.String.
 func ParseName(text string) (n Name, ok bool) {
 	_, err := fmt.Sscanf(text, "%d-%d-%x", &n.Claim, &n.Sequence, &n.Random)
@@ -30,6 +36,7 @@ type Ref struct {
 	// Index is the footer of an extent, or the list of a page.
 	Index Part
 	// It covers the offsets from Base up to End, with Bytes of batches in so many Extents.
+	// After a repair the object may have more offsets. They do not count.
 	Base, End, Bytes, Extents int64
 	// MaxTimestamp is that of the records. Time is what retention counts from: the same, or the
 	// time of the upload if the records have none.
