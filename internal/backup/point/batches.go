@@ -33,10 +33,14 @@ func (p *Point) ReadHead(ctx context.Context, root objstore.Store, k extent.Key,
 			return err
 		}
 		var parts []wanted
+		from := max(from, ref.Base)
 		for _, block := range footer.Blocks[footer.Search(from):] {
 			parts = append(parts, wanted{block.Part, k, from})
 		}
-		if err := readParts(ctx, root, objects.Path(ref.Name), parts, &buf, sink); err != nil {
+		cut := func(k extent.Key, batches []byte) error { // the object may have more than ref
+			return sink(k, batches[:len(batches)-len(above(batches, ref.End))])
+		}
+		if err := readParts(ctx, root, objects.Path(ref.Name), parts, &buf, cut); err != nil {
 			return err
 		}
 	}

@@ -23,11 +23,16 @@ type Change struct {
 	Dropped []extent.Key
 	// Partitions have only their new pieces.
 	Partitions map[extent.Key]Partition
+	// Stale has all partitions of which the point has only an earlier state, because they could not
+	// be reached. Each has the Time of the last point at which it was current, or 0.
+	Stale map[extent.Key]int64
 }
 
 const (
 	magic   = "OTLP"
 	version = 1
+	// staleVersion is that of a point with Stale. Others stay readable for earlier releases.
+	staleVersion = 2
 	// maxObject limits the memory that a reader takes for a point or a piece.
 	maxObject = 1 << 30
 )
@@ -39,7 +44,11 @@ func Checksum(data []byte) uint32 { return crc32.Checksum(data, castagnoli) }
 
 // Encode returns the object.
 func (c *Change) Encode() []byte {
-	dst := kbin.AppendString(kbin.AppendInt16([]byte(magic), version), c.Name.String())
+	v := int16(version)
+	if len(c.Stale) > 0 {
+		v = staleVersion
+	}
+	dst := kbin.AppendString(kbin.AppendInt16([]byte(magic), v), c.Name.String())
 	dst = kbin.AppendArrayLen(kbin.AppendNullableBytes(dst, c.Metadata), len(c.Heads))
 	for _, k := range SortedKeys(c.Heads) {
 		head := c.Heads[k]
@@ -52,6 +61,12 @@ func (c *Change) Encode() []byte {
 	dst = kbin.AppendArrayLen(dst, len(c.Partitions))
 	for _, k := range SortedKeys(c.Partitions) {
 		dst = appendPartition(k.Append(dst), c.Partitions[k])
+	}
+	if v == staleVersion {
+		dst = kbin.AppendArrayLen(dst, len(c.Stale))
+		for _, k := range SortedKeys(c.Stale) {
+			dst = kbin.AppendVarlong(k.Append(dst), c.Stale[k])
+		}
 	}
 	return kbin.AppendUint32(dst, Checksum(dst))
 }
@@ -76,7 +91,7 @@ var errLength = errors.New("its length does not fit its content")
 
 // parseChange decodes the object of a point.
 func parseChange(name Name, data []byte) (*Change, error) {
-	r, err := open(name, data)
+	r, v, err := open(name, data)
 	if err != nil {
 		return nil, err
 	}
@@ -95,6 +110,13 @@ func parseChange(name Name, data []byte) (*Change, error) {
 		k := extent.ReadKey(r)
 		c.Partitions[k] = readPartition(r)
 	}
+	if v == staleVersion {
+		c.Stale = map[extent.Key]int64{}
+		for n := r.ArrayLen(); n > 0 && r.Ok(); n-- {
+			k := extent.ReadKey(r)
+			c.Stale[k] = r.Varlong()
+		}
+	}
 	if !r.Ok() || len(r.Src) > 0 {
 		return nil, errLength
 	}
@@ -102,22 +124,22 @@ func parseChange(name Name, data []byte) (*Change, error) {
 }
 
 // open checks magic, checksum, version and name, and returns the rest.
-func open(name Name, data []byte) (*kbin.Reader, error) {
+func open(name Name, data []byte) (_ *kbin.Reader, v int16, _ error) {
 	end := len(data) - crc32.Size
 	switch {
 	case end < len(magic) || !bytes.HasPrefix(data, []byte(magic)):
-		return nil, errors.New("it is no restore point")
+		return nil, 0, errors.New("it is no restore point")
 	case Checksum(data[:end]) != binary.BigEndian.Uint32(data[end:]):
-		return nil, errors.New("the checksum does not match")
+		return nil, 0, errors.New("the checksum does not match")
 	}
 	r := &kbin.Reader{Src: data[len(magic):end]}
-	if v := r.Int16(); v != version {
-		return nil, fmt.Errorf("it has version %d, and this Ottla reads version %d: use a newer one", v, version)
+	if v = r.Int16(); v < version || v > staleVersion {
+		return nil, 0, fmt.Errorf("it has version %d, and this Ottla reads up to version %d: use a newer one", v, staleVersion)
 	}
 	if written := r.String(); written != name.String() {
-		return nil, fmt.Errorf("it was written as %q", written)
+		return nil, 0, fmt.Errorf("it was written as %q", written)
 	}
-	return r, nil
+	return r, v, nil
 }
 
 func readPartition(r *kbin.Reader) Partition {

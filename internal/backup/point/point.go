@@ -29,6 +29,18 @@ type Point struct {
 	Change *Change
 }
 
+// OfHeads returns a point without packs. It has the partitions whose heads have records.
+func OfHeads(name Name, img *metadata.Image, heads []extent.Head) *Point {
+	p := &Point{name, img, map[extent.Key]extent.Head{}, map[extent.Key]Partition{}, &Change{Name: name}}
+	for _, h := range heads {
+		if last, ok := h.Last(); ok && h.Start < h.End {
+			p.Heads[h.Key] = h
+			p.Partitions[h.Key] = Partition{Range: Range{Start: h.Start, Tail: h.End, End: h.End, LeaderEpoch: last.Epoch, Replicas: 1}}
+		}
+	}
+	return p
+}
+
 // Partition is a partition in a point.
 type Partition struct {
 	Range

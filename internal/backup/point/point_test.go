@@ -69,7 +69,7 @@ func TestEveryByteOfAPointIsChecked(t *testing.T) {
 			}
 		}
 	}
-	good[len(magic)+1]++
+	good[len(magic)+1] = staleVersion + 1
 	if _, err := parseChange(Name{}, seal(good[:len(good)-4])); err == nil || !strings.Contains(err.Error(), "use a newer one") {
 		t.Errorf("a later version: %v", err)
 	}

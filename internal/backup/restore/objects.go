@@ -3,10 +3,7 @@ package restore
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
-	"io"
-	"slices"
 
 	"ottla/internal/backup/point"
 	"ottla/internal/objstore"
@@ -56,42 +53,11 @@ func (r *restorer) copyObjects(ctx context.Context) error {
 
 func (o object) copy(ctx context.Context, from, to objstore.Store) error {
 	data := bytes.NewBuffer(make([]byte, 0, o.ObjectSize()))
-	if _, err := o.read(ctx, from, data); err != nil {
+	if _, err := (extent.Objects{Store: from, Key: o.key}).Verify(ctx, o.Ref, data); err != nil {
 		return err
 	}
 	if err := to.Put(ctx, o.path(), bytes.NewReader(data.Bytes()), int64(data.Len())); err != nil {
 		return fmt.Errorf("copy %s for the new cluster: %w", o.path(), err)
 	}
 	return nil
-}
-
-// read verifies all bytes of the object, and writes them to w. The footer of a page is empty.
-func (o object) read(ctx context.Context, root objstore.Store, w io.Writer) (footer *extent.Footer, err error) {
-	objects, footer := extent.Objects{Store: root, Key: o.key}, &extent.Footer{}
-	var parts []extent.Part
-	if o.Level == 0 {
-		if footer, err = objects.Footer(ctx, o.Ref); err != nil {
-			return nil, err
-		}
-		if footer.Key != o.key {
-			return nil, &extent.DamageError{Object: o.path(), Pos: o.Index.Pos, Err: errors.New("it belongs to " + footer.Prefix())}
-		}
-		for _, b := range footer.Blocks {
-			parts = append(parts, b.Part)
-		}
-		parts = append(parts, footer.State)
-	}
-	reader := objects.Open(o.Name, o.ObjectSize())
-	defer reader.Close()
-	var buf []byte
-	for _, part := range append(parts, o.Index, o.Trailer()) {
-		buf = slices.Grow(buf[:0], int(part.Size))[:part.Size]
-		if err := reader.Read(ctx, part, buf); err != nil {
-			return nil, err
-		}
-		if _, err := w.Write(buf); err != nil {
-			return nil, err
-		}
-	}
-	return footer, nil
 }

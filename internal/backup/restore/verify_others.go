@@ -7,10 +7,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strconv"
-	"strings"
 
-	"ottla/internal/metadata"
 	"ottla/internal/objstore"
 	"ottla/internal/tier/extent"
 )
@@ -27,22 +24,25 @@ type listed struct {
 // missing object shows only as a gap between others.
 func (v *verifier) verifyOthers(ctx context.Context, findGaps bool) error {
 	var others []*listed
-	for entry, err := range v.root.List(ctx, "data/") {
+	for entry, err := range v.root.List(ctx, extent.Data) {
 		if err != nil {
 			return err
 		}
-		if o, ok := parseObject(entry.Key); !ok {
+		if k, name, ok := extent.ParsePath(entry.Key); !ok {
 			v.problems[fmt.Sprintf("object %q is foreign: Ottla gives no such name", entry.Key)] = v.series
-		} else if _, known := v.intact[entry.Key]; !known {
-			others = append(others, &listed{object: o, size: entry.Size})
+		} else if _, known := v.verdicts[entry.Key]; !known {
+			others = append(others, &listed{object: object{k, extent.Ref{Name: name}}, size: entry.Size})
 		}
 	}
 	err := inParallel(ctx, others, func(ctx context.Context, l *listed) error {
 		if l.err = l.verify(ctx, v.root); errors.Is(l.err, objstore.ErrNotFound) {
 			return nil // the cluster has deleted it since the listing
 		}
-		v.judge(l.object, l.err == nil)
-		return v.note(l.err)
+		if v.judge(l.path(), l.size, l.err); !extent.IsDamage(l.err) {
+			return l.err
+		}
+		v.note(l.err)
+		return nil
 	})
 	if err == nil && findGaps {
 		v.findGaps(others)
@@ -50,26 +50,14 @@ func (v *verifier) verifyOthers(ctx context.Context, findGaps bool) error {
 	return err
 }
 
-func parseObject(path string) (o object, ok bool) {
-	names := strings.Split(path, "/")
-	if len(names) != 4 {
-		return o, false
-	}
-	// The comparison finds all errors.
-	partition, _ := strconv.ParseInt(names[2], 10, 32)
-	o.key.TopicID, _ = metadata.ParseUUID(names[1])
-	o.key.Partition = int32(partition)
-	o.Name, _ = extent.ParseName(names[3])
-	return o, o.path() == path
-}
-
 func (l *listed) verify(ctx context.Context, root objstore.Store) error {
-	ref, err := extent.Objects{Store: root, Key: l.key}.Trailer(ctx, l.Name, l.size)
+	objects := extent.Objects{Store: root, Key: l.key}
+	ref, err := objects.Trailer(ctx, l.Name, l.size)
 	if err != nil {
 		return err
 	}
 	l.Ref = ref
-	footer, err := l.read(ctx, root, io.Discard)
+	footer, err := objects.Verify(ctx, ref, io.Discard)
 	if err == nil {
 		l.topic, l.Base, l.End = footer.Topic, footer.Base, footer.End
 	}
