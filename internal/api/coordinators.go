@@ -75,8 +75,11 @@ func (h *Handler) CreateInternalTopic(ctx context.Context, name string) {
 	for _, kind := range append(coordinatorTypes[:], catalogType) {
 		if kind.topic == name {
 			shape := kind.shape(h.Config())
-			if !shape.FactorSet && h.kafkaController() != nil { // it lets no topic grow
+			switch grows := h.kafkaController() == nil; {
+			case !grows && !shape.FactorSet:
 				shape.ReplicationFactor, shape.FactorSet = kafkaReplicas, true
+			case grows && name == config.TierTopic && shape.ReplicationFactor < kafkaReplicas:
+				shape.FactorSet = false // a low factor was chosen for offsets, not for the records in the bucket
 			}
 			_ = h.CreateReplicated(ctx, kind.newTopic(shape), shape) // it logs the error
 		}

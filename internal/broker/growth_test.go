@@ -101,3 +101,32 @@ func TestInternalTopicsYieldToTheOperator(t *testing.T) {
 		c.wantSize(txn.Topic, 3, 1)
 	})
 }
+
+func TestCatalogGrowsWhateverTheFactor(t *testing.T) {
+	t.Parallel()
+	for name, create := range map[string]func(*testing.T, *cluster){
+		"new": func(t *testing.T, c *cluster) { c.nodes[1].handler.CreateInternalTopic(t.Context(), config.TierTopic) },
+		"without targets": func(t *testing.T, c *cluster) {
+			topic := kmsg.CreateTopicsRequestTopic{Topic: config.TierTopic, NumPartitions: 1}
+			topic.Configs = []kmsg.CreateTopicsRequestTopicConfig{{Name: "cleanup.policy", Value: new("compact")}}
+			c.world(1).must(c.nodes[1].handler.CreateReplicated(t.Context(), topic, c.nodes[1].static.Offsets))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withFirstBroker(t, func(t *testing.T, c *cluster) {
+				create(t, c)
+				c.wantSize(config.TierTopic, 1, 1)
+				c.start(2, 3)
+				c.wantSize(config.TierTopic, 3, 2)
+				for _, replicas := range [][]int32{{1, 2}, {1}} {
+					req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
+					req.Topics = []kmsg.AlterPartitionAssignmentsRequestTopic{{
+						Topic: config.TierTopic, Partitions: []kmsg.AlterPartitionAssignmentsRequestTopicPartition{{Replicas: replicas}},
+					}}
+					ask[*kmsg.AlterPartitionAssignmentsResponse](c.connect(1), 0, req)
+					c.wantSize(config.TierTopic, len(replicas), len(replicas))
+				}
+			}, "offsets.topic.replication.factor=1")
+		})
+	}
+}

@@ -100,8 +100,9 @@ var topicKeys = []Key{
 		extension, used),
 	key(TargetReplicas, Int, null,
 		"The controller adds replicas up to this number as brokers join, and then deletes the key. "+
-			"An internal topic gets it if it starts with fewer than three replicas.",
-		between(2, 3), extension, used),
+			"An internal topic gets it if it starts with fewer than three replicas. `__ottla_tier` grows to three without it, "+
+			"so there it stays to record a reassignment to fewer.",
+		between(1, 3), extension, used),
 	key(TargetMinISR, Int, null,
 		"The controller raises min.insync.replicas to this number when each partition has one more replica "+
 			"in sync, and then deletes the key. A change of min.insync.replicas deletes it, too.",

@@ -95,8 +95,9 @@ func (c *Controller) RunGrowth(ctx context.Context) {
 		if _, active := c.Active(); !active {
 			continue
 		}
-		for at, configs := range c.Image().AllConfigs() {
-			if at.Type == metadata.ResourceTopic && (configs[config.TargetReplicas] != "" || configs[config.TargetMinISR] != "") {
+		img := c.Image()
+		for at, configs := range img.AllConfigs() {
+			if at.Type == metadata.ResourceTopic && (configs[config.TargetReplicas] != "" || configs[config.TargetMinISR] != "" || smallCatalog(img, at.Name)) {
 				c.grow(ctx, at.Name)
 			}
 		}
@@ -135,6 +136,9 @@ func growthStep(v *view, name string) (records []metadata.Message) {
 	if t == nil {
 		return nil
 	}
+	if smallCatalog(v.img, name) {
+		return catalogTargets(v)
+	}
 	replicas, inSync, moving := safeReplicas, safeReplicas, false
 	for p := range t.Partitions() {
 		replicas, inSync = min(replicas, len(p.Replicas)), min(inSync, len(p.ISR))
@@ -151,6 +155,9 @@ func growthStep(v *view, name string) (records []metadata.Message) {
 			records = setMinISR(v, name, wantMinISR)
 		}
 		records = append(records, dropTarget(v, name, config.TargetMinISR)...)
+	}
+	if name == metadata.TierTopic && replicas < safeReplicas {
+		return records // its target is the operator's choice
 	}
 	return append(records, dropTarget(v, name, config.TargetReplicas)...)
 }
@@ -211,8 +218,11 @@ func (v *view) target(topic, key string) int {
 }
 
 func setMinISR(v *view, topic string, n int) []metadata.Message {
-	record := &metadata.ConfigRecord{ResourceType: metadata.ResourceTopic, ResourceName: topic, Name: minISRKey, Value: new(strconv.Itoa(n))}
-	return finishAlteration(v, []metadata.Message{record}, false)
+	return finishAlteration(v, setNumber(topic, minISRKey, n), false)
+}
+
+func setNumber(topic, key string, n int) []metadata.Message {
+	return []metadata.Message{&metadata.ConfigRecord{ResourceType: metadata.ResourceTopic, ResourceName: topic, Name: key, Value: new(strconv.Itoa(n))}}
 }
 
 func dropTarget(v *view, topic, key string) []metadata.Message {
@@ -222,10 +232,19 @@ func dropTarget(v *view, topic, key string) []metadata.Message {
 	return []metadata.Message{&metadata.ConfigRecord{ResourceType: metadata.ResourceTopic, ResourceName: topic, Name: key}}
 }
 
-// opposesGrowth tells whether growth would undo an accepted reassignment: it is a
-// cancellation, or it removes a replica and stays below the target.
-func opposesGrowth(v *view, topic string, partition int32, replicas []int32) bool {
-	return len(replicas) < v.target(topic, config.TargetReplicas) && missing(replicas, v.img.TopicByName(topic).Partition(partition).Replicas)
+// yieldReplicas ends the growth that would undo an accepted reassignment: a cancellation
+// (nil), or one that removes a replica and stays below the target.
+func yieldReplicas(v *view, topic string, partition int32, replicas []int32) []metadata.Message {
+	p := v.img.TopicByName(topic).Partition(partition)
+	switch {
+	case !missing(replicas, p.Replicas):
+		return nil
+	case topic == metadata.TierTopic:
+		return yieldCatalog(p, replicas)
+	case len(replicas) < v.target(topic, config.TargetReplicas):
+		return dropTarget(v, topic, config.TargetReplicas)
+	}
+	return nil
 }
 
 // yieldMinISR adds the deletion of the target to an operator's change of min.insync.replicas.

@@ -6,7 +6,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/config"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 )
@@ -37,20 +36,20 @@ func alterPartitionReassignments(v *view, req *kmsg.AlterPartitionAssignmentsReq
 		t := &req.Topics[i]
 		topic := kmsg.NewAlterPartitionAssignmentsResponseTopic()
 		topic.Topic = t.Topic
-		opposed := false
+		var yielded []metadata.Message
 		for _, p := range t.Partitions {
 			m, err := reassign(v, t.Topic, p.Partition, p.Replicas, anyFactor)
 			if m != nil {
 				records = append(records, m)
-				opposed = opposed || opposesGrowth(v, t.Topic, p.Partition, p.Replicas)
+				if yielded == nil {
+					yielded = yieldReplicas(v, t.Topic, p.Partition, p.Replicas)
+				}
 			}
 			result := kmsg.NewAlterPartitionAssignmentsResponseTopicPartition()
 			result.Partition, result.ErrorCode, result.ErrorMessage = p.Partition, code(err), text(err)
 			topic.Partitions = append(topic.Partitions, result)
 		}
-		if opposed {
-			records = append(records, dropTarget(v, t.Topic, config.TargetReplicas)...)
-		}
+		records = append(records, yielded...)
 		resp.Topics = append(resp.Topics, topic)
 	}
 	return records, resp
