@@ -57,6 +57,9 @@ func (n *Node) noteAssignments(img *metadata.Image, delta *metadata.Delta) {
 			if ok && log != nil && log.TP().TopicID == d.New.ID && log.DirID() != dir && !n.movesTo(d.New.Name, id, dir) {
 				found = append(found, assignment{log.DirID(), placed{d.New.ID, id}})
 			}
+			if ok && dir != metadata.DirLost && n.replicas.Lost(d.New.Name, id) {
+				found = append(found, assignment{metadata.DirLost, placed{d.New.ID, id}})
+			}
 		}
 	}
 	n.assign.add(found...)

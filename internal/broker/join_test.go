@@ -192,7 +192,7 @@ func TestOnlyReplicaOnALostDisk(t *testing.T) {
 		c.stop(1)
 		c.setDisk(1, vfs.NewMem())
 		c.start(1)
-		if _, code := c.connect(1).produce("t", 0, "x"); code == protocol.None || !strings.Contains(c.world(1).log.String(), "unclean.leader.election.enable=true") {
+		if _, code := c.connect(1).produce("t", 0, "x"); code == protocol.None || !strings.Contains(c.world(1).log.String(), "elect --unclean --topic t --execute") {
 			t.Errorf("it begins empty, or names no remedy: %v", code)
 		}
 		wantCode(t, "accepting the loss", int16(c.connect(2).alter(kmsg.ConfigResourceTypeTopic, "t", "unclean.leader.election.enable", "true")), protocol.None)

@@ -18,7 +18,8 @@ func (a *App) clusterElect(l *link) *cobra.Command {
 		Use:   "elect",
 		Short: "Let preferred replicas lead, or give offline partitions a leader",
 		Long: `Let the first replica of each partition lead. With --unclean, give each partition without a
-leader any replica that runs: acknowledged records that it lacks are lost.
+leader any replica that runs: acknowledged records that it lacks are lost. If each broker that
+runs has lost its replica, as with a new disk, the partition begins empty.
 
 The command shows its plan and changes nothing without --execute.`,
 		Args:    usageArgs(cobra.NoArgs),
@@ -32,6 +33,7 @@ The command shows its plan and changes nothing without --execute.`,
 				if unclean && len(plan) > 0 {
 					a.Notef("An unclean election loses the acknowledged records that the new leader lacks.")
 				}
+				a.noteEmpty(plan)
 				if execute {
 					client.Elect(ctx, cl, plan, unclean)
 				} else if len(plan) > 0 {
@@ -45,6 +47,14 @@ The command shows its plan and changes nothing without --execute.`,
 	cmd.Flags().BoolVar(&unclean, "unclean", false, "elect replicas that are not in sync, for partitions without a leader")
 	cmd.Flags().BoolVar(&execute, "execute", false, "run the plan")
 	return cmd
+}
+
+func (a *App) noteEmpty(plan []client.Election) {
+	for _, e := range plan {
+		if e.Empty {
+			a.Notef("%s [%d] begins empty: broker %d has lost its replica. It stays offline while a log dir of that broker is offline.", e.Topic, e.Partition, e.Candidate)
+		}
+	}
 }
 
 func (a *App) printElections(plan []client.Election) error {

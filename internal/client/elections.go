@@ -18,9 +18,11 @@ type Election struct {
 	Partition int32  `json:"partition"`
 	Leader    int32  `json:"leader"` // before the election; -1: none
 	// Candidate is the replica that the controller is expected to choose; -1: none can lead.
-	Candidate int32    `json:"candidate"`
-	Elected   bool     `json:"elected"`
-	Error     *Problem `json:"error,omitempty"`
+	Candidate int32 `json:"candidate"`
+	// Empty means that the candidate has lost its log, so the partition begins without records.
+	Empty   bool     `json:"empty,omitempty"`
+	Elected bool     `json:"elected"`
+	Error   *Problem `json:"error,omitempty"`
 }
 
 // electionsPerRequest stays below what a controller takes in one request.
@@ -43,9 +45,12 @@ func PlanElections(ctx context.Context, cl *kgo.Client, topics []string, unclean
 				continue
 			}
 			e := Election{Topic: deref(t.Topic), Partition: p.Partition, Leader: p.Leader, Candidate: -1}
-			online := except(except(p.Replicas, p.OfflineReplicas), except(p.Replicas, brokers))
-			if len(online) > 0 && (unclean || online[0] == p.Replicas[0] && slices.Contains(p.ISR, online[0])) {
+			running := except(p.Replicas, except(p.Replicas, brokers))
+			switch online := except(running, p.OfflineReplicas); {
+			case len(online) > 0 && (unclean || online[0] == p.Replicas[0] && slices.Contains(p.ISR, online[0])):
 				e.Candidate = online[0]
+			case len(running) > 0 && unclean:
+				e.Candidate, e.Empty = running[0], true
 			}
 			plan = append(plan, e)
 		}

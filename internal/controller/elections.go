@@ -39,7 +39,7 @@ func electLeaders(v *view, req *kmsg.ElectLeadersRequest) ([]metadata.Message, *
 	switch {
 	case req.Version == 0, req.ElectionType == 0:
 	case req.ElectionType == 1:
-		kind = electUnclean
+		kind = electEmpty
 	default:
 		return nil, nil, protocol.Errorf(protocol.InvalidRequest, "Unknown election type %d", req.ElectionType)
 	}

@@ -17,6 +17,9 @@ const (
 	electPreferred
 	// electUnclean takes any live replica when none is in sync: records may be lost.
 	electUnclean
+	// electEmpty is electUnclean with a last resort: a replica whose log is gone, on a
+	// broker that runs. Only an operator asks for it.
+	electEmpty
 )
 
 // partitionChange builds the record that changes a partition. The record holds the
@@ -159,7 +162,12 @@ func (c *partitionChange) chooseLeader() (leader int32, unclean bool) {
 	if c.lastLeaderCanLead() {
 		return c.old.LastKnownELR[0], true
 	}
-	if i := slices.IndexFunc(c.replicas, c.acceptable); i >= 0 && c.election == electUnclean {
+	if i := slices.IndexFunc(c.replicas, c.acceptable); i >= 0 && c.election >= electUnclean {
+		return c.replicas[i], true
+	}
+	if i := slices.IndexFunc(c.replicas, c.view.active); i >= 0 && c.election == electEmpty {
+		// The broker chooses a log dir, or reports the replica as lost while one is offline.
+		c.directories = map[int32]metadata.UUID{c.replicas[i]: metadata.DirUnassigned}
 		return c.replicas[i], true
 	}
 	return metadata.NoLeader, false

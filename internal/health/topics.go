@@ -44,7 +44,7 @@ var conditions = [unaffected]struct {
 	blocks          bool
 	message, remedy string
 }{
-	leaderless:          {true, "no leader", "start their brokers; if those are lost, run 'ottla cluster elect --unclean'"},
+	leaderless:          {true, "no leader", "start their brokers with their data; if that is lost, see the plan of 'ottla cluster elect --unclean', then run 'ottla cluster elect --unclean --execute'"},
 	outOfSync:           {true, "too few replicas in sync", ""},
 	onlyReplica:         {false, "one replica, which is offline during a stop and lost with its disk", "with three brokers, run " + addReplicas},
 	noSpareReplica:      {false, "no more replicas than min.insync.replicas, so writes fail during a stop", "add replicas, or lower min.insync.replicas"},

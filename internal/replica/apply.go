@@ -224,16 +224,32 @@ func (m *Manager) openLog(tp storage.TopicPartition, part *metadata.Partition, c
 	}
 	dir, _ := part.Directory(m.options.NodeID)
 	switch {
+	case dir == metadata.DirUnassigned && part.Recovering && m.electable(part) && !m.options.Storage.AllOnline():
+		return nil, fmt.Errorf("%w, and may be in the log dir that is offline: repair that dir, or remove it from log.dirs, and restart", errLost)
 	case dir == metadata.DirMigrating, dir == metadata.DirUnassigned, m.replaced(dir, part, c):
 		dir = metadata.UUID{}
+	case m.gone(dir):
+		return nil, fmt.Errorf("its log dir is gone: put the disk back, or start a broker with another replica; if all are lost, "+
+			"'ottla cluster elect --unclean --topic %s --execute' begins the partition empty", tp.Topic)
 	case dir == metadata.DirLost:
 		return nil, errors.New("its log dir is lost")
 	}
-	log, err := m.options.Storage.Create(tp, *c, dir)
-	if err != nil && len(part.Replicas) == 1 && dir != (metadata.UUID{}) && m.gone(dir) {
-		err = fmt.Errorf("%w: put the disk of this only replica back, or set unclean.leader.election.enable=true on the topic and restart to begin empty", err)
-	}
-	return log, err
+	return m.options.Storage.Create(tp, *c, dir)
+}
+
+var errLost = errors.New("its folder is missing")
+
+// Lost tells whether a replica has no log and must not begin an empty one. The
+// controller cannot tell that from the node's log dirs.
+func (m *Manager) Lost(topic string, partition int32) bool {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return errors.Is(m.failed[key{topic, partition}], errLost)
+}
+
+// electable tells whether the controller counts on the records of this node's replica.
+func (m *Manager) electable(part *metadata.Partition) bool {
+	return slices.Contains(slices.Concat(part.ISR, part.ELR, part.LastKnownELR), m.options.NodeID)
 }
 
 // replaced tells whether a replica must begin again in another log dir: its disk
@@ -242,7 +258,7 @@ func (m *Manager) openLog(tp storage.TopicPartition, part *metadata.Partition, c
 // the others would truncate their logs to its empty one. So does an only replica,
 // unless its dir just has a new id, or its topic accepts a loss.
 func (m *Manager) replaced(dir metadata.UUID, part *metadata.Partition, c *config.Topic) bool {
-	stays := slices.Contains(slices.Concat(part.ISR, part.ELR, part.LastKnownELR), m.options.NodeID)
+	stays := m.electable(part)
 	if len(part.Replicas) == 1 {
 		stays = !slices.Contains(m.options.FormerDirs, dir) && !c.UncleanLeader
 	}

@@ -1,0 +1,98 @@
+package broker
+
+import (
+	"fmt"
+	"slices"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/metadata"
+	"ottla/internal/protocol"
+	"ottla/internal/vfs"
+)
+
+// electUnclean sends the request of 'ottla cluster elect --unclean --execute'.
+func (c *client) electUnclean(topic string) {
+	req := kmsg.NewPtrElectLeadersRequest()
+	req.ElectionType, req.Topics = 1, []kmsg.ElectLeadersRequestTopic{{Topic: topic, Partitions: []int32{0}}}
+	wantCode(c, "the election", ask[*kmsg.ElectLeadersResponse](c, 2, req).Topics[0].Partitions[0].ErrorCode, protocol.None)
+}
+
+// wantLeader checks the leader of t-0 when the cluster has come to rest.
+func (c *cluster) wantLeader(leader int32) {
+	c.Helper()
+	<-time.After(5 * time.Second)
+	if p := c.image().TopicByName("t").Partition(0); p.Leader != leader {
+		c.Fatalf("want the leader %d: %+v", leader, p)
+	}
+}
+
+func (c *cluster) wantRecords(leader int32, want ...string) {
+	c.Helper()
+	c.wantLeader(leader)
+	if got, code := c.connect(leader).fetch("t", 0); !slices.Equal(got, want) {
+		c.Fatalf("read %q (%v), want %q", got, code, want)
+	}
+}
+
+func TestUncleanElectionBeginsEmptyOnNewDisks(t *testing.T) {
+	t.Parallel()
+	for _, replicas := range [][]int32{{1}, {1, 2, 3}} {
+		t.Run(fmt.Sprint(replicas), func(t *testing.T) {
+			withFirstBroker(t, func(_ *testing.T, c *cluster) {
+				c.start(2, 3)
+				c.place("t", replicas...)
+				c.connect(1).mustProduce("t", 0, "lost")
+				for _, id := range slices.Backward(replicas) {
+					c.stop(id)
+					c.setDisk(id, vfs.NewMem())
+				}
+				c.start(replicas...)
+				c.wantLeader(metadata.NoLeader)
+				c.connect(1).electUnclean("t")
+				c.await("a whole ISR", func() bool { return len(c.image().TopicByName("t").Partition(0).ISR) == len(replicas) })
+				leader := c.image().TopicByName("t").Partition(0).Leader
+				c.wantRecords(leader)
+				c.connect(leader).mustProduce("t", 0, "new")
+				c.wantRecords(leader, "new")
+			})
+		})
+	}
+}
+
+func TestUncleanElectionWaitsForAnOfflineLogDir(t *testing.T) {
+	t.Parallel()
+	withFirstBroker(t, func(_ *testing.T, c *cluster) {
+		restart := func(dirs string) {
+			c.stop(1)
+			c.own[1] = append(c.own[1], "log.dirs="+dirs)
+			c.start(1)
+		}
+		c.place("t", 1)
+		c.connect(1).mustProduce("t", 0, "old")
+		c.world(1).faults.Add(vfs.Rule{Op: vfs.OpWrite, Path: "/old/", Err: syscall.EIO})
+		c.connect(1).produce("t", 0, "refused")
+		for range 2 { // it fails while the broker runs, then at its start
+			c.wantLeader(metadata.NoLeader)
+			c.connect(1).electUnclean("t")
+			c.wantLeader(metadata.NoLeader)
+			c.kill(1)
+			c.world(1).faults.Add(vfs.Rule{Op: vfs.OpOpen, Path: "/old/", Err: syscall.EIO})
+			c.start(1)
+		}
+		c.world(1).faults.Clear()
+		restart("/old,/new")
+		c.wantRecords(1, "old")
+
+		restart("/new")
+		c.wantLeader(metadata.NoLeader)
+		c.connect(1).electUnclean("t")
+		c.wantRecords(1)
+		c.connect(1).mustProduce("t", 0, "new")
+		restart("/old,/new")
+		c.wantRecords(1, "new")
+	}, "log.dirs=/old,/new", "metadata.log.dir=/metadata")
+}
