@@ -21,6 +21,12 @@ type Bucket struct {
 	CredentialsEndpoint string // ottla.bucket.credentials.endpoint
 	AccessKey           Secret // ottla.bucket.access.key
 	SecretKey           Secret // ottla.bucket.secret.key
+	RoleARN             string // ottla.bucket.role.arn
+	RoleExternalID      string // ottla.bucket.role.external.id
+	RoleEndpoint        string // ottla.bucket.role.endpoint
+	Encryption          string // ottla.bucket.encryption
+	KMSKeyID            string // ottla.bucket.encryption.kms.key.id
+	ProxyURL            Secret // ottla.bucket.proxy.url
 	// Variables are the AWS_ variables of the environment, in the snapshot of Load.
 	Variables map[string]Secret
 
@@ -58,6 +64,12 @@ func (v *values) bucket() (Bucket, *Error) {
 		CredentialsEndpoint: v.str("ottla.bucket.credentials.endpoint"),
 		AccessKey:           Secret(v.str("ottla.bucket.access.key")),
 		SecretKey:           Secret(v.str("ottla.bucket.secret.key")),
+		RoleARN:             v.str("ottla.bucket.role.arn"),
+		RoleExternalID:      v.str("ottla.bucket.role.external.id"),
+		RoleEndpoint:        v.str("ottla.bucket.role.endpoint"),
+		Encryption:          v.str("ottla.bucket.encryption"),
+		KMSKeyID:            v.str("ottla.bucket.encryption.kms.key.id"),
+		ProxyURL:            Secret(v.str("ottla.bucket.proxy.url")),
 		CacheBytes:          v.int64("ottla.bucket.cache.bytes"),
 		ExtentBytes:         v.int64("ottla.bucket.extent.bytes"),
 		PageRefs:            int(v.int32("ottla.bucket.page.refs")),
@@ -67,12 +79,39 @@ func (v *values) bucket() (Bucket, *Error) {
 	if why := b.parseURL(); why != "" {
 		return b, refusal("ottla.bucket.url", "ottla.bucket.url "+why)
 	}
-	for _, name := range []string{"ottla.bucket.endpoint", "ottla.bucket.credentials.endpoint"} {
+	for _, name := range []string{"ottla.bucket.endpoint", "ottla.bucket.credentials.endpoint", "ottla.bucket.role.endpoint"} {
 		if v.str(name) != "" && !isServerURL(v.str(name)) {
 			return b, refusal(name, name+" must be https://HOST[:PORT] or http://HOST[:PORT], without user, bucket or path")
 		}
 	}
-	return b, nil
+	return b, b.check()
+}
+
+// check refuses settings that would silently have no effect.
+func (b *Bucket) check() *Error {
+	switch {
+	case b.ProxyURL != "" && b.Proxy() == nil:
+		return refusal("ottla.bucket.proxy.url", "ottla.bucket.proxy.url must be http://[USER:PASSWORD@]HOST[:PORT], or the same with https; "+
+			"percent-encode the password, such as %23 for #")
+	case b.KMSKeyID != "" && b.Encryption != "sse-kms":
+		return refusal("ottla.bucket.encryption.kms.key.id", "ottla.bucket.encryption.kms.key.id needs ottla.bucket.encryption=sse-kms")
+	case b.RoleARN == "" && b.RoleExternalID+b.RoleEndpoint != "":
+		return refusal("ottla.bucket.role.arn", "ottla.bucket.role.external.id and ottla.bucket.role.endpoint need ottla.bucket.role.arn")
+	}
+	return nil
+}
+
+// Proxy returns the parsed ProxyURL, or nil. It may have a password.
+func (b *Bucket) Proxy() *url.URL {
+	u, err := url.Parse(string(b.ProxyURL))
+	if err != nil {
+		return nil
+	}
+	server := *u
+	if server.User = nil; !isServerURL(server.String()) {
+		return nil
+	}
+	return u
 }
 
 // parseURL sets the parts of b.URL, or says what is wrong with it.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"strings"
 	"time"
 
@@ -15,15 +16,14 @@ import (
 )
 
 // newCredentials returns the one source that cfg names. No other is tried when it fails.
-// Its requests end with open.
-func newCredentials(open context.Context, cfg config.Bucket, fsys vfs.FS) (*credentials.Credentials, error) {
+func newCredentials(cfg config.Bucket, n *network, fsys vfs.FS) (*credentials.Credentials, error) {
 	variable := func(name string) string { return strings.TrimSpace(string(cfg.Variables[name])) }
 	setting, endpoint := "ottla.bucket.credentials="+cfg.Credentials, strings.TrimSuffix(cfg.CredentialsEndpoint, "/")
 	if cfg.Credentials != "static" && cfg.AccessKey+cfg.SecretKey != "" {
 		return nil, errors.New(setting + " does not use ottla.bucket.access.key and ottla.bucket.secret.key: remove them, or choose static")
 	}
 	tokenFile := variable("AWS_WEB_IDENTITY_TOKEN_FILE")
-	r := &role{open: open, setting: setting}
+	r := &role{open: n.open, setting: setting, remedy: "check that this machine may assume the role, and ottla.bucket.credentials.endpoint"}
 	switch cfg.Credentials {
 	case "environment":
 		id, secret := variable("AWS_ACCESS_KEY_ID"), variable("AWS_SECRET_ACCESS_KEY")
@@ -43,7 +43,7 @@ func newCredentials(open context.Context, cfg config.Bucket, fsys vfs.FS) (*cred
 		if tokenFile != "" { // the library would use it
 			return nil, errors.New(setting + " conflicts with the variable AWS_WEB_IDENTITY_TOKEN_FILE: remove it, or choose web-identity")
 		}
-		r.Provider = &credentials.IAM{Endpoint: endpoint}
+		r.Provider = &credentials.IAM{Endpoint: endpoint, Client: &http.Client{Transport: n.direct}}
 	default:
 		if cfg.AccessKey == "" || cfg.SecretKey == "" {
 			return nil, errors.New("an S3 bucket needs credentials: set ottla.bucket.access.key and ottla.bucket.secret.key, " +
@@ -65,6 +65,40 @@ func webIdentity(endpoint, roleARN, tokenFile string, fsys vfs.FS) credentials.P
 	}
 }
 
+// assumeRole returns the credentials of cfg.RoleARN, which source may assume.
+func assumeRole(cfg config.Bucket, n *network, source *credentials.Credentials) (*credentials.Credentials, error) {
+	if cfg.RoleEndpoint == "" && !strings.Contains(cfg.Endpoint, ".amazonaws.com") {
+		return nil, errors.New("ottla.bucket.role.arn needs ottla.bucket.role.endpoint, the token service of " + cfg.Endpoint)
+	}
+	return credentials.New(&role{
+		open: n.open, setting: "ottla.bucket.role.arn=" + cfg.RoleARN,
+		remedy: "check that the credentials of ottla.bucket.credentials=" + cfg.Credentials + " are right and may call sts:AssumeRole, " +
+			"that the role trusts them, and ottla.bucket.role.external.id and ottla.bucket.role.endpoint",
+		Provider: &assumedRole{source: source, STSAssumeRole: credentials.STSAssumeRole{
+			STSEndpoint: cmp.Or(cfg.RoleEndpoint, amazon("sts", cfg.Region)),
+			Options: credentials.STSAssumeRoleOptions{
+				RoleARN: cfg.RoleARN, ExternalID: cfg.RoleExternalID, RoleSessionName: "ottla", Location: cfg.Region,
+			},
+		}},
+	}), nil
+}
+
+// assumedRole signs each renewal with the current key of its source, which may expire too.
+// The library renews after four fifths of a lifetime.
+type assumedRole struct {
+	credentials.STSAssumeRole
+	source *credentials.Credentials
+}
+
+func (a *assumedRole) RetrieveWithCredContext(cc *credentials.CredContext) (credentials.Value, error) {
+	key, err := a.source.GetWithContext(cc)
+	if err != nil {
+		return key, err
+	}
+	a.Options.AccessKey, a.Options.SecretKey, a.Options.SessionToken = key.AccessKeyID, key.SecretAccessKey, key.SessionToken
+	return a.STSAssumeRole.RetrieveWithCredContext(cc)
+}
+
 // renewalTimeout is below StallTimeout, so that the error names the right service.
 const renewalTimeout = 10 * time.Second
 
@@ -73,8 +107,8 @@ var errNoCredentials = errors.New("got no credentials")
 // role limits the time of a renewal, which the library does not, and explains its failure.
 type role struct {
 	credentials.Provider
-	open    context.Context
-	setting string
+	open            context.Context
+	setting, remedy string
 }
 
 func (r *role) RetrieveWithCredContext(cc *credentials.CredContext) (credentials.Value, error) {
@@ -84,9 +118,8 @@ func (r *role) RetrieveWithCredContext(cc *credentials.CredContext) (credentials
 	if err == nil && value.SecretAccessKey == "" {
 		err = errors.New("the answer has no key")
 	}
-	if err != nil {
-		return value, fmt.Errorf("%s %w: check that this machine may assume the role, and ottla.bucket.credentials.endpoint (%s)",
-			r.setting, errNoCredentials, err.Error())
+	if err != nil && !errors.Is(err, errNoCredentials) { // else the source of an assumed role has explained it
+		err = fmt.Errorf("%s %w: %s (%.400s)", r.setting, errNoCredentials, r.remedy, err.Error())
 	}
-	return value, nil
+	return value, err
 }

@@ -24,8 +24,8 @@ type Options struct {
 type Bucket struct {
 	Store
 	// One of these is set.
-	folder *folder
-	s3     *s3
+	folder  *folder
+	network *network
 }
 
 // Open returns the store of cfg. It makes no request and does not touch a folder, so its
@@ -35,11 +35,15 @@ func Open(cfg config.Bucket, o Options) (*Bucket, error) {
 		f := newFolder(o.FS, cfg.Folder, o.Random)
 		return &Bucket{Store: WithDeadlines(f), folder: f}, nil
 	}
-	s, err := newS3(cfg, o)
+	n, err := newNetwork(cfg, o)
 	if err != nil {
 		return nil, err
 	}
-	return &Bucket{Store: Prefixed(WithDeadlines(s), cfg.Prefix), s3: s}, nil
+	s, err := newS3(cfg, n, o)
+	if err != nil {
+		return nil, err
+	}
+	return &Bucket{Store: Prefixed(WithDeadlines(s), cfg.Prefix), network: n}, nil
 }
 
 // Create makes a missing or empty folder usable. Only a caller that has stored nothing yet
@@ -53,7 +57,7 @@ func (b *Bucket) Create(ctx context.Context) error {
 
 // Close closes the connections, after the last call.
 func (b *Bucket) Close() {
-	if b.s3 != nil {
-		b.s3.close()
+	if b.network != nil {
+		b.network.close()
 	}
 }

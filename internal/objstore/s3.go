@@ -4,59 +4,53 @@ import (
 	"cmp"
 	"context"
 	"crypto/md5"
-	"crypto/tls"
-	"crypto/x509"
 	"encoding/base64"
 	"errors"
 	"fmt"
 	"io"
 	"iter"
 	"math"
-	"net"
 	"net/http"
 	"strconv"
 	"strings"
-	"time"
 
 	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/encrypt"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 
 	"ottla/internal/config"
-	"ottla/internal/textfile"
-	"ottla/internal/vfs"
 )
 
 // s3 is a Store in an S3 bucket. A call is one request; a listing is one for each page.
 type s3 struct {
-	cfg    config.Bucket // with Region and Endpoint
-	client *minio.Core
-	close  func()
+	cfg        config.Bucket // with Region and Endpoint
+	client     *minio.Core
+	encryption encrypt.ServerSide // nil: that of the bucket
 }
 
-func newS3(cfg config.Bucket, o Options) (*s3, error) {
+func newS3(cfg config.Bucket, n *network, o Options) (*s3, error) {
 	if err := s3utils.CheckValidBucketName(cfg.Name); err != nil {
 		return nil, fmt.Errorf("ottla.bucket.url: %w", err)
 	}
 	if err := locate(&cfg); err != nil {
 		return nil, err
 	}
-	transport, err := newTransport(cfg.CAFile, o)
+	sse, err := encryption(cfg)
 	if err != nil {
-		return nil, fmt.Errorf("ottla.bucket.ca.file: %w", err)
+		return nil, err
 	}
-	open, cancel := context.WithCancel(context.Background())
-	s := &s3{cfg: cfg, close: func() {
-		cancel()
-		transport.CloseIdleConnections()
-	}}
-	creds, err := newCredentials(open, cfg, o.FS)
+	s := &s3{cfg: cfg, encryption: sse}
+	creds, err := newCredentials(cfg, n, o.FS)
+	if err == nil && cfg.RoleARN != "" {
+		creds, err = assumeRole(cfg, n, creds)
+	}
 	if err != nil {
 		return nil, err
 	}
 	scheme, host, _ := strings.Cut(cfg.Endpoint, "://")
 	lookup := map[string]minio.BucketLookupType{"path": minio.BucketLookupPath, "host": minio.BucketLookupDNS}
 	s.client, err = minio.NewCore(host, &minio.Options{
-		Creds: creds, Secure: scheme == "https", Transport: transport, Region: cfg.Region,
+		Creds: creds, Secure: scheme == "https", Transport: n.transport, Region: cfg.Region,
 		BucketLookup: lookup[cfg.Addressing], MaxRetries: 1 + o.Retries,
 	})
 	if err != nil {
@@ -64,6 +58,16 @@ func newS3(cfg config.Bucket, o Options) (*s3, error) {
 	}
 	s.client.SetS3EnableDualstack(strings.Contains(host, ".dualstack."))
 	return s, nil
+}
+
+func encryption(cfg config.Bucket) (encrypt.ServerSide, error) {
+	switch cfg.Encryption {
+	case "sse-s3":
+		return encrypt.NewSSE(), nil
+	case "sse-kms":
+		return encrypt.NewSSEKMS(cfg.KMSKeyID, nil)
+	}
+	return nil, nil
 }
 
 // locate fills in region and endpoint. Without a region the client would ask the server for
@@ -89,46 +93,14 @@ func amazon(service, region string) string {
 	return url
 }
 
-func newTransport(caFile string, o Options) (*http.Transport, error) {
-	t := &http.Transport{
-		DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
-			c, err := o.Dial(ctx, network, addr)
-			if err != nil {
-				return nil, err
-			}
-			return uploadConn{c}, nil
-		},
-		TLSClientConfig:     &tls.Config{},
-		TLSHandshakeTimeout: StallTimeout,
-		MaxIdleConnsPerHost: 64,
-		IdleConnTimeout:     15 * time.Second, // before servers close them, which would fail a PUT
-		DisableCompression:  true,
-	}
-	if caFile == "" {
-		return t, nil
-	}
-	pem, err := vfs.ReadFile(o.FS, caFile)
-	if err == nil {
-		pem, err = textfile.Decode(pem)
-	}
-	if err != nil {
-		return nil, err
-	}
-	t.TLSClientConfig.RootCAs = x509.NewCertPool()
-	if !t.TLSClientConfig.RootCAs.AppendCertsFromPEM(pem) {
-		return nil, fmt.Errorf("%s has no certificate in PEM format", caFile)
-	}
-	return t, nil
-}
-
 // Put reads the body twice, because Content-MD5 precedes it. The signature covers that
-// header, so the body needs no SHA-256.
+// header, so the body needs no SHA-256. The ETag is of no use: under KMS it is no MD5.
 func (s *s3) Put(ctx context.Context, key string, body io.ReaderAt, size int64) error {
 	u, sum := &upload{body: body, size: size}, md5.New()
 	err := u.copyTo(sum)
 	if err == nil {
 		_, err = s.client.PutObject(ctx, s.cfg.Name, key, io.NewSectionReader(u, 0, size), size,
-			base64.StdEncoding.EncodeToString(sum.Sum(nil)), "", minio.PutObjectOptions{DisableContentSha256: true})
+			base64.StdEncoding.EncodeToString(sum.Sum(nil)), "", minio.PutObjectOptions{DisableContentSha256: true, ServerSideEncryption: s.encryption})
 	}
 	if err := u.end(); err != nil {
 		return fmt.Errorf("put %s: %w", key, err)
@@ -143,7 +115,7 @@ func (s *s3) copy(ctx context.Context, bucket, from, to string, size int64) (boo
 		return false, nil
 	}
 	if err == nil {
-		_, err = s.client.Client.CopyObject(ctx, minio.CopyDestOptions{Bucket: s.cfg.Name, Object: to},
+		_, err = s.client.Client.CopyObject(ctx, minio.CopyDestOptions{Bucket: s.cfg.Name, Object: to, Encryption: s.encryption},
 			minio.CopySrcOptions{Bucket: bucket, Object: from})
 	}
 	if _, refused := errors.AsType[minio.ErrorResponse](err); refused {

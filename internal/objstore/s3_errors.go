@@ -2,14 +2,9 @@ package objstore
 
 import (
 	"cmp"
-	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
-	"io"
-	"net"
 	"net/http"
-	"net/url"
 	"strings"
 
 	"github.com/minio/minio-go/v7"
@@ -20,37 +15,41 @@ import (
 // errDenied means that the server knows the key, but does not allow it this kind of call.
 var errDenied = errors.New("access is denied")
 
+var errOverloaded = errors.New("the server is overloaded or failing: if that lasts, look at its state")
+
 // explain turns an error of the client into one with cause and remedy.
 func (s *s3) explain(op Op, key string, err error) error {
-	var response minio.ErrorResponse
-	var request *url.Error
-	var network *net.OpError
-	switch {
-	case err == nil:
+	if err == nil {
 		return nil
-	case errors.Is(err, errNoCredentials), errors.Is(err, context.Canceled):
-	case errors.As(err, &response):
-		err = fmt.Errorf("%w (the server says: %s)", s.refusal(op, response), s.quote(response))
-	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
-		// These must not look like the end of the object.
-		err = fmt.Errorf("the answer of %s broke off: if that lasts, check the server and ottla.bucket.endpoint", s.cfg.Endpoint)
-	case errors.As(err, &request):
-		err = s.unreachable(op, request.Err)
-	case errors.As(err, &network):
-		err = s.unreachable(op, network)
+	}
+	if r, ok := errors.AsType[minio.ErrorResponse](err); ok {
+		err = fmt.Errorf("%w (the server says: %s)", cmp.Or(s.encryptionRefusal(op, r), s.refusal(op, r)), s.quote(r))
+	} else {
+		err = unanswered(s.cfg.Endpoint, op, err)
 	}
 	return fmt.Errorf("%s s3://%s/%s: %w", op, s.cfg.Name, key, err)
 }
 
-func (s *s3) unreachable(op Op, err error) error {
-	remedy := "check ottla.bucket.endpoint, and that the server runs"
-	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
-		remedy = "name the authority of its certificate in ottla.bucket.ca.file, and a host of the certificate in ottla.bucket.endpoint"
-	} else if op == OpPut {
-		// A server that refuses a large body may close the connection before its reason is read.
-		remedy += "; 'ottla bucket check' shows whether it refuses uploads"
+// encryptionRefusal interprets an answer about encryption, and returns nil for any other. Amazon
+// passes on the exceptions of KMS as "KMS.Name", but a missing right as its own AccessDenied.
+func (s *s3) encryptionRefusal(op Op, r minio.ErrorResponse) error {
+	key, action := "the KMS key of the object", "kms:Decrypt"
+	if op == OpPut {
+		key, action = "the KMS key "+cmp.Or(s.cfg.KMSKeyID, "of the bucket"), "kms:GenerateDataKey"
 	}
-	return fmt.Errorf("no answer from %s: %s (%w)", s.cfg.Endpoint, remedy, err)
+	switch code := strings.ToLower(r.Code); {
+	case code == "kms.accessdeniedexception", code == "kms:notauthorized", code == "accessdenied" && strings.Contains(r.Message, "kms:"):
+		return fmt.Errorf("%w: allow %s on %s, also in the policy of that key", errDenied, action, key)
+	case code == "kms.disabledexception", code == "kms.kmsinvalidstateexception":
+		return fmt.Errorf("%s is disabled or about to be deleted: cancel its deletion and enable it, or its objects cannot be read", key)
+	case code == "kms.notfoundexception", code == "kms:keynotfound":
+		return fmt.Errorf("%s does not exist in the region of the bucket: check that key, and ottla.bucket.encryption.kms.key.id", key)
+	case strings.HasPrefix(code, "kms"):
+		return fmt.Errorf("the server cannot use %s: if that lasts, look at the state and the quota of KMS", key)
+	case code == "notimplemented" && op == OpPut && s.encryption != nil:
+		return fmt.Errorf("the server does not offer ottla.bucket.encryption=%s: give it a KMS, or remove the setting", s.cfg.Encryption)
+	}
+	return nil
 }
 
 // refusal interprets an answer. Garage tells its causes apart only by the message.
@@ -60,7 +59,7 @@ func (s *s3) refusal(op Op, r minio.ErrorResponse) error {
 	fromS3 := r.XMLName.Local != ""
 	switch {
 	case r.StatusCode >= http.StatusInternalServerError, r.StatusCode == http.StatusTooManyRequests:
-		return errors.New("the server is overloaded or failing: if that lasts, look at its state")
+		return errOverloaded
 	case r.Code == "NoSuchKey" && fromS3:
 		return ErrNotFound
 	case r.Code == "NoSuchBucket" && fromS3:
@@ -78,6 +77,8 @@ func (s *s3) refusal(op Op, r minio.ErrorResponse) error {
 		return fmt.Errorf("the bucket is not in region %s: set ottla.bucket.region to %s", s.cfg.Region, cmp.Or(r.Region, "its region"))
 	case !fromS3, says("API port"):
 		return fmt.Errorf("%s does not answer as an S3 server: check scheme, host and port of ottla.bucket.endpoint", s.cfg.Endpoint)
+	case r.Code == "AccessDenied" && op == OpPut:
+		return fmt.Errorf("%w: allow %s; if a policy demands encryption, ottla.bucket.encryption and its key must match it", errDenied, s.right(op))
 	case r.Code == "AccessDenied":
 		return fmt.Errorf("%w: allow %s", errDenied, s.right(op))
 	case r.Code == "InvalidObjectState":
@@ -88,10 +89,12 @@ func (s *s3) refusal(op Op, r minio.ErrorResponse) error {
 
 // source names where a part of the credentials was set.
 func (s *s3) source(key, variable string) string {
-	switch s.cfg.Credentials {
-	case "static":
+	switch {
+	case s.cfg.RoleARN != "":
+		return "ottla.bucket.role.endpoint, which must be the token service of this server"
+	case s.cfg.Credentials == "static":
 		return key
-	case "environment":
+	case s.cfg.Credentials == "environment":
 		return variable
 	}
 	return "the role of ottla.bucket.credentials=" + s.cfg.Credentials

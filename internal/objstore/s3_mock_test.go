@@ -1,11 +1,9 @@
 package objstore
 
 import (
-	"encoding/pem"
 	"errors"
 	"fmt"
 	"io"
-	"log"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -15,6 +13,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"ottla/internal/testkit/s3test"
 )
 
 // mock serves one request at a time, and returns its address.
@@ -100,22 +100,21 @@ func TestResetDuringAnAnswer(t *testing.T) {
 }
 
 func TestPrivateAuthority(t *testing.T) {
-	server := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
-	server.Config.ErrorLog = log.New(io.Discard, "", 0)
-	server.StartTLS()
-	defer server.Close()
-	addr, file := server.Listener.Addr().String(), filepath.Join(t.TempDir(), "ca.pem")
-	must(t, os.WriteFile(file, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}), fileMode))
-	must(t, put(t.Context(), open(t, addr, "endpoint="+server.URL, "ca.file="+file), "a", "x"))
-	wantError(t, put(t.Context(), open(t, addr, "endpoint="+server.URL), "a", "x"), "ottla.bucket.ca.file")
+	addr, trust := tlsMock(t, func(http.ResponseWriter, *http.Request) {})
+	must(t, put(t.Context(), open(t, addr, "endpoint=https://"+addr, trust), "a", "x"))
+	wantError(t, put(t.Context(), open(t, addr, "endpoint=https://"+addr), "a", "x"), "ottla.bucket.ca.file")
 	wantError(t, put(t.Context(), open(t, addr), "a", "x"), "ottla.bucket.endpoint")
+}
+
+func hideContainerRole(t *testing.T) {
+	for _, name := range []string{"AWS_WEB_IDENTITY_TOKEN_FILE", "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", "AWS_CONTAINER_CREDENTIALS_FULL_URI"} {
+		t.Setenv(name, "") // the library reads them
+	}
 }
 
 // TestRoles has a service that fails, then gives a key that is due for renewal, then one that lasts.
 func TestRoles(t *testing.T) {
-	for _, name := range []string{"AWS_WEB_IDENTITY_TOKEN_FILE", "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", "AWS_CONTAINER_CREDENTIALS_FULL_URI"} {
-		t.Setenv(name, "") // the library reads them
-	}
+	hideContainerRole(t)
 	tokenFile := filepath.Join(t.TempDir(), "token")
 	for source, env := range map[string][]string{"instance-role": nil, "web-identity": {"AWS_WEB_IDENTITY_TOKEN_FILE=" + tokenFile, "AWS_ROLE_ARN=writer"}} {
 		issued := 0
@@ -151,6 +150,62 @@ func TestRoles(t *testing.T) {
 	}
 }
 
+// TestAssumeRole has a source whose keys are due for renewal at once, and a role that is first
+// refused, then due for renewal, then lasts. The role's session is that of the source which signed for it.
+func TestAssumeRole(t *testing.T) {
+	tokenFile, sessions := filepath.Join(t.TempDir(), "token"), 0
+	must(t, os.WriteFile(tokenFile, []byte("token"), fileMode))
+	addr := mock(t, func(w http.ResponseWriter, r *http.Request) {
+		session := r.Header.Get("X-Amz-Security-Token")
+		switch action := r.FormValue("Action"); {
+		case action == "":
+			io.WriteString(w, session)
+		case action == "AssumeRoleWithWebIdentity":
+			sessions++
+			issueSession(w, action, fmt.Sprint(sessions), 0)
+		case session == "1", r.FormValue("RoleArn") != "writer", r.FormValue("ExternalId") != "x", r.FormValue("RoleSessionName") == "",
+			!strings.Contains(r.Header.Get("Authorization"), "/"+s3test.Region+"/sts/"):
+			http.Error(w, "<Error><Code>AccessDenied</Code><Message>not trusted</Message></Error>", http.StatusForbidden)
+		default:
+			issueSession(w, action, "writer-"+session, time.Duration(sessions-2)*time.Hour)
+		}
+	})
+	s := open(t, addr, from("web-identity", "AWS_WEB_IDENTITY_TOKEN_FILE="+tokenFile, "credentials.endpoint=http://"+addr,
+		"role.arn=writer", "role.external.id=x", "role.endpoint=http://"+addr)...)
+	_, err := get(t.Context(), s, "a", 0, -1)
+	wantError(t, err, "ottla.bucket.role.endpoint (not trusted)")
+	for _, want := range []string{"writer-2", "writer-3", "writer-3"} {
+		if got, err := get(t.Context(), s, "a", 0, -1); got != want {
+			t.Errorf("session %q, %v, want %s", got, err, want)
+		}
+	}
+}
+
+func issueSession(w io.Writer, action, token string, lifetime time.Duration) {
+	fmt.Fprintf(w, `<%[1]sResponse xmlns="https://sts.amazonaws.com/doc/2011-06-15/"><%[1]sResult><Credentials>
+		<AccessKeyId>id</AccessKeyId><SecretAccessKey>secret</SecretAccessKey><SessionToken>%s</SessionToken><Expiration>%s</Expiration>
+		</Credentials></%[1]sResult></%[1]sResponse>`, action, token, time.Now().Add(lifetime).Format(time.RFC3339))
+}
+
+func TestRefusalsOfKMS(t *testing.T) {
+	for code, want := range map[string]string{
+		"AccessDenied":                 "allow kms:GenerateDataKey on the KMS key k1",
+		"KMS.DisabledException":        "enable it",
+		"KMS.KMSInvalidStateException": "cancel its deletion",
+		"KMS.NotFoundException":        "ottla.bucket.encryption.kms.key.id",
+		"KMS.ThrottlingException":      "quota of KMS",
+		"NotImplemented":               "does not offer ottla.bucket.encryption=sse-kms",
+	} {
+		s := open(t, mock(t, func(w http.ResponseWriter, _ *http.Request) {
+			http.Error(w, "<Error><Code>"+code+"</Code><Message>about kms:Action</Message></Error>", http.StatusBadRequest)
+		}), "encryption=sse-kms", "encryption.kms.key.id=k1")
+		wantError(t, put(t.Context(), s, "a", "x"), want)
+		if _, err := get(t.Context(), s, "a", 0, -1); code == "AccessDenied" {
+			wantError(t, err, "allow kms:Decrypt on the KMS key of the object")
+		}
+	}
+}
+
 func TestConfigurationMistakes(t *testing.T) {
 	addr := mock(t, func(_ http.ResponseWriter, r *http.Request) { t.Errorf("a request for %s", r.URL) })
 	for want, changes := range map[string][]string{
@@ -168,6 +223,11 @@ func TestConfigurationMistakes(t *testing.T) {
 		"or file:///FOLDER":                       {"url=http://" + addr + "/logs"},
 		"an absolute folder":                      {"url=file://logs"},
 		"empty or begins with a dot":              {"url=s3://logs/a//b"},
+		"must be http://[USER:PASSWORD@]HOST":     {"proxy.url=id:hunter2@" + addr},
+		"percent-encode the password":             {"proxy.url=http://id:1#hunter2@" + addr},
+		"needs ottla.bucket.encryption=sse-kms":   {"encryption.kms.key.id=k"},
+		"need ottla.bucket.role.arn":              {"role.external.id=x"},
+		"needs ottla.bucket.role.endpoint":        {"role.arn=r"},
 		"shorter than 3":                          {"url=s3://a"},
 	} {
 		_, err := tryOpen(t, addr, changes...)

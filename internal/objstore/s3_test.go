@@ -11,7 +11,9 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+	"github.com/minio/minio-go/v7/pkg/encrypt"
 
 	"ottla/internal/config"
 	"ottla/internal/testkit/s3test"
@@ -60,6 +62,7 @@ func TestGarage(t *testing.T) { testServer(t, s3test.Garage(t)) }
 func TestMinIO(t *testing.T) {
 	server := s3test.MinIO(t)
 	t.Run("rights", func(t *testing.T) { testRights(t, server) })
+	t.Run("encryption", func(t *testing.T) { testEncryption(t, server) })
 	testServer(t, server)
 }
 
@@ -101,6 +104,29 @@ func testServer(t *testing.T, server *s3test.Server) {
 		server.Restart()
 		must(t, errors.Join(everyCall(t.Context(), s)...))
 	})
+}
+
+func testEncryption(t *testing.T, server *s3test.Server) {
+	ctx, plain := t.Context(), open(t, server.Addr, "url=s3://ottla/plain")
+	must(t, put(ctx, plain, "copied", "abc"))
+	for want, changes := range map[string][]string{
+		"":                                     nil,
+		"AES256":                               {"encryption=sse-s3"},
+		"aws:kms arn:aws:kms:" + s3test.KMSKey: {"encryption=sse-kms", "encryption.kms.key.id=" + s3test.KMSKey},
+	} {
+		s := open(t, server.Addr, append(changes, "url=s3://ottla/encrypted")...)
+		_, err := Copy(ctx, plain, s, "copied", 3)
+		must(t, errors.Join(err, put(ctx, s, "put", "abc")))
+		for _, key := range []string{"copied", "put"} {
+			info, err := server.Client.StatObject(ctx, s3test.Bucket, "encrypted/"+key, minio.StatObjectOptions{})
+			must(t, err)
+			got := info.Metadata.Get(encrypt.SseGenericHeader) + " " + info.Metadata.Get(encrypt.SseKmsKeyID)
+			if content, err := get(ctx, s, key, 1, 2); strings.TrimSpace(got) != want || content != "bc" {
+				t.Errorf("%s with %v: encrypted by %q, %q, %v", key, changes, got, content, err)
+			}
+		}
+	}
+	wantError(t, put(ctx, open(t, server.Addr, "encryption=sse-kms", "encryption.kms.key.id=other"), "a", "x"), "the KMS key other does not exist")
 }
 
 // testRights shows that the four rights suffice, and that a check names each missing one.

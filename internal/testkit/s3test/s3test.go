@@ -5,6 +5,7 @@ package s3test
 
 import (
 	"context"
+	"encoding/base64"
 	"fmt"
 	"net"
 	"os"
@@ -24,6 +25,9 @@ const (
 	AccessKey = "GK0123456789abcdef01234567"
 	SecretKey = "5ec2e75ec2e75ec2e75ec2e75ec2e75ec2e75ec2e75ec2e75ec2e75ec2e75ec2"
 )
+
+// KMSKey is the id of the one key that MinIO can encrypt with.
+const KMSKey = "ottla-key"
 
 // T is the part of testing.TB that a server needs.
 type T interface {
@@ -55,6 +59,7 @@ func MinIO(t T) *Server {
 	s.env = []string{
 		"MINIO_ROOT_USER=" + AccessKey, "MINIO_ROOT_PASSWORD=" + SecretKey, "MINIO_SITE_REGION=" + Region,
 		"MINIO_UPDATE=off", "MINIO_BROWSER=off", "MINIO_CALLHOME_ENABLE=off",
+		"MINIO_KMS_SECRET_KEY=" + KMSKey + ":" + base64.StdEncoding.EncodeToString([]byte(SecretKey[:32])),
 	}
 	s.launch()
 	s.await(func(ctx context.Context) error { return s.Client.MakeBucket(ctx, Bucket, minio.MakeBucketOptions{}) })
