@@ -11,6 +11,7 @@
 #
 # The S3 servers come from conda-forge, by micromamba, mamba or conda, pinned by
 # internal/testkit/s3test/*.txt: MinIO, and Garage in the long and full forms.
+# Those forms add Azurite from npm, pinned by internal/testkit/s3test/azurite.
 #
 # The long and full forms and the argument "migration" add Apache Kafka 3.9.
 # The full form adds Flink, Debezium and PostgreSQL.
@@ -103,6 +104,9 @@ if system python3 python3-venv; then
 fi
 if system npm npm; then
   part node interop/node/package-lock.json install_node
+  case "${OTTLA_TEST:-}" in
+    long | full) part azurite internal/testkit/s3test/azurite/package-lock.json install_node ;;
+  esac
   # The test of the console drives a browser.
   if system chromium chromium; then
     part browser interop/console/package-lock.json install_node

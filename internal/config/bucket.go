@@ -11,7 +11,8 @@ import (
 type Bucket struct {
 	URL string // ottla.bucket.url; empty: there is no bucket
 	// The parts of URL: a Folder, or the Name of an S3 bucket and a Prefix without outer slashes.
-	Folder, Name, Prefix string
+	// With an Account, Name is a container of Azure Blob Storage.
+	Folder, Account, Name, Prefix string
 
 	Endpoint            string // ottla.bucket.endpoint
 	Region              string // ottla.bucket.region
@@ -21,13 +22,14 @@ type Bucket struct {
 	CredentialsEndpoint string // ottla.bucket.credentials.endpoint
 	AccessKey           Secret // ottla.bucket.access.key
 	SecretKey           Secret // ottla.bucket.secret.key
+	SASToken            Secret // ottla.bucket.sas.token
 	RoleARN             string // ottla.bucket.role.arn
 	RoleExternalID      string // ottla.bucket.role.external.id
 	RoleEndpoint        string // ottla.bucket.role.endpoint
 	Encryption          string // ottla.bucket.encryption
 	KMSKeyID            string // ottla.bucket.encryption.kms.key.id
 	ProxyURL            Secret // ottla.bucket.proxy.url
-	// Variables are the AWS_ variables of the environment, in the snapshot of Load.
+	// Variables are the AWS_ and AZURE_ variables of the environment, in the snapshot of Load.
 	Variables map[string]Secret
 
 	CacheBytes    int64         // ottla.bucket.cache.bytes; 0: a share of the memory
@@ -64,6 +66,7 @@ func (v *values) bucket() (Bucket, *Error) {
 		CredentialsEndpoint: v.str("ottla.bucket.credentials.endpoint"),
 		AccessKey:           Secret(v.str("ottla.bucket.access.key")),
 		SecretKey:           Secret(v.str("ottla.bucket.secret.key")),
+		SASToken:            Secret(v.str("ottla.bucket.sas.token")),
 		RoleARN:             v.str("ottla.bucket.role.arn"),
 		RoleExternalID:      v.str("ottla.bucket.role.external.id"),
 		RoleEndpoint:        v.str("ottla.bucket.role.endpoint"),
@@ -132,11 +135,26 @@ func (b *Bucket) parseURL() (why string) {
 		if b.Name == "" || strings.Contains(b.Name, ":") || strings.ContainsAny(rest, "@?") {
 			return "must be s3://BUCKET/PREFIX: the server belongs in ottla.bucket.endpoint, the key in ottla.bucket.access.key and ottla.bucket.secret.key"
 		}
-		if strings.Contains(rest, "//") || strings.Contains(rest, "/.") {
-			return "has a prefix with a name that is empty or begins with a dot"
+		return checkPrefix(rest)
+	case scheme == "azure":
+		b.Account, b.Name, _ = strings.Cut(strings.TrimSuffix(rest, "/"), "/")
+		b.Name, b.Prefix, _ = strings.Cut(b.Name, "/")
+		if b.Account == "" || b.Name == "" || strings.Trim(b.Account+b.Name, azureLetters) != "" || strings.Contains(rest, "?") {
+			return "must be azure://ACCOUNT/CONTAINER/PREFIX, with only the names, in lower case: a server belongs in ottla.bucket.endpoint, " +
+				"a token in ottla.bucket.sas.token"
 		}
+		return checkPrefix(rest)
 	default:
-		return "must be s3://BUCKET/PREFIX or file:///FOLDER; the address of an S3 server belongs in ottla.bucket.endpoint"
+		return "must be s3://BUCKET/PREFIX, azure://ACCOUNT/CONTAINER/PREFIX or file:///FOLDER; the address of a server belongs in ottla.bucket.endpoint"
+	}
+	return ""
+}
+
+const azureLetters = "abcdefghijklmnopqrstuvwxyz0123456789-"
+
+func checkPrefix(path string) (why string) {
+	if strings.Contains(path, "//") || strings.Contains(path, "/.") {
+		return "has a prefix with a name that is empty or begins with a dot"
 	}
 	return ""
 }
@@ -147,10 +165,10 @@ func isServerURL(text string) bool {
 		strings.TrimSuffix(text, "/") == u.Scheme+"://"+u.Host
 }
 
-func awsVariables(env []string) map[string]Secret {
+func cloudVariables(env []string) map[string]Secret {
 	variables := map[string]Secret{}
 	for _, entry := range env {
-		if name, value, _ := strings.Cut(entry, "="); strings.HasPrefix(name, "AWS_") {
+		if name, value, _ := strings.Cut(entry, "="); strings.HasPrefix(name, "AWS_") || strings.HasPrefix(name, "AZURE_") {
 			variables[name] = Secret(value)
 		}
 	}

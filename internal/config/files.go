@@ -18,8 +18,10 @@ func (b *Broker) Files() (files []string) {
 			}
 		}
 	}
-	if token, ok := b.Bucket.Variables["AWS_WEB_IDENTITY_TOKEN_FILE"]; ok {
-		files = append(files, string(token))
+	for _, name := range []string{"AWS_WEB_IDENTITY_TOKEN_FILE", "AZURE_FEDERATED_TOKEN_FILE"} {
+		if token, ok := b.Bucket.Variables[name]; ok {
+			files = append(files, string(token))
+		}
 	}
 	return files
 }

@@ -3,33 +3,38 @@ package config
 // bucketKeys: Object storage.
 var bucketKeys = []Key{
 	key("ottla.bucket.url", String, null,
-		"Where tiered topics and backups are stored: s3://BUCKET/PREFIX, or file:///FOLDER for a folder that all "+
-			"brokers share. Not set: no topic can be tiered.",
+		"Where tiered topics and backups are stored: s3://BUCKET/PREFIX, azure://ACCOUNT/CONTAINER/PREFIX, "+
+			"or file:///FOLDER for a folder that all brokers share. Not set: no topic can be tiered.",
 		used),
 	key("ottla.bucket.endpoint", String, null,
-		"URL of the S3 server, such as https://s3.example.com:9000. Not set: Amazon S3 in ottla.bucket.region.",
+		"URL of the server, such as https://s3.example.com:9000. Not set: Amazon S3 in ottla.bucket.region, or Azure's public cloud.",
 		used),
 	key("ottla.bucket.region", String, null,
 		"Region of the bucket. Not set: AWS_REGION of the environment, unless the credentials are static; "+
 			"otherwise us-east-1 with ottla.bucket.endpoint. Amazon S3 needs a region.",
 		used),
 	key("ottla.bucket.addressing", String, "auto",
-		"Whether requests name the bucket in the path or in the host name. auto: host for Amazon, Google and Alibaba, else path.",
+		"Whether requests name the bucket, or Azure's account, in the path or in the host name. auto: host for Amazon, Google and Alibaba, "+
+			"and for an endpoint that begins with the account; else path.",
 		oneOf("auto", "path", "host"), used),
 	key("ottla.bucket.ca.file", String, null,
-		"PEM file with the certificate authorities of the S3 server. Not set: those of the system.",
+		"PEM file with the certificate authorities of the server, the token service and the proxy. Not set: those of the system.",
 		used),
 	key("ottla.bucket.credentials", String, "static",
-		"The only source of S3 credentials. static: ottla.bucket.access.key and ottla.bucket.secret.key. "+
+		"The only source of credentials. static: ottla.bucket.access.key and ottla.bucket.secret.key. "+
 			"environment: AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY and AWS_SESSION_TOKEN. "+
 			"web-identity: AWS_WEB_IDENTITY_TOKEN_FILE and AWS_ROLE_ARN. "+
-			"instance-role: the role of the EC2 instance or container.",
+			"instance-role: the role of the EC2 instance or container. "+
+			"Azure has its own variables.",
 		oneOf("static", "environment", "web-identity", "instance-role"), used),
 	key("ottla.bucket.credentials.endpoint", String, null,
-		"URL of the token service for web-identity, or of the metadata service for instance-role. Not set: Amazon's.",
+		"URL of the token service for web-identity, or of the metadata service for instance-role. Not set: Amazon's or Azure's.",
 		used),
 	key("ottla.bucket.access.key", Password, null, "Id of the static access key.", used),
-	key("ottla.bucket.secret.key", Password, null, "Secret of the static access key.", used),
+	key("ottla.bucket.secret.key", Password, null, "Secret of the static access key, or an access key of Azure's storage account.", used),
+	key("ottla.bucket.sas.token", Password, null,
+		"A shared access signature for Azure's container, with the permissions read, write, delete and list.",
+		used),
 	key("ottla.bucket.role.arn", String, null,
 		"A role that is assumed with the credentials of ottla.bucket.credentials, for all S3 requests. Not set: those credentials are used.",
 		used),

@@ -107,7 +107,7 @@ func Load(s Sources) (*Broker, error) {
 		return nil, fail
 	}
 	b.Security.JavaProperties = javaProperties(s.Env)
-	b.Bucket.Variables = awsVariables(s.Env)
+	b.Bucket.Variables = cloudVariables(s.Env)
 	b.Warnings = slices.Concat(warnings, v.unknown(), v.placeholders(), b.Warnings)
 	b.ignored = b.misspelt()
 	return b, nil

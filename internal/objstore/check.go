@@ -26,6 +26,11 @@ func (b *Bucket) Check(ctx context.Context, key string) (steps []Step, unused bo
 			return f.checkUnused(ctx, key), true
 		}
 	}
+	if b.azure != nil {
+		if err := b.azure.checkNamespace(ctx); err != nil {
+			return []Step{{OpList, err}}, false
+		}
+	}
 	return check(ctx, b, key), false
 }
 

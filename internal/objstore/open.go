@@ -16,16 +16,17 @@ type Options struct {
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 	// Random names temporary files. The Bucket owns it.
 	Random *rand.Rand
-	// Retries is how often an S3 request is repeated after a transient error.
+	// Retries is how often a request to a server is repeated after a transient error.
 	Retries int
 }
 
 // Bucket is the store that a configuration names, with deadlines.
 type Bucket struct {
 	Store
-	// One of these is set.
+	// Each is nil unless the kind of store has it.
 	folder  *folder
 	network *network
+	azure   *azure
 }
 
 // Open returns the store of cfg. It makes no request and does not touch a folder, so its
@@ -39,6 +40,13 @@ func Open(cfg config.Bucket, o Options) (*Bucket, error) {
 	if err != nil {
 		return nil, err
 	}
+	if cfg.Account != "" {
+		a, err := newAzure(cfg, n, o)
+		if err != nil {
+			return nil, err
+		}
+		return &Bucket{Store: Prefixed(WithDeadlines(a), cfg.Prefix), network: n, azure: a}, nil
+	}
 	s, err := newS3(cfg, n, o)
 	if err != nil {
 		return nil, err
@@ -47,7 +55,7 @@ func Open(cfg config.Bucket, o Options) (*Bucket, error) {
 }
 
 // Create makes a missing or empty folder usable. Only a caller that has stored nothing yet
-// may call it, since a file system that is not mounted looks the same. It does nothing for S3.
+// may call it, since a file system that is not mounted looks the same. It does nothing for a server.
 func (b *Bucket) Create(ctx context.Context) error {
 	if b.folder == nil {
 		return nil

@@ -32,6 +32,9 @@ func newS3(cfg config.Bucket, n *network, o Options) (*s3, error) {
 	if err := s3utils.CheckValidBucketName(cfg.Name); err != nil {
 		return nil, fmt.Errorf("ottla.bucket.url: %w", err)
 	}
+	if cfg.SASToken != "" {
+		return nil, errors.New("ottla.bucket.sas.token is for Azure: remove it for an s3:// bucket")
+	}
 	if err := locate(&cfg); err != nil {
 		return nil, err
 	}
@@ -144,21 +147,21 @@ func (s *s3) Get(ctx context.Context, key string, pos, length int64) (io.ReadClo
 		_ = body.Close()
 		return nil, s.explain(OpGet, key, errors.New("the answer is not the range that was asked for: let every proxy pass the header Range"))
 	}
-	return &download{s, key, io.LimitReader(body, length), body}, nil
+	return &download{s.explain, key, io.LimitReader(body, length), body}, nil
 }
 
 // download is the body of a Get.
 type download struct {
-	store *s3
-	key   string
-	body  io.Reader
+	explain func(Op, string, error) error
+	key     string
+	body    io.Reader
 	io.Closer
 }
 
 func (d *download) Read(p []byte) (int, error) {
 	n, err := d.body.Read(p)
 	if !errors.Is(err, io.EOF) {
-		err = d.store.explain(OpGet, d.key, err)
+		err = d.explain(OpGet, d.key, err)
 	}
 	return n, err
 }

@@ -228,6 +228,16 @@ func TestConfigurationMistakes(t *testing.T) {
 		"needs ottla.bucket.encryption=sse-kms":   {"encryption.kms.key.id=k"},
 		"need ottla.bucket.role.arn":              {"role.external.id=x"},
 		"needs ottla.bucket.role.endpoint":        {"role.arn=r"},
+		"remove it for an s3://":                  {"sas.token=sig=hunter2"},
+		"must be azure://ACCOUNT/CONTAINER":       inAzure("url=azure://account/logs?sig=hunter2"),
+		"only the names":                          inAzure("url=azure://account.example/logs"),
+		"remove them for an azure://":             inAzure("encryption=sse-s3"),
+		"one kind of credentials":                 inAzure("sas.token=sig=hunter2"),
+		"no connection string":                    inAzure("secret.key=AccountKey=hunter2;"),
+		"what follows the ?":                      inAzure("secret.key=", "sas.token=http://"+addr+"/logs?sv=1&sig=hunter2"),
+		"set OTTLA_BUCKET_SECRET_KEY":             inAzure(from("environment")...),
+		"needs https":                             inAzure(from("instance-role", "credentials.endpoint=http://"+addr)...),
+		"needs the variables AZURE_":              inAzure(from("web-identity", "endpoint=https://"+addr)...),
 		"shorter than 3":                          {"url=s3://a"},
 	} {
 		_, err := tryOpen(t, addr, changes...)

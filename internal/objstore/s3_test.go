@@ -21,14 +21,15 @@ import (
 )
 
 // tryOpen opens a store that can dial only addr. A change is a key after "ottla.bucket.", or
-// a variable of the environment, with its value.
+// a variable of the environment, with its value. The last change of a key counts.
 func tryOpen(t *testing.T, addr string, changes ...string) (*Bucket, error) {
 	sources := config.Sources{Flags: (&s3test.Server{Addr: addr}).Settings("pre/fix")}
 	for _, change := range changes {
-		if strings.HasPrefix(change, "AWS_") {
+		if strings.HasPrefix(change, "AWS_") || strings.HasPrefix(change, "AZURE_") {
 			sources.Env = append(sources.Env, change)
 		} else {
-			sources.Set = append(sources.Set, "ottla.bucket."+change)
+			key, value, _ := strings.Cut(change, "=")
+			sources.Flags["ottla.bucket."+key] = value
 		}
 	}
 	cfg, err := config.Load(sources)
@@ -69,6 +70,11 @@ func TestMinIO(t *testing.T) {
 func testServer(t *testing.T, server *s3test.Server) {
 	s := open(t, server.Addr)
 	t.Run("conformance", func(t *testing.T) { conformance(t, s) })
+	t.Run("writers", func(t *testing.T) {
+		// MinIO may deny a put while a delete removes the empty folder on its disk.
+		must(t, put(t.Context(), s, "x/y/z/stays", "x"))
+		writeAndDelete(t, s)
+	})
 	t.Run("copy", func(t *testing.T) { testCopy(t, server.Addr) })
 	t.Run("mistakes", func(t *testing.T) {
 		for change, want := range map[string]string{

@@ -1,5 +1,5 @@
-// Package objstore keeps immutable objects under keys: in an S3 bucket, in a folder, or in
-// memory.
+// Package objstore keeps immutable objects under keys: in an S3 bucket, in Azure Blob Storage,
+// in a folder, or in memory.
 //
 // Start reading at Store, then Open, s3.go and folder.go. Mem and Faulty are for tests.
 package objstore

@@ -72,7 +72,7 @@ type readerAt func([]byte, int64) (int, error)
 
 func (r readerAt) ReadAt(p []byte, pos int64) (int, error) { return r(p, pos) }
 
-// TestConformance has the stores without a server. TestMinIO and TestGarage have the others.
+// TestConformance has the stores without a server. TestMinIO, TestGarage and TestAzurite have the others.
 func TestConformance(t *testing.T) {
 	for name, s := range map[string]Store{
 		"memory":           NewMem(),
@@ -80,7 +80,10 @@ func TestConformance(t *testing.T) {
 		"folder":           createFolder(t, vfs.OS{}, t.TempDir()),
 		"folder in memory": createFolder(t, vfs.NewMem(), "/bucket"),
 	} {
-		t.Run(name, func(t *testing.T) { conformance(t, s) })
+		t.Run(name, func(t *testing.T) {
+			conformance(t, s)
+			writeAndDelete(t, s)
+		})
 	}
 }
 
@@ -144,7 +147,11 @@ func conformance(t *testing.T, s Store) {
 	if got, err := s.Folders(ctx, ""); len(got) > 0 || err != nil {
 		t.Errorf("folders without objects: %q, %v", got, err)
 	}
+}
 
+// writeAndDelete makes folders appear and vanish under other writers.
+func writeAndDelete(t *testing.T, s Store) {
+	ctx := t.Context()
 	var writers sync.WaitGroup
 	for i := range 4 {
 		writers.Go(func() {

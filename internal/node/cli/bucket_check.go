@@ -20,8 +20,9 @@ func bucketCheck(app *cli.App) *cobra.Command {
 		Long: `Check that a node can use a bucket: write, read, list and delete one small object.
 A wrong key, secret, region, bucket, right or clock is named, with its remedy.
 
-URL is s3://BUCKET/PREFIX or file:///FOLDER; the default is ottla.bucket.url. The keys
-ottla.bucket.* come from --set, the environment and the file of -c, as for 'ottla serve'.
+URL is s3://BUCKET/PREFIX, azure://ACCOUNT/CONTAINER/PREFIX or file:///FOLDER; the default
+is ottla.bucket.url. The keys ottla.bucket.* come from --set, the environment and the file
+of -c, as for 'ottla serve'.
 Run the command on the node's machine, as its user.
 
 Exit code 0: the bucket is usable; 1: it is not; 2: invalid arguments or configuration.`,

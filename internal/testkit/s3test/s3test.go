@@ -1,4 +1,4 @@
-// Package s3test runs real S3 servers on loopback. scripts/peers.sh installs them.
+// Package s3test runs real S3 servers, and Azurite, on loopback. scripts/peers.sh installs them.
 //
 // Start reading at MinIO.
 package s3test
@@ -63,15 +63,20 @@ func MinIO(t T) *Server {
 	}
 	s.launch()
 	s.await(func(ctx context.Context) error { return s.Client.MakeBucket(ctx, Bucket, minio.MakeBucketOptions{}) })
+	// Its token service starts later than its buckets.
+	session, err := credentials.NewSTSAssumeRole("http://"+s.Addr, credentials.STSAssumeRoleOptions{AccessKey: AccessKey, SecretKey: SecretKey, Location: Region})
+	s.must(err)
+	s.await(func(ctx context.Context) error {
+		_, err := session.GetWithContext(&credentials.CredContext{Client: s.Client.CredContext().Client, Context: ctx})
+		return err
+	})
 	return s
 }
 
 // Garage is like MinIO, but only for the long and full forms of the tests.
 func Garage(t T) *Server {
 	t.Helper()
-	if form := os.Getenv("OTTLA_TEST"); form != "long" && form != "full" {
-		t.Skipf("Garage runs with OTTLA_TEST=long")
-	}
+	onlyLong(t, "Garage")
 	s := newServer(t, "garage")
 	file := filepath.Join(s.dir, "garage.toml")
 	s.args, s.env = []string{"server"}, []string{"GARAGE_CONFIG_FILE=" + file}
@@ -86,6 +91,13 @@ func Garage(t T) *Server {
 	s.run("bucket", "allow", "--read", "--write", "--key", AccessKey, Bucket)
 	s.await(s.serving)
 	return s
+}
+
+func onlyLong(t T, name string) {
+	t.Helper()
+	if form := os.Getenv("OTTLA_TEST"); form != "long" && form != "full" {
+		t.Skipf("%s runs with OTTLA_TEST=long", name)
+	}
 }
 
 const garageConfig = `metadata_dir = "meta"
@@ -130,7 +142,7 @@ func (s *Server) Restart() {
 
 func newServer(t T, name string) *Server {
 	t.Helper()
-	s := &Server{t: t, program: installed(t, name), dir: t.TempDir()}
+	s := &Server{t: t, program: installed(t, name, "env/bin/"+name), dir: t.TempDir()}
 	s.Addr = s.freeAddr()
 	transport, err := minio.DefaultTransport(false)
 	s.must(err)
@@ -144,7 +156,7 @@ func newServer(t T, name string) *Server {
 }
 
 // installed finds a program in OTTLA_PEERS_DIR, or in .peers of the repository.
-func installed(t T, name string) string {
+func installed(t T, name, program string) string {
 	t.Helper()
 	peers := os.Getenv("OTTLA_PEERS_DIR")
 	for dir, _ := os.Getwd(); peers == "" && dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
@@ -152,7 +164,7 @@ func installed(t T, name string) string {
 			peers = filepath.Join(dir, ".peers")
 		}
 	}
-	path := filepath.Join(peers, name, "env", "bin", name)
+	path := filepath.Join(peers, name, program)
 	if _, err := os.Stat(path); err != nil {
 		end := t.Skipf
 		if os.Getenv("OTTLA_PEERS") == "required" {
@@ -205,7 +217,7 @@ func (s *Server) serving(ctx context.Context) error {
 
 func (s *Server) await(try func(context.Context) error) {
 	s.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), 3*time.Minute)
 	defer cancel()
 	for err := try(ctx); err != nil; err = try(ctx) {
 		if time.Sleep(20 * time.Millisecond); ctx.Err() != nil {
