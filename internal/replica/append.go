@@ -88,15 +88,12 @@ func (p *Partition) beginAppend(wanted int32, acks int16, restores bool) (epoch 
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.awaitPromotion()
-	if p.closed != nil {
-		return 0, p.closed
-	}
-	if err := p.checkEpoch(wanted); err != nil {
+	if err := p.checkLeading(wanted); err != nil {
 		return 0, err
 	}
 	switch {
-	case !p.leading:
-		return 0, p.notLeader()
+	case p.waitsForTier():
+		return 0, errRecovering
 	case restores != p.state.config.Restoring:
 		return 0, errRestoring
 	case acks == AcksAll && p.state.underMinISR():

@@ -35,7 +35,7 @@ func (p *Partition) apply(m *metadata.Partition, c *config.Topic) {
 		p.Log().AssignEpoch(next.leaderEpoch, next.epochStart)
 	}
 	p.mu.Lock()
-	p.followers = nil
+	p.followers, p.recovering = nil, lead && c.Remote.Enable && p.mayLackRecords(m)
 	p.setState(next)
 	var late []*ackWait
 	if !lead {

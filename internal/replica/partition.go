@@ -53,6 +53,8 @@ type Partition struct {
 	// leading is true while appends are admitted; false while the leadership
 	// changes.
 	leading bool
+	// recovering is true while a leader waits for its Tier, skipping during SkipTo.
+	recovering, skipping bool
 	// active is true while a call of Check is due; see activeList.
 	active bool
 	// closed is the reason why the partition is no longer served: it was
@@ -155,8 +157,9 @@ func (p *Partition) Leader() int32 {
 // ErrNotLeader, ErrFencedLeaderEpoch, ErrUnknownLeaderEpoch, or the reason why
 // the partition is no longer served.
 func (p *Partition) Leads(epoch int32) error {
-	_, err := p.checkLeader(epoch)
-	return err
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.checkLeading(epoch)
 }
 
 // UnderMinISR tells whether this node leads with fewer replicas in sync than
@@ -174,20 +177,31 @@ func (p *Partition) err() error {
 	return p.closed
 }
 
-// checkLeader checks that this node leads in the epoch of a request.
+// checkLeader checks that this node leads in the epoch of a request, and serves it.
 func (p *Partition) checkLeader(epoch int32) (*state, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.closed != nil {
-		return nil, p.closed
-	}
-	if err := p.checkEpoch(epoch); err != nil {
+	if err := p.checkLeading(epoch); err != nil {
 		return nil, err
 	}
-	if !p.leading {
-		return nil, p.notLeader()
+	if p.waitsForTier() {
+		return nil, errRecovering
 	}
 	return p.state, nil
+}
+
+// checkLeading is Leads with mu held.
+func (p *Partition) checkLeading(epoch int32) error {
+	if p.closed != nil {
+		return p.closed
+	}
+	if err := p.checkEpoch(epoch); err != nil {
+		return err
+	}
+	if !p.leading {
+		return p.notLeader()
+	}
+	return nil
 }
 
 // checkEpoch compares the epoch of a request with the partition's (R14).

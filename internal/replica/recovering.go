@@ -1,0 +1,97 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+
+	"ottla/internal/metadata"
+	"ottla/internal/record"
+	"ottla/internal/storage"
+)
+
+// errRecovering refuses clients and followers of a leader whose log may end below the records in
+// the bucket. A write would give the partition a second history. They all repeat such a request.
+var errRecovering = fmt.Errorf("%w: the new leader compares its log with the bucket", ErrNotLeader)
+
+// mayLackRecords tells whether a new leader was elected uncleanly, or may have lost its log.
+func (p *Partition) mayLackRecords(m *metadata.Partition) bool {
+	return p.options.Tier != nil && (m.Recovering || m.LeaderEpoch > 0 && p.Log().EndOffset() == 0)
+}
+
+// waitsForTier is called with mu held.
+func (p *Partition) waitsForTier() bool { return p.recovering && p.state.config.Remote.Enable }
+
+// Recovering tells whether this node leads, and serves nobody before EndRecovery.
+func (p *Partition) Recovering() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.leading && p.waitsForTier()
+}
+
+// EndRecovery lets the leader of an epoch serve.
+func (p *Partition) EndRecovery(leaderEpoch int32) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.state.leaderEpoch == leaderEpoch && !p.skipping {
+		p.recovering = false
+	}
+}
+
+// ErrWritten is the error of SkipTo after a write in the leader epoch.
+var ErrWritten = errors.New("the leader has taken records")
+
+// SkipTo lets the log of a leader continue behind records that only the bucket has. They count as
+// committed. The caller must then call EndRecovery.
+func (p *Partition) SkipTo(leaderEpoch int32, e storage.Evicted) error {
+	if err := p.beginSkip(leaderEpoch); err != nil {
+		return err
+	}
+	log := p.Log()
+	err := log.StartEvicted(e)
+	log.AssignEpoch(leaderEpoch, log.EndOffset())
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	next := *p.state
+	next.epochStart = log.EndOffset()
+	p.state, p.counting, p.skipping = &next, next.epochStart, false
+	p.hw.Store(log.HighWatermark())
+	p.endWrite()
+	return err
+}
+
+func (p *Partition) beginSkip(leaderEpoch int32) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.awaitPromotion()
+	if err := p.checkLeading(leaderEpoch); err != nil {
+		return err
+	}
+	if p.appending > 0 || p.Log().EndOffset() != p.state.epochStart {
+		return ErrWritten
+	}
+	p.recovering, p.skipping = true, true
+	p.beginWrite()
+	return nil
+}
+
+// EndTransaction writes the marker of an open transaction whose end the log has lost, also
+// before EndRecovery.
+func (p *Partition) EndTransaction(leaderEpoch int32, open storage.ProducerState, commit bool, nowMs int64) error {
+	producer := record.ProducerInfo{ID: open.ProducerID, Epoch: open.Epoch, BaseSequence: record.NoSequence}
+	marker, err := record.EndTxnBatch(record.BuilderOptions{Producer: &producer}, nowMs,
+		record.EndTxnMarker{Commit: commit, CoordinatorEpoch: max(open.CoordinatorEpoch, 0)})
+	if err != nil {
+		return err
+	}
+	p.mu.Lock()
+	p.awaitPromotion()
+	if err = p.checkLeading(leaderEpoch); err == nil {
+		p.beginWrite()
+	}
+	if p.mu.Unlock(); err != nil {
+		return err
+	}
+	appended, err := p.Log().AppendAsLeader(marker, storage.AppendOptions{LeaderEpoch: leaderEpoch, Origin: record.Coordinator})
+	p.endAppend(appended, err == nil)
+	return err
+}
