@@ -3,11 +3,14 @@ package api
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/health"
 	"ottla/internal/meter"
 	"ottla/internal/protocol"
 	"ottla/internal/replica"
@@ -17,8 +20,16 @@ import (
 // this broker begin to move to other log dirs. DescribeLogDirs shows the progress.
 //
 // Alter on the cluster.
-func (h *Handler) alterReplicaLogDirs(_ context.Context, r *Request, req *kmsg.AlterReplicaLogDirsRequest) (kmsg.Response, error) {
+func (h *Handler) alterReplicaLogDirs(ctx context.Context, r *Request, req *kmsg.AlterReplicaLogDirsRequest) (kmsg.Response, error) {
 	resp := kmsg.NewPtrAlterReplicaLogDirsResponse()
+	if command, asked := r.privateTag(req, protocol.BucketTag); asked && len(req.Dirs) == 0 {
+		var problem []byte
+		if err := h.bucketCommand(ctx, r, command); err != nil {
+			problem = []byte(err.Error())
+		}
+		resp.UnknownTags.Set(protocol.BucketTag, problem)
+		return resp, nil
+	}
 	for _, d := range req.Dirs {
 		dir, refused := h.destination(d.Dir)
 		for _, t := range d.Topics {
@@ -40,6 +51,20 @@ func (h *Handler) alterReplicaLogDirs(_ context.Context, r *Request, req *kmsg.A
 		failMoves(resp, err)
 	}
 	return resp, nil
+}
+
+// bucketCommand carries out a command of 'ottla bucket'.
+func (h *Handler) bucketCommand(ctx context.Context, r *Request, text []byte) error {
+	var command health.BucketCommand
+	switch err := json.Unmarshal(text, &command); {
+	case err != nil:
+		return err
+	case h.BucketCommand == nil:
+		return fmt.Errorf("broker %d has no ottla.bucket.url", h.Static.NodeID)
+	case !r.park(len(text)):
+		return fmt.Errorf("too many requests wait on broker %d", h.Static.NodeID)
+	}
+	return h.BucketCommand(ctx, command)
 }
 
 // failMoves gives an error to the moves that have none.

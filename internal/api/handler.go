@@ -66,6 +66,8 @@ type Handler struct {
 	Tier, Backup, BackupAsController func(ctx context.Context, body []byte) ([]byte, error)
 	// Bucket describes tiering and backup, with the partitions that wanted selects. It may be nil.
 	Bucket func(wanted func(topic string, partition int32) bool) *health.Bucket
+	// BucketCommand is nil without a bucket.
+	BucketCommand func(context.Context, health.BucketCommand) error
 	// Quorum describes the metadata quorum.
 	Quorum func() raft.Status
 	// Outdated reports whether the controller may have elected other leaders without this

@@ -5,12 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"sync"
 	"time"
 
 	"ottla/internal/backup/point"
+	"ottla/internal/controller"
+	"ottla/internal/objstore"
 	"ottla/internal/tier"
-	"ottla/internal/tier/extent"
 )
 
 // maxKept limits the number of series, and so the size of the index.
@@ -18,68 +20,45 @@ const maxKept = 10_000
 
 // expiry removes whole series.
 //
-//  1. It tells readers, by the object point.OldestKey, that the lower series have expired.
-//  2. It records that in the index, which moves the Horizon.
-//  3. It deletes their points and packs, and looks again once in a while for delayed uploads.
+//  1. It finds those that the retention gives up, both by the clock and by the time that the
+//     cluster has run.
+//  2. A check must then find a whole point in a series that stays.
+//  3. It tells readers, by the object point.OldestKey, that the lower series have expired.
+//  4. It records that in the index, which moves the Horizon.
+//  5. It deletes their points and packs, and looks again once in a while for delayed uploads.
 type expiry struct {
-	*Service
-	index *indexWriter
-	// swept is the Oldest of the last step 3, which is due again at again.
+	*leadership
+	// counted is the Elapsed up to which index.Ran is advanced.
+	counted time.Duration
+	// checked is the last result of step 1 that has had its step 2.
+	checked int64
+	// swept is the Oldest of the last step 5, which is due again at again.
 	swept int64
 	again time.Duration
 }
 
-func (s *Service) runExpiry(ctx context.Context, index *indexWriter) {
-	e := expiry{Service: s, index: index}
-	interval := s.o.Config.Backup.Interval
-	for pause := interval; sleep(ctx, pause); {
-		if err := e.run(ctx); err == nil || errors.Is(err, tier.ErrTooEarly) || ctx.Err() != nil {
-			pause = interval
-		} else {
-			s.o.Log.Warn("expired restore points are not deleted yet", "error", err)
-			pause = min(2*pause, overdue*interval)
+// due is step 1. It returns the lowest series that stays.
+func (e *expiry) due(ctx context.Context) (x index, oldest int64, err error) {
+	c, now := e.o.Config.Backup, e.o.Elapsed()
+	if x, err = readIndex(ctx, e.catalog); err != nil {
+		return x, 0, err
+	}
+	if passed := now - e.counted; passed >= min(c.Retention/16, time.Minute) {
+		if e.counted = now; len(x.Firsts) > 1 { // otherwise nothing can expire, and the cluster may be idle
+			err = e.index.update(ctx, func(changed *index) {
+				changed.Ran += passed.Milliseconds()
+				changed.noteBegins()
+				x = *changed
+			})
 		}
 	}
-}
-
-func (e *expiry) run(ctx context.Context) error {
-	c := e.index.catalog
-	x, err := readIndex(ctx, c)
-	if err != nil {
-		return err
-	}
-	mayDelete := sync.OnceValue(func() error { return c.MayDelete(ctx) })
-	if oldest := min(x.oldestFor(time.UnixMilli(e.o.Expiry()), e.o.Config.Backup.Retention), oldestInUse(e.o.Image())); oldest > x.Oldest {
-		if err := mayDelete(); err != nil {
-			return err
-		}
-		if err := c.Store.Put(ctx, point.OldestKey(oldest), bytes.NewReader(nil), 0); err != nil {
-			return err
-		}
-		if err := e.index.expire(ctx, oldest); err != nil {
-			return err
-		}
-		x.Oldest = oldest
-	}
-	if x.Oldest == 0 || x.Oldest == e.swept && e.o.Elapsed() < e.again {
-		return nil
-	}
-	for _, folder := range []string{point.Points, point.Packs} {
-		if err := deleteBelow(ctx, c, folder, x.Oldest, mayDelete); err != nil {
-			return err
-		}
-	}
-	e.swept, e.again = x.Oldest, e.o.Elapsed()+e.o.Config.Bucket.SweepInterval
-	return nil
+	return x, min(x.oldestFor(time.UnixMilli(e.o.Expiry()), c.Retention), x.oldestForRan(c.Retention), oldestInUse(e.o.Image())), err
 }
 
 // oldestFor returns the lowest series that is needed to restore every moment of the retention.
 // A series from the future had a wrong clock. It must not keep all later ones until then.
 func (x *index) oldestFor(now time.Time, retention time.Duration) int64 {
 	sinceMs := now.Add(-retention).UnixMilli()
-	if x.Off != 0 && x.Off <= sinceMs {
-		return x.Next
-	}
 	kept := x.Firsts[max(0, len(x.Firsts)-maxKept):]
 	if len(kept) == 0 {
 		return x.Oldest
@@ -95,55 +74,86 @@ func (x *index) oldestFor(now time.Time, retention time.Duration) int64 {
 	return oldest.Series.Number
 }
 
-// deleteBelow stops listing at the first series that stays.
-func deleteBelow(ctx context.Context, c *tier.Catalog, folder string, oldest int64, mayDelete func() error) error {
-	for o, err := range c.Store.List(ctx, folder) {
-		series, ours := point.SeriesOf(o.Key)
-		if err != nil || ours && series >= oldest {
-			return err
+// oldestForRan is oldestFor by the time that the cluster has run.
+func (x *index) oldestForRan(retention time.Duration) int64 {
+	oldest := x.Oldest
+	for i, b := range x.Begins {
+		if i <= max(0, len(x.Begins)-maxKept) || x.Ran-b.Ran >= retention.Milliseconds() {
+			oldest = b.Series
+		} else {
+			break
 		}
-		if !ours {
-			continue
-		}
-		if err := mayDelete(); err != nil {
-			return err
-		}
-		if err := c.Store.Delete(ctx, o.Key); err != nil {
+	}
+	return oldest
+}
+
+// expire does steps 3 and 4.
+func (l *leadership) expire(ctx context.Context, oldest int64) error {
+	if err := l.catalog.MayDelete(ctx); err != nil {
+		return err
+	}
+	if err := l.catalog.Store.Put(ctx, point.OldestKey(oldest), bytes.NewReader(nil), 0); err != nil {
+		return err
+	}
+	return l.index.update(ctx, func(x *index) { x.expire(oldest) })
+}
+
+// sweep is step 5.
+func (e *expiry) sweep(ctx context.Context, oldest int64) error {
+	if oldest == 0 || oldest == e.swept && e.o.Elapsed() < e.again {
+		return nil
+	}
+	mayDelete := sync.OnceValue(func() error { return e.catalog.MayDelete(ctx) })
+	for _, folder := range []string{point.Points, point.Packs} {
+		if err := objstore.DeleteAll(ctx, e.catalog.Store, below(ctx, e.catalog, folder, oldest, mayDelete)); err != nil {
 			return err
 		}
 	}
+	e.swept, e.again = oldest, e.o.Elapsed()+e.o.Config.Bucket.SweepInterval
 	return nil
 }
 
-// Horizon returns heads such that no present or future point needs older ones. current must have
-// been read before the call.
-func (s *Service) Horizon(ctx context.Context, c *tier.Catalog, current []extent.Head) ([]extent.Head, error) {
-	x, err := readIndex(ctx, c)
-	switch {
-	case err != nil:
-		return nil, err
-	case x.Oldest == x.Next:
-		return current, nil
-	case len(x.Firsts) == 0 || x.Firsts[0].Series.Number != x.Oldest:
-		return nil, nil // a point with unknown heads may exist, or still arrive
+// below iterates over the objects of expired series. It stops listing at the first series that stays.
+func below(ctx context.Context, c *tier.Catalog, folder string, oldest int64, mayDelete func() error) iter.Seq2[string, error] {
+	return func(yield func(string, error) bool) {
+		for o, err := range c.Store.List(ctx, folder) {
+			series, ours := point.SeriesOf(o.Key)
+			switch {
+			case err != nil:
+			case !ours:
+				continue
+			case series >= oldest:
+				return
+			default:
+				err = mayDelete()
+			}
+			if !yield(o.Key, err) || err != nil {
+				return
+			}
+		}
 	}
-	if cached := s.horizon.Load(); cached != nil && cached.point == x.Firsts[0] {
-		return cached.heads, nil
-	}
-	first, err := point.ReadChange(ctx, c.Store, x.Firsts[0])
-	if err != nil {
-		return nil, fmt.Errorf("the oldest restore point: %w", err)
-	}
-	h := &horizon{point: first.Name}
-	for _, k := range point.SortedKeys(first.Heads) {
-		h.heads = append(h.heads, first.Heads[k])
-	}
-	s.horizon.Store(h)
-	return h.heads, nil
 }
 
-// horizon has the heads of the oldest point.
-type horizon struct {
-	point point.Name
-	heads []extent.Head
+// deletePoints lets all points expire, on the word of an operator.
+func (l *leadership) deletePoints(ctx context.Context, dryRun bool) error {
+	x, err := readIndex(ctx, l.catalog)
+	switch img := l.o.Image(); {
+	case err != nil:
+		return err
+	case controller.BackupEnabled(img):
+		return errors.New("backup is on: first set ottla.backup.enable=false on all brokers, and restart them")
+	case x.Oldest == x.Next:
+		return errors.New("the cluster has no restore points")
+	case oldestInUse(img) < x.Next:
+		return errors.New("a topic is being restored from the points: wait for it, or delete it")
+	case dryRun:
+		return nil
+	}
+	if err := l.expire(ctx, x.Next); errors.Is(err, tier.ErrTooEarly) {
+		return fmt.Errorf("%w: try again in %v", err, 4*l.o.Config.Remote.TaskInterval)
+	} else if err != nil {
+		return err
+	}
+	l.checkSoon()
+	return l.catalog.SweepSoon(ctx)
 }

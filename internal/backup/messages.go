@@ -22,6 +22,8 @@ const (
 	kindPack
 	kindNews
 	kindFill
+	kindRepair
+	kindSuspect
 )
 
 // Serve answers the request of another broker.
@@ -36,6 +38,10 @@ func (s *Service) Serve(ctx context.Context, body []byte) ([]byte, error) {
 		return nil, s.serveNews(r)
 	case kindFill:
 		return s.serveFill(r)
+	case kindRepair:
+		return nil, s.serveRepair(r)
+	case kindSuspect:
+		return nil, s.serveSuspect(ctx, r)
 	default:
 		return nil, fmt.Errorf("this Ottla does not know the backup request %d; upgrade it", kind)
 	}
@@ -99,8 +105,8 @@ func eachBroker[V any](work map[int32]V, f func(broker int32, v V) error) error 
 	var calls sync.WaitGroup
 	for i, broker := range slices.Sorted(maps.Keys(work)) {
 		calls.Go(func() {
-			if err := f(broker, work[broker]); err != nil {
-				errs[i] = fmt.Errorf("broker %d: %w", broker, err)
+			if errs[i] = f(broker, work[broker]); errs[i] != nil && broker >= 0 {
+				errs[i] = fmt.Errorf("broker %d: %w", broker, errs[i])
 			}
 		})
 	}

@@ -47,11 +47,29 @@ const (
 )
 
 // pack is step 4 of writer.
-func (w *writer) pack(ctx context.Context, img *metadata.Image, next state) error {
+func (w *writer) pack(ctx context.Context, img *metadata.Image, next *state) error {
+	err := w.order(ctx, img, next)
+	if err == nil {
+		return nil
+	}
+	failed := slices.DeleteFunc(point.SortedKeys(next.ranges), func(k extent.Key) bool {
+		_, isStale := next.stale[k]
+		return isStale || !w.series.tails[k].due
+	})
+	if len(failed) == 0 || !w.tolerates(failed, staleWithoutPack, err) {
+		return err
+	}
+	return w.keepStale(ctx, img, next, failed)
+}
+
+func (w *writer) order(ctx context.Context, img *metadata.Image, next *state) error {
 	orders := map[int32][]order{}
 	for _, k := range point.SortedKeys(next.ranges) {
+		if _, isStale := next.stale[k]; isStale {
+			continue
+		}
 		o, head, t := order{Key: k, Range: next.ranges[k]}, next.heads[k], cmp.Or(w.series.tails[k], &tail{})
-		if w.series.tails[k] = t; t.Range == o.Range && sameHead(head, w.series.last.heads[k]) {
+		if w.series.tails[k] = t; t.Range == o.Range && !t.due && sameHead(head, w.series.last.heads[k]) {
 			continue
 		}
 		if last, ok := head.Last(); ok {
@@ -60,6 +78,7 @@ func (w *writer) pack(ctx context.Context, img *metadata.Image, next state) erro
 		if t.Tail <= o.Tail {
 			o.Packed = position{t.End, t.epoch}
 		}
+		t.due = true
 		leader := img.TopicByID(k.TopicID).Partition(k.Partition).Leader
 		orders[leader] = append(orders[leader], o)
 	}
@@ -83,7 +102,7 @@ func (s *series) packed(orders []order, r *kbin.Reader) error {
 			continue
 		}
 		if t, epoch, pieces := s.tails[o.Key], r.Int32(), readList[point.Piece](r); r.Ok() {
-			t.Range, t.epoch = o.Range, epoch
+			t.Range, t.epoch, t.due = o.Range, epoch, false
 			t.Extend(pieces)
 		}
 	}

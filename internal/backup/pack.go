@@ -166,6 +166,9 @@ func (p *packer) upload(ctx context.Context) error {
 			if store == nil {
 				return errNoCatalog
 			}
+			if err := p.tier.MayWrite(); err != nil {
+				return err
+			}
 			return store.Put(ctx, p.Series.PackKey(p.FirstPack+int64(i)), pack, pack.size)
 		})
 	}

@@ -34,9 +34,21 @@ func partitions(img *metadata.Image, s step) iter.Seq2[extent.Key, *metadata.Par
 
 // leaders is the sampler that asks the leaders of img.
 type leaders struct {
-	*Service
-	img  *metadata.Image
-	hold time.Duration
+	*writer
+	img *metadata.Image
+	// stale are the partitions that the survey has not reached. Later steps leave them out.
+	stale map[extent.Key]bool
+}
+
+// asked iterates over the partitions of a step.
+func (l *leaders) asked(s step) iter.Seq2[extent.Key, *metadata.Partition] {
+	return func(yield func(extent.Key, *metadata.Partition) bool) {
+		for k, p := range partitions(l.img, s) {
+			if !l.stale[k] && !yield(k, p) {
+				return
+			}
+		}
+	}
 }
 
 type sampleRequest struct {
@@ -44,12 +56,27 @@ type sampleRequest struct {
 	Hold time.Duration
 }
 
+// survey is stepSurvey. It sets stale.
+func (l *leaders) survey(ctx context.Context) (map[extent.Key]sample, error) {
+	samples, err := l.sample(ctx, stepSurvey)
+	if err == nil {
+		return samples, nil
+	}
+	for k := range partitions(l.img, stepSurvey) {
+		if _, answered := samples[k]; !answered {
+			l.stale[k] = true
+		}
+	}
+	if len(l.stale) == 0 || !l.tolerates(point.SortedKeys(l.stale), staleWithoutAnswer, err) {
+		return nil, err
+	}
+	return samples, nil
+}
+
+// sample returns the answers that it got even with an error.
 func (l *leaders) sample(ctx context.Context, s step) (map[extent.Key]sample, error) {
 	epochs := map[int32]map[extent.Key]int32{}
-	for k, p := range partitions(l.img, s) {
-		if p.Leader == metadata.NoLeader {
-			return nil, fmt.Errorf("%s has no leader", l.name(k))
-		}
+	for k, p := range l.asked(s) {
 		if epochs[p.Leader] == nil {
 			epochs[p.Leader] = map[extent.Key]int32{}
 		}
@@ -58,6 +85,9 @@ func (l *leaders) sample(ctx context.Context, s step) (map[extent.Key]sample, er
 	var mu sync.Mutex
 	samples := map[extent.Key]sample{}
 	return samples, eachBroker(epochs, func(broker int32, wanted map[extent.Key]int32) error {
+		if broker == metadata.NoLeader {
+			return fmt.Errorf("%s has no leader", l.name(point.SortedKeys(wanted)[0]))
+		}
 		r, err := l.ask(ctx, broker, askTimeout+l.hold, appendValue([]byte{kindSample}, sampleRequest{s, l.hold}))
 		if err != nil {
 			return err
@@ -89,7 +119,7 @@ func (l *leaders) leaderEpochs(ctx context.Context) (_ map[extent.Key]int32, err
 		return nil, fmt.Errorf("the controller does not confirm the metadata: %w", err)
 	}
 	epochs := map[extent.Key]int32{}
-	for k, p := range partitions(l.img, stepSurvey) {
+	for k, p := range l.asked(stepSurvey) {
 		epochs[k] = p.LeaderEpoch
 	}
 	return epochs, nil

@@ -4,7 +4,7 @@
 // and upload their newest records as packs. Package point has the format, and package restore
 // builds a new cluster from a point.
 //
-// Start reading at writer (writer.go), then ends.go, pack.go and expiry.go. topic.go restores a
+// Start reading at writer (writer.go), then ends.go, pack.go, check.go and expiry.go. topic.go restores a
 // topic into the running cluster.
 package backup
 
@@ -63,6 +63,8 @@ type Service struct {
 	limits   map[extent.Key]cleaningLimit
 	news     news
 	fillings map[metadata.UUID]*filling
+	// leadership is the newest, even if it has ended.
+	leadership *leadership
 }
 
 // New returns a service that needs Attach.
@@ -85,14 +87,10 @@ func (s *Service) Close() {
 	s.background.Wait()
 }
 
-// Lead writes points, lets them expire and restores topics, until ctx ends.
-func (s *Service) Lead(ctx context.Context, c *tier.Catalog) {
-	index := &indexWriter{catalog: c}
-	var others sync.WaitGroup
-	defer others.Wait()
-	others.Go(func() { s.runExpiry(ctx, index) })
-	others.Go(func() { s.runRestores(ctx) })
-	(&writer{Service: s, index: index}).run(ctx)
+func (s *Service) random() uint64 {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.o.Random.Uint64()
 }
 
 // sleep returns false if ctx ends first.

@@ -65,7 +65,7 @@ func (w *writer) announce(ctx context.Context, began time.Duration, failure erro
 	if status := w.Status(); failure != nil {
 		req.Known, req.Age, problem = status.Known, status.Age, failure.Error()
 		if status.Problem != "" {
-			w.o.Log.Warn("no restore point can be made", "for", status.Age.Round(time.Second), "error", failure)
+			w.o.Log.Warn("no complete restore point can be made", "for", status.Age.Round(time.Second), "error", failure)
 		} else {
 			w.o.Log.Debug("a restore point is tried again", "error", failure)
 		}

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"ottla/internal/backup/point"
@@ -19,14 +21,14 @@ import (
 //     nothing has changed since the last point, it stops here.
 //  3. consistentEnds chooses the ends and the metadata.
 //  4. The leaders pack what neither the heads nor earlier packs of the series have.
-//  5. It uploads the point, again and again with the same bytes: a failed upload may still arrive.
+//  5. It records the point's name, and uploads it, again and again with the same bytes: a failed upload may still arrive.
 //
 // A new writer begins a new series, and so reads nothing. Rejected: continuing the packs of the
 // last series. Each new leader would read all its points, and remember every piece.
 type writer struct {
-	*Service
-	index  *indexWriter
-	series *series // nil before the first point
+	*leadership
+	series   *series // nil before the first point
+	failures failures
 	// hold is ottla.backup.hold.ms, or more while that is too short.
 	hold time.Duration
 }
@@ -40,11 +42,12 @@ const (
 
 func (w *writer) run(ctx context.Context) {
 	c := w.o.Config.Backup
-	w.hold = c.Hold
+	w.hold, w.failures.since = c.Hold, map[extent.Key]time.Duration{}
 	for pause, retry := time.Duration(0), c.Interval/8; sleep(ctx, pause); {
 		began := w.o.Elapsed()
 		if !controller.BackupEnabled(w.o.Image()) {
 			w.series, pause = nil, c.Interval
+			w.latest.Store(nil)
 			if err := w.index.switchOff(ctx, w.o.Now().UnixMilli()); err != nil {
 				w.o.Log.Debug("the end of the backup is not recorded yet", "error", err)
 			}
@@ -54,7 +57,11 @@ func (w *writer) run(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		w.announce(ctx, began, err)
+		if err == nil && len(w.series.last.stale) > 0 { // it does not equal the cluster
+			w.announce(ctx, began, fmt.Errorf("%w; only the other partitions are saved", w.failures.cause))
+		} else {
+			w.announce(ctx, began, err)
+		}
 		if err == nil {
 			pause, retry, w.hold = began+c.Interval-w.o.Elapsed(), c.Interval/8, max(w.hold*7/8, c.Hold)
 		} else if pause, retry = retry, min(2*retry, c.Interval); errors.Is(err, errHoldExpired) {
@@ -64,47 +71,72 @@ func (w *writer) run(ctx context.Context) {
 }
 
 func (w *writer) makePoint(ctx context.Context) error {
-	if err := w.index.catalog.Shared(); err != nil {
-		return err
-	}
 	if err := w.prepare(ctx); err != nil {
 		return err
 	}
-	heads, err := w.index.catalog.Heads(ctx)
+	heads, err := w.catalog.Heads(ctx)
 	if err != nil {
 		return fmt.Errorf("read the catalog: %w", err)
 	}
-	cluster := &leaders{w.Service, w.o.Image(), w.hold}
-	starts, err := cluster.sample(ctx, stepSurvey)
-	if err != nil || w.series.last.equal(newState(cluster.img, heads, starts, starts)) {
+	cluster := &leaders{w, w.o.Image(), map[extent.Key]bool{}}
+	starts, err := cluster.survey(ctx)
+	if err != nil {
 		return err
+	}
+	stale, next := point.SortedKeys(cluster.stale), newState(cluster.img, heads, starts, starts)
+	if err := w.keepStale(ctx, cluster.img, &next, stale); err != nil {
+		return err
+	}
+	if w.series.last.equal(next) {
+		clear(w.failures.since)
+		return nil
 	}
 	ends, err := consistentEnds(ctx, cluster)
 	if err != nil {
 		return err
 	}
+	stale = slices.DeleteFunc(stale, func(k extent.Key) bool { return cluster.img.TopicByID(k.TopicID) == nil })
 	now, next := w.o.Now(), newState(cluster.img, heads, starts, ends)
-	if err := w.pack(ctx, cluster.img, next); err != nil {
+	if err := w.keepStale(ctx, cluster.img, &next, stale); err != nil {
 		return err
 	}
-	w.series.add(next, now.UnixMilli())
+	if err := w.pack(ctx, cluster.img, &next); err != nil {
+		return err
+	}
+	maps.DeleteFunc(w.failures.since, func(k extent.Key, _ time.Duration) bool {
+		_, isStale := next.stale[k]
+		return !isStale
+	})
+	if !w.series.last.equal(next) {
+		w.series.add(next, now.UnixMilli())
+	}
 	return w.upload(ctx)
 }
 
 // prepare finishes the last point, and begins a series if one is due.
 func (w *writer) prepare(ctx context.Context) error {
+	marker, err := w.tier.Marker()
+	if err != nil {
+		return err
+	}
+	if broken := w.broken.Load(); w.series != nil && (w.series.marker != marker || broken != nil && *broken == w.series.name || w.catalog.Shared() != nil) {
+		w.series = nil
+	}
 	if w.series != nil {
 		if err := w.upload(ctx); err != nil || !w.endsWithin(0) {
 			return err
 		}
+	} else if err := w.checkOwn(ctx); err != nil {
+		return err
 	}
 	number, err := w.index.reserve(ctx, w.o.Now().UnixMilli())
 	if err != nil {
 		return fmt.Errorf("write to the catalog: %w", err)
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.series = &series{name: point.Series{Number: number, Random: w.o.Random.Uint64()}, tails: map[extent.Key]*tail{}}
+	w.series = &series{
+		name: point.Series{Number: number, Random: w.random()}, marker: marker,
+		tails: map[extent.Key]*tail{}, carried: map[extent.Key]*carried{},
+	}
 	return nil
 }
 
@@ -122,8 +154,14 @@ func (w *writer) upload(ctx context.Context) error {
 	if c == nil {
 		return nil
 	}
+	if err := w.tier.MayWrite(); err != nil {
+		return err
+	}
+	if err := writeLast(ctx, w.catalog, c.Name); err != nil {
+		return fmt.Errorf("write to the catalog: %w", err)
+	}
 	object := c.Encode()
-	if err := w.index.catalog.Store.Put(ctx, c.Name.Key(), bytes.NewReader(object), int64(len(object))); err != nil {
+	if err := w.catalog.Store.Put(ctx, c.Name.Key(), bytes.NewReader(object), int64(len(object))); err != nil {
 		return fmt.Errorf("upload a point: %w", err)
 	}
 	if c.Name.Number == 0 {
@@ -133,5 +171,23 @@ func (w *writer) upload(ctx context.Context) error {
 		w.series.began = w.o.Elapsed()
 	}
 	w.series.unsent = nil
+	w.publish(c)
 	return nil
+}
+
+// publish shows an uploaded point to the checker and to health.
+func (w *writer) publish(c *point.Change) {
+	latest, img := &written{Name: c.Name, first: w.series.first, cause: w.failures.cause}, w.o.Image()
+	for k := range c.Stale {
+		if t := img.TopicByID(k.TopicID); t != nil {
+			latest.stale = append(latest.stale, t.Name)
+		}
+	}
+	slices.Sort(latest.stale)
+	for _, p := range c.Partitions {
+		for _, piece := range p.Pieces {
+			w.packed.Add(piece.Size)
+		}
+	}
+	w.latest.Store(latest)
 }

@@ -26,7 +26,7 @@ func (n *Node) openBackup() *backup.Service {
 		},
 		Now: n.wall.Now, Expiry: n.backupExpiry, Elapsed: n.env.Elapsed, Random: n.env.random("backup"), Codecs: n.codecs, Log: n.env.Log,
 	})
-	n.handler.Backup = n.backup.Serve
+	n.handler.Backup, n.handler.BucketCommand = n.backup.Serve, n.backup.Do
 	return n.backup
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ottla/internal/backup/point"
+	"ottla/internal/health"
 	"ottla/internal/metadata"
 	"ottla/internal/objstore"
 	"ottla/internal/testkit/race"
@@ -94,6 +95,7 @@ func TestRequestsAtAStartDoNotGrowWithThePoints(t *testing.T) {
 	t.Parallel()
 	withBackup(t, 1, func(t *testing.T, r *tierRig) {
 		r.to(1).mustCreate("t", 1)
+		r.blockCheck()
 		var costs []int
 		for _, points := range []int{4, 40} {
 			for range points {
@@ -239,19 +241,36 @@ func TestFirstPointThatArrivesAfterItsWriterDiedIsWhole(t *testing.T) {
 	})
 }
 
-func TestSwitchingBackupOffLetsEverythingExpire(t *testing.T) {
+func TestSwitchingBackupOffKeepsTheLastPointUntilItIsDeleted(t *testing.T) {
 	t.Parallel()
-	withBackup(t, 1, func(_ *testing.T, r *tierRig) {
-		r.create(untiered...)
+	withBackup(t, 1, func(t *testing.T, r *tierRig) {
+		r.create()
 		r.send(20)
-		elapse(3 * time.Second)
+		wantErrorWith(t, r.command(health.DeletePoints), "backup is on")
+		r.restart(1)
+		last, sent := r.awaitPoint(), slices.Clone(r.sent)
 		r.set = append(r.set, "ottla.backup.enable=false")
 		r.restart(1)
-		elapse(5 * time.Second)
-		r.wantIntact()
+		r.awaitAdvice("'ottla bucket delete --points --execute'")
+		r.send(30)
+		r.awaitEvicted()
+		later := r.head().Refs[len(r.head().Refs)-1].Name
+		r.deleteRecords(50)
+		r.await("the end of what only the live topic had", func() bool { return len(r.keys(later.String())) == 0 })
+		elapse(time.Minute)
+		if r.wantIntact(); len(point.BySeries(r.points())) != 1 {
+			t.Errorf("points: %v", r.points())
+		}
+		n := r.plan(last, 1)
+		n.sent = sent
+		n.run().wantAll(0)
+
+		r.world(1).must(r.command(health.DeletePoints))
 		r.await("an empty bucket", func() bool { return len(r.keys("/data/"))+len(r.keys("/packs/"))+len(r.points()) == 0 })
+		r.awaitNoAdvice()
 		r.set = append(r.set, backupEachSecond...)
 		r.restart(1)
-		r.rebuild(1).wantAll(0)
+		r.send(3)
+		r.rebuild(1).wantAll(50)
 	}, shortBackup)
 }

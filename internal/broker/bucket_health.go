@@ -23,6 +23,8 @@ func (n *Node) describeBucket(wanted func(topic string, partition int32) bool) *
 	if b.Configured = n.tier != nil; !b.Configured {
 		return b
 	}
+	points, warnings := n.backup.Report()
+	b.Points, b.Warnings = points, append(b.Warnings, warnings...)
 	var late []string
 	for p := range n.replicas.All() {
 		tp, tiered := p.TopicPartition(), p.Log().Config().Remote.Enable

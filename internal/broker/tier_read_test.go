@@ -28,9 +28,10 @@ func TestDownloadsOutliveTheirFetches(t *testing.T) {
 		r.create()
 		r.send(20)
 		r.awaitEvicted()
+		elapse(5 * time.Second) // the check reads a sample
 		var seen sync.Map
 		r.bucket.SetHook(func(_ context.Context, call objstore.Call) objstore.Fault {
-			if _, again := seen.LoadOrStore(fmt.Sprint(call.Key, " at ", call.Pos), true); again && call.Op == objstore.OpGet {
+			if _, again := seen.LoadOrStore(fmt.Sprint(call.Key, " at ", call.Pos), true); again && call.Op == objstore.OpGet && strings.Contains(call.Key, "/data/") {
 				t.Errorf("loaded twice: %+v", call)
 			}
 			return objstore.Fault{Delay: 2 * time.Second}

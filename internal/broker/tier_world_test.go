@@ -109,7 +109,7 @@ func (r *tierRig) leader() (id int32) {
 			return false
 		}
 		p, err := r.nodes[id].replicas.Partition("t", 0)
-		return err == nil && p.Leads(state.LeaderEpoch) == nil
+		return err == nil && p.Leads(state.LeaderEpoch) == nil && !p.Recovering()
 	})
 	return id
 }
@@ -267,6 +267,16 @@ func (r *tierRig) awaitSwept() {
 	r.await("the end of the garbage", func() bool {
 		time.Sleep(500 * time.Millisecond)
 		return len(r.keys(r.head().Prefix())) == len(r.refs())
+	})
+}
+
+// blockCheck keeps the cluster from checking its objects.
+func (r *tierRig) blockCheck() {
+	r.bucket.SetHook(func(ctx context.Context, call objstore.Call) objstore.Fault {
+		if call.Op == objstore.OpList && strings.HasSuffix(call.Key, "/data/") {
+			<-ctx.Done()
+		}
+		return objstore.Fault{}
 	})
 }
 

@@ -1,8 +1,11 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -11,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/config"
 	"ottla/internal/health"
 	"ottla/internal/protocol"
 )
@@ -54,6 +58,53 @@ func askBucket(ctx context.Context, broker kmsg.Requestor, topics []kmsg.Describ
 	}
 	if text, found := protocol.Tag(&resp.UnknownTags, protocol.BucketTag); found {
 		return json.Unmarshal(text, into)
+	}
+	return nil
+}
+
+// DescribePoints returns what the cluster's check of its bucket has found, or nil.
+func DescribePoints(ctx context.Context, cl *kgo.Client) (*health.Points, error) {
+	meta, err := metadataOf(ctx, cl, []string{})
+	if err != nil {
+		return nil, err
+	}
+	return describeBucket(ctx, cl, brokerIDs(meta)).Points, nil
+}
+
+// CommandBucket has the leader of the bucket's catalog carry out a command. It needs Alter on the cluster.
+func CommandBucket(ctx context.Context, cl *kgo.Client, command health.BucketCommand) error {
+	meta, err := metadataOf(ctx, cl, []string{config.TierTopic})
+	if err != nil {
+		return err
+	}
+	if len(meta.Topics) != 1 || meta.Topics[0].ErrorCode == kerr.UnknownTopicOrPartition.Code {
+		return errors.New("the cluster does not use a bucket")
+	}
+	t := meta.Topics[0]
+	if len(t.Partitions) == 0 || t.Partitions[0].Leader < 0 {
+		return fmt.Errorf("topic %s: %w", config.TierTopic, cmp.Or(ErrorForCode(t.ErrorCode, nil), errors.New("it has no leader: see 'ottla cluster health'")))
+	}
+	text, err := json.Marshal(command)
+	if err != nil {
+		return err
+	}
+	// An adoption may take minutes, for which an ordinary request does not wait.
+	patient, err := kgo.NewClient(append(slices.Clone(cl.Opts()), kgo.RequestTimeoutOverhead(15*time.Minute))...)
+	if err != nil {
+		return err
+	}
+	defer patient.Close()
+	req := kmsg.NewPtrAlterReplicaLogDirsRequest()
+	req.UnknownTags.Set(protocol.BucketTag, text)
+	resp, err := req.RequestWith(ctx, patient.Broker(int(t.Partitions[0].Leader)))
+	if err != nil {
+		return err
+	}
+	switch problem, found := protocol.Tag(&resp.UnknownTags, protocol.BucketTag); {
+	case !found:
+		return fmt.Errorf("broker %d did not take the command: it needs the right to alter the cluster, and this version of Ottla", t.Partitions[0].Leader)
+	case len(problem) > 0:
+		return errors.New(string(problem))
 	}
 	return nil
 }

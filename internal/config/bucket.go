@@ -36,6 +36,7 @@ type Bucket struct {
 	ExtentBytes   int64         // ottla.bucket.extent.bytes
 	PageRefs      int           // ottla.bucket.page.refs
 	SweepInterval time.Duration // ottla.bucket.sweep.interval.ms
+	CheckInterval time.Duration // ottla.bucket.check.interval.ms
 }
 
 // Backup is the configuration of restore points.
@@ -77,6 +78,7 @@ func (v *values) bucket() (Bucket, *Error) {
 		ExtentBytes:         v.int64("ottla.bucket.extent.bytes"),
 		PageRefs:            int(v.int32("ottla.bucket.page.refs")),
 		SweepInterval:       v.ms("ottla.bucket.sweep.interval.ms"),
+		CheckInterval:       v.ms("ottla.bucket.check.interval.ms"),
 	}
 	// The errors do not repeat a URL, into which a user may have written a secret.
 	if why := b.parseURL(); why != "" {

@@ -1,6 +1,10 @@
 package health
 
-import "slices"
+import (
+	"cmp"
+	"slices"
+	"time"
+)
 
 // Bucket is the state of tiering and backup, on one broker or in the cluster. The sizes are
 // those of the leaders.
@@ -10,6 +14,8 @@ type Bucket struct {
 	BucketUse
 	// Backup is nil while backup is off.
 	Backup *Backup `json:"backup,omitempty"`
+	// Points is known to the leader of the catalog only.
+	Points *Points `json:"points,omitempty"`
 	// Warnings never forbid a stop: produce and local reads do not need the bucket.
 	Warnings []Finding `json:"warnings,omitempty"`
 	// Topics has the tiered topics. Partitions has those that were asked for, by topic.
@@ -50,6 +56,55 @@ type Backup struct {
 	Overdue    bool    `json:"overdue"`
 }
 
+// Points is what the cluster's check of its bucket has found.
+type Points struct {
+	// Whole is the newest point that is known to restore. Its age is like Backup.AgeSeconds.
+	Whole           string  `json:"whole_point"`
+	WholeKnown      bool    `json:"whole_point_known"`
+	WholeAgeSeconds float64 `json:"whole_point_age_seconds"`
+	// Bytes is about the size of all records in the bucket, with those that only points need.
+	Bytes int64 `json:"bytes"`
+	// StalePartitions counts those of which the newest point has only an earlier state.
+	StalePartitions int `json:"stale_partitions"`
+	// Series has the newest runs of points, the newest first.
+	Series []Series `json:"series,omitempty"`
+	// SetAside names the first of the histories that are set aside.
+	SetAside []string `json:"set_aside,omitempty"`
+}
+
+// Series is a run of restore points. If it was Checked, so many are Broken.
+type Series struct {
+	From    time.Time `json:"from"`
+	To      time.Time `json:"to"`
+	Points  int64     `json:"points"`
+	Checked bool      `json:"checked"`
+	Broken  int       `json:"broken_points"`
+}
+
+// BucketCommand is an operator's request to the leader of the catalog.
+type BucketCommand struct {
+	Action string   `json:"action"`
+	Names  []string `json:"names,omitempty"`
+	// DryRun only asks whether it would be refused.
+	DryRun bool `json:"dry_run"`
+}
+
+// The actions of a BucketCommand.
+const (
+	Repair         = "repair"
+	Adopt          = "adopt"
+	DeletePoints   = "delete-points"
+	DeleteSetAside = "delete-set-aside"
+)
+
+// StoredBytes is about the size of the records in the bucket.
+func (b *Bucket) StoredBytes() int64 {
+	if b.Points == nil {
+		return b.RemoteBytes
+	}
+	return max(b.RemoteBytes, b.Points.Bytes)
+}
+
 // Plus returns the sum of two uses.
 func (u BucketUse) Plus(v BucketUse) BucketUse {
 	return BucketUse{
@@ -77,6 +132,7 @@ func (b *Bucket) Add(other *Bucket) {
 	if o := other.Backup; b.Backup == nil || o != nil && o.Known && (!b.Backup.Known || o.AgeSeconds < b.Backup.AgeSeconds) {
 		b.Backup = o
 	}
+	b.Points = cmp.Or(b.Points, other.Points)
 	known := b.Warnings
 	for _, w := range other.Warnings {
 		if !slices.ContainsFunc(known, func(k Finding) bool { return k.Message == w.Message }) {
@@ -96,7 +152,7 @@ func (b *Bucket) Add(other *Bucket) {
 func (c *Cluster) checkBucket(r *Report) {
 	if b := c.Bucket; b != nil {
 		if r.Warnings = append(r.Warnings, b.Warnings...); b.Configured {
-			r.Bucket = &Bucket{Configured: true, BucketUse: b.BucketUse, Backup: b.Backup}
+			r.Bucket = &Bucket{Configured: true, BucketUse: b.BucketUse, Backup: b.Backup, Points: b.Points}
 		}
 	}
 }

@@ -17,9 +17,21 @@ import (
 type Backup interface {
 	// Lead runs while this node leads the catalog, whether backup is on or not.
 	Lead(ctx context.Context, c *Catalog)
-	// Horizon returns heads such that no present or future point needs older ones: current
-	// without points, else those of the oldest point. A partition without one is not swept.
-	Horizon(ctx context.Context, c *Catalog, current []extent.Head) ([]extent.Head, error)
+	// Horizon says what no present or future point needs.
+	Horizon(ctx context.Context, c *Catalog, current []extent.Head) (Horizon, error)
+	// Adopt makes all points in the bucket the cluster's own.
+	Adopt(ctx context.Context, c *Catalog) error
+	// Suspect reports an object that a reader has found damaged. It does not wait.
+	Suspect(object string)
+}
+
+// Horizon is what the sweep goes by.
+type Horizon struct {
+	// Heads are the current ones without points, else those of the oldest point. A partition
+	// without one is not swept.
+	Heads []extent.Head
+	// Keep has heads whose objects stay, with all that are older.
+	Keep []*extent.Head
 }
 
 // Catalog is the catalog while this node leads it in one epoch.
@@ -30,21 +42,40 @@ type Catalog struct {
 
 	service *Service
 	machine *machine // only compared, outside steps
-	since   time.Duration
-	shared  atomic.Pointer[error]
+	// since is the Elapsed from which this node owns the bucket.
+	since atomic.Int64
+	// otherOwner and otherPoints are the signs of another writer.
+	otherOwner, otherPoints atomic.Pointer[error]
+	adopting                atomic.Bool
+	asides                  atomic.Pointer[[]*extent.Head]
 }
 
 // leadCatalog is the action of a loaded machine. ctx ends with the epoch.
 func (s *Service) leadCatalog(ctx context.Context, shard coordinator.Shard[*machine], loaded coordinator.Action) {
-	c := &Catalog{Epoch: shard.Epoch, Store: s.Store(), service: s, machine: loaded.(*machine), since: s.options.Elapsed()}
+	c := &Catalog{Epoch: shard.Epoch, Store: s.Store(), service: s, machine: loaded.(*machine)}
+	c.since.Store(int64(s.options.Elapsed()))
+	s.leading.Store(c)
+	defer s.leading.CompareAndSwap(c, nil)
 	signal(s.claimSoon)
 	var tasks sync.WaitGroup
-	tasks.Go(func() { c.own(ctx) })
-	tasks.Go(func() { c.sweep(ctx) })
-	if s.options.Backup != nil {
-		s.options.Backup.Lead(ctx, c)
+	defer tasks.Wait()
+	opened := sync.OnceFunc(func() {
+		signal(s.claimSoon)
+		signal(s.markerSoon)
+		tasks.Go(func() { c.own(ctx) })
+		tasks.Go(func() { c.sweep(ctx) })
+		if s.options.Backup != nil {
+			tasks.Go(func() { s.options.Backup.Lead(ctx, c) })
+		}
+	})
+	const subject = "opening the cluster's folder in the bucket"
+	defer s.report(subject, nil)
+	for pause := time.Duration(0); sleep(ctx, pause) == nil; pause = s.interval() / 8 {
+		err := c.open(ctx)
+		if s.report(subject, err); err == nil {
+			opened()
+		}
 	}
-	tasks.Wait()
 }
 
 // doInEpoch is do, but never reaches the machine of a later epoch.

@@ -20,6 +20,8 @@ type evictor struct {
 	// shares has the leaders whose objects this node has found in its own bucket. A folder with
 	// the same path on each machine is not one bucket.
 	shares map[int32]bool
+	// sharedBucket is the marker for which shares holds.
+	sharedBucket string
 	// nextFloors is when followers of compacted topics ask for Head.Floor again.
 	nextFloors time.Duration
 }
@@ -28,7 +30,12 @@ func (e *evictor) run() {
 	e.mu.Lock()
 	members := e.members
 	e.mu.Unlock()
-	img, now := e.image(), e.options.Elapsed()
+	marker, err := e.Marker()
+	if marker != e.sharedBucket {
+		e.sharedBucket = marker
+		clear(e.shares)
+	}
+	otherBucket, img, now := errors.Is(err, ErrOtherBucket), e.image(), e.options.Elapsed()
 	floors := now >= e.nextFloors
 	if floors {
 		e.nextFloors = now + e.interval()
@@ -41,9 +48,11 @@ func (e *evictor) run() {
 			if local := log.LocalStartOffset(); local > log.StartOffset() && img == e.image() {
 				e.warn(p, p.RaiseStart(local))
 			}
+		case otherBucket:
 		case p.Leader() == e.options.NodeID:
-			_, h := e.headOf(p)
-			e.evict(p, h, h.Matches)
+			if l, h := e.headOf(p); h != nil && (!l.isRepairing() || log.DiskNearlyFull()) {
+				e.evict(p, h, h.Matches)
+			}
 		case log.Evictable() > log.LocalStartOffset() || floors && log.Config().Compact:
 			followers = append(followers, p)
 		}

@@ -31,6 +31,10 @@ type leader struct {
 	// behindSince is the time since which closed segments wait for their upload, or never.
 	behindSince atomic.Int64
 	failure     atomic.Pointer[error]
+	// reclaim asks for a new claim, and suspects for a repair. lost is what the last one has left.
+	reclaim, repairing atomic.Bool
+	suspects           atomic.Pointer[[]string]
+	lost               atomic.Pointer[[]fault]
 
 	// Whoever sets busy owns the fields below.
 	busy atomic.Bool
@@ -50,6 +54,10 @@ type leader struct {
 	next, backoff time.Duration
 	// uploaded is the time of the last upload, or at which nothing was left to upload.
 	uploaded time.Duration
+	// lastAside is the last extent of the head that it has set aside.
+	lastAside extent.Name
+	// faults wait for their repair, and unrepaired have had it in vain.
+	faults, unrepaired []fault
 }
 
 const never = -1
@@ -87,6 +95,7 @@ func (l *leader) fits(h *extent.Head) bool {
 
 func (l *leader) publish(h *extent.Head) {
 	l.head.Store(h)
+	l.partition.EndRecovery(l.epoch)
 	l.partition.Downloaded()
 }
 
@@ -101,7 +110,7 @@ func (l *leader) closedEnd() int64 {
 }
 
 func (l *leader) isDue(now time.Duration) bool {
-	return now >= l.next || l.backoff == 0 && (l.uploadNow.Load() || l.closedEnd() != l.seen)
+	return now >= l.next || l.backoff == 0 && (l.uploadNow.Load() || l.suspects.Load() != nil || l.closedEnd() != l.seen)
 }
 
 // errLater means that a step must wait for the log. It is no failure.
@@ -118,7 +127,7 @@ func (l *leader) run() (more bool) {
 		l.backoff = min(max(2*l.backoff, c.RetryBackoff), c.RetryBackoffMax)
 		l.next = l.options.Elapsed() + l.backoff
 	}
-	if !errors.Is(err, errLater) {
+	if !errors.Is(err, errLater) && !errors.Is(err, ErrNoMarker) {
 		l.note(err)
 	}
 	return more && l.claimed != nil
@@ -128,6 +137,10 @@ func (l *leader) work() (more bool, err error) {
 	if err := errors.Join(l.ctx.Err(), l.partition.Leads(l.epoch)); err != nil {
 		return false, err
 	}
+	if l.reclaim.Swap(false) {
+		l.claimed = nil
+		return false, errLater
+	}
 	if l.head.Load() == nil {
 		err := l.reconcile()
 		return err == nil, err
@@ -136,6 +149,11 @@ func (l *leader) work() (more bool, err error) {
 	expired := l.expire()
 	if l.claimed != nil {
 		more, err = l.upload()
+	}
+	if l.claimed != nil && err == nil {
+		var repairs bool
+		repairs, err = l.repair()
+		more = more || repairs
 	}
 	if l.claimed != nil && err == nil && !more {
 		err = l.compact()
@@ -200,6 +218,9 @@ func (l *leader) newName() extent.Name {
 const putAttempts = 3
 
 func (l *leader) put(r *extent.Ref, body io.ReaderAt) error {
+	if err := l.MayWrite(); err != nil {
+		return err
+	}
 	objects := l.objects(l.claimed)
 	for attempt := 1; ; attempt++ {
 		err := objects.Store.Put(l.ctx, objects.Path(r.Name), body, r.ObjectSize())

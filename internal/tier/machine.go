@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kbin"
@@ -20,7 +21,8 @@ type machine struct {
 	heads  map[extent.Key]*extent.Head
 	swept  map[extent.Key]swept
 	values map[string][]byte
-	// applied counts the records.
+	asides map[string]*extent.Head
+	// applied counts the records of partitions.
 	applied int64
 }
 
@@ -40,7 +42,7 @@ const (
 )
 
 func newMachine(int32) *machine {
-	return &machine{heads: map[extent.Key]*extent.Head{}, swept: map[extent.Key]swept{}, values: map[string][]byte{}}
+	return &machine{heads: map[extent.Key]*extent.Head{}, swept: map[extent.Key]swept{}, values: map[string][]byte{}, asides: map[string]*extent.Head{}}
 }
 
 func recordKey(kind int16, k extent.Key) []byte { return k.Append(kbin.AppendInt16(nil, kind)) }
@@ -60,7 +62,6 @@ func valueRecord(name string, value []byte) coordinator.Record {
 }
 
 func (m *machine) Apply(r coordinator.Record, _ coordinator.Origin) error {
-	m.applied++
 	key, value := kbin.Reader{Src: r.Key}, kbin.Reader{Src: r.Value}
 	switch kind := key.Int16(); {
 	case kind == headType && r.Value == nil:
@@ -76,10 +77,16 @@ func (m *machine) Apply(r coordinator.Record, _ coordinator.Origin) error {
 	case kind == sweptType && value.Int16() == 0:
 		m.swept[extent.ReadKey(&key)] = swept{value.Int64(), value.Int32()}
 	case kind == valueType && value.Int16() == 0:
-		m.values[key.String()] = bytes.Clone(value.NullableBytes())
+		name, data := key.String(), bytes.Clone(value.NullableBytes())
+		if aside, is := strings.CutPrefix(name, asideValue); is {
+			return m.applyAside(aside, data)
+		}
+		m.values[name] = data
+		return value.Complete()
 	default:
 		return fmt.Errorf("unknown type %d, or an unknown version of it", kind)
 	}
+	m.applied++
 	return value.Complete()
 }
 
@@ -96,8 +103,12 @@ func (m *machine) decide(img *metadata.Image, req request) (heads []*extent.Head
 			heads[i] = m.heads[it.Key]
 		case opLast:
 			heads[i] = onlyLast(m.heads[it.Key])
+		case opAside:
+			if old := m.heads[it.Key]; old != nil && old.Claim == req.head.Claim {
+				heads[i], records = req.head, append(records, asideRecord(req.head))
+			}
 		}
-		if heads[i] != nil && req.op != opHead && req.op != opLast {
+		if heads[i] != nil && (req.op == opClaim || req.op == opCommit || req.op == opConfirm) {
 			records = append(records, HeadRecord(*heads[i]))
 		}
 	}
@@ -110,17 +121,20 @@ func (m *machine) claim(img *metadata.Image, it item) *extent.Head {
 	if t == nil || t.Partition(it.Partition) == nil || t.Partition(it.Partition).LeaderEpoch != it.epoch || !usesBucket(img, t.Name) {
 		return nil
 	}
-	h := extent.Head{Key: it.Key, Topic: t.Name}
+	h := extent.Head{Key: it.Key}
 	if old := m.heads[it.Key]; old != nil {
 		h = *old
+	} else if m.isBlank() {
+		return nil // the bucket may have its objects
 	}
-	h.Claim, h.Version, h.Sequence, h.Retired = h.Claim+1, h.Version+1, 0, false
+	h.Topic, h.Claim, h.Version, h.Sequence, h.Retired = t.Name, h.Claim+1, h.Version+1, 0, false
 	return &h
 }
 
-// commit admits only the successor of the current head, under the current claim (O3).
+// commit admits only the successor of the current head, under the current claim (O3). Its
+// leader may raise the claim above those of objects that it has found.
 func (m *machine) commit(h *extent.Head) *extent.Head {
-	if old := m.heads[h.Key]; old == nil || old.Claim != h.Claim || old.Version+1 != h.Version {
+	if old := m.heads[h.Key]; old == nil || old.Claim > h.Claim || old.Version+1 != h.Version {
 		return nil
 	}
 	return h

@@ -1,18 +1,20 @@
 package tier
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 )
 
 // A cluster that was started from a copy of another's disks has the same root. Each would take
 // the other's new objects for garbage. So a cluster shows that it is at work:
 //
-//  1. After its catalog has changed, it commits a new random name, and writes an empty object
+//  1. After a head has changed, it commits a new random name, and writes an empty object
 //     of that name below owners/.
 //  2. It deletes nothing while there is an object whose name it has not committed.
 //  3. A new leader of the catalog deletes nothing until the other has had time for step 1.
@@ -31,9 +33,9 @@ var ErrTooEarly = errors.New("the catalog's leader is too new to delete objects"
 
 func (c *Catalog) ownerInterval() time.Duration { return 2 * c.service.interval() }
 
-// Shared returns an error if the last listing showed another cluster below the same root.
+// Shared returns an error while the bucket has signs of another cluster below the same root.
 func (c *Catalog) Shared() error {
-	if err := c.shared.Load(); err != nil {
+	if err := cmp.Or(c.otherPoints.Load(), c.otherOwner.Load()); err != nil {
 		return *err
 	}
 	return nil
@@ -41,10 +43,32 @@ func (c *Catalog) Shared() error {
 
 // MayDelete must return nil before objects are deleted. It costs one listing.
 func (c *Catalog) MayDelete(ctx context.Context) error {
-	if c.service.options.Elapsed() < c.since+2*c.ownerInterval() {
+	if c.TooEarly() {
 		return ErrTooEarly
 	}
-	return c.checkOwners(ctx)
+	return c.CheckOwners(ctx)
+}
+
+// TooEarly tells whether step 3 still lasts.
+func (c *Catalog) TooEarly() bool {
+	return c.service.options.Elapsed() < time.Duration(c.since.Load())+2*c.ownerInterval()
+}
+
+// CheckOwners returns nil if the bucket is the cluster's, and shows no other writer. It costs one listing.
+func (c *Catalog) CheckOwners(ctx context.Context) error {
+	if err := c.service.MayWrite(); err != nil {
+		return err
+	}
+	return cmp.Or(c.checkOwners(ctx), c.Shared())
+}
+
+// NoteOtherPoints takes the key of a restore point that the cluster has not written, or "" for none.
+func (c *Catalog) NoteOtherPoints(ctx context.Context, key string) error {
+	if key == "" {
+		c.otherPoints.Store(nil)
+		return nil
+	}
+	return c.foundOther(ctx, key, &c.otherPoints)
 }
 
 // own does step 1. Beside another cluster it takes no new names, so that the other's object
@@ -54,16 +78,22 @@ func (c *Catalog) own(ctx context.Context) {
 	defer c.service.report(subject, nil)
 	for shown := int64(-1); ; {
 		applied, err := view(ctx, c, func(m *machine) int64 { return m.applied })
-		switch {
+		pause := c.ownerInterval()
+		switch _, unmarked := c.service.Marker(); {
 		case err != nil:
-		case c.Shared() != nil:
+		case unmarked != nil:
+			pause /= 16
+		case c.otherOwner.Load() != nil:
 			err = c.checkOwners(ctx)
 		case applied != shown:
 			if err = c.newOwner(ctx); err == nil {
-				shown = applied + 1 // the name is a record too
+				shown = applied
 			}
 		}
-		if c.service.report(subject, err); sleep(ctx, c.ownerInterval()) != nil {
+		if errors.Is(err, errShared) {
+			err = nil // Problems has it
+		}
+		if c.service.report(subject, err); sleep(ctx, pause) != nil {
 			return
 		}
 	}
@@ -80,7 +110,7 @@ func (c *Catalog) setOwners(ctx context.Context, names []string) error {
 
 func (c *Catalog) newOwner(ctx context.Context) error {
 	// An outage must not use up names.
-	if err := c.checkOwners(ctx); err != nil && c.Shared() == nil {
+	if err := c.checkOwners(ctx); err != nil && !errors.Is(err, errShared) {
 		return err
 	}
 	names, err := c.owners(ctx)
@@ -95,19 +125,26 @@ func (c *Catalog) newOwner(ctx context.Context) error {
 	if err := c.setOwners(ctx, append(names, name)); err != nil {
 		return err
 	}
-	return errors.Join(c.Store.Put(ctx, name, strings.NewReader(""), 0), c.Shared())
+	return c.Store.Put(ctx, name, strings.NewReader(""), 0)
 }
 
-// checkOwners does step 2, and deletes all of its own objects but the newest.
-func (c *Catalog) checkOwners(ctx context.Context) error {
-	var listed []string
+func (c *Catalog) listOwners(ctx context.Context) (listed []string, _ error) {
 	for o, err := range c.Store.List(ctx, ownersPrefix) {
 		if err != nil {
-			return err
+			return nil, err
 		}
 		if listed = append(listed, o.Key); len(listed) == 2*ownersKept {
 			break
 		}
+	}
+	return listed, nil
+}
+
+// checkOwners does step 2, and deletes all of its own objects but the newest.
+func (c *Catalog) checkOwners(ctx context.Context) error {
+	listed, err := c.listOwners(ctx)
+	if err != nil {
+		return err
 	}
 	names, err := c.owners(ctx)
 	if err != nil {
@@ -115,10 +152,10 @@ func (c *Catalog) checkOwners(ctx context.Context) error {
 	}
 	for _, name := range listed {
 		if late := len(names) == ownersKept && name < names[0]; !late && !slices.Contains(names, name) {
-			return c.foundOther(ctx, name)
+			return c.foundOther(ctx, name, &c.otherOwner)
 		}
 	}
-	c.shared.Store(nil)
+	c.otherOwner.Store(nil)
 	for _, name := range listed[:max(0, len(listed)-1)] {
 		if err := c.Store.Delete(ctx, name); err != nil {
 			return err
@@ -127,15 +164,19 @@ func (c *Catalog) checkOwners(ctx context.Context) error {
 	return nil
 }
 
-func (c *Catalog) foundOther(ctx context.Context, name string) error {
-	if c.Shared() == nil {
-		// A deposed leader does not know the names of its successor, and cannot commit.
-		if err := c.SetValue(ctx, "other owner", []byte(name)); err != nil {
+var errShared = errors.New("nothing is deleted and no restore point is made")
+
+func (c *Catalog) foundOther(ctx context.Context, key string, sign *atomic.Pointer[error]) error {
+	err := fmt.Errorf("the cluster does not know of writing %s%s: it has started from older disks, or another cluster runs on a copy of them; %w; "+
+		"to get the newer records, stop this cluster and use 'ottla restore'; to go on with it, stop the other for good and run 'ottla bucket adopt --execute'",
+		c.service.root(), key, errShared)
+	if sign.Load() == nil {
+		// A deposed leader does not know what its successor has written, and cannot commit.
+		if err := c.SetValue(ctx, "other owner", []byte(key)); err != nil {
 			return err
 		}
+		c.service.options.Log.Warn("the bucket has signs of another cluster", "error", err)
 	}
-	err := fmt.Errorf("another cluster, started from a copy of the same disks, wrote %s%s; nothing is deleted and no restore point is made: "+
-		"stop one of the two for good, then delete the objects in that folder", c.service.root(), name)
-	c.shared.Store(&err)
+	sign.Store(&err)
 	return err
 }

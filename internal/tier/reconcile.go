@@ -8,8 +8,8 @@ import (
 	"ottla/internal/tier/extent"
 )
 
-// reconcile makes the head fit the log, which wins. They differ after an unclean election, or a
-// power loss without fsync. With one commit it
+// reconcile makes head and log fit. They differ after an unclean election, or a power loss without
+// fsync. If they have two histories, the log wins: it sets the head aside, and with one commit
 //
 //  1. keeps the extents that match,
 //  2. rewrites the next ones as far as the log has evicted the same batches, because their
@@ -18,12 +18,39 @@ import (
 //
 // If that leaves a hole, the log begins after it.
 func (l *leader) reconcile() error {
-	old, log := *l.claimed, l.log()
+	if err := l.MayWrite(); err != nil {
+		return err
+	}
+	old := *l.claimed
+	if done, err := l.findEvicted(old); done || err != nil {
+		return err
+	}
+	if len(old.Refs) > 0 {
+		if done, err := l.resume(old); done || err != nil {
+			return err
+		}
+	} else if old.Tiered && l.log().EndOffset() < old.End && l.log().StartOffset() == l.log().EndOffset() {
+		// All has expired, but offsets must not repeat.
+		if done, err := l.skip(old, extent.State{}); err != nil {
+			return err
+		} else if done {
+			return l.commit(old)
+		}
+	}
+	l.partition.EndRecovery(l.epoch)
+	return l.replace(old)
+}
+
+func (l *leader) replace(old extent.Head) error {
+	log := l.log()
 	if err := l.partition.RaiseStart(min(old.Start, log.LocalStartOffset())); err != nil {
 		return err
 	}
 	if len(old.Refs) == 0 {
 		return l.restart(old)
+	}
+	if err := l.setAsideIfOther(old); err != nil {
+		return err
 	}
 	reach := min(old.End, l.endAtClaim)
 	if l.partition.LastStableOffset() < reach {
@@ -49,8 +76,30 @@ func (l *leader) reconcile() error {
 	if old.Floor > kept.End {
 		d.head.Floor = d.head.End
 	}
-	l.options.Log.Warn("replacing records in the bucket that the new leader does not have", "topic", old.Topic, "partition", old.Partition, "from", kept.End, "to", old.End)
 	return d.commit()
+}
+
+// setAsideIfOther sets a head aside unless the log has all its records.
+func (l *leader) setAsideIfOther(h extent.Head) error {
+	log := l.log()
+	last, _ := h.Last()
+	if h.End <= log.StartOffset() && log.LocalStartOffset() == log.StartOffset() && last.Epoch <= extent.EpochBefore(log, log.EndOffset()) {
+		return nil // retention has passed it
+	}
+	if log.LocalStartOffset() == log.StartOffset() && log.EndOffset() >= h.End {
+		_, state, err := l.objects(&h).FooterAndState(l.ctx, last)
+		if err == nil && l.agrees(&state, h.End) || err != nil && !extent.IsDamage(err) {
+			return err
+		}
+	}
+	if l.lastAside == last.Name {
+		return nil
+	}
+	err := l.setAside(h)
+	if err == nil {
+		l.lastAside = last.Name
+	}
+	return err
 }
 
 // restart gives up all extents, and the evicted offsets with them.

@@ -21,12 +21,12 @@ import (
 type request struct {
 	op    op
 	items []item
-	head  *extent.Head // of opCommit, which has one item
+	head  *extent.Head // of opCommit, opAside and opCopy, which have one item
 }
 
 type item struct {
 	extent.Key
-	epoch int32 // of opClaim
+	epoch int32 // of opClaim and opCopy
 }
 
 type op int8
@@ -38,6 +38,10 @@ const (
 	opLast    // the head with only its last extent
 	opConfirm // opHead with a write, which a deposed leader of the catalog cannot commit
 	opUpload  // goes to the leader of the partitions instead, and refuses all items
+	opAside   // sets the head aside
+	opCopy    // goes to a follower instead; see copyOnFollowers
+	opMarker  // has nothing but the op, and is answered by the name of the marker
+	opFinds   // has only the name of a marker, and goes to any broker; the answer is 1 or 0
 )
 
 const (
@@ -53,18 +57,33 @@ var errNoCatalog = errors.New("it has no leader")
 func (s *Service) ask(ctx context.Context, req request) (heads []*extent.Head, err error) {
 	ctx, cancel := context.WithTimeout(ctx, catalogTimeout)
 	defer cancel()
-	switch p := coordinator.Locate(s.image(), metadata.TierTopic, ""); {
-	case p == nil || p.Leader == metadata.NoLeader:
-		err = errNoCatalog
-	case p.Leader == s.options.NodeID:
+	leader, err := s.catalogLeader()
+	switch {
+	case err != nil:
+	case leader == s.options.NodeID:
 		heads, err = s.decide(ctx, req)
 	default:
-		heads, err = s.askBroker(ctx, p.Leader, req)
+		heads, err = s.askBroker(ctx, leader, req)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("topic %s: %w", metadata.TierTopic, err)
 	}
 	return heads, nil
+}
+
+func (s *Service) catalogLeader() (int32, error) {
+	if p := coordinator.Locate(s.image(), metadata.TierTopic, ""); p != nil && p.Leader != metadata.NoLeader {
+		return p.Leader, nil
+	}
+	return metadata.NoLeader, errNoCatalog
+}
+
+// send reaches Answer of a broker, which may be this one.
+func (s *Service) send(ctx context.Context, broker int32, body []byte) ([]byte, error) {
+	if broker == s.options.NodeID {
+		return s.Answer(ctx, body)
+	}
+	return s.options.Ask(ctx, broker, body)
 }
 
 func (s *Service) decide(ctx context.Context, req request) ([]*extent.Head, error) {
@@ -90,17 +109,27 @@ func (s *Service) askBroker(ctx context.Context, broker int32, req request) ([]*
 func (s *Service) Answer(ctx context.Context, body []byte) (response []byte, err error) {
 	r := kbin.Reader{Src: body}
 	req := request{op: op(r.Int8())}
+	switch req.op {
+	case opMarker:
+		return s.answerMarker(ctx)
+	case opFinds:
+		return s.answerFinds(ctx, string(r.Src))
+	}
 	n := r.ArrayLen()
 	for range min(n, maxItems) {
 		req.items = append(req.items, item{extent.ReadKey(&r), r.Int32()})
 	}
-	if req.head, err = readHead(&r); err != nil || n > maxItems || req.op == opCommit && (req.head == nil || n != 1) {
+	hasHead := req.op == opCommit || req.op == opAside || req.op == opCopy
+	if req.head, err = readHead(&r); err != nil || n > maxItems || hasHead && (req.head == nil || n != 1) {
 		return nil, errors.Join(protocol.InvalidRequest, err)
 	}
 	heads := make([]*extent.Head, len(req.items))
-	if req.op == opUpload {
+	switch req.op {
+	case opUpload:
 		s.uploadFor(req.items)
-	} else {
+	case opCopy:
+		heads[0], err = s.copyFor(ctx, req.head, req.items[0].epoch)
+	default:
 		heads, err = s.decide(ctx, req)
 	}
 	for _, h := range heads {

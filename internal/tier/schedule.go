@@ -77,6 +77,7 @@ func (s *Service) leaderOf(p *replica.Partition) *leader {
 		old.stop()
 	}
 	s.leaders[key] = newLeader(s, p, epoch)
+	s.leaders[key].endRecoveryLater()
 	signal(s.claimSoon)
 	return s.leaders[key]
 }

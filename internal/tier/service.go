@@ -7,6 +7,9 @@
 //  4. The leader reads evicted offsets through a cache in memory. No read waits in a goroutine.
 //  5. The leader of the catalog deletes the objects that no head can name any more (O2, O4).
 //
+// Catalog, log and bucket may each be lost. adopt.go rebuilds the first, recover.go continues the
+// second, and marker.go and repair.go refill the third.
+//
 // Objects are immutable. Safety needs no conditional write, fresh listing or clock.
 //
 // Rejected: heads in the metadata log, which every node would hold and Kafka could not read;
@@ -21,6 +24,7 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"ottla/internal/config"
@@ -70,12 +74,14 @@ type Service struct {
 	copyRate, fetchRate *replica.Throttle
 	counters            counters
 	problems            problems
+	marker              marker
+	leading             atomic.Pointer[Catalog]
 
 	ctx   context.Context
 	stop  context.CancelFunc
 	tasks sync.WaitGroup
 	// A token in one of these starts its loop early.
-	scheduleSoon, claimSoon, evictSoon chan struct{}
+	scheduleSoon, claimSoon, evictSoon, markerSoon chan struct{}
 
 	mu sync.Mutex // never held during I/O; guards options.Random too
 	// members are the replicas that use the bucket, as of the image surveyed.
@@ -94,11 +100,13 @@ func New(o Options) *Service {
 		options: o, leaders: map[extent.Key]*leader{},
 		lookups: make(chan struct{}, o.Config().Remote.Readers), rewriting: make(chan struct{}, 1),
 		scheduleSoon: make(chan struct{}, 1), claimSoon: make(chan struct{}, 1), evictSoon: make(chan struct{}, 1),
-		copyRate:  replica.NewThrottle(o.Elapsed, func() int64 { return o.Config().Remote.CopyRate }),
-		fetchRate: replica.NewThrottle(o.Elapsed, func() int64 { return o.Config().Remote.FetchRate }),
+		markerSoon: make(chan struct{}, 1),
+		copyRate:   replica.NewThrottle(o.Elapsed, func() int64 { return o.Config().Remote.CopyRate }),
+		fetchRate:  replica.NewThrottle(o.Elapsed, func() int64 { return o.Config().Remote.FetchRate }),
 	}
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	s.counters.topics, s.problems.all, s.streams.ends = map[string]*traffic{}, map[string]problem{}, map[position]time.Duration{}
+	s.marker.verdict.Store(&verdict{err: ErrNoMarker})
 	s.openCaches()
 	return s
 }
@@ -115,11 +123,27 @@ func (s *Service) Start(replicas *replica.Manager) {
 	})
 	s.repeat(s.scheduleSoon, s.schedule)
 	s.repeat(s.claimSoon, s.claim)
+	s.repeat(s.markerSoon, s.checkMarker)
 	s.repeat(s.evictSoon, (&evictor{Service: s, shares: map[int32]bool{}}).run)
 }
 
 // Follow takes a change of the committed metadata, after the replicas took it. It does not wait.
-func (s *Service) Follow(img *metadata.Image, delta *metadata.Delta) { s.catalog.Follow(img, delta) }
+func (s *Service) Follow(img *metadata.Image, delta *metadata.Delta) {
+	s.catalog.Follow(img, delta)
+	for _, d := range delta.Topics {
+		if d.New == nil || !controller.Tiered(img, d.New.Name) {
+			continue
+		}
+		for _, id := range d.Partitions {
+			if p, err := s.replicas.Partition(d.New.Name, id); err == nil && p.Recovering() {
+				s.leaderOf(p) // its clients wait
+			}
+		}
+	}
+}
+
+// Leading returns the catalog while this node leads it, else nil.
+func (s *Service) Leading() *Catalog { return s.leading.Load() }
 
 // Close ends all requests to the bucket and waits for them.
 func (s *Service) Close() {

@@ -66,8 +66,7 @@ type problem struct {
 const (
 	maxProblems = 32
 	// Nothing repeats a read, so its problem counts for a time.
-	readProblem   = time.Minute
-	damageProblem = time.Hour
+	readProblem = time.Minute
 )
 
 // set tells whether the subject is new. An empty text ends the problem.
@@ -87,7 +86,7 @@ func (s *Service) report(subject string, err error) { s.reportFor(math.MaxInt64/
 
 func (s *Service) reportFor(lasts time.Duration, subject string, err error) {
 	text, now := "", s.options.Elapsed()
-	if err != nil && !errors.Is(err, context.Canceled) && !errors.Is(err, coordinator.ErrNotCoordinator) {
+	if err != nil && !errors.Is(err, context.Canceled) && !errors.Is(err, coordinator.ErrNotCoordinator) && !errors.Is(err, errShared) && !errors.Is(err, ErrNoMarker) {
 		text = fmt.Sprintf("%s fails: %v", subject, err)
 	}
 	if s.problems.set(subject, text, now, now+lasts) {
@@ -98,9 +97,12 @@ func (s *Service) reportFor(lasts time.Duration, subject string, err error) {
 func (s *Service) reportDamage(h *extent.Head, damage *extent.DamageError) {
 	named, now := *damage, s.options.Elapsed()
 	named.Object = s.root() + named.Object
-	text := fmt.Sprintf("%s-%d: %v; put it back, or delete the records up to its end", h.Topic, h.Partition, &named)
-	if s.problems.set(named.Object, text, now, now+damageProblem) {
+	text := fmt.Sprintf("%s-%d: %v; the cluster checks whether a replica has its records", h.Topic, h.Partition, &named)
+	if s.problems.set(named.Object, text, now, now+readProblem) {
 		s.options.Log.Error("records in the bucket cannot be served", "error", text)
+		if s.options.Backup != nil {
+			s.options.Backup.Suspect(damage.Object)
+		}
 	}
 }
 
@@ -113,17 +115,29 @@ func (s *Service) Problems() (texts []string) {
 		}
 	}
 	s.problems.mu.Unlock()
-	var failures []string
-	s.mu.Lock()
-	for key, l := range s.leaders {
-		if err := l.failure.Load(); err != nil {
-			failures = append(failures, fmt.Sprintf("%s-%d: %v", l.topic(), key.Partition, *err))
+	if c := s.Leading(); c != nil {
+		if err := c.Shared(); err != nil {
+			texts = append(texts, err.Error())
 		}
 	}
+	var failures, losses []string
+	s.mu.Lock()
+	leaders := slices.Collect(maps.Values(s.leaders))
 	s.mu.Unlock()
+	for _, l := range leaders {
+		if err := l.failure.Load(); err != nil {
+			failures = append(failures, fmt.Sprintf("%s-%d: %v", l.topic(), keyOf(l.partition).Partition, *err))
+		}
+		if loss := l.loss(); loss != "" {
+			losses = append(losses, loss)
+		}
+	}
 	if len(failures) > 0 {
 		texts = append(texts, fmt.Sprintf("uploads fail for %d of this broker's partitions, such as %s", len(failures), slices.Min(failures)))
 	}
+	if slices.Sort(losses); len(losses) > maxProblems {
+		losses = append(losses[:maxProblems], fmt.Sprintf("%d more partitions have lost records", len(losses)-maxProblems))
+	}
 	slices.Sort(texts)
-	return texts
+	return append(texts, losses...)
 }

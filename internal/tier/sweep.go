@@ -1,15 +1,15 @@
 package tier
 
 import (
-	"cmp"
 	"context"
 	"errors"
+	"iter"
 	"slices"
 	"strconv"
-	"strings"
 
 	"ottla/internal/coordinator"
 	"ottla/internal/metadata"
+	"ottla/internal/objstore"
 	"ottla/internal/tier/extent"
 )
 
@@ -34,6 +34,7 @@ func (c *Catalog) sweep(ctx context.Context) {
 	const subject = "deleting objects"
 	defer c.service.report(subject, nil)
 	var pending map[extent.Key]bool
+	_, _ = c.loadAsides(ctx) // each round does it again
 	for sleep(ctx, c.service.interval()) == nil {
 		if err := c.sweepRound(ctx, &pending); !errors.Is(err, ErrTooEarly) {
 			c.service.report(subject, err)
@@ -44,10 +45,11 @@ func (c *Catalog) sweep(ctx context.Context) {
 // sweepRound sweeps the partitions with much garbage, and those that the full sweep has not
 // reached yet, which are pending.
 func (c *Catalog) sweepRound(ctx context.Context, pending *map[extent.Key]bool) error {
-	heads, err := c.horizon(ctx)
+	horizon, err := c.horizon(ctx)
 	if err != nil {
 		return err
 	}
+	heads := horizon.Heads
 	full, err := c.fullSweepDue(ctx)
 	if err != nil {
 		return err
@@ -72,20 +74,27 @@ func (c *Catalog) sweepRound(ctx context.Context, pending *map[extent.Key]bool) 
 			return err
 		}
 	}
-	return c.sweepEach(ctx, heads, *pending)
+	return c.sweepEach(ctx, Horizon{heads, horizon.Keep}, *pending)
 }
 
-// horizon retires the heads that are no longer wanted, and returns those to sweep by.
-func (c *Catalog) horizon(ctx context.Context) ([]extent.Head, error) {
+// horizon retires the heads that are no longer wanted, and returns what to sweep by.
+func (c *Catalog) horizon(ctx context.Context) (h Horizon, err error) {
 	if err := c.write(ctx, (*machine).retireUnused); err != nil {
-		return nil, err
+		return h, err
 	}
-	heads, err := c.Heads(ctx)
+	if h.Heads, err = c.Heads(ctx); err != nil {
+		return h, err
+	}
+	asides, err := c.loadAsides(ctx) // after the heads, which drop only what was set aside before
 	if backup := c.service.options.Backup; err == nil && backup != nil {
-		return backup.Horizon(ctx, c, heads)
+		h, err = backup.Horizon(ctx, c, h.Heads)
 	}
-	return heads, err
+	h.Keep = slices.Concat(h.Keep, asides)
+	return h, err
 }
+
+// SweepSoon makes the next sweep a full one.
+func (c *Catalog) SweepSoon(ctx context.Context) error { return c.SetValue(ctx, fullSweepValue, nil) }
 
 func (c *Catalog) fullSweepDue(ctx context.Context) (bool, error) {
 	value, err := c.Value(ctx, fullSweepValue)
@@ -94,44 +103,67 @@ func (c *Catalog) fullSweepDue(ctx context.Context) (bool, error) {
 	return max(age, -age) >= c.service.options.Config().Bucket.SweepInterval.Milliseconds(), err
 }
 
-func (c *Catalog) sweepEach(ctx context.Context, heads []extent.Head, pending map[extent.Key]bool) (damage error) {
-	for i := range heads {
-		h := &heads[i]
-		err := sweepPartition(ctx, c.service.objects(h), h)
-		if extent.IsDamage(err) { // what the page names is unknown, so all stays
-			damage = cmp.Or(damage, err)
+func (c *Catalog) sweepEach(ctx context.Context, horizon Horizon, pending map[extent.Key]bool) error {
+	keep := map[extent.Key][]*extent.Head{}
+	for _, h := range horizon.Keep {
+		keep[h.Key] = append(keep[h.Key], h)
+	}
+	for i := range horizon.Heads {
+		h, objects := &horizon.Heads[i], c.service.objects(&horizon.Heads[i])
+		err := objstore.DeleteAll(ctx, objects.Store, garbage(ctx, objects, h, keep[h.Key]))
+		if extent.IsDamage(err) { // what the page names is unknown, so all stays; the check reports it
 			continue
 		}
 		if err == nil {
-			err = c.write(ctx, func(m *machine, img *metadata.Image) []coordinator.Record { return m.noteSwept(img, h, pending[h.Key]) })
+			last := pending[h.Key] && len(keep[h.Key]) == 0
+			err = c.write(ctx, func(m *machine, img *metadata.Image) []coordinator.Record { return m.noteSwept(img, h, last) })
 		}
 		if err != nil {
 			return err
 		}
 		delete(pending, h.Key)
 	}
-	return damage
+	return nil
 }
 
-func sweepPartition(ctx context.Context, objects extent.Objects, h *extent.Head) error {
-	named := map[extent.Name]bool{}
-	for r, err := range objects.Walk(ctx, h.Refs, -1) {
-		if err != nil {
-			return err
+// garbage iterates over the keys of a partition's objects that may go. An error ends the loop.
+func garbage(ctx context.Context, objects extent.Objects, h *extent.Head, keep []*extent.Head) iter.Seq2[string, error] {
+	return func(yield func(string, error) bool) {
+		named, newest := map[extent.Name]bool{}, extent.Name{}
+		for r, err := range objects.Walk(ctx, h.Refs, -1) {
+			if err != nil {
+				yield("", err)
+				return
+			}
+			if named[r.Name] = true; r.Name.Compare(newest) > 0 {
+				newest = r.Name
+			}
 		}
-		named[r.Name] = true
-	}
-	for o, err := range objects.Store.List(ctx, h.Prefix()) {
-		if err != nil {
-			return err
-		}
-		if name, ours := extent.ParseName(strings.TrimPrefix(o.Key, h.Prefix())); ours && h.Settled(name) && !named[name] {
-			if err := objects.Store.Delete(ctx, o.Key); err != nil {
-				return err
+		for o, err := range objects.Store.List(ctx, h.Prefix()) {
+			_, name, ours := extent.ParsePath(o.Key)
+			kept := slices.ContainsFunc(keep, func(k *extent.Head) bool { return k.Settled(name) })
+			goes := ours && h.Settled(name) && !named[name] && !kept
+			if goes && h.Tiered && name.Compare(newest) > 0 {
+				goes, err = endsBelow(ctx, objects, name, o.Size, h.End)
+			}
+			if (goes || err != nil) && (!yield(o.Key, err) || err != nil) {
+				return
 			}
 		}
 	}
-	return nil
+}
+
+// endsBelow is false for what may be a commit that the catalog has lost. Replicas may have evicted it.
+func endsBelow(ctx context.Context, objects extent.Objects, name extent.Name, size, end int64) (bool, error) {
+	ref, err := objects.Trailer(ctx, name, size)
+	footer := &extent.Footer{}
+	if err == nil && ref.Level == 0 {
+		footer, err = objects.Footer(ctx, ref)
+	}
+	if extent.IsDamage(err) {
+		return false, nil
+	}
+	return err == nil && footer.End <= end, err
 }
 
 func (m *machine) hasGarbage(h *extent.Head) bool {

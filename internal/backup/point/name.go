@@ -1,6 +1,7 @@
 package point
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -42,6 +43,11 @@ type Name struct {
 
 func (n Name) String() string { return fmt.Sprintf("%s/%06d-%d", n.Series, n.Number, n.Time) }
 
+// Compare orders points as their keys do.
+func (n Name) Compare(other Name) int {
+	return cmp.Or(cmp.Compare(n.Series.Number, other.Series.Number), cmp.Compare(n.Series.Random, other.Series.Random), cmp.Compare(n.Number, other.Number))
+}
+
 // Key is the key of the point's object.
 func (n Name) Key() string { return Points + n.String() }
 
@@ -67,9 +73,30 @@ func SeriesOf(key string) (number int64, ok bool) {
 }
 
 // List returns the points that have not expired, the oldest first.
-func List(ctx context.Context, root objstore.Store) (names []Name, _ error) {
+func List(ctx context.Context, root objstore.Store) ([]Name, error) { return list(ctx, root, Points) }
+
+// ListSeries returns the points of a series.
+func ListSeries(ctx context.Context, root objstore.Store, s Series) ([]Name, error) {
+	return list(ctx, root, Points+s.String()+"/")
+}
+
+// Newest returns the last point, or the zero Name. It lists only one series.
+func Newest(ctx context.Context, root objstore.Store) (Name, error) {
+	folders, err := root.Folders(ctx, Points)
+	for _, folder := range slices.Backward(folders) {
+		var names []Name
+		if names, err = list(ctx, root, Points+folder+"/"); err != nil {
+			break
+		} else if len(names) > 0 {
+			return names[len(names)-1], nil
+		}
+	}
+	return Name{}, err
+}
+
+func list(ctx context.Context, root objstore.Store, prefix string) (names []Name, _ error) {
 	var oldest int64
-	for o, err := range root.List(ctx, Points) {
+	for o, err := range root.List(ctx, prefix) {
 		if err != nil {
 			return nil, err
 		}

@@ -111,11 +111,12 @@ var mutantEdits = []edit{
 	{file: "tier/evict.go", find: `func evictTo(log *storage.Log, h *extent.Head) int64 {`, with: `@ if h != nil && h.Tiered && mutant.Is("bucket-evicts-before-upload") { return log.Evictable() }`},
 	{file: "tier/sweep.go", find: `h.Settled(name)`, with: `(@ || mutant.Is("bucket-sweeps-running-upload"))`},
 	{file: "tier/sweep.go", find: `err == nil && backup != nil`, with: `@ && !mutant.Is("bucket-sweep-ignores-points")`},
-	{file: "tier/machine.go", find: `old.Claim != h.Claim || old.Version+1 != h.Version`, with: `(@) && !mutant.Is("bucket-old-claim-commits")`},
+	{file: "tier/machine.go", find: `old.Claim > h.Claim || old.Version+1 != h.Version`, with: `(@) && !mutant.Is("bucket-old-claim-commits")`},
 	{file: "tier/sweep.go", find: `!named[name]`, with: `@ && (name.Claim == h.Claim || !mutant.Is("bucket-keeps-older-claims"))`},
 	{file: "tier/extent/ref.go", find: `EpochBefore(log, r.Decided) == r.Epoch`, with: `(@ || mutant.Is("bucket-epochs-not-compared"))`},
 	{file: "tier/extent/objects.go", find: `crc32.Checksum(dst, castagnoli) != p.CRC`, with: `@ && !mutant.Is("bucket-body-not-verified")`},
 	{file: "tier/read.go", find: `t.First < end`, with: `@ && (t.Last < ref.End || !mutant.Is("bucket-later-abort-forgotten"))`},
+	{file: "backup/point/listing.go", find: `exists && listed >= size`, with: `@ || mutant.Is("bucket-loss-unnoticed")`},
 	{file: "backup/ends.go", find: `s == stepRelease && now != ends[k]`, with: `@ && !mutant.Is("bucket-expired-hold-ignored")`},
 	{file: "backup/ends.go", find: `return s == stepData`, with: `if mutant.Is("bucket-data-before-offsets") { return s == stepHold }; @`},
 }

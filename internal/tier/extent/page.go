@@ -54,9 +54,14 @@ func (o Objects) Page(ctx context.Context, page Ref) ([]Ref, error) {
 // Between cuts refs to the offsets from base up to end.
 func Between(refs []Ref, base, end int64) (cut []Ref) {
 	for _, r := range refs {
-		if r.Base, r.End = max(r.Base, base), min(r.End, end); r.Base < r.End {
-			cut = append(cut, r)
+		whole := r.End - r.Base
+		if r.Base, r.End = max(r.Base, base), min(r.End, end); r.Base >= r.End {
+			continue
 		}
+		if part := r.End - r.Base; part < whole { // or retention.bytes would count them twice
+			r.Bytes = int64(float64(r.Bytes) * float64(part) / float64(whole))
+		}
+		cut = append(cut, r)
 	}
 	return cut
 }

@@ -139,8 +139,8 @@ func (s *scan) add(ctx context.Context, name Name) error {
 	ref = footer.ref(math.MaxInt64) // the time of the upload is not known, so it does not expire by time
 	ref.Name, ref.Index = name, index
 	for _, free := range s.uncovered(footer.Base, footer.End) {
-		ref.Base, ref.End, ref.Decided, ref.Epoch = free[0], free[1], free[1], state.EpochBefore(free[1])
-		s.insert(ref)
+		ref.Decided, ref.Epoch = free[1], state.EpochBefore(free[1])
+		s.insert(Between([]Ref{ref}, free[0], free[1])[0])
 	}
 	return nil
 }

@@ -1,0 +1,297 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"ottla/internal/backup/point"
+	"ottla/internal/tier/extent"
+)
+
+// checker finds out which point can be restored.
+//
+//  1. It lists the cluster's objects.
+//  2. It compares the listing with the current heads, with the newest series, and with one older
+//     series, each in turn. So its requests do not grow with the retention.
+//  3. It reads a few of these objects whole, and all that were found damaged before.
+//  4. The leaders repair their heads. The writer leaves a series that has lost a point or a pack.
+type checker struct {
+	*leadership
+	// next is the Elapsed of the next check. After a fault it comes after retry.
+	next, retry time.Duration
+	// turn is the older series of the last check. older counts the broken points of each.
+	turn  int64
+	older map[point.Series]int
+	// wasFaulty is round.faulty of the last check.
+	wasFaulty []extent.Key
+}
+
+const (
+	// sampleSize is the number of objects that a check reads whole.
+	sampleSize = 4
+	// maxSearched is the number of series in which a check looks for a whole point.
+	maxSearched = 3
+)
+
+// checked is the result of a check.
+type checked struct {
+	at     time.Duration
+	marker string
+	// newest is the newest point at that time, whole the newest one that can be restored.
+	newest, whole point.Name
+	// fault is why newest is not whole, or why the next point will not be.
+	fault error
+	// broken counts the points that cannot be restored, as far as they were checked.
+	broken int
+	series []Series
+	// bytes are those of extents, pages and packs, when leadership.packed was packed.
+	bytes, packed int64
+}
+
+// wholeSeries returns 0 if no point is whole.
+func (c *checked) wholeSeries() int64 { return c.whole.Series.Number }
+
+func (k *checker) isDue() bool {
+	result, latest := k.result.Load(), k.latest.Load()
+	marker, _ := k.tier.Marker()
+	if result == nil || result.marker != marker || k.o.Elapsed() >= k.next {
+		return true
+	}
+	// A new series may be whole.
+	return latest != nil && latest.Series != result.newest.Series && (result.whole != result.newest || result.newest == point.Name{})
+}
+
+func (k *checker) run(ctx context.Context) (*checked, error) {
+	result, err := k.check(ctx)
+	if err != nil {
+		k.failure.Store(&err)
+		return nil, err
+	}
+	limit := k.o.Config.Bucket.CheckInterval
+	if result.fault == nil {
+		k.retry, k.next = 0, result.at+limit
+	} else {
+		k.retry = min(max(2*k.retry, k.o.Config.Backup.Interval), limit)
+		k.next = k.o.Elapsed() + k.retry
+	}
+	if before := k.result.Swap(result); result.fault != nil && (before == nil || before.fault == nil) {
+		k.o.Log.Warn("the check of the bucket has found a fault; what a replica has is uploaded again", "error", result.fault)
+	}
+	k.failure.Store(nil)
+	return result, nil
+}
+
+// check repeats steps 2 and 3 once if the sample is damaged.
+func (k *checker) check(ctx context.Context) (*checked, error) {
+	if err := k.tier.MayWrite(); err != nil {
+		return nil, err
+	}
+	marker, _ := k.tier.Marker()
+	r := &round{checker: k, result: checked{at: k.o.Elapsed(), marker: marker, packed: k.packed.Load()}, verdicts: map[string]error{}}
+	if err := r.list(ctx); err != nil {
+		return nil, err
+	}
+	err := r.compare(ctx)
+	if err == nil {
+		err = r.readSample(ctx)
+	}
+	if extent.IsDamage(err) {
+		err = r.compare(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if err := r.keepSuspects(ctx); err != nil {
+		return nil, err
+	}
+	r.repair(ctx)
+	return &r.result, nil
+}
+
+// round is one check.
+type round struct {
+	*checker
+	result   checked
+	listing  point.Listing
+	series   [][]point.Name
+	extra    int // the index of the older series, or -1
+	suspects []string
+	heads    []extent.Head
+	// faulty are the partitions whose heads need a repair.
+	faulty []extent.Key
+
+	mu sync.Mutex
+	// verdicts are those on the objects that were read. seen counts the others, of which sample has some.
+	verdicts map[string]error
+	seen     int
+	sample   []sampled
+}
+
+type sampled struct {
+	object string
+	read   func(context.Context) error
+}
+
+// list is step 1. The objects of the points and heads are older than the listing.
+func (r *round) list(ctx context.Context) (err error) {
+	names, err := r.listPoints(ctx)
+	if err != nil {
+		return err
+	}
+	r.series, r.extra = point.BySeries(names), -1
+	if n := len(r.series); n > 1 {
+		r.extra = max(0, slices.IndexFunc(r.series[:n-1], func(s []point.Name) bool { return s[0].Series.Number > r.turn }))
+		r.turn = r.series[r.extra][0].Series.Number
+	}
+	maps.DeleteFunc(r.older, func(s point.Series, _ int) bool { return len(names) == 0 || s.Number < names[0].Series.Number })
+	if r.suspects, err = r.readSuspects(ctx); err != nil {
+		return err
+	}
+	if r.heads, err = r.catalog.Heads(ctx); err != nil {
+		return err
+	}
+	r.listing.Root = r.catalog.Store
+	for _, prefix := range []string{extent.Data, point.Packs} {
+		bytes, err := r.listing.Add(ctx, prefix)
+		if err != nil {
+			return err
+		}
+		r.result.bytes += bytes
+	}
+	return nil
+}
+
+// listPoints also returns points that the bucket should have, and does not list.
+func (r *round) listPoints(ctx context.Context) ([]point.Name, error) {
+	latest := r.latest.Load()
+	x, err := readIndex(ctx, r.catalog)
+	if err != nil || x.Oldest == x.Next {
+		return nil, err
+	}
+	names, err := point.List(ctx, r.catalog.Store)
+	if names = append(names, x.Firsts...); latest != nil {
+		names = append(names, latest.Name)
+	}
+	names = slices.DeleteFunc(names, func(n point.Name) bool { return n.Series.Number < x.Oldest })
+	slices.SortFunc(names, point.Name.Compare)
+	return slices.Compact(names), err
+}
+
+// compare is step 2.
+func (r *round) compare(ctx context.Context) (err error) {
+	var faults []error
+	c := point.Checker{Root: r.catalog.Store, Probe: r.probe, Fault: func(err error) { faults = append(faults[:min(len(faults), maxSuspects)], err) }}
+	if r.faulty, err = c.Point(ctx, point.OfHeads(point.Name{}, nil, r.heads)); err != nil {
+		return err
+	}
+	r.result.whole = point.Name{}
+	for i, names := range slices.Backward(r.series) {
+		age := len(r.series) - 1 - i
+		if i != r.extra && (r.result.whole != point.Name{} || age >= maxSearched) {
+			continue
+		}
+		whole, err := c.Series(ctx, names)
+		if err != nil {
+			return err
+		}
+		if r.older[names[0].Series] = len(names) - len(whole); len(whole) > 0 && r.result.whole == (point.Name{}) {
+			r.result.whole = whole[len(whole)-1]
+		}
+		if age == 0 {
+			r.judgeNewest(names[len(names)-1], faults)
+		}
+	}
+	if len(r.series) == 0 {
+		r.judgeNewest(point.Name{}, faults)
+	}
+	r.describeSeries()
+	return nil
+}
+
+// judgeNewest takes the faults of the heads and of the newest series.
+func (r *round) judgeNewest(newest point.Name, faults []error) {
+	r.result.newest, r.result.fault = newest, nil
+	if r.result.whole == newest && len(r.faulty) == 0 {
+		return
+	}
+	r.result.fault = cmp.Or(faults...)
+	ofSeries := func(err error) bool {
+		damage, _ := errors.AsType[*extent.DamageError](err)
+		return !strings.HasPrefix(damage.Object, extent.Data)
+	}
+	if r.result.whole != newest && slices.ContainsFunc(faults, ofSeries) {
+		r.broken.Store(&newest.Series)
+	}
+}
+
+func (r *round) describeSeries() {
+	r.result.series, r.result.broken = nil, 0
+	for _, names := range r.series {
+		broken, isChecked := r.older[names[0].Series]
+		r.result.broken += broken
+		r.result.series = append(r.result.series, Series{First: names[0], Last: names[len(names)-1], Checked: isChecked, Broken: broken})
+	}
+}
+
+// probe is a point.Probe.
+func (r *round) probe(ctx context.Context, object string, size int64, read func(context.Context) error) error {
+	if err := r.listing.Probe(ctx, object, size, nil); err != nil {
+		return err
+	}
+	r.mu.Lock()
+	verdict, known := r.verdicts[object]
+	r.mu.Unlock()
+	if !known && slices.Contains(r.suspects, object) {
+		return r.read(ctx, sampled{object, read})
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.seen++; len(r.sample) < sampleSize {
+		r.sample = append(r.sample, sampled{object, read})
+	} else if i := r.random() % uint64(r.seen); i < sampleSize {
+		r.sample[i] = sampled{object, read}
+	}
+	return verdict
+}
+
+func (r *round) read(ctx context.Context, s sampled) error {
+	err := s.read(ctx)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.verdicts[s.object] = err
+	return err
+}
+
+// readSample is step 3.
+func (r *round) readSample(ctx context.Context) (damage error) {
+	for _, s := range r.sample {
+		if err := r.read(ctx, s); extent.IsDamage(err) {
+			damage = err
+		} else if err != nil {
+			return err
+		}
+	}
+	return damage
+}
+
+// keepSuspects commits the damaged objects, since the next sample would miss them.
+func (r *round) keepSuspects(ctx context.Context) error {
+	return r.changeSuspects(ctx, func(suspects []string) []string {
+		suspects = slices.DeleteFunc(suspects, func(object string) bool {
+			verdict, read := r.verdicts[object]
+			return slices.Contains(r.suspects, object) && (read && verdict == nil || !r.listing.Has(object))
+		})
+		for object, verdict := range r.verdicts {
+			if verdict != nil {
+				suspects = append(suspects, object)
+			}
+		}
+		return suspects
+	})
+}

@@ -1,0 +1,152 @@
+package backup
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"ottla/internal/backup/point"
+	"ottla/internal/controller"
+	"ottla/internal/health"
+	"ottla/internal/tier"
+	"ottla/internal/tier/extent"
+)
+
+// Series is a run of points, of which Broken cannot be restored.
+type Series struct {
+	First, Last point.Name
+	Checked     bool
+	Broken      int
+}
+
+// maxListed limits the series and the histories that a report lists.
+const maxListed = 100
+
+// Report returns what only the leader of the catalog knows, and nil on other brokers. It does no
+// I/O. s may be nil.
+func (s *Service) Report() (*health.Points, []health.Finding) {
+	status, l := s.Status(), s.leading()
+	if l == nil {
+		return nil, nil
+	}
+	points := &health.Points{WholeAgeSeconds: seconds(s.o.Elapsed() - l.began)}
+	warnings := l.reportAsides(points)
+	result, latest := l.result.Load(), l.latest.Load()
+	if failure := l.failure.Load(); failure != nil && l.isOverdue(result) {
+		warnings = append(warnings, health.Finding{Message: "the objects in the bucket cannot be checked", Detail: (*failure).Error(), Remedy: "run 'ottla bucket check'"})
+	}
+	if latest != nil && len(latest.stale) > 0 && status.Enabled {
+		points.StalePartitions = len(latest.stale)
+		warnings = append(warnings, health.Finding{
+			Message: fmt.Sprintf("the restore points have only an earlier state of %d of the partitions", len(latest.stale)),
+			Topics:  slices.Compact(slices.Clone(latest.stale)), Detail: fmt.Sprint(latest.cause),
+			Remedy: "bring them back; until then a restore may have parts of transactions, and groups that are ahead of their records",
+		})
+	}
+	if result == nil {
+		return points, warnings
+	}
+	points.Bytes = result.bytes + l.packed.Load() - result.packed
+	points.Series = listSeries(result.series, latest)
+	l.reportWhole(points, result, latest, status)
+	return points, append(warnings, l.pointWarnings(points, result)...)
+}
+
+func seconds(d time.Duration) float64 { return max(0, d).Truncate(time.Millisecond).Seconds() }
+
+// isOverdue tells whether the last check is too old to go by.
+func (l *leadership) isOverdue(result *checked) bool {
+	c := l.o.Config
+	if result == nil {
+		return l.o.Elapsed() > l.began+overdue*c.Backup.Interval
+	}
+	return l.o.Elapsed() > result.at+2*c.Bucket.CheckInterval+overdue*c.Backup.Interval
+}
+
+// reportWhole counts the points after a check without a fault as whole: the store has confirmed their uploads.
+func (l *leadership) reportWhole(points *health.Points, result *checked, latest *written, status Status) {
+	if marker, err := l.tier.Marker(); err != nil || marker != result.marker || l.isOverdue(result) || result.whole == (point.Name{}) {
+		return
+	}
+	whole, age := result.whole, l.o.Now().Sub(result.whole.UTC())
+	if status.Enabled {
+		age = max(age, status.Age)
+	}
+	if result.fault == nil && latest != nil {
+		whole, age = latest.Name, status.Age
+	}
+	points.Whole, points.WholeKnown, points.WholeAgeSeconds = whole.String(), true, seconds(age)
+}
+
+func (l *leadership) pointWarnings(points *health.Points, result *checked) (warnings []health.Finding) {
+	switch {
+	case len(result.series) == 0: // the leaders report the faults of tiered topics
+		return nil
+	case result.fault != nil:
+		w := health.Finding{Message: "the newest restore point cannot be restored whole", Detail: result.fault.Error()}
+		if w.Remedy = "the cluster uploads again what a replica has, and names what none has"; points.WholeKnown && result.whole != result.newest {
+			w.Remedy += "; the newest whole point is that of --at " + result.whole.UTC().Format("2006-01-02T15:04:05.000Z")
+		}
+		warnings = append(warnings, w)
+	case result.broken > 0:
+		warnings = append(warnings, health.Finding{
+			Message: "some older restore points cannot be restored whole", Remedy: "'ottla bucket verify' names their faults; they expire as usual",
+		})
+	}
+	if !controller.BackupEnabled(l.o.Image()) {
+		warnings = append(warnings, health.Finding{
+			Message: "the backup is no longer continued, and its last restore point stays in the bucket",
+			Detail:  "it is of " + result.newest.UTC().Format(time.RFC3339),
+			Remedy:  "set ottla.backup.enable=true to continue it, or delete it with 'ottla bucket delete --points --execute'",
+		})
+	}
+	return warnings
+}
+
+// listSeries returns the newest series first, with the points since the check.
+func listSeries(series []Series, latest *written) (listed []health.Series) {
+	series = slices.Clone(series[max(0, len(series)-maxListed):])
+	if n := len(series); latest != nil && n > 0 && series[n-1].Last.Series == latest.Series {
+		series[n-1].Last = latest.Name
+	} else if latest != nil {
+		series = append(series, Series{First: latest.first, Last: latest.Name})
+	}
+	for _, s := range slices.Backward(series) {
+		listed = append(listed, health.Series{From: s.First.UTC(), To: s.Last.UTC(), Points: s.Last.Number + 1, Checked: s.Checked, Broken: s.Broken})
+	}
+	return listed
+}
+
+func (l *leadership) reportAsides(points *health.Points) (warnings []health.Finding) {
+	asides := l.catalog.Asides()
+	for _, h := range asides[:min(len(asides), maxListed)] {
+		name := extent.AsideName(h)
+		points.SetAside = append(points.SetAside, name)
+		warnings = append(warnings, health.Finding{
+			Message: fmt.Sprintf("another history of %s-%d is set aside in the bucket, with the offsets %d to %d", h.Topic, h.Partition, h.Start, h.End-1),
+			Remedy:  tier.AsideRemedy(name),
+		})
+	}
+	if more := len(asides) - maxListed; more > 0 {
+		warnings = append(warnings, health.Finding{Message: fmt.Sprintf("%d more histories are set aside", more), Remedy: "'ottla bucket points' lists them"})
+	}
+	return warnings
+}
+
+// Do carries out the command of an operator. s may be nil.
+func (s *Service) Do(ctx context.Context, command health.BucketCommand) error {
+	switch l := s.leading(); {
+	case l == nil:
+		return errNotLeading
+	case command.Action == health.Repair:
+		return l.suspect(ctx, command.Names)
+	case command.Action == health.Adopt:
+		return l.catalog.Adopt(ctx, command.DryRun)
+	case command.Action == health.DeletePoints:
+		return l.deletePoints(ctx, command.DryRun)
+	case command.Action == health.DeleteSetAside && len(command.Names) == 1:
+		return l.catalog.DeleteAside(ctx, command.Names[0], command.DryRun)
+	}
+	return fmt.Errorf("this broker does not know the action %q: upgrade it", command.Action)
+}

@@ -1,0 +1,268 @@
+package broker
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+	"time"
+
+	"ottla/internal/backup/point"
+	"ottla/internal/health"
+	"ottla/internal/objstore"
+	"ottla/internal/tier/extent"
+)
+
+// wantWholeRestores restores the point that health calls whole.
+func (r *tierRig) wantWholeRestores(start int64) {
+	r.Helper()
+	r.awaitWhole()
+	name, _ := point.ParseName(r.described().Points.Whole)
+	n := r.plan(name, 1).run()
+	n.wantAll(start)
+	n.kill(1)
+}
+
+func TestLostObjectsOfABackupAreUploadedAgain(t *testing.T) {
+	t.Parallel()
+	for name, lost := range map[string]func(*tierRig) []string{
+		"an extent":        func(r *tierRig) []string { return []string{r.objectOf(r.extents()[3])} },
+		"the last extent":  func(r *tierRig) []string { return []string{r.objectOf(slices.MaxFunc(r.extents(), byEnd))} },
+		"a page":           func(r *tierRig) []string { return []string{r.objectOf(r.pages()[0])} },
+		"the packs":        func(r *tierRig) []string { return r.keys("/packs/") },
+		"the first point":  func(r *tierRig) []string { return r.keys("/000000-") },
+		"the newest point": func(r *tierRig) []string { return r.keys(r.awaitPoint().String()) },
+		"the bucket":       func(r *tierRig) []string { return r.keys("") },
+	} {
+		t.Run(name, func(t *testing.T) {
+			withBackup(t, 1, func(t *testing.T, r *tierRig) {
+				r.create(untiered...)
+				r.send(45)
+				elapse(3 * time.Second)
+				r.awaitWhole()
+				r.lose(lost(r)...)
+				elapse(5*time.Second + 2*time.Second)
+				r.wantWholeRestores(0)
+				if b := r.described(); b.StoredBytes() < 45*168 {
+					t.Errorf("%d bytes in the bucket", b.StoredBytes())
+				}
+				if name != "the newest point" {
+					r.awaitAdvice("some older restore points")
+				}
+				r.send(1)
+				r.restart(1)
+				r.awaitNoAdvice() // they have expired
+			}, checkOften, "ottla.backup.retention.ms=30000")
+		})
+	}
+}
+
+func byEnd(a, b extent.Ref) int { return int(a.End - b.End) }
+
+func (r *tierRig) pages() []extent.Ref {
+	return slices.DeleteFunc(r.refs(), func(ref extent.Ref) bool { return ref.Level == 0 })
+}
+
+func TestCompactedTopicIsUploadedAgain(t *testing.T) {
+	t.Parallel()
+	withBackup(t, 1, func(_ *testing.T, r *tierRig) {
+		r.create(append(untiered, "cleanup.policy", "compact", "min.cleanable.dirty.ratio", "0.01")...)
+		r.put("early", "kept", time.Now().UnixMilli())
+		r.send(30)
+		elapse(10 * time.Second)
+		r.lose(r.keys("/data/")...)
+		elapse(7 * time.Second)
+		r.awaitWhole()
+		r.rebuild(1).wantState(map[string]string{"early": "kept", "k": r.sent[30]})
+	}, checkOften)
+}
+
+func TestDamageIsFoundBySamplesOrNamedByTheOperator(t *testing.T) {
+	t.Parallel()
+	for _, set := range []string{checkOften, "ottla.bucket.check.interval.ms=3600000"} {
+		withBackup(t, 1, func(t *testing.T, r *tierRig) {
+			r.create(untiered...)
+			r.send(25)
+			elapse(3 * time.Second)
+			r.awaitWhole()
+			bad := r.extents()[1]
+			key := r.objectOf(bad)
+			if r.flip(key); set != checkOften {
+				wantErrorWith(t, r.command(health.Repair, "typo"), "is no object")
+				r.world(1).must(r.command(health.Repair, key))
+			}
+			r.await("another extent", func() bool { return r.extents()[1].Name != bad.Name })
+			r.wantWholeRestores(0)
+		}, set)
+	}
+}
+
+var trimAdvice = regexp.MustCompile(`'ottla topic trim t -p 0 --before (\d+) --execute'`)
+
+func (r *tierRig) awaitTrimAdvice() int64 {
+	r.Helper()
+	offset, _ := strconv.ParseInt(trimAdvice.FindStringSubmatch(r.awaitAdvice("ottla topic trim"))[1], 10, 64)
+	return offset
+}
+
+// No point is whole then, so none may expire.
+func TestEvictedRecordsThatAreLostAreNamed(t *testing.T) {
+	t.Parallel()
+	for _, remedy := range []string{"put back", "trim"} {
+		withBackup(t, 1, func(t *testing.T, r *tierRig) {
+			r.create()
+			r.send(25)
+			r.awaitEvicted()
+			elapse(20 * time.Second)
+			r.awaitWhole()
+			bad, oldest := r.extents()[1], r.points()[0]
+			putBack := r.lose(r.objectOf(bad))
+			end := r.awaitTrimAdvice()
+			for range 20 {
+				r.send(1)
+				elapse(time.Second)
+			}
+			r.restart(1)
+			r.awaitAdvice("the newest restore point cannot be restored whole")
+			if p := r.described().Points; p.WholeKnown || end != bad.End || r.points()[0] != oldest {
+				t.Fatalf("%+v; advised to trim to %d; the oldest point was %v and is %v", p, end, oldest, r.points()[0])
+			}
+			if remedy == "trim" {
+				r.deleteRecords(end)
+			} else {
+				putBack()
+				r.world(1).must(r.command(health.Repair))
+				end = 0
+			}
+			r.wantWholeRestores(end)
+			r.wantAll(end)
+			r.awaitNoAdvice()
+		}, checkOften, shortBackup)
+	}
+}
+
+func TestLossInACompactedTopicIsTrimmedAsAdvised(t *testing.T) {
+	t.Parallel()
+	withTiering(t, 1, func(_ *testing.T, r *tierRig) {
+		r.create("cleanup.policy", "compact", "min.compaction.lag.ms", "3600000")
+		r.send(25)
+		r.awaitEvicted()
+		r.lose(r.objectOf(r.extents()[0]))
+		r.awaitAdvice("needs cleanup.policy=compact,delete and retention.ms=-1")
+		end := r.awaitTrimAdvice()
+		r.configure("cleanup.policy", "compact,delete", "retention.ms", "-1")
+		r.deleteRecords(end)
+		r.awaitNoAdvice()
+		r.wantAll(end)
+	}, checkOften)
+}
+
+func TestLostPageOfEvictedRecordsIsReplacedByItsExtents(t *testing.T) {
+	t.Parallel()
+	withTiering(t, 1, func(_ *testing.T, r *tierRig) {
+		r.create()
+		r.send(80)
+		r.awaitEvicted()
+		var keys []string
+		for _, page := range r.pages() {
+			keys = append(keys, r.objectOf(page))
+		}
+		r.lose(keys...)
+		elapse(time.Minute)
+		r.wantAll(0)
+		r.awaitNoAdvice()
+	}, checkOften)
+}
+
+// The new bucket gets the local part at once, also that of an object which is partly evicted.
+func TestNewBucketOfATieredTopic(t *testing.T) {
+	t.Parallel()
+	withTiering(t, 1, func(t *testing.T, r *tierRig) {
+		r.create("local.retention.bytes", "5000")
+		r.send(80)
+		elapse(10 * time.Second)
+		local := r.logOn(1).LocalStartOffset()
+		putBack := r.lose(r.keys("")...)
+		if end := r.awaitTrimAdvice(); end != local || local == 0 {
+			t.Fatalf("lost up to %d, and evicted up to %d", end, local)
+		}
+		r.configure("local.retention.bytes", "1")
+		r.awaitEvicted()
+		if got := r.consume(local); len(got) != 80-int(local) {
+			t.Errorf("%d records from %d on", len(got), local)
+		}
+		putBack()
+		r.world(1).must(r.command(health.Repair))
+		r.awaitNoAdvice()
+		r.wantAll(0)
+	}, checkOften, "ottla.bucket.extent.bytes=1500")
+}
+
+func TestFollowerUploadsWhatTheLeaderHasNot(t *testing.T) {
+	t.Parallel()
+	withTiering(t, 3, func(t *testing.T, r *tierRig) {
+		r.place("t", 1, 2)
+		r.configure(evictAll[:4]...)
+		r.send(25)
+		r.await("the uploads", func() bool { return r.head().End == 24 })
+		r.world(1).must(r.logOn(1).Evict(18, func() bool { return true }))
+		bad := r.extents()[1]
+		r.lose(r.objectOf(bad))
+		r.await("another extent", func() bool { return r.extents()[1].Name != bad.Name })
+		if r.wantAll(0); r.leader() != 1 {
+			t.Error("the leader has changed")
+		}
+	}, checkOften)
+}
+
+func TestBrokerWithAnotherBucketUploadsNothing(t *testing.T) {
+	t.Parallel()
+	for odd := int32(1); odd <= 3; odd++ {
+		withBackup(t, 3, func(t *testing.T, r *tierRig) {
+			r.awaitWhole()
+			r.place("t", odd)
+			other := objstore.NewMem()
+			r.world(odd).bucket = other
+			r.restart(odd)
+			r.send(20)
+			r.awaitAdvice(fmt.Sprintf("broker %d has a problem with the bucket: finding the cluster's bucket fails", odd))
+			r.awaitAdvice("overdue")
+			if objects := other.Objects(""); len(objects) > 0 {
+				t.Errorf("the other bucket has %v", objects)
+			}
+			r.world(odd).bucket = r.bucket
+			r.restart(odd)
+			r.wantWholeRestores(0)
+			r.awaitNoAdvice()
+		})
+	}
+}
+
+// Only the pages are read, which list 256 extents each.
+func TestRequestsOfACheck(t *testing.T) {
+	t.Parallel()
+	withBackup(t, 1, func(t *testing.T, r *tierRig) {
+		r.create(untiered...)
+		var costs []int
+		for _, series := range []int{3, 27} {
+			for range series {
+				for range 4 {
+					r.send(6)
+					elapse(time.Second)
+				}
+				r.restart(1)
+			}
+			elapse(time.Minute)
+			before := r.requests()
+			r.world(1).must(r.command(health.Repair))
+			elapse(5 * time.Second)
+			costs = append(costs, r.requests()-before)
+			t.Logf("%d series, %d points, %d extents: %d requests", len(point.BySeries(r.points())), len(r.points()), len(r.extents()), costs[len(costs)-1])
+		}
+		if costs[0] == 0 || costs[1] > 2*costs[0] || strings.Contains(fmt.Sprint(r.described().Warnings), "restore") {
+			t.Errorf("requests: %v; %v", costs, r.described().Warnings)
+		}
+	}, dailySweep, "ottla.bucket.page.refs=256")
+}
