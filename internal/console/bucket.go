@@ -1,6 +1,8 @@
 package console
 
 import (
+	"fmt"
+
 	"ottla/internal/client"
 	"ottla/internal/client/display"
 	"ottla/internal/health"
@@ -8,7 +10,9 @@ import (
 
 func bucketStats(b *health.Bucket) (stats []stat) {
 	if b.Configured {
-		remote, _ := remoteCells(b.BucketUse, true)
+		use := b.BucketUse
+		use.RemoteBytes = b.StoredBytes()
+		remote, _ := remoteCells(use, true)
 		stats = []stat{
 			{"In the bucket", remote.Text, Path + "topics?sort=-REMOTE", false},
 			{"To upload", display.Size(b.LagBytes), Path + "topics?sort=-UPLOAD-LAG", false},
@@ -17,7 +21,34 @@ func bucketStats(b *health.Bucket) (stats []stat) {
 	if b.Backup != nil {
 		stats = append(stats, stat{"Last restore point", display.LastPoint(b.Backup), Path + "cluster", b.Backup.Overdue})
 	}
+	if b.Backup != nil && b.Points != nil {
+		stats = append(stats, stat{"Last whole point", display.WholePoint(b.Points), Path + "cluster", !b.Points.WholeKnown})
+	}
 	return stats
+}
+
+func (c *call) showPoints() error {
+	points, err := client.DescribePoints(c.ctx, c.kafka)
+	if err != nil {
+		return err
+	}
+	if points == nil || len(points.Series) == 0 {
+		c.addText("No restore points are known. They need ottla.backup.enable=true.")
+		return nil
+	}
+	c.addFacts([]fact{{"LAST WHOLE POINT", textCell(display.WholePoint(points))}, {"IN THE BUCKET", sizeCell(points.Bytes)}})
+	t := newTableData("FROM", "TO", "#POINTS", "CHECK")
+	for _, s := range points.Series {
+		check := "not checked yet"
+		if s.Broken > 0 {
+			check = fmt.Sprint(s.Broken, " cannot be restored whole")
+		} else if s.Checked {
+			check = "whole"
+		}
+		t.add(textCell(display.Time(&s.From)), textCell(display.Time(&s.To)), numberCell(s.Points), textCell(check))
+	}
+	c.addTable(t)
+	return nil
 }
 
 // remoteCells are the columns REMOTE and UPLOAD-LAG.

@@ -20,6 +20,7 @@ func (v *visit) brokers() {
 	v.addPanel("Reassignments", hint("cluster reassign"), (*call).showMoves)
 	v.addPanel("Log dirs", hint("cluster log-dirs"), (*call).showLogDirs)
 	v.addPanel("Metadata quorum", hint("quorum describe"), (*call).showQuorum)
+	v.addPanel("Restore points", hint("bucket points"), (*call).showPoints)
 }
 
 func (v *visit) broker() {

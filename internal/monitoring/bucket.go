@@ -21,6 +21,13 @@ func (s *scrape) bucket(b *health.Bucket, c tier.Counters) {
 	if b.Backup != nil {
 		s.gauge("ottla_backup_last_point_age_seconds", "Time since the newest restore point was last seen to equal the cluster.", b.Backup.AgeSeconds)
 	}
+	if p := b.Points; p != nil {
+		s.gauge("ottla_bucket_stored_bytes", "Bytes of all records in the bucket, with those that only restore points need.", float64(p.Bytes))
+	}
+	if p := b.Points; p != nil && b.Backup != nil {
+		s.gauge("ottla_backup_whole_point_age_seconds", "Age of the newest restore point that is known to be whole; without one, the time waited for it.", p.WholeAgeSeconds)
+		s.gauge("ottla_backup_stale_partitions", "Partitions of which the newest restore point has only an earlier state.", float64(p.StalePartitions))
+	}
 }
 
 // remote emits the series of KIP-405 and KIP-963, of one topic or of all.

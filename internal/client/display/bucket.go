@@ -8,12 +8,15 @@ import (
 
 // Bucket prints the totals of tiering and backup in one line.
 func Bucket(b *health.Bucket) string {
-	text := fmt.Sprintf("%s on the leaders' disks, %s in the bucket, upload lag %s", Size(b.LocalBytes), Size(b.RemoteBytes), UploadLag(b.BucketUse))
+	text := fmt.Sprintf("%s on the leaders' disks, %s in the bucket, upload lag %s", Size(b.LocalBytes), Size(b.StoredBytes()), UploadLag(b.BucketUse))
 	if b.Unknown > 0 {
 		text += fmt.Sprintf(", unknown for %d of the partitions", b.Unknown)
 	}
 	if b.Backup != nil {
 		text += "; last restore point: " + LastPoint(b.Backup)
+	}
+	if b.Backup != nil && b.Points != nil {
+		text += "; last that is known to be whole: " + WholePoint(b.Points)
 	}
 	return text
 }
@@ -32,4 +35,12 @@ func LastPoint(b *health.Backup) string {
 		return "not known"
 	}
 	return Age(&b.AgeSeconds) + " ago"
+}
+
+// WholePoint prints the age of the newest point that is known to restore.
+func WholePoint(p *health.Points) string {
+	if !p.WholeKnown {
+		return "none"
+	}
+	return Age(&p.WholeAgeSeconds) + " ago"
 }

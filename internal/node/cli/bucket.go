@@ -15,11 +15,11 @@ import (
 func bucketCommand(app *cli.App) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "bucket",
-		Short: "Inspect the object store of tiered topics and backups",
+		Short: "Inspect and repair the object store of tiered topics and backups",
 		Args:  cli.UsageArgs(cobra.NoArgs),
 		RunE:  func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	cmd.AddCommand(bucketCheck(app), bucketPoints(app), bucketVerify(app))
+	cmd.AddCommand(bucketCheck(app), bucketPoints(app), bucketVerify(app), bucketRepair(app), bucketAdopt(app), bucketDelete(app))
 	return cmd
 }
 

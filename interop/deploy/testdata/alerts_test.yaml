@@ -90,6 +90,12 @@ tests:
       - {expr: *firing, eval_time: 25m, exp_samples: [{labels: '{alertname="OttlaBucketWarnings"}', value: 1}]}
   - interval: 1m
     input_series:
+      - {series: 'ottla_backup_whole_point_age_seconds{job="ottla"}', values: 10+0x19 1000+60x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 24m}
+      - {expr: *firing, eval_time: 25m, exp_samples: [{labels: '{alertname="OttlaNoWholeRestorePoint"}', value: 1}]}
+  - interval: 1m
+    input_series:
       - {series: 'ottla_node_warnings{job="ottla"}', values: 0+0x19 1+0x20}
     promql_expr_test:
       - {expr: *firing, eval_time: 24m}

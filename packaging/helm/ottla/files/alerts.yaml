@@ -100,6 +100,13 @@ groups:
         annotations:
           summary: "Uploads or restore points of {{ $labels.instance }} fail or are late."
           description: Run 'ottla cluster health' and 'ottla bucket check'.
+      - alert: OttlaNoWholeRestorePoint
+        expr: ottla_backup_whole_point_age_seconds{job=~"ottla.*"} > 900
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "No restore point of the last 15 minutes is known to be whole."
+          description: Run 'ottla cluster health', which names the objects and partitions that it lacks.
       - alert: OttlaNodeWarnings
         expr: ottla_node_warnings{job=~"ottla.*"} > 0
         for: 5m
