@@ -16,12 +16,14 @@ type bucket struct {
 	faults []*bucketFault
 	// hangsTo is when the last hanging call has met its deadline, lateTo when the last effect arrives.
 	hangsTo, lateTo time.Time
+	// lost has the time at which each object was lost.
+	lost map[string]time.Time
 	catalog
 	points
 }
 
 func newBucket(mem *objstore.Mem) *bucket {
-	return &bucket{mem: mem, catalog: newCatalog(), points: newPoints()}
+	return &bucket{mem: mem, lost: map[string]time.Time{}, catalog: newCatalog(), points: newPoints()}
 }
 
 // bucketFault is a fault that has begun.
@@ -50,7 +52,7 @@ func (m *machine) store() objstore.Store {
 	if m.bucket == nil {
 		return nil
 	}
-	return objstore.NewFaulty(m.bucket.mem, m.call)
+	return without{Store: objstore.NewFaulty(m.bucket.mem, m.call), bucket: m.bucket}
 }
 
 // call decides what happens to a call. A change happens outside the node, so also after its death.

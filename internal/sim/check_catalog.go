@@ -31,7 +31,7 @@ type storedPartition struct {
 	// evicted is the highest local start that an inspection has seen since the last check.
 	evicted int64
 	// retired is set if it has ever left the bucket.
-	retired bool
+	retired, wasTiered bool
 }
 
 // storedObject is an extent or a page that exists.
@@ -65,13 +65,13 @@ func (w *world) changed(c objstore.Call) {
 		b.root = names[0] + names[1]
 	}
 	w.check("O2", strings.HasPrefix(c.Key, b.root), "%s of %s, outside the root %s", c.Op, c.Key, b.root)
-	prefix, base := path.Split(names[2])
-	name, isExtent := extent.ParseName(base)
+	delete(b.lost, c.Key)
+	key, name, isExtent := extent.ParsePath(names[2])
 	if !isExtent {
 		w.pointsChanged(c.Op, names[2])
 		return
 	}
-	p := b.partition(prefix)
+	p := b.partition(key.Prefix())
 	switch o := p.objects[name]; {
 	case c.Op == objstore.OpPut && o == nil:
 		p.objects[name] = &storedObject{orphan: w.metadata.newest.TopicByID(p.head.TopicID) == nil}
@@ -121,11 +121,14 @@ func (w *world) newHead(h extent.Head) {
 	w.check("O3", h.Claim >= was.Claim && h.Version > was.Version || bytes.Equal(h.Append(nil), was.Append(nil)),
 		"%s-%d has claim %d and version %d after %d and %d", h.Topic, h.Partition, h.Claim, h.Version, was.Claim, was.Version)
 	p.head, p.unchecked, p.retired = h, true, p.retired || h.Retired || was.Tiered && !h.Tiered
+	p.wasTiered = p.wasTiered || h.Tiered
 	switch {
 	case h.Retired:
 		w.reach("head-retired")
 	case h.End < was.End:
 		w.reach("head-cut")
+	case h.Start == was.Start && h.End == was.End && h.Dropped > was.Dropped && len(w.bucket.lost) > 0:
+		w.reach("head-repaired")
 	case h.Start > was.Start:
 		w.reach("head-start-raised")
 	case h.Dropped > was.Dropped && was.Tiered:
@@ -180,6 +183,9 @@ func (m *machine) checkHeads(catalog *replicaView) {
 func (w *world) checkRefs(p *storedPartition, h *extent.Head, refs []extent.Ref, visit func(*storedObject)) {
 	for i := range refs {
 		o := p.objects[refs[i].Name]
+		if o == nil && refs[i].Name.Claim == 0 && refs[i].End <= w.committedLog(partitionID{Topic: h.Topic, TopicID: h.TopicID, Partition: h.Partition}).start {
+			continue // a rebuilt head has a gap among expired records
+		}
 		if o == nil {
 			w.check("O2", false, "version %d of %s-%d names %s%s, which is missing", h.Version, h.Topic, h.Partition, h.Prefix(), refs[i].Name)
 			return

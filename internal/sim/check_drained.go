@@ -1,8 +1,11 @@
 package sim
 
 import (
+	"cmp"
+	"context"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -29,7 +32,7 @@ func (w *world) awaitDrained() {
 
 func (w *world) drained() error {
 	w.checkPoints()
-	if err := w.garbage(); err != nil {
+	if err := cmp.Or(w.repaired(), w.garbage()); err != nil {
 		return err
 	}
 	if err := w.atRest(); err != nil {
@@ -89,7 +92,14 @@ func (w *world) garbage() error {
 		if !deleted {
 			p.collect(p.head.Refs, named)
 		}
+		var newest extent.Name
+		for name := range named {
+			newest = slices.MaxFunc([]extent.Name{newest, name}, extent.Name.Compare)
+		}
 		for name, o := range p.objects {
+			if _, lost := b.lost[b.root+prefix+name.String()]; lost || !deleted && p.head.Tiered && name.Compare(newest) > 0 && b.reachesAbove(&p.head, name) {
+				continue
+			}
 			if !named[name] && (deleted && !o.orphan || !deleted && p.head.Settled(name)) {
 				return fmt.Errorf("%s%s of %s is garbage; the last series that names it is %d, the oldest %d", prefix, name, p.head.Topic, o.series, b.oldest)
 			}
@@ -97,12 +107,21 @@ func (w *world) garbage() error {
 	}
 	for _, folder := range []string{point.Points, point.Packs} {
 		for _, o := range b.mem.Objects(b.root + folder) {
-			if series, _ := point.SeriesOf(strings.TrimPrefix(o.Key, b.root)); series < b.oldest {
+			_, lost := b.lost[o.Key]
+			if series, _ := point.SeriesOf(strings.TrimPrefix(o.Key, b.root)); series < b.oldest && !lost {
 				return fmt.Errorf("%s has expired", o.Key)
 			}
 		}
 	}
 	return nil
+}
+
+// reachesAbove tells whether an object is an extent that ends above a head.
+func (b *bucket) reachesAbove(h *extent.Head, name extent.Name) bool {
+	objects := extent.Objects{Store: b.rootStore(), Key: h.Key}
+	content, _ := b.mem.Bytes(b.root + objects.Path(name))
+	found, _ := objects.Scan(context.Background(), map[extent.Name]int64{name: int64(len(content))}) // it has no faults
+	return found.End > h.End
 }
 
 func (p *storedPartition) collect(refs []extent.Ref, named map[extent.Name]bool) {

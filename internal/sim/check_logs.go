@@ -86,6 +86,9 @@ func (m *machine) inspect(p *process) {
 	for !p.stopping {
 		m.metadata.checkQuorum(m, inside.Quorum())
 		m.inspectReplicas(p, inside.Replicas)
+		if m.bucket != nil && m.broker {
+			m.checkWhole(p, inside.Bucket)
+		}
 		select {
 		case <-time.After(m.upTo(2 * inspectInterval)):
 		case <-p.joinedISR:

@@ -120,7 +120,7 @@ func (c *metadataChecker) checkPartition(p described) {
 // lastResort is called if no replica is known to be complete. The last leader is then
 // elected (KIP-966). Nothing is promised if that one may have lost data.
 func (c *metadataChecker) lastResort(p described, leader int32) {
-	if last := c.machines[leader-1]; p.topic.Name != workload.UncleanTopic && (last.wiped || last.lossy() && !c.plan.Durable()) {
+	if last := c.machines[leader-1]; p.topic.Name != workload.UncleanTopic && !(c.catalogLost && p.topic.Name == metadata.TierTopic) && (last.wiped || last.lossy() && !c.plan.Durable()) {
 		c.reach("beyond-guarantees")
 		c.unpromised = true
 		c.end()
@@ -175,7 +175,7 @@ func (c *metadataChecker) checkQuorum(m *machine, f raft.Metrics) {
 // checkStarted checks that a broker that has started has the replicas that it was
 // given before its registration.
 func (m *machine) checkStarted(p *process) {
-	if !m.broker || p.hadDiskFault || m.wiped || m.damaged {
+	if !m.broker || p.hadDiskFault || m.wiped || m.damaged || m.catalogLost {
 		return
 	}
 	for t := range p.registered.Topics() {

@@ -22,6 +22,8 @@ type points struct {
 	// ends has the ends of the partitions in each checked point. newest is the last of them.
 	ends   map[point.Name]map[extent.Key]int64
 	newest point.Name
+	// stale has the points with an earlier state of some partition. They promise no consistency.
+	stale map[point.Name]bool
 	// decisions has the record that decides each transaction.
 	decisions map[txnID]position
 	// needs has the committed offsets of groups, and at the end also the parts of transactions.
@@ -30,7 +32,7 @@ type points struct {
 
 func newPoints() points {
 	return points{
-		oldest: 1, ends: map[point.Name]map[extent.Key]int64{},
+		oldest: 1, stale: map[point.Name]bool{}, ends: map[point.Name]map[extent.Key]int64{},
 		decisions: map[txnID]position{}, needs: map[[2]*committedLog][]need{},
 	}
 }
@@ -112,6 +114,10 @@ func (w *world) checkPoint(p *point.Point, sample bool) {
 	b.ends[p.Name] = map[extent.Key]int64{}
 	for k, part := range p.Partitions {
 		h, log := p.Heads[k], w.committedLog(partitionID{Topic: p.Image.TopicByID(k.TopicID).Name, TopicID: k.TopicID, Partition: k.Partition})
+		if _, stale := p.Change.Stale[k]; stale {
+			w.reach("partition-stale")
+			b.stale[p.Name] = true
+		}
 		b.ends[p.Name][k] = part.End
 		w.check("O5", part.Start == 0 || !workload.KeepsRecords(log.id.Topic), "%v starts at %d in point %v", log, part.Start, p.Name)
 		w.checkRefs(b.partition(k.Prefix()), &h, p.Refs(k), func(o *storedObject) { o.series = max(o.series, p.Name.Series.Number) })
@@ -143,6 +149,9 @@ func (w *world) checkConsistent() {
 		}
 	}
 	for name, ends := range b.ends {
+		if b.stale[name] {
+			continue
+		}
 		for logs, needs := range b.needs {
 			with, also := ends[keyOf(logs[0].id)], ends[keyOf(logs[1].id)]
 			i := slices.IndexFunc(needs, func(n need) bool { return n.with < with && n.also >= also })

@@ -29,10 +29,11 @@ var events = []string{
 
 // bucketInvariants and bucketEvents are those of runs with a bucket.
 var (
-	bucketInvariants = []string{"O1", "O2", "O3", "O4", "O5"}
+	bucketInvariants = []string{"O1", "O2", "O3", "O4", "O5", "O6"}
 	bucketEvents     = []string{
 		"evicted", "cold-read", "follower-began-in-bucket", "page-written", "head-cut", "head-start-raised", "head-retired", "extents-swapped",
 		"copied-afresh", "object-swept", "point-made", "points-expired", "cluster-restored", "restore-resumed",
+		"head-repaired", "history-set-aside", "partition-stale", "catalog-lost",
 	}
 )
 
@@ -50,6 +51,7 @@ func emptyCoverage(withBucket bool) map[string]int {
 		list(coverage, "", bucketInvariants)
 		list(coverage, "event:", bucketEvents)
 		list(coverage, "fault:", plan.BucketKinds)
+		list(coverage, "fault:", plan.LossKinds)
 	}
 	return coverage
 }

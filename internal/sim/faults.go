@@ -41,6 +41,8 @@ var injectors = map[plan.Kind]func(*machine, plan.Fault) func(){
 	plan.FullDisk:    (*machine).fillDisk,
 	plan.DiskError:   (*machine).failDisk,
 	plan.LastReplica: (*machine).killLastReplica,
+	plan.ObjectsLost: (*machine).loseObjects,
+	plan.BucketLost:  (*machine).loseObjects,
 	plan.Lull:        (*machine).lull,
 	plan.FarClock:    (*machine).setClockFar,
 	plan.ClockJump:   func(m *machine, _ plan.Fault) func() { return set(&m.skew, m.upTo(2*time.Hour)-time.Hour) },

@@ -13,6 +13,7 @@ import (
 
 	"ottla/internal/broker"
 	"ottla/internal/config"
+	"ottla/internal/health"
 	"ottla/internal/metadata"
 	"ottla/internal/raft"
 	"ottla/internal/sim/plan"
@@ -46,6 +47,9 @@ type process struct {
 	node           *broker.Node // nil until it has started
 	stopping       bool
 	stoppedCleanly bool
+	// points is its last report on the bucket, which is due again at nextReport.
+	points     *health.Points
+	nextReport time.Time
 	// hadDiskFault excuses a node that ends by itself.
 	hadDiskFault bool
 	image        *metadata.Image // the last one that it applied

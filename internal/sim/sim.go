@@ -69,6 +69,7 @@ type world struct {
 	logs        map[partitionID]*committedLog
 	aging       retentionChecker
 	bucket      *bucket // nil without one
+	catalogLost bool
 	codecs      *record.Codecs
 	result      plan.Result
 	end         context.CancelFunc
@@ -149,6 +150,9 @@ func (w *world) play() {
 	// An edited plan may not allow its lasting fault.
 	if f := w.plan.Lasting; f != nil && !w.plan.Early && w.plan.Durable() {
 		w.goOnWithout(*f)
+	}
+	if w.bucket != nil {
+		w.loseCatalog()
 	}
 	w.converge("after the faults", w.load.AwaitProgress)
 	w.converge("at the final read", w.load.Finish)

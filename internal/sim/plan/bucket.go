@@ -14,6 +14,8 @@ type Bucket struct {
 	Tiered []string
 	// Latency is the usual time of a call.
 	Latency time.Duration
+	// LosesCatalog removes the catalog from all disks when the faults have ended.
+	LosesCatalog bool `json:",omitempty"`
 	// Disaster needs ottla.backup.enable.
 	Disaster *Disaster `json:",omitempty"`
 }
@@ -41,6 +43,15 @@ const (
 
 // BucketKinds lists the faults of a bucket.
 var BucketKinds = []Kind{BucketDown, BucketDenied, BucketBusy, BucketSlow, BucketHang, BucketLostAck, BucketLate, BucketGarbled, BucketStale}
+
+// The losses of a bucket. When they end, only the objects of tiered topics come back.
+const (
+	ObjectsLost Kind = "objects-lost" // a few objects
+	BucketLost  Kind = "bucket-empty" // all objects
+)
+
+// LossKinds lists the losses of a bucket.
+var LossKinds = []Kind{ObjectsLost, BucketLost}
 
 // bucketKnobs are like knobs, but a plan with a bucket sets them all.
 var bucketKnobs = [][]string{
@@ -102,6 +113,25 @@ func (p *Plan) DrawBucket() {
 		p.Bucket.Disaster = &Disaster{At: time.Duration(r.Int64N(int64(p.Duration))), Roles: pick(r, p.Roles, shapes[0], pick(r, shapes...))}
 	}
 	p.drawBucketFaults(r)
+	p.drawLosses(rand.New(rand.NewPCG(p.Seed, 5)))
+}
+
+// drawLosses lets half of the runs lose objects, and half of the others the catalog.
+func (p *Plan) drawLosses(r *rand.Rand) {
+	if p.Settings["ottla.bucket.check.interval.ms"] = pick(r, "3000", "10000"); p.HasLull() {
+		p.Settings["ottla.bucket.check.interval.ms"] = "60000"
+	}
+	if r.IntN(2) == 0 {
+		p.Bucket.LosesCatalog = r.IntN(2) == 0
+		return
+	}
+	for range 1 + r.IntN(4) {
+		p.Faults = append(p.Faults, Fault{
+			Kind: pick(r, ObjectsLost, ObjectsLost, BucketLost), At: time.Duration(r.Int64N(int64(p.Duration))),
+			For: between(r, time.Second, 30*time.Second), Node: Catalog, Seed: uint64(r.Uint32()),
+		})
+	}
+	slices.SortStableFunc(p.Faults, func(a, b Fault) int { return cmp.Compare(a.At, b.At) })
 }
 
 // drawBucketFaults lets a third of the other faults coincide with one of the bucket, and moves some

@@ -9,6 +9,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	admin "ottla/internal/client"
+	"ottla/internal/health"
 )
 
 // Drain cordons a broker and moves its replicas away, to spare if that has none of the
@@ -45,6 +48,27 @@ func (w *Workload) Drain(ctx context.Context, broker, spare int32) error {
 	}
 	_, err = c.admin().AlterPartitionAssignments(ctx, moves)
 	return errors.Join(err, fmt.Errorf("%d topics are left", len(moves)))
+}
+
+// ElectUnclean does what 'ottla cluster elect --unclean --execute' does for a topic.
+func (w *Workload) ElectUnclean(ctx context.Context, topic string) error {
+	c := w.newClient("operator", -1)
+	if err := c.connect(ctx); err != nil {
+		return err
+	}
+	defer c.kafka.Close()
+	_, err := c.admin().ElectLeaders(ctx, kadm.ElectLiveReplica, kadm.TopicsSet{topic: {0: {}}})
+	return err
+}
+
+// CommandBucket sends a command of 'ottla bucket'.
+func (w *Workload) CommandBucket(ctx context.Context, action string, names ...string) error {
+	c := w.newClient("operator", -1)
+	if err := c.connect(ctx); err != nil {
+		return err
+	}
+	defer c.kafka.Close()
+	return admin.CommandBucket(ctx, c.kafka, health.BucketCommand{Action: action, Names: names})
 }
 
 // Remove takes a stopped node out of the quorum and unregisters it. Call it until it returns nil.
