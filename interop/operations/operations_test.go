@@ -2,6 +2,7 @@ package operations
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -73,6 +74,46 @@ func TestLifeOfACluster(t *testing.T) {
 	fourth.run("ottla storage verify /var/lib/ottla")
 	if got := second.run("ottla consume orders -g billing -e"); got != "4\n5\n" {
 		t.Errorf("the group goes on with %q", got)
+	}
+}
+
+// One node with a backup is checked, repaired, and started from an old copy of its disk.
+func TestBackupAndItsDisasters(t *testing.T) {
+	bucket := t.TempDir()
+	c := newCluster(t, map[string]string{
+		"ottla.bucket.url": "file://" + bucket, "ottla.backup.enable": "true", "ottla.backup.interval.ms": "200", "remote.log.manager.task.interval.ms": "200",
+	})
+	n := c.add()
+	awaitHealth := func(part string) {
+		c.eventually(part, func() bool { return strings.Contains(n.run("ottla cluster health"), part) })
+	}
+	c.start(n)
+	n.run("seq 5 | ottla produce orders")
+	c.awaitPoint()
+	n.follow("Back up")
+	n.follow("Practise a restore")
+
+	for _, pack := range must(filepath.Glob(bucket + "/*/*/packs/*/*")) {
+		c.check(os.Remove(pack))
+	}
+	n.follow("When the bucket fails")
+	awaitHealth("some older restore points")
+
+	n.run("systemctl stop ottla")
+	image := filepath.Join(t.TempDir(), "image")
+	c.check(os.CopyFS(image, os.DirFS(n.data())))
+	n.run("systemctl start ottla")
+	n.run("seq 6 9 | ottla produce orders")
+	c.awaitPoint()
+	n.run("systemctl stop ottla")
+	c.check(errors.Join(os.RemoveAll(n.data()), os.Rename(image, n.data())))
+	n.run("systemctl start ottla")
+	awaitHealth("ottla bucket adopt --execute")
+	n.follow("Start from an old disk image")
+	c.awaitPoint()
+	n.run("ottla restore -c /etc/ottla/server.properties --topic orders --as adopted --at -0s")
+	if got := n.run("ottla consume adopted -e"); got != "1\n2\n3\n4\n5\n" {
+		t.Errorf("the newest point has %q", got)
 	}
 }
 
