@@ -64,7 +64,7 @@ func (k *checker) isDue() bool {
 		return true
 	}
 	// A new series may be whole.
-	return latest != nil && latest.Series != result.newest.Series && (result.whole != result.newest || result.newest == point.Name{})
+	return latest != nil && latest.Series.Number > result.newest.Series.Number && (result.whole != result.newest || result.newest == point.Name{})
 }
 
 func (k *checker) run(ctx context.Context) (*checked, error) {

@@ -38,7 +38,7 @@ func (l *leadership) changeSuspects(ctx context.Context, change func([]string) [
 	return l.catalog.SetValue(ctx, damagedName, []byte(strings.Join(after, " ")))
 }
 
-// suspect starts a check that reads some objects whole. Their keys may begin with the cluster's root.
+// suspect makes the next check read some objects whole. Their keys may begin with the cluster's root.
 func (l *leadership) suspect(ctx context.Context, objects []string) error {
 	if len(objects) > maxSuspects {
 		return fmt.Errorf("give at most %d objects at once", maxSuspects)
@@ -52,7 +52,6 @@ func (l *leadership) suspect(ctx context.Context, objects []string) error {
 		}
 		keys = append(keys, key)
 	}
-	defer l.checkSoon()
 	return l.changeSuspects(ctx, func(known []string) []string { return append(known, keys...) })
 }
 
@@ -69,10 +68,15 @@ func (s *Service) Suspect(object string) {
 var errNotLeading = errors.New("this broker does not lead " + metadata.TierTopic + ", or still loads it: try again")
 
 func (s *Service) serveSuspect(ctx context.Context, r *kbin.Reader) error {
-	if l := s.leading(); l != nil {
-		return l.suspect(ctx, []string{string(r.Src)})
+	l := s.leading()
+	if l == nil {
+		return errNotLeading
 	}
-	return errNotLeading
+	// After a fault the checks repeat anyway, and a reader must not make them run without a pause.
+	if result := l.result.Load(); result == nil || result.fault == nil {
+		defer l.checkSoon()
+	}
+	return l.suspect(ctx, []string{string(r.Src)})
 }
 
 // repair sends each leader its faulty partitions, followed by the damaged objects. Those that were

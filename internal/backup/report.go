@@ -140,6 +140,7 @@ func (s *Service) Do(ctx context.Context, command health.BucketCommand) error {
 	case l == nil:
 		return errNotLeading
 	case command.Action == health.Repair:
+		defer l.checkSoon()
 		return l.suspect(ctx, command.Names)
 	case command.Action == health.Adopt:
 		return l.catalog.Adopt(ctx, command.DryRun)
