@@ -81,6 +81,7 @@ func (s *Service) Lead(ctx context.Context, c *tier.Catalog) {
 	defer others.Wait()
 	others.Go(func() { l.maintain(ctx) })
 	others.Go(func() { s.runRestores(ctx) })
+	others.Go(func() { s.runDescription(ctx, c) })
 	(&writer{leadership: l}).run(ctx)
 }
 
