@@ -10,6 +10,8 @@ import (
 
 	"ottla/internal/objstore"
 	"ottla/internal/record"
+	"ottla/internal/storage"
+	"ottla/internal/storage/logfile"
 	"ottla/internal/tier/extent"
 )
 
@@ -84,6 +86,20 @@ func EmptyBatch(end int64, leaderEpoch int32) (record.Batch, error) {
 	var b record.Builder
 	b.Reset(record.BuilderOptions{BaseOffset: end - 1, LeaderEpoch: leaderEpoch, MaxTimestamp: record.NoTimestamp})
 	return b.Build()
+}
+
+// Marker returns the batch that ends the open transaction of a producer. It has the producer's last
+// timestamp, so that a search by time finds what it found before.
+func Marker(offset int64, leaderEpoch int32, open storage.ProducerState, commit bool) (record.Batch, error) {
+	producer := record.ProducerInfo{ID: open.ProducerID, Epoch: open.Epoch, BaseSequence: record.NoSequence}
+	return record.EndTxnBatch(record.BuilderOptions{BaseOffset: offset, LeaderEpoch: leaderEpoch, Producer: &producer}, open.LastTimestamp,
+		record.EndTxnMarker{Commit: commit, CoordinatorEpoch: max(open.CoordinatorEpoch, 0)})
+}
+
+// Committed tells how the transaction ended that a producer has open at the end of the last extent
+// of a head. An extent is uploaded only when its transactions are decided.
+func Committed(last *extent.Footer, end, producerID int64) bool {
+	return !slices.ContainsFunc(last.Aborted, func(t logfile.AbortedTxn) bool { return t.ProducerID == producerID && t.First < end && end <= t.Last })
 }
 
 // CheckParts verifies parts of an object.

@@ -31,7 +31,6 @@ func (r *restorer) planCluster() error {
 	r.records = append(slices.Collect(r.point.Image.Records()), producerIDs,
 		&metadata.ConfigRecord{ResourceType: metadata.ResourceBroker, Name: config.RetentionPaused, Value: new("true")})
 	r.addBrokers()
-	r.tiered = map[extent.Key]extent.Head{}
 	for n, k := range r.point.Keys() {
 		part := r.point.Partitions[k]
 		if part.LeaderEpoch > math.MaxInt32-2*raft.EpochGap {
@@ -39,9 +38,6 @@ func (r *restorer) planCluster() error {
 		}
 		if r.addPartition(k, r.Plan.replicas(n, part.Replicas), part.LeaderEpoch+raft.EpochGap) {
 			r.own = append(r.own, k)
-		}
-		if head := r.point.Heads[k]; head.Tiered && part.Start < part.Tail && r.isTiered(head.Topic) {
-			r.tiered[k] = head
 		}
 	}
 	for t := range r.point.Image.Topics() {

@@ -64,8 +64,8 @@ func (r *restorer) checkFolders() error {
 		return err
 	}
 	if resumes && begun.String() != r.Plan.String() {
-		return fmt.Errorf("%s has an unfinished restore of the point of %s: continue it without --at, --broker-ids and --plan, or empty the folder",
-			r.Config.MetadataLogDir, begun.Point.UTC().Format("2006-01-02T15:04:05.000Z"))
+		return fmt.Errorf("%s has an unfinished restore of the point of %s: continue it without --at, --broker-ids, --only, --allow-loss and --plan, or empty the folder",
+			r.Config.MetadataLogDir, begun.Point.UTC().Format(timeFormat))
 	}
 	for _, f := range folders(r.Config) {
 		if meta, _ := logfile.ReadMetaProperties(r.FS, f.path); meta.DirectoryID == r.Plan.dirID(r.Config.NodeID, f.number) {

@@ -19,7 +19,6 @@ import (
 	"ottla/internal/storage"
 	"ottla/internal/tier"
 	"ottla/internal/tier/extent"
-	"ottla/internal/txn"
 )
 
 // openStorage opens the log dirs without retention and compaction.
@@ -55,7 +54,7 @@ func (r *restorer) fillLogs(ctx context.Context, m *storage.Manager) error {
 		logs[k] = log
 		r.done.Add(log.Size())
 	}
-	sink := func(k extent.Key, batches []byte) error { return r.append(logs[k], batches) }
+	sink := func(k extent.Key, batches []byte) error { return r.append(logs[k], k, batches) }
 	err := inParallel(ctx, r.own, func(ctx context.Context, k extent.Key) error {
 		if err := r.begin(ctx, logs[k], k); err != nil {
 			return err
@@ -131,39 +130,31 @@ func (r *restorer) begin(ctx context.Context, log *storage.Log, k extent.Key) er
 }
 
 // append takes batches as a follower does, whose first one may begin below the log start.
-func (r *restorer) append(log *storage.Log, batches []byte) error {
+func (r *restorer) append(log *storage.Log, k extent.Key, batches []byte) error {
 	r.done.Add(int64(len(batches)))
+	if gaps := r.localGaps(k); len(gaps) > 0 {
+		return r.appendPast(log, gaps, batches)
+	}
 	return log.AppendFetched(batches, math.MaxInt32)
 }
 
 // finish commits a downloaded log.
 func (r *restorer) finish(log *storage.Log, k extent.Key) error {
 	part := r.point.Partitions[k]
+	if err := fillGaps(log, r.localGaps(k), part.End); err != nil {
+		return err
+	}
 	if log.EndOffset() < part.End {
 		last, err := point.EmptyBatch(part.End, max(log.LatestEpoch(), 0))
 		if err = cmp.Or(err, log.AppendAsFollower(last)); err != nil {
 			return err
 		}
 	}
-	if log.TP().Topic == txn.Topic {
-		if err := r.abortOngoing(log); err != nil {
-			return err
-		}
+	if err := r.endTransactions(log, k); err != nil {
+		return err
 	}
 	log.SetHighWatermark(log.EndOffset())
 	return log.IncrementStartOffset(part.Start)
-}
-
-// abortOngoing does not leave transactions to their timeout: a producer of the old cluster could
-// commit one whose last records are not in the point.
-func (r *restorer) abortOngoing(log *storage.Log) error {
-	unfinished := txn.Unfinished{}
-	for b, err := range log.Batches(log.StartOffset(), log.EndOffset()) {
-		if err = cmp.Or(err, unfinished.Read(b, r.codecs)); err != nil {
-			return err
-		}
-	}
-	return r.appendRecords(log, unfinished.Aborts(coordinator.Moment{Wall: r.Plan.Point.Time, Image: r.img}))
 }
 
 func (r *restorer) fillCatalog(m *storage.Manager) error {

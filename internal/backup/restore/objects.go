@@ -32,17 +32,20 @@ func (r *restorer) copyObjects(ctx context.Context) error {
 		copied[o.Key] = true
 	}
 	var objects []object
+	named := map[string]bool{} // two Refs may cover parts of one object
 	for _, k := range point.SortedKeys(r.tiered) {
 		for ref, err := range (extent.Objects{Store: r.Source, Key: k}).Walk(ctx, r.tiered[k].Refs, -1) {
 			if err != nil {
 				return err
 			}
-			objects = append(objects, object{k, ref})
+			if o := (object{k, ref}); !named[o.path()] {
+				objects, named[o.path()] = append(objects, o), true
+			}
 		}
 	}
 	return inParallel(ctx, objects, func(ctx context.Context, o object) (err error) {
 		if !copied[o.path()] {
-			err = o.copy(ctx, r.Source, target)
+			err = r.copy(ctx, o, target)
 		}
 		if o.Level == 0 && err == nil {
 			r.done.Add(o.Bytes)
@@ -51,12 +54,24 @@ func (r *restorer) copyObjects(ctx context.Context) error {
 	})
 }
 
-func (o object) copy(ctx context.Context, from, to objstore.Store) error {
-	data := bytes.NewBuffer(make([]byte, 0, o.ObjectSize()))
-	if _, err := (extent.Objects{Store: from, Key: o.key}).Verify(ctx, o.Ref, data); err != nil {
-		return err
+// copy leaves the work to the server where it can. Then only the index is verified here, and the
+// blocks when they are read.
+func (r *restorer) copy(ctx context.Context, o object, to objstore.Store) error {
+	data, from := r.fillers[o.path()], extent.Objects{Store: r.Source, Key: o.key}
+	if data == nil {
+		if _, err := from.Read(ctx, o.Name, o.Index); err != nil {
+			return err
+		}
+		if copied, err := objstore.Copy(ctx, r.Source, to, o.path(), o.ObjectSize()); copied || err != nil {
+			return err
+		}
+		buf := bytes.NewBuffer(make([]byte, 0, o.ObjectSize()))
+		if _, err := from.Verify(ctx, o.Ref, buf); err != nil {
+			return err
+		}
+		data = buf.Bytes()
 	}
-	if err := to.Put(ctx, o.path(), bytes.NewReader(data.Bytes()), int64(data.Len())); err != nil {
+	if err := to.Put(ctx, o.path(), bytes.NewReader(data), int64(len(data))); err != nil {
 		return fmt.Errorf("copy %s for the new cluster: %w", o.path(), err)
 	}
 	return nil

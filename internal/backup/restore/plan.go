@@ -1,11 +1,14 @@
 package restore
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"hash/crc32"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 
@@ -28,6 +31,15 @@ type Plan struct {
 	Brokers []int32
 	// Seed is random. The new ids are derived from it.
 	Seed [16]byte
+	// Scanned names the old cluster if it is restored without a point. Point then has the time of
+	// the restore, and a hash of what the bucket had.
+	Scanned string
+	// Topics are the selected ones, sorted. Without any, all are.
+	Topics []string
+	// AllowLoss goes past the faulty objects that the first node has found. Lost has their ids,
+	// sorted. All nodes skip just these, also if one is back, so that replicas are equal.
+	AllowLoss bool
+	Lost      []uint64
 }
 
 // NewPlan makes the plan on the first node. Without brokers, the voters of its configuration are
@@ -46,8 +58,17 @@ func NewPlan(cfg *config.Broker, name point.Name, brokers []int32, seed [16]byte
 	default:
 		return Plan{}, errors.New("the configuration does not say which nodes are brokers: list their ids with --broker-ids")
 	}
-	p := Plan{name, cfg.NodeID, folders(cfg)[0].number == separateDir, slices.Compact(slices.Sorted(slices.Values(brokers))), seed}
+	p := Plan{Point: name, First: cfg.NodeID, SeparateDir: folders(cfg)[0].number == separateDir, Brokers: sortedSet(brokers), Seed: seed}
 	return p, p.check(cfg)
+}
+
+func sortedSet[T cmp.Ordered](items []T) []T {
+	return slices.Compact(slices.Sorted(slices.Values(items)))
+}
+
+// Selects tells whether the plan is what a selection of topics gives on a node.
+func (p Plan) Selects(topics []string, cfg *config.Broker) bool {
+	return slices.Equal(p.Topics, sortedSet(topics)) || slices.Equal(p.Topics, sortedSet(append(slices.Clip(topics), cfg.Security.AuditTopic)))
 }
 
 // check tells why a node cannot follow the plan.
@@ -85,7 +106,31 @@ func (p Plan) String() string {
 	for _, id := range p.Brokers {
 		b = kbin.AppendVarint(b, id)
 	}
+	b = p.appendChoices(b)
 	return base64.RawURLEncoding.EncodeToString(kbin.AppendUint32(b, point.Checksum(b)))
+}
+
+// appendChoices adds nothing to a plan without any, so that it gives the ids that it always gave.
+func (p Plan) appendChoices(b []byte) []byte {
+	if len(p.Topics) == 0 && !p.AllowLoss && p.Scanned == "" {
+		return b
+	}
+	b = kbin.AppendCompactString(b, p.Scanned)
+	b = kbin.AppendBool(kbin.AppendCompactString(b, strings.Join(p.Topics, " ")), p.AllowLoss)
+	for _, id := range p.Lost {
+		b = kbin.AppendInt64(b, int64(id))
+	}
+	return b
+}
+
+func (p *Plan) readChoices(r *kbin.Reader) {
+	if len(r.Src) <= crc32.Size {
+		return
+	}
+	p.Scanned, p.Topics, p.AllowLoss = r.CompactString(), strings.Fields(r.CompactString()), r.Bool()
+	for len(r.Src) > crc32.Size && r.Ok() {
+		p.Lost = append(p.Lost, uint64(r.Int64()))
+	}
 }
 
 // ParsePlan is the inverse of Plan.String.
@@ -99,7 +144,7 @@ func ParsePlan(text string) (p Plan, _ error) {
 	for n := r.Varint(); n > 0 && r.Ok(); n-- {
 		p.Brokers = append(p.Brokers, r.Varint())
 	}
-	if p.String() != text {
+	if p.readChoices(&r); p.String() != text {
 		return Plan{}, fmt.Errorf("%q is no plan: copy all of it from the first node, and use the same version of Ottla", text)
 	}
 	return p, nil

@@ -1,7 +1,8 @@
 // Package restore fills the empty folders of a new cluster from a restore point, and verifies
 // the objects of a cluster. It needs no running node.
 //
-// Start reading at Node, then Plan.
+// Start reading at Node, then Plan. survey.go, loss.go and gaps.go go past faulty objects, and
+// scan.go does without a point.
 package restore
 
 import (
@@ -28,8 +29,11 @@ import (
 // Options are those of one node.
 type Options struct {
 	Plan Plan
+	// Draft says that the plan is new. Node checks that its objects exist, and adds what it finds
+	// in the bucket. The other nodes need Report.Plan.
+	Draft bool
 	// Source is the root of the old cluster, which is only read. Target is the whole bucket of
-	// the new one.
+	// the new one, if it has one.
 	Source, Target objstore.Store
 	// Config is the one with which the node will start.
 	Config *config.Broker
@@ -45,6 +49,7 @@ type Options struct {
 
 // Report describes the restore of a node.
 type Report struct {
+	// Point is empty without one. Time is then that of the restore.
 	Point string    `json:"point"`
 	Time  time.Time `json:"time"`
 	// ClusterID, Brokers, Topics and Partitions are those of the new cluster.
@@ -60,6 +65,12 @@ type Report struct {
 	Replicas    int   `json:"replicas"`
 	DiskBytes   int64 `json:"disk_bytes"`
 	BucketBytes int64 `json:"bucket_bytes"`
+	// Lost are the offsets that Plan.AllowLoss skips, on all nodes.
+	Lost  []Loss  `json:"lost"`
+	Stale []Stale `json:"stale_partitions"`
+	// Warnings say what the new cluster lacks, and which guarantees do not hold.
+	Warnings []string `json:"warnings"`
+	Plan     Plan     `json:"-"`
 }
 
 // restorer is the work on one node.
@@ -73,7 +84,15 @@ type restorer struct {
 	// own are the partitions of this node. Those in tiered keep their heads in the bucket.
 	own    []extent.Key
 	tiered map[extent.Key]extent.Head
-	done   atomic.Int64
+	// scanned is set if the point was made from the extents.
+	scanned map[extent.Key]*scanned
+	// gaps are the lost offsets, in order. fillers stand for them in the heads of tiered.
+	gaps    map[extent.Key][]gap
+	fillers map[string][]byte
+	// undecided says that the point does not know how all open transactions end.
+	undecided bool
+	warnings  []string
+	done      atomic.Int64
 }
 
 // workers is the number of concurrent downloads.
@@ -88,21 +107,23 @@ const workers = 4
 //  4. The metadata is written as the first snapshot of a new quorum.
 //  5. The marks are removed.
 func Node(ctx context.Context, o Options) (_ *Report, err error) {
-	r := &restorer{Options: o, codecs: record.NewCodecs()}
+	r := &restorer{Options: o, codecs: record.NewCodecs(), tiered: map[extent.Key]extent.Head{}, gaps: map[extent.Key][]gap{}, fillers: map[string][]byte{}}
 	if err := cmp.Or(o.Plan.check(o.Config), r.checkFolders()); err != nil {
 		return nil, err
 	}
-	names, err := point.List(ctx, o.Source)
-	if err != nil {
-		return nil, err
+	for _, step := range []func(context.Context) error{r.readPoint, r.selectTopics, r.checkUnreadable, r.survey, r.skipLost} {
+		if err := step(ctx); err != nil {
+			return nil, err
+		}
 	}
-	if r.point, err = point.Read(ctx, o.Source, names, o.Plan.Point); err != nil {
-		return nil, err
-	}
+	r.doubtTransactions()
 	if err := r.planCluster(); err != nil {
 		return nil, fmt.Errorf("the metadata of the point: %w", err)
 	}
 	report := r.report()
+	if len(report.Tiered) > 0 && o.Target == nil && o.Config.Bucket.URL == "" && (o.Config.BrokerRole || o.Config.NodeID == r.Plan.First) {
+		return nil, fmt.Errorf("the topic %s is tiered, so the new cluster needs a bucket: give this node ottla.bucket.url", report.Tiered[0])
+	}
 	if o.DryRun {
 		return report, nil
 	}
@@ -144,6 +165,10 @@ func (r *restorer) download(ctx context.Context, logs *storage.Manager) (err err
 	}
 }
 
+func (r *restorer) warnf(format string, args ...any) {
+	r.warnings = append(r.warnings, fmt.Sprintf(format, args...))
+}
+
 func (r *restorer) clusterID() string {
 	return cmp.Or(r.Config.ClusterID, metadata.FormatUUID(r.Plan.id("cluster")))
 }
@@ -152,8 +177,13 @@ func (r *restorer) report() *Report {
 	rep := &Report{
 		Point: r.Plan.Point.String(), Time: r.Plan.Point.UTC(), ClusterID: r.clusterID(), Brokers: r.Plan.Brokers,
 		Topics: r.point.Image.NumTopics(), Partitions: len(r.point.Partitions), Tiered: []string{}, Fewer: []string{},
-		NodeID: r.Config.NodeID, Replicas: len(r.own),
+		NodeID: r.Config.NodeID, Replicas: len(r.own), Lost: r.losses(), Plan: r.Plan,
 	}
+	if r.Plan.Scanned != "" {
+		rep.Point = ""
+	}
+	rep.Stale, rep.Warnings = StaleOf(r.point)
+	rep.Warnings = append(rep.Warnings, r.warnings...)
 	for t := range r.point.Image.Topics() {
 		if r.isTiered(t.Name) {
 			rep.Tiered = append(rep.Tiered, t.Name)

@@ -1,0 +1,93 @@
+package restore
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"ottla/internal/backup/point"
+	"ottla/internal/health"
+	"ottla/internal/metadata"
+	"ottla/internal/objstore"
+	"ottla/internal/textfile"
+	"ottla/internal/tier/extent"
+)
+
+// timeFormat has milliseconds, so that --at with it chooses that very point.
+const timeFormat = "2006-01-02T15:04:05.000Z"
+
+func (r *restorer) readPoint(ctx context.Context) error {
+	if r.Plan.Scanned != "" {
+		return r.scanBucket(ctx)
+	}
+	names, err := point.List(ctx, r.Source)
+	if err != nil {
+		return err
+	}
+	r.point, err = point.Read(ctx, r.Source, names, r.Plan.Point)
+	return NameReadable(ctx, r.Source, names, err)
+}
+
+// NameReadable turns the damage of a point's own objects into an error that names the newest point
+// which can be read. No choice of topics helps against it, so the result is no *extent.DamageError.
+// Other errors stay as they are.
+func NameReadable(ctx context.Context, root objstore.Store, names []point.Name, damage error) error {
+	if !extent.IsDamage(damage) {
+		return damage
+	}
+	for _, series := range slices.Backward(point.BySeries(names)) {
+		var newest point.Name
+		for p, err := range point.Replay(ctx, root, series) {
+			if err == nil {
+				newest = p.Name
+			} else if !extent.IsDamage(err) {
+				return err
+			}
+		}
+		if newest != (point.Name{}) {
+			return fmt.Errorf("%s; the newest point that can be read is %s: take it with --at %s", damage.Error(), newest, newest.UTC().Format(timeFormat))
+		}
+	}
+	return fmt.Errorf("%s, and no other point can be read: put the object back, or restore the tiered topics with --without-points", damage.Error())
+}
+
+// selectTopics removes from the point what the plan leaves out, and finds the heads that stay in
+// the bucket.
+func (r *restorer) selectTopics(context.Context) error {
+	if len(r.Plan.Topics) > 0 {
+		if err := r.removeOthers(); err != nil {
+			return err
+		}
+	}
+	for k, part := range r.point.Partitions {
+		switch t, head := r.point.Image.TopicByID(k.TopicID), r.point.Heads[k]; {
+		case t == nil:
+			delete(r.point.Partitions, k)
+		case head.Tiered && part.Start < part.Tail && r.isTiered(t.Name):
+			r.tiered[k] = head
+		}
+	}
+	return nil
+}
+
+func (r *restorer) removeOthers() (err error) {
+	img := r.point.Image
+	if audit := r.Config.Security.AuditTopic; r.Draft && img.TopicByName(audit) != nil {
+		r.Plan.Topics = append(slices.Clip(r.Plan.Topics), audit) // other nodes may not know its name
+	}
+	r.Plan.Topics = sortedSet(r.Plan.Topics)
+	var known []string
+	var removals []metadata.Message
+	for t := range img.Topics() {
+		if known = append(known, t.Name); !health.Internal(t.Name, "") && !slices.Contains(r.Plan.Topics, t.Name) {
+			removals = append(removals, &metadata.RemoveTopicRecord{TopicID: t.ID})
+		}
+	}
+	for _, name := range r.Plan.Topics {
+		if img.TopicByName(name) == nil {
+			return fmt.Errorf("--only: %w", textfile.Unknown("topic", name, known))
+		}
+	}
+	r.point.Image, _, err = img.Apply(removals, 0, 0)
+	return err
+}
