@@ -12,11 +12,9 @@ import (
 	"ottla/internal/config"
 	"ottla/internal/metadata"
 	"ottla/internal/objstore"
-	"ottla/internal/record"
 	"ottla/internal/replica"
 	"ottla/internal/storage"
 	"ottla/internal/tier/extent"
-	"ottla/internal/txn"
 )
 
 const (
@@ -35,83 +33,51 @@ func (s *Service) fillTopic(ctx context.Context, id metadata.UUID, terms []term,
 		return errNewLeaders
 	}
 	from, _ := img.Config(metadata.ResourceTopic, t.Name, config.RestoreFrom)
-	p, old, err := readSource(ctx, root, from)
+	src, err := s.readSource(ctx, root, from)
 	if err != nil {
 		return err
 	}
-	if _, more := p.Partitions[extent.Key{TopicID: old, Partition: int32(t.NumPartitions())}]; more {
+	if len(src.keys) > t.NumPartitions() {
 		return fmt.Errorf("%s has more partitions than %s: add them", from, t.Name)
-	}
-	unfinished, err := s.unfinished(ctx, root, p)
-	if err != nil {
-		return err
 	}
 	var fills errgroup.Group
 	fills.SetLimit(maxFills)
 	for _, t := range terms {
 		fills.Go(func() (err error) {
-			f := filler{Service: s, term: t, unfinished: unfinished, progress: progress}
+			f := filler{Service: s, term: t, source: src, progress: progress}
 			if f.to, err = s.led(extent.Key{TopicID: id, Partition: t.Partition}, t.LeaderEpoch); err != nil {
 				return err
 			}
-			return f.fill(ctx, root, p, extent.Key{TopicID: old, Partition: t.Partition})
+			return f.fill(ctx, root, src.key(t.Partition))
 		})
 	}
 	return fills.Wait()
-}
-
-// readSource returns the point that config.RestoreFrom names, and the id of the topic in it.
-func readSource(ctx context.Context, root objstore.Store, from string) (_ *point.Point, id metadata.UUID, _ error) {
-	source, err := point.ParseTopic(from)
-	if err != nil {
-		return nil, id, err
-	}
-	names, err := point.List(ctx, root)
-	if err != nil {
-		return nil, id, err
-	}
-	p, err := point.Read(ctx, root, names, source.Point, source.Name, txn.Topic)
-	if err != nil {
-		return nil, id, err
-	}
-	if t := p.Image.TopicByName(source.Name); t != nil {
-		return p, t.ID, nil
-	}
-	return nil, id, fmt.Errorf("the point %s has no topic %s", source.Point, source.Name)
-}
-
-// unfinished reads the transaction log of a point.
-func (s *Service) unfinished(ctx context.Context, root objstore.Store, p *point.Point) (txn.Unfinished, error) {
-	u, from := txn.Unfinished{}, map[extent.Key]int64{}
-	for _, k := range p.KeysOf(txn.Topic) {
-		from[k] = 0
-	}
-	return u, p.ReadAll(ctx, root, from, func(_ extent.Key, batches []byte) error { return u.Read(batches, s.o.Codecs) })
 }
 
 // filler fills one partition. The log is all its state, so any leader can continue.
 //
 //  1. It appends the batches above the log end, at their offsets. Followers copy them, and the tier
 //     service uploads and evicts them, like any others.
-//  2. It ends the open transactions as the point's transaction log decides.
+//  2. It ends the open transactions as the source decides.
 //  3. It waits until all replicas have that, and the log start.
 type filler struct {
 	*Service
 	term
-	to         *replica.Partition
-	start      int64
-	unfinished txn.Unfinished
-	progress   func(t term, done bool)
+	to       *replica.Partition
+	start    int64
+	source   *fillSource
+	progress func(t term, done bool)
 }
 
-func (f *filler) fill(ctx context.Context, root objstore.Store, p *point.Point, from extent.Key) error {
+func (f *filler) fill(ctx context.Context, root objstore.Store, from extent.Key) error {
+	p := f.source.point
 	f.start = p.Partitions[from].Start
 	err := p.ReadAll(ctx, root, map[extent.Key]int64{from: f.to.Log().EndOffset()}, func(_ extent.Key, batches []byte) error { return f.append(ctx, batches) })
 	if err != nil {
 		return err
 	}
-	last, err := f.lastBatches(p.Partitions[from].End, p.Name.Time)
-	if err == nil && len(last) > 0 {
+	last, err := f.lastBatches(from)
+	if err == nil {
 		err = f.append(ctx, last)
 	}
 	if err != nil {
@@ -129,17 +95,15 @@ func (f *filler) fill(ctx context.Context, root objstore.Store, p *point.Point, 
 }
 
 // lastBatches returns what the log lacks after step 1.
-func (f *filler) lastBatches(end, timestamp int64) (batches []byte, err error) {
-	log := f.to.Log()
+func (f *filler) lastBatches(from extent.Key) (batches []byte, err error) {
+	log, end := f.to.Log(), f.source.point.Partitions[from].End
 	if log.EndOffset() < end {
 		if batches, err = point.EmptyBatch(end, f.LeaderEpoch); err != nil {
 			return nil, err
 		}
 	}
 	for i, open := range log.OpenTransactions() {
-		producer := record.ProducerInfo{ID: open.ProducerID, Epoch: open.Epoch, BaseSequence: record.NoSequence}
-		marker, err := record.EndTxnBatch(record.BuilderOptions{BaseOffset: max(end, log.EndOffset()) + int64(i), Producer: &producer}, timestamp,
-			record.EndTxnMarker{Commit: f.unfinished.Commits(open.ProducerID), CoordinatorEpoch: max(open.CoordinatorEpoch, 0)})
+		marker, err := point.Marker(max(end, log.EndOffset())+int64(i), f.LeaderEpoch, open, f.source.commits(from, open.ProducerID))
 		if err != nil {
 			return nil, err
 		}
@@ -150,6 +114,9 @@ func (f *filler) lastBatches(end, timestamp int64) (batches []byte, err error) {
 
 // append waits for the batches before, which the followers have copied during the download.
 func (f *filler) append(ctx context.Context, batches []byte) error {
+	if len(batches) == 0 {
+		return nil
+	}
 	if err := f.commit(ctx); err != nil {
 		return err
 	}

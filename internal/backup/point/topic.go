@@ -36,21 +36,33 @@ func (p *Point) KeysOf(topic string) []extent.Key {
 
 // LastWith returns the last point of a list that has a topic with that name and another id than
 // except.
-func LastWith(ctx context.Context, root objstore.Store, names []Name, topic string, except metadata.UUID) (*Point, bool, error) {
+func LastWith(ctx context.Context, root objstore.Store, names []Name, topic string, except metadata.UUID) (last Name, found bool, _ error) {
 	for _, series := range slices.Backward(BySeries(names)) {
-		var last Name
 		for p, err := range Replay(ctx, root, series, topic) {
 			if err != nil {
-				return nil, false, err
+				return last, false, err
 			}
 			if t := p.Image.TopicByName(topic); t != nil && t.ID != except {
 				last = p.Name
 			}
 		}
 		if last != (Name{}) {
-			p, err := Read(ctx, root, series, last, topic)
-			return p, err == nil, err
+			return last, true, nil
 		}
 	}
-	return nil, false, nil
+	return last, false, nil
+}
+
+// ReadAside returns a history that was set aside as a point with one topic, whose partition is k.
+// The value of ottla.restore.from for it is extent.Asides and the name.
+func ReadAside(ctx context.Context, root objstore.Store, name string) (_ *Point, k extent.Key, _ error) {
+	head, err := extent.ReadAside(ctx, root, name)
+	if err != nil {
+		return nil, k, err
+	}
+	img, _, err := metadata.Empty().Replace([]metadata.Message{&metadata.TopicRecord{Name: head.Topic, TopicID: head.TopicID}}, 0, 0)
+	if err != nil {
+		return nil, k, err
+	}
+	return OfHeads(Name{}, img, []extent.Head{head}), head.Key, nil
 }

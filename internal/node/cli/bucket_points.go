@@ -11,9 +11,11 @@ import (
 	"github.com/spf13/cobra"
 
 	"ottla/internal/backup/point"
+	"ottla/internal/backup/restore"
 	"ottla/internal/cli"
 	"ottla/internal/client/display"
 	"ottla/internal/objstore"
+	"ottla/internal/tier/extent"
 )
 
 const bucketURLHelp = `URL is s3://BUCKET/PREFIX or file:///FOLDER; the default is ottla.bucket.url. The keys
@@ -25,7 +27,8 @@ func bucketPoints(app *cli.App) *cobra.Command {
 		Use:   "points [URL]",
 		Short: "List the restore points in a bucket",
 		Long: `List the clusters in a bucket and their restore points. An idle cluster makes no new
-points. The command only lists; 'ottla bucket verify' reads.
+points. The command also names the partitions that were offline at the newest point, and what
+unclean elections have set aside. It reads no records; 'ottla bucket verify' does.
 
 ` + bucketURLHelp,
 		Args:    cli.UsageArgs(cobra.MaximumNArgs(1)),
@@ -40,7 +43,15 @@ points. The command only lists; 'ottla bucket verify' reads.
 			if err != nil {
 				return err
 			}
-			return app.Print(map[string]any{"clusters": clusters}, func(w io.Writer) { writePoints(w, clusters, all) })
+			listed := []listedCluster{}
+			for _, c := range clusters {
+				l, err := c.list(cmd.Context())
+				if err != nil {
+					return err
+				}
+				listed = append(listed, l)
+			}
+			return app.Print(map[string]any{"clusters": listed}, func(w io.Writer) { writePoints(w, listed, all) })
 		},
 	}
 	f.Add(cmd.Flags())
@@ -115,12 +126,57 @@ func (c storedCluster) until(atMs int64) ([]point.Name, error) {
 		}
 	}
 	if len(c.names) == 0 {
-		return nil, fmt.Errorf("cluster %s has no restore points: they need ottla.backup.enable=true", c.Name)
+		return nil, fmt.Errorf("cluster %s has no restore points: they need ottla.backup.enable=true; without --at its tiered topics are restored", c.Name)
 	}
 	return nil, fmt.Errorf("there is no point at or before %s: the oldest is of %s", pointTime(atMs), pointTime(c.names[0].Time))
 }
 
-func writePoints(w io.Writer, clusters []storedCluster, all bool) {
+// listedCluster is the result of bucketPoints for a cluster.
+type listedCluster struct {
+	storedCluster
+	weakened
+	Asides []storedAside `json:"set_aside"`
+}
+
+func (c storedCluster) list(ctx context.Context) (l listedCluster, err error) {
+	var newest point.Name
+	if len(c.names) > 0 {
+		newest = c.names[len(c.names)-1]
+	}
+	if l.weakened, err = c.weakenedAt(ctx, newest); err != nil {
+		return l, err
+	}
+	l.storedCluster = c
+	l.Asides, err = listAsides(ctx, c.root)
+	return l, err
+}
+
+// weakened has the result of restore.StaleOf.
+type weakened struct {
+	Stale    []restore.Stale `json:"stale_partitions"`
+	Warnings []string        `json:"warnings"`
+}
+
+// weakenedAt reads the series of a point only if that names stale partitions.
+func (c storedCluster) weakenedAt(ctx context.Context, name point.Name) (weakened, error) {
+	w := weakened{[]restore.Stale{}, []string{}}
+	if name == (point.Name{}) {
+		return w, nil
+	}
+	change, err := point.ReadChange(ctx, c.root, name)
+	if err == nil && len(change.Stale) > 0 {
+		var p *point.Point
+		if p, err = point.Read(ctx, c.root, c.names, name); err == nil {
+			w.Stale, w.Warnings = restore.StaleOf(p)
+		}
+	}
+	if extent.IsDamage(err) {
+		w.Warnings, err = append(w.Warnings, fmt.Sprintf("The newest point cannot be read: %v.", err)), nil
+	}
+	return w, err
+}
+
+func writePoints(w io.Writer, clusters []listedCluster, all bool) {
 	if len(clusters) == 0 {
 		fmt.Fprintln(w, noCluster)
 	}
@@ -128,6 +184,10 @@ func writePoints(w io.Writer, clusters []storedCluster, all bool) {
 		fmt.Fprintln(w, c)
 		for i := 0; all && i < len(c.names); i++ {
 			fmt.Fprintf(w, "  %s  %s\n", pointTime(c.names[i].Time), c.names[i])
+		}
+		writeWeakened(w, "  ", c.Stale, c.Warnings)
+		for _, a := range c.Asides {
+			fmt.Fprintf(w, "  %s\n", a)
 		}
 	}
 }

@@ -52,6 +52,7 @@ Exit code 0: all is intact; 1: it is not, or could not be read; 2: invalid argum
 type verifiedCluster struct {
 	Name string `json:"name"`
 	*restore.Verified
+	weakened // of the newest point that can be restored
 }
 
 func verifyClusters(ctx context.Context, app *cli.App, clusters []storedCluster) error {
@@ -66,7 +67,12 @@ func verifyClusters(ctx context.Context, app *cli.App, clusters []storedCluster)
 		if stop(); err != nil {
 			return fmt.Errorf("cluster %s: %w", c.Name, err)
 		}
-		results = append(results, verifiedCluster{c.Name, v})
+		newest, _ := point.ParseName(v.Newest)
+		weak, err := c.weakenedAt(ctx, newest)
+		if err != nil {
+			return fmt.Errorf("cluster %s: %w", c.Name, err)
+		}
+		results = append(results, verifiedCluster{c.Name, v, weak})
 	}
 	intact := !slices.ContainsFunc(results, func(c verifiedCluster) bool { return len(c.Problems) > 0 })
 	err := app.Print(map[string]any{"intact": intact, "clusters": results}, func(w io.Writer) {
@@ -90,6 +96,7 @@ func (c verifiedCluster) write(w io.Writer) {
 	case some:
 		fmt.Fprintf(w, "  %d of the points can be restored, the newest with --at %s\n", c.Restorable, pointTime(newest.Time))
 	default:
-		fmt.Fprintln(w, "  No point can be restored whole.")
+		fmt.Fprintln(w, "  No point can be restored whole. 'ottla restore' can select topics with --only, or go past the faults with --allow-loss.")
 	}
+	writeWeakened(w, "  ", c.Stale, c.Warnings)
 }

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -18,11 +19,14 @@ type restoreFlags struct {
 	atMs    int64
 	dryRun  bool
 	// For a node:
-	cluster, plan string
-	brokers       []int32
+	cluster, plan            string
+	brokers                  []int32
+	only                     []string
+	allowLoss, withoutPoints bool
+	source                   cli.NodeFlags
 	// For a topic:
-	topic, as string
-	configs   []string
+	topic, as, aside string
+	configs          []string
 }
 
 const restoreHelp = `Fill the empty folders of a new cluster from a restore point: records at their offsets,
@@ -33,8 +37,11 @@ Run it on each node, with the configuration that 'ottla serve' will get. Begin o
 controller with the lowest id, which prints the --plan for the others. The number of nodes
 may differ from the old cluster's. After an interruption, the same command continues.
 
+Of a cluster without points, it restores the uploaded records of the tiered topics.
+
 With --topic it restores one deleted topic into the running cluster, which does the work.
 Clients wait until the topic is whole. This needs the right to alter the cluster.
+--set-aside does the same for records that an unclean election has replaced.
 
 `
 
@@ -47,6 +54,7 @@ func restoreCommand(app *cli.App) *cobra.Command {
 		Args:  cli.UsageArgs(cobra.MaximumNArgs(1)),
 		Example: "  ottla restore file:///mnt/ottla --data /var/lib/ottla\n" +
 			"  ottla restore -c server.properties --at -2h --dry-run\n" +
+			"  ottla restore -c server.properties --source-config old.properties --only orders,payments\n" +
 			"  ottla restore file:///mnt/ottla --topic orders -b localhost:9092",
 	}
 	connect := app.ClientFlags(cmd)
@@ -55,12 +63,12 @@ func restoreCommand(app *cli.App) *cobra.Command {
 		if err := f.check(cmd); err != nil {
 			return err
 		}
-		bucket, closeBucket, err := openBucket(app, &f.serveFlags, f.url)
+		bucket, closeBucket, err := f.openSource(app)
 		if err != nil {
 			return err
 		}
 		defer closeBucket()
-		if f.topic == "" {
+		if !f.intoRunning() {
 			return f.restoreNode(cmd.Context(), app, bucket)
 		}
 		cl, err := connect()
@@ -70,18 +78,31 @@ func restoreCommand(app *cli.App) *cobra.Command {
 		defer cl.Close()
 		return f.restoreTopic(cmd.Context(), app, bucket, cl)
 	}
+	f.addFlags(cmd)
+	return cmd
+}
+
+func (f *restoreFlags) addFlags(cmd *cobra.Command) {
 	f.add(cmd)
 	clusterFlag(cmd, &f.cluster)
 	flags := cmd.Flags()
 	flags.StringVar(&f.at, "at", "", "take the last point at or before this `time`: 2025-06-01T12:00:00Z (UTC without a zone), -2h, or ms since 1970")
-	flags.BoolVar(&f.dryRun, "dry-run", false, "show what would be restored, and change nothing")
+	flags.BoolVar(&f.dryRun, "dry-run", false, "show what would be restored, check that its objects exist, and change nothing")
 	flags.Int32SliceVar(&f.brokers, "broker-ids", nil, "the `ids` of the new brokers (default: those of controller.quorum.voters, or this node)")
 	flags.StringVar(&f.plan, "plan", "", "the `plan` that the first node has printed")
+	flags.StringSliceVar(&f.only, "only", nil, "give the new cluster only these `topics`, besides the internal ones")
+	flags.BoolVar(&f.allowLoss, "allow-loss", false, "go past damaged and missing objects, and list the lost offsets")
+	flags.BoolVar(&f.withoutPoints, "without-points", false, "ignore the points, and restore all that was uploaded as tiered topics")
+	flags.StringVar(&f.source.File, "source-config", "", "`file` with the keys ottla.bucket.* of the old cluster's bucket, which then takes none from the node")
+	flags.StringArrayVar(&f.source.Set, "source-set", nil, "such a key as `name=value` (repeatable)")
+	flags.StringVar(&f.aside, "set-aside", "", "restore what was set aside under this `name` into the running cluster; needs --as")
 	flags.StringVarP(&f.topic, "topic", "t", "", "restore only this `topic`, into the running cluster")
 	flags.StringVar(&f.as, "as", "", "give the restored topic another `name`")
 	flags.StringArrayVar(&f.configs, "topic-config", nil, "give the restored topic the config `name=value` (repeatable)")
-	return cmd
 }
+
+// intoRunning tells whether a topic is restored, and not a node.
+func (f *restoreFlags) intoRunning() bool { return f.topic != "" || f.aside != "" }
 
 // check refuses flags that would have no effect, and reads --at.
 func (f *restoreFlags) check(cmd *cobra.Command) error {
@@ -89,9 +110,15 @@ func (f *restoreFlags) check(cmd *cobra.Command) error {
 		applies    bool
 		flags, why string
 	}{
-		{f.topic == "", "topic as topic-config bootstrap-server property command-config profile", "needs --topic with a name; --broker-ids names the brokers of a new cluster"},
-		{f.topic != "", "data listen cluster broker-ids plan", "is for a new cluster, not for --topic"},
-		{f.plan != "", "at broker-ids", "is part of --plan"},
+		{!f.intoRunning(), "topic as topic-config bootstrap-server property command-config profile", "needs --topic with a name; --broker-ids names the brokers of a new cluster"},
+		{f.aside == "", "set-aside", "needs a name that 'ottla bucket points' lists"},
+		{f.intoRunning(), "data listen cluster broker-ids plan only allow-loss without-points source-config source-set", "is for a new cluster, not for --topic or --set-aside"},
+		{f.aside != "", "topic at", "does not go with --set-aside"},
+		{f.as == "", "set-aside", "needs --as with the name of a new topic"},
+		{f.plan != "", "at broker-ids only allow-loss without-points", "is part of --plan"},
+		{f.withoutPoints, "at", "chooses a point, so it does not go with --without-points"},
+		{len(f.only) == 0 || slices.Contains(f.only, ""), "only", "needs the names of topics, separated by commas"},
+		{f.source.File == "", "source-config", "needs a file"},
 	} {
 		for name := range strings.FieldsSeq(rule.flags) {
 			if rule.applies && cmd.Flags().Changed(name) {

@@ -2,8 +2,6 @@ package cli
 
 import (
 	"context"
-	"crypto/rand"
-	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -13,7 +11,6 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"ottla/internal/backup/point"
 	"ottla/internal/backup/restore"
 	"ottla/internal/broker"
 	"ottla/internal/cli"
@@ -43,10 +40,13 @@ func (f *restoreFlags) restoreNode(ctx context.Context, app *cli.App, bucket obj
 		return err
 	}
 	env := broker.OS(slog.New(slog.NewTextHandler(app.Err, &slog.HandlerOptions{Level: slog.LevelError})))
-	o := restore.Options{Target: bucket, Config: cfg, DryRun: f.dryRun, FS: env.FS, Now: env.Now, Log: env.Log}
-	source, err := f.choosePlan(ctx, bucket, &o)
+	o := restore.Options{Config: cfg, DryRun: f.dryRun, FS: env.FS, Now: env.Now, Log: env.Log}
+	source, err := f.choosePlan(ctx, app, bucket, &o)
 	if err != nil {
 		return err
+	}
+	if !f.hasOwnSource() { // settings of its own must not become those of the node
+		o.Target = bucket
 	}
 	if cfg.Bucket.URL != "" && !f.dryRun {
 		own, closeOwn, err := openBucket(app, &f.serveFlags, "")
@@ -63,81 +63,27 @@ func (f *restoreFlags) restoreNode(ctx context.Context, app *cli.App, bucket obj
 	if r.Report, err = runRestore(ctx, app, o); err != nil {
 		return err
 	}
-	if !f.dryRun {
+	if o.Plan = r.Report.Plan; !f.dryRun {
 		r.Plan, r.Next = o.Plan.String(), f.serveCommand(app.Program, cfg.Bucket.URL == "" && len(r.Tiered) > 0)
 	}
 	return app.Print(r, func(w io.Writer) { r.write(w, app.Program, &o) })
-}
-
-// choosePlan sets o.Plan: that of the flag, that of an unfinished restore, or a new one.
-func (f *restoreFlags) choosePlan(ctx context.Context, bucket objstore.Store, o *restore.Options) (source storedCluster, _ error) {
-	plan, known, err := restore.Unfinished(o.FS, o.Config)
-	if f.plan != "" {
-		plan, err = restore.ParsePlan(f.plan)
-		known = true
-	}
-	if err != nil {
-		return source, cli.Usagef("%w", err)
-	}
-	clusters, err := findClusters(ctx, bucket, f.cluster)
-	if err != nil {
-		return source, err
-	}
-	if known {
-		clusters = slices.DeleteFunc(clusters, func(c storedCluster) bool { return !slices.Contains(c.names, plan.Point) })
-		if len(clusters) == 0 {
-			return source, fmt.Errorf("this restore began with the point of %s, but %w: begin again on empty folders", pointTime(plan.Point.Time), point.ErrNoPoint)
-		}
-	}
-	if source, err = onlyOne(clusters); err != nil {
-		return source, err
-	}
-	names, err := source.until(f.atMs)
-	if err != nil {
-		return source, err
-	}
-	name := names[len(names)-1]
-	// A time like -2h means another point by now. Other differences are refused by restore.Node.
-	samePoint := f.at == "" || f.at == "now" || f.at[0] == '-' || name == plan.Point
-	if o.Plan = plan; known && samePoint && (f.brokers == nil || slices.Equal(slices.Sorted(slices.Values(f.brokers)), plan.Brokers)) {
-		return source, nil
-	}
-	_, _ = rand.Read(plan.Seed[:]) // it never fails
-	if o.Plan, err = restore.NewPlan(o.Config, name, f.brokers, plan.Seed); err != nil {
-		return source, cli.Usagef("%w", err)
-	}
-	return source, nil
-}
-
-// onlyOne does not guess between clusters that have points.
-func onlyOne(clusters []storedCluster) (storedCluster, error) {
-	if len(clusters) == 0 {
-		return storedCluster{}, errors.New(noCluster)
-	}
-	chosen, choices := clusters[0], []string{}
-	for _, c := range clusters {
-		if len(c.names) > 0 {
-			chosen, choices = c, append(choices, "--cluster "+c.String())
-		}
-	}
-	if len(choices) > 1 {
-		return chosen, cli.Usagef("the bucket has several clusters; choose one: %s", strings.Join(choices, "; "))
-	}
-	return chosen, nil
 }
 
 func runRestore(ctx context.Context, app *cli.App, o restore.Options) (*restore.Report, error) {
 	var stop func()
 	o.Begin = func(r *restore.Report, done *atomic.Int64) {
 		total := r.DiskBytes + r.BucketBytes
-		app.Notef("Restoring the point of %s, about %s.", display.Time(&r.Time), display.Size(total))
+		app.Notef("Restoring %s, about %s.", origin(r), display.Size(total))
 		if hasOthers(&o) {
-			app.Notef("The other nodes can begin now, with --plan %s", o.Plan)
+			app.Notef("The other nodes can begin now, with --plan %s", r.Plan)
 		}
 		stop = showProgress(app, func() string {
 			done := min(done.Load(), total)
 			return fmt.Sprintf("%s of %s (%d%%)", display.Size(done), display.Size(total), 100*done/max(total, 1))
 		})
+	}
+	if o.Draft && o.Plan.AllowLoss {
+		app.Notef("Reading all objects, to find what is lost.")
 	}
 	r, err := restore.Node(ctx, o)
 	if stop != nil {
@@ -145,11 +91,19 @@ func runRestore(ctx context.Context, app *cli.App, o restore.Options) (*restore.
 	}
 	switch {
 	case extent.IsDamage(err):
-		err = fmt.Errorf("%w; put it back and repeat the command, or empty the folders and take a point that 'ottla bucket verify' finds whole", err)
+		err = fmt.Errorf("%w; put it back and repeat the command, or begin again on empty folders of all nodes: with --only and the other topics, "+
+			"with --allow-loss to go past it, or with --at and a point that 'ottla bucket verify' finds whole", err)
 	case err != nil && stop != nil:
 		app.Notef("The restore is unfinished. The same command continues it.")
 	}
 	return r, err
+}
+
+func origin(r *restore.Report) string {
+	if r.Point == "" {
+		return "the tiered topics without a point"
+	}
+	return "the point of " + display.Time(&r.Time)
 }
 
 // hasOthers tells whether this is the first of several nodes.
@@ -187,7 +141,11 @@ func (f *restoreFlags) serveCommand(program string, needsBucket bool) string {
 }
 
 func (r restoredNode) write(w io.Writer, program string, o *restore.Options) {
-	fmt.Fprintf(w, "point       %s of %s\n", display.Time(&r.Time), r.Source)
+	if r.Point == "" {
+		fmt.Fprintf(w, "point       none; the tiered topics of %s\n", r.Source)
+	} else {
+		fmt.Fprintf(w, "point       %s of %s\n", display.Time(&r.Time), r.Source)
+	}
 	fmt.Fprintf(w, "topics      %d, with %d partitions on the brokers %s\n", r.Topics, r.Partitions, display.IDs(r.Brokers))
 	fmt.Fprintf(w, "node %-6d %d replicas, %s in %s\n", r.NodeID, r.Replicas, display.Size(r.DiskBytes), strings.Join(o.Config.LogDirs, ", "))
 	if len(r.Tiered) > 0 {
@@ -196,6 +154,10 @@ func (r restoredNode) write(w io.Writer, program string, o *restore.Options) {
 	if len(r.Fewer) > 0 {
 		fmt.Fprintf(w, "replicas    fewer than before for %s\n", someOf(r.Fewer))
 	}
+	for _, l := range r.Lost {
+		fmt.Fprintf(w, "lost        %s-%d: offsets %d to %d\n", l.Topic, l.Partition, l.First, l.Last)
+	}
+	writeWeakened(w, "", r.Stale, r.Warnings)
 	if r.DryRun {
 		fmt.Fprintln(w, "\nNothing was changed. Leave out --dry-run to restore.")
 		return
@@ -209,4 +171,14 @@ func (r restoredNode) write(w io.Writer, program string, o *restore.Options) {
 		fmt.Fprintln(w, "It makes no backup of its own without ottla.bucket.url and ottla.backup.enable=true.")
 	}
 	fmt.Fprintf(w, "Retention and the expiry of offsets are paused. When the consumers have caught up:\n  %s config broker --delete %s\n", program, config.RetentionPaused)
+}
+
+// writeWeakened names the partitions that were offline, and the guarantees that do not hold.
+func writeWeakened(w io.Writer, indent string, stale []restore.Stale, warnings []string) {
+	for _, s := range stale {
+		fmt.Fprintf(w, "%sstale       %s\n", indent, s)
+	}
+	for _, warning := range warnings {
+		fmt.Fprintf(w, "%swarning     %s\n", indent, warning)
+	}
 }

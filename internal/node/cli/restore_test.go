@@ -88,6 +88,15 @@ func TestRestoreOfANode(t *testing.T) {
 	}
 	o.want("bucket verify $URL", 1, "is missing")
 	o.want("restore $URL --data $DIR/new --at "+early, 1, "is missing")
+	o.check(os.CopyFS(packs[0], os.DirFS(packs[0]+"-away")))
+	for _, pack := range o.objects("packs/*/*") {
+		o.flip(pack)
+	}
+	o.want("restore $URL --data $DIR/new --at "+early, 1, "is damaged")
+	o.want("restore $URL --data $DIR/new --allow-loss", 1, "or empty the folder")
+	o.want("restore $URL --data $DIR/new --only orders", 1, "or empty the folder")
+	o.want("restore $URL --data $DIR/empty --allow-loss --dry-run", 0, "lost        orders-0")
+	o.check(os.RemoveAll(packs[0]))
 	o.want("storage check $DIR/new", 1, "only partly restored")
 	o.want("restore $URL --data $DIR/new --at 2200-01-01", 1, "has an unfinished restore")
 	if err := os.Rename(packs[0]+"-away", packs[0]); err != nil {

@@ -15,12 +15,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/backup/point"
+	"ottla/internal/backup/restore"
 	"ottla/internal/cli"
 	"ottla/internal/client/display"
 	"ottla/internal/config"
 	"ottla/internal/metadata"
 	"ottla/internal/objstore"
 	"ottla/internal/tier"
+	"ottla/internal/tier/extent"
+	"ottla/internal/txn"
 )
 
 // restoredTopic is the result of restoreTopic.
@@ -32,6 +35,10 @@ type restoredTopic struct {
 	Replicas   int       `json:"replication_factor"`
 	Bytes      int64     `json:"bytes"`
 	DryRun     bool      `json:"dry_run"`
+	// SetAside is the source in place of Point and Time.
+	SetAside string          `json:"set_aside"`
+	Stale    []restore.Stale `json:"stale_partitions"`
+	Warnings []string        `json:"warnings"`
 }
 
 // topicRestore creates a topic that the cluster fills, and watches it.
@@ -42,7 +49,11 @@ type topicRestore struct {
 	admin  *kadm.Client
 	name   string
 	live   kadm.Metadata
-	point  *point.Point
+	// keys are the partitions in point. from and oldConfigs are configs of the new topic.
+	point      *point.Point
+	keys       []extent.Key
+	from       string
+	oldConfigs map[string]string
 }
 
 const restorePoll = 250 * time.Millisecond
@@ -52,7 +63,7 @@ func (f *restoreFlags) restoreTopic(ctx context.Context, app *cli.App, bucket ob
 	if t.live, err = t.admin.Metadata(ctx); err != nil {
 		return err
 	}
-	if t.point, err = t.findPoint(ctx, bucket); err != nil {
+	if err := t.findSource(ctx, bucket); err != nil {
 		return err
 	}
 	r := t.result()
@@ -69,55 +80,107 @@ func (f *restoreFlags) restoreTopic(ctx context.Context, app *cli.App, bucket ob
 	return app.Print(r, r.write)
 }
 
-func (t *topicRestore) findPoint(ctx context.Context, bucket objstore.Store) (*point.Point, error) {
+// findSource also checks that the objects exist.
+func (t *topicRestore) findSource(ctx context.Context, bucket objstore.Store) error {
+	c, err := t.findCluster(ctx, bucket)
+	if err != nil {
+		return err
+	}
+	remedy := "put it back"
+	if t.aside != "" {
+		err = t.findAside(ctx, c)
+	} else {
+		err = restore.NameReadable(ctx, c.root, c.names, t.findTopic(ctx, c))
+		remedy += ", or give --at and a point that 'ottla bucket verify' finds whole, or restore a new cluster with --only " + t.topic + " --allow-loss"
+	}
+	if err == nil && (t.dryRun || !t.live.Topics.Has(t.name)) {
+		err = restore.CheckListed(ctx, c.root, t.point)
+	}
+	if extent.IsDamage(err) {
+		return fmt.Errorf("%w; %s", err, remedy)
+	}
+	return err
+}
+
+// findTopic reads the point as the cluster will: with the transaction log.
+func (t *topicRestore) findTopic(ctx context.Context, c storedCluster) (err error) {
+	name, err := t.findPoint(ctx, c)
+	if err != nil {
+		return err
+	}
+	if t.point, err = point.Read(ctx, c.root, c.names, name, t.topic, txn.Topic); err != nil {
+		return err
+	}
+	t.keys, t.from = t.point.KeysOf(t.topic), point.Topic{Point: name, Name: t.topic}.String()
+	t.oldConfigs = t.point.Image.Configs(metadata.ResourceTopic, t.topic)
+	return nil
+}
+
+func (t *topicRestore) findCluster(ctx context.Context, bucket objstore.Store) (c storedCluster, _ error) {
 	wanted := t.live.Cluster
 	if catalog, visible := t.live.Topics[metadata.TierTopic]; visible {
 		wanted = strings.TrimSuffix(tier.Root(wanted, catalog.ID), "/")
 	}
 	clusters, err := findClusters(ctx, bucket, wanted)
 	if err != nil {
-		return nil, err
+		return c, err
 	}
 	if len(clusters) != 1 {
-		return nil, fmt.Errorf("several clusters in the bucket have the id %s: you need the right to describe the topic %s", wanted, metadata.TierTopic)
+		return c, fmt.Errorf("several clusters in the bucket have the id %s: you need the right to describe the topic %s", wanted, metadata.TierTopic)
+	}
+	return clusters[0], nil
+}
+
+func (t *topicRestore) findPoint(ctx context.Context, c storedCluster) (name point.Name, _ error) {
+	if len(c.names) == 0 {
+		return name, fmt.Errorf("--topic needs restore points (ottla.backup.enable=true), and this cluster has none. It deletes the objects of a deleted topic "+
+			"within minutes. What is left of a tiered topic can go into a new cluster: ottla restore URL --only %s --data FOLDER", t.topic)
 	}
 	if t.live.Topics.Has(t.name) {
-		return t.pointInUse(ctx, clusters[0])
+		return t.pointInUse(ctx)
 	}
-	names, err := clusters[0].until(t.atMs)
+	names, err := c.until(t.atMs)
 	if err != nil {
-		return nil, err
+		return name, err
 	}
 	var except metadata.UUID
 	if t.at == "" {
 		except = t.live.Topics[t.topic].ID // a client may have created the deleted topic again
 	}
-	p, found, err := point.LastWith(ctx, clusters[0].root, names, t.topic, except)
+	name, found, err := point.LastWith(ctx, c.root, names, t.topic, except)
 	switch {
 	case found || err != nil:
-		return p, err
+		return name, err
 	case except != metadata.UUID{}:
-		return nil, fmt.Errorf("no point has a deleted topic %s; for a copy of the present one, give --at", t.topic)
+		return name, fmt.Errorf("no point has a deleted topic %s; for a copy of the present one, give --at", t.topic)
 	}
-	return nil, fmt.Errorf("no point from %s to %s has a topic %s", pointTime(names[0].Time), pointTime(names[len(names)-1].Time), t.topic)
+	return name, fmt.Errorf("no point from %s to %s has a topic %s", pointTime(names[0].Time), pointTime(names[len(names)-1].Time), t.topic)
 }
 
 // pointInUse returns the point of a restore that is under way.
-func (t *topicRestore) pointInUse(ctx context.Context, c storedCluster) (*point.Point, error) {
+func (t *topicRestore) pointInUse(ctx context.Context) (point.Name, error) {
 	configs, err := t.describe(ctx)
 	if err != nil {
-		return nil, err
+		return point.Name{}, err
 	}
 	from, err := point.ParseTopic(configs[config.RestoreFrom])
 	if err != nil || from.Name != t.topic {
-		return nil, fmt.Errorf("topic %s exists, and a restore overwrites nothing: give another name with --as", t.name)
+		return point.Name{}, t.errExists()
 	}
-	return point.Read(ctx, c.root, c.names, from.Point, from.Name)
+	return from.Point, nil
+}
+
+func (t *topicRestore) errExists() error {
+	return fmt.Errorf("topic %s exists, and a restore overwrites nothing: give another name with --as", t.name)
 }
 
 func (t *topicRestore) result() restoredTopic {
-	r := restoredTopic{Topic: t.name, Point: t.point.Name.String(), Time: t.point.Name.UTC(), DryRun: t.dryRun}
-	for _, k := range t.point.KeysOf(t.topic) {
+	r := restoredTopic{Topic: t.name, SetAside: t.aside, DryRun: t.dryRun}
+	if t.aside == "" {
+		r.Point, r.Time = t.point.Name.String(), t.point.Name.UTC()
+	}
+	r.Stale, r.Warnings = restore.StaleOf(t.point)
+	for _, k := range t.keys {
 		head, tail := t.point.Size(k)
 		r.Partitions, r.Bytes, r.Replicas = r.Partitions+1, r.Bytes+head+tail, max(r.Replicas, int(t.point.Partitions[k].Replicas))
 	}
@@ -127,7 +190,7 @@ func (t *topicRestore) result() restoredTopic {
 // create lowers the replication factor only if the cluster has too few brokers, stopped ones included.
 func (t *topicRestore) create(ctx context.Context, r *restoredTopic) error {
 	configs := map[string]*string{}
-	for name, value := range t.point.Image.Configs(metadata.ResourceTopic, t.topic) {
+	for name, value := range t.oldConfigs {
 		configs[name] = &value
 	}
 	for _, setting := range t.configs {
@@ -136,7 +199,7 @@ func (t *topicRestore) create(ctx context.Context, r *restoredTopic) error {
 			return cli.Usagef("--topic-config %q is not name=value", setting)
 		}
 	}
-	configs[config.RestoreFrom] = new(point.Topic{Point: t.point.Name, Name: t.topic}.String())
+	configs[config.RestoreFrom] = &t.from
 	create := t.admin.CreateTopics
 	if t.dryRun {
 		create = t.admin.ValidateCreateTopics
@@ -197,10 +260,10 @@ func (t *topicRestore) progress(ctx context.Context) string {
 	req, ranges := kmsg.NewPtrListOffsetsRequest(), map[int32]point.Range{}
 	req.ReplicaID, req.Topics = -2, []kmsg.ListOffsetsRequestTopic{{Topic: t.name}}
 	var done, total int64
-	for _, k := range t.point.KeysOf(t.topic) {
+	for i, k := range t.keys {
 		p, r := kmsg.NewListOffsetsRequestTopicPartition(), t.point.Partitions[k].Range
-		p.Partition, p.Timestamp = k.Partition, -1
-		req.Topics[0].Partitions, ranges[k.Partition], total = append(req.Topics[0].Partitions, p), r, total+r.End-r.Start
+		p.Partition, p.Timestamp = int32(i), -1
+		req.Topics[0].Partitions, ranges[p.Partition], total = append(req.Topics[0].Partitions, p), r, total+r.End-r.Start
 	}
 	resp, err := req.RequestWith(ctx, t.client)
 	if err != nil {
@@ -219,6 +282,12 @@ func (r restoredTopic) write(w io.Writer) {
 	if r.DryRun {
 		verb = "would restore"
 	}
+	if r.SetAside != "" {
+		fmt.Fprintf(w, "%s %s from %s: one partition, replication factor %d, %s\n", verb, r.Topic, r.SetAside, r.Replicas, display.Size(r.Bytes))
+		fmt.Fprintln(w, "It has the old offsets, and keeps all records unless you gave --topic-config. What was set aside stays in the bucket.")
+		return
+	}
 	fmt.Fprintf(w, "%s %s as of %s: partitions %d, replication factor %d, %s\n", verb, r.Topic, display.Time(&r.Time), r.Partitions, r.Replicas, display.Size(r.Bytes))
 	fmt.Fprintln(w, "Groups have no offsets in it. Its retention applies, unless you gave --topic-config retention.ms=-1.")
+	writeWeakened(w, "", r.Stale, r.Warnings)
 }

@@ -1,14 +1,22 @@
 package compat
 
 import (
+	"bytes"
 	"errors"
 	"flag"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
+
+	"ottla/internal/backup/point"
+	"ottla/internal/config"
+	"ottla/internal/objstore"
+	"ottla/internal/tier/extent"
+	"ottla/internal/vfs"
 )
 
 var bucketName = flag.String("bucket", "", "write testdata/buckets/`name`")
@@ -49,6 +57,28 @@ func TestBucket(t *testing.T) {
 	}
 }
 
+// TestBucketWithoutPoints restores the tiered topics of each stored bucket from their extents alone.
+func TestBucketWithoutPoints(t *testing.T) {
+	t.Parallel()
+	backups, _ := filepath.Glob("testdata/buckets/*")
+	tiered, _ := filepath.Glob("testdata/tiered/*/bucket")
+	if len(backups) == 0 || len(tiered) == 0 {
+		t.Fatal("no stored bucket")
+	}
+	for _, dir := range append(backups, tiered...) {
+		t.Run(strings.TrimPrefix(filepath.ToSlash(dir), "testdata/"), func(t *testing.T) {
+			s := newShell(t)
+			check(t, os.CopyFS(filepath.Join(s.dir, "bucket"), os.DirFS(dir)))
+			s.must("restore --without-points --data $DIR/data " + bucket)
+			_, ready := s.start("serve --data $DIR/data" + setFlags(small+secured+firstUser+inBucket))
+			s.connectTo(ready(), "admin")
+			s.must("later | produce archive")
+			s.await("consume archive -e -f %o:%s", "0:aaa")
+			s.await("consume archive -e -f %s", "aaalater")
+		})
+	}
+}
+
 // writeBucket never replaces a stored bucket.
 func writeBucket(s *shell, dir string) {
 	node, ready := s.start("serve --data $DIR/data" + setFlags(small+secured+firstUser+backedUp))
@@ -80,4 +110,30 @@ func (r *recorder) backup(metrics entries) {
 	r.awaitPoint()
 	r.script("backup")
 	r.scrape(metrics)
+	if strings.Contains(r.must("restore --help"), "--allow-loss") {
+		r.weakenBucket("weak")
+		r.script("weak")
+	}
+}
+
+// weakenBucket copies a stored bucket, and gives it a stale partition, a history that was set aside
+// and a missing pack.
+func (s *shell) weakenBucket(folder string) {
+	ctx, dir := s.t.Context(), filepath.Join(s.dir, folder)
+	check(s.t, os.CopyFS(dir, os.DirFS("testdata/buckets/version-1")))
+	store, err := objstore.Open(config.Bucket{URL: "file://" + dir, Folder: dir}, objstore.Options{FS: vfs.OS{}, Random: rand.New(rand.NewPCG(1, 1))})
+	check(s.t, err)
+	defer store.Close()
+	roots, err := point.Roots(ctx, store)
+	check(s.t, err)
+	root := objstore.Prefixed(store, roots[0])
+	names, err := point.List(ctx, root)
+	check(s.t, err)
+	p, err := point.Read(ctx, root, names, names[len(names)-1])
+	check(s.t, err)
+	archive, next := p.Heads[p.KeysOf("archive")[0]], p.Name
+	next.Number++
+	data := (&point.Change{Name: next, Stale: map[extent.Key]int64{archive.Key: next.Time}}).Encode()
+	check(s.t, errors.Join(root.Put(ctx, next.Key(), bytes.NewReader(data), int64(len(data))), extent.WriteAside(ctx, root, &archive),
+		root.Delete(ctx, next.Series.PackKey(p.Partitions[p.KeysOf("orders")[0]].Pieces[0].Pack))))
 }
