@@ -38,6 +38,7 @@ type Log struct {
 	o               Options
 	events          chan Event // nil without a topic
 	denied, dropped atomic.Int64
+	hasID           bool // the client of Run has its producer id
 
 	mu     sync.Mutex
 	recent map[acl.Decision]bool

@@ -23,30 +23,65 @@ func (a *Log) Run(ctx context.Context, connect ...kgo.Opt) {
 		return
 	}
 	defer client.Close()
+	last, cancel := outlast(ctx, time.Second)
+	defer cancel()
 	minute := time.NewTicker(time.Minute)
 	defer minute.Stop()
 	a.awaitTopic(ctx)
 	for ctx.Err() == nil {
 		select {
 		case e := <-a.events:
-			a.produce(client, e)
+			a.produce(last, client, e)
 		case <-minute.C:
 			a.nextMinute()
 			a.o.CreateTopic(ctx)
 		case <-ctx.Done():
 		}
 	}
+	dropped := a.dropped.Load()
 	for range len(a.events) {
-		a.produce(client, <-a.events)
+		a.produce(last, client, <-a.events)
 	}
-	last, cancel := context.WithTimeout(context.Background(), time.Second)
-	defer cancel()
-	if client.Flush(last) != nil {
-		a.o.Log.Warn("the last events did not reach ottla.audit.topic", "events", client.BufferedProduceRecords())
+	_ = client.Flush(last) // what it leaves is counted next
+	if left := a.dropped.Load() - dropped + client.BufferedProduceRecords(); left > 0 {
+		a.o.Log.Warn("the last events did not reach ottla.audit.topic", "events", left)
 	}
 }
 
-func (a *Log) produce(client *kgo.Client, e Event) {
+// outlast returns a context that ends some time after ctx.
+func outlast(ctx context.Context, by time.Duration) (context.Context, context.CancelFunc) {
+	later, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	context.AfterFunc(ctx, func() {
+		select {
+		case <-time.After(by):
+			cancel()
+		case <-later.Done():
+		}
+	})
+	return later, cancel
+}
+
+// awaitProducerID reports whether the client got its id before ctx ended. Otherwise its goroutine
+// for one broker would load it and hold a sync.Mutex, on which those for the others wait. That
+// stops the clock of a synctest bubble.
+func awaitProducerID(ctx context.Context, client *kgo.Client) bool {
+	for ctx.Err() == nil {
+		if _, _, err := client.ProducerID(ctx); err == nil {
+			return true
+		}
+		select {
+		case <-time.After(time.Second / 4):
+		case <-ctx.Done():
+		}
+	}
+	return false
+}
+
+func (a *Log) produce(ctx context.Context, client *kgo.Client, e Event) {
+	if a.hasID = a.hasID || awaitProducerID(ctx, client); !a.hasID {
+		a.dropped.Add(1)
+		return
+	}
 	e.Node = a.o.NodeID
 	value, _ := json.Marshal(e) // its types cannot fail
 	client.TryProduce(context.Background(), &kgo.Record{Key: []byte(e.Principal), Value: value, Timestamp: e.Time}, func(_ *kgo.Record, err error) {
