@@ -49,6 +49,10 @@ type dir struct {
 	deleting atomic.Int32
 	// futures are the names of the …-future folders that were found at open.
 	futures []string
+	// retired has the partitions with a …-delete or …-stray folder, until findMissing.
+	retired map[logfile.PartitionKey]bool
+	// missing has the partitions of Manager.Missing; guarded by its lock.
+	missing map[logfile.PartitionKey]Absence
 	// logs is the number of the Manager's logs in the dir; guarded by its lock.
 	logs int
 	// clean is true if the last stop was clean; cleanEpoch is its broker epoch.
@@ -65,7 +69,7 @@ type dir struct {
 	// keptJournals are paths, see keepJournal.
 	keptJournals []string
 	// These are the contents of the checkpoints on disk.
-	points, starts, highWatermarks, cleaned, flushed, moves, scrubbed map[logfile.PartitionKey]int64
+	points, starts, highWatermarks, cleaned, flushed, moves, scrubbed, missingOnDisk map[logfile.PartitionKey]int64
 	// pointsHash is the hash of points, 0 until it is computed.
 	pointsHash uint64
 	// recent is the content of .ottla_flushed.recent, if it exists. Guarded by
@@ -234,7 +238,7 @@ func (d *dir) readState() error {
 		to   *map[logfile.PartitionKey]int64
 	}{
 		{logfile.RecoveryPointsFile, &d.points}, {logfile.StartOffsetsFile, &d.starts}, {logfile.HighWatermarksFile, &d.highWatermarks}, {logfile.CleanerOffsetsFile, &d.cleaned},
-		{logfile.MovesFile, &d.moves}, {logfile.ScrubFile, &d.scrubbed},
+		{logfile.MovesFile, &d.moves}, {logfile.ScrubFile, &d.scrubbed}, {logfile.MissingFile, &d.missingOnDisk},
 	} {
 		offsets, err := logfile.ReadOffsets(d.env.fs, filepath.Join(d.path, c.name))
 		var corrupt *logfile.CorruptError
@@ -274,6 +278,7 @@ func (d *dir) partitionPath(key logfile.PartitionKey) string {
 func (m *Manager) loadDir(ctx context.Context, d *dir) error {
 	keys, err := d.partitions()
 	if err == nil {
+		d.findMissing(keys)
 		err = d.beginReplay()
 	}
 	if err != nil {
@@ -332,6 +337,9 @@ func (d *dir) partitions() ([]logfile.PartitionKey, error) {
 	for _, e := range entries {
 		name := e.Name()
 		topic, partition, ok := logfile.ParsePartitionDir(name)
+		if !ok && e.IsDir() {
+			d.noteRetired(name)
+		}
 		switch {
 		case !e.IsDir() || topic == logfile.MetadataTopic:
 		case ok:

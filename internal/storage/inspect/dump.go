@@ -359,7 +359,8 @@ func (d *dumper) small(base string) error {
 				return nil
 			})
 		}
-	case strings.HasSuffix(base, "-checkpoint"), base == logfile.FlushedFile, base == logfile.RecentFlushedFile, base == logfile.MovesFile, base == logfile.ScrubFile:
+	case strings.HasSuffix(base, "-checkpoint"), base == logfile.FlushedFile, base == logfile.RecentFlushedFile, base == logfile.MovesFile, base == logfile.ScrubFile,
+		base == logfile.MissingFile:
 		parse = func(data []byte) error {
 			return logfile.DecodeCheckpoint(data, 3, func(f []string) error {
 				add("offset", DumpField{"topic", f[0]}, DumpField{"partition", number(f[1])}, DumpField{"offset", number(f[2])})

@@ -44,6 +44,7 @@ const (
 	JournalNeededFile  = "ottla_journal_needed"  // while the segments may lack records of the journal
 	RecordsLostFile    = "ottla_records_lost"    // until the controller knows that records of a journal may be lost
 	ExpiryFile         = "ottla_expiry"          // in the metadata dir; not hidden, so that `cp dir/*` copies it
+	MissingFile        = ".ottla_missing"        // the logs whose folder is missing, until the controller knows
 	MovesFile          = ".ottla_moves"          // the logs that will move into this dir
 	ScrubFile          = ".ottla_scrub"          // the position of the scrubber
 	ReserveFile        = ".ottla_reserve"        // reserved space for a full disk; Kafka reads only folders
