@@ -105,13 +105,57 @@ func (b *Broker) misspeltIn(settings map[string]string, source Source) (found []
 			continue
 		}
 		if b.wouldKeepMore(key, value) {
-			found = append(found, Ignored{name, source, name + " is no key of a broker; is " + key + "=" + value + " meant?", key})
+			found = append(found, Ignored{name, source, name + " is no key of a broker; is " + suggestion(key, value, source) + " meant?", key})
 		}
 		if tried++; tried == maxMisspelt {
 			break
 		}
 	}
 	return found
+}
+
+// suggestion returns a setting in a form that its level accepts, or only the key.
+func suggestion(key, value string, source Source) string {
+	ms := synonymsOf(key)[0]
+	if _, err := strconv.ParseInt(trim(value), 10, 64); err != nil && UnitOf(key) != "" { // it has a unit of its own
+		if number, err := WithoutUnit(key, value); err == nil {
+			value = number
+		} else if number, err := WithoutUnit(ms, value); err == nil {
+			key, value = ms, number
+		}
+	}
+	if key != ms && source != SourceStaticBroker { // only the synonym in ms is dynamic
+		if strings.HasPrefix(trim(value), "-") {
+			value = "-1"
+		} else if number, err := WithoutUnit(ms, trim(value)+UnitOf(key)); err == nil {
+			value = number
+		}
+		key = ms
+	}
+	if checkBrokerType(key, value) != nil {
+		return key
+	}
+	return key + "=" + value
+}
+
+// NeedsRestart tells whether a dynamic config means a deletion that only the start can set.
+func (i Ignored) NeedsRestart() bool {
+	d := deletionOf(i.key)
+	return d != nil && isReadOnly(d.brokerKey)
+}
+
+// otherUnits are names with a unit that no key has, with a key and what one unit is there.
+var otherUnits = map[string]struct {
+	key    string
+	factor int64
+}{
+	"log.retention.days":    {"log.retention.hours", 24},
+	"log.retention.day":     {"log.retention.hours", 24},
+	"log.retention.weeks":   {"log.retention.hours", 7 * 24},
+	"log.retention.seconds": {"log.retention.ms", 1000},
+	"log.retention.second":  {"log.retention.ms", 1000},
+	"log.retention.secs":    {"log.retention.ms", 1000},
+	"log.retention.sec":     {"log.retention.ms", 1000},
 }
 
 // shortNames are too far from the key that they mean, or nearer to another one.
@@ -127,12 +171,16 @@ func meantSetting(name, text string) (key, value string) {
 	if lookup(ScopeBroker, name) != nil {
 		return "", ""
 	}
-	name = strings.TrimPrefix(strings.ToLower(name), "cfg.") // KAFKA_CFG_… of another image
+	// The prefixes of KAFKA_… and of KAFKA_CFG_… of another image.
+	name = strings.TrimPrefix(strings.TrimPrefix(strings.ToLower(name), "kafka."), "cfg.")
 	if key := shortNames[name]; key != "" {
 		return key, text
 	}
-	if days, err := strconv.ParseInt(trim(text), 10, 32); err == nil && name == "log.retention.days" {
-		return "log.retention.hours", strconv.FormatInt(24*days, 10)
+	if unit, ok := otherUnits[name]; ok {
+		if n, err := strconv.ParseInt(trim(text), 10, 48); err == nil {
+			text = strconv.FormatInt(max(n*unit.factor, -1), 10)
+		}
+		return unit.key, text
 	}
 	nearest := 3 // edits; of two names that are as near, the larger unit wins
 	for _, d := range deletions {

@@ -13,6 +13,8 @@ func TestSettingsThatPause(t *testing.T) {
 		"log.retention.ms=forever":            "retention by time",
 		"log.retention.hour=720":              "retention by time",
 		"log.retention.days=30":               "retention by time",
+		"log.retention.seconds=2592000":       "retention by time",
+		"kafka.log.retention.hours=720":       "retention by time",
 		"cfg.log.retention.hours=720":         "retention by time",
 		"log.retention=720h":                  "retention by time",
 		"log.retension.hrs=720":               "retention by time",
@@ -67,5 +69,24 @@ func TestAlterationKeepsLimitsOfTheMachine(t *testing.T) {
 func TestLongestOffsetsRetention(t *testing.T) {
 	if got := mustLoad(t, "offsets.retention.minutes=2147483647").Groups.OffsetsRetention; got < 200*365*24*time.Hour {
 		t.Errorf("the retention is %v", got)
+	}
+}
+
+func TestSuggestionWorksAtItsLevel(t *testing.T) {
+	for typo, want := range map[string][2]string{ // in a file, and as a dynamic config
+		"log.retention.hour=2000":       {"log.retention.hours=2000", "log.retention.ms=7200000000"},
+		"log.retention.hour=30d":        {"log.retention.hours=720", "log.retention.ms=2592000000"},
+		"log.retention.min=-1":          {"log.retention.minutes=-1", "log.retention.ms=-1"},
+		"log.retention.min=20000":       {"log.retention.minutes=20000", "log.retention.ms=1200000000"},
+		"log.retention.seconds=2592000": {"log.retention.ms=2592000000", "log.retention.ms=2592000000"},
+		"log.retention.hour=long":       {"log.retention.hours", "log.retention.ms"},
+	} {
+		name, value, _ := strings.Cut(typo, "=")
+		dynamic, _ := mustLoad(t, "").With(nil, map[string]string{name: value})
+		for i, b := range []*Broker{mustLoad(t, typo), dynamic} {
+			if got := b.Ignored(); len(got) != 1 || !strings.HasSuffix(got[0].Reason, "is "+want[i]+" meant?") {
+				t.Errorf("%s: %v, want %s", typo, got, want[i])
+			}
+		}
 	}
 }
