@@ -128,6 +128,7 @@ func (a *App) alterConfigs(ctx context.Context, cl *kgo.Client, kind kmsg.Config
 	}
 	if kind == kmsg.ConfigResourceTypeBroker {
 		a.noteMisspelt(change)
+		a.noteClockUnit(change)
 	}
 	deletions = withoutRefused(deletions, altered)
 	for _, line := range deletions.Lines() {
@@ -147,9 +148,9 @@ func (a *App) alterConfigs(ctx context.Context, cl *kgo.Client, kind kmsg.Config
 		for _, r := range altered {
 			switch {
 			case r.Altered:
-				fmt.Fprintf(w, "altered %s %s\n", what, r.Name)
+				fmt.Fprintf(w, "altered %s\n", resourceText(what, r.Name))
 			case r.Error == nil:
-				fmt.Fprintf(w, "would alter %s %s\n", what, r.Name)
+				fmt.Fprintf(w, "would alter %s\n", resourceText(what, r.Name))
 			}
 		}
 	})
@@ -166,6 +167,22 @@ func (a *App) noteMisspelt(change client.ConfigChange) {
 			a.Notef("ottla: %s is no key of a broker, so its value has no effect: see 'ottla config list'", name)
 		}
 	}
+}
+
+// noteClockUnit warns of a time in ms, which confirms no clock.
+func (a *App) noteClockUnit(change client.ConfigChange) {
+	const year5000 = 95_617_584_000 // in seconds; in ms it is in 1973
+	if told, _ := strconv.ParseInt(change.Set[config.ClockConfirm], 10, 64); told > year5000 {
+		a.Notef("ottla: %s takes seconds since 1970, as from 'date +%%s', so this value confirms no clock", config.ClockConfirm)
+	}
+}
+
+// resourceText names a resource. The one without a name has the defaults of all brokers.
+func resourceText(what, name string) string {
+	if name == "" {
+		return what + " defaults"
+	}
+	return what + " " + name
 }
 
 func (f *configFlags) change() (client.ConfigChange, error) {

@@ -46,6 +46,9 @@ topics:
 		"config broker 1 --set log.retention.ms=15d":           "inherits will lose about 30",
 		"config broker --delete log.retention.ms":              "inherits will lose about 30 .* 20 days",
 		"config broker --set log.retention.ms=50d":             silent,
+
+		"config broker --set ottla.clock.confirm=1798000000000": "^would alter broker defaults .* takes seconds",
+		"config broker --set log.retention.seconds=2592000":     "is no key of a broker",
 	} {
 		a.step(command+" --dry-run", "", 0, want)
 	}
