@@ -96,3 +96,89 @@ func TestUncleanElectionWaitsForAnOfflineLogDir(t *testing.T) {
 		c.wantRecords(1, "new")
 	}, "log.dirs=/old,/new", "metadata.log.dir=/metadata")
 }
+
+// withoutFolder takes the folder of t-0 from a stopped node.
+func (c *cluster) withoutFolder(id int32) (putBack func()) {
+	w := c.world(id)
+	w.must(w.mem.Rename("/data/t-0", "/away"))
+	return func() { w.must(w.mem.Rename("/away", "/data/t-0")) }
+}
+
+func TestOnlyReplicaLacksItsFolder(t *testing.T) {
+	t.Parallel()
+	withFirstBroker(t, func(t *testing.T, c *cluster) {
+		c.place("t", 1)
+		c.connect(1).mustProduce("t", 0, "old")
+		c.stop(1)
+		putBack := c.withoutFolder(1)
+		for range 2 {
+			c.start(1)
+			c.wantLeader(metadata.NoLeader)
+			c.stop(1)
+		}
+		putBack()
+		c.start(1)
+		c.wantRecords(1, "old")
+
+		c.stop(1)
+		c.withoutFolder(1)
+		c.stop(9) // the first start cannot report the loss
+		if c.tryStart(1) == nil {
+			t.Fatal("it starts without a controller")
+		}
+		c.start(9, 1)
+		c.wantLeader(metadata.NoLeader)
+		c.awaitLog(1, "elect --unclean --topic t --execute")
+		c.connect(1).electUnclean("t")
+		c.wantRecords(1)
+		c.stop(1)
+		c.start(1)
+		c.wantRecords(1)
+	}, "initial.broker.registration.timeout.ms=5000")
+}
+
+func TestEligibleReplicaCopiesItsMissingFolder(t *testing.T) {
+	t.Parallel()
+	withFirstBroker(t, func(_ *testing.T, c *cluster) {
+		c.start(2)
+		c.place("t", 1, 2)
+		c.connect(1).alter(ofTopic, "t", "min.insync.replicas", "2")
+		c.connect(1).mustProduce("t", 0, "old")
+		c.stop(2)
+		c.stop(1)
+		c.withoutFolder(1)
+		c.start(1)
+		c.wantLeader(metadata.NoLeader)
+		c.start(2)
+		c.await("a whole ISR", func() bool { return len(c.image().TopicByName("t").Partition(0).ISR) == 2 })
+		c.stop(2)
+		c.wantRecords(1, "old")
+	})
+}
+
+func TestFolderIsMissingAfterACrash(t *testing.T) {
+	t.Parallel()
+	withFirstBroker(t, func(t *testing.T, c *cluster) {
+		writeAndCheckpoint := func() {
+			c.connect(1).mustProduce("t", 0, "old")
+			c.world(1).must(c.nodes[1].storage.Checkpoint())
+		}
+		c.place("t", 1)
+		writeAndCheckpoint()
+		c.connect(1).delete("t")
+		c.settle()
+		c.kill(1)
+		req := kmsg.NewPtrCreateTopicsRequest()
+		req.Topics = []kmsg.CreateTopicsRequestTopic{{Topic: "t", NumPartitions: 1, ReplicationFactor: 1}}
+		wantCode(t, "create", c.nodes[9].controller.CreateTopics(t.Context(), req).Topics[0].ErrorCode, protocol.None)
+		c.start(1)
+		c.wantRecords(1)
+		c.awaitNoWarnings()
+
+		writeAndCheckpoint()
+		c.kill(1)
+		c.withoutFolder(1)
+		c.start(1)
+		c.awaitWarning(1, "folders were missing")
+	})
+}

@@ -46,6 +46,7 @@ func (n *Node) warnings() []health.Finding {
 		n.reported.all(),
 		n.journalWarnings(),
 		n.brokenWarnings(),
+		n.emptiedWarnings(),
 	)
 }
 
@@ -63,6 +64,19 @@ func (n *Node) brokenWarnings() []health.Finding {
 	w.Topics = slices.Compact(w.Topics)
 	w.Remedy = "stop the node, repair what 'ottla storage verify' and the log name, and start it again"
 	return []health.Finding{w}
+}
+
+// emptiedWarnings names the topics that may have lost a folder before this start.
+func (n *Node) emptiedWarnings() []health.Finding {
+	topics := n.replicas.Emptied()
+	if len(topics) == 0 {
+		return nil
+	}
+	return []health.Finding{{
+		Message: fmt.Sprintf("broker %d has begun partitions empty whose folders were missing after a crash", n.static.NodeID),
+		Topics:  topics,
+		Remedy:  "unless these topics were just created again, stop the node and put the folders back; a restart ends this warning",
+	}}
 }
 
 // describeHealth adds the warnings to the state of the bucket. Released clients show them from there.

@@ -152,6 +152,9 @@ func (b *Broker) TopicInForce(overrides map[string]string) (Topic, error) {
 	return t, err
 }
 
+// KeepAll pauses retention and compaction.
+func (t *Topic) KeepAll() { t.RetentionMs, t.RetentionBytes, t.CompactionPaused = -1, -1, true }
+
 // keepDespite sets what deletes nothing in the place of an invalid config.
 func (t *Topic) keepDespite(name string) {
 	if name == RemoteEnable {

@@ -105,6 +105,9 @@ func replicasLost(v *view, broker int32, assigned []metadata.Message, lost map[m
 			p := t.Partition(index)
 			change := v.change(t, p)
 			change.isr = without(p.ISR, []int32{broker})
+			if dir, _ := p.Directory(broker); dir == metadata.DirLost { // it has no records, so it leaves the ELR too (R11)
+				change.uncleanShutdown = broker
+			}
 			if m := change.build(); m != nil {
 				records = append(records, m)
 			}

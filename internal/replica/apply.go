@@ -52,6 +52,7 @@ func (m *Manager) Apply(img *metadata.Image, delta *metadata.Delta) error {
 		errs = append(errs, m.findStrays(img)...)
 		errs = append(errs, m.resumeMoves())
 	}
+	m.options.Storage.ForgetMissing(m.lossUnreported)
 	if len(delta.Brokers) > 0 {
 		for p := range m.All() {
 			p.brokersChanged()
@@ -168,6 +169,9 @@ func (m *Manager) topicConfig(img *metadata.Image, topic string) (*config.Topic,
 		err = fmt.Errorf("config of topic %s: %w", topic, err)
 	}
 	c.KeepState(topic, overrides)
+	if m.isHeld(topic) {
+		c.KeepAll()
+	}
 	return m.configs.Share(c), err
 }
 
@@ -222,53 +226,7 @@ func (m *Manager) openLog(tp storage.TopicPartition, part *metadata.Partition, c
 			return nil, err
 		}
 	}
-	dir, _ := part.Directory(m.options.NodeID)
-	switch {
-	case dir == metadata.DirUnassigned && part.Recovering && m.electable(part) && !m.options.Storage.AllOnline():
-		return nil, fmt.Errorf("%w, and may be in the log dir that is offline: repair that dir, or remove it from log.dirs, and restart", errLost)
-	case dir == metadata.DirMigrating, dir == metadata.DirUnassigned, m.replaced(dir, part, c):
-		dir = metadata.UUID{}
-	case m.gone(dir):
-		return nil, fmt.Errorf("its log dir is gone: put the disk back, or start a broker with another replica; if all are lost, "+
-			"'ottla cluster elect --unclean --topic %s --execute' begins the partition empty", tp.Topic)
-	case dir == metadata.DirLost:
-		return nil, errors.New("its log dir is lost")
-	}
-	return m.options.Storage.Create(tp, *c, dir)
-}
-
-var errLost = errors.New("its folder is missing")
-
-// Lost tells whether a replica has no log and must not begin an empty one. The
-// controller cannot tell that from the node's log dirs.
-func (m *Manager) Lost(topic string, partition int32) bool {
-	m.mu.RLock()
-	defer m.mu.RUnlock()
-	return errors.Is(m.failed[key{topic, partition}], errLost)
-}
-
-// electable tells whether the controller counts on the records of this node's replica.
-func (m *Manager) electable(part *metadata.Partition) bool {
-	return slices.Contains(slices.Concat(part.ISR, part.ELR, part.LastKnownELR), m.options.NodeID)
-}
-
-// replaced tells whether a replica must begin again in another log dir: its disk
-// was replaced, and other replicas have the records. While a dir is offline, the
-// log may still be there. A replica that the controller would elect stays offline:
-// the others would truncate their logs to its empty one. So does an only replica,
-// unless its dir just has a new id, or its topic accepts a loss.
-func (m *Manager) replaced(dir metadata.UUID, part *metadata.Partition, c *config.Topic) bool {
-	stays := m.electable(part)
-	if len(part.Replicas) == 1 {
-		stays = !slices.Contains(m.options.FormerDirs, dir) && !c.UncleanLeader
-	}
-	return !stays && m.gone(dir)
-}
-
-// gone tells whether a log dir is none of this node's, online or offline.
-func (m *Manager) gone(dir metadata.UUID) bool {
-	store := m.options.Storage
-	return store.AllOnline() && !slices.ContainsFunc(store.Dirs(), func(d storage.Dir) bool { return d.ID == dir })
+	return m.createLog(tp, part, c)
 }
 
 // affected returns the partitions whose configs may have changed. A change of a

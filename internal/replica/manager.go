@@ -83,6 +83,8 @@ type Manager struct {
 	// failed holds the partitions of this node whose log could not be opened or
 	// created, with the error.
 	failed map[key]error
+	// held are the topics of Hold, sorted. emptied are those of Emptied.
+	held, emptied []string
 	// offline holds the failed log dirs, by id. A dir may fail between the
 	// creation of a partition's log and the registration of the partition.
 	offline map[[16]byte]storage.DirFailure

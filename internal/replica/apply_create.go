@@ -1,0 +1,98 @@
+package replica
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+
+	"ottla/internal/config"
+	"ottla/internal/metadata"
+	"ottla/internal/storage"
+)
+
+// This file decides whether a replica without a log may begin an empty one.
+
+var errLost = errors.New("its folder is missing")
+
+const lostRemedy = "put it back and restart, or start a broker with another replica; if all are lost, " +
+	"'ottla cluster elect --unclean --topic %s --execute' begins the partition empty"
+
+func (m *Manager) createLog(tp storage.TopicPartition, part *metadata.Partition, c *config.Topic) (*storage.Log, error) {
+	dir, _ := part.Directory(m.options.NodeID)
+	absence := m.options.Storage.Missing(tp.Topic, tp.Partition)
+	electedEmpty := dir == metadata.DirUnassigned && part.Recovering && m.electable(part)
+	switch {
+	case electedEmpty && !m.options.Storage.AllOnline():
+		return nil, fmt.Errorf("%w, and may be in the log dir that is offline: repair that dir, or remove it from log.dirs, and restart", errLost)
+	case absence == storage.SurelyMissing && !electedEmpty && m.needed(part, c):
+		return nil, fmt.Errorf("%w: "+lostRemedy, errLost, tp.Topic)
+	case dir == metadata.DirMigrating, dir == metadata.DirUnassigned, m.replaced(dir, part, c):
+		dir = metadata.UUID{}
+	case m.gone(dir):
+		return nil, fmt.Errorf("its folder or its disk is gone: "+lostRemedy, tp.Topic)
+	case dir == metadata.DirLost:
+		return nil, errors.New("its log dir is lost")
+	}
+	if absence != storage.NotMissing {
+		m.options.Log.Warn("a checkpoint lists a partition whose folder is missing; the replica begins empty", "topic", tp.Topic, "partition", tp.Partition)
+	}
+	if absence == storage.MaybeMissing && m.needed(part, c) {
+		m.mu.Lock()
+		m.emptied = append(m.emptied, tp.Topic)
+		m.mu.Unlock()
+	}
+	return m.options.Storage.Create(tp, *c, dir)
+}
+
+// electable tells whether the controller counts on the records of this node's replica.
+func (m *Manager) electable(part *metadata.Partition) bool {
+	return slices.Contains(slices.Concat(part.ISR, part.ELR, part.LastKnownELR), m.options.NodeID)
+}
+
+// needed tells whether a replica that has lost its log must stay offline. If the controller
+// elected it, the others would truncate their logs to its empty one. An only replica stays
+// offline unless its topic accepts a loss.
+func (m *Manager) needed(part *metadata.Partition, c *config.Topic) bool {
+	if len(part.Replicas) == 1 {
+		return !c.UncleanLeader
+	}
+	return m.electable(part)
+}
+
+// replaced tells whether a replica must begin again in another log dir: its disk was replaced,
+// or the dir of an only replica just has a new id. While a dir is offline, the log may still be there.
+func (m *Manager) replaced(dir metadata.UUID, part *metadata.Partition, c *config.Topic) bool {
+	renamed := len(part.Replicas) == 1 && slices.Contains(m.options.FormerDirs, dir)
+	return (renamed || !m.needed(part, c)) && m.gone(dir)
+}
+
+// gone tells whether a log dir is none of this node's, online or offline.
+func (m *Manager) gone(dir metadata.UUID) bool {
+	store := m.options.Storage
+	return store.AllOnline() && !slices.ContainsFunc(store.Dirs(), func(d storage.Dir) bool { return d.ID == dir })
+}
+
+// Lost tells whether a replica has no log and must not begin an empty one. The
+// controller cannot tell that from the node's log dirs.
+func (m *Manager) Lost(topic string, partition int32) bool {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return errors.Is(m.failed[key{topic, partition}], errLost)
+}
+
+// lossUnreported tells whether only this node knows that a replica is Lost.
+func (m *Manager) lossUnreported(topic string, partition int32) bool {
+	if !m.Lost(topic, partition) {
+		return false
+	}
+	dir, _ := m.image.Load().TopicByName(topic).Partition(partition).Directory(m.options.NodeID)
+	return dir != metadata.DirLost
+}
+
+// Emptied returns the topics with a replica that began empty at this start, and may have had
+// records that no other has.
+func (m *Manager) Emptied() []string {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return slices.Compact(slices.Sorted(slices.Values(m.emptied)))
+}
