@@ -50,6 +50,10 @@ var plainName = regexp.MustCompile(`^[\w.-]+$`)
 
 func (n *Node) configRemedy(c config.Ignored) string {
 	command := "ottla config broker"
+	if c.Waits() {
+		return "if that is a mistake, correct it and restart the node; otherwise it deletes an hour after its start, " +
+			"or after 'ottla config broker --set " + config.RetentionConfirm + "=$(date +%s)'"
+	}
 	switch c.Source {
 	case config.SourceDefault:
 		return "start the node with that setting; to give the data up, start each broker with the value of " + c.Name + " that you want"
@@ -60,6 +64,9 @@ func (n *Node) configRemedy(c config.Ignored) string {
 	}
 	if !plainName.MatchString(c.Name) {
 		c.Name = "NAME"
+	}
+	if c.NeedsRestart() {
+		return fmt.Sprintf("put what was meant into the file of each broker and restart it, then run '%s --delete %s'", command, c.Name)
 	}
 	if c.Pauses() != "" { // removing it alone would let the next level delete
 		return fmt.Sprintf("first set what was meant with '%s --set'; if the warning stays, add '--delete %s'", command, c.Name)

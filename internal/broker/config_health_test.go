@@ -80,6 +80,7 @@ func TestMissingRetentionSetting(t *testing.T) {
 		r.wantStart(0)
 		r.awaitWarning(1, "is log.retention.hours=720 meant?")
 		restart()
+		r.alter(ofBroker, "", config.RetentionConfirm, "1")
 		r.awaitNoWarnings()
 		r.wantStart(1)
 	})
@@ -100,6 +101,7 @@ func TestNewDiskLacksTheSettingOfItsPeers(t *testing.T) {
 			c.stop(id)
 			c.start(id)
 		}
+		c.connect(3).alter(ofBroker, "", config.RetentionConfirm, "1")
 		c.awaitNoWarnings()
 		c.wantStart(1)
 		if got := c.nodes[3].storage.Log("t", 0).Config().RetentionMs; got < 0 {

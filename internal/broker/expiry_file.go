@@ -19,6 +19,8 @@ import (
 type expiryState struct {
 	// Settings are those of config.Broker.ForNextStart.
 	Settings map[string]string `json:"settings,omitempty"`
+	// Limits are those of config.Broker.LimitsForNextStart.
+	Limits map[string]string `json:"limits,omitempty"`
 	// Clock is a recent reading while the wall clock is in doubt.
 	Clock wallclock.Reading `json:"clock,omitzero"`
 	// Time is a recent time of expiry in ms.
@@ -28,7 +30,8 @@ type expiryState struct {
 // serves tells whether a saved state is close enough to the present one.
 func (s expiryState) serves(now expiryState) bool {
 	recent := func(ageMs int64, limit time.Duration) bool { return ageMs >= 0 && ageMs < limit.Milliseconds() }
-	return maps.Equal(s.Settings, now.Settings) && recent(now.Clock.Wall-s.Clock.Wall, 30*time.Second) && recent(now.Time-s.Time, time.Hour)
+	return maps.Equal(s.Settings, now.Settings) && maps.Equal(s.Limits, now.Limits) &&
+		recent(now.Clock.Wall-s.Clock.Wall, 30*time.Second) && recent(now.Time-s.Time, time.Hour)
 }
 
 func (n *Node) expiryPath() string { return filepath.Join(n.static.MetadataLogDir, logfile.ExpiryFile) }
@@ -44,7 +47,11 @@ func (n *Node) loadExpiry(context.Context) error {
 			"check the clock and the settings of retention, then delete the file",
 		}
 	}
-	n.config.Store(n.static.After(n.savedExpiry.Settings))
+	cfg := n.static.After(n.savedExpiry.Settings)
+	if n.static.BrokerRole {
+		cfg = cfg.Following(n.savedExpiry.Limits)
+	}
+	n.config.Store(cfg)
 	n.wall.Resume(n.savedExpiry.Clock)
 	n.wall.Follow(n.savedExpiry.Time)
 	return nil
@@ -52,7 +59,8 @@ func (n *Node) loadExpiry(context.Context) error {
 
 // saveExpiry writes the file if it is out of date. After a failure the next call tries again.
 func (n *Node) saveExpiry() {
-	next := expiryState{Settings: n.config.Load().ForNextStart(), Time: cmp.Or(n.wall.Expiry(), n.savedExpiry.Time)}
+	cfg := n.config.Load()
+	next := expiryState{Settings: cfg.ForNextStart(), Limits: cfg.LimitsForNextStart(n.static), Time: cmp.Or(n.wall.Expiry(), n.savedExpiry.Time)}
 	if r := n.wall.Reading(); r.Wall != r.Believed {
 		next.Clock = r
 	}

@@ -12,11 +12,11 @@ import (
 )
 
 // keepsFeature and name=value make a feature that is never finalized. With it a broker registers
-// a setting that keeps data, so that one on a new disk notices if it lacks that setting.
+// a setting that keeps data, so that another one notices if it keeps less.
 const keepsFeature = "ottla.keeps."
 
 func (n *Node) keepsFeatures() (features []kmsg.BrokerRegistrationRequestFeature) {
-	settings := n.static.Keeping()
+	settings := n.static.ForPeers()
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		features = append(features, kmsg.BrokerRegistrationRequestFeature{Name: keepsFeature + name + "=" + settings[name]})
 	}
@@ -44,12 +44,11 @@ func (n *Node) followPeers(img *metadata.Image, delta *metadata.Delta) *metadata
 	if len(delta.Brokers) == 0 {
 		return delta
 	}
-	before := n.config.Load()
-	next := before.Beside(n.peerSettings(img))
-	if next == before {
+	peers := n.peerSettings(img)
+	before, next := n.changeConfig(func(c *config.Broker) *config.Broker { return c.Beside(peers) })
+	if slices.Equal(before.Ignored(), next.Ignored()) {
 		return delta
 	}
-	n.config.Store(next)
 	changed := *delta
 	changed.Configs = append(slices.Clone(delta.Configs), metadata.ConfigResource{Type: metadata.ResourceBroker})
 	return &changed

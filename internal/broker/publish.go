@@ -69,14 +69,25 @@ func (n *Node) reconfigure(img *metadata.Image, delta *metadata.Delta) {
 		if r.Type != metadata.ResourceBroker || r.Name != "" && r.Name != self {
 			continue
 		}
-		before := n.config.Load()
-		next, _ := before.With(img.Configs(metadata.ResourceBroker, self), img.Configs(metadata.ResourceBroker, ""))
-		n.config.Store(next)
+		before, next := n.changeConfig(func(c *config.Broker) *config.Broker {
+			next, _ := c.With(img.Configs(metadata.ResourceBroker, self), img.Configs(metadata.ResourceBroker, ""))
+			return n.confirmRetention(c, next)
+		})
 		n.reportConfigs(n.server.Reconfigure(next))
 		n.confirmClock(before, next)
 		n.storage.Reconfigure(next.Logs, next.Producers)
 		signal(n.beatSoon) // with the cordoned log dirs
 		return
+	}
+}
+
+// changeConfig replaces the current configuration. change may be called again.
+func (n *Node) changeConfig(change func(*config.Broker) *config.Broker) (before, next *config.Broker) {
+	for {
+		before = n.config.Load()
+		if next = change(before); n.config.CompareAndSwap(before, next) {
+			return before, next
+		}
 	}
 }
 

@@ -29,6 +29,7 @@ func (n *Node) openReplicas() {
 		NodeID: n.static.NodeID, Storage: n.storage, Durability: n.static.Ottla.Durability, TopicConfig: n.topicConfig,
 		Log: n.env.Log, Metrics: &n.metrics, Replicator: n.replication, FormerDirs: n.formerDirs, Tier: n.openTier(),
 	})
+	n.replicas.Hold(n.static.HeldTopics)
 	if n.tier != nil {
 		n.backup.Attach(n.tier, n.replicas)
 		n.tier.Start(n.replicas)

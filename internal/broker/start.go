@@ -107,6 +107,7 @@ func start(ctx context.Context, cfg *config.Broker, env Env) (*Node, error) {
 	n.background.Go(func() { n.controller.RunElections(running) })
 	n.background.Go(func() { n.controller.RunGrowth(running) })
 	n.background.Go(func() { n.reconcileVoter(running) })
+	n.background.Go(func() { n.settleRetention(running) })
 	return n, nil
 }
 

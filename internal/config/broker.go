@@ -79,6 +79,8 @@ type Broker struct {
 	LogLevel slog.Level
 	// Warnings are lines to log at the start, for example about unknown keys.
 	Warnings []string
+	// HeldTopics delete nothing from the start on, until broker.Node.HoldTopics releases them.
+	HeldTopics []string
 
 	values *values
 	topic  Topic // the configuration of a topic without overrides
@@ -87,6 +89,8 @@ type Broker struct {
 	earlier, keeping map[string]string
 	ignored          []Ignored
 	peers            []PeerSetting
+	// former are the Limits of the last start, until Settled.
+	former map[string]string
 }
 
 // Network is the configuration of the socket server.

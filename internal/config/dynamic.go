@@ -33,13 +33,15 @@ func (b *Broker) altered(stored DynamicValues) *Broker {
 	next, conflicts := b.validTogether(DynamicValues{perNode, clusterWide})
 	next.inherit(b)
 	next.stored, next.peers = stored, b.peers
-	next.ignored = slices.Concat(ofNode, ofCluster, conflicts, next.misspelt(), next.missing(), next.missingBesidePeers())
+	next.ignored = slices.Concat(ofNode, ofCluster, conflicts, next.misspelt(), next.missing(), next.lessThanPeers())
+	next.ignored = append(next.ignored, next.shortened()...)
 	return next
 }
 
 // inherit copies what the start has learnt from the machine and not from a key.
 func (b *Broker) inherit(from *Broker) {
 	b.Warnings, b.earlier, b.keeping = from.Warnings, from.earlier, from.keeping
+	b.former = from.former
 	b.Security.JavaProperties, b.Bucket.Variables = from.Security.JavaProperties, from.Bucket.Variables
 	b.Ottla.MemoryMax, b.Ottla.OpenFilesMax = from.Ottla.MemoryMax, from.Ottla.OpenFilesMax
 	b.Ottla.HTTPListener = from.Ottla.HTTPListener

@@ -78,10 +78,18 @@ func (b *Broker) lacks(name, value string) bool {
 	return deletionOf(name) != nil && !slices.ContainsFunc(synonymsOf(name), b.values.isAltered) && b.wouldKeepMore(name, value)
 }
 
-// PeerSetting is a part of another broker's Keeping.
+// PeerSetting is a part of another broker's ForPeers.
 type PeerSetting struct {
 	Broker      int32
 	Name, Value string
+}
+
+// ForPeers returns the settings of this start that other brokers compare with their own.
+func (b *Broker) ForPeers() map[string]string {
+	settings := b.Limits()
+	delete(settings, retentionBytes)
+	maps.Copy(settings, b.Keeping())
+	return settings
 }
 
 // Beside returns the snapshot of a broker whose peers have the given settings.
@@ -94,19 +102,22 @@ func (b *Broker) Beside(peers []PeerSetting) *Broker {
 	return next.altered(b.stored)
 }
 
-// missingBesidePeers finds the defaults that keep less than another broker's setting. Once this
-// broker leads, its followers would delete what it has deleted. Any other value is taken as intended.
-func (b *Broker) missingBesidePeers() (found []Ignored) {
+// lessThanPeers finds the values that keep less than another broker's. Once this broker leads,
+// its followers would delete what it has deleted. A limit of size may differ, as disks do.
+func (b *Broker) lessThanPeers() (found []Ignored) {
 	for _, p := range b.peers {
 		d := deletionOf(p.Name)
-		if d == nil || d.brokerKey == BackupEnable { // one broker turns the backup on for all
+		if d == nil || d.brokerKey == BackupEnable || !b.keepsLessThan(p.Name, p.Value) { // one broker turns the backup on for all
 			continue
 		}
-		hasDefault := !d.keepsMore(b, defaults()) && !d.keepsMore(defaults(), b)
-		if hasDefault && b.lacks(p.Name, p.Value) {
-			reason := fmt.Sprintf("broker %d has %s=%s, and this one the default", p.Broker, p.Name, p.Value)
-			found = append(found, Ignored{p.Name, SourceDefault, reason, p.Name})
+		own := b.limit(d)
+		if !d.keepsMore(b, defaults()) && !d.keepsMore(defaults(), b) {
+			own = "the default"
+		} else if !d.isLimit() {
+			continue
 		}
+		reason := fmt.Sprintf("broker %d has %s=%s, and this one %s", p.Broker, p.Name, p.Value, own)
+		found = append(found, Ignored{p.Name, SourceDefault, reason, p.Name})
 	}
 	return found
 }

@@ -69,10 +69,11 @@ func (r resource) sets(c client.Config) bool {
 }
 
 // declared returns the own configs in words. It leaves out secrets, and what a running
-// reassignment or restore has set, and a confirmation of the clocks.
+// reassignment or restore has set, and confirmations.
 func (r resource) declared() Configs {
 	temporary := []string{
-		config.TargetReplicas, config.TargetMinISR, config.RetentionPaused, config.RestoreFrom, config.RestoreProblem, config.ClockConfirm,
+		config.TargetReplicas, config.TargetMinISR, config.RetentionPaused, config.RestoreFrom, config.RestoreProblem,
+		config.ClockConfirm, config.RetentionConfirm,
 	}
 	own := Configs{}
 	for _, c := range r.configs {
