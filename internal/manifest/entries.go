@@ -22,6 +22,7 @@ type rejected struct {
 	acls     bool
 	denials  []string
 	subjects []string
+	topics   []string
 }
 
 // ParseValid is Parse for Startup: it leaves out the entries that have a mistake, and Startup
@@ -183,6 +184,8 @@ func readEntries[T any, E entry[T]](m *Manifest, f field, s Sources) (valid sect
 // note keeps what other entries depend on. An entry with a bad form was read only in part.
 func (r *rejected) note(item any, badForm bool) {
 	switch item := item.(type) {
+	case Topic:
+		r.topics = append(r.topics, item.Name)
 	case Subject:
 		r.subjects = append(r.subjects, item.Subject)
 	case ACL:

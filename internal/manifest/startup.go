@@ -29,6 +29,17 @@ type Outcome struct {
 	Skipped []string
 	// Notes need nobody.
 	Notes []string
+	// Held are the topics whose entry is bad or was not applied. They may keep less than the file wants.
+	Held []string
+}
+
+// TopicNames returns the topics of the file, also those whose entry has a mistake.
+func (m *Manifest) TopicNames() []string {
+	names := slices.Clone(m.rejected.topics)
+	for _, t := range m.Topics {
+		names = append(names, t.Name)
+	}
+	return names
 }
 
 // GiveUp lets further attempts only compare, except for the topics that were never created.
@@ -51,10 +62,14 @@ func (s *Startup) Apply(ctx context.Context, m *Manifest, o Options) Outcome {
 	for _, err := range m.rejected.errs {
 		a.skipf("%v", err)
 	}
+	a.outcome.Held = slices.Clone(m.rejected.topics)
 	for _, section := range sections {
 		if err := a.compareSection(ctx, section); err != nil {
 			a.fail(section.name, a.isDue(section.name), client.Explain(err))
 			a.keepDue(section.name)
+			if section.name == "topics" {
+				a.outcome.Held = m.TopicNames()
+			}
 		}
 	}
 	a.sortSteps()
@@ -130,6 +145,9 @@ func (a *attempt) run(ctx context.Context, s step) {
 			a.fail(key(c), due, fmt.Sprintf("cannot %s: %s", c, c.Error))
 		} else {
 			a.skipf("still to do: %s", strings.Join(c.Lines(), "; "))
+		}
+		if c.Kind == "topic" && err != nil {
+			a.outcome.Held = append(a.outcome.Held, c.Name)
 		}
 		if c.Kind == "schema" || c.Kind == "subject" {
 			a.subjects[c.Name] = true

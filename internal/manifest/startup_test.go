@@ -164,3 +164,16 @@ func TestTopicOfAClientGetsTheValidConfigs(t *testing.T) {
 	r.settle()
 	r.expect(r.export(), "retention.ms: unlimited")
 }
+
+func TestTopicsWithBadEntriesAreHeld(t *testing.T) {
+	r, s := newRig(t, 1, nil), new(Startup)
+	r.start(new(Startup), "topics: [{name: exists}]")
+	for i, want := range [][]string{{"exists", "new"}, {"exists", "new"}, nil} {
+		entry := []string{"retension.ms: -1", "retention.ms: for ever", "retention.ms: -1"}[i]
+		m, err := ParseValid(fmt.Appendf(nil, "topics: [{name: good}, {name: exists, configs: {%s}}, {name: new, configs: {%[1]s}}]", entry), anyPassword)
+		r.check(err)
+		if got := s.Apply(r.Context(), m, r.Options).Held; !slices.Equal(slices.Sorted(slices.Values(got)), want) {
+			t.Errorf("%s holds %v, want %v", entry, got, want)
+		}
+	}
+}

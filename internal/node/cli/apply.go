@@ -45,6 +45,8 @@ type startManifest struct {
 	startup    manifest.Startup
 	// problems are the entries that are not in effect.
 	problems []string
+	// held are the topics that delete nothing, because their entry is not in effect.
+	held []string
 }
 
 func (s *startManifest) addFlag(flags *pflag.FlagSet) {
@@ -65,6 +67,14 @@ func (s *startManifest) read(streams cli.Streams, cfg *config.Broker) error {
 	}
 	s.manifest, s.unreadable = s.streams.ReadManifest(s.file, manifest.Parse)
 	return s.unreadable
+}
+
+// topics returns those that must delete nothing before the file is applied.
+func (s *startManifest) topics() []string {
+	if s.manifest == nil {
+		return nil
+	}
+	return s.manifest.TopicNames()
 }
 
 func hasData(cfg *config.Broker) bool {
@@ -104,6 +114,8 @@ func (s *startManifest) apply(ctx context.Context, n node.Node, log *slog.Logger
 	if interrupted(ctx) {
 		return nil
 	}
+	s.held = slices.Compact(slices.Sorted(slices.Values(outcome.Held)))
+	n.HoldTopics(s.held)
 	problems := slices.Concat(outcome.Failed, outcome.Skipped)
 	if more := len(problems) - maxApplyWarnings; more > 0 {
 		problems = append(problems[:maxApplyWarnings], fmt.Sprintf("%d more, which 'ottla apply' shows", more))
@@ -127,14 +139,14 @@ func (s *startManifest) apply(ctx context.Context, n node.Node, log *slog.Logger
 // attempt acts as the node itself, which has all rights.
 func (s *startManifest) attempt(ctx context.Context, n node.Node) manifest.Outcome {
 	if s.unreadable != nil {
-		return manifest.Outcome{Failed: []string{"the whole file: " + s.unreadable.Error()}}
+		return manifest.Outcome{Failed: []string{"the whole file: " + s.unreadable.Error()}, Held: s.held}
 	}
 	ctx, cancel := context.WithTimeout(ctx, applyTimeout)
 	defer cancel()
 	cluster := n.OwnCluster()
 	cl, err := cluster.Connect(ctx)
 	if err != nil {
-		return manifest.Outcome{Failed: []string{"the whole file: " + err.Error()}}
+		return manifest.Outcome{Failed: []string{"the whole file: " + err.Error()}, Held: s.topics()}
 	}
 	defer cl.Close()
 	return s.startup.Apply(ctx, s.manifest, manifest.Options{
@@ -157,6 +169,13 @@ func (s *startManifest) report(n node.Node, log *slog.Logger, problems []string)
 			Message: "a part of the file of --apply is not in effect",
 			Detail:  problem,
 			Remedy:  "correct the file if it is wrong; 'ottla apply -f FILE' shows what is left to do, and --execute does it",
+		})
+	}
+	if len(s.held) > 0 {
+		warnings = append(warnings, health.Finding{
+			Message: "retention and compaction pause for topics whose entry in the file of --apply is not in effect",
+			Topics:  s.held,
+			Remedy:  "correct the entry, and run 'ottla apply -f FILE --execute' if the warning stays",
 		})
 	}
 	s.problems = problems

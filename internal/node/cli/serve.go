@@ -142,6 +142,7 @@ func (f *serveFlags) run(ctx context.Context, app *cli.App, cfg *config.Broker) 
 	if err := boundDescriptors(cfg, descriptorLimit()); err != nil {
 		return err
 	}
+	cfg.HeldTopics = f.apply.topics()
 	node, err := nodeconsole.Start(ctx, cfg, env)
 	if err != nil {
 		if interrupted(ctx) {
