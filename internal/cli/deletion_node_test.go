@@ -66,6 +66,7 @@ topics:
 	a.step("produce short -J -q", records, 0, "short will lose about 50 records")
 
 	a.step(execute, "cluster: {configs: {ottla.retention.paused: true}}", 0, "")
+	a.step("topic config own --set retention.ms=1d --dry-run", "", 0, "own will lose .* when ottla.retention.paused ends")
 	a.step("config broker --delete ottla.retention.paused", "", 0, "^altered .* short will lose about 55")
 }
 

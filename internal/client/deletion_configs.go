@@ -51,7 +51,7 @@ type affectedTopic struct {
 	// maxAge is in ms, and maxBytes of a partition. They are -1 if they are not tightened.
 	maxAge, maxBytes int64
 
-	compacted, tiered, leavesBucket, deleted bool
+	compacted, tiered, leavesBucket, deleted, paused bool
 }
 
 // tighten notes what a replica deletes after a change and not before. It reports whether there is any.
@@ -71,6 +71,7 @@ func (t *affectedTopic) tighten(before, after cleanup) (tighter bool) {
 	if after.has("compact") && (!before.has("compact") || lowers(compactionLag) || lowers(deleteRetention)) {
 		t.compacted, tighter = true, true
 	}
+	t.paused = isTrue(after[config.RetentionPaused])
 	t.tiered, t.leavesBucket = isTrue(before[config.RemoteEnable]), lowers(config.RemoteEnable)
 	return tighter || t.leavesBucket
 }

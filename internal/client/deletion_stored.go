@@ -133,6 +133,9 @@ func (t affectedTopic) oldestLost(s storedPartition) (lost int64, cause string) 
 	if n := recordsBeyond(t.maxBytes, records, s.bytesOf(records)); n > lost {
 		lost, cause = n, tooLarge(t.maxBytes)
 	}
+	if t.paused {
+		cause += ", and go when ottla.retention.paused ends"
+	}
 	if n := s.localStart - s.start; t.leavesBucket && n > lost {
 		lost, cause = n, "they are only in remote storage"
 	}
