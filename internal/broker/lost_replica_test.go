@@ -5,6 +5,7 @@ import (
 	"slices"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -24,7 +25,8 @@ func (c *client) electUnclean(topic string) {
 // wantLeader checks the leader of t-0 when the cluster has come to rest.
 func (c *cluster) wantLeader(leader int32) {
 	c.Helper()
-	<-time.After(5 * time.Second)
+	time.Sleep(5 * time.Second)
+	synctest.Wait()
 	if p := c.image().TopicByName("t").Partition(0); p.Leader != leader {
 		c.Fatalf("want the leader %d: %+v", leader, p)
 	}

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"ottla/internal/config"
@@ -47,7 +48,8 @@ func TestShorterRetentionComesIntoForce(t *testing.T) {
 				t.Errorf("retention.ms is %d, want %d; warnings: %v", got, want, n.warnings())
 			}
 			if want < 0 {
-				<-time.After(shorterRetentionWait + time.Second)
+				time.Sleep(shorterRetentionWait)
+				synctest.Wait()
 			}
 		}
 	})
