@@ -39,7 +39,7 @@ func (s *Service) runDescription(ctx context.Context, c *tier.Catalog) {
 		if due = 0; err == nil {
 			stored, due = topics, s.o.Elapsed()+recheckIntervals*interval
 		}
-		failed := err != nil && !errors.Is(err, tier.ErrTooEarly) && ctx.Err() == nil
+		failed := err != nil && !errors.Is(err, tier.ErrTooEarly) && !errors.Is(err, tier.ErrNoMarker) && ctx.Err() == nil
 		if failed && !failing {
 			s.o.Log.Warn("the list of tiered topics in the bucket is not updated yet", "error", err)
 		}
