@@ -127,6 +127,11 @@ func (c *cluster) kill(ids ...int32) { c.crash((*memnet.Host).Kill, 1, ids) }
 func (c *cluster) powerOff(ids ...int32) { c.crash((*memnet.Host).PowerOff, 0, ids) }
 
 func (c *cluster) crash(end func(*memnet.Host), kept float64, ids []int32) {
+	// The bucket is not behind the network. A node that is at work would still write to it after
+	// its disk was copied, and its next start would take that for another cluster.
+	if slices.ContainsFunc(ids, func(id int32) bool { return c.world(id).bucket != nil }) {
+		synctest.Wait()
+	}
 	for _, id := range ids {
 		end(c.world(id).host)
 	}
