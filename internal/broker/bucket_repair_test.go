@@ -1,17 +1,21 @@
 package broker
 
 import (
+	"context"
 	"fmt"
+	"os"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"ottla/internal/backup/point"
 	"ottla/internal/health"
 	"ottla/internal/objstore"
+	"ottla/internal/testkit/race"
 	"ottla/internal/tier/extent"
 )
 
@@ -240,29 +244,47 @@ func TestBrokerWithAnotherBucketUploadsNothing(t *testing.T) {
 	}
 }
 
-// Only the pages are read, which list 256 extents each.
-func TestRequestsOfACheck(t *testing.T) {
+// A second stands for 100 s with the default settings. The cluster keeps its points for all the
+// time in which it has taken a record for each point, and has made an extent every ten points.
+// docs/performance.md has the counts of OTTLA_BENCH=check.
+func TestRequestsOfChecks(t *testing.T) {
 	t.Parallel()
+	const hour, page = 36 * time.Second, 1000
+	hours, measured := []time.Duration{2, 6}, time.Duration(1)
+	if os.Getenv("OTTLA_BENCH") == "check" {
+		hours, measured = []time.Duration{24, 240}, 4
+	} else {
+		race.Skip(t)
+	}
 	withBackup(t, 1, func(t *testing.T, r *tierRig) {
-		r.create(untiered...)
-		var costs []int
-		for _, series := range []int{3, 27} {
-			for range series {
-				for range 4 {
-					r.send(6)
-					elapse(time.Second)
-				}
-				r.restart(1)
+		r.create(append(untiered, "internal.segment.bytes", "1700")...)
+		began, gets := time.Now(), []int64{}
+		write := func(until time.Duration) {
+			for time.Since(began) < until {
+				r.send(1)
+				elapse(100 * time.Millisecond)
 			}
-			elapse(time.Minute)
-			before := r.requests()
-			r.world(1).must(r.command(health.Repair))
-			elapse(5 * time.Second)
-			costs = append(costs, r.requests()-before)
-			t.Logf("%d series, %d points, %d extents: %d requests", len(point.BySeries(r.points())), len(r.points()), len(r.extents()), costs[len(costs)-1])
 		}
-		if costs[0] == 0 || costs[1] > 2*costs[0] || strings.Contains(fmt.Sprint(r.described().Warnings), "restore") {
-			t.Errorf("requests: %v; %v", costs, r.described().Warnings)
+		for _, history := range hours {
+			write(history * hour)
+			var get, list atomic.Int64
+			r.bucket.SetHook(func(_ context.Context, call objstore.Call) objstore.Fault {
+				if call.Op == objstore.OpGet && !strings.Contains(call.Key, "/marker/") {
+					get.Add(1)
+				} else if call.Op == objstore.OpList && !strings.Contains(call.Key, "/owners/") {
+					list.Add(int64(1 + len(r.mem.Objects(call.Key))/page))
+				}
+				return objstore.Fault{}
+			})
+			write((history + measured) * hour)
+			r.bucket.SetHook(nil)
+			gets = append(gets, get.Load())
+			t.Logf("%d hours, %d points, %d extents: %d GETs and %d LISTs a day",
+				history, len(r.points()), len(r.extents()), get.Load()*24/int64(measured), list.Load()*24/int64(measured))
 		}
-	}, dailySweep, "ottla.bucket.page.refs=256")
+		if gets[0] == 0 || gets[1] > gets[0]*3/2 || len(r.described().Warnings) > 0 {
+			t.Errorf("GETs: %v; %v", gets, r.described().Warnings)
+		}
+	}, dailySweep, "ottla.bucket.page.refs=256", "ottla.bucket.extent.bytes=100000", "ottla.backup.interval.ms=100", "ottla.bucket.check.interval.ms=36000",
+		"ottla.backup.retention.ms=100000000")
 }
