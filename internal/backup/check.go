@@ -118,7 +118,7 @@ func (k *checker) check(ctx context.Context) (*checked, error) {
 type round struct {
 	*checker
 	result   checked
-	listing  point.Listing
+	listing  extent.Sizes
 	series   [][]point.Name
 	extra    int // the index of the older series, or -1
 	suspects []string

@@ -169,6 +169,24 @@ func TestLostCatalogIsRebuilt(t *testing.T) {
 	}
 }
 
+func TestObjectThatIsPutBackAfterARebuildIsFound(t *testing.T) {
+	t.Parallel()
+	withTiering(t, 3, func(_ *testing.T, r *tierRig) {
+		r.place("t", 1, 2, 3)
+		r.configure(evictAll...)
+		r.send(25)
+		r.awaitEvicted()
+		putBack := r.lose(r.objectOf(r.extents()[1]))
+		r.loseFolders(metadata.TierTopic)
+		r.awaitTrimAdvice()
+		putBack()
+		elapse(time.Minute) // some sweeps
+		r.world(1).must(r.command(health.Repair))
+		r.awaitNoAdvice()
+		r.wantAll(0)
+	})
+}
+
 // loseFolders removes partition 0 of topics from all brokers, and follows health's advice.
 func (r *tierRig) loseFolders(topics ...string) {
 	r.Helper()

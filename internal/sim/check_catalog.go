@@ -183,7 +183,7 @@ func (m *machine) checkHeads(catalog *replicaView) {
 func (w *world) checkRefs(p *storedPartition, h *extent.Head, refs []extent.Ref, visit func(*storedObject)) {
 	for i := range refs {
 		o := p.objects[refs[i].Name]
-		if o == nil && refs[i].Name.Claim == 0 && refs[i].End <= w.committedLog(partitionID{Topic: h.Topic, TopicID: h.TopicID, Partition: h.Partition}).start {
+		if o == nil && refs[i].IsLost() && refs[i].End <= w.committedLog(partitionID{Topic: h.Topic, TopicID: h.TopicID, Partition: h.Partition}).start {
 			continue // a rebuilt head has a gap among expired records
 		}
 		if o == nil {

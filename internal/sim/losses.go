@@ -151,7 +151,7 @@ func (b *bucket) isWhole(text string, before time.Time) (fault error) {
 	if err != nil {
 		return err
 	}
-	listing := point.Listing{Root: root}
+	listing := extent.Sizes{Root: root}
 	_, _ = listing.Add(ctx, "")
 	checker := point.Checker{Root: root, Probe: listing.Probe, Fault: func(err error) { fault = err }}
 	_, err = checker.Point(ctx, p)

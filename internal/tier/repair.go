@@ -5,9 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 
-	"ottla/internal/backup/point"
 	"ottla/internal/protocol"
 	"ottla/internal/replica"
 	"ottla/internal/tier/extent"
@@ -66,7 +66,7 @@ func (l *leader) repair() (more bool, err error) {
 // findFaults is step 1.
 func (l *leader) findFaults(suspects []string) (faults []fault, _ error) {
 	objects := l.objects(l.claimed)
-	listing := point.Listing{Root: objects.Store}
+	listing := extent.Sizes{Root: objects.Store}
 	if _, err := listing.Add(l.ctx, objects.Key.Prefix()); err != nil {
 		return nil, err
 	}
@@ -153,8 +153,8 @@ func (l *leader) replacement(before []extent.Ref, bad extent.Ref) ([]extent.Ref,
 	if cleaned, _ := l.log().Cleaning(); !l.claimed.Tiered && (l.log().Config().Compact || cleaned > 0) {
 		return nil, errCompacted
 	}
-	if bad.Level > 0 {
-		if refs, err := l.scanPage(bad); err != nil || len(refs) > 0 {
+	if bad.Level > 0 || bad.IsLost() {
+		if refs, err := l.scanFor(bad); err != nil || len(refs) > 0 {
 			return refs, err
 		}
 	}
@@ -167,23 +167,25 @@ func (l *leader) replacement(before []extent.Ref, bad extent.Ref) ([]extent.Ref,
 	return l.copyOnFollowers(order)
 }
 
-// scanPage finds the extents that a page has listed.
-func (l *leader) scanPage(page extent.Ref) ([]extent.Ref, error) {
+// scanFor finds the first run of objects that a page has listed, or that were put back. For the
+// other offsets the head keeps bad, since its object may come back too.
+func (l *leader) scanFor(bad extent.Ref) ([]extent.Ref, error) {
 	objects := l.objects(l.claimed)
 	sizes, err := objects.List(l.ctx)
 	if err != nil {
 		return nil, err
 	}
-	for name := range sizes {
-		if name.Compare(page.Name) >= 0 {
-			delete(sizes, name)
+	maps.DeleteFunc(sizes, func(name extent.Name, _ int64) bool { return !bad.IsLost() && name.Compare(bad.Name) >= 0 })
+	found, err := objects.Scan(l.ctx, sizes)
+	var run []extent.Ref
+	for _, ref := range extent.Between(found.Refs, bad.Base, bad.End) {
+		if !ref.IsLost() {
+			run = append(run, ref)
+		} else if len(run) > 0 {
+			break
 		}
 	}
-	found, err := objects.Scan(l.ctx, sizes)
-	if len(found.Refs) > 0 {
-		l.suspects.CompareAndSwap(nil, new([]string)) // some of them may be missing too
-	}
-	return extent.Between(found.Refs, page.Base, page.End), err
+	return run, err
 }
 
 // copyPart uploads at most n extents with those offsets of the last Ref of order that the log has.

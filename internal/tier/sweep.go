@@ -131,6 +131,9 @@ func garbage(ctx context.Context, objects extent.Objects, h *extent.Head, keep [
 	return func(yield func(string, error) bool) {
 		named, newest := map[extent.Name]bool{}, extent.Name{}
 		for r, err := range objects.Walk(ctx, h.Refs, -1) {
+			if err == nil && r.IsLost() { // an object that is put back for it has no name in the head yet
+				err = &extent.DamageError{Object: objects.Path(r.Name), Err: objstore.ErrNotFound}
+			}
 			if err != nil {
 				yield("", err)
 				return

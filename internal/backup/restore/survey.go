@@ -68,7 +68,7 @@ func download(ctx context.Context, _ string, _ int64, read func(context.Context)
 }
 
 func (s *surveyor) checkListed(ctx context.Context) error {
-	listing, prefixes := &point.Listing{Root: s.root}, map[string]bool{}
+	listing, prefixes := &extent.Sizes{Root: s.root}, map[string]bool{}
 	for k, part := range s.point.Partitions {
 		if len(s.point.Refs(k)) > 0 {
 			prefixes[path.Dir(path.Clean(k.Prefix()))+"/"] = true

@@ -116,7 +116,7 @@ var mutantEdits = []edit{
 	{file: "tier/extent/ref.go", find: `EpochBefore(log, r.Decided) == r.Epoch`, with: `(@ || mutant.Is("bucket-epochs-not-compared"))`},
 	{file: "tier/extent/objects.go", find: `crc32.Checksum(dst, castagnoli) != p.CRC`, with: `@ && !mutant.Is("bucket-body-not-verified")`},
 	{file: "tier/read.go", find: `t.First < end`, with: `@ && (t.Last < ref.End || !mutant.Is("bucket-later-abort-forgotten"))`},
-	{file: "backup/point/listing.go", find: `exists && listed >= size`, with: `@ || mutant.Is("bucket-loss-unnoticed")`},
+	{file: "tier/extent/sizes.go", find: `exists && listed >= size`, with: `@ || mutant.Is("bucket-loss-unnoticed")`},
 	{file: "backup/ends.go", find: `s == stepRelease && now != ends[k]`, with: `@ && !mutant.Is("bucket-expired-hold-ignored")`},
 	{file: "backup/ends.go", find: `return s == stepData`, with: `if mutant.Is("bucket-data-before-offsets") { return s == stepHold }; @`},
 }

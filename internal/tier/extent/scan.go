@@ -238,6 +238,9 @@ func lost(base, end int64, next Ref) Ref {
 	return next
 }
 
+// IsLost tells whether Scan has found no object for the offsets.
+func (r *Ref) IsLost() bool { return r.Name.Claim == 0 }
+
 // EpochBefore is the function of that name for the log at the time of the upload.
 func (s *State) EpochBefore(offset int64) int32 {
 	epochs := logfile.EpochCache{Entries: s.Epochs}
