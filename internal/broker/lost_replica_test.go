@@ -141,13 +141,22 @@ func TestOnlyReplicaLacksItsFolder(t *testing.T) {
 
 func TestEligibleReplicaCopiesItsMissingFolder(t *testing.T) {
 	t.Parallel()
+	copiesItsMissingFolder(t, func(c *cluster) { c.stop(1) })
+	copiesItsMissingFolder(t, func(c *cluster) {
+		c.world(1).must(c.nodes[1].storage.Checkpoint())
+		elapse(time.Minute) // the journal is empty then
+		c.kill(1)
+	})
+}
+
+func copiesItsMissingFolder(t *testing.T, end func(*cluster)) {
 	withFirstBroker(t, func(_ *testing.T, c *cluster) {
 		c.start(2)
 		c.place("t", 1, 2)
 		c.connect(1).alter(ofTopic, "t", "min.insync.replicas", "2")
 		c.connect(1).mustProduce("t", 0, "old")
 		c.stop(2)
-		c.stop(1)
+		end(c)
 		c.withoutFolder(1)
 		c.start(1)
 		c.wantLeader(metadata.NoLeader)

@@ -21,10 +21,12 @@ func (m *Manager) createLog(tp storage.TopicPartition, part *metadata.Partition,
 	dir, _ := part.Directory(m.options.NodeID)
 	absence := m.options.Storage.Missing(tp.Topic, tp.Partition)
 	electedEmpty := dir == metadata.DirUnassigned && part.Recovering && m.electable(part)
+	// A false alarm costs little while another replica can lead, and an empty leader would cost all.
+	missing := absence == storage.SurelyMissing || absence == storage.MaybeMissing && len(part.ISR)+len(part.ELR) > 1
 	switch {
 	case electedEmpty && !m.options.Storage.AllOnline():
 		return nil, fmt.Errorf("%w, and may be in the log dir that is offline: repair that dir, or remove it from log.dirs, and restart", errLost)
-	case absence == storage.SurelyMissing && !electedEmpty && m.needed(part, c):
+	case missing && !electedEmpty && m.needed(part, c):
 		return nil, fmt.Errorf("%w: "+lostRemedy, errLost, tp.Topic)
 	case dir == metadata.DirMigrating, dir == metadata.DirUnassigned, m.replaced(dir, part, c):
 		dir = metadata.UUID{}
