@@ -3,6 +3,7 @@ package sim
 import (
 	"bytes"
 	"context"
+	"math"
 	"path"
 	"strings"
 
@@ -195,13 +196,14 @@ func (w *world) checkRefs(p *storedPartition, h *extent.Head, refs []extent.Ref,
 			w.check("O2", err == nil, "version %d of %s-%d, object %s: %v", h.Version, h.Topic, h.Partition, refs[i].Name, err)
 		}
 		visit(o)
-		w.checkRefs(p, h, o.refs, visit)
+		w.checkRefs(p, h, extent.Between(o.refs, refs[i].Base, refs[i].End), visit)
 	}
 }
 
 func (w *world) verify(h *extent.Head, ref extent.Ref, o *storedObject) (err error) {
 	if o.verified = true; ref.Level > 0 {
 		w.reach("page-written")
+		ref.Base, ref.End = 0, math.MaxInt64 // a head may name only a part of it
 		o.refs, err = extent.Objects{Store: w.bucket.rootStore(), Key: h.Key}.Page(context.Background(), ref)
 		return err
 	}

@@ -127,7 +127,7 @@ func (b *bucket) reachesAbove(h *extent.Head, name extent.Name) bool {
 func (p *storedPartition) collect(refs []extent.Ref, named map[extent.Name]bool) {
 	for i := range refs {
 		if named[refs[i].Name] = true; p.objects[refs[i].Name] != nil {
-			p.collect(p.objects[refs[i].Name].refs, named)
+			p.collect(extent.Between(p.objects[refs[i].Name].refs, refs[i].Base, refs[i].End), named)
 		}
 	}
 }

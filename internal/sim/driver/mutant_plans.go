@@ -24,6 +24,10 @@ var mutantPlans = map[string]func(*plan.Plan){
 		p.Early, p.Clients, p.Operations, p.Lasting = true, []string{"committer", "transactor"}, nil, nil
 		p.Faults = []plan.Fault{{Kind: plan.Kill, At: time.Duration(p.Seed%20) * 100 * time.Millisecond, For: 10 * time.Second, Node: len(p.Roles)}}
 	},
+	"bucket-loss-unnoticed": func(p *plan.Plan) {
+		p.Settings["ottla.backup.enable"], p.Settings["ottla.bucket.check.interval.ms"] = "true", "3000"
+		repeatFault(p, plan.Fault{Kind: plan.ObjectsLost, For: time.Minute, Seed: 7}, 10*time.Second)
+	},
 	"bucket-expired-hold-ignored": backUpTransactions,
 	"bucket-data-before-offsets":  backUpTransactions,
 	"bucket-body-not-verified": func(p *plan.Plan) {
