@@ -103,6 +103,9 @@ type upload struct {
 // copyExtents appends at most n extents with the batches below upTo. After an error the draft
 // has those before it, and must not grow any more.
 func (d *draft) copyExtents(upTo int64, n int) (err error) {
+	if err := d.leader.MayWrite(); err != nil {
+		return err
+	}
 	var uploads []*upload
 	var sending sync.WaitGroup
 	for from := d.head.End; from < upTo && len(uploads) < n; {
