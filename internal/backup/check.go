@@ -47,8 +47,6 @@ type checked struct {
 	newest, whole point.Name
 	// fault is why newest is not whole, or why the next point will not be.
 	fault error
-	// broken counts the points that cannot be restored, as far as they were checked.
-	broken int
 	series []Series
 	// bytes are those of extents, pages and packs, when leadership.packed was packed.
 	bytes, packed int64
@@ -56,6 +54,13 @@ type checked struct {
 
 // wholeSeries returns 0 if no point is whole.
 func (c *checked) wholeSeries() int64 { return c.whole.Series.Number }
+
+// from returns the result without the series that have expired.
+func (c *checked) from(oldest int64) *checked {
+	left := *c
+	left.series = slices.DeleteFunc(slices.Clone(c.series), func(s Series) bool { return s.First.Series.Number < oldest })
+	return &left
+}
 
 func (k *checker) isDue() bool {
 	result, latest := k.result.Load(), k.latest.Load()
@@ -231,10 +236,9 @@ func (r *round) judgeNewest(newest point.Name, faults []error) {
 }
 
 func (r *round) describeSeries() {
-	r.result.series, r.result.broken = nil, 0
+	r.result.series = nil
 	for _, names := range r.series {
 		broken, isChecked := r.older[names[0].Series]
-		r.result.broken += broken
 		r.result.series = append(r.result.series, Series{First: names[0], Last: names[len(names)-1], Checked: isChecked, Broken: broken})
 	}
 }

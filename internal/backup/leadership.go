@@ -123,6 +123,7 @@ func (l *leadership) maintainOnce(ctx context.Context, k *checker, e *expiry) er
 				return err
 			}
 			x.Oldest = kept
+			l.result.Store(result.from(kept))
 		}
 		if expires {
 			e.checked = oldest

@@ -89,7 +89,7 @@ func (l *leadership) pointWarnings(points *health.Points, result *checked) (warn
 			w.Remedy += "; the newest whole point is that of --at " + result.whole.UTC().Format("2006-01-02T15:04:05.000Z")
 		}
 		warnings = append(warnings, w)
-	case result.broken > 0:
+	case slices.ContainsFunc(result.series, func(s Series) bool { return s.Broken > 0 }):
 		warnings = append(warnings, health.Finding{
 			Message: "some older restore points cannot be restored whole", Remedy: "'ottla bucket verify' names their faults; they expire as usual",
 		})

@@ -18,8 +18,9 @@ import (
 	"ottla/internal/tier/extent"
 )
 
-const bucketURLHelp = `URL is s3://BUCKET/PREFIX or file:///FOLDER; the default is ottla.bucket.url. The keys
-ottla.bucket.* come from --set, the environment and the file of -c, as for 'ottla serve'.`
+const bucketURLHelp = `URL is s3://BUCKET/PREFIX, azure://ACCOUNT/CONTAINER/PREFIX or file:///FOLDER; the default
+is ottla.bucket.url. The keys ottla.bucket.* come from --set, the environment and the file
+of -c, as for 'ottla serve'.`
 
 func bucketPoints(app *cli.App) *cobra.Command {
 	f, cluster, all := &serveFlags{}, "", false

@@ -91,6 +91,9 @@ func (c verifiedCluster) write(w io.Writer) {
 	for _, problem := range c.Problems {
 		fmt.Fprintf(w, "  %s\n", problem)
 	}
+	if len(c.Problems) > 0 {
+		fmt.Fprintln(w, "  If the cluster runs, 'ottla bucket repair OBJECT…' lets it upload again what its disks have.")
+	}
 	switch newest, some := point.ParseName(c.Newest); {
 	case c.Restorable == c.Points:
 	case some:
