@@ -217,6 +217,7 @@ func TestStaleCatalogLosesNoEvictedRecord(t *testing.T) {
 		r.stop(2)
 		r.send(30)
 		r.awaitEvicted()
+		elapse(5 * time.Second) // the bucket gets a new owner's name
 		for _, id := range []int32{1, 3} {
 			r.stop(id)
 			r.world(id).must(r.world(id).mem.RemoveAll("/data/" + metadata.TierTopic + "-0"))

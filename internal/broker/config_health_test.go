@@ -8,9 +8,11 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/backup/point"
 	"ottla/internal/config"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
@@ -117,18 +119,20 @@ func TestMissingBackupSetting(t *testing.T) {
 		r.restart(1)
 		r.create()
 		r.awaitPoint()
+		r.restart(1)
+		r.awaitPoint()
 		r.own[1] = nil
 		r.restart(1)
 		r.awaitWarning(1, "pauses the expiry of restore points")
-		letExpire()
-		if len(r.points()) == 0 {
-			t.Fatal("the points are deleted")
+		elapse(time.Minute)
+		if len(point.BySeries(r.points())) < 2 {
+			t.Fatal("points are deleted")
 		}
 		r.wantIntact()
 		r.own[1] = []string{"ottla.backup.enable=false"}
 		r.restart(1)
-		r.await("no points", func() bool { return len(r.points()) == 0 })
-	}, "ottla.backup.retention.ms=1000", "ottla.backup.interval.ms=1000")
+		r.await("one series", func() bool { return len(point.BySeries(r.points())) == 1 })
+	}, "ottla.backup.retention.ms=5000", "ottla.backup.interval.ms=1000")
 }
 
 func TestOffsetsTopicLosesItsPolicy(t *testing.T) {
@@ -253,6 +257,9 @@ func TestWrongConfigAffectsOnlyItself(t *testing.T) {
 				var allowed []string
 				if to.alter(c.kind, c.resource, c.key.Name, c.value) == protocol.None {
 					allowed = synonyms(c.key)
+				}
+				if c.key.Name == config.TargetReplicas || c.key.Name == config.TargetMinISR {
+					elapse(time.Second) // the controller removes a target that is reached
 				}
 				r.settle()
 				synctest.Wait()
