@@ -165,7 +165,7 @@ func (m *machine) checkHeads(catalog *replicaView) {
 	}
 	for _, p := range m.bucket.partitions {
 		h := &p.head
-		if !p.unchecked || m.metadata.newest.TopicByID(h.TopicID) == nil {
+		if !p.unchecked || m.catalogLost && h.Version == 0 || m.metadata.newest.TopicByID(h.TopicID) == nil {
 			continue
 		}
 		log := m.committedLog(partitionID{Topic: h.Topic, TopicID: h.TopicID, Partition: h.Partition})
