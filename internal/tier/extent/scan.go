@@ -239,7 +239,7 @@ func lost(base, end int64, next Ref) Ref {
 }
 
 // IsLost tells whether Scan has found no object for the offsets.
-func (r *Ref) IsLost() bool { return r.Name.Claim == 0 }
+func (r *Ref) IsLost() bool { return r.Name.Claim == 0 && r.Name.Random == 0 }
 
 // EpochBefore is the function of that name for the log at the time of the upload.
 func (s *State) EpochBefore(offset int64) int32 {
