@@ -24,6 +24,7 @@ func (s *Service) runDescription(ctx context.Context, c *tier.Catalog) {
 	var (
 		img            *metadata.Image
 		topics, stored []point.Described
+		storedIn       string // the marker of that bucket
 		due            time.Duration
 		failing        bool
 	)
@@ -32,12 +33,13 @@ func (s *Service) runDescription(ctx context.Context, c *tier.Catalog) {
 		if now := s.o.Image(); now != img {
 			img, topics = now, describeTiered(now)
 		}
-		if c.Shared() != nil || s.o.Elapsed() < due && reflect.DeepEqual(topics, stored) {
+		marker, unmarked := s.tier.Marker()
+		if unmarked != nil || c.Shared() != nil || s.o.Elapsed() < due && marker == storedIn && reflect.DeepEqual(topics, stored) {
 			continue
 		}
 		err := storeDescription(ctx, c, topics)
 		if due = 0; err == nil {
-			stored, due = topics, s.o.Elapsed()+recheckIntervals*interval
+			stored, storedIn, due = topics, marker, s.o.Elapsed()+recheckIntervals*interval
 		}
 		failed := err != nil && !errors.Is(err, tier.ErrTooEarly) && !errors.Is(err, tier.ErrNoMarker) && ctx.Err() == nil
 		if failed && !failing {
