@@ -76,5 +76,5 @@ func readAsideSource(ctx context.Context, root objstore.Store, name string) (*fi
 			return nil, err
 		}
 	}
-	return &fillSource{p, []extent.Key{k}, func(_ extent.Key, producerID int64) bool { return point.Committed(footer, head.End, producerID) }}, nil
+	return &fillSource{p, []extent.Key{k}, func(_ extent.Key, producerID int64) bool { return footer.Committed(head.End, producerID) }}, nil
 }

@@ -7,7 +7,6 @@ import (
 
 	"ottla/internal/replica"
 	"ottla/internal/storage"
-	"ottla/internal/storage/logfile"
 	"ottla/internal/tier/extent"
 )
 
@@ -36,9 +35,8 @@ func (l *leader) resume(h extent.Head) (bool, error) {
 		}
 	}
 	for _, open := range log.OpenTransactions() {
-		aborted := func(t logfile.AbortedTxn) bool { return t.ProducerID == open.ProducerID && t.Last >= h.End }
 		if open.TxnFirstOffset < h.End {
-			if err := l.partition.EndTransaction(l.epoch, open, !slices.ContainsFunc(footer.Aborted, aborted), l.options.Now().UnixMilli()); err != nil {
+			if err := l.partition.EndTransaction(l.epoch, open, footer.Committed(h.End, open.ProducerID), l.options.Now().UnixMilli()); err != nil {
 				return false, err
 			}
 		}

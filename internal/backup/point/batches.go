@@ -11,7 +11,6 @@ import (
 	"ottla/internal/objstore"
 	"ottla/internal/record"
 	"ottla/internal/storage"
-	"ottla/internal/storage/logfile"
 	"ottla/internal/tier/extent"
 )
 
@@ -94,12 +93,6 @@ func Marker(offset int64, leaderEpoch int32, open storage.ProducerState, commit 
 	producer := record.ProducerInfo{ID: open.ProducerID, Epoch: open.Epoch, BaseSequence: record.NoSequence}
 	return record.EndTxnBatch(record.BuilderOptions{BaseOffset: offset, LeaderEpoch: leaderEpoch, Producer: &producer}, open.LastTimestamp,
 		record.EndTxnMarker{Commit: commit, CoordinatorEpoch: max(open.CoordinatorEpoch, 0)})
-}
-
-// Committed tells how the transaction ended that a producer has open at the end of the last extent
-// of a head. An extent is uploaded only when its transactions are decided.
-func Committed(last *extent.Footer, end, producerID int64) bool {
-	return !slices.ContainsFunc(last.Aborted, func(t logfile.AbortedTxn) bool { return t.ProducerID == producerID && t.First < end && end <= t.Last })
 }
 
 // CheckParts verifies parts of an object.

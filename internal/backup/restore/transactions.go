@@ -5,7 +5,6 @@ import (
 	"maps"
 	"slices"
 
-	"ottla/internal/backup/point"
 	"ottla/internal/coordinator"
 	"ottla/internal/storage"
 	"ottla/internal/tier/extent"
@@ -32,7 +31,7 @@ func (r *restorer) endTransactions(log *storage.Log, k extent.Key) error {
 		if stale || r.undecided || spansGap(open, r.localGaps(k), log.EndOffset()) {
 			err = appendMarker(log, log.EndOffset(), open, false)
 		} else if s := r.scanned[k]; s != nil {
-			err = appendMarker(log, log.EndOffset(), open, point.Committed(s.last, s.head.End, open.ProducerID))
+			err = appendMarker(log, log.EndOffset(), open, s.last.Committed(s.head.End, open.ProducerID))
 		}
 		if err != nil {
 			return err

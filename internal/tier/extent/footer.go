@@ -2,6 +2,7 @@ package extent
 
 import (
 	"errors"
+	"slices"
 	"sort"
 
 	"github.com/twmb/franz-go/pkg/kbin"
@@ -37,6 +38,12 @@ type Block struct {
 // Search returns the index of the first block that ends above offset, or len(f.Blocks).
 func (f *Footer) Search(offset int64) int {
 	return sort.Search(len(f.Blocks), func(i int) bool { return f.Blocks[i].End > offset })
+}
+
+// Committed tells how the transaction ended that a producer has open at an offset of the extent.
+// An extent is uploaded only when its transactions are decided.
+func (f *Footer) Committed(offset, producerID int64) bool {
+	return !slices.ContainsFunc(f.Aborted, func(t logfile.AbortedTxn) bool { return t.ProducerID == producerID && t.First < offset && offset <= t.Last })
 }
 
 // Bytes is the size of the batches.
