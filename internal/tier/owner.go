@@ -71,23 +71,24 @@ func (c *Catalog) NoteOtherPoints(ctx context.Context, key string) error {
 	return c.foundOther(ctx, key, &c.otherPoints)
 }
 
-// own does step 1. Beside another cluster it takes no new names, so that the other's object
-// never looks like a late one of its own.
+// own does step 1. Beside another cluster it takes one more name, for the other to find, and then
+// none, so that the other's object never looks like a late one of its own.
 func (c *Catalog) own(ctx context.Context) {
 	const subject = "marking the bucket as in use"
 	defer c.service.report(subject, nil)
-	for shown := int64(-1); ; {
+	for shown, answered := int64(-1), false; ; {
 		applied, err := view(ctx, c, func(m *machine) int64 { return m.applied })
 		pause := c.ownerInterval()
 		switch _, unmarked := c.service.Marker(); {
 		case err != nil:
 		case unmarked != nil:
 			pause /= 16
-		case c.otherOwner.Load() != nil:
+		case answered:
 			err = c.checkOwners(ctx)
-		case applied != shown:
+			answered = c.otherOwner.Load() != nil
+		case applied != shown || c.otherOwner.Load() != nil:
 			if err = c.newOwner(ctx); err == nil {
-				shown = applied
+				shown, answered = applied, c.otherOwner.Load() != nil
 			}
 		}
 		if errors.Is(err, errShared) {
