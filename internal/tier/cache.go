@@ -52,6 +52,8 @@ type partKey struct {
 	extent.Key
 	name extent.Name
 	pos  int64
+	// base and end are those of a page, of which a head may name several parts.
+	base, end int64
 }
 
 type entry[T any] struct {

@@ -61,7 +61,11 @@ func newCache[T any](s *Service, limit int64, free func(T)) *cache[T] {
 }
 
 func (r reader) key(ref *extent.Ref, p extent.Part) partKey {
-	return partKey{r.head.Key, ref.Name, p.Pos}
+	key := partKey{Key: r.head.Key, name: ref.Name, pos: p.Pos}
+	if ref.Level > 0 {
+		key.base, key.end = ref.Base, ref.End
+	}
+	return key
 }
 
 func (r reader) downloadIndex(ref *extent.Ref) *download[index] {
