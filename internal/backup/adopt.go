@@ -40,6 +40,9 @@ func (s *Service) Adopt(ctx context.Context, c *tier.Catalog) error {
 	if err != nil || len(names) == 0 {
 		return err
 	}
+	if err := s.leadershipOf(c).adoptKept(ctx); err != nil {
+		return err
+	}
 	newest := names[len(names)-1]
 	if err := writeLast(ctx, c, newest); err != nil {
 		return err

@@ -35,8 +35,8 @@ type checker struct {
 const (
 	// sampleSize is the number of objects that a check reads whole.
 	sampleSize = 4
-	// maxSearched is the number of series in which a check looks for a whole point.
-	maxSearched = 3
+	// maxSearched is the number of series in which a check looks for a whole point. The next goes on.
+	maxSearched = 8
 )
 
 // checked is the result of a check.
@@ -46,8 +46,10 @@ type checked struct {
 	// newest is the newest point at that time, whole the newest one that can be restored.
 	newest, whole point.Name
 	// fault is why newest is not whole, or why the next point will not be.
-	fault error
+	fault  error
 	series []Series
+	// damagedAsides names the histories and points that are set aside, and have lost objects.
+	damagedAsides []string
 	// bytes are those of extents, pages and packs, when leadership.packed was packed.
 	bytes, packed int64
 }
@@ -112,7 +114,7 @@ func (k *checker) check(ctx context.Context) (*checked, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := r.keepSuspects(ctx); err != nil {
+	if err := cmp.Or(r.keepSuspects(ctx), r.checkAsides(ctx)); err != nil {
 		return nil, err
 	}
 	r.repair(ctx)
@@ -196,11 +198,13 @@ func (r *round) compare(ctx context.Context) (err error) {
 		return err
 	}
 	r.result.whole = point.Name{}
+	searched := 0
 	for i, names := range slices.Backward(r.series) {
 		age := len(r.series) - 1 - i
-		if i != r.extra && (r.result.whole != point.Name{} || age >= maxSearched) {
+		if age > 0 && i != r.extra && (r.result.whole != point.Name{} || searched >= maxSearched || r.older[names[0].Series] == len(names)) {
 			continue
 		}
+		searched++
 		whole, err := c.Series(ctx, names)
 		if err != nil {
 			return err

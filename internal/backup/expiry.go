@@ -100,12 +100,19 @@ func (l *leadership) expire(ctx context.Context, oldest int64) error {
 
 // sweep is step 5.
 func (e *expiry) sweep(ctx context.Context, oldest int64) error {
+	if e.released.Swap(false) {
+		e.again = 0
+	}
 	if oldest == 0 || oldest == e.swept && e.o.Elapsed() < e.again {
 		return nil
 	}
+	kept, err := readKept(ctx, e.catalog)
+	if err != nil {
+		return err
+	}
 	mayDelete := sync.OnceValue(func() error { return e.catalog.MayDelete(ctx) })
 	for _, folder := range []string{point.Points, point.Packs} {
-		if err := objstore.DeleteAll(ctx, e.catalog.Store, below(ctx, e.catalog, folder, oldest, mayDelete)); err != nil {
+		if err := objstore.DeleteAll(ctx, e.catalog.Store, below(ctx, e.catalog, folder, oldest, kept, mayDelete)); err != nil {
 			return err
 		}
 	}
@@ -114,13 +121,13 @@ func (e *expiry) sweep(ctx context.Context, oldest int64) error {
 }
 
 // below iterates over the objects of expired series. It stops listing at the first series that stays.
-func below(ctx context.Context, c *tier.Catalog, folder string, oldest int64, mayDelete func() error) iter.Seq2[string, error] {
+func below(ctx context.Context, c *tier.Catalog, folder string, oldest int64, kept []kept, mayDelete func() error) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {
 		for o, err := range c.Store.List(ctx, folder) {
 			series, ours := point.SeriesOf(o.Key)
 			switch {
 			case err != nil:
-			case !ours:
+			case !ours || keeps(kept, series):
 				continue
 			case series >= oldest:
 				return
@@ -145,7 +152,7 @@ func (l *leadership) deletePoints(ctx context.Context, dryRun bool) error {
 	case x.Oldest == x.Next:
 		return errors.New("the cluster has no restore points")
 	case oldestInUse(img) < x.Next:
-		return errors.New("a topic is being restored from the points: wait for it, or delete it")
+		return errRestoring
 	case dryRun:
 		return nil
 	}

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"ottla/internal/backup/point"
@@ -10,7 +11,29 @@ import (
 )
 
 // Horizon says what no present or future point needs. current must have been read before the call.
-func (s *Service) Horizon(ctx context.Context, c *tier.Catalog, current []extent.Head) (h tier.Horizon, _ error) {
+func (s *Service) Horizon(ctx context.Context, c *tier.Catalog, current []extent.Head) (tier.Horizon, error) {
+	h, err := s.horizonOfSeries(ctx, c, current)
+	if err != nil {
+		return h, err
+	}
+	all, err := readKept(ctx, c)
+	if err != nil {
+		return h, err
+	}
+	for _, k := range all {
+		heads, err := s.headsOf(ctx, c, k.Point, false)
+		if err != nil || heads == nil { // what it names is not known
+			return tier.Horizon{}, err
+		}
+		for i := range heads {
+			h.Keep = append(h.Keep, &heads[i])
+		}
+	}
+	s.forgetHeads(len(all) + 2)
+	return h, nil
+}
+
+func (s *Service) horizonOfSeries(ctx context.Context, c *tier.Catalog, current []extent.Head) (h tier.Horizon, _ error) {
 	x, err := readIndex(ctx, c)
 	switch {
 	case err != nil:
@@ -31,36 +54,51 @@ func (s *Service) Horizon(ctx context.Context, c *tier.Catalog, current []extent
 	return h, err
 }
 
-// horizon has the heads of a point.
-type horizon struct {
-	first point.Name
+// headsKey names a result of headsOf.
+type headsKey struct {
+	point point.Name
 	last  bool
-	heads []extent.Head
 }
 
-// headsOf returns the heads of the first or the last point of a series. It returns none if that
-// is damaged, which the check reports.
-func (s *Service) headsOf(ctx context.Context, c *tier.Catalog, first point.Name, last bool) ([]extent.Head, error) {
-	if cached := s.horizon.Load(); cached != nil && cached.first == first && cached.last == last {
-		return cached.heads, nil
+// forgetHeads limits the results that headsOf remembers.
+func (s *Service) forgetHeads(limit int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.heads) > limit {
+		clear(s.heads)
 	}
-	names, err := []point.Name{first}, error(nil)
-	if last {
-		names, err = point.ListSeries(ctx, c.Store, first.Series)
+}
+
+// headsOf returns the heads of a point, or of the last one of its series. It returns none if that
+// is damaged, which the check reports.
+func (s *Service) headsOf(ctx context.Context, c *tier.Catalog, name point.Name, last bool) ([]extent.Head, error) {
+	s.mu.Lock()
+	heads, known := s.heads[headsKey{name, last}]
+	if s.mu.Unlock(); known {
+		return heads, nil
+	}
+	names, wanted, err := []point.Name{name}, name, error(nil)
+	if last || name.Number > 0 {
+		names, err = point.ListSeries(ctx, c.Store, name.Series)
 	}
 	var p *point.Point
 	if err == nil && len(names) > 0 {
-		p, err = point.Read(ctx, c.Store, names, names[len(names)-1])
+		if last {
+			wanted = names[len(names)-1]
+		}
+		p, err = point.Read(ctx, c.Store, names, wanted)
 	}
-	if err != nil && !extent.IsDamage(err) {
-		return nil, fmt.Errorf("the oldest restore point: %w", err)
+	if err != nil && !extent.IsDamage(err) && !errors.Is(err, point.ErrNoPoint) {
+		return nil, fmt.Errorf("read a restore point: %w", err)
 	} else if p == nil {
 		return nil, nil
 	}
-	h := &horizon{first: first, last: last}
+	heads = make([]extent.Head, 0, len(p.Heads))
 	for _, k := range point.SortedKeys(p.Heads) {
-		h.heads = append(h.heads, p.Heads[k])
+		heads = append(heads, p.Heads[k])
 	}
-	s.horizon.Store(h)
-	return h.heads, nil
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.heads[headsKey{name, last}] = heads
+	return heads, nil
 }

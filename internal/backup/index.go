@@ -47,6 +47,7 @@ const (
 	runningName = "backup time"
 	lastName    = "backup last"
 	damagedName = "backup damaged"
+	keptName    = "backup kept"
 )
 
 const indexVersion = 1

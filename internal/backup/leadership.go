@@ -28,8 +28,11 @@ type leadership struct {
 	failure atomic.Pointer[error]
 	// asked has a token if a check is wanted now.
 	asked chan struct{}
-	// suspecting has a token while the suspects are being changed.
-	suspecting chan struct{}
+	// kept are the points that are set aside, as last seen. released is set when one is deleted.
+	kept     atomic.Pointer[[]kept]
+	released atomic.Bool
+	// changing has a token while those or the suspects are being changed.
+	changing chan struct{}
 }
 
 // written is a point, the first of its series, and the topic of each stale partition.
@@ -48,7 +51,7 @@ func (s *Service) leadershipOf(c *tier.Catalog) *leadership {
 	}
 	l := &leadership{
 		Service: s, catalog: c, index: &indexWriter{c, make(chan struct{}, 1)}, began: s.o.Elapsed(),
-		asked: make(chan struct{}, 1), suspecting: make(chan struct{}, 1),
+		asked: make(chan struct{}, 1), changing: make(chan struct{}, 1),
 	}
 	if s.leadership == nil || s.leadership.catalog.Epoch <= c.Epoch {
 		s.leadership = l

@@ -24,7 +24,11 @@ const (
 	kindFill
 	kindRepair
 	kindSuspect
+	kindLost
 )
+
+// unknownRequest is part of the answer of an earlier release.
+const unknownRequest = "does not know the backup request"
 
 // Serve answers the request of another broker.
 func (s *Service) Serve(ctx context.Context, body []byte) ([]byte, error) {
@@ -42,8 +46,10 @@ func (s *Service) Serve(ctx context.Context, body []byte) ([]byte, error) {
 		return nil, s.serveRepair(r)
 	case kindSuspect:
 		return nil, s.serveSuspect(ctx, r)
+	case kindLost:
+		return s.serveLost(r)
 	default:
-		return nil, fmt.Errorf("this Ottla does not know the backup request %d; upgrade it", kind)
+		return nil, fmt.Errorf("this Ottla %s %d; upgrade it", unknownRequest, kind)
 	}
 }
 

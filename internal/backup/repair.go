@@ -25,8 +25,8 @@ func (l *leadership) readSuspects(ctx context.Context) ([]string, error) {
 }
 
 func (l *leadership) changeSuspects(ctx context.Context, change func([]string) []string) error {
-	l.suspecting <- struct{}{}
-	defer func() { <-l.suspecting }()
+	l.changing <- struct{}{}
+	defer func() { <-l.changing }()
 	before, err := l.readSuspects(ctx)
 	if err != nil {
 		return err

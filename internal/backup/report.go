@@ -23,6 +23,9 @@ type Series struct {
 // maxListed limits the series and the histories that a report lists.
 const maxListed = 100
 
+// timeFormat has milliseconds, so that --at with it chooses that very point.
+const timeFormat = "2006-01-02T15:04:05.000Z"
+
 // Report returns what only the leader of the catalog knows, and nil on other brokers. It does no
 // I/O. s may be nil.
 func (s *Service) Report() (*health.Points, []health.Finding) {
@@ -31,8 +34,8 @@ func (s *Service) Report() (*health.Points, []health.Finding) {
 		return nil, nil
 	}
 	points := &health.Points{WholeAgeSeconds: seconds(s.o.Elapsed() - l.began)}
-	warnings := l.reportAsides(points)
 	result, latest := l.result.Load(), l.latest.Load()
+	warnings := l.reportAsides(points, result)
 	if failure := l.failure.Load(); failure != nil && l.isOverdue(result) {
 		warnings = append(warnings, health.Finding{Message: "the objects in the bucket cannot be checked", Detail: (*failure).Error(), Remedy: "run 'ottla bucket check'"})
 	}
@@ -47,6 +50,7 @@ func (s *Service) Report() (*health.Points, []health.Finding) {
 	if result == nil {
 		return points, warnings
 	}
+	points.CheckAgeSeconds = new(seconds(s.o.Elapsed() - result.at))
 	points.Bytes = result.bytes + l.packed.Load() - result.packed
 	points.Series = listSeries(result.series, latest)
 	l.reportWhole(points, result, latest, status)
@@ -86,12 +90,12 @@ func (l *leadership) pointWarnings(points *health.Points, result *checked) (warn
 	case result.fault != nil:
 		w := health.Finding{Message: "the newest restore point cannot be restored whole", Detail: result.fault.Error()}
 		if w.Remedy = "the cluster uploads again what a replica has, and names what none has"; points.WholeKnown && result.whole != result.newest {
-			w.Remedy += "; the newest whole point is that of --at " + result.whole.UTC().Format("2006-01-02T15:04:05.000Z")
+			w.Remedy += "; the newest whole point is that of --at " + result.whole.UTC().Format(timeFormat)
 		}
 		warnings = append(warnings, w)
 	case slices.ContainsFunc(result.series, func(s Series) bool { return s.Broken > 0 }):
 		warnings = append(warnings, health.Finding{
-			Message: "some older restore points cannot be restored whole", Remedy: "'ottla bucket verify' names their faults; they expire as usual",
+			Message: "some older restore points cannot be restored whole", Remedy: "'ottla bucket verify' names their faults, if they are still there; they expire as usual",
 		})
 	}
 	if !controller.BackupEnabled(l.o.Image()) {
@@ -118,14 +122,26 @@ func listSeries(series []Series, latest *written) (listed []health.Series) {
 	return listed
 }
 
-func (l *leadership) reportAsides(points *health.Points) (warnings []health.Finding) {
+func (l *leadership) reportAsides(points *health.Points, result *checked) (warnings []health.Finding) {
+	add := func(name string, w health.Finding) {
+		if result != nil && slices.Contains(result.damagedAsides, name) {
+			w.Detail = "the bucket has lost objects of it, so it cannot be restored until they are put back"
+		}
+		points.SetAside, warnings = append(points.SetAside, name), append(warnings, w)
+	}
+	if kept := l.kept.Load(); kept != nil {
+		for _, k := range (*kept)[:min(len(*kept), maxListed)] {
+			add(k.Point.String(), health.Finding{
+				Message: "the restore point of " + k.Point.UTC().Format(timeFormat) + " is set aside, because it has records that topics have lost",
+				Topics:  k.Topics, Remedy: k.remedy(),
+			})
+		}
+	}
 	asides := l.catalog.Asides()
 	for _, h := range asides[:min(len(asides), maxListed)] {
-		name := extent.AsideName(h)
-		points.SetAside = append(points.SetAside, name)
-		warnings = append(warnings, health.Finding{
+		add(extent.AsideName(h), health.Finding{
 			Message: fmt.Sprintf("another history of %s-%d is set aside in the bucket, with the offsets %d to %d", h.Topic, h.Partition, h.Start, h.End-1),
-			Remedy:  tier.AsideRemedy(name),
+			Remedy:  tier.AsideRemedy(extent.AsideName(h)),
 		})
 	}
 	if more := len(asides) - maxListed; more > 0 {
@@ -147,6 +163,9 @@ func (s *Service) Do(ctx context.Context, command health.BucketCommand) error {
 	case command.Action == health.DeletePoints:
 		return l.deletePoints(ctx, command.DryRun)
 	case command.Action == health.DeleteSetAside && len(command.Names) == 1:
+		if name, isPoint := point.ParseName(command.Names[0]); isPoint {
+			return l.deleteKept(ctx, name, command.DryRun)
+		}
 		return l.catalog.DeleteAside(ctx, command.Names[0], command.DryRun)
 	}
 	return fmt.Errorf("this broker does not know the action %q: upgrade it", command.Action)

@@ -13,7 +13,6 @@ import (
 	"log/slog"
 	"math/rand/v2"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"ottla/internal/config"
@@ -56,12 +55,12 @@ type Service struct {
 	closed     context.Context
 	close      context.CancelFunc
 	background sync.WaitGroup
-	horizon    atomic.Pointer[horizon]
 
 	mu       sync.Mutex // never held during I/O; also guards o.Random
 	release  context.CancelFunc
 	limits   map[extent.Key]cleaningLimit
 	news     news
+	heads    map[headsKey][]extent.Head
 	fillings map[metadata.UUID]*filling
 	// leadership is the newest, even if it has ended.
 	leadership *leadership
@@ -70,6 +69,7 @@ type Service struct {
 // New returns a service that needs Attach.
 func New(o Options) *Service {
 	s := &Service{o: o, release: func() {}, limits: map[extent.Key]cleaningLimit{}, news: news{current: o.Elapsed()}}
+	s.heads = map[headsKey][]extent.Head{}
 	s.closed, s.close = context.WithCancel(context.Background())
 	return s
 }

@@ -23,14 +23,21 @@ import (
 //  4. The leaders pack what neither the heads nor earlier packs of the series have.
 //  5. It records the point's name, and uploads it, again and again with the same bytes: a failed upload may still arrive.
 //
-// A new writer begins a new series, and so reads nothing. Rejected: continuing the packs of the
-// last series. Each new leader would read all its points, and remember every piece.
+// A new writer begins a new series. It reads the last one only to see what was lost since (kept.go).
+// Rejected: continuing the packs of the last series. The writer would remember every piece.
 type writer struct {
 	*leadership
 	series   *series // nil before the first point
 	failures failures
+	// before is the last point, also of an earlier series; nil until it is known.
+	before *uploaded
 	// hold is ottla.backup.hold.ms, or more while that is too short.
 	hold time.Duration
+}
+
+type uploaded struct {
+	name   point.Name
+	ranges map[extent.Key]point.Range
 }
 
 const (
@@ -46,7 +53,7 @@ func (w *writer) run(ctx context.Context) {
 	for pause, retry := time.Duration(0), c.Interval/8; sleep(ctx, pause); {
 		began := w.o.Elapsed()
 		if !controller.BackupEnabled(w.o.Image()) {
-			w.series, pause = nil, c.Interval
+			w.series, w.before, pause = nil, nil, c.Interval
 			w.latest.Store(nil)
 			if err := w.index.switchOff(ctx, w.o.Now().UnixMilli()); err != nil {
 				w.o.Log.Debug("the end of the backup is not recorded yet", "error", err)
@@ -108,6 +115,9 @@ func (w *writer) makePoint(ctx context.Context) error {
 		return !isStale
 	})
 	if !w.series.last.equal(next) {
+		if err := w.keepIfLost(ctx, cluster.img, &next); err != nil {
+			return err
+		}
 		w.series.add(next, now.UnixMilli())
 	}
 	return w.upload(ctx)
@@ -120,7 +130,7 @@ func (w *writer) prepare(ctx context.Context) error {
 		return err
 	}
 	if broken := w.broken.Load(); w.series != nil && (w.series.marker != marker || broken != nil && *broken == w.series.name || w.catalog.Shared() != nil) {
-		w.series = nil
+		w.series, w.before = nil, nil
 	}
 	if w.series != nil {
 		if err := w.upload(ctx); err != nil || !w.endsWithin(0) {
@@ -170,7 +180,7 @@ func (w *writer) upload(ctx context.Context) error {
 		}
 		w.series.began = w.o.Elapsed()
 	}
-	w.series.unsent = nil
+	w.series.unsent, w.before = nil, &uploaded{c.Name, w.series.last.ranges}
 	w.publish(c)
 	return nil
 }

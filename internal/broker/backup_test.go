@@ -97,7 +97,7 @@ func TestRequestsAtAStartDoNotGrowWithThePoints(t *testing.T) {
 		r.to(1).mustCreate("t", 1)
 		r.blockCheck()
 		var costs []int
-		for _, points := range []int{4, 40} {
+		for _, points := range []int{4, 80} {
 			for range points {
 				r.send(1)
 				r.awaitPoint()
@@ -107,10 +107,10 @@ func TestRequestsAtAStartDoNotGrowWithThePoints(t *testing.T) {
 			elapse(5 * time.Second)
 			costs = append(costs, r.requests()-before)
 		}
-		if costs[1] > costs[0]+costs[0]/5+1 { // the claim may come before or after the first point
+		if costs[1] > costs[0]+20 { // it reads the last series, which has a few points
 			t.Errorf("requests: %v", costs)
 		}
-	}, dailySweep)
+	}, dailySweep, "ottla.backup.retention.ms=12000")
 }
 
 func TestOutageShowsOnAllBrokersAndHoldsNoCleanerBack(t *testing.T) {

@@ -133,6 +133,46 @@ func TestOtherHistoryIsSetAsideUntilItIsDeleted(t *testing.T) {
 	}
 }
 
+// The newest records are only in packs. Broker 1 may lead the catalog, which is lost later.
+func TestPointWithLostRecordsIsSetAsideUntilItIsDeleted(t *testing.T) {
+	t.Parallel()
+	withBackup(t, 3, func(t *testing.T, r *tierRig) {
+		r.place("t", 1)
+		r.configure(evictAll[2:4]...)
+		r.send(15)
+		elapse(3 * time.Second)
+		r.awaitPoint()
+		old := r.sent
+		r.replaceDisks([]int32{1}, "t")
+		r.sent = nil
+		wantKept := func() point.Name {
+			for range 30 {
+				r.send(1)
+				elapse(time.Second)
+			}
+			advice := r.awaitAdvice("because it has records that topics have lost (t)")
+			name, _ := point.ParseName(r.described().Points.SetAside[0])
+			if !strings.Contains(advice, "--topic t --at "+name.UTC().Format("2006-01-02T15:04:05.000Z")) || !slices.Contains(r.points(), name) {
+				t.Fatalf("%s; the points are %v", advice, r.points())
+			}
+			n := r.plan(name, 1)
+			n.sent = old
+			n.run().wantAll(0)
+			n.kill(1)
+			return name
+		}
+		wantKept()
+		r.loseFolders(metadata.TierTopic)
+		name := wantKept()
+		putBack := r.lose(r.keys("/packs/" + name.Series.String())...)
+		r.awaitAdvice("the bucket has lost objects of it")
+		putBack()
+		r.deleteAside()
+		r.await("its end", func() bool { return len(r.keys(name.Series.String())) == 0 })
+		r.awaitSwept()
+	}, shortBackup, checkOften)
+}
+
 func TestLostCatalogIsRebuilt(t *testing.T) {
 	t.Parallel()
 	for name, lost := range map[string][]string{"alone": {metadata.TierTopic}, "with the topic": {metadata.TierTopic, "t"}} {
@@ -160,7 +200,9 @@ func TestLostCatalogIsRebuilt(t *testing.T) {
 				}
 				r.wantObjects(before[3:])
 				r.wantWholeRestores(start)
-				r.wantIntact()
+				if r.wantIntact(); len(lost) > 1 {
+					r.deleteAside() // the point with the records that were not uploaded
+				}
 				if r.awaitNoAdvice(); !slices.Contains(r.points(), first) {
 					t.Error("an earlier point is gone")
 				}
@@ -265,7 +307,7 @@ func TestOldDiskImageHidesNoNewerPoint(t *testing.T) {
 		r.awaitAdvice("'ottla bucket adopt --execute'")
 		r.world(1).must(r.command(health.Adopt))
 		r.wantWholeRestores(0)
-		if r.awaitNoAdvice(); !slices.Contains(r.points(), newest) {
+		if r.deleteAside(); !slices.Contains(r.points(), newest) {
 			t.Error("the other's point is gone")
 		}
 	})

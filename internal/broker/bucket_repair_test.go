@@ -63,6 +63,18 @@ func TestLostObjectsOfABackupAreUploadedAgain(t *testing.T) {
 	}
 }
 
+func TestIdleClusterNoticesAnEmptyBucket(t *testing.T) {
+	t.Parallel()
+	withBackup(t, 1, func(_ *testing.T, r *tierRig) {
+		r.create(untiered...)
+		r.send(9)
+		elapse(time.Minute)
+		r.lose(r.keys("")...)
+		elapse(2*time.Minute + 5*time.Second)
+		r.wantWholeRestores(0)
+	}, dailySweep)
+}
+
 func byEnd(a, b extent.Ref) int { return int(a.End - b.End) }
 
 func (r *tierRig) pages() []extent.Ref {
@@ -178,6 +190,22 @@ func TestLostPageOfEvictedRecordsIsReplacedByItsExtents(t *testing.T) {
 		r.wantAll(0)
 		r.awaitNoAdvice()
 	}, checkOften)
+}
+
+// The head then names two parts of the page.
+func TestPageThatIsPutBackAfterAPartOfItWasReplaced(t *testing.T) {
+	t.Parallel()
+	withTiering(t, 1, func(_ *testing.T, r *tierRig) {
+		r.create()
+		r.send(80)
+		r.awaitEvicted()
+		page := r.pages()[0]
+		inner := extent.Between(r.extents(), page.Base, page.End)
+		putBack := r.lose(r.objectOf(page), r.objectOf(inner[0]), r.objectOf(inner[len(inner)-1]))
+		r.awaitTrimAdvice()
+		putBack()
+		r.wantAll(0)
+	}, checkOften, "ottla.bucket.page.refs=4")
 }
 
 // The new bucket gets the local part at once, also that of an object which is partly evicted.

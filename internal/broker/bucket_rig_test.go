@@ -86,8 +86,9 @@ func (r *tierRig) command(action string, names ...string) error {
 // awaitAside returns the name of the only history that is set aside, and the values that it has.
 func (r *tierRig) awaitAside() (name string, values []string) {
 	r.Helper()
-	b := r.awaitDescribed("a history that is set aside", func(b *health.Bucket) bool { return b.Points != nil && len(b.Points.SetAside) == 1 })
-	name = b.Points.SetAside[0]
+	r.awaitAdvice("another history of t-0")
+	names := r.described().Points.SetAside
+	name = names[len(names)-1]
 	r.awaitAdvice("'ottla bucket delete --set-aside " + name + " --execute'")
 	h, err := extent.ReadAside(r.Context(), r.root(), name)
 	r.world(1).must(err)
@@ -106,10 +107,13 @@ func (r *tierRig) awaitAside() (name string, values []string) {
 	return name, values
 }
 
+// deleteAside deletes all that is set aside.
 func (r *tierRig) deleteAside() {
 	r.Helper()
-	name, _ := r.awaitAside()
-	r.world(1).must(r.command(health.DeleteSetAside, name))
+	r.awaitAdvice("is set aside")
+	for _, name := range r.described().Points.SetAside {
+		r.world(1).must(r.command(health.DeleteSetAside, name))
+	}
 	r.awaitNoAdvice()
 }
 

@@ -37,15 +37,15 @@ func (c *call) showPoints() error {
 		return nil
 	}
 	c.addFacts([]fact{{"LAST WHOLE POINT", textCell(display.WholePoint(points))}, {"IN THE BUCKET", sizeCell(points.Bytes)}})
-	t := newTableData("FROM", "TO", "#POINTS", "CHECK")
+	t := newTableData("FIRST-POINT", "LAST-POINT", "#POINTS", "CHECK")
 	for _, s := range points.Series {
-		check := "not checked yet"
+		check := textCell("not checked yet")
 		if s.Broken > 0 {
-			check = fmt.Sprint(s.Broken, " cannot be restored whole")
+			check = styledCell(fmt.Sprint(s.Broken, " cannot be restored whole"), "state bad")
 		} else if s.Checked {
-			check = "whole"
+			check = styledCell("whole", "state good")
 		}
-		t.add(textCell(display.Time(&s.From)), textCell(display.Time(&s.To)), numberCell(s.Points), textCell(check))
+		t.add(textCell(display.Time(&s.From)), textCell(display.Time(&s.To)), numberCell(s.Points), check)
 	}
 	c.addTable(t)
 	return nil

@@ -62,13 +62,15 @@ type Points struct {
 	Whole           string  `json:"whole_point"`
 	WholeKnown      bool    `json:"whole_point_known"`
 	WholeAgeSeconds float64 `json:"whole_point_age_seconds"`
+	// CheckAgeSeconds is the time since the last check, if there was one.
+	CheckAgeSeconds *float64 `json:"check_age_seconds,omitempty"`
 	// Bytes is about the size of all records in the bucket, with those that only points need.
 	Bytes int64 `json:"bytes"`
 	// StalePartitions counts those of which the newest point has only an earlier state.
 	StalePartitions int `json:"stale_partitions"`
 	// Series has the newest runs of points, the newest first.
 	Series []Series `json:"series,omitempty"`
-	// SetAside names the first of the histories that are set aside.
+	// SetAside names the first of the histories and points that are set aside.
 	SetAside []string `json:"set_aside,omitempty"`
 }
 

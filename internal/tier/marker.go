@@ -35,11 +35,13 @@ var (
 // marker is a broker's part in step 2.
 type marker struct {
 	verdict atomic.Pointer[verdict]
-	// used is set by an upload. An idle broker makes no request to the bucket.
+	// used is set by an upload. Without one the broker looks only every idleLook.
 	used atomic.Bool
-	// next is when checkMarker asks again.
-	next time.Duration
+	// next is when checkMarker asks again, and looked when it last made a request to the bucket.
+	next, looked time.Duration
 }
+
+const idleLook = 2 * time.Minute
 
 type verdict struct {
 	name string
@@ -73,9 +75,10 @@ func (s *Service) checkMarker() {
 		return
 	}
 	s.marker.next = now + s.interval()
-	if name == old.name && old.err == nil && !s.marker.used.Swap(false) {
+	if name == old.name && old.err == nil && !s.marker.used.Swap(false) && now < s.marker.looked+idleLook {
 		return
 	}
+	s.marker.looked = now
 	if err = s.findMarker(s.ctx, name); err != nil {
 		s.marker.next = now + s.interval()/8
 	}

@@ -279,7 +279,7 @@ func (l *leader) loss() string {
 }
 
 func (l *leader) lossRemedy(end int64) string {
-	remedy := fmt.Sprintf("put it back and run 'ottla bucket repair', or give up all records up to there with 'ottla topic trim %s -p %d --before %d --execute'",
+	remedy := fmt.Sprintf("put it back, or copy it from a bucket that the cluster has had by mistake, and run 'ottla bucket repair', or give up all records up to there with 'ottla topic trim %s -p %d --before %d --execute'",
 		l.topic(), keyOf(l.partition).Partition, end)
 	if !l.log().Config().Delete {
 		remedy += ", which needs cleanup.policy=compact,delete and retention.ms=-1"

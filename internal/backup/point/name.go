@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"iter"
 	"slices"
 	"strconv"
 	"strings"
@@ -64,6 +65,34 @@ func ParseName(text string) (n Name, ok bool) {
 // their points would not do: a delayed upload can bring one back.
 func OldestKey(series int64) string { return fmt.Sprintf("%s%014d-oldest", Points, series) }
 
+// KeptKey is the key of an object which says that a point is set aside, and has not expired with
+// its series.
+func (n Name) KeptKey() string {
+	return fmt.Sprintf("%s%014d-kept-%06d", Points, n.Series.Number, n.Number)
+}
+
+func parseKept(key string) (n Name, ok bool) {
+	_, err := fmt.Sscanf(key, Points+"%d-kept-%d", &n.Series.Number, &n.Number)
+	return n, err == nil && n.KeptKey() == key
+}
+
+// ReadKept iterates over the contents of those objects. An error ends the loop.
+func ReadKept(ctx context.Context, root objstore.Store) iter.Seq2[[]byte, error] {
+	return func(yield func([]byte, error) bool) {
+		for o, err := range root.List(ctx, Points) {
+			var content []byte
+			if _, kept := parseKept(o.Key); kept {
+				content, err = download(ctx, root, o.Key)
+			} else if err == nil {
+				continue
+			}
+			if !yield(content, err) || err != nil {
+				return
+			}
+		}
+	}
+}
+
 // SeriesOf returns the number of the series to which an object of Points or Packs belongs.
 func SeriesOf(key string) (number int64, ok bool) {
 	_, name, _ := strings.Cut(key, "/")
@@ -72,7 +101,7 @@ func SeriesOf(key string) (number int64, ok bool) {
 	return number, err == nil && len(digits) == 14
 }
 
-// List returns the points that have not expired, the oldest first.
+// List returns the points that have not expired or are set aside, the oldest first.
 func List(ctx context.Context, root objstore.Store) ([]Name, error) { return list(ctx, root, Points) }
 
 // ListSeries returns the points of a series.
@@ -96,6 +125,7 @@ func Newest(ctx context.Context, root objstore.Store) (Name, error) {
 
 func list(ctx context.Context, root objstore.Store, prefix string) (names []Name, _ error) {
 	var oldest int64
+	keptUpTo := map[int64]int64{} // by series
 	for o, err := range root.List(ctx, prefix) {
 		if err != nil {
 			return nil, err
@@ -104,9 +134,11 @@ func list(ctx context.Context, root objstore.Store, prefix string) (names []Name
 			names = append(names, n)
 		} else if series, _ := SeriesOf(o.Key); o.Key == OldestKey(series) {
 			oldest = series
+		} else if n, ok := parseKept(o.Key); ok {
+			keptUpTo[series] = n.Number + 1
 		}
 	}
-	return slices.DeleteFunc(names, func(n Name) bool { return n.Series.Number < oldest }), nil
+	return slices.DeleteFunc(names, func(n Name) bool { return n.Series.Number < oldest && n.Number >= keptUpTo[n.Series.Number] }), nil
 }
 
 // BySeries splits the result of List.

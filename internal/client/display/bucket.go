@@ -17,6 +17,9 @@ func Bucket(b *health.Bucket) string {
 	}
 	if b.Backup != nil && b.Points != nil {
 		text += "; last that is known to be whole: " + WholePoint(b.Points)
+		if age := b.Points.CheckAgeSeconds; age != nil {
+			text += ", by a check " + Age(age) + " ago"
+		}
 	}
 	return text
 }
@@ -40,7 +43,7 @@ func LastPoint(b *health.Backup) string {
 // WholePoint prints the age of the newest point that is known to restore.
 func WholePoint(p *health.Points) string {
 	if !p.WholeKnown {
-		return "none"
+		return "none yet"
 	}
 	return Age(&p.WholeAgeSeconds) + " ago"
 }

@@ -38,8 +38,8 @@ func bucketAdopt(app *cli.App) *cobra.Command {
 deletes nothing. It has started from older disks, or another cluster runs on a copy of them.
 This command makes it the owner of the folder. Stop the other cluster for good first.
 
-The other's restore points stay for ottla.backup.retention.ms, and a restore then needs --at
-to take one. The other's records of tiered topics are set aside until you delete them.` + runningHelp,
+A restore then needs --at to take one of the other's points. The last of them, and the other's
+records of tiered topics, are set aside until you delete them.` + runningHelp,
 		Args:    cli.UsageArgs(cobra.NoArgs),
 		Example: "  ottla bucket adopt --execute",
 	}
@@ -56,13 +56,13 @@ func bucketDelete(app *cli.App) *cobra.Command {
 		Use:   "delete",
 		Short: "Delete a backup that has ended, or a history that is set aside",
 		Long: `Delete what the cluster never deletes by itself: the last restore points after backup was
-switched off, or a history of a partition that an unclean election has set aside. Health names
-both. Their objects go within minutes, unless restore points still need them.` + runningHelp,
+switched off, or a history or a point that is set aside after an unclean election. Health names
+them. Their objects go within minutes, unless restore points still need them.` + runningHelp,
 		Args:    cli.UsageArgs(cobra.NoArgs),
 		Example: "  ottla bucket delete --points --execute\n  ottla bucket delete --set-aside NAME --execute",
 	}
 	flags, send := cmd.Flags(), bucketSender(app, cmd)
-	points, aside := flags.Bool("points", false, "all restore points; backup must be off"), flags.String("set-aside", "", "the history with this `name`")
+	points, aside := flags.Bool("points", false, "all restore points; backup must be off"), flags.String("set-aside", "", "the history or point with this `name`")
 	execute := flags.Bool("execute", false, "delete it")
 	cmd.RunE = func(*cobra.Command, []string) error {
 		switch {
@@ -71,7 +71,7 @@ both. Their objects go within minutes, unless restore points still need them.` +
 		case *points:
 			return send(health.BucketCommand{Action: health.DeletePoints}, *execute, "All restore points would be deleted.", "The restore points are deleted.")
 		}
-		return send(health.BucketCommand{Action: health.DeleteSetAside, Names: []string{*aside}}, *execute, "That history would be deleted.", "That history is deleted.")
+		return send(health.BucketCommand{Action: health.DeleteSetAside, Names: []string{*aside}}, *execute, "What is set aside as "+*aside+" would be deleted.", "What was set aside is deleted.")
 	}
 	return cmd
 }

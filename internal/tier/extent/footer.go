@@ -43,7 +43,9 @@ func (f *Footer) Search(offset int64) int {
 // Committed tells how the transaction ended that a producer has open at an offset of the extent.
 // An extent is uploaded only when its transactions are decided.
 func (f *Footer) Committed(offset, producerID int64) bool {
-	return !slices.ContainsFunc(f.Aborted, func(t logfile.AbortedTxn) bool { return t.ProducerID == producerID && t.First < offset && offset <= t.Last })
+	return !slices.ContainsFunc(f.Aborted, func(t logfile.AbortedTxn) bool {
+		return t.ProducerID == producerID && t.First < offset && offset <= t.Last
+	})
 }
 
 // Bytes is the size of the batches.
