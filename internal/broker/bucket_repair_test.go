@@ -75,6 +75,19 @@ func TestIdleClusterNoticesAnEmptyBucket(t *testing.T) {
 	}, dailySweep)
 }
 
+func TestBackupIsCheckedBeforeItsRecordsAreEvicted(t *testing.T) {
+	t.Parallel()
+	withBackup(t, 1, func(_ *testing.T, r *tierRig) {
+		r.create(untiered...)
+		r.send(25)
+		elapse(time.Minute)
+		r.lose(r.objectOf(r.extents()[1]))
+		r.configure("remote.storage.enable", "true")
+		r.awaitEvicted()
+		r.wantAll(0)
+	})
+}
+
 func byEnd(a, b extent.Ref) int { return int(a.End - b.End) }
 
 func (r *tierRig) pages() []extent.Ref {

@@ -54,6 +54,8 @@ type leader struct {
 	next, backoff time.Duration
 	// uploaded is the time of the last upload, or at which nothing was left to upload.
 	uploaded time.Duration
+	// checkedBackup is set once a repair was asked for before the head becomes tiered.
+	checkedBackup bool
 	// lastAside is the last extent of the head that it has set aside.
 	lastAside extent.Name
 	// faults wait for their repair, and unrepaired have had it in vain.

@@ -22,8 +22,14 @@ func (l *leader) upload() (more bool, err error) {
 		return false, nil
 	case tiered && !h.Tiered && (c.Compact || cleaned > 0), !tiered && passes != l.passes:
 		return false, l.copyAfresh(tiered)
+	case tiered && !h.Tiered && len(h.Refs) > 0 && !l.checkedBackup: // its objects become the only copy
+		l.checkedBackup = true
+		l.suspects.CompareAndSwap(nil, new([]string))
+		return true, nil
+	case tiered && !h.Tiered && l.isRepairing():
+		return false, nil
 	case tiered != h.Tiered:
-		h.Tiered = tiered
+		h.Tiered, l.checkedBackup = tiered, false
 		return true, l.commit(h)
 	}
 	asked := l.uploadNow.Swap(false)
