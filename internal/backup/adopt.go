@@ -3,6 +3,7 @@ package backup
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"ottla/internal/backup/point"
 	"ottla/internal/tier"
@@ -51,7 +52,8 @@ func (s *Service) Adopt(ctx context.Context, c *tier.Catalog) error {
 		for _, series := range point.BySeries(names) {
 			x.add(series[0])
 		}
-		x.expire(names[0].Series.Number) // the other has let them expire
+		// The other has let the lower ones expire.
+		x.Firsts = slices.DeleteFunc(x.Firsts, func(n point.Name) bool { return n.Series.Number < names[0].Series.Number })
 		x.Next = max(x.Next, newest.Series.Number+1)
 		x.Adopted = x.Next
 	})

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -56,6 +57,7 @@ func (p *points) require(with, also position, what string) {
 // pointsChanged notes a put or deletion of an object that is no extent.
 func (w *world) pointsChanged(op objstore.Op, key string) {
 	switch series, ok := point.SeriesOf(key); {
+	case strings.Contains(key, "-kept-"): // the operator deletes it at any time
 	case ok && op == objstore.OpDelete:
 		w.check("O2", series < w.bucket.oldest, "%s is deleted, and has not expired", key)
 	case ok && key == point.OldestKey(series):
