@@ -29,14 +29,14 @@ type failures struct {
 }
 
 // tolerates notes a failure of some partitions, and tells whether all have failed for long enough.
-func (w *writer) tolerates(keys []extent.Key, intervals time.Duration, cause error) bool {
+func (w *writer) tolerates(keys []extent.Key, intervals int, cause error) bool {
 	now, all := w.o.Elapsed(), true
 	for _, k := range keys {
 		if _, known := w.failures.since[k]; !known {
 			w.failures.since[k] = now
 		}
 		_, isStale := w.series.last.stale[k]
-		all = all && (isStale || now-w.failures.since[k] >= intervals*w.o.Config.Backup.Interval)
+		all = all && (isStale || now-w.failures.since[k] >= time.Duration(intervals)*w.o.Config.Backup.Interval)
 	}
 	if all {
 		w.failures.cause = cause

@@ -291,23 +291,23 @@ func TestBrokerWithAnotherBucketUploadsNothing(t *testing.T) {
 func TestRequestsOfChecks(t *testing.T) {
 	t.Parallel()
 	const hour, page = 36 * time.Second, 1000
-	hours, measured := []time.Duration{2, 6}, time.Duration(1)
+	hours, measured := []int64{2, 6}, int64(1)
 	if os.Getenv("OTTLA_BENCH") == "check" {
-		hours, measured = []time.Duration{24, 240}, 4
+		hours, measured = []int64{24, 240}, 4
 	} else {
 		race.Skip(t)
 	}
 	withBackup(t, 1, func(t *testing.T, r *tierRig) {
 		r.create(append(untiered, "internal.segment.bytes", "1700")...)
 		began, gets := time.Now(), []int64{}
-		write := func(until time.Duration) {
-			for time.Since(began) < until {
+		write := func(untilHour int64) {
+			for time.Since(began) < time.Duration(untilHour)*hour {
 				r.send(1)
 				elapse(100 * time.Millisecond)
 			}
 		}
 		for _, history := range hours {
-			write(history * hour)
+			write(history)
 			var get, list atomic.Int64
 			r.bucket.SetHook(func(_ context.Context, call objstore.Call) objstore.Fault {
 				if call.Op == objstore.OpGet && !strings.Contains(call.Key, "/marker/") {
@@ -317,11 +317,11 @@ func TestRequestsOfChecks(t *testing.T) {
 				}
 				return objstore.Fault{}
 			})
-			write((history + measured) * hour)
+			write(history + measured)
 			r.bucket.SetHook(nil)
 			gets = append(gets, get.Load())
 			t.Logf("%d hours, %d points, %d extents: %d GETs and %d LISTs a day",
-				history, len(r.points()), len(r.extents()), get.Load()*24/int64(measured), list.Load()*24/int64(measured))
+				history, len(r.points()), len(r.extents()), get.Load()*24/measured, list.Load()*24/measured)
 		}
 		if gets[0] == 0 || gets[1] > gets[0]*3/2 || len(r.described().Warnings) > 0 {
 			t.Errorf("GETs: %v; %v", gets, r.described().Warnings)

@@ -36,7 +36,7 @@ func newContainerClient(cfg config.Bucket, n *network, fsys vfs.FS, options *con
 	case cfg.SASToken != "":
 		token, err := url.ParseQuery(strings.TrimPrefix(string(cfg.SASToken), "?"))
 		if err != nil || !token.Has("sig") || strings.Contains(string(cfg.SASToken), "://") {
-			return nil, errors.New("ottla.bucket.sas.token must be what follows the ? in the URL of a shared access signature, such as sv=...&sig=...")
+			return nil, errors.New("ottla.bucket.sas.token must be what follows the ? in the URL of a shared access signature, with sv= and sig= in it")
 		}
 		return container.NewClientWithNoCredential(address+"?"+token.Encode(), options)
 	}
