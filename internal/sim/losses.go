@@ -85,6 +85,7 @@ func (w *world) loseCatalog() {
 	if t == nil || !w.plan.Bucket.LosesCatalog || !w.plan.Durable() {
 		return
 	}
+	time.Sleep(time.Until(w.bucket.lateTo)) // a late upload would look like that of another cluster
 	w.insist("the catalog is in sync", func(context.Context) error {
 		if p := w.metadata.newest.TopicByID(t.ID).Partition(0); len(p.ISR) < len(p.Replicas) {
 			return errors.New("it is not")
