@@ -2,6 +2,8 @@ package cli
 
 import (
 	"context"
+	"os"
+	"os/exec"
 	"runtime"
 	"runtime/metrics"
 	"slices"
@@ -61,6 +63,14 @@ var garbage []byte
 
 // TestPaceCollector: a busy second raises GOGC and a quiet one restores it, unless the user has set it.
 func TestPaceCollector(t *testing.T) {
+	const alone = "TEST_RUNS_ALONE"
+	if os.Getenv(alone) == "" { // other tests leave a heap that is too large to get more headroom
+		t.Setenv(alone, "1")
+		if out, err := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestPaceCollector$").CombinedOutput(); err != nil {
+			t.Errorf("%v\n%s", err, out)
+		}
+		return
+	}
 	afterASecond := func(megabytes int) uint64 {
 		synctest.Wait()
 		for range megabytes {
