@@ -102,7 +102,7 @@ func TestTopicOfTenDisks(t *testing.T) {
 			}
 		}
 	}
-	for tick := time.Tick(50 * time.Millisecond); !strings.Contains(nodes[0].Log()+nodes[1].Log()+nodes[2].Log(), "cannot update a partition in the bucket"); <-tick {
+	for tick := time.Tick(50 * time.Millisecond); !strings.Contains(nodes[0].Log()+nodes[1].Log()+nodes[2].Log(), "no answer from "); <-tick {
 		check(ctx.Err())
 	}
 	bucket.Restart()
