@@ -122,7 +122,7 @@ func (c *cluster) startCopying() (stop func(), copied *atomic.Int64) {
 }
 
 // awaitPoint waits for a point that was begun after the call: the second that appears.
-func (c *cluster) awaitPoint() {
+func (c *cluster) awaitPoint(meanwhile ...string) {
 	count := func() (n int) {
 		var listed struct{ Clusters []struct{ Points []any } }
 		c.check(json.Unmarshal([]byte(c.nodes[0].run("ottla bucket points -c /etc/ottla/server.properties --format json")), &listed))
@@ -132,7 +132,12 @@ func (c *cluster) awaitPoint() {
 		return n
 	}
 	before := count()
-	c.eventually("a restore point", func() bool { return count() >= before+2 })
+	c.eventually("a restore point", func() bool {
+		for _, command := range meanwhile {
+			c.nodes[0].run(command)
+		}
+		return count() >= before+2
+	})
 }
 
 // restore gives the killed nodes new disks, and starts them.

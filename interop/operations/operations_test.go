@@ -79,6 +79,7 @@ func TestLifeOfACluster(t *testing.T) {
 
 // One node with a backup is checked, repaired, and started from an old copy of its disk.
 func TestBackupAndItsDisasters(t *testing.T) {
+	const write = "seq 1 | ottla produce other" // an idle node makes no new point
 	bucket := t.TempDir()
 	c := newCluster(t, map[string]string{
 		"ottla.bucket.url": "file://" + bucket, "ottla.backup.enable": "true", "ottla.backup.interval.ms": "200", "remote.log.manager.task.interval.ms": "200",
@@ -89,7 +90,7 @@ func TestBackupAndItsDisasters(t *testing.T) {
 	}
 	c.start(n)
 	n.run("seq 5 | ottla produce orders")
-	c.awaitPoint()
+	c.awaitPoint(write)
 	n.follow("Back up")
 	n.follow("Practise a restore")
 
@@ -104,13 +105,13 @@ func TestBackupAndItsDisasters(t *testing.T) {
 	c.check(os.CopyFS(image, os.DirFS(n.data())))
 	n.run("systemctl start ottla")
 	n.run("seq 6 9 | ottla produce orders")
-	c.awaitPoint()
+	c.awaitPoint(write)
 	n.run("systemctl stop ottla")
 	c.check(errors.Join(os.RemoveAll(n.data()), os.Rename(image, n.data())))
 	n.run("systemctl start ottla")
 	awaitHealth("ottla bucket adopt --execute")
 	n.follow("Start from an old disk image")
-	c.awaitPoint()
+	c.awaitPoint(write)
 	n.run("ottla restore -c /etc/ottla/server.properties --topic orders --as adopted --at -0s")
 	if got := n.run("ottla consume adopted -e"); got != "1\n2\n3\n4\n5\n" {
 		t.Errorf("the newest point has %q", got)
