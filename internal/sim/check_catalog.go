@@ -170,22 +170,25 @@ func (m *machine) checkHeads(catalog *replicaView) {
 		}
 		log := m.committedLog(partitionID{Topic: h.Topic, TopicID: h.TopicID, Partition: h.Partition})
 		mayLose := h.Topic == workload.UncleanTopic || p.retired && !workload.KeepsRecords(h.Topic)
-		m.check("O1", p.evicted <= max(h.End, log.start) || mayLose, "a replica has evicted %s-%d up to %d, and its head ends at %d", h.Topic, h.Partition, p.evicted, h.End)
+		end := h.WholeEnd(log.start)
+		m.check("O1", p.evicted <= max(end, log.start) || mayLose, "a replica has evicted %s-%d up to %d, and its head is whole up to %d", h.Topic, h.Partition, p.evicted, end)
 		m.check("O1", h.Start == 0 || !workload.KeepsRecords(h.Topic), "the head of %s-%d starts at %d", h.Topic, h.Partition, h.Start)
 		m.checkRefs(p, h, h.Refs, func(*storedObject) {})
-		if h.Topic == workload.ErasedTopic {
+		if h.Topic == workload.ErasedTopic && !hasGap(h) {
 			m.checkCompacted("O1", log, h.Start, h.End, m.bucket.batches(h, h.Refs))
 		}
 		p.evicted, p.unchecked = 0, false
 	}
 }
 
+func hasGap(h *extent.Head) bool { return h.WholeEnd(h.Start) < h.End }
+
 // checkRefs checks that objects exist, and visits them. Each is read once.
 func (w *world) checkRefs(p *storedPartition, h *extent.Head, refs []extent.Ref, visit func(*storedObject)) {
 	for i := range refs {
 		o := p.objects[refs[i].Name]
-		if o == nil && refs[i].IsLost() && refs[i].End <= w.committedLog(partitionID{Topic: h.Topic, TopicID: h.TopicID, Partition: h.Partition}).start {
-			continue // a rebuilt head has a gap among expired records
+		if refs[i].IsLost() && w.catalogLost {
+			continue // failed uploads leave gaps in a rebuilt head; O4 demands their repair
 		}
 		if o == nil {
 			w.check("O2", false, "version %d of %s-%d names %s%s, which is missing", h.Version, h.Topic, h.Partition, h.Prefix(), refs[i].Name)

@@ -128,7 +128,7 @@ func (w *world) checkPoint(p *point.Point, sample bool) {
 		}
 		err := log.compare(part.Tail, part.End, p.Batches(ctx, b.rootStore(), k, part.Tail))
 		w.check("O2", err == nil, "%v in point %v: %v", log, p.Name, err)
-		if isCompacted(log.id.Topic) {
+		if isCompacted(log.id.Topic) && !hasGap(&h) {
 			w.checkCompacted("O5", log, part.Start, part.End, p.Batches(ctx, b.rootStore(), k, part.Start))
 		}
 	}

@@ -141,7 +141,7 @@ func evictTo(log *storage.Log, h *extent.Head) int64 {
 		return 0
 	}
 	stable := log.LastStableOffset(log.HighWatermark())
-	to := max(min(log.Evictable(), h.End, stable), h.Floor)
+	to := max(min(log.Evictable(), h.WholeEnd(log.LocalStartOffset()), stable), h.Floor)
 	if to <= log.LocalStartOffset() || to > stable || log.Config().Remote.CopyDisable {
 		return 0
 	}

@@ -145,7 +145,7 @@ func onlyLast(h *extent.Head) *extent.Head {
 		return h
 	}
 	short := *h
-	short.Refs = h.Refs[len(h.Refs)-1:]
+	short.Refs = h.Refs[extent.Search(h.Refs, min(h.WholeEnd(h.Start), h.End-1)):]
 	short.Start = max(h.Start, short.Refs[0].Base)
 	return &short
 }

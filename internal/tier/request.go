@@ -35,7 +35,7 @@ const (
 	opClaim op = iota
 	opCommit
 	opHead
-	opLast    // the head with only its last extent
+	opLast    // the head with only its last extent, or from its first gap on
 	opConfirm // opHead with a write, which a deposed leader of the catalog cannot commit
 	opUpload  // goes to the leader of the partitions instead, and refuses all items
 	opAside   // sets the head aside

@@ -84,6 +84,16 @@ func (h *Head) Last() (Ref, bool) {
 	return h.Refs[len(h.Refs)-1], true
 }
 
+// WholeEnd returns the offset up to which the extents have no gap, seen from an offset.
+func (h *Head) WholeEnd(from int64) int64 {
+	for _, r := range h.Refs[Search(h.Refs, from):] {
+		if r.IsLost() {
+			return r.Base
+		}
+	}
+	return h.End
+}
+
 // Matches tells whether all extents are right for a log.
 func (h *Head) Matches(log Log) bool {
 	if last, ok := h.Last(); ok {

@@ -27,10 +27,13 @@ const maxPages = 12
 // NextPage returns the index of n Refs of a head that should become a page, or -1. They have one
 // level, so depth and head grow with the logarithm of the history. Only a head that many
 // interrupted compactions have split gets a page of mixed levels. The first n Refs stay for
-// retention, and the last for the next upload.
+// retention, and the last for the next upload. Gaps stay too, for Head.WholeEnd.
 func NextPage(refs []Ref, n int) int {
 	best, bestLevel := -1, int8(0)
 	for i := n; i+n < len(refs); i++ {
+		if slices.ContainsFunc(refs[i:i+n], func(r Ref) bool { return r.IsLost() }) {
+			continue
+		}
 		low, high := refs[i].Level, refs[i].Level
 		for _, r := range refs[i : i+n] {
 			low, high = min(low, r.Level), max(high, r.Level)
