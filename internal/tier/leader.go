@@ -175,7 +175,9 @@ func (l *leader) note(err error) {
 var errFenced = errors.New("the catalog has a newer claim")
 
 // commit makes h the head.
-func (l *leader) commit(h extent.Head) error {
+func (l *leader) commit(h extent.Head) error { return l.commitAs(opCommit, h) }
+
+func (l *leader) commitAs(op op, h extent.Head) error {
 	if err := l.makePages(&h); err != nil {
 		return err
 	}
@@ -185,7 +187,7 @@ func (l *leader) commit(h extent.Head) error {
 		return err
 	}
 	l.claimed = nil
-	heads, err := l.ask(l.ctx, request{op: opCommit, items: []item{{Key: h.Key}}, head: &h})
+	heads, err := l.ask(l.ctx, request{op: op, items: []item{{Key: h.Key}}, head: &h})
 	if err != nil {
 		return err
 	}

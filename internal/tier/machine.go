@@ -99,6 +99,10 @@ func (m *machine) decide(img *metadata.Image, req request) (heads []*extent.Head
 			heads[i] = m.claim(img, it)
 		case opCommit:
 			heads[i] = m.commit(req.head)
+		case opScanned:
+			if heads[i] = m.commit(req.head); heads[i] != nil {
+				records = append(records, scannedRecord(req.head))
+			}
 		case opHead, opConfirm:
 			heads[i] = m.heads[it.Key]
 		case opLast:
@@ -108,7 +112,7 @@ func (m *machine) decide(img *metadata.Image, req request) (heads []*extent.Head
 				heads[i], records = req.head, append(records, asideRecord(req.head))
 			}
 		}
-		if heads[i] != nil && (req.op == opClaim || req.op == opCommit || req.op == opConfirm) {
+		if heads[i] != nil && (req.op == opClaim || req.op.commits() || req.op == opConfirm) {
 			records = append(records, HeadRecord(*heads[i]))
 		}
 	}

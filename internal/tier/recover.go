@@ -118,5 +118,5 @@ func (l *leader) findEvicted(h extent.Head) (bool, error) {
 		l.claimed = new(*l.claimed)
 		l.claimed.Claim = h.Claim
 	}
-	return true, l.commit(h)
+	return true, l.commitAs(opScanned, h)
 }

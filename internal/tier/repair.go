@@ -116,7 +116,11 @@ func (l *leader) repairFirst() error {
 	from, upTo := found[0].Base, found[len(found)-1].End
 	before, after := extent.Between(refs[i:i+1], refs[i].Base, from), extent.Between(refs[i:i+1], upTo, refs[i].End)
 	h.Refs, h.Dropped = slices.Concat(refs[:i], before, found, after, refs[i+1:]), h.Dropped+1
-	if err := l.commit(h); err != nil {
+	op := opCommit
+	if l.claimed.Settled(found[0].Name) {
+		op = opScanned
+	}
+	if err := l.commitAs(op, h); err != nil {
 		return err
 	}
 	l.options.Log.Warn("replaced a missing or damaged object in the bucket", "topic", h.Topic, "partition", h.Partition, "from", from, "to", upTo, "cause", f.err)

@@ -21,7 +21,7 @@ import (
 type request struct {
 	op    op
 	items []item
-	head  *extent.Head // of opCommit, opAside and opCopy, which have one item
+	head  *extent.Head // of commits, opAside and opCopy, which have one item
 }
 
 type item struct {
@@ -42,7 +42,10 @@ const (
 	opCopy    // goes to a follower instead; see copyOnFollowers
 	opMarker  // has nothing but the op, and is answered by the name of the marker
 	opFinds   // has only the name of a marker, and goes to any broker; the answer is 1 or 0
+	opScanned // opCommit of a head with objects that a scan has found; see scannedValue
 )
+
+func (o op) commits() bool { return o == opCommit || o == opScanned }
 
 const (
 	// maxItems limits a request.
@@ -119,7 +122,7 @@ func (s *Service) Answer(ctx context.Context, body []byte) (response []byte, err
 	for range min(n, maxItems) {
 		req.items = append(req.items, item{extent.ReadKey(&r), r.Int32()})
 	}
-	hasHead := req.op == opCommit || req.op == opAside || req.op == opCopy
+	hasHead := req.op.commits() || req.op == opAside || req.op == opCopy
 	if req.head, err = readHead(&r); err != nil || n > maxItems || hasHead && (req.head == nil || n != 1) {
 		return nil, errors.Join(protocol.InvalidRequest, err)
 	}

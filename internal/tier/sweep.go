@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"maps"
 	"slices"
 	"strconv"
 
@@ -24,10 +25,14 @@ const (
 	forgetAfter = 2
 	// fullSweepValue has the time of the last full sweep.
 	fullSweepValue = "full sweep"
+	// scannedValue has the last version of a head that has taken objects from a scan. These may
+	// be failed uploads, which are garbage to all earlier versions.
+	scannedValue = "scanned "
 )
 
 // sweep deletes garbage: the objects that a committed head does not name, and that no later
 // head can add. That holds for ever, so a deposed leader and a late request do no harm.
+// The exception is a repair, after which the earlier heads no longer count.
 //
 // Rejected: lists of garbage in the heads. Failed uploads need a listing anyway.
 func (c *Catalog) sweep(ctx context.Context) {
@@ -61,7 +66,10 @@ func (c *Catalog) sweepRound(ctx context.Context, pending *map[extent.Key]bool) 
 		}
 	}
 	heads, err = view(ctx, c, func(m *machine) []extent.Head {
-		return slices.DeleteFunc(slices.Clone(heads), func(h extent.Head) bool { return m.heads[h.Key] == nil || !(*pending)[h.Key] && !m.hasGarbage(&h) })
+		return slices.DeleteFunc(slices.Clone(heads), func(h extent.Head) bool {
+			due := (*pending)[h.Key] || m.hasGarbage(&h)
+			return !due || m.heads[h.Key] == nil || m.scannedAfter(&h)
+		})
 	})
 	if err != nil || len(heads) == 0 {
 		return err
@@ -129,31 +137,46 @@ func (c *Catalog) sweepEach(ctx context.Context, horizon Horizon, pending map[ex
 // garbage iterates over the keys of a partition's objects that may go. An error ends the loop.
 func garbage(ctx context.Context, objects extent.Objects, h *extent.Head, keep []*extent.Head) iter.Seq2[string, error] {
 	return func(yield func(string, error) bool) {
-		named, newest := map[extent.Name]bool{}, extent.Name{}
-		for r, err := range objects.Walk(ctx, h.Refs, -1) {
-			if err == nil && r.IsLost() { // an object that is put back for it has no name in the head yet
-				err = &extent.DamageError{Object: objects.Path(r.Name), Err: objstore.ErrNotFound}
-			}
-			if err != nil {
-				yield("", err)
-				return
-			}
-			if named[r.Name] = true; r.Name.Compare(newest) > 0 {
-				newest = r.Name
-			}
+		sizes, newest, err := unnamed(ctx, objects, h)
+		if err != nil {
+			yield("", err)
+			return
 		}
-		for o, err := range objects.Store.List(ctx, h.Prefix()) {
-			_, name, ours := extent.ParsePath(o.Key)
+		for _, name := range slices.SortedFunc(maps.Keys(sizes), extent.Name.Compare) {
 			kept := slices.ContainsFunc(keep, func(k *extent.Head) bool { return k.Settled(name) })
-			goes := ours && h.Settled(name) && !named[name] && !kept
+			goes := h.Settled(name) && !kept
 			if goes && h.Tiered && name.Compare(newest) > 0 {
-				goes, err = endsBelow(ctx, objects, name, o.Size, h.End)
+				goes, err = endsBelow(ctx, objects, name, sizes[name], h.End)
 			}
-			if (goes || err != nil) && (!yield(o.Key, err) || err != nil) {
+			if (goes || err != nil) && (!yield(objects.Path(name), err) || err != nil) {
 				return
 			}
 		}
 	}
+}
+
+// unnamed lists the objects that a head does not name, and returns the newest that it does.
+// It lists none while a named one is missing: any other may be the last copy of its records.
+func unnamed(ctx context.Context, objects extent.Objects, h *extent.Head) (sizes map[extent.Name]int64, newest extent.Name, err error) {
+	named := map[extent.Name]bool{}
+	for r, err := range objects.Walk(ctx, h.Refs, -1) {
+		if err != nil {
+			return nil, newest, err
+		}
+		if named[r.Name] = true; r.Name.Compare(newest) > 0 {
+			newest = r.Name
+		}
+	}
+	if sizes, err = objects.List(ctx); err != nil {
+		return nil, newest, err
+	}
+	for name := range named {
+		if _, exists := sizes[name]; !exists {
+			return nil, newest, nil
+		}
+		delete(sizes, name)
+	}
+	return sizes, newest, nil
 }
 
 // endsBelow is false for what may be a commit that the catalog has lost. Replicas may have evicted it.
@@ -167,6 +190,16 @@ func endsBelow(ctx context.Context, objects extent.Objects, name extent.Name, si
 		return false, nil
 	}
 	return err == nil && footer.End <= end, err
+}
+
+func scannedRecord(h *extent.Head) coordinator.Record {
+	return valueRecord(scannedValue+h.Prefix(), strconv.AppendInt(nil, h.Version, 10))
+}
+
+// scannedAfter tells whether a later head has taken objects from a scan.
+func (m *machine) scannedAfter(h *extent.Head) bool {
+	version, _ := strconv.ParseInt(string(m.values[scannedValue+h.Prefix()]), 10, 64) // 0 without one
+	return h.Version < version
 }
 
 func (m *machine) hasGarbage(h *extent.Head) bool {

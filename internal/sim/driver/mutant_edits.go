@@ -112,7 +112,7 @@ var mutantEdits = []edit{
 	{file: "tier/sweep.go", find: `h.Settled(name)`, with: `(@ || mutant.Is("bucket-sweeps-running-upload"))`},
 	{file: "tier/sweep.go", find: `err == nil && backup != nil`, with: `@ && !mutant.Is("bucket-sweep-ignores-points")`},
 	{file: "tier/machine.go", find: `old.Claim > h.Claim || old.Version+1 != h.Version`, with: `(@) && !mutant.Is("bucket-old-claim-commits")`},
-	{file: "tier/sweep.go", find: `!named[name]`, with: `@ && (name.Claim == h.Claim || !mutant.Is("bucket-keeps-older-claims"))`},
+	{file: "tier/sweep.go", find: `!kept`, with: `@ && (name.Claim == h.Claim || !mutant.Is("bucket-keeps-older-claims"))`},
 	{file: "tier/extent/ref.go", find: `EpochBefore(log, r.Decided) == r.Epoch`, with: `(@ || mutant.Is("bucket-epochs-not-compared"))`},
 	{file: "tier/extent/objects.go", find: `crc32.Checksum(dst, castagnoli) != p.CRC`, with: `@ && !mutant.Is("bucket-body-not-verified")`},
 	{file: "tier/read.go", find: `t.First < end`, with: `@ && (t.Last < ref.End || !mutant.Is("bucket-later-abort-forgotten"))`},

@@ -102,7 +102,7 @@ func (h *Head) Matches(log Log) bool {
 	return h.End <= log.EndOffset()
 }
 
-// Settled tells whether no later head can add the object.
+// Settled tells whether no later head can add the object, except by a repair.
 func (h *Head) Settled(n Name) bool {
 	return n.Claim < h.Claim || n.Claim == h.Claim && n.Sequence < h.Sequence
 }

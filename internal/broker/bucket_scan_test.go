@@ -1,0 +1,100 @@
+package broker
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"ottla/internal/health"
+	"ottla/internal/metadata"
+	"ottla/internal/objstore"
+	"ottla/internal/tier/extent"
+)
+
+// A scan of the bucket also finds what failed uploads have left.
+
+// Parallel uploads leave such a gap if only the first of them fails.
+func TestGapOfARebuiltHeadIsNotEvictedBeforeItsRepair(t *testing.T) {
+	t.Parallel()
+	withTiering(t, 3, func(t *testing.T, r *tierRig) {
+		r.place("t", 1, 2, 3)
+		r.configure(evictAll[:4]...)
+		r.send(37)
+		r.await("the uploads", func() bool { return r.head().End == 36 })
+		gap := r.extents()[3]
+		r.lose(r.objectOf(gap))
+		r.bucket.SetHook(func(_ context.Context, call objstore.Call) objstore.Fault {
+			if call.Op == objstore.OpList && strings.HasSuffix(call.Key, "/packs/") { // only the check lists them
+				return objstore.Fault{Err: errSlowDown}
+			}
+			return objstore.Fault{}
+		})
+		r.loseFolders(metadata.TierTopic)
+		r.send(12) // a commit, which makes pages
+		elapse(5 * time.Second)
+		r.configure(evictAll...)
+		elapse(20 * time.Second)
+		for id := int32(1); id <= 3; id++ {
+			if local := r.logOn(id).LocalStartOffset(); local == 0 || local > gap.Base {
+				t.Errorf("broker %d has the records from %d on, and the bucket lacks offset %d", id, local, gap.Base)
+			}
+		}
+		r.bucket.SetHook(nil)
+		r.awaitEvicted()
+		r.wantAll(0)
+	})
+}
+
+// failedUpload stores a second copy of an extent, which no head names.
+func (r *tierRig) failedUpload(ref extent.Ref) (key string) {
+	original, other := r.objectOf(ref), ref.Name
+	other.Random++
+	key = strings.Replace(original, ref.Name.String(), other.String(), 1)
+	content, _ := r.mem.Bytes(original)
+	r.mem.Set(key, content)
+	return key
+}
+
+// The sweep judges by the heads of the oldest point, for which the object is garbage.
+func TestFailedUploadThatARepairHasTakenStays(t *testing.T) {
+	t.Parallel()
+	withBackup(t, 1, func(t *testing.T, r *tierRig) {
+		r.create()
+		r.send(80)
+		r.awaitEvicted()
+		elapse(time.Minute) // the points without the page expire
+		page := r.pages()[0]
+		inner := extent.Between(r.extents(), page.Base, page.End)[0]
+		putBack := r.lose(r.objectOf(page))
+		taken := r.failedUpload(inner)
+		r.world(1).must(r.command(health.Repair))
+		r.await("the repair", func() bool {
+			return !slices.ContainsFunc(r.head().Refs, func(ref extent.Ref) bool { return ref.Name == page.Name })
+		})
+		putBack()
+		if elapse(time.Minute); len(r.keys(taken)) == 0 {
+			t.Fatal("an object of the head was deleted")
+		}
+		r.awaitSwept()
+		r.wantWholeRestores(0)
+	}, "ottla.backup.retention.ms=20000")
+}
+
+func TestGarbageStaysWhileItsPartitionLacksAnObject(t *testing.T) {
+	t.Parallel()
+	withTiering(t, 1, func(t *testing.T, r *tierRig) {
+		r.create()
+		r.send(25)
+		r.awaitEvicted()
+		first := r.extents()[0]
+		onlyCopy := r.failedUpload(first)
+		putBack := r.lose(r.objectOf(first))
+		if elapse(time.Minute); len(r.keys(onlyCopy)) == 0 {
+			t.Fatal("the only copy of the records was deleted")
+		}
+		putBack()
+		r.awaitSwept()
+	})
+}
