@@ -101,10 +101,22 @@ func TestEveryPointHasWholeTransactions(t *testing.T) {
 		r.awaitPoint()
 		before, committed := len(r.points()), ""
 		r.net.SetLatency(func(string, string) time.Duration { return 3 * time.Millisecond })
-		for i := range int64(race.Less(16, 4)) {
-			x.work(i)
-			if x.ok(x.end(i%4 != 1)); i%4 != 1 {
-				committed += fmt.Sprint(i)
+		var next int64
+		transact := func(commit bool) {
+			x.work(next)
+			if x.ok(x.end(commit)); commit {
+				committed += fmt.Sprint(next)
+			}
+			if next++; next > 200 {
+				t.Fatal("the transactions keep points from being made")
+			}
+		}
+		// The second point after a commit has begun after it. So each round has a point of its own.
+		rounds := race.Less(5, 2)
+		for range rounds {
+			transact(true)
+			for want := len(r.points()) + 2; len(r.points()) < want; {
+				transact(next%4 != 1)
 			}
 		}
 		r.awaitPoint()
@@ -118,7 +130,7 @@ func TestEveryPointHasWholeTransactions(t *testing.T) {
 			}
 			n.kill(1)
 		}
-		if !seen[committed] || len(seen) < 3 {
+		if !seen[committed] || len(seen) < rounds {
 			t.Errorf("the points have %v", seen)
 		}
 	}, "ottla.backup.interval.ms=170")
