@@ -65,14 +65,16 @@ func TestFailedUploadThatARepairHasTakenStays(t *testing.T) {
 		r.send(80)
 		r.awaitEvicted()
 		elapse(time.Minute) // the points without the page expire
-		page := r.pages()[0]
+		pages, before := r.pages(), r.head().Version
+		page := pages[slices.IndexFunc(pages, func(p extent.Ref) bool { return p.Level == 1 })]
 		inner := extent.Between(r.extents(), page.Base, page.End)[0]
 		putBack := r.lose(r.objectOf(page))
 		taken := r.failedUpload(inner)
 		r.world(1).must(r.command(health.Repair))
-		r.await("the repair", func() bool {
-			return !slices.ContainsFunc(r.head().Refs, func(ref extent.Ref) bool { return ref.Name == page.Name })
-		})
+		r.await("the repair", func() bool { return r.head().Version > before })
+		if r.objectOf(extent.Between(r.extents(), page.Base, page.End)[0]) != taken {
+			t.Fatal("the repair has not taken the newest object")
+		}
 		putBack()
 		if elapse(time.Minute); len(r.keys(taken)) == 0 {
 			t.Fatal("an object of the head was deleted")
