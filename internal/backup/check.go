@@ -30,6 +30,9 @@ type checker struct {
 	older map[point.Series]int
 	// wasFaulty is round.faulty of the last check.
 	wasFaulty []extent.Key
+	// unread is the object on which a check has failed. The listing does not show that an object is
+	// archived or its key disabled, and the next sample would miss it.
+	unread string
 }
 
 const (
@@ -255,7 +258,7 @@ func (r *round) probe(ctx context.Context, object string, size int64, read func(
 	r.mu.Lock()
 	verdict, known := r.verdicts[object]
 	r.mu.Unlock()
-	if !known && slices.Contains(r.suspects, object) {
+	if !known && (object == r.unread || slices.Contains(r.suspects, object)) {
 		return r.read(ctx, sampled{object, read})
 	}
 	r.mu.Lock()
@@ -282,8 +285,12 @@ func (r *round) readSample(ctx context.Context) (damage error) {
 		if err := r.read(ctx, s); extent.IsDamage(err) {
 			damage = err
 		} else if err != nil {
+			r.unread = s.object
 			return err
 		}
+	}
+	if _, read := r.verdicts[r.unread]; read {
+		r.unread = ""
 	}
 	return damage
 }

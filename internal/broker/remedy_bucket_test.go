@@ -3,10 +3,12 @@ package broker
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -17,8 +19,10 @@ import (
 	"ottla/internal/backup/point"
 	"ottla/internal/config"
 	"ottla/internal/health"
+	"ottla/internal/metadata"
 	"ottla/internal/objstore"
 	"ottla/internal/protocol"
+	"ottla/internal/tier/extent"
 )
 
 // The tests of this file reach a warning about the bucket, do what it says, and see it end.
@@ -313,4 +317,81 @@ func TestBucketCommandsNeedAlterOnTheCluster(t *testing.T) {
 		g.admin.createACLs(forAlice(acl.Cluster, acl.Alter))
 		wantTaken(true)
 	}, "ottla.bucket.url=file:///bucket", "ottla.backup.enable=true")
+}
+
+// A listing shows an archived object like any other, and most samples miss it.
+func TestArchivedObjectIsNamedUntilItIsRestored(t *testing.T) {
+	t.Parallel()
+	withBackup(t, 1, func(t *testing.T, r *tierRig) {
+		r.create()
+		r.send(80)
+		r.awaitEvicted()
+		r.awaitWhole()
+		archived, sampled := r.objectOf(r.extents()[0]), new(atomic.Bool)
+		r.bucket.SetHook(func(_ context.Context, call objstore.Call) (f objstore.Fault) {
+			if call.Op == objstore.OpGet && call.Key == archived {
+				sampled.Store(true)
+				f.Err = errors.New("moved to an archive: restore it")
+			}
+			return f
+		})
+		for checks := 0; !sampled.Load() && checks < 1000; checks++ {
+			elapse(5 * time.Second)
+		}
+		r.awaitAdvice("moved to an archive: restore it")
+		if elapse(time.Minute); r.described().Points.WholeKnown {
+			t.Error("a point counts as whole")
+		}
+		r.bucket.SetHook(nil)
+		r.awaitNoAdvice()
+		r.wantWholeRestores(0)
+	}, checkOften)
+}
+
+// A later release cannot run here. So the test turns its list into one that this release reads.
+func TestPointsOfALaterReleaseStayUntilTheyCanBeRead(t *testing.T) {
+	t.Parallel()
+	withBackup(t, 1, func(t *testing.T, r *tierRig) {
+		r.create()
+		r.send(13)
+		elapse(time.Minute) // the cluster becomes idle
+		catalog, before := r.nodes[1].tier.Leading(), slices.Concat(r.keys("/points/"), r.keys("/data/"))
+		list, err := catalog.Value(t.Context(), "backup")
+		r.world(1).must(err)
+		r.world(1).must(catalog.SetValue(t.Context(), "backup", slices.Concat([]byte{0, 99}, list[2:])))
+		r.restart(1)
+		r.awaitAdvice("use a newer Ottla")
+		elapse(time.Minute)
+		if after := slices.Concat(r.keys("/points/"), r.keys("/data/")); !slices.Equal(after, before) {
+			t.Errorf("the bucket had %v, and has %v", before, after)
+		}
+		r.world(1).must(r.nodes[1].tier.Leading().SetValue(t.Context(), "backup", list))
+		r.awaitNoAdvice()
+		r.wantWholeRestores(0)
+	}, shortBackup)
+}
+
+func TestHistoriesThatHealthOnlyCountsAreInTheBucket(t *testing.T) {
+	t.Parallel()
+	withTiering(t, 3, func(t *testing.T, r *tierRig) {
+		r.create()
+		r.send(7)
+		r.awaitEvicted()
+		elapse(3 * time.Second) // the bucket gets an owner's name
+		h := r.head()
+		h.Refs = slices.Clone(h.Refs)
+		for range 101 {
+			h.Refs[len(h.Refs)-1].Name.Random++
+			r.world(1).must(extent.WriteAside(t.Context(), r.root(), &h))
+		}
+		r.loseFolders(metadata.TierTopic) // the new catalog takes them
+		r.awaitAdvice("1 more histories are set aside: 'ottla bucket points' lists them")
+		named := r.described().Points.SetAside
+		for _, key := range r.keys(extent.Asides) {
+			if _, name, _ := strings.Cut(key, extent.Asides); !slices.Contains(named, name) {
+				r.world(1).must(r.command(health.DeleteSetAside, name))
+			}
+		}
+		r.awaitDescribed("only the named ones", func(b *health.Bucket) bool { return len(b.Warnings) == len(named) })
+	})
 }
