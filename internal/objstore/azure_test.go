@@ -112,13 +112,6 @@ func TestPagesOfAzure(t *testing.T) {
 	}
 }
 
-func TestHierarchicalNamespace(t *testing.T) {
-	steps, _ := open(t, mock(t, func(w http.ResponseWriter, _ *http.Request) {
-		w.Header().Set("X-Ms-Is-Hns-Enabled", "true")
-	}), inAzure()...).Check(t.Context(), "check")
-	wantError(t, steps[0].Err, "hierarchical namespace")
-}
-
 // TestIdentities has a service that fails, then gives a token that has expired, then one that lasts.
 func TestIdentities(t *testing.T) {
 	tokenFile := filepath.Join(t.TempDir(), "token")

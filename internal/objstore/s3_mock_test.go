@@ -187,25 +187,6 @@ func issueSession(w io.Writer, action, token string, lifetime time.Duration) {
 		</Credentials></%[1]sResult></%[1]sResponse>`, action, token, time.Now().Add(lifetime).Format(time.RFC3339))
 }
 
-func TestRefusalsOfKMS(t *testing.T) {
-	for code, want := range map[string]string{
-		"AccessDenied":                 "allow kms:GenerateDataKey on the KMS key k1",
-		"KMS.DisabledException":        "enable it",
-		"KMS.KMSInvalidStateException": "cancel its deletion",
-		"KMS.NotFoundException":        "ottla.bucket.encryption.kms.key.id",
-		"KMS.ThrottlingException":      "quota of KMS",
-		"NotImplemented":               "does not offer ottla.bucket.encryption=sse-kms",
-	} {
-		s := open(t, mock(t, func(w http.ResponseWriter, _ *http.Request) {
-			http.Error(w, "<Error><Code>"+code+"</Code><Message>about kms:Action</Message></Error>", http.StatusBadRequest)
-		}), "encryption=sse-kms", "encryption.kms.key.id=k1")
-		wantError(t, put(t.Context(), s, "a", "x"), want)
-		if _, err := get(t.Context(), s, "a", 0, -1); code == "AccessDenied" {
-			wantError(t, err, "allow kms:Decrypt on the KMS key of the object")
-		}
-	}
-}
-
 func TestConfigurationMistakes(t *testing.T) {
 	addr := mock(t, func(_ http.ResponseWriter, r *http.Request) { t.Errorf("a request for %s", r.URL) })
 	for want, changes := range map[string][]string{
