@@ -315,8 +315,12 @@ func TestRefusedAdoptionChangesNothing(t *testing.T) {
 			w.wantRefusal("list exactly these", append(k.set, "controller.quorum.voters=1@n1:9093,2@n2:9093")...)
 		}
 		within := raft.SnapshotID{EndOffset: k.inspect(1).EndOffset - 1, Epoch: 1}
-		replacing(fmt.Sprint(kafkaFolder, "/", within, ".checkpoint"), string(newestSnapshot(k, w.mem)))(w)
+		snapshot := fmt.Sprint(kafkaFolder, "/", within, ".checkpoint")
+		replacing(snapshot, string(newestSnapshot(k, w.mem)))(w)
 		w.wantRefusal("no batch of epoch 1 that ends there", k.set...)
+		w.must(w.mem.Remove(snapshot))
+		k.start(1, 2, 3) // with the settings of Kafka, as advised
+		k.wantServed("adopted")
 	})
 }
 

@@ -164,7 +164,10 @@ func sameVoters(configured []config.Voter, ids []int32) bool {
 }
 
 func (c *DataCheck) unreadableMetadata(err error) {
-	c.refuse("if it is damaged, restore its folder from a backup", "the metadata log cannot be opened: %w", err)
+	folder := filepath.Join(c.MetadataDir.Path, raft.TopicPartition)
+	remedy := "if it is damaged and the other voters have a leader, move " + folder + " out of the log dir, and the node fetches it again; " +
+		"an only voter needs that folder from a backup, or 'ottla restore'"
+	c.refuse(remedy, "the metadata log cannot be opened: %w", err)
 }
 
 func (c *DataCheck) features(img *metadata.Image, served bool) {
