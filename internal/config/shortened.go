@@ -82,6 +82,9 @@ func (b *Broker) keepsLessThan(name, value string) bool {
 	if slices.ContainsFunc(synonymsOf(name), b.values.isAltered) || checkBrokerType(name, value) != nil {
 		return false
 	}
+	if b.limit(deletionOf(name)) == name+"="+value { // the usual case needs no second snapshot
+		return false
+	}
 	other, fail := newBroker(newValues(defaults().values.static, map[string]string{name: value}, nil))
 	return fail == nil && deletionOf(name).keepsMore(other, b)
 }
