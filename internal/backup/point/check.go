@@ -7,10 +7,9 @@ import (
 	"slices"
 	"sync"
 
-	"golang.org/x/sync/errgroup"
-
 	"ottla/internal/objstore"
 	"ottla/internal/tier/extent"
+	"ottla/internal/xsync"
 )
 
 // Probe judges an object that must have at least so many bytes. read downloads and verifies it.
@@ -68,7 +67,7 @@ func (c *Checker) Point(ctx context.Context, p *Point) ([]extent.Key, error) {
 
 func (c *Checker) partitions(ctx context.Context, p *Point, keys []extent.Key, badPacks map[int64]bool) (map[extent.Key]bool, error) {
 	broken := map[extent.Key]bool{}
-	return broken, inParallel(ctx, keys, func(ctx context.Context, k extent.Key) error {
+	return broken, xsync.Each(ctx, checkers, keys, func(ctx context.Context, k extent.Key) error {
 		intact, err := c.refs(ctx, extent.Objects{Store: c.Root, Key: k}, p.Refs(k), true)
 		c.mu.Lock()
 		defer c.mu.Unlock()
@@ -88,7 +87,7 @@ func (c *Checker) packs(ctx context.Context, s Series, partitions map[extent.Key
 			sizes[piece.Pack] = max(sizes[piece.Pack], piece.Pos+piece.Size)
 		}
 	}
-	return inParallel(ctx, slices.Sorted(maps.Keys(packs)), func(ctx context.Context, pack int64) error {
+	return xsync.Each(ctx, checkers, slices.Sorted(maps.Keys(packs)), func(ctx context.Context, pack int64) error {
 		key := s.PackKey(pack)
 		err := c.Probe(ctx, key, sizes[pack], func(ctx context.Context) error { return CheckParts(ctx, c.Root, key, packs[pack]) })
 		c.mu.Lock()
@@ -152,18 +151,4 @@ func (c *Checker) note(err error) error {
 	defer c.mu.Unlock()
 	c.Fault(err)
 	return nil
-}
-
-func inParallel[T any](ctx context.Context, items []T, work func(context.Context, T) error) error {
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(checkers)
-	for _, item := range items {
-		group.Go(func() error {
-			if err := ctx.Err(); err != nil {
-				return err
-			}
-			return work(ctx, item)
-		})
-	}
-	return group.Wait()
 }

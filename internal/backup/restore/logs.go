@@ -9,8 +9,6 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"ottla/internal/backup/point"
 	"ottla/internal/config"
 	"ottla/internal/coordinator"
@@ -19,6 +17,7 @@ import (
 	"ottla/internal/storage"
 	"ottla/internal/tier"
 	"ottla/internal/tier/extent"
+	"ottla/internal/xsync"
 )
 
 // openStorage opens the log dirs without retention and compaction.
@@ -55,7 +54,7 @@ func (r *restorer) fillLogs(ctx context.Context, m *storage.Manager) error {
 		r.done.Add(log.Size())
 	}
 	sink := func(k extent.Key, batches []byte) error { return r.append(logs[k], k, batches) }
-	err := inParallel(ctx, r.own, func(ctx context.Context, k extent.Key) error {
+	err := xsync.Each(ctx, workers, r.own, func(ctx context.Context, k extent.Key) error {
 		if err := r.begin(ctx, logs[k], k); err != nil {
 			return err
 		}
@@ -64,7 +63,7 @@ func (r *restorer) fillLogs(ctx context.Context, m *storage.Manager) error {
 	if err != nil {
 		return err
 	}
-	err = inParallel(ctx, slices.Collect(slices.Chunk(r.own, len(r.own)/workers+1)), func(ctx context.Context, keys []extent.Key) error {
+	err = xsync.Each(ctx, workers, slices.Collect(slices.Chunk(r.own, len(r.own)/workers+1)), func(ctx context.Context, keys []extent.Key) error {
 		from := map[extent.Key]int64{}
 		for _, k := range keys {
 			from[k] = logs[k].EndOffset()
@@ -74,24 +73,10 @@ func (r *restorer) fillLogs(ctx context.Context, m *storage.Manager) error {
 	if err != nil {
 		return err
 	}
-	if err := inParallel(ctx, r.own, func(_ context.Context, k extent.Key) error { return r.finish(logs[k], k) }); err != nil {
+	if err := xsync.Each(ctx, workers, r.own, func(_ context.Context, k extent.Key) error { return r.finish(logs[k], k) }); err != nil {
 		return err
 	}
 	return r.fillCatalog(m)
-}
-
-func inParallel[T any](ctx context.Context, items []T, work func(context.Context, T) error) error {
-	group, ctx := errgroup.WithContext(ctx)
-	group.SetLimit(workers)
-	for _, item := range items {
-		group.Go(func() error {
-			if err := ctx.Err(); err != nil {
-				return err
-			}
-			return work(ctx, item)
-		})
-	}
-	return group.Wait()
 }
 
 func (r *restorer) openLog(m *storage.Manager, k extent.Key) (*storage.Log, error) {

@@ -9,6 +9,7 @@ import (
 	"ottla/internal/objstore"
 	"ottla/internal/tier"
 	"ottla/internal/tier/extent"
+	"ottla/internal/xsync"
 )
 
 // object is an extent or a page.
@@ -43,7 +44,7 @@ func (r *restorer) copyObjects(ctx context.Context) error {
 			}
 		}
 	}
-	return inParallel(ctx, objects, func(ctx context.Context, o object) (err error) {
+	return xsync.Each(ctx, workers, objects, func(ctx context.Context, o object) (err error) {
 		if !copied[o.path()] {
 			err = r.copy(ctx, o, target)
 		}

@@ -15,6 +15,7 @@ import (
 	"ottla/internal/metadata"
 	"ottla/internal/objstore"
 	"ottla/internal/tier/extent"
+	"ottla/internal/xsync"
 )
 
 // scanned is what the objects of a partition say without a point.
@@ -41,7 +42,7 @@ func (r *restorer) scanBucket(ctx context.Context) error {
 		}
 		r.scanned[l.Key] = &scanned{sizes: l.Sizes}
 	}
-	err := inParallel(ctx, point.SortedKeys(r.scanned), func(ctx context.Context, k extent.Key) error {
+	err := xsync.Each(ctx, workers, point.SortedKeys(r.scanned), func(ctx context.Context, k extent.Key) error {
 		return r.scanned[k].scan(ctx, extent.Objects{Store: r.Source, Key: k})
 	})
 	if err != nil {

@@ -15,6 +15,7 @@ import (
 	"ottla/internal/backup/point"
 	"ottla/internal/objstore"
 	"ottla/internal/tier/extent"
+	"ottla/internal/xsync"
 )
 
 // wholeObject is the position in the id of an object, as opposed to a piece of a pack.
@@ -106,7 +107,7 @@ func (s *surveyor) run(ctx context.Context) (err error) {
 			packs[p.Pack] = append(packs[p.Pack], piece{k, p})
 		}
 	}
-	err = inParallel(ctx, objects, func(ctx context.Context, o object) error {
+	err = xsync.Each(ctx, workers, objects, func(ctx context.Context, o object) error {
 		return s.noteObject(o, s.probe(ctx, o.path(), o.ObjectSize(), func(ctx context.Context) error {
 			_, err := extent.Objects{Store: s.root, Key: o.key}.Verify(ctx, o.Ref, io.Discard)
 			return err
@@ -115,7 +116,7 @@ func (s *surveyor) run(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	return inParallel(ctx, slices.Sorted(maps.Keys(packs)), func(ctx context.Context, pack int64) error {
+	return xsync.Each(ctx, workers, slices.Sorted(maps.Keys(packs)), func(ctx context.Context, pack int64) error {
 		return s.checkPack(ctx, s.point.Name.Series.PackKey(pack), packs[pack])
 	})
 }

@@ -10,6 +10,7 @@ import (
 
 	"ottla/internal/objstore"
 	"ottla/internal/tier/extent"
+	"ottla/internal/xsync"
 )
 
 // listed is an object for which no head is known.
@@ -34,7 +35,7 @@ func (v *verifier) verifyOthers(ctx context.Context, findGaps bool) error {
 			others = append(others, &listed{object: object{k, extent.Ref{Name: name}}, size: entry.Size})
 		}
 	}
-	err := inParallel(ctx, others, func(ctx context.Context, l *listed) error {
+	err := xsync.Each(ctx, workers, others, func(ctx context.Context, l *listed) error {
 		if l.err = l.verify(ctx, v.root); errors.Is(l.err, objstore.ErrNotFound) {
 			return nil // the cluster has deleted it since the listing
 		}
