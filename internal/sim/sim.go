@@ -187,7 +187,9 @@ func (w *world) converge(when string, wait func(context.Context) error) {
 	w.logf("waiting %s", when)
 	timeout := convergeTimeout
 	if w.bucket != nil {
-		timeout = 2*timeout + w.plan.Duration/20 // the final read needs a fetch for each tiny block
+		// The final read needs a fetch for each tiny block, and a request for each object.
+		objects := time.Duration(len(w.bucket.mem.Objects("")))
+		timeout = 2*timeout + w.plan.Duration/20 + objects*w.plan.Bucket.Latency
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
