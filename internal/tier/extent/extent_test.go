@@ -63,7 +63,7 @@ func TestHeadGrowsWithTheLogarithm(t *testing.T) {
 	mem := objstore.NewMem()
 	o, h := Objects{Store: mem}, Head{Topic: "t", Claim: 1, Tiered: true}
 	for ; h.End < extents; h.End++ {
-		h.Refs = append(h.Refs, Ref{Base: h.End, End: h.End + 1, Bytes: 10, Extents: 1})
+		h.Refs = append(h.Refs, Ref{Name: Name{Random: 1}, Base: h.End, End: h.End + 1, Bytes: 10, Extents: 1})
 		for i := NextPage(h.Refs, n); i >= 0; i = NextPage(h.Refs, n) {
 			page, data := NewPage(h.Refs[i : i+n])
 			page.Name, h.Sequence = Name{Claim: 1, Sequence: h.Sequence}, h.Sequence+1
