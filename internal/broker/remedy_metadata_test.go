@@ -31,10 +31,8 @@ func TestDamagedMetadataIsFetchedAgain(t *testing.T) {
 				c.wantRefused(id, "move "+metadataFolder+" out of the log dir")
 				w.must(w.mem.Rename(metadataFolder, "/away"))
 				c.start(id)
-				if role == "voter" { // it counts as a new disk, so health asks for this
-					c.connect(id).electUnclean("t")
-					c.settle()
-				}
+				c.await("a leader", func() bool { return c.image().TopicByName("t").Partition(0).Leader == id })
+				c.settle()
 				c.awaitValues("t", "[x]")
 				c.awaitQuorum(1, "[1 2 3] [4]")
 			})
