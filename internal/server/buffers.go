@@ -67,9 +67,10 @@ func (p *buffers) put(b *buffer) {
 	}
 }
 
-// poison overwrites bytes that must not be used any more.
+// poison overwrites bytes that must not be used any more. It copies, because the race detector
+// takes a call for each single write.
 func poison(b []byte) {
-	for i := range b {
-		b[i] = poisonByte
+	for done := copy(b, []byte{poisonByte}); done < len(b); {
+		done += copy(b[done:], b[:done])
 	}
 }
