@@ -233,7 +233,9 @@ func TestObjectThatIsPutBackAfterARebuildIsFound(t *testing.T) {
 func (r *tierRig) loseFolders(topics ...string) {
 	r.Helper()
 	for id := int32(1); id <= 3; id++ {
-		r.stop(id)
+		if r.nodes[id] != nil {
+			r.stop(id)
+		}
 		for _, topic := range topics {
 			r.world(id).must(r.world(id).mem.RemoveAll("/data/" + topic + "-0"))
 		}

@@ -47,6 +47,34 @@ func TestGapOfARebuiltHeadIsNotEvictedBeforeItsRepair(t *testing.T) {
 	})
 }
 
+// Without its first object a partition looks as if it was trimmed.
+func TestRebuiltHeadWithoutItsFirstObjectTrimsNothing(t *testing.T) {
+	t.Parallel()
+	for name, configs := range map[string][]string{"tiered": evictAll[:4], "only saved": evictAll[2:4]} {
+		t.Run(name, func(t *testing.T) {
+			withBackup(t, 3, func(_ *testing.T, r *tierRig) {
+				r.place("t", 1, 2, 3)
+				r.configure(configs...)
+				r.send(13)
+				r.await("the uploads", func() bool { return r.head().End >= 12 })
+				r.deleteRecords(1)
+				r.awaitWhole()
+				r.blockCheck()
+				r.lose(r.objectOf(r.extents()[0]))
+				r.stop(1)
+				r.stop(2)
+				r.stop(3)
+				r.bucket.SetHook(nil)
+				r.loseFolders(metadata.TierTopic)
+				elapse(10 * time.Second)
+				r.wantAll(1)
+				r.wantWholeRestores(1)
+				r.awaitSwept()
+			}, shortBackup)
+		})
+	}
+}
+
 // failedUpload stores a second copy of an extent, which no head names.
 func (r *tierRig) failedUpload(ref extent.Ref) (key string) {
 	original, other := r.objectOf(ref), ref.Name

@@ -110,7 +110,7 @@ func (c *Catalog) adoptPartitions(ctx context.Context, lost bool) error {
 }
 
 func (c *Catalog) rebuildHead(ctx context.Context, l extent.Listing) error {
-	found, err := extent.Objects{Store: c.Store, Key: l.Key}.Scan(ctx, l.Sizes)
+	found, err := extent.Objects{Store: c.Store, Key: l.Key}.Rebuild(ctx, l.Sizes)
 	if err != nil {
 		return fmt.Errorf("%s: %w", l.Key.Prefix(), err)
 	}

@@ -38,7 +38,7 @@ func (l *leader) expire() error {
 			return err
 		}
 	}
-	if r.start == h.Start {
+	if r.start == h.Start && h.Dropped == l.claimed.Dropped { // a repair can leave a Ref below the start
 		return nil
 	}
 	h.Start, h.End = r.start, max(h.End, r.start)

@@ -80,8 +80,27 @@ func (o Objects) List(ctx context.Context) (map[Name]int64, error) {
 //
 // Records below the log start come back, unless their objects were deleted.
 func (o Objects) Scan(ctx context.Context, sizes map[Name]int64) (Head, error) {
-	s := scan{Objects: o, sizes: sizes, inPage: map[Name]bool{}, head: Head{Key: o.Key}}
-	for _, name := range slices.Backward(slices.SortedFunc(maps.Keys(sizes), Name.Compare)) {
+	return o.newScan(sizes).run(ctx)
+}
+
+// Rebuild is Scan for a partition that still has replicas. These delete what lies below the start
+// of a head. So it starts where the uploads saw the log start, with a gap if no object is there.
+func (o Objects) Rebuild(ctx context.Context, sizes map[Name]int64) (Head, error) {
+	s := o.newScan(sizes)
+	h, err := s.run(ctx)
+	if s.start < h.Start {
+		h.Refs = slices.Insert(h.Refs, 0, lost(s.start, h.Start, h.Refs[0]))
+		h.Start = s.start
+	}
+	return h, err
+}
+
+func (o Objects) newScan(sizes map[Name]int64) *scan {
+	return &scan{Objects: o, sizes: sizes, inPage: map[Name]bool{}, head: Head{Key: o.Key}}
+}
+
+func (s *scan) run(ctx context.Context) (Head, error) {
+	for _, name := range slices.Backward(slices.SortedFunc(maps.Keys(s.sizes), Name.Compare)) {
 		s.head.Claim = max(s.head.Claim, name.Claim+1)
 		if s.inPage[name] {
 			continue
@@ -97,7 +116,7 @@ func (o Objects) Scan(ctx context.Context, sizes map[Name]int64) (Head, error) {
 	if len(s.head.Refs) == 0 {
 		return s.head, nil
 	}
-	refs, err := o.ExpandEnds(ctx, s.head.Refs)
+	refs, err := s.ExpandEnds(ctx, s.head.Refs)
 	if err != nil {
 		return Head{}, err
 	}
