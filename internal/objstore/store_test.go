@@ -65,7 +65,8 @@ func everyCall(ctx context.Context, s Store) []error {
 	_, errGet := get(ctx, s, "a/1", 0, -1)
 	_, errList := list(ctx, s, "a/")
 	_, errFolders := s.Folders(ctx, "")
-	return []error{errGet, errList, errFolders, put(ctx, s, "a/1", "x"), s.Delete(ctx, "a/1")}
+	// The put is last: a server that refuses its body may close the connection under the next call.
+	return []error{errGet, errList, errFolders, s.Delete(ctx, "a/0"), put(ctx, s, "a/1", "x")}
 }
 
 type readerAt func([]byte, int64) (int, error)
