@@ -188,8 +188,8 @@ func (w *world) converge(when string, wait func(context.Context) error) {
 	timeout := convergeTimeout
 	if w.bucket != nil {
 		// The final read needs a fetch for each tiny block, and a request for each object.
-		objects := time.Duration(len(w.bucket.mem.Objects("")))
-		timeout = 2*timeout + w.plan.Duration/20 + objects*w.plan.Bucket.Latency
+		requests := time.Duration(len(w.bucket.mem.Objects(""))) * w.plan.Bucket.Latency
+		timeout = 2*timeout + w.plan.Duration/20 + requests
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), timeout)
 	defer cancel()
