@@ -9,14 +9,14 @@ import (
 // says what each means.
 var invariants = []string{
 	"D1", "D2", "G1", "G2", "G3", "M1", "M2", "M5", "M6", "M8", "M11", "M12", "M14", "M15",
-	"P1", "P3", "P4", "P5", "P11", "P12", "R1", "R2", "R3", "R4", "R12", "R14", "R17", "R18", "T8",
+	"P1", "P3", "P4", "P5", "P11", "P12", "R1", "R2", "R3", "R4", "R10", "R12", "R14", "R17", "R18", "T8",
 }
 
 // unchecked are the other invariants of groups, metadata, logs and replication. A run sees
 // a violation only by its consequences.
 var unchecked = []string{
 	"G4", "G6", "G7", "G8", "G9", "M3", "M4", "M7", "M9", "M10", "M13", "P2", "P6", "P7", "P8", "P9", "P13", "P15", "P16",
-	"R5", "R6", "R7", "R8", "R9", "R10", "R11", "R13", "R15", "R16",
+	"R5", "R6", "R7", "R8", "R9", "R11", "R13", "R15", "R16",
 }
 
 // events are rare situations that the faults should bring about.

@@ -159,6 +159,7 @@ func (m *machine) haunt(plan.Fault) func() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	go m.sendOldHeartbeat(ctx)
 	go m.sendOldFetch(ctx)
+	go m.sendOldISR(ctx)
 	return cancel
 }
 
@@ -194,6 +195,28 @@ func (w *world) sendOldFetch(ctx context.Context) {
 		}
 		if epoch := t.Partition(0).LeaderEpoch; serves(epoch) {
 			w.check("R14", !serves(epoch-1), "%s serves a fetch of the leader epoch %d after one of %d", to.name, epoch-1, epoch)
+		}
+	})
+}
+
+// sendOldISR proposes an ISR for the partition epoch before the controller's. It must be refused (R10).
+func (w *world) sendOldISR(ctx context.Context) {
+	img, to := w.metadata.newest, w.target(plan.Controller)
+	t := img.TopicByName(workload.Topic)
+	if t == nil || to.process == nil || to.process.image.Offset < img.Offset {
+		return
+	}
+	p := t.Partition(0)
+	leader := img.Broker(p.Leader)
+	if leader == nil || p.PartitionEpoch == 0 {
+		return
+	}
+	old := []kmsg.AlterPartitionRequestTopicPartition{{LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch - 1, NewISR: p.ISR}}
+	req := kmsg.AlterPartitionRequest{Version: 2, BrokerID: leader.ID, BrokerEpoch: leader.Epoch}
+	req.Topics = []kmsg.AlterPartitionRequestTopic{{TopicID: t.ID, Partitions: old}}
+	w.asGhost(ctx, to.name+":9093", func(controller *interbroker.Conn) {
+		if resp, err := req.RequestWith(ctx, controller); err == nil && len(resp.Topics) == 1 {
+			w.check("R10", resp.Topics[0].Partitions[0].ErrorCode != 0, "%s accepts an ISR of the former partition epoch %d", to.name, old[0].PartitionEpoch)
 		}
 	})
 }

@@ -76,7 +76,7 @@ const (
 	SlowLink  Kind = "slow-link"  // a node's packets take up to 300 ms
 	LossyRaft Kind = "lossy-raft" // raft messages from and to a node are lost, doubled and overtaken
 	Seesaw    Kind = "seesaw"     // followers cannot fetch, while the leadership of a partition goes to and fro
-	Ghost     Kind = "ghost"      // a heartbeat of a broker's earlier process arrives, and a fetch of an earlier leader epoch
+	Ghost     Kind = "ghost"      // a heartbeat of a broker's earlier process arrives, and a fetch and an ISR of earlier epochs
 	LateCalls Kind = "late-calls" // open connections from clients to a node hang
 	LostAcks  Kind = "lost-acks"  // a node's responses to clients are lost
 	SlowDisk  Kind = "slow-disk"  // an fsync takes up to 500 ms
