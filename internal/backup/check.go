@@ -19,7 +19,7 @@ import (
 //  1. It lists the cluster's objects.
 //  2. It compares the listing with the current heads, with the newest series, and with one older
 //     series, each in turn. So its requests do not grow with the retention.
-//  3. It reads a few of these objects whole, and all that were found damaged before.
+//  3. It reads a few of these objects whole, and all that were found damaged or unreadable before.
 //  4. The leaders repair their heads. The writer leaves a series that has lost a point or a pack.
 type checker struct {
 	*leadership
@@ -30,9 +30,6 @@ type checker struct {
 	older map[point.Series]int
 	// wasFaulty is round.faulty of the last check.
 	wasFaulty []extent.Key
-	// unread is the object on which a check has failed. The listing does not show that an object is
-	// archived or its key disabled, and the next sample would miss it.
-	unread string
 }
 
 const (
@@ -258,7 +255,7 @@ func (r *round) probe(ctx context.Context, object string, size int64, read func(
 	r.mu.Lock()
 	verdict, known := r.verdicts[object]
 	r.mu.Unlock()
-	if !known && (object == r.unread || slices.Contains(r.suspects, object)) {
+	if !known && slices.Contains(r.suspects, object) {
 		return r.read(ctx, sampled{object, read})
 	}
 	r.mu.Lock()
@@ -285,12 +282,9 @@ func (r *round) readSample(ctx context.Context) (damage error) {
 		if err := r.read(ctx, s); extent.IsDamage(err) {
 			damage = err
 		} else if err != nil {
-			r.unread = s.object
-			return err
+			// No listing shows that an object is archived or its key disabled, and the next sample would miss it.
+			return errors.Join(err, r.changeSuspects(ctx, func(known []string) []string { return append(known, s.object) }))
 		}
-	}
-	if _, read := r.verdicts[r.unread]; read {
-		r.unread = ""
 	}
 	return damage
 }

@@ -339,6 +339,7 @@ func TestArchivedObjectIsNamedUntilItIsRestored(t *testing.T) {
 			elapse(5 * time.Second)
 		}
 		r.awaitAdvice("moved to an archive: restore it")
+		r.restart(1)
 		if elapse(time.Minute); r.described().Points.WholeKnown {
 			t.Error("a point counts as whole")
 		}
