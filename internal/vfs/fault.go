@@ -30,6 +30,7 @@ const (
 	OpReadDir
 	OpStat // Stat, Size
 	OpLock
+	OpWriteBack
 	OpUsage
 
 	// OpChange is everything that changes what a crash would leave: the points
@@ -355,6 +356,11 @@ func (f *faultFile) Allocate(size int64) error {
 
 // Sync counts as OpSync.
 func (f *faultFile) Sync() error { return f.fault.sync(OpSync, f.Name(), f.File) }
+
+// WriteBack counts as OpWriteBack.
+func (f *faultFile) WriteBack(off, n int64) error {
+	return f.fault.do(OpWriteBack, f.Name(), func() error { return f.File.WriteBack(off, n) })
+}
 
 // Size counts as OpStat.
 func (f *faultFile) Size() (int64, error) {

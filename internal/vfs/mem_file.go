@@ -338,6 +338,9 @@ func (f *memFile) Size() (int64, error) {
 	return f.node.content.size, err
 }
 
+// WriteBack does nothing: a crash may keep or lose unsynced bytes either way.
+func (f *memFile) WriteBack(int64, int64) error { return nil }
+
 // Fd is false: there is no descriptor.
 func (f *memFile) Fd() (uintptr, bool) { return 0, false }
 

@@ -188,12 +188,3 @@ func retryInterrupted(call func() error) error {
 		}
 	}
 }
-
-// Uncache asks the kernel to drop n bytes at off of a file from the page cache. Pages
-// that are not written yet stay. It does nothing for a file without a descriptor.
-func Uncache(f File, off, n int64) {
-	if fd, ok := f.Fd(); ok {
-		_ = unix.Fadvise(int(fd), off, n, unix.FADV_DONTNEED) // a hint
-	}
-	runtime.KeepAlive(f)
-}

@@ -36,6 +36,3 @@ func (f *osFile) Sync() error { return f.File.Sync() }
 // openSyncer is unsupported: on other platforms sync(2) returns before the data
 // is on disk or reports no errors.
 func openSyncer(string) (Syncer, error) { return nil, errors.ErrUnsupported }
-
-// Uncache does nothing on this platform.
-func Uncache(File, int64, int64) {}

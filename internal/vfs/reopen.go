@@ -212,6 +212,10 @@ func (f *reopenedFile) Allocate(size int64) error {
 // Sync also covers what was written before a rename: Windows caches by file, not by handle.
 func (f *reopenedFile) Sync() error { return f.use(func() error { return f.file.Sync() }) }
 
+func (f *reopenedFile) WriteBack(off, n int64) error {
+	return f.use(func() error { return f.file.WriteBack(off, n) })
+}
+
 // Fd returns false, because the handle changes.
 func (f *reopenedFile) Fd() (uintptr, bool) { return 0, false }
 

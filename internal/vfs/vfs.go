@@ -65,7 +65,8 @@ type FS interface {
 }
 
 // File is an open file. ReadAt, WriteAt, Writev and Sync may run concurrently;
-// Truncate, Allocate and Close must not run concurrently with any other call.
+// Truncate, Allocate and Close must not run concurrently with them or each other.
+// WriteBack may run beside all but Close.
 type File interface {
 	io.ReaderAt
 	io.WriterAt
@@ -83,6 +84,10 @@ type File interface {
 	Allocate(size int64) error
 	// Sync makes the content and the size of the file durable (fdatasync).
 	Sync() error
+	// WriteBack sends n bytes at off to the disk and waits for them, so that a later Sync
+	// has less to do. It makes nothing durable. It may get the error of any earlier write
+	// in place of Sync, so its failure counts as one of Sync.
+	WriteBack(off, n int64) error
 	// Size is the length of the file in bytes.
 	Size() (int64, error)
 	// Fd returns the file's descriptor for sendfile; false if there is none.
