@@ -26,7 +26,7 @@ DIST     := $(GO) run . -root ../.. -out ../../dist -version $(VERSION) -commit=
 	-image=$(IMAGE) -debs '$(CURDIR)/.peers/debian' -apt-sources '$(abspath $(APT_SOURCES))'
 
 .DEFAULT_GOAL := help
-.PHONY: help vulncheck build serve test test-long test-full quick unit slowest test-tools race compat interop-short mutants-txn fuzz-short vet vet-ports lint tidy interop interop-nodes interop-login peers powerloss sim-short sim sim-bucket mutants chaos migration bench bench-kafka bench-cluster bench-tier bench-groups fuzz golden golden-data generate docs dist dist-check image-pins clean
+.PHONY: help vulncheck build serve test test-long test-full quick unit slowest test-tools race compat interop-short mutants-txn fuzz-short vet vet-ports lint tidy interop interop-nodes interop-login peers powerloss sim-short sim sim-bucket mutants chaos migration bench bench-kafka bench-cluster bench-tier bench-cloud bench-groups fuzz golden golden-data generate docs dist dist-check image-pins clean
 
 help: ## list the tasks
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -151,6 +151,10 @@ bench-cluster: peers ## compare three nodes with three of Apache Kafka: replicat
 
 bench-tier: peers ## compare tiering with a bare loop on MinIO, and with Kafka's on a folder; options as for bench-kafka
 	cd bench && $(GO) run . -tier $(BENCH)
+
+bench-cloud: ## compare with Apache Kafka on modelled cloud volumes (as root on Linux, 2 hours); fewer cases: BENCH='-nodes 1 -cases 100p'
+	scripts/peers.sh cloud
+	cd bench && $(GO) run . -cloud $(BENCH)
 
 bench-groups: peers ## compare group coordinators with Apache Kafka's: commits, rebalances, heartbeats (3 minutes)
 	cd interop && OTTLA_BENCH=groups $(GO) test -count=1 -run TestBench -timeout 10m ./groupbench -v

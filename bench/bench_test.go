@@ -19,7 +19,10 @@ import (
 	"ottla/interop/target"
 )
 
-func TestMain(m *testing.M) { os.Exit(target.Main(m)) }
+func TestMain(m *testing.M) {
+	runChild()
+	os.Exit(target.Main(m))
+}
 
 // TestFloor: the floor accepts the records of `ottla bench` and returns the
 // same number, flushed or not, lets consumers at the end of the log wait, and

@@ -35,3 +35,8 @@ func diskStat(dir string) string {
 const directWrites = unix.O_DIRECT | unix.O_DSYNC
 
 func syncFileSystem(f *os.File) error { return unix.Syncfs(int(f.Fd())) }
+
+// startWriteBack starts to write the dirty pages of a file, and does not wait for them.
+func startWriteBack(f *os.File) error {
+	return unix.SyncFileRange(int(f.Fd()), 0, 0, unix.SYNC_FILE_RANGE_WRITE)
+}

@@ -16,3 +16,5 @@ func diskStat(string) string { return "" }
 const directWrites = os.O_SYNC
 
 func syncFileSystem(*os.File) error { return errors.ErrUnsupported }
+
+func startWriteBack(*os.File) error { return errors.ErrUnsupported }

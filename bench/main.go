@@ -12,7 +12,7 @@
 //
 // Start reading at defaults.go and cases.go (the cases), then run.go (how they run),
 // side.go (the brokers), floor.go and floor_cluster.go (the minimum work of a broker),
-// report.go.
+// report.go. The cases on modelled cloud volumes, `make bench-cloud`, begin at cloud_cases.go.
 package main
 
 import (
@@ -23,8 +23,13 @@ import (
 	"os"
 	"os/signal"
 	"regexp"
+	"slices"
 	"strings"
+	"syscall"
 	"time"
+
+	"ottla/bench/volume"
+	"ottla/interop/target"
 )
 
 // options are the flags.
@@ -39,6 +44,7 @@ type options struct {
 	before   string
 	cluster  bool
 	tier     bool
+	cloud    cloudOptions
 
 	outages, kafkaOutages int
 
@@ -54,22 +60,34 @@ func (o *options) outagesOf(k kind) int {
 	return max(1, o.outages)
 }
 
-func main() {
-	if len(os.Args) > 2 && os.Args[1] == floorCommand {
-		if err := floorMain(os.Args[2], os.Args[3:]); err != nil {
-			fmt.Fprintln(os.Stderr, "floor:", err)
-			os.Exit(1)
-		}
+// runChild does not return if this process is a node of the floor or serves a volume.
+func runChild() {
+	var err error
+	switch {
+	case len(os.Args) > 2 && os.Args[1] == floorCommand:
+		err = floorMain(os.Args[2], os.Args[3:])
+	case len(os.Args) > 2 && os.Args[1] == volume.Command:
+		err = volume.Serve(volume.FileSystem(os.Args[2]))
+	default:
 		return
 	}
+	if err != nil {
+		fmt.Fprintf(os.Stderr, "%s: %v\n", os.Args[1], err)
+		os.Exit(1)
+	}
+	os.Exit(0)
+}
+
+func main() {
+	runChild()
 	o, err := parseFlags(os.Args[1:])
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "bench:", err)
 		os.Exit(2)
 	}
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if err := runAll(ctx, o); err != nil {
+	if err := errors.Join(runAll(ctx, o), os.RemoveAll(target.BuildDir())); err != nil {
 		fmt.Fprintln(os.Stderr, "bench:", err)
 		os.Exit(1)
 	}
@@ -95,12 +113,21 @@ func parseFlags(args []string) (*options, error) {
 	f.BoolVar(&o.tier, "tier", false, "run the cases of tiered storage instead")
 	f.IntVar(&o.outages, "outages", 30, "with -cluster: how often a round takes a node of Ottla away")
 	f.IntVar(&o.kafkaOutages, "kafka-outages", 3, "the same for Kafka, where each takes about half a minute")
+	f.Func("ottla", "`path` of the build of Ottla to measure (default: build this one)", func(path string) error { return os.Setenv("OTTLA_BINARY", path) })
+	o.cloud.addFlags(f)
 	if err := f.Parse(args); err != nil {
 		return nil, err
 	}
+	if err := o.cloud.applyDefaults(f); err != nil {
+		return nil, err
+	}
+	known := f.Lookup("sides").DefValue
+	if o.cloud.on {
+		known = cloudDefaults["sides"] + "," + string(ottlaCached)
+	}
 	for name := range strings.SplitSeq(sides, ",") {
-		if titles[kind(name)] == "" || kind(name) == ottlaBefore {
-			return nil, fmt.Errorf("-sides: %q is none of %s", name, f.Lookup("sides").DefValue)
+		if !slices.Contains(strings.Split(known, ","), name) {
+			return nil, fmt.Errorf("-sides: %q is none of %s", name, known)
 		}
 		o.sides = append(o.sides, kind(name))
 	}
@@ -119,8 +146,18 @@ func parseFlags(args []string) (*options, error) {
 // listed at the end; the results of the others are still printed.
 func runAll(ctx context.Context, o *options) error {
 	defer o.shared.stop()
-	var results []*result
-	var failed error
+	run := runCases
+	if o.cloud.on {
+		run = runCloud
+	}
+	results, failed := run(ctx, o)
+	if o.svg != "" {
+		failed = errors.Join(failed, plotAll(o.svg, results))
+	}
+	return errors.Join(report(os.Stdout, o.format, results), failed)
+}
+
+func runCases(ctx context.Context, o *options) (results []*result, failed error) {
 	list := cases
 	if o.cluster {
 		list = clusterCases
@@ -144,10 +181,5 @@ func runAll(ctx context.Context, o *options) error {
 		fmt.Fprintf(os.Stderr, "%s: done in %.0f s\n", c.name, time.Since(began).Seconds())
 		results = append(results, r)
 	}
-	if o.svg != "" {
-		if err := plotAll(o.svg, results); err != nil {
-			failed = errors.Join(failed, err)
-		}
-	}
-	return errors.Join(report(os.Stdout, o.format, results), failed)
+	return results, failed
 }

@@ -11,7 +11,8 @@ import (
 
 // titles are the names of the sides in tables.
 var titles = map[kind]string{
-	kafka: "Kafka", ottla: "Ottla", floor: "floor", ottlaCached: "Ottla, page cache", floorCached: "floor, page cache", ottlaBefore: "Ottla before",
+	kafka: "Kafka", kafkaFlush: "Kafka, flushing",
+	ottla: "Ottla", floor: "floor", ottlaCached: "Ottla, page cache", floorCached: "floor, page cache", ottlaBefore: "Ottla before",
 }
 
 // report prints the results.
@@ -85,7 +86,7 @@ func figureFields() []field {
 		}}
 	}
 	return []field{
-		metricField, of(kafka), of(ottla), {"Ottla is (range of rounds)", (*row).againstKafka}, of(floor), of(ottlaCached), of(floorCached),
+		metricField, of(kafka), of(kafkaFlush), of(ottla), {"Ottla is (range of rounds)", (*row).againstKafka}, of(floor), of(ottlaCached), of(floorCached),
 		of(ottlaBefore), {"change", (*row).change},
 	}
 }

@@ -17,12 +17,17 @@ type result struct {
 	values   []map[kind][]float64 // by metric
 }
 
-// runCase runs one case in its own scope.
-func runCase(ctx context.Context, c *testCase, o *options) (*result, error) {
+func newResult(c *testCase) *result {
 	r := &result{testCase: c}
 	for range c.metrics {
 		r.values = append(r.values, map[kind][]float64{})
 	}
+	return r
+}
+
+// runCase runs one case in its own scope.
+func runCase(ctx context.Context, c *testCase, o *options) (*result, error) {
+	r := newResult(c)
 	if !c.sharesKafka() {
 		o.shared.stop()
 	}

@@ -35,8 +35,12 @@ func (k *sharedKafka) get(ctx context.Context, how setup, topic string) (_ *side
 	if k.side == nil {
 		how.tls = true
 		k.side, err = how.start(&k.scope)
-	} else if err := k.deleteTopic(ctx, k.topic); err != nil {
-		k.scope.Logf("Kafka still has files of %s, which may cost it CPU: %v", k.topic, err)
+	} else {
+		ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
+		defer cancel()
+		if err := k.side.deleteTopic(ctx, k.topic); err != nil {
+			k.scope.Logf("Kafka still has files of %s, which may cost it CPU: %v", k.topic, err)
+		}
 	}
 	k.topic = topic
 	return k.side, err
@@ -58,16 +62,14 @@ func (k *sharedKafka) signal(name string) error {
 
 // deleteTopic returns when the files of a topic are gone. Its partitions would cost CPU
 // and disk space in the next case.
-func (k *sharedKafka) deleteTopic(ctx context.Context, topic string) error {
-	ctx, cancel := context.WithTimeout(ctx, 20*time.Second)
-	defer cancel()
-	admin, err := kadm.NewOptClient(kgo.SeedBrokers(k.side.addr))
+func (x *side) deleteTopic(ctx context.Context, topic string) error {
+	admin, err := kadm.NewOptClient(kgo.SeedBrokers(x.addr))
 	if err != nil {
 		return err
 	}
 	defer admin.Close()
 	_, err = admin.DeleteTopic(ctx, topic)
-	for err == nil && slices.ContainsFunc(k.side.dirs, func(dir string) bool { return len(logsOf(dir, topic)) > 0 }) {
+	for err == nil && slices.ContainsFunc(x.dirs, func(dir string) bool { return len(logsOf(dir, topic)) > 0 }) {
 		<-time.After(100 * time.Millisecond)
 		err = ctx.Err()
 	}

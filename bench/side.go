@@ -26,6 +26,8 @@ const (
 	// Where Ottla and the floor flush and Kafka does not, these show what that costs.
 	ottlaCached kind = "ottla-page-cache"
 	floorCached kind = "floor-page-cache"
+	// kafkaFlush is Kafka with a flush for each write. Only a cloudCase has it.
+	kafkaFlush kind = "kafka-flush"
 	// ottlaBefore is the program of -before.
 	ottlaBefore kind = "ottla-before"
 )
@@ -60,6 +62,7 @@ type sample struct {
 	others float64 // cores that the other sides took meanwhile
 	peakMB float64 // resident, 10⁶ bytes
 	base   *sample // of testCase.base in the same round
+	cloud  cloudSample
 }
 
 // loaded is what `ottla bench` reports.

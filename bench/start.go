@@ -26,6 +26,8 @@ type setup struct {
 	set    []string // server.properties, or the arguments of the floor
 	tls    bool     // adds a listener for side.withTLS
 	binary string   // of Ottla's nodes; empty: the load generator's
+	dirs   []string // the data folder of each node; nil: temporary ones
+	http   bool     // gives Ottla an HTTP listener
 }
 
 // startSide starts a broker on an empty folder.
@@ -46,6 +48,7 @@ func (how setup) start(s *scope) (*side, error) {
 	x := &side{kind: how.kind, binary: binary}
 	o := target.Options{
 		Kind: target.Kind(how.kind.program()), Binary: how.binary, Set: how.set, JVM: target.DefaultJVM, NodeListeners: make([][]string, how.nodes),
+		Dirs: how.dirs, HTTP: how.http,
 	}
 	if how.tls {
 		if err := x.addTLS(s.TempDir(), &o); err != nil {
@@ -66,6 +69,9 @@ func (how setup) start(s *scope) (*side, error) {
 		o.Set = slices.Concat(kafkaNeeds, o.Set)
 	}
 	o.Listeners = o.NodeListeners[0]
+	if how.dirs != nil {
+		o.Dir = how.dirs[0]
+	}
 	if x.broker, err = target.Launch(s, o); err != nil {
 		return nil, err
 	}

@@ -5,6 +5,7 @@ import (
 	"math"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 )
 
@@ -28,7 +29,10 @@ func plotAll(dir string, results []*result) error {
 	}
 	for _, f := range order {
 		for i, m := range families[f][0].testCase.metrics {
-			name := strings.NewReplacer("/", "-per-", " ", "-", "µ", "u").Replace(f + "-" + m.name)
+			if !slices.ContainsFunc(families[f], func(r *result) bool { return len(r.values[i]) > 0 }) {
+				continue
+			}
+			name := strings.NewReplacer("/", "-per-", " ", "-", "µ", "u", "%", "percent", "÷", "by", ",", "").Replace(f + "-" + m.name)
 			if err := os.WriteFile(filepath.Join(dir, name+".svg"), []byte(plot(f, m.name, i, families[f])), 0o644); err != nil {
 				return err
 			}
@@ -44,6 +48,7 @@ const (
 	plotTop, plotBottom          = 36, 50
 	innerWidth, innerHeight      = plotWidth - plotLeft - plotRight, plotHeight - plotTop - plotBottom
 	kafkaColor, ottlaColor, grey = "#b4531f", "#1f6fb4", "#999"
+	flushColor                   = "#d9a21b"
 )
 
 // axis maps values to pixels on a logarithmic scale.
@@ -87,13 +92,18 @@ func plot(family, metric string, number int, results []*result) string {
 	for _, r := range results {
 		fmt.Fprintf(&b, `<text x="%.1f" y="%d" text-anchor="middle">%g</text>`+"\n", x.at(r.testCase.at), plotTop+innerHeight+18, r.testCase.at)
 	}
-	for i, side := range []struct {
+	labels := 0
+	for _, side := range []struct {
 		kind  kind
 		color string
 		label string
-	}{{kafka, kafkaColor, "Apache Kafka"}, {ottla, ottlaColor, "Ottla"}, {floor, grey, "floor"}} {
+	}{{kafka, kafkaColor, "Apache Kafka"}, {kafkaFlush, flushColor, titles[kafkaFlush]}, {ottla, ottlaColor, "Ottla"}, {floor, grey, "floor"}} {
+		if !slices.ContainsFunc(results, func(r *result) bool { return len(r.values[number][side.kind]) > 0 }) {
+			continue
+		}
 		line(&b, x, y, results, number, side.kind, side.color)
-		fmt.Fprintf(&b, `<text x="%d" y="%d" fill="%s">%s</text>`+"\n", plotLeft+10+i*110, plotHeight-8, side.color, side.label)
+		fmt.Fprintf(&b, `<text x="%d" y="%d" fill="%s">%s</text>`+"\n", plotLeft+10+labels*110, plotHeight-8, side.color, side.label)
+		labels++
 	}
 	b.WriteString("</svg>\n")
 	return b.String()

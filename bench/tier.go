@@ -93,7 +93,11 @@ func startTiering(c *ownCase, opts target.Options) (*tiering, error) {
 }
 
 func (x *tiering) configure(topic, name, value string) error {
-	altered, err := x.admin.AlterTopicConfigs(x.ctx, []kadm.AlterConfig{{Name: name, Value: &value}}, topic)
+	return configure(x.ctx, x.admin, topic, name, value)
+}
+
+func configure(ctx context.Context, admin *kadm.Client, topic, name, value string) error {
+	altered, err := admin.AlterTopicConfigs(ctx, []kadm.AlterConfig{{Name: name, Value: &value}}, topic)
 	if err != nil {
 		return err
 	}
@@ -118,14 +122,19 @@ func (x *tiering) closed(topic string) (bytes int, ends int64) {
 	for p := range tierPartitions {
 		files, _ := filepath.Glob(filepath.Join(x.broker.Dir, fmt.Sprint(topic, "-", p), "*.log"))
 		for i, file := range files {
-			if base, _ := strconv.ParseInt(strings.TrimSuffix(filepath.Base(file), ".log"), 10, 64); i == len(files)-1 {
-				ends += base
+			if i == len(files)-1 {
+				ends += baseOffset(file)
 			} else if info, err := os.Stat(file); err == nil {
 				bytes += int(info.Size())
 			}
 		}
 	}
 	return bytes, ends
+}
+
+func baseOffset(segment string) int64 {
+	base, _ := strconv.ParseInt(strings.TrimSuffix(filepath.Base(segment), ".log"), 10, 64) // the name is the offset
+	return base
 }
 
 // fill writes a topic, and closes its segments by a few later records.

@@ -14,6 +14,7 @@
 # Those forms add Azurite from npm, pinned by internal/testkit/s3test/azurite.
 #
 # The long and full forms and the argument "migration" add Apache Kafka 3.9.
+# The long and full forms and the argument "cloud" add the XFS tools.
 # The full form adds Flink, Debezium and PostgreSQL.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -78,6 +79,10 @@ system kcat kcat || true
 # The power loss test mounts a disk.
 system mkfs.ext4 e2fsprogs || true
 system mount mount || true
+# The model of a cloud volume has XFS.
+case "$(uname -s)-${OTTLA_TEST:-}-${1:-}" in
+  Linux-long-* | Linux-full-* | Linux-*-cloud) system mkfs.xfs xfsprogs || true ;;
+esac
 # The chaos test builds a network.
 system ip iproute2 || true
 # The long form runs the program for Windows. Wine takes 700 MB.

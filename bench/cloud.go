@@ -1,0 +1,155 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"ottla/bench/volume"
+)
+
+// cloudOptions are the flags of `make bench-cloud`.
+type cloudOptions struct {
+	on      bool
+	nodes   []int
+	rates   []float64
+	set     []string
+	profile string
+}
+
+// cloudDefaults replace the defaults of other flags.
+var cloudDefaults = map[string]string{"rounds": "1", "duration": "60s", "warmup": "60s", "sides": "ottla,kafka,kafka-flush", "nodes": "1,3"}
+
+func (o *cloudOptions) addFlags(f *flag.FlagSet) {
+	f.BoolVar(&o.on, "cloud", false, "run the cases on modelled cloud volumes instead, as root on Linux; the defaults are then\n"+
+		"-rounds 1 -duration 60s -warmup 60s -sides ottla,kafka,kafka-flush")
+	f.Func("nodes", "with -cloud: the `list` of cluster sizes, of 1 and 3 (default 1,3)", func(text string) error {
+		o.nodes = map[string][]int{"1": {1}, "3": {clusterNodes}, "1,3": {1, clusterNodes}}[text]
+		if o.nodes == nil {
+			return errors.New("not 1, 3 or 1,3")
+		}
+		return nil
+	})
+	f.Func("rate", "with -cloud: offer each load at this `list` of MB/s instead of its own; 0: unpaced", func(text string) error {
+		for item := range strings.SplitSeq(text, ",") {
+			rate, err := strconv.ParseFloat(item, 64)
+			if err != nil || rate != 0 && !(rate >= 0.1 && rate <= 1000) {
+				return fmt.Errorf("%q is neither 0 nor between 0.1 and 1000", item)
+			}
+			o.rates = append(o.rates, rate)
+		}
+		slices.Sort(o.rates)
+		return nil
+	})
+	f.Func("set", "with -cloud: a setting of Ottla as `key=value`; may be repeated", func(text string) error {
+		o.set = append(o.set, text)
+		return nil
+	})
+	f.StringVar(&o.profile, "profile", "", "with -cloud: `folder` for a CPU profile of Ottla's first node in each case")
+}
+
+// applyDefaults sets the flags that the command line has left out.
+func (o *cloudOptions) applyDefaults(f *flag.FlagSet) (err error) {
+	given := map[string]bool{}
+	f.Visit(func(set *flag.Flag) { given[set.Name] = true })
+	for name, value := range cloudDefaults {
+		if o.on && !given[name] {
+			err = cmp.Or(err, f.Set(name, value))
+		}
+	}
+	return err
+}
+
+// cloudRun measures one side after the other, so that no JVM has to wait beside another broker.
+type cloudRun struct {
+	*options
+	kafka   *cloudBroker // runs on from case to case, to stay warm
+	samples map[string]*sample
+}
+
+// runCloud returns the results so far even if a case has failed.
+func runCloud(ctx context.Context, o *options) (results []*result, failed error) {
+	list := cloudCases(o)
+	if len(list) == 0 {
+		return nil, errors.New("-cases and -nodes select no case")
+	}
+	for _, c := range list {
+		if err := volume.Check(c.fileSystem); err != nil {
+			return nil, err
+		}
+		results = append(results, c.result)
+	}
+	if writeBackIsLate() {
+		fmt.Fprintf(os.Stderr, "vm.dirty_expire_centisecs is above Linux's default, so the benchmark starts write-back every %v, on all sides\n", dirtyExpiry)
+	}
+	r := &cloudRun{options: o, samples: map[string]*sample{}}
+	for _, program := range []kind{ottla, kafka} {
+		for _, c := range list {
+			for _, k := range o.sides {
+				if k.program() != program || c.bucket && program == kafka || ctx.Err() != nil {
+					continue
+				}
+				if err := r.runSide(ctx, c, k); err != nil {
+					fmt.Fprintf(os.Stderr, "%s %s: failed: %v\n", c.name, k, err)
+					failed = errors.Join(failed, fmt.Errorf("%s %s: %w", c.name, k, err))
+					r.stopKafka() // it may be the cause
+				}
+			}
+		}
+	}
+	r.stopKafka()
+	return results, failed
+}
+
+func (r *cloudRun) runSide(ctx context.Context, c *cloudCase, k kind) error {
+	for range r.rounds {
+		began, s := time.Now(), &scope{name: c.name}
+		err := s.run(func() error {
+			b, err := r.broker(ctx, s, c, k)
+			if err != nil {
+				return err
+			}
+			taken, err := b.measure(c, k)
+			if err != nil {
+				return err
+			}
+			taken.base, r.samples[c.name+string(k)] = r.samples[c.baseName()+string(k)], &taken
+			c.result.add(k, taken)
+			fmt.Fprintf(os.Stderr, "%s; set-up %.0f s\n", c.summary(k, taken), (time.Since(began) - r.duration).Seconds())
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// broker returns a new Ottla, which ends with s, or the warm Kafka without topics.
+func (r *cloudRun) broker(ctx context.Context, s *scope, c *cloudCase, k kind) (_ *cloudBroker, err error) {
+	if k.program() == ottla {
+		return startCloudBroker(ctx, s, c, k, r.options)
+	}
+	if r.kafka == nil || len(r.kafka.volumes) != c.nodes || r.kafka.fileSystem != c.fileSystem {
+		r.stopKafka()
+		if r.kafka, err = startCloudBroker(ctx, &r.shared.scope, c, kafka, r.options); err != nil {
+			return nil, err
+		}
+		if err := r.kafka.warmUp(); err != nil {
+			return nil, err
+		}
+	}
+	return r.kafka, r.kafka.deleteTopics()
+}
+
+func (r *cloudRun) stopKafka() {
+	r.shared.stop()
+	r.kafka = nil
+}

@@ -1,0 +1,99 @@
+package main
+
+import (
+	"net"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"ottla/bench/volume"
+	"ottla/interop/target"
+)
+
+func cloudFlags(t *testing.T, args string) *options {
+	t.Helper()
+	o, err := parseFlags(strings.Fields("-cloud " + args))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return o
+}
+
+func TestCloudSelection(t *testing.T) {
+	for args, want := range map[string]string{
+		"-cases 1n-100p":                        "1n-100p-10 1n-100p-30 1n-100p-90 1n-100p-max",
+		"-cases catch-up":                       "3n-catch-up-10",
+		"-cases ext4 -nodes 3":                  "3n-ext4-1000p-10 3n-ext4-backlog-4m-10",
+		"-cases n-1000p -nodes 1 -rate 60,0,20": "1n-1000p-max 1n-1000p-20 1n-1000p-60",
+	} {
+		var got []string
+		for _, c := range cloudCases(cloudFlags(t, args)) {
+			got = append(got, c.name)
+		}
+		if strings.Join(got, " ") != want {
+			t.Errorf("%s: %v, want %s", args, got, want)
+		}
+	}
+}
+
+func TestCloudFlags(t *testing.T) {
+	if o := cloudFlags(t, "-rounds 2"); o.rounds != 2 || o.duration != time.Minute || !slices.Contains(o.sides, kafkaFlush) {
+		t.Errorf("%d rounds of %v on %v", o.rounds, o.duration, o.sides)
+	}
+	for _, args := range []string{"-cloud -sides floor", "-sides kafka-flush", "-cloud -nodes 2", "-cloud -rate -1", "-cloud -rate NaN"} {
+		if _, err := parseFlags(strings.Fields(args)); err == nil {
+			t.Errorf("%s is accepted", args)
+		}
+	}
+}
+
+// TestSustained: what is still in the page cache at the end does not count as sustained.
+func TestSustained(t *testing.T) {
+	const bytes = 20 * volume.BytesPerSecond
+	s := sample{loaded: loaded{Seconds: 10, Bytes: bytes}, cloud: cloudSample{wholeBytes: bytes, whole: []volume.Counters{{}, {BytesWritten: bytes}}}}
+	if got := figure(sustained.of(s)); got != "131" {
+		t.Errorf("%s MB/s", got)
+	}
+}
+
+// TestKeyedLoadOnStalledBroker: the load ends, and every record that was due counts as late.
+func TestKeyedLoadOnStalledBroker(t *testing.T) {
+	silent, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer silent.Close()
+	now := time.Now()
+	seen, err := keyedLoad{silent.Addr().String(), 1, 200, now, now.Add(500 * time.Millisecond)}.run(t.Context())
+	if err != nil || seen.total != 0 || len(seen.latenciesMs) <= 50_000 || seen.quantile(0) < float64(keyedGrace.Milliseconds()) {
+		t.Errorf("%v bytes acknowledged, %d latencies from %v ms (%v)", seen.total, len(seen.latenciesMs), seen.quantile(0), err)
+	}
+}
+
+// TestCloudRound: the readers and the producers both reach the volume, and nothing stays mounted.
+func TestCloudRound(t *testing.T) {
+	if err := volume.Check(volume.XFS); err != nil {
+		target.Missing(t, err.Error())
+	}
+	if _, err := target.Binary(); err != nil {
+		t.Fatal(err)
+	}
+	temp := t.TempDir()
+	t.Setenv("TMPDIR", temp)
+	results, err := runCloud(t.Context(), cloudFlags(t, "-sides ottla -duration 2s -rate 1 -cases 1n-backlog-128k"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := map[string]float64{}
+	for _, r := range rows(results) {
+		got[r.Metric] = r.Median[ottla]
+	}
+	if got[amplification.name] < 1 || got[volumeReads.name] == 0 || got[volumeUsed.name] > 120 {
+		t.Errorf("figures: %v", got)
+	}
+	if left, err := os.ReadDir(temp); err != nil || len(left) > 0 {
+		t.Errorf("left behind: %v (%v)", left, err)
+	}
+}
