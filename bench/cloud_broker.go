@@ -24,6 +24,7 @@ import (
 // They are all that differs from the defaults.
 var cloudSettings = []string{
 	"log.initial.task.delay.ms=1000", "log.segment.delete.delay.ms=1000", "log.retention.check.interval.ms=1000", "log.cleaner.backoff.ms=1000",
+	"remote.log.manager.task.interval.ms=1000",
 }
 
 // setUpLimit limits each step that prepares a round.
