@@ -87,6 +87,9 @@ const (
 	// crowdedPause is the throttle time in ms for a fetch that may not wait because
 	// waiting requests use too much memory.
 	crowdedPause = 500
+	// maxLoaded is the bytes from the disk after which a response is full. Nothing is sent
+	// until all are read, and the disk may have many such readers.
+	maxLoaded = 4 << 20
 )
 
 // fetchCall is a Fetch request in progress. It is pooled. The receiver of the Reply
@@ -111,6 +114,7 @@ type fetchCall struct {
 	found              []fetched // for each partition of the session
 	present            int       // partitions that exist
 	bytes              int       // total size of the records read
+	loaded             int64     // bytes that were not in the page cache
 	urgent             bool      // a partition needs an immediate response
 	evicted            evictedReads
 
@@ -156,6 +160,7 @@ func (c *fetchCall) release() {
 	clear(c.regions)
 	c.session, c.kept, c.incremental = nil, false, false
 	c.found, c.present, c.bytes, c.urgent, c.evicted = c.found[:0], 0, 0, false, evictedReads{}
+	c.loaded = 0
 	c.changed, c.forgotten, c.slots, c.regions = c.changed[:0], c.forgotten[:0], c.slots[:0], c.regions[:0]
 	c.h.fetches.Put(c)
 }
@@ -323,6 +328,9 @@ func (c *fetchCall) read(f *fetched, evictedBytes int) {
 	}
 	c.redirect(f)
 	c.bytes += f.read.Records.Len()
+	if c.loaded += f.read.Records.Loaded(); c.loaded >= maxLoaded {
+		c.maxBytes, c.urgent = min(c.maxBytes, c.bytes), true
+	}
 	if f.read.Evicted {
 		c.evicted = evictedReads{seen: true, bytes: c.evicted.bytes + f.read.Records.Len()}
 	}

@@ -7,6 +7,7 @@ import (
 	"sort"
 
 	"ottla/internal/backup/point"
+	"ottla/internal/iosched"
 	"ottla/internal/storage"
 	"ottla/internal/tier/extent"
 	"ottla/internal/xsync"
@@ -21,7 +22,7 @@ type source struct {
 
 // scan finds the End, Size and CRC of a piece that has its Base. The caller releases the slice.
 func (s *source) scan(upTo int64, buf *[]byte) (err error) {
-	if s.slice, err = s.log.Read(s.Base, upTo, pieceBytes, true); err != nil {
+	if s.slice, err = s.log.ReadFor(iosched.Upload, s.Base, upTo, pieceBytes, true); err != nil {
 		return err
 	}
 	if s.slice.Len() == 0 {
@@ -51,7 +52,7 @@ func (s *source) scan(upTo int64, buf *[]byte) (err error) {
 // read reads the piece again.
 func (s *source) read(buf *[]byte) (err error) {
 	if s.slice.Len() == 0 {
-		if s.slice, err = s.log.Read(s.Base, s.End, int(s.Size), true); err != nil {
+		if s.slice, err = s.log.ReadFor(iosched.Upload, s.Base, s.End, int(s.Size), true); err != nil {
 			return err
 		}
 		defer s.slice.Release()

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"log/slog"
 	"slices"
 	"time"
@@ -251,6 +252,7 @@ type Own struct {
 	OpenFilesMax  int32         // ottla.open.files.max; 0: not known
 	ScrubInterval time.Duration // ottla.scrub.interval.ms; 0: never
 	JournalBytes  int32         // ottla.journal.bytes, of each log dir; 0: none
+	JournalGrows  bool          // ottla.journal.bytes is not set
 	DiskReserve   int64         // ottla.disk.reserve.bytes, of each log dir; 0: none
 	MemoryMax     int64         // ottla.memory.max, bytes; 0: not known
 	HTTPListener  string        // ottla.http.listener, host:port or none; empty: not set
@@ -264,6 +266,18 @@ type Own struct {
 	ConsoleMasked    []string // ottla.console.masked.fields
 	// MetricsPartitionsMax is ottla.metrics.partitions.max.
 	MetricsPartitionsMax int32
+}
+
+// maxJournalBytes is the upper limit of ottla.journal.bytes.
+const maxJournalBytes = 256 << 20
+
+// JournalMaxBytes returns the size to which the journal of each of so many log dirs may grow.
+// A recovery reads them all into memory.
+func (o *Own) JournalMaxBytes(dirs int) int64 {
+	if !o.JournalGrows {
+		return int64(o.JournalBytes)
+	}
+	return min(cmp.Or(o.MemoryMax/2/int64(max(dirs, 1)), maxJournalBytes), maxJournalBytes)
 }
 
 // Durability says when a record counts as written.

@@ -116,6 +116,7 @@ func (b *Broker) fill(v *values) *Error {
 		OpenFilesMax:  v.int32("ottla.open.files.max"),
 		ScrubInterval: v.ms("ottla.scrub.interval.ms"),
 		JournalBytes:  v.int32("ottla.journal.bytes"),
+		JournalGrows:  !v.isSet("ottla.journal.bytes"),
 		DiskReserve:   v.int64("ottla.disk.reserve.bytes"),
 		MemoryMax:     v.int64("ottla.memory.max"),
 		HTTPServices:  v.list("ottla.http.services"), HTTPInsecure: v.bool("ottla.http.insecure"),

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"ottla/internal/iosched"
 	"ottla/internal/storage"
 )
 
@@ -141,7 +142,11 @@ func (p *Partition) readLocal(r *Read, o ReadOptions) (err error) {
 		r.Records, r.Aborted, err = p.Log().ReadCommitted(o.Offset, limit, o.MaxBytes, o.MinOne)
 		return err
 	}
-	r.Records, err = p.Log().Read(o.Offset, limit, o.MaxBytes, o.MinOne)
+	kind := iosched.Read
+	if o.Isolation == LogEnd {
+		kind = iosched.Replication
+	}
+	r.Records, err = p.Log().ReadFor(kind, o.Offset, limit, o.MaxBytes, o.MinOne)
 	return err
 }
 

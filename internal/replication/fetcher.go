@@ -20,9 +20,9 @@ import (
 //  2. Wait until the response begins.
 //  3. Append to each log, or truncate it, while the rest of the response arrives
 //     (protocol.FetchReader). The batches stay in the connection's buffer.
-//  4. Flush these logs in one round. Do not wait for those that were behind the high
-//     watermark: they catch up with disk and network at work together. Drop from the
-//     page cache what nobody will read.
+//  4. Flush these logs in one round. Those that were behind the high watermark are flushed
+//     in the background: they catch up with disk and network at work together. Drop from
+//     the page cache what nobody will read.
 //  5. Such a log may now have reached the high watermark, so its end must not be told
 //     before it is durable. If the backlog filled half of the response, hold the partition:
 //     ask for 0 bytes at its old position until it is flushed. Otherwise there is little
@@ -223,16 +223,12 @@ func (f *fetcher) consumersRead() bool { return f.service.o.Config().Replication
 // flush does steps 4 and 5.
 func (f *fetcher) flush() {
 	busy := f.backlog > int(f.service.o.Config().Replication.FetchResponseMaxBytes)/2
-	var later []*storage.Log
-	for _, c := range f.held {
-		if !busy && c.MustFlush() {
-			f.urgent = append(f.urgent, c.Log)
-		} else {
-			later = append(later, c.Log)
-		}
+	behind, wait := make([]*storage.Log, len(f.held)), false
+	for i, c := range f.held {
+		behind[i], wait = c.Log, wait || !busy && c.MustFlush()
 	}
 	storage.FlushFetched(f.urgent)
-	storage.FlushBehind(later, f.backlog)
+	storage.FlushBehind(behind, f.backlog, wait)
 	clear(f.urgent)
 	f.urgent, f.backlog = f.urgent[:0], 0
 	f.held = slices.DeleteFunc(f.held, func(c *cursor) bool {

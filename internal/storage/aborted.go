@@ -5,6 +5,7 @@ import (
 	"math"
 	"slices"
 
+	"ottla/internal/iosched"
 	"ottla/internal/storage/logfile"
 	"ottla/internal/vfs"
 )
@@ -22,7 +23,7 @@ type AbortedTxn struct {
 // batch in the region, but none from beyond the batch of the next offset index entry.
 // So a reader far behind does not get all later aborted transactions.
 func (l *Log) ReadCommitted(from, upTo int64, maxBytes int, minOne bool) (Slice, []AbortedTxn, error) {
-	slice, p, err := l.readChecked(from, upTo, maxBytes, minOne, checkForeign)
+	slice, p, err := l.readChecked(iosched.Read, from, upTo, maxBytes, minOne, checkForeign)
 	if err != nil || slice.Len() == 0 {
 		return slice, nil, err
 	}

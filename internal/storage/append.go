@@ -454,6 +454,10 @@ func (l *Log) appendBatches(list *batchList, from, to int, c *config.Topic) erro
 	if c.Compact && !l.env.durable && before/flushAhead != s.size/flushAhead {
 		l.dir.flushSoon(l)
 	}
+	if f := l.dir.flusher; f != nil && !l.durable() {
+		f.cachedBytes.Add(s.size - before)
+		l.dir.writeBackSoon(l, before, s.size)
+	}
 	if max(s.offsets.Unwritten(), s.times.Unwritten()) >= logfile.SpillEntries {
 		l.spill(s)
 	}

@@ -7,6 +7,7 @@ import (
 	"sync"
 
 	"ottla/internal/config"
+	"ottla/internal/iosched"
 	"ottla/internal/record"
 	"ottla/internal/storage/logfile"
 	"ottla/internal/vfs"
@@ -183,7 +184,9 @@ func (p *cleanPass) walk(s *segment, pos int64, visit func(b record.Batch, end i
 		return p.log.readFailed(err)
 	}
 	defer s.file.Release()
-	scan := logfile.NewScanner(h, pos, p.log.sizeOf(s), p.buf)
+	size := p.log.sizeOf(s)
+	h = &scheduledFile{File: h, dir: p.log.dir, kind: iosched.Compaction, size: size}
+	scan := logfile.NewScanner(h, pos, size, p.buf)
 	for scan.Next() {
 		if err := p.pace(scan.Size); err != nil {
 			return err

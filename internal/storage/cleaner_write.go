@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 
+	"ottla/internal/iosched"
 	"ottla/internal/record"
 	"ottla/internal/storage/logfile"
 	"ottla/internal/vfs"
@@ -22,6 +23,8 @@ type cleanWriter struct {
 	// the rest up to its size is in cleanPass.out.
 	handle  vfs.File
 	written int64
+	// writtenBack of them have been sent to the disk.
+	writtenBack int64
 }
 
 // append adds a batch and its transaction index entry.
@@ -88,7 +91,7 @@ func (w *cleanWriter) begin() (*segment, error) {
 		}
 		w.held = append(w.held, f)
 		if f == s.file {
-			w.handle, w.written = h, 0
+			w.handle, w.written, w.writtenBack = h, 0, 0
 		}
 	}
 	s.offsets.Exists, s.times.Exists = true, true
@@ -114,6 +117,11 @@ func (w *cleanWriter) write(b []byte) error {
 		return w.log.dir.writeFailed(err)
 	}
 	w.written += int64(len(b))
+	from := w.writtenBack
+	w.writtenBack = w.written / iosched.MinStep * iosched.MinStep
+	if err := w.log.dir.inSteps(iosched.Request{Kind: iosched.Compaction}, from, w.writtenBack, w.handle.WriteBack); err != nil {
+		return w.log.dir.writeFailed(err)
+	}
 	return nil
 }
 
@@ -144,7 +152,11 @@ func (w *cleanWriter) finish() error {
 			}
 			h, err := f.Acquire()
 			if err == nil {
-				err = h.Sync()
+				r := iosched.Request{Kind: iosched.Compaction}
+				if f == s.file {
+					r.Bytes = s.size % iosched.MinStep
+				}
+				err = w.log.dir.disk.Do(r, h.Sync)
 				f.Release()
 			}
 			if err != nil {

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"ottla/internal/iosched"
 	"ottla/internal/storage/logfile"
 	"ottla/internal/vfs"
 )
@@ -24,6 +25,7 @@ func (d *dir) checkpoint(closing bool) error {
 	if err := d.journal.checkpoint(); err != nil {
 		return err
 	}
+	d.flusher.cachedBytes.Store(0)
 	saves, err := d.saveLogs(closing)
 	for i := range saves {
 		if err != nil {
@@ -50,8 +52,8 @@ func (d *dir) checkpoint(closing bool) error {
 	return d.writeHighWatermarks()
 }
 
-// saveLogs saves each log and makes the files durable. If there are many, it uses two
-// syncfs: one for the content, one for the names.
+// saveLogs saves each log and makes the files durable. If there are many, and no
+// acknowledgements would wait, it uses two syncfs: one for the content, one for the names.
 func (d *dir) saveLogs(closing bool) ([]saved, error) {
 	logs := d.manager.list(d)
 	all := make([]saved, len(logs))
@@ -88,14 +90,19 @@ func (d *dir) syncSaves(saves []saved, count func(*saved) int, each func(*saved)
 	for i := range saves {
 		total += count(&saves[i])
 	}
-	if d.flusher.bulk(total) {
+	if !d.flusher.paces() && d.flusher.bulk(total) {
+		d.disk.Count(iosched.Checkpoint, total, 0)
 		if err := d.flusher.saveSyncer.Sync(); err != nil {
 			return d.fail(err)
 		}
 		return nil
 	}
 	errs := make([]error, len(saves))
-	parallel(len(saves), d.flusher.width(), func(i int) { errs[i] = each(&saves[i]) })
+	parallel(len(saves), d.flusher.width(), func(i int) {
+		if count(&saves[i]) > 0 {
+			errs[i] = d.disk.Do(iosched.Request{Kind: iosched.Checkpoint}, func() error { return each(&saves[i]) })
+		}
+	})
 	return errors.Join(errs...)
 }
 

@@ -15,6 +15,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ottla/internal/iosched"
 	"ottla/internal/storage/logfile"
 	"ottla/internal/vfs"
 	"ottla/internal/xsync"
@@ -30,7 +31,10 @@ type dir struct {
 	path string
 	id   [16]byte
 	// flusher is nil for a log outside a Manager, whose owner flushes.
-	flusher *flusher
+	flusher    *flusher
+	background *background
+	// disk is nil for the metadata log, whose I/O never waits.
+	disk *iosched.Scheduler
 	// journal is nil unless the flusher may use one. replay is nil once the logs are loaded.
 	journal *journal
 	replay  *replay
@@ -150,7 +154,8 @@ func (m *Manager) openDir(path string) (*dir, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &dir{env: m.env, path: path, lock: lock, manager: m}
+	d := &dir{env: m.env, path: path, lock: lock, manager: m, disk: m.schedulerFor(path)}
+	d.background = newBackground(d)
 	d.tell = func(err error) { m.reportFailure(DirFailure{Path: path, ID: d.id, Err: err}) }
 	if err = m.identify(d); err == nil {
 		err = d.readJournal()
@@ -440,7 +445,7 @@ func (d *dir) emptyTrash(now time.Time) {
 		now = farFuture
 	}
 	for _, item := range d.trash.take(now) {
-		if err := d.env.fs.RemoveAll(item.path); err != nil {
+		if err := d.disk.Do(iosched.Request{Kind: iosched.Deletion}, func() error { return d.env.fs.RemoveAll(item.path) }); err != nil {
 			d.env.log.Warn("cannot remove what was deleted", "path", item.path, "err", err)
 		}
 	}

@@ -3,6 +3,7 @@ package storage
 import (
 	"fmt"
 
+	"ottla/internal/iosched"
 	"ottla/internal/record"
 )
 
@@ -34,7 +35,7 @@ func (l *Log) FirstRecord(from, upTo int64) (TimestampOffset, bool, error) {
 
 func (l *Log) firstRecord(from, upTo int64) (TimestampOffset, bool, error) {
 	for range maxEmptyBatches {
-		slice, _, err := l.readChecked(from, upTo, 1, true, checkForeign)
+		slice, _, err := l.readChecked(iosched.Read, from, upTo, 1, true, checkForeign)
 		if err != nil || slice.Len() == 0 {
 			return TimestampOffset{}, false, err
 		}

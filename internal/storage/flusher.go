@@ -4,8 +4,10 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"ottla/internal/config"
+	"ottla/internal/iosched"
 	"ottla/internal/vfs"
 )
 
@@ -17,7 +19,8 @@ import (
 //  1. Take the queue and capture the state of each log: end offset, dirty segments,
 //     generation.
 //  2. Write small appends to the journal. Sync the other logs: a few by fdatasync, several
-//     at once; many by one syncfs, which is one commit of the file system (ottla.flush.method).
+//     at once; many by one syncfs, which is one commit of the file system (ottla.flush.method),
+//     unless that would write much else.
 //  3. Record for each log what is durable now, unless it was truncated meanwhile.
 //     Notify its owner without holding a lock.
 //  4. Wake appenders that were faster than the disk. Unflushed data is at most
@@ -29,9 +32,13 @@ import (
 type flusher struct {
 	dir    *dir
 	method config.FlushMethod
-	// syncer is for rounds, the others for checkpoints; nil if not supported. The kernel
+	// syncer is for rounds, the others for background work; nil if not supported. The kernel
 	// reports a failure once per descriptor, so a shared one would tell only one of them.
-	syncer, saveSyncer, journalSyncer vfs.Syncer
+	syncer, saveSyncer, journalSyncer, behindSyncer vfs.Syncer
+	// started is false for the rounds of the open, ending true from the beginning of the close.
+	started, ending atomic.Bool
+	// cachedBytes were appended in page-cache mode since the dir's last checkpoint.
+	cachedBytes atomic.Int64
 	// serial flushes one log at a time, for tests that count I/Os.
 	serial bool
 
@@ -68,7 +75,12 @@ func newFlusher(d *dir, method config.FlushMethod) (*flusher, error) {
 	if method == config.FlushFdatasync {
 		return f, nil
 	}
-	syncer, err := d.env.fs.OpenSyncer(d.path)
+	var err error
+	for _, syncer := range f.syncers() {
+		if *syncer, err = d.env.fs.OpenSyncer(d.path); err != nil {
+			break
+		}
+	}
 	if errors.Is(err, errors.ErrUnsupported) {
 		if method == config.FlushSyncfs {
 			d.env.log.Warn("flushing with fdatasync despite ottla.flush.method=syncfs; remove that setting", "dir", d.path, "reason", err)
@@ -76,16 +88,13 @@ func newFlusher(d *dir, method config.FlushMethod) (*flusher, error) {
 		return f, nil
 	}
 	if err != nil {
-		return nil, err
+		return nil, errors.Join(err, f.close())
 	}
-	if f.saveSyncer, err = d.env.fs.OpenSyncer(d.path); err != nil {
-		return nil, errors.Join(err, syncer.Close())
-	}
-	if f.journalSyncer, err = d.env.fs.OpenSyncer(d.path); err != nil {
-		return nil, errors.Join(err, syncer.Close(), f.saveSyncer.Close())
-	}
-	f.syncer = syncer
 	return f, nil
+}
+
+func (f *flusher) syncers() []*vfs.Syncer {
+	return []*vfs.Syncer{&f.syncer, &f.saveSyncer, &f.journalSyncer, &f.behindSyncer}
 }
 
 // add queues a log for the next round.
@@ -106,14 +115,10 @@ func (f *flusher) enqueue(l *Log) {
 
 // appended queues a log after an append of bytes, and waits while too many bytes are
 // unflushed. The caller holds no lock.
-func (f *flusher) appended(l *Log, bytes int64) { f.appendedWithin(unflushedMax, bytes, l) }
-
-func (f *flusher) appendedWithin(limit, bytes int64, logs ...*Log) {
+func (f *flusher) appended(l *Log, bytes int64) {
 	f.mu.Lock()
 	f.bytes += bytes
-	for _, l := range logs {
-		f.enqueue(l)
-	}
+	f.enqueue(l)
 	f.mu.Unlock()
 	signal(f.wake)
 	if f.serial {
@@ -121,7 +126,7 @@ func (f *flusher) appendedWithin(limit, bytes int64, logs ...*Log) {
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for f.bytes+f.taken > min(limit, f.limit) && !f.ended && f.dir.failed() == nil {
+	for f.bytes+f.taken > f.limit && !f.ended && f.dir.failed() == nil {
 		f.settled.Wait()
 	}
 }
@@ -154,15 +159,6 @@ func FlushFetched(logs []*Log) {
 	f.awaitRound()
 }
 
-// FlushBehind is FlushFetched for bytes that nobody waits for. The next ones can arrive
-// while the disk writes these. It waits only while the disk is far behind.
-func FlushBehind(logs []*Log, bytes int) {
-	if len(logs) > 0 && logs[0].env.durable {
-		// Half of the limit is left for producers.
-		logs[0].dir.flusher.appendedWithin(unflushedMax/2, int64(bytes), logs...)
-	}
-}
-
 // awaitRound waits for the end of a round that begins after the call. The caller
 // holds mu.
 func (f *flusher) awaitRound() {
@@ -182,7 +178,9 @@ func signal(wake chan<- struct{}) {
 
 // start starts the flushing, which continues until end.
 func (f *flusher) start() {
+	f.started.Store(true)
 	f.onSignal(f.wake, f.round)
+	f.onSignal(f.dir.background.wake, f.dir.background.round)
 	if j := f.dir.journal; j != nil {
 		f.onSignal(j.wake, j.maintain)
 	}
@@ -205,6 +203,7 @@ func (f *flusher) onSignal(wake <-chan struct{}, do func()) {
 func (f *flusher) end() {
 	close(f.stop)
 	f.running.Wait()
+	f.dir.background.end()
 	f.mu.Lock()
 	f.ended = true
 	f.mu.Unlock()
@@ -212,29 +211,34 @@ func (f *flusher) end() {
 }
 
 // close closes the descriptors for syncfs.
-func (f *flusher) close() error {
-	if f.syncer == nil {
-		return nil
+func (f *flusher) close() (err error) {
+	for _, syncer := range f.syncers() {
+		if *syncer != nil {
+			err = errors.Join(err, (*syncer).Close())
+		}
 	}
-	return errors.Join(f.syncer.Close(), f.saveSyncer.Close(), f.journalSyncer.Close())
+	return err
 }
 
 // round flushes the queued logs. An error takes the dir offline, which informs the
 // owners.
 func (f *flusher) round() {
 	logs, all := f.take()
-	start := f.dir.env.now()
+	start, awaited := f.dir.env.now(), slices.ContainsFunc(logs, (*Log).durable)
 	rest := logs
 	if !all { // a file stays open until it is synced
 		rest = f.dir.journal.flush(logs)
 	}
-	if f.bulk(len(rest)) {
-		f.flushTogether(rest)
+	if f.bulk(len(rest)) && (all || !f.paces() || f.mostOfTheDirty(rest)) {
+		f.flushTogether(iosched.Flush, rest, f.syncer)
 	} else {
 		f.flushEach(rest)
 	}
 	if len(logs) > 0 {
-		f.dir.env.metrics.Flush.Observe(f.dir.env.now().Sub(start))
+		latency := f.dir.env.now().Sub(start)
+		if f.dir.env.metrics.Flush.Observe(latency); awaited && f.started.Load() {
+			f.dir.disk.Flushed(latency)
+		}
 	}
 	clear(logs)
 	f.mu.Lock()
@@ -284,12 +288,29 @@ func (f *flusher) width() int {
 	return flushWidth
 }
 
+// paces tells whether background work must leave the disk to the rounds. Otherwise it may use syncfs.
+func (f *flusher) paces() bool {
+	return f.method != config.FlushSyncfs && !f.ending.Load() && f.dir.disk.Pacing()
+}
+
+// mostOfTheDirty tells whether a syncfs would write little more than the logs. It also writes
+// what is in the journal, what followers catch up on, and the logs in page-cache mode.
+func (f *flusher) mostOfTheDirty(logs []*Log) bool {
+	others := f.dir.background.unflushed() + f.cachedBytes.Load()
+	if j := f.dir.journal; j != nil {
+		others += j.unsynced.Load()
+	}
+	return others <= 2*unwrittenBytes(logs)+int64(len(logs))*maxEntryBytes
+}
+
 func (f *flusher) flushEach(logs []*Log) {
+	f.dir.count(iosched.Flush, logs)
 	parallel(len(logs), f.width(), func(i int) { _ = logs[i].Flush() })
 }
 
-func (f *flusher) flushTogether(logs []*Log) {
-	if f.dir.syncTogether(logs, f.syncer); f.dir.failed() != nil {
+func (f *flusher) flushTogether(kind iosched.Kind, logs []*Log, syncer vfs.Syncer) {
+	f.dir.count(kind, logs)
+	if f.dir.syncTogether(logs, syncer); f.dir.failed() != nil {
 		return
 	}
 	for _, l := range logs {

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"syscall"
 
+	"ottla/internal/iosched"
 	"ottla/internal/record"
 	"ottla/internal/storage/logfile"
 	"ottla/internal/vfs"
@@ -56,7 +57,7 @@ func (m *Manager) NewFuture(l *Log, dirID [16]byte) (*Future, error) {
 		return nil, fmt.Errorf("%w: a copy of %s", ErrExists, l.name())
 	}
 	// A dir of its own keeps the copy out of the checkpoints.
-	f := &Future{source: l, dir: d, copy: newLog(&dir{env: m.env, path: d.path}, l.TP(), d.retiredPath(l.TP(), logfile.FutureDirSuffix), l.Config())}
+	f := &Future{source: l, dir: d, copy: newLog(&dir{env: m.env, path: d.path, disk: d.disk}, l.TP(), d.retiredPath(l.TP(), logfile.FutureDirSuffix), l.Config())}
 	if _, err = f.copy.makeFolder(); err == nil {
 		err = f.copy.load(0, lines{start: l.LocalStartOffset()})
 	}
@@ -84,7 +85,7 @@ func (f *Future) Copy(upTo int64) (int, error) {
 	if err := errors.Join(f.dir.failed(), f.dir.takesRecords(), f.align()); err != nil {
 		return 0, err
 	}
-	slice, _, err := f.source.readChecked(f.EndOffset(), upTo, batchesBytes, true, checkAll)
+	slice, _, err := f.source.readChecked(iosched.Replication, f.EndOffset(), upTo, batchesBytes, true, checkAll)
 	defer slice.Release()
 	if f.buf = slices.Grow(f.buf[:0], slice.Len())[:slice.Len()]; len(f.buf) > 0 {
 		_, err = slice.ReadAt(f.buf, 0)
@@ -134,6 +135,7 @@ func (f *Future) append(batches []byte) error {
 		return err
 	}
 	f.copy.SetHighWatermark(f.source.HighWatermark())
+	f.copy.writeBack(iosched.Request{Kind: iosched.Replication})
 	if f.unflushed += len(batches); f.unflushed < flushAhead {
 		return nil
 	}

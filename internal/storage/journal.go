@@ -2,8 +2,11 @@ package storage
 
 import (
 	"errors"
+	"slices"
 	"sync/atomic"
+	"time"
 
+	"ottla/internal/iosched"
 	"ottla/internal/storage/logfile"
 	"ottla/internal/vfs"
 	"ottla/internal/xsync"
@@ -18,41 +21,52 @@ import (
 //  2. A round of the flusher copies the new bytes of its logs into one frame and writes it
 //     (journal_round.go). They now count as flushed.
 //  3. A checkpoint syncs the segments, and then writes a frame that makes the earlier ones
-//     obsolete. It runs beside the rounds: when half of the ring is used, when the dir is idle,
-//     and before the recovery points move. It also runs before a log with entries is truncated
-//     or removed, so an entry never contradicts its segment.
+//     obsolete. It runs beside the rounds, at the pace of the disk's scheduler: when half of the
+//     ring is used, when the dir is idle, and before the recovery points move. It also runs, at
+//     once, before a log with entries is truncated or removed. So an entry never contradicts
+//     its segment.
 //  4. After a power loss the recovery appends what the segments lack (journal_replay.go).
 //
 // What does not fit is flushed by syncing its segment, so a round never waits for a checkpoint.
+// journal_load.go adapts the ring to the load.
 //
 // Rejected: writing the segments only at the checkpoint. It saves a copy, but reads would
 // need a cache, and a killed node would leave a folder that only Ottla can open.
 type journal struct {
 	dir *dir
-	// maxBytes is ottla.journal.bytes.
-	maxBytes int64
-	// rounds counts those that could not use the file. It and jobs belong to the flusher.
+	// firstBytes is the size of a new file.
+	firstBytes int64
+	// rounds counts those that could not use the file. It, jobs and bypass belong to the flusher.
 	rounds int64
 	jobs   []journalJob
+	bypass bypass
+	// hurry counts the callers that cannot wait for a paced checkpoint.
+	hurry atomic.Int32
+	// These are for readers that cannot wait for mu. unsynced is the bytes of the needed frames.
+	fileBytes, percentUsed, unsynced atomic.Int64
 	// wake asks for a call of maintain.
 	wake chan struct{}
 
 	// maintaining is held during a checkpoint and while the file is made or removed. It is
 	// taken after Log.flushing and before Log.syncing.
 	maintaining xsync.Mutex
+	idleChecks  int // in a row; guarded by maintaining
 
 	mu   xsync.Mutex // held during a write
 	file vfs.File    // nil while there is none; changed under both locks
 	id   logfile.JournalID
 	buf  []byte
 	// The ring has size bytes. The frames from start to end are needed. Both positions
-	// only grow, also from one file to the next.
-	size  int64
-	start atomic.Int64
-	end   int64
-	// logs have entries from listedFrom on, where the last checkpoint began.
+	// only grow, also from one file to the next. The position origin is at the ring's beginning.
+	size, origin int64
+	start        atomic.Int64
+	end          int64
+	// The ring should grow to wanted bytes. The file may grow to maxBytes.
+	wanted, maxBytes int64
+	// logs have entries from listedFrom on, where the last checkpoint began at listedAt.
 	logs       []*Log
 	listedFrom int64
+	listedAt   time.Time
 	// marked is true while rounds may use the file; changed under both locks. used is true if one
 	// has done so since the last syncIfIdle.
 	marked, used bool
@@ -61,12 +75,15 @@ type journal struct {
 	noSpace bool
 }
 
+// offset returns the place of a position in the ring. The caller holds mu.
+func (j *journal) offset(position int64) int64 { return (position - j.origin) % j.size }
+
 // place returns the position for a frame of n bytes, which never wraps around, and whether
 // that space is free. The caller holds mu.
 func (j *journal) place(n int) (position int64, free bool) {
 	length := int64(logfile.PaddedLen(n))
 	position = j.end
-	if left := j.size - position%j.size; left < length {
+	if left := j.size - j.offset(position); left < length {
 		position += left
 	}
 	// One block stays free for the frame of a checkpoint.
@@ -78,10 +95,13 @@ func (j *journal) write(frame []byte, start int64) error {
 	position, _ := j.place(len(frame))
 	frame = j.id.SealFrame(frame, position, start)
 	j.end = position + int64(len(frame))
-	_, err := j.file.WriteAt(frame, logfile.JournalBlock+position%j.size)
+	_, err := j.file.WriteAt(frame, logfile.JournalBlock+j.offset(position))
 	if err == nil {
 		err = j.file.Sync()
 	}
+	j.dir.disk.Count(iosched.Journal, 1, int64(len(frame)))
+	j.unsynced.Store(j.end - start)
+	j.percentUsed.Store((j.end - start) * 100 / j.size)
 	if j.noSpace = vfs.IsNoSpace(err); err != nil && !j.noSpace {
 		return j.dir.fail(err)
 	}
@@ -105,10 +125,16 @@ func (j *journal) maintain() {
 		j.mark()
 	}
 	j.mu.Lock()
-	due := j.needsCheckpoint()
+	j.extend()
+	due, small := j.needsCheckpoint(), j.mustGrow()
 	j.mu.Unlock()
 	if due {
 		_ = j.checkpointHeld() // the dir is offline
+	} else if small {
+		j.grow()
+	}
+	if small && j.dir.failed() == nil {
+		signal(j.wake)
 	}
 }
 
@@ -152,14 +178,30 @@ func (j *journal) checkpointHeld() error {
 func (j *journal) syncLogs() (int64, error) {
 	j.mu.Lock()
 	logs, end := j.logs, j.end
-	j.logs, j.listedFrom = nil, end
+	j.logs, j.listedFrom, j.listedAt = nil, end, j.dir.env.now()
 	j.mu.Unlock()
-	if f := j.dir.flusher; f.bulk(len(logs)) {
+	f := j.dir.flusher
+	parallel(len(logs), f.width(), func(i int) {
+		if l := logs[i]; f.paces() && j.hurry.Load() == 0 && l.needsJournal() {
+			l.syncInSteps(iosched.Request{Kind: iosched.Checkpoint, Urgency: j.urgency()})
+			logs[i] = nil
+		}
+	})
+	logs = slices.DeleteFunc(logs, func(l *Log) bool { return l == nil || !l.needsJournal() })
+	j.dir.count(iosched.Checkpoint, logs)
+	if f.bulk(len(logs)) {
 		j.dir.syncTogether(logs, f.journalSyncer)
 	} else {
 		parallel(len(logs), f.width(), func(i int) { _ = logs[i].syncFiles() })
 	}
 	return end, j.dir.failed()
+}
+
+// needsJournal tells whether the log has records that are durable only in the journal.
+func (l *Log) needsJournal() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.ContainsFunc(l.segments, func(s *segment) bool { return s.journaled > s.synced })
 }
 
 // leaveJournal makes the entries of the log obsolete, before its bytes or its folder change.
@@ -169,6 +211,8 @@ func (l *Log) leaveJournal() error {
 	if j == nil || l.journalEnd <= j.start.Load() {
 		return nil
 	}
+	j.hurry.Add(1)
+	defer j.hurry.Add(-1)
 	return j.checkpoint()
 }
 

@@ -16,34 +16,44 @@ const (
 	journalBytesPerRound = 256 << 10
 	// minJournalBytes leaves room for a few frames.
 	minJournalBytes = 16 * logfile.JournalBlock
-	// maxFrameBytes limits a frame. When the disk's throughput is the limit, rounds grow
-	// beyond it, and nothing is written twice.
+	// syncsPerRound is the number of logs from which a round without the file counts as several.
+	syncsPerRound = 4
+	// maxFrameBytes limits a frame. A larger round has several.
 	maxFrameBytes = 2 << 20
 )
 
 // newJournal returns nil if the dir needs no journal.
-func newJournal(d *dir, maxBytes int64) *journal {
-	if !d.env.durable || maxBytes == 0 {
+func newJournal(d *dir, bytes int64) *journal {
+	if !d.env.durable || bytes == 0 {
 		return nil
 	}
-	return &journal{dir: d, maxBytes: max(maxBytes, minJournalBytes), wake: make(chan struct{}, 1)}
+	return &journal{dir: d, firstBytes: max(bytes, minJournalBytes), wake: make(chan struct{}, 1)}
 }
 
 func (d *dir) journalPath() string { return filepath.Join(d.path, logfile.JournalFile) }
 
+// spareBytes returns how many of so many bytes the disk can spare for a journal.
+func (d *dir) spareBytes(bytes int64) int64 {
+	u, err := d.env.fs.Usage(d.path)
+	bytes = int64(min(uint64(bytes), u.Total/reservePart)) / logfile.JournalBlock * logfile.JournalBlock
+	if err != nil || u.Free < 4*uint64(bytes) || d.isFull() || d.failed() != nil {
+		return 0
+	}
+	return bytes
+}
+
 // create makes the file if the disk has space to spare. The caller holds maintaining.
 func (j *journal) create() {
 	d := j.dir
-	u, err := d.env.fs.Usage(d.path)
-	bytes := int64(min(uint64(j.maxBytes), u.Total/reservePart)) / logfile.JournalBlock * logfile.JournalBlock
-	if err != nil || bytes < minJournalBytes || u.Free < 4*uint64(bytes) || d.isFull() || d.failed() != nil {
+	bytes := d.spareBytes(j.firstBytes)
+	if bytes < minJournalBytes {
 		return
 	}
 	id := logfile.JournalID(d.env.newID())
 	buf := vfs.AlignedBuffer(logfile.PaddedLen(int(min(maxFrameBytes, bytes/4))))
-	file, err := d.writeEmptyJournal(vfs.Direct, id, bytes, buf)
+	file, err := d.writeEmptyJournal(vfs.Direct, id, bytes)
 	if errors.Is(err, syscall.EINVAL) || errors.Is(err, errors.ErrUnsupported) {
-		file, err = d.writeEmptyJournal(0, id, bytes, buf)
+		file, err = d.writeEmptyJournal(0, id, bytes)
 	}
 	if err != nil {
 		_ = d.env.fs.Remove(d.journalPath()) // it has no entry
@@ -53,25 +63,20 @@ func (j *journal) create() {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.file, j.id, j.buf, j.size = file, id, buf, bytes-logfile.JournalBlock
+	j.origin, j.listedAt, j.maxBytes = j.end, d.env.now(), d.manager.options.JournalMaxBytes
+	j.fileBytes.Store(bytes)
 }
 
-// writeEmptyJournal writes every block: after fallocate the first write to each would
-// still change metadata. zeros is unchanged afterwards.
-func (d *dir) writeEmptyJournal(flag int, id logfile.JournalID, bytes int64, zeros []byte) (vfs.File, error) {
+func (d *dir) writeEmptyJournal(flag int, id logfile.JournalID, bytes int64) (vfs.File, error) {
 	f, err := d.env.fs.OpenFile(d.journalPath(), os.O_RDWR|os.O_CREATE|os.O_TRUNC|flag, 0o644)
 	if err != nil {
 		return nil, err
 	}
-	step := min(int64(len(zeros)), journalBytesPerRound)
-	header := zeros[:logfile.JournalBlock]
+	header := vfs.AlignedBuffer(logfile.JournalBlock)
 	id.PutHeader(header)
 	_, err = f.WriteAt(header, 0) // alone: a disk with larger blocks must refuse now, not the first frame
-	clear(header)
-	for at := int64(len(header)); at < bytes && err == nil; at += step {
-		_, err = f.WriteAt(zeros[:min(step, bytes-at)], at)
-	}
 	if err == nil {
-		err = f.Sync()
+		err = d.writeZeros(f, logfile.JournalBlock, bytes, maxUrgency) // the rounds are slow until then
 	}
 	if err == nil {
 		err = d.env.fs.SyncDir(d.path)
@@ -94,6 +99,7 @@ func (j *journal) remove() error {
 		return j.dir.fail(err)
 	}
 	j.start.Store(synced)
+	j.unsynced.Store(0)
 	return nil
 }
 
@@ -103,7 +109,8 @@ func (j *journal) closeFile() (err error) {
 	if j.file != nil {
 		err = j.file.Close()
 	}
-	j.file, j.buf, j.noSpace, j.marked = nil, nil, false, false
+	j.file, j.buf, j.noSpace, j.marked, j.wanted = nil, nil, false, false, 0
+	j.fileBytes.Store(0)
 	return err
 }
 

@@ -35,7 +35,7 @@ func (j *journal) mark() {
 func (d *dir) unmarkJournal() error { return d.removeMarker(logfile.JournalNeededFile) }
 
 // syncIfIdle makes the segments complete if no round has used the journal since the last call.
-// j may be nil.
+// After a long time it removes a file that has grown. j may be nil.
 func (j *journal) syncIfIdle() error {
 	if j == nil {
 		return nil
@@ -44,8 +44,14 @@ func (j *journal) syncIfIdle() error {
 	defer j.maintaining.Unlock()
 	j.mu.Lock()
 	idle := j.marked && !j.used
+	if j.idleChecks++; j.used {
+		j.idleChecks = 0
+	}
 	j.marked, j.used = j.marked && !idle, false
 	j.mu.Unlock()
+	if j.idleChecks >= shrinkChecks && j.fileBytes.Load() > j.firstBytes {
+		return j.remove()
+	}
 	if !idle {
 		return nil
 	}

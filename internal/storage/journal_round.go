@@ -2,6 +2,7 @@ package storage
 
 import (
 	"slices"
+	"time"
 
 	"ottla/internal/record"
 	"ottla/internal/storage/logfile"
@@ -30,15 +31,34 @@ func (j *journal) flush(logs []*Log) (others []*Log) {
 	}
 	// The last round may have included the append that queued a log.
 	logs = slices.DeleteFunc(logs, (*Log).reportIfFlushed)
-	others, jobs, size := logs[:0], j.jobs[:0], logfile.FrameHeaderLen
+	others, jobs, bytes := logs[:0], j.jobs[:0], 0
 	for _, l := range logs {
 		if job, ok := l.beginJournalJob(); ok {
-			jobs, size = append(jobs, job), size+logfile.JournalEntryLen(l.tp.Topic, job.bytes)
+			jobs, bytes = append(jobs, job), bytes+job.bytes
 		} else {
 			others = append(others, l)
 		}
 	}
-	written := len(jobs) > 0 && j.writeJobs(jobs, size)
+	now := j.dir.env.now()
+	j.bypass.count(now, bytes)
+	written := !j.bypass.isOn(now)
+	for rest := jobs; len(rest) > 0; {
+		n := 0
+		if written {
+			n = j.writeJobs(rest, now)
+		}
+		if written = n > 0; !written {
+			n = len(rest)
+		}
+		others, rest = finishJobs(rest[:n], written, others), rest[n:]
+	}
+	clear(jobs)
+	j.jobs = jobs
+	return others
+}
+
+// finishJobs notifies the owners of written jobs. Otherwise it appends their logs to others.
+func finishJobs(jobs []journalJob, written bool, others []*Log) []*Log {
 	for i := range jobs {
 		jobs[i].finish(written)
 	}
@@ -49,8 +69,6 @@ func (j *journal) flush(logs []*Log) (others []*Log) {
 			others = append(others, jobs[i].log)
 		}
 	}
-	clear(jobs)
-	j.jobs = jobs
 	return others
 }
 
@@ -91,26 +109,31 @@ func (l *Log) durableUpToActive() bool {
 	return l.closed == nil && l.names == l.namesSynced && l.synced >= l.active().base
 }
 
-// writeJobs writes one frame of size bytes, and tells whether it is durable.
-func (j *journal) writeJobs(jobs []journalJob, size int) bool {
+// writeJobs writes the first jobs, as many as fit into one frame. It returns their number if
+// the frame is durable, otherwise 0.
+func (j *journal) writeJobs(jobs []journalJob, now time.Time) int {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if !j.marked {
-		j.rounds++
-		if j.rounds*journalBytesPerRound >= j.maxBytes || j.file != nil && j.rounds >= roundsPerMarker {
-			j.rounds = 0
-			signal(j.wake)
-		}
-		return false
+		j.missed(len(jobs))
+		return 0
 	}
-	if _, free := j.place(size); !free || size > len(j.buf) || j.noSpace || j.dir.failed() != nil {
-		return false
+	jobs, size := fitting(jobs, len(j.buf))
+	if len(jobs) == 0 || j.noSpace || j.dir.failed() != nil {
+		return 0
+	}
+	j.extend()
+	if _, free := j.place(size); !free {
+		if !j.mustGrow() {
+			j.bypass.begin(now)
+		}
+		return 0
 	}
 	frame := j.buf[:logfile.FrameHeaderLen]
 	for i := range jobs {
 		var ok bool
 		if frame, ok = jobs[i].appendTo(frame); !ok {
-			return false
+			return 0
 		}
 	}
 	j.used = true
@@ -121,11 +144,40 @@ func (j *journal) writeJobs(jobs []journalJob, size int) bool {
 			j.logs = append(j.logs, l)
 		}
 		l.journalEnd = j.end
+		if err == nil {
+			jobs[i].journaled()
+		}
 	}
-	if j.needsCheckpoint() {
+	if j.planGrowth(now); j.needsCheckpoint() || j.mustGrow() {
 		signal(j.wake)
 	}
-	return err == nil
+	if err != nil {
+		return 0
+	}
+	return len(jobs)
+}
+
+// missed counts a round of so many logs that could not use the file, and asks for it in time.
+// The caller holds mu.
+func (j *journal) missed(logs int) {
+	j.rounds += int64(max(1, logs/syncsPerRound))
+	if j.rounds*journalBytesPerRound >= j.firstBytes || j.file != nil && j.rounds >= roundsPerMarker {
+		j.rounds = 0
+		signal(j.wake)
+	}
+}
+
+// fitting returns the first jobs that fit into a frame of at most limit bytes, and its size.
+func fitting(jobs []journalJob, limit int) (_ []journalJob, size int) {
+	size = logfile.FrameHeaderLen
+	for i := range jobs {
+		entry := logfile.JournalEntryLen(jobs[i].entry.Topic, jobs[i].bytes)
+		if size+entry > limit {
+			return jobs[:i], size
+		}
+		size += entry
+	}
+	return jobs, size
 }
 
 // appendTo reads the bytes from the page cache, so appends need not keep a copy. They are
@@ -144,13 +196,21 @@ func (job *journalJob) appendTo(frame []byte) ([]byte, bool) {
 	return frame[:len(frame)+job.bytes], err == nil
 }
 
+// journaled is called with journal.mu held: a checkpoint that finds the log in its list must
+// also find that it needs the journal.
+func (job *journalJob) journaled() {
+	job.log.mu.Lock()
+	defer job.log.mu.Unlock()
+	job.segment.journaled = job.entry.Pos + int64(job.bytes)
+}
+
 func (job *journalJob) finish(written bool) {
 	l := job.log
 	if written {
 		l.mu.Lock()
-		job.segment.journaled = job.entry.Pos + int64(job.bytes)
 		l.flushedUpTo(job.end)
 		l.mu.Unlock()
+		l.dir.writeBackSoon(l, job.entry.Pos, job.entry.Pos+int64(job.bytes))
 	}
 	job.segment.file.Release()
 	l.flushing.Unlock()

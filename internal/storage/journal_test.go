@@ -184,21 +184,14 @@ func TestJournalIsMadeForLoadOnly(t *testing.T) {
 // fails before every I/O.
 func TestJournalCrashesAroundTheRing(t *testing.T) {
 	r := newJournalRig(t, 2)
-	flushed, points := []string{"first"}, uint64(0)
-	r.fs.Add(vfs.Rule{Op: vfs.OpChange, Hook: func(e vfs.Event) {
-		points++
-		after := openJournalRig(t, r.mem.CrashClone(vfs.CrashOptions{Seed: points, KeepProbability: survivals[points%3]}), func(o *Options) { o.scanBytes = 8 << 10 })
-		for p := range 2 {
-			if got := after.values(p); len(got) < len(flushed) || !slices.Equal(got[:len(flushed)], flushed) {
-				t.Fatalf("before %v of %s partition %d has %d records; %d were flushed", e.Op, e.Path, p, len(got), len(flushed))
-			}
-		}
-	}})
-	j := r.m.dirs[0].journal
+	flushed := []string{"first"}
+	r.cutPowerAlways(2, &flushed)
+	j := r.journal()
 	for i := range race.Less(90, 36) {
 		value := fmt.Sprint(i, strings.Repeat("x", i*2311%race.Less(9000, 5000)))
 		r.round(value)
 		if flushed = append(flushed, value); i%30 < 15 {
+			j.bypass.until.Store(0)
 			j.maintain()
 		}
 	}

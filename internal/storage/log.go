@@ -28,8 +28,8 @@ import (
 //     while they change the list of segments, without I/O.
 //   - flushing is held while bytes are made durable. Truncations also take it, so
 //     that a file does not shrink during a flush.
-//   - syncing is held while files are synced. A checkpoint of the journal takes only
-//     this one. The kernel would report a failure to just one of two syncs.
+//   - syncing is held while files are synced. A checkpoint of the journal and a
+//     write-back take only this one. The kernel would report a failure to just one of two syncs.
 //   - mu guards the fields in memory and is held for a few instructions. Readers
 //     take only mu, so a slow write or flush does not block them.
 //
@@ -125,6 +125,8 @@ type Log struct {
 	notified int64 // the last offset passed to notify
 	closed   error
 	queued   bool // in the flusher's queue; guarded by its lock
+	// inBackground has a bit for each list of the dir's background; guarded by its lock.
+	inBackground uint8
 }
 
 // TP returns the topic, topic id and partition.

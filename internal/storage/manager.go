@@ -488,6 +488,9 @@ func (m *Manager) Close(brokerEpoch int64) error {
 	m.closed = true
 	m.mu.Unlock()
 	close(m.stop)
+	for _, d := range m.dirs {
+		d.flusher.ending.Store(true)
+	}
 	m.tasks.Wait()
 	m.settleMarkAtClose()
 	errs := make([]error, len(m.dirs))

@@ -45,8 +45,8 @@ type Options struct {
 
 	Durability  config.Durability
 	FlushMethod config.FlushMethod
-	// JournalBytes is ottla.journal.bytes; 0: none.
-	JournalBytes int64
+	// JournalBytes is ottla.journal.bytes; 0: none. Under load the journal may grow to JournalMaxBytes.
+	JournalBytes, JournalMaxBytes int64
 	// OpenFilesMax is the number of segment files that stay open. More are open only
 	// while they are read or dirty. 0: DefaultOpenFiles.
 	OpenFilesMax int

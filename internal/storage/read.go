@@ -6,6 +6,7 @@ import (
 	"iter"
 	"math"
 
+	"ottla/internal/iosched"
 	"ottla/internal/record"
 	"ottla/internal/storage/logfile"
 	"ottla/internal/vfs"
@@ -24,8 +25,15 @@ import (
 // Batches written by another process are verified on first read (see checks). A bad
 // batch ends the region. A read that begins with it, or in a damaged range (see
 // Damage), returns a *CorruptError (P5). The records after it can be read.
+//
+// The region is in the page cache. What was not has waited for the disk's scheduler.
 func (l *Log) Read(from, upTo int64, maxBytes int, minOne bool) (Slice, error) {
-	slice, _, err := l.readChecked(from, upTo, maxBytes, minOne, checkForeign)
+	return l.ReadFor(iosched.Read, from, upTo, maxBytes, minOne)
+}
+
+// ReadFor is Read for a kind of work.
+func (l *Log) ReadFor(kind iosched.Kind, from, upTo int64, maxBytes int, minOne bool) (Slice, error) {
+	slice, _, err := l.readChecked(kind, from, upTo, maxBytes, minOne, checkForeign)
 	return slice, err
 }
 
@@ -38,7 +46,7 @@ const (
 )
 
 // readChecked is like Read and also returns the plan.
-func (l *Log) readChecked(from, upTo int64, maxBytes int, minOne bool, check checking) (Slice, readPlan, error) {
+func (l *Log) readChecked(kind iosched.Kind, from, upTo int64, maxBytes int, minOne bool, check checking) (Slice, readPlan, error) {
 	// A segment may be removed, or the log truncated, between the plan and the
 	// opening of the file. The next plan then finds the offset out of range, or in
 	// another segment.
@@ -47,7 +55,7 @@ func (l *Log) readChecked(from, upTo int64, maxBytes int, minOne bool, check che
 		if err != nil || p.segment == nil {
 			return Slice{}, p, err
 		}
-		p.checking = check
+		p.kind, p.checking = kind, check
 		slice, err := l.read(&p, maxBytes, minOne)
 		switch {
 		case errors.Is(err, errNotHere) && p.damage != nil:
@@ -58,7 +66,7 @@ func (l *Log) readChecked(from, upTo int64, maxBytes int, minOne bool, check che
 			} else if lost {
 				continue
 			}
-			return l.readChecked(p.next, p.upTo, maxBytes, minOne, check)
+			return l.readChecked(kind, p.next, p.upTo, maxBytes, minOne, check)
 		case errors.Is(err, errNotHere):
 			return Slice{}, p, nil
 		case !errors.Is(err, logfile.ErrClosed) && !errors.Is(err, errAgain):
@@ -78,6 +86,8 @@ type readPlan struct {
 	upTo     int64
 	check    bool // parts of the segment may be unverified
 	checking checking
+	kind     iosched.Kind
+	loaded   int64   // bytes that were not in the page cache
 	checked  int64   // the offset after the last batch that this read has verified
 	damage   *Damage // the next damage after from in the segment; the region ends before it
 	// The state of the log at the time of the plan.
@@ -162,7 +172,7 @@ func (l *Log) read(p *readPlan, maxBytes int, minOne bool) (Slice, error) {
 	}
 	n, err := l.region(p, h, maxBytes, minOne)
 	if err == nil && n > 0 {
-		return Slice{segment: s, handle: h, pos: p.from.pos, length: n, log: l, generation: p.generation}, nil
+		return Slice{segment: s, handle: h, pos: p.from.pos, length: n, loaded: p.loaded, log: l, generation: p.generation}, nil
 	}
 	s.file.Release()
 	var corrupt *logfile.CorruptError
@@ -182,6 +192,12 @@ func (l *Log) read(p *readPlan, maxBytes int, minOne bool) (Slice, error) {
 
 // region returns the length of the region at p.from.pos.
 func (l *Log) region(p *readPlan, h vfs.File, maxBytes int, minOne bool) (int, error) {
+	if !p.from.exact {
+		if err := l.searchIndex(p.segment, &p.from); err != nil {
+			return 0, err
+		}
+		l.loadFor(p, h, searchSpan)
+	}
 	if err := l.resolve(p.segment, &p.from, h, p.limit); err != nil {
 		return 0, err
 	}
@@ -207,10 +223,27 @@ func (l *Log) region(p *readPlan, h vfs.File, maxBytes int, minOne bool) (int, e
 		return 0, nil
 	}
 	if p.check || p.checking == checkAll {
+		l.loadFor(p, h, length+int64(l.env.scanBytes)) // the check reads ahead
 		return l.check(p, h, int(length))
 	}
+	l.loadFor(p, h, length)
 	return int(length), nil
 }
+
+// loadFor brings n bytes at the beginning of a read into the page cache.
+func (l *Log) loadFor(p *readPlan, h vfs.File, n int64) {
+	if atTail := p.next == math.MaxInt64 && p.limit-p.from.pos <= tailBytes; !atTail && p.from.pos >= 0 {
+		p.loaded += l.dir.load(p.kind, h, p.from.pos, p.from.pos+n, p.limit)
+	}
+}
+
+const (
+	// tailBytes at the end of a log are read without asking whether they are cached. So readers
+	// that keep up make no further system call.
+	tailBytes = iosched.MinStep
+	// searchSpan is what a search usually reads after the position of an index entry.
+	searchSpan = 32 << 10
+)
 
 // errNotHere means that a segment has no batch at or above an offset. A later
 // segment may have one, because compaction leaves gaps.
@@ -227,12 +260,8 @@ func (l *Log) resolve(s *segment, t *target, h vfs.File, end int64) error {
 	if t.exact {
 		return nil
 	}
-	if t.inFile > 0 {
-		e, err := s.offsets.FloorInFile(t.offset, t.inFile)
-		if err != nil {
-			return l.readFailed(err)
-		}
-		t.pos, t.indexed = e.Pos, e.Offset
+	if err := l.searchIndex(s, t); err != nil {
+		return err
 	}
 	for try := 1; ; try++ {
 		proven, err := l.walkTo(s, t, h, end)
@@ -252,6 +281,19 @@ func (l *Log) resolve(s *segment, t *target, h vfs.File, end int64) error {
 		}
 		t.pos, t.indexed = e.Pos, e.Offset
 	}
+}
+
+// searchIndex moves a target to its entry in the index file, if that may have one.
+func (l *Log) searchIndex(s *segment, t *target) error {
+	if t.inFile == 0 {
+		return nil
+	}
+	e, err := s.offsets.FloorInFile(t.offset, t.inFile)
+	if err != nil {
+		return l.readFailed(err)
+	}
+	t.pos, t.indexed, t.inFile = e.Pos, e.Offset, 0
+	return nil
 }
 
 // walkTo scans from the position of an index entry. proven is true if a batch with
@@ -330,7 +372,7 @@ func (l *Log) Batches(from, upTo int64) iter.Seq2[record.Batch, error] {
 	return func(yield func(record.Batch, error) bool) {
 		var buf []byte
 		for from < upTo {
-			slice, p, err := l.readChecked(from, upTo, batchesBytes, true, checkAll)
+			slice, p, err := l.readChecked(iosched.Read, from, upTo, batchesBytes, true, checkAll)
 			if err != nil {
 				yield(nil, err)
 				return

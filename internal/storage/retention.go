@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ottla/internal/config"
+	"ottla/internal/iosched"
 	"ottla/internal/storage/logfile"
 	"ottla/internal/vfs"
 )
@@ -256,7 +257,7 @@ func (l *Log) keepSnapshots(gone []*segment, begin int64) error {
 func (l *Log) discard(gone []*segment) error {
 	delay := l.config.Load().FileDeleteDelay
 	if l.dir.flusher == nil || delay <= 0 || l.HasEvicted() {
-		return l.removeNow(gone)
+		return l.removeInSteps(gone)
 	}
 	due := l.env.now().Add(delay)
 	for _, s := range gone {
@@ -267,6 +268,15 @@ func (l *Log) discard(gone []*segment) error {
 				return l.dir.fail(err)
 			}
 			l.dir.trash.add(trashItem{path, due})
+		}
+	}
+	return nil
+}
+
+func (l *Log) removeInSteps(gone []*segment) error {
+	for one := range slices.Chunk(gone, 1) {
+		if err := l.dir.disk.Do(iosched.Request{Kind: iosched.Deletion}, func() error { return l.removeNow(one) }); err != nil {
+			return err
 		}
 	}
 	return nil

@@ -4,6 +4,7 @@ import (
 	"os"
 
 	"ottla/internal/config"
+	"ottla/internal/iosched"
 	"ottla/internal/record"
 	"ottla/internal/storage/logfile"
 )
@@ -103,9 +104,9 @@ func (s *segment) firstOnDisk() int64 {
 //     treats such a gap as the end of the log, but in a compacted topic gaps are
 //     normal. In page-cache mode at least the name of the old segment is made
 //     durable, so that the log cannot begin with a later segment. The flusher has
-//     usually done most of this: all but the last appends in durable mode, all but
+//     usually done most of this: all but writeBackBytes in durable mode, all but
 //     flushAhead bytes in a compacted topic, and the name with the flush after
-//     each roll.
+//     each roll. Acknowledgements wait for the rest, so the scheduler does not delay it.
 //  2. The new file is created, and the index files of the old segment that have no
 //     entry yet. If this fails, the log is unchanged.
 //  3. The old segment gets its last time index entry. Its indexes are written and
@@ -163,6 +164,7 @@ func (l *Log) secure(old *segment, c *config.Topic) error {
 		dirty := old.size > old.synced || l.names != l.namesSynced // a truncation syncs no name
 		l.mu.Unlock()
 		if dirty {
+			l.dir.count(iosched.Roll, []*Log{l})
 			return l.flush(false)
 		}
 		return nil

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"ottla/internal/iosched"
 	"ottla/internal/storage/logfile"
 )
 
@@ -118,7 +119,7 @@ func (s *scrubber) spend(logs []*Log) {
 // scrub verifies about so many bytes of the batches in [from, upTo). next is above from.
 func (l *Log) scrub(from, upTo int64, maxBytes int) (next int64, bytes int) {
 	from = max(from, l.LocalStartOffset())
-	slice, p, err := l.readChecked(from, upTo, maxBytes, true, checkAll)
+	slice, p, err := l.readChecked(iosched.Scrub, from, upTo, maxBytes, true, checkAll)
 	defer slice.Release()
 	if slice.Len() > 0 {
 		l.mu.Lock()

@@ -29,6 +29,9 @@ type segment struct {
 	pinned vfs.File
 	// journaled is the end of its last entry in the journal.
 	journaled int64
+	// writtenBack is the position up to which Log.writeBack has sent the bytes to the disk.
+	// It only saves work, so a truncation leaves it. Guarded by Log.mu alone.
+	writtenBack int64
 	// uncached is the position up to which Log.Uncache has dropped the bytes.
 	uncached int64
 	// writing is true while an append uses pinned. Guarded by Log.mu.

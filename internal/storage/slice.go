@@ -27,6 +27,7 @@ type Slice struct {
 	handle  vfs.File
 	pos     int64
 	length  int
+	loaded  int64
 
 	log        *Log
 	generation uint64 // of the log when it was read
@@ -46,6 +47,9 @@ func MemorySlice(b []byte, release func()) Slice {
 
 // Len returns the length in bytes.
 func (s *Slice) Len() int { return s.length }
+
+// Loaded returns the bytes that its read did not find in the page cache.
+func (s *Slice) Loaded() int64 { return s.loaded }
 
 func (s *Slice) end() int64 { return s.pos + int64(s.length) }
 

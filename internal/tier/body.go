@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 
+	"ottla/internal/iosched"
 	"ottla/internal/record"
 	"ottla/internal/storage"
 )
@@ -32,7 +33,7 @@ func (b *body) fill(log *storage.Log, from, upTo, room int64, visit func(record.
 	buf := newBlock(blockBytes)
 	defer freeBlock(buf)
 	for first := true; from < upTo && room > 0 && len(b.regions) < maxRegions; {
-		slice, err := log.Read(from, upTo, int(room), first)
+		slice, err := log.ReadFor(iosched.Upload, from, upTo, int(room), first)
 		if err != nil && first {
 			return err
 		}

@@ -20,13 +20,18 @@ const smallJournal = "ottla.journal.bytes=1048576"
 // writeRounds writes one record to each partition of "journal" at a time.
 func writeRounds(t *testing.T, addr string, rounds int, acked map[position]string) {
 	t.Helper()
-	const partitions = 12
+	writeWideRounds(t, addr, rounds, 12, 0, acked)
+}
+
+// writeWideRounds is writeRounds for so many partitions, and values with padding.
+func writeWideRounds(t *testing.T, addr string, rounds int, partitions int32, padding int, acked map[position]string) {
+	t.Helper()
 	if len(acked) == 0 {
 		if err := clients.NewFranz(addr).Create(patient(t), "journal", partitions, nil); err != nil {
 			t.Fatal(err)
 		}
 	}
-	cl, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0))
+	cl, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -34,7 +39,7 @@ func writeRounds(t *testing.T, addr string, rounds int, acked map[position]strin
 	for range rounds {
 		var records []*kgo.Record
 		for p := range partitions {
-			records = append(records, &kgo.Record{Topic: "journal", Partition: int32(p), Value: fmt.Appendf(nil, "%d %d", p, len(acked))})
+			records = append(records, &kgo.Record{Topic: "journal", Partition: p, Value: fmt.Appendf(nil, "%d %d%*s", p, len(acked), padding, "")})
 		}
 		if err := cl.ProduceSync(patient(t), records...).FirstErr(); err != nil {
 			t.Fatal(err)
@@ -72,6 +77,33 @@ func TestPowerLossOfJournal(t *testing.T) {
 		}
 	}
 	t.Error("the segments never lacked a record: the test proves nothing")
+}
+
+// TestPowerLossOfGrowingJournal cuts the power under a load whose rounds take several frames, and
+// whose checkpoints are paced: when the journal has begun to grow, and when it has wrapped around.
+func TestPowerLossOfGrowingJournal(t *testing.T) {
+	const partitions, padding, firstSize = 200, 15_000, 32 << 20
+	w := &powerWorld{disk: target.NewDisk(t), acked: map[position]string{}}
+	w.broker = target.Start(t, target.Options{Kind: target.Ottla, Dir: filepath.Join(w.disk.Dir, "data")})
+	grown := func() bool {
+		info, err := os.Stat(filepath.Join(w.broker.Dir, ".ottla_journal"))
+		return err == nil && info.Size() > firstSize
+	}
+	for _, furtherRounds := range []int{0, 40} {
+		for try := 0; !grown(); try++ {
+			if try == 40 {
+				t.Fatal("the journal has not grown: the test proves nothing")
+			}
+			writeWideRounds(t, w.broker.Addr, 3, partitions, padding, w.acked)
+		}
+		writeWideRounds(t, w.broker.Addr, furtherRounds, partitions, padding, w.acked)
+		if err := w.disk.Cut(w.broker.PID()); err != nil {
+			t.Fatal(err)
+		}
+		w.broker.Kill()
+		w.powerOn(t)
+		report(t, w.broker.Addr, "journal", w.acked)
+	}
 }
 
 // TestKafkaBesideJournal: Kafka finds all records of an Ottla that was killed with a journal.

@@ -21,8 +21,8 @@ type Disk struct {
 	Dir string
 }
 
-// diskBytes is the size of the image; the file is sparse.
-const diskBytes = 512 << 20
+// diskBytes is the size of the image; the file is sparse. A twentieth has room for a journal that grows.
+const diskBytes = 2 << 30
 
 // NewDisk creates and mounts a disk. If this is impossible, it ends the test.
 // It unmounts the disk at the end of the test.

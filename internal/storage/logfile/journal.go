@@ -82,6 +82,7 @@ func (id JournalID) SealFrame(frame []byte, position, start int64) []byte {
 type journalFrame struct {
 	position, start int64
 	entries         []byte
+	pos             int64 // in the file
 }
 
 // frameAt returns the frame at the beginning of b, if there is a whole one.
@@ -90,7 +91,7 @@ func (id JournalID) frameAt(b []byte) (journalFrame, bool) {
 	if JournalID(b) != id || n < FrameHeaderLen || n > int64(len(b)) || binary.BigEndian.Uint32(b[16:]) != crc32.Checksum(b[20:n], castagnoli) {
 		return journalFrame{}, false
 	}
-	return journalFrame{int64(binary.BigEndian.Uint64(b[24:])), int64(binary.BigEndian.Uint64(b[32:])), b[FrameHeaderLen:n]}, true
+	return journalFrame{position: int64(binary.BigEndian.Uint64(b[24:])), start: int64(binary.BigEndian.Uint64(b[32:])), entries: b[FrameHeaderLen:n]}, true
 }
 
 // ReadJournal returns the entries that are not obsolete, the oldest first. It looks for a
@@ -118,8 +119,7 @@ func ReadJournal(fsys vfs.FS, name string) ([]JournalEntry, error) {
 		for r := (kbin.Reader{Src: f.entries}); len(r.Src) > 0; {
 			e := JournalEntry{PartitionKey{r.String(), r.Int32()}, r.Uuid(), r.Int64(), r.Int64(), r.Bytes()}
 			if !r.Ok() || e.Pos < 0 {
-				pos := JournalBlock + f.position%int64(len(ring))
-				err = &CorruptError{File: name, Segment: -1, Offset: -1, Pos: pos, Reason: "a frame has an invalid entry"}
+				err = &CorruptError{File: name, Segment: -1, Offset: -1, Pos: f.pos, Reason: "a frame has an invalid entry"}
 				break
 			}
 			entries = append(entries, e)
@@ -131,8 +131,9 @@ func ReadJournal(fsys vfs.FS, name string) ([]JournalEntry, error) {
 // currentFrames lists the frames that no other has made obsolete, by position.
 func (id JournalID) currentFrames(ring []byte) (frames []journalFrame) {
 	var start int64
-	for ; len(ring) >= JournalBlock; ring = ring[JournalBlock:] {
-		if f, ok := id.frameAt(ring); ok {
+	for at := 0; at+JournalBlock <= len(ring); at += JournalBlock {
+		if f, ok := id.frameAt(ring[at:]); ok {
+			f.pos = int64(JournalBlock + at)
 			frames, start = append(frames, f), max(start, f.start)
 		}
 	}

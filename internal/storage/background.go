@@ -1,0 +1,147 @@
+package storage
+
+import (
+	"slices"
+	"sync"
+
+	"ottla/internal/iosched"
+)
+
+// background writes the bytes of a dir that no acknowledgement waits for, at the pace of the
+// disk's scheduler. In a round of the flusher they would delay all logs.
+//
+//   - The logs of followers that catch up are flushed.
+//   - A log whose appends gather in the page cache is written back after each writeBackBytes.
+//     These are logs in the journal, and those in page-cache mode. So a later sync, such
+//     as that of a roll, is short, and the kernel has nothing to write at once.
+type background struct {
+	dir  *dir
+	wake chan struct{}
+
+	mu sync.Mutex
+	// Log.inBackground tells whether a log is in these lists.
+	behind, gathered []*Log
+	// bytes were appended to the logs of behind, taken to those of the current round.
+	bytes, taken int64
+	// begun and done count the rounds.
+	begun, done int64
+	settled     sync.Cond // taken has shrunk
+	ended       bool
+}
+
+// The bits of Log.inBackground.
+const (
+	inBehind uint8 = 1 << iota
+	inGathered
+)
+
+const (
+	writeBackBytes = 1 << 20
+	// behindMax limits the unflushed bytes of followers that catch up.
+	behindMax = 32 << 20
+)
+
+func newBackground(d *dir) *background {
+	b := &background{dir: d, wake: make(chan struct{}, 1)}
+	b.settled.L = &b.mu
+	return b
+}
+
+// FlushBehind flushes logs of one dir of a Manager that have got bytes for which no
+// acknowledgement waits. The next ones can arrive while the disk writes these. It waits only
+// while the disk is far behind, or with wait until the logs are flushed.
+func FlushBehind(logs []*Log, bytes int, wait bool) {
+	if len(logs) == 0 || !logs[0].env.durable {
+		return
+	}
+	b := logs[0].dir.background
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.bytes += int64(bytes)
+	for _, l := range logs {
+		b.add(&b.behind, inBehind, l)
+	}
+	for next := b.begun + 1; (wait && b.done < next || b.bytes+b.taken > behindMax) && !b.ended; {
+		b.settled.Wait()
+	}
+}
+
+// writeBackSoon queues a log whose active segment has grown between two sizes.
+func (d *dir) writeBackSoon(l *Log, before, after int64) {
+	if b := d.background; b != nil && before/writeBackBytes != after/writeBackBytes && d.disk.Pacing() {
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		b.add(&b.gathered, inGathered, l)
+	}
+}
+
+// add is called with mu held.
+func (b *background) add(list *[]*Log, bit uint8, l *Log) {
+	if l.inBackground&bit == 0 {
+		l.inBackground |= bit
+		*list = append(*list, l)
+	}
+	signal(b.wake)
+}
+
+func (b *background) round() {
+	b.mu.Lock()
+	behind, gathered := b.behind, b.gathered
+	for _, l := range slices.Concat(behind, gathered) {
+		l.inBackground = 0
+	}
+	b.behind, b.gathered, b.taken, b.bytes = nil, nil, b.bytes, 0
+	b.begun++
+	share := b.taken / int64(max(len(behind), 1))
+	b.mu.Unlock()
+
+	f := b.dir.flusher
+	parallel(len(gathered), f.width(), func(i int) { gathered[i].writeBack(iosched.Request{Kind: iosched.Checkpoint}) })
+	b.flush(behind, share)
+
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.taken = 0
+	b.done++
+	b.settled.Broadcast()
+}
+
+// flush flushes the logs of followers. Each makes room for share bytes, so that a fetcher
+// does not wait for all of them: it also serves partitions that are in sync.
+func (b *background) flush(logs []*Log, share int64) {
+	d := b.dir
+	if logs = slices.DeleteFunc(logs, (*Log).reportIfFlushed); len(logs) == 0 {
+		return
+	}
+	if f := d.flusher; !f.paces() && f.bulk(len(logs)) {
+		f.flushTogether(iosched.Replication, logs, f.behindSyncer)
+		return
+	}
+	parallel(len(logs), d.flusher.width(), func(i int) {
+		l := logs[i]
+		l.writeBack(iosched.Request{Kind: iosched.Replication})
+		l.flushing.Lock()
+		l.syncInSteps(iosched.Request{Kind: iosched.Replication})
+		l.flushing.Unlock()
+		l.reportFlushed()
+		b.mu.Lock()
+		defer b.mu.Unlock()
+		b.taken -= share
+		b.settled.Broadcast()
+	})
+}
+
+// unflushed returns the bytes that followers have appended, and that are not flushed.
+func (b *background) unflushed() int64 {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.bytes + b.taken
+}
+
+// end releases the callers of FlushBehind. Queued logs stay dirty.
+func (b *background) end() {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.ended = true
+	b.settled.Broadcast()
+}

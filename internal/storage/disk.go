@@ -1,0 +1,175 @@
+package storage
+
+import (
+	"slices"
+
+	"ottla/internal/iosched"
+	"ottla/internal/vfs"
+)
+
+// schedulerFor returns the scheduler of the disk with a dir. Dirs on one device share it.
+func (m *Manager) schedulerFor(path string) *iosched.Scheduler {
+	device := func(path string) (uint64, bool) {
+		info, err := m.env.fs.Stat(path)
+		if err != nil {
+			return 0, false
+		}
+		return vfs.Device(info)
+	}
+	if own, known := device(path); known {
+		for _, d := range m.dirs {
+			if other, _ := device(d.path); other == own {
+				return d.disk
+			}
+		}
+	}
+	return iosched.New(m.env.now)
+}
+
+// Disk is the I/O of the log dirs on one device.
+type Disk struct {
+	// Dirs are their paths, in the order of log.dirs.
+	Dirs []string
+	iosched.Stats
+	// JournalBytes is the size of their journals.
+	JournalBytes int64
+	// JournalBypassed is true while the disk is too busy to write records twice.
+	JournalBypassed bool
+}
+
+// Disks describes the disks of the dirs that were online at open. It waits for no I/O.
+func (m *Manager) Disks() []Disk {
+	var disks []Disk
+	var schedulers []*iosched.Scheduler
+	for _, d := range m.dirs {
+		i := slices.Index(schedulers, d.disk)
+		if i < 0 {
+			i, schedulers, disks = len(disks), append(schedulers, d.disk), append(disks, Disk{Stats: d.disk.Stats()})
+		}
+		disk := &disks[i]
+		disk.Dirs = append(disk.Dirs, d.path)
+		if j := d.journal; j != nil {
+			disk.JournalBytes += j.fileBytes.Load()
+			disk.JournalBypassed = disk.JournalBypassed || j.bypass.isOn(m.env.now())
+		}
+	}
+	return disks
+}
+
+// load brings the bytes [from, to) of a file of size bytes into the page cache, and returns how
+// many it has read. Cached bytes do not wait for the scheduler. It reads whole steps, which is the
+// read-ahead of small fetches.
+func (d *dir) load(kind iosched.Kind, h vfs.File, from, to, size int64) (loaded int64) {
+	if d.disk == nil {
+		return 0
+	}
+	to = min(to, size)
+	last := min((to+iosched.MinStep-1)/iosched.MinStep*iosched.MinStep, size)
+	for from < to {
+		if from += vfs.Cached(h, from, to-from); from == to {
+			break
+		}
+		n := min(from/iosched.MinStep*iosched.MinStep+d.disk.Step(), last) - from
+		_ = d.disk.Do(iosched.Request{Kind: kind, Bytes: n}, func() error { vfs.Load(h, from, n); return nil })
+		from, loaded = from+n, loaded+n
+	}
+	return loaded
+}
+
+// scheduledFile is a file of size bytes whose uncached reads wait for the scheduler.
+type scheduledFile struct {
+	vfs.File
+	dir  *dir
+	kind iosched.Kind
+	size int64
+}
+
+func (f *scheduledFile) ReadAt(p []byte, off int64) (int, error) {
+	f.dir.load(f.kind, f.File, off, off+int64(len(p)), f.size)
+	return f.File.ReadAt(p, off)
+}
+
+const maxUrgentStep = 2 * iosched.MaxStep
+
+// inSteps calls do for consecutive parts of [from, to), each when the scheduler admits it.
+func (d *dir) inSteps(r iosched.Request, from, to int64, do func(off, n int64) error) error {
+	for ; from < to; from += r.Bytes {
+		r.Bytes = min(d.disk.Step()*max(r.Urgency, 1), maxUrgentStep, to-from)
+		if err := d.disk.Do(r, func() error { return do(from, r.Bytes) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// unwritten returns the position from which the disk lacks the segment. The caller holds Log.mu.
+func (s *segment) unwritten() int64 { return max(s.synced, min(s.writtenBack, s.size)) }
+
+// unwrittenBytes returns what a sync of the log would write.
+func (l *Log) unwrittenBytes() (bytes int64) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, s := range l.segments {
+		bytes += s.size - s.unwritten()
+	}
+	return bytes
+}
+
+func unwrittenBytes(logs []*Log) (bytes int64) {
+	for _, l := range logs {
+		bytes += l.unwrittenBytes()
+	}
+	return bytes
+}
+
+// count records that logs are about to be synced without the scheduler.
+func (d *dir) count(kind iosched.Kind, logs []*Log) {
+	if len(logs) > 0 {
+		d.disk.Count(kind, len(logs), unwrittenBytes(logs))
+	}
+}
+
+// writeBack sends the unsynced bytes of the log to the disk in steps, all but less than one.
+// A sync would queue them at once. Nothing becomes durable. An error takes the dir offline.
+func (l *Log) writeBack(r iosched.Request) {
+	l.mu.Lock()
+	segments := l.segments
+	first := slices.IndexFunc(segments, func(s *segment) bool { return s.unwritten() < s.size })
+	l.mu.Unlock()
+	for i := first; i >= 0 && i < len(segments); i++ {
+		l.writeBackSegment(r, segments[i])
+	}
+}
+
+func (l *Log) writeBackSegment(r iosched.Request, s *segment) {
+	l.mu.Lock()
+	from, to := s.unwritten(), s.size/iosched.MinStep*iosched.MinStep
+	l.mu.Unlock()
+	if to-from < iosched.MinStep {
+		return
+	}
+	h := s.file.TryAcquire() // closed: synced or removed
+	if h == nil {
+		return
+	}
+	defer s.file.Release()
+	_ = l.dir.inSteps(r, from, to, func(off, n int64) error {
+		// It may get the error that a sync must learn of.
+		l.syncing.Lock()
+		defer l.syncing.Unlock()
+		if err := h.WriteBack(off, n); err != nil {
+			return l.dir.fail(err)
+		}
+		l.mu.Lock()
+		defer l.mu.Unlock()
+		s.writtenBack = off + n
+		return l.usable()
+	})
+}
+
+// syncInSteps is syncFiles as background work. An error takes the dir offline.
+func (l *Log) syncInSteps(r iosched.Request) {
+	l.writeBack(r)
+	r.Bytes = l.unwrittenBytes()
+	_ = l.dir.disk.Do(r, l.syncFiles)
+}

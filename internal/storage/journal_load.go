@@ -1,0 +1,141 @@
+package storage
+
+import (
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"ottla/internal/iosched"
+	"ottla/internal/storage/logfile"
+	"ottla/internal/vfs"
+)
+
+// A checkpoint costs an operation for each log, however little it has. So the ring grows
+// until a checkpoint finds about bytesPerLog for each, or until checkpoints are rare.
+const (
+	bytesPerLog = 256 << 10
+	// growTime is the time in which a quarter of the ring must fill for it to grow.
+	growTime = 4 * time.Second
+	// growBytes is what one call of maintain adds. A truncation waits for it.
+	growBytes = 4 << 20
+	// shrinkChecks is the number of idle checks after which a grown file is removed: five minutes.
+	shrinkChecks = 100
+)
+
+// planGrowth sets the size that the ring should have. The caller holds mu.
+func (j *journal) planGrowth(now time.Time) {
+	if j.end-j.listedFrom >= j.size/4 && now.Sub(j.listedAt).Abs() < growTime {
+		j.wanted = max(j.wanted, min(2*j.size, 2*bytesPerLog*int64(len(j.logs)), j.maxBytes-logfile.JournalBlock))
+	}
+}
+
+// mustGrow is called with mu held.
+func (j *journal) mustGrow() bool { return j.wanted > j.fileBytes.Load()-logfile.JournalBlock }
+
+// grow appends zeros to the file. The caller holds maintaining.
+func (j *journal) grow() {
+	d := j.dir
+	j.mu.Lock()
+	from := j.fileBytes.Load()
+	to := min(from+growBytes, j.wanted+logfile.JournalBlock) / logfile.JournalBlock * logfile.JournalBlock
+	j.mu.Unlock()
+	if to <= from || d.spareBytes(to) < to {
+		j.stopGrowing()
+		return
+	}
+	err := d.writeZeros(j.file, from, to, j.urgency())
+	if err != nil {
+		j.stopGrowing()
+		if !vfs.IsNoSpace(err) {
+			_ = d.fail(err)
+		}
+		return
+	}
+	j.fileBytes.Store(to)
+}
+
+// stopGrowing lasts as long as the file.
+func (j *journal) stopGrowing() {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.maxBytes, j.wanted = j.fileBytes.Load(), 0
+}
+
+// extend lets the ring use what grow has added. That is possible while the needed frames do
+// not wrap around. The caller holds mu.
+func (j *journal) extend() {
+	size := j.fileBytes.Load() - logfile.JournalBlock
+	if lap := j.end - j.offset(j.end); size > j.size && j.start.Load() >= lap {
+		j.origin, j.size = lap, size
+	}
+}
+
+// writeZeros writes every block: after fallocate the first write to each would still change metadata.
+func (d *dir) writeZeros(f vfs.File, from, to, urgency int64) error {
+	zeros := vfs.AlignedBuffer(int(min(maxUrgentStep, to-from)))
+	return d.inSteps(iosched.Request{Kind: iosched.Checkpoint, Urgency: urgency}, from, to, func(off, n int64) error {
+		_, err := f.WriteAt(zeros[:n], off)
+		return errors.Join(err, f.Sync())
+	})
+}
+
+// maxUrgency is that of a checkpoint when the ring is full.
+const maxUrgency = 8
+
+// urgency rises from 1 to maxUrgency while the second half of the ring fills.
+func (j *journal) urgency() int64 { return max(1, (2*j.percentUsed.Load()-100)*maxUrgency/100) }
+
+// bypass keeps the rounds from the journal while the disk cannot write their bytes twice.
+//
+//  1. That shows when the ring is full although its checkpoint was urgent.
+//  2. The rounds then sync their segments for a pause. It is longer each time that the ring
+//     is soon full again, because each attempt ends in a slow round.
+//  3. The pause ends early when the load has fallen well below that of step 1.
+//
+// Only isOn may be called by others than the flusher.
+type bypass struct {
+	until atomic.Int64 // Unix ns; also after the pause
+	pause time.Duration
+	// rate is the bytes a second in the last whole interval, tooMuch that of step 1.
+	rate, tooMuch float64
+	since         time.Time
+	bytes         int64
+}
+
+const (
+	rateInterval = time.Second
+	firstBypass  = time.Second
+	maxBypass    = 5 * time.Minute
+	// relapseTime is how soon after a pause a full ring makes the next one longer.
+	relapseTime = 30 * time.Second
+)
+
+// left returns the rest of the pause, which is negative after it.
+func (b *bypass) left(now time.Time) time.Duration { return time.Unix(0, b.until.Load()).Sub(now) }
+
+func (b *bypass) isOn(now time.Time) bool {
+	left := b.left(now)
+	return left > 0 && left <= maxBypass // the clock may jump back
+}
+
+// count notes the bytes of a round, and does step 3.
+func (b *bypass) count(now time.Time, bytes int) {
+	b.bytes += int64(bytes)
+	elapsed := now.Sub(b.since).Abs()
+	if elapsed < rateInterval {
+		return
+	}
+	b.rate, b.since, b.bytes = float64(b.bytes)/elapsed.Seconds(), now, 0
+	if b.isOn(now) && b.rate < b.tooMuch*2/3 {
+		b.until.Store(now.UnixNano())
+	}
+}
+
+// begin does step 2.
+func (b *bypass) begin(now time.Time) {
+	if b.left(now).Abs() > relapseTime {
+		b.pause = 0
+	}
+	b.pause, b.tooMuch = min(max(8*b.pause, firstBypass), maxBypass), b.rate
+	b.until.Store(now.Add(b.pause).UnixNano())
+}

@@ -1,0 +1,208 @@
+package storage
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"ottla/internal/storage/logfile"
+	"ottla/internal/testkit/race"
+	"ottla/internal/vfs"
+)
+
+// pace makes the dir's disk one on which acknowledgements wait.
+func (r *journalRig) pace() *journalRig {
+	r.m.dirs[0].disk.Flushed(time.Millisecond)
+	return r
+}
+
+func (r *journalRig) journal() *journal { return r.m.dirs[0].journal }
+
+func mayGrowTo(bytes int64) func(*Options) { return func(o *Options) { o.JournalMaxBytes = bytes } }
+
+// cutPowerAlways checks before every I/O that a power loss leaves each log the flushed values.
+func (r *journalRig) cutPowerAlways(logs int, flushed *[]string) {
+	points := uint64(0)
+	r.fs.Add(vfs.Rule{Op: vfs.OpChange, Hook: func(e vfs.Event) {
+		points++
+		after := openJournalRig(r.t, r.mem.CrashClone(vfs.CrashOptions{Seed: points, KeepProbability: survivals[points%3]}), func(o *Options) { o.scanBytes = 8 << 10 })
+		for p := range logs {
+			if got, want := after.values(p), *flushed; len(got) < len(want) || !slices.Equal(got[:len(want)], want) {
+				r.t.Fatalf("before %v of %s partition %d has %d records; %d were flushed", e.Op, e.Path, p, len(got), len(want))
+			}
+		}
+	}})
+}
+
+func TestLargeRoundStaysInTheJournal(t *testing.T) {
+	r, flushed := newJournalRig(t, 4), []string{"first"}
+	r.cutPowerAlways(4, &flushed)
+	value := strings.Repeat("x", len(r.journal().buf)/3)
+	if n := r.syncs(func() { r.round(value) }); n != 2 || !r.log(3).needsJournal() {
+		t.Errorf("a round of two frames took %d syncs", n)
+	}
+	r.powerLoss().want(3, "first", value)
+}
+
+// The ring grows at every place of its lap, with paced checkpoints between.
+func TestJournalCrashesWhileItGrows(t *testing.T) {
+	for _, lead := range []int{0, 9, 14}[:race.Less(3, 2)] {
+		r, flushed := newJournalRig(t, 2).pace(), []string{"first"}
+		j := r.journal()
+		round := func(value string) {
+			r.round(value)
+			flushed = append(flushed, value)
+		}
+		for range lead {
+			round("lead")
+			j.maintain()
+		}
+		r.cutPowerAlways(2, &flushed)
+		j.maxBytes = 3 * minJournalBytes / 2
+		for i := range 20 {
+			if round(fmt.Sprint(i, strings.Repeat("x", 3000))); i%2 == 0 {
+				j.maintain()
+			}
+		}
+		if j.size != j.maxBytes-logfile.JournalBlock || j.end-j.origin < j.size {
+			t.Errorf("%d bytes passed a ring of %d", j.end-j.origin, j.size)
+		}
+		if n := r.fs.Count(vfs.OpSyncFS); n > 0 {
+			t.Errorf("%d calls of syncfs", n)
+		}
+	}
+}
+
+func TestJournalFollowsTheLoad(t *testing.T) {
+	sizeAfter := func(logs int, pause time.Duration, change ...func(*Options)) (*journalRig, int64) {
+		c := &clock{startMs}
+		r := newJournalRig(t, logs, append(change, func(o *Options) { o.Now = c.now })...)
+		for range 60 {
+			c.ms += pause.Milliseconds()
+			r.round(strings.Repeat("x", 7000/logs))
+			r.journal().maintain()
+			r.journal().maintain()
+		}
+		return r, r.m.Disks()[0].JournalBytes
+	}
+	if _, size := sizeAfter(2, 0); size != minJournalBytes {
+		t.Errorf("a journal of a set size has %d bytes", size)
+	}
+	if _, size := sizeAfter(2, time.Minute, mayGrowTo(8<<20)); size != minJournalBytes {
+		t.Errorf("a small load has %d bytes", size)
+	}
+	if _, size := sizeAfter(1, 0, mayGrowTo(8<<20)); size != 2*bytesPerLog+logfile.JournalBlock {
+		t.Errorf("one log has %d bytes", size)
+	}
+	r, size := sizeAfter(20, 0, mayGrowTo(256<<10))
+	if size != 256<<10 {
+		t.Errorf("many logs have %d bytes", size)
+	}
+	for range shrinkChecks + 1 {
+		r.m.checkJournals()
+	}
+	if left := r.journals(); len(left) > 0 {
+		t.Errorf("an idle dir keeps %v", left)
+	}
+	r.powerLoss().want(19, r.values(19)...)
+}
+
+func TestJournalThatCannotGrow(t *testing.T) {
+	r := newJournalRig(t, 2, mayGrowTo(1<<20))
+	r.round(strings.Repeat("x", 5000))
+	r.round(strings.Repeat("y", 5000))
+	r.fs.Add(vfs.Rule{Op: vfs.OpWrite, Path: logfile.JournalFile, Count: 1, Err: syscall.ENOSPC})
+	r.journal().maintain()
+	if r.round("a"); r.journal().mustGrow() || !r.m.AllOnline() || r.m.Disks()[0].JournalBytes != minJournalBytes {
+		t.Errorf("online: %v, %+v", r.m.AllOnline(), r.m.Disks())
+	}
+	r.powerLoss().want(1, r.values(1)...)
+}
+
+func TestFullJournalIsBypassed(t *testing.T) {
+	c := &clock{startMs}
+	r := newJournalRig(t, 2, func(o *Options) { o.Now = c.now })
+	j, value := r.journal(), strings.Repeat("x", 5000)
+	// load offers so many rounds a second, and returns how long they bypass the journal.
+	load := func(perSecond int64) time.Duration {
+		from := c.ms
+		for j.bypass.isOn(c.now()) {
+			j.bypass.count(c.now(), len(value)*2)
+			c.ms += 1000 / perSecond
+		}
+		return time.Duration(c.ms-from) * time.Millisecond
+	}
+	fill := func() {
+		for r.must(j.checkpoint()); !r.m.Disks()[0].JournalBypassed; c.ms += 250 {
+			r.round(value)
+		}
+	}
+	fill()
+	r.must(j.checkpoint())
+	if r.round("once"); r.log(0).needsJournal() {
+		t.Error("a round was written twice")
+	}
+	r.powerLoss().want(1, r.values(1)...)
+	first := load(4)
+	fill()
+	second := load(4)
+	fill()
+	if fallen := load(1); first > time.Second || second < 7*time.Second || fallen > 3*time.Second {
+		t.Errorf("the pauses are %v and %v, and %v after the load has fallen", first, second, fallen)
+	}
+	if r.round("twice"); !r.log(0).needsJournal() {
+		t.Error("the rounds have not returned to the journal")
+	}
+}
+
+// A checkpoint may begin between the write of a frame and the end of its round.
+func TestCheckpointWithinARound(t *testing.T) {
+	r := newJournalRig(t, 1).pace()
+	r.append(0, "a")
+	job, _ := r.log(0).beginJournalJob()
+	written := r.journal().writeJobs([]journalJob{job}, r.m.env.now())
+	r.must(r.journal().checkpoint())
+	job.finish(written == 1)
+	r.powerLoss().want(0, "first", "a")
+}
+
+func TestSyncfsOnlyWhereNobodyWaits(t *testing.T) {
+	syncfs := func(r *journalRig, do func()) int {
+		before := r.fs.Count(vfs.OpSyncFS)
+		r.round("a")
+		do()
+		return r.fs.Count(vfs.OpSyncFS) - before
+	}
+	r := newJournalRig(t, 20, func(o *Options) { o.JournalBytes = 16 << 20 })
+	if syncfs(r, func() { r.must(r.m.Checkpoint()) }) == 0 {
+		t.Error("an idle disk got a sync for each file")
+	}
+	if syncfs(r.pace(), func() { r.must(r.m.Checkpoint()) }) > 0 {
+		t.Error("a checkpoint was not paced")
+	}
+	if syncfs(r, func() { r.must(r.log(0).TruncateTo(1)) }) == 0 {
+		t.Error("a truncation waited for a paced checkpoint")
+	}
+	rollAll := func(n int) func() {
+		return func() {
+			for p := range n {
+				r.log(p).active().sealed = true
+				r.append(p, "rolled")
+			}
+			r.m.dirs[0].flusher.round()
+		}
+	}
+	for range 3 {
+		r.round(strings.Repeat("x", 50<<10))
+	}
+	if syncfs(r, rollAll(syncfsLogs)) > 0 {
+		t.Error("a round has waited for all that is in the journal")
+	}
+	if r.must(r.m.Checkpoint()); syncfs(r, rollAll(20)) != 1 {
+		t.Error("a round of all dirty logs got a sync for each")
+	}
+	r.powerLoss().want(19, r.values(19)...)
+}
