@@ -135,6 +135,11 @@ func TestMonitoring(t *testing.T) {
 			t.Errorf("%s is %q of %v", name, v, slices.Sorted(maps.Keys(found)))
 		}
 	}
+	for _, name := range []string{"ottla_disk_operations_total", "ottla_disk_bytes_total"} {
+		if v := found[fmt.Sprintf(`%s{dir=%q,kind="flush"}`, name, n.static.LogDirs[0])]; v == "" || v == "0" {
+			t.Errorf("%s of flushes is %q", name, v)
+		}
+	}
 	watchGroup(t, n, client)
 	few, err := startWatched(t, "ottla.http.listener=127.0.0.1:0", "ottla.metrics.partitions.max=0")
 	if err != nil {

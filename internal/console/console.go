@@ -63,6 +63,8 @@ type Node interface {
 	History(User) ([]Sample, error)
 	// Clients returns the open connections.
 	Clients(User) ([]Connections, error)
+	// Disks returns the work of the node's disks.
+	Disks(User) ([]Disk, error)
 	// Log returns the last lines of the node's log.
 	Log(User) (string, error)
 }
@@ -78,6 +80,7 @@ type Sample struct {
 	At                           time.Time
 	BytesIn, BytesOut, RecordsIn float64 // per second
 	ProduceP50, ProduceP99       time.Duration
+	FlushP50, FlushP99           time.Duration
 }
 
 // console holds no client and runs no goroutine between requests.

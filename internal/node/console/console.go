@@ -22,6 +22,7 @@ import (
 	"ottla/internal/client"
 	"ottla/internal/config"
 	"ottla/internal/console"
+	"ottla/internal/iosched"
 	"ottla/internal/node"
 	"ottla/internal/security"
 )
@@ -125,6 +126,24 @@ func (v *nodeView) Clients(u console.User) ([]console.Connections, error) {
 		all = append(all, console.Connections{
 			Software: c.Software, Version: c.Version, ClientID: c.ID, Principal: c.Principal, Address: c.Addr.String(), Listener: c.Listener, Count: n,
 		})
+	}
+	return all, nil
+}
+
+// Disks implements console.Node.
+func (v *nodeView) Disks(u console.User) ([]console.Disk, error) {
+	node := v.node.Inspect()
+	if err := v.require(u, acl.Describe); err != nil || node == nil || node.Storage == nil {
+		return nil, err
+	}
+	var all []console.Disk
+	for _, d := range node.Storage.Disks() {
+		disk := console.Disk{Dirs: d.Dirs, FlushLatency: d.FlushLatency, BaseLatency: d.BaseLatency, JournalBytes: d.JournalBytes, JournalBypassed: d.JournalBypassed}
+		for kind := range iosched.NumKinds {
+			c := d.Kinds[kind]
+			disk.Kinds = append(disk.Kinds, console.DiskIO{Kind: kind.String(), Operations: c.Operations, Bytes: c.Bytes, Waited: c.Waited})
+		}
+		all = append(all, disk)
 	}
 	return all, nil
 }

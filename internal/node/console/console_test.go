@@ -281,6 +281,7 @@ func TestHostileTextOnEveryPage(t *testing.T) {
 			t.Errorf("no link leads to %s", path)
 		}
 	}
+	b.expect("GET node", 200, "Disk of ", "WITHOUT BACKGROUND WORK", "compaction")
 }
 
 var secured = map[string]string{

@@ -25,7 +25,7 @@ type history struct {
 
 	// The counters at the last sample.
 	bytesIn, bytesOut, recordsIn int64
-	produce                      metrics.Snapshot
+	produce, flush               metrics.Snapshot
 
 	mu   sync.Mutex
 	last []console.Sample
@@ -57,19 +57,25 @@ func (h *history) sample() {
 		*last = counter.Load()
 		return float64(*last-before) / sampleInterval.Seconds()
 	}
-	before := h.produce
-	h.produce = h.metrics.API(kmsg.Produce.Int16()).Total.Snapshot()
-	recent := metrics.Snapshot{Count: h.produce.Count - before.Count, Buckets: map[int]int64{}}
-	for bucket, n := range h.produce.Buckets {
-		recent.Buckets[bucket] = n - before.Buckets[bucket]
-	}
+	produce, flush := since(&h.metrics.API(kmsg.Produce.Int16()).Total, &h.produce), since(&h.metrics.Flush, &h.flush)
 	topics := &h.metrics.Topics
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.last = append(h.last[max(0, len(h.last)+1-maxSamples):], console.Sample{
-		At: h.now(), ProduceP50: recent.Quantile(0.5), ProduceP99: recent.Quantile(0.99),
+		At: h.now(), ProduceP50: produce.Quantile(0.5), ProduceP99: produce.Quantile(0.99), FlushP50: flush.Quantile(0.5), FlushP99: flush.Quantile(0.99),
 		BytesIn: rate(&topics.BytesIn, &h.bytesIn), BytesOut: rate(&topics.BytesOut, &h.bytesOut), RecordsIn: rate(&topics.MessagesIn, &h.recordsIn),
 	})
+}
+
+// since returns what a histogram has got after last, and replaces last.
+func since(h *metrics.Histogram, last *metrics.Snapshot) metrics.Snapshot {
+	before := *last
+	*last = h.Snapshot()
+	recent := metrics.Snapshot{Count: last.Count - before.Count, Buckets: map[int]int64{}}
+	for bucket, n := range last.Buckets {
+		recent.Buckets[bucket] = n - before.Buckets[bucket]
+	}
+	return recent
 }
 
 func (h *history) samples() []console.Sample {
