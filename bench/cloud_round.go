@@ -16,8 +16,9 @@ import (
 	"ottla/bench/volume"
 )
 
-// leadIn is the load before a round, in which the producers connect.
-const leadIn = 2 * time.Second
+// leadIn is the load before a round. In it the producers connect, and Ottla makes the files of
+// the partitions and its journal.
+func leadIn(round time.Duration) time.Duration { return max(2*time.Second, round/6) }
 
 // measure prepares a case and runs one round of it.
 func (b *cloudBroker) measure(c *cloudCase, k kind) (sample, error) {
@@ -59,7 +60,8 @@ func (b *cloudBroker) prepare(c *cloudCase) (work *background, err error) {
 
 // round runs the load, and beside it all that belongs to the measured time.
 func (b *cloudBroker) round(c *cloudCase, k kind, work *background) (s sample, err error) {
-	d, from := b.options.duration, time.Now().Add(leadIn)
+	d := b.options.duration
+	from := time.Now().Add(leadIn(d))
 	group, ctx := errgroup.WithContext(b.ctx)
 	measured, cancel := context.WithDeadline(ctx, from.Add(d))
 	defer cancel()
@@ -93,7 +95,7 @@ func (b *cloudBroker) round(c *cloudCase, k kind, work *background) (s sample, e
 	}
 	err = group.Wait()
 	s.loaded = loaded{Seconds: d.Seconds(), Bytes: seen.measured, LatencyMs: percentiles{P50: seen.quantile(0.5), P99: seen.quantile(0.99)}}
-	s.cloud.maxMs, s.cloud.wholeBytes, s.cloud.wholeSeconds = seen.quantile(1), seen.total, (leadIn + d).Seconds()
+	s.cloud.maxMs, s.cloud.wholeBytes, s.cloud.wholeSeconds = seen.quantile(1), seen.total, (leadIn(d) + d).Seconds()
 	return s, err
 }
 
