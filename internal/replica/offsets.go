@@ -71,6 +71,9 @@ func (p *Partition) listOffset(timestamp int64, i Isolation, currentLeaderEpoch 
 		if behind != nil {
 			return noOffset, behind
 		}
+		if i == ReadCommitted && p.markerMayBeDamaged(at) {
+			return noOffset, fmt.Errorf("%w: the marker of the transaction at %d of %s-%d may be damaged", ErrOffsetNotAvailable, at.LastStable, p.tp.Topic, p.tp.Partition)
+		}
 		return Offset{Offset: at.Limit(i), Timestamp: -1, LeaderEpoch: s.leaderEpoch}, nil
 	case Earliest:
 		return p.offsetAt(at.LogStart), nil
@@ -90,6 +93,12 @@ func (p *Partition) listOffset(timestamp int64, i Isolation, currentLeaderEpoch 
 		return noOffset, behind
 	}
 	return Offset{Offset: found.Offset, Timestamp: found.Timestamp, LeaderEpoch: found.LeaderEpoch}, nil
+}
+
+// markerMayBeDamaged tells whether the oldest open transaction may have ended in a damaged range.
+// An earlier leader may then have listed a higher last stable offset (T10).
+func (p *Partition) markerMayBeDamaged(at Progress) bool {
+	return at.LastStable < at.HighWatermark && slices.ContainsFunc(p.Log().Damaged(), func(d storage.Damage) bool { return d.To > max(d.From, at.LastStable) })
 }
 
 func (p *Partition) offsetAt(offset int64) Offset {
