@@ -149,3 +149,22 @@ func TestUnknownLagIsNamedAndNotPlotted(t *testing.T) {
 		t.Error(row, s.lags, s.groupLags)
 	}
 }
+
+// sampledNode is a Node that has only a history.
+type sampledNode struct {
+	Node
+	samples []Sample
+}
+
+func (n sampledNode) History(User) ([]Sample, error) { return n.samples, nil }
+
+func TestThroughputHasTheUnitsOfAllSizes(t *testing.T) {
+	v := &visit{console: &console{Options: Options{Node: sampledNode{samples: []Sample{{BytesIn: 3 << 19, BytesOut: 1000, RecordsIn: 2000}}}}}}
+	plots := v.loadPlots()
+	if p := plots[0]; p.Latest != "in 1.5 MiB · out 1000 B" || !strings.Contains(p.Data, `"unit":"bytes"`) {
+		t.Errorf("throughput: %+v", p)
+	}
+	if p := plots[1]; p.Latest != "in 2K" {
+		t.Errorf("records: %+v", p)
+	}
+}

@@ -74,13 +74,13 @@ func (v *visit) loadPlots() []plot {
 		return nil
 	}
 	return []plot{
-		newPlot("Throughput of this node, bytes/s", []string{"in", "out"}, history, func(s Sample) (time.Time, []float64) {
+		newPlot("Throughput of this node, per second", bytesUnit, []string{"in", "out"}, history, func(s Sample) (time.Time, []float64) {
 			return s.At, []float64{s.BytesIn, s.BytesOut}
 		}),
-		newPlot("Records into this node, per second", []string{"in"}, history, func(s Sample) (time.Time, []float64) {
+		newPlot("Records into this node, per second", plainUnit, []string{"in"}, history, func(s Sample) (time.Time, []float64) {
 			return s.At, []float64{s.RecordsIn}
 		}),
-		newPlot("Produce latency of this node, ms", []string{"p50", "p99"}, history, func(s Sample) (time.Time, []float64) {
+		newPlot("Produce latency of this node, ms", plainUnit, []string{"p50", "p99"}, history, func(s Sample) (time.Time, []float64) {
 			return s.At, []float64{s.ProduceP50.Seconds() * 1e3, s.ProduceP99.Seconds() * 1e3}
 		}),
 	}

@@ -151,13 +151,28 @@ type plot struct {
 	Title string
 	// Latest has the last values, which are readable without JavaScript.
 	Latest string
-	// Data is JSON: the names of the lines, and uPlot's columns.
+	// Data is JSON: the names of the lines, their unit, and uPlot's columns.
 	Data string
+}
+
+// unit says how a plot prints its values. console.js knows these names.
+type unit string
+
+const (
+	plainUnit unit = ""
+	bytesUnit unit = "bytes"
+)
+
+func (u unit) format(x float64) string {
+	if u == bytesUnit {
+		return display.Size(int64(x))
+	}
+	return brief(x)
 }
 
 // newPlot draws one line for each name. read returns the time of a point and its
 // value on each line.
-func newPlot[T any](title string, names []string, points []T, read func(T) (time.Time, []float64)) plot {
+func newPlot[T any](title string, u unit, names []string, points []T, read func(T) (time.Time, []float64)) plot {
 	columns := make([][]float64, 1+len(names))
 	var latest []string
 	for _, point := range points {
@@ -166,10 +181,10 @@ func newPlot[T any](title string, names []string, points []T, read func(T) (time
 		latest = latest[:0]
 		for i, value := range values {
 			columns[1+i] = append(columns[1+i], value)
-			latest = append(latest, names[i]+" "+brief(value))
+			latest = append(latest, names[i]+" "+u.format(value))
 		}
 	}
-	data, _ := json.Marshal(map[string]any{"names": names, "columns": columns}) // the numbers are finite
+	data, _ := json.Marshal(map[string]any{"names": names, "unit": u, "columns": columns}) // the numbers are finite
 	return plot{title, cmp.Or(strings.Join(latest, " · "), "no data yet"), string(data)}
 }
 

@@ -133,7 +133,7 @@ func (s *snapshot) extend(history []lagPoint, lag int64, keep int) []lagPoint {
 }
 
 func lagPlot(history []lagPoint) plot {
-	return newPlot("Lag, records", []string{"lag"}, history, func(p lagPoint) (time.Time, []float64) {
+	return newPlot("Lag, records", plainUnit, []string{"lag"}, history, func(p lagPoint) (time.Time, []float64) {
 		return time.Unix(p.unix, 0), []float64{float64(p.lag)}
 	})
 }

@@ -6,6 +6,17 @@ const $ = (selector) => document.querySelector(selector);
 
 const charts = [];
 
+// size prints bytes as display.Size does.
+function size(bytes) {
+  let unit = 0;
+  for (; bytes >= 1024; unit++) bytes /= 1024;
+  return `${bytes.toFixed(Math.min(unit, 1))} ${['B', 'KiB', 'MiB', 'GiB', 'TiB'][unit]}`;
+}
+
+// The options of a plot of bytes. Powers of two make round ticks.
+const bytesAxis = { size: 76, incrs: Array.from({ length: 48 }, (_, i) => 2 ** i), values: (_, ticks) => ticks.map(size) };
+const bytesLine = { value: (_, bytes) => (bytes == null ? '--' : size(bytes)) };
+
 function drawPlots() {
   const color = (name) => getComputedStyle(document.body).getPropertyValue(name);
   const axis = { stroke: color('--faint'), grid: { stroke: color('--line'), width: 1 }, ticks: { show: false } };
@@ -13,8 +24,9 @@ function drawPlots() {
   const line = (label, stroke) => ({ label, stroke, width: 2, fill: `${stroke}1c`, points: { size: 4, fill: stroke } });
   charts.splice(0).forEach((chart) => chart.destroy());
   for (const place of document.querySelectorAll('[data-plot]')) {
-    const { names, columns } = JSON.parse(place.dataset.plot);
+    const { names, unit, columns } = JSON.parse(place.dataset.plot);
     if (!columns[0]) continue;
+    const bytes = unit === 'bytes';
     charts.push(new uPlot({
       width: place.clientWidth,
       height: 160,
@@ -24,9 +36,9 @@ function drawPlots() {
       },
       axes: [
         { ...axis, size: 28, space: 80, values: '{HH}:{mm}:{ss}' },
-        { ...axis, values: (_, ticks) => ticks.map((tick) => short.format(tick).replace('B', 'G')) },
+        { ...axis, values: (_, ticks) => ticks.map((tick) => short.format(tick).replace('B', 'G')), ...(bytes && bytesAxis) },
       ],
-      series: [{ value: '{HH}:{mm}:{ss}' }, ...names.map((label, i) => line(label, color(i ? '--second' : '--accent')))],
+      series: [{ value: '{HH}:{mm}:{ss}' }, ...names.map((label, i) => ({ ...line(label, color(i ? '--second' : '--accent')), ...(bytes && bytesLine) }))],
     }, columns, place));
   }
 }
