@@ -13,6 +13,7 @@ import (
 // controller. It returns a fatal error if the metadata dir failed or no dir is left.
 func (n *Node) dirFailure(f storage.DirFailure) error {
 	n.env.Log.Error("log dir is offline", "dir", f.Path, "error", f.Err)
+	n.reportOfflineIfFull(f)
 	n.mu.Lock()
 	n.offline = append(n.offline, f.ID)
 	n.mu.Unlock()

@@ -36,14 +36,22 @@ func (n *Node) repeat(ctx context.Context, what string, try func() (done bool, e
 		case <-n.expelled.Done():
 			return context.Cause(n.expelled)
 		case <-report.C:
-			if leader, _ := n.quorum.Leader(); leader < 0 {
-				n.env.Log.Warn("waiting for an active controller: a majority of the voters must run", "voters", n.voterIDs(), "controllers", n.static.Controllers, "remedy", raft.RecoveryHint)
-			} else {
-				n.env.Log.Info("waiting to "+what, "controller", leader)
-			}
+			n.reportWaiting(what)
 		case <-published:
 		case <-time.After(pause):
 		}
+	}
+}
+
+func (n *Node) reportWaiting(what string) {
+	leader, _ := n.quorum.Leader()
+	switch full := n.fullDirs(); {
+	case len(full) > 0:
+		n.env.Log.Warn("waiting to "+what+", and a disk is full", "dirs", full, "controller", leader, "remedy", fullDiskRemedy)
+	case leader < 0:
+		n.env.Log.Warn("waiting for an active controller: a majority of the voters must run", "voters", n.voterIDs(), "controllers", n.static.Controllers, "remedy", raft.RecoveryHint)
+	default:
+		n.env.Log.Info("waiting to "+what, "controller", leader)
 	}
 }
 

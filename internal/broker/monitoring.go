@@ -116,6 +116,9 @@ func (n *Node) ready() []httpserver.Check {
 	if n.retiring.Load() {
 		checks[3].Err = errors.New("shutting down")
 	}
+	if full := n.fullDirs(); len(full) > 0 {
+		checks[2].Err = fmt.Errorf("log dirs are full, records are refused: %s: %s", strings.Join(full, ", "), fullDiskRemedy)
+	}
 	node := n.monitored.Load()
 	if node == nil {
 		checks[0].Err = errors.New("starting")
@@ -127,9 +130,6 @@ func (n *Node) ready() []httpserver.Check {
 	checks[4].Err = n.notVoting()
 	if offline := n.offlinePaths(); len(offline) > 0 {
 		checks[1].Err = fmt.Errorf("log dirs are offline: %s", strings.Join(offline, ", "))
-	}
-	if full := node.Storage.Full(); len(full) > 0 {
-		checks[2].Err = fmt.Errorf("log dirs are full, records are refused: %s", strings.Join(full, ", "))
 	}
 	return checks
 }

@@ -91,7 +91,7 @@ func start(ctx context.Context, cfg *config.Broker, env Env) (*Node, error) {
 		n.register, n.lossReported, n.registerController, n.catchUp, n.planJoin, secure, n.unfence,
 	} {
 		if err := step(ctx); err != nil {
-			err = n.repairStale(err)
+			err = n.explainFullDisk(n.repairStale(err))
 			n.shutdown(err)
 			<-n.ended
 			return nil, err

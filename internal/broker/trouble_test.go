@@ -202,7 +202,7 @@ func TestDiskFull(t *testing.T) {
 					t.Errorf("%s: a full disk is %v", durability, code)
 				}
 			}
-			notReady(t, n, "log dirs are full, records are refused: /data")
+			notReady(t, n, dataIsFull)
 			if refused < 10 {
 				t.Errorf("%s: %d of 30 refused", durability, refused)
 			}
@@ -266,7 +266,7 @@ func TestReserveOnAFullDisk(t *testing.T) {
 				t.Fatalf("a full disk is %v", code)
 			}
 		}
-		notReady(t, n, "log dirs are full, records are refused: /data")
+		notReady(t, n, dataIsFull)
 		c.mustCreate("b", 1)
 		if _, code := c.produce("b", 0, "v"); code != protocol.KafkaStorageError {
 			t.Errorf("a partition without space: %v", code)
@@ -287,7 +287,7 @@ func TestReserveOnAFullDisk(t *testing.T) {
 		if _, code := c.produce("a", 0, big); code != protocol.KafkaStorageError {
 			t.Errorf("after a crash on a full disk: %v", code)
 		}
-		notReady(t, n, "log dirs are full, records are refused: /data")
+		notReady(t, n, dataIsFull)
 		c.delete("victim")
 		<-time.After(10 * time.Second)
 		notReady(t, n, "")

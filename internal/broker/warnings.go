@@ -36,9 +36,11 @@ func (r *reported) all() (warnings []health.Finding) {
 	return warnings
 }
 
-// warnings returns what needs an operator and is known only to this node. It does no I/O.
+// warnings returns what needs an operator and is known only to this node. Its only I/O asks for
+// the free space.
 func (n *Node) warnings() []health.Finding {
 	return slices.Concat(
+		n.fullDiskWarnings(),
 		n.clockWarnings(),
 		n.configWarnings(),
 		n.topicConfigWarnings(),

@@ -33,7 +33,8 @@ func (a *App) clusterHealth(l *link) *cobra.Command {
 		Short: "Tell whether a node may stop now, and why not",
 		Long: `Tell whether all voters and replicas are in sync, so that any one node may stop. With --node,
 tell whether the quorum keeps a majority without that node, and each of its partitions a leader
-and min.insync.replicas. The exit code is 1 if not, or if the cluster does not answer.
+and min.insync.replicas. The exit code is 1 if not, or if the cluster does not answer. Without
+--node it is also 1 while the disk of a broker is full.
 
 What no waiting mends, such as a topic with one replica, is a warning. Read the warnings
 before you wipe a disk.`,

@@ -151,10 +151,19 @@ func (b *Bucket) Add(other *Bucket) {
 	}
 }
 
-func (c *Cluster) checkBucket(r *Report) {
-	if b := c.Bucket; b != nil {
-		if r.Warnings = append(r.Warnings, b.Warnings...); b.Configured {
-			r.Bucket = &Bucket{Configured: true, BucketUse: b.BucketUse, Backup: b.Backup, Points: b.Points}
+func (c *Cluster) checkBucket(r *Report, node int32) {
+	b := c.Bucket
+	if b == nil {
+		return
+	}
+	for _, w := range b.Warnings {
+		if w.RefusesWrites && node == AnyNode {
+			r.Problems = append(r.Problems, w)
+		} else {
+			r.Warnings = append(r.Warnings, w)
 		}
+	}
+	if b.Configured {
+		r.Bucket = &Bucket{Configured: true, BucketUse: b.BucketUse, Backup: b.Backup, Points: b.Points}
 	}
 }

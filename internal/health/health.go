@@ -51,6 +51,9 @@ type Finding struct {
 	Topics  []string `json:"topics,omitempty"`
 	Detail  string   `json:"detail,omitempty"`
 	Remedy  string   `json:"remedy,omitempty"`
+	// RefusesWrites makes a node's warning a problem for AnyNode. It does not forbid the stop of
+	// a named node, which the remedy may need.
+	RefusesWrites bool `json:"refuses_writes,omitempty"`
 }
 
 // Check tells whether a node, or AnyNode, may stop.
@@ -60,7 +63,7 @@ func (c *Cluster) Check(node int32) Report {
 		c.checkQuorum(&r, node)
 	}
 	c.checkTopics(&r, node)
-	c.checkBucket(&r)
+	c.checkBucket(&r, node)
 	if len(c.KafkaBrokers) > 0 {
 		r.Warnings = append(r.Warnings, Finding{
 			Message: "Apache Kafka on " + Nodes("broker", c.KafkaBrokers) + " acknowledges records before they are on disk, so a power loss of several brokers can lose some",
