@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -122,12 +123,27 @@ func (c *Cluster) Controller(ctx context.Context) (int, error) {
 }
 
 // Fencings counts the sessions that controllers have ended so far.
-func (c *Cluster) Fencings() int { return c.Logged("fencing a broker") }
+func (c *Cluster) Fencings() int { return len(fencedSessions(c.log())) }
+
+var fencingLine = regexp.MustCompile(`fencing a broker.* (broker=\d+ epoch=\d+)`)
+
+// fencedSessions names each session once. A controller logs a fencing before its commit, so
+// after an election the next one may log it again.
+func fencedSessions(log string) (sessions []string) {
+	for _, match := range fencingLine.FindAllStringSubmatch(log, -1) {
+		sessions = append(sessions, match[1])
+	}
+	slices.Sort(sessions)
+	return slices.Compact(sessions)
+}
 
 // Logged counts a text in the logs of all nodes.
-func (c *Cluster) Logged(text string) (n int) {
+func (c *Cluster) Logged(text string) int { return strings.Count(c.log(), text) }
+
+func (c *Cluster) log() string {
+	var all strings.Builder
 	for _, b := range c.Nodes {
-		n += strings.Count(b.Log(), text)
+		all.WriteString(b.Log())
 	}
-	return n
+	return all.String()
 }

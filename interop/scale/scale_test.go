@@ -3,6 +3,7 @@ package scale
 import (
 	"context"
 	"os"
+	"slices"
 	"testing"
 	"time"
 
@@ -34,15 +35,23 @@ func TestOneKillFencesOneBroker(t *testing.T) {
 		must(c.Nodes[node].Up())
 		must(c.AwaitInSync(ctx, node))
 		if n := c.Fencings(); n != kills+1 {
-			t.Fatalf("%d fencings after the kill of %s, want %d", n, victim, kills+1)
+			t.Fatalf("%d fencings after the kill of %s, want %d:\n%s", n, victim, kills+1, c.log())
 		}
 	}
 	must(c.Nodes[0].Stop())
 	must(c.AwaitShrunk(ctx, 0))
 	if n := c.Fencings(); n != 2 {
-		t.Errorf("%d fencings after a controlled shutdown, want 2", n)
+		t.Errorf("%d fencings after a controlled shutdown, want 2:\n%s", n, c.log())
 	}
 	if n := c.Logged("\n"); n > 150 {
 		t.Errorf("%d log lines", n)
+	}
+}
+
+func TestFencingThatTwoControllersLogCountsOnce(t *testing.T) {
+	const line = `level=WARN msg="fencing a broker: its session has timed out or its process has ended" `
+	got := fencedSessions(line + "broker=2 epoch=7\n" + line + "broker=2 epoch=90\n" + line + "broker=2 epoch=7\n")
+	if want := []string{"broker=2 epoch=7", "broker=2 epoch=90"}; !slices.Equal(got, want) {
+		t.Errorf("%q, want %q", got, want)
 	}
 }
