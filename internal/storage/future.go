@@ -203,7 +203,8 @@ func (f *Future) complete() (err error) {
 	}
 	l.mu.Lock()
 	for id, p := range l.producers.ByID {
-		if f.copy.producers.ByID[id] == nil { // its batches were deleted
+		// Its batches were deleted. A later transaction that the copy lacks comes from damage.
+		if f.copy.producers.ByID[id] == nil && p.TxnFirst < l.localStart() {
 			f.copy.producers.Load(*p)
 		}
 	}

@@ -340,6 +340,12 @@ func (l *Log) replayProducers(state *logfile.Producers, s *segment, from int64) 
 	defer l.env.scan.Put(buf)
 	scan := s.scanner(h, t.pos, s.size, *buf)
 	for scan.Next() {
+		// A wrong header would open a transaction that never ends, or hide its marker.
+		if err := scan.CheckCRC(); logfile.IsBadCRC(err) {
+			return l.corruptAt(s, scan.Header.BaseOffset(), scan.Pos, err.Error())
+		} else if err != nil {
+			return l.readFailed(err)
+		}
 		if !scan.Header.HasProducer() {
 			continue
 		}
