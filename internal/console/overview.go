@@ -83,5 +83,8 @@ func (v *visit) loadPlots() []plot {
 		newPlot("Produce latency of this node, ms", plainUnit, []string{"p50", "p99"}, history, func(s Sample) (time.Time, []float64) {
 			return s.At, []float64{s.ProduceP50.Seconds() * 1e3, s.ProduceP99.Seconds() * 1e3}
 		}),
+		newPlot("Flush latency of this node, ms", plainUnit, []string{"p50", "p99"}, history, func(s Sample) (time.Time, []float64) {
+			return s.At, []float64{s.FlushP50.Seconds() * 1e3, s.FlushP99.Seconds() * 1e3}
+		}),
 	}
 }
