@@ -229,7 +229,7 @@ func (f *flusher) round() {
 	if !all { // a file stays open until it is synced
 		rest = f.dir.journal.flush(logs)
 	}
-	if f.bulk(len(rest)) && (all || !f.paces() || f.mostOfTheDirty(rest)) {
+	if all && f.bulk(len(rest)) || f.usesSyncfs(rest) {
 		f.flushTogether(iosched.Flush, rest, f.syncer)
 	} else {
 		f.flushEach(rest)
@@ -291,6 +291,11 @@ func (f *flusher) width() int {
 // paces tells whether background work must leave the disk to the rounds. Otherwise it may use syncfs.
 func (f *flusher) paces() bool {
 	return f.method != config.FlushSyncfs && !f.ending.Load() && f.dir.disk.Pacing()
+}
+
+// usesSyncfs tells how a round syncs the logs.
+func (f *flusher) usesSyncfs(logs []*Log) bool {
+	return len(logs) > 0 && f.bulk(len(logs)) && (!f.paces() || f.mostOfTheDirty(logs))
 }
 
 // mostOfTheDirty tells whether a syncfs would write little more than the logs. It also writes

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"ottla/internal/iosched"
 	"ottla/internal/storage/logfile"
 	"ottla/internal/testkit/race"
 	"ottla/internal/vfs"
@@ -205,4 +206,15 @@ func TestSyncfsOnlyWhereNobodyWaits(t *testing.T) {
 		t.Error("a round of all dirty logs got a sync for each")
 	}
 	r.powerLoss().want(19, r.values(19)...)
+}
+
+func TestRoundWithSyncfsWritesNothingTwice(t *testing.T) {
+	r := newJournalRig(t, syncfsLogs+1).pace()
+	for p := range syncfsLogs {
+		r.append(p, strings.Repeat("x", maxEntryBytes))
+	}
+	if r.round("small"); r.m.Disks()[0].Kinds[iosched.Journal].Bytes > 0 {
+		t.Error("the round has written a frame")
+	}
+	r.powerLoss().want(syncfsLogs, "first", "small")
 }
