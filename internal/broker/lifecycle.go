@@ -131,7 +131,7 @@ func (n *Node) registration() *kmsg.BrokerRegistrationRequest {
 		if n.static.Ottla.Durability == config.Fsync {
 			mode.MaxSupportedVersion = 1
 		}
-		req.Features = append(req.Features, mode)
+		req.Features = append(req.Features, mode, kmsg.BrokerRegistrationRequestFeature{Name: controller.FeatureLogEnds})
 		req.Features = append(req.Features, controller.MemoryFeature(n.static.Ottla.MemoryMax)...)
 		req.Features = append(req.Features, n.keepsFeatures()...)
 	}
@@ -147,6 +147,9 @@ func (n *Node) registration() *kmsg.BrokerRegistrationRequest {
 	return req
 }
 
+// maxLogEnds keeps a heartbeat within the limit of its frame.
+const maxLogEnds = 10_000
+
 // heartbeat sends the controller one heartbeat, with the broker's metadata offset and
 // whether it wants to shut down.
 func (n *Node) heartbeat(ctx context.Context, wantShutdown bool) (*kmsg.BrokerHeartbeatResponse, protocol.Code) {
@@ -157,6 +160,9 @@ func (n *Node) heartbeat(ctx context.Context, wantShutdown bool) (*kmsg.BrokerHe
 	req.WantShutdown = wantShutdown
 	req.WantFence = n.replication.Stalled()
 	req.OfflineLogDirs, req.CordonedLogDirs = n.offlineDirs(), n.cordonedDirs()
+	if ends := n.replicas.LogEnds(maxLogEnds); len(ends) > 0 {
+		req.UnknownTags.Set(protocol.LogEndsTag, protocol.AppendLogEnds(nil, ends))
+	}
 	session := n.static.Metadata.BrokerSessionTimeout
 	timeout := session / 2
 	if n.transport.KafkaLeads() { // only the controller knows its session, so the broker relies on a short one

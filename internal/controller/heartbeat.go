@@ -43,7 +43,11 @@ func (c *Controller) receiveHeartbeat(ctx context.Context, req *kmsg.BrokerHeart
 	if err != nil {
 		return failedHeartbeat(req, err), nil
 	}
-	if img := c.Image(); s.epoch == req.BrokerEpoch && s.changed <= img.Offset && changesNothing(img.Broker(req.BrokerID), req) {
+	_, hasLogEnds := protocol.Tag(&req.UnknownTags, protocol.LogEndsTag)
+	if !hasLogEnds {
+		s.logEnds = nil
+	}
+	if img := c.Image(); s.epoch == req.BrokerEpoch && !hasLogEnds && s.changed <= img.Offset && changesNothing(img.Broker(req.BrokerID), req) {
 		return heartbeatResponse(req, unfenced, s.registered, max(img.Offset, c.proposedOffset)), nil
 	}
 	decided := make(chan *kmsg.BrokerHeartbeatResponse, 1)
@@ -64,7 +68,11 @@ func changesCordons(b *metadata.Broker, req *kmsg.BrokerHeartbeatRequest) bool {
 func (c *Controller) decideHeartbeat(ctx context.Context, req *kmsg.BrokerHeartbeatRequest) *kmsg.BrokerHeartbeatResponse {
 	resp, err := submit(ctx, c, func(v *view) (outcome[*kmsg.BrokerHeartbeatResponse], error) {
 		changed := c.markChanged(req.BrokerID, undecided)
+		sent := c.noteLogEnds(v, req)
 		records, resp, err := heartbeat(v, req, c.pulse(req.BrokerID))
+		if err == nil && len(records) == 0 { // otherwise v is outdated, and the next heartbeat does it
+			records = electLongest(v, sent)
+		}
 		return outcome[*kmsg.BrokerHeartbeatResponse]{records: records, reply: resp, proposed: func(last int64) {
 			if len(records) > 0 || changed == undecided {
 				changed = last

@@ -31,8 +31,8 @@ const (
 //     eligible leader replicas (ELR). They hold every committed record, because
 //     nothing is committed below that size. At or above it, the ELR is empty.
 //  3. The leader is elected from the ISR, or from the ELR if the ISR is empty. If both
-//     are empty, the last leader is chosen. The last resort is any live replica, if
-//     the topic allows it.
+//     are empty, the longest log is chosen (longest_log.go). The last resort is any live
+//     replica, if the topic allows it.
 //  4. The fields that changed go into the record.
 type partitionChange struct {
 	topic metadata.UUID
@@ -159,11 +159,11 @@ func (c *partitionChange) chooseLeader() (leader int32, unclean bool) {
 	if i := slices.IndexFunc(c.replicas, c.canLead); i >= 0 {
 		return c.replicas[i], false
 	}
-	if c.lastLeaderCanLead() {
-		return c.old.LastKnownELR[0], true
+	if c.lastLeaderCanLead() && (c.election >= electUnclean || !c.awaitsLogEnds()) {
+		return c.longest(c.old.LastKnownELR[0]), true
 	}
 	if i := slices.IndexFunc(c.replicas, c.acceptable); i >= 0 && c.election >= electUnclean {
-		return c.replicas[i], true
+		return c.longest(c.replicas[i]), true
 	}
 	if i := slices.IndexFunc(c.replicas, c.view.active); i >= 0 && c.election == electEmpty {
 		// The broker chooses a log dir, or reports the replica as lost while one is offline.
@@ -180,7 +180,7 @@ func (c *partitionChange) canLead(replica int32) bool {
 }
 
 // lastLeaderCanLead reports whether the ISR and ELR are empty and the last leader is
-// available again. It has more data than any other replica.
+// available again.
 func (c *partitionChange) lastLeaderCanLead() bool {
 	return c.elr && len(c.isr)+len(c.targetELR) == 0 && len(c.old.LastKnownELR) == 1 && c.acceptable(c.old.LastKnownELR[0])
 }

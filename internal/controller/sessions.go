@@ -34,6 +34,8 @@ type session struct {
 	registered, shutdown, offset int64
 	// changed is the offset from which the Image has the broker's latest state, or undecided.
 	changed int64
+	// logEnds are kept while its heartbeats have any.
+	logEnds logEnds
 }
 
 // undecided is session.changed from the start of a decision about the broker until one

@@ -31,6 +31,8 @@ type view struct {
 	checked map[string]error
 	// collides finds the existing topic with which a new one collides.
 	collides func(name string) string
+	// logEnds has, by broker, the log ends of its registered incarnation.
+	logEnds map[int32]logEnds
 	// admitted is what the earlier parts of the request add.
 	admitted additions
 	// quota is the mutation quota of the request; nil is none.

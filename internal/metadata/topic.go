@@ -118,6 +118,9 @@ func (p *Partition) Equal(q *Partition) bool {
 // idKey returns the key of an id in a Map. Keys sort like the bytes of the ids.
 func idKey(id UUID) string { return string(id[:]) }
 
+// Incomplete tells whether no replica is known to have all committed records.
+func (p *Partition) Incomplete() bool { return len(p.ISR)+len(p.ELR) == 0 }
+
 // TopicByName returns a topic, nil if no topic has that name.
 func (img *Image) TopicByName(name string) *Topic {
 	t, _ := img.topicNames.Get(name)

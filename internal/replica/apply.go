@@ -125,6 +125,7 @@ func (m *Manager) end(t *metadata.Topic, partition int32) bool {
 	delete(m.failed, k)
 	if p != nil && p.tp.TopicID == t.ID {
 		delete(m.partitions, k)
+		delete(m.incomplete, k)
 	}
 	m.mu.Unlock()
 	if p != nil && p.tp.TopicID == t.ID {
@@ -152,6 +153,7 @@ func (m *Manager) enter(img *metadata.Image, d metadata.TopicDelta) (errs []erro
 			continue
 		}
 		p.apply(now, c)
+		m.noteIncomplete(p, now)
 		elected = elected || now.Leader == m.options.NodeID && len(now.Replicas) > 1
 	}
 	if elected {

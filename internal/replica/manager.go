@@ -83,6 +83,8 @@ type Manager struct {
 	// failed holds the partitions of this node whose log could not be opened or
 	// created, with the error.
 	failed map[key]error
+	// incomplete has the leader epochs of the partitions of LogEnds.
+	incomplete map[key]int32
 	// held are the topics of Hold, sorted. emptied are those of Emptied.
 	held, emptied []string
 	// offline holds the failed log dirs, by id. A dir may fail between the
@@ -108,6 +110,7 @@ func NewManager(o Options) *Manager {
 		o.Metrics = new(metrics.Metrics)
 	}
 	m := &Manager{options: o, partitions: map[key]*Partition{}, failed: map[key]error{}, offline: map[[16]byte]storage.DirFailure{}}
+	m.incomplete = map[key]int32{}
 	m.image.Store(metadata.Empty())
 	m.deleted = topicsOnDisk(o.Storage)
 	m.options.image, m.options.active = m.image.Load, new(activeList)

@@ -1,0 +1,143 @@
+package controller
+
+import (
+	"maps"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/metadata"
+	"ottla/internal/protocol"
+)
+
+// When the ISR and the ELR are empty, no replica is known to have all committed records. The
+// longest log then leads, as in the unclean recovery of KIP-966:
+//
+//  1. Each broker sends the ends of such logs with its heartbeats. They are valid for its broker
+//     epoch and the partition's leader epoch. A new controller gets them again.
+//  2. The election waits for the last leader, and for every other replica on a registered broker,
+//     unless its log dir is offline.
+//  3. The highest leader epoch of the last record wins, then the highest offset.
+//
+// Rejected: the last leader, as in Kafka. After a crash of all brokers that is the one which
+// returns last, whatever it has lost. Also rejected: waiting only for the former members of the
+// ELR. The first broker to return leaves an ISR that is still large enough, so it never is one.
+
+// FeatureLogEnds is registered by the brokers that do step 1. It is never finalized.
+const FeatureLogEnds = "ottla.log.ends"
+
+type partitionID struct {
+	topic metadata.UUID
+	index int32
+}
+
+// logEnds is what one incarnation of a broker has sent. It is immutable.
+type logEnds map[partitionID]protocol.LogEnd
+
+// sentLogEnds returns the log ends of all brokers that have sent any.
+func (c *Controller) sentLogEnds() (all map[int32]logEnds) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for id, s := range c.sessions {
+		if len(s.logEnds) == 0 {
+			continue
+		}
+		if all == nil {
+			all = map[int32]logEnds{}
+		}
+		all[id] = s.logEnds
+	}
+	return all
+}
+
+// noteLogEnds adds the log ends of a heartbeat to the session and to v, and returns them.
+func (c *Controller) noteLogEnds(v *view, req *kmsg.BrokerHeartbeatRequest) []protocol.LogEnd {
+	value, _ := protocol.Tag(&req.UnknownTags, protocol.LogEndsTag)
+	sent := protocol.ParseLogEnds(value)
+	if len(sent) == 0 || v.checkBrokerEpoch(req.BrokerID, req.BrokerEpoch) != nil {
+		return nil
+	}
+	ends := logEnds{}
+	maps.Copy(ends, v.logEnds[req.BrokerID])
+	for _, e := range sent {
+		ends[partitionID{e.TopicID, e.Partition}] = e
+	}
+	maps.DeleteFunc(ends, func(_ partitionID, e protocol.LogEnd) bool { return v.awaiting(e) == nil })
+	c.mu.Lock()
+	if s := c.sessions[req.BrokerID]; s != nil {
+		s.logEnds = ends
+	}
+	c.mu.Unlock()
+	v.logEnds = c.sentLogEnds()
+	return sent
+}
+
+// awaiting returns the partition whose election needs a log end, or nil.
+func (v *view) awaiting(e protocol.LogEnd) *metadata.Partition {
+	if t := v.img.TopicByID(e.TopicID); t != nil {
+		if p := t.Partition(e.Partition); p != nil && p.Incomplete() && p.LeaderEpoch == e.LeaderEpoch {
+			return p
+		}
+	}
+	return nil
+}
+
+// electLongest decides the elections that log ends have made possible.
+func electLongest(v *view, sent []protocol.LogEnd) (records []metadata.Message) {
+	decided := map[*metadata.Partition]bool{}
+	for _, e := range sent {
+		if p := v.awaiting(e); p != nil && !decided[p] {
+			decided[p] = true
+			if m := v.change(v.img.TopicByID(e.TopicID), p).build(); m != nil {
+				records = append(records, m)
+			}
+		}
+	}
+	return records
+}
+
+// logEnd returns what a replica has sent in the current leader epoch.
+func (c *partitionChange) logEnd(replica int32) (protocol.LogEnd, bool) {
+	e, sent := c.view.logEnds[replica][partitionID{c.topic, c.old.ID}]
+	return e, sent && e.LeaderEpoch == c.old.LeaderEpoch
+}
+
+// awaitsLogEnds tells whether step 2 goes on. Nothing is awaited beside Apache Kafka or an
+// earlier release, which would never send it.
+func (c *partitionChange) awaitsLogEnds() bool {
+	awaits := false
+	for _, id := range c.replicas {
+		b := c.view.img.Broker(id)
+		if b == nil {
+			continue
+		}
+		if !hasFeature(b, FeatureLogEnds) {
+			return false
+		}
+		_, sent := c.logEnd(id)
+		awaits = awaits || !b.Active() || c.acceptable(id) && !sent
+	}
+	return awaits && len(c.replicas) > 1
+}
+
+// longest returns the acceptable replica with the longest log. It is preferred unless
+// another one is known to have a longer log.
+func (c *partitionChange) longest(preferred int32) int32 {
+	best, sent := c.logEnd(preferred)
+	if !sent {
+		return preferred
+	}
+	for _, id := range c.replicas {
+		if e, sent := c.logEnd(id); sent && c.acceptable(id) && longer(e, best) {
+			preferred, best = id, e
+		}
+	}
+	return preferred
+}
+
+// longer compares only the offsets if a log has no record: retention may have emptied it.
+func longer(a, b protocol.LogEnd) bool {
+	if a.LastEpoch != b.LastEpoch && min(a.LastEpoch, b.LastEpoch) >= 0 {
+		return a.LastEpoch > b.LastEpoch
+	}
+	return a.Offset > b.Offset
+}
