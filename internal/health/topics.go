@@ -58,15 +58,24 @@ type tally struct {
 	awaited    []int32
 }
 
-func (t *tally) add(topic string, p *Partition, inSync []int32) {
+func (t *tally) add(topic string, p *Partition, inSync []int32, runs map[int32]bool) {
 	if t.partitions++; len(t.topics) == 0 || t.topics[len(t.topics)-1] != topic {
 		t.topics = append(t.topics, topic)
 	}
 	for _, id := range p.Replicas {
-		if !slices.Contains(inSync, id) && !slices.Contains(t.awaited, id) {
+		if p.awaits(id, inSync, runs[id]) && !slices.Contains(t.awaited, id) {
 			t.awaited = append(t.awaited, id)
 		}
 	}
+}
+
+// awaits tells whether the partition waits for a replica. An election waits only for brokers that
+// do not run: for those with all committed records, or for all if none is known to have them.
+func (p *Partition) awaits(id int32, inSync []int32, runs bool) bool {
+	if p.Leader >= 0 {
+		return !slices.Contains(inSync, id)
+	}
+	return !runs && (len(p.ISR)+len(p.ELR) == 0 || slices.Contains(p.ISR, id) || slices.Contains(p.ELR, id))
 }
 
 func (t *tally) report(r *Report, c condition) {
@@ -97,10 +106,10 @@ func (c *Cluster) checkTopics(r *Report, node int32) {
 			p := &t.Partitions[i]
 			inSync = slices.DeleteFunc(append(inSync[:0], p.ISR...), func(id int32) bool { return !runs[id] })
 			if found := t.condition(p, inSync, node); found != unaffected {
-				tallies[found].add(t.Name, p, inSync)
+				tallies[found].add(t.Name, p, inSync, runs)
 			}
 			if t.Internal && len(p.Replicas) < safeReplicas && len(c.Brokers) >= safeReplicas {
-				tallies[fewInternalReplicas].add(t.Name, p, inSync)
+				tallies[fewInternalReplicas].add(t.Name, p, inSync, runs)
 			}
 		}
 	}
