@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -84,7 +85,7 @@ func writeTopic(w io.Writer, t client.Topic) {
 		if p.Error != nil {
 			failure = p.Error.Code
 		}
-		table.row(p.Partition, p.Leader, p.LeaderEpoch, display.IDs(p.Replicas), display.IDs(p.ISR), display.IDs(p.Offline),
+		table.row(p.Partition, cmp.Or(unlessNegative(int64(p.Leader)), "none"), p.LeaderEpoch, display.IDs(p.Replicas), display.IDs(p.ISR), display.IDs(p.Offline),
 			unlessNegative(p.StartOffset), unlessNegative(p.EndOffset), failure)
 	}
 	table.write(w)

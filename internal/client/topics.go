@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -70,13 +71,12 @@ func ListTopics(ctx context.Context, cl *kgo.Client, internal bool) ([]ListedTop
 
 // DescribeTopics describes topics, sorted by name.
 func DescribeTopics(ctx context.Context, cl *kgo.Client, names []string) ([]Topic, error) {
-	admin := kadm.NewClient(cl)
-	topics, err := admin.ListTopicsWithInternal(ctx, names...)
+	topics, err := kadm.NewClient(cl).ListTopicsWithInternal(ctx, names...)
 	if err != nil {
 		return nil, err
 	}
 	there := slices.DeleteFunc(topics.Names(), func(name string) bool { return topics[name].Err != nil })
-	starts, ends, configs, err := describeMore(ctx, admin, there)
+	starts, ends, configs, err := describeMore(ctx, cl, topics, there)
 	if err != nil {
 		return nil, err
 	}
@@ -90,17 +90,17 @@ func DescribeTopics(ctx context.Context, cl *kgo.Client, names []string) ([]Topi
 
 // describeMore fetches offsets and configs. A partition without a leader has no
 // offsets, which is not an error here.
-func describeMore(ctx context.Context, admin *kadm.Client, names []string) (starts, ends kadm.ListedOffsets, set map[string]map[string]string, err error) {
+func describeMore(ctx context.Context, cl *kgo.Client, topics kadm.TopicDetails, names []string) (starts, ends kadm.ListedOffsets, set map[string]map[string]string, err error) {
 	if len(names) == 0 {
 		return nil, nil, nil, nil
 	}
-	if starts, err = admin.ListStartOffsets(ctx, names...); err != nil {
+	if starts, err = offsetsOfLed(ctx, cl, topics, earliestOffset); err != nil {
 		return nil, nil, nil, err
 	}
-	if ends, err = admin.ListEndOffsets(ctx, names...); err != nil {
+	if ends, err = offsetsOfLed(ctx, cl, topics, latestOffset); err != nil {
 		return nil, nil, nil, err
 	}
-	configs, err := admin.DescribeTopicConfigs(ctx, names...)
+	configs, err := kadm.NewClient(cl).DescribeTopicConfigs(ctx, names...)
 	if err != nil {
 		return nil, nil, nil, err
 	}
@@ -114,6 +114,47 @@ func describeMore(ctx context.Context, admin *kadm.Client, names []string) (star
 		}
 	}
 	return starts, ends, set, nil
+}
+
+// The timestamps by which ListOffsets asks for the two ends of a log.
+const (
+	earliestOffset = -2
+	latestOffset   = -1
+)
+
+// offsetsOfLed lists an offset of each partition that has a leader. kadm would retry the others
+// and then fail.
+func offsetsOfLed(ctx context.Context, cl *kgo.Client, topics kadm.TopicDetails, timestamp int64) (kadm.ListedOffsets, error) {
+	req, offsets := kmsg.NewPtrListOffsetsRequest(), kadm.ListedOffsets{}
+	for _, t := range topics.Sorted() {
+		asked := kmsg.ListOffsetsRequestTopic{Topic: t.Topic}
+		for _, p := range t.Partitions.Sorted() {
+			if p.Leader >= 0 {
+				asked.Partitions = append(asked.Partitions, kmsg.ListOffsetsRequestTopicPartition{Partition: p.Partition, CurrentLeaderEpoch: -1, Timestamp: timestamp})
+			}
+		}
+		if offsets[t.Topic] = map[int32]kadm.ListedOffset{}; asked.Partitions != nil {
+			req.Topics = append(req.Topics, asked)
+		}
+	}
+	if req.Topics == nil {
+		return offsets, nil
+	}
+	for _, shard := range cl.RequestSharded(ctx, req) {
+		if kerr.IsRetriable(shard.Err) {
+			continue // the leader has gone meanwhile
+		} else if shard.Err != nil {
+			return nil, shard.Err
+		}
+		for _, t := range shard.Resp.(*kmsg.ListOffsetsResponse).Topics {
+			for _, p := range t.Partitions {
+				if of, asked := offsets[t.Topic]; asked {
+					of[p.Partition] = kadm.ListedOffset{Offset: p.Offset, Err: kerr.ErrorForCode(p.ErrorCode)}
+				}
+			}
+		}
+	}
+	return offsets, nil
 }
 
 func describeTopic(t kadm.TopicDetail, starts, ends kadm.ListedOffsets, configs map[string]string) Topic {
