@@ -132,6 +132,7 @@ func (n *Node) registration() *kmsg.BrokerRegistrationRequest {
 			mode.MaxSupportedVersion = 1
 		}
 		req.Features = append(req.Features, mode, kmsg.BrokerRegistrationRequestFeature{Name: controller.FeatureLogEnds})
+		req.Features = append(req.Features, kmsg.BrokerRegistrationRequestFeature{Name: controller.FeatureTopicDurability})
 		req.Features = append(req.Features, controller.MemoryFeature(n.static.Ottla.MemoryMax)...)
 		req.Features = append(req.Features, n.keepsFeatures()...)
 	}

@@ -71,6 +71,7 @@ func (n *Node) openController(context.Context) error {
 	n.controller = controller.New(controller.Options{
 		NodeID: n.static.NodeID, Config: n.static, Rand: n.env.random("controller"), Elapsed: n.clock.Elapsed, Log: n.env.Log,
 		FirstUsers: n.firstUsers, KRaftVersion: func() int16 { return int16(n.kraftVersion.Load()) }, Ended: n.transport.Ended, Refuses: n.refuses,
+		Voters: n.voterIDs,
 	})
 	n.initControllerHandler()
 	return nil

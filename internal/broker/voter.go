@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/config"
+	"ottla/internal/controller"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 )
@@ -65,6 +66,7 @@ func (n *Node) registerController(ctx context.Context) error {
 	for _, f := range metadata.SupportedFeatures() {
 		req.Features = append(req.Features, kmsg.ControllerRegistrationRequestFeature{Name: f.Name, MinSupportedVersion: f.Min, MaxSupportedVersion: f.Max})
 	}
+	req.Features = append(req.Features, kmsg.ControllerRegistrationRequestFeature{Name: controller.FeatureTopicDurability})
 	return n.repeat(ctx, "register as a controller", func() (bool, error) {
 		if level := n.controller.Image().MetadataVersion(); level < controllersLevel || n.controllerRegistered() {
 			return level > 0, nil

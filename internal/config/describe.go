@@ -172,11 +172,11 @@ func (b *Broker) DescribeGroup(overrides map[string]string) []Entry {
 }
 
 // described lists the names shown for a scope, sorted: all keys of the table
-// except internal ones and extensions, and all keys that are set.
+// except internal ones and extensions, all keys that are set, and a topic's durability.
 func described(scope Scope, set map[string]string) []string {
 	names := sortedNames(set)
 	for _, k := range theIndex().sorted[scope] {
-		if !k.Internal && !k.DynamicOnly && !k.Extension {
+		if !k.Internal && !k.DynamicOnly && (!k.Extension || k.Name == TopicDurability) {
 			names = append(names, k.Name)
 		}
 	}

@@ -11,7 +11,7 @@ var ottlaKeys = []Key{
 		used),
 	key("ottla.durability", String, "fsync",
 		"When a record counts as written. fsync: when it is on disk, so that acknowledged records survive a "+
-			"power loss. page-cache: when the operating system has it, as in Kafka.",
+			"power loss. page-cache: when the operating system has it, as in Kafka. A topic can override it.",
 		oneOf("fsync", "page-cache"), used),
 	key("ottla.transaction.hanging", String, "end",
 		"What a leader does with an open transaction that no coordinator will end. end: it writes the missing "+

@@ -107,6 +107,14 @@ var topicKeys = []Key{
 		"The controller raises min.insync.replicas to this number when each partition has one more replica "+
 			"in sync, and then deletes the key. A change of min.insync.replicas deletes it, too.",
 		between(1, 2), extension, used),
+	key(TopicDurability, String, "fsync",
+		"When a record of this topic counts as written. fsync: when it is on disk. page-cache: when the operating system "+
+			"has it, so that a power loss can cost acknowledged records. Internal topics refuse page-cache.",
+		oneOf("fsync", "page-cache"), extension, used, from(same("ottla.durability"))),
+	key(DurabilityPending, Boolean, null,
+		"Present after a change from page-cache to fsync, until every replica has flushed its records. Until then the topic "+
+			"is only as safe as with page-cache. Only the controller sets and deletes it.",
+		extension, used),
 	key("ottla.quota.storage.bytes", Long, null,
 		"Size of the topic in bytes, without its copies on followers, from which on Produce is refused with "+
 			"POLICY_VIOLATION. Reads and retention continue. Not set: no limit.",

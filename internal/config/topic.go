@@ -45,6 +45,8 @@ type Topic struct {
 	// CompactionPaused is set while a config that compaction depends on is not in force.
 	CompactionPaused bool
 
+	durability         Durability // the topic's own, if it has one
+	hasDurability      bool
 	levels             levels
 	segmentForTests    int32
 	hasSegmentForTests bool
@@ -101,6 +103,7 @@ type PartitionReplica struct{ Partition, Broker int32 }
 // *Error. An invalid override affects only its own key, and deletes nothing.
 func (b *Broker) Topic(overrides map[string]string) (Topic, error) {
 	t := b.topic
+	t.durability, t.hasDurability = OwnDurability(overrides)
 	var fail *Error
 	for name, text := range overrides {
 		k := lookup(ScopeTopic, name)

@@ -71,7 +71,7 @@ func registerBroker(v *view, req *kmsg.BrokerRegistrationRequest, connected bool
 	if amend {
 		m.Fenced, m.InControlledShutdown, m.BrokerEpoch = old.Fenced, old.InControlledShutdown, old.Epoch
 	} else {
-		records = shutDown(v, req.BrokerID, cleanShutdown(v, old, req))
+		records = shutDown(v, req.BrokerID, func(topic string) bool { return cleanShutdown(v, old, req, topic) })
 		m.BrokerEpoch = v.nextOffset() + int64(len(records))
 	}
 	resp := req.ResponseKind().(*kmsg.BrokerRegistrationResponse)
@@ -149,27 +149,34 @@ func shareLogDir(b *metadata.Broker, dirs []metadata.UUID) bool {
 }
 
 // cleanShutdown reports whether the new incarnation has all data that the old one
-// wrote (R11). It must still have all its log dirs. Then a clean shutdown proves it
-// (KIP-966), and so does a durable cluster, where acknowledged data was on disk.
-func cleanShutdown(v *view, old *metadata.Broker, req *kmsg.BrokerRegistrationRequest) bool {
+// wrote to a topic (R11). It must still have all its log dirs. Then a clean shutdown proves it
+// (KIP-966), and so does a durable topic, where acknowledged data was on disk.
+func cleanShutdown(v *view, old *metadata.Broker, req *kmsg.BrokerRegistrationRequest, topic string) bool {
 	switch {
 	case old == nil, slices.ContainsFunc(old.LogDirs, func(id metadata.UUID) bool { return !slices.Contains(req.LogDirs, id) }):
 		return false
 	case req.Version >= 3 && req.PreviousBrokerEpoch >= 0:
 		return req.PreviousBrokerEpoch == old.Epoch // an earlier one is from an older copy
 	}
-	return durable(v, old)
+	return durableFor(v, old, topic)
 }
 
 // shutDown removes the leaderships and ISR memberships of a broker whose process has
 // ended.
-func shutDown(v *view, broker int32, clean bool) []metadata.Message {
-	if !clean && v.elrEnabled() {
-		return leaderChanges(v, metadata.NoLeader, broker, func(p *metadata.Partition) bool {
-			return slices.Contains(p.ISR, broker) || slices.Contains(p.ELR, broker)
-		})
+func shutDown(v *view, broker int32, clean func(topic string) bool) []metadata.Message {
+	var kept, lost []*metadata.Topic
+	for t := range v.img.Topics() {
+		if !v.elrEnabled() || clean(t.Name) {
+			kept = append(kept, t)
+		} else {
+			lost = append(lost, t)
+		}
 	}
-	return leaderChanges(v, broker, metadata.NoLeader, inISR(broker))
+	electable := func(p *metadata.Partition) bool {
+		return slices.Contains(p.ISR, broker) || slices.Contains(p.ELR, broker)
+	}
+	return append(leaderChangesIn(v, slices.Values(kept), broker, metadata.NoLeader, inISR(broker)),
+		leaderChangesIn(v, slices.Values(lost), metadata.NoLeader, broker, electable)...)
 }
 
 func inISR(broker int32) func(*metadata.Partition) bool {

@@ -1,6 +1,7 @@
 package controller
 
 import (
+	"cmp"
 	"errors"
 	"maps"
 	"math"
@@ -40,6 +41,9 @@ func alterResource(v *view, at metadata.ConfigResource, ops []configOp, created 
 	}
 	var records []metadata.Message
 	for _, op := range yieldMinISR(at, ops) {
+		if op.name == config.DurabilityPending {
+			continue // not refused: requests that copy or replace all configs name it
+		}
 		old, had := current[op.name]
 		value, err := op.apply(at, old, had)
 		if err != nil {
@@ -68,7 +72,7 @@ func alterResource(v *view, at metadata.ConfigResource, ops []configOp, created 
 				return nil, protocol.Errorf(protocol.InvalidConfig,
 					"The configuration value cannot be added because it exceeds the maximum value size of %d bytes.", math.MaxInt16)
 			}
-			if err := checkExtension(v, at, op.name); err != nil {
+			if err := cmp.Or(checkExtension(v, at, op.name), checkTopicDurability(v, at, op.name, *value)); err != nil {
 				return nil, err
 			}
 		}
@@ -77,12 +81,13 @@ func alterResource(v *view, at metadata.ConfigResource, ops []configOp, created 
 	if err := validateConfigs(v, at, next); err != nil {
 		return nil, err
 	}
-	if !created {
-		if err := checkExists(v, at); err != nil {
-			return nil, err
-		}
+	if created || at.Type != metadata.ResourceTopic {
+		return records, nil
 	}
-	return records, nil
+	if err := checkExists(v, at); err != nil {
+		return nil, err
+	}
+	return append(records, pendingDurability(v, at.Name, next)...), nil
 }
 
 // apply returns the value after the operation, or nil if there is none.

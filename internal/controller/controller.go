@@ -7,7 +7,7 @@
 //	topics      create_topics.go delete_topics.go partitions.go placement.go capacity.go growth.go topic_name.go
 //	leaders     elections.go balance.go alter_partition.go partition_change.go longest_log.go reassignments.go
 //	brokers     brokers.go heartbeat.go directories.go producer_ids.go controllers.go
-//	configs     configs.go config_ops.go client_metrics.go
+//	configs     configs.go config_ops.go client_metrics.go topic_durability.go
 //	security    acls.go users.go tokens.go
 //	features    features.go bootstrap.go
 //
@@ -68,6 +68,8 @@ type Options struct {
 	// Refuses dials a broker and tells whether its machine refuses. Both may be nil.
 	Ended   func(nodeID int32) bool
 	Refuses func(*metadata.Broker) bool
+	// Voters returns the ids of the quorum's voters. If it is nil, all registered controllers vote.
+	Voters func() []int32
 }
 
 // Controller is this node's controller. It is active while the node leads the quorum.
@@ -96,6 +98,7 @@ type Controller struct {
 	// appliedOffset is the Image's offset. It advances after subscribers are notified.
 	appliedOffset  int64
 	proposedOffset int64 // of the tip
+	pendingOffset  int64 // no change to fsync is later
 	sessions       map[int32]*session
 	closed         bool
 	former         int32 // the last leader before the current one, -1 for none
@@ -215,7 +218,7 @@ func (c *Controller) applied(img *metadata.Image, leaderChange bool) {
 	}
 	c.waiters = c.waiters[n:]
 	if leaderChange && !c.role.active && !c.closed && c.role.leader == c.o.NodeID && c.role.epoch == img.Epoch {
-		c.role.active, c.proposedOffset = true, img.Offset
+		c.role.active, c.proposedOffset, c.pendingOffset = true, img.Offset, img.Offset
 		c.openSessions(img)
 		c.background.Go(c.bootstrap)
 	}

@@ -23,18 +23,23 @@ func registeredMode(b *metadata.Broker) (fsync, told bool) {
 	return false, false
 }
 
-// durable tells whether all that a broker has acknowledged is on its disk. Apache Kafka
+// durable tells whether all that a broker has acknowledged is on its disk, by default. Apache Kafka
 // does not promise that, and may have run on this very node before.
 func durable(v *view, b *metadata.Broker) bool {
 	if fsync, told := registeredMode(b); told {
 		return fsync
 	}
+	return v.alone() && v.cfg.Ottla.Durability == config.Fsync
+}
+
+// alone tells whether no broker is registered but this node.
+func (v *view) alone() bool {
 	for other := range v.img.Brokers() {
 		if other.ID != v.nodeID {
 			return false
 		}
 	}
-	return v.cfg.Ottla.Durability == config.Fsync
+	return true
 }
 
 // checkDurability refuses a broker whose mode differs from that of a running one.

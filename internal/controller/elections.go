@@ -134,8 +134,12 @@ func electedPartition(p int32, err error) kmsg.ElectLeadersResponseTopicPartitio
 // The broker remove loses its leaderships and ISR memberships. The broker unclean also
 // leaves the ELR. NoLeader means no broker. v must reflect the new state of the
 // brokers.
-func leaderChanges(v *view, remove, unclean int32, affected func(*metadata.Partition) bool) (records []metadata.Message) {
-	for t := range v.img.Topics() {
+func leaderChanges(v *view, remove, unclean int32, affected func(*metadata.Partition) bool) []metadata.Message {
+	return leaderChangesIn(v, v.img.Topics(), remove, unclean, affected)
+}
+
+func leaderChangesIn(v *view, topics iter.Seq[*metadata.Topic], remove, unclean int32, affected func(*metadata.Partition) bool) (records []metadata.Message) {
+	for t := range topics {
 		var common partitionChange
 		for p := range t.Partitions() {
 			if !affected(p) {

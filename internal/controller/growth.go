@@ -83,8 +83,8 @@ func countBrokers(img *metadata.Image) (placeable, active int) {
 	return placeable, active
 }
 
-// RunGrowth brings topics to their targets until ctx is done, whenever this controller
-// is active.
+// RunGrowth brings topics to their targets, and ends their changes to fsync, until ctx is done,
+// whenever this controller is active.
 func (c *Controller) RunGrowth(ctx context.Context) {
 	for {
 		select {
@@ -99,6 +99,9 @@ func (c *Controller) RunGrowth(ctx context.Context) {
 		for at, configs := range img.AllConfigs() {
 			if at.Type == metadata.ResourceTopic && (configs[config.TargetReplicas] != "" || configs[config.TargetMinISR] != "" || smallCatalog(img, at.Name)) {
 				c.grow(ctx, at.Name)
+			}
+			if _, pending := configs[config.DurabilityPending]; pending && at.Type == metadata.ResourceTopic {
+				c.confirmDurability(ctx, at.Name)
 			}
 		}
 		select {

@@ -34,6 +34,8 @@ type session struct {
 	registered, shutdown, offset int64
 	// changed is the offset from which the Image has the broker's latest state, or undecided.
 	changed int64
+	// flushed is offset as of the last heartbeat without an offline log dir.
+	flushed int64
 	// logEnds are kept while its heartbeats have any.
 	logEnds logEnds
 }
@@ -197,6 +199,9 @@ func (c *Controller) touch(req *kmsg.BrokerHeartbeatRequest) (*session, error) {
 	if s.epoch == req.BrokerEpoch {
 		s.offset, s.connected = req.CurrentMetadataOffset, true
 		c.startTimer(req.BrokerID, s)
+		if len(req.OfflineLogDirs) == 0 {
+			c.noteFlushed(s, req.CurrentMetadataOffset)
+		}
 	}
 	return s, nil
 }

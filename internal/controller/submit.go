@@ -153,7 +153,7 @@ func decideAndPropose[R any](ctx context.Context, c *Controller, decide func(*vi
 func (c *Controller) view() *view {
 	return &view{
 		img: c.tip, kraftVersion: c.KRaftVersion(), bootstrap: c.o.Bootstrap, nodeID: c.o.NodeID, clusterID: c.o.ClusterID,
-		cfg: c.o.Config, configured: c.configured, rand: c.o.Rand, logEnds: c.sentLogEnds(),
+		cfg: c.o.Config, configured: c.configured, rand: c.o.Rand, logEnds: c.sentLogEnds(), voters: c.o.Voters,
 	}
 }
 
@@ -249,10 +249,13 @@ func (c *Controller) proposeBatch(epoch int32, records []metadata.Message) (done
 		next = &moved
 	}
 	c.tip = next
+	pending := slices.ContainsFunc(records, setsPending)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.role.epoch == epoch {
-		c.proposedOffset = last
+		if c.proposedOffset = last; pending {
+			c.pendingOffset = last
+		}
 	}
 	return done, nil
 }

@@ -33,6 +33,8 @@ type view struct {
 	collides func(name string) string
 	// logEnds has, by broker, the log ends of its registered incarnation.
 	logEnds map[int32]logEnds
+	// voters is as in Options.
+	voters func() []int32
 	// admitted is what the earlier parts of the request add.
 	admitted additions
 	// quota is the mutation quota of the request; nil is none.

@@ -20,6 +20,8 @@ func lowersDurability(name, from, to string) bool {
 	switch name {
 	case minISR:
 		return mayBeLess(to, from)
+	case "ottla.durability":
+		return !sameValue(from, "page-cache") && sameValue(to, "page-cache")
 	case "flush.ms", "flush.messages":
 		return mayBeLess(from, to)
 	case uncleanElection, "remote.log.copy.disable":

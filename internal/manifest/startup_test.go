@@ -177,3 +177,17 @@ func TestTopicsWithBadEntriesAreHeld(t *testing.T) {
 		}
 	}
 }
+
+func TestTopicDurability(t *testing.T) {
+	const cached, flushed = "topics: [{name: a, configs: {ottla.durability: page-cache}}]", "topics: [{name: a, configs: {ottla.durability: fsync}}]"
+	r := newRig(t, 1, map[string]string{"ottla.durability": "fsync"})
+	r.apply("topics: [{name: a}]")
+	r.expect(r.export(), "!ottla.durability")
+	r.expect(r.plan(cached).Changes[0].Warning, lessDurable)
+	r.expect(r.start(new(Startup), cached), "ottla.durability stays")
+	r.apply(cached)
+	r.expect(r.export(), "ottla.durability: page-cache")
+	r.expect(r.plan(flushed).Changes[0].Warning, "!"+lessDurable)
+	r.apply(flushed)
+	r.expect(r.export(), "ottla.durability: fsync", "!pending")
+}

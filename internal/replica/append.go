@@ -106,8 +106,8 @@ func (p *Partition) beginAppend(wanted int32, acks int16, restores bool) (epoch 
 // endAppend ends an append. The written records count at once for the high
 // watermark, unless they must be flushed first.
 func (p *Partition) endAppend(appended storage.Appended, written bool) {
-	counts := written && !p.durable
 	p.mu.Lock()
+	counts := written && !p.durable.Load()
 	p.endWrite()
 	if counts {
 		p.counting = max(p.counting, appended.LastOffset+1)

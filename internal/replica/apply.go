@@ -20,12 +20,14 @@ import (
 //  2. New partitions get a log in the dir that the metadata names.
 //  3. Leader, epochs and ISR are passed to the partitions.
 //  4. Changed configs are passed to the partitions and their logs.
+//  5. Logs that have become durable are flushed.
 //
 // The returned error joins the errors of single partitions. Requests to these
 // partitions are answered with their error; the other partitions are served.
 func (m *Manager) Apply(img *metadata.Image, delta *metadata.Delta) error {
 	m.applying.Lock()
 	defer m.applying.Unlock()
+	defer m.flushNoted()
 	m.image.Store(img)
 	var errs []error
 	if !m.begun {
@@ -78,6 +80,7 @@ func (m *Manager) Retry() (tried []metadata.TopicDelta, err error) {
 	}
 	m.applying.Lock()
 	defer m.applying.Unlock()
+	defer m.flushNoted()
 	img := m.image.Load()
 	var errs []error
 	for _, k := range waiting {
@@ -201,6 +204,7 @@ func (m *Manager) obtain(t *metadata.Topic, part *metadata.Partition, c *config.
 	delete(m.failed, k)
 	p = newPartition(tp, &m.options, log)
 	m.partitions[k] = p
+	m.noteUnflushed(p)
 	if f, offline := m.offline[log.DirID()]; offline {
 		p.failOffline(f)
 	}
@@ -263,7 +267,11 @@ func (m *Manager) reconfigure(img *metadata.Image, changed []metadata.ConfigReso
 			}
 			configs[p.tp.Topic] = c
 		}
-		p.configure(c)
+		wasDurable := p.durable.Load()
+		if p.configure(c); !wasDurable {
+			m.noteUnflushed(p)
+			p.flushed(0) // a flush may have ended while the log was durable and p was not yet
+		}
 	}
 	return errs
 }

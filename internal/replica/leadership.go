@@ -60,7 +60,7 @@ func (p *Partition) apply(m *metadata.Partition, c *config.Topic) {
 func (p *Partition) lead() {
 	p.leading = true
 	p.counting = p.Log().EndOffset()
-	if p.durable {
+	if p.durable.Load() {
 		p.counting = p.Log().FlushedOffset()
 	}
 }
@@ -123,6 +123,7 @@ func (p *Partition) configure(c *config.Topic) {
 	next := *p.state
 	next.config = c
 	p.state = &next
+	p.setDurability(c)
 	p.mu.Unlock()
 	p.advance()
 }

@@ -74,7 +74,9 @@ type Manager struct {
 	applying xsync.Mutex
 	// begun is true after the first Apply.
 	begun bool
-	moved chan struct{}
+	// unflushed are the partitions of noteUnflushed.
+	unflushed []*Partition
+	moved     chan struct{}
 
 	image atomic.Pointer[metadata.Image]
 

@@ -35,8 +35,8 @@ type Partition struct {
 	node    int32
 	options *Options
 	// durable: the counting offset of a replica is what it flushed, not what it
-	// wrote.
-	durable bool
+	// wrote. It is written under mu.
+	durable atomic.Bool
 	// log is replaced only by Manager.Promote.
 	log  atomic.Pointer[storage.Log]
 	move atomic.Pointer[Move]
@@ -114,11 +114,12 @@ func (s *state) underMinISR() bool { return len(s.isr) < s.minISR() }
 
 func newPartition(tp storage.TopicPartition, o *Options, log *storage.Log) *Partition {
 	p := &Partition{
-		tp: tp, node: o.NodeID, options: o, durable: o.Durability == config.Fsync || tp.Topic == metadata.TierTopic,
+		tp: tp, node: o.NodeID, options: o,
 		topic: o.Metrics.Topic(tp.Topic), all: &o.Metrics.Topics,
 	}
 	p.log.Store(log)
 	p.state = noState
+	p.setDurability(new(log.Config()))
 	// After a power loss a checkpoint may be ahead of the log (P1).
 	p.hw.Store(min(max(log.HighWatermark(), log.StartOffset()), log.EndOffset()))
 	log.NotifyFlushed(p.flushed)
@@ -257,7 +258,7 @@ func (p *Partition) nextHighWatermark() int64 {
 // flushed is called by the flusher when more of the log is on disk. Its
 // argument may be older than a truncation, so the offset is read from the log.
 func (p *Partition) flushed(int64) {
-	if !p.durable {
+	if !p.durable.Load() {
 		return
 	}
 	p.mu.Lock()

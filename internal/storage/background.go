@@ -51,7 +51,7 @@ func newBackground(d *dir) *background {
 // acknowledgement waits. The next ones can arrive while the disk writes these. It waits only
 // while the disk is far behind, or with wait until the logs are flushed.
 func FlushBehind(logs []*Log, bytes int, wait bool) {
-	if len(logs) == 0 || !logs[0].env.durable {
+	if logs = durableOf(logs); len(logs) == 0 {
 		return
 	}
 	b := logs[0].dir.background

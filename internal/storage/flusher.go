@@ -147,7 +147,7 @@ func (f *flusher) flushDirty() {
 // mode requires it. FlushedOffset then shows the result. Rejected: a request for a
 // flush with each append. The first log would get a round of its own.
 func FlushFetched(logs []*Log) {
-	if len(logs) == 0 || !logs[0].env.durable {
+	if logs = durableOf(logs); len(logs) == 0 {
 		return
 	}
 	f := logs[0].dir.flusher

@@ -24,7 +24,7 @@ const (
 
 // newJournal returns nil if the dir needs no journal.
 func newJournal(d *dir, bytes int64) *journal {
-	if !d.env.durable || bytes == 0 {
+	if bytes == 0 {
 		return nil
 	}
 	return &journal{dir: d, firstBytes: max(bytes, minJournalBytes), wake: make(chan struct{}, 1)}

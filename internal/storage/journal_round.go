@@ -86,7 +86,7 @@ func (l *Log) reportIfFlushed() bool {
 // beginJournalJob returns false unless a few new bytes of the active segment are all that
 // the log has to flush.
 func (l *Log) beginJournalJob() (journalJob, bool) {
-	if !l.flushing.TryLock() {
+	if !l.journaled() || !l.flushing.TryLock() {
 		return journalJob{}, false
 	}
 	l.mu.Lock()

@@ -331,7 +331,9 @@ func (l *Log) usable() error {
 
 // durable tells whether records count only when they are flushed. The catalog of the bucket
 // is durable in every mode, because replicas remove records on its word.
-func (l *Log) durable() bool { return l.env.durable || l.tp.Topic == config.TierTopic }
+func (l *Log) durable() bool {
+	return l.config.Load().Durable(l.env.durable) || l.tp.Topic == config.TierTopic
+}
 
 // active returns the segment for appends.
 func (l *Log) active() *segment { return l.segments[len(l.segments)-1] }

@@ -134,9 +134,7 @@ func (m *Manager) start() {
 	m.every(o.HighWatermarkInterval, func() { _ = m.eachDir((*dir).refreshHighWatermarks) })
 	m.every(o.Producers.IDExpirationCheck, m.ExpireProducers)
 	m.startScrubbers(o.ScrubInterval)
-	if o.Durability == config.PageCache {
-		m.every(o.Logs.FlushSchedulerInterval, m.FlushOverdue)
-	}
+	m.every(o.Logs.FlushSchedulerInterval, m.FlushOverdue)
 	if o.Logs.CleanerEnable {
 		m.cleaner.resize(int(o.Logs.CleanerThreads))
 	}

@@ -14,7 +14,7 @@ const maxRewriteBytes = 256<<20 + unflushedMax
 // then keeps the pages and marks them clean: they can be read, and no later fsync
 // writes them. The batches would count as durable, and be a hole after a reboot.
 func (r *recovery) rewriteUnflushed(s *segment) error {
-	if !r.log.durable() || r.point == afterCleanStop || r.unflushedPos >= s.size {
+	if !r.log.durable() && len(r.journaled) == 0 || r.point == afterCleanStop || r.unflushedPos >= s.size {
 		return nil
 	}
 	h, err := s.file.Acquire()

@@ -22,10 +22,10 @@ var mutantEdits = []edit{
 	{file: "controller/alter_partition.go", find: `case asked.PartitionEpoch < p.PartitionEpoch`, with: `@ && !mutant.Is("stale-isr-change-accepted")`},
 	{file: "controller/alter_partition.go", find: `if !d.img.ReplicaActive(p, id)`, with: `@ && !mutant.Is("fenced-broker-joins-isr")`},
 	{
-		file: "controller/brokers.go", find: `records = shutDown(v, req.BrokerID, cleanShutdown(v, old, req))`,
+		file: "controller/brokers.go", find: `records = shutDown(v, req.BrokerID, func(topic string) bool { return cleanShutdown(v, old, req, topic) })`,
 		with: `if !mutant.Is("restart-keeps-leadership") { @ }`,
 	},
-	{file: "controller/brokers.go", find: `cleanShutdown(v, old, req)`, with: `@ || mutant.Is("unclean-restart-stays-eligible")`},
+	{file: "controller/brokers.go", find: `cleanShutdown(v, old, req, topic)`, with: `@ || mutant.Is("unclean-restart-stays-eligible")`},
 	{file: "controller/controller.go", find: `if b.Snapshot`, with: `@ && !mutant.Is("snapshot-merged-into-image")`},
 	{file: "controller/submit.go", find: `if c.tipEpoch != r.epoch`, with: `@ && (c.tip == nil || !mutant.Is("decides-on-old-term"))`},
 	{file: "controller/submit.go", find: `case c.appliedOffset >= offset`, with: `@, mutant.Is("reply-before-commit")`},
@@ -75,7 +75,7 @@ var mutantEdits = []edit{
 	{file: "storage/logfile/producer_snapshot.go", find: `decodeEarlierBatches(b, list)`, with: `if !mutant.Is("snapshot-keeps-one-batch") { @ }`},
 	{file: "storage/logfile/producer_state.go", find: `if p.Epoch != b.ProducerEpoch()`, with: `@ || mutant.Is("retry-not-recognized")`},
 	{
-		file: "storage/recover_rewrite.go", find: `if !r.log.durable() || r.point == afterCleanStop || r.unflushedPos >= s.size`,
+		file: "storage/recover_rewrite.go", find: `if !r.log.durable() && len(r.journaled) == 0 || r.point == afterCleanStop || r.unflushedPos >= s.size`,
 		with: `@ || mutant.Is("failed-fsync-forgotten")`,
 	},
 	{

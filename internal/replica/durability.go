@@ -1,0 +1,34 @@
+package replica
+
+import (
+	"ottla/internal/config"
+	"ottla/internal/metadata"
+	"ottla/internal/storage"
+)
+
+// setDurability follows the topic's mode, after the log has got it. Called with mu held.
+func (p *Partition) setDurability(c *config.Topic) {
+	durable := c.Durable(p.options.Durability == config.Fsync) || p.tp.Topic == metadata.TierTopic
+	if p.durable.Swap(durable) && !durable && p.leading {
+		p.counting = max(p.counting, p.Log().EndOffset()) // no flush may come for these
+	}
+}
+
+// noteUnflushed remembers a durable partition with records that it got, or recovered, in
+// page-cache mode. The caller holds applying.
+func (m *Manager) noteUnflushed(p *Partition) {
+	if log := p.Log(); p.durable.Load() && log.FlushedOffset() < log.EndOffset() {
+		m.unflushed = append(m.unflushed, p)
+	}
+}
+
+// flushNoted flushes those partitions. It does so before Apply returns: the controller takes the
+// metadata offset of a heartbeat as proof of it. The caller holds applying.
+func (m *Manager) flushNoted() {
+	var logs []*storage.Log
+	for _, p := range m.unflushed {
+		logs = append(logs, p.Log())
+	}
+	storage.MakeDurable(logs)
+	m.unflushed = nil
+}

@@ -1,0 +1,71 @@
+package storage
+
+import (
+	"slices"
+
+	"ottla/internal/vfs"
+)
+
+// A log has the durability of its topic. Recovery runs before that is known, and assumes the node's:
+//
+//   - On a node with fsync, every log flushes a segment before it begins the next one.
+//   - On a node with page-cache, MakeDurable does later what recovery does for a durable log.
+
+// durableOf returns the logs that are durable. It does not change logs.
+func durableOf(logs []*Log) (durable []*Log) {
+	if !slices.ContainsFunc(logs, func(l *Log) bool { return !l.durable() }) {
+		return logs
+	}
+	for _, l := range logs {
+		if l.durable() {
+			durable = append(durable, l)
+		}
+	}
+	return durable
+}
+
+// journaled tells whether flushes of the log may use the journal. So a node with page-cache has
+// none until a topic asks for fsync.
+func (l *Log) journaled() bool { return l.config.Load().Durable(l.env.durable) }
+
+// MakeDurable flushes what logs of a Manager have got before their config became durable, with one
+// round for each dir. A dir that fails goes offline.
+func MakeDurable(logs []*Log) {
+	for _, l := range logs {
+		if err := l.rewriteRecovered(); err != nil && !vfs.IsNoSpace(err) {
+			_ = l.dir.fail(err)
+		}
+	}
+	for logs = slices.Clone(logs); len(logs) > 0; {
+		d := logs[0].dir
+		FlushFetched(slices.DeleteFunc(slices.Clone(logs), func(l *Log) bool { return l.dir != d }))
+		logs = slices.DeleteFunc(logs, func(l *Log) bool { return l.dir == d })
+	}
+}
+
+// rewriteRecovered is recovery.rewriteUnflushed for a log that was not durable at that time.
+func (l *Log) rewriteRecovered() error {
+	l.write.Lock()
+	defer l.write.Unlock()
+	l.mu.Lock()
+	s := l.active()
+	from, needed := max(0, s.synced, s.size-maxRewriteBytes), l.usable() == nil && l.flushed < l.ownFrom && s.synced < s.size
+	l.mu.Unlock()
+	if !needed {
+		return nil
+	}
+	h, err := s.file.Acquire() // a dirty segment is pinned
+	if err != nil {
+		return err
+	}
+	defer s.file.Release()
+	buf := l.env.scan.Get().(*[]byte)
+	defer l.env.scan.Put(buf)
+	for pos := from; pos < s.size && err == nil; pos += int64(len(*buf)) {
+		part := (*buf)[:min(int64(len(*buf)), s.size-pos)]
+		if _, err = h.ReadAt(part, pos); err == nil {
+			_, err = h.WriteAt(part, pos)
+		}
+	}
+	return err
+}
