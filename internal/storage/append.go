@@ -451,7 +451,7 @@ func (l *Log) appendBatches(list *batchList, from, to int, c *config.Topic) erro
 	before := s.size
 	l.publish(s, list, from, to, c)
 	l.mu.Unlock()
-	if (c.Compact || l.env.durable) && !l.durable() && before/flushAhead != s.size/flushAhead {
+	if c.Compact && !l.durable() && before/flushAhead != s.size/flushAhead {
 		l.dir.flushSoon(l)
 	}
 	if f := l.dir.flusher; f != nil && !l.durable() {

@@ -66,9 +66,10 @@ func FlushBehind(logs []*Log, bytes int, wait bool) {
 	}
 }
 
-// writeBackSoon queues a log whose active segment has grown between two sizes.
+// writeBackSoon queues a log whose active segment has grown between two sizes. A node in
+// page-cache mode leaves that to the kernel, unless it has a durable topic that is in use.
 func (d *dir) writeBackSoon(l *Log, before, after int64) {
-	if b := d.background; b != nil && before/writeBackBytes != after/writeBackBytes && d.disk.Pacing() {
+	if b := d.background; b != nil && before/writeBackBytes != after/writeBackBytes && (d.env.durable || d.disk.Pacing()) {
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		b.add(&b.gathered, inGathered, l)

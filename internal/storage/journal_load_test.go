@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"ottla/internal/config"
 	"ottla/internal/iosched"
 	"ottla/internal/storage/logfile"
 	"ottla/internal/testkit/race"
@@ -217,4 +218,17 @@ func TestRoundWithSyncfsWritesNothingTwice(t *testing.T) {
 		t.Error("the round has written a frame")
 	}
 	r.powerLoss().want(syncfsLogs, "first", "small")
+}
+
+func TestRollAfterAChangeToPageCache(t *testing.T) {
+	cfg := must(config.Load(config.Sources{Set: []string{"node.id=1"}}))(t)
+	pageCache := func(o *Options) { o.Durability = config.PageCache }
+	r := newJournalRig(t, 1, pageCache)
+	r.log(0).UpdateConfig(must(cfg.Topic(map[string]string{config.TopicDurability: "fsync"}))(t))
+	r.round("durable")
+	r.log(0).UpdateConfig(testConfig())
+	r.log(0).active().sealed = true
+	r.append(0, "cached")
+	r.must(r.mem.SyncDir(r.log(0).Path()))
+	r.powerLoss(pageCache).want(0, "first", "durable")
 }

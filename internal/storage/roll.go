@@ -159,7 +159,8 @@ func (l *Log) roll(base int64, c *config.Topic) (*segment, error) {
 
 // secure does step 1 of roll.
 func (l *Log) secure(old *segment, c *config.Topic) error {
-	if l.durable() || l.env.durable || c.Compact { // recovery knows only the node's mode
+	// Recovery knows only the node's mode, and replays the journal only into the last segment.
+	if l.durable() || l.env.durable || c.Compact || l.needsJournal() {
 		l.mu.Lock()
 		dirty := old.size > old.synced || l.names != l.namesSynced // a truncation syncs no name
 		l.mu.Unlock()
