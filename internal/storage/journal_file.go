@@ -100,6 +100,7 @@ func (j *journal) remove() error {
 	}
 	j.start.Store(synced)
 	j.unsynced.Store(0)
+	j.percentUsed.Store(0)
 	return nil
 }
 

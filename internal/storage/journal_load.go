@@ -87,9 +87,10 @@ func (j *journal) urgency() int64 { return max(1, (2*j.percentUsed.Load()-100)*m
 
 // bypass keeps the rounds from the journal while the disk cannot write their bytes twice.
 //
-//  1. That shows when the ring is full although its checkpoint was urgent.
-//  2. The rounds then sync their segments for a pause. It is longer each time that the ring
-//     is soon full again, because each attempt ends in a slow round.
+//  1. That shows while a checkpoint runs: the ring becomes full, or the rounds take so long
+//     that many logs outgrow an entry.
+//  2. The rounds then sync their segments for a pause. It is longer each time that step 1
+//     soon recurs, because each attempt ends in a slow round.
 //  3. The pause ends early when the load has fallen well below that of step 1.
 //
 // Only isOn may be called by others than the flusher.
@@ -106,9 +107,26 @@ const (
 	rateInterval = time.Second
 	firstBypass  = time.Second
 	maxBypass    = 5 * time.Minute
-	// relapseTime is how soon after a pause a full ring makes the next one longer.
-	relapseTime = 30 * time.Second
+	// relapseTime is how soon after a pause step 1 makes the next one longer.
+	relapseTime = 5 * time.Second
 )
+
+// watchLoad takes a round: the bytes that suit the journal, and the other logs.
+func (j *journal) watchLoad(now time.Time, bytes int, others []*Log) {
+	large := 0
+	for _, l := range others {
+		l.mu.Lock()
+		s := l.active()
+		n := s.size - max(s.synced, s.journaled)
+		l.mu.Unlock()
+		if bytes += int(n); n > maxEntryBytes {
+			large++
+		}
+	}
+	if j.bypass.count(now, bytes); large >= syncfsLogs && j.percentUsed.Load() >= 50 && !j.bypass.isOn(now) {
+		j.bypass.begin(now)
+	}
+}
 
 // left returns the rest of the pause, which is negative after it.
 func (b *bypass) left(now time.Time) time.Duration { return time.Unix(0, b.until.Load()).Sub(now) }

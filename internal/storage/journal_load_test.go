@@ -160,6 +160,19 @@ func TestFullJournalIsBypassed(t *testing.T) {
 	}
 }
 
+func TestLongRoundsDuringACheckpointBypassTheJournal(t *testing.T) {
+	r, large := newJournalRig(t, syncfsLogs), strings.Repeat("x", maxEntryBytes)
+	if r.round(large); r.m.Disks()[0].JournalBypassed {
+		t.Error("large batches alone count as an overload")
+	}
+	for !r.journal().needsCheckpoint() {
+		r.round("small")
+	}
+	if r.round(large); !r.m.Disks()[0].JournalBypassed {
+		t.Error("the journal is still in use")
+	}
+}
+
 // A checkpoint may begin between the write of a frame and the end of its round.
 func TestCheckpointWithinARound(t *testing.T) {
 	r := newJournalRig(t, 1).pace()

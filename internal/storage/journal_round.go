@@ -40,7 +40,7 @@ func (j *journal) flush(logs []*Log) (others []*Log) {
 		}
 	}
 	now := j.dir.env.now()
-	j.bypass.count(now, bytes)
+	j.watchLoad(now, bytes, others)
 	written := !j.bypass.isOn(now) && !j.dir.flusher.usesSyncfs(others) // which writes the jobs, too
 	for rest := jobs; len(rest) > 0; {
 		n := 0
