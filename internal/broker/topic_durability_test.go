@@ -87,8 +87,8 @@ func TestTopicDurabilityPageCacheIsNotTrusted(t *testing.T) {
 				}
 				r.crashAll(3)
 				r.start(9, 1)
+				r.start(3) // if it were trusted, it would lead
 				r.start(2)
-				r.start(3)
 				r.agree(1, 2, 3)
 			}, "ottla.durability="+row[0])
 		})
@@ -114,8 +114,8 @@ func TestTopicDurabilityWaitsForASlowBroker(t *testing.T) {
 		r.powerOff(1, 2, 3, 9)
 		r.net.HealAll()
 		r.start(9, 1)
+		r.start(3) // if it were trusted, it would lead
 		r.start(2)
-		r.start(3)
 		r.agree(1, 2, 3)
 		r.await("the end of the change", func() bool { return !r.pending() })
 	}, "broker.session.timeout.ms=60000")
