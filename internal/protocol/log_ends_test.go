@@ -15,7 +15,7 @@ func TestLogEndsBesideOtherTags(t *testing.T) {
 	if value, _ := LogEndsIn(body); !slices.Equal(ParseLogEnds(append(value, 0)), want) {
 		t.Errorf("got %v", ParseLogEnds(value))
 	}
-	for n := range len(body) {
+	for n := range body {
 		if _, found := LogEndsIn(body[:n]); found {
 			t.Errorf("found in %d of %d bytes", n, len(body))
 		}
