@@ -11,6 +11,7 @@ import (
 var mutantPlans = map[string]func(*plan.Plan){
 	"flush-outlives-truncation": func(p *plan.Plan) {
 		p.Settings["ottla.durability"], p.Settings["ottla.flush.method"], p.Settings["ottla.journal.bytes"] = "fsync", "syncfs", "0"
+		p.Clients = slices.DeleteFunc(p.Clients, func(kind string) bool { return kind == "durability-changer" })
 		repeatFault(p, plan.Fault{Kind: plan.Isolate, For: 5 * time.Second, Node: plan.Leader}, 13*time.Second)
 	},
 	"wrong-config-drops-all": (*plan.Plan).DrawMistakes,

@@ -84,8 +84,14 @@ func Draw(seed uint64) Plan {
 	if r.IntN(3) == 0 {
 		p.DrawMistakes()
 	}
+	if !p.Durable() && r.IntN(2) == 0 {
+		p.Clients, p.Settings["ottla.durability"] = append(p.Clients, durabilityChanger), pick(r, "fsync", "page-cache")
+	}
 	return p
 }
+
+// durabilityChanger is the client that gives a topic a durability of its own, and changes it.
+const durabilityChanger = "durability-changer"
 
 func (p *Plan) drawFaults(r *rand.Rand) {
 	kinds := append(subset(r, Kinds, pick(r, 0.1, 0.3, 0.6)), pick(r, Kill, PowerLoss, Isolate, Pause))

@@ -45,7 +45,9 @@ type Plan struct {
 }
 
 // Durable reports whether nodes acknowledge only what is on their disks.
-func (p *Plan) Durable() bool { return p.Settings["ottla.durability"] != "page-cache" }
+func (p *Plan) Durable() bool {
+	return p.Settings["ottla.durability"] != "page-cache" && !slices.Contains(p.Clients, durabilityChanger)
+}
 
 // HasLull reports whether one of the faults is a Lull.
 func (p *Plan) HasLull() bool {

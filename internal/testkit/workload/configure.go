@@ -60,6 +60,14 @@ func (c *client) configure(ctx context.Context) error {
 	}, kgo.DisableIdempotentWrite())
 }
 
+// changeDurability sets and deletes the durability of Topic.
+func (c *client) changeDurability(ctx context.Context) error {
+	modes := []*string{new("fsync"), new("page-cache"), nil}
+	return c.repeat(ctx, 5, func(ctx context.Context) error {
+		return alter(ctx, c.kafka, kmsg.ConfigResourceTypeTopic, Topic, "ottla.durability", modes[c.rand.IntN(len(modes))])
+	})
+}
+
 // makeMistake asks any broker, so that a change also gets past a broker that is down.
 func (c *client) makeMistake(ctx context.Context) {
 	anyBroker := func() int { return int(c.options.Brokers[c.rand.IntN(len(c.options.Brokers))]) }

@@ -42,33 +42,37 @@ const (
 // kinds are the kinds of clients. Each function is one life of a client. When it
 // returns, its connections are closed and it is called again.
 var kinds = map[string]func(*client, context.Context) error{
-	"producer":       (*client).produceIdempotent,
-	"plain-producer": (*client).producePlain,
-	"transactor":     (*client).transact,
-	"copier":         (*client).copyExactlyOnce,
-	uncleanProducer:  (*client).produceUnclean,
-	"churner":        (*client).churn,
-	"compactor":      (*client).rewriteKeys,
-	"reader":         (*client).read,
-	"member":         (*client).readInGroup,
-	"sharer":         (*client).readShared,
-	"committer":      (*client).commitOffsets,
-	"watcher":        (*client).watchEnd,
-	"admin":          (*client).createAndDelete,
-	"recreator":      (*client).recreate,
-	"mover":          (*client).move,
-	"rereader":       (*client).reread,
-	"eraser":         (*client).erase,
-	"tierer":         (*client).switchTiering,
-	Configurer:       (*client).configure,
+	"producer":        (*client).produceIdempotent,
+	"plain-producer":  (*client).producePlain,
+	"transactor":      (*client).transact,
+	"copier":          (*client).copyExactlyOnce,
+	uncleanProducer:   (*client).produceUnclean,
+	"churner":         (*client).churn,
+	"compactor":       (*client).rewriteKeys,
+	"reader":          (*client).read,
+	"member":          (*client).readInGroup,
+	"sharer":          (*client).readShared,
+	"committer":       (*client).commitOffsets,
+	"watcher":         (*client).watchEnd,
+	"admin":           (*client).createAndDelete,
+	"recreator":       (*client).recreate,
+	"mover":           (*client).move,
+	"rereader":        (*client).reread,
+	"eraser":          (*client).erase,
+	"tierer":          (*client).switchTiering,
+	Configurer:        (*client).configure,
+	durabilityChanger: (*client).changeDurability,
 }
 
-const uncleanProducer = "unclean-producer"
+const (
+	uncleanProducer   = "unclean-producer"
+	durabilityChanger = "durability-changer"
+)
 
-// Kinds returns the names of all kinds of clients, but for the one that lets nodes lose
+// Kinds returns the names of all kinds of clients, but for those that let nodes lose
 // committed records, the Configurer, and those for a cluster with a bucket.
 func Kinds() []string {
-	special := []string{uncleanProducer, Configurer, "rereader", "eraser", "tierer"}
+	special := []string{uncleanProducer, durabilityChanger, Configurer, "rereader", "eraser", "tierer"}
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(kinds)), func(kind string) bool { return slices.Contains(special, kind) })
 }
 
