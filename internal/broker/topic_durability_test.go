@@ -101,7 +101,9 @@ func TestTopicDurabilityWaitsForASlowBroker(t *testing.T) {
 	onReplicas(t, allThree, func(t *testing.T, r *replicaSet) {
 		r.awaitMode("page-cache")
 		r.write("a")
+		r.world(3).must(r.on(3).Log().Flush()) // a missing folder would be noticed
 		r.net.Cut("n3", "n9")
+		r.net.Cut("n9", "n3")
 		r.setMode("fsync")
 		r.settle(1, 2)
 		r.write("b")
@@ -110,6 +112,10 @@ func TestTopicDurabilityWaitsForASlowBroker(t *testing.T) {
 		time.Sleep(5 * time.Second) // many heartbeats of 1 and 2
 		if !r.pending() || !slices.Contains(r.state().ISR, 3) {
 			t.Fatalf("pending %t: %+v", r.pending(), r.state())
+		}
+		r.write("c")
+		if flushed := r.on(3).Log().FlushedOffset(); flushed == 3 {
+			t.Fatal("broker 3 has nothing to lose")
 		}
 		r.powerOff(1, 2, 3, 9)
 		r.net.HealAll()
