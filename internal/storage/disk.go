@@ -56,6 +56,9 @@ func (m *Manager) Disks() []Disk {
 	return disks
 }
 
+// idleReadAhead keeps a disk without flushes busy while a response is sent.
+const idleReadAhead = 4 << 20
+
 // load brings the bytes [from, to) of a file of size bytes into the page cache, and returns how
 // many it has read. Cached bytes do not wait for the scheduler. It reads whole steps, which is the
 // read-ahead of small fetches.
@@ -70,7 +73,11 @@ func (d *dir) load(kind iosched.Kind, h vfs.File, from, to, size int64) (loaded 
 			break
 		}
 		n := min(from/iosched.MinStep*iosched.MinStep+d.disk.Step(), last) - from
-		_ = d.disk.Do(iosched.Request{Kind: kind, Bytes: n}, func() error { vfs.Load(h, from, n); return nil })
+		ahead := int64(0)
+		if from+n >= to && kind != iosched.Scrub && !d.disk.Pacing() {
+			ahead = min(idleReadAhead, size-from-n)
+		}
+		_ = d.disk.Do(iosched.Request{Kind: kind, Bytes: n + ahead}, func() error { vfs.Load(h, from, n, ahead); return nil })
 		from, loaded = from+n, loaded+n
 	}
 	return loaded
@@ -89,12 +96,10 @@ func (f *scheduledFile) ReadAt(p []byte, off int64) (int, error) {
 	return f.File.ReadAt(p, off)
 }
 
-const maxUrgentStep = 2 * iosched.MaxStep
-
 // inSteps calls do for consecutive parts of [from, to), each when the scheduler admits it.
 func (d *dir) inSteps(r iosched.Request, from, to int64, do func(off, n int64) error) error {
 	for ; from < to; from += r.Bytes {
-		r.Bytes = min(d.disk.Step()*max(r.Urgency, 1), maxUrgentStep, to-from)
+		r.Bytes = min(d.disk.Step()*max(r.Urgency, 1), 2*iosched.MaxStep, to-from)
 		if err := d.disk.Do(r, func() error { return do(from, r.Bytes) }); err != nil {
 			return err
 		}

@@ -4,6 +4,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"ottla/internal/iosched"
 	"ottla/internal/record"
@@ -26,6 +27,7 @@ func TestOnlyUncachedReadsAreScheduled(t *testing.T) {
 		must(o.AppendAsLeader(batch(t, 1, record.BuilderOptions{}, strings.Repeat("x", 100<<10)), AppendOptions{}))(t)
 	}
 	must(0, o.Flush())(t)
+	o.dir.disk.Flushed(time.Millisecond)
 	const maxBytes = 1 << 20
 	read := func(kind iosched.Kind, from int64) (loaded, counted int64) {
 		before := o.m.Disks()[0].Kinds[kind].Bytes

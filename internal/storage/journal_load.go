@@ -17,7 +17,8 @@ const (
 	// growTime is the time in which a quarter of the ring must fill for it to grow.
 	growTime = 4 * time.Second
 	// growBytes is what one call of maintain adds. A truncation waits for it.
-	growBytes = 4 << 20
+	growBytes  = 4 << 20
+	zerosBytes = 64 << 10
 	// shrinkChecks is the number of idle checks after which a grown file is removed: five minutes.
 	shrinkChecks = 100
 )
@@ -72,9 +73,13 @@ func (j *journal) extend() {
 
 // writeZeros writes every block: after fallocate the first write to each would still change metadata.
 func (d *dir) writeZeros(f vfs.File, from, to, urgency int64) error {
-	zeros := vfs.AlignedBuffer(int(min(maxUrgentStep, to-from)))
+	zeros := vfs.AlignedBuffer(int(min(zerosBytes, to-from)))
 	return d.inSteps(iosched.Request{Kind: iosched.Checkpoint, Urgency: urgency}, from, to, func(off, n int64) error {
-		_, err := f.WriteAt(zeros[:n], off)
+		var pieces [][]byte
+		for ; n > 0; n -= int64(len(zeros)) {
+			pieces = append(pieces, zeros[:min(n, int64(len(zeros)))])
+		}
+		_, err := f.Writev(pieces, off)
 		return errors.Join(err, f.Sync())
 	})
 }

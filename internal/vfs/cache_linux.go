@@ -20,15 +20,18 @@ func Uncache(f File, off, n int64) {
 }
 
 // Cached returns how many of n bytes at off are in the page cache, up to the first that is
-// not. It starts no I/O. If it cannot tell, all are.
+// not. It starts no I/O. If it cannot tell, all are. It may miss a gap below sampleDistance.
 //
-// Rejected: a read with RWF_NOWAIT, which starts the read-ahead. Also cachestat, which needs Linux 6.5.
+// Rejected: a read with RWF_NOWAIT, which starts the read-ahead.
 func Cached(f File, off, n int64) int64 {
 	fd, ok := f.Fd()
 	if !ok {
 		return n
 	}
 	defer runtime.KeepAlive(f)
+	if samplesCached(fd, off, n) {
+		return n
+	}
 	var resident [1024]byte
 	page, end := int64(os.Getpagesize()), off+n
 	for at := off / page * page; at < end; at += int64(len(resident)) * page {
@@ -43,6 +46,20 @@ func Cached(f File, off, n int64) int64 {
 		}
 	}
 	return n
+}
+
+// sampleDistance keeps the check of a cached megabyte at a few microseconds.
+const sampleDistance = 256 << 10
+
+// samplesCached asks for both ends of a range and for some pages between. It is false before Linux 6.5.
+func samplesCached(fd uintptr, off, n int64) bool {
+	for at := off; at < off+n-1+sampleDistance; at += sampleDistance {
+		var stat unix.Cachestat_t
+		if unix.Cachestat(uint(fd), &unix.CachestatRange{Off: uint64(min(at, off+n-1)), Len: 1}, &stat, 0) != nil || stat.Cache == 0 {
+			return false
+		}
+	}
+	return true
 }
 
 func mincore(fd uintptr, off int64, length uintptr, pages []byte) error {
@@ -60,18 +77,18 @@ func mincore(fd uintptr, off int64, length uintptr, pages []byte) error {
 // loadPiece is Linux's default read-ahead. One FADV_WILLNEED may read no more.
 const loadPiece = 128 << 10
 
-// Load reads n bytes at off into the page cache and waits for them. It turns off the kernel's
-// read-ahead for the open file, which would queue megabytes before a flush. An error is left
-// to the read that follows.
-func Load(f File, off, n int64) {
+// Load reads n bytes at off into the page cache and waits for them. It starts to read ahead more
+// bytes. It turns off the kernel's own read-ahead for the open file, which would queue megabytes
+// before a flush. An error is left to the read that follows.
+func Load(f File, off, n, ahead int64) {
 	fd, ok := f.Fd()
 	if !ok {
 		return
 	}
 	defer runtime.KeepAlive(f)
 	_ = unix.Fadvise(int(fd), 0, 0, unix.FADV_RANDOM)
-	for at := off; at < off+n; at += loadPiece {
-		_ = unix.Fadvise(int(fd), at, off+n-at, unix.FADV_WILLNEED)
+	for at, end := off, off+n+ahead; at < end; at += loadPiece {
+		_ = unix.Fadvise(int(fd), at, end-at, unix.FADV_WILLNEED)
 	}
 	var last [1]byte
 	for at := off; at < off+n; at += loadPiece {

@@ -27,7 +27,7 @@ func TestLoadReadsNoMoreThanAsked(t *testing.T) {
 	if Uncache(f, 0, size); unix.Statfs(f.Name(), &stat) != nil || !wellKnown(uint32(stat.Type)) {
 		t.Skip("this file system may keep its pages")
 	}
-	Load(f, from, n)
+	Load(f, from, n, 0)
 	if _, err := f.ReadAt(make([]byte, n), from); err != nil {
 		t.Fatal(err)
 	}

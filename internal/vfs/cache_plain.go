@@ -11,7 +11,7 @@ func Uncache(File, int64, int64) {}
 func Cached(_ File, _, n int64) int64 { return n }
 
 // Load does nothing on this platform.
-func Load(File, int64, int64) {}
+func Load(File, int64, int64, int64) {}
 
 // WriteBack leaves the bytes to Sync on this platform.
 func (f *osFile) WriteBack(int64, int64) error { return nil }
