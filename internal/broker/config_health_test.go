@@ -255,8 +255,12 @@ func TestWrongConfigAffectsOnlyItself(t *testing.T) {
 			before := map[int32]map[string]string{1: effective(r.nodes[1]), 2: effective(r.nodes[2])}
 			for _, c := range wrongChanges(rand.New(rand.NewPCG(seed, 0))) {
 				var allowed []string
+				waiting := r.nodes[2].Config().Ignored()
 				if to.alter(c.kind, c.resource, c.key.Name, c.value) == protocol.None {
 					allowed = synonyms(c.key)
+					for _, stored := range waiting { // the change may end its conflict
+						allowed = append(allowed, stored.Name)
+					}
 				}
 				if c.key.Name == config.TargetReplicas || c.key.Name == config.TargetMinISR {
 					elapse(time.Second) // the controller removes a target that is reached
