@@ -112,6 +112,24 @@ func TestFailedUploadThatARepairHasTakenStays(t *testing.T) {
 	}, "ottla.backup.retention.ms=20000")
 }
 
+// A sweep may delete a failed upload just when a repair takes it. The original is then the second copy.
+func TestRepairTakesTheSecondCopy(t *testing.T) {
+	t.Parallel()
+	withTiering(t, 1, func(t *testing.T, r *tierRig) {
+		r.create()
+		r.send(25)
+		r.awaitEvicted()
+		first := r.extents()[0]
+		second := r.failedUpload(first)
+		r.lose(r.objectOf(first))
+		r.world(1).must(r.command(health.Repair))
+		r.await("the repair", func() bool { return r.objectOf(r.extents()[0]) == second })
+		if elapse(time.Minute); len(r.keys(second)) == 0 || r.extents()[0].End != first.End {
+			t.Errorf("the head begins with %+v, was %+v", r.extents()[0], first)
+		}
+	})
+}
+
 func TestGarbageStaysWhileItsPartitionLacksAnObject(t *testing.T) {
 	t.Parallel()
 	withTiering(t, 1, func(t *testing.T, r *tierRig) {

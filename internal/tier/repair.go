@@ -17,13 +17,16 @@ import (
 type fault struct {
 	extent.Ref
 	err error
+	// spares are objects with some of its offsets that the head does not name.
+	spares []extent.Ref
 }
 
 // Repair asks the leader of a partition to check its objects. It reads the suspects whole.
 //
 //  1. It finds the faults, by one listing.
 //  2. It replaces each with new extents, as far as its own log or that of a follower has the
-//     offsets. A missing page is replaced by the extents that it listed.
+//     offsets. A missing page is replaced by the extents that it listed. The last resort is
+//     a second copy in the bucket, which an earlier repair or a failed upload has left.
 //  3. Problems names the rest, until another check finds it whole or the log starts above it.
 func (s *Service) Repair(p *replica.Partition, suspects []string) {
 	if l := s.leaderOf(p); l != nil {
@@ -70,9 +73,10 @@ func (l *leader) findFaults(suspects []string) (faults []fault, _ error) {
 	if _, err := listing.Add(l.ctx, objects.Key.Prefix()); err != nil {
 		return nil, err
 	}
+	named := map[extent.Name]bool{}
 	for todo := l.claimed.Refs; len(todo) > 0; {
 		ref, path := todo[0], objects.Path(todo[0].Name)
-		todo = todo[1:]
+		todo, named[ref.Name] = todo[1:], true
 		err := listing.Probe(l.ctx, path, ref.ObjectSize(), nil)
 		if err == nil && slices.Contains(suspects, path) {
 			_, err = objects.Verify(l.ctx, ref, io.Discard)
@@ -84,12 +88,38 @@ func (l *leader) findFaults(suspects []string) (faults []fault, _ error) {
 			}
 		}
 		if extent.IsDamage(err) {
-			faults = append(faults, fault{ref, err})
+			faults = append(faults, fault{Ref: ref, err: err})
 		} else if err != nil {
 			return nil, err
 		}
 	}
-	return faults, nil
+	return faults, l.findSpares(faults, named)
+}
+
+// findSpares fills in the spares of extents. In a compacted topic they could bring deleted keys back.
+func (l *leader) findSpares(faults []fault, named map[extent.Name]bool) error {
+	isExtent := func(f fault) bool { return f.Level == 0 && !f.IsLost() }
+	if !slices.ContainsFunc(faults, isExtent) || l.log().Config().Compact {
+		return nil
+	}
+	found, err := l.scan(func(name extent.Name) bool { return named[name] })
+	for i, f := range faults {
+		if isExtent(f) {
+			otherHistory := func(r extent.Ref) bool { return r.IsLost() || !r.Matches(l.log()) }
+			faults[i].spares = slices.DeleteFunc(extent.Between(found, f.Base, f.End), otherHistory)
+		}
+	}
+	return err
+}
+
+// firstSpare returns a spare for some offsets of bad, or none.
+func (f *fault) firstSpare(bad extent.Ref) []extent.Ref {
+	spares := extent.Between(f.spares, bad.Base, bad.End)
+	if len(spares) == 0 {
+		return nil
+	}
+	spares[0].Decided, spares[0].Epoch = bad.Decided, bad.Epoch
+	return spares[:1]
 }
 
 // repairFirst is step 2 for some offsets of the first fault.
@@ -110,7 +140,10 @@ func (l *leader) repairFirst() error {
 		return err
 	}
 	if len(found) == 0 {
-		l.faults, l.unrepaired = l.faults[1:], append(l.unrepaired, fault{refs[i], f.err})
+		found = f.firstSpare(refs[i])
+	}
+	if len(found) == 0 {
+		l.faults, l.unrepaired = l.faults[1:], append(l.unrepaired, fault{Ref: refs[i], err: f.err})
 		return nil
 	}
 	from, upTo := found[0].Base, found[len(found)-1].End
@@ -126,7 +159,7 @@ func (l *leader) repairFirst() error {
 	l.options.Log.Warn("replaced a missing or damaged object in the bucket", "topic", h.Topic, "partition", h.Partition, "from", from, "to", upTo, "cause", f.err)
 	l.faults = l.faults[1:]
 	for _, rest := range slices.Concat(before, after) {
-		l.faults = slices.Insert(l.faults, 0, fault{rest, f.err})
+		l.faults = slices.Insert(l.faults, 0, fault{rest, f.err, f.spares})
 	}
 	return nil
 }
@@ -174,15 +207,9 @@ func (l *leader) replacement(before []extent.Ref, bad extent.Ref) ([]extent.Ref,
 // scanFor finds the first run of objects that a page has listed, or that were put back. For the
 // other offsets the head keeps bad, since its object may come back too.
 func (l *leader) scanFor(bad extent.Ref) ([]extent.Ref, error) {
-	objects := l.objects(l.claimed)
-	sizes, err := objects.List(l.ctx)
-	if err != nil {
-		return nil, err
-	}
-	maps.DeleteFunc(sizes, func(name extent.Name, _ int64) bool { return !bad.IsLost() && name.Compare(bad.Name) >= 0 })
-	found, err := objects.Scan(l.ctx, sizes)
+	found, err := l.scan(func(name extent.Name) bool { return !bad.IsLost() && name.Compare(bad.Name) >= 0 })
 	var run []extent.Ref
-	for _, ref := range extent.Between(found.Refs, bad.Base, bad.End) {
+	for _, ref := range extent.Between(found, bad.Base, bad.End) {
 		if !ref.IsLost() {
 			run = append(run, ref)
 		} else if len(run) > 0 {
@@ -190,6 +217,18 @@ func (l *leader) scanFor(bad extent.Ref) ([]extent.Ref, error) {
 		}
 	}
 	return run, err
+}
+
+// scan returns what the partition's objects cover, without those to skip.
+func (l *leader) scan(skip func(extent.Name) bool) ([]extent.Ref, error) {
+	objects := l.objects(l.claimed)
+	sizes, err := objects.List(l.ctx)
+	if err != nil {
+		return nil, err
+	}
+	maps.DeleteFunc(sizes, func(name extent.Name, _ int64) bool { return skip(name) })
+	found, err := objects.Scan(l.ctx, sizes)
+	return found.Refs, err
 }
 
 // copyPart uploads at most n extents with those offsets of the last Ref of order that the log has.
