@@ -16,8 +16,7 @@ import (
 	"ottla/bench/volume"
 )
 
-// leadIn is the load before a round. In it the producers connect, and Ottla makes the files of
-// the partitions and its journal.
+// leadIn is the load before a round. In it the producers connect, and Ottla makes its journal.
 func leadIn(round time.Duration) time.Duration { return max(2*time.Second, round/6) }
 
 // measure prepares a case and runs one round of it.
