@@ -27,7 +27,7 @@ func writeRounds(t *testing.T, addr string, rounds int, acked map[position]strin
 func writeWideRounds(t *testing.T, addr string, rounds int, partitions int32, padding int, acked map[position]string) {
 	t.Helper()
 	if len(acked) == 0 {
-		if err := clients.NewFranz(addr).Create(patient(t), "journal", partitions, nil); err != nil {
+		if err := clients.NewFranz(addr).Create(patient(t), "journal", int(partitions), nil); err != nil {
 			t.Fatal(err)
 		}
 	}
