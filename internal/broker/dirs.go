@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"ottla/internal/health"
 	"ottla/internal/metadata"
 	"ottla/internal/storage"
 )
@@ -52,3 +53,16 @@ func (n *Node) cordonedDirs() []metadata.UUID {
 
 // cordonLevel is the metadata.version 4.3-IV0, which added cordoned log dirs.
 const cordonLevel = 30
+
+// stalledDiskWarnings names a disk on which a write or a flush hangs.
+func (n *Node) stalledDiskWarnings() []health.Finding {
+	if n.monitored.Load() == nil || n.replication.StalledLog() == "" {
+		return nil
+	}
+	return []health.Finding{{
+		Message:       fmt.Sprintf("the disk of node %d does not respond", n.static.NodeID),
+		Detail:        n.replication.StalledLog(),
+		Remedy:        "check the volume and the kernel's log; the node continues when the disk does",
+		RefusesWrites: true,
+	}}
+}

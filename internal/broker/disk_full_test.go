@@ -161,3 +161,24 @@ func TestLogDirThatWasFullAtTheStartComesBack(t *testing.T) {
 		notReady(t, w.start(set...), "")
 	})
 }
+
+func TestHealthNamesADiskThatHangs(t *testing.T) {
+	t.Parallel()
+	bubble(t, func(t *testing.T, w *world) {
+		n := w.start(delayableFlushes, "ottla.journal.bytes=0")
+		c := w.connect(n)
+		c.mustCreate("t", 1)
+		c.mustProduce("t", 0, "a")
+		w.faults.Add(vfs.Rule{Op: vfs.OpSyncFS, Count: 1, Delay: 14 * time.Second})
+		var got string
+		var ready error
+		time.AfterFunc(12*time.Second, func() { got, ready = problems(n), n.ready()[2].Err })
+		c.produce("t", 0, "b")
+		time.Sleep(20 * time.Second)
+		synctest.Wait()
+		if !strings.Contains(got, "the disk of node 1 does not respond") || ready == nil {
+			t.Errorf("problems: %s; not ready: %v", got, ready)
+		}
+		notReady(t, n, "")
+	})
+}

@@ -127,6 +127,9 @@ func (n *Node) ready() []httpserver.Check {
 	if b := node.Image().Broker(node.ID); n.static.BrokerRole && (b == nil || b.Fenced) && !n.retiring.Load() {
 		checks[0].Err = errors.New("the controller has fenced or unregistered this broker")
 	}
+	for _, stalled := range n.stalledDiskWarnings() {
+		checks[2].Err = errors.New(stalled.String())
+	}
 	checks[4].Err = n.notVoting()
 	if offline := n.offlinePaths(); len(offline) > 0 {
 		checks[1].Err = fmt.Errorf("log dirs are offline: %s", strings.Join(offline, ", "))

@@ -43,7 +43,10 @@ func (n *Node) publish(img *metadata.Image, delta *metadata.Delta) {
 		}
 		delta = metadata.Diff(metadata.Empty(), img)
 	}
-	n.metrics.UncleanElections.Add(int64(delta.UncleanElections()))
+	if unclean := delta.UncleanElections(); unclean > 0 {
+		n.metrics.UncleanElections.Add(int64(unclean))
+		n.env.Log.Warn("leaders were elected that may lack acknowledged records", "partitions", unclean)
+	}
 	delta = n.followPeers(img, delta)
 	n.reconfigure(img, delta)
 	if err := n.replicas.Apply(img, delta); err != nil {

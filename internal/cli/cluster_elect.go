@@ -33,6 +33,9 @@ The command shows its plan and changes nothing without --execute.`,
 				if unclean && len(plan) > 0 {
 					a.Notef("An unclean election loses the acknowledged records that the new leader lacks.")
 				}
+				if unclean && len(plan) > 0 && !execute {
+					a.Notef("Where the controller can compare the logs, it elects the longest, which may be on another broker.")
+				}
 				a.noteEmpty(plan)
 				if execute {
 					client.Elect(ctx, cl, plan, unclean)

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -18,6 +19,7 @@ type Election struct {
 	Partition int32  `json:"partition"`
 	Leader    int32  `json:"leader"` // before the election; -1: none
 	// Candidate is the replica that the controller is expected to choose; -1: none can lead.
+	// After an unclean election it is the one that was chosen.
 	Candidate int32 `json:"candidate"`
 	// Empty means that the candidate has lost its log, so the partition begins without records.
 	Empty   bool     `json:"empty,omitempty"`
@@ -82,6 +84,39 @@ func Elect(ctx context.Context, cl *kgo.Client, plan []Election, unclean bool) {
 				e.Error = NewProblem(r.Err, r.ErrMessage)
 			}
 			e.Elected = e.Error == nil
+		}
+	}
+	if unclean {
+		noteWinners(ctx, cl, plan)
+	}
+}
+
+// noteWinners replaces the expected leaders by the elected ones: the controller may have found
+// a longer log. It waits a second for the metadata to show them.
+func noteWinners(ctx context.Context, cl *kgo.Client, plan []Election) {
+	type id struct {
+		topic     string
+		partition int32
+	}
+	open := map[id]*Election{}
+	for i := range plan {
+		if e := &plan[i]; e.Elected {
+			open[id{e.Topic, e.Partition}] = e
+		}
+	}
+	for try := 0; try < 20 && len(open) > 0; try++ {
+		time.Sleep(time.Duration(min(try, 1)) * 50 * time.Millisecond)
+		meta, err := metadataOf(ctx, cl, nil)
+		if err != nil {
+			return
+		}
+		for _, t := range meta.Topics {
+			for _, p := range t.Partitions {
+				if k := (id{deref(t.Topic), p.Partition}); open[k] != nil && p.Leader >= 0 {
+					open[k].Candidate = p.Leader
+					delete(open, k)
+				}
+			}
 		}
 	}
 }

@@ -64,8 +64,10 @@ const (
 	// operationCost is about the bytes that a cloud volume transfers in the time of one operation.
 	operationCost = 32 << 10
 	stallTime     = 250 * time.Millisecond
+)
 
-	// MinStep and MaxStep are the range of Step.
+// MinStep and MaxStep are the range of Step.
+const (
 	MinStep = 256 << 10
 	MaxStep = 1 << 20
 )

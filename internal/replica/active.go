@@ -12,9 +12,23 @@ type activeList struct {
 	partitions []*Partition
 }
 
-// activate requests the next call of Check. Called with mu held.
+// activate requests the next call of Check for a replicated partition. Called with mu held.
 func (p *Partition) activate() {
-	if p.active || len(p.state.replicas) < 2 {
+	if len(p.state.replicas) > 1 {
+		p.watchDisk()
+	}
+}
+
+// Replicated tells whether the partition has other replicas.
+func (p *Partition) Replicated() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return len(p.state.replicas) > 1
+}
+
+// watchDisk is activate for any partition that writes or flushes.
+func (p *Partition) watchDisk() {
+	if p.active {
 		return
 	}
 	p.active = true
@@ -24,7 +38,7 @@ func (p *Partition) activate() {
 	list.partitions = append(list.partitions, p)
 }
 
-// TakeActive returns the replicated partitions that may not be idle. The caller must call
+// TakeActive returns the partitions that may not be idle. The caller must call
 // Check of each, which lists it again if necessary.
 func (m *Manager) TakeActive() []*Partition {
 	list := m.options.active

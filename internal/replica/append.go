@@ -124,7 +124,7 @@ func (p *Partition) endAppend(appended storage.Appended, written bool) {
 // beginWrite begins a change of the log. Called with mu held.
 func (p *Partition) beginWrite() {
 	p.appending++
-	p.activate()
+	p.watchDisk()
 }
 
 // endWrite ends a change of the log by a leader or a follower. Called with mu

@@ -226,7 +226,7 @@ func (p *Partition) Check(now, lagMax time.Duration) (stalled time.Duration, rem
 	end, flushed := p.Log().EndOffset(), p.Log().FlushedOffset()
 	flushing := p.durable.Load() && flushed < end
 	if p.proposal != nil || p.appending > 0 || flushing || p.handedOver {
-		p.activate()
+		p.watchDisk()
 	}
 	if p.stalls == nil {
 		p.stalls = new(stalls)

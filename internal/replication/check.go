@@ -22,16 +22,16 @@ const (
 func (s *Service) check(m *replica.Manager) {
 	for sleep(s.ctx, checkInterval, nil) {
 		stalled := s.checkEach(m.TakeActive())
-		switch was := s.stalled.Swap(stalled != nil); {
-		case stalled != nil && !was:
-			s.o.Log.Error("a disk does not respond; the broker asks to be fenced until it does", "log", stalled.Log().Path(), "for", stallLimit)
-		case stalled == nil && was:
+		switch was := s.stalled.Swap(stalled); {
+		case stalled != nil && was == nil:
+			s.o.Log.Error("a disk does not respond; if other replicas can go on, the broker asks to be fenced until it does", "log", stalled.Log().Path(), "for", stallLimit)
+		case stalled == nil && was != nil:
 			s.o.Log.Info("the disk responds again")
 		}
 	}
 }
 
-// checkEach returns a partition whose disk has stalled, if there is one.
+// checkEach returns a partition whose disk has stalled, if there is one; if possible a replicated one.
 func (s *Service) checkEach(partitions []*replica.Partition) (stalled *replica.Partition) {
 	now, lagMax := s.o.Elapsed(), s.o.Config().Replication.LagTimeMax
 	var shrunk []*replica.Partition
@@ -41,7 +41,7 @@ func (s *Service) checkEach(partitions []*replica.Partition) (stalled *replica.P
 			s.Proposed(p)
 		}
 		stuck, removed := p.Check(now, lagMax)
-		if stuck >= stallLimit {
+		if stuck >= stallLimit && (stalled == nil || p.Replicated()) {
 			stalled = p
 		}
 		if removed != nil {
@@ -62,4 +62,15 @@ func (s *Service) checkEach(partitions []*replica.Partition) (stalled *replica.P
 // Stalled tells whether a write or a flush of a replicated partition has made no
 // progress for ten seconds. The broker should then ask to be fenced, so that the
 // other replicas go on without it.
-func (s *Service) Stalled() bool { return s.stalled.Load() }
+func (s *Service) Stalled() bool {
+	p := s.stalled.Load()
+	return p != nil && p.Replicated()
+}
+
+// StalledLog returns the folder of such a partition, also of one without other replicas, or "".
+func (s *Service) StalledLog() string {
+	if p := s.stalled.Load(); p != nil {
+		return p.Log().Path()
+	}
+	return ""
+}

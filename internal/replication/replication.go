@@ -53,7 +53,7 @@ type Service struct {
 	ctx      context.Context
 	stop     context.CancelFunc
 	running  sync.WaitGroup
-	stalled  atomic.Bool
+	stalled  atomic.Pointer[replica.Partition]
 
 	proposals     proposals
 	startSearches chan struct{} // has a token for each running evictedStart

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"math"
+	"time"
 
 	"ottla/internal/config"
 	"ottla/internal/record"
@@ -538,7 +539,20 @@ func (l *Log) appendedSome(c *config.Topic, bytes int64) error {
 	if unflushed >= c.FlushMessages {
 		return l.Flush()
 	}
+	l.flushWithin(c.FlushMs)
 	return nil
+}
+
+// flushWithin requests a flush for flush.ms. Kafka leaves that to log.flush.scheduler.interval.ms,
+// which by default never comes.
+func (l *Log) flushWithin(ms int64) {
+	if f := l.dir.flusher; ms > math.MaxInt32 || f == nil || f.serial || l.flushTimed.Swap(true) {
+		return
+	}
+	time.AfterFunc(time.Duration(ms)*time.Millisecond, func() {
+		l.flushTimed.Store(false)
+		l.dir.flushSoon(l)
+	})
 }
 
 // keepLimits enforces the limits on open files and on producers after an append.

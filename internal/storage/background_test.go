@@ -4,6 +4,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"ottla/internal/config"
 	"ottla/internal/iosched"
@@ -87,4 +89,20 @@ func TestCatchingUpDelaysNoRound(t *testing.T) {
 		}
 		r.must(r.m.Close(-1))
 	}
+}
+
+func TestFlushMsNeedsNoOtherSetting(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newJournalRig(t, 1, func(o *Options) { o.manual, o.Durability = false, config.PageCache })
+		c := testConfig()
+		c.FlushMs = 100
+		r.log(0).UpdateConfig(c)
+		for _, value := range []string{"a", "b"} {
+			r.append(0, value)
+			time.Sleep(100 * time.Millisecond)
+		}
+		synctest.Wait()
+		r.powerLoss().want(0, "first", "a", "b")
+		r.must(r.m.Close(-1))
+	})
 }

@@ -44,6 +44,8 @@ type Log struct {
 	config atomic.Pointer[config.Topic]
 	// copying is true while the log has a Future.
 	copying atomic.Bool
+	// flushTimed is true while a timer runs for flush.ms.
+	flushTimed atomic.Bool
 
 	reshaping xsync.Mutex
 	write     xsync.Mutex
