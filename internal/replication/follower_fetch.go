@@ -3,6 +3,7 @@ package replication
 import (
 	"context"
 	"errors"
+	"math"
 	"time"
 
 	"ottla/internal/protocol"
@@ -19,6 +20,7 @@ func (s *FollowerSession) Fetch(ctx context.Context, req *protocol.FetchRequest)
 	}
 	s.update(req)
 	s.maxBytes = max(0, int(min(req.MaxBytes, s.shared.Config().Network.FetchMaxBytes)))
+	s.backlogLeft = sharedBytes + 2*min(s.producedSince(), s.maxBytes)
 	s.collect(false)
 	// The last eighth of the response is not worth a search among thousands of partitions.
 	full := max(1, int(req.MinBytes), s.maxBytes-s.maxBytes/8)
@@ -30,6 +32,15 @@ func (s *FollowerSession) Fetch(ctx context.Context, req *protocol.FetchRequest)
 	}
 	s.wait(ctx, int(req.MinBytes), time.Duration(req.MaxWaitMillis)*time.Millisecond)
 	return nil
+}
+
+// producedSince returns the bytes since its last call.
+func (s *FollowerSession) producedSince() int {
+	before := s.produced
+	if s.shared.Produced != nil {
+		s.produced = s.shared.Produced.Load()
+	}
+	return int(min(s.produced-before, math.MaxInt32))
 }
 
 // ID is the session id for the response.
@@ -63,6 +74,10 @@ func (s *FollowerSession) read(f *Followed) {
 			Offset: f.at.Offset, MaxBytes: max(0, min(f.maxBytes, s.maxBytes-s.bytes)), MinOne: s.bytes == 0 && !f.held(),
 			Isolation: replica.LogEnd, CurrentLeaderEpoch: f.at.LeaderEpoch, LastFetchedEpoch: f.at.LastEpoch,
 		}
+		behind := f.at.Offset < f.partition.HighWatermark()
+		if behind && s.sharing > 0 {
+			o.MaxBytes = min(o.MaxBytes, max(0, s.backlogLeft))
+		}
 		throttled := f.partition.Throttles(s.from.ID)
 		if throttled {
 			if delay := s.shared.Throttle.Delay(); delay > 0 {
@@ -71,6 +86,11 @@ func (s *FollowerSession) read(f *Followed) {
 		}
 		*f.Read, f.Err = f.partition.Read(o)
 		s.bytes += f.Read.Records.Len()
+		if behind {
+			s.backlogLeft -= f.Read.Records.Len()
+		} else if f.Read.Records.Len() > 0 {
+			s.sharing = sharedRequests
+		}
 		if throttled {
 			s.shared.Throttle.Add(f.Read.Records.Len())
 		}

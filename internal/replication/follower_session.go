@@ -23,6 +23,8 @@ type Followers struct {
 	// Throttle is leader.replication.throttled.rate.
 	Throttle *replica.Throttle
 	Metrics  *metrics.Replication
+	// Produced counts the bytes from this node's producers. It may be nil.
+	Produced *metrics.Counter
 
 	partitions atomic.Int64 // in all sessions; at most maxFollowed
 }
@@ -51,6 +53,9 @@ func (fs *Followers) Partitions() int64 { return fs.partitions.Load() }
 //     names it again.
 //  5. A follower asks for 0 bytes of a partition while it flushes the last records. It gets
 //     none, not even a first batch, and its old position does not count again.
+//  6. While partitions that are in sync get records, those that catch up get only a part of a
+//     response, because producers wait for all of it. That is sharedBytes and twice what was
+//     produced since the last request, so they do catch up.
 //
 // A follower cannot add a partition while its fetch waits. So an election on this
 // node ends the wait, and the next waits are short. Rejected: a new connection
@@ -71,9 +76,12 @@ type FollowerSession struct {
 	elected   <-chan struct{}
 	maxWait   time.Duration // limits the next wait
 	timer     *time.Timer
+	sharing   int   // the number of further requests with step 6
+	produced  int64 // Followers.Produced at the last request
 
 	// The current request.
 	maxBytes, bytes int
+	backlogLeft     int // of step 6
 	urgent          bool
 
 	changed []int // reused
@@ -84,6 +92,10 @@ type FollowerSession struct {
 // minWait limits the first wait after an election. Each wait that ends
 // without news allows half as much again.
 const minWait = time.Millisecond
+
+// sharedBytes take 4 ms on a small cloud volume. Step 6 lasts for sharedRequests after the last
+// records of a partition that is in sync.
+const sharedBytes, sharedRequests = 512 << 10, 256
 
 // Followed is a partition of a follower's session.
 type Followed struct {
@@ -295,6 +307,7 @@ func (s *FollowerSession) Release() {
 	clear(all[len(s.queue):])
 	clear(served)
 	s.served, s.bytes, s.urgent = served, 0, false
+	s.sharing = max(0, s.sharing-1)
 	if shrink {
 		s.queue = slices.Clone(s.queue)
 	}

@@ -39,6 +39,9 @@ const (
 	writeBackBytes = 1 << 20
 	// behindMax limits the unflushed bytes of followers that catch up.
 	behindMax = 32 << 20
+	// pacedBehindMax applies beside acknowledgements. A fetcher that waits for so few bytes
+	// hardly delays its partitions that are in sync.
+	pacedBehindMax = 2 << 20
 )
 
 func newBackground(d *dir) *background {
@@ -54,14 +57,17 @@ func FlushBehind(logs []*Log, bytes int, wait bool) {
 	if logs = durableOf(logs); len(logs) == 0 {
 		return
 	}
-	b := logs[0].dir.background
+	b, limit := logs[0].dir.background, int64(behindMax)
+	if b.dir.disk.Pacing() {
+		limit = pacedBehindMax
+	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.bytes += int64(bytes)
 	for _, l := range logs {
 		b.add(&b.behind, inBehind, l)
 	}
-	for next := b.begun + 1; (wait && b.done < next || b.bytes+b.taken > behindMax) && !b.ended; {
+	for next := b.begun + 1; (wait && b.done < next || b.bytes+b.taken > limit) && !b.ended; {
 		b.settled.Wait()
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"ottla/internal/config"
 	"ottla/internal/iosched"
@@ -224,21 +225,22 @@ func (f *flusher) close() (err error) {
 // owners.
 func (f *flusher) round() {
 	logs, all := f.take()
-	start, awaited := f.dir.env.now(), slices.ContainsFunc(logs, (*Log).durable)
+	start := f.dir.env.now()
 	rest := logs
 	if !all { // a file stays open until it is synced
 		rest = f.dir.journal.flush(logs)
 	}
+	began := f.dir.env.now()
 	if all && f.bulk(len(rest)) || f.usesSyncfs(rest) {
 		f.flushTogether(iosched.Flush, rest, f.syncer)
 	} else {
 		f.flushEach(rest)
 	}
+	if slices.ContainsFunc(rest, (*Log).durable) {
+		f.report(began)
+	}
 	if len(logs) > 0 {
-		latency := f.dir.env.now().Sub(start)
-		if f.dir.env.metrics.Flush.Observe(latency); awaited && f.started.Load() {
-			f.dir.disk.Flushed(latency)
-		}
+		f.dir.env.metrics.Flush.Observe(f.dir.env.now().Sub(start))
 	}
 	clear(logs)
 	f.mu.Lock()
@@ -246,6 +248,14 @@ func (f *flusher) round() {
 	f.done++
 	f.mu.Unlock()
 	f.settled.Broadcast()
+}
+
+// report tells the scheduler of a write or sync that began at a time. The whole round would also
+// count the time for copying, which grows on a busy CPU.
+func (f *flusher) report(began time.Time) {
+	if f.started.Load() {
+		f.dir.disk.Flushed(f.dir.env.now().Sub(began))
+	}
 }
 
 // take begins a round.

@@ -95,10 +95,12 @@ func (j *journal) write(frame []byte, start int64) error {
 	position, _ := j.place(len(frame))
 	frame = j.id.SealFrame(frame, position, start)
 	j.end = position + int64(len(frame))
+	began := j.dir.env.now()
 	_, err := j.file.WriteAt(frame, logfile.JournalBlock+j.offset(position))
 	if err == nil {
 		err = j.file.Sync()
 	}
+	j.dir.flusher.report(began)
 	j.dir.disk.Count(iosched.Journal, 1, int64(len(frame)))
 	j.unsynced.Store(j.end - start)
 	j.percentUsed.Store((j.end - start) * 100 / j.size)
@@ -126,15 +128,15 @@ func (j *journal) maintain() {
 	}
 	j.mu.Lock()
 	j.extend()
-	due, small := j.needsCheckpoint(), j.mustGrow()
+	due, small := j.needsCheckpoint(), j.mustGrow() && !j.noSpace
 	j.mu.Unlock()
-	if due {
-		_ = j.checkpointHeld() // the dir is offline
-	} else if small {
+	switch {
+	case j.dir.failed() != nil:
+	case small: // first: a ring that is too small is always due
 		j.grow()
-	}
-	if small && j.dir.failed() == nil {
 		signal(j.wake)
+	case due:
+		_ = j.checkpointHeld() // the dir is offline
 	}
 }
 
@@ -183,7 +185,7 @@ func (j *journal) syncLogs() (int64, error) {
 	f := j.dir.flusher
 	parallel(len(logs), f.width(), func(i int) {
 		if l := logs[i]; f.paces() && j.hurry.Load() == 0 && l.needsJournal() {
-			l.syncInSteps(iosched.Request{Kind: iosched.Checkpoint, Urgency: j.urgency()})
+			l.syncInSteps(iosched.Request{Kind: iosched.Checkpoint, Urgency: j.urgency(100 * i / len(logs))})
 			logs[i] = nil
 		}
 	})

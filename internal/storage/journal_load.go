@@ -14,8 +14,8 @@ import (
 // until a checkpoint finds about bytesPerLog for each, or until checkpoints are rare.
 const (
 	bytesPerLog = 256 << 10
-	// growTime is the time in which a quarter of the ring must fill for it to grow.
-	growTime = 4 * time.Second
+	// growTime is how rare checkpoints should be.
+	growTime = 8 * time.Second
 	// growBytes is what one call of maintain adds. A truncation waits for it.
 	growBytes  = 4 << 20
 	zerosBytes = 64 << 10
@@ -25,8 +25,12 @@ const (
 
 // planGrowth sets the size that the ring should have. The caller holds mu.
 func (j *journal) planGrowth(now time.Time) {
-	if j.end-j.listedFrom >= j.size/4 && now.Sub(j.listedAt).Abs() < growTime {
-		j.wanted = max(j.wanted, min(2*j.size, 2*bytesPerLog*int64(len(j.logs)), j.maxBytes-logfile.JournalBlock))
+	if bytes := j.end - j.listedFrom; bytes >= j.size/4 {
+		elapsed := max(now.Sub(j.listedAt).Abs(), growTime/64)
+		half := min(bytes*int64(growTime/time.Millisecond)/elapsed.Milliseconds(), bytesPerLog*int64(len(j.logs)))
+		if half > j.size*5/8 { // a little more is not worth the writes
+			j.wanted = max(j.wanted, min(2*half, j.maxBytes-logfile.JournalBlock))
+		}
 	}
 }
 
@@ -44,7 +48,7 @@ func (j *journal) grow() {
 		j.stopGrowing()
 		return
 	}
-	err := d.writeZeros(j.file, from, to, j.urgency())
+	err := d.writeZeros(j.file, from, to, j.urgency(0))
 	if err != nil {
 		j.stopGrowing()
 		if !vfs.IsNoSpace(err) {
@@ -84,11 +88,15 @@ func (d *dir) writeZeros(f vfs.File, from, to, urgency int64) error {
 	})
 }
 
-// maxUrgency is that of a checkpoint when the ring is full.
-const maxUrgency = 8
+// maxUrgency lets all goroutines of a checkpoint run at once.
+const maxUrgency = flushWidth
 
-// urgency rises from 1 to maxUrgency while the second half of the ring fills.
-func (j *journal) urgency() int64 { return max(1, (2*j.percentUsed.Load()-100)*maxUrgency/100) }
+// urgency is that of a checkpoint that has done a percentage of its work. It should be finished
+// before the ring is nine tenths full, and becomes urgent when it is behind that plan.
+func (j *journal) urgency(percentDone int) int64 {
+	behind := (j.percentUsed.Load()-50)*100/40 - int64(percentDone)
+	return min(max(behind/2, 1), maxUrgency)
+}
 
 // bypass keeps the rounds from the journal while the disk cannot write their bytes twice.
 //
