@@ -68,6 +68,7 @@ func TestCatchingUpDelaysNoRound(t *testing.T) {
 		if paced {
 			r.pace()
 		}
+		FlushFetched([]*Log{r.log(0)}) // or a late round would sync the followers' logs
 		var logs []*Log
 		for p := range behind {
 			logs = append(logs, r.log(p))
