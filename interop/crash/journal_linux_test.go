@@ -39,7 +39,7 @@ func writeWideRounds(t *testing.T, addr string, rounds int, partitions int32, pa
 	for range rounds {
 		var records []*kgo.Record
 		for p := range partitions {
-			records = append(records, &kgo.Record{Topic: "journal", Partition: p, Value: fmt.Appendf(nil, "%d %d%*s", p, len(acked), padding, "")})
+			records = append(records, &kgo.Record{Topic: "journal", Partition: p, Value: fmt.Appendf(nil, "%0*d %d", padding, p, len(acked))})
 		}
 		if err := cl.ProduceSync(patient(t), records...).FirstErr(); err != nil {
 			t.Fatal(err)
