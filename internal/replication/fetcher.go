@@ -27,6 +27,8 @@ import (
 //     before it is durable. If the backlog filled half of the response, hold the partition:
 //     ask for 0 bytes at its old position until it is flushed. Otherwise there is little
 //     else to fetch, so wait for its flush.
+//  6. While partitions that are in sync get records, producers wait for the next request. So
+//     never wait in step 5. Also hold a partition while the disk is far behind.
 //
 // A request thereby acknowledges only durable records. What the leader gets
 // meanwhile shares the next round. A partition that fails leaves the session for a
@@ -58,6 +60,7 @@ type fetcher struct {
 	failures  failures
 	request   protocol.FetchRequest
 	fetched   protocol.FetchReader
+	sharing   int // the number of further requests with step 6
 	// Of this round: the logs that the leader waits for, and the bytes that the others got.
 	urgent  []*storage.Log
 	backlog int
@@ -220,19 +223,22 @@ func (f *fetcher) appended(c *cursor, bytes int, behind bool) {
 
 func (f *fetcher) consumersRead() bool { return f.service.o.Config().Replication.RackAware }
 
-// flush does steps 4 and 5.
+// flush does steps 4 to 6.
 func (f *fetcher) flush() {
-	busy := f.backlog > int(f.service.o.Config().Replication.FetchResponseMaxBytes)/2
-	behind, wait := make([]*storage.Log, len(f.held)), false
-	for i, c := range f.held {
-		behind[i], wait = c.Log, wait || !busy && c.MustFlush()
+	if f.sharing = max(0, f.sharing-1); len(f.urgent) > 0 {
+		f.sharing = sharedRequests
 	}
+	behind := make([]*storage.Log, len(f.held))
+	for i, c := range f.held {
+		behind[i] = c.Log
+	}
+	wait := f.waitFor()
 	storage.FlushFetched(f.urgent)
-	storage.FlushBehind(behind, f.backlog, wait)
+	crowded := storage.FlushBehind(behind, f.backlog, wait) && wait == storage.NoWait
 	clear(f.urgent)
 	f.urgent, f.backlog = f.urgent[:0], 0
 	f.held = slices.DeleteFunc(f.held, func(c *cursor) bool {
-		if busy && c.MustFlush() {
+		if wait != storage.WaitForFlush && c.MustFlush() || crowded && c.Log.FlushedOffset() < c.Log.EndOffset() {
 			return false
 		}
 		c.held = false
@@ -241,6 +247,18 @@ func (f *fetcher) flush() {
 		}
 		return true
 	})
+}
+
+// waitFor tells what the fetcher can wait for after a backlog.
+func (f *fetcher) waitFor() storage.Wait {
+	busy := f.backlog > int(f.service.o.Config().Replication.FetchResponseMaxBytes)/2
+	switch {
+	case f.sharing > 0:
+		return storage.NoWait
+	case !busy && slices.ContainsFunc(f.held, (*cursor).MustFlush):
+		return storage.WaitForFlush
+	}
+	return storage.WaitForSpace
 }
 
 // fail pauses a partition. No error ends it: a corrupt batch is fetched again.

@@ -21,6 +21,8 @@ func (s *FollowerSession) Fetch(ctx context.Context, req *protocol.FetchRequest)
 	s.update(req)
 	s.maxBytes = max(0, int(min(req.MaxBytes, s.shared.Config().Network.FetchMaxBytes)))
 	s.backlogLeft = sharedBytes + 2*min(s.producedSince(), s.maxBytes)
+	s.continued = req.SessionEpoch > protocol.SessionInitial
+	s.loader.finish()
 	s.collect(false)
 	// The last eighth of the response is not worth a search among thousands of partitions.
 	full := max(1, int(req.MinBytes), s.maxBytes-s.maxBytes/8)
@@ -29,6 +31,9 @@ func (s *FollowerSession) Fetch(ctx context.Context, req *protocol.FetchRequest)
 			s.read(f)
 			s.count(f)
 		}
+	}
+	if s.sharing > 0 {
+		s.loader.start(s.queue)
 	}
 	s.wait(ctx, int(req.MinBytes), time.Duration(req.MaxWaitMillis)*time.Millisecond)
 	return nil
@@ -75,8 +80,8 @@ func (s *FollowerSession) read(f *Followed) {
 			Isolation: replica.LogEnd, CurrentLeaderEpoch: f.at.LeaderEpoch, LastFetchedEpoch: f.at.LastEpoch,
 		}
 		behind := f.at.Offset < f.partition.HighWatermark()
-		if behind && s.sharing > 0 {
-			o.MaxBytes = min(o.MaxBytes, max(0, s.backlogLeft))
+		if f.needsLoad = false; behind && s.sharing > 0 {
+			s.share(f, &o)
 		}
 		throttled := f.partition.Throttles(s.from.ID)
 		if throttled {
@@ -98,6 +103,14 @@ func (s *FollowerSession) read(f *Followed) {
 	f.counted = false
 	s.urgent = s.urgent || f.ends() || f.Read.LogStart != f.toldLogStart ||
 		!s.waiter.Lazy.Load() && f.Read.HighWatermark != f.toldHighWatermark
+}
+
+// share limits the read of a backlog, as step 6 says. A new session has lost what was loaded.
+func (s *FollowerSession) share(f *Followed, o *replica.ReadOptions) {
+	o.MaxBytes = min(o.MaxBytes, max(0, s.backlogLeft))
+	if f.needsLoad = s.continued && !f.held() && !f.isLoaded(); f.needsLoad {
+		o.MaxBytes, o.MinOne = 0, false
+	}
 }
 
 // count tells the partition where the follower is. Only the arrival of a request
@@ -124,6 +137,9 @@ func (s *FollowerSession) wait(ctx context.Context, minBytes int, limit time.Dur
 		case <-s.waiter.C:
 		case <-s.timer.C:
 			s.urgent, s.maxWait = true, min(s.maxWait*3/2, time.Hour)
+		case loads := <-s.loader.done:
+			s.loader.mark(loads)
+			s.urgent = true // the next request reads them
 		case <-s.elected:
 			s.urgent, s.maxWait, s.elected = true, minWait, s.shared.Replicas.Elected()
 		case <-ctx.Done():

@@ -55,7 +55,8 @@ func (fs *Followers) Partitions() int64 { return fs.partitions.Load() }
 //     none, not even a first batch, and its old position does not count again.
 //  6. While partitions that are in sync get records, those that catch up get only a part of a
 //     response, because producers wait for all of it. That is sharedBytes and twice what was
-//     produced since the last request, so they do catch up.
+//     produced since the last request, so they do catch up. They get only records that the
+//     loader has read before (follower_load.go).
 //
 // A follower cannot add a partition while its fetch waits. So an election on this
 // node ends the wait, and the next waits are short. Rejected: a new connection
@@ -78,11 +79,13 @@ type FollowerSession struct {
 	timer     *time.Timer
 	sharing   int   // the number of further requests with step 6
 	produced  int64 // Followers.Produced at the last request
+	loader    loader
 
 	// The current request.
 	maxBytes, bytes int
 	backlogLeft     int // of step 6
 	urgent          bool
+	continued       bool // it has not begun the session
 
 	changed []int // reused
 	served  []*Followed
@@ -105,7 +108,9 @@ type Followed struct {
 	unwatch   func() // nil if it is not in the session
 	at        replica.Position
 	maxBytes  int
-	sent      int // bytes of records in the last response
+	sent      int   // bytes of records in the last response
+	loadedAt  int64 // the offset of the loader's last read
+	needsLoad bool  // the last read has waited for the loader
 
 	toldHighWatermark, toldLogStart int64
 	counted                         bool // since its last change and its last read
@@ -215,7 +220,7 @@ func (s *FollowerSession) update(req *protocol.FetchRequest) {
 			k := key{t.ID, p.Index}
 			f := s.index[k]
 			if f == nil {
-				f = &Followed{key: k, toldHighWatermark: -1, toldLogStart: -1}
+				f = &Followed{key: k, loadedAt: -1, toldHighWatermark: -1, toldLogStart: -1}
 				f.Err = s.add(f)
 			}
 			f.at = replica.Position{LeaderEpoch: p.CurrentLeaderEpoch, LastEpoch: p.LastFetchedEpoch, Offset: p.FetchOffset, LogStart: p.LogStartOffset}

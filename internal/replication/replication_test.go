@@ -2,6 +2,7 @@ package replication
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"testing"
 	"testing/synctest"
@@ -85,6 +86,33 @@ func TestFetcherGoesOnWhileABacklogIsFlushed(t *testing.T) {
 		x.wantFetch("new 0@6/5 1@6/5")
 		wantFlushed(6, 6)
 	}, "replica.fetch.response.max.bytes=400000")
+}
+
+func TestFetcherOfPartitionsInSyncNeverWaitsForABacklog(t *testing.T) {
+	inBubble(t, func(x *fixture) {
+		x.follow()
+		x.reply("next 0@1/5", x.records(0, 0, 5, 0))
+		x.Faults.Add(vfs.Rule{Op: vfs.OpSyncFS, Delay: time.Second})
+		if x.reply("next 1@0/-1:held", x.backlog(1, 0)); x.maxWait != int32(heldWait.Milliseconds()) {
+			x.Errorf("the leader may keep the request for %d ms", x.maxWait)
+		}
+		x.pass(5 * time.Second)
+		x.reply("next 1@3/5")
+
+		// It goes on until the disk is 8 MiB behind.
+		far := func(offset int64) answer {
+			a := x.large(1, offset)
+			a.HighWatermark = 1000
+			return a
+		}
+		const last = 3 * 28
+		for offset := int64(3); offset < last; offset += 3 {
+			x.reply(fmt.Sprintf("next 1@%d/5", offset+3), far(offset))
+		}
+		x.reply(fmt.Sprintf("next 1@%d/5:held", last), far(last))
+		x.pass(5 * time.Second)
+		x.reply(fmt.Sprintf("next 1@%d/5", last+3))
+	})
 }
 
 func TestBorrowedRecordsMustBeOfTheRequestedPartition(t *testing.T) {

@@ -149,6 +149,9 @@ func (f *fetcher) resumeDue(now time.Duration) {
 // the size of a request, and both sides keep buffers as large as the largest one.
 const maxAdded = 2000
 
+// heldWait is how often a fetcher looks at held partitions while others get records.
+const heldWait = 10 * time.Millisecond
+
 // prepare completes the next request.
 func (f *fetcher) prepare() {
 	o := &f.service.o
@@ -183,8 +186,11 @@ func (f *fetcher) prepare() {
 	if len(f.unsaved) > 0 {
 		wait = min(wait, f.nextSave-o.Elapsed()+time.Millisecond)
 	}
-	if len(f.held)+len(f.moved) > 0 {
-		wait = 0 // the leader may have nothing else
+	switch { // the leader may have nothing else
+	case len(f.moved) > 0 || len(f.held) > 0 && f.sharing == 0:
+		wait = 0
+	case len(f.held) > 0:
+		wait = min(wait, heldWait)
 	}
 	r := &f.request
 	r.ReplicaID, r.ReplicaEpoch = o.NodeID, o.BrokerEpoch()

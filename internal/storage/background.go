@@ -39,9 +39,18 @@ const (
 	writeBackBytes = 1 << 20
 	// behindMax limits the unflushed bytes of followers that catch up.
 	behindMax = 32 << 20
-	// pacedBehindMax applies beside acknowledgements. A fetcher that waits for so few bytes
-	// hardly delays its partitions that are in sync.
-	pacedBehindMax = 2 << 20
+	// pacedBehindMax applies beside acknowledgements. It leaves room for callers with NoWait.
+	pacedBehindMax = 8 << 20
+)
+
+// Wait says when FlushBehind returns.
+type Wait int
+
+// WaitForSpace waits while the disk is far behind. NoWait does so only if it is much further behind.
+const (
+	NoWait Wait = iota
+	WaitForSpace
+	WaitForFlush
 )
 
 func newBackground(d *dir) *background {
@@ -51,14 +60,14 @@ func newBackground(d *dir) *background {
 }
 
 // FlushBehind flushes logs of one dir of a Manager that have got bytes for which no
-// acknowledgement waits. The next ones can arrive while the disk writes these. It waits only
-// while the disk is far behind, or with wait until the logs are flushed.
-func FlushBehind(logs []*Log, bytes int, wait bool) {
+// acknowledgement waits. The next ones can arrive while the disk writes these. It tells
+// whether the disk is far behind.
+func FlushBehind(logs []*Log, bytes int, wait Wait) (crowded bool) {
 	if logs = durableOf(logs); len(logs) == 0 {
-		return
+		return false
 	}
 	b, limit := logs[0].dir.background, int64(behindMax)
-	if b.dir.disk.Pacing() {
+	if wait != NoWait && b.dir.disk.Pacing() {
 		limit = pacedBehindMax
 	}
 	b.mu.Lock()
@@ -67,9 +76,10 @@ func FlushBehind(logs []*Log, bytes int, wait bool) {
 	for _, l := range logs {
 		b.add(&b.behind, inBehind, l)
 	}
-	for next := b.begun + 1; (wait && b.done < next || b.bytes+b.taken > limit) && !b.ended; {
+	for next := b.begun + 1; (wait == WaitForFlush && b.done < next || b.bytes+b.taken > limit) && !b.ended; {
 		b.settled.Wait()
 	}
+	return b.bytes+b.taken > pacedBehindMax
 }
 
 // writeBackSoon queues a log whose active segment has grown between two sizes. A node in

@@ -76,7 +76,7 @@ func TestCatchingUpDelaysNoRound(t *testing.T) {
 		}
 		syncing, release, flushed := make(chan struct{}), make(chan struct{}), make(chan struct{})
 		r.fs.Add(vfs.Rule{Op: vfs.OpSync | vfs.OpSyncFS, Count: 1, Hook: func(vfs.Event) { close(syncing); <-release }})
-		go func() { FlushBehind(logs, 1000, true); close(flushed) }()
+		go func() { FlushBehind(logs, 1000, WaitForFlush); close(flushed) }()
 		<-syncing
 		r.append(behind, "new")
 		if FlushFetched([]*Log{r.log(behind)}); r.log(behind).FlushedOffset() != 2 || isDone(flushed) {
