@@ -268,8 +268,8 @@ type Own struct {
 	MetricsPartitionsMax int32
 }
 
-// maxJournalBytes is the upper limit of ottla.journal.bytes.
-const maxJournalBytes = 256 << 20
+// MaxJournalBytes is the upper limit of ottla.journal.bytes.
+const MaxJournalBytes = 512 << 20
 
 // JournalMaxBytes returns the size to which the journal of each of so many log dirs may grow.
 // A recovery reads them all into memory.
@@ -277,7 +277,7 @@ func (o *Own) JournalMaxBytes(dirs int) int64 {
 	if !o.JournalGrows {
 		return int64(o.JournalBytes)
 	}
-	return min(cmp.Or(o.MemoryMax/2/int64(max(dirs, 1)), maxJournalBytes), maxJournalBytes)
+	return min(cmp.Or(o.MemoryMax/2/int64(max(dirs, 1)), MaxJournalBytes), MaxJournalBytes)
 }
 
 // Durability says when a record counts as written.

@@ -393,7 +393,7 @@ func TestPeriodsSaturate(t *testing.T) {
 
 func TestJournalGrowsUnlessItsSizeIsSet(t *testing.T) {
 	for setting, want := range map[string]int64{
-		"node.id=1": 256 << 20, "ottla.memory.max=268435456": 64 << 20, "ottla.journal.bytes=33554432": 32 << 20,
+		"node.id=1": 512 << 20, "ottla.memory.max=268435456": 64 << 20, "ottla.journal.bytes=33554432": 32 << 20,
 	} {
 		b, err := Load(Sources{Set: []string{setting}})
 		if err != nil {

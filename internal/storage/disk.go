@@ -174,7 +174,9 @@ func (l *Log) writeBackSegment(r iosched.Request, s *segment) {
 
 // syncInSteps is syncFiles as background work. An error takes the dir offline.
 func (l *Log) syncInSteps(r iosched.Request) {
-	l.writeBack(r)
-	r.Bytes = l.unwrittenBytes()
+	if r.Bytes = l.unwrittenBytes(); r.Bytes >= 2*iosched.MinStep { // less is not worth a further operation
+		l.writeBack(r)
+		r.Bytes = l.unwrittenBytes()
+	}
 	_ = l.dir.disk.Do(r, l.syncFiles)
 }

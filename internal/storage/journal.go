@@ -21,13 +21,13 @@ import (
 //  2. A round of the flusher copies the new bytes of its logs into one frame and writes it
 //     (journal_round.go). They now count as flushed.
 //  3. A checkpoint syncs the segments, and then writes a frame that makes the earlier ones
-//     obsolete. It runs beside the rounds, at the pace of the disk's scheduler: when half of the
+//     obsolete. It runs beside the rounds, at the pace of the disk's scheduler: when a third of the
 //     ring is used, when the dir is idle, and before the recovery points move. It also runs, at
 //     once, before a log with entries is truncated or removed. So an entry never contradicts
 //     its segment.
 //  4. After a power loss the recovery appends what the segments lack (journal_replay.go).
 //
-// What does not fit is flushed by syncing its segment, so a round never waits for a checkpoint.
+// What does not fit is flushed by syncing its segment, unless the checkpoint has fewer syncs left.
 // journal_load.go adapts the ring to the load.
 //
 // Rejected: writing the segments only at the checkpoint. It saves a copy, but reads would
@@ -42,6 +42,8 @@ type journal struct {
 	bypass bypass
 	// hurry counts the callers that cannot wait for a paced checkpoint.
 	hurry atomic.Int32
+	// logsLeft is the number of logs that the running checkpoint has not begun to sync.
+	logsLeft atomic.Int64
 	// These are for readers that cannot wait for mu. unsynced is the bytes of the needed frames.
 	fileBytes, percentUsed, unsynced atomic.Int64
 	// wake asks for a call of maintain.
@@ -67,6 +69,8 @@ type journal struct {
 	logs       []*Log
 	listedFrom int64
 	listedAt   time.Time
+	// checkpointed is closed at the end of the running checkpoint; nil without one.
+	checkpointed chan struct{}
 	// marked is true while rounds may use the file; changed under both locks. used is true if one
 	// has done so since the last syncIfIdle.
 	marked, used bool
@@ -111,7 +115,9 @@ func (j *journal) write(frame []byte, start int64) error {
 }
 
 // needsCheckpoint is called with mu held.
-func (j *journal) needsCheckpoint() bool { return j.noSpace || j.end-j.start.Load() >= j.size/2 }
+func (j *journal) needsCheckpoint() bool {
+	return j.noSpace || j.end-j.start.Load() >= j.size/ringParts
+}
 
 // maintain does the work that a round must not wait for.
 func (j *journal) maintain() {
@@ -151,12 +157,10 @@ func (j *journal) checkpoint() error {
 }
 
 func (j *journal) checkpointHeld() error {
-	j.mu.Lock()
-	idle := len(j.logs) == 0
-	j.mu.Unlock()
-	if idle {
+	if !j.beginCheckpoint() {
 		return j.dir.failed()
 	}
+	defer j.endCheckpoint()
 	synced, err := j.syncLogs()
 	if err != nil {
 		return err
@@ -175,6 +179,24 @@ func (j *journal) checkpointHeld() error {
 	return err
 }
 
+// beginCheckpoint returns false if there is nothing to do.
+func (j *journal) beginCheckpoint() bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if len(j.logs) > 0 {
+		j.checkpointed = make(chan struct{})
+		j.logsLeft.Store(int64(len(j.logs)))
+	}
+	return len(j.logs) > 0
+}
+
+func (j *journal) endCheckpoint() {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	close(j.checkpointed)
+	j.checkpointed = nil
+}
+
 // syncLogs syncs the segments that have entries, and returns the position after those. It
 // notifies no owner: a log with further bytes is about to get a round, which does.
 func (j *journal) syncLogs() (int64, error) {
@@ -182,10 +204,11 @@ func (j *journal) syncLogs() (int64, error) {
 	logs, end := j.logs, j.end
 	j.logs, j.listedFrom, j.listedAt = nil, end, j.dir.env.now()
 	j.mu.Unlock()
-	f := j.dir.flusher
+	f, began := j.dir.flusher, j.percentUsed.Load()
 	parallel(len(logs), f.width(), func(i int) {
+		j.logsLeft.Add(-1)
 		if l := logs[i]; f.paces() && j.hurry.Load() == 0 && l.needsJournal() {
-			l.syncInSteps(iosched.Request{Kind: iosched.Checkpoint, Urgency: j.urgency(100 * i / len(logs))})
+			l.syncInSteps(iosched.Request{Kind: iosched.Checkpoint, Urgency: j.urgency(began, 100*i/len(logs))})
 			logs[i] = nil
 		}
 	})

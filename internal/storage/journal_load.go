@@ -14,6 +14,8 @@ import (
 // until a checkpoint finds about bytesPerLog for each, or until checkpoints are rare.
 const (
 	bytesPerLog = 256 << 10
+	// A checkpoint begins when one of ringParts is used, and should end before latePercent are.
+	ringParts, latePercent = 3, 75
 	// growTime is how rare checkpoints should be.
 	growTime = 8 * time.Second
 	// growBytes is what one call of maintain adds. A truncation waits for it.
@@ -25,11 +27,11 @@ const (
 
 // planGrowth sets the size that the ring should have. The caller holds mu.
 func (j *journal) planGrowth(now time.Time) {
-	if bytes := j.end - j.listedFrom; bytes >= j.size/4 {
+	if bytes := j.end - j.listedFrom; bytes >= j.size/(2*ringParts) {
 		elapsed := max(now.Sub(j.listedAt).Abs(), growTime/64)
-		half := min(bytes*int64(growTime/time.Millisecond)/elapsed.Milliseconds(), bytesPerLog*int64(len(j.logs)))
-		if half > j.size*5/8 { // a little more is not worth the writes
-			j.wanted = max(j.wanted, min(2*half, j.maxBytes-logfile.JournalBlock))
+		part := min(bytes*int64(growTime/time.Millisecond)/elapsed.Milliseconds(), bytesPerLog*int64(len(j.logs)))
+		if ringParts*part > j.size*5/4 { // a little more is not worth the writes
+			j.wanted = max(j.wanted, min(ringParts*part, j.maxBytes-logfile.JournalBlock))
 		}
 	}
 }
@@ -48,7 +50,7 @@ func (j *journal) grow() {
 		j.stopGrowing()
 		return
 	}
-	err := d.writeZeros(j.file, from, to, j.urgency(0))
+	err := d.writeZeros(j.file, from, to, j.urgency(100/ringParts, 0))
 	if err != nil {
 		j.stopGrowing()
 		if !vfs.IsNoSpace(err) {
@@ -91,11 +93,30 @@ func (d *dir) writeZeros(f vfs.File, from, to, urgency int64) error {
 // maxUrgency lets all goroutines of a checkpoint run at once.
 const maxUrgency = flushWidth
 
-// urgency is that of a checkpoint that has done a percentage of its work. It should be finished
-// before the ring is nine tenths full, and becomes urgent when it is behind that plan.
-func (j *journal) urgency(percentDone int) int64 {
-	behind := (j.percentUsed.Load()-50)*100/40 - int64(percentDone)
-	return min(max(behind/2, 1), maxUrgency)
+// urgency is that of a checkpoint that has done a percentage of its work, and began when a
+// percentage of the ring was used. It rises while the ring fills faster than the work advances.
+func (j *journal) urgency(began int64, percentDone int) int64 {
+	began = min(max(began, 100/ringParts), latePercent-1)
+	behind := (j.percentUsed.Load()-began)*100/(latePercent-began) - int64(percentDone)
+	return min(max(behind, 1), maxUrgency)
+}
+
+// awaitSpace waits for the checkpoint if the jobs do not fit, and it has far fewer syncs left than
+// the round has logs. Otherwise a checkpoint that is a little late would cost a bypass.
+func (j *journal) awaitSpace(jobs []journalJob, logs int) {
+	if 2*j.logsLeft.Load() >= int64(logs) {
+		return
+	}
+	j.mu.Lock()
+	checkpointed, free := j.checkpointed, true
+	if checkpointed != nil && j.marked {
+		_, size := fitting(jobs, len(j.buf))
+		_, free = j.place(size)
+	}
+	j.mu.Unlock()
+	if !free {
+		<-checkpointed
+	}
 }
 
 // bypass keeps the rounds from the journal while the disk cannot write their bytes twice.
@@ -136,7 +157,7 @@ func (j *journal) watchLoad(now time.Time, bytes int, others []*Log) {
 			large++
 		}
 	}
-	if j.bypass.count(now, bytes); large >= syncfsLogs && j.percentUsed.Load() >= 50 && !j.bypass.isOn(now) {
+	if j.bypass.count(now, bytes); large >= syncfsLogs && j.percentUsed.Load() >= 100/ringParts && !j.bypass.isOn(now) {
 		j.bypass.begin(now)
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"ottla/internal/config"
@@ -22,6 +23,16 @@ func (r *journalRig) pace() *journalRig {
 }
 
 func (r *journalRig) journal() *journal { return r.m.dirs[0].journal }
+
+// until repeats step until done.
+func (r *journalRig) until(done func() bool, step func()) {
+	r.t.Helper()
+	for steps := 0; !done(); steps++ {
+		if step(); steps == 1000 {
+			r.t.Fatal("no end after 1,000 steps")
+		}
+	}
+}
 
 func mayGrowTo(bytes int64) func(*Options) { return func(o *Options) { o.JournalMaxBytes = bytes } }
 
@@ -96,7 +107,7 @@ func TestJournalFollowsTheLoad(t *testing.T) {
 	if _, size := sizeAfter(2, time.Minute, mayGrowTo(8<<20)); size != minJournalBytes {
 		t.Errorf("a small load has %d bytes", size)
 	}
-	if _, size := sizeAfter(1, 0, mayGrowTo(8<<20)); size != 2*bytesPerLog+logfile.JournalBlock {
+	if _, size := sizeAfter(1, 0, mayGrowTo(8<<20)); size != ringParts*bytesPerLog+logfile.JournalBlock {
 		t.Errorf("one log has %d bytes", size)
 	}
 	r, size := sizeAfter(20, 0, mayGrowTo(256<<10))
@@ -138,9 +149,8 @@ func TestFullJournalIsBypassed(t *testing.T) {
 		return time.Duration(c.ms-from) * time.Millisecond
 	}
 	fill := func() {
-		for r.must(j.checkpoint()); !r.m.Disks()[0].JournalBypassed; c.ms += 250 {
-			r.round(value)
-		}
+		r.must(j.checkpoint())
+		r.until(func() bool { return r.m.Disks()[0].JournalBypassed }, func() { r.round(value); c.ms += 250 })
 	}
 	fill()
 	r.must(j.checkpoint())
@@ -165,12 +175,38 @@ func TestLongRoundsDuringACheckpointBypassTheJournal(t *testing.T) {
 	if r.round(large); r.m.Disks()[0].JournalBypassed {
 		t.Error("large batches alone count as an overload")
 	}
-	for !r.journal().needsCheckpoint() {
-		r.round("small")
-	}
+	r.until(r.journal().needsCheckpoint, func() { r.round("small") })
 	if r.round(large); !r.m.Disks()[0].JournalBypassed {
 		t.Error("the journal is still in use")
 	}
+}
+
+func TestRoundWaitsForACheckpointThatIsNearlyDone(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const logs = 4
+		r, flushed := newJournalRig(t, logs).pace(), []string{"first"}
+		j, release := r.journal(), make(chan struct{})
+		round := func() {
+			r.round("small")
+			flushed = append(flushed, "small")
+		}
+		r.until(j.needsCheckpoint, round)
+		r.fs.Add(vfs.Rule{Op: vfs.OpSync, Path: r.log(logs - 1).active().file.Path(), Count: 1, Hook: func(vfs.Event) { <-release }})
+		last := slices.Index(j.logs, r.log(logs-1))
+		j.logs[last], j.logs[logs-1] = j.logs[logs-1], j.logs[last]
+		go j.maintain()
+		synctest.Wait()
+		r.until(func() bool { _, free := j.place(1); return !free }, round)
+		done := make(chan struct{})
+		go func() { round(); close(done) }()
+		synctest.Wait()
+		r.powerLoss().want(logs-1, flushed...)
+		close(release)
+		if <-done; r.m.Disks()[0].JournalBypassed || !r.log(0).needsJournal() {
+			t.Error("the round has left the journal")
+		}
+		r.powerLoss().want(logs-1, flushed...)
+	})
 }
 
 // A checkpoint may begin between the write of a frame and the end of its round.

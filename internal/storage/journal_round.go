@@ -45,6 +45,7 @@ func (j *journal) flush(logs []*Log) (others []*Log) {
 	for rest := jobs; len(rest) > 0; {
 		n := 0
 		if written {
+			j.awaitSpace(rest, len(jobs))
 			n = j.writeJobs(rest, now)
 		}
 		if written = n > 0; !written {

@@ -1,13 +1,14 @@
 package storage
 
 import (
+	"ottla/internal/config"
 	"ottla/internal/vfs"
 )
 
 // maxRewriteBytes limits what rewriteUnflushed writes. A failed fsync ends all
 // appends, so the bytes that it lost are at the end of the segment: those in the
 // largest journal, and the unflushed ones.
-const maxRewriteBytes = 256<<20 + unflushedMax
+const maxRewriteBytes = config.MaxJournalBytes + unflushedMax
 
 // rewriteUnflushed writes the scanned batches of s again that are not known to be
 // synced. The previous process may have ended because their fsync failed. Linux
