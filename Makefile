@@ -31,6 +31,7 @@ DIST     := $(GO) run . -root ../.. -out ../../dist -version $(VERSION) -commit=
 help: ## list the tasks
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
+# No profile-guided build: it takes minutes, and saves less CPU than the noise of the benchmarks.
 build: ## build ./ottla, static and stripped
 	CGO_ENABLED=0 $(GO) build -ldflags '-s -w $(STAMP)' -o ottla ./cmd/ottla
 

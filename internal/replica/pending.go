@@ -24,6 +24,7 @@ const maxAcksWaiting = 1 << 17
 //	err := pending.Err(i)
 //
 // Add and Start are called by one goroutine, in that order; the rest by any.
+// A Pending is not reused, because the timer and the high watermark may both complete it.
 type Pending struct {
 	mu    sync.Mutex
 	waits []*ackWait

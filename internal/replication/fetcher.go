@@ -37,6 +37,7 @@ import (
 // Rejected: the next fetch during every flush. It needs a second offset in the
 // request, and makes the rounds smaller, which costs CPU. Also rejected: taking a held
 // partition out of the session. The leader would take that for a corrupt batch.
+// Waiting for larger fetches saves CPU but delays single records; replica.fetch.min.bytes offers it.
 type fetcher struct {
 	service    *Service
 	route      route

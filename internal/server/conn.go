@@ -38,7 +38,13 @@ import (
 //
 // Rejected: two goroutines per connection, a reader and a writer, with a channel
 // between them. This costs two goroutine switches per request and twice the
-// stack memory.
+// stack memory. Also rejected:
+//
+//   - RawSyscall for reads. It saves CPU on small requests, but sysmon could sleep through a long one.
+//   - Taking a buffer only when the socket is readable. It costs a system call for each request.
+//   - TCP_NOTSENT_LOWAT and MSG_MORE, which cost CPU and throughput.
+//   - TCP_CORK, fixed receive buffers and smaller sendfile regions, which gain nothing.
+//   - GOMAXPROCS above the cores. It helps beside huge requests, and costs CPU for all others.
 type conn struct {
 	server   *Server
 	listener *listener

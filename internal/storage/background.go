@@ -37,7 +37,8 @@ const (
 
 const (
 	writeBackBytes = 1 << 20
-	// behindMax limits the unflushed bytes of followers that catch up.
+	// behindMax limits the unflushed bytes of followers that catch up. With more, thousands of
+	// partitions catch up a little sooner, but a flush may wait for all of it.
 	behindMax = 32 << 20
 	// pacedBehindMax applies beside acknowledgements. It leaves room for callers with NoWait.
 	pacedBehindMax = 8 << 20

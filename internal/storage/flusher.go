@@ -29,7 +29,8 @@ import (
 //
 // Rejected: one flusher per log. It needs as many commits as there are logs.
 // Also rejected: a delay to collect more appends. It slows down a single producer,
-// and with many producers a round collects enough without it.
+// and with many producers a round collects enough without it. Fetchers that run the round
+// themselves, and waking it only after a connection's last buffered request, raise no rate.
 type flusher struct {
 	dir    *dir
 	method config.FlushMethod

@@ -32,6 +32,7 @@ import (
 //
 // Rejected: writing the segments only at the checkpoint. It saves a copy, but reads would
 // need a cache, and a killed node would leave a folder that only Ottla can open.
+// Also rejected: preallocated segments. They save a tenth of the CPU at most, the journal half.
 type journal struct {
 	dir *dir
 	// firstBytes is the size of a new file.

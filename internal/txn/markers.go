@@ -52,7 +52,8 @@ func (c *Coordinator) finish(ctx context.Context, shard coordinator.Shard[*Machi
 //  3. What a leader did not confirm goes back to step 1 after a pause, until the shard ends.
 //
 // Rejected: one queue per leader, as in Kafka. It needs fewer requests, but one partition with a
-// slow follower delays the transactions of all others.
+// slow follower delays the transactions of all others. So would one writer for the own node's
+// markers, which shortens EndTxn's tail but lowers the throughput.
 type delivery struct {
 	c *Coordinator
 	markers
