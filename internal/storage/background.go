@@ -36,7 +36,7 @@ const (
 )
 
 const (
-	writeBackBytes = 1 << 20
+	writeBackBytes = 4 << 20
 	// behindMax limits the unflushed bytes of followers that catch up. With more, thousands of
 	// partitions catch up a little sooner, but a flush may wait for all of it.
 	behindMax = 32 << 20
