@@ -8,6 +8,7 @@
 package iosched
 
 import (
+	"errors"
 	"sync"
 	"time"
 )
@@ -77,6 +78,9 @@ func New(now func() time.Time) *Scheduler {
 	return &Scheduler{now: now, window: window{bytes: minWindow}}
 }
 
+// ErrNeedless tells Do that other work has done the I/O meanwhile. Its bytes are not counted.
+var ErrNeedless = errors.New("needless I/O")
+
 // Do waits until r is admitted, and returns the result of do, which does its I/O. do must not
 // wait for anything that waits for the Scheduler.
 func (s *Scheduler) Do(r Request, do func() error) error {
@@ -86,8 +90,13 @@ func (s *Scheduler) Do(r Request, do func() error) error {
 	cost, began := (r.Bytes+operationCost)/max(r.Urgency, 1), s.now()
 	admitted := s.enqueue(r.Kind, cost)
 	<-admitted
-	defer s.finish(r, cost, s.now().Sub(began))
-	return do()
+	waited := s.now().Sub(began)
+	defer func() { s.finish(r, cost, waited) }()
+	err := do()
+	if errors.Is(err, ErrNeedless) {
+		r.Bytes = 0
+	}
+	return err
 }
 
 func (s *Scheduler) enqueue(kind Kind, cost int64) <-chan struct{} {

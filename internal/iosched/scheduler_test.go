@@ -168,6 +168,16 @@ func TestHungRequestStopsNoOther(t *testing.T) {
 	})
 }
 
+func TestNeedlessWorkCountsNoBytes(t *testing.T) {
+	s := New(time.Now)
+	for _, result := range []error{nil, ErrNeedless} {
+		_ = s.Do(Request{Kind: Read, Bytes: 100}, func() error { return result })
+	}
+	if got := s.Stats().Kinds[Read].Bytes; got != 100 || s.inFlight != 0 {
+		t.Errorf("%d bytes are counted, %d in flight", got, s.inFlight)
+	}
+}
+
 func TestClockThatJumpsBack(t *testing.T) {
 	now := time.Unix(1e9, 0)
 	s := New(func() time.Time { return now })

@@ -77,7 +77,13 @@ func (d *dir) load(kind iosched.Kind, h vfs.File, from, to, size int64) (loaded 
 		if from+n >= to && kind != iosched.Scrub && !d.disk.Pacing() {
 			ahead = min(idleReadAhead, size-from-n)
 		}
-		_ = d.disk.Do(iosched.Request{Kind: kind, Bytes: n + ahead}, func() error { vfs.Load(h, from, n, ahead); return nil })
+		_ = d.disk.Do(iosched.Request{Kind: kind, Bytes: n + ahead}, func() error {
+			if vfs.Cached(h, from, n) == n { // another reader was first
+				return iosched.ErrNeedless
+			}
+			vfs.Load(h, from, n, ahead)
+			return nil
+		})
 		from, loaded = from+n, loaded+n
 	}
 	return loaded
