@@ -162,6 +162,9 @@ func TestAdminClients(t *testing.T) {
 			prepareTour(t, client, topic)
 			if f.Name == "java" {
 				want := maps.Clone(adminTour)
+				if broker.Kind == target.Ottla { // it also describes ottla.durability
+					want["config.count"] = "34"
+				}
 				if target.LoginAt(broker.Addr) != nil { // there is a user, who may ask for tokens
 					want["scram"], want["tokens"] = "1", "DelegationTokenDisabledException"
 				}
