@@ -63,6 +63,8 @@ async function begin () {
     if (!payload.restart) again()
   })
   me.on(me.events.GROUP_JOIN, ({ payload }) => {
+    // After stale metadata kafkajs joins without REBALANCING, so it learns of the end too late.
+    clean = false
     gone()
     clean = true
     mine = Object.entries(payload.memberAssignment).flatMap(([t, ps]) => ps.map(p => `${t}/${p}`))
