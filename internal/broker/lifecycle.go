@@ -306,9 +306,9 @@ func (n *Node) retire(ctx context.Context) {
 	if !n.static.BrokerRole || !n.static.Metadata.ControlledShutdown {
 		return
 	}
-	timeout := retireTimeout
+	timeout := retireTimeout + time.Duration(min(n.controller.Image().NumPartitions()/retirePartitions, maxRetireExtra))*time.Second
 	if n.transport.KafkaLeads() { // it waits for a heartbeat of every broker
-		timeout = kafkaSession
+		timeout = max(timeout, kafkaSession)
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -329,6 +329,9 @@ func (n *Node) retire(ctx context.Context) {
 // retireTimeout limits the controlled shutdown. After it, the controller has to detect
 // the shutdown itself.
 const retireTimeout = 5 * time.Second
+
+// A controlled shutdown gets another second for each retirePartitions, up to maxRetireExtra.
+const retirePartitions, maxRetireExtra = 10_000, 20
 
 // AwaitBrokers returns when the node knows at least count active brokers, or with an
 // error when ctx is done.
