@@ -172,6 +172,36 @@ func TestEvictedRecordsThatAreLostAreNamed(t *testing.T) {
 	}
 }
 
+// A point has the new log start at once, and the head only after the next retention.
+func TestRestoreNeedsNoObjectBelowTheLogStart(t *testing.T) {
+	t.Parallel()
+	for _, intoPage := range []bool{false, true} {
+		withBackup(t, 1, func(t *testing.T, r *tierRig) {
+			r.create()
+			r.send(80)
+			r.awaitEvicted()
+			r.set = append(r.set, "remote.log.manager.task.interval.ms=3600000")
+			r.restart(1)
+			r.awaitWhole()
+			bad := r.extents()[1]
+			start := bad.End
+			if intoPage {
+				start = r.pages()[0].Base + 1
+			}
+			r.deleteRecords(start)
+			r.lose(r.objectOf(bad))
+			name := r.awaitPoint()
+			if r.head().Start >= bad.End {
+				t.Fatalf("the head starts at %d already", r.head().Start)
+			}
+			n := r.plan(name, 1).run()
+			n.send(10)
+			n.awaitEvicted()
+			n.wantAll(start)
+		})
+	}
+}
+
 func TestLossInACompactedTopicIsTrimmedAsAdvised(t *testing.T) {
 	t.Parallel()
 	withTiering(t, 1, func(_ *testing.T, r *tierRig) {

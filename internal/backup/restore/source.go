@@ -64,7 +64,7 @@ func (r *restorer) selectTopics(context.Context) error {
 		case t == nil:
 			delete(r.point.Partitions, k)
 		case head.Tiered && part.Start < part.Tail && r.isTiered(t.Name):
-			r.tiered[k] = head
+			r.tiered[k] = head.From(part.Start) // the check of a point ignores the objects below its start
 		}
 	}
 	return nil

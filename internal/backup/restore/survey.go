@@ -50,7 +50,7 @@ func CheckListed(ctx context.Context, root objstore.Store, p *point.Point) error
 type surveyor struct {
 	root  objstore.Store
 	point *point.Point
-	// tiered heads are copied whole, also below the log start.
+	// tiered heads are copied whole, also what their first page lists below the log start.
 	tiered map[extent.Key]extent.Head
 	probe  point.Probe
 

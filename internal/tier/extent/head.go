@@ -64,7 +64,8 @@ type Head struct {
 	Tiered bool
 	// Retired means that the topic is deleted, or no longer uses the bucket.
 	Retired bool
-	// Refs has no gaps, and reaches from Start or below to End. The first and the last are extents.
+	// Refs has no gaps, and reaches from Start or below to End. The last is an extent, and so is
+	// the first unless From has cut the head.
 	Refs []Ref
 }
 
@@ -82,6 +83,16 @@ func (h *Head) Last() (Ref, bool) {
 		return Ref{}, false
 	}
 	return h.Refs[len(h.Refs)-1], true
+}
+
+// From returns the head with a later Start, which is below End, and without the Refs before it.
+func (h *Head) From(start int64) Head {
+	cut, first := *h, Search(h.Refs, start)
+	cut.Start, cut.Refs = start, h.Refs[first:]
+	for _, r := range h.Refs[:first] {
+		cut.CleanBytes = max(0, cut.CleanBytes-r.Bytes)
+	}
+	return cut
 }
 
 // WholeEnd returns the offset up to which the extents have no gap, seen from an offset.
