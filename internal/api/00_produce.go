@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ottla/internal/acl"
+	"ottla/internal/config"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/record"
@@ -163,7 +164,7 @@ func (c *produceCall) topicName(t *protocol.ProduceTopic, r *Request) (string, e
 	if !c.h.allowsRecords(r, acl.Write, name) {
 		return name, protocol.TopicAuthorizationFailed
 	}
-	if isInternalTopic(name) && (r.Header.ClientID != adminClientID || name == metadata.TierTopic) && c.topic(t.Name, t.ID) != nil {
+	if isInternalTopic(name) && (r.Header.ClientID != adminClientID || config.Internal(name).Protected) && c.topic(t.Name, t.ID) != nil {
 		return name, protocol.Errorf(protocol.InvalidTopicException, "Cannot append to internal topic %s", name)
 	}
 	return name, nil

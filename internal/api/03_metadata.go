@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/acl"
+	"ottla/internal/config"
 	"ottla/internal/controller"
 	"ottla/internal/metadata"
 	"ottla/internal/meter"
@@ -373,9 +374,7 @@ func isLostDir(b *metadata.Broker, dir metadata.UUID) bool {
 }
 
 // isInternalTopic reports whether name is a topic that only brokers write.
-func isInternalTopic(name string) bool {
-	return name == "__consumer_offsets" || name == "__transaction_state" || name == "__share_group_state" || name == metadata.TierTopic
-}
+func isInternalTopic(name string) bool { return config.Internal(name).BrokersWrite }
 
 // Handlers answer with all operations of a resource. Their Rights reduce them.
 var (

@@ -29,7 +29,7 @@ func (h *Handler) findCoordinator(ctx context.Context, r *Request, req *kmsg.Fin
 		return refuseCoordinator(req.CoordinatorType, r.Header.Version, key) == protocol.None
 	}
 	if slices.ContainsFunc(keys, valid) {
-		h.CreateInternalTopic(ctx, coordinatorTypes[req.CoordinatorType].topic)
+		h.CreateInternalTopic(ctx, coordinatorTopics[req.CoordinatorType])
 	}
 	view := clusterView{img: h.Controller.Image(), listener: r.Listener}
 	for _, key := range keys {
@@ -57,11 +57,11 @@ func (h *Handler) findCoordinator(ctx context.Context, r *Request, req *kmsg.Fin
 
 // refuseCoordinator tells why a key cannot have a coordinator.
 func refuseCoordinator(kind int8, version int16, key string) protocol.Code {
-	if kind < 0 || int(kind) >= len(coordinatorTypes) {
+	if kind < 0 || int(kind) >= len(coordinatorTopics) {
 		return protocol.InvalidRequest
 	}
-	if refuse := coordinatorTypes[kind].refuse; refuse != nil {
-		return refuse(version, key)
+	if kind == coordinatesShares {
+		return refuseShareKey(version, key)
 	}
 	return protocol.None
 }
@@ -73,7 +73,7 @@ func (v clusterView) coordinator(kind int8, version int16, key string) kmsg.Find
 	if c.ErrorCode = int16(refuseCoordinator(kind, version, key)); c.ErrorCode != 0 {
 		return c
 	}
-	if p := coordinator.Locate(v.img, coordinatorTypes[kind].topic, key); p != nil {
+	if p := coordinator.Locate(v.img, coordinatorTopics[kind], key); p != nil {
 		if endpoint, ok := v.alive(p.Leader); ok {
 			c.NodeID, c.Host, c.Port = p.Leader, endpoint.Host, int32(endpoint.Port)
 			return c

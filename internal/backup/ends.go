@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 
+	"ottla/internal/config"
 	"ottla/internal/group"
 	"ottla/internal/share"
 	"ottla/internal/tier/extent"
@@ -38,7 +39,7 @@ func (s step) asks(topic string) bool {
 		return s == stepGroups
 	case topic == share.Topic:
 		return s == stepShares
-	case topic == "_schemas":
+	case topic == config.SchemasTopic:
 		return s == stepSchemas
 	}
 	return s == stepData

@@ -4,13 +4,14 @@ import (
 	"strings"
 
 	"ottla/internal/backup/point"
+	"ottla/internal/config"
 	"ottla/internal/controller"
 	"ottla/internal/metadata"
 )
 
 // backedUp tells whether points have a topic.
 func backedUp(img *metadata.Image, topic string) bool {
-	return topic != metadata.TierTopic && !controller.Restoring(img, topic)
+	return !config.Internal(topic).NoBackup && !controller.Restoring(img, topic)
 }
 
 // encodeMetadata returns the metadata of a point: all that does not concern particular nodes.

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/api"
+	"ottla/internal/config"
 	"ottla/internal/controller"
 	"ottla/internal/health"
 	"ottla/internal/httpserver"
@@ -165,7 +166,7 @@ func (n *Node) healthTopics(img *metadata.Image) (topics []health.Topic) {
 	cfg, _ := n.static.With(img.Configs(metadata.ResourceBroker, strconv.Itoa(int(id))), img.Configs(metadata.ResourceBroker, ""))
 	for t := range img.Topics() {
 		configs, _ := cfg.Topic(img.Configs(metadata.ResourceTopic, t.Name)) // an invalid config is a warning
-		topic := health.Topic{Name: t.Name, MinISR: int(configs.MinInsyncReplicas), Internal: health.Internal(t.Name, cfg.Security.AuditTopic)}
+		topic := health.Topic{Name: t.Name, MinISR: int(configs.MinInsyncReplicas), Internal: config.IsInternal(t.Name) || t.Name == cfg.Security.AuditTopic}
 		for p := range t.Partitions() {
 			if slices.Contains(p.Replicas, id) {
 				topic.Partitions = append(topic.Partitions, health.Partition{Leader: p.Leader, Replicas: p.Replicas, ISR: p.ISR, ELR: p.ELR})

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/config"
 	"ottla/internal/health"
 )
 
@@ -124,7 +125,7 @@ func readTopicHealth(ctx context.Context, broker kmsg.Requestor, id int32, c *he
 	}
 	least, err := minISRs(ctx, broker, names)
 	for i, t := range meta.Topics {
-		topic := health.Topic{Name: names[i], MinISR: least[names[i]], Internal: health.Internal(names[i], own[audit])}
+		topic := health.Topic{Name: names[i], MinISR: least[names[i]], Internal: config.IsInternal(names[i]) || names[i] == own[audit]}
 		for _, p := range t.Partitions {
 			state := health.Partition{Leader: p.Leader, Replicas: p.Replicas, ISR: p.ISR, Offline: append(except(p.Replicas, c.Brokers), p.OfflineReplicas...)}
 			if len(p.ISR) < topic.MinISR { // only then is there an ELR, and Metadata does not name it

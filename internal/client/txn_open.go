@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/config"
 	"ottla/internal/protocol"
 )
 
@@ -123,14 +124,13 @@ func appendOpenTxns(open []OpenTxn, resp *kmsg.DescribeProducersResponse) ([]Ope
 
 // askOwners returns what the coordinators know, by producer id. It fails if one of them is missing.
 func askOwners(ctx context.Context, admin *kadm.Client, open []OpenTxn) (map[int64]kadm.DescribedTransaction, error) {
-	const stateTopic = "__transaction_state"
-	state, err := admin.ListTopicsWithInternal(ctx, stateTopic)
+	state, err := admin.ListTopicsWithInternal(ctx, config.TransactionsTopic)
 	if err != nil && !errors.Is(err, kerr.TopicAuthorizationFailed) {
 		return nil, err
 	}
-	for _, p := range state[stateTopic].Partitions {
+	for _, p := range state[config.TransactionsTopic].Partitions {
 		if p.Leader < 0 {
-			return nil, fmt.Errorf("%s-%d has no leader, so its transactions are not known", stateTopic, p.Partition)
+			return nil, fmt.Errorf("%s-%d has no leader, so its transactions are not known", config.TransactionsTopic, p.Partition)
 		}
 	}
 	var producers []int64

@@ -99,9 +99,9 @@ func (n Needs) missingCoordinator(ctx context.Context, cl *kgo.Client, meta *kms
 		shareKey = n.Group + ":" + formatID(meta.Topics[0].TopicID) + ":0"
 	}
 	for kind, c := range []struct{ key, of, topic, prefix string }{ // by coordinator type
-		{n.Group, "group " + n.Group, "__consumer_offsets", "offsets.topic"},
-		{n.TransactionalID, "transactional id " + n.TransactionalID, "__transaction_state", "transaction.state.log"},
-		{shareKey, "share group " + n.Group, "__share_group_state", "share.coordinator.state.topic"},
+		{n.Group, "group " + n.Group, config.OffsetsTopic, "offsets.topic"},
+		{n.TransactionalID, "transactional id " + n.TransactionalID, config.TransactionsTopic, "transaction.state.log"},
+		{shareKey, "share group " + n.Group, config.ShareTopic, "share.coordinator.state.topic"},
 	} {
 		if c.key == "" {
 			continue

@@ -56,11 +56,11 @@ type Broker struct {
 	Remote      Remote
 	Topics      TopicDefaults
 	Producers   Producers
-	Offsets     InternalTopic // __consumer_offsets
+	Offsets     TopicShape // __consumer_offsets
 	Groups      Groups
-	Txn         InternalTopic // __transaction_state
-	Share       InternalTopic // __share_group_state
-	Audit       InternalTopic // only the replication factor
+	Txn         TopicShape // __transaction_state
+	Share       TopicShape // __share_group_state
+	Audit       TopicShape // only the replication factor
 	Security    Security
 	Ottla       Own
 	Bucket      Bucket
@@ -201,18 +201,6 @@ type Producers struct {
 	IDsMax                  int32         // ottla.producer.ids.max
 	TransactionMaxTimeout   time.Duration // transaction.max.timeout.ms
 	TransactionIDExpiration time.Duration // transactional.id.expiration.ms
-}
-
-// InternalTopic configures the creation of an internal topic.
-type InternalTopic struct {
-	Partitions        int32
-	ReplicationFactor int16
-	SegmentBytes      int32
-	MinInsyncReplicas int32 // 0: not set by the broker; the topic config applies
-	// FactorKey is the key of ReplicationFactor. FactorSet and MinISRSet tell whether
-	// the values are configured, and not defaults.
-	FactorKey            string
-	FactorSet, MinISRSet bool
 }
 
 // The topic configs that make the controller grow a topic.

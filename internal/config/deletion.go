@@ -167,20 +167,11 @@ func (t *Topic) keepDespite(name string) {
 	}
 }
 
-// stateConfigs are the configs without which the broker's retention would delete offsets,
-// transactions or schemas. AlterConfigs removes every config that a request omits.
-var stateConfigs = map[string][2]string{
-	"__consumer_offsets":  {"cleanup.policy", "compact"},
-	"__transaction_state": {"cleanup.policy", "compact"},
-	"__share_group_state": {"retention.ms", "-1"},
-	"_schemas":            {"cleanup.policy", "compact"},
-}
-
 // MissingStateConfig returns the setting, as name=value, that an internal topic needs and
 // lacks, or "". Such a topic has no retention.
 func MissingStateConfig(topic string, overrides map[string]string) string {
-	needed, internal := stateConfigs[topic]
-	if _, has := overrides[needed[0]]; has || !internal {
+	needed := Internal(topic).Needs
+	if _, has := overrides[needed[0]]; has || needed[0] == "" {
 		return ""
 	}
 	return needed[0] + "=" + needed[1]
@@ -191,8 +182,7 @@ func (t *Topic) KeepState(topic string, overrides map[string]string) {
 	if MissingStateConfig(topic, overrides) != "" {
 		t.Delete = false
 	}
-	_, internal := stateConfigs[topic]
-	if _, own := overrides["retention.bytes"]; internal && !own {
+	if _, own := overrides["retention.bytes"]; !own && Internal(topic).Needs[0] != "" {
 		t.RetentionBytes = -1
 	}
 }

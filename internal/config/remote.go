@@ -6,9 +6,6 @@ import (
 	"time"
 )
 
-// TierTopic is the internal topic with the catalog of the bucket.
-const TierTopic = "__ottla_tier"
-
 // RemoteEnable is the topic config that turns tiering on.
 const RemoteEnable = "remote.storage.enable"
 
@@ -110,15 +107,4 @@ func (t *Topic) CheckChange(next *Topic) error {
 			"If you want to disable remote storage and delete all remote data, please set `remote.storage.enable=false,remote.log.delete.on.disable=true`.")
 	}
 	return nil
-}
-
-// TierSegmentBytes is segment.bytes of TierTopic.
-const TierSegmentBytes = 16 << 20
-
-// TierTopicConfigs returns the other configs of TierTopic.
-func TierTopicConfigs() [][2]string {
-	return [][2]string{
-		{"cleanup.policy", "compact"}, {"compression.type", "producer"}, {"unclean.leader.election.enable", "false"},
-		{"max.message.bytes", "8388608"},
-	}
 }

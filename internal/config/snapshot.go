@@ -96,12 +96,12 @@ func (b *Broker) fill(v *values) *Error {
 		TransactionIDExpiration: v.ms("transactional.id.expiration.ms"),
 	}
 	b.Transactions, b.UnstableAPIs = v.transactions(), v.bool("unstable.api.versions.enable")
-	b.Offsets = v.internalTopic("offsets.topic.", "")
+	b.Offsets = v.topicShape("offsets.topic.", "")
 	b.StreamsGroups, b.Quotas, b.TelemetryMaxBytes = v.streamsGroups(), v.quotas(), v.int32("telemetry.max.bytes")
 	b.Groups = v.groups()
-	b.Txn = v.internalTopic("transaction.state.log.", "transaction.state.log.min.isr")
-	b.Share = v.internalTopic("share.coordinator.state.topic.", "share.coordinator.state.topic.min.isr")
-	b.Audit = InternalTopic{ReplicationFactor: b.Topics.ReplicationFactor, FactorKey: "default.replication.factor", FactorSet: v.isSet("default.replication.factor")}
+	b.Txn = v.topicShape("transaction.state.log.", "transaction.state.log.min.isr")
+	b.Share = v.topicShape("share.coordinator.state.topic.", "share.coordinator.state.topic.min.isr")
+	b.Audit = TopicShape{ReplicationFactor: b.Topics.ReplicationFactor, FactorKey: "default.replication.factor", FactorSet: v.isSet("default.replication.factor")}
 	b.ShareGroups = v.shareGroups()
 	if b.ConsumerGroups, fail = v.consumerGroups(); fail != nil {
 		return fail
@@ -132,8 +132,8 @@ func (b *Broker) fill(v *values) *Error {
 	return nil
 }
 
-func (v *values) internalTopic(prefix, minISR string) InternalTopic {
-	t := InternalTopic{
+func (v *values) topicShape(prefix, minISR string) TopicShape {
+	t := TopicShape{
 		Partitions:        v.int32(prefix + "num.partitions"),
 		ReplicationFactor: v.int16(prefix + "replication.factor"),
 		SegmentBytes:      v.int32(prefix + "segment.bytes"),

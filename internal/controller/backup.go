@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"ottla/internal/config"
-	"ottla/internal/health"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 )
@@ -46,7 +45,7 @@ func checkRestoreConfig(v *view, topic, name string, created bool) error {
 	switch {
 	case name == config.RestoreProblem, name == config.RestoreFrom && !created:
 		return protocol.Errorf(protocol.InvalidConfig, "Only 'ottla restore' changes %s. Wait until the topic is restored, or delete it.", name)
-	case name == config.RestoreFrom && health.Internal(topic, ""):
+	case name == config.RestoreFrom && config.IsInternal(topic):
 		return protocol.Errorf(protocol.InvalidConfig, "%s can be restored only with the whole cluster, or under another name.", topic)
 	case name == config.RestoreFrom && v.img.TopicByName(metadata.TierTopic) == nil:
 		return protocol.Errorf(protocol.InvalidConfig, "This cluster has no restore points, so %s cannot be set.", name)

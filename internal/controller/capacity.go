@@ -6,7 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/health"
+	"ottla/internal/config"
 	"ottla/internal/protocol"
 )
 
@@ -97,7 +97,7 @@ func (v *view) admit(topic string, more additions) error {
 
 // checkMemory refuses no internal topic: the existing topics would be of little use without them.
 func (v *view) checkMemory(topic string, more additions) error {
-	if health.Internal(topic, v.cfg.Security.AuditTopic) {
+	if config.IsInternal(topic) || topic == v.cfg.Security.AuditTopic {
 		return nil
 	}
 	for b := range v.img.Brokers() {

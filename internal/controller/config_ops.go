@@ -56,7 +56,7 @@ func alterResource(v *view, at metadata.ConfigResource, ops []configOp, created 
 		if err := checkMinISR(v, at, op.name, value); err != nil {
 			return nil, err
 		}
-		if err := checkCatalogConfig(at, op.name); err != nil && !created {
+		if err := checkProtectedConfig(at, op.name); err != nil && !created {
 			return nil, err
 		}
 		if err := checkRestoreConfig(v, at.Name, op.name, created); err != nil {

@@ -30,7 +30,7 @@ const (
 
 // SizeInternalTopic sets replication factor, min.insync.replicas and the targets of a
 // topic that a broker is about to create.
-func SizeInternalTopic(t *kmsg.CreateTopicsRequestTopic, shape config.InternalTopic, img *metadata.Image, cfg *config.Broker) {
+func SizeInternalTopic(t *kmsg.CreateTopicsRequestTopic, shape config.TopicShape, img *metadata.Image, cfg *config.Broker) {
 	set := func(name string, value int) {
 		t.Configs = append(t.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: name, Value: new(strconv.Itoa(value))})
 	}
@@ -97,7 +97,7 @@ func (c *Controller) RunGrowth(ctx context.Context) {
 		}
 		img := c.Image()
 		for at, configs := range img.AllConfigs() {
-			if at.Type == metadata.ResourceTopic && (configs[config.TargetReplicas] != "" || configs[config.TargetMinISR] != "" || smallCatalog(img, at.Name)) {
+			if at.Type == metadata.ResourceTopic && (configs[config.TargetReplicas] != "" || configs[config.TargetMinISR] != "" || smallDurable(img, at.Name)) {
 				c.grow(ctx, at.Name)
 			}
 			if _, pending := configs[config.DurabilityPending]; pending && at.Type == metadata.ResourceTopic {
@@ -139,8 +139,8 @@ func growthStep(v *view, name string) (records []metadata.Message) {
 	if t == nil {
 		return nil
 	}
-	if smallCatalog(v.img, name) {
-		return catalogTargets(v)
+	if smallDurable(v.img, name) {
+		return durableTargets(v, name)
 	}
 	replicas, inSync, moving := safeReplicas, safeReplicas, false
 	for p := range t.Partitions() {
@@ -159,7 +159,7 @@ func growthStep(v *view, name string) (records []metadata.Message) {
 		}
 		records = append(records, dropTarget(v, name, config.TargetMinISR)...)
 	}
-	if name == metadata.TierTopic && replicas < safeReplicas {
+	if config.Internal(name).Durable && replicas < safeReplicas {
 		return records // its target is the operator's choice
 	}
 	return append(records, dropTarget(v, name, config.TargetReplicas)...)
@@ -242,8 +242,8 @@ func yieldReplicas(v *view, topic string, partition int32, replicas []int32) []m
 	switch {
 	case !missing(replicas, p.Replicas):
 		return nil
-	case topic == metadata.TierTopic:
-		return yieldCatalog(p, replicas)
+	case config.Internal(topic).Durable:
+		return yieldDurable(topic, p, replicas)
 	case len(replicas) < v.target(topic, config.TargetReplicas):
 		return dropTarget(v, topic, config.TargetReplicas)
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/config"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 )
@@ -60,8 +61,8 @@ func growTopic(v *view, t *kmsg.CreatePartitionsRequestTopic, limit int) ([]meta
 	}
 	have := int32(topic.NumPartitions())
 	switch {
-	case t.Topic == metadata.TierTopic:
-		return nil, protocol.Errorf(protocol.InvalidPartitions, "The internal topic %s must have one partition.", t.Topic)
+	case config.Internal(t.Topic).Protected:
+		return nil, protocol.Errorf(protocol.InvalidPartitions, "The internal topic %s must keep its %d partition(s).", t.Topic, have)
 	case t.Count == have:
 		return nil, protocol.Errorf(protocol.InvalidPartitions, "Topic already has %d partition(s).", have)
 	case t.Count < have:

@@ -36,9 +36,6 @@ func BackupEnabled(img *metadata.Image) bool {
 	return false
 }
 
-// neverTiered are the topics that a node loads as a whole, which must not wait for the bucket.
-var neverTiered = []string{"__consumer_offsets", "__transaction_state", "__share_group_state", "_schemas", metadata.TierTopic}
-
 // tieringConfigs decide whether a change loses the records in the bucket.
 var tieringConfigs = []string{config.RemoteEnable, "cleanup.policy"}
 
@@ -77,24 +74,24 @@ func checkTierable(v *view, topic string) error {
 		return protocol.Errorf(protocol.InvalidConfig, disabled)
 	case len(without) > 0:
 		return protocol.Errorf(protocol.InvalidConfig, disabled+" Start broker %d with ottla.bucket.url, or unregister it.", without[0])
-	case slices.Contains(neverTiered, topic):
+	case config.IsInternal(topic):
 		return protocol.Errorf(protocol.InvalidConfig, "The internal topic %s cannot be configured with remote log storage.", topic)
 	}
 	return nil
 }
 
-// catalogConfigs are the configs of the catalog that can neither lose nor refuse its records.
-var catalogConfigs = []string{
+// harmlessConfigs are the configs of a protected topic that can neither lose nor refuse its records.
+var harmlessConfigs = []string{
 	minISRKey, config.TargetReplicas, config.TargetMinISR, "leader.replication.throttled.replicas", "follower.replication.throttled.replicas",
 	"segment.ms", "min.cleanable.dirty.ratio", "max.compaction.lag.ms", "file.delete.delay.ms",
 }
 
-// checkCatalogConfig refuses the change of any other config of the catalog.
-func checkCatalogConfig(at metadata.ConfigResource, name string) error {
-	if at.Type != metadata.ResourceTopic || at.Name != metadata.TierTopic || slices.Contains(catalogConfigs, name) {
+// checkProtectedConfig refuses the change of any other config of a protected topic.
+func checkProtectedConfig(at metadata.ConfigResource, name string) error {
+	if at.Type != metadata.ResourceTopic || !config.Internal(at.Name).Protected || slices.Contains(harmlessConfigs, name) {
 		return nil
 	}
-	return protocol.Errorf(protocol.InvalidConfig, "%s of %s cannot be changed, because the records in the bucket depend on that topic.", name, at.Name)
+	return protocol.Errorf(protocol.InvalidConfig, "%s of %s cannot be changed, because the brokers keep their state in that topic.", name, at.Name)
 }
 
 // TieredTopics returns the names of the topics with remote.storage.enable, sorted.

@@ -40,7 +40,7 @@ func checkTopicDurability(v *view, at metadata.ConfigResource, name, value strin
 	if at.Type != metadata.ResourceTopic || name != config.TopicDurability {
 		return nil
 	}
-	if trimmed(value) == "page-cache" && slices.Contains(neverTiered, at.Name) {
+	if trimmed(value) == "page-cache" && config.IsInternal(at.Name) {
 		return protocol.Errorf(protocol.InvalidConfig, "The internal topic %s cannot have %s=page-cache, because other topics depend on its records.", at.Name, name)
 	}
 	for b := range v.img.Brokers() {

@@ -149,7 +149,7 @@ func (v *view) minISR(t *metadata.Topic) int {
 }
 
 func (v *view) uncleanElections(topic string) bool {
-	return topic != metadata.TierTopic && strings.EqualFold(trimmed(v.topicConfig(topic, uncleanKey)), "true")
+	return !config.Internal(topic).Durable && strings.EqualFold(trimmed(v.topicConfig(topic, uncleanKey)), "true")
 }
 
 // trimmed removes the padding that package config accepts around a value.

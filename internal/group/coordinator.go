@@ -21,7 +21,7 @@ import (
 )
 
 // Topic is the internal topic of groups and offsets.
-const Topic = "__consumer_offsets"
+const Topic = config.OffsetsTopic
 
 // Options configures a Coordinator.
 type Options struct {

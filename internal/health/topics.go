@@ -13,11 +13,6 @@ type Topic struct {
 	Partitions []Partition
 }
 
-// Internal tells whether a topic is that of a coordinator, the schema registry or the audit log.
-func Internal(topic, auditTopic string) bool {
-	return slices.Contains([]string{"__consumer_offsets", "__transaction_state", "__share_group_state", "__ottla_tier", "_schemas", auditTopic}, topic)
-}
-
 // Partition is the state of a partition's replicas.
 type Partition struct {
 	Leader             int32 // -1: none

@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/client"
-	"ottla/internal/health"
+	"ottla/internal/config"
 )
 
 // Topic is a topic. A number that is 0 is left to the cluster.
@@ -27,7 +27,7 @@ func (t *Topic) resolve(Sources) (string, error) {
 	switch {
 	case t.Name == "":
 		return "", errors.New("name is missing")
-	case health.Internal(t.Name, ""):
+	case config.IsInternal(t.Name):
 		return t.Name, errors.New("the cluster manages this topic: remove it from the file")
 	}
 	return t.Name, t.Configs.resolve()
@@ -43,7 +43,7 @@ func readTopics(ctx context.Context, o Options) (map[string]Topic, error) {
 	}
 	topics := map[string]Topic{}
 	for _, t := range meta.Topics {
-		if t.Topic == nil || t.IsInternal || health.Internal(*t.Topic, "") || len(t.Partitions) == 0 {
+		if t.Topic == nil || t.IsInternal || config.IsInternal(*t.Topic) || len(t.Partitions) == 0 {
 			continue
 		}
 		fewest := slices.MinFunc(t.Partitions, func(a, b kmsg.MetadataResponseTopicPartition) int { return len(a.Replicas) - len(b.Replicas) })

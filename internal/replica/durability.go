@@ -2,13 +2,12 @@ package replica
 
 import (
 	"ottla/internal/config"
-	"ottla/internal/metadata"
 	"ottla/internal/storage"
 )
 
 // setDurability follows the topic's mode, after the log has got it. Called with mu held.
 func (p *Partition) setDurability(c *config.Topic) {
-	durable := c.Durable(p.options.Durability == config.Fsync) || p.tp.Topic == metadata.TierTopic
+	durable := c.Durable(p.options.Durability == config.Fsync) || config.Internal(p.tp.Topic).Durable
 	if p.durable.Swap(durable) && !durable && p.leading {
 		p.counting = max(p.counting, p.Log().EndOffset()) // no flush may come for these
 	}

@@ -20,10 +20,12 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/config"
 )
 
 // Topic is the topic of the registry. It has one compacted partition.
-const Topic = "_schemas"
+const Topic = config.SchemasTopic
 
 // The limits of the registry. Package format has those of one schema.
 const (

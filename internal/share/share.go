@@ -30,7 +30,7 @@ import (
 //go:generate go run ../schema/gen
 
 // Topic is the internal topic of the share coordinator.
-const Topic = "__share_group_state"
+const Topic = config.ShareTopic
 
 // Options are the dependencies of the package.
 type Options struct {

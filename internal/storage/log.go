@@ -331,10 +331,9 @@ func (l *Log) usable() error {
 	return l.dir.failed()
 }
 
-// durable tells whether records count only when they are flushed. The catalog of the bucket
-// is durable in every mode, because replicas remove records on its word.
+// durable tells whether records count only when they are flushed.
 func (l *Log) durable() bool {
-	return l.config.Load().Durable(l.env.durable) || l.tp.Topic == config.TierTopic
+	return l.config.Load().Durable(l.env.durable) || config.Internal(l.tp.Topic).Durable
 }
 
 // active returns the segment for appends.

@@ -152,10 +152,9 @@ func (d *dir) takesRecords() error {
 	return nil
 }
 
-// takesRecordsOf is takesRecords for one topic. The catalog of tiering may use the reserve,
-// because nothing is evicted without it.
+// takesRecordsOf is takesRecords for one topic.
 func (d *dir) takesRecordsOf(topic string) error {
-	if err := d.takesRecords(); topic != config.TierTopic || !vfs.IsNoSpace(err) {
+	if err := d.takesRecords(); !vfs.IsNoSpace(err) || !config.Internal(topic).UsesReserve {
 		return err
 	}
 	return nil
@@ -189,7 +188,7 @@ func (m *Manager) FS() vfs.FS { return m.env.fs }
 func (m *Manager) freeSpaceFor(name string) bool {
 	folder := filepath.Base(filepath.Dir(name))
 	topic, _, isPartition := logfile.ParsePartitionDir(folder)
-	if isPartition && topic != logfile.MetadataTopic && topic != config.TierTopic && strings.Contains(filepath.Base(name), logfile.LogSuffix) {
+	if isPartition && topic != logfile.MetadataTopic && !config.Internal(topic).UsesReserve && strings.Contains(filepath.Base(name), logfile.LogSuffix) {
 		return false
 	}
 	for _, d := range m.dirs {

@@ -210,7 +210,7 @@ func (s *Service) repeat(soon <-chan struct{}, step func()) {
 
 // usesBucket tells whether the partitions of a topic have heads.
 func usesBucket(img *metadata.Image, topic string) bool {
-	return topic != metadata.TierTopic && (controller.Tiered(img, topic) || controller.BackupEnabled(img))
+	return !config.Internal(topic).NoBackup && (controller.Tiered(img, topic) || controller.BackupEnabled(img))
 }
 
 func keyOf(p *replica.Partition) extent.Key {

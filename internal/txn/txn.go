@@ -22,12 +22,13 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/config"
 	"ottla/internal/coordinator"
 	"ottla/internal/record"
 )
 
 // Topic is the internal topic of transactions.
-const Topic = "__transaction_state"
+const Topic = config.TransactionsTopic
 
 // Producer is a producer id with an epoch.
 type Producer struct {

@@ -8,7 +8,6 @@ import (
 
 	"ottla/internal/config"
 	"ottla/internal/controller"
-	"ottla/internal/health"
 	"ottla/internal/metadata"
 	"ottla/internal/raft"
 	"ottla/internal/tier/extent"
@@ -41,7 +40,7 @@ func (r *restorer) planCluster() error {
 		}
 	}
 	for t := range r.point.Image.Topics() {
-		if r.shrinks(t) && health.Internal(t.Name, "") {
+		if r.shrinks(t) && config.IsInternal(t.Name) {
 			r.letGrow(t.Name)
 		}
 	}
@@ -95,10 +94,10 @@ func (r *restorer) catalogID() metadata.UUID { return r.Plan.id("catalog") }
 func (r *restorer) addCatalog() {
 	r.records = append(r.records, &metadata.TopicRecord{Name: metadata.TierTopic, TopicID: r.catalogID()})
 	r.addPartition(extent.Key{TopicID: r.catalogID()}, r.Plan.replicas(0, safeReplicas), 0)
-	for _, c := range config.TierTopicConfigs() {
+	catalog := config.Internal(metadata.TierTopic)
+	for _, c := range catalog.ConfigsOf(catalog.Shape(r.Config)) {
 		r.configure(metadata.TierTopic, c[0], c[1])
 	}
-	r.configure(metadata.TierTopic, "segment.bytes", strconv.Itoa(config.TierSegmentBytes))
 	r.letGrow(metadata.TierTopic)
 }
 

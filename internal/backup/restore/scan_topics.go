@@ -9,7 +9,6 @@ import (
 
 	"ottla/internal/backup/point"
 	"ottla/internal/config"
-	"ottla/internal/health"
 	"ottla/internal/metadata"
 	"ottla/internal/tier/extent"
 )
@@ -23,7 +22,7 @@ func (r *restorer) findTopics(ctx context.Context) (map[metadata.UUID]*point.Des
 	var guessed []*point.Described
 	for _, k := range point.SortedKeys(r.scanned) {
 		head := r.scanned[k].head
-		if len(head.Refs) == 0 || health.Internal(head.Topic, "") { // a backup has left those
+		if len(head.Refs) == 0 || config.IsInternal(head.Topic) { // a backup has left those
 			continue
 		}
 		if topics[k.TopicID] == nil {

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"ottla/internal/backup/point"
-	"ottla/internal/health"
+	"ottla/internal/config"
 	"ottla/internal/metadata"
 	"ottla/internal/objstore"
 	"ottla/internal/textfile"
@@ -79,7 +79,7 @@ func (r *restorer) removeOthers() (err error) {
 	var known []string
 	var removals []metadata.Message
 	for t := range img.Topics() {
-		if known = append(known, t.Name); !health.Internal(t.Name, "") && !slices.Contains(r.Plan.Topics, t.Name) {
+		if known = append(known, t.Name); !config.IsInternal(t.Name) && !slices.Contains(r.Plan.Topics, t.Name) {
 			removals = append(removals, &metadata.RemoveTopicRecord{TopicID: t.ID})
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"ottla/internal/backup/point"
-	"ottla/internal/health"
+	"ottla/internal/config"
 )
 
 // Stale is a partition that was offline when a point was made.
@@ -42,7 +42,7 @@ func StaleOf(p *point.Point) (stale []Stale, warnings []string) {
 		warnings = append(warnings, "The newer records of an offline partition are missing. Its open transactions are aborted, so transactions may be torn. "+
 			"Groups may be ahead of its records, and then reset their position or skip new ones.")
 	}
-	if slices.ContainsFunc(stale, func(s Stale) bool { return health.Internal(s.Topic, "") }) {
+	if slices.ContainsFunc(stale, func(s Stale) bool { return config.IsInternal(s.Topic) }) {
 		warnings = append(warnings, "An internal topic was offline: the offsets of groups, the transactions or the schemas in it are older than the records.")
 	}
 	return stale, warnings

@@ -86,7 +86,7 @@ func (c *Cluster) checkWayBack(r *Report) {
 	if slices.Contains(topics, config.TierTopic) {
 		r.warn("Apache Kafka does not use Ottla's bucket, so backups end", "restart the brokers without ottla.bucket.url, then delete the topic "+config.TierTopic)
 	}
-	if slices.Contains(topics, "_schemas") {
+	if slices.Contains(topics, config.SchemasTopic) {
 		r.warn("Apache Kafka has no schema registry", "if clients use Ottla's, give them another one on the topic _schemas")
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/config"
 	"ottla/internal/group"
 	"ottla/internal/group/streams"
 	"ottla/internal/metadata"
@@ -19,13 +20,13 @@ func Internal(r *kgo.Record) (key, value any) {
 		return nil, nil
 	}
 	switch kind := binary.BigEndian.Uint16(r.Key); {
-	case r.Topic == "__consumer_offsets":
+	case r.Topic == config.OffsetsTopic:
 		key, value = groupRecord(kind)
-	case r.Topic == "__transaction_state" && kind == 0:
+	case r.Topic == config.TransactionsTopic && kind == 0:
 		key, value = new(kmsg.TxnMetadataKey), new(kmsg.TxnMetadataValue)
-	case r.Topic == "__share_group_state" && kind == 0:
+	case r.Topic == config.ShareTopic && kind == 0:
 		key, value = new(share.SnapshotKey), new(share.SnapshotValue)
-	case r.Topic == "__share_group_state" && kind == 1:
+	case r.Topic == config.ShareTopic && kind == 1:
 		key, value = new(share.UpdateKey), new(share.UpdateValue)
 	}
 	return parse(key, r.Key), parse(value, r.Value)
