@@ -52,6 +52,7 @@ func Served(ready, current <-chan struct{}) []Endpoint {
 		return Endpoint{Key: key, Name: protocol.APIName(key), Listeners: on, MaxFrame: maxFrame, Service: Service{Plain, handle}}
 	}
 	return append(table,
+		private(protocol.ServiceRequest, OnBroker, listFrame, (*Handler).opaque),
 		private(protocol.TierRequest, OnBroker, listFrame, (*Handler).opaque),
 		private(protocol.BackupRequest, OnBroker|OnController, listFrame, byListener(ready, current, (*Handler).opaque, (*Handler).opaque)),
 		private(protocol.QuorumHandshake, OnController, handshakeFrame, nodesOnly.enforce((*Handler).quorumHandshake)),
@@ -125,28 +126,19 @@ func (h *Handler) quorumMessage(ctx context.Context, r *Request) (Reply, error) 
 	return Reply{None: true}, err
 }
 
-// opaque passes the body of a TierRequest or BackupRequest to its service.
+// opaque passes the body of a private request to its service.
 func (h *Handler) opaque(ctx context.Context, r *Request) (Reply, error) {
-	serve := h.Tier
-	if r.Session.Controller {
-		serve = h.BackupAsController
-	} else if r.Header.Key == protocol.BackupRequest {
-		serve = h.Backup
-	}
 	result := func(body []byte, err error) (Reply, error) {
 		return verbatim(protocol.AppendResult(nil, body, err)), nil
 	}
-	switch {
-	case !h.allows(r, acl.ClusterAction, acl.Cluster, acl.ClusterName):
+	if !h.allows(r, acl.ClusterAction, acl.Cluster, acl.ClusterName) {
 		return result(nil, protocol.ClusterAuthorizationFailed)
-	case serve == nil:
-		return result(nil, protocol.Errorf(protocol.InvalidRequest, "broker %d has no bucket; set ottla.bucket.url on all brokers", h.Static.NodeID))
 	}
 	body := bytes.Clone(r.Body)
 	if !r.park(len(body)) {
 		return result(nil, protocol.Errorf(protocol.RequestTimedOut, "too many requests wait on broker %d", h.Static.NodeID))
 	}
-	return result(serve(ctx, body))
+	return result(h.Services.Answer(ctx, r.Header.Key, r.Session.Controller, body))
 }
 
 // verbatim is the reply that sends an encoded body.

@@ -29,6 +29,7 @@ import (
 	"ottla/internal/record"
 	"ottla/internal/replica"
 	"ottla/internal/replication"
+	"ottla/internal/service"
 	"ottla/internal/share"
 	"ottla/internal/storage"
 	"ottla/internal/telemetry"
@@ -126,9 +127,12 @@ func (x *fixture) start(cfg *config.Broker) {
 	replicas = replica.NewManager(replica.Options{NodeID: cfg.NodeID, Storage: store, Durability: cfg.Ottla.Durability, TopicConfig: topicConfig, Log: log})
 	begin := time.Now()
 	x.h.Shares = share.NewManager(share.Options{
-		NodeID: cfg.NodeID, Replicas: replicas, Config: x.config.Load, Image: func() *metadata.Image { return x.controller.Image() },
-		Now: time.Now, Elapsed: func() time.Duration { return time.Since(begin) }, Codecs: codecs, Log: log, Code: CoordinatorCode,
-		CreateInternalTopic: x.h.CreateInternalTopic, CreateTopics: x.h.CreateTopics,
+		Host: service.Host{
+			Router:   &service.Router{NodeID: cfg.NodeID, Image: func() *metadata.Image { return x.controller.Image() }},
+			Replicas: replicas, Config: x.config.Load, Now: time.Now, Elapsed: func() time.Duration { return time.Since(begin) },
+			Codecs: codecs, Log: log, CreateInternalTopic: x.h.CreateInternalTopic,
+		},
+		Code: CoordinatorCode, CreateTopics: x.h.CreateTopics,
 	})
 	x.h.Groups = group.NewCoordinator(group.Options{
 		NodeID: cfg.NodeID, Replicas: replicas, Config: x.config.Load, Now: time.Now, Elapsed: func() time.Duration { return time.Since(begin) },
@@ -155,7 +159,7 @@ func (x *fixture) start(cfg *config.Broker) {
 		x.config.Store(next)
 		_ = replicas.Apply(img, delta) // requests are answered with what went wrong
 		x.h.Transactions.Follow(img, delta)
-		x.h.Shares.Coordinator.Follow(img, delta)
+		x.h.Shares.Follow(img, delta)
 		x.h.Groups.Follow(img, delta)
 	})
 	x.must(x.quorum.Start(x.controller.Apply))

@@ -28,6 +28,7 @@ import (
 	"ottla/internal/record"
 	"ottla/internal/replica"
 	"ottla/internal/replication"
+	"ottla/internal/service"
 	"ottla/internal/share"
 	"ottla/internal/storage"
 	"ottla/internal/telemetry"
@@ -61,9 +62,8 @@ type Handler struct {
 	Cluster Cluster
 	// Transport answers the requests of the metadata quorum.
 	Transport *raft.Transport
-	// Tier and Backup answer the private requests of other brokers. They own the body.
-	// They are nil without a bucket. BackupAsController is Backup on a controller listener.
-	Tier, Backup, BackupAsController func(ctx context.Context, body []byte) ([]byte, error)
+	// Services answers the private requests of other nodes.
+	Services *service.Router
 	// Bucket describes tiering and backup, with the partitions that wanted selects. It may be nil.
 	Bucket func(wanted func(topic string, partition int32) bool) *health.Bucket
 	// BucketCommand is nil without a bucket.

@@ -12,6 +12,9 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kbin"
+
+	"ottla/internal/protocol"
+	"ottla/internal/service"
 )
 
 // A request between brokers is its kind, then values of fixed size and lists of them, as
@@ -30,8 +33,11 @@ const (
 // unknownRequest is part of the answer of an earlier release.
 const unknownRequest = "does not know the backup request"
 
-// Serve answers the request of another broker.
-func (s *Service) Serve(ctx context.Context, body []byte) ([]byte, error) {
+// Route is that of the requests between brokers. Its connections must allow for PackTimeout.
+var Route = service.Route{Key: protocol.BackupRequest}
+
+// serve answers the request of any broker.
+func (s *Service) serve(ctx context.Context, body []byte) ([]byte, error) {
 	r := &kbin.Reader{Src: body}
 	switch kind := byte(r.Int8()); kind {
 	case kindSample:
@@ -97,11 +103,7 @@ func (s *Service) ask(ctx context.Context, broker int32, timeout time.Duration, 
 			}
 		}
 	}).Stop()
-	if broker == s.o.Config.NodeID {
-		body, err = s.Serve(ctx, body)
-	} else {
-		body, err = s.o.Send(ctx, broker, body)
-	}
+	body, err = s.o.Ask(ctx, broker, Route, body)
 	return &kbin.Reader{Src: body}, err
 }
 

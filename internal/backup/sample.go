@@ -115,7 +115,7 @@ func (l *leaders) name(k extent.Key) string {
 func (l *leaders) leaderEpochs(ctx context.Context) (_ map[extent.Key]int32, err error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	if l.img, err = l.o.NewestImage(ctx); err != nil {
+	if l.img, err = l.newestImage(ctx); err != nil {
 		return nil, fmt.Errorf("the controller does not confirm the metadata: %w", err)
 	}
 	epochs := map[extent.Key]int32{}

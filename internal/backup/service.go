@@ -19,23 +19,20 @@ import (
 	"ottla/internal/metadata"
 	"ottla/internal/record"
 	"ottla/internal/replica"
+	"ottla/internal/service"
 	"ottla/internal/tier"
 	"ottla/internal/tier/extent"
 )
 
 // Options are what a Service needs.
 type Options struct {
-	Config *config.Broker
-	// Image returns the committed metadata. NewestImage returns metadata that has all that the
-	// quorum had committed before the call.
-	Image       func() *metadata.Image
-	NewestImage func(context.Context) (*metadata.Image, error)
-	// ReportRestore reaches that method of the active controller.
-	ReportRestore func(ctx context.Context, topic metadata.UUID, done bool, problem string) error
+	*service.Router
+	Replicas *replica.Manager
+	Config   *config.Broker
+	// Published waits until the services have the metadata up to an offset, or ctx ends.
+	Published func(ctx context.Context, offset int64)
 	// Hold pauses this node's transaction coordinators until its context ends.
 	Hold func(context.Context)
-	// Send reaches Serve of another broker. It must allow for PackTimeout.
-	Send func(ctx context.Context, broker int32, body []byte) ([]byte, error)
 
 	Now     func() time.Time
 	Elapsed func() time.Duration
@@ -48,9 +45,8 @@ type Options struct {
 
 // Service is a broker's part in the backup. Any goroutine may use it.
 type Service struct {
-	o        Options
-	tier     *tier.Service
-	replicas *replica.Manager
+	o    Options
+	tier *tier.Service
 
 	closed     context.Context
 	close      context.CancelFunc
@@ -71,13 +67,18 @@ func New(o Options) *Service {
 	s := &Service{o: o, release: func() {}, limits: map[extent.Key]cleaningLimit{}, news: news{current: o.Elapsed()}}
 	s.heads = map[headsKey][]extent.Head{}
 	s.closed, s.close = context.WithCancel(context.Background())
+	o.Handle(Route, s.serve)
 	return s
 }
 
-// Attach sets the services that are made after s, because they refer to it.
-func (s *Service) Attach(t *tier.Service, replicas *replica.Manager) {
-	s.tier, s.replicas = t, replicas
-}
+// Attach sets the tier service, which is made after s because it refers to it.
+func (s *Service) Attach(t *tier.Service) { s.tier = t }
+
+// Follow has nothing to do: the tier service calls Lead.
+func (*Service) Follow(*metadata.Image, *metadata.Delta) {}
+
+// Retry has nothing to do: each loop repeats its own work.
+func (*Service) Retry() {}
 
 // Close ends what outlives a request.
 func (s *Service) Close() {
@@ -114,7 +115,7 @@ func (s *Service) led(k extent.Key, epoch int32) (*replica.Partition, error) {
 	if t == nil {
 		return nil, errNewLeaders
 	}
-	p, err := s.replicas.Partition(t.Name, k.Partition)
+	p, err := s.o.Replicas.Partition(t.Name, k.Partition)
 	if err != nil {
 		return nil, err
 	}

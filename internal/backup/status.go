@@ -101,7 +101,7 @@ func (s *Service) serveNews(r *kbin.Reader) error {
 
 // uploadLongTails lets the heads take what is worth an object of its own.
 func (s *Service) uploadLongTails() {
-	for p := range s.replicas.All() {
+	for p := range s.o.Replicas.All() {
 		if head, ok := s.tier.Head(p); ok && p.Leads(replica.NoEpoch) == nil {
 			if bytes, _ := p.Log().BytesFrom(head.End); bytes >= pieceBytes {
 				s.tier.UploadNow(p)

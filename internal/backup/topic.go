@@ -63,7 +63,7 @@ func (s *Service) runRestores(ctx context.Context) {
 			if known, _ := img.Config(metadata.ResourceTopic, t.Name, config.RestoreProblem); !done && problem == known {
 				continue
 			}
-			if err := s.o.ReportRestore(ctx, t.ID, done, problem); err != nil {
+			if err := s.reportRestore(ctx, t.ID, done, problem); err != nil {
 				s.o.Log.Debug("the state of a restored topic is not recorded yet", "topic", t.Name, "error", err)
 			} else if done {
 				s.o.Log.Info("a topic is restored", "topic", t.Name)

@@ -6,7 +6,7 @@
 //
 // Start reading at Start (start.go), then quorum.go (the metadata log), link.go (the
 // connection to the active controller), lifecycle.go (registration, fencing,
-// heartbeats), publish.go (delivery of metadata changes) and env.go.
+// heartbeats), publish.go (delivery of metadata changes), services.go and env.go.
 package broker
 
 import (
@@ -34,6 +34,7 @@ import (
 	"ottla/internal/replica"
 	"ottla/internal/replication"
 	"ottla/internal/server"
+	"ottla/internal/service"
 	"ottla/internal/share"
 	"ottla/internal/storage"
 	"ottla/internal/tier"
@@ -64,11 +65,9 @@ type Node struct {
 	storage          *storage.Manager
 	bucket           *objstore.Bucket // nil without ottla.bucket.url
 	replicas         *replica.Manager
-	groups           *group.Coordinator
 	server           *server.Server
 	quotas           *quota.Manager
 	producerIDs      *producerIDs
-	brokers          *interbroker.Pool
 	guard
 	handler api.Handler // filled by handler.go
 	schemas schemas
@@ -84,13 +83,18 @@ type Node struct {
 	// controllerOffset is the controller's metadata offset at the last heartbeat.
 	sessionEnd, controllerOffset atomic.Int64
 
-	backup      *backup.Service // nil like tier
-	backupPeers *interbroker.Pool
-
+	router   *service.Router
+	host     service.Host
+	services []service.Service
+	// These are the services that handlers or monitoring call. tier and backup are nil without a bucket.
+	groups       *group.Coordinator
 	transactions *txn.Coordinator
 	shares       *share.Manager
-	tier         *tier.Service     // nil without a bucket
-	markers      *interbroker.Pool // for WriteTxnMarkers alone
+	tier         *tier.Service
+	backup       *backup.Service
+
+	// brokers is the pool for short requests. Markers and packs have their own, so that none waits for another.
+	brokers, markers, backupPeers *interbroker.Pool
 
 	// incarnation identifies this run of the process. previousEpoch is the broker epoch of
 	// the preceding clean shutdown, or -1.
@@ -183,7 +187,7 @@ func (n *Node) watch(ctx context.Context) {
 //     approves the shutdown, so clients move to other brokers. An active controller
 //     hands over.
 //  2. The server sends pending responses and closes the connections.
-//  3. The coordinators stop. Then the replicas fail their remaining waiters.
+//  3. The services stop. Then the replicas fail their remaining waiters.
 //  4. The quorum stops, then the controller.
 //  5. The logs are flushed and marked as cleanly closed.
 //  6. The HTTP listener, which has been reporting the shutdown, closes. The clock
@@ -218,16 +222,7 @@ func (n *Node) close(orderly bool) error {
 		cancel()
 	}
 	n.closePublisher()
-	if n.tier != nil {
-		n.tier.Close()
-		n.closeBackup()
-	}
-	n.brokers.Close()
-	n.closeTransactions()
-	if n.groups != nil {
-		n.groups.Close()
-		n.shares.Close()
-	}
+	n.closeServices()
 	if n.replicas != nil {
 		n.replication.Close()
 		n.replicas.Close()

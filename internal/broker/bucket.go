@@ -56,12 +56,3 @@ func (n *Node) createBucket(ctx context.Context) {
 		}
 	})
 }
-
-// createCatalog waits for createBucket, which would take a new catalog for a sign of objects.
-func (n *Node) createCatalog(ctx context.Context, name string) {
-	select {
-	case <-n.current:
-		n.handler.CreateInternalTopic(ctx, name)
-	case <-ctx.Done():
-	}
-}

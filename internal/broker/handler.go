@@ -5,15 +5,17 @@ import (
 	"ottla/internal/config"
 	"ottla/internal/replica"
 	"ottla/internal/replication"
+	"ottla/internal/service"
 	"ottla/internal/telemetry"
 )
 
 // initControllerHandler gives the handler what the controller listener needs. That
 // listener serves before the node has a log.
 func (n *Node) initControllerHandler() {
+	n.router = &service.Router{NodeID: n.static.NodeID, Image: n.controller.Image, Controller: n.ottlaController, Send: n.sendPrivate}
 	n.handler = api.Handler{
 		Static: n.static, Config: n.config.Load, Now: n.env.Now, Log: n.env.Log, LogLevel: n.env.LogLevel,
-		Controller: n.controller, Cluster: n.link, Transport: n.transport, BackupAsController: n.serveBackupAsController,
+		Controller: n.controller, Cluster: n.link, Transport: n.transport, Services: n.router,
 		Authorizer: n.security.Authorizer, CheckSecurity: n.security.Check, Quotas: n.quotas,
 		AskBroker: n.brokers.Request, Clock: n.tellClock,
 		Telemetry: telemetry.New(n.static.TelemetryMaxBytes, n.codecs, n.env.Elapsed, n.env.random("telemetry")),
@@ -27,6 +29,9 @@ func (n *Node) initBrokerHandler() {
 	h.Storage, h.Replicas, h.ValidateSchemas = n.storage, n.replicas, n.validateSchemas
 	h.Groups, h.Transactions, h.Shares, h.ProducerID = n.groups, n.transactions, n.shares, n.producerIDs.Next
 	h.Bucket = n.describeHealth
+	if n.backup != nil {
+		h.BucketCommand = n.backup.Do
+	}
 	h.Sessions = api.NewFetchSessions(n.env.Now, n.env.random("fetch sessions"), config.MemoryFetchSessions.Of(n.static.Ottla.MemoryMax), func() int {
 		return int(n.config.Load().Network.FetchSessions)
 	})

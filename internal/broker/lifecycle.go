@@ -258,9 +258,9 @@ func (n *Node) live(ctx context.Context) {
 				n.env.Log.Debug("some partitions still cannot be served", "error", err) // already logged as an error by publish
 			}
 			n.noteAssignments(n.controller.Image(), &metadata.Delta{Topics: tried})
-			n.groups.Retry()
-			n.shares.Coordinator.Retry()
-			n.transactions.Retry()
+			for _, s := range n.services {
+				s.Retry()
+			}
 			n.changes.report(n.env.Log, n.env.Elapsed())
 			n.logs.Report(ctx, n.env.Now())
 		}

@@ -19,6 +19,7 @@ import (
 	"ottla/internal/metrics"
 	"ottla/internal/monitoring"
 	"ottla/internal/server"
+	"ottla/internal/share"
 )
 
 // The default address of ottla.http.listener, and the value that disables it.
@@ -220,6 +221,15 @@ func (n *Node) groupMetrics() ([]monitoring.Group, int) {
 	}
 	n.describeLogs(groups)
 	return groups, omitted
+}
+
+// maxShareMetrics is how many share partitions a scrape asks for.
+const maxShareMetrics = 20_000
+
+func (n *Node) shareMetrics() share.Metrics {
+	ctx, cancel := context.WithTimeout(context.Background(), groupMetricsTimeout)
+	defer cancel()
+	return n.shares.Metrics(ctx, maxShareMetrics)
 }
 
 // monitoringTimeout limits the wait for in-flight requests at shutdown.

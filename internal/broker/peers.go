@@ -7,9 +7,13 @@ import (
 	"net/netip"
 	"slices"
 	"strconv"
+	"time"
 
+	"ottla/internal/backup"
 	"ottla/internal/controller"
 	"ottla/internal/interbroker"
+	"ottla/internal/protocol"
+	"ottla/internal/service"
 )
 
 // dialBroker opens a connection to the inter-broker listener of another broker.
@@ -36,10 +40,32 @@ func (n *Node) runsKafka(broker int32) bool {
 	return slices.Contains(controller.KafkaBrokers(n.controller.Image(), n.static.NodeID), broker)
 }
 
-// newBrokerPool returns the pool for short requests to other brokers.
-func (n *Node) newBrokerPool() *interbroker.Pool {
+// sendPrivate is service.Router.Send.
+func (n *Node) sendPrivate(ctx context.Context, node int32, route service.Route, body []byte) ([]byte, error) {
+	pool := n.brokers
+	if route.ToController {
+		pool = n.link.own
+	} else if route == backup.Route {
+		pool = n.backupPeers
+	}
+	return pool.Private(ctx, node, route.Key, body)
+}
+
+// ottlaController is service.Router.Controller. Without a leader the own controller refuses.
+func (n *Node) ottlaController() (int32, error) {
+	switch leader := n.link.current.Load().leader; {
+	case leader < 0 || leader == n.static.NodeID:
+		return n.static.NodeID, nil
+	case n.transport.KafkaLeads():
+		return leader, protocol.Errorf(protocol.UnsupportedVersion, "the controllers run Apache Kafka, and must run Ottla for this")
+	default:
+		return leader, nil
+	}
+}
+
+func (n *Node) newBrokerPool(timeout time.Duration) *interbroker.Pool {
 	return interbroker.NewPool(interbroker.PoolOptions{
-		Dial: n.dialBroker, Addr: n.brokerAddr, Timeout: n.static.Network.RequestTimeout,
+		Dial: n.dialBroker, Addr: n.brokerAddr, Timeout: timeout,
 		ClientID: "broker-" + strconv.Itoa(int(n.static.NodeID)),
 	})
 }

@@ -9,8 +9,7 @@ import (
 )
 
 // publish delivers a committed metadata change in this order: to the current
-// configuration, the replicas, then the coordinators. The coordinators load in their
-// own goroutines.
+// configuration, the replicas, then the services, which load in their own goroutines.
 //
 // The image is outdated until it contains this incarnation's registration: a replay
 // creates and deletes topics that are long gone. So publish delivers nothing before
@@ -52,11 +51,8 @@ func (n *Node) publish(img *metadata.Image, delta *metadata.Delta) {
 	if err := n.replicas.Apply(img, delta); err != nil {
 		n.env.Log.Error("some partitions cannot be served", "error", err)
 	}
-	n.shares.Coordinator.Follow(img, delta)
-	n.groups.Follow(img, delta)
-	n.transactions.Follow(img, delta)
-	if n.tier != nil {
-		n.tier.Follow(img, delta)
+	for _, s := range n.services {
+		s.Follow(img, delta)
 	}
 	n.noteAssignments(img, delta)
 	if len(delta.Brokers) > 0 { // a controlled shutdown waits for the offsets of all brokers

@@ -27,13 +27,9 @@ func (n *Node) openReplicas() {
 	})
 	n.replicas = replica.NewManager(replica.Options{
 		NodeID: n.static.NodeID, Storage: n.storage, Durability: n.static.Ottla.Durability, TopicConfig: n.topicConfig,
-		Log: n.env.Log, Metrics: &n.metrics, Replicator: n.replication, FormerDirs: n.formerDirs, Tier: n.openTier(),
+		Log: n.env.Log, Metrics: &n.metrics, Replicator: n.replication, FormerDirs: n.formerDirs,
 	})
 	n.replicas.Hold(n.static.HeldTopics)
-	if n.tier != nil {
-		n.backup.Attach(n.tier, n.replicas)
-		n.tier.Start(n.replicas)
-	}
 	n.controller.Subscribe(n.replicas.Replayed)
 	n.replication.Start(n.replicas)
 }

@@ -12,8 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/api"
+	"ottla/internal/backup"
 	"ottla/internal/config"
-	"ottla/internal/group"
 	"ottla/internal/logs"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
@@ -67,7 +67,8 @@ func start(ctx context.Context, cfg *config.Broker, env Env) (*Node, error) {
 	n.config.Store(cfg)
 	n.member.init()
 	n.stopChecks.turn = make(chan struct{}, 1)
-	n.brokers = n.newBrokerPool()
+	n.brokers, n.markers = n.newBrokerPool(cfg.Network.RequestTimeout), n.newBrokerPool(cfg.Network.RequestTimeout)
+	n.backupPeers = n.newBrokerPool(backup.PackTimeout)
 	n.clock = newClock(env.Elapsed, env.Log)
 	n.clock.start()
 	n.wall = wallclock.New(wallclock.Options{Now: env.Now, Elapsed: env.Elapsed, Suspended: env.Suspended, MaxSkew: cfg.Ottla.ClockSkewMax})
@@ -87,7 +88,7 @@ func start(ctx context.Context, cfg *config.Broker, env Env) (*Node, error) {
 	}
 	for _, step := range []func(context.Context) error{
 		n.openSecurity, n.openBucket, n.listen, n.openMonitoring, n.openController, n.checkData, n.adopt, n.bootstrap,
-		n.openStorage, n.loadExpiry, n.openQuorum, n.verifyFirst, n.openBrokerServices, n.startQuorum,
+		n.openStorage, n.loadExpiry, n.openQuorum, n.verifyFirst, n.openServices, n.startQuorum,
 		n.register, n.lossReported, n.registerController, n.catchUp, n.planJoin, secure, n.unfence,
 	} {
 		if err := step(ctx); err != nil {
@@ -114,9 +115,10 @@ func start(ctx context.Context, cfg *config.Broker, env Env) (*Node, error) {
 // listen binds the listeners. The handlers get what they need before Serve.
 func (n *Node) listen(context.Context) (err error) {
 	n.quotas = quota.New(n.config.Load, n.env.Elapsed)
+	table := api.WithUnstable(api.Throttled(api.Served(n.handlerReady, n.current)), n.static.UnstableAPIs)
 	n.server, err = server.New(server.Options{
-		Quotas: n.quotas,
-		Config: n.static, Handler: &n.handler, Security: n.security, Table: api.WithUnstable(api.Throttled(api.Served(n.handlerReady, n.current)), n.static.UnstableAPIs), Listen: n.env.Listen, Resolve: n.env.Resolve, Now: n.env.Now, Log: n.env.Log, Metrics: &n.metrics,
+		Config: n.static, Handler: &n.handler, Security: n.security, Table: table, Quotas: n.quotas,
+		Listen: n.env.Listen, Resolve: n.env.Resolve, Now: n.env.Now, Log: n.env.Log, Metrics: &n.metrics,
 	})
 	if err != nil {
 		return err
@@ -173,20 +175,6 @@ func openFiles(most int) (stay, limit int) {
 	}
 	stay = max(1, most*3/4)
 	return stay, max(most, stay+1)
-}
-
-// openBrokerServices creates the replica manager and the coordinators. They are idle until
-// publish gives them partitions, which it never does on a dedicated controller.
-func (n *Node) openBrokerServices(context.Context) error {
-	n.producerIDs = newProducerIDs(n.env.random("producer ids"), n.allocateProducerIDs)
-	n.openReplicas()
-	n.openShares()
-	n.groups = group.NewCoordinator(group.Options{
-		NodeID: n.static.NodeID, Replicas: n.replicas, Config: n.config.Load, Now: n.wall.Now, Expiry: n.expiry, Elapsed: n.clock.Elapsed,
-		Random: n.env.random("groups"), Codecs: n.codecs, Log: n.env.Log, Code: api.CoordinatorCode, Shares: n.shares.Persister,
-	})
-	n.openTransactions()
-	return nil
 }
 
 // advertise completes the advertised listeners. It replaces an empty host with the

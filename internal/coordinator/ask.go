@@ -5,8 +5,6 @@ import (
 	"math"
 	"unicode/utf16"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"ottla/internal/metadata"
 	"ottla/internal/meter"
 )
@@ -51,7 +49,7 @@ func (r *Runtime[M]) Partition(key string) int32 {
 var ErrResponse = errors.New("the coordinator gave a response of another kind")
 
 // Await is Call.Wait for a response of type R.
-func Await[R kmsg.Response, M Machine](call *Call[M]) (R, error) {
+func Await[R any, M Machine](call *Call[M]) (R, error) {
 	response, err := call.Wait()
 	typed, ok := response.(R)
 	if err == nil && !ok {
@@ -65,7 +63,7 @@ const inFlight = 64
 
 // AskEach makes n calls, a few at a time, and passes the answers to take in order. begin may
 // return nil for an item that needs no shard. AskEach ends early when the request's meter fails.
-func AskEach[R kmsg.Response, M Machine](reqMeter *meter.Meter, n int, begin func(int) *Call[M], take func(int, R, error)) {
+func AskEach[R any, M Machine](reqMeter *meter.Meter, n int, begin func(int) *Call[M], take func(int, R, error)) {
 	calls := make([]*Call[M], min(n, inFlight))
 	for start := 0; start < n; start += len(calls) {
 		calls = calls[:min(len(calls), n-start)]

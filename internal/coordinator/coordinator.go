@@ -12,8 +12,6 @@ package coordinator
 import (
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"ottla/internal/metadata"
 	"ottla/internal/record"
 	"ottla/internal/storage"
@@ -139,12 +137,13 @@ func (t *Transaction) Marker(now time.Time) (record.Batch, error) {
 
 // Reply answers a request, possibly from an earlier step.
 type Reply struct {
-	To       Ticket
-	Response kmsg.Response
+	To Ticket
+	// Response may have any type that its caller expects.
+	Response any
 }
 
 // Answer is the output of a step that changes nothing durable.
-func Answer(to Ticket, response kmsg.Response) Output {
+func Answer(to Ticket, response any) Output {
 	return Output{Replies: []Reply{{to, response}}}
 }
 

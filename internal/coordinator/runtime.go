@@ -8,8 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"ottla/internal/metadata"
 	"ottla/internal/record"
 )
@@ -61,7 +59,7 @@ type Options[M Machine] struct {
 	// Size estimates a response's size in bytes, or returns 0 if it is small. MaxParked
 	// limits the total size of a shard's replies that wait for the high watermark. Above
 	// it, the shard serves no requests. If they are nil, nothing is counted.
-	Size      func(kmsg.Response) int64
+	Size      func(any) int64
 	MaxParked func() int64
 	// Compression is the codec for new batches. Codecs compresses them and decompresses
 	// existing ones.
@@ -225,7 +223,7 @@ type Step[M Machine] func(m M, at Moment, to Ticket) Output
 // The error is one of this package's errors, an append error, or ctx's cause.
 // An idle shard runs the step and its append in the caller's goroutine. ctx does not
 // interrupt that.
-func (r *Runtime[M]) Do(ctx context.Context, partition int32, step Step[M]) (kmsg.Response, error) {
+func (r *Runtime[M]) Do(ctx context.Context, partition int32, step Step[M]) (any, error) {
 	c := &Call[M]{ctx: ctx, step: step, done: make(chan struct{})}
 	if s := r.shard(partition); s == nil || !s.serveHere(c) {
 		c.send(s)
@@ -277,12 +275,12 @@ type Call[M Machine] struct {
 	gone bool       // the caller stopped waiting
 
 	done     chan struct{}
-	response kmsg.Response // valid after done is closed
+	response any // valid after done is closed
 	err      error
 }
 
 // Wait returns the answer. It is called once.
-func (c *Call[M]) Wait() (kmsg.Response, error) {
+func (c *Call[M]) Wait() (any, error) {
 	select {
 	case <-c.done:
 		return c.response, c.err
@@ -318,7 +316,7 @@ func (c *Call[M]) decide(m M, at Moment, to Ticket) (out Output, decided bool) {
 }
 
 // finish completes the call. The code that dequeued the call must call it once.
-func (c *Call[M]) finish(response kmsg.Response, err error) {
+func (c *Call[M]) finish(response any, err error) {
 	c.response, c.err = response, err
 	close(c.done)
 }

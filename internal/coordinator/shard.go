@@ -8,8 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"ottla/internal/metadata"
 	"ottla/internal/record"
 	"ottla/internal/storage"
@@ -101,7 +99,7 @@ func (n *news) add(img *metadata.Image, topics []metadata.TopicDelta) bool {
 // parked is a reply that waits for the high watermark.
 type parked[M Machine] struct {
 	call     *Call[M]
-	response kmsg.Response
+	response any
 	offset   int64
 	deadline time.Duration
 	size     int64
@@ -407,7 +405,7 @@ func (s *shard[M]) park(p parked[M]) {
 	s.parked.push(p)
 }
 
-func (s *shard[M]) unpark(response kmsg.Response, err error) {
+func (s *shard[M]) unpark(response any, err error) {
 	p := s.parked.front()
 	s.size -= p.size
 	p.call.finish(response, err)

@@ -131,7 +131,7 @@ func write(to Ticket, values ...string) Output {
 // count is a response that carries a number.
 func count(n int) kmsg.Response { return &kmsg.HeartbeatResponse{ThrottleMillis: int32(n)} }
 
-func number(r kmsg.Response) int { return int(r.(*kmsg.HeartbeatResponse).ThrottleMillis) }
+func number(r any) int { return int(r.(*kmsg.HeartbeatResponse).ThrottleMillis) }
 
 // disk is what a crash leaves of a partition, and what the replica does with
 // it.
@@ -348,7 +348,7 @@ func bubble(t *testing.T, test func(w *world)) {
 			},
 			Now: time.Now, Elapsed: func() time.Duration { return time.Since(start) - time.Duration(w.stood.Load()) },
 			Timeout:     func() time.Duration { return 5 * time.Second },
-			Size:        func(r kmsg.Response) int64 { return int64(number(r)) },
+			Size:        func(r any) int64 { return int64(number(r)) },
 			MaxParked:   func() int64 { return maxParked },
 			Compression: func() record.Compression { return w.codec },
 			Codecs:      record.NewCodecs(), Log: slog.New(slog.NewTextHandler(&w.log, nil)),

@@ -94,7 +94,7 @@ func (e *harness) do(out coordinator.Output) {
 		if failed {
 			f(nil)
 		} else {
-			f(r.Response)
+			f(r.Response.(kmsg.Response))
 		}
 	}
 }

@@ -15,7 +15,7 @@ const (
 
 // sizeOf estimates the size in bytes of a response that can be large. It returns 0 for
 // other responses.
-func sizeOf(response kmsg.Response) (n int64) {
+func sizeOf(response any) (n int64) {
 	switch r := response.(type) {
 	case *kmsg.JoinGroupResponse:
 		for _, m := range r.Members {

@@ -79,7 +79,7 @@ func (p *Pool) Request(ctx context.Context, nodeID int32, req kmsg.Request) (res
 	return resp, err
 }
 
-// Private sends a protocol.TierRequest or BackupRequest. The caller owns the answer. An error
+// Private sends the request of a service. The caller owns the answer. An error
 // of the node's service arrives as a *protocol.Error with its code and text.
 func (p *Pool) Private(ctx context.Context, nodeID int32, key int16, body []byte) ([]byte, error) {
 	var response []byte

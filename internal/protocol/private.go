@@ -12,6 +12,7 @@ import (
 // and the header without tagged fields. They are not advertised, and Decode does
 // not know them.
 const (
+	ServiceRequest  int16 = 123
 	TierRequest     int16 = 124
 	BackupRequest   int16 = 125
 	QuorumHandshake int16 = 126
@@ -20,13 +21,14 @@ const (
 
 // The names appear in metrics and in the audit log.
 var privateShapes = map[int16]*shape{
+	ServiceRequest:  {name: "Service", max: -1, flexible: math.MaxInt16},
 	TierRequest:     {name: "Tier", max: -1, flexible: math.MaxInt16},
 	BackupRequest:   {name: "Backup", max: -1, flexible: math.MaxInt16},
 	QuorumHandshake: {name: "QuorumGreeting", max: -1, flexible: math.MaxInt16},
 	QuorumMessage:   {name: "QuorumMessage", max: -1, flexible: math.MaxInt16},
 }
 
-// AppendResult appends the response to a TierRequest or BackupRequest: an error code, then
+// AppendResult appends the response to the request of a service: an error code, then
 // the body or the error's text.
 func AppendResult(dst, body []byte, err error) []byte {
 	dst = kbin.AppendInt16(dst, int16(CodeOf(err)))

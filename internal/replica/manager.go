@@ -40,9 +40,9 @@ type Options struct {
 	Log     *slog.Logger
 	// Replicator talks to the other nodes; nil: there are none.
 	Replicator Replicator
-	// Tier is nil without a bucket.
-	Tier Tier
 
+	// tier is nil without a bucket.
+	tier Tier
 	// Set by NewManager.
 	image  func() *metadata.Image
 	active *activeList

@@ -15,7 +15,7 @@ var errRecovering = fmt.Errorf("%w: the new leader compares its log with the buc
 
 // mayLackRecords tells whether a new leader was elected uncleanly, or may have lost its log.
 func (p *Partition) mayLackRecords(m *metadata.Partition) bool {
-	return p.options.Tier != nil && (m.Recovering || m.LeaderEpoch > 0 && p.Log().EndOffset() == 0)
+	return p.options.tier != nil && (m.Recovering || m.LeaderEpoch > 0 && p.Log().EndOffset() == 0)
 }
 
 // waitsForTier is called with mu held.

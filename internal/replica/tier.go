@@ -29,6 +29,9 @@ type Tier interface {
 	StartAt(ctx context.Context, p *Partition, from int64) (storage.Evicted, error)
 }
 
+// UseTier sets the Tier of all partitions, before the first Apply.
+func (m *Manager) UseTier(t Tier) { m.options.tier = t }
+
 // ErrDownloading means that Tier.Read has no records yet.
 var ErrDownloading = errors.New("the records are being downloaded")
 
@@ -48,7 +51,7 @@ func (p *Partition) Downloaded() {
 
 // readEvicted continues a read that met storage.ErrEvicted.
 func (p *Partition) readEvicted(r *Read, o ReadOptions) (err error) {
-	tier, limit := p.options.Tier, r.Limit(o.Isolation)
+	tier, limit := p.options.tier, r.Limit(o.Isolation)
 	if tier == nil {
 		return errNoBucket
 	}
@@ -85,7 +88,7 @@ func (p *Partition) tieredOffset(timestamp, logStart int64) Offset {
 	if !p.tiered() {
 		return noOffset
 	}
-	end, known := p.options.Tier.End(p)
+	end, known := p.options.tier.End(p)
 	switch {
 	case timestamp == LatestTiered && known && end > logStart:
 		return p.offsetAt(end - 1)
@@ -98,14 +101,14 @@ func (p *Partition) tieredOffset(timestamp, logStart int64) Offset {
 	return noOffset
 }
 
-func (p *Partition) tiered() bool { return p.options.Tier != nil && p.Log().Config().Remote.Enable }
+func (p *Partition) tiered() bool { return p.options.tier != nil && p.Log().Config().Remote.Enable }
 
 // mayBeEvicted tells whether another replica may have evicted an offset.
 func (p *Partition) mayBeEvicted(offset int64) bool {
 	if !p.tiered() {
 		return false
 	}
-	end, known := p.options.Tier.End(p)
+	end, known := p.options.tier.End(p)
 	return !known || offset < end
 }
 
@@ -117,11 +120,11 @@ func (p *Partition) SearchOffset(ctx context.Context, timestamp int64, i Isolati
 		if !p.Log().HasEvicted() {
 			return local, isLocal, localErr
 		}
-		if p.options.Tier == nil {
+		if p.options.tier == nil {
 			return local, false, errNoBucket
 		}
 		search := func(timestamp int64) (storage.TimestampOffset, bool, error) {
-			return p.options.Tier.OffsetForTimestamp(ctx, p, timestamp, p.Log().StartOffset(), p.Log().LocalStartOffset())
+			return p.options.tier.OffsetForTimestamp(ctx, p, timestamp, p.Log().StartOffset(), p.Log().LocalStartOffset())
 		}
 		if timestamp == MaxTimestamp && isLocal { // usually the head alone shows that nothing is later
 			if _, later, err := search(local.Timestamp); !later {
@@ -197,10 +200,10 @@ func (p *Partition) download(ctx context.Context, offset int64) ([]byte, error) 
 // FindStart is Tier.StartAt. It changes nothing, so any goroutine may call it.
 func (f *Follower) FindStart(ctx context.Context, from int64) (storage.Evicted, error) {
 	p := f.Partition
-	if p.options.Tier == nil {
+	if p.options.tier == nil {
 		return storage.Evicted{}, errNoBucket
 	}
-	return p.options.Tier.StartAt(ctx, p, from)
+	return p.options.tier.StartAt(ctx, p, from)
 }
 
 // StartEvicted takes the result of FindStart, after the leader has evicted Position.

@@ -10,7 +10,6 @@ import (
 
 	"ottla/internal/config"
 	"ottla/internal/coordinator"
-	"ottla/internal/metadata"
 	"ottla/internal/meter"
 	"ottla/internal/record"
 	"ottla/internal/share/state"
@@ -56,14 +55,6 @@ func (c *Coordinator) full() bool {
 	}
 	return sum >= config.MemoryShareStates.Of(c.options.Config().Ottla.MemoryMax)
 }
-
-// Follow takes a change of the committed metadata, after the replicas took it.
-func (c *Coordinator) Follow(img *metadata.Image, delta *metadata.Delta) {
-	c.runtime.Follow(img, delta)
-}
-
-// Retry starts the shards again that found no space on their disk.
-func (c *Coordinator) Retry() { c.runtime.Retry() }
 
 // prune does a pruneBelow. After a failure the next one deletes more.
 func (c *Coordinator) prune(ctx context.Context, shard coordinator.Shard[*machine], action coordinator.Action) {

@@ -36,8 +36,7 @@ type Manager struct {
 	partitions map[state.Key]*partition
 }
 
-// NewManager returns a manager without sessions. Its Coordinator must follow the
-// metadata.
+// NewManager returns a manager without sessions.
 func NewManager(o Options) *Manager {
 	m := &Manager{options: &o, sessions: map[Member]*session{}, partitions: map[state.Key]*partition{}, forwarders: make(chan struct{}, maxForwarders)}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
@@ -45,6 +44,14 @@ func NewManager(o Options) *Manager {
 	m.Persister = &Persister{options: m.options, local: m.Coordinator, ctx: m.ctx, queues: map[route][]*remoteOp{}}
 	return m
 }
+
+// Follow passes a change of the metadata to the coordinator.
+func (m *Manager) Follow(img *metadata.Image, delta *metadata.Delta) {
+	m.Coordinator.runtime.Follow(img, delta)
+}
+
+// Retry starts the shards again that found no space on their disk.
+func (m *Manager) Retry() { m.Coordinator.runtime.Retry() }
 
 // Close ends all share partitions and the coordinator, and waits for them.
 func (m *Manager) Close() {

@@ -15,16 +15,13 @@ package share
 
 import (
 	"context"
-	"log/slog"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/config"
-	"ottla/internal/metadata"
 	"ottla/internal/protocol"
-	"ottla/internal/record"
-	"ottla/internal/replica"
+	"ottla/internal/service"
 )
 
 //go:generate go run ../schema/gen
@@ -34,22 +31,9 @@ const Topic = config.ShareTopic
 
 // Options are the dependencies of the package.
 type Options struct {
-	NodeID   int32
-	Replicas *replica.Manager
-	// Config and Image return the configuration and the metadata in force.
-	Config func() *config.Broker
-	Image  func() *metadata.Image
-	// Now is the wall clock. Elapsed is the time that the process ran.
-	Now     func() time.Time
-	Elapsed func() time.Duration
-	Codecs  *record.Codecs
-	Log     *slog.Logger
-	// Request sends a request to another broker.
-	Request func(ctx context.Context, nodeID int32, req kmsg.Request) (kmsg.Response, error)
-	// CreateInternalTopic creates Topic unless it exists. CreateTopics creates
-	// dead-letter topics.
-	CreateInternalTopic func(ctx context.Context, name string)
-	CreateTopics        func(context.Context, *kmsg.CreateTopicsRequest) *kmsg.CreateTopicsResponse
+	service.Host
+	// CreateTopics creates dead-letter topics.
+	CreateTopics func(context.Context, *kmsg.CreateTopicsRequest) *kmsg.CreateTopicsResponse
 	// Code maps the error of a shard that did not answer.
 	Code func(error) protocol.Code
 }

@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kbin"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/coordinator"
 	"ottla/internal/metadata"
@@ -188,21 +187,12 @@ func (*machine) Next() (time.Duration, bool)                { return 0, false }
 // step decides a result and the records that it depends on.
 type step[T any] func(*machine, *metadata.Image) (T, []coordinator.Record)
 
-type result[T any] struct {
-	kmsg.Response // nil; a result is never encoded
-	value         T
-}
-
 // do runs a step on this node, and returns its result once that is committed.
-func do[T any](ctx context.Context, s *Service, decide step[T]) (value T, err error) {
-	r, err := coordinator.Await[*result[T]](s.catalog.Begin(ctx, 0, func(m *machine, at coordinator.Moment, to coordinator.Ticket) coordinator.Output {
+func do[T any](ctx context.Context, s *Service, decide step[T]) (T, error) {
+	return coordinator.Await[T](s.catalog.Begin(ctx, 0, func(m *machine, at coordinator.Moment, to coordinator.Ticket) coordinator.Output {
 		value, records := decide(m, at.Image)
-		out := coordinator.Answer(to, &result[T]{value: value})
+		out := coordinator.Answer(to, value)
 		out.Records, out.Split = records, true
 		return out
 	}))
-	if err != nil {
-		return value, err
-	}
-	return r.value, nil
 }

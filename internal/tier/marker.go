@@ -95,13 +95,7 @@ func (s *Service) checkMarker() {
 
 // askMarker returns "" before step 1.
 func (s *Service) askMarker() (string, error) {
-	ctx, cancel := context.WithTimeout(s.ctx, catalogTimeout)
-	defer cancel()
-	leader, err := s.catalogLeader()
-	if err != nil {
-		return "", err
-	}
-	name, err := s.send(ctx, leader, []byte{byte(opMarker)})
+	name, err := s.askCatalog(s.ctx, []byte{byte(opMarker)})
 	return string(name), err
 }
 
@@ -160,7 +154,7 @@ func (c *Catalog) anyBrokerFinds(ctx context.Context, name []byte) (bool, error)
 		if b.Fenced {
 			continue
 		}
-		answer, err := c.service.send(ctx, b.ID, append([]byte{byte(opFinds)}, name...))
+		answer, err := c.service.options.Ask(ctx, b.ID, Route, append([]byte{byte(opFinds)}, name...))
 		switch {
 		case errors.Is(err, protocol.InvalidRequest): // it has no bucket, or runs an earlier release
 		case err != nil:

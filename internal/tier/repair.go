@@ -288,7 +288,7 @@ func (l *leader) copyOnFollowers(order extent.Head) ([]extent.Ref, error) {
 
 // copyFor answers copyOnFollowers with a head that has only the new extent, or nil.
 func (s *Service) copyFor(ctx context.Context, order *extent.Head, epoch int32) (*extent.Head, error) {
-	p, err := s.replicas.Partition(order.Topic, order.Partition)
+	p, err := s.options.Replicas.Partition(order.Topic, order.Partition)
 	if err != nil || len(order.Refs) == 0 || keyOf(p) != order.Key || p.LeaderEpoch() != epoch {
 		return nil, errors.Join(protocol.NotLeaderOrFollower, err)
 	}

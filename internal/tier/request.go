@@ -11,6 +11,7 @@ import (
 	"ottla/internal/coordinator"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
+	"ottla/internal/service"
 	"ottla/internal/tier/extent"
 )
 
@@ -54,53 +55,41 @@ const (
 	catalogTimeout = 10 * time.Second
 )
 
-var errNoCatalog = errors.New("it has no leader")
+// Route is that of all requests of this package.
+var Route = service.Route{Key: protocol.TierRequest}
 
 // ask sends a request to the leader of the catalog.
-func (s *Service) ask(ctx context.Context, req request) (heads []*extent.Head, err error) {
-	ctx, cancel := context.WithTimeout(ctx, catalogTimeout)
-	defer cancel()
-	leader, err := s.catalogLeader()
-	switch {
-	case err != nil:
-	case leader == s.options.NodeID:
-		heads, err = s.decide(ctx, req)
-	default:
-		heads, err = s.askBroker(ctx, leader, req)
-	}
+func (s *Service) ask(ctx context.Context, req request) ([]*extent.Head, error) {
+	answer, err := s.askCatalog(ctx, req.encode())
 	if err != nil {
 		return nil, fmt.Errorf("topic %s: %w", metadata.TierTopic, err)
 	}
-	return heads, nil
+	return req.parseAnswer(answer)
 }
 
-func (s *Service) catalogLeader() (int32, error) {
-	if p := coordinator.Locate(s.image(), metadata.TierTopic, ""); p != nil && p.Leader != metadata.NoLeader {
-		return p.Leader, nil
-	}
-	return metadata.NoLeader, errNoCatalog
-}
-
-// send reaches Answer of a broker, which may be this one.
-func (s *Service) send(ctx context.Context, broker int32, body []byte) ([]byte, error) {
-	if broker == s.options.NodeID {
-		return s.Answer(ctx, body)
-	}
-	return s.options.Ask(ctx, broker, body)
-}
-
-func (s *Service) decide(ctx context.Context, req request) ([]*extent.Head, error) {
-	return do(ctx, s, func(m *machine, img *metadata.Image) ([]*extent.Head, []coordinator.Record) {
-		return m.decide(img, req)
-	})
+func (s *Service) askCatalog(ctx context.Context, body []byte) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(ctx, catalogTimeout)
+	defer cancel()
+	return s.options.AskLeader(ctx, metadata.TierTopic, 0, Route, body)
 }
 
 func (s *Service) askBroker(ctx context.Context, broker int32, req request) ([]*extent.Head, error) {
+	answer, err := s.options.Ask(ctx, broker, Route, req.encode())
+	if err != nil {
+		return nil, err
+	}
+	return req.parseAnswer(answer)
+}
+
+func (req request) encode() []byte {
 	body := kbin.AppendArrayLen(kbin.AppendInt8(nil, int8(req.op)), len(req.items))
 	for _, it := range req.items {
 		body = kbin.AppendInt32(it.Append(body), it.epoch)
 	}
-	body, err := s.options.Ask(ctx, broker, appendHead(body, req.head))
+	return appendHead(body, req.head)
+}
+
+func (req request) parseAnswer(body []byte) (_ []*extent.Head, err error) {
 	r, heads := kbin.Reader{Src: body}, make([]*extent.Head, len(req.items))
 	for i := 0; i < len(heads) && err == nil; i++ {
 		heads[i], err = readHead(&r)
@@ -108,8 +97,8 @@ func (s *Service) askBroker(ctx context.Context, broker int32, req request) ([]*
 	return heads, err
 }
 
-// Answer answers the request of another broker.
-func (s *Service) Answer(ctx context.Context, body []byte) (response []byte, err error) {
+// answer answers the request of any broker.
+func (s *Service) answer(ctx context.Context, body []byte) (response []byte, err error) {
 	r := kbin.Reader{Src: body}
 	req := request{op: op(r.Int8())}
 	switch req.op {
@@ -133,7 +122,9 @@ func (s *Service) Answer(ctx context.Context, body []byte) (response []byte, err
 	case opCopy:
 		heads[0], err = s.copyFor(ctx, req.head, req.items[0].epoch)
 	default:
-		heads, err = s.decide(ctx, req)
+		heads, err = do(ctx, s, func(m *machine, img *metadata.Image) ([]*extent.Head, []coordinator.Record) {
+			return m.decide(img, req)
+		})
 	}
 	for _, h := range heads {
 		response = appendHead(response, h)

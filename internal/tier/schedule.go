@@ -13,7 +13,6 @@ import (
 
 // schedule hands the leaders that have work to the copiers.
 func (s *Service) schedule() {
-	s.catalog.Retry()
 	s.survey()
 	s.blocks.expire()
 	s.indexes.expire()
@@ -44,7 +43,7 @@ func (s *Service) survey() {
 		return
 	}
 	var members []*replica.Partition
-	for p := range s.replicas.All() {
+	for p := range s.options.Replicas.All() {
 		if usesBucket(img, p.TopicPartition().Topic) || p.Log().HasEvicted() {
 			members = append(members, p)
 			s.leaderOf(p)

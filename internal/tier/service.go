@@ -21,7 +21,6 @@ package tier
 
 import (
 	"context"
-	"log/slog"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
@@ -34,37 +33,25 @@ import (
 	"ottla/internal/objstore"
 	"ottla/internal/record"
 	"ottla/internal/replica"
+	"ottla/internal/service"
 	"ottla/internal/tier/extent"
 )
 
 // Options are the dependencies of a Service.
 type Options struct {
-	NodeID    int32
-	ClusterID string
+	service.Host
 	// Bucket is the whole store. The service works below Root.
 	Bucket objstore.Store
-	Config func() *config.Broker
-	// Ask sends a request to Service.Answer of another broker.
-	Ask func(ctx context.Context, broker int32, request []byte) ([]byte, error)
-	// CreateInternalTopic creates the catalog's topic, or logs why not.
-	CreateInternalTopic func(ctx context.Context, name string)
 	// Backup may be nil.
-	Backup  Backup
-	Now     func() time.Time
-	Elapsed func() time.Duration
-	// Expiry is storage.Options.Expiry.
-	Expiry func() (nowMs int64, configsKnown bool)
+	Backup Backup
 	Random *rand.Rand
-	Codecs *record.Codecs
-	Log    *slog.Logger
 }
 
 // Service is the tiering of one broker. It is a replica.Tier. All methods may be called by
 // several goroutines.
 type Service struct {
-	options  Options
-	replicas *replica.Manager
-	catalog  *coordinator.Runtime[*machine]
+	options Options
+	catalog *coordinator.Runtime[*machine]
 
 	blocks  *cache[[]byte]
 	indexes *cache[index]
@@ -94,8 +81,8 @@ type Service struct {
 	copiers int
 }
 
-// New returns a service that does nothing before Start.
-func New(o Options) *Service {
+// Start begins the work, and lets the replicas read from the bucket. It makes no request.
+func Start(o Options) *Service {
 	s := &Service{
 		options: o, leaders: map[extent.Key]*leader{},
 		lookups: make(chan struct{}, o.Config().Remote.Readers), rewriting: make(chan struct{}, 1),
@@ -108,23 +95,19 @@ func New(o Options) *Service {
 	s.counters.topics, s.problems.all, s.streams.ends = map[string]*traffic{}, map[string]problem{}, map[position]time.Duration{}
 	s.marker.verdict.Store(&verdict{err: ErrNoMarker})
 	s.openCaches()
-	return s
-}
-
-// Start begins the work. It makes no request.
-func (s *Service) Start(replicas *replica.Manager) {
-	o := &s.options
-	s.replicas = replicas
 	s.catalog = coordinator.New(coordinator.Options[*machine]{
-		Topic: metadata.TierTopic, NodeID: o.NodeID, Open: coordinator.Replicas(replicas, metadata.TierTopic),
+		Topic: metadata.TierTopic, NodeID: o.NodeID, Open: coordinator.Replicas(o.Replicas, metadata.TierTopic),
 		New: newMachine, Act: s.leadCatalog, Now: o.Now, Elapsed: o.Elapsed, Codecs: o.Codecs, Log: o.Log,
 		Timeout:     func() time.Duration { return catalogTimeout },
 		Compression: func() record.Compression { return record.None },
 	})
+	o.Replicas.UseTier(s)
+	o.Handle(Route, s.answer)
 	s.repeat(s.scheduleSoon, s.schedule)
 	s.repeat(s.claimSoon, s.claim)
 	s.repeat(s.markerSoon, s.checkMarker)
 	s.repeat(s.evictSoon, (&evictor{Service: s, shares: map[int32]bool{}}).run)
+	return s
 }
 
 // Follow takes a change of the committed metadata, after the replicas took it. It does not wait.
@@ -135,12 +118,15 @@ func (s *Service) Follow(img *metadata.Image, delta *metadata.Delta) {
 			continue
 		}
 		for _, id := range d.Partitions {
-			if p, err := s.replicas.Partition(d.New.Name, id); err == nil && p.Recovering() {
+			if p, err := s.options.Replicas.Partition(d.New.Name, id); err == nil && p.Recovering() {
 				s.leaderOf(p) // its clients wait
 			}
 		}
 	}
 }
+
+// Retry opens the catalog again if its disk was full.
+func (s *Service) Retry() { s.catalog.Retry() }
 
 // Leading returns the catalog while this node leads it, else nil.
 func (s *Service) Leading() *Catalog { return s.leading.Load() }

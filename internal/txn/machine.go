@@ -6,8 +6,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"ottla/internal/config"
 	"ottla/internal/coordinator"
 	"ottla/internal/metadata"
@@ -73,11 +71,10 @@ type decision struct {
 
 // result is the answer of a Machine to its Coordinator.
 type result struct {
-	kmsg.Response // nil; a result is never encoded
-	code          protocol.Code
-	producer      Producer
-	partitions    Partitions
-	verdicts      map[int]verdict // by the number of the suspect
+	code       protocol.Code
+	producer   Producer
+	partitions Partitions
+	verdicts   map[int]verdict // by the number of the suspect
 }
 
 // waiter is a request in step 3.

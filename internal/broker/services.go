@@ -1,0 +1,121 @@
+package broker
+
+import (
+	"context"
+	"slices"
+
+	"ottla/internal/api"
+	"ottla/internal/backup"
+	"ottla/internal/config"
+	"ottla/internal/group"
+	"ottla/internal/protocol"
+	"ottla/internal/service"
+	"ottla/internal/share"
+	"ottla/internal/tier"
+	"ottla/internal/txn"
+)
+
+// services is the list of services. They are opened and get the metadata in this order, and are
+// closed in the reverse. So each may use those before it. A row returns nil on a node without
+// its service. Only tests change the list.
+var services = []func(*Node) service.Service{
+	(*Node).openShares,
+	(*Node).openGroups,
+	(*Node).openTransactions,
+	(*Node).openBackup,
+	(*Node).openTier,
+}
+
+// openServices creates the replicas and the services. They are idle until publish gives them
+// partitions, which it never does on a dedicated controller.
+func (n *Node) openServices(context.Context) error {
+	n.producerIDs = newProducerIDs(n.env.random("producer ids"), n.allocateProducerIDs)
+	n.openReplicas()
+	n.host = service.Host{
+		Router: n.router, ClusterID: n.clusterID, Replicas: n.replicas, Config: n.config.Load,
+		Now: n.wall.Now, Elapsed: n.clock.Elapsed, Expiry: n.expiry, Codecs: n.codecs, Log: n.env.Log,
+		Request: n.brokers.Request, CreateInternalTopic: n.createInternalTopic,
+	}
+	for _, open := range services {
+		if s := open(n); s != nil {
+			n.services = append(n.services, s)
+		}
+	}
+	return nil
+}
+
+func (n *Node) closeServices() {
+	for _, s := range slices.Backward(n.services) {
+		s.Close()
+	}
+	n.brokers.Close()
+	n.markers.Close()
+	n.backupPeers.Close()
+}
+
+// createInternalTopic waits for createBucket, which would take a new catalog for a sign of objects.
+func (n *Node) createInternalTopic(ctx context.Context, name string) {
+	select {
+	case <-n.current:
+		n.handler.CreateInternalTopic(ctx, name)
+	case <-ctx.Done():
+	}
+}
+
+func (n *Node) openShares() service.Service {
+	n.shares = share.NewManager(share.Options{Host: n.host, Code: api.CoordinatorCode, CreateTopics: n.handler.CreateTopics})
+	return n.shares
+}
+
+func (n *Node) openGroups() service.Service {
+	n.groups = group.NewCoordinator(group.Options{
+		NodeID: n.static.NodeID, Replicas: n.replicas, Config: n.config.Load, Now: n.wall.Now, Expiry: n.expiry, Elapsed: n.clock.Elapsed,
+		Random: n.env.random("groups"), Codecs: n.codecs, Log: n.env.Log, Code: api.CoordinatorCode, Shares: n.shares.Persister,
+	})
+	return n.groups
+}
+
+func (n *Node) openTransactions() service.Service {
+	n.transactions = txn.NewCoordinator(txn.Options{
+		NodeID: n.static.NodeID, Replicas: n.replicas, Config: n.config.Load, Image: n.controller.Image,
+		ProducerID: n.producerIDs.Next, RunsKafka: n.runsKafka,
+		Ask: n.brokers.Request, SendMarkers: n.markers.Request,
+		WriteGroupMarker: n.groups.WriteMarker, GroupTopic: group.Topic, MarkerCode: api.MarkerCode,
+		Code: api.CoordinatorCode, Now: n.wall.Now, Expiry: n.expiry, Elapsed: n.clock.Elapsed, Codecs: n.codecs, Log: n.env.Log,
+	})
+	return n.transactions
+}
+
+func (n *Node) openBackup() service.Service {
+	backup.ServeAsController(n.router, n.controller)
+	if n.bucket == nil {
+		n.router.Handle(backup.Route, n.refuseWithoutBucket)
+		return nil
+	}
+	n.backup = backup.New(backup.Options{
+		Router: n.router, Replicas: n.replicas, Config: n.static, Published: n.publisher.await, Hold: n.transactions.Hold,
+		Now: n.wall.Now, Expiry: n.backupExpiry, Elapsed: n.env.Elapsed, Random: n.env.random("backup"), Codecs: n.codecs, Log: n.env.Log,
+	})
+	return n.backup
+}
+
+func (n *Node) backupExpiry() int64 {
+	if cfg := n.config.Load(); cfg.Paused(config.BackupRetention) || cfg.Paused(config.BackupEnable) {
+		return 0
+	}
+	return n.wall.Expiry()
+}
+
+func (n *Node) openTier() service.Service {
+	if n.bucket == nil {
+		n.router.Handle(tier.Route, n.refuseWithoutBucket)
+		return nil
+	}
+	n.tier = tier.Start(tier.Options{Host: n.host, Bucket: n.bucket, Backup: n.backup, Random: n.env.random("tier")})
+	n.backup.Attach(n.tier)
+	return n.tier
+}
+
+func (n *Node) refuseWithoutBucket(context.Context, []byte) ([]byte, error) {
+	return nil, protocol.Errorf(protocol.InvalidRequest, "broker %d has no bucket; set ottla.bucket.url on all brokers", n.static.NodeID)
+}

@@ -1,0 +1,63 @@
+package service
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+
+	"ottla/internal/protocol"
+	"ottla/internal/schema"
+)
+
+// Kind numbers a request whose messages come from schema/gen. Nodes of different releases
+// exchange it, so a number is never used again. On the wire it is a protocol.ServiceRequest:
+//
+//	request:  kind int16, version int16, message
+//	response: message, in the version of the request
+type Kind int16
+
+func (k Kind) route() Route { return Route{Key: protocol.ServiceRequest, kind: k} }
+
+func cutKind(body []byte) (Kind, []byte) {
+	r := kbin.Reader{Src: body}
+	kind := Kind(r.Int16())
+	return kind, r.Src
+}
+
+// Serve registers the handler of a kind of request.
+func Serve[Q any, P interface {
+	*Q
+	schema.Value
+}](r *Router, kind Kind, handle func(context.Context, P) (schema.Value, error)) {
+	r.Handle(kind.route(), func(ctx context.Context, body []byte) ([]byte, error) {
+		request, header := P(new(Q)), kbin.Reader{Src: body}
+		if err := schema.ParseVersioned(body, request); err != nil {
+			return nil, protocol.Errorf(protocol.InvalidRequest, "node %d cannot read the request %d: give all nodes the same release: %v", r.NodeID, kind, err)
+		}
+		response, err := handle(ctx, request)
+		if err != nil {
+			return nil, err
+		}
+		return response.AppendTo(nil, header.Int16()), nil
+	})
+}
+
+// Call is a request to the leader of a partition.
+type Call struct {
+	Topic     string
+	Partition int32
+	Kind      Kind
+	Version   int16
+	// Response is filled in.
+	Request, Response schema.Value
+}
+
+// Call is AskLeader for a request that Serve answers.
+func (r *Router) Call(ctx context.Context, c Call) error {
+	body := schema.AppendVersioned(kbin.AppendInt16(nil, int16(c.Kind)), c.Request, c.Version)
+	answer, err := r.AskLeader(ctx, c.Topic, c.Partition, c.Kind.route(), body)
+	if err != nil {
+		return err
+	}
+	return c.Response.Parse(answer, c.Version)
+}
