@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -26,7 +25,7 @@ const (
 )
 
 // fillTopic fills partitions that this node leads, and reports each step forward.
-func (s *Service) fillTopic(ctx context.Context, id metadata.UUID, terms []term, progress func(t term, done bool)) error {
+func (s *Service) fillTopic(ctx context.Context, id metadata.UUID, led []*replica.Leadership, progress func(t term, done bool)) error {
 	img, root := s.o.Image(), s.tier.Store()
 	t := img.TopicByID(id)
 	if t == nil || root == nil {
@@ -42,13 +41,13 @@ func (s *Service) fillTopic(ctx context.Context, id metadata.UUID, terms []term,
 	}
 	var fills errgroup.Group
 	fills.SetLimit(maxFills)
-	for _, t := range terms {
-		fills.Go(func() (err error) {
-			f := filler{Service: s, term: t, source: src, progress: progress}
-			if f.to, err = s.led(extent.Key{TopicID: id, Partition: t.Partition}, t.LeaderEpoch); err != nil {
+	for _, l := range led {
+		fills.Go(func() error {
+			f := filler{Service: s, term: termOf(l), to: l.Partition, source: src, progress: progress}
+			if err := f.fill(l.Context, root, src.key(f.Partition)); l.Context.Err() == nil {
 				return err
 			}
-			return f.fill(ctx, root, src.key(t.Partition))
+			return nil // the next leader continues
 		})
 	}
 	return fills.Wait()
@@ -155,8 +154,8 @@ func (f *filler) hasRoom() bool {
 
 func (f *filler) await(ctx context.Context, holds func() bool) error {
 	for !holds() {
-		if err := f.to.Leads(f.LeaderEpoch); err != nil || !sleep(ctx, roomCheck) {
-			return cmp.Or(err, ctx.Err())
+		if !sleep(ctx, roomCheck) {
+			return ctx.Err()
 		}
 	}
 	return nil

@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"ottla/internal/config"
+	"ottla/internal/controller"
 	"ottla/internal/metadata"
 	"ottla/internal/record"
 	"ottla/internal/replica"
@@ -65,17 +66,15 @@ type Service struct {
 // New returns a service that needs Attach.
 func New(o Options) *Service {
 	s := &Service{o: o, release: func() {}, limits: map[extent.Key]cleaningLimit{}, news: news{current: o.Elapsed()}}
-	s.heads = map[headsKey][]extent.Head{}
+	s.heads, s.fillings = map[headsKey][]extent.Head{}, map[metadata.UUID]*filling{}
 	s.closed, s.close = context.WithCancel(context.Background())
+	o.Replicas.AddHook(replica.Hook{Context: s.closed, Selects: controller.Restoring, Begin: s.beginFill})
 	o.Handle(Route, s.serve)
 	return s
 }
 
 // Attach sets the tier service, which is made after s because it refers to it.
 func (s *Service) Attach(t *tier.Service) { s.tier = t }
-
-// Follow has nothing to do: the tier service calls Lead.
-func (*Service) Follow(*metadata.Image, *metadata.Delta) {}
 
 // Retry has nothing to do: each loop repeats its own work.
 func (*Service) Retry() {}

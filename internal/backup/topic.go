@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"maps"
 	"math"
 	"slices"
 	"sync/atomic"
@@ -14,8 +15,10 @@ import (
 
 	"ottla/internal/backup/point"
 	"ottla/internal/config"
+	"ottla/internal/controller"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
+	"ottla/internal/replica"
 	"ottla/internal/tier/extent"
 )
 
@@ -50,7 +53,8 @@ func oldestInUse(img *metadata.Image) int64 {
 // runRestores restores topics into the running cluster, while this node leads the catalog.
 //
 //  1. A client creates a topic with config.RestoreFrom. Its partitions refuse all clients.
-//  2. This node asks their leaders to fill them (fill.go), again and again.
+//  2. Their leaders fill them (fill.go). This node asks how far they are, again and again; a
+//     broker of release 0.3 fills only when it is asked.
 //  3. When all are done, the controller removes the config.
 //
 // Rejected: giving the new topic the extents of the old one. Their leader epochs are above its
@@ -101,56 +105,91 @@ type term struct{ Partition, LeaderEpoch int32 }
 
 // filling is the state of this node's work on a topic. Service.mu guards it.
 type filling struct {
-	done     map[term]bool
+	id   metadata.UUID
+	led  []*replica.Leadership
+	done map[term]bool
+	// running is set while runFill is.
 	running  bool
-	failures int           // attempts in a row that got nowhere
-	retry    time.Duration // the Elapsed of the next attempt
+	failures int // attempts in a row that got nowhere
 	problem  string
 }
 
 // maxFailures is the number of failures that are not yet a problem.
 const maxFailures = 5
 
+func termOf(l *replica.Leadership) term { return term{l.Partition.TopicPartition().Partition, l.Epoch} }
+
+// beginFill is the hook of the replicas.
+func (s *Service) beginFill(l *replica.Leadership) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	id := l.Partition.TopicPartition().TopicID
+	f := cmp.Or(s.fillings[id], &filling{id: id, done: map[term]bool{}})
+	s.fillings[id], f.led = f, append(f.led, l)
+	if !f.running && s.closed.Err() == nil {
+		f.running = true
+		s.background.Go(func() { s.runFill(f) })
+	}
+}
+
+// Follow forgets the topics that are restored or deleted.
+func (s *Service) Follow(img *metadata.Image, _ *metadata.Delta) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	maps.DeleteFunc(s.fillings, func(id metadata.UUID, _ *filling) bool {
+		t := img.TopicByID(id)
+		return t == nil || !controller.Restoring(img, t.Name)
+	})
+}
+
 func (s *Service) serveFill(r *kbin.Reader) ([]byte, error) {
 	id, terms := r.Uuid(), readList[term](r)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	current := map[metadata.UUID]*filling{}
-	for t := range restoring(s.o.Image()) {
-		current[t.ID] = cmp.Or(s.fillings[t.ID], &filling{done: map[term]bool{}})
-	}
-	s.fillings = current
-	f := current[id]
-	if f == nil || !r.Ok() || s.closed.Err() != nil {
+	f := s.fillings[id]
+	if f == nil || !r.Ok() {
 		return nil, errNewLeaders
 	}
-	if terms = slices.DeleteFunc(terms, func(t term) bool { return f.done[t] }); len(terms) == 0 {
+	if !slices.ContainsFunc(terms, func(t term) bool { return !f.done[t] }) {
 		return kbin.AppendBool(nil, true), nil
-	}
-	if !f.running && s.o.Elapsed() >= f.retry {
-		f.running = true
-		s.background.Go(func() { s.attempt(f, id, terms) })
 	}
 	return append(kbin.AppendBool(nil, false), f.problem...), nil
 }
 
-func (s *Service) attempt(f *filling, id metadata.UUID, terms []term) {
-	err := s.fillTopic(s.closed, id, terms, func(t term, done bool) {
+// runFill pauses first, so that one attempt has all partitions of a new topic, and reads the point once.
+func (s *Service) runFill(f *filling) {
+	for failures := 0; sleep(s.closed, restoreCheck/2<<min(failures, maxFailures+1)); {
+		left := s.unfilled(f)
+		if len(left) == 0 {
+			return
+		}
+		failures = s.attempt(f, left)
+	}
+}
+
+// unfilled returns the leaderships that have work. Without any, runFill must end.
+func (s *Service) unfilled(f *filling) []*replica.Leadership {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	f.led = slices.DeleteFunc(f.led, func(l *replica.Leadership) bool { return l.Context.Err() != nil || f.done[termOf(l)] })
+	f.running = len(f.led) > 0
+	return slices.Clone(f.led)
+}
+
+func (s *Service) attempt(f *filling, left []*replica.Leadership) (failures int) {
+	err := s.fillTopic(s.closed, f.id, left, func(t term, done bool) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		f.done[t], f.failures, f.problem = done, 0, ""
 	})
-	if err != nil && s.closed.Err() == nil {
-		s.o.Log.Warn("the restore of a topic is interrupted and will continue", "id", metadata.FormatUUID(id), "error", err)
+	if err == nil || s.closed.Err() != nil {
+		return 0
 	}
+	s.o.Log.Warn("the restore of a topic is interrupted and will continue", "id", metadata.FormatUUID(f.id), "error", err)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if f.running = false; err == nil {
-		return
-	}
-	f.failures++
-	f.retry = s.o.Elapsed() + restoreCheck/2<<min(f.failures, maxFailures+1)
-	if f.failures > maxFailures || extent.IsDamage(err) || errors.Is(err, point.ErrNoPoint) {
+	if f.failures++; f.failures > maxFailures || extent.IsDamage(err) || errors.Is(err, point.ErrNoPoint) {
 		f.problem = err.Error()
 	}
+	return f.failures
 }

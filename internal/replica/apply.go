@@ -58,6 +58,7 @@ func (m *Manager) Apply(img *metadata.Image, delta *metadata.Delta) error {
 	if len(delta.Brokers) > 0 {
 		for p := range m.All() {
 			p.brokersChanged()
+			m.runHooks(img, p)
 		}
 	}
 	return errors.Join(errs...)
@@ -157,6 +158,7 @@ func (m *Manager) enter(img *metadata.Image, d metadata.TopicDelta) (errs []erro
 		}
 		p.apply(now, c)
 		m.noteIncomplete(p, now)
+		m.runHooks(img, p)
 		elected = elected || now.Leader == m.options.NodeID && len(now.Replicas) > 1
 	}
 	if elected {
@@ -272,6 +274,7 @@ func (m *Manager) reconfigure(img *metadata.Image, changed []metadata.ConfigReso
 			m.noteUnflushed(p)
 			p.flushed(0) // a flush may have ended while the log was durable and p was not yet
 		}
+		m.runHooks(img, p)
 	}
 	return errs
 }

@@ -69,7 +69,7 @@ func (p *Partition) lead() {
 // unlocked, after the appends in flight have ended. Requests that wait for acks
 // get reason, unless this node stays the leader.
 func (p *Partition) resign(reason error, stays bool) {
-	p.leading, p.follower = false, nil
+	p.endRole()
 	var failed []*ackWait
 	if !stays {
 		failed = p.acks.takeAll()
@@ -99,7 +99,7 @@ func (p *Partition) fail(reason error) {
 	if p.closed == nil {
 		p.closed = reason
 	}
-	p.leading, p.follower = false, nil
+	p.endRole()
 	failed := p.acks.takeAll()
 	p.mu.Unlock()
 	complete(failed, reason)

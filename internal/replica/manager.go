@@ -6,7 +6,8 @@
 // to and reads from its log (package storage) and maintains the high watermark.
 // Pending is a produce request that waits for the high watermark; Waiter is a
 // waiting fetch. A leader tracks its followers and proposes changes of the ISR
-// (isr.go). A Follower writes what a fetcher brings. Nothing here uses the network.
+// (isr.go). A Follower writes what a fetcher brings. A Hook tells a service what this
+// node leads. Nothing here uses the network.
 //
 // Start reading at Partition, then pending.go and waiter.go, then Manager.
 package replica
@@ -69,6 +70,7 @@ func (o *Options) roleChanged(p *Partition) {
 type Manager struct {
 	options Options
 	configs config.SharedTopics
+	hooks   []*Hook
 
 	// applying serializes the changes; it is held during I/O.
 	applying xsync.Mutex

@@ -53,6 +53,8 @@ type Partition struct {
 	// leading is true while appends are admitted; false while the leadership
 	// changes.
 	leading bool
+	// leaderships are those of the hooks, while leading is true.
+	leaderships []*Leadership
 	// recovering is true while a leader waits for its Tier, skipping during SkipTo.
 	recovering, skipping bool
 	// active is true while a call of Check is due; see activeList.

@@ -22,7 +22,6 @@ type leader struct {
 	partition *replica.Partition
 	epoch     int32
 	ctx       context.Context
-	stop      context.CancelFunc
 
 	// head is the last committed head that matches the log, nil before the first.
 	head atomic.Pointer[extent.Head]
@@ -64,11 +63,10 @@ type leader struct {
 
 const never = -1
 
-func newLeader(s *Service, p *replica.Partition, epoch int32) *leader {
-	l := &leader{Service: s, partition: p, epoch: epoch, uploaded: s.options.Elapsed()}
-	l.ctx, l.stop = context.WithCancel(s.ctx)
+func newLeader(s *Service, led *replica.Leadership) *leader {
+	l := &leader{Service: s, partition: led.Partition, epoch: led.Epoch, ctx: led.Context, uploaded: s.options.Elapsed()}
 	l.behindSince.Store(never)
-	_, l.passes = p.Log().Cleaning()
+	_, l.passes = l.log().Cleaning()
 	return l
 }
 

@@ -2,7 +2,6 @@ package tier
 
 import (
 	"context"
-	"maps"
 	"slices"
 
 	"ottla/internal/controller"
@@ -35,7 +34,7 @@ func (s *Service) schedule() {
 	}
 }
 
-// survey finds the members and their leaders after a change of the metadata. It also looks now
+// survey finds the members after a change of the metadata. It also looks now
 // and then, for logs that could not be opened at first.
 func (s *Service) survey() {
 	img, now := s.image(), s.options.Elapsed()
@@ -46,47 +45,52 @@ func (s *Service) survey() {
 	for p := range s.options.Replicas.All() {
 		if usesBucket(img, p.TopicPartition().Topic) || p.Log().HasEvicted() {
 			members = append(members, p)
-			s.leaderOf(p)
 		}
 	}
 	s.counters.forgetDeleted(img)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.members, s.surveyed, s.nextSurvey = members, img, now+s.interval()
-	maps.DeleteFunc(s.leaders, func(_ extent.Key, l *leader) bool {
-		if l.partition.Leads(l.epoch) != nil || !usesBucket(img, l.topic()) {
-			l.stop()
-		}
-		return l.ctx.Err() != nil
-	})
+}
+
+// beginLeader is the hook of the replicas. The leader waits for admitLeaders.
+func (s *Service) beginLeader(led *replica.Leadership) {
+	l := newLeader(s, led)
+	l.endRecoveryLater()
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.begun = append(s.begun, l)
+}
+
+// admitLeaders lets the new leaders work, once the service has their metadata.
+func (s *Service) admitLeaders() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, l := range s.begun {
+		s.leaders[keyOf(l.partition)] = l
+		signal(s.claimSoon)
+	}
+	s.begun = nil
 }
 
 // leaderOf returns nil unless this node leads the partition, and its topic uses the bucket.
 func (s *Service) leaderOf(p *replica.Partition) *leader {
-	key, epoch := keyOf(p), p.LeaderEpoch()
-	if p.Leads(epoch) != nil || !usesBucket(s.image(), p.TopicPartition().Topic) {
-		return nil
-	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if old := s.leaders[key]; old != nil {
-		if old.epoch >= epoch {
-			return old
-		}
-		old.stop()
+	if l := s.leaders[keyOf(p)]; l != nil && l.ctx.Err() == nil {
+		return l
 	}
-	s.leaders[key] = newLeader(s, p, epoch)
-	s.leaders[key].endRecoveryLater()
-	signal(s.claimSoon)
-	return s.leaders[key]
+	return nil
 }
 
 // take returns the idle leaders with or without a claim. The caller owns them until it clears busy.
 func (s *Service) take(claimed bool) (taken []*leader) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for _, l := range s.leaders {
-		if !l.busy.Load() && claimed == (l.claimed != nil) {
+	for key, l := range s.leaders {
+		if l.ctx.Err() != nil {
+			delete(s.leaders, key)
+		} else if !l.busy.Load() && claimed == (l.claimed != nil) {
 			l.busy.Store(true)
 			taken = append(taken, l)
 		}

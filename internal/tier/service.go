@@ -76,6 +76,7 @@ type Service struct {
 	surveyed   *metadata.Image
 	nextSurvey time.Duration
 	leaders    map[extent.Key]*leader
+	begun      []*leader
 	// due waits for one of the copiers. It has a leader at most once.
 	due     []*leader
 	copiers int
@@ -102,6 +103,7 @@ func Start(o Options) *Service {
 		Compression: func() record.Compression { return record.None },
 	})
 	o.Replicas.UseTier(s)
+	o.Replicas.AddHook(replica.Hook{Context: s.ctx, Selects: usesBucket, Begin: s.beginLeader})
 	o.Handle(Route, s.answer)
 	s.repeat(s.scheduleSoon, s.schedule)
 	s.repeat(s.claimSoon, s.claim)
@@ -113,20 +115,14 @@ func Start(o Options) *Service {
 // Follow takes a change of the committed metadata, after the replicas took it. It does not wait.
 func (s *Service) Follow(img *metadata.Image, delta *metadata.Delta) {
 	s.catalog.Follow(img, delta)
-	for _, d := range delta.Topics {
-		if d.New == nil || !controller.Tiered(img, d.New.Name) {
-			continue
-		}
-		for _, id := range d.Partitions {
-			if p, err := s.options.Replicas.Partition(d.New.Name, id); err == nil && p.Recovering() {
-				s.leaderOf(p) // its clients wait
-			}
-		}
-	}
+	s.admitLeaders()
 }
 
-// Retry opens the catalog again if its disk was full.
-func (s *Service) Retry() { s.catalog.Retry() }
+// Retry takes up the catalog and the partitions whose logs could not be opened at first.
+func (s *Service) Retry() {
+	s.catalog.Retry()
+	s.admitLeaders()
+}
 
 // Leading returns the catalog while this node leads it, else nil.
 func (s *Service) Leading() *Catalog { return s.leading.Load() }
