@@ -11,8 +11,8 @@ import (
 	"ottla/internal/metadata"
 	"ottla/internal/monitoring"
 	"ottla/internal/protocol"
-	"ottla/internal/record"
 	"ottla/internal/replica"
+	"ottla/internal/service"
 	"ottla/internal/storage"
 )
 
@@ -23,8 +23,6 @@ const (
 	leaderTimeout = 500 * time.Millisecond
 	// offsetsPerRequest is the number of partitions in one ListOffsets request.
 	offsetsPerRequest = 2000
-	// maxControlBatches limits the fetches that skip transaction markers.
-	maxControlBatches = 16
 )
 
 // replicaInSync returns the node's replica of a partition, nil if it is not in the ISR.
@@ -139,51 +137,24 @@ func (r remoteLags) requests(timestamp int64) (all []*kmsg.ListOffsetsRequest) {
 // firstRecord implements monitoring.Node.FirstRecord.
 func (n *Node) firstRecord(topic string, partition int32, from, end int64) (timestamp int64, found bool, err error) {
 	if p := n.replicaInSync(topic, partition); p != nil {
-		first, found, err := p.Log().FirstRecord(from, end)
+		first, found, err := p.Log().FirstRecord(from, end) // it reads only the head of a batch
 		if !errors.Is(err, storage.ErrEvicted) {
 			return first.Timestamp, found, err
 		}
 	}
+	t := n.controller.Image().TopicByName(topic)
+	if t == nil {
+		return 0, false, protocol.UnknownTopicOrPartition
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), leaderTimeout)
 	defer cancel()
-	for range maxControlBatches {
-		if from >= end {
-			return 0, false, nil
-		}
-		b, err := n.fetchBatch(ctx, topic, partition, from)
-		if err == nil && !b.IsControl() {
+	for b, err := range n.host.Read(ctx, service.Range{TopicID: t.ID, Partition: partition, From: from, Until: end, MaxBytes: 1}) {
+		if err == nil {
 			_, timestamp, found, err = b.First(n.codecs, from)
 		}
 		if found || err != nil {
 			return timestamp, found, err
 		}
-		from = b.NextOffset()
 	}
-	return 0, false, protocol.OffsetNotAvailable
-}
-
-// fetchBatch fetches the batch at an offset from another broker or from the bucket.
-func (n *Node) fetchBatch(ctx context.Context, topic string, partition int32, offset int64) (record.Batch, error) {
-	if p := n.replicaInSync(topic, partition); p != nil && p.Leader() == n.static.NodeID {
-		for b, err := range p.Batches(ctx, offset) {
-			return b, err
-		}
-	}
-	id, p := n.ledElsewhere(n.controller.Image(), topic, partition)
-	if p == nil {
-		return nil, protocol.LeaderNotAvailable
-	}
-	req, asked := kmsg.NewPtrFetchRequest(), kmsg.NewFetchRequestTopicPartition()
-	asked.Partition, asked.FetchOffset, asked.PartitionMaxBytes = partition, offset, 1
-	req.Topics = []kmsg.FetchRequestTopic{{Topic: topic, TopicID: id, Partitions: []kmsg.FetchRequestTopicPartition{asked}}}
-	resp, err := n.brokers.Request(ctx, p.Leader, req)
-	if err != nil {
-		return nil, err
-	}
-	topics := resp.(*kmsg.FetchResponse).Topics
-	if len(topics) != 1 || len(topics[0].Partitions) != 1 {
-		return nil, protocol.ErrMalformed
-	}
-	b, _, err := record.Next(topics[0].Partitions[0].RecordBatches) // an error comes without records
-	return b, err
+	return 0, false, nil
 }

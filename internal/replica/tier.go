@@ -4,9 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"iter"
 
-	"ottla/internal/record"
 	"ottla/internal/storage"
 )
 
@@ -139,62 +137,27 @@ func (p *Partition) SearchOffset(ctx context.Context, timestamp int64, i Isolati
 	})
 }
 
-// Batches is storage.Log.Batches below the high watermark. On the leader it includes the
-// evicted batches, for which it waits until ctx ends.
-func (p *Partition) Batches(ctx context.Context, from int64) iter.Seq2[record.Batch, error] {
-	return func(yield func(record.Batch, error) bool) {
-		for next := from; ; {
-			var failed error
-			for b, err := range p.Log().Batches(next, p.hw.Load()) {
-				if failed = err; err != nil {
-					break
-				}
-				if next = b.NextOffset(); !yield(b, nil) {
-					return
-				}
-			}
-			var batches []byte
-			if errors.Is(failed, storage.ErrEvicted) {
-				batches, failed = p.download(ctx, next)
-			}
-			if failed != nil {
-				yield(nil, failed)
-				return
-			}
-			before := next
-			for b, rest, err := record.Next(batches); err == nil; b, rest, err = record.Next(rest) {
-				if next = b.NextOffset(); !yield(b, nil) {
-					return
-				}
-			}
-			if next == before {
-				return
-			}
-		}
-	}
-}
-
-// download returns a copy of some batches from an offset on.
-func (p *Partition) download(ctx context.Context, offset int64) ([]byte, error) {
+// ReadCopy is Read that waits for the bucket until ctx ends. It returns a copy in place of Read.Records.
+func (p *Partition) ReadCopy(ctx context.Context, o ReadOptions) ([]byte, Read, error) {
 	w := NewWaiter()
 	defer w.Close()
 	w.Subscribe(p, 0, ReadUncommitted)
-	for {
-		r, err := p.Read(ReadOptions{Offset: offset, MaxBytes: 256 << 10, MinOne: true, CurrentLeaderEpoch: NoEpoch, LastFetchedEpoch: NoEpoch})
+	for ctx.Err() == nil {
+		r, err := p.Read(o)
 		if !r.Downloading {
 			batches := make([]byte, r.Records.Len())
 			if len(batches) > 0 {
 				_, err = r.Records.ReadAt(batches, 0)
 			}
 			r.Records.Release()
-			return batches, err
+			return batches, r, err
 		}
 		select {
 		case <-w.C:
 		case <-ctx.Done():
-			return nil, ctx.Err()
 		}
 	}
+	return nil, Read{}, ctx.Err()
 }
 
 // FindStart is Tier.StartAt. It changes nothing, so any goroutine may call it.

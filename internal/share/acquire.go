@@ -1,12 +1,10 @@
 package share
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
 	"iter"
-	"slices"
 	"sync"
 
 	"ottla/internal/record"
@@ -133,7 +131,7 @@ const maxRegions = 256
 // scan offers the record batches of a read to a window, and returns those to
 // send. It archives aborted batches and the holes that compaction left.
 func scan(w *inflight.Window, a *inflight.Acquisition, from int64, read *replica.Read) (regions []Region, err error) {
-	aborts := newAborts(read.Aborted)
+	aborts := replica.NewAborts(read.Aborted)
 	pos := 0
 	for header, err := range headers(&read.Records) {
 		if err != nil {
@@ -142,7 +140,7 @@ func scan(w *inflight.Window, a *inflight.Acquisition, from int64, read *replica
 		first, last, size := header.BaseOffset(), header.LastOffset(), batchSize(header)
 		w.Skip(from, first-1)
 		switch n := len(regions); {
-		case aborts.covers(header) || header.Count() == 0:
+		case aborts.Covers(header) || header.Count() == 0:
 			w.Skip(first, last)
 		case !w.Acquire(a, first, last):
 		case n > 0 && regions[n-1].pos+regions[n-1].length == pos:
@@ -193,29 +191,4 @@ func headers(slice *storage.Slice) iter.Seq2[record.Batch, error] {
 			ahead = ahead[min(size, len(ahead)):]
 		}
 	}
-}
-
-// aborts follows the aborted transactions along a read.
-type aborts struct {
-	ahead []storage.AbortedTxn // ascending by first offset
-	open  map[int64]bool       // by producer id
-}
-
-func newAborts(txns []storage.AbortedTxn) aborts {
-	if len(txns) == 0 {
-		return aborts{}
-	}
-	slices.SortFunc(txns, func(x, y storage.AbortedTxn) int { return cmp.Compare(x.FirstOffset, y.FirstOffset) })
-	return aborts{txns, map[int64]bool{}}
-}
-
-// covers reports whether the next batch has records of an aborted transaction.
-func (a *aborts) covers(b record.Batch) bool {
-	for ; len(a.ahead) > 0 && a.ahead[0].FirstOffset <= b.LastOffset(); a.ahead = a.ahead[1:] {
-		a.open[a.ahead[0].ProducerID] = true
-	}
-	if b.IsControl() {
-		delete(a.open, b.ProducerID())
-	}
-	return b.IsTransactional() && a.open[b.ProducerID()]
 }

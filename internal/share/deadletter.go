@@ -13,9 +13,8 @@ import (
 
 	"ottla/internal/config"
 	"ottla/internal/metadata"
-	"ottla/internal/protocol"
 	"ottla/internal/record"
-	"ottla/internal/replica"
+	"ottla/internal/service"
 	"ottla/internal/share/inflight"
 )
 
@@ -96,7 +95,7 @@ func (p *partition) forward(ranges []inflight.Failure) (end int64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	if err := o.produce(ctx, topic, p.key.Partition%int32(topic.NumPartitions()), batch); err != nil {
+	if err := o.Write(ctx, topic, p.key.Partition%int32(topic.NumPartitions()), batch, o.Config().ShareGroups.WriteTimeout); err != nil {
 		return 0, fmt.Errorf("write to %s: %w", topic.Name, err)
 	}
 	p.m.counters.DeadLetters.Add(int64(batch.Count()))
@@ -115,13 +114,13 @@ type letters struct {
 // collect adds letters until the batch is full, and returns the offset to go on
 // from. A record that is no longer in the log gets no letter.
 func (l *letters) collect(ctx context.Context, ranges []inflight.Failure) (int64, error) {
-	log, end := l.p.replica.Log(), ranges[len(ranges)-1].Last+1
-	for batch, err := range l.p.replica.Batches(ctx, max(ranges[0].First, log.StartOffset())) {
-		if err != nil || batch.BaseOffset() >= end {
-			return end, err
-		}
-		if batch.IsControl() || batch.LastOffset() < ranges[0].First {
+	key, end := l.p.key, ranges[len(ranges)-1].Last+1
+	failed := service.Range{TopicID: key.TopicID, Partition: key.Partition, From: ranges[0].First, Until: end, MaxBytes: maxLetterBytes}
+	for batch, err := range l.p.m.options.Read(ctx, failed) {
+		if _, removed := errors.AsType[*service.RemovedError](err); removed {
 			continue
+		} else if err != nil {
+			return end, err
 		}
 		for r, err := range batch.Records(l.p.m.options.Codecs) {
 			if err != nil || r.Offset >= end {
@@ -223,49 +222,4 @@ func (o *Options) deadLetterTopic(ctx context.Context, name string) (*metadata.T
 		err = fmt.Errorf("topic %s does not have %s=true", name, consent)
 	}
 	return topic, int(min(own.MaxMessageBytes, own.SegmentBytes)), err
-}
-
-// produce writes a batch with acks=all.
-func (o *Options) produce(ctx context.Context, topic *metadata.Topic, partition int32, batch record.Batch) error {
-	timeout, leader := o.Config().ShareGroups.WriteTimeout, topic.Partition(partition).Leader
-	if leader == o.NodeID {
-		return o.append(ctx, topic.Name, partition, batch, timeout)
-	}
-	req := kmsg.NewPtrProduceRequest()
-	req.Acks, req.TimeoutMillis = replica.AcksAll, int32(timeout.Milliseconds())
-	req.Topics = []kmsg.ProduceRequestTopic{{
-		Topic: topic.Name, TopicID: topic.ID, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: batch}},
-	}}
-	answer, err := o.Request(ctx, leader, req)
-	if err != nil {
-		return err
-	}
-	resp, ok := answer.(*kmsg.ProduceResponse)
-	if !ok || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return errors.New("the response lacks the partition")
-	}
-	if code := protocol.Code(resp.Topics[0].Partitions[0].ErrorCode); code != protocol.None {
-		return code
-	}
-	return nil
-}
-
-func (o *Options) append(ctx context.Context, topic string, partition int32, batch record.Batch, timeout time.Duration) error {
-	p, err := o.Replicas.Partition(topic, partition)
-	if err != nil {
-		return err
-	}
-	appended, err := p.Append(batch, replica.AppendOptions{Acks: replica.AcksAll, Origin: record.Client})
-	if err != nil {
-		return err
-	}
-	pending := replica.NewPending()
-	i := pending.Add(p, appended)
-	select {
-	case <-pending.Start(timeout):
-		return pending.Err(i)
-	case <-ctx.Done():
-		pending.Cancel()
-		return ctx.Err()
-	}
 }

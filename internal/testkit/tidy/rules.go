@@ -33,6 +33,7 @@ var Rules = []Rule{
 	{"outside", "a node uses the outside world only through Env, so that a simulation can replace it", eachFile(outside)},
 	{"package comment", "a reader must find out what a package is and where to start", packageComments},
 	{"one-way folders", "a folder with all its packages must be readable without those that use it", folderCycles},
+	{"few users of logs", "a log has neither the records in the bucket nor an isolation level", logUsers},
 	{"no init", "an import must have no side effects", eachFile(noInit)},
 	{"short functions", "a function must be readable in one go", eachFile(shortFunctions)},
 	{"short files", "a file contains one type or one activity", eachFile(shortFiles)},
