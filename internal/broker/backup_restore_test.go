@@ -18,6 +18,7 @@ import (
 	"ottla/internal/backup/point"
 	"ottla/internal/backup/restore"
 	"ottla/internal/config"
+	"ottla/internal/datadir"
 	"ottla/internal/metadata"
 	"ottla/internal/objstore"
 	"ottla/internal/protocol"
@@ -201,8 +202,8 @@ func TestRestoreContinuesAfterACrashAtAnyIO(t *testing.T) {
 			n := &restoration{newTierRig(t, buckets[c.point], 1, "log.dirs=/a,/b"), first.source, first.plan}
 			n.sent = r.sent
 			n.setDisk(1, c.mem)
-			dirs := SurveyDirs(c.mem, []string{"/a", "/b"})
-			if err := CheckDirs(dirs, 1, "", "/a"); err != nil || dirs[0].Meta == nil {
+			dirs := datadir.Survey(c.mem, []string{"/a", "/b"})
+			if err := datadir.CheckDirs(dirs, 1, "", "/a"); err != nil || dirs[0].Meta == nil {
 				if err := n.restore(1); err != nil {
 					t.Fatalf("after a crash at %v: %v", c.op, err)
 				}

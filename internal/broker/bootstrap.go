@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 
+	"ottla/internal/datadir"
 	"ottla/internal/metadata"
 	"ottla/internal/raft"
 	"ottla/internal/storage"
@@ -59,8 +60,8 @@ func (n *Node) bootstrap(ctx context.Context) (err error) {
 		n.server.Serve(n.static.ControllerListenerNames...)
 	}
 	fsys, dir := n.env.FS, n.static.MetadataLogDir
-	dirs := SurveyDirs(fsys, allDirs(n.static))
-	known, err := knownClusterID(n.static, dirs)
+	dirs := datadir.Survey(fsys, datadir.Paths(n.static))
+	known, err := datadir.ClusterID(n.static, dirs)
 	if err != nil {
 		return err
 	}
@@ -82,7 +83,7 @@ func (n *Node) bootstrap(ctx context.Context) (err error) {
 			return err
 		}
 	}
-	empty := !slices.ContainsFunc(dirs, func(d SurveyedDir) bool { return len(d.Partitions) > 0 })
+	empty := !slices.ContainsFunc(dirs, func(d datadir.Dir) bool { return len(d.Partitions) > 0 })
 	if n.bootstrapped, err = n.transport.Bootstrap(ctx, known, id, empty); err != nil {
 		return err
 	}
@@ -96,7 +97,7 @@ func (n *Node) bootstrap(ctx context.Context) (err error) {
 // joiningID returns the directory id of joiningFile, or a new one. It is durable.
 func (n *Node) joiningID() (metadata.UUID, error) {
 	file := filepath.Join(n.static.MetadataLogDir, joiningFile)
-	id := newUUID(n.env.random("directory id"))
+	id := datadir.NewUUID(n.env.random("directory id"))
 	switch content, err := vfs.ReadFile(n.env.FS, file); {
 	case errors.Is(err, fs.ErrNotExist):
 	case err != nil:

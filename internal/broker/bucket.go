@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ottla/internal/config"
+	"ottla/internal/datadir"
 	"ottla/internal/metadata"
 	"ottla/internal/objstore"
 )
@@ -16,7 +17,7 @@ func OpenBucket(cfg *config.Broker, env Env, retries int) (*objstore.Bucket, err
 	if env.Bucket != nil {
 		return &objstore.Bucket{Store: objstore.WithDeadlines(env.Bucket)}, nil
 	}
-	for _, dir := range allDirs(cfg) {
+	for _, dir := range datadir.Paths(cfg) {
 		if cfg.Bucket.Folder != "" && isInside(cfg.Bucket.Folder, dir) {
 			return nil, fmt.Errorf("ottla.bucket.url=%s is inside the log dir %s, and would be lost with it: choose a folder on another disk", cfg.Bucket.URL, dir)
 		}

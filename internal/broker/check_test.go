@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"ottla/internal/datadir"
 	"ottla/internal/metadata"
 	"ottla/internal/record"
 	"ottla/internal/vfs"
@@ -64,9 +65,9 @@ func oldMessage(magic byte) string {
 var tierOrders = recording(&metadata.ConfigRecord{ResourceType: 2, ResourceName: "orders", Name: "remote.storage.enable", Value: new("TRUE")})
 
 // checkStopped runs the check of `ottla storage check`.
-func (w *world) checkStopped() *DataCheck {
-	dirs := SurveyDirs(w.mem, []string{"/data"})
-	c := &DataCheck{FS: w.mem, Codecs: record.NewCodecs(), Dirs: dirs, MetadataDir: &dirs[0], NodeID: 1}
+func (w *world) checkStopped() *datadir.Check {
+	dirs := datadir.Survey(w.mem, []string{"/data"})
+	c := &datadir.Check{FS: w.mem, Codecs: record.NewCodecs(), Dirs: dirs, MetadataDir: &dirs[0], NodeID: 1}
 	w.must(c.Run(w.Context()))
 	return c
 }

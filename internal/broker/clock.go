@@ -56,8 +56,8 @@ func (c *clock) Elapsed() time.Duration {
 	}
 }
 
-// pausedWithin tells whether a pause ended less than d ago.
-func (c *clock) pausedWithin(d time.Duration) bool {
+// paUsedWithin tells whether a pause ended less than d ago.
+func (c *clock) paUsedWithin(d time.Duration) bool {
 	c.look()
 	return c.paused.Load() > 0 && c.elapsed()-time.Duration(c.resumed.Load()) < d
 }

@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"ottla/internal/datadir"
 	"ottla/internal/health"
 	"ottla/internal/storage"
 	"ottla/internal/vfs"
@@ -29,7 +30,7 @@ func (n *Node) fullDirs() []string {
 	if node := n.monitored.Load(); node != nil {
 		refusing = node.Storage.Full()
 	}
-	return slices.DeleteFunc(slices.Clone(allDirs(n.static)), func(dir string) bool {
+	return slices.DeleteFunc(slices.Clone(datadir.Paths(n.static)), func(dir string) bool {
 		return !slices.Contains(refusing, dir) && !diskFull(n.env.FS, dir)
 	})
 }
@@ -70,12 +71,12 @@ func (n *Node) reportOfflineIfFull(f storage.DirFailure) {
 func (n *Node) explainFullDisk(err error) error {
 	dirs := n.fullDirs()
 	if vfs.IsNoSpace(err) {
-		dirs = dirsOf(err, allDirs(n.static))
+		dirs = dirsOf(err, datadir.Paths(n.static))
 	}
 	if len(dirs) == 0 {
 		return err
 	}
-	return Problem{err, fmt.Sprintf("the disk of %s is full: %s, then start again", strings.Join(dirs, " or "), freeSpace)}
+	return datadir.Problem{err, fmt.Sprintf("the disk of %s is full: %s, then start again", strings.Join(dirs, " or "), freeSpace)}
 }
 
 // dirsOf returns those of dirs that hold the file of an error, or all if that is not known.

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"ottla/internal/datadir"
 	"ottla/internal/storage/logfile"
 	"ottla/internal/vfs"
 	"ottla/internal/wallclock"
@@ -42,7 +43,7 @@ func (n *Node) loadExpiry(context.Context) error {
 		err = json.Unmarshal(text, &n.savedExpiry)
 	}
 	if vfs.IgnoreNotExist(err) != nil {
-		return Problem{
+		return datadir.Problem{
 			fmt.Errorf("%s cannot be read: %w", n.expiryPath(), err),
 			"check the clock and the settings of retention, then delete the file",
 		}

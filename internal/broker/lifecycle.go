@@ -178,7 +178,7 @@ func (n *Node) heartbeat(ctx context.Context, wantShutdown bool) (*kmsg.BrokerHe
 		n.controllerOffset.Store(offset)
 		// After a pause the answer may come from a replaced controller in this process.
 		// That one notices the loss of its quorum within two election timeouts.
-		if !n.clock.pausedWithin(2 * n.static.Metadata.ElectionTimeout) {
+		if !n.clock.paUsedWithin(2 * n.static.Metadata.ElectionTimeout) {
 			n.sessionEnd.Store(int64(sent + session))
 		}
 	}

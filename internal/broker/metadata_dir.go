@@ -5,26 +5,17 @@ import (
 	"fmt"
 	"io/fs"
 	"path/filepath"
-	"slices"
 
-	"ottla/internal/config"
+	"ottla/internal/datadir"
 	"ottla/internal/metadata"
 	"ottla/internal/storage"
 	"ottla/internal/storage/logfile"
 )
 
-// allDirs returns log.dirs, and metadata.log.dir if it is not among them.
-func allDirs(cfg *config.Broker) []string {
-	if slices.ContainsFunc(cfg.LogDirs, func(dir string) bool { return filepath.Clean(dir) == filepath.Clean(cfg.MetadataLogDir) }) {
-		return cfg.LogDirs
-	}
-	return append(slices.Clone(cfg.LogDirs), cfg.MetadataLogDir)
-}
-
 // metadataDir returns the dir that holds the metadata log.
 func (n *Node) metadataDir() (storage.Dir, error) {
 	path := n.static.MetadataLogDir
-	if len(allDirs(n.static)) > len(n.static.LogDirs) {
+	if len(datadir.Paths(n.static)) > len(n.static.LogDirs) {
 		id, err := n.openSeparateDir(path)
 		return storage.Dir{Path: path, ID: id}, err
 	}
@@ -37,14 +28,14 @@ func (n *Node) metadataDir() (storage.Dir, error) {
 }
 
 // openSeparateDir locks a dir that holds no partitions, and returns its directory id.
-// knownClusterID has checked whose it is.
+// datadir.ClusterID has checked whose it is.
 func (n *Node) openSeparateDir(path string) (id metadata.UUID, err error) {
 	if n.dirLock, err = storage.LockDir(n.env.FS, path); err != nil {
 		return id, err
 	}
 	meta, err := logfile.ReadMetaProperties(n.env.FS, path)
 	if errors.Is(err, fs.ErrNotExist) || err == nil && meta.DirectoryID == (metadata.UUID{}) {
-		meta = logfile.MetaProperties{ClusterID: n.clusterID, NodeID: n.static.NodeID, DirectoryID: newUUID(n.env.random("directory id"))}
+		meta = logfile.MetaProperties{ClusterID: n.clusterID, NodeID: n.static.NodeID, DirectoryID: datadir.NewUUID(n.env.random("directory id"))}
 		err = logfile.WriteMetaProperties(n.env.FS, path, meta)
 	}
 	return meta.DirectoryID, err

@@ -161,7 +161,8 @@ func (n *Node) exposeMetrics() {
 		Security: n.security, Audit: n.audit.Counts, Warnings: n.warnings,
 		ID: n.static.NodeID, Version: n.env.Version, Metrics: &n.metrics, Started: n.env.Now(), LogDirs: len(n.static.LogDirs),
 		Replicas: n.replicas, Storage: n.storage, Image: n.controller.Image, Quorum: n.quorum.Metrics, Connections: n.server.Connections,
-		DiskIO: n.diskIO, Groups: n.groupMetrics, Shares: n.shareMetrics, FirstRecord: n.firstRecord, Now: n.env.Now, PartitionsMax: int(n.static.Ottla.MetricsPartitionsMax),
+		DiskIO: n.diskIO, Groups: n.groupMetrics, Shares: n.shareMetrics, FirstRecord: monitoring.Logs{Host: &n.host}.FirstRecord,
+		Now: n.env.Now, PartitionsMax: int(n.static.Ottla.MetricsPartitionsMax),
 		MemoryMax: n.static.Ottla.MemoryMax, SuppressedLines: n.logs.Suppressed, Transactions: n.transactions.Metrics,
 	})
 }
@@ -219,7 +220,7 @@ func (n *Node) groupMetrics() ([]monitoring.Group, int) {
 			groups[i].Partitions = append(groups[i].Partitions, lag)
 		}
 	}
-	n.describeLogs(groups)
+	monitoring.Logs{Host: &n.host}.Describe(groups)
 	return groups, omitted
 }
 

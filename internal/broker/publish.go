@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"ottla/internal/config"
+	"ottla/internal/datadir"
 	"ottla/internal/metadata"
 )
 
@@ -35,8 +36,8 @@ func (n *Node) publish(img *metadata.Image, delta *metadata.Delta) {
 			return
 		}
 		n.caughtUp = true
-		for _, ignored := range IgnoredIn(img) {
-			if !ignored.usedWith(n.static) {
+		for _, ignored := range datadir.IgnoredIn(img) {
+			if !ignored.UsedWith(n.static) {
 				n.env.Log.Warn("the metadata has "+ignored.What+" that are kept and ignored", "count", ignored.Count, "effect", ignored.Effect)
 			}
 		}

@@ -28,7 +28,7 @@ type member struct {
 	// controllerListeners are where other nodes reach this controller.
 	controllerListeners []config.Listener
 	bootstrapped        raft.BootstrapResult // from bootstrap until openQuorum
-	adopts              bool                 // DataCheck.Adopts
+	adopts              bool                 // datadir.Check.Adopts
 	directoryID         metadata.UUID        // of the metadata log dir
 	dirLock             io.Closer            // of that dir, if it is not among log.dirs
 	kraftVersion        atomic.Int32

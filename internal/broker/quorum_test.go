@@ -17,6 +17,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/datadir"
 	"ottla/internal/interbroker"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
@@ -733,7 +734,7 @@ func TestSeparateMetadataDir(t *testing.T) {
 		w.connect(n).mustCreate("t", 4)
 		w.close(n)
 		w.connect(w.start("metadata.log.dir=/meta")).mustProduce("t", 3, "x")
-		if dir := SurveyDirs(w.mem, []string{"/meta"})[0]; !dir.MetadataLog || len(dir.Partitions) > 0 {
+		if dir := datadir.Survey(w.mem, []string{"/meta"})[0]; !dir.MetadataLog || len(dir.Partitions) > 0 {
 			t.Errorf("the dir holds %+v", dir)
 		}
 	})

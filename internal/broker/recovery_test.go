@@ -7,17 +7,18 @@ import (
 	"strings"
 	"testing"
 
+	"ottla/internal/datadir"
 	"ottla/internal/raft"
 	"ottla/internal/vfs"
 )
 
-func (c *cluster) tryRecover(id int32, execute bool) (*Recovery, error) {
+func (c *cluster) tryRecover(id int32, execute bool) (*datadir.Recovery, error) {
 	w := c.world(id)
 	w.host = c.net.Host(hostOf(id))
 	return Recover(c.Context(), load(c, slices.Concat(c.set, []string{fmt.Sprint("node.id=", id)}, c.own[id])...), w.env(), execute)
 }
 
-func (c *cluster) mustRecover(id int32, execute bool) *Recovery {
+func (c *cluster) mustRecover(id int32, execute bool) *datadir.Recovery {
 	c.Helper()
 	r, err := c.tryRecover(id, execute)
 	c.world(id).must(err)

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"ottla/internal/datadir"
 	"ottla/internal/metadata"
 	"ottla/internal/raft"
 	"ottla/internal/vfs"
@@ -104,7 +105,7 @@ func TestRefusedTakeoverSucceedsAsAdvised(t *testing.T) {
 	}
 	logDirs := func(more ...metadata.UUID) func(*world) {
 		return func(w *world) {
-			own := SurveyDirs(w.mem, []string{"/data"})[0].Meta.DirectoryID
+			own := datadir.Survey(w.mem, []string{"/data"})[0].Meta.DirectoryID
 			recording(&metadata.RegisterBrokerRecord{BrokerID: 1, LogDirs: append(more, own)})(w)
 		}
 	}

@@ -598,9 +598,9 @@ func TestLagInPartitionsOfOtherLeaders(t *testing.T) {
 		lags := func() (text string) {
 			groups, _ := r.nodes[2].groupMetrics()
 			for _, l := range groups[0].Partitions {
-				got, found, _ := r.nodes[2].firstRecord(l.Topic, 0, l.Committed, l.End)
+				got, found, _ := r.nodes[2].Inspect().FirstRecord(l.Topic, 0, l.Committed, l.End)
 				leader := r.nodes[r.image().TopicByName(l.Topic).Partition(0).Leader]
-				want, _, _ := leader.firstRecord(l.Topic, 0, l.Committed, l.End)
+				want, _, _ := leader.Inspect().FirstRecord(l.Topic, 0, l.Committed, l.End)
 				text += fmt.Sprintf("%s:%d:%t ", l.Topic, l.End, found && got == want)
 			}
 			return text

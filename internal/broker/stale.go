@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"path/filepath"
 
+	"ottla/internal/datadir"
 	"ottla/internal/metadata"
 	"ottla/internal/raft"
 	"ottla/internal/storage/logfile"
@@ -50,7 +51,7 @@ func (n *Node) renewDirectoryIDs() error {
 		if err != nil {
 			return err
 		}
-		if err := logfile.WriteMetaProperties(n.env.FS, path, withDirectoryID(meta, newUUID(random))); err != nil {
+		if err := logfile.WriteMetaProperties(n.env.FS, path, withDirectoryID(meta, datadir.NewUUID(random))); err != nil {
 			return err
 		}
 	}
@@ -66,7 +67,7 @@ func withDirectoryID(meta logfile.MetaProperties, id metadata.UUID) logfile.Meta
 	return meta
 }
 
-func formerDirs(dirs []SurveyedDir) (ids []metadata.UUID) {
+func formerDirs(dirs []datadir.Dir) (ids []metadata.UUID) {
 	for _, d := range dirs {
 		if d.Meta != nil && d.Meta.FormerDirectoryID != (metadata.UUID{}) {
 			ids = append(ids, d.Meta.FormerDirectoryID)
@@ -79,16 +80,10 @@ func formerDirs(dirs []SurveyedDir) (ids []metadata.UUID) {
 // quorum's snapshot. A topic that it lacks would pass for deleted, with its records.
 func (n *Node) setMetadataAside() error {
 	dir := n.static.MetadataLogDir
-	kept := strayMetadataFolder(dir, n.env)
+	kept := datadir.StrayMetadataFolder(dir, n.env.random("stray metadata"))
 	n.env.Log.Warn("'ottla quorum recover' has replaced the quorum; this broker fetches the metadata again", "old_metadata", kept)
 	if err := n.env.FS.Rename(filepath.Join(dir, raft.TopicPartition), kept); err != nil {
 		return err
 	}
 	return n.env.FS.SyncDir(dir)
-}
-
-// strayMetadataFolder names a folder for an old metadata log. Kafka refuses a log dir
-// with a folder of any other form.
-func strayMetadataFolder(dir string, env Env) string {
-	return filepath.Join(dir, logfile.RetiredDirName(raft.Topic, 0, newUUID(env.random("stray metadata")), logfile.StrayDirSuffix))
 }

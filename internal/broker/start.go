@@ -14,6 +14,7 @@ import (
 	"ottla/internal/api"
 	"ottla/internal/backup"
 	"ottla/internal/config"
+	"ottla/internal/datadir"
 	"ottla/internal/logs"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
@@ -30,7 +31,7 @@ import (
 // skips steps 4 and 5.
 //
 //  1. The listeners are bound, so a port conflict is detected before any write. The
-//     HTTP listener starts serving. The log dirs are checked (check.go).
+//     HTTP listener starts serving. The log dirs are checked (package datadir).
 //  2. A new cluster node contacts the controllers (bootstrap.go), and so does a controller
 //     that replaces one of Kafka. The log dirs are locked, opened and recovered from any crash.
 //  3. The quorum replays the metadata. A single voter elects itself.
@@ -56,7 +57,7 @@ func start(ctx context.Context, cfg *config.Broker, env Env) (*Node, error) {
 	env.Log = slog.New(bounded)
 	n := &Node{
 		env: env, logs: bounded, static: cfg, codecs: record.NewCodecs(), epoch: -1, previousEpoch: -1,
-		incarnation: newUUID(env.random("incarnation")),
+		incarnation: datadir.NewUUID(env.random("incarnation")),
 		failures:    make(chan storage.DirFailure, len(cfg.LogDirs)), beatSoon: make(chan struct{}, 1),
 		assign: assignments{pending: map[placed]metadata.UUID{}, changed: make(chan struct{}, 1)},
 		ended:  make(chan struct{}),
@@ -130,8 +131,8 @@ func (n *Node) listen(context.Context) (err error) {
 }
 
 func (n *Node) openStorage(ctx context.Context) (err error) {
-	dirs := SurveyDirs(n.env.FS, allDirs(n.static))
-	if n.clusterID, err = knownClusterID(n.static, dirs); err != nil {
+	dirs := datadir.Survey(n.env.FS, datadir.Paths(n.static))
+	if n.clusterID, err = datadir.ClusterID(n.static, dirs); err != nil {
 		return err
 	}
 	n.clusterID, n.formerDirs = cmp.Or(n.clusterID, newClusterID(n.env)), formerDirs(dirs)
@@ -164,7 +165,10 @@ func (n *Node) openStorage(ctx context.Context) (err error) {
 	if n.storage.RecordsLost() {
 		n.previousEpoch = epochAfterLoss
 	}
-	return n.checkEvicted()
+	if n.bucket == nil {
+		return datadir.CheckNoneEvicted(n.storage)
+	}
+	return nil
 }
 
 // openFiles returns how many segment files stay open, out of a limit of most. The

@@ -294,7 +294,7 @@ func TestToolsWithASlowOrFailingBucket(t *testing.T) {
 		if err := reader.Run(ctx); err != nil || reader.Done != 13 {
 			t.Errorf("read %d of 13 records, %v", reader.Done, err)
 		}
-		if _, found, err := n.firstRecord("t", 0, 3, 13); !found {
+		if _, found, err := n.Inspect().FirstRecord("t", 0, 3, 13); !found {
 			t.Errorf("no time for a group's lag: %v", err)
 		}
 

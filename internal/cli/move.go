@@ -17,7 +17,7 @@ import (
 
 	"ottla/internal/client"
 	"ottla/internal/client/display"
-	"ottla/internal/client/placement"
+	"ottla/internal/placement"
 )
 
 // movesPerRequest stays below what a controller takes in one request.

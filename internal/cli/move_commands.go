@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/client/placement"
+	"ottla/internal/placement"
 )
 
 // The commands that move partitions differ only in how they plan. move.go shows

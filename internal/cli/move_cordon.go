@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/client/placement"
+	"ottla/internal/placement"
 )
 
 // A broker whose log dirs are all cordoned gets no new partitions (KIP-1066). Draining

@@ -3,7 +3,7 @@ package cli
 import (
 	"cmp"
 
-	"ottla/internal/client/placement"
+	"ottla/internal/placement"
 	"ottla/internal/textfile"
 )
 

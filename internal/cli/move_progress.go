@@ -9,7 +9,7 @@ import (
 
 	"ottla/internal/client"
 	"ottla/internal/client/display"
-	"ottla/internal/client/placement"
+	"ottla/internal/placement"
 )
 
 // manageOngoing lists the ongoing moves, and may throttle, follow or cancel them.

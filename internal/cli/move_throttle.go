@@ -15,7 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/client/display"
-	"ottla/internal/client/placement"
+	"ottla/internal/placement"
 )
 
 // The configs of a replication throttle (KIP-73), for the sender and the receiver.
@@ -39,31 +39,13 @@ func configChangeOf(kind kmsg.ConfigResourceType, name string, keys []string, va
 	return change
 }
 
-// setThrottle throttles the old replicas as senders and the new ones as receivers.
 func (m *mover) setThrottle(ctx context.Context, moves []placement.Move) error {
 	if m.throttle == 0 {
 		return nil
 	}
-	senders, receivers := map[string][]string{}, map[string][]string{}
-	for _, move := range moves {
-		for _, id := range move.Added() {
-			receivers[move.Topic] = append(receivers[move.Topic], fmt.Sprintf("%d:%d", move.Index, id))
-		}
-		for _, id := range move.From {
-			if len(move.Added()) > 0 {
-				senders[move.Topic] = append(senders[move.Topic], fmt.Sprintf("%d:%d", move.Index, id))
-			}
-		}
-	}
-	value := func(replicas []string) string {
-		if text := strings.Join(replicas, ","); len(text) < math.MaxInt16 { // the limit of a config
-			return text
-		}
-		return "*"
-	}
 	var changes []configChange
-	for topic := range receivers {
-		changes = append(changes, configChangeOf(kmsg.ConfigResourceTypeTopic, topic, throttledReplicas, value(senders[topic]), value(receivers[topic])))
+	for topic, t := range placement.Throttles(moves) {
+		changes = append(changes, configChangeOf(kmsg.ConfigResourceTypeTopic, topic, throttledReplicas, t.Senders, t.Receivers))
 	}
 	rate := strconv.FormatInt(int64(m.throttle), 10)
 	return m.alterThrottle(ctx, changes, rate, rate)

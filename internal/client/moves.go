@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/client/placement"
+	"ottla/internal/placement"
 )
 
 // ListMoves lists the moves that the controller is working on.

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/client/display"
-	"ottla/internal/client/placement"
 	"ottla/internal/config"
+	"ottla/internal/placement"
 )
 
 // Needs is what a command needs of a cluster. A Kafka client retries in silence while

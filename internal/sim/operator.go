@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ottla/internal/broker"
+	"ottla/internal/datadir"
 	"ottla/internal/raft"
 	"ottla/internal/sim/plan"
 	"ottla/internal/vfs"
@@ -206,7 +207,7 @@ func (m *machine) recoverQuorum(plan.Operation) {
 		m.awaitReady()
 	}
 	var survivor *machine
-	best, release := &broker.Recovery{}, map[*machine]func(){}
+	best, release := &datadir.Recovery{}, map[*machine]func(){}
 	for _, m := range m.present() {
 		m.kill()
 		release[m] = m.keepDown()
@@ -236,7 +237,7 @@ func (m *machine) recoverQuorum(plan.Operation) {
 	}
 }
 
-func (m *machine) runRecovery(execute bool) (r *broker.Recovery) {
+func (m *machine) runRecovery(execute bool) (r *datadir.Recovery) {
 	cfg, err := m.config()
 	if err == nil {
 		env := broker.Env{Now: time.Now, FS: m.disk.mem, Dial: m.net.Host("operator").Dial, Seed: m.rand.Uint64()}
@@ -247,7 +248,7 @@ func (m *machine) runRecovery(execute bool) (r *broker.Recovery) {
 	}
 	if err != nil {
 		m.fail("operator", "the recovery on %s: %v", m.name, err)
-		return &broker.Recovery{}
+		return &datadir.Recovery{}
 	}
 	return r
 }

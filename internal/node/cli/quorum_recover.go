@@ -11,6 +11,7 @@ import (
 
 	"ottla/internal/broker"
 	"ottla/internal/cli"
+	"ottla/internal/datadir"
 )
 
 func quorumRecover(app *cli.App) *cobra.Command {
@@ -47,7 +48,7 @@ the highest offset. It keeps a copy of the old metadata. Old voters are refused 
 	return cmd
 }
 
-func writeRecovery(w io.Writer, r *broker.Recovery) {
+func writeRecovery(w io.Writer, r *datadir.Recovery) {
 	fmt.Fprintf(w, "Node %d of cluster %s has the metadata up to epoch %d, offset %d.\n", r.NodeID, r.ClusterID, r.Epoch, r.Offset)
 	fmt.Fprintf(w, "It becomes the only voter, without the voters %v.\n", r.LostVoters)
 	fmt.Fprintf(w, "Partitions that it leads: %d. In sync on other brokers: %d.\n\nWhat may be lost:\n", r.Led, r.Elsewhere)

@@ -13,9 +13,9 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"ottla/internal/broker"
 	"ottla/internal/cli"
 	"ottla/internal/config"
+	"ottla/internal/datadir"
 	"ottla/internal/group"
 	"ottla/internal/metadata"
 	"ottla/internal/raft"
@@ -58,7 +58,7 @@ type checked struct {
 	MetadataVersion string     `json:"metadataVersion"`
 	Counts          checkCount `json:"counts"`
 	// Ignored counts what Ottla ignores but keeps for Kafka, by
-	// broker.Ignored.Name.
+	// datadir.Ignored.Name.
 	Ignored  map[string]int `json:"ignored"`
 	Problems []finding      `json:"problems"`
 	Notes    []finding      `json:"notes"`
@@ -109,7 +109,7 @@ func check(ctx context.Context, app *cli.App, fsys vfs.FS, paths []string) error
 type checker struct {
 	fs     vfs.FS
 	result *checked
-	dirs   []broker.SurveyedDir
+	dirs   []datadir.Dir
 	// metadataDir is the index of the log dir that contains the metadata log.
 	metadataDir int
 	image       *metadata.Image
@@ -139,7 +139,7 @@ func (c *checker) run(ctx context.Context, paths []string) error {
 		}
 		defer unlock()
 	}
-	c.dirs = broker.SurveyDirs(c.fs, paths)
+	c.dirs = datadir.Survey(c.fs, paths)
 	c.describeDirs()
 	for i := range c.dirs {
 		var corrupt *logfile.CorruptError
@@ -156,7 +156,7 @@ func (c *checker) run(ctx context.Context, paths []string) error {
 // contents runs the check of a start, and describes what it has read.
 func (c *checker) contents(ctx context.Context) error {
 	internal := map[string]liveRecords{group.Topic: {}, txn.Topic: {}}
-	data := broker.DataCheck{
+	data := datadir.Check{
 		FS: c.fs, Codecs: record.NewCodecs(), Dirs: c.dirs, MetadataDir: &c.dirs[c.metadataDir], NodeID: *c.result.Node,
 		Visit: func(topic string, key, value []byte) { internal[topic].add(key, value) },
 	}
@@ -181,7 +181,7 @@ func (c *checker) contents(ctx context.Context) error {
 	c.partitions()
 	c.configs()
 	c.notServed()
-	if slices.ContainsFunc(c.dirs, func(d broker.SurveyedDir) bool { return d.Meta != nil && d.Meta.Evicted }) {
+	if slices.ContainsFunc(c.dirs, func(d datadir.Dir) bool { return d.Meta != nil && d.Meta.Evicted }) {
 		c.note("the node needs its ottla.bucket.url, and Kafka refuses these log dirs", "older records of tiered topics are only in the bucket")
 	}
 	c.internalTopics(internal[group.Topic], internal[txn.Topic])
@@ -218,7 +218,7 @@ func (c *checker) identity() bool {
 	if c.result.Node != nil {
 		node = *c.result.Node
 	}
-	if err := broker.CheckDirs(c.dirs, node, "", c.dirs[c.metadataDir].Path); err != nil {
+	if err := datadir.CheckDirs(c.dirs, node, "", c.dirs[c.metadataDir].Path); err != nil {
 		c.problem("", "%v", err)
 		return false
 	}
@@ -324,7 +324,7 @@ func (c *checker) configs() {
 
 // notServed reports metadata that Ottla keeps and does not use.
 func (c *checker) notServed() {
-	for _, ignored := range broker.IgnoredIn(c.image) {
+	for _, ignored := range datadir.IgnoredIn(c.image) {
 		c.note(ignored.Effect, "%d %s are kept", ignored.Count, ignored.What)
 		c.result.Ignored[ignored.Name] = ignored.Count
 	}

@@ -6,7 +6,7 @@ package main
 var mutantEdits = []edit{
 	{file: "replication/follower_fetch.go", find: `if f.Err != nil || f.Read.Diverging != nil`, with: `@ && !mutant.Is("diverging-fetch-counted")`},
 	{
-		file: "broker/bootstrap.go", find: `id := newUUID(n.env.random("directory id"))`,
+		file: "broker/bootstrap.go", find: `id := datadir.NewUUID(n.env.random("directory id"))`,
 		with: `@; if mutant.Is("wiped-voter-votes") { id = metadata.UUID{1, byte(n.static.NodeID)} }`,
 	},
 	{

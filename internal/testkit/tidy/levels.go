@@ -20,7 +20,10 @@ const clientSide = -1
 // packages.
 const testSide = 100
 
-var forClients = []string{"internal/protocol", "internal/config", "internal/record", "internal/pattern", "internal/acl", "internal/health", "internal/metadata", "internal/security", "internal/textfile", "internal/metrics"}
+var forClients = []string{
+	"internal/protocol", "internal/config", "internal/record", "internal/pattern", "internal/acl", "internal/health", "internal/metadata",
+	"internal/security", "internal/textfile", "internal/metrics", "internal/placement", "internal/xsync",
+}
 
 // row matches a line of the table of packages in ARCHITECTURE.md:
 // | 2 | `internal/storage` | … |

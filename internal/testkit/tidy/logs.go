@@ -8,8 +8,8 @@ import (
 
 // logCalls is how often each package may call replica.Partition.Log. Lower a number when you can.
 var logCalls = map[string]int{
-	"internal/api": 9, "internal/backup": 9, "internal/broker": 6, "internal/coordinator": 4,
-	"internal/monitoring": 1, "internal/replication": 11, "internal/share": 2, "internal/tier": 10, "internal/txn": 5,
+	"internal/api": 9, "internal/backup": 9, "internal/broker": 3, "internal/coordinator": 4,
+	"internal/monitoring": 4, "internal/replication": 11, "internal/share": 2, "internal/tier": 10, "internal/txn": 5,
 }
 
 // logUsers refuses further calls of Partition.Log outside replica and the simulator. It has no

@@ -1,4 +1,4 @@
-package broker
+package datadir
 
 import (
 	"iter"
@@ -32,8 +32,8 @@ func IgnoredIn(img *metadata.Image) (list []Ignored) {
 	return list
 }
 
-// usedWith reports whether a node with a configuration acts on it.
-func (i Ignored) usedWith(cfg *config.Broker) bool {
+// UsedWith reports whether a node with a configuration acts on it.
+func (i Ignored) UsedWith(cfg *config.Broker) bool {
 	switch i.Name {
 	case "acls":
 		return cfg.Security.Authorizer

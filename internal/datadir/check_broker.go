@@ -1,4 +1,4 @@
-package broker
+package datadir
 
 import (
 	"context"
@@ -14,7 +14,7 @@ import (
 
 // brokerOnly is Run for a node without the controller role. Without a configuration that is
 // a node that has run and is no voter. It returns false for any other.
-func (c *DataCheck) brokerOnly(ctx context.Context, self raft.ReplicaKey) (bool, error) {
+func (c *Check) brokerOnly(ctx context.Context, self raft.ReplicaKey) (bool, error) {
 	if c.Config != nil && c.Config.ControllerRole {
 		return false, nil
 	}
@@ -23,27 +23,27 @@ func (c *DataCheck) brokerOnly(ctx context.Context, self raft.ReplicaKey) (bool,
 	if c.Config == nil && (votes || !folder.Started) {
 		return false, nil
 	}
-	served := folder.OttlaOnce || slices.ContainsFunc(c.Dirs, func(d SurveyedDir) bool { return d.OttlaFiles })
-	c.takeover = folder.KafkaLast || folder.Started && !served
+	served := folder.OttlaOnce || slices.ContainsFunc(c.Dirs, func(d Dir) bool { return d.OttlaFiles })
+	c.Takeover = folder.KafkaLast || folder.Started && !served
 	switch {
 	case folder.Err != nil:
 		c.fetchMetadataAgain(folder.Err)
-	case votes && (c.takeover || folder.Static):
+	case votes && (c.Takeover || folder.Static):
 		c.refuse("set process.roles=broker,controller", "node %d is a voter of its metadata log, but no controller", c.NodeID)
-	case folder.Started && (c.takeover || c.Config == nil):
+	case folder.Started && (c.Takeover || c.Config == nil):
 		return true, c.brokerMetadata(ctx, inspect, served)
 	}
 	return true, nil
 }
 
-func (c *DataCheck) brokerMetadata(ctx context.Context, inspect func() (*raft.Inspection, error), served bool) (err error) {
+func (c *Check) brokerMetadata(ctx context.Context, inspect func() (*raft.Inspection, error), served bool) (err error) {
 	if c.Metadata, err = inspect(); err != nil {
 		c.fetchMetadataAgain(err)
 		return nil
 	}
 	img := c.Metadata.Image
 	c.features(img, served)
-	if c.takeover {
+	if c.Takeover {
 		c.followerEpochs(img.MetadataVersion())
 	}
 	c.logDirs(img)
@@ -52,29 +52,25 @@ func (c *DataCheck) brokerMetadata(ctx context.Context, inspect func() (*raft.In
 	return c.partitions(ctx, img)
 }
 
-func (c *DataCheck) fetchMetadataAgain(err error) {
+func (c *Check) fetchMetadataAgain(err error) {
 	c.refuse("move "+filepath.Join(c.MetadataDir.Path, raft.TopicPartition)+" out of the log dir; a broker fetches it again", "the metadata log cannot be opened: %w", err)
 }
 
 // followerEpochs refuses a metadata.version at which Kafka's followers could never join the
 // ISR of a leader that runs Ottla.
-func (c *DataCheck) followerEpochs(level int16) {
+func (c *Check) followerEpochs(level int16) {
 	if level > 0 && level < metadata.FollowerEpochLevel {
 		c.refuse("raise it with 'kafka-features upgrade'", "metadata.version is %s; brokers of Kafka and Ottla replicate from %s on",
 			metadata.LevelName(level), metadata.LevelName(metadata.FollowerEpochLevel))
 	}
 }
 
-// checkKafkaFeatures decides whether a broker without metadata may join Kafka's controllers.
-func (n *Node) checkKafkaFeatures() error {
-	kafka := n.transport.KafkaVersions()
-	if kafka == nil {
-		return nil
-	}
-	var c DataCheck
-	c.followerEpochs(kafka.Features[metadata.FeatureMetadataVersion])
-	for _, name := range slices.Sorted(maps.Keys(kafka.Features)) {
-		level := kafka.Features[name]
+// CheckKafkaFeatures decides whether a broker without metadata may join Kafka's controllers.
+func CheckKafkaFeatures(features map[string]int16) error {
+	var c Check
+	c.followerEpochs(features[metadata.FeatureMetadataVersion])
+	for _, name := range slices.Sorted(maps.Keys(features)) {
+		level := features[name]
 		serves := func(f metadata.FeatureLevels) bool { return f.Name == name && f.Min <= level && level <= f.Max }
 		if level > 0 && !slices.ContainsFunc(metadata.SupportedFeatures(), serves) {
 			c.refuse("use a release of Ottla that serves it", "the feature %s is at level %d", name, level)

@@ -1,4 +1,4 @@
-package broker
+package datadir
 
 import (
 	"context"
@@ -10,14 +10,15 @@ import (
 	"ottla/internal/group"
 	"ottla/internal/metadata"
 	"ottla/internal/record"
+	"ottla/internal/storage"
 	"ottla/internal/storage/inspect"
 	"ottla/internal/storage/logfile"
 	"ottla/internal/txn"
 )
 
 // tieredTopics looks for topics that Kafka has tiered. Their remote segments would pass for lost.
-func (c *DataCheck) tieredTopics(img *metadata.Image) {
-	if with, _ := controller.BucketBrokers(img); !c.takeover && (len(with) > 0 || img.TopicByName(metadata.TierTopic) != nil) {
+func (c *Check) tieredTopics(img *metadata.Image) {
+	if with, _ := controller.BucketBrokers(img); !c.Takeover && (len(with) > 0 || img.TopicByName(metadata.TierTopic) != nil) {
 		return
 	}
 	for _, topic := range controller.TieredTopics(img) {
@@ -26,10 +27,10 @@ func (c *DataCheck) tieredTopics(img *metadata.Image) {
 	}
 }
 
-// checkEvicted refuses to serve logs without the bucket that has their first records.
-func (n *Node) checkEvicted() error {
-	for l := range n.storage.All() {
-		if n.bucket == nil && l.HasEvicted() {
+// CheckNoneEvicted is for a node without a bucket, which would have the first records of a log.
+func CheckNoneEvicted(logs *storage.Manager) error {
+	for l := range logs.All() {
+		if l.HasEvicted() {
 			return Problem{
 				fmt.Errorf("the offsets %d to %d of %s are only in a bucket", l.StartOffset(), l.LocalStartOffset()-1, l.Path()),
 				"set ottla.bucket.url as before; it can be removed after each tiered topic is deleted or has remote.storage.enable=false",
@@ -40,7 +41,7 @@ func (n *Node) checkEvicted() error {
 }
 
 // topicConfigs looks for topics that have an invalid config.
-func (c *DataCheck) topicConfigs(img *metadata.Image) {
+func (c *Check) topicConfigs(img *metadata.Image) {
 	cfg := c.Config
 	if cfg == nil {
 		cfg, _ = config.Load(config.Sources{}) // the defaults are valid
@@ -53,7 +54,7 @@ func (c *DataCheck) topicConfigs(img *metadata.Image) {
 }
 
 // partitions checks the folders that will be served.
-func (c *DataCheck) partitions(ctx context.Context, img *metadata.Image) error {
+func (c *Check) partitions(ctx context.Context, img *metadata.Image) error {
 	for _, d := range c.Dirs {
 		for _, name := range d.Partitions {
 			if err := ctx.Err(); err != nil {
@@ -72,7 +73,7 @@ func (c *DataCheck) partitions(ctx context.Context, img *metadata.Image) error {
 	return nil
 }
 
-func (c *DataCheck) partition(folder, topic string, clean bool) error {
+func (c *Check) partition(folder, topic string, clean bool) error {
 	switch old, err := inspect.OldFormatSegments(c.FS, folder); {
 	case err != nil:
 		return err
@@ -86,7 +87,7 @@ func (c *DataCheck) partition(folder, topic string, clean bool) error {
 }
 
 // readRecords reads a partition that a coordinator must be able to load.
-func (c *DataCheck) readRecords(folder, topic string, clean bool) error {
+func (c *Check) readRecords(folder, topic string, clean bool) error {
 	o := inspect.DumpOptions{FS: c.FS, Codecs: c.Codecs, Records: true, Data: true, Decode: func(_ string, control bool, r *record.Record) []inspect.DumpField {
 		if !control && c.Visit != nil {
 			c.Visit(topic, r.Key, r.Value)

@@ -1,4 +1,4 @@
-package broker
+package datadir
 
 import (
 	"errors"
@@ -17,12 +17,12 @@ import (
 	"ottla/internal/vfs"
 )
 
-// knownClusterID returns the node's cluster id from the configuration, or else from a
+// ClusterID returns the node's cluster id from the configuration, or else from a
 // log dir. It is empty on the first start.
 //
 // It checks every log dir before the first write at startup, so a rejected dir is
 // unchanged. An unreadable dir is left to the Manager, which continues without it.
-func knownClusterID(cfg *config.Broker, dirs []SurveyedDir) (string, error) {
+func ClusterID(cfg *config.Broker, dirs []Dir) (string, error) {
 	err := CheckDirs(dirs, cfg.NodeID, cfg.ClusterID, cfg.MetadataLogDir)
 	if fetched := errors.Is(err, errNoMetadataLog) && !cfg.Standalone(); err != nil && !fetched {
 		return "", err
@@ -43,10 +43,16 @@ func knownClusterID(cfg *config.Broker, dirs []SurveyedDir) (string, error) {
 	return "", nil
 }
 
-func newClusterID(env Env) string { return metadata.FormatUUID(newUUID(env.random("cluster id"))) }
+// Paths returns log.dirs, and metadata.log.dir if it is not among them.
+func Paths(cfg *config.Broker) []string {
+	if slices.ContainsFunc(cfg.LogDirs, func(dir string) bool { return filepath.Clean(dir) == filepath.Clean(cfg.MetadataLogDir) }) {
+		return cfg.LogDirs
+	}
+	return append(slices.Clone(cfg.LogDirs), cfg.MetadataLogDir)
+}
 
-// SurveyedDir is the state of a log dir before startup.
-type SurveyedDir struct {
+// Dir is the state of a log dir before startup.
+type Dir struct {
 	Path string
 	// Meta is meta.properties, nil when there is none.
 	Meta *logfile.MetaProperties
@@ -66,7 +72,7 @@ type SurveyedDir struct {
 
 // Holds returns the name of one entry that a node created in the dir, or "" if there
 // is none.
-func (d *SurveyedDir) Holds() string {
+func (d *Dir) Holds() string {
 	switch {
 	case d.MetadataLog:
 		return raft.TopicPartition
@@ -79,19 +85,19 @@ func (d *SurveyedDir) Holds() string {
 }
 
 // Clean tells whether the node stopped in order.
-func (d *SurveyedDir) Clean() bool { return slices.Contains(d.Marks, logfile.CleanShutdownFile) }
+func (d *Dir) Clean() bool { return slices.Contains(d.Marks, logfile.CleanShutdownFile) }
 
-// SurveyDirs inspects log dirs without modifying them.
-func SurveyDirs(fsys vfs.FS, paths []string) []SurveyedDir {
-	dirs := make([]SurveyedDir, len(paths))
+// Survey inspects log dirs without modifying them.
+func Survey(fsys vfs.FS, paths []string) []Dir {
+	dirs := make([]Dir, len(paths))
 	for i, path := range paths {
-		dirs[i] = SurveyedDir{Path: path}
+		dirs[i] = Dir{Path: path}
 		dirs[i].Err = dirs[i].look(fsys)
 	}
 	return dirs
 }
 
-func (d *SurveyedDir) look(fsys vfs.FS) error {
+func (d *Dir) look(fsys vfs.FS) error {
 	entries, err := fsys.ReadDir(d.Path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -126,8 +132,8 @@ func (d *SurveyedDir) look(fsys vfs.FS) error {
 // CheckDirs verifies that all log dirs belong to this node and cluster ("" matches any
 // cluster). It also fails if the files that identify them are missing. Only a dir
 // without data gets a new identity.
-func CheckDirs(dirs []SurveyedDir, node int32, cluster, metadataDir string) error {
-	var known *SurveyedDir // a dir whose identity the others must share
+func CheckDirs(dirs []Dir, node int32, cluster, metadataDir string) error {
+	var known *Dir // a dir whose identity the others must share
 	for i := range dirs {
 		d := &dirs[i]
 		var corrupt *logfile.CorruptError
@@ -159,7 +165,7 @@ func CheckDirs(dirs []SurveyedDir, node int32, cluster, metadataDir string) erro
 }
 
 // checkIdentified rejects a dir that has data but no meta.properties.
-func checkIdentified(dirs []SurveyedDir, known *SurveyedDir) error {
+func checkIdentified(dirs []Dir, known *Dir) error {
 	for _, d := range dirs {
 		if d.Err != nil || d.Meta != nil || d.Holds() == "" {
 			continue
@@ -179,7 +185,7 @@ var errNoMetadataLog = errors.New("the metadata log is missing")
 
 // checkMetadataLog rejects partitions without the metadata log that defines their
 // topics.
-func checkMetadataLog(dirs []SurveyedDir, metadataDir string) error {
+func checkMetadataLog(dirs []Dir, metadataDir string) error {
 	partitions, elsewhere := "", ""
 	for _, d := range dirs {
 		// An unreadable dir may still contain the metadata log.
@@ -203,9 +209,9 @@ func checkMetadataLog(dirs []SurveyedDir, metadataDir string) error {
 	return nil
 }
 
-// newUUID returns a random version 4 UUID. Like Kafka, it retries if the text form
+// NewUUID returns a random version 4 UUID. Like Kafka, it retries if the text form
 // begins with a hyphen, which would look like a command-line option.
-func newUUID(random *rand.Rand) metadata.UUID {
+func NewUUID(random *rand.Rand) metadata.UUID {
 	for {
 		var id metadata.UUID
 		for i := range id {

@@ -1,10 +1,12 @@
-package broker
+package datadir
 
 import (
 	"context"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"net"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"time"
@@ -15,6 +17,7 @@ import (
 	"ottla/internal/record"
 	"ottla/internal/storage"
 	"ottla/internal/storage/logfile"
+	"ottla/internal/vfs"
 )
 
 // Recovery describes the new quorum that Recover makes, and what it may lose.
@@ -35,6 +38,20 @@ type Recovery struct {
 	Obstacles []string `json:"obstacles"`
 	// Copy is the folder with the old metadata log. It is empty unless the recovery was made.
 	Copy string `json:"copy"`
+}
+
+// Env is what a recovery needs of the outside.
+type Env struct {
+	FS     vfs.FS
+	Now    func() time.Time
+	Dial   func(ctx context.Context, network, addr string) (net.Conn, error)
+	Random *rand.Rand
+}
+
+// StrayMetadataFolder names a folder for an old metadata log. Kafka refuses a log dir
+// with a folder of any other form.
+func StrayMetadataFolder(dir string, random *rand.Rand) string {
+	return filepath.Join(dir, logfile.RetiredDirName(raft.Topic, 0, NewUUID(random), logfile.StrayDirSuffix))
 }
 
 // Recover plans to make a stopped node the only voter of a new quorum, with the
@@ -71,13 +88,13 @@ func Recover(ctx context.Context, cfg *config.Broker, env Env, execute bool) (_ 
 	if !execute || len(r.Obstacles) > 0 || ctx.Err() != nil {
 		return r, ctx.Err()
 	}
-	r.Copy = strayMetadataFolder(dir, env)
+	r.Copy = StrayMetadataFolder(dir, env.Random)
 	return r, survivor.Recover(r.Copy, slices.Values(state.Records))
 }
 
 // readSurvivor gives the new voter no endpoints. It records them when it first leads.
 func readSurvivor(cfg *config.Broker, env Env) (s *raft.Survivor, clusterID string, err error) {
-	if clusterID, err = knownClusterID(cfg, SurveyDirs(env.FS, allDirs(cfg))); err != nil {
+	if clusterID, err = ClusterID(cfg, Survey(env.FS, Paths(cfg))); err != nil {
 		return nil, "", err
 	}
 	meta, err := logfile.ReadMetaProperties(env.FS, cfg.MetadataLogDir)

@@ -1,4 +1,4 @@
-package broker
+package monitoring
 
 import (
 	"context"
@@ -9,16 +9,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/metadata"
-	"ottla/internal/monitoring"
 	"ottla/internal/protocol"
 	"ottla/internal/replica"
 	"ottla/internal/service"
 	"ottla/internal/storage"
 )
 
-// The lag of a group needs the logs of its partitions. The coordinator reads its own
+// Logs finds what the lag of a group needs of its partitions. The coordinator reads its own
 // replica if that is in sync. Otherwise it asks the leader, as a consumer would. A
 // partition whose leader does not answer in time has no lag in that scrape.
+type Logs struct{ *service.Host }
+
 const (
 	leaderTimeout = 500 * time.Millisecond
 	// offsetsPerRequest is the number of partitions in one ListOffsets request.
@@ -26,37 +27,37 @@ const (
 )
 
 // replicaInSync returns the node's replica of a partition, nil if it is not in the ISR.
-func (n *Node) replicaInSync(topic string, partition int32) *replica.Partition {
-	p, err := n.replicas.Partition(topic, partition)
+func (h Logs) replicaInSync(topic string, partition int32) *replica.Partition {
+	p, err := h.Replicas.Partition(topic, partition)
 	if err != nil {
 		return nil
 	}
-	if f := p.Follower(); p.Leader() == n.static.NodeID || f != nil && f.InSync() {
+	if f := p.Follower(); p.Leader() == h.NodeID || f != nil && f.InSync() {
 		return p
 	}
 	return nil
 }
 
 // remoteLags are the lags in the partitions of one leader, by topic and partition.
-type remoteLags map[string]map[int32][]*monitoring.GroupLag
+type remoteLags map[string]map[int32][]*GroupLag
 
-func (r remoteLags) add(l *monitoring.GroupLag) {
+func (r remoteLags) add(l *GroupLag) {
 	if r[l.Topic] == nil {
-		r[l.Topic] = map[int32][]*monitoring.GroupLag{}
+		r[l.Topic] = map[int32][]*GroupLag{}
 	}
 	r[l.Topic][l.Partition] = append(r[l.Topic][l.Partition], l)
 }
 
-// describeLogs completes the lags of groups. The end of a log is its high watermark.
-func (n *Node) describeLogs(groups []monitoring.Group) {
-	img, leaders := n.controller.Image(), map[int32]remoteLags{}
+// Describe completes the lags of groups. The end of a log is its high watermark.
+func (h Logs) Describe(groups []Group) {
+	img, leaders := h.Image(), map[int32]remoteLags{}
 	for _, g := range groups {
 		for i := range g.Partitions {
 			l := &g.Partitions[i]
-			if p := n.replicaInSync(l.Topic, l.Partition); p != nil {
+			if p := h.replicaInSync(l.Topic, l.Partition); p != nil {
 				l.TopicID, l.Epoch = p.TopicPartition().TopicID, p.LeaderEpoch()
 				l.Start, l.End, l.Compacted = p.Log().StartOffset(), p.HighWatermark(), p.Log().Config().Compact
-			} else if topic, p := n.ledElsewhere(img, l.Topic, l.Partition); p != nil {
+			} else if topic, p := h.ledElsewhere(img, l.Topic, l.Partition); p != nil {
 				if l.TopicID, l.Epoch = topic, p.LeaderEpoch; leaders[p.Leader] == nil {
 					leaders[p.Leader] = remoteLags{}
 				}
@@ -69,27 +70,27 @@ func (n *Node) describeLogs(groups []monitoring.Group) {
 	var asking sync.WaitGroup
 	for leader, lags := range leaders {
 		asking.Go(func() {
-			n.listOffsets(ctx, leader, lags, replica.Earliest, func(l *monitoring.GroupLag, offset int64) { l.Start = offset })
-			n.listOffsets(ctx, leader, lags, replica.Latest, func(l *monitoring.GroupLag, offset int64) { l.End = offset })
+			h.listOffsets(ctx, leader, lags, replica.Earliest, func(l *GroupLag, offset int64) { l.Start = offset })
+			h.listOffsets(ctx, leader, lags, replica.Latest, func(l *GroupLag, offset int64) { l.End = offset })
 		})
-		n.markCompacted(img, lags)
+		h.markCompacted(img, lags)
 	}
 	asking.Wait()
 }
 
 // ledElsewhere returns a partition and its topic's id, nil unless another broker leads it.
-func (n *Node) ledElsewhere(img *metadata.Image, topic string, partition int32) (metadata.UUID, *metadata.Partition) {
+func (h Logs) ledElsewhere(img *metadata.Image, topic string, partition int32) (metadata.UUID, *metadata.Partition) {
 	if t := img.TopicByName(topic); t != nil {
-		if p := t.Partition(partition); p != nil && p.Leader != metadata.NoLeader && p.Leader != n.static.NodeID {
+		if p := t.Partition(partition); p != nil && p.Leader != metadata.NoLeader && p.Leader != h.NodeID {
 			return t.ID, p
 		}
 	}
 	return metadata.UUID{}, nil
 }
 
-func (n *Node) markCompacted(img *metadata.Image, lags remoteLags) {
+func (h Logs) markCompacted(img *metadata.Image, lags remoteLags) {
 	for topic, partitions := range lags {
-		c, err := n.topicConfig(img.Configs(metadata.ResourceTopic, topic))
+		c, err := h.Config().TopicInForce(img.Configs(metadata.ResourceTopic, topic))
 		for _, ofGroups := range partitions {
 			for _, l := range ofGroups {
 				l.Compacted = err != nil || c.Compact
@@ -99,9 +100,9 @@ func (n *Node) markCompacted(img *metadata.Image, lags remoteLags) {
 }
 
 // listOffsets asks a leader for one offset of each partition, and calls set with the answers.
-func (n *Node) listOffsets(ctx context.Context, leader int32, lags remoteLags, timestamp int64, set func(*monitoring.GroupLag, int64)) {
+func (h Logs) listOffsets(ctx context.Context, leader int32, lags remoteLags, timestamp int64, set func(*GroupLag, int64)) {
 	for _, req := range lags.requests(timestamp) {
-		resp, err := n.brokers.Request(ctx, leader, req)
+		resp, err := h.Request(ctx, leader, req)
 		if err != nil {
 			return
 		}
@@ -134,23 +135,23 @@ func (r remoteLags) requests(timestamp int64) (all []*kmsg.ListOffsetsRequest) {
 	return all
 }
 
-// firstRecord implements monitoring.Node.FirstRecord.
-func (n *Node) firstRecord(topic string, partition int32, from, end int64) (timestamp int64, found bool, err error) {
-	if p := n.replicaInSync(topic, partition); p != nil {
+// FirstRecord implements Node.FirstRecord.
+func (h Logs) FirstRecord(topic string, partition int32, from, end int64) (timestamp int64, found bool, err error) {
+	if p := h.replicaInSync(topic, partition); p != nil {
 		first, found, err := p.Log().FirstRecord(from, end) // it reads only the head of a batch
 		if !errors.Is(err, storage.ErrEvicted) {
 			return first.Timestamp, found, err
 		}
 	}
-	t := n.controller.Image().TopicByName(topic)
+	t := h.Image().TopicByName(topic)
 	if t == nil {
 		return 0, false, protocol.UnknownTopicOrPartition
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), leaderTimeout)
 	defer cancel()
-	for b, err := range n.host.Read(ctx, service.Range{TopicID: t.ID, Partition: partition, From: from, Until: end, MaxBytes: 1}) {
+	for b, err := range h.Read(ctx, service.Range{TopicID: t.ID, Partition: partition, From: from, Until: end, MaxBytes: 1}) {
 		if err == nil {
-			_, timestamp, found, err = b.First(n.codecs, from)
+			_, timestamp, found, err = b.First(h.Codecs, from)
 		}
 		if found || err != nil {
 			return timestamp, found, err
