@@ -9,6 +9,7 @@ import (
 
 	"ottla/internal/protocol"
 	"ottla/internal/replica"
+	"ottla/internal/xsync"
 )
 
 // deleteRecords answers DeleteRecords, versions 0–2 (KIP-107). It advances the log
@@ -77,10 +78,7 @@ func awaitDeletions(ctx context.Context, waiting []deletion, timeout time.Durati
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for pause := time.Millisecond; len(waiting) > 0 && ctx.Err() == nil; pause = min(2*pause, time.Second/4) {
-		select {
-		case <-ctx.Done():
-		case <-time.After(pause):
-		}
+		xsync.Sleep(ctx, pause)
 		waiting = slices.DeleteFunc(waiting, deletion.done)
 	}
 }

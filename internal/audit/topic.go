@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/xsync"
 )
 
 // Run produces the events until ctx ends, and then for one more second. connect says
@@ -69,10 +71,7 @@ func awaitProducerID(ctx context.Context, client *kgo.Client) bool {
 		if _, _, err := client.ProducerID(ctx); err == nil {
 			return true
 		}
-		select {
-		case <-time.After(time.Second / 4):
-		case <-ctx.Done():
-		}
+		xsync.Sleep(ctx, time.Second/4)
 	}
 	return false
 }
@@ -95,9 +94,7 @@ func (a *Log) produce(ctx context.Context, client *kgo.Client, e Event) {
 // create it before enough brokers are unfenced. The events wait in their queue.
 func (a *Log) awaitTopic(ctx context.Context) {
 	for pause := 100 * time.Millisecond; !a.o.CreateTopic(ctx); pause = min(2*pause, 10*time.Second) {
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !xsync.Sleep(ctx, pause) {
 			return
 		}
 	}

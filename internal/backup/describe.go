@@ -12,6 +12,7 @@ import (
 	"ottla/internal/metadata"
 	"ottla/internal/tier"
 	"ottla/internal/tier/extent"
+	"ottla/internal/xsync"
 )
 
 // recheckIntervals is the number of remote.log.manager.task.interval.ms after which the description
@@ -29,7 +30,7 @@ func (s *Service) runDescription(ctx context.Context, c *tier.Catalog) {
 		failing        bool
 	)
 	interval := s.o.Config.Remote.TaskInterval
-	for sleep(ctx, interval) {
+	for xsync.Sleep(ctx, interval) {
 		if now := s.o.Image(); now != img {
 			img, topics = now, describeTiered(now)
 		}

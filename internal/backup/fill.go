@@ -14,6 +14,7 @@ import (
 	"ottla/internal/replica"
 	"ottla/internal/storage"
 	"ottla/internal/tier/extent"
+	"ottla/internal/xsync"
 )
 
 const (
@@ -154,7 +155,7 @@ func (f *filler) hasRoom() bool {
 
 func (f *filler) await(ctx context.Context, holds func() bool) error {
 	for !holds() {
-		if !sleep(ctx, roomCheck) {
+		if !xsync.Sleep(ctx, roomCheck) {
 			return ctx.Err()
 		}
 	}

@@ -9,6 +9,7 @@ import (
 
 	"ottla/internal/backup/point"
 	"ottla/internal/tier"
+	"ottla/internal/xsync"
 )
 
 // leadership is what writer, checker and operators share while this node leads the catalog in one epoch.
@@ -71,10 +72,7 @@ func (s *Service) leading() *leadership {
 }
 
 func (l *leadership) checkSoon() {
-	select {
-	case l.asked <- struct{}{}:
-	default:
-	}
+	xsync.Signal(l.asked)
 }
 
 // Lead writes points, checks them, lets them expire and restores topics, until ctx ends.

@@ -15,6 +15,7 @@ import (
 
 	"ottla/internal/protocol"
 	"ottla/internal/service"
+	"ottla/internal/xsync"
 )
 
 // A request between brokers is its kind, then values of fixed size and lists of them, as
@@ -97,7 +98,7 @@ func (s *Service) ask(ctx context.Context, broker int32, timeout time.Duration, 
 	defer cancel(nil)
 	asked := s.o.Image().Broker(broker)
 	defer time.AfterFunc(brokerCheck, func() {
-		for sleep(ctx, brokerCheck) {
+		for xsync.Sleep(ctx, brokerCheck) {
 			if now := s.o.Image().Broker(broker); asked == nil || now == nil || now.Fenced || now.Epoch != asked.Epoch {
 				cancel(errors.New("it has stopped"))
 			}

@@ -93,16 +93,6 @@ func (s *Service) random() uint64 {
 	return s.o.Random.Uint64()
 }
 
-// sleep returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-ctx.Done():
-		return false
-	case <-time.After(d):
-		return true
-	}
-}
-
 func keyOf(p *replica.Partition) extent.Key {
 	tp := p.TopicPartition()
 	return extent.Key{TopicID: tp.TopicID, Partition: tp.Partition}

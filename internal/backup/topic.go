@@ -20,6 +20,7 @@ import (
 	"ottla/internal/protocol"
 	"ottla/internal/replica"
 	"ottla/internal/tier/extent"
+	"ottla/internal/xsync"
 )
 
 const (
@@ -60,7 +61,7 @@ func oldestInUse(img *metadata.Image) int64 {
 // Rejected: giving the new topic the extents of the old one. Their leader epochs are above its
 // own, and its followers would need a way to begin in the middle.
 func (s *Service) runRestores(ctx context.Context) {
-	for sleep(ctx, restoreCheck) {
+	for xsync.Sleep(ctx, restoreCheck) {
 		img := s.o.Image()
 		for t := range restoring(img) {
 			done, problem := s.askToFill(ctx, t)
@@ -158,7 +159,7 @@ func (s *Service) serveFill(r *kbin.Reader) ([]byte, error) {
 
 // runFill pauses first, so that one attempt has all partitions of a new topic, and reads the point once.
 func (s *Service) runFill(f *filling) {
-	for failures := 0; sleep(s.closed, restoreCheck/2<<min(failures, maxFailures+1)); {
+	for failures := 0; xsync.Sleep(s.closed, restoreCheck/2<<min(failures, maxFailures+1)); {
 		left := s.unfilled(f)
 		if len(left) == 0 {
 			return

@@ -12,6 +12,7 @@ import (
 	"ottla/internal/backup/point"
 	"ottla/internal/controller"
 	"ottla/internal/tier/extent"
+	"ottla/internal/xsync"
 )
 
 // writer makes the points while this node leads the catalog. For each:
@@ -50,7 +51,7 @@ const (
 func (w *writer) run(ctx context.Context) {
 	c := w.o.Config.Backup
 	w.hold, w.failures.since = c.Hold, map[extent.Key]time.Duration{}
-	for pause, retry := time.Duration(0), c.Interval/8; sleep(ctx, pause); {
+	for pause, retry := time.Duration(0), c.Interval/8; xsync.Sleep(ctx, pause); {
 		began := w.o.Elapsed()
 		if !controller.BackupEnabled(w.o.Image()) {
 			w.series, w.before, pause = nil, nil, c.Interval

@@ -12,6 +12,7 @@ import (
 
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
+	"ottla/internal/xsync"
 )
 
 // assignments tracks local replicas whose log dir is missing or wrong in the metadata.
@@ -74,7 +75,7 @@ func (a *assignments) add(found ...assignment) {
 		a.pending[one.placed] = one.dir
 	}
 	a.mu.Unlock()
-	signal(a.changed)
+	xsync.Signal(a.changed)
 }
 
 // take removes and returns as many assignments as fit in a request, in a fixed order.
@@ -115,10 +116,8 @@ func (n *Node) assignDirs(ctx context.Context) {
 				continue
 			}
 			n.assign.add(batch...)
-			select {
-			case <-ctx.Done():
+			if !xsync.Sleep(ctx, assignmentPause) {
 				return
-			case <-time.After(assignmentPause):
 			}
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"ottla/internal/datadir"
 	"ottla/internal/metadata"
 	"ottla/internal/objstore"
+	"ottla/internal/xsync"
 )
 
 // OpenBucket returns the store that cfg names, without any request to it.
@@ -50,10 +51,7 @@ func (n *Node) createBucket(ctx context.Context) {
 	n.background.Go(func() {
 		for err := n.bucket.Create(ctx); err != nil && ctx.Err() == nil; err = n.bucket.Create(ctx) {
 			n.env.Log.Warn("the folder of ottla.bucket.url cannot be created", "error", err)
-			select {
-			case <-time.After(time.Minute):
-			case <-ctx.Done():
-			}
+			xsync.Sleep(ctx, time.Minute)
 		}
 	})
 }

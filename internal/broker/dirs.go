@@ -8,6 +8,7 @@ import (
 	"ottla/internal/health"
 	"ottla/internal/metadata"
 	"ottla/internal/storage"
+	"ottla/internal/xsync"
 )
 
 // dirFailure stops serving the replicas in an offline log dir and informs the
@@ -25,7 +26,7 @@ func (n *Node) dirFailure(f storage.DirFailure) error {
 	case len(n.storage.Dirs()) == 0:
 		return fmt.Errorf("no log dir is online: %w", f.Err)
 	}
-	signal(n.beatSoon)
+	xsync.Signal(n.beatSoon)
 	return nil
 }
 

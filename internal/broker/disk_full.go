@@ -76,7 +76,7 @@ func (n *Node) explainFullDisk(err error) error {
 	if len(dirs) == 0 {
 		return err
 	}
-	return datadir.Problem{err, fmt.Sprintf("the disk of %s is full: %s, then start again", strings.Join(dirs, " or "), freeSpace)}
+	return datadir.Problem{Err: err, Remedy: fmt.Sprintf("the disk of %s is full: %s, then start again", strings.Join(dirs, " or "), freeSpace)}
 }
 
 // dirsOf returns those of dirs that hold the file of an error, or all if that is not known.

@@ -44,8 +44,8 @@ func (n *Node) loadExpiry(context.Context) error {
 	}
 	if vfs.IgnoreNotExist(err) != nil {
 		return datadir.Problem{
-			fmt.Errorf("%s cannot be read: %w", n.expiryPath(), err),
-			"check the clock and the settings of retention, then delete the file",
+			Err:    fmt.Errorf("%s cannot be read: %w", n.expiryPath(), err),
+			Remedy: "check the clock and the settings of retention, then delete the file",
 		}
 	}
 	cfg := n.static.After(n.savedExpiry.Settings)

@@ -7,6 +7,7 @@ import (
 	"ottla/internal/config"
 	"ottla/internal/datadir"
 	"ottla/internal/metadata"
+	"ottla/internal/xsync"
 )
 
 // publish delivers a committed metadata change in this order: to the current
@@ -58,7 +59,7 @@ func (n *Node) publish(img *metadata.Image, delta *metadata.Delta) {
 	n.noteAssignments(img, delta)
 	if len(delta.Brokers) > 0 { // a controlled shutdown waits for the offsets of all brokers
 		n.publisher.reach(img.Offset)
-		signal(n.beatSoon)
+		xsync.Signal(n.beatSoon)
 	}
 }
 
@@ -76,7 +77,7 @@ func (n *Node) reconfigure(img *metadata.Image, delta *metadata.Delta) {
 		n.reportConfigs(n.server.Reconfigure(next))
 		n.confirmClock(before, next)
 		n.storage.Reconfigure(next.Logs, next.Producers)
-		signal(n.beatSoon) // with the cordoned log dirs
+		xsync.Signal(n.beatSoon) // with the cordoned log dirs
 		return
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"ottla/internal/metadata"
+	"ottla/internal/xsync"
 )
 
 // publisher passes committed metadata from the quorum's goroutine to its own.
@@ -57,7 +58,7 @@ func (p *publisher) advance(offset int64) {
 	p.mu.Lock()
 	p.applied = offset
 	p.mu.Unlock()
-	signal(p.added)
+	xsync.Signal(p.added)
 }
 
 // run calls publish with each change until ctx is done.
@@ -110,13 +111,5 @@ func (p *publisher) await(ctx context.Context, offset int64) {
 		case <-ctx.Done():
 			return
 		}
-	}
-}
-
-// signal puts a token into a channel of capacity one, unless one is there.
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
 	}
 }

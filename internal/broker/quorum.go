@@ -15,6 +15,7 @@ import (
 	"ottla/internal/controller"
 	"ottla/internal/metadata"
 	"ottla/internal/raft"
+	"ottla/internal/xsync"
 )
 
 // member is a node's part in the metadata quorum. Every node has it: a node that
@@ -116,7 +117,7 @@ func (n *Node) openQuorum(context.Context) error {
 func (n *Node) leaderChanged(leader, epoch int32) {
 	n.controller.LeaderChanged(leader, epoch)
 	n.link.follow(leader)
-	signal(n.beatSoon)
+	xsync.Signal(n.beatSoon)
 	if leader >= 0 && !n.static.Standalone() {
 		n.env.Log.Info("the quorum has a leader", "leader", leader, "epoch", epoch)
 	}
@@ -165,10 +166,8 @@ func (n *Node) verify() {
 		if err != nil {
 			n.expel(err)
 		}
-		select {
-		case <-n.expelled.Done():
+		if !xsync.Sleep(n.expelled, pause) {
 			return
-		case <-time.After(pause):
 		}
 	}
 }
@@ -223,10 +222,8 @@ const probeDelay = 100 * time.Millisecond
 func (n *Node) refuses(b *metadata.Broker) bool {
 	ctx, cancel := context.WithTimeout(n.expelled, n.static.Metadata.BrokerSessionTimeout)
 	defer cancel()
-	select {
-	case <-ctx.Done():
+	if !xsync.Sleep(ctx, probeDelay) {
 		return false
-	case <-time.After(probeDelay):
 	}
 	for _, l := range b.Listeners {
 		conn, err := n.env.Dial(ctx, "tcp", net.JoinHostPort(l.Host, strconv.Itoa(int(l.Port))))

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ottla/internal/config"
+	"ottla/internal/xsync"
 )
 
 // shorterRetentionWait is how long a start that keeps less than the last one deletes nothing by
@@ -14,10 +15,8 @@ const shorterRetentionWait = time.Hour
 
 // settleRetention ends that wait.
 func (n *Node) settleRetention(ctx context.Context) {
-	select {
-	case <-ctx.Done():
+	if !xsync.Sleep(ctx, shorterRetentionWait) {
 		return
-	case <-time.After(shorterRetentionWait):
 	}
 	if before, _ := n.changeConfig((*config.Broker).Settled); slices.ContainsFunc(before.Ignored(), config.Ignored.Waits) {
 		n.env.Log.Info("the shorter retention of this start is now in force")

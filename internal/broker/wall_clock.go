@@ -15,6 +15,7 @@ import (
 	"ottla/internal/interbroker"
 	"ottla/internal/protocol"
 	"ottla/internal/wallclock"
+	"ottla/internal/xsync"
 )
 
 const (
@@ -44,11 +45,8 @@ func (n *Node) startClockComparison(ctx context.Context) {
 		for ctx.Err() == nil {
 			logged = n.reportClocks(n.compareClocks(ctx), logged)
 			n.saveExpiry()
-			signal(compared)
-			select {
-			case <-ctx.Done():
-			case <-time.After(clockInterval):
-			}
+			xsync.Signal(compared)
+			xsync.Sleep(ctx, clockInterval)
 		}
 		n.saveExpiry()
 	})

@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/protocol"
 )
 
 // pageLog is a topic as a pager reads it.
@@ -160,11 +162,10 @@ func (l *topicLog) fetch(ctx context.Context, scans []*scan) ([]chunk, error) {
 func (l *topicLog) fetchFrom(ctx context.Context, leader int32, scans []*scan) (chunks []chunk, _ error) {
 	req, asked := kmsg.NewPtrFetchRequest(), map[int32]*scan{}
 	req.MinBytes, req.MaxBytes, req.MaxWaitMillis = 1, pageFetchBytes, int32(FetchWait.Milliseconds())
-	req.Topics = []kmsg.FetchRequestTopic{{Topic: l.topic, TopicID: l.id}}
+	share := int32(max(pageFetchBytes/len(scans), minPartitionBytes))
 	for _, s := range scans {
-		p := kmsg.NewFetchRequestTopicPartition()
-		p.Partition, p.FetchOffset, p.PartitionMaxBytes = s.partition, s.next, int32(max(pageFetchBytes/len(scans), minPartitionBytes))
-		req.Topics[0].Partitions, asked[s.partition] = append(req.Topics[0].Partitions, p), s
+		protocol.AddToFetch(req, protocol.FetchFrom{Topic: l.topic, TopicID: l.id, Partition: s.partition, LeaderEpoch: -1, Offset: s.next, MaxBytes: share})
+		asked[s.partition] = s
 	}
 	resp, err := req.RequestWith(ctx, l.client.Broker(int(leader)))
 	if err != nil {

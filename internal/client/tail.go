@@ -2,13 +2,15 @@ package client
 
 import (
 	"context"
-	"encoding/binary"
 	"fmt"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/protocol"
+	"ottla/internal/record"
 )
 
 // A bounded read ends at a record at or after the bound. After compaction there may be
@@ -48,12 +50,7 @@ func (r *Reader) tailIsEmpty(ctx context.Context, p Partition, plan *OffsetRange
 	}
 	req := kmsg.NewPtrFetchRequest()
 	req.MaxBytes = 1 << 20
-	t := kmsg.NewFetchRequestTopic()
-	t.Topic, t.TopicID = p.Topic, plan.TopicID
-	fp := kmsg.NewFetchRequestTopicPartition()
-	fp.Partition, fp.CurrentLeaderEpoch, fp.FetchOffset, fp.PartitionMaxBytes = p.Number, epoch, plan.Next, 1<<20
-	t.Partitions = append(t.Partitions, fp)
-	req.Topics = append(req.Topics, t)
+	protocol.AddToFetch(req, protocol.FetchFrom{Topic: p.Topic, TopicID: plan.TopicID, Partition: p.Number, LeaderEpoch: epoch, Offset: plan.Next, MaxBytes: req.MaxBytes})
 	resp, err := r.Client.Broker(int(leader)).RetriableRequest(ctx, req)
 	if err != nil {
 		return false, err
@@ -71,28 +68,19 @@ func (r *Reader) tailIsEmpty(ctx context.Context, p Partition, plan *OffsetRange
 	return !records && (next >= plan.Until || len(got.RecordBatches) == 0 && !isEvicted(ctx, r.Client, p, next)), nil
 }
 
-// The batch layout that skipEmpty uses: an 8-byte base offset, a 4-byte length, the
-// last offset delta at byte 23 and the record count at byte 57.
-const (
-	batchHeader     = 61
-	batchOverhead   = 12
-	lastOffsetDelta = 23
-	recordCount     = 57
-)
-
 // skipEmpty skips leading batches without records. It returns the offset after them,
 // and whether a batch with records follows.
 func skipEmpty(batches []byte, next int64) (int64, bool) {
-	for len(batches) >= batchHeader {
-		if binary.BigEndian.Uint32(batches[recordCount:]) > 0 {
+	for len(batches) >= record.HeaderLen {
+		header := record.Batch(batches) // the last batch may be cut
+		if header.Count() != 0 {
 			return next, true
 		}
-		next = int64(binary.BigEndian.Uint64(batches)) + int64(binary.BigEndian.Uint32(batches[lastOffsetDelta:])) + 1
-		size := batchOverhead + int(int32(binary.BigEndian.Uint32(batches[8:])))
-		if size < batchHeader || size > len(batches) {
+		next = header.NextOffset()
+		var err error
+		if _, batches, err = record.Next(batches); err != nil {
 			break
 		}
-		batches = batches[size:]
 	}
 	return next, false
 }

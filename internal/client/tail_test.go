@@ -3,12 +3,16 @@ package client
 import (
 	"encoding/binary"
 	"testing"
+
+	"ottla/internal/record"
 )
 
 func emptyBatch(base int64, last uint32, count uint32) []byte {
-	b := make([]byte, batchHeader)
+	const magic, lastOffsetDelta, recordCount = 16, 23, 57
+	b := make([]byte, record.HeaderLen)
+	b[magic] = record.Magic
 	binary.BigEndian.PutUint64(b, uint64(base))
-	binary.BigEndian.PutUint32(b[8:], batchHeader-batchOverhead)
+	binary.BigEndian.PutUint32(b[8:], record.HeaderLen-record.OverheadLen)
 	binary.BigEndian.PutUint32(b[lastOffsetDelta:], last)
 	binary.BigEndian.PutUint32(b[recordCount:], count)
 	return b

@@ -83,7 +83,8 @@ var networkKeys = []Key{
 			"again; 0 means no limit.",
 		used),
 	key("request.timeout.ms", Int, "30000",
-		"How long, in milliseconds, a node waits for another node's response."),
+		"How long, in milliseconds, a node waits for another node's response.",
+		used),
 	key("fetch.max.bytes", Int, "57671680",
 		"Maximum number of bytes of records in one Fetch response, independent of the request. The first batch is "+
 			"always returned completely.",

@@ -17,6 +17,7 @@ import (
 	"ottla/internal/client"
 	"ottla/internal/console/expression"
 	"ottla/internal/schemaregistry/serde"
+	"ottla/internal/xsync"
 )
 
 const (
@@ -174,10 +175,7 @@ func (v *visit) tail() {
 		}
 		status = "Live; the topic is busy, so records are skipped"
 		err = v.event("status", status)
-		select {
-		case <-time.After(pauseAfter(filtered, rest)):
-		case <-v.ctx.Done():
-		}
+		xsync.Sleep(v.ctx, pauseAfter(filtered, rest))
 	}
 	if err != nil {
 		_ = v.event("failure", client.Explain(err)) // it fails if the browser has gone

@@ -13,6 +13,7 @@ import (
 	"ottla/internal/config"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
+	"ottla/internal/xsync"
 )
 
 // An internal topic without a configured replication factor starts on the brokers that
@@ -104,10 +105,7 @@ func (c *Controller) RunGrowth(ctx context.Context) {
 				c.confirmDurability(ctx, at.Name)
 			}
 		}
-		select {
-		case <-ctx.Done():
-		case <-time.After(growthPause):
-		}
+		xsync.Sleep(ctx, growthPause)
 	}
 }
 
@@ -126,10 +124,7 @@ func (c *Controller) grow(ctx context.Context, topic string) {
 }
 
 func (c *Controller) wakeGrowth() {
-	select {
-	case c.changed <- struct{}{}:
-	default:
-	}
+	xsync.Signal(c.changed)
 }
 
 // growthStep decides the next step of a topic: more replicas first, and a higher

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"time"
+
+	"ottla/internal/xsync"
 )
 
 // Action describes work outside the machine, such as writing the markers of a transaction. It is
@@ -31,10 +33,8 @@ const reportRetry = 10 * time.Millisecond
 func (s Shard[M]) Report(ctx context.Context, step Step[M]) {
 	call := &Call[M]{ctx: ctx, step: step, report: true, done: make(chan struct{})}
 	for !s.shard.serveHere(call) && errors.Is(s.shard.enqueue(call), ErrLoading) {
-		select {
-		case <-ctx.Done():
+		if !xsync.Sleep(ctx, reportRetry) {
 			return
-		case <-time.After(reportRetry):
 		}
 	}
 }

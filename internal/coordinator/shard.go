@@ -11,6 +11,7 @@ import (
 	"ottla/internal/metadata"
 	"ottla/internal/record"
 	"ottla/internal/storage"
+	"ottla/internal/xsync"
 )
 
 // state is a shard's lifecycle state.
@@ -134,7 +135,7 @@ func (s *shard[M]) enqueue(c *Call[M]) error {
 		return ErrLoading
 	}
 	s.calls.push(c)
-	signal(s.called)
+	xsync.Signal(s.called)
 	return nil
 }
 
@@ -148,7 +149,7 @@ func (s *shard[M]) dequeue() *Call[M] {
 	}
 	c := *first
 	if s.calls.pop(); s.calls.count > 0 {
-		signal(s.called)
+		xsync.Signal(s.called)
 	}
 	return c
 }
@@ -160,14 +161,6 @@ func (s *shard[M]) queued() int {
 	return s.calls.count
 }
 
-// signal does a non-blocking send on a channel of capacity one.
-func signal(token chan<- struct{}) {
-	select {
-	case token <- struct{}{}:
-	default:
-	}
-}
-
 // follow stores an image and the topic changes since the previous one. Only topic
 // changes wake the shard.
 func (s *shard[M]) follow(img *metadata.Image, topics []metadata.TopicDelta) {
@@ -176,7 +169,7 @@ func (s *shard[M]) follow(img *metadata.Image, topics []metadata.TopicDelta) {
 	changed := s.news.add(img, topics)
 	s.reported.Store(true)
 	if changed {
-		signal(s.topics)
+		xsync.Signal(s.topics)
 	}
 }
 

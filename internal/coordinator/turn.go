@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"runtime/debug"
+
+	"ottla/internal/xsync"
 )
 
 // loop serves requests until the shard is stopped or the log becomes unusable. It gives up the
@@ -42,7 +44,7 @@ func (s *shard[M]) loop() error {
 // serveNext serves the oldest queued request, if there is one.
 func (s *shard[M]) serveNext() {
 	if s.ready() == nil {
-		signal(s.called) // a caller has filled the memory since the loop looked
+		xsync.Signal(s.called) // a caller has filled the memory since the loop looked
 	} else if c := s.dequeue(); c != nil {
 		s.ahead = max(0, s.ahead-1)
 		s.serve(c)

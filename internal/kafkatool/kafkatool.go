@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/cli"
+	"ottla/internal/xsync"
 )
 
 // adminTimeout is default.api.timeout.ms of Kafka's tools. Init containers rely on it to
@@ -114,10 +115,8 @@ func (t *tool) connect(wait time.Duration) (*kgo.Client, error) {
 		if first {
 			t.app.Notef("ottla: %v; trying for %v", err, wait)
 		}
-		select {
-		case <-ctx.Done():
+		if !xsync.Sleep(ctx, 200*time.Millisecond) {
 			return nil, err
-		case <-time.After(200 * time.Millisecond):
 		}
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"iter"
 	"sync"
 	"time"
+
+	"ottla/internal/xsync"
 )
 
 // Faulty is a view of a Mem that counts its calls, and delays or fails chosen ones.
@@ -77,10 +79,7 @@ func (f *Faulty) decide(ctx context.Context, c Call) Fault {
 // wait returns the error of the call after its delay.
 func (f Fault) wait(ctx context.Context) error {
 	if f.Delay > 0 {
-		select {
-		case <-time.After(f.Delay):
-		case <-ctx.Done():
-		}
+		xsync.Sleep(ctx, f.Delay)
 	}
 	return cmp.Or(ctx.Err(), f.Err)
 }

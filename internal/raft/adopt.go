@@ -12,6 +12,7 @@ import (
 	"syscall"
 
 	"ottla/internal/metadata"
+	"ottla/internal/xsync"
 )
 
 // logReport is what a controller tells one that adopts a folder.
@@ -82,7 +83,7 @@ func (t *Transport) Adopt(ctx context.Context, o Options, clusterID string) erro
 			t.o.Log.Warn("this controller waits until all voters run Ottla, and has changed nothing", "reason", reason,
 				"remedy", "stop Apache Kafka and start Ottla on every voter, or start Kafka here again")
 		}
-		if !sleep(ctx, backoff) {
+		if !xsync.Sleep(ctx, backoff) {
 			return fmt.Errorf("waiting until all voters run Ottla: %w", errors.Join(context.Cause(ctx), reason))
 		}
 	}

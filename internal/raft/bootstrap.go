@@ -17,6 +17,7 @@ import (
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/vfs"
+	"ottla/internal/xsync"
 )
 
 // BootstrapResult is how a node gets its first metadata log. Either Voters or Seed is set,
@@ -100,7 +101,7 @@ func (t *Transport) Bootstrap(ctx context.Context, clusterID string, dir metadat
 		if round%bootstrapReport == bootstrapReport/2 {
 			t.logWaiting(empty, missing)
 		}
-		if !sleep(ctx, backoff) {
+		if !xsync.Sleep(ctx, backoff) {
 			return BootstrapResult{}, fmt.Errorf("waiting for the controllers: %w", errors.Join(context.Cause(ctx), missing))
 		}
 	}

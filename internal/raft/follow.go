@@ -14,6 +14,7 @@ import (
 	"ottla/internal/interbroker"
 	"ottla/internal/protocol"
 	"ottla/internal/record"
+	"ottla/internal/xsync"
 )
 
 // follower copies the log to a node that is no voter.
@@ -69,7 +70,7 @@ func (f *follower) run(ctx context.Context) {
 			f.node.post(func(c *core) { c.leaderLost(v.leader) })
 			backoff = f.o.RetryBackoff
 		}
-		sleep(ctx, backoff)
+		xsync.Sleep(ctx, backoff)
 		addr, backoff = leader, f.longer(backoff, searchBackoff)
 	}
 }
@@ -142,7 +143,7 @@ func (f *follower) follow(ctx context.Context, addr string) (leader string, err 
 		// Kafka answers at once as long as it has batches that are not committed.
 		if len(p.RecordBatches) > 0 && p.HighWatermark <= from.offset {
 			pause = min(max(2*pause, commitBackoff), searchBackoff)
-			sleep(ctx, pause)
+			xsync.Sleep(ctx, pause)
 		} else {
 			pause = 0
 		}

@@ -8,13 +8,13 @@ import (
 	"fmt"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"go.etcd.io/raft/v3/raftpb"
+	"google.golang.org/protobuf/proto"
 
 	"ottla/internal/interbroker"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
+	"ottla/internal/xsync"
 )
 
 // identity is what a node says about itself in a handshake and in its answer.
@@ -113,7 +113,7 @@ func (t *Transport) AnswerHandshake(ctx context.Context, body []byte) (answer []
 			w.Log = n.report(*g.Adopting)
 		}
 		if g.Hold {
-			sleep(ctx, holdTime)
+			xsync.Sleep(ctx, holdTime)
 		}
 		w.Snapshot, w.Hash, w.Progress = new(n.store.newestSnapshot().id), n.hashes.newest(), n.progress()
 	}
@@ -183,14 +183,4 @@ func (t *Transport) Receive(ctx context.Context, from ReplicaKey, body []byte) (
 	}
 	t.seen.noteMessage(from, m)
 	return answer, t.node.Load().Step(from, m)
-}
-
-// sleep waits for a duration. It returns false if ctx is done first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ottla/internal/metadata"
+	"ottla/internal/xsync"
 )
 
 // stateHash is the hash of the owner's state after an offset.
@@ -66,7 +67,7 @@ func (h *hashes) run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case job := <-h.due:
-			if !sleep(ctx, hashDelay) || len(h.due) > 0 {
+			if !xsync.Sleep(ctx, hashDelay) || len(h.due) > 0 {
 				continue
 			}
 			sum := fnv.New64a()

@@ -16,6 +16,7 @@ import (
 	"ottla/internal/interbroker"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
+	"ottla/internal/xsync"
 )
 
 // link carries raft messages to one voter, in one direction. It has three
@@ -75,7 +76,7 @@ func (l *link) send(m *Message) {
 	select {
 	case queue <- m:
 	default:
-		wake(l.overflow)
+		xsync.Signal(l.overflow)
 	}
 }
 

@@ -168,13 +168,6 @@ func (n *Node) Propose(term int32, level int16, records []metadata.Message) (las
 	return n.proposal(waiting, func(c *core) (int64, error) { return c.propose(term, batch, waiting) })
 }
 
-// ProposeVoters proposes another set of voters, like Propose. It may differ
-// from the current set in at most one voter (KIP-853).
-func (n *Node) ProposeVoters(term int32, voters *metadata.VotersRecord) (lastOffset int64, done <-chan error) {
-	waiting := make(chan error, 1)
-	return n.proposal(waiting, func(c *core) (int64, error) { return c.proposeVoters(term, voters, waiting) })
-}
-
 // proposal runs f in the loop and returns its offset.
 func (n *Node) proposal(waiting chan error, f func(*core) (int64, error)) (int64, <-chan error) {
 	var offset int64

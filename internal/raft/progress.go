@@ -14,6 +14,7 @@ import (
 
 	"ottla/internal/metadata"
 	"ottla/internal/vfs"
+	"ottla/internal/xsync"
 )
 
 // ErrOutdated stops a voter whose folder is an older copy. It has forgotten votes or
@@ -107,7 +108,7 @@ func (t *progressTable) note(key ReplicaKey, p progress) {
 	}
 	if next != old {
 		t.voters[key.NodeID] = next
-		wake(t.changed)
+		xsync.Signal(t.changed)
 	}
 }
 
@@ -136,7 +137,7 @@ func (t *Transport) LoadProgress(fsys vfs.FS, dir string) {
 
 // saveProgress writes progressFile after a change, at most once in holdTime, until ctx is done.
 func (t *Transport) saveProgress(ctx context.Context, s *store) {
-	for last := false; !last; sleep(ctx, holdTime) {
+	for last := false; !last; xsync.Sleep(ctx, holdTime) {
 		select {
 		case <-t.seen.changed:
 		case <-ctx.Done():

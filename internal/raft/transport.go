@@ -183,7 +183,7 @@ func (t *Transport) called(g *handshakeRequest) {
 	t.callers[g.Key.RaftID()] = g.Key
 	if l := t.links[g.Key.RaftID()]; l != nil && !g.Hold {
 		l.ended.Store(false)
-		wake(l.called)
+		xsync.Signal(l.called)
 	}
 }
 
@@ -278,12 +278,4 @@ func (t *Transport) dial(ctx context.Context, addr string) (*interbroker.Conn, e
 		return nil, err
 	}
 	return interbroker.New(nc, "raft-client-"+strconv.Itoa(int(t.o.NodeID))), nil
-}
-
-// wake puts a token into a channel of capacity one, unless one is there.
-func wake(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }

@@ -8,6 +8,7 @@ import (
 
 	"ottla/internal/storage"
 	"ottla/internal/storage/logfile"
+	"ottla/internal/xsync"
 )
 
 // Move is the request to move a replica to another log dir of this node (KIP-113).
@@ -41,10 +42,7 @@ func (m *Manager) moveTo(p *Partition, dir [16]byte) {
 		p.move.Store(nil)
 	case old == nil || old.To != dir:
 		p.move.Store(&Move{Partition: p, To: dir})
-		select {
-		case m.moved <- struct{}{}:
-		default:
-		}
+		xsync.Signal(m.moved)
 	}
 }
 

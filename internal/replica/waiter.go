@@ -3,6 +3,8 @@ package replica
 import (
 	"sync"
 	"sync/atomic"
+
+	"ottla/internal/xsync"
 )
 
 // maxWatches limits the fetches that wait for one partition; a connection has
@@ -118,10 +120,7 @@ func (one *watch) report(wake bool) {
 	if !wake {
 		return
 	}
-	select {
-	case w.C <- struct{}{}:
-	default:
-	}
+	xsync.Signal(w.C)
 }
 
 // watch registers a watch. It returns true if the fetch should not wait: the

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ottla/internal/replica"
+	"ottla/internal/xsync"
 )
 
 const (
@@ -20,7 +21,7 @@ const (
 // check looks for lagging followers, open proposals and a stalled disk. It does no
 // I/O.
 func (s *Service) check(m *replica.Manager) {
-	for sleep(s.ctx, checkInterval, nil) {
+	for xsync.Sleep(s.ctx, checkInterval) {
 		stalled := s.checkEach(m.TakeActive())
 		switch was := s.stalled.Swap(stalled); {
 		case stalled != nil && was == nil:

@@ -11,6 +11,7 @@ import (
 	"ottla/internal/protocol"
 	"ottla/internal/replica"
 	"ottla/internal/storage"
+	"ottla/internal/xsync"
 )
 
 const (
@@ -29,7 +30,7 @@ const (
 // moves carries out the moves between log dirs, one at a time.
 func (s *Service) moves(m *replica.Manager) {
 	throttle := replica.NewThrottle(s.o.Elapsed, func() int64 { return s.o.Config().Replication.MoveRate })
-	for pause := copyPause; sleep(s.ctx, pause, m.Moved()); {
+	for pause := copyPause; xsync.SleepOrWake(s.ctx, pause, m.Moved()); {
 		pause = copyPause
 		for p := range m.All() {
 			move := p.Move()
@@ -57,7 +58,7 @@ func (s *Service) moves(m *replica.Manager) {
 // assignDir tells the controller the log dir of a replica, until it has answered.
 func (s *Service) assignDir(p *replica.Partition, dir [16]byte) {
 	for s.o.AssignDir(s.ctx, p.TopicPartition(), dir) != nil {
-		if !sleep(s.ctx, checkInterval, nil) {
+		if !xsync.Sleep(s.ctx, checkInterval) {
 			return
 		}
 	}
@@ -70,7 +71,7 @@ type retry struct{ at, pause time.Duration }
 // doubles, because each attempt may copy the whole log.
 func (s *Service) repairs(m *replica.Manager) {
 	failed := map[*storage.Log]retry{}
-	for sleep(s.ctx, repairInterval, nil) {
+	for xsync.Sleep(s.ctx, repairInterval) {
 		maps.DeleteFunc(failed, func(_ *storage.Log, r retry) bool { return s.o.Elapsed() > r.at+copyPause })
 		for _, p := range m.WithDamage() {
 			log := p.Log()
@@ -134,7 +135,7 @@ func (c *copier) catchUp(f *storage.Future) error {
 			return replica.ErrMoveChanged
 		}
 		if delay := c.delay(0); delay > 0 {
-			sleep(ctx, delay, nil)
+			xsync.Sleep(ctx, delay)
 			continue
 		}
 		goal := c.partition.HighWatermark()

@@ -11,6 +11,7 @@ import (
 	"ottla/internal/protocol"
 	"ottla/internal/replica"
 	"ottla/internal/storage"
+	"ottla/internal/xsync"
 )
 
 // fetcher copies the partitions of one leader into one log dir. It has one
@@ -89,7 +90,7 @@ func (f *fetcher) run(ctx context.Context) {
 		if f.pause, lasting = f.longer(f.pause); lasting && ctx.Err() == nil {
 			f.service.o.Log.Warn("cannot fetch from a leader; trying again", "leader", f.route.leader, "error", err)
 		}
-		if !sleep(ctx, f.pause, f.wake) {
+		if !xsync.SleepOrWake(ctx, f.pause, f.wake) {
 			return
 		}
 	}
@@ -120,7 +121,7 @@ func (f *fetcher) connection(ctx context.Context) error {
 		}
 		f.pause = 0
 		if unchanged && f.request.SessionID == 0 { // Kafka ends a session without partitions, and does not wait
-			sleep(ctx, time.Duration(wait)*time.Millisecond, f.wake)
+			xsync.SleepOrWake(ctx, time.Duration(wait)*time.Millisecond, f.wake)
 		}
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"ottla/internal/protocol"
 	"ottla/internal/replica"
+	"ottla/internal/xsync"
 )
 
 const (
@@ -45,7 +46,7 @@ func (s *Service) Proposed(p *replica.Partition) {
 		q.topics = append(q.topics, topic)
 	}
 	q.queued[p], q.byTopic[topic] = true, append(q.byTopic[topic], p)
-	signal(q.wake)
+	xsync.Signal(q.wake)
 }
 
 func (q *proposals) take() (taken []*replica.Partition) {
@@ -61,7 +62,7 @@ func (q *proposals) take() (taken []*replica.Partition) {
 		}
 	}
 	if len(q.topics) > 0 {
-		signal(q.wake)
+		xsync.Signal(q.wake)
 	} else {
 		q.byTopic, q.queued = nil, nil // a map never shrinks
 	}

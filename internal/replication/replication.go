@@ -140,23 +140,3 @@ func (s *Service) fetcherOf(c *cursor) *fetcher {
 	}
 	return f
 }
-
-// sleep waits for d, or for a token of wake. It returns false if ctx ended.
-func sleep(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-	case <-wake:
-	case <-ctx.Done():
-	}
-	return ctx.Err() == nil
-}
-
-// signal leaves a token in a channel with capacity for one.
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}

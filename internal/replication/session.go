@@ -7,6 +7,7 @@ import (
 
 	"ottla/internal/protocol"
 	"ottla/internal/replica"
+	"ottla/internal/xsync"
 )
 
 // key names a partition in requests.
@@ -52,7 +53,7 @@ func (f *fetcher) notify(c change) {
 	defer f.mu.Unlock()
 	// The partitions that leave a dead leader must not each cause another attempt to connect.
 	if f.changes = append(f.changes, c); !c.ended {
-		signal(f.wake)
+		xsync.Signal(f.wake)
 	}
 }
 

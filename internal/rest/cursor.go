@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/client"
+	"ottla/internal/protocol"
 )
 
 // positions has the offset of the next record of each partition.
@@ -166,14 +167,9 @@ func (cur *cursor) requests(order []client.Partition) map[int32]*kmsg.FetchReque
 		if requests[known.Leader] == nil {
 			requests[known.Leader] = kmsg.NewPtrFetchRequest()
 		}
-		req := requests[known.Leader]
-		if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != p.Topic {
-			req.Topics = append(req.Topics, kmsg.FetchRequestTopic{Topic: p.Topic, TopicID: t.TopicID})
-		}
-		wanted := kmsg.NewFetchRequestTopicPartition()
-		wanted.Partition, wanted.CurrentLeaderEpoch, wanted.FetchOffset, wanted.PartitionMaxBytes = p.Number, known.LeaderEpoch, cur.next[p], maxFetchBytes
-		last := &req.Topics[len(req.Topics)-1]
-		last.Partitions = append(last.Partitions, wanted)
+		protocol.AddToFetch(requests[known.Leader], protocol.FetchFrom{
+			Topic: p.Topic, TopicID: t.TopicID, Partition: p.Number, LeaderEpoch: known.LeaderEpoch, Offset: cur.next[p], MaxBytes: maxFetchBytes,
+		})
 	}
 	return requests
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/protocol"
 	"ottla/internal/record"
 )
 
@@ -107,10 +108,8 @@ func (l *topicLog) offset(ctx context.Context, in incarnation, which int64) (int
 // fetch returns committed batches from an offset and the high watermark. It does
 // not wait for records.
 func (l *topicLog) fetch(ctx context.Context, in incarnation, offset int64) (batches []record.Batch, end int64, err error) {
-	partition := kmsg.NewFetchRequestTopicPartition()
-	partition.CurrentLeaderEpoch, partition.FetchOffset, partition.PartitionMaxBytes = in.epoch, offset, 1<<20
 	request := kmsg.NewPtrFetchRequest()
-	request.Topics = []kmsg.FetchRequestTopic{{Topic: Topic, TopicID: in.topicID, Partitions: []kmsg.FetchRequestTopicPartition{partition}}}
+	protocol.AddToFetch(request, protocol.FetchFrom{Topic: Topic, TopicID: in.topicID, LeaderEpoch: in.epoch, Offset: offset, MaxBytes: 1 << 20})
 	response, err := request.RequestWith(ctx, l.client.Broker(int(in.leader)))
 	if err != nil {
 		return nil, 0, err

@@ -10,6 +10,7 @@ import (
 	"ottla/internal/api"
 	"ottla/internal/config"
 	"ottla/internal/security"
+	"ottla/internal/xsync"
 )
 
 // listener is one of a node's listeners.
@@ -80,9 +81,7 @@ func (l *listener) accept() {
 			return
 		default:
 			l.server.log.Error("cannot accept connections", "listener", l.config.Name, "error", err, "pause", pause)
-			select {
-			case <-time.After(pause):
-			case <-l.server.ctx.Done():
+			if !xsync.Sleep(l.server.ctx, pause) {
 				return
 			}
 			pause = min(2*pause, acceptPauseMax)

@@ -15,6 +15,7 @@ import (
 	"ottla/internal/api"
 	"ottla/internal/protocol"
 	"ottla/internal/security"
+	"ottla/internal/xsync"
 )
 
 // login is the SASL state of a connection (KIP-43, KIP-152, KIP-368).
@@ -199,10 +200,7 @@ func (c *conn) refuseLogin(err error, resp kmsg.Response) error {
 	if c.login.failure == nil {
 		c.login.failure = c.loginFailed("SASL", err)
 	}
-	select {
-	case <-time.After(c.server.options.Config.Security.FailedLoginDelay):
-	case <-c.ctx.Done():
-	}
+	xsync.Sleep(c.ctx, c.server.options.Config.Security.FailedLoginDelay)
 	if resp != nil {
 		_ = c.reply(api.Respond(&c.request, resp)) // the connection ends in any case
 	}

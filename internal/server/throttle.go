@@ -1,10 +1,11 @@
 package server
 
 import (
-	"context"
 	"net"
 	"net/netip"
 	"time"
+
+	"ottla/internal/xsync"
 )
 
 // mute sends the responses that are ready and then reads nothing for a throttle
@@ -16,7 +17,7 @@ func (c *conn) mute(d time.Duration) error {
 	}
 	c.touch()
 	c.enter(muted)
-	sleep(c.ctx, d)
+	xsync.Sleep(c.ctx, d)
 	c.clock = time.Time{}
 	if c.ctx.Err() != nil {
 		return errShutdown // or it was killed, and has its reason
@@ -39,22 +40,12 @@ func (l *listener) throttle(accepted net.Conn, peer netip.Addr) (refused bool) {
 	}
 	if hold > 0 {
 		l.server.running.Go(func() {
-			sleep(l.server.ctx, hold)
+			xsync.Sleep(l.server.ctx, hold)
 			_ = accepted.Close() // the error has no receiver
 			l.limits.give(l, peer)
 		})
 		return true
 	}
-	sleep(l.server.ctx, quotas.Accept(l.config.Name, l.protected || l.kind != clients))
+	xsync.Sleep(l.server.ctx, quotas.Accept(l.config.Name, l.protected || l.kind != clients))
 	return false
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	if d <= 0 {
-		return
-	}
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
 }

@@ -16,6 +16,7 @@ import (
 	"ottla/internal/record"
 	"ottla/internal/service"
 	"ottla/internal/share/inflight"
+	"ottla/internal/xsync"
 )
 
 const (
@@ -59,7 +60,7 @@ func (p *partition) forwardDeadLetters() {
 					}
 				}
 			})
-		} else if sleep(p.ctx, letterPause) {
+		} else if xsync.Sleep(p.ctx, letterPause) {
 			p.m.options.Log.Warn("dead letters wait", "group", p.key.Group, "topic", p.replica.TopicPartition().Topic, "partition", p.key.Partition, "error", err)
 			p.change(func() { p.readsWanted++ }) // the group may be deleted meanwhile
 		}

@@ -9,6 +9,7 @@ import (
 	"ottla/internal/protocol"
 	"ottla/internal/share/state"
 	"ottla/internal/storage"
+	"ottla/internal/xsync"
 )
 
 // Limits are the sizes of a ShareFetch.
@@ -72,7 +73,7 @@ func (m *Manager) Fetch(ctx context.Context, r *Request, forget []state.TopicPar
 	f := &Fetch{request: r, limits: limits, woken: make(chan struct{}, 1)}
 	if err := f.begin(ctx, m, forget); err != nil {
 		if errors.Is(err, protocol.ShareSessionLimitReached) && f.park() {
-			sleep(ctx, limits.MaxWait)
+			xsync.Sleep(ctx, limits.MaxWait)
 		}
 		return nil, err
 	}
@@ -234,8 +235,5 @@ func (f *Fetch) end() {
 }
 
 func (f *Fetch) signal() {
-	select {
-	case f.woken <- struct{}{}:
-	default:
-	}
+	xsync.Signal(f.woken)
 }

@@ -9,6 +9,7 @@ import (
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/share/state"
+	"ottla/internal/xsync"
 )
 
 // Persister brings operations to their share coordinators.
@@ -66,7 +67,7 @@ func (p *Persister) Do(ctx context.Context, verb state.Verb, ops []state.Op) {
 		ops[i].Err = protocol.CoordinatorNotAvailable
 	}
 	for pause := firstPause; ; pause = min(2*pause, longestPause) {
-		if open = p.try(ctx, verb, open); len(open) == 0 || !sleep(ctx, pause) {
+		if open = p.try(ctx, verb, open); len(open) == 0 || !xsync.Sleep(ctx, pause) {
 			return
 		}
 	}

@@ -15,7 +15,6 @@ package share
 
 import (
 	"context"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -40,15 +39,3 @@ type Options struct {
 
 // maxGroupID is the length of the longest group id in bytes, as for all groups.
 const maxGroupID = 1024
-
-// sleep waits for d. It returns false if ctx ends first.
-func sleep(ctx context.Context, d time.Duration) bool {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}

@@ -9,6 +9,7 @@ import (
 	"ottla/internal/replica"
 	"ottla/internal/share/inflight"
 	"ottla/internal/share/state"
+	"ottla/internal/xsync"
 )
 
 // write is an update on its way to the share coordinator. A nil *write is done.
@@ -82,7 +83,7 @@ func (p *partition) handle(err error) {
 	switch protocol.CodeOf(err) {
 	case protocol.None:
 	case protocol.CoordinatorNotAvailable:
-		sleep(p.ctx, longestPause)
+		xsync.Sleep(p.ctx, longestPause)
 	default:
 		p.change(func() { p.close(err) })
 	}

@@ -5,6 +5,7 @@ import (
 	"sync"
 
 	"ottla/internal/iosched"
+	"ottla/internal/xsync"
 )
 
 // background writes the bytes of a dir that no acknowledgement waits for, at the pace of the
@@ -99,7 +100,7 @@ func (b *background) add(list *[]*Log, bit uint8, l *Log) {
 		l.inBackground |= bit
 		*list = append(*list, l)
 	}
-	signal(b.wake)
+	xsync.Signal(b.wake)
 }
 
 func (b *background) round() {

@@ -12,6 +12,7 @@ import (
 	"ottla/internal/record"
 	"ottla/internal/storage/logfile"
 	"ottla/internal/vfs"
+	"ottla/internal/xsync"
 )
 
 // env is the state that all logs of a Manager share.
@@ -118,6 +119,6 @@ func (e *env) jitterMs(limit time.Duration) int64 {
 // noteFlush wakes the tasks of Manager.afterFlushes.
 func (e *env) noteFlush() {
 	for _, task := range e.flushed {
-		signal(task)
+		xsync.Signal(task)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"ottla/internal/config"
 	"ottla/internal/iosched"
 	"ottla/internal/vfs"
+	"ottla/internal/xsync"
 )
 
 // flusher makes the logs of one dir durable. One round flushes all dirty logs (group
@@ -104,7 +105,7 @@ func (f *flusher) add(l *Log) {
 	f.mu.Lock()
 	f.enqueue(l)
 	f.mu.Unlock()
-	signal(f.wake)
+	xsync.Signal(f.wake)
 }
 
 // enqueue adds a log to the queue. The caller holds mu.
@@ -122,7 +123,7 @@ func (f *flusher) appended(l *Log, bytes int64) {
 	f.bytes += bytes
 	f.enqueue(l)
 	f.mu.Unlock()
-	signal(f.wake)
+	xsync.Signal(f.wake)
 	if f.serial {
 		return // the caller itself does the rounds
 	}
@@ -164,17 +165,9 @@ func FlushFetched(logs []*Log) {
 // awaitRound waits for the end of a round that begins after the call. The caller
 // holds mu.
 func (f *flusher) awaitRound() {
-	signal(f.wake)
+	xsync.Signal(f.wake)
 	for next := f.begun + 1; f.done < next && !f.ended && f.dir.failed() == nil; {
 		f.settled.Wait()
-	}
-}
-
-// signal leaves a token in a channel that has space for one.
-func signal(wake chan<- struct{}) {
-	select {
-	case wake <- struct{}{}:
-	default:
 	}
 }
 

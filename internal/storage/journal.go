@@ -141,7 +141,7 @@ func (j *journal) maintain() {
 	case j.dir.failed() != nil:
 	case small: // first: a ring that is too small is always due
 		j.grow()
-		signal(j.wake)
+		xsync.Signal(j.wake)
 	case due:
 		_ = j.checkpointHeld() // the dir is offline
 	}

@@ -7,6 +7,7 @@ import (
 	"ottla/internal/record"
 	"ottla/internal/storage/logfile"
 	"ottla/internal/vfs"
+	"ottla/internal/xsync"
 )
 
 // maxEntryBytes is the size above which a second write of a log's new bytes costs more than
@@ -150,7 +151,7 @@ func (j *journal) writeJobs(jobs []journalJob, now time.Time) int {
 		}
 	}
 	if j.planGrowth(now); j.needsCheckpoint() || j.mustGrow() {
-		signal(j.wake)
+		xsync.Signal(j.wake)
 	}
 	if err != nil {
 		return 0
@@ -164,7 +165,7 @@ func (j *journal) missed(logs int) {
 	j.rounds += int64(max(1, logs/syncsPerRound))
 	if j.rounds*journalBytesPerRound >= j.firstBytes || j.file != nil && j.rounds >= roundsPerMarker {
 		j.rounds = 0
-		signal(j.wake)
+		xsync.Signal(j.wake)
 	}
 }
 

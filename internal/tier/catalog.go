@@ -11,6 +11,7 @@ import (
 	"ottla/internal/metadata"
 	"ottla/internal/objstore"
 	"ottla/internal/tier/extent"
+	"ottla/internal/xsync"
 )
 
 // Backup makes restore points, which need older heads than the catalog has.
@@ -56,12 +57,12 @@ func (s *Service) leadCatalog(ctx context.Context, shard coordinator.Shard[*mach
 	c.since.Store(int64(s.options.Elapsed()))
 	s.leading.Store(c)
 	defer s.leading.CompareAndSwap(c, nil)
-	signal(s.claimSoon)
+	xsync.Signal(s.claimSoon)
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
 	opened := sync.OnceFunc(func() {
-		signal(s.claimSoon)
-		signal(s.markerSoon)
+		xsync.Signal(s.claimSoon)
+		xsync.Signal(s.markerSoon)
 		tasks.Go(func() { c.own(ctx) })
 		tasks.Go(func() { c.sweep(ctx) })
 		if s.options.Backup != nil {
@@ -70,7 +71,7 @@ func (s *Service) leadCatalog(ctx context.Context, shard coordinator.Shard[*mach
 	})
 	const subject = "opening the cluster's folder in the bucket"
 	defer s.report(subject, nil)
-	for pause := time.Duration(0); sleep(ctx, pause) == nil; pause = s.interval() / 8 {
+	for pause := time.Duration(0); xsync.Sleep(ctx, pause); pause = s.interval() / 8 {
 		err := c.open(ctx)
 		if s.report(subject, err); err == nil {
 			opened()

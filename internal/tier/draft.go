@@ -11,6 +11,7 @@ import (
 	"ottla/internal/storage"
 	"ottla/internal/storage/logfile"
 	"ottla/internal/tier/extent"
+	"ottla/internal/xsync"
 )
 
 const (
@@ -70,7 +71,7 @@ func (d *draft) commit() error {
 	}
 	last, _ := d.head.Last()
 	l.producers, l.producersOf, l.uploaded = d.producers, last.Name, l.options.Elapsed()
-	signal(l.evictSoon)
+	xsync.Signal(l.evictSoon)
 	return nil
 }
 

@@ -12,6 +12,7 @@ import (
 	"ottla/internal/storage"
 	"ottla/internal/storage/logfile"
 	"ottla/internal/tier/extent"
+	"ottla/internal/xsync"
 )
 
 // evictor removes local records that the bucket has. It is one goroutine.
@@ -107,7 +108,7 @@ func (s *Service) uploadFor(items []item) {
 			l.uploadNow.Store(true)
 		}
 	}
-	signal(s.scheduleSoon)
+	xsync.Signal(s.scheduleSoon)
 }
 
 // evictFollower reads the last extent if the leader is new, or if the log is too short for the

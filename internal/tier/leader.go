@@ -14,6 +14,7 @@ import (
 	"ottla/internal/storage"
 	"ottla/internal/storage/logfile"
 	"ottla/internal/tier/extent"
+	"ottla/internal/xsync"
 )
 
 // leader changes the head of a partition that this node leads, in one leader epoch.
@@ -226,7 +227,7 @@ func (l *leader) put(r *extent.Ref, body io.ReaderAt) error {
 	objects := l.objects(l.claimed)
 	for attempt := 1; ; attempt++ {
 		err := objects.Store.Put(l.ctx, objects.Path(r.Name), body, r.ObjectSize())
-		if err == nil || attempt == putAttempts || sleep(l.ctx, l.options.Config().Remote.RetryBackoff) != nil {
+		if err == nil || attempt == putAttempts || !xsync.Sleep(l.ctx, l.options.Config().Remote.RetryBackoff) {
 			return err
 		}
 	}
@@ -235,8 +236,8 @@ func (l *leader) put(r *extent.Ref, body io.ReaderAt) error {
 // pace waits for remote.log.manager.copy.max.bytes.per.second, and then counts bytes.
 func (l *leader) pace(bytes int64) error {
 	for d := l.copyRate.Delay(); d > 0; d = l.copyRate.Delay() {
-		if err := sleep(l.ctx, d); err != nil {
-			return err
+		if !xsync.Sleep(l.ctx, d) {
+			return context.Cause(l.ctx)
 		}
 	}
 	l.copyRate.Add(int(bytes))
@@ -261,6 +262,6 @@ func (s *Service) headOf(p *replica.Partition) (*leader, *extent.Head) {
 // UploadNow asks for an upload of all stable records, also from the active segment.
 func (s *Service) UploadNow(p *replica.Partition) {
 	if l := s.leaderOf(p); l != nil && !l.uploadNow.Swap(true) {
-		signal(s.scheduleSoon)
+		xsync.Signal(s.scheduleSoon)
 	}
 }

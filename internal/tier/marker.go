@@ -12,6 +12,7 @@ import (
 	"ottla/internal/metadata"
 	"ottla/internal/objstore"
 	"ottla/internal/protocol"
+	"ottla/internal/xsync"
 )
 
 // The marker is an empty object that tells the cluster's own bucket from any other store.
@@ -90,7 +91,7 @@ func (s *Service) checkMarker() {
 	if old.name != "" && old.name != name {
 		s.reclaimAll()
 	}
-	signal(s.scheduleSoon)
+	xsync.Signal(s.scheduleSoon)
 }
 
 // askMarker returns "" before step 1.
@@ -171,7 +172,7 @@ func (c *Catalog) newMarker(ctx context.Context) error {
 	if err := c.Store.Put(ctx, name, strings.NewReader(""), 0); err != nil {
 		return err
 	}
-	defer signal(c.service.markerSoon)
+	defer xsync.Signal(c.service.markerSoon)
 	return c.SetValue(ctx, markerValue, []byte(name))
 }
 

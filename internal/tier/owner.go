@@ -9,6 +9,8 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
+
+	"ottla/internal/xsync"
 )
 
 // A cluster that was started from a copy of another's disks has the same root. Each would take
@@ -94,7 +96,7 @@ func (c *Catalog) own(ctx context.Context) {
 		if errors.Is(err, errShared) {
 			err = nil // Problems has it
 		}
-		if c.service.report(subject, err); sleep(ctx, pause) != nil {
+		if c.service.report(subject, err); !xsync.Sleep(ctx, pause) {
 			return
 		}
 	}

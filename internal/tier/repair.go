@@ -11,6 +11,7 @@ import (
 	"ottla/internal/protocol"
 	"ottla/internal/replica"
 	"ottla/internal/tier/extent"
+	"ottla/internal/xsync"
 )
 
 // fault is a part of a head whose object is missing or damaged.
@@ -31,7 +32,7 @@ type fault struct {
 func (s *Service) Repair(p *replica.Partition, suspects []string) {
 	if l := s.leaderOf(p); l != nil {
 		l.suspects.Store(&suspects)
-		signal(s.scheduleSoon)
+		xsync.Signal(s.scheduleSoon)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"ottla/internal/metadata"
 	"ottla/internal/replica"
 	"ottla/internal/tier/extent"
+	"ottla/internal/xsync"
 )
 
 // schedule hands the leaders that have work to the copiers.
@@ -68,7 +69,7 @@ func (s *Service) admitLeaders() {
 	defer s.mu.Unlock()
 	for _, l := range s.begun {
 		s.leaders[keyOf(l.partition)] = l
-		signal(s.claimSoon)
+		xsync.Signal(s.claimSoon)
 	}
 	s.begun = nil
 }
@@ -152,6 +153,6 @@ func (s *Service) claim() {
 			}
 			l.busy.Store(false)
 		}
-		signal(s.scheduleSoon)
+		xsync.Signal(s.scheduleSoon)
 	}
 }

@@ -200,26 +200,10 @@ func keyOf(p *replica.Partition) extent.Key {
 	return extent.Key{TopicID: tp.TopicID, Partition: tp.Partition}
 }
 
-func signal(token chan<- struct{}) {
-	select {
-	case token <- struct{}{}:
-	default:
-	}
-}
-
 // acquire takes a place of a semaphore. Receiving from it gives the place back.
 func acquire(ctx context.Context, semaphore chan<- struct{}) error {
 	select {
 	case semaphore <- struct{}{}:
-		return nil
-	case <-ctx.Done():
-		return context.Cause(ctx)
-	}
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-time.After(d):
 		return nil
 	case <-ctx.Done():
 		return context.Cause(ctx)

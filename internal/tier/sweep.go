@@ -12,6 +12,7 @@ import (
 	"ottla/internal/metadata"
 	"ottla/internal/objstore"
 	"ottla/internal/tier/extent"
+	"ottla/internal/xsync"
 )
 
 const (
@@ -40,7 +41,7 @@ func (c *Catalog) sweep(ctx context.Context) {
 	defer c.service.report(subject, nil)
 	var pending map[extent.Key]bool
 	_, _ = c.loadAsides(ctx) // each round does it again
-	for sleep(ctx, c.service.interval()) == nil {
+	for xsync.Sleep(ctx, c.service.interval()) {
 		if err := c.sweepRound(ctx, &pending); !errors.Is(err, ErrTooEarly) {
 			c.service.report(subject, err)
 		}

@@ -11,6 +11,7 @@ import (
 	"ottla/internal/storage"
 	"ottla/internal/storage/logfile"
 	"ottla/internal/tier/extent"
+	"ottla/internal/xsync"
 )
 
 // lookupRetry is the pause of a lookup while head or bucket are not available.
@@ -30,8 +31,8 @@ func (s *Service) OffsetForTimestamp(ctx context.Context, p *replica.Partition, 
 				return q.record, q.found, err
 			}
 		}
-		if err := sleep(ctx, lookupRetry); err != nil {
-			return storage.TimestampOffset{}, false, err
+		if !xsync.Sleep(ctx, lookupRetry) {
+			return storage.TimestampOffset{}, false, context.Cause(ctx)
 		}
 	}
 }

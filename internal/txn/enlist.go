@@ -9,6 +9,7 @@ import (
 	"ottla/internal/coordinator"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
+	"ottla/internal/xsync"
 )
 
 // Enlist is called by the leader of partitions before a producer opens a transaction in them
@@ -110,10 +111,8 @@ func (p peer) Request(ctx context.Context, req kmsg.Request) (kmsg.Response, err
 	slow := time.AfterFunc(leaderCheck, func() {
 		defer cancel()
 		for p.stillLeads() {
-			select {
-			case <-ctx.Done():
+			if !xsync.Sleep(ctx, leaderCheck) {
 				return
-			case <-time.After(leaderCheck):
 			}
 		}
 	})

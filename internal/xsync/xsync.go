@@ -1,4 +1,4 @@
-// Package xsync provides a mutex that works in a simulation, and a parallel loop.
+// Package xsync provides a mutex that works in a simulation, a parallel loop, and ways to wait.
 //
 // Inside a bubble of testing/synctest a goroutine that waits for a sync.Mutex
 // does not count as blocked, so virtual time stops while another goroutine

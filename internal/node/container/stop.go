@@ -11,6 +11,8 @@ import (
 	"strings"
 	"syscall"
 	"time"
+
+	"ottla/internal/xsync"
 )
 
 // AwaitStop returns when the node with the HTTP listener at url may stop, or with the
@@ -30,10 +32,8 @@ func AwaitStop(ctx context.Context, url string) error {
 		if reason == nil || ctx.Err() == nil {
 			reason = err
 		}
-		select {
-		case <-ctx.Done():
+		if !xsync.Sleep(ctx, 500*time.Millisecond) {
 			return reason
-		case <-time.After(500 * time.Millisecond):
 		}
 	}
 }

@@ -18,7 +18,7 @@ var mutantEdits = []edit{
 		file: "broker/wall_clock.go", find: `nowMs = n.wall.Expiry()`,
 		with: `@; if mutant.Is("own-clock-trusted") { nowMs = n.env.Now().UnixMilli() }`,
 	},
-	{file: "broker/publisher.go", find: `signal(p.added)`, with: `@; if mutant.Is("image-ahead-of-replicas") { p.reach(offset) }`},
+	{file: "broker/publisher.go", find: `xsync.Signal(p.added)`, with: `@; if mutant.Is("image-ahead-of-replicas") { p.reach(offset) }`},
 	{file: "controller/alter_partition.go", find: `case asked.PartitionEpoch < p.PartitionEpoch`, with: `@ && !mutant.Is("stale-isr-change-accepted")`},
 	{file: "controller/alter_partition.go", find: `if !d.img.ReplicaActive(p, id)`, with: `@ && !mutant.Is("fenced-broker-joins-isr")`},
 	{
