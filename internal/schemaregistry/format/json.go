@@ -73,7 +73,8 @@ func parseJSON(text []byte) (any, error) {
 }
 
 // jsonReader takes valid JSON apart. The tokens of encoding/json cost several times
-// as much, and a broker that validates pays that for every record.
+// as much, and those of jsontext allocate every string. A broker that validates pays
+// that for every record.
 type jsonReader struct{ rest string }
 
 // peek skips to the next value or closing bracket.
