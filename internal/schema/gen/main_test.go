@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"os"
+	"path"
 	"strings"
 	"testing"
 )
@@ -10,13 +11,13 @@ import (
 // TestGeneratedCodeIsFresh fails when a schema or the generator was changed
 // without `go generate` of the package.
 func TestGeneratedCodeIsFresh(t *testing.T) {
-	for _, pkg := range []string{"metadata", "group"} {
+	for _, pkg := range []string{"metadata", "group", "group/streams", "share", "testkit/copier"} {
 		folder := "../../" + pkg + "/"
 		schema, err := os.ReadFile(folder + schemaFile)
 		if err != nil {
 			t.Fatal(err)
 		}
-		want, err := generate(string(schema), pkg)
+		want, err := generate(string(schema), path.Base(pkg))
 		if err != nil {
 			t.Fatal(err)
 		}
