@@ -127,7 +127,13 @@ func (n *Node) listen(context.Context) (err error) {
 	if err := n.server.Listen(); err != nil {
 		return err
 	}
-	return errors.Join(n.advertise(), n.advertiseControllers())
+	if err := errors.Join(n.advertise(), n.advertiseControllers()); err != nil {
+		return err
+	}
+	if n.static.MayExpectPeers() && len(n.controllerListeners) == 0 {
+		n.env.Log.Info("no other node can join this one", "remedy", raft.ListenerHint)
+	}
+	return nil
 }
 
 func (n *Node) openStorage(ctx context.Context) (err error) {

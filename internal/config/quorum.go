@@ -70,6 +70,12 @@ func (b *Broker) checkRoles() *Error {
 	return nil
 }
 
+// MayExpectPeers tells whether the node is a controller that was given addresses, unlike one
+// that runs on a laptop or in a test.
+func (b *Broker) MayExpectPeers() bool {
+	return b.ControllerRole && (len(b.Controllers) > 0 || slices.ContainsFunc(b.Listeners, func(l Listener) bool { return l.Port != 0 && b.values.isSet("listeners") }))
+}
+
 // Standalone tells whether the node is a controller whose configuration names no
 // other controller. It starts without waiting for another node.
 func (b *Broker) Standalone() bool {

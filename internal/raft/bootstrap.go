@@ -113,9 +113,17 @@ func (t *Transport) reportFounding(founding bool) {
 	}
 }
 
+// ListenerHint is the remedy for a lone voter that others cannot reach, for messages.
+const ListenerHint = "a lone voter opens no controller port by itself: " +
+	"restart it with --set listeners=PLAINTEXT://HOST:9092,CONTROLLER://HOST:9093 instead of --listen"
+
 func (t *Transport) logWaiting(empty bool, missing error) {
 	if empty {
-		t.o.Log.Info("waiting for the controllers: the first start of a cluster needs all of them", "missing", missing)
+		attrs := []any{"missing", missing}
+		if len(t.o.Bootstrap) == 1 {
+			attrs = append(attrs, "remedy", "start the controller; "+ListenerHint)
+		}
+		t.o.Log.Info("waiting for the controllers: the first start of a cluster needs all of them", attrs...)
 		return
 	}
 	t.o.Log.Warn("this node has partitions but no metadata log, and waits for a controller that has one", "missing", missing,
