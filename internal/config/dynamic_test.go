@@ -147,8 +147,10 @@ func TestMarkdown(t *testing.T) {
 	}
 	page := out.String()
 	for _, k := range slices.Concat(Keys(ScopeBroker), Keys(ScopeTopic), Keys(ScopeGroup)) {
-		if listed := strings.Contains(page, "\n### `"+k.Name+"`\n\n"+k.Doc+"\n"); listed == k.Internal {
-			t.Errorf("%s: listed %v", k.Name, listed)
+		entry := strings.Contains(page, "\n### `"+k.Name+"`\n\n"+k.Doc+"\n")
+		row := strings.Contains(page, "\n| `"+k.Name+"` | ") && strings.Contains(page, " | "+strings.ReplaceAll(k.Doc, "|", `\|`)+" |\n")
+		if entry != (k.Used && !k.Internal) || row != (!k.Used && !k.Internal) {
+			t.Errorf("%s: has an entry %v, is in the table of unused keys %v", k.Name, entry, row)
 		}
 	}
 	for _, want := range []string{
@@ -158,7 +160,8 @@ func TestMarkdown(t *testing.T) {
 		"int · default `1` · Kafka requires a value · range `[0,...]` · alterable: no\n",
 		"int · default `1073741824` (1 GiB) · range `[1048576,...]` · alterable: cluster-wide\n",
 		"int · default `2147483647` (no limit) · range `[0,...]` · alterable: cluster-wide\n",
-		"password · default none · alterable: no · never shown · *not used yet*\n",
+		"password · default none · alterable: no · never shown\n",
+		"| `num.io.threads` | Node | Number of threads",
 		"list · default empty · range `[partitionId]:[brokerId],[partitionId]:[brokerId],...`\n",
 		"long · default `86400000` (1 day)", "int · default `1048588` ·",
 	} {

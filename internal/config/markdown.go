@@ -24,7 +24,7 @@ Sources of a node's configuration, highest priority first:
 6. the default
 
 A source of higher priority also hides synonyms of a key: ` + "`log.retention.hours`" + ` in the environment overrides
-` + "`log.retention.ms`" + ` in the file. Unknown names cause a warning. Keys marked *not used yet* are accepted and have no
+` + "`log.retention.ms`" + ` in the file. Unknown names cause a warning. The [keys that are not used yet](#keys-that-are-not-used-yet) are accepted and have no
 effect; ` + "`ottla config unused`" + ` lists those that are set. A node does not start if a key names a Java class that protects
 something and that Ottla cannot run; see [security](security.md).
 
@@ -35,11 +35,24 @@ ms, s, m, h, d, w; B, kB, MB, GB, TB; and KiB, MiB, GiB, TiB. Files and environm
 (for one broker or for all); "no" requires a restart.
 `
 
+// unusedPreface begins the table of the keys without an effect.
+const unusedPreface = `
+## Keys that are not used yet
+
+Ottla accepts these keys of Apache Kafka, so that an existing configuration still loads, but does not act on
+them. ` + "`ottla config describe KEY`" + ` prints the type, default and range of a key.
+
+| key | subject | meaning |
+|---|---|---|
+`
+
 // WriteMarkdown writes docs/configuration.md from the table: one section per
-// subject, one entry per key, without internal keys.
+// subject with an entry for each key that has an effect, and one table of the
+// others. It leaves out internal keys.
 func WriteMarkdown(w io.Writer) error {
-	var out strings.Builder
+	var out, unused strings.Builder
 	out.WriteString(preface + memoryMarkdown())
+	last := ""
 	for _, s := range sections {
 		heading := s.title
 		switch s.scope {
@@ -48,19 +61,25 @@ func WriteMarkdown(w io.Writer) error {
 		case ScopeGroup:
 			heading = "Group configs"
 		}
-		out.WriteString("\n## " + heading + "\n")
+		if heading != last {
+			out.WriteString("\n## " + heading + "\n")
+		}
+		last = heading
 		for _, row := range s.keys {
-			if !row.Internal {
-				k, _ := Lookup(s.scope, row.Name)
+			switch k, _ := Lookup(s.scope, row.Name); {
+			case row.Internal:
+			case k.Used:
 				out.WriteString("\n### `" + k.Name + "`\n\n" + k.Doc + "\n\n" + facts(&k) + "\n")
+			default:
+				unused.WriteString("| `" + k.Name + "` | " + heading + " | " + strings.ReplaceAll(k.Doc, "|", `\|`) + " |\n")
 			}
 		}
 	}
-	_, err := io.WriteString(w, out.String())
+	_, err := io.WriteString(w, out.String()+unusedPreface+unused.String())
 	return err
 }
 
-// facts is one line about a key: type, default, range, alterable, used.
+// facts is one line about a key: type, default, range, alterable.
 func facts(k *Key) string {
 	parts := []string{strings.ToLower(k.Type.String()), "default " + printedDefault(k)}
 	if k.KafkaDefault == "REQUIRED" {
@@ -83,9 +102,6 @@ func facts(k *Key) string {
 	}
 	if k.Sensitive {
 		parts = append(parts, "never shown")
-	}
-	if !k.Used {
-		parts = append(parts, "*not used yet*")
 	}
 	return strings.Join(parts, " · ")
 }

@@ -86,5 +86,18 @@ func memoryMarkdown() string {
 	for _, s := range memoryShares {
 		fmt.Fprintf(&out, "| %s | %d/%d | %s | %s | %s |\n", s.use, s.parts, memoryParts, size(s.least), size(s.most), size(s.unknown))
 	}
-	return out.String()
+	return out.String() + memoryBesideShares
 }
+
+// memoryBesideShares names what other packages take in addition: tier.Service.openCaches, rest.LimitsFor and the controller's count of partitions.
+const memoryBesideShares = `
+These shares add up to the whole. The following uses come on top, so a node that fills every share at once exceeds its limit:
+
+| use | size | at least | at most | if the memory is unknown |
+|---|---|---|---|---|
+| downloads from [the bucket](object-storage.md#tiered-topics), unless ` + "`ottla.bucket.cache.bytes`" + ` is set | 4/32 | 16 MiB | 1024 MiB | 256 MiB |
+| [records over HTTP](rest.md#limits) | 2/32 | 32 MiB | 512 MiB | 128 MiB |
+| [partitions](operations.md#partitions-and-memory) | 0.5 KiB each, and 3.5 KiB for each replica on the node | – | the whole | – |
+
+[Performance](performance.md#memory) lists the smaller uses that the limit does not bound.
+`
