@@ -105,7 +105,7 @@ peers: ## install the other clients and Apache Kafka, which the tests use
 	scripts/peers.sh
 
 interop-short: peers ## one short pass with every client and with Apache Kafka
-	$(INTEROP) -run '^Test(Clients|KcatQueries|KafkaReadsFiles|GroupAdminClient)$$' .
+	$(INTEROP) -run '^Test(Clients|KcatQueries|KafkaReadsFiles|GroupAdminClient|Tutorial)$$' .
 	$(INTEROP) ./differential -timed=false
 
 interop: peers ## all tests with other clients and Apache Kafka, and of kill -9, power loss, full disk, overload
