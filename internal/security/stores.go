@@ -46,6 +46,9 @@ func loadKeyStore(s Settings, read readFile) ([]tls.Certificate, error) {
 	if len(st.keys) == 0 {
 		return nil, fmt.Errorf("%s has no private key", source)
 	}
+	if err := st.addBesideKey(s("ssl.keystore.location"), read); err != nil {
+		return nil, fmt.Errorf("%s has no certificate, and %w", source, err)
+	}
 	chains := make([]tls.Certificate, len(st.keys))
 	for i, key := range st.keys {
 		if chains[i] = st.chain(key); chains[i].Leaf == nil {
@@ -53,6 +56,23 @@ func loadKeyStore(s Settings, read readFile) ([]tls.Certificate, error) {
 		}
 	}
 	return chains, nil
+}
+
+// addBesideKey reads NAME.crt for a file NAME.key without a certificate. A TLS secret of Kubernetes
+// has such a pair, and a config provider would not follow its renewal.
+func (st *store) addBesideKey(location string, read readFile) error {
+	name, isKey := strings.CutSuffix(location, ".key")
+	if !isKey || len(st.certificates) > 0 {
+		return nil
+	}
+	content, err := read(name + ".crt")
+	if err == nil {
+		err = st.parse(content)
+	}
+	if err != nil {
+		return fmt.Errorf("%s.crt cannot be used in its place: %w", name, err)
+	}
+	return nil
 }
 
 // loadTrustStore returns an empty store if none is set.

@@ -182,3 +182,18 @@ func FuzzMappingRules(f *testing.F) {
 		}
 	})
 }
+
+// A secret of the type kubernetes.io/tls has two files.
+func TestCertificateBesideKey(t *testing.T) {
+	files := map[string]string{"tls.key": "pkcs8.pem", "tls.crt": "cert.pem", "lone.key": "pkcs8.pem"}
+	load := func(name string) ([]tls.Certificate, error) {
+		read := func(name string) ([]byte, error) { return testFile(files[name]) }
+		return loadKeyStore(SettingsOf(map[string]string{"ssl.keystore.location": name}), read)
+	}
+	if chains, err := load("tls.key"); err != nil || len(chains) != 1 {
+		t.Error(len(chains), err)
+	}
+	if _, err := load("lone.key"); !strings.Contains(fmt.Sprint(err), "lone.crt") {
+		t.Error(err)
+	}
+}
