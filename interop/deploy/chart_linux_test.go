@@ -2,7 +2,9 @@ package deploy
 
 import (
 	"fmt"
+	"os"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -18,18 +20,21 @@ func template(t *testing.T, flags ...string) []string {
 func TestBadValues(t *testing.T) {
 	begin(t)
 	for values, reason := range map[string]string{
-		"image.repository=":              "push the image",
-		"replicas=3":                     "replicas",
-		"controllers.count=2":            "must be one of",
-		"controllers.count=5":            "add brokers",
-		"apply.topics[0].replicas=1":     "replicationFactor",
-		"auth.secret=s":                  "needs tls.secret",
-		"auth.users={a}":                 "need auth.secret",
-		"bucket.backup=true":             "bucket.url is missing",
-		"external.type=NodePort":         "anybody",
-		"brokers.drained={1}":            "would run",
-		`config.log\.dirs=/tmp`:          "derives",
-		`config.min\.insync\.replicas=4`: "brokers.count is 3",
+		"image.repository=":                                   "push the image",
+		"replicas=3":                                          "replicas",
+		"controllers.count=2":                                 "must be one of",
+		"controllers.count=5":                                 "add brokers",
+		"apply.topics[0].replicas=1":                          "replicationFactor",
+		"auth.secret=s":                                       "needs tls.secret",
+		"auth.users={a}":                                      "need auth.secret",
+		"bucket.backup=true":                                  "bucket.url is missing",
+		"external.type=NodePort":                              "anybody",
+		"brokers.drained={1}":                                 "would run",
+		`config.log\.dirs=/tmp`:                               "derives",
+		`config.min\.insync\.replicas=4`:                      "brokers.count is 3",
+		"fullnameOverride=Kafka":                              "becomes a host name",
+		"tls.caSecret=s":                                      "need tls.secret",
+		`pod.labels.app\.kubernetes\.io/name=a`:               "selectors",
 		"external.type=LoadBalancer,external.insecure=true":   "each of the 3 brokers",
 		"auth.secret=s,tls.secret=s,monitoring.operator=true": "must log in",
 	} {
@@ -44,6 +49,56 @@ func TestValuesOfTheManual(t *testing.T) {
 		flags = append(flags, "-f", file(t, block[1]))
 	}
 	contains(t, run(t, template(t, flags...)...), "auto.create.topics.enable=false", "principal: shop", `hostname":"k2.kafka.example.com`, "s3://my-bucket", "PodMonitor")
+}
+
+// Two clusters in the chart of an application share nothing with it or with each other.
+func TestSubchart(t *testing.T) {
+	begin(t)
+	parent := folder(t, map[string]string{"Chart.yaml": `{apiVersion: v2, name: shop, version: 1.0.0, dependencies: [
+{name: ottla, version: "*", alias: a}, {name: ottla, version: "*", alias: b, condition: b.enabled}]}`})
+	check(t, os.CopyFS(parent+"/charts/ottla", os.DirFS(chart)))
+	all := strings.ReplaceAll(read("testdata/secured.yaml"), "\n", "\n  ") + "image: {repository: ottla}\n  "
+	values := file(t, "global: {team: a}\na:\n  "+all+"fullnameOverride: kafka\nb:\n  "+all+"nameOverride: events\n  enabled: true")
+	rendered := run(t, peer(t, "helm"), "template", "app", parent, "-f", values)
+	for _, part := range strings.Split(rendered, "# Source: shop/charts/")[1:] {
+		own := map[byte]string{'a': "kafka", 'b': "app-events"}[part[0]]
+		_, text, _ := strings.Cut(part, "\n")
+		o := parse(text)[0]
+		if !strings.HasPrefix(o.text("metadata.name"), own) || regexp.MustCompile(`[ "/=@]app(["\s]|-\d|\.default)`).MatchString(text) {
+			t.Errorf("an object of %s has the name of the release:\n%.2000s", own, part)
+		}
+	}
+	contains(t, rendered, "kafka-0.kafka.default", "app-events-0.app-events.default")
+}
+
+// A release of an earlier version keeps its pods and volumes only with these.
+func TestNamesAndSelectorsStay(t *testing.T) {
+	begin(t)
+	set := parse(run(t, template(t, "--set", "pod.labels.team=shop")...)).all("StatefulSet").where("metadata.name", "ottla")
+	const labels = "map[app.kubernetes.io/component:broker app.kubernetes.io/instance:ottla app.kubernetes.io/name:ottla ottla/controllers:3-combined"
+	contains(t, set.text("spec.selector.matchLabels"), labels+"]")
+	contains(t, set.text("spec.template.metadata.labels"), labels+" team:shop]")
+}
+
+func TestTLSSecretOfKubernetes(t *testing.T) {
+	begin(t)
+	for values, ca := range map[string]string{"tls.caSecret=": "pair", "tls.caSecret=root": "root"} {
+		all := parse(run(t, template(t, "--set", "tls.secret=pair,tls.secretType=kubernetes.io/tls,monitoring.operator=true,"+values)...))
+		mounted := map[string]string{}
+		for _, v := range all.all("StatefulSet")[0].list("spec.template.spec.volumes") {
+			for _, item := range v.list("secret.items") {
+				mounted["/etc/ottla/"+v.text("name")+"/"+item.text("path")] = v.text("secret.secretName") + "/" + item.text("key")
+			}
+		}
+		for _, name := range []string{"broker.properties", "admin.properties"} {
+			stores := regexp.MustCompile(`(?s)keystore.location=(\S+).*truststore.location=(\S+)`).FindStringSubmatch(all.all("ConfigMap")[0].at("data")[name].(string))
+			got := []string{mounted[stores[1]], mounted[strings.TrimSuffix(stores[1], "key")+"crt"], mounted[stores[2]]}
+			if want := []string{"pair/tls.key", "pair/tls.crt", ca + "/ca.crt"}; !slices.Equal(got, want) || len(mounted) != len(want) {
+				t.Errorf("%s with %s reads %v of %v", name, values, got, mounted)
+			}
+		}
+		contains(t, all.all("PodMonitor")[0].text("spec.podMetricsEndpoints"), "key:ca.crt name:"+ca)
+	}
 }
 
 // startAPIServer returns the kubeconfig of a new API server.
@@ -109,6 +164,8 @@ func TestAPIServer(t *testing.T) {
 	run(t, upgrade("brokers.drained={3}")...)
 	refused(t, "from 3-combined to 1-combined", upgrade("controllers.count=1")...)
 	refused(t, "from 3-combined to 3-dedicated", upgrade("controllers.dedicated=true")...)
+	refused(t, "set fullnameOverride=ottla", upgrade("nameOverride=kafka")...)
+	run(t, upgrade("fullnameOverride=ottla,pod.labels.team=shop")...)
 	refused(t, "stop the nodes first", upgrade("tls.secret=tls")...)
 	run(t, kubectl("scale", "statefulset", "-l", "app.kubernetes.io/instance=ottla", "--replicas=0")...)
 	run(t, upgrade("tls.secret=tls")...)

@@ -1,5 +1,11 @@
 # docs/kubernetes.md has an example for each section.
 
+# The objects have the name of the release. As a subchart, set one of these. Neither can change after the installation.
+# The objects get this name instead.
+fullnameOverride: ""
+# The objects get the name RELEASE-nameOverride.
+nameOverride: ""
+
 image:
   # Required: where you have pushed the image of `make dist`.
   repository: ""
@@ -37,6 +43,10 @@ apply: {}
 tls:
   # A secret with ca.crt and tls-combined.pem (key and certificate). It turns on TLS everywhere.
   secret: ""
+  # kubernetes.io/tls: the secret has tls.crt and tls.key in place of tls-combined.pem.
+  secretType: ""
+  # A secret with ca.crt, if the one above has none.
+  caSecret: ""
   # The subject of that certificate. Whoever has this subject is a super user.
   nodeSubject: CN=ottla-node
 
@@ -87,6 +97,7 @@ serviceAccountAnnotations: {}
 pod:
   # required or preferred: whether the pods of a StatefulSet must be on different machines.
   antiAffinity: preferred
+  labels: {}
   annotations: {}
   nodeSelector: {}
   tolerations: []

@@ -1,8 +1,8 @@
 {{- define "ottla.stores" -}}
 ssl.keystore.type=PEM
-ssl.keystore.location=/etc/ottla/tls/tls-combined.pem
+ssl.keystore.location=/etc/ottla/tls/{{ if .Values.tls.secretType }}tls.key{{ else }}tls-combined.pem{{ end }}
 ssl.truststore.type=PEM
-ssl.truststore.location=/etc/ottla/tls/ca.crt
+ssl.truststore.location=/etc/ottla/{{ if .Values.tls.caSecret }}ca{{ else }}tls{{ end }}/ca.crt
 {{- end -}}
 
 {{/* The settings of all nodes. Those of .Values.config come last, and win. */}}

@@ -1,3 +1,8 @@
+{{/* The beginning of all names. It is also the label instance, so that clusters in one release select only their own pods. */}}
+{{- define "ottla.fullname" -}}
+{{- with .Values.fullnameOverride }}{{ . }}{{ else }}{{ .Release.Name }}{{ with .Values.nameOverride }}-{{ . }}{{ end }}{{ end -}}
+{{- end -}}
+
 {{- define "ottla.controllers" -}}
 {{- with .Values.controllers -}}
 {{- if ne (toString .count) "auto" }}{{ .count }}{{ else if or .dedicated (ge (int $.Values.brokers.count) 3) }}3{{ else }}1{{ end -}}
@@ -12,14 +17,14 @@
 {{- define "ottla.sets" -}}
 {{- $domain := printf "%s.svc.%s" .Release.Namespace .Values.clusterDomain -}}
 broker:
-  name: {{ quote .Release.Name }}
-  domain: {{ .Release.Name }}.{{ $domain }}
+  name: {{ include "ottla.fullname" . | quote }}
+  domain: {{ include "ottla.fullname" . }}.{{ $domain }}
   count: {{ .Values.brokers.count }}
   firstID: 0
 {{- if .Values.controllers.dedicated }}
 controller:
-  name: {{ .Release.Name }}-controller
-  domain: {{ .Release.Name }}-controller.{{ $domain }}
+  name: {{ include "ottla.fullname" . }}-controller
+  domain: {{ include "ottla.fullname" . }}-controller.{{ $domain }}
   count: {{ include "ottla.controllers" . }}
   firstID: 1000
 {{- end }}
@@ -35,7 +40,7 @@ controller:
 
 {{/* Labels, for use between braces. */}}
 {{- define "ottla.labels" -}}
-app.kubernetes.io/name: ottla, app.kubernetes.io/instance: {{ quote .Release.Name }}
+app.kubernetes.io/name: ottla, app.kubernetes.io/instance: {{ include "ottla.fullname" . | quote }}
 {{- end -}}
 
 {{- define "ottla.metadata" -}}

@@ -1,8 +1,17 @@
 {{- /* Refuses values that cannot work or would lose data. It renders nothing. */ -}}
 {{- $v := .Values }}
 {{- $brokers := int $v.brokers.count }}
-{{- if not (regexMatch "^[a-z][-a-z0-9]{0,39}$" .Release.Name) }}
-  {{- fail "the name of the release becomes a host name: begin with a letter, and use at most 40 letters, digits and hyphens" }}
+{{- $name := include "ottla.fullname" . }}
+{{- if not (regexMatch "^[a-z]([-a-z0-9]{0,38}[a-z0-9])?$" $name) }}
+  {{- fail (printf "the name %s becomes a host name: give the release or fullnameOverride one of at most 40 small letters, digits and inner hyphens that begins with a letter" $name) }}
+{{- end }}
+{{- range list "app.kubernetes.io/name" "app.kubernetes.io/instance" "app.kubernetes.io/component" "ottla/controllers" }}
+  {{- if hasKey ($v.pod.labels | default dict) . }}
+    {{- fail (printf "pod.labels has %s, which the chart's selectors use: remove it" .) }}
+  {{- end }}
+{{- end }}
+{{- if and (or $v.tls.secretType $v.tls.caSecret) (not $v.tls.secret) }}
+  {{- fail "tls.secretType and tls.caSecret need tls.secret: without it TLS is off" }}
 {{- end }}
 {{- if and (not $v.controllers.dedicated) (gt (include "ottla.controllers" . | int) $brokers) }}
   {{- fail "controllers.count is above brokers.count: add brokers, or set controllers.dedicated=true" }}
@@ -52,8 +61,20 @@
 {{- end }}
 
 {{- /* lookup finds nothing under helm template. A volume outlives its release. */}}
-{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace .Release.Name }}
-{{- $volume := lookup "v1" "PersistentVolumeClaim" .Release.Namespace (printf "data-%s-0" .Release.Name) }}
+{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace $name }}
+{{- $volume := lookup "v1" "PersistentVolumeClaim" .Release.Namespace (printf "data-%s-0" $name) }}
+{{- /* Under another name the cluster would start with empty volumes. ottla/chart tells aliases apart. */}}
+{{- if and .Release.IsUpgrade (not $running) }}
+  {{- range (lookup "apps/v1" "StatefulSet" .Release.Namespace "").items }}
+    {{- $notes := .metadata.annotations | default dict }}
+    {{- if and (hasKey $notes "ottla/count") (eq (get $notes "meta.helm.sh/release-name") $.Release.Name) (has (get $notes "ottla/chart") (list "" $.Chart.Name)) }}
+      {{- $old := get .metadata.labels "app.kubernetes.io/instance" }}
+      {{- if ne $old $name }}
+        {{- fail (printf "the cluster %s cannot be renamed to %s, which would have no data: set fullnameOverride=%s" $old $name $old) }}
+      {{- end }}
+    {{- end }}
+  {{- end }}
+{{- end }}
 {{- range list (dig "spec" "selector" "matchLabels" dict $running) (dig "metadata" "labels" dict $volume) }}
   {{- $quorum := get . "ottla/controllers" }}
   {{- if and $quorum (ne $quorum (include "ottla.quorum" $)) }}
@@ -67,7 +88,7 @@
     {{- end }}
   {{- end }}
   {{- if and (gt (int .spec.replicas) 0) (ne (dig "metadata" "annotations" "ottla/protocol" "" .) (include "ottla.clientProtocol" $)) }}
-    {{- fail (printf "a roll cannot turn tls or auth on or off: stop the nodes first with 'kubectl scale statefulset -n %s -l app.kubernetes.io/instance=%s --replicas 0'" $.Release.Namespace $.Release.Name) }}
+    {{- fail (printf "a roll cannot turn tls or auth on or off: stop the nodes first with 'kubectl scale statefulset -n %s -l app.kubernetes.io/instance=%s --replicas 0'" $.Release.Namespace $name) }}
   {{- end }}
 {{- end }}
 {{- range $v.brokers.drained }}

@@ -2,7 +2,7 @@
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ include "ottla.fullname" . }}
   {{ include "ottla.metadata" . }}
 data:
   broker.properties: |

@@ -1,11 +1,11 @@
 {{- if .Values.monitoring.operator }}
-{{- $job := printf "ottla/%s/%s" .Release.Namespace .Release.Name }}
+{{- $job := printf "ottla/%s/%s" .Release.Namespace (include "ottla.fullname" .) }}
 {{- $labels := merge (printf "{%s}" (include "ottla.labels" .) | fromYaml) .Values.monitoring.labels | toJson }}
 ---
 apiVersion: monitoring.coreos.com/v1
 kind: PodMonitor
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ include "ottla.fullname" . }}
   namespace: {{ quote .Release.Namespace }}
   labels: {{ $labels }}
 spec:
@@ -21,7 +21,7 @@ spec:
       tlsConfig:
         serverName: {{ (include "ottla.sets" $ | fromYaml).broker.domain }}
         ca:
-          secret: {name: {{ quote . }}, key: ca.crt}
+          secret: {name: {{ $.Values.tls.caSecret | default . | quote }}, key: ca.crt}
       {{- end }}
       {{- with .Values.monitoring.secret }}
       basicAuth:
@@ -32,7 +32,7 @@ spec:
 apiVersion: monitoring.coreos.com/v1
 kind: PrometheusRule
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ include "ottla.fullname" . }}
   namespace: {{ quote .Release.Namespace }}
   labels: {{ $labels }}
 spec:
@@ -43,7 +43,7 @@ spec:
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: {{ .Release.Name }}-dashboard
+  name: {{ include "ottla.fullname" . }}-dashboard
   namespace: {{ quote .Release.Namespace }}
   labels: { {{ include "ottla.labels" . }}, grafana_dashboard: "1" }
 data:

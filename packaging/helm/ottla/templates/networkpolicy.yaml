@@ -2,7 +2,7 @@
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ include "ottla.fullname" . }}
   {{ include "ottla.metadata" . }}
 spec:
   podSelector:

@@ -1,6 +1,6 @@
 apiVersion: v1
 kind: ServiceAccount
 metadata:
-  name: {{ .Release.Name }}
+  name: {{ include "ottla.fullname" . }}
   {{ include "ottla.metadata" . }}
   annotations: {{ toJson .Values.serviceAccountAnnotations }}

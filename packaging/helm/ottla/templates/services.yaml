@@ -21,7 +21,7 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ .Release.Name }}-http
+  name: {{ include "ottla.fullname" . }}-http
   {{ include "ottla.metadata" . }}
 spec:
   # A login to the console lives on one node.
@@ -38,7 +38,7 @@ spec:
 apiVersion: v1
 kind: Service
 metadata:
-  name: {{ $.Release.Name }}-{{ $i }}-external
+  name: {{ include "ottla.fullname" $ }}-{{ $i }}-external
   {{ include "ottla.metadata" $ }}
   annotations: {{ toJson $external.annotations | replace "{host}" $host }}
 spec:
@@ -49,7 +49,7 @@ spec:
   loadBalancerSourceRanges: {{ toJson . }}
   {{- end }}
   selector:
-    statefulset.kubernetes.io/pod-name: {{ $.Release.Name }}-{{ $i }}
+    statefulset.kubernetes.io/pod-name: {{ include "ottla.fullname" $ }}-{{ $i }}
   ports:
     - name: tcp-external
       port: 9094

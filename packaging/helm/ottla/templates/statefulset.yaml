@@ -6,7 +6,11 @@
 {{- $labels := printf "%s, app.kubernetes.io/component: %s" (include "ottla.labels" $) $role }}
 {{- $settings := list (include "ottla.common" $) }}
 {{- $secrets := dict }}
-{{- with $v.tls.secret }}{{ $_ := set $secrets "tls" (list . "ca.crt" "tls-combined.pem") }}{{ end }}
+{{- with $v.tls.secret }}
+  {{- $files := ternary (list "tls-combined.pem") (list "tls.crt" "tls.key") (empty $v.tls.secretType) }}
+  {{- $_ := set $secrets "tls" (concat (ternary (list . "ca.crt") (list .) (empty $v.tls.caSecret)) $files) }}
+{{- end }}
+{{- with $v.tls.caSecret }}{{ $_ := set $secrets "ca" (list . "ca.crt") }}{{ end }}
 {{- if $broker }}
   {{- $settings = list $settings (include "ottla.bucket" $) (include "ottla.apply" $) (include "ottla.broker" (list $ 0)) $v.external.hosts }}
   {{- with $v.auth.secret }}{{ $_ := set $secrets "users" (prepend (concat $v.auth.superUsers $v.auth.users | uniq) .) }}{{ end }}
@@ -19,6 +23,7 @@ metadata:
   name: {{ $set.name }}
   {{ include "ottla.metadata" $ }}
   annotations:
+    ottla/chart: {{ quote $.Chart.Name }}
     ottla/count: {{ quote $set.count }}
     ottla/protocol: {{ include "ottla.clientProtocol" $ }}
 spec:
@@ -32,10 +37,11 @@ spec:
     matchLabels: { {{ $labels }}, ottla/controllers: {{ include "ottla.quorum" $ }} }
   template:
     metadata:
-      labels: { {{ $labels }}, ottla/controllers: {{ include "ottla.quorum" $ }} }
+      labels: { {{ $labels }}, ottla/controllers: {{ include "ottla.quorum" $ }}
+        {{- range $key, $value := $v.pod.labels }}, {{ quote $key }}: {{ quote $value }}{{ end }} }
       annotations: {{ merge (dict "ottla/settings" (toJson $settings | sha256sum)) $v.pod.annotations | toJson }}
     spec:
-      serviceAccountName: {{ $.Release.Name }}
+      serviceAccountName: {{ include "ottla.fullname" $ }}
       automountServiceAccountToken: false
       # The variables of a service named kafka or ottla would be read as settings.
       enableServiceLinks: false
@@ -137,7 +143,7 @@ spec:
         - name: tmp
           emptyDir: {}
         - name: config
-          configMap: {name: {{ $.Release.Name }} }
+          configMap: {name: {{ include "ottla.fullname" $ }} }
         {{- range $volume, $nameAndKeys := $secrets }}
         - name: {{ $volume }}
           secret:
