@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/go-json-experiment/json"
@@ -64,7 +65,29 @@ func (c *call) decode(v any) error {
 
 // unmarshal refuses unknown fields: a misspelled "value" would write a tombstone.
 func unmarshal(text []byte, v any) error {
-	return jsonError(json.Unmarshal(text, v, json.RejectUnknownMembers(true)))
+	return jsonError(json.Unmarshal(text, v, json.RejectUnknownMembers(true), quotedNumbers))
+}
+
+// quotedNumbers lets each number of a request be in quotes, as templates and shells write it.
+// Keys and values of records are not decoded with it.
+var quotedNumbers = json.WithUnmarshalers(json.JoinUnmarshalers(
+	json.UnmarshalFromFunc(readQuoted[int16]), json.UnmarshalFromFunc(readQuoted[uint16]),
+	json.UnmarshalFromFunc(readQuoted[int32]), json.UnmarshalFromFunc(readQuoted[int64]),
+))
+
+func readQuoted[T int16 | uint16 | int32 | int64](d *jsontext.Decoder, number *T) error {
+	if d.PeekKind() != '"' {
+		return errors.ErrUnsupported // the library reads it
+	}
+	text, err := d.ReadValue()
+	if err != nil {
+		return err
+	}
+	n, err := strconv.ParseInt(string(unquote(text)), 10, 64)
+	if *number = T(n); err != nil || int64(*number) != n {
+		return fmt.Errorf("%.40s is no whole number in the range of %T", text, *number)
+	}
+	return nil
 }
 
 // jsonError words an error of the library in terms of the request.

@@ -4,6 +4,7 @@ info:
   version: "1"
   description: >-
     Versions 2 and 3 of the API of Confluent's REST Proxy, a read without a session, and server-sent events.
+    A number in the body of a request may be in quotes.
     The paths of version 3 are also served below /kafka. Ottla's docs/rest.md has the limits and guarantees.
   license: {name: Apache-2.0, identifier: Apache-2.0}
 security: [{}, {basic: []}, {bearer: []}, {certificate: []}]
@@ -701,6 +702,9 @@ components:
   schemas:
     Index: {type: integer, format: int32, minimum: 0}
     Count: {type: integer, format: int64, minimum: 0}
+    GivenIndex: {anyOf: [{$ref: "#/components/schemas/Index"}, {$ref: "#/components/schemas/QuotedNumber"}]}
+    GivenCount: {anyOf: [{$ref: "#/components/schemas/Count"}, {$ref: "#/components/schemas/QuotedNumber"}]}
+    QuotedNumber: {type: string, pattern: "^[0-9]+$", description: "A request may have a number in quotes. A response never has."}
     Names: {type: array, items: {type: string}}
     Empty: {type: array, maxItems: 0}
     Setting: {type: [string, number, boolean]}
@@ -797,9 +801,9 @@ components:
       required: [records]
       properties:
         key_schema: {type: string}
-        key_schema_id: {$ref: "#/components/schemas/Index"}
+        key_schema_id: {$ref: "#/components/schemas/GivenIndex"}
         value_schema: {type: string}
-        value_schema_id: {$ref: "#/components/schemas/Index"}
+        value_schema_id: {$ref: "#/components/schemas/GivenIndex"}
         records: {type: array, minItems: 1, maxItems: 10000, items: {$ref: "#/components/schemas/NewRecordV2"}}
     NewRecordV2:
       type: object
@@ -807,7 +811,7 @@ components:
       properties:
         key: {$ref: "#/components/schemas/Data"}
         value: {$ref: "#/components/schemas/Data"}
-        partition: {$ref: "#/components/schemas/Index"}
+        partition: {$ref: "#/components/schemas/GivenIndex"}
     ProduceResponse:
       type: object
       required: [offsets, key_schema_id, value_schema_id]
@@ -859,7 +863,7 @@ components:
       required: [topic, partition]
       properties:
         topic: {type: string}
-        partition: {$ref: "#/components/schemas/Index"}
+        partition: {$ref: "#/components/schemas/GivenIndex"}
     Offsets:
       type: object
       additionalProperties: false
@@ -872,15 +876,15 @@ components:
       required: [topic, partition, offset]
       properties:
         topic: {type: string}
-        partition: {$ref: "#/components/schemas/Index"}
-        offset: {$ref: "#/components/schemas/Count"}
+        partition: {$ref: "#/components/schemas/GivenIndex"}
+        offset: {$ref: "#/components/schemas/GivenCount"}
         metadata: {type: string}
     RecordV3:
       type: object
       additionalProperties: false
       properties:
         id: {$ref: "#/components/schemas/Setting"}
-        partition_id: {$ref: "#/components/schemas/Index"}
+        partition_id: {$ref: "#/components/schemas/GivenIndex"}
         headers: {type: array, items: {$ref: "#/components/schemas/Header"}}
         key: {$ref: "#/components/schemas/DataV3"}
         value: {$ref: "#/components/schemas/DataV3"}
@@ -892,8 +896,8 @@ components:
         type: {$ref: "#/components/schemas/TypeV3"}
         subject: {type: string}
         subject_name_strategy: {enum: [TOPIC_NAME, RECORD_NAME, TOPIC_RECORD_NAME]}
-        schema_id: {$ref: "#/components/schemas/Index"}
-        schema_version: {$ref: "#/components/schemas/Index"}
+        schema_id: {$ref: "#/components/schemas/GivenIndex"}
+        schema_version: {$ref: "#/components/schemas/GivenIndex"}
         schema: {type: string}
         data: {$ref: "#/components/schemas/Data"}
     DeliveryReport:
@@ -946,8 +950,8 @@ components:
       required: [topic_name]
       properties:
         topic_name: {type: string}
-        partitions_count: {$ref: "#/components/schemas/Index"}
-        replication_factor: {$ref: "#/components/schemas/Index"}
+        partitions_count: {$ref: "#/components/schemas/GivenIndex"}
+        replication_factor: {$ref: "#/components/schemas/GivenIndex"}
         replicas_assignments: {type: array, items: {$ref: "#/components/schemas/Assignment"}}
         configs: {type: array, items: {$ref: "#/components/schemas/ConfigChange"}}
         validate_only: {type: boolean}
@@ -956,14 +960,14 @@ components:
       additionalProperties: false
       required: [partition_id, broker_ids]
       properties:
-        partition_id: {$ref: "#/components/schemas/Index"}
-        broker_ids: {type: array, items: {$ref: "#/components/schemas/Index"}}
+        partition_id: {$ref: "#/components/schemas/GivenIndex"}
+        broker_ids: {type: array, items: {$ref: "#/components/schemas/GivenIndex"}}
     PartitionCount:
       type: object
       additionalProperties: false
       required: [partitions_count]
       properties:
-        partitions_count: {$ref: "#/components/schemas/Index"}
+        partitions_count: {$ref: "#/components/schemas/GivenIndex"}
     ConfigChanges:
       type: object
       additionalProperties: false

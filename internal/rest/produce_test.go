@@ -19,7 +19,7 @@ func TestProduce(t *testing.T) {
 
 	u.expect(`POST /topics/t {"records":[{"value":1},{"valeu":2}]}`, 422, "records[1].valeu: unknown field")
 	u.expect(`POST /topics/t {"records":[{"value":1},{"value":[1,]}]}`, 400, "records[1].value")
-	u.expect(`POST /topics/t {"records":[{"value":1},{"partition":"0"}]}`, 422, "records[1].partition")
+	u.expect(`POST /topics/t {"records":[{"value":1},{"partition":"one"}]}`, 422, "records[1].partition")
 	u.expect(`POST /topics/t {"records":[{"value":1},{"partition":1}]}`, 404, "40402", "records[1]")
 	u.expect(`POST /topics/t {"records":[{"value":1},null]}`, 422, "records[1]")
 	u.expect(`POST /topics/t {"records":[{"value":1,"value":2}]}`, 400, "records[0].value")
@@ -123,4 +123,26 @@ func TestTopics(t *testing.T) {
 	u.expect("DELETE ~/topics/t", 404)
 	u.expect("GET /openapi.yaml", 200, "openapi: 3")
 	u.expect("GET /subjects", 200, "[]")
+}
+
+func TestQuotedNumbers(t *testing.T) {
+	t.Parallel()
+	u := start(t, nil)
+	u.expect(`POST ~/topics {"topic_name":"t","partitions_count":"2","replication_factor":"1"}`, 201, `"partitions_count":2`)
+	u.expect(`POST ~/topics {"topic_name":"a","replicas_assignments":[{"partition_id":"0","broker_ids":["1"]}]}`, 201)
+	u.expect(`PATCH ~/topics/t {"partitions_count":"3"}`, 200, `"partitions_count":3`)
+	avro := u.format("avro")
+	avro.expect(`POST /topics/t {"value_schema":"\"string\"","records":[{"value":"5","partition":"2"}]}`, 200, `"partition":2`)
+	avro.expect(`POST /topics/t {"key_schema_id":"1","value_schema_id":"1","records":[{"key":"k","value":"6","partition":2}]}`, 200, `"offset":1`)
+	u.expect(`POST ~/topics/t/records {"partition_id":"2","key":{"schema_id":"1","subject":"t-value","data":"k"},"value":{"schema_version":"1","data":"7"}}`, 200, `"offset":2`)
+	u.expect(`POST ~/topics/t/records:batch {"entries":[{"id":"a","partition_id":"1"}]}`, 207, `"partition_id":1`)
+	in := u.consumer("a", "avro", "")
+	in.expect(`POST /assignments {"partitions":[{"topic":"t","partition":"2"}]}`, 204)
+	in.expect(`POST /positions {"offsets":[{"topic":"t","partition":"2","offset":"2"}]}`, 204)
+	in.expect("GET /records?timeout=60000", 200, `"value":"7"`) // data keeps its quotes
+
+	for _, bad := range []string{`""`, `"1.5"`, `" 1"`, `"0x1"`, `"4294967297"`} {
+		u.expect(`POST /topics/t {"records":[{"partition":`+bad+`}]}`, 422, "records[0].partition", "whole number")
+		u.expect(`POST ~/topics/t/records {"partition_id":`+bad+`}`, 422, "partition_id", "whole number")
+	}
 }

@@ -55,7 +55,7 @@ func (req *produceRequest) parse() error {
 	targets := []any{&req.keySchema.text, &req.keySchema.id, &req.valueSchema.text, &req.valueSchema.id}
 	err := eachField(d, requestFields, func(i int) error {
 		if i < len(targets) {
-			return json.UnmarshalDecode(d, targets[i])
+			return json.UnmarshalDecode(d, targets[i], quotedNumbers)
 		}
 		return eachItem(d, req.parseRecord)
 	})
@@ -74,7 +74,7 @@ func (req *produceRequest) parseRecord() error {
 	targets := []*[]byte{&r.Key, &r.Value}
 	return eachField(d, recordFields, func(i int) error {
 		if i == len(targets) {
-			return json.UnmarshalDecode(d, &r.wanted)
+			return json.UnmarshalDecode(d, &r.wanted, quotedNumbers)
 		}
 		text, err := d.ReadValue()
 		end := int(d.InputOffset())
