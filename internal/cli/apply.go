@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"path/filepath"
 	"strings"
 	"sync"
 
@@ -19,24 +18,6 @@ import (
 	"ottla/internal/manifest"
 	"ottla/internal/protocol"
 )
-
-const maxManifestBytes = 64 << 20
-
-// ManifestParser is manifest.Parse or manifest.ParseValid.
-type ManifestParser func([]byte, manifest.Sources) (*manifest.Manifest, error)
-
-// ReadManifest reads the file of apply, or standard input for "-".
-func (s Streams) ReadManifest(file string, parser ManifestParser) (m *manifest.Manifest, err error) {
-	parse := func(content []byte) (*manifest.Manifest, error) {
-		return parser(content, manifest.Sources{Dir: filepath.Dir(file), ReadFile: s.ReadFile, Getenv: s.Getenv})
-	}
-	if file == "-" {
-		m, err = parseStdin(s, maxManifestBytes, parse)
-	} else {
-		m, err = parseFile(s, file, parse)
-	}
-	return m, usage(err)
-}
 
 // applier is the command apply.
 type applier struct {
@@ -52,15 +33,13 @@ func (a *App) apply() *cobra.Command {
 		Use:   "apply -f FILE",
 		Short: "Bring topics, configs, users, ACLs, quotas and schemas to the state of a file",
 		Long: "Compare a YAML file with the cluster and show the plan. --execute runs it, unless the cluster refuses a part.\n" +
+			"-f may be repeated, and also takes a folder and Strimzi's KafkaTopic resources.\n" +
 			"Nothing is deleted without --prune. 'ottla export' writes such a file:\n\n" +
 			"  topics:\n    - name: orders\n      partitions: 6\n      configs: {retention.ms: 30 days}",
-		Args:    usageArgs(cobra.NoArgs),
-		Example: example("ottla apply -f cluster.yaml\nottla apply -f cluster.yaml --execute"),
+		Args:    usageArgs(p.checkArgs),
+		Example: example("ottla apply -f cluster.yaml\nottla apply -f cluster.yaml --execute\nottla apply -f topics/ --prune --prune-prefix shop."),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if len(p.files) != 1 {
-				return usagef("name one file with -f")
-			}
-			m, err := a.ReadManifest(p.files[0], manifest.Parse)
+			m, err := a.ReadManifest(manifest.ParseFiles, p.files...)
 			if err != nil {
 				return err
 			}
@@ -71,12 +50,31 @@ func (a *App) apply() *cobra.Command {
 	f := cmd.Flags()
 	p.link = a.linkFlags(f)
 	p.registry = p.registryFlag(f)
-	f.StringArrayVarP(&p.files, "file", "f", nil, "YAML `file` with the wanted state; - is standard input")
+	f.StringArrayVarP(&p.files, "file", "f", nil, "YAML `file` with the wanted state, or a folder of them; - is standard input (repeatable)")
 	f.BoolVar(&p.execute, "execute", false, "run the plan")
 	f.BoolVar(&p.options.Prune, "prune", false, "delete what a section of the file does not list")
+	f.StringArrayVar(&p.options.PrunePrefixes, "prune-prefix", nil, "limit --prune to the names that begin with this `prefix` (repeatable)")
 	f.BoolVar(&p.options.ResetPasswords, "reset-passwords", false, "set the passwords without comparing them")
-	f.Var(&p.throttle, "throttle", "bytes per second that each broker may send and receive for new replicas, such as 50M (default: no limit)")
+	f.Var(&p.throttle, "throttle", "bytes per second that each broker may send and receive for new replicas, such as 50MiB (default: no limit)")
 	return cmd
+}
+
+func (p *applier) checkArgs(_ *cobra.Command, args []string) error {
+	switch {
+	case len(args) > 0: // as after -f *.yaml
+		return fmt.Errorf("each file needs its own -f: write -f before %s, or name the folder", args[0])
+	case len(p.files) == 0:
+		return errors.New("name a file or a folder with -f")
+	}
+	for _, prefix := range p.options.PrunePrefixes {
+		switch {
+		case strings.TrimSpace(prefix) == "": // as from a variable that is not set
+			return errors.New("--prune-prefix is empty, which would prune everything: give a prefix, or leave the flag out")
+		case strings.Contains(prefix, "*"):
+			return fmt.Errorf("--prune-prefix %s: give the beginning of the names, without *", prefix)
+		}
+	}
+	return nil
 }
 
 func (p *applier) apply(ctx context.Context, m *manifest.Manifest) error {

@@ -119,13 +119,21 @@ func (p *Plan) compareACLs(ctx context.Context) error {
 	}
 	missing = p.creatable(missing)
 	p.warnOfClosing(current, missing)
-	unlisted := slices.DeleteFunc(current, func(b acl.Binding) bool { return listed[b] || !p.prunes() })
+	unlisted := slices.DeleteFunc(current, func(b acl.Binding) bool { return listed[b] || !p.owns(resourceName(b)) || !p.prunes() })
 	// A denial comes before and goes after the permissions that it limits.
 	slices.SortStableFunc(missing, func(a, b acl.Binding) int { return cmp.Compare(a.Permission, b.Permission) })
 	slices.SortStableFunc(unlisted, func(a, b acl.Binding) int { return cmp.Compare(b.Permission, a.Permission) })
 	p.changeACLs(Create, p.phaseOfACLs(missing), missing, client.CreateACLs)
 	p.changeACLs(Delete, revoking, unlisted, client.DeleteACLs)
 	return nil
+}
+
+// resourceName is empty for the cluster, whose fixed name could begin with a team's prefix.
+func resourceName(b acl.Binding) string {
+	if b.Type == acl.Cluster {
+		return ""
+	}
+	return b.Name
 }
 
 // aclsPerRequest keeps a request well below the limits of a controller.

@@ -29,8 +29,25 @@ func decode(content []byte, m *Manifest) error {
 	return firstMistake(d.Decode(m))
 }
 
-// mergeTag is that of the key <<.
-const mergeTag = "!!merge"
+const (
+	mergeTag = "!!merge" // that of the key <<
+	nullTag  = "!!null"
+)
+
+// readDocuments returns the documents of a file that are not empty.
+func readDocuments(content []byte) (all []*yaml.Node, _ error) {
+	text, err := textfile.DecodeUnicode(content)
+	for d := yaml.NewDecoder(bytes.NewReader(text)); err == nil; {
+		var n yaml.Node
+		if err = d.Decode(&n); err == nil && n.Content[0].Tag != nullTag {
+			all = append(all, n.Content[0])
+		}
+	}
+	if errors.Is(err, io.EOF) {
+		return all, nil
+	}
+	return nil, err
+}
 
 func readDocument(content []byte) (root *yaml.Node, text []byte, err error) {
 	if text, err = textfile.DecodeUnicode(content); err == nil {
@@ -53,8 +70,8 @@ func onlyDocument(text []byte) (*yaml.Node, error) {
 			return first.Content[0], nil
 		case err != nil:
 			return nil, err
-		case next.Content[0].Tag != "!!null":
-			return nil, fmt.Errorf("line %d: a second document begins: merge it into the first", next.Line)
+		case next.Content[0].Tag != nullTag:
+			return nil, fmt.Errorf("line %d: a second document begins: merge it into the first, or give it a file of its own", next.Line)
 		}
 	}
 }
@@ -81,7 +98,7 @@ func checkForm(n *yaml.Node, t reflect.Type, name string) error {
 
 // expected describes the values of a type, unless n is one.
 func expected(n *yaml.Node, t reflect.Type) string {
-	fits, what := n.Kind == yaml.ScalarNode && n.Tag != "!!null", "one text or number; put it in quotes if it is empty or has brackets"
+	fits, what := n.Kind == yaml.ScalarNode && n.Tag != nullTag, "one text or number; put it in quotes if it is empty or has brackets"
 	switch kind := t.Kind(); {
 	case kind == reflect.Struct, kind == reflect.Map:
 		fits, what = n.Kind == yaml.MappingNode, `pairs of "name: value"`

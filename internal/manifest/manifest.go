@@ -1,6 +1,6 @@
 // Package manifest brings a Kafka cluster to the state of a YAML file, and writes that file.
 //
-// Parse reads the file. NewPlan compares it with the cluster, and Plan.Execute makes the
+// ParseFiles reads one or more files. NewPlan compares them with the cluster, and Plan.Execute makes the
 // changes. Export does the reverse. Each section of the file has a Go file with its type,
 // its checks, its comparison and its export. Startup applies a file when a node starts.
 //
@@ -31,6 +31,7 @@ type Manifest struct {
 	Keep    Keep             `yaml:"keep,omitempty"`
 
 	rejected rejected
+	unread   string // see SetUnread
 }
 
 // section is a list that is written even if it is empty.

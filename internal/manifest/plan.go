@@ -34,6 +34,8 @@ type Options struct {
 
 	// Prune deletes what a section of the manifest does not list.
 	Prune bool
+	// PrunePrefixes, if there are any, limit that to the names that begin with one of them.
+	PrunePrefixes []string
 	// ResetPasswords sets the passwords without comparing them.
 	ResetPasswords bool
 	// Unattended is set by Startup.
@@ -144,6 +146,10 @@ const (
 
 // NewPlan compares a manifest with the cluster, and lets the cluster validate each change.
 func NewPlan(ctx context.Context, m *Manifest, o Options) (*Plan, error) {
+	if o.Prune && m.unread != "" {
+		return nil, &client.InputError{Err: fmt.Errorf("nothing is pruned while files are not read: %s; rename them to NAME.yaml, "+
+			"name them with -f, or move them out of the folder", printable(m.unread))}
+	}
 	p, err := compare(ctx, m, o)
 	if err != nil {
 		return nil, err
@@ -194,13 +200,17 @@ func (p *Plan) validate(ctx context.Context) {
 }
 
 func newPlan(ctx context.Context, m *Manifest, o Options) *Plan {
-	return &Plan{
+	p := &Plan{
 		Changes: []*Change{}, Warnings: []string{}, options: o, manifest: m,
 		brokers:        sync.OnceValue(func() brokers { return readBrokers(ctx, o) }),
 		defaults:       sync.OnceValues(func() (client.Defaults, error) { return readDefaults(ctx, o) }),
 		proposal:       client.Proposal{Topics: map[string]client.ConfigChange{}},
 		missingDenials: slices.Clone(m.rejected.denials),
 	}
+	if m.unread != "" {
+		p.warnf("files that are hidden or do not end in .yaml or .yml are not read: %s", m.unread)
+	}
+	return p
 }
 
 func compare(ctx context.Context, m *Manifest, o Options) (*Plan, error) {
@@ -256,6 +266,12 @@ func (p *Plan) prunes() bool {
 		p.Unlisted++
 	}
 	return p.options.Prune
+}
+
+// owns tells whether pruning reaches a name. What has none, such as the cluster, is in no prefix.
+func (p *Plan) owns(name string) bool {
+	prefixes := p.options.PrunePrefixes
+	return len(prefixes) == 0 || slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 }
 
 // refuse plans a change that is impossible.

@@ -45,6 +45,9 @@ func (q *Quota) entity() (entity kadm.ClientQuotaEntity, name string) {
 	return entity, strings.Join(words, " ")
 }
 
+// owner returns the name by which a prefix selects a quota.
+func (q *Quota) owner() string { return *cmp.Or(q.User, q.ClientID, new("")) }
+
 func (q *Quota) resolve(Sources) (string, error) {
 	_, name := q.entity()
 	switch {
@@ -130,6 +133,9 @@ func (p *Plan) compareQuotas(ctx context.Context) error {
 	slices.SortStableFunc(names, func(a, b string) int { return byPrecedence(current[b], current[a]) })
 	for _, name := range names {
 		q, removed := current[name], map[string]float64{}
+		if !p.owns(q.owner()) {
+			continue
+		}
 		for key := range q.values {
 			removed[key] = 0
 		}

@@ -65,7 +65,7 @@ func (s schemaPlan) compareLevel(ctx context.Context, subject, want string) erro
 	now, err := readLevel(ctx, s.registry, subject)
 	// A run that is killed in registerUnchecked leaves NONE.
 	leftOver := now == "NONE" && slices.ContainsFunc(s.subjects[subject], func(v *version) bool { return v.Unchecked })
-	if err != nil || now == want || want == "" && !leftOver && !s.prunes() {
+	if err != nil || now == want || want == "" && !leftOver && (!s.owns(subject) || !s.prunes()) {
 		s.levels[subject] = now
 		return err
 	}

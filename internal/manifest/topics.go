@@ -21,6 +21,10 @@ type Topic struct {
 	Partitions        int32   `yaml:"partitions,omitempty"`
 	ReplicationFactor int16   `yaml:"replicationFactor,omitempty"`
 	Configs           Configs `yaml:"configs,omitempty"`
+
+	// unmanaged is the annotation by which a KafkaTopic is neither changed nor pruned.
+	unmanaged      string
+	strimziCluster string
 }
 
 func (t *Topic) resolve(Sources) (string, error) {
@@ -69,9 +73,10 @@ func (p *Plan) compareTopics(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	p.warnOfStrimziClusters()
 	var existing []string
 	for _, t := range p.manifest.Topics {
-		if _, ok := current[t.Name]; ok {
+		if _, ok := current[t.Name]; ok && t.unmanaged == "" {
 			existing = append(existing, t.Name)
 		}
 	}
@@ -80,9 +85,12 @@ func (p *Plan) compareTopics(ctx context.Context) error {
 		return err
 	}
 	for _, t := range p.manifest.Topics {
-		if now, ok := current[t.Name]; ok {
+		switch now, exists := current[t.Name]; {
+		case t.unmanaged != "":
+			p.warnf("topic %s is left as it is, because it has %s", t.Name, t.unmanaged)
+		case exists:
 			p.updateTopic(now, t, configs[t.Name])
-		} else {
+		default:
 			if t.ReplicationFactor, err = p.durableReplicas(t); err != nil {
 				return err
 			}
@@ -233,7 +241,7 @@ func (p *Plan) deleteTopics(ctx context.Context, unlisted []string) {
 	}
 	for _, name := range unlisted {
 		// By custom, tools and services begin the names of their topics with an underscore.
-		if strings.HasPrefix(name, "_") || matches(p.manifest.Keep.Topics, name) || p.brokers().auditTo(name) {
+		if strings.HasPrefix(name, "_") || !p.owns(name) || matches(p.manifest.Keep.Topics, name) || p.brokers().auditTo(name) {
 			continue
 		}
 		if p.options.Prune {

@@ -167,7 +167,7 @@ func (p *Plan) deleteUsers(ctx context.Context, unlisted map[string]credentials)
 		return
 	}
 	for _, name := range slices.Sorted(maps.Keys(unlisted)) {
-		if len(unlisted[name]) == 0 || name == p.options.Self || matches(p.manifest.Keep.Users, name) {
+		if len(unlisted[name]) == 0 || name == p.options.Self || !p.owns(name) || matches(p.manifest.Keep.Users, name) {
 			continue
 		}
 		superUsers, complete := p.brokers().superUsers()

@@ -34,9 +34,27 @@ const (
 	maxApplyWarnings = 20
 )
 
-// startManifest is the file of --apply.
+// lastPath is a flag whose last value counts. It keeps the others for a warning, because
+// 'ottla apply' adds up its files.
+type lastPath struct {
+	file     string
+	replaced []string
+}
+
+func (p *lastPath) Type() string   { return "string" }
+func (p *lastPath) String() string { return p.file }
+
+func (p *lastPath) Set(path string) error {
+	if p.file != "" && p.file != path {
+		p.replaced = append(p.replaced, p.file)
+	}
+	p.file = path
+	return nil
+}
+
+// startManifest is the file or folder of --apply.
 type startManifest struct {
-	file    string
+	lastPath
 	streams cli.Streams
 	hasData bool // the node has run before
 
@@ -50,7 +68,7 @@ type startManifest struct {
 }
 
 func (s *startManifest) addFlag(flags *pflag.FlagSet) {
-	flags.StringVar(&s.file, "apply", "", "YAML `file` of 'ottla apply' to apply at each start; deletes nothing (default: $"+config.ApplyVariable+")")
+	flags.Var(&s.lastPath, "apply", "YAML `file` of 'ottla apply', or a folder of them, to apply at each start; deletes nothing (default: $"+config.ApplyVariable+")")
 }
 
 // read comes before the start. A mistake in the file stops only a new node, which nobody depends on yet.
@@ -62,10 +80,10 @@ func (s *startManifest) read(streams cli.Streams, cfg *config.Broker) error {
 	s.streams, s.hasData = streams, hasData(cfg)
 	s.streams.ReadFile = rereadable(streams.ReadFile)
 	if s.hasData {
-		s.manifest, s.unreadable = s.streams.ReadManifest(s.file, manifest.ParseValid)
+		s.manifest, s.unreadable = s.streams.ReadManifest(manifest.ParseValidFiles, s.file)
 		return nil
 	}
-	s.manifest, s.unreadable = s.streams.ReadManifest(s.file, manifest.Parse)
+	s.manifest, s.unreadable = s.streams.ReadManifest(manifest.ParseFiles, s.file)
 	return s.unreadable
 }
 
@@ -122,6 +140,9 @@ func (s *startManifest) apply(ctx context.Context, n node.Node, log *slog.Logger
 	}
 	first := len(s.problems) == 0 // no attempt follows one without problems
 	if first {
+		for _, file := range s.replaced {
+			log.Warn("only the last --apply counts: put the files into one folder, and name that", "ignored", file)
+		}
 		for _, note := range outcome.Notes {
 			log.Warn("an entry of the file may not do what it should", "file", s.file, "reason", note)
 		}
@@ -199,7 +220,7 @@ func (s *startManifest) watch(ctx context.Context, n node.Node, log *slog.Logger
 				s.startup.GiveUp()
 			}
 			if s.file != "-" {
-				s.manifest, s.unreadable = s.streams.ReadManifest(s.file, manifest.ParseValid)
+				s.manifest, s.unreadable = s.streams.ReadManifest(manifest.ParseValidFiles, s.file)
 			}
 			_ = s.apply(ctx, n, log) // it has reported the failure
 		}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -90,4 +91,25 @@ func TestBadFileStopsNoNodeThatHasData(t *testing.T) {
 	writeManifest(t, dir, "topics: [{name: clicks}, {name: orders}]", "")
 	await("apply --execute -f "+file, "Made 1", true)
 	await("cluster health", "--apply", false)
+}
+
+func TestServeAppliesAFolder(t *testing.T) {
+	const resource = "---\n{apiVersion: kafka.strimzi.io/v1, kind: KafkaTopic, metadata: {name: %s}}\n"
+	dir, data := t.TempDir(), t.TempDir()
+	session := func(names ...any) string {
+		writeManifest(t, dir, fmt.Sprintf(strings.Repeat(resource, len(names)), names...), "")
+		n := startServe(t, "--data", data, "--apply", "first.yaml", "--apply", dir)
+		_, topics, _ := call(t, cli.Streams{}, "topic", "list", "-b", n.Bootstrap)
+		_, log := n.stop()
+		return topics + log
+	}
+	if err := os.WriteFile(filepath.Join(dir, "more.yaml"), []byte("topics: [{name: orders}]"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	got := session("clicks") + session("orders", "views")
+	for _, want := range []string{"changes=2 problems=0", "not read", "first.yaml", "changes=1 problems=1", "orders: it is also in", "\nviews"} {
+		if !strings.Contains(got, want) {
+			t.Errorf("no %q in:\n%s", want, got)
+		}
+	}
 }
