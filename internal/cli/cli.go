@@ -18,6 +18,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -109,6 +110,12 @@ ottla consume greetings`),
 	a.Root.SetOut(s.Out)
 	a.Root.SetErr(s.Err)
 	a.Root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usage(err) })
+	help := a.Root.HelpFunc()
+	a.Root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
+		if unknownCommand(cmd) == nil {
+			help(cmd, args)
+		}
+	})
 	a.Root.PersistentFlags().StringVar(&a.format, "format", "text", "output format: text, json or yaml")
 	a.Root.PersistentPreRunE = func(*cobra.Command, []string) error { return a.checkFormat() }
 	a.Root.AddCommand(a.topic(), a.group(), a.txn(), a.produce(), a.consume(), a.copy(), a.bench(), a.cluster(), a.quorum(), a.quota(), a.clients(), a.config(), a.acl(), a.user(), a.token(), a.doctor(), a.profile(), a.version())
@@ -134,7 +141,7 @@ func (a *App) structured() bool { return a.format == "json" || a.format == "yaml
 func (a *App) Execute(ctx context.Context, args []string) int {
 	a.Root.SetArgs(args)
 	cmd, err := a.Root.ExecuteContextC(ctx)
-	if err == nil {
+	if err = cmp.Or(unknownCommand(cmd), err); err == nil {
 		return ExitOK
 	}
 	if strings.HasPrefix(err.Error(), "unknown command ") {

@@ -44,6 +44,7 @@ func TestExitCodes(t *testing.T) {
 		{"version", 0, ""},
 		{"--help", 0, ""},
 		{"topic --help", 0, ""},
+		{"--help topic", 0, ""},
 		{"nonsense", 2, `unknown command "nonsense"`},
 		{"topic", 2, "needs a command"},
 		{"topic nonsense", 2, `unknown command "nonsense"`},

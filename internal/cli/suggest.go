@@ -10,6 +10,20 @@ import (
 	"ottla/internal/textfile"
 )
 
+// unknownCommand refuses a word that is none of the subcommands of cmd. Cobra looks at the flags
+// first, and would blame one that only the intended command has.
+func unknownCommand(cmd *cobra.Command) error {
+	words := cmd.Flags().Args()
+	if !cmd.HasSubCommands() || len(words) == 0 {
+		return nil
+	}
+	// Cobra passes over a right name that follows --help.
+	if found, _, _ := cmd.Find(words[:1]); found != cmd {
+		return nil
+	}
+	return cmd.ValidateArgs(words)
+}
+
 // suggest adds a suggestion to the error for a mistyped command or flag.
 func suggest(cmd *cobra.Command, err error) error {
 	var unknown *pflag.NotExistError

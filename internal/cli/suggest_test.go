@@ -9,6 +9,8 @@ import (
 func TestSuggestions(t *testing.T) {
 	for args, want := range map[string]string{
 		"tpoic list":                        "did you mean topic?",
+		"topics list -b localhost":          "did you mean topic?",
+		"topic craete orders -p 3":          "did you mean create?",
 		"topic lsit":                        "did you mean list?",
 		"topic describ orders":              "did you mean describe?",
 		"topic create orders --partitons 3": "did you mean --partitions?",
