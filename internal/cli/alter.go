@@ -132,7 +132,7 @@ func (a *App) alterConfigs(ctx context.Context, cl *kgo.Client, kind kmsg.Config
 	}
 	deletions = withoutRefused(deletions, altered)
 	for _, line := range deletions.Lines() {
-		a.Notef("ottla: with this change, %s", line)
+		a.Notef("ottla: warning: with this change, %s", line)
 	}
 	failures := &items{app: a, names: client.TopicNames(ctx, cl)}
 	for _, r := range altered {
