@@ -52,10 +52,10 @@ type spanFlags struct {
 }
 
 func (f *spanFlags) add(flags *pflag.FlagSet, duration time.Duration) {
-	flags.DurationVar(&f.warmup, "warmup", 0, "`time` before the measurement begins")
-	flags.DurationVar(&f.duration, "duration", duration, "`time` that is measured; 0: until --records or --bytes")
+	flags.Var(Duration(&f.warmup, 0), "warmup", "`time` before the measurement begins")
+	flags.Var(Duration(&f.duration, duration), "duration", "`time` that is measured; 0: until --records or --bytes")
 	flags.Int64Var(&f.records, "records", 0, "stop after this many records, including the warm-up")
-	flags.Int64Var(&f.bytes, "bytes", 0, "stop after this many bytes, including the warm-up")
+	flags.Var(byteSize(&f.bytes, 0), "bytes", "stop after this many bytes, including the warm-up")
 }
 
 func (f *spanFlags) span() (bench.Span, error) {

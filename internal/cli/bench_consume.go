@@ -43,8 +43,8 @@ ottla bench consume load --raw --readers 50`),
 	flags.BoolVarP(&f.quiet, "quiet", "q", false, "no progress on standard error")
 	flags.BoolVar(&f.once, "once", false, "stop when everything was read once (always the case without --raw)")
 	flags.IntVar(&f.readers, "readers", 1, "raw: number of readers, each of the whole topic")
-	flags.Int32Var(&f.maxBytes, "max-bytes", 50<<20, "maximum bytes of a response")
-	flags.Int32Var(&f.partitionMaxBytes, "partition-max-bytes", 1<<20, "maximum bytes of a partition in a response")
+	flags.Var(byteSize(&f.maxBytes, 50<<20), "max-bytes", "maximum bytes of a response")
+	flags.Var(byteSize(&f.partitionMaxBytes, 1<<20), "partition-max-bytes", "maximum bytes of a partition in a response")
 	return cmd
 }
 

@@ -48,7 +48,7 @@ ottla bench e2e ping --rate 1000 --raw`),
 	cmd.MarkFlagsMutuallyExclusive("raw", "share")
 	flags.BoolVarP(&f.quiet, "quiet", "q", false, "no progress on standard error")
 	flags.Int32VarP(&f.partitions, "partitions", "p", 1, "partitions of the topic, if it does not exist")
-	flags.IntVar(&f.recordBytes, "record-bytes", 100, "size of each value")
+	flags.Var(byteSize(&f.recordBytes, 100), "record-bytes", "size of each value")
 	flags.Float64Var(&f.rate, "rate", 1000, "records per second")
 	flags.StringVar(&f.acks, "acks", "all", "replicas that must have a record: 0, 1 or all")
 	return cmd

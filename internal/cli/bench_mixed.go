@@ -53,7 +53,7 @@ ottla bench mixed orders --groups 5 -z zstd --rate 0 --records 1000000 --duratio
 	flags.IntVar(&f.perBatch, "records-per-batch", 100, "records in a batch, each of about 400 bytes")
 	flags.StringSliceVarP(&f.codecs, "compression", "z", []string{"lz4", "zstd"}, "codecs that the producers get in turn: none, gzip, snappy, lz4 or zstd")
 	flags.Float64Var(&f.rate, "rate", 500, "batches per second; 0: no limit")
-	flags.DurationVar(&f.commitInterval, "commit-interval", 100*time.Millisecond, "`time` between the commits of a group")
+	flags.Var(Duration(&f.commitInterval, 100*time.Millisecond), "commit-interval", "`time` between the commits of a group")
 	return cmd
 }
 

@@ -48,7 +48,7 @@ ottla bench share load --members 16 --max-records 1`),
 	flags.BoolVarP(&f.quiet, "quiet", "q", false, "no progress on standard error")
 	flags.IntVar(&f.members, "members", 1, "members of the group")
 	flags.Int32Var(&f.maxRecords, "max-records", sharePoll, "records that one request acquires")
-	flags.Int32Var(&f.maxBytes, "max-bytes", 50<<20, "bytes that the broker may read for one request")
+	flags.Var(byteSize(&f.maxBytes, 50<<20), "max-bytes", "bytes that the broker may read for one request")
 	flags.BoolVar(&f.hold, "hold", false, "acknowledge nothing, to measure the memory of records in flight")
 	return cmd
 }

@@ -50,7 +50,7 @@ transaction is due. A second row has the commit alone, from the last acknowledge
 	flags.IntVar(&f.producers, "producers", 1, "producers, each with a transactional id of its own")
 	flags.Int32VarP(&f.load.Partitions, "partitions", "p", 1, "partitions to write to; the topic is created if it does not exist")
 	flags.IntVar(&f.load.Records, "records-per-txn", 1, "records in each transaction")
-	flags.IntVar(&f.load.RecordBytes, "record-bytes", 100, "size of each value")
+	flags.Var(byteSize(&f.load.RecordBytes, 100), "record-bytes", "size of each value")
 	flags.Float64Var(&f.load.Rate, "rate", 0, "transactions per second of all producers; 0: no limit")
 	return cmd
 }

@@ -65,7 +65,7 @@ func (a *App) linkFlags(f *pflag.FlagSet) *link {
 	f.StringArrayVarP(&l.properties, "property", "X", nil, "client setting `name=value` with Kafka's or librdkafka's name (repeatable)")
 	f.StringVarP(&l.file, "command-config", "F", "", "`file` of client settings; -X overrides it")
 	f.StringVar(&l.profile, "profile", "", "use the settings of this profile (see ottla profile)")
-	f.DurationVar(&l.timeout, "timeout", 10*time.Second, "time to wait for the cluster")
+	f.Var(Duration(&l.timeout, 10*time.Second), "timeout", "time to wait for the cluster")
 	f.BoolVarP(&l.verbose, "verbose", "v", false, "log the client's actions to standard error")
 	return l
 }

@@ -54,7 +54,7 @@ before you wipe a disk.`,
 	}
 	cmd.Flags().Int32Var(&h.node, "node", health.AnyNode, "ask only about the node with this `id`")
 	cmd.Flags().BoolVar(&h.wait, "wait", false, "wait until the answer is yes")
-	cmd.Flags().DurationVar(&h.limit, "wait-timeout", 10*time.Minute, "wait, and begin no check after this `time`")
+	cmd.Flags().Var(Duration(&h.limit, 10*time.Minute), "wait-timeout", "wait, and begin no check after this `time`")
 	return cmd
 }
 

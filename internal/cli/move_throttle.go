@@ -113,10 +113,8 @@ func (m *mover) throttledTopics(ctx context.Context) (throttled []string, err er
 	return throttled, nil
 }
 
-// byteCount is a size, or a rate per second. K, M, G and T are powers of 1024.
+// byteCount is a size, or a rate per second.
 type byteCount int64
-
-const byteUnits = "KMGT"
 
 func (b byteCount) String() string {
 	if b == 0 {
@@ -126,15 +124,11 @@ func (b byteCount) String() string {
 }
 
 func (b *byteCount) Set(text string) error {
-	number, shift := strings.TrimSuffix(strings.TrimSuffix(strings.ToUpper(text), "B"), "I"), 0
-	if i := strings.IndexAny(number, byteUnits); i > 0 && i == len(number)-1 {
-		number, shift = number[:i], 10*(1+strings.IndexByte(byteUnits, number[i]))
+	n, err := parseSize(inCommonUnits(text))
+	if err != nil || n <= 0 {
+		return errors.New("must be a number of bytes from 1, such as 500KiB or 50MB")
 	}
-	n, err := strconv.ParseUint(number, 10, 63-shift)
-	if err != nil || n == 0 {
-		return errors.New("must be a number of bytes from 1, such as 500K or 50M")
-	}
-	*b = byteCount(n << shift)
+	*b = byteCount(n)
 	return nil
 }
 

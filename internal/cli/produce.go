@@ -93,7 +93,7 @@ ottla consume orders -J -e | ottla produce orders-copy -J`),
 	flags.StringVar(&f.input.parser.MissingValue, "missing-value", "error", "what an object of -J without a value is: error, null (a tombstone) or empty")
 	flags.StringVarP(&f.input.format, "input-format", "f", "", `read records by a format, such as '%k %s\n'`)
 	flags.StringVar(&f.txnID, "transactional-id", "", "write all records in one transaction of this `id`; a failure or an interrupt aborts it")
-	flags.DurationVar(&f.txnTimeout, "transaction-timeout", time.Minute, "`time` after which the cluster aborts the transaction")
+	flags.Var(Duration(&f.txnTimeout, time.Minute), "transaction-timeout", "`time` after which the cluster aborts the transaction")
 	flags.BoolVarP(&f.quiet, "quiet", "q", false, "no summary on standard error, unless something fails")
 	return cmd
 }

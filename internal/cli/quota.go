@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"io"
 	"strconv"
 	"strings"
@@ -31,7 +32,7 @@ func (a *App) quota() *cobra.Command {
   ottla.quota.storage.bytes   total size of the topics that the user may write to
   connection_creation_rate    connections per second and broker; for addresses only`,
 		Args: usageArgs(cobra.NoArgs), RunE: needCommand,
-		Example: example("ottla quota set --user alice producer_byte_rate=1048576"),
+		Example: example("ottla quota set --user alice producer_byte_rate=1MiB"),
 	}
 	l := a.linkFlags(cmd.PersistentFlags())
 	for _, t := range entityTypes {
@@ -70,10 +71,8 @@ func (a *App) runQuota(cmd *cobra.Command, l *link, args []string, remove bool) 
 	for _, arg := range args {
 		op := kadm.AlterClientQuotaOp{Key: arg, Remove: remove}
 		if !remove {
-			var text string
-			op.Key, text, _ = strings.Cut(arg, "=")
-			if op.Value, err = strconv.ParseFloat(text, 64); err != nil {
-				return usagef("%q is not QUOTA=NUMBER", arg)
+			if op.Key, op.Value, err = parseQuota(arg); err != nil {
+				return usage(err)
 			}
 		}
 		entry.Ops, changed = append(entry.Ops, op), append(changed, client.NewQuota(entity, op.Key, op.Value))
@@ -90,6 +89,18 @@ func (a *App) runQuota(cmd *cobra.Command, l *link, args []string, remove bool) 
 		client.SortQuotas(changed)
 		return a.printQuotas(changed)
 	})
+}
+
+// parseQuota leaves the range of a plain number to the cluster, whose refusal scripts rely on.
+func parseQuota(arg string) (name string, value float64, err error) {
+	name, text, ok := strings.Cut(arg, "=")
+	if !ok {
+		return "", 0, fmt.Errorf("%q is not QUOTA=NUMBER", arg)
+	}
+	if value, err = strconv.ParseFloat(text, 64); err != nil {
+		value, err = client.ParseQuota(name, text)
+	}
+	return name, value, err
 }
 
 func quotaEntity(cmd *cobra.Command) (entity kadm.ClientQuotaEntity, err error) {

@@ -74,7 +74,8 @@ func (a *App) clientSubscribe(l *link) *cobra.Command {
 	}
 	metrics := cmd.Flags().String("metrics", "*", "`prefixes` of the names of metrics, separated by commas; * is all")
 	match := cmd.Flags().String("match", "", "only these clients: `selector=regex`,… with client_id, client_software_name, client_source_address and others")
-	interval := cmd.Flags().Duration("interval", 30*time.Second, "time between two pushes of a client")
+	interval := new(time.Duration)
+	cmd.Flags().Var(Duration(interval, 30*time.Second), "interval", "time between two pushes of a client")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		return a.subscribe(cmd, l, args[0], "set", map[string]string{"metrics": *metrics, "match": *match, "interval.ms": strconv.FormatInt(interval.Milliseconds(), 10)})
 	}

@@ -86,7 +86,7 @@ func (a *App) tokenCreate(l *link) *cobra.Command {
 			})
 		},
 	}
-	cmd.Flags().DurationVar(&create.MaxLifetime, "lifetime", 0, "longest life, with renewals (default: delegation.token.max.lifetime.ms)")
+	cmd.Flags().Var(Duration(&create.MaxLifetime, 0), "lifetime", "longest life, with renewals (default: delegation.token.max.lifetime.ms)")
 	cmd.Flags().StringVar(&owner, "owner", "", "`principal` as which the token logs in (default: you)")
 	cmd.Flags().StringArrayVar(&renewers, "renewer", nil, "`principal` that may also see and renew it (repeatable)")
 	return cmd

@@ -155,7 +155,7 @@ func parseTime(text string, now time.Time) (Position, error) {
 		return Position{ByTime, now.UnixMilli()}, nil
 	}
 	if ago, ok := strings.CutPrefix(text, "-"); ok {
-		d, err := parseDuration(ago)
+		d, err := ParseDuration(ago)
 		if err != nil {
 			return Position{}, err
 		}

@@ -129,7 +129,11 @@ func (p Properties) Set(assignment string) error {
 		return fmt.Errorf("property %s is not known; known are %s", name,
 			strings.Join(slices.Sorted(maps.Keys(known)), " "))
 	}
-	p[name] = strings.TrimSpace(value)
+	number, err := config.WithoutUnit(strings.Replace(name, ".size", ".bytes", 1), strings.TrimSpace(value))
+	if err != nil {
+		return fmt.Errorf("property %s: %w", name, err)
+	}
+	p[name] = number
 	return nil
 }
 

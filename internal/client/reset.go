@@ -90,7 +90,7 @@ func ParseResetGoal(name, value string, now time.Time) (ResetGoal, error) {
 func parseAgo(text string) (time.Duration, error) {
 	rest, iso := strings.CutPrefix(strings.ToLower(text), "p")
 	if !iso {
-		return parseDuration(text)
+		return ParseDuration(text)
 	}
 	days, clock, timed := strings.Cut(rest, "t")
 	if days != "" && !strings.HasSuffix(days, "d") || timed && clock == "" || rest == "" || strings.Contains(clock, "d") {

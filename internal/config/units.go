@@ -57,7 +57,7 @@ func unitsOf(key string) (units map[string]int64, own string) {
 	if own, ok := timeKeys[words[len(words)-1]]; ok {
 		return timeUnits, own
 	}
-	if slices.Contains(words, "bytes") || slices.Contains(words, "memory") {
+	if slices.Contains(words, "bytes") || slices.Contains(words, "memory") || strings.HasSuffix(key, ".throttled.rate") {
 		return sizeUnits, "B"
 	}
 	return nil, ""

@@ -17,7 +17,11 @@ import (
 )
 
 func containerCommand(app *cli.App) *cobra.Command {
-	cmd := &cobra.Command{Use: "container", Short: "What the container image and the Helm chart run", Hidden: true}
+	cmd := &cobra.Command{
+		Use: "container", Short: "What the container image and the Helm chart run", Hidden: true,
+		Args: cli.UsageArgs(cobra.NoArgs),
+		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
+	}
 	cmd.AddCommand(containerRun(app), awaitStop())
 	cmd.AddCommand(kafkatool.Commands(app)...)
 	return cmd
@@ -44,9 +48,10 @@ func containerRun(app *cli.App) *cobra.Command {
 
 func awaitStop() *cobra.Command {
 	cmd := &cobra.Command{Use: "await-stop URL", Short: "Wait until the node with this HTTP listener may stop", Args: cli.UsageArgs(cobra.ExactArgs(1))}
-	timeout := cmd.Flags().Duration("timeout", 5*time.Minute, "time after which the command fails")
+	var timeout time.Duration
+	cmd.Flags().Var(cli.Duration(&timeout, 5*time.Minute), "timeout", "time after which the command fails")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
-		ctx, cancel := context.WithTimeout(cmd.Context(), *timeout)
+		ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
 		defer cancel()
 		return container.AwaitStop(ctx, args[0])
 	}
