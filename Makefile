@@ -15,7 +15,7 @@ PACKAGES_AT_ONCE ?= $(shell expr $$(nproc 2>/dev/null || getconf _NPROCESSORS_ON
 TEST      = $(TESTSUM) --format standard-quiet --hide-summary skipped --jsonfile-timing-events .times/$@.json \
 	--raw-command -- $(GO) test -json -vet=off -p $(PACKAGES_AT_ONCE) -timeout 25m
 # The version of a build or release. CHANGELOG.md lists the changes.
-VERSION  ?= 0.1.0
+VERSION  ?= $(shell sed -n 's/^const release = "\(.*\)"/\1/p' internal/cli/version.go)
 COMMIT   ?= $(shell git rev-parse HEAD 2>/dev/null)
 # The time of the commit in seconds. All timestamps of a release have this value.
 SOURCE_DATE_EPOCH ?= $(shell git log -1 --format=%ct 2>/dev/null || echo 0)

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"runtime"
@@ -9,6 +10,10 @@ import (
 
 	"github.com/spf13/cobra"
 )
+
+// release is the number of this release. The Makefile reads it for packages and image,
+// and a test compares it with the chart and the changelog.
+const release = "0.4.0"
 
 // The linker sets these in a release: -ldflags "-X ottla/internal/cli.version=…";
 // the Makefile has the values.
@@ -29,18 +34,12 @@ type build struct {
 	Arch    string `json:"arch"`
 }
 
-// newBuild uses the values set by the linker. It fills in the rest from Go's module
-// and VCS information. info may be nil.
+// newBuild uses the values set by the linker. It fills in the rest from release
+// and Go's VCS information. info may be nil.
 func newBuild(info *debug.BuildInfo) build {
-	b := build{Version: version, Commit: commit, Date: date, Kafka: KafkaVersion, Go: runtime.Version(), OS: runtime.GOOS, Arch: runtime.GOARCH}
-	if b.Version == "" && info != nil && info.Main.Version != "(devel)" {
-		b.Version = info.Main.Version
-	}
+	b := build{Version: cmp.Or(version, release), Commit: commit, Date: date, Kafka: KafkaVersion, Go: runtime.Version(), OS: runtime.GOOS, Arch: runtime.GOARCH}
 	// The version that a client sends to a broker must not contain "+" (KIP-511).
 	b.Version = strings.ReplaceAll(strings.TrimPrefix(b.Version, "v"), "+", "-")
-	if b.Version == "" {
-		b.Version = "devel"
-	}
 	if info == nil {
 		return b
 	}
@@ -55,12 +54,8 @@ func newBuild(info *debug.BuildInfo) build {
 	return b
 }
 
-// Version is the version of the program, "devel" if it is not known. It is
-// what the client commands announce to brokers.
-func Version() string {
-	info, _ := debug.ReadBuildInfo()
-	return newBuild(info).Version
-}
+// Version is the version of the program. The client commands announce it to brokers.
+func Version() string { return newBuild(nil).Version }
 
 // KafkaVersion is the release of Apache Kafka whose protocol is served.
 const KafkaVersion = "4.3.1"

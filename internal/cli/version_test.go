@@ -1,6 +1,8 @@
 package cli
 
 import (
+	"os"
+	"regexp"
 	"runtime/debug"
 	"strings"
 	"testing"
@@ -16,11 +18,10 @@ func TestBuild(t *testing.T) {
 		info                      *debug.BuildInfo
 		wantVersion, wantC, wantD string
 	}{
-		{"nothing known", "", "", "", nil, "devel", "", ""},
-		{"go run", "", "", "", &debug.BuildInfo{Main: debug.Module{Version: "(devel)"}}, "devel", "", ""},
-		{"go build in the repository", "", "", "", &debug.BuildInfo{Main: debug.Module{Version: "v0.1.1-0.2026-abc+dirty"}, Settings: vcs}, "0.1.1-0.2026-abc-dirty", "abc", "2026-01-02T03:04:05Z"},
-		{"go install", "", "", "", &debug.BuildInfo{Main: debug.Module{Version: "v0.1.0"}}, "0.1.0", "", ""},
-		{"release", "0.2.0", "def", "2026-12-01T00:00:00Z", &debug.BuildInfo{Main: debug.Module{Version: "v0.1.0"}, Settings: vcs}, "0.2.0", "def", "2026-12-01T00:00:00Z"},
+		{"nothing known", "", "", "", nil, release, "", ""},
+		{"go build in the repository", "", "", "", &debug.BuildInfo{Main: debug.Module{Version: "v0.0.0-2026-abc+dirty"}, Settings: vcs}, release, "abc", "2026-01-02T03:04:05Z"},
+		{"make dist", "1.2.3", "def", "2026-12-01T00:00:00Z", &debug.BuildInfo{Settings: vcs}, "1.2.3", "def", "2026-12-01T00:00:00Z"},
+		{"a version that brokers would refuse", "v1.2.3+mine", "", "", nil, "1.2.3-mine", "", ""},
 	} {
 		version, commit, date = c.version, c.commit, c.date
 		b := newBuild(c.info)
@@ -33,6 +34,24 @@ func TestBuild(t *testing.T) {
 			if !strings.Contains(out.String(), want) {
 				t.Errorf("%s: %q is not in %q", c.name, want, out.String())
 			}
+		}
+	}
+}
+
+// The chart pulls the image of its appVersion, so a stale number would run an old program.
+func TestReleaseHasOneNumber(t *testing.T) {
+	for _, c := range []struct{ file, before string }{
+		{"packaging/helm/ottla/Chart.yaml", "version: "},
+		{"packaging/helm/ottla/Chart.yaml", "appVersion: "},
+		{"CHANGELOG.md", "## "},
+	} {
+		text, err := os.ReadFile("../../" + c.file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		first := regexp.MustCompile(`(?m)^` + c.before + `\d\S*`).Find(text)
+		if want := c.before + release; string(first) != want {
+			t.Errorf("%s has %q, want %q as in version.go", c.file, first, want)
 		}
 	}
 }

@@ -18,7 +18,7 @@ import (
 const (
 	// limit is how long a step may take on a busy machine.
 	limit   = 3 * time.Minute
-	version = "0.1.0"
+	version = "1.2.3" // of the release that these tests build
 	// releaseVariable names the folder of the release to the process inside the namespaces.
 	releaseVariable = "DEPLOY_TEST_RELEASE"
 )

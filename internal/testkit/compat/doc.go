@@ -19,5 +19,8 @@
 //
 //	go test ./internal/testkit/compat -run TestBucket -bucket NAME
 //
+// The first releases have no tags. Tests and folders name them by their commits:
+// 45e6103 is 0.1.0, 98f4c42 is 0.2.0, and 79c4b2a is 0.3.0.
+//
 // Start reading at checkList in list_test.go.
 package compat

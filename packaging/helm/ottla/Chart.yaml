@@ -1,6 +1,6 @@
 apiVersion: v2
 name: ottla
 description: Apache Kafka as one small program
-version: 0.1.0
-appVersion: 0.1.0
+version: 0.4.0
+appVersion: 0.4.0
 kubeVersion: ">=1.27.0-0"
