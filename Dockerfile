@@ -3,7 +3,8 @@
 FROM golang:1.26-bookworm AS build
 COPY . /src
 WORKDIR /src
-RUN make build && go -C tools/dist run . -root ../.. -newer -rootfs /rootfs.tar && mkdir /rootfs && tar -xpf /rootfs.tar -C /rootfs
+RUN export GOTOOLCHAIN="go$(cat .go-version)" && make build && \
+    go -C tools/dist run . -root ../.. -newer -rootfs /rootfs.tar && mkdir /rootfs && tar -xpf /rootfs.tar -C /rootfs
 FROM scratch
 COPY --from=build /rootfs /
 ENV PATH=/usr/local/bin:/usr/bin:/opt/kafka/bin

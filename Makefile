@@ -22,7 +22,9 @@ SOURCE_DATE_EPOCH ?= $(shell git log -1 --format=%ct 2>/dev/null || echo 0)
 DATE     := $(shell date -u -d @$(SOURCE_DATE_EPOCH) +%Y-%m-%dT%H:%M:%SZ 2>/dev/null || date -u -r $(SOURCE_DATE_EPOCH) +%Y-%m-%dT%H:%M:%SZ)
 STAMP    := -X ottla/internal/cli.version=$(VERSION) -X ottla/internal/cli.commit=$(COMMIT) -X ottla/internal/cli.date=$(DATE)
 IMAGE    := true
-DIST     := $(GO) run . -root ../.. -out ../../dist -version $(VERSION) -commit=$(COMMIT) -epoch $(SOURCE_DATE_EPOCH) \
+# Releases are built with the Go of .go-version, which the go command downloads. go.mod has no toolchain line:
+# the simulator overlays Go's runtime, and the go command refuses that for a Go that it has downloaded.
+DIST     := GOTOOLCHAIN=go$(shell cat .go-version) $(GO) run . -root ../.. -out ../../dist -version $(VERSION) -commit=$(COMMIT) -epoch $(SOURCE_DATE_EPOCH) \
 	-image=$(IMAGE) -debs '$(CURDIR)/.peers/debian' -apt-sources '$(abspath $(APT_SOURCES))'
 
 .DEFAULT_GOAL := help
