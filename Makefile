@@ -86,11 +86,12 @@ $(LINT): tools/go.mod
 	@mkdir -p $(@D)
 	cd tools && $(GO) build -o ../$(LINT) github.com/golangci/golangci-lint/v2/cmd/golangci-lint
 
-lint: $(LINT) ## golangci-lint over all modules
+lint: $(LINT) ## golangci-lint over all modules, and actionlint
 	$(LINT) run ./...
 	cd interop && ../$(LINT) run --config ../.golangci.yml ./...
 	cd bench && ../$(LINT) run --config ../.golangci.yml ./...
 	cd tools/dist && ../../$(LINT) run --config ../../.golangci.yml ./...
+	cd tools/actionlint && $(GO) tool actionlint -shellcheck= -pyflakes= ../../.github/workflows/*.yml
 
 tidy: ## check the rules of the repository: imports, sizes, invariants
 	$(GO) test -count=1 ./internal/testkit/tidy

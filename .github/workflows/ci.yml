@@ -1,0 +1,36 @@
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+
+permissions:
+  contents: read
+
+jobs:
+  gate:
+    runs-on: ubuntu-24.04
+    # scripts/peers.sh installs Debian's packages, as root. This is Debian 12 with git, gcc and npm.
+    container: node:22-bookworm
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # some tests build earlier releases
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: .go-version
+          cache-dependency-path: "**/go.sum"
+      - uses: mamba-org/setup-micromamba@v2 # for MinIO
+        with:
+          init-shell: none
+      - name: Prepare
+        run: |
+          # The checkout belongs to the runner's user.
+          git config --global --add safe.directory "$GITHUB_WORKSPACE"
+          # The image has Python, but not its venv module.
+          apt-get update -qq
+          apt-get install -y -qq --no-install-recommends python3-venv
+      - run: .ci/run
