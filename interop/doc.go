@@ -13,6 +13,7 @@
 //   - differential sends the same requests to both and compares the answers;
 //   - groups kills, adds and stops members of consumer groups; groupbench
 //     compares group coordinators with Kafka's;
+//   - examples runs the programs in the folder examples;
 //   - crash kills the process under load, cuts the power of its disk and fills
 //     it.
 //

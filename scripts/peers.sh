@@ -2,7 +2,8 @@
 # Installs the peers that interop/ tests Ottla with: kcat, Apache Kafka with its
 # tools and Java clients, and the clients for Python and Node. Versions are
 # pinned by interop/java/pom.xml, interop/python/requirements.txt and
-# interop/node/package-lock.json.
+# interop/node/package-lock.json. The programs in examples/ get the libraries that
+# their own folders name.
 #
 # kcat, Java, Maven, Python, npm and the ext4 tools are system packages: as root on
 # Debian the script installs them with apt. Everything else goes into .peers (or
@@ -15,6 +16,7 @@
 #
 # The long and full forms and the argument "migration" add Apache Kafka 3.9.
 # The long and full forms and the argument "cloud" add the XFS tools.
+# The long and full forms add Apache Iceberg.
 # The full form adds Flink, Debezium and PostgreSQL.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -97,12 +99,17 @@ if system java default-jdk-headless && system javac default-jdk-headless && syst
     part debezium interop/txn/debezium/pom.xml install_java
   fi
   part apicurio interop/registry/apicurio/pom.xml install_java
+  part example-java examples/java/pom.xml install_java
+  case "${OTTLA_TEST:-}" in
+    long | full) part example-iceberg examples/iceberg/pom.xml install_java ;;
+  esac
   case "${OTTLA_TEST:-}-${1:-}" in
     long-* | full-* | *-migration) part kafka-3.9 interop/migration/kafka-3.9/pom.xml install_java ;;
   esac
 fi
 if system python3 python3-venv; then
   part python interop/python/requirements.txt install_python
+  part example-python examples/python/requirements.txt install_python
   case "${OTTLA_TEST:-}" in
     long | full) part schemathesis interop/rest/requirements.txt install_python ;;
   esac

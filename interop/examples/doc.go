@@ -1,0 +1,2 @@
+// Package examples runs the programs in examples/ against the real binary, as their README says.
+package examples
