@@ -14,6 +14,7 @@ import (
 
 	"ottla/internal/cli/bench"
 	"ottla/internal/client"
+	"ottla/internal/xsync"
 )
 
 // benchShareFlags are the flags of bench share.
@@ -115,9 +116,7 @@ func createShareGroup(ctx context.Context, cl *kgo.Client, group string, offsets
 		if err = cmp.Or(err, done.Error()); !kerr.IsRetriable(err) {
 			return err
 		}
-		select {
-		case <-time.After(100 * time.Millisecond):
-		case <-ctx.Done():
+		if !xsync.Sleep(ctx, 100*time.Millisecond) {
 			return err
 		}
 	}

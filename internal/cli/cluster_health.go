@@ -12,6 +12,7 @@ import (
 	"ottla/internal/client"
 	"ottla/internal/client/display"
 	"ottla/internal/health"
+	"ottla/internal/xsync"
 )
 
 // healthCheck is one run of cluster health.
@@ -75,7 +76,7 @@ func (h *healthCheck) run(ctx context.Context) (health.Report, error) {
 			return report, nil
 		}
 		notes.say("waiting: ", report.Err().Error())
-		if !pause(ctx, healthPause) {
+		if !xsync.Sleep(ctx, healthPause) {
 			return report, nil
 		}
 	}

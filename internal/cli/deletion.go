@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/client"
+	"ottla/internal/xsync"
 )
 
 // proposalOf describes a change of configs for client.EstimateDeletion.
@@ -50,10 +51,8 @@ func (l *link) watchRetention(ctx context.Context, cl *kgo.Client, written *clie
 	var watcher sync.WaitGroup
 	watcher.Go(func() {
 		for {
-			select {
-			case <-running.Done():
+			if !xsync.Sleep(running, interval) {
 				return
-			case <-time.After(interval):
 			}
 			if lines := estimate(running); len(lines) > 0 && running.Err() == nil {
 				l.app.Notef("ottla: so far, %s; %s", lines[0], remedy)

@@ -10,6 +10,7 @@ import (
 	"ottla/internal/client"
 	"ottla/internal/client/display"
 	"ottla/internal/placement"
+	"ottla/internal/xsync"
 )
 
 // manageOngoing lists the ongoing moves, and may throttle, follow or cancel them.
@@ -134,9 +135,7 @@ func pollCluster(ctx context.Context, retryTime time.Duration, done func() (bool
 		case time.Since(good) > retryTime:
 			return err
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if !xsync.Sleep(ctx, pause) {
 			return errors.New("interrupted")
 		}
 	}

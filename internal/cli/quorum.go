@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/client"
+	"ottla/internal/xsync"
 )
 
 // quorum is the parent of the commands about the voters of the metadata log.
@@ -127,7 +128,7 @@ type notYet struct{ error }
 func (a *App) retryQuorum(ctx context.Context, try func() error) error {
 	notes := waitNotes{app: a}
 	var reason error
-	for again := true; again; again = pause(ctx, healthPause) {
+	for again := true; again; again = xsync.Sleep(ctx, healthPause) {
 		err := try()
 		if err != nil && ctx.Err() != nil && reason != nil {
 			break

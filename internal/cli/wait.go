@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/client"
+	"ottla/internal/xsync"
 )
 
 const (
@@ -35,16 +36,6 @@ func (n *waitNotes) say(prefix, what string) {
 	}
 }
 
-// pause returns false if ctx ends first.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
-
 // explainWaits says what the cluster lacks, until stop is called. It has its own client,
 // because the command's connections are busy with the requests that wait.
 func (l *link) explainWaits(ctx context.Context, needs client.Needs) (stop func()) {
@@ -53,7 +44,7 @@ func (l *link) explainWaits(ctx context.Context, needs client.Needs) (stop func(
 	ctx, cancel := context.WithCancel(ctx)
 	var watching sync.WaitGroup
 	watching.Go(func() {
-		if pause(ctx, quietWait) {
+		if xsync.Sleep(ctx, quietWait) {
 			own.watchNeeds(ctx, needs)
 		}
 	})
@@ -70,7 +61,7 @@ func (l *link) watchNeeds(ctx context.Context, needs client.Needs) {
 	}
 	defer cl.Close()
 	notes := waitNotes{app: l.app}
-	for again := true; again; again = pause(ctx, progressInterval) {
+	for again := true; again; again = xsync.Sleep(ctx, progressInterval) {
 		asking, cancel := context.WithTimeout(ctx, l.timeout)
 		if what := needs.Missing(asking, cl); ctx.Err() == nil {
 			notes.say("waiting for ", what)

@@ -15,6 +15,7 @@ import (
 
 	"ottla/internal/config"
 	"ottla/internal/health"
+	"ottla/internal/xsync"
 )
 
 const (
@@ -84,9 +85,7 @@ func observeQuorum(ctx context.Context, cl *kgo.Client, brokers []int32) (q *hea
 		if q.Observe(answer.raw); q.Complete(brokers) {
 			break
 		}
-		select {
-		case <-time.After(quorumPoll):
-		case <-ctx.Done():
+		if !xsync.Sleep(ctx, quorumPoll) {
 			return nil, ctx.Err()
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/protocol"
+	"ottla/internal/xsync"
 )
 
 // pageLog is a topic as a pager reads it.
@@ -143,10 +144,7 @@ func (l *topicLog) fetch(ctx context.Context, scans []*scan) ([]chunk, error) {
 		return chunks, err
 	}
 	l.failures++
-	select {
-	case <-time.After(fetchRetryPause):
-	case <-ctx.Done():
-	}
+	xsync.Sleep(ctx, fetchRetryPause)
 	meta, err := metadataOf(ctx, l.client, []string{l.topic})
 	if err != nil {
 		return nil, err

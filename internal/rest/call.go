@@ -90,14 +90,6 @@ func (c *call) alive() error {
 	return nil
 }
 
-// pause waits for a time, or until the step ends.
-func (c *call) pause(d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-c.ctx.Done():
-	}
-}
-
 // respond sends an error, no content for nil, bytes as they are, and all else as JSON.
 func (c *call) respond(reply any, err error) {
 	switch {

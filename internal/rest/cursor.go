@@ -16,6 +16,7 @@ import (
 
 	"ottla/internal/client"
 	"ottla/internal/protocol"
+	"ottla/internal/xsync"
 )
 
 // positions has the offset of the next record of each partition.
@@ -103,7 +104,7 @@ func (cur *cursor) read(c *call, wait time.Duration, each func(*kgo.Record) erro
 		cur.behind = cur.behind || cur.next[p] < end
 	}
 	if cur.retry != nil && !moved {
-		c.pause(retryPause)
+		xsync.Sleep(c.ctx, retryPause)
 	}
 	return nil, nil
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/client"
+	"ottla/internal/xsync"
 )
 
 type (
@@ -172,6 +173,6 @@ func (c *call) retry(attempt func() error) error {
 		if err := attempt(); !kerr.IsRetriable(err) || i == 30 || c.ctx.Err() != nil {
 			return err
 		}
-		c.pause(retryPause)
+		xsync.Sleep(c.ctx, retryPause)
 	}
 }

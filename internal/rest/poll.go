@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/client"
+	"ottla/internal/xsync"
 )
 
 // poll answers with the next records of an instance. An instance that may not read ends,
@@ -33,7 +34,7 @@ func poll(c *call, in *instance) (any, error) {
 	err = in.commitDelivered(c)
 	for wait := time.Duration(0); err == nil && !c.started; wait = time.Until(deadline) {
 		if len(in.assigned()) == 0 {
-			c.pause(min(wait, retryPause/5))
+			xsync.Sleep(c.ctx, min(wait, retryPause/5))
 		}
 		c.renew()
 		c.releaseMemory()

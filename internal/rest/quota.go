@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/xsync"
 )
 
 // throttles remembers until when brokers have throttled a principal. A broker delays only
@@ -53,7 +55,7 @@ func (t *throttles) await(c *call) error {
 		return tooMany.errorf("%s has exceeded a quota: try again in %s seconds", c.login.Principal, seconds)
 	}
 	if left > 0 {
-		c.pause(left)
+		xsync.Sleep(c.ctx, left)
 	}
 	return nil
 }

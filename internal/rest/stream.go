@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/xsync"
 )
 
 // keepAlive is the longest silence of a stream. Proxies close silent connections.
@@ -39,7 +41,7 @@ func (r *reading) stream() error {
 		})
 		if err = cmp.Or(r.alive(), p.settle(err)); codeOf(err) == tooMany {
 			r.releaseMemory()
-			r.pause(oneLeaderWait)
+			xsync.Sleep(r.ctx, oneLeaderWait)
 		} else if err != nil {
 			return err
 		}

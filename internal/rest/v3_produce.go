@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/go-json-experiment/json/jsontext"
+
+	"ottla/internal/xsync"
 )
 
 // produceStream reads concatenated records and answers each with a line, in order. It is
@@ -118,7 +120,7 @@ func (s *produceStream) await() error {
 
 func (s *produceStream) flush() error {
 	for s.writers.await(s.call) != nil && s.alive() == nil { // a quota slows a stream down
-		s.pause(maxQuotaWait)
+		xsync.Sleep(s.ctx, maxQuotaWait)
 		s.renew()
 	}
 	var out []byte

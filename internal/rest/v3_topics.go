@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"ottla/internal/client"
+	"ottla/internal/xsync"
 )
 
 func (c *call) topicAddress() address {
@@ -87,7 +88,7 @@ func (c *call) awaitPartitions(topic string, count int) {
 		if err != nil || len(resp.Topics[0].Partitions) == count || codeOf(topicError(resp.Topics[0])) == unauthorized {
 			return
 		}
-		c.pause(retryPause / 10)
+		xsync.Sleep(c.ctx, retryPause/10)
 	}
 }
 

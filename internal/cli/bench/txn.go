@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/xsync"
 )
 
 // Transactions is a load of transactions. Result.Requests counts them.
@@ -81,10 +83,8 @@ func AwaitPartition(ctx context.Context, client *kgo.Client, topic string, parti
 		if leader, _, _ := client.PartitionLeader(topic, partition); leader >= 0 {
 			return nil
 		}
-		select {
-		case <-ctx.Done():
+		if !xsync.Sleep(ctx, time.Millisecond) {
 			return ctx.Err()
-		case <-time.After(time.Millisecond):
 		}
 	}
 }

@@ -22,6 +22,7 @@ import (
 	"ottla/internal/manifest"
 	"ottla/internal/node"
 	"ottla/internal/storage/logfile"
+	"ottla/internal/xsync"
 )
 
 const (
@@ -210,10 +211,8 @@ func (s *startManifest) watch(ctx context.Context, n node.Node, log *slog.Logger
 	watcher.Go(func() {
 		var waited time.Duration
 		for pause := time.Second / 4; len(s.problems) > 0; pause = min(2*pause, maxApplyPause) {
-			select {
-			case <-ctx.Done():
+			if !xsync.Sleep(ctx, pause) {
 				return
-			case <-time.After(pause):
 			}
 			waited += pause
 			if waited > applyPatience {

@@ -24,6 +24,7 @@ import (
 	"ottla/internal/tier"
 	"ottla/internal/tier/extent"
 	"ottla/internal/txn"
+	"ottla/internal/xsync"
 )
 
 // restoredTopic is the result of restoreTopic.
@@ -245,10 +246,8 @@ func (t *topicRestore) await(ctx context.Context) error {
 		default:
 			errs = 0
 		}
-		select {
-		case <-ctx.Done():
+		if !xsync.Sleep(ctx, restorePoll) {
 			return ctx.Err()
-		case <-time.After(restorePoll):
 		}
 	}
 }
