@@ -110,6 +110,7 @@ peers: ## install the other clients and Apache Kafka, which the tests use
 interop-short: peers ## one short pass with every client and with Apache Kafka
 	$(INTEROP) -run '^Test(Clients|KcatQueries|KafkaReadsFiles|GroupAdminClient|Tutorial)$$' .
 	$(INTEROP) ./differential -timed=false
+	$(INTEROP) ./examples
 
 interop: peers ## all tests with other clients and Apache Kafka, and of kill -9, power loss, full disk, overload
 	$(INTEROP) ./...

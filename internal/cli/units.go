@@ -66,15 +66,15 @@ func parseSize(text string) (int64, error) {
 }
 
 // shortSize matches the forms that --throttle has taken since the first release, such as 50M.
-var shortSize = regexp.MustCompile(`^(\d+)([KMGT]?)(I?B?)$`)
+var shortSize = regexp.MustCompile(`^(\d+)([KMGT]?)I?B?$`)
 
-// inCommonUnits rewrites a short size. A letter without B is a power of 1024.
+// inCommonUnits rewrites a short size. Scripts rely on powers of 1024, also in 50MB.
 func inCommonUnits(text string) string {
 	switch m := shortSize.FindStringSubmatch(strings.ToUpper(text)); {
 	case m == nil:
 		return text
-	case m[2] == "" || m[3] == "B":
-		return m[1] + m[2] + "B"
+	case m[2] == "":
+		return m[1] + "B"
 	default:
 		return m[1] + m[2] + "iB"
 	}

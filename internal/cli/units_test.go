@@ -9,7 +9,7 @@ import (
 
 func TestUnitsOfThrottle(t *testing.T) {
 	for text, want := range map[string]byteCount{
-		"1": 1, "1.5 MiB": 3 << 19, "50MB": 50e6, "50mb": 50e6, "50M": 50 << 20, "2k": 2 << 10, "1Gi": 1 << 30, "1gib": 1 << 30, "5b": 5,
+		"1": 1, "1.5 MiB": 3 << 19, "50MB": 50 << 20, "50mb": 50 << 20, "50M": 50 << 20, "2k": 2 << 10, "1Gi": 1 << 30, "1gib": 1 << 30, "5b": 5,
 		"0": 0, "-1": 0, "": 0, "M": 0, "1 day": 0, "9999999TiB": 0,
 	} {
 		var got byteCount
