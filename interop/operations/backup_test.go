@@ -21,9 +21,7 @@ import (
 
 const copiedPartitions = 3
 
-// A copier writes each record of input to the same partition of two topics, in one transaction
-// with its offsets. All disks are destroyed while it runs.
-func TestRestoreUnderAnExactlyOnceCopier(t *testing.T) {
+func newBackedUpCluster(t *testing.T) *cluster {
 	if !target.Long() {
 		t.Skip("needs OTTLA_TEST=long")
 	}
@@ -33,9 +31,20 @@ func TestRestoreUnderAnExactlyOnceCopier(t *testing.T) {
 		"ottla.backup.enable": "true", "ottla.backup.interval.ms": "500", "remote.log.manager.task.interval.ms": "500",
 	})
 	maps.Copy(c.settings, s3test.MinIO(t).Settings("backup"))
+	return c
+}
+
+func (c *cluster) startWithTopics() {
 	c.start(c.add(), c.add(), c.add())
 	c.nodes[0].run("ottla topic create input tiered -c remote.storage.enable=true -c internal.segment.bytes=100000 -c local.retention.bytes=1")
 	c.nodes[0].run("ottla topic create plain")
+}
+
+// A copier writes each record of input to the same partition of two topics, in one transaction
+// with its offsets. All disks are destroyed while it runs.
+func TestRestoreUnderAnExactlyOnceCopier(t *testing.T) {
+	c := newBackedUpCluster(t)
+	c.startWithTopics()
 
 	stop, copied := c.startCopying()
 	var safe int64
@@ -73,6 +82,53 @@ func TestRestoreUnderAnExactlyOnceCopier(t *testing.T) {
 	}
 	c.nodes[1].run("ottla cluster health --node 1 --wait")
 	c.nodes[1].run("ottla bucket verify -c /etc/ottla/server.properties")
+}
+
+// While the releases are mixed, they also restore a topic together. At the end all disks are destroyed.
+func TestUpgradeWithTieringAndBackup(t *testing.T) {
+	c := newBackedUpCluster(t)
+	present := c.program
+	c.program = buildRelease(t, "79c4b2a")
+	c.startWithTopics()
+	c.program = present
+
+	stop, copied := c.startCopying()
+	progress := func() {
+		before := copied.Load()
+		c.eventually("copied records", func() bool { return copied.Load() > before+3000 })
+		c.awaitPoint()
+	}
+	for _, n := range c.nodes {
+		progress()
+		n.run(fmt.Sprint("ottla restore -c /etc/ottla/server.properties --topic tiered --at -0s --as earlier", n.id))
+		n.follow("Upgrade and rollback")
+	}
+	progress()
+	input := c.values("input", "upgraded")
+	wantCopies := func() {
+		for _, topic := range []string{"tiered", "plain"} {
+			if got := c.readUntil(topic, "upgraded"); !slices.EqualFunc(got, input, slices.Equal) {
+				t.Errorf("%s has %d records, input %d", topic, len(slices.Concat(got...)), len(slices.Concat(input...)))
+			}
+		}
+	}
+	wantCopies()
+	for _, n := range c.nodes {
+		for p, got := range c.values(fmt.Sprint("earlier", n.id), "restored") {
+			if len(got) == 0 || len(got) > len(input[p]) || !slices.Equal(got, input[p][:len(got)]) {
+				t.Errorf("the %d records of earlier%d-%d are no beginning of the input", len(got), n.id, p)
+			}
+		}
+	}
+
+	c.awaitPoint()
+	for _, n := range c.nodes {
+		n.process.Kill()
+	}
+	stop()
+	c.restore()
+	wantCopies()
+	c.nodes[0].run("ottla bucket verify -c /etc/ottla/server.properties")
 }
 
 func inputValue(n int) string { return fmt.Sprintf("%-200d", n) }
