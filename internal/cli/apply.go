@@ -70,6 +70,10 @@ func (p *applier) checkArgs(_ *cobra.Command, args []string) error {
 		switch {
 		case strings.TrimSpace(prefix) == "": // as from a variable that is not set
 			return errors.New("--prune-prefix is empty, which would prune everything: give a prefix, or leave the flag out")
+		case strings.HasPrefix(prefix, "--"): // the same without quotes
+			return fmt.Errorf("--prune-prefix needs a prefix before %s", prefix)
+		case strings.Contains(prefix, ","):
+			return fmt.Errorf("--prune-prefix %s: repeat the flag for each prefix", prefix)
 		case strings.Contains(prefix, "*"):
 			return fmt.Errorf("--prune-prefix %s: give the beginning of the names, without *", prefix)
 		}

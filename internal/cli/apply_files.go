@@ -43,6 +43,7 @@ type manifestReader struct {
 	others  []string
 	used    map[string]bool
 	entries int
+	hasYAML bool // the present folder
 }
 
 func absolute(name string) string {
@@ -66,16 +67,19 @@ func (r *manifestReader) addPath(path string) error {
 	if info, err := os.Stat(path); err != nil || !info.IsDir() {
 		return r.addFile(path)
 	}
-	before := len(r.files)
-	if err := r.addFolder(path, 0); err != nil || len(r.files) > before {
+	r.hasYAML = false
+	if err := r.addFolder(path, 0); err != nil || r.hasYAML {
 		return err
 	}
 	return fmt.Errorf("the folder %s has no file that ends in .yaml or .yml: name another folder, or each file", path)
 }
 
 func (r *manifestReader) addFile(name string) error {
+	if r.used[absolute(name)] { // it was named, and so was its folder
+		return nil
+	}
 	content, err := r.read(name)
-	r.files = append(r.files, manifest.File{Name: name, Content: content})
+	r.files = append(r.files, manifest.File{Name: name, Content: content, Err: err})
 	return err
 }
 
@@ -109,12 +113,13 @@ func (r *manifestReader) addEntry(path string, depth int) error {
 		return nil
 	}
 	switch info, err := os.Stat(path); {
-	case err != nil:
-		return err
+	case err != nil: // a start goes on with the other files
+		r.files, r.hasYAML = append(r.files, manifest.File{Name: path, Err: err}), true
 	case info.IsDir():
 		return r.addFolder(path, depth+1)
 	case isYAML && info.Mode().IsRegular():
-		return r.addFile(path)
+		r.hasYAML = true
+		_ = r.addFile(path) // the file has its error
 	case ending != ".md":
 		r.others = append(r.others, path)
 	}

@@ -43,7 +43,7 @@ func TestApplySeveralFiles(t *testing.T) {
 	})
 	a.step("topic create kept old", "", 0, "")
 	a.step("apply -f - -f "+filepath.Join(dir, "a.yaml"), "topics: [{name: d}]", 0, "^create topic d create topic a Nothing")
-	a.step("apply --execute --prune -f "+dir, "", 0, "^create topic a create topic b create topic c create schema c-value .* delete topic old .*Made 5 of 5 changes.$")
+	a.step("apply --execute --prune -f "+dir+" -f "+filepath.Join(dir, "a.yaml"), "", 0, "^create topic a create topic b create topic c create schema c-value .* delete topic old .*Made 5 of 5 changes.$")
 
 	// The topic of a file with a wrong ending must not be pruned.
 	for _, name := range []string{"a.ymal", ".a.yaml"} {
@@ -70,6 +70,7 @@ func TestApplyRefusesDoubtfulFolders(t *testing.T) {
 		"has no file that ends in .yaml":           {"a.json": a},
 		`2.yaml: topics: a: it is also in \S+1.ya`: {"1.yaml": a, "2.yaml": kafkaTopic("name: b", "topicName: a")},
 		"2.yaml: the file is empty":                {"1.yaml": a, "2.yaml": ""},
+		"2.yaml: the file has no section":          {"1.yaml": a, "2.yaml": "{}"},
 		"team: no such file":                       {"1.yaml": a, "team": "-> gone"},
 		"more than 16 folders deep":                {"loop": "-> ."},
 	} {
@@ -79,6 +80,8 @@ func TestApplyRefusesDoubtfulFolders(t *testing.T) {
 	nowhere.step("apply -f - -f "+filepath.Join(t.TempDir(), "topcis"), a, 2, "topcis")
 	nowhere.step("apply -f a.yaml b.yaml", "", 2, "write -f before b.yaml")
 	nowhere.step("apply -f - --prune-prefix=", a, 2, "is empty")
+	nowhere.step("apply -f - --prune-prefix --execute", a, 2, "needs a prefix")
+	nowhere.step("apply -f - --prune-prefix a.,b.", a, 2, "repeat the flag")
 	nowhere.step("apply -f - --prune-prefix a-*", a, 2, "without \\*")
 }
 
@@ -90,6 +93,19 @@ func TestApplyKafkaTopics(t *testing.T) {
 		kafkaTopic(`name: later, labels: {strimzi.io/cluster: green}, annotations: {strimzi.io/pause-reconciliation: "true"}`, "")
 	a.step(prune, resources, 0, "^create topic Orders_v1 partitions: 2 replicationFactor: 1 retention.ms: 2 hours delete topic old .*Made 2 of 2 .*"+
 		"blue, green.* theirs is left as it is.* later is left as it is")
+}
+
+func TestPrefixOfAnotherFolderIsNotEmptied(t *testing.T) {
+	a := openCluster(t)
+	a.step("topic create shop.x", "", 0, "")
+	a.step(prune+" --prune-prefix shop.", "topics: [{name: other.y}]", 2, "none of the listed topics begins with shop.")
+	a.step(prune+" --prune-prefix shop.", "topics: []", 0, "^delete topic shop.x")
+}
+
+func TestPruningADenialWarns(t *testing.T) {
+	a := securedCluster(t)
+	a.step(execute, "acls: [{principal: eve, topic: shop.secret, deny: [read]}]", 0, "Made")
+	a.step("apply -f - --prune --prune-prefix shop.", "acls: []", 0, "may open")
 }
 
 func TestPruneByPrefix(t *testing.T) {

@@ -120,6 +120,9 @@ func (p *Plan) compareACLs(ctx context.Context) error {
 	missing = p.creatable(missing)
 	p.warnOfClosing(current, missing)
 	unlisted := slices.DeleteFunc(current, func(b acl.Binding) bool { return listed[b] || !p.owns(resourceName(b)) || !p.prunes() })
+	if p.options.Prune && len(deniedPrincipals(unlisted...)) > 0 {
+		p.warnf("deleting an ACL that denies may open its resource to those whom another ACL allows it")
+	}
 	// A denial comes before and goes after the permissions that it limits.
 	slices.SortStableFunc(missing, func(a, b acl.Binding) int { return cmp.Compare(a.Permission, b.Permission) })
 	slices.SortStableFunc(unlisted, func(a, b acl.Binding) int { return cmp.Compare(b.Permission, a.Permission) })

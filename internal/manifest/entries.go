@@ -18,6 +18,8 @@ import (
 // rejected describes the entries that ParseValid has left out.
 type rejected struct {
 	errs []error
+	// files counts those that were left out as a whole.
+	files int
 	// acls is set if an ACL is among them. denials has the principals to whom they may deny something.
 	acls     bool
 	denials  []string

@@ -2,8 +2,10 @@ package manifest
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 )
@@ -12,6 +14,8 @@ import (
 type File struct {
 	Name    string
 	Content []byte
+	// Err is why it could not be read.
+	Err error
 }
 
 // ParseFiles reads files as one manifest. It sets the Dir of s for each. Errors name their file.
@@ -23,8 +27,7 @@ func ParseFiles(files []File, s Sources) (*Manifest, error) {
 	return m, cmp.Or(m.rejected.errs...)
 }
 
-// ParseValidFiles is ParseFiles in the manner of ParseValid. It fails if one file does: nobody
-// knows which denials or retentions that file has.
+// ParseValidFiles is ParseFiles in the manner of ParseValid. It fails only if no file can be read.
 func ParseValidFiles(files []File, s Sources) (*Manifest, error) { return join(files, s, ParseValid) }
 
 // SetUnread names the files of a folder that were passed over. They may list topics, so a plan
@@ -40,7 +43,7 @@ type parser func([]byte, Sources) (*Manifest, error)
 
 func (f File) parse(s Sources, sections parser) (*Manifest, error) {
 	documents, err := readDocuments(f.Content)
-	if err != nil {
+	if err = cmp.Or(f.Err, err); err != nil {
 		return nil, err
 	}
 	if slices.ContainsFunc(documents, isKubeObject) {
@@ -64,8 +67,14 @@ func join(files []File, s Sources, sections parser) (*Manifest, error) {
 	j := &joiner{Manifest: new(Manifest), fileOf: map[[2]string]string{}, twice: map[[2]string]bool{}}
 	for _, f := range files {
 		part, err := f.parse(s, sections)
+		if err == nil && len(files) > 1 && reflect.DeepEqual(part, new(Manifest)) { // as from a generator that has failed
+			err = errors.New("the file has no section: remove it, or list what it should have")
+		}
 		if err != nil {
-			return nil, fmt.Errorf("%s: %w", f.Name, err)
+			j.reject(fmt.Errorf("%s: %w", f.Name, err))
+			j.rejected.note(ACL{}, true) // it may deny anybody anything
+			j.rejected.files++
+			continue
 		}
 		j.file = f.Name
 		j.addRejected(part.rejected)
@@ -76,6 +85,9 @@ func join(files []File, s Sources, sections parser) (*Manifest, error) {
 		addEntries(j, "schemas", &j.Schemas, part.Schemas, func(s Subject) string { return s.Subject })
 		j.ACLs = extend(j.ACLs, part.ACLs)
 		j.Keep = Keep{extend(j.Keep.Topics, part.Keep.Topics), extend(j.Keep.Users, part.Keep.Users), extend(j.Keep.Subjects, part.Keep.Subjects)}
+	}
+	if len(files) > 0 && j.rejected.files == len(files) {
+		return nil, cmp.Or(j.rejected.errs...)
 	}
 	return j.Manifest, nil
 }

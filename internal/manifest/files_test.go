@@ -2,6 +2,7 @@ package manifest
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 
@@ -12,7 +13,7 @@ const strimzi = "apiVersion: kafka.strimzi.io/v1beta2\nkind: KafkaTopic\n"
 
 func filesOf(texts ...string) (files []File) {
 	for i, text := range texts {
-		files = append(files, File{fmt.Sprint(i+1, ".yaml"), []byte(text)})
+		files = append(files, File{Name: fmt.Sprint(i+1, ".yaml"), Content: []byte(text)})
 	}
 	return files
 }
@@ -114,7 +115,14 @@ func TestStartKnowsTheBadEntriesOfAllFiles(t *testing.T) {
 	if got := fmt.Sprint(m.TopicNames(), len(m.Topics), m.rejected.denials, m.rejected.acls); got != "[bad twice good] 1 [User:p] true" {
 		t.Error(got)
 	}
-	if _, err := ParseValidFiles(filesOf("topics: []", "acls: ["), noSources); err == nil {
-		t.Error("a start goes on without a file that may have denials")
+	if m, err = ParseValidFiles(filesOf("topics: []", "acls: ["), noSources); err != nil || !slices.Equal(m.rejected.denials, []string{"User:*"}) {
+		t.Errorf("an unreadable file may have any denial: %+v, %v", m, err)
+	}
+}
+
+func TestListsAndExponentsInKafkaTopics(t *testing.T) {
+	m, err := ParseFiles(filesOf(strimzi+"metadata: {name: a}\nspec: {config: {cleanup.policy: [compact, delete], retention.ms: 2.592e+09, min.cleanable.dirty.ratio: 1e-1}}"), noSources)
+	if err != nil || fmt.Sprint(m.Topics[0].Configs) != "map[cleanup.policy:compact,delete min.cleanable.dirty.ratio:1e-1 retention.ms:2592000000]" {
+		t.Errorf("%+v, %v", m, err)
 	}
 }

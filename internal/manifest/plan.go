@@ -154,6 +154,9 @@ func NewPlan(ctx context.Context, m *Manifest, o Options) (*Plan, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := p.checkPrefixes(); err != nil {
+		return nil, &client.InputError{Err: err}
+	}
 	p.validate(ctx)
 	p.estimate(ctx)
 	return p, ctx.Err()
@@ -272,6 +275,17 @@ func (p *Plan) prunes() bool {
 func (p *Plan) owns(name string) bool {
 	prefixes := p.options.PrunePrefixes
 	return len(prefixes) == 0 || slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
+}
+
+// checkPrefixes keeps the files of one team from deleting all topics of another.
+func (p *Plan) checkPrefixes() error {
+	for _, prefix := range p.options.PrunePrefixes {
+		within := func(name string) bool { return strings.HasPrefix(name, prefix) }
+		if listed := p.manifest.TopicNames(); len(listed) > 0 && !slices.ContainsFunc(listed, within) && slices.ContainsFunc(p.proposal.DeletedTopics, within) {
+			return fmt.Errorf("none of the listed topics begins with %s, so all that do would be deleted: check the files and the prefix, or use 'ottla topic delete'", printable(prefix))
+		}
+	}
+	return nil
 }
 
 // refuse plans a change that is impossible.

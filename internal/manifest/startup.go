@@ -18,6 +18,8 @@ import (
 type Startup struct {
 	// failed has the names of sections and the keys of changes. It is nil before the first attempt.
 	failed map[string]bool
+	// held has the topics of the earlier attempts. It is false for one whose entry was in effect.
+	held map[string]bool
 }
 
 // Outcome is the result of an attempt.
@@ -58,7 +60,7 @@ func creationKey(topic string) string { return "topics\n" + Create + " topic " +
 // Apply makes one attempt.
 func (s *Startup) Apply(ctx context.Context, m *Manifest, o Options) Outcome {
 	o.Unattended, o.Prune = true, false
-	a := attempt{Plan: newPlan(ctx, m, o), repeats: s.failed, failed: map[string]bool{}, subjects: map[string]bool{}}
+	a := attempt{Plan: newPlan(ctx, m, o), repeats: s.failed, held: s.held, failed: map[string]bool{}, subjects: map[string]bool{}}
 	for _, err := range m.rejected.errs {
 		a.skipf("%v", err)
 	}
@@ -81,15 +83,33 @@ func (s *Startup) Apply(ctx context.Context, m *Manifest, o Options) Outcome {
 			a.warnf("%v", err)
 		}
 	}
-	s.failed = a.failed
+	s.failed, a.outcome.Held = a.failed, s.hold(m, a.outcome.Held)
 	a.outcome.Skipped, a.outcome.Notes = a.skipped, a.Warnings
 	return a.outcome
+}
+
+// hold remembers the held topics, and adds those whose file can no longer be read.
+func (s *Startup) hold(m *Manifest, topics []string) []string {
+	now := map[string]bool{}
+	for _, name := range m.TopicNames() {
+		now[name] = false
+	}
+	for name, was := range s.held {
+		if _, listed := now[name]; was && !listed && m.rejected.files > 0 {
+			topics = append(topics, name)
+		}
+	}
+	for _, name := range topics {
+		now[name] = true
+	}
+	s.held = now
+	return topics
 }
 
 // attempt is a plan that goes on after a failure.
 type attempt struct {
 	*Plan
-	repeats, failed map[string]bool
+	repeats, failed, held map[string]bool
 	// subjects has those with a change that was not made. "" is the registry itself.
 	subjects map[string]bool
 	// aclsFailed is set after a request with denials has failed. The next ones have the permissions.
@@ -146,7 +166,8 @@ func (a *attempt) run(ctx context.Context, s step) {
 		} else {
 			a.skipf("still to do: %s", strings.Join(c.Lines(), "; "))
 		}
-		if c.Kind == "topic" && err != nil {
+		// A corrected entry waits for the operator. One that was in effect has been changed on purpose.
+		if held, known := a.held[c.Name]; c.Kind == "topic" && (err != nil || held || !known) {
 			a.outcome.Held = append(a.outcome.Held, c.Name)
 		}
 		if c.Kind == "schema" || c.Kind == "subject" {

@@ -168,13 +168,35 @@ func TestTopicOfAClientGetsTheValidConfigs(t *testing.T) {
 func TestTopicsWithBadEntriesAreHeld(t *testing.T) {
 	r, s := newRig(t, 1, nil), new(Startup)
 	r.start(new(Startup), "topics: [{name: exists}]")
-	for i, want := range [][]string{{"exists", "new"}, {"exists", "new"}, nil} {
-		entry := []string{"retension.ms: -1", "retention.ms: for ever", "retention.ms: -1"}[i]
-		m, err := ParseValid(fmt.Appendf(nil, "topics: [{name: good}, {name: exists, configs: {%s}}, {name: new, configs: {%[1]s}}]", entry), anyPassword)
+	for i, want := range [][]string{{"exists", "new"}, {"exists", "new"}, {"exists", "new"}, nil} {
+		entry := []string{"retension.ms: -1", "retention.ms: for ever", "retention.ms: -1", "retention.ms: -1"}[i]
+		text := fmt.Sprintf("topics: [{name: good}, {name: exists, configs: {%s}}, {name: new, configs: {%[1]s}}]", entry)
+		if want == nil { // a corrected entry is not yet in effect
+			r.apply(text)
+		}
+		m, err := ParseValid([]byte(text), anyPassword)
 		r.check(err)
 		if got := s.Apply(r.Context(), m, r.Options).Held; !slices.Equal(slices.Sorted(slices.Values(got)), want) {
 			t.Errorf("%s holds %v, want %v", entry, got, want)
 		}
+	}
+}
+
+func TestUnreadableFileBlocksNoRetention(t *testing.T) {
+	r, s := newRig(t, 1, nil), new(Startup)
+	attempt := func(texts ...string) Outcome {
+		m, err := ParseValidFiles(filesOf(texts...), anyPassword)
+		r.check(err)
+		return s.Apply(r.Context(), m, r.Options)
+	}
+	const ledger = "topics: [{name: ledger, configs: {retention.ms: unlimited}}]"
+	misspelt := "{apiVersion: kafka.strimzi.io/v1, kind: Kafkatopic, metadata: {name: audit}}"
+	if got := attempt(ledger, "", misspelt); !slices.Equal(got.Held, []string{"audit"}) || len(got.Skipped) != 2 {
+		t.Errorf("%+v", got)
+	}
+	r.expect(r.export(), "ledger", "retention.ms: unlimited")
+	if got := attempt(ledger, "", "["); !slices.Equal(got.Held, []string{"audit"}) {
+		t.Errorf("after its file has become unreadable: %+v", got)
 	}
 }
 

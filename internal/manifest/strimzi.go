@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"math"
 	"reflect"
 	"slices"
+	"strconv"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
@@ -86,6 +88,9 @@ func (m *Manifest) addKafkaTopic(n *yaml.Node) {
 	badForm := firstMistake(n.Decode(&o))
 	if o.Kind != "KafkaTopic" {
 		m.reject(cmp.Or(badForm, otherKind(n.Line, o.Kind)))
+		if t, _ := o.topic(); o.Kind != "KafkaUser" && o.checkAPIVersion() == nil { // the kind may be misspelt
+			m.rejected.note(t, true)
+		}
 		return
 	}
 	t, invalid := o.topic()
@@ -157,14 +162,31 @@ func (o *kubeObject) spec() (spec kafkaTopicSpec, _ error) {
 	}
 	n := *cmp.Or(o.Spec.Alias, &o.Spec)
 	for i := 0; n.Kind == yaml.MappingNode && i < len(n.Content); i += 2 {
-		// A template leaves "config:" for a topic without configs.
-		if n.Content[i].Value == "config" && n.Content[i+1].Tag == nullTag {
+		if n.Content[i].Value != "config" {
+			continue
+		}
+		if n.Content[i+1].Tag == nullTag { // a template leaves "config:" for a topic without configs
 			n.Content = slices.Concat(n.Content[:i], n.Content[i+2:])
 			break
+		}
+		for _, value := range n.Content[i+1].Content {
+			simplifyValue(value)
 		}
 	}
 	err := decodeNode(&n, &spec, "spec")
 	return spec, err
+}
+
+// simplifyValue rewrites a list, which Strimzi takes, and a whole number with an exponent, which Helm writes.
+func simplifyValue(n *yaml.Node) {
+	var items []string
+	if n.Kind == yaml.SequenceNode && n.Decode(&items) == nil && len(items) == len(n.Content) {
+		n.Kind, n.Content = yaml.ScalarNode, nil
+		n.SetString(strings.Join(items, ","))
+	}
+	if f, err := strconv.ParseFloat(n.Value, 64); n.Tag == "!!float" && err == nil && f == math.Trunc(f) && math.Abs(f) < 1<<53 && strings.Contains(n.Value, "e+") {
+		n.SetString(strconv.FormatInt(int64(f), 10))
+	}
 }
 
 // unmanaged returns the annotation with which Strimzi leaves the topic alone, if it has one.
