@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -222,6 +223,27 @@ func (c *cluster) queueClient(opts ...kgo.Opt) *kgo.Client {
 		panic(err)
 	}
 	return client
+}
+
+func TestHealthNamesDeadLettersThatWait(t *testing.T) {
+	t.Parallel()
+	inCluster(t, func(t *testing.T, c *cluster) {
+		c.place("t", 1)
+		admin := c.connect(1)
+		admin.setConfigs(kmsg.ConfigResourceTypeGroupConfig, "g", map[string]string{"share.auto.offset.reset": "earliest", "errors.deadletterqueue.topic.name": "dlq.t"})
+		c.settle()
+		admin.mustProduce("t", 0, "bad")
+		member := c.queueClient(kgo.ShareGroup("g"), kgo.ConsumeTopics("t"))
+		defer member.Close()
+		for r := range member.PollFetches(t.Context()).RecordsAll() {
+			r.Ack(kgo.AckReject)
+		}
+		c.world(1).must(member.FlushAcks(t.Context()))
+		warned := func() bool { return strings.Contains(fmt.Sprint(c.nodes[1].warnings()), "topic dlq.t does not exist") }
+		c.await("a warning", warned)
+		admin.mustCreate("dlq.t", 1, "errors.deadletterqueue.group.enable", "true")
+		c.await("the end of the warning", func() bool { return !warned() })
+	})
 }
 
 // Three members of franz-go work off a queue. Meanwhile a leader, a share

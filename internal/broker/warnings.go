@@ -50,6 +50,7 @@ func (n *Node) warnings() []health.Finding {
 		n.journalWarnings(),
 		n.brokenWarnings(),
 		n.emptiedWarnings(),
+		n.shares.Warnings(),
 	)
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/config"
+	"ottla/internal/health"
 	"ottla/internal/metadata"
 	"ottla/internal/record"
 	"ottla/internal/service"
@@ -49,10 +50,12 @@ func (p *partition) forwardDeadLetters() {
 			p.forwarding = len(ranges) > 0
 		})
 		if len(ranges) == 0 {
+			p.lettersFailure.Store(nil)
 			return
 		}
 		end, err := p.forward(ranges)
 		if err == nil {
+			p.lettersFailure.Store(nil)
 			p.change(func() {
 				for _, r := range ranges {
 					if r.First < end {
@@ -61,10 +64,31 @@ func (p *partition) forwardDeadLetters() {
 				}
 			})
 		} else if xsync.Sleep(p.ctx, letterPause) {
+			p.lettersFailure.Store(&err)
 			p.m.options.Log.Warn("dead letters wait", "group", p.key.Group, "topic", p.replica.TopicPartition().Topic, "partition", p.key.Partition, "error", err)
 			p.change(func() { p.readsWanted++ }) // the group may be deleted meanwhile
 		}
 	}
+}
+
+// Warnings names the topics whose dead letters cannot be written. It does no I/O.
+func (m *Manager) Warnings() []health.Finding {
+	w := health.Finding{
+		Message: fmt.Sprintf("broker %d cannot write dead letters, so their share groups will stop", m.options.NodeID),
+		Remedy:  "mend the dead-letter topic, or correct the group's errors.deadletterqueue.topic.name",
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	for _, p := range m.partitions {
+		if err := p.lettersFailure.Load(); err != nil {
+			w.Topics = append(w.Topics, p.replica.TopicPartition().Topic)
+			w.Detail = max(w.Detail, fmt.Sprintf("group %q: %v", p.key.Group, *err))
+		}
+	}
+	if w.Topics = slices.Compact(slices.Sorted(slices.Values(w.Topics))); len(w.Topics) == 0 {
+		return nil
+	}
+	return []health.Finding{w}
 }
 
 // forward writes the letters of the offsets in ranges that are below end.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"ottla/internal/config"
@@ -39,6 +40,9 @@ type partition struct {
 	// ctx ends when the partition closes. Its cause is the error for clients.
 	ctx    context.Context
 	cancel context.CancelCauseFunc
+
+	// lettersFailure is why the last dead letters were not written.
+	lettersFailure atomic.Pointer[error]
 
 	mu       xsync.Mutex
 	window   *inflight.Window // nil until the state is read
