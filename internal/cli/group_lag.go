@@ -61,6 +61,9 @@ func writeLag(w io.Writer, lag client.GroupLag) {
 	if lag.Uncommitted > 0 {
 		fmt.Fprintf(w, "  partitions without a commit: %d (their records are not in the lag)\n", lag.Uncommitted)
 	}
+	if lag.Unknown > 0 {
+		fmt.Fprintf(w, "  partitions whose end is unknown: %d (the real lag may be higher; see 'ottla cluster health')\n", lag.Unknown)
+	}
 	if len(lag.Partitions) == 0 {
 		fmt.Fprintln(w, "  no partitions")
 		return

@@ -19,6 +19,7 @@ type GroupLag struct {
 	Lag         int64          `json:"lag"`         // records
 	LagSeconds  float64        `json:"lag_seconds"` // of the partition that is furthest behind
 	Uncommitted int            `json:"partitions_without_commit"`
+	Unknown     int            `json:"partitions_with_unknown_lag"` // they have no leader
 	Partitions  []PartitionLag `json:"partitions"`
 	Error       *Problem       `json:"error,omitempty"`
 }
@@ -170,6 +171,8 @@ func (lag *GroupLag) add(rows map[Partition]*PartitionLag) {
 		lag.Partitions = append(lag.Partitions, row)
 		if row.Committed == nil {
 			lag.Uncommitted++
+		} else if row.End == nil {
+			lag.Unknown++
 		}
 		if row.Lag != nil {
 			lag.Lag += *row.Lag

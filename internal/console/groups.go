@@ -54,6 +54,9 @@ func (c *call) showLag() error {
 	}
 	g := lags[0]
 	c.addFacts([]fact{{"TYPE", textCell(g.Type)}, {"STATE", stateCell(g.State)}, {"LAG", numberCell(g.Lag)}, {"AGE", ageCell(&g.LagSeconds)}})
+	if g.Unknown > 0 {
+		c.addText("partitions whose end is unknown: %d (the real lag may be higher)", g.Unknown)
+	}
 	if g.Uncommitted > 0 {
 		c.addText("partitions without a commit: %d (their records are not in the lag)", g.Uncommitted)
 	}

@@ -103,7 +103,7 @@ func TestScrapeIsBounded(t *testing.T) {
 			if left := omittedOf(t, text, "groups") - 3; groups+left != c.groups || left > 0 != c.omitsGroups {
 				t.Errorf("%d groups and %d omitted", groups, left)
 			}
-			sums := strings.Count(text, "\nkafka_consumergroup_lag_sum{")
+			sums := strings.Count(text, "\nkafka_consumergroup_current_offset_sum{")
 			if left := omittedOf(t, text, "group_topics"); sums+left != groups*min(c.partitions, 1) {
 				t.Errorf("%d topics of groups and %d omitted", sums, left)
 			}

@@ -70,16 +70,15 @@ func eachTopic(partitions []GroupLag, f func(topic string, of []GroupLag)) {
 	}
 }
 
-// groupMax emits a group's largest partition lag. It emits the time lag only if that
-// is known for all partitions whose end is known. It emits nothing if the partition
-// list is incomplete.
+// groupMax emits a group's largest partition lag, and the longest wait, each only if it is
+// known for all partitions. The largest of some would look like a group that has caught up.
 func (s *scrape) groupMax(g Group, now time.Time) {
 	maxLag, longest := int64(-1), 0.0
 	complete := true
 	for i := range g.Partitions {
 		l := &g.Partitions[i]
 		if l.End < 0 {
-			continue
+			return
 		}
 		maxLag = max(maxLag, l.lag())
 		seconds, ok := l.seconds(now)
@@ -98,20 +97,20 @@ func (s *scrape) groupMax(g Group, now time.Time) {
 // lag is how many offsets the group is behind.
 func (l *GroupLag) lag() int64 { return max(0, l.End-l.Committed) }
 
-// groupTopic emits a group's progress in a topic. The lag excludes partitions whose
-// end offset is unknown here.
+// groupTopic emits a group's progress in a topic. It has no lag if the end of a partition is unknown.
 func (s *scrape) groupTopic(group, topic string, partitions []GroupLag) {
 	var offsets, lags int64
+	known := true
 	for i := range partitions {
 		l := &partitions[i]
 		offsets += l.Committed
-		if l.End >= 0 {
-			lags += l.lag()
-		}
+		lags, known = lags+l.lag(), known && l.End >= 0
 	}
 	s.within(&s.bound.groups, &s.omitted.groupTopics, func() {
 		s.gauge("kafka_consumergroup_current_offset_sum", "Sum of the committed offsets.", float64(offsets), "consumergroup", group, "topic", topic)
-		s.gauge("kafka_consumergroup_lag_sum", "Sum of the lags.", float64(lags), "consumergroup", group, "topic", topic)
+		if known {
+			s.gauge("kafka_consumergroup_lag_sum", "Sum of the lags.", float64(lags), "consumergroup", group, "topic", topic)
+		}
 	})
 }
 

@@ -50,8 +50,10 @@ func TestMetrics(t *testing.T) {
 		ID: 1, Version: "x", Metrics: m, Started: time.Unix(1, 0), Connections: func() int { return 7 },
 		Groups: func() ([]Group, int) {
 			return []Group{{ID: "g", Members: 2, Partitions: []GroupLag{
-				{Topic: "a", Committed: 5, End: 8}, {Topic: "a", Partition: 1, Committed: 4, End: 4}, {Topic: "b", Committed: 1, End: -1},
-			}}, {ID: "idle", Members: 1}, {ID: "partly", Partitions: []GroupLag{
+				{Topic: "a", Committed: 5, End: 8}, {Topic: "a", Partition: 1, Committed: 4, End: 4},
+			}}, {ID: "idle", Members: 1, Partitions: []GroupLag{
+				{Topic: "b", Committed: 1, End: -1}, {Topic: "b", Partition: 1, Committed: 1, End: 1},
+			}}, {ID: "partly", Partitions: []GroupLag{
 				{Topic: "c", Committed: 2, End: 9}, {Topic: "c", Partition: 1, Committed: 4, End: 9},
 			}}}, 0
 		},
@@ -62,7 +64,7 @@ func TestMetrics(t *testing.T) {
 			return 1500, true, nil
 		},
 		DiskIO: func() (int64, int64, bool) { return 4096, 8192, true },
-		Now:    func() time.Time { return time.UnixMilli(4000) }, PartitionsMax: 5,
+		Now:    func() time.Time { return time.UnixMilli(4000) }, PartitionsMax: 6,
 	}
 	code, text := get(testHandler(t, node), "/metrics", "192.0.2.7:5")
 	if code != 200 {
@@ -86,7 +88,6 @@ func TestMetrics(t *testing.T) {
 		`kafka_consumergroup_group_max_lag{group="partly"} 7`,
 		`kafka_consumergroup_group_lag_seconds{group="partly",partition="1",topic="c"} 2.5`,
 		`kafka_consumergroup_lag_sum{consumergroup="g",topic="a"} 3`,
-		`kafka_consumergroup_lag_sum{consumergroup="g",topic="b"} 0`,
 		`kafka_consumergroup_current_offset_sum{consumergroup="g",topic="a"} 9`,
 		`kafka_consumergroup_members{consumergroup="g"} 2`,
 		`kafka_consumergroup_members{consumergroup="idle"} 1`,
@@ -96,8 +97,10 @@ func TestMetrics(t *testing.T) {
 			t.Errorf("no line %s", line)
 		}
 	}
-	if strings.Contains(text, `lag{consumergroup="g",partition="0",topic="b"}`) || strings.Contains(text, `lag_seconds{group="g",partition="0",topic="b"}`) {
-		t.Error("a lag is told of a partition whose end is not known")
+	for _, name := range []string{`lag{consumergroup="idle",partition="0"`, `lag_seconds{group="idle",partition="0"`, `lag_sum{consumergroup="idle"`, `max_lag{group="idle"`} {
+		if strings.Contains(text, name) {
+			t.Errorf("%s is told, although the end of a partition is not known", name)
+		}
 	}
 	for _, name := range []string{`kafka_consumergroup_group_lag_seconds{group="partly",partition="0"`, `kafka_consumergroup_group_max_lag_seconds{group="partly"`} {
 		if strings.Contains(text, name) {
