@@ -67,7 +67,7 @@ func join(files []File, s Sources, sections parser) (*Manifest, error) {
 	j := &joiner{Manifest: new(Manifest), fileOf: map[[2]string]string{}, twice: map[[2]string]bool{}}
 	for _, f := range files {
 		part, err := f.parse(s, sections)
-		if err == nil && len(files) > 1 && reflect.DeepEqual(part, new(Manifest)) { // as from a generator that has failed
+		if err == nil && len(files) > 1 && reflect.ValueOf(*part).IsZero() { // as from a generator that has failed
 			err = errors.New("the file has no section: remove it, or list what it should have")
 		}
 		if err != nil {
