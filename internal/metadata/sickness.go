@@ -1,0 +1,72 @@
+package metadata
+
+import "slices"
+
+// Cause is why the controller holds a broker to be sick. The numbers are stored.
+type Cause int16
+
+// The causes.
+const (
+	Healthy Cause = iota
+	// SlowDisk flushes far slower than the other brokers, or not at all.
+	SlowDisk
+	// Unreachable sends heartbeats, but records do not pass between it and other brokers.
+	Unreachable
+	// Flapping has lost its session again and again.
+	Flapping
+	// StaleMetadata does not apply what the quorum commits.
+	StaleMetadata
+)
+
+// String returns the label of metrics and log lines.
+func (c Cause) String() string {
+	names := [...]string{"healthy", "slow_disk", "unreachable", "flapping", "stale_metadata"}
+	if c < 0 || int(c) >= len(names) {
+		return "unknown" // of a later release
+	}
+	return names[c]
+}
+
+// Sickness is what the controller has noted in a broker's registration. It is stored as features,
+// which Apache Kafka and earlier releases ignore, and which end with the broker's process.
+type Sickness struct {
+	Cause Cause
+	// Demoted brokers lead and are in an ISR only where min.insync.replicas needs them.
+	Demoted bool
+}
+
+const (
+	featureSick    = "ottla.sick"
+	featureDemoted = "ottla.demoted"
+)
+
+// Sickness returns the zero value for a healthy broker, and for nil.
+func (b *Broker) Sickness() (s Sickness) {
+	if b == nil {
+		return s
+	}
+	for _, f := range b.Features {
+		switch f.Name {
+		case featureSick:
+			s.Cause = Cause(f.MaxSupportedVersion)
+		case featureDemoted:
+			s.Demoted = true
+		}
+	}
+	return s
+}
+
+// WithSickness returns the record that amends the registration.
+func (b *Broker) WithSickness(s Sickness) *RegisterBrokerRecord {
+	m := b.record()
+	m.Features = slices.DeleteFunc(slices.Clone(m.Features), func(f BrokerFeature) bool {
+		return f.Name == featureSick || f.Name == featureDemoted
+	})
+	if s.Cause != Healthy {
+		m.Features = append(m.Features, BrokerFeature{Name: featureSick, MaxSupportedVersion: int16(s.Cause)})
+	}
+	if s.Demoted {
+		m.Features = append(m.Features, BrokerFeature{Name: featureDemoted})
+	}
+	return m
+}
