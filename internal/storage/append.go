@@ -459,6 +459,7 @@ func (l *Log) appendBatches(list *batchList, from, to int, c *config.Topic) erro
 		f.cachedBytes.Add(s.size - before)
 		l.dir.writeBackSoon(l, before, s.size)
 	}
+	l.dir.flushes.appended.Add(s.size - before)
 	if max(s.offsets.Unwritten(), s.times.Unwritten()) >= logfile.SpillEntries {
 		l.spill(s)
 	}

@@ -133,7 +133,7 @@ func (b *background) flush(logs []*Log, share int64) {
 		return
 	}
 	if f := d.flusher; !f.paces() && f.bulk(len(logs)) {
-		f.flushTogether(iosched.Replication, logs, f.behindSyncer)
+		d.timeFlush(func() { f.flushTogether(iosched.Replication, logs, f.behindSyncer) })
 		return
 	}
 	parallel(len(logs), d.flusher.width(), func(i int) {

@@ -33,6 +33,7 @@ type dir struct {
 	// flusher is nil for a log outside a Manager, whose owner flushes.
 	flusher    *flusher
 	background *background
+	flushes    flushTimer
 	// disk is nil for the metadata log, whose I/O never waits.
 	disk *iosched.Scheduler
 	// journal is nil unless the flusher may use one. replay is nil once the logs are loaded.

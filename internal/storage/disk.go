@@ -184,5 +184,11 @@ func (l *Log) syncInSteps(r iosched.Request) {
 		l.writeBack(r)
 		r.Bytes = l.unwrittenBytes()
 	}
-	_ = l.dir.disk.Do(r, l.syncFiles)
+	_ = l.dir.disk.Do(r, func() (err error) {
+		if r.Kind != iosched.Replication {
+			return l.syncFiles()
+		}
+		l.dir.timeFlush(func() { err = l.syncFiles() }) // a follower that lags has no other flushes
+		return err
+	})
 }

@@ -220,6 +220,10 @@ func (f *flusher) close() (err error) {
 func (f *flusher) round() {
 	logs, all := f.take()
 	start := f.dir.env.now()
+	timed, durable := timedFlush{}, slices.ContainsFunc(logs, (*Log).durable)
+	if durable {
+		timed = f.dir.flushes.begin(start)
+	}
 	rest := logs
 	if !all { // a file stays open until it is synced
 		rest = f.dir.journal.flush(logs)
@@ -233,8 +237,12 @@ func (f *flusher) round() {
 	if slices.ContainsFunc(rest, (*Log).durable) {
 		f.report(began)
 	}
+	ended := f.dir.env.now()
+	if durable {
+		f.dir.flushes.end(timed, ended)
+	}
 	if len(logs) > 0 {
-		f.dir.env.metrics.Flush.Observe(f.dir.env.now().Sub(start))
+		f.dir.env.metrics.Flush.Observe(ended.Sub(start))
 	}
 	clear(logs)
 	f.mu.Lock()
