@@ -84,18 +84,38 @@ func (c *core) handOver() bool {
 	return successor != etcd.None
 }
 
-// stalledTicks is how long a leader waits for one write to its disk: 5 s by default.
-const stalledTicks = 10 * electionTicks
+const (
+	// stalledTicks is how long a leader waits for one write to its disk: 5 s by default.
+	stalledTicks = 10 * electionTicks
+	// A write is slow if it takes more than quickTicks, and the others have committed without it.
+	// A leader yields after maxSlowTicks of slow writes in a row: 1 s by default.
+	quickTicks, maxSlowTicks = heartbeatTicks, 2 * electionTicks
+)
 
-// checkDisk runs at each tick. A leader whose disk is stalled or full applies nothing.
+// checkDisk runs at each tick. A leader whose disk is slow, stalled or full applies late or never.
 // Its heartbeats go on, so no election would replace it.
 func (l *loop) checkDisk() {
 	if !l.saving {
 		return
 	}
-	if l.savingTicks++; l.savingTicks%stalledTicks == 0 && l.core.handOver() {
-		l.logger.Warn("the disk of the metadata log is stalled or full; another voter takes over")
+	if l.savingTicks++; l.savingTicks > quickTicks && l.yieldsWhenSlow != nil && l.yieldsWhenSlow() && l.core.overtaken() {
+		l.slowTicks++
 	}
+	if l.savingTicks%stalledTicks != 0 && l.slowTicks < maxSlowTicks {
+		return
+	}
+	if l.slowTicks = 0; l.core.handOver() {
+		l.logger.Warn("the disk of the metadata log is slow, stalled or full; another voter takes over")
+	}
+}
+
+// overtaken tells whether this node leads, and has committed entries that are not on its own disk.
+func (c *core) overtaken() (is bool) {
+	status := c.raw.BasicStatus()
+	c.raw.WithProgress(func(id uint64, _ etcd.ProgressType, pr tracker.Progress) {
+		is = is || c.leads != 0 && id == c.id && pr.Match < status.GetCommit()
+	})
+	return is
 }
 
 // post runs f in the loop and waits for it. It does nothing if the node has stopped.

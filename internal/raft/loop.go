@@ -18,6 +18,7 @@ type loop struct {
 	ticks                          int          // since the start
 	stride                         int          // ticks per period of the ticker
 	savingTicks                    int          // since the saver got its work
+	slowTicks                      int          // spent on slow saves in a row
 	changed                        bool         // something was applied since the last snapshot
 }
 
@@ -119,6 +120,9 @@ func (l *loop) takeSaved(r result) error {
 		return nil
 	}
 	l.saving, l.full = false, false
+	if l.savingTicks <= quickTicks && slices.ContainsFunc(r.saved, func(t *saveTask) bool { return len(t.entries) > 0 }) {
+		l.slowTicks = 0
+	}
 	if r.err != nil {
 		return r.err
 	}

@@ -36,11 +36,13 @@ type Node struct {
 	store     *store
 	applier   *applier
 	retention retention
-	snapshot  *snapshot // loaded by Open, handed over by Start
-	send      func([]*Message)
-	tick      time.Duration
-	logger    *slog.Logger
-	directory metadata.UUID
+	// yieldsWhenSlow is as in Options.
+	yieldsWhenSlow func() bool
+	snapshot       *snapshot // loaded by Open, handed over by Start
+	send           func([]*Message)
+	tick           time.Duration
+	logger         *slog.Logger
+	directory      metadata.UUID
 
 	inbox   chan func(*core)
 	closing chan struct{}
@@ -96,7 +98,8 @@ func open(o Options, openLog func(storage.LogOptions) (segmentLog, error)) (*Nod
 	}
 	n := &Node{
 		core: c, store: s, snapshot: snap, retention: newRetention(&o), send: o.Send, tick: o.Tick, logger: o.Log,
-		applier: newApplier(&o, c), directory: o.DirectoryID,
+		yieldsWhenSlow: o.YieldsWhenSlow,
+		applier:        newApplier(&o, c), directory: o.DirectoryID,
 		inbox:   make(chan func(*core), inboxSize),
 		closing: make(chan struct{}), served: make(chan struct{}), done: make(chan struct{}),
 		saves: make(chan []*saveTask, 1), applies: make(chan *applyTask, 1), jobs: make(chan *snapshotJob, 1),

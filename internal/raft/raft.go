@@ -92,6 +92,8 @@ type Options struct {
 	// BrokerOnly says that the node has no controller role. It may then open the folder of a
 	// Kafka broker, and follow Kafka's controllers (private.go).
 	BrokerOnly bool
+	// YieldsWhenSlow tells whether a leader whose disk is slower than the others' hands over. Nil is no.
+	YieldsWhenSlow func() bool
 	// Static makes the first start leave the voters to the configuration, like
 	// a Kafka that was formatted for controller.quorum.voters (kraft.version
 	// 0). Later starts take this from the folder. Such a first start makes this
