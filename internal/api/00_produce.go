@@ -190,7 +190,7 @@ func (c *produceCall) appendOne(ctx context.Context, result *protocol.ProduceRes
 	if batch.IsTransactional() && c.request.TransactionalID == nil {
 		return protocol.TransactionalIDAuthorizationFailed
 	}
-	partition, err := c.h.Replicas.Partition(topic, p.Index)
+	partition, err := c.h.served(topic, p.Index)
 	if err != nil {
 		return err
 	}

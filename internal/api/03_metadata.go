@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -27,6 +28,10 @@ func (h *Handler) metadata(ctx context.Context, r *Request, req *kmsg.MetadataRe
 	resp.ControllerID, resp.AuthorizedOperations = -1, noOperations
 	if err := checkMetadataTopics(r.Header.Version, req.Topics); err != nil {
 		return failMetadata(req, resp, err), nil
+	}
+	stale := h.staleness() != Current
+	if stale && (len(req.Topics) > 0 || wantsAllTopics(r.Header.Version, req.Topics)) {
+		return nil, errStale
 	}
 	view := clusterView{img: img, listener: r.Listener, meter: r.Meter}
 	resp.ClusterID = &h.ClusterID
@@ -62,6 +67,10 @@ func (h *Handler) metadata(ctx context.Context, r *Request, req *kmsg.MetadataRe
 	}
 	resp.Topics = append(resp.Topics, denied...)
 	resp.Brokers = view.brokers(h.Static.NodeID)
+	if stale && len(resp.Brokers) > 1 {
+		resp.Brokers = slices.DeleteFunc(resp.Brokers, func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == h.Static.NodeID })
+		resp.ControllerID = resp.Brokers[0].NodeID
+	}
 	return resp, nil
 }
 

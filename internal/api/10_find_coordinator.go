@@ -20,6 +20,9 @@ import (
 //
 // Describe on the group or the transactional id; ClusterAction for a share partition.
 func (h *Handler) findCoordinator(ctx context.Context, r *Request, req *kmsg.FindCoordinatorRequest) (kmsg.Response, error) {
+	if h.staleness() != Current {
+		return nil, errStale
+	}
 	resp := kmsg.NewPtrFindCoordinatorResponse()
 	keys := req.CoordinatorKeys
 	if r.Header.Version < 4 {

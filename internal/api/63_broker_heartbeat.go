@@ -13,8 +13,10 @@ import (
 //
 // ClusterAction on the cluster.
 func (h *Handler) brokerHeartbeat(ctx context.Context, r *Request, req *kmsg.BrokerHeartbeatRequest) (kmsg.Response, error) {
-	if ends, found := protocol.LogEndsIn(r.Body); found {
-		req.UnknownTags.Set(protocol.LogEndsTag, bytes.Clone(ends)) // the decision may outlive the request
+	for _, tag := range []uint32{protocol.LogEndsTag, protocol.StatusTag} {
+		if value, found := protocol.HeartbeatTag(r.Body, tag); found {
+			req.UnknownTags.Set(tag, bytes.Clone(value)) // the decision may outlive the request
+		}
 	}
 	h.Controller.BrokerConnected(ctx, req.BrokerID, req.BrokerEpoch)
 	return h.Controller.BrokerHeartbeat(ctx, req), nil

@@ -19,6 +19,9 @@ import (
 //
 // Describe on the topic.
 func (h *Handler) describeTopicPartitions(_ context.Context, r *Request, req *kmsg.DescribeTopicPartitionsRequest) (kmsg.Response, error) {
+	if h.staleness() != Current {
+		return nil, errStale
+	}
 	resp := kmsg.NewPtrDescribeTopicPartitionsResponse()
 	view := clusterView{img: h.Controller.Image(), listener: r.Listener, meter: r.Meter}
 	limit := max(1, min(int(h.Config().Network.MaxRequestPartitions), int(req.ResponsePartitionLimit)))

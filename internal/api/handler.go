@@ -73,6 +73,8 @@ type Handler struct {
 	// Outdated reports whether the controller may have elected other leaders without this
 	// broker's knowledge: its session has expired, or its metadata lags. It may be nil.
 	Outdated func() bool
+	// Staleness reports whether it is known to have done so. It may be nil.
+	Staleness func() Staleness
 	// ProducerID allocates an unused producer id (T1).
 	ProducerID func(context.Context) (int64, error)
 	// ValidateSchemas checks a batch for a topic that has schema validation.

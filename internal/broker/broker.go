@@ -82,6 +82,9 @@ type Node struct {
 	// sessionEnd is the Env.Elapsed before which the controller keeps the session of this broker.
 	// controllerOffset is the controller's metadata offset at the last heartbeat.
 	sessionEnd, controllerOffset atomic.Int64
+	standing                     standing
+	// full tells heartbeats, which touch no disk, whether a disk is full.
+	full atomic.Bool
 
 	router   *service.Router
 	host     service.Host

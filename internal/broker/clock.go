@@ -22,6 +22,7 @@ type clock struct {
 	// at the end of the last pause. They are written with mu held.
 	mu                      sync.Mutex
 	paused, looked, resumed atomic.Int64
+	pauses                  atomic.Int32 // their number
 	stop                    func()
 }
 
@@ -56,8 +57,8 @@ func (c *clock) Elapsed() time.Duration {
 	}
 }
 
-// paUsedWithin tells whether a pause ended less than d ago.
-func (c *clock) paUsedWithin(d time.Duration) bool {
+// pausedWithin tells whether a pause ended less than d ago.
+func (c *clock) pausedWithin(d time.Duration) bool {
 	c.look()
 	return c.paused.Load() > 0 && c.elapsed()-time.Duration(c.resumed.Load()) < d
 }
@@ -71,6 +72,7 @@ func (c *clock) look() {
 	if pause > 0 {
 		c.resumed.Store(int64(now))
 		c.paused.Add(int64(pause))
+		c.pauses.Add(1)
 	}
 	c.looked.Store(int64(now))
 	if pause >= pauseLeast {

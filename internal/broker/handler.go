@@ -25,7 +25,7 @@ func (n *Node) initControllerHandler() {
 // initBrokerHandler adds what needs the logs. Requests that use it wait for handlerReady.
 func (n *Node) initBrokerHandler() {
 	h := &n.handler
-	h.ClusterID, h.Quorum, h.Outdated = n.clusterID, n.quorum.Status, n.outdated
+	h.ClusterID, h.Quorum, h.Outdated, h.Staleness = n.clusterID, n.quorum.Status, n.outdated, n.staleness
 	h.Storage, h.Replicas, h.ValidateSchemas = n.storage, n.replicas, n.validateSchemas
 	h.Groups, h.Transactions, h.Shares, h.ProducerID = n.groups, n.transactions, n.shares, n.producerIDs.Next
 	h.Bucket = n.describeHealth

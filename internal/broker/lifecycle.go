@@ -126,13 +126,14 @@ func (n *Node) registration() *kmsg.BrokerRegistrationRequest {
 		feature.Name, feature.MinSupportedVersion, feature.MaxSupportedVersion = f.Name, f.Min, f.Max
 		req.Features = append(req.Features, feature)
 	}
-	if !n.static.Standalone() || len(n.controllerListeners) > 0 { // others can join
+	if n.hasPeers() {
 		mode := kmsg.BrokerRegistrationRequestFeature{Name: controller.FeatureDurability}
 		if n.static.Ottla.Durability == config.Fsync {
 			mode.MaxSupportedVersion = 1
 		}
 		req.Features = append(req.Features, mode, kmsg.BrokerRegistrationRequestFeature{Name: controller.FeatureLogEnds})
 		req.Features = append(req.Features, kmsg.BrokerRegistrationRequestFeature{Name: controller.FeatureTopicDurability})
+		req.Features = append(req.Features, kmsg.BrokerRegistrationRequestFeature{Name: controller.FeatureStatus})
 		req.Features = append(req.Features, controller.MemoryFeature(n.static.Ottla.MemoryMax)...)
 		req.Features = append(req.Features, n.keepsFeatures()...)
 	}
@@ -147,6 +148,9 @@ func (n *Node) registration() *kmsg.BrokerRegistrationRequest {
 	}
 	return req
 }
+
+// hasPeers tells whether the cluster has other nodes, or whether others can join.
+func (n *Node) hasPeers() bool { return !n.static.Standalone() || len(n.controllerListeners) > 0 }
 
 // maxLogEnds keeps a heartbeat within the limit of its frame.
 const maxLogEnds = 10_000
@@ -164,6 +168,9 @@ func (n *Node) heartbeat(ctx context.Context, wantShutdown bool) (*kmsg.BrokerHe
 	if ends := n.replicas.LogEnds(maxLogEnds); len(ends) > 0 {
 		req.UnknownTags.Set(protocol.LogEndsTag, protocol.AppendLogEnds(nil, ends))
 	}
+	if n.hasPeers() {
+		req.UnknownTags.Set(protocol.StatusTag, n.status())
+	}
 	session := n.static.Metadata.BrokerSessionTimeout
 	timeout := session / 2
 	if n.transport.KafkaLeads() { // only the controller knows its session, so the broker relies on a short one
@@ -178,7 +185,7 @@ func (n *Node) heartbeat(ctx context.Context, wantShutdown bool) (*kmsg.BrokerHe
 		n.controllerOffset.Store(offset)
 		// After a pause the answer may come from a replaced controller in this process.
 		// That one notices the loss of its quorum within two election timeouts.
-		if !n.clock.paUsedWithin(2 * n.static.Metadata.ElectionTimeout) {
+		if !n.clock.pausedWithin(2 * n.static.Metadata.ElectionTimeout) {
 			n.sessionEnd.Store(int64(sent + session))
 		}
 	}
@@ -261,6 +268,7 @@ func (n *Node) live(ctx context.Context) {
 			for _, s := range n.services {
 				s.Retry()
 			}
+			n.full.Store(n.hasPeers() && len(n.fullDirs()) > 0)
 			n.changes.report(n.env.Log, n.env.Elapsed())
 			n.logs.Report(ctx, n.env.Now())
 		}
@@ -290,7 +298,10 @@ func (n *Node) beat(ctx context.Context) {
 		case <-time.After(pause):
 		}
 		sent := n.env.Elapsed()
-		_, code := n.heartbeat(ctx, false)
+		resp, code := n.heartbeat(ctx, false)
+		if n.hasPeers() {
+			n.noteStanding(ctx, resp)
+		}
 		pause = interval - (n.env.Elapsed() - sent)
 		if lasting(code) != nil {
 			n.env.Log.Warn("heartbeat refused", "error", code)

@@ -112,7 +112,7 @@ func (n *Node) unmount() {
 func (n *Node) ready() []httpserver.Check {
 	checks := []httpserver.Check{
 		{Name: "logs are recovered and the broker is registered"}, {Name: "log dirs are online"}, {Name: "log dirs take records"}, {Name: "the node is not shutting down"},
-		{Name: "the node votes if it should"},
+		{Name: "the node votes if it should"}, {Name: "the node follows the metadata"},
 	}
 	if n.retiring.Load() {
 		checks[3].Err = errors.New("shutting down")
@@ -132,6 +132,9 @@ func (n *Node) ready() []httpserver.Check {
 		checks[2].Err = errors.New(stalled.String())
 	}
 	checks[4].Err = n.notVoting()
+	for _, stale := range n.staleWarnings() {
+		checks[5].Err = errors.New(stale.String())
+	}
 	if offline := n.offlinePaths(); len(offline) > 0 {
 		checks[1].Err = fmt.Errorf("log dirs are offline: %s", strings.Join(offline, ", "))
 	}

@@ -72,7 +72,7 @@ func (n *Node) openController(context.Context) error {
 	n.controller = controller.New(controller.Options{
 		NodeID: n.static.NodeID, Config: n.static, Rand: n.env.random("controller"), Elapsed: n.clock.Elapsed, Log: n.env.Log,
 		FirstUsers: n.firstUsers, KRaftVersion: func() int16 { return int16(n.kraftVersion.Load()) }, Ended: n.transport.Ended, Refuses: n.refuses,
-		Voters: n.voterIDs,
+		Voters: n.voterIDs, Demotes: n.demotes, Resign: n.handOverQuorum,
 	})
 	n.initControllerHandler()
 	return nil
@@ -98,7 +98,7 @@ func (n *Node) openQuorum(context.Context) error {
 		SegmentBytes: m.SegmentBytes, SegmentAge: m.SegmentAge,
 		SnapshotSource: n.controller.Records, SnapshotBytes: m.SnapshotBytes, SnapshotInterval: m.SnapshotInterval,
 		RetentionBytes: m.RetentionBytes, RetentionAge: m.Retention,
-		LeaderChanged: n.leaderChanged, BrokerOnly: !n.static.ControllerRole,
+		LeaderChanged: n.leaderChanged, BrokerOnly: !n.static.ControllerRole, YieldsWhenSlow: n.demotes,
 	})
 	if err != nil {
 		return err
@@ -197,6 +197,15 @@ func (n *Node) resign() {
 		n.quorum.Resign(ctx)
 	}
 }
+
+// handOverQuorum is resign for a node that goes on, and stays the controller if no voter takes over.
+func (n *Node) handOverQuorum(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, n.static.Metadata.ElectionTimeout)
+	defer cancel()
+	n.quorum.Resign(ctx)
+}
+
+func (n *Node) demotes() bool { return n.config.Load().Ottla.Demotion }
 
 func (n *Node) closeQuorum() (err error) {
 	if n.controller == nil {

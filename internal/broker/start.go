@@ -67,6 +67,7 @@ func start(ctx context.Context, cfg *config.Broker, env Env) (*Node, error) {
 	}
 	n.config.Store(cfg)
 	n.member.init()
+	n.standing.unheard = make(chan struct{}, 1)
 	n.stopChecks.turn = make(chan struct{}, 1)
 	n.brokers, n.markers = n.newBrokerPool(cfg.Network.RequestTimeout), n.newBrokerPool(cfg.Network.RequestTimeout)
 	n.backupPeers = n.newBrokerPool(backup.PackTimeout)
@@ -108,6 +109,8 @@ func start(ctx context.Context, cfg *config.Broker, env Env) (*Node, error) {
 	n.background.Go(func() { n.transactions.WatchHanging(running) })
 	n.background.Go(func() { n.controller.RunElections(running) })
 	n.background.Go(func() { n.controller.RunGrowth(running) })
+	n.background.Go(func() { n.controller.RunDemotions(running) })
+	n.background.Go(func() { n.askPeers(running) })
 	n.background.Go(func() { n.reconcileVoter(running) })
 	n.background.Go(func() { n.settleRetention(running) })
 	return n, nil

@@ -42,6 +42,7 @@ func (n *Node) warnings() []health.Finding {
 	return slices.Concat(
 		n.fullDiskWarnings(),
 		n.stalledDiskWarnings(),
+		n.staleWarnings(),
 		n.clockWarnings(),
 		n.configWarnings(),
 		n.topicConfigWarnings(),
@@ -86,6 +87,6 @@ func (n *Node) emptiedWarnings() []health.Finding {
 // describeHealth adds the warnings to the state of the bucket. Released clients show them from there.
 func (n *Node) describeHealth(wanted func(topic string, partition int32) bool) *health.Bucket {
 	b := n.describeBucket(wanted)
-	b.Warnings = append(n.warnings(), b.Warnings...)
+	b.Warnings = slices.Concat(n.sickWarnings(), n.warnings(), b.Warnings)
 	return b
 }

@@ -38,6 +38,7 @@ func CheckHealth(ctx context.Context, cl *kgo.Client, node int32) (health.Report
 		return health.Report{}, fmt.Errorf("the cluster knows no node %d", node)
 	}
 	c.Bucket = describeBucket(ctx, cl, c.Brokers)
+	c.ExcuseDemoted()
 	return c.Check(node), nil
 }
 

@@ -234,6 +234,7 @@ type Groups struct {
 type Own struct {
 	ClockSkewMax time.Duration // ottla.clock.skew.max.ms
 	ClockConfirm int64         // ottla.clock.confirm, in seconds since 1970
+	Demotion     bool          // ottla.demotion.enable
 
 	Durability    Durability    // ottla.durability
 	FlushMethod   FlushMethod   // ottla.flush.method

@@ -83,6 +83,10 @@ var ottlaKeys = []Key{
 	key("ottla.clock.skew.max.ms", Long, "60000",
 		"Milliseconds by which a node's clock may jump, or differ from those of the other nodes. Beyond that, nothing expires by it.",
 		atLeast(10000), used),
+	key("ottla.demotion.enable", Boolean, "true",
+		"Whether a sick broker gives up its leaderships and leaves the in-sync replicas, as far as min.insync.replicas allows, "+
+			"and a slow controller hands over. Health names a sick broker in any case.",
+		clusterWide, used),
 	key(ClockConfirm, Long, "0",
 		"The true time in seconds since 1970. When the value changes, each running node whose clock agrees with it trusts that clock again.",
 		atLeast(0), clusterWide, used),

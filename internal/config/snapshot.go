@@ -113,6 +113,7 @@ func (b *Broker) fill(v *values) *Error {
 	b.Ottla = Own{
 		ClockSkewMax:  v.ms("ottla.clock.skew.max.ms"),
 		ClockConfirm:  v.int64(ClockConfirm),
+		Demotion:      v.bool("ottla.demotion.enable"),
 		OpenFilesMax:  v.int32("ottla.open.files.max"),
 		ScrubInterval: v.ms("ottla.scrub.interval.ms"),
 		JournalBytes:  v.int32("ottla.journal.bytes"),

@@ -7,6 +7,7 @@
 //	topics      create_topics.go delete_topics.go partitions.go placement.go capacity.go growth.go topic_name.go
 //	leaders     elections.go balance.go alter_partition.go partition_change.go longest_log.go reassignments.go
 //	brokers     brokers.go heartbeat.go directories.go producer_ids.go controllers.go
+//	sickness    demotion.go symptoms.go symptoms_links.go
 //	configs     configs.go config_ops.go client_metrics.go topic_durability.go
 //	security    acls.go users.go tokens.go
 //	features    features.go bootstrap.go
@@ -21,6 +22,7 @@
 package controller
 
 import (
+	"context"
 	"iter"
 	"log/slog"
 	"math/rand/v2"
@@ -70,6 +72,10 @@ type Options struct {
 	Refuses func(*metadata.Broker) bool
 	// Voters returns the ids of the quorum's voters. If it is nil, all registered controllers vote.
 	Voters func() []int32
+	// Demotes returns ottla.demotion.enable. Resign hands the quorum to another voter, if it can.
+	// Both may be nil.
+	Demotes func() bool
+	Resign  func(context.Context)
 }
 
 // Controller is this node's controller. It is active while the node leads the quorum.
@@ -90,6 +96,7 @@ type Controller struct {
 	subscribers []func(*metadata.Image, *metadata.Delta)
 	pending     chan struct{} // one token per request in progress
 	changed     chan struct{} // one token, which wakes RunGrowth
+	suspected   chan struct{} // one token, which wakes RunDemotions
 	background  sync.WaitGroup
 
 	mu      sync.Mutex
@@ -100,6 +107,7 @@ type Controller struct {
 	proposedOffset int64 // of the tip
 	pendingOffset  int64 // no change to fsync is later
 	sessions       map[int32]*session
+	symptoms       cluster // of sessions
 	closed         bool
 	former         int32 // the last leader before the current one, -1 for none
 
@@ -128,7 +136,7 @@ func New(o Options) *Controller {
 	c := &Controller{
 		o: o, pending: make(chan struct{}, maxPending), role: role{leader: -1, epoch: -1},
 		sessions: map[int32]*session{}, appliedOffset: -1, tipEpoch: -1, former: -1, changed: make(chan struct{}, 1),
-		deciding: make(chan struct{}, 1),
+		deciding: make(chan struct{}, 1), suspected: make(chan struct{}, 1), symptoms: cluster{},
 	}
 	c.image.Store(metadata.Empty())
 	return c

@@ -24,15 +24,17 @@ import (
 //     So the broker in this process, too, can stop waiting.
 func (c *Controller) BrokerHeartbeat(ctx context.Context, req *kmsg.BrokerHeartbeatRequest) *kmsg.BrokerHeartbeatResponse {
 	resp, decided := c.receiveHeartbeat(ctx, req)
-	if resp != nil {
-		return resp
+	if resp == nil {
+		select {
+		case resp = <-decided:
+		case <-ctx.Done():
+			return failedHeartbeat(req, protocol.RequestTimedOut)
+		}
 	}
-	select {
-	case resp := <-decided:
-		return resp
-	case <-ctx.Done():
-		return failedHeartbeat(req, protocol.RequestTimedOut)
+	if _, asked := protocol.Tag(&req.UnknownTags, protocol.StatusTag); asked && resp.ErrorCode == 0 {
+		resp.UnknownTags.Set(protocol.StatusTag, standing(c.Image(), req.BrokerID))
 	}
+	return resp
 }
 
 // receiveHeartbeat returns the answer, or the channel that will get it.

@@ -150,11 +150,14 @@ func (c *partitionChange) elect(m *metadata.PartitionChangeRecord) {
 }
 
 func (c *partitionChange) chooseLeader() (leader int32, unclean bool) {
-	if c.election == electPreferred && c.canLead(c.replicas[0]) {
+	if c.election == electPreferred && c.shouldLead(c.replicas[0]) {
 		return c.replicas[0], false
 	}
 	if c.canLead(c.old.Leader) {
 		return c.old.Leader, false
+	}
+	if i := slices.IndexFunc(c.replicas, c.shouldLead); i >= 0 {
+		return c.replicas[i], false
 	}
 	if i := slices.IndexFunc(c.replicas, c.canLead); i >= 0 {
 		return c.replicas[i], false
@@ -177,6 +180,11 @@ func (c *partitionChange) chooseLeader() (leader int32, unclean bool) {
 func (c *partitionChange) canLead(replica int32) bool {
 	inSync := slices.Contains(c.isr, replica) || len(c.isr) == 0 && slices.Contains(c.targetELR, replica)
 	return inSync && c.acceptable(replica)
+}
+
+// shouldLead is canLead for a broker that is not demoted.
+func (c *partitionChange) shouldLead(replica int32) bool {
+	return c.canLead(replica) && !c.view.demoted(replica)
 }
 
 // lastLeaderCanLead reports whether the ISR and ELR are empty and the last leader is

@@ -41,7 +41,8 @@ func (v *view) defaultDir(broker int32) metadata.UUID {
 // place spreads new partitions over the brokers, like Kafka's striped placer:
 //
 //  1. Brokers are excluded if they are shutting down or all their log dirs are
-//     cordoned. One that has finished its shutdown counts as fenced.
+//     cordoned. One that has finished its shutdown counts as fenced. One that is full or
+//     sick is excluded, too. If the others are then too few, it counts as fenced.
 //  2. The brokers of each rack form a ring. The racks are sorted by name. Both start
 //     at a random position.
 //  3. A partition's first replica, its leader, comes from the first rack with an
@@ -53,7 +54,7 @@ func (v *view) defaultDir(broker int32) metadata.UUID {
 // Purely random placement would be simpler, but would put far more partitions on some
 // brokers than on others.
 func (v *view) place(partitions int, factor int16) ([]assignment, error) {
-	p := newPlacer(v)
+	p := newPlacer(v, int(factor))
 	switch {
 	case factor <= 0:
 		return nil, protocol.Errorf(protocol.InvalidReplicationFactor,
@@ -88,15 +89,37 @@ type rack struct {
 	unfenced, fenced ring
 }
 
-func newPlacer(v *view) *placer {
-	p := &placer{rand: v.rand}
+// candidates does step 1. avoided are the unfit brokers among them.
+func candidates(v *view, factor int) (brokers, avoided []*metadata.Broker) {
+	fit := 0
 	for b := range v.img.Brokers() {
 		if b.InControlledShutdown && !b.Fenced || allCordoned(b) {
 			continue
 		}
+		switch brokers = append(brokers, b); {
+		case b.Fenced:
+		case v.unfit != nil && v.unfit(b):
+			avoided = append(avoided, b)
+		default:
+			fit++
+		}
+	}
+	switch {
+	case fit == 0:
+		return brokers, nil
+	case fit >= factor: // otherwise one that is alone in its rack would get a replica of each partition
+		return slices.DeleteFunc(brokers, func(b *metadata.Broker) bool { return slices.Contains(avoided, b) }), nil
+	}
+	return brokers, avoided
+}
+
+func newPlacer(v *view, factor int) *placer {
+	p := &placer{rand: v.rand}
+	brokers, avoided := candidates(v, factor)
+	for _, b := range brokers {
 		r := p.rack(b.Rack)
 		p.total++
-		if b.Fenced {
+		if b.Fenced || slices.Contains(avoided, b) {
 			r.fenced.brokers = append(r.fenced.brokers, b.ID)
 			continue
 		}

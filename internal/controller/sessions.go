@@ -37,7 +37,9 @@ type session struct {
 	// flushed is offset as of the last heartbeat without an offline log dir.
 	flushed int64
 	// logEnds are kept while its heartbeats have any.
-	logEnds logEnds
+	logEnds  logEnds
+	symptoms symptoms
+	hold     hold
 }
 
 // undecided is session.changed from the start of a decision about the broker until one
@@ -60,6 +62,7 @@ func (c *Controller) openSessions(img *metadata.Image) {
 	c.sessions = map[int32]*session{}
 	for b := range img.Brokers() {
 		s := &session{epoch: b.Epoch, registered: b.Epoch, shutdown: -1, offset: -1}
+		s.hold.update(b.Sickness().Cause, c.o.Elapsed())
 		c.sessions[b.ID] = s
 		if !b.Fenced {
 			c.startTimer(b.ID, s)
@@ -73,7 +76,7 @@ func (c *Controller) closeSessions() {
 	for _, s := range c.sessions {
 		s.stop()
 	}
-	c.sessions = map[int32]*session{}
+	c.sessions, c.symptoms = map[int32]*session{}, cluster{}
 }
 
 func (s *session) stop() {
@@ -113,7 +116,7 @@ func (c *Controller) expire(broker int32, s *session, heard uint64) {
 		silent = false
 	}
 	if silent {
-		s.connected = false
+		s.connected, s.symptoms.expired = false, true
 		c.background.Add(1)
 	}
 	c.mu.Unlock()
@@ -173,6 +176,7 @@ func (c *Controller) registered(broker int32, epoch, offset int64) {
 		}
 		s = &session{epoch: epoch, shutdown: -1, offset: -1}
 		c.sessions[broker] = s
+		delete(c.symptoms, broker)
 	}
 	s.registered, s.connected = offset, true
 }
@@ -184,6 +188,7 @@ func (c *Controller) endSession(broker int32) {
 	if s := c.sessions[broker]; s != nil {
 		s.stop()
 		delete(c.sessions, broker)
+		delete(c.symptoms, broker)
 	}
 }
 
@@ -199,6 +204,7 @@ func (c *Controller) touch(req *kmsg.BrokerHeartbeatRequest) (*session, error) {
 	if s.epoch == req.BrokerEpoch {
 		s.offset, s.connected = req.CurrentMetadataOffset, true
 		c.startTimer(req.BrokerID, s)
+		c.noteStatus(s, req)
 		if len(req.OfflineLogDirs) == 0 {
 			c.noteFlushed(s, req.CurrentMetadataOffset)
 		}

@@ -153,7 +153,7 @@ func decideAndPropose[R any](ctx context.Context, c *Controller, decide func(*vi
 func (c *Controller) view() *view {
 	return &view{
 		img: c.tip, kraftVersion: c.KRaftVersion(), bootstrap: c.o.Bootstrap, nodeID: c.o.NodeID, clusterID: c.o.ClusterID,
-		cfg: c.o.Config, configured: c.configured, rand: c.o.Rand, logEnds: c.sentLogEnds(), voters: c.o.Voters,
+		cfg: c.o.Config, configured: c.configured, rand: c.o.Rand, logEnds: c.sentLogEnds(), voters: c.o.Voters, unfit: c.unfit,
 	}
 }
 

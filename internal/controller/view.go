@@ -35,6 +35,8 @@ type view struct {
 	logEnds map[int32]logEnds
 	// voters is as in Options.
 	voters func() []int32
+	// unfit reports whether a broker should get no new replicas. nil means that none is.
+	unfit func(*metadata.Broker) bool
 	// admitted is what the earlier parts of the request add.
 	admitted additions
 	// quota is the mutation quota of the request; nil is none.

@@ -54,6 +54,8 @@ type Finding struct {
 	// RefusesWrites makes a node's warning a problem for AnyNode. It does not forbid the stop of
 	// a named node, which the remedy may need.
 	RefusesWrites bool `json:"refuses_writes,omitempty"`
+	// Demoted is the broker that the controller keeps out of the ISRs, if the finding is about one.
+	Demoted *int32 `json:"demoted,omitempty"`
 }
 
 // Check tells whether a node, or AnyNode, may stop.

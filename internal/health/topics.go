@@ -21,6 +21,21 @@ type Partition struct {
 	Offline []int32
 }
 
+// ExcuseDemoted lets a demoted broker stop like one that is down, which its remedy may need. A node
+// does not answer so for itself: a roll would take that for having caught up.
+func (c *Cluster) ExcuseDemoted() {
+	for _, w := range c.Bucket.Warnings {
+		if w.Demoted == nil {
+			continue
+		}
+		for _, t := range c.Topics {
+			for i := range t.Partitions {
+				t.Partitions[i].Offline = append(t.Partitions[i].Offline, *w.Demoted)
+			}
+		}
+	}
+}
+
 // condition is what a partition means for the stop of a node.
 type condition int
 

@@ -1,6 +1,9 @@
 package metadata
 
-import "slices"
+import (
+	"iter"
+	"slices"
+)
 
 // Cause is why the controller holds a broker to be sick. The numbers are stored.
 type Cause int16
@@ -54,6 +57,18 @@ func (b *Broker) Sickness() (s Sickness) {
 		}
 	}
 	return s
+}
+
+// SickBrokers iterates over the sick brokers, but for those that are stopped and drained.
+func (img *Image) SickBrokers() iter.Seq2[*Broker, Sickness] {
+	return func(yield func(*Broker, Sickness) bool) {
+		for b := range img.Brokers() {
+			s, retired := b.Sickness(), b.Fenced && img.ReplicasOn(b.ID).All == 0
+			if s.Cause != Healthy && !retired && !yield(b, s) {
+				return
+			}
+		}
+	}
 }
 
 // WithSickness returns the record that amends the registration.

@@ -22,6 +22,7 @@ func (s *scrape) cluster(img *metadata.Image) {
 	s.gauge("kafka_controller_kafkacontroller_fencedbrokercount", "Brokers that are registered and fenced.", float64(fenced))
 	s.gauge("kafka_brokers", "Brokers that clients may use.", float64(brokers))
 	s.gauge("kafka_controller_kafkacontroller_globaltopiccount", "Topics of the cluster.", float64(img.NumTopics()))
+	s.sickBrokers(img)
 	s.replication()
 	var t tally
 	detailed, untold := s.detailed(img), 0
@@ -58,6 +59,18 @@ func (s *scrape) cluster(img *metadata.Image) {
 	} {
 		s.gauge(g.name, g.help, float64(g.value))
 	}
+}
+
+// sickBrokers emits the controller's verdicts. Every node does, because a sick one may not answer.
+func (s *scrape) sickBrokers(img *metadata.Image) {
+	demoted := 0
+	for b, sickness := range img.SickBrokers() {
+		s.gauge("ottla_broker_sick", "1 for a broker that the controller holds to be sick.", 1, "broker", strconv.Itoa(int(b.ID)), "cause", sickness.Cause.String())
+		if sickness.Demoted {
+			demoted++
+		}
+	}
+	s.gauge("ottla_brokers_demoted", "Sick brokers that are kept out of the in-sync replicas.", float64(demoted))
 }
 
 // detailed reports whether the cluster is small enough for per-partition series.

@@ -37,17 +37,3 @@ func ParseLogEnds(value []byte) (ends []LogEnd) {
 	}
 	return ends
 }
-
-// LogEndsIn returns the LogEndsTag in the body of a BrokerHeartbeat, because Decode drops it.
-func LogEndsIn(body []byte) (value []byte, found bool) {
-	const untagged = 4 + 8 + 8 + 1 + 1 // id, epoch, offset and two wishes
-	r := kbin.Reader{Src: body}
-	r.Span(untagged)
-	for count := r.Uvarint(); count > 0 && r.Ok(); count-- {
-		tag := r.Uvarint()
-		if value = r.Span(int(r.Uvarint())); tag == LogEndsTag {
-			return value, r.Ok()
-		}
-	}
-	return nil, false
-}

@@ -12,11 +12,11 @@ func TestLogEndsBesideOtherTags(t *testing.T) {
 	req := kmsg.BrokerHeartbeatRequest{Version: 2, OfflineLogDirs: [][16]byte{{1}}}
 	req.UnknownTags.Set(LogEndsTag, AppendLogEnds(nil, want))
 	body := req.AppendTo(nil)
-	if value, _ := LogEndsIn(body); !slices.Equal(ParseLogEnds(append(value, 0)), want) {
+	if value, _ := HeartbeatTag(body, LogEndsTag); !slices.Equal(ParseLogEnds(append(value, 0)), want) {
 		t.Errorf("got %v", ParseLogEnds(value))
 	}
 	for n := range body {
-		if _, found := LogEndsIn(body[:n]); found {
+		if _, found := HeartbeatTag(body[:n], LogEndsTag); found {
 			t.Errorf("found in %d of %d bytes", n, len(body))
 		}
 	}

@@ -22,10 +22,12 @@ type followerState struct {
 	// goal was the leader's log end at the time goalSet; -1: Check has set none.
 	goal    int64
 	goalSet time.Duration
+	// checked is offset at the last call of Progress.
+	checked int64
 }
 
 func newFollowerState(id int32) followerState {
-	return followerState{id: id, brokerEpoch: -1, offset: -1, logStart: -1, leaderEnd: math.MaxInt64, goal: -1}
+	return followerState{id: id, brokerEpoch: -1, offset: -1, logStart: -1, leaderEnd: math.MaxInt64, goal: -1, checked: -1}
 }
 
 // stateOf returns nil if the broker is no follower. Called with mu held.

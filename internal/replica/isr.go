@@ -145,10 +145,12 @@ func (p *Partition) approach(r *followerState, moved bool) {
 	p.expand()
 }
 
-// eligible tells whether the registration that fetched may join the ISR.
+// eligible tells whether the registration that fetched may join the ISR. A demoted one
+// waits until the partition needs it.
 func (p *Partition) eligible(r *followerState) bool {
 	img := p.options.image()
-	return img.ReplicaActive(p.state.source, r.id) && img.Broker(r.id).Epoch == r.brokerEpoch
+	b := img.Broker(r.id)
+	return img.ReplicaActive(p.state.source, r.id) && b.Epoch == r.brokerEpoch && (!b.Sickness().Demoted || p.state.underMinISR())
 }
 
 // expand proposes the followers that have caught up (R9). One with a lower log start would
@@ -186,7 +188,7 @@ func (p *Partition) leaveIfFull(err error) {
 	if p.handedOver = p.handedOver && p.leading; p.handedOver { // as a follower it sees that another has space
 		return
 	}
-	if p.proposal == nil && len(p.state.isr) > max(1, p.state.minISR()) && slices.Contains(p.state.isr, p.node) {
+	if p.proposal == nil && p.state.hasSpare() && slices.Contains(p.state.isr, p.node) {
 		p.propose(nil, []int32{p.node})
 		p.handedOver, p.handedOverAt = p.leading, p.Log().EndOffset()
 	}

@@ -21,8 +21,13 @@ const (
 // check looks for lagging followers, open proposals and a stalled disk. It does no
 // I/O.
 func (s *Service) check(m *replica.Manager) {
+	var silent silence
 	for xsync.Sleep(s.ctx, checkInterval) {
-		stalled := s.checkEach(m.TakeActive())
+		active := m.TakeActive()
+		var waits Waits
+		silent, waits = silent.observe(active, s.o.Elapsed(), s.fetchGrace())
+		s.waits.Store(&waits)
+		stalled := s.checkEach(active)
 		switch was := s.stalled.Swap(stalled); {
 		case stalled != nil && was == nil:
 			s.o.Log.Error("a disk does not respond; if other replicas can go on, the broker asks to be fenced until it does", "log", stalled.Log().Path(), "for", stallLimit)

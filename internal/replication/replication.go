@@ -54,6 +54,7 @@ type Service struct {
 	stop     context.CancelFunc
 	running  sync.WaitGroup
 	stalled  atomic.Pointer[replica.Partition]
+	waits    atomic.Pointer[Waits]
 
 	proposals     proposals
 	startSearches chan struct{} // has a token for each running evictedStart

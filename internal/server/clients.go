@@ -1,6 +1,11 @@
 package server
 
-import "net/netip"
+import (
+	"errors"
+	"net/netip"
+
+	"ottla/internal/api"
+)
 
 // Client is what the connections of one program have in common.
 type Client struct {
@@ -35,4 +40,17 @@ func (s *Server) Clients() map[Client]int {
 		}
 	}
 	return clients
+}
+
+var errSentAway = errors.New("the broker sends its clients to other brokers")
+
+// CloseClients closes the connections of all listeners but the controller's. New ones are accepted.
+func (s *Server) CloseClients() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for c := range s.conns {
+		if c.listener.kind != api.OnController {
+			c.kill(errSentAway)
+		}
+	}
 }

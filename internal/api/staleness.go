@@ -1,0 +1,39 @@
+package api
+
+import (
+	"errors"
+
+	"ottla/internal/replica"
+)
+
+// Staleness tells what a broker that is behind the metadata of a working quorum may answer.
+type Staleness int32
+
+const (
+	// Current answers everything.
+	Current Staleness = iota
+	// Stale names no leader or coordinator, and leaves itself out of the list of brokers.
+	Stale
+	// Replaced is Stale after the controller has given its partitions to other brokers.
+	Replaced
+)
+
+// errStale closes the connection. Clients have no error code that makes them ask another broker.
+var errStale = errors.New("this broker is behind the metadata of the cluster; the client must ask another")
+
+func (h *Handler) staleness() Staleness {
+	if h.Staleness == nil {
+		return Current
+	}
+	return h.Staleness()
+}
+
+// served returns the partition for a producer or consumer. A replaced broker keeps only those that
+// no other can have taken.
+func (h *Handler) served(topic string, partition int32) (*replica.Partition, error) {
+	p, err := h.Replicas.Partition(topic, partition)
+	if err == nil && h.staleness() == Replaced && p.HasSpare() {
+		return nil, errMaybeReplaced
+	}
+	return p, err
+}

@@ -1,0 +1,311 @@
+package broker
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/metadata"
+	"ottla/internal/protocol"
+	"ottla/internal/vfs"
+)
+
+// patientLeaders keeps the lag of a follower from doing the work of a demotion.
+const patientLeaders = "replica.lag.time.max.ms=600000"
+
+var slowFlushes = vfs.Rule{Op: vfs.OpSyncFS, Delay: 700 * time.Millisecond}
+
+func withSickNodes(t *testing.T, test func(t *testing.T, r *replicaSet), set ...string) {
+	t.Helper()
+	onReplicas(t, allThree, func(t *testing.T, r *replicaSet) {
+		r.write("first")
+		test(t, r)
+	}, append([]string{patientLeaders, delayableFlushes, "ottla.journal.bytes=0"}, set...)...)
+}
+
+func (c *cluster) sickness(id int32) metadata.Sickness { return c.image().Broker(id).Sickness() }
+
+// offer sends a record to the leader with acks=1. It may or may not be stored.
+func (r *replicaSet) offer() {
+	offered := produceOf("t", 0, 1, batch(nil, "offered"))
+	offered.Version = 9
+	if leader := r.state().Leader; r.nodes[leader] != nil {
+		_, _ = r.connect(leader).try(offered) // a stale broker closes the connection
+	}
+	time.Sleep(100 * time.Millisecond)
+}
+
+// offerUntil returns how long it took under load until a broker had a sickness.
+func (r *replicaSet) offerUntil(id int32, want metadata.Sickness) time.Duration {
+	r.Helper()
+	begin := time.Now()
+	r.await(fmt.Sprintf("broker %d to be %+v", id, want), func() bool {
+		r.offer()
+		return r.sickness(id) == want
+	})
+	return time.Since(begin)
+}
+
+// wantAllHealthy offers records for some time.
+func (r *replicaSet) wantAllHealthy(d time.Duration) {
+	r.Helper()
+	for end := time.Now().Add(d); time.Now().Before(end); r.offer() {
+		for b, s := range r.image().SickBrokers() {
+			r.Fatalf("broker %d is %+v", b.ID, s)
+		}
+	}
+}
+
+func (c *cluster) wantHealthNames(asked int32, part string) {
+	c.Helper()
+	c.settle(asked)
+	for _, w := range c.nodes[asked].describeHealth(nil).Warnings {
+		if strings.Contains(w.Message, part) && w.RefusesWrites && w.Remedy != "" {
+			return
+		}
+	}
+	c.Errorf("health lacks %q: %v", part, c.nodes[asked].describeHealth(nil).Warnings)
+}
+
+func demotedFor(cause metadata.Cause) metadata.Sickness {
+	return metadata.Sickness{Cause: cause, Demoted: true}
+}
+
+func TestSlowDiskIsLeftBehindAndWaitsLongerEachTime(t *testing.T) {
+	t.Parallel()
+	for name, slow := range map[string]int32{"leader": 1, "follower": 3} {
+		t.Run(name, func(t *testing.T) {
+			withSickNodes(t, func(t *testing.T, r *replicaSet) {
+				for _, hold := range []time.Duration{30 * time.Second, time.Minute} {
+					r.world(slow).faults.Add(slowFlushes)
+					if took := r.offerUntil(slow, demotedFor(metadata.SlowDisk)); took > 4*time.Second {
+						t.Errorf("the demotion took %v of the bubble's time", took)
+					}
+					r.awaitISR(slices.DeleteFunc([]int32{1, 2, 3}, func(id int32) bool { return id == slow })...)
+					if took := r.write("beside"); took >= slowFlushes.Delay {
+						t.Errorf("a write took %v", took)
+					}
+					r.wantHealthNames(2, fmt.Sprintf("the disk of broker %d is far slower", slow))
+					r.world(slow).faults.Clear()
+					if took := r.offerUntil(slow, metadata.Sickness{}); took < hold-2*time.Second || took > hold+2*time.Second {
+						t.Errorf("it returned after %v, want %v", took, hold)
+					}
+					r.awaitISR(1, 2, 3)
+				}
+			})
+		})
+	}
+}
+
+func TestDemotionLastsAsLongAsTheSicknessAndEndsWithARestart(t *testing.T) {
+	t.Parallel()
+	withSickNodes(t, func(t *testing.T, r *replicaSet) {
+		r.world(3).faults.Add(slowFlushes)
+		r.offerUntil(3, demotedFor(metadata.SlowDisk))
+		r.stop(9)
+		r.start(9)
+		for end := time.Now().Add(80 * time.Second); time.Now().Before(end); r.offer() {
+			if slices.Contains(r.state().ISR, 3) {
+				t.Fatalf("it is back in %+v", r.state())
+			}
+		}
+		r.world(3).faults.Clear()
+		r.stop(3)
+		if r.start(3); r.sickness(3) != (metadata.Sickness{}) {
+			t.Errorf("after its restart it is %+v", r.sickness(3))
+		}
+		r.awaitISR(1, 2, 3)
+	})
+}
+
+func TestNobodyIsDemotedIfAllAreSlow(t *testing.T) {
+	t.Parallel()
+	for _, delay := range []time.Duration{300 * time.Millisecond, 3 * time.Second} {
+		withSickNodes(t, func(_ *testing.T, r *replicaSet) {
+			for _, id := range allThree {
+				r.world(id).faults.Add(vfs.Rule{Op: vfs.OpSyncFS, Delay: delay * time.Duration(1+id) / 2})
+			}
+			r.wantAllHealthy(30 * time.Second)
+			for _, id := range allThree {
+				r.world(id).faults.Clear()
+			}
+			r.wantAllHealthy(15 * time.Second)
+		})
+	}
+}
+
+func TestDemotedBrokerServesThePartitionsThatNeedIt(t *testing.T) {
+	t.Parallel()
+	withSickNodes(t, func(t *testing.T, r *replicaSet) {
+		r.place("alone", 3)
+		r.place("pair", 3, 1)
+		r.world(3).faults.Add(slowFlushes)
+		r.offerUntil(3, demotedFor(metadata.SlowDisk))
+		r.awaitISR(1, 2)
+		r.connect(3).mustProduce("alone", 0, "a")
+		r.connect(3).mustProduce("pair", 0, "a")
+		r.stop(2)
+		r.awaitISR(1, 3)
+		r.start(2)
+		r.awaitISR(1, 2)
+
+		r.connect(1).mustCreate("new", 6)
+		for p := range r.image().TopicByName("new").Partitions() {
+			if p.Leader == 3 {
+				t.Errorf("it leads the new partition %+v", p)
+			}
+		}
+	})
+}
+
+func TestWithoutDemotionsHealthStillNamesTheBroker(t *testing.T) {
+	t.Parallel()
+	withSickNodes(t, func(_ *testing.T, r *replicaSet) {
+		r.world(3).faults.Add(slowFlushes)
+		r.offerUntil(3, demotedFor(metadata.SlowDisk))
+		r.configure(kmsg.ConfigResourceTypeBroker, "", "ottla.demotion.enable", "false")
+		r.offerUntil(3, metadata.Sickness{Cause: metadata.SlowDisk})
+		r.awaitISR(1, 2, 3)
+		r.wantHealthNames(1, "broker 3 is far slower than those of the other brokers, or does not respond; it is not demoted")
+	})
+}
+
+func TestBrokenLinksCostOnlyTheBrokerThatHasThem(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		cuts   [][2]string
+		blamed int32
+		isr    []int32
+	}{
+		"the leader reaches no follower": {[][2]string{{"n1", "n2"}, {"n1", "n3"}}, 1, []int32{2, 3}},
+		"the leader hears no follower":   {[][2]string{{"n2", "n1"}, {"n3", "n1"}}, 1, []int32{2, 3}},
+		"one follower is not heard":      {[][2]string{{"n2", "n1"}}, 2, []int32{1, 3}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withSickNodes(t, func(t *testing.T, r *replicaSet) {
+				for _, cut := range tc.cuts {
+					r.net.Cut(cut[0], cut[1])
+				}
+				if took := r.offerUntil(tc.blamed, demotedFor(metadata.Unreachable)); took > 4*time.Second {
+					t.Errorf("the demotion took %v of the bubble's time", took)
+				}
+				r.awaitISR(tc.isr...)
+				r.write("beside")
+				r.wantHealthNames(3, fmt.Sprintf("records do not pass between broker %d and", tc.blamed))
+				r.net.HealAll()
+				r.offerUntil(tc.blamed, metadata.Sickness{})
+				r.awaitISR(1, 2, 3)
+			})
+		})
+	}
+}
+
+func TestLeaderDoesNotHandOverToDeadFollowers(t *testing.T) {
+	t.Parallel()
+	withSickNodes(t, func(t *testing.T, r *replicaSet) {
+		r.powerOff(2, 3)
+		if r.wantAllHealthy(25 * time.Second); r.state().Leader != 1 {
+			t.Errorf("the partition is %+v", r.state())
+		}
+	}, "broker.session.timeout.ms=18000")
+}
+
+func TestBrokerThatLosesItsSessionTwiceIsKeptOut(t *testing.T) {
+	t.Parallel()
+	withSickNodes(t, func(t *testing.T, r *replicaSet) {
+		for _, want := range []metadata.Sickness{{}, demotedFor(metadata.Flapping)} {
+			r.net.Isolate("n3")
+			r.await("its fencing", func() bool { return r.image().Broker(3).Fenced })
+			r.net.HealAll()
+			r.await("its return", func() bool { return !r.image().Broker(3).Fenced })
+			if time.Sleep(5 * time.Second); r.sickness(3) != want || slices.Contains(r.state().ISR, 3) == want.Demoted {
+				t.Fatalf("it is %+v, want %+v; the ISR is %v", r.sickness(3), want, r.state().ISR)
+			}
+		}
+		r.wantHealthNames(1, "broker 3 stands still or loses its session")
+		r.agree(1, 2, 3)
+	})
+}
+
+// wantSendsAway checks a broker that still believes that it leads t.
+func (r *replicaSet) wantSendsAway(id int32, waiting *client) {
+	r.Helper()
+	r.await("a node that is not ready", func() bool {
+		err := r.nodes[id].Ready()
+		return err != nil && strings.Contains(err.Error(), "behind the metadata") && r.nodes[id].staleness() != 0
+	})
+	if _, err := waiting.try(&kmsg.ApiVersionsRequest{}); err == nil {
+		r.Error("an old connection is open")
+	}
+	if resp, err := r.connect(id).try(&kmsg.MetadataRequest{Version: 9}); err == nil {
+		r.Errorf("it tells %+v", resp)
+	}
+	brokers := ask[*kmsg.MetadataResponse](r.connect(id), 9, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}).Brokers
+	if len(brokers) != 2 || brokers[0].NodeID == id || brokers[1].NodeID == id {
+		r.Errorf("it lists %+v", brokers)
+	}
+	got := ask[*kmsg.ProduceResponse](r.connect(id), 10, produceOf("t", 0, 1, batch(nil, "lost"))).Topics[0].Partitions[0]
+	if wantCode(r, "a write", got.ErrorCode, protocol.NotLeaderOrFollower); got.CurrentLeader.LeaderID >= 0 {
+		r.Errorf("it names the leader %d", got.CurrentLeader.LeaderID)
+	}
+}
+
+func TestBrokerBehindTheMetadataIsNotElectedAndSendsClientsAway(t *testing.T) {
+	t.Parallel()
+	withSickNodes(t, func(_ *testing.T, r *replicaSet) {
+		waiting, thaw := r.connect(1), make(chan struct{})
+		r.world(1).faults.Add(vfs.Rule{Op: vfs.OpSync, Path: "__cluster_metadata", Hook: func(vfs.Event) { <-thaw }})
+		wantCode(r, "a change", int16(r.connect(2).create("other", 1)), protocol.None)
+		r.await("the demotion", func() bool { return r.sickness(1) == demotedFor(metadata.StaleMetadata) })
+		r.awaitISR(2, 3)
+		r.wantSendsAway(1, waiting)
+		r.write("beside")
+		r.wantHealthNames(2, "broker 1 does not apply the metadata")
+		close(thaw)
+		r.agree(1, 2, 3)
+		r.world(1).must(r.nodes[1].Ready())
+	})
+}
+
+func TestBrokerWithoutControllerAsksItsPeersWhetherThereIsAQuorum(t *testing.T) {
+	t.Parallel()
+	withSickNodes(t, func(_ *testing.T, r *replicaSet) {
+		r.net.Isolate("n9")
+		time.Sleep(500 * time.Millisecond)
+		r.powerOff(9)
+		time.Sleep(20 * time.Second)
+		r.world(1).must(r.nodes[1].Ready())
+		r.connect(1).mustProduce("t", 0, "without a quorum")
+
+		r.net.HealAll()
+		r.start(9)
+		r.settle()
+		r.awaitISR(1, 2, 3)
+		leader := r.state().Leader
+		waiting := r.connect(leader)
+		r.net.Cut(hostOf(leader), "n9")
+		r.wantSendsAway(leader, waiting)
+		r.net.HealAll()
+		r.await("a ready node", func() bool { return r.nodes[leader].Ready() == nil })
+	})
+}
+
+func TestControllerWithASlowDiskHandsOver(t *testing.T) {
+	t.Parallel()
+	for _, enabled := range []bool{true, false} {
+		inCluster(t, func(t *testing.T, c *cluster) {
+			slow := c.active()
+			c.world(slow).faults.Add(vfs.Rule{Op: vfs.OpSync, Path: "__cluster_metadata", Delay: 600 * time.Millisecond})
+			for i := range 5 {
+				c.connect(c.others(slow)[0]).create(fmt.Sprint("t", i), 1)
+			}
+			if handedOver := c.active() != slow; handedOver != enabled {
+				t.Errorf("with demotions %t the controller is %d after %d", enabled, c.active(), slow)
+			}
+		}, fmt.Sprint("ottla.demotion.enable=", enabled))
+	}
+}

@@ -1,0 +1,190 @@
+package broker
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/api"
+	"ottla/internal/metadata"
+	"ottla/internal/protocol"
+	"ottla/internal/xsync"
+)
+
+// standing is how far a broker is behind the metadata of a working quorum.
+//
+//  1. The answers to heartbeats need no disk. They tell what is committed, and whether that
+//     holds this broker to be sick, demoted or fenced.
+//  2. A broker that gets no answers asks other brokers whether they still list it.
+//  3. If it is sick and cannot apply the metadata, it sends its clients away (api.Staleness).
+//
+// Rejected: doing so whenever it lags or has no session. If all brokers do, nobody would serve.
+type standing struct {
+	staleness atomic.Int32  // an api.Staleness
+	unheard   chan struct{} // one token, which starts step 2
+
+	mu sync.Mutex
+	// owed was committed at the time since, when published was the broker's offset.
+	owed, published int64
+	since           time.Duration
+	lag             time.Duration
+	stale           bool
+}
+
+const (
+	// A broker is stale if it applies nothing for applyLimit, or is busy with one change for
+	// publishLimit: that may create thousands of logs.
+	applyLimit, publishLimit = 3 * time.Second, 10 * time.Second
+	// sickLimit is the time that a sick broker has.
+	sickLimit = 400 * time.Millisecond
+	// askedPeers and askTimeout limit step 2.
+	askedPeers, askTimeout = 3, time.Second
+)
+
+// observe takes an answer, and returns what follows for clients.
+func (s *standing) observe(told protocol.Standing, applied, published int64, now time.Duration) api.Staleness {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if published >= s.owed || published != s.published {
+		s.owed, s.published, s.since = told.Committed, published, now
+	}
+	s.lag = now - s.since
+	s.stale = s.lag >= publishLimit || s.lag >= applyLimit && applied < s.owed
+	switch {
+	case !told.Sick || s.lag < sickLimit:
+		return api.Current
+	case told.Replaced:
+		return api.Replaced
+	}
+	return api.Stale
+}
+
+// forget is called without an answer: there may be no quorum to be behind of.
+func (s *standing) forget() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.owed, s.lag, s.stale = -1, 0, false
+}
+
+func (s *standing) metadataLag() (lag time.Duration, stale bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.lag, s.stale
+}
+
+func (n *Node) staleness() api.Staleness { return api.Staleness(n.standing.staleness.Load()) }
+
+// status returns the StatusTag of a heartbeat. It does no I/O.
+func (n *Node) status() []byte {
+	flush, waits := n.storage.TakeFlushLatency(), n.replication.Waits()
+	s := protocol.BrokerStatus{
+		Full: n.full.Load(), Pauses: n.clock.pauses.Load(), Flush: flush.Typical, LongestFlush: flush.Longest, Followers: waits.Followers,
+	}
+	if flush.Longest == 0 { // it may not get as far as a flush
+		s.Flush, s.LongestFlush = waits.Write, waits.Write
+	}
+	s.MetadataLag, s.Stale = n.standing.metadataLag()
+	return s.AppendTo(nil)
+}
+
+// noteStanding does step 1.
+func (n *Node) noteStanding(ctx context.Context, resp *kmsg.BrokerHeartbeatResponse) {
+	if resp.ErrorCode != 0 {
+		if int64(n.env.Elapsed()) >= n.sessionEnd.Load() {
+			n.standing.forget()
+			xsync.Signal(n.standing.unheard)
+		}
+		return
+	}
+	img := n.controller.Image()
+	published, _ := n.publisher.published()
+	value, _ := protocol.Tag(&resp.UnknownTags, protocol.StatusTag)
+	told, ok := protocol.ParseStanding(value)
+	if !ok { // Kafka, or an earlier release
+		told = protocol.Standing{Committed: img.Offset, Sick: resp.IsFenced, Replaced: resp.IsFenced}
+		if resp.IsFenced && n.listed(img) {
+			told.Committed++
+		}
+		n.forgetSickness(ctx, img)
+	}
+	n.setStaleness(n.standing.observe(told, img.Offset, published, n.clock.Elapsed()))
+}
+
+// forgetSickness registers again under a controller that would never end a demotion.
+func (n *Node) forgetSickness(ctx context.Context, img *metadata.Image) {
+	if img.Broker(n.static.NodeID).Sickness() != (metadata.Sickness{}) {
+		ctx, cancel := context.WithTimeout(ctx, n.static.Metadata.BrokerHeartbeatInterval)
+		defer cancel()
+		askController(ctx, n, n.registration(), n.controller.RegisterBroker) // the next heartbeat repeats it
+	}
+}
+
+func (n *Node) listed(img *metadata.Image) bool {
+	b := img.Broker(n.static.NodeID)
+	return b != nil && !b.Fenced
+}
+
+// setStaleness does step 3. Requests that wait for the disk or for followers end with their connections.
+func (n *Node) setStaleness(next api.Staleness) {
+	switch before := api.Staleness(n.standing.staleness.Swap(int32(next))); {
+	case next > before:
+		n.env.Log.Warn("this broker is behind the metadata of the cluster, and sends its clients to other brokers", "remedy", staleRemedy)
+		if next == api.Replaced {
+			n.server.CloseClients()
+		}
+	case next == api.Current && before != next:
+		n.env.Log.Info("this broker serves clients again")
+	}
+}
+
+// askPeers does step 2 until ctx is done.
+func (n *Node) askPeers(ctx context.Context) {
+	for xsync.Sleep(ctx, n.static.Metadata.BrokerHeartbeatInterval) {
+		select {
+		case <-ctx.Done():
+			return
+		case <-n.standing.unheard:
+		}
+		next := api.Current
+		if n.unlistedByPeers(ctx) && n.listed(n.controller.Image()) {
+			next = api.Replaced
+		}
+		if int64(n.env.Elapsed()) >= n.sessionEnd.Load() {
+			n.setStaleness(next)
+		}
+	}
+}
+
+// unlistedByPeers tells whether some broker answers, and none lists this one.
+func (n *Node) unlistedByPeers(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, askTimeout)
+	defer cancel()
+	peers := slices.DeleteFunc(activeBrokers(n.controller.Image()), func(id int32) bool { return id == n.static.NodeID })
+	var answered, listed atomic.Bool
+	var requests sync.WaitGroup
+	for _, peer := range peers[:min(len(peers), askedPeers)] {
+		requests.Go(func() {
+			if ids := n.brokersOf(ctx, peer); slices.Contains(ids, peer) { // a stale one leaves itself out
+				answered.Store(true)
+				listed.CompareAndSwap(false, slices.Contains(ids, n.static.NodeID))
+			}
+		})
+	}
+	requests.Wait()
+	return answered.Load() && !listed.Load()
+}
+
+func (n *Node) brokersOf(ctx context.Context, peer int32) (ids []int32) {
+	resp, err := n.brokers.Request(ctx, peer, &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}})
+	if err != nil {
+		return nil
+	}
+	for _, b := range resp.(*kmsg.MetadataResponse).Brokers {
+		ids = append(ids, b.NodeID)
+	}
+	return ids
+}

@@ -1,0 +1,283 @@
+package controller
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/metadata"
+	"ottla/internal/protocol"
+	"ottla/internal/xsync"
+)
+
+// FeatureStatus is registered by a broker that reports its status, and that as a leader keeps
+// demoted followers out of the ISR. It is never finalized.
+const FeatureStatus = "ottla.status"
+
+const (
+	// A broker stays sick for firstHold, twice as long each further time, and until it has shown
+	// nothing for calmTime. After holdMemory in good health it begins again.
+	firstHold, maxHold = 30 * time.Second, 15 * time.Minute
+	calmTime           = 10 * time.Second
+	holdMemory         = 30 * time.Minute
+	// verdictTimeout limits the wait for a commit: the slow disk may be the controller's.
+	verdictTimeout = 500 * time.Millisecond
+	// verdictPause limits the work of many heartbeats.
+	verdictPause = 100 * time.Millisecond
+)
+
+// hold keeps a broker sick for a while after its last symptom.
+type hold struct {
+	cause  metadata.Cause
+	length time.Duration
+	ends   time.Duration
+}
+
+// update takes a diagnosis and returns the verdict.
+func (h *hold) update(found metadata.Cause, now time.Duration) metadata.Cause {
+	switch {
+	case found == metadata.Healthy:
+		if now >= h.ends {
+			h.cause = metadata.Healthy
+		}
+	case h.cause != metadata.Healthy:
+		h.ends = max(h.ends, now+calmTime)
+	default:
+		if now-h.ends > holdMemory {
+			h.length = 0
+		}
+		h.cause, h.length = found, min(max(2*h.length, firstHold), maxHold)
+		h.ends = now + h.length
+	}
+	return h.cause
+}
+
+// noteStatus takes the StatusTag of a heartbeat. The caller holds mu.
+func (c *Controller) noteStatus(s *session, req *kmsg.BrokerHeartbeatRequest) {
+	value, _ := protocol.Tag(&req.UnknownTags, protocol.StatusTag)
+	status, ok := protocol.ParseBrokerStatus(value)
+	if !ok {
+		return
+	}
+	c.symptoms[req.BrokerID], s.symptoms.reportAge = &s.symptoms, c.o.Config.Metadata.BrokerSessionTimeout*3/5
+	c.symptoms.note(req.BrokerID, status, c.o.Elapsed())
+	if s.symptoms.suspect() || s.hold.cause != metadata.Healthy {
+		xsync.Signal(c.suspected)
+	}
+}
+
+// standing returns the StatusTag for the response to a heartbeat.
+func standing(img *metadata.Image, broker int32) []byte {
+	b := img.Broker(broker)
+	s, fenced := b.Sickness(), b == nil || b.Fenced
+	return protocol.Standing{Committed: img.Offset, Sick: fenced || s.Cause != metadata.Healthy, Replaced: fenced || s.Demoted}.AppendTo(nil)
+}
+
+// RunDemotions leaves sick brokers behind until ctx is done, whenever this controller is active:
+//
+//  1. Heartbeats bring the symptoms, and are compared (symptoms.go).
+//  2. The verdict goes into the broker's registration, where health and placement find it.
+//  3. A demoted broker leaves each ISR that has min.insync.replicas others. So another member
+//     is elected by the usual rules, and an acknowledgement means what it meant.
+//  4. Leaders take it back only while an ISR is too small (replica.Partition.eligible).
+//  5. If it is this node, another voter becomes the controller.
+//
+// Rejected: fencing it. That takes away the partitions that need it, too.
+func (c *Controller) RunDemotions(ctx context.Context) {
+	decided := int64(-1) // the offset of the last decision
+	resigned := -calmTime
+	for xsync.Sleep(ctx, verdictPause) {
+		select {
+		case <-ctx.Done():
+			return
+		case <-c.suspected:
+		}
+		img := c.Image()
+		verdicts := c.verdicts(img)
+		if slices.ContainsFunc(verdicts, func(v verdict) bool { return v.differs(img) || v.Demoted && img.Offset != decided }) {
+			if c.demote(ctx, verdicts) {
+				decided = img.Offset
+			}
+		}
+		self := slices.ContainsFunc(verdicts, func(v verdict) bool { return v.broker == c.o.NodeID && v.Demoted })
+		if now := c.o.Elapsed(); self && c.o.Resign != nil && now-resigned >= calmTime {
+			resigned = now
+			c.o.Resign(ctx)
+		}
+	}
+}
+
+// verdict is what the registration of an incarnation should say.
+type verdict struct {
+	broker int32
+	epoch  int64
+	metadata.Sickness
+	// status is for the log.
+	status protocol.BrokerStatus
+}
+
+func (v *verdict) differs(img *metadata.Image) bool {
+	return img.Broker(v.broker).Sickness() != v.Sickness
+}
+
+// verdicts does step 1.
+func (c *Controller) verdicts(img *metadata.Image) (verdicts []verdict) {
+	allowed := c.demotionsAllowed(img)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now := c.o.Elapsed()
+	found := c.symptoms.diagnose(now, func(id int32) bool { return c.sessions[id].hold.cause != metadata.Healthy })
+	for b := range img.Brokers() {
+		s := c.sessions[b.ID]
+		if s == nil || s.epoch != b.Epoch {
+			continue
+		}
+		v := verdict{broker: b.ID, epoch: b.Epoch, status: s.symptoms.status}
+		if v.Cause = s.hold.cause; s.symptoms.current(now) {
+			v.Cause = s.hold.update(found[b.ID], now)
+		}
+		verdicts = append(verdicts, v)
+	}
+	chooseDemoted(img, verdicts, allowed)
+	return verdicts
+}
+
+// chooseDemoted demotes at most allowed sick brokers, first those that are demoted already.
+func chooseDemoted(img *metadata.Image, verdicts []verdict, allowed int) {
+	for _, already := range []bool{true, false} {
+		for i := range verdicts {
+			v := &verdicts[i]
+			if v.Cause != metadata.Healthy && allowed > 0 && img.Broker(v.broker).Sickness().Demoted == already {
+				v.Demoted, allowed = true, allowed-1
+			}
+		}
+	}
+}
+
+// demotionsAllowed is half of the brokers. It is none while a leader may run that would take a demoted one back.
+func (c *Controller) demotionsAllowed(img *metadata.Image) int {
+	brokers := 0
+	for b := range img.Brokers() {
+		reports := slices.ContainsFunc(b.Features, func(f metadata.BrokerFeature) bool { return f.Name == FeatureStatus })
+		if brokers++; !b.Fenced && !reports {
+			return 0
+		}
+	}
+	if c.o.Demotes != nil && !c.o.Demotes() {
+		return 0
+	}
+	return brokers / 2
+}
+
+// demote does steps 2 and 3, and tells whether they are committed.
+func (c *Controller) demote(ctx context.Context, verdicts []verdict) bool {
+	ctx, cancel := context.WithTimeout(ctx, verdictTimeout)
+	defer cancel()
+	_, err := submit(ctx, c, func(v *view) (out outcome[struct{}], err error) {
+		for i := range verdicts {
+			c.logVerdict(v.img, &verdicts[i])
+		}
+		out.records, err = demotions(v, verdicts, c.reporting())
+		return out, err
+	})
+	if err != nil && !errors.Is(err, protocol.NotController) && !errors.Is(err, protocol.RequestTimedOut) {
+		c.o.Log.Warn("a sick broker cannot be demoted", "error", err)
+	}
+	return err == nil
+}
+
+// reporting returns the brokers that have just been heard.
+func (c *Controller) reporting() map[int32]bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	heard := map[int32]bool{}
+	for id, s := range c.symptoms {
+		heard[id] = s.current(c.o.Elapsed())
+	}
+	return heard
+}
+
+func (c *Controller) logVerdict(img *metadata.Image, v *verdict) {
+	switch b := img.Broker(v.broker); {
+	case b == nil || b.Epoch != v.epoch || !v.differs(img):
+	case v.Cause == metadata.Healthy:
+		c.o.Log.Info("a broker is healthy again", "broker", v.broker)
+	default:
+		c.o.Log.Warn("a broker is sick", "broker", v.broker, "cause", v.Cause, "demoted", v.Demoted,
+			"flush", v.status.LongestFlush, "metadata_lag", v.status.MetadataLag, "remedy", "see 'ottla cluster health'")
+	}
+}
+
+// demotions decides the verdicts. Only brokers that are heard count as the others of an ISR.
+func demotions(v *view, verdicts []verdict, heard map[int32]bool) (records []metadata.Message, err error) {
+	var demoted []int32
+	for i := range verdicts {
+		w := &verdicts[i]
+		b := v.img.Broker(w.broker)
+		if b == nil || b.Epoch != w.epoch {
+			continue
+		}
+		if w.differs(v.img) {
+			records = append(records, b.WithSickness(w.Sickness))
+		}
+		if on := v.img.ReplicasOn(b.ID); w.Demoted && on.Behind < on.All {
+			demoted = append(demoted, b.ID)
+		}
+	}
+	if len(demoted) == 0 {
+		return records, nil
+	}
+	if v, err = v.after(records); err != nil {
+		return nil, err
+	}
+	return append(records, leaveBehind(v, demoted, heard)...), nil
+}
+
+// leaveBehind does step 3.
+func leaveBehind(v *view, demoted []int32, heard map[int32]bool) (records []metadata.Message) {
+	for t := range v.img.Topics() {
+		var common partitionChange
+		for p := range t.Partitions() {
+			if !slices.ContainsFunc(demoted, func(id int32) bool { return slices.Contains(p.ISR, id) }) {
+				continue
+			}
+			if common.view == nil {
+				common = v.changes(t)
+			}
+			change := common.of(p)
+			for _, id := range demoted {
+				change.leaveIfSpare(id, heard)
+			}
+			if len(change.isr) < len(p.ISR) {
+				records = append(records, change.build())
+			}
+		}
+	}
+	return electionsFirst(records)
+}
+
+func (c *partitionChange) leaveIfSpare(broker int32, heard map[int32]bool) {
+	others, able := without(c.isr, []int32{broker}), 0
+	for _, id := range others {
+		if heard[id] && c.acceptable(id) {
+			able++
+		}
+	}
+	if able >= max(1, min(c.minISR, len(c.replicas))) {
+		c.isr = others
+	}
+}
+
+// demoted reports whether a broker leads only where no other can.
+func (v *view) demoted(broker int32) bool { return v.img.Broker(broker).Sickness().Demoted }
+
+// unfit reports whether a broker should get no new replicas: it is sick, or has said that it is full.
+func (c *Controller) unfit(b *metadata.Broker) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	s := c.symptoms[b.ID]
+	return b.Sickness().Cause != metadata.Healthy || s != nil && s.status.Full
+}

@@ -1,0 +1,145 @@
+package controller
+
+import (
+	"slices"
+	"time"
+
+	"ottla/internal/metadata"
+	"ottla/internal/protocol"
+)
+
+// A broker is sick only by comparison: what most brokers suffer is load, or a fault of them all.
+const (
+	// A flush is slow from slowFlush and slowFactor times the median of the other brokers.
+	// A disk is slow after slowReports of them in a row, which span slowTime.
+	slowFlush   = 100 * time.Millisecond
+	slowFactor  = 10
+	slowReports = 4
+	slowTime    = 1500 * time.Millisecond
+	// A link is down when a follower has taken no record for silentTime. Links from half of that on
+	// tell which end is to blame, because two reports are a heartbeat apart.
+	silentTime = 2 * time.Second
+	// excuse is a delay inside a broker that explains why records do not pass.
+	excuse = 400 * time.Millisecond
+	// A broker flaps with flapPoints: 1 for a pause, 2 for a lost session. They end after flapMemory without any.
+	flapPoints = 4
+	flapMemory = 2 * time.Minute
+)
+
+// symptoms is what the heartbeats of one incarnation have shown. Times are on the Options.Elapsed clock.
+type symptoms struct {
+	// status is the last report, heard its time. Both are zero before the first.
+	status protocol.BrokerStatus
+	heard  time.Duration
+	// reportAge is how long a report counts: longer than two heartbeats are apart, shorter than a session.
+	reportAge time.Duration
+	// flush is the last known latency, 0 for none. slow counts the slow reports from slowSince until slowAt.
+	flush             time.Duration
+	slow              int
+	slowSince, slowAt time.Duration
+	// excused is the last time at which the broker had a reason of its own to hold up records.
+	excused time.Duration
+	// expired is set from the end of a session until the next heartbeat.
+	expired bool
+	flaps   int
+	flapped time.Duration
+}
+
+// cluster has the symptoms of the brokers that report any.
+type cluster map[int32]*symptoms
+
+// note takes the status of a heartbeat.
+func (c cluster) note(broker int32, status protocol.BrokerStatus, now time.Duration) {
+	s := c[broker]
+	paused := s.heard > 0 && status.Pauses != s.status.Pauses
+	s.noteFlaps(paused, now)
+	s.status, s.heard = status, max(now, 1)
+	if paused || status.Full || max(status.LongestFlush, status.MetadataLag) >= excuse {
+		s.excused = now
+	}
+	if paused || status.LongestFlush == 0 { // a pause is in the flush that it has interrupted
+		return
+	}
+	s.flush = max(status.Flush, 1)
+	if s.flush < slowFlush || s.flush < slowFactor*c.peerFlush(broker, now) {
+		s.slow = 0
+		return
+	}
+	if s.slow++; s.slow == 1 {
+		s.slowSince = now
+	}
+	s.slowAt = now
+}
+
+func (s *symptoms) noteFlaps(paused bool, now time.Duration) {
+	if now-s.flapped > flapMemory {
+		s.flaps = 0
+	}
+	switch {
+	case s.expired:
+		s.flaps, s.flapped = s.flaps+2, now
+	case paused:
+		s.flaps, s.flapped = s.flaps+1, now
+	}
+	s.expired = false
+}
+
+func (s *symptoms) current(now time.Duration) bool {
+	return s != nil && s.heard > 0 && now-s.heard <= s.reportAge
+}
+
+// peerFlush returns the upper median of the other brokers. If none has flushed, they may all be slow.
+func (c cluster) peerFlush(broker int32, now time.Duration) time.Duration {
+	var flushes []time.Duration
+	for id, s := range c {
+		if id != broker && s.flush > 0 && now-s.heard < calmTime {
+			flushes = append(flushes, s.flush)
+		}
+	}
+	if len(flushes) == 0 {
+		return slowFlush
+	}
+	slices.Sort(flushes)
+	return flushes[len(flushes)/2]
+}
+
+// suspect tells whether the last report is worth a diagnosis.
+func (s *symptoms) suspect() bool {
+	silent := func(f protocol.FollowerWait) bool { return f.Wait >= silentTime }
+	return s.slow > 0 || s.status.Stale || s.flaps >= flapPoints || slices.ContainsFunc(s.status.Followers, silent)
+}
+
+// diagnose returns the brokers that show a sickness now. known tells those that were sick before.
+func (c cluster) diagnose(now time.Duration, known func(broker int32) bool) map[int32]metadata.Cause {
+	lagging := c.minority(func(s *symptoms) bool { return s.current(now) && s.status.MetadataLag >= excuse })
+	flapping := c.minority(func(s *symptoms) bool { return s.flaps > 0 && now-s.flapped < calmTime })
+	found := map[int32]metadata.Cause{}
+	for id, s := range c {
+		switch {
+		case s.slow >= slowReports && s.slowAt-s.slowSince >= slowTime && now-s.slowAt <= s.reportAge:
+			found[id] = metadata.SlowDisk
+		case lagging && s.current(now) && s.status.Stale:
+			found[id] = metadata.StaleMetadata
+		case flapping && s.flaps >= flapPoints && now-s.flapped <= s.reportAge:
+			found[id] = metadata.Flapping
+		}
+	}
+	sick := func(id int32) bool { return known(id) || found[id] != metadata.Healthy }
+	for _, id := range c.links(now).blame(sick) {
+		if found[id] == metadata.Healthy {
+			found[id] = metadata.Unreachable
+		}
+	}
+	return found
+}
+
+// minority tells whether at most half of the brokers have a symptom.
+func (c cluster) minority(has func(*symptoms) bool) bool {
+	count := 0
+	for _, s := range c {
+		if has(s) {
+			count++
+		}
+	}
+	return 2*count <= len(c)
+}

@@ -1,0 +1,47 @@
+package replica
+
+import (
+	"slices"
+	"time"
+)
+
+// Progress is called before each Check. It returns how long a write has made no progress. A leader
+// calls note for each follower that has moved since the last call, or that it waits for.
+//
+// Outside the ISR only a sick follower counts, as a sign that it still is. Others may be throttled.
+func (p *Partition) Progress(now time.Duration, note func(follower int32, moved bool)) (writeStalled time.Duration) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.closed != nil {
+		return 0
+	}
+	if s := p.stalls; s != nil && s.writes.busy && p.appending > 0 && s.writes.done == p.appended {
+		writeStalled = now - s.writes.since
+	}
+	if !p.leading {
+		return writeStalled
+	}
+	end := p.Log().EndOffset()
+	for i := range p.followers {
+		r := &p.followers[i]
+		moved, awaited := r.offset != r.checked, r.inSync && p.hw.Load() < end
+		if r.checked = r.offset; moved || r.offset < end && (awaited || p.leftBehind(r.id)) {
+			note(r.id, moved)
+		}
+	}
+	return writeStalled
+}
+
+// leftBehind tells whether a replica is demoted, and not being added. Called with mu held.
+func (p *Partition) leftBehind(id int32) bool {
+	return p.options.image().Broker(id).Sickness().Demoted && !slices.Contains(p.state.source.Adding, id)
+}
+
+// HasSpare tells whether the ISR can do without a member.
+func (p *Partition) HasSpare() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.state.hasSpare()
+}
+
+func (s *state) hasSpare() bool { return len(s.isr) > max(1, s.minISR()) }

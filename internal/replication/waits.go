@@ -1,0 +1,63 @@
+package replication
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"ottla/internal/protocol"
+	"ottla/internal/replica"
+)
+
+// Waits is what the last check has found this broker waiting for.
+type Waits struct {
+	// Write is the longest time for which a write to a log has made no progress.
+	Write     time.Duration
+	Followers []protocol.FollowerWait
+}
+
+// Waits may be called by any goroutine. The caller must not change the result.
+func (s *Service) Waits() Waits {
+	if w := s.waits.Load(); w != nil {
+		return *w
+	}
+	return Waits{}
+}
+
+// silence has, for each follower with records to fetch, the check since which it has taken none.
+//
+// Rejected: a time for each partition. Under overload one may wait long for its turn in a response.
+type silence map[int32]time.Duration
+
+// observe takes the partitions of a check, and returns the state for the next one.
+// grace is the time for which a healthy follower may leave records unfetched.
+func (before silence) observe(partitions []*replica.Partition, now, grace time.Duration) (next silence, w Waits) {
+	if len(partitions) == 0 {
+		return nil, w
+	}
+	next = silence{}
+	note := func(follower int32, moved bool) {
+		since, known := before[follower]
+		if moved || !known {
+			since = now
+		}
+		next[follower] = max(next[follower], since)
+	}
+	for _, p := range partitions {
+		w.Write = max(w.Write, p.Progress(now, note))
+	}
+	for _, id := range slices.Sorted(maps.Keys(next)) {
+		w.Followers = append(w.Followers, protocol.FollowerWait{Broker: id, Wait: max(0, now-next[id]-grace)})
+	}
+	return next, w
+}
+
+// fetchGrace assumes that followers have the settings of this broker.
+func (s *Service) fetchGrace() time.Duration {
+	c := s.o.Config().Replication
+	grace := max(0, c.FetchBackoff-time.Second)
+	if c.FetchMinBytes > 1 {
+		grace += c.FetchWaitMax
+	}
+	return grace
+}
