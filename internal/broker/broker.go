@@ -83,6 +83,7 @@ type Node struct {
 	// controllerOffset is the controller's metadata offset at the last heartbeat.
 	sessionEnd, controllerOffset atomic.Int64
 	standing                     standing
+	probe                        probe
 	// full tells heartbeats, which touch no disk, whether a disk is full.
 	full atomic.Bool
 

@@ -130,10 +130,30 @@ func TestNobodyIsDemotedIfAllAreSlow(t *testing.T) {
 				r.world(id).faults.Add(vfs.Rule{Op: vfs.OpSyncFS, Delay: delay * time.Duration(1+id) / 2})
 			}
 			r.wantAllHealthy(30 * time.Second)
-			for _, id := range allThree {
-				r.world(id).faults.Clear()
+		})
+	}
+}
+
+// Only the partition of broker 3 gets records, so nothing but a probe shows that the other disks hang, too.
+func TestIdleDisksAreProbedBeforeABusyOneIsBlamed(t *testing.T) {
+	t.Parallel()
+	for _, shared := range []bool{true, false} {
+		withSickNodes(t, func(t *testing.T, r *replicaSet) {
+			r.place("alone", 3)
+			r.world(3).faults.Add(vfs.Rule{Op: vfs.OpSyncFS, Delay: 8 * time.Second, Count: 1})
+			for _, id := range []int32{1, 2} {
+				if shared {
+					r.world(id).faults.Add(vfs.Rule{Op: vfs.OpSync, Path: probeFile, Delay: 8 * time.Second, Count: 1})
+				}
 			}
-			r.wantAllHealthy(15 * time.Second)
+			ask[*kmsg.ProduceResponse](r.connect(3), 9, produceOf("alone", 0, 1, batch(nil, "a")))
+			time.Sleep(7 * time.Second)
+			if got := r.sickness(3); got.Demoted == shared {
+				t.Errorf("with shared storage %t it is %+v", shared, got)
+			}
+			if time.Sleep(10 * time.Second); r.hasFile(1, probeFile) {
+				t.Error("the file of a probe is left")
+			}
 		})
 	}
 }

@@ -87,6 +87,7 @@ func (n *Node) status() []byte {
 	if flush.Longest == 0 { // it may not get as far as a flush
 		s.Flush, s.LongestFlush = waits.Write, waits.Write
 	}
+	s.Probe = n.probe.take(n.clock.Elapsed())
 	s.MetadataLag, s.Stale = n.standing.metadataLag()
 	return s.AppendTo(nil)
 }
@@ -110,6 +111,9 @@ func (n *Node) noteStanding(ctx context.Context, resp *kmsg.BrokerHeartbeatRespo
 			told.Committed++
 		}
 		n.forgetSickness(ctx, img)
+	}
+	if told.Probe {
+		xsync.Signal(n.probe.wanted)
 	}
 	n.setStaleness(n.standing.observe(told, img.Offset, published, n.clock.Elapsed()))
 }

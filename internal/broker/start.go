@@ -67,7 +67,7 @@ func start(ctx context.Context, cfg *config.Broker, env Env) (*Node, error) {
 	}
 	n.config.Store(cfg)
 	n.member.init()
-	n.standing.unheard = make(chan struct{}, 1)
+	n.standing.unheard, n.probe.wanted = make(chan struct{}, 1), make(chan struct{}, 1)
 	n.stopChecks.turn = make(chan struct{}, 1)
 	n.brokers, n.markers = n.newBrokerPool(cfg.Network.RequestTimeout), n.newBrokerPool(cfg.Network.RequestTimeout)
 	n.backupPeers = n.newBrokerPool(backup.PackTimeout)
@@ -111,6 +111,7 @@ func start(ctx context.Context, cfg *config.Broker, env Env) (*Node, error) {
 	n.background.Go(func() { n.controller.RunGrowth(running) })
 	n.background.Go(func() { n.controller.RunDemotions(running) })
 	n.background.Go(func() { n.askPeers(running) })
+	n.background.Go(func() { n.runProbes(running) })
 	n.background.Go(func() { n.reconcileVoter(running) })
 	n.background.Go(func() { n.settleRetention(running) })
 	return n, nil

@@ -107,7 +107,8 @@ type Controller struct {
 	proposedOffset int64 // of the tip
 	pendingOffset  int64 // no change to fsync is later
 	sessions       map[int32]*session
-	symptoms       cluster // of sessions
+	symptoms       cluster       // of sessions
+	probeUntil     time.Duration // idle brokers are asked for a flush
 	closed         bool
 	former         int32 // the last leader before the current one, -1 for none
 

@@ -63,17 +63,26 @@ func (c *Controller) noteStatus(s *session, req *kmsg.BrokerHeartbeatRequest) {
 		return
 	}
 	c.symptoms[req.BrokerID], s.symptoms.reportAge = &s.symptoms, c.o.Config.Metadata.BrokerSessionTimeout*3/5
-	c.symptoms.note(req.BrokerID, status, c.o.Elapsed())
+	if now := c.o.Elapsed(); c.symptoms.note(req.BrokerID, status, now) {
+		c.probeUntil = now + s.symptoms.reportAge
+	}
 	if s.symptoms.suspect() || s.hold.cause != metadata.Healthy {
 		xsync.Signal(c.suspected)
 	}
 }
 
 // standing returns the StatusTag for the response to a heartbeat.
-func standing(img *metadata.Image, broker int32) []byte {
+func (c *Controller) standing(broker int32) []byte {
+	img := c.Image()
 	b := img.Broker(broker)
 	s, fenced := b.Sickness(), b == nil || b.Fenced
-	return protocol.Standing{Committed: img.Offset, Sick: fenced || s.Cause != metadata.Healthy, Replaced: fenced || s.Demoted}.AppendTo(nil)
+	told := protocol.Standing{Committed: img.Offset, Sick: fenced || s.Cause != metadata.Healthy, Replaced: fenced || s.Demoted}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if last := c.symptoms[broker]; last != nil && last.status.LongestFlush == 0 {
+		told.Probe = c.o.Elapsed() < c.probeUntil
+	}
+	return told.AppendTo(nil)
 }
 
 // RunDemotions leaves sick brokers behind until ctx is done, whenever this controller is active:

@@ -32,7 +32,7 @@ func (c *Controller) BrokerHeartbeat(ctx context.Context, req *kmsg.BrokerHeartb
 		}
 	}
 	if _, asked := protocol.Tag(&req.UnknownTags, protocol.StatusTag); asked && resp.ErrorCode == 0 {
-		resp.UnknownTags.Set(protocol.StatusTag, standing(c.Image(), req.BrokerID))
+		resp.UnknownTags.Set(protocol.StatusTag, c.standing(req.BrokerID))
 	}
 	return resp
 }

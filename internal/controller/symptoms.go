@@ -33,8 +33,9 @@ type symptoms struct {
 	heard  time.Duration
 	// reportAge is how long a report counts: longer than two heartbeats are apart, shorter than a session.
 	reportAge time.Duration
-	// flush is the last known latency, 0 for none. slow counts the slow reports from slowSince until slowAt.
-	flush             time.Duration
+	// flush is the last known latency, 0 for none. flushed is the time of the last flush of records.
+	flush, flushed time.Duration
+	// slow counts the slow reports from slowSince until slowAt.
 	slow              int
 	slowSince, slowAt time.Duration
 	// excused is the last time at which the broker had a reason of its own to hold up records.
@@ -48,8 +49,8 @@ type symptoms struct {
 // cluster has the symptoms of the brokers that report any.
 type cluster map[int32]*symptoms
 
-// note takes the status of a heartbeat.
-func (c cluster) note(broker int32, status protocol.BrokerStatus, now time.Duration) {
+// note takes the status of a heartbeat, and tells whether the disk seems slow.
+func (c cluster) note(broker int32, status protocol.BrokerStatus, now time.Duration) (seemsSlow bool) {
 	s := c[broker]
 	paused := s.heard > 0 && status.Pauses != s.status.Pauses
 	s.noteFlaps(paused, now)
@@ -57,18 +58,32 @@ func (c cluster) note(broker int32, status protocol.BrokerStatus, now time.Durat
 	if paused || status.Full || max(status.LongestFlush, status.MetadataLag) >= excuse {
 		s.excused = now
 	}
-	if paused || status.LongestFlush == 0 { // a pause is in the flush that it has interrupted
-		return
+	switch {
+	case paused: // the pause is in the flush that it has interrupted
+	case status.LongestFlush > 0:
+		return c.noteFlush(broker, max(status.Flush, 1), now)
+	case status.Probe > s.flush, status.Probe > 0 && now-s.flushed > calmTime:
+		// It counts only for the comparison. It is small, so it does not hide slow flushes of records.
+		s.flush = status.Probe
 	}
-	s.flush = max(status.Flush, 1)
-	if s.flush < slowFlush || s.flush < slowFactor*c.peerFlush(broker, now) {
+	return false
+}
+
+func (c cluster) noteFlush(broker int32, flush, now time.Duration) (seemsSlow bool) {
+	s, peers := c[broker], time.Duration(0)
+	if s.flush, s.flushed = flush, now; flush >= slowFlush {
+		peers = c.peerFlush(broker, now)
+		seemsSlow = flush >= slowFactor*peers
+	}
+	if !seemsSlow || peers == 0 {
 		s.slow = 0
-		return
+		return seemsSlow
 	}
 	if s.slow++; s.slow == 1 {
 		s.slowSince = now
 	}
 	s.slowAt = now
+	return true
 }
 
 func (s *symptoms) noteFlaps(paused bool, now time.Duration) {
@@ -88,7 +103,7 @@ func (s *symptoms) current(now time.Duration) bool {
 	return s != nil && s.heard > 0 && now-s.heard <= s.reportAge
 }
 
-// peerFlush returns the upper median of the other brokers. If none has flushed, they may all be slow.
+// peerFlush returns the upper median of the other brokers, or 0 if none has flushed.
 func (c cluster) peerFlush(broker int32, now time.Duration) time.Duration {
 	var flushes []time.Duration
 	for id, s := range c {
@@ -97,7 +112,7 @@ func (c cluster) peerFlush(broker int32, now time.Duration) time.Duration {
 		}
 	}
 	if len(flushes) == 0 {
-		return slowFlush
+		return 0
 	}
 	slices.Sort(flushes)
 	return flushes[len(flushes)/2]

@@ -93,3 +93,19 @@ func TestPartitions(t *testing.T) {
 		wantReport(t, c, cluster.Check(c.node), c.want)
 	}
 }
+
+func TestDemotedBrokerMayStopButNotAnother(t *testing.T) {
+	c := Cluster{
+		Brokers: []int32{1, 2, 3}, Bucket: &Bucket{Warnings: []Finding{{Message: "slow", RefusesWrites: true, Demoted: new(int32(3))}}},
+		Topics: []Topic{{Name: "t", MinISR: 2, Partitions: []Partition{{Leader: 1, Replicas: []int32{1, 2, 3}, ISR: []int32{1, 2}}}}},
+	}
+	c.ExcuseDemoted()
+	for node, want := range map[int32]bool{AnyNode: false, 1: false, 3: true} {
+		if err := c.Check(node).Err(); (err == nil) != want {
+			t.Errorf("node %d: %v", node, err)
+		}
+	}
+	if c.Topics[0].Partitions[0].ISR = []int32{1, 3}; c.Check(3).Err() == nil {
+		t.Error("it may stop although a partition needs it")
+	}
+}

@@ -22,6 +22,8 @@ type BrokerStatus struct {
 	Pauses int32
 	// Flush and LongestFlush are storage.FlushLatency since the last heartbeat.
 	Flush, LongestFlush time.Duration
+	// Probe is the time of a flush that the controller has asked for, 0 for none.
+	Probe time.Duration
 	// MetadataLag is how long committed metadata has waited without any being applied.
 	MetadataLag time.Duration
 	// Followers are those that had records to fetch at the last check.
@@ -40,7 +42,9 @@ const maxFollowerWaits = 4096
 // AppendTo appends the value of a request's StatusTag.
 func (s *BrokerStatus) AppendTo(dst []byte) []byte {
 	dst = kbin.AppendInt32(kbin.AppendBool(kbin.AppendBool(dst, s.Full), s.Stale), s.Pauses)
-	dst = appendDuration(appendDuration(appendDuration(dst, s.Flush), s.LongestFlush), s.MetadataLag)
+	for _, d := range []time.Duration{s.Flush, s.LongestFlush, s.Probe, s.MetadataLag} {
+		dst = appendDuration(dst, d)
+	}
 	followers := s.Followers[:min(len(s.Followers), maxFollowerWaits)]
 	dst = kbin.AppendArrayLen(dst, len(followers))
 	for _, f := range followers {
@@ -52,7 +56,8 @@ func (s *BrokerStatus) AppendTo(dst []byte) []byte {
 // ParseBrokerStatus is the inverse of AppendTo.
 func ParseBrokerStatus(value []byte) (s BrokerStatus, ok bool) {
 	r := kbin.Reader{Src: value}
-	s = BrokerStatus{Full: r.Bool(), Stale: r.Bool(), Pauses: r.Int32(), Flush: duration(&r), LongestFlush: duration(&r), MetadataLag: duration(&r)}
+	s = BrokerStatus{Full: r.Bool(), Stale: r.Bool(), Pauses: r.Int32()}
+	s.Flush, s.LongestFlush, s.Probe, s.MetadataLag = duration(&r), duration(&r), duration(&r), duration(&r)
 	for count := min(r.ArrayLen(), maxFollowerWaits); count > 0 && r.Ok(); count-- {
 		s.Followers = append(s.Followers, FollowerWait{r.Int32(), duration(&r)})
 	}
@@ -72,17 +77,20 @@ type Standing struct {
 	Committed int64
 	// Sick brokers are worse off than most others. Replaced ones are fenced or demoted.
 	Sick, Replaced bool
+	// Probe asks for a flush, because another broker seems slow and this one has reported none.
+	Probe bool
 }
 
 // AppendTo appends the value of a response's StatusTag.
 func (s Standing) AppendTo(dst []byte) []byte {
-	return kbin.AppendBool(kbin.AppendBool(kbin.AppendInt64(dst, s.Committed), s.Sick), s.Replaced)
+	dst = kbin.AppendBool(kbin.AppendInt64(dst, s.Committed), s.Sick)
+	return kbin.AppendBool(kbin.AppendBool(dst, s.Replaced), s.Probe)
 }
 
 // ParseStanding is the inverse of AppendTo.
 func ParseStanding(value []byte) (s Standing, ok bool) {
 	r := kbin.Reader{Src: value}
-	s = Standing{r.Int64(), r.Bool(), r.Bool()}
+	s = Standing{r.Int64(), r.Bool(), r.Bool(), r.Bool()}
 	return s, r.Ok()
 }
 

@@ -1,0 +1,34 @@
+package storage
+
+import (
+	"testing"
+	"time"
+)
+
+func TestFlushLatency(t *testing.T) {
+	var timer flushTimer
+	now := time.Unix(0, 0)
+	flush := func(bytes int64, took time.Duration) {
+		timer.appended.Add(bytes)
+		f := timer.begin(now)
+		now = now.Add(took)
+		timer.end(f, now)
+	}
+	want := func(what string, typical, longest time.Duration) {
+		t.Helper()
+		if got := timer.take(now); got.Typical.Round(time.Millisecond) != typical || got.Longest != longest {
+			t.Errorf("%s: %+v, want %v and %v", what, got, typical, longest)
+		}
+	}
+	for range 400 {
+		flush(100, time.Millisecond)
+	}
+	flush(100, 100*time.Millisecond)
+	want("one outlier", 21*time.Millisecond, 100*time.Millisecond)
+	want("none", 0, 0)
+	flush(9*flushUnit, 300*time.Millisecond)
+	want("a large one", 30*time.Millisecond, 300*time.Millisecond)
+	timer.begin(now)
+	now = now.Add(3 * time.Second)
+	want("one that hangs", 3*time.Second, 3*time.Second)
+}
