@@ -63,9 +63,13 @@ func (s *scrape) cluster(img *metadata.Image) {
 
 // sickBrokers emits the controller's verdicts. Every node does, because a sick one may not answer.
 func (s *scrape) sickBrokers(img *metadata.Image) {
+	const name, help = "ottla_broker_sick", "1 for a broker that the controller holds to be sick."
+	if img.Broker(s.ID).Sickness().Cause == metadata.Healthy {
+		s.gauge(name, help, 0, "broker", strconv.Itoa(int(s.ID)), "cause", metadata.Healthy.String())
+	}
 	demoted := 0
 	for b, sickness := range img.SickBrokers() {
-		s.gauge("ottla_broker_sick", "1 for a broker that the controller holds to be sick.", 1, "broker", strconv.Itoa(int(b.ID)), "cause", sickness.Cause.String())
+		s.gauge(name, help, 1, "broker", strconv.Itoa(int(b.ID)), "cause", sickness.Cause.String())
 		if sickness.Demoted {
 			demoted++
 		}

@@ -100,6 +100,12 @@ tests:
     promql_expr_test:
       - {expr: *firing, eval_time: 24m}
       - {expr: *firing, eval_time: 25m, exp_samples: [{labels: '{alertname="OttlaNodeWarnings"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_broker_sick{job="ottla", broker="2", cause="slow_disk"}', values: _x20 1+0x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 21m}
+      - {expr: *firing, eval_time: 22m, exp_samples: [{labels: '{alertname="OttlaBrokerSick"}', value: 1}]}
   # Nodes that wait for a quorum at their start have no metrics of it. Other jobs do not count.
   - interval: 1m
     input_series:

@@ -107,6 +107,13 @@ groups:
         annotations:
           summary: "No restore point of the last 15 minutes is known to be whole."
           description: Run 'ottla cluster health', which names the objects and partitions that it lacks.
+      - alert: OttlaBrokerSick
+        expr: max by (job, broker, cause) (ottla_broker_sick{job=~"ottla.*"}) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "Broker {{ $labels.broker }} is far worse off than the others: {{ $labels.cause }}."
+          description: Run 'ottla cluster health', which names cause and remedy.
       - alert: OttlaNodeWarnings
         expr: ottla_node_warnings{job=~"ottla.*"} > 0
         for: 5m
