@@ -119,12 +119,12 @@ func TestAbortAcrossExtentsNeedsOneFooter(t *testing.T) {
 			x.ok(x.end(commit))
 		}
 		r.awaitEvicted()
-		before := r.bucket.Count(objstore.OpGet)
+		gets := r.countDownloads()
 		if got, err := consumeRange(r.to(1), 5, 6); len(got) > 0 || err != nil {
 			t.Errorf("%d aborted records, %v", len(got), err)
 		}
-		if synctest.Wait(); r.bucket.Count(objstore.OpGet) != before+2 {
-			t.Errorf("a seek took %d requests, want a footer and a block", r.bucket.Count(objstore.OpGet)-before)
+		if synctest.Wait(); gets.Load() != 2 {
+			t.Errorf("a seek took %d requests, want a footer and a block", gets.Load())
 		}
 		for from := range int64(27) {
 			if got := r.consume(from); int64(len(got)) != min(13, 27-from) || got[0].Offset != max(14, from) {

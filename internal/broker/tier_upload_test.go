@@ -461,9 +461,9 @@ func TestBucketIsUnusedUntilATopicIsTiered(t *testing.T) {
 		for _, batches := range []int{40, 540} {
 			r.send(batches)
 			r.awaitEvicted()
-			time.Sleep(5 * time.Second)
+			elapse(10 * time.Second) // the last upload, and the look at the marker that follows it
 			before := requests()
-			if time.Sleep(10 * time.Second); requests() != before {
+			if elapse(10 * time.Second); requests() != before {
 				t.Errorf("%d requests while idle", requests()-before)
 			}
 			r.restart(1)

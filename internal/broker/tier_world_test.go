@@ -8,6 +8,7 @@ import (
 	"math"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -278,6 +279,23 @@ func (r *tierRig) blockCheck() {
 		}
 		return objstore.Fault{}
 	})
+}
+
+// countDownloads counts the GETs of readers from now on. It leaves out those of the marker, and
+// blocks the check: their timers may fire at the same moment as the test's.
+func (r *tierRig) countDownloads() *atomic.Int64 {
+	synctest.Wait()
+	gets := new(atomic.Int64)
+	r.bucket.SetHook(func(ctx context.Context, call objstore.Call) objstore.Fault {
+		switch data := strings.Contains(call.Key, "/data/"); {
+		case data && call.Op == objstore.OpList:
+			<-ctx.Done()
+		case data && call.Op == objstore.OpGet:
+			gets.Add(1)
+		}
+		return objstore.Fault{}
+	})
+	return gets
 }
 
 // inject gives a fault to the calls of one kind on extents and pages.
