@@ -250,13 +250,13 @@ func TestAlteredConnectionLimits(t *testing.T) {
 		alter("listener.name.plaintext.max.connection.creation.rate", "1")
 		s.expect("the listener with a rate, and another", fmt.Sprint(slow(plain), slow(alice)), "true false")
 
-		alter("listener.name.sasl_ssl.max.connections", "1")
+		alter("listener.name.plaintext.max.connections", "0") // alice logs in as nodes do, and would not wait
 		waiting := make(chan string, 1)
-		go func() { waiting <- alice() }()
+		go func() { waiting <- plain() }()
 		<-time.After(5 * time.Second)
-		s.expect("beside a full listener", fmt.Sprint(plain(), len(waiting)), "ANONYMOUS0")
-		alter("listener.name.sasl_ssl.max.connections", "2")
-		s.expect("after a raise", <-waiting, "alice")
+		s.expect("beside a full listener", fmt.Sprint(alice(), len(waiting)), "alice0")
+		alter("listener.name.plaintext.max.connections", "2")
+		s.expect("after a raise", <-waiting, "ANONYMOUS")
 
 		alter("max.connections.per.ip", "1")
 		s.expect("a second connection of the address", plain(), "")

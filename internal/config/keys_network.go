@@ -59,9 +59,9 @@ var networkKeys = []Key{
 			"forever.",
 		used),
 	key("max.connections", Int, "2147483647",
-		"Maximum number of connections over all listeners; never more than the process may open "+
-			"(see ottla.open.files.max). Further connections wait. On the listener between brokers they are accepted, "+
-			"and the connection of another listener that was idle longest is closed.",
+		"Maximum number of connections over all listeners; never more than the process may open. Further clients wait, "+
+			"but not nodes or the command ottla. A connection to the listener between brokers closes the one "+
+			"of another listener that was idle longest.",
 		atLeast(0), clusterWide, used),
 	key("max.connections.per.ip", Int, "2147483647",
 		"Maximum number of connections from one address; further ones are closed at once. 0 is allowed only together "+

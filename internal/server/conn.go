@@ -62,6 +62,9 @@ type conn struct {
 	ctx      context.Context
 	cancel   context.CancelFunc
 	share    share // of the budget for requests
+	permit   *permit
+	// permitted is false until the first request of an extra connection.
+	permitted bool
 	// principal is who the client is; empty until it has logged in.
 	principal string
 	byToken   bool
@@ -299,6 +302,11 @@ func (c *conn) handle() error {
 	if err != nil {
 		return blame(c.header.Key, c.header.Version, err)
 	}
+	if !c.permitted {
+		if err := c.awaitPermit(); err != nil {
+			return err
+		}
+	}
 	if e.Kind != api.Pipelined {
 		if err := c.turn(); err != nil {
 			return err
@@ -427,7 +435,7 @@ func (c *conn) close(reason error) {
 	if _, ok := c.nc.(tlsConn); ok {
 		c.server.tlsConns.Add(-1)
 	}
-	c.listener.limits.give(c.listener, c.peer.Addr())
+	c.listener.limits.give(c.permit)
 	c.report(c.reason)
 }
 

@@ -4,8 +4,10 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"math"
 	"net/netip"
+	"slices"
 	"sync"
 
 	"ottla/internal/config"
@@ -13,33 +15,42 @@ import (
 
 // limits counts the connections of a group of listeners against max.connections,
 // each listener's own max.connections, and max.connections.per.ip.
+//
+// Only a request tells a node or a health check from a client. So a connection above
+// max.connections is accepted too, as an extra one (extra.go).
 type limits struct {
 	mu sync.Mutex
 	allowance
+	// total and byListener do not count the extra connections.
 	total      int
 	byListener map[string]int
 	byIP       map[netip.Addr]int
-	// freed is closed, and replaced, when a connection closes or the allowance changes.
-	freed chan struct{}
+	extra      []*permit // oldest first
 }
 
 // allowance is the configured numbers of connections. Its maps are immutable.
 type allowance struct {
-	max, perIP  int
-	perListener map[string]int
-	overrides   map[netip.Addr]int
+	max, maxExtra, perIP int
+	maxKey               string // see Usage.Key
+	perListener          map[string]int
+	overrides            map[netip.Addr]int
 }
 
 func newLimits() *limits {
-	return &limits{byListener: map[string]int{}, byIP: map[netip.Addr]int{}, freed: make(chan struct{})}
+	return &limits{byListener: map[string]int{}, byIP: map[netip.Addr]int{}}
 }
 
 // Reconfigure puts the connection limits of c in force. Open connections stay. An
 // override whose host cannot be resolved is left out, and is the error.
 func (s *Server) Reconfigure(c *config.Broker) (err error) {
+	possible := int(cmp.Or(s.config.PossibleConnections, math.MaxInt32))
+	extra := min(possible/extraPart, maxExtra)
 	a := allowance{
-		max:   int(min(c.Network.MaxConnections, cmp.Or(s.config.PossibleConnections, math.MaxInt32))),
+		max: min(int(c.Network.MaxConnections), possible-extra), maxExtra: max(extra, 1),
 		perIP: int(c.Network.MaxConnectionsPerIP), perListener: map[string]int{}, overrides: map[netip.Addr]int{},
+	}
+	if a.max < possible-extra {
+		a.maxKey = "max.connections"
 	}
 	for _, l := range s.options.Config.Listeners {
 		a.perListener[l.Name] = int(c.ListenerLimit(l.Name, "max.connections"))
@@ -59,7 +70,7 @@ func (s *Server) Reconfigure(c *config.Broker) (err error) {
 		// the quorum, which is needed to undo it.
 		if l == s.limits[0] || l.perListener == nil {
 			l.allowance = a
-			l.wake()
+			l.promote()
 		}
 		l.mu.Unlock()
 	}
@@ -79,64 +90,66 @@ func addressesOf(host string, resolve func(string) ([]netip.Addr, error)) ([]net
 	return resolve(host)
 }
 
-// take counts a connection of an address. If the address has reached its limit,
-// the connection is refused: ok is false and allowed is the limit. At
-// the listener's max.connections take waits, and at the broker's unless the
-// listener is protected. giveUp ends the wait; allowed is then 0. With a nil giveUp
-// take does not wait.
-func (l *limits) take(from *listener, address netip.Addr, giveUp <-chan struct{}) (allowed int, ok bool) {
-	name := from.config.Name
-	address = address.WithZone("")
+// permit is a connection as limits counts it.
+type permit struct {
+	from    *listener
+	address netip.Addr
+	socket  io.Closer
+	// settled is closed when an extra connection has become a regular one, or is dropped.
+	// It is nil for one that was never extra.
+	settled chan struct{}
+	// Guarded by limits.mu.
+	regular bool
+	sender  sender
+}
+
+// take counts a connection of an address. If the address has reached its limit, the permit
+// is nil and allowed is the limit. A connection without a socket is never extra.
+func (l *limits) take(from *listener, address netip.Addr, socket io.Closer) (p *permit, allowed int) {
+	p = &permit{from: from, address: address.WithZone(""), socket: socket}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for {
-		allowed, special := l.overrides[address]
-		if !special {
-			allowed = l.perIP
-		}
-		if l.byIP[address] >= allowed {
-			return allowed, false
-		}
-		if giveUp == nil || (l.total < l.max || from.protected) && l.byListener[name] < l.perListener[name] {
-			l.byListener[name]++
-			l.total++
-			l.byIP[address]++
-			return allowed, true
-		}
-		freed := l.freed
-		l.mu.Unlock()
-		select {
-		case <-freed:
-			l.mu.Lock()
-		case <-giveUp:
-			l.mu.Lock()
-			return 0, false
-		}
+	allowed, special := l.overrides[p.address]
+	if !special {
+		allowed = l.perIP
 	}
+	if l.byIP[p.address] >= allowed {
+		return nil, allowed
+	}
+	l.byIP[p.address]++
+	if socket == nil || l.hasRoom(from) {
+		l.count(p)
+	} else {
+		p.settled = make(chan struct{})
+		l.extra = append(l.extra, p)
+	}
+	return p, allowed
+}
+
+func (l *limits) hasRoom(on *listener) bool { return l.total < l.max && !l.listenerFull(on) }
+
+func (l *limits) listenerFull(on *listener) bool {
+	return l.byListener[on.config.Name] >= l.perListener[on.config.Name]
+}
+
+func (l *limits) count(p *permit) {
+	p.regular = true
+	l.total++
+	l.byListener[p.from.config.Name]++
 }
 
 // give counts a connection that closed.
-func (l *limits) give(from *listener, address netip.Addr) {
-	address = address.WithZone("")
+func (l *limits) give(p *permit) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.total--
-	l.byListener[from.config.Name]--
-	if l.byIP[address]--; l.byIP[address] == 0 {
-		delete(l.byIP, address)
+	if l.byIP[p.address]--; l.byIP[p.address] == 0 {
+		delete(l.byIP, p.address)
 	}
-	l.wake()
-}
-
-func (l *limits) wake() {
-	close(l.freed)
-	l.freed = make(chan struct{})
-}
-
-// exceeded tells whether there are more than max.connections connections. Only
-// connections of a protected listener can cause this.
-func (l *limits) exceeded() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return l.total > l.max
+	if !p.regular {
+		l.extra = slices.DeleteFunc(l.extra, func(other *permit) bool { return other == p })
+		return
+	}
+	l.total--
+	l.byListener[p.from.config.Name]--
+	l.promote()
 }

@@ -1,10 +1,12 @@
 package server
 
 import (
+	"cmp"
 	"errors"
 	"net"
 	"net/netip"
 	"strconv"
+	"sync/atomic"
 	"time"
 
 	"ottla/internal/api"
@@ -29,6 +31,9 @@ type listener struct {
 	// the cluster connect to them (KIP-402).
 	protected bool
 	serving   bool
+	// quietUntil is the round of watch before which dropSurplus logs nothing.
+	quietUntil int64
+	failure    atomic.Pointer[acceptFailure]
 }
 
 // plaintext is the security protocol without authentication or encryption.
@@ -80,6 +85,7 @@ func (l *listener) accept() {
 		case l.server.closing.Load() || errors.Is(err, net.ErrClosed):
 			return
 		default:
+			l.failure.Store(&acceptFailure{err, l.server.tick.Load()})
 			l.server.log.Error("cannot accept connections", "listener", l.config.Name, "error", err, "pause", pause)
 			if !xsync.Sleep(l.server.ctx, pause) {
 				return
@@ -90,8 +96,6 @@ func (l *listener) accept() {
 }
 
 // admit serves an accepted connection, or closes it if its address has too many.
-// At max.connections it waits until another connection closes. Meanwhile new
-// connections wait in the kernel's queue.
 func (l *listener) admit(accepted net.Conn) {
 	peer := addrPort(accepted.RemoteAddr())
 	if l.lacksTLSMemory() {
@@ -100,25 +104,39 @@ func (l *listener) admit(accepted net.Conn) {
 		_ = accepted.Close() // the error has no receiver
 		return
 	}
-	if allowed, ok := l.limits.take(l, peer.Addr(), l.server.ctx.Done()); !ok {
-		if allowed > 0 || !l.server.closing.Load() {
-			l.server.log.Warn("connection refused", "listener", l.config.Name, "peer", peer.String(),
-				"reason", "too many connections of this address", "max", allowed)
-		}
+	p, allowed := l.limits.take(l, peer.Addr(), accepted)
+	if p == nil {
+		l.server.log.Warn("connection refused", "listener", l.config.Name, "peer", peer.String(),
+			"reason", "too many connections of this address", "max", allowed)
 		_ = accepted.Close() // the error has no receiver
 		return
 	}
-	if l.throttle(accepted, peer.Addr()) {
+	defer l.dropSurplus()
+	if l.throttle(accepted, p) {
 		return
 	}
-	if l.protected && l.limits.exceeded() {
-		l.server.closeLeastActive()
-	}
 	c := newConn(l, accepted, peer)
+	c.permit, c.permitted = p, p.settled == nil
 	c.secure()
 	if !l.server.start(c) {
 		c.close(errShutdown)
 	}
+}
+
+// dropSurplus closes an extra connection if there are too many.
+func (l *listener) dropSurplus() {
+	p := l.limits.surplus()
+	if p == nil {
+		return
+	}
+	_ = p.socket.Close() // the error has no receiver
+	if l.server.tick.Load() >= l.quietUntil {
+		l.quietUntil = l.server.tick.Load() + l.server.timing.rounds(time.Minute)
+		u := l.limits.usage(l)
+		l.server.log.Warn("out of connections: new clients wait or are closed", "listener", l.config.Name,
+			"max", u.Max, "limit", cmp.Or(u.Key, "file descriptors"), "busiest", u.Busiest.String(), "connections", u.OfBusiest)
+	}
+	xsync.Sleep(l.server.ctx, dropPause)
 }
 
 // addrPort converts an address to a comparable form. An address that is not TCP

@@ -16,12 +16,13 @@ func (s *Server) Pipe(name, principal string, peer netip.Addr) (net.Conn, error)
 		return nil, fmt.Errorf("no listener %s", name)
 	}
 	l := s.listeners[i]
-	if allowed, ok := l.limits.take(l, peer, nil); !ok {
+	p, allowed := l.limits.take(l, peer, nil)
+	if p == nil {
 		return nil, fmt.Errorf("%s has %d connections already (max.connections.per.ip)", peer, allowed)
 	}
 	client, served := net.Pipe()
 	c := newConn(l, served, netip.AddrPortFrom(peer, 0))
-	c.principal = principal
+	c.principal, c.permit, c.permitted = principal, p, true
 	if !s.start(c) {
 		c.close(errShutdown)
 		return nil, errShutdown

@@ -2,7 +2,6 @@ package server
 
 import (
 	"net"
-	"net/netip"
 	"time"
 
 	"ottla/internal/xsync"
@@ -29,20 +28,20 @@ func (c *conn) mute(d time.Duration) error {
 // counted (KIP-612). The rates of broker and listener pause the listener. Above the
 // rate of its address the connection is held unread and then closed, and refused is
 // true.
-func (l *listener) throttle(accepted net.Conn, peer netip.Addr) (refused bool) {
+func (l *listener) throttle(accepted net.Conn, p *permit) (refused bool) {
 	quotas := l.server.options.Quotas
 	if quotas == nil {
 		return false
 	}
 	var hold time.Duration
 	if l.kind == clients {
-		hold = quotas.Connect(peer)
+		hold = quotas.Connect(p.address)
 	}
 	if hold > 0 {
 		l.server.running.Go(func() {
 			xsync.Sleep(l.server.ctx, hold)
 			_ = accepted.Close() // the error has no receiver
-			l.limits.give(l, peer)
+			l.limits.give(p)
 		})
 		return true
 	}

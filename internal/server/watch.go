@@ -77,6 +77,7 @@ func (s *Server) watch() {
 				c.kill(reason)
 			}
 		}
+		s.closeLeaked(now)
 		s.mu.Unlock()
 	}
 }
@@ -139,7 +140,8 @@ func (s *Server) closeLeastActive() {
 	defer s.mu.Unlock()
 	var least *conn
 	for c := range s.conns {
-		if !c.listener.protected && c.listener.kind == clients && (least == nil || c.active.Load() < least.active.Load()) {
+		if !c.listener.protected && c.listener.kind == clients && (least == nil || c.active.Load() < least.active.Load()) &&
+			c.ctx.Err() == nil && c.listener.limits.isRegular(c.permit) {
 			least = c
 		}
 	}

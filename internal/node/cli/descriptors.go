@@ -26,8 +26,8 @@ const (
 //     fifths if the key is 0.
 //  3. The remaining ones are for connections. max.connections is reduced to
 //     that number, or to half of it each for clients and controllers if
-//     controllers have their own listener. Further connections wait in the
-//     kernel's queue.
+//     controllers have their own listener. The server keeps some of them for
+//     other nodes and health checks.
 //
 // limit is 0 if it is unknown; then nothing is changed. Embedded nodes do not
 // call this, because they do not own the process.
