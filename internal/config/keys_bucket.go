@@ -53,8 +53,8 @@ var bucketKeys = []Key{
 			"The metadata service of the machine is reached directly. Not set: no proxy, whatever HTTPS_PROXY says.",
 		used),
 	key("ottla.bucket.cache.bytes", Long, "0",
-		"Memory for records that were read from the bucket, in bytes. 0: an eighth of ottla.memory.max, "+
-			"at least 16 MiB and at most 1 GiB.",
+		"Memory for records that were read from the bucket, in bytes. 0: a share of ottla.memory.max, "+
+			"at most 1 GiB.",
 		atLeast(0), used),
 	key("ottla.bucket.sweep.interval.ms", Long, "86400000",
 		"Milliseconds between the listings of the bucket that find and delete the leftovers of failed uploads.",

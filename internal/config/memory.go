@@ -26,10 +26,21 @@ const (
 	MemoryShareSessions
 	MemoryShareStates
 	MemoryScrape
+	MemoryBucketCache
+	MemoryBucketIndexes
+	MemoryHTTP
 )
 
-// memoryParts is the sum of the parts of all shares.
-const memoryParts = 32
+const (
+	// memoryParts is the unit of the shares.
+	memoryParts = 128
+	// From leastFittedMemory on, all shares and the partitions fit into the limit together.
+	leastFittedMemory = 256 << 20
+	// From ampleMemory on they do so without a reduction.
+	ampleMemory = 4 << 30
+	// reductionSteps is the unit of a reduction.
+	reductionSteps = 256
+)
 
 var memoryShares = [...]struct {
 	parts int64
@@ -39,31 +50,73 @@ var memoryShares = [...]struct {
 }{
 	// 128 MiB hold batches of 100 KB from a thousand producers at once. More would only be
 	// filled by producers that send faster than the disk writes.
-	MemoryRequests:      {4, 0, 128, 128, "requests of clients"},
-	MemoryResponses:     {1, 0, 32, 32, "responses of more than 64 KiB, and buffers for sending records"},
-	MemoryNodeListeners: {5, 0, 160, 160, "both again, half for the controller listener and half for a separate listener between brokers"},
+	MemoryRequests:      {16, 0, 128, 128, "requests of clients"},
+	MemoryResponses:     {4, 0, 32, 32, "responses of more than 64 KiB, and buffers for sending records"},
+	MemoryNodeListeners: {20, 0, 160, 160, "both again, half for the controller listener and half for a separate listener between brokers"},
 	// 64 MiB hold the metadata of 500,000 partitions.
-	MemoryLargestResponse: {1, 64, 0, 64, "one response while it is built"},
+	MemoryLargestResponse: {4, 64, 0, 64, "one response while it is built"},
 	// 32 MiB hold 20,000 consumers of one partition.
-	MemoryWaitingRequests: {1, 32, 0, 32, "requests that wait for other clients"},
-	MemoryTLS:             {4, 8, 0, 0, "TLS connections, 32 KiB each"},
-	MemoryLogins:          {2, 0, 1024, 1024, "connections that have not logged in, 64 KiB each, divided among the secured listeners"},
-	MemoryFetchSessions:   {2, 0, 0, 0, "fetch sessions"},
-	MemoryGroups:          {5, 0, 0, 512, "groups"},
-	MemoryGroupResponses:  {1, 0, 0, 64, "responses of group coordinators that wait for a commit"},
-	MemoryTransactions:    {2, 0, 0, 256, "transactional ids"},
-	MemoryShareSessions:   {2, 0, 0, 256, "sessions and open partitions of share groups"},
-	MemoryShareStates:     {1, 0, 0, 256, "stored states of share groups"},
-	MemoryScrape:          {1, 16, 0, 128, "one answer of `/metrics`"},
+	MemoryWaitingRequests: {4, 32, 0, 32, "requests that wait for other clients"},
+	MemoryTLS:             {16, 8, 0, 0, "TLS connections, 32 KiB each"},
+	MemoryLogins:          {8, 0, 1024, 1024, "connections that have not logged in, 64 KiB each, divided among the secured listeners"},
+	MemoryFetchSessions:   {8, 0, 0, 0, "fetch sessions"},
+	MemoryGroups:          {20, 0, 0, 512, "groups"},
+	MemoryGroupResponses:  {4, 0, 0, 64, "responses of group coordinators that wait for a commit"},
+	MemoryTransactions:    {8, 0, 0, 256, "transactional ids"},
+	MemoryShareSessions:   {8, 0, 0, 256, "sessions and open partitions of share groups"},
+	MemoryShareStates:     {4, 0, 0, 256, "stored states of share groups"},
+	MemoryScrape:          {4, 16, 0, 128, "one answer of `/metrics`"},
+	MemoryBucketCache:     {16, 16, 1024, 256, "downloads from [the bucket](object-storage.md#tiered-topics), unless `ottla.bucket.cache.bytes` is set"},
+	MemoryBucketIndexes:   {1, 4, 64, 16, "the indexes of those downloads"},
+	MemoryHTTP:            {8, 32, 512, 128, "[records over HTTP](rest.md#limits)"},
 }
 
 // Of returns the bytes of the share, for a value of ottla.memory.max.
 func (m MemoryShare) Of(total int64) int64 {
-	s := &memoryShares[m]
-	if total <= 0 {
-		return cmp.Or(s.unknown<<20, math.MaxInt64)
+	switch {
+	case total <= 0:
+		return cmp.Or(memoryShares[m].unknown<<20, math.MaxInt64)
+	case total >= ampleMemory || m.isFixed():
+		return m.unreduced(total)
+	case total < leastFittedMemory:
+		return min(m.unreduced(total), m.Of(leastFittedMemory))
 	}
+	return m.unreduced(total) * reduction(total) / reductionSteps
+}
+
+func (m MemoryShare) unreduced(total int64) int64 {
+	s := &memoryShares[m]
 	return min(max(total/memoryParts*s.parts, s.least<<20, 1), cmp.Or(s.most<<20, math.MaxInt64))
+}
+
+// isFixed is true for the shares whose minimum one request needs.
+func (m MemoryShare) isFixed() bool { return m == MemoryScrape || m == MemoryHTTP }
+
+// reduction returns how many of reductionSteps the other shares keep, so that all fit.
+func reduction(total int64) int64 {
+	left, wanted := total-leastForPartitions(total), int64(0)
+	for m := range MemoryShare(len(memoryShares)) {
+		if m.isFixed() {
+			left -= m.unreduced(total)
+		} else {
+			wanted += m.unreduced(total)
+		}
+	}
+	return min(left*reductionSteps/wanted, reductionSteps)
+}
+
+func leastForPartitions(total int64) int64 { return min(total/8, 128<<20) }
+
+// MemoryForPartitions returns the bytes that the shares leave for partitions.
+func MemoryForPartitions(total int64) int64 {
+	if total <= 0 {
+		return math.MaxInt64
+	}
+	left := total
+	for m := range MemoryShare(len(memoryShares)) {
+		left -= m.Of(total)
+	}
+	return max(left, leastForPartitions(total))
 }
 
 // Beside returns the bytes of the share, in proportion to the given memory for requests.
@@ -73,31 +126,28 @@ func (m MemoryShare) Beside(requests int64) int64 {
 
 func memoryMarkdown() string {
 	var out strings.Builder
-	out.WriteString("\n## Memory\n\nEach use has its share of `ottla.memory.max`. A share is a limit, not a reservation. Below 2 GiB the minimums can\n" +
-		"exceed the whole. `queued.max.request.bytes` replaces the first share, and the next two follow in proportion.\n" +
+	out.WriteString("\n## Memory\n\nEach use has its share of `ottla.memory.max`. A share is a limit, not a reservation.\n" +
+		"`queued.max.request.bytes` replaces the first share, and the next two follow in proportion.\n" +
 		"[Limits](differences.md#limits-that-kafka-does-not-have) says what clients see when a share is used up.\n\n" +
-		"| use | share | at least | at most | if the memory is unknown |\n|---|---|---|---|---|\n")
+		"| use | share | at least | at most | if the memory is unknown | of 256 MiB | of 1 GiB |\n|---|---|---|---|---|---|---|\n")
 	size := func(mib int64) string {
 		if mib == 0 {
 			return "–"
 		}
 		return fmt.Sprint(mib, " MiB")
 	}
-	for _, s := range memoryShares {
-		fmt.Fprintf(&out, "| %s | %d/%d | %s | %s | %s |\n", s.use, s.parts, memoryParts, size(s.least), size(s.most), size(s.unknown))
+	for m, s := range memoryShares {
+		fmt.Fprintf(&out, "| %s | %d/%d | %s | %s | %s | %s | %s |\n", s.use, s.parts, memoryParts, size(s.least), size(s.most), size(s.unknown),
+			size(MemoryShare(m).Of(256<<20)>>20), size(MemoryShare(m).Of(1<<30)>>20))
 	}
-	return out.String() + memoryBesideShares
+	return out.String() + memoryReduction
 }
 
-// memoryBesideShares names what other packages take in addition: tier.Service.openCaches, rest.LimitsFor and the controller's count of partitions.
-const memoryBesideShares = `
-These shares add up to the whole. The following uses come on top, so a node that fills every share at once exceeds its limit:
-
-| use | size | at least | at most | if the memory is unknown |
-|---|---|---|---|---|
-| downloads from [the bucket](object-storage.md#tiered-topics), unless ` + "`ottla.bucket.cache.bytes`" + ` is set | 4/32 | 16 MiB | 1024 MiB | 256 MiB |
-| [records over HTTP](rest.md#limits) | 2/32 | 32 MiB | 512 MiB | 128 MiB |
-| [partitions](operations.md#partitions-and-memory) | 0.5 KiB each, and 3.5 KiB for each replica on the node | – | the whole | – |
+const memoryReduction = `
+[Partitions](operations.md#partitions-and-memory) have the rest: at least an eighth, or 128 MiB if that is less. Where this would
+not fit, below about 4 GiB, the shares and their minimums shrink alike, except those of the metrics and of records over HTTP.
+So everything fits into a limit of 256 MiB or more. Under a lower limit the shares can exceed it, but not 224 MiB.
+A share that you set yourself does not shrink.
 
 [Performance](performance.md#memory) lists the smaller uses that the limit does not bound.
 `

@@ -21,6 +21,11 @@ const (
 	replicaBytes   = 3584
 )
 
+// PartitionMemory returns the bytes that a node needs for the partitions of the cluster and its own replicas.
+func PartitionMemory(partitions, replicas int) int64 {
+	return int64(partitions)*partitionBytes + int64(replicas)*replicaBytes
+}
+
 // MemoryFeature returns what a broker registers for its ottla.memory.max. That is nothing
 // from 32 GiB, which hold eight million replicas.
 func MemoryFeature(limit int64) []kmsg.BrokerRegistrationRequestFeature {
@@ -118,7 +123,7 @@ func (v *view) checkNodeMemory(node int32, more additions) error {
 	if replicas > 0 {
 		replicas += v.img.ReplicasOn(node).All + v.admitted.replicas[node]
 	}
-	need, limit := int64(partitions)*partitionBytes+int64(replicas)*replicaBytes, v.memoryLimit(node)
+	need, limit := PartitionMemory(partitions, replicas), v.memoryLimit(node)
 	if limit <= 0 || need <= limit || more.partitions+replicas == 0 {
 		return nil
 	}

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"ottla/internal/client"
+	"ottla/internal/config"
 	"ottla/internal/metrics"
 )
 
@@ -22,10 +23,7 @@ type Limits struct {
 // LimitsFor returns the limits for values of ottla.memory.max and ottla.open.files.max.
 // 0 means unknown.
 func LimitsFor(memory int64, files int) Limits {
-	l := Limits{Requests: 256, Bytes: 128 << 20, IdleInstance: 5 * time.Minute}
-	if memory > 0 {
-		l.Bytes = min(max(memory/16, 32<<20), 512<<20) // the largest request fits into half of the minimum
-	}
+	l := Limits{Requests: 256, Bytes: config.MemoryHTTP.Of(memory), IdleInstance: 5 * time.Minute}
 	if files > 0 {
 		l.Requests = min(max(files/16, 16), l.Requests)
 	}

@@ -1,11 +1,11 @@
 package tier
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"sync"
 
+	"ottla/internal/config"
 	"ottla/internal/storage/logfile"
 	"ottla/internal/tier/extent"
 )
@@ -48,9 +48,12 @@ func indexMemory(size int64) int64 { return 512 + 4*size }
 // openCaches makes two caches, so that blocks do not displace the indexes that lead to them.
 func (s *Service) openCaches() {
 	c := s.options.Config()
-	limit := cmp.Or(c.Bucket.CacheBytes, min(max(cmp.Or(c.Ottla.MemoryMax, 2<<30)/8, 16<<20), 1<<30))
-	s.blocks = newCache(s, limit, freeBlock)
-	s.indexes = newCache(s, max(limit/16, 4<<20), func(index) {})
+	blocks, indexes := config.MemoryBucketCache.Of(c.Ottla.MemoryMax), config.MemoryBucketIndexes.Of(c.Ottla.MemoryMax)
+	if set := c.Bucket.CacheBytes; set > 0 {
+		blocks, indexes = set, max(set/16, 4<<20)
+	}
+	s.blocks = newCache(s, blocks, freeBlock)
+	s.indexes = newCache(s, indexes, func(index) {})
 }
 
 func newCache[T any](s *Service, limit int64, free func(T)) *cache[T] {
