@@ -123,5 +123,5 @@ func (m *Manager) rollLarge() {
 // hasSpaceToRoll keeps the files of new segments from using up a released reserve.
 func (d *dir) hasSpaceToRoll() bool {
 	u, err := d.env.fs.Usage(d.path)
-	return err == nil && (!d.reserve.gone.Load() || u.Free >= uint64(d.reserve.bytes)/4)
+	return err == nil && !u.OutOfInodes() && (!d.reserve.gone.Load() || u.Free >= uint64(d.reserve.bytes)/4)
 }

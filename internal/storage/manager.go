@@ -409,8 +409,10 @@ func (m *Manager) eachDir(do func(*dir) error) error {
 			continue
 		}
 		if err := do(d); err != nil {
-			m.env.log.Error("a checkpoint of a log dir failed", "dir", d.path, "err", err)
 			failed = err
+			if !IsNoSpace(err) || !d.reserve.gone.Load() { // releaseReserve has said it
+				m.env.log.Error("a checkpoint of a log dir failed", "dir", d.path, "err", err)
+			}
 		}
 	}
 	return failed

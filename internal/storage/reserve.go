@@ -29,12 +29,17 @@ import (
 //  4. The dir accepts records again when twice the file's size is free. This is
 //     checked on every append and once a second.
 //
+// A disk that is about to run out of inodes is treated the same, so the last ones are left
+// for checkpoints and the metadata log.
+//
 // Rejected: a free space limit that every append checks. It costs a system call and
 // cannot stop another process from using the remaining space.
 type reserve struct {
 	fs    vfs.FS // does not draw on the reserve
 	path  string
 	bytes int64 // 0 disables the reserve
+	// limitsInodes is true if the file system can run out of them.
+	limitsInodes bool
 
 	mu   xsync.Mutex // held during I/O
 	file vfs.File    // guarded by mu
@@ -57,6 +62,7 @@ func openReserve(fsys vfs.FS, dir string, bytes int64) (*reserve, error) {
 		return nil, err
 	}
 	r.bytes = min(bytes, int64(min(u.Total, 1<<62)/reservePart))
+	r.limitsInodes = u.Inodes > 0
 	r.gone.Store(true)
 	info, err := fsys.Stat(r.path)
 	if vfs.IgnoreNotExist(err) != nil {
@@ -76,6 +82,8 @@ func openReserve(fsys vfs.FS, dir string, bytes int64) (*reserve, error) {
 // errReserved rejects records while the reserve is released. It satisfies IsNoSpace.
 var errReserved = fmt.Errorf("the disk is full except for the reserved space: %w", syscall.ENOSPC)
 
+var errNoInodes = fmt.Errorf("the disk is out of inodes: %w", syscall.ENOSPC)
+
 // reallocate allocates a released reserve again if there is space to spare. Otherwise the
 // error satisfies IsNoSpace.
 func (r *reserve) reallocate() error {
@@ -90,6 +98,8 @@ func (r *reserve) reallocate() error {
 		return err
 	} else if u.Free < 2*uint64(r.bytes) {
 		return errReserved
+	} else if u.FewInodes() {
+		return errNoInodes
 	}
 	return r.take()
 }
@@ -174,8 +184,27 @@ func (d *dir) releaseReserve() bool {
 	if d.reserve == nil || !d.reserve.release() {
 		return false
 	}
+	if d.outOfInodes() {
+		d.env.log.Error("log dir is out of inodes, records are refused until files are deleted on its disk", "dir", d.path)
+		return true
+	}
 	d.env.log.Error("log dir is full, records are refused until its reserve is free again", "dir", d.path, "bytes", d.reserve.bytes)
 	return true
+}
+
+func (d *dir) outOfInodes() bool {
+	if d.reserve == nil || !d.reserve.limitsInodes {
+		return false
+	}
+	u, err := d.reserve.fs.Usage(d.path)
+	return err == nil && u.OutOfInodes()
+}
+
+// keepLastInodes stops records and new partitions before they have taken all inodes.
+func (d *dir) keepLastInodes() {
+	if d.outOfInodes() {
+		d.releaseReserve()
+	}
 }
 
 // FS returns the file system for writes that must continue when a log dir is full. A
@@ -204,6 +233,11 @@ func (m *Manager) freeSpaceFor(name string) bool {
 func (m *Manager) reclaimSpace() {
 	m.EmptyTrash()
 	m.rollLarge()
+	for _, d := range m.dirs {
+		if d.failed() == nil {
+			d.keepLastInodes()
+		}
+	}
 	if m.anyFull() {
 		_, _ = m.CheckRetention() // errors are logged there and retried
 		m.anyFull()

@@ -221,6 +221,7 @@ func (l *Log) createSegment(base int64, c *config.Topic) (*segment, error) {
 		return nil, l.dir.writeFailed(err)
 	}
 	s.file.Release()
+	l.dir.keepLastInodes()
 	return s, nil
 }
 

@@ -21,5 +21,10 @@ func lockFile(f *os.File) error {
 
 func unlockFile(f *os.File) error { return unix.Flock(int(f.Fd()), unix.LOCK_UN) }
 
+// inodes returns the number of all and of free inodes.
+func inodes(s *unix.Statfs_t) (all, free uint64) {
+	return s.Files, uint64(max(s.Ffree, 0)) //nolint:unconvert // int64 on FreeBSD
+}
+
 // blockSize is the unit of the counts of statfs.
 func blockSize(s *unix.Statfs_t) uint64 { return uint64(s.Bsize) }

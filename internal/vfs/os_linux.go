@@ -122,6 +122,14 @@ func hasDurableWrites(f *os.File, flag int) bool {
 	return flag&unix.O_DSYNC != 0 && unix.Fstatfs(int(f.Fd()), &stat) == nil && wellKnown(uint32(stat.Type))
 }
 
+// inodes returns the number of all and of free inodes. Those of FUSE and Ceph need not be limits.
+func inodes(s *unix.Statfs_t) (all, free uint64) {
+	if s.Type == unix.FUSE_SUPER_MAGIC || s.Type == unix.CEPH_SUPER_MAGIC {
+		return 0, 0
+	}
+	return s.Files, s.Ffree
+}
+
 // blockSize is the unit of the counts of statfs. Bsize is only the best size of an I/O.
 func blockSize(s *unix.Statfs_t) uint64 { return uint64(cmp.Or(s.Frsize, s.Bsize)) }
 

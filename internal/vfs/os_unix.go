@@ -33,7 +33,9 @@ func diskUsage(name string) (Usage, error) {
 		return Usage{}, err
 	}
 	size := blockSize(&s)
-	return Usage{Total: uint64(s.Blocks) * size, Free: uint64(s.Bavail) * size}, nil //nolint:unconvert // int64 on FreeBSD
+	u := Usage{Total: uint64(s.Blocks) * size, Free: uint64(s.Bavail) * size} //nolint:unconvert // int64 on FreeBSD
+	u.Inodes, u.FreeInodes = inodes(&s)
+	return u, nil
 }
 
 // IsNoSpace tells whether err means that the disk, or the user's quota on it,

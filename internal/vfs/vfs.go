@@ -108,4 +108,15 @@ type Syncer interface {
 // process may still write.
 type Usage struct {
 	Total, Free uint64
+	// Inodes is 0 if the file system does not limit the number of files.
+	Inodes, FreeInodes uint64
 }
+
+// lowInodes is the number of inodes that checkpoints and the metadata log can live on.
+func (u Usage) lowInodes() uint64 { return min(u.Inodes/32, 256) }
+
+// OutOfInodes tells whether the last inodes are being used.
+func (u Usage) OutOfInodes() bool { return u.FreeInodes < u.lowInodes() }
+
+// FewInodes tells whether a disk that was OutOfInodes would soon be so again.
+func (u Usage) FewInodes() bool { return u.FreeInodes < 4*u.lowInodes() }
