@@ -79,6 +79,7 @@ type Node struct {
 	retiring   atomic.Bool
 	stopChecks stopChecks
 	reported   reported
+	wasFull    sync.Map // of dirs; see staysFull
 	// sessionEnd is the Env.Elapsed before which the controller keeps the session of this broker.
 	// controllerOffset is the controller's metadata offset at the last heartbeat.
 	sessionEnd, controllerOffset atomic.Int64

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -16,7 +17,9 @@ import (
 
 const (
 	freeSpace      = "free space on that disk or enlarge it"
-	fullDiskRemedy = freeSpace + "; the node then continues by itself"
+	freeInodes     = "delete files on that disk to free inodes, or enlarge it"
+	continues      = "; the node then continues by itself"
+	fullDiskRemedy = freeSpace + continues
 )
 
 // A disk is full with less than a hundredth of it free, and less than fullDiskBytes. File
@@ -31,25 +34,67 @@ func (n *Node) fullDirs() []string {
 		refusing = node.Storage.Full()
 	}
 	return slices.DeleteFunc(slices.Clone(datadir.Paths(n.static)), func(dir string) bool {
-		return !slices.Contains(refusing, dir) && !diskFull(n.env.FS, dir)
+		return !slices.Contains(refusing, dir) && !n.staysFull(dir)
 	})
 }
 
-func diskFull(fsys vfs.FS, dir string) bool {
-	u, err := fsys.Usage(dir)
-	return err == nil && u.Free < min(u.Total/100, fullDiskBytes)
+// staysFull is diskFull, and then true until there is a margin. Otherwise each file that comes
+// and goes would change the answer.
+func (n *Node) staysFull(dir string) bool {
+	u, err := n.env.FS.Usage(dir)
+	if err != nil {
+		return false
+	}
+	if diskFull(u) {
+		n.wasFull.Store(dir, true)
+	} else if u.Free >= 2*lowBytes(u) && !u.FewInodes() {
+		n.wasFull.Delete(dir)
+	}
+	_, full := n.wasFull.Load(dir)
+	return full
 }
 
-func (n *Node) fullDiskWarnings() []health.Finding {
-	full := n.fullDirs()
-	if len(full) == 0 {
-		return nil
+func lowBytes(u vfs.Usage) uint64 { return min(u.Total/100, fullDiskBytes) }
+
+func diskFull(u vfs.Usage) bool { return u.Free < lowBytes(u) || u.OutOfInodes() }
+
+// lacksInodes tells why a dir is full. XFS also reports few inodes when it has no space for more.
+func (n *Node) lacksInodes(dir string) bool {
+	u, err := n.env.FS.Usage(dir)
+	return err == nil && u.FewInodes() && u.Free >= lowBytes(u)
+}
+
+// toFree says what the disks of some full dirs need.
+func (n *Node) toFree(dirs ...string) string {
+	var steps []string
+	if slices.ContainsFunc(dirs, func(dir string) bool { return !n.lacksInodes(dir) }) {
+		steps = append(steps, freeSpace)
 	}
-	return []health.Finding{{
-		Message:       fmt.Sprintf("node %d cannot write to %s, because the disk is full", n.static.NodeID, strings.Join(full, ", ")),
-		Remedy:        fullDiskRemedy,
-		RefusesWrites: true,
-	}}
+	if slices.ContainsFunc(dirs, n.lacksInodes) {
+		steps = append(steps, freeInodes)
+	}
+	return strings.Join(steps, "; ")
+}
+
+func (n *Node) fullRemedy(dirs []string) string { return n.toFree(dirs...) + continues }
+
+func (n *Node) fullDiskWarnings() (warnings []health.Finding) {
+	byCause := map[string][]string{}
+	for _, dir := range n.fullDirs() {
+		cause := "is full"
+		if n.lacksInodes(dir) {
+			cause = "is out of inodes"
+		}
+		byCause[cause] = append(byCause[cause], dir)
+	}
+	for _, cause := range slices.Sorted(maps.Keys(byCause)) {
+		warnings = append(warnings, health.Finding{
+			Message:       fmt.Sprintf("node %d cannot write to %s, because the disk %s", n.static.NodeID, strings.Join(byCause[cause], ", "), cause),
+			Remedy:        n.fullRemedy(byCause[cause]),
+			RefusesWrites: true,
+		})
+	}
+	return warnings
 }
 
 // reportOfflineIfFull keeps an operator from replacing a disk that was only full.
@@ -59,7 +104,7 @@ func (n *Node) reportOfflineIfFull(f storage.DirFailure) {
 	}
 	w := health.Finding{
 		Message:       fmt.Sprintf("log dir %s of node %d is offline, because its disk was full", f.Path, n.static.NodeID),
-		Remedy:        freeSpace + ", then restart the node",
+		Remedy:        n.toFree(f.Path) + ", then restart the node",
 		RefusesWrites: true,
 	}
 	n.env.Log.Error(w.Message, "remedy", w.Remedy)
@@ -76,7 +121,7 @@ func (n *Node) explainFullDisk(err error) error {
 	if len(dirs) == 0 {
 		return err
 	}
-	return datadir.Problem{Err: err, Remedy: fmt.Sprintf("the disk of %s is full: %s, then start again", strings.Join(dirs, " or "), freeSpace)}
+	return datadir.Problem{Err: err, Remedy: fmt.Sprintf("the disk of %s is full: %s, then start again", strings.Join(dirs, " or "), n.toFree(dirs...))}
 }
 
 // dirsOf returns those of dirs that hold the file of an error, or all if that is not known.

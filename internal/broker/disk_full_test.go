@@ -60,7 +60,7 @@ func TestHealthNamesADiskWithoutSpaceForTheReserve(t *testing.T) {
 		w.must(vfs.WriteFileAtomic(w.mem, "/other", make([]byte, 8<<20), 0o644))
 		w.leaveFree(600_000)
 		n := w.start("ottla.journal.bytes=0")
-		if got := problems(n); diskFull(w.mem, "/data") || !strings.Contains(got, "cannot write to /data") {
+		if got := problems(n); n.staysFull("/data") || !strings.Contains(got, "cannot write to /data") {
 			t.Errorf("problems: %s", got)
 		}
 		w.must(w.mem.Remove("/other"))

@@ -47,7 +47,7 @@ func (n *Node) reportWaiting(what string) {
 	leader, _ := n.quorum.Leader()
 	switch full := n.fullDirs(); {
 	case len(full) > 0:
-		n.env.Log.Warn("waiting to "+what+", and a disk is full", "dirs", full, "controller", leader, "remedy", fullDiskRemedy)
+		n.env.Log.Warn("waiting to "+what+", and a disk is full", "dirs", full, "controller", leader, "remedy", n.fullRemedy(full))
 	case leader < 0:
 		n.env.Log.Warn("waiting for an active controller: a majority of the voters must run", "voters", n.voterIDs(), "controllers", n.static.Controllers, "remedy", raft.RecoveryHint)
 	default:

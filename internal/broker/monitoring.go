@@ -118,7 +118,7 @@ func (n *Node) ready() []httpserver.Check {
 		checks[3].Err = errors.New("shutting down")
 	}
 	if full := n.fullDirs(); len(full) > 0 {
-		checks[2].Err = fmt.Errorf("log dirs are full, records are refused: %s: %s", strings.Join(full, ", "), fullDiskRemedy)
+		checks[2].Err = fmt.Errorf("log dirs are full, records are refused: %s: %s", strings.Join(full, ", "), n.fullRemedy(full))
 	}
 	node := n.monitored.Load()
 	if node == nil {
@@ -161,7 +161,7 @@ func (n *Node) exposeMetrics() {
 	n.monitored.Store(&monitoring.Node{
 		Quotas: n.quotas, Telemetry: n.handler.Telemetry,
 		Tier: n.tier, Bucket: func() *health.Bucket { return n.describeBucket(nil) },
-		Security: n.security, Audit: n.audit.Counts, Warnings: n.warnings,
+		Security: n.security, Audit: n.audit.Counts, Warnings: n.warnings, ConnectionsUsed: n.connectionsUsed,
 		ID: n.static.NodeID, Version: n.env.Version, Metrics: &n.metrics, Started: n.env.Now(), LogDirs: len(n.static.LogDirs),
 		Replicas: n.replicas, Storage: n.storage, Image: n.controller.Image, Quorum: n.quorum.Metrics, Connections: n.server.Connections,
 		DiskIO: n.diskIO, Groups: n.groupMetrics, Shares: n.shareMetrics, FirstRecord: monitoring.Logs{Host: &n.host}.FirstRecord,

@@ -41,6 +41,8 @@ func (r *reported) all() (warnings []health.Finding) {
 func (n *Node) warnings() []health.Finding {
 	return slices.Concat(
 		n.fullDiskWarnings(),
+		n.connectionWarnings(),
+		n.memoryWarnings(),
 		n.stalledDiskWarnings(),
 		n.staleWarnings(),
 		n.clockWarnings(),

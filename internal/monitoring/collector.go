@@ -38,6 +38,8 @@ type Node struct {
 	Image       func() *metadata.Image
 	Quorum      func() raft.Metrics
 	Connections func() int
+	// ConnectionsUsed is the used part of the nearest limit of connections. It may be nil.
+	ConnectionsUsed func() float64
 	// DiskIO returns the bytes that the process read from and wrote to disk. They are
 	// unknown if it returns false or is nil.
 	DiskIO func() (read, written int64, known bool)
@@ -144,6 +146,9 @@ func (c *Collector) collect(out output) {
 	s.rest()
 	if n.Connections != nil {
 		s.gauge("kafka_server_socket_server_metrics_connection_count", "Open connections.", float64(n.Connections()))
+	}
+	if n.ConnectionsUsed != nil {
+		s.gauge("ottla_connections_used_ratio", "Used part of the nearest limit of connections. At 1 new clients wait.", n.ConnectionsUsed())
 	}
 	if n.Storage != nil {
 		s.dirs()
@@ -342,6 +347,8 @@ func (s *scrape) dirs() {
 			path := label(d.Path)
 			s.gauge("ottla_log_dir_total_bytes", "Size of the file system of a log dir.", float64(usage.Total), "dir", path)
 			s.gauge("ottla_log_dir_free_bytes", "Free space of the file system of a log dir.", float64(usage.Free), "dir", path)
+			s.gauge("ottla_log_dir_total_inodes", "Inodes of the file system of a log dir; 0 if it has no limit.", float64(usage.Inodes), "dir", path)
+			s.gauge("ottla_log_dir_free_inodes", "Free inodes of the file system of a log dir.", float64(usage.FreeInodes), "dir", path)
 		}
 	}
 	for _, d := range s.Storage.Disks() {
