@@ -54,6 +54,19 @@ tests:
       - {expr: *firing, eval_time: 25m, exp_samples: [{labels: '{alertname="OttlaDiskAlmostFull"}', value: 1}]}
   - interval: 1m
     input_series:
+      - {series: 'ottla_log_dir_free_inodes{job="ottla"}', values: 16+0x19 14+0x20}
+      - {series: 'ottla_log_dir_total_inodes{job="ottla"}', values: 100+0x19 100+0x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 24m}
+      - {expr: *firing, eval_time: 25m, exp_samples: [{labels: '{alertname="OttlaInodesAlmostUsedUp"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_connections_used_ratio{job="ottla"}', values: 0.9+0x19 1+0x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 24m}
+      - {expr: *firing, eval_time: 25m, exp_samples: [{labels: '{alertname="OttlaConnectionsAlmostUsedUp"}', value: 1}]}
+  - interval: 1m
+    input_series:
       - {series: 'ottla_log_damaged_partitions{job="ottla"}', values: 0+0x19 1+0x20}
     promql_expr_test:
       - {expr: *firing, eval_time: 29m}

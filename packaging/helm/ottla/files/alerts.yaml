@@ -58,6 +58,20 @@ groups:
         annotations:
           summary: "A disk of {{ $labels.instance }} has less than 15% free."
           description: Lower retention, enlarge the disk, or add a broker.
+      - alert: OttlaInodesAlmostUsedUp
+        expr: ottla_log_dir_free_inodes{job=~"ottla.*"} / ottla_log_dir_total_inodes{job=~"ottla.*"} < 0.15
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "A disk of {{ $labels.instance }} has less than 15% of its inodes free."
+          description: Delete other files on it, raise segment.bytes and segment.ms, or enlarge it.
+      - alert: OttlaConnectionsAlmostUsedUp
+        expr: ottla_connections_used_ratio{job=~"ottla.*"} > 0.9
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} uses more than 90% of its connections."
+          description: Stop the client that leaks them, which the console lists. Or raise max.connections and the limit of open files.
       - alert: OttlaDamagedPartitions
         expr: ottla_log_damaged_partitions{job=~"ottla.*"} > 0
         for: 10m
