@@ -113,7 +113,7 @@ func (a *App) broker() *cobra.Command {
 		Example: example("ottla broker add 4 --execute\nottla broker drain 2 --execute"),
 	}
 	l := a.linkFlags(cmd.PersistentFlags())
-	cmd.AddCommand(a.brokerAdd(l), a.brokerDrain(l), a.brokerRemove(l))
+	cmd.AddCommand(a.brokerAdd(l), a.brokerDrain(l), a.brokerDrained(l), a.brokerRemove(l))
 	return cmd
 }
 

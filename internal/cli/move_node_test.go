@@ -59,6 +59,8 @@ func TestMovingPartitions(t *testing.T) {
 
 	ottla("broker add 9", "not online.* exit 1")
 	ottla("broker remove 1", "drain it first exit 1")
+	ottla("broker drained 2 1", "drain 1 --execute', and let it finish exit 1")
+	ottla("broker drained 2", "no replica is left exit 0")
 	ottla("broker remove 2", "stop it first exit 1")
 	ottla("topic alter t -r 4", "needs 4 brokers.* exit 1")
 	ottla("cluster reassign t:0=2,2", "distinct.* exit 1")

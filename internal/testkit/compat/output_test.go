@@ -148,6 +148,7 @@ func (r *recorder) cluster(metrics entries) {
 	r.line(fmt.Sprint("quorum remove ", 3-quorum.Leader))
 	r.line(fmt.Sprint("quorum add ", 3-quorum.Leader, " => voters"))
 	check(r.t, errors.Join(observer.Process.Signal(syscall.SIGTERM), observer.Wait()))
+	r.line("broker drained 3 => 3")
 	r.line("broker remove 3 => 3")
 	r.line("! storage check $DIR/data $DIR/observer")
 }
