@@ -33,6 +33,7 @@ func TestBadValues(t *testing.T) {
 		`config.log\.dirs=/tmp`:                               "derives",
 		`config.min\.insync\.replicas=4`:                      "brokers.count is 3",
 		"fullnameOverride=Kafka":                              "becomes a host name",
+		`brokers.rackFromZone=true,config.broker\.rack=a`:     "its own rack",
 		"tls.caSecret=s":                                      "need tls.secret",
 		`pod.labels.app\.kubernetes\.io/name=a`:               "selectors",
 		"external.type=LoadBalancer,external.insecure=true":   "each of the 3 brokers",
@@ -78,6 +79,15 @@ func TestNamesAndSelectorsStay(t *testing.T) {
 	const labels = "map[app.kubernetes.io/component:broker app.kubernetes.io/instance:ottla app.kubernetes.io/name:ottla ottla/controllers:3-combined"
 	contains(t, set.text("spec.selector.matchLabels"), labels+"]")
 	contains(t, set.text("spec.template.metadata.labels"), labels+" team:shop]")
+}
+
+func TestRackFromZone(t *testing.T) {
+	begin(t)
+	set := parse(run(t, template(t, "--set", "brokers.rackFromZone=true")...)).all("StatefulSet")[0]
+	contains(t, set.text("spec.template.spec.containers"), "--set=broker.rack=$(ZONE)", "topology.kubernetes.io/zone")
+	check := set.list("spec.template.spec.initContainers")[0]["command"].([]any)[2].(string)
+	run(t, "env", "ZONE=a", "sh", "-c", check)
+	refused(t, "Label the machine m1", "env", "ZONE=", "MACHINE=m1", "sh", "-c", check)
 }
 
 func TestTLSSecretOfKubernetes(t *testing.T) {
@@ -161,7 +171,8 @@ func TestAPIServer(t *testing.T) {
 	}
 	contains(t, run(t, upgrade("brokers.count=4")...), "ottla.default.svc.cluster.local:9092")
 	refused(t, "ottla broker drain 3", upgrade("brokers.count=3")...)
-	run(t, upgrade("brokers.drained={3}")...)
+	contains(t, run(t, append(upgrade("brokers.drained={3}"), "--dry-run=server")...), "helm.sh/hook: pre-upgrade", "broker, drained", `args: ["3"]`)
+	run(t, append(upgrade("brokers.drained={3}"), "--no-hooks")...) // no kubelet would run the job
 	refused(t, "from 3-combined to 1-combined", upgrade("controllers.count=1")...)
 	refused(t, "from 3-combined to 3-dedicated", upgrade("controllers.dedicated=true")...)
 	refused(t, "set fullnameOverride=ottla", upgrade("nameOverride=kafka")...)

@@ -18,6 +18,8 @@ brokers:
   count: 3
   # The ids that `ottla broker drain` has emptied. Only those can be scaled away.
   drained: []
+  # Gives each broker the zone of its machine as broker.rack. It needs Kubernetes 1.35, and no rights.
+  rackFromZone: false
   storage: {size: 20Gi, className: ""}
   # The page cache counts towards the limit. The process takes a quarter of it.
   resources:

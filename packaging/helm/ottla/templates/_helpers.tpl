@@ -51,3 +51,16 @@ namespace: {{ quote .Release.Namespace }}
 {{- define "ottla.clientProtocol" -}}
 {{ if .Values.auth.secret }}SASL_SSL{{ else if .Values.tls.secret }}SSL{{ else }}PLAINTEXT{{ end }}
 {{- end -}}
+
+{{- define "ottla.image" -}}
+{{ required "image.repository is missing: push the image of 'make dist' to your registry, and name it here" .Values.image.repository }}:{{ .Values.image.tag | default .Chart.AppVersion }}
+{{- end -}}
+
+{{- define "ottla.containerSecurity" -}}
+{allowPrivilegeEscalation: false, readOnlyRootFilesystem: true, capabilities: {drop: [ALL]}}
+{{- end -}}
+
+{{/* The API server copies this label from the machine when it binds the pod. */}}
+{{- define "ottla.zone" -}}
+{name: ZONE, valueFrom: {fieldRef: {fieldPath: "metadata.labels['topology.kubernetes.io/zone']"}}}
+{{- end -}}

@@ -54,6 +54,9 @@
     {{- fail (printf "config has %s, which the chart derives from its other values: remove it" .) }}
   {{- end }}
 {{- end }}
+{{- if and $v.brokers.rackFromZone (or (hasKey $v.config "broker.rack") (hasKey ($v.pod.labels | default dict) "topology.kubernetes.io/zone")) }}
+  {{- fail "brokers.rackFromZone gives each broker its own rack: remove broker.rack from config, and topology.kubernetes.io/zone from pod.labels" }}
+{{- end }}
 {{- range $key, $value := $v.config }}
   {{- if and (regexMatch "replication\\.factor$|^min\\.insync\\.replicas$" $key) (gt (int $value) $brokers) }}
     {{- fail (printf "config has %s=%v, but brokers.count is %d" $key $value $brokers) }}

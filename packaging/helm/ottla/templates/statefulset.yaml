@@ -6,6 +6,8 @@
 {{- $labels := printf "%s, app.kubernetes.io/component: %s" (include "ottla.labels" $) $role }}
 {{- $settings := list (include "ottla.common" $) }}
 {{- $secrets := dict }}
+{{- $image := include "ottla.image" $ }}
+{{- $zoned := and $broker $v.brokers.rackFromZone }}
 {{- with $v.tls.secret }}
   {{- $files := ternary (list "tls-combined.pem") (list "tls.crt" "tls.key") (empty $v.tls.secretType) }}
   {{- $_ := set $secrets "tls" (concat (ternary (list . "ca.crt") (list .) (empty $v.tls.caSecret)) $files) }}
@@ -69,15 +71,36 @@ spec:
           whenUnsatisfiable: ScheduleAnyway
           labelSelector:
             matchLabels: { {{ $labels }} }
+      {{- if $zoned }}
+      initContainers:
+        - name: zone
+          image: {{ quote $image }}
+          imagePullPolicy: {{ $v.image.pullPolicy }}
+          command:
+            - sh
+            - -c
+            - >-
+              test -n "$ZONE" || { echo "This pod has no label topology.kubernetes.io/zone. Kubernetes 1.35 and later copy it from
+              the machine. Label the machine $MACHINE and delete this pod, or set brokers.rackFromZone=false."; exit 1; }
+          env:
+            - {{ include "ottla.zone" $ }}
+            - {name: MACHINE, valueFrom: {fieldRef: {fieldPath: spec.nodeName}}}
+          terminationMessagePolicy: FallbackToLogsOnError
+          resources: {{ toJson $own.resources }}
+          securityContext: {{ include "ottla.containerSecurity" $ }}
+      {{- end }}
       containers:
         - name: ottla
-          image: "{{ required "image.repository is missing: push the image of 'make dist' to your registry, and name it here" $v.image.repository }}:{{ $v.image.tag | default $.Chart.AppVersion }}"
+          image: {{ quote $image }}
           imagePullPolicy: {{ $v.image.pullPolicy }}
           command: [/ottla, serve]
           args:
             - --defaults=/etc/ottla/config/{{ $role }}.properties
             - --config=/etc/ottla/config/$(POD_NAME).properties
             - --set=controller.quorum.voters={{ include "ottla.voters" $ }}
+            {{- if $zoned }}
+            - --set=broker.rack=$(ZONE)
+            {{- end }}
             {{- if and $broker (include "ottla.apply" $) }}
             - --apply=/etc/ottla/config/apply.yaml
             {{- end }}
@@ -86,6 +109,9 @@ spec:
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
             - name: HOST_IP
               valueFrom: {fieldRef: {fieldPath: status.hostIP}}
+            {{- if $zoned }}
+            - {{ include "ottla.zone" $ }}
+            {{- end }}
             {{- if and $broker $v.bucket.secret }}
             {{- range list "AWS_ACCESS_KEY_ID" "AWS_SECRET_ACCESS_KEY" }}
             - name: {{ . }}
@@ -126,10 +152,7 @@ spec:
                   - exec /ottla container await-stop --timeout {{ int $v.stopWaitSeconds }}s {{ lower $scheme }}://$POD_NAME.{{ $set.domain }}:9644
           terminationMessagePolicy: FallbackToLogsOnError
           resources: {{ toJson $own.resources }}
-          securityContext:
-            allowPrivilegeEscalation: false
-            readOnlyRootFilesystem: true
-            capabilities: {drop: [ALL]}
+          securityContext: {{ include "ottla.containerSecurity" $ }}
           volumeMounts:
             - {name: data, mountPath: /var/lib/kafka/data}
             - {name: tmp, mountPath: /tmp}
