@@ -32,7 +32,7 @@ func (h *Handler) staleness() Staleness {
 // no other can have taken.
 func (h *Handler) served(topic string, partition int32) (*replica.Partition, error) {
 	p, err := h.Replicas.Partition(topic, partition)
-	if err == nil && h.staleness() == Replaced && p.HasSpare() {
+	if err == nil && h.staleness() == Replaced && p.HasOtherInSync() {
 		return nil, errMaybeReplaced
 	}
 	return p, err

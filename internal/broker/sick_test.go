@@ -314,6 +314,18 @@ func TestBrokerWithoutControllerAsksItsPeersWhetherThereIsAQuorum(t *testing.T) 
 	})
 }
 
+// With acks=1 it would take records that the new leader never gets.
+func TestReplacedLeaderRefusesAlsoAtTheMinimumISR(t *testing.T) {
+	t.Parallel()
+	withSickNodes(t, func(_ *testing.T, r *replicaSet) {
+		r.reassign(1, 2)
+		r.awaitISR(1, 2)
+		waiting := r.connect(1)
+		r.net.Cut("n1", "n9")
+		r.wantSendsAway(1, waiting)
+	})
+}
+
 func TestControllerWithASlowDiskHandsOver(t *testing.T) {
 	t.Parallel()
 	for _, enabled := range []bool{true, false} {

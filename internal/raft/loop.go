@@ -114,7 +114,7 @@ func (l *loop) takeSaved(r result) error {
 	var full *noSpaceError
 	if errors.As(r.err, &full) {
 		if !l.full {
-			l.logger.Error("no space for the metadata log; changes of metadata wait", "error", r.err, "remedy", "free space on that disk or enlarge it")
+			l.logger.Error("no space for the metadata log; changes of metadata wait", "error", r.err, "remedy", "free space and inodes on that disk, or enlarge it")
 		}
 		l.unsaved, l.full = r.saved, true
 		return nil

@@ -188,7 +188,7 @@ func (p *Partition) leaveIfFull(err error) {
 	if p.handedOver = p.handedOver && p.leading; p.handedOver { // as a follower it sees that another has space
 		return
 	}
-	if p.proposal == nil && p.state.hasSpare() && slices.Contains(p.state.isr, p.node) {
+	if p.proposal == nil && len(p.state.isr) > max(1, p.state.minISR()) && slices.Contains(p.state.isr, p.node) {
 		p.propose(nil, []int32{p.node})
 		p.handedOver, p.handedOverAt = p.leading, p.Log().EndOffset()
 	}

@@ -37,11 +37,9 @@ func (p *Partition) leftBehind(id int32) bool {
 	return p.options.image().Broker(id).Sickness().Demoted && !slices.Contains(p.state.source.Adding, id)
 }
 
-// HasSpare tells whether the ISR can do without a member.
-func (p *Partition) HasSpare() bool {
+// HasOtherInSync tells whether another replica could be elected.
+func (p *Partition) HasOtherInSync() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.state.hasSpare()
+	return len(p.state.isr) > 1
 }
-
-func (s *state) hasSpare() bool { return len(s.isr) > max(1, s.minISR()) }
