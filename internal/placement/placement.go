@@ -2,8 +2,8 @@
 // and deterministic. A plan starts from the current assignment and changes only
 // what its goal needs, because every new replica is a copy of a whole log.
 //
-// The measure of load is the number of replicas. Rejected: bytes, which change
-// between the plan that a user reviews and the one that runs.
+// Balance, Drain and Resize count replicas, so the plan that a user reviews is the one
+// that runs. Even and Replace weigh bytes and traffic (load.go), which change meanwhile.
 //
 // Start reading at Cluster.Balance.
 package placement
@@ -27,6 +27,8 @@ type Broker struct {
 	Rack string
 	// Cordoned brokers get replicas only as the named receivers of Balance.
 	Cordoned bool
+	// Room is the number of bytes that a plan by load may add.
+	Room int64
 }
 
 // Partition has its preferred leader first in Replicas.
@@ -34,6 +36,7 @@ type Partition struct {
 	Topic    string  `json:"topic"`
 	Index    int32   `json:"partition"`
 	Replicas []int32 `json:"replicas"`
+	Load     Load    `json:"-"`
 }
 
 // Move is a partition with its new replicas, and those that it has now.
@@ -122,6 +125,8 @@ type broker struct {
 	offline bool
 	holds   []*partition
 	byTopic []int // the number of replicas
+	// Only plans by load have these. received is the size of its new replicas.
+	bytes, received, traffic int64
 }
 
 func isOffline(b *broker) bool { return b.offline }
@@ -130,6 +135,9 @@ type partition struct {
 	Partition // as it is now
 	topic     int
 	on        []*broker
+	// Only plans by load have these.
+	weight int64
+	reason Reason
 }
 
 func newPlanner(c Cluster) *planner {
@@ -139,17 +147,22 @@ func newPlanner(c Cluster) *planner {
 			topics[part.Topic] = len(topics)
 		}
 	}
+	return buildPlanner(c, topics, func(Load) int64 { return 0 })
+}
+
+// buildPlanner takes the number of each topic. Without them all count as one topic.
+func buildPlanner(c Cluster, topics map[string]int, weight func(Load) int64) *planner {
 	p, brokers := &planner{}, map[int32]*broker{}
 	for _, b := range c.Brokers {
-		brokers[b.ID] = &broker{Broker: b, byTopic: make([]int, len(topics))}
+		brokers[b.ID] = &broker{Broker: b, byTopic: make([]int, max(1, len(topics)))}
 		p.online = append(p.online, brokers[b.ID])
 	}
 	p.targets = slices.DeleteFunc(slices.Clone(p.online), func(b *broker) bool { return b.Cordoned })
 	for _, current := range c.Partitions {
-		part := &partition{Partition: current, topic: topics[current.Topic]}
+		part := &partition{Partition: current, topic: topics[current.Topic], weight: weight(current.Load), on: make([]*broker, 0, len(current.Replicas))}
 		for _, id := range current.Replicas {
 			if brokers[id] == nil {
-				brokers[id] = &broker{Broker: Broker{ID: id}, offline: true, byTopic: make([]int, len(topics))}
+				brokers[id] = &broker{Broker: Broker{ID: id}, offline: true, byTopic: make([]int, max(1, len(topics)))}
 			}
 			part.add(brokers[id])
 		}
@@ -161,11 +174,16 @@ func newPlanner(c Cluster) *planner {
 func (part *partition) add(b *broker) {
 	part.on, b.holds = append(part.on, b), append(b.holds, part)
 	b.byTopic[part.topic]++
+	b.bytes += part.weight
+	if !slices.Contains(part.Replicas, b.ID) {
+		b.received += part.Load.Bytes
+	}
 }
 
 func (part *partition) remove(b *broker) {
 	part.on, b.holds = without(part.on, b), without(b.holds, part)
 	b.byTopic[part.topic]--
+	b.bytes -= part.weight
 }
 
 func without[T comparable](all []T, one T) []T {
@@ -189,13 +207,14 @@ func (part *partition) inRack(b *broker) (n int) {
 
 // compare orders brokers from the best place for a replica to the worst.
 func (part *partition) compare(a, b *broker) int {
-	return cmp.Or(part.inRack(a)-part.inRack(b), len(a.holds)-len(b.holds), a.byTopic[part.topic]-b.byTopic[part.topic], cmp.Compare(a.ID, b.ID))
+	return cmp.Or(part.inRack(a)-part.inRack(b), cmp.Compare(a.bytes, b.bytes),
+		len(a.holds)-len(b.holds), a.byTopic[part.topic]-b.byTopic[part.topic], cmp.Compare(a.ID, b.ID))
 }
 
 // best is the target for one more replica, or nil.
 func (p *planner) best(part *partition) (best *broker) {
 	for _, b := range p.targets {
-		if !slices.Contains(part.on, b) && (best == nil || part.compare(b, best) < 0) {
+		if part.fits(b) && (best == nil || part.compare(b, best) < 0) {
 			best = b
 		}
 	}
@@ -259,16 +278,24 @@ func (p *planner) moveOne(stuck map[[2]*broker]bool) bool {
 func pick(from, to *broker) (best *partition) {
 	surplus := func(part *partition) int { return from.byTopic[part.topic] - to.byTopic[part.topic] }
 	for _, part := range from.holds {
-		if (best == nil || surplus(part) > surplus(best)) && part.movable() && !slices.Contains(part.on, to) &&
-			(from.Rack == to.Rack || part.inRack(to) < part.inRack(from)) {
+		if (best == nil || surplus(part) > surplus(best)) && part.movable() && !slices.Contains(part.on, to) && part.keepsSpread(from, to) {
 			best = part
 		}
 	}
 	return best
 }
 
+// keepsSpread tells whether a move leaves the partition no more crowded in a rack.
+func (part *partition) keepsSpread(from, to *broker) bool {
+	return from.Rack == to.Rack || part.inRack(to) < part.inRack(from)
+}
+
+func (part *partition) changed() bool {
+	return !slices.EqualFunc(part.on, part.Replicas, func(b *broker, id int32) bool { return b.ID == id })
+}
+
 func (part *partition) move() Move {
-	m := Move{Partition{Topic: part.Topic, Index: part.Index}, part.Replicas}
+	m := Move{Partition{Topic: part.Topic, Index: part.Index, Load: part.Load}, part.Replicas}
 	for _, b := range part.on {
 		m.Replicas = append(m.Replicas, b.ID)
 	}
@@ -276,7 +303,7 @@ func (part *partition) move() Move {
 }
 
 func (p *planner) changed() []*partition {
-	return slices.DeleteFunc(slices.Clone(p.partitions), func(part *partition) bool { return slices.Equal(part.move().Replicas, part.Replicas) })
+	return slices.DeleteFunc(slices.Clone(p.partitions), func(part *partition) bool { return !part.changed() })
 }
 
 func (p *planner) moves() (moves []Move) {

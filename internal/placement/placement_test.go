@@ -112,12 +112,12 @@ func TestPlans(t *testing.T) {
 }
 
 func TestOfflineBroker(t *testing.T) {
-	c := Cluster{[]Broker{{ID: 1}, {ID: 2}}, []Partition{{"a", 0, []int32{9, 1}}, {"b", 0, []int32{1, 9}}}}
+	c := Cluster{[]Broker{{ID: 1}, {ID: 2}}, []Partition{{Topic: "a", Index: 0, Replicas: []int32{9, 1}}, {Topic: "b", Index: 0, Replicas: []int32{1, 9}}}}
 	for _, c := range [][2]string{
 		{fmt.Sprint(c.Balance()), "[]"},
-		{fmt.Sprint(c.Drain(9)), "[{{a 0 [2 1]} [9 1]} {{b 0 [1 2]} [1 9]}] <nil>"},
+		{fmt.Sprint(c.Drain(9)), "[{{a 0 [2 1] {0 0 false}} [9 1]} {{b 0 [1 2] {0 0 false}} [1 9]}] <nil>"},
 		{fmt.Sprint(c.Drain(9, 2)), "[] a [0] needs 2 brokers, and only 1 can have it"},
-		{fmt.Sprint(c.Resize(1, "a")), "[{{a 0 [1]} [9 1]}] <nil>"},
+		{fmt.Sprint(c.Resize(1, "a")), "[{{a 0 [1] {0 0 false}} [9 1]}] <nil>"},
 	} {
 		if c[0] != c[1] {
 			t.Errorf("%s, want %s", c[0], c[1])

@@ -1,0 +1,146 @@
+package placement
+
+import (
+	"math"
+	"math/rand/v2"
+	"reflect"
+	"slices"
+	"testing"
+)
+
+// loaded is random with sizes and traffic that differ by a factor of 100 and more.
+func loaded(r *rand.Rand, brokers, used, racks, partitions int) Cluster {
+	c := random(r, brokers, used, racks, partitions, 3)
+	for i := range c.Brokers {
+		c.Brokers[i].Room = 1 << 50
+	}
+	for i := range c.Partitions {
+		c.Partitions[i].Load = Load{Bytes: int64(math.Exp(r.NormFloat64()) * (1 << 30)), Traffic: int64(math.Exp(r.NormFloat64()) * (1 << 20))}
+	}
+	return c
+}
+
+// take applies steps, and returns the bytes that each broker receives.
+func take(t testing.TB, c Cluster, steps []Step) (_ Cluster, received map[int32]int64) {
+	c.Partitions, received = slices.Clone(c.Partitions), map[int32]int64{}
+	for _, s := range steps {
+		p := &c.Partitions[s.Index]
+		if p.Load.Fixed || len(slices.Compact(slices.Sorted(slices.Values(s.Replicas)))) != len(p.Replicas) {
+			t.Fatalf("%+v becomes %+v", p, s)
+		}
+		p.Replicas = s.Replicas
+		for _, id := range s.Added() {
+			received[id] += p.Load.Bytes
+		}
+	}
+	return c, received
+}
+
+func weigh(c Cluster) (bytes, traffic []float64) {
+	bytes, traffic = make([]float64, len(c.Brokers)), make([]float64, len(c.Brokers))
+	for _, p := range c.Partitions {
+		traffic[p.Replicas[0]] += float64(p.Load.Traffic)
+		for _, id := range p.Replicas {
+			bytes[id] += float64(p.Load.Bytes)
+		}
+	}
+	return bytes, traffic
+}
+
+func mean(values []float64) (m float64) {
+	for _, v := range values {
+		m += v / float64(len(values))
+	}
+	return m
+}
+
+func spreadOf(values []float64) float64 {
+	return (slices.Max(values) - slices.Min(values)) / mean(values)
+}
+
+// leastBytes is what any plan must copy to bring each broker within 5 % of the mean.
+func leastBytes(bytes []float64) float64 {
+	var over, under float64
+	for _, b := range bytes {
+		over, under = over+max(0, b-1.05*mean(bytes)), under+max(0, 0.95*mean(bytes)-b)
+	}
+	return max(over, under)
+}
+
+func TestEvenCopiesLittleAndEnds(t *testing.T) {
+	var worstSpread, worstCopies, worstTraffic float64
+	for seed := range uint64(200) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		used := 3 + r.IntN(10)
+		brokers := used + 1 + r.IntN(4)
+		c := loaded(r, brokers, used, 1, brokers*(20+r.IntN(60)))
+		steps := c.Even()
+		if !reflect.DeepEqual(steps, c.Even()) {
+			t.Fatalf("seed %d: two plans differ", seed)
+		}
+		even, received := take(t, c, steps)
+		var copied float64
+		for _, bytes := range received {
+			copied += float64(bytes)
+		}
+		before, _ := weigh(c)
+		bytes, traffic := weigh(even)
+		copies := copied / leastBytes(before)
+		if spreadOf(bytes) > 0.101 || copies > 1.3 || spreadOf(traffic) > 0.4 {
+			t.Errorf("seed %d: bytes differ by %.3f and traffic by %.3f, for %.2f times the least copies", seed, spreadOf(bytes), spreadOf(traffic), copies)
+		}
+		worstSpread, worstCopies, worstTraffic = max(worstSpread, spreadOf(bytes)), max(worstCopies, copies), max(worstTraffic, spreadOf(traffic))
+		for i := range even.Partitions {
+			even.Partitions[i].Load.Bytes += even.Partitions[i].Load.Bytes / 100 * r.Int64N(5)
+		}
+		if again := even.Even(); len(again) > 0 {
+			t.Errorf("seed %d: a little growth causes %+v", seed, again[0])
+		}
+	}
+	t.Logf("at worst, bytes differ by %.3f and traffic by %.3f of the mean, for %.2f times the least copies", worstSpread, worstTraffic, worstCopies)
+}
+
+func TestEvenRespectsRacksRoomCordonsAndFixedPartitions(t *testing.T) {
+	for seed := range uint64(50) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		c := loaded(r, 9, 6, 3, 200)
+		c.Brokers[7].Room, c.Brokers[8].Cordoned = 5<<30, true
+		for i := range 20 {
+			c.Partitions[i].Load.Fixed = true
+		}
+		even, received := take(t, c, c.Even())
+		if received[6] == 0 || received[7] > 5<<30 || received[8] > 0 {
+			t.Fatalf("seed %d: the brokers receive %v", seed, received)
+		}
+		even.Partitions = even.Partitions[20:]
+		checkRacks(t, even, 3)
+	}
+}
+
+func TestReplaceTakesTheEmptiestBrokerWithRoom(t *testing.T) {
+	c := Cluster{Brokers: []Broker{{ID: 1, Room: 1 << 40}, {ID: 2, Room: 1 << 40}, {ID: 3, Room: 1 << 40}, {ID: 4, Room: 3 << 30}}}
+	for i, replicas := range [][]int32{{9, 1}, {9, 1}, {9, 1}, {9, 1, 2, 3}, {2, 1}} {
+		c.Partitions = append(c.Partitions, Partition{Index: int32(i), Replicas: replicas, Load: Load{Bytes: 2 << 30, Fixed: i == 2}})
+	}
+	var got [][]int32
+	for _, s := range c.Replace(9) {
+		got = append(got, s.Replicas)
+	}
+	if want := [][]int32{{1, 4}, {1, 3}}; !reflect.DeepEqual(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+func BenchmarkEven(b *testing.B) {
+	for _, shape := range []struct {
+		name        string
+		used, racks int
+	}{{"even", 100, 1}, {"10 new brokers", 90, 1}, {"50 new brokers", 50, 1}, {"crowded racks", 90, 3}} {
+		c := loaded(rand.New(rand.NewPCG(1, 0)), 100, shape.used, shape.racks, 100_000)
+		b.Run(shape.name, func(b *testing.B) {
+			for b.Loop() {
+				b.ReportMetric(float64(len(c.Even())), "moves")
+			}
+		})
+	}
+}
