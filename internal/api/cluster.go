@@ -52,7 +52,7 @@ func Served(ready, current <-chan struct{}) []Endpoint {
 		return Endpoint{Key: key, Name: protocol.APIName(key), Listeners: on, MaxFrame: maxFrame, Service: Service{Plain, handle}}
 	}
 	return append(table,
-		private(protocol.ServiceRequest, OnBroker, listFrame, (*Handler).opaque),
+		private(protocol.ServiceRequest, OnBroker|OnController, listFrame, byListener(ready, current, (*Handler).opaque, (*Handler).opaque)),
 		private(protocol.TierRequest, OnBroker, listFrame, (*Handler).opaque),
 		private(protocol.BackupRequest, OnBroker|OnController, listFrame, byListener(ready, current, (*Handler).opaque, (*Handler).opaque)),
 		private(protocol.QuorumHandshake, OnController, handshakeFrame, nodesOnly.enforce((*Handler).quorumHandshake)),

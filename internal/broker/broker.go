@@ -120,6 +120,7 @@ type Node struct {
 	changes     partitionChanges
 	assign      assignments
 	replication *replication.Service
+	balancing   balancing
 
 	mu      sync.Mutex
 	offline []metadata.UUID // log dirs that failed

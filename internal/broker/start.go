@@ -90,7 +90,7 @@ func start(ctx context.Context, cfg *config.Broker, env Env) (*Node, error) {
 	}
 	for _, step := range []func(context.Context) error{
 		n.openSecurity, n.openBucket, n.listen, n.openMonitoring, n.openController, n.checkData, n.adopt, n.bootstrap,
-		n.openStorage, n.loadExpiry, n.openQuorum, n.verifyFirst, n.openServices, n.startQuorum,
+		n.openStorage, n.loadExpiry, n.openQuorum, n.verifyFirst, n.openServices, n.openBalancer, n.startQuorum,
 		n.register, n.lossReported, n.registerController, n.catchUp, n.planJoin, secure, n.unfence,
 	} {
 		if err := step(ctx); err != nil {
@@ -112,6 +112,7 @@ func start(ctx context.Context, cfg *config.Broker, env Env) (*Node, error) {
 	n.background.Go(func() { n.controller.RunDemotions(running) })
 	n.background.Go(func() { n.askPeers(running) })
 	n.background.Go(func() { n.runProbes(running) })
+	n.startBalancing(running)
 	n.background.Go(func() { n.reconcileVoter(running) })
 	n.background.Go(func() { n.settleRetention(running) })
 	return n, nil

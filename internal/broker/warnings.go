@@ -90,5 +90,6 @@ func (n *Node) emptiedWarnings() []health.Finding {
 func (n *Node) describeHealth(wanted func(topic string, partition int32) bool) *health.Bucket {
 	b := n.describeBucket(wanted)
 	b.Warnings = slices.Concat(n.sickWarnings(), n.warnings(), b.Warnings)
+	n.describeBalance(b)
 	return b
 }

@@ -63,6 +63,7 @@ type Broker struct {
 	Audit       TopicShape // only the replication factor
 	Security    Security
 	Ottla       Own
+	Balance     Balance
 	Bucket      Bucket
 	Backup      Backup
 	// RetentionPaused is ottla.retention.paused.

@@ -115,6 +115,12 @@ var topicKeys = []Key{
 		"Present after a change from page-cache to fsync, until every replica has flushed its records. Until then the topic "+
 			"is only as safe as with page-cache. Only the controller sets and deletes it.",
 		extension, used),
+	key(TopicBalance, Boolean, "true",
+		"Whether the controller may move the replicas and leaders of this topic. With false it does not even replace those of a gone broker.",
+		extension, used),
+	key(BalanceMoves, String, null,
+		"The partitions that the controller is moving, each with its new replicas, as partition:broker:broker. Only the controller sets and deletes it.",
+		extension, used),
 	key("ottla.quota.storage.bytes", Long, null,
 		"Size of the topic in bytes, without its copies on followers, from which on Produce is refused with "+
 			"POLICY_VIOLATION. Reads and retention continue. Not set: no limit.",

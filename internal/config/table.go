@@ -21,6 +21,7 @@ var sections = []section{
 	{"Log", ScopeBroker, logKeys},
 	{"Log cleaner", ScopeBroker, cleanerKeys},
 	{"Replication", ScopeBroker, replicationKeys},
+	{"Balancing", ScopeBroker, balanceKeys},
 	{"Metadata quorum", ScopeBroker, quorumKeys},
 	{"Producers and transactions", ScopeBroker, txnKeys},
 	{"Consumer groups", ScopeBroker, groupKeys},

@@ -8,6 +8,7 @@
 //	leaders     elections.go balance.go alter_partition.go partition_change.go longest_log.go reassignments.go
 //	brokers     brokers.go heartbeat.go directories.go producer_ids.go controllers.go
 //	sickness    demotion.go symptoms.go symptoms_links.go
+//	balancing   balancer.go balancer_load.go balancer_plan.go balancer_moves.go
 //	configs     configs.go config_ops.go client_metrics.go topic_durability.go
 //	security    acls.go users.go tokens.go
 //	features    features.go bootstrap.go

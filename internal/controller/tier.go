@@ -83,7 +83,7 @@ func checkTierable(v *view, topic string) error {
 // harmlessConfigs are the configs of a protected topic that can neither lose nor refuse its records.
 var harmlessConfigs = []string{
 	minISRKey, config.TargetReplicas, config.TargetMinISR, "leader.replication.throttled.replicas", "follower.replication.throttled.replicas",
-	"segment.ms", "min.cleanable.dirty.ratio", "max.compaction.lag.ms", "file.delete.delay.ms",
+	"segment.ms", "min.cleanable.dirty.ratio", "max.compaction.lag.ms", "file.delete.delay.ms", config.TopicBalance,
 }
 
 // checkProtectedConfig refuses the change of any other config of a protected topic.

@@ -18,6 +18,8 @@ type Bucket struct {
 	Points *Points `json:"points,omitempty"`
 	// Warnings never forbid a stop: produce and local reads do not need the bucket.
 	Warnings []Finding `json:"warnings,omitempty"`
+	// Balance is the last that the broker has heard from the controller, or nil.
+	Balance *Balance `json:"balance,omitempty"`
 	// Topics has the tiered topics. Partitions has those that were asked for, by topic.
 	Topics     map[string]BucketUse                  `json:"topics,omitempty"`
 	Partitions map[string]map[int32]*BucketPartition `json:"partitions,omitempty"`
@@ -134,7 +136,7 @@ func (b *Bucket) Add(other *Bucket) {
 	if o := other.Backup; b.Backup == nil || o != nil && o.Known && (!b.Backup.Known || o.AgeSeconds < b.Backup.AgeSeconds) {
 		b.Backup = o
 	}
-	b.Points = cmp.Or(b.Points, other.Points)
+	b.Points, b.Balance = cmp.Or(b.Points, other.Points), cmp.Or(b.Balance, other.Balance)
 	known := b.Warnings
 	for _, w := range other.Warnings {
 		if !slices.ContainsFunc(known, func(k Finding) bool { return k.Message == w.Message }) {

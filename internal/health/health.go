@@ -65,6 +65,9 @@ func (c *Cluster) Check(node int32) Report {
 		c.checkQuorum(&r, node)
 	}
 	c.checkTopics(&r, node)
+	if node == AnyNode {
+		c.checkGone(&r)
+	}
 	c.checkBucket(&r, node)
 	if len(c.KafkaBrokers) > 0 {
 		r.Warnings = append(r.Warnings, Finding{

@@ -73,7 +73,7 @@ func (r resource) sets(c client.Config) bool {
 func (r resource) declared() Configs {
 	temporary := []string{
 		config.TargetReplicas, config.TargetMinISR, config.RetentionPaused, config.RestoreFrom, config.RestoreProblem,
-		config.ClockConfirm, config.RetentionConfirm, config.DurabilityPending,
+		config.ClockConfirm, config.RetentionConfirm, config.DurabilityPending, config.BalanceMoves,
 	}
 	own := Configs{}
 	for _, c := range r.configs {

@@ -2,6 +2,7 @@ package metadata
 
 import (
 	"cmp"
+	"iter"
 	"slices"
 )
 
@@ -21,6 +22,17 @@ func (img *Image) ReplicasOn(broker int32) ReplicaCounts {
 		return img.counts[i]
 	}
 	return ReplicaCounts{}
+}
+
+// ReplicaHolders iterates over the ids of the brokers with replicas, registered or not, ascending.
+func (img *Image) ReplicaHolders() iter.Seq[int32] {
+	return func(yield func(int32) bool) {
+		for _, c := range img.counts {
+			if !yield(c.broker) {
+				return
+			}
+		}
+	}
 }
 
 // NumPartitions is the number of partitions of all topics.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"ottla/internal/controller"
 	"ottla/internal/health"
 	"ottla/internal/metadata"
 	"ottla/internal/metrics"
@@ -57,6 +58,8 @@ type Node struct {
 	Bucket func() *health.Bucket
 	// Warnings are those of the node in health, without the bucket. It may be nil.
 	Warnings func() []health.Finding
+	// Balance is controller.Balancer.Status. It may be nil.
+	Balance func() (*health.Balance, controller.BalanceCounts)
 	// Quotas and Telemetry may be nil.
 	Quotas    *quota.Manager
 	Telemetry *telemetry.Receiver
@@ -161,6 +164,9 @@ func (c *Collector) collect(out output) {
 	}
 	if n.Image != nil {
 		s.cluster(n.Image())
+	}
+	if n.Balance != nil {
+		s.balance(n.Balance())
 	}
 	if n.Quorum != nil {
 		s.quorum(n.Quorum())

@@ -18,6 +18,15 @@ type Kind int16
 
 func (k Kind) route() Route { return Route{Key: protocol.ServiceRequest, kind: k} }
 
+// ControllerRoute is the route of a request to a controller. Its body begins with Prefix.
+// Earlier releases close the connection, so the sender must know that the controller serves it.
+func (k Kind) ControllerRoute() Route {
+	return Route{Key: protocol.ServiceRequest, kind: k, ToController: true}
+}
+
+// Prefix returns the beginning of a request's body.
+func (k Kind) Prefix() []byte { return kbin.AppendInt16(nil, int16(k)) }
+
 func cutKind(body []byte) (Kind, []byte) {
 	r := kbin.Reader{Src: body}
 	kind := Kind(r.Int16())
@@ -54,7 +63,7 @@ type Call struct {
 
 // Call is AskLeader for a request that Serve answers.
 func (r *Router) Call(ctx context.Context, c Call) error {
-	body := schema.AppendVersioned(kbin.AppendInt16(nil, int16(c.Kind)), c.Request, c.Version)
+	body := schema.AppendVersioned(c.Kind.Prefix(), c.Request, c.Version)
 	answer, err := r.AskLeader(ctx, c.Topic, c.Partition, c.Kind.route(), body)
 	if err != nil {
 		return err

@@ -78,7 +78,7 @@ func (c *Cluster) checkWayBack(r *Report) {
 	for _, name := range c.Extensions {
 		lacks := func(topic string) bool { _, set := c.Topics[topic][name]; return !set }
 		add := r.obstacle
-		if name == config.TargetReplicas || name == config.TargetMinISR { // no user relies on them
+		if name == config.TargetReplicas || name == config.TargetMinISR || name == config.BalanceMoves { // no user relies on them
 			add = r.warn
 		}
 		add("Apache Kafka does not have "+name, "delete the setting", slices.DeleteFunc(slices.Clone(topics), lacks)...)

@@ -1,0 +1,162 @@
+package broker
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"ottla/internal/config"
+	"ottla/internal/controller"
+	"ottla/internal/health"
+	"ottla/internal/metadata"
+	"ottla/internal/service"
+	"ottla/internal/storage"
+	"ottla/internal/xsync"
+)
+
+// loadReport carries a controller.LoadReport, and a controller.LoadAnswer as JSON. Brokers push
+// it, because a dedicated controller has no login for their listener.
+const loadReport service.Kind = 1
+
+// balancing is a node's part in balancing.
+type balancing struct {
+	balancer *controller.Balancer
+	// status is the controller's answer to the last report, or nil.
+	status atomic.Pointer[health.Balance]
+}
+
+func (n *Node) openBalancer(context.Context) error {
+	b := controller.NewBalancer(n.controller, n.config.Load)
+	n.balancing.balancer = b
+	n.router.Handle(loadReport.ControllerRoute(), func(_ context.Context, body []byte) ([]byte, error) {
+		answer, err := b.Report(body)
+		if err != nil {
+			return nil, err
+		}
+		return json.Marshal(answer)
+	})
+	return nil
+}
+
+func (n *Node) startBalancing(ctx context.Context) {
+	if n.static.ControllerRole {
+		n.background.Go(func() { n.balancing.balancer.Run(ctx) })
+	}
+	if n.static.BrokerRole {
+		n.background.Go(func() { n.reportLoads(ctx) })
+	}
+}
+
+// reportLoads reports at the controller's pace until ctx is done.
+func (n *Node) reportLoads(ctx context.Context) {
+	var meter trafficMeter
+	for pause := n.config.Load().Balance.Interval; xsync.Sleep(ctx, pause); {
+		answer, err := n.reportLoad(ctx, &meter)
+		if err != nil {
+			n.env.Log.Debug("the load is not reported", "error", err)
+		} else {
+			pause = cmp.Or(answer.Interval, n.config.Load().Balance.Interval)
+		}
+		n.balancing.status.Store(answer.Status)
+	}
+}
+
+// reportLoad sends nothing if this is the only broker, or if the controller would not understand it.
+func (n *Node) reportLoad(ctx context.Context, meter *trafficMeter) (answer controller.LoadAnswer, _ error) {
+	img, self := n.controller.Image(), n.static.NodeID
+	to, err := n.router.Controller()
+	if err != nil || n.config.Load().Balance.Mode == config.BalanceOff {
+		return answer, err
+	}
+	if len(slices.Collect(img.Brokers())) < 2 || to != self && !controller.TakesReports(img, to) {
+		return answer, nil
+	}
+	report := controller.LoadReport{Broker: self, Epoch: n.epoch, Disks: n.openDisks(), Replicas: n.replicaLoads(img, meter)}
+	text, err := n.router.Ask(ctx, to, loadReport.ControllerRoute(), report.AppendTo(loadReport.Prefix()))
+	if err != nil {
+		return answer, err
+	}
+	err = json.Unmarshal(text, &answer)
+	return answer, err
+}
+
+// openDisks returns the space of the log dirs that take new replicas. What cannot be read counts as none.
+func (n *Node) openDisks() (disks []controller.DiskSpace) {
+	full := n.fullDirs()
+	for _, dir := range n.storage.Dirs() {
+		if slices.Contains(n.config.Load().Logs.CordonedDirs, dir.Path) {
+			continue
+		}
+		usage, err := n.storage.Usage(dir)
+		if err != nil || slices.Contains(full, dir.Path) {
+			usage.Free = 0
+		}
+		disks = append(disks, controller.DiskSpace{Total: int64(usage.Total), Free: int64(usage.Free)})
+	}
+	return disks
+}
+
+func (n *Node) replicaLoads(img *metadata.Image, meter *trafficMeter) (loads []controller.ReplicaLoad) {
+	meter.begin(n.env.Elapsed())
+	for p := range n.replicas.All() {
+		tp, log := p.TopicPartition(), p.Log()
+		t, size := img.TopicByName(tp.Topic), log.Size()
+		if size == 0 || t == nil || t.Partition(tp.Partition) == nil {
+			continue
+		}
+		load := controller.ReplicaLoad{Topic: t.ID, Partition: tp.Partition, Bytes: size}
+		if slices.Contains(t.Partition(tp.Partition).ISR, n.static.NodeID) { // catching up is no traffic of producers
+			end := log.EndOffset()
+			load.Traffic = meter.measure(tp, end, float64(size)/float64(max(1, end-log.LocalStartOffset())))
+		}
+		loads = append(loads, load)
+	}
+	slices.SortFunc(loads, func(a, b controller.ReplicaLoad) int {
+		return cmp.Or(cmp.Compare(b.Bytes, a.Bytes), slices.Compare(a.Topic[:], b.Topic[:]), cmp.Compare(a.Partition, b.Partition))
+	})
+	return loads[:min(len(loads), controller.MaxReportedReplicas)]
+}
+
+// trafficSamples is about the number of reports over which traffic is averaged.
+const trafficSamples = 10
+
+// trafficMeter estimates what producers write from the growth of the logs. That costs an append
+// nothing, and followers know it too, so it outlasts a change of leader.
+type trafficMeter struct {
+	at, span   time.Duration
+	last, next map[storage.TopicPartition]trafficSample
+}
+
+type trafficSample struct {
+	end   int64
+	count int
+	rate  float64 // bytes per second
+}
+
+// begin starts a round of measurements, and forgets the partitions that the last one left out.
+func (m *trafficMeter) begin(now time.Duration) {
+	m.at, m.span = now, max(now-m.at, time.Millisecond)
+	m.last, m.next = m.next, make(map[storage.TopicPartition]trafficSample, len(m.next))
+}
+
+func (m *trafficMeter) measure(tp storage.TopicPartition, end int64, recordBytes float64) int64 {
+	s, known := m.last[tp]
+	if known {
+		s.count = min(s.count+1, trafficSamples)
+		s.rate += (float64(max(0, end-s.end))*recordBytes/m.span.Seconds() - s.rate) / float64(s.count)
+	}
+	s.end = end
+	m.next[tp] = s
+	return int64(s.rate)
+}
+
+// describeBalance adds the controller's plan. Its warnings are about the cluster, so
+// ottla_node_warnings does not count them.
+func (n *Node) describeBalance(b *health.Bucket) {
+	if b.Balance = n.balancing.status.Load(); b.Balance != nil {
+		b.Warnings = append(b.Warnings, b.Balance.Warnings...)
+	}
+}

@@ -1,0 +1,155 @@
+package controller
+
+import (
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kbin"
+
+	"ottla/internal/health"
+	"ottla/internal/metadata"
+	"ottla/internal/placement"
+	"ottla/internal/protocol"
+)
+
+// MaxReportedReplicas keeps a report within the limit of a request. A broker sends the largest.
+const MaxReportedReplicas = 100_000
+
+// LoadReport is what a broker tells the balancer.
+type LoadReport struct {
+	Broker int32
+	Epoch  int64
+	// Disks are those of the log dirs that take new replicas.
+	Disks []DiskSpace
+	// Replicas are those that are not empty.
+	Replicas []ReplicaLoad
+}
+
+// DiskSpace is the size of a disk in bytes.
+type DiskSpace struct{ Total, Free int64 }
+
+// ReplicaLoad is the size of a replica on the disk, and the bytes per second that producers write.
+type ReplicaLoad struct {
+	Topic          metadata.UUID
+	Partition      int32
+	Bytes, Traffic int64
+}
+
+// LoadAnswer is the answer to a LoadReport.
+type LoadAnswer struct {
+	// Interval is the pause before the next report.
+	Interval time.Duration   `json:"interval"`
+	Status   *health.Balance `json:"status"`
+}
+
+// AppendTo encodes the report. A later release may append fields.
+func (l *LoadReport) AppendTo(dst []byte) []byte {
+	dst = kbin.AppendArrayLen(kbin.AppendInt64(kbin.AppendInt32(dst, l.Broker), l.Epoch), len(l.Disks))
+	for _, d := range l.Disks {
+		dst = kbin.AppendInt64(kbin.AppendInt64(dst, d.Total), d.Free)
+	}
+	dst = kbin.AppendArrayLen(dst, len(l.Replicas))
+	for _, r := range l.Replicas {
+		dst = kbin.AppendInt64(kbin.AppendInt64(kbin.AppendInt32(kbin.AppendUuid(dst, r.Topic), r.Partition), r.Bytes), r.Traffic)
+	}
+	return dst
+}
+
+// maxLoad is beyond any replica, and far from an overflow of the sums.
+const maxLoad = 1 << 46
+
+func parseLoadReport(body []byte) (l LoadReport, err error) {
+	r := kbin.Reader{Src: body}
+	load := func() int64 { return min(max(r.Int64(), 0), maxLoad) }
+	l.Broker, l.Epoch = r.Int32(), r.Int64()
+	for n := r.ArrayLen(); n > 0 && r.Ok(); n-- {
+		l.Disks = append(l.Disks, DiskSpace{r.Int64(), r.Int64()})
+	}
+	for n := r.ArrayLen(); n > 0 && r.Ok(); n-- {
+		l.Replicas = append(l.Replicas, ReplicaLoad{r.Uuid(), r.Int32(), load(), load()})
+	}
+	if !r.Ok() {
+		return l, protocol.Errorf(protocol.InvalidRequest, "The report of a broker's load is cut short.")
+	}
+	return l, nil
+}
+
+// received is a report and the time of its arrival.
+type received struct {
+	LoadReport
+	at time.Duration
+	// copied is the size of the moves to the broker that have ended since. It belongs to Run.
+	copied int64
+}
+
+// Report takes an encoded LoadReport.
+func (b *Balancer) Report(body []byte) (LoadAnswer, error) {
+	report, err := parseLoadReport(body)
+	if err != nil {
+		return LoadAnswer{}, err
+	}
+	if _, err := b.c.activeRole(); err != nil {
+		return LoadAnswer{}, err
+	}
+	if err := (&view{img: b.c.Image()}).checkBrokerEpoch(report.Broker, report.Epoch); err != nil {
+		return LoadAnswer{}, err
+	}
+	now, interval := b.c.o.Elapsed(), b.config().Balance.Interval
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.reports[report.Broker] = &received{LoadReport: report, at: now}
+	return LoadAnswer{interval, b.status}, nil
+}
+
+// TakesReports tells whether a controller knows LoadReport. A single voter registers only as a broker.
+func TakesReports(img *metadata.Image, controller int32) bool {
+	if b := img.Broker(controller); b != nil && hasFeature(b, FeatureBalance) {
+		return true
+	}
+	for id, c := range img.Controllers() {
+		if id == controller {
+			return slices.ContainsFunc(c.Features, func(f metadata.ControllerFeature) bool { return f.Name == FeatureBalance })
+		}
+	}
+	return false
+}
+
+// room returns what the fullest disk takes, because the broker may choose any. It may be negative.
+func (l *received) room(percent int) int64 {
+	if l == nil || len(l.Disks) == 0 {
+		return 0
+	}
+	least := int64(maxLoad)
+	for _, d := range l.Disks {
+		least = min(least, placement.Room(d.Total, d.Free, percent))
+	}
+	return least
+}
+
+// size returns the bytes of a replica.
+func (l *received) size(topic metadata.UUID, partition int32) int64 {
+	if l == nil {
+		return 0
+	}
+	if i := slices.IndexFunc(l.Replicas, func(r ReplicaLoad) bool { return r.Partition == partition && r.Topic == topic }); i >= 0 {
+		return l.Replicas[i].Bytes
+	}
+	return 0
+}
+
+// loads returns the highest figures of each partition's replicas, by topic and index.
+func (r *round) loads() map[metadata.UUID][]placement.Load {
+	loads := make(map[metadata.UUID][]placement.Load, r.img.NumTopics())
+	for t := range r.img.Topics() {
+		loads[t.ID] = make([]placement.Load, t.NumPartitions())
+	}
+	for _, report := range r.reports {
+		for _, replica := range report.Replicas {
+			if of := loads[replica.Topic]; replica.Partition >= 0 && int(replica.Partition) < len(of) {
+				l := &of[replica.Partition]
+				l.Bytes, l.Traffic = max(l.Bytes, replica.Bytes), max(l.Traffic, replica.Traffic)
+			}
+		}
+	}
+	return loads
+}
