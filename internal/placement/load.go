@@ -152,12 +152,11 @@ func (p *planner) evenBytes() {
 	for _, b := range p.targets {
 		random.Shuffle(len(b.holds), func(i, j int) { b.holds[i], b.holds[j] = b.holds[j], b.holds[i] })
 	}
-	byBytes := func(a, b *broker) int { return cmp.Or(cmp.Compare(a.bytes, b.bytes), cmp.Compare(a.ID, b.ID)) }
+	slices.SortStableFunc(p.targets, byBytes)
 	for pass, moved := 0, true; moved && pass < maxPasses; pass++ {
 		moved = false
 		stuck := map[[2]*broker]bool{}
 		for givers := slices.Clone(p.targets); len(givers) > 0; {
-			slices.SortFunc(p.targets, byBytes)
 			if from := slices.MaxFunc(givers, byBytes); p.give(from, goal, stuck) {
 				moved = true
 			} else {
@@ -180,11 +179,23 @@ func (p *planner) give(from *broker, goal band, stuck map[[2]*broker]bool) bool 
 			part.remove(from)
 			part.add(to)
 			part.reason = cmp.Or(part.reason, DiskUse)
+			p.resort(from, to)
 			return true
 		}
 		stuck[[2]*broker{from, to}] = true
 	}
 	return false
+}
+
+func byBytes(a, b *broker) int { return cmp.Compare(a.bytes, b.bytes) }
+
+// resort gives two targets whose bytes have changed their new places.
+func (p *planner) resort(a, b *broker) {
+	p.targets = without(without(p.targets, a), b)
+	for _, changed := range [...]*broker{a, b} {
+		i, _ := slices.BinarySearchFunc(p.targets, changed, byBytes)
+		p.targets = slices.Insert(p.targets, i, changed)
+	}
 }
 
 // pickBySize returns the first partition that copies no more than is needed, or else the smallest that helps.

@@ -86,10 +86,12 @@ func TestEvenCopiesLittleAndEnds(t *testing.T) {
 		before, _ := weigh(c)
 		bytes, traffic := weigh(even)
 		copies := copied / leastBytes(before)
-		if spreadOf(bytes) > 0.101 || copies > 1.3 || spreadOf(traffic) > 0.4 {
-			t.Errorf("seed %d: bytes differ by %.3f and traffic by %.3f, for %.2f times the least copies", seed, spreadOf(bytes), spreadOf(traffic), copies)
+		hottest := slices.MaxFunc(c.Partitions, func(a, b Partition) int { return int(a.Load.Traffic - b.Load.Traffic) })
+		busiest := slices.Max(traffic) / max(mean(traffic), float64(hottest.Load.Traffic))
+		if spreadOf(bytes) > 0.101 || copies > 1.3 || busiest > 1.25 {
+			t.Errorf("seed %d: bytes differ by %.3f for %.2f times the least copies; the busiest leader has %.2f of the least", seed, spreadOf(bytes), copies, busiest)
 		}
-		worstSpread, worstCopies, worstTraffic = max(worstSpread, spreadOf(bytes)), max(worstCopies, copies), max(worstTraffic, spreadOf(traffic))
+		worstSpread, worstCopies, worstTraffic = max(worstSpread, spreadOf(bytes)), max(worstCopies, copies), max(worstTraffic, busiest)
 		for i := range even.Partitions {
 			even.Partitions[i].Load.Bytes += even.Partitions[i].Load.Bytes / 100 * r.Int64N(5)
 		}
@@ -97,7 +99,7 @@ func TestEvenCopiesLittleAndEnds(t *testing.T) {
 			t.Errorf("seed %d: a little growth causes %+v", seed, again[0])
 		}
 	}
-	t.Logf("at worst, bytes differ by %.3f and traffic by %.3f of the mean, for %.2f times the least copies", worstSpread, worstTraffic, worstCopies)
+	t.Logf("at worst, bytes differ by %.4f for %.2f times the least copies; the busiest leader has %.2f of the least", worstSpread, worstCopies, worstTraffic)
 }
 
 func TestEvenRespectsRacksRoomCordonsAndFixedPartitions(t *testing.T) {

@@ -213,9 +213,13 @@ func (part *partition) compare(a, b *broker) int {
 
 // best is the target for one more replica, or nil.
 func (p *planner) best(part *partition) (best *broker) {
+	crowd := 0 // in the rack of best
 	for _, b := range p.targets {
+		if best != nil && crowd == 0 && b.bytes > best.bytes { // most cannot win, and compare is slow
+			continue
+		}
 		if part.fits(b) && (best == nil || part.compare(b, best) < 0) {
-			best = b
+			best, crowd = b, part.inRack(b)
 		}
 	}
 	return best
@@ -234,7 +238,11 @@ func (p *planner) grow(part *partition, replicas int) error {
 
 func (p *planner) spread(part *partition) {
 	for range part.Replicas {
-		from, to := slices.MaxFunc(part.on, part.compare), p.best(part)
+		from := slices.MaxFunc(part.on, part.compare)
+		if part.inRack(from) < 2 {
+			return
+		}
+		to := p.best(part)
 		if to == nil || part.inRack(from)-part.inRack(to) < 2 {
 			return
 		}

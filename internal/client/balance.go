@@ -1,0 +1,86 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/config"
+	"ottla/internal/health"
+	"ottla/internal/placement"
+)
+
+// DescribeBalance returns the controller's plan as the brokers last heard it, or nil.
+func DescribeBalance(ctx context.Context, cl *kgo.Client) (*health.Balance, error) {
+	meta, err := metadataOf(ctx, cl, []string{})
+	if err != nil {
+		return nil, err
+	}
+	return describeBucket(ctx, cl, brokerIDs(meta)).Balance, nil
+}
+
+// PlanByBytes plans as the controller does. A client cannot see traffic, so it counts leaders.
+func PlanByBytes(ctx context.Context, cl *kgo.Client, c placement.Cluster) (moves []placement.Move, err error) {
+	c.Brokers, c.Partitions = slices.Clone(c.Brokers), slices.Clone(c.Partitions)
+	sizes, topics := map[Partition]int64{}, map[string]bool{}
+	for i, b := range c.Brokers {
+		if c.Brokers[i].Room, err = measureBroker(ctx, cl.Broker(int(b.ID)), b.ID, sizes); err != nil {
+			return nil, fmt.Errorf("the log dirs of broker %d: %w", b.ID, err)
+		}
+	}
+	for _, p := range c.Partitions {
+		topics[p.Topic] = true
+	}
+	configs, err := configValues(ctx, cl, kmsg.ConfigResourceTypeTopic, slices.Sorted(maps.Keys(topics)), config.TopicBalance)
+	if err != nil {
+		return nil, err
+	}
+	for i, p := range c.Partitions {
+		enabled, set := configs[p.Topic][config.TopicBalance]
+		c.Partitions[i].Load = placement.Load{Bytes: sizes[Partition{Topic: p.Topic, Number: p.Index}], Fixed: set && !isTrue(enabled)}
+	}
+	for _, step := range c.Even() {
+		moves = append(moves, step.Move)
+	}
+	return moves, nil
+}
+
+// measureBroker raises sizes to those of a broker's replicas, and returns its placement.Broker.Room.
+func measureBroker(ctx context.Context, broker kmsg.Requestor, id int32, sizes map[Partition]int64) (room int64, _ error) {
+	name := strconv.Itoa(int(id))
+	configs, err := configValues(ctx, broker, kmsg.ConfigResourceTypeBroker, []string{name}, config.BalanceDiskPercent)
+	if err != nil {
+		return 0, err
+	}
+	percent, err := strconv.Atoi(strings.TrimSpace(configs[name][config.BalanceDiskPercent]))
+	if err != nil { // Apache Kafka, or an earlier release
+		percent = placement.DefaultDiskPercent
+	}
+	resp, err := kmsg.NewPtrDescribeLogDirsRequest().RequestWith(ctx, broker)
+	if err != nil {
+		return 0, err
+	}
+	room = math.MaxInt64
+	for _, d := range resp.Dirs {
+		if d.ErrorCode == 0 && !d.IsCordoned {
+			room = min(room, placement.Room(d.TotalBytes, d.UsableBytes, percent))
+		}
+		for _, t := range d.Topics {
+			for _, p := range t.Partitions {
+				at := Partition{Topic: t.Topic, Number: p.Partition}
+				sizes[at] = max(sizes[at], p.Size)
+			}
+		}
+	}
+	if room == math.MaxInt64 { // no log dir takes replicas
+		room = 0
+	}
+	return room, ErrorForCode(resp.ErrorCode, nil)
+}

@@ -1,0 +1,38 @@
+package console
+
+import (
+	"fmt"
+	"strings"
+
+	"ottla/internal/client"
+)
+
+func (c *call) showBalance() error {
+	b, err := client.DescribeBalance(c.ctx, c.kafka)
+	if err != nil {
+		return err
+	}
+	if b == nil {
+		c.addText("No plan is known. A plan needs two brokers, Ottla's controllers, and an ottla.balance.mode other than off.")
+		return nil
+	}
+	facts := []fact{
+		{"MODE", textCell(b.Mode)}, {"RUNNING", numberCell(b.Running)}, {"PLANNED", numberCell(b.Planned)}, {"TO COPY", sizeCell(b.PlannedBytes)},
+	}
+	if b.Waiting != "" {
+		facts = append(facts, fact{"WAITS BECAUSE", textCell(b.Waiting)})
+	}
+	c.addFacts(facts)
+	if len(b.Moves) == 0 {
+		return nil
+	}
+	t := newTableData("TOPIC", "#PARTITION", "FROM", "TO", "#COPY", "REASON")
+	for _, m := range b.Moves {
+		t.add(linkCell("topic", m.Topic), numberCell(m.Partition), idsCell(m.From), idsCell(m.To), sizeCell(m.Bytes), textCell(strings.ReplaceAll(m.Reason, "_", " ")))
+	}
+	c.addTable(t)
+	if more := b.Planned - len(b.Moves); more > 0 {
+		c.addText(fmt.Sprintf("%d more moves follow these.", more))
+	}
+	return nil
+}
