@@ -197,7 +197,7 @@ func TestSynonymsExist(t *testing.T) {
 	none := []string{"remote.storage.enable", "remote.log.copy.disable", "remote.log.delete.on.disable",
 		"leader.replication.throttled.replicas", "follower.replication.throttled.replicas", "internal.segment.bytes",
 		"share.auto.offset.reset", "share.isolation.level", "share.renew.acknowledge.enable"}
-	noField := []string{TopicDurability, DurabilityPending, RestoreProblem, TargetReplicas, TargetMinISR, "ottla.quota.storage.bytes"}
+	noField := []string{TopicDurability, DurabilityPending, RestoreProblem, TargetReplicas, TargetMinISR, TopicBalance, BalanceMoves, "ottla.quota.storage.bytes"}
 	for _, k := range slices.Concat(Keys(ScopeTopic), Keys(ScopeGroup)) {
 		if (len(k.BrokerSynonyms) == 0) != (k.Extension && k.Name != TopicDurability || slices.Contains(none, k.Name)) {
 			t.Errorf("%s falls back to %v", k.Name, k.BrokerSynonyms)
