@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/client"
 	"ottla/internal/placement"
 )
 
@@ -27,10 +28,11 @@ the progress. An interrupt leaves the moves running: see ottla cluster reassign.
 func (a *App) clusterBalance(l *link) *cobra.Command {
 	m := &mover{link: l}
 	var topics []string
+	var byBytes bool
 	cmd := &cobra.Command{
 		Use:     "balance",
 		Short:   "Even out replicas and leaders over the brokers and racks",
-		Long:    "Spread each partition over the racks, and even out the numbers of replicas and of preferred\nleaders with few moves." + planGrammar,
+		Long:    "Spread each partition over the racks, and even out the numbers of replicas and of preferred\nleaders with few moves. With --bytes, even out the bytes on disk instead of the numbers\nof replicas, as the controller does." + planGrammar,
 		Args:    usageArgs(cobra.NoArgs),
 		Example: example("ottla cluster balance\nottla cluster balance --execute --throttle 50M"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -38,12 +40,37 @@ func (a *App) clusterBalance(l *link) *cobra.Command {
 				if len(topics) > 0 {
 					c.Partitions = slices.DeleteFunc(slices.Clone(c.Partitions), func(p placement.Partition) bool { return !slices.Contains(topics, p.Topic) })
 				}
-				return c.Balance(), requireTopics(c, topics)
+				if err := requireTopics(c, topics); err != nil {
+					return nil, err
+				}
+				if byBytes {
+					return m.planByBytes(cmd.Context(), c)
+				}
+				return c.Balance(), nil
 			})
 		},
 	}
 	cmd.Flags().StringSliceVarP(&topics, "topic", "t", nil, "count and move only these topics")
+	cmd.Flags().BoolVar(&byBytes, "bytes", false, "even out bytes on disk; fill no disk, and leave topics with ottla.balance.enable=false")
 	return m.flags(cmd)
+}
+
+// planByBytes plans as the controller does.
+func (m *mover) planByBytes(ctx context.Context, c placement.Cluster) (moves []placement.Move, err error) {
+	ctx, cancel := context.WithTimeout(ctx, m.timeout)
+	defer cancel()
+	if c, err = client.MeasureLoad(ctx, m.client, c); err != nil {
+		return nil, err
+	}
+	for _, b := range c.Brokers {
+		if b.Room < 0 {
+			m.app.Notef("Broker %d gets nothing: its disk is fuller than ottla.balance.disk.max.percent.", b.ID)
+		}
+	}
+	for _, step := range c.Even() {
+		moves = append(moves, step.Move)
+	}
+	return moves, nil
 }
 
 func (a *App) topicAlter(l *link) *cobra.Command {

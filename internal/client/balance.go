@@ -26,13 +26,13 @@ func DescribeBalance(ctx context.Context, cl *kgo.Client) (*health.Balance, erro
 	return describeBucket(ctx, cl, brokerIDs(meta)).Balance, nil
 }
 
-// PlanByBytes plans as the controller does. A client cannot see traffic, so it counts leaders.
-func PlanByBytes(ctx context.Context, cl *kgo.Client, c placement.Cluster) (moves []placement.Move, err error) {
+// MeasureLoad returns c with what a plan by load needs, but for the traffic, which a client cannot see.
+func MeasureLoad(ctx context.Context, cl *kgo.Client, c placement.Cluster) (_ placement.Cluster, err error) {
 	c.Brokers, c.Partitions = slices.Clone(c.Brokers), slices.Clone(c.Partitions)
 	sizes, topics := map[Partition]int64{}, map[string]bool{}
 	for i, b := range c.Brokers {
 		if c.Brokers[i].Room, err = measureBroker(ctx, cl.Broker(int(b.ID)), b.ID, sizes); err != nil {
-			return nil, fmt.Errorf("the log dirs of broker %d: %w", b.ID, err)
+			return c, fmt.Errorf("the log dirs of broker %d: %w", b.ID, err)
 		}
 	}
 	for _, p := range c.Partitions {
@@ -40,16 +40,13 @@ func PlanByBytes(ctx context.Context, cl *kgo.Client, c placement.Cluster) (move
 	}
 	configs, err := configValues(ctx, cl, kmsg.ConfigResourceTypeTopic, slices.Sorted(maps.Keys(topics)), config.TopicBalance)
 	if err != nil {
-		return nil, err
+		return c, err
 	}
 	for i, p := range c.Partitions {
 		enabled, set := configs[p.Topic][config.TopicBalance]
 		c.Partitions[i].Load = placement.Load{Bytes: sizes[Partition{Topic: p.Topic, Number: p.Index}], Fixed: set && !isTrue(enabled)}
 	}
-	for _, step := range c.Even() {
-		moves = append(moves, step.Move)
-	}
-	return moves, nil
+	return c, nil
 }
 
 // measureBroker raises sizes to those of a broker's replicas, and returns its placement.Broker.Room.
