@@ -18,6 +18,7 @@ func (v *visit) brokers() {
 	v.live()
 	v.addPanel("Brokers", hint("cluster info"), (*call).showBrokers)
 	v.addPanel("Reassignments", hint("cluster reassign"), (*call).showMoves)
+	v.addPanel("Balancing", hint("cluster health"), (*call).showBalance)
 	v.addPanel("Log dirs", hint("cluster log-dirs"), (*call).showLogDirs)
 	v.addPanel("Metadata quorum", hint("quorum describe"), (*call).showQuorum)
 	v.addPanel("Restore points", hint("bucket points"), (*call).showPoints)

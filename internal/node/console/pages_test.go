@@ -173,7 +173,7 @@ func TestReassignmentProgress(t *testing.T) {
 	b := browse(t, startNode(1))
 	b.expect("POST do/create-topic name=t&replication-factor=1", 200)
 	b.expect("POST do/produce name=t&value="+strings.Repeat("x", 100), 200)
-	b.expect("GET cluster", 200, "No partition is moving.")
+	b.expect("GET cluster", 200, "Balancing", "No partition is moving.")
 	browse(t, startNode(2))
 	b.check(startNode(3).Close())
 	moved, err := kadm.NewClient(b.client()).AlterPartitionAssignments(t.Context(), kadm.AlterPartitionAssignmentsReq{"t": {0: {1, 2, 3}}})
