@@ -101,9 +101,9 @@ func (n *Node) openDisks() (disks []controller.DiskSpace) {
 
 func (n *Node) replicaLoads(img *metadata.Image, meter *trafficMeter) (loads []controller.ReplicaLoad) {
 	meter.begin(n.env.Elapsed())
-	for p := range n.replicas.All() {
-		tp, log := p.TopicPartition(), p.Log()
-		t, size := img.TopicByName(tp.Topic), log.Size()
+	for log := range n.storage.All() {
+		tp := log.TP()
+		t, size := img.TopicByID(tp.TopicID), log.Size()
 		if size == 0 || t == nil || t.Partition(tp.Partition) == nil {
 			continue
 		}
