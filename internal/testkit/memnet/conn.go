@@ -16,6 +16,9 @@ import (
 // written and not read. A write waits while the window is full.
 const Window = 256 << 10
 
+// limitedSegment is the most bytes that arrive at once from a host with a limited rate.
+const limitedSegment = 16 << 10
+
 var errReset = os.NewSyscallError("read", syscall.ECONNRESET)
 
 // segment is the bytes of one write, or the end of a stream.
@@ -30,7 +33,8 @@ type stream struct {
 	from, to *Host
 	back     *stream // the other direction
 	queue    []segment
-	size     int // bytes in queue
+	size     int       // bytes in queue
+	busyTo   time.Time // when its last byte leaves a host with a limited rate
 	stalled  bool
 	closed   bool // by the reader
 	readable signal
@@ -57,6 +61,9 @@ func (s *stream) send(seg segment) {
 	if s.last().err == nil {
 		s.queue = append(s.queue, seg)
 		s.size += len(seg.data)
+		if mtu, ok := s.from.network.mtu[s.link()]; ok && len(seg.data) > mtu {
+			s.stalled = true
+		}
 		s.transmit()
 	}
 }
@@ -69,11 +76,33 @@ func (s *stream) transmit() {
 		return
 	}
 	arrival := time.Now().Add(n.delay(s.link()))
-	for i := len(s.queue) - 1; i >= 0 && s.queue[i].arrival.IsZero(); i-- {
-		s.queue[i].arrival = arrival
+	first := len(s.queue)
+	for first > 0 && s.queue[first-1].arrival.IsZero() {
+		first--
+	}
+	for i := first; i < len(s.queue); i++ {
+		s.queue[i].arrival = arrival.Add(s.occupy(len(s.queue[i].data)))
 	}
 	s.readable.notifyAt(arrival)
 	s.back.writable.notifyAt(arrival)
+}
+
+// occupy returns the time until so many more bytes have left the sender.
+func (s *stream) occupy(size int) time.Duration {
+	n := s.from.network
+	rate := n.rate[s.from.name]
+	if rate == 0 {
+		return 0
+	}
+	now, busy := time.Now(), 1
+	for _, other := range n.streams {
+		if other != s && other.from == s.from && other.busyTo.After(now) {
+			busy++
+		}
+	}
+	wait := max(0, s.busyTo.Sub(now)) + time.Duration(size*busy)*time.Second/time.Duration(rate)
+	s.busyTo = now.Add(wait)
+	return wait
 }
 
 // receive moves bytes that have arrived into p.
@@ -182,10 +211,14 @@ func (c *conn) write(p []byte) (n int, _ error) {
 			return 0, nil
 		case s.size < Window:
 			part := p[n:min(len(p), n+Window-s.size)]
+			if c.network.rate[s.from.name] > 0 {
+				part = part[:min(len(part), limitedSegment)]
+			}
 			s.send(segment{data: bytes.Clone(part)})
 			if n += len(part); n == len(p) {
 				return n, nil
 			}
+			continue
 		}
 		c.network.wait(&s.writable, until, nil)
 	}

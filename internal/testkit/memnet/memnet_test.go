@@ -138,6 +138,35 @@ func TestNetwork(t *testing.T) {
 			p.Heal("a", "b")
 			p.read(p.far, "old", nil)
 		},
+		"a large write stalls only its connection": func(p *pair) {
+			p.DropLarge("a", "b", 3)
+			p.write(p.near, "big", nil)
+			p.read(p.far, "big", nil)
+			p.write(p.near, "large", nil)
+			p.write(p.near, "x", nil)
+			p.read(p.far, "", silence)
+			near, far := p.connect()
+			p.write(near, "new", nil)
+			p.read(far, "new", nil)
+			p.write(far, "large", nil)
+			p.read(near, "large", nil)
+			p.Heal("a", "b")
+			p.write(p.near, "large", nil)
+			p.read(p.far, "largexlarge", nil)
+		},
+		"connections share a rate": func(p *pair) {
+			near, far := p.connect()
+			p.SetRate("a", 1)
+			start := time.Now()
+			p.write(p.near, "0123456789", nil)
+			p.write(near, "x", nil)
+			p.read(far, "x", nil)
+			small := time.Since(start)
+			p.read(p.far, "0123456789", nil)
+			if large := time.Since(start); small != 2*time.Second || large != 10*time.Second {
+				p.Fatalf("took %v and %v", small, large)
+			}
+		},
 		"reset": func(p *pair) {
 			p.write(p.near, "x", nil)
 			p.Reset("b", "a")

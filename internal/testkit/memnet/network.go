@@ -1,8 +1,8 @@
 // Package memnet is a TCP network in memory, for tests and the simulator.
 //
 // A Network has hosts with names. A Host listens and dials as package net does,
-// with the same errors. The Network delays, cuts, stalls and resets links. A
-// Host can be paused, killed or lose its power.
+// with the same errors. The Network delays, limits, cuts, stalls and resets links.
+// A Host can be paused, killed or lose its power.
 //
 // The package starts no goroutine and waits only on channels and timers. So it
 // works in a bubble of testing/synctest, and also outside. All methods may be
@@ -10,6 +10,7 @@
 package memnet
 
 import (
+	"maps"
 	"net/netip"
 	"slices"
 	"sync"
@@ -22,6 +23,8 @@ type Network struct {
 	hosts   []*Host    // the newest process of each machine
 	streams []*stream  // those whose reader is open, oldest first
 	cut     map[link]bool
+	mtu     map[link]int
+	rate    map[string]int // bytes a second, by sender
 	latency func(from, to string) time.Duration
 	changed signal // a link, a host or a listener has changed
 }
@@ -30,7 +33,9 @@ type Network struct {
 type link struct{ from, to string }
 
 // New returns a network without hosts, faults and latency.
-func New() *Network { return &Network{cut: map[link]bool{}} }
+func New() *Network {
+	return &Network{cut: map[link]bool{}, mtu: map[link]int{}, rate: map[string]int{}}
+}
 
 // Host returns the host with this name, and adds it if it is new. The first
 // host has the address 10.0.0.1, the second 10.0.0.2.
@@ -72,6 +77,14 @@ func (n *Network) SetLatency(latency func(from, to string) time.Duration) {
 	n.latency = latency
 }
 
+// SetRate limits the bytes that a host sends in a second; 0 is no limit. Its busy
+// connections get equal shares, so a small message does not wait behind large ones.
+func (n *Network) SetRate(name string, bytes int) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.rate[name] = bytes
+}
+
 // Cut drops all packets from one host to another until Heal. Neither side gets
 // an error. Written bytes arrive after Heal, because TCP sends them again.
 // Dials in both directions wait, because a handshake needs both.
@@ -104,22 +117,27 @@ func (n *Network) Stall(from, to string) {
 	}
 }
 
-// Heal ends Cut and Stall from one host to another.
+// DropLarge is a wrong MTU from one host to another, until Heal. A connection
+// stalls at its first write of more than mtu bytes. The others go on.
+func (n *Network) DropLarge(from, to string, mtu int) {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	n.mtu[link{from, to}] = mtu
+}
+
+// Heal ends Cut, Stall and DropLarge from one host to another.
 func (n *Network) Heal(from, to string) {
 	n.heal(func(l link) bool { return l == link{from, to} })
 }
 
-// HealAll ends every Cut, Isolate and Stall.
+// HealAll ends every Cut, Isolate, Stall and DropLarge.
 func (n *Network) HealAll() { n.heal(func(link) bool { return true }) }
 
 func (n *Network) heal(match func(link) bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for l := range n.cut {
-		if match(l) {
-			delete(n.cut, l)
-		}
-	}
+	maps.DeleteFunc(n.cut, func(l link, _ bool) bool { return match(l) })
+	maps.DeleteFunc(n.mtu, func(l link, _ int) bool { return match(l) })
 	for _, s := range n.streams {
 		if match(s.link()) {
 			s.stalled = false
