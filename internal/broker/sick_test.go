@@ -167,7 +167,7 @@ func TestDemotedBrokerServesThePartitionsThatNeedIt(t *testing.T) {
 		r.offerUntil(3, demotedFor(metadata.SlowDisk))
 		r.awaitISR(1, 2)
 		r.connect(3).mustProduce("alone", 0, "a")
-		r.connect(3).mustProduce("pair", 0, "a")
+		r.connect(1).mustProduce("pair", 0, "a")
 		r.stop(2)
 		r.awaitISR(1, 3)
 		r.start(2)
@@ -179,6 +179,34 @@ func TestDemotedBrokerServesThePartitionsThatNeedIt(t *testing.T) {
 				t.Errorf("it leads the new partition %+v", p)
 			}
 		}
+	})
+}
+
+func TestBrokerThatIsSickNowTakesThePlaceOfOneThatHasRecovered(t *testing.T) {
+	t.Parallel()
+	withSickNodes(t, func(t *testing.T, r *replicaSet) {
+		r.world(3).faults.Add(slowFlushes)
+		r.offerUntil(3, demotedFor(metadata.SlowDisk))
+		r.awaitISR(1, 2)
+		r.world(3).faults.Clear()
+		r.world(1).faults.Add(slowFlushes)
+		r.offerUntil(1, demotedFor(metadata.SlowDisk))
+		if got := r.sickness(3); got != (metadata.Sickness{Cause: metadata.SlowDisk}) {
+			t.Errorf("broker 3 is %+v; want it within its hold, and not demoted", got)
+		}
+		r.awaitISR(2, 3)
+	})
+}
+
+func TestDemotedLeaderHandsOverAlsoIfTheISRNeedsIt(t *testing.T) {
+	t.Parallel()
+	withSickNodes(t, func(_ *testing.T, r *replicaSet) {
+		r.stop(3)
+		r.awaitISR(1, 2)
+		r.world(1).faults.Add(slowFlushes)
+		r.offerUntil(1, demotedFor(metadata.SlowDisk))
+		r.await("another leader", func() bool { return r.state().Leader == 2 })
+		r.awaitISR(1, 2)
 	})
 }
 

@@ -23,6 +23,8 @@ const (
 	firstHold, maxHold = 30 * time.Second, 15 * time.Minute
 	calmTime           = 10 * time.Second
 	holdMemory         = 30 * time.Minute
+	// A sickness is acute for acuteTime after its last symptom. That spans the pauses of a flapping broker.
+	acuteTime = 4 * time.Second
 	// verdictTimeout limits the wait for a commit: the slow disk may be the controller's.
 	verdictTimeout = 500 * time.Millisecond
 	// verdictPause limits the work of many heartbeats.
@@ -34,6 +36,12 @@ type hold struct {
 	cause  metadata.Cause
 	length time.Duration
 	ends   time.Duration
+	seen   time.Duration // the last symptom
+}
+
+// acute tells a broker that is sick now from one that only waits for the end of its hold.
+func (h *hold) acute(now time.Duration) bool {
+	return h.cause != metadata.Healthy && now-h.seen < acuteTime
 }
 
 // update takes a diagnosis and returns the verdict.
@@ -44,13 +52,13 @@ func (h *hold) update(found metadata.Cause, now time.Duration) metadata.Cause {
 			h.cause = metadata.Healthy
 		}
 	case h.cause != metadata.Healthy:
-		h.ends = max(h.ends, now+calmTime)
+		h.seen, h.ends = now, max(h.ends, now+calmTime)
 	default:
 		if now-h.ends > holdMemory {
 			h.length = 0
 		}
 		h.cause, h.length = found, min(max(2*h.length, firstHold), maxHold)
-		h.ends = now + h.length
+		h.seen, h.ends = now, now+h.length
 	}
 	return h.cause
 }
@@ -124,6 +132,7 @@ type verdict struct {
 	broker int32
 	epoch  int64
 	metadata.Sickness
+	acute bool
 	// status is for the log.
 	status protocol.BrokerStatus
 }
@@ -138,7 +147,7 @@ func (c *Controller) verdicts(img *metadata.Image) (verdicts []verdict) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := c.o.Elapsed()
-	found := c.symptoms.diagnose(now, func(id int32) bool { return c.sessions[id].hold.cause != metadata.Healthy })
+	found := c.symptoms.diagnose(now, func(id int32) bool { return c.sessions[id].hold.acute(now) })
 	for b := range img.Brokers() {
 		s := c.sessions[b.ID]
 		if s == nil || s.epoch != b.Epoch {
@@ -148,18 +157,20 @@ func (c *Controller) verdicts(img *metadata.Image) (verdicts []verdict) {
 		if v.Cause = s.hold.cause; s.symptoms.current(now) {
 			v.Cause = s.hold.update(found[b.ID], now)
 		}
+		v.acute = s.hold.acute(now)
 		verdicts = append(verdicts, v)
 	}
 	chooseDemoted(img, verdicts, allowed)
 	return verdicts
 }
 
-// chooseDemoted demotes at most allowed sick brokers, first those that are demoted already.
+// chooseDemoted demotes at most allowed sick brokers: first the acute ones, and among
+// equals those that are demoted already.
 func chooseDemoted(img *metadata.Image, verdicts []verdict, allowed int) {
-	for _, already := range []bool{true, false} {
+	for _, turn := range []struct{ acute, already bool }{{true, true}, {true, false}, {false, true}, {false, false}} {
 		for i := range verdicts {
 			v := &verdicts[i]
-			if v.Cause != metadata.Healthy && allowed > 0 && img.Broker(v.broker).Sickness().Demoted == already {
+			if v.Cause != metadata.Healthy && allowed > 0 && v.acute == turn.acute && img.Broker(v.broker).Sickness().Demoted == turn.already {
 				v.Demoted, allowed = true, allowed-1
 			}
 		}
@@ -260,7 +271,7 @@ func leaveBehind(v *view, demoted []int32, heard map[int32]bool) (records []meta
 			for _, id := range demoted {
 				change.leaveIfSpare(id, heard)
 			}
-			if len(change.isr) < len(p.ISR) {
+			if change.yieldIfDemoted(heard) || len(change.isr) < len(p.ISR) {
 				records = append(records, change.build())
 			}
 		}
@@ -278,6 +289,17 @@ func (c *partitionChange) leaveIfSpare(broker int32, heard map[int32]bool) {
 	if able >= max(1, min(c.minISR, len(c.replicas))) {
 		c.isr = others
 	}
+}
+
+// yieldIfDemoted replaces a demoted leader even if the ISR needs it. Only then can another
+// replica catch up and take its place.
+func (c *partitionChange) yieldIfDemoted(heard map[int32]bool) bool {
+	next := slices.IndexFunc(c.replicas, c.shouldLead)
+	if !c.view.demoted(c.old.Leader) || next < 0 || !heard[c.replicas[next]] {
+		return false
+	}
+	c.leaving = c.old.Leader
+	return true
 }
 
 // demoted reports whether a broker leads only where no other can.

@@ -124,7 +124,7 @@ func (s *symptoms) suspect() bool {
 	return s.slow > 0 || s.status.Stale || s.flaps >= flapPoints || slices.ContainsFunc(s.status.Followers, silent)
 }
 
-// diagnose returns the brokers that show a sickness now. known tells those that were sick before.
+// diagnose returns the brokers that show a sickness now. known tells those that did a moment ago.
 func (c cluster) diagnose(now time.Duration, known func(broker int32) bool) map[int32]metadata.Cause {
 	lagging := c.minority(func(s *symptoms) bool { return s.current(now) && s.status.MetadataLag >= excuse })
 	flapping := c.minority(func(s *symptoms) bool { return s.flaps > 0 && now-s.flapped < calmTime })
