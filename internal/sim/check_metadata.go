@@ -74,6 +74,7 @@ func (c *metadataChecker) checkChange(delta *metadata.Delta) {
 				c.machines[b.ID-1].formerEpoch = b.Old.Epoch
 			}
 		}
+		c.machines[b.ID-1].checkSickness(b.Old.Sickness(), b.New.Sickness())
 	}
 	for _, t := range delta.Topics {
 		for _, id := range t.Partitions {

@@ -8,7 +8,7 @@ import (
 // invariants are those that a run checks inside the nodes. docs/invariants.md
 // says what each means.
 var invariants = []string{
-	"D1", "D2", "G1", "G2", "G3", "M1", "M2", "M5", "M6", "M8", "M11", "M12", "M14", "M15",
+	"D1", "D2", "G1", "G2", "G3", "M1", "M2", "M5", "M6", "M8", "M11", "M12", "M14", "M15", "N1", "N2", "N3",
 	"P1", "P3", "P4", "P5", "P11", "P12", "R1", "R2", "R3", "R4", "R10", "R12", "R14", "R17", "R18", "T8",
 }
 
@@ -25,6 +25,7 @@ var events = []string{
 	"log-truncated", "log-damaged", "log-start-jumped", "node-gave-up", "liveness-mode", "beyond-guarantees",
 	"raft-lost", "raft-doubled", "raft-overtaken", "syncfs-held", "only-in-journal", "unclean-election", "older-copy-noticed", "quorum-recovered",
 	"records-expired", "wrong-config-stored",
+	"demoted-slow_disk", "demoted-unreachable", "demoted-flapping", "demoted-stale_metadata", "demotion-ended",
 }
 
 // bucketInvariants and bucketEvents are those of runs with a bucket.
@@ -46,6 +47,7 @@ func emptyCoverage(withBucket bool) map[string]int {
 	list(coverage, "event:", events)
 	list(coverage, "client:", workload.Kinds())
 	list(coverage, "fault:", plan.Kinds)
+	list(coverage, "fault:", plan.LoadKinds)
 	list(coverage, "operation:", plan.OperationKinds)
 	if withBucket {
 		list(coverage, "", bucketInvariants)

@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"path"
 	"slices"
+	"strings"
 	"time"
 
 	"ottla/internal/storage/logfile"
@@ -16,14 +17,23 @@ import (
 const (
 	dataDir = "/data"
 	opSyncs = vfs.OpSync | vfs.OpSyncDir | vfs.OpSyncFS
+	// burstLength is long enough for the steps of one flush.
+	burstLength = 20 * time.Millisecond
+	// maxBacklog holds up the writes to a limited disk, as the kernel's limit on dirty pages does.
+	maxBacklog = 500 * time.Millisecond
 )
 
 // disk is the content of a machine's disk and the state of its faults.
 type disk struct {
-	mem        *vfs.Mem
-	faults     *vfs.Fault // of the running process
-	slow, full bool
-	stalledTo  time.Time
+	mem                          *vfs.Mem
+	faults                       *vfs.Fault // of the running process
+	slow, full                   bool
+	stalledTo, metadataStalledTo time.Time
+	// syncDelay is added to each fsync. With a burstInterval, changes wait for its next multiple.
+	syncDelay, burstInterval time.Duration
+	// A limited disk has written its backlog at busyTo.
+	limited bool
+	busyTo  time.Time
 	// heldTo is the time until which an fsync of the whole disk does not return, once it
 	// has made the data durable. Other operations go on.
 	heldTo time.Time
@@ -35,7 +45,7 @@ type disk struct {
 func (m *machine) mount() vfs.FS {
 	m.disk.faults = vfs.NewFault(m.disk.mem, vfs.Rule{Op: vfs.OpChange, Hook: func(e vfs.Event) {
 		m.trace(e.Path)
-		time.Sleep(time.Until(m.disk.stalledTo))
+		m.awaitDisk(e)
 		if e.Op == vfs.OpRemove {
 			m.checkRemoval(e.Path)
 		}
@@ -47,6 +57,32 @@ func (m *machine) mount() vfs.FS {
 		}
 	}})
 	return mounted{m.disk.faults, m}
+}
+
+// awaitDisk waits for as long as the faults of the disk hold up a change.
+func (m *machine) awaitDisk(e vfs.Event) {
+	d := &m.disk
+	time.Sleep(time.Until(d.stalledTo))
+	if strings.HasPrefix(e.Path, metadataDir) {
+		time.Sleep(time.Until(d.metadataStalledTo))
+	}
+	for d.burstInterval > 0 && time.Since(m.began)%d.burstInterval > burstLength {
+		next := d.burstInterval - time.Since(m.began)%d.burstInterval
+		time.Sleep(min(next, 100*time.Millisecond)) // the fault may end before
+	}
+	switch backlog := max(0, time.Until(d.busyTo)); {
+	case e.Op&opSyncs != 0:
+		time.Sleep(d.syncDelay + backlog)
+	case e.Op == vfs.OpWrite:
+		time.Sleep(backlog - maxBacklog)
+	}
+}
+
+// written adds to the backlog of a limited disk.
+func (d *disk) written(bytes int) {
+	if d.limited {
+		d.busyTo = time.Now().Add(max(0, time.Until(d.busyTo)) + time.Duration(bytes)*time.Second/limitedRate)
+	}
 }
 
 // halfSync waits for half of an fsync. The data becomes durable between the
@@ -99,6 +135,18 @@ func (d mounted) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, er
 type file struct {
 	vfs.File
 	machine *machine
+}
+
+func (f file) WriteAt(p []byte, off int64) (int, error) {
+	n, err := f.File.WriteAt(p, off)
+	f.machine.disk.written(n)
+	return n, err
+}
+
+func (f file) Writev(bufs [][]byte, off int64) (int, error) {
+	n, err := f.File.Writev(bufs, off)
+	f.machine.disk.written(n)
+	return n, err
 }
 
 func (f file) Sync() error {

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"sync"
@@ -12,40 +13,57 @@ import (
 	"ottla/internal/sim/plan"
 	"ottla/internal/testkit/workload"
 	"ottla/internal/vfs"
+	"ottla/internal/xsync"
+)
+
+const (
+	// mtu is the largest write that passes a link with a wrong MTU.
+	mtu = 1400
+	// limitedRate is the bytes a second of a limited disk or link. It is low, because each byte costs CPU.
+	limitedRate = 512 << 10
 )
 
 // injectors begin a fault on a machine. They return the function that ends it,
 // or nil if the fault is not possible now.
 var injectors = map[plan.Kind]func(*machine, plan.Fault) func(){
-	plan.Kill:        func(m *machine, _ plan.Fault) func() { m.kill(); return m.keepDown() },
-	plan.Stop:        func(m *machine, _ plan.Fault) func() { m.stop(); return m.keepDown() },
-	plan.PowerLoss:   func(m *machine, f plan.Fault) func() { m.losePower(f.Seed); return m.keepDown() },
-	plan.PowerSync:   (*machine).losePowerInSync,
-	plan.Blackout:    (*machine).blackout,
-	plan.Pause:       (*machine).pause,
-	plan.Wipe:        (*machine).wipe,
-	plan.BitFlip:     (*machine).flipBit,
-	plan.Isolate:     (*machine).isolate,
-	plan.Deaf:        (*machine).deafen,
-	plan.Cut:         func(m *machine, f plan.Fault) func() { return m.block(m.net.Cut, m.name, m.target(f.Peer).name) },
-	plan.Stall:       func(m *machine, f plan.Fault) func() { return m.block(m.net.Stall, m.name, m.target(f.Peer).name) },
-	plan.LateCalls:   func(m *machine, _ plan.Fault) func() { return m.block(m.net.Stall, clientHost, m.name) },
-	plan.LostAcks:    func(m *machine, _ plan.Fault) func() { return m.block(m.net.Cut, m.name, clientHost) },
-	plan.Reset:       (*machine).reset,
-	plan.SlowLink:    (*machine).slowDownLinks,
-	plan.LossyRaft:   func(m *machine, f plan.Fault) func() { return set(&m.raftOdds, 4+int(f.Seed%12)) },
-	plan.Seesaw:      (*machine).seesaw,
-	plan.Ghost:       (*machine).haunt,
-	plan.SlowDisk:    func(m *machine, _ plan.Fault) func() { return set(&m.disk.slow, true) },
-	plan.StallDisk:   func(m *machine, f plan.Fault) func() { return set(&m.disk.stalledTo, time.Now().Add(f.For)) },
-	plan.FullDisk:    (*machine).fillDisk,
-	plan.DiskError:   (*machine).failDisk,
-	plan.LastReplica: (*machine).killLastReplica,
-	plan.ObjectsLost: (*machine).loseObjects,
-	plan.BucketLost:  (*machine).loseObjects,
-	plan.Lull:        (*machine).lull,
-	plan.FarClock:    (*machine).setClockFar,
-	plan.ClockJump:   func(m *machine, _ plan.Fault) func() { return set(&m.skew, m.upTo(2*time.Hour)-time.Hour) },
+	plan.Kill:          func(m *machine, _ plan.Fault) func() { m.kill(); return m.keepDown() },
+	plan.Stop:          func(m *machine, _ plan.Fault) func() { m.stop(); return m.keepDown() },
+	plan.PowerLoss:     func(m *machine, f plan.Fault) func() { m.losePower(f.Seed); return m.keepDown() },
+	plan.PowerSync:     (*machine).losePowerInSync,
+	plan.Blackout:      (*machine).blackout,
+	plan.Pause:         (*machine).pause,
+	plan.Wipe:          (*machine).wipe,
+	plan.BitFlip:       (*machine).flipBit,
+	plan.Isolate:       (*machine).isolate,
+	plan.Deaf:          (*machine).deafen,
+	plan.Cut:           func(m *machine, f plan.Fault) func() { return m.block(m.net.Cut, m.name, m.target(f.Peer).name) },
+	plan.Stall:         func(m *machine, f plan.Fault) func() { return m.block(m.net.Stall, m.name, m.target(f.Peer).name) },
+	plan.LateCalls:     func(m *machine, _ plan.Fault) func() { return m.block(m.net.Stall, clientHost, m.name) },
+	plan.LostAcks:      func(m *machine, _ plan.Fault) func() { return m.block(m.net.Cut, m.name, clientHost) },
+	plan.Reset:         (*machine).reset,
+	plan.SlowLink:      (*machine).slowDownLinks,
+	plan.LossyRaft:     func(m *machine, f plan.Fault) func() { return set(&m.raftOdds, 4+int(f.Seed%12)) },
+	plan.Seesaw:        (*machine).seesaw,
+	plan.Ghost:         (*machine).haunt,
+	plan.SlowDisk:      func(m *machine, _ plan.Fault) func() { return set(&m.disk.slow, true) },
+	plan.StallDisk:     func(m *machine, f plan.Fault) func() { return set(&m.disk.stalledTo, time.Now().Add(f.For)) },
+	plan.FullDisk:      (*machine).fillDisk,
+	plan.DiskError:     (*machine).failDisk,
+	plan.LateSyncs:     (*machine).delaySyncs,
+	plan.BurstyDisk:    (*machine).answerInBursts,
+	plan.StallMetadata: func(m *machine, f plan.Fault) func() { return set(&m.disk.metadataStalledTo, time.Now().Add(f.For)) },
+	plan.Mute:          (*machine).mute,
+	plan.WrongMTU:      (*machine).dropLarge,
+	plan.Flap:          (*machine).flap,
+	plan.LimitDisk:     func(m *machine, _ plan.Fault) func() { return set(&m.disk.limited, true) },
+	plan.LimitLink:     (*machine).limitLink,
+	plan.Flood:         (*machine).flood,
+	plan.LastReplica:   (*machine).killLastReplica,
+	plan.ObjectsLost:   (*machine).loseObjects,
+	plan.BucketLost:    (*machine).loseObjects,
+	plan.Lull:          (*machine).lull,
+	plan.FarClock:      (*machine).setClockFar,
+	plan.ClockJump:     func(m *machine, _ plan.Fault) func() { return set(&m.skew, m.upTo(2*time.Hour)-time.Hour) },
 }
 
 // injectAll plays the faults of the plan. All have ended when it returns.
@@ -56,10 +74,13 @@ func (w *world) injectAll() {
 	start := time.Now()
 	for _, f := range w.plan.Faults {
 		time.Sleep(f.At - time.Since(start))
-		if f.Kind == plan.StallDisk { // an operation that sleeps cannot be woken
+		if f.Kind == plan.StallDisk || f.Kind == plan.StallMetadata { // an operation that sleeps cannot be woken
 			f.For = min(f.For, w.plan.Duration-f.At)
 		}
 		heal := w.inject(f)
+		if w.plan.Profile == plan.Sick {
+			w.progress.demand(f)
+		}
 		active.Go(func() {
 			select {
 			case <-time.After(f.For):
@@ -73,6 +94,12 @@ func (w *world) injectAll() {
 
 // inject begins a fault and returns the function that ends it.
 func (w *world) inject(f plan.Fault) (heal func()) {
+	if f.Node == plan.All {
+		return w.onAll(func(m *machine) func() {
+			f.Node = int(m.id)
+			return w.inject(f)
+		})
+	}
 	m := w.target(f.Node)
 	if f.Kind == plan.Wipe || f.Kind == plan.BitFlip {
 		m = w.target(w.plan.Lossy)
@@ -192,6 +219,25 @@ func (m *machine) pause(plan.Fault) func() {
 	return func() { m.Freeze(p.id, m.process != p) }
 }
 
+func (m *machine) flap(f plan.Fault) func() {
+	ctx, cancel := context.WithCancel(context.Background())
+	var flapping sync.WaitGroup
+	flapping.Go(func() {
+		for ctx.Err() == nil {
+			resume := m.pause(f)
+			xsync.Sleep(ctx, 3*time.Second)
+			if resume != nil {
+				resume()
+			}
+			xsync.Sleep(ctx, 300*time.Millisecond)
+		}
+	})
+	return func() {
+		cancel()
+		flapping.Wait()
+	}
+}
+
 func (m *machine) wipe(f plan.Fault) func() {
 	if !m.lossy() || m.plan.Early {
 		return nil
@@ -234,6 +280,25 @@ func (m *machine) deafen(plan.Fault) func() {
 	return m.onAll(func(other *machine) func() { return m.block(m.net.Cut, other.name, m.name) })
 }
 
+func (m *machine) mute(plan.Fault) func() {
+	return m.onAll(func(other *machine) func() { return m.block(m.net.Cut, m.name, other.name) })
+}
+
+func (m *machine) dropLarge(f plan.Fault) func() {
+	drop := func(from, to string) { m.net.DropLarge(from, to, mtu) }
+	in, out := func() {}, func() {}
+	if f.Seed%3 != 0 {
+		in = m.onAll(func(other *machine) func() { return m.block(drop, other.name, m.name) })
+	}
+	if f.Seed%3 != 1 {
+		out = m.onAll(func(other *machine) func() { return m.block(drop, m.name, other.name) })
+	}
+	return func() {
+		in()
+		out()
+	}
+}
+
 // isolate leaves the node to the clients, so that a replaced leader still gets
 // requests. In liveness mode the clients cannot reach it either. In half of the cases a
 // syncfs lasts beyond the fault, so that the node truncates during a flush.
@@ -245,8 +310,7 @@ func (m *machine) isolate(f plan.Fault) func() {
 	if f.Seed%2 == 0 {
 		m.disk.heldTo = time.Now().Add(time.Hour)
 	}
-	hear := m.deafen(f)
-	speak := m.onAll(func(other *machine) func() { return m.block(m.net.Cut, m.name, other.name) })
+	hear, speak := m.deafen(f), m.mute(f)
 	return func() {
 		hear()
 		speak()
@@ -267,6 +331,36 @@ func (m *machine) reset(plan.Fault) func() {
 func (m *machine) slowDownLinks(plan.Fault) func() {
 	m.slowLinks[m.name] = true
 	return func() { delete(m.slowLinks, m.name) }
+}
+
+func (m *machine) limitLink(plan.Fault) func() {
+	m.net.SetRate(m.name, limitedRate)
+	return func() { m.net.SetRate(m.name, 0) }
+}
+
+// flood offers twice the limited rate to a new topic. The node leads all of it or a third,
+// and has one replica of three or the only one.
+func (m *machine) flood(f plan.Fault) func() {
+	a, b, c := m.id, m.id%3+1, (m.id+1)%3+1
+	replicas := [][][]int32{{{a, b, c}}, {{a, b, c}, {a, c, b}}, {{a, b, c}, {b, c, a}, {c, a, b}}, {{a}}}[f.Seed%4]
+	ctx, cancel := context.WithCancel(context.Background())
+	var flooding sync.WaitGroup
+	flooding.Go(func() {
+		topic := fmt.Sprint("flood-", f.Seed)
+		m.result.Coverage["client:flooder"] += m.load.Flood(ctx, topic, replicas, 2*limitedRate, limitedRate>>(f.Seed/4%3))
+	})
+	return func() {
+		cancel()
+		flooding.Wait()
+	}
+}
+
+func (m *machine) delaySyncs(f plan.Fault) func() {
+	return set(&m.disk.syncDelay, time.Duration(400+f.Seed%1600)*time.Millisecond)
+}
+
+func (m *machine) answerInBursts(f plan.Fault) func() {
+	return set(&m.disk.burstInterval, time.Duration(1000+f.Seed%3000)*time.Millisecond)
 }
 
 func (m *machine) fillDisk(plan.Fault) func() {

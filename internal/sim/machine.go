@@ -36,8 +36,10 @@ type machine struct {
 	raftOdds          int           // one of so many raft messages is lost, one doubled, one overtaken; 0 none
 	unfetchedTo       time.Time     // until then no follower's Fetch leaves for it
 	formerEpoch       int64         // the broker epoch before the present one
-	process           *process      // nil while the node is down
-	keptDown          int           // by so many faults
+	demotions         int           // in the whole run
+	demotedAt         time.Time
+	process           *process // nil while the node is down
+	keptDown          int      // by so many faults
 }
 
 // process is one life of a node.

@@ -55,7 +55,7 @@ func (w *world) insist(what string, step func(context.Context) error) {
 			return
 		case !w.calm:
 			calm = time.Now()
-		case time.Since(calm) > 2*convergeTimeout:
+		case time.Since(calm) > 2*convergeTimeout+w.longestHold():
 			w.fail("liveness", "the operator waits until %s: %v", what, err)
 		}
 		time.Sleep(pause)

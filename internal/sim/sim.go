@@ -68,6 +68,7 @@ type world struct {
 	metadata    metadataChecker
 	logs        map[partitionID]*committedLog
 	aging       retentionChecker
+	progress    progressChecker
 	bucket      *bucket // nil without one
 	catalogLost bool
 	codecs      *record.Codecs
@@ -91,7 +92,7 @@ type world struct {
 //     with the others.
 //  4. All nodes run again. The clients must make progress.
 //  5. The history is checked against the final logs.
-//  6. The cluster must come to rest: equal metadata, full ISRs, equal logs.
+//  6. The cluster must come to rest: no demoted broker, equal metadata, full ISRs, equal logs.
 //  7. The bucket must drain. With a backup, a new cluster is restored and does steps 4 to 6.
 func Run(p plan.Plan, rt Runtime) plan.Result {
 	ctx, end := context.WithCancel(context.Background())
@@ -102,6 +103,7 @@ func Run(p plan.Plan, rt Runtime) plan.Result {
 	}
 	w.aging.timestamps = map[int64]int64{}
 	w.metadata = newMetadataChecker(w)
+	w.progress.world = w
 	w.result.Coverage = emptyCoverage(p.Bucket != nil)
 	w.net.SetLatency(w.latency)
 	w.addMachines()
@@ -138,6 +140,9 @@ func (w *world) play() {
 	if !w.plan.Early {
 		w.converge("before the faults", w.load.AwaitProgress)
 	}
+	if w.plan.Profile == plan.Sick {
+		w.converge("for the topic of the probes", w.progress.createTopic)
+	}
 	var operator sync.WaitGroup
 	operator.Go(w.operate)
 	copied := w.copyBucket()
@@ -156,6 +161,7 @@ func (w *world) play() {
 	}
 	w.converge("after the faults", w.load.AwaitProgress)
 	w.converge("at the final read", w.load.Finish)
+	w.awaitHolds()
 	w.converge("at rest", w.awaitRest)
 	if w.bucket != nil {
 		w.awaitDrained()

@@ -6,6 +6,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -17,6 +18,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"runtime"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -41,6 +43,7 @@ type driver struct {
 	limit, search time.Duration
 	plans, mutant string
 	with          []byte
+	profile       plan.Profile
 	bucket        bool
 	noLulls       bool
 	mutants       bool
@@ -73,6 +76,12 @@ func main() {
 		d.with = []byte(text)
 		return json.Unmarshal(d.with, new(plan.Plan))
 	})
+	flag.Func("profile", fmt.Sprint("give each seed a plan of one profile: ", plan.Profiles), func(text string) error {
+		if d.profile = plan.Profile(text); !slices.Contains(plan.Profiles, d.profile) {
+			return fmt.Errorf("use one of %v", plan.Profiles)
+		}
+		return nil
+	})
 	flag.Parse()
 	if err := d.main(); err != nil {
 		fmt.Fprintln(os.Stderr, "sim:", err)
@@ -83,6 +92,9 @@ func main() {
 func (d *driver) main() error {
 	if d.txnMutants {
 		return catchTxnMutants()
+	}
+	if d.bucket && cmp.Or(d.profile, plan.Mixed) != plan.Mixed {
+		return fmt.Errorf("the faults of a bucket do not fit the profile %s: leave out -bucket or -profile", d.profile)
 	}
 	if d.worker == "" {
 		d.worker = filepath.Join(workDir, "worker")
@@ -139,10 +151,7 @@ func (d *driver) work(kept []plan.Plan) iter.Seq[plan.Plan] {
 		}
 		start := time.Now()
 		for i := 0; d.limit == 0 && (i < d.seeds || d.hours > 0) || time.Since(start) < d.limit; i++ {
-			p := plan.Draw(d.first + uint64(i))
-			if d.bucket || strings.HasPrefix(d.mutant, "bucket-") {
-				p.DrawBucket()
-			}
+			p := d.draw(d.first + uint64(i))
 			if p.Mutant = d.mutant; (d.mutants || d.noLulls) && p.HasLull() {
 				continue // a lull takes much time, and no mutant needs one
 			}
@@ -155,6 +164,19 @@ func (d *driver) work(kept []plan.Plan) iter.Seq[plan.Plan] {
 			}
 		}
 	}
+}
+
+// draw returns the plan of a seed. A bucket brings faults that only a mixed plan allows, and
+// mutantPlans adapt mixed ones.
+func (d *driver) draw(seed uint64) plan.Plan {
+	p := plan.Draw(seed)
+	switch {
+	case d.bucket || strings.HasPrefix(d.mutant, "bucket-"):
+		p.DrawBucket()
+	case d.mutant == "" || d.profile != "":
+		p.DrawProfile(cmp.Or(d.profile, plan.ProfileOf(seed)))
+	}
+	return p
 }
 
 // report shrinks the plan of a failure, saves it with its log, and says how to

@@ -14,8 +14,11 @@ var mutantPlans = map[string]func(*plan.Plan){
 		p.Clients = slices.DeleteFunc(p.Clients, func(kind string) bool { return kind == "durability-changer" })
 		repeatFault(p, plan.Fault{Kind: plan.Isolate, For: 5 * time.Second, Node: plan.Leader}, 13*time.Second)
 	},
-	"wrong-config-drops-all": (*plan.Plan).DrawMistakes,
-	"own-clock-trusted":      (*plan.Plan).DrawMistakes,
+	"demoted-broker-stays-in-isr": func(p *plan.Plan) { p.DrawProfile(plan.Sick) },
+	"hold-never-ends":             func(p *plan.Plan) { p.DrawProfile(plan.Sick) },
+	"slow-disk-not-compared":      func(p *plan.Plan) { p.DrawProfile(plan.Overload) },
+	"wrong-config-drops-all":      (*plan.Plan).DrawMistakes,
+	"own-clock-trusted":           (*plan.Plan).DrawMistakes,
 	"outdated-configs-delete": func(p *plan.Plan) {
 		p.Clients, p.Pace = []string{"configurer"}, 20*time.Millisecond
 		p.Duration = 2 * time.Minute

@@ -38,6 +38,8 @@ type Plan struct {
 	// Lasting is a fault that begins after the others and stays until every
 	// client has made progress (liveness mode).
 	Lasting *Fault `json:",omitempty"`
+	// Profile is empty or Mixed, Sick or Overload. The last two have a check of their own.
+	Profile Profile `json:",omitempty"`
 	// Bucket is nil for a cluster without one.
 	Bucket *Bucket `json:",omitempty"`
 	// Mutant is the name of a known bug to switch on.
@@ -86,6 +88,13 @@ const (
 	FullDisk  Kind = "full-disk"
 	DiskError Kind = "disk-error" // one write or fsync fails with EIO
 	ClockJump Kind = "clock-jump" // the wall clock is wrong by up to an hour
+
+	LateSyncs     Kind = "late-syncs"     // each fsync takes the same 0.4 to 2 s
+	BurstyDisk    Kind = "bursty-disk"    // writes and fsyncs end only every 1 to 4 s
+	StallMetadata Kind = "stall-metadata" // no write and no fsync of the metadata log ends
+	Mute          Kind = "mute"           // no packets from a node to other nodes
+	WrongMTU      Kind = "wrong-mtu"      // no large packets from a node to other nodes, or to it, or both
+	Flap          Kind = "flap"           // a node stands still for 3 s and runs for 0.3 s, again and again
 )
 
 // LastReplica kills the leader of the topic with unclean elections when it is alone in the ISR.
@@ -98,6 +107,7 @@ const Lull Kind = "lull"
 var Kinds = []Kind{
 	Kill, Stop, Pause, PowerLoss, PowerSync, Blackout, Wipe, BitFlip, Isolate, Cut, Deaf, Stall, Reset, SlowLink,
 	LossyRaft, Seesaw, Ghost, LateCalls, LostAcks, SlowDisk, StallDisk, FullDisk, DiskError, ClockJump,
+	LateSyncs, BurstyDisk, StallMetadata, Mute, WrongMTU, Flap,
 }
 
 // Targets that are looked up when a fault begins.
@@ -105,20 +115,21 @@ const (
 	Controller = -1 // the active controller
 	Leader     = -2 // the leader of the first partition
 	Catalog    = -3 // the leader of the bucket's catalog
+	All        = -4 // each node
 )
 
 // Fault begins At a time after the start of the faults and lasts For a time.
 type Fault struct {
 	Kind    Kind
 	At, For time.Duration
-	// Node and Peer are node ids, Controller, Leader or Catalog.
+	// Node and Peer are node ids, Controller, Leader, Catalog or All.
 	Node, Peer int
 	// Seed decides the details.
 	Seed uint64
 }
 
 func (f Fault) String() string {
-	target := map[int]string{Controller: "the controller", Leader: "the leader", Catalog: "the catalog's leader"}[f.Node]
+	target := map[int]string{Controller: "the controller", Leader: "the leader", Catalog: "the catalog's leader", All: "all"}[f.Node]
 	if target == "" {
 		target = fmt.Sprint("n", f.Node)
 	}
