@@ -16,6 +16,10 @@ const (
 	slowFactor  = 10
 	slowReports = 4
 	slowTime    = 1500 * time.Millisecond
+	// Above lightLoad bytes between two heartbeats, a broker is compared only with those that get
+	// at least 1/loadFactor of its bytes. A disk that is merely busy is no slower than an idle one.
+	lightLoad  = 16 << 10
+	loadFactor = 2
 	// A link is down when a follower has taken no record for silentTime. Links from half of that on
 	// tell which end is to blame, because two reports are a heartbeat apart.
 	silentTime = 2 * time.Second
@@ -38,6 +42,8 @@ type symptoms struct {
 	// slow counts the slow reports from slowSince until slowAt.
 	slow              int
 	slowSince, slowAt time.Duration
+	// load is a moving average of the bytes between two heartbeats.
+	load int64
 	// excused is the last time at which the broker had a reason of its own to hold up records.
 	excused time.Duration
 	// expired is set from the end of a session until the next heartbeat.
@@ -55,6 +61,7 @@ func (c cluster) note(broker int32, status protocol.BrokerStatus, now time.Durat
 	paused := s.heard > 0 && status.Pauses != s.status.Pauses
 	s.noteFlaps(paused, now)
 	s.status, s.heard = status, max(now, 1)
+	s.load += (status.Appended - s.load) / 4
 	if paused || status.Full || max(status.LongestFlush, status.MetadataLag) >= excuse {
 		s.excused = now
 	}
@@ -103,11 +110,12 @@ func (s *symptoms) current(now time.Duration) bool {
 	return s != nil && s.heard > 0 && now-s.heard <= s.reportAge
 }
 
-// peerFlush returns the upper median of the other brokers, or 0 if none has flushed.
+// peerFlush returns the upper median of the other brokers with a like load, or 0 if none has flushed.
 func (c cluster) peerFlush(broker int32, now time.Duration) time.Duration {
 	var flushes []time.Duration
+	least := (c[broker].load - lightLoad) / loadFactor
 	for id, s := range c {
-		if id != broker && s.flush > 0 && now-s.heard < calmTime {
+		if id != broker && s.flush > 0 && now-s.heard < calmTime && s.load >= least {
 			flushes = append(flushes, s.flush)
 		}
 	}

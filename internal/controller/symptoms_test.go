@@ -37,6 +37,9 @@ func TestDiagnosisIsByComparison(t *testing.T) {
 		return func(int32) status { return status{Flush: d, LongestFlush: d} }
 	}
 	quick := flush(time.Millisecond)
+	loaded := func(d time.Duration, bytes int64) func(int32) status {
+		return func(int32) status { return status{Flush: d, LongestFlush: d, Appended: bytes} }
+	}
 	stale := func(int32) status { return status{Stale: true, MetadataLag: time.Minute} }
 	pausing := func(round int32) status { return status{Pauses: round, Flush: time.Second, LongestFlush: time.Second} }
 	waitsFor1 := func(int32) status { return status{Followers: []protocol.FollowerWait{{Broker: 1, Wait: time.Minute}}} }
@@ -48,6 +51,9 @@ func TestDiagnosisIsByComparison(t *testing.T) {
 		"slower, but quick enough": {flush(slowFlush / 2), flush(time.Microsecond), metadata.Healthy},
 		"all slow":                 {flush(time.Second), flush(200 * time.Millisecond), metadata.Healthy},
 		"nothing to compare":       {flush(time.Minute), flush(0), metadata.Healthy},
+		"busier than the others":   {loaded(time.Second, 10<<20), loaded(time.Millisecond, 1<<20), metadata.Healthy},
+		"slow under a like load":   {loaded(time.Second, 2<<20), loaded(time.Millisecond, 1<<20), metadata.SlowDisk},
+		"slow under a light load":  {loaded(time.Second, lightLoad), quick, metadata.SlowDisk},
 		"now and then": {func(round int32) status {
 			return flush(time.Duration(round%3)*time.Second + 1)(0)
 		}, quick, metadata.Healthy},

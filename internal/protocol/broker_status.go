@@ -20,6 +20,8 @@ type BrokerStatus struct {
 	Stale bool
 	// Pauses counts how often the process has stood still.
 	Pauses int32
+	// Appended is the bytes that its logs have got since the last heartbeat.
+	Appended int64
 	// Flush and LongestFlush are storage.FlushLatency since the last heartbeat.
 	Flush, LongestFlush time.Duration
 	// Probe is the time of a flush that the controller has asked for, 0 for none.
@@ -42,6 +44,7 @@ const maxFollowerWaits = 4096
 // AppendTo appends the value of a request's StatusTag.
 func (s *BrokerStatus) AppendTo(dst []byte) []byte {
 	dst = kbin.AppendInt32(kbin.AppendBool(kbin.AppendBool(dst, s.Full), s.Stale), s.Pauses)
+	dst = kbin.AppendInt64(dst, s.Appended)
 	for _, d := range []time.Duration{s.Flush, s.LongestFlush, s.Probe, s.MetadataLag} {
 		dst = appendDuration(dst, d)
 	}
@@ -56,7 +59,7 @@ func (s *BrokerStatus) AppendTo(dst []byte) []byte {
 // ParseBrokerStatus is the inverse of AppendTo.
 func ParseBrokerStatus(value []byte) (s BrokerStatus, ok bool) {
 	r := kbin.Reader{Src: value}
-	s = BrokerStatus{Full: r.Bool(), Stale: r.Bool(), Pauses: r.Int32()}
+	s = BrokerStatus{Full: r.Bool(), Stale: r.Bool(), Pauses: r.Int32(), Appended: r.Int64()}
 	s.Flush, s.LongestFlush, s.Probe, s.MetadataLag = duration(&r), duration(&r), duration(&r), duration(&r)
 	for count := min(r.ArrayLen(), maxFollowerWaits); count > 0 && r.Ok(); count-- {
 		s.Followers = append(s.Followers, FollowerWait{r.Int32(), duration(&r)})

@@ -8,7 +8,7 @@ import (
 
 func TestBrokerStatusIsReadWholeOrNotAtAll(t *testing.T) {
 	want := BrokerStatus{
-		Full: true, Pauses: 3, Flush: time.Millisecond, LongestFlush: time.Second, Probe: time.Microsecond, MetadataLag: time.Minute,
+		Full: true, Pauses: 3, Appended: 1 << 40, Flush: time.Millisecond, LongestFlush: time.Second, Probe: time.Microsecond, MetadataLag: time.Minute,
 		Followers: []FollowerWait{{2, 0}, {3, time.Second}},
 	}
 	value := want.AppendTo(nil)

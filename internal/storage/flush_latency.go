@@ -27,6 +27,8 @@ type flushTimer struct {
 	// Of the flushes that have ended since take, in seconds.
 	sum, weighted float64
 	longest       time.Duration
+	// untold and appended together are the bytes since takeAppended.
+	untold int64
 }
 
 type timedFlush struct {
@@ -40,10 +42,10 @@ func (f timedFlush) latency(now time.Time) FlushLatency {
 }
 
 func (t *flushTimer) begin(now time.Time) timedFlush {
-	f := timedFlush{now, t.appended.Swap(0)}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.running = append(t.running, f)
+	f := timedFlush{now, t.appended.Swap(0)}
+	t.running, t.untold = append(t.running, f), t.untold+f.bytes
 	return f
 }
 
@@ -71,6 +73,14 @@ func (t *flushTimer) take(now time.Time) (l FlushLatency) {
 	return l
 }
 
+func (t *flushTimer) takeAppended() (bytes int64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	appended := t.appended.Load()
+	bytes, t.untold = t.untold+appended, -appended
+	return bytes
+}
+
 func (l FlushLatency) max(m FlushLatency) FlushLatency {
 	return FlushLatency{max(l.Typical, m.Typical), max(l.Longest, m.Longest)}
 }
@@ -90,4 +100,12 @@ func (m *Manager) TakeFlushLatency() (l FlushLatency) {
 		}
 	}
 	return l
+}
+
+// TakeAppended returns the bytes that all logs have got since the last call. It does no I/O.
+func (m *Manager) TakeAppended() (bytes int64) {
+	for _, d := range m.dirs {
+		bytes += d.flushes.takeAppended()
+	}
+	return bytes
 }

@@ -32,3 +32,15 @@ func TestFlushLatency(t *testing.T) {
 	now = now.Add(3 * time.Second)
 	want("one that hangs", 3*time.Second, 3*time.Second)
 }
+
+func TestAppendedBytesAreToldOnce(t *testing.T) {
+	var timer flushTimer
+	timer.appended.Add(1)
+	first := timer.takeAppended()
+	timer.appended.Add(10)
+	timer.begin(time.Unix(0, 0))
+	timer.appended.Add(100)
+	if second, third := timer.takeAppended(), timer.takeAppended(); first != 1 || second != 110 || third != 0 {
+		t.Errorf("got %d, %d and %d", first, second, third)
+	}
+}
