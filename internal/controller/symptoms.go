@@ -25,6 +25,10 @@ const (
 	silentTime = 2 * time.Second
 	// excuse is a delay inside a broker that explains why records do not pass.
 	excuse = 400 * time.Millisecond
+	// peakMemory spans the gaps between the stalls of a disk that answers in bursts.
+	peakMemory = 5 * time.Second
+	// flushesPerChange is how many a change of the metadata may need, such as a new topic.
+	flushesPerChange = 100
 	// A broker flaps with flapPoints: 1 for a pause, 2 for a lost session. They end after flapMemory without any.
 	flapPoints = 4
 	flapMemory = 2 * time.Minute
@@ -44,6 +48,8 @@ type symptoms struct {
 	slowSince, slowAt time.Duration
 	// load is a moving average of the bytes between two heartbeats.
 	load int64
+	// longest is the longest flush of about the last peakMemory, reported at longestAt.
+	longest, longestAt time.Duration
 	// excused is the last time at which the broker had a reason of its own to hold up records.
 	excused time.Duration
 	// expired is set from the end of a session until the next heartbeat.
@@ -62,6 +68,9 @@ func (c cluster) note(broker int32, status protocol.BrokerStatus, now time.Durat
 	s.noteFlaps(paused, now)
 	s.status, s.heard = status, max(now, 1)
 	s.load += (status.Appended - s.load) / 4
+	if status.LongestFlush >= s.longest || now-s.longestAt > peakMemory {
+		s.longest, s.longestAt = status.LongestFlush, now
+	}
 	if paused || status.Full || max(status.LongestFlush, status.MetadataLag) >= excuse {
 		s.excused = now
 	}
@@ -134,14 +143,13 @@ func (s *symptoms) suspect() bool {
 
 // diagnose returns the brokers that show a sickness now. known tells those that did a moment ago.
 func (c cluster) diagnose(now time.Duration, known func(broker int32) bool) map[int32]metadata.Cause {
-	lagging := c.minority(func(s *symptoms) bool { return s.current(now) && s.status.MetadataLag >= excuse })
 	flapping := c.minority(func(s *symptoms) bool { return s.flaps > 0 && now-s.flapped < calmTime })
 	found := map[int32]metadata.Cause{}
 	for id, s := range c {
 		switch {
 		case s.slow >= slowReports && s.slowAt-s.slowSince >= slowTime && now-s.slowAt <= s.reportAge:
 			found[id] = metadata.SlowDisk
-		case lagging && s.current(now) && s.status.Stale:
+		case s.current(now) && s.status.Stale && c.fewLag(s.status.MetadataLag, now):
 			found[id] = metadata.StaleMetadata
 		case flapping && s.flaps >= flapPoints && now-s.flapped <= s.reportAge:
 			found[id] = metadata.Flapping
@@ -154,6 +162,13 @@ func (c cluster) diagnose(now time.Duration, known func(broker int32) bool) map[
 		}
 	}
 	return found
+}
+
+// fewLag tells whether most brokers keep up with the metadata, on disks that would not explain a lag.
+func (c cluster) fewLag(lag, now time.Duration) bool {
+	return c.minority(func(s *symptoms) bool {
+		return s.current(now) && (s.status.MetadataLag >= excuse || s.longest >= excuse && flushesPerChange*s.longest >= lag)
+	})
 }
 
 // minority tells whether at most half of the brokers have a symptom.

@@ -57,13 +57,14 @@ func TestDiagnosisIsByComparison(t *testing.T) {
 		"now and then": {func(round int32) status {
 			return flush(time.Duration(round%3)*time.Second + 1)(0)
 		}, quick, metadata.Healthy},
-		"only its probes": {func(int32) status { return status{Probe: time.Minute} }, quick, metadata.Healthy},
-		"stale":           {stale, quick, metadata.StaleMetadata},
-		"all stale":       {stale, stale, metadata.Healthy},
-		"pausing":         {pausing, quick, metadata.Flapping},
-		"all pausing":     {pausing, pausing, metadata.Healthy},
-		"silent":          {quick, waitsFor1, metadata.Unreachable},
-		"silent and full": {func(int32) status { return status{Full: true} }, waitsFor1, metadata.Healthy},
+		"only its probes":            {func(int32) status { return status{Probe: time.Minute} }, quick, metadata.Healthy},
+		"stale":                      {stale, quick, metadata.StaleMetadata},
+		"all stale":                  {stale, stale, metadata.Healthy},
+		"stale, and all disks stall": {stale, func(round int32) status { return flush(time.Duration((round+1)%2) * 10 * time.Second)(0) }, metadata.Healthy},
+		"pausing":                    {pausing, quick, metadata.Flapping},
+		"all pausing":                {pausing, pausing, metadata.Healthy},
+		"silent":                     {quick, waitsFor1, metadata.Unreachable},
+		"silent and full":            {func(int32) status { return status{Full: true} }, waitsFor1, metadata.Healthy},
 	} {
 		c := cluster{1: {reportAge: time.Second}, 2: {reportAge: time.Second}, 3: {reportAge: time.Second}}
 		got := metadata.Healthy
