@@ -88,7 +88,7 @@ func (n *Node) status() []byte {
 		s.Flush, s.LongestFlush = waits.Write, waits.Write
 	}
 	s.Probe = n.probe.take(n.clock.Elapsed())
-	s.Appended = n.storage.TakeAppended()
+	s.Appended, s.Senders = n.storage.TakeAppended(), n.replication.TakeSenders()
 	s.MetadataLag, s.Stale = n.standing.metadataLag()
 	return s.AppendTo(nil)
 }

@@ -50,6 +50,8 @@ type symptoms struct {
 	load int64
 	// longest is the longest flush of about the last peakMemory, reported at longestAt.
 	longest, longestAt time.Duration
+	// received has, for each of status.Senders in the last silentTime, a time after which its bytes arrived.
+	received map[int32]time.Duration
 	// excused is the last time at which the broker had a reason of its own to hold up records.
 	excused time.Duration
 	// expired is set from the end of a session until the next heartbeat.
@@ -66,6 +68,7 @@ func (c cluster) note(broker int32, status protocol.BrokerStatus, now time.Durat
 	s := c[broker]
 	paused := s.heard > 0 && status.Pauses != s.status.Pauses
 	s.noteFlaps(paused, now)
+	s.noteSenders(status.Senders, now)
 	s.status, s.heard = status, max(now, 1)
 	s.load += (status.Appended - s.load) / 4
 	if status.LongestFlush >= s.longest || now-s.longestAt > peakMemory {

@@ -17,6 +17,17 @@ func (l link) has(broker int32) bool { return l.leader == broker || l.follower =
 
 type links []link
 
+// noteSenders is called before heard is set.
+func (s *symptoms) noteSenders(leaders []int32, now time.Duration) {
+	maps.DeleteFunc(s.received, func(_ int32, at time.Duration) bool { return now-at > silentTime })
+	for _, id := range leaders {
+		if s.received == nil {
+			s.received = map[int32]time.Duration{}
+		}
+		s.received[id] = s.heard
+	}
+}
+
 // links returns those between brokers that both report.
 func (c cluster) links(now time.Duration) (all links) {
 	for id, leader := range c {
@@ -27,7 +38,7 @@ func (c cluster) links(now time.Duration) (all links) {
 			}
 			// A follower that has died since its last heartbeat must not inherit partitions.
 			wait := f.Wait - max(0, leader.heard-follower.heard-silentTime/4)
-			all = append(all, link{id, f.Broker, min(wait, now-max(leader.excused, follower.excused))})
+			all = append(all, link{id, f.Broker, min(wait, now-max(leader.excused, follower.excused, follower.received[id]))})
 		}
 	}
 	return all

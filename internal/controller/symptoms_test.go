@@ -64,7 +64,10 @@ func TestDiagnosisIsByComparison(t *testing.T) {
 		"pausing":                    {pausing, quick, metadata.Flapping},
 		"all pausing":                {pausing, pausing, metadata.Healthy},
 		"silent":                     {quick, waitsFor1, metadata.Unreachable},
-		"silent and full":            {func(int32) status { return status{Full: true} }, waitsFor1, metadata.Healthy},
+		"silent and receiving": {func(int32) status { return status{Senders: []int32{2, 3}} }, func(round int32) status {
+			return status{Followers: []protocol.FollowerWait{{Broker: 1, Wait: time.Duration(round) * 500 * time.Millisecond}}}
+		}, metadata.Healthy},
+		"silent and full": {func(int32) status { return status{Full: true} }, waitsFor1, metadata.Healthy},
 	} {
 		c := cluster{1: {reportAge: time.Second}, 2: {reportAge: time.Second}, 3: {reportAge: time.Second}}
 		got := metadata.Healthy

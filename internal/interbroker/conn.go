@@ -15,6 +15,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"net"
+	"sync/atomic"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -73,6 +74,20 @@ func New(nc net.Conn, clientID string) *Conn {
 	c := &Conn{nc: nc, clientID: clientID}
 	c.in.conn = c
 	return c
+}
+
+// CountReads adds the bytes that arrive from now on to received. Call it before the Conn is shared.
+func (c *Conn) CountReads(received *atomic.Int64) { c.nc = countedConn{c.nc, received} }
+
+type countedConn struct {
+	net.Conn
+	received *atomic.Int64
+}
+
+func (c countedConn) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	c.received.Add(int64(n))
+	return n, err
 }
 
 // Negotiate asks for the versions that Request uses from now on.

@@ -30,6 +30,8 @@ type BrokerStatus struct {
 	MetadataLag time.Duration
 	// Followers are those that had records to fetch at the last check.
 	Followers []FollowerWait
+	// Senders are the leaders from which it has got many bytes since the last heartbeat.
+	Senders []int32
 }
 
 // FollowerWait is how long a leader has waited for a follower that took no record.
@@ -53,6 +55,11 @@ func (s *BrokerStatus) AppendTo(dst []byte) []byte {
 	for _, f := range followers {
 		dst = appendDuration(kbin.AppendInt32(dst, f.Broker), f.Wait)
 	}
+	senders := s.Senders[:min(len(s.Senders), maxFollowerWaits)]
+	dst = kbin.AppendArrayLen(dst, len(senders))
+	for _, id := range senders {
+		dst = kbin.AppendInt32(dst, id)
+	}
 	return dst
 }
 
@@ -63,6 +70,9 @@ func ParseBrokerStatus(value []byte) (s BrokerStatus, ok bool) {
 	s.Flush, s.LongestFlush, s.Probe, s.MetadataLag = duration(&r), duration(&r), duration(&r), duration(&r)
 	for count := min(r.ArrayLen(), maxFollowerWaits); count > 0 && r.Ok(); count-- {
 		s.Followers = append(s.Followers, FollowerWait{r.Int32(), duration(&r)})
+	}
+	for count := min(r.ArrayLen(), maxFollowerWaits); count > 0 && r.Ok(); count-- {
+		s.Senders = append(s.Senders, r.Int32())
 	}
 	return s, r.Ok()
 }

@@ -9,7 +9,7 @@ import (
 func TestBrokerStatusIsReadWholeOrNotAtAll(t *testing.T) {
 	want := BrokerStatus{
 		Full: true, Pauses: 3, Appended: 1 << 40, Flush: time.Millisecond, LongestFlush: time.Second, Probe: time.Microsecond, MetadataLag: time.Minute,
-		Followers: []FollowerWait{{2, 0}, {3, time.Second}},
+		Followers: []FollowerWait{{2, 0}, {3, time.Second}}, Senders: []int32{4, 5},
 	}
 	value := want.AppendTo(nil)
 	if got, ok := ParseBrokerStatus(append(value, "a later field"...)); !ok || !reflect.DeepEqual(got, want) {

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"ottla/internal/interbroker"
@@ -43,7 +44,8 @@ type fetcher struct {
 	service    *Service
 	route      route
 	stop       context.CancelFunc
-	partitions int // guarded by service.mu
+	partitions int          // guarded by service.mu
+	received   atomic.Int64 // bytes since Service.TakeSenders
 
 	mu      sync.Mutex
 	changes []change
@@ -111,6 +113,7 @@ func (f *fetcher) connection(ctx context.Context) error {
 		return err
 	}
 	defer conn.Close()
+	conn.CountReads(&f.received)
 	context.AfterFunc(ctx, conn.Close) // once, not for each request
 	for {
 		f.prepare()

@@ -24,6 +24,23 @@ func (s *Service) Waits() Waits {
 	return Waits{}
 }
 
+// senderBytes is more than the empty responses between two heartbeats.
+const senderBytes = 32 << 10
+
+// TakeSenders returns the leaders from which many bytes have arrived since the last call.
+// A leader sees progress only in the next request, and on a saturated link a response takes seconds.
+func (s *Service) TakeSenders() (leaders []int32) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for r, f := range s.fetchers {
+		if f.received.Swap(0) >= senderBytes {
+			leaders = append(leaders, r.leader)
+		}
+	}
+	slices.Sort(leaders)
+	return slices.Compact(leaders)
+}
+
 // silence has, for each follower with records to fetch, the check since which it has taken none.
 //
 // Rejected: a time for each partition. Under overload one may wait long for its turn in a response.
