@@ -190,7 +190,7 @@ func (c *produceCall) appendOne(ctx context.Context, result *protocol.ProduceRes
 	if batch.IsTransactional() && c.request.TransactionalID == nil {
 		return protocol.TransactionalIDAuthorizationFailed
 	}
-	partition, err := c.h.served(topic, p.Index)
+	partition, err := c.h.served(topic, p.Index, c.request.Acks == replica.AcksAll)
 	if err != nil {
 		return err
 	}

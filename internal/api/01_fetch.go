@@ -290,7 +290,7 @@ func absent(err error) bool {
 // topic.
 func (c *fetchCall) locate(want *fetchPartition, img *metadata.Image) (*replica.Partition, error) {
 	if c.version < 13 {
-		return c.h.served(want.topic, want.partition)
+		return c.h.served(want.topic, want.partition, false)
 	}
 	if want.known == "" {
 		topic := img.TopicByID(want.id)
@@ -299,7 +299,7 @@ func (c *fetchCall) locate(want *fetchPartition, img *metadata.Image) (*replica.
 		}
 		want.known = topic.Name
 	}
-	p, err := c.h.served(want.known, want.partition)
+	p, err := c.h.served(want.known, want.partition, false)
 	if err == nil && p.TopicPartition().TopicID != want.id {
 		return nil, storage.ErrTopicID
 	}

@@ -29,7 +29,7 @@ func (h *Handler) metadata(ctx context.Context, r *Request, req *kmsg.MetadataRe
 	if err := checkMetadataTopics(r.Header.Version, req.Topics); err != nil {
 		return failMetadata(req, resp, err), nil
 	}
-	stale := h.staleness() != Current
+	stale := h.staleness() >= Stale
 	if stale && (len(req.Topics) > 0 || wantsAllTopics(r.Header.Version, req.Topics)) {
 		return nil, errStale
 	}

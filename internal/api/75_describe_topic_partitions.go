@@ -19,7 +19,7 @@ import (
 //
 // Describe on the topic.
 func (h *Handler) describeTopicPartitions(_ context.Context, r *Request, req *kmsg.DescribeTopicPartitionsRequest) (kmsg.Response, error) {
-	if h.staleness() != Current {
+	if h.staleness() >= Stale {
 		return nil, errStale
 	}
 	resp := kmsg.NewPtrDescribeTopicPartitionsResponse()

@@ -29,7 +29,7 @@ var sicknesses = map[metadata.Cause]struct{ message, remedy string }{
 
 // sickWarnings names the sick brokers. Each node does, because a sick one may not answer.
 func (n *Node) sickWarnings() (warnings []health.Finding) {
-	if n.staleness() != api.Current {
+	if n.staleness() >= api.Stale {
 		return nil
 	}
 	for b, s := range n.controller.Image().SickBrokers() {
@@ -51,7 +51,7 @@ func (n *Node) sickWarnings() (warnings []health.Finding) {
 
 // staleWarnings names this broker if it is behind a working quorum.
 func (n *Node) staleWarnings() []health.Finding {
-	if _, stale := n.standing.metadataLag(); !stale && n.staleness() == api.Current {
+	if _, stale := n.standing.metadataLag(); !stale && n.staleness() < api.Stale {
 		return nil
 	}
 	return []health.Finding{{

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/api"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/vfs"
@@ -284,7 +285,7 @@ func (r *replicaSet) wantSendsAway(id int32, waiting *client) {
 	r.Helper()
 	r.await("a node that is not ready", func() bool {
 		err := r.nodes[id].Ready()
-		return err != nil && strings.Contains(err.Error(), "behind the metadata") && r.nodes[id].staleness() != 0
+		return err != nil && strings.Contains(err.Error(), "behind the metadata") && r.nodes[id].staleness() >= api.Stale
 	})
 	if _, err := waiting.try(&kmsg.ApiVersionsRequest{}); err == nil {
 		r.Error("an old connection is open")
@@ -339,6 +340,32 @@ func TestBrokerWithoutControllerAsksItsPeersWhetherThereIsAQuorum(t *testing.T) 
 		r.wantSendsAway(leader, waiting)
 		r.net.HealAll()
 		r.await("a ready node", func() bool { return r.nodes[leader].Ready() == nil })
+	})
+}
+
+func TestIsolatedLeaderLetsNoProducerWait(t *testing.T) {
+	t.Parallel()
+	withSickNodes(t, func(t *testing.T, r *replicaSet) {
+		r.place("alone", 1)
+		waiting, begin := r.connect(1), time.Now()
+		for _, other := range []string{"n2", "n3", "n9"} {
+			r.net.Cut("n1", other)
+		}
+		req := produceOf("t", 0, -1, batch(nil, "unacknowledged"))
+		req.Version, req.TimeoutMillis = 9, 30_000
+		if _, err := waiting.try(req); err == nil || time.Since(begin) > 5*time.Second {
+			t.Errorf("a write ended with %v after %v of the bubble's time", err, time.Since(begin))
+		}
+		c := r.connect(1)
+		_, code := c.produce("t", 0, "refused")
+		wantCode(t, "the next write", int16(code), protocol.NotLeaderOrFollower)
+		c.mustProduce("alone", 0, "a")
+		if got, code := c.fetch("t", 0); !slices.Equal(got, r.written) {
+			t.Errorf("it serves %q, %v", got, code)
+		}
+		r.net.HealAll()
+		r.await("the end of the isolation", func() bool { return r.nodes[1].staleness() == api.Current })
+		r.agree(1, 2, 3)
 	})
 }
 

@@ -135,52 +135,78 @@ func (n *Node) listed(img *metadata.Image) bool {
 
 // setStaleness does step 3. Requests that wait for the disk or for followers end with their connections.
 func (n *Node) setStaleness(next api.Staleness) {
-	switch before := api.Staleness(n.standing.staleness.Swap(int32(next))); {
+	before := api.Staleness(n.standing.staleness.Swap(int32(next)))
+	switch {
+	case next == before:
+		return
+	case next == api.Current:
+		n.env.Log.Info("this broker follows the cluster again")
+	case next == api.Isolated:
+		n.env.Log.Warn("this broker reaches no other node; its clients must look for other leaders", "remedy", "check its network, and whether the others run")
 	case next > before:
 		n.env.Log.Warn("this broker is behind the metadata of the cluster, and sends its clients to other brokers", "remedy", staleRemedy)
-		if next == api.Replaced {
-			n.server.CloseClients()
-		}
-	case next == api.Current && before != next:
-		n.env.Log.Info("this broker serves clients again")
+	}
+	if next == api.Replaced || next == api.Isolated {
+		n.server.CloseClients()
 	}
 }
 
 // askPeers does step 2 until ctx is done.
 func (n *Node) askPeers(ctx context.Context) {
-	for xsync.Sleep(ctx, n.static.Metadata.BrokerHeartbeatInterval) {
+	for ctx.Err() == nil {
 		select {
 		case <-ctx.Done():
 			return
 		case <-n.standing.unheard:
 		}
-		next := api.Current
-		if n.unlistedByPeers(ctx) && n.listed(n.controller.Image()) {
-			next = api.Replaced
-		}
-		if int64(n.env.Elapsed()) >= n.sessionEnd.Load() {
+		if next := n.stalenessByPeers(ctx); ctx.Err() == nil && int64(n.env.Elapsed()) >= n.sessionEnd.Load() {
 			n.setStaleness(next)
 		}
+		xsync.Sleep(ctx, n.static.Metadata.BrokerHeartbeatInterval)
 	}
 }
 
-// unlistedByPeers tells whether some broker answers, and none lists this one.
-func (n *Node) unlistedByPeers(ctx context.Context) bool {
+// stalenessByPeers asks a few brokers, and the rest only if none of them answers.
+func (n *Node) stalenessByPeers(ctx context.Context) api.Staleness {
+	img, self := n.controller.Image(), n.static.NodeID
+	peers := slices.DeleteFunc(activeBrokers(img), func(id int32) bool { return id == self })
+	few := min(len(peers), askedPeers)
+	lists := n.brokerLists(ctx, peers[:few])
+	if len(lists) == 0 {
+		lists = n.brokerLists(ctx, peers[few:])
+	}
+	if len(lists) == 0 && len(peers) > 0 && !n.transport.MajorityEnded() {
+		return api.Isolated
+	}
+	next := api.Current
+	for peer, ids := range lists {
+		switch {
+		case slices.Contains(ids, self):
+			return api.Current
+		case slices.Contains(ids, peer) && n.listed(n.controller.Image()): // a stale peer leaves itself out
+			next = api.Replaced
+		}
+	}
+	return next
+}
+
+// brokerLists returns the brokers that each peer lists, if it answers.
+func (n *Node) brokerLists(ctx context.Context, peers []int32) map[int32][]int32 {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	peers := slices.DeleteFunc(activeBrokers(n.controller.Image()), func(id int32) bool { return id == n.static.NodeID })
-	var answered, listed atomic.Bool
+	answers := make([][]int32, len(peers))
 	var requests sync.WaitGroup
-	for _, peer := range peers[:min(len(peers), askedPeers)] {
-		requests.Go(func() {
-			if ids := n.brokersOf(ctx, peer); slices.Contains(ids, peer) { // a stale one leaves itself out
-				answered.Store(true)
-				listed.CompareAndSwap(false, slices.Contains(ids, n.static.NodeID))
-			}
-		})
+	for i, peer := range peers {
+		requests.Go(func() { answers[i] = n.brokersOf(ctx, peer) })
 	}
 	requests.Wait()
-	return answered.Load() && !listed.Load()
+	lists := map[int32][]int32{}
+	for i, ids := range answers {
+		if ids != nil {
+			lists[peers[i]] = ids
+		}
+	}
+	return lists
 }
 
 func (n *Node) brokersOf(ctx context.Context, peer int32) (ids []int32) {
