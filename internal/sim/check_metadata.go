@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"hash/crc32"
 	"slices"
+	"strings"
 
+	"ottla/internal/config"
 	"ottla/internal/metadata"
 	"ottla/internal/raft"
 	"ottla/internal/testkit/workload"
@@ -18,8 +20,8 @@ type metadataChecker struct {
 	hashes  map[int64]uint32 // of the image at an offset
 	leaders map[int32]int32  // of the quorum, by epoch
 	epoch   int32            // the highest key of leaders
-	// thinned is set when a cancelled reassignment leaves one replica that may lead. Kafka
-	// allows that, too. The partition then depends on this node.
+	// thinned is set when a client cancels a reassignment and leaves one replica that may lead.
+	// Kafka allows that, too. The partition then depends on this node.
 	thinned bool
 }
 
@@ -42,7 +44,7 @@ func (c *metadataChecker) applied(m *machine, p *process, img *metadata.Image) {
 	p.image = img
 	if was := c.newest; img.Offset > was.Offset {
 		c.newest = img
-		c.checkChange(metadata.Diff(was, img))
+		c.checkChange(was)
 		if img.Epoch > was.Epoch || c.rand.IntN(10) == 0 {
 			c.checkDurable(img)
 		}
@@ -63,7 +65,8 @@ func hashOf(img *metadata.Image) (hash uint32) {
 }
 
 // checkChange checks and logs the step to the newest image.
-func (c *metadataChecker) checkChange(delta *metadata.Delta) {
+func (c *metadataChecker) checkChange(before *metadata.Image) {
+	delta := metadata.Diff(before, c.newest)
 	c.followRetention(c.newest)
 	for _, b := range delta.Brokers {
 		if b.Old != nil && b.New != nil {
@@ -85,6 +88,7 @@ func (c *metadataChecker) checkChange(delta *metadata.Delta) {
 			c.logf("@%d %v", c.newest.Offset, is)
 			if t.Old != nil && t.Old.Partition(id) != nil {
 				c.checkStep(t.Old.Partition(id), is)
+				c.followMove(before, t.Old.Partition(id), is)
 			}
 		}
 	}
@@ -137,8 +141,6 @@ func (c *metadataChecker) checkStep(was *metadata.Partition, is described) {
 		c.newest.Broker(was.ELR[0]).Epoch == c.newest.Offset {
 		c.lastResort(is, is.Leader)
 	}
-	cancelled := len(was.Adding) > 0 && !slices.Contains(is.Replicas, was.Adding[0])
-	c.thinned = c.thinned || cancelled && len(is.ISR)+len(is.ELR) == 1 && len(was.ISR)+len(was.ELR) > 1
 	for _, id := range is.ISR {
 		if p := c.machines[id-1].process; p != nil && !slices.Contains(was.ISR, id) && len(p.joinedISR) == 0 {
 			p.joinedISR <- struct{}{}
@@ -156,6 +158,26 @@ func (c *metadataChecker) checkStep(was *metadata.Partition, is described) {
 		if happened {
 			c.reach(event)
 		}
+	}
+}
+
+// followMove notes how a reassignment begins or ends. The balancer changes its note in the same batch.
+// Its own cancels excuse nothing.
+func (c *metadataChecker) followMove(before *metadata.Image, was *metadata.Partition, is described) {
+	noted := func(img *metadata.Image) bool {
+		notes, _ := img.Config(metadata.ResourceTopic, is.topic.Name, config.BalanceMoves)
+		return strings.Contains(","+notes, fmt.Sprintf(",%d:", is.ID))
+	}
+	cancelled := len(was.Adding) > 0 && !slices.Contains(is.Replicas, was.Adding[0])
+	switch wasNoted, isNoted := noted(before), noted(c.newest); {
+	case isNoted && !wasNoted:
+		c.reach("balancer-began")
+	case cancelled && wasNoted && !isNoted:
+		c.reach("balancer-cancelled")
+	case cancelled:
+		c.thinned = c.thinned || len(is.ISR)+len(is.ELR) == 1 && len(was.ISR)+len(was.ELR) > 1
+	case wasNoted && len(was.Adding) > 0 && len(is.Adding) == 0:
+		c.reach("balancer-completed")
 	}
 }
 

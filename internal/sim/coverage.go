@@ -26,6 +26,7 @@ var events = []string{
 	"raft-lost", "raft-doubled", "raft-overtaken", "syncfs-held", "only-in-journal", "unclean-election", "older-copy-noticed", "quorum-recovered",
 	"records-expired", "wrong-config-stored",
 	"demoted-slow_disk", "demoted-unreachable", "demoted-flapping", "demoted-stale_metadata", "demotion-ended",
+	"balancer-began", "balancer-replaced-gone", "balancer-evened-out", "balancer-completed", "balancer-cancelled",
 }
 
 // bucketInvariants and bucketEvents are those of runs with a bucket.

@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/objstore"
+	"ottla/internal/placement"
 	"ottla/internal/record"
 	"ottla/internal/sim/plan"
 	"ottla/internal/testkit/memnet"
@@ -284,6 +285,10 @@ func (l logWriter) Write(line []byte) (int, error) {
 		m := l.world.machines[slices.IndexFunc(l.world.machines, func(m *machine) bool { return m.name == l.source })]
 		m.reach("older-copy-noticed")
 		m.check("M2", m.restored, "%s takes its own folder for a copy", m.name)
+	}
+	if bytes.Contains(line, []byte("the balancer moves a partition")) {
+		gone := bytes.Contains(line, []byte(placement.BrokerGone))
+		l.world.reach(map[bool]string{true: "balancer-replaced-gone", false: "balancer-evened-out"}[gone])
 	}
 	if bytes.Contains(line, []byte("cordoned.log.dirs")) {
 		l.world.reach("wrong-config-stored")

@@ -45,6 +45,7 @@ type driver struct {
 	with          []byte
 	profile       plan.Profile
 	bucket        bool
+	balance       bool
 	noLulls       bool
 	mutants       bool
 	txnMutants    bool
@@ -61,6 +62,7 @@ func main() {
 	flag.IntVar(&d.twice, "twice", 0, "run so many of the plans twice, and compare their traces")
 	flag.StringVar(&d.plans, "plans", "", "run the plan files that match this pattern, before the seeds")
 	flag.BoolVar(&d.bucket, "bucket", false, "add a bucket with its faults to the plan of each seed")
+	flag.BoolVar(&d.balance, "balance", false, "turn the balancer on in the plan of each seed, not in one of three")
 	flag.BoolVar(&d.noLulls, "no-lulls", false, "skip the seeds whose plan has a lull")
 	flag.StringVar(&d.mutant, "mutant", "", "enable this mutant")
 	flag.BoolVar(&d.mutants, "mutants", false, "search a failing seed for each mutant, or for that of -mutant")
@@ -175,6 +177,9 @@ func (d *driver) draw(seed uint64) plan.Plan {
 		p.DrawBucket()
 	case d.mutant == "" || d.profile != "":
 		p.DrawProfile(cmp.Or(d.profile, plan.ProfileOf(seed)))
+	}
+	if d.balance || d.mutant == "" && plan.Balances(seed) {
+		p.DrawBalance()
 	}
 	return p
 }
