@@ -26,6 +26,7 @@ import (
 type standing struct {
 	staleness atomic.Int32  // an api.Staleness
 	unheard   chan struct{} // one token, which starts step 2
+	lastWrite atomic.Int64  // replication.Waits.Write of the last status
 
 	mu sync.Mutex
 	// owed was committed at the time since, when published was the broker's offset.
@@ -84,8 +85,9 @@ func (n *Node) status() []byte {
 	s := protocol.BrokerStatus{
 		Full: n.full.Load(), Pauses: n.clock.pauses.Load(), Flush: flush.Typical, LongestFlush: flush.Longest, Followers: waits.Followers,
 	}
-	if flush.Longest == 0 { // it may not get as far as a flush
-		s.Flush, s.LongestFlush = waits.Write, waits.Write
+	// It may not get as far as a flush. Like a flush, a write also counts in the report after its end.
+	if write := max(waits.Write, time.Duration(n.standing.lastWrite.Swap(int64(waits.Write)))); write > flush.Longest {
+		s.Flush, s.LongestFlush = write, write
 	}
 	s.Probe = n.probe.take(n.clock.Elapsed())
 	s.Appended, s.Senders = n.storage.TakeAppended(), n.replication.TakeSenders()
