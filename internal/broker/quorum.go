@@ -202,7 +202,9 @@ func (n *Node) resign() {
 func (n *Node) handOverQuorum(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, n.static.Metadata.ElectionTimeout)
 	defer cancel()
-	n.quorum.Resign(ctx)
+	if n.quorum.Resign(ctx); errors.Is(ctx.Err(), context.DeadlineExceeded) {
+		n.quorum.StepDown()
+	}
 }
 
 func (n *Node) demotes() bool { return n.config.Load().Ottla.Demotion }

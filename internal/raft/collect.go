@@ -196,7 +196,7 @@ func (c *core) collectApply(m *Message) error {
 // that has ended, as the network may: the next leader may have replaced their
 // entries since the last collect, and then their batches are gone.
 func (c *core) collectSend(m *Message) error {
-	if m.GetType() == raftpb.MsgApp && m.GetTerm() < uint64(c.epoch) {
+	if m.GetType() == raftpb.MsgApp && m.GetTerm() < uint64(c.epoch) || c.withholds(m) {
 		return nil
 	}
 	converted, err := c.convert(m)

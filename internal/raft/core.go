@@ -68,6 +68,7 @@ type core struct {
 	now           func() time.Time
 	watch         watch
 	earlyElection earlyElection
+	silentTerm    uint64 // see StepDown
 
 	toSave  []*saveTask
 	toApply []*applyTask

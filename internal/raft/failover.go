@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	etcd "go.etcd.io/raft/v3"
+	"go.etcd.io/raft/v3/raftpb"
 	"go.etcd.io/raft/v3/tracker"
 
 	"ottla/internal/metadata"
@@ -82,6 +83,27 @@ func (c *core) handOver() bool {
 		c.raw.TransferLeader(successor)
 	}
 	return successor != etcd.None
+}
+
+// StepDown is for a leader whose Resign has failed because its entries reach nobody, as with a
+// wrong MTU. If the other voters are a majority, it sends no more heartbeats in this term, so they elect another.
+func (n *Node) StepDown() {
+	n.post(func(c *core) {
+		others := 0
+		c.raw.WithProgress(func(id uint64, _ etcd.ProgressType, pr tracker.Progress) {
+			if id != c.id && !pr.IsLearner && pr.State == tracker.StateReplicate {
+				others++
+			}
+		})
+		if status := c.raw.BasicStatus(); 2*others > len(c.voters.Voters) && status.GetCommit() < c.tip.index {
+			c.silentTerm = c.leads
+		}
+	})
+}
+
+// withholds tells whether StepDown keeps a message from being sent.
+func (c *core) withholds(m *Message) bool {
+	return m.GetType() == raftpb.MsgHeartbeat && m.GetTerm() == c.silentTerm
 }
 
 const (
