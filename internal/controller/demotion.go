@@ -63,6 +63,12 @@ func (h *hold) update(found metadata.Cause, now time.Duration) metadata.Cause {
 	return h.cause
 }
 
+// inherit takes the verdict of an earlier controller. That is no symptom.
+func (h *hold) inherit(cause metadata.Cause, now time.Duration) {
+	h.update(cause, now)
+	h.seen = now - acuteTime
+}
+
 // noteStatus takes the StatusTag of a heartbeat. The caller holds mu.
 func (c *Controller) noteStatus(s *session, req *kmsg.BrokerHeartbeatRequest) {
 	value, _ := protocol.Tag(&req.UnknownTags, protocol.StatusTag)
@@ -100,7 +106,7 @@ func (c *Controller) standing(broker int32) []byte {
 //  3. A demoted broker leaves each ISR that has min.insync.replicas others. So another member
 //     is elected by the usual rules, and an acknowledgement means what it meant.
 //  4. Leaders take it back only while an ISR is too small (replica.Partition.eligible).
-//  5. If it is this node, another voter becomes the controller.
+//  5. If it is this node and still shows symptoms, another voter becomes the controller.
 //
 // Rejected: fencing it. That takes away the partitions that need it, too.
 func (c *Controller) RunDemotions(ctx context.Context) {
@@ -119,7 +125,7 @@ func (c *Controller) RunDemotions(ctx context.Context) {
 				decided = img.Offset
 			}
 		}
-		self := slices.ContainsFunc(verdicts, func(v verdict) bool { return v.broker == c.o.NodeID && v.Demoted })
+		self := slices.ContainsFunc(verdicts, func(v verdict) bool { return v.broker == c.o.NodeID && v.Demoted && v.acute })
 		if now := c.o.Elapsed(); self && c.o.Resign != nil && now-resigned >= calmTime {
 			resigned = now
 			c.o.Resign(ctx)

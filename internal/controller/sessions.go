@@ -62,7 +62,7 @@ func (c *Controller) openSessions(img *metadata.Image) {
 	c.sessions = map[int32]*session{}
 	for b := range img.Brokers() {
 		s := &session{epoch: b.Epoch, registered: b.Epoch, shutdown: -1, offset: -1}
-		s.hold.update(b.Sickness().Cause, c.o.Elapsed())
+		s.hold.inherit(b.Sickness().Cause, c.o.Elapsed())
 		c.sessions[b.ID] = s
 		if !b.Fenced {
 			c.startTimer(b.ID, s)

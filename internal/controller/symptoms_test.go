@@ -100,3 +100,13 @@ func TestHoldsGrowAndAreForgotten(t *testing.T) {
 		t.Errorf("after good health the hold is %v", h.length)
 	}
 }
+
+func TestInheritedHoldIsAcuteOnlyWithASymptom(t *testing.T) {
+	var h hold
+	if h.inherit(metadata.SlowDisk, time.Hour); h.acute(time.Hour) || h.update(metadata.Healthy, time.Hour) != metadata.SlowDisk {
+		t.Errorf("inherited: %+v", h)
+	}
+	if h.update(metadata.SlowDisk, time.Hour); !h.acute(time.Hour) {
+		t.Errorf("after a symptom: %+v", h)
+	}
+}
