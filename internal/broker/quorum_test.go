@@ -17,6 +17,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/api"
 	"ottla/internal/datadir"
 	"ottla/internal/interbroker"
 	"ottla/internal/metadata"
@@ -508,6 +509,9 @@ func TestMinorityChangesNothing(t *testing.T) {
 			c.net.Cut(hostOf(old), hostOf(id))
 			c.net.Cut(hostOf(id), hostOf(old))
 		}
+		early := &kmsg.CreateTopicsRequest{Version: 7, TimeoutMillis: 1000, Topics: []kmsg.CreateTopicsRequestTopic{{Topic: "minority", NumPartitions: 1, ReplicationFactor: 1}}}
+		wantCode(t, "a change before it steps down", ask[*kmsg.CreateTopicsResponse](c.connect(old), 7, early).Topics[0].ErrorCode, protocol.RequestTimedOut)
+		c.await("the closing of its connections", func() bool { return c.nodes[old].staleness() == api.Isolated })
 		wantCode(t, "a change in the minority", int16(c.connect(old).create("minority", 1)), protocol.RequestTimedOut)
 		c.connect(c.others(old)[0]).mustCreate("majority", 1)
 		c.net.HealAll()

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -38,6 +39,7 @@ func (r *replicaSet) offer() {
 		_, _ = r.connect(leader).try(offered) // a stale broker closes the connection
 	}
 	time.Sleep(100 * time.Millisecond)
+	synctest.Wait()
 }
 
 // offerUntil returns how long it took under load until a broker had a sickness.
@@ -323,14 +325,11 @@ func TestBrokerBehindTheMetadataIsNotElectedAndSendsClientsAway(t *testing.T) {
 func TestBrokerWithoutControllerAsksItsPeersWhetherThereIsAQuorum(t *testing.T) {
 	t.Parallel()
 	withSickNodes(t, func(_ *testing.T, r *replicaSet) {
-		r.net.Isolate("n9")
-		time.Sleep(500 * time.Millisecond)
 		r.powerOff(9)
 		time.Sleep(20 * time.Second)
 		r.world(1).must(r.nodes[1].Ready())
 		r.connect(1).mustProduce("t", 0, "without a quorum")
 
-		r.net.HealAll()
 		r.start(9)
 		r.settle()
 		r.awaitISR(1, 2, 3)
