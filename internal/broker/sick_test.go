@@ -125,6 +125,20 @@ func TestDemotionLastsAsLongAsTheSicknessAndEndsWithARestart(t *testing.T) {
 	})
 }
 
+func TestDemotedBrokerThatWasKilledStartsHealthy(t *testing.T) {
+	t.Parallel()
+	withSickNodes(t, func(_ *testing.T, r *replicaSet) {
+		r.world(3).faults.Add(slowFlushes)
+		r.offerUntil(3, demotedFor(metadata.SlowDisk))
+		r.kill(3)
+		for range 50 { // its leader waits for it
+			r.offer()
+		}
+		r.start(3)
+		r.wantAllHealthy(5 * time.Second)
+	})
+}
+
 func TestNobodyIsDemotedIfAllAreSlow(t *testing.T) {
 	t.Parallel()
 	for _, delay := range []time.Duration{300 * time.Millisecond, 3 * time.Second} {

@@ -67,6 +67,7 @@ type cluster map[int32]*symptoms
 func (c cluster) note(broker int32, status protocol.BrokerStatus, now time.Duration) (seemsSlow bool) {
 	s := c[broker]
 	paused := s.heard > 0 && status.Pauses != s.status.Pauses
+	arrived := s.heard == 0 || s.expired // leaders have waited for it before that
 	s.noteFlaps(paused, now)
 	s.noteSenders(status.Senders, now)
 	s.status, s.heard = status, max(now, 1)
@@ -74,7 +75,7 @@ func (c cluster) note(broker int32, status protocol.BrokerStatus, now time.Durat
 	if status.LongestFlush >= s.longest || now-s.longestAt > peakMemory {
 		s.longest, s.longestAt = status.LongestFlush, now
 	}
-	if paused || status.Full || max(status.LongestFlush, status.MetadataLag) >= excuse {
+	if arrived || paused || status.Full || max(status.LongestFlush, status.MetadataLag) >= excuse {
 		s.excused = now
 	}
 	switch {

@@ -90,9 +90,9 @@ func TestDiagnosisIsByComparison(t *testing.T) {
 func TestHoldsGrowAndAreForgotten(t *testing.T) {
 	var h hold
 	now := time.Hour
-	for _, want := range []time.Duration{30, 60, 120, 240, 480, 900, 900} {
+	for _, want := range []int{30, 60, 120, 240, 480, 900, 900} {
 		h.update(metadata.Flapping, now)
-		if now += want * time.Second; h.update(metadata.Healthy, now-1) == metadata.Healthy || h.update(metadata.Healthy, now) != metadata.Healthy {
+		if now += time.Duration(want) * time.Second; h.update(metadata.Healthy, now-1) == metadata.Healthy || h.update(metadata.Healthy, now) != metadata.Healthy {
 			t.Fatalf("the hold is %v, want %d s", h.length, want)
 		}
 	}

@@ -15,6 +15,8 @@ type followerState struct {
 	// awaited is the number of calls of Check for which the high watermark still
 	// waits for this replica outside the ISR.
 	awaited int8
+	// connection is Position.Connection of its last fetch.
+	connection uint32
 	// brokerEpoch, offset and logStart are from its last fetch; -1 before it.
 	brokerEpoch, offset, logStart int64
 	// leaderEnd is the leader's log end at that fetch, outside the ISR only.
@@ -51,6 +53,8 @@ type Position struct {
 	Offset int64
 	// LogStart is durable in every mode.
 	LogStart int64
+	// Connection is the leader's number for the one that has told it, from 1.
+	Connection uint32
 }
 
 // Member is one registration of a broker.
@@ -75,7 +79,7 @@ func (p *Partition) ReplicaFetched(from Member, at Position) error {
 	// session must then repeat its position.
 	tell := at.Offset < r.offset
 	moved := at.Offset > r.offset
-	r.brokerEpoch, r.offset, r.logStart = from.Epoch, at.Offset, at.LogStart
+	r.brokerEpoch, r.offset, r.logStart, r.connection = from.Epoch, at.Offset, at.LogStart, at.Connection
 	if !r.inSync {
 		p.approach(r, moved)
 	}

@@ -5,11 +5,17 @@ import (
 	"time"
 )
 
+// Fetcher is one connection of a follower. Connection is 0 before its first fetch of a partition.
+type Fetcher struct {
+	Broker     int32
+	Connection uint32
+}
+
 // Progress is called before each Check. It returns how long a write has made no progress. A leader
 // calls note for each follower that has moved since the last call, or that it waits for.
 //
 // Outside the ISR only a sick follower counts, as a sign that it still is. Others may be throttled.
-func (p *Partition) Progress(now time.Duration, note func(follower int32, moved bool)) (writeStalled time.Duration) {
+func (p *Partition) Progress(now time.Duration, note func(follower Fetcher, moved bool)) (writeStalled time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed != nil {
@@ -26,7 +32,7 @@ func (p *Partition) Progress(now time.Duration, note func(follower int32, moved 
 		r := &p.followers[i]
 		moved, awaited := r.offset != r.checked, r.inSync && p.hw.Load() < end
 		if r.checked = r.offset; moved || r.offset < end && (awaited || p.leftBehind(r.id)) {
-			note(r.id, moved)
+			note(Fetcher{r.id, r.connection}, moved)
 		}
 	}
 	return writeStalled

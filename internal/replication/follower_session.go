@@ -26,7 +26,8 @@ type Followers struct {
 	// Produced counts the bytes from this node's producers. It may be nil.
 	Produced *metrics.Counter
 
-	partitions atomic.Int64 // in all sessions; at most maxFollowed
+	partitions  atomic.Int64 // in all sessions; at most maxFollowed
+	connections atomic.Uint32
 }
 
 const (
@@ -66,20 +67,21 @@ type FollowerSession struct {
 	// busy is held from a request until Release.
 	busy xsync.Mutex
 
-	from      replica.Member
-	id, epoch int32 // id 0: no session
-	index     map[key]*Followed
-	slots     []*Followed // by their index in the waiter
-	free      []int       // slots that are nil
-	queue     []*Followed
-	dropped   map[key]bool // ended by the last response
-	waiter    *replica.Waiter
-	elected   <-chan struct{}
-	maxWait   time.Duration // limits the next wait
-	timer     *time.Timer
-	sharing   int   // the number of further requests with step 6
-	produced  int64 // Followers.Produced at the last request
-	loader    loader
+	from       replica.Member
+	connection uint32
+	id, epoch  int32 // id 0: no session
+	index      map[key]*Followed
+	slots      []*Followed // by their index in the waiter
+	free       []int       // slots that are nil
+	queue      []*Followed
+	dropped    map[key]bool // ended by the last response
+	waiter     *replica.Waiter
+	elected    <-chan struct{}
+	maxWait    time.Duration // limits the next wait
+	timer      *time.Timer
+	sharing    int   // the number of further requests with step 6
+	produced   int64 // Followers.Produced at the last request
+	loader     loader
 
 	// The current request.
 	maxBytes, bytes int
@@ -143,7 +145,7 @@ func (f *Followed) TakeNews() bool {
 // NewSession returns the session for one connection.
 func (fs *Followers) NewSession() *FollowerSession {
 	s := &FollowerSession{
-		shared: fs, index: map[key]*Followed{}, waiter: replica.NewWaiter(),
+		shared: fs, index: map[key]*Followed{}, waiter: replica.NewWaiter(), connection: fs.connections.Add(1),
 		elected: fs.Replicas.Elected(), maxWait: minWait, timer: time.NewTimer(0),
 	}
 	s.waiter.Lazy.Store(!fs.Config().Replication.RackAware)
@@ -223,7 +225,9 @@ func (s *FollowerSession) update(req *protocol.FetchRequest) {
 				f = &Followed{key: k, loadedAt: -1, toldHighWatermark: -1, toldLogStart: -1}
 				f.Err = s.add(f)
 			}
-			f.at = replica.Position{LeaderEpoch: p.CurrentLeaderEpoch, LastEpoch: p.LastFetchedEpoch, Offset: p.FetchOffset, LogStart: p.LogStartOffset}
+			f.at = replica.Position{
+				LeaderEpoch: p.CurrentLeaderEpoch, LastEpoch: p.LastFetchedEpoch, Offset: p.FetchOffset, LogStart: p.LogStartOffset, Connection: s.connection,
+			}
 			f.maxBytes = int(p.MaxBytes)
 			s.enqueue(f)
 		}

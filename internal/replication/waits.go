@@ -32,19 +32,24 @@ const senderBytes = 32 << 10
 func (s *Service) TakeSenders() (leaders []int32) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	stalled := map[int32]bool{} // one connection must not speak for another
 	for r, f := range s.fetchers {
-		if f.received.Swap(0) >= senderBytes {
+		if bytes := f.received.Swap(0); bytes >= senderBytes {
 			leaders = append(leaders, r.leader)
+		} else if bytes == 0 {
+			stalled[r.leader] = true
 		}
 	}
+	leaders = slices.DeleteFunc(leaders, func(id int32) bool { return stalled[id] })
 	slices.Sort(leaders)
 	return slices.Compact(leaders)
 }
 
-// silence has, for each follower with records to fetch, the check since which it has taken none.
+// silence has, for each connection of a follower with records to fetch, the check since which it has
+// taken none. A lost packet stalls only its own connection.
 //
 // Rejected: a time for each partition. Under overload one may wait long for its turn in a response.
-type silence map[int32]time.Duration
+type silence map[replica.Fetcher]time.Duration
 
 // observe takes the partitions of a check, and returns the state for the next one.
 // grace is the time for which a healthy follower may leave records unfetched.
@@ -52,19 +57,26 @@ func (before silence) observe(partitions []*replica.Partition, now, grace time.D
 	if len(partitions) == 0 {
 		return nil, w
 	}
-	next = silence{}
-	note := func(follower int32, moved bool) {
-		since, known := before[follower]
+	next, movers := silence{}, map[int32]bool{}
+	note := func(f replica.Fetcher, moved bool) {
+		since, known := before[f]
 		if moved || !known {
 			since = now
 		}
-		next[follower] = max(next[follower], since)
+		next[f], movers[f.Broker] = max(next[f], since), movers[f.Broker] || moved
 	}
 	for _, p := range partitions {
 		w.Write = max(w.Write, p.Progress(now, note))
 	}
-	for _, id := range slices.Sorted(maps.Keys(next)) {
-		w.Followers = append(w.Followers, protocol.FollowerWait{Broker: id, Wait: max(0, now-next[id]-grace)})
+	waits := map[int32]time.Duration{}
+	for f := range next {
+		if f.Connection == 0 && movers[f.Broker] { // it may be any of them
+			next[f] = now
+		}
+		waits[f.Broker] = max(waits[f.Broker], now-next[f]-grace)
+	}
+	for _, id := range slices.Sorted(maps.Keys(waits)) {
+		w.Followers = append(w.Followers, protocol.FollowerWait{Broker: id, Wait: waits[id]})
 	}
 	return next, w
 }
