@@ -24,6 +24,7 @@ var sicknesses = map[metadata.Cause]struct{ message, remedy string }{
 		"broker %d stands still or loses its session again and again",
 		"check its CPU limit, swapping, the load of its host and its connection to the active controller",
 	},
+	metadata.StalledDisk:   {"the disk of broker %d does not respond", "check the volume and the kernel's log; the broker continues when the disk does"},
 	metadata.StaleMetadata: {"broker %d does not apply the metadata of the cluster", staleRemedy},
 }
 

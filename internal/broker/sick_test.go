@@ -175,6 +175,25 @@ func TestIdleDisksAreProbedBeforeABusyOneIsBlamed(t *testing.T) {
 	}
 }
 
+func TestHealthNamesEachOfSeveralStalledDisks(t *testing.T) {
+	t.Parallel()
+	withSickNodes(t, func(_ *testing.T, r *replicaSet) {
+		thaw := make(chan struct{})
+		for _, id := range []int32{1, 2} {
+			r.world(id).faults.Add(vfs.Rule{Op: vfs.OpSyncFS, Hook: func(vfs.Event) { <-thaw }})
+		}
+		r.offer()
+		r.await("two verdicts", func() bool {
+			return r.sickness(1).Cause == metadata.StalledDisk && r.sickness(2).Cause == metadata.StalledDisk
+		})
+		r.wantHealthNames(3, "the disk of broker 1 does not respond; it is fenced")
+		r.wantHealthNames(3, "the disk of broker 2 does not respond; it is fenced")
+		close(thaw)
+		r.awaitISR(1, 2, 3)
+		r.await("the end of both", func() bool { return r.sickness(1).Cause+r.sickness(2).Cause == metadata.Healthy })
+	})
+}
+
 func TestDemotedBrokerServesThePartitionsThatNeedIt(t *testing.T) {
 	t.Parallel()
 	withSickNodes(t, func(t *testing.T, r *replicaSet) {

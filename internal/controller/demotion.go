@@ -65,8 +65,10 @@ func (h *hold) update(found metadata.Cause, now time.Duration) metadata.Cause {
 
 // inherit takes the verdict of an earlier controller. That is no symptom.
 func (h *hold) inherit(cause metadata.Cause, now time.Duration) {
-	h.update(cause, now)
-	h.seen = now - acuteTime
+	if cause != metadata.StalledDisk { // that has no hold
+		h.update(cause, now)
+		h.seen = now - acuteTime
+	}
 }
 
 // noteStatus takes the StatusTag of a heartbeat. The caller holds mu.
@@ -80,7 +82,8 @@ func (c *Controller) noteStatus(s *session, req *kmsg.BrokerHeartbeatRequest) {
 	if now := c.o.Elapsed(); c.symptoms.note(req.BrokerID, status, now) {
 		c.probeUntil = now + s.symptoms.reportAge
 	}
-	if s.symptoms.suspect() || s.hold.cause != metadata.Healthy {
+	s.symptoms.stalled = req.WantFence
+	if s.symptoms.suspect() || s.hold.cause != metadata.Healthy || c.Image().Broker(req.BrokerID).Sickness().Cause != metadata.Healthy {
 		xsync.Signal(c.suspected)
 	}
 }
@@ -163,7 +166,9 @@ func (c *Controller) verdicts(img *metadata.Image) (verdicts []verdict) {
 		if v.Cause = s.hold.cause; s.symptoms.current(now) {
 			v.Cause = s.hold.update(found[b.ID], now)
 		}
-		v.acute = s.hold.acute(now)
+		if v.acute = s.hold.acute(now); v.Cause == metadata.Healthy && s.symptoms.stalled {
+			v.Cause = metadata.StalledDisk
+		}
 		verdicts = append(verdicts, v)
 	}
 	chooseDemoted(img, verdicts, allowed)
@@ -176,7 +181,8 @@ func chooseDemoted(img *metadata.Image, verdicts []verdict, allowed int) {
 	for _, turn := range []struct{ acute, already bool }{{true, true}, {true, false}, {false, true}, {false, false}} {
 		for i := range verdicts {
 			v := &verdicts[i]
-			if v.Cause != metadata.Healthy && allowed > 0 && v.acute == turn.acute && img.Broker(v.broker).Sickness().Demoted == turn.already {
+			held := v.Cause != metadata.Healthy && v.Cause != metadata.StalledDisk
+			if held && allowed > 0 && v.acute == turn.acute && img.Broker(v.broker).Sickness().Demoted == turn.already {
 				v.Demoted, allowed = true, allowed-1
 			}
 		}

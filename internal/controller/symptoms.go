@@ -54,6 +54,8 @@ type symptoms struct {
 	received map[int32]time.Duration
 	// excused is the last time at which the broker had a reason of its own to hold up records.
 	excused time.Duration
+	// stalled is set while it asks to be fenced.
+	stalled bool
 	// expired is set from the end of a session until the next heartbeat.
 	expired bool
 	flaps   int
@@ -142,7 +144,7 @@ func (c cluster) peerFlush(broker int32, now time.Duration) time.Duration {
 // suspect tells whether the last report is worth a diagnosis.
 func (s *symptoms) suspect() bool {
 	silent := func(f protocol.FollowerWait) bool { return f.Wait >= silentTime }
-	return s.slow > 0 || s.status.Stale || s.flaps >= flapPoints || slices.ContainsFunc(s.status.Followers, silent)
+	return s.stalled || s.slow > 0 || s.status.Stale || s.flaps >= flapPoints || slices.ContainsFunc(s.status.Followers, silent)
 }
 
 // diagnose returns the brokers that show a sickness now. known tells those that did a moment ago.

@@ -19,11 +19,13 @@ const (
 	Flapping
 	// StaleMetadata does not apply what the quorum commits.
 	StaleMetadata
+	// StalledDisk has had itself fenced for a disk that does not respond, and is no worse off than others.
+	StalledDisk
 )
 
 // String returns the label of metrics and log lines.
 func (c Cause) String() string {
-	names := [...]string{"healthy", "slow_disk", "unreachable", "flapping", "stale_metadata"}
+	names := [...]string{"healthy", "slow_disk", "unreachable", "flapping", "stale_metadata", "stalled_disk"}
 	if c < 0 || int(c) >= len(names) {
 		return "unknown" // of a later release
 	}
