@@ -47,6 +47,24 @@ func outOfConnections(node int32, u server.Usage) health.Finding {
 	}
 }
 
+// refusalWarnings names the first address that is at its own limit. Other hosts are served.
+func (n *Node) refusalWarnings() []health.Finding {
+	all := n.server.Refusals()
+	if len(all) == 0 {
+		return nil
+	}
+	first := all[0]
+	w := health.Finding{
+		Message: fmt.Sprintf("node %d refuses an address that has all %d connections allowed by %s", n.static.NodeID, first.Max, first.Key),
+		Detail:  first.Address.String(),
+		Remedy:  "stop the client there that leaks connections, or raise " + first.Key,
+	}
+	if len(all) > 1 {
+		w.Detail += fmt.Sprintf(" and %d more", len(all)-1)
+	}
+	return []health.Finding{w}
+}
+
 // connectionsUsed returns the highest ratio of any listener.
 func (n *Node) connectionsUsed() (ratio float64) {
 	for _, u := range n.server.Usage() {

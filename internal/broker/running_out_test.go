@@ -79,6 +79,27 @@ func TestHealthNamesUsedUpConnections(t *testing.T) {
 	})
 }
 
+func TestHealthNamesARefusedAddress(t *testing.T) {
+	t.Parallel()
+	bubble(t, func(t *testing.T, w *world) {
+		n := w.start("max.connections.per.ip=1")
+		w.connect(n)
+		synctest.Wait()
+		if got := n.warnings(); got != nil {
+			t.Errorf("before a refusal: %v", got)
+		}
+		w.connect(n)
+		synctest.Wait()
+		if got := n.warnings(); len(got) != 1 || got[0].RefusesWrites || !strings.HasSuffix(got[0].Message, "all 1 connections allowed by max.connections.per.ip") {
+			t.Errorf("after a refusal: %v", got)
+		}
+		elapse(2 * time.Minute)
+		if got := n.warnings(); got != nil {
+			t.Errorf("later: %v", got)
+		}
+	})
+}
+
 func TestHealthNamesPartitionsBeyondTheirMemory(t *testing.T) {
 	t.Parallel()
 	bubble(t, func(t *testing.T, w *world) {

@@ -42,6 +42,7 @@ func (n *Node) warnings() []health.Finding {
 	return slices.Concat(
 		n.fullDiskWarnings(),
 		n.connectionWarnings(),
+		n.refusalWarnings(),
 		n.memoryWarnings(),
 		n.stalledDiskWarnings(),
 		n.staleWarnings(),

@@ -26,6 +26,8 @@ type limits struct {
 	byListener map[string]int
 	byIP       map[netip.Addr]int
 	extra      []*permit // oldest first
+	// refused has the round of the last refusal, for addresses in byIP.
+	refused map[netip.Addr]int64
 }
 
 // allowance is the configured numbers of connections. Its maps are immutable.
@@ -37,7 +39,7 @@ type allowance struct {
 }
 
 func newLimits() *limits {
-	return &limits{byListener: map[string]int{}, byIP: map[netip.Addr]int{}}
+	return &limits{byListener: map[string]int{}, byIP: map[netip.Addr]int{}, refused: map[netip.Addr]int64{}}
 }
 
 // Reconfigure puts the connection limits of c in force. Open connections stay. An
@@ -109,11 +111,11 @@ func (l *limits) take(from *listener, address netip.Addr, socket io.Closer) (p *
 	p = &permit{from: from, address: address.WithZone(""), socket: socket}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	allowed, special := l.overrides[p.address]
-	if !special {
-		allowed = l.perIP
-	}
+	allowed, _ = l.ofAddress(p.address)
 	if l.byIP[p.address] >= allowed {
+		if allowed > 0 { // 0 shuts an address out on purpose
+			l.refused[p.address] = from.server.tick.Load()
+		}
 		return nil, allowed
 	}
 	l.byIP[p.address]++
@@ -124,6 +126,14 @@ func (l *limits) take(from *listener, address netip.Addr, socket io.Closer) (p *
 		l.extra = append(l.extra, p)
 	}
 	return p, allowed
+}
+
+// ofAddress returns the limit of an address, and the config that sets it.
+func (a *allowance) ofAddress(address netip.Addr) (allowed int, key string) {
+	if allowed, special := a.overrides[address]; special {
+		return allowed, "max.connections.per.ip.overrides"
+	}
+	return a.perIP, "max.connections.per.ip"
 }
 
 func (l *limits) hasRoom(on *listener) bool { return l.total < l.max && !l.listenerFull(on) }
@@ -144,6 +154,7 @@ func (l *limits) give(p *permit) {
 	defer l.mu.Unlock()
 	if l.byIP[p.address]--; l.byIP[p.address] == 0 {
 		delete(l.byIP, p.address)
+		delete(l.refused, p.address)
 	}
 	if !p.regular {
 		l.extra = slices.DeleteFunc(l.extra, func(other *permit) bool { return other == p })

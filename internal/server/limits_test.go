@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -34,8 +35,15 @@ func TestMaxConnectionsPerIP(t *testing.T) {
 			x.connectFrom(ip + ":2000").expectClosed()
 			synctest.Wait()
 			x.expectOne("connection refused", ip+":2000", fmt.Sprintf("max=%d", allowed))
+			named := func(r Refusal) bool { return r.Address.String() == strings.Trim(ip, "[]") && r.Max == allowed }
+			if all := x.server.Refusals(); !slices.ContainsFunc(all, named) {
+				t.Errorf("%s is not among %v", ip, all)
+			}
 			open[0].nc.Close()
 			synctest.Wait()
+			if slices.ContainsFunc(x.server.Refusals(), named) {
+				t.Errorf("%s is named below its limit", ip)
+			}
 			c := x.connectFrom(ip + ":3000")
 			c.echo(2, "again")
 			c.expect(2, "again")

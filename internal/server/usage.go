@@ -2,6 +2,7 @@ package server
 
 import (
 	"net/netip"
+	"slices"
 	"strings"
 	"time"
 )
@@ -70,4 +71,29 @@ func (l *limits) usage(of *listener) Usage {
 		}
 	}
 	return u
+}
+
+// Refusal is an address that has all the connections that Key allows it, and was refused lately.
+type Refusal struct {
+	Address netip.Addr
+	Max     int
+	Key     string
+}
+
+const keepRefusal = time.Minute
+
+// Refusals returns them in the order of their addresses.
+func (s *Server) Refusals() (all []Refusal) {
+	since := s.tick.Load() - s.timing.rounds(keepRefusal)
+	for _, l := range s.limits {
+		l.mu.Lock()
+		for address, round := range l.refused {
+			if allowed, key := l.ofAddress(address); round >= since && l.byIP[address] >= allowed {
+				all = append(all, Refusal{address, allowed, key})
+			}
+		}
+		l.mu.Unlock()
+	}
+	slices.SortStableFunc(all, func(a, b Refusal) int { return a.Address.Compare(b.Address) })
+	return all
 }
