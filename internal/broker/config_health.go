@@ -3,6 +3,7 @@ package broker
 import (
 	"fmt"
 	"regexp"
+	"slices"
 
 	"ottla/internal/config"
 	"ottla/internal/health"
@@ -14,7 +15,8 @@ const maxConfigWarnings = 20
 
 // configWarnings names the settings of this node that are not in force.
 func (n *Node) configWarnings() (warnings []health.Finding) {
-	ignored := n.config.Load().Ignored()
+	cfg := n.config.Load()
+	ignored := slices.Concat(cfg.Ignored(), cfg.Unknown())
 	for _, c := range ignored[:min(len(ignored), maxConfigWarnings)] {
 		w := health.Finding{
 			Message: fmt.Sprintf("a config is not in force on node %d", n.static.NodeID),

@@ -163,8 +163,8 @@ func (a *App) alterConfigs(ctx context.Context, cl *kgo.Client, kind kmsg.Config
 // noteMisspelt warns, because a cluster stores any name for its brokers.
 func (a *App) noteMisspelt(change client.ConfigChange) {
 	for _, name := range slices.Sorted(maps.Keys(change.Set)) {
-		if _, known := config.Lookup(config.ScopeBroker, name); !known && config.DecidedBy(name) != "" {
-			a.Notef("ottla: %s is no key of a broker, so its value has no effect: see 'ottla config list'", name)
+		if reason := config.WhyUnknown(name); reason != "" {
+			a.Notef("ottla: %s", reason)
 		}
 	}
 }

@@ -22,6 +22,37 @@ type Ignored struct {
 // missing settings that would keep data longer.
 func (b *Broker) Ignored() []Ignored { return b.ignored }
 
+// Unknown lists the dynamic configs that begin with "ottla." and are no keys, unless Ignored has
+// them. Other names may be those of Apache Kafka's plugins.
+func (b *Broker) Unknown() (found []Ignored) {
+	for _, source := range dynamicSources {
+		for _, name := range sortedNames(b.stored.at(source)) {
+			if !strings.HasPrefix(name, "ottla.") || slices.ContainsFunc(b.ignored, func(i Ignored) bool { return i.Name == name }) {
+				continue
+			}
+			if reason := WhyUnknown(name); reason != "" {
+				found = append(found, Ignored{Name: name, Source: source, Reason: reason})
+			}
+			if len(found) == maxMisspelt {
+				return found
+			}
+		}
+	}
+	return found
+}
+
+// WhyUnknown says that a name is no key of a broker, and what may be meant. For a key it returns "".
+func WhyUnknown(name string) string {
+	if lookup(ScopeBroker, listenerBase(name)) != nil || isKnown(name) {
+		return ""
+	}
+	hint := resembles(name)
+	if hint == "" && lookup(ScopeTopic, name) != nil {
+		hint = "it configures a topic"
+	}
+	return name + " is no key of a broker, so its value has no effect; " + cmp.Or(hint, "see 'ottla config list'")
+}
+
 // validAlone returns the alterations of one level whose name, type and range are right.
 func (b *Broker) validAlone(changes map[string]string, source Source) (valid map[string]string, ignored []Ignored) {
 	valid = make(map[string]string, len(changes))
