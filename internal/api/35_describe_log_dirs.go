@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/acl"
+	"ottla/internal/health"
 	"ottla/internal/meter"
 	"ottla/internal/protocol"
 	"ottla/internal/replica"
@@ -42,9 +44,14 @@ func (h *Handler) describeLogDirs(_ context.Context, r *Request, req *kmsg.Descr
 		resp.Dirs = append(resp.Dirs, out)
 	}
 	if _, asked := r.privateTag(req, protocol.BucketTag); asked && h.Bucket != nil {
-		text, err := json.Marshal(h.Bucket(func(topic string, partition int32) bool {
+		bucket := h.Bucket(func(topic string, partition int32) bool {
 			return wanted[fetchKey{topic: topic, partition: partition}] && r.Meter.Charge(bucketPartition) == nil
-		}))
+		})
+		bucket.Hidden = h.hiddenReplicas(r)
+		if !slices.ContainsFunc(resp.Dirs, func(d kmsg.DescribeLogDirsResponseDir) bool { return !d.IsCordoned && d.ErrorCode == 0 }) {
+			bucket.Cordoned = []int32{h.Static.NodeID}
+		}
+		text, err := json.Marshal(bucket)
 		if err != nil {
 			return nil, err
 		}
@@ -52,6 +59,28 @@ func (h *Handler) describeLogDirs(_ context.Context, r *Request, req *kmsg.Descr
 		return resp, r.Meter.Charge(len(text))
 	}
 	return resp, nil
+}
+
+// hiddenReplicas counts what Metadata leaves out for this sender.
+func (h *Handler) hiddenReplicas(r *Request) *health.Hidden {
+	hidden := &health.Hidden{Replicas: map[int32]int{}}
+	if h.Authorizer == nil {
+		return hidden
+	}
+	for t := range h.Controller.Image().Topics() {
+		if h.probes(r, acl.Describe, acl.Topic, t.Name) {
+			continue
+		}
+		for p := range t.Partitions() {
+			if p.Leader < 0 || len(p.ISR) < len(p.Replicas) {
+				hidden.OutOfSync++
+			}
+			for _, id := range p.Replicas {
+				hidden.Replicas[id]++
+			}
+		}
+	}
+	return hidden
 }
 
 // bucketPartition is the memory of a health.BucketPartition while it is encoded.

@@ -169,7 +169,7 @@ func (n *Node) healthTopics(img *metadata.Image) (topics []health.Topic) {
 		topic := health.Topic{Name: t.Name, MinISR: int(configs.MinInsyncReplicas), Internal: config.IsInternal(t.Name) || t.Name == cfg.Security.AuditTopic}
 		for p := range t.Partitions() {
 			if slices.Contains(p.Replicas, id) {
-				topic.Partitions = append(topic.Partitions, health.Partition{Leader: p.Leader, Replicas: p.Replicas, ISR: p.ISR, ELR: p.ELR})
+				topic.Partitions = append(topic.Partitions, health.Partition{Index: p.ID, Leader: p.Leader, Replicas: p.Replicas, ISR: p.ISR, ELR: p.ELR, Adding: p.Adding})
 			}
 		}
 		topics = append(topics, topic)

@@ -7,6 +7,9 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/client"
+	"ottla/internal/placement"
 )
 
 func (a *App) brokerDrained(l *link) *cobra.Command {
@@ -27,8 +30,30 @@ func (a *App) brokerDrained(l *link) *cobra.Command {
 						return fmt.Errorf("broker %d still has replicas: run 'ottla broker drain %[1]d --execute', and let it finish", id)
 					}
 				}
+				if err := client.RequireNoneHidden(ctx, cl, ids); err != nil {
+					return err
+				}
+				a.noteAbsent(c, ids)
 				return a.Print(map[string][]int32{"drained": ids}, func(w io.Writer) { fmt.Fprintln(w, "no replica is left") })
 			})
 		},
 	}
+}
+
+// noteAbsent is no error, because a script may ask again after broker remove.
+func (a *App) noteAbsent(c placement.Cluster, ids []int32) {
+	for _, id := range ids {
+		if !brokerIsOnline(c, id) && !brokerHasReplicas(c, id) {
+			a.Notef("No broker %d runs, and no partition names it. Unless it is stopped or removed, check the id.", id)
+		}
+	}
+}
+
+// refuseHidden fails if a broker is known to have replicas that readPlacement does not see.
+func refuseHidden(ctx context.Context, cl *kgo.Client, ids []int32) error {
+	hidden, err := client.DescribeHidden(ctx, cl)
+	if err != nil {
+		return err
+	}
+	return hidden.On(ids...)
 }

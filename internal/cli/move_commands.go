@@ -174,7 +174,13 @@ func (a *App) brokerDrain(l *link) *cobra.Command {
 		Args:    brokerIDArgs(cobra.MinimumNArgs(1), &m.drained),
 		Example: example("ottla broker drain 2 --execute"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			return m.run(cmd, func(c placement.Cluster) ([]placement.Move, error) { return c.Drain(m.drained...) })
+			return m.run(cmd, func(c placement.Cluster) ([]placement.Move, error) {
+				if err := refuseHidden(cmd.Context(), m.client, m.drained); err != nil {
+					return nil, err
+				}
+				a.noteAbsent(c, m.drained)
+				return c.Drain(m.drained...)
+			})
 		},
 	})
 }
@@ -188,6 +194,9 @@ func (a *App) brokerRemove(l *link) *cobra.Command {
 		Example: example("ottla broker remove 2"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			return l.do(cmd, func(ctx context.Context, cl *kgo.Client) error {
+				if err := refuseHidden(ctx, cl, ids); err != nil {
+					return err
+				}
 				switch c, err := readPlacement(ctx, cl); {
 				case err != nil:
 					return err
@@ -217,7 +226,8 @@ func (a *App) clusterReassign(l *link) *cobra.Command {
 		Use:   "reassign [TOPIC:PARTITION=BROKER,…]…",
 		Short: "List, follow and cancel moves of partitions, or move them by hand",
 		Long: "Without arguments, list the partitions that are moving; --throttle changes their speed.\n" +
-			"--wait and --cancel end with the removal of all replication throttles.\n\n" +
+			"--wait and --cancel end with the removal of the throttles of topics and of running brokers.\n" +
+			"Rates that are set for the whole cluster stay.\n\n" +
 			"Arguments or --file give partitions new replicas, the preferred leader first. The file is that of\n" +
 			"kafka-reassign-partitions, or a plan that was printed with --format json." + planGrammar,
 		Args: cobra.ArbitraryArgs,

@@ -27,8 +27,8 @@ const (
 	topicsPerRequest = 500
 )
 
-// CheckHealth tells whether a node, or health.AnyNode, may stop now. Topics that the
-// caller may not describe are not seen.
+// CheckHealth tells whether a node, or health.AnyNode, may stop now. Of the topics that
+// the caller may not describe it knows only health.Hidden.
 func CheckHealth(ctx context.Context, cl *kgo.Client, node int32) (health.Report, error) {
 	c, err := readHealth(ctx, cl)
 	if err != nil {
@@ -39,7 +39,30 @@ func CheckHealth(ctx context.Context, cl *kgo.Client, node int32) (health.Report
 	}
 	c.Bucket = describeBucket(ctx, cl, c.Brokers)
 	c.ExcuseDemoted()
+	if report := c.Check(node); len(report.Problems) == 0 {
+		return report, nil
+	}
+	markMoves(ctx, cl, c)
 	return c.Check(node), nil
+}
+
+// markMoves sets Adding, which Metadata does not name. It changes only the text of a report.
+func markMoves(ctx context.Context, cl *kgo.Client, c *health.Cluster) {
+	ctx, cancel := context.WithTimeout(ctx, bucketTimeout)
+	defer cancel()
+	moves, err := ListMoves(ctx, cl, bucketTimeout)
+	if err != nil {
+		return
+	}
+	adding := map[Partition][]int32{}
+	for _, m := range moves {
+		adding[Partition{Topic: m.Topic, Number: m.Index}] = m.Added()
+	}
+	for _, t := range c.Topics {
+		for i, p := range t.Partitions {
+			t.Partitions[i].Adding = adding[Partition{Topic: t.Name, Number: p.Index}]
+		}
+	}
 }
 
 func readHealth(ctx context.Context, cl *kgo.Client) (*health.Cluster, error) {
@@ -127,7 +150,7 @@ func readTopicHealth(ctx context.Context, broker kmsg.Requestor, id int32, c *he
 	for i, t := range meta.Topics {
 		topic := health.Topic{Name: names[i], MinISR: least[names[i]], Internal: config.IsInternal(names[i]) || names[i] == own[audit]}
 		for _, p := range t.Partitions {
-			state := health.Partition{Leader: p.Leader, Replicas: p.Replicas, ISR: p.ISR, Offline: append(except(p.Replicas, c.Brokers), p.OfflineReplicas...)}
+			state := health.Partition{Index: p.Partition, Leader: p.Leader, Replicas: p.Replicas, ISR: p.ISR, Offline: append(except(p.Replicas, c.Brokers), p.OfflineReplicas...)}
 			if len(p.ISR) < topic.MinISR { // only then is there an ELR, and Metadata does not name it
 				state.ELR = except(p.Replicas, p.ISR)
 			}

@@ -31,8 +31,15 @@ type PlannedMove struct {
 }
 
 // DrainCommand returns the command that replaces the replicas of brokers, in quotes.
-func DrainCommand(brokers []int32) string {
-	words := []string{"'ottla broker drain"}
+func DrainCommand(brokers []int32) string { return brokerCommand("drain", brokers) }
+
+// CordonRemedy says how cordoned brokers take replicas again.
+func CordonRemedy(brokers []int32) string {
+	return "end the cordon of " + Nodes("broker", brokers) + " with " + brokerCommand("add", brokers)
+}
+
+func brokerCommand(verb string, brokers []int32) string {
+	words := []string{"'ottla broker", verb}
 	for _, id := range slices.Sorted(slices.Values(brokers)) {
 		words = append(words, strconv.Itoa(int(id)))
 	}
@@ -41,23 +48,46 @@ func DrainCommand(brokers []int32) string {
 
 // checkGone names the brokers that are down while others could take their replicas.
 func (c *Cluster) checkGone(r *Report) {
-	var down []int32
+	var down, cordoned []int32
+	if c.Bucket != nil {
+		cordoned = c.Bucket.Cordoned
+	}
+	blocked := false
 	for _, t := range c.Topics {
 		for _, p := range t.Partitions {
 			if p.Leader < 0 || len(p.ISR) == len(p.Replicas) || len(c.Brokers) < len(p.Replicas) {
 				continue
 			}
 			for _, id := range p.Replicas {
-				if !slices.Contains(down, id) && !slices.Contains(c.Brokers, id) {
-					down = append(down, id)
+				if !slices.Contains(c.Brokers, id) {
+					blocked = blocked || c.canHold(&p, cordoned) < len(p.Replicas)
+					if !slices.Contains(down, id) {
+						down = append(down, id)
+					}
 				}
 			}
 		}
 	}
-	if len(down) > 0 {
+	switch {
+	case blocked:
+		r.Warnings = append(r.Warnings, Finding{
+			Message: "a cordon keeps other brokers from taking the replicas of " + Nodes("broker", down),
+			Remedy:  "if a broker is gone for good, " + CordonRemedy(cordoned) + ", then run " + DrainCommand(down),
+		})
+	case len(down) > 0:
 		r.Warnings = append(r.Warnings, Finding{
 			Message: "other brokers can take the replicas of " + Nodes("broker", down),
 			Remedy:  "if a broker is gone for good, run " + DrainCommand(down),
 		})
 	}
+}
+
+// canHold counts the brokers that have a replica of the partition or would take one.
+func (c *Cluster) canHold(p *Partition, cordoned []int32) (n int) {
+	for _, id := range c.Brokers {
+		if slices.Contains(p.Replicas, id) || !slices.Contains(cordoned, id) {
+			n++
+		}
+	}
+	return n
 }

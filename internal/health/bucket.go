@@ -20,6 +20,10 @@ type Bucket struct {
 	Warnings []Finding `json:"warnings,omitempty"`
 	// Balance is the last that the broker has heard from the controller, or nil.
 	Balance *Balance `json:"balance,omitempty"`
+	// Hidden is nil from Apache Kafka and earlier releases.
+	Hidden *Hidden `json:"hidden,omitempty"`
+	// Cordoned are the brokers whose log dirs are all cordoned. Each names only itself.
+	Cordoned []int32 `json:"cordoned,omitempty"`
 	// Topics has the tiered topics. Partitions has those that were asked for, by topic.
 	Topics     map[string]BucketUse                  `json:"topics,omitempty"`
 	Partitions map[string]map[int32]*BucketPartition `json:"partitions,omitempty"`
@@ -137,6 +141,7 @@ func (b *Bucket) Add(other *Bucket) {
 		b.Backup = o
 	}
 	b.Points, b.Balance = cmp.Or(b.Points, other.Points), cmp.Or(b.Balance, other.Balance)
+	b.Hidden, b.Cordoned = b.Hidden.merge(other.Hidden), append(b.Cordoned, other.Cordoned...)
 	known := b.Warnings
 	for _, w := range other.Warnings {
 		if !slices.ContainsFunc(known, func(k Finding) bool { return k.Message == w.Message }) {

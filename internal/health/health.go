@@ -65,6 +65,7 @@ func (c *Cluster) Check(node int32) Report {
 		c.checkQuorum(&r, node)
 	}
 	c.checkTopics(&r, node)
+	c.checkHidden(&r, node)
 	if node == AnyNode {
 		c.checkGone(&r)
 	}

@@ -75,19 +75,19 @@ func TestPartitions(t *testing.T) {
 		node   int32
 		want   string
 	}{
-		{Partition{1, all, all, nil, nil}, 2, 1, yes},
-		{Partition{1, all, ids{1, 2}, nil, nil}, 2, 1, `^\[1 partition: too few .* broker 3 \(t\)`},
-		{Partition{1, all, ids{1, 2}, nil, nil}, 2, 3, "too few"},
-		{Partition{1, all, ids{1, 2}, nil, ids{3}}, 2, 3, yes},
-		{Partition{1, all, ids{1, 2}, nil, nil}, 1, 1, yes},
-		{Partition{1, all, ids{1, 2}, nil, nil}, 1, AnyNode, "too few"},
-		{Partition{1, all, ids{1}, ids{2}, ids{2}}, 2, 2, "too few"},
-		{Partition{-1, all, nil, ids{2}, nil}, 2, 3, "no leader"},
-		{Partition{-1, ids{2}, nil, ids{2}, nil}, 1, 3, yes},
-		{Partition{1, ids{1, 4}, ids{1, 4}, nil, nil}, 1, 1, "broker 4"},
-		{Partition{1, ids{1}, ids{1}, nil, nil}, 2, 1, warned + "one replica"},
-		{Partition{1, all, all, nil, nil}, 3, 1, warned + "writes fail"},
-		{Partition{1, all, ids{1, 2}, nil, nil}, 3, 1, "too few"},
+		{Partition{Leader: 1, Replicas: all, ISR: all}, 2, 1, yes},
+		{Partition{Leader: 1, Replicas: all, ISR: ids{1, 2}}, 2, 1, `^\[1 partition: too few .* broker 3 \(t\)`},
+		{Partition{Leader: 1, Replicas: all, ISR: ids{1, 2}}, 2, 3, "too few"},
+		{Partition{Leader: 1, Replicas: all, ISR: ids{1, 2}, Offline: ids{3}}, 2, 3, yes},
+		{Partition{Leader: 1, Replicas: all, ISR: ids{1, 2}}, 1, 1, yes},
+		{Partition{Leader: 1, Replicas: all, ISR: ids{1, 2}}, 1, AnyNode, "too few"},
+		{Partition{Leader: 1, Replicas: all, ISR: ids{1}, ELR: ids{2}, Offline: ids{2}}, 2, 2, "too few"},
+		{Partition{Leader: -1, Replicas: all, ELR: ids{2}}, 2, 3, "no leader"},
+		{Partition{Leader: -1, Replicas: ids{2}, ELR: ids{2}}, 1, 3, yes},
+		{Partition{Leader: 1, Replicas: ids{1, 4}, ISR: ids{1, 4}}, 1, 1, "broker 4"},
+		{Partition{Leader: 1, Replicas: ids{1}, ISR: ids{1}}, 2, 1, warned + "one replica"},
+		{Partition{Leader: 1, Replicas: all, ISR: all}, 3, 1, warned + "writes fail"},
+		{Partition{Leader: 1, Replicas: all, ISR: ids{1, 2}}, 3, 1, "too few"},
 	} {
 		cluster := Cluster{Quorum: quorumOf("vvv"), Brokers: ids{1, 2, 3, 4}, Topics: []Topic{{Name: "t", MinISR: c.minISR, Partitions: []Partition{c.Partition}}}}
 		wantReport(t, c, cluster.Check(c.node), c.want)

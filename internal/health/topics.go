@@ -15,8 +15,11 @@ type Topic struct {
 
 // Partition is the state of a partition's replicas.
 type Partition struct {
+	Index              int32
 	Leader             int32 // -1: none
 	Replicas, ISR, ELR []int32
+	// Adding are the new replicas of a move.
+	Adding []int32
 	// Offline are the replicas whose broker or log dir is down.
 	Offline []int32
 }
@@ -42,6 +45,7 @@ type condition int
 const (
 	leaderless condition = iota
 	outOfSync
+	moving
 	onlyReplica
 	noSpareReplica
 	fewInternalReplicas
@@ -56,6 +60,7 @@ var conditions = [unaffected]struct {
 }{
 	leaderless:          {true, "no leader", "start their brokers with their data; if that is lost, see the plan of 'ottla cluster elect --unclean', then run 'ottla cluster elect --unclean --execute'"},
 	outOfSync:           {true, "too few replicas in sync", ""},
+	moving:              {true, "being moved, with new replicas that are not in sync yet", "'ottla cluster reassign' shows the progress"},
 	onlyReplica:         {false, "one replica, which is offline during a stop and lost with its disk", "with three brokers, run " + addReplicas},
 	noSpareReplica:      {false, "no more replicas than min.insync.replicas, so writes fail during a stop", "add replicas, or lower min.insync.replicas"},
 	fewInternalReplicas: {false, "internal, with fewer than three replicas", "run " + addReplicas},
@@ -104,11 +109,16 @@ func (t *tally) report(r *Report, c condition) {
 	r.Problems = append(r.Problems, f)
 }
 
-func (c *Cluster) checkTopics(r *Report, node int32) {
+func (c *Cluster) running() map[int32]bool {
 	runs := map[int32]bool{}
 	for _, id := range c.Brokers {
 		runs[id] = c.Quorum == nil || c.Quorum.runs(id)
 	}
+	return runs
+}
+
+func (c *Cluster) checkTopics(r *Report, node int32) {
+	runs := c.running()
 	var tallies [unaffected]tally
 	var inSync []int32
 	for _, t := range c.Topics {
@@ -146,10 +156,16 @@ func (t *Topic) condition(p *Partition, inSync []int32, node int32) condition {
 		return unaffected
 	case len(inSync) > t.MinISR && (complete || node != AnyNode):
 		return unaffected
+	case !complete && p.lacksOnlyNewReplicas(inSync):
+		return moving
 	case !complete:
 		return outOfSync
 	case len(p.Replicas) == 1:
 		return onlyReplica
 	}
 	return noSpareReplica
+}
+
+func (p *Partition) lacksOnlyNewReplicas(inSync []int32) bool {
+	return !slices.ContainsFunc(p.Replicas, func(id int32) bool { return !slices.Contains(inSync, id) && !slices.Contains(p.Adding, id) })
 }

@@ -12,6 +12,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
 )
 
 // Cluster is the current assignment.
@@ -229,11 +230,22 @@ func (p *planner) grow(part *partition, replicas int) error {
 	for len(part.on) < replicas {
 		b := p.best(part)
 		if b == nil {
-			return fmt.Errorf("%s [%d] needs %d brokers, and only %d can have it", part.Topic, part.Index, replicas, len(part.on))
+			return fmt.Errorf("%s [%d] needs %d brokers, and only %d can have it%s", part.Topic, part.Index, replicas, len(part.on), p.cordons(part))
 		}
 		part.add(b)
 	}
 	return nil
+}
+
+// cordons names the cordoned brokers that could take a new replica of the partition.
+func (p *planner) cordons(part *partition) string {
+	var text strings.Builder
+	for _, b := range p.online {
+		if b.Cordoned && !slices.Contains(part.Replicas, b.ID) {
+			fmt.Fprintf(&text, "; broker %d is cordoned until 'ottla broker add %[1]d --execute'", b.ID)
+		}
+	}
+	return text.String()
 }
 
 func (p *planner) spread(part *partition) {

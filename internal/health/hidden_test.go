@@ -1,0 +1,45 @@
+package health
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+)
+
+func TestHiddenReplicas(t *testing.T) {
+	for _, c := range []struct {
+		hidden             Hidden
+		node               int32
+		problems, warnings int
+	}{
+		{Hidden{}, AnyNode, 0, 0},
+		{Hidden{Replicas: map[int32]int{1: 1}}, AnyNode, 0, 1},
+		{Hidden{Replicas: map[int32]int{1: 1}}, 1, 1, 0},
+		{Hidden{Replicas: map[int32]int{1: 1}}, 2, 0, 0},
+		{Hidden{Replicas: map[int32]int{3: 1}}, AnyNode, 1, 0},
+		{Hidden{Replicas: map[int32]int{1: 1}, OutOfSync: 1}, AnyNode, 1, 0},
+	} {
+		cluster := Cluster{Brokers: []int32{1, 2}, Bucket: NewBucket()}
+		for _, told := range []*Hidden{nil, {}, &c.hidden, {}, nil} {
+			cluster.Bucket.Add(&Bucket{Hidden: told})
+		}
+		if r := cluster.Check(c.node); len(r.Problems) != c.problems || len(r.Warnings) != c.warnings {
+			t.Errorf("%+v: %v", c, r)
+		}
+	}
+}
+
+func TestReportNamesMovesAndCordons(t *testing.T) {
+	for want, p := range map[string]Partition{
+		"being moved, with new replicas that are not in sync yet, waiting for broker 3": {Replicas: []int32{1, 2, 3}, ISR: []int32{1, 2}, Adding: []int32{3}},
+		"too few replicas in sync, waiting for brokers 2, 3":                            {Replicas: []int32{1, 2, 3}, ISR: []int32{1}, Adding: []int32{3}},
+		"'ottla broker add 3 --execute', then run 'ottla broker drain 4 --execute'":     {Replicas: []int32{1, 2, 4}, ISR: []int32{1, 2}},
+		"other brokers can take the replicas of broker 4":                               {Replicas: []int32{1, 3, 4}, ISR: []int32{1, 3}},
+	} {
+		p.Leader = 1
+		c := Cluster{Brokers: []int32{1, 2, 3}, Bucket: &Bucket{Cordoned: []int32{3}}, Topics: []Topic{{Name: "t", MinISR: 1, Partitions: []Partition{p}}}}
+		if r := c.Check(AnyNode); r.Err() == nil || !strings.Contains(fmt.Sprint(r), want) {
+			t.Errorf("%v, want %s", r, want)
+		}
+	}
+}
