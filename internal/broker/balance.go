@@ -8,7 +8,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ottla/internal/config"
 	"ottla/internal/controller"
 	"ottla/internal/health"
 	"ottla/internal/metadata"
@@ -53,29 +52,34 @@ func (n *Node) startBalancing(ctx context.Context) {
 // reportLoads reports at the controller's pace until ctx is done.
 func (n *Node) reportLoads(ctx context.Context) {
 	var meter trafficMeter
+	off := false
 	for pause := n.config.Load().Balance.Interval; xsync.Sleep(ctx, pause); {
-		answer, err := n.reportLoad(ctx, &meter)
+		answer, err := n.reportLoad(ctx, &meter, off)
 		if err != nil {
 			n.env.Log.Debug("the load is not reported", "error", err)
 		} else {
-			pause = cmp.Or(answer.Interval, n.config.Load().Balance.Interval)
+			pause, off = cmp.Or(answer.Interval, n.config.Load().Balance.Interval), answer.Off
 		}
 		n.balancing.status.Store(answer.Status)
 	}
 }
 
 // reportLoad sends nothing if this is the only broker, or if the controller would not understand it.
-func (n *Node) reportLoad(ctx context.Context, meter *trafficMeter) (answer controller.LoadAnswer, _ error) {
+func (n *Node) reportLoad(ctx context.Context, meter *trafficMeter, empty bool) (answer controller.LoadAnswer, _ error) {
 	img, self := n.controller.Image(), n.static.NodeID
 	to, err := n.router.Controller()
-	if err != nil || n.config.Load().Balance.Mode == config.BalanceOff {
+	if err != nil {
 		return answer, err
 	}
 	if len(slices.Collect(img.Brokers())) < 2 || to != self && !controller.TakesReports(img, to) {
 		return answer, nil
 	}
-	report := controller.LoadReport{Broker: self, Epoch: n.epoch, Disks: n.openDisks(), Replicas: n.replicaLoads(img, meter)}
-	text, err := n.router.Ask(ctx, to, loadReport.ControllerRoute(), report.AppendTo(loadReport.Prefix()))
+	body := loadReport.Prefix()
+	if !empty {
+		report := controller.LoadReport{Broker: self, Epoch: n.epoch, Disks: n.openDisks(), Replicas: n.replicaLoads(img, meter)}
+		body = report.AppendTo(body)
+	}
+	text, err := n.router.Ask(ctx, to, loadReport.ControllerRoute(), body)
 	if err != nil {
 		return answer, err
 	}

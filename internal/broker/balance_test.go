@@ -355,3 +355,25 @@ func TestBalancerOfADedicatedControllerEvensOutTraffic(t *testing.T) {
 		r.awaitLog(9, "leader_traffic")
 	}, "ottla.balance.mode=full", "ottla.balance.interval.ms=100")
 }
+
+func TestOnlyTheControllersModeCounts(t *testing.T) {
+	inBalanced(t, "off", func(t *testing.T, c balanced) {
+		c.own[4] = append(c.own[4], "ottla.balance.mode=off")
+		c.start(4)
+		c.wantNoMove(15)
+		for id := 1; id <= 3; id++ {
+			c.configure(kmsg.ConfigResourceTypeBroker, fmt.Sprint(id), config.BalanceModeKey, "full")
+		}
+		c.awaitEven(1, 2, 3, 4)
+	})
+}
+
+func TestHealthNamesABrokerThatDoesNotReport(t *testing.T) {
+	inBalanced(t, "heal", func(t *testing.T, c balanced) {
+		c.own[4] = append(c.own[4], "ottla.balance.interval.ms=10000") // puts off its first report
+		c.start(4)
+		warned := func() bool { return strings.Contains(c.warnings(1), "no load is reported by broker 4") }
+		c.await("a warning", warned)
+		c.await("the report", func() bool { return !warned() })
+	})
+}

@@ -1,7 +1,6 @@
 package console
 
 import (
-	"fmt"
 	"strings"
 
 	"ottla/internal/client"
@@ -32,7 +31,7 @@ func (c *call) showBalance() error {
 	}
 	c.addTable(t)
 	if more := b.Planned - len(b.Moves); more > 0 {
-		c.addText(fmt.Sprintf("%d more moves follow these.", more))
+		c.addText("%d more moves follow these.", more)
 	}
 	return nil
 }

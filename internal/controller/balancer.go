@@ -23,6 +23,8 @@ const (
 	settleRounds = 2
 	// reportRounds is how long a broker's report counts.
 	reportRounds = 3
+	// silentRounds is how long reports may be missing before health warns.
+	silentRounds = 5
 	// unevenRounds is how long an undisturbed cluster must be uneven. It spans the gaps of a roll.
 	unevenRounds = 10
 	// stalledRounds is how long a new replica may stay the same size.
@@ -84,6 +86,8 @@ type balancerTerm struct {
 	committed bool
 	// unevenSince is when the first of an unbroken series of plans was made.
 	unevenSince time.Duration
+	// heard is when no report was last missing.
+	heard       time.Duration
 	pausedUntil time.Duration
 	pausedFor   string
 	copies      map[copyID]copyProgress
@@ -97,7 +101,7 @@ type round struct {
 	reports map[int32]*received // those that count
 }
 
-func (r *round) rounds(n time.Duration) time.Duration { return n * r.Interval }
+func (r *round) rounds(n int) time.Duration { return time.Duration(n) * r.Interval }
 
 // NewBalancer returns the balancer of a controller. cfg returns the configuration in force.
 func NewBalancer(c *Controller, cfg func() *config.Broker) *Balancer {
@@ -159,14 +163,17 @@ func (b *Balancer) balance(ctx context.Context, r *round) *health.Balance {
 		return nil
 	}
 	if epoch != b.term.epoch {
-		b.term = balancerTerm{epoch: epoch, began: r.now}
+		b.term = balancerTerm{epoch: epoch, began: r.now, heard: r.now}
 	}
 	running := b.supervise(ctx, r)
 	if r.Mode == config.BalanceOff || len(b.brokers) < 2 {
-		b.term.plan, b.term.committed = nil, false
+		b.term.plan, b.term.committed, b.term.heard = nil, false, r.now
 		return &health.Balance{Mode: string(r.Mode), Running: len(running)}
 	}
 	s := b.survey(r, running)
+	if len(without(s.silent, s.changed)) == 0 {
+		b.term.heard = r.now
+	}
 	waiting := b.replan(r, s)
 	if b.term.committed {
 		running = b.begin(ctx, r, running)

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kbin"
 
+	"ottla/internal/config"
 	"ottla/internal/health"
 	"ottla/internal/metadata"
 	"ottla/internal/placement"
@@ -40,6 +41,8 @@ type LoadAnswer struct {
 	// Interval is the pause before the next report.
 	Interval time.Duration   `json:"interval"`
 	Status   *health.Balance `json:"status"`
+	// Off asks for empty reports. Only the mode of the active controller counts.
+	Off bool `json:"off,omitempty"`
 }
 
 // AppendTo encodes the report. A later release may append fields.
@@ -82,23 +85,27 @@ type received struct {
 	copied int64
 }
 
-// Report takes an encoded LoadReport.
+// Report takes an encoded LoadReport. An empty one only asks whether reports are wanted.
 func (b *Balancer) Report(body []byte) (LoadAnswer, error) {
-	report, err := parseLoadReport(body)
-	if err != nil {
+	if _, err := b.c.activeRole(); err != nil {
 		return LoadAnswer{}, err
 	}
-	if _, err := b.c.activeRole(); err != nil {
+	cfg := b.config().Balance
+	if off := cfg.Mode == config.BalanceOff; off || len(body) == 0 {
+		return LoadAnswer{Interval: cfg.Interval, Off: off}, nil
+	}
+	report, err := parseLoadReport(body)
+	if err != nil {
 		return LoadAnswer{}, err
 	}
 	if err := (&view{img: b.c.Image()}).checkBrokerEpoch(report.Broker, report.Epoch); err != nil {
 		return LoadAnswer{}, err
 	}
-	now, interval := b.c.o.Elapsed(), b.config().Balance.Interval
+	now := b.c.o.Elapsed()
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.reports[report.Broker] = &received{LoadReport: report, at: now}
-	return LoadAnswer{interval, b.status}, nil
+	return LoadAnswer{Interval: cfg.Interval, Status: b.status}, nil
 }
 
 // TakesReports tells whether a controller knows LoadReport. A single voter registers only as a broker.

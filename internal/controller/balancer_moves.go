@@ -35,11 +35,11 @@ type note struct {
 }
 
 func (n note) String() string {
-	text := strconv.Itoa(int(n.partition))
+	fields := []string{strconv.Itoa(int(n.partition))}
 	for _, id := range n.target {
-		text += ":" + strconv.Itoa(int(id))
+		fields = append(fields, strconv.Itoa(int(id)))
 	}
-	return text
+	return strings.Join(fields, ":")
 }
 
 func (v *view) notes(topic string) (notes []note) {

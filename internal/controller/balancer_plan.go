@@ -21,7 +21,7 @@ type survey struct {
 	down, gone []int32
 	// changed have just started. foreign cannot report their load, and silent have not.
 	changed, foreign, silent []int32
-	sick, behind             []int32
+	sick, behind, cordoned   []int32
 	// othersMoves counts the reassignments that the balancer has not begun.
 	othersMoves int
 }
@@ -46,6 +46,7 @@ func (b *Balancer) survey(r *round, own []ownMove) *survey {
 		add(&s.foreign, id != r.nodeID && !hasFeature(broker, FeatureBalance))
 		add(&s.silent, r.reports[id] == nil && !sick)
 		add(&s.sick, sick)
+		add(&s.cordoned, allCordoned(broker))
 		add(&s.behind, replicas.Behind > 0)
 	}
 	for t := range r.img.Topics() {
@@ -235,10 +236,17 @@ func (b *Balancer) describe(r *round, s *survey, waiting string, running int) *h
 			"run "+health.DrainCommand(s.gone)+", or set "+config.BalanceModeKey+"=heal")
 	case acts && len(s.foreign) > 0:
 		warn("balancing moves nothing", waiting, "run this release on all brokers, or set "+config.BalanceModeKey+"=advise")
+	case acts && len(s.silent) > 0 && r.now-b.term.heard >= r.rounds(silentRounds):
+		warn("balancing moves nothing, because no load is reported by "+health.Nodes("broker", s.silent), "",
+			"look for 'the load is not reported' in the debug log there, and check its link to the active controller, or restart it")
 	case acts && len(s.gone) > 0 && running+reasons[placement.BrokerGone] == 0:
+		more := "add one"
+		if len(s.cordoned) > 0 {
+			more += ", " + health.CordonRemedy(s.cordoned)
+		}
 		warn("balancing does not replace "+health.Nodes("broker", s.gone),
 			cmp.Or(b.obstacle(r, s), "no other broker has room for the replicas, or their partitions have no leader or opt out"),
-			"start the missing brokers, add one, or run "+health.DrainCommand(s.gone))
+			"start the missing brokers, "+more+", or run "+health.DrainCommand(s.gone))
 	case advises && reasons[placement.LeaderTraffic] == len(plan):
 		if len(s.running) > smallCluster {
 			warn("balancing has a plan to even out the leaders", summary(reasons, 0), "set "+config.BalanceModeKey+"=full")
