@@ -62,6 +62,10 @@ func (d *Delta) UncleanElections() (n int) {
 			if is.Leader == NoLeader || is.Leader == was.Leader {
 				continue
 			}
+			// The last replica of a move joins the ISR, and may be elected, in one change.
+			if moved := len(was.Adding)+len(was.Removing) > 0; moved && !is.Recovering {
+				continue
+			}
 			if !slices.Contains(was.ISR, is.Leader) && !slices.Contains(was.ELR, is.Leader) {
 				n++
 			}

@@ -359,6 +359,9 @@ func TestUncleanElections(t *testing.T) {
 		p.Directories = make([]UUID, 3)
 		return []Message{&TopicRecord{Name: "t", TopicID: topic}, p}
 	}
+	moving, recovering := of(1, []int32{1}, nil), of(3, []int32{3}, nil)
+	moving[1].(*PartitionRecord).AddingReplicas = []int32{3}
+	recovering[1].(*PartitionRecord).LeaderRecoveryState = 1
 	for _, c := range []struct {
 		what          string
 		before, after []Message
@@ -369,6 +372,8 @@ func TestUncleanElections(t *testing.T) {
 		{"in sync", of(1, []int32{1, 2}, nil), of(2, []int32{2}, nil), 0},
 		{"eligible", of(NoLeader, nil, []int32{3}), of(3, []int32{3}, nil), 0},
 		{"unclean", of(NoLeader, []int32{1}, []int32{3}), of(2, []int32{2}, nil), 1},
+		{"moved", moving, of(3, []int32{3}, nil), 0},
+		{"unclean during a move", moving, recovering, 1},
 		{"none", of(1, []int32{1}, nil), of(NoLeader, []int32{1}, nil), 0},
 		{"gone", of(1, []int32{1}, nil), nil, 0},
 	} {
