@@ -140,7 +140,7 @@ func (w *world) startUntilFull(dir string, writes int, set []string) bool {
 	} else if !strings.HasSuffix(err.Error(), "the disk of "+dir+" is full: "+freeSpace+", then start again") {
 		w.Errorf("%s, after %d writes: %v", dir, writes, err)
 	}
-	if log := w.log.String(); errors.Is(err, context.DeadlineExceeded) && (!strings.Contains(log, freeSpace) || strings.Contains(log, raft.RecoveryHint)) {
+	if log := w.log.String(); errors.Is(err, context.DeadlineExceeded) && (!strings.Contains(log, "remedy=free space") || strings.Contains(log, raft.RecoveryHint)) {
 		w.Errorf("%s, after %d writes, a start waits with the wrong advice:\n%s", dir, writes, log)
 	}
 	return reached

@@ -62,7 +62,7 @@ func TestFormsOfFiles(t *testing.T) {
 			c, err := l.security()
 			return err == nil && c.TLS != nil, err
 		}},
-		{"reassignment", `{"version":1,"partitions":[` + "\n" + `{"topic":"t","partition":3,"replicas":[1,2],"log_dirs":["any","any"]}]}`, "[{t 3 [1 2]}]",
+		{"reassignment", `{"version":1,"partitions":[` + "\n" + `{"topic":"t","partition":3,"replicas":[1,2],"log_dirs":["any","any"]}]}`, "[{t 3 [1 2] {0 0 false}}]",
 			func(b []byte) (any, error) { return appWith(b).readReassignment("f", nil) }},
 	} {
 		t.Run(c.name, func(t *testing.T) { textforms.Check(t, c.clean, c.want, c.read) })

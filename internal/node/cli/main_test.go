@@ -24,7 +24,7 @@ func TestAllFlagsTakeUnits(t *testing.T) {
 			var values map[string]string
 			if f.Value.Type() == "duration" {
 				values = map[string]string{"1 day 2h": "26h0m0s", "1w": "168h0m0s", "1.5us": "1.5µs", "0": "0"}
-			} else if strings.HasSuffix(f.Name, "bytes") {
+			} else if strings.HasSuffix(f.Name, "bytes") && f.Value.Type() != "bool" {
 				values = map[string]string{"1.5 KiB": "1536", "2MB": "2000000", "7": "7"}
 			}
 			for text, want := range values {
