@@ -85,6 +85,7 @@ type Node struct {
 	sessionEnd, controllerOffset atomic.Int64
 	standing                     standing
 	probe                        probe
+	slowDisk                     slowDisk
 	// full tells heartbeats, which touch no disk, whether a disk is full.
 	full atomic.Bool
 

@@ -169,8 +169,10 @@ func (n *Node) heartbeat(ctx context.Context, wantShutdown bool) (*kmsg.BrokerHe
 	if ends := n.replicas.LogEnds(maxLogEnds); len(ends) > 0 {
 		req.UnknownTags.Set(protocol.LogEndsTag, protocol.AppendLogEnds(nil, ends))
 	}
+	status := n.status()
+	n.slowDisk.observe(status.Flush, n.clock.Elapsed())
 	if n.hasPeers() {
-		req.UnknownTags.Set(protocol.StatusTag, n.status())
+		req.UnknownTags.Set(protocol.StatusTag, status.AppendTo(nil))
 	}
 	session := n.static.Metadata.BrokerSessionTimeout
 	timeout := session / 2

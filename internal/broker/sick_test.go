@@ -151,6 +151,32 @@ func TestNobodyIsDemotedIfAllAreSlow(t *testing.T) {
 	}
 }
 
+func TestSlowDiskIsNamedWithoutAComparison(t *testing.T) {
+	t.Parallel()
+	withSickNodes(t, func(t *testing.T, r *replicaSet) {
+		named := func() bool {
+			r.offer()
+			return strings.Contains(fmt.Sprint(r.nodes[1].warnings()), "the disk of broker 1 is slow")
+		}
+		for _, id := range allThree {
+			r.world(id).faults.Add(vfs.Rule{Op: vfs.OpSyncFS, Delay: 2 * time.Second, Count: 1})
+		}
+		for range 200 {
+			if named() {
+				t.Fatal("one slow flush is named")
+			}
+		}
+		for _, id := range allThree {
+			r.world(id).faults.Add(slowFlushes)
+		}
+		r.await("the warning", named)
+		for _, id := range allThree {
+			r.world(id).faults.Clear()
+		}
+		r.await("its end", func() bool { return !named() })
+	})
+}
+
 // Only the partition of broker 3 gets records, so nothing but a probe shows that the other disks hang, too.
 func TestIdleDisksAreProbedBeforeABusyOneIsBlamed(t *testing.T) {
 	t.Parallel()

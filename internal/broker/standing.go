@@ -79,8 +79,8 @@ func (s *standing) metadataLag() (lag time.Duration, stale bool) {
 
 func (n *Node) staleness() api.Staleness { return api.Staleness(n.standing.staleness.Load()) }
 
-// status returns the StatusTag of a heartbeat. It does no I/O.
-func (n *Node) status() []byte {
+// status returns what has happened since the last heartbeat. It does no I/O.
+func (n *Node) status() protocol.BrokerStatus {
 	flush, waits := n.storage.TakeFlushLatency(), n.replication.Waits()
 	s := protocol.BrokerStatus{
 		Full: n.full.Load(), Pauses: n.clock.pauses.Load(), Flush: flush.Typical, LongestFlush: flush.Longest, Followers: waits.Followers,
@@ -92,7 +92,7 @@ func (n *Node) status() []byte {
 	s.Probe = n.probe.take(n.clock.Elapsed())
 	s.Appended, s.Senders = n.storage.TakeAppended(), n.replication.TakeSenders()
 	s.MetadataLag, s.Stale = n.standing.metadataLag()
-	return s.AppendTo(nil)
+	return s
 }
 
 // noteStanding does step 1.

@@ -45,6 +45,7 @@ func (n *Node) warnings() []health.Finding {
 		n.refusalWarnings(),
 		n.memoryWarnings(),
 		n.stalledDiskWarnings(),
+		n.slowDiskWarnings(),
 		n.staleWarnings(),
 		n.clockWarnings(),
 		n.configWarnings(),

@@ -193,8 +193,7 @@ func chooseDemoted(img *metadata.Image, verdicts []verdict, allowed int) {
 func (c *Controller) demotionsAllowed(img *metadata.Image) int {
 	brokers := 0
 	for b := range img.Brokers() {
-		reports := slices.ContainsFunc(b.Features, func(f metadata.BrokerFeature) bool { return f.Name == FeatureStatus })
-		if brokers++; !b.Fenced && !reports {
+		if brokers++; !b.Fenced && !hasFeature(b, FeatureStatus) {
 			return 0
 		}
 	}
