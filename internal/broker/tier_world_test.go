@@ -155,10 +155,19 @@ func (r *tierRig) send(n int) {
 // awaitEvicted waits until the leader has evicted its closed segments.
 func (r *tierRig) awaitEvicted() {
 	r.Helper()
+	hasEvicted := func(id int32, below int64) bool {
+		log := r.logOn(id)
+		return log.LocalStartOffset() >= log.SegmentBase(below)
+	}
 	r.await("the eviction of all closed segments", func() bool {
-		log := r.logOn(r.leader())
-		return log.HasEvicted() && log.LocalStartOffset() >= log.SegmentBase(math.MaxInt64)
+		id := r.leader()
+		return r.logOn(id).HasEvicted() && hasEvicted(id, math.MaxInt64)
 	})
+	// Followers evict on their own timer, and one that has a segment would replace a lost object.
+	evicted := r.logOn(r.leader()).LocalStartOffset()
+	for _, id := range r.image().TopicByName("t").Partition(0).ISR {
+		r.await(fmt.Sprint("the eviction on broker ", id), func() bool { return r.nodes[id] == nil || hasEvicted(id, evicted) })
+	}
 }
 
 // coldFetch asks with read_committed for the partitions of a topic, each from its offset.
