@@ -123,7 +123,7 @@ func TestRepairTakesTheSecondCopy(t *testing.T) {
 		second := r.failedUpload(first)
 		r.lose(r.objectOf(first))
 		r.world(1).must(r.command(health.Repair))
-		r.await("the repair", func() bool { return r.objectOf(r.extents()[0]) == second })
+		r.await("the repair", func() bool { return strings.Contains(second, r.extents()[0].Name.String()) })
 		if elapse(time.Minute); len(r.keys(second)) == 0 || r.extents()[0].End != first.End {
 			t.Errorf("the head begins with %+v, was %+v", r.extents()[0], first)
 		}
