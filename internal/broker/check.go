@@ -10,7 +10,7 @@ import (
 
 // checkData is the last step of a start before it writes.
 func (n *Node) checkData(ctx context.Context) error {
-	c, err := datadir.CheckStart(ctx, n.env.FS, n.codecs, n.static)
+	c, err := datadir.CheckStart(ctx, n.env.FS, n.codecs, n.static, datadir.Stopped)
 	if err != nil {
 		return err
 	}

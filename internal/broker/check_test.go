@@ -75,6 +75,9 @@ func (w *world) checkStopped() *datadir.Check {
 func (w *world) wantRefusal(want string, set ...string) {
 	w.Helper()
 	before := w.files()
+	if err := w.checkStart(set...); want != "locked" && (err == nil || !strings.Contains(err.Error(), want)) {
+		w.Errorf("the check of a start found %v, want %q", err, want)
+	}
 	if _, err := w.tryStart(set...); err == nil || !strings.Contains(err.Error(), want) {
 		w.Errorf("the start ended with %v, want %q", err, want)
 	}

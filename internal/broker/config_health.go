@@ -45,6 +45,9 @@ func (n *Node) reportConfigs(ofListeners error) {
 	for _, w := range append(n.configWarnings(), refused...) {
 		n.env.Log.Warn(w.Message, "reason", w.Detail, "remedy", w.Remedy)
 	}
+	for _, name := range n.config.Load().UnusedDynamic() {
+		n.env.Log.Warn("the dynamic config " + name + " has no effect in Ottla")
+	}
 }
 
 // plainName matches what may stand in a command that an operator copies.

@@ -5,7 +5,6 @@ import (
 	"strconv"
 
 	"ottla/internal/config"
-	"ottla/internal/datadir"
 	"ottla/internal/metadata"
 	"ottla/internal/xsync"
 )
@@ -37,11 +36,7 @@ func (n *Node) publish(img *metadata.Image, delta *metadata.Delta) {
 			return
 		}
 		n.caughtUp = true
-		for _, ignored := range datadir.IgnoredIn(img) {
-			if !ignored.UsedWith(n.static) {
-				n.env.Log.Warn("the metadata has "+ignored.What+" that are kept and ignored", "count", ignored.Count, "effect", ignored.Effect)
-			}
-		}
+		n.warnOfIgnored(img)
 		delta = metadata.Diff(metadata.Empty(), img)
 	}
 	if unclean := delta.UncleanElections(); unclean > 0 {

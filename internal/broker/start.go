@@ -52,7 +52,8 @@ func Start(ctx context.Context, cfg *config.Broker, env Env) (*Node, error) {
 	return n, err
 }
 
-func start(ctx context.Context, cfg *config.Broker, env Env) (*Node, error) {
+// newNode returns a node that has opened nothing. Its clock runs until shutdown.
+func newNode(cfg *config.Broker, env Env) *Node {
 	bounded := logs.New(env.Log.Handler(), env.Elapsed)
 	env.Log = slog.New(bounded)
 	n := &Node{
@@ -74,11 +75,15 @@ func start(ctx context.Context, cfg *config.Broker, env Env) (*Node, error) {
 	n.clock = newClock(env.Elapsed, env.Log)
 	n.clock.start()
 	n.wall = wallclock.New(wallclock.Options{Now: env.Now, Elapsed: env.Elapsed, Suspended: env.Suspended, MaxSkew: cfg.Ottla.ClockSkewMax})
+	n.stop, n.stopHeartbeats = func() {}, func() {}
+	n.warnOfUnused()
+	return n
+}
+
+func start(ctx context.Context, cfg *config.Broker, env Env) (*Node, error) {
+	n := newNode(cfg, env)
 	running, stop := context.WithCancel(context.Background())
-	n.stop, n.stopHeartbeats = stop, func() {}
-	for _, warning := range cfg.Warnings {
-		env.Log.Warn(warning)
-	}
+	n.stop = stop
 	secure := func(context.Context) error {
 		if err := n.enforceSecurity(running); err != nil {
 			return err

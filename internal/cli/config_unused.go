@@ -52,8 +52,9 @@ func (a *App) configUnused() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "unused",
 		Short: "Check a node's configuration and list the keys that have no effect",
-		Long: `Check a node's configuration, like serve, and list the keys that Ottla accepts but
-that have no effect.`,
+		Long: `Check the names and values of a node's configuration, and list the keys that Ottla
+accepts but that have no effect. 'ottla serve --check' also checks logins, key
+stores, log dirs and the other nodes.`,
 		Args:    usageArgs(cobra.NoArgs),
 		Example: example("ottla config unused -c server.properties"),
 		RunE: func(*cobra.Command, []string) error {

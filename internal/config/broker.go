@@ -3,7 +3,6 @@ package config
 import (
 	"cmp"
 	"log/slog"
-	"slices"
 	"time"
 )
 
@@ -337,23 +336,11 @@ func (b *Broker) Settings() []Setting {
 		}
 		k := lookup(ScopeBroker, listenerBase(name))
 		row := Setting{Name: name, Value: s.value, Origin: s.origin, Where: s.where, Known: isKnown(name)}
-		row.Used = k != nil && k.Used && (k.Name == name || k.Subject == "TLS" || k.Subject == "SASL" || slices.Contains(listenerLimits, k.Name))
+		row.Used = isUsed(name, s.value)
 		if k == nil || k.Sensitive {
 			row.Value = "[hidden]"
 		}
 		all = append(all, row)
 	}
 	return all
-}
-
-// Unused lists the known keys that were set at the start but that Ottla does
-// not use, sorted. Unknown keys are in Warnings.
-func (b *Broker) Unused() []string {
-	var names []string
-	for _, s := range b.Settings() {
-		if s.Known && !s.Used {
-			names = append(names, s.Name)
-		}
-	}
-	return names
 }

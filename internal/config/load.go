@@ -93,8 +93,8 @@ func Load(s Sources) (*Broker, error) {
 		return nil, fail
 	}
 	v := newValues(static, nil, nil)
-	if fail := v.refuse(); fail != nil {
-		return nil, fail
+	if err := v.refuse(); err != nil {
+		return nil, err
 	}
 	if fail := v.checkTypes(); fail != nil {
 		return nil, fail

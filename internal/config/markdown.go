@@ -25,7 +25,7 @@ Sources of a node's configuration, highest priority first:
 
 A source of higher priority also hides synonyms of a key: ` + "`log.retention.hours`" + ` in the environment overrides
 ` + "`log.retention.ms`" + ` in the file. Unknown names cause a warning. The [keys that are not used yet](#keys-that-are-not-used-yet) are accepted and have no
-effect; ` + "`ottla config unused`" + ` lists those that are set. A node does not start if a key names a Java class that protects
+effect; a start and ` + "`ottla serve --check`" + ` name those that are set. A node does not start if a key names a Java class that protects
 something and that Ottla cannot run; see [security](security.md).
 
 At the command line and in the console a time or size may have a unit: ` + "`retention.ms=7d`, `segment.bytes=1.5GiB`" + `. The units are

@@ -1,6 +1,7 @@
 package config
 
 import (
+	"errors"
 	"slices"
 	"strings"
 )
@@ -30,15 +31,16 @@ var plugins = map[string]struct {
 	},
 }
 
-// refuse refuses plugins. Other keys without effect are listed by Unused.
-func (v *values) refuse() *Error {
+// refuse names all plugins that are refused. Other keys without effect are listed by Unused.
+func (v *values) refuse() error {
+	var errs []error
 	for _, name := range sortedNames(v.static) {
 		if fail := CheckPlugin(name, v.static[name].value); fail != nil {
 			fail.Where = v.static[name].where
-			return fail
+			errs = append(errs, fail)
 		}
 	}
-	return nil
+	return errors.Join(errs...)
 }
 
 // CheckPlugin refuses a key that names a Java class which protects something. It accepts a

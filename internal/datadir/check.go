@@ -9,6 +9,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"path/filepath"
 	"slices"
 
@@ -43,6 +44,8 @@ type Check struct {
 	NodeID      int32
 	// Config is that of the node that starts, nil if none does.
 	Config *config.Broker
+	// State tells whether the files may change meanwhile.
+	State State
 	// Visit, if set, gets the records of the topics of groups and transactions.
 	Visit func(topic string, key, value []byte)
 
@@ -56,15 +59,45 @@ type Check struct {
 	Takeover bool
 }
 
-// CheckStart runs the check for a node that is about to start.
-func CheckStart(ctx context.Context, fsys vfs.FS, codecs *record.Codecs, cfg *config.Broker) (*Check, error) {
-	c := &Check{FS: fsys, Codecs: codecs, Dirs: Survey(fsys, Paths(cfg)), NodeID: cfg.NodeID, Config: cfg}
+// State is that of the process that has served the log dirs last.
+type State int
+
+// The states.
+const (
+	Stopped State = iota
+	MayRun
+)
+
+// CheckStart runs the check for a node that is about to start. The Check is nil if the log dirs are not its own.
+func CheckStart(ctx context.Context, fsys vfs.FS, codecs *record.Codecs, cfg *config.Broker, state State) (c *Check, err error) {
+	_ = state.whileFilesVanish(func() error { // that of the last attempt is returned
+		c, err = checkStart(ctx, fsys, codecs, cfg, state)
+		return err
+	})
+	return c, err
+}
+
+// whileFilesVanish repeats a read a few times, if a running node has deleted a file between its listing and its opening.
+func (s State) whileFilesVanish(read func() error) (err error) {
+	const attempts = 3
+	for range attempts {
+		if err = read(); s == Stopped || !errors.Is(err, fs.ErrNotExist) {
+			break
+		}
+	}
+	return err
+}
+
+func checkStart(ctx context.Context, fsys vfs.FS, codecs *record.Codecs, cfg *config.Broker, state State) (*Check, error) {
+	c := &Check{FS: fsys, Codecs: codecs, Dirs: Survey(fsys, Paths(cfg)), NodeID: cfg.NodeID, Config: cfg, State: state}
 	if _, err := ClusterID(cfg, c.Dirs); err != nil {
 		return nil, err
 	}
 	for i, d := range c.Dirs {
-		if err := checkUnlocked(fsys, d.Path); err != nil {
-			return nil, err
+		if state == Stopped { // to try the lock would keep out a node that starts just now
+			if err := checkUnlocked(fsys, d.Path); err != nil {
+				return nil, err
+			}
 		}
 		if filepath.Clean(d.Path) == filepath.Clean(cfg.MetadataLogDir) {
 			c.MetadataDir = &c.Dirs[i]

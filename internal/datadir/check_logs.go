@@ -65,7 +65,7 @@ func (c *Check) partitions(ctx context.Context, img *metadata.Image) error {
 			if id, err := logfile.ReadPartitionMetadata(c.FS, folder); !inUse || err == nil && img.TopicByID(id) == nil {
 				continue
 			}
-			if err := c.partition(folder, topic, d.Clean()); err != nil {
+			if err := c.State.whileFilesVanish(func() error { return c.partition(folder, topic, d.Clean()) }); err != nil {
 				c.refuseTakeover("see 'ottla storage verify "+d.Path+"'", "%s cannot be read: %w", folder, err)
 			}
 		}

@@ -7,6 +7,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"net"
 	"net/http"
 	"slices"
@@ -68,6 +69,11 @@ func Start(ctx context.Context, cfg *config.Broker, env broker.Env) (Node, error
 		node.Mount("/", n.Root, func() {})
 	}
 	return n, nil
+}
+
+// CheckStart is broker.CheckStart for Start.
+func CheckStart(ctx context.Context, cfg *config.Broker, env broker.Env) error {
+	return errors.Join(checkServices(cfg.Ottla.HTTPServices), broker.CheckStart(ctx, cfg, env))
 }
 
 func checkServices(services []string) error {

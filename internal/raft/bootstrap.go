@@ -118,6 +118,10 @@ const ListenerHint = "a lone voter opens no controller port by itself: " +
 	"restart it with --set listeners=PLAINTEXT://HOST:9092,CONTROLLER://HOST:9093 instead of --listen"
 
 func (t *Transport) logWaiting(empty bool, missing error) {
+	if errors.Is(missing, errNoClusterID) { // no reason to give up: a Kafka that is starting says the same
+		t.o.Log.Warn("this broker cannot join yet", "reason", errNoClusterID)
+		return
+	}
 	if empty {
 		attrs := []any{"missing", missing}
 		if len(t.o.Bootstrap) == 1 {
@@ -181,6 +185,9 @@ func (t *Transport) inquire(ctx context.Context, conn *interbroker.Conn) (w hand
 		resp, err := (&kmsg.DescribeClusterRequest{Version: 1, EndpointType: controllers}).RequestWith(ctx, conn)
 		if err != nil {
 			return w, err
+		}
+		if protocol.Code(resp.ErrorCode) == protocol.UnsupportedVersion {
+			return w, errNoClusterID
 		}
 		if resp.ErrorCode != 0 {
 			return w, fmt.Errorf("DescribeCluster: %w; a broker with ottla.cluster.id does not need it", protocol.Code(resp.ErrorCode))

@@ -2,6 +2,7 @@ package raft
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -64,7 +65,9 @@ func (t *Transport) CheckControllers(ctx context.Context, clusterID string) erro
 	answers, missing := t.handshakeAll(ctx)
 	accepted := slices.ContainsFunc(answers, func(w handshakeResponse) bool { return w.kafka || w.Snapshot != nil })
 	switch {
-	case errors.Is(missing, errOldKafka):
+	case errors.Is(missing, errOldKafka), errors.Is(missing, errNoClusterID):
+		return missing
+	case !accepted && isUntrusted(missing):
 		return missing
 	case !accepted && isDenied(missing):
 		return fmt.Errorf("%w: check this node's login for the controller listener, and that it is in super.users", missing)
@@ -76,7 +79,16 @@ func isDenied(err error) bool {
 	return errors.Is(err, protocol.SaslAuthenticationFailed) || errors.Is(err, protocol.ClusterAuthorizationFailed)
 }
 
-var errOldKafka = errors.New("it runs a Kafka before 3.9: upgrade the controllers first")
+func isUntrusted(err error) bool {
+	_, ok := errors.AsType[*tls.CertificateVerificationError](err)
+	return ok
+}
+
+var (
+	errOldKafka    = errors.New("it runs a Kafka before 3.9: upgrade the controllers first")
+	errNoClusterID = errors.New("below metadata.version 3.7 the controllers do not tell the id of their cluster: " +
+		"set ottla.cluster.id to the cluster.id in meta.properties of another node")
+)
 
 // explain returns errOldKafka if that is why a controller has closed the connection of a
 // probe, and cause otherwise.

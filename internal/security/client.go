@@ -88,6 +88,9 @@ func clientMechanism(key, name string, s Settings, options map[string]string, en
 	return user.AsSha512Mechanism(), nil
 }
 
+// ErrAuthentication is wrapped by Dial if the peer was reached, and its handshake or the login has failed.
+var ErrAuthentication = errors.New("authentication")
+
 // loginTimeout bounds a TLS handshake, and a login.
 const loginTimeout = 30 * time.Second
 
@@ -107,7 +110,7 @@ func (c *Client) Dial(ctx context.Context, addr string) (net.Conn, error) {
 	}
 	if err != nil {
 		_ = socket.Close() // the first error counts
-		return nil, fmt.Errorf("authentication with %s: %w", addr, err)
+		return nil, fmt.Errorf("%w with %s: %w", ErrAuthentication, addr, err)
 	}
 	return conn, nil
 }

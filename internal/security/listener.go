@@ -166,6 +166,9 @@ func (l *Listener) warn() {
 		env.Log.Warn("a certificate expires soon or has expired", "listener", l.Name(), "expires", end)
 	}
 	s := l.state.Load()
+	if s.tls != nil && s.client != nil && !s.client.TLS.InsecureSkipVerify && len(Hosts(s.tls.Certificates[0].Leaf)) == 0 {
+		env.Log.Warn("other nodes of Ottla refuse a certificate that has only a common name: "+hostsRemedy, "listener", l.Name())
+	}
 	for _, err := range s.skipped {
 		env.Log.Warn("a certificate of the trust store is skipped", "listener", l.Name(), "error", err)
 	}

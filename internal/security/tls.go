@@ -79,9 +79,15 @@ func verifyChain(c *tls.Config, chain []*x509.Certificate) ([][]*x509.Certificat
 // ErrSHA1 is wrapped by Explain.
 var ErrSHA1 = errors.New("signed with SHA-1, which can be forged; issue it again with SHA-256")
 
+// hostsRemedy is for a certificate without alternative names. Java takes its common name instead.
+const hostsRemedy = "issue it again with its host as a subject alternative name"
+
 // Explain adds certificate and remedy to the error of a handshake with a peer whose chain
-// has a SHA-1 signature. It returns other errors as they are.
+// has a SHA-1 signature, or only a common name. It returns other errors as they are.
 func Explain(err error) error {
+	if wrong, ok := errors.AsType[x509.HostnameError](err); ok && len(Hosts(wrong.Certificate)) == 0 {
+		return fmt.Errorf("the certificate of %.200q has only a common name; %s: %w", wrong.Certificate.Subject, hostsRemedy, err)
+	}
 	if failed, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		return explainChain(err, failed.UnverifiedCertificates)
 	}

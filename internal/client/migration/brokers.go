@@ -55,7 +55,7 @@ func (n Node) checkConfigs(r *Report) {
 	for _, name := range slices.Sorted(maps.Keys(n.Configs)) {
 		switch value := n.Configs[name]; {
 		case name == "config.providers": // their parameters are hidden
-			r.warn("values come from config providers", "check that Ottla has them, with 'ottla config unused -c server.properties'")
+			r.warn("values come from config providers", "check that Ottla has them, with 'ottla serve --check -c server.properties'")
 		case value == nil:
 		case name == "zookeeper.metadata.migration.enable" && *value == "true":
 			r.obstacle("the move from ZooKeeper is not finished", "finalize it with Kafka 3.9")
@@ -74,11 +74,7 @@ func (n Node) checkConfigs(r *Report) {
 		return
 	}
 	checkLogins(r, cfg)
-	unused := cfg.Unused()
-	if shown["replica.selector.class"] != "" && !cfg.Replication.RackAware {
-		unused = append(unused, "replica.selector.class")
-	}
-	if len(unused) > 0 {
+	if unused := cfg.Unused(); len(unused) > 0 {
 		r.warn("without effect in Ottla: "+strings.Join(unused, ", "), "")
 	}
 }

@@ -19,7 +19,7 @@ func (c *Cluster) checkCluster(r *Report) {
 		r.obstacle("the cluster shows no KRaft quorum, so it runs on ZooKeeper or is a hosted service", "move it to KRaft with Kafka 3.9")
 	}
 	if unseen := c.ids(func(n Node) bool { return !n.Broker && n.Program == Kafka }); len(unseen) > 0 {
-		r.warn("brokers do not show the configuration of "+health.Nodes("controller", unseen), "check it there with 'ottla config unused -c server.properties'")
+		r.warn("brokers do not show the configuration of "+health.Nodes("controller", unseen), "check it there with 'ottla serve --check -c server.properties'")
 	}
 	if absent := c.ids(func(n Node) bool { return n.Broker && n.Address == "" }); len(absent) > 0 {
 		r.warn("registered by Kafka and not running: "+health.Nodes("broker", absent), "unregister a broker that is gone for good")
@@ -58,7 +58,7 @@ func (c *Cluster) checkTopics(r *Report) {
 		r.obstacle(reason, "change or delete it with 'ottla topic config'", refused[reason]...)
 	}
 	for _, reason := range slices.Sorted(maps.Keys(outdated)) {
-		r.warn(reason, "Ottla serves such a topic, and its controllers change its configs only together with this one", outdated[reason]...)
+		r.warn(reason, "Ottla serves such a topic, and ignores this config", outdated[reason]...)
 	}
 }
 

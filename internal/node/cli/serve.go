@@ -30,7 +30,7 @@ type serveFlags struct {
 	apply  startManifest
 	bucket string // an argument of the commands that open a bucket
 
-	container bool
+	container, check bool
 }
 
 func serve(app *cli.App) *cobra.Command {
@@ -49,14 +49,22 @@ Sources of configuration, highest priority first: --set, then --listen and --dat
 environment variables OTTLA_… and KAFKA_… (as in the apache/kafka image), the file
 of -c, defaults. 'ottla config list' lists every key.
 
+With --check no node runs and nothing is changed. It lists what a start would refuse or
+ignore, also while Apache Kafka or Ottla still serves the node. It logs in at the
+other nodes. The exit code is 1 if there is a problem.
+
 Ctrl-C, SIGTERM or SIGHUP stops the node cleanly; a second one ends it at once.
 SIGQUIT writes the stacks of all goroutines to standard error; the node continues.`,
 		Args: cobra.NoArgs,
 		Example: "  ottla serve\n" +
 			"  ottla serve --listen 0.0.0.0:9092 --data /var/lib/ottla\n" +
 			"  ottla serve -c server.properties --set num.partitions=3\n" +
+			"  ottla serve -c server.properties --check\n" +
 			"  ottla serve --listen a:9092 --set node.id=1 --set controller.quorum.voters=1@a:9093,2@b:9093,3@c:9093",
 		RunE: func(cmd *cobra.Command, _ []string) error {
+			if f.check {
+				return f.checkStart(cmd.Context(), app)
+			}
 			cfg, err := f.load(app.Streams)
 			if err != nil {
 				return err
@@ -76,6 +84,7 @@ SIGQUIT writes the stacks of all goroutines to standard error; the node continue
 		},
 	}
 	f.add(cmd)
+	cmd.Flags().BoolVar(&f.check, "check", false, "only list what a start would refuse or ignore")
 	cmd.Flags().BoolVar(&f.container, "container", false, "run as the node of the container image")
 	cmd.Flag("container").Hidden = true
 	cmd.Flags().StringArrayVar(&f.users, "add-scram", nil, "first `user` of a new cluster: SCRAM-SHA-256=[name=N,password=P]; $OTTLA_BOOTSTRAP_SCRAM keeps it off the command line")

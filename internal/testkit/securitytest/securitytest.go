@@ -39,6 +39,15 @@ func (a Authority) KeyStore(name string, days int, hosts ...string) string {
 	return string(must(a.Issue(name, hosts, a.Certificate.NotBefore, time.Now().AddDate(0, 0, days))).PEM)
 }
 
+// WithoutHosts returns the key store of a server whose certificate has only a common name.
+func (a Authority) WithoutHosts(name string) string {
+	pair := must(a.Issue(name, []string{name}, a.Certificate.NotBefore, a.Certificate.NotAfter))
+	pair.Certificate.DNSNames = nil
+	certificate := must(x509.CreateCertificate(rand.Reader, pair.Certificate, a.Certificate, pair.Key.Public(), a.Key))
+	key, _ := pem.Decode(pair.PEM)
+	return string(pem.EncodeToMemory(key)) + string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: certificate}))
+}
+
 // TrustStore returns the PEM text of the authority, and of a list that revokes the
 // certificates of key stores.
 func (a Authority) TrustStore(revoked ...string) string {
