@@ -88,7 +88,7 @@ type Binding struct {
 	Pattern PatternType
 	// Principal is type:name, or Everyone.
 	Principal string
-	// Host is an IP address, or Wildcard. Other text matches no client.
+	// Host is an IP address, a network in CIDR notation, or Wildcard. Other text matches no client.
 	Host       string
 	Operation  Operation
 	Permission Permission

@@ -39,7 +39,7 @@ type rule struct {
 	prefix, anyHost, allows bool
 	implied                 Operations
 	next                    *rule
-	addr                    netip.Addr
+	network                 netip.Prefix
 	binding                 *Binding
 }
 
@@ -80,15 +80,10 @@ func newRule(b *Binding) rule {
 		r.name, r.prefix = "", true
 	}
 	if !r.anyHost {
-		addr, _ := netip.ParseAddr(b.Host) // the zero address matches nobody
-		r.addr = canonical(addr)
+		r.network = Network(b.Host)
 	}
 	return r
 }
-
-// canonical makes the forms of one address equal. Kafka compares text, so that
-// its denial of ::1 never matches.
-func canonical(a netip.Addr) netip.Addr { return a.Unmap().WithZone("") }
 
 // link is step 3.
 func link(sorted []rule) rules {
@@ -155,5 +150,5 @@ func (s *search) visit(set rules, name string) {
 }
 
 func (s *search) applies(r *rule) bool {
-	return r.implied&s.operation != 0 && (r.anyHost || r.addr.IsValid() && r.addr == canonical(s.host))
+	return r.implied&s.operation != 0 && (r.anyHost || r.network.Contains(canonical(s.host)))
 }
