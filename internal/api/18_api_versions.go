@@ -11,13 +11,14 @@ import (
 	"ottla/internal/protocol"
 )
 
-// apiVersions answers ApiVersions, versions 0–4. It returns the listener's APIs from
+// apiVersions answers ApiVersions, versions 0–5. It returns the listener's APIs from
 // the Table, and the cluster's features (KIP-584).
 //
 // This is the first request on a connection, so its version may be unsupported. The
 // response is then version 0, with UNSUPPORTED_VERSION and the version range of
 // ApiVersions (KIP-511). From version 3 the client sends its software name. A name
-// that could corrupt logs gets INVALID_REQUEST.
+// that could corrupt logs gets INVALID_REQUEST. From version 5 it may say which
+// broker of which cluster it means to reach (KIP-1242).
 //
 // No permission is required.
 func (h *Handler) apiVersions(_ context.Context, r *Request) (Reply, error) {
@@ -40,6 +41,9 @@ func (h *Handler) apiVersions(_ context.Context, r *Request) (Reply, error) {
 		r.Session.ClientSoftwareName = keptSoftware(req.ClientSoftwareName)
 		r.Session.ClientSoftwareVersion = keptSoftware(req.ClientSoftwareVersion)
 	}
+	if code := h.checkAddressee(r.Session, req); code != protocol.None {
+		return respond(r, newAPIVersions(code)), nil
+	}
 	resp := newAPIVersions(protocol.None)
 	resp.ApiKeys = h.advertised(r.Session)
 	if !h.Telemetry.Subscribed() {
@@ -57,6 +61,19 @@ func (h *Handler) apiVersions(_ context.Context, r *Request) (Reply, error) {
 
 const apiVersionsKey = 18
 
+// checkAddressee sends a client back to its bootstrap servers if the address that it knows
+// now belongs to another broker.
+func (h *Handler) checkAddressee(s *Session, req *kmsg.ApiVersionsRequest) protocol.Code {
+	switch {
+	case req.Version < 5:
+	case (req.ClusterID == nil) != (req.NodeID == -1):
+		return protocol.InvalidRequest
+	case req.ClusterID != nil && !s.Controller && (*req.ClusterID != h.ClusterID || req.NodeID != h.Static.NodeID):
+		return protocol.RebootstrapRequired
+	}
+	return protocol.None
+}
+
 func newAPIVersions(code protocol.Code) *kmsg.ApiVersionsResponse {
 	resp := kmsg.NewPtrApiVersionsResponse()
 	resp.ErrorCode = int16(code)
@@ -72,8 +89,7 @@ func (h *Handler) advertised(s *Session) []kmsg.ApiVersionsResponseApiKey {
 	}
 	var keys []kmsg.ApiVersionsResponseApiKey
 	for _, e := range WithUnstable(Table(), h.Static != nil && h.Static.UnstableAPIs) {
-		if e.Listeners&kind != 0 {
-			e.Max = h.forwardable(e.Key, e.Max)
+		if e.Max = h.forwardable(e.Key, e.Max); e.Listeners&kind != 0 && e.Max >= 0 {
 			keys = append(keys, advertise(&e))
 		}
 	}

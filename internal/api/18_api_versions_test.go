@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/config"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 )
@@ -42,7 +43,7 @@ func clusterImage(t *testing.T) *metadata.Image {
 // askVersions sends ApiVersions through its row of the Table.
 func askVersions(t *testing.T, version int16, body []byte, session *Session) (*kmsg.ApiVersionsResponse, error) {
 	t.Helper()
-	h := &Handler{Controller: imageOnly{image: clusterImage(t)}}
+	h := &Handler{ClusterID: "c", Static: &config.Broker{NodeID: 1}, Controller: imageOnly{image: clusterImage(t)}}
 	r := &Request{Header: protocol.RequestHeader{Key: 18, Version: version}, Body: body, Session: session}
 	reply, err := find(18).Handle(h, context.Background(), r)
 	if err != nil {
@@ -70,7 +71,7 @@ func softwareBody(version int16, name, softwareVersion string) []byte {
 }
 
 func TestApiVersions(t *testing.T) {
-	for version := range int16(5) {
+	for version := range int16(6) {
 		session := &Session{}
 		resp, err := askVersions(t, version, softwareBody(version, "a-client", "1.2.3"), session)
 		if err != nil || resp.ErrorCode != 0 || resp.ThrottleMillis != 0 {
@@ -92,7 +93,7 @@ func TestApiVersions(t *testing.T) {
 			t.Errorf("version %d: the session has %+v", version, session)
 		}
 		// Without those that begin at level 0 before version 4 (KAFKA-17492).
-		wantSupported := map[int16]int{3: 1, 4: 7}[version]
+		wantSupported := map[int16]int{3: 1, 4: 7, 5: 7}[version]
 		if len(resp.SupportedFeatures) != wantSupported {
 			t.Errorf("version %d: %d supported features", version, len(resp.SupportedFeatures))
 		}
@@ -107,7 +108,7 @@ func TestApiVersions(t *testing.T) {
 			if f.Name != want || f.MinVersionLevel != f.MaxVersionLevel || f.MaxVersionLevel == 0 {
 				t.Errorf("version %d: %+v, want %s", version, f, want)
 			}
-			if version == 4 && (resp.SupportedFeatures[i].Name != want || f.MaxVersionLevel > resp.SupportedFeatures[i].MaxVersion) {
+			if version >= 4 && (resp.SupportedFeatures[i].Name != want || f.MaxVersionLevel > resp.SupportedFeatures[i].MaxVersion) {
 				t.Errorf("%+v is supported, %+v finalized", resp.SupportedFeatures[i], f)
 			}
 		}
@@ -116,13 +117,32 @@ func TestApiVersions(t *testing.T) {
 
 // Answers to what is not served are in version 0, with the range that is.
 func TestApiVersionsOfUnknownVersion(t *testing.T) {
-	for _, version := range []int16{5, 99, 32767, -1} {
+	for _, version := range []int16{6, 99, 32767, -1} {
 		resp, err := askVersions(t, version, []byte{1, 2, 3}, &Session{})
 		if err != nil || protocol.Code(resp.ErrorCode) != protocol.UnsupportedVersion {
 			t.Fatalf("version %d: %+v, %v", version, resp, err)
 		}
-		if len(resp.ApiKeys) != 1 || resp.ApiKeys[0].ApiKey != 18 || resp.ApiKeys[0].MinVersion != 0 || resp.ApiKeys[0].MaxVersion != 4 {
+		if len(resp.ApiKeys) != 1 || resp.ApiKeys[0].ApiKey != 18 || resp.ApiKeys[0].MinVersion != 0 || resp.ApiKeys[0].MaxVersion != 5 {
 			t.Fatalf("version %d: %+v", version, resp.ApiKeys)
+		}
+	}
+}
+
+func TestApiVersionsChecksAddressee(t *testing.T) {
+	for _, c := range []struct {
+		cluster *string
+		node    int32
+		want    protocol.Code
+	}{
+		{new("c"), 1, protocol.None},
+		{new("c"), 2, protocol.RebootstrapRequired},
+		{new("other"), 1, protocol.RebootstrapRequired},
+		{new("c"), -1, protocol.InvalidRequest},
+		{nil, 1, protocol.InvalidRequest},
+	} {
+		req := &kmsg.ApiVersionsRequest{Version: 5, ClientSoftwareName: "a", ClientSoftwareVersion: "1", ClusterID: c.cluster, NodeID: c.node}
+		if resp, err := askVersions(t, 5, req.AppendTo(nil), &Session{}); err != nil || resp.ErrorCode != int16(c.want) {
+			t.Errorf("node %d of %s: %+v, %v", c.node, deref(c.cluster), resp, err)
 		}
 	}
 }

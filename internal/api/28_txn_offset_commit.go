@@ -13,7 +13,7 @@ import (
 	"ottla/internal/txn"
 )
 
-// txnOffsetCommit answers TxnOffsetCommit, versions 0–5 (KIP-447). The offsets are pending until
+// txnOffsetCommit answers TxnOffsetCommit, versions 0–6 (KIP-447). The offsets are pending until
 // the marker of their transaction.
 func (h *Handler) txnOffsetCommit(ctx context.Context, _ *Request, req *kmsg.TxnOffsetCommitRequest) (kmsg.Response, error) {
 	return h.Groups.TxnOffsetCommit(ctx, req, func(partition int32) (storage.TxnCheck, error) {

@@ -15,7 +15,7 @@ import (
 	"ottla/internal/protocol"
 )
 
-// streamsGroupHeartbeat answers StreamsGroupHeartbeat, version 0 (KIP-1071). The
+// streamsGroupHeartbeat answers StreamsGroupHeartbeat, versions 0–1 (KIP-1071). The
 // group coordinator decides. The internal topics that it misses are created before
 // the response leaves, so the next heartbeat finds them.
 func (h *Handler) streamsGroupHeartbeat(ctx context.Context, r *Request, req *kmsg.StreamsGroupHeartbeatRequest) (kmsg.Response, error) {

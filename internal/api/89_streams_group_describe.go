@@ -6,7 +6,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// streamsGroupDescribe answers StreamsGroupDescribe, version 0: the group
+// descriptionNotStored is the status of a topology's description in Kafka without a plugin.
+const descriptionNotStored = 1
+
+// streamsGroupDescribe answers StreamsGroupDescribe, versions 0–1: the group
 // coordinator does.
 //
 // Describe on the groups.
@@ -17,6 +20,9 @@ func (h *Handler) streamsGroupDescribe(ctx context.Context, r *Request, req *kms
 		g.AuthorizedOperations = noOperations
 		if req.IncludeAuthorizedOperations && g.ErrorCode == 0 {
 			g.AuthorizedOperations = groupOperations
+		}
+		if req.IncludeTopologyDescription && g.ErrorCode == 0 {
+			g.TopologyDescriptionStatus = descriptionNotStored
 		}
 	}
 	return resp, nil

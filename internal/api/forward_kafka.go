@@ -23,10 +23,13 @@ func (h *Handler) kafkaController() *interbroker.Versions {
 var errControllerVersion = errors.New("the active controller does not serve this version of the request")
 
 // forwardable lowers the version of a forwarded API to the highest that the controller serves.
+// It returns -1 for an API that is newer than the controller.
 func (h *Handler) forwardable(key, version int16) int16 {
 	if kafka := h.kafkaController(); kafka != nil && slices.Contains(forwarded, kmsg.Key(key)) {
 		if served, ok := kafka.APIs[key]; ok {
 			return min(version, served.MaxVersion)
+		} else if kmsg.Key(key) == kmsg.UnregisterController {
+			return -1
 		}
 	}
 	return version

@@ -91,7 +91,7 @@ var served struct {
 }
 
 // rows lists what is served, by key: one row for each file NN_name.go. Versions
-// are those that Apache Kafka 4.3.1 advertises (Produce: see advertise).
+// are those that Apache Kafka 4.4.0 advertises (Produce: see advertise).
 //
 //	key, name, versions, listeners, frame cap, kind and handler, rights
 func rows() []Endpoint {
@@ -110,7 +110,7 @@ func rows() []Endpoint {
 		{15, "DescribeGroups", 0, 6, OnBroker, smallFrame, describes((*Handler).describeGroups), groupDescribeRights},
 		{16, "ListGroups", 0, 5, OnBroker, smallFrame, describes((*Handler).listGroups), needs(clusterOr(acl.Describe, listedGroups))},
 		{17, "SaslHandshake", 0, 1, OnBroker | OnController, smallFrame, plain((*Handler).saslHandshake), anybody},
-		{18, "ApiVersions", 0, 4, OnBroker | OnController, smallFrame, Service{Plain, (*Handler).apiVersions}, anybody},
+		{18, "ApiVersions", 0, 5, OnBroker | OnController, smallFrame, Service{Plain, (*Handler).apiVersions}, anybody},
 		{19, "CreateTopics", 2, 7, OnBroker | OnController, largeFrame, plain((*Handler).createTopics), needs(restoredTopics, clusterOr(acl.Create, eachTopic(acl.Create)), createdConfigs)},
 		{20, "DeleteTopics", 1, 6, OnBroker | OnController, listFrame, plain((*Handler).deleteTopics), needs(clusterOr(acl.Delete, deletedTopics))},
 		{21, "DeleteRecords", 0, 2, OnBroker, listFrame, waits((*Handler).deleteRecords), needs(eachTopic(acl.Delete))},
@@ -120,7 +120,7 @@ func rows() []Endpoint {
 		{25, "AddOffsetsToTxn", 0, 4, OnBroker, smallFrame, plain((*Handler).addOffsetsToTxn), needs(onTransactionalID(acl.Write), onGroup(acl.Read))},
 		{26, "EndTxn", 0, 5, OnBroker, smallFrame, plain((*Handler).endTxn), needs(onTransactionalID(acl.Write))},
 		{27, "WriteTxnMarkers", 1, 2, OnBroker, smallFrame, plain((*Handler).writeTxnMarkers), needs(clusterOr(acl.Alter, clusterAction))},
-		{28, "TxnOffsetCommit", 0, 5, OnBroker, listFrame, plain((*Handler).txnOffsetCommit), needs(onTransactionalID(acl.Write), onGroup(acl.Read), eachTopic(acl.Read))},
+		{28, "TxnOffsetCommit", 0, 6, OnBroker, listFrame, plain((*Handler).txnOffsetCommit), needs(onTransactionalID(acl.Write), onGroup(acl.Read), eachTopic(acl.Read))},
 		{29, "DescribeAcls", 1, 3, OnBroker | OnController, smallFrame, plain((*Handler).describeAcls), onCluster(acl.Describe)},
 		{30, "CreateAcls", 1, 3, OnBroker | OnController, smallFrame, plain((*Handler).createAcls), onCluster(acl.Alter)},
 		{31, "DeleteAcls", 1, 3, OnBroker | OnController, smallFrame, plain((*Handler).deleteAcls), onCluster(acl.Alter)},
@@ -134,7 +134,7 @@ func rows() []Endpoint {
 		{39, "RenewDelegationToken", 1, 2, OnBroker | OnController, smallFrame, plain((*Handler).renewDelegationToken), inHandler},
 		{40, "ExpireDelegationToken", 1, 2, OnBroker | OnController, smallFrame, plain((*Handler).expireDelegationToken), inHandler},
 		{41, "DescribeDelegationToken", 1, 3, OnBroker | OnController, smallFrame, plain((*Handler).describeDelegationToken), inHandler},
-		{42, "DeleteGroups", 0, 2, OnBroker, listFrame, plain((*Handler).deleteGroups), needs(eachGroup(acl.Delete))},
+		{42, "DeleteGroups", 0, 3, OnBroker, listFrame, plain((*Handler).deleteGroups), needs(eachGroup(acl.Delete))},
 		{43, "ElectLeaders", 0, 2, OnBroker | OnController, listFrame, plain((*Handler).electLeaders), onCluster(acl.Alter)},
 		{44, "IncrementalAlterConfigs", 0, 1, OnBroker | OnController, largeFrame, plain((*Handler).incrementalAlterConfigs), needs(eachConfigResource(acl.AlterConfigs))},
 		{45, "AlterPartitionReassignments", 0, 1, OnBroker | OnController, listFrame, plain((*Handler).alterPartitionReassignments), onCluster(acl.Alter)},
@@ -180,11 +180,13 @@ func rows() []Endpoint {
 		{85, "WriteShareGroupState", 0, 1, OnBroker, listFrame, plain((*Handler).writeShareGroupState), onCluster(acl.ClusterAction)},
 		{86, "DeleteShareGroupState", 0, 0, OnBroker, smallFrame, plain((*Handler).deleteShareGroupState), onCluster(acl.ClusterAction)},
 		{87, "ReadShareGroupStateSummary", 0, 1, OnBroker, smallFrame, plain((*Handler).readShareGroupStateSummary), onCluster(acl.ClusterAction)},
-		{88, "StreamsGroupHeartbeat", 0, 0, OnBroker, smallFrame, plain((*Handler).streamsGroupHeartbeat), groupHeartbeatRights},
-		{89, "StreamsGroupDescribe", 0, 0, OnBroker, smallFrame, describes((*Handler).streamsGroupDescribe), groupDescribeRights},
+		{88, "StreamsGroupHeartbeat", 0, 1, OnBroker, smallFrame, plain((*Handler).streamsGroupHeartbeat), groupHeartbeatRights},
+		{89, "StreamsGroupDescribe", 0, 1, OnBroker, smallFrame, describes((*Handler).streamsGroupDescribe), groupDescribeRights},
 		{90, "DescribeShareGroupOffsets", 0, 1, OnBroker, listFrame, describes((*Handler).describeShareGroupOffsets), groupOffsetsRights},
 		{91, "AlterShareGroupOffsets", 0, 0, OnBroker, listFrame, plain((*Handler).alterShareGroupOffsets), needs(onGroup(acl.Read), eachTopic(acl.Read))},
 		{92, "DeleteShareGroupOffsets", 0, 0, OnBroker, smallFrame, plain((*Handler).deleteShareGroupOffsets), needs(onGroup(acl.Delete), eachTopic(acl.Read))},
+		{93, "StreamsGroupTopologyDescriptionUpdate", 0, 0, OnBroker, smallFrame, plain((*Handler).streamsGroupTopologyDescriptionUpdate), needs(onGroup(acl.Read))},
+		{94, "UnregisterController", 0, 0, OnBroker | OnController, smallFrame, plain((*Handler).unregisterController), onCluster(acl.Alter)},
 	}
 }
 

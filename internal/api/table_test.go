@@ -39,7 +39,7 @@ type kafkaRow struct {
 	listeners string
 }
 
-// kafkaFacts reads what Apache Kafka 4.3.1 advertises.
+// kafkaFacts reads what Apache Kafka 4.4.0 advertises.
 func kafkaFacts(t *testing.T) (apis map[int16]kafkaRow, features map[string][2]int16, finalized map[string]int16) {
 	t.Helper()
 	text, err := os.ReadFile("testdata/api-versions.tsv")
@@ -118,7 +118,7 @@ func TestAdvertisesWhatKafkaDoes(t *testing.T) {
 // Every API of Kafka is served on Kafka's listeners.
 func TestServes(t *testing.T) {
 	apis, _, _ := kafkaFacts(t)
-	for key := range int16(kmsg.DeleteShareGroupOffsets) + 1 {
+	for key := range int16(kmsg.UnregisterController) + 1 {
 		if removed := 4 <= key && key <= 7; (find(key) == nil) != removed {
 			t.Errorf("%s is served: %t", kmsg.NameForKey(key), find(key) != nil)
 		}

@@ -14,7 +14,7 @@ import (
 )
 
 // WithUnstable returns the table with the versions of unstable.api.versions.enable, if enabled.
-// Kafka 4.3.1 has one: InitProducerId 6.
+// Kafka 4.4.0 has one: InitProducerId 6.
 func WithUnstable(table []Endpoint, enabled bool) []Endpoint {
 	if !enabled {
 		return table
@@ -34,7 +34,7 @@ func WithUnstable(table []Endpoint, enabled bool) []Endpoint {
 
 const twoPhaseVersion = 6
 
-// initTwoPhase answers InitProducerId 6 (KIP-939), which kmsg does not have. Like Kafka 4.3.1, it
+// initTwoPhase answers InitProducerId 6 (KIP-939), which kmsg does not have. Like Kafka 4.4.0, it
 // cannot keep a prepared transaction for a new instance of the producer.
 func (h *Handler) initTwoPhase(ctx context.Context, r *Request) (Reply, error) {
 	b := kbin.Reader{Src: r.Body}

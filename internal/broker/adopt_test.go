@@ -98,7 +98,7 @@ func (k *kafkaQuorum) run(parts map[int32]part) {
 		log := &kafkaFile{k: k, next: before.EndOffset, epoch: epoch}
 		log.control(record.ControlLeaderChange, (&metadata.LeaderChangeMessage{LeaderID: 1}).AppendTo(nil, 0))
 		for i := 1; i <= p.log; i++ {
-			var first metadata.Message = &metadata.FeatureLevelRecord{Name: metadata.FeatureMetadataVersion, FeatureLevel: metadata.CurrentLevel}
+			var first metadata.Message = &metadata.FeatureLevelRecord{Name: metadata.FeatureMetadataVersion, FeatureLevel: metadata.MaxLevel}
 			if i > committedBatches {
 				first = &metadata.BeginTransactionRecord{}
 			}

@@ -511,11 +511,13 @@ func TestExposedControllerListener(t *testing.T) {
 
 func TestNoExpectedAudience(t *testing.T) {
 	t.Parallel()
-	for allowed, want := range map[string]string{"false": "", "true": "alice"} {
+	for allowed, want := range map[string]string{
+		"ottla.oauthbearer.allow.any.audience=false": "", "ottla.oauthbearer.allow.any.audience=true": "alice", "sasl.oauthbearer.allow.unverified.audience=true": "alice",
+	} {
 		withSecurity(t, func(_ *testing.T, s *secured) {
 			s.start(1)
 			s.expect("no audience", s.who("n1:9095", byBearer(s.idp.Token("alice", map[string]any{"aud": nil}))...), "alice")
 			s.expect("an audience", s.who("n1:9095", byBearer(s.idp.Token("alice", nil))...), want)
-		}, "sasl.oauthbearer.expected.audience=", "ottla.oauthbearer.allow.any.audience="+allowed)
+		}, "sasl.oauthbearer.expected.audience=", allowed)
 	}
 }

@@ -3,7 +3,6 @@ package broker
 import (
 	"cmp"
 	"context"
-	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -52,10 +51,9 @@ func (n *Node) voterEndpoints() (endpoints []metadata.VoterEndpoint) {
 // controllersLevel is the metadata.version from which controllers register (3.7-IV0).
 const controllersLevel = 15
 
-// registerController records this incarnation and its features (KIP-919). A single
-// node has told all that as a broker.
+// registerController records this incarnation and its features (KIP-919).
 func (n *Node) registerController(ctx context.Context) error {
-	if !n.static.ControllerRole || n.static.BrokerRole && n.static.Standalone() {
+	if !n.registersAsController() {
 		return nil
 	}
 	req := kmsg.NewPtrControllerRegistrationRequest()
@@ -77,8 +75,32 @@ func (n *Node) registerController(ctx context.Context) error {
 	})
 }
 
+// registersAsController is false for a single node, which has told all that as a broker.
+func (n *Node) registersAsController() bool {
+	return n.static.ControllerRole && (!n.static.BrokerRole || !n.static.Standalone())
+}
+
+// stayRegistered registers a controller that was unregistered while it runs, or whose cluster
+// has reached controllersLevel. Otherwise a level could be raised that it does not support.
+func (n *Node) stayRegistered(ctx context.Context) {
+	for n.registersAsController() {
+		_, published := n.publisher.published()
+		if n.controller.Image().Controller(n.static.NodeID) == nil {
+			if err := n.registerController(ctx); err != nil && ctx.Err() == nil {
+				n.env.Log.Warn("this controller is not registered until its next start", "error", err)
+				return
+			}
+		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-published:
+		}
+	}
+}
+
 // controllerRegistered tells whether the image has this incarnation as a controller.
 func (n *Node) controllerRegistered() bool {
-	own := maps.Collect(n.controller.Image().Controllers())[n.static.NodeID]
+	own := n.controller.Image().Controller(n.static.NodeID)
 	return own != nil && own.IncarnationID == n.incarnation
 }

@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"context"
-	"net"
 	"slices"
 	"strings"
 
@@ -32,7 +31,7 @@ func (f *aclFlags) add(flags *pflag.FlagSet) {
 	flags.StringArrayVar(&f.names[acl.User], "tokens-of", nil, "`principal` whose delegation tokens are created or described (repeatable)")
 	flags.BoolVar(&f.cluster, "cluster", false, "the cluster itself")
 	flags.StringSliceVarP(&f.operations, "operation", "o", nil, "all, read, write, create, delete, alter, describe, describe-configs, alter-configs, cluster-action, …")
-	flags.StringSliceVar(&f.hosts, "host", nil, "IP `addresses` of clients (default: all)")
+	flags.StringSliceVar(&f.hosts, "host", nil, "IP `addresses` or networks of clients (default: all)")
 }
 
 // resources returns a binding with type, name and pattern for each resource.
@@ -79,8 +78,8 @@ func (f *aclFlags) bindings(principals []string, permission acl.Permission) (all
 	if len(hosts) == 0 {
 		hosts = []string{acl.Wildcard}
 	}
-	if slices.ContainsFunc(hosts, func(h string) bool { return h != acl.Wildcard && net.ParseIP(h) == nil }) {
-		return nil, usagef("--host takes IP addresses; a name or a network would match no client")
+	if slices.ContainsFunc(hosts, func(h string) bool { return !acl.ValidHost(h) }) {
+		return nil, usagef("--host takes IP addresses, or networks such as 10.0.0.0/8; a name would match no client")
 	}
 	for _, b := range f.resources() {
 		ops, err := f.operationsOn(b.Type)

@@ -12,6 +12,6 @@ func (a *App) cluster() *cobra.Command {
 		Example: example("ottla cluster info"),
 	}
 	l := a.linkFlags(cmd.PersistentFlags())
-	cmd.AddCommand(a.clusterInfo(l), a.clusterHealth(l), a.clusterElect(l), a.clusterLogDirs(l), a.clusterCerts(), a.clusterBalance(l), a.clusterReassign(l))
+	cmd.AddCommand(a.clusterInfo(l), a.clusterHealth(l), a.clusterElect(l), a.clusterLogDirs(l), a.clusterCerts(), a.clusterBalance(l), a.clusterReassign(l), a.clusterUpgrade(l))
 	return cmd
 }

@@ -26,7 +26,7 @@ func (a *App) quorum() *cobra.Command {
 		Example: example("ottla quorum describe"),
 	}
 	l := a.linkFlags(cmd.PersistentFlags())
-	cmd.AddCommand(a.quorumDescribe(l), a.quorumAdd(l), a.quorumRemove(l))
+	cmd.AddCommand(a.quorumDescribe(l), a.quorumAdd(l), a.quorumRemove(l), a.quorumUnregister(l))
 	return cmd
 }
 
@@ -95,6 +95,23 @@ func (a *App) quorumRemove(l *link) *cobra.Command {
 				return nil // the node was quicker
 			}
 			return err
+		}),
+	}
+}
+
+func (a *App) quorumUnregister(l *link) *cobra.Command {
+	return &cobra.Command{
+		Use:   "unregister NODE",
+		Short: "Forget a controller that is removed and stopped",
+		Long: `Forget a controller that is removed and stopped. Until then no feature can be raised beyond the
+levels of its release. A controller that still runs registers again. It needs metadata.version 4.4-IV2.`,
+		Args:    usageArgs(cobra.ExactArgs(1)),
+		Example: example("ottla quorum unregister 3"),
+		RunE: a.changeQuorum(l, func(ctx context.Context, cl *kgo.Client, q *client.Quorum, id int32) error {
+			if client.NewestReplica(q.Voters, id) != nil {
+				return fmt.Errorf("node %d is a voter: run 'ottla quorum remove %[1]d' and stop it first", id)
+			}
+			return client.UnregisterController(ctx, cl, id)
 		}),
 	}
 }

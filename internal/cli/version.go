@@ -58,7 +58,7 @@ func newBuild(info *debug.BuildInfo) build {
 func Version() string { return newBuild(nil).Version }
 
 // KafkaVersion is the release of Apache Kafka whose protocol is served.
-const KafkaVersion = "4.3.1"
+const KafkaVersion = "4.4.0"
 
 func (a *App) version() *cobra.Command {
 	return &cobra.Command{

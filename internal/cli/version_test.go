@@ -30,7 +30,7 @@ func TestBuild(t *testing.T) {
 		}
 		var out strings.Builder
 		b.write(&out)
-		for _, want := range []string{"ottla " + c.wantVersion + " (Kafka 4.3.1", b.Go, b.OS + "/" + b.Arch, c.wantC, c.wantD} {
+		for _, want := range []string{"ottla " + c.wantVersion + " (Kafka 4.4.0", b.Go, b.OS + "/" + b.Arch, c.wantC, c.wantD} {
 			if !strings.Contains(out.String(), want) {
 				t.Errorf("%s: %q is not in %q", c.name, want, out.String())
 			}

@@ -117,6 +117,15 @@ func RemoveVoter(ctx context.Context, cl *kgo.Client, r *QuorumReplica) error {
 	return ErrorForCode(resp.ErrorCode, resp.ErrorMessage)
 }
 
+// UnregisterController removes the registration of a controller.
+func UnregisterController(ctx context.Context, cl *kgo.Client, id int32) error {
+	resp, err := (&kmsg.UnregisterControllerRequest{ControllerID: id}).RequestWith(ctx, cl)
+	if err != nil {
+		return err
+	}
+	return ErrorForCode(resp.ErrorCode, resp.ErrorMessage)
+}
+
 // SinceFetch returns how long ago the leader heard from a replica; false if it never did.
 func (q *Quorum) SinceFetch(r QuorumReplica) (time.Duration, bool) {
 	leader := NewestReplica(q.Voters, q.Leader)

@@ -1,7 +1,7 @@
 // Package config holds the configuration of a node and its topics.
 //
 // There is one table of all keys (Keys, Lookup). It contains Kafka's broker,
-// topic and group configs of version 4.3.1 under Kafka's names, and Ottla's own
+// topic and group configs of version 4.4.0 under Kafka's names, and Ottla's own
 // keys, which begin with "ottla.". Parsing, validation, DescribeConfigs,
 // docs/configuration.md and the console all use the table. No other package
 // contains a default or a range.
@@ -113,9 +113,11 @@ type Key struct {
 	// DynamicOnly keys can be set only by AlterConfigs; in a file they have no
 	// effect.
 	DynamicOnly bool
-	// Extension keys are unknown to Apache Kafka 4.3.1. DescribeConfigs lists them
+	// Extension keys are unknown to Apache Kafka 4.4.0. DescribeConfigs lists them
 	// only where they are set, so that tools do not copy them to Kafka.
 	Extension bool
+	// Since44 keys are unknown to Apache Kafka before 4.4.
+	Since44 bool
 	// Used means that Ottla uses the key. Other keys are accepted and have no
 	// effect.
 	Used bool

@@ -55,6 +55,9 @@ func (b *Broker) ValidateGroup(configs map[string]string) error {
 	if fail := b.values.checkBounds(value, ""); fail != nil {
 		return fail
 	}
+	if name, set := configs[streamsAssignorKey]; set && trim(name) != StreamsAssignor {
+		return &Error{Name: streamsAssignorKey, Value: name, Message: streamsAssignorKey + " must be " + StreamsAssignor + ", the only assignor of tasks"}
+	}
 	return b.checkDeadLetterTopic(configs)
 }
 

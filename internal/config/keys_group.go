@@ -106,4 +106,7 @@ var groupKeys = []Key{
 		"Number of the codec that batches of __consumer_offsets are compressed with: 0 none, 1 gzip, 2 "+
 			"snappy, 3 lz4, 4 zstd.",
 		used),
+	key("group.consumer.assignor.offload.enable", Boolean, "true",
+		"Whether Kafka computes the assignments of consumer groups in the background.",
+		internal, since44, clusterWide),
 }

@@ -99,6 +99,9 @@ var logKeys = []Key{
 	key("message.max.bytes", Int, "1048588",
 		"Maximum size of a record batch in bytes, after compression, for topics without max.message.bytes.",
 		atLeast(0), clusterWide, used),
+	key(MaxDecompressedKey, Int, "2147483639",
+		"Maximum size in bytes of one record of a compressed batch, after decompression, for topics without their own value.",
+		between(1, 2147483639), clusterWide, since44, used),
 	key("compression.type", String, "producer",
 		"How batches are stored: producer keeps the producer's compression, uncompressed decompresses them, a codec "+
 			"name recompresses them.",

@@ -88,6 +88,12 @@ var remoteKeys = []Key{
 	key("remote.list.offsets.request.timeout.ms", Long, "30000",
 		"Milliseconds that a search by time may take in the bucket, unless the request has its own timeout.",
 		atLeast(1), clusterWide, used),
+	key("log.remote.copy.lag.bytes", Long, "-1",
+		"Default of a topic's remote.copy.lag.bytes.",
+		atLeast(-1), clusterWide, since44),
+	key("log.remote.copy.lag.ms", Long, "0",
+		"Default of a topic's remote.copy.lag.ms, in milliseconds.",
+		atLeast(-1), clusterWide, since44),
 	key("log.local.retention.ms", Long, "-2",
 		"Age in milliseconds at which an uploaded segment of a tiered topic leaves the local disk; -2 means "+
 			"log.retention.ms, which it must not exceed.",

@@ -30,7 +30,7 @@ var topicKeys = []Key{
 		atLeast(0), used, from(same("log.segment.delete.delay.ms"))),
 	key("errors.deadletterqueue.group.enable", Boolean, "false",
 		"Whether share groups may write dead letters to this topic.",
-		extension, used),
+		since44, used),
 	key("flush.messages", Long, "9223372036854775807",
 		"Number of records after which a partition is flushed to disk. No effect with "+
 			"ottla.durability=fsync, where records count only once they are flushed.",
@@ -65,6 +65,10 @@ var topicKeys = []Key{
 		"Milliseconds after which a record must become eligible for compaction, however small the uncompacted "+
 			"share is.",
 		atLeast(1), used, from(same("log.cleaner.max.compaction.lag.ms"))),
+	key(MaxDecompressedKey, Int, "2147483639",
+		"Maximum size in bytes of one record of a compressed batch, after decompression. A producer's batch with a larger one "+
+			"is refused with INVALID_RECORD.",
+		between(1, 2147483639), since44, used, from(same(MaxDecompressedKey))),
 	key("max.message.bytes", Int, "1048588",
 		"Maximum size of a record batch in bytes, after compression.",
 		atLeast(0), used, from(same("message.max.bytes"))),
@@ -128,6 +132,12 @@ var topicKeys = []Key{
 	key("preallocate", Boolean, "false",
 		"Whether the full size of a new segment file is allocated on disk at once.",
 		from(same("log.preallocate"))),
+	key("remote.copy.lag.bytes", Long, "-1",
+		"Bytes of newer records after which Kafka uploads a closed segment. Ottla does not delay uploads.",
+		atLeast(-1), since44, from(same("log.remote.copy.lag.bytes"))),
+	key("remote.copy.lag.ms", Long, "0",
+		"Age in milliseconds at which Kafka uploads a closed segment. Ottla does not delay uploads.",
+		atLeast(-1), since44, from(same("log.remote.copy.lag.ms"))),
 	key("remote.log.copy.disable", Boolean, "false",
 		"Whether a tiered topic stops uploading. What is in the bucket stays readable. local.retention.* must "+
 			"then be -2 or equal retention.*. Not for compacted topics.",

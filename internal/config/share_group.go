@@ -43,6 +43,9 @@ const (
 	ResetEarliest time.Duration = -2
 )
 
+// IsDeadLetterKey reports whether a key of any scope configures dead letters.
+func IsDeadLetterKey(name string) bool { return strings.HasPrefix(name, "errors.deadletterqueue.") }
+
 const deadLetterTopicKey = "errors.deadletterqueue.topic.name"
 
 func (v *values) shareGroups() ShareGroups {

@@ -26,7 +26,13 @@ type StreamsGroup struct {
 	Warmup        time.Duration // ottla.streams.warmup.ms
 }
 
-const warmupKey = "ottla.streams.warmup.ms"
+// StreamsAssignor is the name of the only assignor of tasks.
+const StreamsAssignor = "sticky"
+
+const (
+	warmupKey          = "ottla.streams.warmup.ms"
+	streamsAssignorKey = "streams.assignor.name"
+)
 
 func (v *values) streamsGroups() StreamsGroups {
 	return StreamsGroups{

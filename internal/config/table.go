@@ -106,6 +106,7 @@ func perBroker(k *Key)   { k.Dynamic = PerBroker }
 func clusterWide(k *Key) { k.Dynamic = ClusterWide }
 func internal(k *Key)    { k.Internal = true }
 func extension(k *Key)   { k.Extension = true }
+func since44(k *Key)     { k.Since44 = true }
 func used(k *Key)        { k.Used = true }
 
 // dynamicOnly marks keys that exist only in the metadata, never in a file.

@@ -25,6 +25,7 @@ type Topic struct {
 	MinCompactionLagMs   int64         // min.compaction.lag.ms
 	MaxCompactionLagMs   int64         // max.compaction.lag.ms
 	MaxMessageBytes      int32         // max.message.bytes, of a batch
+	MaxRecordBytes       int32         // max.decompressed.message.bytes
 	DeadLetters          bool          // errors.deadletterqueue.group.enable
 	FlushMessages        int64         // flush.messages
 	FlushMs              int64         // flush.ms
@@ -51,6 +52,9 @@ type Topic struct {
 	segmentForTests    int32
 	hasSegmentForTests bool
 }
+
+// MaxDecompressedKey is the name of the topic's key and of the broker's default.
+const MaxDecompressedKey = "max.decompressed.message.bytes"
 
 // TimestampType is the clock that sets a record's timestamp. The numbers are
 // those of the batch attribute.
@@ -166,6 +170,7 @@ var topicFields = map[string]func(t *Topic, value any){
 	"index.interval.bytes":                    func(t *Topic, v any) { t.IndexIntervalBytes = int32(v.(int64)) },
 	"internal.segment.bytes":                  func(t *Topic, v any) { t.segmentForTests, t.hasSegmentForTests = int32(v.(int64)), true },
 	"max.compaction.lag.ms":                   func(t *Topic, v any) { t.MaxCompactionLagMs = v.(int64) },
+	MaxDecompressedKey:                        func(t *Topic, v any) { t.MaxRecordBytes = int32(v.(int64)) },
 	"max.message.bytes":                       func(t *Topic, v any) { t.MaxMessageBytes = int32(v.(int64)) },
 	"message.timestamp.after.max.ms":          func(t *Topic, v any) { t.TimestampAfterMaxMs = v.(int64) },
 	"message.timestamp.before.max.ms":         func(t *Topic, v any) { t.TimestampBeforeMaxMs = v.(int64) },

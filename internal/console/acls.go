@@ -6,7 +6,6 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
-	"net/netip"
 	"net/url"
 	"slices"
 	"strings"
@@ -29,7 +28,7 @@ var (
 		{Name: "name", Label: "Principal", Hint: "alice, or * for all", Required: true}, {Name: "permission", Label: "Permission", Choices: []string{"allow", "deny"}},
 		{Name: "operation", Label: "Operation", Choices: aclOperations, Value: "read"}, {Name: "type", Label: "Resource type", Choices: aclTypes},
 		{Name: "resource", Label: "Resource", Hint: "orders, or * for all"}, {Name: "pattern", Label: "Pattern", Choices: aclPatterns},
-		{Name: "host", Label: "From the IP address", Hint: "any"},
+		{Name: "host", Label: "From the IP address or network", Hint: "any"},
 	}
 	idField = field{Name: "id", Label: "id", Type: hidden, Required: true}
 )
@@ -96,9 +95,9 @@ func (c *call) typedACL() (acl.Binding, error) {
 	if c.value("permission") == "deny" {
 		b.Permission = acl.Deny
 	}
-	switch _, err := netip.ParseAddr(b.Host); {
-	case err != nil && b.Host != acl.Wildcard:
-		return b, fmt.Errorf("%q is not an IP address: a name or a network would match no client", b.Host)
+	switch {
+	case !acl.ValidHost(b.Host):
+		return b, fmt.Errorf("%q is not an IP address, or a network such as 10.0.0.0/8: a name would match no client", b.Host)
 	case strings.HasSuffix(b.Name, "*") && (b.Name != acl.Wildcard || b.Pattern == acl.Prefixed):
 		return b, errors.New("a * stands for all names only alone, with the pattern literal: for a prefix leave it out, and choose the pattern prefixed")
 	case b.Type == acl.Cluster:
@@ -206,7 +205,7 @@ func locksOut(user User, before, after []acl.Binding) bool {
 	callers := []acl.Caller{{Principal: user.Principal, Host: user.Addr}}
 	for _, b := range slices.Concat(before, after) {
 		if user.Principal == "" && b.Type == acl.Cluster {
-			host, _ := netip.ParseAddr(b.Host) // the zero address matches only the wildcard
+			host := acl.Network(b.Host).Addr() // the zero address matches only the wildcard
 			callers = append(callers, acl.Caller{Principal: b.Principal, Host: host})
 		}
 	}

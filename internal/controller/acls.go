@@ -34,6 +34,10 @@ func createACLs(v *view, req *kmsg.CreateACLsRequest) (out outcome[kmsg.Response
 			resp.Results[i].ErrorCode, resp.Results[i].ErrorMessage = int16(protocol.InvalidRequest), new(invalid.Error())
 			continue
 		}
+		if err := checkHost(v, b.Host); err != nil {
+			resp.Results[i].ErrorCode, resp.Results[i].ErrorMessage = code(err), text(err)
+			continue
+		}
 		if exists[b] {
 			continue
 		}
@@ -44,6 +48,20 @@ func createACLs(v *view, req *kmsg.CreateACLsRequest) (out outcome[kmsg.Response
 	}
 	out.reply = resp
 	return out, bounded(out.records)
+}
+
+// checkHost refuses a network while some node may be of a release that ignores it.
+func checkHost(v *view, host string) error {
+	switch level := v.img.MetadataVersion(); {
+	case host == "":
+		return protocol.Errorf(protocol.InvalidRequest, "The host is empty. Give an IP address, a network, or *.")
+	case !acl.IsNetwork(host):
+	case level < metadata.NetworksLevel:
+		return tooOld("An ACL for a network", metadata.NetworksLevel, level)
+	case !acl.ValidHost(host):
+		return protocol.Errorf(protocol.InvalidRequest, "Invalid CIDR notation %.100q: a network looks like 10.0.0.0/8 or 2001:db8::/32.", host)
+	}
+	return nil
 }
 
 // DeleteACLs deletes the ACLs that the filters match, in one batch. Each filter

@@ -17,7 +17,7 @@ func ledByTwo(t *testing.T) (*Controller, *quorum) {
 	for i := range int32(maxRecordsPerBatch + 1) {
 		records = append(records, &metadata.PartitionRecord{TopicID: uuid(1, 1), PartitionID: i, Replicas: []int32{1, 2}, ISR: []int32{1, 2}, Leader: 2})
 	}
-	q.Propose(q.epoch, metadata.CurrentLevel, records)
+	q.Propose(q.epoch, metadata.MaxLevel, records)
 	return c, q
 }
 

@@ -20,13 +20,15 @@ func bootstrapRecords(v *view) []metadata.Message {
 	if len(v.bootstrap) > 0 {
 		return kafkaBootstrap(v)
 	}
-	records := []metadata.Message{&metadata.FeatureLevelRecord{Name: metadata.FeatureMetadataVersion, FeatureLevel: metadata.CurrentLevel}}
-	for _, f := range metadata.SupportedFeatures() {
-		if f.Name != metadata.FeatureMetadataVersion && f.Name != metadata.FeatureKRaftVersion {
-			records = append(records, &metadata.FeatureLevelRecord{Name: f.Name, FeatureLevel: f.Max})
-		}
+	return []metadata.Message{
+		&metadata.FeatureLevelRecord{Name: metadata.FeatureMetadataVersion, FeatureLevel: metadata.DefaultLevel},
+		&metadata.FeatureLevelRecord{Name: metadata.FeatureELRVersion, FeatureLevel: 1},
+		&metadata.FeatureLevelRecord{Name: metadata.FeatureGroupVersion, FeatureLevel: 1},
+		&metadata.FeatureLevelRecord{Name: metadata.FeatureShareVersion, FeatureLevel: 1},
+		&metadata.FeatureLevelRecord{Name: metadata.FeatureStreamsVersion, FeatureLevel: 1},
+		&metadata.FeatureLevelRecord{Name: metadata.FeatureTransactionVersion, FeatureLevel: 2},
+		defaultMinISR(v),
 	}
-	return append(records, defaultMinISR(v))
 }
 
 // kafkaBootstrap returns the records of Kafka's format command, plus those that

@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/metadata"
+	"ottla/internal/protocol"
 )
 
 // RegisterController records the endpoints and supported features of a controller
@@ -22,6 +23,27 @@ func (c *Controller) RegisterController(ctx context.Context, req *kmsg.Controlle
 		resp.ErrorCode, resp.ErrorMessage = code(err), text(err)
 	}
 	return resp
+}
+
+// UnregisterController removes the registration of a controller (KIP-1312). One that still
+// runs registers again.
+func (c *Controller) UnregisterController(ctx context.Context, req *kmsg.UnregisterControllerRequest) (kmsg.Response, error) {
+	return submit(ctx, c, func(v *view) (outcome[kmsg.Response], error) {
+		records, err := unregisterController(v, req.ControllerID)
+		return outcome[kmsg.Response]{records: records, reply: req.ResponseKind()}, err
+	})
+}
+
+func unregisterController(v *view, id int32) ([]metadata.Message, error) {
+	switch level := v.img.MetadataVersion(); {
+	case id == v.nodeID:
+		return nil, protocol.Errorf(protocol.InvalidRequest, "Controller cannot unregister itself while it is active.")
+	case level < metadata.UnregisterControllerLevel:
+		return nil, tooOld("Unregistering a controller", metadata.UnregisterControllerLevel, level)
+	case v.img.Controller(id) == nil:
+		return nil, protocol.Errorf(protocol.ControllerIDNotRegistered, "Controller ID %d is not currently registered.", id)
+	}
+	return []metadata.Message{&metadata.UnregisterControllerRecord{ControllerID: id}}, nil
 }
 
 func controllerRecord(req *kmsg.ControllerRegistrationRequest) *metadata.RegisterControllerRecord {

@@ -114,7 +114,7 @@ const newestKRaftVersion int16 = 1
 
 // changedLevels are the metadata.version levels that added records or fields. A
 // downgrade below one of them may lose metadata.
-var changedLevels = []int16{7, 8, 11, 13, 14, 15, 17, 23, 30}
+var changedLevels = []int16{7, 8, 11, 13, 14, 15, 17, 23, 30, 32, 33}
 
 // checkMetadataDowngrade refuses to go below a level that changed the metadata,
 // as Kafka does, even when an unsafe downgrade is asked for.
@@ -154,7 +154,7 @@ func unsupported(v *view, name string, level int16) string {
 		}
 	}
 	for id, c := range v.img.Controllers() {
-		if id == v.nodeID {
+		if id == v.nodeID || irremovable(v, id) {
 			continue
 		}
 		lowest, highest = 0, 0
@@ -170,6 +170,12 @@ func unsupported(v *view, name string, level int16) string {
 	return ""
 }
 
+// irremovable reports whether a registered controller has left the voters at a level that
+// cannot unregister it. Its old release would keep the cluster below that level for ever.
+func irremovable(v *view, controller int32) bool {
+	return v.img.MetadataVersion() < metadata.UnregisterControllerLevel && v.voters != nil && !slices.Contains(v.voters(), controller)
+}
+
 func outside(who string, level, lowest, highest int16) string {
 	switch {
 	case lowest <= level && level <= highest:
@@ -180,6 +186,12 @@ func outside(who string, level, lowest, highest int16) string {
 		return fmt.Sprintf("%s only supports versions %d", who, lowest)
 	}
 	return fmt.Sprintf("%s only supports versions %d-%d", who, lowest, highest)
+}
+
+// tooOld is the error of a request that needs a higher metadata.version.
+func tooOld(what string, needed, level int16) error {
+	return protocol.Errorf(protocol.UnsupportedVersion, "%s needs metadata.version %s, and the cluster has %s. Raise it with 'ottla cluster upgrade'.",
+		what, metadata.LevelName(needed), metadata.LevelName(level))
 }
 
 // elrSafety returns the records needed before eligible leader replicas are enabled.

@@ -44,19 +44,38 @@ var configScopes = map[metadata.ResourceType]config.Scope{
 	metadata.ResourceBroker: config.ScopeBroker, metadata.ResourceTopic: config.ScopeTopic, metadata.ResourceGroup: config.ScopeGroup,
 }
 
-func isExtension(at metadata.ConfigResource, name string) bool {
+// isExtension reports whether Apache Kafka would ignore a config in this cluster.
+func isExtension(img *metadata.Image, at metadata.ConfigResource, name string) bool {
 	scope, ok := configScopes[at.Type]
-	key, _ := config.Lookup(scope, name)
-	return ok && key.Extension
+	key, known := config.Lookup(scope, name)
+	return ok && known && (key.Extension || config.IsDeadLetterKey(name) && img.Feature(metadata.FeatureShareVersion) < metadata.DeadLettersVersion)
 }
 
 // checkExtension refuses a config that some broker would ignore. The targets of an internal
 // topic need only the controller.
 func checkExtension(v *view, at metadata.ConfigResource, name string) error {
-	if !isExtension(at, name) || name == config.TargetReplicas || name == config.TargetMinISR {
+	switch {
+	case name == config.MaxDecompressedKey:
+		return checkOnly44(v, name)
+	case !isExtension(v.img, at, name), name == config.TargetReplicas, name == config.TargetMinISR:
 		return nil
+	case config.IsDeadLetterKey(name):
+		name += " below share.version 2"
 	}
 	return checkOnlyOttla(v, protocol.InvalidConfig, name)
+}
+
+// checkOnly44 refuses a config while a broker of either program does not know Kafka 4.4's.
+func checkOnly44(v *view, name string) error {
+	knows := func(f metadata.BrokerFeature) bool {
+		return f.Name == metadata.FeatureMetadataVersion && f.MaxSupportedVersion >= metadata.Kafka44Level
+	}
+	for b := range v.img.Brokers() {
+		if b.ID != v.nodeID && !slices.ContainsFunc(b.Features, knows) {
+			return protocol.Errorf(protocol.InvalidConfig, "Broker %d runs a release that would ignore %s. Upgrade or unregister it first.", b.ID, name)
+		}
+	}
+	return nil
 }
 
 func checkOnlyOttla(v *view, refusal protocol.Code, name string) error {
@@ -71,7 +90,7 @@ func Extensions(img *metadata.Image) []string {
 	used := map[string]bool{}
 	for at, configs := range img.AllConfigs() {
 		for name := range configs {
-			if isExtension(at, name) {
+			if isExtension(img, at, name) {
 				used[name] = true
 			}
 		}

@@ -50,7 +50,7 @@ func checkTopicDurability(v *view, at metadata.ConfigResource, name, value strin
 	}
 	respects := func(f metadata.ControllerFeature) bool { return f.Name == FeatureTopicDurability }
 	for id, c := range v.img.Controllers() {
-		// The registration of a removed controller stays for ever.
+		// The registration of a removed controller may stay.
 		if id != v.nodeID && !slices.ContainsFunc(c.Features, respects) && (v.voters == nil || slices.Contains(v.voters(), id)) {
 			return protocol.Errorf(protocol.InvalidConfig, "Controller %d runs a release that would ignore %s of a topic. Upgrade it first.", id, name)
 		}

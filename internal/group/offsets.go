@@ -147,7 +147,7 @@ func (m *Machine) checkCommit(name string, by commitBy) (partitionCheck, error) 
 		return g.checkCommit(by)
 	case by.generation < 0: // the offset creates a simple group
 		return nil, nil
-	case by.version >= 9 && !by.transactional:
+	case by.version >= 9:
 		return nil, protocol.GroupIDNotFound
 	}
 	return nil, protocol.IllegalGeneration

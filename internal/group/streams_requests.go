@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/config"
 	"ottla/internal/coordinator"
 	"ottla/internal/group/streams"
 	"ottla/internal/metadata"
@@ -21,7 +22,7 @@ func (c *Coordinator) servesStreams() bool {
 	return c.runtime.Image().Feature(metadata.FeatureStreamsVersion) >= 1 && c.options.Config().StreamsGroups.Enabled
 }
 
-// StreamsGroupHeartbeat answers StreamsGroupHeartbeat, version 0. The caller has
+// StreamsGroupHeartbeat answers StreamsGroupHeartbeat, versions 0–1. The caller has
 // checked the names of the topics.
 func (c *Coordinator) StreamsGroupHeartbeat(ctx context.Context, client Client, req *kmsg.StreamsGroupHeartbeatRequest) *StreamsReply {
 	if !c.servesStreams() {
@@ -52,8 +53,6 @@ func checkStreamsHeartbeat(req *kmsg.StreamsGroupHeartbeatRequest) *refusal {
 		message string
 	}{
 		{req.InstanceID != nil, "Static membership is not yet supported."},
-		{req.TaskOffsets != nil, "TaskOffsets are not supported yet."},
-		{req.TaskEndOffsets != nil, "TaskEndOffsets are not supported yet."},
 		{some(func(s streams.Subtopology) bool { return len(s.SourceTopicRegex) > 0 }), "Regular expressions for source topics are not supported yet."},
 		{blank(&req.MemberID), "MemberId can't be empty."},
 		{blank(&req.Group), "GroupId can't be empty."},
@@ -92,7 +91,7 @@ func oversized(tasks []kmsg.TaskIDs) bool {
 	return false
 }
 
-// StreamsGroupDescribe answers StreamsGroupDescribe, version 0, in the order of
+// StreamsGroupDescribe answers StreamsGroupDescribe, versions 0–1, in the order of
 // the request. See OffsetFetch for reqMeter.
 func (c *Coordinator) StreamsGroupDescribe(ctx context.Context, reqMeter *meter.Meter, req *kmsg.StreamsGroupDescribeRequest) *kmsg.StreamsGroupDescribeResponse {
 	resp := kmsg.NewPtrStreamsGroupDescribeResponse()
@@ -128,7 +127,7 @@ func (g *streamsGroup) describedSize() int {
 func (g *streamsGroup) described(image *metadata.Image) kmsg.StreamsGroupDescribeResponseGroup {
 	d := kmsg.StreamsGroupDescribeResponseGroup{
 		Group: g.groupID, State: g.state(), Epoch: g.meta.Epoch, AssignmentEpoch: g.assignment.AssignmentEpoch,
-		Topology: g.topology.layOut(g.m, image).Describe(),
+		Topology: g.topology.layOut(g.m, image).Describe(), AssignorName: new(config.StreamsAssignor),
 	}
 	for _, id := range slices.Sorted(maps.Keys(g.members)) {
 		m := g.members[id]

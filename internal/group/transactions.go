@@ -10,7 +10,7 @@ import (
 	"ottla/internal/storage"
 )
 
-// TxnOffsetCommit answers TxnOffsetCommit, versions 0–5. It is OffsetCommit in a batch of the
+// TxnOffsetCommit answers TxnOffsetCommit, versions 0–6. It is OffsetCommit in a batch of the
 // producer's transaction. enlist first makes sure that the transaction includes the group's
 // partition of Topic.
 func (c *Coordinator) TxnOffsetCommit(ctx context.Context, req *kmsg.TxnOffsetCommitRequest, enlist func(partition int32) (storage.TxnCheck, error)) *kmsg.TxnOffsetCommitResponse {
@@ -32,7 +32,7 @@ func (c *Coordinator) TxnOffsetCommit(ctx context.Context, req *kmsg.TxnOffsetCo
 		for i, p := range t.Partitions {
 			results[i].Partition, results[i].ErrorCode = p.Partition, int16(txnCommitCode(protocol.Code(p.ErrorCode), req.Version))
 		}
-		resp.Topics = append(resp.Topics, kmsg.TxnOffsetCommitResponseTopic{Topic: t.Topic, Partitions: results})
+		resp.Topics = append(resp.Topics, kmsg.TxnOffsetCommitResponseTopic{Topic: t.Topic, TopicID: t.TopicID, Partitions: results})
 	}
 	return resp
 }
@@ -48,7 +48,10 @@ func asOffsetCommit(req *kmsg.TxnOffsetCommitRequest) *kmsg.OffsetCommitRequest 
 		for j, p := range t.Partitions {
 			offsets[j] = kmsg.OffsetCommitRequestTopicPartition{Partition: p.Partition, Offset: p.Offset, LeaderEpoch: p.LeaderEpoch, Metadata: p.Metadata}
 		}
-		commit.Topics[i] = kmsg.OffsetCommitRequestTopic{Topic: t.Topic, Partitions: offsets}
+		commit.Topics[i] = kmsg.OffsetCommitRequestTopic{Topic: t.Topic, TopicID: t.TopicID, Partitions: offsets}
+	}
+	if req.Version >= 6 {
+		commit.Version = 10 // topics by id (KIP-1319)
 	}
 	return commit
 }
@@ -56,7 +59,7 @@ func asOffsetCommit(req *kmsg.TxnOffsetCommitRequest) *kmsg.OffsetCommitRequest 
 // txnCommitCode replaces the codes that producers do not know.
 func txnCommitCode(code protocol.Code, version int16) protocol.Code {
 	switch {
-	case code == protocol.StaleMemberEpoch:
+	case (code == protocol.StaleMemberEpoch || code == protocol.GroupIDNotFound) && version < 6:
 		return protocol.IllegalGeneration
 	case code == protocol.CoordinatorLoadInProgress && version < 2: // KAFKA-7296
 		return protocol.CoordinatorNotAvailable

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
 	"strings"
 
@@ -220,8 +219,8 @@ func (p *Plan) refuseACLs(all []acl.Binding, reasonFor func(acl.Binding) string)
 // neverMatches tells what is wrong with an ACL that brokers would accept.
 func neverMatches(b acl.Binding) string {
 	switch {
-	case b.Host != acl.Wildcard && net.ParseIP(b.Host) == nil:
-		return "host takes an IP address; a name or a network would match no client"
+	case !acl.ValidHost(b.Host):
+		return "host takes an IP address, or a network such as 10.0.0.0/8; a name would match no client"
 	case b.Type == acl.User && b.Name != acl.Wildcard && !strings.Contains(b.Name, ":"):
 		return "tokensOf takes a principal, such as User:" + b.Name
 	}

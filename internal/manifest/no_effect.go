@@ -29,7 +29,7 @@ func (p *Plan) effectiveClusterConfigs(cluster resource) Configs {
 			delete(want, name)
 		case !inTable && len(topicKey.BrokerSynonyms) > 0:
 			p.skipf("%s has no effect on brokers: write %s", name, topicKey.BrokerSynonyms[0].Name)
-		case !inTable && !b.know(name), key.Extension && !b.runOttla():
+		case !inTable && !b.know(name), (key.Extension || key.Since44 && !b.know(name)) && !b.runOttla():
 			p.skipf("the brokers do not know %s, so it may have no effect: check its spelling", name)
 		case inTable && !key.Used && b.runOttla():
 			p.warnf("%s has no effect in Ottla", name)

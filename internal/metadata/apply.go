@@ -166,7 +166,7 @@ func (e *editor) endTransaction() error {
 func (e *editor) fold(m Message) error {
 	switch m := m.(type) {
 	case *RegisterBrokerRecord, *UnregisterBrokerRecord, *FenceBrokerRecord, *UnfenceBrokerRecord,
-		*BrokerRegistrationChangeRecord, *RegisterControllerRecord:
+		*BrokerRegistrationChangeRecord, *RegisterControllerRecord, *UnregisterControllerRecord:
 		return e.foldCluster(m)
 	case *TopicRecord, *PartitionRecord, *PartitionChangeRecord, *RemoveTopicRecord, *ClearElrRecord:
 		return e.foldTopic(m)

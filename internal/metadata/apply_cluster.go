@@ -18,6 +18,9 @@ func (e *editor) foldCluster(m Message) error {
 	case *RegisterControllerRecord:
 		e.controllers.set(m.ControllerID, m)
 		e.touched.controllers = append(e.touched.controllers, m.ControllerID)
+	case *UnregisterControllerRecord:
+		e.controllers.remove(m.ControllerID)
+		e.touched.controllers = append(e.touched.controllers, m.ControllerID)
 	}
 	return nil
 }

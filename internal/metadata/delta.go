@@ -16,7 +16,7 @@ type Delta struct {
 	Topics []TopicDelta
 	// Brokers are the added, removed or changed brokers, by ascending id.
 	Brokers []BrokerDelta
-	// Controllers are the ids of controllers that registered.
+	// Controllers are the ids of controllers that registered or were unregistered.
 	Controllers []int32
 	// Configs are the resources whose configs changed, by type, then name,
 	// including deleted topics that had configs.

@@ -40,8 +40,8 @@ func TestKafkaRecords(t *testing.T) {
 		seen[column[1]] = true
 		checkGolden(t, column[0] == "control", column[1], int16(version), raw, column[4])
 	}
-	if len(seen) != 26+5 {
-		t.Errorf("goldens of %d records, want 31", len(seen))
+	if len(seen) != 27+5 {
+		t.Errorf("goldens of %d records, want 32", len(seen))
 	}
 }
 

@@ -64,7 +64,7 @@ func (img *Image) Features() iter.Seq2[string, int16] { return img.features.All(
 // bootstrap records of the cluster.
 func (img *Image) MetadataVersion() int16 { return img.Feature(FeatureMetadataVersion) }
 
-// The features of Kafka 4.3.1. kraft.version is not in the Image: its record is
+// The features of Kafka 4.4.0. kraft.version is not in the Image: its record is
 // a control record of the quorum (KIP-853).
 const (
 	FeatureMetadataVersion    = "metadata.version"
@@ -79,6 +79,12 @@ const (
 // Controllers iterates over the registered controllers, by ascending id.
 func (img *Image) Controllers() iter.Seq2[int32, *RegisterControllerRecord] {
 	return img.controllers.All()
+}
+
+// Controller returns the registration of a controller, or nil.
+func (img *Image) Controller(id int32) *RegisterControllerRecord {
+	c, _ := img.controllers.Get(id)
+	return c
 }
 
 // ACLs iterates over the ACLs, by ascending id.

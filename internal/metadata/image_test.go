@@ -403,7 +403,7 @@ func TestAtLevel(t *testing.T) {
 	for _, c := range []struct {
 		level       int16
 		directories int
-	}{{MinLevel, 0}, {DirectoriesLevel - 1, 0}, {DirectoriesLevel, 1}, {CurrentLevel, 1}} {
+	}{{MinLevel, 0}, {DirectoriesLevel - 1, 0}, {DirectoriesLevel, 1}, {MaxLevel, 1}} {
 		got, err := AtLevel(records, c.level)
 		if err != nil {
 			t.Fatal(err)
@@ -419,7 +419,7 @@ func TestAtLevel(t *testing.T) {
 			t.Errorf("level %d: %s, %s", c.level, Text(broker), Text(partition))
 		}
 	}
-	raised := append([]Message{&FeatureLevelRecord{Name: FeatureMetadataVersion, FeatureLevel: CurrentLevel}}, records...)
+	raised := append([]Message{&FeatureLevelRecord{Name: FeatureMetadataVersion, FeatureLevel: MaxLevel}}, records...)
 	if got, err := AtLevel(raised, MinLevel); err != nil || len(got[3].(*PartitionRecord).Directories) != 1 {
 		t.Errorf("after a record that raises the level: %v, %v", got, err)
 	}

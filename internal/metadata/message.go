@@ -66,10 +66,10 @@ type Message interface {
 const frameVersion = 1
 
 // AppendValue appends m as the value of a record of the metadata log, in the
-// version that CurrentLevel writes:
+// version that MaxLevel writes:
 //
 //	uvarint frame version (1), uvarint api key, uvarint version, body
-func AppendValue(dst []byte, m Message) []byte { return AppendValueAt(dst, m, CurrentLevel) }
+func AppendValue(dst []byte, m Message) []byte { return AppendValueAt(dst, m, MaxLevel) }
 
 // AppendValueAt is like AppendValue for another metadata.version.
 func AppendValueAt(dst []byte, m Message, level int16) []byte {

@@ -1284,6 +1284,36 @@ func (m *ClearElrRecord) readFrom(r *schema.Reader, version int16) {
 	m.UnknownTags = r.Tags(nil)
 }
 
+// UnregisterControllerRecord removes the registration of a controller.
+type UnregisterControllerRecord struct {
+	ControllerID int32
+	// UnknownTags are tagged fields of a newer version, ascending.
+	UnknownTags []schema.Tag
+}
+
+// APIKey is the api key of UnregisterControllerRecord in its framing.
+func (*UnregisterControllerRecord) APIKey() int16 { return 29 }
+
+// LastVersion is the highest version of UnregisterControllerRecord; the lowest is 0.
+func (*UnregisterControllerRecord) LastVersion() int16 { return 0 }
+
+// AppendTo appends the body of a version, 0 to 0.
+func (m *UnregisterControllerRecord) AppendTo(dst []byte, version int16) []byte {
+	dst = kbin.AppendInt32(dst, m.ControllerID)
+	return schema.AppendTags(dst, nil, m.UnknownTags)
+}
+
+// Parse reads all of src as the body of a version; errors wrap ErrMalformed.
+func (m *UnregisterControllerRecord) Parse(src []byte, version int16) error {
+	return schema.ParseBody(m, src, version, 0, m.readFrom)
+}
+
+func (m *UnregisterControllerRecord) readFrom(r *schema.Reader, version int16) {
+	*m = UnregisterControllerRecord{}
+	m.ControllerID = r.Int32()
+	m.UnknownTags = r.Tags(nil)
+}
+
 // LeaderChangeMessage is the control record that a new leader of the quorum
 // appends first.
 type LeaderChangeMessage struct {
@@ -1580,6 +1610,8 @@ func newMessage(key uint32) (Message, error) {
 		return &RegisterControllerRecord{}, nil
 	case 28:
 		return &ClearElrRecord{}, nil
+	case 29:
+		return &UnregisterControllerRecord{}, nil
 	}
 	return nil, fmt.Errorf("%w: api key %d is unknown", ErrMalformed, key)
 }

@@ -17,8 +17,8 @@ func every(t testing.TB) []Message {
 			all = append(all, m)
 		}
 	}
-	if len(all) != 26 {
-		t.Fatalf("%d record types, want 26", len(all))
+	if len(all) != 27 {
+		t.Fatalf("%d record types, want 27", len(all))
 	}
 	return all
 }
@@ -40,6 +40,15 @@ func TestValueRoundTrip(t *testing.T) {
 			if got, want := Format(back), Format(m); got != want {
 				t.Fatalf("got  %s\nwant %s", got, want)
 			}
+		}
+	}
+}
+
+// Without version 4 a registration would lose its cordoned log dirs.
+func TestRegistrationVersions(t *testing.T) {
+	for level, want := range map[int16]int16{29: 3, 30: 4, 31: 4, 32: 4, 33: 4} {
+		if got := VersionAt(NewRegisterBrokerRecord(), level); got != want {
+			t.Errorf("level %d writes version %d, want %d", level, got, want)
 		}
 	}
 }

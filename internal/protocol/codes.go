@@ -9,7 +9,7 @@ import (
 // packages can return codes directly. None must not be returned as an error.
 type Code int16
 
-// The error codes of Apache Kafka 4.3.1, under the names of its protocol
+// The error codes of Apache Kafka 4.4.0, under the names of its protocol
 // documentation.
 const (
 	UnknownServerError                 Code = -1
@@ -147,6 +147,9 @@ const (
 	StreamsInvalidTopologyEpoch        Code = 131
 	StreamsTopologyFenced              Code = 132
 	ShareSessionLimitReached           Code = 133
+	GroupDeletionFailed                Code = 134
+	StreamsDescriptionUpdateFailed     Code = 135
+	ControllerIDNotRegistered          Code = 136
 )
 
 // codeTexts holds the name and default message of each code, starting with
@@ -288,6 +291,9 @@ var codeTexts = [...]struct{ name, message string }{
 	StreamsInvalidTopologyEpoch + 1:        {"STREAMS_INVALID_TOPOLOGY_EPOCH", "The epoch of the topology is not valid."},
 	StreamsTopologyFenced + 1:              {"STREAMS_TOPOLOGY_FENCED", "The epoch of the topology is outdated."},
 	ShareSessionLimitReached + 1:           {"SHARE_SESSION_LIMIT_REACHED", "The limit of share sessions is reached."},
+	GroupDeletionFailed + 1:                {"GROUP_DELETION_FAILED", "The group could not be deleted."},
+	StreamsDescriptionUpdateFailed + 1:     {"STREAMS_TOPOLOGY_DESCRIPTION_UPDATE_FAILED", "The description of the topology could not be stored."},
+	ControllerIDNotRegistered + 1:          {"CONTROLLER_ID_NOT_REGISTERED", "No controller is registered with that id."},
 }
 
 // Name returns the code's name in Kafka's documentation, such as OFFSET_OUT_OF_RANGE.
@@ -297,7 +303,7 @@ func (c Code) Name() string { return codeTexts[c.index()].name }
 // Message is the code's default message; empty for None.
 func (c Code) Message() string { return codeTexts[c.index()].message }
 
-// Known reports whether Kafka 4.3.1 defines the code.
+// Known reports whether Kafka 4.4.0 defines the code.
 func (c Code) Known() bool { return int(c)+1 >= 0 && int(c)+1 < len(codeTexts) }
 
 func (c Code) index() int {

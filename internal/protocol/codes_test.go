@@ -11,7 +11,7 @@ import (
 func TestCodeNames(t *testing.T) {
 	// franz-go kept the name from before Kafka 2.6.
 	renamed := map[Code]bool{NotLeaderOrFollower: true}
-	for code := UnknownServerError; code <= ShareSessionLimitReached; code++ {
+	for code := UnknownServerError; code <= ControllerIDNotRegistered; code++ {
 		if !code.Known() || code.Name() == "" || (code.Message() == "") != (code == None) {
 			t.Errorf("%d: %q, %q", code, code.Name(), code.Message())
 		}
@@ -19,7 +19,7 @@ func TestCodeNames(t *testing.T) {
 			t.Errorf("%d: %s, franz-go has %s", code, code.Name(), known.Message)
 		}
 	}
-	for _, code := range []Code{-2, -32768, ShareSessionLimitReached + 1, 32767} {
+	for _, code := range []Code{-2, -32768, ControllerIDNotRegistered + 1, 32767} {
 		if code.Known() || code.Name() != "UNKNOWN_SERVER_ERROR" {
 			t.Errorf("%d is %s", code, code.Name())
 		}

@@ -7,7 +7,7 @@ import (
 )
 
 // NewRequest returns the empty request of an API at a version, or nil when
-// Kafka 4.3.1 does not have the API.
+// Kafka 4.4.0 does not have the API.
 func NewRequest(key, version int16) kmsg.Request {
 	if shapeOf(key) == nil {
 		return nil

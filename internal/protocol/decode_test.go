@@ -145,7 +145,7 @@ func fetchWithTag(number byte, content []byte) []byte {
 }
 
 func TestNewRequest(t *testing.T) {
-	if NewRequest(4, 0) != nil || NewRequest(93, 0) != nil || NewRequest(-1, 0) != nil {
+	if NewRequest(4, 0) != nil || NewRequest(95, 0) != nil || NewRequest(-1, 0) != nil {
 		t.Fatal("an API that Kafka does not have")
 	}
 	r := NewRequest(3, 12)

@@ -4,7 +4,7 @@ package protocol
 type shape struct {
 	// name is the API's name in the schema.
 	name string
-	// min and max are the version range of Apache Kafka 4.3.1. flexible is the first
+	// min and max are the version range of Apache Kafka 4.4.0. flexible is the first
 	// version with compact lengths and tagged fields (KIP-482).
 	min, max, flexible int16
 	// cost is how many bytes decoding may allocate for each byte of the body.
@@ -26,7 +26,7 @@ type shape struct {
 // never is the first flexible version of an API that has none.
 const never = 1<<15 - 1
 
-// shapeOf returns the shape of an API, nil when Kafka 4.3.1 does not have it.
+// shapeOf returns the shape of an API, nil when Kafka 4.4.0 does not have it.
 func shapeOf(key int16) *shape {
 	if key < 0 || int(key) >= len(shapes) || shapes[key].fields == "" {
 		return privateShapes[key]
@@ -35,7 +35,7 @@ func shapeOf(key int16) *shape {
 }
 
 // APIName is the name of an API in Kafka's documentation, such as CreateTopics;
-// empty when Kafka 4.3.1 does not have it.
+// empty when Kafka 4.4.0 does not have it.
 func APIName(key int16) string {
 	if s := shapeOf(key); s != nil {
 		return s.name
@@ -43,7 +43,7 @@ func APIName(key int16) string {
 	return ""
 }
 
-// Versions returns the version range of an API in Kafka 4.3.1. Produce is still
+// Versions returns the version range of an API in Kafka 4.4.0. Produce is still
 // advertised from version 0.
 func Versions(key int16) (minVersion, maxVersion int16, ok bool) {
 	s := shapeOf(key)
@@ -63,7 +63,7 @@ func Amplification(key int16) int {
 	return 0
 }
 
-// shapes describes the requests of Apache Kafka 4.3.1, except the unstable version 6
+// shapes describes the requests of Apache Kafka 4.4.0, except the unstable version 6
 // of InitProducerId. A test encodes random messages of every version with kmsg and
 // walks them.
 var shapes = [...]shape{
@@ -81,7 +81,7 @@ var shapes = [...]shape{
 	15: {"DescribeGroups", 0, 6, 5, 22, `*s (3+ 1)`},
 	16: {"ListGroups", 0, 5, 3, 22, `(4+ *s) (5+ *s)`},
 	17: {"SaslHandshake", 0, 1, never, 4, `s`},
-	18: {"ApiVersions", 0, 4, 3, 4, `(3+ s s)`},
+	18: {"ApiVersions", 0, 5, 3, 4, `(3+ s s) (5+ ~s 4)`},
 	19: {"CreateTopics", 2, 7, 5, 21, `[s 4 2 [4 *4] [s ~s]] 4 1`},
 	20: {"DeleteTopics", 1, 6, 4, 22, `(6+ [~s u]) (-5 *s) 4`},
 	21: {"DeleteRecords", 0, 2, 2, 21, `[s [4 8]] 4`},
@@ -91,7 +91,7 @@ var shapes = [...]shape{
 	25: {"AddOffsetsToTxn", 0, 4, 3, 4, `s 8 2 s`},
 	26: {"EndTxn", 0, 5, 3, 4, `s 8 2 1`},
 	27: {"WriteTxnMarkers", 1, 2, 1, 21, `[8 2 1 [s *4] 4 (2+ 1)]`},
-	28: {"TxnOffsetCommit", 0, 5, 3, 28, `s s 8 2 (3+ 4 s ~s) [s [4 8 (2+ 4) ~s]]`},
+	28: {"TxnOffsetCommit", 0, 6, 3, 28, `s s 8 2 (3+ 4 s ~s) [(-5 s) (6+ u) [4 8 (2+ 4) ~s]]`},
 	29: {"DescribeAcls", 1, 3, 2, 4, `1 ~s 1 ~s ~s 1 1`},
 	30: {"CreateAcls", 1, 3, 2, 15, `[1 s 1 s s 1 1]`},
 	31: {"DeleteAcls", 1, 3, 2, 18, `[1 ~s 1 ~s ~s 1 1]`},
@@ -105,7 +105,7 @@ var shapes = [...]shape{
 	39: {"RenewDelegationToken", 1, 2, 2, 4, `b 8`},
 	40: {"ExpireDelegationToken", 1, 2, 2, 4, `b 8`},
 	41: {"DescribeDelegationToken", 1, 3, 2, 18, `~[s s]`},
-	42: {"DeleteGroups", 0, 2, 2, 22, `*s`},
+	42: {"DeleteGroups", 0, 3, 2, 22, `*s`},
 	43: {"ElectLeaders", 0, 2, 2, 21, `(1+ 1) ~[s *4] 4`},
 	44: {"IncrementalAlterConfigs", 0, 1, 1, 20, `[1 s [s 1 ~s]] 1`},
 	45: {"AlterPartitionReassignments", 0, 1, 0, 21, `4 (1+ 1) [s [4 ~*4]]`},
@@ -151,9 +151,11 @@ var shapes = [...]shape{
 	85: {"WriteShareGroupState", 0, 1, 0, 6, `s [u [4 4 4 8 (1+ 4) [8 8 1 2]]]`},
 	86: {"DeleteShareGroupState", 0, 0, 0, 9, `s [u [4]]`},
 	87: {"ReadShareGroupStateSummary", 0, 1, 0, 7, `s [u [4 4]]`},
-	88: {"StreamsGroupHeartbeat", 0, 0, 0, 27, `s s 4 4 ~s ~s 4 ~{4 [s *s *s [s 4 2 [s s]] *s [s 4 2 [s s]] [*2 *2 *2]]} ~[s *4] ~[s *4] ~[s *4] ~s ~{s 2} ~[s s] ~[s 4 8] ~[s 4 8] 1`},
-	89: {"StreamsGroupDescribe", 0, 0, 0, 22, `*s 1`},
+	88: {"StreamsGroupHeartbeat", 0, 1, 0, 27, `s s 4 4 ~s ~s 4 ~{4 [s *s *s [s 4 2 [s s]] *s [s 4 2 [s s]] [*2 *2 *2]]} ~[s *4] ~[s *4] ~[s *4] ~s ~{s 2} ~[s s] ~[s 4 8] ~[s 4 8] 1`},
+	89: {"StreamsGroupDescribe", 0, 1, 0, 22, `*s 1 (1+ 1)`},
 	90: {"DescribeShareGroupOffsets", 0, 1, 0, 21, `[s ~[s *4]]`},
 	91: {"AlterShareGroupOffsets", 0, 0, 0, 21, `s [s [4 8]]`},
 	92: {"DeleteShareGroupOffsets", 0, 0, 0, 17, `s [s]`},
+	93: {"StreamsGroupTopologyDescriptionUpdate", 0, 0, 0, 22, `s s 4 {[s [s 1 *s ~s *s *s]] [{s 1 *s ~s *s *s} {s 1 *s ~s *s *s}]}`},
+	94: {"UnregisterController", 0, 0, 0, 4, `4`},
 }

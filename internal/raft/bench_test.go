@@ -38,7 +38,7 @@ func BenchmarkFirstStart(b *testing.B) {
 func BenchmarkPropose(b *testing.B) {
 	n, term := benchNode(b, b.TempDir())
 	for b.Loop() {
-		if _, done := n.Propose(term, metadata.CurrentLevel, topics("topic")); <-done != nil {
+		if _, done := n.Propose(term, metadata.MaxLevel, topics("topic")); <-done != nil {
 			b.Fatal("not committed")
 		}
 	}
@@ -61,7 +61,7 @@ func BenchmarkProposeTogether(b *testing.B) {
 		waiting = waiting[:0]
 	}
 	for b.Loop() {
-		_, done := n.Propose(term, metadata.CurrentLevel, topics("topic"))
+		_, done := n.Propose(term, metadata.MaxLevel, topics("topic"))
 		if waiting = append(waiting, done); len(waiting) == 1000 {
 			wait()
 		}

@@ -393,7 +393,7 @@ func (c *cluster) propose(n *simNode) {
 	for i := range c.random.IntN(3) {
 		filler = append(filler, fmt.Sprintf("%s.%d", name, i))
 	}
-	batch, err := newDataBatch(c.nowMs, metadata.CurrentLevel, topics(append(filler, name)...))
+	batch, err := newDataBatch(c.nowMs, metadata.MaxLevel, topics(append(filler, name)...))
 	if err != nil {
 		c.t.Fatal(err)
 	}

@@ -187,7 +187,7 @@ func (r *singleRun) proposeSome() {
 
 func (r *singleRun) proposeOne(filler string) {
 	name := fmt.Sprintf("topic-%d%s", len(r.proposed), filler)
-	batch, err := newDataBatch(r.nowMs, metadata.CurrentLevel, topics(name))
+	batch, err := newDataBatch(r.nowMs, metadata.MaxLevel, topics(name))
 	if err != nil {
 		r.t.Fatal(err)
 	}

@@ -38,7 +38,7 @@ func newDataBatch(nowMs int64, level int16, records []metadata.Message) (record.
 // newNoOpBatch makes the batch of an empty entry within a term. Raft replaces a
 // change of voters that it refuses with such an entry.
 func newNoOpBatch(at anchor, term int32, nowMs int64) (record.Batch, error) {
-	batch, err := newDataBatch(nowMs, metadata.CurrentLevel, []metadata.Message{&metadata.NoOpRecord{}})
+	batch, err := newDataBatch(nowMs, metadata.MaxLevel, []metadata.Message{&metadata.NoOpRecord{}})
 	if err == nil {
 		stamp(batch, at.offset, term)
 	}

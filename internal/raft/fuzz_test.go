@@ -192,7 +192,7 @@ func FuzzQuorumState(f *testing.F) {
 // FuzzEntry checks that a batch of another voter is refused or can be applied
 // by its kind.
 func FuzzEntry(f *testing.F) {
-	batch, err := newDataBatch(5, metadata.CurrentLevel, topics("a", "b"))
+	batch, err := newDataBatch(5, metadata.MaxLevel, topics("a", "b"))
 	if err != nil {
 		f.Fatal(err)
 	}

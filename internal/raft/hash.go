@@ -73,7 +73,7 @@ func (h *hashes) run(ctx context.Context) {
 			sum := fnv.New64a()
 			var value []byte
 			for m := range job.records {
-				value = metadata.AppendValueAt(value[:0], m, metadata.CurrentLevel)
+				value = metadata.AppendValueAt(value[:0], m, metadata.MaxLevel)
 				_, _ = sum.Write(value) // a hash never fails
 			}
 			h.mu.Lock()

@@ -32,7 +32,7 @@ func TestMetrics(t *testing.T) {
 		}
 		term := untilLeads(n, owner)
 		faults.Add(vfs.Rule{Op: vfs.OpSync, Path: ".log", Count: 1, Delay: toCommit})
-		if _, done := n.Propose(term, metadata.CurrentLevel, topics("a", "b", "c")); <-done != nil {
+		if _, done := n.Propose(term, metadata.MaxLevel, topics("a", "b", "c")); <-done != nil {
 			t.Fatal("not committed")
 		}
 		f := n.Metrics()

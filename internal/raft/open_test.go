@@ -58,7 +58,7 @@ func writeFolder(t *testing.T, epochs, proposals int, snapshots bool) *written {
 		}
 		for i := range proposals {
 			name := fmt.Sprintf("epoch-%d-topic-%d-%s", epoch, i, strings.Repeat("x", 40))
-			batch, err := newDataBatch(c.nowMs(), metadata.CurrentLevel, topics(name))
+			batch, err := newDataBatch(c.nowMs(), metadata.MaxLevel, topics(name))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -367,7 +367,7 @@ func writeMore(t *testing.T, w *written, proposals int) *written {
 	term := untilLeads(n, owner)
 	for i := range proposals {
 		name := fmt.Sprintf("more-%d-%s", i, strings.Repeat("x", 40))
-		if _, done := n.Propose(term, metadata.CurrentLevel, topics(name)); <-done != nil {
+		if _, done := n.Propose(term, metadata.MaxLevel, topics(name)); <-done != nil {
 			t.Fatal("not committed")
 		}
 		w.names = append(w.names, name)

@@ -68,7 +68,7 @@ func (k *fakeLeader) elect() {
 }
 
 func (k *fakeLeader) propose(name string) {
-	k.add(newDataBatch(0, metadata.CurrentLevel, topics(name)))
+	k.add(newDataBatch(0, metadata.MaxLevel, topics(name)))
 }
 
 func (k *fakeLeader) commit(names ...string) {
@@ -304,7 +304,7 @@ func TestQuorumIsRecoveredFromABrokerOfKafka(t *testing.T) {
 			k, mem := &fakeLeader{T: t}, vfs.NewMem()
 			k.elect()
 			k.trim(m)
-			k.add(newDataBatch(0, 0, []metadata.Message{&metadata.FeatureLevelRecord{Name: metadata.FeatureMetadataVersion, FeatureLevel: metadata.CurrentLevel}}))
+			k.add(newDataBatch(0, 0, []metadata.Message{&metadata.FeatureLevelRecord{Name: metadata.FeatureMetadataVersion, FeatureLevel: metadata.MaxLevel}}))
 			k.commit("a")
 			k.observe(mem, func(_ *Node, want func(string)) { want("a") })
 			survivor, err := ReadSurvivor(testOptions(mem))

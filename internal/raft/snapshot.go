@@ -201,7 +201,7 @@ func (w *snapshotWriter) write(m *snapshotMeta, records iter.Seq[metadata.Messag
 func (w *snapshotWriter) data(records iter.Seq[metadata.Message]) error {
 	b := w.builder()
 	var value []byte
-	level := metadata.CurrentLevel
+	level := metadata.MaxLevel
 	for m := range records {
 		level = metadata.LevelAfter(level, m)
 		value = metadata.AppendValueAt(value[:0], m, level)

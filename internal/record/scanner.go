@@ -35,6 +35,8 @@ type scanner struct {
 	// source yields the next pieces; nil when buf is everything.
 	source *worker
 	limit  int64
+	// maxLength limits the length of a record; 0: no limit.
+	maxLength int32
 	// to, if not nil, receives every piece.
 	to *recompression
 	// skim skips keys, values and headers instead of returning them.
@@ -80,6 +82,9 @@ func (s *scanner) head(r *Record) bool {
 	length := s.varint()
 	if length < 0 && !s.bad {
 		return s.wrong("its length is negative")
+	}
+	if s.maxLength > 0 && length > s.maxLength {
+		return s.wrong("it is larger than the topic's max.decompressed.message.bytes allows")
 	}
 	s.end = s.at() + int64(length)
 	r.Attributes = int8(s.byte())

@@ -33,6 +33,9 @@ type Rules struct {
 	Level int
 	// MaxBytes is max.message.bytes, the limit of a whole batch; 0: none.
 	MaxBytes int
+	// MaxRecordBytes is max.decompressed.message.bytes, the limit of each record in a client's
+	// compressed batch; 0: none.
+	MaxRecordBytes int32
 }
 
 // Validated is a batch that may be appended.
@@ -191,6 +194,9 @@ func (b Batch) check(w *worker, r *Rules, to *recompression) (extent, error) {
 		return extent{}, unreadable(b, err)
 	}
 	in.in.stream(w, MaxDecompressedBytes, to)
+	if r.Origin == Client {
+		in.in.maxLength = r.MaxRecordBytes
+	}
 	return in.run()
 }
 

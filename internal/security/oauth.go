@@ -18,6 +18,7 @@ type verifier struct {
 	issuer      string
 	audiences   []string
 	anyAudience bool   // counts only without audiences
+	anyIssuer   bool   // no issuer is meant, so it is no cause for a warning
 	subject     string // name of the claim
 	skew        time.Duration
 	now         func() time.Time
@@ -51,8 +52,9 @@ func (l *Listener) newVerifier(s Settings, options map[string]string, read readF
 		refresh = minRefresh
 	}
 	return &verifier{
-		keys: keys, refresh: refresh, anyAudience: s.enabled("ottla.oauthbearer.allow.any.audience"),
-		issuer: s("sasl.oauthbearer.expected.issuer"), audiences: s.list("sasl.oauthbearer.expected.audience"),
+		keys: keys, refresh: refresh, anyAudience: s.enabled("ottla.oauthbearer.allow.any.audience") || s.enabled("sasl.oauthbearer.allow.unverified.audience"),
+		anyIssuer: s.enabled("sasl.oauthbearer.allow.unverified.issuer"),
+		issuer:    s("sasl.oauthbearer.expected.issuer"), audiences: s.list("sasl.oauthbearer.expected.audience"),
 		subject: s("sasl.oauthbearer.sub.claim.name"), skew: s.duration("sasl.oauthbearer.clock.skew.seconds", time.Second), now: l.node.env.Now,
 	}, nil
 }

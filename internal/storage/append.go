@@ -181,7 +181,7 @@ func rules(c *config.Topic, origin record.Origin, nowMs int64) record.Rules {
 		BeforeMaxMs:   c.TimestampBeforeMaxMs, AfterMaxMs: c.TimestampAfterMaxMs,
 		Compacted:   c.Compact,
 		Compression: record.Compression(c.Compression.Codec), Level: c.Compression.Level,
-		MaxBytes: int(c.MaxMessageBytes),
+		MaxBytes: int(c.MaxMessageBytes), MaxRecordBytes: c.MaxRecordBytes,
 	}
 }
 

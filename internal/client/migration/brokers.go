@@ -44,8 +44,8 @@ func (n Node) checkRelease(r *Report) {
 		r.obstacle("Kafka is older than 3.9", "upgrade it first")
 	case n.Release == oldestRelease:
 		r.warn("Kafka 3.9 serves clients older than 2.1, which Ottla and Kafka 4 do not", "see that its metric DeprecatedRequestsPerSec is 0")
-	case n.Release > metadata.CurrentLevel:
-		r.warn("Kafka is newer than 4.3, the newest that is tested", "")
+	case n.Release > metadata.MaxLevel:
+		r.warn("Kafka is newer than 4.4, the newest that is tested", "")
 	}
 }
 

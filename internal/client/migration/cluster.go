@@ -81,12 +81,32 @@ func (c *Cluster) checkWayBack(r *Report) {
 		if name == config.TargetReplicas || name == config.TargetMinISR || name == config.BalanceMoves { // no user relies on them
 			add = r.warn
 		}
-		add("Apache Kafka does not have "+name, "delete the setting", slices.DeleteFunc(slices.Clone(topics), lacks)...)
+		problem, remedy := "Apache Kafka does not have "+name, "delete the setting"
+		if config.IsDeadLetterKey(name) {
+			problem += " below share.version 2"
+			remedy += ", or for Kafka 4.4 run 'ottla cluster upgrade share.version'"
+		}
+		add(problem, remedy, slices.DeleteFunc(slices.Clone(topics), lacks)...)
 	}
+	c.checkRelease(r)
 	if slices.Contains(topics, config.TierTopic) {
 		r.warn("Apache Kafka does not use Ottla's bucket, so backups end", "restart the brokers without ottla.bucket.url, then delete the topic "+config.TierTopic)
 	}
 	if slices.Contains(topics, config.SchemasTopic) {
 		r.warn("Apache Kafka has no schema registry", "if clients use Ottla's, give them another one on the topic _schemas")
+	}
+}
+
+// checkRelease tells if the way back leads only to Kafka 4.4.
+func (c *Cluster) checkRelease(r *Report) {
+	if c.Features[metadata.FeatureMetadataVersion] >= metadata.Kafka44Level || c.Features[metadata.FeatureShareVersion] >= metadata.DeadLettersVersion {
+		r.warn("Apache Kafka before 4.4 does not support the levels of this cluster's features", "start Kafka 4.4 or later")
+		return
+	}
+	for _, key := range config.Keys(config.ScopeTopic) {
+		topics := slices.DeleteFunc(slices.Sorted(maps.Keys(c.Topics)), func(topic string) bool { return c.Topics[topic][key.Name] == "" })
+		if key.Since44 && len(topics) > 0 && !config.IsDeadLetterKey(key.Name) {
+			r.warn("Apache Kafka before 4.4 does not have "+key.Name, "start Kafka 4.4 or later, or delete the setting", topics...)
+		}
 	}
 }

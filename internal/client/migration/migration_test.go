@@ -57,6 +57,17 @@ func TestSteps(t *testing.T) {
 	}
 }
 
+func TestWayBackToKafka44(t *testing.T) {
+	c := kafkaCluster("")
+	c.Topics["b"]["max.decompressed.message.bytes"] = "1000"
+	for level, want := range map[int16]string{30: "before 4.4 does not have max.decompressed.message.bytes (b)", 33: "before 4.4 does not support the levels"} {
+		c.Features["metadata.version"] = level
+		if r := c.Check(Kafka); len(r.Obstacles) > 0 || len(r.Warnings) != 1 || !strings.Contains(fmt.Sprint(r.Warnings), want) {
+			t.Errorf("level %d: %v, %v", level, r.Obstacles, r.Warnings)
+		}
+	}
+}
+
 func TestObstacles(t *testing.T) {
 	for want, c := range map[string]struct {
 		settings string
@@ -73,8 +84,8 @@ func TestObstacles(t *testing.T) {
 		`tiered storage \(a\)`:      {"", func(c *Cluster) { c.Topics["a"]["remote.storage.enable"] = "true" }},
 		`cannot replicate`:          {"", func(c *Cluster) { c.Features["metadata.version"] = 9 }},
 		`compression.type.* \(b\)`:  {"", func(c *Cluster) { c.Topics["b"]["compression.type"] = "brotli" }},
-		`metadata.version is at level 31.*new.version is at level 1`: {
-			"", func(c *Cluster) { c.Features = map[string]int16{"metadata.version": 31, "new.version": 1} },
+		`metadata.version is at level 34.*new.version is at level 1`: {
+			"", func(c *Cluster) { c.Features = map[string]int16{"metadata.version": 34, "new.version": 1} },
 		},
 	} {
 		cluster := kafkaCluster(c.settings)

@@ -73,7 +73,7 @@ func TestBanner(t *testing.T) {
 	}
 	var out strings.Builder
 	b.write(&out, "ottla")
-	want := `Ottla 1.2.3, serving the protocol of Apache Kafka 4.3.1
+	want := `Ottla 1.2.3, serving the protocol of Apache Kafka 4.4.0
   node       1 (broker, controller) of cluster 5L6g3nShT-eMCtK--X86sw
   data       /data (an acknowledged record (acks=all) is on disk)
   bootstrap  127.0.0.1:9092

@@ -259,7 +259,7 @@ func (c *checker) features() {
 	maps.Insert(c.result.Features, c.image.Features())
 	level := c.image.MetadataVersion()
 	c.result.MetadataVersion = metadata.LevelName(level)
-	if level != 0 && level != metadata.CurrentLevel {
+	if level != 0 && level < metadata.DefaultLevel {
 		c.note("", "metadata.version is %s; it stays so, and Ottla writes what that version knows", metadata.LevelName(level))
 	}
 }
