@@ -254,8 +254,7 @@ func (h *heartbeat) findStatic(id string) *refusal {
 		return h.take(id)
 	}
 	if existing.epoch != epochLeaveStatic && h.classic == nil && !existing.classic() { // the classic protocol has no epoch -2
-		return refuse(protocol.UnreleasedInstanceID, "Static member %s with instance id %s cannot join the group because the instance id is owned by %s member.",
-			id, *req.InstanceID, existing.id)
+		return unreleasedInstance(id, *req.InstanceID, existing.id)
 	}
 	h.before, h.found = existing, existing.replacement(id)
 	if existing.id != id { // its tombstone would end the session that this heartbeat starts
@@ -272,9 +271,9 @@ func (h *heartbeat) findStatic(id string) *refusal {
 func checkInstance(existing *consumerMember, id, instance string) *refusal {
 	switch {
 	case existing == nil:
-		return refuse(protocol.UnknownMemberID, "Instance id %s is unknown.", instance)
+		return unknownInstance(instance)
 	case existing.id != id:
-		return refuse(protocol.FencedInstanceID, "Static member %s with instance id %s was fenced by member %s.", id, instance, existing.id)
+		return fencedInstance(id, instance, existing.id)
 	}
 	return nil
 }

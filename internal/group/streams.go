@@ -56,6 +56,8 @@ type streamsMember struct {
 	id   string
 	meta streams.MemberMetadataValue
 	streams.Current
+	// replaces is the id of a static member's predecessor, only while its first heartbeat is decided.
+	replaces string
 }
 
 func newStreamsGroup(m *Machine, id string) *streamsGroup {
@@ -220,11 +222,14 @@ func (g *streamsGroup) due(at coordinator.Moment, key timerKey) (out coordinator
 func (g *streamsGroup) fence(id string) []coordinator.Record {
 	meta := g.meta
 	meta.Epoch++
+	return append(g.memberTombstones(id), newRecord(&streams.MetadataKey{GroupID: g.groupID}, &meta))
+}
+
+func (g *streamsGroup) memberTombstones(id string) []coordinator.Record {
 	return []coordinator.Record{
 		newRecord(&streams.CurrentMemberAssignmentKey{GroupID: g.groupID, MemberID: id}, nil),
 		newRecord(&streams.TargetAssignmentMemberKey{GroupID: g.groupID, MemberID: id}, nil),
 		newRecord(&streams.MemberMetadataKey{GroupID: g.groupID, MemberID: id}, nil),
-		newRecord(&streams.MetadataKey{GroupID: g.groupID}, &meta),
 	}
 }
 
@@ -234,7 +239,7 @@ func (g *streamsGroup) assign(at coordinator.Moment, epoch int32, t *streamsTopo
 	ids := slices.Sorted(maps.Keys(members))
 	input := make([]streams.Member, len(ids))
 	for i, id := range ids {
-		input[i] = streams.Member{Process: members[id].meta.ProcessID, Previous: g.target[id]}
+		input[i] = streams.Member{Process: members[id].meta.ProcessID, Previous: g.target[members[id].storedID()]}
 	}
 	layout, own := t.layOut(g.m, at.Image), g.config(at)
 	assigned := streams.Assign(layout, input, own.Standbys)

@@ -97,11 +97,18 @@ func (h *streamsBeat) leave() (fail *refusal) {
 	if h.group, fail = groupOf[*streamsGroup](h.Machine, h.req.Group, Streams); fail != nil {
 		return fail
 	}
-	if h.group.members[h.req.MemberID] == nil {
+	if fail = h.checkInstance(); fail != nil {
+		return fail
+	}
+	switch m := h.group.members[h.req.MemberID]; {
+	case m == nil:
 		return unknownMember(h.group, h.req.MemberID)
+	case h.req.MemberEpoch == epochLeaveStatic:
+		h.leaveForNow(m)
+	default:
+		h.records = h.group.fence(m.id)
 	}
 	h.noteShutdown()
-	h.records = h.group.fence(h.req.MemberID)
 	h.reply.MemberID, h.reply.MemberEpoch = strings.Clone(h.req.MemberID), h.req.MemberEpoch
 	return nil
 }
@@ -133,6 +140,13 @@ func (h *streamsBeat) findGroup() (fail *refusal) {
 func (h *streamsBeat) findMember() *refusal {
 	g, id := h.group, strings.Clone(h.req.MemberID)
 	h.own, h.before, h.member = g.config(h.at), g.members[id], g.copyOf(id)
+	findInstance := h.checkInstance
+	if h.req.InstanceID != nil && h.req.MemberEpoch == epochJoin {
+		findInstance = h.takeInstance
+	}
+	if fail := findInstance(); fail != nil {
+		return fail
+	}
 	switch limit := h.config().StreamsGroups.MaxSize; {
 	case h.before != nil:
 	case h.req.MemberEpoch != epochJoin:
@@ -170,6 +184,7 @@ func (h *streamsBeat) findTopology() *refusal {
 func (h *streamsBeat) update() *refusal {
 	req, meta := h.req, &h.member.meta
 	meta.ClientID, meta.ClientHost = h.client.ID, h.client.Host
+	meta.InstanceID = cmp.Or(req.InstanceID, meta.InstanceID)
 	meta.RackID, meta.ProcessID = cmp.Or(req.RackID, meta.RackID), *cmp.Or(req.ProcessID, &meta.ProcessID)
 	if req.RebalanceTimeoutMillis != -1 {
 		meta.RebalanceTimeoutMs = req.RebalanceTimeoutMillis
@@ -189,9 +204,10 @@ func (h *streamsBeat) update() *refusal {
 	if meta.TopologyEpoch < h.topology.Epoch {
 		h.tell(streams.NewStatus(streams.StaleTopology, "The member's topology epoch %d is behind the group's topology epoch %d.", meta.TopologyEpoch, h.topology.Epoch))
 	}
-	if h.changed = h.before == nil || !sameRecord(meta, &h.before.meta); !h.changed {
+	if h.before != nil && h.before.id == h.member.id && sameRecord(meta, &h.before.meta) {
 		return nil
 	}
+	h.changed = h.before == nil || needsRebalance(h.before.meta, *meta)
 	if h.kept.admit(h.member.size()+h.topology.size-h.group.topology.size) != nil {
 		return noMemory
 	}
@@ -242,7 +258,7 @@ func (h *streamsBeat) checkTasks(layout *streams.Layout) *refusal {
 
 func (h *streamsBeat) assign() *refusal {
 	g := h.group
-	h.targetEpoch, h.target = max(firstEpoch, g.assignment.AssignmentEpoch), g.target[h.member.id]
+	h.targetEpoch, h.target = max(firstEpoch, g.assignment.AssignmentEpoch), g.target[h.member.storedID()]
 	delay := timerKey{group: g.groupID, kind: firstAssignment}
 	if g.empty() && h.own.InitialDelay > 0 {
 		h.timers.Set(delay, h.at.Mono+h.own.InitialDelay)
@@ -263,6 +279,7 @@ func (h *streamsBeat) assign() *refusal {
 
 func (h *streamsBeat) membersAfter() map[string]*streamsMember {
 	members := maps.Clone(h.group.members)
+	delete(members, h.member.storedID())
 	members[h.member.id] = h.member
 	return members
 }
@@ -271,7 +288,7 @@ func (h *streamsBeat) reconcile() *refusal {
 	g, m := h.group, h.member
 	next := m.Next(h.targetEpoch, h.target, h.running, func(task streams.Task, role streams.Role) bool {
 		return slices.ContainsFunc(g.holders[task], func(other *streamsMember) bool {
-			return other.id != m.id && (other.meta.ProcessID == m.meta.ProcessID || role == streams.Active && other.Hold(task).Role == role)
+			return other != h.before && other.id != m.id && (other.meta.ProcessID == m.meta.ProcessID || role == streams.Active && other.Hold(task).Role == role)
 		})
 	})
 	if !m.Reached(h.targetEpoch) && !next.Equal(m.Current) {

@@ -27,6 +27,7 @@ type application struct {
 
 type streamThread struct {
 	id, process   string
+	instance      *string
 	epoch         int32
 	running       streams.Tasks
 	reports       bool // the next heartbeat lists the running tasks
@@ -51,11 +52,12 @@ func (a *application) start(process string) *streamThread {
 
 // send returns nil if the records could not be written.
 func (a *application) send(th *streamThread) (reply *StreamsReply) {
-	req := &kmsg.StreamsGroupHeartbeatRequest{Group: "g", MemberID: th.id, MemberEpoch: th.epoch, RebalanceTimeoutMillis: 100_000, EndpointInformationEpoch: th.endpointEpoch}
+	req := &kmsg.StreamsGroupHeartbeatRequest{Group: "g", MemberID: th.id, InstanceID: th.instance, MemberEpoch: th.epoch, RebalanceTimeoutMillis: 100_000, EndpointInformationEpoch: th.endpointEpoch}
 	if tasks := th.running.Wire(); th.reports || th.epoch == 0 {
 		req.ActiveTasks, req.StandbyTasks, req.WarmupTasks = tasks.ActiveTasks, tasks.StandbyTasks, tasks.WarmupTasks
 	}
 	if th.epoch == 0 {
+		req.TaskOffsets, req.TaskEndOffsets = []kmsg.TaskOffset{}, []kmsg.TaskOffset{} // as Kafka Streams 4.4 does
 		req.ProcessID, req.UserEndpoint = &th.process, &kmsg.StreamsGroupHeartbeatRequestUserEndpoint{Host: th.process}
 		req.Topology = &kmsg.StreamsGroupHeartbeatRequestTopology{Epoch: a.topologyEpoch, Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{
 			{SubtopologyID: "0", SourceTopics: []string{"a"}, StateChangelogTopics: []kmsg.TopicInfo{{Topic: a.changelog}}},
