@@ -84,7 +84,7 @@ var allowed = map[string][]string{
 var atTheEdge = []string{
 	"internal/vfs", "internal/client", "internal/cli", "internal/cli/bench", "internal/node/cli", "internal/console", "internal/rest",
 	"internal/testkit/tidy", "internal/testkit/golden", "internal/testkit/securitytest", "internal/testkit/replicatest", "internal/schema/gen",
-	"internal/testkit/memnet", "internal/testkit/s3test", "internal/testkit/workload", "internal/sim", "internal/sim/worker", "internal/sim/driver",
+	"internal/testkit/kerberostest", "internal/testkit/memnet", "internal/testkit/s3test", "internal/testkit/workload", "internal/sim", "internal/sim/worker", "internal/sim/driver",
 }
 
 // edgeFiles are single files of other packages with the same exception.
