@@ -11,6 +11,7 @@ import (
 	"os"
 	"time"
 
+	"ottla/internal/kerberos"
 	"ottla/internal/metadata"
 	"ottla/internal/objstore"
 	"ottla/internal/vfs"
@@ -40,6 +41,8 @@ type Env struct {
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 	// Resolve finds the addresses of a host.
 	Resolve func(host string) ([]netip.Addr, error)
+	// DNS finds KDCs and the names in Kerberos principals. It may be nil.
+	DNS kerberos.DNS
 	// Hostname is the machine's name, for a listener that is advertised without
 	// a host.
 	Hostname func() (string, error)
@@ -73,6 +76,7 @@ func OS(log *slog.Logger) Env {
 		Resolve: func(host string) ([]netip.Addr, error) {
 			return net.DefaultResolver.LookupNetIP(context.Background(), "ip", host)
 		},
+		DNS:       net.DefaultResolver,
 		Hostname:  os.Hostname,
 		Suspended: suspended,
 		Seed:      binary.LittleEndian.Uint64(seed[:]),

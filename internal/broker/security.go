@@ -39,8 +39,8 @@ func (n *Node) openSecurity(context.Context) (err error) {
 		return &config.Error{Name: "ottla.bootstrap.scram", Message: "ottla.bootstrap.scram: " + err.Error()}
 	}
 	n.security, err = security.New(n.static, security.Env{
-		ReadFile: n.readStore, Registered: n.hasIncarnation,
-		Dial: n.env.Dial, Now: n.env.Now, Log: n.env.Log,
+		ReadFile: n.readStore, ReadDir: n.env.FS.ReadDir, Registered: n.hasIncarnation,
+		Dial: n.env.Dial, DNS: n.env.DNS, Now: n.env.Now, Log: n.env.Log,
 	})
 	if err != nil {
 		return err

@@ -212,7 +212,7 @@ func (l *link) ping(ctx context.Context, cl *kgo.Client, servers []string) error
 	reason := client.Explain(err)
 	var op *net.OpError
 	switch {
-	case errors.As(err, new(*kerr.Error)), errors.As(err, new(*tls.CertificateVerificationError)), isAlert(err):
+	case errors.As(err, new(*kerr.Error)), errors.As(err, new(*tls.CertificateVerificationError)), isAlert(err), errors.As(err, new(security.TicketError)):
 		return fmt.Errorf("no login at %s: %w (ottla doctor says what to change)", strings.Join(servers, ","), security.Explain(err))
 	case errors.As(err, new(*kgo.ErrFirstReadEOF)):
 	case cl.OptValue(kgo.DialTLS) == true && (errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET)):

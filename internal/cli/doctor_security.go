@@ -83,6 +83,10 @@ func (d *examination) loginAdvice(ctx context.Context, err error) string {
 		return "set sasl.mechanism to one that the listener offers"
 	case code == protocol.IllegalSaslState:
 		return "the listener has no SASL: set security.protocol to SSL or PLAINTEXT"
+	case errors.As(err, new(security.TicketError)):
+		return "try the same principal with kinit and kvno"
+	case d.security.SASL.Name() == security.GSSAPI:
+		return "check the clocks, the node's keytab and sasl.kerberos.principal.to.local.rules; the node's log has the reason"
 	case d.security.SASL.Name() != security.OAuthBearer:
 		return "check user name and password; a SCRAM user needs a password for this very mechanism"
 	}

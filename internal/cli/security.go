@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"net"
+	"os"
 	"slices"
 	"time"
 
@@ -33,7 +34,9 @@ func (l *link) security() (*security.Client, error) {
 			p[inline] = string(text)
 		}
 	}
-	c, err := security.NewClient(security.SettingsOf(p), security.Env{ReadFile: l.app.ReadFile, Dial: new(net.Dialer).DialContext, Now: time.Now})
+	c, err := security.NewClient(security.SettingsOf(p), security.Env{
+		ReadFile: l.app.ReadFile, ReadDir: os.ReadDir, Variables: l.app.Env, Dial: new(net.Dialer).DialContext, DNS: net.DefaultResolver, Now: time.Now,
+	})
 	return c, usage(err)
 }
 

@@ -24,11 +24,14 @@ var securitySynonyms = map[string]string{
 }
 
 // clientSecurityKeys are the security settings that a broker does not have.
-var clientSecurityKeys = []string{"sasl.mechanism", "sasl.username", "sasl.password", "sasl.oauthbearer.method", "ssl.key.location", "ssl.certificate.location"}
+var clientSecurityKeys = []string{
+	"sasl.mechanism", "sasl.username", "sasl.password", "sasl.oauthbearer.method", "ssl.key.location", "ssl.certificate.location",
+	"sasl.kerberos.keytab", "sasl.kerberos.principal",
+}
 
 // IsSecurityProperty reports whether a setting is one of TLS or SASL.
 func IsSecurityProperty(name string) bool {
-	return strings.HasPrefix(name, "sasl.") || strings.HasPrefix(name, "ssl.") || name == "ottla.oauthbearer.allow.http"
+	return strings.HasPrefix(name, "sasl.") || strings.HasPrefix(name, "ssl.") || name == "ottla.oauthbearer.allow.http" || name == "ottla.kerberos.config.file"
 }
 
 // setSecurity refuses an unknown name, which may ask for a protection.
@@ -57,7 +60,8 @@ func (p Properties) MakePathsAbsolute() error {
 	for name, value := range p {
 		path, isURL := strings.CutPrefix(value, "file:")
 		isURL = isURL && strings.HasSuffix(name, ".url")
-		if !isURL && !strings.HasSuffix(name, ".location") || path == "" || path[0] == '/' {
+		isFile := strings.HasSuffix(name, ".location") || strings.HasSuffix(name, ".keytab") || strings.HasSuffix(name, ".file")
+		if !isURL && !isFile || path == "" || path[0] == '/' {
 			continue
 		}
 		path, err := filepath.Abs(path)

@@ -60,8 +60,11 @@ func fromEnv(env []string) (kafka, ottla layer) {
 		case isKafka:
 			kafka.add(name, value, variable)
 		case variable == "KAFKA_OPTS":
-			if file, ok := javaProperties(env)["java.security.auth.login.config"]; ok {
+			if file, ok := JavaProperties(env)["java.security.auth.login.config"]; ok {
 				kafka.add("ottla.jaas.file", strings.Trim(string(file), `"`), variable)
+			}
+			if file, ok := JavaProperties(env)["java.security.krb5.conf"]; ok {
+				kafka.add("ottla.kerberos.config.file", strings.Trim(string(file), `"`), variable)
 			}
 		case variable == "CLUSTER_ID" && value != "":
 			kafka.add("ottla.cluster.id", value, variable)
@@ -75,9 +78,9 @@ func fromEnv(env []string) (kafka, ottla layer) {
 	return kafka, ottla
 }
 
-// javaProperties returns the system properties of KAFKA_OPTS. Kafka's script splits it at
+// JavaProperties returns the system properties of KAFKA_OPTS. Kafka's script splits it at
 // white space, and the last value of a name counts.
-func javaProperties(env []string) map[string]Secret {
+func JavaProperties(env []string) map[string]Secret {
 	properties := map[string]Secret{}
 	options, _ := lookupEnv(env, "KAFKA_OPTS")
 	if strings.HasPrefix(options, `"`) { // a compose file keeps the quotes of NAME="value"

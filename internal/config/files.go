@@ -1,9 +1,12 @@
 package config
 
-import "strings"
+import (
+	"regexp"
+	"strings"
+)
 
 // Files returns the files that the static configuration names for the node to read: key
-// stores, JAAS files, keys and tokens.
+// stores, JAAS files, keytabs, keys and tokens.
 func (b *Broker) Files() (files []string) {
 	for _, name := range sortedNames(b.values.static) {
 		switch value := trim(b.values.static[name].value); {
@@ -12,9 +15,8 @@ func (b *Broker) Files() (files []string) {
 		case strings.HasSuffix(name, ".endpoint.url") && strings.HasPrefix(value, "file:"):
 			files = append(files, strings.TrimPrefix(value, "file:"))
 		case strings.HasSuffix(name, "sasl.jaas.config"):
-			for _, rest := range strings.Split(value, `.location="`)[1:] {
-				file, _, _ := strings.Cut(rest, `"`)
-				files = append(files, file)
+			for _, option := range regexp.MustCompile(`(?:\.location|keyTab)="([^"]*)`).FindAllStringSubmatch(value, -1) {
+				files = append(files, option[1])
 			}
 		}
 	}

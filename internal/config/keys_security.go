@@ -20,6 +20,9 @@ var securityKeys = []Key{
 		"SCRAM users of a new cluster, such as SCRAM-SHA-256=[name=admin,password=secret], separated by commas. "+
 			"It has no effect after the first start.",
 		used),
+	key("ottla.kerberos.config.file", String, null,
+		"Kerberos' krb5.conf. Without it Ottla reads /etc/krb5.conf, if that exists. -Djava.security.krb5.conf in KAFKA_OPTS is the same.",
+		used),
 	key("ottla.jaas.file", String, null,
 		"JAAS file with a section KafkaServer, for mechanisms without sasl.jaas.config. "+
 			"-Djava.security.auth.login.config in KAFKA_OPTS is the same.",

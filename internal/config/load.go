@@ -106,7 +106,7 @@ func Load(s Sources) (*Broker, error) {
 		}
 		return nil, fail
 	}
-	b.Security.JavaProperties = javaProperties(s.Env)
+	b.Security.JavaProperties = JavaProperties(s.Env)
 	b.Bucket.Variables = cloudVariables(s.Env)
 	b.Warnings = slices.Concat(warnings, v.unknown(), v.placeholders(), b.Warnings)
 	b.ignored = b.misspelt()

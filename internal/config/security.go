@@ -15,6 +15,7 @@ type Security struct {
 
 	FailedLoginDelay time.Duration // connection.failed.authentication.delay.ms
 	LoginMaxBytes    int32         // sasl.server.max.receive.size; 16 KiB if it is not set
+	TicketMaxBytes   int32         // the same for GSSAPI; 64 KiB if it is not set
 	BootstrapUsers   Secret        // ottla.bootstrap.scram
 	HTTPS            bool          // ottla.http.tls
 
@@ -26,7 +27,7 @@ type Security struct {
 	EncryptionKeys []Secret // ottla.config.encryption.keys
 	SkipUnreadable bool     // ottla.config.encryption.skip.unreadable
 
-	// JavaProperties are the -Dname=value of KAFKA_OPTS, for placeholders in a JAAS file.
+	// JavaProperties are the -Dname=value of KAFKA_OPTS, for Kerberos and for placeholders in a JAAS file.
 	JavaProperties map[string]Secret
 
 	// Controller has name and protocol of the listener at which controllers are
@@ -54,13 +55,14 @@ func IsPassword(name string) bool {
 func (v *values) security(b *Broker) Security {
 	s := Security{
 		Authorizer: v.str("authorizer.class.name") != "", AllowIfNoACL: v.bool("allow.everyone.if.no.acl.found"), AuditTopic: v.str("ottla.audit.topic"),
-		FailedLoginDelay: v.ms("connection.failed.authentication.delay.ms"), LoginMaxBytes: 16 << 10,
+		FailedLoginDelay: v.ms("connection.failed.authentication.delay.ms"), LoginMaxBytes: 16 << 10, TicketMaxBytes: 64 << 10,
 		BootstrapUsers: Secret(v.str("ottla.bootstrap.scram")), HTTPS: v.bool("ottla.http.tls"),
 		TokenKey: Secret(v.str("delegation.token.secret.key")), TokenMaxLifetime: v.ms("delegation.token.max.lifetime.ms"),
 		TokenExpiry: v.ms("delegation.token.expiry.time.ms"), TokenCheck: v.ms("delegation.token.expiry.check.interval.ms"),
 	}
 	if v.isSet("sasl.server.max.receive.size") {
 		s.LoginMaxBytes = v.int32("sasl.server.max.receive.size")
+		s.TicketMaxBytes = s.LoginMaxBytes
 	}
 	for _, key := range commaList(v.str("ottla.config.encryption.keys")) {
 		s.EncryptionKeys = append(s.EncryptionKeys, Secret(key))

@@ -62,11 +62,15 @@ func NewClient(s Settings, env Env) (c *Client, err error) {
 		}
 	}
 	c.User = m.options["username"]
-	c.SASL, err = clientMechanism("sasl.mechanism", strings.ToUpper(s("sasl.mechanism")), s, m.options, env)
+	if name := strings.ToUpper(s("sasl.mechanism")); name == GSSAPI || name == "" {
+		c.SASL, err = commandKerberos(s, m, env)
+	} else {
+		c.SASL, err = clientMechanism("sasl.mechanism", name, s, m.options, env)
+	}
 	return c, err
 }
 
-// clientMechanism returns the mechanism that a key names.
+// clientMechanism returns the mechanism that a key names, other than GSSAPI.
 func clientMechanism(key, name string, s Settings, options map[string]string, env Env) (sasl.Mechanism, error) {
 	user := scram.Auth{User: options["username"], Pass: options["password"], IsToken: strings.EqualFold(options["tokenauth"], "true")}
 	switch {
@@ -190,6 +194,7 @@ func (c *Client) Login(ctx context.Context, nc net.Conn, addr string) (time.Dura
 	if offer.ErrorCode != 0 {
 		return 0, protocol.Errorf(protocol.Code(offer.ErrorCode), "%s is refused; the listener offers %v", c.SASL.Name(), offer.SupportedMechanisms)
 	}
+	var done bool
 	for range 2 { // no mechanism has more rounds
 		resp, err := (&kmsg.SASLAuthenticateRequest{Version: 1, SASLAuthBytes: message}).RequestWith(ctx, conn)
 		if err != nil {
@@ -198,8 +203,10 @@ func (c *Client) Login(ctx context.Context, nc net.Conn, addr string) (time.Dura
 		if resp.ErrorCode != 0 || string(resp.SASLAuthBytes) == InvalidToken {
 			return 0, protocol.Errorf(protocol.SaslAuthenticationFailed, "the credentials for %s are refused", c.SASL.Name())
 		}
-		var done bool
-		if done, message, err = session.Challenge(resp.SASLAuthBytes); done || err != nil {
+		if message = nil; !done { // GSSAPI is done before its last message
+			done, message, err = session.Challenge(resp.SASLAuthBytes)
+		}
+		if done && len(message) == 0 || err != nil {
 			return time.Duration(resp.SessionLifetimeMillis) * time.Millisecond, err
 		}
 	}

@@ -8,7 +8,6 @@ import (
 
 	"github.com/go-jose/go-jose/v4"
 
-	"ottla/internal/config"
 	"ottla/internal/testkit/textforms"
 )
 
@@ -41,8 +40,7 @@ func TestFormsOfPEM(t *testing.T) {
 
 func TestFormsOfJAAS(t *testing.T) {
 	textforms.Check(t, "KafkaServer {\n// users\nPlainLoginModule required\nuser_a=\"ä\";\n};\n", "map[user_a:ä]", func(content []byte) (any, error) {
-		in := &inputs{node: &Node{env: envWith(content), static: &config.Broker{}}, files: map[string][32]byte{}}
-		return in.jaasFile("f", Plain)
+		return readJAASFile(envWith(content).ReadFile, "f", nil, Plain, "KafkaServer")
 	})
 }
 

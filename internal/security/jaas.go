@@ -22,6 +22,7 @@ type module struct {
 // loginModules are the ends of the class names, by mechanism.
 var loginModules = map[string]string{
 	Plain: "PlainLoginModule", SCRAMSHA256: "ScramLoginModule", SCRAMSHA512: "ScramLoginModule", OAuthBearer: "OAuthBearerLoginModule",
+	GSSAPI: "Krb5LoginModule",
 }
 
 // jaas returns the options of a mechanism: those of its sasl.jaas.config, or else
@@ -40,7 +41,8 @@ func (in *inputs) jaas(mechanism string) (map[string]string, error) {
 		return m.options, nil
 	}
 	if file, _ := in.value("", "ottla.jaas.file"); file != "" {
-		options, err := in.jaasFile(file, mechanism)
+		own := strings.TrimPrefix(in.prefix, "listener.name.") + "KafkaServer"
+		options, err := readJAASFile(in.readFile, file, in.node.static.Security.JavaProperties, mechanism, own, "KafkaServer")
 		if err != nil {
 			return nil, fmt.Errorf("ottla.jaas.file %s: %w", file, err)
 		}
@@ -52,9 +54,9 @@ func (in *inputs) jaas(mechanism string) (map[string]string, error) {
 	return nil, nil
 }
 
-// jaasFile looks into the section LISTENER.KafkaServer, or else KafkaServer.
-func (in *inputs) jaasFile(file, mechanism string) (map[string]string, error) {
-	text, err := in.readFile(file)
+// readJAASFile returns the options of a mechanism in the first of the sections that exists.
+func readJAASFile(read readFile, file string, java map[string]config.Secret, mechanism string, names ...string) (map[string]string, error) {
+	text, err := read(file)
 	if err == nil {
 		text, err = textfile.Decode(text)
 	}
@@ -62,13 +64,10 @@ func (in *inputs) jaasFile(file, mechanism string) (map[string]string, error) {
 		return nil, err
 	}
 	sections, err := parseJAASFile(string(text))
-	modules, ok := sections[strings.TrimPrefix(in.prefix, "listener.name.")+"KafkaServer"]
-	if !ok {
-		modules = sections["KafkaServer"]
-	}
-	for _, m := range modules {
+	first := slices.IndexFunc(names, func(name string) bool { return sections[name] != nil })
+	for _, m := range sections[names[max(first, 0)]] {
 		if strings.HasSuffix(m.class, loginModules[mechanism]) {
-			return m.options, m.expand(in.node.static.Security.JavaProperties)
+			return m.options, m.expand(java)
 		}
 	}
 	return nil, err

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"ottla/internal/config"
+	"ottla/internal/kerberos"
 )
 
 // The SASL mechanisms.
@@ -21,10 +22,11 @@ const (
 	SCRAMSHA256 = "SCRAM-SHA-256"
 	SCRAMSHA512 = "SCRAM-SHA-512"
 	OAuthBearer = "OAUTHBEARER"
+	GSSAPI      = kerberos.Mechanism
 )
 
 func unsupportedMechanism(key, name string) error {
-	return fmt.Errorf("%s is %q; Ottla has PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 and OAUTHBEARER", key, name)
+	return fmt.Errorf("%s is %q; Ottla has PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER and GSSAPI", key, name)
 }
 
 func usesTLS(protocol string) bool  { return strings.HasSuffix(protocol, "SSL") }
@@ -41,6 +43,8 @@ type Listener struct {
 	bound   bool // false: the node only connects to such listeners
 	state   atomic.Pointer[state]
 	refused string // the last error of reload
+	// noTicket is the minute of the last warning that the node gets no ticket.
+	noTicket atomic.Int64
 }
 
 // state is what a listener has made of its keys and files. It is immutable. Each
@@ -57,6 +61,7 @@ type state struct {
 	lifetimes  map[string]time.Duration // by mechanism
 	plain      plainUsers
 	bearer     *verifier
+	kerberos   *kerberosServer
 	// early is the node's own SCRAM user, on a controller listener.
 	early *users
 	nodes *nodeUser
@@ -116,6 +121,8 @@ func (l *Listener) Begin(mechanism string) Exchange {
 		return s.plain.exchange
 	case mechanism == OAuthBearer:
 		return s.bearer.begin()
+	case mechanism == GSSAPI:
+		return s.kerberos.begin()
 	}
 	nonce := randomText()
 	if l.config.Controller && s.nodes != nil {
@@ -279,6 +286,8 @@ func (l *Listener) loadSASL(s *state) error {
 			}
 		case name == OAuthBearer:
 			s.bearer, err = l.newVerifier(settings, options, s.inputs.readFile)
+		case name == GSSAPI:
+			s.kerberos, err = newKerberosServer(s.inputs, key, options)
 		default:
 			err = unsupportedMechanism(key, name)
 		}
@@ -326,6 +335,16 @@ func (l *Listener) ownClient(s *state, key string) (c *Client, err error) {
 	options, err := in.jaas(name)
 	if err != nil {
 		return nil, err
+	}
+	if name == GSSAPI {
+		k, err := in.krb5Login(key, options)
+		if err == nil {
+			c.SASL, err = k.client()
+		}
+		if err != nil {
+			return nil, err
+		}
+		return c, nil
 	}
 	if c.SASL, err = clientMechanism(key, name, in.settings(name), options, c.env); err != nil {
 		return nil, err

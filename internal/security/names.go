@@ -157,7 +157,7 @@ func (rules mappingRules) apply(name string) (string, error) {
 		case r.toCase == "L":
 			return toLower(user), nil
 		case r.toCase == "U":
-			return toUpper(user)
+			return toUpper("ssl.principal.mapping.rules", user)
 		default:
 			return user, nil
 		}
@@ -174,10 +174,10 @@ func toLower(name string) string {
 }
 
 // toUpper refuses the rare letters, other than ß, of which Java makes several.
-func toUpper(name string) (string, error) {
+func toUpper(key, name string) (string, error) {
 	upper := strings.ToUpper(strings.ReplaceAll(name, "ß", "SS"))
 	if strings.ContainsFunc(upper, func(r rune) bool { return unicode.In(r, unicode.Ll, unicode.Lt) }) {
-		return "", fmt.Errorf("ssl.principal.mapping.rules: %q has a letter without a single upper case", name)
+		return "", fmt.Errorf("%s: %q has a letter without a single upper case", key, name)
 	}
 	return upper, nil
 }

@@ -7,6 +7,7 @@
 //
 //	TLS      tls.go stores.go jks.go pkcs8.go pkcs12*.go names.go authority.go
 //	SASL     jaas.go plain.go scram.go users.go node_user.go incarnation.go oauth.go jwks.go
+//	GSSAPI   kerberos.go kerberos_names.go
 //	configs  settings.go secrets.go
 //	HTTP     http.go
 //	clients  client.go client_oauth.go
@@ -16,6 +17,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"log/slog"
 	"net"
 	"slices"
@@ -24,6 +26,7 @@ import (
 
 	"ottla/internal/acl"
 	"ottla/internal/config"
+	"ottla/internal/kerberos"
 	"ottla/internal/metadata"
 	"ottla/internal/xsync"
 )
@@ -32,7 +35,12 @@ import (
 type Env struct {
 	// ReadFile reads key stores and other files that the settings name.
 	ReadFile func(name string) ([]byte, error)
-	// Dial reaches nodes and identity providers.
+	// ReadDir and DNS serve Kerberos. They may be nil.
+	ReadDir func(name string) ([]fs.DirEntry, error)
+	DNS     kerberos.DNS
+	// Variables is the environment of a command, each NAME=value. A node has none.
+	Variables []string
+	// Dial reaches nodes, identity providers and KDCs.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 	// Now is the wall clock, for the expiry of certificates and tokens.
 	Now func() time.Time
@@ -68,6 +76,7 @@ type Node struct {
 	listeners []*Listener
 	https     *Listener // nil without ottla.http.tls
 	logins    recentLogins
+	replays   kerberos.Replays
 	users     atomic.Pointer[users] // nil before Publish
 
 	incarnation *incarnation // nil without SASL
@@ -232,5 +241,9 @@ func (n *Node) Dial(ctx context.Context, listener, addr string) (net.Conn, error
 	if s.client == nil {
 		return nil, s.noClient
 	}
-	return s.client.Dial(ctx, addr)
+	conn, err := s.client.Dial(ctx, addr)
+	if errors.As(err, new(TicketError)) && !errors.Is(ctx.Err(), context.Canceled) {
+		l.warnOfTicket(err)
+	}
+	return conn, err
 }

@@ -128,7 +128,7 @@ func (c *conn) inspect(size int) (*api.Endpoint, error) {
 		if c.login.exchange == nil && key != apiVersions && key != saslHandshake && key != saslAuthenticate {
 			return nil, violation("api key %d (%s) before authentication; check the client's security.protocol", key, e.Name)
 		}
-		limit = min(limit, int(c.server.options.Config.Security.LoginMaxBytes))
+		limit = min(limit, int(c.maxLoginBytes()))
 	}
 	if size > limit {
 		return nil, violation("a %s request of %d bytes, at most %d are taken", e.Name, size, limit)

@@ -97,6 +97,9 @@ func (c *conn) continueLogin(r *api.Request) error {
 		return blame(saslAuthenticate, r.Header.Version, err)
 	}
 	answer, lifetime, err := c.step(decoded.(*kmsg.SASLAuthenticateRequest).SASLAuthBytes)
+	if errors.As(err, new(security.Retriable)) {
+		return c.refuseLogin(err, nil)
+	}
 	if err != nil {
 		return c.refuseLogin(err, &kmsg.SASLAuthenticateResponse{ErrorCode: int16(protocol.SaslAuthenticationFailed), ErrorMessage: new(c.login.excuse(err))})
 	}
@@ -157,7 +160,7 @@ func (c *conn) bareLogin() error {
 			return c.ended(err, false)
 		}
 		size := int32(binary.BigEndian.Uint32(c.unread()))
-		if size < 0 || size > c.server.options.Config.Security.LoginMaxBytes {
+		if size < 0 || size > c.maxLoginBytes() {
 			return violation("a SASL message of %d bytes; see sasl.server.max.receive.size", size)
 		}
 		if err := c.readUncharged(int(size)); err != nil {
@@ -166,6 +169,9 @@ func (c *conn) bareLogin() error {
 		answer, _, err := c.step(c.frame.bytes)
 		if err != nil {
 			return c.refuseLogin(err, nil)
+		}
+		if c.login.exchange == nil && c.login.mechanism == security.GSSAPI {
+			break // its last message has no answer, not even an empty one
 		}
 		if err := c.write(append(binary.BigEndian.AppendUint32(nil, uint32(len(answer))), answer...)); err != nil {
 			return err
@@ -210,6 +216,14 @@ func (c *conn) refuseLogin(err error, resp kmsg.Response) error {
 // reply answers the current request. No reply may be parked.
 func (c *conn) reply(reply api.Reply) error {
 	return c.out.append(&parked{reply: reply, key: c.header.Key, version: c.header.Version, correlation: c.header.CorrelationID, received: c.request.Received})
+}
+
+// maxLoginBytes is the largest frame of a login. A Kerberos ticket may list the user's groups.
+func (c *conn) maxLoginBytes() int32 {
+	if c.login.exchange != nil && c.login.mechanism == security.GSSAPI {
+		return c.server.options.Config.Security.TicketMaxBytes
+	}
+	return c.server.options.Config.Security.LoginMaxBytes
 }
 
 // loggingIn reports whether the limits before authentication apply.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"io"
 	"net/netip"
+	"slices"
 	"sync"
 	"time"
 
@@ -107,7 +108,11 @@ func (c *conn) secure() {
 		c.server.tlsConns.Add(1)
 		c.allowForLogin(tlsTimeout)
 	}
-	l.unauthenticated.add(c, maxUnauthenticated(c.server.options.Config))
+	limit := maxUnauthenticated(c.server.options.Config)
+	if slices.Contains(l.security.Mechanisms(), security.GSSAPI) {
+		limit /= 2 // each may hold a large ticket
+	}
+	l.unauthenticated.add(c, limit)
 }
 
 func (c *conn) allowForLogin(d time.Duration) {

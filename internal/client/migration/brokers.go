@@ -86,9 +86,8 @@ func checkLogins(r *Report, cfg *config.Broker) {
 			list, _, _ = cfg.Value(key)
 		}
 		for name := range strings.FieldsSeq(strings.ReplaceAll(list, ",", " ")) {
-			if strings.HasPrefix(l.Protocol, "SASL") && name != security.Plain && name != security.OAuthBearer && security.SCRAMByName(name) == 0 {
-				r.obstacle(key+" of the listener "+l.Name+" has "+strings.Replace(name, "GSSAPI", "GSSAPI (Kerberos)", 1),
-					"move its users to SCRAM, PLAIN, OAUTHBEARER or client certificates")
+			if strings.HasPrefix(l.Protocol, "SASL") && !slices.Contains([]string{security.Plain, security.OAuthBearer, security.GSSAPI}, name) && security.SCRAMByName(name) == 0 {
+				r.obstacle(key+" of the listener "+l.Name+" has "+name, "move its users to SCRAM, PLAIN, OAUTHBEARER, GSSAPI or client certificates")
 			}
 		}
 	}

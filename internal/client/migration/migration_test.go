@@ -73,10 +73,10 @@ func TestObstacles(t *testing.T) {
 		settings string
 		change   func(*Cluster)
 	}{
-		`^\[brokers 1, 2: authorizer.class.name .* brokers 1, 2: listener.name.b.principal.builder.class .*Kerberos`: {
-			settings: "authorizer.class.name=x.Ranger listener.name.b.principal.builder.class=x.Y listener.name.b.sasl.enabled.mechanisms=PLAIN,GSSAPI",
+		`^\[brokers 1, 2: authorizer.class.name .* brokers 1, 2: listener.name.b.principal.builder.class .*has NTLM:`: {
+			settings: "authorizer.class.name=x.Ranger listener.name.b.principal.builder.class=x.Y listener.name.b.sasl.enabled.mechanisms=PLAIN,GSSAPI,NTLM",
 		},
-		`listener C has GSSAPI`:     {settings: "listener.security.protocol.map=B:SSL,C:SASL_SSL"},
+		`listener C has NTLM`:       {settings: "listener.security.protocol.map=B:SSL,C:SASL_SSL sasl.mechanism.controller.protocol=NTLM"},
 		`would not start.*x.Y`:      {settings: "group.consumer.assignors=x.Y"},
 		`ZooKeeper is not finished`: {settings: "zookeeper.metadata.migration.enable=true"},
 		`runs on ZooKeeper`:         {"process.roles=", func(c *Cluster) { c.Nodes = c.Nodes[:2] }},
