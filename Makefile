@@ -141,9 +141,9 @@ mutants-txn: ## check that the model test of transactions finds each of its muta
 chaos: peers ## real processes under faults (as root on Linux); options: MINUTES=5 NODES=3 (3,3,5: three clusters at once) PACE=50ms
 	cd interop && OTTLA_CHAOS_MINUTES=$(or $(MINUTES),5) OTTLA_CHAOS_NODES=$(NODES) OTTLA_CHAOS_PACE=$(PACE) $(GO) test -v -count=1 -timeout 0 ./chaos
 
-migration: ## replace Apache Kafka by Ottla and go back, under load; option: CASE=4.3, 3.9 or kill
+migration: ## replace Apache Kafka by Ottla and go back, under load; option: CASE=4.3, 3.9, kill or kerberos
 	scripts/peers.sh migration
-	OTTLA_TEST=full OTTLA_PEERS=required $(INTEROP) -v -run '^TestTrip$$/$(CASE)' ./migration
+	OTTLA_TEST=full OTTLA_PEERS=required $(INTEROP) -v -run '^TestTrip(Kerberos)?$$/$(CASE)' ./migration
 
 bench: ## micro-benchmarks, and start time, memory and size of the real binary
 	$(GO) test -run '^$$' -bench . -benchmem ./...
@@ -171,7 +171,7 @@ fuzz: ## run every fuzz target for FUZZTIME (default 1m)
 	scripts/fuzz.sh $(or $(FUZZTIME),1m)
 
 fuzz-short: ## run the fuzz targets of the log and the wire for 5 s each
-	scripts/fuzz.sh 5s ./internal/storage/... ./internal/record ./internal/raft ./internal/protocol ./internal/server
+	scripts/fuzz.sh 5s ./internal/storage/... ./internal/record ./internal/raft ./internal/protocol ./internal/server ./internal/kerberos
 
 golden: ## rewrite the golden files after an intended change, and list new public names; review the diff
 	$(GO) test -count=1 $$(grep -rl '"ottla/internal/testkit/golden"' --include='*_test.go' ./internal | xargs -n1 dirname | sort -u) ./internal/testkit/compat -args -rewrite

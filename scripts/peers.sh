@@ -15,6 +15,7 @@
 # Those forms add Azurite from npm, pinned by internal/testkit/s3test/azurite.
 #
 # The long and full forms and the argument "migration" add Apache Kafka 3.9.
+# They also add Debian's MIT Kerberos.
 # The long and full forms and the argument "cloud" add the XFS tools.
 # The long and full forms add Apache Iceberg.
 # The full form adds Flink, Debezium and PostgreSQL.
@@ -77,7 +78,18 @@ install_prometheus() {
   (cd "$1" && apt-get download -qq prometheus && dpkg-deb -x prometheus_*.deb .)
 }
 
+# Unpacked, because an installation would start a KDC. The names of its libraries change with Debian's release.
+install_kerberos() {
+  local programs=(krb5-kdc krb5-admin-server krb5-user libsasl2-modules-gssapi-mit) libraries
+  mapfile -t libraries < <(apt-cache depends --recurse --important "${programs[@]}" |
+    grep -E '^lib(k5|kadm5|kdb5|krb5|gssapi-krb5|gssrpc|verto1|verto-libev1|ev4|ss2)[^:]*$')
+  (cd "$1" && apt-get download -qq "${programs[@]}" "${libraries[@]}" && for deb in *.deb; do dpkg-deb -x "$deb" . || exit; done)
+}
+
 system kcat kcat || true
+case "${OTTLA_TEST:-}-${1:-}" in
+  long-* | full-* | *-migration) ! have apt-get || part kerberos /etc/debian_version install_kerberos ;;
+esac
 # The power loss test mounts a disk.
 system mkfs.ext4 e2fsprogs || true
 system mount mount || true
