@@ -294,24 +294,35 @@ func TestBadKeytabs(t *testing.T) {
 	}
 }
 
-// FuzzFirstToken changes whole tokens. With inner, it changes the authenticator that the owner of a ticket encrypts.
+// FuzzFirstToken replaces a range of bytes in a valid token, in one of its ciphertexts, or in the
+// authenticator before its encryption. The inputs are no whole tokens, because each process has other keys.
 func FuzzFirstToken(f *testing.F) {
 	r := newRealm(f)
 	a := r.attempt()
-	f.Add(r.token(a), false)
-	f.Add(kerberostest.Must(a.auth.Marshal()), true)
-	a.outside = func(q *messages.APReq) { q.Ticket.EncPart.Cipher = []byte{1, 2, 3} }
-	f.Add(r.token(a), false)
-	f.Fuzz(func(t *testing.T, token []byte, inner bool) {
-		if inner {
-			a.outside = func(q *messages.APReq) {
-				types.SetFlag(&q.APOptions, flags.APOptionMutualRequired)
-				q.EncryptedAuthenticator = kerberostest.Must(crypto.GetEncryptedData(token, a.content.Key, keyusage.AP_REQ_AUTHENTICATOR, 0))
+	valid := kerberostest.Must(messages.NewAPReq(r.kdc.Ticket(service, a.content), a.content.Key, a.auth))
+	types.SetFlag(&valid.APOptions, flags.APOptionMutualRequired)
+	for part := range uint8(4) {
+		f.Add(part, uint16(0), uint16(999), []byte{1, 2, 3})
+		f.Add(part, uint16(40), uint16(1), []byte{0})
+	}
+	f.Fuzz(func(t *testing.T, part uint8, at, size uint16, with []byte) {
+		change := func(which uint8, b []byte) []byte {
+			if part%4 != which {
+				return b
 			}
-			token = r.token(a)
+			from := int(at) % len(b)
+			return slices.Concat(b[:from], with, b[min(from+int(size), len(b)):])
 		}
+		request := valid
+		request.Ticket.EncPart.Cipher = change(1, valid.Ticket.EncPart.Cipher)
+		request.EncryptedAuthenticator.Cipher = change(2, valid.EncryptedAuthenticator.Cipher)
+		if part%4 == 3 {
+			plain := change(3, kerberostest.Must(a.auth.Marshal()))
+			request.EncryptedAuthenticator = kerberostest.Must(crypto.GetEncryptedData(plain, a.content.Key, keyusage.AP_REQ_AUTHENTICATOR, 0))
+		}
+		r.server.Replays = new(Replays)
 		login := r.server.Begin()
-		_, who, err := login.Step(token)
+		_, who, err := login.Step(change(0, kerberostest.Must(frame(apRequest, kerberostest.Must(request.Marshal())))))
 		if who != nil || errors.Is(err, errPanic) || err == nil && login.client.String() != "alice@TEST" {
 			t.Errorf("%v, %v, %v", who, login.client, err)
 		}
