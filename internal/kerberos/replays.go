@@ -12,6 +12,9 @@ import (
 // To forget one never admits it again: from then on its client needs a later one. So a
 // flood of logins neither opens a way for replays nor locks other users out.
 type Replays struct {
+	// Since is the start of the node. An earlier process may have accepted what was made before it.
+	Since time.Time
+
 	mu    sync.Mutex
 	seen  map[digest]bool
 	queue []accepted // the oldest first
@@ -32,6 +35,11 @@ type accepted struct {
 	digest digest
 	client clientHash
 	made   time.Time
+}
+
+// misses reports whether an authenticator is older than this memory. A start in the future was a wrong clock.
+func (r *Replays) misses(made, now time.Time) bool {
+	return made.Before(r.Since) && !now.Before(r.Since)
 }
 
 // add reports whether a decrypted authenticator is new. The caller refuses those made before oldest.

@@ -144,6 +144,9 @@ func (s *Server) verify(client Principal, ticket *messages.EncTicketPart, encryp
 		return nil, fmt.Errorf("the ticket expired at %s; the client needs a new one", ticket.EndTime.Format(time.RFC3339))
 	case ticket.StartTime.Sub(now) > skew, ticket.Flags.At(flags.Invalid) != 0:
 		return nil, Retriable{errors.New("the ticket is not valid yet; compare the clocks of this node and of the KDC")}
+	case s.Replays.misses(made, now):
+		return nil, Retriable{fmt.Errorf("the authenticator was made %v before this node started; it is a replay, or the client's clock is behind",
+			s.Replays.Since.Sub(made).Round(time.Millisecond))}
 	case !s.Replays.add(client, plain, made, now.Add(-skew)):
 		return nil, Retriable{errors.New("the authenticator is a replay, or older than those that the node remembers")}
 	}

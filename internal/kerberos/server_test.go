@@ -243,6 +243,17 @@ func TestReplay(t *testing.T) {
 	}
 }
 
+func TestReplayAfterARestart(t *testing.T) {
+	r := newRealm(t)
+	a := r.attempt()
+	made := a.auth.CTime.Add(time.Duration(a.auth.Cusec) * time.Microsecond)
+	r.server.Now = func() time.Time { return made.Add(time.Minute) }
+	for since, want := range map[time.Duration]string{-time.Second: "", time.Second: "before this node started", time.Hour: ""} {
+		r.server.Replays = &Replays{Since: made.Add(since)}
+		r.expect(fmt.Sprint("a start after ", since), r.login(a), want)
+	}
+}
+
 func TestReplaysAreBounded(t *testing.T) {
 	var r Replays
 	alice, mallory, now := principal("alice"), principal("mallory"), time.Unix(1e9, 0)

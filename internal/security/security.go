@@ -92,6 +92,7 @@ func New(cfg *config.Broker, env Env) (*Node, error) {
 		return nil, err
 	}
 	n := &Node{env: env, static: cfg, config: cfg, logins: recentLogins{salt: randomText()}}
+	n.replays.Since = env.Now()
 	if s := &cfg.Security; s.Authorizer {
 		if len(s.SuperUsers) == 0 && cfg.ControllerRole && len(cfg.Voters) > 1 {
 			return nil, &config.Error{Name: "super.users", Message: "super.users must have the principals of the nodes: the controllers need rights to elect the leader that has the ACLs"}
