@@ -125,8 +125,11 @@ func (h *Handler) listOffset(topic string, asked kmsg.ListOffsetsRequestTopicPar
 		return none, err
 	}
 	isolation := isolationOf(req.IsolationLevel)
-	if req.ReplicaID >= 0 || req.ReplicaID == debugConsumer {
+	switch {
+	case req.ReplicaID >= 0:
 		isolation = replica.LogEnd
+	case req.ReplicaID == debugConsumer:
+		isolation = replica.Debugging
 	}
 	epoch := asked.CurrentLeaderEpoch
 	if version < 4 {
@@ -139,7 +142,7 @@ func (h *Handler) listOffset(topic string, asked kmsg.ListOffsetsRequestTopicPar
 	return found, err
 }
 
-// debugConsumer is the replica id of a tool that reads up to the log's end.
+// debugConsumer is the replica id of a tool that reads up to the log's end, on any replica.
 const debugConsumer = -2
 
 // firstVersionOf returns the version that introduced a special timestamp. No version

@@ -12,7 +12,7 @@ import (
 )
 
 // describeProducers answers DescribeProducers, version 0 (KIP-664): the
-// idempotent and transactional producers that a partition remembers. With
+// idempotent and transactional producers that a replica remembers. With
 // protocol.ClientTag it names the clients of open transactions.
 //
 // Read on the topic.

@@ -35,7 +35,7 @@ type EpochEnd struct {
 }
 
 // ListOffset looks up an offset by timestamp (ms) or by one of the constants
-// above. i is the reader's isolation; replicas and tools use LogEnd.
+// above. i is the reader's isolation; replicas use LogEnd, and tools Debugging.
 //
 // A record at or above the limit of the isolation counts as not found. While
 // the high watermark is below the start of the leader's epoch, consumers get
@@ -54,7 +54,11 @@ func (p *Partition) ListOffset(timestamp int64, i Isolation, currentLeaderEpoch 
 }
 
 func (p *Partition) listOffset(timestamp int64, i Isolation, currentLeaderEpoch int32, search func(int64) (storage.TimestampOffset, bool, error)) (Offset, error) {
-	s, err := p.checkLeader(currentLeaderEpoch)
+	check := p.checkLeader
+	if i == Debugging {
+		check, i = p.checkReplica, LogEnd
+	}
+	s, err := check(currentLeaderEpoch)
 	if err != nil {
 		return noOffset, err
 	}
@@ -122,9 +126,9 @@ func (p *Partition) OffsetForLeaderEpoch(epoch, currentLeaderEpoch int32) (Epoch
 	return EpochEnd{LeaderEpoch: found, EndOffset: end}, nil
 }
 
-// Producers lists the idempotent producers with a state in the partition.
+// Producers lists the idempotent producers with a state in this replica.
 func (p *Partition) Producers() ([]storage.ProducerState, error) {
-	if _, err := p.checkLeader(NoEpoch); err != nil {
+	if _, err := p.checkReplica(NoEpoch); err != nil {
 		return nil, err
 	}
 	return p.Log().Producers(), nil

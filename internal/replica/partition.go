@@ -193,6 +193,19 @@ func (p *Partition) checkLeader(epoch int32) (*state, error) {
 	return p.state, nil
 }
 
+// checkReplica is checkLeader for a request that a follower answers, too.
+func (p *Partition) checkReplica(epoch int32) (*state, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.closed != nil {
+		return nil, p.closed
+	}
+	if p.leading && p.waitsForTier() {
+		return nil, errRecovering
+	}
+	return p.state, p.checkEpoch(epoch)
+}
+
 // checkLeading is Leads with mu held.
 func (p *Partition) checkLeading(epoch int32) error {
 	if p.closed != nil {

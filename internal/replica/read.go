@@ -20,6 +20,8 @@ const (
 	ReadCommitted Isolation = 1
 	// LogEnd reads everything; for replicas.
 	LogEnd Isolation = 2
+	// Debugging is LogEnd on any replica. Only ListOffset and SearchOffset take it.
+	Debugging Isolation = 3
 )
 
 // NoEpoch means that a request gives no leader epoch.
