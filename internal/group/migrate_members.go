@@ -65,15 +65,15 @@ func (j *joinStep) joinConsumers(g *consumerGroup) coordinator.Output {
 	if err := j.checkConsumers(g); err != nil {
 		return j.refuse(err, "")
 	}
-	sub, ok := readSubscription(j.protocols[0].metadata)
-	if !ok {
-		return j.refuse(protocol.InconsistentGroupProtocol, "")
-	}
 	c := j.member(j.req.MemberID)
 	if c.id == "" {
 		if c.id = g.m.newID(); c.instanceID == nil && j.req.Version >= 4 {
 			return j.refuse(protocol.MemberIDRequired, c.id)
 		}
+	}
+	sub, ok := readSubscription(j.protocols[0].metadata)
+	if !ok {
+		return j.refuse(protocol.InconsistentGroupProtocol, "")
 	}
 	req := c.asHeartbeat(j.at.Image, sub)
 	req.Group = g.groupID

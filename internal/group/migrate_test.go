@@ -303,3 +303,24 @@ func TestUpgradeWithUserData(t *testing.T) {
 		}
 	}
 }
+
+// A JoinGroup that only fetches a member id need not have a subscription yet.
+func TestMemberIDComesBeforeTheSubscription(t *testing.T) {
+	e := newConsumerHarness(t, 1)
+	e.topic("t", 2)
+	e.beat(joining("c", "t"))
+	join := func(id string) (joined *kmsg.JoinGroupResponse) {
+		e.do(e.m.JoinGroup(e.at(), e.ticket(func(r kmsg.Response) { joined = r.(*kmsg.JoinGroupResponse) }), Client{}, &kmsg.JoinGroupRequest{
+			Version: 9, Group: "g", MemberID: id, SessionTimeoutMillis: 20_000, ProtocolType: "consumer",
+			Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "p"}},
+		}))
+		return joined
+	}
+	first := join("")
+	if protocol.Code(first.ErrorCode) != protocol.MemberIDRequired || first.MemberID == "" {
+		t.Fatalf("%+v", first)
+	}
+	if got := protocol.Code(join(first.MemberID).ErrorCode); got != protocol.InconsistentGroupProtocol {
+		t.Errorf("a member without a subscription gets %v", got)
+	}
+}
