@@ -1,6 +1,9 @@
 package inflight
 
-import "time"
+import (
+	"math"
+	"time"
+)
 
 // overshoot is how far a large record batch may take a window beyond
 // Rules.MaxLocks. It bounds the memory of a window and the size of its snapshot.
@@ -39,6 +42,9 @@ type Acquisition struct {
 	Records int64
 	// Done says that no further record batch is taken.
 	Done bool
+
+	// end, if not 0, is the offset after a portion of suspects. Nothing else is taken with them.
+	end int64
 }
 
 // Acquire locks available offsets of the record batch from first to last. It
@@ -60,6 +66,9 @@ func (w *Window) Acquire(a *Acquisition, first, last int64) bool {
 // acquireRun locks offsets from first on that have the same delivery count, and
 // returns the offset after them. size is that of their record batch.
 func (w *Window) acquireRun(a *Acquisition, first, last, size int64) int64 {
+	if a.Done = a.end > 0 && first >= a.end; a.Done {
+		return first
+	}
 	found := Batch{Last: w.start + w.Rules.MaxLocks - 1}
 	if first < w.end {
 		found = w.runs[w.find(first)].Batch
@@ -71,11 +80,14 @@ func (w *Window) acquireRun(a *Acquisition, first, last, size int64) int64 {
 		w.fail(&w.cut(first, last)[0], Exhausted)
 		return last + 1
 	}
-	if limit, suspect := w.suspects(found.Deliveries, size); suspect {
-		if a.Done = true; a.Records > 0 {
+	if a.end == 0 && found.Deliveries >= w.suspectFrom() {
+		if a.Done = a.Records > 0; a.Done {
 			return first
 		}
-		last = min(last, first+limit-1)
+		a.end = min(first+w.portion(&w.runs[w.find(first)], size, a.BatchSize), found.Last+1)
+	}
+	if a.end > 0 && last >= a.end-1 {
+		last, a.Done = a.end-1, true
 	}
 	if end := first + a.MaxRecords - a.Records - 1; a.Exact && last >= end {
 		last, a.Done = end, true
@@ -87,19 +99,22 @@ func (w *Window) acquireRun(a *Acquisition, first, last, size int64) int64 {
 	return last + 1
 }
 
-// suspects returns how many records of a batch are delivered together after so
-// many failed deliveries. One of them may crash its consumers. So from half of
-// the limit on each delivery is half as large, and the last has a single record:
-// its neighbours do not fail with it (KAFKA-17541).
-func (w *Window) suspects(deliveries int16, size int64) (limit int64, suspect bool) {
-	from := max(2, (w.Rules.DeliveryLimit+1)/2)
-	if deliveries < from {
-		return 0, false
+// suspectFrom returns the number of failed deliveries from which a record may be
+// what crashes its consumers.
+func (w *Window) suspectFrom() int16 { return max(2, (w.Rules.DeliveryLimit+1)/2) }
+
+// portion returns how many suspects of a run are delivered together. Each delivery is
+// half as large, and the last has a single record: its neighbours do not fail with it
+// (KAFKA-17541). The halving begins with the range that failed together, which has
+// whole record batches and is not extended beyond rangeSize.
+func (w *Window) portion(r *run, recordBatch, rangeSize int64) int64 {
+	if r.Deliveries == w.Rules.DeliveryLimit-1 {
+		return 1
 	}
-	if deliveries == w.Rules.DeliveryLimit-1 {
-		return 1, true
+	if r.suspects == 0 {
+		r.suspects = int32(min(max(recordBatch, min(r.Len(), rangeSize)), math.MaxInt32))
 	}
-	return max(1, size>>(deliveries-from+1)), true
+	return max(1, int64(r.suspects)>>(r.Deliveries-w.suspectFrom()+1))
 }
 
 func (a *Acquisition) add(b Batch) {

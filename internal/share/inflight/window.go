@@ -59,12 +59,14 @@ type run struct {
 	Batch
 	member   string        // who holds it, if Acquired
 	deadline time.Duration // of the lock, if Acquired
+	suspects int32         // how many records failed together with these; see portion
 	cause    Cause         // if Archiving
 	unsaved  bool
 }
 
 func (r *run) joins(next *run) bool {
-	return r.continuedBy(next.Batch) && r.deadline == next.deadline && r.member == next.member && r.cause == next.cause
+	return r.continuedBy(next.Batch) && r.deadline == next.deadline && r.member == next.member &&
+		r.cause == next.cause && r.suspects == next.suspects
 }
 
 // New returns the window of a stored state. batches are a result of Merge for
@@ -213,6 +215,9 @@ func (w *Window) Unsaved() {
 func (w *Window) move(r *run, to State) {
 	r.State, r.member, r.deadline, r.cause = to, "", 0, Unknown
 	r.unsaved, w.changed = true, true
+	if to != Available {
+		r.suspects = 0
+	}
 }
 
 // extend adds available offsets below end.
