@@ -88,12 +88,12 @@ func (h *Handler) alterLogger(resource *kmsg.IncrementalAlterConfigsRequestResou
 // loggerLevel returns the log level that results from an operation.
 func (h *Handler) loggerLevel(name string, op kmsg.IncrementalAlterConfigOp, value *string) (slog.Level, error) {
 	switch {
-	case name != rootLogger:
-		return 0, protocol.Errorf(protocol.InvalidConfig, "Logger %s does not exist!", name)
-	case op == opDelete:
-		return h.Static.LogLevel, nil
-	case op != opSet:
+	case op != opSet && op != opDelete:
 		return 0, protocol.Errorf(protocol.InvalidRequest, "%s operation is not allowed for the BROKER_LOGGER resource", op)
+	case name != rootLogger:
+		return 0, protocol.Errorf(protocol.InvalidConfig, "Logger %s does not exist! Ottla's only logger is root.", name)
+	case op == opDelete:
+		return 0, protocol.Errorf(protocol.InvalidRequest, "The level of the root logger cannot be deleted. Set it: the node started with %s.", h.Static.LogLevel)
 	}
 	level, ok := parseLevel(value)
 	if !ok {
