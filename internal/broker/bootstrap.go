@@ -42,6 +42,19 @@ func (n *Node) adopt(ctx context.Context) (err error) {
 	}, meta.ClusterID)
 }
 
+// moveBootstrap prepares a folder that Kafka 4.4 has formatted for bootstrap.
+func (n *Node) moveBootstrap(context.Context) error {
+	fsys, dir := n.env.FS, n.static.MetadataLogDir
+	if !raft.HasOnlyBootstrap(fsys, dir, n.codecs) {
+		return nil
+	}
+	lock, err := storage.LockDir(fsys, dir)
+	if err != nil {
+		return err
+	}
+	return errors.Join(raft.MoveBootstrap(fsys, dir, n.codecs), lock.Close())
+}
+
 // bootstrap gives a new node of a cluster its identity:
 //
 //  1. It draws a directory id and writes it to joiningFile. The founder may make

@@ -93,8 +93,7 @@ func (n *Node) openQuorum(context.Context) error {
 	n.quorum, err = raft.Open(raft.Options{
 		FS: n.storage.FS(), Dir: dir.Path, NodeID: n.static.NodeID, DirectoryID: dir.ID, Endpoints: n.voterEndpoints(),
 		InitialVoters: n.bootstrapped.Voters, Seed: n.bootstrapped.Seed, Observe: !n.static.Standalone(), Send: send, Tick: tick,
-		Static: len(n.bootstrapRecords) > 0 && n.static.Standalone() && n.static.BrokerRole, // Kafka formatted it, and left out the voters
-		Now:    n.env.Now, Elapsed: n.env.Elapsed, Log: n.env.Log, Codecs: n.codecs,
+		Static: n.formattedStatic(), Now: n.env.Now, Elapsed: n.env.Elapsed, Log: n.env.Log, Codecs: n.codecs,
 		SegmentBytes: m.SegmentBytes, SegmentAge: m.SegmentAge,
 		SnapshotSource: n.controller.Records, SnapshotBytes: m.SnapshotBytes, SnapshotInterval: m.SnapshotInterval,
 		RetentionBytes: m.RetentionBytes, RetentionAge: m.Retention,
@@ -111,6 +110,13 @@ func (n *Node) openQuorum(context.Context) error {
 	n.directoryID = dir.ID
 	n.kraftVersion.Store(int32(n.quorum.KRaftVersion()))
 	return n.joined()
+}
+
+// formattedStatic tells whether Kafka formatted this controller and left its voters to the
+// configuration (kraft.version 0).
+func (n *Node) formattedStatic() bool {
+	alone := n.static.Standalone() && n.static.BrokerRole
+	return len(n.bootstrapRecords) > 0 && n.static.ControllerRole && (alone || len(n.static.Voters) > 0)
 }
 
 // leaderChanged runs in the quorum's goroutine.

@@ -94,7 +94,7 @@ func start(ctx context.Context, cfg *config.Broker, env Env) (*Node, error) {
 		return nil
 	}
 	for _, step := range []func(context.Context) error{
-		n.openSecurity, n.openBucket, n.listen, n.openMonitoring, n.openController, n.checkData, n.adopt, n.bootstrap,
+		n.openSecurity, n.openBucket, n.listen, n.openMonitoring, n.openController, n.checkData, n.adopt, n.moveBootstrap, n.bootstrap,
 		n.openStorage, n.loadExpiry, n.openQuorum, n.verifyFirst, n.openServices, n.openBalancer, n.startQuorum,
 		n.register, n.lossReported, n.registerController, n.catchUp, n.planJoin, secure, n.unfence,
 	} {

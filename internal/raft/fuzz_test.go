@@ -71,7 +71,7 @@ func FuzzSnapshot(f *testing.F) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		s.anchored = true
+		s.anchored, s.bootstrap = true, nil
 		if !reflect.DeepEqual(again, s) {
 			t.Fatalf("written again: %+v, want %+v", again, s)
 		}

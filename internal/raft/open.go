@@ -30,8 +30,8 @@ var metadataTopicID = [16]byte{15: 1}
 //
 //  1. Read quorum-state, list the snapshots, scan the log.
 //  2. In an empty folder write the first snapshot, 0-0, with the voters. A
-//     Kafka folder whose voters are static, or were static at first, has no
-//     such snapshot and gets none.
+//     single static voter gets none. Nor does a folder that Kafka began with
+//     static voters.
 //  3. Take the newest intact snapshot. If a newer one is damaged, the log must
 //     reach back to the older one; then nothing is lost.
 //  4. Find the snapshot's end in the log; it determines the index of every
@@ -113,7 +113,7 @@ func (l *loading) read() error {
 	switch {
 	case l.scan.index.before.offset == 0 && (l.vote.static || len(l.scan.voters) > 0):
 		return nil // the log has everything
-	case fresh && (l.options.Static || l.options.BrokerOnly && l.options.Seed == nil):
+	case fresh && l.options.Seed == nil && (l.options.BrokerOnly || l.options.Static && len(l.options.InitialVoters) <= 1):
 		l.vote.static = true
 		return nil
 	case !fresh:
@@ -137,7 +137,7 @@ func (l *loading) format() error {
 		return nil
 	}
 	now := l.options.Now().UnixMilli()
-	m := snapshotMeta{timestamp: now, voters: voters}
+	m := snapshotMeta{timestamp: now, voters: voters, static: l.options.Static}
 	l.ids = []SnapshotID{m.id}
 	return writeSnapshot(l.fs, l.folder, m, now, noRecords)
 }

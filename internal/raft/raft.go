@@ -94,10 +94,9 @@ type Options struct {
 	BrokerOnly bool
 	// YieldsWhenSlow tells whether a leader whose disk is slower than the others' hands over. Nil is no.
 	YieldsWhenSlow func() bool
-	// Static makes the first start leave the voters to the configuration, like
-	// a Kafka that was formatted for controller.quorum.voters (kraft.version
-	// 0). Later starts take this from the folder. Such a first start makes this
-	// node the only voter.
+	// Static makes the first start keep the voters out of the log, like a Kafka
+	// that was formatted for controller.quorum.voters (kraft.version 0). Later
+	// starts take this from the folder, and a Seed says it itself.
 	Static bool
 
 	// Now is the wall clock of the records' timestamps and of retention.

@@ -243,6 +243,9 @@ type snapshot struct {
 	// Ottla, not by Kafka.
 	anchored bool
 	records  []metadata.Message
+	// bootstrap are the records of a snapshot 0-0 that Kafka's format command wrote. They are
+	// no state: the first leader appends them to the log (KIP-1170).
+	bootstrap []metadata.Message
 }
 
 // loadSnapshot reads and checks a snapshot: every checksum, the header first,
@@ -286,6 +289,9 @@ func parseSnapshot(id SnapshotID, data []byte, codecs *record.Codecs) (*snapshot
 		return nil, len(data), fmt.Errorf("kraft.version %d, but the voters are there: %t", r.kraft, s.voters != nil)
 	}
 	s.voters = cmp.Or(s.voters, r.tagged)
+	if id.EndOffset == 0 && !s.anchored {
+		s.bootstrap, s.records = s.records, nil
+	}
 	return s, 0, nil
 }
 
