@@ -76,12 +76,15 @@ func failMoves(resp *kmsg.AlterReplicaLogDirsResponse, err error) {
 	}
 }
 
-// destination returns the id of a log dir that takes replicas.
-func (h *Handler) destination(path string) (id [16]byte, err error) {
-	switch {
-	case !slices.Contains(h.Static.LogDirs, path):
+// destination returns the id of a log dir that takes replicas. name is its absolute path,
+// or the configured one.
+func (h *Handler) destination(name string) (id [16]byte, err error) {
+	i := slices.IndexFunc(h.Static.LogDirs, func(dir string) bool { return name == dir || name == h.absolute(dir) })
+	if i < 0 {
 		return id, protocol.LogDirNotFound
-	case slices.Contains(h.Config().Logs.CordonedDirs, path):
+	}
+	path := h.Static.LogDirs[i]
+	if h.isCordoned(path) {
 		return id, protocol.InvalidReplicaAssignment
 	}
 	for _, d := range h.Storage.Dirs() {

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"encoding/json"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -23,7 +24,6 @@ import (
 // Describe on the cluster.
 func (h *Handler) describeLogDirs(_ context.Context, r *Request, req *kmsg.DescribeLogDirsRequest) (kmsg.Response, error) {
 	resp := kmsg.NewPtrDescribeLogDirsResponse()
-	cordoned := h.Config().Logs.CordonedDirs
 	wanted := wantedPartitions(req)
 	online := map[string]storage.Dir{}
 	for _, dir := range h.Storage.Dirs() {
@@ -31,7 +31,7 @@ func (h *Handler) describeLogDirs(_ context.Context, r *Request, req *kmsg.Descr
 	}
 	for _, path := range slices.Sorted(slices.Values(h.Static.LogDirs)) {
 		out := kmsg.NewDescribeLogDirsResponseDir()
-		out.Dir, out.IsCordoned = path, slices.Contains(cordoned, path)
+		out.Dir, out.IsCordoned = h.absolute(path), h.isCordoned(path)
 		out.TotalBytes, out.UsableBytes = -1, -1
 		if dir, ok := online[path]; ok {
 			if usage, err := h.Storage.Usage(dir); err == nil {
@@ -59,6 +59,19 @@ func (h *Handler) describeLogDirs(_ context.Context, r *Request, req *kmsg.Descr
 		return resp, r.Meter.Charge(len(text))
 	}
 	return resp, nil
+}
+
+// absolute returns the name of a log dir on the wire.
+func (h *Handler) absolute(dir string) string {
+	if h.WorkDir == "" || filepath.IsAbs(dir) {
+		return dir
+	}
+	return filepath.Join(h.WorkDir, dir)
+}
+
+// isCordoned tells whether the controller keeps new replicas out of a log dir.
+func (h *Handler) isCordoned(dir string) bool {
+	return h.Controller.Image().HasCordons() && slices.Contains(h.Config().Logs.CordonedDirs, dir)
 }
 
 // hiddenReplicas counts what Metadata leaves out for this sender.

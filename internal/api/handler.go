@@ -45,6 +45,8 @@ type Handler struct {
 	// dynamic changes.
 	Static *config.Broker
 	Config func() *config.Broker
+	// WorkDir is the folder in which relative log dirs begin.
+	WorkDir string
 	// Controller decides metadata changes and provides the committed Image.
 	Controller Controller
 	// Replicas are the partitions of this broker.

@@ -46,14 +46,11 @@ func (n *Node) cordonedDirs() []metadata.UUID {
 		}
 	}
 	img := n.controller.Image()
-	if b := img.Broker(n.static.NodeID); b == nil || len(ids)+len(b.CordonedLogDirs) == 0 || img.MetadataVersion() < cordonLevel {
+	if b := img.Broker(n.static.NodeID); b == nil || len(ids)+len(b.CordonedLogDirs) == 0 || !img.HasCordons() {
 		return nil
 	}
 	return ids
 }
-
-// cordonLevel is the metadata.version 4.3-IV0, which added cordoned log dirs.
-const cordonLevel = 30
 
 // stalledDiskWarnings names a disk on which a write or a flush hangs.
 func (n *Node) stalledDiskWarnings() []health.Finding {

@@ -33,6 +33,8 @@ type Env struct {
 	Suspended func() time.Duration
 	// FS holds every file of the node.
 	FS vfs.FS
+	// WorkDir is the folder in which the relative paths of FS begin, or empty if unknown.
+	WorkDir string
 	// Bucket, if set, replaces the store that ottla.bucket.url names.
 	Bucket objstore.Store
 	// Listen opens the listeners of the node.
@@ -67,10 +69,12 @@ func OS(log *slog.Logger) Env {
 	_, _ = crand.Read(seed[:])
 	var dialer net.Dialer
 	start := time.Now()
+	workDir, _ := os.Getwd() // without it relative paths are shown as they are
 	return Env{
 		Now:     time.Now,
 		Elapsed: func() time.Duration { return time.Since(start) },
 		FS:      vfs.OS{},
+		WorkDir: workDir,
 		Listen:  net.Listen,
 		Dial:    dialer.DialContext,
 		Resolve: func(host string) ([]netip.Addr, error) {

@@ -2,10 +2,12 @@ package cli
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/placement"
@@ -34,19 +36,32 @@ func isCordoned(ctx context.Context, broker kmsg.Requestor) bool {
 // setCordons cordons the drained brokers that are online, and opens the added ones.
 func (m *mover) setCordons(ctx context.Context, brokers []placement.Broker) error {
 	for _, b := range brokers {
-		var values []string
+		var err error
 		switch {
 		case slices.Contains(m.drained, b.ID) && !b.Cordoned:
-			values = []string{"*"}
-		case !slices.Contains(m.added, b.ID) || !b.Cordoned:
-			continue
+			err = m.cordon(ctx, b.ID)
+		case slices.Contains(m.added, b.ID): // at an old metadata.version a stored cordon does not show
+			err = m.alterCordon(ctx, b.ID)
 		}
-		if err := m.alterConfigs(ctx, configChangeOf(kmsg.ConfigResourceTypeBroker, strconv.Itoa(int(b.ID)), cordonedDirs, values...)); err != nil {
+		if err != nil {
 			return fmt.Errorf("changing the cordon: %w", err)
-		}
-		if values != nil {
-			m.app.Notef("Broker %d is cordoned: it gets no new partitions until ottla broker add %d.", b.ID, b.ID)
 		}
 	}
 	return nil
+}
+
+func (m *mover) cordon(ctx context.Context, id int32) error {
+	switch err := m.alterCordon(ctx, id, "*"); {
+	case errors.Is(err, kerr.InvalidConfig):
+		m.app.Notef("Broker %d may get new partitions until you stop it: a cordon needs metadata.version 4.3-IV0.", id)
+	case err != nil:
+		return err
+	default:
+		m.app.Notef("Broker %d is cordoned: it gets no new partitions until ottla broker add %d.", id, id)
+	}
+	return nil
+}
+
+func (m *mover) alterCordon(ctx context.Context, id int32, dirs ...string) error {
+	return m.alterConfigs(ctx, configChangeOf(kmsg.ConfigResourceTypeBroker, strconv.Itoa(int(id)), cordonedDirs, dirs...))
 }

@@ -56,6 +56,9 @@ func alterResource(v *view, at metadata.ConfigResource, ops []configOp, created 
 		if err := checkMinISR(v, at, op.name, value); err != nil {
 			return nil, err
 		}
+		if err := checkCordon(v, at, op.name, value); err != nil && !unchanged {
+			return nil, err
+		}
 		if err := checkProtectedConfig(at, op.name); err != nil && !created {
 			return nil, err
 		}
@@ -176,6 +179,16 @@ func checkMinISR(v *view, at metadata.ConfigResource, name string, value *string
 	return nil
 }
 
+// checkCordon refuses a cordon that the controller would not learn of.
+func checkCordon(v *view, at metadata.ConfigResource, name string, value *string) error {
+	if name != cordonKey || at.Type != metadata.ResourceBroker || value == nil || v.img.HasCordons() {
+		return nil
+	}
+	return protocol.Errorf(protocol.InvalidConfig, "%s cannot be set because it requires metadata.version >= 4.3-IV0", cordonKey)
+}
+
+const cordonKey = "cordoned.log.dirs"
+
 // validateConfigs validates the complete new config set of a resource.
 func validateConfigs(v *view, at metadata.ConfigResource, configs map[string]string) error {
 	switch at.Type {
@@ -207,7 +220,7 @@ func validateBroker(v *view, name string, configs map[string]string) error {
 	checkable := func(broker string, configs map[string]string) map[string]string {
 		if broker != self {
 			configs = maps.Clone(configs)
-			delete(configs, "cordoned.log.dirs") // only that broker knows its paths
+			delete(configs, cordonKey) // only that broker knows its paths
 		}
 		return configs
 	}

@@ -99,3 +99,9 @@ func sortedIDs(ids []UUID) []UUID {
 	slices.SortFunc(out, func(a, b UUID) int { return slices.Compare(a[:], b[:]) })
 	return out
 }
+
+// cordonLevel is the metadata.version 4.3-IV0, which added cordoned log dirs (KIP-1066).
+const cordonLevel = 30
+
+// HasCordons tells whether registrations can name cordoned log dirs.
+func (img *Image) HasCordons() bool { return img.MetadataVersion() >= cordonLevel }
