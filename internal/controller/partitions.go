@@ -75,7 +75,7 @@ func growTopic(v *view, t *kmsg.CreatePartitionsRequestTopic, limit int) ([]meta
 			"Attempted to add %d additional partition(s), but only %d assignment(s) were specified.", more, len(t.Assignment))
 	}
 	if more > limit {
-		return nil, protocol.UnknownServerError
+		return nil, protocol.Errorf(protocol.PolicyViolation, "Excessively large number of additional partitions per request.")
 	}
 	factor := len(topic.Partition(0).Replicas)
 	assignments, err := growth(v, t, have, more, factor)

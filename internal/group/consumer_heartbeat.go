@@ -212,7 +212,7 @@ func (h *heartbeat) findGroup() *refusal {
 // findMember finds the member, or creates it on a join.
 func (h *heartbeat) findMember() *refusal {
 	g, req := h.group, h.req
-	if len(g.members) >= int(h.all.MaxSize) && g.members[req.MemberID] == nil {
+	if len(g.members) >= int(h.all.MaxSize) && g.members[req.MemberID] == nil && g.static(req.InstanceID) == nil {
 		return refuse(protocol.GroupMaxSizeReached, "The consumer group has reached its maximum capacity of %d members.", h.all.MaxSize)
 	}
 	// A request's strings are valid only during the request.
