@@ -1,4 +1,4 @@
-// Command bench compares Ottla with Apache Kafka 4.3.1 and with the floor of
+// Command bench compares Ottla with Apache Kafka 4.4.0 and with the floor of
 // the machine, in one run: `make bench-kafka`.
 //
 // A case starts the brokers and warms them up. It then runs the same load on each in

@@ -1,5 +1,5 @@
 // Package interop tests Ottla with other programs: widely used Kafka clients
-// run against the real binary, with Apache Kafka 4.3.1 as the oracle.
+// run against the real binary, with Apache Kafka 4.4.0 as the oracle.
 //
 // It is a separate Go module, so that the client libraries do not become
 // dependencies of Ottla. Where to start reading:

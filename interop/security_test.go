@@ -254,7 +254,7 @@ func TestSecurityTools(t *testing.T) {
 		return mustMatch(t, out, want)
 	}
 	const tools = "org.apache.kafka.tools."
-	tool("kafka.admin.ConfigCommand", s.Addr, "--alter --user bob --add-config SCRAM-SHA-512=[password=p]", "Completed")
+	tool("org.apache.kafka.tools.ConfigCommand", s.Addr, "--alter --user bob --add-config SCRAM-SHA-512=[password=p]", "Completed")
 	tool(tools+"AclCommand", s.Addr, "--add --allow-principal User:bob --operation Alter --cluster", "Adding ACLs")
 	bob := " --command-config " + s.java(t, "bob", jaasOf+"scram.ScramLoginModule required username=bob password=p;")
 	token := tool(tools+"DelegationTokenCommand", s.sasl, "--create --max-life-time-period -1"+bob, `(\S{22})\s+(\S{86}==)\s+User:bob`)

@@ -24,7 +24,7 @@ type toolRun struct {
 
 const (
 	topicCommand  = "org.apache.kafka.tools.TopicCommand"
-	configCommand = "kafka.admin.ConfigCommand"
+	configCommand = "org.apache.kafka.tools.ConfigCommand"
 	offsetShell   = "org.apache.kafka.tools.GetOffsetShell"
 	quorumCommand = "org.apache.kafka.tools.MetadataQuorumCommand"
 	consoleReader = "org.apache.kafka.tools.consumer.ConsoleConsumer"
@@ -107,7 +107,7 @@ func toolRuns(deletion string) []toolRun {
 		{class: "org.apache.kafka.tools.BrokerApiVersionsCommand", want: []string{
 			`id: 1 rack: null isFenced: false`, `Produce\(0\): 0 to 13 \[usable: 13\]`, `Fetch\(1\): 4 to 18 \[usable: 18\]`}},
 		{class: "org.apache.kafka.tools.FeatureCommand", args: []string{"describe"},
-			want: []string{`Feature: metadata\.version\s+SupportedMinVersion: 3\.3-IV3\s+SupportedMaxVersion: 4\.3-IV0\s+FinalizedVersionLevel: 4\.3-IV0`}},
+			want: []string{`Feature: metadata\.version\s+SupportedMinVersion: 3\.3-IV3\s+SupportedMaxVersion: 4\.4-IV2\s+FinalizedVersionLevel: 4\.(3-IV0|4-IV2)`}},
 		{class: "org.apache.kafka.tools.ProducerPerformance", args: []string{"--topic", "tools", "--num-records", "5000", "--record-size", "100", "--throughput", "-1"},
 			want: []string{`5000 records sent`}},
 		{class: "org.apache.kafka.tools.LeaderElectionCommand", args: []string{"--election-type", "preferred", "--topic", "tools", "--partition", "0"}, long: true,
@@ -125,17 +125,17 @@ var adminTour = map[string]string{
 	"cluster.nodes": "1", "cluster.id": "22", "cluster.controller": "1",
 	"features.supported": "{eligible.leader.replicas.version=SupportedVersionRange[min_version:0, max_version:1]," +
 		" group.version=SupportedVersionRange[min_version:0, max_version:1], kraft.version=SupportedVersionRange[min_version:0, max_version:1]," +
-		" metadata.version=SupportedVersionRange[min_version:7, max_version:30], share.version=SupportedVersionRange[min_version:0, max_version:1]," +
+		" metadata.version=SupportedVersionRange[min_version:7, max_version:33], share.version=SupportedVersionRange[min_version:0, max_version:2]," +
 		" streams.version=SupportedVersionRange[min_version:0, max_version:1], transaction.version=SupportedVersionRange[min_version:0, max_version:2]}",
 	"features.finalized": "{eligible.leader.replicas.version=FinalizedVersionRange[min_version_level:1, max_version_level:1]," +
 		" group.version=FinalizedVersionRange[min_version_level:1, max_version_level:1], kraft.version=FinalizedVersionRange[min_version_level:1, max_version_level:1]," +
-		" metadata.version=FinalizedVersionRange[min_version_level:30, max_version_level:30], share.version=FinalizedVersionRange[min_version_level:1, max_version_level:1]," +
+		" metadata.version=FinalizedVersionRange[min_version_level:33, max_version_level:33], share.version=FinalizedVersionRange[min_version_level:2, max_version_level:2]," +
 		" streams.version=FinalizedVersionRange[min_version_level:1, max_version_level:1], transaction.version=FinalizedVersionRange[min_version_level:2, max_version_level:2]}",
 	"features.update": "InvalidUpdateVersionException",
 	"quorum.leader":   "1", "quorum.voters": "1", "quorum.observers": "0", "logdirs": "true", "logdirs.size": "true",
 	"config.before": "-1 DYNAMIC_TOPIC_CONFIG LONG", "config.set": "ok", "config.after": "77000 DYNAMIC_TOPIC_CONFIG LONG",
 	"config.append": "ok", "config.appended": "delete,compact DYNAMIC_TOPIC_CONFIG LIST", "config.delete": "ok",
-	"config.bad": "InvalidConfigurationException", "config.count": "33", "config.resources": "true",
+	"config.bad": "InvalidConfigurationException", "config.count": "37", "config.resources": "true",
 	"offsets.earliest": "0", "offsets.latest": "3", "offsets.max": "2", "offsets.local": "0", "offsets.tiered": "-1", "offsets.timestamp": "0",
 	"producers": "1", "records.delete": "2", "offsets.after": "2", "records.beyond": "OffsetOutOfRangeException",
 	"topics.listed": "true", "topics.partitions": "2", "topics.leader": "1 1", "topics.byId": "1", "topics.grow": "null",
@@ -163,7 +163,10 @@ func TestAdminClients(t *testing.T) {
 			if f.Name == "java" {
 				want := maps.Clone(adminTour)
 				if broker.Kind == target.Ottla { // it also describes ottla.durability
-					want["config.count"] = "34"
+					want["config.count"] = "38"
+					want["features.finalized"] = strings.NewReplacer("level:33", "level:30", // and begins with the levels of Kafka 4.3
+						"share.version=FinalizedVersionRange[min_version_level:2, max_version_level:2]", "share.version=FinalizedVersionRange[min_version_level:1, max_version_level:1]",
+					).Replace(want["features.finalized"])
 				}
 				if target.LoginAt(broker.Addr) != nil { // there is a user, who may ask for tokens
 					want["scram"], want["tokens"] = "1", "DelegationTokenDisabledException"

@@ -14,7 +14,7 @@
 # internal/testkit/s3test/*.txt: MinIO, and Garage in the long and full forms.
 # Those forms add Azurite from npm, pinned by internal/testkit/s3test/azurite.
 #
-# The long and full forms and the argument "migration" add Apache Kafka 3.9.
+# The long and full forms and the argument "migration" add Apache Kafka 3.9 and 4.3.
 # They also add Debian's MIT Kerberos.
 # The long and full forms and the argument "cloud" add the XFS tools.
 # The long and full forms add Apache Iceberg.
@@ -116,7 +116,9 @@ if system java default-jdk-headless && system javac default-jdk-headless && syst
     long | full) part example-iceberg examples/iceberg/pom.xml install_java ;;
   esac
   case "${OTTLA_TEST:-}-${1:-}" in
-    long-* | full-* | *-migration) part kafka-3.9 interop/migration/kafka-3.9/pom.xml install_java ;;
+    long-* | full-* | *-migration)
+      for release in kafka-3.9 kafka-4.3; do part "$release" "interop/migration/$release/pom.xml" install_java; done
+      ;;
   esac
 fi
 if system python3 python3-venv; then

@@ -11,7 +11,11 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"ottla/interop/target"
+	"ottla/interop/wire"
 )
 
 var (
@@ -67,6 +71,9 @@ func startBrokers(t *testing.T, scripts []*Script, kinds ...target.Kind) []broke
 			}
 			starting.Go(func() {
 				b, err := target.Launch(t, target.Options{Kind: kind, Set: slices.Concat(common, s.Broker)})
+				if err == nil && kind == target.Ottla {
+					err = raiseLevels(b)
+				}
 				if err != nil {
 					t.Errorf("starting %s: %v", kind, err)
 				}
@@ -81,6 +88,22 @@ func startBrokers(t *testing.T, scripts []*Script, kinds ...target.Kind) []broke
 		t.FailNow()
 	}
 	return out
+}
+
+// raiseLevels gives Ottla the features of a new cluster of Kafka 4.4.
+func raiseLevels(b *target.Broker) error {
+	conn, err := wire.Dial(b.Addr)
+	if err != nil {
+		return err
+	}
+	defer conn.Close()
+	answer, err := conn.Request(&kmsg.UpdateFeaturesRequest{Version: 2, TimeoutMillis: 60_000, FeatureUpdates: []kmsg.UpdateFeaturesRequestFeatureUpdate{
+		{Feature: "metadata.version", MaxVersionLevel: 33, UpgradeType: 1}, {Feature: "share.version", MaxVersionLevel: 2, UpgradeType: 1},
+	}})
+	if err != nil {
+		return err
+	}
+	return kerr.ErrorForCode(answer.Response.(*kmsg.UpdateFeaturesResponse).ErrorCode)
 }
 
 // common is the configuration that a single Kafka node needs. Ottla gets it

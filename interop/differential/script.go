@@ -177,7 +177,7 @@ var apiKeys = func() map[string]int16 {
 }()
 
 // parseVersions parses 3, 2..7, or all. all is from the lowest version of Kafka
-// 4.3 to kmsg's highest within Kafka's range.
+// 4.4 to kmsg's highest within Kafka's range.
 func parseVersions(key int16, s string) ([]int16, error) {
 	if s == "all" {
 		r, ok := served[key]
@@ -206,14 +206,14 @@ func span(from, to int16) []int16 {
 	return out
 }
 
-// served contains the version ranges that a broker listener of Kafka 4.3.1
+// served contains the version ranges that a broker listener of Kafka 4.4.0
 // advertises, for the APIs that have cases. checkServed compares it with
 // ApiVersions.
 var served = map[int16][2]int16{
-	0: {3, 13}, 1: {4, 18}, 2: {1, 11}, 3: {0, 13}, 8: {2, 10}, 9: {1, 10}, 10: {0, 6}, 11: {0, 9}, 12: {0, 4}, 13: {0, 5}, 14: {0, 5}, 15: {0, 6}, 16: {0, 5}, 17: {0, 1}, 18: {0, 4}, 19: {2, 7},
+	0: {3, 13}, 1: {4, 18}, 2: {1, 11}, 3: {0, 13}, 8: {2, 10}, 9: {1, 10}, 10: {0, 6}, 11: {0, 9}, 12: {0, 4}, 13: {0, 5}, 14: {0, 5}, 15: {0, 6}, 16: {0, 5}, 17: {0, 1}, 18: {0, 5}, 19: {2, 7},
 	20: {1, 6}, 21: {0, 2}, 22: {0, 5}, 23: {2, 4}, 29: {1, 3}, 30: {1, 3}, 31: {1, 3}, 32: {1, 4},
 	33: {0, 2}, 34: {1, 2}, 35: {1, 5}, 36: {0, 2}, 37: {0, 3}, 38: {1, 3}, 39: {1, 2}, 40: {1, 2},
-	41: {1, 3}, 42: {0, 2}, 43: {0, 2}, 44: {0, 1}, 45: {0, 1}, 46: {0, 0}, 47: {0, 0}, 48: {0, 1}, 49: {0, 1}, 50: {0, 0},
+	41: {1, 3}, 42: {0, 3}, 43: {0, 2}, 44: {0, 1}, 45: {0, 1}, 46: {0, 0}, 47: {0, 0}, 48: {0, 1}, 49: {0, 1}, 50: {0, 0},
 	51: {0, 0}, 55: {0, 2}, 57: {0, 2}, 60: {0, 2}, 61: {0, 0}, 64: {0, 0}, 65: {0, 0}, 66: {0, 2}, 68: {0, 1}, 69: {0, 1},
-	74: {0, 1}, 75: {0, 0}, 80: {0, 1}, 81: {0, 0},
+	74: {0, 1}, 75: {0, 0}, 80: {0, 1}, 81: {0, 0}, 93: {0, 0}, 94: {0, 0},
 }

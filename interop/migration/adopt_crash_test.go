@@ -21,7 +21,7 @@ import (
 // Kafka starts on what a kill during the adoption leaves, each voter on another state. With
 // OTTLA_TEST=full every state of every voter is used, otherwise one of each.
 func TestKafkaAfterCrashDuringAdoption(t *testing.T) {
-	eachQuorum(t, []int{3}, []string{"4.3.1-dynamic-3"}, func(t *testing.T, o Options, voters int) {
+	eachQuorum(t, []int{3}, []string{"4.4.0-dynamic-3"}, func(t *testing.T, o Options, voters int) {
 		o.Controllers = voters
 		a := newAdoption(t, o)
 		a.Start(Kafka, a.Controllers...)

@@ -22,7 +22,7 @@ import (
 
 // eachQuorum runs a test for the named quorums, and with OTTLA_TEST=full for all.
 func eachQuorum(t *testing.T, sizes []int, named []string, test func(t *testing.T, o Options, voters int)) {
-	for _, version := range []Version{Kafka39, Kafka43} {
+	for _, version := range []Version{Kafka39, Kafka43, Kafka44} {
 		for _, kind := range []string{"static", "dynamic"} {
 			for _, voters := range sizes {
 				if name := fmt.Sprint(version, "-", kind, "-", voters); target.Full() || slices.Contains(named, name) {
@@ -174,7 +174,7 @@ func (a *adoption) killWithBrokerAhead(broker *Node) {
 
 // Two round trips under a broker of each program, which never restart.
 func TestAdoptDedicatedControllers(t *testing.T) {
-	eachQuorum(t, []int{1, 3}, []string{"3.9.1-static-3", "4.3.1-dynamic-1"}, func(t *testing.T, o Options, voters int) {
+	eachQuorum(t, []int{1, 3}, []string{"3.9.1-static-3", "4.4.0-dynamic-1"}, func(t *testing.T, o Options, voters int) {
 		o.Controllers, o.Brokers, o.Secure = voters, 2, !o.Dynamic
 		a := newAdoption(t, o)
 		a.Start(Kafka, a.Controllers...)
@@ -222,7 +222,7 @@ func TestAdoptCombinedNodes(t *testing.T) {
 
 // Ottla founds the quorum. One broker knows only addresses, the other controller.quorum.voters.
 func TestKafkaBrokersFollowOttlaControllers(t *testing.T) {
-	eachQuorum(t, []int{3}, []string{"3.9.1-static-3", "4.3.1-static-3"}, func(t *testing.T, o Options, voters int) {
+	eachQuorum(t, []int{3}, []string{"3.9.1-static-3", "4.4.0-static-3"}, func(t *testing.T, o Options, voters int) {
 		o.Controllers, o.Brokers = voters, 2
 		a := &adoption{Cluster: New(t, o)}
 		var addrs []string

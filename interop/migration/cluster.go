@@ -22,7 +22,7 @@ const (
 
 // Options describe a cluster.
 type Options struct {
-	// Version is Kafka's; empty means Kafka43.
+	// Version is Kafka's; empty means Kafka44.
 	Version Version
 	// Dynamic keeps the voters in the metadata log (kraft.version 1). Otherwise they
 	// are those of controller.quorum.voters.
@@ -62,7 +62,7 @@ func New(t *testing.T, o Options) *Cluster {
 	if !target.Long() {
 		t.Skip("only with OTTLA_TEST=long: it starts a cluster of Apache Kafka")
 	}
-	o.Version = cmp.Or(o.Version, Kafka43)
+	o.Version = cmp.Or(o.Version, Kafka44)
 	c := &Cluster{ID: target.KafkaClusterID, t: t, options: o, dir: t.TempDir()}
 	if o.Secure {
 		c.writeKeyStores()

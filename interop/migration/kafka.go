@@ -16,20 +16,23 @@ import (
 // Version is a release of Apache Kafka that scripts/peers.sh installs.
 type Version string
 
-// The oldest and the newest release that Ottla replaces in place.
+// The oldest and the newest release that Ottla replaces in place, and the one whose levels
+// a new cluster of Ottla has.
 const (
 	Kafka39 Version = "3.9.1"
 	Kafka43 Version = "4.3.1"
+	Kafka44 Version = "4.4.0"
 )
 
-// Jars is the class path of the release. Only that of Kafka43 has the tools.
+// Jars is the class path of the release. Only that of Kafka44 has the tools.
 func (v Version) Jars(t target.Scope) string {
 	t.Helper()
-	if v == Kafka43 {
+	if v == Kafka44 {
 		return target.Jars(t)
 	}
 	target.Program(t, "java")
-	return filepath.Join(filepath.Dir(target.Installed(t, "kafka-3.9", "kafka_2.13-"+string(v)+".jar")), "*")
+	folder := "kafka-" + strings.TrimSuffix(string(v), filepath.Ext(string(v)))
+	return filepath.Join(filepath.Dir(target.Installed(t, folder, "kafka_2.13-"+string(v)+".jar")), "*")
 }
 
 // Format runs `kafka-storage format` for nodes, all in one JVM.

@@ -24,12 +24,13 @@ import (
 // TestTrip replaces a cluster of Apache Kafka by Ottla and goes back, under load.
 func TestTrip(t *testing.T) {
 	if !target.Full() {
-		t.Run("small", tripCase{version: Kafka43, dynamic: true}.run)
+		t.Run("small", tripCase{version: Kafka44, dynamic: true}.run)
 		return
 	}
-	t.Run("4.3-dynamic", tripCase{version: Kafka43, dynamic: true, measure: true}.run)
+	t.Run("4.4-dynamic", tripCase{version: Kafka44, dynamic: true, measure: true}.run)
+	t.Run("4.3-dynamic", tripCase{version: Kafka43, dynamic: true}.run)
 	t.Run("3.9-static", tripCase{version: Kafka39, measure: true}.run)
-	t.Run("kill", tripCase{version: Kafka43, dynamic: true, kill: true}.run)
+	t.Run("kill", tripCase{version: Kafka44, dynamic: true, kill: true}.run)
 }
 
 type tripCase struct {
@@ -157,6 +158,9 @@ func (tr *trip) runOttla(args ...string) error {
 // the ACLs, and every client makes progress.
 func (tr *trip) settle() time.Duration {
 	tr.AwaitISRs()
+	if tr.version == Kafka44 {
+		tr.Eventually("an unregistered controller", tr.unregisterController)
+	}
 	tr.Eventually("preferred leaders", tr.electPreferred)
 	tr.apps.awaitProgress(tr.Cluster)
 	tr.within(tr.load.AwaitProgress)
@@ -167,6 +171,21 @@ func (tr *trip) settle() time.Duration {
 		}
 	}
 	return tr.probe.take()
+}
+
+// unregisterController has the active controller write the record of 4.4-IV2, which the
+// brokers of the other program must read.
+func (tr *trip) unregisterController() error {
+	const id = 199
+	registered, err := tr.ActiveController().Request(&kmsg.ControllerRegistrationRequest{ControllerID: id, IncarnationID: [16]byte{1}})
+	if err != nil {
+		return err
+	}
+	resp, err := tr.Brokers[0].Request(&kmsg.UnregisterControllerRequest{ControllerID: id})
+	if err != nil {
+		return err
+	}
+	return errors.Join(kerr.ErrorForCode(registered.(*kmsg.ControllerRegistrationResponse).ErrorCode), kerr.ErrorForCode(resp.(*kmsg.UnregisterControllerResponse).ErrorCode))
 }
 
 func (tr *trip) within(wait func(context.Context) error) {
@@ -191,9 +210,13 @@ func (tr *trip) electPreferred() error {
 
 // grant lets User use all but the probe's topic.
 func (tr *trip) grant() {
+	denied := "*"
+	if tr.version == Kafka44 {
+		denied = "127.0.0.0/8"
+	}
 	for _, acls := range []*kadm.ACLBuilder{
 		kadm.NewACLs().Allow("User:" + User).Topics("*").Groups("*").TransactionalIDs("*"),
-		kadm.NewACLs().Deny("User:" + User).Topics(probeTopic),
+		kadm.NewACLs().Deny("User:" + User).DenyHosts(denied).Topics(probeTopic),
 	} {
 		results, err := tr.admin.CreateACLs(tr.t.Context(), acls.Operations(kadm.OpAll).ResourcePatternType(kadm.ACLPatternLiteral))
 		for _, r := range results {

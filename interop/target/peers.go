@@ -68,6 +68,6 @@ func Installed(t Scope, elem ...string) string {
 func Jars(t Scope) string {
 	t.Helper()
 	Program(t, "java")
-	Installed(t, "java", "kafka_2.13-4.3.1.jar")
+	Installed(t, "java", "kafka_2.13-4.4.0.jar")
 	return filepath.Join(PeersDir(t), "java", "*")
 }

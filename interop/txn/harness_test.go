@@ -5,7 +5,9 @@ import (
 	"context"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -100,8 +102,11 @@ func reader(t *testing.T, addr, topic string) func(n int) []string {
 	}
 }
 
-// tool is a main class of Apache Kafka.
+// tool is a main class of Apache Kafka. Connect is that of 4.3, like its connectors.
 func tool(t *testing.T, class string) clients.Command {
+	if strings.HasPrefix(class, "connect.") {
+		return java(filepath.Join(target.Installed(t, "kafka-4.3"), "*"), "org.apache.kafka."+class)
+	}
 	return java(target.Jars(t), "org.apache.kafka."+class)
 }
 
