@@ -61,7 +61,7 @@ func (m *mixed) setShareVersion(level int16, upgradeType int8) {
 	}}).ErrorCode))
 	for _, n := range m.Brokers {
 		m.Eventually("the new share.version", func() error {
-			for _, f := range answerOf[*kmsg.ApiVersionsResponse](n, kmsg.NewPtrApiVersionsRequest()).FinalizedFeatures {
+			for _, f := range finalizedAt(n) {
 				if f.Name == metadata.FeatureShareVersion && f.MaxVersionLevel == level {
 					return nil
 				}

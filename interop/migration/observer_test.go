@@ -274,7 +274,7 @@ func TestOldMetadataVersionIsRefused(t *testing.T) {
 }
 
 func finalizedAt(n *Node) []kmsg.ApiVersionsResponseFinalizedFeature {
-	return answerOf[*kmsg.ApiVersionsResponse](n, &kmsg.ApiVersionsRequest{ClientSoftwareName: "test", ClientSoftwareVersion: "1"}).FinalizedFeatures
+	return answerOf[*kmsg.ApiVersionsResponse](n, &kmsg.ApiVersionsRequest{ClientSoftwareName: "test", ClientSoftwareVersion: "1", NodeID: -1}).FinalizedFeatures
 }
 
 func (m *mixed) checkWrongLogin() {

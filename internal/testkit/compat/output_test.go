@@ -80,6 +80,7 @@ func TestOutput(t *testing.T) {
 
 	// The removed voter is an observer only from its next fetch on.
 	delete(r.fields, "ottla quorum remove .observers[].listeners[] string")
+	delete(r.fields, "ottla quorum unregister .observers[].listeners[] string")
 	checkList(t, "json.txt", r.fields)
 	for entry := range readList(t, "metrics.txt") {
 		if _, err := os.Stat("/proc/self/io"); err != nil && strings.Contains(entry, "_linux_") {
@@ -147,6 +148,11 @@ func (r *recorder) cluster(metrics entries) {
 	r.line(`quorum describe => "id": 3`)
 	r.line(fmt.Sprint("quorum remove ", 3-quorum.Leader))
 	r.line(fmt.Sprint("quorum add ", 3-quorum.Leader, " => voters"))
+	if strings.Contains(r.must("quorum --help"), "\n  unregister ") {
+		r.line("cluster upgrade --execute => metadata.version")
+		r.must(fmt.Sprint("quorum remove ", 3-quorum.Leader))
+		r.line(fmt.Sprint("quorum unregister ", 3-quorum.Leader))
+	}
 	check(r.t, errors.Join(observer.Process.Signal(syscall.SIGTERM), observer.Wait()))
 	r.line("broker drained 3 => 3")
 	r.line("broker remove 3 => 3")
