@@ -154,7 +154,7 @@ func (b *Broker) DescribeGroup(overrides map[string]string) []Entry {
 		k := lookup(ScopeGroup, name)
 		e := newEntry(name, k)
 		switch {
-		case k == nil, !k.HasDefault:
+		case k == nil:
 		case len(k.BrokerSynonyms) > 0:
 			first := k.BrokerSynonyms[0].Name
 			e.Synonyms = v.levels(first, []string{first}, e.Sensitive)

@@ -67,7 +67,7 @@ var groupScopeKeys = []Key{
 		atLeast(0), extension, used),
 	key(streamsAssignorKey, String, null,
 		"The assignor of the streams group's tasks. The only one is sticky.",
-		since44, used),
+		since44, used, from(same("group.streams.assignors"))),
 	key("streams.rack.aware.assignment.tags", List, "",
 		"Tags of clients over whose values an assignor may spread the standby tasks of the streams group.",
 		anyList, since44, from(same("group.streams.rack.aware.assignment.tags"))),
