@@ -66,6 +66,7 @@ const apiVersionsKey = 18
 func (h *Handler) checkAddressee(s *Session, req *kmsg.ApiVersionsRequest) protocol.Code {
 	switch {
 	case req.Version < 5:
+	case req.ClusterID == nil && req.NodeID == 0: // of a program that has never heard of these fields
 	case (req.ClusterID == nil) != (req.NodeID == -1):
 		return protocol.InvalidRequest
 	case req.ClusterID != nil && !s.Controller && (*req.ClusterID != h.ClusterID || req.NodeID != h.Static.NodeID):

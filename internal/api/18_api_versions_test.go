@@ -139,6 +139,7 @@ func TestApiVersionsChecksAddressee(t *testing.T) {
 		{new("other"), 1, protocol.RebootstrapRequired},
 		{new("c"), -1, protocol.InvalidRequest},
 		{nil, 1, protocol.InvalidRequest},
+		{nil, 0, protocol.None},
 	} {
 		req := &kmsg.ApiVersionsRequest{Version: 5, ClientSoftwareName: "a", ClientSoftwareVersion: "1", ClusterID: c.cluster, NodeID: c.node}
 		if resp, err := askVersions(t, 5, req.AppendTo(nil), &Session{}); err != nil || resp.ErrorCode != int16(c.want) {
