@@ -21,9 +21,11 @@ type aclFlags struct {
 	operations, hosts  []string
 	permission         string
 	producer, consumer bool
+	flags              *pflag.FlagSet
 }
 
 func (f *aclFlags) add(flags *pflag.FlagSet) {
+	f.flags = flags
 	flags.StringArrayVarP(&f.names[acl.Topic], "topic", "t", nil, "topic `name`, or prefix* (repeatable)")
 	flags.StringArrayVarP(&f.names[acl.Group], "group", "g", nil, "group `id`, or prefix* (repeatable)")
 	flags.StringArrayVar(&f.names[acl.TransactionalID], "transactional-id", nil, "transactional `id`, or prefix* (repeatable)")
@@ -32,6 +34,16 @@ func (f *aclFlags) add(flags *pflag.FlagSet) {
 	flags.BoolVar(&f.cluster, "cluster", false, "the cluster itself")
 	flags.StringSliceVarP(&f.operations, "operation", "o", nil, "all, read, write, create, delete, alter, describe, describe-configs, alter-configs, cluster-action, …")
 	flags.StringSliceVar(&f.hosts, "host", nil, "IP `addresses` or networks of clients (default: all)")
+}
+
+// checkEmpty refuses an empty value, as of a variable that is not set. It would stand for all.
+func (f *aclFlags) checkEmpty() error {
+	for name, values := range map[string]int{"host": len(f.hosts), "operation": len(f.operations), "permission": len(f.permission)} {
+		if values == 0 && f.flags.Changed(name) {
+			return usagef("--%s is empty; give it a value, or leave it out", name)
+		}
+	}
+	return nil
 }
 
 // resources returns a binding with type, name and pattern for each resource.
@@ -74,6 +86,9 @@ func (f *aclFlags) operationsOn(t acl.ResourceType) (ops []acl.Operation, err er
 
 // bindings returns every combination of resource, operation, principal and host.
 func (f *aclFlags) bindings(principals []string, permission acl.Permission) (all []acl.Binding, err error) {
+	if err := f.checkEmpty(); err != nil {
+		return nil, err
+	}
 	hosts := f.hosts
 	if len(hosts) == 0 {
 		hosts = []string{acl.Wildcard}
@@ -105,7 +120,7 @@ func (f *aclFlags) bindings(principals []string, permission acl.Permission) (all
 // pattern type plain: Literal or Match.
 func (f *aclFlags) find(ctx context.Context, cl *kgo.Client, principals []string, plain acl.PatternType) ([]acl.Binding, error) {
 	ops, err := f.operationsOn(acl.Any)
-	if err != nil {
+	if err := cmp.Or(err, f.checkEmpty()); err != nil {
 		return nil, err
 	}
 	permission, err := kmsg.ParseACLPermissionType(cmp.Or(f.permission, "any"))

@@ -56,6 +56,8 @@ func TestSecurityCommands(t *testing.T) {
 	step("user list ADMIN", 0, "alice SCRAM-SHA-256 4096 alice SCRAM-SHA-512 4096$")
 	step("acl allow alice -o all --cluster ALICE", 1, "CLUSTER_AUTHORIZATION_FAILED")
 	step("acl deny alice -o all --cluster --host example.com ADMIN", 2, "IP addresses")
+	step("acl allow alice -o all --cluster --host= ADMIN", 2, "--host is empty")
+	step("acl delete --cluster --operation= ADMIN", 2, "--operation is empty")
 	step("acl allow alice --producer --consumer -t ord* -g billing ADMIN", 0, `WRITE TOPIC ord\* .* READ TOPIC ord\* .* READ GROUP billing \*$`)
 	step("acl deny * -o delete -t orders ADMIN", 0, "DENY")
 	step("acl list -t orders -o read,delete ADMIN", 0, `HOST User:\* DENY DELETE TOPIC orders \* User:alice ALLOW READ TOPIC ord\* \*$`)
