@@ -122,6 +122,10 @@ func (t *Transport) logWaiting(empty bool, missing error) {
 		t.o.Log.Warn("this broker cannot join yet", "reason", errNoClusterID)
 		return
 	}
+	if isDenied(missing) {
+		t.o.Log.Warn("the controllers refuse this node", "error", missing, "remedy", loginRemedy)
+		return
+	}
 	if empty {
 		attrs := []any{"missing", missing}
 		if len(t.o.Bootstrap) == 1 {
@@ -190,7 +194,7 @@ func (t *Transport) inquire(ctx context.Context, conn *interbroker.Conn) (w hand
 			return w, errNoClusterID
 		}
 		if resp.ErrorCode != 0 {
-			return w, fmt.Errorf("DescribeCluster: %w; a broker with ottla.cluster.id does not need it", protocol.Code(resp.ErrorCode))
+			return w, fmt.Errorf("DescribeCluster: %w", protocol.Code(resp.ErrorCode))
 		}
 		w.ClusterID = resp.ClusterID
 	}

@@ -70,10 +70,12 @@ func (t *Transport) CheckControllers(ctx context.Context, clusterID string) erro
 	case !accepted && isUntrusted(missing):
 		return missing
 	case !accepted && isDenied(missing):
-		return fmt.Errorf("%w: check this node's login for the controller listener, and that it is in super.users", missing)
+		return fmt.Errorf("%w: %s", missing, loginRemedy)
 	}
 	return t.checkCluster(answers)
 }
+
+const loginRemedy = "check this node's login for the controller listener, and that it is in super.users"
 
 func isDenied(err error) bool {
 	return errors.Is(err, protocol.SaslAuthenticationFailed) || errors.Is(err, protocol.ClusterAuthorizationFailed)
