@@ -14,6 +14,11 @@ func (n *Node) checkData(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if c.Takeover {
+		if err := n.checkAccess(); err != nil {
+			return err
+		}
+	}
 	n.adopts = c.Adopts
 	if c.Takeover && !n.static.ControllerRole {
 		return n.transport.CheckControllers(ctx, c.MetadataDir.Meta.ClusterID)

@@ -3,14 +3,10 @@ package broker
 import (
 	"context"
 	"errors"
-	"fmt"
-	"os"
-	"path/filepath"
 
 	"ottla/internal/config"
 	"ottla/internal/datadir"
 	"ottla/internal/metadata"
-	"ottla/internal/storage/logfile"
 )
 
 // errChecked ends the node of CheckStart like a start that has failed, which tells no other node.
@@ -20,7 +16,7 @@ var errChecked = errors.New("the node was only checked")
 // node. It returns all that would prevent the start, or keep the node from its peers. What a start
 // would ignore goes to env.Log.
 func CheckStart(ctx context.Context, cfg *config.Broker, env Env) error {
-	env.Listen = trialListen(env, cfg.Ottla.HTTPListener)
+	env.Listen = trialListen(env)
 	n := newNode(cfg, env)
 	defer func() {
 		n.shutdown(errChecked)
@@ -28,7 +24,10 @@ func CheckStart(ctx context.Context, cfg *config.Broker, env Env) error {
 	}()
 	unusable := n.checkConfig(ctx)
 	data, err := datadir.CheckStart(ctx, env.FS, n.codecs, cfg, datadir.MayRun)
-	errs := []error{unusable, err, n.checkWritable()}
+	errs := []error{unusable, err, n.checkAccess()}
+	if data != nil {
+		n.warnOfNewDirs(data.Dirs)
+	}
 	img := metadata.Empty()
 	if data != nil && data.Metadata != nil {
 		img = data.Metadata.Image
@@ -47,24 +46,24 @@ func (n *Node) checkConfig(ctx context.Context) error {
 	if err := errors.Join(n.listen(ctx), n.openMonitoring(ctx)); err != nil {
 		return err
 	}
+	refused, unchecked := n.checkKeytabs(ctx)
+	for _, err := range unchecked {
+		n.env.Log.Warn(err.Error())
+	}
 	n.controllerListeners = nil // so it asks the controllers as a broker does, which Kafka answers too
-	return n.openController(ctx)
+	return errors.Join(append(refused, n.openController(ctx))...)
 }
 
-// checkWritable finds log dirs of another user.
-func (n *Node) checkWritable() error {
-	var errs []error
-	for _, dir := range datadir.Paths(n.static) {
-		switch f, err := n.env.FS.OpenFile(filepath.Join(dir, logfile.MetaPropertiesFile), os.O_WRONLY, 0); {
-		case err == nil:
-			errs = append(errs, f.Close())
-		case errors.Is(err, os.ErrNotExist):
-			n.env.Log.Warn("the log dir " + dir + " has nothing of a node, and would be a new one; check the path, and that its disk is mounted")
-		default:
-			errs = append(errs, fmt.Errorf("log dir %s cannot be written: %w: run as the user that owns it", dir, err))
+// warnOfNewDirs names the log dirs that a start would begin empty.
+func (n *Node) warnOfNewDirs(dirs []datadir.Dir) {
+	for _, d := range dirs {
+		switch {
+		case d.Err != nil:
+			n.env.Log.Warn("the log dir "+d.Path+" would be offline", "error", d.Err)
+		case d.Meta == nil:
+			n.env.Log.Warn("the log dir " + d.Path + " has nothing of a node, and would be a new one; check the path, and that its disk is mounted")
 		}
 	}
-	return errors.Join(errs...)
 }
 
 // checkAltered puts the dynamic configs in force as far as a node that does not run can.

@@ -57,12 +57,55 @@ func TestCheckOfAStartReadsTheFoldersOfARunningKafka(t *testing.T) {
 		}
 
 		replacing(ordersSegment, oldMessage(1))(w)
-		w.faults.Add(vfs.Rule{Op: vfs.OpOpen, Path: "meta.properties", Err: fs.ErrPermission, Skip: 1, Count: 1})
 		err = w.checkStart("ottla.http.listener=no-port")
-		for _, want := range []string{"magic 0 or 1", "ottla.http.listener", "cannot be written"} {
+		for _, want := range []string{"magic 0 or 1", "ottla.http.listener"} {
 			if err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("the check found %v, want also %q", err, want)
 			}
+		}
+	})
+}
+
+func TestFilesOfAnotherUserPreventATakeover(t *testing.T) {
+	t.Parallel()
+	bubble(t, func(t *testing.T, w *world) {
+		w.copyIn(filepath.Join(kafkaDir, "stopped"))
+		w.must(w.mem.MkdirAll("/data/lost+found", 0o700))
+		w.must(w.mem.MkdirAll("/other", 0o700))
+		before, cfg := w.files(), load(w, "log.dirs=/data,/other/new/data")
+		withForeign := func(foreign string) Env {
+			env := w.env()
+			env.Access = func(name string, write bool) error {
+				if name == foreign && write {
+					return fs.ErrPermission
+				}
+				_, err := w.mem.Stat(name)
+				return err
+			}
+			return env
+		}
+		w.must(CheckStart(w.Context(), cfg, withForeign("/data/lost+found")))
+		for _, foreign := range []string{"/data", "/data/__cluster_metadata-0", filepath.Dir(ordersSegment), ordersSegment, "/other"} {
+			_, err := Start(w.Context(), cfg, withForeign(foreign))
+			for _, err := range []error{err, CheckStart(w.Context(), cfg, withForeign(foreign))} {
+				if err == nil || !strings.Contains(err.Error(), foreign+": permission denied") {
+					t.Fatalf("with %s of another user: %v", foreign, err)
+				}
+			}
+		}
+		if !maps.Equal(before, w.files()) {
+			t.Error("a file has changed")
+		}
+	})
+}
+
+func TestHealthNamesAnOfflineLogDirWithoutReplicas(t *testing.T) {
+	t.Parallel()
+	bubble(t, func(t *testing.T, w *world) {
+		w.close(w.start())
+		w.faults.Add(vfs.Rule{Path: "/other", Err: fs.ErrPermission})
+		if got := w.start("log.dirs=/data,/other").warnings(); len(got) != 1 || got[0].Detail != "/other" {
+			t.Errorf("the warnings are %v", got)
 		}
 	})
 }
@@ -71,6 +114,7 @@ func TestEachSettingWithoutEffectIsNamed(t *testing.T) {
 	t.Parallel()
 	set := []string{
 		"client.quota.callback.class=x.Quotas", "metric.reporters=x.Reporter", "replica.selector.class=x.Selector", "ssl.provider=FIPS",
+		"listener.name.plaintxet.ssl.client.auth=required", "listener.name.plaintext.max.connections=99",
 		"config.providers=env", "config.providers.env.class=EnvVarConfigProvider",
 	}
 	for name, run := range map[string]func(*world){
@@ -83,12 +127,12 @@ func TestEachSettingWithoutEffectIsNamed(t *testing.T) {
 			recording(&metadata.ConfigRecord{ResourceType: metadata.ResourceBroker, Name: "num.io.threads", Value: new("12")})(w)
 			run(w)
 			log := w.log.String()
-			for _, key := range []string{"client.quota.callback.class", "metric.reporters", "replica.selector.class", "ssl.provider", "message.format.version", "num.io.threads"} {
+			for _, key := range []string{"client.quota.callback.class", "metric.reporters", "replica.selector.class", "ssl.provider", "message.format.version", "num.io.threads", "plaintxet"} {
 				if strings.Count(log, key) != 1 {
 					t.Errorf("the %s does not name %s once:\n%s", name, key, log)
 				}
 			}
-			if strings.Contains(log, "config.providers") {
+			if strings.Contains(log, "config.providers") || strings.Contains(log, "plaintext.max.connections") {
 				t.Errorf("the %s names a key that has an effect:\n%s", name, log)
 			}
 		})

@@ -30,6 +30,21 @@ func (n *Node) dirFailure(f storage.DirFailure) error {
 	return nil
 }
 
+// offlineDirWarnings also names a log dir that has no replicas yet, which no partition shows.
+func (n *Node) offlineDirWarnings() (warnings []health.Finding) {
+	online := n.storage.Dirs()
+	for _, path := range n.static.LogDirs {
+		if !slices.ContainsFunc(online, func(d storage.Dir) bool { return filepath.Clean(d.Path) == filepath.Clean(path) }) {
+			warnings = append(warnings, health.Finding{
+				Message: fmt.Sprintf("a log dir of node %d is offline", n.static.NodeID),
+				Detail:  path,
+				Remedy:  "the node's log has the cause; repair or replace the disk, or give the node's user the folder, and restart the node",
+			})
+		}
+	}
+	return warnings
+}
+
 func (n *Node) offlineDirs() []metadata.UUID {
 	n.mu.Lock()
 	defer n.mu.Unlock()

@@ -33,6 +33,8 @@ type Env struct {
 	Suspended func() time.Duration
 	// FS holds every file of the node.
 	FS vfs.FS
+	// Access tells whether a file may be read, or also written, and does not open it. It may be nil.
+	Access func(name string, write bool) error
 	// WorkDir is the folder in which the relative paths of FS begin, or empty if unknown.
 	WorkDir string
 	// Bucket, if set, replaces the store that ottla.bucket.url names.
@@ -74,6 +76,7 @@ func OS(log *slog.Logger) Env {
 		Now:     time.Now,
 		Elapsed: func() time.Duration { return time.Since(start) },
 		FS:      vfs.OS{},
+		Access:  access,
 		WorkDir: workDir,
 		Listen:  net.Listen,
 		Dial:    dialer.DialContext,

@@ -4,8 +4,10 @@ import (
 	"encoding/binary"
 	"fmt"
 	"net"
+	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -100,6 +102,33 @@ func TestKerberosLogins(t *testing.T) {
 		s.write(1, "/keytab", strings.TrimSuffix(keytab, "\x02"))
 		s.awaitLog(1, "it is damaged or no keytab")
 		s.expect("half a keytab", s.who("n1:9094", byKerberos(kdc)...), "alice")
+	})
+}
+
+func TestKeytabThatAdmitsNobodyIsNamed(t *testing.T) {
+	t.Parallel()
+	withKerberos(t, func(s *secured, kdc *kerberostest.KDC) {
+		wantCheck := func(want string, set ...string) {
+			s.Helper()
+			if err := s.world(1).checkStart(slices.Concat(s.set, s.own[1], set)...); !strings.Contains(fmt.Sprint(err), want) {
+				s.Errorf("the check found %v, want %q", err, want)
+			}
+		}
+		wantCheck("<nil>")
+		wantCheck("but this listener is admin/n1@TEST", "advertised.listeners=SSL://n2:9094")
+		wantCheck("the KDC does not know admin/other@TEST", "advertised.listeners=SSL://other:9094")
+
+		s.start(1)
+		named := func() bool { return strings.Contains(fmt.Sprint(s.nodes[1].warnings()), "install the current keytab") }
+		kdc.Rekey("admin/n1", 18)
+		wantCheck("install the current keytab")
+		if time.Sleep(keytabPause + time.Second); !named() {
+			s.Error("health does not name the keytab")
+		}
+		s.write(1, "/keytab", string(kdc.Keytab("admin/n1")))
+		if time.Sleep(badKeytabPause + time.Second); named() {
+			s.Error("health names a current keytab")
+		}
 	})
 }
 

@@ -117,6 +117,7 @@ func start(ctx context.Context, cfg *config.Broker, env Env) (*Node, error) {
 	n.background.Go(func() { n.controller.RunDemotions(running) })
 	n.background.Go(func() { n.askPeers(running) })
 	n.background.Go(func() { n.runProbes(running) })
+	n.background.Go(func() { n.watchKeytabs(running) })
 	n.startBalancing(running)
 	n.background.Go(func() { n.reconcileVoter(running) })
 	n.background.Go(func() { n.stayRegistered(running) })

@@ -11,7 +11,7 @@ import (
 
 // trialListen returns an Env.Listen that binds an address only for a moment. The process that
 // still serves the node may have it, or need it for a restart.
-func trialListen(env Env, http string) func(network, addr string) (net.Listener, error) {
+func trialListen(env Env) func(network, addr string) (net.Listener, error) {
 	return func(network, addr string) (net.Listener, error) {
 		l, err := env.Listen(network, addr)
 		switch {
@@ -19,9 +19,8 @@ func trialListen(env Env, http string) func(network, addr string) (net.Listener,
 			return &trialListener{addr: l.Addr(), closed: make(chan struct{})}, l.Close()
 		case !isInUse(err):
 			return nil, err
-		case addr == http:
-			env.Log.Warn("ottla.http.listener=" + addr + " is in use; the start fails unless the stop of the node frees it")
 		}
+		env.Log.Warn("the address " + addr + " is in use; the stop of the running node must free it")
 		return &trialListener{addr: net.TCPAddrFromAddrPort(netip.AddrPort{}), closed: make(chan struct{})}, nil
 	}
 }

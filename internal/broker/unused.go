@@ -3,6 +3,7 @@ package broker
 import (
 	"maps"
 	"slices"
+	"strings"
 
 	"ottla/internal/config"
 	"ottla/internal/datadir"
@@ -18,6 +19,25 @@ func (n *Node) warnOfUnused() {
 		if s.Known && !s.Used {
 			n.env.Log.Warn(s.Name + " (set by " + s.Where + ") has no effect in Ottla")
 		}
+		if rest, ok := strings.CutPrefix(s.Name, "listener.name."); ok && s.Known {
+			n.warnOfListener(rest, s.Name+" (set by "+s.Where+")")
+		}
+	}
+}
+
+// warnOfListener names a setting that is meant for no listener of this node. key begins with the listener.
+func (n *Node) warnOfListener(key, setting string) {
+	names := []string{n.static.Security.Controller.Name}
+	for _, l := range n.static.Listeners {
+		names = append(names, l.Name)
+	}
+	if n.static.Security.HTTPS {
+		names = append(names, "HTTP")
+	}
+	names = strings.Fields(strings.ToLower(strings.Join(names, " ")))
+	if !slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(key, name+".") }) {
+		slices.Sort(names)
+		n.env.Log.Warn(setting + " has no effect on this node, whose listeners in keys are " + strings.Join(slices.Compact(names), ", "))
 	}
 }
 

@@ -41,6 +41,7 @@ func (r *reported) all() (warnings []health.Finding) {
 func (n *Node) warnings() []health.Finding {
 	return slices.Concat(
 		n.fullDiskWarnings(),
+		n.offlineDirWarnings(),
 		n.connectionWarnings(),
 		n.refusalWarnings(),
 		n.memoryWarnings(),

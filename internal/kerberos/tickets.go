@@ -115,8 +115,11 @@ func (k *kdcClient) grantingTicket(ctx context.Context) (*ticket, error) {
 
 var errWrongKey = errors.New("wrong key")
 
+// wrongKeyError is errWrongKey with its remedy.
+type wrongKeyError struct{ error }
+
 func (k *kdcClient) wrongKeyError(keys keys) error {
-	return fmt.Errorf("the KDC has another key of %s than version %d in %s; install the current keytab", k.Keytab.Principal, keys[0].version, k.Keytab.File)
+	return wrongKeyError{fmt.Errorf("the KDC has another key of %s than version %d in %s; install the current keytab", k.Keytab.Principal, keys[0].version, k.Keytab.File)}
 }
 
 // askWithKeys is the AS exchange.

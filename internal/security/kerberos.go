@@ -153,6 +153,18 @@ func (l *Listener) warnOfTicket(err error) {
 type kerberosServer struct {
 	kerberos.Server
 	rules localRules
+	check *kerberos.SelfCheck
+}
+
+// CheckKeytab is kerberos.SelfCheck.Run, if the listener has GSSAPI. l may be nil.
+func (l *Listener) CheckKeytab(ctx context.Context, host string) error {
+	if l == nil {
+		return nil
+	}
+	if s := l.state.Load().kerberos; s != nil {
+		return s.check.Run(ctx, host)
+	}
+	return nil
 }
 
 func newKerberosServer(in *inputs, key string, options map[string]string) (*kerberosServer, error) {
@@ -169,7 +181,9 @@ func newKerberosServer(in *inputs, key string, options map[string]string) (*kerb
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", localRulesKey, err)
 	}
-	return &kerberosServer{kerberos.Server{Keytab: keytab, Config: &k.config, Replays: &in.node.replays, Now: k.env.Now}, rules}, nil
+	s := &kerberosServer{Server: kerberos.Server{Keytab: keytab, Config: &k.config, Replays: &in.node.replays, Now: k.env.Now}, rules: rules}
+	s.check = kerberos.NewSelfCheck(k.env.kerberos(), &s.Server)
+	return s, nil
 }
 
 // begin returns the Exchange of GSSAPI. As in Kafka, a session outlives its ticket.

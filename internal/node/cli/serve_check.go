@@ -31,6 +31,9 @@ func (f *serveFlags) checkStart(ctx context.Context, app *cli.App) error {
 	} else {
 		boundMemory(cfg, os.DirFS("/"))
 		err = errors.Join(f.apply.read(app.Streams, cfg), boundDescriptors(cfg, descriptorLimit()), node.CheckStart(ctx, cfg, broker.OS(slog.New(notes))))
+		if f.apply.hasData && f.apply.unreadable != nil {
+			notes.lines = append(notes.lines, "--apply: "+f.apply.unreadable.Error())
+		}
 	}
 	if interrupted(ctx) {
 		return context.Cause(ctx)
