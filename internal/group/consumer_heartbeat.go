@@ -311,7 +311,27 @@ func (h *heartbeat) update() *refusal {
 	if !slices.Equal(h.member.sub.SubscribedTopicNames, h.found.sub.SubscribedTopicNames) {
 		h.changed, h.grows = true, true
 	}
+	h.grows = h.grows || h.changesAssignor()
 	return h.updateRegexes()
+}
+
+// changesAssignor reports whether the group prefers another assignor after this heartbeat.
+func (h *heartbeat) changesAssignor() bool {
+	if h.member == h.found || h.member.sub.ServerAssignor == nil && h.found.sub.ServerAssignor == nil {
+		return false
+	}
+	return h.assignorOf(h.membersAfter()) != h.assignorOf(h.group.members)
+}
+
+// assignorOf returns the assignor that members prefer.
+func (h *heartbeat) assignorOf(members map[string]*consumerMember) string {
+	counts := map[string]int{}
+	for _, m := range members {
+		if m.sub.ServerAssignor != nil {
+			counts[*m.sub.ServerAssignor]++
+		}
+	}
+	return preferredAssignor(counts, h.all.Assignors)
 }
 
 // bump increments the group epoch if needed.
@@ -366,14 +386,8 @@ func (h *heartbeat) assign() *refusal {
 	}
 	members := h.membersAfter()
 	ids := slices.Sorted(maps.Keys(members))
-	counts := map[string]int{}
-	for _, m := range members {
-		if m.sub.ServerAssignor != nil {
-			counts[*m.sub.ServerAssignor]++
-		}
-	}
 	input := h.assignorInput(ids, members)
-	targets := assignor.ByName(preferredAssignor(counts, h.all.Assignors))(input)
+	targets := assignor.ByName(h.assignorOf(members))(input)
 	for i, id := range ids {
 		old, had := input.Members[i].Owned, h.hasTarget(id)
 		if !had || !sameTarget(old, targets[i]) {

@@ -343,3 +343,20 @@ func TestRemoveVersions(t *testing.T) {
 		same(t, "once more", remove("m"), protocol.UnknownMemberID)
 	}
 }
+
+func TestOtherPreferredAssignorRebalances(t *testing.T) {
+	e := newConsumerHarness(t, 1)
+	e.topic("t", 2)
+	epoch := e.beat(joining("a", "t")).MemberEpoch
+	for _, c := range []struct {
+		assignor string
+		bumps    int32
+	}{{"uniform", 0}, {"range", 1}, {"range", 0}} {
+		e.advance(2 * time.Second) // the interval of assignments
+		req := later("a", epoch)
+		req.ServerAssignor = &c.assignor
+		if epoch += c.bumps; e.beat(req).MemberEpoch != epoch {
+			t.Fatalf("after %s the epoch is not %d", c.assignor, epoch)
+		}
+	}
+}
