@@ -163,6 +163,8 @@ func (b *Broker) DescribeGroup(overrides map[string]string) []Entry {
 		}
 		if text, ok := overrides[name]; ok {
 			e.override(k, text, SourceGroup)
+		} else if name == streamsAssignorKey { // it has no default, but Kafka shows the assignor in use
+			e.set(k, StreamsAssignor)
 		} else if text, ok := v.topicText(k); ok {
 			e.set(k, text)
 		}

@@ -220,3 +220,11 @@ func TestDescribeFollowsTheOnlyVoter(t *testing.T) {
 		}
 	}
 }
+
+func TestGroupShowsItsAssignorOfTasks(t *testing.T) {
+	entries := mustLoad(t, describedFile).DescribeGroup(nil)
+	e := entries[slices.IndexFunc(entries, func(e Entry) bool { return e.Name == streamsAssignorKey })]
+	if e.Value == nil || *e.Value != StreamsAssignor {
+		t.Errorf("%+v", e)
+	}
+}

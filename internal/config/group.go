@@ -1,6 +1,9 @@
 package config
 
-import "strings"
+import (
+	"strconv"
+	"strings"
+)
 
 // groupRule defines the bounds of a group's key by keys of the broker.
 type groupRule struct {
@@ -23,6 +26,8 @@ var groupRules = []groupRule{
 	ruleOf("streams.", "session.timeout.ms"),
 	{key: "streams.num.standby.replicas", max: "group.streams.max.standby.replicas"},
 	ruleOf("streams.", "assignment.interval.ms"),
+	{key: "streams.task.offset.interval.ms", min: "group.streams.min.task.offset.interval.ms"},
+	{key: "streams.num.warmup.replicas", max: "group.streams.max.warmup.replicas"},
 }
 
 func ruleOf(kind, name string) groupRule {
@@ -56,7 +61,7 @@ func (b *Broker) ValidateGroup(configs map[string]string) error {
 		return fail
 	}
 	if name, set := configs[streamsAssignorKey]; set && trim(name) != StreamsAssignor {
-		return &Error{Name: streamsAssignorKey, Value: name, Message: streamsAssignorKey + " must be " + StreamsAssignor + ", the only assignor of tasks"}
+		return &Error{Name: streamsAssignorKey, Value: name, Message: "'" + name + "' is not a registered task assignor: " + streamsAssignorKey + " must be " + StreamsAssignor}
 	}
 	return b.checkDeadLetterTopic(configs)
 }
@@ -65,7 +70,7 @@ func (b *Broker) ValidateGroup(configs map[string]string) error {
 // bound is not above the upper bound.
 func (v *values) checkGroups() *Error {
 	for _, r := range groupRules {
-		if r.min != "" && v.int64(r.max) < v.int64(r.min) {
+		if r.min != "" && r.max != "" && v.int64(r.max) < v.int64(r.min) {
 			return &Error{Name: r.max, Value: v.show(r.max), Message: r.max + " must be greater than or equal to " + r.min}
 		}
 	}
@@ -77,12 +82,8 @@ func (v *values) checkGroups() *Error {
 // prefix is the prefix of the keys in messages.
 func (v *values) checkBounds(value func(name string) int64, prefix string) *Error {
 	for _, r := range groupRules {
-		name, n := prefix+r.key, value(r.key)
-		if r.min != "" && n < v.int64(r.min) {
-			return &Error{Name: name, Message: name + " must be greater than or equal to " + r.min}
-		}
-		if n > v.int64(r.max) {
-			return &Error{Name: name, Message: name + " must be less than or equal to " + r.max}
+		if why := v.outOfBounds(r, value(r.key), prefix == ""); why != "" {
+			return &Error{Name: prefix + r.key, Message: prefix + r.key + " must be " + why}
 		}
 	}
 	for _, r := range groupRules {
@@ -93,4 +94,25 @@ func (v *values) checkBounds(value func(name string) int64, prefix string) *Erro
 		}
 	}
 	return nil
+}
+
+// outOfBounds says what n must be, or nothing if it is. A client is told the values of
+// the bounds, and an operator their keys.
+func (v *values) outOfBounds(r groupRule, n int64, forClient bool) string {
+	low, high := r.min != "" && n < v.int64(r.min), r.max != "" && n > v.int64(r.max)
+	show := func(key string) string {
+		if forClient {
+			return strconv.FormatInt(v.int64(key), 10)
+		}
+		return key
+	}
+	switch {
+	case !low && !high:
+		return ""
+	case forClient && r.min != "" && r.max != "":
+		return "in the range " + show(r.min) + " to " + show(r.max) + " inclusive."
+	case low:
+		return "greater than or equal to " + show(r.min)
+	}
+	return "less than or equal to " + show(r.max)
 }

@@ -24,6 +24,9 @@ type StreamsGroup struct {
 	InitialDelay  time.Duration // streams.initial.rebalance.delay.ms
 	Standbys      int           // streams.num.standby.replicas
 	Warmup        time.Duration // ottla.streams.warmup.ms
+	// These two tell clients when to report the offsets of their tasks.
+	TaskOffsetInterval    time.Duration // streams.task.offset.interval.ms
+	AcceptableRecoveryLag int64         // streams.acceptable.recovery.lag
 }
 
 // StreamsAssignor is the name of the only assignor of tasks.
@@ -47,6 +50,9 @@ func (v *values) streamsGroups() StreamsGroups {
 			},
 			InitialDelay: v.ms("group.streams.initial.rebalance.delay.ms"),
 			Standbys:     int(v.int32("group.streams.num.standby.replicas")),
+
+			TaskOffsetInterval:    v.ms("group.streams.task.offset.interval.ms"),
+			AcceptableRecoveryLag: v.int64("group.streams.acceptable.recovery.lag"),
 		},
 	}
 }
@@ -67,6 +73,12 @@ func (b *Broker) StreamsGroup(configs map[string]string) StreamsGroup {
 	}
 	if n, err := strconv.Atoi(strings.TrimSpace(configs[warmupKey])); err == nil {
 		g.Warmup = time.Duration(n) * time.Millisecond
+	}
+	if n, err := strconv.Atoi(strings.TrimSpace(configs["streams.task.offset.interval.ms"])); err == nil {
+		g.TaskOffsetInterval = time.Duration(n) * time.Millisecond
+	}
+	if n, err := strconv.ParseInt(strings.TrimSpace(configs["streams.acceptable.recovery.lag"]), 10, 64); err == nil {
+		g.AcceptableRecoveryLag = n
 	}
 	return g
 }

@@ -299,13 +299,6 @@ func (h *streamsBeat) reconcile() *refusal {
 	return nil
 }
 
-// These tell a client when to report the offsets of its tasks. They are Kafka's defaults.
-// No decision here depends on the reports.
-const (
-	taskOffsetIntervalMs  = 60_000
-	acceptableRecoveryLag = 10_000
-)
-
 // answer sends the tasks when the member may not know them: when it joins, when
 // they changed, and when it reports others. A client reports its tasks after every
 // failed request, so it recovers from a lost response.
@@ -313,7 +306,7 @@ func (h *streamsBeat) answer() *refusal {
 	m, reply := h.member, h.reply
 	h.timers.Set(timerKey{h.group.groupID, m.id, sessionTimeout}, h.at.Mono+h.own.SessionTimeout)
 	reply.MemberID, reply.MemberEpoch, reply.HeartbeatIntervalMillis = m.id, m.Epoch, int32(h.own.HeartbeatInterval.Milliseconds())
-	reply.TaskOffsetIntervalMillis, reply.AcceptableRecoveryLag = taskOffsetIntervalMs, acceptableRecoveryLag
+	reply.TaskOffsetIntervalMillis, reply.AcceptableRecoveryLag = int32(h.own.TaskOffsetInterval.Milliseconds()), h.own.AcceptableRecoveryLag
 	sameRole := func(x, y streams.Hold) bool { return x.Role == y.Role }
 	if h.req.MemberEpoch == epochJoin || !maps.Equal(h.before.Assigned, m.Assigned) || h.running != nil && !maps.EqualFunc(h.running, m.Assigned, sameRole) {
 		tasks := m.Assigned.Wire()

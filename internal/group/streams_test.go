@@ -12,6 +12,7 @@ import (
 
 	"ottla/internal/config"
 	"ottla/internal/group/streams"
+	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/testkit/race"
 )
@@ -297,5 +298,16 @@ func TestStaleMemberCreatesNoTopics(t *testing.T) {
 	a.changelog, a.topologyEpoch = "log", 0
 	if reply := a.heartbeat(a.start("y")); len(reply.Missing) != 0 || reply.Status[0].StatusCode != streams.StaleTopology {
 		t.Errorf("the stale member creates %v, status %v", reply.Missing, reply.Status)
+	}
+}
+
+func TestMembersLearnWhenToReportOffsets(t *testing.T) {
+	a := newApplication(t, 1)
+	a.metadata(
+		&metadata.ConfigRecord{ResourceType: metadata.ResourceGroup, ResourceName: "g", Name: "streams.task.offset.interval.ms", Value: new("45000")},
+		&metadata.ConfigRecord{ResourceType: metadata.ResourceGroup, ResourceName: "g", Name: "streams.acceptable.recovery.lag", Value: new("7")},
+	)
+	if reply := a.send(a.start("p")); reply.TaskOffsetIntervalMillis != 45_000 || reply.AcceptableRecoveryLag != 7 {
+		t.Errorf("every %d ms, and within a lag of %d", reply.TaskOffsetIntervalMillis, reply.AcceptableRecoveryLag)
 	}
 }
