@@ -101,3 +101,23 @@ func TestCordonNeedsItsLevel(t *testing.T) {
 		})
 	}
 }
+
+// kafka-storage writes kraft.version 1 without voters for a node that is to join a dynamic quorum.
+func TestFormattedWithoutInitialControllersJoins(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		k := newKafkaQuorum(t, false)
+		k.voters.Voters = k.voters.Voters[:2]
+		k.format(firstCheckpoint, 30, 1, 2)
+		f := &kafkaFile{k: k}
+		f.add(func(b *record.Builder) {
+			b.AppendControl(1, record.ControlSnapshotHeader, (&metadata.SnapshotHeaderRecord{}).AppendTo(nil, 0))
+			b.AppendControl(1, record.ControlKRaftVersion, (&metadata.KRaftVersionRecord{KRaftVersion: 1}).AppendTo(nil, 0))
+		})
+		f.data(&metadata.FeatureLevelRecord{Name: metadata.FeatureMetadataVersion, FeatureLevel: 30})
+		f.control(record.ControlSnapshotFooter, (&metadata.SnapshotFooterRecord{}).AppendTo(nil, 0))
+		f.appendTo(k.world(3), firstCheckpoint)
+		k.start(1, 2, 3)
+		k.wantServed("joined")
+	})
+}

@@ -284,14 +284,17 @@ func parseSnapshot(id SnapshotID, data []byte, codecs *record.Codecs) (*snapshot
 	if !r.ended {
 		return nil, len(data), errors.New("the footer is missing")
 	}
+	if id.EndOffset == 0 && !s.anchored {
+		s.bootstrap, s.records = s.records, nil
+		if s.voters == nil {
+			r.kraft = 0 // formatted to join a dynamic quorum: the log will tell
+		}
+	}
 	s.static = r.kraft == 0
 	if s.static != (s.voters == nil) {
 		return nil, len(data), fmt.Errorf("kraft.version %d, but the voters are there: %t", r.kraft, s.voters != nil)
 	}
 	s.voters = cmp.Or(s.voters, r.tagged)
-	if id.EndOffset == 0 && !s.anchored {
-		s.bootstrap, s.records = s.records, nil
-	}
 	return s, 0, nil
 }
 
