@@ -30,13 +30,18 @@ func (h *Handler) alterReplicaLogDirs(ctx context.Context, r *Request, req *kmsg
 		resp.UnknownTags.Set(protocol.BucketTag, problem)
 		return resp, nil
 	}
+	places := map[string]int{} // a topic is answered once, for all its dirs
 	for _, d := range req.Dirs {
 		dir, refused := h.destination(d.Dir)
 		for _, t := range d.Topics {
 			if err := r.Meter.Charge(len(t.Partitions) * (meter.Lookup + meter.Size[kmsg.AlterReplicaLogDirsResponseTopicPartition]())); err != nil {
 				return nil, err
 			}
-			topic := kmsg.AlterReplicaLogDirsResponseTopic{Topic: t.Topic}
+			if _, known := places[t.Topic]; !known {
+				places[t.Topic] = len(resp.Topics)
+				resp.Topics = append(resp.Topics, kmsg.AlterReplicaLogDirsResponseTopic{Topic: t.Topic})
+			}
+			topic := &resp.Topics[places[t.Topic]]
 			for _, partition := range t.Partitions {
 				err := refused
 				if err == nil {
@@ -44,7 +49,6 @@ func (h *Handler) alterReplicaLogDirs(ctx context.Context, r *Request, req *kmsg
 				}
 				topic.Partitions = append(topic.Partitions, kmsg.AlterReplicaLogDirsResponseTopicPartition{Partition: partition, ErrorCode: int16(code(err))})
 			}
-			resp.Topics = append(resp.Topics, topic)
 		}
 	}
 	if err := h.Replicas.SaveMoves(); err != nil {

@@ -24,3 +24,16 @@ func TestRelativeLogDirsAreAbsoluteOnTheWire(t *testing.T) {
 		}
 	})
 }
+
+func TestMovesToSeveralDirsAreAnsweredByTopic(t *testing.T) {
+	withNode(t, nil, func(t *testing.T, x *fixture) {
+		x.topic("t", 2)
+		req := &kmsg.AlterReplicaLogDirsRequest{Dirs: []kmsg.AlterReplicaLogDirsRequestDir{
+			{Dir: "/a", Topics: []kmsg.AlterReplicaLogDirsRequestDirTopic{{Topic: "t", Partitions: []int32{0}}}},
+			{Dir: "/b", Topics: []kmsg.AlterReplicaLogDirsRequestDirTopic{{Topic: "t", Partitions: []int32{1}}}},
+		}}
+		if topics := ask[*kmsg.AlterReplicaLogDirsResponse](x, 2, req).Topics; len(topics) != 1 || len(topics[0].Partitions) != 2 {
+			t.Errorf("answered as %+v", topics)
+		}
+	})
+}
