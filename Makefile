@@ -28,7 +28,7 @@ DIST     := GOTOOLCHAIN=go$(shell cat .go-version) $(GO) run . -root ../.. -out 
 	-image=$(IMAGE) -debs '$(CURDIR)/.peers/debian' -apt-sources '$(abspath $(APT_SOURCES))'
 
 .DEFAULT_GOAL := help
-.PHONY: help vulncheck build serve test test-long test-full quick unit slowest test-tools race compat interop-short mutants-txn fuzz-short vet vet-ports lint tidy interop interop-nodes interop-login peers powerloss sim-short sim sim-bucket mutants chaos migration bench bench-kafka bench-cluster bench-tier bench-cloud bench-groups fuzz golden golden-data generate docs dist dist-check image-pins clean
+.PHONY: help vulncheck build serve test test-long test-full quick unit slowest test-tools race compat interop-short mutants-txn fuzz-short vet vet-ports lint tidy interop interop-nodes interop-login peers powerloss sim-short sim sim-bucket mutants chaos migration conformance conformance-short bench bench-kafka bench-cluster bench-tier bench-cloud bench-groups fuzz golden golden-data generate docs dist dist-check image-pins clean
 
 help: ## list the tasks
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -44,7 +44,7 @@ test: ## the gate: what every change must pass, with fixed seeds; installs what 
 	@scripts/steps.sh peers vet lint unit race sim-short interop-short
 
 test-long: ## the searches and the heavy peers: fresh seeds, fuzzing, chaos, whole matrices, other platforms
-	@$(LONG) scripts/steps.sh peers vulncheck vet-ports unit sim sim-bucket mutants-txn fuzz-short interop test-tools
+	@$(LONG) scripts/steps.sh peers vulncheck vet-ports unit sim sim-bucket mutants-txn fuzz-short interop conformance-short test-tools
 
 test-full: ## the full form of the tests with peers: every client and matrix, long runs under faults
 	OTTLA_TEST=full scripts/peers.sh
@@ -145,6 +145,13 @@ migration: ## replace Apache Kafka by Ottla and go back, under load; option: CAS
 	scripts/peers.sh migration
 	OTTLA_TEST=full OTTLA_PEERS=required $(INTEROP) -v -run '^TestTrip(Kerberos)?$$/$(CASE)' ./migration
 
+conformance: build ## Apache Kafka's own tests against Ottla (on Linux); continues an interrupted run; options: SUITES=groups,share CONFORMANCE=-fresh
+	scripts/peers.sh conformance
+	cd interop && $(GO) run ./conformance $(OTTLA_PEERS_DIR:%=-jars %/conformance) $(SUITES:%=-suites %) $(CONFORMANCE)
+
+conformance-short: ## five minutes of those tests; nothing on other systems than Linux
+	[ "$$(uname -s)" != Linux ] || $(MAKE) conformance SUITES=short CONFORMANCE='-fresh -dir ../.conformance/short'
+
 bench: ## micro-benchmarks, and start time, memory and size of the real binary
 	$(GO) test -run '^$$' -bench . -benchmem ./...
 
@@ -196,4 +203,4 @@ image-pins: ## pin the current versions of the Debian packages in the image
 	cd tools/dist && $(DIST) -pin
 
 clean: ## remove build outputs
-	rm -rf ottla dist .peers .sim .times
+	rm -rf ottla dist .peers .sim .times .conformance

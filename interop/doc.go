@@ -11,6 +11,7 @@
 //   - interchange_test.go moves partitions from Ottla to Kafka and from Kafka
 //     to Ottla;
 //   - differential sends the same requests to both and compares the answers;
+//   - conformance runs Kafka's own integration tests against Ottla;
 //   - groups kills, adds and stops members of consumer groups; groupbench
 //     compares group coordinators with Kafka's;
 //   - examples runs the programs in the folder examples;

@@ -17,6 +17,7 @@
 # The long and full forms and the argument "migration" add Apache Kafka 3.9 and 4.3.
 # They also add Debian's MIT Kerberos.
 # The long and full forms and the argument "cloud" add the XFS tools.
+# The long and full forms and the argument "conformance" add Apache Kafka's own tests.
 # The long and full forms add Apache Iceberg.
 # The full form adds Flink, Debezium and PostgreSQL.
 set -euo pipefail
@@ -110,6 +111,9 @@ if system java default-jdk-headless && system javac default-jdk-headless && syst
     part flink interop/txn/flink/pom.xml install_java
     part debezium interop/txn/debezium/pom.xml install_java
   fi
+  case "${OTTLA_TEST:-}-${1:-}" in
+    long-* | full-* | *-conformance) part conformance interop/conformance/pom.xml install_java ;;
+  esac
   part apicurio interop/registry/apicurio/pom.xml install_java
   part example-java examples/java/pom.xml install_java
   case "${OTTLA_TEST:-}" in
