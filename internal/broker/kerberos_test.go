@@ -122,11 +122,11 @@ func TestKeytabThatAdmitsNobodyIsNamed(t *testing.T) {
 		named := func() bool { return strings.Contains(fmt.Sprint(s.nodes[1].warnings()), "install the current keytab") }
 		kdc.Rekey("admin/n1", 18)
 		wantCheck("install the current keytab")
-		if time.Sleep(keytabPause + time.Second); !named() {
+		if elapse(keytabPause + time.Second); !named() {
 			s.Error("health does not name the keytab")
 		}
 		s.write(1, "/keytab", string(kdc.Keytab("admin/n1")))
-		if time.Sleep(badKeytabPause + time.Second); named() {
+		if elapse(badKeytabPause + time.Second); named() {
 			s.Error("health names a current keytab")
 		}
 	})

@@ -95,7 +95,7 @@ func TestAlteredDefaultsReachTheLogs(t *testing.T) {
 			"min.cleanable.dirty.ratio": "0.1", "preallocate": "true", "unclean.leader.election.enable": "true",
 			"compression.gzip.level": "3", "compression.lz4.level": "4", "compression.zstd.level": "5",
 		}
-		notInLogs := []string{"local.retention.bytes", "local.retention.ms", "ottla.durability", "preallocate", "unclean.leader.election.enable"}
+		notInLogs := []string{"local.retention.bytes", "local.retention.ms", "ottla.durability", "preallocate", "remote.copy.lag.bytes", "remote.copy.lag.ms", "unclean.leader.election.enable"}
 		checked := 0
 		for _, key := range config.Keys(config.ScopeTopic) {
 			if len(key.BrokerSynonyms) == 0 || slices.Contains(notInLogs, key.Name) {

@@ -167,7 +167,7 @@ func TestCreatePartitionsErrors(t *testing.T) {
 		{"same", `{"Topic":"t","Count":7}`, protocol.InvalidPartitions, "Topic already has 7 partition(s)."},
 		{"fewer", `{"Topic":"t","Count":2}`, protocol.InvalidPartitions, "The topic t currently has 7 partition(s); 2 would not be an increase."},
 		{"negative", `{"Topic":"t","Count":-1}`, protocol.InvalidPartitions, "The topic t currently has 7 partition(s); -1 would not be an increase."},
-		{"too many", `{"Topic":"t","Count":20000}`, protocol.UnknownServerError, "<null>"},
+		{"too many", `{"Topic":"t","Count":20000}`, protocol.PolicyViolation, "Excessively large number of additional partitions per request."},
 		{"unknown", `{"Topic":"u","Count":2}`, protocol.UnknownTopicOrPartition, "<null>"},
 		{"short", `{"Topic":"t","Count":9,"Assignment":[{"Replicas":[1]}]}`, invalid, "Attempted to add 2 additional partition(s), but only 1 assignment(s) were specified."},
 		{"long", `{"Topic":"t","Count":8,"Assignment":[{"Replicas":[1]},{"Replicas":[1]}]}`, invalid, "Attempted to add 1 additional partition(s), but only 2 assignment(s) were specified."},

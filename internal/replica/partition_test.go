@@ -127,7 +127,7 @@ func TestLeaderEpochs(t *testing.T) {
 	if _, err := p.Append(batch(t, 1), AppendOptions{}); !errors.Is(err, ErrNotLeader) {
 		t.Errorf("Append: %v", err)
 	}
-	if _, err := p.Producers(); !errors.Is(err, ErrNotLeader) {
+	if _, err := p.Producers(); err != nil { // a follower answers, too
 		t.Errorf("Producers: %v", err)
 	}
 	if _, err := p.DeleteRecords(0); !errors.Is(err, ErrNotLeader) {
