@@ -183,7 +183,7 @@ func TestTicketCache(t *testing.T) {
 	withKDC(t, func(x *clientTest) {
 		x.options.Keytab, x.options.TicketCache = nil, "cache"
 		whole := x.ticketCache()
-		for n := range len(whole) {
+		for n := range whole {
 			x.write("cache", whole[:n])
 			_, err := NewClient(x.env, x.options)
 			x.expect("a part of the file", err, "run kinit")

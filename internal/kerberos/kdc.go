@@ -45,7 +45,7 @@ func (k *kdcClient) ask(ctx context.Context, request interface{ Marshal() ([]byt
 		switch answer, err = k.send(ctx, addr, message); {
 		case err != nil:
 		case e.Unmarshal(answer) != nil:
-			return answer, nil
+			return answer, nil //nolint:nilerr // the answer is no error message
 		case e.ErrorCode != errorcode.KDC_ERR_SVC_UNAVAILABLE:
 			return nil, refusal{e, k.explain(&e, client, wanted)}
 		default:

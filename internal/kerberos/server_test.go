@@ -294,7 +294,7 @@ func TestBadKeytabs(t *testing.T) {
 		return err
 	}
 	whole := r.kdc.Keytab("alice", service)
-	for n := range len(whole) {
+	for n := range whole {
 		r.expect(fmt.Sprint(n, " bytes"), open(whole[:n]), "the keytab bad: it ")
 	}
 	r.expect("another host", open(r.kdc.Keytab("alice", "http/n1")), `no key of kafka/n1@TEST, only of ["alice@TEST" "http/n1@TEST"]`)

@@ -78,12 +78,12 @@ func (l *noteLog) WithAttrs([]slog.Attr) slog.Handler             { return l }
 func (l *noteLog) WithGroup(string) slog.Handler                  { return l }
 
 func (l *noteLog) Handle(_ context.Context, r slog.Record) error {
-	line := r.Message
+	parts := []string{r.Message}
 	for a := range r.Attrs {
-		line += fmt.Sprintf("; %s: %v", a.Key, a.Value)
+		parts = append(parts, fmt.Sprintf("%s: %v", a.Key, a.Value))
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.lines = append(l.lines, line)
+	l.lines = append(l.lines, strings.Join(parts, "; "))
 	return nil
 }
