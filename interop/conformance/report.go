@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strconv"
 	"strings"
 	"text/tabwriter"
 )
@@ -53,10 +54,11 @@ func (sum *tally) add(r result, f failures) {
 }
 
 func (sum *tally) row(name string) string {
+	cells := []string{name}
 	for _, column := range columns {
-		name += fmt.Sprint("\t", sum.cases[column])
+		cells = append(cells, strconv.Itoa(sum.cases[column]))
 	}
-	return name
+	return strings.Join(cells, "\t")
 }
 
 // report prints the outcome of a run, and returns an error unless it is what the plan expects.

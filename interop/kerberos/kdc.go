@@ -81,11 +81,11 @@ func StartKDC(t *testing.T, realms ...string) *KDC {
 	port, err := target.FreePort()
 	k.check(err)
 	write := func(name, head, each string) string {
-		text := fmt.Sprintf(head, k.dir, port, k.libraries(), Realm)
+		text := fmt.Appendf(nil, head, k.dir, port, k.libraries(), Realm)
 		for _, realm := range k.realms {
-			text += fmt.Sprintf(each, k.dir, port, k.libraries(), realm)
+			text = fmt.Appendf(text, each, k.dir, port, k.libraries(), realm)
 		}
-		k.check(os.WriteFile(filepath.Join(k.dir, name), []byte(text), 0o600))
+		k.check(os.WriteFile(filepath.Join(k.dir, name), text, 0o600))
 		return filepath.Join(k.dir, name)
 	}
 	k.Config = write("krb5.conf", defaults, realmOfClients)
