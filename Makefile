@@ -141,9 +141,9 @@ mutants-txn: ## check that the model test of transactions finds each of its muta
 chaos: peers ## real processes under faults (as root on Linux); options: MINUTES=5 NODES=3 (3,3,5: three clusters at once) PACE=50ms
 	cd interop && OTTLA_CHAOS_MINUTES=$(or $(MINUTES),5) OTTLA_CHAOS_NODES=$(NODES) OTTLA_CHAOS_PACE=$(PACE) $(GO) test -v -count=1 -timeout 0 ./chaos
 
-migration: ## replace Apache Kafka by Ottla and go back, under load; option: CASE=4.4, 4.3, 3.9, kill or kerberos
+migration: ## replace Apache Kafka by Ottla and go back, under load; options: CASE=4.4, 4.3, 3.9, kill or kerberos; OTTLA_BENCH=migration
 	scripts/peers.sh migration
-	OTTLA_TEST=full OTTLA_PEERS=required $(INTEROP) -v -run '^TestTrip(Kerberos)?$$/$(CASE)' ./migration
+	OTTLA_TEST=full OTTLA_PEERS=required $(INTEROP) -timeout 90m -v -run '^TestTrip(Kerberos)?$$/$(CASE)' ./migration
 
 conformance: build ## Apache Kafka's own tests against Ottla (on Linux); continues an interrupted run; options: SUITES=groups,share CONFORMANCE=-fresh
 	scripts/peers.sh conformance

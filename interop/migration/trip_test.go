@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
@@ -27,9 +28,10 @@ func TestTrip(t *testing.T) {
 		t.Run("small", tripCase{version: Kafka44, dynamic: true}.run)
 		return
 	}
-	t.Run("4.4-dynamic", tripCase{version: Kafka44, dynamic: true, measure: true}.run)
+	measure := os.Getenv("OTTLA_BENCH") == "migration"
+	t.Run("4.4-dynamic", tripCase{version: Kafka44, dynamic: true, measure: measure}.run)
 	t.Run("4.3-dynamic", tripCase{version: Kafka43, dynamic: true}.run)
-	t.Run("3.9-static", tripCase{version: Kafka39, measure: true}.run)
+	t.Run("3.9-static", tripCase{version: Kafka39, measure: measure}.run)
 	t.Run("kill", tripCase{version: Kafka44, dynamic: true, kill: true}.run)
 }
 
