@@ -128,7 +128,7 @@ func (c *produceCall) append(ctx context.Context, r *Request) {
 			result.BaseOffset, result.LogAppendTimeMillis, result.LogStartOffset = -1, -1, -1
 			outcome := err
 			if outcome == nil {
-				outcome = c.appendOne(ctx, result, name, t.ID, p, produceWait{i, j})
+				outcome = c.appendOne(ctx, r, result, name, t.ID, p, produceWait{i, j})
 			}
 			if outcome != nil {
 				c.fail(out, result, outcome)
@@ -179,7 +179,7 @@ func (c *produceCall) topic(name string, id metadata.UUID) *metadata.Topic {
 	return img.TopicByName(name)
 }
 
-func (c *produceCall) appendOne(ctx context.Context, result *protocol.ProduceResponsePartition, topic string, id metadata.UUID, p *protocol.ProducePartition, at produceWait) error {
+func (c *produceCall) appendOne(ctx context.Context, r *Request, result *protocol.ProduceResponsePartition, topic string, id metadata.UUID, p *protocol.ProducePartition, at produceWait) error {
 	batch, err := record.Single(p.Records)
 	if err != nil {
 		return err
@@ -200,6 +200,11 @@ func (c *produceCall) appendOne(ctx context.Context, result *protocol.ProduceRes
 	}
 	if err := c.validateSchemas(ctx, partition, batch); err != nil {
 		return err
+	}
+	if target := partition.Log().Delay().Target; target != "" {
+		if err := c.checkDelayed(ctx, r, partition, batch, target); err != nil {
+			return err
+		}
 	}
 	if batch.IsTransactional() {
 		return c.hold(partition, batch, at)

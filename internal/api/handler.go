@@ -81,6 +81,8 @@ type Handler struct {
 	ProducerID func(context.Context) (int64, error)
 	// ValidateSchemas checks a batch for a topic that has schema validation.
 	ValidateSchemas func(ctx context.Context, topic string, rules config.SchemaValidation, batch record.Batch) error
+	// CheckDelayed is delay.Service.Check.
+	CheckDelayed func(ctx context.Context, p *replica.Partition, batch record.Batch, mayDelete func() bool) error
 	// Quotas are the client quotas; nil is none. It is set before any listener serves.
 	Quotas *quota.Manager
 	// Telemetry receives the metrics of clients. It is set with Quotas.

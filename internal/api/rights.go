@@ -3,10 +3,12 @@ package api
 import (
 	"context"
 	"reflect"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/acl"
+	"ottla/internal/config"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 )
@@ -103,7 +105,12 @@ func (r *Request) caller() acl.Caller {
 // allows decides an operation that the request asks for. The audit log gets the
 // decision.
 func (h *Handler) allows(r *Request, op acl.Operation, t acl.ResourceType, name string) bool {
-	return h.Authorizer == nil || h.Authorizer.Authorize(r.caller(), op, t, name)
+	if h.Authorizer == nil {
+		return true
+	}
+	// Whoever may use all transactional ids could otherwise commit half a delivery.
+	reserved := t == acl.TransactionalID && op == acl.Write && strings.HasPrefix(name, config.DelayTransactionalIDs)
+	return !reserved && h.Authorizer.Authorize(r.caller(), op, t, name)
 }
 
 // allowsRecords is allows for the topics of Produce and Fetch. Only the connection's

@@ -21,6 +21,7 @@ import (
 	"ottla/internal/api"
 	"ottla/internal/backup"
 	"ottla/internal/config"
+	"ottla/internal/delay"
 	"ottla/internal/group"
 	"ottla/internal/httpserver"
 	"ottla/internal/interbroker"
@@ -97,10 +98,11 @@ type Node struct {
 	transactions *txn.Coordinator
 	shares       *share.Manager
 	tier         *tier.Service
+	delays       *delay.Service
 	backup       *backup.Service
 
 	// brokers is the pool for short requests. Markers and packs have their own, so that none waits for another.
-	brokers, markers, backupPeers *interbroker.Pool
+	brokers, markers, backupPeers, servicePeers *interbroker.Pool
 
 	// incarnation identifies this run of the process. previousEpoch is the broker epoch of
 	// the preceding clean shutdown, or -1.

@@ -28,7 +28,7 @@ func (n *Node) initBrokerHandler() {
 	h.ClusterID, h.Quorum, h.Outdated, h.Staleness = n.clusterID, n.quorum.Status, n.outdated, n.staleness
 	h.Storage, h.Replicas, h.ValidateSchemas = n.storage, n.replicas, n.validateSchemas
 	h.Groups, h.Transactions, h.Shares, h.ProducerID = n.groups, n.transactions, n.shares, n.producerIDs.Next
-	h.Bucket = n.describeHealth
+	h.Bucket, h.CheckDelayed = n.describeHealth, n.delays.Check
 	if n.backup != nil {
 		h.BucketCommand = n.backup.Do
 	}

@@ -137,6 +137,7 @@ func (n *Node) registration() *kmsg.BrokerRegistrationRequest {
 		req.Features = append(req.Features, controller.MemoryFeature(n.static.Ottla.MemoryMax)...)
 		req.Features = append(req.Features, n.keepsFeatures()...)
 		req.Features = append(req.Features, kmsg.BrokerRegistrationRequestFeature{Name: controller.FeatureBalance})
+		req.Features = append(req.Features, kmsg.BrokerRegistrationRequestFeature{Name: controller.FeatureDelay})
 	}
 	if n.bucket != nil {
 		req.Features = append(req.Features, kmsg.BrokerRegistrationRequestFeature{Name: controller.FeatureBucket, MaxSupportedVersion: 1})

@@ -47,6 +47,8 @@ func (n *Node) sendPrivate(ctx context.Context, node int32, route service.Route,
 		pool = n.link.own
 	} else if route == backup.Route {
 		pool = n.backupPeers
+	} else if route.Key == protocol.ServiceRequest { // these may wait for replicas, and must not delay a verification
+		pool = n.servicePeers
 	}
 	return pool.Private(ctx, node, route.Key, body)
 }

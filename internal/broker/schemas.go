@@ -50,13 +50,17 @@ func (s *schemas) close() {
 }
 
 func (n *Node) validateSchemas(ctx context.Context, topic string, rules config.SchemaValidation, batch record.Batch) error {
+	return n.validateRecords(ctx, topic, rules, batch.Records(n.codecs))
+}
+
+func (n *Node) validateRecords(ctx context.Context, topic string, rules config.SchemaValidation, records iter.Seq2[record.Record, error]) error {
 	n.schemas.mu.RLock()
 	r := n.schemas.registry
 	n.schemas.mu.RUnlock()
 	if r == nil {
 		return protocol.Errorf(protocol.RequestTimedOut, "The schema registry has not started yet")
 	}
-	return r.Validate(ctx, topic, rules, batch.Records(n.codecs))
+	return r.Validate(ctx, topic, rules, records)
 }
 
 // CreateSchemasTopic creates the registry's topic, replicated as __consumer_offsets is.

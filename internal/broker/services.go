@@ -24,6 +24,7 @@ var services = []func(*Node) service.Service{
 	(*Node).openTransactions,
 	(*Node).openBackup,
 	(*Node).openTier,
+	(*Node).openDelays,
 }
 
 // openServices creates the replicas and the services. They are idle until publish gives them
@@ -51,6 +52,7 @@ func (n *Node) closeServices() {
 	n.brokers.Close()
 	n.markers.Close()
 	n.backupPeers.Close()
+	n.servicePeers.Close()
 }
 
 // createInternalTopic waits for createBucket, which would take a new catalog for a sign of objects.

@@ -71,7 +71,7 @@ func newNode(cfg *config.Broker, env Env) *Node {
 	n.standing.unheard, n.probe.wanted = make(chan struct{}, 1), make(chan struct{}, 1)
 	n.stopChecks.turn = make(chan struct{}, 1)
 	n.brokers, n.markers = n.newBrokerPool(cfg.Network.RequestTimeout), n.newBrokerPool(cfg.Network.RequestTimeout)
-	n.backupPeers = n.newBrokerPool(backup.PackTimeout)
+	n.backupPeers, n.servicePeers = n.newBrokerPool(backup.PackTimeout), n.newBrokerPool(cfg.Network.RequestTimeout)
 	n.clock = newClock(env.Elapsed, env.Log)
 	n.clock.start()
 	n.wall = wallclock.New(wallclock.Options{Now: env.Now, Elapsed: env.Elapsed, Suspended: env.Suspended, MaxSkew: cfg.Ottla.ClockSkewMax})

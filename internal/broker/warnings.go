@@ -57,6 +57,7 @@ func (n *Node) warnings() []health.Finding {
 		n.brokenWarnings(),
 		n.emptiedWarnings(),
 		n.shares.Warnings(),
+		n.delays.Warnings(),
 	)
 }
 
@@ -94,5 +95,6 @@ func (n *Node) describeHealth(wanted func(topic string, partition int32) bool) *
 	b := n.describeBucket(wanted)
 	b.Warnings = slices.Concat(n.sickWarnings(), n.warnings(), b.Warnings)
 	n.describeBalance(b)
+	n.describeDelays(b, wanted)
 	return b
 }

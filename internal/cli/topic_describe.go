@@ -92,6 +92,10 @@ func writeTopic(w io.Writer, t client.Topic) {
 	if t.Bucket != nil {
 		writeTiers(w, t)
 	}
+	if t.DelayTarget() != "" {
+		fmt.Fprintln(w)
+		writeDelays(w, t)
+	}
 }
 
 func writeTiers(w io.Writer, t client.Topic) {

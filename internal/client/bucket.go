@@ -109,12 +109,12 @@ func CommandBucket(ctx context.Context, cl *kgo.Client, command health.BucketCom
 	return nil
 }
 
-// addBucket sets Bucket of the tiered topics and their partitions.
+// addBucket sets Bucket of the tiered topics and their partitions, and Delay of those of delay topics.
 func addBucket(ctx context.Context, cl *kgo.Client, topics []Topic) {
 	var leaders []int32
 	var tiered []kmsg.DescribeLogDirsRequestTopic
 	for _, t := range topics {
-		if !isTrue(t.Configs["remote.storage.enable"]) {
+		if !isTrue(t.Configs["remote.storage.enable"]) && t.DelayTarget() == "" {
 			continue
 		}
 		asked := kmsg.DescribeLogDirsRequestTopic{Topic: t.Name}
@@ -128,8 +128,11 @@ func addBucket(ctx context.Context, cl *kgo.Client, topics []Topic) {
 	b := describeBucket(ctx, cl, leaders, tiered...)
 	for i := range topics {
 		t := &topics[i]
+		for j := range t.Partitions {
+			t.Partitions[j].Delay = b.Delays[t.Name][t.Partitions[j].Partition]
+		}
 		told := b.Partitions[t.Name]
-		if told == nil {
+		if told == nil || !isTrue(t.Configs["remote.storage.enable"]) {
 			continue
 		}
 		t.Bucket = &health.Bucket{Configured: true, BucketUse: b.Topics[t.Name], Backup: b.Backup}

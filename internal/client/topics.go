@@ -46,7 +46,9 @@ type PartitionDetail struct {
 	StartOffset int64                   `json:"start_offset"` // -1: not known
 	EndOffset   int64                   `json:"end_offset"`   // -1: not known
 	Bucket      *health.BucketPartition `json:"bucket,omitempty"`
-	Error       *Problem                `json:"error,omitempty"`
+	// Delay is nil unless the topic is a delay topic, and the caller may describe the cluster.
+	Delay *health.DelayPartition `json:"delay,omitempty"`
+	Error *Problem               `json:"error,omitempty"`
 }
 
 // ListTopics lists the topics by name, with or without the internal ones.

@@ -244,6 +244,7 @@ type Own struct {
 	JournalGrows  bool          // ottla.journal.bytes is not set
 	DiskReserve   int64         // ottla.disk.reserve.bytes, of each log dir; 0: none
 	MemoryMax     int64         // ottla.memory.max, bytes; 0: not known
+	DelayMemory   int64         // ottla.delay.memory.bytes
 	HTTPListener  string        // ottla.http.listener, host:port or none; empty: not set
 	HTTPHosts     []string      // ottla.http.hosts
 	HTTPServices  []string      // ottla.http.services

@@ -146,7 +146,10 @@ func (b *Broker) TopicInForce(overrides map[string]string) (Topic, error) {
 		t.Delete, t.Compact = false, false
 		t.Remote.CopyDisable, t.Remote.LocalRetentionBytes = false, 0
 	}
-	if b.RetentionPaused || t.Restoring {
+	if t.Delay.Target != "" { // a controller that does not know delay topics may have changed them
+		t.Compact, t.TimestampType = false, LogAppendTime
+	}
+	if b.RetentionPaused || t.Restoring || t.Delay.Target != "" {
 		t.RetentionMs, t.RetentionBytes = -1, -1
 	}
 	return t, err

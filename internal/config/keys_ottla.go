@@ -46,6 +46,10 @@ var ottlaKeys = []Key{
 			"0: GOMEMLIMIT or, on Linux, a quarter of the machine's memory or of the limit of its control "+
 			"group. Requests, TLS connections, groups and other uses each have a share of it.",
 		atLeast(0), used),
+	key("ottla.delay.memory.bytes", Long, "67108864",
+		"Memory for the pending records of the delay topics that a broker leads. Each partition gets an equal share, "+
+			"from 256 KiB to 16 MiB. What does not fit waits in temporary files.",
+		atLeast(0), used),
 	key("ottla.producer.ids.max", Int, "200000",
 		"Maximum number of producer ids in memory over all partitions, about 250 bytes each. Beyond it the partition "+
 			"with most of them removes those that wrote least recently and have no open transaction; see also "+

@@ -121,6 +121,7 @@ func (b *Broker) fill(v *values) *Error {
 		JournalGrows:  !v.isSet("ottla.journal.bytes"),
 		DiskReserve:   v.int64("ottla.disk.reserve.bytes"),
 		MemoryMax:     v.int64("ottla.memory.max"),
+		DelayMemory:   v.int64("ottla.delay.memory.bytes"),
 		HTTPServices:  v.list("ottla.http.services"), HTTPInsecure: v.bool("ottla.http.insecure"),
 		RegistryReadOnly: v.bool("ottla.registry.read.only"), HTTPServicesSet: v.isSet("ottla.http.services"),
 		ConsoleReadOnly: v.bool("ottla.console.read.only"), ConsoleMasked: v.list("ottla.console.masked.fields"),

@@ -36,6 +36,7 @@ var sections = []section{
 	{"SASL", ScopeBroker, saslKeys},
 	{"Topic", ScopeTopic, topicKeys},
 	{"Topic: schema validation", ScopeTopic, schemaValidationKeys},
+	{"Topic: delayed delivery", ScopeTopic, delayKeys},
 	{"Group", ScopeGroup, groupScopeKeys},
 }
 

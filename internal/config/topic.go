@@ -41,6 +41,7 @@ type Topic struct {
 	// Schemas is the validation of records against the schema registry.
 	Schemas SchemaValidation
 	Remote  TopicRemote
+	Delay   Delay
 	// Restoring closes the topic to clients.
 	Restoring bool
 	// CompactionPaused is set while a config that compaction depends on is not in force.
@@ -147,6 +148,11 @@ func (k *Key) parseStored(text string) (value any, why string) {
 var topicFields = map[string]func(t *Topic, value any){
 	"errors.deadletterqueue.group.enable": func(t *Topic, v any) { t.DeadLetters = v.(bool) },
 	RestoreFrom:                           func(t *Topic, _ any) { t.Restoring = true },
+
+	DelayTarget:  func(t *Topic, v any) { t.Delay.Target = v.(string) },
+	DelayDefault: func(t *Topic, v any) { t.Delay.DefaultMs = v.(int64) },
+	DelayMax:     func(t *Topic, v any) { t.Delay.MaxMs = v.(int64) },
+	DelayPaused:  func(t *Topic, v any) { t.Delay.Paused = v.(bool) },
 
 	"cleanup.policy": func(t *Topic, v any) {
 		t.Delete = slices.Contains(v.([]string), "delete")

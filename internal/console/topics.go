@@ -112,6 +112,9 @@ func (c *call) showPartitions() error {
 		if topic.Bucket != nil {
 			c.showTiers(topic)
 		}
+		if topic.DelayTarget() != "" {
+			c.showDelays(topic)
+		}
 	}
 	return err
 }

@@ -84,10 +84,18 @@ func alterResource(v *view, at metadata.ConfigResource, ops []configOp, created 
 	if err := validateConfigs(v, at, next); err != nil {
 		return nil, err
 	}
-	if created || at.Type != metadata.ResourceTopic {
+	if at.Type != metadata.ResourceTopic {
 		return records, nil
 	}
-	if err := checkExists(v, at); err != nil {
+	return finishTopic(v, at, records, next, created)
+}
+
+// finishTopic checks the new configs of a topic against the other topics, and adds what they imply.
+func finishTopic(v *view, at metadata.ConfigResource, records []metadata.Message, next map[string]string, created bool) ([]metadata.Message, error) {
+	if created {
+		return records, checkDelay(v, at.Name, next, true)
+	}
+	if err := cmp.Or(checkExists(v, at), checkDelay(v, at.Name, next, false)); err != nil {
 		return nil, err
 	}
 	return append(records, pendingDurability(v, at.Name, next)...), nil

@@ -1,12 +1,14 @@
 package controller
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/config"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 )
@@ -113,7 +115,7 @@ func createTopic(v *view, t *kmsg.CreateTopicsRequestTopic) ([]metadata.Message,
 	}
 	partitions, err := newPartitions(v, t)
 	if err == nil {
-		err = v.admitPartitions(t.Topic, partitions)
+		err = cmp.Or(checkDelayPartitions(v, configs[config.DelayTarget], len(partitions)), v.admitPartitions(t.Topic, partitions))
 	}
 	if err != nil {
 		return nil, none, err
@@ -165,6 +167,9 @@ func newTopicConfigs(v *view, t *kmsg.CreateTopicsRequestTopic) (map[string]stri
 	}
 	if nulls != nil {
 		return nil, nil, protocol.Errorf(protocol.InvalidConfig, "Null value not supported for topic configs: %s", strings.Join(nulls, ","))
+	}
+	for _, op := range impliedByDelay(configs) {
+		configs[op.name], ops = *op.value, append(ops, op)
 	}
 	records, err := alterResource(v, metadata.ConfigResource{Type: metadata.ResourceTopic, Name: t.Topic}, ops, true)
 	return configs, records, err

@@ -63,6 +63,9 @@ func growTopic(v *view, t *kmsg.CreatePartitionsRequestTopic, limit int) ([]meta
 	switch {
 	case config.Internal(t.Topic).Protected:
 		return nil, protocol.Errorf(protocol.InvalidPartitions, "The internal topic %s must keep its %d partition(s).", t.Topic, have)
+	case v.img.Configs(metadata.ResourceTopic, t.Topic)[config.DelayTarget] != "" && t.Count > have:
+		return nil, protocol.Errorf(protocol.InvalidPartitions,
+			"The delay topic %s must keep its %d partition(s), or a cancel would miss its record. Create a second one with the same target.", t.Topic, have)
 	case t.Count == have:
 		return nil, protocol.Errorf(protocol.InvalidPartitions, "Topic already has %d partition(s).", have)
 	case t.Count < have:

@@ -27,6 +27,8 @@ type Bucket struct {
 	// Topics has the tiered topics. Partitions has those that were asked for, by topic.
 	Topics     map[string]BucketUse                  `json:"topics,omitempty"`
 	Partitions map[string]map[int32]*BucketPartition `json:"partitions,omitempty"`
+	// Delays has the partitions of delay topics that were asked for, by topic.
+	Delays map[string]map[int32]*DelayPartition `json:"delays,omitempty"`
 }
 
 // BucketUse describes partitions that are tiered or backed up. Records may be in both places.
@@ -154,6 +156,11 @@ func (b *Bucket) Add(other *Bucket) {
 	for topic, partitions := range other.Partitions {
 		for partition, p := range partitions {
 			b.SetPartition(topic, partition, p)
+		}
+	}
+	for topic, partitions := range other.Delays {
+		for partition, d := range partitions {
+			b.Delays = WithDelay(b.Delays, topic, partition, d)
 		}
 	}
 }

@@ -60,7 +60,7 @@ func (p *Plan) configEdits(r resource, want Configs) (edits []configEdit) {
 	}
 	for _, name := range r.declared().names() {
 		// The controller sets min.insync.replicas for the cluster, and refuses to delete it.
-		if _, listed := want[name]; !listed && (r.name != "" || name != minISR) && p.owns(r.name) && p.prunes() {
+		if _, listed := want[name]; !listed && !want.implies(name) && (r.name != "" || name != minISR) && p.owns(r.name) && p.prunes() {
 			edits = append(edits, configEdit{name: name, key: client.TopicConfigName(name)})
 		}
 	}

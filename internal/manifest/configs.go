@@ -22,6 +22,11 @@ func (c Configs) IsZero() bool { return c == nil }
 
 func (c Configs) names() []string { return slices.Sorted(maps.Keys(c)) }
 
+// implies tells whether the cluster sets a config because of these.
+func (c Configs) implies(name string) bool {
+	return c[config.DelayTarget] != "" && slices.ContainsFunc(config.DelayNeeds, func(needed [2]string) bool { return needed[0] == name })
+}
+
 func (c Configs) resolve() (err error) {
 	for _, name := range c.names() {
 		if c[name], err = client.ParseConfigValue(name, c[name]); err != nil {
@@ -73,7 +78,7 @@ func (r resource) sets(c client.Config) bool {
 func (r resource) declared() Configs {
 	temporary := []string{
 		config.TargetReplicas, config.TargetMinISR, config.RetentionPaused, config.RestoreFrom, config.RestoreProblem,
-		config.ClockConfirm, config.RetentionConfirm, config.DurabilityPending, config.BalanceMoves,
+		config.ClockConfirm, config.RetentionConfirm, config.DurabilityPending, config.BalanceMoves, config.DelayPaused,
 	}
 	own := Configs{}
 	for _, c := range r.configs {

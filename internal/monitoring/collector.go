@@ -8,6 +8,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"ottla/internal/controller"
+	"ottla/internal/delay"
 	"ottla/internal/health"
 	"ottla/internal/metadata"
 	"ottla/internal/metrics"
@@ -60,7 +61,8 @@ type Node struct {
 	Warnings func() []health.Finding
 	// Balance is controller.Balancer.Status. It may be nil.
 	Balance func() (*health.Balance, controller.BalanceCounts)
-	// Quotas and Telemetry may be nil.
+	// Delays, Quotas and Telemetry may be nil.
+	Delays    *delay.Service
 	Quotas    *quota.Manager
 	Telemetry *telemetry.Receiver
 	// Now is the wall clock.
@@ -173,6 +175,9 @@ func (c *Collector) collect(out output) {
 	}
 	if n.Transactions != nil {
 		s.transactions(n.Transactions())
+	}
+	if n.Delays != nil {
+		s.delays()
 	}
 	if n.DiskIO != nil {
 		s.disk()

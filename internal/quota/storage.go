@@ -91,12 +91,21 @@ type Topics interface {
 // Store admits bytes to a topic, or returns POLICY_VIOLATION if the topic or the
 // client has reached its quota. It may wait for the locks of logs.
 func (m *Manager) Store(c Client, topic string, bytes int, topics Topics) error {
+	_, ofClient := m.rules.Load().find(Storage, c)
+	return m.store(c, ofClient, topic, bytes, topics)
+}
+
+// StoreWithoutClient is Store for a broker's own write. Only the topic's quota applies.
+func (m *Manager) StoreWithoutClient(topic string, bytes int, topics Topics) error {
+	return m.store(Client{}, 0, topic, bytes, topics)
+}
+
+func (m *Manager) store(c Client, ofClient float64, topic string, bytes int, topics Topics) error {
 	s := &m.storage
 	var ofTopic float64
 	if limits := s.limits.Load(); limits != nil {
 		ofTopic = float64((*limits)[topic])
 	}
-	_, ofClient := m.rules.Load().find(Storage, c)
 	if ofTopic == 0 && ofClient == 0 {
 		return nil
 	}

@@ -48,7 +48,12 @@ func (h *Host) append(ctx context.Context, topic *metadata.Topic, partition int3
 	if p.TopicPartition().TopicID != topic.ID {
 		return protocol.InconsistentTopicID
 	}
-	appended, err := p.Append(batch, replica.AppendOptions{Acks: replica.AcksAll, Origin: record.Client})
+	return Append(ctx, p, replica.NoEpoch, batch, timeout)
+}
+
+// Append is Write for a partition that this node leads, in a leader epoch or replica.NoEpoch.
+func Append(ctx context.Context, p *replica.Partition, leaderEpoch int32, batch record.Batch, timeout time.Duration) error {
+	appended, err := p.AppendInEpoch(leaderEpoch, batch, replica.AppendOptions{Acks: replica.AcksAll, Origin: record.Client})
 	if err != nil {
 		return err
 	}

@@ -216,6 +216,9 @@ func (l *Log) Config() config.Topic { return *l.config.Load() }
 // SchemaValidation is Config().Schemas without a copy of the rest.
 func (l *Log) SchemaValidation() config.SchemaValidation { return l.config.Load().Schemas }
 
+// Delay is Config().Delay without the copy.
+func (l *Log) Delay() config.Delay { return l.config.Load().Delay }
+
 // UpdateConfig replaces the config. It applies from the next append. Only a log
 // whose config was set here, or at Create, is compacted.
 func (l *Log) UpdateConfig(c config.Topic) {

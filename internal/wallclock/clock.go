@@ -147,6 +147,21 @@ func (c *Clock) Expiry() int64 {
 	return now.UnixMilli() + min(0, int64(s.believed-s.wall)-c.uncountedStop(s))
 }
 
+// Reached is the latest time that has come by every clock that may be right, in ms since 1970.
+// It is 0 while no time has a majority. Unlike Expiry it goes on beside a wrong wall clock, and
+// counts a long stop at once.
+func (c *Clock) Reached() int64 {
+	now, s := c.current()
+	if !s.compared {
+		return 0
+	}
+	lead := int64(s.believed - s.wall)
+	if s.peers == 0 {
+		lead = min(lead, 0)
+	}
+	return now.UnixMilli() + lead
+}
+
 // Confirm takes the true time from an operator. If the wall clock agrees, it is trusted until it jumps.
 func (c *Clock) Confirm(now time.Time) (agrees bool) {
 	c.update(func(s *state) {

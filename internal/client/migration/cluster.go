@@ -86,6 +86,9 @@ func (c *Cluster) checkWayBack(r *Report) {
 			problem += " below share.version 2"
 			remedy += ", or for Kafka 4.4 run 'ottla cluster upgrade share.version'"
 		}
+		if name == config.DelayTarget {
+			remedy = "let the pending records be delivered, and delete the topic; or set " + config.DelayPaused + "=true, and then delete the ottla.delay settings: the records stay"
+		}
 		add(problem, remedy, slices.DeleteFunc(slices.Clone(topics), lacks)...)
 	}
 	c.checkRelease(r)

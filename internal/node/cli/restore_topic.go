@@ -40,6 +40,8 @@ type restoredTopic struct {
 	SetAside string          `json:"set_aside"`
 	Stale    []restore.Stale `json:"stale_partitions"`
 	Warnings []string        `json:"warnings"`
+	// Paused is set for a delay topic.
+	Paused bool `json:"delays_paused,omitempty"`
 }
 
 // topicRestore creates a topic that the cluster fills, and watches it.
@@ -181,6 +183,7 @@ func (t *topicRestore) result() restoredTopic {
 		r.Point, r.Time = t.point.Name.String(), t.point.Name.UTC()
 	}
 	r.Stale, r.Warnings = restore.StaleOf(t.point)
+	_, r.Paused = t.oldConfigs[config.DelayTarget]
 	for _, k := range t.keys {
 		head, tail := t.point.Size(k)
 		r.Partitions, r.Bytes, r.Replicas = r.Partitions+1, r.Bytes+head+tail, max(r.Replicas, int(t.point.Partitions[k].Replicas))
@@ -201,6 +204,7 @@ func (t *topicRestore) create(ctx context.Context, r *restoredTopic) error {
 		}
 	}
 	configs[config.RestoreFrom] = &t.from
+	delete(configs, config.DelayPaused) // the controller sets it
 	create := t.admin.CreateTopics
 	if t.dryRun {
 		create = t.admin.ValidateCreateTopics
@@ -288,5 +292,8 @@ func (r restoredTopic) write(w io.Writer) {
 	}
 	fmt.Fprintf(w, "%s %s as of %s: partitions %d, replication factor %d, %s\n", verb, r.Topic, display.Time(&r.Time), r.Partitions, r.Replicas, display.Size(r.Bytes))
 	fmt.Fprintln(w, "Groups have no offsets in it. Its retention applies, unless you gave --topic-config retention.ms=-1.")
+	if r.Paused {
+		fmt.Fprintln(w, "It is a delay topic, and paused: its records may have been delivered since. See 'ottla delay start --help'.")
+	}
 	writeWeakened(w, "", r.Stale, r.Warnings)
 }

@@ -6,7 +6,7 @@ import (
 )
 
 // invariant matches the number of an invariant, such as R6, but no percentile.
-var invariant = regexp.MustCompile(`\b[GMNOPRTX][1-4]?\d\b`)
+var invariant = regexp.MustCompile(`\b[GLMNOPRTX][1-4]?\d\b`)
 
 // Invariants finds comments that cite a number without a row in doc, the text of
 // docs/invariants.md.

@@ -133,5 +133,5 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} reports a slow disk, or a wrong clock, config or file. Deletion may be paused."
+          summary: "{{ $labels.instance }} reports a slow disk, delayed records that do not arrive, or a wrong clock, config or file. Deletion may be paused."
           description: Run 'ottla cluster health', which names cause and remedy.

@@ -1,0 +1,70 @@
+package cli
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"ottla/internal/xsync"
+	"ottla/ottlatest"
+)
+
+func TestDelayCommands(t *testing.T) {
+	node := ottlatest.Start(t, ottlatest.With(map[string]string{"transaction.state.log.num.partitions": "1"}))
+	try := func(args, input string, code int, output string) (bool, string) {
+		s := Streams{Env: []string{BootstrapEnv + "=" + node.Addr()}, In: strings.NewReader(input)}
+		got, out, errs := run(t, s, strings.Fields(args+" --timeout 1m")...)
+		return got == code && regexp.MustCompile(output).MatchString(out+errs), out + errs
+	}
+	want := func(args, input string, code int, output string) {
+		t.Helper()
+		if ok, got := try(args, input, code, output); !ok {
+			t.Fatalf("%s: %q; want exit %d and %s", args, got, code, output)
+		}
+	}
+	await := func(args, output string) {
+		t.Helper()
+		for deadline := time.Now().Add(time.Minute); time.Now().Before(deadline); xsync.Sleep(t.Context(), 20*time.Millisecond) {
+			if ok, _ := try(args, "", 0, output); ok {
+				return
+			}
+		}
+		want(args, "", 0, output)
+	}
+	want("delay describe", "", 0, "No topic has ottla.delay.target")
+	file := filepath.Join(t.TempDir(), "cluster.yaml")
+	topics := "topics:\n  - {name: later, partitions: 2, configs: {ottla.delay.target: work}}\n  - {name: work, partitions: 2}\n"
+	if err := os.WriteFile(file, []byte(topics), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	want("apply --execute -f "+file, "", 0, "")
+	want("apply --prune --execute -f "+file, "", 0, "")
+	want("delay describe work", "", 1, "work is no delay topic")
+	want("delay describe latr", "", 1, "later")
+	want("delay start later --from start", "", 1, "not paused")
+	want("produce later -H ottla-delay-ms=1m", "a\n", 1, "decimal digits")
+
+	// A cancel counts only in the partition of its record.
+	want("produce later -p 0 -k ann -H ottla-delay-ms=3600000 -H ottla-delay-id=r7", "remind\n", 0, "")
+	want("produce later -p 1 -k ann -H ottla-delay-cancel=r7", "-\n", 0, "")
+	await("delay describe", `later +work +0 +1 +\S+Z +delivering\nlater +work +1 +0 +delivering`)
+	want("produce later -p 0 -k ann -H ottla-delay-cancel=r7", "-\n", 0, "")
+	await("topic describe later", `later +work +0 +0 +delivering`)
+
+	want("topic config later --set ottla.delay.paused=true", "", 0, "")
+	await("delay describe later", `(?s)paused.*paused`)
+	want("produce later -p 0", "skipped\n", 0, "")
+	sent := time.Now()
+	for time.Now().UnixMilli() <= sent.UnixMilli() {
+		xsync.Sleep(t.Context(), time.Millisecond)
+	}
+	from := time.Now().UTC().Format(time.RFC3339Nano)
+	want("produce later -p 0", "delivered\n", 0, "")
+	want("delay start later --from 2999-01-01", "", 2, "time in the past")
+	want("delay start later --from "+from, "", 0, `(?s)paused.*are deleted and not delivered.*Nothing was changed`)
+	want("delay start later --execute --from "+from, "", 0, "later delivers to work")
+	want("consume work -o beginning -c 1", "", 0, `^delivered\n`)
+}

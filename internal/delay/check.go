@@ -1,0 +1,119 @@
+package delay
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+
+	"ottla/internal/config"
+	"ottla/internal/delay/header"
+	"ottla/internal/metadata"
+	"ottla/internal/protocol"
+	"ottla/internal/record"
+	"ottla/internal/replica"
+	"ottla/internal/storage"
+)
+
+// Check refuses a producer's batch for a delay topic if a record could not be delivered.
+// mayDelete tells whether the producer may delete records of the topic.
+func (s *Service) Check(ctx context.Context, p *replica.Partition, batch record.Batch, mayDelete func() bool) error {
+	cfg := p.Log().Config()
+	if err := p.Leads(replica.NoEpoch); err != nil {
+		return err
+	}
+	if len(batch) > int(cfg.MaxMessageBytes) {
+		return protocol.MessageTooLarge
+	}
+	if err := batch.CheckCRC(); err != nil {
+		return err
+	}
+	c := check{from: p.TopicPartition(), rules: cfg.Delay, nowMs: s.host.Now().UnixMilli()}
+	c.mayDelete = func() bool { return !batch.IsTransactional() && mayDelete() }
+	c.target, c.noTarget = s.findTarget(cfg.Delay.Target, c.from.Partition)
+	if err := c.all(batch.Records(s.host.Codecs)); err != nil || c.target == nil {
+		return err
+	}
+	return s.validateSchemas(ctx, c.target, delivered(batch.Records(s.host.Codecs)))
+}
+
+// check has the rules for the records of one batch.
+type check struct {
+	from      storage.TopicPartition
+	rules     config.Delay
+	nowMs     int64
+	mayDelete func() bool
+	target    *target
+	noTarget  error
+}
+
+func (c *check) all(records iter.Seq2[record.Record, error]) error {
+	var refused []record.RecordError
+	index := int32(0)
+	for r, err := range records {
+		if err != nil {
+			return err
+		}
+		if err := c.one(&r); err != nil && len(refused) < record.MaxRecordErrors {
+			refused = append(refused, record.RecordError{Index: index, Message: err.Error()})
+		}
+		index++
+	}
+	if refused == nil {
+		return nil
+	}
+	return &record.InvalidError{Kind: record.InvalidRecord, Records: refused, Message: "Delay topic " + c.from.Topic + ": " + refused[0].Message}
+}
+
+func (c *check) one(r *record.Record) error {
+	v, err := header.Parse(r)
+	switch {
+	case err != nil || v.Cancels:
+		return err
+	case v.Checkpoint != nil:
+		return c.checkpoint(v.Checkpoint)
+	case c.noTarget != nil:
+		return c.noTarget
+	case c.target.compacted && r.Key == nil:
+		return fmt.Errorf("the record needs a key, because the target topic %s is compacted", c.target.name)
+	}
+	if delay := max(v.DelayMs, v.DeliverAt-c.nowMs); delay > c.rules.MaxMs {
+		return fmt.Errorf("the delay of %d ms is above the topic's %s of %d", delay, config.DelayMax, c.rules.MaxMs)
+	}
+	return c.target.checkSize(encodedLen(r) + recordOverhead(c.from.Topic))
+}
+
+// checkpoint lets only an operator skip records, and only those of the past.
+func (c *check) checkpoint(given *header.Checkpoint) error {
+	ms := given.Last[header.ByDue].Ms
+	switch {
+	case *given != header.Before(metadata.FormatUUID(c.from.TopicID), ms, c.rules.DefaultMs):
+		return errors.New("the record is a checkpoint of a leader or of another topic, and must not be copied")
+	case !c.mayDelete():
+		return errors.New("skipping records needs the right to delete those of the topic, and no transaction")
+	case ms > c.nowMs:
+		return errors.New("records that are not due yet cannot be skipped: give a time in the past")
+	}
+	return nil
+}
+
+// delivered blanks the records that the target will not get. The others keep their index.
+func delivered(records iter.Seq2[record.Record, error]) iter.Seq2[record.Record, error] {
+	return func(yield func(record.Record, error) bool) {
+		for r, err := range records {
+			if v, _ := header.Parse(&r); !v.Delivers() {
+				r.Key, r.Value = nil, nil
+			}
+			if !yield(r, err) {
+				return
+			}
+		}
+	}
+}
+
+func (s *Service) validateSchemas(ctx context.Context, t *target, records iter.Seq2[record.Record, error]) error {
+	if !t.schemas.Key.Enabled && !t.schemas.Value.Enabled {
+		return nil
+	}
+	return s.options.ValidateSchemas(ctx, t.name, t.schemas, records)
+}

@@ -1,0 +1,186 @@
+package delay
+
+import (
+	"bufio"
+	"container/heap"
+	"encoding/binary"
+	"math"
+
+	"github.com/tidwall/btree"
+
+	"ottla/internal/delay/header"
+)
+
+// entry is a pending record.
+type entry struct {
+	header.Rank
+	// id is zero for a record without one.
+	id id
+	// data has key, value and headers.
+	data []byte
+}
+
+// entryOverhead is about the memory of an entry besides its data.
+const entryOverhead = 96
+
+// queue sorts entries by rank, also more than fit in memory. It spills them in sorted runs and
+// merges those as it is read, so an entry is written and read at most once.
+type queue struct {
+	files  *spill
+	memory *btree.BTreeG[entry]
+	runs   runs
+	// bytes is the size of memory. count includes the runs.
+	bytes int
+	count int64
+}
+
+func newQueue(files *spill) queue {
+	byRank := func(a, b entry) bool { return a.Less(b.Rank) }
+	return queue{files: files, memory: btree.NewBTreeGOptions(byRank, btree.Options{NoLocks: true})}
+}
+
+func (q *queue) push(e entry) {
+	q.memory.Set(e)
+	q.bytes += entryOverhead + len(e.data)
+	q.count++
+}
+
+// remove removes an entry unless it is spilled.
+func (q *queue) remove(r header.Rank) {
+	if e, found := q.memory.Delete(entry{Rank: r}); found {
+		q.bytes -= entryOverhead + len(e.data)
+		q.count--
+	}
+}
+
+// peek returns the first entry, whose data may be missing, and the length of that.
+func (q *queue) peek() (e entry, size int, found bool) {
+	e, found = q.memory.Min()
+	if len(q.runs) > 0 && (!found || q.runs[0].head.Less(e.Rank)) {
+		return q.runs[0].head, q.runs[0].size, true
+	}
+	return e, len(e.data), found
+}
+
+// pop removes the first entry. There must be one.
+func (q *queue) pop() (e entry, err error) {
+	if e, _, _ = q.peek(); len(q.runs) == 0 || q.runs[0].head.Rank != e.Rank {
+		q.remove(e.Rank)
+		return e, nil
+	}
+	r := q.runs[0]
+	if e.data, err = readChecked(r.reader, make([]byte, r.size+checksumLen)); err != nil {
+		return e, err
+	}
+	q.count--
+	if r.left--; r.left == 0 {
+		q.files.release(heap.Pop(&q.runs).(*run).region)
+		return e, nil
+	}
+	if err = r.readHead(); err == nil {
+		heap.Fix(&q.runs, 0)
+	}
+	return e, err
+}
+
+// oldest returns an offset that no entry is below.
+func (q *queue) oldest() int64 {
+	offset := q.oldestInMemory()
+	for _, r := range q.runs {
+		offset = min(offset, r.oldest)
+	}
+	return offset
+}
+
+func (q *queue) oldestInMemory() int64 {
+	offset := int64(math.MaxInt64)
+	q.memory.Scan(func(e entry) bool {
+		offset = min(offset, e.Offset)
+		return true
+	})
+	return offset
+}
+
+// readBufferShare is the part of a run's size that its buffer takes.
+const readBufferShare = 1024
+
+// spill moves the entries in memory to a new run.
+func (q *queue) spill() error {
+	first, found := q.memory.Min()
+	if !found {
+		return nil
+	}
+	written, err := q.files.write(int64(q.bytes), func(w *bufio.Writer) error {
+		var buf []byte
+		q.memory.Scan(func(e entry) bool {
+			if buf = appendHead(buf[:0], e); e.Rank != first.Rank {
+				writeChecked(w, buf)
+			}
+			writeChecked(w, e.data)
+			return true
+		})
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	heap.Push(&q.runs, &run{
+		region: written, reader: bufio.NewReaderSize(written, int(written.Size()/readBufferShare)),
+		head: entry{Rank: first.Rank, id: first.id}, size: len(first.data), left: q.memory.Len(), oldest: q.oldestInMemory(),
+	})
+	q.memory.Clear()
+	q.bytes = 0
+	return nil
+}
+
+func (q *queue) close() {
+	for _, r := range q.runs {
+		q.files.release(r.region)
+	}
+}
+
+// run is a sorted region. Its reader stands before the data of head.
+type run struct {
+	region
+	reader *bufio.Reader
+	head   entry
+	size   int // of the head's data
+	left   int // entries
+	oldest int64
+	buf    [headLen + checksumLen]byte
+}
+
+const headLen = 8 + 8 + 16 + 4
+
+func appendHead(b []byte, e entry) []byte {
+	for _, n := range [...]uint64{uint64(e.Ms), uint64(e.Offset), e.id.Hi, e.id.Lo} {
+		b = binary.BigEndian.AppendUint64(b, n)
+	}
+	return binary.BigEndian.AppendUint32(b, uint32(len(e.data)))
+}
+
+func (r *run) readHead() error {
+	b, err := readChecked(r.reader, r.buf[:])
+	if err != nil {
+		return err
+	}
+	number := binary.BigEndian.Uint64
+	r.head = entry{Rank: header.Rank{Ms: int64(number(b)), Offset: int64(number(b[8:]))}, id: id{Hi: number(b[16:]), Lo: number(b[24:])}}
+	r.size = int(binary.BigEndian.Uint32(b[32:]))
+	return nil
+}
+
+// runs is a heap by the rank of their heads.
+type runs []*run
+
+func (h *runs) Len() int           { return len(*h) }
+func (h *runs) Less(i, j int) bool { return (*h)[i].head.Less((*h)[j].head.Rank) }
+func (h *runs) Swap(i, j int)      { (*h)[i], (*h)[j] = (*h)[j], (*h)[i] }
+func (h *runs) Push(r any)         { *h = append(*h, r.(*run)) }
+
+func (h *runs) Pop() any {
+	last := len(*h) - 1
+	r := (*h)[last]
+	(*h)[last], *h = nil, (*h)[:last]
+	return r
+}
