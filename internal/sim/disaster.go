@@ -78,7 +78,7 @@ func (w *world) rewind(p *point.Point) {
 		maps.DeleteFunc(log.markers, func(offset int64, _ marker) bool { return offset >= log.end })
 		ends[history.Partition{Topic: id.Topic, ID: id.Partition}] = log.end
 	}
-	w.load.History.Rewind(ends)
+	w.load.Rewind(ends)
 }
 
 // restoreFrom fills the empty disk. The power may fail during an attempt, and after the last.

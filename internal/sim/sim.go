@@ -214,6 +214,7 @@ func (w *world) clientOptions() workload.Options {
 	o := workload.Options{
 		Clients: w.plan.Clients, Connect: []kgo.Opt{kgo.Dialer(w.clientDialer()), kgo.SeedBrokers(seeds...), kgo.WithHooks(w)}, Brokers: w.brokers,
 		Pace: w.plan.Pace, Seed: w.plan.Seed, Log: logWriter{w, "client"}, Verbose: w.Verbose, Created: w.metadata.created,
+		WrongClocks: w.plan.HasWrongClocks(),
 	}
 	if w.bucket != nil {
 		o.Tiered = w.plan.Bucket.Tiered

@@ -46,6 +46,7 @@ type driver struct {
 	profile       plan.Profile
 	bucket        bool
 	balance       bool
+	delays        bool
 	noLulls       bool
 	mutants       bool
 	txnMutants    bool
@@ -63,6 +64,7 @@ func main() {
 	flag.StringVar(&d.plans, "plans", "", "run the plan files that match this pattern, before the seeds")
 	flag.BoolVar(&d.bucket, "bucket", false, "add a bucket with its faults to the plan of each seed")
 	flag.BoolVar(&d.balance, "balance", false, "turn the balancer on in the plan of each seed, not in one of three")
+	flag.BoolVar(&d.delays, "delays", false, "add delayed records to the plan of each seed, not to one of four")
 	flag.BoolVar(&d.noLulls, "no-lulls", false, "skip the seeds whose plan has a lull")
 	flag.StringVar(&d.mutant, "mutant", "", "enable this mutant")
 	flag.BoolVar(&d.mutants, "mutants", false, "search a failing seed for each mutant, or for that of -mutant")
@@ -175,11 +177,14 @@ func (d *driver) draw(seed uint64) plan.Plan {
 	switch {
 	case d.bucket || strings.HasPrefix(d.mutant, "bucket-"):
 		p.DrawBucket()
-	case d.mutant == "" || d.profile != "":
+	case d.mutant == "" && !d.delays || d.profile != "":
 		p.DrawProfile(cmp.Or(d.profile, plan.ProfileOf(seed)))
 	}
 	if d.balance || d.mutant == "" && plan.Balances(seed) {
 		p.DrawBalance()
+	}
+	if d.delays || strings.HasPrefix(d.mutant, "delay-") || d.mutant == "" && p.Profile == "" && plan.Delays(seed) {
+		p.DrawDelays()
 	}
 	return p
 }

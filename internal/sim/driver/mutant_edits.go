@@ -13,6 +13,7 @@ var mutantEdits = []edit{
 		file: "config/dynamic.go", find: `next.inherit(b)`,
 		with: `if len(conflicts) > 0 && mutant.Is("wrong-config-drops-all") { next, _ = b.validTogether(DynamicValues{}) }; @`,
 	},
+	{file: "delay/leader.go", find: `l.backlog.seen >= end`, with: `@ || mutant.Is("delay-passes-open-transactions")`},
 	{file: "broker/wall_clock.go", find: `if n.outdated()`, with: `@ && !mutant.Is("outdated-configs-delete")`},
 	{
 		file: "broker/wall_clock.go", find: `nowMs = n.wall.Expiry()`,

@@ -39,6 +39,9 @@ func (c *client) createTopics(ctx context.Context) error {
 	if err := c.prepareConfigurer(ctx); err != nil {
 		return err
 	}
+	if err := c.createDelayTopics(ctx); err != nil {
+		return err
+	}
 	for _, t := range []struct {
 		name       string
 		partitions int32
@@ -138,6 +141,9 @@ func (c *client) checkTopics(ctx context.Context) error {
 // moves replicas between log dirs.
 func (c *client) move(ctx context.Context) error {
 	topics := []string{Topic, Topic, Topic, churnTopic, CompactedTopic, "__consumer_offsets", "__transaction_state"}
+	if slices.Contains(c.options.Clients, Delayer) {
+		topics = append(topics, DelayTopic, DelayTopic, dueTopic)
+	}
 	if len(c.options.Tiered) > 0 {
 		topics = append(topics, "__ottla_tier", ErasedTopic)
 	}

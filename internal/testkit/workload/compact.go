@@ -86,11 +86,14 @@ func (c *client) checkTable(ctx context.Context) error {
 	return err
 }
 
-// checkTables runs the last checkTable of the compactor, if there is one.
-func (w *Workload) checkTables(ctx context.Context) (errs error) {
+// checkOwn runs the last checks of the compactor and the Delayer, if there are any.
+func (w *Workload) checkOwn(ctx context.Context) (errs error) {
 	for _, c := range w.clients {
 		if c.table.last > 0 {
 			errs = errors.Join(errs, c.retry(ctx, (*client).checkTable))
+		}
+		if len(c.delays.sent) > 0 {
+			errs = errors.Join(errs, c.retry(ctx, (*client).checkDelays))
 		}
 	}
 	return errs

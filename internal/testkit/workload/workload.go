@@ -3,7 +3,7 @@
 // it.
 //
 // A test calls Start, injects its faults, heals them, and calls AwaitProgress and
-// Finish. The kinds of clients are in produce.go, consume.go, compact.go, admin.go and bucket.go.
+// Finish. The kinds of clients are in produce.go, consume.go, compact.go, admin.go, delay.go and bucket.go.
 package workload
 
 import (
@@ -61,6 +61,7 @@ var kinds = map[string]func(*client, context.Context) error{
 	"eraser":          (*client).erase,
 	"tierer":          (*client).switchTiering,
 	Configurer:        (*client).configure,
+	Delayer:           (*client).sendDelayed,
 	durabilityChanger: (*client).changeDurability,
 }
 
@@ -70,9 +71,9 @@ const (
 )
 
 // Kinds returns the names of all kinds of clients, but for those that let nodes lose
-// committed records, the Configurer, and those for a cluster with a bucket.
+// committed records, the Configurer, the Delayer, and those for a cluster with a bucket.
 func Kinds() []string {
-	special := []string{uncleanProducer, durabilityChanger, Configurer, "rereader", "eraser", "tierer"}
+	special := []string{uncleanProducer, durabilityChanger, Configurer, Delayer, "rereader", "eraser", "tierer"}
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(kinds)), func(kind string) bool { return slices.Contains(special, kind) })
 }
 
@@ -107,6 +108,8 @@ type Options struct {
 	Tiered []string
 	// NoShareGroups is for a cluster that has none, as one of Kafka 3.9.
 	NoShareGroups bool
+	// WrongClocks is set if the nodes may be wrong about the time.
+	WrongClocks bool
 	// Pace is the mean pause between two operations of a client.
 	Pace time.Duration
 	Seed uint64
@@ -193,7 +196,7 @@ func (w *Workload) Finish(ctx context.Context) error {
 	w.Stop()
 	last := w.newClient("final", len(w.clients))
 	w.History.Calm(transactionTimeout + 10*time.Second)
-	return errors.Join(last.retry(ctx, (*client).awaitStable), last.retry(ctx, (*client).checkLogs), last.retry(ctx, (*client).checkTopics), w.checkTables(ctx))
+	return errors.Join(last.retry(ctx, (*client).awaitStable), last.retry(ctx, (*client).checkLogs), last.retry(ctx, (*client).checkTopics), w.checkOwn(ctx))
 }
 
 // client is the state of one client over all its lives.
@@ -206,6 +209,7 @@ type client struct {
 	successes  atomic.Int64
 	topics     []topic // what an admin has done
 	table      table   // what a compactor has done
+	delays     delays
 }
 
 func (w *Workload) newClient(kind string, i int) *client {
