@@ -145,15 +145,15 @@ func addBucket(ctx context.Context, cl *kgo.Client, topics []Topic) {
 
 // isEvicted tells whether an offset is only in remote storage, or may be. A leader answers a
 // fetch there without records until it has downloaded them.
-func isEvicted(ctx context.Context, cl *kgo.Client, p Partition, offset int64) bool {
+func isEvicted(ctx context.Context, leader kmsg.Requestor, p Partition, offset int64) bool {
 	const earliestLocal, since = -4, 8 // KIP-405
 	req, asked := kmsg.NewPtrListOffsetsRequest(), kmsg.NewListOffsetsRequestTopicPartition()
 	asked.Partition, asked.Timestamp = p.Number, earliestLocal
 	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: p.Topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{asked}}}
-	resp, err := req.RequestWith(ctx, cl)
+	resp, err := req.RequestWith(ctx, leader)
 	if err != nil || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 		return true
 	}
 	got := resp.Topics[0].Partitions[0]
-	return resp.Version >= since && (kerr.IsRetriable(kerr.ErrorForCode(got.ErrorCode)) || offset < got.Offset)
+	return resp.Version >= since && (got.ErrorCode != 0 || offset < got.Offset)
 }

@@ -83,6 +83,8 @@ type scan struct {
 	logStart   int64
 	start, end int64 // what pages may show
 	cursor     int64
+	// highWatermark is that of the last fetch.
+	highWatermark int64
 	// Everything between cursor and reached is read. Nothing else is nearer than unread.
 	reached int64
 	unread  rank

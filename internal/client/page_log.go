@@ -84,6 +84,9 @@ type topicLog struct {
 	topic   string
 	id      [16]byte
 	leaders map[int32]int32
+	// committed leaves out the records of aborted transactions.
+	committed  bool
+	fetchBytes int
 	// served has the number of the last fetch that moved a partition on, or began with it.
 	served   map[int32]int
 	fetches  int
@@ -101,6 +104,14 @@ const (
 	fetchRetryPause   = 250 * time.Millisecond
 )
 
+func newTopicLog(cl *kgo.Client, topic string, id [16]byte) *topicLog {
+	return &topicLog{client: cl, topic: topic, id: id, fetchBytes: pageFetchBytes, leaders: map[int32]int32{}, served: map[int32]int{}}
+}
+
+func (l *topicLog) leader(partition int32) *kgo.Broker {
+	return l.client.Broker(int(l.leaders[partition]))
+}
+
 // openTopicLog returns a scan for each partition, with its cursor at the start of span.
 func openTopicLog(ctx context.Context, cl *kgo.Client, topic string, partitions []int32, span Span) (*topicLog, []*scan, error) {
 	topics, err := FindTopics(ctx, cl, []string{topic}, false)
@@ -115,7 +126,7 @@ func openTopicLog(ctx context.Context, cl *kgo.Client, topic string, partitions 
 	if len(partitions) == 0 {
 		partitions = slices.Collect(maps.Keys(t.Partitions))
 	}
-	log := &topicLog{client: cl, topic: topic, id: t.ID, leaders: map[int32]int32{}, served: map[int32]int{}}
+	log := newTopicLog(cl, topic, t.ID)
 	var scans []*scan
 	for _, number := range slices.Compact(slices.Sorted(slices.Values(partitions))) {
 		b := bounds[Partition{topic, number}]
@@ -132,14 +143,18 @@ func openTopicLog(ctx context.Context, cl *kgo.Client, topic string, partitions 
 	return log, scans, nil
 }
 
-// fetch asks the leader of the partition that has waited longest. After a failure that may pass, it
-// looks for new leaders and returns nothing.
-func (l *topicLog) fetch(ctx context.Context, scans []*scan) ([]chunk, error) {
+// fetchOnce asks the leader of the partition that has waited longest.
+func (l *topicLog) fetchOnce(ctx context.Context, scans []*scan) ([]chunk, error) {
 	scans = slices.SortedStableFunc(slices.Values(scans), func(a, b *scan) int { return cmp.Compare(l.served[a.partition], l.served[b.partition]) })
 	leader := l.leaders[scans[0].partition]
 	l.fetches, l.decompressed = l.fetches+1, 0
 	l.served[scans[0].partition] = l.fetches
-	chunks, err := l.fetchFrom(ctx, leader, slices.DeleteFunc(scans, func(s *scan) bool { return l.leaders[s.partition] != leader }))
+	return l.fetchFrom(ctx, leader, slices.DeleteFunc(scans, func(s *scan) bool { return l.leaders[s.partition] != leader }))
+}
+
+// fetch is fetchOnce. After a failure that may pass, it looks for new leaders and returns nothing.
+func (l *topicLog) fetch(ctx context.Context, scans []*scan) ([]chunk, error) {
+	chunks, err := l.fetchOnce(ctx, scans)
 	if refusal, ok := errors.AsType[*kerr.Error](err); err == nil || ok && !refusal.Retriable || l.failures == maxFetchFailures {
 		return chunks, err
 	}
@@ -159,8 +174,9 @@ func (l *topicLog) fetch(ctx context.Context, scans []*scan) ([]chunk, error) {
 
 func (l *topicLog) fetchFrom(ctx context.Context, leader int32, scans []*scan) (chunks []chunk, _ error) {
 	req, asked := kmsg.NewPtrFetchRequest(), map[int32]*scan{}
-	req.MinBytes, req.MaxBytes, req.MaxWaitMillis = 1, pageFetchBytes, int32(FetchWait.Milliseconds())
-	share := int32(max(pageFetchBytes/len(scans), minPartitionBytes))
+	req.MinBytes, req.MaxBytes, req.MaxWaitMillis = 1, int32(l.fetchBytes), int32(FetchWait.Milliseconds())
+	req.IsolationLevel = l.isolation()
+	share := int32(max(l.fetchBytes/len(scans), minPartitionBytes))
 	for _, s := range scans {
 		protocol.AddToFetch(req, protocol.FetchFrom{Topic: l.topic, TopicID: l.id, Partition: s.partition, LeaderEpoch: -1, Offset: s.next, MaxBytes: share})
 		asked[s.partition] = s
@@ -188,9 +204,20 @@ func (l *topicLog) fetchFrom(ctx context.Context, leader int32, scans []*scan) (
 	return chunks, kerr.ErrorForCode(resp.ErrorCode)
 }
 
+func (l *topicLog) isolation() int8 {
+	if l.committed {
+		return 1
+	}
+	return 0
+}
+
 func (l *topicLog) chunkOf(ctx context.Context, s *scan, p *kmsg.FetchResponseTopicPartition, empty bool) (chunk, error) {
 	const earliest = -2
 	opts := kgo.ProcessFetchPartitionOpts{KeepControlRecords: true, Offset: s.next, Topic: l.topic, Partition: s.partition}
+	readable := p.HighWatermark
+	if s.highWatermark = p.HighWatermark; l.committed {
+		opts.IsolationLevel, readable = kgo.ReadCommitted(), p.LastStableOffset
+	}
 	got, after := kgo.ProcessFetchPartition(opts, p, l, nil)
 	switch {
 	case errors.Is(got.Err, errFetchFull):
@@ -199,7 +226,7 @@ func (l *topicLog) chunkOf(ctx context.Context, s *scan, p *kmsg.FetchResponseTo
 		if start, err := l.firstSince(ctx, map[int32]int64{s.partition: earliest}); err == nil && start[0].offset > s.next {
 			return chunk{s, nil, start[0].offset}, nil
 		}
-	case got.Err == nil && empty && p.HighWatermark >= s.until && !isEvicted(ctx, l.client, Partition{l.topic, s.partition}, s.next):
+	case got.Err == nil && empty && readable >= s.until && !isEvicted(ctx, l.leader(s.partition), Partition{l.topic, s.partition}, s.next):
 		after = s.until // compaction has left nothing
 	}
 	return chunk{s, got.Records, after}, got.Err

@@ -1,0 +1,174 @@
+package client_test
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/broker"
+	"ottla/internal/client"
+	"ottla/internal/config"
+	"ottla/internal/objstore"
+	"ottla/internal/testkit/memnet"
+	"ottla/internal/vfs"
+)
+
+// rig is a cluster in a bubble. Node 1 runs on the host n1.
+type rig struct {
+	*testing.T
+	net    *memnet.Network
+	hosts  map[int32]*memnet.Host
+	bucket *objstore.Faulty
+	client.Cluster
+	kafka *kgo.Client // it writes to the partition that a record names
+	admin *kadm.Client
+}
+
+const patience = 20 * time.Second
+
+func onNodes(t *testing.T, nodes int32, test func(r *rig), set ...string) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r := &rig{T: t, net: memnet.New(), hosts: map[int32]*memnet.Host{}, bucket: objstore.NewFaulty(objstore.NewMem(), nil)}
+		var voters []string
+		for id := int32(1); id <= nodes; id++ {
+			r.hosts[id], voters = r.net.Host(fmt.Sprint("n", id)), append(voters, fmt.Sprintf("%d@n%[1]d:9093", id))
+		}
+		var starts sync.WaitGroup
+		for id := range r.hosts {
+			starts.Go(func() { r.start(id, append([]string{"controller.quorum.voters=" + strings.Join(voters, ",")}, set...)) })
+		}
+		if starts.Wait(); t.Failed() {
+			return
+		}
+		r.Options = []kgo.Opt{kgo.SeedBrokers("n1:9092"), kgo.Dialer(r.net.Host("outside").Dial), kgo.DisableClientMetrics(), kgo.MetadataMinAge(50 * time.Millisecond)}
+		r.kafka = r.connect(kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0), kgo.ProducerBatchMaxBytes(4<<20))
+		r.admin = kadm.NewClient(r.kafka)
+		time.Sleep(time.Second) // until the nodes know of each other
+		test(r)
+	})
+}
+
+func (r *rig) start(id int32, set []string) {
+	flags := map[string]string{
+		"node.id": fmt.Sprint(id), "log.dirs": "/data", "listeners": "PLAINTEXT://:9092,CONTROLLER://:9093", "ottla.http.listener": "none",
+		"ottla.disk.reserve.bytes": "0", "ottla.durability": "page-cache", "default.replication.factor": fmt.Sprint(len(r.hosts)),
+		"offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1", "share.coordinator.state.topic.num.partitions": "1",
+		"log.retention.check.interval.ms": "1000", "log.initial.task.delay.ms": "1000", "log.cleaner.backoff.ms": "1000",
+	}
+	for _, setting := range set {
+		name, value, _ := strings.Cut(setting, "=")
+		flags[name] = value
+	}
+	cfg, err := config.Load(config.Sources{Flags: flags})
+	if err != nil {
+		r.Error(err)
+		return
+	}
+	host, began := r.hosts[id], time.Now()
+	env := broker.Env{
+		Now: time.Now, Elapsed: func() time.Duration { return time.Since(began) }, FS: vfs.NewMem(), Seed: uint64(id), Log: slog.New(slog.DiscardHandler),
+		Listen: host.Listen, Dial: host.Dial, Resolve: host.Resolve, Hostname: host.Hostname,
+	}
+	if flags["ottla.bucket.url"] != "" {
+		env.Bucket = r.bucket
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
+	defer cancel()
+	node, err := broker.Start(ctx, cfg, env)
+	if err != nil {
+		r.Error(err)
+		return
+	}
+	r.Cleanup(func() { node.Close() })
+}
+
+func (r *rig) check(_ any, err error) {
+	if r.Helper(); err != nil {
+		r.Fatal(err)
+	}
+}
+
+func (r *rig) connect(opts ...kgo.Opt) *kgo.Client {
+	cl, err := r.Connect(r.Context(), opts...)
+	r.check(nil, err)
+	r.Cleanup(cl.Close)
+	return cl
+}
+
+func (r *rig) await(what string, holds func() bool) {
+	r.Helper()
+	for end := time.Now().Add(2 * time.Minute); !holds(); time.Sleep(200 * time.Millisecond) {
+		if time.Now().After(end) {
+			r.Fatal("waited in vain for ", what)
+		}
+	}
+}
+
+func (r *rig) create(topic string, partitions int32, configs ...string) {
+	r.Helper()
+	set := map[string]*string{}
+	for _, c := range configs {
+		name, value, _ := strings.Cut(c, "=")
+		set[name] = &value
+	}
+	r.check(r.admin.CreateTopic(r.Context(), partitions, -1, set, topic))
+	synctest.Wait()
+}
+
+func (r *rig) recreate(topic string, partitions int32, configs ...string) {
+	r.Helper()
+	r.check(r.admin.DeleteTopic(r.Context(), topic))
+	r.kafka.PurgeTopicsFromClient(topic)
+	time.Sleep(time.Second)
+	r.create(topic, partitions, configs...)
+}
+
+// write takes records as "key=value", and tombstones as "key". Each is a batch, and later than the one before.
+func (r *rig) write(cl *kgo.Client, topic string, partition int32, records ...string) {
+	r.Helper()
+	for _, text := range records {
+		key, value, hasValue := strings.Cut(text, "=")
+		record := &kgo.Record{Topic: topic, Partition: partition, Key: []byte(key)}
+		if hasValue {
+			record.Value = []byte(value)
+		}
+		r.check(nil, cl.ProduceSync(r.Context(), record).FirstErr())
+		time.Sleep(time.Millisecond)
+	}
+}
+
+// fillers returns records with keys of their own.
+func fillers(prefix string, n int) (records []string) {
+	for i := range n {
+		records = append(records, fmt.Sprintf("%s%d=%-100d", prefix, i, i))
+	}
+	return records
+}
+
+// committed returns what a consumer with read_committed gets, by partition and offset.
+func (r *rig) committed(topic string) (records []*kgo.Record) {
+	r.Helper()
+	synctest.Wait() // for the markers
+	cl, err := r.Connect(r.Context(), kgo.KeepControlRecords(), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(client.FetchWait))
+	r.check(nil, err)
+	defer cl.Close()
+	plan, err := client.PlanRead(r.Context(), cl, client.Selection{Topics: []string{topic}, Span: client.Span{From: client.AtStart, Until: client.AtEnd}, Committed: true})
+	r.check(nil, err)
+	reader := client.Reader{Client: cl, Left: plan, Each: func(record *kgo.Record, _ int32) error {
+		records = append(records, record)
+		return nil
+	}}
+	r.check(nil, reader.Run(r.Context()))
+	slices.SortStableFunc(records, func(a, b *kgo.Record) int { return int(a.Partition - b.Partition) })
+	return records
+}
