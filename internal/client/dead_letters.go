@@ -1,0 +1,104 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/textfile"
+)
+
+// The headers of a dead letter (KIP-1191).
+const (
+	letterPrefix     = "__dlq."
+	LetterTopic      = letterPrefix + "errors.topic"
+	LetterPartition  = letterPrefix + "errors.partition"
+	LetterOffset     = letterPrefix + "errors.offset"
+	LetterGroup      = letterPrefix + "errors.group"
+	LetterDeliveries = letterPrefix + "errors.delivery.count"
+	LetterCause      = letterPrefix + "errors.message"
+)
+
+// IsLetterOf reports whether a record is a dead letter of a group. The last header of a name
+// counts: the failed record may have been a letter itself.
+func IsLetterOf(r *kgo.Record, group string) bool {
+	return group != "" && string(lastHeader(r, LetterGroup)) == group
+}
+
+// LetterID is the place of a letter in its dead-letter topic.
+type LetterID struct {
+	Partition int32
+	Offset    int64
+}
+
+func (id LetterID) String() string { return fmt.Sprintf("%d:%d", id.Partition, id.Offset) }
+
+// ParseLetterIDs reads texts such as "0:12". The result is sorted, and has none twice.
+func ParseLetterIDs(texts []string) (ids []LetterID, _ error) {
+	for _, text := range texts {
+		left, right, _ := strings.Cut(strings.TrimSpace(text), ":")
+		partition, badPartition := strconv.ParseUint(left, 10, 31)
+		offset, badOffset := strconv.ParseUint(right, 10, 63)
+		if badPartition != nil || badOffset != nil {
+			return nil, &InputError{fmt.Errorf("%.40q is not PARTITION:OFFSET of a dead letter", text)}
+		}
+		ids = append(ids, LetterID{int32(partition), int64(offset)})
+	}
+	slices.SortFunc(ids, func(a, b LetterID) int {
+		return cmp.Or(cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.Offset, b.Offset))
+	})
+	return slices.Compact(ids), nil
+}
+
+// DeadLetters is a group's dead-letter topic, and what was redriven of it.
+type DeadLetters struct {
+	Group, Topic, TopicID string
+	progress              map[int32]*progress // lacks the partitions for which none is stored
+}
+
+// FindDeadLetters changes nothing.
+func FindDeadLetters(ctx context.Context, cl *kgo.Client, group string) (*DeadLetters, error) {
+	topic, err := deadLetterTopic(ctx, cl, group)
+	if err != nil {
+		return nil, err
+	}
+	t, err := topicMetadata(ctx, cl, topic)
+	if err != nil {
+		return nil, err
+	}
+	d := &DeadLetters{Group: group, Topic: topic, TopicID: formatID(t.TopicID)}
+	return d, d.loadProgress(ctx, cl, len(t.Partitions), false)
+}
+
+// Done reports whether a redrive has copied or skipped a letter.
+func (d *DeadLetters) Done(id LetterID) bool {
+	p := d.progress[id.Partition]
+	return p != nil && p.has(id.Offset)
+}
+
+// HasProgress is false before the first redrive, and when the progress has expired or was deleted.
+func (d *DeadLetters) HasProgress() bool { return len(d.progress) > 0 }
+
+func deadLetterTopic(ctx context.Context, cl *kgo.Client, group string) (string, error) {
+	const key = "errors.deadletterqueue.topic.name"
+	topic, err := configValue(ctx, cl, kmsg.ConfigResourceTypeGroupConfig, group, key)
+	if err != nil || topic != "" {
+		return topic, mayPass(err)
+	}
+	names := GroupNames(ctx, cl)()
+	if near := textfile.Nearest(group, names); near != "" && !slices.Contains(names, group) {
+		return "", fmt.Errorf("there is no group %s; did you mean %s?", group, near)
+	}
+	return "", fmt.Errorf("group %s has no dead-letter topic: check its name, and its config %s", group, key)
+}
+
+func configValue(ctx context.Context, cl *kgo.Client, kind kmsg.ConfigResourceType, name, key string) (string, error) {
+	values, err := configValues(ctx, cl, kind, []string{name}, key)
+	return strings.TrimSpace(values[name][key]), err
+}

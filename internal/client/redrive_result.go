@@ -1,0 +1,138 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// RedriveResult is the plan of a redrive, or what it has committed.
+type RedriveResult struct {
+	Group    string `json:"group"`
+	Topic    string `json:"dead_letter_topic"`
+	Executed bool   `json:"executed"`
+	Letters  int64  `json:"letters"` // that are copied
+	// Earlier counts the letters that were read, and that an earlier redrive has done.
+	Earlier int64 `json:"done_earlier"`
+	// Others counts the records that were read, and that are no letters of the group.
+	Others int64 `json:"other_records"`
+	// Missing counts the letters whose record cannot be had.
+	Missing      int64  `json:"missing"`
+	FirstMissing string `json:"first_missing,omitempty"`
+	// Doubt says why letters of the plan may have been copied before.
+	Doubt    string          `json:"doubt,omitempty"`
+	Routes   []*RedriveRoute `json:"routes"`
+	Causes   []*RedriveCause `json:"causes"`
+	Warnings []string        `json:"warnings"`
+}
+
+// RedriveRoute counts the letters that failed in one topic.
+type RedriveRoute struct {
+	Source  string `json:"source"`
+	Target  string `json:"target"`
+	Letters int64  `json:"letters"`
+	// Groups are the other groups with offsets in Target, as far as the caller may see them. Only a plan has them.
+	Groups []string `json:"other_groups,omitempty"`
+}
+
+// RedriveCause counts the letters with one text in LetterCause.
+type RedriveCause struct {
+	Cause   string `json:"cause"`
+	Letters int64  `json:"letters"`
+}
+
+type letterKind struct{ source, target, cause string }
+
+const (
+	maxKinds      = 100 // of sources, and of causes
+	otherKinds    = "(others)"
+	maxCauseBytes = 200
+)
+
+func causeOf(letter *kgo.Record) string {
+	text := lastHeader(letter, LetterCause)
+	return string(text[:min(len(text), maxCauseBytes)])
+}
+
+func (r *RedriveResult) count(k letterKind) {
+	r.Letters++
+	route := func(x *RedriveRoute) bool { return x.Source == k.source }
+	if len(r.Routes) >= maxKinds && !slices.ContainsFunc(r.Routes, route) {
+		k.source, k.target = otherKinds, otherKinds
+	}
+	if !slices.ContainsFunc(r.Routes, route) {
+		r.Routes = append(r.Routes, &RedriveRoute{Source: k.source, Target: k.target})
+	}
+	r.Routes[slices.IndexFunc(r.Routes, route)].Letters++
+	cause := func(x *RedriveCause) bool { return x.Cause == k.cause }
+	if len(r.Causes) >= maxKinds && !slices.ContainsFunc(r.Causes, cause) {
+		k.cause = otherKinds
+	}
+	if !slices.ContainsFunc(r.Causes, cause) {
+		r.Causes = append(r.Causes, &RedriveCause{Cause: k.cause})
+	}
+	r.Causes[slices.IndexFunc(r.Causes, cause)].Letters++
+}
+
+// Summary has the numbers in one sentence.
+func (r *RedriveResult) Summary() string {
+	parts := []string{fmt.Sprintf("letters of group %s in %s: %d to copy", r.Group, r.Topic, r.Letters)}
+	missing := "without their record"
+	if r.Executed {
+		parts[0], missing = fmt.Sprintf("letters of group %s in %s: %d copied", r.Group, r.Topic, r.Letters), "skipped without their record"
+	}
+	if r.Missing > 0 {
+		parts = append(parts, fmt.Sprintf("%d %s", r.Missing, missing))
+	}
+	if r.Earlier > 0 {
+		parts = append(parts, fmt.Sprintf("%d left out because they were redriven before", r.Earlier))
+	}
+	text := strings.Join(parts, ", ")
+	if r.Others > 0 {
+		text += fmt.Sprintf("; records of other groups: %d", r.Others)
+	}
+	return text
+}
+
+func (r *redrive) warn(format string, args ...any) {
+	r.result.Warnings = append(r.result.Warnings, fmt.Sprintf(format, args...))
+}
+
+// describeReaders adds to a plan who will see the copies.
+func (r *redrive) describeReaders(ctx context.Context) {
+	if r.Execute || r.result.Letters == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
+	defer cancel()
+	const isolationKey = "share.isolation.level"
+	if level, err := configValue(ctx, r.client, kmsg.ConfigResourceTypeGroupConfig, r.Group, isolationKey); err == nil && level != ReadCommitted {
+		r.warn("group %s does not have %s=%s, so it may get a letter twice if a redrive fails halfway", r.Group, isolationKey, ReadCommitted)
+	}
+	s, err := Summarize(ctx, r.client)
+	if err = cmp.Or(err, ctx.Err()); err != nil {
+		r.warn("the other groups of the targets are not known: %s", Explain(err))
+		return
+	}
+	for _, target := range slices.Sorted(maps.Keys(r.targets)) {
+		readers := slices.DeleteFunc(slices.Sorted(maps.Keys(s.Groups)), func(name string) bool {
+			_, reads := s.Groups[name].TopicLags[target]
+			return !reads
+		})
+		if !slices.Contains(readers, r.Group) {
+			r.warn("group %s has no offsets in %s, so it may not get the copies", r.Group, target)
+		}
+		readers = slices.DeleteFunc(readers, func(name string) bool { return name == r.Group })
+		for _, route := range r.result.Routes {
+			if route.Target == target {
+				route.Groups = readers
+			}
+		}
+	}
+}
