@@ -5,7 +5,7 @@
 // Every command follows these rules:
 //
 //   - The exit code is 0 on success, 1 on failure (even of one item among many), and 2
-//     on a usage or configuration error.
+//     on a usage or configuration error. get has 3 for a key without a value.
 //   - --format json and yaml print exactly one object to standard output, even for an
 //     empty result or an error. All other output goes to standard error.
 //   - Flags follow kcat where it has one (-b -t -o -e -c -f -J -K -D -Z -X), and use
@@ -37,6 +37,8 @@ const (
 	ExitOK     = 0
 	ExitFailed = 1 // the command or one of its items failed
 	ExitUsage  = 2 // usage or configuration error; nothing was done
+	// ExitNotFound is only for get: a complete search has found no value.
+	ExitNotFound = 3
 )
 
 // Streams holds a command's I/O and environment. Tests pass buffers.
@@ -118,7 +120,7 @@ ottla consume greetings`),
 	})
 	a.Root.PersistentFlags().StringVar(&a.format, "format", "text", "output format: text, json or yaml")
 	a.Root.PersistentPreRunE = func(*cobra.Command, []string) error { return a.checkFormat() }
-	a.Root.AddCommand(a.topic(), a.group(), a.txn(), a.produce(), a.consume(), a.copy(), a.bench(), a.cluster(), a.quorum(), a.quota(), a.clients(), a.config(), a.acl(), a.user(), a.token(), a.doctor(), a.profile(), a.version())
+	a.Root.AddCommand(a.topic(), a.group(), a.txn(), a.produce(), a.consume(), a.get(), a.copy(), a.bench(), a.cluster(), a.quorum(), a.quota(), a.clients(), a.config(), a.acl(), a.user(), a.token(), a.doctor(), a.profile(), a.version())
 	a.Root.AddCommand(a.schema(), a.broker(), a.debug(), a.delay(), a.migrate(), a.apply(), a.export())
 	return a
 }
@@ -148,8 +150,11 @@ func (a *App) Execute(ctx context.Context, args []string) int {
 		err = usage(err)
 	}
 	a.report(cmd, suggest(cmd, err))
-	if isUsage(err) {
+	switch {
+	case isUsage(err):
 		return ExitUsage
+	case errors.Is(err, client.ErrNoValue):
+		return ExitNotFound
 	}
 	return ExitFailed
 }

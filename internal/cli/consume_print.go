@@ -2,6 +2,7 @@ package cli
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"fmt"
 
@@ -17,8 +18,10 @@ type reading struct {
 	print formatter // nil: envelopes
 	// decode changes a record before it is printed; it may be nil.
 	decode func(*kgo.Record) error
-	out    *bufio.Writer
-	buf    []byte
+	// moreFields is JSON that ends each envelope.
+	moreFields string
+	out        *bufio.Writer
+	buf        []byte
 }
 
 func (a *App) newReading(ctx context.Context, f *consumeFlags, format formatter) *reading {
@@ -46,6 +49,9 @@ func (r *reading) one(rec *kgo.Record, broker int32) error {
 	}
 	if r.print == nil {
 		r.buf = client.AppendEnvelope(r.buf[:0], rec, broker)
+		if r.moreFields != "" {
+			r.buf = append(bytes.TrimSuffix(r.buf, []byte("}\n")), r.moreFields+"}\n"...)
+		}
 		if r.app.format == "yaml" {
 			doc, err := toYAML(r.buf)
 			if err != nil {

@@ -8,7 +8,7 @@ import (
 func (a *App) group() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "group",
-		Short: "List, describe and delete groups, show their lag, reset their offsets",
+		Short: "List, describe and delete groups, show their lag, reset their offsets, redrive their dead letters",
 		Args:  usageArgs(cobra.NoArgs),
 		RunE:  needCommand,
 		Example: example(`
@@ -17,6 +17,6 @@ ottla group lag billing
 ottla group reset-offsets billing --topic orders --to-datetime 2026-01-31T12:00:00Z`),
 	}
 	l := a.linkFlags(cmd.PersistentFlags())
-	cmd.AddCommand(a.groupList(l), a.groupDescribe(l), a.groupLag(l), a.groupConfig(l), a.groupResetOffsets(l), a.groupDelete(l), a.groupDeleteOffsets(l))
+	cmd.AddCommand(a.groupList(l), a.groupDescribe(l), a.groupLag(l), a.groupConfig(l), a.groupResetOffsets(l), a.groupDelete(l), a.groupDeleteOffsets(l), a.groupRedrive(l))
 	return cmd
 }

@@ -163,13 +163,20 @@ func (f *consumeFlags) decoder(ctx context.Context, format formatter) func(*kgo.
 	}
 }
 
-func (d *decoding) decode(ctx context.Context, r *kgo.Record) error {
+func (d *decoding) open(ctx context.Context) (*serde.Codec, error) {
 	if d.codec == nil {
 		registry, err := d.link.open(ctx)
 		if err != nil {
-			return err
+			return nil, err
 		}
 		d.codec = newCodec(registry, d.typed)
+	}
+	return d.codec, nil
+}
+
+func (d *decoding) decode(ctx context.Context, r *kgo.Record) error {
+	if _, err := d.open(ctx); err != nil {
+		return err
 	}
 	one := func(data *[]byte, undecoded *int, decode func(context.Context, *kgo.Record) (serde.Decoded, error)) error {
 		if *undecoded >= maxUndecoded && !d.always {
