@@ -45,12 +45,14 @@ func TestRights(t *testing.T) {
 	root.format("avro").await("POST /topics/secret"+withSchema, 200)
 	ann.expect("GET /topics", 200, "[]")
 	ann.expect("GET /topics/t/stream", 403, "40301")
+	ann.expect("GET /topics/t/value?key=k", 403, "40301")
 
 	u.check(admin.CreateACLs(t.Context(), right("192.0.2.1", kadm.OpWrite).Topics("t")))
 	u.check(admin.CreateACLs(t.Context(), right("*", kadm.OpWrite).Topics("other"))) // for a producer id
 	u.check(admin.CreateACLs(t.Context(), right("*", kadm.OpRead).Groups("g")))
 	u.check(admin.CreateACLs(t.Context(), read))
 	ann.await("GET /topics/t/records", 200, `"partition":0`, `"partition":1`)
+	ann.await("GET /topics/t/value?key=k", 404, "40420")
 	ann.expect(write, 403, "TOPIC_AUTHORIZATION_FAILED")
 	ann.expect("DELETE ~/topics/t", 403)
 	ann.expect("GET ~/consumer-groups/other/lags", 403)

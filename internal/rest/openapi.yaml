@@ -58,6 +58,37 @@ paths:
             "failure" has an Error and is the last.
           content: {text/event-stream: {}}
         default: {$ref: "#/components/responses/Error"}
+  /topics/{topic}/value:
+    parameters:
+      - $ref: "#/components/parameters/topic"
+    get:
+      operationId: getValue
+      summary: Find the newest committed record of a key
+      description: >-
+        There is no index: partitions are read backward. Error 40420 means that the newest record is a tombstone, or that a
+        complete search has found none. 42220 means that max_bytes did not suffice, and 50320 that a partition could not be read.
+      parameters:
+        - name: key
+          in: query
+          required: true
+          description: As a read with this key_format shows it. A string needs no quotes.
+          schema: {type: string}
+        - $ref: "#/components/parameters/key_format"
+        - $ref: "#/components/parameters/format"
+        - $ref: "#/components/parameters/partitions"
+        - name: partitioner
+          in: query
+          description: Searches only the partition that this client chooses by default. It needs the key_format string or binary, and excludes partition.
+          schema: {enum: [java, librdkafka]}
+        - name: max_bytes
+          in: query
+          description: Of the keys, values and headers that are searched.
+          schema: {type: integer, format: int64, minimum: 1, default: 268435456}
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/NewestRecord"}}}
+        default: {$ref: "#/components/responses/Error"}
   /brokers:
     get:
       operationId: listBrokersV2
@@ -739,6 +770,22 @@ components:
         headers: {type: array, items: {$ref: "#/components/schemas/Header"}}
         key_format: {$ref: "#/components/schemas/UsedFormat"}
         value_format: {$ref: "#/components/schemas/UsedFormat"}
+    NewestRecord:
+      allOf: [{$ref: "#/components/schemas/Record"}]
+      required: [others, open_transaction]
+      properties:
+        others:
+          description: The newest record of the key in each other partition. The timestamps have decided against them.
+          type: array
+          items:
+            type: object
+            required: [partition, offset, timestamp, tombstone]
+            properties:
+              partition: {$ref: "#/components/schemas/Index"}
+              offset: {$ref: "#/components/schemas/Count"}
+              timestamp: {type: integer, format: int64}
+              tombstone: {type: boolean}
+        open_transaction: {type: boolean, description: An open transaction has written the key.}
     Header:
       type: object
       additionalProperties: false

@@ -73,22 +73,30 @@ func (r *reading) begin(t topicMetadata, numbers []string, offset string) error 
 	if err != nil || from.Kind == client.Stored || from.N < 0 {
 		return badRequest.errorf("the offset %.40q is not one of earliest, latest, N, -N, +N and @TIME", offset)
 	}
-	var chosen []client.Partition
+	chosen, err := parsePartitions(t, numbers)
+	if err != nil {
+		return err
+	}
 	if r.topicID, r.all = formatTopicID(t), numbers == nil; r.all {
 		for _, p := range t.Partitions {
 			chosen = append(chosen, client.Partition{Topic: *t.Topic, Number: p.Partition})
 		}
 	}
+	return r.seek(chosen, from)
+}
+
+// parsePartitions reads the values of the parameter partition.
+func parsePartitions(t topicMetadata, numbers []string) (chosen []client.Partition, _ error) {
 	for _, list := range numbers {
 		for text := range strings.SplitSeq(list, ",") {
 			number, err := parsePartition(text)
 			if err = cmp.Or(err, checkPartition(t, number)); err != nil {
-				return err
+				return nil, err
 			}
 			chosen = append(chosen, client.Partition{Topic: *t.Topic, Number: number})
 		}
 	}
-	return r.seek(chosen, from)
+	return chosen, nil
 }
 
 func (r *reading) seek(chosen []client.Partition, from client.Position) error {

@@ -30,6 +30,7 @@ func routes() []route {
 		{get, openAPIPath, getOpenAPI},
 		{get, topic + "/records", readRecords},
 		{get, topic + "/stream", streamRecords},
+		{get, topic + "/value", getValue},
 
 		{get, "/brokers", listBrokersV2},
 		{get, "/topics", listTopicsV2},
