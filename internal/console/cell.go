@@ -17,9 +17,14 @@ type cell struct {
 	Number string
 	// Form is shown in place of the Text, and Button after it.
 	Form, Button *form
+	// Choice is shown in place of the Text.
+	Choice *choice
 	// value orders a column of numbers. What is no number comes first.
 	value float64
 }
+
+// choice is a checkbox of the form with this Ref.
+type choice struct{ Form, Name, Value string }
 
 var emptyCell = cell{Text: "-", Class: "faint", value: math.Inf(-1)}
 

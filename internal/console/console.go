@@ -90,6 +90,9 @@ type console struct {
 	snapshots snapshots
 	// readers has a slot for each search, download and live tail.
 	readers chan struct{}
+	// redriving has one slot. The second request of a double click would abort the transaction of
+	// the first, and readers without read_committed would get the copies of both.
+	redriving chan struct{}
 }
 
 const (
@@ -109,7 +112,7 @@ const (
 // New returns the handler of all paths below Path. The caller checks the Host
 // header.
 func New(o Options) http.Handler {
-	c := &console{Options: o, readers: make(chan struct{}, maxReaders)}
+	c := &console{Options: o, readers: make(chan struct{}, maxReaders), redriving: make(chan struct{}, 1)}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET "+Path+"static/{name...}", serveStatic)
 	for _, p := range pages {

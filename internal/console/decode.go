@@ -175,11 +175,8 @@ func (d decoder) standard(registry *sr.Client) *decoder {
 
 func (d *decoder) message(ctx context.Context, r *kgo.Record) *message {
 	m := &message{topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Time: r.Timestamp.UTC(), Headers: []header{}, Size: len(r.Key) + len(r.Value)}
-	var key, value any
-	if d.internal != nil && m.Size <= maxParsed {
-		key, value = d.internal(r)
-	}
-	m.Key = d.chosen(d.names.key, r.Key, d.decode(r.Key, key, func() (serde.Decoded, error) { return d.codec.DecodeKey(ctx, r) }))
+	key, value := d.decodeInternal(r)
+	m.Key = d.chosen(d.names.key, r.Key, d.decodeKey(ctx, r, key))
 	m.Value = d.chosen(d.names.value, r.Value, d.decode(r.Value, value, func() (serde.Decoded, error) { return d.codec.DecodeValue(ctx, r) }))
 	if m.decoders = d.names; m.Key.Misfit != "" || m.Value.Misfit != "" {
 		d.misfits++
@@ -192,6 +189,17 @@ func (d *decoder) message(ctx context.Context, r *kgo.Record) *message {
 		m.Headers = append(m.Headers, header{h.Key, d.mask(plain(h.Value))})
 	}
 	return m
+}
+
+func (d *decoder) decodeInternal(r *kgo.Record) (key, value any) {
+	if d.internal == nil || len(r.Key)+len(r.Value) > maxParsed {
+		return nil, nil
+	}
+	return d.internal(r)
+}
+
+func (d *decoder) decodeKey(ctx context.Context, r *kgo.Record, internal any) datum {
+	return d.decode(r.Key, internal, func() (serde.Decoded, error) { return d.codec.DecodeKey(ctx, r) })
 }
 
 func (d *decoder) decode(data []byte, internal any, registered func() (serde.Decoded, error)) datum {

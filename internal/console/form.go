@@ -16,6 +16,8 @@ type form struct {
 	ID, Title, URL, Method, Button, Note string
 	Danger                               bool
 	Fields                               []field
+	// Ref, if set, is the id by which inputs elsewhere on the page name the form.
+	Ref string
 }
 
 // field is an input of a form.

@@ -53,6 +53,9 @@ func (c *call) showLag() error {
 		return err
 	}
 	g := lags[0]
+	if g.Type == client.ShareGroup {
+		c.shareTabs()
+	}
 	c.addFacts([]fact{{"TYPE", textCell(g.Type)}, {"STATE", stateCell(g.State)}, {"LAG", numberCell(g.Lag)}, {"AGE", ageCell(&g.LagSeconds)}})
 	if g.Unknown > 0 {
 		c.addText("partitions whose end is unknown: %d (the real lag may be higher)", g.Unknown)
@@ -66,7 +69,12 @@ func (c *call) showLag() error {
 	}
 	t := newTableData("TOPIC", "#PARTITION", "#COMMITTED", "#END", "#LAG", "#AGE", "MEMBER", "CLIENT", "HOST")
 	for _, p := range g.Partitions {
-		t.add(linkCell("topic", p.Topic), numberCell(p.Partition), optionalCell(p.Committed), optionalCell(p.End), optionalCell(p.Lag),
+		committed, lag := optionalCell(p.Committed), optionalCell(p.Lag)
+		if p.Lag != nil && *p.Lag > 0 { // to the record at which the group stands
+			lag.URL = (&message{topic: p.Topic, Partition: p.Partition}).recordURL("topic", count(*p.Committed))
+			committed.URL = lag.URL
+		}
+		t.add(linkCell("topic", p.Topic), numberCell(p.Partition), committed, optionalCell(p.End), lag,
 			ageCell(p.LagSeconds), textCell(p.Member), textCell(p.ClientID), textCell(p.Host))
 	}
 	c.addTable(t)

@@ -139,6 +139,8 @@ func (t *table) row(row []cell) g.Node {
 func (c cell) content() g.Node {
 	c.Text = cut(c.Text, maxCell)
 	switch {
+	case c.Choice != nil:
+		return h.Input(h.Type("checkbox"), g.Attr("form", c.Choice.Form), h.Name(c.Choice.Name), h.Value(c.Choice.Value), h.Aria("label", c.Choice.Name+" "+c.Choice.Value))
 	case c.URL != "":
 		return h.A(h.Href(c.URL), shown(c.Text))
 	case c.Class != "":
@@ -156,7 +158,7 @@ func (f *form) html() g.Node {
 	if f == nil {
 		return nil
 	}
-	return h.Form(h.Method(f.Method), h.Action(f.URL),
+	return h.Form(h.Method(f.Method), h.Action(f.URL), g.If(f.Ref != "", h.ID(f.Ref)),
 		g.If(f.Note != "", h.P(shown(f.Note))), g.Map(f.Fields, field.html), h.Button(classIf(f.Danger, "danger"), g.Text(f.Button)),
 	)
 }
@@ -194,7 +196,7 @@ func (l *messageList) html() g.Node {
 			l.pages(),
 		),
 		h.Div(h.Class("line heads"), g.Map(heads, func(head string) g.Node { return h.Span(g.Text(head)) })),
-		h.Div(h.ID("messages"), g.Map(l.Rows, (*message).html)),
+		h.Div(h.ID("messages"), g.Map(l.Rows, func(m *message) g.Node { return m.html(g.If(l.Open, g.Attr("open"))) })),
 		g.If(l.Pages != nil && l.Rows != nil, h.P(h.Class("bar"), l.pages())),
 	}
 }
@@ -206,7 +208,7 @@ func (l *messageList) pages() g.Node {
 }
 
 // html needs a shortened message.
-func (m *message) html() g.Node {
+func (m *message) html(attributes ...g.Node) g.Node {
 	partition, offset := strconv.Itoa(int(m.Partition)), count(m.Offset)
 	only := offset + ":" + count(m.Offset+1)
 	links := []link{
@@ -214,7 +216,7 @@ func (m *message) html() g.Node {
 		{Text: "Read on from here", URL: m.recordURL("topic", offset)},
 		{Text: "Download", URL: m.recordURL("download", only)},
 	}
-	return h.Details(h.Class("message"),
+	return h.Details(h.Class("message"), g.Group(attributes),
 		h.Summary(h.Class("line"),
 			h.Time(g.Text(m.Time.Format("2006-01-02 15:04:05.000"))), h.Span(g.Text(partition+" @ "+offset)),
 			m.Key.line(), m.Value.line(),

@@ -8,6 +8,7 @@ import (
 	"net/url"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -23,6 +24,8 @@ type messageList struct {
 	Pages []link
 	// Tail is the URL of the events with new rows.
 	Tail string
+	// Open shows the rows unfolded.
+	Open bool
 }
 
 // messages adds the search form and one page of the records that it selects.
@@ -119,7 +122,7 @@ func (v *visit) pageLinks(page client.Page[*message], failed bool) []link {
 		if !exists || cursor == "" {
 			return link{Text: text}
 		}
-		return link{Text: text, URL: v.searchURL("topic", side, cursor)}
+		return link{Text: text, URL: v.searchURL(strings.TrimPrefix(v.r.URL.Path, Path), side, cursor)}
 	}
 	return []link{
 		to("Oldest", page.HasOlder || failed, "after", client.CursorStart), to("Older", page.HasOlder, "before", page.Start),

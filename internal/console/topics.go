@@ -48,7 +48,7 @@ func internalLast(a, b string) int {
 func (v *visit) topicTabs() {
 	v.page.Title = v.name
 	v.page.Summary = v.topicSummary()
-	for _, tab := range [][2]string{{"Messages", "topic"}, {"Partitions", "topic/partitions"}, {"Config", "topic/config"}, {"Clients", "topic/clients"}} {
+	for _, tab := range [][2]string{{"Messages", "topic"}, {"Key", "topic/key"}, {"Partitions", "topic/partitions"}, {"Config", "topic/config"}, {"Clients", "topic/clients"}} {
 		v.page.Tabs = append(v.page.Tabs, link{tab[0], about(tab[1], v.name), v.r.URL.Path == Path+tab[1]})
 	}
 }

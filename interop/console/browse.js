@@ -5,7 +5,7 @@ const { chromium } = require('playwright-core');
 
 const [executablePath, base, form, user, password] = process.argv.slice(2);
 const pages = [
-  '', 'topics', 'topic?name=orders', 'topic/partitions?name=orders', 'topic/config?name=orders', 'topic/clients?name=orders',
+  '', 'topics', 'topic?name=orders', 'topic/key?name=orders&key=customer-7', 'topic/partitions?name=orders', 'topic/config?name=orders', 'topic/clients?name=orders',
   'groups', 'group?name=billing', 'schemas', 'subject?name=orders-value', 'transactions', 'transaction?name=checkout',
   'cluster', 'broker?name=1', 'access', 'node',
 ];
