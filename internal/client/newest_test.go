@@ -168,7 +168,7 @@ func (r *rig) place(replicas ...int32) {
 	}}}).RequestWith(r.Context(), r.kafka)
 	r.check(nil, err)
 	r.check(nil, client.ErrorForCode(resp.Topics[0].ErrorCode, resp.Topics[0].ErrorMessage))
-	time.Sleep(time.Second)
+	elapse(time.Second)
 }
 
 func TestNewestDuringAFailover(t *testing.T) {
@@ -190,7 +190,7 @@ func TestNewestWithoutALeader(t *testing.T) {
 		r.hosts[2].Kill()
 		for range 2 { // before and after the cluster knows
 			r.wantUnavailable(r.kafka, query("k"))
-			time.Sleep(patience)
+			elapse(patience)
 		}
 	})
 }

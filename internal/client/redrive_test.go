@@ -31,7 +31,7 @@ func (r *rig) letter(group, topic string, partition int32, offset int, value str
 		letter.Value = []byte(value)
 	}
 	r.check(nil, r.kafka.ProduceSync(r.Context(), letter).FirstErr())
-	time.Sleep(time.Millisecond)
+	elapse(time.Millisecond)
 }
 
 func redriveOf(group string, letters ...string) client.RedriveOptions {
@@ -101,7 +101,7 @@ func atEachStep(t *testing.T, disturb func(r *rig, group string, kill func())) {
 				return tappedConn{conn, func() {
 					if steps.Add(1) == step {
 						defer close(disturbed)
-						time.Sleep(time.Millisecond) // the broker handles the request
+						elapse(time.Millisecond) // the broker handles the request
 						disturb(r, group, func() { host.Kill(); cancel() })
 					}
 				}}, err

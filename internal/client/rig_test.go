@@ -172,3 +172,6 @@ func (r *rig) committed(topic string) (records []*kgo.Record) {
 	slices.SortStableFunc(records, func(a, b *kgo.Record) int { return int(a.Partition - b.Partition) })
 	return records
 }
+
+// elapse advances the time of the bubble.
+func elapse(d time.Duration) { time.Sleep(d) }
