@@ -52,6 +52,16 @@ type table struct {
 	region
 	firsts []id // of each block
 	newest int64
+	// filter is a Bloom filter with a byte for each row. So a search reads about one block, however many tables there are.
+	filter []uint64
+}
+
+// bitsOf returns the word of the filter for an id, and its bits there.
+func (t *table) bitsOf(id id) (word *uint64, bits uint64) {
+	for shift := 0; shift < 24; shift += 6 {
+		bits |= 1 << (id.Lo >> shift & 63)
+	}
+	return &t.filter[id.Hi>>32*uint64(len(t.filter))>>32], bits
 }
 
 // row is an id and the offset of its last use.
@@ -86,6 +96,9 @@ func (x *ids) replaced(e entry) (bool, error) {
 }
 
 func (x *ids) find(t *table, wanted id) (offset int64, found bool, _ error) {
+	if word, bits := t.bitsOf(wanted); *word&bits != bits {
+		return 0, false, nil
+	}
 	i := sort.Search(len(t.firsts), func(i int) bool { return t.firsts[i].compare(wanted) > 0 }) - 1
 	if i < 0 {
 		return 0, false, nil
@@ -127,7 +140,7 @@ func (x *ids) spill(oldest int64) error {
 		sources = append(sources, &rowReader{left: t.Size(), from: bufio.NewReaderSize(io.NewSectionReader(t, 0, t.Size()), int(min(t.Size(), 16*blockLen)))})
 		size += t.Size()
 	}
-	merged := &table{}
+	merged := &table{filter: make([]uint64, size/rowLen/8+1)}
 	written, err := x.files.write(size, func(w *bufio.Writer) error { return merged.fill(w, sources, oldest) })
 	if err != nil {
 		return err
@@ -167,7 +180,8 @@ func (t *table) fill(w *bufio.Writer, sources []*rowReader, oldest int64) error 
 			for _, n := range [...]uint64{r.id.Hi, r.id.Lo, uint64(r.offset)} {
 				block = binary.BigEndian.AppendUint64(block, n)
 			}
-			t.newest = max(t.newest, r.offset)
+			word, bits := t.bitsOf(r.id)
+			*word, t.newest = *word|bits, max(t.newest, r.offset)
 		}
 		last = r.id
 	}
