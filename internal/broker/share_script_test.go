@@ -239,7 +239,11 @@ func (s *shareScript) nodeCommand(c golden.Command) bool {
 			s.must(err)
 			for r, err := range b.Records(nil) {
 				s.must(err)
-				s.told.Line("%q %q %s", r.Key, r.Value, strings.ReplaceAll(fmt.Sprintf("%s", r.Headers), "__dlq.errors.", "…"))
+				id := r.Headers[len(r.Headers)-1]
+				if string(id.Key) != "__dlq.errors.topic.id" || string(id.Value) != metadata.FormatUUID(s.node.controller.Image().TopicByName("t").ID) {
+					s.told.Line("the last header is %s", id)
+				}
+				s.told.Line("%q %q %s", r.Key, r.Value, strings.ReplaceAll(fmt.Sprintf("%s", r.Headers[:len(r.Headers)-1]), "__dlq.errors.", "…"))
 			}
 		}
 	default:

@@ -23,6 +23,8 @@ const (
 	LetterGroup      = letterPrefix + "errors.group"
 	LetterDeliveries = letterPrefix + "errors.delivery.count"
 	LetterCause      = letterPrefix + "errors.message"
+	// LetterTopicID is missing in the letters of Apache Kafka and of earlier releases.
+	LetterTopicID = letterPrefix + "errors.topic.id"
 )
 
 // IsLetterOf reports whether a record is a dead letter of a group. The last header of a name

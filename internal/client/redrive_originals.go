@@ -89,8 +89,8 @@ const (
 
 // original returns the record that a letter stands for.
 //
-// A letter does not have the id of the topic. If that was created again, another record
-// may have the offset. Only its timestamp can tell.
+// If the topic was created again, another record may have the offset. Without the topic's id in
+// the letter, only its timestamp can tell.
 func (r *redrive) original(ctx context.Context, letter *kgo.Record, from origin) (*kgo.Record, error) {
 	if letter.Key != nil || letter.Value != nil {
 		return letter, nil
@@ -102,13 +102,17 @@ func (r *redrive) original(ctx context.Context, letter *kgo.Record, from origin)
 	if f == nil {
 		return nil, missingError(fmt.Sprintf("it has no key and value, and %s [%d] does not exist", from.Topic, from.Number))
 	}
+	id := string(lastHeader(letter, LetterTopicID))
+	if id != "" && id != formatID(f.log.id) {
+		return nil, missingError(fmt.Sprintf("it has no key and value, and the topic %s was created again", from.Topic))
+	}
 	record, err := f.at(ctx, r.Timeout, from.offset)
 	switch {
 	case err != nil:
 		return nil, err
 	case record == nil:
 		return nil, missingError(fmt.Sprintf("it has no key and value, and %s is gone", from))
-	case record.Timestamp.Sub(letter.Timestamp) > r.ClockSkew:
+	case id == "" && record.Timestamp.Sub(letter.Timestamp) > r.ClockSkew:
 		return nil, missingError(fmt.Sprintf("it has no key and value, and the record at %s is %v newer than the letter: "+
 			"the topic was created again, or the producer's clock is ahead (--clock-skew allows that)", from, record.Timestamp.Sub(letter.Timestamp)))
 	}

@@ -211,6 +211,12 @@ func TestRedriveFetchesOriginals(t *testing.T) {
 		o.ClockSkew = time.Minute
 		r.redrive(o, "1 copied")
 
+		r.check(nil, r.kafka.ProduceSync(r.Context(), &kgo.Record{Topic: "dlq", Headers: client.ParseHeaders([]string{
+			client.LetterTopic + "=t", client.LetterPartition + "=0", client.LetterOffset + "=0", client.LetterGroup + "=g", client.LetterTopicID + "=AAAAAAAAAAAAAAAAAAAAAQ",
+		})}).FirstErr())
+		r.redrive(o, "the topic t was created again")
+		r.redrive(skip, "0 copied, 1 skipped")
+
 		r.letter("g", "none", 0, 0, "")
 		r.letter("g", "no topic", 0, 0, "x")
 		r.redrive(o, "none [0] does not exist")

@@ -203,6 +203,7 @@ func (l *letters) headers(offset int64, deliveries int16, why string) (headers [
 		{"group", l.p.key.Group},
 		{"delivery.count", strconv.Itoa(int(deliveries))},
 		{"message", why},
+		{"topic.id", metadata.FormatUUID(l.p.key.TopicID)}, // not Kafka's: a redrive must not read a topic that was created again
 	} {
 		headers = append(headers, record.Header{Key: []byte("__dlq.errors." + h[0]), Value: []byte(h[1])})
 	}
