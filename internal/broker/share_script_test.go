@@ -78,7 +78,7 @@ func (m *sharer) acknowledge(ranges ...string) protocol.Code {
 		if _, err := fmt.Sscanf(r, "%d-%d:%s", &b.FirstOffset, &b.LastOffset, &kind); err != nil {
 			m.Fatal(r, err)
 		}
-		b.AcknowledgeTypes = []int8{int8(slices.Index([]string{"gap", "accept", "release", "reject", "renew"}, kind))}
+		b.AcknowledgeTypes = []int8{int8(slices.Index([]string{"gap", "accept", "release", "reject", "renew", "giveback"}, kind))}
 		p.AcknowledgementBatches = append(p.AcknowledgementBatches, b)
 	}
 	req.Topics = []kmsg.ShareAcknowledgeRequestTopic{{TopicID: m.topic, Partitions: []kmsg.ShareAcknowledgeRequestTopicPartition{p}}}
@@ -214,6 +214,10 @@ func (s *shareScript) nodeCommand(c golden.Command) bool {
 		s.boot()
 	case "sleep":
 		time.Sleep(golden.Duration(s, c.Word(0)))
+	case "skew": // the wall clock
+		s.skew.Store(int64(golden.Duration(s, c.Word(0))))
+	case "logged":
+		s.told.Line("%t", strings.Contains(s.log.String(), c.Rest))
 	case "figures":
 		f := s.node.shareMetrics()
 		s.told.Line("sessions %d, open %d, stored %d, memory in use: %t", f.Sessions, len(f.Led), len(f.Stored), f.Bytes != 0)
@@ -273,6 +277,14 @@ func (s *shareScript) adminCommand(c golden.Command) bool {
 		for _, n := range c.Words {
 			a.mustProduce("t", int32(c.Number("partition", 0)), slices.Repeat([]string{strings.Repeat("v", c.Number("bytes", 1))}, golden.Number(s, n))...)
 		}
+	case "produce-timeless": // a record without a timestamp
+		b := record.NewBuilder(record.BuilderOptions{})
+		b.Append(record.NoTimestamp, nil, nil)
+		built, err := b.Build()
+		s.must(err)
+		s.outcome(ask[*kmsg.ProduceResponse](a, 9, produceOf("t", 0, -1, built)).Topics[0].Partitions[0].ErrorCode)
+	case "in-flight":
+		s.told.Line("%s", a.inFlight())
 	case "begin": // a transaction with one record
 		s.beginTransaction()
 	case "commit", "abort":
@@ -320,7 +332,7 @@ func (s *shareScript) beginTransaction() {
 }
 
 // memberCommand runs a command whose first word names a connection. The member id
-// is its first letter.
+// is its first letter. If the word ends in -detached, the request has no session.
 func (s *shareScript) memberCommand(c golden.Command) {
 	m := s.members[c.Word(0)]
 	if m == nil {
@@ -329,6 +341,9 @@ func (s *shareScript) memberCommand(c golden.Command) {
 	}
 	if t := s.node.controller.Image().TopicByName("t"); t != nil {
 		m.topic = t.ID
+	}
+	if strings.HasSuffix(c.Word(0), "-detached") {
+		m.session = protocol.DetachedEpoch
 	}
 	switch c.Verb {
 	case "heartbeat": // with the topics to subscribe to

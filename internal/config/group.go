@@ -63,6 +63,9 @@ func (b *Broker) ValidateGroup(configs map[string]string) error {
 	if name, set := configs[streamsAssignorKey]; set && trim(name) != StreamsAssignor {
 		return &Error{Name: streamsAssignorKey, Value: name, Message: "'" + name + "' is not a registered task assignor: " + streamsAssignorKey + " must be " + StreamsAssignor}
 	}
+	if first, longest := value(backoffKey), value(maxBackoffKey); first > longest {
+		return &Error{Name: backoffKey, Message: backoffKey + " must not be greater than " + maxBackoffKey + ", which is " + strconv.FormatInt(longest, 10)}
+	}
 	return b.checkDeadLetterTopic(configs)
 }
 

@@ -82,6 +82,7 @@ var bucketKeys = []Key{
 			"doubled, up to eight times the value.",
 		atLeast(1), used),
 	key(RetentionPaused, Boolean, "false",
-		"Whether retention.ms, retention.bytes and the expiry of committed offsets are suspended. `ottla restore` sets it for all brokers.",
+		"Whether retention.ms, retention.bytes, ottla.share.record.ttl.ms and the expiry of committed offsets are suspended. "+
+			"`ottla restore` sets it for all brokers.",
 		clusterWide, extension, used),
 }

@@ -40,6 +40,17 @@ var groupScopeKeys = []Key{
 	key("share.renew.acknowledge.enable", Boolean, "true",
 		"Whether consumers of the share group may extend the lock of a record they are still working on.",
 		used),
+	key(backoffKey, Int, "0",
+		"Milliseconds that a record of the share group waits after its first release or expired lock. The wait doubles "+
+			"with each delivery, and other records pass meanwhile. 0 delivers it again at once.",
+		between(0, maxBackoffMs), extension, used),
+	key(maxBackoffKey, Int, "900000",
+		"The longest wait, in milliseconds, of a record of the share group between two deliveries.",
+		between(1, maxBackoffMs), extension, used),
+	key(recordTTLKey, Long, "0",
+		"A record whose timestamp is older than this many milliseconds fails instead of being delivered to the share group. "+
+			"0 lets no record expire.",
+		atLeast(0), extension, used),
 	key(deadLetterTopicKey, String, "",
 		"The topic that gets a dead letter for each record that the share group rejects or delivers too often; empty for none.",
 		since44, used),

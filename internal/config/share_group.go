@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"math"
 	"strings"
 	"time"
@@ -22,19 +23,25 @@ type ShareGroups struct {
 	Default ShareGroup
 }
 
-// ShareGroup is the configuration of one share group.
+// ShareGroup is the configuration of one share group. Each request has a copy, so the
+// small fields are together.
 type ShareGroup struct {
 	ConsumerGroup                 // the same keys, with the prefix share
 	LockDuration    time.Duration // share.record.lock.duration.ms
-	DeliveryLimit   int16         // share.delivery.count.limit
 	MaxLocks        int64         // share.partition.max.record.locks
+	Backoff         time.Duration // ottla.share.retry.backoff.ms; 0 for none
+	MaxBackoff      time.Duration // ottla.share.retry.backoff.max.ms
+	DeadLetterTopic string        // errors.deadletterqueue.topic.name; "" for none
+	DeliveryLimit   int16         // share.delivery.count.limit
 	ReadCommitted   bool          // share.isolation.level
 	Renew           bool          // share.renew.acknowledge.enable
-	DeadLetterTopic string        // errors.deadletterqueue.topic.name; "" for none
 	DeadLetterCopy  bool          // errors.deadletterqueue.copy.record.enable
+	OffsetResetSet  bool          // the group has its own share.auto.offset.reset
 	// OffsetReset is share.auto.offset.reset: how long before now the group
 	// starts, or one of the constants.
 	OffsetReset time.Duration
+	// RecordTTLMs is ottla.share.record.ttl.ms. It is 0 for none, and while retention is paused.
+	RecordTTLMs int64
 }
 
 // The values of ShareGroup.OffsetReset that are no durations.
@@ -46,7 +53,15 @@ const (
 // IsDeadLetterKey reports whether a key of any scope configures dead letters.
 func IsDeadLetterKey(name string) bool { return strings.HasPrefix(name, "errors.deadletterqueue.") }
 
-const deadLetterTopicKey = "errors.deadletterqueue.topic.name"
+const (
+	deadLetterTopicKey = "errors.deadletterqueue.topic.name"
+	backoffKey         = "ottla.share.retry.backoff.ms"
+	maxBackoffKey      = "ottla.share.retry.backoff.max.ms"
+	recordTTLKey       = "ottla.share.record.ttl.ms"
+)
+
+// maxBackoffMs is short because a wait is not stored, and keeps its partition in memory.
+const maxBackoffMs = 15 * 60 * 1000
 
 func (v *values) shareGroups() ShareGroups {
 	return ShareGroups{
@@ -69,6 +84,7 @@ func (v *values) shareGroups() ShareGroups {
 			DeliveryLimit: v.int16("group.share.delivery.count.limit"),
 			MaxLocks:      v.int64("group.share.partition.max.record.locks"),
 			Renew:         true,
+			MaxBackoff:    maxBackoffMs * time.Millisecond,
 			OffsetReset:   ResetLatest,
 		},
 	}
@@ -92,7 +108,15 @@ func (b *Broker) ShareGroup(configs map[string]string) ShareGroup {
 		case "share.renew.acknowledge.enable":
 			g.Renew = strings.EqualFold(text, "true")
 		case "share.auto.offset.reset":
-			g.OffsetReset = parseOffsetReset(text)
+			g.OffsetReset, g.OffsetResetSet = parseOffsetReset(text), true
+		case backoffKey:
+			g.Backoff = time.Duration(groupNumber(name, text)) * time.Millisecond
+		case maxBackoffKey:
+			g.MaxBackoff = cmp.Or(time.Duration(groupNumber(name, text))*time.Millisecond, g.MaxBackoff)
+		case recordTTLKey:
+			if !b.RetentionPaused && !b.Paused(RetentionPaused) {
+				g.RecordTTLMs = groupNumber(name, text)
+			}
 		case deadLetterTopicKey:
 			g.DeadLetterTopic = text
 		case "errors.deadletterqueue.copy.record.enable":
@@ -105,9 +129,14 @@ func (b *Broker) ShareGroup(configs map[string]string) ShareGroup {
 // shareNumber returns the value of a group's key within the broker's bounds.
 func (b *Broker) shareNumber(name, text string) int64 {
 	rule := ruleOf("share.", strings.TrimPrefix(name, "share."))
+	return min(max(groupNumber(name, text), b.values.int64(rule.min)), b.values.int64(rule.max))
+}
+
+// groupNumber returns the value of a group's key, 0 if it is invalid.
+func groupNumber(name, text string) int64 {
 	parsed, _ := lookup(ScopeGroup, name).parse(text)
 	n, _ := parsed.(int64)
-	return min(max(n, b.values.int64(rule.min)), b.values.int64(rule.max))
+	return n
 }
 
 func parseOffsetReset(text string) time.Duration {

@@ -9,13 +9,14 @@ import (
 
 // shares are the metrics of share groups. A node that never served one has none.
 func (s *scrape) shares(f share.Metrics) {
-	if f.Sessions == 0 && len(f.Stored) == 0 && f.Acquired.Load() == 0 {
+	if f.Sessions == 0 && len(f.Stored) == 0 && f.Acquired.Load() == 0 && f.Outdated.Load() == 0 {
 		return
 	}
 	s.gauge("kafka_server_sharesessioncache_sharesessionscount", "Open share sessions.", float64(f.Sessions))
 	s.gauge("ottla_share_memory_bytes", "Memory of share sessions and share partitions.", float64(f.Bytes))
 	s.counter("ottla_share_acquired_records_total", "Deliveries of records to share groups.", f.Acquired.Load())
 	s.counter("ottla_share_expired_locks_total", "Records whose lock expired.", f.Expired.Load())
+	s.counter("ottla_share_expired_records_total", "Records that were older than ottla.share.record.ttl.ms.", f.Outdated.Load())
 	s.counter("ottla_share_dead_letters_total", "Records written to dead-letter topics.", f.DeadLetters.Load())
 	for i, name := range []string{"Gap", "Accept", "Release", "Reject", "Renew"} {
 		s.counter("kafka_server_sharegroupmetrics_recordacknowledgements_total", "Acknowledged records.", f.Acknowledged[i].Load(), "acktype", name)
@@ -32,6 +33,9 @@ func (s *scrape) shares(f share.Metrics) {
 		s.sharePartition(p.Key, func(labels []string) {
 			s.gauge("ottla_share_group_locked_records", "Records that members hold.", float64(p.Acquired), labels...)
 			s.gauge("ottla_share_group_waiting_dead_letters", "Failed records whose dead letter is not written yet.", float64(p.Archiving), labels...)
+			if p.BacksOff {
+				s.gauge("ottla_share_group_backoff_records", "Records that wait for the end of their backoff.", float64(p.Waiting), labels...)
+			}
 		})
 	}
 }

@@ -14,10 +14,10 @@ import (
 type Request struct {
 	Member Member
 	Epoch  int32
-	// Config is the result of Manager.GroupConfig.
-	Config config.ShareGroup
 	// Renew allows acknowledgements of the type inflight.Renew.
 	Renew bool
+	// Config is the result of Manager.GroupConfig.
+	Config config.ShareGroup
 	// MayRead reports whether the sender may read a topic. Nil allows all.
 	MayRead func(topic string) bool
 	// Results has an element for each partition that Add was called for. A fetch
@@ -76,7 +76,9 @@ func (m *Manager) Acknowledge(ctx context.Context, r *Request) error {
 	if err != nil {
 		return err
 	}
-	s.acknowledge(r)
+	if s.acknowledge(r); s.detached {
+		s.close()
+	}
 	s.mu.Unlock()
 	r.awaitWrites(ctx)
 	return nil
@@ -87,7 +89,7 @@ func (m *Manager) Acknowledge(ctx context.Context, r *Request) error {
 func (s *session) acknowledge(r *Request) {
 	for i := range r.Results {
 		if result := &r.Results[i]; len(result.acks) > 0 {
-			result.write, result.AckErr = s.m.acknowledge(r, result.TopicPartition, result.acks)
+			result.write, result.AckErr = s.acknowledgePartition(r, result.TopicPartition, result.acks)
 			result.acks = nil
 		}
 	}
@@ -96,22 +98,26 @@ func (s *session) acknowledge(r *Request) {
 	}
 }
 
-func (m *Manager) acknowledge(r *Request, tp state.TopicPartition, acks []inflight.Ack) (*write, error) {
-	if err := m.authorize(r, tp); err != nil {
+func (s *session) acknowledgePartition(r *Request, tp state.TopicPartition, acks []inflight.Ack) (*write, error) {
+	if err := s.m.authorize(r, tp); err != nil {
 		return nil, err
 	}
-	renews := slices.ContainsFunc(acks, func(a inflight.Ack) bool { return slices.Contains(a.Types, inflight.Renew) })
+	renews := hasType(acks, inflight.Renew)
 	switch {
-	case !inflight.Valid(acks) || renews && !r.Renew:
+	case !inflight.Valid(acks) || renews && !r.Renew || !s.detached && hasType(acks, inflight.GiveBack):
 		return nil, protocol.InvalidRequest
 	case renews && !r.Config.Renew:
 		return nil, protocol.Errorf(protocol.InvalidRecordState, "share.renew.acknowledge.enable of the group is false.")
 	}
-	p, err := m.partition(state.Key{Group: r.Member.Group, TopicPartition: tp}, false)
+	p, err := s.m.partition(state.Key{Group: r.Member.Group, TopicPartition: tp}, false)
 	if err != nil {
 		return nil, err
 	}
-	return p.acknowledge(r.Member.ID, acks, &r.Config)
+	return p.acknowledge(s, acks, &r.Config)
+}
+
+func hasType(acks []inflight.Ack, kind int8) bool {
+	return slices.ContainsFunc(acks, func(a inflight.Ack) bool { return slices.Contains(a.Types, kind) })
 }
 
 func (m *Manager) authorize(r *Request, tp state.TopicPartition) error {

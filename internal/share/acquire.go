@@ -92,14 +92,18 @@ func (s source) available(f *Fetch, limit int) (n int, err error) {
 // acquire locks records for a fetch and adds them to its result.
 func (s source) acquire(f *Fetch) error {
 	return s.readLog(f, max(0, f.limits.MaxBytes-f.bytes), func(from int64, read *replica.Read) error {
+		limit := s.timeLimit()
 		a := inflight.Acquisition{
-			Member: f.session.member.ID, Deadline: s.lockDeadline(),
+			Member: f.session.member.ID, Deadline: s.lockDeadline(s.m.options.Elapsed()),
 			MaxRecords: f.limits.MaxRecords - f.records, Exact: f.limits.Exact, BatchSize: f.limits.BatchSize,
 		}
-		regions, err := scan(s.window, &a, from, read)
+		regions, err := scan(s.window, &a, from, read, limit)
+		if a.Outdated > 0 {
+			s.reportOutdated(from, a.Outdated)
+		}
 		if a.Records == 0 {
 			if next, ok := s.acquirable(); ok && next > from {
-				f.signal() // all that was read is archived; more follows
+				f.signal() // all that was read is archived or outdated; more follows
 			}
 			read.Records.Release()
 			return err
@@ -130,7 +134,7 @@ const maxRegions = 256
 
 // scan offers the record batches of a read to a window, and returns those to
 // send. It archives aborted batches and the holes that compaction left.
-func scan(w *inflight.Window, a *inflight.Acquisition, from int64, read *replica.Read) (regions []Region, err error) {
+func scan(w *inflight.Window, a *inflight.Acquisition, from int64, read *replica.Read, limit timeLimit) (regions []Region, err error) {
 	aborts := replica.NewAborts(read.Aborted)
 	pos := 0
 	for header, err := range headers(&read.Records) {
@@ -140,8 +144,10 @@ func scan(w *inflight.Window, a *inflight.Acquisition, from int64, read *replica
 		first, last, size := header.BaseOffset(), header.LastOffset(), batchSize(header)
 		w.Skip(from, first-1)
 		switch n := len(regions); {
-		case aborts.Covers(header) || header.Count() == 0:
+		case aborts.Covers(header) || header.Count() == 0 || header.IsControl() && limit.outdates(header):
 			w.Skip(first, last)
+		case limit.outdates(header):
+			w.Outdate(a, first, last)
 		case !w.Acquire(a, first, last):
 		case n > 0 && regions[n-1].pos+regions[n-1].length == pos:
 			regions[n-1].length += size

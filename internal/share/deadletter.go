@@ -91,12 +91,17 @@ func (m *Manager) Warnings() []health.Finding {
 	return []health.Finding{w}
 }
 
+// writesLetters is false also for the dead-letter topic itself. A letter there would
+// fail again, without end.
+func (p *partition) writesLetters(c *config.ShareGroup) bool {
+	return c.DeadLetterTopic != "" && c.DeadLetterTopic != p.replica.TopicPartition().Topic
+}
+
 // forward writes the letters of the offsets in ranges that are below end.
 func (p *partition) forward(ranges []inflight.Failure) (end int64, err error) {
 	o := p.m.options
 	l := letters{p: p, config: p.m.GroupConfig(p.key.Group), now: o.Now().UnixMilli()}
-	// A letter in the record's own topic would fail again, without end.
-	if name := l.config.DeadLetterTopic; name == "" || name == p.replica.TopicPartition().Topic {
+	if !p.writesLetters(&l.config) {
 		return ranges[len(ranges)-1].Last + 1, nil
 	}
 	ctx, cancel := context.WithTimeout(p.ctx, o.Config().Network.RequestTimeout)
@@ -162,16 +167,20 @@ func (l *letters) collect(ctx context.Context, ranges []inflight.Failure) (int64
 	return end, nil
 }
 
-// The values of the header __dlq.errors.message. Programs match them, so they are
-// those of Kafka 4.4.
+// The values of the header __dlq.errors.message. Programs match them, so the first
+// two are those of Kafka 4.4.
 const (
 	rejected  = "Offset rejected by client."
 	exhausted = "Offset delivery count exceeded the threshold."
+	outdated  = "Offset expired: it is older than ottla.share.record.ttl.ms."
 )
 
 // message says why records failed. The delivery count tells the likely cause if it is unknown.
 func (l *letters) message(f inflight.Failure) string {
-	if f.Cause == inflight.Exhausted || f.Cause == inflight.Unknown && f.Deliveries >= l.config.DeliveryLimit {
+	switch {
+	case f.Cause == inflight.Outdated, f.Deliveries == 0:
+		return outdated
+	case f.Cause == inflight.Exhausted, f.Cause == inflight.Unknown && f.Deliveries >= l.config.DeliveryLimit:
 		return exhausted
 	}
 	return rejected

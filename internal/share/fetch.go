@@ -44,6 +44,7 @@ type Fetch struct {
 	records int64
 	bytes   int
 	failed  bool
+	parked  bool
 	slices  []*storage.Slice
 	// evictedBytes is the size of the slices from the bucket.
 	evictedBytes int
@@ -67,15 +68,20 @@ const waitingBytes = 256
 // SHARE_SESSION_LIMIT_REACHED. That one comes after MaxWait, because clients ask
 // again at once.
 func (m *Manager) Fetch(ctx context.Context, r *Request, forget []state.TopicPartition, limits Limits) (*Fetch, error) {
-	if r.Epoch == OpenEpoch && slices.ContainsFunc(r.Results, func(r Result) bool { return len(r.acks) > 0 }) {
+	detached := r.Epoch == protocol.DetachedEpoch
+	if (r.Epoch == OpenEpoch || detached) && slices.ContainsFunc(r.Results, func(r Result) bool { return len(r.acks) > 0 }) {
 		return nil, protocol.InvalidRequest
 	}
 	f := &Fetch{request: r, limits: limits, woken: make(chan struct{}, 1)}
 	if err := f.begin(ctx, m, forget); err != nil {
-		if errors.Is(err, protocol.ShareSessionLimitReached) && f.park() {
+		if errors.Is(err, protocol.ShareSessionLimitReached) && limits.MaxWait > 0 && f.park() {
 			xsync.Sleep(ctx, limits.MaxWait)
 		}
 		return nil, err
+	}
+	if detached {
+		defer f.session.endDetached()
+		f.awaitReads(ctx)
 	}
 	if len(f.sources) > 0 {
 		if !f.try(limits.MinBytes) {
@@ -102,6 +108,7 @@ func (f *Fetch) begin(ctx context.Context, m *Manager, forget []state.TopicParti
 		return err
 	}
 	defer s.mu.Unlock()
+	f.session = s
 	if err := s.update(r.Results, forget); err != nil {
 		s.close()
 		return err
@@ -111,7 +118,7 @@ func (f *Fetch) begin(ctx context.Context, m *Manager, forget []state.TopicParti
 	if f.limits.MaxRecords <= 0 || f.limits.MaxBytes == 0 {
 		return nil
 	}
-	f.session, f.sources = s, make([]source, 0, len(s.entries))
+	f.sources = make([]source, 0, len(s.entries))
 	for i := range s.entries {
 		f.addSource((s.turn + i) % len(s.entries))
 	}
@@ -194,12 +201,13 @@ func (f *Fetch) has(bytes int) bool {
 }
 
 func (f *Fetch) park() bool {
-	return f.limits.MaxWait > 0 && f.limits.Park((len(f.sources)+len(f.request.Results))*waitingBytes)
+	f.parked = f.parked || f.limits.Park((len(f.sources)+len(f.request.Results))*waitingBytes)
+	return f.parked
 }
 
 // wait is step 3. When the time is up it takes less than MinBytes.
 func (f *Fetch) wait(ctx context.Context) {
-	if !f.park() {
+	if f.limits.MaxWait <= 0 || !f.park() {
 		f.try(0)
 		return
 	}

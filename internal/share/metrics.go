@@ -13,8 +13,10 @@ import (
 // Counters count records since the node started.
 type Counters struct {
 	Acquired, Expired, DeadLetters metrics.Counter
+	// Outdated counts the records that were older than their group's time to live.
+	Outdated metrics.Counter
 	// Acknowledged is indexed by the type of the acknowledgement.
-	Acknowledged [inflight.Renew + 1]metrics.Counter
+	Acknowledged [inflight.GiveBack + 1]metrics.Counter
 }
 
 // count counts the acknowledged offsets from start on.
@@ -44,10 +46,13 @@ type Metrics struct {
 	Stored []StoredMetrics
 }
 
-// LedMetrics count the records of a share partition in two states.
+// LedMetrics count the records of a share partition by their state.
 type LedMetrics struct {
 	state.Key
 	Acquired, Archiving int64
+	// Waiting are in their backoff. BacksOff says that the group has one.
+	Waiting  int64
+	BacksOff bool
 }
 
 // StoredMetrics tell how far a group is in a partition. Lag may be state.Unset.
@@ -67,7 +72,7 @@ func (m *Manager) Metrics(ctx context.Context, n int) Metrics {
 	for _, p := range open {
 		p.mu.Lock()
 		if w := p.window; w != nil {
-			f.Led = append(f.Led, LedMetrics{p.key, w.Count(inflight.Acquired), w.Count(inflight.Archiving)})
+			f.Led = append(f.Led, LedMetrics{p.key, w.Count(inflight.Acquired), w.Count(inflight.Archiving), w.Waiting(), w.Rules.Backoff > 0})
 		}
 		p.mu.Unlock()
 	}

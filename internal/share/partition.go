@@ -28,7 +28,7 @@ import (
 //  5. Waiting fetches form a queue. New records wake only the first. When that
 //     one leaves it wakes the next, if records are left.
 //  6. The partition closes when it is fenced or the leader epoch ends. It also
-//     closes when it has no session and nothing to write.
+//     closes when it has no session, lock or backoff, and nothing to write.
 //
 // Rejected: every fetch watches the replica, as in Fetch. One record would wake
 // a hundred members, and only one gets it.
@@ -44,6 +44,9 @@ type partition struct {
 	// lettersFailure is why the last dead letters were not written.
 	lettersFailure atomic.Pointer[error]
 
+	// detached is set once a detached fetch has attached.
+	detached atomic.Bool
+
 	mu       xsync.Mutex
 	window   *inflight.Window // nil until the state is read
 	config   config.ShareGroup
@@ -55,9 +58,10 @@ type partition struct {
 
 	// readsWanted counts the sessions that attached. readsDone is its value at
 	// the start of the last successful read.
-	readsWanted, readsDone uint64
-	stateEpoch             int32
-	storedStart            int64
+	readsWanted, readsDone     uint64
+	readEnded                  chan struct{} // closed when readsDone grows; nil if nobody waits
+	stateEpoch, storedComplete int32
+	storedStart                int64
 	// writing is the write under way, and next the one after it. Each may be nil.
 	writing, next *write
 	failing       bool // the last write failed
@@ -90,7 +94,7 @@ func (p *partition) err() error {
 	return context.Cause(p.ctx)
 }
 
-// watch is the goroutine of the partition. It follows the replica and the locks.
+// watch is the goroutine of the partition. It follows the replica, the locks and the backoffs.
 func (p *partition) watch() {
 	waiter := replica.NewWaiter()
 	defer waiter.Close()
@@ -143,7 +147,7 @@ func (p *partition) proceed() {
 		}
 		p.charge(partitionBytes + p.window.Bytes())
 	}
-	if p.sessions == 0 && p.readsWanted > 0 && !p.syncing && !p.forwarding {
+	if p.sessions == 0 && p.readsWanted > 0 && !p.syncing && !p.forwarding && (p.window == nil || p.window.NextDeadline() == 0) {
 		p.close(replica.ErrNotLeader)
 	}
 }
@@ -179,7 +183,10 @@ func (p *partition) followLog() {
 // configure puts the current configs of the group in force.
 func (p *partition) configure(c *config.ShareGroup) {
 	p.config = *c
-	p.window.Rules = inflight.Rules{DeliveryLimit: c.DeliveryLimit, MaxLocks: c.MaxLocks, DeadLetters: c.DeadLetterTopic != ""}
+	p.window.Rules = inflight.Rules{
+		DeliveryLimit: c.DeliveryLimit, MaxLocks: c.MaxLocks, DeadLetters: c.DeadLetterTopic != "",
+		Backoff: c.Backoff, MaxBackoff: c.MaxBackoff,
+	}
 	if !p.m.fits(0) && p.window.Bytes() > partitionBytes {
 		p.window.Rules.MaxLocks = 1 // memory is short: a large window takes no new records
 	}
@@ -193,23 +200,26 @@ func (p *partition) reconfigure() {
 
 // lockDeadline returns the deadline of a lock that begins now. The timer fires
 // by then.
-func (p *partition) lockDeadline() time.Duration {
-	deadline := p.m.options.Elapsed() + p.config.LockDuration
-	if p.expiry == 0 || deadline < p.expiry {
-		p.expiry = deadline
-		p.timer.Reset(p.config.LockDuration)
-	}
+func (p *partition) lockDeadline(now time.Duration) time.Duration {
+	deadline := now + p.config.LockDuration
+	p.expireBy(deadline, now)
 	return deadline
+}
+
+// expireBy makes the timer fire no later than a deadline. 0 is none.
+func (p *partition) expireBy(deadline, now time.Duration) {
+	if deadline != 0 && (p.expiry == 0 || deadline < p.expiry) {
+		p.expiry = deadline
+		p.timer.Reset(deadline - now)
+	}
 }
 
 func (p *partition) expire() {
 	p.reconfigure()
 	now := p.m.options.Elapsed()
-	expired, next := p.window.Expire(now)
-	p.m.counters.Expired.Add(expired)
-	if p.expiry = next; next != 0 {
-		p.timer.Reset(next - now)
-	}
+	p.m.counters.Expired.Add(p.window.Expire(now))
+	p.expiry = 0
+	p.expireBy(p.window.NextDeadline(), now)
 }
 
 // acquirable returns the next offset to acquire, if the log has it.
@@ -265,12 +275,12 @@ func (p *partition) attach() (read uint64, ok bool) {
 	return read, ok
 }
 
-// detach undoes attach and releases the records of the session.
-func (p *partition) detach(member string) {
+// detach undoes attach. It releases the records of the session, unless that is detached.
+func (p *partition) detach(s *session) {
 	p.change(func() {
-		if p.sessions--; p.window != nil {
+		if p.sessions--; p.window != nil && !s.detached {
 			p.reconfigure()
-			p.window.ReleaseAll(member)
+			p.window.ReleaseAll(s.member.ID)
 		}
 	})
 }
@@ -283,18 +293,26 @@ func (p *partition) heldBy(member string) bool {
 
 // acknowledge applies acks. It returns the write that stores them, nil if
 // everything is stored.
-func (p *partition) acknowledge(member string, acks []inflight.Ack, c *config.ShareGroup) (w *write, err error) {
+func (p *partition) acknowledge(s *session, acks []inflight.Ack, c *config.ShareGroup) (w *write, err error) {
 	open := p.change(func() {
 		if p.window == nil {
 			err = protocol.InvalidRecordState
 			return
 		}
 		p.configure(c)
-		start := p.window.Start()
-		if err = p.window.Acknowledge(member, acks, p.lockDeadline()); err == nil {
-			p.m.counters.count(acks, start)
-			w = p.lastWrite()
+		start, now := p.window.Start(), p.m.options.Elapsed()
+		if s.detached && acks[0].First < start { // a window would ignore it, although another member may have finished it
+			err = protocol.Errorf(protocol.InvalidRecordState, "Offset %d is done.", acks[0].First)
+			return
 		}
+		if err = p.window.Acknowledge(s.member.ID, acks, now, p.lockDeadline(now)); err != nil {
+			return
+		}
+		if c.Backoff > 0 {
+			p.expireBy(p.window.NextDeadline(), now)
+		}
+		p.m.counters.count(acks, start)
+		w = p.lastWrite()
 	})
 	if !open {
 		return nil, p.err()

@@ -33,6 +33,8 @@ const (
 type session struct {
 	m      *Manager
 	member Member
+	// detached: it serves one request, and is not in Manager.sessions. See detached.go.
+	detached bool
 
 	mu      xsync.Mutex
 	closed  bool
@@ -59,6 +61,9 @@ type entry struct {
 func (m *Manager) session(connection context.Context, member Member, epoch int32) (*session, error) {
 	if member.Group == "" || len(member.Group) > maxGroupID || member.ID == "" || len(member.ID) > maxMemberID {
 		return nil, protocol.InvalidRequest
+	}
+	if epoch == protocol.DetachedEpoch {
+		return m.detachedSession(member), nil
 	}
 	s, err := m.findSession(member, epoch == OpenEpoch)
 	if err != nil {
@@ -92,13 +97,14 @@ func (m *Manager) findSession(member Member, create bool) (*session, error) {
 	case len(m.sessions) >= m.options.Config().ShareGroups.MaxSessions || !m.fits(sessionBytes):
 		return nil, protocol.ShareSessionLimitReached
 	}
-	s = &session{
-		m: m, member: member,
-		index: map[state.TopicPartition]*entry{}, unwatch: func() bool { return false },
-	}
-	m.sessions[s.member] = s
-	m.bytes.Add(sessionBytes)
+	s = m.newSession(member)
+	m.sessions[member] = s
 	return s, nil
+}
+
+func (m *Manager) newSession(member Member) *session {
+	m.bytes.Add(sessionBytes)
+	return &session{m: m, member: member, index: map[state.TopicPartition]*entry{}, unwatch: func() bool { return false }}
 }
 
 // open starts the session again without partitions, and ties it to a connection.
@@ -179,7 +185,7 @@ func (s *session) sweep() {
 
 func (s *session) drop(e *entry) {
 	if e.partition != nil {
-		e.partition.detach(s.member.ID)
+		e.partition.detach(s)
 	}
 	delete(s.index, e.TopicPartition)
 	s.m.bytes.Add(-entryBytes)
@@ -194,6 +200,9 @@ func (s *session) attach(e *entry) (err error) {
 	for range 2 {
 		if e.partition, err = s.m.partition(state.Key{Group: s.member.Group, TopicPartition: e.TopicPartition}, true); err != nil {
 			return err
+		}
+		if s.detached {
+			e.partition.detached.Store(true)
 		}
 		var ok bool
 		if e.read, ok = e.partition.attach(); ok {

@@ -122,12 +122,15 @@ func (p *partition) write() error {
 	}) {
 		return p.err()
 	}
-	_, err := p.ask(state.Write, update)
+	err := p.confirmState()
+	if err == nil {
+		_, err = p.ask(state.Write, update)
+	}
 	p.change(func() {
 		if p.writing, p.failing = nil, err != nil; p.failing {
 			p.window.Unsaved()
 		} else {
-			p.storedStart = update.StartOffset
+			p.storedStart, p.storedComplete = update.StartOffset, update.Complete
 		}
 	})
 	w.finish(err)
@@ -145,12 +148,16 @@ func (p *partition) read(wanted uint64) error {
 		return err
 	}
 	p.change(func() {
-		p.readsDone = wanted
-		if p.window != nil && !fresh && s.StateEpoch == p.stateEpoch && (s.StartOffset == p.storedStart || p.failing) {
+		if p.readsDone = wanted; p.readEnded != nil {
+			close(p.readEnded)
+			p.readEnded = nil
+		}
+		if p.window != nil && !fresh && p.continues(s) {
 			return
 		}
 		p.next.finish(replica.ErrNotLeader)
-		p.next, p.failing, p.stateEpoch, p.storedStart = nil, false, s.StateEpoch, s.StartOffset
+		p.next, p.failing = nil, false
+		p.stateEpoch, p.storedStart, p.storedComplete = s.StateEpoch, s.StartOffset, 0
 		p.window = inflight.New(inflight.Rules{}, s.StartOffset, s.Batches)
 		p.reconfigure()
 		p.followLog()
@@ -158,12 +165,22 @@ func (p *partition) read(wanted uint64) error {
 	return nil
 }
 
+// continues reports whether a stored state is the one that the window has written, and no
+// reset. Only sync may call it.
+func (p *partition) continues(s state.State) bool {
+	unchanged := s.StartOffset == p.storedStart && (p.storedComplete == 0 || len(s.Batches) > 0)
+	return s.StateEpoch == p.stateEpoch && s.StartOffset != state.Unset && (unchanged || p.failing)
+}
+
 // begin applies share.auto.offset.reset, and stores the result before a record
 // is delivered. Otherwise the next leader would choose a later "latest", and
 // skip the records in between.
 func (p *partition) begin(stateEpoch int32) (int64, error) {
-	timestamp := replica.Latest
-	switch back := p.m.GroupConfig(p.key.Group).OffsetReset; back {
+	timestamp, c := replica.Latest, p.m.GroupConfig(p.key.Group)
+	if !c.OffsetResetSet && p.detached.Load() {
+		c.OffsetReset = config.ResetEarliest
+	}
+	switch back := c.OffsetReset; back {
 	case config.ResetLatest:
 	case config.ResetEarliest:
 		timestamp = replica.Earliest

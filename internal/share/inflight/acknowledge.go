@@ -8,11 +8,12 @@ import (
 
 // The types of acknowledgements.
 const (
-	Gap     int8 = 0 // the offset has no record for the application
-	Accept  int8 = 1
-	Release int8 = 2
-	Reject  int8 = 3
-	Renew   int8 = 4 // the member needs more time (KIP-1222)
+	Gap      int8 = 0 // the offset has no record for the application
+	Accept   int8 = 1
+	Release  int8 = 2
+	Reject   int8 = 3
+	Renew    int8 = 4 // the member needs more time (KIP-1222)
+	GiveBack      = protocol.GiveBack
 )
 
 // Ack acknowledges the offsets from First to Last. Types has one element for
@@ -32,7 +33,7 @@ func Valid(acks []Ack) bool {
 			return false
 		}
 		for _, t := range a.Types {
-			if t < Gap || t > Renew {
+			if t < Gap || t > GiveBack {
 				return false
 			}
 		}
@@ -42,11 +43,11 @@ func Valid(acks []Ack) bool {
 }
 
 // Acknowledge applies acks that are Valid, all or none. Renewed locks get the
-// deadline. Offsets below the start offset are ignored.
+// deadline, and backoffs begin now. Offsets below the start offset are ignored.
 //
 // Errors: INVALID_RECORD_STATE if the member does not hold an offset,
 // INVALID_REQUEST for an offset after the window.
-func (w *Window) Acknowledge(member string, acks []Ack, deadline time.Duration) error {
+func (w *Window) Acknowledge(member string, acks []Ack, now, deadline time.Duration) error {
 	for _, a := range acks {
 		if err := w.checkHeld(member, a); err != nil {
 			return err
@@ -57,14 +58,14 @@ func (w *Window) Acknowledge(member string, acks []Ack, deadline time.Duration) 
 		for i, t := range a.Types {
 			switch {
 			case i == len(a.Types)-1:
-				w.acknowledge(w.cut(first, a.Last), t, deadline)
+				w.acknowledge(w.cut(first, a.Last), t, now, deadline)
 			case t != a.Types[i+1]:
-				w.acknowledge(w.cut(first, a.First+int64(i)), t, deadline)
+				w.acknowledge(w.cut(first, a.First+int64(i)), t, now, deadline)
 				first = a.First + int64(i) + 1
 			}
 		}
 	}
-	w.settle()
+	w.settle(w.start)
 	return nil
 }
 
@@ -85,7 +86,7 @@ func (w *Window) checkHeld(member string, a Ack) error {
 	return nil
 }
 
-func (w *Window) acknowledge(runs []run, kind int8, deadline time.Duration) {
+func (w *Window) acknowledge(runs []run, kind int8, now, deadline time.Duration) {
 	for i := range runs {
 		switch r := &runs[i]; kind {
 		case Gap:
@@ -93,40 +94,60 @@ func (w *Window) acknowledge(runs []run, kind int8, deadline time.Duration) {
 		case Accept:
 			w.move(r, Acknowledged)
 		case Release:
-			w.release(r)
+			w.retry(r, now)
 		case Reject:
 			w.fail(r, Rejected)
 		case Renew:
 			r.deadline = deadline
+		case GiveBack: // to the state that is stored
+			r.State, r.Deliveries, r.member, r.deadline = Available, r.Deliveries-1, "", 0
 		}
 	}
 }
 
-// ReleaseAll releases the records that a member holds.
+// ReleaseAll releases the records that a member holds, without a backoff: most of
+// them were only fetched ahead.
 func (w *Window) ReleaseAll(member string) {
 	for i := range w.runs {
 		if r := &w.runs[i]; r.heldBy(member) {
 			w.release(r)
 		}
 	}
-	w.settle()
+	w.settle(w.start)
 }
 
-// Expire releases the records whose lock has expired, and returns their number.
-// next is the earliest deadline of the remaining locks, 0 if there is none.
-func (w *Window) Expire(now time.Duration) (expired int64, next time.Duration) {
+// Expire ends the locks and backoffs that are due. It returns the number of records
+// whose lock has expired.
+func (w *Window) Expire(now time.Duration) (expired int64) {
 	for i := range w.runs {
 		switch r := &w.runs[i]; {
-		case r.State != Acquired:
-		case r.deadline <= now:
+		case r.deadline > now:
+		case r.State == Acquired:
 			expired += r.Len()
-			w.release(r)
-		case next == 0 || r.deadline < next:
-			next = r.deadline
+			w.retry(r, now)
+		default:
+			r.deadline = 0
 		}
 	}
-	w.settle()
-	return expired, next
+	w.settle(w.start)
+	return expired
+}
+
+// NextDeadline returns the earliest end of a lock or backoff, 0 if there is none.
+func (w *Window) NextDeadline() (next time.Duration) {
+	for i := range w.runs {
+		if d := w.runs[i].deadline; d != 0 && (next == 0 || d < next) {
+			next = d
+		}
+	}
+	return next
+}
+
+// retry is release with a backoff.
+func (w *Window) retry(r *run, now time.Duration) {
+	if w.release(r); r.State == Available && w.backsOff() {
+		r.deadline = now + w.backoff(r.Deliveries)
+	}
 }
 
 func (w *Window) release(r *run) {

@@ -11,20 +11,26 @@ const overshoot = 10_000
 
 // Next returns the lowest offset that can be acquired. It returns false if the
 // window is full and has no available record.
-func (w *Window) Next() (int64, bool) { return w.nextFrom(w.start) }
+func (w *Window) Next() (int64, bool) { return w.nextFrom(w.start, w.room()) }
 
-func (w *Window) nextFrom(offset int64) (int64, bool) {
+func (w *Window) nextFrom(offset int64, left room) (int64, bool) {
+	if w.backsOff() && left.locks <= 0 {
+		return offset, false
+	}
 	for i := w.find(offset); i < len(w.runs); i++ {
-		if w.runs[i].State == Available {
+		if w.runs[i].acquirable() {
 			return max(offset, w.runs[i].First), true
 		}
 	}
 	next := max(offset, w.end)
+	if w.backsOff() {
+		return next, left.fresh > 0
+	}
 	return next, next-w.start < w.Rules.MaxLocks
 }
 
 // Acquisition is what one fetch takes from one window. The caller sets the
-// first five fields and passes it to Acquire with each record batch of the log,
+// first five fields and passes it to Acquire or Outdate with each record batch of the log,
 // from Next on, until Done.
 type Acquisition struct {
 	Member string
@@ -40,27 +46,83 @@ type Acquisition struct {
 	// Ranges are the acquired offsets, ascending. Records is their number.
 	Ranges  []Batch
 	Records int64
+	// Outdated is the number of offsets that Outdate has failed.
+	Outdated int64
 	// Done says that no further record batch is taken.
 	Done bool
 
 	// end, if not 0, is the offset after a portion of suspects. Nothing else is taken with them.
 	end int64
+	// left is valid once begun is set.
+	left  room
+	begun bool
 }
 
 // Acquire locks available offsets of the record batch from first to last. It
 // reports whether it locked any: then the batch must be sent.
 func (w *Window) Acquire(a *Acquisition, first, last int64) bool {
 	before := a.Records
-	for from := max(first, w.start); !a.Done; {
-		next, ok := w.nextFrom(from)
-		if a.Done = !ok; a.Done || next > last {
+	w.take(a, first, last, func(from int64) int64 { return w.acquireRun(a, from, last, last-first+1) })
+	return a.Records > before
+}
+
+// Outdate fails the offsets of a record batch that is too old to be delivered. Locks
+// and backoffs stay. The window limits it like Acquire, because dead letters may wait.
+func (w *Window) Outdate(a *Acquisition, first, last int64) {
+	w.take(a, first, last, func(from int64) int64 {
+		r := w.claim(a, from, min(last, w.reach(a, from).Last))
+		w.fail(r, Outdated)
+		a.Outdated += r.Len()
+		return r.Last + 1
+	})
+}
+
+// take calls each with the next acquirable offset up to last, until there is none.
+// each returns the offset to go on from.
+func (w *Window) take(a *Acquisition, first, last int64, each func(from int64) int64) {
+	if !a.begun {
+		a.left, a.begun = w.room(), true
+	}
+	first = max(first, w.start)
+	from := first
+	for !a.Done {
+		next, ok := w.nextFrom(from, a.left)
+		if a.Done = !ok || w.farApart(last, next); a.Done || next > last {
 			break
 		}
-		from = w.acquireRun(a, next, last, last-first+1)
+		from = each(next)
 	}
-	a.Done = a.Done || a.Records >= a.MaxRecords
-	w.settle()
-	return a.Records > before
+	if a.Done = a.Done || a.Records >= a.MaxRecords; from > first {
+		w.settle(first)
+	}
+}
+
+// reach returns the delivery count of an acquirable offset, and up to which offset
+// the window lets a take records with that count.
+func (w *Window) reach(a *Acquisition, first int64) Batch {
+	if first < w.end {
+		found := w.runs[w.find(first)].Batch
+		if w.backsOff() {
+			found.Last = min(found.Last, first+a.left.locks-1)
+		}
+		return found
+	}
+	beyond := int64(overshoot)
+	if a.Exact {
+		beyond = 0
+	}
+	if w.backsOff() {
+		return Batch{Last: first + min(a.left.locks+beyond, a.left.fresh) - 1}
+	}
+	return Batch{Last: w.start + w.Rules.MaxLocks + beyond - 1}
+}
+
+// claim returns the run of offsets within reach, and takes them from the room that is left.
+func (w *Window) claim(a *Acquisition, first, last int64) *run {
+	a.left.locks -= last - first + 1
+	a.left.fresh -= max(0, last+1-w.end)
+	w.extend(last + 1)
+	return &w.cut(first, last)[0]
 }
 
 // acquireRun locks offsets from first on that have the same delivery count, and
@@ -69,12 +131,7 @@ func (w *Window) acquireRun(a *Acquisition, first, last, size int64) int64 {
 	if a.Done = a.end > 0 && first >= a.end; a.Done {
 		return first
 	}
-	found := Batch{Last: w.start + w.Rules.MaxLocks - 1}
-	if first < w.end {
-		found = w.runs[w.find(first)].Batch
-	} else if !a.Exact {
-		found.Last += overshoot
-	}
+	found := w.reach(a, first)
 	last = min(last, found.Last)
 	if found.Deliveries >= w.Rules.DeliveryLimit { // the limit was lowered
 		w.fail(&w.cut(first, last)[0], Exhausted)
@@ -92,8 +149,7 @@ func (w *Window) acquireRun(a *Acquisition, first, last, size int64) int64 {
 	if end := first + a.MaxRecords - a.Records - 1; a.Exact && last >= end {
 		last, a.Done = end, true
 	}
-	w.extend(last + 1)
-	r := &w.cut(first, last)[0]
+	r := w.claim(a, first, last)
 	r.State, r.Deliveries, r.member, r.deadline = Acquired, r.Deliveries+1, a.Member, a.Deadline
 	a.add(r.Batch)
 	return last + 1

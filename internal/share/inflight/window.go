@@ -3,7 +3,8 @@
 // delivered. It is pure: no clock, no lock, no I/O.
 //
 // Start reading at Window. acquire.go gives records out, acknowledge.go takes
-// them back, and batch.go has the form in which they are stored.
+// them back, backoff.go lets them wait, and batch.go has the form in which they
+// are stored.
 package inflight
 
 import (
@@ -24,6 +25,9 @@ type Rules struct {
 	// DeadLetters says that a record that failed is Archiving until its dead
 	// letter is written (KIP-1191).
 	DeadLetters bool
+	// Backoff is the wait after a record's first delivery, 0 for none. It doubles
+	// with each delivery, up to MaxBackoff.
+	Backoff, MaxBackoff time.Duration
 }
 
 // Window is the state of the offsets from the start offset of a share partition
@@ -33,11 +37,11 @@ type Rules struct {
 //  1. An Acquisition locks available records for a member and counts a delivery.
 //  2. The member accepts, releases or rejects each. A lock that expires, or
 //     whose session ends, is a release.
-//  3. A released record is available again. At the delivery limit it has failed,
-//     like a rejected one.
+//  3. A released record is available again, after its backoff. At the delivery
+//     limit it has failed, like a rejected one.
 //  4. The start offset moves over the records that are done.
-//  5. Changes returns what the share coordinator does not know yet. Locks are
-//     never stored.
+//  5. Changes returns what the share coordinator does not know yet. Locks and
+//     backoffs are never stored.
 //
 // Neighbours in the same state are one run. So a fetch of 500 records and its
 // acknowledgement cost as much as those of one record.
@@ -58,7 +62,7 @@ type Window struct {
 type run struct {
 	Batch
 	member   string        // who holds it, if Acquired
-	deadline time.Duration // of the lock, if Acquired
+	deadline time.Duration // of the lock if Acquired, of the backoff if Available; otherwise 0
 	suspects int32         // how many records failed together with these; see portion
 	cause    Cause         // if Archiving
 	unsaved  bool
@@ -81,7 +85,7 @@ func New(rules Rules, start int64, batches []Batch) *Window {
 		}
 		w.runs, w.end = append(w.runs, run{Batch: b}), b.Last+1
 	}
-	w.settle()
+	w.settle(start)
 	return w
 }
 
@@ -149,6 +153,7 @@ const (
 	Unknown   Cause = iota // the record failed before its state was loaded; Kafka's records have no field for a cause
 	Rejected               // by a member
 	Exhausted              // it reached the delivery limit
+	Outdated               // it is older than the group's time to live
 )
 
 // Failure is a range of offsets that are Archiving for the same cause.
@@ -157,12 +162,18 @@ type Failure struct {
 	Cause Cause
 }
 
-// NextDeadLetters returns the first n ranges that are Archiving.
+// NextDeadLetters returns the first n ranges that are Archiving, as far as they
+// are worth one read of the log.
 func (w *Window) NextDeadLetters(n int) (letters []Failure) {
 	for i := range w.runs {
-		if w.runs[i].State == Archiving && len(letters) < n {
-			letters = append(letters, Failure{w.runs[i].Batch, w.runs[i].cause})
+		r := &w.runs[i]
+		if r.State != Archiving {
+			continue
 		}
+		if len(letters) == n || len(letters) > 0 && w.farApart(letters[len(letters)-1].Last, r.First) {
+			break
+		}
+		letters = append(letters, Failure{r.Batch, r.cause})
 	}
 	return letters
 }
@@ -177,7 +188,7 @@ func (w *Window) archive(first, last int64, from State) {
 			w.move(&runs[i], Archived)
 		}
 	}
-	w.settle()
+	w.settle(first)
 }
 
 // Changed reports whether Changes has something new.
@@ -250,16 +261,19 @@ func (w *Window) cut(first, last int64) []run {
 	return w.runs[from:to]
 }
 
-// settle moves the start offset and joins equal neighbours.
-func (w *Window) settle() {
-	n := 0
-	for _, r := range w.runs {
+// settle moves the start offset and joins equal neighbours. No run before the
+// offset from has changed.
+func (w *Window) settle(from int64) {
+	n := max(0, w.find(from)-1)
+	for _, r := range w.runs[n:] {
 		switch {
 		case n == 0 && r.State.done():
 			w.start = r.Last + 1
 		case n > 0 && w.runs[n-1].joins(&r):
 			w.runs[n-1].Last = r.Last
 			w.runs[n-1].unsaved = w.runs[n-1].unsaved || r.unsaved
+		case n > 0 && w.backsOff() && r.State.done() && w.runs[n-1].State.done():
+			w.joinDone(&w.runs[n-1], r.Batch)
 		default:
 			w.runs[n] = r
 			n++

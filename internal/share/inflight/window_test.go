@@ -35,16 +35,19 @@ type model struct {
 // delivered after its final state or beyond the limit, and is never lost: not
 // below the start offset, and not by a lost, late or repeated update.
 func TestWindowModel(t *testing.T) {
-	for seed := range uint64(50) {
+	for seed := range uint64(80) {
 		m := &model{T: t, rng: rand.New(rand.NewPCG(seed, 0))}
 		m.w = New(Rules{DeliveryLimit: int16(2 + seed%5), MaxLocks: 30, DeadLetters: seed%2 == 0}, 0, nil)
+		if seed >= 50 {
+			m.w.Rules.Backoff, m.w.Rules.MaxBackoff, m.w.Rules.MaxLocks = 6, 30, 3+int64(seed%4)
+		}
 		for len(m.fates) < 150 {
 			first := int64(len(m.fates))
 			m.fates = append(m.fates, make([]fate, 1+m.rng.IntN(9))...)
 			m.batches = append(m.batches, Batch{First: first, Last: int64(len(m.fates) - 1)})
 		}
 		m.durable = slices.Clone(m.fates)
-		steps := []func(){m.acquire, m.acquire, m.acquire, m.acknowledge, m.acknowledge, m.acknowledge, m.expire, m.disconnect, m.archive, m.store, m.store, m.crash}
+		steps := []func(){m.acquire, m.acquire, m.acquire, m.acknowledge, m.acknowledge, m.acknowledge, m.expire, m.disconnect, m.archive, m.store, m.store, m.crash, m.outdate}
 		for step := 0; m.start < int64(len(m.fates)); step++ {
 			steps[m.rng.IntN(len(steps))]()
 			if m.compare(); t.Failed() || step > 20_000 {
@@ -65,7 +68,7 @@ func (m *model) acquire() {
 	}
 	for _, r := range a.Ranges {
 		for o := r.First; o <= r.Last; o++ {
-			if f := m.fates[o]; f.state != Available || r.Deliveries != f.deliveries+1 || r.Deliveries > m.w.Rules.DeliveryLimit {
+			if f := m.fates[o]; f.state != Available || f.deadline != 0 || r.Deliveries != f.deliveries+1 || r.Deliveries > m.w.Rules.DeliveryLimit {
 				m.Errorf("offset %d, %+v, is in delivery %d", o, f, r.Deliveries)
 			}
 			m.fates[o] = fate{Acquired, r.Deliveries, a.Member, a.Deadline}
@@ -82,6 +85,9 @@ func (m *model) decide(f *fate, kind int8) {
 	case kind == Renew:
 		f.deadline = m.now + 10
 		return
+	case kind == GiveBack:
+		*f = fate{deliveries: f.deliveries - 1}
+		return
 	case kind == Accept:
 		to = Acknowledged
 	case kind == Release && f.deliveries < m.w.Rules.DeliveryLimit:
@@ -90,6 +96,29 @@ func (m *model) decide(f *fate, kind int8) {
 		to = Archiving
 	}
 	*f = fate{state: to, deliveries: f.deliveries}
+	if to == Available && m.w.Rules.Backoff > 0 {
+		f.deadline = m.now + min(m.w.Rules.Backoff<<(f.deliveries-1), m.w.Rules.MaxBackoff)
+	}
+}
+
+// outdate fails a record batch: only acquirable records, from the first on.
+func (m *model) outdate() {
+	a := Acquisition{MaxRecords: 1}
+	next, _ := m.w.Next()
+	i := slices.IndexFunc(m.batches, func(b Batch) bool { return b.Last >= next })
+	if i < 0 || m.rng.IntN(4) > 0 {
+		return
+	}
+	m.w.Outdate(&a, m.batches[i].First, m.batches[i].Last)
+	for o := next; o <= m.batches[i].Last && a.Outdated > 0; o++ {
+		if f := &m.fates[o]; f.state == Available && f.deadline == 0 {
+			m.decide(f, Reject)
+			a.Outdated--
+		}
+	}
+	if a.Outdated != 0 {
+		m.Errorf("%d outdated records too many", a.Outdated)
+	}
 }
 
 // acknowledge acknowledges some records of a member, and sometimes one more.
@@ -106,9 +135,9 @@ func (m *model) acknowledge() {
 			acks = append(acks, Ack{First: o})
 		}
 		a := &acks[len(acks)-1]
-		a.Last, a.Types = o, append(a.Types, []int8{Gap, Accept, Release, Release, Release, Reject, Renew}[m.rng.IntN(7)])
+		a.Last, a.Types = o, append(a.Types, []int8{Gap, Accept, Release, Release, Release, Reject, Renew, GiveBack}[m.rng.IntN(8)])
 	}
-	if err := m.w.Acknowledge(member, acks, m.now+10); !Valid(acks) || (err == nil) != legal {
+	if err := m.w.Acknowledge(member, acks, m.now, m.now+10); !Valid(acks) || (err == nil) != legal {
 		m.Errorf("%v of %s: %v", acks, member, err)
 	}
 	for _, a := range acks {
@@ -120,27 +149,33 @@ func (m *model) acknowledge() {
 	}
 }
 
-func (m *model) releaseIf(lost func(fate) bool) {
-	for i, f := range m.fates {
-		if f.state == Acquired && lost(f) {
-			m.decide(&m.fates[i], Release)
-		}
-	}
-}
-
 func (m *model) expire() {
 	m.now += time.Duration(m.rng.IntN(8))
-	_, next := m.w.Expire(m.now)
-	m.releaseIf(func(f fate) bool { return f.deadline <= m.now })
-	if slices.ContainsFunc(m.fates, func(f fate) bool { return f.state == Acquired && (next == 0 || f.deadline < next) }) {
-		m.Errorf("a lock expires before %v", next)
+	m.w.Expire(m.now)
+	for i, f := range m.fates {
+		switch {
+		case f.deadline > m.now:
+		case f.state == Acquired:
+			m.decide(&m.fates[i], Release)
+		default:
+			m.fates[i].deadline = 0
+		}
+	}
+	next := m.w.NextDeadline()
+	if slices.ContainsFunc(m.fates, func(f fate) bool { return f.deadline != 0 && (next == 0 || f.deadline < next) }) {
+		m.Errorf("a lock or backoff ends before %v", next)
 	}
 }
 
 func (m *model) disconnect() {
 	member := m.member()
 	m.w.ReleaseAll(member)
-	m.releaseIf(func(f fate) bool { return f.member == member })
+	for i, f := range m.fates {
+		if f.member == member {
+			m.decide(&m.fates[i], Release)
+			m.fates[i].deadline = 0
+		}
+	}
 }
 
 // archive writes dead letters, and removes a record from the log.
@@ -153,7 +188,7 @@ func (m *model) archive() {
 	}
 	o := min(m.w.Start()+m.rng.Int64N(20), int64(len(m.fates)-1))
 	if m.w.Skip(o, o); m.fates[o].state == Available {
-		m.fates[o].state = Archived
+		m.fates[o].state, m.fates[o].deadline = Archived, 0
 	}
 }
 
@@ -166,7 +201,7 @@ func (m *model) store() {
 	m.start, m.updates = start, append(m.updates, update)
 	m.stored = Merge(Merge(m.stored, update, start), m.updates[m.rng.IntN(len(m.updates))], start)
 	for i, f := range m.fates {
-		if m.durable[i] = f; f.state == Acquired {
+		if m.durable[i] = (fate{state: f.state, deliveries: f.deliveries}); f.state == Acquired {
 			m.durable[i] = fate{deliveries: f.deliveries - 1}
 		}
 		if int64(i) >= start && f.state.done() {
@@ -190,7 +225,8 @@ func (m *model) compare() {
 			r := m.w.runs[m.w.find(o)]
 			got = fate{r.State, r.Deliveries, r.member, r.deadline}
 		}
-		if o >= m.w.start && got != want {
+		joined := m.w.Rules.Backoff > 0 && got.state.done() && want.state.done()
+		if o >= m.w.start && got != want && !joined {
 			m.Errorf("offset %d is %+v, want %+v", o, got, want)
 		}
 	}
@@ -231,7 +267,7 @@ func TestWindowIsBounded(t *testing.T) {
 	if w.Acquire(&a, 0, 1<<31); a.Records != 2000+overshoot || w.Bytes() > 2*runBytes {
 		t.Fatalf("%d records in %d bytes", a.Records, w.Bytes())
 	}
-	if err := w.Acknowledge("a", []Ack{{0, a.Records - 1, slices.Repeat([]int8{Accept, Reject}, int(a.Records/2))}}, 1); err != nil {
+	if err := w.Acknowledge("a", []Ack{{0, a.Records - 1, slices.Repeat([]int8{Accept, Reject}, int(a.Records/2))}}, 0, 1); err != nil {
 		t.Fatal(err)
 	}
 	if w.Start() != a.Records || w.Bytes() != 0 {

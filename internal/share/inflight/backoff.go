@@ -1,0 +1,64 @@
+package inflight
+
+import "time"
+
+// With a backoff, the start offset may wait for a long time. So such a window is
+// not bounded by its length, but by its unfinished records:
+//
+//  1. Rules.MaxLocks bounds the records that are Acquired or Archiving.
+//  2. Ten times as many may be unfinished, and at most maxUnfinished.
+//  3. All done records between two unfinished ones are one run.
+//
+// So there are at most 2 × maxUnfinished runs, and as many stored batches.
+const maxUnfinished = 20_000
+
+func (w *Window) backsOff() bool { return w.Rules.Backoff > 0 }
+
+// backoff returns the wait after so many deliveries.
+func (w *Window) backoff(deliveries int16) time.Duration {
+	const doublings = 20 // take a millisecond beyond any MaxBackoff, without an overflow
+	return min(w.Rules.Backoff<<min(deliveries-1, doublings), w.Rules.MaxBackoff)
+}
+
+func (r *run) acquirable() bool { return r.State == Available && r.deadline == 0 }
+
+// Waiting returns the number of records whose backoff has not ended.
+func (w *Window) Waiting() (n int64) {
+	for i := range w.runs {
+		if r := &w.runs[i]; r.State == Available && r.deadline != 0 {
+			n += r.Len()
+		}
+	}
+	return n
+}
+
+// room is how many more records a window with a backoff may lock, and how many
+// of them may be after its end.
+type room struct{ locks, fresh int64 }
+
+func (w *Window) room() (left room) {
+	if !w.backsOff() {
+		return left
+	}
+	left = room{w.Rules.MaxLocks, min(10*w.Rules.MaxLocks, maxUnfinished)}
+	for i := range w.runs {
+		switch r := &w.runs[i]; r.State {
+		case Available:
+			left.fresh -= r.Len()
+		case Acquired, Archiving:
+			left.locks, left.fresh = left.locks-r.Len(), left.fresh-r.Len()
+		}
+	}
+	return left
+}
+
+// joinDone extends a done run by the next, and forgets how each record ended. The
+// result wins over both in Merge, so the stored batches join, too.
+func (w *Window) joinDone(r *run, next Batch) {
+	r.Last, r.Deliveries = next.Last, max(r.Deliveries, next.Deliveries)
+	w.move(r, max(r.State, next.State))
+}
+
+// farApart reports whether a second read of the log costs less than reading all
+// that lies between two offsets. Without a backoff a window is short anyway.
+func (w *Window) farApart(x, y int64) bool { return w.backsOff() && y-x > 1000 }
