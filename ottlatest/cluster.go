@@ -103,6 +103,14 @@ func (c *Cluster) ClusterID() string { return c.members[0].node.ClusterID() }
 // It is empty unless With sets ottla.http.listener, for example to "127.0.0.1:0".
 func (c *Cluster) HTTPAddr() string { return c.members[0].node.HTTPAddr() }
 
+// HTTPAddrs is HTTPAddr for all nodes. A restart may change them.
+func (c *Cluster) HTTPAddrs() (addrs []string) {
+	for _, m := range c.members {
+		addrs = append(addrs, m.node.HTTPAddr())
+	}
+	return addrs
+}
+
 func (c *Cluster) member(id int) *member {
 	c.t.Helper()
 	if id < 1 || id > len(c.members) || c.members[id-1].machine == nil {

@@ -135,11 +135,11 @@ func TestStreamsLeaveRoom(t *testing.T) {
 }
 
 // limited serves the node of u with other limits. It believes every user name.
-func (u user) limited(l rest.Limits) (user, *rest.Service) {
+func (u user) limited(l rest.Limits, opts ...kgo.Opt) (user, *rest.Service) {
 	s := rest.New(rest.Options{
 		Limits: l, Metrics: new(metrics.REST), ClusterID: u.node.ClusterID(), MetadataOffset: func() int64 { return 0 },
 		Connect: func(rest.Caller) client.Cluster {
-			return client.Cluster{Options: []kgo.Opt{kgo.SeedBrokers(u.node.Addr())}}
+			return client.Cluster{Options: append([]kgo.Opt{kgo.SeedBrokers(u.node.Addr())}, opts...)}
 		},
 		Authenticate: func(r *http.Request) (rest.Login, error) {
 			name, _, _ := r.BasicAuth()

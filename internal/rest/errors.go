@@ -34,6 +34,7 @@ const (
 	instanceExists    code = 40902
 	illegalState      code = 40903
 	positionLost      code = 40910 // Ottla's own
+	lockLost          code = 40911 // Ottla's own
 	tooLarge          code = 413
 	unsupportedMedia  code = 415
 	invalid           code = 422
@@ -46,6 +47,7 @@ const (
 	tooMany           code = 429
 	kafkaError        code = 50002
 	retriable         code = 50003
+	unsupported       code = 50110 // Ottla's own
 )
 
 func (c code) status() int {

@@ -38,6 +38,7 @@ const (
 	maxFetchBytes   = 1 << 20                    // of the records in a response, but for the last
 	maxBatchBytes   = 8 << 20                    // of a batch after decompression
 	maxPartitions   = 500                        // of a read or stream, whose position must fit into a header
+	maxReceipts     = 500                        // of a receive and of an acknowledgement
 
 	bodyCopies     = 3   // a body is in memory as JSON, as records and as a batch
 	recordOverhead = 300 // bytes of memory for a record beside its data

@@ -3,7 +3,7 @@ info:
   title: Ottla, records over HTTP
   version: "1"
   description: >-
-    Versions 2 and 3 of the API of Confluent's REST Proxy, a read without a session, and server-sent events.
+    Versions 2 and 3 of the API of Confluent's REST Proxy, a read without a session, server-sent events, and queues.
     A number in the body of a request may be in quotes.
     The paths of version 3 are also served below /kafka. Ottla's docs/rest.md has the limits and guarantees.
   license: {name: Apache-2.0, identifier: Apache-2.0}
@@ -88,6 +88,41 @@ paths:
         "200":
           description: OK
           content: {application/json: {schema: {$ref: "#/components/schemas/NewestRecord"}}}
+        default: {$ref: "#/components/responses/Error"}
+  /queues/{group}/topics/{topic}/receive:
+    parameters:
+      - $ref: "#/components/parameters/group"
+      - $ref: "#/components/parameters/topic"
+    post:
+      operationId: receive
+      summary: Lock records of a share group, and get their receipts
+      description: A group without its own share.auto.offset.reset begins at the earliest record.
+      parameters:
+        - name: limit
+          in: query
+          description: The most records. More than 500 counts as 500.
+          schema: {type: integer, format: int64, minimum: 1, default: 1}
+        - $ref: "#/components/parameters/timeout"
+        - $ref: "#/components/parameters/format"
+        - $ref: "#/components/parameters/key_format"
+      responses:
+        "200":
+          description: OK
+          content: {application/json: {schema: {$ref: "#/components/schemas/Received"}}}
+        default: {$ref: "#/components/responses/Error"}
+  /queues/{group}/acknowledge:
+    parameters:
+      - $ref: "#/components/parameters/group"
+    post:
+      operationId: acknowledge
+      summary: Accept, release or reject received records, or renew their locks
+      requestBody:
+        required: true
+        content: {application/json: {schema: {$ref: "#/components/schemas/Acknowledgement"}}}
+      responses:
+        "200":
+          description: At least one receipt succeeded. If none did, the error is that of the first, and also has the results.
+          content: {application/json: {schema: {$ref: "#/components/schemas/Acknowledged"}}}
         default: {$ref: "#/components/responses/Error"}
   /brokers:
     get:
@@ -810,6 +845,49 @@ components:
         gaps: {type: array, items: {$ref: "#/components/schemas/Gap"}}
         more: {type: boolean}
         position: {type: string}
+    Delivery:
+      type: object
+      required: [deliveries, receipt]
+      properties:
+        deliveries: {type: integer, minimum: 1, description: It counts this delivery.}
+        receipt: {type: string}
+    Unreadable:
+      description: A record that is locked like the others, but cannot be sent in the format or within the limits.
+      allOf: [{$ref: "#/components/schemas/Delivery"}]
+      required: [topic, partition, offset, message]
+      properties:
+        topic: {type: string}
+        partition: {$ref: "#/components/schemas/Index"}
+        offset: {$ref: "#/components/schemas/Count"}
+        message: {type: string}
+    Received:
+      type: object
+      required: [records, unreadable, lock_ms]
+      properties:
+        records: {type: array, items: {allOf: [{$ref: "#/components/schemas/Record"}, {$ref: "#/components/schemas/Delivery"}]}}
+        unreadable: {type: array, items: {$ref: "#/components/schemas/Unreadable"}}
+        lock_ms: {type: integer, minimum: 0, description: How long a lock lasts after the receive or a renew.}
+    Acknowledgement:
+      type: object
+      additionalProperties: false
+      required: [receipts, action]
+      properties:
+        receipts: {type: array, minItems: 1, maxItems: 500, items: {type: string}}
+        action: {enum: [accept, release, reject, renew]}
+    Acknowledged:
+      type: object
+      required: [results]
+      properties:
+        results:
+          description: In the order of the receipts.
+          type: array
+          items:
+            type: object
+            required: [receipt, error_code]
+            properties:
+              receipt: {type: string}
+              error_code: {type: integer, description: "200 is success, and 40911 a lock that is lost."}
+              message: {type: string}
     BrokerIds:
       type: object
       required: [brokers]

@@ -37,6 +37,7 @@ type kafkaClient struct {
 	lastOffset int64         // of the metadata then
 	written    map[string]topicShape
 	throttle   atomic.Int64 // see throttles.note
+	mutedUntil time.Time    // until when a throttle may hold up one of its connections
 	spent      bool         // it must be replaced: refusals explains only the first failure
 	close      func()
 	expiry     *time.Timer

@@ -1,6 +1,7 @@
 package rest
 
 import (
+	"context"
 	"maps"
 	"math"
 	"strconv"
@@ -36,12 +37,29 @@ func (t *throttles) note(k *kafkaClient) {
 		return
 	}
 	k.spent = k.spent || d > maxThrottle
+	if end := time.Now().Add(d); end.After(k.mutedUntil) {
+		k.mutedUntil = end
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	maps.DeleteFunc(t.until, func(_ string, end time.Time) bool { return time.Until(end) < 0 })
 	if end := time.Now().Add(min(d, maxThrottle)); end.After(t.until[k.caller.Principal]) {
 		t.until[k.caller.Principal] = end
 	}
+}
+
+// unmute replaces a client that is throttled. Acknowledgements share the connection of
+// fetches, and locks would expire while they wait there.
+func (c *call) unmute(ctx context.Context) error {
+	if time.Until(c.kafka.mutedUntil) <= maxQuotaWait {
+		return nil
+	}
+	fresh, err := c.clients.open(ctx, c.login.Caller)
+	if err == nil {
+		c.kafka.close()
+		c.kafka = fresh
+	}
+	return err
 }
 
 // await waits for the end of the caller's throttle, or refuses.

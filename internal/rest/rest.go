@@ -1,9 +1,9 @@
 // Package rest serves records over HTTP: the API of Confluent's REST Proxy, a read without
-// a session, and server-sent events. It is a Kafka client that connects as its caller, so
-// the brokers apply ACLs and quotas.
+// a session, server-sent events, and queues. It is a Kafka client that connects as its
+// caller, so the brokers apply ACLs and quotas.
 //
 // Start reading at routes and Service.serve. Records are written by call.produce and read
-// by cursor.
+// by cursor. A queue's are taken by receiver.
 package rest
 
 import (
@@ -52,12 +52,12 @@ type Service struct {
 	options Options
 	mux     func() *http.ServeMux
 
-	admitted                  chan struct{} // a slot for each request, also before its login
-	requests, streams, memory *budget
-	writers, readers          throttles
-	converting                sync.Mutex // see lockLarge
-	clients                   pool
-	instances                 instances
+	admitted                        chan struct{} // a slot for each request, also before its login
+	requests, streams, memory       *budget
+	writers, readers, acknowledgers throttles
+	converting                      sync.Mutex // see lockLarge
+	clients                         pool
+	instances                       instances
 }
 
 // New returns a Service. The caller closes it.
@@ -72,6 +72,7 @@ func New(o Options) *Service {
 	}
 	s.instances.init(newBudget(int64(l.Requests), "consumer instances", &m.Instances), l.IdleInstance)
 	s.writers.until, s.readers.until = map[string]time.Time{}, map[string]time.Time{}
+	s.acknowledgers.until = map[string]time.Time{}
 	s.mux = sync.OnceValue(s.newMux)
 	return s
 }

@@ -13,7 +13,7 @@ const (
 )
 
 // Patterns are the patterns of an http.ServeMux that cover all routes.
-var Patterns = []string{"/topics", "/topics/", "/brokers", "/brokers/", "/consumers/", "/v3/", embeddedPrefix + "/v3/", openAPIPath}
+var Patterns = []string{"/topics", "/topics/", "/brokers", "/brokers/", "/consumers/", "/queues/", "/v3/", embeddedPrefix + "/v3/", openAPIPath}
 
 // route is one endpoint. call.respond sends what serve returns.
 type route struct {
@@ -31,6 +31,9 @@ func routes() []route {
 		{get, topic + "/records", readRecords},
 		{get, topic + "/stream", streamRecords},
 		{get, topic + "/value", getValue},
+
+		{post, "/queues/{group}" + topic + "/receive", receive},
+		{post, "/queues/{group}/acknowledge", acknowledge},
 
 		{get, "/brokers", listBrokersV2},
 		{get, "/topics", listTopicsV2},
