@@ -213,7 +213,7 @@ func (w *world) clientOptions() workload.Options {
 	}
 	o := workload.Options{
 		Clients: w.plan.Clients, Connect: []kgo.Opt{kgo.Dialer(w.clientDialer()), kgo.SeedBrokers(seeds...), kgo.WithHooks(w)}, Brokers: w.brokers,
-		Pace: w.plan.Pace, Seed: w.plan.Seed, Log: logWriter{w, "client"}, Verbose: w.Verbose, Created: w.metadata.created,
+		Pace: w.plan.Pace, Backoff: w.plan.Backoff, Seed: w.plan.Seed, Log: logWriter{w, "client"}, Verbose: w.Verbose, Created: w.metadata.created,
 		WrongClocks: w.plan.HasWrongClocks(),
 	}
 	if w.bucket != nil {

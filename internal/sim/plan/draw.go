@@ -71,6 +71,7 @@ func Draw(seed uint64) Plan {
 		{"plain-producer"}, {"churner"}, {"committer"}, {"watcher"}, {"admin"}, {"recreator"}, {"mover"}, {"sharer"}, {"compactor"},
 		{"member", "member"}, {"transactor", "transactor"}, {"copier", "copier"},
 	}, 0.5)...)...)
+	p.drawBackoff()
 	p.drawFaults(r)
 	if r.IntN(5) == 0 {
 		p.drawLull(r)
@@ -92,6 +93,13 @@ func Draw(seed uint64) Plan {
 
 // durabilityChanger is the client that gives a topic a durability of its own, and changes it.
 const durabilityChanger = "durability-changer"
+
+// drawBackoff has random numbers of its own, so that it changes nothing else in a seed's plan.
+func (p *Plan) drawBackoff() {
+	if r := rand.New(rand.NewPCG(p.Seed, 20)); slices.Contains(p.Clients, "sharer") && r.IntN(2) == 0 {
+		p.Backoff = between(r, 10*time.Millisecond, 500*time.Millisecond)
+	}
+}
 
 func (p *Plan) drawFaults(r *rand.Rand) {
 	kinds := append(subset(r, Kinds, pick(r, 0.1, 0.3, 0.6)), pick(r, Kill, PowerLoss, Isolate, Pause))

@@ -22,6 +22,8 @@ type Plan struct {
 	Clients []string
 	// Pace is the mean pause between two operations of a client.
 	Pace time.Duration
+	// Backoff is ottla.share.retry.backoff.ms of the share group.
+	Backoff time.Duration `json:",omitempty"`
 	// NetLatency is the usual time of a packet, SyncLatency that of an fsync.
 	NetLatency, SyncLatency time.Duration
 	// NapOdds lets a node's goroutine sleep before one of so many locks; 0 never.

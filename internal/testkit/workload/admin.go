@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -24,6 +25,11 @@ const shareGroup = "sharers"
 func (c *client) configureShareGroup(ctx context.Context) error {
 	if c.options.NoShareGroups {
 		return nil
+	}
+	if ms := c.options.Backoff.Milliseconds(); ms > 0 {
+		if err := alter(ctx, c.kafka, kmsg.ConfigResourceTypeGroupConfig, shareGroup, "ottla.share.retry.backoff.ms", new(strconv.FormatInt(ms, 10))); err != nil {
+			return err
+		}
 	}
 	return alter(ctx, c.kafka, kmsg.ConfigResourceTypeGroupConfig, shareGroup, "share.isolation.level", new("read_committed"))
 }

@@ -110,6 +110,8 @@ type Options struct {
 	NoShareGroups bool
 	// WrongClocks is set if the nodes may be wrong about the time.
 	WrongClocks bool
+	// Backoff is ottla.share.retry.backoff.ms of the share group.
+	Backoff time.Duration
 	// Pace is the mean pause between two operations of a client.
 	Pace time.Duration
 	Seed uint64
