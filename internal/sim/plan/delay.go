@@ -10,7 +10,7 @@ func (p *Plan) DrawDelays() {
 	p.Clients, p.Settings["ottla.delay.memory.bytes"] = append(p.Clients, "delayer"), "0"
 }
 
-// HasWrongClocks reports whether one of the faults is a ClockJump.
+// HasWrongClocks reports whether one of the faults is a ClockJump or a FarClock.
 func (p *Plan) HasWrongClocks() bool {
-	return slices.ContainsFunc(p.Faults, func(f Fault) bool { return f.Kind == ClockJump })
+	return slices.ContainsFunc(p.Faults, func(f Fault) bool { return f.Kind == ClockJump || f.Kind == FarClock })
 }

@@ -75,7 +75,7 @@ func (c *client) createDelayTopics(ctx context.Context) error {
 	if !slices.Contains(c.options.Clients, Delayer) {
 		return nil
 	}
-	_, err := c.admin().CreateTopic(ctx, 1, -1, nil, dueTopic)
+	_, err := c.admin().CreateTopic(ctx, 1, -1, map[string]*string{"retention.ms": new("-1")}, dueTopic)
 	if err == nil || errors.Is(err, kerr.TopicAlreadyExists) {
 		_, err = c.admin().CreateTopic(ctx, 1, -1, map[string]*string{config.DelayTarget: new(dueTopic), config.DelayDefault: new("1000")}, DelayTopic)
 	}
