@@ -13,6 +13,7 @@ func (*Cluster) Addr() string
 func (*Cluster) Addrs() (addrs []string)
 func (*Cluster) ClusterID() string
 func (*Cluster) HTTPAddr() string
+func (*Cluster) HTTPAddrs() (addrs []string)
 func (*Cluster) Kill(id int)
 func (*Cluster) Restart(ids ...int)
 func (*Cluster) Pause(id int)
