@@ -35,6 +35,7 @@ func (a *App) delayDescribe(l *link) *cobra.Command {
 	return &cobra.Command{
 		Use:               "describe [TOPIC…]",
 		Short:             "Show the pending records, lateness and obstacles of delay topics",
+		Args:              usageArgs(cobra.ArbitraryArgs),
 		ValidArgsFunction: a.completeTopics(func() *link { return l }, 0),
 		Example:           example("ottla delay describe\nottla delay describe jobs.later"),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -47,7 +47,7 @@ var ottlaKeys = []Key{
 			"group. Requests, TLS connections, groups and other uses each have a share of it.",
 		atLeast(0), used),
 	key("ottla.delay.memory.bytes", Long, "67108864",
-		"Memory for the pending records of the delay topics that a broker leads. Each partition gets an equal share, "+
+		"Bytes of memory for the pending records of the delay topics that a broker leads. Each partition gets an equal share, "+
 			"from 256 KiB to 16 MiB. What does not fit waits in temporary files.",
 		atLeast(0), used),
 	key("ottla.producer.ids.max", Int, "200000",

@@ -17,7 +17,7 @@ func TestTopicDefaults(t *testing.T) {
 	want := Topic{
 		SegmentBytes: 1 << 30, SegmentAge: 7 * 24 * time.Hour, SegmentIndexBytes: 10485760, IndexIntervalBytes: 4096,
 		RetentionBytes: -1, RetentionMs: 604800000, DeleteRetentionMs: 86400000, FileDeleteDelay: time.Minute, Delete: true,
-		MinCleanableRatio: 0.5, MaxCompactionLagMs: math.MaxInt64, MaxMessageBytes: 1048588, MaxRecordBytes: 2147483639, FlushMessages: math.MaxInt64,
+		MinCleanableRatio: 0.5, MaxCompactionLagMs: math.MaxInt64, MaxMessageBytes: 1048588, MaxRecordBytes: 2147483639, Delay: Delay{MaxMs: 604800000}, FlushMessages: math.MaxInt64,
 		FlushMs: math.MaxInt64, TimestampBeforeMaxMs: math.MaxInt64, TimestampAfterMaxMs: 3600000,
 		Compression: Compression{Codec: Producer}, MinInsyncReplicas: 1,
 		levels: levels{gzip: -1, lz4: 9, zstd: 3},
@@ -35,7 +35,7 @@ func TestTopicOverrides(t *testing.T) {
 		SegmentBytes: 2 << 20, SegmentAge: 3 * time.Hour, SegmentJitter: 2 * time.Hour, SegmentIndexBytes: 100,
 		IndexIntervalBytes: 7, Preallocate: true, RetentionBytes: 9, RetentionMs: 120000, DeleteRetentionMs: 10,
 		FileDeleteDelay: 11 * time.Millisecond, Delete: true, Compact: true, MinCleanableRatio: 0.25, MinCompactionLagMs: 12,
-		MaxCompactionLagMs: 13, MaxMessageBytes: 14, MaxRecordBytes: 2147483639, FlushMessages: 15, FlushMs: 16, TimestampType: LogAppendTime,
+		MaxCompactionLagMs: 13, MaxMessageBytes: 14, MaxRecordBytes: 2147483639, Delay: Delay{MaxMs: 604800000}, FlushMessages: 15, FlushMs: 16, TimestampType: LogAppendTime,
 		TimestampBeforeMaxMs: 17, TimestampAfterMaxMs: 18, Compression: Compression{Zstd, 19}, MinInsyncReplicas: 2,
 		UncleanLeader: true, levels: levels{gzip: 8, lz4: 2, zstd: 19},
 		Remote: TopicRemote{LocalRetentionMs: 5, LocalRetentionBytes: 9, localMs: 5, localBytes: -2},
