@@ -201,7 +201,7 @@ func (c *produceCall) appendOne(ctx context.Context, r *Request, result *protoco
 	if err := c.validateSchemas(ctx, partition, batch); err != nil {
 		return err
 	}
-	if target := partition.Log().Delay().Target; target != "" {
+	if target := partition.Delay().Target; target != "" {
 		if err := c.checkDelayed(ctx, r, partition, batch, target); err != nil {
 			return err
 		}

@@ -1,8 +1,6 @@
 package cli
 
 import (
-	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -35,13 +33,9 @@ func TestDelayCommands(t *testing.T) {
 		want(args, "", 0, output)
 	}
 	want("delay describe", "", 0, "No topic has ottla.delay.target")
-	file := filepath.Join(t.TempDir(), "cluster.yaml")
 	topics := "topics:\n  - {name: later, partitions: 2, configs: {ottla.delay.target: work}}\n  - {name: work, partitions: 2}\n"
-	if err := os.WriteFile(file, []byte(topics), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	want("apply --execute -f "+file, "", 0, "")
-	want("apply --prune --execute -f "+file, "", 0, "")
+	want("apply --execute -f -", topics, 0, "")
+	want("apply --prune --execute -f -", topics, 0, "")
 	want("delay describe work", "", 1, "work is no delay topic")
 	want("delay describe latr", "", 1, "later")
 	want("delay start later --from start", "", 1, "not paused")
@@ -50,9 +44,9 @@ func TestDelayCommands(t *testing.T) {
 	// A cancel counts only in the partition of its record.
 	want("produce later -p 0 -k ann -H ottla-delay-ms=3600000 -H ottla-delay-id=r7", "remind\n", 0, "")
 	want("produce later -p 1 -k ann -H ottla-delay-cancel=r7", "-\n", 0, "")
-	await("delay describe", `later +work +0 +1 +\S+Z +delivering\nlater +work +1 +0 +delivering`)
+	await("delay describe", `later +work +0 +1 +\S+Z +- +delivering\nlater +work +1 +0 +- +- +delivering`)
 	want("produce later -p 0 -k ann -H ottla-delay-cancel=r7", "-\n", 0, "")
-	await("topic describe later", `later +work +0 +0 +delivering`)
+	await("topic describe later", `later +work +0 +0 +- +- +delivering`)
 
 	want("topic config later --set ottla.delay.paused=true", "", 0, "")
 	await("delay describe later", `(?s)paused.*paused`)

@@ -18,19 +18,18 @@ import (
 // Check refuses a producer's batch for a delay topic if a record could not be delivered.
 // mayDelete tells whether the producer may delete records of the topic.
 func (s *Service) Check(ctx context.Context, p *replica.Partition, batch record.Batch, mayDelete func() bool) error {
-	cfg := p.Log().Config()
 	if err := p.Leads(replica.NoEpoch); err != nil {
 		return err
 	}
-	if len(batch) > int(cfg.MaxMessageBytes) {
+	if len(batch) > p.MaxMessageBytes() {
 		return protocol.MessageTooLarge
 	}
 	if err := batch.CheckCRC(); err != nil {
 		return err
 	}
-	c := check{from: p.TopicPartition(), rules: cfg.Delay, nowMs: s.host.Now().UnixMilli()}
+	c := check{from: p.TopicPartition(), rules: p.Delay(), nowMs: s.host.Now().UnixMilli()}
 	c.mayDelete = func() bool { return !batch.IsTransactional() && mayDelete() }
-	c.target, c.noTarget = s.findTarget(cfg.Delay.Target, c.from.Partition)
+	c.target, c.noTarget = s.findTarget(c.rules.Target, c.from.Partition)
 	if err := c.all(batch.Records(s.host.Codecs)); err != nil || c.target == nil {
 		return err
 	}

@@ -81,8 +81,9 @@ func (l *leader) reset() {
 	if l.backlog != nil {
 		l.backlog.close()
 	}
-	l.start, l.trimmed = l.partition.Log().StartOffset(), l.host.Elapsed()
-	l.backlog = newBacklog(l.start, func() (File, error) { return l.partition.Log().CreateTemp() })
+	l.start, _ = l.partition.Bounds()
+	l.trimmed = l.host.Elapsed()
+	l.backlog = newBacklog(l.start, func() (File, error) { return l.partition.CreateTemp() })
 	l.update(func(s *status) { s.loading, s.nextDue = true, never })
 }
 
@@ -93,12 +94,13 @@ func (l *leader) round(ctx context.Context) (dueIn time.Duration, err error) {
 			l.reset()
 		}
 	}()
-	wasPaused := l.partition.Log().Delay().Paused // before the end, which then is behind an operator's checkpoint
+	wasPaused := l.partition.Delay().Paused // before the end, which then is behind an operator's checkpoint
 	nowMs := l.options.Reached()
-	if err := l.catchUp(ctx, l.partition.Log().EndOffset()); err != nil {
+	_, end := l.partition.Bounds()
+	if err := l.catchUp(ctx, end); err != nil {
 		return 0, err
 	}
-	cfg := l.partition.Log().Delay()
+	cfg := l.partition.Delay()
 	next, err := l.backlog.next(cfg.DefaultMs)
 	if err != nil {
 		return 0, err
@@ -134,7 +136,7 @@ func (l *leader) timeTo(dueMs, roundMs int64) (time.Duration, error) {
 // catchUp is step 2.
 func (l *leader) catchUp(ctx context.Context, end int64) error {
 	for began := l.host.Elapsed(); ctx.Err() == nil; l.await(ctx, maxPause) {
-		if start := l.partition.Log().StartOffset(); start > l.start {
+		if start, _ := l.partition.Bounds(); start > l.start {
 			l.log().Warn("a delay topic was trimmed on request: pending records before the offset are not delivered", "offset", start)
 			l.reset()
 		}

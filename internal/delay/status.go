@@ -77,7 +77,7 @@ func (l *leader) describe() *health.DelayPartition {
 	s := l.status
 	l.mu.Unlock()
 	d, waited := s.DelayPartition, l.host.Elapsed()-s.failingSince
-	d.Loading, d.Paused = s.loading, l.partition.Log().Delay().Paused
+	d.Loading, d.Paused = s.loading, l.partition.Delay().Paused
 	d.Blocked = d.Obstacle != "" && waited >= patience || d.Loading && waited >= lateAfter
 	if s.nextDue != never {
 		d.NextDue = new(time.UnixMilli(s.nextDue).UTC())
@@ -118,7 +118,7 @@ func (s *Service) Warnings() (warnings []health.Finding) {
 			d, where := all[topic][partition], fmt.Sprintf("%s [%d]: ", topic, partition)
 			switch {
 			case d.Paused:
-				add(topic, broker+" leads delay topics that are paused", "", "see 'ottla delay start --help'")
+				add(topic, broker+" leads delay topics that are paused", "", "resume them with 'ottla delay start TOPIC --from TIME', which shows a plan first")
 			case d.Blocked:
 				add(topic, broker+" does not deliver delayed records", where+d.State(), "see 'ottla delay describe'; the records wait")
 			case d.LateSeconds >= lateAfter.Seconds():

@@ -293,7 +293,7 @@ func (r restoredTopic) write(w io.Writer) {
 	fmt.Fprintf(w, "%s %s as of %s: partitions %d, replication factor %d, %s\n", verb, r.Topic, display.Time(&r.Time), r.Partitions, r.Replicas, display.Size(r.Bytes))
 	fmt.Fprintln(w, "Groups have no offsets in it. Its retention applies, unless you gave --topic-config retention.ms=-1.")
 	if r.Paused {
-		fmt.Fprintln(w, "It is a delay topic, and paused: its records may have been delivered since. See 'ottla delay start --help'.")
+		fmt.Fprintln(w, "It is a delay topic, and paused: its records may have been delivered since. Resume it with 'ottla delay start TOPIC --from TIME'.")
 	}
 	writeWeakened(w, "", r.Stale, r.Warnings)
 }
