@@ -178,7 +178,7 @@ func TestPendingRecordsOutlastAStayOnKafka(t *testing.T) {
 
 	check(ottla.Up())
 	runOttla(t, "topic", "config", "later", "--set", "ottla.delay.target=jobs", "--set", "ottla.delay.default.ms=0", "--set", "ottla.delay.paused=true", "-b", ottla.Addr)
-	runOttla(t, "delay", "start", "later", "--from", "start", "--execute", "-b", ottla.Addr)
+	runOttla(t, "delay", "start", "later", "--execute", "-b", ottla.Addr)
 	var got []string
 	check(watchJobs(ctx, []string{ottla.Addr}, func(value string) bool {
 		got = append(got, value)

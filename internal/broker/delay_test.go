@@ -256,10 +256,8 @@ func TestDelayTopicRefusesWhatItCannotDeliver(t *testing.T) {
 		r.wantRefused("decimal digits", "v", header.DelayMs, "1m")
 		r.wantRefused(config.DelayMax, "v", header.DelayMs, eightDays.Milliseconds())
 		r.wantRefused(config.DelayMax, "v", header.DeliverAt, time.Now().Add(eightDays).UnixMilli())
-		id := metadata.FormatUUID(r.image().TopicByName("later").ID)
-		r.wantRefused("must not be copied", "", header.Done, header.Checkpoint{TopicID: id, Seen: 5})
-		r.wantRefused("must not be copied", "", header.Done, header.Before("other", time.Now().UnixMilli(), 0))
-		r.wantRefused("not due yet", "", header.Done, header.Before(id, time.Now().UnixMilli()+1000, 0))
+		r.wantRefused("must not be copied", "", header.Done, header.Checkpoint{Seen: 5})
+		r.wantRefused("must not be copied", "", header.Skip, header.Place{TopicID: "other"})
 		r.set("t", "max.message.bytes", "1000", "cleanup.policy", "compact")
 		r.wantRefused("raise its max.message.bytes", strings.Repeat("x", 900))
 		keyless := produceOf("later", 0, -1, delayedBatch(record.BuilderOptions{}, nil, "v"))
@@ -283,7 +281,7 @@ func TestDelayedRecordsWaitForTheirTarget(t *testing.T) {
 		var want []string
 		for _, c := range []struct{ name, value, warning string }{
 			{"max.message.bytes", "1000", "raise its max.message.bytes"},
-			{"ottla.quota.storage.bytes", "1", "the target topic t does not take the records"},
+			{"ottla.quota.storage.bytes", "1", "the target topic t does not take the record at offset"},
 			{"confluent.value.schema.validation", "true", "schema registry"},
 		} {
 			r.send(large, header.DelayMs, 2000)
@@ -302,6 +300,21 @@ func TestDelayedRecordsWaitForTheirTarget(t *testing.T) {
 		r.place("t", 3, 2, 1)
 		r.wantAfter(3*time.Second, "kept")
 		r.awaitNoWarnings()
+	})
+}
+
+func TestRefusedRecordIsNamedAndCanBeSkipped(t *testing.T) {
+	withDelays(t, 1, func(t *testing.T, r delayRig) {
+		due := time.Now().Add(5 * time.Second).UnixMilli()
+		r.send("a", header.DeliverAt, due)
+		r.send("b", header.DeliverAt, due)
+		ask[*kmsg.ProduceResponse](r.to(1), 9, produceOf("later", 0, -1, delayedBatch(record.BuilderOptions{}, nil, "no key", header.DeliverAt, due)))
+		r.send("c", header.DeliverAt, due)
+		r.set("t", "cleanup.policy", "compact")
+		r.awaitWarning(1, "does not take the record at offset 2")
+		r.wantAfter(0, "a", "b")
+		r.send("", header.Skip, header.Place{TopicID: metadata.FormatUUID(r.image().TopicByName("later").ID), Offset: 2})
+		r.wantAfter(3*time.Second, "a", "b", "c")
 	})
 }
 
@@ -388,13 +401,13 @@ func TestRestoredDelayTopicWaitsForTheOperator(t *testing.T) {
 		r.wantAfter(time.Second, "before")
 		name := r.awaitPoint()
 		r.wantAfter(15*time.Second, "before", "after the point")
-		deleted, from := time.Now(), point.Topic{Point: name, Name: "later"}.String()
+		from := point.Topic{Point: name, Name: "later"}.String()
 		wantCode(t, "no pause", int16(r.to(1).create("copy", 1, config.DelayTarget, "t", config.RestoreFrom, from, config.DelayPaused, "false")), protocol.InvalidConfig)
 		r.bringBack(name, "later", config.DelayTarget, "t")
 		r.awaitRestored("later")
 		r.awaitWarning(1, "paused")
 		r.wantAfter(time.Minute, "before", "after the point")
-		r.send("", header.Done, header.Before(metadata.FormatUUID(r.image().TopicByName("later").ID), deleted.UnixMilli(), 0))
+		r.send("", header.Skip, header.Place{TopicID: metadata.FormatUUID(r.image().TopicByName("later").ID), Offset: 1})
 		r.set("later", config.DelayPaused, "")
 		r.wantAfter(5*time.Second, "before", "after the point", "pending")
 	})
@@ -405,7 +418,8 @@ func TestNoSettingLosesPendingRecords(t *testing.T) {
 		c := r.to(1)
 		c.mustCreate("wide", 2)
 		r.set("t", "retention.ms", "-1")
-		r.send("v", header.DelayMs, 60_000)
+		r.set("later", config.DelayDefault, "60000")
+		r.send("v")
 		for _, refused := range [][]string{
 			{"It needs retention.ms=-1", "later", "retention.ms", "1000"},
 			{"It needs retention.ms=-1", "later", "retention.ms", ""},
@@ -416,6 +430,7 @@ func TestNoSettingLosesPendingRecords(t *testing.T) {
 			{"cannot have remote.storage.enable", "later", "remote.storage.enable", "true"},
 			{"cannot have errors.deadletterqueue", "later", "errors.deadletterqueue.group.enable", "true"},
 			{"would never be delivered", "later", config.DelayTarget, ""},
+			{"would deliver pending records", "later", config.DelayDefault, ""},
 			{"does not exist", "later", config.DelayTarget, "typo"},
 			{"name of a topic", "later", config.DelayTarget, " t"},
 			{"delay topic itself", "later", config.DelayTarget, "later"},
@@ -428,6 +443,10 @@ func TestNoSettingLosesPendingRecords(t *testing.T) {
 			}
 		}
 		wantCode(t, "more partitions than the target", int16(c.create("x", 2, config.DelayTarget, "t")), protocol.InvalidConfig)
+		wantCode(t, "fewer", int16(c.create("x", 1, config.DelayTarget, "wide")), protocol.InvalidConfig)
+		if c.mustCreate("like", -1, config.DelayTarget, "wide"); r.image().TopicByName("like").NumPartitions() != 2 {
+			t.Error("a delay topic does not get the partitions of its target")
+		}
 		wantCode(t, "a chain", int16(c.create("x", 1, config.DelayTarget, "later")), protocol.InvalidConfig)
 		c.mustCreate("early", 1, config.DelayTarget, "x")
 		wantCode(t, "a chain from its end", int16(c.create("x", 1, config.DelayTarget, "t")), protocol.InvalidConfig)
@@ -440,7 +459,7 @@ func TestNoSettingLosesPendingRecords(t *testing.T) {
 		r.send("unchecked", header.DelayMs, "1m")
 		r.send("meanwhile", header.DelayMs, 1000)
 		r.wantAfter(2 * time.Minute)
-		r.set("later", config.DelayTarget, "t", config.DelayDefault, "0")
+		r.set("later", config.DelayTarget, "t", config.DelayDefault, "60000")
 		r.wantAfter(time.Minute, "meanwhile", "v")
 		r.awaitWarning(1, "offset 1: the header ottla-delay-ms")
 		if _, err := r.later().DeleteRecords(2); err != nil || r.state().Invalid != 1 {
@@ -484,10 +503,10 @@ func TestDelaysNeedTheRightsOnTheTarget(t *testing.T) {
 		want("reading by a target", first(alice.change("later", config.DelayTarget, "own")), protocol.None)
 		elapse(time.Second)
 		id := metadata.FormatUUID(g.node.controller.Image().TopicByName("later").ID)
-		skip := header.Before(id, time.Now().UnixMilli(), 0)
-		want("skipping", first(alice.sendLater("", header.Done, skip)), protocol.InvalidRecord)
+		skip := header.Place{TopicID: id}
+		want("skipping", first(alice.sendLater("", header.Skip, skip)), protocol.InvalidRecord)
 		grant(acl.Topic, "later", acl.Delete)
-		want("skipping", first(alice.sendLater("", header.Done, skip)), protocol.None)
+		want("skipping", first(alice.sendLater("", header.Skip, skip)), protocol.None)
 		fence := &kmsg.InitProducerIDRequest{TransactionalID: new(config.DelayTransactionalIDs + id + "-0"), TransactionTimeoutMillis: 1000, ProducerID: -1, ProducerEpoch: -1}
 		wantCode(t, "the leader's transactional id", ask[*kmsg.InitProducerIDResponse](alice, 4, fence).ErrorCode, protocol.TransactionalIDAuthorizationFailed)
 	})

@@ -38,7 +38,7 @@ func TestDelayCommands(t *testing.T) {
 	want("apply --prune --execute -f -", topics, 0, "")
 	want("delay describe work", "", 1, "work is no delay topic")
 	want("delay describe latr", "", 1, "later")
-	want("delay start later --from start", "", 1, "not paused")
+	want("delay start later", "", 1, "not paused")
 	want("produce later -H ottla-delay-ms=1m", "a\n", 1, "decimal digits")
 
 	// A cancel counts only in the partition of its record.
@@ -48,17 +48,21 @@ func TestDelayCommands(t *testing.T) {
 	want("produce later -p 0 -k ann -H ottla-delay-cancel=r7", "-\n", 0, "")
 	await("topic describe later", `later +work +0 +0 +- +- +delivering`)
 
+	want("produce later -p 1", "early\n", 0, "")
+	want("consume work -o beginning -c 1", "", 0, `^early\n`)
+	want("produce work -p 1 -H ottla-delay-ms=5", "now\n", 0, "work is no delay topic")
+
+	// As after a restore, the target has offset 2 without a checkpoint. Offset 3 had another record.
 	want("topic config later --set ottla.delay.paused=true", "", 0, "")
 	await("delay describe later", `(?s)paused.*paused`)
-	want("produce later -p 0", "skipped\n", 0, "")
-	sent := time.Now()
-	for time.Now().UnixMilli() <= sent.UnixMilli() {
-		xsync.Sleep(t.Context(), time.Millisecond)
-	}
-	from := time.Now().UTC().Format(time.RFC3339Nano)
-	want("produce later -p 0", "delivered\n", 0, "")
-	want("delay start later --from 2999-01-01", "", 2, "time in the past")
-	want("delay start later --from "+from, "", 0, `(?s)paused.*are deleted and not delivered.*Nothing was changed`)
-	want("delay start later --execute --from "+from, "", 0, "later delivers to work")
-	want("consume work -o beginning -c 1", "", 0, `^delivered\n`)
+	want("produce later -p 0", "once\noverdue\nskipped\nlast\n", 0, "")
+	want("produce work -p 0 -H ottla-delay-source=later:0:2", "once\n", 0, "")
+	want("produce work -p 0 -H ottla-delay-source=later:0:3", "another\n", 0, "")
+	want("delay skip later -p 0 --offset 6", "", 1, "has no offset 6")
+	want("delay skip later -p 0 --offset 5", "", 0, "Nothing was changed")
+	want("delay skip later -p 0 --offset 4 --execute", "", 0, "is skipped")
+	want("delay start later --restored-from other", "", 0, "skipped: 0")
+	want("delay start later", "", 0, `(?s)paused.*skipped: 1.*Nothing was changed`)
+	want("delay start later --execute", "", 0, "later delivers to work")
+	want("consume work -p 0 -o beginning -c 4", "", 0, `^once\nanother\noverdue\nlast\n`)
 }

@@ -244,7 +244,17 @@ func (a *App) runProduce(ctx context.Context, f *produceFlags, topic string) err
 		err = t.endTransaction(ctx, cl, f, err)
 	}
 	warnOfRetention()
+	f.warnOfIgnoredDelay(ctx, a, cl, t.topic)
 	return t.finish(err, f.quiet)
+}
+
+// warnOfIgnoredDelay comes after the records, which may have created the topic.
+func (f *produceFlags) warnOfIgnoredDelay(ctx context.Context, a *App, cl *kgo.Client, topic string) {
+	ctx, cancel := context.WithTimeout(ctx, f.link.timeout)
+	defer cancel()
+	if client.IgnoresDelay(ctx, cl, topic, f.input.headers) {
+		a.Notef("ottla: %s is no delay topic, so the records are neither delayed nor moved: see 'ottla delay describe'", topic)
+	}
 }
 
 // tally counts produce results.

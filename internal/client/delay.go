@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -16,6 +15,9 @@ import (
 
 // DelayTarget returns the topic to which a delay topic delivers, and "" for any other.
 func (t *Topic) DelayTarget() string { return t.Configs[config.DelayTarget] }
+
+// DelaysPaused tells whether a delay topic is paused.
+func (t *Topic) DelaysPaused() bool { return isTrue(t.Configs[config.DelayPaused]) }
 
 // DescribeDelays describes delay topics; without names all of them.
 func DescribeDelays(ctx context.Context, cl *kgo.Client, names []string) ([]Topic, error) {
@@ -31,22 +33,35 @@ func DescribeDelays(ctx context.Context, cl *kgo.Client, names []string) ([]Topi
 	return all, err
 }
 
-// SkipDelayed makes the records of a delay topic that were due before a time count as delivered.
+// IgnoresDelay tells whether headers ask for a delay, and a topic is known not to be a delay topic.
+func IgnoresDelay(ctx context.Context, cl *kgo.Client, topic string, headers []kgo.RecordHeader) bool {
+	asks := func(h kgo.RecordHeader) bool {
+		return slices.Contains([]string{header.DelayMs, header.DeliverAt, header.Cancel}, h.Key)
+	}
+	if topic == "" || !slices.ContainsFunc(headers, asks) {
+		return false
+	}
+	values, _ := configValues(ctx, cl, kmsg.ConfigResourceTypeTopic, []string{topic}, config.DelayTarget, "retention.ms") // a producer may lack the right
+	return len(values[topic]) > 0 && values[topic][config.DelayTarget] == ""
+}
+
+// SkipDelayed deletes pending records of a delay topic, given by their offsets in each partition.
 // The client must use kgo.ManualPartitioner.
-func SkipDelayed(ctx context.Context, cl *kgo.Client, t *Topic, beforeMs int64) error {
-	var defaultMs int64
-	if text, set := t.Configs[config.DelayDefault]; set {
-		var err error
-		if defaultMs, err = strconv.ParseInt(text, 10, 64); err != nil {
-			return fmt.Errorf("%s: %w", config.DelayDefault, err)
+func SkipDelayed(ctx context.Context, cl *kgo.Client, t *Topic, offsets map[int32][]int64) error {
+	const atOnce = 1000
+	for partition, all := range offsets {
+		for some := range slices.Chunk(all, atOnce) {
+			var records []*kgo.Record
+			for _, offset := range some {
+				skip := kgo.RecordHeader{Key: header.Skip, Value: []byte(header.Place{TopicID: t.ID, Offset: offset}.String())}
+				records = append(records, &kgo.Record{Topic: t.Name, Partition: partition, Headers: []kgo.RecordHeader{skip}})
+			}
+			if err := cl.ProduceSync(ctx, records...).FirstErr(); err != nil {
+				return fmt.Errorf("skipping records needs the rights to write to %s and %s, and to delete records of the first: %w", t.Name, t.DelayTarget(), err)
+			}
 		}
 	}
-	done := kgo.RecordHeader{Key: header.Done, Value: []byte(header.Before(t.ID, beforeMs, defaultMs).String())}
-	var records []*kgo.Record
-	for _, p := range t.Partitions {
-		records = append(records, &kgo.Record{Topic: t.Name, Partition: p.Partition, Headers: []kgo.RecordHeader{done}})
-	}
-	return cl.ProduceSync(ctx, records...).FirstErr()
+	return nil
 }
 
 // StartDelays ends the pause of a delay topic.

@@ -1,14 +1,12 @@
 package controller
 
 import (
-	"cmp"
 	"context"
 	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/config"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 )
@@ -110,12 +108,15 @@ func createTopic(v *view, t *kmsg.CreateTopicsRequestTopic) ([]metadata.Message,
 		return nil, none, err
 	}
 	configs, configRecords, err := newTopicConfigs(v, t)
+	if err == nil {
+		t, err = likeTarget(v, t, configs)
+	}
 	if err != nil {
 		return nil, none, err
 	}
 	partitions, err := newPartitions(v, t)
 	if err == nil {
-		err = cmp.Or(checkDelayPartitions(v, configs[config.DelayTarget], len(partitions)), v.admitPartitions(t.Topic, partitions))
+		err = v.admitPartitions(t.Topic, partitions)
 	}
 	if err != nil {
 		return nil, none, err

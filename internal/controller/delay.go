@@ -1,7 +1,9 @@
 package controller
 
 import (
+	"cmp"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -59,6 +61,8 @@ func checkDelay(v *view, topic string, next map[string]string, created bool) err
 			config.DelayTarget, topic, config.DelayPaused)
 	case is == "":
 		return nil
+	case was != "" && defaultDelay(next) < defaultDelay(current) && !isTrue(current[config.DelayPaused]):
+		return invalidConfig("A lower %s would deliver pending records of %s early. If that is meant, set %s=true first.", config.DelayDefault, topic, config.DelayPaused)
 	case created && next[config.RestoreFrom] != "" && !isTrue(next[config.DelayPaused]):
 		return invalidConfig("A restored delay topic needs %s=true, because its records may have been delivered since.", config.DelayPaused)
 	}
@@ -71,6 +75,11 @@ func checkDelay(v *view, topic string, next map[string]string, created bool) err
 		return nil
 	}
 	return checkDelayTarget(v, topic, is, created)
+}
+
+func defaultDelay(configs map[string]string) int64 {
+	ms, _ := strconv.ParseInt(trimmed(configs[config.DelayDefault]), 10, 64) // 0 if it is not set
+	return ms
 }
 
 // checkNoDelay refuses a key that would have no effect, because its records would not be delayed.
@@ -137,4 +146,22 @@ func checkDelayPartitions(v *view, target string, partitions int) error {
 		return invalidConfig("A record keeps its partition, so the delay topic cannot have more than the %d of its target %s.", t.NumPartitions(), target)
 	}
 	return nil
+}
+
+// likeTarget gives a new delay topic the partitions of its target, so that a key has the same one in both.
+func likeTarget(v *view, t *kmsg.CreateTopicsRequestTopic, configs map[string]string) (*kmsg.CreateTopicsRequestTopic, error) {
+	target := v.img.TopicByName(configs[config.DelayTarget])
+	if target == nil {
+		return t, nil
+	}
+	like := *t
+	if len(t.ReplicaAssignment) == 0 && t.NumPartitions == -1 {
+		like.NumPartitions = int32(target.NumPartitions())
+	}
+	n := cmp.Or(len(t.ReplicaAssignment), int(like.NumPartitions))
+	if n < target.NumPartitions() && configs[config.RestoreFrom] == "" {
+		return nil, invalidConfig("A record keeps its partition, so the delay topic needs the %d of its target %s. With fewer, keys would arrive in wrong ones.",
+			target.NumPartitions(), target.Name)
+	}
+	return &like, checkDelayPartitions(v, target.Name, n)
 }

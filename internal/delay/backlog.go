@@ -64,6 +64,8 @@ func (b *backlog) apply(batch record.Batch, r *record.Record, memory int) error 
 		}
 	case v.Checkpoint != nil:
 		return b.drop(v.Checkpoint)
+	case v.Skip != nil:
+		b.ids.memory[idOfOffset(v.Skip.Offset)] = use{Rank: header.Rank{Offset: r.Offset}}
 	default:
 		b.add(r, &v)
 	}
@@ -71,15 +73,8 @@ func (b *backlog) apply(batch record.Batch, r *record.Record, memory int) error 
 }
 
 func (b *backlog) add(r *record.Record, v *header.Values) {
-	u := use{Rank: header.Rank{Ms: r.Timestamp, Offset: r.Offset}, order: header.ByDue}
-	switch {
-	case v.DelayMs != header.Absent:
-		u.Ms += v.DelayMs
-	case v.DeliverAt != header.Absent:
-		u.Ms = max(u.Ms, v.DeliverAt) // a time in the past overtakes nothing
-	default:
-		u.order = header.ByAppend
-	}
+	order, rank := v.Rank(r)
+	u := use{rank, order}
 	e := entry{Rank: u.Rank}
 	if v.ID != nil {
 		e.id = idOf(r.Key, v.ID)
@@ -145,7 +140,7 @@ func (b *backlog) oldest() int64 {
 	return offset
 }
 
-// pending counts a spilled record that is replaced or cancelled until it would be next.
+// pending counts a skipped record, and a spilled one that is replaced or cancelled, until it would be next.
 func (b *backlog) pending() int64 {
 	return b.queues[header.ByDue].count + b.queues[header.ByAppend].count
 }
@@ -180,7 +175,9 @@ func (b *backlog) next(defaultDelayMs int64) (head, error) {
 
 func (b *backlog) peekPending(q *queue) (e entry, size int, found bool, err error) {
 	for replaced := true; replaced && err == nil; {
-		e, size, found = q.peek()
+		if e, size, found = q.peek(); !found {
+			break
+		}
 		if replaced, err = b.ids.replaced(e); replaced {
 			_, err = q.pop()
 		}

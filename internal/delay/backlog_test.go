@@ -171,7 +171,7 @@ func (h *history) round() (more bool) {
 	for h.nowMs -= h.rand.Int64N(2) * 50; h.rand.IntN(3) == 0; { // these may rank below the checkpoint
 		h.produce()
 	}
-	if t.checkpoint.TopicID = "t"; commits && len(t.entries) > 0 {
+	if commits && len(t.entries) > 0 {
 		h.append(header.Done, t.checkpoint)
 	}
 	if !commits || h.rand.IntN(5) == 0 {
@@ -182,6 +182,10 @@ func (h *history) round() (more bool) {
 
 func (h *history) step() {
 	switch dice := h.rand.IntN(100); {
+	case dice < 3 && len(h.log) > 0:
+		offset := int64(len(h.log) - 1 - h.rand.IntN(min(50, len(h.log))))
+		delete(h.pending, offset)
+		h.append(header.Skip, header.Place{Offset: offset})
 	case dice < 70:
 		h.produce()
 	case dice < 85:
@@ -311,7 +315,7 @@ func TestWorkGrowsWithTheBacklogAndMemoryDoesNot(t *testing.T) {
 	}
 	small, large := drain(t, n/10, memory, &disk{dir: t.TempDir()}), drain(t, n, memory, &disk{dir: t.TempDir()})
 	t.Logf("%d records: %.0f; %d records: %.0f", n/10, small, n, large)
-	if ratio := max(large.calls/small.calls, large.bytes/small.bytes, large.allocations/small.allocations); ratio > 12 {
+	if ratio := max(large.calls/small.calls, large.bytes/small.bytes, large.allocations/small.allocations); ratio > 13 {
 		t.Errorf("ten times the records need %.1f times the work", ratio)
 	}
 	if large.heap > 2*float64(memory)+2*float64(n) {

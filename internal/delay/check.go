@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"sync"
 
 	"ottla/internal/config"
 	"ottla/internal/delay/header"
@@ -27,8 +28,7 @@ func (s *Service) Check(ctx context.Context, p *replica.Partition, batch record.
 	if err := batch.CheckCRC(); err != nil {
 		return err
 	}
-	c := check{from: p.TopicPartition(), rules: p.Delay(), nowMs: s.host.Now().UnixMilli()}
-	c.mayDelete = func() bool { return !batch.IsTransactional() && mayDelete() }
+	c := check{from: p.TopicPartition(), rules: p.Delay(), nowMs: s.host.Now().UnixMilli(), mayDelete: sync.OnceValue(mayDelete)}
 	c.target, c.noTarget = s.findTarget(c.rules.Target, c.from.Partition)
 	if err := c.all(batch.Records(s.host.Codecs)); err != nil || c.target == nil {
 		return err
@@ -70,7 +70,9 @@ func (c *check) one(r *record.Record) error {
 	case err != nil || v.Cancels:
 		return err
 	case v.Checkpoint != nil:
-		return c.checkpoint(v.Checkpoint)
+		return errors.New("the record is the checkpoint of a leader, and must not be copied")
+	case v.Skip != nil:
+		return c.skip(v.Skip)
 	case c.noTarget != nil:
 		return c.noTarget
 	case c.target.compacted && r.Key == nil:
@@ -82,16 +84,13 @@ func (c *check) one(r *record.Record) error {
 	return c.target.checkSize(encodedLen(r) + recordOverhead(c.from.Topic))
 }
 
-// checkpoint lets only an operator skip records, and only those of the past.
-func (c *check) checkpoint(given *header.Checkpoint) error {
-	ms := given.Last[header.ByDue].Ms
-	switch {
-	case *given != header.Before(metadata.FormatUUID(c.from.TopicID), ms, c.rules.DefaultMs):
-		return errors.New("the record is a checkpoint of a leader or of another topic, and must not be copied")
-	case !c.mayDelete():
-		return errors.New("skipping records needs the right to delete those of the topic, and no transaction")
-	case ms > c.nowMs:
-		return errors.New("records that are not due yet cannot be skipped: give a time in the past")
+// skip lets only an operator delete the record of another producer.
+func (c *check) skip(p *header.Place) error {
+	if p.TopicID != metadata.FormatUUID(c.from.TopicID) {
+		return errors.New("the record skips one of another topic, and must not be copied")
+	}
+	if !c.mayDelete() {
+		return errors.New("skipping a record needs the right to delete those of the topic")
 	}
 	return nil
 }

@@ -70,7 +70,7 @@ func (s *Service) begin(leadership *replica.Leadership) {
 	if leadership.Context.Err() != nil {
 		return
 	}
-	l := &leader{Service: s, partition: leadership.Partition, producer: s.newProducer(leadership)}
+	l := &leader{Service: s, partition: leadership.Partition, producer: s.newProducer(leadership), batchBytes: maxDeliveryBytes}
 	l.status = status{loading: true, nextDue: never, failingSince: s.host.Elapsed()}
 	s.leaders = append(s.leaders, l)
 	s.tasks.Go(func() {

@@ -22,6 +22,12 @@ func idOf(key, name []byte) id {
 	return id(xxh3.Hash128(append(append(binary.AppendUvarint(buf[:0], uint64(len(key))), key...), name...)))
 }
 
+// idOfOffset is a second id of each record, by which an operator skips it.
+func idOfOffset(offset int64) id {
+	var buf [8]byte
+	return idOf(nil, binary.BigEndian.AppendUint64(buf[:0], uint64(offset)))
+}
+
 func (a id) compare(b id) int {
 	if a.Hi != b.Hi {
 		return cmp.Compare(a.Hi, b.Hi)
@@ -76,20 +82,24 @@ const (
 	blockLen  = blockRows*rowLen + checksumLen
 )
 
-// replaced tells whether a later record has the id of e.
+// replaced tells whether a later record has an id of e.
 func (x *ids) replaced(e entry) (bool, error) {
-	if e.id == (id{}) {
-		return false, nil
+	if used, err := x.usedAfter(idOfOffset(e.Offset), e.Offset); used || err != nil || e.id == (id{}) {
+		return used, err
 	}
-	if last, known := x.memory[e.id]; known {
-		return last.Offset > e.Offset, nil
+	return x.usedAfter(e.id, e.Offset)
+}
+
+func (x *ids) usedAfter(id id, offset int64) (bool, error) {
+	if last, known := x.memory[id]; known {
+		return last.Offset > offset, nil
 	}
 	for _, t := range slices.Backward(x.tables) {
-		if t.newest <= e.Offset {
+		if t.newest <= offset {
 			break
 		}
-		if offset, found, err := x.find(t, e.id); found || err != nil {
-			return offset > e.Offset, err
+		if last, found, err := x.find(t, id); found || err != nil {
+			return last > offset, err
 		}
 	}
 	return false, nil

@@ -20,6 +20,7 @@ const (
 	// maxPause is the longest sleep, so that a change of the clock or of a config takes effect.
 	maxPause     = time.Second
 	trimInterval = 10 * time.Second
+	batchGrowth  = 16
 )
 
 // leader delivers the records of one partition while this node leads it. A round has these steps:
@@ -41,6 +42,9 @@ type leader struct {
 	// start is the log start as this leader has left it, at the time trimmed.
 	start   int64
 	trimmed time.Duration
+	// batchBytes begins again with one record after a failure. So a record that the target refuses
+	// holds back no earlier one, and is the one that the obstacle names.
+	batchBytes int
 
 	mu     sync.Mutex
 	status status
@@ -94,7 +98,7 @@ func (l *leader) round(ctx context.Context) (dueIn time.Duration, err error) {
 			l.reset()
 		}
 	}()
-	wasPaused := l.partition.Delay().Paused // before the end, which then is behind an operator's checkpoint
+	wasPaused := l.partition.Delay().Paused // before the end, which then is behind what an operator has skipped
 	nowMs := l.options.Reached()
 	_, end := l.partition.Bounds()
 	if err := l.catchUp(ctx, end); err != nil {
@@ -156,7 +160,7 @@ func (l *leader) catchUp(ctx context.Context, end int64) error {
 
 func (l *leader) whyUnstable() error {
 	if stable := l.partition.LastStableOffset(); stable < l.partition.HighWatermark() {
-		return fmt.Errorf("a transaction is open at offset %d, and may cancel records: see 'ottla topic describe --lso'", stable)
+		return fmt.Errorf("a transaction is open at offset %d, and may cancel records: see 'ottla topic describe %s --lso'", stable, l.partition.TopicPartition().Topic)
 	}
 	return errors.New("the replicas have not confirmed the newest records: see 'ottla cluster health'")
 }
@@ -192,7 +196,7 @@ func (l *leader) apply(batch record.Batch, memory int) error {
 // deliver is steps 3 and 4. It returns the first record that is left.
 func (l *leader) deliver(ctx context.Context, to *target, cfg *config.Delay, nowMs int64) (head, error) {
 	overhead := recordOverhead(l.partition.TopicPartition().Topic)
-	t, err := l.backlog.take(nowMs, cfg.DefaultMs, min(to.maxBytes, l.memoryShare()/bufferShare), overhead)
+	t, err := l.backlog.take(nowMs, cfg.DefaultMs, min(to.maxBytes, l.memoryShare()/bufferShare, l.batchBytes), overhead)
 	if err != nil {
 		return t.next, err
 	}
@@ -203,8 +207,10 @@ func (l *leader) deliver(ctx context.Context, to *target, cfg *config.Delay, now
 	}
 	if err != nil {
 		l.backlog.putBack(&t)
+		l.batchBytes = 1
 		return t.next, err
 	}
+	l.batchBytes = min(batchGrowth*max(l.batchBytes, overhead), maxDeliveryBytes)
 	l.delivered.Add(int64(len(t.entries)))
 	l.publish(t.next)
 	return t.next, nil

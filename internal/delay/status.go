@@ -118,9 +118,9 @@ func (s *Service) Warnings() (warnings []health.Finding) {
 			d, where := all[topic][partition], fmt.Sprintf("%s [%d]: ", topic, partition)
 			switch {
 			case d.Paused:
-				add(topic, broker+" leads delay topics that are paused", "", "resume them with 'ottla delay start TOPIC --from TIME', which shows a plan first")
+				add(topic, broker+" leads delay topics that are paused", "", "resume them with 'ottla delay start TOPIC', which shows a plan first")
 			case d.Blocked:
-				add(topic, broker+" does not deliver delayed records", where+d.State(), "see 'ottla delay describe'; the records wait")
+				add(topic, broker+" does not deliver delayed records", where+d.State(), "the records wait: remove the cause, or give up one of them with 'ottla delay skip'")
 			case d.LateSeconds >= lateAfter.Seconds():
 				add(topic, broker+" delivers delayed records late", fmt.Sprintf("%sby %.0f s", where, d.LateSeconds), "see 'ottla delay describe'")
 			}

@@ -79,7 +79,7 @@ func (p *producer) commit(ctx context.Context, to *target, t *taken) error {
 		return fmt.Errorf("the checkpoint is not written: %w", err)
 	}
 	if err := p.writeRecords(ctx, to, t.entries); err != nil {
-		return fmt.Errorf("the target topic %s does not take the records from offset %d: %w", to.name, t.entries[0].Offset, err)
+		return fmt.Errorf("the target topic %s does not take the record at offset %d: %w", to.name, t.entries[0].Offset, err)
 	}
 	if err := p.ask(ctx, StepCommit); err != nil {
 		return err
@@ -96,7 +96,6 @@ func (p *producer) info(sequence int32) record.ProducerInfo {
 
 func (p *producer) writeCheckpoint(ctx context.Context, t *taken) error {
 	l := p.leadership
-	t.checkpoint.TopicID = metadata.FormatUUID(l.Partition.TopicPartition().TopicID)
 	batch, err := checkpointBatch(t.checkpoint, p.host.Now().UnixMilli(), p.info(p.checkpoints))
 	if err != nil {
 		return err

@@ -3,7 +3,8 @@ package header
 import (
 	"errors"
 	"fmt"
-	"math"
+	"strconv"
+	"strings"
 )
 
 // The orders in which records become due. Each is independent of the topic's configs.
@@ -26,23 +27,16 @@ func (r Rank) Less(other Rank) bool {
 // Checkpoint says that the records below Seen are done, as far as they rank at or below Last of
 // their order. The zero Rank is below all records.
 type Checkpoint struct {
-	// TopicID keeps a producer from copying a checkpoint to another topic.
-	TopicID string
-	Seen    int64
-	Last    [Orders]Rank
-}
-
-// Before returns the checkpoint by which an operator skips all records that were due before a time.
-func Before(topicID string, ms, defaultDelayMs int64) Checkpoint {
-	return Checkpoint{TopicID: topicID, Seen: math.MaxInt64, Last: [Orders]Rank{ByDue: {Ms: ms, Offset: -1}, ByAppend: {Ms: ms - defaultDelayMs, Offset: -1}}}
+	Seen int64
+	Last [Orders]Rank
 }
 
 // checkpointLayout begins with its version.
-const checkpointLayout = "1 %s %d %d:%d %d:%d"
+const checkpointLayout = "1 %d %d:%d %d:%d"
 
 // String returns the value of the header Done.
 func (c Checkpoint) String() string {
-	return fmt.Sprintf(checkpointLayout, c.TopicID, c.Seen, c.Last[ByDue].Ms, c.Last[ByDue].Offset, c.Last[ByAppend].Ms, c.Last[ByAppend].Offset)
+	return fmt.Sprintf(checkpointLayout, c.Seen, c.Last[ByDue].Ms, c.Last[ByDue].Offset, c.Last[ByAppend].Ms, c.Last[ByAppend].Offset)
 }
 
 // ErrCheckpoint is the error for a value of Done that this release cannot read.
@@ -50,9 +44,27 @@ var ErrCheckpoint = errors.New("it is no checkpoint of this release")
 
 func parseCheckpoint(text string) (*Checkpoint, error) {
 	var c Checkpoint
-	_, err := fmt.Sscanf(text, checkpointLayout, &c.TopicID, &c.Seen, &c.Last[ByDue].Ms, &c.Last[ByDue].Offset, &c.Last[ByAppend].Ms, &c.Last[ByAppend].Offset)
+	_, err := fmt.Sscanf(text, checkpointLayout, &c.Seen, &c.Last[ByDue].Ms, &c.Last[ByDue].Offset, &c.Last[ByAppend].Ms, &c.Last[ByAppend].Offset)
 	if err != nil || c.String() != text {
 		return nil, ErrCheckpoint
 	}
 	return &c, nil
+}
+
+// Place names a record of the same partition. TopicID keeps it from being copied to another topic.
+type Place struct {
+	TopicID string
+	Offset  int64
+}
+
+// String returns the value of the header Skip.
+func (p Place) String() string { return p.TopicID + ":" + strconv.FormatInt(p.Offset, 10) }
+
+func parsePlace(text string) (*Place, error) {
+	id, digits, _ := strings.Cut(text, ":")
+	offset, err := strconv.ParseUint(digits, 10, 63)
+	if err != nil {
+		return nil, errors.New("use 'ottla delay skip'")
+	}
+	return &Place{id, int64(offset)}, nil
 }

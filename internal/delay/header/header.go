@@ -19,11 +19,12 @@ const (
 	Cancel    = "ottla-delay-cancel"
 	// Source is set on delivery, as TOPIC:PARTITION:OFFSET.
 	Source = "ottla-delay-source"
-	// Done has a Checkpoint.
+	// Done has a Checkpoint, and Skip a Place. Only a leader writes the first, and an operator the second.
 	Done = "ottla-delay-checkpoint"
+	Skip = "ottla-delay-skip"
 )
 
-var names = []string{DelayMs, DeliverAt, ID, Cancel, Done, Source}
+var names = []string{DelayMs, DeliverAt, ID, Cancel, Done, Skip, Source}
 
 // Absent is the value of a time whose header is missing.
 const Absent = -1
@@ -34,20 +35,30 @@ type Values struct {
 	// ID is the record's own id, or with Cancels that of the record to cancel.
 	ID      []byte
 	Cancels bool
-	// Checkpoint is nil for all other records.
+	// Checkpoint and Skip are nil for all other records.
 	Checkpoint *Checkpoint
+	Skip       *Place
 }
 
 // Delivers tells whether the record is meant for the target.
-func (v *Values) Delivers() bool { return !v.Cancels && v.Checkpoint == nil }
+func (v *Values) Delivers() bool { return !v.Cancels && v.Checkpoint == nil && v.Skip == nil }
 
-// Is tells whether a name is one of the headers, or a misspelling of one.
-func Is(name []byte) bool {
-	const prefix = len("ottla-del")
-	if len(name) < prefix || !bytes.EqualFold(name[:5], []byte("ottla")) {
-		return false
+// Rank returns the order of a record that has its append time, and its place there.
+func (v *Values) Rank(r *record.Record) (order int, rank Rank) {
+	switch {
+	case v.DelayMs != Absent:
+		return ByDue, Rank{r.Timestamp + v.DelayMs, r.Offset}
+	case v.DeliverAt != Absent:
+		return ByDue, Rank{max(r.Timestamp, v.DeliverAt), r.Offset} // a time in the past overtakes nothing
 	}
-	return bytes.EqualFold(name[6:prefix], []byte("del"))
+	return ByAppend, Rank{r.Timestamp, r.Offset}
+}
+
+// Is tells whether a name is one of the headers, or may be a misspelling of one.
+func Is(name []byte) bool {
+	const prefix = "ottla"
+	name = bytes.TrimSpace(name)
+	return len(name) >= len(prefix) && bytes.EqualFold(name[:len(prefix)], []byte(prefix))
 }
 
 // Parse reads the headers of a record. ID refers to the record's memory.
@@ -73,7 +84,7 @@ func Parse(r *record.Record) (Values, error) {
 	}
 	switch several := seen&(seen-1) != 0; {
 	case several && !v.Delivers():
-		return v, fmt.Errorf("a record with %s or %s can have no other header of delays", Cancel, Done)
+		return v, fmt.Errorf("a record with %s, %s or %s can have no other header of delays", Cancel, Skip, Done)
 	case v.DelayMs != Absent && v.DeliverAt != Absent:
 		return v, fmt.Errorf("the record has both %s and %s: give one", DelayMs, DeliverAt)
 	case v.ID != nil && len(r.Key) == 0:
@@ -95,6 +106,8 @@ func (v *Values) set(name string, value []byte) (err error) {
 		}
 	case Done:
 		v.Checkpoint, err = parseCheckpoint(string(value))
+	case Skip:
+		v.Skip, err = parsePlace(string(value))
 	default:
 		if v.ID, v.Cancels = value, v.Cancels || name == Cancel; len(value) == 0 {
 			err = errors.New("an id must not be empty")

@@ -38,8 +38,12 @@ func TestBadHeadersAreRefusedWithTheReason(t *testing.T) {
 		{"k", "must not be empty", []string{ID, ""}},
 		{"", "need a key", []string{ID, "a"}},
 		{"", "need a key", []string{Cancel, "a"}},
-		{"", "no checkpoint", []string{Done, "2 x 0 0:0 0:0"}},
-		{"", "no checkpoint", []string{Done, "1 x 0 0:0 0:0 more"}},
+		{"", "no checkpoint", []string{Done, "2 0 0:0 0:0"}},
+		{"", "no checkpoint", []string{Done, "1 0 0:0 0:0 more"}},
+		{"", "delay skip", []string{Skip, "7"}},
+		{"k", "is unknown", []string{"ottla-dealy-ms", "5"}},
+		{"k", "is unknown", []string{" ottla-delay-ms", "5"}},
+		{"k", "is unknown", []string{"ottla-cancel", "a"}},
 	} {
 		if _, err := Parse(recordWith(c.key, c.headers...)); err == nil || !strings.Contains(err.Error(), c.want) {
 			t.Errorf("%q: got %v, want %q", c.headers, err, c.want)
@@ -52,8 +56,8 @@ func TestHeadersAreRead(t *testing.T) {
 	if err != nil || v.DelayMs != 60000 || v.DeliverAt != Absent || string(v.ID) != "r7" || !v.Delivers() {
 		t.Errorf("got %+v, %v", v, err)
 	}
-	const stored = "1 AAAAAAAAAAAAAAAAAAAAAQ 12 1798600000000:7 0:0"
-	want := Checkpoint{TopicID: "AAAAAAAAAAAAAAAAAAAAAQ", Seen: 12, Last: [Orders]Rank{ByDue: {1798600000000, 7}}}
+	const stored = "1 12 1798600000000:7 0:0"
+	want := Checkpoint{Seen: 12, Last: [Orders]Rank{ByDue: {1798600000000, 7}}}
 	if v, err = Parse(recordWith("", Done, stored)); err != nil || *v.Checkpoint != want || want.String() != stored || v.Delivers() {
 		t.Errorf("got %+v, %v", v.Checkpoint, err)
 	}

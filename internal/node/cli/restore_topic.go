@@ -42,6 +42,8 @@ type restoredTopic struct {
 	Warnings []string        `json:"warnings"`
 	// Paused is set for a delay topic.
 	Paused bool `json:"delays_paused,omitempty"`
+
+	source string
 }
 
 // topicRestore creates a topic that the cluster fills, and watches it.
@@ -178,7 +180,7 @@ func (t *topicRestore) errExists() error {
 }
 
 func (t *topicRestore) result() restoredTopic {
-	r := restoredTopic{Topic: t.name, SetAside: t.aside, DryRun: t.dryRun}
+	r := restoredTopic{Topic: t.name, SetAside: t.aside, DryRun: t.dryRun, source: cmp.Or(t.topic, t.name)}
 	if t.aside == "" {
 		r.Point, r.Time = t.point.Name.String(), t.point.Name.UTC()
 	}
@@ -293,7 +295,8 @@ func (r restoredTopic) write(w io.Writer) {
 	fmt.Fprintf(w, "%s %s as of %s: partitions %d, replication factor %d, %s\n", verb, r.Topic, display.Time(&r.Time), r.Partitions, r.Replicas, display.Size(r.Bytes))
 	fmt.Fprintln(w, "Groups have no offsets in it. Its retention applies, unless you gave --topic-config retention.ms=-1.")
 	if r.Paused {
-		fmt.Fprintln(w, "It is a delay topic, and paused: its records may have been delivered since. Resume it with 'ottla delay start TOPIC --from TIME'.")
+		fmt.Fprintln(w, "It is a delay topic, and paused. This resumes it without the records that were delivered since:")
+		fmt.Fprintf(w, "  ottla delay start %s --restored-from %s\n", r.Topic, r.source)
 	}
 	writeWeakened(w, "", r.Stale, r.Warnings)
 }

@@ -1,0 +1,137 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/client"
+)
+
+func (a *App) delayStart(l *link) *cobra.Command {
+	var source string
+	var execute bool
+	cmd := &cobra.Command{
+		Use:   "start TOPIC",
+		Short: "End the pause of a delay topic",
+		Long: "End the pause of a delay topic. Without --execute the command only shows what it would do.\n\n" +
+			"A restored topic has records that were delivered after its restore point. The command looks for them in the\n" +
+			"target, and skips those that it finds.",
+		Args:              usageArgs(cobra.ExactArgs(1)),
+		ValidArgsFunction: a.completeTopics(func() *link { return l }, 1),
+		Example: example(`
+ottla delay start jobs.later --execute
+ottla delay start jobs.again --restored-from jobs.later`),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return a.withDelayTopic(cmd.Context(), l, args[0], func(ctx context.Context, cl *kgo.Client, t *client.Topic) error {
+				if !t.DelaysPaused() {
+					return fmt.Errorf("%s is not paused: see 'ottla delay describe %s'", t.Name, t.Name)
+				}
+				delivered, err := client.FindDelivered(ctx, cl, t, cmp.Or(source, t.Name), l.timeout)
+				if err != nil {
+					return fmt.Errorf("it is not known which records were delivered: %w", err)
+				}
+				return a.startDelays(ctx, cl, t, delivered, execute)
+			})
+		},
+	}
+	cmd.Flags().StringVar(&source, "restored-from", "", "the `topic` of which this one is a restored copy, if its name differs")
+	cmd.Flags().BoolVar(&execute, "execute", false, "start; without it, only show what would happen")
+	return cmd
+}
+
+// withDelayTopic limits only the description by the timeout, because run may read whole topics.
+func (a *App) withDelayTopic(ctx context.Context, l *link, name string, run func(context.Context, *kgo.Client, *client.Topic) error) error {
+	cl, err := l.connect(ctx, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.RecordDeliveryTimeout(max(l.timeout, time.Second)))
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	describing, cancel := context.WithTimeout(ctx, l.timeout)
+	defer cancel()
+	all, err := client.DescribeDelays(describing, cl, []string{name})
+	if err != nil {
+		return err
+	}
+	failures := &items{app: a, names: client.TopicNames(describing, cl)}
+	if failures.check("topic "+name, all[0].Error); all[0].Error != nil {
+		return failures.result()
+	}
+	return run(ctx, cl, &all[0])
+}
+
+func (a *App) startDelays(ctx context.Context, cl *kgo.Client, t *client.Topic, delivered map[int32][]int64, execute bool) error {
+	if execute {
+		if err := client.SkipDelayed(ctx, cl, t, delivered); err != nil {
+			return err
+		}
+		if err := client.StartDelays(ctx, cl, t.Name); err != nil {
+			return err
+		}
+	}
+	result := struct {
+		Topic     *client.Topic `json:"topic"`
+		Delivered int           `json:"delivered_before"`
+		DryRun    bool          `json:"dry_run"`
+	}{t, 0, !execute}
+	for _, offsets := range delivered {
+		result.Delivered += len(offsets)
+	}
+	return a.Print(result, func(w io.Writer) {
+		if !execute {
+			writeDelays(w, *t)
+		}
+		fmt.Fprintf(w, "Pending records that %s has already, and that are skipped: %d.\n", t.DelayTarget(), result.Delivered)
+		if execute {
+			fmt.Fprintf(w, "%s delivers to %s.\n", t.Name, t.DelayTarget())
+		} else {
+			fmt.Fprintln(w, "The others are delivered, overdue ones at once. Nothing was changed: --execute does it.")
+		}
+	})
+}
+
+func (a *App) delaySkip(l *link) *cobra.Command {
+	var partition int32
+	var offset int64
+	var execute bool
+	cmd := &cobra.Command{
+		Use:               "skip TOPIC -p PARTITION --offset OFFSET",
+		Short:             "Give up one pending record, such as one that the target refuses",
+		Args:              usageArgs(cobra.ExactArgs(1)),
+		ValidArgsFunction: a.completeTopics(func() *link { return l }, 1),
+		Example:           example("ottla delay skip jobs.later -p 0 --offset 4711 --execute"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return a.withDelayTopic(cmd.Context(), l, args[0], func(ctx context.Context, cl *kgo.Client, t *client.Topic) error {
+				return a.skipDelayed(ctx, cl, t, partition, offset, execute)
+			})
+		},
+	}
+	cmd.Flags().Int32VarP(&partition, "partition", "p", 0, "the record's `partition`")
+	cmd.Flags().Int64Var(&offset, "offset", 0, "its `offset` in the delay topic")
+	cmd.Flags().BoolVar(&execute, "execute", false, "skip it; without it, only show what would happen")
+	if err := cmp.Or(cmd.MarkFlagRequired("partition"), cmd.MarkFlagRequired("offset")); err != nil {
+		panic(err) // the flags are defined above
+	}
+	return cmd
+}
+
+func (a *App) skipDelayed(ctx context.Context, cl *kgo.Client, t *client.Topic, partition int32, offset int64, execute bool) error {
+	if partition < 0 || int(partition) >= len(t.Partitions) || offset < max(0, t.Partitions[partition].StartOffset) || offset >= t.Partitions[partition].EndOffset {
+		return fmt.Errorf("%s has no offset %d in partition %d: see 'ottla topic describe %s'", t.Name, offset, partition, t.Name)
+	}
+	text := "would never be delivered. Nothing was changed: --execute does it"
+	if execute {
+		if err := client.SkipDelayed(ctx, cl, t, map[int32][]int64{partition: {offset}}); err != nil {
+			return err
+		}
+		text = "is skipped"
+	}
+	return a.Print(map[string]any{"topic": t.Name, "partition": partition, "offset": offset, "dry_run": !execute}, func(w io.Writer) {
+		fmt.Fprintf(w, "If it is pending, the record at offset %d of %s [%d] %s.\n", offset, t.Name, partition, text)
+	})
+}
