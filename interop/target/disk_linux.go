@@ -93,8 +93,16 @@ func (d *Disk) format() error {
 	return Run("mkfs.ext4", "-q", "-F", d.image)
 }
 
-func (d *Disk) mount() error   { return Run("mount", "-o", "loop", d.image, d.Dir) }
-func (d *Disk) unmount() error { return Run("umount", d.Dir) }
+func (d *Disk) mount() error { return Run("mount", "-o", "loop", d.image, d.Dir) }
+
+// unmount also replaces the mount point. A mount namespace that another test has made meanwhile has a
+// copy of the mount, and the next mount would share its dead file system. Removing the folder ends the copy.
+func (d *Disk) unmount() error {
+	if err := Run("umount", d.Dir); err != nil {
+		return err
+	}
+	return errors.Join(os.Remove(d.Dir), os.Mkdir(d.Dir, 0o755))
+}
 
 // Cut stops all I/O of the file system at once, without writing its journal,
 // with the ioctl EXT4_IOC_SHUTDOWN and EXT4_GOING_FLAGS_NOLOGFLUSH. From then
