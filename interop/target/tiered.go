@@ -6,7 +6,7 @@ func TieredOnFolder(t Scope, kind Kind, set ...string) Options {
 	if kind == Ottla {
 		return Options{Kind: kind, Set: append([]string{"ottla.bucket.url=file://" + t.TempDir()}, set...)}
 	}
-	return Options{Kind: kind, Jars: []string{Installed(t, "kafka-tiered", "kafka-storage-4.4.0-test.jar")}, Set: append([]string{
+	return Options{Kind: kind, Jars: []string{Installed(t, "kafka-tiered", "kafka-storage-4.4.0-test-fixtures.jar")}, Set: append([]string{
 		"remote.log.storage.system.enable=true", "rsm.config.dir=" + t.TempDir(),
 		"remote.log.storage.manager.class.name=org.apache.kafka.server.log.remote.storage.LocalTieredStorage",
 		"remote.log.metadata.manager.listener.name=PLAINTEXT", "rlmm.config.remote.log.metadata.topic.num.partitions=1",
