@@ -177,12 +177,12 @@ func TestDelayedRecordArrivesOnceWhoeverIsKilledWhen(t *testing.T) {
 			want := []string{"first"}
 			r.send(want[0])
 			r.wantAfter(5*time.Second, want...)
-			for ms := time.Duration(0); ms <= 14; ms += race.Less[time.Duration](1, 7) {
+			for after := time.Duration(0); after <= 14*time.Millisecond; after += race.Less(time.Millisecond, 7*time.Millisecond) {
 				leader := []string{"later", "t", config.TransactionsTopic}[victim-1]
 				due := time.Now().Add(time.Second).Truncate(time.Millisecond)
 				want = append(want, fmt.Sprint(len(want)))
 				r.send(want[len(want)-1], header.DeliverAt, due.UnixMilli())
-				elapse(time.Until(due.Add(ms * time.Millisecond)))
+				elapse(time.Until(due.Add(after)))
 				id := r.image().TopicByName(leader).Partition(0).Leader
 				r.kill(id)
 				r.await("the delivery", func() bool { return len(r.arrived(replica.ReadCommitted)) >= len(want) })

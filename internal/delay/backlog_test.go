@@ -109,9 +109,9 @@ func (h *history) append(headers ...any) int64 {
 
 func (h *history) produce() {
 	var headers []any
-	due, id, kind := -h.nowMs, "", h.rand.IntN(5)
+	due, kind := -h.nowMs, h.rand.IntN(5)
 	if kind < 3 {
-		id = fmt.Sprint(h.rand.IntN(1 + h.rand.IntN(400)))
+		id := fmt.Sprint(h.rand.IntN(1 + h.rand.IntN(400)))
 		if last, known := h.lastOf[id]; known {
 			delete(h.pending, last)
 		}
@@ -232,9 +232,10 @@ func TestDamagedTemporaryFilesAreNoticed(t *testing.T) {
 			b := newBacklog(0, d.create)
 			for offset, memory := range []int{1000, 0, 1000, 1000, 0} {
 				r := recordAt(int64(offset), epochMs, headers...)
-				if offset == 0 {
+				switch offset {
+				case 0:
 					r = recordAt(0, epochMs, header.ID, "x")
-				} else if offset == 4 {
+				case 4:
 					r = recordAt(4, epochMs)
 				}
 				if err := b.apply(appended, &r, memory); err != nil {

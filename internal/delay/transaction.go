@@ -30,8 +30,9 @@ const (
 )
 
 const (
-	// requestTimeout bounds a step. TransactionTimeout is for a leader that is not replaced.
-	requestTimeout     = 20 * time.Second
+	// requestTimeout bounds a step.
+	requestTimeout = 20 * time.Second
+	// TransactionTimeout ends the transaction of a leader that has no successor.
 	TransactionTimeout = 3 * requestTimeout
 	// leaderCheck is how often a request without an answer looks for a new leader.
 	leaderCheck = 250 * time.Millisecond
