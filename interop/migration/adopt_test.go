@@ -220,16 +220,23 @@ func TestAdoptCombinedNodes(t *testing.T) {
 	})
 }
 
-// Ottla founds the quorum. One broker knows only addresses, the other controller.quorum.voters.
+// Ottla founds the quorum. One broker knows only addresses if the log names the voters. It does not
+// on folders that Kafka formatted for static ones.
 func TestKafkaBrokersFollowOttlaControllers(t *testing.T) {
 	eachQuorum(t, []int{3}, []string{"3.9.1-static-3", "4.4.0-static-3"}, func(t *testing.T, o Options, voters int) {
-		o.Controllers, o.Brokers = voters, 2
+		o.Controllers, o.Brokers, o.Empty = voters, 2, !o.Dynamic && o.Version != Kafka39 // 3.9 lacks the levels of a new cluster
 		a := &adoption{Cluster: New(t, o)}
+		if o.Empty {
+			a.Format(a.Brokers...)
+		}
 		var addrs []string
 		for _, n := range a.Controllers {
+			n.Set("ottla.cluster.id=" + a.ID)
 			addrs = append(addrs, n.Controller)
 		}
-		a.Brokers[0].Set("controller.quorum.voters=", "controller.quorum.bootstrap.servers="+strings.Join(addrs, ","))
+		if o.Empty || o.Dynamic {
+			a.Brokers[0].Set("controller.quorum.voters=", "controller.quorum.bootstrap.servers="+strings.Join(addrs, ","))
+		}
 		a.Start(Ottla, a.Controllers...)
 		a.Start(Kafka, a.Brokers...)
 		a.addTopic()
