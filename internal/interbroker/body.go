@@ -48,7 +48,7 @@ func (b *Body) begin(ctx context.Context, api API) error {
 	}
 	b.ctx, b.key, b.unread, b.missing = ctx, api.Key, nil, 0
 	// Nothing can follow the response, because there is one request at a time.
-	n, err := io.ReadAtLeast(b.conn.nc, b.buffer[:min(len(b.buffer), window)], prefix)
+	n, err := b.conn.readAtLeast(b.buffer[:min(len(b.buffer), window)], prefix)
 	if err != nil {
 		return b.fail(err)
 	}
@@ -97,7 +97,7 @@ func (b *Body) Peek(n int) ([]byte, error) {
 			limit = max(limit, min(b.Len(), window))
 			b.moveToFront(limit)
 		}
-		got, err := io.ReadAtLeast(b.conn.nc, b.unread[have:limit], least-have)
+		got, err := b.conn.readAtLeast(b.unread[have:limit], least-have)
 		if errors.Is(err, io.EOF) {
 			err = io.ErrUnexpectedEOF
 		}

@@ -14,6 +14,7 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
+	"io"
 	"net"
 	"sync/atomic"
 
@@ -31,7 +32,8 @@ type Dial func(ctx context.Context, addr string) (net.Conn, error)
 // goroutine may call Close. An error of the network, and the end of a request's
 // context, close the connection.
 type Conn struct {
-	nc          net.Conn
+	nc          net.Conn      // never replaced: the end of an earlier context may call Close at any time
+	received    *atomic.Int64 // nil unless CountReads was called
 	clientID    string
 	versions    *Versions
 	correlation int32
@@ -76,17 +78,21 @@ func New(nc net.Conn, clientID string) *Conn {
 	return c
 }
 
-// CountReads adds the bytes that arrive from now on to received. Call it before the Conn is shared.
-func (c *Conn) CountReads(received *atomic.Int64) { c.nc = countedConn{c.nc, received} }
+// CountReads adds the bytes of responses that arrive from now on to received.
+func (c *Conn) CountReads(received *atomic.Int64) { c.received = received }
 
-type countedConn struct {
-	net.Conn
-	received *atomic.Int64
+// readAtLeast is io.ReadAtLeast on the connection. It counts each read, because a large response may take long.
+func (c *Conn) readAtLeast(p []byte, least int) (int, error) {
+	return io.ReadAtLeast((*countedReader)(c), p, least)
 }
 
-func (c countedConn) Read(p []byte) (int, error) {
-	n, err := c.Conn.Read(p)
-	c.received.Add(int64(n))
+type countedReader Conn
+
+func (c *countedReader) Read(p []byte) (int, error) {
+	n, err := c.nc.Read(p)
+	if c.received != nil {
+		c.received.Add(int64(n))
+	}
 	return n, err
 }
 
