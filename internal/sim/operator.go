@@ -43,23 +43,45 @@ func (w *world) operate() {
 	}
 }
 
-// insist repeats a step until it succeeds. Once the faults have ended, that has a limit.
+// insist repeats a step until it succeeds. Once the faults have ended, that has a limit. It begins once more
+// if followers have gained on their leaders: with tiny fetches a new disk fills hardly faster than clients write.
 func (w *world) insist(what string, step func(context.Context) error) {
+	var peak int64
+	extended := false
 	for calm, pause := time.Now(), 20*time.Millisecond; ; pause = min(pause*3/2, 2*time.Second) {
 		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 		err := step(ctx)
 		cancel()
+		lag := w.followerLag()
+		peak = max(peak, lag)
 		switch {
 		case err == nil:
 			w.logf("the operator goes on: %s", what)
 			return
 		case !w.calm:
 			calm = time.Now()
-		case time.Since(calm) > 2*convergeTimeout+w.longestHold():
+		case time.Since(calm) <= 2*convergeTimeout+w.longestHold():
+		case lag < peak/2 && !extended:
+			w.logf("the operator waits longer: the lag of followers fell from %d to %d", peak, lag)
+			calm, extended = time.Now(), true
+		default:
 			w.fail("liveness", "the operator waits until %s: %v", what, err)
 		}
 		time.Sleep(pause)
 	}
+}
+
+// followerLag is the number of committed offsets that the running replicas lack.
+func (w *world) followerLag() (sum int64) {
+	for _, m := range w.present() {
+		if m.process == nil {
+			continue
+		}
+		for _, v := range m.process.replicas {
+			sum += max(0, v.committed.end-v.end)
+		}
+	}
+	return sum
 }
 
 // await asks the node, in its process, until it answers nil.
