@@ -2,9 +2,11 @@ package delay
 
 import (
 	"bufio"
+	"cmp"
 	"container/heap"
 	"encoding/binary"
 	"math"
+	"slices"
 
 	"github.com/tidwall/btree"
 
@@ -28,8 +30,11 @@ const entryOverhead = 96
 type queue struct {
 	files  *spill
 	memory *btree.BTreeG[entry]
-	runs   runs
-	// bytes is the size of memory. count includes the runs.
+	// unsorted are the entries since the last look at memory. A leader that reads a long log only
+	// pushes and spills, and one sort costs a third of the insertions.
+	unsorted []entry
+	runs     runs
+	// bytes is the size of memory and unsorted. count includes the runs.
 	bytes int
 	count int64
 }
@@ -40,14 +45,23 @@ func newQueue(files *spill) queue {
 }
 
 func (q *queue) push(e entry) {
-	q.memory.Set(e)
+	q.unsorted = append(q.unsorted, e)
 	q.bytes += entryOverhead + len(e.data)
 	q.count++
 }
 
+// sorted returns memory with all entries that are not spilled.
+func (q *queue) sorted() *btree.BTreeG[entry] {
+	for _, e := range q.unsorted {
+		q.memory.Set(e)
+	}
+	q.unsorted = nil
+	return q.memory
+}
+
 // remove removes an entry unless it is spilled.
 func (q *queue) remove(r header.Rank) {
-	if e, found := q.memory.Delete(entry{Rank: r}); found {
+	if e, found := q.sorted().Delete(entry{Rank: r}); found {
 		q.bytes -= entryOverhead + len(e.data)
 		q.count--
 	}
@@ -55,7 +69,7 @@ func (q *queue) remove(r header.Rank) {
 
 // peek returns the first entry, whose data may be missing, and the length of that.
 func (q *queue) peek() (e entry, size int, found bool) {
-	e, found = q.memory.Min()
+	e, found = q.sorted().Min()
 	if len(q.runs) > 0 && (!found || q.runs[0].head.Less(e.Rank)) {
 		return q.runs[0].head, q.runs[0].size, true
 	}
@@ -94,6 +108,9 @@ func (q *queue) oldest() int64 {
 
 func (q *queue) oldestInMemory() int64 {
 	offset := int64(math.MaxInt64)
+	for i := range q.unsorted {
+		offset = min(offset, q.unsorted[i].Offset)
+	}
 	q.memory.Scan(func(e entry) bool {
 		offset = min(offset, e.Offset)
 		return true
@@ -106,19 +123,27 @@ const readBufferShare = 1024
 
 // spill moves the entries in memory to a new run.
 func (q *queue) spill() error {
-	first, found := q.memory.Min()
-	if !found {
+	q.unsorted = append(q.unsorted, q.memory.Items()...)
+	all := q.unsorted
+	if len(all) == 0 {
 		return nil
 	}
+	q.memory.Clear()
+	slices.SortFunc(all, func(a, b entry) int {
+		if a.Ms != b.Ms {
+			return cmp.Compare(a.Ms, b.Ms)
+		}
+		return cmp.Compare(a.Offset, b.Offset)
+	})
+	first := all[0]
 	written, err := q.files.write(int64(q.bytes), func(w *bufio.Writer) error {
 		var buf []byte
-		q.memory.Scan(func(e entry) bool {
-			if buf = appendHead(buf[:0], e); e.Rank != first.Rank {
+		for i, e := range all {
+			if buf = appendHead(buf[:0], e); i > 0 {
 				writeChecked(w, buf)
 			}
 			writeChecked(w, e.data)
-			return true
-		})
+		}
 		return nil
 	})
 	if err != nil {
@@ -126,10 +151,9 @@ func (q *queue) spill() error {
 	}
 	heap.Push(&q.runs, &run{
 		region: written, reader: bufio.NewReaderSize(written, int(written.Size()/readBufferShare)),
-		head: entry{Rank: first.Rank, id: first.id}, size: len(first.data), left: q.memory.Len(), oldest: q.oldestInMemory(),
+		head: entry{Rank: first.Rank, id: first.id}, size: len(first.data), left: len(all), oldest: q.oldestInMemory(),
 	})
-	q.memory.Clear()
-	q.bytes = 0
+	q.unsorted, q.bytes = make([]entry, 0, len(all)), 0
 	return nil
 }
 
