@@ -18,6 +18,7 @@
 # They also add Debian's MIT Kerberos.
 # The long and full forms and the argument "cloud" add the XFS tools.
 # The long and full forms and the argument "conformance" add Apache Kafka's own tests.
+# The argument "rabbitmq" adds Debian's RabbitMQ, for a benchmark.
 # The long and full forms add Apache Iceberg.
 # The full form adds Flink, Debezium and PostgreSQL.
 set -euo pipefail
@@ -87,7 +88,16 @@ install_kerberos() {
   (cd "$1" && apt-get download -qq "${programs[@]}" "${libraries[@]}" && for deb in *.deb; do dpkg-deb -x "$deb" . || exit; done)
 }
 
+# Unpacked, because an installation would start the service. Erlang's script has the path of an installation.
+install_rabbitmq() {
+  local erlang
+  mapfile -t erlang < <(apt-cache depends --recurse --important rabbitmq-server | grep -E '^erlang-[^:]*$' | grep -v hipe)
+  (cd "$1" && apt-get download -qq rabbitmq-server "${erlang[@]}" && for deb in *.deb; do dpkg-deb -x "$deb" . || exit; done &&
+    sed -i "s|=/usr/lib/erlang|=$1/usr/lib/erlang|" usr/lib/erlang/bin/erl)
+}
+
 system kcat kcat || true
+[ "${1:-}" != rabbitmq ] || part rabbitmq /etc/debian_version install_rabbitmq
 case "${OTTLA_TEST:-}-${1:-}" in
   long-* | full-* | *-migration) ! have apt-get || part kerberos /etc/debian_version install_kerberos ;;
 esac
