@@ -198,6 +198,7 @@ func TestDelayedRecordArrivesOnceWhoeverIsKilledWhen(t *testing.T) {
 
 func TestDeposedLeaderDeliversNoCancelledRecord(t *testing.T) {
 	withDelays(t, 3, func(t *testing.T, r delayRig) {
+		r.place(config.TransactionsTopic, 2, 3) // the old leader keeps a coordinator that works
 		r.send("first")
 		r.send("cancelled", header.DelayMs, 20_000, header.ID, "a")
 		r.wantAfter(time.Second, "first")
@@ -206,8 +207,12 @@ func TestDeposedLeaderDeliversNoCancelledRecord(t *testing.T) {
 		r.await("another leader", func() bool { return r.delayLeader() != 1 })
 		r.settle(2, 3)
 		r.send("", header.Cancel, "a")
-		r.send("second", header.DelayMs, 25_000)
-		elapse(time.Minute)
+		// The new leader has nothing to deliver, so it takes no producer epoch that would fence the old one.
+		r.await("a refused delivery of the old leader", func() bool {
+			old := r.nodes[1].delays.Describe()["later"][0]
+			return old != nil && strings.Contains(old.Obstacle, "the checkpoint is not written")
+		})
+		r.send("second")
 		r.net.HealAll()
 		r.wantAfter(30*time.Second, "first", "second")
 		if got := r.arrived(replica.ReadUncommitted); slices.Contains(got, "cancelled") {
