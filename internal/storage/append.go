@@ -406,7 +406,7 @@ func (l *Log) appendFollower(list *batchList, c *config.Topic) error {
 		return fmt.Errorf("%w: %d is below %d", ErrFencedEpoch, first.LeaderEpoch(), latest)
 	}
 	for from := 0; from < len(list.batches); {
-		to := list.piece(from, int64(c.SegmentBytes))
+		to := list.piece(from, l.end, int64(c.SegmentBytes))
 		if err := l.appendBatches(list, from, to, c); err != nil {
 			return err
 		}
@@ -416,9 +416,13 @@ func (l *Log) appendFollower(list *batchList, c *config.Topic) error {
 }
 
 // piece returns the end of the longest run of batches, beginning at number from,
-// that fits into a segment; at least one batch.
-func (p *batchList) piece(from int, limit int64) int {
-	size, base := int64(0), p.batches[from].BaseOffset()
+// that fits into a segment; at least one batch. If possible, that segment begins at
+// the log end: a gap between segments would look like a loss.
+func (p *batchList) piece(from int, end, limit int64) int {
+	size, base := int64(0), end
+	if first := p.batches[from]; first.LastOffset()-end > logfile.MaxRelativeOffset {
+		base = first.BaseOffset()
+	}
 	for i := from; i < len(p.batches); i++ {
 		b := p.batches[i]
 		if size += int64(len(b)); i > from && (size > limit || b.LastOffset()-base > logfile.MaxRelativeOffset) {
