@@ -24,6 +24,9 @@ import (
 // Describe on the cluster.
 func (h *Handler) describeLogDirs(_ context.Context, r *Request, req *kmsg.DescribeLogDirsRequest) (kmsg.Response, error) {
 	resp := kmsg.NewPtrDescribeLogDirsResponse()
+	if _, asked := r.privateTag(req, protocol.MirrorTag); asked && h.Mirrors != nil {
+		return resp, setMirrorTag(r, &resp.UnknownTags, h.Mirrors())
+	}
 	wanted := wantedPartitions(req)
 	online := map[string]storage.Dir{}
 	for _, dir := range h.Storage.Dirs() {

@@ -23,6 +23,7 @@ import (
 	"ottla/internal/group"
 	"ottla/internal/health"
 	"ottla/internal/metadata"
+	"ottla/internal/mirror/link"
 	"ottla/internal/quota"
 	"ottla/internal/raft"
 	"ottla/internal/record"
@@ -70,6 +71,9 @@ type Handler struct {
 	Bucket func(wanted func(topic string, partition int32) bool) *health.Bucket
 	// BucketCommand is nil without a bucket.
 	BucketCommand func(context.Context, health.BucketCommand) error
+	// Mirrors describes this broker's part in the mirrors. MirrorCommand carries out a command of 'ottla mirror'.
+	Mirrors       func() []link.Status
+	MirrorCommand func(context.Context, *link.Command) (*link.Result, error)
 	// Quorum describes the metadata quorum.
 	Quorum func() raft.Status
 	// Outdated reports whether the controller may have elected other leaders without this

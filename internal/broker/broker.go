@@ -28,6 +28,7 @@ import (
 	"ottla/internal/logs"
 	"ottla/internal/metadata"
 	"ottla/internal/metrics"
+	"ottla/internal/mirror"
 	"ottla/internal/monitoring"
 	"ottla/internal/objstore"
 	"ottla/internal/quota"
@@ -99,6 +100,7 @@ type Node struct {
 	shares       *share.Manager
 	tier         *tier.Service
 	delays       *delay.Service
+	mirrors      *mirror.Service
 	backup       *backup.Service
 
 	// brokers is the pool for short requests. Markers and packs have their own, so that none waits for another.

@@ -29,6 +29,7 @@ func (n *Node) initBrokerHandler() {
 	h.Storage, h.Replicas, h.ValidateSchemas = n.storage, n.replicas, n.validateSchemas
 	h.Groups, h.Transactions, h.Shares, h.ProducerID = n.groups, n.transactions, n.shares, n.producerIDs.Next
 	h.Bucket, h.CheckDelayed = n.describeHealth, n.delays.Check
+	h.Mirrors, h.MirrorCommand = n.mirrors.Describe, n.mirrors.Do
 	if n.backup != nil {
 		h.BucketCommand = n.backup.Do
 	}

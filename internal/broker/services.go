@@ -25,6 +25,7 @@ var services = []func(*Node) service.Service{
 	(*Node).openBackup,
 	(*Node).openTier,
 	(*Node).openDelays,
+	(*Node).openMirrors,
 }
 
 // openServices creates the replicas and the services. They are idle until publish gives them

@@ -58,6 +58,7 @@ func (n *Node) warnings() []health.Finding {
 		n.emptiedWarnings(),
 		n.shares.Warnings(),
 		n.delays.Warnings(),
+		n.mirrors.Warnings(),
 	)
 }
 

@@ -46,10 +46,10 @@ func (s Secret) GoString() string { return s.String() }
 // MarshalText is String.
 func (s Secret) MarshalText() ([]byte, error) { return []byte(s.String()), nil }
 
-// IsPassword reports whether a broker key, or its form for a listener, is secret.
+// IsPassword reports whether a broker key, or its form for a listener, is secret. So is MirrorLogin.
 func IsPassword(name string) bool {
 	k := lookup(ScopeBroker, listenerBase(name))
-	return k != nil && k.Sensitive
+	return k != nil && k.Sensitive || name == MirrorLogin
 }
 
 func (v *values) security(b *Broker) Security {

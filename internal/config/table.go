@@ -37,6 +37,7 @@ var sections = []section{
 	{"Topic", ScopeTopic, topicKeys},
 	{"Topic: schema validation", ScopeTopic, schemaValidationKeys},
 	{"Topic: delayed delivery", ScopeTopic, delayKeys},
+	{"Topic: mirrors", ScopeTopic, mirrorKeys},
 	{"Group", ScopeGroup, groupScopeKeys},
 }
 

@@ -42,6 +42,8 @@ type Topic struct {
 	Schemas SchemaValidation
 	Remote  TopicRemote
 	Delay   Delay
+	// Mirror is empty unless a mirror is the topic's only writer.
+	Mirror MirrorPhase
 	// Restoring closes the topic to clients.
 	Restoring bool
 	// CompactionPaused is set while a config that compaction depends on is not in force.
@@ -148,6 +150,8 @@ func (k *Key) parseStored(text string) (value any, why string) {
 var topicFields = map[string]func(t *Topic, value any){
 	"errors.deadletterqueue.group.enable": func(t *Topic, v any) { t.DeadLetters = v.(bool) },
 	RestoreFrom:                           func(t *Topic, _ any) { t.Restoring = true },
+
+	MirrorState: func(t *Topic, v any) { t.Mirror = MirrorPhase(v.(string)) },
 
 	DelayTarget:  func(t *Topic, v any) { t.Delay.Target = v.(string) },
 	DelayDefault: func(t *Topic, v any) { t.Delay.DefaultMs = v.(int64) },

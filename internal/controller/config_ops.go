@@ -62,7 +62,7 @@ func alterResource(v *view, at metadata.ConfigResource, ops []configOp, created 
 		if err := checkProtectedConfig(at, op.name); err != nil && !created {
 			return nil, err
 		}
-		if err := checkRestoreConfig(v, at.Name, op.name, created); err != nil {
+		if err := cmp.Or(checkRestoreConfig(v, at.Name, op.name, created), checkMirrorConfig(op.name)); err != nil {
 			return nil, err
 		}
 		delete(next, op.name)

@@ -37,6 +37,8 @@ func createPartitions(v *view, req *kmsg.CreatePartitionsRequest) ([]metadata.Me
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		switch {
+		case count[t.Topic] == 1 && MirrorOf(v.img, t.Topic) != "":
+			resp.Topics = append(resp.Topics, grownTopic(t.Topic, errMirroredPartitions))
 		case count[t.Topic] == 1:
 			more, err := growTopic(v, t, maxRecordsPerBatch-len(records))
 			records = append(records, more...)

@@ -61,7 +61,7 @@ func Open(host service.Host, o Options) *Service {
 
 func selects(img *metadata.Image, topic string) bool {
 	_, delays := img.Config(metadata.ResourceTopic, topic, config.DelayTarget)
-	return delays && !controller.Restoring(img, topic)
+	return delays && !controller.Restoring(img, topic) && controller.MirrorOf(img, topic) == ""
 }
 
 func (s *Service) begin(leadership *replica.Leadership) {

@@ -31,7 +31,9 @@ type committed struct {
 	offset int64
 	// leaderEpoch is the epoch of the last consumed record, or -1 if the client sent none.
 	leaderEpoch int32
-	metadata    string
+	// mirrored is set unless a client of this cluster has committed it.
+	mirrored bool
+	metadata string
 	// timestamp is the commit time and expires the expiry time, both in ms. expires is -1
 	// if the group's retention applies.
 	timestamp, expires int64
@@ -174,13 +176,14 @@ func failCommitTopic(t *kmsg.OffsetCommitRequestTopic, code protocol.Code) kmsg.
 
 // commit collects the records of one request. They share one buffer.
 type commit struct {
-	machine *Machine
-	at      coordinator.Moment
-	group   string
-	expires int64
-	check   partitionCheck
-	records []coordinator.Record
-	buf     []byte
+	machine  *Machine
+	at       coordinator.Moment
+	group    string
+	expires  int64
+	mirrored bool
+	check    partitionCheck
+	records  []coordinator.Record
+	buf      []byte
 }
 
 // offsetBytes estimates the size of an offset record, excluding names and metadata.
@@ -237,7 +240,7 @@ func (c *commit) add(t *kmsg.OffsetCommitRequestTopic, p *kmsg.OffsetCommitReque
 	c.buf = appendOffsetKey(c.buf, c.group, t.Topic, p.Partition)
 	end := len(c.buf)
 	c.buf = appendOffset(c.buf, &committed{
-		offset: p.Offset, leaderEpoch: p.LeaderEpoch, metadata: text, timestamp: c.at.Wall, expires: c.expires, topic: t.TopicID,
+		offset: p.Offset, leaderEpoch: p.LeaderEpoch, metadata: text, timestamp: c.at.Wall, expires: c.expires, topic: t.TopicID, mirrored: c.mirrored,
 	})
 	c.records = append(c.records, coordinator.Record{Key: c.buf[start:end:end], Value: c.buf[end:len(c.buf):len(c.buf)]})
 }
@@ -582,6 +585,9 @@ func appendOffset(dst []byte, c *committed) []byte {
 	if c.expires >= 0 {
 		value.Version, value.ExpireTimestamp = offsetValueExpires, c.expires
 	}
+	if c.mirrored {
+		value.UnknownTags.Set(protocol.MirrorTag, nil)
+	}
 	return value.AppendTo(dst)
 }
 
@@ -595,6 +601,7 @@ func parseOffset(value []byte) (committed, error) {
 		return committed{}, errVersion
 	}
 	c := committed{offset: v.Offset, leaderEpoch: -1, metadata: v.Metadata, timestamp: v.CommitTimestamp, expires: -1, topic: v.TopicID}
+	_, c.mirrored = protocol.Tag(&v.UnknownTags, protocol.MirrorTag)
 	if v.Version >= 3 {
 		c.leaderEpoch = v.LeaderEpoch
 	}

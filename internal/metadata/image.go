@@ -149,6 +149,8 @@ const (
 	ResourceBrokerLogger  ResourceType = 8
 	ResourceClientMetrics ResourceType = 16
 	ResourceGroup         ResourceType = 32
+	// ResourceMirror is Ottla's own. No API describes or alters it, and Apache Kafka ignores it.
+	ResourceMirror ResourceType = 101
 )
 
 // ConfigResource names a resource that has configs. The broker resource with an

@@ -70,6 +70,11 @@ const BucketTag = 10_080
 // then has the node's wallclock.Reading as JSON.
 const ClockTag = 10_081
 
+// MirrorTag is like BucketTag. DescribeLogDirs returns the broker's link.Status of each mirror.
+// AlterReplicaLogDirs takes a link.Command, and returns its link.Result. In the value of a
+// committed offset it has no value, and says that a mirror has written it.
+const MirrorTag = 10_082
+
 // Tag returns the value of a tagged field that kmsg does not know.
 func Tag(tags *kmsg.Tags, tag uint32) (value []byte, found bool) {
 	tags.Each(func(number uint32, b []byte) {

@@ -38,7 +38,7 @@ func (p *Partition) Append(records []byte, o AppendOptions) (storage.Appended, e
 // written before its leader epoch. In another epoch it writes nothing.
 // Additional errors: ErrFencedLeaderEpoch, ErrUnknownLeaderEpoch.
 func (p *Partition) AppendInEpoch(leaderEpoch int32, records []byte, o AppendOptions) (storage.Appended, error) {
-	epoch, err := p.beginAppend(leaderEpoch, o.Acks, false)
+	epoch, err := p.beginAppend(leaderEpoch, o.Acks, writerOf(o))
 	if err != nil {
 		p.countAppend(0, 0, false)
 		return storage.Appended{}, err
@@ -84,7 +84,7 @@ func (p *Partition) CountFetch(bytes int, ok bool) {
 
 // beginAppend starts an append if this node leads in the wanted epoch, or in
 // any epoch if none is given.
-func (p *Partition) beginAppend(wanted int32, acks int16, restores bool) (epoch int32, err error) {
+func (p *Partition) beginAppend(wanted int32, acks int16, by writer) (epoch int32, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.awaitPromotion()
@@ -94,8 +94,10 @@ func (p *Partition) beginAppend(wanted int32, acks int16, restores bool) (epoch 
 	switch {
 	case p.waitsForTier():
 		return 0, errRecovering
-	case restores != p.state.config.Restoring:
+	case (by == byRestore) != p.state.config.Restoring:
 		return 0, errRestoring
+	case !by.mayWrite(p.state.config.Mirror):
+		return 0, by.refusal()
 	case acks == AcksAll && p.state.underMinISR():
 		return 0, fmt.Errorf("%w: %d of at least %d for %s-%d", ErrNotEnoughReplicas, len(p.state.isr), p.state.minISR(), p.tp.Topic, p.tp.Partition)
 	}

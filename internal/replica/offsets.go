@@ -143,6 +143,9 @@ func (p *Partition) DeleteRecords(offset int64) (lowWatermark int64, err error) 
 	if err != nil {
 		return -1, err
 	}
+	if s.config.Mirror != "" {
+		return -1, ErrMirrored
+	}
 	if !s.config.Delete {
 		return -1, fmt.Errorf("%w: the cleanup.policy of %s does not allow to delete records", ErrPolicyViolation, p.tp.Topic)
 	}

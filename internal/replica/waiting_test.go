@@ -134,7 +134,7 @@ func TestProduceWhileTheLeaderResigns(t *testing.T) {
 		p := newTestPartition(t, true)
 		p.apply(led(self, 3, self), new(topicConfig()))
 		appended := mustAppend(t, p, 1)
-		if _, err := p.beginAppend(NoEpoch, AcksAll, false); err != nil {
+		if _, err := p.beginAppend(NoEpoch, AcksAll, byProducer); err != nil {
 			t.Fatal(err)
 		}
 		go p.apply(led(other, 4, other), new(topicConfig()))

@@ -57,8 +57,8 @@ func EncryptConfig(keys []config.Secret, name, value string) string {
 	return encryptedPrefix + base64.StdEncoding.EncodeToString(sealed)
 }
 
-// decryptConfig undoes EncryptConfig with any of the keys.
-func decryptConfig(keys []config.Secret, name, stored string) (string, error) {
+// DecryptConfig undoes EncryptConfig with any of the keys.
+func DecryptConfig(keys []config.Secret, name, stored string) (string, error) {
 	encoded, encrypted := strings.CutPrefix(stored, encryptedPrefix)
 	if !encrypted || !isSecret(name) {
 		return stored, nil
@@ -77,7 +77,7 @@ func decryptConfig(keys []config.Secret, name, stored string) (string, error) {
 // node cannot decrypt.
 func (n *Node) CheckSecrets(altered map[string]string) (asText, unreadable []string) {
 	for _, name := range slices.Sorted(maps.Keys(altered)) {
-		value, err := decryptConfig(n.static.Security.EncryptionKeys, name, altered[name])
+		value, err := DecryptConfig(n.static.Security.EncryptionKeys, name, altered[name])
 		if err != nil {
 			unreadable = append(unreadable, name)
 		} else if isSecret(name) && value != "" && value == altered[name] {

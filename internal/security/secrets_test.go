@@ -15,20 +15,20 @@ func TestEncryptedConfig(t *testing.T) {
 	if got := EncryptConfig(keys[1:], name, "hush"); got != stored {
 		t.Errorf("stored as %s", got)
 	}
-	if got, err := decryptConfig(keys, name, stored); got != "hush" {
+	if got, err := DecryptConfig(keys, name, stored); got != "hush" {
 		t.Errorf("decrypted to %q, %v", got, err)
 	}
 	if other := EncryptConfig(keys[1:], name, "hush!"); strings.HasPrefix(other, stored[:len(encryptedPrefix)+nonceBytes]) {
 		t.Error("two values have one nonce")
 	}
-	if _, err := decryptConfig(keys[:1], name, stored); err == nil {
+	if _, err := DecryptConfig(keys[:1], name, stored); err == nil {
 		t.Error("another key decrypts it")
 	}
-	if _, err := decryptConfig(keys, "listener.name.b.ssl.key.password", stored); err == nil {
+	if _, err := DecryptConfig(keys, "listener.name.b.ssl.key.password", stored); err == nil {
 		t.Error("it is valid for another config")
 	}
 	for end := len(encryptedPrefix); end < len(stored); end++ {
-		if _, err := decryptConfig(keys, name, stored[:end]); err == nil {
+		if _, err := DecryptConfig(keys, name, stored[:end]); err == nil {
 			t.Errorf("the first %d bytes are valid", end)
 		}
 	}

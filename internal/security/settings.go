@@ -75,7 +75,7 @@ func (in *inputs) value(prefix, key string) (string, bool) {
 	}
 	stored, _, ok := from.Value(name)
 	static := in.node.static
-	value, err := decryptConfig(static.Security.EncryptionKeys, name, stored)
+	value, err := DecryptConfig(static.Security.EncryptionKeys, name, stored)
 	if err != nil && static.Security.SkipUnreadable {
 		value, _, ok = static.Value(name)
 	} else if err != nil {

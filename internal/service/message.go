@@ -2,6 +2,7 @@ package service
 
 import (
 	"context"
+	"encoding/json"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 
@@ -63,10 +64,30 @@ type Call struct {
 
 // Call is AskLeader for a request that Serve answers.
 func (r *Router) Call(ctx context.Context, c Call) error {
-	body := schema.AppendVersioned(c.Kind.Prefix(), c.Request, c.Version)
-	answer, err := r.AskLeader(ctx, c.Topic, c.Partition, c.Kind.route(), body)
+	leader, err := leaderOf(r.Image().TopicByName(c.Topic), c.Partition)
+	if err != nil {
+		return err
+	}
+	return r.CallBroker(ctx, leader, c)
+}
+
+// CallBroker is Call for a given broker. It ignores the partition.
+func (r *Router) CallBroker(ctx context.Context, broker int32, c Call) error {
+	answer, err := r.Ask(ctx, broker, c.Kind.route(), schema.AppendVersioned(c.Kind.Prefix(), c.Request, c.Version))
 	if err != nil {
 		return err
 	}
 	return c.Response.Parse(answer, c.Version)
 }
+
+// JSON is a message that is too rare and too nested for a schema of its own. New fields must be optional.
+type JSON[T any] struct{ Value T }
+
+// AppendTo implements schema.Value.
+func (j *JSON[T]) AppendTo(dst []byte, _ int16) []byte {
+	text, _ := json.Marshal(&j.Value) // the receiver refuses an empty text
+	return append(dst, text...)
+}
+
+// Parse implements schema.Value.
+func (j *JSON[T]) Parse(src []byte, _ int16) error { return json.Unmarshal(src, &j.Value) }

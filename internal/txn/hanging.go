@@ -96,7 +96,7 @@ func (s *search) suspects() (suspects []*watched) {
 	s.open = map[place]*watched{}
 	for _, p := range s.options.Replicas.WithOpenTransactions() {
 		open := p.Log().OpenTransactions()
-		if len(open) == 0 || p.Log().Config().Restoring {
+		if c := p.Log().Config(); len(open) == 0 || c.Restoring || c.Mirror.Copies() { // their coordinators are elsewhere
 			continue
 		}
 		epoch := p.LeaderEpoch()

@@ -129,6 +129,7 @@ func (d delivery) send(ctx context.Context, leader int32, ps Partitions) (left P
 		switch code := codes.of(topic, partition); {
 		case code == protocol.None:
 		case controller.Restoring(d.c.options.Image(), topic): // it has replaced the topic of the transaction, or refused its records
+		case code == protocol.PolicyViolation: // a mirrored topic has refused its records too
 		case isFenced(code):
 			d.c.options.Log.Warn("a partition refused the marker of a transaction", "transactional_id", d.id, "topic", topic, "partition", partition, "error", code)
 		default:

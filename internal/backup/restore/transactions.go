@@ -5,7 +5,9 @@ import (
 	"maps"
 	"slices"
 
+	"ottla/internal/config"
 	"ottla/internal/coordinator"
+	"ottla/internal/metadata"
 	"ottla/internal/storage"
 	"ottla/internal/tier/extent"
 	"ottla/internal/txn"
@@ -24,6 +26,8 @@ func (r *restorer) endTransactions(log *storage.Log, k extent.Key) error {
 		return r.forgetIDs(log)
 	case coordinates:
 		return r.abortOngoing(log)
+	case len(r.gaps[k]) == 0 && config.MirrorPhase(r.img.Configs(metadata.ResourceTopic, log.TP().Topic)[config.MirrorState]).Copies():
+		return nil // the mirror will copy their markers
 	}
 	_, stale := r.point.Change.Stale[k]
 	for _, open := range log.OpenTransactions() {

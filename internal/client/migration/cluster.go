@@ -89,6 +89,9 @@ func (c *Cluster) checkWayBack(r *Report) {
 		if name == config.DelayTarget {
 			remedy = "let the pending records be delivered, and delete the topic; or set " + config.DelayPaused + "=true, and then delete the ottla.delay settings: the records stay"
 		}
+		if name == config.MirrorName || name == config.MirrorState {
+			remedy = "promote the topics with 'ottla mirror promote NAME', and delete the mirror"
+		}
 		add(problem, remedy, slices.DeleteFunc(slices.Clone(topics), lacks)...)
 	}
 	c.checkRelease(r)

@@ -207,6 +207,8 @@ func (t *topicRestore) create(ctx context.Context, r *restoredTopic) error {
 	}
 	configs[config.RestoreFrom] = &t.from
 	delete(configs, config.DelayPaused) // the controller sets it
+	delete(configs, config.MirrorName)
+	delete(configs, config.MirrorState)
 	create := t.admin.CreateTopics
 	if t.dryRun {
 		create = t.admin.ValidateCreateTopics

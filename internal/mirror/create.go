@@ -1,0 +1,192 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/config"
+	"ottla/internal/controller"
+	"ottla/internal/mirror/link"
+	"ottla/internal/protocol"
+	"ottla/internal/security"
+)
+
+// maxLogin keeps a login in one record of the metadata.
+const maxLogin = 32_000
+
+// create checks a mirror against its source, and stores it unless the command only checks.
+func (s *Service) create(ctx context.Context, c *link.Command, r *link.Result) error {
+	img := s.host.Image()
+	stored, err := parseState(img, c.Name)
+	if err != nil {
+		return err
+	}
+	v := view{new(*stored), c.Name, img}
+	if err := s.takeSettings(v, c); err != nil {
+		return err
+	}
+	src, err := s.newSource(v.Link, v.login)
+	if err != nil {
+		return err
+	}
+	defer src.close()
+	sv, err := s.survey(ctx, v, src, true)
+	if err != nil {
+		return err
+	}
+	if v.SourceID = sv.cluster; sv.cluster == s.host.ClusterID {
+		return errors.New("the source has the id of this cluster: give the address of the other one with --from")
+	}
+	change := controller.MirrorChange{}
+	if c.Action == link.Hold {
+		if change.Topics, err = s.hold(v, sv, c.Topics); err != nil {
+			return err
+		}
+		v.Paused = v.Paused || v.version == 0 // until its release
+	}
+	s.check(ctx, v, src, sv, r)
+	if c.Action == link.Check || c.DryRun || len(r.Obstacles) > 0 && v.version == 0 {
+		return nil
+	}
+	r.Notices, r.Obstacles, r.Done = append(r.Obstacles, r.Notices...), nil, true // a new password must not wait for them
+	change.Notes = map[string]string{settingsNote: encode(v.Link), config.MirrorLogin: v.login}
+	if c.Action == link.Create && !v.Paused {
+		change.Topics = sv.changes
+	}
+	failed, err := s.change(ctx, v, change)
+	r.Obstacles = link.Lines("topic", failed)
+	return err
+}
+
+// takeSettings puts those of a command into a view of its own.
+func (s *Service) takeSettings(v view, c *link.Command) error {
+	switch exists := v.version != 0; {
+	case c.Settings == nil && exists:
+		return nil
+	case c.Settings == nil:
+		return errNoMirror
+	case exists && c.Action != link.Check && !c.Replace && encode(c.Settings) != encode(v.Settings):
+		return fmt.Errorf("the mirror %s exists with other settings: see 'ottla mirror status %s', and change them with --replace", v.name, v.name)
+	case c.Login == nil && v.login != "" && !slices.Equal(c.Settings.From, v.From):
+		return errors.New("the stored login is not sent to a new address: give it again")
+	}
+	if v.Settings = *c.Settings; c.Login != nil {
+		v.login = ""
+		if len(c.Login.Settings) > 0 {
+			v.login = security.EncryptConfig(s.host.Config().Security.EncryptionKeys, config.MirrorLogin, encode(c.Login))
+		}
+	}
+	if len(v.login) > maxLogin {
+		return fmt.Errorf("the login and its files take %d bytes, and at most %d can be stored: name only the source's own authority as the trust store", len(v.login), maxLogin)
+	}
+	return v.Check()
+}
+
+// hold returns the changes that close the topics of a reversal. They may have the names of the source's.
+func (s *Service) hold(v view, sv *survey, topics []string) (changes []controller.MirrorTopic, _ error) {
+	for _, name := range topics {
+		here, there := v.img.TopicByName(name), sv.topics[name]
+		if here == nil || there == nil || controller.MirrorOf(v.img, name) != "" {
+			continue
+		}
+		n := note{SourceID: sourceID(there), SinceMs: s.host.Now().UnixMilli()}
+		var err error
+		if n.Configs, _, err = toFollow(sv.effective[name]); err != nil {
+			return nil, fmt.Errorf("topic %s: %w", name, err)
+		}
+		delete(sv.problems, name)
+		changes = append(changes, controller.MirrorTopic{Name: name, ID: here.ID, Phase: config.Held, Notes: n.as(name)})
+	}
+	return changes, nil
+}
+
+// check says what the login lacks, and what cannot be copied.
+func (s *Service) check(ctx context.Context, v view, src *source, sv *survey, r *link.Result) {
+	for _, name := range slices.Sorted(maps.Keys(sv.topics)) {
+		if v.topic(name) != nil || v.SelectsTopic(name) && v.phase(name) == "" {
+			r.Topics, r.Partitions = append(r.Topics, name), r.Partitions+len(sv.topics[name].Partitions)
+		}
+	}
+	for _, pattern := range v.Topics {
+		switch found := slices.ContainsFunc(r.Topics, func(name string) bool { return link.Matches(pattern, name) }); {
+		case found || v.phase(pattern) != "" || slices.Contains(v.Exclude, pattern):
+		case strings.Contains(pattern, "*"):
+			sv.notices[pattern] = "no topic of the source matches yet"
+		default:
+			sv.problems[pattern] = "the source has no such topic, the login may not describe it, or it cannot be mirrored"
+		}
+	}
+	if err := checkRead(ctx, src, sv, r.Topics); err != nil {
+		r.Obstacles = append(r.Obstacles, err.Error())
+	}
+	groups := readGroups(ctx, v, src, r.Topics, false)
+	r.Groups, r.Obstacles = len(groups.offsets), slices.Concat(r.Obstacles, link.Lines("topic", sv.problems), link.Lines("group", groups.problems))
+	r.Notices = slices.Concat(link.Lines("topic", sv.notices), groups.shareNotices(), s.notCopied(v, sv, r))
+	if groups.unlisted != nil {
+		r.Obstacles = append(r.Obstacles, groups.unlisted.Error())
+	}
+	if !v.ACLs {
+		return
+	}
+	if _, left, err := readACLs(ctx, v, src); err != nil {
+		r.Obstacles = append(r.Obstacles, err.Error())
+	} else if left > 0 {
+		r.Notices = append(r.Notices, fmt.Sprintf("%d ACLs of the cluster itself, of users and of tokens are not copied", left))
+	}
+}
+
+func (s *Service) notCopied(v view, sv *survey, r *link.Result) []string {
+	notices := []string{
+		"topics and groups that the login may not describe are left out, and the source does not name them",
+		"users, passwords, quotas and the policies of a hosted service are not copied",
+	}
+	if len(r.Topics) == 0 {
+		notices = append(notices, "the source shows no topic to copy yet")
+	}
+	if !v.ACLs {
+		notices = append(notices, "ACLs are not copied without --acls")
+	}
+	if !v.NoSchemas && sv.topics[config.SchemasTopic] == nil {
+		notices = append(notices, "the source shows no topic "+config.SchemasTopic+", so no schemas are copied")
+	}
+	if v.login != "" && len(s.host.Config().Security.EncryptionKeys) == 0 {
+		notices = append(notices, "the login is text in this cluster's metadata log, unless all nodes have ottla.config.encryption.keys")
+	}
+	return notices
+}
+
+// checkRead fetches nothing from each topic. Any broker of the source checks the rights first.
+func checkRead(ctx context.Context, src *source, sv *survey, topics []string) error {
+	brokers := src.DiscoveredBrokers()
+	if len(topics) == 0 || len(brokers) == 0 {
+		return nil
+	}
+	req, names := kmsg.NewPtrFetchRequest(), map[[16]byte]string{}
+	for _, name := range topics {
+		names[sv.topics[name].TopicID] = name
+		protocol.AddToFetch(req, protocol.FetchFrom{Topic: name, TopicID: sv.topics[name].TopicID, LeaderEpoch: -1, Offset: math.MaxInt64, MaxBytes: 1})
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	resp, err := req.RequestWith(ctx, brokers[0])
+	if err != nil {
+		return fmt.Errorf("a broker that the source advertises cannot be reached: %w", err)
+	}
+	for _, t := range resp.Topics {
+		if t.Topic == "" {
+			t.Topic = names[t.TopicID]
+		}
+		if len(t.Partitions) > 0 && t.Partitions[0].ErrorCode == kerr.TopicAuthorizationFailed.Code {
+			sv.problems[t.Topic] = refusal(t.Partitions[0].ErrorCode).Error()
+		}
+	}
+	return nil
+}

@@ -1,0 +1,75 @@
+package link
+
+// Command is an operator's request to any broker.
+type Command struct {
+	Action Action `json:"action"`
+	Name   string `json:"name"`
+	// Topics are the names of the topics that it is about. None means the whole mirror.
+	Topics []string `json:"topics,omitempty"`
+	// DryRun only returns the plan.
+	DryRun bool `json:"dry_run,omitempty"`
+
+	// Settings and Login are for Create and Check. Without a Login the stored one stays, if the
+	// addresses do. Replace allows other settings for a mirror that exists.
+	Settings *Settings `json:"settings,omitempty"`
+	Login    *Login    `json:"login,omitempty"`
+	Replace  bool      `json:"replace,omitempty"`
+
+	// AcceptLoss lets Resume go on behind records that the source has removed.
+	AcceptLoss bool `json:"accept_loss,omitempty"`
+	// ActiveGroups lets Promote go on while groups have members in the source.
+	ActiveGroups bool `json:"active_groups,omitempty"`
+
+	// Partition and Offset say where Verify begins, in the only one of Topics.
+	Partition int32 `json:"partition,omitempty"`
+	Offset    int64 `json:"offset,omitempty"`
+}
+
+// Action is the kind of a Command.
+type Action string
+
+// The actions.
+const (
+	Create   Action = "create"
+	Check    Action = "check"
+	Pause    Action = "pause"
+	Resume   Action = "resume"
+	Promote  Action = "promote"
+	Failover Action = "failover"
+	Delete   Action = "delete"
+	// Verify must be sent to the partition's leader.
+	Verify Action = "verify"
+	// Hold is Create for a reversal: it also closes the existing Topics to producers.
+	// Release lets those topics follow the source.
+	Hold    Action = "hold"
+	Release Action = "release"
+)
+
+// Result is the answer to a Command.
+type Result struct {
+	// Error is why the command failed as a whole.
+	Error string `json:"error,omitempty"`
+	// Topics are those that the command changes, or would change.
+	Topics     []string `json:"topics"`
+	Partitions int      `json:"partitions"`
+	Groups     int      `json:"groups"`
+	// Obstacles have kept the command from acting. Notices have not.
+	Obstacles []string `json:"obstacles"`
+	Notices   []string `json:"notices"`
+	// Done tells whether the command has acted.
+	Done bool `json:"done"`
+
+	Verified *Verified `json:"verified,omitempty"`
+}
+
+// Verified is the result of comparing a part of a partition.
+type Verified struct {
+	// Next is the offset at which to go on, unless it has reached End.
+	Next int64 `json:"next_offset"`
+	End  int64 `json:"end_offset"`
+	// Records counts those that are equal on both sides.
+	Records int64 `json:"records"`
+	// Difference names the first one, which is at DiffersAt.
+	Difference string `json:"difference,omitempty"`
+	DiffersAt  int64  `json:"differs_at,omitempty"`
+}

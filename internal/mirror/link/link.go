@@ -1,0 +1,176 @@
+// Package link has what a mirror and its commands tell each other: the settings and the login of
+// the link to the source, and the state of its topics. It is pure.
+//
+// The JSON of these types is stored in the metadata, sent between releases and printed by the
+// commands. So a field's JSON name must not change.
+package link
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"net"
+	"regexp"
+	"slices"
+	"strings"
+
+	"ottla/internal/config"
+)
+
+// Settings are what an operator has chosen for a mirror. They hold no secret.
+type Settings struct {
+	// From are the bootstrap servers of the source.
+	From []string `json:"from"`
+	// Topics, Exclude and Groups are names in which * stands for any text. Without Topics or Groups all are copied.
+	Topics  []string `json:"topics,omitempty"`
+	Exclude []string `json:"exclude,omitempty"`
+	Groups  []string `json:"groups,omitempty"`
+	// NoSchemas leaves out the topic of the source's schema registry.
+	NoSchemas bool `json:"no_schemas,omitempty"`
+	// ACLs copies those of topics, groups and transactional ids. Principals renames their principals.
+	ACLs       bool              `json:"acls,omitempty"`
+	Principals map[string]string `json:"principals,omitempty"`
+	// Configs are set on each new topic, in place of the source's.
+	Configs map[string]string `json:"configs,omitempty"`
+	// Replicas is the replication factor of new topics; 0 is the cluster's default.
+	Replicas int16 `json:"replicas,omitempty"`
+	// Rate limits the bytes a second that each broker fetches; 0 is no limit.
+	Rate int64 `json:"rate_bytes,omitempty"`
+	// Memory limits the bytes that each broker has in its fetches at once; 0 is DefaultMemory.
+	Memory int64 `json:"memory_bytes,omitempty"`
+}
+
+// The limits of Settings.
+const (
+	DefaultMemory = 32 << 20
+	MinMemory     = 1 << 20
+	MinRate       = 1 << 10
+)
+
+var (
+	validName    = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9._-]{0,63}$`)
+	validPattern = regexp.MustCompile(`^[a-zA-Z0-9._*-]{1,249}$`)
+)
+
+// CheckName refuses what cannot be the name of a mirror.
+func CheckName(name string) error {
+	if !validName.MatchString(name) {
+		return fmt.Errorf("%.80q is no name of a mirror: use up to 64 letters, digits, '.', '_' and '-'", name)
+	}
+	return nil
+}
+
+// Check returns the first setting that is invalid.
+func (s *Settings) Check() error {
+	switch {
+	case len(s.From) == 0:
+		return errors.New("a mirror needs the address of its source")
+	case s.Rate != 0 && s.Rate < MinRate:
+		return fmt.Errorf("the rate must be at least %d bytes a second, or 0 for no limit", MinRate)
+	case s.Memory != 0 && s.Memory < MinMemory:
+		return fmt.Errorf("the memory must be at least %d bytes", MinMemory)
+	case s.Replicas < 0:
+		return errors.New("the replication factor must be positive")
+	case len(s.Principals) > 0 && !s.ACLs:
+		return errors.New("principals are renamed only in ACLs, which this mirror does not copy")
+	}
+	for _, addr := range s.From {
+		if _, _, err := net.SplitHostPort(addr); err != nil || strings.ContainsAny(addr, "@/ ") { // not quoted: it may have a password
+			return errors.New("each address of the source must be host:port")
+		}
+	}
+	for _, pattern := range slices.Concat(s.Topics, s.Exclude) {
+		if !validPattern.MatchString(pattern) {
+			return fmt.Errorf("%.80q matches no topic: give a name, in which * stands for any text", pattern)
+		}
+	}
+	for _, from := range slices.Sorted(maps.Keys(s.Principals)) {
+		if to := s.Principals[from]; !strings.Contains(from, ":") || !strings.Contains(to, ":") {
+			return fmt.Errorf("%.80q and %.80q must be principals such as User:alice", from, to)
+		}
+	}
+	return checkConfigs(s.Configs)
+}
+
+func checkConfigs(configs map[string]string) error {
+	for _, name := range slices.Sorted(maps.Keys(configs)) {
+		if err := config.ValidateTopicConfig(name, configs[name]); err != nil {
+			return err
+		}
+		if strings.HasPrefix(name, "ottla.mirror.") || strings.HasPrefix(name, "ottla.delay.") || strings.HasPrefix(name, "ottla.restore.") {
+			return fmt.Errorf("%s cannot be set for the topics of a mirror", name)
+		}
+	}
+	return nil
+}
+
+// SelectsTopic tells whether a topic of the source is to be copied. A name that begins with an
+// underscore belongs to a service of that cluster, so it needs a pattern that begins with one.
+func (s *Settings) SelectsTopic(name string) bool {
+	switch {
+	case matchesAny(s.Exclude, name):
+		return false
+	case name == config.SchemasTopic:
+		return !s.NoSchemas
+	case config.IsInternal(name):
+		return false
+	case strings.HasPrefix(name, "_"):
+		return slices.ContainsFunc(s.Topics, func(pattern string) bool { return pattern[0] == '_' && Matches(pattern, name) })
+	}
+	return len(s.Topics) == 0 || matchesAny(s.Topics, name)
+}
+
+// SelectsGroup tells whether the offsets of a group are to be copied.
+func (s *Settings) SelectsGroup(name string) bool {
+	return len(s.Groups) == 0 || matchesAny(s.Groups, name)
+}
+
+func matchesAny(patterns []string, name string) bool {
+	return slices.ContainsFunc(patterns, func(pattern string) bool { return Matches(pattern, name) })
+}
+
+// Matches tells whether a pattern stands for a name.
+func Matches(pattern, name string) bool {
+	first, pattern, starred := strings.Cut(pattern, "*")
+	name, begins := strings.CutPrefix(name, first)
+	if !begins || !starred {
+		return begins && name == ""
+	}
+	for {
+		part, rest, more := strings.Cut(pattern, "*")
+		if !more {
+			return strings.HasSuffix(name, part)
+		}
+		_, after, found := strings.Cut(name, part)
+		if !found {
+			return false
+		}
+		pattern, name = rest, after
+	}
+}
+
+// Login is how the brokers connect to the source. All of it is secret.
+type Login struct {
+	// Settings are those of a Java client: security.protocol, ssl.* and sasl.*.
+	Settings map[string]string `json:"settings,omitempty"`
+	// Files has the files that they name. A broker reads none of its own for a mirror: the right to
+	// create one would reveal the broker's keys.
+	Files map[string][]byte `json:"files,omitempty"`
+	// Variables are those of the environment that name such files, each NAME=value.
+	Variables []string `json:"variables,omitempty"`
+}
+
+func (Login) String() string { return "[hidden]" }
+
+// GoString hides the login from %#v.
+func (l Login) GoString() string { return l.String() }
+
+// Link is a mirror without its topics and its login.
+type Link struct {
+	Settings
+	// SourceID is the id of the source cluster.
+	SourceID string `json:"source_cluster_id"`
+	// Paused and Promoted are set for the whole mirror. It then follows no new topics and no ACLs.
+	Paused   bool `json:"paused"`
+	Promoted bool `json:"promoted"`
+}

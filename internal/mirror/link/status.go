@@ -1,0 +1,233 @@
+package link
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"ottla/internal/config"
+)
+
+// Status is the state of a mirror. A broker knows only the partitions that it leads; Merge joins them.
+type Status struct {
+	Name string `json:"name"`
+	Link
+	Version int64   `json:"version"`
+	Topics  []Topic `json:"mirrored_topics"`
+	// Sync is known only to the broker that coordinates the mirror.
+	Sync *Sync `json:"sync,omitempty"`
+}
+
+// Sync is the state of the work that is not a partition's: topics, configs, groups and ACLs.
+type Sync struct {
+	Broker int32 `json:"broker"`
+	// Groups counts those whose offsets were copied at GroupsAt.
+	Groups   int        `json:"groups"`
+	GroupsAt *time.Time `json:"groups_copied_at,omitempty"`
+	// Problems need an operator. Notices name what differs from the source on purpose.
+	Problems []string `json:"problems,omitempty"`
+	Notices  []string `json:"notices,omitempty"`
+	// Late counts, by promoted topic, the offsets that only the source has.
+	Late map[string]int64 `json:"late_offsets,omitempty"`
+}
+
+// Promoted is the Topic.State of a topic that is no longer mirrored.
+const Promoted config.MirrorPhase = "promoted"
+
+// Topic is the state of a topic.
+type Topic struct {
+	Name  string             `json:"name"`
+	State config.MirrorPhase `json:"state"`
+	// ID is the topic's id here, and SourceID that in the source, if it has ids.
+	ID       string `json:"topic_id"`
+	SourceID string `json:"source_topic_id,omitempty"`
+	// Count is the number of partitions that are mirrored: 0 after the promotion.
+	Count      int32       `json:"partition_count"`
+	Partitions []Partition `json:"partitions,omitempty"`
+	// Cuts has one entry for each partition, once a promotion cannot be undone.
+	Cuts []Cut `json:"cuts,omitempty"`
+}
+
+// Cut says where the records of the source end in a partition.
+type Cut struct {
+	Offset int64 `json:"offset"`
+	// Missing is the number of offsets that the source was known to have beyond it.
+	Missing int64 `json:"missing,omitempty"`
+	// Aborted are the transactions that were open there.
+	Aborted []Transaction `json:"aborted,omitempty"`
+}
+
+// Transaction is one that is open in a partition.
+type Transaction struct {
+	ProducerID  int64 `json:"producer_id"`
+	FirstOffset int64 `json:"first_offset"`
+}
+
+// Partition is the state of a partition, as its leader knows it.
+type Partition struct {
+	Partition int32 `json:"partition"`
+	// Leader and LeaderEpoch are -1 if no leader has answered. Then nothing else is known.
+	Leader      int32 `json:"leader"`
+	LeaderEpoch int32 `json:"leader_epoch"`
+	// End is the high watermark here. SourceEnd is the last known one of the source, or -1.
+	Start     int64 `json:"start_offset"`
+	End       int64 `json:"end_offset"`
+	SourceEnd int64 `json:"source_end_offset"`
+	// LagSeconds is the time since the partition had all that the source had.
+	LagSeconds float64 `json:"lag_seconds"`
+	// CurrentMs is that moment, in milliseconds since 1970; 0 if it is not known.
+	CurrentMs int64 `json:"current_at_ms"`
+	// Matches tells that the log was compared with the source's, and is being continued.
+	Matches bool `json:"matches"`
+	// Written tells that records have arrived in the last seconds.
+	Written bool `json:"written"`
+	// Problem is why nothing is copied. Blocked is set when that has lasted. Diverged is set for good.
+	Problem  string `json:"problem,omitempty"`
+	Blocked  bool   `json:"blocked"`
+	Diverged bool   `json:"diverged"`
+
+	Open []Transaction `json:"open_transactions,omitempty"`
+	// Settled tells that a promotion has stopped the copying, and that all of the log is committed.
+	// Markers is the number of markers that the promotion must still write.
+	Settled bool `json:"settled,omitempty"`
+	Markers int  `json:"markers,omitempty"`
+}
+
+// Lag is the number of offsets that are known to be missing.
+func (p *Partition) Lag() int64 { return max(0, p.SourceEnd-p.End) }
+
+// Lag sums the lag of the partitions, and returns the longest in seconds.
+func (t *Topic) Lag() (records int64, seconds float64) {
+	for i := range t.Partitions {
+		records, seconds = records+t.Partitions[i].Lag(), max(seconds, t.Partitions[i].LagSeconds)
+	}
+	return records, seconds
+}
+
+// Problem returns that of the first partition with one, and whether any has lasted.
+func (t *Topic) Problem() (text string, blocked bool) {
+	for i := range t.Partitions {
+		if p := &t.Partitions[i]; p.Problem != "" && (text == "" || p.Blocked && !blocked) {
+			text, blocked = fmt.Sprintf("partition %d: %s", p.Partition, p.Problem), p.Blocked
+		}
+	}
+	return text, blocked
+}
+
+// Condition is State, unless a problem has lasted.
+func (t *Topic) Condition() string {
+	if _, blocked := t.Problem(); blocked {
+		return "stopped"
+	}
+	return string(t.State)
+}
+
+// State says in a word what the whole mirror does.
+func (s *Status) State() string {
+	switch {
+	case s.Promoted && !slices.ContainsFunc(s.Topics, func(t Topic) bool { return t.State != Promoted }):
+		return string(Promoted)
+	case s.Promoted:
+		return "partly promoted"
+	case s.Paused:
+		return string(config.Paused)
+	case len(s.Problems()) > 0:
+		return "needs attention"
+	}
+	return string(config.Mirroring)
+}
+
+// MaxLines limits a list of problems or notices.
+const MaxLines = 20
+
+// Lines lists texts by the name of their subject, which is of a kind such as "topic".
+func Lines(kind string, texts map[string]string) (all []string) {
+	for _, name := range slices.Sorted(maps.Keys(texts)) {
+		if len(all) == MaxLines {
+			return append(all, fmt.Sprintf("and %d more %ss", len(texts)-MaxLines, kind))
+		}
+		all = append(all, fmt.Sprintf("%s %.249s: %s", kind, name, texts[name]))
+	}
+	return all
+}
+
+// Problems lists what needs an operator.
+func (s *Status) Problems() []string {
+	stopped := map[string]string{}
+	for i := range s.Topics {
+		if problem, blocked := s.Topics[i].Problem(); blocked {
+			stopped[s.Topics[i].Name] = strings.NewReplacer(" NAME", " "+s.Name, " TOPIC", " "+s.Topics[i].Name).Replace(problem)
+		}
+	}
+	if s.Sync == nil {
+		return Lines("topic", stopped)
+	}
+	return slices.Concat(Lines("topic", stopped), s.Sync.Problems, s.Sync.LateLines())
+}
+
+// LateLines has Late in words.
+func (s *Sync) LateLines() []string {
+	texts := map[string]string{}
+	for topic, offsets := range s.Late {
+		texts[topic] = fmt.Sprintf("the source has %d offsets beyond the promotion. Stop its producers. 'ottla mirror status --partitions' shows "+
+			"where they begin, and 'ottla copy SOURCE TARGET' can bring them here", offsets)
+	}
+	return Lines("topic", texts)
+}
+
+// Topic returns the state of a topic, or nil.
+func (s *Status) Topic(name string) *Topic {
+	if i, found := slices.BinarySearchFunc(s.Topics, name, func(t Topic, name string) int { return cmp.Compare(t.Name, name) }); found {
+		return &s.Topics[i]
+	}
+	return nil
+}
+
+// Merge joins what brokers have said of mirrors, and sorts the result by name. Each topic that is
+// mirrored then has all its partitions. Merge changes its argument.
+func Merge(parts []Status) (all []Status) {
+	slices.SortStableFunc(parts, func(a, b Status) int { return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(b.Version, a.Version)) })
+	for _, part := range parts {
+		if n := len(all); n == 0 || all[n-1].Name != part.Name {
+			all = append(all, part.unanswered())
+		}
+		all[len(all)-1].add(&part)
+	}
+	return all
+}
+
+func (s *Status) unanswered() Status {
+	blank := *s
+	blank.Topics = append([]Topic{}, s.Topics...)
+	for i := range blank.Topics {
+		t := &blank.Topics[i]
+		t.Partitions = nil
+		for id := range t.Count {
+			t.Partitions = append(t.Partitions, Partition{
+				Partition: id, Leader: -1, LeaderEpoch: -1, SourceEnd: -1, Blocked: true,
+				Problem: "it has no leader here that answers: see 'ottla cluster health'",
+			})
+		}
+	}
+	return blank
+}
+
+// add takes what a broker with the same or older metadata knows.
+func (s *Status) add(other *Status) {
+	s.Sync = cmp.Or(s.Sync, other.Sync)
+	for _, from := range other.Topics {
+		to := s.Topic(from.Name)
+		if to == nil || to.ID != from.ID {
+			continue
+		}
+		for _, p := range from.Partitions {
+			if p.Partition >= 0 && p.Partition < to.Count && p.LeaderEpoch > to.Partitions[p.Partition].LeaderEpoch {
+				p.Settled = p.Settled && from.State == to.State
+				to.Partitions[p.Partition] = p
+			}
+		}
+	}
+}

@@ -1,0 +1,200 @@
+// Package mirror copies the topics of another Kafka cluster, with their offsets.
+//
+// The leader of each mirrored partition fetches from the source as an ordinary consumer, and appends
+// the batches at their own offsets. The log end is where it resumes. Only the leader epoch of a batch
+// changes. So whenever the copying begins, the last batches are first compared with the source's.
+//
+// One broker coordinates: it follows topics, configs, group offsets and ACLs, and carries out
+// promotions. All that must last is in the metadata, and each change names the version on which it
+// was decided. So any broker can take over at any step.
+//
+// Start reading at router.go, fetcher.go and route.go for records; at sync.go and promotion.go for the
+// coordinator; and at commands.go.
+package mirror
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"ottla/internal/controller"
+	"ottla/internal/group"
+	"ottla/internal/metadata"
+	"ottla/internal/replica"
+	"ottla/internal/security"
+	"ottla/internal/service"
+	"ottla/internal/xsync"
+)
+
+// The requests between nodes.
+const (
+	kindChange  service.Kind = 4
+	kindStatus  service.Kind = 5
+	kindOffsets service.Kind = 6
+)
+
+// Options are what the Service needs besides its host.
+type Options struct {
+	// Network reaches the source. It has no files.
+	Network security.Env
+	// Published waits until this node has acted on the metadata up to an offset, or until ctx ends.
+	Published func(ctx context.Context, offset int64)
+	// CommitOffsets is group.Coordinator.MirrorOffsets.
+	CommitOffsets func(context.Context, *group.MirroredOffsets) (own []string, _ error)
+	// CheckStorage applies the storage quota of a topic to a write.
+	CheckStorage func(topic string, bytes int) error
+}
+
+// Service runs the mirrors of a broker. Without one it has no goroutine.
+type Service struct {
+	host    service.Host
+	options Options
+	closed  context.Context
+	stop    context.CancelFunc
+	tasks   sync.WaitGroup
+
+	mu       sync.Mutex
+	followed bool
+	mirrors  map[string]*mirror
+	// led may have partitions whose leadership has ended.
+	led []*partition
+}
+
+// mirror is this broker's part in one mirror.
+type mirror struct {
+	*Service
+	name string
+	end  context.CancelFunc
+	// Each wakes one of its loops.
+	reroute, resync, readvance chan struct{}
+	// copied counts the appended bytes, and converted the batches made of old formats.
+	copied, converted atomic.Int64
+
+	mu       sync.Mutex
+	state    *state
+	source   *source
+	fetchers map[int32]*fetcher
+	// freeAt is when the rate allows the next fetch.
+	freeAt time.Duration
+	synced synced
+}
+
+// Open registers the requests and the hook.
+func Open(host service.Host, o Options) *Service {
+	s := &Service{host: host, options: o, mirrors: map[string]*mirror{}}
+	s.closed, s.stop = context.WithCancel(context.Background())
+	service.Serve(host.Router, kindStatus, s.serveStatus)
+	service.Serve(host.Router, kindOffsets, s.serveOffsets)
+	selects := func(img *metadata.Image, topic string) bool { return controller.MirrorOf(img, topic) != "" }
+	host.Replicas.AddHook(replica.Hook{Context: s.closed, Selects: selects, Begin: s.begin})
+	return s
+}
+
+func (s *Service) begin(l *replica.Leadership) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.led = append(s.led, s.newPartition(l))
+	for _, m := range s.mirrors {
+		xsync.Signal(m.reroute)
+	}
+}
+
+// Follow implements service.Service.
+func (s *Service) Follow(img *metadata.Image, delta *metadata.Delta) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	changed := delta.Configs
+	if !s.followed {
+		s.followed, changed = true, slices.Collect(maps.Keys(maps.Collect(img.AllConfigs())))
+	}
+	for _, at := range changed {
+		if at.Type == metadata.ResourceMirror {
+			s.followMirror(at.Name, controller.MirrorVersion(img, at.Name) != 0)
+		}
+	}
+	if len(delta.Brokers) > 0 {
+		for _, m := range s.mirrors {
+			m.wake() // the coordinator may have changed
+		}
+	}
+}
+
+// followMirror is called with mu held.
+func (s *Service) followMirror(name string, exists bool) {
+	switch m := s.mirrors[name]; {
+	case m != nil && exists:
+		m.wake()
+	case m != nil:
+		m.end()
+		delete(s.mirrors, name)
+		s.led = slices.DeleteFunc(s.led, (*partition).ended)
+	case exists && s.closed.Err() == nil:
+		signal := func() chan struct{} { return make(chan struct{}, 1) }
+		m = &mirror{Service: s, name: name, reroute: signal(), resync: signal(), readvance: signal(), fetchers: map[int32]*fetcher{}}
+		ctx, end := context.WithCancel(s.closed)
+		m.end, s.mirrors[name] = end, m
+		s.tasks.Go(func() { m.run(ctx) })
+	}
+}
+
+func (m *mirror) wake() {
+	xsync.Signal(m.reroute)
+	xsync.Signal(m.readvance)
+}
+
+// run has three loops, so that a source that hangs delays no failover.
+func (m *mirror) run(ctx context.Context) {
+	var loops sync.WaitGroup
+	loops.Go(func() { m.runSync(ctx) })
+	loops.Go(func() { m.runPromotions(ctx) })
+	m.runRouter(ctx, &loops)
+	loops.Wait()
+	m.mu.Lock()
+	last := m.source
+	m.source = closedSource
+	m.mu.Unlock()
+	last.close()
+}
+
+// mirror returns one that this broker runs, or nil.
+func (s *Service) mirror(name string) *mirror {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.mirrors[name]
+}
+
+func (s *Service) all() (all []*mirror) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, name := range slices.Sorted(maps.Keys(s.mirrors)) {
+		all = append(all, s.mirrors[name])
+	}
+	return all
+}
+
+// partitions returns those of the mirror that this broker leads.
+func (m *mirror) partitions(v view) (own []*partition) {
+	m.Service.mu.Lock()
+	defer m.Service.mu.Unlock()
+	m.led = slices.DeleteFunc(m.led, (*partition).ended)
+	for _, p := range m.led {
+		if t := v.topic(p.tp.Topic); t != nil && t.ID == p.tp.TopicID {
+			own = append(own, p)
+		}
+	}
+	return own
+}
+
+// Retry implements service.Service. Each partition retries by itself.
+func (*Service) Retry() {}
+
+// Close implements service.Service.
+func (s *Service) Close() {
+	s.mu.Lock()
+	s.stop()
+	s.mu.Unlock()
+	s.tasks.Wait()
+}

@@ -1,0 +1,236 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"ottla/internal/acl"
+	"ottla/internal/config"
+	"ottla/internal/controller"
+	"ottla/internal/metadata"
+	"ottla/internal/mirror/link"
+	"ottla/internal/service"
+)
+
+// The names of a mirror's notes in the metadata. Each is JSON, and so is config.MirrorLogin before its encryption.
+const (
+	settingsNote = "settings"
+	aclsNote     = "acls"
+	topicNotes   = "topic/"
+)
+
+// state is one version of a mirror's notes. It is immutable.
+type state struct {
+	link.Link
+	version int64
+	login   string
+	// acls are those that the mirror has created.
+	acls  []acl.Binding
+	notes map[string]*note
+	// names are the keys of notes, sorted.
+	names []string
+}
+
+// note is what lasts of a topic.
+type note struct {
+	// ID is empty until the topic is promoted. SourceID is empty if the source has no topic ids.
+	ID       string `json:"id,omitempty"`
+	SourceID string `json:"source_id,omitempty"`
+	// Configs are those of the source when they were last followed.
+	Configs map[string]string `json:"configs,omitempty"`
+	// SinceMs is when the copying began. At CurrentMs all partitions had all that the source had.
+	SinceMs   int64 `json:"since_ms"`
+	CurrentMs int64 `json:"current_ms,omitempty"`
+	// AcceptMs is when an operator accepted a loss. That holds for a partition until it is current.
+	AcceptMs int64 `json:"accept_ms,omitempty"`
+	// Diverged has the first difference of each partition that must not go on.
+	Diverged map[int32]string `json:"diverged,omitempty"`
+	Cuts     []link.Cut       `json:"cuts,omitempty"`
+}
+
+func (n *note) promoted() bool { return n != nil && n.ID != "" }
+
+func encode(value any) string {
+	text, _ := json.Marshal(value) // these types cannot fail
+	return string(text)
+}
+
+// as returns the note for controller.MirrorTopic.
+func (n *note) as(topic string) map[string]string {
+	return map[string]string{topicNotes + topic: encode(n)}
+}
+
+func parseState(img *metadata.Image, name string) (*state, error) {
+	s := &state{version: controller.MirrorVersion(img, name), notes: map[string]*note{}}
+	for key, text := range controller.MirrorNotes(img, name) {
+		var err error
+		switch topic, isTopic := strings.CutPrefix(key, topicNotes); {
+		case isTopic:
+			s.notes[topic] = new(note)
+			err = json.Unmarshal([]byte(text), s.notes[topic])
+		case key == settingsNote:
+			err = json.Unmarshal([]byte(text), &s.Link)
+		case key == aclsNote:
+			err = json.Unmarshal([]byte(text), &s.acls)
+		case key == config.MirrorLogin:
+			s.login = text
+		}
+		if err != nil {
+			return nil, fmt.Errorf("the note %s of the mirror %s cannot be read: run one release on all brokers: %w", key, name, err)
+		}
+	}
+	s.names = slices.Sorted(maps.Keys(s.notes))
+	return s, nil
+}
+
+// view is a mirror in one Image.
+type view struct {
+	*state
+	name string
+	img  *metadata.Image
+}
+
+var errNoMirror = errors.New("there is no such mirror: see 'ottla mirror status'")
+
+// load returns the current view.
+func (m *mirror) load() (view, error) {
+	img := m.host.Image()
+	m.mu.Lock()
+	s := m.state
+	m.mu.Unlock()
+	switch version := controller.MirrorVersion(img, m.name); {
+	case version == 0:
+		return view{}, errNoMirror
+	case s != nil && s.version == version:
+		return view{s, m.name, img}, nil
+	}
+	s, err := parseState(img, m.name)
+	if err == nil {
+		m.mu.Lock()
+		m.state = s
+		m.mu.Unlock()
+	}
+	return view{s, m.name, img}, err
+}
+
+// topic returns a topic that this mirror writes, or nil.
+func (v view) topic(name string) *metadata.Topic {
+	if v.notes[name] == nil || controller.MirrorOf(v.img, name) != v.name {
+		return nil
+	}
+	return v.img.TopicByName(name)
+}
+
+// phase is empty for a topic that the mirror neither writes nor has promoted.
+func (v view) phase(topic string) config.MirrorPhase {
+	if v.notes[topic].promoted() {
+		return link.Promoted
+	}
+	if v.topic(topic) == nil {
+		return ""
+	}
+	phase, _ := v.img.Config(metadata.ResourceTopic, topic, config.MirrorState)
+	return config.MirrorPhase(phase)
+}
+
+// in returns the topics that are in one of some phases, sorted.
+func (v view) in(phases ...config.MirrorPhase) []string {
+	return slices.DeleteFunc(slices.Clone(v.names), func(name string) bool { return !slices.Contains(phases, v.phase(name)) })
+}
+
+// The phases of a promotion, and all in which clients cannot write.
+var (
+	stopping = []config.MirrorPhase{config.Promoting, config.FailingOver, config.Ending}
+	readOnly = append([]config.MirrorPhase{config.Held, config.Mirroring, config.Paused}, stopping...)
+)
+
+// coordinator is the active broker with the lowest id.
+func (v view) coordinator() int32 {
+	lowest := metadata.NoLeader
+	for b := range v.img.Brokers() {
+		if b.Active() && (lowest == metadata.NoLeader || b.ID < lowest) {
+			lowest = b.ID
+		}
+	}
+	return lowest
+}
+
+// entering is the change of a mirrored topic to a phase.
+func (v view) entering(topic string, phase config.MirrorPhase) controller.MirrorTopic {
+	return controller.MirrorTopic{Name: topic, ID: v.topic(topic).ID, Phase: phase}
+}
+
+// ServeAsController lets a node commit the changes of mirrors.
+func ServeAsController(router *service.Router, c *controller.Controller) {
+	router.Handle(kindChange.ControllerRoute(), func(ctx context.Context, body []byte) ([]byte, error) {
+		var change controller.MirrorChange
+		if json.Unmarshal(body, &change) != nil { // the error may quote a secret
+			return nil, errors.New("the controller cannot read the change of a mirror: run one release on all nodes")
+		}
+		changed, err := c.ChangeMirror(ctx, &change)
+		return []byte(encode(changed)), err
+	})
+}
+
+// A step has at most so many topics, and partitions to create, unless one topic has more.
+const (
+	topicsPerStep     = 200
+	partitionsPerStep = 2000
+)
+
+// change commits a change in steps, and returns when this broker has acted on it. failed has the
+// reason for each topic that was left out.
+func (s *Service) change(ctx context.Context, v view, c controller.MirrorChange) (failed map[string]string, _ error) {
+	failed, c.Mirror, c.Version = map[string]string{}, v.name, v.version
+	for rest := c.Topics; len(rest)+len(c.Notes) > 0 || c.Delete; {
+		n := 0
+		for partitions := int32(0); n < min(len(rest), topicsPerStep) && partitions < partitionsPerStep; n++ {
+			partitions += rest[n].Partitions
+		}
+		c.Topics, rest = rest[:n], rest[n:]
+		changed, err := s.commit(ctx, &c)
+		if err != nil {
+			return failed, err
+		}
+		maps.Copy(failed, changed.Failed)
+		c = controller.MirrorChange{Mirror: v.name, Version: changed.Offset}
+	}
+	return failed, nil
+}
+
+func (s *Service) commit(ctx context.Context, c *controller.MirrorChange) (changed controller.MirrorChanged, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	answer, err := s.host.AskController(ctx, kindChange.ControllerRoute(), append(kindChange.Prefix(), encode(c)...))
+	if err == nil {
+		err = json.Unmarshal(answer, &changed)
+	}
+	if err != nil {
+		return changed, fmt.Errorf("the controller has not confirmed the change: %w", err)
+	}
+	// The quorum may have put records of its own before those of the change.
+	for offset := changed.Offset; ctx.Err() == nil; offset++ {
+		s.options.Published(ctx, offset)
+		if c.Delete || controller.MirrorVersion(s.host.Image(), c.Mirror) >= changed.Offset {
+			s.options.Published(ctx, s.host.Image().Offset)
+			break
+		}
+	}
+	return changed, ctx.Err()
+}
+
+// changeAll is change for topics that must not be left out.
+func (s *Service) changeAll(ctx context.Context, v view, c controller.MirrorChange) error {
+	failed, err := s.change(ctx, v, c)
+	if len(failed) > 0 {
+		topic := slices.Min(slices.Collect(maps.Keys(failed)))
+		return cmp.Or(err, fmt.Errorf("%s: %s", topic, failed[topic]))
+	}
+	return err
+}

@@ -1,0 +1,191 @@
+package mirror
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"ottla/internal/config"
+	"ottla/internal/mirror/link"
+	"ottla/internal/protocol"
+	"ottla/internal/replica"
+	"ottla/internal/storage"
+)
+
+const (
+	// patience is how long a problem may last before it is a warning. A failover takes less.
+	patience = 10 * time.Second
+	// quiet is how long a partition must have got no records before its promotion.
+	quiet = 2 * time.Second
+	// The pause after a failure grows from firstRetry to lastRetry.
+	firstRetry = 100 * time.Millisecond
+	lastRetry  = 3 * time.Second
+	maxProblem = 600
+)
+
+// partition is a mirrored partition while this broker leads it.
+type partition struct {
+	*replica.Leadership
+	service *Service
+	tp      storage.TopicPartition
+	beganMs int64
+
+	mu sync.Mutex
+	// route is nil while nothing is fetched. A response for another one is dropped.
+	route *route
+	// busy is set while the log is being changed.
+	busy bool
+	// problem is empty if the log matches the source's, or if the partition is not to be fetched.
+	problem           string
+	matches, diverged bool
+	failures          int
+	// These are times of Host.Elapsed. heardAt is when the last fetch that was answered was sent.
+	failingSince, retryAt, heardAt, quietAt time.Duration
+	sourceEnd                               int64
+	// At currentMs the log had all that the source had. The same holds for goal.ms once it reaches goal.end.
+	currentMs int64
+	goal      struct{ ms, end int64 }
+	// emptyMs is when the log got its first records, if that was in this leadership.
+	emptyMs int64
+}
+
+func (s *Service) newPartition(l *replica.Leadership) *partition {
+	return &partition{Leadership: l, service: s, tp: l.Partition.TopicPartition(), beganMs: s.host.Now().UnixMilli(), sourceEnd: -1, failingSince: s.host.Elapsed()}
+}
+
+func (p *partition) ended() bool { return p.Context.Err() != nil }
+
+func (p *partition) update(change func()) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	change()
+}
+
+// write runs change, unless the log is being changed or allowed is false. A promotion that finds
+// the partition stopped and not busy therefore knows the last offset.
+func (p *partition) write(allowed func() bool, change func() error) error {
+	p.mu.Lock()
+	enters := !p.busy && allowed()
+	p.busy = p.busy || enters
+	p.mu.Unlock()
+	if !enters {
+		return errDropped
+	}
+	defer p.update(func() { p.busy = false })
+	return change()
+}
+
+var errDropped = errors.New("the partition has changed meanwhile")
+
+// divergence means that the source has other records at offsets that are here.
+type divergence struct{ offset int64 }
+
+func (d divergence) Error() string {
+	return fmt.Sprintf("the source has other records at offset %d, as after a loss of its data. %s", d.offset, keepOrCopy)
+}
+
+// fail ends a route, which is nil before the partition has one.
+func (p *partition) fail(r *route, err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.route != r {
+		return
+	}
+	now, first := p.service.host.Elapsed(), p.failures == 0
+	if p.matches {
+		p.failingSince = now
+	}
+	p.route, p.matches, p.diverged = nil, false, errors.As(err, new(divergence))
+	p.problem, p.retryAt = protocol.Cut(err.Error(), maxProblem), now+min(firstRetry<<min(p.failures, 8), lastRetry)
+	p.failures++
+	if log := p.service.host.Log; p.diverged || p.failures == 8 {
+		log.Warn("a partition is not mirrored", "topic", p.tp.Topic, "partition", p.tp.Partition, "error", p.problem)
+	} else if first {
+		log.Debug("a partition is mirrored later", "topic", p.tp.Topic, "partition", p.tp.Partition, "error", p.problem)
+	}
+}
+
+// rest ends the fetching without a failure.
+func (p *partition) rest() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.route, p.matches, p.failures, p.retryAt, p.failingSince = nil, false, 0, 0, p.service.host.Elapsed(); !p.diverged {
+		p.problem = ""
+	}
+}
+
+// heard notes a response of the source, to a fetch that was sent at a time.
+func (p *partition) heard(r *route, sent moment, sourceEnd int64) {
+	_, end := p.Partition.Bounds()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.route != r {
+		return
+	}
+	if p.heardAt, p.sourceEnd = sent.elapsed, sourceEnd; !r.matches {
+		return
+	}
+	p.matches, p.problem, p.failures = true, "", 0
+	if p.goal.ms != 0 && end >= p.goal.end {
+		p.currentMs, p.goal.ms = p.goal.ms, 0
+	}
+	if end >= sourceEnd {
+		p.currentMs = sent.ms
+	} else if p.goal.ms == 0 {
+		p.goal.ms, p.goal.end = sent.ms, sourceEnd
+	}
+}
+
+// moment is a time on both clocks.
+type moment struct {
+	elapsed time.Duration
+	ms      int64
+}
+
+func (s *Service) now() moment { return moment{s.host.Elapsed(), s.host.Now().UnixMilli()} }
+
+// describe computes the times itself, so that they grow while a fetch hangs.
+func (p *partition) describe(v view) link.Partition {
+	now, n := p.service.now(), v.notes[p.tp.Topic]
+	p.mu.Lock()
+	phase := p.Partition.MirrorPhase()
+	d := link.Partition{
+		Partition: p.tp.Partition, Leader: p.service.host.NodeID, LeaderEpoch: p.Epoch, SourceEnd: p.sourceEnd, CurrentMs: max(p.currentMs, n.CurrentMs),
+		Matches: p.matches, Written: now.elapsed < p.quietAt, Problem: p.problem, Diverged: p.diverged,
+		Settled: slices.Contains(stopping, phase) && phase == v.phase(p.tp.Topic) && !p.busy,
+	}
+	failingSince, heardAt := p.failingSince, p.heardAt
+	p.mu.Unlock()
+	switch noted := n.Diverged[p.tp.Partition]; {
+	case noted != "":
+		d.Problem, d.Diverged, d.Matches = noted, true, false
+	case d.Diverged:
+	case phase != config.Mirroring:
+		d.Problem, d.Matches = "", false
+	case d.Matches && now.elapsed-heardAt > patience:
+		d.Problem, d.Matches, failingSince = "the source does not answer", false, heardAt
+	case !d.Matches && d.Problem == "":
+		d.Problem = "the log is being compared with the source's"
+	}
+	d.Blocked = d.Diverged || d.Problem != "" && now.elapsed-failingSince >= patience
+	p.describeLog(v, &d)
+	if d.Lag() > 0 || !d.Matches {
+		d.LagSeconds = max(0, float64(now.ms-max(d.CurrentMs, p.beganMs))/1000)
+	}
+	return d
+}
+
+func (p *partition) describeLog(v view, d *link.Partition) {
+	for _, open := range p.Partition.OpenTransactions() {
+		d.Open = append(d.Open, link.Transaction{ProducerID: open.ProducerID, FirstOffset: open.TxnFirstOffset})
+	}
+	if d.Settled {
+		producers, err := p.unfenced(v)
+		d.Markers, d.Settled = len(producers), err == nil
+	}
+	start, end := p.Partition.Bounds() // after the markers, so that those which are written count
+	d.Start, d.End = start, p.Partition.HighWatermark()
+	d.Settled = d.Settled && d.End == end
+}

@@ -1,0 +1,199 @@
+package mirror
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"ottla/internal/config"
+	"ottla/internal/controller"
+	"ottla/internal/metadata"
+	"ottla/internal/mirror/link"
+)
+
+// promote begins the planned move, if nothing can be lost by it.
+func (m *mirror) promote(ctx context.Context, v view, c *link.Command, r *link.Result) error {
+	r.Topics = chosen(v, c, readOnly...)
+	if len(c.Topics) > 0 || !v.Promoted || len(chosen(v, c, config.Held, config.Mirroring, config.Paused)) > 0 {
+		var err error
+		if v, err = m.planPromotion(ctx, v, c, r); err != nil {
+			return err
+		}
+	}
+	return m.stopTopics(ctx, v, c, r, config.Promoting, chosen(v, c, config.Mirroring))
+}
+
+// planPromotion finds the obstacles. Unless the command is a dry run, it first follows the configs and ACLs.
+func (m *mirror) planPromotion(ctx context.Context, v view, c *link.Command, r *link.Result) (view, error) {
+	src, err := m.connect(v)
+	if err != nil {
+		return v, err
+	}
+	sv, err := m.survey(ctx, v, src, true)
+	if err != nil {
+		return v, fmt.Errorf("%w. Without the source only 'ottla mirror failover NAME' can promote", err)
+	}
+	if !c.DryRun {
+		if err := m.followTopics(ctx, v, sv); err != nil {
+			return v, err
+		}
+		if err := m.followACLs(ctx, src); err != nil {
+			r.Obstacles = append(r.Obstacles, err.Error())
+		}
+		if v, err = m.load(); err != nil {
+			return v, err
+		}
+	}
+	r.Topics = chosen(v, c, readOnly...)
+	topics := chosen(v, c, config.Mirroring)
+	status := m.gather(ctx, v, topics, false)
+	obstacles := map[string]string{}
+	if len(topics) > 0 {
+		if obstacles, err = checkEnds(ctx, v, src, topics, status); err != nil {
+			return v, err
+		}
+	}
+	maps.Copy(obstacles, topicObstacles(v, c, sv, status))
+	r.Obstacles = append(r.Obstacles, link.Lines("topic", obstacles)...)
+	r.Notices = append(link.Lines("topic", keptConfigs(v, topics)), delayNotices(v, topics)...)
+	return v, planGroups(ctx, v, src, topics, c, r)
+}
+
+// topicObstacles are those besides the ends of the logs.
+func topicObstacles(v view, c *link.Command, sv *survey, status *link.Status) map[string]string {
+	obstacles := maps.Clone(sv.problems)
+	for _, change := range sv.changes {
+		if v.topic(change.Name) == nil && obstacles[change.Name] == "" {
+			obstacles[change.Name] = "it is not copied yet"
+		}
+	}
+	for _, name := range v.in(config.Held, config.Paused) {
+		obstacles[name] = fmt.Sprintf("it is %s: see 'ottla mirror status %s'", v.phase(name), v.name)
+	}
+	for _, t := range status.Topics {
+		there := sv.effective[t.Name]
+		switch problem, _ := t.Problem(); {
+		case t.State != config.Mirroring:
+		case problem != "":
+			obstacles[t.Name] = problem
+		case slices.ContainsFunc(t.Partitions, func(p link.Partition) bool { return p.Written }):
+			obstacles[t.Name] = "records have arrived in the last seconds: stop its producers"
+		case there[config.DelayTarget] != "" && there[config.DelayPaused] != "true" && there[config.MirrorName] == "":
+			obstacles[t.Name] = "the source still delivers its delayed records: set " + config.DelayPaused + "=true there"
+		}
+	}
+	maps.DeleteFunc(obstacles, func(name, _ string) bool { return len(c.Topics) > 0 && !slices.Contains(c.Topics, name) })
+	return obstacles
+}
+
+func planGroups(ctx context.Context, v view, src *source, topics []string, c *link.Command, r *link.Result) error {
+	groups := readGroups(ctx, v, src, topics, true)
+	active, err := groups.active(ctx, src)
+	if err != nil {
+		return err
+	}
+	if groups.unlisted != nil {
+		r.Obstacles = append(r.Obstacles, groups.unlisted.Error())
+	}
+	members := map[string]string{}
+	for _, name := range active {
+		if members[name] = "it has members in the source, and what they read from now on is repeated here"; !c.ActiveGroups {
+			groups.problems[name] = members[name] + ". Stop them and wait for their session timeout, or give --active-groups"
+			delete(members, name)
+		}
+	}
+	r.Groups, r.Obstacles = len(groups.offsets), append(r.Obstacles, link.Lines("group", groups.problems)...)
+	r.Notices = slices.Concat(r.Notices, link.Lines("group", members), groups.shareNotices())
+	return nil
+}
+
+func (g *sourceGroups) shareNotices() []string {
+	notices := map[string]string{}
+	for _, name := range g.shares {
+		notices[name] = "what it has acknowledged is not copied. Let it finish in the source, and set its start here with 'ottla group reset-offsets'"
+	}
+	return link.Lines("share group", notices)
+}
+
+func delayNotices(v view, topics []string) []string {
+	notices := map[string]string{}
+	for _, name := range topics {
+		if _, delays := v.img.Config(metadata.ResourceTopic, name, config.DelayTarget); delays {
+			notices[name] = "it is paused after the promotion. Deliver its records with 'ottla delay start TOPIC --execute'"
+		}
+	}
+	return link.Lines("topic", notices)
+}
+
+// failover promotes without the source, and says what may be missing.
+func (m *mirror) failover(ctx context.Context, v view, c *link.Command, r *link.Result) error {
+	r.Topics = chosen(v, c, readOnly...)
+	topics := chosen(v, c, config.Held, config.Mirroring, config.Paused, config.Promoting)
+	status, losses, answers := m.gather(ctx, v, topics, false), map[string]string{}, false
+	for _, name := range topics {
+		if t := status.Topic(name); t != nil && t.State != config.Held {
+			losses[name] = lossOf(t)
+			answers = answers || slices.ContainsFunc(t.Partitions, func(p link.Partition) bool { return p.Matches })
+		}
+	}
+	if answers {
+		r.Notices = []string{"the source has answered in the last seconds. If it works, 'ottla mirror promote NAME' loses nothing"}
+	}
+	r.Notices = slices.Concat(r.Notices, link.Lines("topic", losses), delayNotices(v, topics))
+	if s := status.Sync; len(topics) > 0 && s != nil && s.GroupsAt != nil {
+		r.Groups, r.Notices = s.Groups, append(r.Notices, "groups read again what they have read since "+s.GroupsAt.UTC().Format(time.RFC3339))
+	} else if len(topics) > 0 {
+		r.Notices = append(r.Notices, "groups go on at the offsets that were last copied; it is not known when that was")
+	}
+	return m.stopTopics(ctx, v, c, r, config.FailingOver, topics)
+}
+
+// lossOf says what a topic may lack.
+func lossOf(t *link.Topic) string {
+	currentMs, open, leaderless := t.Partitions[0].CurrentMs, 0, false
+	for _, p := range t.Partitions {
+		currentMs, open, leaderless = min(currentMs, p.CurrentMs), open+len(p.Open), leaderless || p.Leader < 0
+	}
+	parts := []string{"it is not known to have been complete at any time"}
+	if currentMs > 0 {
+		parts[0] = "what the source got after " + time.UnixMilli(currentMs).UTC().Format(time.RFC3339) + " may be missing"
+	}
+	if lag, _ := t.Lag(); lag > 0 {
+		parts = append(parts, fmt.Sprintf("at least %d offsets are missing", lag))
+	}
+	if open > 0 {
+		parts = append(parts, fmt.Sprintf("%d open transactions are aborted, and may be committed in other partitions", open))
+	}
+	if leaderless {
+		parts = append(parts, "its promotion waits for a partition without a leader")
+	}
+	return strings.Join(parts, "; ")
+}
+
+// stopTopics is the last step of both commands. The coordinator does the rest.
+func (m *mirror) stopTopics(ctx context.Context, v view, c *link.Command, r *link.Result, phase config.MirrorPhase, topics []string) error {
+	if r.Partitions = v.count(r.Topics); c.DryRun || len(r.Obstacles) > 0 {
+		return nil
+	}
+	var change controller.MirrorChange
+	if whole := v.Link; len(c.Topics) == 0 && !v.Promoted {
+		whole.Promoted, whole.Paused = true, false
+		change.Notes = map[string]string{settingsNote: encode(whole)}
+	}
+	for _, name := range topics {
+		change.Topics = append(change.Topics, v.entering(name, phase))
+	}
+	r.Done = true
+	return m.changeAll(ctx, v, change)
+}
+
+// count returns the number of partitions of mirrored topics.
+func (v view) count(topics []string) (partitions int) {
+	for _, name := range topics {
+		partitions += v.topic(name).NumPartitions()
+	}
+	return partitions
+}

@@ -1,0 +1,217 @@
+package mirror
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/config"
+	"ottla/internal/metadata"
+	"ottla/internal/mirror/link"
+	"ottla/internal/security"
+)
+
+const (
+	// requestTimeout bounds a step, here or in the source. fetchTimeout bounds a fetch.
+	requestTimeout = 10 * time.Second
+	fetchTimeout   = 30 * time.Second
+	// maxResponse is the largest response of the source. A fetch returns at least one batch.
+	maxResponse = 256 << 20
+)
+
+// source is a client of the other cluster. It is franz-go's, which knows the versions of old releases.
+type source struct {
+	*kgo.Client
+	// id is that of the cluster. It is empty before the mirror is created.
+	id string
+	// from and login are what the client was made of.
+	from  []string
+	login string
+}
+
+// closedSource replaces that of a mirror that has ended.
+var closedSource = new(source)
+
+func (s *source) close() {
+	if s != nil && s != closedSource {
+		s.Close()
+	}
+}
+
+// connect returns the shared client, which it replaces after a change of address or login.
+func (m *mirror) connect(v view) (*source, error) {
+	m.mu.Lock()
+	old := m.source
+	m.mu.Unlock()
+	switch {
+	case old == closedSource:
+		return nil, errNoMirror
+	case old != nil && old.id == v.SourceID && old.login == v.login && slices.Equal(old.from, v.From):
+		return old, nil
+	}
+	fresh, err := m.newSource(v.Link, v.login)
+	if err != nil {
+		return nil, err
+	}
+	m.mu.Lock()
+	won := m.source == old
+	if won {
+		m.source = fresh
+	}
+	m.mu.Unlock()
+	if !won {
+		fresh.close()
+		return m.connect(v)
+	}
+	old.close()
+	return fresh, nil
+}
+
+// newSource takes the login as it is stored. The caller must close the result.
+func (s *Service) newSource(l link.Link, stored string) (*source, error) {
+	secure, err := s.secure(stored)
+	if err != nil {
+		return nil, fmt.Errorf("the login of the mirror: %w", err)
+	}
+	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
+		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+		defer cancel()
+		socket, err := s.options.Network.Dial(ctx, network, addr)
+		if err != nil || secure.TLS == nil {
+			return socket, err
+		}
+		conn, err := secure.Handshake(ctx, socket, addr)
+		if err != nil {
+			return nil, errors.Join(err, socket.Close())
+		}
+		return conn, nil
+	}
+	opts := []kgo.Opt{
+		kgo.SeedBrokers(l.From...), kgo.Dialer(dial), kgo.ClientID("ottla-mirror"), kgo.DisableClientMetrics(),
+		kgo.RequestTimeoutOverhead(fetchTimeout), kgo.BrokerMaxReadBytes(maxResponse), kgo.RequestRetries(3), kgo.MetadataMinAge(100 * time.Millisecond),
+	}
+	if secure.SASL != nil {
+		opts = append(opts, kgo.SASL(secure.SASL))
+	}
+	client, err := kgo.NewClient(opts...)
+	if err != nil {
+		return nil, err
+	}
+	return &source{Client: client, id: l.SourceID, from: l.From, login: stored}, nil
+}
+
+func (s *Service) secure(stored string) (*security.Client, error) {
+	var login link.Login
+	text, err := security.DecryptConfig(s.host.Config().Security.EncryptionKeys, config.MirrorLogin, stored)
+	if err != nil {
+		return nil, err
+	}
+	if text != "" && json.Unmarshal([]byte(text), &login) != nil {
+		return nil, errors.New("it cannot be read: give it again with 'ottla mirror create NAME --from HOST --replace'")
+	}
+	env := s.options.Network
+	env.Variables, env.ReadFile = login.Variables, func(name string) ([]byte, error) {
+		if content, sent := login.Files[name]; sent {
+			return content, nil
+		}
+		return nil, fmt.Errorf("%.200s was not sent with the login: %w", name, fs.ErrNotExist)
+	}
+	return security.NewClient(security.SettingsOf(login.Settings), env)
+}
+
+// unreachable names the source in an error of a request.
+func (s *source) unreachable(err error) error {
+	if errors.Is(err, context.DeadlineExceeded) {
+		return fmt.Errorf("the source at %s does not answer", s.from[0])
+	}
+	return fmt.Errorf("the source at %s cannot be asked: %w", s.from[0], security.Explain(err))
+}
+
+// metadata describes topics by name, and all for nil. It refuses another cluster.
+func (s *source) metadata(ctx context.Context, names []string) (cluster string, _ map[string]*kmsg.MetadataResponseTopic, _ error) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	req := &kmsg.MetadataRequest{}
+	if names != nil {
+		req.Topics = []kmsg.MetadataRequestTopic{}
+	}
+	for _, name := range names {
+		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
+	}
+	resp, err := req.RequestWith(ctx, s)
+	if err != nil {
+		return "", nil, s.unreachable(err)
+	}
+	if resp.ClusterID != nil {
+		cluster = *resp.ClusterID
+	}
+	if s.id != "" && cluster != s.id {
+		return "", nil, fmt.Errorf("another cluster answers at the source's address: its id is %.80q, not %s. Nothing is copied from it", cluster, s.id)
+	}
+	topics := map[string]*kmsg.MetadataResponseTopic{}
+	for i, t := range resp.Topics {
+		if t.Topic != nil {
+			topics[*t.Topic] = &resp.Topics[i]
+		}
+	}
+	return cluster, topics, nil
+}
+
+// keepOrCopy is the remedy for a topic that cannot go on.
+const keepOrCopy = "The records here stay. Keep them with 'ottla mirror failover NAME --topic TOPIC', or delete the topic here to copy it anew"
+
+func sourceID(t *kmsg.MetadataResponseTopic) string {
+	if t.TopicID == (metadata.UUID{}) {
+		return ""
+	}
+	return metadata.FormatUUID(t.TopicID)
+}
+
+// checkSameTopic refuses a topic that is not the one of a note. t may be nil.
+func checkSameTopic(t *kmsg.MetadataResponseTopic, n *note) error {
+	switch {
+	case t == nil || t.ErrorCode == kerr.UnknownTopicOrPartition.Code:
+		return errors.New("the source no longer has the topic. The records here stay. Keep them with 'ottla mirror failover NAME --topic TOPIC', or delete the topic here")
+	case t.ErrorCode != 0:
+		return refusal(t.ErrorCode)
+	case n.SourceID != "" && sourceID(t) != "" && sourceID(t) != n.SourceID:
+		return errors.New("the topic was deleted and created again in the source. " + keepOrCopy)
+	}
+	return nil
+}
+
+// refusal is the error for a code of the source.
+func refusal(code int16) error {
+	err := kerr.TypedErrorForCode(code)
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, kerr.TopicAuthorizationFailed):
+		return fmt.Errorf("the mirror's login needs Read and DescribeConfigs on the topic in the source: %w", err)
+	}
+	return fmt.Errorf("the source answers %w", err)
+}
+
+// ends returns the high watermarks of topics. An error of a partition is in its entry.
+func (s *source) ends(ctx context.Context, topics []string) (kadm.ListedOffsets, error) {
+	if len(topics) == 0 { // which would mean all
+		return kadm.ListedOffsets{}, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	ends, err := kadm.NewClient(s.Client).ListEndOffsets(ctx, topics...)
+	if err != nil {
+		return ends, s.unreachable(err)
+	}
+	return ends, nil
+}

@@ -1,0 +1,191 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"ottla/internal/config"
+	"ottla/internal/controller"
+	"ottla/internal/mirror/link"
+	"ottla/internal/protocol"
+	"ottla/internal/xsync"
+)
+
+const (
+	// syncInterval is the pause between two rounds. Every slowRounds-th also follows configs and ACLs.
+	syncInterval = 2 * time.Second
+	slowRounds   = 5
+	// noteInterval is how often note.CurrentMs is renewed at least.
+	noteInterval = time.Hour
+)
+
+// synced is what the coordinator knows of its work. mirror.mu guards it.
+type synced struct {
+	link.Sync
+	// failingSince is the end of the last round without problems.
+	failingSince time.Duration
+	// undone is why the last promotion went back to mirroring.
+	undone string
+}
+
+// syncer has what lasts from one round to the next.
+type syncer struct {
+	*mirror
+	link.Sync
+	rounds int
+	// These are the results of the last slow round.
+	slowProblems, slowNotices []string
+}
+
+// runSync follows all but records, while this broker coordinates.
+func (m *mirror) runSync(ctx context.Context) {
+	s := syncer{mirror: m}
+	for ; ctx.Err() == nil; xsync.SleepOrWake(ctx, syncInterval, m.resync) {
+		if v, err := m.load(); err != nil || v.coordinator() != m.host.NodeID {
+			s = syncer{mirror: m}
+		} else if err := s.round(ctx, v); errors.Is(err, protocol.InvalidUpdateVersion) {
+			continue // a command or a promotion was faster
+		} else if err != nil {
+			s.Problems = append(s.Problems, protocol.Cut(err.Error(), maxProblem))
+		}
+		m.mu.Lock()
+		if m.synced.Sync = s.Sync; len(s.Problems) == 0 {
+			m.synced.failingSince = m.host.Elapsed()
+		}
+		m.mu.Unlock()
+	}
+}
+
+func (s *syncer) round(ctx context.Context, v view) error {
+	s.Problems, s.Notices = nil, link.Lines("topic", keptConfigs(v, v.in(readOnly...)))
+	if v.Paused {
+		return nil
+	}
+	src, err := s.connect(v)
+	if err != nil {
+		return err
+	}
+	if s.watchPromoted(ctx, v, src); v.Promoted && len(v.in(config.Mirroring)) == 0 {
+		return nil // the source may be gone for good
+	}
+	if err := s.followSource(ctx, v, src); err != nil {
+		s.noteProgress(ctx)
+		return err
+	}
+	if v, err = s.load(); err != nil {
+		return err
+	}
+	s.followGroups(ctx, v, src)
+	return nil
+}
+
+// followSource follows topics, configs and ACLs.
+func (s *syncer) followSource(ctx context.Context, v view, src *source) error {
+	slow := s.rounds%slowRounds == 0 || len(s.slowProblems) > 0
+	sv, err := s.survey(ctx, v, src, slow)
+	if err == nil {
+		err = s.followTopics(ctx, v, sv)
+	}
+	if err != nil {
+		return err
+	}
+	if s.rounds++; slow {
+		s.slowProblems, s.slowNotices = link.Lines("topic", sv.problems), link.Lines("topic", sv.notices)
+		if err := s.followACLs(ctx, src); err != nil {
+			s.slowProblems = append(s.slowProblems, err.Error())
+		}
+	} else {
+		s.slowProblems = link.Lines("topic", sv.problems)
+	}
+	s.Problems, s.Notices = slices.Clone(s.slowProblems), append(s.Notices, s.slowNotices...)
+	return nil
+}
+
+// followGroups asks the leaders after it has read the offsets. So they vouch for the logs to which those refer.
+func (s *syncer) followGroups(ctx context.Context, v view, src *source) {
+	began := s.host.Now()
+	groups := readGroups(ctx, v, src, v.in(config.Mirroring), false)
+	var skipped atomic.Bool
+	own := s.commitGroups(ctx, v, groups, s.noteProgress(ctx), func(p *link.Partition) bool {
+		skipped.CompareAndSwap(false, !p.Matches)
+		return p.Matches
+	})
+	if groups.unlisted != nil {
+		s.Problems = append(s.Problems, protocol.Cut(groups.unlisted.Error(), maxProblem))
+	} else if len(groups.problems) == 0 && !skipped.Load() {
+		s.Groups, s.GroupsAt = len(groups.offsets), &began
+	}
+	s.Problems = slices.Concat(s.Problems, link.Lines("group", groups.problems), link.Lines("group", own))
+}
+
+// noteProgress stores what a later leader must know, and returns what the leaders have said.
+func (m *mirror) noteProgress(ctx context.Context) *link.Status {
+	v, err := m.load()
+	if err != nil {
+		return new(link.Status)
+	}
+	status := m.gather(ctx, v, v.in(config.Mirroring), false)
+	var c controller.MirrorChange
+	for _, name := range v.in(config.Mirroring) {
+		if t := status.Topic(name); t == nil {
+			continue
+		} else if n, changed := progressOf(*v.notes[name], t); changed {
+			c.Topics = append(c.Topics, controller.MirrorTopic{Name: name, ID: v.topic(name).ID, Notes: n.as(name)})
+		}
+	}
+	if _, err := m.change(ctx, v, c); err != nil {
+		m.host.Log.Debug("the progress of a mirror is stored later", "mirror", m.name, "error", err)
+	}
+	return status
+}
+
+func progressOf(n note, t *link.Topic) (_ *note, changed bool) {
+	current := t.Partitions[0].CurrentMs
+	n.Diverged = maps.Clone(n.Diverged)
+	for _, p := range t.Partitions {
+		if current = min(current, p.CurrentMs); p.Diverged && n.Diverged[p.Partition] == "" {
+			if n.Diverged == nil {
+				n.Diverged = map[int32]string{}
+			}
+			n.Diverged[p.Partition], changed = p.Problem, true
+		}
+	}
+	interval := noteInterval.Milliseconds()
+	if n.compacts() {
+		interval = min(interval, max(n.deleteRetentionMs()/4, syncInterval.Milliseconds()))
+	}
+	if recovered := n.AcceptMs != 0 && current >= n.AcceptMs; recovered || current >= n.CurrentMs+interval {
+		if n.CurrentMs, changed = current, true; recovered {
+			n.AcceptMs = 0
+		}
+	}
+	return &n, changed
+}
+
+// watchPromoted looks for records that were written to the source after a promotion. No fence keeps them out.
+func (s *syncer) watchPromoted(ctx context.Context, v view, src *source) {
+	promoted := v.in(link.Promoted)
+	if len(promoted) == 0 {
+		s.Late = nil
+		return
+	}
+	_, topics, err := src.metadata(ctx, promoted)
+	if err != nil {
+		return
+	}
+	promoted = slices.DeleteFunc(promoted, func(name string) bool { return checkSameTopic(topics[name], v.notes[name]) != nil })
+	ends, err := src.ends(ctx, promoted)
+	if err != nil {
+		return
+	}
+	s.Late = map[string]int64{}
+	for _, name := range promoted {
+		if late := beyond(v.notes[name].Cuts, ends[name]); late > 0 {
+			s.Late[name] = late
+		}
+	}
+}

@@ -1,0 +1,176 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/config"
+	"ottla/internal/controller"
+	"ottla/internal/metadata"
+	"ottla/internal/mirror/link"
+)
+
+// survey is how the topics here differ from the source's.
+type survey struct {
+	cluster string
+	// topics are all of the source. effective has the configs of those that were asked for.
+	topics    map[string]*kmsg.MetadataResponseTopic
+	effective map[string]map[string]string
+	changes   []controller.MirrorTopic
+	// problems and notices are by topic.
+	problems, notices map[string]string
+	// forget has the notes of topics that were deleted here and are not copied again.
+	forget map[string]string
+}
+
+// survey looks at the topics that are selected or being mirrored. Without allConfigs it
+// asks only for the configs of new ones.
+func (s *Service) survey(ctx context.Context, v view, src *source, allConfigs bool) (*survey, error) {
+	cluster, topics, err := src.metadata(ctx, nil)
+	if err != nil {
+		return nil, err
+	}
+	sv := &survey{cluster: cluster, topics: topics, problems: map[string]string{}, notices: map[string]string{}, forget: map[string]string{}}
+	var names, described []string
+	for _, name := range slices.Sorted(maps.Keys(topics)) {
+		phase := v.phase(name)
+		isNew := phase == "" && v.SelectsTopic(name) && !v.Promoted
+		if isNew || phase == config.Mirroring && checkSameTopic(topics[name], v.notes[name]) == nil { // otherwise its partitions name the problem
+			if names = append(names, name); isNew || allConfigs {
+				described = append(described, name)
+			}
+		}
+	}
+	if err := sv.describe(ctx, src, described); err != nil {
+		return nil, err
+	}
+	for _, name := range names {
+		if sv.problems[name] != "" {
+			continue
+		}
+		if err := sv.compare(v, name, s.host.Now().UnixMilli()); err != nil {
+			sv.problems[name] = err.Error()
+		}
+	}
+	for _, name := range v.in("") {
+		if !slices.Contains(names, name) {
+			sv.forget[topicNotes+name] = ""
+		}
+	}
+	return sv, nil
+}
+
+// configsPerRequest keeps a DescribeConfigs below the limits of a broker.
+const configsPerRequest = 500
+
+func (sv *survey) describe(ctx context.Context, src *source, names []string) error {
+	sv.effective = map[string]map[string]string{}
+	keys := append([]string{config.DelayPaused, config.MirrorName}, followed...)
+	for some := range slices.Chunk(names, configsPerRequest) {
+		req := kmsg.NewPtrDescribeConfigsRequest()
+		for _, name := range some {
+			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name, ConfigNames: keys})
+		}
+		ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+		resp, err := req.RequestWith(ctx, src)
+		if cancel(); err != nil {
+			return src.unreachable(err)
+		}
+		for _, r := range resp.Resources {
+			if err := refusal(r.ErrorCode); err != nil {
+				sv.problems[r.ResourceName] = err.Error()
+			}
+			sv.effective[r.ResourceName] = map[string]string{}
+			for _, c := range r.Configs {
+				if c.Value != nil {
+					sv.effective[r.ResourceName][c.Name] = *c.Value
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// compare adds the change of one topic.
+func (sv *survey) compare(v view, name string, nowMs int64) error {
+	there, here := sv.topics[name], v.topic(name)
+	if err := cmp.Or(refusal(there.ErrorCode), checkNoConflict(v, name)); err != nil {
+		return err
+	}
+	n := note{SourceID: sourceID(there), SinceMs: nowMs}
+	if here != nil {
+		n = *v.notes[name]
+	}
+	before, overrides := n.Configs, v.Configs
+	if effective, asked := sv.effective[name]; asked || here == nil {
+		var invalid []string
+		var err error
+		if n.Configs, invalid, err = toFollow(effective); err != nil {
+			return err
+		} else if len(invalid) > 0 {
+			sv.notices[name] = fmt.Sprintf("%v is not valid here, and is not copied", invalid)
+		}
+	}
+	if config.IsInternal(name) || n.Configs[config.DelayTarget] != "" {
+		overrides = nil
+	}
+	change := controller.MirrorTopic{Name: name, Partitions: int32(len(there.Partitions)), Notes: n.as(name)}
+	if here == nil {
+		change.Replicas, change.Phase, change.Configs = cmp.Or(v.Replicas, -1), config.Mirroring, firstConfigs(n.Configs, overrides)
+		sv.changes = append(sv.changes, change)
+		return nil
+	}
+	change.ID, change.Configs = here.ID, followConfigs(v.img.Configs(metadata.ResourceTopic, name), before, n.Configs, overrides)
+	if len(there.Partitions) <= here.NumPartitions() {
+		change.Partitions = 0
+	}
+	if change.Partitions > 0 || !maps.Equal(before, n.Configs) {
+		sv.changes = append(sv.changes, change)
+	}
+	return nil
+}
+
+// checkNoConflict refuses a topic of the source whose name is taken here.
+func checkNoConflict(v view, name string) error {
+	switch other := controller.MirrorOf(v.img, name); {
+	case v.topic(name) != nil || v.img.TopicByName(name) == nil:
+		return nil
+	case other != "":
+		return fmt.Errorf("the mirror %s copies a topic of this name. Leave it out with --exclude", other)
+	case name == config.SchemasTopic:
+		return errors.New("this cluster has schemas of its own, whose ids may clash with the source's. Delete its topic " + name + ", or leave them out with --no-schemas")
+	}
+	return errors.New("this cluster has a topic of that name already. Delete it here, or leave it out with --exclude")
+}
+
+// followTopics creates and changes topics. The survey then has all their problems.
+func (s *Service) followTopics(ctx context.Context, v view, sv *survey) error {
+	failed, err := s.change(ctx, v, controller.MirrorChange{Notes: sv.forget, Topics: sv.changes})
+	maps.Copy(sv.problems, failed)
+	return err
+}
+
+// keptConfigs names, by topic, the configs that differ from the source's without an override.
+func keptConfigs(v view, topics []string) map[string]string {
+	kept := map[string]string{}
+	for _, name := range topics {
+		if v.phase(name) == link.Promoted {
+			continue
+		}
+		here, there := v.img.Configs(metadata.ResourceTopic, name), map[string]string{}
+		maps.Copy(there, v.notes[name].Configs)
+		for key := range v.Configs {
+			there[key] = valueOf(here, key)
+		}
+		if text := differences(here, there); text != "" {
+			kept[name] = text
+		}
+	}
+	return kept
+}

@@ -1,0 +1,131 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/metadata"
+	"ottla/internal/mirror/link"
+	"ottla/internal/protocol"
+	"ottla/internal/record"
+	"ottla/internal/replica"
+	"ottla/internal/xsync"
+)
+
+// verifyStep is about how long one request compares.
+const verifyStep = 3 * time.Second
+
+// verifier compares a part of a partition with the source, on connections of its own.
+type verifier struct {
+	*mirror
+	comparison
+	link.Verified
+	src   *source
+	route *route
+	rate  int64
+}
+
+// verify compares all records that the source still has, up to the high watermark or the cut.
+func (m *mirror) verify(ctx context.Context, v view, c *link.Command, r *link.Result) error {
+	if len(c.Topics) != 1 {
+		return errors.New("name one topic")
+	}
+	p, err := m.host.Replicas.Partition(c.Topics[0], c.Partition)
+	if err == nil {
+		err = p.Leads(replica.NoEpoch)
+	}
+	if err != nil {
+		return err
+	}
+	x, n := &verifier{mirror: m, comparison: comparison{partition: p, codecs: m.host.Codecs}, rate: v.Rate}, v.notes[c.Topics[0]]
+	start, _ := p.Bounds()
+	x.Next, x.End, r.Verified = max(start, c.Offset), p.HighWatermark(), &x.Verified
+	switch {
+	case n.promoted() && n.ID != metadata.FormatUUID(p.TopicPartition().TopicID):
+		return errors.New("the topic was created again after its promotion")
+	case n.promoted() && int(c.Partition) >= len(n.Cuts):
+		x.End = 0
+	case n.promoted():
+		x.End = n.Cuts[c.Partition].Offset
+	}
+	if x.Next >= x.End {
+		return nil
+	}
+	if x.src, err = m.newSource(v.Link, v.login); err != nil {
+		return err
+	}
+	defer x.src.close()
+	if err := x.run(ctx, n); err != nil {
+		d, differs := errors.AsType[divergence](err)
+		if !differs {
+			return err
+		}
+		x.Difference, x.DiffersAt = fmt.Sprintf("the source has another record at offset %d", d.offset), d.offset
+	}
+	if x.missing > 0 && !n.compacts() && !p.Compacts() {
+		x.Difference, x.DiffersAt = fmt.Sprintf("offset %d is missing here", x.firstMissing), x.firstMissing
+	}
+	x.Records = x.equal
+	return nil
+}
+
+func (x *verifier) run(ctx context.Context, n *note) error {
+	tp := x.partition.TopicPartition()
+	_, topics, err := x.src.metadata(ctx, []string{tp.Topic})
+	if err != nil {
+		return err
+	}
+	if x.route, err = x.locate(&partition{tp: tp}, topics[tp.Topic], n); err != nil {
+		return err
+	}
+	starts, err := listOffsets(ctx, x.src, x.route.leader, []*route{x.route}, replica.Earliest)
+	if err != nil {
+		return err
+	}
+	if start := starts[place{topic: tp.Topic, partition: tp.Partition}]; start != nil && start.ErrorCode == 0 {
+		x.Next = max(x.Next, start.Offset)
+	}
+	first := x.Next
+	for began := x.host.Elapsed(); x.Next < x.End && x.host.Elapsed()-began < verifyStep; {
+		if err := x.compareNext(ctx); err != nil {
+			return err
+		}
+	}
+	if x.Next == first && x.Next < x.End {
+		return fmt.Errorf("the source returns no records from offset %d on", first)
+	}
+	return nil
+}
+
+func (x *verifier) compareNext(ctx context.Context) error {
+	tp, req, sent := x.partition.TopicPartition(), kmsg.NewPtrFetchRequest(), x.now()
+	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(fetchWait.Milliseconds()), 1, firstFetchBytes
+	protocol.AddToFetch(req, protocol.FetchFrom{
+		Topic: tp.Topic, TopicID: x.route.topicID, Partition: tp.Partition, LeaderEpoch: x.route.epoch, Offset: x.Next, MaxBytes: req.MaxBytes,
+	})
+	resp, err := req.RequestWith(ctx, x.src.Broker(int(x.route.leader)))
+	if err != nil {
+		return x.src.unreachable(err)
+	}
+	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+		return errNoPartition
+	}
+	got := &resp.Topics[0].Partitions[0]
+	if err := refusal(got.ErrorCode); err != nil {
+		return fmt.Errorf("offset %d: %w", x.Next, err)
+	}
+	batches, _, err := wholeBatches(got.RecordBatches, x.codecs)
+	for err == nil && len(batches) > 0 && x.Next < x.End {
+		var batch record.Batch
+		if batch, batches, _ = record.Next(batches); batch.BaseOffset() < x.End {
+			err = x.add(ctx, batch)
+		}
+		x.Next = batch.NextOffset()
+	}
+	xsync.Sleep(ctx, min(verifyStep, x.pace(sent, int64(len(got.RecordBatches)), x.rate)))
+	return err
+}

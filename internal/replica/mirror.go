@@ -1,0 +1,72 @@
+package replica
+
+import (
+	"fmt"
+
+	"ottla/internal/config"
+	"ottla/internal/protocol"
+	"ottla/internal/storage"
+)
+
+// ErrMirrored refuses what would shift or delete the offsets of a mirrored topic. No client repeats such a request.
+var ErrMirrored = protocol.Errorf(protocol.PolicyViolation,
+	"The topic is a mirror of another cluster, and cannot be changed here. Use that cluster, or see 'ottla mirror status'.")
+
+var errNotMirrored = fmt.Errorf("%w: the topic is no longer mirrored", ErrNotLeader)
+
+// writer is who appends on a leader.
+type writer int8
+
+const (
+	byProducer writer = iota
+	byMarker
+	byRestore
+	byMirror
+)
+
+func writerOf(o AppendOptions) writer {
+	if o.Txn.Ending {
+		return byMarker
+	}
+	return byProducer
+}
+
+func (w writer) mayWrite(phase config.MirrorPhase) bool {
+	if w == byMirror {
+		return phase.Copies()
+	}
+	return phase == "" || phase == config.Held && w == byMarker
+}
+
+func (w writer) refusal() error {
+	if w == byMirror {
+		return errNotMirrored
+	}
+	return ErrMirrored
+}
+
+// AppendMirrored is AppendRestored for a mirrored topic.
+func (p *Partition) AppendMirrored(leaderEpoch int32, batches []byte, records int64) error {
+	err := p.appendAtOwnOffsets(leaderEpoch, batches, byMirror)
+	if p.countAppend(len(batches), records, err == nil); err != nil {
+		p.leaveIfFull(err)
+	}
+	return err
+}
+
+// MirrorPhase returns the phase by which appends are admitted now.
+func (p *Partition) MirrorPhase() config.MirrorPhase {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.state.config.Mirror
+}
+
+// OpenTransactions lists the producers that have a transaction open, the oldest one first.
+func (p *Partition) OpenTransactions() []storage.ProducerState { return p.Log().OpenTransactions() }
+
+// Compacts tells whether the topic's cleanup.policy has compact.
+func (p *Partition) Compacts() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.state.config.Compact
+}
