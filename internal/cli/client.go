@@ -40,6 +40,8 @@ type link struct {
 	profile    string
 	timeout    time.Duration
 	verbose    bool
+	// second is set for another cluster than the command's. It takes no profile unless one is named.
+	second bool
 	// fileSettings reads file once: it may be a pipe, and its warnings must not repeat.
 	fileSettings func() (client.Properties, error)
 }

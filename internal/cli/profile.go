@@ -143,6 +143,9 @@ func (p *profiles) find(name string) (client.Properties, error) {
 // profileSettings returns the settings of the command's profile. chosen is true if the
 // user selected it explicitly instead of using the current one.
 func (l *link) profileSettings() (settings client.Properties, chosen bool, err error) {
+	if l.second && l.profile == "" {
+		return nil, false, nil
+	}
 	all, err := l.app.loadProfiles()
 	if err != nil {
 		return nil, false, err

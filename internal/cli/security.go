@@ -22,12 +22,17 @@ func (l *link) security() (*security.Client, error) {
 	if err != nil {
 		return nil, err
 	}
+	return l.app.securityOf(p, l.app.ReadFile)
+}
+
+// securityOf puts the PEM files of librdkafka's settings into p. It reads other files by read.
+func (a *App) securityOf(p client.Properties, read func(string) ([]byte, error)) (*security.Client, error) {
 	if p["security.protocol"] == "" && slices.ContainsFunc(slices.Collect(maps.Keys(p)), client.IsSecurityProperty) {
 		return nil, usagef("ssl and sasl settings have no effect without security.protocol: set it to SSL, SASL_SSL or SASL_PLAINTEXT")
 	}
 	for file, inline := range map[string]string{"ssl.key.location": "ssl.keystore.key", "ssl.certificate.location": "ssl.keystore.certificate.chain"} {
 		if p[file] != "" {
-			text, err := parseFile(l.app.Streams, p[file], security.DecodePEM)
+			text, err := parseFile(a.Streams, p[file], security.DecodePEM)
 			if err != nil {
 				return nil, usage(err)
 			}
@@ -35,7 +40,7 @@ func (l *link) security() (*security.Client, error) {
 		}
 	}
 	c, err := security.NewClient(security.SettingsOf(p), security.Env{
-		ReadFile: l.app.ReadFile, ReadDir: os.ReadDir, Variables: l.app.Env, Dial: new(net.Dialer).DialContext, DNS: net.DefaultResolver, Now: time.Now,
+		ReadFile: read, ReadDir: os.ReadDir, Variables: a.Env, Dial: new(net.Dialer).DialContext, DNS: net.DefaultResolver, Now: time.Now,
 	})
 	return c, usage(err)
 }

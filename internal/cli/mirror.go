@@ -1,0 +1,179 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/client"
+	mirror "ottla/internal/mirror/link"
+)
+
+// mirror is the parent of the commands about mirrors.
+func (a *App) mirror() *cobra.Command {
+	cmd := &cobra.Command{
+		Use:   "mirror",
+		Short: "Follow another Kafka cluster with the same offsets, and take over from it",
+		Long: "Follow another Kafka cluster with the same offsets, and take over from it.\n" +
+			"-b and the other usual flags name the Ottla cluster that receives the records. --from names the source.",
+		Args: usageArgs(cobra.NoArgs),
+		RunE: needCommand,
+		Example: example(`
+ottla mirror create old --from kafka.example.com:9092
+ottla mirror status old
+ottla mirror promote old --execute`),
+	}
+	l := a.linkFlags(cmd.PersistentFlags())
+	cmd.AddCommand(a.mirrorCreate(l, mirror.Check), a.mirrorCreate(l, mirror.Create), a.mirrorStatus(l), a.mirrorVerify(l), a.mirrorPause(l), a.mirrorResume(l))
+	cmd.AddCommand(a.mirrorPromote(l), a.mirrorFailover(l), a.mirrorReverse(l), a.mirrorDelete(l))
+	return cmd
+}
+
+// withMirrors limits only the connection by the timeout, because the brokers wait for the source.
+func (l *link) withMirrors(ctx context.Context, name string, run func(*kgo.Client) error) error {
+	if err := mirror.CheckName(name); err != nil {
+		return usage(err)
+	}
+	cl, err := l.connect(ctx, client.MirrorOptions()...)
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	return run(cl)
+}
+
+// commandMirror sends a command, and prints its result after a first line.
+func (a *App) commandMirror(ctx context.Context, l *link, c mirror.Command, headline func(*mirror.Result) string) error {
+	return l.withMirrors(ctx, c.Name, func(cl *kgo.Client) error {
+		r, err := client.CommandMirror(ctx, cl, c)
+		if err != nil {
+			return err
+		}
+		return a.printResult(r, r, func(w io.Writer) { fmt.Fprintln(w, headline(r)) })
+	})
+}
+
+// printResult fails if the result has obstacles.
+func (a *App) printResult(object any, r *mirror.Result, head func(io.Writer)) error {
+	err := a.Print(object, func(w io.Writer) {
+		head(w)
+		writeLines(w, "Obstacles", r.Obstacles)
+		writeLines(w, "Notices", r.Notices)
+	})
+	if err == nil && len(r.Obstacles) > 0 {
+		return errItems
+	}
+	return err
+}
+
+// writeLines prints texts that may come from the other cluster.
+func writeLines(w io.Writer, title string, lines []string) {
+	if len(lines) > 0 {
+		fmt.Fprintf(w, "\n%s:\n", title)
+	}
+	for _, line := range lines {
+		fmt.Fprintf(w, "  - %s\n", printable(line))
+	}
+}
+
+// extent says how much a result is about.
+func extent(r *mirror.Result) string {
+	const shown = 5
+	names := strings.Join(r.Topics[:min(len(r.Topics), shown)], ", ")
+	if len(r.Topics) > shown {
+		names += ", …"
+	}
+	if len(r.Topics) == 0 {
+		return "no topics"
+	}
+	return fmt.Sprintf("%s (%s) with %s", counted(len(r.Topics), "topic"), printable(names), counted(r.Partitions, "partition"))
+}
+
+func counted(n int, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
+}
+
+func topicFlag(cmd *cobra.Command, topics *[]string) {
+	cmd.Flags().StringSliceVar(topics, "topic", nil, "only the topics of these `names` (default: the whole mirror)")
+}
+
+// checkTopicFlag keeps an empty variable of a script from meaning the whole mirror.
+func checkTopicFlag(cmd *cobra.Command, args []string) error {
+	if topics, _ := cmd.Flags().GetStringSlice("topic"); cmd.Flags().Changed("topic") && len(topics) == 0 {
+		return usagef("--topic is empty: give a name, or leave the flag out for all")
+	}
+	return usage(cobra.ExactArgs(1)(cmd, args))
+}
+
+func (a *App) mirrorPause(l *link) *cobra.Command {
+	c := mirror.Command{Action: mirror.Pause}
+	cmd := &cobra.Command{
+		Use:     "pause NAME",
+		Short:   "Stop copying for a while; the topics stay read-only",
+		Long:    "Stop copying for a while. The topics stay read-only. What the source deletes meanwhile cannot be copied later.",
+		Args:    checkTopicFlag,
+		Example: example("ottla mirror pause old\nottla mirror pause old --topic clicks"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			c.Name = args[0]
+			return a.commandMirror(cmd.Context(), l, c, func(r *mirror.Result) string { return "Paused " + extent(r) + "." })
+		},
+	}
+	topicFlag(cmd, &c.Topics)
+	return cmd
+}
+
+func (a *App) mirrorResume(l *link) *cobra.Command {
+	c := mirror.Command{Action: mirror.Resume}
+	cmd := &cobra.Command{
+		Use:   "resume NAME",
+		Short: "Go on copying",
+		Long: "Go on copying after a pause, or after a planned promotion that has not ended.\n" +
+			"With --topic it also copies a topic anew that was promoted and then deleted here.",
+		Args:    checkTopicFlag,
+		Example: example("ottla mirror resume old\nottla mirror resume old --topic clicks --accept-loss"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			c.Name = args[0]
+			return a.commandMirror(cmd.Context(), l, c, func(r *mirror.Result) string { return "Resumed " + counted(len(r.Topics), "topic") + "." })
+		},
+	}
+	topicFlag(cmd, &c.Topics)
+	cmd.Flags().BoolVar(&c.AcceptLoss, "accept-loss", false, "go on without the records that the source has removed before they were copied")
+	return cmd
+}
+
+func (a *App) mirrorDelete(l *link) *cobra.Command {
+	var execute bool
+	cmd := &cobra.Command{
+		Use:   "delete NAME",
+		Short: "Delete a mirror and its login; its promoted topics stay",
+		Long: "Delete a mirror and its login. Its topics must be promoted or deleted first. Promoted topics, groups and ACLs stay.\n" +
+			"Afterwards nothing notices a producer that still writes to the source.",
+		Args:    usageArgs(cobra.ExactArgs(1)),
+		Example: example("ottla mirror delete old --execute"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return a.commandMirror(cmd.Context(), l, mirror.Command{Action: mirror.Delete, Name: args[0], DryRun: !execute}, func(r *mirror.Result) string {
+				return outcome(r, "The mirror "+args[0]+" is deleted.", "The mirror "+args[0]+" can be deleted.")
+			})
+		},
+	}
+	cmd.Flags().BoolVar(&execute, "execute", false, "delete it; without it, only show what would happen")
+	return cmd
+}
+
+// outcome is the first line of a command with --execute.
+func outcome(r *mirror.Result, done, possible string) string {
+	switch {
+	case r.Done:
+		return done
+	case len(r.Obstacles) > 0:
+		return "It is not done. Remove the obstacles, and repeat the command."
+	}
+	return possible + " Nothing was changed: --execute does it."
+}

@@ -1,0 +1,140 @@
+package cli
+
+import (
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/client"
+	mirror "ottla/internal/mirror/link"
+)
+
+const (
+	// promotionWait is above the session timeout of Java's consumers.
+	promotionWait    = time.Minute
+	activeGroupsHelp = "go on while groups have members in the source; what they read from now on is repeated"
+)
+
+func (a *App) mirrorPromote(l *link) *cobra.Command {
+	c := &mirror.Command{Action: mirror.Promote}
+	cmd := a.promotion(l, c, &cobra.Command{
+		Use:   "promote NAME",
+		Short: "Make mirrored topics writable, without losing a record",
+		Long: "Make mirrored topics writable, without losing a record. Stop their producers and consumers in the source first.\n" +
+			"The command acts only when the topics end where the source's do, and copies the groups' offsets a last time.\n" +
+			"Without --execute it shows the obstacles. It can be repeated.",
+		Example: example("ottla mirror promote old\nottla mirror promote old --topic orders,payments --execute"),
+	})
+	cmd.Flags().BoolVar(&c.ActiveGroups, "active-groups", false, activeGroupsHelp)
+	return cmd
+}
+
+func (a *App) mirrorFailover(l *link) *cobra.Command {
+	return a.promotion(l, &mirror.Command{Action: mirror.Failover}, &cobra.Command{
+		Use:   "failover NAME",
+		Short: "Make mirrored topics writable without the source, and say what may be missing",
+		Long: "Make mirrored topics writable without the source. Records that were not copied stay missing, and open transactions\n" +
+			"are aborted. Without --execute the command shows what may be missing. It can be repeated.",
+		Example: example("ottla mirror failover standby\nottla mirror failover standby --execute"),
+	})
+}
+
+func (a *App) promotion(l *link, c *mirror.Command, cmd *cobra.Command) *cobra.Command {
+	var execute bool
+	var wait time.Duration
+	cmd.Args, cmd.RunE = checkTopicFlag, func(cmd *cobra.Command, args []string) error {
+		c.Name, c.DryRun = args[0], !execute
+		return l.withMirrors(cmd.Context(), c.Name, func(cl *kgo.Client) error {
+			p, err := client.Promote(cmd.Context(), cl, *c, wait)
+			if err != nil {
+				return err
+			}
+			return a.printResult(p, p.Result, func(w io.Writer) {
+				fmt.Fprintln(w, outcome(p.Result, "Clients can write "+counted(len(p.Promoted), "promoted topic")+".", "It would promote "+extent(p.Result)+"."))
+				writeCuts(w, p.Promoted)
+			})
+		})
+	}
+	topicFlag(cmd, &c.Topics)
+	cmd.Flags().BoolVar(&execute, "execute", false, "promote; without it, only show what would happen")
+	cmd.Flags().Var(Duration(&wait, promotionWait), "wait", "with --execute, how long to wait for obstacles to pass and for the topics to open")
+	return cmd
+}
+
+// writeCuts lists the partitions that are known to lack something.
+func writeCuts(w io.Writer, topics []mirror.Topic) {
+	table, rows := newTable("TOPIC", "#PARTITION", "#CUT-AT", "#MISSING", "ABORTED TRANSACTIONS"), 0
+	for _, t := range topics {
+		for partition, cut := range t.Cuts {
+			aborted := ""
+			for _, open := range cut.Aborted {
+				aborted += fmt.Sprintf("producer %d from offset %d; ", open.ProducerID, open.FirstOffset)
+			}
+			if cut.Missing > 0 || aborted != "" {
+				table.row(t.Name, partition, cut.Offset, cut.Missing, strings.TrimSuffix(aborted, "; "))
+				rows++
+			}
+		}
+	}
+	if rows > 0 {
+		fmt.Fprintln(w)
+		table.write(w)
+	}
+}
+
+func (a *App) mirrorReverse(l *link) *cobra.Command {
+	r := &client.Reversal{}
+	var from *link
+	var execute bool
+	cmd := &cobra.Command{
+		Use:   "reverse NAME --from HOST",
+		Short: "Make the source of a mirror the mirror of the other side",
+		Long: "Make the source of a mirror the mirror of the other side. Run it on the old source; --from names the cluster that has\n" +
+			"the mirror, with a login that may alter it. Both must be Ottla.\n\n" +
+			"Topics that are still mirrored are promoted. If the old source has records of a topic that the other side lacks, as after\n" +
+			"a failover, they are saved in a new topic, and the topic is copied anew. The command can be repeated.",
+		Args:    usageArgs(cobra.ExactArgs(1)),
+		Example: example("ottla mirror reverse standby -b site-a:9092 --from site-b:9092 --execute"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			r.Name, r.DryRun, r.Timeout, r.ConnectOld, from.timeout = args[0], !execute, l.timeout, l.connect, l.timeout
+			var err error
+			if r.From, r.Login, err = from.source(); err != nil {
+				return err
+			}
+			return l.withMirrors(cmd.Context(), r.Name, func(old *kgo.Client) error {
+				return from.withMirrors(cmd.Context(), r.Name, func(other *kgo.Client) error {
+					r.Old, r.New = old, other
+					result, err := r.Run(cmd.Context())
+					if err != nil {
+						return err
+					}
+					return a.printResult(result, result.Result, func(w io.Writer) { writeReversed(w, result) })
+				})
+			})
+		},
+	}
+	from = a.sourceFlags(cmd.Flags())
+	cmd.Flags().StringSliceVar(&r.Exclude, "exclude", nil, "leave out topics of these `names`")
+	cmd.Flags().BoolVar(&r.ActiveGroups, "active-groups", false, activeGroupsHelp)
+	cmd.Flags().BoolVar(&execute, "execute", false, "reverse; without it, only show what would happen")
+	cmd.Flags().Var(Duration(&r.Wait, promotionWait), "wait", "with --execute, how long to wait for each obstacle to pass")
+	return cmd
+}
+
+func writeReversed(w io.Writer, r *client.Reversed) {
+	fmt.Fprintln(w, outcome(r.Result, "This cluster now follows the other side. Clients write there.",
+		"This cluster would follow the other side, and take no more records for "+counted(len(r.Topics), "topic")+"."))
+	if len(r.Saved) == 0 {
+		return
+	}
+	fmt.Fprintln(w, "\nOnly this cluster has records of these topics. Those are saved, and each topic is deleted here and copied anew:")
+	table := newTable("TOPIC", "#OFFSETS-BEYOND", "#RECORDS-SAVED", "SAVED-AS")
+	for _, s := range r.Saved {
+		table.row(s.Topic, s.Offsets, s.Records, s.As)
+	}
+	table.write(w)
+}

@@ -1,0 +1,151 @@
+package cli
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/client"
+	"ottla/internal/client/display"
+	mirror "ottla/internal/mirror/link"
+)
+
+func (a *App) mirrorStatus(l *link) *cobra.Command {
+	var partitions bool
+	cmd := &cobra.Command{
+		Use:     "status [NAME]",
+		Aliases: []string{"list", "describe"},
+		Short:   "Show the topics, lag and problems of mirrors",
+		Long:    "Show the topics, lag and problems of mirrors. The exit code is 1 if a problem needs you.",
+		Args:    usageArgs(cobra.MaximumNArgs(1)),
+		Example: example("ottla mirror status\nottla mirror status old --partitions"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return l.do(cmd, func(ctx context.Context, cl *kgo.Client) error {
+				all, err := client.DescribeMirrors(ctx, cl)
+				if err != nil {
+					return err
+				}
+				if len(args) == 1 {
+					if all = slices.DeleteFunc(all, func(s mirror.Status) bool { return s.Name != args[0] }); len(all) == 0 {
+						return errNoMirror(args[0])
+					}
+				}
+				return a.printMirrors(all, partitions)
+			})
+		},
+	}
+	cmd.Flags().BoolVar(&partitions, "partitions", false, "show each partition")
+	return cmd
+}
+
+func errNoMirror(name string) error {
+	return fmt.Errorf("there is no mirror %q: see 'ottla mirror status'", name)
+}
+
+func (a *App) printMirrors(all []mirror.Status, partitions bool) error {
+	if len(all) == 0 {
+		a.Notef("This cluster has no mirror.")
+	}
+	err := a.Print(map[string]any{"mirrors": all}, func(w io.Writer) {
+		for i := range all {
+			if i > 0 {
+				fmt.Fprintln(w)
+			}
+			writeMirror(w, &all[i], partitions)
+		}
+	})
+	if err == nil && slices.ContainsFunc(all, func(s mirror.Status) bool { return len(s.Problems()) > 0 }) {
+		return errItems
+	}
+	return err
+}
+
+func writeMirror(w io.Writer, s *mirror.Status, partitions bool) {
+	fmt.Fprintf(w, "mirror %s of %s (cluster %s): %s\n", s.Name, strings.Join(s.From, ","), printable(s.SourceID), s.State())
+	if s.Sync.GroupsAt != nil && !s.Promoted {
+		fmt.Fprintf(w, "the offsets of %s are those of %s\n", counted(s.Sync.Groups, "group"), display.Time(s.Sync.GroupsAt))
+	}
+	table := newTable("TOPIC", "STATE", "#PARTITIONS", "#LAG", "#LAG-SECONDS")
+	if partitions {
+		table = newTable("TOPIC", "STATE", "#PARTITION", "#LEADER", "#END", "#SOURCE-END", "#LAG-SECONDS")
+	}
+	var passing []string
+	for _, t := range s.Topics {
+		records, seconds := t.Lag()
+		if problem, blocked := t.Problem(); problem != "" && !blocked {
+			passing = append(passing, "topic "+t.Name+", "+problem)
+		}
+		switch {
+		case !partitions && t.State == mirror.Promoted:
+			table.row(t.Name, t.State, len(t.Cuts), "", "")
+		case !partitions:
+			table.row(t.Name, t.Condition(), t.Count, records, fmt.Sprintf("%.1f", seconds))
+		case t.State == mirror.Promoted:
+			for partition, cut := range t.Cuts {
+				table.row(t.Name, t.State, partition, "", cut.Offset, "", "")
+			}
+		default:
+			for _, p := range t.Partitions {
+				table.row(t.Name, t.State, p.Partition, p.Leader, p.End, p.SourceEnd, fmt.Sprintf("%.1f", p.LagSeconds))
+			}
+		}
+	}
+	fmt.Fprintln(w)
+	table.write(w)
+	writeLines(w, "Problems", s.Problems())
+	writeLines(w, "Notices", slices.Concat(passing[:min(len(passing), 5)], s.Sync.Notices))
+}
+
+func (a *App) mirrorVerify(l *link) *cobra.Command {
+	var topics []string
+	cmd := &cobra.Command{
+		Use:   "verify NAME",
+		Short: "Compare each record with the source's",
+		Long: "Compare each record with the source's, as far as both sides still have it. The leaders read all of them again, within\n" +
+			"the mirror's rate. A promoted topic is compared up to its promotion. The exit code is 1 unless all are equal.",
+		Args:    checkTopicFlag,
+		Example: example("ottla mirror verify old\nottla mirror verify old --topic orders"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return l.withMirrors(cmd.Context(), args[0], func(cl *kgo.Client) error { return a.verifyMirror(cmd.Context(), cl, args[0], topics) })
+		},
+	}
+	topicFlag(cmd, &topics)
+	return cmd
+}
+
+func (a *App) verifyMirror(ctx context.Context, cl *kgo.Client, name string, topics []string) error {
+	status, err := client.DescribeMirror(ctx, cl, name)
+	if err != nil || status == nil {
+		return cmp.Or(err, errNoMirror(name))
+	}
+	if len(topics) == 0 {
+		for _, t := range status.Topics {
+			topics = append(topics, t.Name)
+		}
+	}
+	all, err := client.VerifyMirror(ctx, cl, name, topics)
+	if err != nil {
+		return err
+	}
+	var records int64
+	var faults []string
+	for _, v := range all {
+		if records += v.Records; v.Difference+v.Error != "" {
+			faults = append(faults, fmt.Sprintf("topic %s, partition %d: %s", v.Topic, v.Partition, cmp.Or(v.Difference, "it is not compared: "+v.Error)))
+		}
+	}
+	err = a.Print(map[string]any{"partitions": all}, func(w io.Writer) {
+		fmt.Fprintf(w, "%d of %s equal the source's, with %d records and markers compared.\n", len(all)-len(faults), counted(len(all), "partition"), records)
+		writeLines(w, "Problems", faults)
+	})
+	if err == nil && len(faults) > 0 {
+		return errItems
+	}
+	return err
+}

@@ -1,0 +1,221 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/config"
+	"ottla/internal/mirror/link"
+	"ottla/internal/xsync"
+)
+
+// Reversal makes the source of a mirror the mirror of the other side. Both must be Ottla.
+//
+//  1. Nothing may stand in the way of promoting the new side.
+//  2. The old side gets a mirror of the same name, which holds its topics: producers are refused.
+//  3. The new side is promoted, as far as it was not by a failover.
+//  4. A topic of which the old side has more is saved and deleted there, so that it is copied anew.
+//  5. The old side follows the new one, whose mirror is deleted.
+//
+// Each step finds what an earlier attempt has done. Rejected: truncating the old side. Its
+// followers, its bucket and its restore points rely on committed records to stay.
+type Reversal struct {
+	Name string
+	// Old and New need MirrorOptions. ConnectOld makes further clients of Old.
+	Old, New   *kgo.Client
+	ConnectOld ConnectFunc
+	// From and Login are how the brokers of the old side reach the new one.
+	From    []string
+	Login   *link.Login
+	Exclude []string
+	// ActiveGroups is that of link.Command.
+	ActiveGroups, DryRun bool
+	// Wait is how long each obstacle may take to pass, and Timeout how long a request.
+	Wait, Timeout time.Duration
+}
+
+// Reversed is the result of a Reversal, or its plan.
+type Reversed struct {
+	*link.Result
+	Saved []*SavedTopic `json:"saved"`
+}
+
+// Run does all steps. With obstacles it returns a result that is not done.
+func (r *Reversal) Run(ctx context.Context) (*Reversed, error) {
+	back, forward, err := r.mirrors(ctx)
+	if err != nil {
+		return nil, err
+	}
+	out := &Reversed{Result: &link.Result{Topics: []string{}, Obstacles: []string{}, Notices: []string{}}, Saved: []*SavedTopic{}}
+	if forward != nil {
+		if err := r.changeSides(ctx, forward, out); err != nil || len(out.Obstacles) > 0 {
+			return out, err
+		}
+	} else if !slices.ContainsFunc(back.Topics, func(t link.Topic) bool { return t.State == config.Held }) {
+		out.Done, out.Notices = true, []string{"it did so before. For the other direction, exchange the two addresses"}
+		return out, nil
+	}
+	if r.DryRun {
+		return out, nil
+	}
+	if _, err := CommandMirror(ctx, r.Old, link.Command{Action: link.Release, Name: r.Name}); err != nil {
+		return out, err
+	}
+	if forward != nil {
+		deleted, err := CommandMirror(ctx, r.New, link.Command{Action: link.Delete, Name: r.Name})
+		if err != nil {
+			return out, err
+		}
+		out.Obstacles = deleted.Obstacles
+	}
+	out.Done = len(out.Obstacles) == 0
+	return out, nil
+}
+
+// mirrors returns that of the old side and that of the new one. One of them may be nil.
+func (r *Reversal) mirrors(ctx context.Context) (back, forward *link.Status, _ error) {
+	var ids [2]string
+	var mirrors [2]*link.Status
+	for i, side := range []*kgo.Client{r.Old, r.New} {
+		meta, err := metadataOf(ctx, side, []string{})
+		if err == nil {
+			ids[i] = deref(meta.ClusterID)
+			mirrors[i], err = DescribeMirror(ctx, side, r.Name)
+		}
+		if errors.Is(err, ErrNoMirrors) {
+			return nil, nil, errors.New("a mirror can be reversed only between two clusters of this release of Ottla; 'ottla copy' works with any, without the offsets")
+		} else if err != nil {
+			return nil, nil, err
+		}
+	}
+	switch back, forward = mirrors[0], mirrors[1]; {
+	case forward != nil && forward.SourceID != ids[0]:
+		return nil, nil, fmt.Errorf("the mirror %s at --from copies the cluster %s, and this one is %s", r.Name, forward.SourceID, ids[0])
+	case back != nil && back.SourceID != ids[1]:
+		return nil, nil, fmt.Errorf("this cluster has a mirror %s of another cluster than that at --from", r.Name)
+	case forward == nil && back == nil:
+		return nil, nil, fmt.Errorf("the cluster at --from has no mirror %s: run the command on the old source, and name the mirror's cluster with --from", r.Name)
+	case forward == nil && back.Promoted:
+		return nil, nil, errors.New("this cluster is the promoted side: run the command on the old source, and name this one with --from")
+	}
+	return back, forward, nil
+}
+
+// changeSides is steps 1 to 4.
+func (r *Reversal) changeSides(ctx context.Context, forward *link.Status, out *Reversed) error {
+	promote := link.Command{Action: link.Promote, Name: r.Name, ActiveGroups: r.ActiveGroups, DryRun: true}
+	if err := r.patiently(ctx, out, func() (*link.Result, error) { return CommandMirror(ctx, r.New, promote) }); err != nil || len(out.Obstacles) > 0 {
+		return err
+	}
+	hold, err := r.hold(ctx, forward)
+	if err != nil {
+		return err
+	}
+	held, err := CommandMirror(ctx, r.Old, hold)
+	if err != nil {
+		return err
+	}
+	if out.Topics, out.Obstacles = list(hold.Topics), held.Obstacles; len(out.Obstacles) > 0 {
+		return nil
+	}
+	if promote.DryRun = r.DryRun; !r.DryRun {
+		promoted, err := Promote(ctx, r.New, promote, r.Wait)
+		if err != nil {
+			return fmt.Errorf("%w. %s", err, stillHeld)
+		}
+		if forward.Topics = promoted.Promoted; !promoted.Done {
+			out.Obstacles = append(promoted.Obstacles, stillHeld)
+			return nil
+		}
+	}
+	return r.saveAll(ctx, forward, out)
+}
+
+const stillHeld = "The old side takes no records now. Repeat the command, or open its topics again with 'ottla mirror failover NAME'"
+
+// patiently repeats a plan until it has no obstacles, for at most Wait.
+func (r *Reversal) patiently(ctx context.Context, out *Reversed, plan func() (*link.Result, error)) error {
+	waiting, cancel := context.WithTimeout(ctx, r.Wait)
+	defer cancel()
+	for {
+		result, err := plan()
+		if err != nil {
+			return err
+		}
+		if out.Obstacles = result.Obstacles; len(out.Obstacles) == 0 || r.DryRun || !xsync.Sleep(waiting, promotionRetry) {
+			out.Notices = append(out.Notices, result.Notices...)
+			return nil
+		}
+	}
+}
+
+// hold returns the command of step 2. The mirror back selects what the forward one did.
+func (r *Reversal) hold(ctx context.Context, forward *link.Status) (link.Command, error) {
+	s := forward.Settings
+	s.From, s.Exclude, s.Configs, s.Replicas, s.Principals = r.From, slices.Concat(s.Exclude, r.Exclude), nil, 0, nil
+	for old, renamed := range forward.Principals {
+		if s.Principals == nil {
+			s.Principals = map[string]string{}
+		}
+		s.Principals[renamed] = min(old, cmp.Or(s.Principals[renamed], old))
+	}
+	c := link.Command{Action: link.Hold, Name: r.Name, Settings: &s, Login: r.Login, Replace: true, DryRun: r.DryRun}
+	exist, err := kadm.NewClient(r.New).ListTopics(ctx)
+	for _, t := range forward.Topics {
+		if !exist.Has(t.Name) || slices.ContainsFunc(s.Exclude, func(pattern string) bool { return link.Matches(pattern, t.Name) }) {
+			continue
+		}
+		if c.Topics = append(c.Topics, t.Name); !s.SelectsTopic(t.Name) && len(s.Topics) > 0 {
+			s.Topics = append(s.Topics, t.Name)
+		}
+	}
+	for _, name := range s.Topics {
+		if !strings.Contains(name, "*") && !exist.Has(name) {
+			s.Exclude = append(s.Exclude, name) // it was deleted on the new side, and stays as it is on the old one
+		}
+	}
+	return c, err
+}
+
+// saveAll is step 4.
+func (r *Reversal) saveAll(ctx context.Context, forward *link.Status, out *Reversed) error {
+	back, err := DescribeMirror(ctx, r.Old, r.Name)
+	if err != nil {
+		return err
+	}
+	var topics []*link.Topic
+	for _, name := range out.Topics {
+		var here *link.Topic
+		if back != nil {
+			here = back.Topic(name)
+		}
+		if t := forward.Topic(name); t != nil && t.State == link.Promoted && (here == nil && r.DryRun || here != nil && here.State == config.Held) {
+			topics = append(topics, t)
+		}
+	}
+	err = r.patiently(ctx, out, func() (result *link.Result, err error) {
+		result = &link.Result{Obstacles: []string{}}
+		out.Saved, err = r.planSaving(ctx, topics, result)
+		return result, err
+	})
+	if err != nil || r.DryRun {
+		return err
+	} else if len(out.Obstacles) > 0 {
+		out.Obstacles = append(out.Obstacles, stillHeld)
+		return nil
+	}
+	for _, s := range out.Saved {
+		if err := r.save(ctx, s); err != nil {
+			return fmt.Errorf("topic %s is not saved, and stays: %w. %s", s.Topic, err, stillHeld)
+		}
+	}
+	return nil
+}
