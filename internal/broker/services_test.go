@@ -69,16 +69,16 @@ func TestRequestsThatANodeCannotServeAreRefused(t *testing.T) {
 }
 
 // serviceReads returns the values that a service on a node gets, with removed offsets in their place.
-func (r *tierRig) serviceReads(id int32, topic string, from, until int64, isolation replica.Isolation) (got []string, _ error) {
-	span := service.Range{TopicID: r.image().TopicByName(topic).ID, From: from, Until: until, Isolation: isolation, MaxBytes: 200}
-	for batch, err := range r.nodes[id].host.Read(context.Background(), span) {
+func (c *cluster) serviceReads(id int32, topic string, from, until int64, isolation replica.Isolation) (got []string, _ error) {
+	span := service.Range{TopicID: c.image().TopicByName(topic).ID, From: from, Until: until, Isolation: isolation, MaxBytes: 200}
+	for batch, err := range c.nodes[id].host.Read(context.Background(), span) {
 		if removed, is := errors.AsType[*service.RemovedError](err); is {
 			got = append(got, fmt.Sprint(*removed))
 			continue
 		} else if err != nil {
 			return got, err
 		}
-		for rec := range batch.Records(nil) {
+		for rec := range batch.Records(c.nodes[id].codecs) {
 			got = append(got, string(rec.Value))
 		}
 	}

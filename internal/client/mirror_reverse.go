@@ -101,6 +101,8 @@ func (r *Reversal) mirrors(ctx context.Context) (back, forward *link.Status, _ e
 		return nil, nil, fmt.Errorf("the mirror %s at --from copies the cluster %s, and this one is %s", r.Name, forward.SourceID, ids[0])
 	case back != nil && back.SourceID != ids[1]:
 		return nil, nil, fmt.Errorf("this cluster has a mirror %s of another cluster than that at --from", r.Name)
+	case forward != nil && back != nil && back.Promoted:
+		return nil, nil, fmt.Errorf("this cluster has a mirror %s that is promoted: if it is to follow the other side, delete that first", r.Name)
 	case forward == nil && back == nil:
 		return nil, nil, fmt.Errorf("the cluster at --from has no mirror %s: run the command on the old source, and name the mirror's cluster with --from", r.Name)
 	case forward == nil && back.Promoted:

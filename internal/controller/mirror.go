@@ -18,6 +18,9 @@ import (
 // FeatureMirror is registered by the brokers that know mirrors. It is never finalized.
 const FeatureMirror = "ottla.mirror"
 
+// KnowsMirrors tells whether a broker keeps clients from writing mirrored topics.
+func KnowsMirrors(b *metadata.Broker) bool { return hasFeature(b, FeatureMirror) }
+
 // MirrorOf returns the mirror that writes a topic, or "".
 func MirrorOf(img *metadata.Image, topic string) string {
 	name, _ := img.Config(metadata.ResourceTopic, topic, config.MirrorName)
@@ -64,8 +67,8 @@ type MirrorTopic struct {
 
 // MirrorChanged is the result of a MirrorChange.
 type MirrorChanged struct {
-	// Offset is that of the last record, and the new version.
-	Offset int64
+	// Offset is at most that of the last record.
+	Offset, Version int64
 	// Failed has the reason for each topic that was not changed.
 	Failed map[string]string `json:",omitempty"`
 }
@@ -103,9 +106,10 @@ func changeMirror(v *view, c *MirrorChange) (out outcome[MirrorChanged], _ error
 		out.records, out.reply.Offset = deleteMirror(v, c.Mirror)
 		return out, nil
 	}
-	if out.reply.Offset = c.Version; len(records) > 0 {
+	if out.reply.Version = c.Version; len(records) > 0 {
 		out.reply.Offset = v.nextOffset() + int64(len(records))
-		out.records = append(records, mirrorRecord(c.Mirror, mirrorVersionNote, new(strconv.FormatInt(out.reply.Offset, 10))))
+		out.reply.Version = max(out.reply.Offset, c.Version+1) // a restored cluster may have lower offsets
+		out.records = append(records, mirrorRecord(c.Mirror, mirrorVersionNote, new(strconv.FormatInt(out.reply.Version, 10))))
 	}
 	return out, bounded(out.records)
 }
@@ -122,7 +126,7 @@ func deleteMirror(v *view, mirror string) (records []metadata.Message, offset in
 
 func checkKnowMirrors(v *view) error {
 	for b := range v.img.Brokers() {
-		if b.ID != v.nodeID && !hasFeature(b, FeatureMirror) {
+		if b.ID != v.nodeID && !KnowsMirrors(b) {
 			return invalidConfig("Broker %d runs Apache Kafka or an earlier release, which would let clients write mirrored topics. Upgrade or unregister it first.", b.ID)
 		}
 	}

@@ -148,7 +148,9 @@ func (s *Service) notCopied(v view, sv *survey, r *link.Result) []string {
 		"topics and groups that the login may not describe are left out, and the source does not name them",
 		"users, passwords, quotas and the policies of a hosted service are not copied",
 	}
-	if len(r.Topics) == 0 {
+	if v.Promoted {
+		notices = append(notices, "the mirror is promoted, and follows no new topics. To begin anew, delete it first")
+	} else if len(r.Topics) == 0 {
 		notices = append(notices, "the source shows no topic to copy yet")
 	}
 	if !v.ACLs {

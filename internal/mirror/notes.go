@@ -154,7 +154,7 @@ var (
 func (v view) coordinator() int32 {
 	lowest := metadata.NoLeader
 	for b := range v.img.Brokers() {
-		if b.Active() && (lowest == metadata.NoLeader || b.ID < lowest) {
+		if b.Active() && controller.KnowsMirrors(b) && (lowest == metadata.NoLeader || b.ID < lowest) {
 			lowest = b.ID
 		}
 	}
@@ -199,7 +199,7 @@ func (s *Service) change(ctx context.Context, v view, c controller.MirrorChange)
 			return failed, err
 		}
 		maps.Copy(failed, changed.Failed)
-		c = controller.MirrorChange{Mirror: v.name, Version: changed.Offset}
+		c = controller.MirrorChange{Mirror: v.name, Version: changed.Version}
 	}
 	return failed, nil
 }
@@ -217,7 +217,7 @@ func (s *Service) commit(ctx context.Context, c *controller.MirrorChange) (chang
 	// The quorum may have put records of its own before those of the change.
 	for offset := changed.Offset; ctx.Err() == nil; offset++ {
 		s.options.Published(ctx, offset)
-		if c.Delete || controller.MirrorVersion(s.host.Image(), c.Mirror) >= changed.Offset {
+		if c.Delete || controller.MirrorVersion(s.host.Image(), c.Mirror) >= changed.Version {
 			s.options.Published(ctx, s.host.Image().Offset)
 			break
 		}

@@ -78,7 +78,7 @@ func (m *mirror) route(ctx context.Context, v view, wanted []*partition, fetcher
 		if err == nil {
 			found, err = m.locate(p, topics[p.tp.Topic], v.notes[p.tp.Topic])
 		}
-		if p.reroute(found, err, topics != nil) {
+		if p.reroute(found, err, failure == nil || errors.Is(failure, errOtherCluster)) {
 			fresh = append(fresh, found)
 		}
 	}

@@ -137,6 +137,8 @@ func (s *source) unreachable(err error) error {
 	return fmt.Errorf("the source at %s cannot be asked: %w", s.from[0], security.Explain(err))
 }
 
+var errOtherCluster = errors.New("another cluster answers at the source's address")
+
 // metadata describes topics by name, and all for nil. It refuses another cluster.
 func (s *source) metadata(ctx context.Context, names []string) (cluster string, _ map[string]*kmsg.MetadataResponseTopic, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
@@ -156,7 +158,7 @@ func (s *source) metadata(ctx context.Context, names []string) (cluster string, 
 		cluster = *resp.ClusterID
 	}
 	if s.id != "" && cluster != s.id {
-		return "", nil, fmt.Errorf("another cluster answers at the source's address: its id is %.80q, not %s. Nothing is copied from it", cluster, s.id)
+		return "", nil, fmt.Errorf("%w: its id is %.80q, not %s. Nothing is copied from it", errOtherCluster, cluster, s.id)
 	}
 	topics := map[string]*kmsg.MetadataResponseTopic{}
 	for i, t := range resp.Topics {

@@ -3,6 +3,7 @@ package mirror
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"sync/atomic"
@@ -62,6 +63,7 @@ func (m *mirror) runSync(ctx context.Context) {
 
 func (s *syncer) round(ctx context.Context, v view) error {
 	s.Problems, s.Notices = nil, link.Lines("topic", keptConfigs(v, v.in(readOnly...)))
+	defer func() { s.Problems = append(s.Problems, otherReleases(v)...) }()
 	if v.Paused {
 		return nil
 	}
@@ -81,6 +83,16 @@ func (s *syncer) round(ctx context.Context, v view) error {
 	}
 	s.followGroups(ctx, v, src)
 	return nil
+}
+
+// otherReleases names the brokers that have joined since the mirror was created, and do not know it.
+func otherReleases(v view) (problems []string) {
+	for b := range v.img.Brokers() {
+		if !controller.KnowsMirrors(b) && len(v.in(readOnly...)) > 0 {
+			problems = append(problems, fmt.Sprintf("broker %d runs Apache Kafka or an earlier release. It copies nothing, and lets clients write mirrored topics: upgrade it", b.ID))
+		}
+	}
+	return problems
 }
 
 // followSource follows topics, configs and ACLs.

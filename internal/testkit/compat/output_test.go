@@ -77,6 +77,9 @@ func TestOutput(t *testing.T) {
 	if strings.Contains(r.must("--help"), "\n  restore ") {
 		r.backup(metrics)
 	}
+	if strings.Contains(r.must("--help"), "\n  mirror ") {
+		r.mirror(metrics)
+	}
 
 	// The removed voter is an observer only from its next fetch on.
 	delete(r.fields, "ottla quorum remove .observers[].listeners[] string")

@@ -1,0 +1,26 @@
+package compat
+
+// mirror takes a topic to a second node by a failover, and brings it back.
+func (r *recorder) mirror(metrics entries) {
+	var addrs []string
+	for _, name := range []string{"source", "mirror"} {
+		_, ready := r.start("serve --data $DIR/" + name + setFlags(small+plain))
+		r.connectTo(ready(), "")
+		addrs = append(addrs, r.bootstrap)
+	}
+	there, from := " -b "+addrs[0], " --from "+addrs[0]
+	r.must("topic create orders" + there)
+	r.must("a,b | produce orders" + there)
+	r.line("mirror check m" + from)
+	r.line("mirror create m --topic orders --exclude tmp* --group g* -c retention.ms=30d -r 1 --rate 1MiB --memory 1MiB" + from)
+	r.line(`mirror status m => "end_offset": 2,`)
+	r.line("mirror verify m")
+	r.scrape(metrics)
+	r.line("mirror pause m")
+	r.line("! mirror promote m")
+	r.line("! mirror delete m")
+	r.line("mirror resume m")
+	r.line("mirror failover m --execute")
+	r.must("c | produce orders" + there)
+	r.line("mirror reverse m --execute --from " + addrs[1] + there)
+}
