@@ -12,6 +12,7 @@ import (
 	"ottla/internal/health"
 	"ottla/internal/metadata"
 	"ottla/internal/metrics"
+	"ottla/internal/mirror"
 	"ottla/internal/protocol"
 	"ottla/internal/quota"
 	"ottla/internal/raft"
@@ -61,8 +62,9 @@ type Node struct {
 	Warnings func() []health.Finding
 	// Balance is controller.Balancer.Status. It may be nil.
 	Balance func() (*health.Balance, controller.BalanceCounts)
-	// Delays, Quotas and Telemetry may be nil.
+	// Delays, Mirrors, Quotas and Telemetry may be nil.
 	Delays    *delay.Service
+	Mirrors   *mirror.Service
 	Quotas    *quota.Manager
 	Telemetry *telemetry.Receiver
 	// Now is the wall clock.
@@ -178,6 +180,9 @@ func (c *Collector) collect(out output) {
 	}
 	if n.Delays != nil {
 		s.delays()
+	}
+	if n.Mirrors != nil {
+		s.mirrors()
 	}
 	if n.DiskIO != nil {
 		s.disk()

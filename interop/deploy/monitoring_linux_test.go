@@ -55,7 +55,9 @@ func (r *release) checkQueries() {
 		}
 	}
 	for _, rule := range rules.list("groups")[0].list("rules") {
-		queries = append(queries, regexp.MustCompile(`\w+\{.*?\}`).FindAllString(rule.text("expr"), -1)...)
+		if !strings.HasPrefix(rule.text("alert"), "OttlaMirror") { // this cluster has none; TestMirrorIsWatched finds their series
+			queries = append(queries, regexp.MustCompile(`\w+\{.*?\}`).FindAllString(rule.text("expr"), -1)...)
+		}
 		if rule["alert"] != "OttlaDiskAlmostFull" { // that depends on the machine
 			queries = append(queries, "absent("+rule.text("expr")+")")
 		}

@@ -119,6 +119,36 @@ tests:
     promql_expr_test:
       - {expr: *firing, eval_time: 21m}
       - {expr: *firing, eval_time: 22m, exp_samples: [{labels: '{alertname="OttlaBrokerSick"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_mirror_lag_seconds{job="ottla", mirror="standby", topic="orders"}', values: 0+0x19 120+0x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 24m}
+      - {expr: *firing, eval_time: 25m, exp_samples: [{labels: '{alertname="OttlaMirrorBehind"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_mirror_stopped_partitions{job="ottla", mirror="standby", topic="orders"}', values: 0+0x19 1+0x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 21m}
+      - {expr: *firing, eval_time: 22m, exp_samples: [{labels: '{alertname="OttlaMirrorStopped"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_mirror_problems{job="ottla", mirror="standby"}', values: 0+0x19 1+0x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 24m}
+      - {expr: *firing, eval_time: 25m, exp_samples: [{labels: '{alertname="OttlaMirrorProblems"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_mirror_paused{job="ottla", mirror="standby"}', values: 0+0x19 1+0x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 34m}
+      - {expr: *firing, eval_time: 35m, exp_samples: [{labels: '{alertname="OttlaMirrorPaused"}', value: 1}]}
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_mirror_late_offsets{job="ottla", mirror="standby"}', values: 0+0x19 3+0x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 20m}
+      - {expr: *firing, eval_time: 21m, exp_samples: [{labels: '{alertname="OttlaMirrorLateWriters"}', value: 1}]}
   # Nodes that wait for a quorum at their start have no metrics of it. Other jobs do not count.
   - interval: 1m
     input_series:

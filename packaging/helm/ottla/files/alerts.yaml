@@ -128,10 +128,45 @@ groups:
         annotations:
           summary: "Broker {{ $labels.broker }} is far worse off than the others: {{ $labels.cause }}."
           description: Run 'ottla cluster health', which names cause and remedy.
+      - alert: OttlaMirrorBehind
+        expr: max by (job, mirror) (ottla_mirror_lag_seconds{job=~"ottla.*"}) > 60
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Mirror {{ $labels.mirror }} is more than a minute behind its source."
+          description: Run 'ottla mirror status'. Check the link, and the mirror's rate and memory.
+      - alert: OttlaMirrorStopped
+        expr: sum by (job, mirror) (ottla_mirror_stopped_partitions{job=~"ottla.*"}) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "Mirror {{ $labels.mirror }} does not copy some partitions."
+          description: Run 'ottla mirror status', which names cause and remedy.
+      - alert: OttlaMirrorProblems
+        expr: max by (job, mirror) (ottla_mirror_problems{job=~"ottla.*"}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Mirror {{ $labels.mirror }} does not follow all topics, groups or ACLs."
+          description: Run 'ottla mirror status', which names cause and remedy.
+      - alert: OttlaMirrorPaused
+        expr: max by (job, mirror) (ottla_mirror_paused{job=~"ottla.*"}) > 0
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "Mirror {{ $labels.mirror }} is paused, or has topics that are neither copied nor writable."
+          description: Resume it before the source deletes records, or finish its promotion or reversal.
+      - alert: OttlaMirrorLateWriters
+        expr: max by (job, mirror) (ottla_mirror_late_offsets{job=~"ottla.*"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: "The source of mirror {{ $labels.mirror }} has records that promoted topics lack."
+          description: Stop the producers of the source. 'ottla mirror status' names the topics.
       - alert: OttlaNodeWarnings
         expr: ottla_node_warnings{job=~"ottla.*"} > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} reports a slow disk, delayed records that do not arrive, or a wrong clock, config or file. Deletion may be paused."
+          summary: "{{ $labels.instance }} reports a slow disk, delayed records that do not arrive, a mirror that needs you, or a wrong clock, config or file. Deletion may be paused."
           description: Run 'ottla cluster health', which names cause and remedy.
