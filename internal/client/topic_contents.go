@@ -6,6 +6,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/config"
 )
 
 // TopicContents says how much a topic holds, and how long. A number is -1 if the caller
@@ -18,6 +20,8 @@ type TopicContents struct {
 	Bytes, RemoteBytes int64
 	// Policy has cleanup.policy, retention.ms and retention.bytes; nil if they are not known.
 	Policy map[string]string
+	// Mirror is the one that writes the topic. It is empty if there is none, or if Policy is not known.
+	Mirror string
 }
 
 // MeasureTopic needs only the right to describe the topic.
@@ -30,8 +34,8 @@ func MeasureTopic(ctx context.Context, cl *kgo.Client, name string) (TopicConten
 	t := topics[name]
 	c := TopicContents{Partitions: len(t.Partitions), Replicas: t.Partitions.NumReplicas(), Offsets: -1, RemoteBytes: -1}
 	const tiered = "remote.storage.enable"
-	if configs, err := configValues(ctx, cl, kmsg.ConfigResourceTypeTopic, names, "cleanup.policy", "retention.ms", "retention.bytes", tiered); err == nil {
-		c.Policy = configs[name]
+	if configs, err := configValues(ctx, cl, kmsg.ConfigResourceTypeTopic, names, "cleanup.policy", "retention.ms", "retention.bytes", tiered, config.MirrorName); err == nil {
+		c.Policy, c.Mirror = configs[name], configs[name][config.MirrorName]
 	}
 	if bounds, err := ListBounds(ctx, kadm.NewClient(cl), names, Span{}, false); err == nil {
 		c.Offsets = 0

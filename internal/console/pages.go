@@ -31,6 +31,8 @@ var pages = []struct {
 	{"acl", "Access", (*visit).editACL},
 	{"user", "Access", (*visit).editUser},
 	{"node", "Node", (*visit).node},
+	{"mirrors", "Mirrors", (*visit).mirrors},
+	{"mirror", "Mirrors", (*visit).mirror},
 }
 
 // sections returns the menu.

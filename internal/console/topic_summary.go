@@ -13,17 +13,17 @@ import (
 const summaryTime = 3 * time.Second
 
 // topicSummary is empty after an error, which the panels of the page report.
-func (v *visit) topicSummary() []fact {
+func (v *visit) topicSummary() (facts []fact, mirrored bool) {
 	ctx, cancel := context.WithTimeout(v.ctx, summaryTime)
 	defer cancel()
 	cl, err := v.cluster.Connect(ctx)
 	if err != nil {
-		return nil
+		return nil, false
 	}
 	defer cl.Close()
 	t, err := client.MeasureTopic(ctx, cl, v.name)
 	if err != nil {
-		return nil
+		return nil, false
 	}
 	unknown := styledCell("unknown", "faint")
 	records, size, policy := unknown, unknown, unknown
@@ -44,7 +44,11 @@ func (v *visit) topicSummary() []fact {
 	if t.Policy != nil {
 		policy = cell{Text: policyInWords(t.Policy), URL: about("topic/config", v.name)}
 	}
-	return []fact{{"Records", records}, {"Size", size}, {"Partitions", numberCell(t.Partitions)}, {"Replicas", numberCell(t.Replicas)}, {"Policy", policy}}
+	facts = []fact{{"Records", records}, {"Size", size}, {"Partitions", numberCell(t.Partitions)}, {"Replicas", numberCell(t.Replicas)}, {"Policy", policy}}
+	if t.Mirror != "" {
+		facts = append(facts, fact{"Read-only, copied by the mirror", linkCell("mirror", t.Mirror)})
+	}
+	return facts, t.Mirror != ""
 }
 
 func policyInWords(configs map[string]string) string {

@@ -44,31 +44,34 @@ func internalLast(a, b string) int {
 	return -1
 }
 
-// topicTabs begins a page about a topic.
-func (v *visit) topicTabs() {
+// topicTabs begins a page about a topic. A mirrored one takes no records and no partitions, and cannot be trimmed.
+func (v *visit) topicTabs() (mirrored bool) {
 	v.page.Title = v.name
-	v.page.Summary = v.topicSummary()
+	v.page.Summary, mirrored = v.topicSummary()
 	for _, tab := range [][2]string{{"Messages", "topic"}, {"Key", "topic/key"}, {"Partitions", "topic/partitions"}, {"Config", "topic/config"}, {"Clients", "topic/clients"}} {
 		v.page.Tabs = append(v.page.Tabs, link{tab[0], about(tab[1], v.name), v.r.URL.Path == Path+tab[1]})
 	}
+	return mirrored
 }
 
 func (v *visit) topicMessages() {
-	v.topicTabs()
-	v.offer("produce", "replay")
-	if !v.ReadOnly && v.cluster.Registry != nil {
-		v.fillFromSchemas(v.page.Actions[0])
+	if mirrored := v.topicTabs(); !mirrored && !v.ReadOnly {
+		if v.offer("produce"); v.cluster.Registry != nil {
+			v.fillFromSchemas(v.page.Actions[0])
+		}
 	}
-	if !v.ReadOnly {
-		v.fillFromSearch(v.page.Actions[1])
+	if v.offer("replay"); !v.ReadOnly {
+		v.fillFromSearch(v.page.Actions[len(v.page.Actions)-1])
 	}
 	v.messages()
 }
 
 func (v *visit) topicPartitions() {
-	v.topicTabs()
+	if mirrored := v.topicTabs(); !mirrored {
+		v.offer("add-partitions", "delete-records")
+	}
 	v.live()
-	v.offer("add-partitions", "delete-records", "delete-topic")
+	v.offer("delete-topic")
 	v.addPanel("", hint("topic describe", v.name), (*call).showPartitions)
 }
 

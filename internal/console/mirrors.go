@@ -1,0 +1,108 @@
+package console
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"ottla/internal/client"
+	"ottla/internal/client/display"
+	"ottla/internal/config"
+	mirror "ottla/internal/mirror/link"
+)
+
+func (v *visit) mirrors() {
+	v.live()
+	v.addPanel("", hint("mirror status"), (*call).showMirrors)
+}
+
+func (v *visit) mirror() {
+	v.page.Title = v.name
+	v.live()
+	v.searchBy(rowFilter)
+	v.addPanel("", hint("mirror status", v.name), (*call).showMirror)
+}
+
+func (c *call) showMirrors() error {
+	all, err := client.DescribeMirrors(c.ctx, c.kafka)
+	if err != nil && !errors.Is(err, client.ErrNoMirrors) {
+		return err
+	}
+	if len(all) == 0 {
+		c.addText("This cluster has no mirror. 'ottla mirror create' lets Ottla follow another cluster with the same offsets.")
+		return nil
+	}
+	t := newTableData("MIRROR", "STATE", "SOURCE", "#TOPICS", "#LAG", "#LAG-SECONDS", "#PROBLEMS")
+	for _, s := range all {
+		records, seconds := mirrorLagCells(s.Topics...)
+		t.add(linkCell("mirror", s.Name), mirrorStateCell(s.State()), textCell(strings.Join(s.From, ", ")), numberCell(len(s.Topics)), records, seconds, numberCell(len(s.Problems())))
+	}
+	c.addTable(t)
+	return nil
+}
+
+func (c *call) showMirror() error {
+	s, err := client.DescribeMirror(c.ctx, c.kafka, c.name)
+	if err != nil {
+		return err
+	} else if s == nil {
+		return fmt.Errorf("there is no mirror %q", c.name)
+	}
+	facts := []fact{{"STATE", mirrorStateCell(s.State())}, {"SOURCE", textCell(strings.Join(s.From, ", "))}, {"SOURCE CLUSTER", textCell(s.SourceID)}}
+	if s.Sync.GroupsAt != nil && !s.Promoted {
+		facts = append(facts, fact{"GROUPS", numberCell(s.Sync.Groups)}, fact{"THEIR OFFSETS AS OF", textCell(display.Time(s.Sync.GroupsAt))})
+	}
+	c.addFacts(facts)
+	var passing []string
+	t := newTableData("TOPIC", "STATE", "#PARTITIONS", "#LAG", "#LAG-SECONDS")
+	for _, topic := range s.Topics {
+		records, seconds := mirrorLagCells(topic)
+		t.add(linkCell("topic", topic.Name), mirrorStateCell(topic.Condition()), numberCell(max(int(topic.Count), len(topic.Cuts))), records, seconds)
+		if problem, blocked := topic.Problem(); problem != "" && !blocked && len(passing) < mirror.MaxLines {
+			passing = append(passing, "topic "+topic.Name+", "+problem)
+		}
+	}
+	for _, text := range s.Problems() {
+		c.panel.Blocks = append(c.panel.Blocks, block{State: "Problem", Text: text})
+	}
+	for _, text := range slices.Concat(passing, s.Sync.Notices) {
+		c.panel.Blocks = append(c.panel.Blocks, block{State: "Notice", Text: text})
+	}
+	c.addTable(t)
+	return nil
+}
+
+// mirrorLagCells shows no lag of 0 for a partition whose leader or source has not answered.
+func mirrorLagCells(topics ...mirror.Topic) (records, seconds cell) {
+	var partitions []mirror.Partition
+	for _, t := range topics {
+		partitions = append(partitions, t.Partitions...)
+	}
+	if len(partitions) == 0 {
+		return emptyCell, emptyCell
+	}
+	lag, age := (&mirror.Topic{Partitions: partitions}).Lag()
+	records, seconds = numberCell(lag), cell{Text: fmt.Sprintf("%.1f", age), value: age}
+	if slices.ContainsFunc(partitions, func(p mirror.Partition) bool { return !p.Matches }) {
+		if records.Text = "at least " + records.Text; lag == 0 {
+			records = lagCell(client.UnknownLag)
+		}
+	}
+	if slices.ContainsFunc(partitions, func(p mirror.Partition) bool { return p.Leader < 0 }) {
+		seconds = lagCell(client.UnknownLag)
+	}
+	return records, seconds
+}
+
+func mirrorStateCell(state string) cell {
+	switch state {
+	case string(config.Mirroring):
+		return styledCell(state, "state good")
+	case string(mirror.Promoted):
+		return styledCell(state, "state")
+	case "stopped", "needs attention":
+		return styledCell(state, "state bad")
+	}
+	return styledCell(state, "state busy")
+}
