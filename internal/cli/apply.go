@@ -31,7 +31,7 @@ func (a *App) apply() *cobra.Command {
 	p := &applier{}
 	cmd := &cobra.Command{
 		Use:   "apply -f FILE",
-		Short: "Bring topics, configs, users, ACLs, quotas and schemas to the state of a file",
+		Short: "Bring topics, configs, users, ACLs, quotas, schemas and mirrors to the state of a file",
 		Long: "Compare a YAML file with the cluster and show the plan. --execute runs it, unless the cluster refuses a part.\n" +
 			"-f may be repeated, and also takes a folder and Strimzi's KafkaTopic resources.\n" +
 			"Nothing is deleted without --prune. 'ottla export' writes such a file:\n\n" +
@@ -54,7 +54,7 @@ func (a *App) apply() *cobra.Command {
 	f.BoolVar(&p.execute, "execute", false, "run the plan")
 	f.BoolVar(&p.options.Prune, "prune", false, "delete what a section of the file does not list")
 	f.StringArrayVar(&p.options.PrunePrefixes, "prune-prefix", nil, "limit --prune to the names that begin with this `prefix` (repeatable)")
-	f.BoolVar(&p.options.ResetPasswords, "reset-passwords", false, "set the passwords without comparing them")
+	f.BoolVar(&p.options.ResetPasswords, "reset-passwords", false, "set the passwords, and the logins of mirrors, without comparing them")
 	f.Var(&p.throttle, "throttle", "bytes per second that each broker may send and receive for new replicas, such as 50MiB (default: no limit)")
 	return cmd
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"ottla/internal/manifest"
+	mirror "ottla/internal/mirror/link"
 )
 
 const (
@@ -27,7 +28,7 @@ func (s Streams) ReadManifest(parser ManifestParser, paths ...string) (*manifest
 			return nil, usage(err)
 		}
 	}
-	m, err := parser(r.files, manifest.Sources{ReadFile: r.read, Getenv: s.Getenv})
+	m, err := parser(r.files, manifest.Sources{ReadFile: r.read, Getenv: s.Getenv, ReadLogin: r.readLogin})
 	if err != nil {
 		return nil, usage(err)
 	}
@@ -56,6 +57,20 @@ func absolute(name string) string {
 func (r *manifestReader) read(name string) ([]byte, error) {
 	r.used[absolute(name)] = true
 	return r.ReadFile(name)
+}
+
+// readLogin reads the file of a mirror as --from-config does.
+func (r *manifestReader) readLogin(name string) (*mirror.Login, error) {
+	a := &App{Streams: r.Streams}
+	a.ReadFile = r.read
+	settings, err := (&link{app: a, file: name}).loadFile()
+	if err != nil {
+		return nil, err
+	}
+	if settings["security.protocol"] == "" { // an empty login would replace the stored one
+		return nil, fmt.Errorf("%s has no security.protocol: set it, to PLAINTEXT for a source without a login", name)
+	}
+	return a.mirrorLogin(settings)
 }
 
 func (r *manifestReader) addPath(path string) error {

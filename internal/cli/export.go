@@ -18,7 +18,7 @@ import (
 func (a *App) export() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "export",
-		Short: "Print topics, configs, users, ACLs, quotas and schemas as a file for apply",
+		Short: "Print topics, configs, users, ACLs, quotas, schemas and mirrors as a file for apply",
 		Long: "Print the state of the cluster as YAML for 'ottla apply'. It has no records, offsets, passwords or schema ids.\n" +
 			"A section that cannot be read is left out, and the exit code is 1.",
 		Args:    usageArgs(cobra.NoArgs),
@@ -34,6 +34,9 @@ func (a *App) export() *cobra.Command {
 		defer l.close()
 		registry := func() (*sr.Client, error) { return l.openForExport(cmd.Context()) }
 		m, failures := manifest.Export(cmd.Context(), manifest.Options{Client: cl, Registry: registry, Timeout: l.timeout})
+		for _, note := range m.Notes() {
+			a.Notef("ottla: %s", note)
+		}
 		for _, s := range m.Schemas {
 			if s.LacksRules() {
 				a.Notef("ottla: the metadata and rule sets of subject %q are left out", s.Subject)

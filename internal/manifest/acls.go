@@ -118,7 +118,11 @@ func (p *Plan) compareACLs(ctx context.Context) error {
 	}
 	missing = p.creatable(missing)
 	p.warnOfClosing(current, missing)
-	unlisted := slices.DeleteFunc(current, func(b acl.Binding) bool { return listed[b] || !p.owns(resourceName(b)) || !p.prunes() })
+	unlisted := slices.DeleteFunc(current, func(b acl.Binding) bool { return listed[b] || !p.owns(resourceName(b)) })
+	if unlisted, err = p.withoutMirroredACLs(unlisted); err != nil && p.options.Prune {
+		return err
+	}
+	unlisted = slices.DeleteFunc(unlisted, func(acl.Binding) bool { return !p.prunes() })
 	if p.options.Prune && len(deniedPrincipals(unlisted...)) > 0 {
 		p.warnf("deleting an ACL that denies may open its resource to those whom another ACL allows it")
 	}
@@ -257,6 +261,9 @@ func (p *Plan) lockOut(action string, b acl.Binding) string {
 
 func (m *Manifest) exportACLs(ctx context.Context, o Options) error {
 	all, err := client.ListACLs(ctx, o.Client)
+	if err == nil {
+		all, err = m.omitMirroredACLs(ctx, o, all)
+	}
 	m.ACLs = section[ACL]{}
 	entries := map[acl.Binding]int{}
 	for _, b := range all {

@@ -20,7 +20,7 @@ func TestChartKnowsTheFields(t *testing.T) {
 	if err := json.Unmarshal(content, &schema); err != nil {
 		t.Fatal(err)
 	}
-	for _, entry := range []any{Cluster{}, Topic{}, User{}, ACL{}, Quota{}, Subject{}, Schema{}, Reference{}} {
+	for _, entry := range []any{Cluster{}, Topic{}, User{}, ACL{}, Quota{}, Subject{}, Schema{}, Reference{}, Mirror{}} {
 		var fields []string
 		for f := range reflect.TypeOf(entry).Fields() {
 			if name, _, _ := strings.Cut(f.Tag.Get("yaml"), ","); name != "" {

@@ -114,6 +114,8 @@ func (m *Manifest) readSection(f field, s Sources) {
 		m.Quotas = readEntries[Quota](m, f, s)
 	case "schemas":
 		m.Schemas = readEntries[Subject](m, f, s)
+	case "mirrors":
+		m.Mirrors = readEntries[Mirror](m, f, s)
 	default: // a mistake, or keep, which a start does not need
 		m.reject(f.decode(new(Manifest)))
 	}

@@ -83,6 +83,7 @@ func join(files []File, s Sources, sections parser) (*Manifest, error) {
 		addEntries(j, "users", &j.Users, part.Users, func(u User) string { return u.Name })
 		addEntries(j, "quotas", &j.Quotas, part.Quotas, func(q Quota) string { _, name := q.entity(); return name })
 		addEntries(j, "schemas", &j.Schemas, part.Schemas, func(s Subject) string { return s.Subject })
+		addEntries(j, "mirrors", &j.Mirrors, part.Mirrors, func(m Mirror) string { return m.Name })
 		j.ACLs = extend(j.ACLs, part.ACLs)
 		j.Keep = Keep{extend(j.Keep.Topics, part.Keep.Topics), extend(j.Keep.Users, part.Keep.Users), extend(j.Keep.Subjects, part.Keep.Subjects)}
 	}

@@ -18,6 +18,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"ottla/internal/mirror/link"
 )
 
 // Manifest is the wanted state of a cluster. A section that is nil is neither read nor changed.
@@ -28,10 +30,19 @@ type Manifest struct {
 	ACLs    section[ACL]     `yaml:"acls,omitempty"`
 	Quotas  section[Quota]   `yaml:"quotas,omitempty"`
 	Schemas section[Subject] `yaml:"schemas,omitempty"`
+	Mirrors section[Mirror]  `yaml:"mirrors,omitempty"`
 	Keep    Keep             `yaml:"keep,omitempty"`
 
 	rejected rejected
 	unread   string // see SetUnread
+	notes    []string
+}
+
+// Notes say what an export has left out on purpose.
+func (m *Manifest) Notes() []string { return m.notes }
+
+func (m *Manifest) notef(format string, args ...any) {
+	m.notes = append(m.notes, fmt.Sprintf(format, args...))
 }
 
 // section is a list that is written even if it is empty.
@@ -76,14 +87,18 @@ type Sources struct {
 	Dir      string // of the manifest
 	ReadFile func(name string) ([]byte, error)
 	Getenv   func(name string) string
+	// ReadLogin reads a file of client settings, and the files that those name.
+	ReadLogin func(name string) (*link.Login, error)
 }
 
-func (s Sources) read(name string) ([]byte, error) {
-	if !filepath.IsAbs(name) {
-		name = filepath.Join(s.Dir, name)
+func (s Sources) path(name string) string {
+	if filepath.IsAbs(name) {
+		return name
 	}
-	return s.ReadFile(name)
+	return filepath.Join(s.Dir, name)
 }
+
+func (s Sources) read(name string) ([]byte, error) { return s.ReadFile(s.path(name)) }
 
 // Parse reads and checks a manifest, with the passwords and schemas that it names.
 func Parse(content []byte, s Sources) (*Manifest, error) {
@@ -94,7 +109,7 @@ func Parse(content []byte, s Sources) (*Manifest, error) {
 	return m, cmp.Or(
 		m.Cluster.Configs.resolve(), resolveLevel(&m.Cluster.SchemaCompatibility), m.Keep.check(),
 		resolveAll("topics", m.Topics, s), resolveAll("users", m.Users, s), resolveAll("acls", m.ACLs, s),
-		resolveAll("quotas", m.Quotas, s), resolveAll("schemas", m.Schemas, s),
+		resolveAll("quotas", m.Quotas, s), resolveAll("schemas", m.Schemas, s), resolveAll("mirrors", m.Mirrors, s),
 	)
 }
 

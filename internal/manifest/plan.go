@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"ottla/internal/client"
+	"ottla/internal/mirror/link"
 )
 
 // Options say how to reach a cluster, and what may change there.
@@ -36,7 +37,7 @@ type Options struct {
 	Prune bool
 	// PrunePrefixes, if there are any, limit that to the names that begin with one of them.
 	PrunePrefixes []string
-	// ResetPasswords sets the passwords without comparing them.
+	// ResetPasswords sets the passwords, and the logins of mirrors, without comparing them.
 	ResetPasswords bool
 	// Unattended is set by Startup.
 	Unattended bool
@@ -106,6 +107,8 @@ type Plan struct {
 	steps    []step
 	brokers  func() brokers                  // reads them at the first call
 	defaults func() (client.Defaults, error) // the same
+	mirrors  func() ([]link.Status, error)   // the same
+	checks   func() []*mirrorCheck           // the same
 	proposal client.Proposal
 	// hasTopics is false for a new cluster, where no change can delete records.
 	hasTopics bool
@@ -207,9 +210,11 @@ func newPlan(ctx context.Context, m *Manifest, o Options) *Plan {
 		Changes: []*Change{}, Warnings: []string{}, options: o, manifest: m,
 		brokers:        sync.OnceValue(func() brokers { return readBrokers(ctx, o) }),
 		defaults:       sync.OnceValues(func() (client.Defaults, error) { return readDefaults(ctx, o) }),
+		mirrors:        sync.OnceValues(func() ([]link.Status, error) { return client.DescribeMirrors(ctx, o.Client) }),
 		proposal:       client.Proposal{Topics: map[string]client.ConfigChange{}},
 		missingDenials: slices.Clone(m.rejected.denials),
 	}
+	p.checks = sync.OnceValue(p.mirrorChecks)
 	if m.unread != "" {
 		p.warnf("files that are hidden or do not end in .yaml or .yml are not read: %s", m.unread)
 	}
@@ -379,6 +384,9 @@ func (p *Plan) confirm(ctx context.Context) error {
 	notMade := map[string]bool{}
 	for _, c := range p.Changes {
 		notMade[c.String()] = notMade[c.String()] || !c.Done
+		if c.Action == Create && c.Kind == "topic" && !c.Done { // a mirror may create it meanwhile
+			notMade[(&Change{Action: Update, Kind: c.Kind, Name: c.Name}).String()] = true
+		}
 	}
 	for pause, expired := 10*time.Millisecond, time.After(o.Timeout); ; pause *= 2 {
 		rest, err := compare(ctx, p.manifest, o)

@@ -129,6 +129,11 @@ func isNotFound(err error) bool {
 }
 
 func (m *Manifest) exportSchemas(ctx context.Context, o Options) error {
+	mirrors, _ := readMirrors(ctx, o) // their own section reports the failure
+	if mirror := schemasMirror(mirrors); mirror != "" {
+		m.notef("the schemas are left out, because the mirror %s copies them", mirror)
+		return nil
+	}
 	registry, err := o.Registry()
 	if err != nil {
 		return err

@@ -35,6 +35,9 @@ type version struct {
 }
 
 func (p *Plan) compareSchemas(ctx context.Context) error {
+	if leaves, err := p.leavesSchemas(ctx); leaves || err != nil {
+		return err
+	}
 	registry, err := p.options.Registry()
 	if err != nil {
 		return err

@@ -25,6 +25,7 @@ var sections = []sectionType{
 	{"quotas", func(m *Manifest) bool { return m.Quotas != nil }, (*Plan).compareQuotas, (*Manifest).exportQuotas},
 	{"users", func(m *Manifest) bool { return m.Users != nil }, (*Plan).compareUsers, (*Manifest).exportUsers},
 	{"ACLs", func(m *Manifest) bool { return m.ACLs != nil }, (*Plan).compareACLs, (*Manifest).exportACLs},
+	{"mirrors", func(m *Manifest) bool { return m.Mirrors != nil }, (*Plan).compareMirrors, (*Manifest).exportMirrors},
 }
 
 // Export returns the state of a cluster. A section that cannot be read is left out as a whole,

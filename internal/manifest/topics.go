@@ -115,6 +115,9 @@ func (p *Plan) createTopic(t Topic) {
 		c.Details = append(c.Details, name+": "+shown(name, t.Configs[name]))
 	}
 	p.add(c, func(ctx context.Context, dryRun bool) error {
+		if err := p.checkNotComing(ctx, t.Name); err != nil {
+			return err
+		}
 		created, err := client.CreateTopics(ctx, p.options.Client, client.NewTopics{
 			Names: []string{t.Name}, Partitions: cmp.Or(t.Partitions, -1), ReplicationFactor: cmp.Or(t.ReplicationFactor, -1),
 			Configs: t.Configs, IfNotExists: true, DryRun: dryRun, Timeout: p.options.Timeout,
@@ -171,7 +174,11 @@ func (p *Plan) updateTopic(now, want Topic, configs resource) {
 	}
 	p.proposal.Topics[want.Name] = changeOf(edits)
 	p.alterConfigs(when, c, configs, edits)
-	if want.Partitions > 0 && want.Partitions != now.Partitions {
+	switch {
+	case want.Partitions == 0 || want.Partitions == now.Partitions:
+	case configs.mirror() != "":
+		p.warnf("topic %s keeps the %d partitions that it has in the source of the mirror %s", want.Name, now.Partitions, configs.mirror())
+	default:
 		p.changePartitions(c, now.Partitions, want.Partitions)
 	}
 }
@@ -239,11 +246,11 @@ func (p *Plan) deleteTopics(ctx context.Context, unlisted []string) {
 	if p.options.Unattended {
 		return
 	}
-	for _, name := range unlisted {
+	unlisted = slices.DeleteFunc(unlisted, func(name string) bool {
 		// By custom, tools and services begin the names of their topics with an underscore.
-		if strings.HasPrefix(name, "_") || !p.owns(name) || matches(p.manifest.Keep.Topics, name) || p.brokers().auditTo(name) {
-			continue
-		}
+		return strings.HasPrefix(name, "_") || !p.owns(name) || matches(p.manifest.Keep.Topics, name) || p.brokers().auditTo(name)
+	})
+	for _, name := range p.withoutMirrored(ctx, unlisted) {
 		if p.options.Prune {
 			p.proposal.DeletedTopics = append(p.proposal.DeletedTopics, name)
 		}
@@ -263,11 +270,17 @@ func (m *Manifest) exportTopics(ctx context.Context, o Options) error {
 	configs, err := readConfigs(ctx, o, kmsg.ConfigResourceTypeTopic, names...)
 	m.Topics = section[Topic]{}
 	for _, name := range names {
+		if configs[name].mirror() != "" { // another cluster would create it in the mirror's way
+			continue
+		}
 		t := topics[name]
 		if own := configs[name].declared(); len(own) > 0 {
 			t.Configs = own
 		}
 		m.Topics = append(m.Topics, t)
+	}
+	if mirrored := len(names) - len(m.Topics); mirrored > 0 {
+		m.notef("the topics that a mirror copies are left out, with their configs: %d", mirrored)
 	}
 	return err
 }

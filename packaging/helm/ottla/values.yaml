@@ -39,7 +39,7 @@ controllers:
 
 # Keys of server.properties for all nodes.
 config: {}
-# A file of `ottla apply`: topics, acls, quotas, schemas. Each broker applies it at its start.
+# A file of `ottla apply`: topics, acls, quotas, schemas, mirrors. Each broker applies it at its start.
 apply: {}
 
 tls:

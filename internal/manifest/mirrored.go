@@ -1,0 +1,160 @@
+package manifest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/acl"
+	"ottla/internal/client"
+	"ottla/internal/config"
+	"ottla/internal/mirror/link"
+)
+
+// This file keeps the other sections away from the topics, schemas and ACLs that a mirror writes.
+
+// mirror returns the one that writes a topic, or "".
+func (r resource) mirror() string {
+	if c := r.find(config.MirrorName); r.sets(c) {
+		return c.ValueText()
+	}
+	return ""
+}
+
+// withoutMirrored removes the topics of mirrors from those that pruning would delete. Promoted ones
+// stay as long as their mirror: a file from before the promotion does not list them.
+func (p *Plan) withoutMirrored(ctx context.Context, names []string) []string {
+	if len(names) == 0 {
+		return nil
+	}
+	mirrors, unknown := p.mirrors()
+	return slices.DeleteFunc(names, func(name string) bool {
+		if slices.ContainsFunc(mirrors, func(s link.Status) bool { return s.Topic(name) != nil }) {
+			return true
+		} else if !p.options.Prune || errors.Is(unknown, client.ErrNoMirrors) {
+			return false
+		}
+		configs, err := readConfigs(ctx, p.options, kmsg.ConfigResourceTypeTopic, name) // the owner of a topic may lack the right to see mirrors
+		if err != nil && unknown != nil {
+			p.warnf("topic %s may belong to a mirror: that cannot be seen without DescribeConfigs on it", name)
+		}
+		return configs[name].mirror() != ""
+	})
+}
+
+// mirrorCheck asks once what a mirror would copy.
+type mirrorCheck struct {
+	link.Command
+	settings link.Settings
+	isNew    bool
+	result   *link.Result
+	err      error
+}
+
+// mirrorChecks returns one for each mirror that follows new topics after the plan.
+func (p *Plan) mirrorChecks() (all []*mirrorCheck) {
+	current, _ := p.mirrors() // the owner of a topic may lack the right
+	for _, m := range p.manifest.Mirrors {
+		if now := findMirror(current, m.Name); now == nil || !now.Promoted {
+			all = append(all, &mirrorCheck{Command: link.Command{Action: link.Check, Name: m.Name, Settings: &m.settings, Login: m.login}, settings: m.settings, isNew: now == nil})
+		}
+	}
+	for _, s := range current {
+		if !s.Promoted && !slices.ContainsFunc(all, func(c *mirrorCheck) bool { return c.Name == s.Name }) {
+			all = append(all, &mirrorCheck{Command: link.Command{Action: link.Check, Name: s.Name}, settings: s.Settings})
+		}
+	}
+	return all
+}
+
+// comingMirror returns the mirror that will copy a topic of this name, which then must not be created here.
+// A source that is gone is an error only for a new mirror: a standby must be able to work without it.
+func (p *Plan) comingMirror(ctx context.Context, topic string) (string, error) {
+	for _, c := range p.checks() {
+		if !c.settings.SelectsTopic(topic) {
+			continue
+		}
+		if c.result == nil && c.err == nil {
+			if c.result, c.err = p.commandMirror(ctx, c.Command); c.err != nil && !c.isNew {
+				p.warnf("mirror %s: it is not known whether its source has topics with the names of new ones: %s", c.Name, client.Explain(c.err))
+			}
+		}
+		if c.err != nil && c.isNew {
+			return "", fmt.Errorf("it waits for the mirror %s, which may copy %s: %w", c.Name, topic, c.err)
+		} else if c.err == nil && slices.Contains(c.result.Topics, topic) {
+			return c.Name, nil
+		}
+	}
+	return "", nil
+}
+
+// checkNotComing refuses a new topic that would stand in the way of a mirror.
+func (p *Plan) checkNotComing(ctx context.Context, topic string) error {
+	mirror, err := p.comingMirror(ctx, topic)
+	if mirror != "" {
+		return fmt.Errorf("the mirror %s copies a topic of this name: let it create the topic first, or add the name to its exclude", mirror)
+	}
+	return err
+}
+
+// schemasMirror returns the mirror that writes the registry's topic now, or "".
+func schemasMirror(all []link.Status) string {
+	for _, s := range all {
+		if t := s.Topic(config.SchemasTopic); t != nil && t.State != link.Promoted {
+			return s.Name
+		}
+	}
+	return ""
+}
+
+// leavesSchemas tells whether a mirror writes the registry, or will.
+func (p *Plan) leavesSchemas(ctx context.Context) (_ bool, err error) {
+	current, _ := p.mirrors() // without the right to see them, the registry refuses each change
+	mirror := schemasMirror(current)
+	if mirror == "" {
+		mirror, err = p.comingMirror(ctx, config.SchemasTopic)
+	}
+	if mirror != "" {
+		p.warnf("the schemas are left as they are, because the mirror %s copies them", mirror)
+	}
+	return mirror != "", err
+}
+
+// mayBeMirrored tells whether a mirror can have created an ACL. The cluster does not say which it has.
+func mayBeMirrored(b acl.Binding) bool {
+	return b.Type == acl.Topic || b.Type == acl.Group || b.Type == acl.TransactionalID
+}
+
+// withoutMirroredACLs removes those that a mirror would create again from those that pruning would delete.
+func (p *Plan) withoutMirroredACLs(unlisted []acl.Binding) ([]acl.Binding, error) {
+	if !slices.ContainsFunc(unlisted, mayBeMirrored) {
+		return unlisted, nil
+	}
+	current, err := p.mirrors()
+	i := slices.IndexFunc(current, func(s link.Status) bool { return s.ACLs })
+	if i < 0 {
+		return unlisted, unlessForeign(err, p.brokers)
+	}
+	before := len(unlisted)
+	if unlisted = slices.DeleteFunc(unlisted, mayBeMirrored); p.options.Prune {
+		p.warnf("%d ACLs of topics, groups and transactional ids are not pruned, because the mirror %s may have copied them: 'ottla acl delete' deletes one of this cluster's own",
+			before-len(unlisted), current[i].Name)
+	}
+	return unlisted, nil
+}
+
+// omitMirroredACLs keeps an export from granting again what the source has revoked since.
+func (m *Manifest) omitMirroredACLs(ctx context.Context, o Options, all []acl.Binding) ([]acl.Binding, error) {
+	if !slices.ContainsFunc(all, mayBeMirrored) {
+		return all, nil
+	}
+	mirrors, err := readMirrors(ctx, o)
+	if i := slices.IndexFunc(mirrors, func(s link.Status) bool { return s.ACLs && !s.Promoted }); i >= 0 {
+		m.notef("the ACLs of topics, groups and transactional ids are left out, because the mirror %s copies such ACLs: add those of this cluster's own", mirrors[i].Name)
+		all = slices.DeleteFunc(all, mayBeMirrored)
+	}
+	return all, err
+}
