@@ -2,6 +2,7 @@ package schemaregistry
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -15,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/config"
 	"ottla/internal/protocol"
 	"ottla/internal/record"
 )
@@ -147,6 +149,9 @@ func (l *topicLog) appendAt(ctx context.Context, in incarnation, offset int64, e
 		return false, err
 	}
 	err = l.produce(ctx, in, batch)
+	if errors.Is(err, kerr.PolicyViolation) {
+		return false, cmp.Or(l.checkNotMirrored(ctx), err)
+	}
 	if err != nil && !errors.Is(err, kerr.OutOfOrderSequenceNumber) && !errors.Is(err, kerr.InvalidProducerEpoch) {
 		return false, err
 	}
@@ -192,6 +197,20 @@ func newTopic() kmsg.CreateTopicsRequestTopic {
 		{Name: "cleanup.policy", Value: new("compact")}, {Name: "max.message.bytes", Value: new("8388608")},
 		{Name: "segment.bytes", Value: new("104857600")}, {Name: "unclean.leader.election.enable", Value: new("false")},
 	}}
+}
+
+// checkNotMirrored names the mirror for which the leader has refused a batch.
+func (l *topicLog) checkNotMirrored(ctx context.Context) error {
+	described, _ := kadm.NewClient(l.client).DescribeTopicConfigs(ctx, Topic) // without them the refusal stands as it is
+	for _, topic := range described {
+		for _, c := range topic.Configs {
+			if c.Key == config.MirrorName && c.MaybeValue() != "" {
+				return notPermitted.errorf("This registry is read-only, because the mirror %[1]s copies its topic %[2]s. "+
+					"Make the change in the source's registry, or first run 'ottla mirror promote %[1]s'.", c.MaybeValue(), Topic)
+			}
+		}
+	}
+	return nil
 }
 
 // checkPolicy refuses a topic whose retention would delete schemas. A producer
