@@ -135,6 +135,13 @@ func (b *bundle) collectCluster(ctx context.Context, cl *kgo.Client) kadm.Broker
 		}
 		return dirs, nil
 	})
+	query(ctx, b, cl, "metadata/mirrors.json", func(ctx context.Context, cl *kgo.Client) (any, error) {
+		mirrors, err := client.DescribeMirrors(ctx, cl)
+		if errors.Is(err, client.ErrNoMirrors) {
+			return []any{}, nil
+		}
+		return mirrors, err
+	})
 	query(ctx, b, cl, "health.json", func(ctx context.Context, cl *kgo.Client) (any, error) {
 		report, err := client.CheckHealth(ctx, cl, health.AnyNode)
 		if err != nil {
