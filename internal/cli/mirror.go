@@ -29,7 +29,7 @@ ottla mirror promote old --execute`),
 	}
 	l := a.linkFlags(cmd.PersistentFlags())
 	cmd.AddCommand(a.mirrorCreate(l, mirror.Check), a.mirrorCreate(l, mirror.Create), a.mirrorStatus(l), a.mirrorVerify(l), a.mirrorPause(l), a.mirrorResume(l))
-	cmd.AddCommand(a.mirrorPromote(l), a.mirrorFailover(l), a.mirrorReverse(l), a.mirrorDelete(l))
+	cmd.AddCommand(a.mirrorPromote(l), a.mirrorFailover(l), a.mirrorReverse(l), a.mirrorDelete(l), a.mirrorSchemas(l))
 	return cmd
 }
 

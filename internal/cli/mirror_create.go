@@ -20,10 +20,14 @@ func (a *App) sourceFlags(f *pflag.FlagSet) *link {
 	l := a.newLink()
 	l.second = true
 	f.StringVar(&l.servers, "from", "", "`host:port`,… of the source, as the brokers reach it")
+	l.sourceSettingsFlags(f)
+	return l
+}
+
+func (l *link) sourceSettingsFlags(f *pflag.FlagSet) {
 	f.StringVar(&l.file, "from-config", "", "`file` of client settings for the source, as for -F")
 	f.StringArrayVar(&l.properties, "from-property", nil, "client setting `name=value` for the source, as for -X (repeatable)")
 	f.StringVar(&l.profile, "from-profile", "", "`profile` with the settings for the source")
-	return l
 }
 
 // source returns the addresses, and the login with the files that it names. Without settings for it the login is nil.
