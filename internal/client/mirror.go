@@ -22,19 +22,26 @@ import (
 // ErrNoMirrors means that the cluster does not know mirrors.
 var ErrNoMirrors = errors.New("the cluster has no mirrors: they need this release of Ottla on the side that receives the records")
 
+// mirrorsTimeout is how long DescribeMirrors waits for its first answer.
+const mirrorsTimeout = 30 * time.Second
+
 // DescribeMirrors returns the mirrors of a cluster, by name. It needs Describe on the cluster.
 func DescribeMirrors(ctx context.Context, cl *kgo.Client) ([]link.Status, error) {
 	meta, err := metadataOf(ctx, cl, []string{})
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, bucketTimeout)
+	ctx, cancel := context.WithTimeout(ctx, mirrorsTimeout)
 	defer cancel()
 	brokers := brokerIDs(meta)
 	parts, errs := make([][]link.Status, len(brokers)), make([]error, len(brokers))
 	var requests sync.WaitGroup
 	for i, id := range brokers {
-		requests.Go(func() { errs[i] = askMirrors(ctx, cl.Broker(int(id)), &parts[i]) })
+		requests.Go(func() {
+			if errs[i] = askMirrors(ctx, cl.Broker(int(id)), &parts[i]); errs[i] == nil {
+				time.AfterFunc(bucketTimeout, cancel) // one answer names all mirrors, so a silent broker need not fail the call
+			}
+		})
 	}
 	if requests.Wait(); !slices.Contains(errs, nil) {
 		return nil, cmp.Or(append(errs, errors.New("no broker runs"))...)

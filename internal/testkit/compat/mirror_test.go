@@ -2,18 +2,22 @@ package compat
 
 // mirror takes a topic to a second node by a failover, and brings it back.
 func (r *recorder) mirror(metrics entries) {
-	var addrs []string
+	var addrs, registries []string
 	for _, name := range []string{"source", "mirror"} {
 		_, ready := r.start("serve --data $DIR/" + name + setFlags(small+plain))
 		r.connectTo(ready(), "")
-		addrs = append(addrs, r.bootstrap)
+		addrs, registries = append(addrs, r.bootstrap), append(registries, "http://"+r.http)
 	}
 	there, from := " -b "+addrs[0], " --from "+addrs[0]
 	r.must("topic create orders" + there)
 	r.must("a,b | produce orders" + there)
 	r.line("mirror check m" + from)
 	r.line("mirror create m --topic orders --exclude tmp* --group g* -c retention.ms=30d -r 1 --rate 1MiB --memory 1MiB" + from)
-	r.line(`mirror status m => "end_offset": 2,`)
+	for _, state := range []string{`"end_offset": 2,`, `"matches": true`} {
+		r.await("mirror status m --format json", state)
+	}
+	r.line("mirror status m => groups_copied_at")
+	r.line("mirror schemas --from-registry " + registries[0] + " --registry " + registries[1])
 	r.line("mirror verify m")
 	r.scrape(metrics)
 	r.line("mirror pause m")
