@@ -154,11 +154,16 @@ var (
 func (v view) coordinator() int32 {
 	lowest := metadata.NoLeader
 	for b := range v.img.Brokers() {
-		if b.Active() && controller.KnowsMirrors(b) && (lowest == metadata.NoLeader || b.ID < lowest) {
+		if b.Active() && v.knowsMirrors(b) && (lowest == metadata.NoLeader || b.ID < lowest) {
 			lowest = b.ID
 		}
 	}
 	return lowest
+}
+
+// knowsMirrors allows for a node that cannot have peers: it registers no features.
+func (v view) knowsMirrors(b *metadata.Broker) bool {
+	return controller.KnowsMirrors(b) || len(slices.Collect(v.img.Brokers())) == 1
 }
 
 // entering is the change of a mirrored topic to a phase.

@@ -88,7 +88,7 @@ func (s *syncer) round(ctx context.Context, v view) error {
 // otherReleases names the brokers that have joined since the mirror was created, and do not know it.
 func otherReleases(v view) (problems []string) {
 	for b := range v.img.Brokers() {
-		if !controller.KnowsMirrors(b) && len(v.in(readOnly...)) > 0 {
+		if !v.knowsMirrors(b) && len(v.in(readOnly...)) > 0 {
 			problems = append(problems, fmt.Sprintf("broker %d runs Apache Kafka or an earlier release. It copies nothing, and lets clients write mirrored topics: upgrade it", b.ID))
 		}
 	}
