@@ -3,7 +3,7 @@ package compat
 // mirror takes a topic to a second node by a failover, and brings it back.
 func (r *recorder) mirror(metrics entries) {
 	var addrs, registries []string
-	for _, name := range []string{"source", "mirror"} {
+	for _, name := range []string{"site-a", "site-b"} {
 		_, ready := r.start("serve --data $DIR/" + name + setFlags(small+plain))
 		r.connectTo(ready(), "")
 		addrs, registries = append(addrs, r.bootstrap), append(registries, "http://"+r.http)
