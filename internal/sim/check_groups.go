@@ -22,6 +22,7 @@ type groupState struct {
 
 // The types of records in __consumer_offsets.
 const (
+	offsetRecord           = 1
 	classicGroupRecord     = 2
 	consumerGroupRecord    = 3
 	memberAssignmentRecord = 8
@@ -59,6 +60,8 @@ func (w *world) checkGroupRecord(log *committedLog, r record.Record) error {
 	switch kind := key.Version; {
 	case kind == memberAssignmentRecord:
 		return w.checkMember(g, r)
+	case kind == offsetRecord && r.Value != nil && w.mirror != nil && !w.isMirror():
+		return w.mirror.noteCommit(r)
 	case kind != classicGroupRecord && kind != consumerGroupRecord:
 	case r.Value == nil:
 		delete(log.groups, g.name)

@@ -36,6 +36,8 @@ type committedLog struct {
 	writes  map[int64]write  // by offset
 	markers map[int64]marker // by offset
 	txnEnds map[txnID]int64  // the offset after the last record
+	// records is kept only with a mirror, by offset.
+	records map[int64]recordID
 }
 
 func (l *committedLog) String() string { return fmt.Sprint(l.id.Topic, "-", l.id.Partition) }
@@ -214,7 +216,8 @@ func (m *machine) checkBatch(v *replicaView, committed *committedLog, b record.B
 	topic := v.partition.TopicPartition().Topic
 	if !isCompacted(topic) {
 		is.crc = b.CRC()
-		m.check("P3", b.BaseOffset() <= v.compared, "%v lacks the offsets from %d to %d", r, v.compared, b.BaseOffset())
+		first := m.isMirror() && v.compared == 0 // the source may have deleted the records before it
+		m.check("P3", b.BaseOffset() <= v.compared || first, "%v lacks the offsets from %d to %d", r, v.compared, b.BaseOffset())
 	}
 	m.check("P4", is.epoch >= v.epoch, "%v has epoch %d at offset %d after epoch %d", r, is.epoch, b.BaseOffset(), v.epoch)
 	for offset := b.BaseOffset(); offset <= b.LastOffset(); offset++ {
@@ -233,6 +236,9 @@ func (m *machine) checkBatch(v *replicaView, committed *committedLog, b record.B
 		m.foldCatalog(committed, b)
 	} else if m.bucket != nil {
 		m.noteRecords(committed, b)
+	}
+	if m.mirror != nil {
+		m.identifyRecords(committed, b)
 	}
 	v.compared, v.epoch = b.NextOffset(), is.epoch
 }

@@ -125,7 +125,7 @@ func (c *metadataChecker) checkPartition(p described) {
 // lastResort is called if no replica is known to be complete. The last leader is then
 // elected (KIP-966). Nothing is promised if that one may have lost data.
 func (c *metadataChecker) lastResort(p described, leader int32) {
-	mayLose := p.topic.Name == workload.UncleanTopic || c.catalogLost && p.topic.Name == metadata.TierTopic
+	mayLose := p.topic.Name == workload.UncleanTopic && !c.isMirror() || c.catalogLost && p.topic.Name == metadata.TierTopic
 	if last := c.machines[leader-1]; !mayLose && (last.wiped || last.lossy() && !c.plan.Durable()) {
 		c.reach("beyond-guarantees")
 		c.unpromised = true

@@ -48,7 +48,7 @@ func (m *machine) checkDeleted(r placed, start int64) {
 	switch topic := r.partition.TopicPartition().Topic; {
 	case workload.KeepsRecords(topic):
 		m.check(invariant, start == 0, "%v starts at %d, though its configs keep all records", r, start)
-	case topic == workload.AgingTopic && start > 0 && !m.rebuilt:
+	case topic == workload.AgingTopic && start > 0 && !m.rebuilt && !m.isMirror():
 		m.reach("records-expired")
 		written, limit := time.UnixMilli(m.aging.timestamps[start-1]), m.aging.givenUp()
 		m.check(invariant, !written.After(limit), "%v has deleted offset %d, %v too early", r, start-1, written.Sub(limit))

@@ -39,9 +39,18 @@ var (
 	}
 )
 
+// mirrorChecks and mirrorEvents are those of runs with a mirror. docs/simulation.md describes the checks.
+var (
+	mirrorChecks = []string{"mirror-records", "mirror-cut", "mirror-reads", "mirror-offsets", "mirror-stable"}
+	mirrorEvents = []string{
+		"mirror-promoted", "mirror-failed-over", "mirror-source-lost", "mirror-promotion-repeated",
+		"mirror-topic-stopped", "mirror-diverged", "mirror-cut-behind", "mirror-transaction-aborted",
+	}
+)
+
 // emptyCoverage lists all that a run can reach, so that a summary can name what
 // no run did.
-func emptyCoverage(withBucket bool) map[string]int {
+func emptyCoverage(p *plan.Plan) map[string]int {
 	coverage := map[string]int{}
 	list(coverage, "", invariants)
 	list(coverage, plan.Unchecked, unchecked)
@@ -50,7 +59,12 @@ func emptyCoverage(withBucket bool) map[string]int {
 	list(coverage, "fault:", plan.Kinds)
 	list(coverage, "fault:", plan.LoadKinds)
 	list(coverage, "operation:", plan.OperationKinds)
-	if withBucket {
+	if p.Mirror != nil {
+		list(coverage, "", mirrorChecks)
+		list(coverage, "event:", mirrorEvents)
+		list(coverage, "fault:", plan.LinkKinds)
+	}
+	if p.Bucket != nil {
 		list(coverage, "", bucketInvariants)
 		list(coverage, "event:", bucketEvents)
 		list(coverage, "fault:", plan.BucketKinds)

@@ -59,6 +59,9 @@ var injectors = map[plan.Kind]func(*machine, plan.Fault) func(){
 	plan.LimitLink:     (*machine).limitLink,
 	plan.Flood:         (*machine).flood,
 	plan.LastReplica:   (*machine).killLastReplica,
+	plan.LinkCut:       (*machine).cutLink,
+	plan.LinkStall:     (*machine).stallLink,
+	plan.LinkReset:     (*machine).resetLink,
 	plan.ObjectsLost:   (*machine).loseObjects,
 	plan.BucketLost:    (*machine).loseObjects,
 	plan.Lull:          (*machine).lull,
@@ -66,16 +69,16 @@ var injectors = map[plan.Kind]func(*machine, plan.Fault) func(){
 	plan.ClockJump:     func(m *machine, _ plan.Fault) func() { return set(&m.skew, m.upTo(2*time.Hour)-time.Hour) },
 }
 
-// injectAll plays the faults of the plan. All have ended when it returns.
-func (w *world) injectAll() {
-	ctx, cancel := context.WithTimeout(context.Background(), w.plan.Duration)
+// injectAll plays faults for at most a duration. All have ended when it returns.
+func (w *world) injectAll(faults []plan.Fault, duration time.Duration) {
+	ctx, cancel := context.WithTimeout(context.Background(), duration)
 	defer cancel()
 	var active sync.WaitGroup
 	start := time.Now()
-	for _, f := range w.plan.Faults {
+	for _, f := range faults {
 		time.Sleep(f.At - time.Since(start))
 		if f.Kind == plan.StallDisk || f.Kind == plan.StallMetadata { // an operation that sleeps cannot be woken
-			f.For = min(f.For, w.plan.Duration-f.At)
+			f.For = min(f.For, duration-f.At)
 		}
 		heal := w.inject(f)
 		if w.plan.Profile == plan.Sick {

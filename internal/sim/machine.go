@@ -72,7 +72,7 @@ func (w *world) addMachines() {
 func (w *world) addMachine(roles string) *machine {
 	id := int32(len(w.machines) + 1)
 	m := &machine{
-		world: w, id: id, name: fmt.Sprint("n", id), disk: disk{mem: vfs.NewMem()},
+		world: w, id: id, name: fmt.Sprint(w.prefix, id), disk: disk{mem: vfs.NewMem()},
 		roles: roles, broker: strings.Contains(roles, "broker"), voter: strings.Contains(roles, "controller"),
 	}
 	w.machines = append(w.machines, m)

@@ -3,8 +3,8 @@
 //
 // Start reading at Run. machine.go starts and kills nodes, disk.go is their disk,
 // faults.go and network.go inject the faults, operator.go does maintenance.
-// bucket.go is the object store, from which disaster.go restores a cluster. The files check_*.go check the
-// invariants inside the nodes. Package history checks what the clients saw.
+// bucket.go is the object store, from which disaster.go restores a cluster. mirror.go runs a second
+// cluster. The files check_*.go check the invariants inside the nodes. Package history checks what the clients saw.
 package sim
 
 import (
@@ -50,17 +50,29 @@ const (
 	clientHost      = "clients"
 )
 
-// world is the state of one run.
-type world struct {
+// run is what the clusters of a run share.
+type run struct {
 	Runtime
-	plan      plan.Plan
 	began     time.Time
-	rand      *rand.Rand
 	net       *memnet.Network
-	machines  []*machine
-	brokers   []int32 // of the first start
 	processes int
 	slowLinks map[string]bool // by host
+	codecs    *record.Codecs
+	result    plan.Result
+	end       context.CancelFunc
+	// unpromised is set when data may be lost by design. An inspection may follow before the run ends.
+	unpromised bool
+	mirror     *mirror // nil without one
+}
+
+// world is the state of one cluster.
+type world struct {
+	*run
+	plan     plan.Plan
+	rand     *rand.Rand
+	prefix   string // of the names of its hosts
+	machines []*machine
+	brokers  []int32 // of the first start
 	// fetchesHeldTo is the time until which no follower's Fetch leaves its node.
 	fetchesHeldTo time.Time
 	// unreachable is the address of the failed broker in liveness mode.
@@ -72,11 +84,6 @@ type world struct {
 	progress    progressChecker
 	bucket      *bucket // nil without one
 	catalogLost bool
-	codecs      *record.Codecs
-	result      plan.Result
-	end         context.CancelFunc
-	// unpromised is set when data may be lost by design. An inspection may follow before the run ends.
-	unpromised bool
 	// calm is set when the faults have ended, uncleanSettled when the topic with unclean
 	// elections has all replicas in sync after the last record.
 	calm, uncleanSettled bool
@@ -95,27 +102,25 @@ type world struct {
 //  5. The history is checked against the final logs.
 //  6. The cluster must come to rest: no demoted broker, equal metadata, full ISRs, equal logs.
 //  7. The bucket must drain. With a backup, a new cluster is restored and does steps 4 to 6.
+//
+// A mirror copies during step 2, and is checked after step 6.
 func Run(p plan.Plan, rt Runtime) plan.Result {
 	ctx, end := context.WithCancel(context.Background())
 	defer end()
-	w := &world{
-		Runtime: rt, plan: p, began: time.Now(), rand: rand.New(rand.NewPCG(p.Seed, 2)), net: memnet.New(),
-		slowLinks: map[string]bool{}, logs: map[partitionID]*committedLog{}, codecs: record.NewCodecs(), end: end,
-	}
-	w.aging.timestamps = map[int64]int64{}
-	w.metadata = newMetadataChecker(w)
-	w.progress.world = w
-	w.result.Coverage = emptyCoverage(p.Bucket != nil)
+	r := &run{Runtime: rt, began: time.Now(), net: memnet.New(), slowLinks: map[string]bool{}, codecs: record.NewCodecs(), end: end}
+	w := r.newWorld(p, "n", 2)
+	w.result.Coverage = emptyCoverage(&p)
 	w.net.SetLatency(w.latency)
 	w.addMachines()
 	if p.Bucket != nil {
 		w.bucket = newBucket(objstore.NewMem())
 		go w.watchPoints(w.bucket)
 	}
-	for _, m := range w.machines {
-		m.start()
+	w.startAll()
+	if p.Mirror != nil {
+		w.mirror = newMirror(w)
+		w.mirror.startAll()
 	}
-	w.load = workload.Start(w.clientOptions())
 	go func() {
 		w.play()
 		end()
@@ -137,6 +142,23 @@ func Run(p plan.Plan, rt Runtime) plan.Result {
 	return w.result
 }
 
+// newWorld returns a cluster without machines. Each needs its own stream of random numbers.
+func (r *run) newWorld(p plan.Plan, prefix string, stream uint64) *world {
+	w := &world{run: r, plan: p, prefix: prefix, rand: rand.New(rand.NewPCG(p.Seed, stream)), logs: map[partitionID]*committedLog{}}
+	w.aging.timestamps = map[int64]int64{}
+	w.metadata = newMetadataChecker(w)
+	w.progress.world = w
+	return w
+}
+
+// startAll starts the nodes and the clients.
+func (w *world) startAll() {
+	for _, m := range w.machines {
+		m.start()
+	}
+	w.load = workload.Start(w.clientOptions())
+}
+
 func (w *world) play() {
 	if !w.plan.Early {
 		w.converge("before the faults", w.load.AwaitProgress)
@@ -146,8 +168,11 @@ func (w *world) play() {
 	}
 	var operator sync.WaitGroup
 	operator.Go(w.operate)
+	if w.mirror != nil {
+		operator.Go(w.mirror.follow)
+	}
 	copied := w.copyBucket()
-	w.injectAll()
+	w.injectAll(w.plan.Faults, w.plan.Duration)
 	if w.bucket != nil {
 		time.Sleep(time.Until(w.bucket.hangsTo))
 	}
@@ -169,6 +194,9 @@ func (w *world) play() {
 	}
 	if copied != nil {
 		w.survive(<-copied)
+	}
+	if w.mirror != nil {
+		w.mirror.finish()
 	}
 }
 
@@ -206,13 +234,17 @@ func (w *world) converge(when string, wait func(context.Context) error) {
 	}
 }
 
-func (w *world) clientOptions() workload.Options {
-	var seeds []string
+// addresses returns those of the brokers of the first start.
+func (w *world) addresses() (all []string) {
 	for _, id := range w.brokers {
-		seeds = append(seeds, w.machines[id-1].name+":9092")
+		all = append(all, w.machines[id-1].name+":9092")
 	}
+	return all
+}
+
+func (w *world) clientOptions() workload.Options {
 	o := workload.Options{
-		Clients: w.plan.Clients, Connect: []kgo.Opt{kgo.Dialer(w.clientDialer()), kgo.SeedBrokers(seeds...), kgo.WithHooks(w)}, Brokers: w.brokers,
+		Clients: w.plan.Clients, Connect: []kgo.Opt{kgo.Dialer(w.clientDialer()), kgo.SeedBrokers(w.addresses()...), kgo.WithHooks(w)}, Brokers: w.brokers,
 		Pace: w.plan.Pace, Backoff: w.plan.Backoff, Seed: w.plan.Seed, Log: logWriter{w, "client"}, Verbose: w.Verbose, Created: w.metadata.created,
 		WrongClocks: w.plan.HasWrongClocks(),
 	}
@@ -234,6 +266,9 @@ func (w *world) latency(from, to string) time.Duration {
 	w.trace(from)
 	if w.slowLinks[from] || w.slowLinks[to] {
 		return w.upTo(300 * time.Millisecond)
+	}
+	if w.mirror != nil && w.mirror.isLink(from, to) {
+		return w.around(w.plan.Mirror.Latency)
 	}
 	return w.around(w.plan.NetLatency)
 }
@@ -268,6 +303,9 @@ func (w *world) fail(name, format string, args ...any) {
 }
 
 func (w *world) logf(format string, args ...any) {
+	if w.isMirror() {
+		format = "mirror: " + format
+	}
 	fmt.Fprintf(logWriter{w, "sim"}, format+"\n", args...)
 }
 
@@ -293,6 +331,9 @@ func (l logWriter) Write(line []byte) (int, error) {
 	}
 	if bytes.Contains(line, []byte("cordoned.log.dirs")) {
 		l.world.reach("wrong-config-stored")
+	}
+	if l.source != "sim" && l.world.isMirror() && bytes.Contains(line, []byte("the source has other records")) {
+		l.world.mirror.checkDiverged(string(line))
 	}
 	return len(line), err
 }

@@ -47,6 +47,7 @@ type driver struct {
 	bucket        bool
 	balance       bool
 	delays        bool
+	mirror        bool
 	noLulls       bool
 	mutants       bool
 	txnMutants    bool
@@ -65,6 +66,7 @@ func main() {
 	flag.BoolVar(&d.bucket, "bucket", false, "add a bucket with its faults to the plan of each seed")
 	flag.BoolVar(&d.balance, "balance", false, "turn the balancer on in the plan of each seed, not in one of three")
 	flag.BoolVar(&d.delays, "delays", false, "add delayed records to the plan of each seed, not to one of four")
+	flag.BoolVar(&d.mirror, "mirror", false, "add a second cluster that mirrors the first to the plan of each seed")
 	flag.BoolVar(&d.noLulls, "no-lulls", false, "skip the seeds whose plan has a lull")
 	flag.StringVar(&d.mutant, "mutant", "", "enable this mutant")
 	flag.BoolVar(&d.mutants, "mutants", false, "search a failing seed for each mutant, or for that of -mutant")
@@ -99,6 +101,9 @@ func (d *driver) main() error {
 	}
 	if d.bucket && cmp.Or(d.profile, plan.Mixed) != plan.Mixed {
 		return fmt.Errorf("the faults of a bucket do not fit the profile %s: leave out -bucket or -profile", d.profile)
+	}
+	if d.mirror && (d.bucket || d.delays || cmp.Or(d.profile, plan.Mixed) != plan.Mixed) {
+		return errors.New("a mirror needs a mixed plan without a bucket and delays: leave out -mirror, or -bucket, -delays and -profile")
 	}
 	if d.worker == "" {
 		d.worker = filepath.Join(workDir, "worker")
@@ -177,13 +182,15 @@ func (d *driver) draw(seed uint64) plan.Plan {
 	switch {
 	case d.bucket || strings.HasPrefix(d.mutant, "bucket-"):
 		p.DrawBucket()
+	case d.mirror || strings.HasPrefix(d.mutant, "mirror-"):
+		p.DrawMirror()
 	case d.mutant == "" && !d.delays || d.profile != "":
 		p.DrawProfile(cmp.Or(d.profile, plan.ProfileOf(seed)))
 	}
 	if d.balance || d.mutant == "" && plan.Balances(seed) {
 		p.DrawBalance()
 	}
-	if d.delays || strings.HasPrefix(d.mutant, "delay-") || d.mutant == "" && p.Profile == "" && plan.Delays(seed) {
+	if d.delays || strings.HasPrefix(d.mutant, "delay-") || d.mutant == "" && p.Profile == "" && p.Mirror == nil && plan.Delays(seed) {
 		p.DrawDelays()
 	}
 	return p

@@ -28,6 +28,11 @@ var mutantPlans = map[string]func(*plan.Plan){
 		p.Early, p.Clients, p.Operations, p.Lasting = true, []string{"committer", "transactor"}, nil, nil
 		p.Faults = []plan.Fault{{Kind: plan.Kill, At: time.Duration(p.Seed%20) * 100 * time.Millisecond, For: 10 * time.Second, Node: len(p.Roles)}}
 	},
+	"mirror-records-not-compared": func(p *plan.Plan) {
+		p.Clients, p.Mirror.FailoverAfter = slices.Repeat([]string{"unclean-producer"}, 2), 0
+		p.Settings["replica.lag.time.max.ms"], p.Settings["unclean.leader.election.interval.ms"] = "1000", "1000"
+		repeatFault(p, plan.Fault{Kind: plan.LastReplica, For: 14 * time.Second}, 20*time.Second)
+	},
 	"bucket-loss-unnoticed": func(p *plan.Plan) {
 		p.Settings["ottla.backup.enable"], p.Settings["ottla.bucket.check.interval.ms"] = "true", "3000"
 		repeatFault(p, plan.Fault{Kind: plan.ObjectsLost, For: time.Minute, Seed: 7}, 10*time.Second)

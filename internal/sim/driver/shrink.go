@@ -32,6 +32,14 @@ func shrink(o outcome, budget int, run func(plan.Plan) outcome) outcome {
 		p.Faults = faults
 		return fails(p)
 	})
+	if o.plan.Mirror != nil {
+		reduce(o.plan.Mirror.Cluster.Faults, func(faults []plan.Fault) bool {
+			p := o.plan
+			p.Mirror = new(*p.Mirror)
+			p.Mirror.Cluster.Faults = faults
+			return fails(p)
+		})
+	}
 	reduce(o.plan.Operations, func(operations []plan.Operation) bool {
 		p := o.plan
 		p.Operations = operations

@@ -44,6 +44,8 @@ type Plan struct {
 	Profile Profile `json:",omitempty"`
 	// Bucket is nil for a cluster without one.
 	Bucket *Bucket `json:",omitempty"`
+	// Mirror is nil without a second cluster.
+	Mirror *Mirror `json:",omitempty"`
 	// Mutant is the name of a known bug to switch on.
 	Mutant string `json:",omitempty"`
 }
