@@ -28,6 +28,8 @@ var mutantPlans = map[string]func(*plan.Plan){
 		p.Early, p.Clients, p.Operations, p.Lasting = true, []string{"committer", "transactor"}, nil, nil
 		p.Faults = []plan.Fault{{Kind: plan.Kill, At: time.Duration(p.Seed%20) * 100 * time.Millisecond, For: 10 * time.Second, Node: len(p.Roles)}}
 	},
+	"mirror-offsets-not-capped": failOverBehind,
+	"mirror-cut-before-commit":  failOverBehind,
 	"mirror-records-not-compared": func(p *plan.Plan) {
 		p.Clients, p.Mirror.FailoverAfter = slices.Repeat([]string{"unclean-producer"}, 2), 0
 		p.Settings["replica.lag.time.max.ms"], p.Settings["unclean.leader.election.interval.ms"] = "1000", "1000"
@@ -58,6 +60,16 @@ func backUpTransactions(p *plan.Plan) {
 	p.Clients, p.Pace = []string{"producer", "member", "copier", "transactor"}, 20*time.Millisecond
 	p.Settings["ottla.backup.enable"], p.Settings["ottla.backup.interval.ms"] = "true", "200"
 	repeatFault(p, plan.Fault{Kind: plan.SlowLink, For: 10 * time.Second, Node: plan.Catalog}, 13*time.Second)
+}
+
+// failOverBehind fails over a mirror whose followers cannot keep up with the source.
+func failOverBehind(p *plan.Plan) {
+	p.Clients, p.Pace, p.Duration = []string{"producer", "member"}, 50*time.Millisecond, 10*time.Second
+	p.Faults, p.Operations, p.Lasting = nil, nil, nil
+	m := p.Mirror
+	m.CreateAt, m.FailoverAfter, m.Cluster.Duration = 0, 8*time.Second, p.Duration
+	m.Cluster.Settings["ottla.durability"], m.Cluster.Settings["replica.fetch.max.bytes"] = "fsync", "500"
+	m.Cluster.Faults = []plan.Fault{{Kind: plan.SlowDisk, At: 3 * time.Second, For: p.Duration, Node: plan.All}}
 }
 
 // repeatFault makes f the only fault of a plan.
