@@ -19,7 +19,7 @@
 # The long and full forms and the argument "cloud" add the XFS tools.
 # The long and full forms and the argument "conformance" add Apache Kafka's own tests.
 # The argument "rabbitmq" adds Debian's RabbitMQ, for a benchmark.
-# The long and full forms add Apache Iceberg.
+# The long and full forms add Apache Iceberg, and Apache Kafka 2.8 as the source of a mirror.
 # The full form adds Flink, Debezium and PostgreSQL.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -127,7 +127,10 @@ if system java default-jdk-headless && system javac default-jdk-headless && syst
   part apicurio interop/registry/apicurio/pom.xml install_java
   part example-java examples/java/pom.xml install_java
   case "${OTTLA_TEST:-}" in
-    long | full) part example-iceberg examples/iceberg/pom.xml install_java ;;
+    long | full)
+      part example-iceberg examples/iceberg/pom.xml install_java
+      part kafka-2.8 interop/mirror/kafka-2.8/pom.xml install_java
+      ;;
   esac
   case "${OTTLA_TEST:-}-${1:-}" in
     long-* | full-* | *-migration)
