@@ -105,6 +105,26 @@ func (h *History) Await(ctx context.Context, what string, done func([]event) boo
 	}
 }
 
+// Record is one that a member has printed.
+type Record struct {
+	// Partition is "topic/number".
+	Partition string
+	Offset    int64
+	Value     string
+}
+
+// Records returns those of all members so far, in the order in which they were printed.
+func (h *History) Records() (records []Record) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for _, e := range h.events {
+		if e.kind == "record" {
+			records = append(records, Record{e.at[0], e.offset, e.value})
+		}
+	}
+	return records
+}
+
 // owners returns the owner of each partition after the events, as reported by
 // the members.
 func owners(events []event) map[string][]string {

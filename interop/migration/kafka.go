@@ -42,7 +42,10 @@ func (c *Cluster) Format(nodes ...*Node) {
 	for _, n := range nodes {
 		commands = append(commands, strings.Join(c.formatArgs(n), "\n"))
 	}
-	args := slices.Concat(target.SmallJVM, []string{"-cp", c.options.Version.Jars(c.t), "Format.java"}, commands)
+	root, err := target.ModuleRoot()
+	c.check(err)
+	program := filepath.Join(root, "interop", "migration", "Format.java")
+	args := slices.Concat(target.SmallJVM, []string{"-cp", c.options.Version.Jars(c.t), program}, commands)
 	if out, err := exec.Command("java", args...).CombinedOutput(); err != nil {
 		c.t.Fatalf("formatting: %v\n%s", err, out)
 	}
