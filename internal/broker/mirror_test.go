@@ -157,6 +157,11 @@ func TestMirroredOffsetsNeverPassTheRecordsOrReplaceLocalOnes(t *testing.T) {
 		mirror.restartAll()
 		mirror.awaitProblem("no longer follow the source")
 		mirror.awaitCommitted(1)
+		for _, action := range []mirrors.Action{mirrors.Promote, mirrors.Failover} {
+			if r, err := mirror.try(mirrors.Command{Action: action, DryRun: true}); err != nil || !strings.Contains(fmt.Sprint(r.Notices), "no longer follow the source") {
+				t.Errorf("the plan of %s does not name the group: %+v, %v", action, r, err)
+			}
+		}
 	})
 }
 

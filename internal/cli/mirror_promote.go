@@ -70,12 +70,12 @@ func writeCuts(w io.Writer, topics []mirror.Topic) {
 	table, rows := newTable("TOPIC", "#PARTITION", "#CUT-AT", "#MISSING", "ABORTED TRANSACTIONS"), 0
 	for _, t := range topics {
 		for partition, cut := range t.Cuts {
-			aborted := ""
+			var aborted []string
 			for _, open := range cut.Aborted {
-				aborted += fmt.Sprintf("producer %d from offset %d; ", open.ProducerID, open.FirstOffset)
+				aborted = append(aborted, fmt.Sprintf("producer %d from offset %d", open.ProducerID, open.FirstOffset))
 			}
-			if cut.Missing > 0 || aborted != "" {
-				table.row(t.Name, partition, cut.Offset, cut.Missing, strings.TrimSuffix(aborted, "; "))
+			if cut.Missing > 0 || len(aborted) > 0 {
+				table.row(t.Name, partition, cut.Offset, cut.Missing, strings.Join(aborted, "; "))
 				rows++
 			}
 		}

@@ -44,7 +44,7 @@ func DescribeMirrors(ctx context.Context, cl *kgo.Client) ([]link.Status, error)
 		})
 	}
 	if requests.Wait(); !slices.Contains(errs, nil) {
-		return nil, cmp.Or(append(errs, errors.New("no broker runs"))...)
+		return nil, cmp.Or(cmp.Or(errs...), errors.New("no broker runs"))
 	}
 	all := link.Merge(slices.Concat(parts...))
 	for i := range all {

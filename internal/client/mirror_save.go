@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -89,7 +90,7 @@ func (r *Reversal) save(ctx context.Context, s *SavedTopic) error {
 	created, err := CreateTopics(ctx, r.Old, NewTopics{
 		Names: []string{s.As}, Partitions: s.partitions, ReplicationFactor: -1, IfNotExists: true, Timeout: r.Timeout,
 		Configs: map[string]string{
-			"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1", "max.message.bytes": fmt.Sprint(math.MaxInt32),
+			"cleanup.policy": "delete", "retention.ms": "-1", "retention.bytes": "-1", "max.message.bytes": strconv.Itoa(math.MaxInt32),
 			"message.timestamp.type": "CreateTime", "message.timestamp.before.max.ms": never, "message.timestamp.after.max.ms": never,
 		},
 	})

@@ -89,7 +89,7 @@ func (m *mirror) enter(ctx context.Context, v view, r *link.Result, whole link.L
 	return m.changeAll(ctx, v, change)
 }
 
-func (m *mirror) pause(ctx context.Context, v view, c *link.Command, r *link.Result) error {
+func (m *mirror) pause(ctx context.Context, _ view, c *link.Command, r *link.Result) error {
 	m.noteProgress(ctx)
 	v, err := m.load()
 	if err != nil {

@@ -58,8 +58,16 @@ func (m *mirror) planPromotion(ctx context.Context, v view, c *link.Command, r *
 	}
 	maps.Copy(obstacles, topicObstacles(v, c, sv, status))
 	r.Obstacles = append(r.Obstacles, link.Lines("topic", obstacles)...)
-	r.Notices = append(link.Lines("topic", keptConfigs(v, topics)), delayNotices(v, topics)...)
+	r.Notices = slices.Concat(link.Lines("topic", keptConfigs(v, topics)), delayNotices(v, topics), problemsOf("group", status))
 	return v, planGroups(ctx, v, src, topics, c, r)
+}
+
+// problemsOf returns what the coordinator's last round has found wrong with topics or with groups.
+func problemsOf(kind string, status *link.Status) []string {
+	if status.Sync == nil {
+		return nil
+	}
+	return slices.DeleteFunc(slices.Clone(status.Sync.Problems), func(line string) bool { return !strings.HasPrefix(line, kind+" ") })
 }
 
 // topicObstacles are those besides the ends of the logs.
@@ -142,7 +150,7 @@ func (m *mirror) failover(ctx context.Context, v view, c *link.Command, r *link.
 	if answers {
 		r.Notices = []string{"the source has answered in the last seconds. If it works, 'ottla mirror promote NAME' loses nothing"}
 	}
-	r.Notices = slices.Concat(r.Notices, link.Lines("topic", losses), delayNotices(v, topics))
+	r.Notices = slices.Concat(r.Notices, link.Lines("topic", losses), delayNotices(v, topics), problemsOf("topic", status), problemsOf("group", status))
 	if s := status.Sync; len(topics) > 0 && s != nil && s.GroupsAt != nil {
 		r.Groups, r.Notices = s.Groups, append(r.Notices, "groups read again what they have read since "+s.GroupsAt.UTC().Format(time.RFC3339))
 	} else if len(topics) > 0 {
