@@ -100,10 +100,11 @@ func (a *App) aclDelete(l *link) *cobra.Command {
 			}
 			return l.do(cmd, func(ctx context.Context, cl *kgo.Client) error {
 				bindings, err := f.find(ctx, cl, principals, acl.Literal)
-				switch {
-				case err != nil:
+				if err != nil {
 					return err
-				case dryRun || len(bindings) == 0:
+				}
+				a.Warn(client.Proposal{DeletedACLs: bindings}.Warnings(ctx, cl))
+				if dryRun || len(bindings) == 0 {
 					return a.printACLs(bindings)
 				}
 				return a.changeACLs(ctx, cl, bindings, client.DeleteACLs)

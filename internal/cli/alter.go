@@ -121,7 +121,10 @@ func (a *App) alterConfigs(ctx context.Context, cl *kgo.Client, kind kmsg.Config
 	if err != nil {
 		return err
 	}
-	deletions := client.EstimateDeletion(ctx, cl, proposalOf(kind, names, change))
+	deletions, err := a.warnOfConfigs(ctx, cl, kind, names, change)
+	if err != nil {
+		return err
+	}
 	altered, err := client.AlterConfigs(ctx, cl, kind, names, change)
 	if err != nil {
 		return err
@@ -129,10 +132,6 @@ func (a *App) alterConfigs(ctx context.Context, cl *kgo.Client, kind kmsg.Config
 	if kind == kmsg.ConfigResourceTypeBroker {
 		a.noteMisspelt(change)
 		a.noteClockUnit(change)
-	}
-	deletions = withoutRefused(deletions, altered)
-	for _, line := range deletions.Lines() {
-		a.Notef("ottla: warning: with this change, %s", line)
 	}
 	failures := &items{app: a, names: client.TopicNames(ctx, cl)}
 	for _, r := range altered {

@@ -94,6 +94,7 @@ func (p *applier) apply(ctx context.Context, m *manifest.Manifest) error {
 			return err
 		}
 	}
+	p.app.Warn(plan.PlanWarnings)
 	if err = plan.Err(); err == nil && p.execute {
 		err = plan.Execute(ctx)
 	}

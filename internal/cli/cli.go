@@ -8,6 +8,7 @@
 //     on a usage or configuration error. get has 3 for a key without a value.
 //   - --format json and yaml print exactly one object to standard output, even for an
 //     empty result or an error. All other output goes to standard error.
+//   - A command that may lose, skip, repeat or expose records calls Warn before it acts.
 //   - Flags follow kcat where it has one (-b -t -o -e -c -f -J -K -D -Z -X), and use
 //     Kafka's terms otherwise.
 //
@@ -76,9 +77,10 @@ type App struct {
 	// Root is the command `ottla`; package node adds its own to it.
 	Root *cobra.Command
 
-	noting  sync.Mutex // serializes Notef
-	format  string
-	printed bool // the JSON object has been printed
+	noting   sync.Mutex      // serializes Notef, and guards warnings
+	warnings client.Warnings // nil until Warn is called
+	format   string
+	printed  bool // the JSON object has been printed
 }
 
 // New builds the tree of client commands.

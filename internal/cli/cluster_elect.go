@@ -30,8 +30,8 @@ The command shows its plan and changes nothing without --execute.`,
 				if err != nil {
 					return err
 				}
-				if unclean && len(plan) > 0 {
-					a.Notef("An unclean election loses the acknowledged records that the new leader lacks.")
+				if unclean {
+					a.Warn(client.UncleanWarnings(plan))
 				}
 				if unclean && len(plan) > 0 && !execute {
 					a.Notef("Where the controller can compare the logs, it elects the longest, which may be on another broker.")

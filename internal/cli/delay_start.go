@@ -124,6 +124,7 @@ func (a *App) skipDelayed(ctx context.Context, cl *kgo.Client, t *client.Topic, 
 	if partition < 0 || int(partition) >= len(t.Partitions) || offset < max(0, t.Partitions[partition].StartOffset) || offset >= t.Partitions[partition].EndOffset {
 		return fmt.Errorf("%s has no offset %d in partition %d: see 'ottla topic describe %s'", t.Name, offset, partition, t.Name)
 	}
+	a.Warn(t.SkipWarnings(partition))
 	text := "would never be delivered. Nothing was changed: --execute does it"
 	if execute {
 		if err := client.SkipDelayed(ctx, cl, t, map[int32][]int64{partition: {offset}}); err != nil {

@@ -2,7 +2,6 @@ package cli
 
 import (
 	"context"
-	"slices"
 	"sync"
 	"time"
 
@@ -13,13 +12,15 @@ import (
 	"ottla/internal/xsync"
 )
 
-// proposalOf describes a change of configs for client.EstimateDeletion.
+// proposalOf describes a change of configs.
 func proposalOf(kind kmsg.ConfigResourceType, names []string, change client.ConfigChange) client.Proposal {
-	p := client.Proposal{Topics: map[string]client.ConfigChange{}}
+	p := client.Proposal{Topics: map[string]client.ConfigChange{}, Groups: map[string]client.ConfigChange{}}
 	for _, name := range names {
 		switch kind {
 		case kmsg.ConfigResourceTypeTopic:
 			p.Topics[name] = change
+		case kmsg.ConfigResourceTypeGroupConfig:
+			p.Groups[name] = change
 		case kmsg.ConfigResourceTypeBroker:
 			p.Broker, p.Defaults = name, change
 		}
@@ -27,15 +28,22 @@ func proposalOf(kind kmsg.ConfigResourceType, names []string, change client.Conf
 	return p
 }
 
-// withoutRefused leaves the deletions of the changes that the cluster has accepted.
-func withoutRefused(all client.Deletions, altered []client.AlteredResource) client.Deletions {
-	refused := map[string]bool{}
-	for _, r := range altered {
-		if r.Error != nil {
-			refused[r.Name] = true
+// warnOfConfigs warns of a change to those resources for which the cluster would accept it.
+func (a *App) warnOfConfigs(ctx context.Context, cl *kgo.Client, kind kmsg.ConfigResourceType, names []string, change client.ConfigChange) (client.Deletions, error) {
+	change.DryRun = true
+	validated, err := client.AlterConfigs(ctx, cl, kind, names, change)
+	if err != nil {
+		return nil, err
+	}
+	var accepted []string
+	for _, r := range validated {
+		if r.Error == nil {
+			accepted = append(accepted, r.Name)
 		}
 	}
-	return slices.DeleteFunc(all, func(d client.Deletion) bool { return refused[d.Topic] || len(refused) == len(altered) })
+	warnings, deletions := proposalOf(kind, accepted, change).Estimate(ctx, cl)
+	a.Warn(warnings)
+	return deletions, nil
 }
 
 // watchRetention warns if a topic will not keep what is written to it: once while a long run

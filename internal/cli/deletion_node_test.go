@@ -42,7 +42,7 @@ topics:
 		"topic config own --set cleanup.policy=compact":        "up to 65 records .* compaction",
 		"topic config table --set retention.ms=1":              silent,
 		"topic config table --delete cleanup.policy":           "about 50 records",
-		"config broker --set log.retention.ms=1d":              "^[^:]*: warning: with this change, inherits will lose about 50 [^,]*$",
+		"config broker --set log.retention.ms=1d":              "^[^:]*: warning: .records_deleted. inherits will lose about 50 [^,]*$",
 		"config broker 1 --set log.retention.ms=15d":           "inherits will lose about 30",
 		"config broker --delete log.retention.ms":              "inherits will lose about 30 .* 20 days",
 		"config broker --set log.retention.ms=50d":             silent,

@@ -24,6 +24,7 @@ type deletedOffset struct {
 
 func (a *App) groupDeleteOffsets(l *link) *cobra.Command {
 	var topics []string
+	var dryRun bool
 	cmd := &cobra.Command{
 		Use:               "delete-offsets GROUP --topic TOPIC",
 		Short:             "Delete the committed offsets of a group for topics that no member reads",
@@ -39,16 +40,17 @@ func (a *App) groupDeleteOffsets(l *link) *cobra.Command {
 				return usagef("--topic is missing")
 			}
 			return l.do(cmd, func(ctx context.Context, cl *kgo.Client) error {
-				return a.deleteOffsets(ctx, cl, args[0], some)
+				return a.deleteOffsets(ctx, cl, args[0], some, dryRun)
 			})
 		},
 	}
 	cmd.Flags().StringArrayVarP(&topics, "topic", "t", nil, "a topic, or `TOPIC:0,3` for some partitions (repeatable)")
+	dryRunFlag(cmd, &dryRun)
 	mustComplete(cmd, "topic", a.completeTopics(func() *link { return l }, 0))
 	return cmd
 }
 
-func (a *App) deleteOffsets(ctx context.Context, cl *kgo.Client, group string, topics map[string][]int32) error {
+func (a *App) deleteOffsets(ctx context.Context, cl *kgo.Client, group string, topics map[string][]int32, dryRun bool) error {
 	groups, err := client.DescribeGroups(ctx, cl, []string{group})
 	if err != nil {
 		return err
@@ -72,6 +74,10 @@ func (a *App) deleteOffsets(ctx context.Context, cl *kgo.Client, group string, t
 			return fmt.Errorf("group %s has committed nothing for topic %s", group, topic)
 		}
 		set.Add(topic, numbers...)
+	}
+	a.Warn(client.Proposal{DeletedOffsets: map[string]kadm.TopicsSet{group: set}}.Warnings(ctx, cl))
+	if dryRun {
+		return a.printDryRun()
 	}
 	answer, err := client.DeleteOffsets(ctx, cl, group, share, set)
 	if err != nil {

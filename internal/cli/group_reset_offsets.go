@@ -78,6 +78,7 @@ func (a *App) resetOffsets(ctx context.Context, cl *kgo.Client, f *resetFlags, r
 	if err != nil {
 		return err
 	}
+	a.Warn(r.Warnings(changes))
 	failures := &items{app: a}
 	if f.execute {
 		if err := r.Execute(ctx, cl, changes); err != nil {

@@ -68,6 +68,7 @@ func (m *mover) run(cmd *cobra.Command, plan func(placement.Cluster) ([]placemen
 		if err != nil {
 			return err
 		}
+		m.app.Warn(client.Proposal{Replicas: fewerReplicas(moves)}.Warnings(ctx, m.client))
 		if err := m.printPlan(c, moves, client.MeasureMoves(ctx, m.client, moves, m.timeout)); err != nil || len(moves) == 0 && !m.execute {
 			return err
 		}
@@ -80,6 +81,17 @@ func (m *mover) run(cmd *cobra.Command, plan func(placement.Cluster) ([]placemen
 		}
 		return explainInterrupted(m.executePlan(ctx, moves))
 	})
+}
+
+// fewerReplicas returns, by topic, the lowest number of replicas to which moves reduce a partition.
+func fewerReplicas(moves []placement.Move) map[string]int {
+	fewest := map[string]int{}
+	for _, move := range moves {
+		if n := len(move.Replicas); n < len(move.From) && (fewest[move.Topic] == 0 || n < fewest[move.Topic]) {
+			fewest[move.Topic] = n
+		}
+	}
+	return fewest
 }
 
 func explainInterrupted(err error) error {

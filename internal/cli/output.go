@@ -60,7 +60,7 @@ func (i *items) result() error {
 // printObject prints v as the one object of the command.
 func (a *App) printObject(v any) {
 	a.printed = true
-	text, err := a.encode(v, "  ")
+	text, err := a.encode(a.withWarnings(v), "  ")
 	if err == nil {
 		_, err = a.Out.Write(text)
 	}
@@ -71,14 +71,20 @@ func (a *App) printObject(v any) {
 
 // encode encodes v as JSON with the given indentation, or as YAML.
 func (a *App) encode(v any, indent string) ([]byte, error) {
+	text, err := encodeJSON(v, indent)
+	if err != nil || a.format == "json" {
+		return text, err
+	}
+	return toYAML(text)
+}
+
+func encodeJSON(v any, indent string) ([]byte, error) {
 	var b bytes.Buffer
 	e := json.NewEncoder(&b)
 	e.SetEscapeHTML(false)
 	e.SetIndent("", indent)
-	if err := e.Encode(v); err != nil || a.format == "json" {
-		return b.Bytes(), err
-	}
-	return toYAML(b.Bytes())
+	err := e.Encode(v)
+	return b.Bytes(), err
 }
 
 // toYAML converts JSON to YAML. JSON is valid YAML, so names, order and numbers are

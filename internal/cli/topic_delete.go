@@ -30,6 +30,7 @@ func (a *App) topicDelete(l *link) *cobra.Command {
 		Example:           example("ottla topic delete orders --if-exists"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return l.do(cmd, func(ctx context.Context, cl *kgo.Client) error {
+				a.Warn(client.Proposal{DeletedTopics: args}.Warnings(ctx, cl))
 				errs, err := client.DeleteTopics(ctx, cl, args, dryRun)
 				if err != nil {
 					return err
@@ -39,7 +40,7 @@ func (a *App) topicDelete(l *link) *cobra.Command {
 		},
 	}
 	cmd.Flags().BoolVar(&ifExists, "if-exists", false, "a topic that does not exist is not an error")
-	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show which of the topics exist")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "only show which of the topics exist, and what they would lose")
 	return cmd
 }
 

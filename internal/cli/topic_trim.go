@@ -54,6 +54,7 @@ ottla topic trim orders -p 0 --before 4711 --execute`),
 }
 
 func (a *App) trim(ctx context.Context, cl *kgo.Client, plan []client.TrimmedPartition, execute bool) error {
+	a.Warn(client.Proposal{Trimmed: plan}.Warnings(ctx, cl))
 	failures := &items{app: a}
 	if execute {
 		if err := client.Trim(ctx, cl, plan); err != nil {

@@ -95,6 +95,21 @@ func (change ConfigChange) Names() []string {
 	return append(slices.Sorted(maps.Keys(change.Set)), change.Delete...)
 }
 
+func (change ConfigChange) changes(isKey func(string) bool) bool {
+	return slices.ContainsFunc(change.Names(), isKey)
+}
+
+// valueAfter returns the value of a config after the change; "" if it is reset.
+func (change ConfigChange) valueAfter(name, before string) string {
+	if value, set := change.Set[name]; set {
+		return strings.TrimSpace(value)
+	}
+	if slices.Contains(change.Delete, name) {
+		return ""
+	}
+	return before
+}
+
 func (change ConfigChange) request(kind kmsg.ConfigResourceType, names []string) *kmsg.IncrementalAlterConfigsRequest {
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	req.ValidateOnly = change.DryRun

@@ -5,25 +5,11 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/client/display"
 )
-
-// Proposal is what a user is about to do. Each part is optional.
-type Proposal struct {
-	// Topics has the changes of topics' configs.
-	Topics map[string]ConfigChange
-	// Defaults changes the configs of Broker, or of all brokers if that is empty.
-	Defaults ConfigChange
-	Broker   string
-	// DeletedTopics go with all their records.
-	DeletedTopics []string
-	// Written are records that arrive with timestamps of their own.
-	Written *Written
-}
 
 // Deletion is what one topic loses. A number is -1 if it is not known.
 type Deletion struct {
@@ -43,20 +29,18 @@ type Deletion struct {
 // Deletions is an estimate, with the greatest loss first.
 type Deletions []Deletion
 
-const estimateTimeout = 10 * time.Second
-
 // EstimateDeletion tells how many of today's records a proposal gives up. Brokers delete whole
 // segments, so some of them stay longer. A topic that loses nothing is left out.
 //
 // It works with any Kafka and changes nothing. It never fails: a Deletion says what it could not
 // find out. It takes at most half of the time that ctx has left, so that the change can follow.
 func EstimateDeletion(ctx context.Context, cl *kgo.Client, p Proposal) Deletions {
-	timeout := estimateTimeout
-	if deadline, ok := ctx.Deadline(); ok {
-		timeout = min(timeout, time.Until(deadline)/2)
-	}
-	ctx, cancel := context.WithTimeout(ctx, timeout)
+	ctx, cancel := estimateContext(ctx)
 	defer cancel()
+	return p.deletions(ctx, cl)
+}
+
+func (p Proposal) deletions(ctx context.Context, cl *kgo.Client) Deletions {
 	affected, all := p.affectedTopics(ctx, cl)
 	all = append(all, measureDeletions(ctx, cl, affected)...)
 	if p.Written != nil {
@@ -75,10 +59,9 @@ func unknownDeletion(topic string, err error) Deletion {
 
 // Lines describes the first topics for a reader, and sums up the others.
 func (all Deletions) Lines() (lines []string) {
-	const maxNamed = 10
 	named := min(len(all), maxNamed)
-	for _, d := range all[:named] {
-		lines = append(lines, d.lines()...)
+	for _, w := range all[:named].warnings() {
+		lines = append(lines, w.Message)
 	}
 	var counted, uncounted, records, bytes int64
 	for _, d := range all[named:] {
@@ -99,18 +82,22 @@ func (all Deletions) Lines() (lines []string) {
 	return lines
 }
 
-func (d Deletion) lines() (lines []string) {
-	if d.Records < 0 {
-		return []string{fmt.Sprintf("cannot tell how many records %s will lose: %s", cmp.Or(d.Topic, "the topics"), d.Cause)}
+func (all Deletions) warnings() (warnings Warnings) {
+	for _, d := range all {
+		w := Warning{Code: RecordsDeleted, Topic: d.Topic, Records: max(0, d.Records), Unknown: d.Records < 0}
+		if w.Unknown {
+			warnings = append(warnings, w.Saying("cannot tell how many records %s will lose: %s", cmp.Or(d.Topic, "the topics"), d.Cause))
+		}
+		if d.Records > 0 {
+			warnings = append(warnings, w.Saying("%s will lose about %s: %s", d.Topic, amount(d.Records, d.Bytes), d.Cause))
+		}
+		if d.Compactable > 0 {
+			w.Code, w.Records = RecordsCompacted, d.Compactable
+			warnings = append(warnings, w.Saying("%s will lose up to %s to compaction, which keeps only the last record of each key",
+				d.Topic, amount(d.Compactable, d.CompactableBytes)))
+		}
 	}
-	if d.Records > 0 {
-		lines = append(lines, fmt.Sprintf("%s will lose about %s: %s", d.Topic, amount(d.Records, d.Bytes), d.Cause))
-	}
-	if d.Compactable > 0 {
-		lines = append(lines, fmt.Sprintf("%s will lose up to %s to compaction, which keeps only the last record of each key",
-			d.Topic, amount(d.Compactable, d.CompactableBytes)))
-	}
-	return lines
+	return warnings
 }
 
 func amount(records, bytes int64) string {

@@ -80,18 +80,14 @@ func isCleanupKey(name string) bool {
 	return slices.Contains(cleanupKeys, name) || config.DecidedBy(name) != ""
 }
 
-func (change ConfigChange) changesCleanup() bool {
-	return slices.ContainsFunc(change.Names(), isCleanupKey)
-}
-
-// candidates returns the topics whose cleanup a proposal may change.
-func (p Proposal) candidates(ctx context.Context, cl *kgo.Client) (kadm.TopicDetails, error) {
-	if p.Defaults.changesCleanup() {
+// candidates returns the topics for which a proposal may change some configs, and the named ones.
+func (p Proposal) candidates(ctx context.Context, cl *kgo.Client, isKey func(string) bool, named ...string) (kadm.TopicDetails, error) {
+	if p.Defaults.changes(isKey) {
 		return kadm.NewClient(cl).ListTopicsWithInternal(ctx)
 	}
-	names := slices.Clone(p.DeletedTopics)
+	names := slices.Clone(named)
 	for name, change := range p.Topics {
-		if change.changesCleanup() {
+		if change.changes(isKey) {
 			names = append(names, name)
 		}
 	}
@@ -103,14 +99,11 @@ func (p Proposal) candidates(ctx context.Context, cl *kgo.Client) (kadm.TopicDet
 
 // affectedTopics compares the configs of each replica before and after a proposal.
 func (p Proposal) affectedTopics(ctx context.Context, cl *kgo.Client) (affected []affectedTopic, unknown Deletions) {
-	topics, err := p.candidates(ctx, cl)
+	topics, err := p.candidates(ctx, cl, isCleanupKey, p.DeletedTopics...)
 	if err != nil {
 		return nil, Deletions{unknownDeletion("", err)}
 	}
-	readDefaults := sync.OnceValues(func() (defaultsChange, error) {
-		d, err := ReadDefaults(ctx, cl)
-		return defaultsChange{d, d.With(p.Broker, p.Defaults)}, err
-	})
+	readDefaults := p.defaultsOnce(ctx, cl)
 	for names := range slices.Chunk(topics.Names(), topicsPerRequest) {
 		described, err := DescribeConfigs(ctx, cl, kmsg.ConfigResourceTypeTopic, names, ConfigQuery{All: true, Keys: cleanupKeys})
 		if err != nil {
@@ -129,6 +122,13 @@ func (p Proposal) affectedTopics(ctx context.Context, cl *kgo.Client) (affected 
 
 type defaultsChange struct{ before, after Defaults }
 
+func (p Proposal) defaultsOnce(ctx context.Context, cl *kgo.Client) func() (defaultsChange, error) {
+	return sync.OnceValues(func() (defaultsChange, error) {
+		d, err := ReadDefaults(ctx, cl)
+		return defaultsChange{d, d.With(p.Broker, p.Defaults)}, err
+	})
+}
+
 // compare does without the defaults where it can: the owner of a topic may lack the right.
 func (p Proposal) compare(topic kadm.TopicDetail, configs ResourceConfigs, read func() (defaultsChange, error)) (affectedTopic, error) {
 	t := affectedTopic{name: configs.Name, leaders: map[int32]int32{}, maxAge: -1, maxBytes: -1}
@@ -139,7 +139,7 @@ func (p Proposal) compare(topic kadm.TopicDetail, configs ResourceConfigs, read 
 	change := p.Topics[t.name]
 	defaults, err := read()
 	switch {
-	case err != nil && (p.Defaults.changesCleanup() || slices.ContainsFunc(change.Delete, isCleanupKey)):
+	case err != nil && (p.Defaults.changes(isCleanupKey) || slices.ContainsFunc(change.Delete, isCleanupKey)):
 		return t, fmt.Errorf("reading the defaults of the brokers: %w", err)
 	case err != nil || t.deleted:
 		defaults = defaultsChange{}
@@ -152,7 +152,7 @@ func (p Proposal) compare(topic kadm.TopicDetail, configs ResourceConfigs, read 
 				}
 				continue // the broker is down
 			}
-			if t.tighten(defaults.cleanupOn(broker, configs.Configs, change)) || t.deleted {
+			if t.tighten(defaults.valuesOn(broker, cleanupKeys, configs.Configs, change)) || t.deleted {
 				t.leaders[number] = partition.Leader
 			}
 		}
@@ -160,10 +160,10 @@ func (p Proposal) compare(topic kadm.TopicDetail, configs ResourceConfigs, read 
 	return t, nil
 }
 
-// cleanupOn returns what applies to a topic on one broker. Without defaults, what it inherits stays.
-func (d defaultsChange) cleanupOn(broker int32, configs []Config, change ConfigChange) (before, after cleanup) {
-	before, after = cleanup{}, cleanup{}
-	for _, name := range cleanupKeys {
+// valuesOn returns what applies to a topic on one broker. Without defaults, what it inherits stays.
+func (d defaultsChange) valuesOn(broker int32, keys []string, configs []Config, change ConfigChange) (before, after map[string]string) {
+	before, after = map[string]string{}, map[string]string{}
+	for _, name := range keys {
 		before[name], after[name] = d.before.value(broker, name), d.after.value(broker, name)
 	}
 	for _, c := range configs {

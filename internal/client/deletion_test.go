@@ -16,7 +16,7 @@ func TestDeletionOfATieredTopic(t *testing.T) {
 	} {
 		configs := []Config{{Name: config.RemoteEnable, Value: new("true")}}
 		topic := affectedTopic{leaders: map[int32]int32{0: 1}, maxAge: -1, maxBytes: -1}
-		topic.tighten(defaultsChange{}.cleanupOn(1, configs, ConfigChange{Set: map[string]string{change[0]: change[1]}}))
+		topic.tighten(defaultsChange{}.valuesOn(1, cleanupKeys, configs, ConfigChange{Set: map[string]string{change[0]: change[1]}}))
 		if d := topic.deletion(stored); d.Records != want || d.Bytes != want*100 {
 			t.Errorf("%v: got %+v, want %d records", change, d, want)
 		}

@@ -22,6 +22,8 @@ type OffsetReset struct {
 	Goal   ResetGoal           // unused if Fixed is set
 	Fixed  map[Partition]int64 // an offset for each partition
 	Share  bool                // the group is a share group, or becomes one
+
+	lags map[Partition]int64 // of a share group
 }
 
 // ResetGoal is the target of a reset. The target is the field to, unless relative or
@@ -43,6 +45,8 @@ type OffsetChange struct {
 	// Records is the number of offsets that are read again, or skipped if negative.
 	Records *int64   `json:"records"`
 	Error   *Problem `json:"error,omitempty"`
+
+	stored Bounds
 }
 
 // Effect describes how the change affects the consumer.
@@ -155,7 +159,8 @@ func (r *OffsetReset) current(ctx context.Context, cl *kgo.Client) (kadm.OffsetR
 		return nil, fmt.Errorf("group %s is a %s group, not a share group", r.Group, g.Type)
 	}
 	r.Share = g.Type == ShareGroup
-	offsets, _, err := GroupOffsets(ctx, cl, r.Group, r.Share)
+	offsets, lags, err := GroupOffsets(ctx, cl, r.Group, r.Share)
+	r.lags = lags
 	return offsets, err
 }
 
@@ -222,7 +227,7 @@ func (r *OffsetReset) choose(ends map[Partition]*Bounds, committed map[Partition
 
 // change computes the new offset of one partition, clamped to its bounds.
 func (r *OffsetReset) change(p Partition, b Bounds, committed map[Partition]int64) (OffsetChange, error) {
-	c := OffsetChange{Topic: p.Topic, Partition: p.Number}
+	c := OffsetChange{Topic: p.Topic, Partition: p.Number, stored: b}
 	old, known := committed[p]
 	if known {
 		c.Old = &old

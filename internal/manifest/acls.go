@@ -129,6 +129,7 @@ func (p *Plan) compareACLs(ctx context.Context) error {
 	// A denial comes before and goes after the permissions that it limits.
 	slices.SortStableFunc(missing, func(a, b acl.Binding) int { return cmp.Compare(a.Permission, b.Permission) })
 	slices.SortStableFunc(unlisted, func(a, b acl.Binding) int { return cmp.Compare(b.Permission, a.Permission) })
+	p.proposal.CreatedACLs, p.proposal.DeletedACLs = missing, unlisted
 	p.changeACLs(Create, p.phaseOfACLs(missing), missing, client.CreateACLs)
 	p.changeACLs(Delete, revoking, unlisted, client.DeleteACLs)
 	return nil

@@ -77,7 +77,7 @@ func (p *Plan) permitted(c Change, edits []configEdit) []configEdit {
 	}
 	return slices.DeleteFunc(edits, func(e configEdit) bool {
 		switch {
-		case e.does(lowersDurability):
+		case e.does(client.LowersDurability):
 			p.skipf("%s %s: %s stays, because the change lowers durability", c.Kind, c.Name, e.name)
 		case e.deletesRecords() && p.hasTopics:
 			p.skipf("%s %s: %s stays, because the change may delete records", c.Kind, c.Name, e.name)
@@ -102,7 +102,7 @@ func (p *Plan) alterConfigs(when phase, c Change, r resource, edits []configEdit
 		c.Details = append(c.Details, fmt.Sprintf("%s: %s -> %s", e.name, r.text(r.find(e.name)), e.text()))
 		if e.deletesRecords() {
 			c.Warning = mayDeleteRecords
-		} else if e.does(lowersDurability) {
+		} else if e.does(client.LowersDurability) {
 			c.Warning = cmp.Or(c.Warning, lessDurable)
 		}
 	}

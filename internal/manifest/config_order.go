@@ -12,23 +12,7 @@ import (
 const (
 	minISR          = "min.insync.replicas"
 	defaultReplicas = "default.replication.factor"
-	uncleanElection = "unclean.leader.election.enable"
 )
-
-// lowersDurability tells whether a failure may cost records that would have survived it.
-func lowersDurability(name, from, to string) bool {
-	switch name {
-	case minISR:
-		return mayBeLess(to, from)
-	case "ottla.durability":
-		return !sameValue(from, "page-cache") && sameValue(to, "page-cache")
-	case "flush.ms", "flush.messages":
-		return mayBeLess(from, to)
-	case uncleanElection, "remote.log.copy.disable":
-		return !sameValue(from, "true") && sameValue(to, "true")
-	}
-	return false
-}
 
 // refusesRecords tells whether a topic may refuse records that it took.
 func refusesRecords(name, from, to string) bool {
@@ -40,7 +24,7 @@ func refusesRecords(name, from, to string) bool {
 }
 
 func keepsLess(name, from, to string) bool {
-	return client.DeletesRecords(name, from, to) || lowersDurability(name, from, to) || refusesRecords(name, from, to)
+	return client.DeletesRecords(name, from, to) || client.LowersDurability(name, from, to) || refusesRecords(name, from, to)
 }
 
 func keepsMore(name, from, to string) bool { return keepsLess(name, to, from) }

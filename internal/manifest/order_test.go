@@ -16,6 +16,8 @@ import (
 	"ottla/internal/testkit/race"
 )
 
+const uncleanElection = "unclean.leader.election.enable"
+
 var (
 	someTopics  = []string{"a1", "a2", "b1", "b2"}
 	someUsers   = []string{"ann", "bob"}

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"net"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"time"
@@ -16,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"ottla/internal/client"
+	"ottla/internal/client/display"
 	"ottla/internal/mirror/link"
 )
 
@@ -82,18 +82,7 @@ func (c *Change) Lines() []string {
 	return lines
 }
 
-// printable escapes control characters, with which a name could hide or forge lines of a plan.
-func printable(text string) string {
-	var b strings.Builder
-	for _, r := range text {
-		if strconv.IsPrint(r) {
-			b.WriteRune(r)
-		} else {
-			b.WriteString(strings.Trim(strconv.QuoteRune(r), "'"))
-		}
-	}
-	return b.String()
-}
+func printable(text string) string { return display.Printable(text) }
 
 // Plan has the changes in the order of their execution.
 type Plan struct {
@@ -101,6 +90,8 @@ type Plan struct {
 	// Unlisted is the number of things that pruning would delete.
 	Unlisted int      `json:"unlisted"`
 	Warnings []string `json:"warnings"`
+	// PlanWarnings name the records that the changes put at risk.
+	PlanWarnings client.Warnings `json:"-"`
 
 	options  Options
 	manifest *Manifest
@@ -165,7 +156,7 @@ func NewPlan(ctx context.Context, m *Manifest, o Options) (*Plan, error) {
 	return p, ctx.Err()
 }
 
-// estimate adds each topic's loss to the change that causes it: its own, or that of the defaults.
+// estimate sets PlanWarnings. It adds each topic's loss to the change that causes it: its own, or that of the defaults.
 func (p *Plan) estimate(ctx context.Context) {
 	causes := map[string]*Change{} // by topic; "" for all others
 	for _, c := range p.Changes {
@@ -178,10 +169,12 @@ func (p *Plan) estimate(ctx context.Context) {
 			causes[""] = c
 		}
 	}
+	var deletions client.Deletions
+	p.PlanWarnings, deletions = p.proposal.Estimate(ctx, p.options.Client)
 	if len(causes) == 0 {
 		return
 	}
-	for _, d := range client.EstimateDeletion(ctx, p.options.Client, p.proposal) {
+	for _, d := range deletions {
 		if c := cmp.Or(causes[d.Topic], causes[""]); c != nil {
 			c.Deletions = append(c.Deletions, d)
 		} else {
@@ -211,7 +204,7 @@ func newPlan(ctx context.Context, m *Manifest, o Options) *Plan {
 		brokers:        sync.OnceValue(func() brokers { return readBrokers(ctx, o) }),
 		defaults:       sync.OnceValues(func() (client.Defaults, error) { return readDefaults(ctx, o) }),
 		mirrors:        sync.OnceValues(func() ([]link.Status, error) { return client.DescribeMirrors(ctx, o.Client) }),
-		proposal:       client.Proposal{Topics: map[string]client.ConfigChange{}},
+		proposal:       client.Proposal{Topics: map[string]client.ConfigChange{}, Partitions: map[string]int{}, Replicas: map[string]int{}},
 		missingDenials: slices.Clone(m.rejected.denials),
 	}
 	p.checks = sync.OnceValue(p.mirrorChecks)

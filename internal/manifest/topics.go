@@ -219,6 +219,7 @@ func (p *Plan) changeReplicas(c Change, from, to int16) {
 	when := growing
 	if to < from {
 		when, c.Warning = removingReplicas, lessDurable
+		p.proposal.Replicas[c.Name] = int(to)
 	}
 	c.Details = []string{fmt.Sprintf("replicationFactor: %d -> %d", from, to)}
 	p.addAt(when, c, func(ctx context.Context, dryRun bool) error { return p.options.Resize(ctx, c.Name, int(to), dryRun) })
@@ -233,6 +234,7 @@ func (p *Plan) changePartitions(c Change, from, to int32) {
 		p.refuse(c, reason)
 	default:
 		c.Warning = "new records of a key may go to another partition"
+		p.proposal.Partitions[c.Name] = int(to)
 		p.addAt(growing, c, func(ctx context.Context, dryRun bool) error {
 			added, err := client.AddPartitions(ctx, p.options.Client, c.Name, int(to), false, dryRun)
 			return cmp.Or(err, errorOf(added.Error))

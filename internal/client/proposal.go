@@ -1,0 +1,73 @@
+package client
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/acl"
+)
+
+// Proposal is what a user is about to do. Each part is optional.
+type Proposal struct {
+	// Topics and Groups have the changes of their configs.
+	Topics, Groups map[string]ConfigChange
+	// Defaults changes the configs of Broker, or of all brokers if that is empty.
+	Defaults ConfigChange
+	Broker   string
+
+	// DeletedTopics go with all their records.
+	DeletedTopics []string
+	Trimmed       []TrimmedPartition
+	// Partitions and Replicas have the new numbers of topics that get more partitions, or fewer replicas.
+	Partitions, Replicas map[string]int
+
+	// Written are records that arrive with timestamps of their own.
+	Written *Written
+	// Copied has, by their source, the topic of the same cluster to which records are copied.
+	Copied map[string]string
+
+	// DeletedOffsets has the partitions by group; nil for all of a group.
+	DeletedOffsets map[string]kadm.TopicsSet
+
+	CreatedACLs, DeletedACLs []acl.Binding
+}
+
+// Warnings tells which records a proposal puts at risk.
+//
+// It works with any Kafka and changes nothing. It never fails: a Warning says what it could not find out.
+func (p Proposal) Warnings(ctx context.Context, cl *kgo.Client) Warnings {
+	warnings, _ := p.Estimate(ctx, cl)
+	return warnings
+}
+
+// Estimate is Warnings, with the result of EstimateDeletion on which they build.
+func (p Proposal) Estimate(ctx context.Context, cl *kgo.Client) (Warnings, Deletions) {
+	ctx, cancel := estimateContext(ctx)
+	defer cancel()
+	delays, unknown := p.affectedDelays(ctx, cl)
+	others := slices.Concat(
+		p.trimWarnings(delays),
+		p.delayWarnings(delays),
+		unknown,
+		p.replicaWarnings(),
+		p.durabilityWarnings(ctx, cl),
+		p.exposureWarnings(ctx, cl),
+		p.partitionWarnings(ctx, cl),
+		p.groupWarnings(ctx, cl),
+	)
+	deletions := p.deletions(ctx, cl) // last, because it waits for partitions without a leader
+	return append(deletions.warnings(), others...), deletions
+}
+
+// estimateContext takes at most half of the time that ctx has left, so that the change can follow.
+func estimateContext(ctx context.Context) (context.Context, context.CancelFunc) {
+	timeout := 10 * time.Second
+	if deadline, ok := ctx.Deadline(); ok {
+		timeout = min(timeout, time.Until(deadline)/2)
+	}
+	return context.WithTimeout(ctx, timeout)
+}

@@ -1,0 +1,53 @@
+package client
+
+// WarningCode is the kind of a Warning. Scripts rely on it, so a released code keeps its name and meaning.
+type WarningCode string
+
+// The codes. Each has a row in WarningCodes.
+const (
+	RecordsDeleted        WarningCode = "records_deleted"
+	RecordsCompacted      WarningCode = "records_compacted"
+	RecordsLost           WarningCode = "records_lost"
+	RecordsSkipped        WarningCode = "records_skipped"
+	RecordsRepeated       WarningCode = "records_repeated"
+	RecordsExposed        WarningCode = "records_exposed"
+	AbortedRecordsExposed WarningCode = "aborted_records_exposed"
+	OffsetsDeleted        WarningCode = "offsets_deleted"
+	OffsetsOutdated       WarningCode = "offsets_outdated"
+	KeysRepartitioned     WarningCode = "keys_repartitioned"
+	DurabilityLowered     WarningCode = "durability_lowered"
+	TransactionAborted    WarningCode = "transaction_aborted"
+	PendingDeleted        WarningCode = "pending_records_deleted"
+	PendingBlocked        WarningCode = "pending_records_blocked"
+	PendingRedirected     WarningCode = "pending_records_redirected"
+	DeadLettersSkipped    WarningCode = "dead_letters_skipped"
+	DeadLettersDisabled   WarningCode = "dead_letters_disabled"
+	SchemaDeleted         WarningCode = "schema_deleted"
+	BackupDeleted         WarningCode = "backup_deleted"
+)
+
+// WarningCodes explains each code. The table in docs/warnings.md is generated from it.
+var WarningCodes = []struct {
+	Code    WarningCode
+	Meaning string
+}{
+	{RecordsDeleted, "Records of the topic are deleted, at once or by its retention."},
+	{RecordsCompacted, "Compaction will keep only the last record of each key."},
+	{RecordsLost, "The topic goes on from a replica, mirror or backup that may lack acknowledged records."},
+	{RecordsSkipped, "The group will not get records that it has not read yet."},
+	{RecordsRepeated, "Consumers may get records a second time."},
+	{RecordsExposed, "A principal can read records that the ACLs have kept from it so far."},
+	{AbortedRecordsExposed, "The share group will get records of open and aborted transactions."},
+	{OffsetsDeleted, "Groups have no offsets afterwards. They repeat or skip records, as their `auto.offset.reset` says."},
+	{OffsetsOutdated, "Groups go on from offsets that may not be their latest, so they may repeat or skip records."},
+	{KeysRepartitioned, "New records of a key may go to another partition than its earlier ones, and be read before them."},
+	{DurabilityLowered, "A failure may lose records that would have survived it before."},
+	{TransactionAborted, "Consumers with `read_committed` will never get the records of an open transaction."},
+	{PendingDeleted, "Pending records of the delay topic will never be delivered."},
+	{PendingBlocked, "Pending records of the delay topic are not delivered until it has a target again."},
+	{PendingRedirected, "Pending records of the delay topic go to another topic than they were written for."},
+	{DeadLettersSkipped, "Dead letters count as redriven, although they are not copied."},
+	{DeadLettersDisabled, "Records that fail in the share group are dropped without a dead letter."},
+	{SchemaDeleted, "Records that were written with the schema can no longer be decoded."},
+	{BackupDeleted, "Restore points, or records that were set aside in the bucket, are deleted."},
+}

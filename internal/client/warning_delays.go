@@ -1,0 +1,138 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/config"
+)
+
+// affectedDelays describes the delay topics that a proposal deletes, trims or redirects, and those whose target it deletes or trims.
+func (p Proposal) affectedDelays(ctx context.Context, cl *kgo.Client) (delays []Topic, unknown Warnings) {
+	changed := slices.Concat(p.DeletedTopics, p.trimmedRecords().topics())
+	for name, change := range p.Topics {
+		if slices.Contains(change.Names(), config.DelayTarget) {
+			changed = append(changed, name)
+		}
+	}
+	if len(changed) == 0 {
+		return nil, nil
+	}
+	slices.Sort(changed)
+	names, err := findDelays(ctx, cl, changed)
+	if len(names) > 0 {
+		var failed error
+		if delays, failed = DescribeTopics(ctx, cl, names); failed != nil {
+			err = failed
+		}
+	}
+	if err != nil {
+		for _, name := range changed {
+			w := Warning{Code: PendingDeleted, Topic: name}
+			unknown = append(unknown, w.cannotTell(err, "whether delayed records are pending in or for %s", name))
+		}
+	}
+	return delays, unknown
+}
+
+// findDelays returns the delay topics that are among some topics or deliver to one. It returns what it has found also with an error.
+func findDelays(ctx context.Context, cl *kgo.Client, among []string) (delays []string, unread error) {
+	meta, err := metadataOf(ctx, cl, nil)
+	if err != nil {
+		return nil, err
+	}
+	var names []string
+	for _, t := range meta.Topics {
+		if !t.IsInternal {
+			names = append(names, deref(t.Topic))
+		}
+	}
+	for some := range slices.Chunk(names, topicsPerRequest) {
+		described, err := DescribeConfigs(ctx, cl, kmsg.ConfigResourceTypeTopic, some, ConfigQuery{Keys: []string{config.DelayTarget}})
+		if err != nil {
+			return delays, err
+		}
+		for _, t := range described {
+			if t.Error != nil {
+				unread = fmt.Errorf("reading the configs of %s: %s", t.Name, t.Error)
+			} else if len(t.Configs) > 0 && (slices.Contains(among, t.Name) || slices.Contains(among, deref(t.Configs[0].Value))) {
+				delays = append(delays, t.Name)
+			}
+		}
+	}
+	return delays, unread
+}
+
+func (p Proposal) delayWarnings(delays []Topic) (all Warnings) {
+	trimmed := p.trimmedRecords()
+	for _, t := range delays {
+		target := p.Topics[t.Name].valueAfter(config.DelayTarget, t.DelayTarget())
+		var w Warnings
+		switch {
+		case slices.Contains(p.DeletedTopics, t.Name):
+			w = t.warnOfPending(PendingDeleted, nil, "will never be delivered to "+t.DelayTarget())
+		case trimmed[t.Name] > 0:
+			w = t.warnOfPending(PendingDeleted, p.trimmedOf(t.Name), "will never be delivered to "+target)
+		case target == "" || slices.Contains(p.DeletedTopics, target):
+			w = t.warnOfPending(PendingBlocked, nil, "cannot be delivered without the target "+t.DelayTarget())
+		case target != t.DelayTarget():
+			w = t.warnOfPending(PendingRedirected, nil, "will be delivered to "+target+" instead of "+t.DelayTarget())
+		case trimmed[target] > 0 && t.DelaysPaused(): // see FindDelivered
+			w = t.warnOfPending(RecordsRepeated, nil, "may be delivered to "+target+" again, if it is paused after a restore or a promotion")
+			for i := range w {
+				w[i].Unknown = true
+			}
+		}
+		all = append(all, w...)
+	}
+	return all
+}
+
+func (p Proposal) trimmedOf(topic string) map[int32]int64 {
+	records := map[int32]int64{}
+	for _, t := range p.Trimmed {
+		if t.Topic == topic {
+			records[t.Partition] = t.Records
+		}
+	}
+	return records
+}
+
+// SkipWarnings returns the warnings of SkipDelayed for one record.
+func (t *Topic) SkipWarnings(partition int32) Warnings {
+	return t.warnOfPending(PendingDeleted, map[int32]int64{partition: 1}, "will never be delivered to "+t.DelayTarget())
+}
+
+func (t *Topic) warnOfPending(code WarningCode, limits map[int32]int64, outcome string) Warnings {
+	w := Warning{Code: code, Topic: t.Name}
+	pending, err := t.pending(limits)
+	switch {
+	case err != nil:
+		return Warnings{w.cannotTell(err, "how many pending records of the delay topic %s %s", t.Name, outcome)}
+	case pending == 0:
+		return nil
+	}
+	w.Records = pending
+	return Warnings{w.Saying("up to %s of the delay topic %s %s", countOf(pending, "pending record"), t.Name, outcome)}
+}
+
+// pending counts the pending records. Unless limits is nil, a partition counts only up to its limit.
+func (t *Topic) pending(limits map[int32]int64) (sum int64, _ error) {
+	for _, p := range t.Partitions {
+		switch empty := p.EndOffset >= 0 && p.StartOffset == p.EndOffset; {
+		case empty, limits != nil && limits[p.Partition] == 0:
+		case p.Delay == nil || p.Delay.Loading:
+			return 0, errors.New("a leader has not counted them, or you may not describe the cluster")
+		case limits != nil:
+			sum += min(p.Delay.Pending, limits[p.Partition])
+		default:
+			sum += p.Delay.Pending
+		}
+	}
+	return sum, nil
+}

@@ -1,0 +1,88 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+func (p Proposal) trimmedRecords() topicCounts {
+	counts := topicCounts{}
+	for _, t := range p.Trimmed {
+		counts[t.Topic] += t.Records
+	}
+	return counts
+}
+
+// trimWarnings also says that a trimmed target does not stay empty.
+func (p Proposal) trimWarnings(delays []Topic) Warnings {
+	all := p.trimmedRecords().warnings(Warning{Code: RecordsDeleted}, "%s will lose about %s: the topic is trimmed")
+	for i := range all {
+		for _, t := range delays {
+			if pending, _ := t.pending(nil); pending > 0 && t.DelayTarget() == all[i].Topic {
+				all[i].Message += fmt.Sprintf("; %s still has %s for it", t.Name, countOf(pending, "pending record"))
+			}
+		}
+	}
+	return all
+}
+
+func (p Proposal) partitionWarnings(ctx context.Context, cl *kgo.Client) (all Warnings) {
+	for _, name := range slices.Sorted(maps.Keys(p.Partitions)) {
+		w := Warning{Code: KeysRepartitioned, Topic: name}
+		switch stored, err := storedRecords(ctx, cl, name, nil); {
+		case err != nil:
+			all = append(all, w.cannotTell(err, "whether %s has keys that move to another partition", name))
+		case stored > 0:
+			all = append(all, w.Saying("with %d partitions, new records of a key in %s may go to another one, and be read before the earlier records",
+				p.Partitions[name], name))
+		}
+	}
+	return all
+}
+
+// storedRecords counts the offsets of some partitions; nil means all. It does not wait for a leader.
+func storedRecords(ctx context.Context, cl *kgo.Client, topic string, only []int32) (records int64, _ error) {
+	topics, err := FindTopics(ctx, cl, []string{topic}, false)
+	if err != nil {
+		return 0, err
+	}
+	starts, err := offsetsOfLed(ctx, cl, topics, earliestOffset)
+	if err != nil {
+		return 0, err
+	}
+	ends, err := offsetsOfLed(ctx, cl, topics, latestOffset)
+	if err != nil {
+		return 0, err
+	}
+	for _, p := range topics[topic].Partitions.Sorted() {
+		if only != nil && !slices.Contains(only, p.Partition) {
+			continue
+		}
+		start, end := listed(starts, p), listed(ends, p)
+		if start < 0 || end < 0 {
+			return 0, fmt.Errorf("no leader has told the offsets of partition %d", p.Partition)
+		}
+		records += end - start
+	}
+	return records, nil
+}
+
+// UncleanWarnings returns the warnings of a plan of unclean elections.
+func UncleanWarnings(plan []Election) (all Warnings) {
+	elected := topicCounts{}
+	for _, e := range plan {
+		if e.Candidate >= 0 {
+			elected[e.Topic]++
+		}
+	}
+	for _, topic := range elected.topics() {
+		w := Warning{Code: RecordsLost, Topic: topic, Unknown: true}
+		all = append(all, w.Saying("in %s of %s, an unclean election loses the acknowledged records that the new leader lacks",
+			countOf(elected[topic], "partition"), topic))
+	}
+	return all
+}
