@@ -6,7 +6,8 @@
 //
 //	go test ./internal/testkit/compat -rewrite
 //
-// testdata/golden has data folders that released programs wrote. For a new release:
+// testdata/golden has data folders that released programs wrote. Those in testdata/pending
+// have unfinished work: a mirror, delayed records and backoffs. For a new release:
 //
 //	go test ./internal/testkit/compat -run TestGolden -program /path/to/ottla -golden NAME
 //
@@ -20,7 +21,7 @@
 //	go test ./internal/testkit/compat -run TestBucket -bucket NAME
 //
 // The first releases have no tags. Tests and folders name them by their commits:
-// 45e6103 is 0.1.0, 98f4c42 is 0.2.0, and 79c4b2a is 0.3.0.
+// 45e6103 is 0.1.0, 98f4c42 is 0.2.0, 79c4b2a is 0.3.0, and ffafd0a is 0.4.0.
 //
 // Start reading at checkList in list_test.go.
 package compat

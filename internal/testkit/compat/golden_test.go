@@ -36,6 +36,7 @@ type manifest struct {
 	Written     time.Time
 	ClusterID   string
 	Controllers []string // their addresses; none for a single node
+	Source      string   `json:",omitempty"` // the address of a mirror's source
 }
 
 func (m manifest) clustered() bool { return len(m.Controllers) > 0 }
@@ -86,6 +87,7 @@ func TestGolden(t *testing.T) {
 			checkTopics(s)
 			if m.clustered() {
 				checkTransactions(s)
+				checkNoDemotion(s)
 				checkServices(s)
 			}
 		})
@@ -200,8 +202,17 @@ func writeGolden(s *shell, name string, end os.Signal) {
 		storeTransactions(s)
 		storeServices(s)
 	}
+	if strings.Contains(s.must("config list"), "ottla.demotion.enable") {
+		storeDemotion(s, nodes)
+	}
 	cluster, err := kadm.NewClient(s.client()).BrokerMetadata(s.t.Context())
 	check(s.t, err)
+	endNodes(s, end, nodes...)
+	m.ClusterID, m.Written = cluster.Cluster, time.Now().UTC()
+	saveGolden(s, m, filepath.Join("testdata", "golden", name))
+}
+
+func endNodes(s *shell, end os.Signal, nodes ...*exec.Cmd) {
 	for _, n := range nodes {
 		check(s.t, n.Process.Signal(end))
 	}
@@ -210,8 +221,6 @@ func writeGolden(s *shell, name string, end os.Signal) {
 			check(s.t, err)
 		}
 	}
-	m.ClusterID, m.Written = cluster.Cluster, time.Now().UTC()
-	saveGolden(s, m, filepath.Join("testdata", "golden", name))
 }
 
 // saveGolden writes a golden folder. It never replaces one.
@@ -255,20 +264,20 @@ func goldenEnv(t *testing.T, m manifest) broker.Env {
 			}
 		}
 	}
-	for _, addr := range m.Controllers {
+	for _, addr := range append([]string{m.Source}, m.Controllers...) {
 		listeners.Store(addr, nil)
 	}
 	for _, addr := range m.Controllers {
 		listeners.Store(addr, fresh())
 	}
 	env.Listen = func(_, addr string) (net.Listener, error) {
-		if l, ok := listeners.Load(addr); ok {
+		if l, _ := listeners.Load(addr); l != nil {
 			return l.(net.Listener), nil
 		}
 		return fresh(), nil
 	}
 	env.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
-		if l, ok := listeners.Load(addr); ok {
+		if l, _ := listeners.Load(addr); l != nil {
 			return new(net.Dialer).DialContext(ctx, network, l.(net.Listener).Addr().String())
 		}
 		return nil, &net.OpError{Op: "dial", Net: network, Err: syscall.ECONNREFUSED}
@@ -277,9 +286,12 @@ func goldenEnv(t *testing.T, m manifest) broker.Env {
 }
 
 func startGolden(s *shell, m manifest, moreSettings string) {
+	startGoldenIn(goldenEnv(s.t, m), s, m, moreSettings)
+}
+
+func startGoldenIn(shared broker.Env, s *shell, m manifest, moreSettings string) {
 	ctx, cancel := context.WithTimeout(s.t.Context(), patience)
 	defer cancel()
-	shared := goldenEnv(s.t, m)
 	nodes, errs := make([]*broker.Node, m.nodes()), make([]error, m.nodes())
 	var starting sync.WaitGroup
 	for i := range nodes {
@@ -314,12 +326,7 @@ func startGolden(s *shell, m manifest, moreSettings string) {
 
 // awaitAddresses waits until the shell's node gives clients the new address of every node.
 func awaitAddresses(s *shell, nodes []*broker.Node) {
-	seed := s.client().SeedBrokers()[0]
-	check(s.t, eventually(func() error {
-		response, err := kmsg.NewPtrMetadataRequest().RequestWith(s.t.Context(), seed)
-		if err != nil {
-			return err
-		}
+	s.awaitMetadata(func(response *kmsg.MetadataResponse) error {
 		known := entries{}
 		for _, b := range response.Brokers {
 			known.addf("%s:%d", b.Host, b.Port)
@@ -330,5 +337,17 @@ func awaitAddresses(s *shell, nodes []*broker.Node) {
 			}
 		}
 		return nil
+	})
+}
+
+// awaitMetadata asks the shell's node until accept returns nil.
+func (s *shell) awaitMetadata(accept func(*kmsg.MetadataResponse) error) {
+	seed := s.client().SeedBrokers()[0]
+	check(s.t, eventually(func() error {
+		response, err := kmsg.NewPtrMetadataRequest().RequestWith(s.t.Context(), seed)
+		if err != nil {
+			return err
+		}
+		return accept(response)
 	}))
 }
