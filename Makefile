@@ -1,19 +1,16 @@
 # One word per task. `make` alone lists them.
 
 GO       ?= go
-# With -trimpath all tasks and all clones share one build cache.
-export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath
 LONG     := OTTLA_TEST=long
 SIM      := $(GO) run ./internal/sim/driver
 INTEROP  := $(GO) -C interop test -count=1 -timeout 30m
-# These are tools of the module in tools/. They are built once.
+# A tool of the module in tools/. It is built once.
 LINT     := .peers/bin/golangci-lint
-TESTSUM  := .peers/bin/gotestsum
 # Many tests wait for timers or the disk, so more packages run at once than there are processors.
 PACKAGES_AT_ONCE ?= $(shell expr $$(nproc 2>/dev/null || getconf _NPROCESSORS_ONLN) + 1)
-# TEST is go test. It repeats the failures at the end, and records the time of each test in .times/TASK.json.
-TEST      = $(TESTSUM) --format standard-quiet --hide-summary skipped --jsonfile-timing-events .times/$@.json \
-	--raw-command -- $(GO) test -json -vet=off -p $(PACKAGES_AT_ONCE) -timeout 25m
+# TEST is go test with progress. It prints the failures at the end, and records the time of each test in .times/TASK.txt.
+# It has no build flag, so it reuses what `go run ./cmd/ottla` has compiled.
+TEST      = $(GO) run ./internal/testkit/progress .times/$@.txt -count=1 -vet=off -p $(PACKAGES_AT_ONCE) -timeout 25m
 # The version of a build or release. CHANGELOG.md lists the changes.
 VERSION  ?= $(shell sed -n 's/^const release = "\(.*\)"/\1/p' internal/cli/version.go)
 COMMIT   ?= $(shell git rev-parse HEAD 2>/dev/null)
@@ -28,20 +25,23 @@ DIST     := GOTOOLCHAIN=go$(shell cat .go-version) $(GO) run . -root ../.. -out 
 	-image=$(IMAGE) -debs '$(CURDIR)/.peers/debian' -apt-sources '$(abspath $(APT_SOURCES))'
 
 .DEFAULT_GOAL := help
-.PHONY: help vulncheck build serve test test-long test-full quick unit slowest test-tools race compat interop-short mutants-txn fuzz-short vet vet-ports lint tidy interop interop-nodes interop-login peers powerloss sim-short sim sim-bucket mutants chaos migration conformance conformance-short bench bench-kafka bench-cluster bench-tier bench-cloud bench-groups fuzz golden golden-data generate docs dist dist-check image-pins clean
+.PHONY: help vulncheck build serve test check test-long test-full quick unit slowest test-tools race compat interop-short mutants-txn fuzz-short vet vet-ports lint tidy interop interop-nodes interop-login peers peers-short powerloss sim-short sim sim-bucket mutants chaos migration conformance conformance-short bench bench-kafka bench-cluster bench-tier bench-cloud bench-groups fuzz golden golden-data generate docs dist dist-check image-pins clean
 
 help: ## list the tasks
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 # No profile-guided build: it takes minutes, and saves less CPU than the noise of the benchmarks.
 build: ## build ./ottla, static and stripped
-	CGO_ENABLED=0 $(GO) build -ldflags '-s -w $(STAMP)' -o ottla ./cmd/ottla
+	CGO_ENABLED=0 $(GO) build -trimpath -ldflags '-s -w $(STAMP)' -o ottla ./cmd/ottla
 
 serve: ## run a node on 127.0.0.1:9092 with its data in ./ottla-data
 	$(GO) run ./cmd/ottla serve
 
-test: ## the gate: what every change must pass, with fixed seeds; installs what it needs
-	@scripts/steps.sh peers vet lint unit race sim-short interop-short
+test: unit ## test every package, real nodes included; needs only Go and installs nothing
+	@echo "'make check' adds the linters, the race detector, the simulator, and tests with other clients and Apache Kafka."
+
+check: ## what else a change must pass: linters, race detector, simulator, peers; installs what it needs
+	@scripts/steps.sh peers-short lint race sim-short interop-short
 
 test-long: ## the searches and the heavy peers: fresh seeds, fuzzing, chaos, whole matrices, other platforms
 	@$(LONG) scripts/steps.sh peers vulncheck vet-ports unit sim sim-bucket mutants-txn fuzz-short interop conformance-short test-tools
@@ -54,18 +54,15 @@ quick: ## the quick check: the Go tests that a change affects, in their short fo
 	$(GO) test -short -timeout 25m ./...
 
 # No list of tests or packages here: whatever race skips or reduces must run in this step.
-unit: $(TESTSUM) ## all Go tests in full, without the race detector: also crashes, faults, allocations, tidy and compat
-	$(TEST) -count=1 ./...
+unit: ## all Go tests in full, without the race detector: also crashes, faults, allocations, tidy and compat
+	$(TEST) ./...
 
-# By default the detector sleeps for a second at the end of each package.
-race: $(TESTSUM) ## the Go tests and the saved fuzz inputs with the race detector
-	GORACE="atexit_sleep_ms=0 $$GORACE" $(TEST) -count=1 -race $$($(GO) list ./... | grep -vE '/testkit/(tidy|compat)$$')
+# By default the detector sleeps for a second at the end of each package. Its reports need no DWARF.
+race: ## the Go tests and the saved fuzz inputs with the race detector
+	GORACE="atexit_sleep_ms=0 $$GORACE" $(TEST) -race -trimpath -gcflags=all=-dwarf=false $$($(GO) list ./... | grep -vE '/testkit/(tidy|compat)$$')
 
-slowest: $(TESTSUM) ## list the slowest tests of the last unit and race
-	@for times in .times/*.json; do echo "== $$times"; $(TESTSUM) tool slowest --num 20 --jsonfile $$times; done
-
-$(TESTSUM): tools/go.mod
-	cd tools && $(GO) build -o ../$@ gotest.tools/gotestsum
+slowest: ## list the slowest tests of the last unit and race
+	@for times in .times/*.txt; do echo "== $$times"; sort -rn $$times | sed -n 1,30p; done
 
 compat: ## check that all that a release offered or stored still works
 	$(GO) test -count=1 ./internal/testkit/compat
@@ -84,9 +81,9 @@ vet: ## go vet over all modules
 
 $(LINT): tools/go.mod
 	@mkdir -p $(@D)
-	cd tools && $(GO) build -o ../$(LINT) github.com/golangci/golangci-lint/v2/cmd/golangci-lint
+	cd tools && $(GO) build -ldflags '-s -w' -o ../$(LINT) github.com/golangci/golangci-lint/v2/cmd/golangci-lint
 
-lint: $(LINT) ## golangci-lint over all modules, and actionlint
+lint: $(LINT) ## golangci-lint, with type checks and go vet, over all modules and their tests; actionlint
 	$(LINT) run ./...
 	cd interop && ../$(LINT) run --config ../.golangci.yml ./...
 	cd bench && ../$(LINT) run --config ../.golangci.yml ./...
@@ -107,7 +104,10 @@ interop-login: peers ## the tests with peers over SASL_SSL, with SCRAM and with 
 peers: ## install the other clients and Apache Kafka, which the tests use
 	scripts/peers.sh
 
-interop-short: peers ## one short pass with every client and with Apache Kafka
+peers-short: ## install only the peers that check uses
+	scripts/peers.sh short
+
+interop-short: peers-short ## one short pass with every client and with Apache Kafka
 	$(INTEROP) -run '^Test(Clients|KcatQueries|KafkaReadsFiles|GroupAdminClient|Tutorial)$$' .
 	$(INTEROP) ./differential -timed=false
 	$(INTEROP) ./examples

@@ -14,6 +14,7 @@
 # internal/testkit/s3test/*.txt: MinIO, and Garage in the long and full forms.
 # Those forms add Azurite from npm, pinned by internal/testkit/s3test/azurite.
 #
+# The argument "short" installs only what `make check` uses.
 # The long and full forms and the argument "migration" add Apache Kafka 3.9 and 4.3.
 # They also add Debian's MIT Kerberos.
 # The long and full forms and the argument "cloud" add the XFS tools.
@@ -26,6 +27,8 @@ cd "$(dirname "$0")/.."
 dir=${OTTLA_PEERS_DIR:-$PWD/.peers}
 mkdir -p "$dir"
 missing=()
+short=
+[ "${OTTLA_TEST:-}-${1:-}" != -short ] || short=1
 
 have() { command -v "$1" >/dev/null 2>&1; }
 
@@ -101,22 +104,24 @@ system kcat kcat || true
 case "${OTTLA_TEST:-}-${1:-}" in
   long-* | full-* | *-migration) ! have apt-get || part kerberos /etc/debian_version install_kerberos ;;
 esac
-# The power loss test mounts a disk.
-system mkfs.ext4 e2fsprogs || true
-system mount mount || true
+if [ -z "$short" ]; then
+  # The power loss test mounts a disk.
+  system mkfs.ext4 e2fsprogs || true
+  system mount mount || true
+  # The chaos test builds a network.
+  system ip iproute2 || true
+fi
 # The model of a cloud volume has XFS.
 case "$(uname -s)-${OTTLA_TEST:-}-${1:-}" in
   Linux-long-* | Linux-full-* | Linux-*-cloud) system mkfs.xfs xfsprogs || true ;;
 esac
-# The chaos test builds a network.
-system ip iproute2 || true
 # The long form runs the program for Windows. Wine takes 700 MB.
 case "${OTTLA_TEST:-}-$(uname -sm)" in
   "long-Linux x86_64" | "full-Linux x86_64") system /usr/lib/wine/wine64 wine64 || true ;;
 esac
 if system java default-jdk-headless && system javac default-jdk-headless && system mvn maven; then
   part java interop/java/pom.xml install_java
-  part kafka-tiered interop/differential/tiered/pom.xml install_java
+  [ -n "$short" ] || part kafka-tiered interop/differential/tiered/pom.xml install_java
   if [ "${OTTLA_TEST:-}" = full ]; then
     part flink interop/txn/flink/pom.xml install_java
     part debezium interop/txn/debezium/pom.xml install_java
@@ -124,7 +129,7 @@ if system java default-jdk-headless && system javac default-jdk-headless && syst
   case "${OTTLA_TEST:-}-${1:-}" in
     long-* | full-* | *-conformance) part conformance interop/conformance/pom.xml install_java ;;
   esac
-  part apicurio interop/registry/apicurio/pom.xml install_java
+  [ -n "$short" ] || part apicurio interop/registry/apicurio/pom.xml install_java
   part example-java examples/java/pom.xml install_java
   case "${OTTLA_TEST:-}" in
     long | full)
@@ -151,7 +156,7 @@ if system npm npm; then
     long | full) part azurite internal/testkit/s3test/azurite/package-lock.json install_node ;;
   esac
   # The test of the console drives a browser.
-  if system chromium chromium; then
+  if [ -z "$short" ] && system chromium chromium; then
     part browser interop/console/package-lock.json install_node
   fi
 fi

@@ -13,7 +13,7 @@ for task in "$@"; do
     make --no-print-directory "$task" 2>&1 | tee -a "$output" || result=FAILED failed=$((failed + 1))
     summary+=$(printf '%-14s %5d s  %s' "$task" $((SECONDS - began)) $result)$'\n'
 done
-awk '/(---|===) FAIL|^FAIL seed/ {left = 30} /: log of |on its standard error|^DONE |^FAIL(\t|$)/ {left = 0} left-- > 0' "$output" | head -n 100
+awk '/(---|===) FAIL|^FAIL seed/ {left = 30} /: log of |on its standard error|^tests: |^FAIL(\t|$)/ {left = 0} left-- > 0' "$output" | head -n 100
 printf '\n%s%-14s %5d s\n' "$summary" total $SECONDS
 echo "steps: $(($# - failed)) passed, $failed failed"
 [ $failed = 0 ]

@@ -9,15 +9,34 @@ permissions:
   contents: read
 
 jobs:
-  gate:
+  # As a newcomer runs it: an ordinary user, and no peers.
+  test:
     runs-on: ubuntu-24.04
-    # scripts/peers.sh installs Debian's packages, as root. This is Debian 12 with git, gcc and npm.
-    container: node:22-bookworm
-    timeout-minutes: 120
+    timeout-minutes: 45
     steps:
       - uses: actions/checkout@v5
         with:
-          fetch-depth: 0 # some tests build earlier releases
+          persist-credentials: false
+      - uses: actions/setup-go@v6
+        with:
+          go-version-file: .go-version
+      - run: make test
+
+  # The steps of .ci/run, side by side.
+  check:
+    strategy:
+      fail-fast: false
+      matrix:
+        tasks: [lint, peers-short unit, peers-short race, sim-short, interop-short]
+    env:
+      OTTLA_PEERS: required
+    runs-on: ubuntu-24.04
+    # scripts/peers.sh installs Debian's packages, as root. This is Debian 12 with git, gcc and npm.
+    container: node:22-bookworm
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v5
+        with:
           persist-credentials: false
       - uses: actions/setup-go@v6
         with:
@@ -33,4 +52,4 @@ jobs:
           # The image has Python, but not its venv module.
           apt-get update -qq
           apt-get install -y -qq --no-install-recommends python3-venv
-      - run: .ci/run
+      - run: make ${{ matrix.tasks }}

@@ -10,13 +10,27 @@ import (
 	"testing"
 )
 
-// TestNothingBuilt checks the files in git.
-func TestNothingBuilt(t *testing.T) {
+// needGit skips a test without git, unless peers are required.
+func needGit(t *testing.T) {
+	t.Helper()
+	if _, err := exec.LookPath("git"); err != nil && os.Getenv("OTTLA_PEERS") != "required" {
+		t.Skip("it needs git")
+	}
+}
+
+func tracked(t *testing.T) []File {
+	t.Helper()
+	needGit(t)
 	files, err := Tracked(root)
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, f := range Built(files) {
+	return files
+}
+
+// TestNothingBuilt checks the files in git.
+func TestNothingBuilt(t *testing.T) {
+	for _, f := range Built(tracked(t)) {
 		t.Errorf("%s: %s", f.Where, f.What)
 	}
 }
@@ -59,6 +73,7 @@ func TestBuiltFindViolationss(t *testing.T) {
 // TestTracked: files in git and new files are listed, ignored files are not.
 // The running test binary is recognized as built.
 func TestTracked(t *testing.T) {
+	needGit(t)
 	dir := t.TempDir()
 	if files, err := Tracked(dir); err != nil || len(files) != 0 {
 		t.Errorf("without a repository: %v, %v", files, err)

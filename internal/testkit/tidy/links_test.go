@@ -8,10 +8,7 @@ import (
 
 // TestLinks checks the links of all Markdown files in git.
 func TestLinks(t *testing.T) {
-	files, err := Tracked(root)
-	if err != nil {
-		t.Fatal(err)
-	}
+	files := tracked(t)
 	found, err := Links(os.DirFS(root), files)
 	if err != nil {
 		t.Fatal(err)
