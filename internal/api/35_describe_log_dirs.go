@@ -22,7 +22,7 @@ import (
 // null list means all topics. An offline dir gets KAFKA_STORAGE_ERROR.
 //
 // Describe on the cluster.
-func (h *Handler) describeLogDirs(_ context.Context, r *Request, req *kmsg.DescribeLogDirsRequest) (kmsg.Response, error) {
+func (h *Handler) describeLogDirs(ctx context.Context, r *Request, req *kmsg.DescribeLogDirsRequest) (kmsg.Response, error) {
 	resp := kmsg.NewPtrDescribeLogDirsResponse()
 	if _, asked := r.privateTag(req, protocol.MirrorTag); asked && h.Mirrors != nil {
 		return resp, setMirrorTag(r, &resp.UnknownTags, h.Mirrors())
@@ -46,15 +46,18 @@ func (h *Handler) describeLogDirs(_ context.Context, r *Request, req *kmsg.Descr
 		}
 		resp.Dirs = append(resp.Dirs, out)
 	}
-	if _, asked := r.privateTag(req, protocol.BucketTag); asked && h.Bucket != nil {
-		bucket := h.Bucket(func(topic string, partition int32) bool {
+	if value, asked := r.privateTag(req, protocol.BucketTag); asked && h.Status != nil {
+		status := h.Status(func(topic string, partition int32) bool {
 			return wanted[fetchKey{topic: topic, partition: partition}] && r.Meter.Charge(bucketPartition) == nil
 		})
-		bucket.Hidden = h.hiddenReplicas(r)
+		status.Hidden = h.hiddenReplicas(r)
 		if !slices.ContainsFunc(resp.Dirs, func(d kmsg.DescribeLogDirsResponseDir) bool { return !d.IsCordoned && d.ErrorCode == 0 }) {
-			bucket.Cordoned = []int32{h.Static.NodeID}
+			status.Cordoned = []int32{h.Static.NodeID}
 		}
-		text, err := json.Marshal(bucket)
+		if string(value) == health.WithControllers {
+			status.Controllers = h.askControllers(ctx, r)
+		}
+		text, err := json.Marshal(status)
 		if err != nil {
 			return nil, err
 		}
@@ -62,6 +65,16 @@ func (h *Handler) describeLogDirs(_ context.Context, r *Request, req *kmsg.Descr
 		return resp, r.Meter.Charge(len(text))
 	}
 	return resp, nil
+}
+
+// askControllers parks the request, so its body must not be read afterwards.
+func (h *Handler) askControllers(ctx context.Context, r *Request) health.Answers {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if !r.park(len(r.Body)) {
+		cancel() // too many requests wait, so each controller fails at once
+	}
+	return h.AskControllers(ctx)
 }
 
 // absolute returns the name of a log dir on the wire.
@@ -99,7 +112,7 @@ func (h *Handler) hiddenReplicas(r *Request) *health.Hidden {
 	return hidden
 }
 
-// bucketPartition is the memory of a health.BucketPartition while it is encoded.
+// bucketPartition is the memory of a health.StatusPartition while it is encoded.
 const bucketPartition = 512
 
 // partitionsIn lists the requested partitions in a dir, grouped by topic.

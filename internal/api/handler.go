@@ -67,8 +67,10 @@ type Handler struct {
 	Transport *raft.Transport
 	// Services answers the private requests of other nodes.
 	Services *service.Router
-	// Bucket describes tiering and backup, with the partitions that wanted selects. It may be nil.
-	Bucket func(wanted func(topic string, partition int32) bool) *health.Bucket
+	// Status describes this node for health, with the partitions that wanted selects. It may be nil.
+	Status func(wanted func(topic string, partition int32) bool) *health.NodeStatus
+	// AskControllers returns the status of the voters that clients cannot reach. It is set if Status is.
+	AskControllers func(context.Context) health.Answers
 	// BucketCommand is nil without a bucket.
 	BucketCommand func(context.Context, health.BucketCommand) error
 	// Mirrors describes this broker's part in the mirrors. MirrorCommand carries out a command of 'ottla mirror'.

@@ -26,9 +26,9 @@ const maxListed = 100
 // timeFormat has milliseconds, so that --at with it chooses that very point.
 const timeFormat = "2006-01-02T15:04:05.000Z"
 
-// Report returns what only the leader of the catalog knows, and nil on other brokers. It does no
-// I/O. s may be nil.
-func (s *Service) Report() (*health.Points, []health.Finding) {
+// report returns what only the leader of the catalog knows, and nil on other brokers. It does no
+// I/O.
+func (s *Service) report() (*health.Points, []health.Finding) {
 	status, l := s.Status(), s.leading()
 	if l == nil {
 		return nil, nil
@@ -37,11 +37,15 @@ func (s *Service) Report() (*health.Points, []health.Finding) {
 	result, latest := l.result.Load(), l.latest.Load()
 	warnings := l.reportAsides(points, result)
 	if failure := l.failure.Load(); failure != nil && l.isOverdue(result) {
-		warnings = append(warnings, health.Finding{Message: "the objects in the bucket cannot be checked", Detail: (*failure).Error(), Remedy: "run 'ottla bucket check'"})
+		warnings = append(warnings, health.Finding{
+			Code:    health.BucketNotChecked,
+			Message: "the objects in the bucket cannot be checked", Detail: (*failure).Error(), Remedy: "run 'ottla bucket check'",
+		})
 	}
 	if latest != nil && len(latest.stale) > 0 && status.Enabled {
 		points.StalePartitions = len(latest.stale)
 		warnings = append(warnings, health.Finding{
+			Code:    health.PointsStale,
 			Message: fmt.Sprintf("the restore points have only an earlier state of %d of the partitions", len(latest.stale)),
 			Topics:  slices.Compact(slices.Clone(latest.stale)), Detail: fmt.Sprint(latest.cause),
 			Remedy: "bring them back; until then a restore may have parts of transactions, and groups that are ahead of their records",
@@ -88,18 +92,20 @@ func (l *leadership) pointWarnings(points *health.Points, result *checked) (warn
 	case len(result.series) == 0: // the leaders report the faults of tiered topics
 		return nil
 	case result.fault != nil:
-		w := health.Finding{Message: "the newest restore point cannot be restored whole", Detail: result.fault.Error()}
+		w := health.Finding{Code: health.NewestPointBroken, Message: "the newest restore point cannot be restored whole", Detail: result.fault.Error()}
 		if w.Remedy = "the cluster uploads again what a replica has, and names what none has"; points.WholeKnown && result.whole != result.newest {
 			w.Remedy += "; the newest whole point is that of --at " + result.whole.UTC().Format(timeFormat)
 		}
 		warnings = append(warnings, w)
 	case slices.ContainsFunc(result.series, func(s Series) bool { return s.Broken > 0 }):
 		warnings = append(warnings, health.Finding{
+			Code:    health.OlderPointsBroken,
 			Message: "some older restore points cannot be restored whole", Remedy: "'ottla bucket verify' names their faults, if they are still there; they expire as usual",
 		})
 	}
 	if !controller.BackupEnabled(l.o.Image()) {
 		warnings = append(warnings, health.Finding{
+			Code:    health.BackupEnded,
 			Message: "the backup is no longer continued, and its last restore point stays in the bucket",
 			Detail:  "it is of " + result.newest.UTC().Format(time.RFC3339),
 			Remedy:  "set ottla.backup.enable=true to continue it, or delete it with 'ottla bucket delete --points --execute'",
@@ -132,6 +138,7 @@ func (l *leadership) reportAsides(points *health.Points, result *checked) (warni
 	if kept := l.kept.Load(); kept != nil {
 		for _, k := range (*kept)[:min(len(*kept), maxListed)] {
 			add(k.Point.String(), health.Finding{
+				Code:    health.PointSetAside,
 				Message: "the restore point of " + k.Point.UTC().Format(timeFormat) + " is set aside, because it has records that topics have lost",
 				Topics:  k.Topics, Remedy: k.remedy(),
 			})
@@ -140,12 +147,16 @@ func (l *leadership) reportAsides(points *health.Points, result *checked) (warni
 	asides := l.catalog.Asides()
 	for _, h := range asides[:min(len(asides), maxListed)] {
 		add(extent.AsideName(h), health.Finding{
+			Code:    health.HistorySetAside,
 			Message: fmt.Sprintf("another history of %s-%d is set aside in the bucket, with the offsets %d to %d", h.Topic, h.Partition, h.Start, h.End-1),
 			Remedy:  tier.AsideRemedy(extent.AsideName(h)),
 		})
 	}
 	if more := len(asides) - maxListed; more > 0 {
-		warnings = append(warnings, health.Finding{Message: fmt.Sprintf("%d more histories are set aside", more), Remedy: "'ottla bucket points' lists them"})
+		warnings = append(warnings, health.Finding{
+			Code:    health.HistorySetAside,
+			Message: fmt.Sprintf("%d more histories are set aside", more), Remedy: "'ottla bucket points' lists them",
+		})
 	}
 	return warnings
 }

@@ -156,11 +156,3 @@ func (m *trafficMeter) measure(tp storage.TopicPartition, end int64, recordBytes
 	m.next[tp] = s
 	return int64(s.rate)
 }
-
-// describeBalance adds the controller's plan. Its warnings are about the cluster, so
-// ottla_node_warnings does not count them.
-func (n *Node) describeBalance(b *health.Bucket) {
-	if b.Balance = n.balancing.status.Load(); b.Balance != nil {
-		b.Warnings = append(b.Warnings, b.Balance.Warnings...)
-	}
-}

@@ -87,7 +87,7 @@ type Node struct {
 	sessionEnd, controllerOffset atomic.Int64
 	standing                     standing
 	probe                        probe
-	slowDisk                     slowDisk
+	slowDisk                     storage.SlowDisk
 	// full tells heartbeats, which touch no disk, whether a disk is full.
 	full atomic.Bool
 

@@ -16,19 +16,21 @@ import (
 const checkOften = "ottla.bucket.check.interval.ms=5000"
 
 // described is what health says of the bucket.
-func (r *tierRig) described() *health.Bucket {
-	sum := health.NewBucket()
+func (r *tierRig) described() *health.NodeStatus {
+	answers := health.Answers{}
 	for _, id := range r.running() {
 		if n := r.nodes[id]; n.tier != nil {
-			sum.Add(n.describeBucket(nil))
+			status := n.describeHealth(nil)
+			status.Warnings = health.OfBucket.Select(status.Warnings)
+			answers[n.static.NodeID] = health.Answer{Status: status}
 		}
 	}
-	return sum
+	return answers.Sum()
 }
 
-func (r *tierRig) awaitDescribed(what string, holds func(*health.Bucket) bool) *health.Bucket {
+func (r *tierRig) awaitDescribed(what string, holds func(*health.NodeStatus) bool) *health.NodeStatus {
 	r.Helper()
-	var b *health.Bucket
+	var b *health.NodeStatus
 	for began := time.Now(); time.Since(began) < 3*time.Minute; elapse(100 * time.Millisecond) {
 		if b = r.described(); holds(b) {
 			return b
@@ -40,12 +42,12 @@ func (r *tierRig) awaitDescribed(what string, holds func(*health.Bucket) bool) *
 
 func (r *tierRig) awaitAdvice(part string) string {
 	r.Helper()
-	return fmt.Sprint(r.awaitDescribed(part, func(b *health.Bucket) bool { return strings.Contains(fmt.Sprint(b.Warnings), part) }).Warnings)
+	return fmt.Sprint(r.awaitDescribed(part, func(b *health.NodeStatus) bool { return strings.Contains(fmt.Sprint(b.Warnings), part) }).Warnings)
 }
 
 func (r *tierRig) awaitNoAdvice() {
 	r.Helper()
-	r.awaitDescribed("the end of the warnings", func(b *health.Bucket) bool { return len(b.Warnings) == 0 })
+	r.awaitDescribed("the end of the warnings", func(b *health.NodeStatus) bool { return len(b.Warnings) == 0 })
 }
 
 // awaitCheck waits until all brokers know their bucket.
@@ -65,7 +67,7 @@ func (r *tierRig) awaitCheck() {
 func (r *tierRig) awaitWhole() {
 	r.Helper()
 	since := time.Now()
-	r.awaitDescribed("a whole point", func(b *health.Bucket) bool {
+	r.awaitDescribed("a whole point", func(b *health.NodeStatus) bool {
 		return b.Points != nil && b.Points.WholeKnown && b.Points.WholeAgeSeconds < time.Since(since).Seconds()
 	})
 }
@@ -73,7 +75,7 @@ func (r *tierRig) awaitWhole() {
 // command does what 'ottla bucket' does, first without --execute.
 func (r *tierRig) command(action string, names ...string) error {
 	r.Helper()
-	r.awaitDescribed("the catalog", func(b *health.Bucket) bool { return b.Points != nil })
+	r.awaitDescribed("the catalog", func(b *health.NodeStatus) bool { return b.Points != nil })
 	cl, err := kgo.NewClient(kgo.SeedBrokers(hostOf(r.running()[0])+":9092"), kgo.Dialer(r.outside.Dial), kgo.DisableClientMetrics())
 	r.world(1).must(err)
 	defer cl.Close()

@@ -38,11 +38,11 @@ func (n *Node) transact(ctx context.Context, t *delay.Transaction) error {
 }
 
 // describeDelays adds the wanted partitions of delay topics. wanted may be nil.
-func (n *Node) describeDelays(b *health.Bucket, wanted func(topic string, partition int32) bool) {
+func (n *Node) describeDelays(s *health.NodeStatus, wanted func(topic string, partition int32) bool) {
 	for topic, partitions := range n.delays.Describe() {
 		for partition, d := range partitions {
 			if wanted != nil && wanted(topic, partition) {
-				b.Delays = health.WithDelay(b.Delays, topic, partition, d)
+				s.Delays = health.WithDelay(s.Delays, topic, partition, d)
 			}
 		}
 	}

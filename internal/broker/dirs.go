@@ -30,21 +30,6 @@ func (n *Node) dirFailure(f storage.DirFailure) error {
 	return nil
 }
 
-// offlineDirWarnings also names a log dir that has no replicas yet, which no partition shows.
-func (n *Node) offlineDirWarnings() (warnings []health.Finding) {
-	online := n.storage.Dirs()
-	for _, path := range n.static.LogDirs {
-		if !slices.ContainsFunc(online, func(d storage.Dir) bool { return filepath.Clean(d.Path) == filepath.Clean(path) }) {
-			warnings = append(warnings, health.Finding{
-				Message: fmt.Sprintf("a log dir of node %d is offline", n.static.NodeID),
-				Detail:  path,
-				Remedy:  "the node's log has the cause; repair or replace the disk, or give the node's user the folder, and restart the node",
-			})
-		}
-	}
-	return warnings
-}
-
 func (n *Node) offlineDirs() []metadata.UUID {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -73,9 +58,22 @@ func (n *Node) stalledDiskWarnings() []health.Finding {
 		return nil
 	}
 	return []health.Finding{{
+		Code:          health.DiskStalled,
+		Node:          new(n.static.NodeID),
 		Message:       fmt.Sprintf("the disk of node %d does not respond", n.static.NodeID),
 		Detail:        n.replication.StalledLog(),
 		Remedy:        "check the volume and the kernel's log; the node continues when the disk does",
 		RefusesWrites: true,
 	}}
+}
+
+// slowDiskWarnings names the disk of this broker, unless another finding does.
+func (n *Node) slowDiskWarnings() []health.Finding {
+	if len(n.stalledDiskWarnings()) > 0 {
+		return nil
+	}
+	if cause := n.controller.Image().Broker(n.static.NodeID).Sickness().Cause; cause == metadata.SlowDisk || cause == metadata.StalledDisk {
+		return nil
+	}
+	return n.slowDisk.Warnings(n.static.NodeID, n.clock.Elapsed())
 }

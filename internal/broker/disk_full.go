@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -79,21 +78,27 @@ func (n *Node) toFree(dirs ...string) string {
 func (n *Node) fullRemedy(dirs []string) string { return n.toFree(dirs...) + continues }
 
 func (n *Node) fullDiskWarnings() (warnings []health.Finding) {
-	byCause := map[string][]string{}
+	var noBytes, noInodes []string
 	for _, dir := range n.fullDirs() {
-		cause := "is full"
 		if n.lacksInodes(dir) {
-			cause = "is out of inodes"
+			noInodes = append(noInodes, dir)
+		} else {
+			noBytes = append(noBytes, dir)
 		}
-		byCause[cause] = append(byCause[cause], dir)
 	}
-	for _, cause := range slices.Sorted(maps.Keys(byCause)) {
-		warnings = append(warnings, health.Finding{
-			Message:       fmt.Sprintf("node %d cannot write to %s, because the disk %s", n.static.NodeID, strings.Join(byCause[cause], ", "), cause),
-			Remedy:        n.fullRemedy(byCause[cause]),
-			RefusesWrites: true,
-		})
+	warn := func(code health.Code, dirs []string, cause, remedy string) {
+		if len(dirs) > 0 {
+			warnings = append(warnings, health.Finding{
+				Code:          code,
+				Node:          new(n.static.NodeID),
+				Message:       fmt.Sprintf("node %d cannot write to %s, because the disk %s", n.static.NodeID, strings.Join(dirs, ", "), cause),
+				Remedy:        remedy + continues,
+				RefusesWrites: true,
+			})
+		}
 	}
+	warn(health.DiskFull, noBytes, "is full", freeSpace)
+	warn(health.DiskOutOfInodes, noInodes, "is out of inodes", freeInodes)
 	return warnings
 }
 
@@ -103,6 +108,8 @@ func (n *Node) reportOfflineIfFull(f storage.DirFailure) {
 		return
 	}
 	w := health.Finding{
+		Code:          health.LogDirWasFull,
+		Node:          new(n.static.NodeID),
 		Message:       fmt.Sprintf("log dir %s of node %d is offline, because its disk was full", f.Path, n.static.NodeID),
 		Remedy:        n.toFree(f.Path) + ", then restart the node",
 		RefusesWrites: true,

@@ -28,7 +28,7 @@ func (w *world) leaveFree(bytes int64) {
 
 // problems returns what makes `ottla cluster health` fail.
 func problems(n *Node) string {
-	c := health.Cluster{Bucket: n.describeHealth(nil)}
+	c := health.Cluster{Answers: health.Answers{1: {Status: n.describeHealth(nil)}}}
 	return fmt.Sprint(c.Check(health.AnyNode).Problems)
 }
 
@@ -41,7 +41,7 @@ func TestHealthNamesAFullDiskWithoutAWrite(t *testing.T) {
 				w.must(vfs.WriteFileAtomic(w.mem, "/other", make([]byte, 1<<20), 0o644))
 				w.leaveFree(free)
 				notReady(t, n, dataIsFull)
-				if got := problems(n); got != "[node 1 cannot write to /data, because the disk is full: "+fullDiskRemedy+"]" {
+				if got := problems(n); got != "[node 1 cannot write to /data, because the disk is full: "+fullDiskRemedy+" [disk_full]]" {
 					t.Errorf("reserve %s, %d free: %s", reserve, free, got)
 				}
 				w.must(w.mem.Remove("/other"))

@@ -13,6 +13,7 @@ import (
 // listener serves before the node has a log.
 func (n *Node) initControllerHandler() {
 	n.router = &service.Router{NodeID: n.static.NodeID, Image: n.controller.Image, Controller: n.ottlaController, Send: n.sendPrivate}
+	n.router.Handle(controllerStatus.ControllerRoute(), n.tellStatus)
 	n.handler = api.Handler{
 		Static: n.static, Config: n.config.Load, Now: n.env.Now, Log: n.env.Log, LogLevel: n.env.LogLevel,
 		Controller: n.controller, Cluster: n.link, Transport: n.transport, Services: n.router,
@@ -28,7 +29,8 @@ func (n *Node) initBrokerHandler() {
 	h.ClusterID, h.Quorum, h.Outdated, h.Staleness = n.clusterID, n.quorum.Status, n.outdated, n.staleness
 	h.Storage, h.Replicas, h.ValidateSchemas = n.storage, n.replicas, n.validateSchemas
 	h.Groups, h.Transactions, h.Shares, h.ProducerID = n.groups, n.transactions, n.shares, n.producerIDs.Next
-	h.Bucket, h.CheckDelayed = n.describeHealth, n.delays.Check
+	h.Status, h.CheckDelayed = n.describeHealth, n.delays.Check
+	h.AskControllers = n.askControllers
 	h.Mirrors, h.MirrorCommand = n.mirrors.Describe, n.mirrors.Do
 	if n.backup != nil {
 		h.BucketCommand = n.backup.Do

@@ -53,7 +53,9 @@ func (n *Node) MayStop(ctx context.Context) error { return n.stopReport(ctx).Err
 func (n *Node) stopReport(ctx context.Context) health.Report {
 	s := &n.stopChecks
 	if s.founding.Load() {
-		return health.Report{Warnings: []health.Finding{{Message: "this node is empty and waits for the first start of the cluster"}}}
+		return health.Report{Warnings: []health.Finding{{
+			Code: health.FirstStart, Node: new(n.static.NodeID), Message: "this node is empty and waits for the first start of the cluster",
+		}}}
 	}
 	if err := n.Ready(); err != nil {
 		return health.Unknown(err)
@@ -92,7 +94,8 @@ func (n *Node) checkStop(ctx context.Context) health.Report {
 		return health.Unknown(err)
 	}
 	img := n.controller.Image()
-	c := health.Cluster{Quorum: quorum, Controllers: len(n.static.Controllers), Brokers: activeBrokers(img), Bucket: n.describeHealth(nil)}
+	c := health.Cluster{Quorum: quorum, Controllers: len(n.static.Controllers), Brokers: activeBrokers(img)}
+	c.Answers = health.Answers{n.static.NodeID: {Status: n.describeHealth(nil)}}
 	c.KafkaBrokers = controller.KafkaBrokers(img, n.static.NodeID)
 	c.Topics = n.healthTopics(img)
 	return c.Check(n.static.NodeID)

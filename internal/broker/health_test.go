@@ -8,6 +8,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"ottla/internal/health"
 	"ottla/internal/vfs"
 )
 
@@ -126,3 +127,6 @@ func TestSyncedWaitsOnlyForOwnReplicas(t *testing.T) {
 		c.await("broker 5 in sync while 3 is down", func() bool { return c.nodes[5].synced() == nil })
 	})
 }
+
+// warnings returns what ottla_node_warnings counts.
+func (n *Node) warnings() []health.Finding { return health.OfNode.Select(n.findings()) }

@@ -36,7 +36,8 @@ func (n *Node) watchKeytabs(ctx context.Context) {
 		pause = keytabPause
 		for _, err := range refused {
 			n.env.Log.Warn(err.Error())
-			warnings, pause = append(warnings, health.Finding{Message: err.Error(), RefusesWrites: true}), badKeytabPause
+			warnings = append(warnings, health.Finding{Code: health.KeytabRefused, Node: new(n.static.NodeID), Message: err.Error(), RefusesWrites: true})
+			pause = badKeytabPause
 		}
 		n.SetWarnings("keytabs", warnings)
 	}

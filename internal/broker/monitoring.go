@@ -161,7 +161,7 @@ func (n *Node) exposeMetrics() {
 	n.monitored.Store(&monitoring.Node{
 		Quotas: n.quotas, Telemetry: n.handler.Telemetry,
 		Tier: n.tier, Bucket: func() *health.Bucket { return n.describeBucket(nil) },
-		Security: n.security, Audit: n.audit.Counts, Warnings: n.warnings, ConnectionsUsed: n.connectionsUsed,
+		Security: n.security, Audit: n.audit.Counts, Findings: n.findings, ConnectionsUsed: n.connectionsUsed,
 		ID: n.static.NodeID, Version: n.env.Version, Metrics: &n.metrics, Started: n.env.Now(), LogDirs: len(n.static.LogDirs),
 		Replicas: n.replicas, Storage: n.storage, Image: n.controller.Image, Quorum: n.quorum.Metrics, Connections: n.server.Connections,
 		DiskIO: n.diskIO, Groups: n.groupMetrics, Shares: n.shareMetrics, FirstRecord: monitoring.Logs{Host: &n.host}.FirstRecord,
@@ -247,4 +247,14 @@ func (n *Node) closeMonitoring() error {
 	ctx, cancel := context.WithTimeout(context.Background(), monitoringTimeout)
 	defer cancel()
 	return n.monitoring.Close(ctx)
+}
+
+// connectionsUsed returns the highest ratio of any listener.
+func (n *Node) connectionsUsed() (ratio float64) {
+	for _, u := range n.server.Usage() {
+		if u.Max > 0 {
+			ratio = max(ratio, u.Ratio())
+		}
+	}
+	return ratio
 }

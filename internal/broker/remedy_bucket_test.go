@@ -138,7 +138,7 @@ func TestLateUploadsCatchUpWithAHigherQuota(t *testing.T) {
 		r.alter(kmsg.ConfigResourceTypeBroker, "", quota, "1")
 		r.create()
 		r.send(40)
-		elapse(longUploadLag)
+		elapse(15 * time.Minute)
 		clear(r.conns) // the broker has closed them as idle
 		r.awaitAdvice("see " + quota)
 		r.alter(kmsg.ConfigResourceTypeBroker, "", quota, "1000000")
@@ -153,7 +153,7 @@ func TestOverduePointsFollowALongerHold(t *testing.T) {
 	withBackup(t, 3, func(_ *testing.T, r *tierRig) {
 		x := r.transactorOn(2)
 		// The log of the transactions changes many times while a broker answers.
-		awaitUnderLoad := func(what string, holds func(*health.Bucket) bool) {
+		awaitUnderLoad := func(what string, holds func(*health.NodeStatus) bool) {
 			r.net.SetLatency(func(from, to string) time.Duration {
 				if from == "outside" || to == "outside" {
 					return 0
@@ -162,7 +162,7 @@ func TestOverduePointsFollowALongerHold(t *testing.T) {
 			})
 			r.await(what, func() bool { x.initialize(); return holds(r.described()) })
 		}
-		awaitUnderLoad("the advice", func(b *health.Bucket) bool {
+		awaitUnderLoad("the advice", func(b *health.NodeStatus) bool {
 			return strings.Contains(fmt.Sprint(b.Warnings), "raise ottla.backup.hold.ms")
 		})
 		r.set = append(r.set, "ottla.backup.hold.ms=1000")
@@ -172,7 +172,7 @@ func TestOverduePointsFollowALongerHold(t *testing.T) {
 		}
 		x.initialize()
 		since := time.Now()
-		awaitUnderLoad("a point", func(b *health.Bucket) bool {
+		awaitUnderLoad("a point", func(b *health.NodeStatus) bool {
 			return b.Backup.Known && b.Backup.AgeSeconds < time.Since(since).Seconds() && len(b.Warnings) == 0
 		})
 	}, "ottla.backup.hold.ms=1")
@@ -393,6 +393,6 @@ func TestHistoriesThatHealthOnlyCountsAreInTheBucket(t *testing.T) {
 				r.world(1).must(r.command(health.DeleteSetAside, name))
 			}
 		}
-		r.awaitDescribed("only the named ones", func(b *health.Bucket) bool { return len(b.Warnings) == len(named) })
+		r.awaitDescribed("only the named ones", func(b *health.NodeStatus) bool { return len(b.Warnings) == len(named) })
 	})
 }

@@ -114,7 +114,7 @@ func TestKeptJournalIsPrintedAndMovedAway(t *testing.T) {
 		w.must(w.mem.RemoveAll("/data/t-0"))
 		r.start(1)
 		r.awaitWarning(1, "ottla storage dump --print-data-log FILE")
-		kept, printed := r.nodes[1].journalWarnings()[0].Detail, ""
+		kept, printed := r.nodes[1].warnings()[0].Detail, ""
 		w.must(inspect.Dump(kept, inspect.DumpOptions{FS: w.mem, Codecs: record.NewCodecs(), Records: true, Data: true}, func(line inspect.DumpLine) error {
 			for _, field := range line.Fields {
 				printed += fmt.Sprintf("%s\n", field.Value)

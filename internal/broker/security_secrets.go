@@ -26,18 +26,24 @@ func (n *Node) requireSecrets(img *metadata.Image) error {
 // warnOfSecrets tells the log and health of altered secrets that are exposed, or not in force.
 func (n *Node) warnOfSecrets(img *metadata.Image) {
 	var warnings []health.Finding
-	warn := func(names []string, problem, remedy string) {
+	warn := func(code health.Code, names []string, problem, remedy string) {
 		if len(names) == 0 {
 			return
 		}
-		w := health.Finding{Message: fmt.Sprintf("node %d %s", n.static.NodeID, problem), Detail: strings.Join(names, ", "), Remedy: remedy}
+		w := health.Finding{
+			Code:    code,
+			Node:    new(n.static.NodeID),
+			Message: fmt.Sprintf("node %d %s", n.static.NodeID, problem),
+			Detail:  strings.Join(names, ", "),
+			Remedy:  remedy,
+		}
 		n.env.Log.Warn(w.Message, "configs", w.Detail, "remedy", w.Remedy)
 		warnings = append(warnings, w)
 	}
 	asText, unreadable := n.security.CheckSecrets(n.alteredForNode(img))
-	warn(asText, "has altered secrets that are text in the metadata log",
+	warn(health.SecretsNotEncrypted, asText, "has altered secrets that are text in the metadata log",
 		"set ottla.config.encryption.keys on all nodes, then change the secrets")
-	warn(unreadable, "cannot decrypt altered secrets, so they are not in force",
+	warn(health.SecretsUnreadable, unreadable, "cannot decrypt altered secrets, so they are not in force",
 		"give all nodes the same ottla.config.encryption.keys, then alter the configs again")
 	n.SetWarnings("secrets", warnings)
 }

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -10,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/api"
+	"ottla/internal/controller"
+	"ottla/internal/health"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/xsync"
@@ -146,7 +149,7 @@ func (n *Node) setStaleness(next api.Staleness) {
 	case next == api.Isolated:
 		n.env.Log.Warn("this broker reaches no other node; its clients must look for other leaders", "remedy", "check its network, and whether the others run")
 	case next > before:
-		n.env.Log.Warn("this broker is behind the metadata of the cluster, and sends its clients to other brokers", "remedy", staleRemedy)
+		n.env.Log.Warn("this broker is behind the metadata of the cluster, and sends its clients to other brokers", "remedy", controller.StaleRemedy)
 	}
 	if next == api.Replaced || next == api.Isolated {
 		n.server.CloseClients()
@@ -220,4 +223,18 @@ func (n *Node) brokersOf(ctx context.Context, peer int32) (ids []int32) {
 		ids = append(ids, b.NodeID)
 	}
 	return ids
+}
+
+// staleWarnings names this broker if it is behind a working quorum.
+func (n *Node) staleWarnings() []health.Finding {
+	if _, stale := n.standing.metadataLag(); !stale && n.staleness() < api.Stale {
+		return nil
+	}
+	return []health.Finding{{
+		Code:          health.MetadataBehind,
+		Node:          new(n.static.NodeID),
+		Message:       fmt.Sprintf("broker %d is behind the metadata of the cluster", n.static.NodeID),
+		Remedy:        controller.StaleRemedy,
+		RefusesWrites: true,
+	}}
 }

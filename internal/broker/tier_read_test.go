@@ -19,6 +19,7 @@ import (
 	"ottla/internal/metadata"
 	"ottla/internal/objstore"
 	"ottla/internal/replica"
+	"ottla/internal/service"
 	"ottla/internal/tier/extent"
 )
 
@@ -248,7 +249,7 @@ func TestDamagedObjectIsNamedAndNeverServed(t *testing.T) {
 				r.restart(1)
 				got, err := consumeRange(r.to(r.leader()), 0, 13)
 				if int64(len(got)) != last.Base || !errors.Is(err, kerr.CorruptMessage) || !r.hasProblem(1, key) || !strings.Contains(r.world(1).log.String(), last.Name.String()) {
-					t.Errorf("%d records, %v; problems %q", len(got), err, r.nodes[1].tier.Problems())
+					t.Errorf("%d records, %v; problems %q", len(got), err, r.nodes[1].tier.Warnings())
 				}
 				r.send(12)
 				r.awaitEvicted()

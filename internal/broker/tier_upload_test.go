@@ -138,7 +138,7 @@ func TestStartAndLocalTrafficDuringAnOutage(t *testing.T) {
 				r.bucket.SetHook(nil)
 				r.awaitEvicted()
 				r.wantAll(0)
-				r.await("no problem", func() bool { return len(r.nodes[1].tier.Problems()) == 0 })
+				r.await("no problem", func() bool { return len(r.nodes[1].tier.Warnings()) == 0 })
 			})
 		})
 	}
@@ -398,7 +398,7 @@ func TestCopyOfAClusterDeletesNothing(t *testing.T) {
 		time.Sleep(20 * time.Second)
 		a.wantAll(0)
 		if !b.hasProblem(1, "another cluster") || !a.hasProblem(1, "another cluster") {
-			t.Errorf("problems: %q and %q", a.nodes[1].tier.Problems(), b.nodes[1].tier.Problems())
+			t.Errorf("problems: %q and %q", a.nodes[1].tier.Warnings(), b.nodes[1].tier.Warnings())
 		}
 		b.kill(1)
 		for _, key := range a.keys("/owners/") {

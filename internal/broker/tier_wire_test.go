@@ -215,7 +215,7 @@ func TestClientsCannotHarmTieredTopicsOrTheCatalog(t *testing.T) {
 		r.own[4] = r.own[1]
 		r.start(4)
 		wantCode(t, "with a broker that has no bucket", int16(c.create("third", 1, evictAll...)), protocol.InvalidConfig)
-		if got := fmt.Sprint(r.nodes[1].describeBucket(nil).Warnings); !strings.Contains(got, "missing on broker 4") {
+		if got := fmt.Sprint(r.nodes[1].findings()); !strings.Contains(got, "missing on broker 4") {
 			t.Errorf("warnings: %s", got)
 		}
 	})

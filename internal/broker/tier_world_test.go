@@ -318,7 +318,7 @@ func (r *tierRig) inject(op objstore.Op, fault objstore.Fault) {
 }
 
 func (r *tierRig) hasProblem(id int32, part string) bool {
-	return strings.Contains(strings.Join(r.nodes[id].tier.Problems(), "\n"), part)
+	return strings.Contains(fmt.Sprint(r.nodes[id].tier.Warnings()), part)
 }
 
 func (r *tierRig) restart(id int32) {

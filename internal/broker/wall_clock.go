@@ -3,6 +3,7 @@ package broker
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -79,7 +80,7 @@ func (n *Node) compareClocks(ctx context.Context) map[int32]int64 {
 	}
 	requests.Wait()
 	silent := len(peers) > 0 && answered == 0
-	n.SetWarnings("silent clocks", n.silentClockWarnings(silent))
+	n.SetWarnings("silent clocks", n.wall.SilenceWarnings(n.static.NodeID, silent))
 	if silent {
 		return nil // silence confirms nothing
 	}
@@ -144,4 +145,44 @@ func (n *Node) confirmClock(before, after *config.Broker) {
 	if told := time.Unix(seconds, 0); !n.wall.Confirm(told) {
 		n.env.Log.Warn("the clock is not confirmed, because it is far from "+config.ClockConfirm, "clock", n.env.Now(), "given", told)
 	}
+}
+
+func (n *Node) clockWarnings() []health.Finding {
+	return n.wall.Status().Warnings(n.static.NodeID, n.env.Now())
+}
+
+// reportClocks also names other nodes, because a released client asks no dedicated controller. It logs
+// what has changed since the warnings that it returned last.
+func (n *Node) reportClocks(far map[int32]int64, logged []health.Finding) []health.Finding {
+	own := n.clockWarnings()
+	var others []health.Finding
+	if len(own) == 0 {
+		for _, id := range slices.Sorted(maps.Keys(far)) {
+			others = append(others, wallclock.Skewed(id, far[id]))
+		}
+	}
+	n.SetWarnings("clocks", others)
+	all := slices.Concat(own, others)
+	for _, w := range all {
+		if !slices.ContainsFunc(logged, w.Same) {
+			n.env.Log.Warn(w.Message, "detail", w.Detail, "remedy", w.Remedy)
+		}
+	}
+	if len(all) == 0 && len(logged) > 0 {
+		n.env.Log.Info("no clock is in doubt any more")
+	}
+	return all
+}
+
+// sessionWarnings explains the pause of Node.expiry while the controller is out of reach.
+func (n *Node) sessionWarnings() []health.Finding {
+	if !n.static.BrokerRole || n.static.Standalone() || int64(n.env.Elapsed()) < n.sessionEnd.Load()+int64(kafkaSession) {
+		return nil
+	}
+	return []health.Finding{{
+		Code:    health.ControllerUnreachable,
+		Node:    new(n.static.NodeID),
+		Message: fmt.Sprintf("broker %d may lack the newest configs, which pauses retention and compaction", n.static.NodeID),
+		Remedy:  "restore its connection to the active controller",
+	}}
 }

@@ -2,11 +2,16 @@ package broker
 
 import (
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 	"sync"
 
+	"ottla/internal/api"
+	"ottla/internal/backup"
+	"ottla/internal/controller"
 	"ottla/internal/health"
+	"ottla/internal/metadata"
 )
 
 // reported holds the warnings that were given to SetWarnings.
@@ -16,7 +21,6 @@ type reported struct {
 }
 
 // SetWarnings replaces the warnings of one source, which health shows for this node.
-// Of the warnings of several brokers with the same Message, a client shows those of the first.
 func (n *Node) SetWarnings(source string, warnings []health.Finding) {
 	r := &n.reported
 	r.mu.Lock()
@@ -36,66 +40,67 @@ func (r *reported) all() (warnings []health.Finding) {
 	return warnings
 }
 
-// warnings returns what needs an operator and is known only to this node. Its only I/O asks for
-// the free space.
-func (n *Node) warnings() []health.Finding {
-	return slices.Concat(
+// findings collects what needs an operator. Its only I/O asks for the free space.
+func (n *Node) findings() []health.Finding {
+	id, img, cfg := n.static.NodeID, n.controller.Image(), n.config.Load()
+	var all []health.Finding
+	if n.staleness() < api.Stale {
+		all = controller.SickWarnings(img)
+	}
+	all = slices.Concat(all,
 		n.fullDiskWarnings(),
-		n.offlineDirWarnings(),
-		n.connectionWarnings(),
-		n.refusalWarnings(),
-		n.memoryWarnings(),
 		n.stalledDiskWarnings(),
 		n.slowDiskWarnings(),
 		n.staleWarnings(),
-		n.clockWarnings(),
-		n.configWarnings(),
-		n.topicConfigWarnings(),
 		n.sessionWarnings(),
+		n.clockWarnings(),
+		n.storage.Warnings(id, n.static.LogDirs),
+		n.replicas.Warnings(id),
+		n.server.Warnings(id),
+		controller.MemoryWarnings(id, img.NumPartitions(), img.ReplicasOn(id).All, n.static.Ottla.MemoryMax),
+		cfg.Findings(),
 		n.reported.all(),
-		n.journalWarnings(),
-		n.brokenWarnings(),
-		n.emptiedWarnings(),
-		n.shares.Warnings(),
-		n.delays.Warnings(),
-		n.mirrors.Warnings(),
+		backup.RestoreWarnings(img, n.static, cfg),
 	)
+	if n.static.BrokerRole {
+		all = append(all, cfg.TopicFindings(storedTopicConfigs(img))...)
+	}
+	for _, s := range n.services {
+		all = append(all, s.Warnings()...)
+	}
+	if balance := n.balancing.status.Load(); balance != nil {
+		all = append(all, balance.Warnings...)
+	}
+	return all
 }
 
-// brokenWarnings names the partitions whose folder was not opened. The metadata may still show a leader.
-func (n *Node) brokenWarnings() []health.Finding {
-	broken := n.storage.Broken()
-	if len(broken) == 0 {
-		return nil
+func storedTopicConfigs(img *metadata.Image) iter.Seq2[string, map[string]string] {
+	return func(yield func(string, map[string]string) bool) {
+		for t := range img.Topics() {
+			if !yield(t.Name, img.Configs(metadata.ResourceTopic, t.Name)) {
+				return
+			}
+		}
 	}
-	w := health.Finding{Message: fmt.Sprintf("broker %d does not serve partitions whose folders are damaged", n.static.NodeID)}
-	for tp, err := range broken {
-		w.Topics, w.Detail = append(w.Topics, tp.Topic), max(w.Detail, err.Error())
-	}
-	slices.Sort(w.Topics)
-	w.Topics = slices.Compact(w.Topics)
-	w.Remedy = "stop the node, repair what 'ottla storage verify' and the log name, and start it again"
-	return []health.Finding{w}
 }
 
-// emptiedWarnings names the topics that may have lost a folder before this start.
-func (n *Node) emptiedWarnings() []health.Finding {
-	topics := n.replicas.Emptied()
-	if len(topics) == 0 {
-		return nil
+// reportConfigs logs what is not in force, including what the listeners have refused.
+func (n *Node) reportConfigs(ofListeners error) {
+	var refused []health.Finding
+	if ofListeners != nil {
+		refused = append(refused, health.Finding{
+			Code:    health.ConnectionLimitIgnored,
+			Node:    new(n.static.NodeID),
+			Message: fmt.Sprintf("a limit of connections is not in force on node %d", n.static.NodeID),
+			Detail:  ofListeners.Error(),
+			Remedy:  "correct it with 'ottla config broker'",
+		})
 	}
-	return []health.Finding{{
-		Message: fmt.Sprintf("broker %d has begun partitions empty whose folders were missing after a crash", n.static.NodeID),
-		Topics:  topics,
-		Remedy:  "unless these topics were just created again, stop the node and put the folders back; a restart ends this warning",
-	}}
-}
-
-// describeHealth adds the warnings to the state of the bucket. Released clients show them from there.
-func (n *Node) describeHealth(wanted func(topic string, partition int32) bool) *health.Bucket {
-	b := n.describeBucket(wanted)
-	b.Warnings = slices.Concat(n.sickWarnings(), n.warnings(), b.Warnings)
-	n.describeBalance(b)
-	n.describeDelays(b, wanted)
-	return b
+	n.SetWarnings("listeners", refused)
+	for _, w := range append(n.config.Load().Findings(), refused...) {
+		n.env.Log.Warn(w.Message, "reason", w.Detail, "remedy", w.Remedy)
+	}
+	for _, name := range n.config.Load().UnusedDynamic() {
+		n.env.Log.Warn("the dynamic config " + name + " has no effect in Ottla")
+	}
 }

@@ -34,11 +34,12 @@ func (a *App) clusterHealth(l *link) *cobra.Command {
 		Short: "Tell whether a node may stop now, and why not",
 		Long: `Tell whether all voters and replicas are in sync, so that any one node may stop. With --node,
 tell whether the quorum keeps a majority without that node, and each of its partitions a leader
-and min.insync.replicas. The exit code is 1 if not, or if the cluster does not answer. Without
---node it is also 1 while the disk of a broker is full.
+and min.insync.replicas. The exit code is 1 if not, or if a node of Ottla runs and does not
+answer. That node itself may stop. Without --node the exit code is also 1 while a node refuses
+writes or clients, as with a full disk.
 
-What no waiting mends, such as a topic with one replica, is a warning. Read the warnings
-before you wipe a disk.`,
+A risk that will not go away by itself, such as a topic with one replica, is a warning. Read
+the warnings before you wipe a disk. Each finding ends with its code, which docs/findings.md lists.`,
 		Args:    usageArgs(cobra.NoArgs),
 		Example: example("ottla cluster health\nottla cluster health --node 2 --wait"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -82,7 +83,7 @@ func (h *healthCheck) run(ctx context.Context) (health.Report, error) {
 	}
 }
 
-// check returns an error only for what no waiting mends.
+// check returns an error only where waiting does not help.
 func (h *healthCheck) check(ctx context.Context) (_ health.Report, err error) {
 	if h.client == nil {
 		h.client, err = h.connect(ctx, h.skipSilentBrokers()...)
@@ -121,9 +122,20 @@ func (h *healthCheck) print(r health.Report) error {
 		}
 		writeFindings(w, "problem:", r.Problems)
 		writeFindings(w, "warning:", r.Warnings)
+		writeNodeStates(w, r.Nodes)
 	})
 	if err == nil && !result.MayStop {
 		return errItems
 	}
 	return err
+}
+
+func writeNodeStates(w io.Writer, nodes []health.Node) {
+	for _, n := range nodes {
+		fmt.Fprintf(w, "node %d: %s", n.ID, n.State)
+		if findings := n.Findings(); findings != "" {
+			fmt.Fprintf(w, " (%s)", findings)
+		}
+		fmt.Fprintln(w)
+	}
 }

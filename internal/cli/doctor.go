@@ -102,7 +102,8 @@ type examination struct {
 	timeout  time.Duration
 	security *security.Client
 	findings []finding
-	seen     map[string]bool
+	// seen has the addresses that were checked: true if Kafka answered and the login worked.
+	seen map[string]bool
 }
 
 func (d *examination) ok(subject, format string, args ...any) {
@@ -116,7 +117,7 @@ func (d *examination) bad(subject, advice, format string, args ...any) {
 // address checks the name, port and protocol of an address, and reports whether Kafka
 // responds there. whose is the advice for a wrong address.
 func (d *examination) address(parent context.Context, subject, address, whose string) bool {
-	d.seen[address] = true
+	d.seen[address] = false
 	host, _, err := net.SplitHostPort(address)
 	if err != nil {
 		d.bad(subject, whose, "%q is not host:port", address)
@@ -147,7 +148,8 @@ func (d *examination) address(parent context.Context, subject, address, whose st
 		return false
 	}
 	d.ok(subject, "Kafka answers (%d APIs, connected in %v)", versions, took.Round(100*time.Microsecond))
-	return d.login(ctx, subject, address, conn)
+	d.seen[address] = d.login(ctx, subject, address, conn)
+	return d.seen[address]
 }
 
 func dialReason(err error) string {
@@ -265,6 +267,10 @@ func (d *examination) cluster(ctx context.Context, l *link) {
 	if resp.ClusterID != nil {
 		id = *resp.ClusterID
 	}
+	if len(resp.Brokers) == 0 {
+		d.bad("cluster "+id, "start the brokers; if they run, their logs say why they are fenced", "it lists no broker")
+		return
+	}
 	d.ok("cluster "+id, "%d brokers", len(resp.Brokers))
 	for _, b := range resp.Brokers {
 		d.broker(ctx, b)
@@ -281,8 +287,12 @@ func (d *examination) broker(ctx context.Context, b kmsg.MetadataResponseBroker)
 	address := net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
 	subject := fmt.Sprintf("broker %d at its advertised address %s", b.NodeID, address)
 	whose := "set advertised.listeners of broker " + strconv.Itoa(int(b.NodeID)) + " to an address that clients here can reach"
-	if d.seen[address] {
+	switch works, seen := d.seen[address]; {
+	case works:
 		d.ok(subject, "is a bootstrap server")
+		return
+	case seen:
+		d.bad(subject, "see the finding for that address above", "it cannot be used from here")
 		return
 	}
 	ip := net.ParseIP(b.Host)

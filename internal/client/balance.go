@@ -23,7 +23,11 @@ func DescribeBalance(ctx context.Context, cl *kgo.Client) (*health.Balance, erro
 	if err != nil {
 		return nil, err
 	}
-	return describeBucket(ctx, cl, brokerIDs(meta)).Balance, nil
+	answers := statusRequest{}.ask(ctx, cl, brokerIDs(meta))
+	if balance := answers.Sum().Balance; balance != nil {
+		return balance, nil
+	}
+	return nil, firstFailure(answers)
 }
 
 // MeasureLoad returns c with what a plan by load needs, but for the traffic, which a client cannot see.

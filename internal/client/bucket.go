@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -19,56 +18,17 @@ import (
 	"ottla/internal/protocol"
 )
 
-// bucketTimeout keeps a silent broker from failing what the state of the bucket only adds to.
-const bucketTimeout = 2 * time.Second
-
-// describeBucket adds up what brokers know of tiering and backup. It needs Describe on the
-// cluster. Apache Kafka tells nothing.
-func describeBucket(ctx context.Context, cl *kgo.Client, brokers []int32, topics ...kmsg.DescribeLogDirsRequestTopic) *health.Bucket {
-	ctx, cancel := context.WithTimeout(ctx, bucketTimeout)
-	defer cancel()
-	brokers = slices.Compact(slices.Sorted(slices.Values(brokers)))
-	parts, errs := make([]health.Bucket, len(brokers)), make([]error, len(brokers))
-	var requests sync.WaitGroup
-	for i, id := range brokers {
-		requests.Go(func() { errs[i] = askBucket(ctx, cl.Broker(int(id)), topics, &parts[i]) })
-	}
-	requests.Wait()
-	sum := health.NewBucket()
-	var silent []int32
-	for i, id := range brokers {
-		if sum.Add(&parts[i]); errs[i] != nil {
-			silent = append(silent, id)
-		}
-	}
-	if sum.Configured && len(silent) > 0 {
-		sum.Warnings = append(sum.Warnings, health.Finding{Message: "the figures of the bucket lack " + health.Nodes("broker", silent) + ", which did not answer"})
-	} else if len(silent) > 0 {
-		sum.Warnings = append(sum.Warnings, health.Finding{Message: "the warnings lack " + health.Nodes("broker", silent) + ", which did not answer"})
-	}
-	return sum
-}
-
-func askBucket(ctx context.Context, broker kmsg.Requestor, topics []kmsg.DescribeLogDirsRequestTopic, into *health.Bucket) error {
-	req := &kmsg.DescribeLogDirsRequest{Topics: append([]kmsg.DescribeLogDirsRequestTopic{}, topics...)} // nil would mean all
-	req.UnknownTags.Set(protocol.BucketTag, nil)
-	resp, err := req.RequestWith(ctx, broker)
-	if err != nil {
-		return err
-	}
-	if text, found := protocol.Tag(&resp.UnknownTags, protocol.BucketTag); found {
-		return json.Unmarshal(text, into)
-	}
-	return nil
-}
-
 // DescribePoints returns what the cluster's check of its bucket has found, or nil.
 func DescribePoints(ctx context.Context, cl *kgo.Client) (*health.Points, error) {
 	meta, err := metadataOf(ctx, cl, []string{})
 	if err != nil {
 		return nil, err
 	}
-	return describeBucket(ctx, cl, brokerIDs(meta)).Points, nil
+	answers := statusRequest{}.ask(ctx, cl, brokerIDs(meta))
+	if points := answers.Sum().Points; points != nil {
+		return points, nil
+	}
+	return nil, firstFailure(answers)
 }
 
 // CommandBucket has the leader of the bucket's catalog carry out a command. It needs Alter on the cluster.
@@ -125,7 +85,7 @@ func addBucket(ctx context.Context, cl *kgo.Client, topics []Topic) {
 		}
 		tiered = append(tiered, asked)
 	}
-	b := describeBucket(ctx, cl, leaders, tiered...)
+	b := statusRequest{topics: tiered}.ask(ctx, cl, leaders).Sum()
 	for i := range topics {
 		t := &topics[i]
 		for j := range t.Partitions {

@@ -37,7 +37,7 @@ func CheckHealth(ctx context.Context, cl *kgo.Client, node int32) (health.Report
 	if node != health.AnyNode && !c.Has(node) {
 		return health.Report{}, fmt.Errorf("the cluster knows no node %d", node)
 	}
-	c.Bucket = describeBucket(ctx, cl, c.Brokers)
+	c.Answers = statusRequest{}.ask(ctx, cl, c.Brokers)
 	c.ExcuseDemoted()
 	if report := c.Check(node); len(report.Problems) == 0 {
 		return report, nil
@@ -48,9 +48,9 @@ func CheckHealth(ctx context.Context, cl *kgo.Client, node int32) (health.Report
 
 // markMoves sets Adding, which Metadata does not name. It changes only the text of a report.
 func markMoves(ctx context.Context, cl *kgo.Client, c *health.Cluster) {
-	ctx, cancel := context.WithTimeout(ctx, bucketTimeout)
+	ctx, cancel := context.WithTimeout(ctx, detailTimeout)
 	defer cancel()
-	moves, err := ListMoves(ctx, cl, bucketTimeout)
+	moves, err := ListMoves(ctx, cl, detailTimeout)
 	if err != nil {
 		return
 	}

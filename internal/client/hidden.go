@@ -19,7 +19,7 @@ func DescribeHidden(ctx context.Context, cl *kgo.Client) (*health.Hidden, error)
 	if err != nil {
 		return nil, err
 	}
-	return describeBucket(ctx, cl, brokerIDs(meta)).Hidden, nil
+	return statusRequest{}.ask(ctx, cl, brokerIDs(meta)).Sum().Hidden, nil
 }
 
 // RequireNoneHidden fails unless it is certain that Metadata shows all replicas of these brokers,

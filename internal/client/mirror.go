@@ -39,7 +39,7 @@ func DescribeMirrors(ctx context.Context, cl *kgo.Client) ([]link.Status, error)
 	for i, id := range brokers {
 		requests.Go(func() {
 			if errs[i] = askMirrors(ctx, cl.Broker(int(id)), &parts[i]); errs[i] == nil {
-				time.AfterFunc(bucketTimeout, cancel) // one answer names all mirrors, so a silent broker need not fail the call
+				time.AfterFunc(detailTimeout, cancel) // one answer names all mirrors, so a silent broker need not fail the call
 			}
 		})
 	}

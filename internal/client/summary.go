@@ -22,6 +22,7 @@ type Summary struct {
 	Topics                                        map[string]*TopicSummary
 	Groups                                        map[string]*GroupSummary
 	Bucket                                        *health.Bucket
+	Findings                                      []health.Finding // of the brokers
 }
 
 // TopicSummary is a topic in a Summary. Bytes counts all replicas, Lag all groups.
@@ -70,7 +71,11 @@ func (s *Summary) askTopics(ctx context.Context, cl *kgo.Client) error {
 		}
 	}
 	var leaders sync.WaitGroup
-	leaders.Go(func() { s.Bucket = describeBucket(ctx, cl, brokerIDs(metadata)) })
+	leaders.Go(func() {
+		answers := statusRequest{}.ask(ctx, cl, brokerIDs(metadata))
+		sum := answers.Sum()
+		s.Bucket, s.Findings = &sum.Bucket, append(sum.Warnings, answers.Failed()...)
+	})
 	for leader, topics := range led {
 		leaders.Go(func() {
 			req := kmsg.NewPtrListOffsetsRequest()

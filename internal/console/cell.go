@@ -112,11 +112,11 @@ func stateCell(state string) cell { return styledCell(state, "state "+stateClass
 // stateClass is the colour of the state of a group, transaction, broker, voter, ACL or cluster.
 func stateClass(state string) string {
 	switch strings.ToLower(state) {
-	case "stable", "completecommit", "leader", "follower", "active", "online", "allow", "healthy":
+	case "stable", "completecommit", "leader", "follower", "active", "online", "allow", "healthy", "ok":
 		return "good"
-	case "preparingrebalance", "completingrebalance", "assigning", "reconciling", "notready", "ongoing", "preparecommit", "prepareabort", "warning":
+	case "preparingrebalance", "completingrebalance", "assigning", "reconciling", "notready", "ongoing", "preparecommit", "prepareabort", "warning", "behind":
 		return "busy"
-	case "dead", "fenced", "offline", "deny", "not healthy", "problem":
+	case "dead", "fenced", "offline", "deny", "not healthy", "problem", "down":
 		return "bad"
 	}
 	return ""

@@ -2,6 +2,7 @@ package console
 
 import (
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -40,7 +41,7 @@ func (c *call) showHealth() error {
 	switch {
 	case refused && (refusal.Code == kerr.ClusterAuthorizationFailed.Code || refusal.Code == kerr.TopicAuthorizationFailed.Code):
 		say("Unknown", "To see the health you need Describe and DescribeConfigs on the cluster, and DescribeConfigs on your topics.")
-	case err != nil && c.Incomplete != nil && c.Incomplete() != nil:
+	case (err != nil || onlyUnanswered(report.Problems)) && c.Incomplete != nil && c.Incomplete() != nil:
 		say("Unknown", "This console cannot ask all brokers. The command below can.")
 	case err != nil:
 		report = health.Unknown(err)
@@ -50,9 +51,9 @@ func (c *call) showHealth() error {
 	default:
 		say("Healthy", "The cluster is healthy: all voters and replicas are in sync.")
 	}
-	if err != nil { // the state of the bucket needs fewer rights, and no quorum
+	if err != nil { // the findings of the brokers need fewer rights, and no quorum
 		if s, err := c.snapshot(); err == nil {
-			report.Warnings = s.Bucket.Warnings
+			report.Warnings = s.Findings
 		}
 	}
 	for _, finding := range report.Problems {
@@ -61,7 +62,18 @@ func (c *call) showHealth() error {
 	for _, finding := range report.Warnings {
 		say("Warning", finding.String())
 	}
+	if len(report.Nodes) > 0 {
+		t := newTableData("#NODE", "STATUS", "FINDINGS")
+		for _, n := range report.Nodes {
+			t.add(numberCell(n.ID), stateCell(string(n.State)), textCell(n.Findings()))
+		}
+		c.addTable(t)
+	}
 	return nil
+}
+
+func onlyUnanswered(problems []health.Finding) bool {
+	return len(problems) > 0 && !slices.ContainsFunc(problems, func(f health.Finding) bool { return f.Code != health.NodeNotAnswering })
 }
 
 func (v *visit) loadPlots() []plot {

@@ -226,33 +226,33 @@ func (b *Balancer) describe(r *round, s *survey, waiting string, running int) *h
 			})
 		}
 	}
-	warn := func(message, detail, remedy string) {
-		status.Warnings = []health.Finding{{Message: message, Detail: detail, Remedy: remedy}}
+	warn := func(code health.Code, message, detail, remedy string) {
+		status.Warnings = []health.Finding{{Code: code, Message: message, Detail: detail, Remedy: remedy}}
 	}
 	acts, advises := r.Mode != config.BalanceAdvise, len(plan) > 0 && !permits(r.Mode, plan[0].Reason)
 	switch {
 	case advises && reasons[placement.BrokerGone] > 0:
-		warn("balancing has a plan to replace "+health.Nodes("broker", s.gone), summary(reasons, status.PlannedBytes),
+		warn(health.BalanceDrainAdvised, "balancing has a plan to replace "+health.Nodes("broker", s.gone), summary(reasons, status.PlannedBytes),
 			"run "+health.DrainCommand(s.gone)+", or set "+config.BalanceModeKey+"=heal")
 	case acts && len(s.foreign) > 0:
-		warn("balancing moves nothing", waiting, "run this release on all brokers, or set "+config.BalanceModeKey+"=advise")
+		warn(health.BalanceUnsupported, "balancing moves nothing", waiting, "run this release on all brokers, or set "+config.BalanceModeKey+"=advise")
 	case acts && len(s.silent) > 0 && r.now-b.term.heard >= r.rounds(silentRounds):
-		warn("balancing moves nothing, because no load is reported by "+health.Nodes("broker", s.silent), "",
+		warn(health.BalanceLoadUnknown, "balancing moves nothing, because no load is reported by "+health.Nodes("broker", s.silent), "",
 			"look for 'the load is not reported' in the debug log there, and check its link to the active controller, or restart it")
 	case acts && len(s.gone) > 0 && running+reasons[placement.BrokerGone] == 0:
 		more := "add one"
 		if len(s.cordoned) > 0 {
 			more += ", " + health.CordonRemedy(s.cordoned)
 		}
-		warn("balancing does not replace "+health.Nodes("broker", s.gone),
+		warn(health.BalanceDrainBlocked, "balancing does not replace "+health.Nodes("broker", s.gone),
 			cmp.Or(b.obstacle(r, s), "no other broker has room for the replicas, or their partitions have no leader or opt out"),
 			"start the missing brokers, "+more+", or run "+health.DrainCommand(s.gone))
 	case advises && reasons[placement.LeaderTraffic] == len(plan):
 		if len(s.running) > smallCluster {
-			warn("balancing has a plan to even out the leaders", summary(reasons, 0), "set "+config.BalanceModeKey+"=full")
+			warn(health.BalanceLeadersAdvised, "balancing has a plan to even out the leaders", summary(reasons, 0), "set "+config.BalanceModeKey+"=full")
 		}
 	case advises && (len(s.running) > smallCluster || status.PlannedBytes >= notableBytes || reasons[placement.RackSpread] > 0):
-		warn("balancing has a plan to even out the cluster", summary(reasons, status.PlannedBytes),
+		warn(health.BalanceMovesAdvised, "balancing has a plan to even out the cluster", summary(reasons, status.PlannedBytes),
 			"run 'ottla cluster balance --bytes --execute', or set "+config.BalanceModeKey+"=full")
 	}
 	return status

@@ -104,10 +104,12 @@ func (s *Service) Delivered() int64 { return s.delivered.Load() }
 
 // Warnings names the delay topics whose records do not arrive.
 func (s *Service) Warnings() (warnings []health.Finding) {
-	add := func(topic, message, detail, remedy string) {
-		i := slices.IndexFunc(warnings, func(w health.Finding) bool { return w.Message == message })
+	add := func(code health.Code, topic, message, detail, remedy string) {
+		i := slices.IndexFunc(warnings, func(w health.Finding) bool { return w.Code == code })
 		if i < 0 {
-			warnings = append(warnings, health.Finding{Message: message, Topics: []string{topic}, Detail: detail, Remedy: remedy})
+			warnings = append(warnings, health.Finding{
+				Code: code, Node: new(s.host.NodeID), Message: message, Topics: []string{topic}, Detail: detail, Remedy: remedy,
+			})
 		} else if w := &warnings[i]; !slices.Contains(w.Topics, topic) {
 			w.Topics = append(w.Topics, topic)
 		}
@@ -118,20 +120,28 @@ func (s *Service) Warnings() (warnings []health.Finding) {
 			d, where := all[topic][partition], fmt.Sprintf("%s [%d]: ", topic, partition)
 			switch {
 			case d.Paused:
-				add(topic, broker+" leads delay topics that are paused", "", "resume them with 'ottla delay start TOPIC', which shows a plan first")
+				add(health.DelayPaused, topic, broker+" leads delay topics that are paused", "",
+					"resume them with 'ottla delay start TOPIC', which shows a plan first")
 			case d.Blocked:
-				add(topic, broker+" does not deliver delayed records", where+d.State(), "the records wait: remove the cause, or give up one of them with 'ottla delay skip'")
+				add(health.DelayBlocked, topic, broker+" does not deliver delayed records", where+d.State(),
+					"the records wait: remove the cause, or give up one of them with 'ottla delay skip'")
 			case d.LateSeconds >= lateAfter.Seconds():
-				add(topic, broker+" delivers delayed records late", fmt.Sprintf("%sby %.0f s", where, d.LateSeconds), "see 'ottla delay describe'")
+				add(health.DelayLate, topic, broker+" delivers delayed records late", fmt.Sprintf("%sby %.0f s", where, d.LateSeconds),
+					"see 'ottla delay describe'")
 			}
 			if d.Invalid > 0 {
-				add(topic, broker+" has invalid records in delay topics, which it keeps and does not deliver", where+d.InvalidReason,
+				add(health.DelayInvalidRecords, topic, broker+" has invalid records in delay topics, which it keeps and does not deliver", where+d.InvalidReason,
 					"send them again with valid headers; when no earlier record is pending, delete them with 'ottla topic trim'")
 			}
 		}
 	}
-	for _, topic := range ledElsewhere(s.host.Image(), s.host.NodeID) {
-		add(topic, "delay topics are led by Apache Kafka or an earlier release, which deliver nothing", "", "run this release on all brokers; the records wait")
+	if topics := ledElsewhere(s.host.Image(), s.host.NodeID); len(topics) > 0 {
+		warnings = append(warnings, health.Finding{
+			Code:    health.DelayUnsupported,
+			Message: "delay topics are led by Apache Kafka or an earlier release, which deliver nothing",
+			Topics:  topics,
+			Remedy:  "run this release on all brokers; the records wait",
+		})
 	}
 	return warnings
 }

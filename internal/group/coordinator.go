@@ -13,6 +13,7 @@ import (
 
 	"ottla/internal/config"
 	"ottla/internal/coordinator"
+	"ottla/internal/health"
 	"ottla/internal/metadata"
 	"ottla/internal/meter"
 	"ottla/internal/protocol"
@@ -106,6 +107,9 @@ func (c *Coordinator) Follow(img *metadata.Image, delta *metadata.Delta) {
 
 // Retry restarts the shards that failed to open because of a full disk.
 func (c *Coordinator) Retry() { c.runtime.Retry() }
+
+// Warnings implements service.Service. The coordinator has no findings of its own.
+func (*Coordinator) Warnings() []health.Finding { return nil }
 
 // Close stops all groups on this node. Waiting requests get NOT_COORDINATOR.
 func (c *Coordinator) Close() {

@@ -47,11 +47,8 @@ func brokerCommand(verb string, brokers []int32) string {
 }
 
 // checkGone names the brokers that are down while others could take their replicas.
-func (c *Cluster) checkGone(r *Report) {
-	var down, cordoned []int32
-	if c.Bucket != nil {
-		cordoned = c.Bucket.Cordoned
-	}
+func (c *Cluster) checkGone(r *Report, cordoned []int32) {
+	var down []int32
 	blocked := false
 	for _, t := range c.Topics {
 		for _, p := range t.Partitions {
@@ -71,11 +68,13 @@ func (c *Cluster) checkGone(r *Report) {
 	switch {
 	case blocked:
 		r.Warnings = append(r.Warnings, Finding{
+			Code:    DrainCordoned,
 			Message: "a cordon keeps other brokers from taking the replicas of " + Nodes("broker", down),
 			Remedy:  "if a broker is gone for good, " + CordonRemedy(cordoned) + ", then run " + DrainCommand(down),
 		})
 	case len(down) > 0:
 		r.Warnings = append(r.Warnings, Finding{
+			Code:    DrainPossible,
 			Message: "other brokers can take the replicas of " + Nodes("broker", down),
 			Remedy:  "if a broker is gone for good, run " + DrainCommand(down),
 		})

@@ -2,7 +2,6 @@ package health
 
 import (
 	"cmp"
-	"slices"
 	"time"
 )
 
@@ -16,19 +15,9 @@ type Bucket struct {
 	Backup *Backup `json:"backup,omitempty"`
 	// Points is known to the leader of the catalog only.
 	Points *Points `json:"points,omitempty"`
-	// Warnings never forbid a stop: produce and local reads do not need the bucket.
-	Warnings []Finding `json:"warnings,omitempty"`
-	// Balance is the last that the broker has heard from the controller, or nil.
-	Balance *Balance `json:"balance,omitempty"`
-	// Hidden is nil from Apache Kafka and earlier releases.
-	Hidden *Hidden `json:"hidden,omitempty"`
-	// Cordoned are the brokers whose log dirs are all cordoned. Each names only itself.
-	Cordoned []int32 `json:"cordoned,omitempty"`
 	// Topics has the tiered topics. Partitions has those that were asked for, by topic.
 	Topics     map[string]BucketUse                  `json:"topics,omitempty"`
 	Partitions map[string]map[int32]*BucketPartition `json:"partitions,omitempty"`
-	// Delays has the partitions of delay topics that were asked for, by topic.
-	Delays map[string]map[int32]*DelayPartition `json:"delays,omitempty"`
 }
 
 // BucketUse describes partitions that are tiered or backed up. Records may be in both places.
@@ -136,20 +125,13 @@ func (b *Bucket) SetPartition(topic string, partition int32, p *BucketPartition)
 	b.Partitions[topic][partition] = p
 }
 
-// Add adds the state of another broker. A warning about the whole cluster is kept once.
-func (b *Bucket) Add(other *Bucket) {
+// add adds the state of another broker.
+func (b *Bucket) add(other *Bucket) {
 	b.Configured, b.BucketUse = b.Configured || other.Configured, b.Plus(other.BucketUse)
 	if o := other.Backup; b.Backup == nil || o != nil && o.Known && (!b.Backup.Known || o.AgeSeconds < b.Backup.AgeSeconds) {
 		b.Backup = o
 	}
-	b.Points, b.Balance = cmp.Or(b.Points, other.Points), cmp.Or(b.Balance, other.Balance)
-	b.Hidden, b.Cordoned = b.Hidden.merge(other.Hidden), append(b.Cordoned, other.Cordoned...)
-	known := b.Warnings
-	for _, w := range other.Warnings {
-		if !slices.ContainsFunc(known, func(k Finding) bool { return k.Message == w.Message }) {
-			b.Warnings = append(b.Warnings, w)
-		}
-	}
+	b.Points = cmp.Or(b.Points, other.Points)
 	for topic, use := range other.Topics {
 		b.Topics[topic] = b.Topics[topic].Plus(use)
 	}
@@ -157,27 +139,5 @@ func (b *Bucket) Add(other *Bucket) {
 		for partition, p := range partitions {
 			b.SetPartition(topic, partition, p)
 		}
-	}
-	for topic, partitions := range other.Delays {
-		for partition, d := range partitions {
-			b.Delays = WithDelay(b.Delays, topic, partition, d)
-		}
-	}
-}
-
-func (c *Cluster) checkBucket(r *Report, node int32) {
-	b := c.Bucket
-	if b == nil {
-		return
-	}
-	for _, w := range b.Warnings {
-		if w.RefusesWrites && node == AnyNode {
-			r.Problems = append(r.Problems, w)
-		} else {
-			r.Warnings = append(r.Warnings, w)
-		}
-	}
-	if b.Configured {
-		r.Bucket = &Bucket{Configured: true, BucketUse: b.BucketUse, Backup: b.Backup, Points: b.Points}
 	}
 }

@@ -4,7 +4,7 @@
 // An operator may wipe a disk after a yes. So a node counts only if the quorum's leader
 // has heard from it after the question was asked (Quorum).
 //
-// Start reading at Cluster.Check.
+// Start reading at Cluster.Check. codes.go lists all that it and the nodes can find.
 package health
 
 import (
@@ -32,30 +32,22 @@ type Cluster struct {
 	// KafkaBrokers run Apache Kafka in a cluster that also has Ottla.
 	KafkaBrokers []int32
 	Topics       []Topic
-	Bucket       *Bucket // may be nil
+	// Answers are those of the nodes that were asked for their status.
+	Answers Answers
+	// HasOttla is set if any node is known to run Ottla. Then all but KafkaBrokers must answer.
+	HasOttla bool
 }
 
 // Report is the result of a check.
 type Report struct {
 	// Problems forbid the stop.
 	Problems []Finding `json:"problems"`
-	// Warnings are risks that no waiting removes.
+	// Warnings are risks that will not go away by themselves.
 	Warnings []Finding `json:"warnings"`
+	// Nodes is sorted by id. It is empty if the check failed.
+	Nodes []Node `json:"nodes"`
 	// Bucket has the totals; nil without a bucket.
 	Bucket *Bucket `json:"bucket,omitempty"`
-}
-
-// Finding is one problem or warning. Only Topics and Detail hold names of topics.
-type Finding struct {
-	Message string   `json:"message"`
-	Topics  []string `json:"topics,omitempty"`
-	Detail  string   `json:"detail,omitempty"`
-	Remedy  string   `json:"remedy,omitempty"`
-	// RefusesWrites makes a node's warning a problem for AnyNode. It does not forbid the stop of
-	// a named node, which the remedy may need.
-	RefusesWrites bool `json:"refuses_writes,omitempty"`
-	// Demoted is the broker that the controller keeps out of the ISRs, if the finding is about one.
-	Demoted *int32 `json:"demoted,omitempty"`
 }
 
 // Check tells whether a node, or AnyNode, may stop.
@@ -65,17 +57,21 @@ func (c *Cluster) Check(node int32) Report {
 		c.checkQuorum(&r, node)
 	}
 	c.checkTopics(&r, node)
-	c.checkHidden(&r, node)
+	sum := c.Answers.Sum()
+	c.checkHidden(&r, node, sum.Hidden)
 	if node == AnyNode {
-		c.checkGone(&r)
+		c.checkGone(&r, sum.Cordoned)
 	}
-	c.checkBucket(&r, node)
+	c.checkAnswers(&r, node)
+	r.addStatus(sum, node)
 	if len(c.KafkaBrokers) > 0 {
 		r.Warnings = append(r.Warnings, Finding{
+			Code:    KafkaBrokers,
 			Message: "Apache Kafka on " + Nodes("broker", c.KafkaBrokers) + " acknowledges records before they are on disk, so a power loss of several brokers can lose some",
 			Remedy:  "run Ottla on all brokers",
 		})
 	}
+	r.Nodes = c.describeNodes(slices.Concat(r.Problems, r.Warnings))
 	return r
 }
 
@@ -91,7 +87,7 @@ func (c *Cluster) Has(node int32) bool {
 
 // Unknown is the report on a cluster whose state could not be read.
 func Unknown(cause error) Report {
-	return Report{Problems: []Finding{{Message: cause.Error()}}, Warnings: []Finding{}}
+	return Report{Problems: []Finding{{Code: CheckFailed, Message: cause.Error()}}, Warnings: []Finding{}, Nodes: []Node{}}
 }
 
 // Err returns the problems as one error, or nil.
@@ -115,26 +111,8 @@ func (r Report) WithoutTopics() Report {
 		}
 		return findings
 	}
-	return Report{strip(r.Problems), strip(r.Warnings), r.Bucket}
-}
-
-// maxNames limits the topics in the text of a finding.
-const maxNames = 5
-
-func (f Finding) String() string {
-	text := f.Message
-	if more := len(f.Topics) - maxNames; more > 0 {
-		text += fmt.Sprintf(" (%s and %d more)", strings.Join(f.Topics[:maxNames], ", "), more)
-	} else if len(f.Topics) > 0 {
-		text += " (" + strings.Join(f.Topics, ", ") + ")"
-	}
-	if f.Detail != "" {
-		text += ": " + f.Detail
-	}
-	if f.Remedy != "" {
-		text += ": " + f.Remedy
-	}
-	return text
+	r.Problems, r.Warnings = strip(r.Problems), strip(r.Warnings)
+	return r
 }
 
 // Nodes returns a text such as "voter 1" or "voters 1, 2".

@@ -96,7 +96,7 @@ func TestPartitions(t *testing.T) {
 
 func TestDemotedBrokerMayStopButNotAnother(t *testing.T) {
 	c := Cluster{
-		Brokers: []int32{1, 2, 3}, Bucket: &Bucket{Warnings: []Finding{{Message: "slow", RefusesWrites: true, Demoted: new(int32(3))}}},
+		Brokers: []int32{1, 2, 3}, Answers: Answers{1: {Status: &NodeStatus{Warnings: []Finding{{Message: "slow", RefusesWrites: true, Demoted: new(int32(3))}}}}},
 		Topics: []Topic{{Name: "t", MinISR: 2, Partitions: []Partition{{Leader: 1, Replicas: []int32{1, 2, 3}, ISR: []int32{1, 2}}}}},
 	}
 	c.ExcuseDemoted()

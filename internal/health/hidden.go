@@ -43,13 +43,12 @@ func (h *Hidden) On(brokers ...int32) error {
 }
 
 // checkHidden lets AnyNode pass while the hidden partitions are whole, as it would if they were seen.
-func (c *Cluster) checkHidden(r *Report, node int32) {
-	if c.Bucket == nil || c.Bucket.Hidden == nil {
+func (c *Cluster) checkHidden(r *Report, node int32, h *Hidden) {
+	if h == nil {
 		return
 	}
-	h := c.Bucket.Hidden
 	if err := h.On(node); err != nil {
-		r.Problems = append(r.Problems, Finding{Message: err.Error()})
+		r.Problems = append(r.Problems, Finding{Code: HiddenReplicas, Node: &node, Message: err.Error()})
 	}
 	if node != AnyNode || len(h.Replicas) == 0 {
 		return
@@ -59,8 +58,8 @@ func (c *Cluster) checkHidden(r *Report, node int32) {
 		whole = whole && runs[id]
 	}
 	if whole {
-		r.Warnings = append(r.Warnings, Finding{Message: "the warnings lack the topics that you may not describe", Remedy: seeAllTopics})
+		r.Warnings = append(r.Warnings, Finding{Code: HiddenTopics, Message: "the warnings lack the topics that you may not describe", Remedy: seeAllTopics})
 	} else {
-		r.Problems = append(r.Problems, Finding{Message: "topics that you may not describe have replicas that are not in sync", Remedy: seeAllTopics})
+		r.Problems = append(r.Problems, Finding{Code: HiddenOutOfSync, Message: "topics that you may not describe have replicas that are not in sync", Remedy: seeAllTopics})
 	}
 }

@@ -19,9 +19,9 @@ func TestHiddenReplicas(t *testing.T) {
 		{Hidden{Replicas: map[int32]int{3: 1}}, AnyNode, 1, 0},
 		{Hidden{Replicas: map[int32]int{1: 1}, OutOfSync: 1}, AnyNode, 1, 0},
 	} {
-		cluster := Cluster{Brokers: []int32{1, 2}, Bucket: NewBucket()}
-		for _, told := range []*Hidden{nil, {}, &c.hidden, {}, nil} {
-			cluster.Bucket.Add(&Bucket{Hidden: told})
+		cluster := Cluster{Brokers: []int32{1, 2}, Answers: Answers{}}
+		for i, told := range []*Hidden{nil, {}, &c.hidden, {}, nil} {
+			cluster.Answers[int32(i)] = Answer{Status: &NodeStatus{Hidden: told}}
 		}
 		if r := cluster.Check(c.node); len(r.Problems) != c.problems || len(r.Warnings) != c.warnings {
 			t.Errorf("%+v: %v", c, r)
@@ -37,7 +37,7 @@ func TestReportNamesMovesAndCordons(t *testing.T) {
 		"other brokers can take the replicas of broker 4":                               {Replicas: []int32{1, 3, 4}, ISR: []int32{1, 3}},
 	} {
 		p.Leader = 1
-		c := Cluster{Brokers: []int32{1, 2, 3}, Bucket: &Bucket{Cordoned: []int32{3}}, Topics: []Topic{{Name: "t", MinISR: 1, Partitions: []Partition{p}}}}
+		c := Cluster{Brokers: []int32{1, 2, 3}, Answers: Answers{3: {Status: &NodeStatus{Cordoned: []int32{3}}}}, Topics: []Topic{{Name: "t", MinISR: 1, Partitions: []Partition{p}}}}
 		if r := c.Check(AnyNode); r.Err() == nil || !strings.Contains(fmt.Sprint(r), want) {
 			t.Errorf("%v, want %s", r, want)
 		}

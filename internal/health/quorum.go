@@ -85,17 +85,19 @@ func (c *Cluster) checkQuorum(r *Report, node int32) {
 		remaining--
 	}
 	if len(lagging) > 0 && (node == AnyNode || remaining <= voters/2) {
-		r.Problems = append(r.Problems, Finding{Message: "the quorum waits for " + Nodes("voter", lagging) + " to run and catch up"})
+		r.Problems = append(r.Problems, Finding{Code: VotersBehind, Message: "the quorum waits for " + Nodes("voter", lagging) + " to run and catch up"})
 	}
 	switch {
 	case voters >= safeReplicas:
 	case voters < c.Controllers:
 		r.Problems = append(r.Problems, Finding{
+			Code:    VotersMissing,
 			Message: fmt.Sprintf("the quorum has only %d of the %d configured controllers as voters", voters, c.Controllers),
 			Remedy:  "start the others, add them with 'ottla quorum add', or take them off the list of controllers",
 		})
 	case votes || node == AnyNode:
 		r.Warnings = append(r.Warnings, Finding{
+			Code:    FewVoters,
 			Message: "the quorum has fewer than three voters, so it needs each of them and its disk", Remedy: "run three controllers",
 		})
 	}

@@ -27,7 +27,7 @@ type Partition struct {
 // ExcuseDemoted lets a demoted broker stop like one that is down, which its remedy may need. A node
 // does not answer so for itself: a roll would take that for having caught up.
 func (c *Cluster) ExcuseDemoted() {
-	for _, w := range c.Bucket.Warnings {
+	for _, w := range c.Answers.Sum().Warnings {
 		if w.Demoted == nil {
 			continue
 		}
@@ -55,15 +55,16 @@ const (
 const addReplicas = "'ottla topic alter TOPIC --replication-factor 3 --execute'"
 
 var conditions = [unaffected]struct {
+	code            Code
 	blocks          bool
 	message, remedy string
 }{
-	leaderless:          {true, "no leader", "start their brokers with their data; if that is lost, see the plan of 'ottla cluster elect --unclean', then run 'ottla cluster elect --unclean --execute'"},
-	outOfSync:           {true, "too few replicas in sync", ""},
-	moving:              {true, "being moved, with new replicas that are not in sync yet", "'ottla cluster reassign' shows the progress"},
-	onlyReplica:         {false, "one replica, which is offline during a stop and lost with its disk", "with three brokers, run " + addReplicas},
-	noSpareReplica:      {false, "no more replicas than min.insync.replicas, so writes fail during a stop", "add replicas, or lower min.insync.replicas"},
-	fewInternalReplicas: {false, "internal, with fewer than three replicas", "run " + addReplicas},
+	leaderless:          {NoLeader, true, "no leader", "start their brokers with their data; if that is lost, see the plan of 'ottla cluster elect --unclean', then run 'ottla cluster elect --unclean --execute'"},
+	outOfSync:           {ReplicasOutOfSync, true, "too few replicas in sync", ""},
+	moving:              {ReplicasMoving, true, "being moved, with new replicas that are not in sync yet", "'ottla cluster reassign' shows the progress"},
+	onlyReplica:         {SingleReplica, false, "one replica, which is offline during a stop and lost with its disk", "with three brokers, run " + addReplicas},
+	noSpareReplica:      {NoSpareReplica, false, "no more replicas than min.insync.replicas, so writes fail during a stop", "add replicas, or lower min.insync.replicas"},
+	fewInternalReplicas: {FewInternalReplicas, false, "internal, with fewer than three replicas", "run " + addReplicas},
 }
 
 // tally sums up the partitions of one condition.
@@ -94,7 +95,7 @@ func (p *Partition) awaits(id int32, inSync []int32, runs bool) bool {
 }
 
 func (t *tally) report(r *Report, c condition) {
-	f := Finding{Message: "1 partition", Topics: t.topics, Remedy: conditions[c].remedy}
+	f := Finding{Code: conditions[c].code, Message: "1 partition", Topics: t.topics, Remedy: conditions[c].remedy}
 	if t.partitions > 1 {
 		f.Message = fmt.Sprint(t.partitions, " partitions")
 	}

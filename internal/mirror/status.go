@@ -139,9 +139,9 @@ func currentMs(t *link.Topic) (ms int64) {
 // Warnings names what keeps this broker's part of the mirrors from being current.
 func (s *Service) Warnings() (warnings []health.Finding) {
 	for _, status := range s.Describe() {
-		w := warner{remedy: fmt.Sprintf("see 'ottla mirror status %s'", status.Name)}
+		w := warner{node: s.host.NodeID, remedy: fmt.Sprintf("see 'ottla mirror status %s'", status.Name)}
 		for i := range status.Topics {
-			w.addTopic(&status, &status.Topics[i], s.host.NodeID)
+			w.addTopic(&status, &status.Topics[i])
 		}
 		if m := s.mirror(status.Name); status.Sync != nil && m != nil {
 			m.mu.Lock()
@@ -154,45 +154,50 @@ func (s *Service) Warnings() (warnings []health.Finding) {
 	return warnings
 }
 
-// warner collects the topics of each message.
+// warner collects the topics of each code, for one mirror.
 type warner struct {
+	node     int32
 	remedy   string
 	findings []health.Finding
 }
 
-func (w *warner) add(message, detail string, topics ...string) {
-	if i := slices.IndexFunc(w.findings, func(f health.Finding) bool { return f.Message == message }); i >= 0 {
+func (w *warner) add(code health.Code, message, detail string, topics ...string) {
+	if i := slices.IndexFunc(w.findings, func(f health.Finding) bool { return f.Code == code }); i >= 0 {
 		w.findings[i].Topics = append(w.findings[i].Topics, topics...)
 	} else {
-		w.findings = append(w.findings, health.Finding{Message: message, Topics: topics, Detail: detail, Remedy: w.remedy})
+		w.findings = append(w.findings, health.Finding{Code: code, Node: new(w.node), Message: message, Topics: topics, Detail: detail, Remedy: w.remedy})
 	}
 }
 
-func (w *warner) addTopic(s *link.Status, t *link.Topic, broker int32) {
+func (w *warner) addTopic(s *link.Status, t *link.Topic) {
 	_, seconds := t.Lag()
 	switch problem, blocked := t.Problem(); {
 	case blocked:
-		w.add(fmt.Sprintf("broker %d does not copy partitions of the mirror %s", broker, s.Name), t.Name+", "+problem, t.Name)
+		w.add(health.MirrorBlocked, fmt.Sprintf("broker %d does not copy partitions of the mirror %s", w.node, s.Name),
+			t.Name+", "+problem, t.Name)
 	case t.State == config.Mirroring && seconds >= lagAfter.Seconds():
-		w.add(fmt.Sprintf("broker %d is behind the source of the mirror %s", broker, s.Name), fmt.Sprintf("%s by %.0f s", t.Name, seconds), t.Name)
+		w.add(health.MirrorBehind, fmt.Sprintf("broker %d is behind the source of the mirror %s", w.node, s.Name),
+			fmt.Sprintf("%s by %.0f s", t.Name, seconds), t.Name)
 	}
 	switch {
 	case s.Sync == nil || t.State == link.Promoted:
 	case t.State != config.Mirroring:
-		w.add(fmt.Sprintf("the mirror %s has topics that are %s, and neither copied nor writable", s.Name, t.State), "", t.Name)
+		w.add(health.MirrorTopicsStopped, fmt.Sprintf("the mirror %s has topics that are neither copied nor writable", s.Name),
+			fmt.Sprintf("%s is %s", t.Name, t.State), t.Name)
 	case s.Promoted:
-		w.add(fmt.Sprintf("the promotion of the mirror %s has left topics out", s.Name), "", t.Name)
+		w.add(health.MirrorPromotionIncomplete, fmt.Sprintf("the promotion of the mirror %s has left topics out", s.Name), "", t.Name)
 	}
 }
 
 func (w *warner) addSync(s *link.Status, lasting bool) {
 	if s.Paused {
-		w.add(fmt.Sprintf("the mirror %s is paused", s.Name), "")
+		w.add(health.MirrorPaused, fmt.Sprintf("the mirror %s is paused", s.Name), "")
 	}
 	if len(s.Sync.Problems) > 0 && lasting {
-		w.add(fmt.Sprintf("the mirror %s does not follow all topics, groups or ACLs", s.Name), s.Sync.Problems[0])
+		w.add(health.MirrorSyncFailing, fmt.Sprintf("the mirror %s does not follow all topics, groups or ACLs", s.Name), s.Sync.Problems[0])
 	}
 	if late := s.Sync.Late; len(late) > 0 {
-		w.add(fmt.Sprintf("the source of the mirror %s has records that promoted topics lack", s.Name), s.Sync.LateLines()[0], slices.Sorted(maps.Keys(late))...)
+		w.add(health.MirrorSourceWritten, fmt.Sprintf("the source of the mirror %s has records that promoted topics lack", s.Name),
+			s.Sync.LateLines()[0], slices.Sorted(maps.Keys(late))...)
 	}
 }

@@ -17,7 +17,6 @@ func (s *scrape) bucket(b *health.Bucket, c tier.Counters) {
 	s.gauge("ottla_bucket_cache_bytes", "Memory of downloaded records.", float64(c.CacheBytes))
 	s.gauge("ottla_bucket_downloads_queued", "Downloads that wait for memory or a reader.", float64(c.Queued))
 	s.gauge("ottla_bucket_downloads_running", "Downloads that are under way.", float64(c.Running))
-	s.gauge("ottla_bucket_warnings", "Warnings of 'ottla cluster health' about the bucket, such as damaged objects.", float64(len(b.Warnings)))
 	if b.Backup != nil {
 		s.gauge("ottla_backup_last_point_age_seconds", "Time since the newest restore point was last seen to equal the cluster.", b.Backup.AgeSeconds)
 	}

@@ -58,8 +58,8 @@ type Node struct {
 	// Tier is nil without a bucket. Otherwise Bucket is set, too.
 	Tier   *tier.Service
 	Bucket func() *health.Bucket
-	// Warnings are those of the node in health, without the bucket. It may be nil.
-	Warnings func() []health.Finding
+	// Findings are those that the node reports to health. It may be nil.
+	Findings func() []health.Finding
 	// Balance is controller.Balancer.Status. It may be nil.
 	Balance func() (*health.Balance, controller.BalanceCounts)
 	// Delays, Mirrors, Quotas and Telemetry may be nil.
@@ -160,8 +160,8 @@ func (c *Collector) collect(out output) {
 	if n.Storage != nil {
 		s.dirs()
 	}
-	if n.Warnings != nil {
-		s.gauge("ottla_node_warnings", "Warnings of 'ottla cluster health' from this node, such as a wrong clock.", float64(len(n.Warnings())))
+	if n.Findings != nil {
+		s.findings(n.Findings())
 	}
 	if n.Tier != nil {
 		s.bucket(n.Bucket(), n.Tier.Counters())

@@ -61,8 +61,8 @@ const ClientTag = 10_061
 // controller's metadata offset, as an int64.
 const OffsetTag = 10_063
 
-// BucketTag is a tagged field of DescribeLogDirs. A request has it without a value. The response
-// then has the broker's health.Bucket as JSON. An AlterReplicaLogDirs without dirs has a
+// BucketTag is a tagged field of DescribeLogDirs. A request has it empty, or with health.WithControllers.
+// The response then has the broker's health.NodeStatus as JSON. An AlterReplicaLogDirs without dirs has a
 // health.BucketCommand in it, and its response the text of the error, which is empty for none.
 const BucketTag = 10_080
 

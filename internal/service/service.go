@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/config"
+	"ottla/internal/health"
 	"ottla/internal/metadata"
 	"ottla/internal/record"
 	"ottla/internal/replica"
@@ -24,6 +25,9 @@ type Service interface {
 	Follow(*metadata.Image, *metadata.Delta)
 	// Retry is called now and then, for work that failed on a full disk.
 	Retry()
+	// Warnings returns what needs an operator, for health and the metrics. It does no I/O, and any
+	// goroutine may call it. Each kind of finding has a row in health/codes.go.
+	Warnings() []health.Finding
 	// Close ends all its goroutines, and waits for them. The replicas are still open.
 	Close()
 }

@@ -74,6 +74,8 @@ func (p *partition) forwardDeadLetters() {
 // Warnings names the topics whose dead letters cannot be written. It does no I/O.
 func (m *Manager) Warnings() []health.Finding {
 	w := health.Finding{
+		Code:    health.DeadLettersFailing,
+		Node:    new(m.options.NodeID),
 		Message: fmt.Sprintf("broker %d cannot write dead letters, so their share groups will stop", m.options.NodeID),
 		Remedy:  "mend the dead-letter topic, or correct the group's errors.deadletterqueue.topic.name",
 	}

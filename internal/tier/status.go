@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"maps"
 	"math"
-	"slices"
 	"sync"
 	"time"
 
 	"ottla/internal/coordinator"
+	"ottla/internal/health"
 	"ottla/internal/replica"
 	"ottla/internal/tier/extent"
 )
@@ -43,7 +43,8 @@ func (s *Service) Status(p *replica.Partition) (status Status) {
 	}
 	status.Known, status.Tiered, status.End = true, h.Tiered, h.End
 	status.RemoteBytes, status.Extents = h.Size()
-	if closed := p.Log().SegmentBase(math.MaxInt64); closed > h.End && !p.Log().Config().Remote.CopyDisable {
+	log := p.Log()
+	if closed := log.SegmentBase(math.MaxInt64); closed > h.End && !log.Config().Remote.CopyDisable {
 		status.LagBytes, status.LagSegments = l.between(h.End, closed)
 		if since := l.behindSince.Load(); since != never {
 			status.Lag = s.options.Elapsed() - time.Duration(since)
@@ -106,38 +107,38 @@ func (s *Service) reportDamage(h *extent.Head, damage *extent.DamageError) {
 	}
 }
 
-// Problems says what is wrong between this node and the bucket, for an operator.
-func (s *Service) Problems() (texts []string) {
-	s.problems.mu.Lock()
-	for _, p := range s.problems.all {
-		if p.until >= s.options.Elapsed() {
-			texts = append(texts, p.text)
+// Describe returns the figures of the partitions that this node leads. It lists those that wanted
+// selects, if that is not nil. It makes no request.
+func (s *Service) Describe(wanted func(topic string, partition int32) bool) *health.Bucket {
+	b := health.NewBucket()
+	b.Configured = true
+	for p := range s.options.Replicas.All() {
+		tp, log, status := p.TopicPartition(), p.Log(), s.Status(p)
+		tiered := log.Config().Remote.Enable
+		if p.Leader() != s.options.NodeID || !tiered && !status.Known {
+			continue
+		}
+		described := status.describe(log.LocalStartOffset(), log.Size())
+		if b.BucketUse = b.Plus(described.BucketUse); tiered {
+			b.Topics[tp.Topic] = b.Topics[tp.Topic].Plus(described.BucketUse)
+		}
+		if wanted != nil && wanted(tp.Topic, tp.Partition) {
+			b.SetPartition(tp.Topic, tp.Partition, new(described))
 		}
 	}
-	s.problems.mu.Unlock()
-	if c := s.Leading(); c != nil {
-		if err := c.Shared(); err != nil {
-			texts = append(texts, err.Error())
-		}
+	return b
+}
+
+func (s Status) describe(localStart, localBytes int64) health.BucketPartition {
+	described := health.BucketPartition{LocalStart: localStart, RemoteEnd: s.End, BucketUse: health.BucketUse{
+		LocalBytes: localBytes, RemoteBytes: s.RemoteBytes, Extents: s.Extents,
+		LagBytes: s.LagBytes, LagSegments: s.LagSegments, LagSeconds: s.Lag.Truncate(time.Millisecond).Seconds(),
+	}}
+	if !s.Known {
+		described.Unknown, described.RemoteEnd = 1, -1
 	}
-	var failures, losses []string
-	s.mu.Lock()
-	leaders := slices.Collect(maps.Values(s.leaders))
-	s.mu.Unlock()
-	for _, l := range leaders {
-		if err := l.failure.Load(); err != nil {
-			failures = append(failures, fmt.Sprintf("%s-%d: %v", l.topic(), keyOf(l.partition).Partition, *err))
-		}
-		if loss := l.loss(); loss != "" {
-			losses = append(losses, loss)
-		}
+	if s.Err != nil {
+		described.Error = s.Err.Error()
 	}
-	if len(failures) > 0 {
-		texts = append(texts, fmt.Sprintf("uploads fail for %d of this broker's partitions, such as %s", len(failures), slices.Min(failures)))
-	}
-	if slices.Sort(losses); len(losses) > maxProblems {
-		losses = append(losses[:maxProblems], fmt.Sprintf("%d more partitions have lost records", len(losses)-maxProblems))
-	}
-	slices.Sort(texts)
-	return append(texts, losses...)
+	return described
 }

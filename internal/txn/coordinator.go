@@ -12,6 +12,7 @@ import (
 
 	"ottla/internal/config"
 	"ottla/internal/coordinator"
+	"ottla/internal/health"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/record"
@@ -94,6 +95,9 @@ func (c *Coordinator) Follow(img *metadata.Image, delta *metadata.Delta) {
 
 // Retry starts the shards that found no space on their disk.
 func (c *Coordinator) Retry() { c.runtime.Retry() }
+
+// Warnings implements service.Service. The coordinator has no findings of its own.
+func (*Coordinator) Warnings() []health.Finding { return nil }
 
 // Close stops all shards and their markers. Waiting requests get NOT_COORDINATOR.
 func (c *Coordinator) Close() { c.runtime.Close() }

@@ -1,6 +1,7 @@
 package migration
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -11,10 +12,8 @@ import (
 	"ottla/internal/security"
 )
 
-// checkBrokers names each finding once, with the brokers that have it.
+// checkBrokers judges the brokers that still run Apache Kafka.
 func (c *Cluster) checkBrokers(r *Report) {
-	var all Report
-	brokers := map[string][]int32{}
 	for _, n := range c.Nodes {
 		if n.Program != Kafka || n.Configs == nil {
 			continue
@@ -22,30 +21,30 @@ func (c *Cluster) checkBrokers(r *Report) {
 		var own Report
 		n.checkRelease(&own)
 		n.checkConfigs(&own)
-		seen := func(f health.Finding) bool {
-			brokers[f.Message] = append(brokers[f.Message], n.ID)
-			return len(brokers[f.Message]) > 1
-		}
-		all.Obstacles = append(all.Obstacles, slices.DeleteFunc(own.Obstacles, seen)...)
-		all.Warnings = append(all.Warnings, slices.DeleteFunc(own.Warnings, seen)...)
+		r.Obstacles = append(r.Obstacles, n.named(own.Obstacles)...)
+		r.Warnings = append(r.Warnings, n.named(own.Warnings)...)
 	}
-	for _, f := range all.Obstacles {
-		r.obstacle(health.Nodes("broker", brokers[f.Message])+": "+f.Message, f.Remedy)
+}
+
+// named adds the broker to its findings.
+func (n Node) named(findings []health.Finding) []health.Finding {
+	for i := range findings {
+		f := &findings[i]
+		f.Node, f.Message = &n.ID, fmt.Sprintf("broker %d: %s", n.ID, f.Message)
 	}
-	for _, f := range all.Warnings {
-		r.warn(health.Nodes("broker", brokers[f.Message])+": "+f.Message, f.Remedy)
-	}
+	return findings
 }
 
 func (n Node) checkRelease(r *Report) {
 	switch {
 	case n.Release == 0: // ZooKeeper
 	case n.Release < oldestRelease:
-		r.obstacle("Kafka is older than 3.9", "upgrade it first")
+		r.obstacle(health.MigrationKafkaTooOld, "Kafka is older than 3.9", "upgrade it first")
 	case n.Release == oldestRelease:
-		r.warn("Kafka 3.9 serves clients older than 2.1, which Ottla and Kafka 4 do not", "see that its metric DeprecatedRequestsPerSec is 0")
+		r.warn(health.MigrationOldClients, "Kafka 3.9 serves clients older than 2.1, which Ottla and Kafka 4 do not",
+			"see that its metric DeprecatedRequestsPerSec is 0")
 	case n.Release > metadata.MaxLevel:
-		r.warn("Kafka is newer than 4.4, the newest that is tested", "")
+		r.warn(health.MigrationUntested, "Kafka is newer than 4.4, the newest that is tested", "")
 	}
 }
 
@@ -55,12 +54,13 @@ func (n Node) checkConfigs(r *Report) {
 	for _, name := range slices.Sorted(maps.Keys(n.Configs)) {
 		switch value := n.Configs[name]; {
 		case name == "config.providers": // their parameters are hidden
-			r.warn("values come from config providers", "check that Ottla has them, with 'ottla serve --check -c server.properties'")
+			r.warn(health.MigrationConfigNotChecked, "values come from config providers",
+				"check that Ottla has them, with 'ottla serve --check -c server.properties'")
 		case value == nil:
 		case name == "zookeeper.metadata.migration.enable" && *value == "true":
-			r.obstacle("the move from ZooKeeper is not finished", "finalize it with Kafka 3.9")
+			r.obstacle(health.MigrationNeedsKRaft, "the move from ZooKeeper is not finished", "finalize it with Kafka 3.9")
 		case config.CheckPlugin(name, *value) != nil:
-			r.obstacle(config.CheckPlugin(name, *value).Message, "")
+			r.obstacle(health.MigrationConfigRefused, config.CheckPlugin(name, *value).Message, "")
 		default:
 			shown[name] = *value
 		}
@@ -70,12 +70,12 @@ func (n Node) checkConfigs(r *Report) {
 	}
 	cfg, err := config.Load(config.Sources{Flags: shown})
 	if err != nil {
-		r.obstacle("Ottla would not start: "+err.Error(), "")
+		r.obstacle(health.MigrationConfigRefused, "Ottla would not start: "+err.Error(), "")
 		return
 	}
 	checkLogins(r, cfg)
 	if unused := cfg.Unused(); len(unused) > 0 {
-		r.warn("without effect in Ottla: "+strings.Join(unused, ", "), "")
+		r.warn(health.MigrationConfigUnused, "without effect in Ottla: "+strings.Join(unused, ", "), "")
 	}
 }
 
@@ -87,7 +87,8 @@ func checkLogins(r *Report, cfg *config.Broker) {
 		}
 		for name := range strings.FieldsSeq(strings.ReplaceAll(list, ",", " ")) {
 			if strings.HasPrefix(l.Protocol, "SASL") && !slices.Contains([]string{security.Plain, security.OAuthBearer, security.GSSAPI}, name) && security.SCRAMByName(name) == 0 {
-				r.obstacle(key+" of the listener "+l.Name+" has "+name, "move its users to SCRAM, PLAIN, OAUTHBEARER, GSSAPI or client certificates")
+				r.obstacle(health.MigrationLoginUnsupported, key+" of the listener "+l.Name+" has "+name,
+					"move its users to SCRAM, PLAIN, OAUTHBEARER, GSSAPI or client certificates")
 			}
 		}
 	}

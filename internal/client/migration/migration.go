@@ -67,7 +67,14 @@ type Step struct {
 
 // Check tells what stands between the cluster and one that runs only the given program.
 func (c *Cluster) Check(to Program) Report {
-	r := Report{Nodes: c.Nodes, Obstacles: []health.Finding{}, Waits: c.Health.Problems, Warnings: slices.Clone(c.Health.Warnings)}
+	r := Report{Nodes: c.Nodes, Obstacles: []health.Finding{}, Waits: c.Health.Problems, Warnings: []health.Finding{}}
+	for _, w := range c.Health.Warnings {
+		if w.Code == health.HiddenTopics { // their configs may be obstacles
+			r.obstacle(w.Code, "the topics that you may not describe are not checked", w.Remedy)
+		} else {
+			r.Warnings = append(r.Warnings, w)
+		}
+	}
 	if to == Ottla {
 		c.checkCluster(&r)
 		c.checkBrokers(&r)
@@ -114,10 +121,10 @@ func (c *Cluster) ids(wanted func(Node) bool) (ids []int32) {
 	return ids
 }
 
-func (r *Report) obstacle(message, remedy string, topics ...string) {
-	r.Obstacles = append(r.Obstacles, health.Finding{Message: message, Remedy: remedy, Topics: topics})
+func (r *Report) obstacle(code health.Code, message, remedy string, topics ...string) {
+	r.Obstacles = append(r.Obstacles, health.Finding{Code: code, Message: message, Remedy: remedy, Topics: topics})
 }
 
-func (r *Report) warn(message, remedy string, topics ...string) {
-	r.Warnings = append(r.Warnings, health.Finding{Message: message, Remedy: remedy, Topics: topics})
+func (r *Report) warn(code health.Code, message, remedy string, topics ...string) {
+	r.Warnings = append(r.Warnings, health.Finding{Code: code, Message: message, Remedy: remedy, Topics: topics})
 }

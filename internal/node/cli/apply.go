@@ -183,19 +183,24 @@ func (s *startManifest) attempt(ctx context.Context, n node.Node) manifest.Outco
 // report shows the problems in the node's health, and logs those that are new.
 func (s *startManifest) report(n node.Node, log *slog.Logger, problems []string) {
 	var warnings []health.Finding
+	id := n.Config().NodeID
 	for _, problem := range problems {
 		if !slices.Contains(s.problems, problem) {
 			log.Warn("a part of the file was not applied", "file", s.file, "reason", problem)
 		}
 		warnings = append(warnings, health.Finding{
-			Message: "a part of the file of --apply is not in effect",
+			Code:    health.ApplyIncomplete,
+			Node:    &id,
+			Message: fmt.Sprintf("on node %d, a part of the file of --apply is not in effect", id),
 			Detail:  problem,
 			Remedy:  "correct the file if it is wrong; 'ottla apply -f FILE' shows what is left to do, and --execute does it",
 		})
 	}
 	if len(s.held) > 0 {
 		warnings = append(warnings, health.Finding{
-			Message: "retention and compaction pause for topics whose entry in the file of --apply is not in effect",
+			Code:    health.ApplyPausesDeletion,
+			Node:    &id,
+			Message: fmt.Sprintf("on node %d, retention and compaction pause for topics whose entry in the file of --apply is not in effect", id),
 			Topics:  s.held,
 			Remedy:  "correct the entry, and run 'ottla apply -f FILE --execute' if the warning stays",
 		})

@@ -8,10 +8,12 @@ package copier
 import (
 	"context"
 	"errors"
+	"fmt"
 	"sync"
 	"time"
 
 	"ottla/internal/coordinator"
+	"ottla/internal/health"
 	"ottla/internal/metadata"
 	"ottla/internal/record"
 	"ottla/internal/replica"
@@ -37,12 +39,17 @@ const (
 	timeout  = 5 * time.Second
 )
 
+// Failing is the code of the service's finding. A real service has this row in health/codes.go.
+var Failing = health.Define(health.OfNode, "copier_failing", "Records are not copied.", "Create the target topic.")
+
 // Service has Follow and Retry from its runtime.
 type Service struct {
 	*coordinator.Runtime[*machine]
 	host  service.Host
 	stop  context.CancelFunc
 	tasks sync.WaitGroup
+	// failures has the error of each *replica.Leadership whose last attempt failed.
+	failures sync.Map
 }
 
 // Open registers the request and the leader task.
@@ -75,8 +82,22 @@ func (s *Service) Close() {
 	s.Runtime.Close()
 }
 
+// Warnings implements service.Service. It names one failure.
+func (s *Service) Warnings() []health.Finding {
+	for _, err := range s.failures.Range {
+		return []health.Finding{{
+			Code:    Failing,
+			Node:    new(s.host.NodeID),
+			Message: fmt.Sprintf("broker %d does not copy records", s.host.NodeID),
+			Detail:  fmt.Sprint(err),
+		}}
+	}
+	return nil
+}
+
 // lead polls. A service for many partitions would share a goroutine and a replica.Waiter.
 func (s *Service) lead(l *replica.Leadership) {
+	defer s.failures.Delete(l)
 	tp := l.Partition.TopicPartition()
 	at := &Position{TopicID: tp.TopicID, Partition: tp.Partition}
 	for xsync.Sleep(l.Context, interval) {
@@ -87,7 +108,9 @@ func (s *Service) lead(l *replica.Leadership) {
 			err = s.copyFrom(l.Context, at)
 		}
 		if err != nil {
-			s.host.Log.Debug("records are copied later", "error", err)
+			s.failures.Store(l, err)
+		} else {
+			s.failures.Delete(l)
 		}
 	}
 }

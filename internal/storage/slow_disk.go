@@ -1,4 +1,4 @@
-package broker
+package storage
 
 import (
 	"fmt"
@@ -6,12 +6,11 @@ import (
 	"time"
 
 	"ottla/internal/health"
-	"ottla/internal/metadata"
 )
 
-// slowDisk finds a disk that is slow by any standard. The controller only compares, so it misses
+// SlowDisk finds a disk that is slow by any standard. The controller only compares, so it misses
 // that of a single node, of a broker that alone has the load, and those of all brokers at once.
-type slowDisk struct {
+type SlowDisk struct {
 	mu sync.Mutex
 	// since and last are the first and the latest of a series of slow flushes.
 	since, last time.Duration
@@ -24,7 +23,8 @@ const (
 	slowSeries, slowPause = 5 * time.Second, 10 * time.Second
 )
 
-func (d *slowDisk) observe(flush, now time.Duration) {
+// Observe takes the time of a recent flush.
+func (d *SlowDisk) Observe(flush, now time.Duration) {
 	if flush < verySlowFlush {
 		return
 	}
@@ -36,22 +36,17 @@ func (d *slowDisk) observe(flush, now time.Duration) {
 	d.last = now
 }
 
-func (d *slowDisk) found(now time.Duration) bool {
+// Warnings names the disk while a series of slow flushes lasts.
+func (d *SlowDisk) Warnings(node int32, now time.Duration) []health.Finding {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.last-d.since >= slowSeries && now-d.last <= slowPause
-}
-
-// slowDiskWarnings names the disk of this broker, unless another finding does.
-func (n *Node) slowDiskWarnings() []health.Finding {
-	if !n.slowDisk.found(n.clock.Elapsed()) || len(n.stalledDiskWarnings()) > 0 {
-		return nil
-	}
-	if cause := n.controller.Image().Broker(n.static.NodeID).Sickness().Cause; cause == metadata.SlowDisk || cause == metadata.StalledDisk {
+	if d.last-d.since < slowSeries || now-d.last > slowPause {
 		return nil
 	}
 	return []health.Finding{{
-		Message: fmt.Sprintf("the disk of broker %d is slow: its flushes take %v or more", n.static.NodeID, verySlowFlush),
+		Code:    health.DiskSlow,
+		Node:    &node,
+		Message: fmt.Sprintf("the disk of broker %d is slow: its flushes take %v or more", node, verySlowFlush),
 		Remedy:  "check the volume, its credits and the kernel's log, or use a faster disk",
 	}}
 }

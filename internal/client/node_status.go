@@ -1,0 +1,84 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/health"
+	"ottla/internal/protocol"
+)
+
+// detailTimeout keeps a silent broker from failing a result that its answer only adds to.
+const detailTimeout = 2 * time.Second
+
+// statusRequest asks brokers for their health.NodeStatus. It needs Describe on the cluster.
+type statusRequest struct {
+	// topics are the partitions whose figures are wanted.
+	topics []kmsg.DescribeLogDirsRequestTopic
+	// controllers has the brokers ask the dedicated controllers too.
+	controllers bool
+	// timeout is detailTimeout unless it is set.
+	timeout time.Duration
+}
+
+// ask returns an answer for each broker.
+func (r statusRequest) ask(ctx context.Context, cl *kgo.Client, brokers []int32) health.Answers {
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(r.timeout, detailTimeout))
+	defer cancel()
+	answers := health.Answers{}
+	var mu sync.Mutex
+	var requests sync.WaitGroup
+	for _, id := range slices.Compact(slices.Sorted(slices.Values(brokers))) {
+		requests.Go(func() {
+			status, err := r.send(ctx, cl.Broker(int(id)))
+			if err != nil && ctx.Err() == nil { // the connection may be from before a restart
+				status, err = r.send(ctx, cl.Broker(int(id)))
+			}
+			answer := health.Answer{Status: status}
+			if err != nil {
+				answer = health.Answer{Failure: Explain(err)}
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			answers[id] = answer
+		})
+	}
+	requests.Wait()
+	return answers
+}
+
+// send returns nil for Apache Kafka, which ignores the tag.
+func (r statusRequest) send(ctx context.Context, broker kmsg.Requestor) (status *health.NodeStatus, _ error) {
+	req := &kmsg.DescribeLogDirsRequest{Topics: append([]kmsg.DescribeLogDirsRequestTopic{}, r.topics...)} // nil would mean all
+	var value []byte
+	if r.controllers {
+		value = []byte(health.WithControllers)
+	}
+	req.UnknownTags.Set(protocol.BucketTag, value)
+	resp, err := req.RequestWith(ctx, broker)
+	if err != nil {
+		return nil, err
+	}
+	text, found := protocol.Tag(&resp.UnknownTags, protocol.BucketTag)
+	if !found {
+		return nil, ErrorForCode(resp.ErrorCode, nil)
+	}
+	err = json.Unmarshal(text, &status)
+	return status, err
+}
+
+// firstFailure returns an error if a broker did not answer.
+func firstFailure(answers health.Answers) error {
+	if failed := answers.Failed(); len(failed) > 0 {
+		return fmt.Errorf("broker %d cannot be asked: %s", *failed[0].Node, failed[0].Detail)
+	}
+	return nil
+}

@@ -1,0 +1,66 @@
+package health
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+var rewrite = flag.Bool("rewrite", false, "write the tables of docs/findings.md")
+
+var sections = []struct {
+	scope Scope
+	title string
+}{
+	{OfCluster, "Quorum, replicas and the check itself"},
+	{OfNode, "Nodes and their services"},
+	{OfBucket, "Tiering, backup and restores"},
+	{OfController, "Sick brokers and balancing"},
+	{OfMigration, "Migration"},
+}
+
+func TestCodesAreUniqueAndExplained(t *testing.T) {
+	seen, snakeCase := map[Code]bool{}, regexp.MustCompile(`^[a-z]+(_[a-z]+)*$`)
+	for _, rows := range definitions {
+		for _, d := range rows {
+			if seen[d.Code] || !snakeCase.MatchString(d.Code.name) || d.Meaning == "" || d.Remedy == "" {
+				t.Errorf("%+v needs a name of its own in lower_snake_case, a meaning and a remedy", d)
+			}
+			seen[d.Code] = true
+		}
+	}
+}
+
+func TestManualListsTheCodes(t *testing.T) {
+	const file, marker = "../../docs/findings.md", "<!-- The rest is generated from internal/health/codes.go. -->\n"
+	if len(sections) != len(definitions) {
+		t.Fatal("each scope needs a section")
+	}
+	got, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	intro, tables, _ := strings.Cut(string(got), marker)
+	want := []byte(intro + marker)
+	for _, s := range sections {
+		want = fmt.Appendf(want, "\n## %s\n\nScope `%s`.\n\n| code | meaning | remedy |\n|---|---|---|\n", s.title, s.scope)
+		for _, d := range s.scope.Definitions() {
+			want = fmt.Appendf(want, "| `%s` | %s | %s |\n", d.Code, d.Meaning, d.Remedy)
+		}
+	}
+	for _, row := range regexp.MustCompile("(?m)^\\| `\\w+`").FindAllString(tables, -1) {
+		if !strings.Contains(string(want), "\n"+row) {
+			t.Fatalf("the code %s is gone, and alerts may rely on it; if no release has it, delete its row in %s", row[2:], file)
+		}
+	}
+	if *rewrite {
+		if err := os.WriteFile(file, want, 0o644); err != nil {
+			t.Fatal(err)
+		}
+	} else if string(got) != string(want) {
+		t.Error("docs/findings.md is out of date: run 'go test ./internal/health -rewrite'")
+	}
+}

@@ -1,0 +1,86 @@
+package storage
+
+import (
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"ottla/internal/health"
+)
+
+// Warnings returns the findings about the log dirs of a node. Its only I/O asks for their free space.
+func (m *Manager) Warnings(node int32, configured []string) []health.Finding {
+	online := m.Dirs()
+	warnings := offlineDirWarnings(node, configured, online)
+	for _, dir := range online {
+		_, err := m.Usage(dir)
+		warnings = append(warnings, usageWarnings(node, dir.Path, err)...)
+	}
+	return slices.Concat(warnings, journalWarnings(node, m.KeptJournals()), brokenWarnings(node, m.Broken()))
+}
+
+// usageWarnings keeps a disk that cannot be asked from passing as one with space.
+func usageWarnings(node int32, dir string, err error) []health.Finding {
+	if err == nil || errors.Is(err, errors.ErrUnsupported) {
+		return nil
+	}
+	return []health.Finding{{
+		Code:    health.DiskSpaceUnknown,
+		Node:    &node,
+		Message: fmt.Sprintf("node %d cannot read the free space of %s", node, dir),
+		Detail:  err.Error(),
+		Remedy:  "check the volume and the kernel's log",
+	}}
+}
+
+// offlineDirWarnings also names a log dir that has no replicas yet, which no partition shows.
+func offlineDirWarnings(node int32, configured []string, online []Dir) (warnings []health.Finding) {
+	for _, path := range configured {
+		if !slices.ContainsFunc(online, func(d Dir) bool { return filepath.Clean(d.Path) == filepath.Clean(path) }) {
+			warnings = append(warnings, health.Finding{
+				Code:    health.LogDirOffline,
+				Node:    &node,
+				Message: fmt.Sprintf("a log dir of node %d is offline", node),
+				Detail:  path,
+				Remedy:  "the node's log has the cause; repair or replace the disk, or give the node's user the folder, and restart the node",
+			})
+		}
+	}
+	return warnings
+}
+
+// journalWarnings names the journals that a start has kept.
+func journalWarnings(node int32, kept []string) []health.Finding {
+	if len(kept) == 0 {
+		return nil
+	}
+	return []health.Finding{{
+		Code:    health.JournalKept,
+		Node:    &node,
+		Message: fmt.Sprintf("broker %d has kept a journal with records that its partitions may lack", node),
+		Detail:  strings.Join(kept, ", "),
+		Remedy: "print them with `ottla storage dump --print-data-log FILE`, produce again what is missing, " +
+			"then move the file out of the log dir",
+	}}
+}
+
+// brokenWarnings names the partitions whose folder was not opened. The metadata may still show a leader.
+func brokenWarnings(node int32, broken map[TopicPartition]error) []health.Finding {
+	if len(broken) == 0 {
+		return nil
+	}
+	w := health.Finding{
+		Code:    health.PartitionsDamaged,
+		Node:    &node,
+		Message: fmt.Sprintf("broker %d does not serve partitions whose folders are damaged", node),
+	}
+	for tp, err := range broken {
+		w.Topics, w.Detail = append(w.Topics, tp.Topic), max(w.Detail, err.Error())
+	}
+	slices.Sort(w.Topics)
+	w.Topics = slices.Compact(w.Topics)
+	w.Remedy = "stop the node, repair what 'ottla storage verify' and the log name, and start it again"
+	return []health.Finding{w}
+}
