@@ -19,7 +19,6 @@ import (
 	"ottla/internal/metadata"
 	"ottla/internal/objstore"
 	"ottla/internal/replica"
-	"ottla/internal/service"
 	"ottla/internal/tier/extent"
 )
 
