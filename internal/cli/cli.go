@@ -122,8 +122,7 @@ ottla consume greetings`),
 	})
 	a.Root.PersistentFlags().StringVar(&a.format, "format", "text", "output format: text, json or yaml")
 	a.Root.PersistentPreRunE = func(*cobra.Command, []string) error { return a.checkFormat() }
-	a.Root.AddCommand(a.topic(), a.group(), a.txn(), a.produce(), a.consume(), a.get(), a.copy(), a.bench(), a.cluster(), a.quorum(), a.quota(), a.clients(), a.config(), a.acl(), a.user(), a.token(), a.doctor(), a.profile(), a.version())
-	a.Root.AddCommand(a.schema(), a.broker(), a.debug(), a.delay(), a.mirror(), a.migrate(), a.apply(), a.export())
+	a.addCommands()
 	return a
 }
 

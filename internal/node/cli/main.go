@@ -47,7 +47,10 @@ func Main() int {
 // New returns the complete command line.
 func New(s cli.Streams) *cli.App {
 	app := cli.New(s)
-	app.Root.AddCommand(serve(app), dev(app), storageCommand(app), bucketCommand(app), restoreCommand(app), consoleCommand(app), containerCommand(app))
+	app.Add(cli.NodeCommands, serve(app), dev(app), containerCommand(app))
+	app.Add(cli.ClusterCommands, consoleCommand(app))
+	app.Add(cli.BackupCommands, bucketCommand(app), restoreCommand(app))
+	app.Add(cli.DebugCommands, storageCommand(app))
 	quorum, _, _ := app.Root.Find([]string{"quorum"}) // cli.New has added it
 	quorum.AddCommand(quorumRecover(app))
 	return app

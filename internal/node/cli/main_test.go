@@ -51,3 +51,14 @@ func TestMisspeltCommandBeforeFlags(t *testing.T) {
 		}
 	}
 }
+
+func TestHelpGroupsAllCommands(t *testing.T) {
+	for _, cmd := range New(cli.Streams{}).Root.Commands() {
+		if cmd.GroupID == "" {
+			t.Errorf("%s is in no group of --help: add it with App.Add", cmd.Name())
+		}
+	}
+	if _, out, _ := call(t, cli.Streams{}, "--help"); !strings.Contains(out, cli.NodeCommands) || strings.Contains(out, "Additional Commands") {
+		t.Errorf("the help is:\n%s", out)
+	}
+}
