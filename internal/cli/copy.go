@@ -5,9 +5,11 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync"
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/client"
 )
@@ -24,6 +26,7 @@ type copyFlags struct {
 	codec      string
 	byKey      bool
 	quiet      bool
+	dryRun     bool
 }
 
 func (a *App) copy() *cobra.Command {
@@ -55,6 +58,7 @@ ottla copy orders orders -o @-1h --follow --to-profile staging`),
 	flags.StringVarP(&f.codec, "compression", "z", "none", "none, gzip, snappy, lz4 or zstd")
 	flags.BoolVar(&f.byKey, "by-key", false, "choose partitions by key, even if TARGET has as many as SOURCE")
 	flags.BoolVarP(&f.quiet, "quiet", "q", false, "no summary")
+	dryRunFlag(cmd, &f.dryRun)
 	mustComplete(cmd, "to-profile", a.completeProfiles)
 	return cmd
 }
@@ -92,11 +96,25 @@ func (a *App) runCopy(ctx context.Context, f *copyFlags, source, target string) 
 	}
 	defer cl.Close()
 	written := &client.Written{Topic: target}
-	defer f.target().watchRetention(ctx, cl, written, "raise the retention, and copy again what is gone")()
+	finish := f.target().watchRetention(ctx, cl, written, "raise the retention, and copy again what is gone")
+	checkAge := written.CheckAges(ctx, cl, a.Warn)
+	checkReaders := sync.OnceFunc(func() {
+		if f.toServers == "" && f.toProfile == "" {
+			a.Warn(client.Proposal{Copied: map[string]string{source: target}}.Warnings(ctx, cl))
+		}
+	})
 	result, err := client.Copy(ctx, f.from.connect, f.target().connect, client.CopyOptions{
 		Source: source, Target: target, Span: what, Follow: f.follow, Partitions: f.partitions, Count: f.count,
-		ByKey: f.byKey, Codec: codec, Timeout: f.from.timeout, Lost: a.noteDataLoss, Copied: written.Add,
+		ByKey: f.byKey, Codec: codec, Timeout: f.from.timeout, Lost: a.noteDataLoss, Copied: written.Add, DryRun: f.dryRun,
+		Writing: func(r *kgo.Record) {
+			checkReaders()
+			checkAge(r)
+		},
 	})
+	finish()
+	if f.dryRun && result != nil {
+		return errors.Join(err, a.printDryRun())
+	}
 	if result == nil || f.quiet {
 		return err
 	}

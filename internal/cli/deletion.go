@@ -50,10 +50,14 @@ func (a *App) warnOfConfigs(ctx context.Context, cl *kgo.Client, kind kmsg.Confi
 // goes on, and with the total when finish is called.
 func (l *link) watchRetention(ctx context.Context, cl *kgo.Client, written *client.Written, remedy string) (finish func()) {
 	const interval = 10 * time.Second
-	estimate := func(ctx context.Context) []string {
+	estimate := func(ctx context.Context, prefix string) client.Warnings {
 		ctx, cancel := context.WithTimeout(ctx, l.timeout)
 		defer cancel()
-		return client.EstimateDeletion(ctx, cl, client.Proposal{Written: written}).Lines()
+		warnings := client.Proposal{Written: written}.Warnings(ctx, cl)
+		for i, w := range warnings {
+			warnings[i] = w.Saying("%s%s; %s", prefix, w.Message, remedy)
+		}
+		return warnings
 	}
 	running, stop := context.WithCancel(ctx)
 	var watcher sync.WaitGroup
@@ -62,8 +66,8 @@ func (l *link) watchRetention(ctx context.Context, cl *kgo.Client, written *clie
 			if !xsync.Sleep(running, interval) {
 				return
 			}
-			if lines := estimate(running); len(lines) > 0 && running.Err() == nil {
-				l.app.Notef("ottla: so far, %s; %s", lines[0], remedy)
+			if warnings := estimate(running, "so far, "); len(warnings) > 0 && running.Err() == nil {
+				l.app.Warn(warnings)
 				return
 			}
 		}
@@ -71,8 +75,6 @@ func (l *link) watchRetention(ctx context.Context, cl *kgo.Client, written *clie
 	return func() {
 		stop()
 		watcher.Wait()
-		for _, line := range estimate(context.WithoutCancel(ctx)) { // Ctrl-C is the normal end of some runs
-			l.app.Notef("ottla: %s; %s", line, remedy)
-		}
+		l.app.Warn(estimate(context.WithoutCancel(ctx), "")) // Ctrl-C is the normal end of some runs
 	}
 }

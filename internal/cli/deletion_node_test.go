@@ -63,7 +63,7 @@ topics:
 	a.step("copy own short -q", "", 0, `short will lose about 55 records \(55.0 KiB\): .* 7 days`)
 	a.step("copy own small -q", "", 0, "small will lose about 55 records .* retention.bytes")
 	a.step("copy own stamped -q", "", 0, "^$")
-	a.step("produce short -J -q", records, 0, "short will lose about 50 records")
+	a.step("produce short -J -q", records, 0, "short will lose records that are written now.* short will lose about 50 records")
 
 	a.step(execute, "cluster: {configs: {ottla.retention.paused: true}}", 0, "")
 	a.step("topic config own --set retention.ms=1d --dry-run", "", 0, "own will lose .* when ottla.retention.paused ends")

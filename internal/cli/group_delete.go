@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -32,11 +31,7 @@ func (a *App) groupDelete(l *link) *cobra.Command {
 		Example:           example("ottla group delete billing --if-exists"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return l.do(cmd, func(ctx context.Context, cl *kgo.Client) error {
-				deleted := map[string]kadm.TopicsSet{}
-				for _, name := range args {
-					deleted[name] = nil
-				}
-				a.Warn(client.Proposal{DeletedOffsets: deleted}.Warnings(ctx, cl))
+				a.Warn(client.Proposal{DeletedGroups: args}.Warnings(ctx, cl))
 				errs, err := client.DeleteGroups(ctx, cl, args, dryRun)
 				if err != nil {
 					return err

@@ -44,6 +44,7 @@ ottla group redrive workers --letter 0:12,0:15 --to jobs.retry --execute`),
 			if err := f.parse(cmd, args[0], l.timeout); err != nil {
 				return usage(err)
 			}
+			f.Warn = a.Warn
 			result, err := client.Redrive(cmd.Context(), l.connect, f.RedriveOptions)
 			if err != nil && interrupted(cmd.Context()) {
 				err = errors.New("interrupted: the same command goes on from here")

@@ -49,6 +49,7 @@ func (l *link) withMirrors(ctx context.Context, name string, run func(*kgo.Clien
 // commandMirror sends a command, and prints its result after a first line.
 func (a *App) commandMirror(ctx context.Context, l *link, c mirror.Command, headline func(*mirror.Result) string) error {
 	return l.withMirrors(ctx, c.Name, func(cl *kgo.Client) error {
+		a.Warn(client.MirrorWarnings(ctx, cl, c))
 		r, err := client.CommandMirror(ctx, cl, c)
 		if err != nil {
 			return err

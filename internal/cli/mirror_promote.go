@@ -51,6 +51,7 @@ func (a *App) promotion(l *link, c *mirror.Command, cmd *cobra.Command) *cobra.C
 	cmd.Args, cmd.RunE = checkTopicFlag, func(cmd *cobra.Command, args []string) error {
 		c.Name, c.DryRun = args[0], !execute
 		return l.withMirrors(cmd.Context(), c.Name, func(cl *kgo.Client) error {
+			a.Warn(client.MirrorWarnings(cmd.Context(), cl, *c))
 			p, err := client.Promote(cmd.Context(), cl, *c, wait)
 			if err != nil {
 				return err
@@ -110,6 +111,11 @@ func (a *App) mirrorReverse(l *link) *cobra.Command {
 			return l.withMirrors(cmd.Context(), r.Name, func(old *kgo.Client) error {
 				return from.withMirrors(cmd.Context(), r.Name, func(other *kgo.Client) error {
 					r.Old, r.New = old, other
+					warnings, err := r.Warnings(cmd.Context())
+					if err != nil {
+						return err
+					}
+					a.Warn(warnings)
 					result, err := r.Run(cmd.Context())
 					if err != nil {
 						return err

@@ -287,6 +287,7 @@ type partitionTally struct {
 // interrupt. Records already read are still sent.
 func (t *tally) send(ctx context.Context, cl *kgo.Client, read <-chan readRecord, f *produceFlags) error {
 	sending := context.WithoutCancel(ctx)
+	checkAge := t.timed.CheckAges(ctx, cl, t.app.Warn)
 	for f.count == 0 || t.sent < f.count {
 		var next readRecord
 		select {
@@ -304,6 +305,7 @@ func (t *tally) send(ctx context.Context, cl *kgo.Client, read <-chan readRecord
 		r.Topic, r.Partition = t.topic, f.partition
 		t.sent++
 		if r.Timestamp.UnixMilli() >= 0 {
+			checkAge(r)
 			t.timed.Add(r)
 		}
 		number, line := t.sent, next.line

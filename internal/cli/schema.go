@@ -121,7 +121,7 @@ func (a *App) schemaDiff(l *registryLink) *cobra.Command {
 
 func (a *App) schemaDelete(l *registryLink) *cobra.Command {
 	var version client.SchemaVersion
-	var permanent bool
+	var permanent, dryRun bool
 	cmd := &cobra.Command{
 		Use:     "delete SUBJECT",
 		Aliases: []string{"rm"},
@@ -131,6 +131,12 @@ func (a *App) schemaDelete(l *registryLink) *cobra.Command {
 		Args:    usageArgs(cobra.ExactArgs(1)),
 		Example: example("ottla schema delete orders-value --version 1\nottla schema delete orders-value --version 1 --permanent"),
 		RunE: l.run(func(ctx context.Context, registry *sr.Client, args []string) error {
+			if permanent {
+				a.Warn(client.SchemaWarnings(ctx, registry, args[0], version))
+			}
+			if dryRun {
+				return a.printDryRun()
+			}
 			versions, err := client.DeleteSchemas(ctx, registry, args[0], version, permanent)
 			if err != nil {
 				return err
@@ -142,5 +148,6 @@ func (a *App) schemaDelete(l *registryLink) *cobra.Command {
 	}
 	cmd.Flags().Var(&version, "version", "delete only this version")
 	cmd.Flags().BoolVar(&permanent, "permanent", false, "remove what is soft-deleted; this cannot be undone")
+	dryRunFlag(cmd, &dryRun)
 	return cmd
 }

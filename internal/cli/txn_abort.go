@@ -13,6 +13,7 @@ import (
 
 func (a *App) txnAbort(l *link) *cobra.Command {
 	var at client.OpenTxn
+	var dryRun bool
 	cmd := &cobra.Command{
 		Use:   "abort {TRANSACTIONAL-ID | --topic TOPIC --partition N --first-offset OFFSET}",
 		Short: "Abort an ongoing or a hanging transaction",
@@ -30,21 +31,28 @@ ottla txn abort --topic orders --partition 3 --first-offset 1200`),
 			}
 			return l.do(cmd, func(ctx context.Context, cl *kgo.Client) error {
 				if len(args) == 1 {
-					return a.abortOngoing(ctx, cl, args[0])
+					return a.abortOngoing(ctx, cl, args[0], dryRun)
 				}
-				return a.abortHanging(ctx, cl, at)
+				return a.abortHanging(ctx, cl, at, dryRun)
 			})
 		},
 	}
 	cmd.Flags().StringVarP(&at.Topic, "topic", "t", "", "topic of a hanging transaction")
 	cmd.Flags().Int32VarP(&at.Partition, "partition", "p", -1, "its partition")
 	cmd.Flags().Int64Var(&at.FirstOffset, "first-offset", -1, "its first offset in the partition")
+	dryRunFlag(cmd, &dryRun)
 	return cmd
 }
 
-func (a *App) abortOngoing(ctx context.Context, cl *kgo.Client, id string) error {
-	err := client.AbortTxn(ctx, cl, id)
+func (a *App) abortOngoing(ctx context.Context, cl *kgo.Client, id string, dryRun bool) error {
+	warnings, err := client.AbortWarnings(ctx, cl, id)
 	if err != nil {
+		return err
+	}
+	if a.Warn(warnings); dryRun {
+		return a.printDryRun()
+	}
+	if err := client.AbortTxn(ctx, cl, id); err != nil {
 		return err
 	}
 	return a.Print(map[string]any{"fenced": id}, func(w io.Writer) {
@@ -52,8 +60,16 @@ func (a *App) abortOngoing(ctx context.Context, cl *kgo.Client, id string) error
 	})
 }
 
-func (a *App) abortHanging(ctx context.Context, cl *kgo.Client, at client.OpenTxn) error {
-	t, err := client.AbortHangingTxn(ctx, cl, client.Partition{Topic: at.Topic, Number: at.Partition}, at.FirstOffset)
+func (a *App) abortHanging(ctx context.Context, cl *kgo.Client, at client.OpenTxn, dryRun bool) error {
+	in := client.Partition{Topic: at.Topic, Number: at.Partition}
+	warnings, err := client.AbortHangingWarnings(ctx, cl, in, at.FirstOffset)
+	if err != nil {
+		return err
+	}
+	if a.Warn(warnings); dryRun {
+		return a.printDryRun()
+	}
+	t, err := client.AbortHangingTxn(ctx, cl, in, at.FirstOffset)
 	if err != nil {
 		return err
 	}

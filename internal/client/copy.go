@@ -29,6 +29,8 @@ type CopyOptions struct {
 	Ranges map[int32]OffsetRange
 	// Match, if set, selects the records.
 	Match func(context.Context, *kgo.Record) bool
+	// Writing, if set, gets each record of the source before it is written, or would be.
+	Writing func(*kgo.Record)
 	// Copied, if set, gets each record of the source that the result counts, one at a time.
 	Copied func(*kgo.Record)
 	// DryRun reads and counts, but writes nothing.
@@ -157,6 +159,9 @@ func (c *copying) one(ctx context.Context, from *kgo.Record) error {
 	// After the end of ctx, the answer of Match means nothing.
 	if c.Match != nil && (!c.Match(ctx, from) || ctx.Err() != nil) {
 		return ctx.Err()
+	}
+	if c.Writing != nil {
+		c.Writing(from)
 	}
 	if c.DryRun {
 		c.count(from)

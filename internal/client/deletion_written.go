@@ -62,8 +62,36 @@ func (w *Written) olderThan(ms int64) (sum volume) {
 	return sum
 }
 
+const timestampType = "message.timestamp.type"
+
+// maxAge returns the age in ms at which a record with a timestamp of its own is deleted; a negative number for none.
+func (c cleanup) maxAge() int64 {
+	if c[timestampType] == "LogAppendTime" {
+		return -1
+	}
+	return c.limit(retentionMs)
+}
+
+// CheckAges returns a function to call with each record before it is written. It warns of the first
+// that is too old for the topic. The estimate of the total says if the retention cannot be read.
+func (w *Written) CheckAges(ctx context.Context, cl *kgo.Client, warn func(Warnings)) func(*kgo.Record) {
+	maxAge := sync.OnceValue(func() int64 {
+		ctx, cancel := estimateContext(ctx)
+		defer cancel()
+		configs, _ := configValues(ctx, cl, kmsg.ConfigResourceTypeTopic, []string{w.Topic}, cleanupPolicy, retentionMs, timestampType)
+		return cleanup(configs[w.Topic]).maxAge()
+	})
+	warnOnce := sync.OnceFunc(func() {
+		warn(Warnings{Warning{Code: RecordsDeleted, Topic: w.Topic}.Saying("%s will lose records that are written now: %s", w.Topic, tooOld(maxAge()))})
+	})
+	return func(r *kgo.Record) {
+		if r.Timestamp.UnixMilli() >= 0 && maxAge() >= 0 && time.Since(r.Timestamp).Milliseconds() > maxAge() {
+			warnOnce()
+		}
+	}
+}
+
 func (w *Written) deletion(ctx context.Context, cl *kgo.Client) Deletion {
-	const timestampType = "message.timestamp.type"
 	d, all, names := Deletion{Topic: w.Topic}, w.olderThan(-1), []string{w.Topic}
 	if all.records == 0 {
 		return d
@@ -74,7 +102,7 @@ func (w *Written) deletion(ctx context.Context, cl *kgo.Client) Deletion {
 		return unknownDeletion(w.Topic, fmt.Errorf("some are old, and its retention is not known: %w", err))
 	}
 	c := cleanup(configs[w.Topic])
-	if maxAge := c.limit(retentionMs); maxAge >= 0 && c[timestampType] != "LogAppendTime" {
+	if maxAge := c.maxAge(); maxAge >= 0 {
 		old := w.olderThan(maxAge)
 		d.Records, d.Bytes, d.Cause = old.records, old.bytes, tooOld(maxAge)
 	}

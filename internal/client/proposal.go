@@ -30,7 +30,8 @@ type Proposal struct {
 	// Copied has, by their source, the topic of the same cluster to which records are copied.
 	Copied map[string]string
 
-	// DeletedOffsets has the partitions by group; nil for all of a group.
+	DeletedGroups []string
+	// DeletedOffsets has the partitions by group.
 	DeletedOffsets map[string]kadm.TopicsSet
 
 	CreatedACLs, DeletedACLs []acl.Binding

@@ -30,6 +30,8 @@ type RedriveOptions struct {
 	ClockSkew time.Duration
 	Execute   bool
 	Timeout   time.Duration // of each step
+	// Warn, if set, gets the warnings of the plan. With Execute the letters are then read twice.
+	Warn func(Warnings)
 }
 
 // Redrive copies the dead letters of a group, up to the present end of their topic. Each is copied once,
@@ -53,6 +55,9 @@ func Redrive(ctx context.Context, connect ConnectFunc, o RedriveOptions) (*Redri
 		return nil, err
 	}
 	if o.Execute {
+		if o.Warn != nil {
+			r.warnFirst(ctx, connect)
+		}
 		r.writer = &redriveWriter{id: RedriveGroup(o.Group), timeout: o.Timeout}
 		if err := r.writer.open(ctx, connect); err != nil {
 			return nil, err
@@ -68,6 +73,9 @@ func Redrive(ctx context.Context, connect ConnectFunc, o RedriveOptions) (*Redri
 		}
 	}
 	r.describeReaders(ctx)
+	if !o.Execute && o.Warn != nil {
+		o.Warn(r.planWarnings(ctx))
+	}
 	return r.result, nil
 }
 
@@ -81,6 +89,9 @@ type redrive struct {
 	finders map[Partition]*recordFinder
 	targets map[string]int // the number of partitions
 	result  *RedriveResult
+	// starts has the offsets at which the partitions without progress begin.
+	starts         map[*scan]int64
+	readersUnknown error
 
 	// What the next transaction has.
 	copies  []*kgo.Record

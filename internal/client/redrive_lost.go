@@ -129,6 +129,7 @@ func (r *redrive) firstLetter(ctx context.Context, p *scan) (*kgo.Record, error)
 
 // fillProgress starts the partitions without progress at From.
 func (r *redrive) fillProgress(ctx context.Context) (err error) {
+	r.starts = map[*scan]int64{}
 	var byTime map[int32]int64
 	if r.From.Kind == ByTime {
 		err = retryWithin(ctx, r.Timeout, func(ctx context.Context) (err error) {
@@ -143,6 +144,7 @@ func (r *redrive) fillProgress(ctx context.Context) (err error) {
 				start = p.end
 			}
 			r.letters.progress[p.partition] = &progress{next: start}
+			r.starts[p] = start
 		}
 		r.letters.progress[p.partition].advance(p.start)
 	}

@@ -111,12 +111,12 @@ func (r *redrive) describeReaders(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
 	defer cancel()
-	const isolationKey = "share.isolation.level"
-	if level, err := configValue(ctx, r.client, kmsg.ConfigResourceTypeGroupConfig, r.Group, isolationKey); err == nil && level != ReadCommitted {
-		r.warn("group %s does not have %s=%s, so it may get a letter twice if a redrive fails halfway", r.Group, isolationKey, ReadCommitted)
+	if level, err := configValue(ctx, r.client, kmsg.ConfigResourceTypeGroupConfig, r.Group, shareIsolation); err == nil && level != ReadCommitted {
+		r.warn("group %s does not have %s=%s, so it may get a letter twice if a redrive fails halfway", r.Group, shareIsolation, ReadCommitted)
 	}
 	s, err := Summarize(ctx, r.client)
 	if err = cmp.Or(err, ctx.Err()); err != nil {
+		r.readersUnknown = err
 		r.warn("the other groups of the targets are not known: %s", Explain(err))
 		return
 	}

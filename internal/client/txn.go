@@ -63,17 +63,26 @@ func DescribeTxns(ctx context.Context, cl *kgo.Client, ids []string) ([]Txn, err
 	return all, nil
 }
 
+func findOngoingTxn(ctx context.Context, cl *kgo.Client, id string) (kadm.DescribedTransaction, error) {
+	found, err := kadm.NewClient(cl).DescribeTransactions(ctx, id)
+	t := found[id]
+	if err := cmp.Or(err, t.Err); err != nil {
+		return t, fmt.Errorf("transactional id %s: %w", id, err)
+	}
+	if t.State != "Ongoing" {
+		return t, fmt.Errorf("transactional id %s has no ongoing transaction: its state is %s", id, t.State)
+	}
+	return t, nil
+}
+
 // AbortTxn takes over a transactional id, as a new instance of its producer would.
 func AbortTxn(ctx context.Context, cl *kgo.Client, id string) error {
-	found, err := kadm.NewClient(cl).DescribeTransactions(ctx, id)
-	if err := cmp.Or(err, found[id].Err); err != nil {
-		return fmt.Errorf("transactional id %s: %w", id, err)
-	}
-	if state := found[id].State; state != "Ongoing" {
-		return fmt.Errorf("transactional id %s has no ongoing transaction: its state is %s", id, state)
+	t, err := findOngoingTxn(ctx, cl, id)
+	if err != nil {
+		return err
 	}
 	req := kmsg.NewPtrInitProducerIDRequest()
-	req.TransactionalID, req.TransactionTimeoutMillis = &id, min(found[id].TimeoutMillis, 60_000)
+	req.TransactionalID, req.TransactionTimeoutMillis = &id, min(t.TimeoutMillis, 60_000)
 	resp, err := req.RequestWith(ctx, cl)
 	for err == nil && resp.ErrorCode == kerr.ConcurrentTransactions.Code {
 		time.Sleep(20 * time.Millisecond)

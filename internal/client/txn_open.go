@@ -152,6 +152,18 @@ func askOwners(ctx context.Context, admin *kadm.Client, open []OpenTxn) (map[int
 
 // AbortHangingTxn writes an abort marker to one partition (KIP-664).
 func AbortHangingTxn(ctx context.Context, cl *kgo.Client, in Partition, firstOffset int64) (OpenTxn, error) {
+	t, err := findHangingTxn(ctx, cl, in, firstOffset)
+	if err != nil {
+		return t, err
+	}
+	marker := kadm.TxnMarkers{ProducerID: t.ProducerID, ProducerEpoch: t.ProducerEpoch, CoordinatorEpoch: max(t.coordinatorEpoch, 0)}
+	marker.Topics.Add(t.Topic, t.Partition)
+	written, err := kadm.NewClient(cl).WriteTxnMarkers(ctx, marker)
+	written.EachPartition(func(p kadm.TxnMarkersPartitionResponse) { err = cmp.Or(err, p.Err) })
+	return t, err
+}
+
+func findHangingTxn(ctx context.Context, cl *kgo.Client, in Partition, firstOffset int64) (OpenTxn, error) {
 	at := OpenTxn{Topic: in.Topic, Partition: in.Number, FirstOffset: firstOffset}
 	open, err := ListOpenTxns(ctx, cl, []string{at.Topic})
 	if err != nil {
@@ -165,11 +177,7 @@ func AbortHangingTxn(ctx context.Context, cl *kgo.Client, in Partition, firstOff
 	if !t.Hanging {
 		return at, fmt.Errorf("the transaction does not hang; abort all of it with: ottla txn abort %s", t.ID)
 	}
-	marker := kadm.TxnMarkers{ProducerID: t.ProducerID, ProducerEpoch: t.ProducerEpoch, CoordinatorEpoch: max(t.coordinatorEpoch, 0)}
-	marker.Topics.Add(t.Topic, t.Partition)
-	written, err := kadm.NewClient(cl).WriteTxnMarkers(ctx, marker)
-	written.EachPartition(func(p kadm.TxnMarkersPartitionResponse) { err = cmp.Or(err, p.Err) })
-	return t, err
+	return t, nil
 }
 
 // ListHangingTxns is ListOpenTxns for those that no coordinator will end.

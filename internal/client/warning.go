@@ -57,7 +57,7 @@ func (all Warnings) Lines() (lines []string) {
 		if records[code] > 0 {
 			rest.Message += ", with " + countOf(records[code], "record")
 		}
-		lines = append(lines, rest.String()+": --format json lists all")
+		lines = append(lines, rest.String()+": the command lists all with --format json")
 	}
 	return lines
 }

@@ -5,10 +5,12 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/acl"
 )
@@ -84,15 +86,22 @@ func (p Proposal) topicsOfDeletedACLs(ctx context.Context, cl *kgo.Client) (map[
 	return targets, nil
 }
 
-// allowsEveryone tells whether a topic without ACLs is open. Apache Kafka hides that.
+// allowsEveryone tells whether a topic without ACLs is open. Brokers list the key only if it is set, and Apache Kafka hides its value.
 func allowsEveryone(ctx context.Context, cl *kgo.Client) (open, known bool) {
-	defaults, err := ReadDefaults(ctx, cl)
-	for _, levels := range defaults {
-		for level := range levels {
-			known = known || level.name == allowEveryone
-		}
+	meta, err := metadataOf(ctx, cl, []string{})
+	if err != nil {
+		return false, false
 	}
-	return slices.ContainsFunc(defaults.Values(allowEveryone), isTrue), known && err == nil
+	var brokers []string
+	for _, id := range brokerIDs(meta) {
+		brokers = append(brokers, strconv.Itoa(int(id)))
+	}
+	hidden := false
+	err = eachConfig(ctx, cl, kmsg.ConfigResourceTypeBroker, brokers, []string{allowEveryone}, func(_ string, c describedConfig) {
+		open = open || isTrue(deref(c.Value))
+		hidden = hidden || c.IsSensitive
+	})
+	return open, err == nil && !hidden
 }
 
 type aclChange struct{ before, deleted []acl.Binding }

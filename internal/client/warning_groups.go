@@ -41,6 +41,9 @@ func (r *OffsetReset) Warnings(changes []OffsetChange) Warnings {
 }
 
 func (p Proposal) groupWarnings(ctx context.Context, cl *kgo.Client) (all Warnings) {
+	for _, group := range p.DeletedGroups {
+		all = append(all, deletedOffsetWarnings(ctx, cl, group, nil)...)
+	}
 	for _, group := range slices.Sorted(maps.Keys(p.DeletedOffsets)) {
 		all = append(all, deletedOffsetWarnings(ctx, cl, group, p.DeletedOffsets[group])...)
 	}

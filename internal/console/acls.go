@@ -180,6 +180,7 @@ func (c *call) replaceACLs(all, deleted, created []acl.Binding) error {
 	if locksOut(c.user, all, after) {
 		c.warn("You may lock yourself out: %s loses the right to see or change ACLs, unless it is a super user.", cmp.Or(c.user.Principal, "a principal that may be this console's"))
 	}
+	c.warnOf(client.Proposal{CreatedACLs: created, DeletedACLs: deleted})
 	if c.mustConfirm() {
 		return nil
 	}

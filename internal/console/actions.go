@@ -6,6 +6,8 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+
+	"ottla/internal/client"
 )
 
 // action is a change that a form asks for. Its first field names what it is about.
@@ -57,7 +59,7 @@ var actions = map[string]action{
 		{Name: "header", Label: "Headers, one a line", Hint: "name=value", Type: textarea},
 	}},
 	"replay": {"Replay", (*call).replay, "copy", "topic", previewed, replayFields},
-	"add-partitions": {"Add partitions", (*call).addPartitions, "topic add-partitions", "topic/partitions", destructive, []field{
+	"add-partitions": {"Add partitions", (*call).addPartitions, "topic add-partitions", "topic/partitions", guarded, []field{
 		named("Topic"), {Name: "count", Label: "Partitions", Hint: "12 or +3", Required: true, use: asArgument},
 	}},
 	// A config can delete records: retention.ms=1.
@@ -69,7 +71,7 @@ var actions = map[string]action{
 	"delete-records": {"Delete records", (*call).deleteRecords, "topic trim", "topic/partitions", previewed, []field{
 		named("Topic"), {Name: "before", Label: "Before", Hint: "42, @-7d, end", Required: true}, partitionsField,
 	}},
-	"delete-topic": {"Delete the topic", (*call).deleteTopic, "topic delete", "topics", destructive, []field{named("Topic")}},
+	"delete-topic": {"Delete the topic", (*call).deleteTopic, "topic delete", "topics", guarded, []field{named("Topic")}},
 	"reset-offsets": {"Reset offsets", (*call).resetOffsets, "group reset-offsets", "group", previewed, []field{
 		named("Group"), {Name: "topic", Label: "Topic", Hint: "orders or orders:0,3", Required: true},
 		{Name: "goal", Label: "Goal", Choices: []string{"to-earliest", "to-latest", "to-offset", "shift-by", "to-datetime", "by-duration"}, use: asChoice},
@@ -77,7 +79,7 @@ var actions = map[string]action{
 	}},
 	"redrive":         {"Redrive all", (*call).redriveAll, "group redrive", "group/letters", previewed, redriveFields},
 	"redrive-letters": {"Redrive letters", (*call).redriveChosen, "group redrive", "group/letters", previewed, redriveChosenFields},
-	"delete-group":    {"Delete the group", (*call).deleteGroup, "group delete", "groups", destructive, []field{named("Group")}},
+	"delete-group":    {"Delete the group", (*call).deleteGroup, "group delete", "groups", guarded, []field{named("Group")}},
 	"create-schema":   {"Register a schema", withRegistry((*call).createSchema), "schema create", "subject", harmless, schemaFields},
 	"check-schema":    {"Check compatibility", withRegistry((*call).checkSchema), "schema check", "subject", harmless, schemaFields},
 	"set-compatibility": {"Set compatibility", withRegistry((*call).setCompatibility), "schema config", "subject", harmless, []field{
@@ -85,8 +87,8 @@ var actions = map[string]action{
 		{Name: "compatibility", Label: "Level", Choices: []string{"backward", "backward_transitive", "forward", "forward_transitive", "full", "full_transitive", "none"}},
 	}},
 	"delete-subject":    {"Delete", withRegistry((*call).deleteSubject), "schema delete", "schemas", destructive, []field{named("Subject"), {Name: "version", Label: "Version", Hint: "all"}}},
-	"abort-transaction": {"Abort the transaction", (*call).abortTransaction, "txn abort", "transaction", destructive, []field{named("Transactional id")}},
-	"abort-hanging": {"Abort a hanging transaction", (*call).abortHanging, "txn abort", "transactions", destructive, []field{
+	"abort-transaction": {"Abort the transaction", (*call).abortTransaction, "txn abort", "transaction", guarded, []field{named("Transactional id")}},
+	"abort-hanging": {"Abort a hanging transaction", (*call).abortHanging, "txn abort", "transactions", guarded, []field{
 		{Name: "topic", Label: "Topic", Required: true}, {Name: "partition", Label: "Partition", Required: true},
 		{Name: "first-offset", Label: "First offset", Required: true},
 	}},
@@ -190,6 +192,18 @@ func (v *visit) confirmed() bool { return v.r.Form.Has("confirm") }
 // warn notes what a guarded action is about to do.
 func (c *call) warn(format string, args ...any) {
 	c.panel.Warnings = append(c.panel.Warnings, fmt.Sprintf(format, args...))
+}
+
+// showWarnings adds those of a plan.
+func (c *call) showWarnings(warnings client.Warnings) {
+	c.panel.Warnings = append(c.panel.Warnings, warnings.Lines()...)
+}
+
+// warnOf shows the warnings of a proposal, until the user has confirmed it.
+func (c *call) warnOf(p client.Proposal) {
+	if !c.confirmed() {
+		c.showWarnings(p.Warnings(c.ctx, c.kafka))
+	}
 }
 
 // mustConfirm reports whether a guarded action must change nothing yet.

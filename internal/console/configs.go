@@ -102,8 +102,8 @@ func (c *call) changeConfig(config client.Config, value, flag string, change cli
 	from, to := cmp.Or(client.FormatConfigValue(config.Name, config.ValueText()), "empty"), cmp.Or(client.FormatConfigValue(config.Name, value), "empty")
 	if client.DeletesRecords(config.Name, config.ValueText(), value) {
 		c.warn("Changing %s from %s to %s can delete records of %s. Changing it back does not restore them.", config.Name, from, to, c.name)
-		c.warnOfDeletion(change)
 	}
+	c.warnOfConfigs(change)
 	change.DryRun = c.mustConfirm()
 	altered, err := client.AlterConfigs(c.ctx, c.kafka, kmsg.ConfigResourceTypeTopic, []string{c.name}, change)
 	for _, r := range altered {
@@ -114,14 +114,14 @@ func (c *call) changeConfig(config client.Config, value, flag string, change cli
 	return err
 }
 
-// warnOfDeletion says how much a change of the topic's configs deletes, until the user has confirmed it.
-func (c *call) warnOfDeletion(change client.ConfigChange) {
+// warnOfConfigs says what a change of the topic's configs puts at risk, until the user has confirmed it.
+func (c *call) warnOfConfigs(change client.ConfigChange) {
 	if c.confirmed() {
 		return
 	}
-	deletions := client.EstimateDeletion(c.ctx, c.kafka, client.Proposal{Topics: map[string]client.ConfigChange{c.name: change}})
-	c.panel.Warnings = append(c.panel.Warnings, deletions.Lines()...)
-	if len(deletions) == 0 {
+	warnings, deletions := client.Proposal{Topics: map[string]client.ConfigChange{c.name: change}}.Estimate(c.ctx, c.kafka)
+	c.showWarnings(warnings)
+	if len(deletions) == 0 && c.mustConfirm() {
 		c.addText("The change deletes no record at once.")
 	}
 }

@@ -168,6 +168,7 @@ func (c *call) resetOffsets() error {
 	if err != nil {
 		return err
 	}
+	c.showWarnings(reset.Warnings(changes))
 	t := newTableData("TOPIC", "#PARTITION", "#OLD", "OLD TIME", "#NEW", "NEW TIME", "RECORDS")
 	for _, o := range changes {
 		c.check(fmt.Sprintf("%s [%d]", o.Topic, o.Partition), o.Error)
@@ -179,6 +180,11 @@ func (c *call) resetOffsets() error {
 }
 
 func (c *call) deleteGroup() error {
+	if !c.confirmed() {
+		c.warn("This deletes the group %s.", c.name)
+		c.warnOf(client.Proposal{DeletedGroups: []string{c.name}})
+		return nil
+	}
 	problems, err := client.DeleteGroups(c.ctx, c.kafka, []string{c.name}, false)
 	if err == nil && c.check("group "+c.name, problems[c.name]) {
 		c.addText("deleted %s", c.name)

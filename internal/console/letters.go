@@ -165,6 +165,9 @@ func (c *call) redrive(fields []field, letters []client.LetterID) error {
 		o.From = client.AtStart
 	}
 	c.panel.Command = redriveHint(o, fields, c.value)
+	if !o.Execute {
+		o.Warn = c.showWarnings
+	}
 	result, err := c.visit.redriveInTurn(o)
 	if result != nil && (err == nil || o.Execute) {
 		c.showRedrive(result)

@@ -96,7 +96,7 @@ func (c *call) previewReplay(s *search, o client.CopyOptions) error {
 		return errors.New("there is nothing to replay: the search finds no committed record at these offsets")
 	}
 	c.r.Form.Set(rangesField, formatRanges(ranges))
-	c.panel.Warnings = client.EstimateDeletion(c.visit.ctx, c.kafka, client.Proposal{Written: written}).Lines()
+	c.showWarnings(client.Proposal{Written: written, Copied: map[string]string{o.Source: o.Target}}.Warnings(c.visit.ctx, c.kafka))
 	if s.filter.failures > 0 {
 		c.warn("The expression has no answer for %d records, which are left out: %v", s.filter.failures, s.filter.failure)
 	}

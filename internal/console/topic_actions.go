@@ -34,8 +34,13 @@ func (c *call) addPartitions() error {
 	if err != nil {
 		return err
 	}
-	t, err := client.AddPartitions(c.ctx, c.kafka, c.name, n, more, false)
-	if err == nil && c.checkTopic(c.name, t.Error) {
+	t, err := client.AddPartitions(c.ctx, c.kafka, c.name, n, more, !c.confirmed())
+	switch {
+	case err != nil || !c.checkTopic(c.name, t.Error):
+	case t.DryRun:
+		c.warn("This gives %s %d partitions. They cannot be removed again.", c.name, t.After)
+		c.warnOf(client.Proposal{Partitions: map[string]int{c.name: t.After}})
+	default:
 		c.addText("%s has %d partitions, it had %d", c.name, t.After, t.Before)
 	}
 	return err
@@ -52,7 +57,7 @@ func (c *call) alterTopic() error {
 	}
 	if !c.confirmed() {
 		c.warn("This changes %s of %s.", strings.Join(change.Names(), ", "), c.name)
-		c.warnOfDeletion(change)
+		c.warnOfConfigs(change)
 		change.DryRun = true
 	}
 	altered, err := client.AlterConfigs(c.ctx, c.kafka, kmsg.ConfigResourceTypeTopic, []string{c.name}, change)
@@ -80,6 +85,7 @@ func (c *call) deleteRecords() error {
 	if err != nil {
 		return err
 	}
+	c.warnOf(client.Proposal{Trimmed: plan})
 	t := newTableData("TOPIC", "#PARTITION", "#START", "#BEFORE", "#OFFSETS")
 	for _, p := range plan {
 		c.check(fmt.Sprintf("%s [%d]", p.Topic, p.Partition), p.Error)
@@ -90,6 +96,11 @@ func (c *call) deleteRecords() error {
 }
 
 func (c *call) deleteTopic() error {
+	if !c.confirmed() {
+		c.warn("This deletes the topic %s.", c.name)
+		c.warnOf(client.Proposal{DeletedTopics: []string{c.name}})
+		return nil
+	}
 	problems, err := client.DeleteTopics(c.ctx, c.kafka, []string{c.name}, false)
 	if err == nil && c.checkTopic(c.name, problems[c.name]) {
 		c.addText("deleted %s", c.name)

@@ -69,6 +69,12 @@ func (c *call) showTxn() error {
 }
 
 func (c *call) abortTransaction() error {
+	if !c.confirmed() {
+		warnings, err := client.AbortWarnings(c.ctx, c.kafka, c.name)
+		c.warn("This fences the producer of %s.", c.name)
+		c.showWarnings(warnings)
+		return err
+	}
 	if err := client.AbortTxn(c.ctx, c.kafka, c.name); err != nil {
 		return err
 	}
@@ -82,7 +88,13 @@ func (c *call) abortHanging() error {
 	if err := cmp.Or(badPartition, badOffset); err != nil {
 		return err
 	}
-	t, err := client.AbortHangingTxn(c.ctx, c.kafka, client.Partition{Topic: c.value("topic"), Number: int32(partition)}, offset)
+	in := client.Partition{Topic: c.value("topic"), Number: int32(partition)}
+	if !c.confirmed() {
+		warnings, err := client.AbortHangingWarnings(c.ctx, c.kafka, in, offset)
+		c.showWarnings(warnings)
+		return err
+	}
+	t, err := client.AbortHangingTxn(c.ctx, c.kafka, in, offset)
 	if err != nil {
 		return err
 	}

@@ -40,7 +40,11 @@ func (m *mirror) planGroups(ctx context.Context, v view, src *source, topics []s
 		}
 	}
 	r.Groups, r.Obstacles = len(groups.offsets), append(r.Obstacles, link.Lines("group", groups.problems)...)
-	r.Notices = slices.Concat(r.Notices, link.Lines("group", members), link.Lines("group", own), groups.shareNotices())
+	shares := groups.shareNotices()
+	r.Notices = slices.Concat(r.Notices, link.Lines("group", members), link.Lines("group", own), link.Lines("share group", shares))
+	r.OutdatedGroups = members
+	maps.Copy(r.OutdatedGroups, own)
+	maps.Copy(r.OutdatedGroups, shares)
 	return nil
 }
 
@@ -70,10 +74,10 @@ func (g *sourceGroups) checkStarts(ctx context.Context, src *source, status *lin
 	return nil
 }
 
-func (g *sourceGroups) shareNotices() []string {
+func (g *sourceGroups) shareNotices() map[string]string {
 	notices := map[string]string{}
 	for _, name := range g.shares {
 		notices[name] = "what it has acknowledged is not copied. Let it finish in the source, and set its start here with 'ottla group reset-offsets'"
 	}
-	return link.Lines("share group", notices)
+	return notices
 }

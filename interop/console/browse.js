@@ -74,8 +74,8 @@ async function flows(page, other) {
 
   await act(page, 'schemas', 'create-schema', { name: 'orders-value', schema: '{"type":"record","name":"Order","fields":[{"name":"amount","type":"long"}]}' });
   await see(page, 'Done');
-  await act(page, 'transaction?name=checkout', 'abort-transaction', { confirm: 'checkout' });
-  await see(page, 'Done');
+  await act(page, 'transaction?name=checkout', 'abort-transaction', {});
+  await confirm(page, 'checkout');
 }
 
 // open loads a page until it has what the cluster applies or tells a little later.

@@ -86,11 +86,19 @@ func bucketSender(app *cli.App, cmd *cobra.Command) func(command health.BucketCo
 			return err
 		}
 		defer cl.Close()
-		command.DryRun = !execute
-		if err := client.CommandBucket(cmd.Context(), cl, command); err != nil {
-			return err
+		if warnings := bucketWarnings(command); warnings != nil { // a repair has none, and no dry run
+			dry := command
+			dry.DryRun = true
+			if err := client.CommandBucket(cmd.Context(), cl, dry); err != nil {
+				return err
+			}
+			app.Warn(warnings)
 		}
-		if !execute {
+		if execute {
+			if err := client.CommandBucket(cmd.Context(), cl, command); err != nil {
+				return err
+			}
+		} else {
 			done = plan
 			defer app.Notef("Nothing was changed. Add --execute to do it.")
 		}

@@ -30,7 +30,7 @@ func TestMirroredRegistry(t *testing.T) {
 		to.want(change, "read-only, because the mirror m copies .* 'ottla mirror promote m'", "exit 1$")
 	}
 
-	to.want("mirror promote m --execute", succeeds)
+	to.want("mirror promote m --execute", "!warning", succeeds)
 	to.want(`schema create c --type avro < "float"`, "has id 3")
 	to.want("/schemas/ids/1", "int")
 }

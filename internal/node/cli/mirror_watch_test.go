@@ -45,7 +45,7 @@ func TestMirrorIsWatched(t *testing.T) {
 	to.want("mirror pause m --topic clicks", succeeds)
 	to.await("/metrics", `mirror_paused\{mirror="m"\} 1`, `lag_seconds\{mirror="m",topic="clicks"\} [0.]*[1-9]`)
 	to.await("/console/mirror?name=m", `state busy">paused`, `"LAG">unknown<`)
-	to.want("mirror failover m --topic orders --execute", succeeds)
+	to.want("mirror failover m --topic orders --execute", `^ottla: warning: \[records_lost\] orders `, succeeds)
 	to.await("/console/topic?name=orders", "do/produce", "!"+link)
 	from.want("produce orders < late\n", succeeds)
 	to.want("topic create both", succeeds)

@@ -33,7 +33,14 @@ the highest offset. It keeps a copy of the old metadata. Old voters are refused 
 			if err != nil {
 				return err
 			}
-			r, err := broker.Recover(cmd.Context(), cfg, broker.OS(slog.New(slog.DiscardHandler)), execute)
+			env := broker.OS(slog.New(slog.DiscardHandler))
+			r, err := broker.Recover(cmd.Context(), cfg, env, false)
+			if err != nil {
+				return err
+			}
+			if app.Warn(recoveryWarnings(r)); execute && len(r.Obstacles) == 0 {
+				r, err = broker.Recover(cmd.Context(), cfg, env, true)
+			}
 			if err != nil {
 				return err
 			}

@@ -72,6 +72,7 @@ func (f *restoreFlags) restoreNode(ctx context.Context, app *cli.App, bucket obj
 func runRestore(ctx context.Context, app *cli.App, o restore.Options) (*restore.Report, error) {
 	var stop func()
 	o.Begin = func(r *restore.Report, done *atomic.Int64) {
+		app.Warn(nodeRestoreWarnings(r))
 		total := r.DiskBytes + r.BucketBytes
 		app.Notef("Restoring %s, about %s.", origin(r), display.Size(total))
 		if hasOthers(&o) {
@@ -90,6 +91,8 @@ func runRestore(ctx context.Context, app *cli.App, o restore.Options) (*restore.
 		stop()
 	}
 	switch {
+	case err == nil && o.DryRun:
+		app.Warn(nodeRestoreWarnings(r))
 	case extent.IsDamage(err):
 		err = fmt.Errorf("%w; put it back and repeat the command, or begin again on empty folders of all nodes: with --only and the other topics, "+
 			"with --allow-loss to go past it, or with --at and a point that 'ottla bucket verify' finds whole", err)

@@ -96,6 +96,7 @@ func TestRestoreOfANode(t *testing.T) {
 	o.want("restore $URL --data $DIR/new --allow-loss", 1, "or empty the folder")
 	o.want("restore $URL --data $DIR/new --only orders", 1, "or empty the folder")
 	o.want("restore $URL --data $DIR/empty --allow-loss --dry-run", 0, "lost        orders-0")
+	o.want("restore $URL --data $DIR/empty --allow-loss --dry-run", 0, "[records_lost] orders lacks")
 	o.check(os.RemoveAll(packs[0]))
 	o.want("storage check $DIR/new", 1, "only partly restored")
 	o.want("restore $URL --data $DIR/new --at 2200-01-01", 1, "has an unfinished restore")
@@ -130,6 +131,7 @@ func TestRestoreOfATopicThatWasCreatedAgain(t *testing.T) {
 	o.awaitPoint("after")
 	o.want("restore $URL --topic orders", 1, "--as")
 	o.want("restore $URL --topic order", 1, "has a topic order")
+	o.want("restore $URL --topic orders --as old --topic-config retention.ms=1 --dry-run", 0, "[records_deleted] old ")
 	o.want("restore $URL --topic orders --as old --topic-config retention.ms=-1", 0, "partitions 2")
 	o.want("consume old -e -f %p:%o:%s,", 0, "1:0:a,1:1:b,")
 	if got := o.want("topic config old --overrides", 0, "54321"); !strings.Contains(got, "retention.ms") || strings.Contains(got, "restore") {

@@ -209,19 +209,31 @@ func (t *topicRestore) create(ctx context.Context, r *restoredTopic) error {
 	delete(configs, config.DelayPaused) // the controller sets it
 	delete(configs, config.MirrorName)
 	delete(configs, config.MirrorState)
-	create := t.admin.CreateTopics
-	if t.dryRun {
-		create = t.admin.ValidateCreateTopics
+	accepted, err := t.createdTopic(t.admin.ValidateCreateTopics(ctx, int32(r.Partitions), int16(r.Replicas), configs, t.name))
+	for r.Replicas > 1 && errors.Is(err, kerr.InvalidReplicationFactor) {
+		r.Replicas--
+		accepted, err = t.createdTopic(t.admin.ValidateCreateTopics(ctx, int32(r.Partitions), int16(r.Replicas), configs, t.name))
 	}
-	for ; ; r.Replicas-- {
-		results, err := create(ctx, int32(r.Partitions), int16(r.Replicas), configs, t.name)
-		switch got := results[t.name]; {
-		case err != nil || got.Err == nil:
-			return err
-		case r.Replicas == 1 || !errors.Is(got.Err, kerr.InvalidReplicationFactor):
-			return fmt.Errorf("create topic %s: %w %s", t.name, got.Err, got.ErrMessage)
-		}
+	if err != nil {
+		return err
 	}
+	if t.app.Warn(t.warnings(ctx, *r, accepted)); !t.dryRun {
+		_, err = t.createdTopic(t.admin.CreateTopics(ctx, int32(r.Partitions), int16(r.Replicas), configs, t.name))
+	}
+	return err
+}
+
+// createdTopic returns the configs of the new topic, or why it is refused.
+func (t *topicRestore) createdTopic(results kadm.CreateTopicResponses, err error) (map[string]string, error) {
+	got := results[t.name]
+	if got.Err != nil {
+		return nil, fmt.Errorf("create topic %s: %w %s", t.name, got.Err, got.ErrMessage)
+	}
+	configs := map[string]string{}
+	for name, c := range got.Configs {
+		configs[name] = c.MaybeValue()
+	}
+	return configs, err
 }
 
 func (t *topicRestore) describe(ctx context.Context) (map[string]string, error) {

@@ -1,0 +1,98 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/config"
+	"ottla/internal/mirror/link"
+)
+
+// MirrorWarnings returns the warnings of a command for a mirror.
+func MirrorWarnings(ctx context.Context, cl *kgo.Client, c link.Command) (all Warnings) {
+	if c.Action != link.Promote && c.Action != link.Failover && c.Action != link.Delete && !c.AcceptLoss {
+		return nil
+	}
+	status, err := DescribeMirror(ctx, cl, c.Name)
+	switch {
+	case err != nil && !errors.Is(err, ErrNoMirrors):
+		return Warnings{Warning{Code: RecordsLost}.cannotTell(err, "what the mirror %s lacks", c.Name)}
+	case status == nil:
+		return nil // the command fails
+	case c.Action == link.Promote:
+		c.DryRun = true
+		return promotionWarnings(CommandMirror(ctx, cl, c))
+	case c.Action == link.Delete:
+		return topicCounts(status.Sync.Late).warnings(Warning{Code: RecordsLost}, "%s lacks about %s that only the source has, and nothing reports that any more")
+	}
+	for _, t := range status.Topics {
+		switch problem, _ := t.Problem(); {
+		case len(c.Topics) > 0 && !slices.Contains(c.Topics, t.Name), t.State == link.Promoted, t.State == config.Held:
+		case c.Action == link.Failover:
+			all = append(all, failoverWarnings(&t)...)
+		case problem != "" || t.State == config.Paused:
+			w := Warning{Code: RecordsLost, Topic: t.Name, Unknown: true}
+			all = append(all, w.Saying("%s goes on without the records that the source has removed before they were copied", t.Name))
+		}
+	}
+	return all
+}
+
+func promotionWarnings(plan *link.Result, err error) (all Warnings) {
+	w := Warning{Code: OffsetsOutdated}
+	if err == nil && plan.OutdatedGroups == nil && len(plan.Notices) > 0 {
+		err = errors.New("a broker of Ottla 0.4.0 names them only in its notices")
+	}
+	if err != nil {
+		return Warnings{w.cannotTell(err, "which groups will repeat or skip records")}
+	}
+	for _, w.Group = range slices.Sorted(maps.Keys(plan.OutdatedGroups)) {
+		all = append(all, w.Saying("group %s: %s", w.Group, plan.OutdatedGroups[w.Group]))
+	}
+	return all
+}
+
+func failoverWarnings(t *link.Topic) Warnings {
+	lag, _ := t.Lag()
+	lost := Warning{Code: RecordsLost, Topic: t.Name, Records: lag, Unknown: lag == 0}
+	lost = lost.Saying("%s will lack what the source got after it was last copied", t.Name)
+	if lag > 0 {
+		lost.Message += ": at least " + countOf(lag, "record")
+	}
+	all := Warnings{lost}
+	if slices.ContainsFunc(t.Partitions, func(p link.Partition) bool { return len(p.Open) > 0 }) {
+		w := Warning{Code: TransactionAborted, Topic: t.Name}
+		all = append(all, w.Saying("the open transactions of %s are aborted, even if the source has committed them", t.Name))
+	}
+	if slices.ContainsFunc(t.Partitions, func(p link.Partition) bool { return p.Leader < 0 || p.End > p.Start }) {
+		w := Warning{Code: OffsetsOutdated, Topic: t.Name, Unknown: true}
+		all = append(all, w.Saying("groups read again what they have read of %s since their offsets were last copied", t.Name))
+	}
+	return all
+}
+
+// Warnings makes the plan of a reversal, and returns its warnings.
+func (r *Reversal) Warnings(ctx context.Context) (Warnings, error) {
+	dry := *r
+	dry.DryRun = true
+	plan, err := dry.Run(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var all Warnings
+	if len(plan.Obstacles) > 0 {
+		all = append(all, Warning{Code: RecordsDeleted}.cannotTell(errors.New("the plan has obstacles"), "which topics are deleted here and copied anew"))
+	}
+	for _, s := range plan.Saved {
+		if s.Offsets > 0 {
+			w := Warning{Code: RecordsDeleted, Topic: s.Topic, Records: s.Offsets}
+			all = append(all, w.Saying("%s will lose about %s that only this cluster has: they are saved in %s", s.Topic, countOf(s.Offsets, "record"), s.As))
+		}
+	}
+	promote := link.Command{Action: link.Promote, Name: r.Name, ActiveGroups: r.ActiveGroups, LocalOffsets: r.LocalOffsets}
+	return append(all, MirrorWarnings(ctx, r.New, promote)...), nil
+}

@@ -1,0 +1,84 @@
+package client
+
+import (
+	"context"
+	"slices"
+	"time"
+)
+
+// warnFirst makes the plan of a redrive that is about to run. An error only makes the warnings
+// unknown, because the run copies the letters before the one that stops it.
+func (r *redrive) warnFirst(ctx context.Context, connect ConnectFunc) {
+	o := r.RedriveOptions
+	o.Execute = false
+	if _, err := Redrive(ctx, connect, o); err != nil {
+		w := Warning{Code: RecordsRepeated, Topic: r.Topic, Group: r.Group}
+		r.Warn(Warnings{w.cannotTell(err, "who gets the letters of %s a second time", r.Topic)})
+	}
+}
+
+// planWarnings needs a finished plan.
+func (r *redrive) planWarnings(ctx context.Context) Warnings {
+	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
+	defer cancel()
+	var all Warnings
+	skips, repeats, err := r.effectOfFrom(ctx)
+	skipped := Warning{Code: DeadLettersSkipped, Topic: r.Topic, Group: r.Group}
+	if err != nil {
+		all = append(all, skipped.cannotTell(err, "whether --from skips or repeats letters of %s", r.Topic))
+	} else if skips {
+		all = append(all, skipped.Saying("the letters of group %s in %s before --from are never copied", r.Group, r.Topic))
+	}
+	if r.SkipMissing && r.result.Missing > 0 {
+		skipped.Records = r.result.Missing
+		all = append(all, skipped.Saying("group %s gives up %s in %s whose record is gone", r.Group, countOf(skipped.Records, "letter"), r.Topic))
+	}
+	copied := map[string]string{}
+	for _, route := range r.result.Routes {
+		if repeats || r.result.Doubt != "" {
+			w := Warning{Code: RecordsRepeated, Topic: route.Target, Group: r.Group, Records: route.Letters, Unknown: true}
+			all = append(all, w.Saying("group %s may get letters in %s that an earlier redrive has copied", r.Group, route.Target))
+		}
+		if route.Source == route.Target {
+			all = append(all, r.otherReaders(route)...)
+		} else {
+			copied[route.Source] = route.Target
+		}
+	}
+	return slices.Concat(all, Proposal{Copied: copied}.Warnings(ctx, r.client))
+}
+
+// otherReaders warns the groups that get both a record and its copy.
+func (r *redrive) otherReaders(route *RedriveRoute) (all Warnings) {
+	w := Warning{Code: RecordsRepeated, Topic: route.Target, Records: route.Letters}
+	if r.readersUnknown != nil {
+		return Warnings{w.cannotTell(r.readersUnknown, "which groups get records of %s a second time", w.Topic)}
+	}
+	for _, w.Group = range route.Groups {
+		all = append(all, w.Saying("group %s will get %s of %s a second time", w.Group, countOf(w.Records, "record"), w.Topic))
+	}
+	return all
+}
+
+// effectOfFrom tells whether From passes over letters, and whether it stands in for progress that may be lost.
+func (r *redrive) effectOfFrom(ctx context.Context) (skips, repeats bool, err error) {
+	if r.From.Kind == Unset || len(r.starts) == 0 {
+		return false, false, nil
+	}
+	ranBefore, err := r.hasHistory(ctx)
+	if err != nil {
+		return false, false, err
+	}
+	remembered := r.idExpiration(ctx)
+	for p, start := range r.starts {
+		first, err := r.firstLetter(ctx, p)
+		if err != nil {
+			return false, false, err
+		}
+		if first != nil {
+			skips = skips || first.Offset < start
+			repeats = repeats || ranBefore || time.Since(first.Timestamp) >= remembered
+		}
+	}
+	return skips, repeats, nil
+}

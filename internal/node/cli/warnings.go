@@ -1,0 +1,104 @@
+package cli
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"ottla/internal/backup/restore"
+	"ottla/internal/client"
+	"ottla/internal/client/display"
+	"ottla/internal/datadir"
+	"ottla/internal/health"
+)
+
+// This file has the warnings of plans that come from a bucket or a stopped node, which package client cannot read.
+
+func nodeRestoreWarnings(r *restore.Report) client.Warnings {
+	all := client.Warnings{
+		client.Warning{Code: client.RecordsLost, Unknown: true}.Saying("the new cluster has %s, and lacks all that is newer", origin(r)),
+		client.Warning{Code: client.OffsetsOutdated, Unknown: true}.Saying("groups read again what they have read since then"),
+	}
+	if r.Point == "" {
+		all[1] = client.Warning{Code: client.OffsetsDeleted}.Saying("without a point, no group has offsets")
+	}
+	lost := map[string]int64{}
+	for _, l := range r.Lost {
+		lost[l.Topic] += l.Last - l.First + 1
+	}
+	for _, topic := range slices.Sorted(maps.Keys(lost)) {
+		w := client.Warning{Code: client.RecordsLost, Topic: topic, Records: lost[topic]}
+		all = append(all, w.Saying("%s lacks %d offsets, whose objects are damaged or missing", topic, lost[topic]))
+	}
+	for _, s := range r.Stale {
+		all = append(all, client.Warning{Code: client.RecordsLost, Topic: s.Topic, Unknown: true}.Saying("%s", s))
+	}
+	for _, topic := range r.Fewer {
+		all = append(all, client.Warning{Code: client.DurabilityLowered, Topic: topic}.Saying("%s gets fewer replicas than it had", topic))
+	}
+	return all
+}
+
+// warnings needs the configs and the replicas that the cluster has accepted for the topic.
+func (t *topicRestore) warnings(ctx context.Context, r restoredTopic, configs map[string]string) (all client.Warnings) {
+	if t.aside != "" {
+		return nil // it brings back all that was set aside, and keeps it
+	}
+	add := func(code client.WarningCode, unknown bool, format string, args ...any) {
+		all = append(all, client.Warning{Code: code, Topic: t.name, Unknown: unknown}.Saying(format, args...))
+	}
+	add(client.RecordsLost, true, "%s lacks what was written to %s after %s", t.name, t.topic, display.Time(&r.Time))
+	if r.Replicas < t.result().Replicas {
+		add(client.DurabilityLowered, false, "%s gets fewer replicas than it had", t.name)
+	}
+	if r.Bytes == 0 {
+		return all
+	}
+	if r.Paused {
+		add(client.RecordsRepeated, true, "once started, %s delivers records that were cancelled since, and delivered ones that its target no longer has", t.name)
+	} else {
+		add(client.OffsetsDeleted, true, "groups have no offsets in %s, so they may repeat or skip its records", t.name)
+	}
+	ms, err := strconv.ParseInt(configs["retention.ms"], 10, 64)
+	if err == nil && ms >= 0 && ms < time.Since(r.Time).Milliseconds() && strings.Contains(configs["cleanup.policy"], "delete") {
+		add(client.RecordsDeleted, false, "%s will lose its records again: the point is older than its retention.ms; give --topic-config retention.ms=-1", t.name)
+	}
+	if t.name != t.topic {
+		all = append(all, client.Proposal{Copied: map[string]string{t.topic: t.name}}.Warnings(ctx, t.client)...)
+	}
+	return all
+}
+
+func recoveryWarnings(r *datadir.Recovery) client.Warnings {
+	if len(r.Obstacles) > 0 {
+		return nil
+	}
+	w := client.Warning{Code: client.RecordsLost, Unknown: true}
+	all := client.Warnings{w.Saying("what the cluster did without this node after %s is lost", display.Time(&r.LastChange))}
+	byTopic := map[string][]string{}
+	for _, partition := range slices.Concat(r.Absent, r.Behind) {
+		topic := partition[:max(0, strings.LastIndex(partition, "-"))]
+		byTopic[topic] = append(byTopic[topic], partition)
+	}
+	for _, w.Topic = range slices.Sorted(maps.Keys(byTopic)) {
+		all = append(all, w.Saying("no replica that was in sync is left of %s", someOf(byTopic[w.Topic])))
+	}
+	return all
+}
+
+func bucketWarnings(c health.BucketCommand) client.Warnings {
+	deleted := client.Warning{Code: client.BackupDeleted}
+	switch c.Action {
+	case health.Adopt:
+		w := client.Warning{Code: client.RecordsLost, Unknown: true}
+		return client.Warnings{w.Saying("the topics go on without the newer records in the bucket, which are set aside")}
+	case health.DeletePoints:
+		return client.Warnings{deleted.Saying("without restore points, neither the cluster nor a deleted topic can be restored from one")}
+	case health.DeleteSetAside:
+		return client.Warnings{deleted.Saying("the records that are set aside as %s can no longer be restored", strings.Join(c.Names, ", "))}
+	}
+	return nil
+}

@@ -1,0 +1,109 @@
+package cli
+
+import (
+	"flag"
+	"fmt"
+	"maps"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"ottla/internal/client"
+)
+
+var rewriteWarnings = flag.Bool("rewrite-warnings", false, "write the table of docs/warnings.md")
+
+// warningCommands has the commands that give each code.
+var warningCommands = map[client.WarningCode]string{
+	client.RecordsDeleted:        "topic delete, topic trim, topic config, config broker, apply, produce, copy, restore, mirror reverse",
+	client.RecordsCompacted:      "topic config, config broker, apply",
+	client.RecordsLost:           "cluster elect, quorum recover, restore, bucket adopt, mirror failover, mirror resume, mirror delete",
+	client.RecordsSkipped:        "group reset-offsets, group config",
+	client.RecordsRepeated:       "group reset-offsets, group redrive, topic trim, restore",
+	client.RecordsExposed:        "acl delete, apply, copy, group redrive, restore",
+	client.AbortedRecordsExposed: "group config",
+	client.OffsetsDeleted:        "group delete, group delete-offsets, restore",
+	client.OffsetsOutdated:       "mirror promote, mirror failover, mirror reverse, restore",
+	client.KeysRepartitioned:     "topic add-partitions, apply",
+	client.DurabilityLowered:     "topic config, config broker, topic alter, cluster reassign, apply, restore",
+	client.TransactionAborted:    "txn abort, mirror failover",
+	client.PendingDeleted:        "topic delete, topic trim, delay skip, apply",
+	client.PendingBlocked:        "topic delete, topic config, apply",
+	client.PendingRedirected:     "topic config, apply",
+	client.DeadLettersSkipped:    "group redrive",
+	client.DeadLettersDisabled:   "group config",
+	client.SchemaDeleted:         "schema delete",
+	client.BackupDeleted:         "bucket delete",
+}
+
+// excusedCommands has the other commands, by the reason why they need no warning.
+var excusedCommands = map[string]string{
+	"it changes nothing in a cluster": `acl list, broker drained, bucket points, bucket verify, client list, client metrics,
+		cluster certs, cluster health, cluster info, cluster log-dirs, config describe, config docs, config list, config unused,
+		debug bundle, delay describe, doctor, export, get, group describe, group lag, group list, migrate check, mirror check,
+		mirror status, mirror verify, profile create, profile delete, profile list, profile show, profile use, quorum describe,
+		quota list, schema check, schema diff, schema get, schema list, storage check, storage dump, storage verify, token list,
+		topic describe, topic list, topic producers, txn describe, txn hanging, txn list, user list, version`,
+	"it prints what Kafka's tool of that name does": `container kafka-acls, container kafka-broker-api-versions, container kafka-cluster,
+		container kafka-configs, container kafka-console-consumer, container kafka-console-producer, container kafka-consumer-groups,
+		container kafka-metadata-quorum, container kafka-server-start, container kafka-storage, container kafka-topics`,
+	"it runs a server":                       "serve, dev, console, container run, container await-stop",
+	"it is an ordinary producer or consumer": "consume, bench consume, bench e2e, bench mixed, bench produce, bench share, bench txn",
+	"it only adds":                           "topic create, schema create, mirror create, mirror schemas, bucket check, bucket repair",
+	"each partition keeps its replicas until the new ones are in sync": "broker add, broker drain, cluster balance",
+	"it touches no record, offset or right": `broker remove, quorum add, quorum remove, quorum unregister, cluster upgrade,
+		client subscribe, client unsubscribe, schema config, schema mode`,
+	"it grants only the access that it names":                           "acl allow, user set, token create, token renew",
+	"a client that it limits waits or gets an error":                    "acl deny, user delete, token expire, quota set, quota delete",
+	"the mirror stops at a gap until mirror resume accepts the loss":    "mirror pause",
+	"it skips only delivered records, and restore has warned of others": "delay start",
+}
+
+func splitList(list string) []string { return regexp.MustCompile(`,\s+`).Split(list, -1) }
+
+func TestEachCommandWarnsOrIsExcused(t *testing.T) {
+	listed := map[string]bool{}
+	for _, list := range slices.AppendSeq(slices.Collect(maps.Values(warningCommands)), maps.Values(excusedCommands)) {
+		for _, name := range splitList(list) {
+			listed["ottla "+name] = true
+		}
+	}
+	for _, cmd := range allCommands() {
+		if !cmd.HasSubCommands() && !listed[cmd.CommandPath()] {
+			t.Errorf("%s: if it may lose, skip, repeat or expose records, let it call App.Warn and add it to warningCommands; "+
+				"else add it to excusedCommands", cmd.CommandPath())
+		}
+		delete(listed, cmd.CommandPath())
+	}
+	for name := range listed {
+		t.Errorf("%s is listed, but is no command", name)
+	}
+}
+
+func TestTableOfWarnings(t *testing.T) {
+	const path, head = "../../../docs/warnings.md", "| code | meaning | commands |\n|---|---|---|\n"
+	page, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	want, _, _ := strings.Cut(string(page), head)
+	want += head
+	for _, c := range client.WarningCodes {
+		if warningCommands[c.Code] == "" || !regexp.MustCompile(`^[a-z]+(_[a-z]+)+$`).MatchString(string(c.Code)) {
+			t.Errorf("%s must be in lower_snake_case, and in warningCommands", c.Code)
+		}
+		want += fmt.Sprintf("| `%s` | %s | `%s` |\n", c.Code, c.Meaning, strings.Join(splitList(warningCommands[c.Code]), "`, `"))
+	}
+	if len(warningCommands) != len(client.WarningCodes) {
+		t.Error("each code needs one row in client.WarningCodes")
+	}
+	if *rewriteWarnings {
+		if err := os.WriteFile(path, []byte(want), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	} else if string(page) != want {
+		t.Error("docs/warnings.md is outdated: run go test ./internal/node/cli -run TestTableOfWarnings -rewrite-warnings")
+	}
+}
