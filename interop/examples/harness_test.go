@@ -6,6 +6,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -41,14 +42,38 @@ type shop struct {
 }
 
 func newShop(t *testing.T, dir string) *shop {
-	addr := target.Start(t, target.Options{Set: []string{"group.initial.rebalance.delay.ms=0"}}).Addr
+	addr := target.Start(t, target.Options{Set: []string{"group.initial.rebalance.delay.ms=0", "ottla.http.listener=127.0.0.1:0"}}).Addr
 	client, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.ConsumeTopics("orders"))
 	must(t, err)
 	t.Cleanup(client.Close)
 	s := &shop{t, dir, addr, client, kadm.NewClient(client)}
+	s.takeTour()
 	_, err = s.admin.CreateTopic(t.Context(), 3, 1, nil, "orders")
 	must(t, err)
 	return s
+}
+
+// takeTour runs Ottla's commands in the README's tour, as a reader does before the examples.
+func (s *shop) takeTour() {
+	page, err := os.ReadFile("../../README.md")
+	must(s.t, err)
+	binary, err := target.Binary()
+	must(s.t, err)
+	dir := s.t.TempDir()
+	must(s.t, os.Symlink(binary, filepath.Join(dir, "ottla")))
+	var printed string
+	for _, line := range regexp.MustCompile(`(?m)^\$ (.*\./ottla .*)`).FindAllStringSubmatch(string(page), -1) {
+		cmd := exec.CommandContext(s.t.Context(), target.Program(s.t, "bash"), "-eo", "pipefail", "-c", line[1])
+		cmd.Dir, cmd.Env = dir, []string{"HOME=" + dir, "OTTLA_BOOTSTRAP_SERVERS=" + s.addr}
+		out, err := cmd.CombinedOutput()
+		if err != nil {
+			s.t.Fatalf("%s: %v\n%s", line[1], err, out)
+		}
+		printed += string(out)
+	}
+	if !strings.Contains(printed, "alice=first order") {
+		s.t.Fatalf("the tour prints:\n%s", printed)
+	}
 }
 
 // process is a running program of an example.
