@@ -13,7 +13,7 @@ func parseReassignment(content []byte) ([]placement.Partition, error) {
 	if err != nil {
 		return nil, err
 	}
-	plan, err := v.Object("version", "partitions")
+	plan, err := v.Object("version", "partitions", "plan_warnings")
 	if err != nil {
 		return nil, err
 	}
