@@ -230,7 +230,7 @@ func (f filler) elements(v reflect.Value, name string, depth int) {
 		v.SetBytes([]byte{})
 		return
 	}
-	nested := v.Type().Elem().Kind() == reflect.Struct && hasArray(v.Type().Elem())
+	nested := hasArray(v.Type().Elem())
 	if f.null && !nested && f.inner {
 		return
 	}
@@ -244,10 +244,18 @@ func (f filler) elements(v reflect.Value, name string, depth int) {
 	}
 }
 
+// hasArray looks at every depth. An array that it missed would get n elements in each of n.
 func hasArray(t reflect.Type) bool {
-	for i := range t.NumField() {
-		if f := t.Field(i).Type; f.Kind() == reflect.Slice && f.Elem().Kind() != reflect.Uint8 {
-			return true
+	switch t.Kind() {
+	case reflect.Slice:
+		return t.Elem().Kind() != reflect.Uint8
+	case reflect.Pointer:
+		return hasArray(t.Elem())
+	case reflect.Struct:
+		for field := range t.Fields() {
+			if hasArray(field.Type) {
+				return true
+			}
 		}
 	}
 	return false
