@@ -32,6 +32,7 @@ func kafkaTopic(metadata, spec string) string {
 }
 
 func TestApplySeveralFiles(t *testing.T) {
+	t.Parallel()
 	a := openCluster(t)
 	dir := folderWith(t, map[string]string{
 		"a.yaml":         "topics: [{name: a}]",
@@ -56,6 +57,7 @@ func TestApplySeveralFiles(t *testing.T) {
 
 // The kubelet keeps the files in a hidden folder, and links to them.
 func TestApplyAConfigMap(t *testing.T) {
+	t.Parallel()
 	dir := folderWith(t, map[string]string{
 		"..2026_01_01/a.yaml": "topics: [{name: a}]", "..2026_01_01/team/b.yaml": "topics: [{name: b}]",
 		"..data": "-> ..2026_01_01", "a.yaml": "-> ..data/a.yaml", "team": "-> ..data/team",
@@ -64,6 +66,7 @@ func TestApplyAConfigMap(t *testing.T) {
 }
 
 func TestApplyRefusesDoubtfulFolders(t *testing.T) {
+	t.Parallel()
 	const a = "topics: [{name: a}]"
 	nowhere := applying{T: t, flags: " --execute --prune -b " + nobody}
 	for want, files := range map[string]map[string]string{
@@ -86,6 +89,7 @@ func TestApplyRefusesDoubtfulFolders(t *testing.T) {
 }
 
 func TestApplyKafkaTopics(t *testing.T) {
+	t.Parallel()
 	a := openCluster(t)
 	a.step("topic create theirs old -c retention.ms=-1", "", 0, "")
 	resources := kafkaTopic("name: orders, labels: {strimzi.io/cluster: blue}", "topicName: Orders_v1, partitions: 2, replicas: 1, config: {retention.ms: 7200000}") +
@@ -96,6 +100,7 @@ func TestApplyKafkaTopics(t *testing.T) {
 }
 
 func TestPrefixOfAnotherFolderIsNotEmptied(t *testing.T) {
+	t.Parallel()
 	a := openCluster(t)
 	a.step("topic create shop.x", "", 0, "")
 	a.step(prune+" --prune-prefix shop.", "topics: [{name: other.y}]", 2, "none of the listed topics begins with shop.")
@@ -103,12 +108,14 @@ func TestPrefixOfAnotherFolderIsNotEmptied(t *testing.T) {
 }
 
 func TestPruningADenialWarns(t *testing.T) {
+	t.Parallel()
 	a := securedCluster(t)
 	a.step(execute, "acls: [{principal: eve, topic: shop.secret, deny: [read]}]", 0, "Made")
 	a.step("apply -f - --prune --prune-prefix shop.", "acls: []", 0, "may open")
 }
 
 func TestPruneByPrefix(t *testing.T) {
+	t.Parallel()
 	a := securedCluster(t)
 	both := func(entry string) string {
 		return "[" + strings.ReplaceAll(entry, "@", "kafka-") + ", " + strings.ReplaceAll(entry, "@", "other-") + "]\n"

@@ -48,6 +48,7 @@ const (
 )
 
 func TestApplyTheManual(t *testing.T) {
+	t.Parallel()
 	manual, _ := os.ReadFile("../../docs/apply.md")
 	dir, a := t.TempDir(), securedCluster(t)
 	file := filepath.Join(dir, "cluster.yaml")
@@ -85,6 +86,7 @@ schemas: [{subject: orders-value, versions: [{schema: '"int"'}]}, {subject: b, v
 
 // An export rebuilds the state elsewhere, where versions get other numbers.
 func TestExportToAnotherCluster(t *testing.T) {
+	t.Parallel()
 	from, to := securedCluster(t), securedCluster(t)
 	from.step(execute, `
 topics: [{name: "007", configs: {cleanup.policy: "compact, delete", preallocate: TRUE, min.cleanable.dirty.ratio: 1, retention.ms: unlimited}}]
@@ -109,6 +111,7 @@ schemas:
 }
 
 func TestApplyChangesReplicas(t *testing.T) {
+	t.Parallel()
 	a := applying{T: t, flags: " -b " + ottlatest.Start(t, ottlatest.Nodes(3)).Addr()}
 	a.step(execute, "topics: [{name: orders, partitions: 1, replicationFactor: 1}]", 0, "Made 1")
 	a.step("produce orders", "kept\n", 0, "")
@@ -123,6 +126,7 @@ func openCluster(t *testing.T) applying {
 }
 
 func TestApplyExplains(t *testing.T) {
+	t.Parallel()
 	a := openCluster(t)
 	const plan = "apply -f -"
 	a.step(prune, "acls: []", 0, "^Nothing to change")
@@ -137,6 +141,7 @@ func TestApplyExplains(t *testing.T) {
 }
 
 func TestPruneWithUnknownSuperUsers(t *testing.T) {
+	t.Parallel()
 	a := securedCluster(t)
 	a.step(execute, `
 users: [{name: ops, passwordEnv: OTHER}, {name: old, passwordEnv: OTHER}]
@@ -148,6 +153,7 @@ acls: [{principal: ops, cluster: true, allow: [alter]}, {principal: nodes, clust
 }
 
 func TestPruneKeepsReferencedSubjects(t *testing.T) {
+	t.Parallel()
 	a := openCluster(t)
 	const top = `{subject: top, versions: [{schema: '["B"]', references: [{name: B, subject: b, version: 1}]}]}`
 	a.step(execute, `
@@ -159,6 +165,7 @@ schemas:
 }
 
 func TestExportOfAnIncompatibleHistory(t *testing.T) {
+	t.Parallel()
 	from, to := openCluster(t), openCluster(t)
 	const history = `schemas: [{subject: a, %s versions: [{schema: '"int"'}, {schema: '"string"'}, {schema: '"bytes"'}]}]`
 	from.step(execute, fmt.Sprintf(history, "compatibility: NONE,"), 0, "Made 4")
@@ -179,6 +186,7 @@ func TestExportOfAnIncompatibleHistory(t *testing.T) {
 }
 
 func TestFirstACLOfTheCluster(t *testing.T) {
+	t.Parallel()
 	c := ottlatest.Start(t, ottlatest.With(map[string]string{
 		"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "allow.everyone.if.no.acl.found": "true",
 	}))

@@ -7,6 +7,7 @@ import (
 )
 
 func TestRemediesOfBalancing(t *testing.T) {
+	t.Parallel()
 	cluster := ottlatest.Start(t, ottlatest.Nodes(3), ottlatest.With(map[string]string{"ottla.balance.disk.max.percent": "99"}))
 	o := newOperator(t, cluster.Addrs()[:2]...)
 	o.await("topic create t --replica-assignment 1:2,1:2,1:2", "exit 0|exists")

@@ -11,6 +11,7 @@ import (
 // TestBench runs each load against a node: what is counted is what is there,
 // and no other number of records.
 func TestBench(t *testing.T) {
+	t.Parallel()
 	node := ottlatest.Start(t)
 	bench := func(args string) (r benchReport) {
 		t.Helper()
@@ -54,6 +55,7 @@ func TestBench(t *testing.T) {
 // TestBenchMixed: the broker stores batches that are sent again with new sequences. The
 // groups of a second load begin after the first, and none is left over.
 func TestBenchMixed(t *testing.T) {
+	t.Parallel()
 	node := ottlatest.Start(t, ottlatest.With(map[string]string{"group.initial.rebalance.delay.ms": "0"}))
 	ottla := func(args string) string {
 		t.Helper()
@@ -83,6 +85,7 @@ func TestBenchMixed(t *testing.T) {
 
 // TestBenchRawTransactions: with several leaders and coordinators, each counted record is committed.
 func TestBenchRawTransactions(t *testing.T) {
+	t.Parallel()
 	cluster := ottlatest.Start(t, ottlatest.Nodes(3), ottlatest.With(map[string]string{"transaction.state.log.num.partitions": "3"}))
 	s := Streams{Env: []string{BootstrapEnv + "=" + cluster.Addr()}}
 	code, out, errs := run(t, s, strings.Fields("bench txn t --raw --producers 4 -p 6 --records-per-txn 8 --records 160 --duration 0 --timeout 1m --format json")...)
@@ -100,6 +103,7 @@ func TestBenchRawTransactions(t *testing.T) {
 // TestBenchRefused: what the broker refuses is counted as failed, and the exit
 // code says so.
 func TestBenchRefused(t *testing.T) {
+	t.Parallel()
 	node := ottlatest.Start(t)
 	s := Streams{Env: []string{BootstrapEnv + "=" + node.Addr()}}
 	if code, _, errs := run(t, s, "topic", "create", "small", "-p", "1", "-c", "max.message.bytes=100"); code != 0 {

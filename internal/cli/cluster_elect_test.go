@@ -11,6 +11,7 @@ import (
 )
 
 func TestUncleanElectionNamesTheRealLeader(t *testing.T) {
+	t.Parallel()
 	cl, err := kgo.NewClient(kgo.SeedBrokers(ottlatest.Start(t).Addr()))
 	if err != nil {
 		t.Fatal(err)

@@ -11,6 +11,7 @@ import (
 )
 
 func TestDelayCommands(t *testing.T) {
+	t.Parallel()
 	node := ottlatest.Start(t, ottlatest.With(map[string]string{"transaction.state.log.num.partitions": "1"}))
 	try := func(args, input string, code int, output string) (bool, string) {
 		s := Streams{Env: []string{BootstrapEnv + "=" + node.Addr()}, In: strings.NewReader(input)}

@@ -16,6 +16,7 @@ func recordsOfAge(count, days int) string {
 }
 
 func TestCommandsSayWhatTheyDelete(t *testing.T) {
+	t.Parallel()
 	c := ottlatest.Start(t, ottlatest.With(map[string]string{"log.retention.hours": "480", "log.initial.task.delay.ms": "3600000"}))
 	a := applying{T: t, flags: " -b " + c.Addr()}
 	a.step(execute, `

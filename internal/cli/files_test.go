@@ -105,6 +105,7 @@ func TestProfilesHaveAbsolutePaths(t *testing.T) {
 }
 
 func TestProduceKeepsOldTimestamps(t *testing.T) {
+	t.Parallel()
 	node := ottlatest.Start(t)
 	ottla := func(args, input string) string {
 		_, out, errs := run(t, Streams{In: strings.NewReader(input)}, strings.Fields(args+" --timeout 1m -b "+node.Addr())...)

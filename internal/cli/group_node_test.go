@@ -14,6 +14,7 @@ import (
 // TestGroupCommands types the commands about groups at a node, one after the
 // other: a command, where !! says that it fails, and what it prints.
 func TestGroupCommands(t *testing.T) {
+	t.Parallel()
 	node := ottlatest.Start(t, ottlatest.With(map[string]string{
 		"offsets.topic.num.partitions": "1", "group.initial.rebalance.delay.ms": "0", "num.partitions": "2",
 	}))

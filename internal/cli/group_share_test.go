@@ -14,6 +14,7 @@ import (
 // TestShareAndStreamsGroups runs the commands about groups on a share group and a
 // streams group.
 func TestShareAndStreamsGroups(t *testing.T) {
+	t.Parallel()
 	node := ottlatest.Start(t, ottlatest.With(map[string]string{
 		"offsets.topic.num.partitions": "1", "share.coordinator.state.topic.num.partitions": "1", "num.partitions": "1",
 		"group.share.assignment.interval.ms": "0", "group.streams.initial.rebalance.delay.ms": "0",

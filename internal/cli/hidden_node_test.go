@@ -8,6 +8,7 @@ import (
 )
 
 func TestCommandsKnowOfTopicsThatTheUserMayNotDescribe(t *testing.T) {
+	t.Parallel()
 	o := newOperator(t, ottlatest.Start(t, ottlatest.With(map[string]string{
 		"listeners": "SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms": "SCRAM-SHA-512", "ottla.bootstrap.scram": "SCRAM-SHA-512=[name=admin,password=p]",
 		"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users": "User:admin",
@@ -30,6 +31,7 @@ func TestCommandsKnowOfTopicsThatTheUserMayNotDescribe(t *testing.T) {
 }
 
 func TestUnknownKeysOfBrokersAreNamed(t *testing.T) {
+	t.Parallel()
 	o := newOperator(t, ottlatest.Start(t).Addr())
 	const mode = "ottla.balance.mod is no key of a broker.* is ottla.balance.mode meant"
 	o.want("config broker --set ottla.balance.mod=off", mode+".* exit 0")

@@ -19,6 +19,7 @@ import (
 // TestTopicCommands types commands that change topics at a node, one after the other:
 // a command, where !! says that it fails, and what it prints.
 func TestTopicCommands(t *testing.T) {
+	t.Parallel()
 	node := ottlatest.Start(t, ottlatest.With(map[string]string{"num.partitions": "2"}))
 	cl, err := kgo.NewClient(kgo.SeedBrokers(node.Addr()), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.AllowAutoTopicCreation())
 	if err != nil {
@@ -165,6 +166,7 @@ func TestYAML(t *testing.T) {
 // TestDoctor: what doctor finds at a sound node, at ports of others, and at nodes
 // that advertise what nobody here can reach.
 func TestDoctor(t *testing.T) {
+	t.Parallel()
 	sound := ottlatest.Start(t)
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -214,6 +216,7 @@ func TestDoctor(t *testing.T) {
 
 // A mistyped group comes with the one that was probably meant.
 func TestSuggestedGroup(t *testing.T) {
+	t.Parallel()
 	node := ottlatest.Start(t)
 	env := []string{BootstrapEnv + "=" + node.Addr()}
 	for _, args := range []string{"topic create t", "group reset-offsets billing -t t --to-earliest --execute"} {

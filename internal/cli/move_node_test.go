@@ -15,6 +15,7 @@ import (
 
 // TestMovingPartitions moves a topic around a cluster with each command.
 func TestMovingPartitions(t *testing.T) {
+	t.Parallel()
 	cluster := ottlatest.Start(t, ottlatest.Nodes(3), ottlatest.With(map[string]string{
 		"replica.fetch.max.bytes": "1024",
 		// A busy machine must cause neither a fencing nor an election during a command.

@@ -20,6 +20,7 @@ func typist(t *testing.T, addr string) func(command string) string {
 }
 
 func TestQuotaCommands(t *testing.T) {
+	t.Parallel()
 	ottla := typist(t, ottlatest.Start(t).Addr())
 	for _, step := range [][2]string{
 		{"quota set --user alice --default-client-id producer_byte_rate=1e6 request_percentage=0.5", "1000000"},
@@ -39,6 +40,7 @@ func TestQuotaCommands(t *testing.T) {
 
 // TestClientCommands has franz-go push its metrics.
 func TestClientCommands(t *testing.T) {
+	t.Parallel()
 	addr := ottlatest.Start(t).Addr()
 	ottla := typist(t, addr)
 	if got := ottla("client subscribe all --interval 100ms --match client_id=bill.*"); got != "set subscription all" {

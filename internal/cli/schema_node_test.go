@@ -10,6 +10,7 @@ import (
 
 // TestSchemaCommands types commands at a node. What follows " < " is standard input.
 func TestSchemaCommands(t *testing.T) {
+	t.Parallel()
 	golden.Run(t, "testdata/schema.txt", func(t *testing.T, told *golden.Output) func(golden.Command) {
 		node := ottlatest.Start(t, ottlatest.With(map[string]string{"ottla.http.listener": "127.0.0.1:0"}))
 		env := []string{BootstrapEnv + "=" + node.Addr(), RegistryEnv + "=http://" + node.HTTPAddr()}
@@ -32,6 +33,7 @@ func TestSchemaCommands(t *testing.T) {
 
 // TestConsumeWithoutRegistry: records stay as they are, with one note.
 func TestConsumeWithoutRegistry(t *testing.T) {
+	t.Parallel()
 	const records = "\x00\x00\x00\x00\x01a\n\x00\x00\x00\x00\x02b\n"
 	s := Streams{Env: []string{BootstrapEnv + "=" + ottlatest.Start(t).Addr()}, In: strings.NewReader(records)}
 	run(t, s, "produce", "t")
@@ -44,6 +46,7 @@ func TestConsumeWithoutRegistry(t *testing.T) {
 }
 
 func TestTypedValues(t *testing.T) {
+	t.Parallel()
 	node := ottlatest.Start(t, ottlatest.With(map[string]string{"ottla.http.listener": "127.0.0.1:0"}))
 	env := []string{BootstrapEnv + "=" + node.Addr(), RegistryEnv + "=http://" + node.HTTPAddr()}
 	for _, c := range []struct{ command, input, want string }{

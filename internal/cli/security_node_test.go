@@ -17,6 +17,7 @@ import (
 // TestSecurityCommands follows docs/security.md: certificates, nodes that use them,
 // then users, ACLs and tokens, and the mistakes that doctor finds.
 func TestSecurityCommands(t *testing.T) {
+	t.Parallel()
 	dir := filepath.ToSlash(t.TempDir())
 	words := strings.NewReplacer("DIR", dir)
 	// The output, with single spaces, must match want.
@@ -106,6 +107,7 @@ func TestSecurityCommands(t *testing.T) {
 // doctor explains what has to do with time: the end of a certificate or of a token,
 // and clocks that differ.
 func TestDoctorAndTime(t *testing.T) {
+	t.Parallel()
 	ca, idp := securitytest.NewAuthority(), securitytest.NewProvider()
 	provider := httptest.NewServer(idp)
 	defer provider.Close()

@@ -14,6 +14,7 @@ import (
 // TestCheckTails asks a real leader: a partition is given up only when no
 // record stands before its bound.
 func TestCheckTails(t *testing.T) {
+	t.Parallel()
 	node := ottlatest.Start(t)
 	app := New(Streams{Env: []string{BootstrapEnv + "=" + node.Addr()}})
 	cl, err := app.linkFlags(pflag.NewFlagSet("", pflag.ContinueOnError)).connect(t.Context())

@@ -16,6 +16,7 @@ import (
 )
 
 func TestTxnCommands(t *testing.T) {
+	t.Parallel()
 	node := ottlatest.Start(t, ottlatest.With(map[string]string{
 		"transaction.state.log.num.partitions": "1", "transaction.partition.verification.enable": "false", "ottla.transaction.hanging": "report",
 	}))

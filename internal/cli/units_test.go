@@ -20,6 +20,7 @@ func TestUnitsOfThrottle(t *testing.T) {
 }
 
 func TestCommandsTakeUnits(t *testing.T) {
+	t.Parallel()
 	ottla := typist(t, ottlatest.Start(t).Addr())
 	for _, step := range [][2]string{
 		{"quota set --user a producer_byte_rate=10MiB ottla.quota.storage.bytes=2GB", "2000000000 a - - producer_byte_rate 10485760"},
