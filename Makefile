@@ -2,7 +2,9 @@
 
 GO       ?= go
 LONG     := OTTLA_TEST=long
-SIM      := $(GO) run ./internal/sim/driver
+# Compiler and tests have small heaps that grow fast. Fewer collections save CPU time, and cost some memory.
+LESS_GC  := GOGC=300
+SIM      := $(LESS_GC) $(GO) run ./internal/sim/driver
 INTEROP  := $(GO) -C interop test -count=1 -timeout 30m
 # A tool of the module in tools/. It is built once.
 LINT     := .peers/bin/golangci-lint
@@ -10,7 +12,7 @@ LINT     := .peers/bin/golangci-lint
 PACKAGES_AT_ONCE ?= $(shell expr $$(nproc 2>/dev/null || getconf _NPROCESSORS_ONLN) + 1)
 # TEST is go test with progress. It prints the failures at the end, and records the time of each test in .times/TASK.txt.
 # It has no build flag, so it reuses what `go run ./cmd/ottla` has compiled.
-TEST      = $(GO) run ./internal/testkit/progress .times/$@.txt -count=1 -vet=off -p $(PACKAGES_AT_ONCE) -timeout 25m
+TEST      = $(LESS_GC) $(GO) run ./internal/testkit/progress .times/$@.txt -count=1 -vet=off -p $(PACKAGES_AT_ONCE) -timeout 25m
 # The version of a build or release. CHANGELOG.md lists the changes.
 VERSION  ?= $(shell sed -n 's/^const release = "\(.*\)"/\1/p' internal/cli/version.go)
 COMMIT   ?= $(shell git rev-parse HEAD 2>/dev/null)
@@ -81,7 +83,7 @@ vet: ## go vet over all modules
 
 $(LINT): tools/go.mod
 	@mkdir -p $(@D)
-	cd tools && $(GO) build -ldflags '-s -w' -o ../$(LINT) github.com/golangci/golangci-lint/v2/cmd/golangci-lint
+	cd tools && $(LESS_GC) $(GO) build -ldflags '-s -w' -o ../$(LINT) github.com/golangci/golangci-lint/v2/cmd/golangci-lint
 
 lint: $(LINT) ## golangci-lint, with type checks and go vet, over all modules and their tests; actionlint
 	$(LINT) run ./...
