@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -11,6 +12,7 @@ import (
 	"ottla/internal/protocol"
 	"ottla/internal/record"
 	"ottla/internal/replica"
+	"ottla/internal/service"
 	"ottla/internal/storage"
 )
 
@@ -64,6 +66,7 @@ type produceCall struct {
 	reply    Reply // binds encode and release once
 	version  int16
 	listener string
+	writer   service.Writer
 	request  protocol.ProduceRequest
 	response protocol.ProduceResponse
 	failed   error // the first failure
@@ -100,7 +103,7 @@ func (c *produceCall) release() {
 	}
 	c.request.Reset()
 	c.response.Reset()
-	c.noRegistry = nil
+	c.writer, c.noRegistry = service.Writer{}, nil
 	clear(c.waits)
 	c.failed, c.details, c.parts, c.pending, c.waits = nil, 0, 0, nil, c.waits[:0]
 	c.h.produces.Put(c)
@@ -108,7 +111,9 @@ func (c *produceCall) release() {
 
 // append appends to each partition and records the result.
 func (c *produceCall) append(ctx context.Context, r *Request) {
-	refused := c.refused(r)
+	writer, unknown := c.h.writerOf(r, c.request.Writer)
+	c.writer = writer
+	refused := cmp.Or(c.refused(r), unknown)
 	for i := range c.request.Topics {
 		t := &c.request.Topics[i]
 		out := c.response.AddTopic()
@@ -118,9 +123,6 @@ func (c *produceCall) append(ctx context.Context, r *Request) {
 		if refused != nil {
 			err = refused
 		}
-		if err == nil && c.h.Quotas.AnyStorage() {
-			err = c.h.checkStorage(r, name, t)
-		}
 		for j := range t.Partitions {
 			p := &t.Partitions[j]
 			result := out.AddPartition()
@@ -128,7 +130,7 @@ func (c *produceCall) append(ctx context.Context, r *Request) {
 			result.BaseOffset, result.LogAppendTimeMillis, result.LogStartOffset = -1, -1, -1
 			outcome := err
 			if outcome == nil {
-				outcome = c.appendOne(ctx, r, result, name, t.ID, p, produceWait{i, j})
+				outcome = c.appendOne(ctx, result, name, t.ID, p, produceWait{i, j})
 			}
 			if outcome != nil {
 				c.fail(out, result, outcome)
@@ -161,7 +163,8 @@ func (c *produceCall) topicName(t *protocol.ProduceTopic, r *Request) (string, e
 		}
 		name = topic.Name
 	}
-	if !c.h.allowsRecords(r, acl.Write, name) {
+	// What another broker forwards needs the rights of its writer, which c.check decides.
+	if forwarded := !c.writer.Authorized; !forwarded && !c.h.allowsRecords(r, acl.Write, name) {
 		return name, protocol.TopicAuthorizationFailed
 	}
 	if isInternalTopic(name) && (r.Header.ClientID != adminClientID || config.Internal(name).Protected) && c.topic(t.Name, t.ID) != nil {
@@ -179,7 +182,7 @@ func (c *produceCall) topic(name string, id metadata.UUID) *metadata.Topic {
 	return img.TopicByName(name)
 }
 
-func (c *produceCall) appendOne(ctx context.Context, r *Request, result *protocol.ProduceResponsePartition, topic string, id metadata.UUID, p *protocol.ProducePartition, at produceWait) error {
+func (c *produceCall) appendOne(ctx context.Context, result *protocol.ProduceResponsePartition, topic string, id metadata.UUID, p *protocol.ProducePartition, at produceWait) error {
 	batch, err := record.Single(p.Records)
 	if err != nil {
 		return err
@@ -198,13 +201,8 @@ func (c *produceCall) appendOne(ctx context.Context, r *Request, result *protoco
 	if c.version >= 13 && partition.TopicPartition().TopicID != id {
 		return protocol.UnknownTopicID
 	}
-	if err := c.validateSchemas(ctx, partition, batch); err != nil {
+	if err := c.check(ctx, partition, batch); err != nil {
 		return err
-	}
-	if target := partition.Delay().Target; target != "" {
-		if err := c.checkDelayed(ctx, r, partition, batch, target); err != nil {
-			return err
-		}
 	}
 	if batch.IsTransactional() {
 		return c.hold(partition, batch, at)

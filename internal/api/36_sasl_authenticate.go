@@ -15,8 +15,8 @@ import (
 // saslAuthenticate answers SaslAuthenticate, versions 0–2, outside of a login. It is
 // an error, except for ActAs and ChargeTo.
 func (h *Handler) saslAuthenticate(_ context.Context, r *Request, req *kmsg.SASLAuthenticateRequest) (kmsg.Response, error) {
-	if user, ok := strings.CutPrefix(string(req.SASLAuthBytes), chargeTo+"User:"); ok && h.betweenBrokers(r) && h.Authorizer == nil && len(user) <= maxChargedUser {
-		r.Session.chargedUser = user
+	if principal, ok := strings.CutPrefix(string(req.SASLAuthBytes), chargeTo); ok && h.mayChargeTo(r, principal) {
+		r.Session.charged = principal
 		return kmsg.NewPtrSASLAuthenticateResponse(), nil
 	}
 	wish, ok := strings.CutPrefix(string(req.SASLAuthBytes), actAs)
@@ -34,6 +34,12 @@ func (h *Handler) saslAuthenticate(_ context.Context, r *Request, req *kmsg.SASL
 
 func (h *Handler) betweenBrokers(r *Request) bool {
 	return !r.Session.Controller && r.Listener == h.Static.InterBrokerListener
+}
+
+func (h *Handler) mayChargeTo(r *Request, principal string) bool {
+	name, user := strings.CutPrefix(principal, "User:")
+	valid := principal == acl.Internal || user && name != "" && len(name) <= maxChargedUser
+	return valid && h.betweenBrokers(r) && h.Authorizer == nil
 }
 
 // mayActAs allows only super users, so nobody gains a right. The audit log gets it

@@ -126,9 +126,11 @@ func (x *fixture) start(cfg *config.Broker) {
 	x.must(err)
 	replicas = replica.NewManager(replica.Options{NodeID: cfg.NodeID, Storage: store, Durability: cfg.Ottla.Durability, TopicConfig: topicConfig, Log: log})
 	begin := time.Now()
+	image := func() *metadata.Image { return x.controller.Image() }
+	x.h.Writes = &service.WriteCheck{NodeID: cfg.NodeID, Image: image, Replicas: replicas, Codecs: codecs}
 	x.h.Shares = share.NewManager(share.Options{
 		Host: service.Host{
-			Router:   &service.Router{NodeID: cfg.NodeID, Image: func() *metadata.Image { return x.controller.Image() }},
+			Router: &service.Router{NodeID: cfg.NodeID, Image: image}, Writes: x.h.Writes,
 			Replicas: replicas, Config: x.config.Load, Now: time.Now, Elapsed: func() time.Duration { return time.Since(begin) },
 			Codecs: codecs, Log: log, CreateInternalTopic: x.h.CreateInternalTopic,
 		},

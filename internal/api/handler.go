@@ -26,7 +26,6 @@ import (
 	"ottla/internal/mirror/link"
 	"ottla/internal/quota"
 	"ottla/internal/raft"
-	"ottla/internal/record"
 	"ottla/internal/replica"
 	"ottla/internal/replication"
 	"ottla/internal/service"
@@ -85,10 +84,8 @@ type Handler struct {
 	Staleness func() Staleness
 	// ProducerID allocates an unused producer id (T1).
 	ProducerID func(context.Context) (int64, error)
-	// ValidateSchemas checks a batch for a topic that has schema validation.
-	ValidateSchemas func(ctx context.Context, topic string, rules config.SchemaValidation, batch record.Batch) error
-	// CheckDelayed is delay.Service.Check.
-	CheckDelayed func(ctx context.Context, p *replica.Partition, batch record.Batch, mayDelete func() bool) error
+	// Writes decides whether a topic takes records.
+	Writes *service.WriteCheck
 	// Quotas are the client quotas; nil is none. It is set before any listener serves.
 	Quotas *quota.Manager
 	// Telemetry receives the metrics of clients. It is set with Quotas.

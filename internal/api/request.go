@@ -94,8 +94,8 @@ type Session struct {
 	evictedTurn *fetchKey
 	// ActingAs replaces the principal of the connection, if it is not empty (ActAs).
 	ActingAs string
-	// chargedUser replaces it only in quotas (ChargeTo).
-	chargedUser string
+	// charged replaces it only in quotas (ChargeTo).
+	charged string
 	// Controller is true for a connection to a controller listener.
 	Controller bool
 	// voter is the sender of the connection's raft messages, nil for none.

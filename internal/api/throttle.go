@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"math"
@@ -51,10 +52,7 @@ type usage struct {
 // quotaClient returns who is charged. The node's own clients are no users and have
 // no quotas.
 func (r *Request) quotaClient() (c quota.Client, limited bool) {
-	user, limited := strings.CutPrefix(r.Principal, "User:")
-	if r.Session.chargedUser != "" {
-		user = r.Session.chargedUser
-	}
+	user, limited := strings.CutPrefix(cmp.Or(r.Session.charged, r.Principal), "User:")
 	return quota.Client{User: user, ID: r.Header.ClientID}, limited
 }
 
@@ -209,48 +207,4 @@ func (h *Handler) mayMutate(r *Request, partitions int) bool {
 	}
 	_, ok := h.Quotas.Mutate(c, partitions, true)
 	return ok
-}
-
-// checkStorage refuses records if their topic or their client has reached a storage quota.
-func (h *Handler) checkStorage(r *Request, name string, t *protocol.ProduceTopic) error {
-	c, limited := r.quotaClient()
-	if !limited {
-		return nil
-	}
-	bytes := 0
-	for i := range t.Partitions {
-		bytes += len(t.Partitions[i].Records)
-	}
-	return h.Quotas.Store(c, name, bytes, clientTopics{h, r})
-}
-
-// clientTopics implements quota.Topics for the sender of a request.
-type clientTopics struct {
-	h *Handler
-	r *Request
-}
-
-func (c clientTopics) Writable() (names []string) {
-	if c.h.Authorizer != nil && c.h.fromBroker(c.r) {
-		return nil // it may write to all topics, but writes only dead letters
-	}
-	for t := range c.h.Controller.Image().Topics() {
-		if !isInternalTopic(t.Name) && c.h.probes(c.r, acl.Write, acl.Topic, t.Name) {
-			names = append(names, t.Name)
-		}
-	}
-	return names
-}
-
-func (c clientTopics) Measure(name string) (u quota.Usage) {
-	h := c.h
-	if t := h.Controller.Image().TopicByName(name); t != nil {
-		u.Partitions = t.NumPartitions()
-	}
-	for i := range int32(u.Partitions) {
-		if p, err := h.Replicas.Partition(name, i); err == nil && p.Leader() == h.Static.NodeID {
-			u.Led, u.Bytes = u.Led+1, u.Bytes+p.Log().Size()
-		}
-	}
-	return u
 }

@@ -12,6 +12,7 @@ import (
 	"ottla/internal/metadata"
 	"ottla/internal/objstore"
 	"ottla/internal/replica"
+	"ottla/internal/service"
 	"ottla/internal/storage"
 	"ottla/internal/tier/extent"
 	"ottla/internal/xsync"
@@ -124,6 +125,9 @@ func (f *filler) append(ctx context.Context, batches []byte) error {
 		f.tier.UploadNow(f.to) // it would wait for a full extent
 	}
 	if err := f.await(ctx, f.hasRoom); err != nil {
+		return err
+	}
+	if err := f.o.Writes.Check(ctx, &service.Writer{Kind: service.Restore}, f.to, batches); err != nil {
 		return err
 	}
 	if err := f.to.AppendRestored(f.LeaderEpoch, batches); err != nil {

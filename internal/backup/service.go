@@ -29,6 +29,7 @@ import (
 type Options struct {
 	*service.Router
 	Replicas *replica.Manager
+	Writes   *service.WriteCheck
 	Config   *config.Broker
 	// Published waits until the services have the metadata up to an offset, or ctx ends.
 	Published func(ctx context.Context, offset int64)

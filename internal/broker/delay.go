@@ -11,9 +11,8 @@ import (
 )
 
 func (n *Node) openDelays() service.Service {
-	n.delays = delay.Open(n.host, delay.Options{
-		Reached: n.wall.Reached, Transact: n.transact, CheckStorage: n.handler.CheckTopicStorage, ValidateSchemas: n.validateRecords,
-	})
+	n.delays = delay.Open(n.host, delay.Options{Reached: n.wall.Reached, Transact: n.transact})
+	n.host.Writes.CheckDelayed = n.delays.Check
 	return n.delays
 }
 

@@ -27,9 +27,9 @@ func (n *Node) initControllerHandler() {
 func (n *Node) initBrokerHandler() {
 	h := &n.handler
 	h.ClusterID, h.Quorum, h.Outdated, h.Staleness = n.clusterID, n.quorum.Status, n.outdated, n.staleness
-	h.Storage, h.Replicas, h.ValidateSchemas = n.storage, n.replicas, n.validateSchemas
+	h.Storage, h.Replicas, h.Writes = n.storage, n.replicas, n.host.Writes
 	h.Groups, h.Transactions, h.Shares, h.ProducerID = n.groups, n.transactions, n.shares, n.producerIDs.Next
-	h.Status, h.CheckDelayed = n.describeHealth, n.delays.Check
+	h.Status = n.describeHealth
 	h.AskControllers = n.askControllers
 	h.Mirrors, h.MirrorCommand = n.mirrors.Describe, n.mirrors.Do
 	if n.backup != nil {

@@ -10,7 +10,7 @@ func (n *Node) openMirrors() service.Service {
 	mirror.ServeAsController(n.router, n.controller)
 	n.mirrors = mirror.Open(n.host, mirror.Options{
 		Network:   security.Env{Dial: n.env.Dial, DNS: n.env.DNS, Now: n.env.Now},
-		Published: n.publisher.await, CommitOffsets: n.groups.MirrorOffsets, CheckStorage: n.handler.CheckTopicStorage,
+		Published: n.publisher.await, CommitOffsets: n.groups.MirrorOffsets,
 	})
 	return n.mirrors
 }

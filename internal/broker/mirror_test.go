@@ -23,6 +23,7 @@ import (
 	"ottla/internal/protocol"
 	"ottla/internal/record"
 	"ottla/internal/replica"
+	"ottla/internal/service"
 	"ottla/internal/testkit/race"
 )
 
@@ -113,7 +114,7 @@ func TestMirroredTopicHasNoOtherWriter(t *testing.T) {
 		_, produced := mirror.at("t").produce("t", 0, "x")
 		n, p := mirror.lead("t")
 		_, trimmed := p.DeleteRecords(1)
-		letter := n.host.Write(t.Context(), mirror.image().TopicByName("t"), 0, batch(nil, "x"), time.Second)
+		letter := n.host.Write(t.Context(), service.Writer{}, mirror.image().TopicByName("t"), 0, batch(nil, "x"), time.Second)
 		grown, _ := admin.CreatePartitions(t.Context(), 1, "t")
 		for what, code := range map[string]protocol.Code{
 			"produce": produced, "transaction": x.produce("t", "x"), "marker": x.abortIn("t", 0), "trim": protocol.CodeOf(trimmed), "dead letter": protocol.CodeOf(letter),

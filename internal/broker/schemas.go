@@ -49,11 +49,7 @@ func (s *schemas) close() {
 	}
 }
 
-func (n *Node) validateSchemas(ctx context.Context, topic string, rules config.SchemaValidation, batch record.Batch) error {
-	return n.validateRecords(ctx, topic, rules, batch.Records(n.codecs))
-}
-
-func (n *Node) validateRecords(ctx context.Context, topic string, rules config.SchemaValidation, records iter.Seq2[record.Record, error]) error {
+func (n *Node) validateSchemas(ctx context.Context, topic string, rules config.SchemaValidation, records iter.Seq2[record.Record, error]) error {
 	n.schemas.mu.RLock()
 	r := n.schemas.registry
 	n.schemas.mu.RUnlock()

@@ -145,7 +145,7 @@ func (n *Node) removeExpiredTokens(ctx context.Context) {
 // dialBrokerAs is dialBroker for a connection with the rights and quotas of a principal.
 func (n *Node) dialBrokerAs(ctx context.Context, addr, principal string, peer netip.Addr) (net.Conn, error) {
 	conn, err := n.dialBroker(ctx, addr)
-	if err != nil || n.security.Authorizer == nil && (principal == acl.Internal || !n.security.Secured()) {
+	if err != nil || n.security.Authorizer == nil && principal != acl.Internal && !n.security.Secured() {
 		return conn, err
 	}
 	c := interbroker.New(conn, "ottla")

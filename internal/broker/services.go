@@ -37,6 +37,10 @@ func (n *Node) openServices(context.Context) error {
 		Router: n.router, ClusterID: n.clusterID, Replicas: n.replicas, Config: n.config.Load,
 		Now: n.wall.Now, Elapsed: n.clock.Elapsed, Expiry: n.expiry, Codecs: n.codecs, Log: n.env.Log,
 		Request: n.brokers.Request, CreateInternalTopic: n.createInternalTopic,
+		Writes: &service.WriteCheck{
+			NodeID: n.static.NodeID, Image: n.controller.Image, Replicas: n.replicas, Codecs: n.codecs,
+			Authorizer: n.security.Authorizer, Quotas: n.quotas, ValidateSchemas: n.validateSchemas,
+		},
 	}
 	for _, open := range services {
 		if s := open(n); s != nil {
@@ -96,7 +100,7 @@ func (n *Node) openBackup() service.Service {
 		return nil
 	}
 	n.backup = backup.New(backup.Options{
-		Router: n.router, Replicas: n.replicas, Config: n.static, Published: n.publisher.await, Hold: n.transactions.Hold,
+		Router: n.router, Replicas: n.replicas, Writes: n.host.Writes, Config: n.static, Published: n.publisher.await, Hold: n.transactions.Hold,
 		Now: n.wall.Now, Expiry: n.backupExpiry, Elapsed: n.env.Elapsed, Random: n.env.random("backup"), Codecs: n.codecs, Log: n.env.Log,
 	})
 	return n.backup

@@ -28,7 +28,7 @@ var topicKeys = []Key{
 		"Milliseconds between taking a segment out of the log and removing its file, so that reads in "+
 			"progress can finish.",
 		atLeast(0), used, from(same("log.segment.delete.delay.ms"))),
-	key("errors.deadletterqueue.group.enable", Boolean, "false",
+	key(DeadLettersEnable, Boolean, "false",
 		"Whether share groups may write dead letters to this topic.",
 		since44, used),
 	key("flush.messages", Long, "9223372036854775807",

@@ -9,6 +9,9 @@ type SchemaValidation struct {
 	Payloads   bool // ottla.schema.payload.validation
 }
 
+// Enabled tells whether keys or values are checked.
+func (v SchemaValidation) Enabled() bool { return v.Key.Enabled || v.Value.Enabled }
+
 // SchemaRule is the check of the keys or of the values.
 type SchemaRule struct {
 	Enabled  bool                // confluent.{key,value}.schema.validation

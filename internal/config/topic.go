@@ -56,6 +56,9 @@ type Topic struct {
 	hasSegmentForTests bool
 }
 
+// DeadLettersEnable is the key by which a topic consents to dead letters.
+const DeadLettersEnable = "errors.deadletterqueue.group.enable"
+
 // MaxDecompressedKey is the name of the topic's key and of the broker's default.
 const MaxDecompressedKey = "max.decompressed.message.bytes"
 
@@ -148,8 +151,8 @@ func (k *Key) parseStored(text string) (value any, why string) {
 
 // topicFields sets each key of the table in the snapshot.
 var topicFields = map[string]func(t *Topic, value any){
-	"errors.deadletterqueue.group.enable": func(t *Topic, v any) { t.DeadLetters = v.(bool) },
-	RestoreFrom:                           func(t *Topic, _ any) { t.Restoring = true },
+	DeadLettersEnable: func(t *Topic, v any) { t.DeadLetters = v.(bool) },
+	RestoreFrom:       func(t *Topic, _ any) { t.Restoring = true },
 
 	MirrorState: func(t *Topic, v any) { t.Mirror = MirrorPhase(v.(string)) },
 

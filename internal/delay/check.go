@@ -10,30 +10,20 @@ import (
 	"ottla/internal/config"
 	"ottla/internal/delay/header"
 	"ottla/internal/metadata"
-	"ottla/internal/protocol"
 	"ottla/internal/record"
 	"ottla/internal/replica"
 	"ottla/internal/storage"
 )
 
-// Check refuses a producer's batch for a delay topic if a record could not be delivered.
+// Check is service.WriteCheck.CheckDelayed.
 // mayDelete tells whether the producer may delete records of the topic.
 func (s *Service) Check(ctx context.Context, p *replica.Partition, batch record.Batch, mayDelete func() bool) error {
-	if err := p.Leads(replica.NoEpoch); err != nil {
-		return err
-	}
-	if len(batch) > p.MaxMessageBytes() {
-		return protocol.MessageTooLarge
-	}
-	if err := batch.CheckCRC(); err != nil {
-		return err
-	}
 	c := check{from: p.TopicPartition(), rules: p.Delay(), nowMs: s.host.Now().UnixMilli(), mayDelete: sync.OnceValue(mayDelete)}
 	c.target, c.noTarget = s.findTarget(c.rules.Target, c.from.Partition)
-	if err := c.all(batch.Records(s.host.Codecs)); err != nil || c.target == nil {
+	if err := c.all(batch.Records(s.host.Codecs)); err != nil || c.target == nil || !c.target.schemas.Enabled() {
 		return err
 	}
-	return s.validateSchemas(ctx, c.target, delivered(batch.Records(s.host.Codecs)))
+	return s.host.Writes.ValidateSchemas(ctx, c.target.name, c.target.schemas, delivered(batch.Records(s.host.Codecs)))
 }
 
 // check has the rules for the records of one batch.
@@ -107,11 +97,4 @@ func delivered(records iter.Seq2[record.Record, error]) iter.Seq2[record.Record,
 			}
 		}
 	}
-}
-
-func (s *Service) validateSchemas(ctx context.Context, t *target, records iter.Seq2[record.Record, error]) error {
-	if !t.schemas.Key.Enabled && !t.schemas.Value.Enabled {
-		return nil
-	}
-	return s.options.ValidateSchemas(ctx, t.name, t.schemas, records)
 }

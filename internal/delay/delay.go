@@ -10,7 +10,6 @@ package delay
 
 import (
 	"context"
-	"iter"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -18,7 +17,6 @@ import (
 	"ottla/internal/config"
 	"ottla/internal/controller"
 	"ottla/internal/metadata"
-	"ottla/internal/record"
 	"ottla/internal/replica"
 	"ottla/internal/service"
 )
@@ -31,10 +29,6 @@ type Options struct {
 	Reached func() (ms int64)
 	// Transact has this node's coordinator take a step. StepInit sets the producer.
 	Transact func(context.Context, *Transaction) error
-	// CheckStorage applies the storage quota of a topic to a write.
-	CheckStorage func(topic string, bytes int) error
-	// ValidateSchemas checks records against the schemas of a topic.
-	ValidateSchemas func(ctx context.Context, topic string, rules config.SchemaValidation, records iter.Seq2[record.Record, error]) error
 }
 
 // Service runs a goroutine for each partition of a delay topic that this node leads.

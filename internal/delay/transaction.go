@@ -101,7 +101,7 @@ func (p *producer) writeCheckpoint(ctx context.Context, t *taken) error {
 	if err != nil {
 		return err
 	}
-	return service.Append(ctx, l.Partition, l.Epoch, batch, requestTimeout)
+	return p.host.Append(ctx, service.Writer{Kind: service.Internal}, l.Partition, l.Epoch, batch, requestTimeout)
 }
 
 func (p *producer) writeRecords(ctx context.Context, to *target, entries []entry) error {
@@ -160,8 +160,7 @@ func (s *Service) serveDelivery(ctx context.Context, d *Delivery) (schema.Value,
 	if t == nil {
 		return nil, protocol.UnknownTopicID
 	}
-	to, err := s.findTarget(t.Name, d.Partition)
-	if err != nil {
+	if _, err := s.findTarget(t.Name, d.Partition); err != nil {
 		return nil, err
 	}
 	p, err := s.host.Replicas.Partition(t.Name, d.Partition)
@@ -172,14 +171,8 @@ func (s *Service) serveDelivery(ctx context.Context, d *Delivery) (schema.Value,
 		return nil, protocol.UnknownTopicID
 	}
 	batch, err := record.Single(d.Batch)
-	if err == nil {
-		err = s.validateSchemas(ctx, to, batch.Records(s.host.Codecs))
+	if err != nil {
+		return nil, err
 	}
-	if err == nil {
-		err = s.options.CheckStorage(t.Name, len(batch))
-	}
-	if err == nil {
-		err = service.Append(ctx, p, replica.NoEpoch, batch, requestTimeout)
-	}
-	return new(Delivery), err
+	return new(Delivery), s.host.Append(ctx, service.Writer{Kind: service.Delivery}, p, replica.NoEpoch, batch, requestTimeout)
 }

@@ -44,8 +44,6 @@ type Options struct {
 	Published func(ctx context.Context, offset int64)
 	// CommitOffsets is group.Coordinator.MirrorOffsets.
 	CommitOffsets func(context.Context, *group.MirroredOffsets) (own []string, _ error)
-	// CheckStorage applies the storage quota of a topic to a write.
-	CheckStorage func(topic string, bytes int) error
 }
 
 // Service runs the mirrors of a broker. Without one it has no goroutine.

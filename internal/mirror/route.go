@@ -8,6 +8,7 @@ import (
 
 	"ottla/internal/config"
 	"ottla/internal/record"
+	"ottla/internal/service"
 	"ottla/internal/xsync"
 )
 
@@ -244,7 +245,7 @@ func (r *route) append(batches []byte) error {
 		}
 		size, records = size+len(batch), records+int64(batch.Count())
 	}
-	if err := r.mirror.options.CheckStorage(r.p.tp.Topic, size); err != nil {
+	if err := r.mirror.host.Writes.Check(r.p.Context, &service.Writer{Kind: service.Mirror}, r.p.Partition, batches[:size]); err != nil {
 		return err
 	}
 	if err := r.p.Partition.AppendMirrored(r.p.Epoch, batches[:size], records); err != nil {

@@ -75,6 +75,9 @@ const ClockTag = 10_081
 // committed offset it has no value, and says that a mirror has written it.
 const MirrorTag = 10_082
 
+// WriterTag is a tagged field of a Produce request from another broker: the service.Writer.
+const WriterTag = 10_090
+
 // Tag returns the value of a tagged field that kmsg does not know.
 func Tag(tags *kmsg.Tags, tag uint32) (value []byte, found bool) {
 	tags.Each(func(number uint32, b []byte) {

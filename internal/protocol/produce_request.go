@@ -12,6 +12,8 @@ type ProduceRequest struct {
 	// TimeoutMillis is how long acks=all may wait.
 	TimeoutMillis int32
 	Topics        []ProduceTopic
+	// Writer is the value of WriterTag, or nil. It aliases the body.
+	Writer []byte
 }
 
 // ProduceTopic is a topic of a ProduceRequest: by Name up to version 12, by ID
@@ -38,7 +40,7 @@ const (
 
 // ParseProduceRequest parses body. It overwrites into and reuses its slices. Length
 // fields cause no allocation: slices grow as topics and partitions are parsed.
-// Trailing bytes and tagged fields are ignored. Errors wrap ErrMalformed. Unlike
+// Trailing bytes and unknown tagged fields are ignored. Errors wrap ErrMalformed. Unlike
 // Kafka, it rejects a body with more partitions than it could hold batches for.
 func ParseProduceRequest(version int16, body []byte, into *ProduceRequest) error {
 	p := produceParser{
@@ -94,7 +96,10 @@ func (p *produceParser) request(into *ProduceRequest) {
 		into.Topics = extend(into.Topics)
 		p.topic(&into.Topics[len(into.Topics)-1])
 	}
-	p.tags()
+	into.Writer = nil
+	if p.flexible {
+		into.Writer = p.findTag(WriterTag)
+	}
 }
 
 func (p *produceParser) topic(into *ProduceTopic) {

@@ -113,12 +113,20 @@ func (r *reader) length(n int) int {
 	return n
 }
 
-// skipTags skips all tagged fields at the end of a structure.
-func (r *reader) skipTags() {
+// skipTags reads over the tagged fields of a struct.
+func (r *reader) skipTags() { r.findTag(0) }
+
+// findTag is skipTags, and returns the value of one field, or nil.
+func (r *reader) findTag(tag int) (found []byte) {
 	for range r.uvarint() {
-		r.uvarint() // number
-		if r.span(r.uvarint()); r.bad {
-			return // the declared count may be in the billions
+		number := r.uvarint()
+		value := r.span(r.uvarint())
+		if r.bad {
+			return nil // the declared count may be in the billions
+		}
+		if number == tag {
+			found = value
 		}
 	}
+	return found
 }

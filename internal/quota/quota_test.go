@@ -164,7 +164,7 @@ func TestStorageOfAUser(t *testing.T) {
 	n.set("user=a", Storage, 300)
 	store := func(what string, c Client, topic string, bytes int, want bool) {
 		t.Helper()
-		if err := n.Store(c, topic, bytes, topics); (err == nil) != want {
+		if err := n.Store(c, topic, bytes, Topics{topics.Measure, topics.Writable}); (err == nil) != want {
 			t.Errorf("%s: %v", what, err)
 		}
 	}

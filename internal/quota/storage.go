@@ -81,28 +81,21 @@ func (m *Manager) AnyStorage() bool {
 }
 
 // Topics shows the topics of the cluster to Store.
-type Topics interface {
+type Topics struct {
 	// Measure returns the zero Usage for an unknown topic.
-	Measure(topic string) Usage
+	Measure func(topic string) Usage
 	// Writable returns the sorted names of the topics that the client may write to.
-	Writable() []string
+	Writable func() []string
 }
 
 // Store admits bytes to a topic, or returns POLICY_VIOLATION if the topic or the
-// client has reached its quota. It may wait for the locks of logs.
+// client has reached its quota. The empty Client has none. It may wait for the locks of logs.
 func (m *Manager) Store(c Client, topic string, bytes int, topics Topics) error {
-	_, ofClient := m.rules.Load().find(Storage, c)
-	return m.store(c, ofClient, topic, bytes, topics)
-}
-
-// StoreWithoutClient is Store for a broker's own write. Only the topic's quota applies.
-func (m *Manager) StoreWithoutClient(topic string, bytes int, topics Topics) error {
-	return m.store(Client{}, 0, topic, bytes, topics)
-}
-
-func (m *Manager) store(c Client, ofClient float64, topic string, bytes int, topics Topics) error {
 	s := &m.storage
-	var ofTopic float64
+	var ofClient, ofTopic float64
+	if c != (Client{}) {
+		_, ofClient = m.rules.Load().find(Storage, c)
+	}
 	if limits := s.limits.Load(); limits != nil {
 		ofTopic = float64((*limits)[topic])
 	}

@@ -3,6 +3,7 @@ package replica
 import (
 	"fmt"
 
+	"ottla/internal/config"
 	"ottla/internal/metrics"
 	"ottla/internal/record"
 	"ottla/internal/storage"
@@ -56,6 +57,15 @@ func (p *Partition) AppendInEpoch(leaderEpoch int32, records []byte, o AppendOpt
 	}
 	return appended, err
 }
+
+// SchemaValidation is what the topic checks against the schema registry.
+func (p *Partition) SchemaValidation() config.SchemaValidation { return p.Log().SchemaValidation() }
+
+// TakesDeadLetters tells whether the topic consents to them.
+func (p *Partition) TakesDeadLetters() bool { return p.Log().Config().DeadLetters }
+
+// Size is the size of the log on this node's disk, in bytes.
+func (p *Partition) Size() int64 { return p.Log().Size() }
 
 // countAppend counts an append request and the written data.
 func (p *Partition) countAppend(bytes int, messages int64, ok bool) {

@@ -37,6 +37,7 @@ type Host struct {
 	*Router
 	ClusterID string
 	Replicas  *replica.Manager
+	Writes    *WriteCheck
 	// Config returns the configuration in force.
 	Config func() *config.Broker
 	// Now is the wall clock. Elapsed is the time that the process ran.

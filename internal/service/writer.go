@@ -2,8 +2,10 @@ package service
 
 import (
 	"context"
+	"net/netip"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/metadata"
@@ -13,20 +15,22 @@ import (
 )
 
 // Write appends a batch to a partition on any broker, with acks=all. After an error it may or
-// may not be there. It has the rights of the broker, so the caller must check those of its user.
-func (h *Host) Write(ctx context.Context, topic *metadata.Topic, partition int32, batch record.Batch, timeout time.Duration) error {
+// may not be there. The leader checks it, so the writer goes with the request. Apache Kafka and
+// releases before 0.5.0 take the broker for the producer.
+func (h *Host) Write(ctx context.Context, w Writer, topic *metadata.Topic, partition int32, batch record.Batch, timeout time.Duration) error {
 	leader, err := leaderOf(topic, partition)
 	if err != nil {
 		return err
 	}
 	if leader == h.NodeID {
-		return h.append(ctx, topic, partition, batch, timeout)
+		return h.appendByID(ctx, w, topic, partition, batch, timeout)
 	}
 	req := kmsg.NewPtrProduceRequest()
 	req.Acks, req.TimeoutMillis = replica.AcksAll, int32(timeout.Milliseconds())
 	req.Topics = []kmsg.ProduceRequestTopic{{
 		Topic: topic.Name, TopicID: topic.ID, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: partition, Records: batch}},
 	}}
+	req.UnknownTags.Set(protocol.WriterTag, w.encode())
 	resp, err := req.RequestWith(ctx, broker{h, leader})
 	if err != nil {
 		return err
@@ -34,13 +38,41 @@ func (h *Host) Write(ctx context.Context, topic *metadata.Topic, partition int32
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 		return errNoPartition
 	}
-	if code := protocol.Code(resp.Topics[0].Partitions[0].ErrorCode); code != protocol.None {
+	result := resp.Topics[0].Partitions[0]
+	switch code := protocol.Code(result.ErrorCode); {
+	case code == protocol.None:
+		return nil
+	case result.ErrorMessage == nil:
 		return code
+	default:
+		return protocol.Errorf(code, "%s", *result.ErrorMessage)
 	}
-	return nil
 }
 
-func (h *Host) append(ctx context.Context, topic *metadata.Topic, partition int32, batch record.Batch, timeout time.Duration) error {
+// encode returns the value of protocol.WriterTag: the kind, then the principal, the host, and the
+// user and client id of the account, as compact strings. Later releases may append fields.
+func (w *Writer) encode() []byte {
+	tag := []byte{byte(w.Kind)}
+	for _, field := range []string{w.User.Principal, w.User.Host.String(), w.Account.User, w.Account.ID} {
+		tag = kbin.AppendCompactString(tag, field)
+	}
+	return tag
+}
+
+// ParseWriter reads the value of protocol.WriterTag.
+func ParseWriter(tag []byte) (w Writer, _ error) {
+	r := kbin.Reader{Src: tag}
+	w.Kind = WriterKind(r.Int8())
+	w.User.Principal, w.User.Request = r.CompactString(), "Produce"
+	w.User.Host, _ = netip.ParseAddr(r.CompactString()) // the zero address matches only ACLs for all hosts
+	w.Account.User, w.Account.ID = r.CompactString(), r.CompactString()
+	if !r.Ok() || w.Kind >= writerKinds {
+		return Writer{}, protocol.Errorf(protocol.InvalidRequest, "The leader does not know this kind of writer. Give all nodes the same release.")
+	}
+	return w, nil
+}
+
+func (h *Host) appendByID(ctx context.Context, w Writer, topic *metadata.Topic, partition int32, batch record.Batch, timeout time.Duration) error {
 	p, err := h.Replicas.Partition(topic.Name, partition)
 	if err != nil {
 		return err
@@ -48,11 +80,14 @@ func (h *Host) append(ctx context.Context, topic *metadata.Topic, partition int3
 	if p.TopicPartition().TopicID != topic.ID {
 		return protocol.InconsistentTopicID
 	}
-	return Append(ctx, p, replica.NoEpoch, batch, timeout)
+	return h.Append(ctx, w, p, replica.NoEpoch, batch, timeout)
 }
 
 // Append is Write for a partition that this node leads, in a leader epoch or replica.NoEpoch.
-func Append(ctx context.Context, p *replica.Partition, leaderEpoch int32, batch record.Batch, timeout time.Duration) error {
+func (h *Host) Append(ctx context.Context, w Writer, p *replica.Partition, leaderEpoch int32, batch record.Batch, timeout time.Duration) error {
+	if err := h.Writes.Check(ctx, &w, p, batch); err != nil {
+		return err
+	}
 	appended, err := p.AppendInEpoch(leaderEpoch, batch, replica.AppendOptions{Acks: replica.AcksAll, Origin: record.Client})
 	if err != nil {
 		return err

@@ -127,7 +127,8 @@ func (p *partition) forward(ranges []inflight.Failure) (end int64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	if err := o.Write(ctx, topic, p.key.Partition%int32(topic.NumPartitions()), batch, o.Config().ShareGroups.WriteTimeout); err != nil {
+	writer := service.Writer{Kind: service.DeadLetters}
+	if err := o.Write(ctx, writer, topic, p.key.Partition%int32(topic.NumPartitions()), batch, o.Config().ShareGroups.WriteTimeout); err != nil {
 		return 0, fmt.Errorf("write to %s: %w", topic.Name, err)
 	}
 	p.m.counters.DeadLetters.Add(int64(batch.Count()))
@@ -233,9 +234,10 @@ func recordSize(r record.Record) int {
 
 // deadLetterTopic returns a topic that takes dead letters, and its largest batch.
 // The broker writes with its own rights. So the topic must consent by a config:
-// otherwise the right to alter a group would be a right to write anywhere.
+// otherwise the right to alter a group would be a right to write anywhere. The leader
+// checks that again, unless it runs Apache Kafka or a release before 0.5.0.
 func (o *Options) deadLetterTopic(ctx context.Context, name string) (*metadata.Topic, int, error) {
-	const consent = "errors.deadletterqueue.group.enable"
+	const consent = config.DeadLettersEnable
 	cfg := o.Config()
 	if prefix := cfg.ShareGroups.DeadLetterPrefix; !strings.HasPrefix(name, prefix) {
 		return nil, 0, fmt.Errorf("the name of topic %s does not begin with %q", name, prefix)

@@ -151,5 +151,5 @@ func (s *Service) write(ctx context.Context, batch record.Batch, from int64) err
 	if err != nil {
 		return err
 	}
-	return s.host.Write(ctx, s.host.Image().TopicByName(Target), 0, built, timeout)
+	return s.host.Write(ctx, service.Writer{Kind: service.Producer}, s.host.Image().TopicByName(Target), 0, built, timeout)
 }

@@ -8,7 +8,7 @@ import (
 
 // logCalls is how often each package may call replica.Partition.Log. Lower a number when you can.
 var logCalls = map[string]int{
-	"internal/api": 9, "internal/backup": 9, "internal/coordinator": 4,
+	"internal/api": 6, "internal/backup": 9, "internal/coordinator": 4,
 	"internal/monitoring": 4, "internal/replication": 11, "internal/share": 2, "internal/tier": 10, "internal/txn": 5,
 }
 

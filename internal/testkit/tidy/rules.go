@@ -35,6 +35,7 @@ var Rules = []Rule{
 	{"one-way folders", "a folder with all its packages must be readable without those that use it", folderCycles},
 	{"few users of logs", "a log has neither the records in the bucket nor an isolation level", logUsers},
 	{"coded findings", "alerts and scripts tell the findings of health apart by their codes", eachFile(codedFindings)},
+	{"checked writes", "quotas, schemas and rights must not depend on who writes", eachFile(uncheckedWrites)},
 	{"no init", "an import must have no side effects", eachFile(noInit)},
 	{"short functions", "a function must be readable in one go", eachFile(shortFunctions)},
 	{"short files", "a file contains one type or one activity", eachFile(shortFiles)},

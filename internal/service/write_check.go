@@ -1,0 +1,162 @@
+package service
+
+import (
+	"context"
+	"iter"
+
+	"ottla/internal/acl"
+	"ottla/internal/config"
+	"ottla/internal/metadata"
+	"ottla/internal/protocol"
+	"ottla/internal/quota"
+	"ottla/internal/record"
+	"ottla/internal/replica"
+)
+
+// WriterKind is the part of Ottla, or the client, that writes. The numbers are sent between nodes.
+type WriterKind uint8
+
+// The kinds of writers.
+const (
+	Producer    WriterKind = iota
+	DeadLetters            // of a share group
+	Delivery               // of delayed records
+	Mirror
+	Restore
+	Internal // the node's own state: the audit log, the schemas, the checkpoints of a delay topic
+	writerKinds
+)
+
+type checks uint8
+
+const (
+	checkStorage checks = 1 << iota
+	checkSchemas
+	checkDelay
+)
+
+// exemptions has the checks that a kind of writer skips. A kind without a row skips none.
+var exemptions = [writerKinds]checks{
+	// A record often fails because it fits no schema. Refusing its letter would stop the group.
+	DeadLetters: checkSchemas,
+	// The source has taken these records, and a copy must have the same offsets.
+	Mirror: checkSchemas | checkDelay,
+	// This topic has held these records.
+	Restore: checkSchemas | checkDelay | checkStorage,
+	// Whoever may alter a topic could otherwise stop the audit log, or the deliveries that free its space.
+	Internal: checkSchemas | checkDelay | checkStorage,
+}
+
+// Writer is who writes, and for whom.
+type Writer struct {
+	Kind WriterKind
+	// User is the one whose rights apply. Without a principal the broker writes with its own.
+	User acl.Caller
+	// Account is the one whose storage quota applies, besides the topic's. It may be empty.
+	Account quota.Client
+	// Authorized tells that Write on the topic is decided already. Produce does that before it
+	// looks for the partition, so that a stranger learns nothing of the topic.
+	Authorized bool
+}
+
+// WriteCheck decides whether a topic takes records. The leader of a partition calls Check before
+// each append. Only transaction markers and the records of coordinators pass unasked.
+//
+// What must hold at the instant of the append is checked under the partition's lock instead: that
+// this node leads, and that a mirror or a restore is the only writer of its topic.
+type WriteCheck struct {
+	NodeID   int32
+	Image    func() *metadata.Image
+	Replicas *replica.Manager
+	Codecs   *record.Codecs
+	// Authorizer and Quotas may be nil.
+	Authorizer *acl.Authorizer
+	Quotas     *quota.Manager
+	// ValidateSchemas asks the schema registry. It fails with REQUEST_TIMED_OUT if that cannot answer.
+	ValidateSchemas func(ctx context.Context, topic string, rules config.SchemaValidation, records iter.Seq2[record.Record, error]) error
+	// CheckDelayed refuses a batch for a delay topic if a record could not be delivered.
+	CheckDelayed func(ctx context.Context, p *replica.Partition, batch record.Batch, mayDelete func() bool) error
+}
+
+// Check returns why a writer may not append records to a partition. Only a mirror and a restore
+// may pass more than one batch. No lock may be held: the registry may have to read its log.
+func (c *WriteCheck) Check(ctx context.Context, w *Writer, p *replica.Partition, batches []byte) error {
+	topic, applies := p.TopicPartition().Topic, ^exemptions[w.Kind]
+	if !w.Authorized && !c.allows(w, acl.Write, topic) {
+		return protocol.TopicAuthorizationFailed
+	}
+	if w.Kind == DeadLetters && (!p.TakesDeadLetters() || config.IsInternal(topic)) {
+		return protocol.Errorf(protocol.InvalidTopicException, "Topic %s takes no dead letters: it is internal, or does not have %s=true.", topic, config.DeadLettersEnable)
+	}
+	if applies&checkStorage != 0 && c.Quotas.AnyStorage() {
+		topics := quota.Topics{Measure: c.measure, Writable: func() []string { return c.writable(w) }}
+		if err := c.Quotas.Store(w.Account, topic, len(batches), topics); err != nil {
+			return err
+		}
+	}
+	if rules := p.SchemaValidation(); applies&checkSchemas != 0 && rules.Enabled() {
+		if err := c.schemas(ctx, p, rules, batches); err != nil {
+			return err
+		}
+	}
+	if target := p.Delay().Target; applies&checkDelay != 0 && target != "" {
+		return c.delayed(ctx, w, p, target, batches)
+	}
+	return nil
+}
+
+func (c *WriteCheck) allows(w *Writer, op acl.Operation, topic string) bool {
+	return c.Authorizer == nil || w.User.Principal == "" || c.Authorizer.Authorize(w.User, op, acl.Topic, topic)
+}
+
+func (c *WriteCheck) schemas(ctx context.Context, p *replica.Partition, rules config.SchemaValidation, batch record.Batch) error {
+	if err := checkReadable(p, batch); err != nil {
+		return err
+	}
+	return c.ValidateSchemas(ctx, p.TopicPartition().Topic, rules, batch.Records(c.Codecs))
+}
+
+// delayed checks a batch for a delay topic. It ends in the target, so the user needs Write there.
+func (c *WriteCheck) delayed(ctx context.Context, w *Writer, p *replica.Partition, target string, batch record.Batch) error {
+	if !c.allows(w, acl.Write, target) {
+		return protocol.Errorf(protocol.TopicAuthorizationFailed, "Records of a delay topic also need the right to write to its target.")
+	}
+	if err := checkReadable(p, batch); err != nil {
+		return err
+	}
+	return c.CheckDelayed(ctx, p, batch, func() bool { return c.allows(w, acl.Delete, p.TopicPartition().Topic) })
+}
+
+// checkReadable comes before a batch is unpacked.
+func checkReadable(p *replica.Partition, batch record.Batch) error {
+	if err := p.Leads(replica.NoEpoch); err != nil {
+		return err
+	}
+	if len(batch) > p.MaxMessageBytes() {
+		return protocol.MessageTooLarge
+	}
+	return batch.CheckCRC()
+}
+
+// writable is quota.Topics.Writable.
+func (c *WriteCheck) writable(w *Writer) (names []string) {
+	for t := range c.Image().Topics() {
+		if !config.Internal(t.Name).BrokersWrite && c.Authorizer.Probe(w.User, acl.Write, acl.Topic, t.Name) {
+			names = append(names, t.Name)
+		}
+	}
+	return names
+}
+
+// measure is quota.Topics.Measure.
+func (c *WriteCheck) measure(topic string) (u quota.Usage) {
+	if t := c.Image().TopicByName(topic); t != nil {
+		u.Partitions = t.NumPartitions()
+	}
+	for i := range int32(u.Partitions) {
+		if p, err := c.Replicas.Partition(topic, i); err == nil && p.Leader() == c.NodeID {
+			u.Led, u.Bytes = u.Led+1, u.Bytes+p.Size()
+		}
+	}
+	return u
+}
