@@ -81,6 +81,7 @@ func (f *createFlags) request(topics []string, timeout time.Duration) (*client.N
 }
 
 func (a *App) createTopics(ctx context.Context, cl *kgo.Client, req *client.NewTopics, f *createFlags) error {
+	a.Warn(req.Warnings(ctx, cl))
 	topics, err := client.CreateTopics(ctx, cl, *req)
 	if err != nil {
 		return err

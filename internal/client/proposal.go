@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/acl"
+	"ottla/internal/topicrule"
 )
 
 // Proposal is what a user is about to do. Each part is optional.
@@ -19,6 +20,8 @@ type Proposal struct {
 	Defaults ConfigChange
 	Broker   string
 
+	// CreatedTopics have 0 partitions for the default.
+	CreatedTopics []topicrule.Topic
 	// DeletedTopics go with all their records.
 	DeletedTopics []string
 	Trimmed       []TrimmedPartition
@@ -58,6 +61,7 @@ func (p Proposal) Estimate(ctx context.Context, cl *kgo.Client) (Warnings, Delet
 		p.durabilityWarnings(ctx, cl),
 		p.exposureWarnings(ctx, cl),
 		p.partitionWarnings(ctx, cl),
+		p.ruleWarnings(ctx, cl),
 		p.groupWarnings(ctx, cl),
 	)
 	deletions := p.deletions(ctx, cl) // last, because it waits for partitions without a leader

@@ -41,12 +41,10 @@ func (c *Controller) ReportRestore(ctx context.Context, topic metadata.UUID, don
 }
 
 // checkRestoreConfig keeps clients from filling a topic that exists, and from opening one too early.
-func checkRestoreConfig(v *view, topic, name string, created bool) error {
+func checkRestoreConfig(v *view, name string, created bool) error {
 	switch {
 	case name == config.RestoreProblem, name == config.RestoreFrom && !created:
 		return protocol.Errorf(protocol.InvalidConfig, "Only 'ottla restore' changes %s. Wait until the topic is restored, or delete it.", name)
-	case name == config.RestoreFrom && config.IsInternal(topic):
-		return protocol.Errorf(protocol.InvalidConfig, "%s can be restored only with the whole cluster, or under another name.", topic)
 	case name == config.RestoreFrom && v.img.TopicByName(metadata.TierTopic) == nil:
 		return protocol.Errorf(protocol.InvalidConfig, "This cluster has no restore points, so %s cannot be set.", name)
 	}

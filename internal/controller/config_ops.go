@@ -62,7 +62,7 @@ func alterResource(v *view, at metadata.ConfigResource, ops []configOp, created 
 		if err := checkProtectedConfig(at, op.name); err != nil && !created {
 			return nil, err
 		}
-		if err := cmp.Or(checkRestoreConfig(v, at.Name, op.name, created), checkMirrorConfig(op.name)); err != nil {
+		if err := cmp.Or(checkRestoreConfig(v, op.name, created), checkMirrorConfig(op.name)); err != nil {
 			return nil, err
 		}
 		delete(next, op.name)
@@ -75,7 +75,7 @@ func alterResource(v *view, at metadata.ConfigResource, ops []configOp, created 
 				return nil, protocol.Errorf(protocol.InvalidConfig,
 					"The configuration value cannot be added because it exceeds the maximum value size of %d bytes.", math.MaxInt16)
 			}
-			if err := cmp.Or(checkExtension(v, at, op.name), checkTopicDurability(v, at, op.name, *value)); err != nil {
+			if err := cmp.Or(checkExtension(v, at, op.name), checkTopicDurability(v, at, op.name)); err != nil {
 				return nil, err
 			}
 		}
@@ -84,20 +84,23 @@ func alterResource(v *view, at metadata.ConfigResource, ops []configOp, created 
 	if err := validateConfigs(v, at, next); err != nil {
 		return nil, err
 	}
-	if at.Type != metadata.ResourceTopic {
+	if at.Type != metadata.ResourceTopic || created {
 		return records, nil
 	}
-	return finishTopic(v, at, records, next, created)
+	return finishTopic(v, at, records, next)
 }
 
-// finishTopic checks the new configs of a topic against the other topics, and adds what they imply.
-func finishTopic(v *view, at metadata.ConfigResource, records []metadata.Message, next map[string]string, created bool) ([]metadata.Message, error) {
-	if created {
-		return records, checkDelay(v, at.Name, next, true)
-	}
-	if err := cmp.Or(checkExists(v, at), checkDelay(v, at.Name, next, false)); err != nil {
+// finishTopic checks the new configs of a topic against its rules, and adds what they imply.
+func finishTopic(v *view, at metadata.ConfigResource, records []metadata.Message, next map[string]string) ([]metadata.Message, error) {
+	if err := checkExists(v, at); err != nil {
 		return nil, err
 	}
+	state := *v.topicState(at.Name)
+	state.Configs = next
+	if err := v.checkTopic(&state); err != nil {
+		return nil, err
+	}
+	v.noteTopic(&state)
 	return append(records, pendingDurability(v, at.Name, next)...), nil
 }
 
@@ -277,6 +280,10 @@ func Altered(img *metadata.Image, r *kmsg.IncrementalAlterConfigsRequestResource
 		}
 	}
 	return next, true
+}
+
+func invalidConfig(format string, args ...any) error {
+	return protocol.Errorf(protocol.InvalidConfig, format, args...)
 }
 
 // configError maps a config validation error to its Kafka error code.

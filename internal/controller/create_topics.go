@@ -9,6 +9,7 @@ import (
 
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
+	"ottla/internal/topicrule"
 )
 
 // CreateTopics creates topics (KIP-4; configs in the reply: KIP-525; ids: KIP-516).
@@ -43,7 +44,7 @@ func createTopics(v *view, req *kmsg.CreateTopicsRequest) ([]metadata.Message, *
 		if err := v.gaveUp(); err != nil {
 			return nil, nil, err
 		}
-		made, result, err := createTopic(v, t)
+		made, result, err := createTopic(v, t, "")
 		if err != nil {
 			result = failedTopic(t.Topic, err)
 		}
@@ -101,26 +102,28 @@ func totalPartitions(v *view, topics []*kmsg.CreateTopicsRequestTopic) (n int64)
 }
 
 // createTopic decides one topic. The checks run in Kafka's order, which determines the
-// error when several of them fail.
-func createTopic(v *view, t *kmsg.CreateTopicsRequestTopic) ([]metadata.Message, kmsg.CreateTopicsResponseTopic, error) {
+// error when several of them fail. mirror is the one that will write the topic, or "".
+func createTopic(v *view, t *kmsg.CreateTopicsRequestTopic, mirror string) ([]metadata.Message, kmsg.CreateTopicsResponseTopic, error) {
 	none := kmsg.CreateTopicsResponseTopic{}
 	if err := checkNewTopicName(v, t.Topic); err != nil {
 		return nil, none, err
 	}
 	configs, configRecords, err := newTopicConfigs(v, t)
-	if err == nil {
-		t, err = likeTarget(v, t, configs)
-	}
 	if err != nil {
 		return nil, none, err
 	}
-	partitions, err := newPartitions(v, t)
-	if err == nil {
-		err = v.admitPartitions(t.Topic, partitions)
-	}
+	partitions, err := newPartitions(v, likeTarget(v, t, configs))
 	if err != nil {
 		return nil, none, err
 	}
+	state := mirroredBy(topicrule.Topic{Name: t.Topic, Partitions: len(partitions), Configs: configs}, mirror)
+	if err := v.checkTopic(state); err != nil {
+		return nil, none, err
+	}
+	if err := v.admitPartitions(t.Topic, partitions); err != nil {
+		return nil, none, err
+	}
+	v.noteTopic(state)
 	id := v.newID()
 	records := []metadata.Message{&metadata.TopicRecord{Name: t.Topic, TopicID: id}}
 	records = append(records, configRecords...)
@@ -169,8 +172,9 @@ func newTopicConfigs(v *view, t *kmsg.CreateTopicsRequestTopic) (map[string]stri
 	if nulls != nil {
 		return nil, nil, protocol.Errorf(protocol.InvalidConfig, "Null value not supported for topic configs: %s", strings.Join(nulls, ","))
 	}
-	for _, op := range impliedByDelay(configs) {
-		configs[op.name], ops = *op.value, append(ops, op)
+	for _, c := range topicrule.Implied(&topicrule.Topic{Configs: configs}) {
+		configs[c[0]] = c[1]
+		ops = append(ops, configOp{name: c[0], op: kmsg.IncrementalAlterConfigOpSet, value: &c[1]})
 	}
 	records, err := alterResource(v, metadata.ConfigResource{Type: metadata.ResourceTopic, Name: t.Topic}, ops, true)
 	return configs, records, err

@@ -135,7 +135,7 @@ func checkKnowMirrors(v *view) error {
 
 func changeMirrorTopic(v *view, mirror string, t *MirrorTopic) (records []metadata.Message, err error) {
 	if t.ID == (metadata.UUID{}) {
-		records, err = createMirrorTopic(v, t)
+		records, err = createMirrorTopic(v, mirror, t)
 	} else {
 		records, err = alterMirrorTopic(v, mirror, t)
 	}
@@ -157,7 +157,7 @@ func changeMirrorTopic(v *view, mirror string, t *MirrorTopic) (records []metada
 	return records, err
 }
 
-func createMirrorTopic(v *view, t *MirrorTopic) ([]metadata.Message, error) {
+func createMirrorTopic(v *view, mirror string, t *MirrorTopic) ([]metadata.Message, error) {
 	if err := checkKnowMirrors(v); err != nil {
 		return nil, err
 	}
@@ -168,16 +168,19 @@ func createMirrorTopic(v *view, t *MirrorTopic) ([]metadata.Message, error) {
 	for _, name := range slices.Sorted(maps.Keys(t.Configs)) {
 		asked.Configs = append(asked.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: name, Value: t.Configs[name]})
 	}
-	records, _, err := createTopic(v, &asked)
+	records, _, err := createTopic(v, &asked, mirror)
 	return records, err
 }
 
 func alterMirrorTopic(v *view, mirror string, t *MirrorTopic) (records []metadata.Message, err error) {
 	topic, owner := v.img.TopicByID(t.ID), MirrorOf(v.img, t.Name)
 	switch {
-	case topic == nil:
+	case topic == nil || topic.Name != t.Name:
 		return nil, protocol.Errorf(protocol.UnknownTopicID, "the topic was deleted")
-	case owner == "" && t.Phase == config.Held && !Restoring(v.img, t.Name):
+	case owner == "" && t.Phase == config.Held:
+		if err := v.checkTopic(mirroredBy(*v.topicState(t.Name), mirror)); err != nil {
+			return nil, err
+		}
 	case owner != mirror:
 		return nil, protocol.Errorf(protocol.InvalidRequest, "the topic does not belong to this mirror")
 	}

@@ -6,7 +6,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/config"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 )
@@ -63,16 +62,16 @@ func growTopic(v *view, t *kmsg.CreatePartitionsRequestTopic, limit int) ([]meta
 	}
 	have := int32(topic.NumPartitions())
 	switch {
-	case config.Internal(t.Topic).Protected:
-		return nil, protocol.Errorf(protocol.InvalidPartitions, "The internal topic %s must keep its %d partition(s).", t.Topic, have)
-	case v.img.Configs(metadata.ResourceTopic, t.Topic)[config.DelayTarget] != "" && t.Count > have:
-		return nil, protocol.Errorf(protocol.InvalidPartitions,
-			"The delay topic %s must keep its %d partition(s), or a cancel would miss its record. Create a second one with the same target.", t.Topic, have)
 	case t.Count == have:
 		return nil, protocol.Errorf(protocol.InvalidPartitions, "Topic already has %d partition(s).", have)
 	case t.Count < have:
 		return nil, protocol.Errorf(protocol.InvalidPartitions,
 			"The topic %s currently has %d partition(s); %d would not be an increase.", t.Topic, have, t.Count)
+	}
+	state := *v.topicState(t.Topic)
+	state.Partitions = int(t.Count)
+	if err := v.checkTopic(&state); err != nil {
+		return nil, err
 	}
 	more := int(t.Count - have)
 	if t.Assignment != nil && len(t.Assignment) != more {
@@ -90,6 +89,7 @@ func growTopic(v *view, t *kmsg.CreatePartitionsRequestTopic, limit int) ([]meta
 	if err != nil {
 		return nil, err
 	}
+	v.noteTopic(&state)
 	var records []metadata.Message
 	for i, a := range assignments {
 		records = append(records, v.partitionRecord(topic.ID, have+int32(i), a))

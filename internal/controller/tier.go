@@ -57,7 +57,7 @@ func validateTopic(v *view, topic string, configs map[string]string) error {
 	before, _ := cfg.Topic(current)
 	after, _ := cfg.Topic(configs)
 	if after.Remote.Enable && !before.Remote.Enable {
-		if err := checkTierable(v, topic); err != nil {
+		if err := checkTierable(v); err != nil {
 			return err
 		}
 	}
@@ -67,15 +67,13 @@ func validateTopic(v *view, topic string, configs map[string]string) error {
 	return configError(before.CheckChange(&after))
 }
 
-func checkTierable(v *view, topic string) error {
+func checkTierable(v *view) error {
 	const disabled = "Tiered Storage functionality is disabled in the broker. Topic cannot be configured with remote log storage."
 	switch with, without := BucketBrokers(v.img); {
 	case len(with) == 0:
 		return protocol.Errorf(protocol.InvalidConfig, disabled)
 	case len(without) > 0:
 		return protocol.Errorf(protocol.InvalidConfig, disabled+" Start broker %d with ottla.bucket.url, or unregister it.", without[0])
-	case config.IsInternal(topic):
-		return protocol.Errorf(protocol.InvalidConfig, "The internal topic %s cannot be configured with remote log storage.", topic)
 	}
 	return nil
 }

@@ -35,13 +35,10 @@ func durableFor(v *view, b *metadata.Broker, topic string) bool {
 	return own && (hasFeature(b, FeatureTopicDurability) || !told && v.alone()) || durable(v, b)
 }
 
-// checkTopicDurability refuses a mode that the topic must not have, or that a node would ignore.
-func checkTopicDurability(v *view, at metadata.ConfigResource, name, value string) error {
+// checkTopicDurability refuses a mode that a node would ignore.
+func checkTopicDurability(v *view, at metadata.ConfigResource, name string) error {
 	if at.Type != metadata.ResourceTopic || name != config.TopicDurability {
 		return nil
-	}
-	if trimmed(value) == "page-cache" && config.IsInternal(at.Name) {
-		return protocol.Errorf(protocol.InvalidConfig, "The internal topic %s cannot have %s=page-cache, because other topics depend on its records.", at.Name, name)
 	}
 	for b := range v.img.Brokers() {
 		if b.ID != v.nodeID && !hasFeature(b, FeatureTopicDurability) {

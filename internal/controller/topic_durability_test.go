@@ -49,7 +49,6 @@ func TestTopicDurabilityChanges(t *testing.T) {
 		{1, cached, "t", "retention.ms", "1", "retention.ms"},
 		{1, pendingRecord("t", new("true")), "t", config.DurabilityPending, "false", ""},
 		{1, nil, "t", key, "disk", "fsync, page-cache"},
-		{1, nil, "_schemas", key, "page-cache", "internal topic _schemas cannot"},
 		{1, registeredWith(3, 1), "t", key, "page-cache", "Broker 3 runs a release"},
 		{1, &metadata.RegisterControllerRecord{ControllerID: 8}, "t", key, "page-cache", "Controller 8 runs a release"},
 		{1, &metadata.RegisterControllerRecord{ControllerID: 7}, "t", key, "page-cache", key},

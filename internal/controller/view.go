@@ -10,6 +10,7 @@ import (
 	"ottla/internal/config"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
+	"ottla/internal/topicrule"
 )
 
 // view holds everything that a decision may read. A decision does not modify it, and
@@ -39,6 +40,8 @@ type view struct {
 	unfit func(*metadata.Broker) bool
 	// admitted is what the earlier parts of the request add.
 	admitted additions
+	// changed has the topics that they create or alter.
+	changed topicrule.State
 	// quota is the mutation quota of the request; nil is none.
 	quota MutationQuota
 	// done reports whether the caller has stopped waiting for the decision. nil means

@@ -20,6 +20,8 @@ type configEdit struct {
 	unknown bool
 	// interim marks a value that a later step replaces.
 	interim bool
+	// awaits marks a value that is valid only after an earlier step.
+	awaits bool
 }
 
 // does tells whether an edit has an effect on some broker.
@@ -129,7 +131,7 @@ func (e configEdit) text() string {
 }
 
 func (p *Plan) sendEdits(ctx context.Context, r resource, edits []configEdit, dryRun bool) error {
-	change := changeOf(edits)
+	change := changeOf(slices.DeleteFunc(slices.Clone(edits), func(e configEdit) bool { return dryRun && e.awaits }))
 	change.DryRun = dryRun
 	altered, err := client.AlterConfigs(ctx, p.options.Client, r.kind, []string{r.name}, change)
 	for _, a := range altered {

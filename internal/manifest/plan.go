@@ -125,10 +125,12 @@ type step struct {
 type phase int
 
 const (
-	raisingDefaults phase = iota // see splitDefaults
-	creatingACLs                 // before the users that they limit
+	raisingDefaults  phase = iota // see splitDefaults
+	creatingACLs                  // before the users that they limit
+	precedingTargets              // of new delay topics, which an existing target could refuse
 	building
-	growing // adding replicas takes long
+	growing          // adding replicas takes long
+	followingTargets // of delay topics that need their target as the plan leaves it
 	loweringTopics
 	loweringDefaults
 	removingReplicas

@@ -13,6 +13,7 @@ import (
 
 	"ottla/internal/client"
 	"ottla/internal/config"
+	"ottla/internal/topicrule"
 )
 
 // Topic is a topic. A number that is 0 is left to the cluster.
@@ -84,17 +85,18 @@ func (p *Plan) compareTopics(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	targets := targetChanges(p.manifest.Topics, current)
 	for _, t := range p.manifest.Topics {
 		switch now, exists := current[t.Name]; {
 		case t.unmanaged != "":
 			p.warnf("topic %s is left as it is, because it has %s", t.Name, t.unmanaged)
 		case exists:
-			p.updateTopic(now, t, configs[t.Name])
+			p.updateTopic(now, t, configs[t.Name], targets[t.Name])
 		default:
 			if t.ReplicationFactor, err = p.durableReplicas(t); err != nil {
 				return err
 			}
-			p.createTopic(t)
+			p.createTopic(t, targets[t.Name])
 		}
 		delete(current, t.Name)
 	}
@@ -102,7 +104,10 @@ func (p *Plan) compareTopics(ctx context.Context) error {
 	return nil
 }
 
-func (p *Plan) createTopic(t Topic) {
+func (p *Plan) createTopic(t Topic, target targetChange) {
+	var when phase
+	when, t.Partitions = target.creation(t)
+	p.proposal.CreatedTopics = append(p.proposal.CreatedTopics, topicrule.Topic{Name: t.Name, Partitions: int(t.Partitions), Configs: t.Configs})
 	p.checkTopicEffect(t, resource{}, int(t.ReplicationFactor))
 	c := Change{Action: Create, Kind: "topic", Name: t.Name}
 	if t.Partitions > 0 {
@@ -114,19 +119,39 @@ func (p *Plan) createTopic(t Topic) {
 	for _, name := range t.Configs.names() {
 		c.Details = append(c.Details, name+": "+shown(name, t.Configs[name]))
 	}
-	p.add(c, func(ctx context.Context, dryRun bool) error {
-		if err := p.checkNotComing(ctx, t.Name); err != nil {
+	p.addAt(when, c, func(ctx context.Context, dryRun bool) error {
+		if err := cmp.Or(target.refusal, p.checkNotComing(ctx, t.Name)); err != nil {
 			return err
 		}
-		created, err := client.CreateTopics(ctx, p.options.Client, client.NewTopics{
-			Names: []string{t.Name}, Partitions: cmp.Or(t.Partitions, -1), ReplicationFactor: cmp.Or(t.ReplicationFactor, -1),
-			Configs: t.Configs, IfNotExists: true, DryRun: dryRun, Timeout: p.options.Timeout,
-		})
-		for _, c := range created {
-			err = errorOf(c.Error)
+		if dryRun {
+			return p.validateCreation(ctx, t, when)
 		}
-		return err
+		return p.sendCreation(ctx, t, false)
 	})
+}
+
+// validateCreation allows for the earlier steps of the plan, which the cluster has not seen.
+func (p *Plan) validateCreation(ctx context.Context, t Topic, when phase) error {
+	if when == followingTargets {
+		t.Partitions = 0
+	}
+	err := p.sendCreation(ctx, t, true)
+	if _, refused := errors.AsType[refusal](err); refused && t.Configs[config.RemoteEnable] != "" && len(p.manifest.Cluster.Configs) > 0 {
+		t.Configs = p.withFutureLimits(t)
+		return p.sendCreation(ctx, t, true)
+	}
+	return err
+}
+
+func (p *Plan) sendCreation(ctx context.Context, t Topic, dryRun bool) error {
+	created, err := client.CreateTopics(ctx, p.options.Client, client.NewTopics{
+		Names: []string{t.Name}, Partitions: cmp.Or(t.Partitions, -1), ReplicationFactor: cmp.Or(t.ReplicationFactor, -1),
+		Configs: t.Configs, IfNotExists: true, DryRun: dryRun, Timeout: p.options.Timeout,
+	})
+	for _, c := range created {
+		err = errorOf(c.Error)
+	}
+	return err
 }
 
 // durableReplicas returns the replication factor of a new topic. A start may raise it: the export of
@@ -156,7 +181,7 @@ func (p *Plan) durableReplicas(t Topic) (int16, error) {
 
 // updateTopic adds replicas before min.insync.replicas may rise, and removes them after it may
 // have fallen.
-func (p *Plan) updateTopic(now, want Topic, configs resource) {
+func (p *Plan) updateTopic(now, want Topic, configs resource, target targetChange) {
 	c := Change{Action: Update, Kind: "topic", Name: want.Name}
 	replicas := cmp.Or(want.ReplicationFactor, now.ReplicationFactor)
 	p.checkTopicEffect(want, configs, int(replicas))
@@ -165,7 +190,10 @@ func (p *Plan) updateTopic(now, want Topic, configs resource) {
 	}
 	edits := p.permitted(c, p.topicEdits(configs, want.Configs))
 	when := building
-	for _, e := range edits {
+	for i, e := range edits {
+		if e.name == config.DelayTarget && e.value != nil && configs.sets(configs.find(e.name)) && target.awaitedBy(now) {
+			edits[i].awaits, when = true, max(when, followingTargets)
+		}
 		if e.unknown || e.does(keepsLess) {
 			when = loweringTopics
 		} else if e.name == minISR && replicas > now.ReplicationFactor {
@@ -261,28 +289,4 @@ func (p *Plan) deleteTopics(ctx context.Context, unlisted []string) {
 			return cmp.Or(err, errorOf(problems[name]))
 		}))
 	}
-}
-
-func (m *Manifest) exportTopics(ctx context.Context, o Options) error {
-	topics, err := readTopics(ctx, o)
-	if err != nil {
-		return err
-	}
-	names := slices.Sorted(maps.Keys(topics))
-	configs, err := readConfigs(ctx, o, kmsg.ConfigResourceTypeTopic, names...)
-	m.Topics = section[Topic]{}
-	for _, name := range names {
-		if configs[name].mirror() != "" { // another cluster would create it in the mirror's way
-			continue
-		}
-		t := topics[name]
-		if own := configs[name].declared(); len(own) > 0 {
-			t.Configs = own
-		}
-		m.Topics = append(m.Topics, t)
-	}
-	if mirrored := len(names) - len(m.Topics); mirrored > 0 {
-		m.notef("the topics that a mirror copies are left out, with their configs: %d", mirrored)
-	}
-	return err
 }

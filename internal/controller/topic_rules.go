@@ -1,0 +1,87 @@
+package controller
+
+import (
+	"cmp"
+	"iter"
+	"maps"
+
+	"ottla/internal/config"
+	"ottla/internal/metadata"
+	"ottla/internal/topicrule"
+)
+
+// This file applies package topicrule to the metadata.
+
+// stateOf returns a topic as the rules see it, or nil.
+func stateOf(img *metadata.Image, name string) *topicrule.Topic {
+	t := img.TopicByName(name)
+	if t == nil {
+		return nil
+	}
+	return &topicrule.Topic{Name: name, Partitions: t.NumPartitions(), Configs: img.Configs(metadata.ResourceTopic, name)}
+}
+
+// topicState is stateOf after the earlier parts of the request.
+func (v *view) topicState(name string) *topicrule.Topic {
+	return cmp.Or(v.changed[name], stateOf(v.img, name))
+}
+
+// checkTopic refuses the next state of a topic. Every decision that creates a topic, or changes its
+// configs or partitions for a user, asks it, and calls noteTopic when nothing else can refuse.
+func (v *view) checkTopic(next *topicrule.Topic) error {
+	now := v.topicState(next.Name)
+	if err := checkNewTarget(v, now, next); err != nil {
+		return err
+	}
+	rules := topicrule.Cluster{Find: v.topicState} // the settings of brokers lead only to warnings
+	return rules.CheckChange(now, next, v.delayTopicOf)
+}
+
+func (v *view) noteTopic(t *topicrule.Topic) {
+	if v.changed == nil {
+		v.changed = topicrule.State{}
+	}
+	v.changed[t.Name] = t
+}
+
+// delayTopicOf returns the last by name of the topics that deliver to a target, or "".
+func (v *view) delayTopicOf(target string) (name string) {
+	for at, configs := range v.img.AllConfigs() {
+		if at.Type == metadata.ResourceTopic && configs[config.DelayTarget] == target && v.changed[at.Name] == nil {
+			name = at.Name
+		}
+	}
+	for _, t := range v.changed {
+		if t.Target() == target {
+			name = max(name, t.Name)
+		}
+	}
+	return name
+}
+
+// mirroredBy returns a topic as that of a mirror, unless the name is empty.
+func mirroredBy(t topicrule.Topic, mirror string) *topicrule.Topic {
+	if own := t.Configs; mirror != "" {
+		t.Configs = map[string]string{config.MirrorName: mirror}
+		maps.Copy(t.Configs, own)
+	}
+	return &t
+}
+
+// Violations iterates over the rules that the stored topics break on a node with the given settings.
+func Violations(img *metadata.Image, cfg *config.Broker) iter.Seq[topicrule.Violation] {
+	find := func(name string) *topicrule.Topic { return stateOf(img, name) }
+	rules := topicrule.Cluster{Find: find, AuditTopic: cfg.Security.AuditTopic, Defaults: topicrule.DefaultsOf(cfg)}
+	return func(yield func(topicrule.Violation) bool) {
+		for t := range img.Topics() {
+			if img.Configs(metadata.ResourceTopic, t.Name) == nil && t.Name != rules.AuditTopic {
+				continue // it has no role
+			}
+			for _, v := range rules.Check(find(t.Name)) {
+				if !yield(v) {
+					return
+				}
+			}
+		}
+	}
+}

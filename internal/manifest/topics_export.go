@@ -1,0 +1,94 @@
+package manifest
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/config"
+)
+
+func (m *Manifest) exportTopics(ctx context.Context, o Options) error {
+	topics, err := readTopics(ctx, o)
+	if err != nil {
+		return err
+	}
+	names := slices.Sorted(maps.Keys(topics))
+	configs, err := readConfigs(ctx, o, kmsg.ConfigResourceTypeTopic, names...)
+	if err != nil {
+		return err
+	}
+	validator, err := config.Load(config.Sources{})
+	if err != nil {
+		return err
+	}
+	m.Topics = section[Topic]{}
+	for _, name := range names {
+		if configs[name].mirror() != "" { // another cluster would create it in the mirror's way
+			continue
+		}
+		t := topics[name]
+		if own := configs[name].declared(); len(own) > 0 {
+			t.Configs = own
+		}
+		if t.Configs != nil && configs[name].find(config.TopicDurability).Value != nil { // Apache Kafka has other rules
+			m.replaceInvalid(t.Configs, configs[name], validator)
+		}
+		m.Topics = append(m.Topics, t)
+	}
+	if mirrored := len(names) - len(m.Topics); mirrored > 0 {
+		m.notef("the topics that a mirror copies are left out, with their configs: %d", mirrored)
+	}
+	m.omitRefused()
+	return nil
+}
+
+// omitRefused leaves out what a cluster may hold, but does not take for a new topic.
+func (m *Manifest) omitRefused() {
+	byName := map[string]Configs{}
+	for _, t := range m.Topics {
+		byName[t.Name] = t.Configs
+	}
+	for range 2 { // without its target, a topic's other keys for delays are refused
+		for _, v := range refusals(m.Topics) {
+			delete(byName[v.Topic], v.Config)
+			m.notef("%s of topic %s is left out: %s", v.Config, v.Topic, v.Problem)
+		}
+	}
+}
+
+// replaceInvalid is omitRefused for the values of one topic. Apache Kafka 3 has stored some that are
+// invalid now, and a later default of the brokers may contradict others.
+func (m *Manifest) replaceInvalid(own Configs, stored resource, validator *config.Broker) {
+	if policy, set := own["cleanup.policy"]; set && config.ValidateTopicConfig("cleanup.policy", policy) != nil {
+		own["cleanup.policy"] = strings.Join(slices.Compact(slices.Sorted(strings.SplitSeq(policy, ","))), ",")
+	}
+	values := Configs{}
+	for _, name := range slices.Concat(own.names(), tieringLimits) {
+		if _, known := config.Lookup(config.ScopeTopic, name); known && stored.find(name).Value != nil {
+			values[name] = stored.find(name).ValueText()
+		}
+	}
+	values["cleanup.policy"] = cmp.Or(own["cleanup.policy"], values["cleanup.policy"])
+	for range len(values) {
+		switch invalid, is := errors.AsType[*config.Error](validator.ValidateTopic(values)); {
+		case !is:
+			return
+		case strings.HasPrefix(invalid.Name, "local.retention."):
+			own[invalid.Name], values[invalid.Name] = "-2", "-2"
+			m.notef("%s of topic %s is written as -2, which stands for its whole retention: %s", invalid.Name, stored.name, invalid.Message)
+		case decidesRetention(invalid.Name): // the default might delete more
+			m.notef("correct %s of topic %s before you apply the file: %s", invalid.Name, stored.name, invalid.Message)
+			return
+		default:
+			delete(own, invalid.Name)
+			delete(values, invalid.Name)
+			m.notef("%s of topic %s is left out: %s", invalid.Name, stored.name, invalid.Message)
+		}
+	}
+}

@@ -1,0 +1,109 @@
+package topicrule
+
+import (
+	"fmt"
+	"slices"
+
+	"ottla/internal/config"
+)
+
+// Conflict is a pair of traits that do not go together. The second one is blamed.
+type Conflict struct {
+	First, Second Traits
+	Refuses       Changes
+	// Problem has a %s for the name of the topic.
+	Problem, Remedy string
+}
+
+// warned is for a pair that a release has allowed, or that the settings of a broker can cause.
+const warned Changes = 0
+
+// Conflicts lists them. All other pairs go together, except that config.DelayNeeds keeps
+// compaction from delay topics.
+var Conflicts = []Conflict{
+	{
+		Internal, Restoring, AnyChange,
+		"%s can be restored only with the whole cluster.", "Restore it under another name.",
+	},
+	{
+		Internal, Delay, AnyChange,
+		"The internal topic %s cannot be a delay topic.", "Create a new topic with ottla.delay.target.",
+	},
+	{
+		Internal, Tiered, AnyChange,
+		"The internal topic %s cannot be configured with remote log storage.", "Leave out remote.storage.enable.",
+	},
+	{
+		Internal, DeadLetter, AnyChange,
+		"The internal topic %s cannot take dead letters.", "Leave out errors.deadletterqueue.group.enable.",
+	},
+	{
+		Internal, PageCache, AnyChange,
+		"The internal topic %s cannot have ottla.durability=page-cache, because other topics depend on its records.", "Leave that config out.",
+	},
+	{
+		Audit, Mirrored, warned,
+		"The audit topic %s is mirrored, so the events of this cluster are dropped.", "Give ottla.audit.topic a name that no mirror copies.",
+	},
+	{
+		Audit, Restoring, warned,
+		"The audit topic %s takes no events while it is restored.", "Wait for the restore, or restore it under another name.",
+	},
+	{
+		Audit, Delay, warned,
+		"The audit topic %s is a delay topic, so it does not keep its events.", "Give ottla.audit.topic the name of another topic.",
+	},
+	{
+		Audit, DeadLetter, warned,
+		"The audit topic %s takes dead letters, so share groups can write to it.", "Delete its errors.deadletterqueue.group.enable.",
+	},
+	{
+		Audit, Compacted, warned,
+		"The audit topic %s is compacted, so it keeps only the newest event of each user.", "Set its cleanup.policy=delete.",
+	},
+	{
+		Mirrored, Restoring, AnyChange,
+		"%s cannot be written by both a mirror and a restore.", "Wait for the restore, or restore it under another name.",
+	},
+	{
+		Delay, Tiered, AnyChange,
+		"The delay topic %s cannot have remote.storage.enable=true.", "Set that on its target.",
+	},
+	{
+		Delay, DeadLetter, AnyChange,
+		"The delay topic %s cannot have errors.deadletterqueue.group.enable=true.", "Send the letters to another topic.",
+	},
+	{
+		Delay, PageCache, warned,
+		"The delay topic %s is not flushed, so a power loss can lose pending records and repeat delivered ones.", "Set its ottla.durability=fsync.",
+	},
+	{
+		DeadLetter, Compacted, warned,
+		"The dead-letter topic %s is compacted, so letters with the same key replace each other, and one without a key stops its group.",
+		"Set its cleanup.policy=delete.",
+	},
+}
+
+// compactedState is for an internal topic that is created without compaction: its records build on each other.
+var compactedState = Conflict{
+	Internal, Compacted, warned,
+	"The internal topic %s is compacted, which removes state that is still needed.", "Set its cleanup.policy=delete.",
+}
+
+func conflictsOf(t *Topic, traits Traits) (found []Violation) {
+	conflicts := Conflicts
+	if slices.Contains(config.Internal(t.Name).Configs, [2]string{"cleanup.policy", "delete"}) {
+		conflicts = append(slices.Clip(conflicts), compactedState)
+	}
+	for _, c := range conflicts {
+		if traits&c.First != 0 && traits&c.Second != 0 {
+			found = append(found, Violation{t.Name, c.Second.Trait().Config, fmt.Sprintf(c.Problem, t.Name), c.Remedy, c.Refuses})
+		}
+	}
+	return found
+}
+
+// Trait describes a set of one.
+func (s Traits) Trait() Trait {
+	return All[slices.IndexFunc(All, func(t Trait) bool { return t.Traits == s })]
+}
