@@ -470,6 +470,7 @@ func TestNoSettingLosesPendingRecords(t *testing.T) {
 		if _, err := r.later().DeleteRecords(2); err != nil || r.state().Invalid != 1 {
 			t.Fatalf("%+v, %v", r.state(), err)
 		}
+		r.awaitWarning(1, "The target x of the delay topic early does not exist")
 		c.delete("early")
 		r.awaitNoWarnings()
 		r.wantAfter(time.Minute, "meanwhile", "v")

@@ -63,7 +63,7 @@ func (n *Node) findings() []health.Finding {
 		backup.RestoreWarnings(img, n.static, cfg),
 	)
 	if n.static.BrokerRole {
-		all = append(all, cfg.TopicFindings(storedTopicConfigs(img))...)
+		all = slices.Concat(all, cfg.TopicFindings(storedTopicConfigs(img)), controller.RuleWarnings(img, cfg))
 	}
 	for _, s := range n.services {
 		all = append(all, s.Warnings()...)

@@ -2,10 +2,11 @@ package controller
 
 import (
 	"cmp"
-	"iter"
 	"maps"
+	"strings"
 
 	"ottla/internal/config"
+	"ottla/internal/health"
 	"ottla/internal/metadata"
 	"ottla/internal/topicrule"
 )
@@ -68,20 +69,31 @@ func mirroredBy(t topicrule.Topic, mirror string) *topicrule.Topic {
 	return &t
 }
 
-// Violations iterates over the rules that the stored topics break on a node with the given settings.
-func Violations(img *metadata.Image, cfg *config.Broker) iter.Seq[topicrule.Violation] {
+// maxRuleWarnings limits the findings. The last one names all further topics.
+const maxRuleWarnings = 20
+
+// RuleWarnings names the stored topics that break a rule on a node with the given settings.
+func RuleWarnings(img *metadata.Image, cfg *config.Broker) (warnings []health.Finding) {
 	find := func(name string) *topicrule.Topic { return stateOf(img, name) }
 	rules := topicrule.Cluster{Find: find, AuditTopic: cfg.Security.AuditTopic, Defaults: topicrule.DefaultsOf(cfg)}
-	return func(yield func(topicrule.Violation) bool) {
-		for t := range img.Topics() {
-			if img.Configs(metadata.ResourceTopic, t.Name) == nil && t.Name != rules.AuditTopic {
-				continue // it has no role
-			}
-			for _, v := range rules.Check(find(t.Name)) {
-				if !yield(v) {
-					return
-				}
-			}
+	for t := range img.Topics() {
+		if img.Configs(metadata.ResourceTopic, t.Name) == nil && t.Name != rules.AuditTopic {
+			continue // nothing conflicts with its name alone
+		}
+		var broken []string
+		for _, v := range rules.Check(find(t.Name)) {
+			broken = append(broken, v.String())
+		}
+		switch {
+		case broken == nil:
+		case len(warnings) == maxRuleWarnings:
+			last := &warnings[maxRuleWarnings-1]
+			last.Topics = append(last.Topics, t.Name)
+		default:
+			warnings = append(warnings, health.Finding{
+				Code: health.TopicRuleBroken, Message: "a topic breaks a rule for its roles", Topics: []string{t.Name}, Detail: strings.Join(broken, " "),
+			})
 		}
 	}
+	return warnings
 }

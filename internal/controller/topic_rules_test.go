@@ -102,7 +102,7 @@ func (r *ruled) mirror(t topicrule.Topic) string {
 }
 
 func (r *ruled) warnings() (text string) {
-	for v := range Violations(r.v.img, r.v.cfg) {
+	for _, v := range RuleWarnings(r.v.img, r.v.cfg) {
 		text += v.String()
 	}
 	return text
@@ -250,10 +250,10 @@ func TestPoliciesOfBrokersCount(t *testing.T) {
 	r.give(config.ShareTopic, "compacted")
 	r.v.cfg, _ = config.Load(config.Sources{Set: []string{"log.cleanup.policy=compact", "ottla.durability=page-cache"}})
 	var got []string
-	for v := range Violations(r.v.img, r.v.cfg) {
-		got = append(got, v.Topic+" "+v.Config)
+	for _, v := range RuleWarnings(r.v.img, r.v.cfg) {
+		got = append(got, v.Topics...)
 	}
-	if want := []string{config.ShareTopic + " cleanup.policy", "d ottla.durability", "dlq cleanup.policy"}; !slices.Equal(got, want) {
+	if want := []string{config.ShareTopic, "d", "dlq"}; !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}
 }

@@ -144,6 +144,9 @@ var (
 	TopicConfigMissing = Define(OfNode, "topic_config_missing",
 		"An internal topic lacks a config, so its retention pauses.",
 		"Set it with `ottla topic config`.")
+	TopicRuleBroken = Define(OfNode, "topic_rule_broken",
+		"The roles and policies of a topic do not go together, or a delay topic does not fit its target.",
+		"Follow the message. [Roles of topics](topic-roles.md) has the rules.")
 	ApplyIncomplete = Define(OfNode, "apply_incomplete",
 		"A part of the file of `--apply` is not in effect.",
 		"Correct the file. `ottla apply -f FILE` shows what is left to do.")
