@@ -7,6 +7,7 @@ import (
 	"maps"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -82,11 +83,10 @@ func (p Proposal) createsTarget(s topicrule.State) bool {
 	return false
 }
 
-// rules gives a topic each policy that it inherits on any broker.
+// rules has what holds on any of the brokers.
 func (d Defaults) rules() (c topicrule.Cluster) {
 	for broker := range d {
-		inherited := map[string]string{"cleanup.policy": d.value(broker, "cleanup.policy"), durability: d.value(broker, durability)}
-		c.Defaults |= topicrule.Traits(0).With(inherited)
+		c.Compacts = c.Compacts || strings.Contains(d.value(broker, "cleanup.policy"), "compact")
 		c.AuditTopic = max(c.AuditTopic, d.value(broker, "ottla.audit.topic"))
 	}
 	return c

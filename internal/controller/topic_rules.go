@@ -75,7 +75,8 @@ const maxRuleWarnings = 20
 // RuleWarnings names the stored topics that break a rule on a node with the given settings.
 func RuleWarnings(img *metadata.Image, cfg *config.Broker) (warnings []health.Finding) {
 	find := func(name string) *topicrule.Topic { return stateOf(img, name) }
-	rules := topicrule.Cluster{Find: find, AuditTopic: cfg.Security.AuditTopic, Defaults: topicrule.DefaultsOf(cfg)}
+	defaults, _ := cfg.Topic(nil) // a conflict of other defaults does not matter here
+	rules := topicrule.Cluster{Find: find, AuditTopic: cfg.Security.AuditTopic, Compacts: defaults.Compact}
 	for t := range img.Topics() {
 		if img.Configs(metadata.ResourceTopic, t.Name) == nil && t.Name != rules.AuditTopic {
 			continue // nothing conflicts with its name alone

@@ -243,7 +243,7 @@ func TestStoredViolationsAreNamedAndRepairedOneByOne(t *testing.T) {
 	}
 }
 
-func TestPoliciesOfBrokersCount(t *testing.T) {
+func TestInheritedCompactionCounts(t *testing.T) {
 	r := newRuled(t)
 	r.give("d", "delay")
 	r.give("dlq", "dead-letter")
@@ -253,7 +253,7 @@ func TestPoliciesOfBrokersCount(t *testing.T) {
 	for _, v := range RuleWarnings(r.v.img, r.v.cfg) {
 		got = append(got, v.Topics...)
 	}
-	if want := []string{config.ShareTopic, "d", "dlq"}; !slices.Equal(got, want) {
+	if want := []string{config.ShareTopic, "dlq"}; !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
 	}
 }

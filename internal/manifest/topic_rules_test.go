@@ -99,7 +99,7 @@ func TestDelayTopicsFollowTheirTargetsInOneFile(t *testing.T) {
 }
 
 func TestExportLeavesOutWhatOnlyOtherReleasesStore(t *testing.T) {
-	old := Configs{"segment.bytes": "1000", "cleanup.policy": "compact,compact", "retention.ms": "5"}
+	old := Configs{"segment.bytes": "1000", "cleanup.policy": "compact", "retention.ms": "5"}
 	stored := resource{name: "old"}
 	for name, value := range old {
 		stored.configs = append(stored.configs, client.Config{Name: name, Value: &value})

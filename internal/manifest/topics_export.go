@@ -1,7 +1,6 @@
 package manifest
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"maps"
@@ -65,16 +64,12 @@ func (m *Manifest) omitRefused() {
 // replaceInvalid is omitRefused for the values of one topic. Apache Kafka 3 has stored some that are
 // invalid now, and a later default of the brokers may contradict others.
 func (m *Manifest) replaceInvalid(own Configs, stored resource, validator *config.Broker) {
-	if policy, set := own["cleanup.policy"]; set && config.ValidateTopicConfig("cleanup.policy", policy) != nil {
-		own["cleanup.policy"] = strings.Join(slices.Compact(slices.Sorted(strings.SplitSeq(policy, ","))), ",")
-	}
 	values := Configs{}
 	for _, name := range slices.Concat(own.names(), tieringLimits) {
 		if _, known := config.Lookup(config.ScopeTopic, name); known && stored.find(name).Value != nil {
 			values[name] = stored.find(name).ValueText()
 		}
 	}
-	values["cleanup.policy"] = cmp.Or(own["cleanup.policy"], values["cleanup.policy"])
 	for range len(values) {
 		switch invalid, is := errors.AsType[*config.Error](validator.ValidateTopic(values)); {
 		case !is:

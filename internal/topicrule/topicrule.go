@@ -45,8 +45,9 @@ type Cluster struct {
 	Find func(name string) *Topic
 	// AuditTopic is ottla.audit.topic.
 	AuditTopic string
-	// Defaults are the policies of a topic without configs.
-	Defaults Traits
+	// Compacts tells whether the brokers' cleanup policy has compact. Their ottla.durability does
+	// not count: with page-cache there, the operator has accepted its losses for all topics.
+	Compacts bool
 }
 
 // Traits is a set of roles and policies.
@@ -101,40 +102,23 @@ func Keys() (keys []string) {
 	return keys
 }
 
-// With returns the traits after configs have replaced those that they decide.
-func (s Traits) With(configs map[string]string) Traits {
+// TraitsOf derives the roles and policies of a topic.
+func (c *Cluster) TraitsOf(t *Topic) (s Traits) {
+	if config.IsInternal(t.Name) {
+		s |= Internal
+	}
+	if t.Name == c.AuditTopic {
+		s |= Audit
+	}
+	if c.Compacts && !t.sets("cleanup.policy") {
+		s |= Compacted
+	}
 	for _, trait := range All {
-		switch value, set := configs[trait.Config]; {
-		case !set || trait.given == nil:
-		case trait.given(value):
+		if trait.given != nil && t.sets(trait.Config) && trait.given(t.Configs[trait.Config]) {
 			s |= trait.Traits
-		default:
-			s &^= trait.Traits
 		}
 	}
 	return s
-}
-
-// DefaultsOf returns Cluster.Defaults for a node.
-func DefaultsOf(b *config.Broker) (s Traits) {
-	if t, _ := b.Topic(nil); t.Compact { // a conflict of other defaults does not matter here
-		s |= Compacted
-	}
-	if b.Ottla.Durability == config.PageCache {
-		s |= PageCache
-	}
-	return s
-}
-
-// TraitsOf derives the roles and policies of a topic.
-func (c *Cluster) TraitsOf(t *Topic) Traits {
-	switch {
-	case config.IsInternal(t.Name): // a default is the operator's choice for these, too
-		return Internal.With(t.Configs)
-	case t.Name == c.AuditTopic:
-		return (c.Defaults | Audit).With(t.Configs)
-	}
-	return c.Defaults.With(t.Configs)
 }
 
 // Violation is a rule that a topic breaks.
