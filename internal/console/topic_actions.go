@@ -18,9 +18,11 @@ func (c *call) createTopic() error {
 	if err := cmp.Or(badPartitions, badReplicas, badConfigs); err != nil {
 		return err
 	}
-	created, err := client.CreateTopics(c.ctx, c.kafka, client.NewTopics{
+	topic := client.NewTopics{
 		Names: []string{c.name}, Partitions: int32(partitions), ReplicationFactor: int16(replicas), Configs: configs, Timeout: requestTimeout,
-	})
+	}
+	c.showWarnings(topic.Warnings(c.ctx, c.kafka))
+	created, err := client.CreateTopics(c.ctx, c.kafka, topic)
 	for _, t := range created {
 		if c.checkTopic(t.Name, t.Error) {
 			c.addText("created %s: partitions %d, replication factor %d, id %s", t.Name, t.Partitions, t.Replicas, t.ID)

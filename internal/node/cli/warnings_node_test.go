@@ -77,11 +77,28 @@ func TestWarningsOfDelays(t *testing.T) {
 	s.await("delay describe later", "later empty 0 2 ")
 	s.warns("topic trim later --before 1", "records_deleted later 1", "pending_records_deleted later 1")
 	s.warns("topic delete later --dry-run", "records_deleted later 2", "pending_records_deleted later 2")
-	s.warns("topic delete empty --dry-run", "pending_records_blocked later 2")
-	s.warns("apply -f - --prune < topics: [{name: full}, {name: later, configs: {ottla.delay.target: empty}}]", "pending_records_blocked later 2")
+	s.warns("topic delete empty --dry-run", "pending_records_blocked later 2", "topic_rule_broken later 0")
+	s.warns("apply -f - --prune < topics: [{name: full}, {name: later, configs: {ottla.delay.target: empty}}]", "pending_records_blocked later 2", "topic_rule_broken later 0")
 	s.warns("delay skip later -p 0 --offset 1", "pending_records_deleted later 1")
 	s.warns("topic config later --set ottla.delay.target=full", "pending_records_redirected later 2")
 	s.await("topic trim full --before end", "later still has 2 pending records")
+}
+
+func TestWarningsOfTopicRules(t *testing.T) {
+	s := siteWithRecords(t, nil)
+	const broken = "topic_rule_broken later 0"
+	s.warns("topic create later -c ottla.delay.target=empty -p 2") // it is refused
+	s.warns("topic create later -c ottla.delay.target=late", broken)
+	s.await("delay describe later", "later late")
+	s.warns("topic create late --dry-run")
+	s.warns("topic create late -p 2", broken)
+	s.await("cluster health", "keys arrive in wrong ones", "[topic_rule_broken]")
+	s.warns("topic config later --set ottla.delay.target=empty")
+	s.await("cluster health", "!topic_rule_broken")
+	s.warns("topic config later --set ottla.delay.target=late --dry-run", broken)
+	s.warns("topic add-partitions empty 2", broken)
+	s.warns("topic create dlq.q -c errors.deadletterqueue.group.enable=true")
+	s.await("config broker --set log.cleanup.policy=compact --dry-run", "The dead-letter topic dlq.q is compacted")
 }
 
 func TestWarningsOfGroups(t *testing.T) {

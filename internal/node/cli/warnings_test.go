@@ -1,19 +1,16 @@
 package cli
 
 import (
-	"flag"
 	"fmt"
 	"maps"
-	"os"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
 	"ottla/internal/client"
+	"ottla/internal/testkit/golden"
 )
-
-var rewriteWarnings = flag.Bool("rewrite-warnings", false, "write the table of docs/warnings.md")
 
 // warningCommands has the commands that give each code.
 var warningCommands = map[client.WarningCode]string{
@@ -34,6 +31,7 @@ var warningCommands = map[client.WarningCode]string{
 	client.PendingRedirected:     "topic config, apply",
 	client.DeadLettersSkipped:    "group redrive",
 	client.DeadLettersDisabled:   "group config",
+	client.TopicRuleBroken:       "topic create, topic add-partitions, topic config, topic delete, config broker, apply",
 	client.SchemaDeleted:         "schema delete",
 	client.BackupDeleted:         "bucket delete",
 }
@@ -51,7 +49,7 @@ var excusedCommands = map[string]string{
 		container kafka-metadata-quorum, container kafka-server-start, container kafka-storage, container kafka-topics`,
 	"it runs a server":                       "serve, dev, console, container run, container await-stop",
 	"it is an ordinary producer or consumer": "consume, bench consume, bench e2e, bench mixed, bench produce, bench share, bench txn",
-	"it only adds":                           "topic create, schema create, mirror create, mirror schemas, bucket check, bucket repair",
+	"it only adds":                           "schema create, mirror create, mirror schemas, bucket check, bucket repair",
 	"each partition keeps its replicas until the new ones are in sync": "broker add, broker drain, cluster balance",
 	"it touches no record, offset or right": `broker remove, quorum add, quorum remove, quorum unregister, cluster upgrade,
 		client subscribe, client unsubscribe, schema config, schema mode`,
@@ -83,13 +81,7 @@ func TestEachCommandWarnsOrIsExcused(t *testing.T) {
 }
 
 func TestTableOfWarnings(t *testing.T) {
-	const path, head = "../../../docs/warnings.md", "| code | meaning | commands |\n|---|---|---|\n"
-	page, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	want, _, _ := strings.Cut(string(page), head)
-	want += head
+	want := "\n| code | meaning | commands |\n|---|---|---|\n"
 	for _, c := range client.WarningCodes {
 		if warningCommands[c.Code] == "" || !regexp.MustCompile(`^[a-z]+(_[a-z]+)+$`).MatchString(string(c.Code)) {
 			t.Errorf("%s must be in lower_snake_case, and in warningCommands", c.Code)
@@ -99,11 +91,5 @@ func TestTableOfWarnings(t *testing.T) {
 	if len(warningCommands) != len(client.WarningCodes) {
 		t.Error("each code needs one row in client.WarningCodes")
 	}
-	if *rewriteWarnings {
-		if err := os.WriteFile(path, []byte(want), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	} else if string(page) != want {
-		t.Error("docs/warnings.md is outdated: run go test ./internal/node/cli -run TestTableOfWarnings -rewrite-warnings")
-	}
+	golden.Page(t, "../../../docs/warnings.md", "internal/client/warning_codes.go", want)
 }
