@@ -42,7 +42,7 @@ type shop struct {
 }
 
 func newShop(t *testing.T, dir string) *shop {
-	addr := target.Start(t, target.Options{Set: []string{"group.initial.rebalance.delay.ms=0", "ottla.http.listener=127.0.0.1:0"}}).Addr
+	addr := target.Start(t, target.Options{Set: []string{"group.initial.rebalance.delay.ms=0"}}).Addr
 	client, err := kgo.NewClient(kgo.SeedBrokers(addr), kgo.ConsumeTopics("orders"))
 	must(t, err)
 	t.Cleanup(client.Close)
