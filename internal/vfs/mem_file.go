@@ -1,6 +1,7 @@
 package vfs
 
 import (
+	"bytes"
 	"io"
 	"io/fs"
 	"slices"
@@ -20,8 +21,13 @@ const maxMemFile = 1 << 36
 // crash clones share them. Only the version that programs see appends in place.
 type block []byte
 
+var zeroBlock [BlockSize]byte
+
 // with returns the block after a write of p at an offset in it.
 func (b block) with(p []byte, at int) block {
+	if bytes.Equal(p, zeroBlock[:]) {
+		return block{} // a new journal is megabytes of these
+	}
 	if at >= len(b) {
 		return append(append(b, make([]byte, at-len(b))...), p...)
 	}
