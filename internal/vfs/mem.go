@@ -172,9 +172,11 @@ func split(name string) []string {
 }
 
 // find returns the node with a name.
-func (m *Mem) find(name string) (*memNode, error) {
+func (m *Mem) find(name string) (*memNode, error) { return m.findParts(split(name)) }
+
+func (m *Mem) findParts(parts []string) (*memNode, error) {
 	n := m.root
-	for _, part := range split(name) {
+	for _, part := range parts {
 		if !n.isDir() {
 			return nil, syscall.ENOTDIR
 		}
@@ -202,7 +204,7 @@ func (m *Mem) place(name string) (entry, *memNode, error) {
 		return entry{}, nil, fs.ErrInvalid
 	}
 	last := len(parts) - 1
-	dir, err := m.find(strings.Join(parts[:last], "/"))
+	dir, err := m.findParts(parts[:last])
 	if err != nil {
 		return entry{}, nil, err
 	}
