@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/metadata"
+	"ottla/internal/testkit/race"
 	"ottla/internal/vfs"
 )
 
@@ -43,8 +44,8 @@ func (c *cluster) crashAll(lossy ...int32) {
 func TestLongestLogLeadsAfterAllCrashed(t *testing.T) {
 	t.Parallel()
 	for _, minISR := range []string{"min.insync.replicas=1", "min.insync.replicas=2"} {
-		for _, order := range [][]int32{{1, 2, 3}, {1, 3, 2}, {2, 3, 1}} {
-			for _, lossy := range allThree {
+		for i, order := range [][]int32{{1, 2, 3}, {1, 3, 2}, {2, 3, 1}} {
+			for _, lossy := range race.Less(allThree, order[i:i+1]) { // it returns first, second or last
 				t.Run(fmt.Sprint(minISR, order, lossy), func(t *testing.T) {
 					inCluster(t, func(_ *testing.T, c *cluster) {
 						c.place("t", allThree...)

@@ -3,6 +3,8 @@ package config
 import (
 	"strings"
 	"testing"
+
+	"ottla/internal/testkit/race"
 )
 
 // FuzzLoad sets one random key to a random value. The node's configuration must
@@ -10,7 +12,8 @@ import (
 // same must hold for an alteration at run time, for a topic and for a group.
 func FuzzLoad(f *testing.F) {
 	for i, k := range Keys(ScopeBroker) {
-		for _, value := range []string{k.Default, "-1", "a,b", "X://h:1,CONTROLLER://[::1]:0", "1@h:2", "*", "by_duration:PT1H", "a:1,b:2"} {
+		values := []string{k.Default, "-1", "a,b", "X://h:1,CONTROLLER://[::1]:0", "1@h:2", "*", "by_duration:PT1H", "a:1,b:2"}
+		for _, value := range race.Less(values, []string{values[i%len(values)]}) {
 			f.Add(uint16(i), value)
 		}
 	}

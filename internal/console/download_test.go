@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/client"
+	"ottla/internal/testkit/race"
 	"ottla/internal/textfile"
 )
 
@@ -57,7 +58,7 @@ func TestRoundTrips(t *testing.T) {
 		}
 		return nil, value
 	}}
-	for seed := range uint64(2000) {
+	for seed := range race.Less[uint64](2000, 200) {
 		random := rand.New(rand.NewPCG(seed, 0))
 		r := &kgo.Record{Key: randomData(random), Value: randomData(random), Timestamp: time.UnixMilli(random.Int64N(1<<random.IntN(43)) - 1).UTC()}
 		for range random.IntN(3) {

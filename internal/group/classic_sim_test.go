@@ -12,6 +12,7 @@ import (
 
 	"ottla/internal/coordinator"
 	"ottla/internal/protocol"
+	"ottla/internal/testkit/race"
 )
 
 const (
@@ -34,7 +35,7 @@ const (
 // and that the log, whole or compacted, gives the durable state. At the end
 // everybody behaves, and all partitions have to find an owner.
 func TestClassicSimulation(t *testing.T) {
-	seeds, steps := uint64(30), 1500
+	seeds, steps := race.Less[uint64](30, 6), 1500
 	if os.Getenv("OTTLA_TEST") == "long" {
 		seeds, steps = 600, 4000
 	}

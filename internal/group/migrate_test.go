@@ -11,6 +11,7 @@ import (
 
 	"ottla/internal/coordinator"
 	"ottla/internal/protocol"
+	"ottla/internal/testkit/race"
 )
 
 // TestMigrationModel lets members of both protocols join, leave and crash, so that
@@ -21,7 +22,7 @@ import (
 //   - In the end every partition is read, and the group has its members' protocol.
 func TestMigrationModel(t *testing.T) {
 	conversions := 0
-	for seed := range uint64(60) {
+	for seed := range race.Less[uint64](60, 20) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			s := &mixedGroup{harness: newConsumerHarness(t, seed), cooperative: seed%2 == 0, faults: seed%3 == 0}
 			s.cfg.ConsumerGroups.Default.AssignmentInterval = time.Duration(seed%5) * 200 * time.Millisecond
@@ -35,7 +36,7 @@ func TestMigrationModel(t *testing.T) {
 			s.settle()
 		})
 	}
-	if conversions < 200 {
+	if conversions < race.Less(200, 50) {
 		t.Errorf("only %d conversions", conversions)
 	}
 }

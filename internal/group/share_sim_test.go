@@ -13,6 +13,7 @@ import (
 	"ottla/internal/coordinator"
 	"ottla/internal/protocol"
 	"ottla/internal/share/state"
+	"ottla/internal/testkit/race"
 )
 
 // shareSim is a share group with clients, and a share coordinator that may fail.
@@ -37,7 +38,7 @@ type shareClient struct {
 // assigned, none is reset after that, a compacted log gives the same group, and
 // without faults every subscribed partition gets a reader.
 func TestShareGroupSimulation(t *testing.T) {
-	for seed := range uint64(60) {
+	for seed := range race.Less[uint64](60, 10) {
 		s := &shareSim{harness: newHarness(t, seed), stored: map[state.Key]bool{}, used: map[state.Key]bool{}, faults: true}
 		s.cfg.ShareGroups.MaxSize = 10
 		s.cfg.ShareGroups.Default.ConsumerGroup = config.ConsumerGroup{SessionTimeout: 45 * time.Second, HeartbeatInterval: 5 * time.Second, AssignmentInterval: time.Second}

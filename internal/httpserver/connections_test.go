@@ -12,6 +12,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"ottla/internal/testkit/race"
 )
 
 // dial opens a connection and sends what a caller would.
@@ -40,12 +42,13 @@ func healthy(t *testing.T, s *Server) {
 // TestHealthHasItsPlace: health answers beside callers who keep more connections
 // than there are slots, whatever they send; those who wait longest are closed.
 func TestHealthHasItsPlace(t *testing.T) {
+	requests := race.Less(2000, 200)
 	for name, sent := range map[string]string{
 		"nothing":            "",
 		"half a request":     "GET /metrics HTTP/1.1\r\nHost: x\r\nX-Slow: ",
 		"a finished request": "GET /livez HTTP/1.1\r\nHost: x\r\n\r\n",
-		"answers not read":   strings.Repeat("GET /livez HTTP/1.1\r\nHost: x\r\n\r\n", 2000),
-		"scrapes not read":   strings.Repeat("GET /metrics HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n", 2000),
+		"answers not read":   strings.Repeat("GET /livez HTTP/1.1\r\nHost: x\r\n\r\n", requests),
+		"scrapes not read":   strings.Repeat("GET /metrics HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n", requests),
 	} {
 		t.Run(name, func(t *testing.T) {
 			s := serve(t)

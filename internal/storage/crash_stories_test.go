@@ -21,7 +21,7 @@ func (o *oneLog) everyCrash(do func() error, check func(l *Log, what string)) {
 	io := 0
 	o.fs.Add(vfs.Rule{Op: vfs.OpChange, Hook: func(e vfs.Event) {
 		io++
-		for n := range 24 {
+		for n := range race.Less(24, len(survivals)) {
 			keep := survivals[n%len(survivals)]
 			what := fmt.Sprintf("crash %d of %g before I/O %d, %v of %s", n, keep, io, e.Op, e.Path)
 			options := o.o

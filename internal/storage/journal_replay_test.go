@@ -11,6 +11,7 @@ import (
 
 	"ottla/internal/storage/inspect"
 	"ottla/internal/storage/logfile"
+	"ottla/internal/testkit/race"
 	"ottla/internal/vfs"
 )
 
@@ -48,8 +49,8 @@ func eachRecovery(t *testing.T, disk *vfs.Mem, check func(*journalRig)) {
 		}
 	}})
 	first := openJournalRig(t, disk, func(o *Options) { o.FS = faults })
-	for _, crash := range append(crashes, first.lost()) {
-		check(openJournalRig(t, crash, func(o *Options) { o.scanBytes = 8 << 10 }))
+	for some := range slices.Chunk(append(crashes, first.lost()), race.Less(1, 7)) {
+		check(openJournalRig(t, some[len(some)-1], func(o *Options) { o.scanBytes = 8 << 10 }))
 	}
 	check(first)
 }
