@@ -18,8 +18,11 @@ const mapDegree = 8
 //
 // It is a btree.Map whose Copy is called on a private copy of the header: Copy
 // itself writes to the map it is called on, which would race with readers.
+//
+// The tree's values are any, not V. Go compiles all of btree.Map again for each type
+// of value, in every package that can reach an Image. That took seconds for each package.
 type Map[K cmp.Ordered, V any] struct {
-	tree *btree.Map[K, V]
+	tree *btree.Map[K, any]
 }
 
 // Len is the number of entries.
@@ -35,14 +38,19 @@ func (m Map[K, V]) Get(key K) (v V, ok bool) {
 	if m.tree == nil {
 		return v, false
 	}
-	return m.tree.Get(key)
+	return typed[V](m.tree.Get(key))
+}
+
+func typed[V any](value any, ok bool) (V, bool) {
+	v, _ := value.(V)
+	return v, ok
 }
 
 // All iterates over the entries, by ascending key.
 func (m Map[K, V]) All() iter.Seq2[K, V] {
 	return func(yield func(K, V) bool) {
 		if m.tree != nil {
-			m.tree.Scan(yield)
+			m.tree.Scan(func(key K, value any) bool { return yield(key, value.(V)) })
 		}
 	}
 }
@@ -51,7 +59,7 @@ func (m Map[K, V]) All() iter.Seq2[K, V] {
 func (m Map[K, V]) From(from K) iter.Seq2[K, V] {
 	return func(yield func(K, V) bool) {
 		if m.tree != nil {
-			m.tree.Ascend(from, yield)
+			m.tree.Ascend(from, func(key K, value any) bool { return yield(key, value.(V)) })
 		}
 	}
 }
@@ -69,7 +77,7 @@ func (m Map[K, V]) differingKeys(other Map[K, V], equal func(a, b V) bool) (keys
 			keys = append(keys, b.Key())
 			inB = b.Next()
 		default:
-			if !equal(a.Value(), b.Value()) {
+			if !equal(a.Value().(V), b.Value().(V)) {
 				keys = append(keys, a.Key())
 			}
 			inA, inB = a.Next(), b.Next()
@@ -78,7 +86,7 @@ func (m Map[K, V]) differingKeys(other Map[K, V], equal func(a, b V) bool) (keys
 	return keys
 }
 
-func (m Map[K, V]) iterator() (it btree.MapIter[K, V]) {
+func (m Map[K, V]) iterator() (it btree.MapIter[K, any]) {
 	if m.tree != nil {
 		it = m.tree.Iter()
 	}
@@ -91,19 +99,14 @@ func (m Map[K, V]) edit() mapEdit[K, V] { return mapEdit[K, V]{base: m} }
 // mapEdit is a Map being changed by one goroutine.
 type mapEdit[K cmp.Ordered, V any] struct {
 	base Map[K, V]
-	tree *btree.Map[K, V] // nil until something changes
+	tree *btree.Map[K, any] // nil until something changes
 }
 
-func (e *mapEdit[K, V]) get(key K) (V, bool) {
-	if e.tree != nil {
-		return e.tree.Get(key)
-	}
-	return e.base.Get(key)
-}
+func (e *mapEdit[K, V]) get(key K) (V, bool) { return e.current().Get(key) }
 
 func (e *mapEdit[K, V]) set(key K, value V) (old V, replaced bool) {
 	e.own()
-	return e.tree.Set(key, value)
+	return typed[V](e.tree.Set(key, value))
 }
 
 func (e *mapEdit[K, V]) remove(key K) {
@@ -117,7 +120,7 @@ func (e *mapEdit[K, V]) own() {
 	switch {
 	case e.tree != nil:
 	case e.base.tree == nil:
-		e.tree = btree.NewMap[K, V](mapDegree)
+		e.tree = btree.NewMap[K, any](mapDegree)
 	default:
 		header := *e.base.tree
 		e.tree = header.Copy()

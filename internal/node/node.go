@@ -14,7 +14,6 @@ import (
 
 	"ottla/internal/broker"
 	"ottla/internal/config"
-	"ottla/internal/schemaregistry"
 )
 
 // The values of ottla.http.services.
@@ -42,7 +41,8 @@ type Node struct {
 	// Root answers the paths that no other service has.
 	Root http.Handler
 
-	registry *schemaregistry.Registry // nil on a pure controller
+	// registry is nil on a pure controller. With its own type, each importer would compile its generic trees again.
+	registry http.Handler
 }
 
 // Start is broker.Start with a schema registry and records over HTTP, which end with the node.

@@ -64,7 +64,7 @@ func withCaller(r *http.Request, principal string, peer netip.Addr) *http.Reques
 
 // registryFront serves the registry to the network. On a secured node every
 // request needs a login.
-func registryFront(node *broker.Node, registry *schemaregistry.Registry) http.Handler {
+func registryFront(node *broker.Node, registry http.Handler) http.Handler {
 	return http.NewCrossOriginProtection().Handler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		who := security.Identity{Principal: security.Anonymous}
 		var err error
