@@ -45,7 +45,7 @@ var (
 
 // actions lists everything that the console can change.
 var actions = map[string]action{
-	"create-topic": {"Create a topic", (*call).createTopic, "topic create", "topic", harmless, []field{
+	"create-topic": {"Create a topic", (*call).createTopic, "topic create", "topic", guarded, []field{
 		named("Name"), {Name: "partitions", Label: "Partitions", Hint: "default"}, {Name: "replication-factor", Label: "Replicas", Hint: "default"},
 		{Name: "config", Label: "Configs, one a line", Hint: "cleanup.policy=compact", Type: textarea},
 	}},

@@ -21,7 +21,9 @@ func (c *call) createTopic() error {
 	topic := client.NewTopics{
 		Names: []string{c.name}, Partitions: int32(partitions), ReplicationFactor: int16(replicas), Configs: configs, Timeout: requestTimeout,
 	}
-	c.showWarnings(topic.Warnings(c.ctx, c.kafka))
+	if c.showWarnings(topic.Warnings(c.ctx, c.kafka)); c.mustConfirm() {
+		return nil
+	}
 	created, err := client.CreateTopics(c.ctx, c.kafka, topic)
 	for _, t := range created {
 		if c.checkTopic(t.Name, t.Error) {
