@@ -79,3 +79,20 @@ func TestEachBrokerHasItsMemoryLimit(t *testing.T) {
 		}
 	}
 }
+
+func TestValidationLeavesTheMutationQuota(t *testing.T) {
+	for validateOnly, want := range map[bool]int{true: 0, false: 5} {
+		r, charged := newRuled(t), 0
+		r.v.quota = func(partitions int) bool {
+			charged += partitions
+			return true
+		}
+		createTopics(r.fork().v, &kmsg.CreateTopicsRequest{
+			ValidateOnly: validateOnly, Topics: []kmsg.CreateTopicsRequestTopic{{Topic: "u", NumPartitions: 3, ReplicationFactor: 1}},
+		})
+		createPartitions(r.fork().v, &kmsg.CreatePartitionsRequest{ValidateOnly: validateOnly, Topics: []kmsg.CreatePartitionsRequestTopic{{Topic: "t", Count: 3}}})
+		if charged != want {
+			t.Errorf("validate only %t: %d partitions are charged", validateOnly, charged)
+		}
+	}
+}

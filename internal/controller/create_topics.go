@@ -39,6 +39,9 @@ func createTopics(v *view, req *kmsg.CreateTopicsRequest) ([]metadata.Message, *
 	}
 	resp := req.ResponseKind().(*kmsg.CreateTopicsResponse)
 	var records []metadata.Message
+	if req.ValidateOnly {
+		v.quota = nil // a plan must leave it for the change
+	}
 	v.collides = collisions(v.img, topics)
 	for _, t := range topics {
 		if err := v.gaveUp(); err != nil {

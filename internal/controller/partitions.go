@@ -27,6 +27,9 @@ func (c *Controller) CreatePartitions(ctx context.Context, req *kmsg.CreateParti
 }
 
 func createPartitions(v *view, req *kmsg.CreatePartitionsRequest) ([]metadata.Message, *kmsg.CreatePartitionsResponse, error) {
+	if req.ValidateOnly {
+		v.quota = nil // a plan must leave it for the change
+	}
 	count := map[string]int{}
 	for i := range req.Topics {
 		count[req.Topics[i].Topic]++
