@@ -39,17 +39,11 @@ ottla topic add-partitions orders +3 --dry-run`),
 }
 
 func (a *App) addPartitions(ctx context.Context, cl *kgo.Client, topic string, n int, more, dryRun bool) error {
-	t, err := client.AddPartitions(ctx, cl, topic, n, more, true)
-	if err == nil && t.Error == nil {
-		a.Warn(client.Proposal{Partitions: map[string]int{topic: t.After}}.Warnings(ctx, cl))
-		if !dryRun {
-			t, err = client.AddPartitions(ctx, cl, topic, t.After, false, false)
-		}
-	}
+	a.Warn(client.GrowthWarnings(ctx, cl, topic, n, more))
+	t, err := client.AddPartitions(ctx, cl, topic, n, more, dryRun)
 	if err != nil {
 		return err
 	}
-	t.DryRun = dryRun
 	failures := &items{app: a, names: client.TopicNames(ctx, cl)}
 	failures.check("topic "+topic, t.Error)
 	err = a.Print(t, func(w io.Writer) {

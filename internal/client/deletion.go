@@ -29,17 +29,8 @@ type Deletion struct {
 // Deletions is an estimate, with the greatest loss first.
 type Deletions []Deletion
 
-// EstimateDeletion tells how many of today's records a proposal gives up. Brokers delete whole
+// deletions tells how many of today's records a proposal gives up. Brokers delete whole
 // segments, so some of them stay longer. A topic that loses nothing is left out.
-//
-// It works with any Kafka and changes nothing. It never fails: a Deletion says what it could not
-// find out. It takes at most half of the time that ctx has left, so that the change can follow.
-func EstimateDeletion(ctx context.Context, cl *kgo.Client, p Proposal) Deletions {
-	ctx, cancel := estimateContext(ctx)
-	defer cancel()
-	return p.deletions(ctx, cl)
-}
-
 func (p Proposal) deletions(ctx context.Context, cl *kgo.Client) Deletions {
 	affected, all := p.affectedTopics(ctx, cl)
 	all = append(all, measureDeletions(ctx, cl, affected)...)

@@ -11,7 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// Written counts the records for a topic by their age, for EstimateDeletion. Any goroutine may use it.
+// Written counts the records for a topic by their age, for a Proposal. Any goroutine may use it.
 type Written struct {
 	Topic string
 

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -48,11 +49,12 @@ func (p Proposal) Warnings(ctx context.Context, cl *kgo.Client) Warnings {
 	return warnings
 }
 
-// Estimate is Warnings, with the result of EstimateDeletion on which they build.
+// Estimate is Warnings, with the deletions on which they build.
 func (p Proposal) Estimate(ctx context.Context, cl *kgo.Client) (Warnings, Deletions) {
 	ctx, cancel := estimateContext(ctx)
 	defer cancel()
-	delays, unknown := p.affectedDelays(ctx, cl)
+	readTopics := sync.OnceValues(func() (topicrule.State, error) { return readTopicStates(ctx, cl) })
+	delays, unknown := p.affectedDelays(ctx, cl, readTopics)
 	others := slices.Concat(
 		p.trimWarnings(delays),
 		p.delayWarnings(delays),
@@ -61,7 +63,7 @@ func (p Proposal) Estimate(ctx context.Context, cl *kgo.Client) (Warnings, Delet
 		p.durabilityWarnings(ctx, cl),
 		p.exposureWarnings(ctx, cl),
 		p.partitionWarnings(ctx, cl),
-		p.ruleWarnings(ctx, cl),
+		p.ruleWarnings(ctx, cl, readTopics),
 		p.groupWarnings(ctx, cl),
 	)
 	deletions := p.deletions(ctx, cl) // last, because it waits for partitions without a leader

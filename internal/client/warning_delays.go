@@ -3,17 +3,16 @@ package client
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/config"
+	"ottla/internal/topicrule"
 )
 
 // affectedDelays describes the delay topics that a proposal deletes, trims or redirects, and those whose target it deletes or trims.
-func (p Proposal) affectedDelays(ctx context.Context, cl *kgo.Client) (delays []Topic, unknown Warnings) {
+func (p Proposal) affectedDelays(ctx context.Context, cl *kgo.Client, readTopics topicReader) (delays []Topic, unknown Warnings) {
 	changed := slices.Concat(p.DeletedTopics, p.trimmedRecords().topics())
 	for name, change := range p.Topics {
 		if slices.Contains(change.Names(), config.DelayTarget) {
@@ -24,8 +23,8 @@ func (p Proposal) affectedDelays(ctx context.Context, cl *kgo.Client) (delays []
 		return nil, nil
 	}
 	slices.Sort(changed)
-	names, err := findDelays(ctx, cl, changed)
-	if len(names) > 0 {
+	topics, err := readTopics()
+	if names := findDelays(topics, changed); len(names) > 0 {
 		var failed error
 		if delays, failed = DescribeTopics(ctx, cl, names); failed != nil {
 			err = failed
@@ -40,32 +39,15 @@ func (p Proposal) affectedDelays(ctx context.Context, cl *kgo.Client) (delays []
 	return delays, unknown
 }
 
-// findDelays returns the delay topics that are among some topics or deliver to one. It returns what it has found also with an error.
-func findDelays(ctx context.Context, cl *kgo.Client, among []string) (delays []string, unread error) {
-	meta, err := metadataOf(ctx, cl, nil)
-	if err != nil {
-		return nil, err
-	}
-	var names []string
-	for _, t := range meta.Topics {
-		if !t.IsInternal {
-			names = append(names, deref(t.Topic))
+// findDelays returns the delay topics that are among some topics or deliver to one.
+func findDelays(topics topicrule.State, among []string) (delays []string) {
+	for name, t := range topics {
+		if t.Target() != "" && (slices.Contains(among, name) || slices.Contains(among, t.Target())) {
+			delays = append(delays, name)
 		}
 	}
-	for some := range slices.Chunk(names, topicsPerRequest) {
-		described, err := DescribeConfigs(ctx, cl, kmsg.ConfigResourceTypeTopic, some, ConfigQuery{Keys: []string{config.DelayTarget}})
-		if err != nil {
-			return delays, err
-		}
-		for _, t := range described {
-			if t.Error != nil {
-				unread = fmt.Errorf("reading the configs of %s: %s", t.Name, t.Error)
-			} else if len(t.Configs) > 0 && (slices.Contains(among, t.Name) || slices.Contains(among, deref(t.Configs[0].Value))) {
-				delays = append(delays, t.Name)
-			}
-		}
-	}
-	return delays, unread
+	slices.Sort(delays)
+	return delays
 }
 
 func (p Proposal) delayWarnings(delays []Topic) (all Warnings) {

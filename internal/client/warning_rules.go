@@ -16,30 +16,22 @@ import (
 	"ottla/internal/topicrule"
 )
 
-// Warnings returns those of creating the topics. A refusal says more, so it has none.
+// Warnings returns those of creating the topics.
 func (n NewTopics) Warnings(ctx context.Context, cl *kgo.Client) Warnings {
 	var p Proposal
 	for _, name := range n.Names {
 		partitions := max(len(n.Assignment), int(n.Partitions))
 		p.CreatedTopics = append(p.CreatedTopics, topicrule.Topic{Name: name, Partitions: partitions, Configs: n.Configs})
 	}
-	warnings := p.Warnings(ctx, cl)
-	if len(warnings) == 0 {
-		return nil
-	}
-	n.DryRun = true
-	if tried, err := CreateTopics(ctx, cl, n); err == nil && !slices.ContainsFunc(tried, func(t CreatedTopic) bool { return t.Error == nil }) {
-		return nil
-	}
-	return warnings
+	return p.Warnings(ctx, cl)
 }
 
 // ruleWarnings names the rules of package topicrule that hold before a proposal, and not after it.
-func (p Proposal) ruleWarnings(ctx context.Context, cl *kgo.Client) (all Warnings) {
+func (p Proposal) ruleWarnings(ctx context.Context, cl *kgo.Client, readTopics topicReader) (all Warnings) {
 	if len(p.CreatedTopics)+len(p.DeletedTopics)+len(p.Partitions) == 0 && !p.changesTraits() {
 		return nil
 	}
-	before, err := readTopicStates(ctx, cl)
+	before, err := readTopics()
 	if err != nil {
 		for _, name := range slices.Sorted(maps.Keys(p.Partitions)) {
 			all = append(all, Warning{Code: TopicRuleBroken, Topic: name}.cannotTell(err, "whether %s is the target of a delay topic", name))
@@ -108,13 +100,19 @@ func (p Proposal) applyTo(before topicrule.State, defaults Defaults) topicrule.S
 			t.Partitions = cmp.Or(t.Partitions, target.Partitions)
 		}
 		t.Partitions = cmp.Or(t.Partitions, usual)
-		after[t.Name] = cmp.Or(after[t.Name], t.AsCreated())
+		refusal := (&topicrule.Cluster{Find: before.Find}).CheckChange(nil, t.AsCreated(), func(string) string { return "" })
+		if before[t.Name] == nil && refusal == nil {
+			after[t.Name] = t.AsCreated()
+		}
 	}
 	for _, name := range p.DeletedTopics {
 		delete(after, name)
 	}
 	return after
 }
+
+// topicReader calls readTopicStates once for all warnings of a proposal.
+type topicReader func() (topicrule.State, error)
 
 // readTopicStates returns the topics that the user may describe. With an error some lack their configs, or the state is nil.
 func readTopicStates(ctx context.Context, cl *kgo.Client) (_ topicrule.State, unread error) {

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -28,6 +29,23 @@ func (p Proposal) trimWarnings(delays []Topic) Warnings {
 		}
 	}
 	return all
+}
+
+// GrowthWarnings returns the warnings of AddPartitions. It makes no dry run, which a cluster may
+// count against the quota that the change then needs.
+func GrowthWarnings(ctx context.Context, cl *kgo.Client, topic string, n int, more bool) Warnings {
+	topics, err := kadm.NewClient(cl).ListTopicsWithInternal(ctx, topic)
+	if err != nil {
+		return Warnings{Warning{Code: KeysRepartitioned, Topic: topic}.cannotTell(err, "how many partitions %s has", topic)}
+	}
+	before := len(topics[topic].Partitions)
+	if more {
+		n += before
+	}
+	if before == 0 || n <= before {
+		return nil // the change fails
+	}
+	return Proposal{Partitions: map[string]int{topic: n}}.Warnings(ctx, cl)
 }
 
 func (p Proposal) partitionWarnings(ctx context.Context, cl *kgo.Client) (all Warnings) {

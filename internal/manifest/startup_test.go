@@ -151,7 +151,7 @@ func TestEndOfAPauseIsADeletion(t *testing.T) {
 		r.expect(r.plan(file).Changes[0].Lines(), "t will lose about 1 record")
 	}
 	removal := client.Proposal{Defaults: client.ConfigChange{Delete: []string{"log.retention.mss"}}}
-	r.expect(client.EstimateDeletion(r.Context(), r.Client, removal).Lines(), "t will lose about 1 record")
+	r.expect(removal.Warnings(r.Context(), r.Client).Lines(), "t will lose about 1 record")
 }
 
 func TestTopicOfAClientGetsTheValidConfigs(t *testing.T) {
