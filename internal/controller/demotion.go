@@ -189,7 +189,8 @@ func chooseDemoted(img *metadata.Image, verdicts []verdict, allowed int) {
 	}
 }
 
-// demotionsAllowed is half of the brokers. It is none while a leader may run that would take a demoted one back.
+// demotionsAllowed is half of the brokers. It is zero while a broker runs Kafka or an older
+// release, which would add demoted brokers to ISRs again.
 func (c *Controller) demotionsAllowed(img *metadata.Image) int {
 	brokers := 0
 	for b := range img.Brokers() {
