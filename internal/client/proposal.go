@@ -59,6 +59,7 @@ func (p Proposal) Estimate(ctx context.Context, cl *kgo.Client) (Warnings, Delet
 		p.trimWarnings(delays),
 		p.delayWarnings(delays),
 		unknown,
+		p.confirmationWarnings(),
 		p.replicaWarnings(),
 		p.durabilityWarnings(ctx, cl),
 		p.exposureWarnings(ctx, cl),

@@ -16,6 +16,7 @@ import (
 const (
 	shareIsolation = "share.isolation.level"
 	shareLetters   = "errors.deadletterqueue.topic.name"
+	shareLimit     = "share.delivery.count.limit"
 	shareTTL       = "ottla.share.record.ttl.ms"
 )
 
@@ -100,7 +101,9 @@ func (g Group) reads(topic string) bool {
 }
 
 func groupConfigWarnings(ctx context.Context, cl *kgo.Client, group string, change ConfigChange) (all Warnings) {
-	codes := map[string]WarningCode{shareIsolation: AbortedRecordsExposed, shareLetters: DeadLettersDisabled, shareTTL: RecordsSkipped}
+	codes := map[string]WarningCode{
+		shareIsolation: AbortedRecordsExposed, shareLetters: DeadLettersDisabled, shareTTL: RecordsSkipped, shareLimit: RecordsSkipped,
+	}
 	for _, name := range change.Names() {
 		w := Warning{Code: codes[name], Group: group}
 		if w.Code == "" {
@@ -114,9 +117,32 @@ func groupConfigWarnings(ctx context.Context, cl *kgo.Client, group string, chan
 			all = append(all, w.Saying("group %s will get records of open and aborted transactions", group))
 		case name == shareLetters && before != "" && after == "":
 			all = append(all, w.Saying("records that fail in group %s will be dropped, without a letter in %s", group, before))
+		case name == shareLimit:
+			all = append(all, limitWarnings(ctx, cl, w, before, after)...)
 		case name == shareTTL:
 			all = append(all, expiryWarnings(ctx, cl, w, before, after)...)
 		}
+	}
+	return all
+}
+
+// limitWarnings names the topics in which a share group may give up records that are being retried.
+func limitWarnings(ctx context.Context, cl *kgo.Client, w Warning, from, to string) (all Warnings) {
+	before, _ := strconv.Atoi(from)
+	after, _ := strconv.Atoi(to) // 0 for the default, which may be lower
+	if after >= before {
+		return nil
+	}
+	g, offsets, err := groupWithOffsets(ctx, cl, w.Group)
+	if err != nil {
+		return Warnings{w.cannotTell(err, "whether group %s is retrying records", w.Group)}
+	}
+	if g.Type != ShareGroup {
+		return nil
+	}
+	for _, t := range offsets.Partitions().Sorted() {
+		w.Topic, w.Unknown = t.Topic, true
+		all = append(all, w.Saying("group %s may give up failed records of %s after fewer than %d deliveries", w.Group, t.Topic, before))
 	}
 	return all
 }

@@ -6,6 +6,8 @@ import (
 	"maps"
 	"slices"
 
+	"ottla/internal/config"
+
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -26,6 +28,17 @@ func (p Proposal) trimWarnings(delays []Topic) Warnings {
 			if pending, _ := t.pending(nil); pending > 0 && t.DelayTarget() == all[i].Topic {
 				all[i].Message += fmt.Sprintf("; %s still has %s for it", t.Name, countOf(pending, "pending record"))
 			}
+		}
+	}
+	return all
+}
+
+// confirmationWarnings is for the keys that end a pause of deletion. Only the nodes know what has waited.
+func (p Proposal) confirmationWarnings() (all Warnings) {
+	for _, name := range []string{config.ClockConfirm, config.RetentionConfirm} {
+		if _, set := p.Defaults.Set[name]; set {
+			w := Warning{Code: RecordsDeleted, Unknown: true}
+			all = append(all, w.Saying("with %s, nodes delete the records that a pause has kept: 'ottla cluster health' names the pauses", name))
 		}
 	}
 	return all

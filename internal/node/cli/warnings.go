@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"ottla/internal/backup/restore"
 	"ottla/internal/client"
 	"ottla/internal/client/display"
+	"ottla/internal/config"
 	"ottla/internal/datadir"
 	"ottla/internal/health"
 )
@@ -65,11 +67,25 @@ func (t *topicRestore) warnings(ctx context.Context, r restoredTopic, configs ma
 	ms, err := strconv.ParseInt(configs["retention.ms"], 10, 64)
 	if err == nil && ms >= 0 && ms < time.Since(r.Time).Milliseconds() && strings.Contains(configs["cleanup.policy"], "delete") {
 		add(client.RecordsDeleted, false, "%s will lose its records again: the point is older than its retention.ms; give --topic-config retention.ms=-1", t.name)
+	} else if name := t.stricterConfig(); name != "" {
+		add(client.RecordsDeleted, true, "%s may lose restored records by the %s of --topic-config", t.name, name)
 	}
 	if t.name != t.topic {
 		all = append(all, client.Proposal{Copied: map[string]string{t.topic: t.name}}.Warnings(ctx, t.client)...)
 	}
 	return all
+}
+
+// stricterConfig returns a key of --topic-config that may delete what the topic has kept, or "".
+func (t *topicRestore) stricterConfig() string {
+	for _, setting := range t.configs {
+		name, value, _ := strings.Cut(setting, "=")
+		key, _ := config.Lookup(config.ScopeTopic, name)
+		if client.DeletesRecords(name, cmp.Or(t.oldConfigs[name], key.Default), value) {
+			return name
+		}
+	}
+	return ""
 }
 
 func recoveryWarnings(r *datadir.Recovery) client.Warnings {

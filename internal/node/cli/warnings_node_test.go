@@ -65,6 +65,7 @@ func TestWarningsOfTopics(t *testing.T) {
 	s.warns("topic config full --set unclean.leader.election.enable=true") // it has one replica
 	s.warns("topic config full --set ottla.durability=page-cache", "durability_lowered full 0")
 	s.warns("topic config full --delete ottla.durability")
+	s.want("config broker --set ottla.clock.confirm=1 --dry-run", "[records_deleted] with ottla.clock.confirm")
 	s.want("topic delete full --dry-run --format yaml", "plan_warnings: - code: records_deleted topic: full")
 	s.warns("topic delete full empty missing --if-exists", "records_deleted full 3")
 }
@@ -116,6 +117,8 @@ func TestWarningsOfGroups(t *testing.T) {
 	s.warns("group config q --set share.isolation.level=read_committed --set errors.deadletterqueue.topic.name=dlq.q")
 	s.await("group config q", "read_committed")
 	s.warns("group config q --delete share.isolation.level --delete errors.deadletterqueue.topic.name", "aborted_records_exposed q 0", "dead_letters_disabled q 0")
+	s.warns("group config q --set share.delivery.count.limit=6 --dry-run")
+	s.warns("group config q --set share.delivery.count.limit=2", "records_skipped full q 0 unknown")
 	s.warns("group config q --set ottla.share.record.ttl.ms=1d")
 	s.warns("group config q --set ottla.share.record.ttl.ms=1", "records_skipped full q 3")
 }

@@ -93,3 +93,15 @@ func TestTableOfWarnings(t *testing.T) {
 	}
 	golden.Page(t, "../../../docs/warnings.md", "internal/client/warning_codes.go", want)
 }
+
+func TestRestoreNamesAStricterConfig(t *testing.T) {
+	for setting, want := range map[string]string{
+		"retention.ms=10": "retention.ms", "retention.ms=5000": "", "retention.ms=-1": "", "cleanup.policy=compact": "cleanup.policy", "segment.ms=1": "",
+	} {
+		r := topicRestore{restoreFlags: new(restoreFlags)}
+		r.configs, r.oldConfigs = []string{setting}, map[string]string{"retention.ms": "1000"}
+		if got := r.stricterConfig(); got != want {
+			t.Errorf("%s: %q, want %q", setting, got, want)
+		}
+	}
+}
