@@ -156,3 +156,20 @@ tests:
       - {series: 'up{job="other"}', values: 0+0x20}
     promql_expr_test:
       - {expr: *firing, eval_time: 10m, exp_samples: [{labels: '{alertname="OttlaNoActiveController"}', value: 1}]}
+  # Each code is an alert of its own, and the sums add none.
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_health_findings{job="ottla",scope="node",code="delay_paused"}', values: 0+0x19 1+0x20}
+      - {series: 'ottla_health_findings{job="ottla",scope="node",code="clock_skewed"}', values: 0+0x19 1+0x20}
+      - {series: 'ottla_health_findings{job="ottla",scope="node",code="disk_full"}', values: 0+0x40}
+      - {series: 'ottla_health_findings{job="ottla",scope="bucket",code="uploads_failing"}', values: 0+0x19 1+0x20}
+      - {series: 'ottla_node_warnings{job="ottla"}', values: 0+0x19 2+0x20}
+      - {series: 'ottla_bucket_warnings{job="ottla"}', values: 0+0x19 1+0x20}
+    promql_expr_test:
+      - {expr: *firing, eval_time: 24m}
+      - expr: count by (alertname, code) (ALERTS{alertstate="firing"})
+        eval_time: 25m
+        exp_samples:
+          - {labels: '{alertname="OttlaNodeWarnings",code="delay_paused"}', value: 1}
+          - {labels: '{alertname="OttlaNodeWarnings",code="clock_skewed"}', value: 1}
+          - {labels: '{alertname="OttlaBucketWarnings",code="uploads_failing"}', value: 1}

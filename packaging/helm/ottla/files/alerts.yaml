@@ -108,11 +108,14 @@ groups:
           summary: "Group {{ $labels.group }} is more than a day behind."
           description: Add consumers, or raise retention.ms before it misses records. Delete the group if it is unused.
       - alert: OttlaBucketWarnings
-        expr: ottla_bucket_warnings{job=~"ottla.*"} > 0
+        # One alert for each code. The second line is for nodes of 0.4.0 and earlier, which have no codes.
+        expr: >-
+          ottla_health_findings{job=~"ottla.*",scope="bucket"} > 0
+          or (ottla_bucket_warnings{job=~"ottla.*"} > 0 unless ignoring (code, scope) ottla_health_findings{job=~"ottla.*"})
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Uploads or restore points of {{ $labels.instance }} fail or are late."
+          summary: "{{ $labels.instance }} reports {{ or $labels.code `a warning` }} about tiering, backup or a restore."
           description: Run 'ottla cluster health' and 'ottla bucket check'.
       - alert: OttlaNoWholeRestorePoint
         expr: ottla_backup_whole_point_age_seconds{job=~"ottla.*"} > 900
@@ -164,9 +167,12 @@ groups:
           summary: "The source of mirror {{ $labels.mirror }} has records that promoted topics lack."
           description: Stop the producers of the source. 'ottla mirror status' names the topics.
       - alert: OttlaNodeWarnings
-        expr: ottla_node_warnings{job=~"ottla.*"} > 0
+        # One alert for each code. The second line is for nodes of 0.4.0 and earlier, which have no codes.
+        expr: >-
+          ottla_health_findings{job=~"ottla.*",scope="node"} > 0
+          or (ottla_node_warnings{job=~"ottla.*"} > 0 unless ignoring (code, scope) ottla_health_findings{job=~"ottla.*"})
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} reports a slow disk, delayed records that do not arrive, a mirror that needs you, or a wrong clock, config or file. Deletion may be paused."
+          summary: "{{ $labels.instance }} reports {{ or $labels.code `a warning` }}."
           description: Run 'ottla cluster health', which names cause and remedy.
