@@ -32,7 +32,7 @@ func (n *Node) describeBucket(wanted func(topic string, partition int32) bool) *
 }
 
 // controllerStatus asks a controller for its health.NodeStatus as JSON.
-const controllerStatus service.Kind = 20
+const controllerStatus service.Kind = 7
 
 // controllerStatusTimeout is well below the time that a client waits for the broker.
 const controllerStatusTimeout = 1500 * time.Millisecond

@@ -4,11 +4,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"ottla/internal/config"
+	"ottla/internal/health"
+	"ottla/internal/monitoring"
 	"ottla/internal/protocol"
 	"ottla/internal/replica"
 	"ottla/internal/service"
@@ -52,6 +57,34 @@ func TestNewServiceResumesAfterAFailover(t *testing.T) {
 		}
 		_, code := r.leaderOf(copier.Topic).produce(copier.Topic, 0, "x")
 		wantCode(t, "a client's record", int16(code), protocol.InvalidTopicException)
+	})
+}
+
+func TestNewServiceShowsItsFinding(t *testing.T) {
+	addCopier(t)
+	inCluster(t, func(t *testing.T, c *cluster) {
+		c.place(copier.Source, 2)
+		c.connect(2).mustProduce(copier.Source, 0, "x")
+		finding := health.Finding{Code: copier.Failing, Node: new(int32(2))}
+		shown := func() bool { return slices.ContainsFunc(c.checkHealth(1, health.AnyNode).Warnings, finding.Same) }
+		c.await("the finding", shown)
+
+		metrics, err := monitoring.MetricsHandler(c.nodes[2].Inspect, c.nodes[2].env.Log)
+		c.world(2).must(err)
+		scrape := httptest.NewRecorder()
+		metrics.ServeHTTP(scrape, httptest.NewRequest(http.MethodGet, "/metrics", nil))
+		for _, line := range []string{
+			`ottla_health_findings{code="copier_failing",scope="node"} 1`,
+			`ottla_health_findings{code="disk_full",scope="node"} 0`,
+			"ottla_node_warnings 1",
+		} {
+			if !strings.Contains(scrape.Body.String(), line+"\n") {
+				t.Errorf("the metrics lack %s", line)
+			}
+		}
+
+		c.place(copier.Target, 3)
+		c.await("the end of the finding", func() bool { return !shown() })
 	})
 }
 

@@ -62,7 +62,11 @@ func isAlert(err error) bool {
 // login compares the SASL settings with what the listener wants, and tries them.
 func (d *examination) login(ctx context.Context, subject, address string, conn net.Conn) bool {
 	if d.security.SASL == nil {
-		offered := security.Offered(ctx, conn)
+		offered, err := security.Offered(ctx, conn)
+		if err != nil && ctx.Err() != nil { // a listener without SASL may close the connection, but it does not hang
+			d.bad(subject, "look into the log of the node", "it does not say in time whether it requires a login")
+			return false
+		}
 		if len(offered) > 0 {
 			d.bad(subject, "set security.protocol to SASL_SSL or SASL_PLAINTEXT, and sasl.mechanism, sasl.username and sasl.password",
 				"the listener requires a login by %s", strings.Join(offered, " or "))

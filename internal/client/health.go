@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -23,6 +24,10 @@ const (
 	// quorumSilence is Kafka's default controller.quorum.fetch.timeout.ms. A node that runs
 	// fetches several times within it.
 	quorumSilence = 2 * time.Second
+	// statusTimeout is how long a broker may take to report its findings.
+	statusTimeout = 3 * time.Second
+	// listAttempts is how many brokers are asked for the list of brokers.
+	listAttempts = 3
 	// topicsPerRequest keeps a DescribeConfigs below the limits of a broker.
 	topicsPerRequest = 500
 )
@@ -37,7 +42,6 @@ func CheckHealth(ctx context.Context, cl *kgo.Client, node int32) (health.Report
 	if node != health.AnyNode && !c.Has(node) {
 		return health.Report{}, fmt.Errorf("the cluster knows no node %d", node)
 	}
-	c.Answers = statusRequest{}.ask(ctx, cl, c.Brokers)
 	c.ExcuseDemoted()
 	if report := c.Check(node); len(report.Problems) == 0 {
 		return report, nil
@@ -65,21 +69,31 @@ func markMoves(ctx context.Context, cl *kgo.Client, c *health.Cluster) {
 	}
 }
 
+// readHealth first finds out which brokers answer, and asks only those for the rest. Otherwise a
+// silent broker could fail the check that lets it stop.
 func readHealth(ctx context.Context, cl *kgo.Client) (*health.Cluster, error) {
-	meta, err := metadataOf(ctx, cl, []string{})
+	meta, err := listBrokers(ctx, cl)
 	if err != nil {
 		return nil, fmt.Errorf("no broker answers: %w", err)
 	}
-	c := &health.Cluster{Brokers: brokerIDs(meta)}
-	if c.Quorum, err = observeQuorum(ctx, cl, c.Brokers); c.Quorum != nil {
-		c.KafkaBrokers, err = kafkaBrokers(ctx, cl, c.Brokers)
+	listed, status := brokerIDs(meta), statusRequest{controllers: true, timeout: statusTimeout}
+	c := &health.Cluster{Brokers: listed, Answers: status.ask(ctx, cl, listed)}
+	answering := slices.DeleteFunc(slices.Clone(listed), func(id int32) bool { return c.Answers[id].Failure != "" })
+	var from kmsg.Requestor = cl
+	if len(answering) == 0 {
+		answering = listed // the next requests say why, as when a right is missing
+	} else if len(answering) < len(listed) {
+		from = cl.Broker(int(answering[0]))
+	}
+	if c.Quorum, err = observeQuorum(ctx, from, listed); c.Quorum != nil {
+		c.KafkaBrokers, c.HasOttla, err = kafkaBrokers(ctx, cl, from, answering)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("the leader of the quorum cannot be asked: %w", err)
 	}
 	id, found := meta.ControllerID, meta.ControllerID >= 0
 	if c.Quorum != nil {
-		id, found = c.Quorum.Newest(c.Brokers)
+		id, found = c.Quorum.Newest(answering)
 	}
 	if !found {
 		return nil, errors.New("no broker has the newest metadata")
@@ -87,13 +101,27 @@ func readHealth(ctx context.Context, cl *kgo.Client) (*health.Cluster, error) {
 	if err := readTopicHealth(ctx, cl.Broker(int(id)), id, c); err != nil {
 		return nil, fmt.Errorf("broker %d: %w", id, err)
 	}
+	maps.Copy(c.Answers, status.ask(ctx, cl, except(c.Brokers, listed))) // those that have joined meanwhile
+	c.Answers.AddControllers()
+	c.HasOttla = c.HasOttla || slices.ContainsFunc(listed, func(id int32) bool { return c.Answers[id].Status != nil })
 	return c, nil
+}
+
+// listBrokers tries again, because the client gives up on a broker that closes a new connection.
+// It takes another broker each time.
+func listBrokers(ctx context.Context, cl *kgo.Client) (meta *kmsg.MetadataResponse, err error) {
+	for range listAttempts {
+		if meta, err = metadataOf(ctx, cl, []string{}); !errors.As(err, new(*kgo.ErrFirstReadEOF)) {
+			break
+		}
+	}
+	return meta, err
 }
 
 // observeQuorum asks the leader until it has heard from all nodes, or should have. A
 // cluster that runs on ZooKeeper has no quorum.
-func observeQuorum(ctx context.Context, cl *kgo.Client, brokers []int32) (q *health.Quorum, err error) {
-	versions, err := apiVersions(ctx, cl)
+func observeQuorum(ctx context.Context, from kmsg.Requestor, brokers []int32) (q *health.Quorum, err error) {
+	versions, err := apiVersions(ctx, from)
 	if err != nil {
 		return nil, err
 	}
@@ -102,7 +130,7 @@ func observeQuorum(ctx context.Context, cl *kgo.Client, brokers []int32) (q *hea
 	}
 	q = &health.Quorum{}
 	for range quorumSilence / quorumPoll {
-		answer, err := DescribeQuorum(ctx, cl)
+		answer, err := describeQuorum(ctx, from, kmsg.NewPtrDescribeQuorumRequest())
 		if err != nil {
 			return nil, err
 		}

@@ -109,10 +109,10 @@ func readControllers(ctx context.Context, cl *kgo.Client, c *migration.Cluster, 
 }
 
 // askController returns no Migration if the controllers are Apache Kafka.
-func askController(ctx context.Context, cl *kgo.Client) (q *Quorum, told *protocol.Migration, err error) {
+func askController(ctx context.Context, from kmsg.Requestor) (q *Quorum, told *protocol.Migration, err error) {
 	req := kmsg.NewPtrDescribeQuorumRequest()
 	req.UnknownTags.Set(protocol.MigrationTag, nil)
-	if q, err = describeQuorum(ctx, cl, req); err != nil {
+	if q, err = describeQuorum(ctx, from, req); err != nil {
 		return nil, nil, err
 	}
 	if text, found := protocol.Tag(&q.raw.UnknownTags, protocol.MigrationTag); found {
@@ -135,12 +135,12 @@ func topicOverrides(ctx context.Context, cl *kgo.Client, topics []health.Topic) 
 
 // kafkaBrokers returns the brokers that run Apache Kafka in a cluster that also has Ottla.
 // A broker that does not answer is left out: health has other findings for it.
-func kafkaBrokers(ctx context.Context, cl *kgo.Client, brokers []int32) ([]int32, error) {
-	switch _, told, err := askController(ctx, cl); {
+func kafkaBrokers(ctx context.Context, cl *kgo.Client, from kmsg.Requestor, brokers []int32) (ids []int32, hasOttla bool, _ error) {
+	switch _, told, err := askController(ctx, from); {
 	case err != nil:
-		return nil, err
+		return nil, false, err
 	case told != nil:
-		return told.KafkaBrokers, nil
+		return told.KafkaBrokers, true, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, quorumSilence)
 	defer cancel()
@@ -153,7 +153,7 @@ func kafkaBrokers(ctx context.Context, cl *kgo.Client, brokers []int32) ([]int32
 		}
 	}
 	if len(byProgram[true]) == 0 {
-		return nil, nil
+		return nil, false, nil
 	}
-	return byProgram[false], nil
+	return byProgram[false], true, nil
 }

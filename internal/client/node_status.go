@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -44,7 +45,7 @@ func (r statusRequest) ask(ctx context.Context, cl *kgo.Client, brokers []int32)
 			}
 			answer := health.Answer{Status: status}
 			if err != nil {
-				answer = health.Answer{Failure: Explain(err)}
+				answer = health.Answer{Failure: whySilent(err)}
 			}
 			mu.Lock()
 			defer mu.Unlock()
@@ -53,6 +54,17 @@ func (r statusRequest) ask(ctx context.Context, cl *kgo.Client, brokers []int32)
 	}
 	requests.Wait()
 	return answers
+}
+
+// whySilent does not suspect TLS or the login, as Explain would: they have worked with another broker.
+func whySilent(err error) string {
+	switch {
+	case errors.Is(err, context.DeadlineExceeded):
+		return "the request timed out"
+	case errors.As(err, new(*kgo.ErrFirstReadEOF)):
+		return "it closed the connection at once"
+	}
+	return Explain(err)
 }
 
 // send returns nil for Apache Kafka, which ignores the tag.

@@ -42,7 +42,7 @@ func DescribeQuorum(ctx context.Context, cl *kgo.Client) (*Quorum, error) {
 	return describeQuorum(ctx, cl, kmsg.NewPtrDescribeQuorumRequest())
 }
 
-func describeQuorum(ctx context.Context, cl *kgo.Client, req *kmsg.DescribeQuorumRequest) (*Quorum, error) {
+func describeQuorum(ctx context.Context, cl kmsg.Requestor, req *kmsg.DescribeQuorumRequest) (*Quorum, error) {
 	req.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata", Partitions: []kmsg.DescribeQuorumRequestTopicPartition{{Partition: 0}}}}
 	resp, err := req.RequestWith(ctx, cl)
 	switch {

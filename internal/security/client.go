@@ -169,14 +169,14 @@ func (c *clientConn) login(ctx context.Context) error {
 	return err
 }
 
-// Offered returns the SASL mechanisms of a listener, none if it has no SASL or does
-// not answer. The connection cannot be used afterwards.
-func Offered(ctx context.Context, nc net.Conn) []string {
+// Offered returns the SASL mechanisms of a listener, none if it has no SASL.
+// The connection cannot be used afterwards.
+func Offered(ctx context.Context, nc net.Conn) ([]string, error) {
 	resp, err := (&kmsg.SASLHandshakeRequest{Version: 1}).RequestWith(ctx, interbroker.New(nc, "ottla"))
 	if err != nil {
-		return nil
+		return nil, err
 	}
-	return resp.SupportedMechanisms
+	return resp.SupportedMechanisms, nil
 }
 
 // Login runs the SASL exchange and returns the lifetime of the session, 0 if it has

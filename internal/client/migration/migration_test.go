@@ -103,3 +103,10 @@ func TestObstacles(t *testing.T) {
 		t.Errorf("what has no effect: %v, %s", r.Obstacles, got)
 	}
 }
+
+func TestTopicsThatCannotBeReadAreAnObstacle(t *testing.T) {
+	c := Cluster{Health: health.Report{Warnings: []health.Finding{{Code: health.HiddenTopics}}}}
+	if r := c.Check(Kafka); len(r.Obstacles) != 1 || r.Obstacles[0].Code != health.HiddenTopics {
+		t.Errorf("obstacles: %v", r.Obstacles)
+	}
+}
