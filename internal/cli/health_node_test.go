@@ -86,7 +86,7 @@ func TestHealthAndWaitsWithABrokerDown(t *testing.T) {
 	o.want("topic create pair --replica-assignment 3:1 -c min.insync.replicas=2", "exit 0")
 	o.want("topic create _schemas --replica-assignment 3", "exit 0")
 	o.await("cluster health", `is healthy.* internal, .*\(_schemas\): run 'ottla topic alter .* exit 0`)
-	o.want("cluster health --node 7", "no node 7 exit 1")
+	o.want("cluster health --node 7", `no node 7 \[check_failed\] exit 1`)
 	o.want("quorum add 2", "voter already.* exit 0")
 	o.want("quorum remove 2", "exit 0")
 	o.await("cluster health --node 1", "only 2 of the 3 .* exit 1")
