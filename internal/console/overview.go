@@ -38,8 +38,9 @@ func (c *call) showHealth() error {
 	report, err := client.CheckHealth(c.ctx, c.kafka, health.AnyNode)
 	c.page.waited = time.Since(began) // for the quorum's leader to hear from each node
 	refusal, refused := errors.AsType[*kerr.Error](err)
+	denied := refused && (refusal.Code == kerr.ClusterAuthorizationFailed.Code || refusal.Code == kerr.TopicAuthorizationFailed.Code)
 	switch {
-	case refused && (refusal.Code == kerr.ClusterAuthorizationFailed.Code || refusal.Code == kerr.TopicAuthorizationFailed.Code):
+	case denied:
 		say("Unknown", "To see the health you need Describe and DescribeConfigs on the cluster, and DescribeConfigs on your topics.")
 	case (err != nil || onlyUnanswered(report.Problems)) && c.Incomplete != nil && c.Incomplete() != nil:
 		say("Unknown", "This console cannot ask all brokers. The command below can.")
@@ -53,7 +54,9 @@ func (c *call) showHealth() error {
 	}
 	if err != nil { // the findings of the brokers need fewer rights, and no quorum
 		if s, err := c.snapshot(); err == nil {
-			report.Warnings = s.Findings
+			report.Warnings = slices.DeleteFunc(slices.Clone(s.Findings), func(f health.Finding) bool {
+				return denied && f.Code == health.NodeNotAnswering // the missing right is named above
+			})
 		}
 	}
 	for _, finding := range report.Problems {
