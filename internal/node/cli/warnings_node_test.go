@@ -65,7 +65,7 @@ func TestWarningsOfTopics(t *testing.T) {
 	s.warns("topic config full --set unclean.leader.election.enable=true") // it has one replica
 	s.warns("topic config full --set ottla.durability=page-cache", "durability_lowered full 0")
 	s.warns("topic config full --delete ottla.durability")
-	s.want("config broker --set ottla.clock.confirm=1 --dry-run", "[records_deleted] with ottla.clock.confirm")
+	s.want("config broker --set ottla.clock.confirm=1 --dry-run", "records_deleted. with ottla.clock.confirm")
 	s.want("topic delete full --dry-run --format yaml", "plan_warnings: - code: records_deleted topic: full")
 	s.warns("topic delete full empty missing --if-exists", "records_deleted full 3")
 }
@@ -93,7 +93,7 @@ func TestWarningsOfTopicRules(t *testing.T) {
 	s.await("delay describe later", "later late")
 	s.warns("topic create late --dry-run")
 	s.warns("topic create late -p 2", broken)
-	s.await("cluster health", "keys arrive in wrong ones", "[topic_rule_broken]")
+	s.await("cluster health", "keys arrive in wrong ones", "topic_rule_broken")
 	s.warns("topic config later --set ottla.delay.target=empty")
 	s.await("cluster health", "!topic_rule_broken")
 	s.warns("topic config later --set ottla.delay.target=late --dry-run", broken)
