@@ -1,7 +1,7 @@
 package health
 
 // This file is the table of codes: name, meaning and remedy. Alerts and scripts rely on the names,
-// so none is ever changed. `go test ./internal/health -rewrite` writes docs/findings.md from it.
+// so none is ever changed. `make golden` writes docs/findings.md from it.
 
 // The findings of the check itself.
 var (

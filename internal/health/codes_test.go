@@ -1,15 +1,14 @@
 package health
 
 import (
-	"flag"
 	"fmt"
 	"os"
 	"regexp"
 	"strings"
 	"testing"
-)
 
-var rewrite = flag.Bool("rewrite", false, "write the tables of docs/findings.md")
+	"ottla/internal/testkit/golden"
+)
 
 var sections = []struct {
 	scope Scope
@@ -35,7 +34,7 @@ func TestCodesAreUniqueAndExplained(t *testing.T) {
 }
 
 func TestManualListsTheCodes(t *testing.T) {
-	const file, marker = "../../docs/findings.md", "<!-- The rest is generated from internal/health/codes.go. -->\n"
+	const file = "../../docs/findings.md"
 	if len(sections) != len(definitions) {
 		t.Fatal("each scope needs a section")
 	}
@@ -43,8 +42,8 @@ func TestManualListsTheCodes(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	intro, tables, _ := strings.Cut(string(got), marker)
-	want := []byte(intro + marker)
+	_, tables, _ := strings.Cut(string(got), "<!--")
+	var want []byte
 	for _, s := range sections {
 		want = fmt.Appendf(want, "\n## %s\n\nScope `%s`.\n\n| code | meaning | remedy |\n|---|---|---|\n", s.title, s.scope)
 		for _, d := range s.scope.Definitions() {
@@ -56,11 +55,5 @@ func TestManualListsTheCodes(t *testing.T) {
 			t.Fatalf("the code %s is gone, and alerts may rely on it; if no release has it, delete its row in %s", row[2:], file)
 		}
 	}
-	if *rewrite {
-		if err := os.WriteFile(file, want, 0o644); err != nil {
-			t.Fatal(err)
-		}
-	} else if string(got) != string(want) {
-		t.Error("docs/findings.md is out of date: run 'go test ./internal/health -rewrite'")
-	}
+	golden.Page(t, file, "internal/health/codes.go", string(want))
 }
