@@ -132,6 +132,9 @@ func (p *Plan) compareMirror(m Mirror, now *link.Status) {
 		return
 	} else if now != nil {
 		c.Action, before = Update, settingTexts(now.Settings)
+		if slices.Equal(m.Exclude, excludePromoted(now)) { // its own export
+			m.settings.Exclude = now.Exclude
+		}
 	}
 	for i, field := range settingTexts(m.settings) {
 		if field != before[i] && now == nil {
@@ -182,10 +185,23 @@ func (m *Manifest) exportMirrors(ctx context.Context, o Options) error {
 	all, err := readMirrors(ctx, o)
 	for _, s := range all {
 		if !s.Promoted {
+			s.Exclude = excludePromoted(&s)
 			m.Mirrors = append(m.Mirrors, mirrorOf(s.Name, s.Settings))
 		}
 	}
 	return err
+}
+
+// excludePromoted returns the exclusions of a mirror, and the topics that were promoted ahead of the
+// others. An export lists those as the cluster's own, so a new mirror must not copy them.
+func excludePromoted(s *link.Status) []string {
+	exclude := slices.Clone(s.Exclude)
+	for _, t := range s.Topics {
+		if t.State == link.Promoted && s.SelectsTopic(t.Name) {
+			exclude = append(exclude, t.Name)
+		}
+	}
+	return exclude
 }
 
 // readMirrors finds none in a cluster that is not known to be Ottla, whatever that answers.

@@ -63,6 +63,19 @@ func TestApplyMirror(t *testing.T) {
 	to.await("export", "name: orders", "subject: orders-value", "!mirrors:", succeeds)
 }
 
+func TestExportOfAPartlyPromotedMirror(t *testing.T) {
+	t.Parallel()
+	from, to, fresh := startSite(t, nil), startSite(t, nil), startSite(t, nil)
+	from.want("topic create early late", succeeds)
+	to.want(applyInput+"mirrors: [{name: m, from: ["+from.node.Addr()+"]}]", succeeds)
+	to.await("mirror status", "early mirroring .* late mirroring", succeeds)
+	to.want("mirror failover m --topic early --execute", succeeds)
+	exported := to.export()
+	to.want(pruneInput+exported, unchanged)
+	fresh.want(applyInput+exported, "create topic early", succeeds)
+	fresh.await("mirror status", "late mirroring", "!early", succeeds)
+}
+
 func TestApplyLeavesMirroredACLs(t *testing.T) {
 	t.Parallel()
 	from, to := startSite(t, withAuthorizer), startSite(t, withAuthorizer)
