@@ -85,23 +85,35 @@ func (p Proposal) candidates(ctx context.Context, cl *kgo.Client, isKey func(str
 	if p.Defaults.changes(isKey) {
 		return kadm.NewClient(cl).ListTopicsWithInternal(ctx)
 	}
-	names := slices.Clone(named)
-	for name, change := range p.Topics {
-		if change.changes(isKey) {
-			names = append(names, name)
-		}
-	}
+	names := p.candidateNames(isKey, named...)
 	if len(names) == 0 {
 		return kadm.TopicDetails{}, nil
 	}
 	return kadm.NewClient(cl).ListTopicsWithInternal(ctx, names...)
 }
 
+// candidateNames returns only "" if all topics are candidates.
+func (p Proposal) candidateNames(isKey func(string) bool, named ...string) []string {
+	if p.Defaults.changes(isKey) {
+		return []string{""}
+	}
+	names := slices.Clone(named)
+	for name, change := range p.Topics {
+		if change.changes(isKey) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
 // affectedTopics compares the configs of each replica before and after a proposal.
 func (p Proposal) affectedTopics(ctx context.Context, cl *kgo.Client) (affected []affectedTopic, unknown Deletions) {
 	topics, err := p.candidates(ctx, cl, isCleanupKey, p.DeletedTopics...)
 	if err != nil {
-		return nil, Deletions{unknownDeletion("", err)}
+		for _, name := range p.candidateNames(isCleanupKey, p.DeletedTopics...) {
+			unknown = append(unknown, unknownDeletion(name, err))
+		}
+		return nil, unknown
 	}
 	readDefaults := p.defaultsOnce(ctx, cl)
 	for names := range slices.Chunk(topics.Names(), topicsPerRequest) {

@@ -55,6 +55,7 @@ func (p Proposal) Estimate(ctx context.Context, cl *kgo.Client) (Warnings, Delet
 	defer cancel()
 	readTopics := sync.OnceValues(func() (topicrule.State, error) { return readTopicStates(ctx, cl) })
 	delays, unknown := p.affectedDelays(ctx, cl, readTopics)
+	p.Copied = p.withRedirected(delays)
 	others := slices.Concat(
 		p.trimWarnings(delays),
 		p.delayWarnings(delays),
@@ -65,6 +66,7 @@ func (p Proposal) Estimate(ctx context.Context, cl *kgo.Client) (Warnings, Delet
 		p.exposureWarnings(ctx, cl),
 		p.partitionWarnings(ctx, cl),
 		p.ruleWarnings(ctx, cl, readTopics),
+		p.letterWarnings(ctx, cl, readTopics),
 		p.groupWarnings(ctx, cl),
 	)
 	deletions := p.deletions(ctx, cl) // last, because it waits for partitions without a leader

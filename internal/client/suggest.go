@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -36,7 +37,8 @@ func allTopics(ctx context.Context, admin *kadm.Client) []string {
 	if err != nil {
 		return nil
 	}
-	return topics.Names()
+	// The client also remembers a name that it has asked for in vain.
+	return slices.DeleteFunc(topics.Names(), func(name string) bool { return topics[name].Err != nil })
 }
 
 // GroupNames lists the groups of the cluster; none if it does not answer.

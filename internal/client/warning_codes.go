@@ -22,6 +22,7 @@ const (
 	PendingRedirected     WarningCode = "pending_records_redirected"
 	DeadLettersSkipped    WarningCode = "dead_letters_skipped"
 	DeadLettersDisabled   WarningCode = "dead_letters_disabled"
+	DeadLettersBlocked    WarningCode = "dead_letters_blocked"
 	TopicRuleBroken       WarningCode = "topic_rule_broken"
 	SchemaDeleted         WarningCode = "schema_deleted"
 	BackupDeleted         WarningCode = "backup_deleted"
@@ -49,6 +50,7 @@ var WarningCodes = []struct {
 	{PendingRedirected, "Pending records of the delay topic go to another topic than they were written for."},
 	{DeadLettersSkipped, "Dead letters count as redriven, although they are not copied."},
 	{DeadLettersDisabled, "Records that fail in the share group are dropped without a dead letter."},
+	{DeadLettersBlocked, "The dead-letter topic takes no letters, so the share group stops behind a record that fails."},
 	{TopicRuleBroken, "The topic will break a [rule for its roles](topic-roles.md). The message says what happens to its records."},
 	{SchemaDeleted, "Records that were written with the schema can no longer be decoded."},
 	{BackupDeleted, "Restore points, or records that were set aside in the bucket, are deleted."},

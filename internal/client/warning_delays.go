@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -73,6 +74,18 @@ func (p Proposal) delayWarnings(delays []Topic) (all Warnings) {
 		all = append(all, w...)
 	}
 	return all
+}
+
+// withRedirected returns Copied, and the new target of each delay topic by its old one.
+func (p Proposal) withRedirected(delays []Topic) map[string]string {
+	copied := map[string]string{}
+	maps.Copy(copied, p.Copied)
+	for _, t := range delays {
+		if target := p.Topics[t.Name].valueAfter(config.DelayTarget, ""); target != "" && target != t.DelayTarget() {
+			copied[t.DelayTarget()] = target
+		}
+	}
+	return copied
 }
 
 func (p Proposal) trimmedOf(topic string) map[int32]int64 {

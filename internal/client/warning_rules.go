@@ -100,7 +100,7 @@ func (p Proposal) applyTo(before topicrule.State, defaults Defaults) topicrule.S
 			t.Partitions = cmp.Or(t.Partitions, target.Partitions)
 		}
 		t.Partitions = cmp.Or(t.Partitions, usual)
-		refusal := (&topicrule.Cluster{Find: before.Find}).CheckChange(nil, t.AsCreated(), func(string) string { return "" })
+		refusal := (&topicrule.Cluster{Find: before.Find}).CheckChange(nil, t.AsCreated(), before.DelayTopicOf)
 		if before[t.Name] == nil && refusal == nil {
 			after[t.Name] = t.AsCreated()
 		}

@@ -45,19 +45,14 @@ func (v *view) noteTopic(t *topicrule.Topic) {
 	v.changed[t.Name] = t
 }
 
-// delayTopicOf returns the last by name of the topics that deliver to a target, or "".
+// delayTopicOf is topicrule.State.DelayTopicOf.
 func (v *view) delayTopicOf(target string) (name string) {
 	for at, configs := range v.img.AllConfigs() {
 		if at.Type == metadata.ResourceTopic && configs[config.DelayTarget] == target && v.changed[at.Name] == nil {
 			name = at.Name
 		}
 	}
-	for _, t := range v.changed {
-		if t.Target() == target {
-			name = max(name, t.Name)
-		}
-	}
-	return name
+	return max(name, v.changed.DelayTopicOf(target))
 }
 
 // mirroredBy returns a topic as that of a mirror, unless the name is empty.

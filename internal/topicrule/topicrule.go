@@ -162,6 +162,16 @@ type State map[string]*Topic
 // Find is Cluster.Find.
 func (s State) Find(name string) *Topic { return s[name] }
 
+// DelayTopicOf returns the last by name of the topics that deliver to a target, or "".
+func (s State) DelayTopicOf(target string) (name string) {
+	for _, t := range s {
+		if t.Target() == target {
+			name = max(name, t.Name)
+		}
+	}
+	return name
+}
+
 // CheckAll returns the rules that any topic of a state breaks, sorted by topic.
 func (c Cluster) CheckAll(s State) (found []Violation) {
 	c.Find = s.Find

@@ -67,6 +67,7 @@ func TestWarningsOfTopics(t *testing.T) {
 	s.warns("topic config full --delete ottla.durability")
 	s.want("config broker --set ottla.clock.confirm=1 --dry-run", "records_deleted. with ottla.clock.confirm")
 	s.want("topic delete full --dry-run --format yaml", "plan_warnings: - code: records_deleted topic: full")
+	s.want("topic delete fulll --dry-run", "did you mean full[?]")
 	s.warns("topic delete full empty missing --if-exists", "records_deleted full 3")
 }
 
@@ -92,6 +93,7 @@ func TestWarningsOfTopicRules(t *testing.T) {
 	s.warns("topic create later -c ottla.delay.target=late", broken)
 	s.await("delay describe later", "later late")
 	s.warns("topic create late --dry-run")
+	s.warns("topic create late -c ottla.delay.target=full") // it is refused
 	s.warns("topic create late -p 2", broken)
 	s.await("cluster health", "keys arrive in wrong ones", "topic_rule_broken")
 	s.warns("topic config later --set ottla.delay.target=empty")
@@ -116,6 +118,9 @@ func TestWarningsOfGroups(t *testing.T) {
 	s.want("topic create dlq.q -c errors.deadletterqueue.group.enable=true", succeeds)
 	s.warns("group config q --set share.isolation.level=read_committed --set errors.deadletterqueue.topic.name=dlq.q")
 	s.await("group config q", "read_committed")
+	s.warns("topic delete dlq.q --dry-run", "dead_letters_blocked dlq.q q 0")
+	s.warns("topic config dlq.q --delete errors.deadletterqueue.group.enable --dry-run", "dead_letters_blocked dlq.q q 0")
+	s.warns("group config q --set errors.deadletterqueue.topic.name=dlq.typo --dry-run", "dead_letters_blocked dlq.typo q 0")
 	s.warns("group config q --delete share.isolation.level --delete errors.deadletterqueue.topic.name", "aborted_records_exposed q 0", "dead_letters_disabled q 0")
 	s.warns("group config q --set share.delivery.count.limit=6 --dry-run")
 	s.warns("group config q --set share.delivery.count.limit=2", "records_skipped full q 0 unknown")
@@ -143,6 +148,8 @@ func TestWarningsOfACLs(t *testing.T) {
 	s.want("acl deny ann bob --operation read --topic fu*", succeeds)
 	s.await("acl list", "bob")
 	s.warns("copy full empty --dry-run", "records_exposed full 0")
+	s.warns("topic create later -c ottla.delay.target=full")
+	s.warns("topic config later --set ottla.delay.target=empty --dry-run", "records_exposed full 0")
 	s.want("consume empty -e", "^exit 0")
 	s.warns("acl delete bob --dry-run") // nothing allows him
 	s.warns("acl delete ann --dry-run") // her permission goes too
