@@ -115,7 +115,7 @@ var traitConfigs = map[string]configs{
 	"delay":       {config.DelayTarget: "t", config.DelayDefault: "0"},
 	"tiered":      {config.RemoteEnable: "true"},
 	"dead-letter": {config.DeadLettersEnable: " TRUE"},
-	"compacted":   {"cleanup.policy": "delete, compact"},
+	"compacted":   {"cleanup.policy": " compact"},
 	"page-cache":  {config.TopicDurability: "page-cache"},
 }
 
@@ -247,13 +247,30 @@ func TestInheritedCompactionCounts(t *testing.T) {
 	r := newRuled(t)
 	r.give("d", "delay")
 	r.give("dlq", "dead-letter")
-	r.give(config.ShareTopic, "compacted")
 	r.v.cfg, _ = config.Load(config.Sources{Set: []string{"log.cleanup.policy=compact", "ottla.durability=page-cache"}})
 	var got []string
 	for _, v := range RuleWarnings(r.v.img, r.v.cfg) {
 		got = append(got, v.Topics...)
 	}
-	if want := []string{config.ShareTopic, "dlq"}; !slices.Equal(got, want) {
+	if want := []string{"dlq"}; !slices.Equal(got, want) {
 		t.Errorf("%q, want %q", got, want)
+	}
+}
+
+func TestInternalTopicThatWouldLoseItsStateIsNamed(t *testing.T) {
+	base := newRuled(t)
+	for _, c := range []struct{ topic, name, wrong, right string }{
+		{config.SchemasTopic, "cleanup.policy", "delete", "compact"},
+		{config.OffsetsTopic, "cleanup.policy", "compact,delete", "compact"},
+		{config.ShareTopic, "cleanup.policy", "compact", "delete"},
+		{config.ShareTopic, "retention.ms", "1000", "-1"},
+	} {
+		r := base.fork()
+		refused := r.give(c.topic) + r.alter(c.topic, configs{c.name: c.wrong})
+		warned := r.warnings()
+		refused += r.alter(c.topic, configs{c.name: c.right})
+		if refused != "" || !strings.Contains(warned, "Set "+c.name+"="+c.right) || r.warnings() != "" {
+			t.Errorf("%+v: refused %q, warned %q and then %q", c, refused, warned, r.warnings())
+		}
 	}
 }

@@ -84,20 +84,27 @@ var Conflicts = []Conflict{
 	},
 }
 
-// compactedState is for an internal topic that is created without compaction: its records build on each other.
-var compactedState = Conflict{
-	Internal, Compacted, warned,
-	"The internal topic %s is compacted, which removes state that is still needed.", "Set its cleanup.policy=delete.",
-}
-
 func conflictsOf(t *Topic, traits Traits) (found []Violation) {
-	conflicts := Conflicts
-	if slices.Contains(config.Internal(t.Name).Configs, [2]string{"cleanup.policy", "delete"}) {
-		conflicts = append(slices.Clip(conflicts), compactedState)
-	}
-	for _, c := range conflicts {
+	for _, c := range Conflicts {
 		if traits&c.First != 0 && traits&c.Second != 0 {
 			found = append(found, Violation{t.Name, c.Second.Trait().Config, fmt.Sprintf(c.Problem, t.Name), c.Remedy, c.Refuses})
+		}
+	}
+	return found
+}
+
+// cleanupOfState finds the configs by which an internal topic loses its state. Kafka allows them, so
+// they only warn. Without such a config the topic's retention pauses, which health names apart.
+func cleanupOfState(t *Topic) (found []Violation) {
+	row := config.Internal(t.Name)
+	needed := [][2]string{row.Needs}
+	if uncompacted := [2]string{"cleanup.policy", "delete"}; slices.Contains(row.Configs, uncompacted) {
+		needed = append(needed, uncompacted)
+	}
+	for _, c := range needed {
+		if name, value := c[0], c[1]; t.Configs[name] != "" && !t.has(name, value) {
+			problem := fmt.Sprintf("With %s=%s, the internal topic %s loses state that is still needed.", name, t.Configs[name], t.Name)
+			found = append(found, Violation{t.Name, name, problem, fmt.Sprintf("Set %s=%s.", name, value), warned})
 		}
 	}
 	return found

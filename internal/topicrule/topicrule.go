@@ -149,7 +149,7 @@ func (v Violation) String() string { return v.Problem + " " + v.Remedy }
 // the delay topic.
 func (c *Cluster) Check(t *Topic) []Violation {
 	traits := c.TraitsOf(t)
-	found := conflictsOf(t, traits)
+	found := append(conflictsOf(t, traits), cleanupOfState(t)...)
 	if traits&Delay == 0 {
 		return append(found, delayKeysWithoutTarget(t)...)
 	}
