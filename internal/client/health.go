@@ -86,7 +86,7 @@ func readHealth(ctx context.Context, cl *kgo.Client) (*health.Cluster, error) {
 		from = cl.Broker(int(answering[0]))
 	}
 	if c.Quorum, err = observeQuorum(ctx, from, listed); c.Quorum != nil {
-		c.KafkaBrokers, c.HasOttla, err = kafkaBrokers(ctx, cl, from, answering)
+		c.KafkaBrokers, err = kafkaBrokers(ctx, cl, from, answering)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("the leader of the quorum cannot be asked: %w", err)
@@ -103,19 +103,31 @@ func readHealth(ctx context.Context, cl *kgo.Client) (*health.Cluster, error) {
 	}
 	maps.Copy(c.Answers, status.ask(ctx, cl, except(c.Brokers, listed))) // those that have joined meanwhile
 	c.Answers.AddControllers()
-	c.HasOttla = c.HasOttla || slices.ContainsFunc(listed, func(id int32) bool { return c.Answers[id].Status != nil })
 	return c, nil
 }
 
-// listBrokers tries again, because the client gives up on a broker that closes a new connection.
-// It takes another broker each time.
-func listBrokers(ctx context.Context, cl *kgo.Client) (meta *kmsg.MetadataResponse, err error) {
-	for range listAttempts {
-		if meta, err = metadataOf(ctx, cl, []string{}); !errors.As(err, new(*kgo.ErrFirstReadEOF)) {
-			break
-		}
+// listBrokers asks several at once and takes the first answer, because one may be frozen or close
+// each new connection. The client sends each request to another broker.
+func listBrokers(ctx context.Context, cl *kgo.Client) (_ *kmsg.MetadataResponse, err error) {
+	type answer struct {
+		meta *kmsg.MetadataResponse
+		err  error
 	}
-	return meta, err
+	answers := make(chan answer, listAttempts)
+	for range listAttempts {
+		go func() { // it is not cancelled, which would close a connection that the next requests use
+			meta, err := metadataOf(ctx, cl, []string{})
+			answers <- answer{meta, err}
+		}()
+	}
+	for range listAttempts {
+		a := <-answers
+		if a.err == nil {
+			return a.meta, nil
+		}
+		err = cmp.Or(err, a.err)
+	}
+	return nil, err
 }
 
 // observeQuorum asks the leader until it has heard from all nodes, or should have. A

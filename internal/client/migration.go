@@ -135,12 +135,12 @@ func topicOverrides(ctx context.Context, cl *kgo.Client, topics []health.Topic) 
 
 // kafkaBrokers returns the brokers that run Apache Kafka in a cluster that also has Ottla.
 // A broker that does not answer is left out: health has other findings for it.
-func kafkaBrokers(ctx context.Context, cl *kgo.Client, from kmsg.Requestor, brokers []int32) (ids []int32, hasOttla bool, _ error) {
+func kafkaBrokers(ctx context.Context, cl *kgo.Client, from kmsg.Requestor, brokers []int32) ([]int32, error) {
 	switch _, told, err := askController(ctx, from); {
 	case err != nil:
-		return nil, false, err
+		return nil, err
 	case told != nil:
-		return told.KafkaBrokers, true, nil
+		return told.KafkaBrokers, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, quorumSilence)
 	defer cancel()
@@ -153,7 +153,7 @@ func kafkaBrokers(ctx context.Context, cl *kgo.Client, from kmsg.Requestor, brok
 		}
 	}
 	if len(byProgram[true]) == 0 {
-		return nil, false, nil
+		return nil, nil
 	}
-	return byProgram[false], true, nil
+	return byProgram[false], nil
 }

@@ -34,8 +34,6 @@ type Cluster struct {
 	Topics       []Topic
 	// Answers are those of the nodes that were asked for their status.
 	Answers Answers
-	// HasOttla is set if any node is known to run Ottla. Then all but KafkaBrokers must answer.
-	HasOttla bool
 }
 
 // Report is the result of a check.

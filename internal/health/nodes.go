@@ -47,9 +47,10 @@ func (c *Cluster) checkAnswers(r *Report, node int32) {
 	})
 	// Two such nodes must not block each other. But some broker has to tell of hidden topics.
 	excused := slices.ContainsFunc(failed, func(f Finding) bool { return *f.Node == node }) &&
-		slices.ContainsFunc(c.Brokers, func(id int32) bool { return c.Answers[id].Status != nil })
+		slices.ContainsFunc(c.Brokers, func(id int32) bool { return c.Answers[id].Failure == "" })
 	for _, f := range failed {
-		mustAnswer := c.HasOttla && !slices.Contains(c.KafkaBrokers, *f.Node)
+		// A cluster without a quorum runs on ZooKeeper or is hosted. In any other a silent node may run Ottla.
+		mustAnswer := c.Quorum != nil && !slices.Contains(c.KafkaBrokers, *f.Node)
 		r.add(f, mustAnswer && *f.Node != node && !excused)
 	}
 }

@@ -15,14 +15,14 @@ func TestNodesThatDoNotAnswer(t *testing.T) {
 		Cluster
 		mayStop []int32
 	}{
-		"all answer":       {Cluster{HasOttla: true, Answers: Answers{1: ok, 2: ok, 3: ok}}, []int32{AnyNode, 1, 2, 3}},
-		"an old release":   {Cluster{HasOttla: true, Answers: Answers{1: ok, 2: ok, 3: untold}}, []int32{AnyNode, 1, 2, 3}},
-		"one is silent":    {Cluster{HasOttla: true, Answers: Answers{1: ok, 2: ok, 3: silent}}, []int32{3}},
-		"two are silent":   {Cluster{HasOttla: true, Answers: Answers{1: ok, 2: silent, 3: silent}}, []int32{2, 3}},
-		"all are silent":   {Cluster{HasOttla: true, Answers: Answers{1: silent, 2: silent, 3: silent}}, nil},
-		"it runs Kafka":    {Cluster{HasOttla: true, KafkaBrokers: []int32{3}, Answers: Answers{1: ok, 2: ok, 3: silent}}, []int32{AnyNode, 1, 2, 3}},
-		"all run Kafka":    {Cluster{Answers: Answers{1: untold, 2: untold, 3: silent}}, []int32{AnyNode, 1, 2, 3}},
-		"it has just left": {Cluster{HasOttla: true, Answers: Answers{1: ok, 2: ok, 3: ok, 4: silent}}, []int32{AnyNode, 1, 2, 3}},
+		"all answer":           {Cluster{Answers: Answers{1: ok, 2: ok, 3: ok}}, []int32{AnyNode, 1, 2, 3}},
+		"an old release":       {Cluster{Answers: Answers{1: ok, 2: ok, 3: untold}}, []int32{AnyNode, 1, 2, 3}},
+		"one is silent":        {Cluster{Answers: Answers{1: ok, 2: ok, 3: silent}}, []int32{3}},
+		"two are silent":       {Cluster{Answers: Answers{1: ok, 2: silent, 3: silent}}, []int32{2, 3}},
+		"all are silent":       {Cluster{Answers: Answers{1: silent, 2: silent, 3: silent}}, nil},
+		"it runs Kafka":        {Cluster{KafkaBrokers: []int32{3}, Answers: Answers{1: ok, 2: ok, 3: silent}}, []int32{AnyNode, 1, 2, 3}},
+		"the others run Kafka": {Cluster{Answers: Answers{1: untold, 2: untold, 3: silent}}, []int32{3}},
+		"it has just left":     {Cluster{Answers: Answers{1: ok, 2: ok, 3: ok, 4: silent}}, []int32{AnyNode, 1, 2, 3}},
 	} {
 		c.Quorum, c.Brokers = quorumOf("vvv"), []int32{1, 2, 3}
 		got := slices.DeleteFunc([]int32{AnyNode, 1, 2, 3}, func(node int32) bool { return c.Check(node).Err() != nil })
