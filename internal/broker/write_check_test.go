@@ -153,3 +153,17 @@ func TestDeadLettersWaitForSpaceButNeedNoSchema(t *testing.T) {
 		})
 	}
 }
+
+func TestRefusedDeliveriesDoNotGrowAFullTarget(t *testing.T) {
+	withDelays(t, 3, func(t *testing.T, r delayRig) {
+		r.leaderOf("t").mustProduce("t", 0, "first")
+		r.set("t", quota.StorageKey, "1")
+		r.send("v")
+		r.awaitWarning(1, "has reached its storage quota")
+		if end := r.logOn(2).EndOffset(); end != 2 {
+			t.Errorf("the target has %d offsets, want a record and one marker", end)
+		}
+		r.set("t", quota.StorageKey, "")
+		r.wantAfter(3*time.Second, "first", "v")
+	})
+}

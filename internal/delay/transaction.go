@@ -2,6 +2,7 @@ package delay
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -45,6 +46,8 @@ type producer struct {
 	leadership *replica.Leadership
 	state      Transaction
 	hasEpoch   bool
+	// targetFull is set after the target has refused records for its storage quota.
+	targetFull bool
 	// The next sequence numbers in the delay partition and in the target.
 	checkpoints, records int32
 }
@@ -72,6 +75,12 @@ func (p *producer) commit(ctx context.Context, to *target, t *taken) error {
 	if err := p.init(ctx); err != nil {
 		return err
 	}
+	// Each aborted attempt adds a marker to the target, so a full one is asked without a transaction.
+	if p.targetFull {
+		if err := p.send(ctx, to, nil); p.targetFull {
+			return notTaken(to, t, err)
+		}
+	}
 	p.hasEpoch, p.state.Target = false, to.name
 	if err := p.ask(ctx, StepAdd); err != nil {
 		return err
@@ -80,7 +89,7 @@ func (p *producer) commit(ctx context.Context, to *target, t *taken) error {
 		return fmt.Errorf("the checkpoint is not written: %w", err)
 	}
 	if err := p.writeRecords(ctx, to, t.entries); err != nil {
-		return fmt.Errorf("the target topic %s does not take the record at offset %d: %w", to.name, t.entries[0].Offset, err)
+		return notTaken(to, t, err)
 	}
 	if err := p.ask(ctx, StepCommit); err != nil {
 		return err
@@ -89,6 +98,10 @@ func (p *producer) commit(ctx context.Context, to *target, t *taken) error {
 	p.checkpoints = record.IncrementSequence(p.checkpoints, 1)
 	p.records = record.IncrementSequence(p.records, int32(len(t.entries)))
 	return nil
+}
+
+func notTaken(to *target, t *taken, cause error) error {
+	return fmt.Errorf("the target topic %s does not take the record at offset %d: %w", to.name, t.entries[0].Offset, cause)
 }
 
 func (p *producer) info(sequence int32) record.ProducerInfo {
@@ -109,8 +122,15 @@ func (p *producer) writeRecords(ctx context.Context, to *target, entries []entry
 	if err != nil {
 		return err
 	}
+	return p.send(ctx, to, batch)
+}
+
+// send without a batch only asks for space. Release 0.4.0 answers that with another error.
+func (p *producer) send(ctx context.Context, to *target, batch record.Batch) error {
 	request := &Delivery{TargetID: to.id, Partition: p.state.Partition, Batch: batch}
-	return p.call(ctx, service.Call{Topic: to.name, Partition: request.Partition, Kind: deliver, Request: request, Response: new(Delivery)})
+	err := p.call(ctx, service.Call{Topic: to.name, Partition: request.Partition, Kind: deliver, Request: request, Response: new(Delivery)})
+	p.targetFull = errors.Is(err, protocol.PolicyViolation)
+	return err
 }
 
 func (p *producer) ask(ctx context.Context, step int8) error {
@@ -170,9 +190,13 @@ func (s *Service) serveDelivery(ctx context.Context, d *Delivery) (schema.Value,
 	if p.TopicPartition().TopicID != d.TargetID {
 		return nil, protocol.UnknownTopicID
 	}
+	writer := service.Writer{Kind: service.Delivery}
+	if len(d.Batch) == 0 {
+		return new(Delivery), s.host.Writes.Check(ctx, &writer, p, nil)
+	}
 	batch, err := record.Single(d.Batch)
 	if err != nil {
 		return nil, err
 	}
-	return new(Delivery), s.host.Append(ctx, service.Writer{Kind: service.Delivery}, p, replica.NoEpoch, batch, requestTimeout)
+	return new(Delivery), s.host.Append(ctx, writer, p, replica.NoEpoch, batch, requestTimeout)
 }

@@ -79,7 +79,8 @@ type WriteCheck struct {
 }
 
 // Check returns why a writer may not append records to a partition. Only a mirror and a restore
-// may pass more than one batch. No lock may be held: the registry may have to read its log.
+// may pass more than one batch. Without a batch it tells whether there is space.
+// No lock may be held: the registry may have to read its log.
 func (c *WriteCheck) Check(ctx context.Context, w *Writer, p *replica.Partition, batches []byte) error {
 	topic, applies := p.TopicPartition().Topic, ^exemptions[w.Kind]
 	if !w.Authorized && !c.allows(w, acl.Write, topic) {
@@ -93,6 +94,9 @@ func (c *WriteCheck) Check(ctx context.Context, w *Writer, p *replica.Partition,
 		if err := c.Quotas.Store(w.Account, topic, len(batches), topics); err != nil {
 			return err
 		}
+	}
+	if len(batches) == 0 {
+		return nil
 	}
 	if rules := p.SchemaValidation(); applies&checkSchemas != 0 && rules.Enabled() {
 		if err := c.schemas(ctx, p, rules, batches); err != nil {
