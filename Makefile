@@ -10,6 +10,8 @@ INTEROP  := $(GO) -C interop test -count=1 -timeout 30m
 LINT     := .peers/bin/golangci-lint
 # Many tests wait for timers or the disk, so more packages run at once than there are processors.
 PACKAGES_AT_ONCE ?= $(shell expr $$(nproc 2>/dev/null || getconf _NPROCESSORS_ONLN) + 1)
+# These start first, or they would run alone at the end.
+SLOWEST  := ./internal/storage ./internal/broker
 # TEST is go test with progress. It prints the failures at the end, and records the time of each test in .times/TASK.txt.
 # It has no build flag, so it reuses what `go run ./cmd/ottla` has compiled.
 TEST      = $(LESS_GC) $(GO) run ./internal/testkit/progress .times/$@.txt -count=1 -vet=off -p $(PACKAGES_AT_ONCE) -timeout 25m
@@ -57,11 +59,11 @@ quick: ## the quick check: the Go tests that a change affects, in their short fo
 
 # No list of tests or packages here: whatever race skips or reduces must run in this step.
 unit: ## all Go tests in full, without the race detector: also crashes, faults, allocations, tidy and compat
-	$(TEST) ./...
+	$(TEST) $(SLOWEST) ./...
 
 # By default the detector sleeps for a second at the end of each package. Its reports need no DWARF.
 race: ## the Go tests and the saved fuzz inputs with the race detector
-	GORACE="atexit_sleep_ms=0 $$GORACE" $(TEST) -race -trimpath -gcflags=all=-dwarf=false $$($(GO) list ./... | grep -vE '/testkit/(tidy|compat)$$')
+	GORACE="atexit_sleep_ms=0 $$GORACE" $(TEST) -race -trimpath -gcflags=all=-dwarf=false $(SLOWEST) $$($(GO) list ./... | grep -vE '/testkit/(tidy|compat)$$')
 
 slowest: ## list the slowest tests of the last unit and race
 	@for times in .times/*.txt; do echo "== $$times"; sort -rn $$times | sed -n 1,30p; done

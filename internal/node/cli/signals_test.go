@@ -189,7 +189,7 @@ func TestHangupEnds(t *testing.T) {
 	}
 	p.endsInOrder(t)
 
-	p = startProcess(t, nil, "nohup")
+	p = startProcess(t, nil, "sh", "-c", `trap "" HUP; exec "$@"`, "nohup")
 	p.signal(t, syscall.SIGHUP)
 	p.serves(t)
 	p.signal(t, syscall.SIGTERM)
