@@ -608,6 +608,10 @@ func TestMirroredDelayTopicDeliversOnlyOnRequest(t *testing.T) {
 		mirror.follow(source.addrs()...)
 		mirror.awaitValues("t", "1000")
 		mirror.wantObstacle("still delivers its delayed records")
+		mirror.await("an obstacle for the target alone", func() bool {
+			r, _ := mirror.try(mirrors.Command{Action: mirrors.Promote, Topics: []string{"t"}, DryRun: true})
+			return strings.Contains(fmt.Sprint(r.Obstacles), "the delayed records of later to it")
+		})
 		source.set("later", config.DelayPaused, "true")
 		mirror.promote(mirrors.Command{Action: mirrors.Promote})
 		elapse(time.Minute)

@@ -56,6 +56,11 @@ func (m *mirror) planPromotion(ctx context.Context, v view, c *link.Command, r *
 			return v, err
 		}
 	}
+	delivering, err := checkDeliveries(ctx, src, sv, topics)
+	if err != nil {
+		return v, err
+	}
+	maps.Copy(obstacles, delivering)
 	maps.Copy(obstacles, topicObstacles(v, c, sv, status))
 	r.Obstacles = append(r.Obstacles, link.Lines("topic", obstacles)...)
 	r.Notices = slices.Concat(link.Lines("topic", keptConfigs(v, topics)), delayNotices(v, topics))
@@ -82,19 +87,40 @@ func topicObstacles(v view, c *link.Command, sv *survey, status *link.Status) ma
 		obstacles[name] = fmt.Sprintf("it is %s: see 'ottla mirror status %s'", v.phase(name), v.name)
 	}
 	for _, t := range status.Topics {
-		there := sv.effective[t.Name]
 		switch problem, _ := t.Problem(); {
 		case t.State != config.Mirroring:
 		case problem != "":
 			obstacles[t.Name] = problem
 		case slices.ContainsFunc(t.Partitions, func(p link.Partition) bool { return p.Written }):
 			obstacles[t.Name] = "records have arrived in the last seconds: stop its producers"
-		case there[config.DelayTarget] != "" && there[config.DelayPaused] != "true" && there[config.MirrorName] == "":
-			obstacles[t.Name] = "the source still delivers its delayed records: set " + config.DelayPaused + "=true there"
 		}
 	}
 	maps.DeleteFunc(obstacles, func(name, _ string) bool { return len(c.Topics) > 0 && !slices.Contains(c.Topics, name) })
 	return obstacles
+}
+
+// checkDeliveries returns an obstacle for each topic from or to which the source still delivers delayed
+// records. It also looks at delay topics that are not copied, as far as the mirror may describe them.
+func checkDeliveries(ctx context.Context, src *source, sv *survey, topics []string) (map[string]string, error) {
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(sv.topics)), func(name string) bool { return sv.effective[name] != nil })
+	all := &survey{problems: map[string]string{}}
+	if err := all.describe(ctx, src, names); err != nil {
+		return nil, err
+	}
+	maps.Copy(all.effective, sv.effective)
+	obstacles := map[string]string{}
+	for _, name := range slices.Sorted(maps.Keys(all.effective)) {
+		there := all.effective[name]
+		target := there[config.DelayTarget]
+		switch {
+		case target == "" || there[config.DelayPaused] == "true" || there[config.MirrorName] != "":
+		case slices.Contains(topics, name):
+			obstacles[name] = "the source still delivers its delayed records: set " + config.DelayPaused + "=true there"
+		case slices.Contains(topics, target):
+			obstacles[target] = fmt.Sprintf("the source still delivers the delayed records of %s to it: set %s=true for that topic there", name, config.DelayPaused)
+		}
+	}
+	return obstacles, nil
 }
 
 func delayNotices(v view, topics []string) []string {
