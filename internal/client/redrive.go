@@ -92,6 +92,8 @@ type redrive struct {
 	// starts has the offsets at which the partitions without progress begin.
 	starts         map[*scan]int64
 	readersUnknown error
+	// readsUncommitted is set if the group would get the copies of an aborted attempt.
+	readsUncommitted bool
 
 	// What the next transaction has.
 	copies  []*kgo.Record

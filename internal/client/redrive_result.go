@@ -112,6 +112,7 @@ func (r *redrive) describeReaders(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
 	defer cancel()
 	if level, err := configValue(ctx, r.client, kmsg.ConfigResourceTypeGroupConfig, r.Group, shareIsolation); err == nil && level != ReadCommitted {
+		r.readsUncommitted = true
 		r.warn("group %s does not have %s=%s, so it may get a letter twice if a redrive fails halfway", r.Group, shareIsolation, ReadCommitted)
 	}
 	s, err := Summarize(ctx, r.client)

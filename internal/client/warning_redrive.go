@@ -35,9 +35,11 @@ func (r *redrive) planWarnings(ctx context.Context) Warnings {
 	}
 	copied := map[string]string{}
 	for _, route := range r.result.Routes {
+		w := Warning{Code: RecordsRepeated, Topic: route.Target, Group: r.Group, Records: route.Letters, Unknown: true}
 		if repeats || r.result.Doubt != "" {
-			w := Warning{Code: RecordsRepeated, Topic: route.Target, Group: r.Group, Records: route.Letters, Unknown: true}
 			all = append(all, w.Saying("group %s may get letters in %s that an earlier redrive has copied", r.Group, route.Target))
+		} else if r.readsUncommitted {
+			all = append(all, w.Saying("group %s reads uncommitted records, so it gets letters in %s twice if this fails halfway", r.Group, route.Target))
 		}
 		if route.Source == route.Target {
 			all = append(all, r.otherReaders(route)...)

@@ -217,7 +217,11 @@ func (t *topicRestore) create(ctx context.Context, r *restoredTopic) error {
 	if err != nil {
 		return err
 	}
-	if t.app.Warn(t.warnings(ctx, *r, accepted)); !t.dryRun {
+	own := map[string]string{}
+	for name, value := range configs {
+		own[name] = *value
+	}
+	if t.app.Warn(t.warnings(ctx, *r, own, accepted)); !t.dryRun {
 		_, err = t.createdTopic(t.admin.CreateTopics(ctx, int32(r.Partitions), int16(r.Replicas), configs, t.name))
 	}
 	return err

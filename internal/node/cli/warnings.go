@@ -15,6 +15,7 @@ import (
 	"ottla/internal/config"
 	"ottla/internal/datadir"
 	"ottla/internal/health"
+	"ottla/internal/topicrule"
 )
 
 // This file has the warnings of plans that come from a bucket or a stopped node, which package client cannot read.
@@ -44,8 +45,8 @@ func nodeRestoreWarnings(r *restore.Report) client.Warnings {
 	return all
 }
 
-// warnings needs the configs and the replicas that the cluster has accepted for the topic.
-func (t *topicRestore) warnings(ctx context.Context, r restoredTopic, configs map[string]string) (all client.Warnings) {
+// warnings needs the topic's own configs, and all configs and the replicas that the cluster has accepted for it.
+func (t *topicRestore) warnings(ctx context.Context, r restoredTopic, own, configs map[string]string) (all client.Warnings) {
 	if t.aside != "" {
 		return nil // it brings back all that was set aside, and keeps it
 	}
@@ -56,11 +57,13 @@ func (t *topicRestore) warnings(ctx context.Context, r restoredTopic, configs ma
 	if r.Replicas < t.result().Replicas {
 		add(client.DurabilityLowered, false, "%s gets fewer replicas than it had", t.name)
 	}
+	created := topicrule.Topic{Name: t.name, Partitions: r.Partitions, Configs: own}
+	all = append(all, client.Proposal{CreatedTopics: []topicrule.Topic{created}}.Warnings(ctx, t.client)...)
 	if r.Bytes == 0 {
 		return all
 	}
 	if r.Paused {
-		add(client.RecordsRepeated, true, "once started, %s delivers records that were cancelled since, and delivered ones that its target no longer has", t.name)
+		add(client.RecordsRepeated, true, "once started, %s delivers records that were cancelled since, that the original still holds, or that its target no longer has", t.name)
 	} else {
 		add(client.OffsetsDeleted, true, "groups have no offsets in %s, so they may repeat or skip its records", t.name)
 	}

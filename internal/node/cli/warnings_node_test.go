@@ -132,6 +132,9 @@ func TestWarningsOfARedrive(t *testing.T) {
 	s := siteWithRecords(t, nil)
 	const redrive = "group redrive q --dead-letter-topic empty"
 	s.want(fmt.Sprintf("produce empty -H %s=full -H %s=0 -H %s=0 -H %s=q < a", client.LetterTopic, client.LetterPartition, client.LetterOffset, client.LetterGroup), succeeds)
+	s.warns(redrive+" --from beginning", "records_repeated full q 1 unknown")
+	s.want("group config q --set share.isolation.level=read_committed", succeeds)
+	s.await("group config q", "read_committed")
 	s.warns(redrive + " --from beginning")
 	s.warns(redrive+" --from end", "dead_letters_skipped empty q 0")
 	s.want("group reset-offsets other -t full --to-latest --execute", succeeds)

@@ -32,7 +32,7 @@ var warningCommands = map[client.WarningCode]string{
 	client.DeadLettersSkipped:    "group redrive",
 	client.DeadLettersDisabled:   "group config",
 	client.DeadLettersBlocked:    "topic delete, topic config, group config, apply",
-	client.TopicRuleBroken:       "topic create, topic add-partitions, topic config, topic delete, config broker, apply",
+	client.TopicRuleBroken:       "topic create, topic add-partitions, topic config, topic delete, config broker, apply, restore",
 	client.SchemaDeleted:         "schema delete",
 	client.BackupDeleted:         "bucket delete",
 }
