@@ -32,8 +32,8 @@ type Dial func(ctx context.Context, addr string) (net.Conn, error)
 // goroutine may call Close. An error of the network, and the end of a request's
 // context, close the connection.
 type Conn struct {
-	nc          net.Conn      // never replaced: the end of an earlier context may call Close at any time
-	received    *atomic.Int64 // nil unless CountReads was called
+	nc          net.Conn // never replaced: the end of an earlier context may call Close at any time
+	reads       *Reads   // nil unless CountReads was called
 	clientID    string
 	versions    *Versions
 	correlation int32
@@ -78,8 +78,25 @@ func New(nc net.Conn, clientID string) *Conn {
 	return c
 }
 
-// CountReads adds the bytes of responses that arrive from now on to received.
-func (c *Conn) CountReads(received *atomic.Int64) { c.received = received }
+// Reads shows other goroutines how a connection is read.
+type Reads struct {
+	// Bytes counts those of responses.
+	Bytes atomic.Int64
+	// Unattended is true while its user does something else than wait for the network.
+	Unattended atomic.Bool
+}
+
+// CountReads keeps reads up to date from now on.
+func (c *Conn) CountReads(reads *Reads) {
+	c.reads = reads
+	reads.Unattended.Store(true)
+}
+
+func (c *Conn) attend() {
+	if c.reads != nil {
+		c.reads.Unattended.Store(false)
+	}
+}
 
 // readAtLeast is io.ReadAtLeast on the connection. It counts each read, because a large response may take long.
 func (c *Conn) readAtLeast(p []byte, least int) (int, error) {
@@ -89,9 +106,11 @@ func (c *Conn) readAtLeast(p []byte, least int) (int, error) {
 type countedReader Conn
 
 func (c *countedReader) Read(p []byte) (int, error) {
+	(*Conn)(c).attend()
 	n, err := c.nc.Read(p)
-	if c.received != nil {
-		c.received.Add(int64(n))
+	if c.reads != nil {
+		c.reads.Bytes.Add(int64(n))
+		c.reads.Unattended.Store(true)
 	}
 	return n, err
 }
@@ -210,6 +229,7 @@ func (c *Conn) write(ctx context.Context, api API, appendBody func([]byte) []byt
 	}
 	c.out = appendBody(b)
 	binary.BigEndian.PutUint32(c.out, uint32(len(c.out)-4))
+	c.attend()
 	if _, err := c.nc.Write(c.out); err != nil {
 		return c.fail(ctx, api.Key, err)
 	}

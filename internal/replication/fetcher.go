@@ -5,7 +5,6 @@ import (
 	"errors"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"ottla/internal/interbroker"
@@ -44,8 +43,8 @@ type fetcher struct {
 	service    *Service
 	route      route
 	stop       context.CancelFunc
-	partitions int          // guarded by service.mu
-	received   atomic.Int64 // bytes since Service.TakeSenders
+	partitions int               // guarded by service.mu
+	received   interbroker.Reads // for Service.TakeSenders
 
 	mu      sync.Mutex
 	changes []change
@@ -114,6 +113,7 @@ func (f *fetcher) connection(ctx context.Context) error {
 	}
 	defer conn.Close()
 	conn.CountReads(&f.received)
+	defer f.received.Unattended.Store(false)
 	context.AfterFunc(ctx, conn.Close) // once, not for each request
 	for {
 		f.prepare()

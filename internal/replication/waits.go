@@ -34,7 +34,7 @@ func (s *Service) TakeSenders() (leaders []int32) {
 	defer s.mu.Unlock()
 	stalled := map[int32]bool{} // one connection must not speak for another
 	for r, f := range s.fetchers {
-		if bytes := f.received.Swap(0); bytes >= senderBytes {
+		if bytes := f.received.Bytes.Swap(0); bytes >= senderBytes {
 			leaders = append(leaders, r.leader)
 		} else if bytes == 0 {
 			stalled[r.leader] = true
