@@ -35,6 +35,8 @@ type Env struct {
 	FS vfs.FS
 	// Access tells whether a file may be read, or also written, and does not open it. It may be nil.
 	Access func(name string, write bool) error
+	// DiskWork returns the counter of the disk with a log dir, or nil if that has none. It may be nil.
+	DiskWork func(dir string) vfs.WorkCounter
 	// WorkDir is the folder in which the relative paths of FS begin, or empty if unknown.
 	WorkDir string
 	// Bucket, if set, replaces the store that ottla.bucket.url names.
@@ -86,6 +88,7 @@ func OS(log *slog.Logger) Env {
 		DNS:       net.DefaultResolver,
 		Hostname:  os.Hostname,
 		Suspended: suspended,
+		DiskWork:  vfs.DiskWork,
 		Seed:      binary.LittleEndian.Uint64(seed[:]),
 		Log:       log,
 	}

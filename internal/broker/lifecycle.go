@@ -172,7 +172,6 @@ func (n *Node) heartbeat(ctx context.Context, wantShutdown bool) (*kmsg.BrokerHe
 		req.UnknownTags.Set(protocol.LogEndsTag, protocol.AppendLogEnds(nil, ends))
 	}
 	status := n.status()
-	n.slowDisk.Observe(status.Flush, n.clock.Elapsed())
 	if n.hasPeers() {
 		req.UnknownTags.Set(protocol.StatusTag, status.AppendTo(nil))
 	}

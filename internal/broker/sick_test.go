@@ -151,6 +151,63 @@ func TestNobodyIsDemotedIfAllAreSlow(t *testing.T) {
 	}
 }
 
+// diskWork is that of a disk that completes 500 operations a second from workingSince on.
+func (w *world) diskWork() (operations, bytes int64) {
+	if since := w.workingSince.Load(); since != nil {
+		operations = int64(time.Since(*since) / (2 * time.Millisecond))
+	}
+	return operations, 0
+}
+
+func TestDiskThatWorksOffAQueueIsNotSick(t *testing.T) {
+	t.Parallel()
+	for name, wait := range map[string]vfs.Rule{
+		"long flushes":      {Op: vfs.OpSyncFS, Delay: 3 * time.Second},
+		"a very long flush": {Op: vfs.OpSyncFS, Delay: 15 * time.Second, Count: 1},
+		"a long write":      {Op: vfs.OpWrite, Path: "/t-0/", Delay: 15 * time.Second, Count: 1},
+		"the metadata log":  {Op: vfs.OpSync, Path: "__cluster_metadata", Delay: 15 * time.Second, Count: 1},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withSickNodes(t, func(t *testing.T, r *replicaSet) {
+				r.world(3).workingSince.Store(new(time.Now()))
+				r.world(3).faults.Add(wait)
+				if wait.Op == vfs.OpSync {
+					r.world(3).faults.Add(slowFlushes) // the same queue
+					wantCode(t, "a change", int16(r.connect(2).create("other", 3)), protocol.None)
+				}
+				r.wantAllHealthy(20 * time.Second)
+				r.awaitISR(1, 2, 3)
+			})
+		})
+	}
+}
+
+func TestWorkOfADiskExcusesNoHang(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		hangs  vfs.Rule
+		cause  metadata.Cause
+		within time.Duration
+	}{
+		"a flush":                           {vfs.Rule{Op: vfs.OpSyncFS}, metadata.SlowDisk, 34 * time.Second},
+		"the metadata beside quick flushes": {vfs.Rule{Op: vfs.OpSync, Path: "__cluster_metadata"}, metadata.StaleMetadata, 5 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			withSickNodes(t, func(t *testing.T, r *replicaSet) {
+				thaw := make(chan struct{})
+				defer close(thaw)
+				tc.hangs.Hook = func(vfs.Event) { <-thaw }
+				r.world(3).workingSince.Store(new(time.Now()))
+				r.world(3).faults.Add(tc.hangs)
+				r.connect(2).create("other", 1)
+				if took := r.offerUntil(3, demotedFor(tc.cause)); took > tc.within {
+					t.Errorf("the demotion took %v of the bubble's time", took)
+				}
+			})
+		})
+	}
+}
+
 func TestSlowDiskIsNamedWithoutAComparison(t *testing.T) {
 	t.Parallel()
 	withSickNodes(t, func(t *testing.T, r *replicaSet) {

@@ -15,6 +15,7 @@ import (
 	"ottla/internal/health"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
+	"ottla/internal/storage"
 	"ottla/internal/xsync"
 )
 
@@ -29,7 +30,7 @@ import (
 type standing struct {
 	staleness atomic.Int32  // an api.Staleness
 	unheard   chan struct{} // one token, which starts step 2
-	lastWrite atomic.Int64  // replication.Waits.Write of the last status
+	lastStall atomic.Int64  // replication.Waits.Stall of the last status
 
 	mu sync.Mutex
 	// owed was committed at the time since, when published was the broker's offset.
@@ -37,12 +38,17 @@ type standing struct {
 	since           time.Duration
 	lag             time.Duration
 	stale           bool
+	// worked is the last time at which a disk got work done, queued the last at which no flush was quick beside that.
+	worked, queued time.Duration
 }
 
 const (
 	// A broker is stale if it applies nothing for applyLimit, or is busy with one change for
-	// publishLimit: that may create thousands of logs.
+	// publishLimit: that may create thousands of logs. Time that the work of its disk explains
+	// does not count, up to storage.BusyLimit.
 	applyLimit, publishLimit = 3 * time.Second, 10 * time.Second
+	// quickFlush shows that the metadata log does not wait in the queue of that disk.
+	quickFlush = 100 * time.Millisecond
 	// sickLimit is the time that a sick broker has.
 	sickLimit = 400 * time.Millisecond
 	// askedPeers and askTimeout limit step 2.
@@ -57,7 +63,8 @@ func (s *standing) observe(told protocol.Standing, applied, published int64, now
 		s.owed, s.published, s.since = told.Committed, published, now
 	}
 	s.lag = now - s.since
-	s.stale = s.lag >= publishLimit || s.lag >= applyLimit && applied < s.owed
+	s.stale = s.lag >= storage.BusyLimit || min(s.lag, now-s.worked) >= publishLimit ||
+		min(s.lag, now-s.queued) >= applyLimit && applied < s.owed
 	switch {
 	case !told.Sick || s.lag < sickLimit:
 		return api.Current
@@ -65,6 +72,18 @@ func (s *standing) observe(told protocol.Standing, applied, published int64, now
 		return api.Replaced
 	}
 	return api.Stale
+}
+
+// noteDisk takes what the disks have done since the last heartbeat.
+func (s *standing) noteDisk(flush storage.FlushLatency, now time.Duration) {
+	if !flush.Worked {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.worked = now; flush.Longest == 0 || flush.Longest >= quickFlush {
+		s.queued = now
+	}
 }
 
 // forget is called without an answer: there may be no quorum to be behind of.
@@ -82,18 +101,20 @@ func (s *standing) metadataLag() (lag time.Duration, stale bool) {
 
 func (n *Node) staleness() api.Staleness { return api.Staleness(n.standing.staleness.Load()) }
 
-// status returns what has happened since the last heartbeat. It does no I/O.
+// status returns what has happened since the last heartbeat. It waits for no disk.
 func (n *Node) status() protocol.BrokerStatus {
-	flush, waits := n.storage.TakeFlushLatency(), n.replication.Waits()
-	s := protocol.BrokerStatus{
-		Full: n.full.Load(), Pauses: n.clock.pauses.Load(), Flush: flush.Typical, LongestFlush: flush.Longest, Followers: waits.Followers,
-	}
+	flush, waits, now := n.storage.TakeFlushLatency(), n.replication.Waits(), n.clock.Elapsed()
+	n.standing.noteDisk(flush, now)
 	// It may not get as far as a flush. Like a flush, a write also counts in the report after its end.
-	if write := max(waits.Write, time.Duration(n.standing.lastWrite.Swap(int64(waits.Write)))); write > flush.Longest {
-		s.Flush, s.LongestFlush = write, write
+	if stall := max(waits.Stall, time.Duration(n.standing.lastStall.Swap(int64(waits.Stall)))); stall > flush.Longest {
+		flush.Typical, flush.PerUnit, flush.Longest = stall, stall, stall
 	}
-	s.Probe = n.probe.take(n.clock.Elapsed())
-	s.Appended, s.Senders = n.storage.TakeAppended(), n.replication.TakeSenders()
+	n.slowDisk.Observe(flush.Typical, now)
+	s := protocol.BrokerStatus{
+		Full: n.full.Load(), Pauses: n.clock.pauses.Load(), Probe: n.probe.take(now),
+		Flush: flush.PerUnit, LongestFlush: max(flush.Longest, waits.Write), Followers: waits.Followers,
+	}
+	s.Appended, s.Senders = n.storage.TakeAppended(), n.replication.TakeSenders(flush.Worked)
 	s.MetadataLag, s.Stale = n.standing.metadataLag()
 	return s
 }

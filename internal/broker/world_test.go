@@ -49,6 +49,8 @@ type world struct {
 	paused atomic.Int64
 	// skew is the error of the wall clock.
 	skew atomic.Int64
+	// workingSince is for diskWork.
+	workingSince atomic.Pointer[time.Time]
 	// hangsUp is an address. New connections to it end before their first byte.
 	hangsUp atomic.Value
 }
@@ -105,6 +107,7 @@ func (w *world) env() Env {
 		Elapsed: func() time.Duration { return time.Since(start) + time.Duration(w.paused.Load()) },
 		FS:      w.faults, Bucket: w.bucket, Seed: nextSeed(w), Log: slog.New(w.log),
 		Listen: w.host.Listen, Dial: w.dialOut, Resolve: w.host.Resolve, Hostname: w.host.Hostname,
+		DiskWork: func(string) vfs.WorkCounter { return w.diskWork },
 	}
 }
 

@@ -11,6 +11,7 @@ import (
 // A broker is sick only by comparison: what most brokers suffer is load, or a fault of them all.
 const (
 	// A flush is slow from slowFlush and slowFactor times the median of the other brokers.
+	// Brokers report the time for a unit of work, which their own queue makes no longer.
 	// A disk is slow after slowReports of them in a row, which span slowTime.
 	slowFlush   = 100 * time.Millisecond
 	slowFactor  = 10

@@ -22,7 +22,7 @@ type BrokerStatus struct {
 	Pauses int32
 	// Appended is the bytes that its logs have got since the last heartbeat.
 	Appended int64
-	// Flush and LongestFlush are storage.FlushLatency since the last heartbeat.
+	// Flush and LongestFlush are PerUnit and Longest of storage.FlushLatency since the last heartbeat.
 	Flush, LongestFlush time.Duration
 	// Probe is the time of a flush that the controller has asked for, 0 for none.
 	Probe time.Duration
@@ -30,7 +30,8 @@ type BrokerStatus struct {
 	MetadataLag time.Duration
 	// Followers are those that had records to fetch at the last check.
 	Followers []FollowerWait
-	// Senders are the leaders from which it has got many bytes since the last heartbeat.
+	// Senders are the leaders from which it has got many bytes since the last heartbeat,
+	// or whose records wait for the work of its own disk.
 	Senders []int32
 }
 

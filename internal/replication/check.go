@@ -14,12 +14,12 @@ const (
 	// without a result is sent again after it.
 	checkInterval = 500 * time.Millisecond
 	// stallLimit is how long a write or a flush may take before the broker gives
-	// up its leaderships.
+	// up its leaderships. Time in which the disk gets other work done does not count.
 	stallLimit = 10 * time.Second
 )
 
-// check looks for lagging followers, open proposals and a stalled disk. It does no
-// I/O.
+// check looks for lagging followers, open proposals and a stalled disk. It waits
+// for no disk.
 func (s *Service) check(m *replica.Manager) {
 	var silent silence
 	for xsync.Sleep(s.ctx, checkInterval) {
@@ -47,7 +47,7 @@ func (s *Service) checkEach(partitions []*replica.Partition) (stalled *replica.P
 			s.Proposed(p)
 		}
 		stuck, removed := p.Check(now, lagMax)
-		if stuck >= stallLimit && (stalled == nil || p.Replicated()) {
+		if stuck >= stallLimit && (stalled == nil || p.Replicated()) && p.Log().Stalled(stuck) >= stallLimit {
 			stalled = p
 		}
 		if removed != nil {

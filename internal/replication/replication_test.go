@@ -115,6 +115,28 @@ func TestFetcherOfPartitionsInSyncNeverWaitsForABacklog(t *testing.T) {
 	})
 }
 
+func TestFetcherThatWaitsForAWorkingDiskDoesNotLookCutOff(t *testing.T) {
+	inBubble(t, func(x *fixture) {
+		wantSenders := func(when string, diskWorks bool, want ...int32) {
+			x.Helper()
+			synctest.Wait()
+			if got := x.service.TakeSenders(diskWorks); !slices.Equal(got, want) {
+				x.Errorf("%s: the senders are %v, want %v", when, got, want)
+			}
+		}
+		x.follow()
+		wantSenders("without a response", true)
+		x.Faults.Add(vfs.Rule{Op: vfs.OpSyncFS, Delay: time.Second})
+		response := x.response(x.records(0, 0, 5, 0))
+		x.send(response[:len(response)/2])
+		wantSenders("within a response", true)
+		x.send(response[len(response)/2:])
+		wantSenders("in a flush", true, 2)
+		wantSenders("in a flush that hangs", false)
+		x.wantFetch("next 0@1/5")
+	})
+}
+
 func TestBorrowedRecordsMustBeOfTheRequestedPartition(t *testing.T) {
 	inBubble(t, func(x *fixture) {
 		c, result := copier{service: x.service, partition: x.elect(0, 1, 5, 1, 2)}, make(chan error)

@@ -12,8 +12,9 @@ import (
 // Waits is what the last check has found this broker waiting for.
 type Waits struct {
 	// Write is the longest time for which a write to a log has made no progress.
-	Write     time.Duration
-	Followers []protocol.FollowerWait
+	// Stall leaves out the time in which its disk got other work done.
+	Write, Stall time.Duration
+	Followers    []protocol.FollowerWait
 }
 
 // Waits may be called by any goroutine. The caller must not change the result.
@@ -29,12 +30,13 @@ const senderBytes = 32 << 10
 
 // TakeSenders returns the leaders from which many bytes have arrived since the last call.
 // A leader sees progress only in the next request, and on a saturated link a response takes seconds.
-func (s *Service) TakeSenders() (leaders []int32) {
+// While the disk works, a leader also counts if its fetcher does not wait for the network.
+func (s *Service) TakeSenders(diskWorks bool) (leaders []int32) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	stalled := map[int32]bool{} // one connection must not speak for another
 	for r, f := range s.fetchers {
-		if bytes := f.received.Bytes.Swap(0); bytes >= senderBytes {
+		if bytes := f.received.Bytes.Swap(0); bytes >= senderBytes || diskWorks && f.received.Unattended.Load() {
 			leaders = append(leaders, r.leader)
 		} else if bytes == 0 {
 			stalled[r.leader] = true
@@ -66,7 +68,9 @@ func (before silence) observe(partitions []*replica.Partition, now, grace time.D
 		next[f], movers[f.Broker] = max(next[f], since), movers[f.Broker] || moved
 	}
 	for _, p := range partitions {
-		w.Write = max(w.Write, p.Progress(now, note))
+		if write := p.Progress(now, note); write > 0 {
+			w.Write, w.Stall = max(w.Write, write), max(w.Stall, p.Log().Stalled(write))
+		}
 	}
 	waits := map[int32]time.Duration{}
 	for f := range next {

@@ -157,6 +157,7 @@ func (m *Manager) openDir(path string) (*dir, error) {
 	}
 	d := &dir{env: m.env, path: path, lock: lock, manager: m, disk: m.schedulerFor(path)}
 	d.background = newBackground(d)
+	d.watchDisk(m.options.DiskWork)
 	d.tell = func(err error) { m.reportFailure(DirFailure{Path: path, ID: d.id, Err: err}) }
 	if err = m.identify(d); err == nil {
 		err = d.readJournal()

@@ -5,35 +5,76 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"ottla/internal/vfs"
 )
 
-// FlushLatency describes the flushes of some time. It is zero if there were none.
+// FlushLatency describes the flushes of some time. Its durations are zero if there were none.
 type FlushLatency struct {
 	// Typical is what a moment of waiting belongs to on average, so one slow flush among many
 	// quick ones counts by its time. A large flush counts as several of flushUnit bytes.
 	Typical time.Duration
+	// PerUnit is Typical where a flush also counts as one for each unit of work that the disk has
+	// done meanwhile. A queue makes it no longer, so it tells a sick disk from a busy one.
+	PerUnit time.Duration
 	Longest time.Duration
+	// Worked is true if a disk has done a unit of work in that time, with or without a flush.
+	Worked bool
 }
 
-// flushUnit keeps a busy disk from looking slow: 100 ms for each are 40 MiB/s.
-const flushUnit = 4 << 20
+const (
+	// flushUnit keeps a busy disk from looking slow: 100 ms for each are 40 MiB/s.
+	flushUnit = 4 << 20
+	// A unit of work is workUnit bytes, or ten operations, or a mix: 100 ms for each are
+	// 10 MiB or 100 operations a second.
+	workUnit      = 1 << 20
+	operationWork = workUnit/10 + 1
+	// sampleInterval is well below the latency of a sick disk.
+	sampleInterval = 25 * time.Millisecond
+)
 
-// flushTimer measures the flushes of a dir, those in progress too.
+// BusyLimit is the longest wait that the work of a disk explains. One file may hang while others go on.
+const BusyLimit = 30 * time.Second
+
+// flushTimer measures the flushes of a dir, those in progress too, against the work of its disk.
+//
+//  1. While a flush runs, the device's counter is read at each sampleInterval. It includes what no
+//     call of the node shows: the progress of a syncfs, and what the kernel writes back by itself.
+//  2. Each unit of work ends a part of the running flushes. PerUnit is the mean of those parts.
+//  3. Without such a counter, there is only what the node has asked of the disk. A flush is then
+//     divided by the units that were asked for while it ran.
+//
+// Rejected: the work between two heartbeats, without samples. A disk that needs 300 ms for each
+// operation, but takes a hundred at once, would look like a healthy one with a queue.
 type flushTimer struct {
 	appended atomic.Int64 // bytes since the last flush began
+	// counter is nil for a log outside a Manager. now is set if it is that of the device.
+	counter vfs.WorkCounter
+	now     func() time.Time
 
 	mu      sync.Mutex
-	running []timedFlush
-	// Of the flushes that have ended since take, in seconds.
-	sum, weighted float64
-	longest       time.Duration
+	running []runningFlush
+	// Since take.
+	typical, perUnit weightedMean
+	longest          time.Duration
 	// untold and appended together are the bytes since takeAppended.
 	untold int64
+	// The work of the disk was done at the last sample that found a unit, and told at the last take.
+	done, told          int64
+	sampled, progressed time.Time
+	sampling            bool
 }
 
 type timedFlush struct {
 	began time.Time
 	bytes int64
+	work  int64 // for step 3
+}
+
+// runningFlush is a flush whose current part has lasted since a time.
+type runningFlush struct {
+	timedFlush
+	since time.Time
 }
 
 func (f timedFlush) latency(now time.Time) FlushLatency {
@@ -41,36 +82,138 @@ func (f timedFlush) latency(now time.Time) FlushLatency {
 	return FlushLatency{Typical: took / time.Duration(1+f.bytes/flushUnit), Longest: took}
 }
 
+// weightedMean weighs latencies by the time that was spent with them, in seconds.
+type weightedMean struct{ sum, weighted float64 }
+
+func (m *weightedMean) add(spent, latency time.Duration) {
+	m.sum += spent.Seconds()
+	m.weighted += spent.Seconds() * latency.Seconds()
+}
+
+func (m *weightedMean) take() (mean time.Duration) {
+	if m.sum > 0 {
+		mean = time.Duration(m.weighted / m.sum * float64(time.Second))
+	}
+	*m = weightedMean{}
+	return mean
+}
+
+// watchDisk gives the flush timer its counter.
+func (d *dir) watchDisk(diskWork func(dir string) vfs.WorkCounter) {
+	if diskWork != nil {
+		d.flushes.counter = diskWork(d.path)
+	}
+	if d.flushes.counter != nil {
+		d.flushes.now = d.env.now
+		return
+	}
+	d.flushes.counter = func() (operations, bytes int64) {
+		for _, c := range d.disk.Stats().Kinds {
+			operations, bytes = operations+c.Operations, bytes+c.Bytes
+		}
+		return operations, bytes
+	}
+}
+
+func (t *flushTimer) seesDevice() bool { return t.now != nil }
+
+func (t *flushTimer) work() int64 {
+	if t.counter == nil {
+		return 0
+	}
+	operations, bytes := t.counter()
+	return operations*operationWork + bytes
+}
+
 func (t *flushTimer) begin(now time.Time) timedFlush {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	f := timedFlush{now, t.appended.Swap(0)}
-	t.running, t.untold = append(t.running, f), t.untold+f.bytes
+	f := timedFlush{began: now, bytes: t.appended.Swap(0)}
+	t.untold += f.bytes
+	if !t.seesDevice() {
+		f.work = t.work()
+	} else if !t.sampling {
+		t.sampling = true
+		time.AfterFunc(sampleInterval, t.tick)
+	}
+	t.running = append(t.running, runningFlush{f, now})
 	return f
+}
+
+// tick does step 1.
+func (t *flushTimer) tick() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.sampling = len(t.running) > 0; t.sampling {
+		t.sample(t.now())
+		time.AfterFunc(sampleInterval, t.tick)
+	}
+}
+
+// sample does step 2. The caller holds mu.
+func (t *flushTimer) sample(now time.Time) (work int64) {
+	work, unseen := t.work(), max(now.Sub(t.sampled), 0)
+	units := time.Duration((work - t.done) / workUnit)
+	if t.sampled = now; units != 0 { // negative if the counter has wrapped around
+		t.done = work
+	}
+	if units <= 0 {
+		return work
+	}
+	t.progressed = now
+	for i := range t.running {
+		if f := &t.running[i]; t.seesDevice() && now.Sub(f.began) < BusyLimit {
+			// A late sample must not make the disk look slow: the units share the time since the last.
+			spent, _ := t.part(f, now)
+			shared := min(spent, unseen)
+			t.perUnit.add(spent, min(spent-shared+shared/units, f.latency(now).Typical))
+			f.since = now
+		}
+	}
+	return work
+}
+
+// part returns the age of the current part of a flush, and what it counts as. The caller holds mu.
+func (t *flushTimer) part(f *runningFlush, now time.Time) (spent, latency time.Duration) {
+	spent = max(now.Sub(f.since), 0)
+	if latency = spent; !t.seesDevice() && spent < BusyLimit {
+		latency /= time.Duration(1 + (t.work()-f.work)/workUnit)
+	}
+	return spent, min(latency, f.latency(now).Typical)
 }
 
 func (t *flushTimer) end(f timedFlush, now time.Time) {
 	l := f.latency(now)
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	i := slices.Index(t.running, f)
+	i := slices.IndexFunc(t.running, func(r runningFlush) bool { return r.timedFlush == f })
+	t.perUnit.add(t.part(&t.running[i], now))
 	t.running = slices.Delete(t.running, i, i+1)
-	t.sum += l.Longest.Seconds()
-	t.weighted += l.Longest.Seconds() * l.Typical.Seconds()
+	t.typical.add(l.Longest, l.Typical)
 	t.longest = max(t.longest, l.Longest, time.Nanosecond)
 }
 
-func (t *flushTimer) take(now time.Time) (l FlushLatency) {
+func (t *flushTimer) take(now time.Time) FlushLatency {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if l.Longest = t.longest; t.sum > 0 {
-		l.Typical = time.Duration(t.weighted / t.sum * float64(time.Second))
-	}
-	t.sum, t.weighted, t.longest = 0, 0, 0
-	for _, f := range t.running {
-		l = l.max(f.latency(now))
+	work := t.sample(now)
+	l := FlushLatency{Typical: t.typical.take(), PerUnit: t.perUnit.take(), Longest: t.longest, Worked: work-t.told >= workUnit}
+	t.longest, t.told = 0, work
+	for i := range t.running {
+		running := t.running[i].latency(now)
+		_, running.PerUnit = t.part(&t.running[i], now)
+		l = l.max(running)
 	}
 	return l
+}
+
+func (t *flushTimer) stalled(waited time.Duration, now time.Time) time.Duration {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if now.Sub(t.sampled).Abs() >= sampleInterval { // thousands of logs may ask at once
+		t.sample(now)
+	}
+	return min(waited, now.Sub(t.progressed).Abs())
 }
 
 func (t *flushTimer) takeAppended() (bytes int64) {
@@ -82,7 +225,7 @@ func (t *flushTimer) takeAppended() (bytes int64) {
 }
 
 func (l FlushLatency) max(m FlushLatency) FlushLatency {
-	return FlushLatency{max(l.Typical, m.Typical), max(l.Longest, m.Longest)}
+	return FlushLatency{max(l.Typical, m.Typical), max(l.PerUnit, m.PerUnit), max(l.Longest, m.Longest), l.Worked || m.Worked}
 }
 
 // timeFlush measures a flush that no round of the flusher has.
@@ -92,7 +235,16 @@ func (d *dir) timeFlush(flush func()) {
 	d.flushes.end(timed, d.env.now())
 }
 
-// TakeFlushLatency returns the latency of the slowest online dir since the last call. It does no I/O.
+// Stalled takes the time for which a write or flush of the log has waited. It returns the part
+// since the disk has last done a unit of work, and all of it from BusyLimit on. It waits for no disk.
+func (l *Log) Stalled(waited time.Duration) time.Duration {
+	if waited == 0 || waited >= BusyLimit {
+		return waited
+	}
+	return l.dir.flushes.stalled(waited, l.env.now())
+}
+
+// TakeFlushLatency returns the latency of the slowest online dir since the last call. It waits for no disk.
 func (m *Manager) TakeFlushLatency() (l FlushLatency) {
 	for _, d := range m.dirs {
 		if d.failed() == nil {

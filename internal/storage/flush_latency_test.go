@@ -2,7 +2,11 @@ package storage
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
+
+	"ottla/internal/iosched"
+	"ottla/internal/vfs"
 )
 
 func TestFlushLatency(t *testing.T) {
@@ -42,5 +46,80 @@ func TestAppendedBytesAreToldOnce(t *testing.T) {
 	timer.appended.Add(100)
 	if second, third := timer.takeAppended(), timer.takeAppended(); first != 1 || second != 110 || third != 0 {
 		t.Errorf("got %d, %d and %d", first, second, third)
+	}
+}
+
+// modelDisk completes so many operations and bytes at each multiple of a period.
+type modelDisk struct {
+	period            time.Duration
+	operations, bytes int64
+}
+
+func (m modelDisk) counter() vfs.WorkCounter {
+	start := time.Now()
+	return func() (int64, int64) {
+		periods := int64(time.Since(start) / m.period)
+		return periods * m.operations, periods * m.bytes
+	}
+}
+
+func TestTimeForAUnitOfWorkTellsASickDiskFromABusyOne(t *testing.T) {
+	const slow = 100 * time.Millisecond // for the controller
+	for name, tc := range map[string]struct {
+		disk modelDisk
+		sick bool
+	}{
+		"500 operations a second":       {modelDisk{2 * time.Millisecond, 1, 4 << 10}, false},
+		"21 MiB a second":               {modelDisk{47 * time.Millisecond, 1, 1 << 20}, false},
+		"throttled in slices":           {modelDisk{50 * time.Millisecond, 25, 0}, false},
+		"hung":                          {modelDisk{time.Hour, 0, 0}, true},
+		"20 operations a second":        {modelDisk{50 * time.Millisecond, 1, 4 << 10}, true},
+		"300 ms each, sixteen in turns": {modelDisk{300 * time.Millisecond / 16, 1, 4 << 10}, true},
+		"300 ms each, 128 at once":      {modelDisk{300 * time.Millisecond, 128, 8 << 20}, true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			timer := flushTimer{counter: tc.disk.counter(), now: time.Now}
+			f := timer.begin(time.Now())
+			for report := range 10 {
+				time.Sleep(500 * time.Millisecond)
+				if l := timer.take(time.Now()); (l.PerUnit >= slow) != tc.sick || l.Typical != l.Longest {
+					t.Errorf("%s: report %d is %+v", name, report, l)
+				}
+			}
+			time.Sleep(BusyLimit)
+			if l := timer.take(time.Now()); l.PerUnit < slow {
+				t.Errorf("%s: a flush that never ends is %+v", name, l)
+			}
+			timer.end(f, time.Now())
+		})
+	}
+}
+
+func TestLateSampleSharesItsTimeAmongTheUnits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		timer := flushTimer{counter: modelDisk{2 * time.Millisecond, 1, 0}.counter(), now: time.Now, sampling: true}
+		timer.begin(time.Now())
+		time.Sleep(time.Second)
+		if l := timer.take(time.Now()); l.PerUnit.Round(time.Millisecond) != 20*time.Millisecond || !l.Worked {
+			t.Errorf("%+v", l)
+		}
+	})
+}
+
+func TestWithoutADeviceAFlushIsDividedByWhatTheNodeAskedFor(t *testing.T) {
+	now := time.Unix(0, 0)
+	d := &dir{disk: iosched.New(func() time.Time { return now })}
+	d.watchDisk(func(string) vfs.WorkCounter { return nil })
+	for _, tc := range []struct {
+		files      int
+		took, want time.Duration
+	}{{990, 6 * time.Second, 60 * time.Millisecond}, {1, 300 * time.Millisecond, 300 * time.Millisecond}, {990, BusyLimit, BusyLimit}} {
+		f := d.flushes.begin(now)
+		d.disk.Count(iosched.Flush, tc.files, 0)
+		now = now.Add(tc.took)
+		d.flushes.end(f, now)
+		if got := d.flushes.take(now); got.PerUnit.Round(time.Millisecond) != tc.want {
+			t.Errorf("%d files in %v: %+v, want %v", tc.files, tc.took, got, tc.want)
+		}
 	}
 }

@@ -26,6 +26,8 @@ type Options struct {
 	FS   vfs.FS
 	Dirs []string
 	Now  func() time.Time // wall clock for timestamps
+	// DiskWork returns the counter of the disk with a dir, or nil if that has none. It may be nil.
+	DiskWork func(dir string) vfs.WorkCounter
 	// Expiry returns the time by which things may expire, in ms; 0 lets nothing expire. Unless the
 	// configs are known, nothing is deleted by them. If it is nil, Now counts.
 	Expiry func() (nowMs int64, configsKnown bool)

@@ -104,6 +104,10 @@ type Syncer interface {
 	io.Closer
 }
 
+// WorkCounter returns the operations and bytes that a disk has completed since some time, whoever
+// asked for them. It does not wait for the disk.
+type WorkCounter func() (operations, bytes int64)
+
 // Usage is the space of a file system in bytes. Free is what an unprivileged
 // process may still write.
 type Usage struct {
