@@ -31,7 +31,7 @@ func (h *Handler) metadata(ctx context.Context, r *Request, req *kmsg.MetadataRe
 	}
 	stale := h.staleness() >= Stale
 	if stale && (len(req.Topics) > 0 || wantsAllTopics(r.Header.Version, req.Topics)) {
-		return nil, errStale
+		return nil, ErrStale
 	}
 	view := clusterView{img: img, listener: r.Listener, meter: r.Meter}
 	resp.ClusterID = &h.ClusterID

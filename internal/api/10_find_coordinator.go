@@ -21,7 +21,7 @@ import (
 // Describe on the group or the transactional id; ClusterAction for a share partition.
 func (h *Handler) findCoordinator(ctx context.Context, r *Request, req *kmsg.FindCoordinatorRequest) (kmsg.Response, error) {
 	if h.staleness() >= Stale {
-		return nil, errStale
+		return nil, ErrStale
 	}
 	resp := kmsg.NewPtrFindCoordinatorResponse()
 	keys := req.CoordinatorKeys

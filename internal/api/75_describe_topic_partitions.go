@@ -20,7 +20,7 @@ import (
 // Describe on the topic.
 func (h *Handler) describeTopicPartitions(_ context.Context, r *Request, req *kmsg.DescribeTopicPartitionsRequest) (kmsg.Response, error) {
 	if h.staleness() >= Stale {
-		return nil, errStale
+		return nil, ErrStale
 	}
 	resp := kmsg.NewPtrDescribeTopicPartitionsResponse()
 	view := clusterView{img: h.Controller.Image(), listener: r.Listener, meter: r.Meter}

@@ -20,8 +20,9 @@ const (
 	Replaced
 )
 
-// errStale closes the connection. Clients have no error code that makes them ask another broker.
-var errStale = errors.New("this broker is behind the metadata of the cluster; the client must ask another")
+// ErrStale closes the connection, in a way that clients retry. They have no error code that makes
+// them ask another broker.
+var ErrStale = errors.New("this broker is behind the metadata of the cluster; the client must ask another")
 
 func (h *Handler) staleness() Staleness {
 	if h.Staleness == nil {

@@ -51,6 +51,7 @@ type conn struct {
 	nc       net.Conn
 	raw      syscall.RawConn // for sendfile and for waiting; nil if nc has none
 	polled   syscall.RawConn // raw, also below TLS; only for peerGone
+	fresh    fresh
 	peer     netip.AddrPort
 	session  api.Session
 	frame    frame                  // the current request
@@ -131,6 +132,8 @@ type fault struct {
 	kind  string
 	api   string // name and version; empty if no request caused it
 	stack []byte // of a panic
+	// passing is true if the client should try again.
+	passing bool
 }
 
 func (f *fault) Error() string { return f.reason }
@@ -158,6 +161,7 @@ func newConn(l *listener, nc net.Conn, peer netip.AddrPort) *conn {
 	s := l.server
 	c := &conn{server: s, listener: l, nc: nc, peer: peer, dead: make(chan struct{}), share: share{budget: l.budget}}
 	c.principal = api.Anonymous
+	c.fresh.init(nc)
 	c.out = newOutput(c)
 	c.in.first = c.readFirst
 	c.consumed = func() {
@@ -234,8 +238,9 @@ func (c *conn) serve() {
 	}
 	c.enter(handling)
 	if err := c.out.flush(); err == nil {
-		c.replies.drain()
-		c.hangUp(reason)
+		if c.replies.drain(); !c.resets(reason) {
+			c.hangUp(reason)
+		}
 	}
 	c.kill(reason)
 	c.replies.drain()
@@ -380,6 +385,9 @@ func (c *conn) refused(err error) error {
 		return errShutdown
 	}
 	c.server.metrics.API(c.header.Key).Refused.Add(1)
+	if errors.Is(err, api.ErrStale) {
+		return errSentAway
+	}
 	return blame(c.header.Key, c.header.Version, err)
 }
 
@@ -419,6 +427,9 @@ func (c *conn) kill(reason error) {
 		c.reason = reason
 		close(c.dead)
 		c.cancel()
+		if !c.resets(reason) {
+			c.fresh.end()
+		}
 		_ = c.nc.Close() // nobody is told
 	})
 }

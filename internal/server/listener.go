@@ -97,6 +97,7 @@ func (l *listener) accept() {
 
 // admit serves an accepted connection, or closes it if its address has too many.
 func (l *listener) admit(accepted net.Conn) {
+	l.resetOnClose(accepted)
 	peer := addrPort(accepted.RemoteAddr())
 	if l.lacksTLSMemory() {
 		l.server.log.Warn("connection refused", "listener", l.config.Name, "peer", peer.String(),

@@ -61,7 +61,7 @@ func (s *unauthenticatedConns) add(c *conn, limit int) {
 			oldest = own.Front().Value.(*conn)
 		}
 		s.unlink(oldest)
-		oldest.kill(violation("too many connections have not logged in"))
+		oldest.kill(crowding("too many connections have not logged in"))
 	}
 	if s.byOrigin == nil {
 		s.byOrigin = map[netip.Addr]*list.List{}

@@ -146,6 +146,6 @@ func (s *Server) closeLeastActive() {
 		}
 	}
 	if least != nil {
-		least.kill(violation("max.connections is exceeded by brokers"))
+		least.kill(crowding("max.connections is exceeded by brokers"))
 	}
 }

@@ -34,6 +34,7 @@ type output struct {
 	buffer   *buffer
 	bytes    []byte // in buffer, unless it has outgrown it
 	freeSlot func() // frees the slot of the request; nil if it has none
+	answers  bool   // it has had a reply other than to ApiVersions
 }
 
 func newOutput(c *conn) output { return output{conn: c, share: share{budget: c.listener.leaving}} }
@@ -63,14 +64,20 @@ func (o *output) append(p *parked) error {
 	if err != nil {
 		return blame(p.key, p.version, err)
 	}
-	o.bytes = payload.Bytes
+	o.bytes, o.answers = payload.Bytes, o.answers || p.key != apiVersions
 	binary.BigEndian.PutUint32(o.bytes[start:], uint32(size-int64(start)-4))
 	o.conn.server.metrics.BytesOut.Add(size - int64(start))
 	if len(payload.Regions) == 0 && len(o.bytes) < together {
 		return nil
 	}
-	err = o.conn.send(o.bytes, payload.Regions)
-	o.drop()
+	return o.sent(o.conn.send(o.bytes, payload.Regions))
+}
+
+// sent follows a write of the replies, and returns its error.
+func (o *output) sent(err error) error {
+	if o.drop(); o.answers {
+		o.conn.fresh.end()
+	}
 	return err
 }
 
@@ -140,9 +147,7 @@ func (o *output) flush() error {
 	if o.buffer == nil {
 		return nil
 	}
-	err := o.conn.write(o.bytes)
-	o.drop()
-	return err
+	return o.sent(o.conn.write(o.bytes))
 }
 
 // drop discards the replies held back.
