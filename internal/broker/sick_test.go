@@ -301,6 +301,28 @@ func TestDemotedBrokerServesThePartitionsThatNeedIt(t *testing.T) {
 	})
 }
 
+func TestDemotionLeavesASecondCopy(t *testing.T) {
+	t.Parallel()
+	withSickNodes(t, func(t *testing.T, r *replicaSet) {
+		r.place("pair", 2, 3)
+		pair := func() *metadata.Partition { return r.image().TopicByName("pair").Partition(0) }
+		r.world(3).faults.Add(slowFlushes)
+		r.offerUntil(3, demotedFor(metadata.SlowDisk))
+		if r.awaitISR(1, 2); len(pair().ISR) != 2 {
+			t.Fatalf("the pair is %+v", pair())
+		}
+		r.kill(2)
+		r.await("the demoted broker to lead", func() bool { return pair().Leader == 3 })
+		r.await("its return to an ISR of one", func() bool {
+			r.offer()
+			return slices.Contains(r.state().ISR, 3)
+		})
+		if !r.sickness(3).Demoted {
+			t.Error("it has returned only after its demotion")
+		}
+	}, "min.insync.replicas=1")
+}
+
 func TestBrokerThatIsSickNowTakesThePlaceOfOneThatHasRecovered(t *testing.T) {
 	t.Parallel()
 	withSickNodes(t, func(t *testing.T, r *replicaSet) {

@@ -88,7 +88,7 @@ var ottlaKeys = []Key{
 		"Milliseconds by which a node's clock may jump, or differ from those of the other nodes. Beyond that, nothing expires by it.",
 		atLeast(10000), used),
 	key("ottla.demotion.enable", Boolean, "true",
-		"Whether a sick broker gives up its leaderships and leaves the in-sync replicas, as far as min.insync.replicas allows, "+
+		"Whether a sick broker gives up its leaderships and leaves the in-sync replicas, where min.insync.replicas and at least two others remain, "+
 			"and a slow controller hands over. Health names a sick broker in any case.",
 		clusterWide, used),
 	key(ClockConfirm, Long, "0",

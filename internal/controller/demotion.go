@@ -106,8 +106,8 @@ func (c *Controller) standing(broker int32) []byte {
 //
 //  1. Heartbeats bring the symptoms, and are compared (symptoms.go).
 //  2. The verdict goes into the broker's registration, where health and placement find it.
-//  3. A demoted broker leaves each ISR that has min.insync.replicas others. So another member
-//     is elected by the usual rules, and an acknowledgement means what it meant.
+//  3. A demoted broker leaves each ISR that has min.insync.replicas others, and at least two. So
+//     another member is elected by the usual rules, and an acknowledgement means what it meant.
 //  4. Leaders take it back only while an ISR is too small (replica.Partition.eligible).
 //  5. If it is this node and still shows symptoms, another voter becomes the controller.
 //
@@ -298,7 +298,7 @@ func (c *partitionChange) leaveIfSpare(broker int32, heard map[int32]bool) {
 			able++
 		}
 	}
-	if able >= max(1, min(c.minISR, len(c.replicas))) {
+	if able >= metadata.OthersToSpare(min(c.minISR, len(c.replicas))) {
 		c.isr = others
 	}
 }

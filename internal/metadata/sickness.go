@@ -36,9 +36,13 @@ func (c Cause) String() string {
 // which Apache Kafka and earlier releases ignore, and which end with the broker's process.
 type Sickness struct {
 	Cause Cause
-	// Demoted brokers lead and are in an ISR only where min.insync.replicas needs them.
+	// Demoted brokers lead and are in an ISR only where it has too few others: see OthersToSpare.
 	Demoted bool
 }
+
+// OthersToSpare returns how many other members an ISR needs to do without a demoted broker.
+// With fewer than two the partition would not survive the death of its leader.
+func OthersToSpare(minISR int) int { return max(2, minISR) }
 
 const (
 	featureSick    = "ottla.sick"

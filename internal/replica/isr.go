@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	"ottla/internal/metadata"
 	"ottla/internal/storage"
 )
 
@@ -150,7 +151,8 @@ func (p *Partition) approach(r *followerState, moved bool) {
 func (p *Partition) eligible(r *followerState) bool {
 	img := p.options.image()
 	b := img.Broker(r.id)
-	return img.ReplicaActive(p.state.source, r.id) && b.Epoch == r.brokerEpoch && (!b.Sickness().Demoted || p.state.underMinISR())
+	needed := len(p.state.isr) < metadata.OthersToSpare(p.state.minISR())
+	return img.ReplicaActive(p.state.source, r.id) && b.Epoch == r.brokerEpoch && (!b.Sickness().Demoted || needed)
 }
 
 // expand proposes the followers that have caught up (R9). One with a lower log start would
