@@ -217,7 +217,7 @@ func (p *Partition) allowHandOver(now time.Duration, end int64) {
 // Check is called about twice a second with a monotonic time, while Manager.TakeActive
 // returns the partition. A leader proposes to remove the followers that have not reached,
 // within lagMax, the log end of an earlier call, and returns them. stalled is how long a
-// write or flush of the log has made no progress.
+// write or flush of the log has made no progress, as far as no work of its disk explains that.
 //
 // Rejected: a timestamp with each fetch, as in Kafka. Each fetch would have to
 // visit the idle partitions, too.
@@ -246,7 +246,7 @@ func (p *Partition) Check(now, lagMax time.Duration) (stalled time.Duration, rem
 	}
 	p.mu.Unlock()
 	p.advance()
-	return stalled, removed
+	return p.Log().Stalled(stalled), removed
 }
 
 // checkFollowers returns the members of the ISR that lag. Called with mu held.

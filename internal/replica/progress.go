@@ -11,21 +11,23 @@ type Fetcher struct {
 	Connection uint32
 }
 
-// Progress is called before each Check. It returns how long a write has made no progress. A leader
-// calls note for each follower that has moved since the last call, or that it waits for.
+// Progress is called before each Check. It returns how long a write has made no progress, and the
+// part of that which no work of its disk explains. A leader calls note for each follower that has
+// moved since the last call, or that it waits for.
 //
 // Outside the ISR only a sick follower counts, as a sign that it still is. Others may be throttled.
-func (p *Partition) Progress(now time.Duration, note func(follower Fetcher, moved bool)) (writeStalled time.Duration) {
+func (p *Partition) Progress(now time.Duration, note func(follower Fetcher, moved bool)) (write, stall time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.closed != nil {
-		return 0
+		return 0, 0
 	}
 	if s := p.stalls; s != nil && s.writes.busy && p.appending > 0 && s.writes.done == p.appended {
-		writeStalled = now - s.writes.since
+		write = now - s.writes.since
+		stall = p.Log().Stalled(write)
 	}
 	if !p.leading {
-		return writeStalled
+		return write, stall
 	}
 	end := p.Log().EndOffset()
 	for i := range p.followers {
@@ -35,7 +37,7 @@ func (p *Partition) Progress(now time.Duration, note func(follower Fetcher, move
 			note(Fetcher{r.id, r.connection}, moved)
 		}
 	}
-	return writeStalled
+	return write, stall
 }
 
 // leftBehind tells whether a replica is demoted, and not being added. Called with mu held.

@@ -47,7 +47,7 @@ func (s *Service) checkEach(partitions []*replica.Partition) (stalled *replica.P
 			s.Proposed(p)
 		}
 		stuck, removed := p.Check(now, lagMax)
-		if stuck >= stallLimit && (stalled == nil || p.Replicated()) && p.Log().Stalled(stuck) >= stallLimit {
+		if stuck >= stallLimit && (stalled == nil || p.Replicated()) {
 			stalled = p
 		}
 		if removed != nil {

@@ -68,9 +68,8 @@ func (before silence) observe(partitions []*replica.Partition, now, grace time.D
 		next[f], movers[f.Broker] = max(next[f], since), movers[f.Broker] || moved
 	}
 	for _, p := range partitions {
-		if write := p.Progress(now, note); write > 0 {
-			w.Write, w.Stall = max(w.Write, write), max(w.Stall, p.Log().Stalled(write))
-		}
+		write, stall := p.Progress(now, note)
+		w.Write, w.Stall = max(w.Write, write), max(w.Stall, stall)
 	}
 	waits := map[int32]time.Duration{}
 	for f := range next {
