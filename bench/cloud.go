@@ -22,6 +22,12 @@ type cloudOptions struct {
 	rates   []float64
 	set     []string
 	profile string
+
+	slow       float64
+	fileSystem volume.FileSystem // empty: that of the case
+	partitions int
+	timeline   bool
+	logs       string
 }
 
 // cloudDefaults replace the defaults of other flags.
@@ -53,6 +59,24 @@ func (o *cloudOptions) addFlags(f *flag.FlagSet) {
 		return nil
 	})
 	f.StringVar(&o.profile, "profile", "", "with -cloud: `folder` for a CPU profile of Ottla's first node in each case")
+	f.StringVar(&o.logs, "logs", "", "with -cloud: `folder` for the logs of the nodes in each case")
+	f.BoolVar(&o.timeline, "timeline", false, "with -cloud: print the longest wait and the work of each volume for each second")
+	f.Float64Var(&o.slow, "slow", 1, "with -cloud: slow the volumes, the rates and the linger by this `factor`, so that fewer cores suffice;\n"+
+		"-rate and the names of the cases have the rates before that")
+	f.IntVar(&o.partitions, "partitions", 1000, "with -cloud: the partitions of the cases that have many")
+	f.StringVar((*string)(&o.fileSystem), "fs", "", "with -cloud: the file system of all cases, xfs or ext4 (default xfs, and two cases on ext4)")
+}
+
+func (o *cloudOptions) check() error {
+	switch {
+	case !(o.slow >= 1 && o.slow <= 100):
+		return errors.New("-slow must be between 1 and 100")
+	case o.partitions < 1:
+		return errors.New("-partitions must be above 0")
+	case !slices.Contains([]volume.FileSystem{"", volume.XFS, volume.Ext4}, o.fileSystem):
+		return errors.New("-fs must be xfs or ext4")
+	}
+	return nil
 }
 
 // applyDefaults sets the flags that the command line has left out.
@@ -117,10 +141,13 @@ func (r *cloudRun) runSide(ctx context.Context, c *cloudCase, k kind) error {
 				return err
 			}
 			taken, err := b.measure(c, k)
-			if err != nil {
+			if err = errors.Join(err, b.saveLogs(c, k)); err != nil {
 				return err
 			}
-			taken.base, r.samples[c.name+string(k)] = r.samples[c.baseName()+string(k)], &taken
+			if r.cloud.timeline {
+				taken.cloud.printTimeline(os.Stderr)
+			}
+			taken.base, r.samples[c.name+string(k)] = r.samples[c.baseName(&r.cloud)+string(k)], &taken
 			c.result.add(k, taken)
 			fmt.Fprintf(os.Stderr, "%s; set-up %.0f s\n", c.summary(k, taken), (time.Since(began) - r.duration).Seconds())
 			return nil

@@ -80,7 +80,7 @@ type backlog struct {
 // newBacklog writes as much as a volume transfers in d.
 func (b *cloudBroker) newBacklog(d time.Duration) (*backlog, error) {
 	const minSegmentRecords = 200
-	segmentRecords := max(minSegmentRecords, int(d.Seconds()*volume.BytesPerSecond)/(backlogPartitions*backlogSegments*backlogRecordBytes))
+	segmentRecords := max(minSegmentRecords, int(d.Seconds()*volume.BytesPerSecond/b.options.cloud.slow)/(backlogPartitions*backlogSegments*backlogRecordBytes))
 	l := &backlog{b, backlogSegments * segmentRecords, 1}
 	topic := kmsg.CreateTopicsRequestTopic{Topic: backlogTopic, NumPartitions: -1, ReplicationFactor: -1}
 	for p := range int32(backlogPartitions) {
@@ -143,7 +143,7 @@ func (l *backlog) work(start func(context.Context) error, done func(partition in
 
 // readBacklog lets consumers read a backlog again and again, each time from the volume.
 func readBacklog(b *cloudBroker) (*background, error) {
-	l, err := b.newBacklog(min(b.options.duration, 8*time.Second))
+	l, err := b.newBacklog(min(b.options.duration, time.Duration(b.options.cloud.slow*float64(8*time.Second))))
 	if err != nil {
 		return nil, err
 	}

@@ -18,6 +18,7 @@ import (
 
 	"ottla/bench/volume"
 	"ottla/internal/testkit/s3test"
+	"ottla/interop/target"
 )
 
 // cloudSettings shorten the pauses of periodic tasks, which are longer than a round.
@@ -103,21 +104,44 @@ func (b *cloudBroker) eachVolume(do func(*volume.Volume) error) (err error) {
 	return err
 }
 
-func (b *cloudBroker) limit(on bool) error {
-	return b.eachVolume(func(v *volume.Volume) error { return v.Limit(on) })
+func (b *cloudBroker) limit(slow float64) error {
+	return b.eachVolume(func(v *volume.Volume) error { return v.Limit(slow) })
 }
 
-// operations returns those of each volume since an earlier call; nil: since its start.
-func (b *cloudBroker) operations(before []volume.Counters) (list []volume.Counters, err error) {
+func (b *cloudBroker) processes() []*target.Broker {
+	if b.broker != nil {
+		return []*target.Broker{b.broker}
+	}
+	return b.nodes
+}
+
+func (b *cloudBroker) saveLogs(c *cloudCase, k kind) error {
+	dir := b.options.cloud.logs
+	if dir == "" {
+		return nil
+	}
+	err := os.MkdirAll(dir, 0o755)
+	for i, node := range b.processes() {
+		err = cmp.Or(err, os.WriteFile(filepath.Join(dir, fmt.Sprintf("%s-%s-%d.log", c.name, k, i+1)), []byte(node.Log()+"\n"), 0o644))
+	}
+	return err
+}
+
+// operations returns those of each volume since its start.
+func (b *cloudBroker) operations() (list []volume.Counters, err error) {
 	err = b.eachVolume(func(v *volume.Volume) error {
 		c, err := v.Counters()
-		if before != nil {
-			c = c.Since(before[len(list)])
-		}
 		list = append(list, c)
 		return err
 	})
 	return list, err
+}
+
+func since(before, after []volume.Counters) (list []volume.Counters) {
+	for i, c := range after {
+		list = append(list, c.Since(before[i]))
+	}
+	return list
 }
 
 // warmUp loads Kafka until it is warm, for at most the time of -warmup.
@@ -128,7 +152,7 @@ func (b *cloudBroker) warmUp() error {
 	var loads []sample
 	for err == nil && time.Since(began) < b.options.warmup && !isWarm(loads) {
 		now, before := time.Now(), b.compiling()
-		_, err = keyedLoad{b.addr, cloudProducers, quarterRate, now, now.Add(step)}.run(b.ctx)
+		_, err = keyedLoad{addr: b.addr, producers: cloudProducers, rate: quarterRate, slow: 1, from: now, to: now.Add(step)}.run(b.ctx)
 		loads = append(loads, sample{loaded: loaded{Seconds: step.Seconds()}, counters: counters{compiling: b.compiling() - before}})
 	}
 	fmt.Fprintf(os.Stderr, "Kafka's warm-up took %.0f s; warm: %t\n", time.Since(began).Seconds(), isWarm(loads))

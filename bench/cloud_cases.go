@@ -3,7 +3,9 @@ package main
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
+	"strings"
 
 	"ottla/bench/volume"
 )
@@ -14,7 +16,7 @@ type cloudCase struct {
 	partitions, producers int
 	readAheadKiB          int
 	fileSystem            volume.FileSystem
-	// rates are offered in MB/s, each in a case of its own; 0: unpaced.
+	// rates are offered in MB/s before -slow, each in a case of its own; 0: unpaced.
 	rates []float64
 	// topic are the configs of the load's topic.
 	topic map[string]string
@@ -39,14 +41,14 @@ const (
 )
 
 // cloudLoads lists the loads. The first is the base of those with background work.
-func cloudLoads() []cloudCase {
-	const many = "1,000 partitions"
+func cloudLoads(o *cloudOptions) []cloudCase {
+	manyName, many := fmt.Sprint(o.partitions, "p"), strings.Split(figure(float64(o.partitions)), ".")[0]+" partitions"
 	const backlog = "beside four readers of an uncached backlog, read-ahead "
 	low, both := []float64{10}, []float64{10, quarterRate}
 	alone, reading := p99.within(1.2, kafka), p99.within(0.3, kafka)
 	return []cloudCase{
 		{name: "100p", about: "100 partitions", rates: []float64{10, quarterRate, 90, 0}, p99: alone},
-		{name: "1000p", about: many, partitions: 1000, rates: both, p99: alone},
+		{name: manyName, about: many, partitions: o.partitions, rates: both, p99: alone},
 		{name: "50-producers", about: "50 producers", producers: 50, rates: []float64{quarterRate}, p99: alone},
 		{name: "backlog-128k", about: backlog + "128 KiB", rates: both, beside: readBacklog, p99: reading},
 		{name: "backlog-4m", about: backlog + "4 MiB", readAheadKiB: largeReadAhead, rates: both, beside: readBacklog, p99: reading},
@@ -54,7 +56,7 @@ func cloudLoads() []cloudCase {
 		{name: "compaction", about: "beside compaction", rates: low, beside: compactBacklog, p99: p99},
 		{name: "catch-up", about: "beside a follower that catches up", rates: low, beside: replicateBacklog, p99: p99, cluster: true},
 		{name: "upload", about: "beside an upload to the bucket", rates: low, beside: uploadBacklog, p99: p99, bucket: true},
-		{name: "ext4-1000p", about: "ext4, " + many, fileSystem: volume.Ext4, partitions: 1000, rates: low, p99: alone},
+		{name: "ext4-" + manyName, about: "ext4, " + many, fileSystem: volume.Ext4, partitions: o.partitions, rates: low, p99: alone},
 		{name: "ext4-backlog-4m", about: "ext4, " + backlog + "4 MiB", fileSystem: volume.Ext4, readAheadKiB: largeReadAhead, rates: low, beside: readBacklog, p99: reading},
 	}
 }
@@ -62,12 +64,16 @@ func cloudLoads() []cloudCase {
 // cloudCases returns the cases that the flags select. Their names are like 1n-100p-30: nodes, load, MB/s.
 func cloudCases(o *options) (list []*cloudCase) {
 	for _, nodes := range o.cloud.nodes {
-		for _, load := range cloudLoads() {
+		for _, load := range cloudLoads(&o.cloud) {
+			if load.cluster && nodes == 1 || load.fileSystem != "" && o.cloud.fileSystem != "" {
+				continue
+			}
 			if o.cloud.rates != nil {
 				load.rates = o.cloud.rates
 			}
 			for _, rate := range load.rates {
-				if c := load.at(nodes, rate); o.match.MatchString(c.name) && (nodes > 1 || !c.cluster) {
+				c := load.at(nodes, rate, &o.cloud)
+				if o.match.MatchString(c.name) && !slices.ContainsFunc(list, func(other *cloudCase) bool { return other.name == c.name }) {
 					list = append(list, c)
 				}
 			}
@@ -77,17 +83,23 @@ func cloudCases(o *options) (list []*cloudCase) {
 }
 
 // at makes a case of a load.
-func (c cloudCase) at(nodes int, rate float64) *cloudCase {
+func (c cloudCase) at(nodes int, rate float64, o *cloudOptions) *cloudCase {
 	c.nodes, c.rate = nodes, rate
 	c.partitions, c.producers = cmp.Or(c.partitions, cloudPartitions), cmp.Or(c.producers, cloudProducers)
-	c.readAheadKiB, c.fileSystem = cmp.Or(c.readAheadKiB, smallReadAhead), cmp.Or(c.fileSystem, volume.XFS)
+	c.readAheadKiB, c.fileSystem = cmp.Or(c.readAheadKiB, smallReadAhead), cmp.Or(c.fileSystem, o.fileSystem, volume.XFS)
 	load, family := fmt.Sprintf("%dn-%s", nodes, c.name), ""
 	if rate > 0 {
-		c.name, c.about, family = fmt.Sprintf("%s-%g", load, rate), fmt.Sprintf("%g MB/s, %s", rate, c.about), "offered MB/s of "+load
+		c.name, c.about, family = fmt.Sprintf("%s-%g", load, rate), fmt.Sprintf("%g MB/s, %s", math.Round(100*rate/o.slow)/100, c.about), "offered MB/s of "+load
 	} else {
 		c.name, c.about = load+"-max", "the highest rate, "+c.about
 	}
-	c.result = newResult(&testCase{name: c.name, about: c.about, metrics: c.metrics(), family: family, at: rate})
+	if o.fileSystem != "" {
+		c.about += ", " + string(o.fileSystem)
+	}
+	if o.slow != 1 {
+		c.about += fmt.Sprintf(", slowed %g times", o.slow)
+	}
+	c.result = newResult(&testCase{name: c.name, about: c.about, metrics: c.metrics(), family: family, at: rate / o.slow})
 	return &c
 }
 
@@ -99,12 +111,18 @@ func (c *cloudCase) metrics() []metric {
 	if c.rate == 0 {
 		list = append(list, sustained.within(0.85, kafka))
 	}
-	list = append(list, p50, c.p99, maxLatency, volumeWrites, amplification, volumeReads, volumeUsed)
+	list = append(list, p50, c.p99, maxLatency, failedRecords, unansweredRecords)
+	if c.nodes > 1 {
+		list = append(list, demotions, isrChanges, leaderChanges)
+	}
+	list = slices.Concat(list, []metric{volumeWrites, amplification, volumeReads, volumeUsed}, ofEachVolume(c.nodes))
 	if c.beside != nil {
 		list = append(list, backgroundRate, backgroundDone, slowdown)
 	}
-	return slices.Concat(list, []metric{brokerCPU, compilers})
+	return slices.Concat(list, []metric{brokerCPU, idleCPU, compilers})
 }
 
 // baseName names the case that has the same rate and no background work.
-func (c *cloudCase) baseName() string { return cloudLoads()[0].at(c.nodes, c.rate).name }
+func (c *cloudCase) baseName(o *cloudOptions) string {
+	return cloudLoads(o)[0].at(c.nodes, c.rate, o).name
+}

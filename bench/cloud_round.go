@@ -17,7 +17,9 @@ import (
 )
 
 // leadIn is the load before a round. In it the producers connect, and Ottla makes its journal.
-func leadIn(round time.Duration) time.Duration { return max(2*time.Second, round/6) }
+func leadIn(round time.Duration) time.Duration {
+	return min(max(2*time.Second, round/6), 10*time.Second)
+}
 
 // measure prepares a case and runs one round of it.
 func (b *cloudBroker) measure(c *cloudCase, k kind) (sample, error) {
@@ -26,18 +28,19 @@ func (b *cloudBroker) measure(c *cloudCase, k kind) (sample, error) {
 	if err != nil {
 		return sample{}, err
 	}
-	before, err := b.operations(nil)
-	if err = cmp.Or(err, b.limit(true)); err != nil {
+	before, err := b.operations()
+	if err = cmp.Or(err, b.limit(b.options.cloud.slow)); err != nil {
 		return sample{}, err
 	}
 	s, err := b.round(c, k, work)
-	if err = cmp.Or(err, b.limit(false)); err != nil {
+	if err = cmp.Or(err, b.limit(volume.Lifted)); err != nil {
 		return s, err
 	}
 	if err := b.eachVolume(syncVolume); err != nil {
 		return s, err
 	}
-	s.cloud.whole, err = b.operations(before)
+	after, err := b.operations()
+	s.cloud.whole = since(before, after)
 	return s, err
 }
 
@@ -59,8 +62,9 @@ func (b *cloudBroker) prepare(c *cloudCase) (work *background, err error) {
 
 // round runs the load, and beside it all that belongs to the measured time.
 func (b *cloudBroker) round(c *cloudCase, k kind, work *background) (s sample, err error) {
-	d := b.options.duration
-	from := time.Now().Add(leadIn(d))
+	began, d := time.Now(), b.options.duration
+	from := began.Add(leadIn(d))
+	load := keyedLoad{addr: b.addr, producers: c.producers, rate: c.rate, slow: b.options.cloud.slow, from: from, to: from.Add(d)}
 	group, ctx := errgroup.WithContext(b.ctx)
 	measured, cancel := context.WithDeadline(ctx, from.Add(d))
 	defer cancel()
@@ -74,7 +78,7 @@ func (b *cloudBroker) round(c *cloudCase, k kind, work *background) (s sample, e
 	}
 	var seen keyedResult
 	group.Go(func() (err error) {
-		seen, err = keyedLoad{b.addr, c.producers, c.rate, from, from.Add(d)}.run(ctx)
+		seen, err = load.run(ctx)
 		return err
 	})
 	afterLeadIn(func() error { return b.observe(measured, &s) })
@@ -92,37 +96,55 @@ func (b *cloudBroker) round(c *cloudCase, k kind, work *background) (s sample, e
 			group.Go(func() error { return writeBack(measured, v.Dir) })
 		}
 	}
-	err = group.Wait()
+	if err := group.Wait(); err != nil {
+		return s, err
+	}
+	if seen.failure != nil {
+		fmt.Fprintf(os.Stderr, "%s %s: a record failed: %v\n", c.name, k, seen.failure)
+	}
 	s.loaded = loaded{Seconds: d.Seconds(), Bytes: seen.measured, LatencyMs: percentiles{P50: seen.quantile(0.5), P99: seen.quantile(0.99)}}
 	s.cloud.maxMs, s.cloud.wholeBytes, s.cloud.wholeSeconds = seen.quantile(1), seen.total, (leadIn(d) + d).Seconds()
+	s.cloud.slow, s.cloud.keyedCounts = load.slow, seen.keyedCounts
+	s.cloud.changes, err = changesIn(b.dirs, began, load.to)
 	return s, err
 }
 
 // observe measures the CPU and the volumes until ctx ends.
 func (b *cloudBroker) observe(ctx context.Context, s *sample) error {
 	compiled := b.compiling()
-	cpu, _, err1 := b.usage()
-	operations, err2 := b.operations(nil)
-	if err := errors.Join(err1, err2); err != nil {
+	idle, all := machineTicks()
+	cpu, _, err := b.usage()
+	if err != nil {
 		return err
 	}
-	<-ctx.Done()
-	s.cloud.round, err1 = b.operations(operations)
+	readings, err1 := b.readEachSecond(ctx)
+	s.cloud.readings, s.cloud.round = readings, since(readings[0], readings[len(readings)-1])
+	idleNow, allNow := machineTicks()
+	s.cloud.idle = (idleNow - idle) / (allNow - all)
+	var err2 error
 	s.cpu, _, err2 = b.usage()
 	s.compiling = max(0, b.compiling()-compiled)
 	s.cpu -= cpu + s.compiling
 	return errors.Join(err1, err2)
 }
 
+// readEachSecond reads the counters of the volumes at once, each second, and when ctx ends.
+func (b *cloudBroker) readEachSecond(ctx context.Context) (readings [][]volume.Counters, _ error) {
+	for began := time.Now(); ; {
+		last := ctx.Err() != nil
+		reading, err := b.operations()
+		if readings = append(readings, reading); err != nil || last {
+			return readings, err
+		}
+		_ = rest(ctx, time.Until(began.Add(time.Duration(len(readings))*time.Second))) // the next reading is the last
+	}
+}
+
 // profile saves a CPU profile of the first node.
 func (b *cloudBroker) profile(ctx context.Context, file string, d time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, d+time.Minute)
 	defer cancel()
-	node := b.broker
-	if node == nil {
-		node = b.nodes[0]
-	}
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprintf("%s/debug/pprof/profile?seconds=%d", node.HTTP, max(1, d/time.Second)), nil)
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, fmt.Sprintf("%s/debug/pprof/profile?seconds=%d", b.processes()[0].HTTP, max(1, d/time.Second)), nil)
 	if err != nil {
 		return err
 	}

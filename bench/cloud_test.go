@@ -23,10 +23,13 @@ func cloudFlags(t *testing.T, args string) *options {
 
 func TestCloudSelection(t *testing.T) {
 	for args, want := range map[string]string{
-		"-cases 1n-100p":                        "1n-100p-10 1n-100p-30 1n-100p-90 1n-100p-max",
-		"-cases catch-up":                       "3n-catch-up-10",
-		"-cases ext4 -nodes 3":                  "3n-ext4-1000p-10 3n-ext4-backlog-4m-10",
-		"-cases n-1000p -nodes 1 -rate 60,0,20": "1n-1000p-max 1n-1000p-20 1n-1000p-60",
+		"-cases 1n-100p":                            "1n-100p-10 1n-100p-30 1n-100p-90 1n-100p-max",
+		"-cases catch-up":                           "3n-catch-up-10",
+		"-cases ext4 -nodes 3":                      "3n-ext4-1000p-10 3n-ext4-backlog-4m-10",
+		"-cases n-1000p -nodes 1 -rate 60,0,20":     "1n-1000p-max 1n-1000p-20 1n-1000p-60",
+		"-cases 1000p-10 -nodes 3 -fs ext4 -slow 6": "3n-1000p-10",
+		"-cases 3n-[0-9]+p-30 -partitions 3000":     "3n-100p-30 3n-3000p-30",
+		"-cases 3n-[0-9]+p-30 -partitions 100":      "3n-100p-30",
 	} {
 		var got []string
 		for _, c := range cloudCases(cloudFlags(t, args)) {
@@ -42,7 +45,7 @@ func TestCloudFlags(t *testing.T) {
 	if o := cloudFlags(t, "-rounds 2"); o.rounds != 2 || o.duration != time.Minute || !slices.Contains(o.sides, kafkaFlush) {
 		t.Errorf("%d rounds of %v on %v", o.rounds, o.duration, o.sides)
 	}
-	for _, args := range []string{"-cloud -sides floor", "-sides kafka-flush", "-cloud -nodes 2", "-cloud -rate -1", "-cloud -rate NaN"} {
+	for _, args := range []string{"-cloud -sides floor", "-sides kafka-flush", "-cloud -nodes 2", "-cloud -rate -1", "-cloud -rate NaN", "-cloud -slow 0", "-cloud -slow NaN", "-cloud -fs zfs", "-cloud -partitions 0"} {
 		if _, err := parseFlags(strings.Fields(args)); err == nil {
 			t.Errorf("%s is accepted", args)
 		}
@@ -52,7 +55,7 @@ func TestCloudFlags(t *testing.T) {
 // TestSustained: what is still in the page cache at the end does not count as sustained.
 func TestSustained(t *testing.T) {
 	const bytes = 20 * volume.BytesPerSecond
-	s := sample{loaded: loaded{Seconds: 10, Bytes: bytes}, cloud: cloudSample{wholeBytes: bytes, whole: []volume.Counters{{}, {BytesWritten: bytes}}}}
+	s := sample{loaded: loaded{Seconds: 10, Bytes: bytes}, cloud: cloudSample{slow: 1, wholeBytes: bytes, whole: []volume.Counters{{}, {BytesWritten: bytes}}}}
 	if got := figure(sustained.of(s)); got != "131" {
 		t.Errorf("%s MB/s", got)
 	}
@@ -66,8 +69,8 @@ func TestKeyedLoadOnStalledBroker(t *testing.T) {
 	}
 	defer silent.Close()
 	now := time.Now()
-	seen, err := keyedLoad{silent.Addr().String(), 1, 200, now, now.Add(500 * time.Millisecond)}.run(t.Context())
-	if err != nil || seen.total != 0 || len(seen.latenciesMs) <= 50_000 || seen.quantile(0) < float64(keyedGrace.Milliseconds()) {
+	seen, err := keyedLoad{addr: silent.Addr().String(), producers: 1, rate: 200, slow: 1, from: now, to: now.Add(500 * time.Millisecond)}.run(t.Context())
+	if err != nil || seen.total != 0 || seen.failed != 0 || seen.unanswered < 50_000 || len(seen.latenciesMs) <= 50_000 || seen.quantile(0) < float64(keyedGrace.Milliseconds()) {
 		t.Errorf("%v bytes acknowledged, %d latencies from %v ms (%v)", seen.total, len(seen.latenciesMs), seen.quantile(0), err)
 	}
 }

@@ -102,3 +102,11 @@ func parseDiskStat(stat string) (writes, flushes float64) {
 	}
 	return math.NaN(), math.NaN()
 }
+
+// machineTicks returns the CPU time of the whole machine. Waiting for a disk is idle.
+func machineTicks() (idle, all float64) {
+	text, _ := os.ReadFile("/proc/stat") // without it the share is NaN
+	var user, nice, system, waiting, interrupts, soft, stolen float64
+	_, _ = fmt.Sscan(strings.TrimPrefix(string(text), "cpu"), &user, &nice, &system, &idle, &waiting, &interrupts, &soft, &stolen)
+	return idle + waiting, user + nice + system + idle + waiting + interrupts + soft + stolen
+}

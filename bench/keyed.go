@@ -16,6 +16,7 @@ import (
 const (
 	keyedTopic       = "load"
 	keyedRecordBytes = 1000
+	keyedLinger      = 5 * time.Millisecond
 	// keyedGrace is how long the producers wait for acknowledgements after the end.
 	keyedGrace = 3 * time.Second
 )
@@ -29,6 +30,7 @@ type keyedLoad struct {
 	addr      string
 	producers int
 	rate      float64 // MB/s; 0: as fast as the broker acknowledges
+	slow      float64 // divides the rate and multiplies the linger
 	from, to  time.Time
 }
 
@@ -37,6 +39,20 @@ type keyedResult struct {
 	latenciesMs []float32 // of the records that were due in the measured time
 	measured    float64   // bytes acknowledged in the measured time
 	total       float64   // bytes acknowledged at any time
+	failure     error     // of one of the failed records
+	keyedCounts
+}
+
+// keyedCounts is the part of a keyedResult that is small enough to keep.
+type keyedCounts struct {
+	// The client has given up the failed records. The unanswered ones still waited after keyedGrace.
+	failed, unanswered float64
+	seconds            []keyedSecond // of the measured time
+}
+
+type keyedSecond struct {
+	maxMs float64 // of the records that were due in it
+	bytes float64 // acknowledged in it
 }
 
 // quantile needs sorted latencies.
@@ -47,90 +63,93 @@ func (r *keyedResult) quantile(q float64) float64 {
 	return float64(r.latenciesMs[int(q*float64(len(r.latenciesMs)-1))])
 }
 
-func (l keyedLoad) run(ctx context.Context) (all keyedResult, err error) {
+func (l keyedLoad) run(ctx context.Context) (keyedResult, error) {
 	var group errgroup.Group
-	producers := make([]keyedProducer, l.producers)
-	for i := range producers {
-		producers[i].keyedLoad = l
-		group.Go(func() error { return producers[i].run(ctx) })
+	r := &keyedRun{keyedLoad: l}
+	r.seconds = make([]keyedSecond, (l.to.Sub(l.from)+time.Second-1)/time.Second)
+	for range l.producers {
+		group.Go(func() error { return r.produce(ctx) })
 	}
-	err = group.Wait()
-	for i := range producers {
-		p := &producers[i]
-		all.latenciesMs, all.measured, all.total = append(all.latenciesMs, p.latenciesMs...), all.measured+p.measured, all.total+p.total
-	}
-	slices.Sort(all.latenciesMs)
-	return all, cmp.Or(ctx.Err(), err)
+	err := group.Wait()
+	r.pending.Wait()
+	slices.Sort(r.latenciesMs)
+	return r.keyedResult, cmp.Or(ctx.Err(), err)
 }
 
-type keyedProducer struct {
+// keyedRun is a keyedLoad that runs.
+type keyedRun struct {
 	keyedLoad
 	pending sync.WaitGroup
 
 	mu sync.Mutex
 	keyedResult
-	refused error
 }
 
-func (p *keyedProducer) run(ctx context.Context) error {
-	client, err := kgo.NewClient(kgo.SeedBrokers(p.addr), kgo.DefaultProduceTopic(keyedTopic), kgo.ProducerLinger(5*time.Millisecond),
+// produce is one producer.
+func (r *keyedRun) produce(ctx context.Context) error {
+	client, err := kgo.NewClient(kgo.SeedBrokers(r.addr), kgo.DefaultProduceTopic(keyedTopic), kgo.ProducerLinger(time.Duration(r.slow*float64(keyedLinger))),
 		kgo.ProducerBatchMaxBytes(16<<10), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithDeadline(ctx, p.to.Add(keyedGrace))
+	ctx, cancel := context.WithDeadline(ctx, r.to.Add(keyedGrace))
 	defer cancel()
 	var step time.Duration
-	if p.rate > 0 {
-		step = max(1, time.Duration(float64(p.producers)*keyedRecordBytes/(p.rate*1e6)*float64(time.Second)))
+	if r.rate > 0 {
+		step = max(1, time.Duration(r.slow*float64(r.producers)*keyedRecordBytes/(r.rate*1e6)*float64(time.Second)))
 	}
-	due := p.send(ctx, client, step)
+	due := r.send(ctx, client, step)
 	_ = client.Flush(ctx) // Close fails the records that are left
 	client.Close()
-	p.pending.Wait()
-	for now := time.Now(); step > 0 && due.Before(p.to); due = due.Add(step) {
-		p.addLatency(due, now)
+	for now := time.Now(); step > 0 && due.Before(r.to); due = due.Add(step) {
+		r.answered(due, now, ctx.Err())
 	}
-	return p.refused
+	return nil
 }
 
 // send returns when the first record that it has not sent was due.
-func (p *keyedProducer) send(ctx context.Context, client *kgo.Client, step time.Duration) time.Time {
+func (r *keyedRun) send(ctx context.Context, client *kgo.Client, step time.Duration) time.Time {
 	value, next := make([]byte, keyedRecordBytes), time.Now()
-	for ; next.Before(p.to) && ctx.Err() == nil; next = next.Add(step) {
+	for ; next.Before(r.to) && ctx.Err() == nil; next = next.Add(step) {
 		if step == 0 {
 			next = time.Now()
 		}
 		due := next
 		time.Sleep(time.Until(due))
-		p.pending.Add(1)
+		r.pending.Add(1)
 		client.Produce(ctx, &kgo.Record{Key: strconv.AppendInt(nil, rand.Int64N(1e6), 10), Value: value}, func(_ *kgo.Record, err error) {
-			p.answered(due, err)
-			p.pending.Done()
+			r.answered(due, time.Now(), err)
+			r.pending.Done()
 		})
 	}
 	return next
 }
 
-func (p *keyedProducer) answered(due time.Time, err error) {
-	now := time.Now()
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.addLatency(due, now)
-	if err != nil {
-		if now.Before(p.to.Add(keyedGrace)) {
-			p.refused = cmp.Or(p.refused, err)
-		}
-		return
+func (r *keyedRun) answered(due, now time.Time, err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if second := r.secondOf(due); second != nil {
+		ms := now.Sub(due).Seconds() * 1000
+		r.latenciesMs, second.maxMs = append(r.latenciesMs, float32(ms)), max(second.maxMs, ms)
 	}
-	p.total += keyedRecordBytes
-	if now.After(p.from) && now.Before(p.to) {
-		p.measured += keyedRecordBytes
+	switch {
+	case err == nil:
+		r.total += keyedRecordBytes
+		if second := r.secondOf(now); second != nil {
+			r.measured += keyedRecordBytes
+			second.bytes += keyedRecordBytes
+		}
+	case now.Before(r.to.Add(keyedGrace)):
+		r.failed, r.failure = r.failed+1, cmp.Or(r.failure, err)
+	default:
+		r.unanswered++
 	}
 }
 
-func (p *keyedProducer) addLatency(due, now time.Time) {
-	if due.After(p.from) {
-		p.latenciesMs = append(p.latenciesMs, float32(now.Sub(due).Seconds()*1000))
+// secondOf returns nil outside the measured time.
+func (r *keyedRun) secondOf(t time.Time) *keyedSecond {
+	if t.Before(r.from) || !t.Before(r.to) {
+		return nil
 	}
+	return &r.seconds[t.Sub(r.from)/time.Second]
 }

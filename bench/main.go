@@ -16,6 +16,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -118,7 +119,7 @@ func parseFlags(args []string) (*options, error) {
 	if err := f.Parse(args); err != nil {
 		return nil, err
 	}
-	if err := o.cloud.applyDefaults(f); err != nil {
+	if err := cmp.Or(o.cloud.applyDefaults(f), o.cloud.check()); err != nil {
 		return nil, err
 	}
 	known := f.Lookup("sides").DefValue

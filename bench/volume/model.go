@@ -34,7 +34,7 @@ func (c Counters) Since(before Counters) Counters {
 	return Counters{c.Reads - before.Reads, c.BytesRead - before.BytesRead, c.Writes - before.Writes, c.BytesWritten - before.BytesWritten}
 }
 
-// BusySeconds is the least time in which the limits allow these operations.
+// BusySeconds is the least time in which the limits allow these operations, at full speed.
 func (c Counters) BusySeconds() float64 {
 	return max((c.Reads+c.Writes)/OperationsPerSecond, (c.BytesRead+c.BytesWritten)/BytesPerSecond)
 }
@@ -42,7 +42,7 @@ func (c Counters) BusySeconds() float64 {
 // queue serves operations in the order of their arrival.
 type queue struct {
 	mu                sync.Mutex
-	limited           bool
+	slow              float64   // how many times slower than the limits; 0: they are lifted
 	operations, bytes time.Time // when each limit has allowed all operations so far
 	counters          Counters
 }
@@ -51,13 +51,15 @@ type queue struct {
 func (q *queue) admit(now time.Time, n int) time.Time {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if !q.limited {
+	if q.slow == 0 {
 		return now
 	}
-	q.operations = later(q.operations, now.Add(-burst)).Add(time.Second / OperationsPerSecond)
-	q.bytes = later(q.bytes, now.Add(-burst)).Add(time.Duration(n) * time.Second / BytesPerSecond)
-	return later(now, later(q.operations, q.bytes)).Add(latency)
+	q.operations = later(q.operations, now.Add(-q.slowed(burst))).Add(q.slowed(time.Second / OperationsPerSecond))
+	q.bytes = later(q.bytes, now.Add(-q.slowed(burst))).Add(q.slowed(time.Duration(n) * time.Second / BytesPerSecond))
+	return later(now, later(q.operations, q.bytes)).Add(q.slowed(latency))
 }
+
+func (q *queue) slowed(d time.Duration) time.Duration { return time.Duration(q.slow * float64(d)) }
 
 func later(a, b time.Time) time.Time {
 	if a.After(b) {
@@ -74,10 +76,10 @@ func (q *queue) count(operations, bytes *float64, n int) {
 }
 
 // limit applies or lifts the limits.
-func (q *queue) limit(on bool) {
+func (q *queue) limit(slow float64) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.limited = on
+	q.slow = slow
 }
 
 func (q *queue) completed() Counters {

@@ -12,16 +12,19 @@ func TestQueue(t *testing.T) {
 	now := time.Now()
 	for _, c := range []struct {
 		name              string
-		limited           bool
+		slow              float64
 		operations, bytes int
 		want              time.Duration
 	}{
-		{"below the limits", true, 10, 4 << 10, time.Millisecond},
-		{"operations", true, 6000, 4 << 10, 1901 * time.Millisecond},
-		{"bandwidth", true, 1000, 256 << 10, 1901 * time.Millisecond},
-		{"lifted", false, 6000, 256 << 10, 0},
+		{"below the limits", 1, 10, 4 << 10, time.Millisecond},
+		{"operations", 1, 6000, 4 << 10, 1901 * time.Millisecond},
+		{"bandwidth", 1, 1000, 256 << 10, 1901 * time.Millisecond},
+		{"slow, below the limits", 6, 10, 4 << 10, 6 * time.Millisecond},
+		{"slow operations", 6, 1000, 4 << 10, 1406 * time.Millisecond},
+		{"slow bandwidth", 6, 1000, 256 << 10, 11406 * time.Millisecond},
+		{"lifted", Lifted, 6000, 256 << 10, 0},
 	} {
-		q := queue{limited: c.limited}
+		q := queue{slow: c.slow}
 		var last time.Time
 		for range c.operations {
 			last = q.admit(now, c.bytes)
@@ -33,7 +36,7 @@ func TestQueue(t *testing.T) {
 }
 
 func TestSmallOperationWaitsBehindLargeOnes(t *testing.T) {
-	now, q := time.Now(), queue{limited: true}
+	now, q := time.Now(), queue{slow: 1}
 	for range 500 {
 		q.admit(now, 256<<10)
 	}

@@ -61,8 +61,8 @@ func (s *server) answer(dir string) error {
 		if err := in.Decode(&r); err != nil {
 			return err
 		}
-		if r.Limited != nil {
-			s.device.queue.limit(*r.Limited)
+		if r.Slow != nil {
+			s.device.queue.limit(*r.Slow)
 		}
 		if r.ReadAheadKiB > 0 {
 			if err := os.WriteFile(s.setting("read_ahead_kb"), []byte(strconv.Itoa(r.ReadAheadKiB)), 0); err != nil {
@@ -127,7 +127,7 @@ func (s *server) setting(name string) string {
 }
 
 func (s *server) close() (err error) {
-	s.device.queue.limit(false)
+	s.device.queue.limit(Lifted)
 	for _, undo := range slices.Backward(s.undo) {
 		err = errors.Join(err, undo())
 	}

@@ -35,7 +35,7 @@ type Volume struct {
 
 // request changes the settings that it names.
 type request struct {
-	Limited      *bool
+	Slow         *float64
 	ReadAheadKiB int
 }
 
@@ -78,9 +78,12 @@ func (v *Volume) ask(r request) (answer response, err error) {
 	return answer, nil
 }
 
-// Limit applies the limits and the latency, or lifts them to prepare a measurement quickly.
-func (v *Volume) Limit(on bool) error {
-	_, err := v.ask(request{Limited: &on})
+// Lifted is the argument of Limit that lifts the limits, to prepare a measurement quickly.
+const Lifted = 0
+
+// Limit applies the limits and the latency. All times of the model are multiplied by slow.
+func (v *Volume) Limit(slow float64) error {
+	_, err := v.ask(request{Slow: &slow})
 	return err
 }
 
