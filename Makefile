@@ -169,7 +169,7 @@ bench-cluster: peers ## compare three nodes with three of Apache Kafka: replicat
 bench-tier: peers ## compare tiering with a bare loop on MinIO, and with Kafka's on a folder; options as for bench-kafka
 	cd bench && $(GO) run . -tier $(BENCH)
 
-bench-cloud: ## compare with Apache Kafka on modelled cloud volumes (as root on Linux, 2 hours); fewer cases: BENCH='-nodes 1 -cases 100p'
+bench-cloud: ## compare with Apache Kafka on modelled cloud volumes (as root on Linux, hours); fewer cases: BENCH='-nodes 1 -cases 100p'; on few cores: BENCH='-slow 6'
 	scripts/peers.sh cloud
 	cd bench && $(GO) run . -cloud $(BENCH)
 

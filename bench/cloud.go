@@ -149,6 +149,9 @@ func (r *cloudRun) runSide(ctx context.Context, c *cloudCase, k kind) error {
 			}
 			taken.base, r.samples[c.name+string(k)] = r.samples[c.baseName(&r.cloud)+string(k)], &taken
 			c.result.add(k, taken)
+			if c.restarts {
+				r.stopKafka() // it is cold now
+			}
 			fmt.Fprintf(os.Stderr, "%s; set-up %.0f s\n", c.summary(k, taken), (time.Since(began) - r.duration).Seconds())
 			return nil
 		})

@@ -67,7 +67,11 @@ func startCloudBroker(ctx context.Context, s *scope, c *cloudCase, k kind, o *op
 	if b.side, err = how.start(s); err != nil {
 		return nil, err
 	}
-	if b.client, err = kgo.NewClient(kgo.SeedBrokers(b.addr), kgo.MetadataMinAge(10*time.Millisecond)); err != nil {
+	var addrs []string
+	for _, node := range b.processes() {
+		addrs = append(addrs, node.Addr)
+	}
+	if b.client, err = kgo.NewClient(kgo.SeedBrokers(addrs...), kgo.MetadataMinAge(10*time.Millisecond)); err != nil {
 		return nil, err
 	}
 	s.Cleanup(b.client.Close)
@@ -148,7 +152,7 @@ func since(before, after []volume.Counters) (list []volume.Counters) {
 func (b *cloudBroker) warmUp() error {
 	const step = 5 * time.Second
 	began := time.Now()
-	err := b.createKeyedTopic(cloudPartitions, nil)
+	err := b.createKeyedTopic(keyedTopic, cloudPartitions, nil)
 	var loads []sample
 	for err == nil && time.Since(began) < b.options.warmup && !isWarm(loads) {
 		now, before := time.Now(), b.compiling()
@@ -160,12 +164,12 @@ func (b *cloudBroker) warmUp() error {
 }
 
 // createKeyedTopic returns when each partition has a record, and so has its files on all nodes.
-func (b *cloudBroker) createKeyedTopic(partitions int, configs map[string]string) error {
-	topic := kmsg.CreateTopicsRequestTopic{Topic: keyedTopic, NumPartitions: int32(partitions), ReplicationFactor: int16(len(b.volumes))}
+func (b *cloudBroker) createKeyedTopic(name string, partitions int, configs map[string]string) error {
+	topic := kmsg.CreateTopicsRequestTopic{Topic: name, NumPartitions: int32(partitions), ReplicationFactor: int16(len(b.volumes))}
 	if err := b.createTopic(topic, configs); err != nil {
 		return err
 	}
-	return b.fill(keyedTopic, partitions, 1, keyedRecordBytes)
+	return b.fill(name, partitions, 1, keyedRecordBytes)
 }
 
 func (b *cloudBroker) createTopic(topic kmsg.CreateTopicsRequestTopic, configs map[string]string) error {

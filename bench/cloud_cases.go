@@ -22,6 +22,12 @@ type cloudCase struct {
 	topic map[string]string
 	// beside prepares the background work; nil: there is none.
 	beside func(*cloudBroker) (*background, error)
+	// shape or event disturb the round; nil: not. restarts is set if the event ends processes.
+	shape    *shape
+	event    event
+	restarts bool
+	// consumers read what is produced.
+	consumers bool
 	// p99 has the target of the case.
 	p99 metric
 	// cluster needs three nodes. bucket needs MinIO, for which Kafka has no plugin.
@@ -58,6 +64,12 @@ func cloudLoads(o *cloudOptions) []cloudCase {
 		{name: "upload", about: "beside an upload to the bucket", rates: low, beside: uploadBacklog, p99: p99, bucket: true},
 		{name: "ext4-" + manyName, about: "ext4, " + many, fileSystem: volume.Ext4, partitions: o.partitions, rates: low, p99: alone},
 		{name: "ext4-backlog-4m", about: "ext4, " + backlog + "4 MiB", fileSystem: volume.Ext4, readAheadKiB: largeReadAhead, rates: low, beside: readBacklog, p99: reading},
+		{name: "consumers", about: "four consumers, " + many, partitions: o.partitions, rates: low, consumers: true, p99: p99},
+		{name: "burst", about: "a pause and a burst, " + many, partitions: o.partitions, rates: low, shape: pauseAndBurst, p99: p99},
+		{name: "overload", about: "an overload, " + many, partitions: o.partitions, rates: low, shape: rampAndOverload, p99: p99},
+		{name: "new-topic", about: "a new topic, " + many, partitions: o.partitions, rates: low, event: addTopic, p99: p99},
+		{name: "roll", about: "a rolling restart, " + many, partitions: o.partitions, rates: low, event: roll, restarts: true, p99: p99, cluster: true},
+		{name: "kill", about: "kill -9 of the controller, " + many, partitions: o.partitions, rates: low, event: killController, restarts: true, p99: p99, cluster: true},
 	}
 }
 
@@ -72,6 +84,9 @@ func cloudCases(o *options) (list []*cloudCase) {
 				load.rates = o.cloud.rates
 			}
 			for _, rate := range load.rates {
+				if rate == 0 && load.shape != nil {
+					continue // it has no normal rate
+				}
 				c := load.at(nodes, rate, &o.cloud)
 				if o.match.MatchString(c.name) && !slices.ContainsFunc(list, func(other *cloudCase) bool { return other.name == c.name }) {
 					list = append(list, c)
@@ -112,6 +127,7 @@ func (c *cloudCase) metrics() []metric {
 		list = append(list, sustained.within(0.85, kafka))
 	}
 	list = append(list, p50, c.p99, maxLatency, failedRecords, unansweredRecords)
+	list = append(list, c.ownMetrics()...)
 	if c.nodes > 1 {
 		list = append(list, demotions, isrChanges, leaderChanges)
 	}
@@ -119,7 +135,25 @@ func (c *cloudCase) metrics() []metric {
 	if c.beside != nil {
 		list = append(list, backgroundRate, backgroundDone, slowdown)
 	}
-	return slices.Concat(list, []metric{brokerCPU, idleCPU, compilers})
+	if c.restarts {
+		return append(list, idleCPU) // the CPU time of a process ends with it
+	}
+	return append(list, brokerCPU, idleCPU, compilers)
+}
+
+// ownMetrics are those of the consumers, the shape or the event.
+func (c *cloudCase) ownMetrics() []metric {
+	switch {
+	case c.consumers:
+		return endToEnd
+	case c.shape == rampAndOverload:
+		return []metric{highestRate, rateKept, latencyBack}
+	case c.shape != nil:
+		return []metric{latencyBack}
+	case c.event != nil:
+		return []metric{eventTime, latencyBack}
+	}
+	return nil
 }
 
 // baseName names the case that has the same rate and no background work.

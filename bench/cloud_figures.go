@@ -15,6 +15,9 @@ type cloudSample struct {
 	idle        float64 // the share of the machine's CPU
 	keyedCounts
 	changes
+	reads keyedReads
+	// eventSeconds is the length of the event, or of the change of the rate.
+	eventSeconds float64
 	// round are the operations of each volume in the measured time.
 	round []volume.Counters
 	// readings are the operations so far, at its start and after each of its seconds.

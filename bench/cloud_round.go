@@ -3,7 +3,6 @@ package main
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -49,7 +48,7 @@ func (b *cloudBroker) prepare(c *cloudCase) (work *background, err error) {
 	if err := b.eachVolume(func(v *volume.Volume) error { return v.SetReadAhead(c.readAheadKiB) }); err != nil {
 		return nil, err
 	}
-	if err := b.createKeyedTopic(c.partitions, c.topic); err != nil {
+	if err := b.createKeyedTopic(keyedTopic, c.partitions, c.topic); err != nil {
 		return nil, err
 	}
 	if c.beside != nil {
@@ -64,32 +63,28 @@ func (b *cloudBroker) prepare(c *cloudCase) (work *background, err error) {
 func (b *cloudBroker) round(c *cloudCase, k kind, work *background) (s sample, err error) {
 	began, d := time.Now(), b.options.duration
 	from := began.Add(leadIn(d))
-	load := keyedLoad{addr: b.addr, producers: c.producers, rate: c.rate, slow: b.options.cloud.slow, from: from, to: from.Add(d)}
+	load := keyedLoad{addr: b.addr, producers: c.producers, rate: c.rate, shape: c.shape, slow: b.options.cloud.slow, from: from, to: from.Add(d)}
 	group, ctx := errgroup.WithContext(b.ctx)
-	measured, cancel := context.WithDeadline(ctx, from.Add(d))
+	measured, cancel := context.WithDeadline(ctx, load.to)
 	defer cancel()
-	afterLeadIn := func(do func() error) {
+	var seen keyedResult
+	group.Go(func() (err error) {
+		seen, err = load.run(ctx)
+		return err
+	})
+	if c.consumers {
+		group.Go(func() (err error) {
+			s.cloud.reads, err = load.consume(ctx, c.partitions)
+			return err
+		})
+	}
+	for _, do := range b.tasks(measured, c, k, work, &s) {
 		group.Go(func() error {
 			if err := rest(ctx, time.Until(from)); err != nil {
 				return err
 			}
 			return do()
 		})
-	}
-	var seen keyedResult
-	group.Go(func() (err error) {
-		seen, err = load.run(ctx)
-		return err
-	})
-	afterLeadIn(func() error { return b.observe(measured, &s) })
-	if work != nil {
-		afterLeadIn(func() (err error) {
-			s.cloud.background, err = work.run(measured)
-			return err
-		})
-	}
-	if dir := b.options.cloud.profile; dir != "" && k.program() == ottla {
-		afterLeadIn(func() error { return b.profile(ctx, filepath.Join(dir, fmt.Sprintf("%s-%s.pprof", c.name, k)), d) })
 	}
 	if writeBackIsLate() {
 		for _, v := range b.volumes {
@@ -102,6 +97,9 @@ func (b *cloudBroker) round(c *cloudCase, k kind, work *background) (s sample, e
 	if seen.failure != nil {
 		fmt.Fprintf(os.Stderr, "%s %s: a record failed: %v\n", c.name, k, seen.failure)
 	}
+	if c.shape != nil {
+		s.cloud.eventSeconds = (c.shape.end - 1) * d.Seconds() / sixths
+	}
 	s.loaded = loaded{Seconds: d.Seconds(), Bytes: seen.measured, LatencyMs: percentiles{P50: seen.quantile(0.5), P99: seen.quantile(0.99)}}
 	s.cloud.maxMs, s.cloud.wholeBytes, s.cloud.wholeSeconds = seen.quantile(1), seen.total, (leadIn(d) + d).Seconds()
 	s.cloud.slow, s.cloud.keyedCounts = load.slow, seen.keyedCounts
@@ -109,23 +107,55 @@ func (b *cloudBroker) round(c *cloudCase, k kind, work *background) (s sample, e
 	return s, err
 }
 
-// observe measures the CPU and the volumes until ctx ends.
-func (b *cloudBroker) observe(ctx context.Context, s *sample) error {
+// tasks returns what begins with the measured time. Each fills in its own part of s.
+func (b *cloudBroker) tasks(measured context.Context, c *cloudCase, k kind, work *background, s *sample) []func() error {
+	list := []func() error{func() error { return b.observeMachine(measured, &s.cloud) }}
+	if !c.restarts {
+		list = append(list, func() error { return b.observeCPU(measured, s) })
+	}
+	if work != nil {
+		list = append(list, func() (err error) {
+			s.cloud.background, err = work.run(measured)
+			return err
+		})
+	}
+	if c.event != nil {
+		list = append(list, func() (err error) {
+			s.cloud.eventSeconds, err = c.event.run(measured, *b, c)
+			return err
+		})
+	}
+	if dir := b.options.cloud.profile; dir != "" && k.program() == ottla && !c.restarts {
+		list = append(list, func() error {
+			return b.profile(b.ctx, filepath.Join(dir, fmt.Sprintf("%s-%s.pprof", c.name, k)), b.options.duration)
+		})
+	}
+	return list
+}
+
+// observeCPU measures the broker's CPU until ctx ends.
+func (b *cloudBroker) observeCPU(ctx context.Context, s *sample) error {
 	compiled := b.compiling()
-	idle, all := machineTicks()
 	cpu, _, err := b.usage()
 	if err != nil {
 		return err
 	}
-	readings, err1 := b.readEachSecond(ctx)
-	s.cloud.readings, s.cloud.round = readings, since(readings[0], readings[len(readings)-1])
-	idleNow, allNow := machineTicks()
-	s.cloud.idle = (idleNow - idle) / (allNow - all)
-	var err2 error
-	s.cpu, _, err2 = b.usage()
+	<-ctx.Done()
+	s.cpu, _, err = b.usage()
 	s.compiling = max(0, b.compiling()-compiled)
 	s.cpu -= cpu + s.compiling
-	return errors.Join(err1, err2)
+	return err
+}
+
+// observeMachine measures the volumes and the idle CPU until ctx ends.
+func (b *cloudBroker) observeMachine(ctx context.Context, s *cloudSample) (err error) {
+	idle, all := machineTicks()
+	if s.readings, err = b.readEachSecond(ctx); err != nil {
+		return err
+	}
+	idleNow, allNow := machineTicks()
+	s.round, s.idle = since(s.readings[0], s.readings[len(s.readings)-1]), (idleNow-idle)/(allNow-all)
+	return nil
 }
 
 // readEachSecond reads the counters of the volumes at once, each second, and when ctx ends.

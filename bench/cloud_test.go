@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ottla/bench/volume"
+	"ottla/internal/metadata"
 	"ottla/interop/target"
 )
 
@@ -24,6 +25,7 @@ func cloudFlags(t *testing.T, args string) *options {
 func TestCloudSelection(t *testing.T) {
 	for args, want := range map[string]string{
 		"-cases 1n-100p":                            "1n-100p-10 1n-100p-30 1n-100p-90 1n-100p-max",
+		"-cases roll|burst -rate 0,10":              "1n-burst-10 3n-burst-10 3n-roll-max 3n-roll-10",
 		"-cases catch-up":                           "3n-catch-up-10",
 		"-cases ext4 -nodes 3":                      "3n-ext4-1000p-10 3n-ext4-backlog-4m-10",
 		"-cases n-1000p -nodes 1 -rate 60,0,20":     "1n-1000p-max 1n-1000p-20 1n-1000p-60",
@@ -58,6 +60,58 @@ func TestSustained(t *testing.T) {
 	s := sample{loaded: loaded{Seconds: 10, Bytes: bytes}, cloud: cloudSample{slow: 1, wholeBytes: bytes, whole: []volume.Counters{{}, {BytesWritten: bytes}}}}
 	if got := figure(sustained.of(s)); got != "131" {
 		t.Errorf("%s MB/s", got)
+	}
+}
+
+func TestSecondsUntilBack(t *testing.T) {
+	for waits, want := range map[string]float64{
+		"111 999 111111111111": 0,
+		"111 999 993222221119": 3,
+		"111 999 111191111111": 5,
+		"111 999 000000111111": 6,
+		"111 999 999999991111": 18,
+	} {
+		var seconds []keyedSecond
+		for _, digit := range strings.ReplaceAll(waits, " ", "") {
+			seconds = append(seconds, keyedSecond{maxMs: float64(digit - '0')})
+		}
+		if got := secondsUntilBack(seconds, 3); got != want {
+			t.Errorf("%s: %v s, want %v", waits, got, want)
+		}
+	}
+}
+
+func TestRateKept(t *testing.T) {
+	var s sample
+	for _, mb := range []float64{1, 1, 4, 8, 3, 1, 9, 9, 1, 1, 1, 1} {
+		s.cloud.seconds = append(s.cloud.seconds, keyedSecond{bytes: mb * 1e6})
+	}
+	if highest, kept := highestRate.of(s), rateKept.of(s); highest != 8 || kept != 25 {
+		t.Errorf("%v %% of %v MB/s", kept, highest)
+	}
+}
+
+// TestShape counts the records that are due in each sixth of a round.
+func TestShape(t *testing.T) {
+	from := time.Now().Add(time.Hour)
+	l := keyedLoad{producers: 1, rate: 1, slow: 10, shape: pauseAndBurst, from: from, to: from.Add(sixths * time.Second)}
+	var got [sixths]int
+	for due := from; due.Before(l.to); due = l.after(due) {
+		got[due.Sub(from)/time.Second]++
+	}
+	if want := [...]int{100, 0, 301, 100, 100, 100}; got != want {
+		t.Errorf("%v, want %v", got, want)
+	}
+}
+
+func TestCountChanges(t *testing.T) {
+	verdict := func(s metadata.Sickness) metadata.Message { return (&metadata.Broker{ID: 1}).WithSickness(s) }
+	shrink, election := metadata.NewPartitionChangeRecord(), metadata.NewPartitionChangeRecord()
+	shrink.ISR, election.Leader = []int32{2, 3}, 2
+	demoted := verdict(metadata.Sickness{Cause: metadata.SlowDisk, Demoted: true})
+	records := []metadata.Message{demoted, demoted, shrink, shrink, shrink, election, verdict(metadata.Sickness{}), demoted}
+	if got := countChanges(records); got != (changes{demotions: 2, isrs: 3, leaders: 1}) {
+		t.Errorf("%+v", got)
 	}
 }
 

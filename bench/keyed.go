@@ -21,6 +21,11 @@ const (
 	keyedGrace = 3 * time.Second
 )
 
+// The Java client's pauses before a retry. With those of franz-go, a record may wait 5 s for any change of a leader.
+const firstBackoff, maxBackoff = 100 * time.Millisecond, time.Second
+
+func backoff(tries int) time.Duration { return min(firstBackoff<<min(max(tries-1, 0), 4), maxBackoff) }
+
 // keyedLoad produces as applications do: idempotent producers with keys, acks=all, and the
 // Java client's batch size and linger. It begins at once and is measured between from and to.
 //
@@ -30,6 +35,7 @@ type keyedLoad struct {
 	addr      string
 	producers int
 	rate      float64 // MB/s; 0: as fast as the broker acknowledges
+	shape     *shape  // nil: the rate stays
 	slow      float64 // divides the rate and multiplies the linger
 	from, to  time.Time
 }
@@ -88,41 +94,56 @@ type keyedRun struct {
 // produce is one producer.
 func (r *keyedRun) produce(ctx context.Context) error {
 	client, err := kgo.NewClient(kgo.SeedBrokers(r.addr), kgo.DefaultProduceTopic(keyedTopic), kgo.ProducerLinger(time.Duration(r.slow*float64(keyedLinger))),
-		kgo.ProducerBatchMaxBytes(16<<10), kgo.ProducerBatchCompression(kgo.NoCompression()))
+		kgo.ProducerBatchMaxBytes(16<<10), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MetadataMinAge(firstBackoff), kgo.RetryBackoffFn(backoff))
 	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithDeadline(ctx, r.to.Add(keyedGrace))
 	defer cancel()
-	var step time.Duration
-	if r.rate > 0 {
-		step = max(1, time.Duration(r.slow*float64(r.producers)*keyedRecordBytes/(r.rate*1e6)*float64(time.Second)))
-	}
-	due := r.send(ctx, client, step)
+	due := r.send(ctx, client)
 	_ = client.Flush(ctx) // Close fails the records that are left
 	client.Close()
-	for now := time.Now(); step > 0 && due.Before(r.to); due = due.Add(step) {
+	for now := time.Now(); r.rate > 0 && due.Before(r.to); due = r.after(due) {
 		r.answered(due, now, ctx.Err())
 	}
 	return nil
 }
 
 // send returns when the first record that it has not sent was due.
-func (r *keyedRun) send(ctx context.Context, client *kgo.Client, step time.Duration) time.Time {
+func (r *keyedRun) send(ctx context.Context, client *kgo.Client) time.Time {
 	value, next := make([]byte, keyedRecordBytes), time.Now()
-	for ; next.Before(r.to) && ctx.Err() == nil; next = next.Add(step) {
-		if step == 0 {
-			next = time.Now()
-		}
+	for ; next.Before(r.to) && ctx.Err() == nil; next = r.after(next) {
 		due := next
 		time.Sleep(time.Until(due))
 		r.pending.Add(1)
-		client.Produce(ctx, &kgo.Record{Key: strconv.AppendInt(nil, rand.Int64N(1e6), 10), Value: value}, func(_ *kgo.Record, err error) {
+		client.Produce(ctx, &kgo.Record{Key: strconv.AppendInt(nil, rand.Int64N(1e6), 10), Value: value, Timestamp: due}, func(_ *kgo.Record, err error) {
 			r.answered(due, time.Now(), err)
 			r.pending.Done()
 		})
 	}
 	return next
+}
+
+// rateAt returns the MB/s that are offered at a time, before they are slowed.
+func (l keyedLoad) rateAt(t time.Time) float64 {
+	if at := sixths * float64(t.Sub(l.from)) / float64(l.to.Sub(l.from)); l.shape != nil && at >= 1 && at < l.shape.end {
+		return l.shape.rate(at, l.rate)
+	}
+	return l.rate
+}
+
+// after returns when the next record of a producer is due.
+func (l keyedLoad) after(due time.Time) time.Time {
+	now := time.Now()
+	// What the client could not even buffer of a burst is dropped. It would prolong the burst.
+	if l.rate == 0 || l.shape != nil && now.After(due) && l.rateAt(due) > l.rate && l.rateAt(now) == l.rate {
+		return now
+	}
+	due = due.Add(max(1, time.Duration(l.slow*float64(l.producers)*keyedRecordBytes/(cmp.Or(l.rateAt(due), l.rate)*1e6)*float64(time.Second))))
+	for l.rateAt(due) == 0 {
+		due = due.Add(time.Millisecond)
+	}
+	return due
 }
 
 func (r *keyedRun) answered(due, now time.Time, err error) {

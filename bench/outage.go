@@ -119,8 +119,6 @@ func inSync(p partitionState) bool { return len(p.ISR) == len(p.Replicas) }
 // heal waits until every node knows that all replicas are in sync and the preferred
 // ones lead. It returns the index of the controller.
 func (x *observed) heal() (controller int, err error) {
-	quorum := kmsg.NewPtrDescribeQuorumRequest()
-	quorum.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata", Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)}}
 	err = x.until(func() bool {
 		for node := range x.nodes {
 			if !x.all(node, func(p partitionState) bool { return inSync(p) && p.Leader == p.Replicas[0] }) {
@@ -128,14 +126,21 @@ func (x *observed) heal() (controller int, err error) {
 				return false
 			}
 		}
-		resp, err := quorum.RequestWith(x.ctx, x.client)
-		if err != nil || len(resp.Topics) == 0 {
-			return false
-		}
-		controller = int(resp.Topics[0].Partitions[0].LeaderID) - 1
+		controller = x.controller()
 		return controller >= 0
 	})
 	return controller, err
+}
+
+// controller returns the index of the active controller, which is negative if none is known.
+func (x *observed) controller() int {
+	quorum := kmsg.NewPtrDescribeQuorumRequest()
+	quorum.Topics = []kmsg.DescribeQuorumRequestTopic{{Topic: "__cluster_metadata", Partitions: make([]kmsg.DescribeQuorumRequestTopicPartition, 1)}}
+	resp, err := quorum.RequestWith(x.ctx, x.client)
+	if err != nil || len(resp.Topics) == 0 {
+		return -1
+	}
+	return int(resp.Topics[0].Partitions[0].LeaderID) - 1
 }
 
 // outage takes a node away and brings it back. Nodes are named by their index.
