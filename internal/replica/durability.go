@@ -13,6 +13,12 @@ func (p *Partition) setDurability(c *config.Topic) {
 	}
 }
 
+// awaitsFlush tells whether the log has records below end that count only after a flush.
+func (p *Partition) awaitsFlush(log *storage.Log, end int64) bool {
+	flushed, marker := log.UnflushedMarker()
+	return flushed < end && (marker || p.durable.Load())
+}
+
 // noteUnflushed remembers a durable partition with records that it got, or recovered, in
 // page-cache mode. The caller holds applying.
 func (m *Manager) noteUnflushed(p *Partition) {

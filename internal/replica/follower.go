@@ -110,7 +110,7 @@ func (f *Follower) Position() (at Position, err error) {
 // MustFlush tells whether Position would wait for a flush.
 func (f *Follower) MustFlush() bool {
 	end := f.Log.EndOffset()
-	return f.Partition.durable.Load() && end >= f.committed && f.Log.FlushedOffset() < end
+	return end >= f.committed && f.Partition.awaitsFlush(f.Log, end)
 }
 
 // Append takes a response without divergence: the batches from Position on, if

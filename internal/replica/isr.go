@@ -228,7 +228,7 @@ func (p *Partition) Check(now, lagMax time.Duration) (stalled time.Duration, rem
 		return 0, nil
 	}
 	end, flushed := p.Log().EndOffset(), p.Log().FlushedOffset()
-	flushing := p.durable.Load() && flushed < end
+	flushing := p.awaitsFlush(p.Log(), end)
 	if p.proposal != nil || p.appending > 0 || flushing || p.handedOver {
 		p.watchDisk()
 	}

@@ -18,7 +18,7 @@ import (
 //
 //  1. Append writes at the log end. With page-cache durability that is this
 //     replica's counting offset. With fsync durability the counting offset
-//     advances in the flusher's next round.
+//     advances in the flusher's next round. So it does behind the marker of a transaction.
 //  2. advance sets the high watermark to the lowest counting offset of the ISR (isr.go),
 //     unless the ISR is below min.insync.replicas (P16). It never moves it back
 //     (P10).
@@ -262,6 +262,9 @@ func (p *Partition) nextHighWatermark() int64 {
 		return -1
 	}
 	next := p.counting
+	if flushed, marker := p.Log().UnflushedMarker(); marker {
+		next = min(next, flushed)
+	}
 	for i := range p.followers {
 		if r := &p.followers[i]; r.counts() {
 			next = min(next, r.offset)
@@ -273,11 +276,10 @@ func (p *Partition) nextHighWatermark() int64 {
 // flushed is called by the flusher when more of the log is on disk. Its
 // argument may be older than a truncation, so the offset is read from the log.
 func (p *Partition) flushed(int64) {
-	if !p.durable.Load() {
-		return
+	if p.durable.Load() {
+		p.mu.Lock()
+		p.counting = max(p.counting, p.Log().FlushedOffset())
+		p.mu.Unlock()
 	}
-	p.mu.Lock()
-	p.counting = max(p.counting, p.Log().FlushedOffset())
-	p.mu.Unlock()
 	p.advance()
 }

@@ -342,7 +342,7 @@ func (l *Log) AppendFetched(batches []byte, leaderEpoch int32) error {
 	switch {
 	case bytes == 0 || err != nil:
 		return err
-	case l.durable():
+	case l.needsFlush():
 		l.keepLimits()
 		return nil
 	}
@@ -519,6 +519,9 @@ func (l *Log) applyProducer(s *segment, b record.Batch, m marker) {
 		return
 	}
 	done, lastStable, ended := l.producers.Apply(b, m.end, m.timestamp)
+	if m.end != nil {
+		l.markerEnd = b.NextOffset()
+	}
 	if m.end != nil && !m.v2 {
 		l.producers.ByID[b.ProducerID()].Ended = b.NextOffset()
 	}
@@ -539,10 +542,13 @@ func (l *Log) appendedSome(c *config.Topic, bytes int64) error {
 		return nil
 	}
 	l.mu.Lock()
-	unflushed := l.end - l.flushed
+	unflushed, marker := l.end-l.flushed, l.markerUnflushed()
 	l.mu.Unlock()
 	if unflushed >= c.FlushMessages {
 		return l.Flush()
+	}
+	if marker {
+		l.dir.flushSoon(l)
 	}
 	l.flushWithin(c.FlushMs)
 	return nil

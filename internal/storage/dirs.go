@@ -313,7 +313,7 @@ func (m *Manager) loadDir(ctx context.Context, d *dir) error {
 			break
 		}
 	}
-	if durable := slices.DeleteFunc(m.list(d), func(l *Log) bool { return !l.durable() }); len(durable) > 0 && d.failed() == nil {
+	if durable := slices.DeleteFunc(m.list(d), func(l *Log) bool { return !l.needsFlush() }); len(durable) > 0 && d.failed() == nil {
 		d.flushLoaded(durable)
 	}
 	d.journal = newJournal(d, m.options.JournalBytes)

@@ -11,13 +11,37 @@ import (
 //   - On a node with fsync, every log flushes a segment before it begins the next one.
 //   - On a node with page-cache, MakeDurable does later what recovery does for a durable log.
 
-// durableOf returns the logs that are durable. It does not change logs.
+// UnflushedMarker tells whether the marker of a transaction is not on disk yet, and returns
+// FlushedOffset. A marker is flushed in every mode, and must not count before (T16). If a power
+// loss took it and left the records, the producer's next marker would decide them.
+//
+// Rejected: finding the lost markers afterwards. A coordinator knows only the last transaction
+// of an id, and those of older clients share an epoch.
+func (l *Log) UnflushedMarker() (flushed int64, has bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.flushed, l.markerUnflushed()
+}
+
+// markerUnflushed is called with mu held.
+func (l *Log) markerUnflushed() bool { return l.flushed < min(l.markerEnd, l.end) }
+
+// needsFlush tells whether the end of the log counts only when it is flushed.
+func (l *Log) needsFlush() bool {
+	if l.durable() {
+		return true
+	}
+	_, marker := l.UnflushedMarker()
+	return marker
+}
+
+// durableOf returns the logs that need a flush. It does not change logs.
 func durableOf(logs []*Log) (durable []*Log) {
-	if !slices.ContainsFunc(logs, func(l *Log) bool { return !l.durable() }) {
+	if !slices.ContainsFunc(logs, func(l *Log) bool { return !l.needsFlush() }) {
 		return logs
 	}
 	for _, l := range logs {
-		if l.durable() {
+		if l.needsFlush() {
 			durable = append(durable, l)
 		}
 	}

@@ -66,6 +66,8 @@ type Log struct {
 	// flushed is the offset below which everything is durable. Below synced it is
 	// so without the journal.
 	flushed, synced int64
+	// markerEnd is the offset after the last marker of a transaction. A truncation leaves it.
+	markerEnd int64
 	// journalEnd is the position after its last entry in the journal. Guarded by flushing.
 	journalEnd int64
 	// point is the recovery point: the value of synced at the last save.
