@@ -25,7 +25,7 @@ func addCopier(t *testing.T) {
 	topics, list := config.InternalTopics, services
 	t.Cleanup(func() { config.InternalTopics, services = topics, list })
 	config.InternalTopics = append(slices.Clip(topics), config.InternalTopic{
-		Name: copier.Topic, Shape: config.OnePartition, Configs: [][2]string{{"cleanup.policy", "compact"}}, BrokersWrite: true, Protected: true, Durable: true,
+		Name: copier.Topic, Shape: config.OnePartition, Configs: [][2]string{{"cleanup.policy", "compact"}}, BrokersWrite: true, Protected: true, Flushed: true, Durable: true,
 	})
 	services = append(slices.Clip(list), func(n *Node) service.Service { return copier.Open(n.host) })
 }

@@ -55,3 +55,27 @@ func TestPageCacheKeepsTheEndOfATransaction(t *testing.T) {
 		}
 	}
 }
+
+// A coordinator that forgot the partitions of a transaction would abort it without markers.
+func TestPageCacheKeepsAnOpenTransaction(t *testing.T) {
+	t.Parallel()
+	for _, old := range []bool{false, true} {
+		t.Run(fmt.Sprint("old ", old), func(t *testing.T) {
+			inCluster(t, func(_ *testing.T, c *cluster) {
+				x := c.transactor()
+				x.old = old
+				x.work(0)
+				x.ok(x.end(false))
+				x.done()
+				c.writeBack(txn.Topic)
+				x.work(1)
+				c.writeBack("a", "b", group.Topic)
+				c.blackout()
+				x.ok(x.end(false))
+				x.work(2)
+				x.ok(x.end(true))
+				x.wantDone("2")
+			}, pageCache)
+		})
+	}
+}

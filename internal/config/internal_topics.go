@@ -31,8 +31,9 @@ type InternalTopic struct {
 	// Protected keeps even an admin client from creating or writing it, from adding partitions,
 	// and from changing a config that could lose or refuse records.
 	Protected bool
-	// Durable is flushed in every ottla.durability, and has no unclean election. It grows to
-	// three replicas whatever factor it was created with.
+	// Flushed is flushed in every ottla.durability.
+	Flushed bool
+	// Durable has no unclean election. It grows to three replicas whatever factor it was created with.
 	Durable bool
 	// UsesReserve lets it take records on a full disk.
 	UsesReserve bool
@@ -55,11 +56,12 @@ var InternalTopics = []InternalTopic{
 		Configs: [][2]string{compacted, {"compression.type", "producer"}},
 		Needs:   compacted, BrokersWrite: true,
 	},
+	// A coordinator that forgot a transaction would leave its records to the producer's next marker (T16).
 	{
 		Name:    TransactionsTopic,
 		Shape:   func(b *Broker) TopicShape { return b.Txn },
 		Configs: [][2]string{compacted, {"compression.type", "uncompressed"}, {"unclean.leader.election.enable", "false"}},
-		Needs:   compacted, BrokersWrite: true,
+		Needs:   compacted, BrokersWrite: true, Flushed: true,
 	},
 	{
 		Name:    ShareTopic,
@@ -72,7 +74,7 @@ var InternalTopics = []InternalTopic{
 		Name:         TierTopic,
 		Shape:        OnePartition,
 		Configs:      [][2]string{compacted, {"compression.type", "producer"}, {"unclean.leader.election.enable", "false"}, {"max.message.bytes", "8388608"}},
-		BrokersWrite: true, Protected: true, Durable: true, UsesReserve: true, NoBackup: true,
+		BrokersWrite: true, Protected: true, Flushed: true, Durable: true, UsesReserve: true, NoBackup: true,
 	},
 	{Name: SchemasTopic, Needs: compacted},
 }

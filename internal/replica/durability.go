@@ -7,7 +7,7 @@ import (
 
 // setDurability follows the topic's mode, after the log has got it. Called with mu held.
 func (p *Partition) setDurability(c *config.Topic) {
-	durable := c.Durable(p.options.Durability == config.Fsync) || config.Internal(p.tp.Topic).Durable
+	durable := c.Durable(p.options.Durability == config.Fsync) || config.Internal(p.tp.Topic).Flushed
 	if p.durable.Swap(durable) && !durable && p.leading {
 		p.counting = max(p.counting, p.Log().EndOffset()) // no flush may come for these
 	}

@@ -338,7 +338,7 @@ func (l *Log) usable() error {
 
 // durable tells whether records count only when they are flushed.
 func (l *Log) durable() bool {
-	return l.config.Load().Durable(l.env.durable) || config.Internal(l.tp.Topic).Durable
+	return l.config.Load().Durable(l.env.durable) || config.Internal(l.tp.Topic).Flushed
 }
 
 // active returns the segment for appends.
