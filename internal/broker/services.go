@@ -9,6 +9,7 @@ import (
 	"ottla/internal/config"
 	"ottla/internal/group"
 	"ottla/internal/protocol"
+	"ottla/internal/rewind"
 	"ottla/internal/service"
 	"ottla/internal/share"
 	"ottla/internal/tier"
@@ -21,6 +22,7 @@ import (
 var services = []func(*Node) service.Service{
 	(*Node).openShares,
 	(*Node).openGroups,
+	(*Node).openRewind,
 	(*Node).openTransactions,
 	(*Node).openBackup,
 	(*Node).openTier,
@@ -80,6 +82,10 @@ func (n *Node) openGroups() service.Service {
 		Random: n.env.random("groups"), Codecs: n.codecs, Log: n.env.Log, Code: api.CoordinatorCode, Shares: n.shares.Persister,
 	})
 	return n.groups
+}
+
+func (n *Node) openRewind() service.Service {
+	return rewind.Open(n.host, map[string]rewind.Shard{group.Topic: n.groups.Rewind, share.Topic: n.shares.Coordinator.Rewind})
 }
 
 func (n *Node) openTransactions() service.Service {

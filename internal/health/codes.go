@@ -165,6 +165,12 @@ var (
 	DeadLettersFailing = Define(OfNode, "dead_letters_failing",
 		"Dead letters cannot be written, so their share groups will stop.",
 		"Repair the dead-letter topic, or give the group another one.")
+	GroupsRewound = Define(OfNode, "groups_rewound",
+		"Within the last hour, groups were set back to the end of a partition that had lost records.",
+		"Check the consumers that ran meanwhile. See [groups after a loss](replication.md#groups-after-a-loss-of-records).")
+	GroupsNotRewound = Define(OfNode, "groups_not_rewound",
+		"Within the last hour, a leader that may lack records took new ones before all coordinators of groups had answered.",
+		"Use `ottla group reset` for the groups that had passed the ends in the broker's log.")
 	DelayPaused = Define(OfNode, "delay_paused",
 		"Delay topics are paused.",
 		"Resume them with `ottla delay start`.")

@@ -156,9 +156,10 @@ func (p *Partition) eligible(r *followerState) bool {
 }
 
 // expand proposes the followers that have caught up (R9). One with a lower log start would
-// serve deleted records after a failover. Called with mu held.
+// serve deleted records after a failover. During a rewind none joins: it could lead without one.
+// Called with mu held.
 func (p *Partition) expand() {
-	if !p.leading || p.proposal != nil {
+	if !p.leading || p.rewinding || p.proposal != nil {
 		return
 	}
 	var add []Member

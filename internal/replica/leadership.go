@@ -34,8 +34,9 @@ func (p *Partition) apply(m *metadata.Partition, c *config.Topic) {
 		next.epochStart = p.Log().EndOffset()
 		p.Log().AssignEpoch(next.leaderEpoch, next.epochStart)
 	}
+	rewinds := lead && p.needsRewind(m, c)
 	p.mu.Lock()
-	p.followers, p.recovering = nil, lead && c.Remote.Enable && p.mayLackRecords(m)
+	p.followers, p.recovering, p.rewinding = nil, lead && c.Remote.Enable && p.mayLackRecords(m), rewinds
 	p.setState(next)
 	var late []*ackWait
 	if !lead {
@@ -50,6 +51,9 @@ func (p *Partition) apply(m *metadata.Partition, c *config.Topic) {
 	}
 	p.mu.Unlock()
 	complete(late, ErrNotLeader)
+	if rewinds {
+		p.options.rewind(p, next.leaderEpoch)
+	}
 	p.isrChanged()
 	p.options.roleChanged(p)
 }

@@ -44,6 +44,8 @@ type Options struct {
 
 	// tier is nil without a bucket.
 	tier Tier
+	// rewind is nil without UseRewind.
+	rewind func(*Partition, int32)
 	// Set by NewManager.
 	image  func() *metadata.Image
 	active *activeList

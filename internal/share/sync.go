@@ -139,6 +139,9 @@ func (p *partition) write() error {
 
 // read reads the state. It replaces the window if the state was reset.
 func (p *partition) read(wanted uint64) error {
+	if p.replica.Rewinding() {
+		return protocol.CoordinatorNotAvailable // the state may be beyond the log; handle tries again
+	}
 	s, err := p.ask(state.Read, state.State{})
 	fresh := err == nil && s.StartOffset == state.Unset
 	if fresh {

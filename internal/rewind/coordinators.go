@@ -1,0 +1,98 @@
+package rewind
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"ottla/internal/coordinator"
+	"ottla/internal/metadata"
+	"ottla/internal/protocol"
+	"ottla/internal/schema"
+	"ottla/internal/service"
+)
+
+const kindRewind service.Kind = 8
+
+// request names the shards, so that a broker which no longer has one says so.
+type request struct {
+	Topic  string
+	Shards []int32
+	Cuts   *coordinator.Cuts
+}
+
+// tellAll makes one attempt at each shard of the cluster.
+func (s *Service) tellAll(ctx context.Context, cuts *coordinator.Cuts) error {
+	if len(cuts.Topics) == 0 {
+		return nil
+	}
+	var calls []func() error
+	for _, topic := range slices.Sorted(maps.Keys(s.shards)) {
+		shards := byLeader(s.host.Image().TopicByName(topic))
+		for _, broker := range slices.Sorted(maps.Keys(shards)) {
+			calls = append(calls, func() error { return s.tell(ctx, broker, request{topic, shards[broker], cuts}) })
+		}
+	}
+	return together(len(calls), func(i int) error { return calls[i]() })
+}
+
+// byLeader also takes a topic that is nil.
+func byLeader(t *metadata.Topic) map[int32][]int32 {
+	shards := map[int32][]int32{}
+	if t != nil {
+		for p := range t.Partitions() {
+			shards[p.Leader] = append(shards[p.Leader], p.ID)
+		}
+	}
+	return shards
+}
+
+func (s *Service) tell(ctx context.Context, broker int32, r request) error {
+	if broker == metadata.NoLeader {
+		return fmt.Errorf("partition %d of %s has no leader", r.Shards[0], r.Topic)
+	}
+	call := service.Call{Kind: kindRewind, Request: &service.JSON[request]{Value: r}, Response: &service.JSON[struct{}]{}}
+	if err := s.host.CallBroker(ctx, broker, call); err != nil {
+		return fmt.Errorf("the coordinator of %s on broker %d: %w", r.Topic, broker, err)
+	}
+	return nil
+}
+
+// answer is step 3.
+func (s *Service) answer(ctx context.Context, message *service.JSON[request]) (schema.Value, error) {
+	r := &message.Value
+	t := s.host.Image().TopicByName(r.Topic)
+	if t == nil || s.shards[r.Topic] == nil || r.Cuts == nil || len(r.Shards) > t.NumPartitions() {
+		return nil, protocol.InvalidRequest
+	}
+	return &service.JSON[struct{}]{}, together(len(r.Shards), func(i int) error { return s.rewindShard(ctx, r.Topic, r.Shards[i], r.Cuts) })
+}
+
+// rewindShard flushes what it has changed. With page-cache, a second power loss could otherwise
+// keep the new records, and bring the old positions back.
+func (s *Service) rewindShard(ctx context.Context, topic string, shard int32, cuts *coordinator.Cuts) error {
+	rewound, err := s.shards[topic](ctx, shard, cuts)
+	if len(rewound) == 0 {
+		return err
+	}
+	s.noteRewound(rewound)
+	p, failure := s.host.Replicas.Partition(topic, shard)
+	if failure == nil {
+		failure = p.Flush()
+	}
+	return cmp.Or(err, failure)
+}
+
+// together makes n calls at once, and returns the first error.
+func together(n int, do func(i int) error) error {
+	errs := make([]error, n)
+	var calls sync.WaitGroup
+	for i := range n {
+		calls.Go(func() { errs[i] = do(i) })
+	}
+	calls.Wait()
+	return cmp.Or(errs...)
+}

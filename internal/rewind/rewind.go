@@ -1,0 +1,155 @@
+// Package rewind sets groups back after a log has lost records, so that they read the new records
+// which get the same offsets (G11).
+//
+//  1. The leader of an unclean election refuses producers. Each loss leads to such an election,
+//     also a power loss with page-cache. Consumers may read, and learn that they are out of range.
+//  2. It tells the end of its log to all coordinators of groups and of share groups.
+//  3. They lower each position beyond that end, and name it in the log and in health.
+//  4. The leader takes records when all have answered, or after maxWait with a warning.
+//
+// Rejected: judging a position by its leader epoch when it is read. Many clients commit none, and
+// the coordinator's own may be too old, which would repeat records after an ordinary failover.
+//
+// Start reading at Service.rewind. coordinators.go is steps 2 and 3.
+package rewind
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"ottla/internal/coordinator"
+	"ottla/internal/metadata"
+	"ottla/internal/replica"
+	"ottla/internal/service"
+	"ottla/internal/xsync"
+)
+
+const (
+	// maxWait is how long a leader refuses producers for the coordinators.
+	maxWait = 15 * time.Second
+	// The pause between two attempts doubles from firstPause to longestPause.
+	firstPause   = 5 * time.Millisecond
+	longestPause = 250 * time.Millisecond
+	// maxCuts keeps a request below the frame limit.
+	maxCuts = 5000
+)
+
+// Shard sets back the positions in one partition of an internal topic. It may return some
+// together with an error.
+type Shard func(ctx context.Context, shard int32, cuts *coordinator.Cuts) ([]coordinator.Rewound, error)
+
+// Service implements service.Service.
+type Service struct {
+	host   service.Host
+	shards map[string]Shard // by internal topic
+	ctx    context.Context
+	stop   context.CancelFunc
+	tasks  sync.WaitGroup
+
+	mu                 sync.Mutex
+	elected            []leader // since the last Follow
+	rewound, unchecked notice
+}
+
+// leader is a partition that waits in a leader epoch.
+type leader struct {
+	*replica.Partition
+	epoch int32
+}
+
+// Open takes the coordinators of this node by their internal topics.
+func Open(host service.Host, shards map[string]Shard) *Service {
+	s := &Service{host: host, shards: shards}
+	s.ctx, s.stop = context.WithCancel(context.Background())
+	service.Serve(host.Router, kindRewind, s.answer)
+	host.Replicas.UseRewind(func(p *replica.Partition, epoch int32) {
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.elected = append(s.elected, leader{p, epoch})
+	})
+	return s
+}
+
+// Follow begins the rewind of the partitions that were elected together.
+func (s *Service) Follow(*metadata.Image, *metadata.Delta) { s.Retry() }
+
+// Retry is Follow for the partitions that were opened late.
+func (s *Service) Retry() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if elected := s.elected; len(elected) > 0 && s.ctx.Err() == nil {
+		s.tasks.Go(func() { s.afterTier(elected) })
+	}
+	s.elected = nil
+}
+
+// Close implements service.Service.
+func (s *Service) Close() {
+	s.mu.Lock()
+	s.stop()
+	s.mu.Unlock()
+	s.tasks.Wait()
+}
+
+// afterTier rewinds each partition when its end is known: a tiered log may continue behind the bucket.
+func (s *Service) afterTier(waiting []leader) {
+	for {
+		var ready []leader
+		waiting = slices.DeleteFunc(waiting, func(l leader) bool {
+			if l.Recovering() {
+				return false
+			}
+			ready = append(ready, l)
+			return true
+		})
+		for some := range slices.Chunk(ready, maxCuts) {
+			s.tasks.Go(func() { s.rewind(some) })
+		}
+		if len(waiting) == 0 || !xsync.Sleep(s.ctx, longestPause) {
+			return
+		}
+	}
+}
+
+// rewind does steps 2 to 4.
+func (s *Service) rewind(leaders []leader) {
+	ctx, cancel := context.WithTimeout(s.ctx, maxWait)
+	defer cancel()
+	until := s.host.Now().Add(maxWait).UnixMilli()
+	for pause := firstPause; ; pause = min(2*pause, longestPause) {
+		cuts := cutsOf(leaders, until)
+		err := s.tellAll(ctx, cuts)
+		if err == nil {
+			break
+		}
+		if !xsync.Sleep(ctx, pause) {
+			if s.ctx.Err() != nil {
+				return // the next start repeats it
+			}
+			s.noteUnchecked(cuts, err)
+			break
+		}
+	}
+	for _, l := range leaders {
+		l.EndRewind(l.epoch)
+	}
+}
+
+// cutsOf leaves out the partitions whose leader epoch is over.
+func cutsOf(leaders []leader, untilMs int64) *coordinator.Cuts {
+	cuts := &coordinator.Cuts{Topics: map[string]map[int32]coordinator.Cut{}, UntilMs: untilMs}
+	for _, l := range leaders {
+		end, err := l.EndIn(l.epoch)
+		if err != nil {
+			continue
+		}
+		tp := l.TopicPartition()
+		if cuts.Topics[tp.Topic] == nil {
+			cuts.Topics[tp.Topic] = map[int32]coordinator.Cut{}
+		}
+		cuts.Topics[tp.Topic][tp.Partition] = coordinator.Cut{TopicID: tp.TopicID, LeaderEpoch: l.epoch, End: end}
+	}
+	return cuts
+}

@@ -1,0 +1,88 @@
+package rewind
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"ottla/internal/coordinator"
+	"ottla/internal/health"
+)
+
+const (
+	// noticeTime is how long health tells of an event. Nothing shows when its consequences are repaired.
+	noticeTime = time.Hour
+	// maxGroups limits the groups that health names. The log has all.
+	maxGroups = 10
+)
+
+// notice is what health tells of the recent events of one kind.
+type notice struct {
+	until  time.Duration
+	topics map[string]bool
+	groups []string
+	detail string
+}
+
+// renew forgets the events that are over.
+func (n *notice) renew(now time.Duration) {
+	if now >= n.until {
+		*n = notice{topics: map[string]bool{}}
+	}
+	n.until = now + noticeTime
+}
+
+func (s *Service) noteRewound(rewound []coordinator.Rewound) {
+	for _, r := range rewound {
+		s.host.Log.Warn("a partition has lost records that a group had read; the group continues at its end",
+			"group", r.Group, "topic", r.Topic, "partition", r.Partition, "from", r.From, "to", r.To)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	n := &s.rewound
+	n.renew(s.host.Elapsed())
+	for _, r := range rewound {
+		if n.topics[r.Topic] = true; len(n.groups) < maxGroups && !slices.Contains(n.groups, r.Group) {
+			n.groups = append(n.groups, r.Group)
+		}
+	}
+	slices.Sort(n.groups)
+	n.detail = fmt.Sprintf("the groups include %q", n.groups)
+}
+
+func (s *Service) noteUnchecked(cuts *coordinator.Cuts, reason error) {
+	for _, topic := range slices.Sorted(maps.Keys(cuts.Topics)) {
+		for _, partition := range slices.Sorted(maps.Keys(cuts.Topics[topic])) {
+			s.host.Log.Warn("a partition may have lost records; a group that is beyond its end will skip new ones",
+				"topic", topic, "partition", partition, "end", cuts.Topics[topic][partition].End, "error", reason)
+		}
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	n := &s.unchecked
+	n.renew(s.host.Elapsed())
+	for topic := range cuts.Topics {
+		n.topics[topic] = true
+	}
+	n.detail = reason.Error()
+}
+
+// Warnings implements service.Service.
+func (s *Service) Warnings() (all []health.Finding) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	add := func(n *notice, code health.Code, message, remedy string) {
+		if s.host.Elapsed() < n.until {
+			all = append(all, health.Finding{
+				Code: code, Node: new(s.host.NodeID), Message: fmt.Sprintf(message, s.host.NodeID),
+				Topics: slices.Sorted(maps.Keys(n.topics)), Detail: n.detail, Remedy: remedy,
+			})
+		}
+	}
+	add(&s.rewound, health.GroupsRewound, "broker %d has set groups back, because records that they had read are lost",
+		"check the consumers that ran meanwhile; the broker's log has the offsets")
+	add(&s.unchecked, health.GroupsNotRewound, "broker %d may have lost records, and could not check whether groups are beyond its logs",
+		"use 'ottla group reset' for the groups that had passed the ends in the broker's log")
+	return all
+}
