@@ -57,7 +57,12 @@ func (a *App) printLags(lags []client.GroupLag) error {
 }
 
 func writeLag(w io.Writer, lag client.GroupLag) {
-	fmt.Fprintf(w, "%s  %s  %s  lag %d  age %s\n", lag.Name, lag.Type, lag.State, lag.Lag, display.Age(&lag.LagSeconds))
+	if lag.BeyondEnd > 0 {
+		fmt.Fprintf(w, "%s  %s  %s  lag unknown\n", lag.Name, lag.Type, lag.State)
+		fmt.Fprintf(w, "  partitions with an offset beyond the end: %d (the group would skip their next records; see 'ottla group reset')\n", lag.BeyondEnd)
+	} else {
+		fmt.Fprintf(w, "%s  %s  %s  lag %d  age %s\n", lag.Name, lag.Type, lag.State, lag.Lag, display.Age(&lag.LagSeconds))
+	}
 	if lag.Uncommitted > 0 {
 		fmt.Fprintf(w, "  partitions without a commit: %d (their records are not in the lag)\n", lag.Uncommitted)
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 // GroupLag is how far a group is behind. The sums are over the partitions for
-// which it has committed an offset.
+// which it has committed an offset. Lag is UnknownLag if one of those is beyond the end.
 type GroupLag struct {
 	Name        string         `json:"name"`
 	Type        string         `json:"type"`
@@ -20,12 +20,13 @@ type GroupLag struct {
 	LagSeconds  float64        `json:"lag_seconds"` // of the partition that is furthest behind
 	Uncommitted int            `json:"partitions_without_commit"`
 	Unknown     int            `json:"partitions_with_unknown_lag"` // they have no leader
+	BeyondEnd   int            `json:"partitions_beyond_end"`       // the group would skip their next records
 	Partitions  []PartitionLag `json:"partitions"`
 	Error       *Problem       `json:"error,omitempty"`
 }
 
 // PartitionLag is the lag of one partition. Unknown values are null. Without a
-// committed offset there is no lag, as in Kafka's tools.
+// committed offset there is no lag, as in Kafka's tools. Nor is there one beyond the end.
 type PartitionLag struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
@@ -38,6 +39,11 @@ type PartitionLag struct {
 	Member     string   `json:"member"`
 	ClientID   string   `json:"client_id"`
 	Host       string   `json:"host"`
+}
+
+// BeyondEnd tells whether the committed offset is beyond the end of the partition.
+func (p *PartitionLag) BeyondEnd() bool {
+	return p.Committed != nil && p.End != nil && *p.Committed > *p.End
 }
 
 // Lags computes the lag of groups in four steps. It fetches the members and
@@ -91,7 +97,7 @@ func (lag *GroupLag) measure(ctx context.Context, cl *kgo.Client, g Group, withS
 			continue // the topic is gone, or has no leader now
 		}
 		row.End = &end.Offset
-		if row.Committed == nil {
+		if row.Committed == nil || row.BeyondEnd() {
 			continue
 		}
 		records := lagBetween(*row.Committed, end.Offset)
@@ -173,6 +179,8 @@ func (lag *GroupLag) add(rows map[Partition]*PartitionLag) {
 			lag.Uncommitted++
 		} else if row.End == nil {
 			lag.Unknown++
+		} else if row.BeyondEnd() {
+			lag.BeyondEnd++
 		}
 		if row.Lag != nil {
 			lag.Lag += *row.Lag
@@ -181,16 +189,20 @@ func (lag *GroupLag) add(rows map[Partition]*PartitionLag) {
 			lag.LagSeconds = max(lag.LagSeconds, *row.LagSeconds)
 		}
 	}
+	if lag.BeyondEnd > 0 {
+		lag.Lag = UnknownLag
+	}
 }
 
-// UnknownLag is the lag of a partition whose end is not known, and of any sum with it.
+// UnknownLag is the lag of a partition whose end is not known or below the committed offset, and of
+// any sum with it.
 const UnknownLag = -1
 
 func lagBetween(committed, end int64) int64 {
-	if end < 0 {
+	if end < committed {
 		return UnknownLag
 	}
-	return max(0, end-committed)
+	return end - committed
 }
 
 func sumOfLags(a, b int64) int64 {

@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -52,6 +53,7 @@ func Summarize(ctx context.Context, cl *kgo.Client) (*Summary, error) {
 	err := s.askTopics(ctx, cl)
 	requests.Wait()
 	s.addSizes(dirs)
+	s.renewPassedEnds(ctx, cl, committed)
 	s.addLags(committed)
 	return s, err
 }
@@ -165,8 +167,8 @@ func (s *Summary) addShareLags(resp *kmsg.DescribeShareGroupOffsetsResponse) {
 		g := s.Groups[described.GroupID]
 		for _, t := range described.Topics {
 			for _, p := range t.Partitions {
-				if g != nil && p.ErrorCode == 0 && p.Lag >= 0 {
-					g.TopicLags[t.Topic] += p.Lag
+				if g != nil && p.ErrorCode == 0 && (p.Lag >= 0 || p.StartOffset >= 0) {
+					g.TopicLags[t.Topic] = sumOfLags(g.TopicLags[t.Topic], max(p.Lag, UnknownLag))
 				}
 			}
 		}
@@ -188,6 +190,27 @@ func (s *Summary) addSizes(brokers []kgo.ResponseShard) {
 			}
 		}
 	}
+}
+
+// renewPassedEnds asks again for the ends that a group seems to have passed. Mostly its offset is only newer.
+func (s *Summary) renewPassedEnds(ctx context.Context, cl *kgo.Client, committed kadm.FetchOffsetsResponses) {
+	topics := map[string]bool{}
+	for _, g := range committed {
+		g.Fetched.Each(func(o kadm.OffsetResponse) {
+			if end := s.end(o.Topic, o.Partition); end != nil && *end >= 0 && o.At > *end {
+				topics[o.Topic] = true
+			}
+		})
+	}
+	if len(topics) == 0 {
+		return
+	}
+	ends, _ := kadm.NewClient(cl).ListEndOffsets(ctx, slices.Sorted(maps.Keys(topics))...) // without an answer the lag is unknown
+	ends.Each(func(o kadm.ListedOffset) {
+		if end := s.end(o.Topic, o.Partition); end != nil && o.Err == nil {
+			*end = o.Offset
+		}
+	})
 }
 
 func (s *Summary) addLags(committed kadm.FetchOffsetsResponses) {

@@ -56,7 +56,14 @@ func (c *call) showLag() error {
 	if g.Type == client.ShareGroup {
 		c.shareTabs()
 	}
-	c.addFacts([]fact{{"TYPE", textCell(g.Type)}, {"STATE", stateCell(g.State)}, {"LAG", numberCell(g.Lag)}, {"AGE", ageCell(&g.LagSeconds)}})
+	age := ageCell(&g.LagSeconds)
+	if g.BeyondEnd > 0 {
+		age = ageCell(nil)
+	}
+	c.addFacts([]fact{{"TYPE", textCell(g.Type)}, {"STATE", stateCell(g.State)}, {"LAG", lagCell(g.Lag)}, {"AGE", age}})
+	if g.BeyondEnd > 0 {
+		c.addText("partitions with an offset beyond the end: %d (the group would skip their next records; reset its offsets)", g.BeyondEnd)
+	}
 	if g.Unknown > 0 {
 		c.addText("partitions whose end is unknown: %d (the real lag may be higher)", g.Unknown)
 	}

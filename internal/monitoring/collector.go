@@ -97,7 +97,7 @@ type Group struct {
 // GroupLag is a group's progress in one partition.
 type GroupLag struct {
 	Topic     string
-	TopicID   metadata.UUID // zero where End is -1
+	TopicID   metadata.UUID // may be zero where End is -1
 	Partition int32
 	// Committed is the committed offset. Start is the partition's first offset. End is the
 	// end offset visible to consumers, or -1 if it is unknown.
@@ -106,6 +106,8 @@ type GroupLag struct {
 	Epoch int32
 	// Compacted means that compaction may remove records.
 	Compacted bool
+	// BeyondEnd means that Committed is beyond the log. End is then -1, because the group has no lag.
+	BeyondEnd bool
 
 	since int64 // timestamp of the first record that was not read; see lagTimes
 }

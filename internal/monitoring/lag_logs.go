@@ -56,7 +56,9 @@ func (h Logs) Describe(groups []Group) {
 			l := &g.Partitions[i]
 			if p := h.replicaInSync(l.Topic, l.Partition); p != nil {
 				l.TopicID, l.Epoch = p.TopicPartition().TopicID, p.LeaderEpoch()
-				l.Start, l.End, l.Compacted = p.Log().StartOffset(), p.HighWatermark(), p.Log().Config().Compact
+				log := p.Log()
+				l.Start, l.End, l.Compacted = log.StartOffset(), p.HighWatermark(), log.Config().Compact
+				l.checkEnd(log.EndOffset()) // a follower's high watermark may be behind a consumer
 			} else if topic, p := h.ledElsewhere(img, l.Topic, l.Partition); p != nil {
 				if l.TopicID, l.Epoch = topic, p.LeaderEpoch; leaders[p.Leader] == nil {
 					leaders[p.Leader] = remoteLags{}
@@ -71,11 +73,21 @@ func (h Logs) Describe(groups []Group) {
 	for leader, lags := range leaders {
 		asking.Go(func() {
 			h.listOffsets(ctx, leader, lags, replica.Earliest, func(l *GroupLag, offset int64) { l.Start = offset })
-			h.listOffsets(ctx, leader, lags, replica.Latest, func(l *GroupLag, offset int64) { l.End = offset })
+			h.listOffsets(ctx, leader, lags, replica.Latest, func(l *GroupLag, offset int64) {
+				l.End = offset
+				l.checkEnd(offset)
+			})
 		})
 		h.markCompacted(img, lags)
 	}
 	asking.Wait()
+}
+
+// checkEnd takes an end of the log that was read after the committed offset, or -1.
+func (l *GroupLag) checkEnd(end int64) {
+	if end >= 0 && l.Committed > end {
+		l.End, l.BeyondEnd = -1, true
+	}
 }
 
 // ledElsewhere returns a partition and its topic's id, nil unless another broker leads it.

@@ -85,6 +85,9 @@ func lags(c *call) (all []object, _ error) {
 		if p.Committed == nil || !c.selects("topic", p.Topic) || !c.selects("partition", p.Partition) {
 			continue
 		}
+		if p.BeyondEnd() {
+			return nil, retriable.errorf("the lag is not known, because the group is beyond the end of partition %d of topic %s", p.Partition, p.Topic)
+		}
 		if p.Lag == nil {
 			return nil, retriable.errorf("the lag is not known, because partition %d of topic %s has no leader", p.Partition, p.Topic)
 		}

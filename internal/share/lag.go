@@ -13,7 +13,7 @@ import (
 
 // Lags returns for each summary how many offsets below the high watermark are
 // not done (KIP-1226). A lag is state.Unset if the group has not started on the
-// partition, or if the partition's leader does not answer.
+// partition, if it is beyond the end, or if the partition's leader does not answer.
 func (p *Persister) Lags(ctx context.Context, summaries []state.Op) []int64 {
 	ctx, cancel := context.WithTimeout(ctx, p.options.Config().ShareGroups.WriteTimeout)
 	defer cancel()
@@ -36,7 +36,7 @@ func (p *Persister) Lags(ctx context.Context, summaries []state.Op) []int64 {
 	for i, s := range summaries {
 		lags[i] = state.Unset
 		if at := s.In(img); at != nil && s.Err == nil && s.StartOffset != state.Unset && s.Complete != state.Unset {
-			if end := ends[at.Leader][s.TopicPartition]; end != state.Unset {
+			if end := ends[at.Leader][s.TopicPartition]; end >= s.StartOffset {
 				lags[i] = max(0, end-s.StartOffset-int64(s.Complete))
 			}
 		}

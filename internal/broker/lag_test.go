@@ -1,0 +1,46 @@
+package broker
+
+import (
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	admin "ottla/internal/client"
+	"ottla/internal/group"
+	"ottla/internal/share"
+)
+
+func TestBeyondTheEndIsNoLagOfZero(t *testing.T) {
+	t.Parallel()
+	for _, leader := range []int32{1, 2} { // the coordinator has the log, or asks for its end
+		inCluster(t, func(t *testing.T, c *cluster) {
+			c.place(group.Topic, 1)
+			c.place(share.Topic, 1)
+			c.place("t", leader)
+			c.writeSoon("a", "b")
+			cl := c.queueClient()
+			defer cl.Close()
+			for _, row := range []struct{ at, lag, beyond int64 }{{2, 0, -1}, {3, admin.UnknownLag, 1}} {
+				c.commitAt("g", row.at)
+				_, err := admin.SetOffsets(t.Context(), cl, "q", true, kadm.Offsets{"t": {0: {Topic: "t", At: row.at}}})
+				c.world(1).must(err)
+				summary, err := admin.Summarize(t.Context(), cl)
+				c.world(1).must(err)
+				lags, err := admin.Lags(t.Context(), cl, []string{"g", "q"})
+				c.world(1).must(err)
+				for _, g := range lags {
+					if sum := summary.Groups[g.Name].Lag; g.Lag != row.lag || sum != row.lag {
+						t.Errorf("%s at %d: lag %d, in the summary %d", g.Name, row.at, g.Lag, sum)
+					}
+				}
+				for name, want := range map[string]int64{
+					"kafka_consumergroup_lag": row.lag, "kafka_consumergroup_group_max_lag": row.lag, "ottla_share_group_lag": row.lag, "ottla_group_beyond_end": row.beyond,
+				} {
+					if got := c.world(1).gauge(c.nodes[1], name); got != float64(want) {
+						t.Errorf("at %d: %s is %v", row.at, name, got)
+					}
+				}
+			}
+		})
+	}
+}
