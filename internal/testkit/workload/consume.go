@@ -152,12 +152,20 @@ func fetchOffset(ctx context.Context, broker kmsg.Requestor, group string, topic
 		return 0, err
 	}
 	p := resp.Groups[0].Topics[0].Partitions[0]
+	// The register may be beyond the log end, so an unclean election may lower it (G11). Its metadata stays.
+	if p.Metadata != nil {
+		if committed, err := strconv.ParseInt(*p.Metadata, 10, 64); err == nil && p.Offset >= 0 {
+			p.Offset = max(p.Offset, committed)
+		}
+	}
 	return p.Offset, kerr.ErrorForCode(p.ErrorCode)
 }
 
 func commitOffset(ctx context.Context, broker kmsg.Requestor, group string, topicID [16]byte, offset int64) error {
 	req := kmsg.OffsetCommitRequest{Group: group, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{{
-		Topic: Topic, TopicID: topicID, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: -1}},
+		Topic: Topic, TopicID: topicID, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{
+			Offset: offset, LeaderEpoch: -1, Metadata: new(strconv.FormatInt(offset, 10)),
+		}},
 	}}}
 	resp, err := req.RequestWith(ctx, broker)
 	if err != nil {
