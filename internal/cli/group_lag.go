@@ -59,7 +59,7 @@ func (a *App) printLags(lags []client.GroupLag) error {
 func writeLag(w io.Writer, lag client.GroupLag) {
 	if lag.BeyondEnd > 0 {
 		fmt.Fprintf(w, "%s  %s  %s  lag unknown\n", lag.Name, lag.Type, lag.State)
-		fmt.Fprintf(w, "  partitions with an offset beyond the end: %d (the group would skip their next records; see 'ottla group reset')\n", lag.BeyondEnd)
+		fmt.Fprintf(w, "  partitions with an offset beyond the end: %d (the group would skip their next records; see 'ottla group reset-offsets')\n", lag.BeyondEnd)
 	} else {
 		fmt.Fprintf(w, "%s  %s  %s  lag %d  age %s\n", lag.Name, lag.Type, lag.State, lag.Lag, display.Age(&lag.LagSeconds))
 	}

@@ -170,7 +170,7 @@ var (
 		"Check the consumers that ran meanwhile. See [groups after a loss](replication.md#groups-after-a-loss-of-records).")
 	GroupsNotRewound = Define(OfNode, "groups_not_rewound",
 		"Within the last hour, a leader that may lack records took new ones before all coordinators of groups had answered.",
-		"Use `ottla group reset` for the groups that had passed the ends in the broker's log.")
+		"Use `ottla group reset-offsets` for the groups that had passed the ends in the broker's log.")
 	DelayPaused = Define(OfNode, "delay_paused",
 		"Delay topics are paused.",
 		"Resume them with `ottla delay start`.")

@@ -83,6 +83,6 @@ func (s *Service) Warnings() (all []health.Finding) {
 	add(&s.rewound, health.GroupsRewound, "broker %d has set groups back, because records that they had read are lost",
 		"check the consumers that ran meanwhile; the broker's log has the offsets")
 	add(&s.unchecked, health.GroupsNotRewound, "broker %d may have lost records, and could not check whether groups are beyond its logs",
-		"use 'ottla group reset' for the groups that had passed the ends in the broker's log")
+		"use 'ottla group reset-offsets' for the groups that had passed the ends in the broker's log")
 	return all
 }
