@@ -57,7 +57,7 @@ func quorumEpoch(disk vfs.FS) int32 {
 // checkFlushed checks that a power loss would leave what a log calls flushed.
 func (m *machine) checkFlushed(r placed, log *storage.Log) {
 	dir, start, flushed := log.Path(), log.LocalStartOffset(), log.FlushedOffset()
-	if m.damaged || flushed <= start {
+	if m.damaged || flushed <= start || m.plan.Volume != nil { // its journal is too large to read each time
 		return
 	}
 	left := endOnDisk(m.disk.mem.CrashClone(vfs.CrashOptions{Only: dir}), dir)

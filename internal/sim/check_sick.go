@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"ottla/internal/metadata"
-	"ottla/internal/sim/plan"
 )
 
 // The hold of a broker's first demotion, and the limit of its doubling.
@@ -16,7 +15,7 @@ const (
 
 // checkSickness checks and logs a change of a broker's registration.
 func (m *machine) checkSickness(was, is metadata.Sickness) {
-	if m.plan.Profile == plan.Overload {
+	if m.plan.HasEqualNodes() {
 		m.check("N2", !is.Demoted, "%s is demoted as %v, and no node is sick", m.name, is.Cause)
 	}
 	if is != was {

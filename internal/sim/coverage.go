@@ -59,6 +59,10 @@ func emptyCoverage(p *plan.Plan) map[string]int {
 	list(coverage, "fault:", plan.Kinds)
 	list(coverage, "fault:", plan.LoadKinds)
 	list(coverage, "operation:", plan.OperationKinds)
+	if p.Volume != nil {
+		coverage[latencyCheck] = 0
+		list(coverage, "fault:", plan.RateKinds)
+	}
 	if p.Mirror != nil {
 		list(coverage, "", mirrorChecks)
 		list(coverage, "event:", mirrorEvents)

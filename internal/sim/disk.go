@@ -27,6 +27,7 @@ const (
 type disk struct {
 	mem                          *vfs.Mem
 	faults                       *vfs.Fault // of the running process
+	volume                       *volume    // nil: it has no queue
 	slow, full                   bool
 	stalledTo, metadataStalledTo time.Time
 	// syncDelay is added to each fsync. With a burstInterval, changes wait for its next multiple.
@@ -129,28 +130,50 @@ func (d mounted) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File, er
 	if err != nil {
 		return nil, err
 	}
-	return file{f, d.machine}, nil
+	return file{f, d.machine, flag&vfs.Direct != 0}, nil
+}
+
+func (d mounted) SyncDir(name string) error {
+	d.machine.disk.volume.commit()
+	return d.FS.SyncDir(name)
 }
 
 type file struct {
 	vfs.File
 	machine *machine
+	direct  bool
+}
+
+func (f file) written(bytes int) {
+	f.machine.disk.written(bytes)
+	f.machine.disk.volume.written(f.Name(), bytes, f.direct)
 }
 
 func (f file) WriteAt(p []byte, off int64) (int, error) {
 	n, err := f.File.WriteAt(p, off)
-	f.machine.disk.written(n)
+	f.written(n)
 	return n, err
 }
 
 func (f file) Writev(bufs [][]byte, off int64) (int, error) {
 	n, err := f.File.Writev(bufs, off)
-	f.machine.disk.written(n)
+	f.written(n)
 	return n, err
+}
+
+func (f file) Truncate(size int64) error {
+	f.machine.disk.volume.written(f.Name(), 0, false)
+	return f.File.Truncate(size)
+}
+
+func (f file) WriteBack(off, n int64) error {
+	f.machine.disk.volume.writeBack(int(n), f.Name())
+	return f.File.WriteBack(off, n)
 }
 
 func (f file) Sync() error {
 	m, p := f.machine, f.machine.process
+	m.disk.volume.sync(f.Name())
 	err := f.File.Sync()
 	synced, _ := f.Size()
 	m.halfSync()
@@ -178,6 +201,7 @@ type syncer struct {
 
 func (s syncer) Sync() error {
 	m, p := s.machine, s.machine.process
+	m.disk.volume.syncAll()
 	err := s.Syncer.Sync()
 	m.halfSync()
 	if m.plan.Durable() && time.Now().Before(m.disk.heldTo) {

@@ -112,6 +112,9 @@ func (m *machine) config() (*config.Broker, error) {
 			return strings.HasSuffix(key, ".replication.factor") || strings.HasSuffix(key, ".min.isr") || key == "min.insync.replicas"
 		})
 	}
+	if m.plan.Volume != nil { // a journal without a setting grows with the load
+		delete(settings, "ottla.journal.bytes")
+	}
 	if m.rebuilt { // restored members keep their partitions for one session
 		settings["group.share.min.session.timeout.ms"], settings["group.share.session.timeout.ms"] = "6000", "6000"
 	}

@@ -1,7 +1,7 @@
 // Package sim runs whole nodes and real clients under faults, in virtual time.
 // One plan always gives the same run. docs/simulation.md describes its use.
 //
-// Start reading at Run. machine.go starts and kills nodes, disk.go is their disk,
+// Start reading at Run. machine.go starts and kills nodes, disk.go is their disk and volume.go its queue,
 // faults.go and network.go inject the faults, operator.go does maintenance.
 // bucket.go is the object store, from which disaster.go restores a cluster. mirror.go runs a second
 // cluster. The files check_*.go check the invariants inside the nodes. Package history checks what the clients saw.
@@ -82,7 +82,8 @@ type world struct {
 	logs        map[partitionID]*committedLog
 	aging       retentionChecker
 	progress    progressChecker
-	bucket      *bucket // nil without one
+	steady      *steadyLoad // nil without volumes
+	bucket      *bucket     // nil without one
 	catalogLost bool
 	// calm is set when the faults have ended, uncleanSettled when the topic with unclean
 	// elections has all replicas in sync after the last record.
@@ -166,6 +167,9 @@ func (w *world) play() {
 	if w.plan.Profile == plan.Sick {
 		w.converge("for the topic of the probes", w.progress.createTopic)
 	}
+	if w.plan.Volume != nil {
+		w.startSteadyLoad()
+	}
 	var operator sync.WaitGroup
 	operator.Go(w.operate)
 	if w.mirror != nil {
@@ -178,6 +182,9 @@ func (w *world) play() {
 	}
 	w.calm = true
 	operator.Wait()
+	if w.steady != nil {
+		w.steady.checkBack()
+	}
 	// An edited plan may not allow its lasting fault.
 	if f := w.plan.Lasting; f != nil && !w.plan.Early && w.plan.Durable() {
 		w.goOnWithout(*f)

@@ -187,7 +187,7 @@ func (d *driver) draw(seed uint64) plan.Plan {
 	case d.mutant == "" && !d.delays || d.profile != "":
 		p.DrawProfile(cmp.Or(d.profile, plan.ProfileOf(seed)))
 	}
-	if d.balance || d.mutant == "" && plan.Balances(seed) {
+	if d.balance || d.mutant == "" && p.Volume == nil && plan.Balances(seed) {
 		p.DrawBalance()
 	}
 	if d.delays || strings.HasPrefix(d.mutant, "delay-") || d.mutant == "" && p.Profile == "" && p.Mirror == nil && plan.Delays(seed) {

@@ -40,8 +40,10 @@ type Plan struct {
 	// Lasting is a fault that begins after the others and stays until every
 	// client has made progress (liveness mode).
 	Lasting *Fault `json:",omitempty"`
-	// Profile is empty or Mixed, Sick or Overload. The last two have a check of their own.
+	// Profile is empty or one of Profiles. All but Mixed have a check of their own.
 	Profile Profile `json:",omitempty"`
+	// Volume is nil but in the profile Volumes.
+	Volume *Volume `json:",omitempty"`
 	// Bucket is nil for a cluster without one.
 	Bucket *Bucket `json:",omitempty"`
 	// Mirror is nil without a second cluster.

@@ -15,10 +15,11 @@ const (
 	Mixed    Profile = "mixed"    // any faults, which overlap
 	Sick     Profile = "sick"     // one sick node of three at a time; writes must go on (N1)
 	Overload Profile = "overload" // no sick node; none may be demoted (N2)
+	Volumes  Profile = "volumes"  // many partitions on slow, equal volumes; latency must return to normal
 )
 
 // Profiles lists all profiles.
-var Profiles = []Profile{Mixed, Sick, Overload}
+var Profiles = []Profile{Mixed, Sick, Overload, Volumes}
 
 // The parts of an overload. They are planned like faults.
 const (
@@ -36,7 +37,7 @@ var sickKinds = []Kind{
 	LateSyncs, LateSyncs, BurstyDisk, BurstyDisk, StallDisk, StallMetadata, WrongMTU, WrongMTU, Flap, Flap, Cut, Deaf, Mute,
 }
 
-// ProfileOf returns the usual profile of a seed.
+// ProfileOf returns the usual profile of a seed. Volumes takes too long to be one.
 func ProfileOf(seed uint64) Profile {
 	return cmp.Or(map[uint64]Profile{3: Sick, 7: Overload}[seed%10], Mixed)
 }
@@ -48,9 +49,12 @@ func (p *Plan) DrawProfile(profile Profile) {
 	}
 	p.Profile, p.Roles = profile, []string{combined, combined, combined}
 	p.Faults, p.Operations, p.Lasting, p.Early, p.Lossy, p.Duration = nil, nil, nil, false, 0, 0
-	if r := rand.New(rand.NewPCG(p.Seed, 6)); profile == Sick {
+	switch r := rand.New(rand.NewPCG(p.Seed, 6)); profile {
+	case Sick:
 		p.drawSick(r)
-	} else {
+	case Volumes:
+		p.drawVolumes(r)
+	default:
 		p.drawOverload(r)
 	}
 }
