@@ -65,7 +65,7 @@ func (w *world) startSteadyLoad() {
 		return l.client.ProduceSync(ctx, first...).FirstErr()
 	})
 	for _, m := range w.machines {
-		m.disk.volume = newVolume(w.plan.Volume.Slow)
+		m.disk.volume.slow = l.slow
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	w.steady, l.stop = l, stop
@@ -113,12 +113,12 @@ func (l *steadyLoad) answered(wait time.Duration, watched bool, err error) {
 }
 
 func (l *steadyLoad) logEachSecond(ctx context.Context) {
-	for xsync.Sleep(ctx, time.Second) {
+	for last := make([][2]int64, len(l.machines)); xsync.Sleep(ctx, time.Second); {
 		line := fmt.Sprintf("steady load: %d records acknowledged, the slowest after %v", l.acked, l.longest.Round(time.Millisecond))
-		for _, m := range l.machines {
-			v := m.disk.volume
-			line += fmt.Sprintf("; %s %d operations, %d KiB", m.name, v.operations, v.bytes>>10)
-			v.operations, v.bytes = 0, 0
+		for i, m := range l.machines {
+			operations, bytes := m.disk.volume.completed()
+			line += fmt.Sprintf("; %s %d operations, %d KiB", m.name, operations-last[i][0], (bytes-last[i][1])>>10)
+			last[i] = [2]int64{operations, bytes}
 		}
 		l.logf("%s", line)
 		l.acked, l.longest = 0, 0

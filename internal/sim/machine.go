@@ -75,6 +75,9 @@ func (w *world) addMachine(roles string) *machine {
 		world: w, id: id, name: fmt.Sprint(w.prefix, id), disk: disk{mem: vfs.NewMem()},
 		roles: roles, broker: strings.Contains(roles, "broker"), voter: strings.Contains(roles, "controller"),
 	}
+	if w.plan.Volume != nil {
+		m.disk.volume = newVolume()
+	}
 	w.machines = append(w.machines, m)
 	return m
 }
@@ -163,7 +166,7 @@ func (m *machine) serve(p *process) error {
 	started := time.Now()
 	p.node, err = broker.Start(context.Background(), cfg, broker.Env{
 		Now: func() time.Time { return time.Now().Add(m.skew) }, Elapsed: func() time.Duration { return time.Since(started) },
-		FS: m.mount(), Listen: p.host.Listen, Dial: m.dialer(p), Resolve: p.host.Resolve, Hostname: p.host.Hostname,
+		FS: m.mount(), DiskWork: m.disk.volume.counter, Listen: p.host.Listen, Dial: m.dialer(p), Resolve: p.host.Resolve, Hostname: p.host.Hostname,
 		Seed: m.rand.Uint64(), Log: m.logger(), Bucket: m.store(),
 		Applied: func(img *metadata.Image, _ *metadata.Delta) { m.metadata.applied(m, p, img) },
 	})

@@ -28,16 +28,23 @@ const (
 // and a file system with a log. What is durable is up to vfs.Mem. Reads are free, as if all were cached.
 // A nil volume takes no time.
 type volume struct {
-	slow time.Duration // a factor
+	slow time.Duration // a factor; 0 lifts the limits
 	// dirty has the bytes that the disk lacks, for each file that has changed since its last sync.
 	dirty map[string]int
 	// Each limit has allowed all operations so far at this time.
 	operationsTo, bytesTo time.Time
-	operations, bytes     int // since the last line in the log
+	// queue has the operations that completed has not counted yet.
+	queue             []diskOperation
+	operations, bytes int64
 }
 
-func newVolume(slow int) *volume {
-	v := &volume{slow: time.Duration(slow), dirty: map[string]int{}}
+type diskOperation struct {
+	ends  time.Time
+	bytes int64
+}
+
+func newVolume() *volume {
+	v := &volume{dirty: map[string]int{}}
 	go func() {
 		for range time.Tick(dirtyExpiry) {
 			v.writeAll()
@@ -49,16 +56,31 @@ func newVolume(slow int) *volume {
 // admit queues a write, and returns when it will be complete.
 func (v *volume) admit(bytes int) time.Time {
 	now := time.Now()
-	if bytes == 0 {
-		return now
+	ends, saved := now, now.Add(-v.slow*volumeBurst)
+	for left := (bytes + vfs.BlockSize - 1) / vfs.BlockSize * vfs.BlockSize; left > 0; left -= maxOperationBytes {
+		n := min(left, maxOperationBytes)
+		v.operationsTo = latest(v.operationsTo, saved).Add(v.slow * time.Second / volumeOperations)
+		v.bytesTo = latest(v.bytesTo, saved).Add(v.slow * time.Duration(n) * time.Second / volumeBandwidth)
+		ends = latest(now, v.operationsTo, v.bytesTo).Add(v.slow * volumeLatency)
+		v.queue = append(v.queue, diskOperation{ends, int64(n)})
 	}
-	bytes = (bytes + vfs.BlockSize - 1) / vfs.BlockSize * vfs.BlockSize
-	operations := (bytes + maxOperationBytes - 1) / maxOperationBytes
-	v.operations, v.bytes = v.operations+operations, v.bytes+bytes
-	saved := now.Add(-v.slow * volumeBurst)
-	v.operationsTo = latest(v.operationsTo, saved).Add(time.Duration(operations) * time.Second / volumeOperations * v.slow)
-	v.bytesTo = latest(v.bytesTo, saved).Add(time.Duration(bytes) * time.Second / volumeBandwidth * v.slow)
-	return latest(now, v.operationsTo, v.bytesTo).Add(v.slow * volumeLatency)
+	return ends
+}
+
+// completed is the counter of the block device.
+func (v *volume) completed() (operations, bytes int64) {
+	for ; len(v.queue) > 0 && !v.queue[0].ends.After(time.Now()); v.queue = v.queue[1:] {
+		v.operations, v.bytes = v.operations+1, v.bytes+v.queue[0].bytes
+	}
+	return v.operations, v.bytes
+}
+
+// counter is broker.Env.DiskWork.
+func (v *volume) counter(string) vfs.WorkCounter {
+	if v == nil {
+		return nil
+	}
+	return v.completed
 }
 
 func latest(times ...time.Time) time.Time { return slices.MaxFunc(times, time.Time.Compare) }
