@@ -61,11 +61,10 @@ type Request struct {
 	Urgency int64
 }
 
-const (
-	// operationCost is about the bytes that a cloud volume transfers in the time of one operation.
-	operationCost = 32 << 10
-	stallTime     = 250 * time.Millisecond
-)
+// OperationCost is about the bytes that a cloud volume transfers in the time of one operation.
+const OperationCost = 32 << 10
+
+const stallTime = 250 * time.Millisecond
 
 // MinStep and MaxStep are the range of Step.
 const (
@@ -87,7 +86,7 @@ func (s *Scheduler) Do(r Request, do func() error) error {
 	if s == nil {
 		return do()
 	}
-	cost, began := (r.Bytes+operationCost)/max(r.Urgency, 1), s.now()
+	cost, began := (r.Bytes+OperationCost)/max(r.Urgency, 1), s.now()
 	admitted := s.enqueue(r.Kind, cost)
 	<-admitted
 	waited := s.now().Sub(began)
@@ -199,6 +198,13 @@ func (s *Scheduler) Pacing() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.window.active(s.now())
+}
+
+// BaseLatency returns the time of a flush without background work, 0 if it is not known.
+func (s *Scheduler) BaseLatency() time.Duration {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.window.base
 }
 
 // Step returns the bytes that one request should now read or write, a multiple of MinStep.

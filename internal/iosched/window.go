@@ -23,7 +23,7 @@ type window struct {
 }
 
 const (
-	minWindow = MinStep + 2*operationCost
+	minWindow = MinStep + 2*OperationCost
 	// maxWindow also limits the wait of the first flush after a pause.
 	maxWindow  = 8 << 20
 	windowStep = 64 << 10

@@ -11,7 +11,8 @@ import (
 // background writes the bytes of a dir that no acknowledgement waits for, at the pace of the
 // disk's scheduler. In a round of the flusher they would delay all logs.
 //
-//   - The logs of followers that catch up are flushed.
+//   - The logs of followers that catch up are flushed. Those with little to flush join the rounds
+//     of the flusher instead, a step at a time: a frame of the journal costs less than their syncs.
 //   - A log whose appends gather in the page cache is written back after each writeBackBytes.
 //     These are logs in the journal, and those in page-cache mode. So a later sync, such
 //     as that of a roll, is short, and the kernel has nothing to write at once.
@@ -129,7 +130,7 @@ func (b *background) round() {
 // does not wait for all of them: it also serves partitions that are in sync.
 func (b *background) flush(logs []*Log, share int64) {
 	d := b.dir
-	if logs = slices.DeleteFunc(logs, (*Log).reportIfFlushed); len(logs) == 0 {
+	if logs = b.flushSmall(slices.DeleteFunc(logs, (*Log).reportIfFlushed)); len(logs) == 0 {
 		return
 	}
 	if f := d.flusher; !f.paces() && f.bulk(len(logs)) {
@@ -148,6 +149,28 @@ func (b *background) flush(logs []*Log, share int64) {
 		b.taken -= share
 		b.settled.Broadcast()
 	})
+}
+
+// flushSmall flushes the logs that suit the journal, and returns the others.
+func (b *background) flushSmall(logs []*Log) (others []*Log) {
+	if b.dir.journal == nil || b.dir.flusher.serial {
+		return logs
+	}
+	var step []*Log
+	var bytes int64
+	for _, l := range logs {
+		n, suits := l.entryBytes()
+		if !suits || n > iosched.OperationCost {
+			others = append(others, l)
+			continue
+		}
+		if step, bytes = append(step, l), bytes+n; bytes >= b.dir.disk.Step() {
+			FlushFetched(step)
+			step, bytes = step[:0], 0
+		}
+	}
+	FlushFetched(step)
+	return others
 }
 
 // unflushed returns the bytes that followers have appended, and that are not flushed.

@@ -194,7 +194,7 @@ func (c *Cleaner) bounded(t cleanable) (cleanable, error) {
 	l := t.log
 	safe := l.recoverable(t.end)
 	if safe < t.end {
-		if err := l.dir.checkpoint(false); err != nil {
+		if err := l.dir.checkpointLog(l); err != nil {
 			return t, err
 		}
 		safe = l.recoverable(t.end)

@@ -22,7 +22,8 @@ import (
 //     tasks do not visit it.
 //  2. The first append creates the folder, partition.metadata and the segment before
 //     it writes. So a record is never in a folder without its topic id (P14). The
-//     flush that makes the record durable also makes their names durable.
+//     flush that makes the record durable also makes their names durable, or writes an
+//     entry to the journal from which a replay makes them again.
 //  3. Until then a flush or a checkpoint has nothing to do, and no checkpoint contains
 //     the partition. Deleting it removes only files that a failed attempt on a full
 //     disk left. After a crash it is created again from the metadata.
@@ -129,19 +130,25 @@ func (m *Manager) Quarantine(topic string, partition int32) error {
 // as after a crash before the first rename: folders of a topic that is not in the
 // metadata.
 func (m *Manager) retireFolders(topic string, partitions []int32, suffix string) error {
-	var errs []error
-	retired := make(map[*dir][]trashItem)
+	var logs []*Log
 	for _, partition := range partitions {
-		l := m.forget(logfile.PartitionKey{Topic: topic, Partition: partition})
-		if l == nil {
-			continue
+		if l := m.forget(logfile.PartitionKey{Topic: topic, Partition: partition}); l != nil {
+			logs = append(logs, l)
 		}
-		item, err := l.retireFolder(suffix)
+	}
+	if len(logs) == 0 {
+		return nil
+	}
+	// Several at once share the frames with which they leave the journal.
+	items, errs := make([]trashItem, len(logs)), make([]error, len(logs))
+	parallel(len(logs), logs[0].dir.flusher.width(), func(i int) { items[i], errs[i] = logs[i].retireFolder(suffix) })
+	retired := make(map[*dir][]trashItem)
+	for i, l := range logs {
 		switch {
-		case err != nil:
-			errs = append(errs, fmt.Errorf("%s-%d: %w", topic, partition, err))
-		case item.path != "":
-			retired[l.dir] = append(retired[l.dir], item)
+		case errs[i] != nil:
+			errs[i] = fmt.Errorf("%s: %w", l.name(), errs[i])
+		case items[i].path != "":
+			retired[l.dir] = append(retired[l.dir], items[i])
 		}
 	}
 	for _, d := range m.dirs {

@@ -20,22 +20,20 @@ import (
 // last checkpoint. It then leaves the logs in the state of Kafka's clean stop and also
 // writes the other checkpoints.
 func (d *dir) checkpoint(closing bool) error {
-	d.checkpoints.Lock()
-	defer d.checkpoints.Unlock()
 	if err := d.journal.checkpoint(); err != nil {
 		return err
 	}
 	d.flusher.cachedBytes.Store(0)
-	saves, err := d.saveLogs(closing)
-	for i := range saves {
-		if err != nil {
-			saves[i].undo()
-		} else {
-			saves[i].finish()
+	for logs := d.manager.list(d); len(logs) > 0; {
+		n := len(logs)
+		if d.flusher.paces() {
+			// That leaves most operations to others, and the kernel no heap of files to write at once.
+			n = 1
 		}
-	}
-	if err != nil {
-		return err
+		if err := d.movePoints(logs[:n], closing); err != nil {
+			return err
+		}
+		logs = logs[n:]
 	}
 	if err := d.writePoints(); err != nil {
 		return err
@@ -52,10 +50,38 @@ func (d *dir) checkpoint(closing bool) error {
 	return d.writeHighWatermarks()
 }
 
+// checkpointLog is checkpoint for one log, whose compaction or eviction waits for its recovery point.
+func (d *dir) checkpointLog(l *Log) error {
+	if l.needsJournal() {
+		l.syncInSteps(iosched.Request{Kind: iosched.Checkpoint})
+	}
+	if err := d.movePoints([]*Log{l}, false); err != nil {
+		return err
+	}
+	if err := d.writePoints(); err != nil {
+		return err
+	}
+	return d.writeFlushed()
+}
+
+// movePoints moves the recovery points of logs in memory.
+func (d *dir) movePoints(logs []*Log, closing bool) error {
+	d.checkpoints.Lock()
+	defer d.checkpoints.Unlock()
+	saves, err := d.saveLogs(logs, closing)
+	for i := range saves {
+		if err != nil {
+			saves[i].undo()
+		} else {
+			saves[i].finish()
+		}
+	}
+	return err
+}
+
 // saveLogs saves each log and makes the files durable. If there are many, and no
 // acknowledgements would wait, it uses two syncfs: one for the content, one for the names.
-func (d *dir) saveLogs(closing bool) ([]saved, error) {
-	logs := d.manager.list(d)
+func (d *dir) saveLogs(logs []*Log, closing bool) ([]saved, error) {
 	all := make([]saved, len(logs))
 	errs := make([]error, len(logs))
 	parallel(len(logs), d.flusher.width(), func(i int) { all[i], errs[i] = logs[i].save(closing) })
@@ -416,6 +442,8 @@ func (d *dir) lowerRecoveryPoint(l *Log, offset int64) error {
 	l.point, l.start, l.cleaned = min(l.point, offset), min(l.start, offset), min(l.cleaned, offset)
 	l.flushed, l.synced, l.reach.upTo = min(l.flushed, offset), min(l.synced, offset), min(l.reach.upTo, offset)
 	l.mu.Unlock()
+	d.lowering.Lock() // so one write serves all logs that are truncated meanwhile
+	defer d.lowering.Unlock()
 	if err := d.dropRecent(); err != nil {
 		return err
 	}

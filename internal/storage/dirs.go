@@ -64,10 +64,10 @@ type dir struct {
 	clean      bool
 	cleanEpoch int64
 
-	// checkpoints is held during a checkpoint of all logs. It is taken before
+	// checkpoints is held while logs are saved. It is taken before
 	// Log.write. writing is held while one of the files is written. It is taken
-	// after the locks of a log.
-	checkpoints, writing xsync.Mutex
+	// after the locks of a log, and after lowering, which lowerRecoveryPoint holds.
+	checkpoints, lowering, writing xsync.Mutex
 
 	mu      sync.Mutex
 	failure *StorageError
@@ -283,7 +283,11 @@ func (d *dir) partitionPath(key logfile.PartitionKey) string {
 // loadDir opens every partition of a dir. An error of the dir itself takes it offline.
 // Only other errors are returned; they end the open of the Manager.
 func (m *Manager) loadDir(ctx context.Context, d *dir) error {
-	keys, err := d.partitions()
+	var keys []logfile.PartitionKey
+	err := d.restoreFolders()
+	if err == nil {
+		keys, err = d.partitions()
+	}
 	if err == nil {
 		d.findMissing(keys)
 		err = d.beginReplay()

@@ -171,6 +171,13 @@ func (f *flusher) awaitRound() {
 	}
 }
 
+// busy tells whether a round runs, or logs wait for one.
+func (f *flusher) busy() bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.begun > f.done || len(f.queue) > 0
+}
+
 // start starts the flushing, which continues until end.
 func (f *flusher) start() {
 	f.started.Store(true)
@@ -197,12 +204,12 @@ func (f *flusher) onSignal(wake <-chan struct{}, do func()) {
 // end waits for the current round. Queued logs stay dirty.
 func (f *flusher) end() {
 	close(f.stop)
-	f.running.Wait()
-	f.dir.background.end()
 	f.mu.Lock()
 	f.ended = true
 	f.mu.Unlock()
-	f.settled.Broadcast()
+	f.settled.Broadcast() // first: background work may wait for a round
+	f.running.Wait()
+	f.dir.background.end()
 }
 
 // close closes the descriptors for syncfs.
@@ -312,10 +319,11 @@ func (f *flusher) usesSyncfs(logs []*Log) bool {
 
 // mostOfTheDirty tells whether a syncfs would write little more than the logs. It also writes
 // what is in the journal, what followers catch up on, and the logs in page-cache mode.
+// Each log in the journal costs an operation, however little it has.
 func (f *flusher) mostOfTheDirty(logs []*Log) bool {
 	others := f.dir.background.unflushed() + f.cachedBytes.Load()
 	if j := f.dir.journal; j != nil {
-		others += j.unsynced.Load()
+		others += j.unsynced.Load() + (j.listed.Load()+j.logsLeft.Load())*iosched.OperationCost
 	}
 	return others <= 2*unwrittenBytes(logs)+int64(len(logs))*maxEntryBytes
 }

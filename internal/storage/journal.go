@@ -22,13 +22,13 @@ import (
 //     (journal_round.go). They now count as flushed.
 //  3. A checkpoint syncs the segments, and then writes a frame that makes the earlier ones
 //     obsolete. It runs beside the rounds, at the pace of the disk's scheduler: when a third of the
-//     ring is used, when the dir is idle, and before the recovery points move. It also runs, at
-//     once, before a log with entries is truncated or removed. So an entry never contradicts
-//     its segment.
-//  4. After a power loss the recovery appends what the segments lack (journal_replay.go).
+//     ring is used, when the dir is idle, and before the recovery points move.
+//  4. A log makes its own entries obsolete before it is truncated or removed (journal_leave.go).
+//     So an entry never contradicts its segment.
+//  5. After a power loss the recovery appends what the segments lack (journal_replay.go).
 //
-// What does not fit is flushed by syncing its segment, unless the checkpoint has fewer syncs left.
-// journal_load.go adapts the ring to the load.
+// What does not fit is flushed by syncing its segment where that is cheap. Otherwise the round
+// waits for room. journal_load.go adapts the ring to the load.
 //
 // Rejected: writing the segments only at the checkpoint. It saves a copy, but reads would
 // need a cache, and a killed node would leave a folder that only Ottla can open.
@@ -41,10 +41,13 @@ type journal struct {
 	rounds int64
 	jobs   []journalJob
 	bypass bypass
-	// hurry counts the callers that cannot wait for a paced checkpoint.
-	hurry atomic.Int32
-	// logsLeft is the number of logs that the running checkpoint has not begun to sync.
-	logsLeft atomic.Int64
+	// checkpointing is true while a checkpoint runs. It has not begun to sync logsLeft logs.
+	checkpointing atomic.Bool
+	logsLeft      atomic.Int64
+	// listed is len(logs).
+	listed atomic.Int64
+	// leaving are the logs that wait for a frame, see leaveJournal.
+	leaving atomic.Pointer[leavingLog]
 	// These are for readers that cannot wait for mu. unsynced is the bytes of the needed frames.
 	fileBytes, percentUsed, unsynced atomic.Int64
 	// wake asks for a call of maintain.
@@ -52,13 +55,16 @@ type journal struct {
 
 	// maintaining is held during a checkpoint and while the file is made or removed. It is
 	// taken after Log.flushing and before Log.syncing.
-	maintaining xsync.Mutex
+	maintaining xsync.QueuedMutex
 	idleChecks  int // in a row; guarded by maintaining
 
 	mu   xsync.Mutex // held during a write
 	file vfs.File    // nil while there is none; changed under both locks
 	id   logfile.JournalID
 	buf  []byte
+	// version is that of the header. The frames from endOfV2 on need only version 1.
+	version logfile.JournalVersion
+	endOfV2 int64
 	// The ring has size bytes. The frames from start to end are needed. Both positions
 	// only grow, also from one file to the next. The position origin is at the ring's beginning.
 	size, origin int64
@@ -70,8 +76,6 @@ type journal struct {
 	logs       []*Log
 	listedFrom int64
 	listedAt   time.Time
-	// checkpointed is closed at the end of the running checkpoint; nil without one.
-	checkpointed chan struct{}
 	// marked is true while rounds may use the file; changed under both locks. used is true if one
 	// has done so since the last syncIfIdle.
 	marked, used bool
@@ -95,20 +99,31 @@ func (j *journal) place(n int) (position int64, free bool) {
 	return position, position+length < j.start.Load()+j.size
 }
 
-// write makes a frame durable. The caller holds mu.
-func (j *journal) write(frame []byte, start int64) error {
+// write makes a frame of a version durable. The caller holds mu.
+func (j *journal) write(frame []byte, start int64, version logfile.JournalVersion) error {
+	if err := j.setVersion(max(version, j.version)); err != nil {
+		return err
+	}
 	position, _ := j.place(len(frame))
 	frame = j.id.SealFrame(frame, position, start)
-	j.end = position + int64(len(frame))
+	if j.end = position + int64(len(frame)); version == logfile.JournalV2 {
+		j.endOfV2 = j.end
+	}
 	began := j.dir.env.now()
-	_, err := j.file.WriteAt(frame, logfile.JournalBlock+j.offset(position))
+	err := j.writeAt(frame, logfile.JournalBlock+j.offset(position))
+	j.dir.flusher.report(began)
+	j.unsynced.Store(j.end - start)
+	j.percentUsed.Store((j.end - start) * 100 / j.size)
+	return err
+}
+
+// writeAt makes blocks of the file durable. The caller holds mu.
+func (j *journal) writeAt(blocks []byte, offset int64) error {
+	_, err := j.file.WriteAt(blocks, offset)
 	if err == nil {
 		err = j.file.Sync()
 	}
-	j.dir.flusher.report(began)
-	j.dir.disk.Count(iosched.Journal, 1, int64(len(frame)))
-	j.unsynced.Store(j.end - start)
-	j.percentUsed.Store((j.end - start) * 100 / j.size)
+	j.dir.disk.Count(iosched.Journal, 1, int64(len(blocks)))
 	if j.noSpace = vfs.IsNoSpace(err); err != nil && !j.noSpace {
 		return j.dir.fail(err)
 	}
@@ -120,30 +135,41 @@ func (j *journal) needsCheckpoint() bool {
 	return j.noSpace || j.end-j.start.Load() >= j.size/ringParts
 }
 
-// maintain does the work that a round must not wait for.
+// maintain does the work that a round should not wait for.
 func (j *journal) maintain() {
 	j.maintaining.Lock()
 	defer j.maintaining.Unlock()
+	if j.ready() {
+		j.maintainRing()
+	}
+}
+
+// ready makes the file and its marker, and tells whether both exist. The caller holds maintaining.
+func (j *journal) ready() bool {
 	if j.file == nil {
 		j.create()
 	}
-	if j.file == nil {
-		return
-	}
-	if !j.marked {
+	if j.file != nil && !j.marked {
 		j.mark()
 	}
+	return j.marked && j.dir.failed() == nil
+}
+
+// maintainRing makes room in the ring if that is due. The caller holds maintaining.
+func (j *journal) maintainRing() {
 	j.mu.Lock()
 	j.extend()
-	due, small := j.needsCheckpoint(), j.mustGrow() && !j.noSpace
+	due, wraps := j.needsCheckpoint(), j.wraps()
+	small := j.mustGrow() && !j.noSpace && !j.bypass.isOn(j.dir.env.now()) // the disk has no bandwidth for zeros
 	j.mu.Unlock()
 	switch {
-	case j.dir.failed() != nil:
-	case small: // first: a ring that is too small is always due
+	case small && (!due || !wraps): // first: a ring that is too small is always due
 		j.grow()
-		xsync.Signal(j.wake)
 	case due:
 		_ = j.checkpointHeld() // the dir is offline
+	}
+	if small {
+		xsync.Signal(j.wake)
 	}
 }
 
@@ -161,16 +187,14 @@ func (j *journal) checkpointHeld() error {
 	if !j.beginCheckpoint() {
 		return j.dir.failed()
 	}
-	defer j.endCheckpoint()
+	defer j.checkpointing.Store(false)
 	synced, err := j.syncLogs()
 	if err != nil {
 		return err
 	}
 	j.mu.Lock()
 	if !j.noSpace {
-		if err = j.write(j.buf[:logfile.FrameHeaderLen], synced); err == nil {
-			j.start.Store(synced)
-		}
+		err = j.moveStart(synced)
 	}
 	noSpace := j.noSpace
 	j.mu.Unlock()
@@ -180,22 +204,27 @@ func (j *journal) checkpointHeld() error {
 	return err
 }
 
+// moveStart makes the frames below a position obsolete. The caller holds mu.
+func (j *journal) moveStart(position int64) error {
+	if err := j.write(j.buf[:logfile.FrameHeaderLen], position, logfile.JournalV1); err != nil {
+		return err
+	}
+	if j.start.Store(position); j.endOfV2 > position {
+		return nil
+	}
+	return j.setVersion(logfile.JournalV1)
+}
+
 // beginCheckpoint returns false if there is nothing to do.
 func (j *journal) beginCheckpoint() bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if len(j.logs) > 0 {
-		j.checkpointed = make(chan struct{})
-		j.logsLeft.Store(int64(len(j.logs)))
+	if len(j.logs) == 0 && (j.file == nil || !j.needsCheckpoint()) {
+		return false
 	}
-	return len(j.logs) > 0
-}
-
-func (j *journal) endCheckpoint() {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	close(j.checkpointed)
-	j.checkpointed = nil
+	j.logsLeft.Store(int64(len(j.logs)))
+	j.checkpointing.Store(true)
+	return true
 }
 
 // syncLogs syncs the segments that have entries, and returns the position after those. It
@@ -204,11 +233,12 @@ func (j *journal) syncLogs() (int64, error) {
 	j.mu.Lock()
 	logs, end := j.logs, j.end
 	j.logs, j.listedFrom, j.listedAt = nil, end, j.dir.env.now()
+	j.logsLeft.Store(j.listed.Swap(0))
 	j.mu.Unlock()
 	f, began := j.dir.flusher, j.percentUsed.Load()
 	parallel(len(logs), f.width(), func(i int) {
 		j.logsLeft.Add(-1)
-		if l := logs[i]; f.paces() && j.hurry.Load() == 0 && l.needsJournal() {
+		if l := logs[i]; f.paces() && l.needsJournal() {
 			l.syncInSteps(iosched.Request{Kind: iosched.Checkpoint, Urgency: j.urgency(began, 100*i/len(logs))})
 			logs[i] = nil
 		}
@@ -228,18 +258,6 @@ func (l *Log) needsJournal() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return slices.ContainsFunc(l.segments, func(s *segment) bool { return s.journaled > s.synced })
-}
-
-// leaveJournal makes the entries of the log obsolete, before its bytes or its folder change.
-// The caller holds write and flushing, so it gets no new ones.
-func (l *Log) leaveJournal() error {
-	j := l.dir.journal
-	if j == nil || l.journalEnd <= j.start.Load() {
-		return nil
-	}
-	j.hurry.Add(1)
-	defer j.hurry.Add(-1)
-	return j.checkpoint()
 }
 
 // close removes the file after the flusher has ended. In a failed dir the file stays, for

@@ -18,8 +18,10 @@ const (
 	minJournalBytes = 16 * logfile.JournalBlock
 	// syncsPerRound is the number of logs from which a round without the file counts as several.
 	syncsPerRound = 4
-	// maxFrameBytes limits a frame. A larger round has several.
-	maxFrameBytes = 2 << 20
+	// createBytes is the part of a new file that rounds may wait for. It then grows to its first size.
+	createBytes = 8 << 20
+	// ringFrames of the largest frames fill that part. A larger round has several.
+	ringFrames = 4
 )
 
 // newJournal returns nil if the dir needs no journal.
@@ -50,7 +52,9 @@ func (j *journal) create() {
 		return
 	}
 	id := logfile.JournalID(d.env.newID())
-	buf := vfs.AlignedBuffer(logfile.PaddedLen(int(min(maxFrameBytes, bytes/4))))
+	wanted := bytes - logfile.JournalBlock
+	bytes = min(bytes, createBytes)
+	buf := vfs.AlignedBuffer(logfile.PaddedLen(int(bytes / ringFrames)))
 	file, err := d.writeEmptyJournal(vfs.Direct, id, bytes)
 	if errors.Is(err, syscall.EINVAL) || errors.Is(err, errors.ErrUnsupported) {
 		file, err = d.writeEmptyJournal(0, id, bytes)
@@ -63,8 +67,24 @@ func (j *journal) create() {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.file, j.id, j.buf, j.size = file, id, buf, bytes-logfile.JournalBlock
-	j.origin, j.listedAt, j.maxBytes = j.end, d.env.now(), d.manager.options.JournalMaxBytes
+	j.origin, j.listedAt, j.wanted, j.maxBytes = j.end, d.env.now(), wanted, d.manager.options.JournalMaxBytes
+	j.version = logfile.JournalV1
 	j.fileBytes.Store(bytes)
+}
+
+// setVersion rewrites the header. The file has version 2 only while a needed frame does, so that
+// an earlier release can mostly replay it. The caller holds mu.
+func (j *journal) setVersion(version logfile.JournalVersion) error {
+	if version == j.version {
+		return nil
+	}
+	header := vfs.AlignedBuffer(logfile.JournalBlock)
+	j.id.PutHeader(header, version)
+	err := j.writeAt(header, 0)
+	if err == nil {
+		j.version = version
+	}
+	return err
 }
 
 func (d *dir) writeEmptyJournal(flag int, id logfile.JournalID, bytes int64) (vfs.File, error) {
@@ -73,7 +93,7 @@ func (d *dir) writeEmptyJournal(flag int, id logfile.JournalID, bytes int64) (vf
 		return nil, err
 	}
 	header := vfs.AlignedBuffer(logfile.JournalBlock)
-	id.PutHeader(header)
+	id.PutHeader(header, logfile.JournalV1)
 	_, err = f.WriteAt(header, 0) // alone: a disk with larger blocks must refuse now, not the first frame
 	if err == nil {
 		err = d.writeZeros(f, logfile.JournalBlock, bytes, maxUrgency) // the rounds are slow until then

@@ -34,8 +34,17 @@ func (j *journal) mark() {
 
 func (d *dir) unmarkJournal() error { return d.removeMarker(logfile.JournalNeededFile) }
 
-// syncIfIdle makes the segments complete if no round has used the journal since the last call.
-// After a long time it removes a file that has grown. j may be nil.
+// endRounds keeps the rounds from the file, unless one has used it since the last idle check.
+func (j *journal) endRounds() bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.marked = j.marked && j.used
+	return !j.marked
+}
+
+// syncIfIdle makes the segments complete if no round has used the journal since the last call,
+// and none runs or waits. Rounds may use it until that is done. After a long time it removes
+// a file that has grown. j may be nil.
 func (j *journal) syncIfIdle() error {
 	if j == nil {
 		return nil
@@ -43,19 +52,20 @@ func (j *journal) syncIfIdle() error {
 	j.maintaining.Lock()
 	defer j.maintaining.Unlock()
 	j.mu.Lock()
-	idle := j.marked && !j.used
-	if j.idleChecks++; j.used {
-		j.idleChecks = 0
-	}
-	j.marked, j.used = j.marked && !idle, false
+	used, marked := j.used, j.marked
+	j.used = false
 	j.mu.Unlock()
+	if j.idleChecks++; used || j.dir.flusher.busy() {
+		j.idleChecks = 0
+		return nil
+	}
 	if j.idleChecks >= shrinkChecks && j.fileBytes.Load() > j.firstBytes {
 		return j.remove()
 	}
-	if !idle {
+	if !marked {
 		return nil
 	}
-	if err := j.checkpointHeld(); err != nil {
+	if err := j.checkpointHeld(); err != nil || !j.endRounds() {
 		return err
 	}
 	if err := j.dir.unmarkJournal(); err != nil {

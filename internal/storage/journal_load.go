@@ -16,9 +16,13 @@ const (
 	bytesPerLog = 256 << 10
 	// A checkpoint begins when one of ringParts is used, and should end before latePercent are.
 	ringParts, latePercent = 3, 75
-	// growTime is how rare checkpoints should be.
-	growTime = 8 * time.Second
-	// growBytes is what one call of maintain adds. A truncation waits for it.
+	// growTime is how rare checkpoints should be. With up to half of bytesPerLog they should
+	// be rarer on a slow disk: one flush after the other, they should take one of idleParts of the time.
+	// With more, the kernel would find too much to write back at once.
+	growTime, idleParts = 8 * time.Second, 4
+	// Growth need only stay ahead of the rounds. It is urgent when urgentPercent are used.
+	urgentPercent = 60
+	// growBytes is what one call of maintain adds. A round may wait for it.
 	growBytes  = 4 << 20
 	zerosBytes = 64 << 10
 	// shrinkChecks is the number of idle checks after which a grown file is removed: five minutes.
@@ -29,7 +33,10 @@ const (
 func (j *journal) planGrowth(now time.Time) {
 	if bytes := j.end - j.listedFrom; bytes >= j.size/(2*ringParts) {
 		elapsed := max(now.Sub(j.listedAt).Abs(), growTime/64)
-		part := min(bytes*int64(growTime/time.Millisecond)/elapsed.Milliseconds(), bytesPerLog*int64(len(j.logs)))
+		bytesIn := func(d time.Duration) int64 { return bytes * d.Milliseconds() / elapsed.Milliseconds() }
+		logs := int64(len(j.logs))
+		slowTime := idleParts * time.Duration(logs) * j.dir.disk.BaseLatency()
+		part := max(min(bytesIn(growTime), bytesPerLog*logs), min(bytesIn(slowTime), bytesPerLog/2*logs))
 		if ringParts*part > j.size*5/4 { // a little more is not worth the writes
 			j.wanted = max(j.wanted, min(ringParts*part, j.maxBytes-logfile.JournalBlock))
 		}
@@ -50,7 +57,7 @@ func (j *journal) grow() {
 		j.stopGrowing()
 		return
 	}
-	err := d.writeZeros(j.file, from, to, j.urgency(100/ringParts, 0))
+	err := d.writeZeros(j.file, from, to, j.urgency(urgentPercent, 0))
 	if err != nil {
 		j.stopGrowing()
 		if !vfs.IsNoSpace(err) {
@@ -68,12 +75,13 @@ func (j *journal) stopGrowing() {
 	j.maxBytes, j.wanted = j.fileBytes.Load(), 0
 }
 
-// extend lets the ring use what grow has added. That is possible while the needed frames do
-// not wrap around. The caller holds mu.
+// wraps tells whether the needed frames wrap around. The caller holds mu.
+func (j *journal) wraps() bool { return j.start.Load() < j.end-j.offset(j.end) }
+
+// extend lets the ring use what grow has added, unless it wraps. The caller holds mu.
 func (j *journal) extend() {
-	size := j.fileBytes.Load() - logfile.JournalBlock
-	if lap := j.end - j.offset(j.end); size > j.size && j.start.Load() >= lap {
-		j.origin, j.size = lap, size
+	if size := j.fileBytes.Load() - logfile.JournalBlock; size > j.size && !j.wraps() {
+		j.origin, j.size = j.end-j.offset(j.end), size
 	}
 }
 
@@ -101,31 +109,16 @@ func (j *journal) urgency(began int64, percentDone int) int64 {
 	return min(max(behind, 1), maxUrgency)
 }
 
-// awaitSpace waits for the checkpoint if the jobs do not fit, and it has far fewer syncs left than
-// the round has logs. Otherwise a checkpoint that is a little late would cost a bypass.
-func (j *journal) awaitSpace(jobs []journalJob, logs int) {
-	if 2*j.logsLeft.Load() >= int64(logs) {
-		return
-	}
-	j.mu.Lock()
-	checkpointed, free := j.checkpointed, true
-	if checkpointed != nil && j.marked {
-		_, size := fitting(jobs, len(j.buf))
-		_, free = j.place(size)
-	}
-	j.mu.Unlock()
-	if !free {
-		<-checkpointed
-	}
-}
-
 // bypass keeps the rounds from the journal while the disk cannot write their bytes twice.
 //
 //  1. That shows while a checkpoint runs: the ring becomes full, or the rounds take so long
 //     that many logs outgrow an entry.
 //  2. The rounds then sync their segments for a pause. It is longer each time that step 1
 //     soon recurs, because each attempt ends in a slow round.
-//  3. The pause ends early when the load has fallen well below that of step 1.
+//  3. The pause ends early when the load has fallen well below that of step 1, or when the
+//     syncs have become small.
+//  4. A round with little for each of many logs still uses the journal. Its disk is short
+//     of operations, not of bandwidth.
 //
 // Only isOn may be called by others than the flusher.
 type bypass struct {
@@ -134,7 +127,7 @@ type bypass struct {
 	// rate is the bytes a second in the last whole interval, tooMuch that of step 1.
 	rate, tooMuch float64
 	since         time.Time
-	bytes         int64
+	bytes, logs   int64
 }
 
 const (
@@ -145,19 +138,16 @@ const (
 	relapseTime = 5 * time.Second
 )
 
-// watchLoad takes a round: the bytes that suit the journal, and the other logs.
-func (j *journal) watchLoad(now time.Time, bytes int, others []*Log) {
+// watchLoad takes a round: the bytes of the jobs that suit the journal, and the other logs.
+func (j *journal) watchLoad(now time.Time, bytes, jobs int, others []*Log) {
 	large := 0
 	for _, l := range others {
-		l.mu.Lock()
-		s := l.active()
-		n := s.size - max(s.synced, s.journaled)
-		l.mu.Unlock()
+		n, _ := l.entryBytes()
 		if bytes += int(n); n > maxEntryBytes {
 			large++
 		}
 	}
-	if j.bypass.count(now, bytes); large >= syncfsLogs && j.percentUsed.Load() >= 100/ringParts && !j.bypass.isOn(now) {
+	if j.bypass.count(now, bytes, jobs+len(others)); large >= syncfsLogs && j.percentUsed.Load() >= 100/ringParts && !j.bypass.isOn(now) {
 		j.bypass.begin(now)
 	}
 }
@@ -170,15 +160,16 @@ func (b *bypass) isOn(now time.Time) bool {
 	return left > 0 && left <= maxBypass // the clock may jump back
 }
 
-// count notes the bytes of a round, and does step 3.
-func (b *bypass) count(now time.Time, bytes int) {
-	b.bytes += int64(bytes)
+// count notes the bytes and logs of a round, and does step 3.
+func (b *bypass) count(now time.Time, bytes, logs int) {
+	b.bytes, b.logs = b.bytes+int64(bytes), b.logs+int64(logs)
 	elapsed := now.Sub(b.since).Abs()
 	if elapsed < rateInterval {
 		return
 	}
-	b.rate, b.since, b.bytes = float64(b.bytes)/elapsed.Seconds(), now, 0
-	if b.isOn(now) && b.rate < b.tooMuch*2/3 {
+	small := b.logs >= manyLogs && b.bytes < b.logs*minSyncBytes/2
+	b.rate, b.since, b.bytes, b.logs = float64(b.bytes)/elapsed.Seconds(), now, 0, 0
+	if b.isOn(now) && (small || b.rate < b.tooMuch*2/3) {
 		b.until.Store(now.UnixNano())
 	}
 }

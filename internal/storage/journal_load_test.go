@@ -143,7 +143,7 @@ func TestFullJournalIsBypassed(t *testing.T) {
 	load := func(perSecond int64) time.Duration {
 		from := c.ms
 		for j.bypass.isOn(c.now()) {
-			j.bypass.count(c.now(), len(value)*2)
+			j.bypass.count(c.now(), len(value)*2, 2)
 			c.ms += 1000 / perSecond
 		}
 		return time.Duration(c.ms-from) * time.Millisecond
@@ -233,9 +233,6 @@ func TestSyncfsOnlyWhereNobodyWaits(t *testing.T) {
 	}
 	if syncfs(r.pace(), func() { r.must(r.m.Checkpoint()) }) > 0 {
 		t.Error("a checkpoint was not paced")
-	}
-	if syncfs(r, func() { r.must(r.log(0).TruncateTo(1)) }) == 0 {
-		t.Error("a truncation waited for a paced checkpoint")
 	}
 	rollAll := func(n int) func() {
 		return func() {

@@ -13,7 +13,7 @@ import (
 
 // replay is the journal that a crash has left, while the logs of its dir are loaded.
 //
-//  1. Find the batches that the segments lack.
+//  1. Find the batches that the segments lack, and make the folders of new logs (journal_folders.go).
 //  2. Lower the recovery points to them.
 //  3. The recovery of each log writes those that fit (recover_journal.go).
 //  4. Sync the logs, and compare again.

@@ -4,15 +4,22 @@ import (
 	"slices"
 	"time"
 
+	"ottla/internal/iosched"
 	"ottla/internal/record"
 	"ottla/internal/storage/logfile"
 	"ottla/internal/vfs"
 	"ottla/internal/xsync"
 )
 
-// maxEntryBytes is the size above which a second write of a log's new bytes costs more than
-// syncing its segment.
-const maxEntryBytes = 64 << 10
+const (
+	// maxEntryBytes is the size above which a second write of a log's new bytes costs more than
+	// syncing its segment.
+	maxEntryBytes = 2 * iosched.OperationCost
+	// minSyncBytes is the size below which a sync costs more, however busy the disk is.
+	minSyncBytes = iosched.OperationCost / 2
+	// manyLogs is the number of syncs that take longer than waiting for the journal.
+	manyLogs = 2 * flushWidth
+)
 
 // journalJob is the unflushed end of a log. It holds Log.flushing and keeps the file open.
 type journalJob struct {
@@ -22,6 +29,8 @@ type journalJob struct {
 	entry   logfile.JournalEntry // without its batches
 	bytes   int
 	end     int64
+	// newFolder is true if a power loss may still take the folder of the log.
+	newFolder bool
 }
 
 // flush makes those logs durable that suit the journal, and notifies their owners. It moves
@@ -41,12 +50,16 @@ func (j *journal) flush(logs []*Log) (others []*Log) {
 		}
 	}
 	now := j.dir.env.now()
-	j.watchLoad(now, bytes, others)
-	written := !j.bypass.isOn(now) && !j.dir.flusher.usesSyncfs(others) // which writes the jobs, too
+	j.watchLoad(now, bytes, len(jobs), others)
+	// Syncs would make this round long, and so the next one larger.
+	needed := len(jobs) >= manyLogs && bytes < len(jobs)*minSyncBytes
+	written := (needed || !j.bypass.isOn(now)) && !j.dir.flusher.usesSyncfs(others) // which writes the jobs, too
 	for rest := jobs; len(rest) > 0; {
 		n := 0
 		if written {
-			j.awaitSpace(rest, len(jobs))
+			if needed || j.checkpointEndsSoon(len(jobs)) {
+				j.makeRoom(rest)
+			}
 			n = j.writeJobs(rest, now)
 		}
 		if written = n > 0; !written {
@@ -98,17 +111,63 @@ func (l *Log) beginJournalJob() (journalJob, bool) {
 	if l.durableUpToActive() && from < s.size && s.size-from <= maxEntryBytes {
 		if file := s.file.TryAcquire(); file != nil {
 			entry := logfile.JournalEntry{PartitionKey: l.key(), TopicID: l.tp.TopicID, Segment: s.base, Pos: from}
-			return journalJob{l, s, file, entry, int(s.size - from), l.end}, true
+			return journalJob{l, s, file, entry, int(s.size - from), l.end, l.newFolder}, true
 		}
 	}
 	l.flushing.Unlock()
 	return journalJob{}, false
 }
 
-// durableUpToActive tells whether all is durable except appends to the active segment. The
-// caller holds mu.
+// entryBytes returns the size of the log's next entry, and whether it may have one.
+func (l *Log) entryBytes() (bytes int64, suits bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	s := l.active()
+	return s.size - max(s.synced, s.journaled), l.journaled() && l.durableUpToActive()
+}
+
+// durableUpToActive tells whether entries for the active segment are all that a replay needs.
+// The caller holds mu.
 func (l *Log) durableUpToActive() bool {
-	return l.closed == nil && l.names == l.namesSynced && l.synced >= l.active().base
+	return l.closed == nil && (l.names == l.namesSynced && l.synced >= l.active().base || l.isNew())
+}
+
+// isNew tells whether the log has records, and nothing of it was ever synced. Its first entry then
+// begins the log, and the replay can make the folder (dir.restoreFolders). The caller holds mu.
+func (l *Log) isNew() bool {
+	s := l.active()
+	return l.newFolder && l.tp.TopicID != [16]byte{} && s.base == 0 && s.synced == 0 && s.size > 0
+}
+
+// checkpointEndsSoon tells whether a checkpoint runs, and has far fewer syncs left than a round
+// has logs. One that is a little late must not cost a bypass.
+func (j *journal) checkpointEndsSoon(logs int) bool {
+	return j.checkpointing.Load() && 2*j.logsLeft.Load() < int64(logs)
+}
+
+// makeRoom returns when the journal can take the first jobs, or has failed to. It does the
+// maintenance that is missing, or waits for it. That slows the producers.
+func (j *journal) makeRoom(jobs []journalJob) {
+	if j.hasRoom(jobs) {
+		return
+	}
+	j.maintaining.Lock()
+	defer j.maintaining.Unlock()
+	if j.ready() && !j.hasRoom(jobs) {
+		j.maintainRing()
+	}
+}
+
+func (j *journal) hasRoom(jobs []journalJob) bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if !j.marked {
+		return false
+	}
+	j.extend()
+	_, size := fitting(jobs, len(j.buf))
+	_, free := j.place(size)
+	return free
 }
 
 // writeJobs writes the first jobs, as many as fit into one frame. It returns their number if
@@ -131,19 +190,23 @@ func (j *journal) writeJobs(jobs []journalJob, now time.Time) int {
 		}
 		return 0
 	}
-	frame := j.buf[:logfile.FrameHeaderLen]
+	frame, version := j.buf[:logfile.FrameHeaderLen], logfile.JournalV1
 	for i := range jobs {
 		var ok bool
 		if frame, ok = jobs[i].appendTo(frame); !ok {
 			return 0
 		}
+		if jobs[i].newFolder {
+			version = logfile.JournalV2
+		}
 	}
 	j.used = true
-	err := j.write(frame, j.start.Load())
+	err := j.write(frame, j.start.Load(), version)
 	for i := range jobs { // also after an error: the frame may be on the disk
 		l := jobs[i].log
 		if l.journalEnd <= j.listedFrom {
 			j.logs = append(j.logs, l)
+			j.listed.Add(1)
 		}
 		l.journalEnd = j.end
 		if err == nil {

@@ -124,8 +124,8 @@ func (m *Manager) start() {
 		d.flusher.start()
 	}
 	m.every(o.Logs.RetentionCheckInterval, func() { _, _ = m.CheckRetention() })
-	m.every(o.Logs.RecoveryCheckpointInterval, func() { _ = m.Checkpoint() })
 	if o.Logs.RecoveryCheckpointInterval > 0 {
+		m.tasks.Go(func() { m.checkpointEvery(o.Logs.RecoveryCheckpointInterval) })
 		m.tasks.Go(func() { m.afterFlushes(m.env.flushed[0], recentInterval, (*dir).writeRecent) })
 		m.tasks.Go(func() { m.afterFlushes(m.env.flushed[1], flushedInterval, (*dir).writeFlushed) })
 	}
@@ -180,6 +180,20 @@ func (m *Manager) every(interval time.Duration, do func()) {
 		}
 	})
 }
+
+// checkpointEvery calls Checkpoint at an interval until Close. It syncs several files of each
+// log, so on a slow disk the interval grows until that takes one of idleParts of the time.
+func (m *Manager) checkpointEvery(interval time.Duration) {
+	for pause := interval; m.sleep(pause, nil); {
+		began := m.env.now()
+		_ = m.Checkpoint() // the dir is offline, or the next call retries
+		took := min(m.env.now().Sub(began).Abs(), maxCheckpointTime)
+		pause = max(interval-took, (idleParts-1)*took)
+	}
+}
+
+// maxCheckpointTime limits the pause after a jump of the clock.
+const maxCheckpointTime = 2 * time.Minute
 
 // afterFlushes calls write at an interval until Close. While no log is flushed, it does
 // so ten times less often: an idle node should neither wake nor visit all logs for nothing.

@@ -45,7 +45,7 @@ const afterCleanStop int64 = math.MaxInt64
 // them. A disk that loses blocks leaves the same. Only the flushed offset
 // distinguishes them. bound is the maximum of
 //
-//   - the recovery point, which is at most a minute old;
+//   - the recovery point, which is a minute old, or a few on a slow disk;
 //   - the flushed offset in .ottla_flushed, which is at most a second old, see
 //     dir.writeFlushed. It adds no cost to an append;
 //   - the newest batch of the journal that is in its segment;

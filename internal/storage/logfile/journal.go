@@ -22,8 +22,17 @@ const (
 	// FrameHeaderLen is the number of bytes before the entries of a frame.
 	FrameHeaderLen = 40
 
-	journalVersion = 1
-	entryFixedLen  = 42
+	entryFixedLen = 42
+)
+
+// JournalVersion says what a replay must understand.
+type JournalVersion uint16
+
+const (
+	// JournalV1 has entries for durable segments.
+	JournalV1 JournalVersion = 1 + iota
+	// JournalV2 may also have entries without batches, and entries of logs without a folder.
+	JournalV2
 )
 
 // ErrJournalVersion means that a later release wrote the journal.
@@ -33,7 +42,8 @@ var ErrJournalVersion = errors.New("the journal has an unknown version; start an
 // cannot pass for a frame.
 type JournalID [16]byte
 
-// JournalEntry is a copy of whole batches of a segment.
+// JournalEntry is a copy of whole batches of a segment. One without batches makes the earlier
+// entries of its partition obsolete.
 type JournalEntry struct {
 	PartitionKey
 	TopicID [16]byte
@@ -42,9 +52,10 @@ type JournalEntry struct {
 	Batches      []byte
 }
 
-// PutHeader writes the header of the file to a block of zeros.
-func (id JournalID) PutHeader(block []byte) {
-	binary.BigEndian.PutUint16(block[4:], journalVersion)
+// PutHeader writes the header of the file to a block of zeros. The headers of two versions differ
+// only in their first sector, so one can replace the other in place.
+func (id JournalID) PutHeader(block []byte, version JournalVersion) {
+	binary.BigEndian.PutUint16(block[4:], uint16(version))
 	copy(block[6:], id[:])
 	binary.BigEndian.PutUint32(block, crc32.Checksum(block[4:JournalBlock], castagnoli))
 }
@@ -111,7 +122,7 @@ func ReadJournal(fsys vfs.FS, name string) ([]JournalEntry, error) {
 	case binary.BigEndian.Uint32(data) != crc32.Checksum(data[4:JournalBlock], castagnoli):
 		err = &CorruptError{File: name, Segment: -1, Offset: -1, Reason: "the CRC of its header is wrong"}
 		copy(id[:], ring) // no frame wraps around, so one begins here
-	case binary.BigEndian.Uint16(data[4:]) != journalVersion:
+	case JournalVersion(binary.BigEndian.Uint16(data[4:])) > JournalV2:
 		return nil, fmt.Errorf("%s: %w", name, ErrJournalVersion)
 	}
 	var entries []JournalEntry
@@ -125,7 +136,18 @@ func ReadJournal(fsys vfs.FS, name string) ([]JournalEntry, error) {
 			entries = append(entries, e)
 		}
 	}
-	return entries, err
+	return withoutEnded(entries), err
+}
+
+// withoutEnded removes each entry without batches, and the earlier ones of its partition.
+func withoutEnded(entries []JournalEntry) []JournalEntry {
+	ended := map[PartitionKey]bool{}
+	for i, e := range slices.Backward(entries) {
+		if len(e.Batches) == 0 || ended[e.PartitionKey] {
+			ended[e.PartitionKey], entries[i].Batches = true, nil
+		}
+	}
+	return slices.DeleteFunc(entries, func(e JournalEntry) bool { return len(e.Batches) == 0 })
 }
 
 // currentFrames lists the frames that no other has made obsolete, by position.

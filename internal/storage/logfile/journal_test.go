@@ -28,7 +28,7 @@ func frameOf(id JournalID, position, start int64, entries []byte) []byte {
 func TestJournalFormat(t *testing.T) {
 	const zeros = "000000000000000000000000000000"
 	id, header := JournalID{7}, make([]byte, JournalBlock)
-	id.PutHeader(header)
+	id.PutHeader(header, JournalV1)
 	e := JournalEntry{PartitionKey{"t", 2}, [16]byte{3}, 4, 5, []byte{6}}
 	entry := append(e.AppendHeader(nil, 1), 6)
 	frame := frameOf(id, 0x3000, 0x2000, entry)
@@ -42,7 +42,7 @@ func TestJournalFormat(t *testing.T) {
 	if got, err := journalOf(t, header, frame, obsolete, inRecord); err != nil || !reflect.DeepEqual(got, []JournalEntry{e}) {
 		t.Errorf("read %v, %v", got, err)
 	}
-	header[5]++
+	header[5] = byte(JournalV2 + 1)
 	binary.BigEndian.PutUint32(header, crc32.Checksum(header[4:], castagnoli))
 	if _, err := journalOf(t, header, frame); !errors.Is(err, ErrJournalVersion) {
 		t.Errorf("a later version: %v", err)
@@ -54,7 +54,7 @@ func FuzzJournal(f *testing.F) {
 	f.Add([]byte{0x7f, 0xff, 1})
 	f.Fuzz(func(t *testing.T, entries []byte) {
 		id, header := JournalID{7}, make([]byte, JournalBlock)
-		id.PutHeader(header)
+		id.PutHeader(header, JournalV1)
 		got, err := journalOf(t, header, frameOf(id, 0, 0, entries))
 		size := 0
 		for _, e := range got {

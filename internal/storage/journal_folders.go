@@ -1,0 +1,57 @@
+package storage
+
+import (
+	"errors"
+	"io/fs"
+	"path/filepath"
+
+	"ottla/internal/storage/logfile"
+	"ottla/internal/vfs"
+)
+
+// restoreFolders makes what a power loss has taken of the logs that begin in the journal: the
+// folder, the topic id and the empty segment. The flush at the end of the replay makes them durable.
+//
+// A log with a recovery point was synced, so somebody has removed its folder.
+func (d *dir) restoreFolders() error {
+	p := d.replay
+	if p == nil || p.foreign {
+		return nil
+	}
+	for _, key := range sortedKeys(p.batches) {
+		first := p.batches[key][0]
+		if first.Segment != 0 || first.Pos != 0 || first.TopicID == [16]byte{} || d.points[key] > 0 {
+			continue
+		}
+		err := d.restoreFolder(key, first.TopicID)
+		if vfs.IsNoSpace(err) && d.releaseReserve() {
+			err = d.restoreFolder(key, first.TopicID)
+		}
+		if err != nil && isFatal(err) { // otherwise the journal is kept
+			return err
+		}
+	}
+	return nil
+}
+
+func (d *dir) restoreFolder(key logfile.PartitionKey, topicID [16]byte) error {
+	fsys, path := d.env.fs, d.partitionPath(key)
+	if err := fsys.MkdirAll(path, 0o755); err != nil {
+		return err
+	}
+	name := filepath.Join(path, logfile.PartitionMetadataFile)
+	data, err := vfs.ReadFile(fsys, name)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if _, err := logfile.DecodePartitionMetadata(data); err != nil {
+		if err := writeFile(fsys, name, logfile.EncodePartitionMetadata(topicID)); err != nil {
+			return err
+		}
+	}
+	folder, err := logfile.ListFolder(fsys, path)
+	if err != nil || len(folder.Bases) > 0 {
+		return err
+	}
+	return writeFile(fsys, filepath.Join(path, logfile.SegmentName(0, logfile.LogSuffix)), nil)
+}

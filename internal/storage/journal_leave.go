@@ -1,0 +1,63 @@
+package storage
+
+import "ottla/internal/storage/logfile"
+
+// leavingLog is an element of the list of logs that wait to end their entries.
+type leavingLog struct {
+	key  logfile.PartitionKey
+	next *leavingLog
+	// ended is true once its entry is durable. Guarded by journal.mu.
+	ended bool
+}
+
+// leaveJournal makes the entries of the log obsolete, before its bytes or its folder change.
+// It syncs the log, and writes an entry without batches. Logs that leave at the same time share
+// a frame. The caller holds write and flushing, so the log gets no new entries.
+//
+// Rejected: a checkpoint, unless the ring is full. It syncs every log of the dir.
+func (l *Log) leaveJournal() error {
+	j := l.dir.journal
+	if j == nil || l.journalEnd <= j.start.Load() {
+		return nil
+	}
+	if err := l.syncFiles(); err != nil {
+		return err
+	}
+	if !j.endEntries(l.key()) {
+		return j.checkpoint()
+	}
+	l.journalEnd = 0
+	return nil
+}
+
+// endEntries tells whether it has made the entries of a partition obsolete.
+func (j *journal) endEntries(key logfile.PartitionKey) bool {
+	own := &leavingLog{key: key}
+	for own.next = j.leaving.Load(); !j.leaving.CompareAndSwap(own.next, own); {
+		own.next = j.leaving.Load()
+	}
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if first := j.leaving.Swap(nil); first != nil && j.writeEnds(first) {
+		for ; first != nil; first = first.next {
+			first.ended = true
+		}
+	}
+	return own.ended
+}
+
+// writeEnds tells whether it has written a frame for the list. The caller holds mu.
+func (j *journal) writeEnds(first *leavingLog) bool {
+	if !j.marked || j.noSpace || j.dir.failed() != nil {
+		return false
+	}
+	frame := j.buf[:logfile.FrameHeaderLen]
+	for ; first != nil; first = first.next {
+		if len(frame)+logfile.JournalEntryLen(first.key.Topic, 0) > len(j.buf) {
+			return false
+		}
+		frame = (&logfile.JournalEntry{PartitionKey: first.key}).AppendHeader(frame, 0)
+	}
+	_, free := j.place(len(frame))
+	return free && j.write(frame, j.start.Load(), logfile.JournalV2) == nil
+}

@@ -1,0 +1,340 @@
+package storage
+
+import (
+	"runtime"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"ottla/internal/record"
+	"ottla/internal/storage/logfile"
+	"ottla/internal/vfs"
+)
+
+const crowd = 2 * manyLogs
+
+func withJournalOf(bytes int64) func(*Options) { return func(o *Options) { o.JournalBytes = bytes } }
+
+func withTasks(o *Options) { o.manual = false }
+
+// segmentSyncs counts the syncs of segments during do. A syncfs counts for each log.
+func (r *journalRig) segmentSyncs(do func()) int {
+	var n atomic.Int64
+	r.fs.Add(vfs.Rule{Op: vfs.OpSync | vfs.OpSyncFS, Hook: func(e vfs.Event) {
+		if e.Op == vfs.OpSyncFS {
+			n.Add(int64(len(r.m.all())))
+		} else if strings.HasSuffix(e.Path, logfile.LogSuffix) {
+			n.Add(1)
+		}
+	}})
+	do()
+	return int(n.Load())
+}
+
+func (r *journalRig) headerVersion() logfile.JournalVersion {
+	return logfile.JournalVersion(must(vfs.ReadFile(r.lost(), journalPath))(r.t)[5])
+}
+
+func TestRoundOfManyLogsWaitsForTheJournal(t *testing.T) {
+	for name, prepare := range map[string]func(*journalRig){
+		"after a start":   func(*journalRig) {},
+		"after a pause":   func(r *journalRig) { r.journal().maintain(); r.m.checkJournals(); r.m.checkJournals() },
+		"during a bypass": func(r *journalRig) { r.journal().maintain(); r.journal().bypass.begin(r.m.env.now()) },
+	} {
+		t.Run(name, func(t *testing.T) {
+			r := openJournalRig(t, vfs.NewMem(), withJournalOf(1<<20))
+			for p := range crowd {
+				r.create(p)
+			}
+			r.m.dirs[0].flusher.round()
+			prepare(r)
+			if n := r.segmentSyncs(func() { r.round("a") }); n > 0 {
+				t.Errorf("the round has synced %d segments", n)
+			}
+			r.powerLoss().want(crowd-1, "first", "a")
+		})
+	}
+}
+
+func TestFullJournalSlowsRoundsOfManyLogs(t *testing.T) {
+	const rounds = 60
+	r := newJournalRig(t, crowd, withJournalOf(256<<10)).pace()
+	n := r.segmentSyncs(func() {
+		for range rounds {
+			r.round("a")
+		}
+	})
+	if checkpoints := int(r.journal().end / r.journal().size); checkpoints == 0 || n > checkpoints*crowd {
+		t.Errorf("%d syncs of segments for %d laps of the ring", n, checkpoints)
+	}
+	r.powerLoss().want(0, r.values(0)...)
+}
+
+func TestNewJournalIsUsedWhileItGrows(t *testing.T) {
+	r := openJournalRig(t, vfs.NewMem(), withJournalOf(createBytes+growBytes))
+	for p := range crowd {
+		r.create(p)
+	}
+	if r.round("a"); r.m.Disks()[0].JournalBytes != createBytes {
+		t.Errorf("the round has waited for %d bytes", r.m.Disks()[0].JournalBytes)
+	}
+	r.until(func() bool { return r.m.Disks()[0].JournalBytes == createBytes+growBytes }, r.journal().maintain)
+}
+
+func TestDirWithWaitingWritesIsNotIdle(t *testing.T) {
+	r := newJournalRig(t, 2)
+	r.round("a")
+	r.append(0, "waits")
+	for range shrinkChecks + 1 {
+		r.m.checkJournals()
+	}
+	if n := r.segmentSyncs(func() { r.round() }); n > 0 {
+		t.Error("the journal was switched off")
+	}
+}
+
+func TestRoundsUseTheJournalWhileAnIdleDirIsSynced(t *testing.T) {
+	r := newJournalRig(t, 2).pace()
+	r.round("a")
+	r.m.checkJournals()
+	r.fs.Add(vfs.Rule{Op: vfs.OpSync, Path: r.log(1).active().file.Path(), Count: 1, Hook: func(vfs.Event) {
+		r.append(0, "burst")
+		r.m.dirs[0].flusher.round()
+	}})
+	if r.m.checkJournals(); !r.log(0).needsJournal() {
+		t.Error("the round has synced its segment")
+	}
+	disk := r.lost()
+	r.must(disk.Remove(journalPath))
+	if state := must(logfile.ReadJournalState(disk, "/data"))(t); !state.Missing() {
+		t.Error("the journal has an entry, and no marker")
+	}
+}
+
+func TestSyncfsCountsTheLogsInTheJournal(t *testing.T) {
+	r := newJournalRig(t, 4*crowd, withJournalOf(1<<20)).pace()
+	r.round("a")
+	for p := range syncfsLogs {
+		r.append(p, strings.Repeat("x", maxEntryBytes))
+	}
+	if n := r.segmentSyncs(func() { r.round() }); n > 2*syncfsLogs { // they have rolled
+		t.Errorf("a round of %d logs has synced %d", syncfsLogs, n)
+	}
+}
+
+func TestSlowDiskGetsALargerJournal(t *testing.T) {
+	sizeAt := func(latency time.Duration) int64 {
+		c := &clock{startMs}
+		r := newJournalRig(t, crowd, mayGrowTo(64<<20), func(o *Options) { o.Now = c.now })
+		for range 20 {
+			for range 50 { // they outweigh the frame, which takes no time
+				r.m.dirs[0].disk.Flushed(latency)
+			}
+			c.ms += 1000
+			r.m.dirs[0].disk.Flushed(latency)
+			r.round("a")
+			r.journal().maintain()
+		}
+		return r.m.Disks()[0].JournalBytes
+	}
+	if fast, slow := sizeAt(time.Millisecond), sizeAt(200*time.Millisecond); slow < 4*fast {
+		t.Errorf("the journal has %d bytes on a fast disk, %d on a slow one", fast, slow)
+	}
+}
+
+func TestCheckpointsTakeAPartOfTheTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const each, checkpoints = 40 * time.Second, 5
+		r := newJournalRig(t, 1, withTasks, func(o *Options) { o.Now, o.Logs.RecoveryCheckpointInterval = time.Now, time.Minute })
+		begun := make(chan time.Time, checkpoints)
+		r.fs.Add(vfs.Rule{Op: vfs.OpSync, Path: "*" + logfile.LeaderEpochsFile + "*", Count: checkpoints, Hook: func(vfs.Event) {
+			begun <- time.Now()
+			r.epoch++
+			r.append(0, "a")
+			time.Sleep(each)
+		}})
+		first, last := <-begun, time.Time{}
+		for range checkpoints - 1 {
+			last = <-begun
+		}
+		if interval := last.Sub(first) / (checkpoints - 1); interval != idleParts*each {
+			t.Errorf("checkpoints of %v begin every %v", each, interval)
+		}
+		r.must(r.m.Close(-1))
+	})
+}
+
+func TestLogLeavesTheJournalAlone(t *testing.T) {
+	r := newJournalRig(t, crowd, withJournalOf(1<<20))
+	r.round("a")
+	if n := r.segmentSyncs(func() { r.must(r.log(0).TruncateTo(1)); r.must(r.m.Delete("t", 1)) }); n > 3 {
+		t.Errorf("a truncation and a deletion have synced %d segments", n)
+	}
+	after := r.powerLoss()
+	after.want(0, "first")
+	after.want(2, "first", "a")
+	if kept := after.journals(); len(kept) > 0 || after.log(1) != nil {
+		t.Errorf("kept %v; the deleted log is %v", kept, after.log(1))
+	}
+}
+
+func TestTruncationsShareTheWritesOfTheirDir(t *testing.T) {
+	r := newJournalRig(t, crowd, withJournalOf(1<<20))
+	r.round("a")
+	d := r.m.dirs[0]
+	r.must(d.writeFlushed())
+	var frames, checkpoints atomic.Int64
+	r.fs.Add(vfs.Rule{Op: vfs.OpWrite, Path: logfile.JournalFile, Hook: func(vfs.Event) { frames.Add(1) }})
+	r.fs.Add(vfs.Rule{Op: vfs.OpRename, Hook: func(vfs.Event) { checkpoints.Add(1) }})
+	waiting := func() (n int) {
+		for l := d.journal.leaving.Load(); l != nil; l = l.next {
+			n++
+		}
+		return n
+	}
+	d.journal.mu.Lock()
+	d.writing.Lock()
+	var truncations sync.WaitGroup
+	for p := range crowd {
+		truncations.Go(func() { r.must(r.log(p).TruncateTo(1)) })
+	}
+	spinUntil(func() bool { return waiting() == crowd })
+	d.journal.mu.Unlock()
+	spinUntil(func() bool {
+		return !slices.ContainsFunc(r.m.all(), func(l *Log) bool { return l.FlushedOffset() > 1 })
+	})
+	d.writing.Unlock()
+	if truncations.Wait(); frames.Load() != 2 || checkpoints.Load() != 1 { // the header, and one frame
+		t.Errorf("%d writes of the journal, %d of checkpoints", frames.Load(), checkpoints.Load())
+	}
+	r.powerLoss().want(crowd-1, "first")
+}
+
+// spinUntil waits for goroutines that are about to block on a mutex, which synctest cannot.
+func spinUntil(done func() bool) {
+	for !done() {
+		runtime.Gosched()
+	}
+}
+
+// An earlier release refuses version 2, so it must not outlast its frames.
+func TestJournalVersion(t *testing.T) {
+	r := newJournalRig(t, 2)
+	r.round("a")
+	before := r.headerVersion()
+	r.must(r.log(0).TruncateTo(1))
+	during := r.headerVersion()
+	r.must(r.journal().checkpoint())
+	if after := r.headerVersion(); before != logfile.JournalV1 || during != logfile.JournalV2 || after != logfile.JournalV1 {
+		t.Errorf("the versions are %d, %d and %d", before, during, after)
+	}
+}
+
+func (r *journalRig) createEmpty(from, to int) {
+	for p := from; p < to; p++ {
+		_, err := r.m.Create(TopicPartition{Topic: "t", TopicID: [16]byte{1}, Partition: int32(p)}, testConfig(), [16]byte{})
+		r.must(err)
+	}
+}
+
+func TestNewLogsBeginInTheJournal(t *testing.T) {
+	r := newJournalRig(t, 0, withJournalOf(1<<20)).pace()
+	r.createEmpty(0, 3)
+	if n := r.syncs(func() { r.round("a"); r.round("b") }); n != 3 || r.headerVersion() != logfile.JournalV2 { // with the header
+		t.Errorf("two rounds of new logs took %d syncs, in version %d", n, r.headerVersion())
+	}
+	check := func(disk *vfs.Mem) {
+		after := openJournalRig(t, disk)
+		for _, after := range []*journalRig{after, after.powerLoss()} {
+			for p := range 3 {
+				if l := after.log(p); l == nil || l.TP().TopicID != [16]byte{1} || after.m.Missing("t", int32(p)) != NotMissing {
+					t.Fatalf("partition %d is missing, or lacks its topic id", p)
+				}
+				after.want(p, "a", "b")
+			}
+			if kept := after.journals(); len(kept) > 0 || after.m.RecordsLost() {
+				t.Fatalf("the replay has kept %v", kept)
+			}
+		}
+	}
+	seed := uint64(0)
+	crash := func(vfs.Event) {
+		for _, keep := range survivals {
+			seed++
+			check(r.mem.CrashClone(vfs.CrashOptions{Seed: seed, KeepProbability: keep}))
+		}
+	}
+	r.fs.Add(vfs.Rule{Op: vfs.OpChange, Hook: crash})
+	r.must(r.m.dirs[0].writeFlushed())
+	r.must(r.m.Checkpoint())
+	crash(vfs.Event{})
+}
+
+func TestFollowersWithLittleToFlushUseTheJournal(t *testing.T) {
+	r := newJournalRig(t, crowd, withTasks, withJournalOf(1<<20))
+	logs := r.m.all()
+	FlushFetched(logs)
+	for _, l := range logs {
+		r.must(l.AppendFetched(batch(t, 1, record.BuilderOptions{BaseOffset: 1}, "old"), 0))
+	}
+	if n := r.segmentSyncs(func() { FlushBehind(logs, 1000, WaitForFlush) }); n > 0 || logs[0].FlushedOffset() != 2 {
+		t.Errorf("%d syncs of segments; flushed up to %d", n, logs[0].FlushedOffset())
+	}
+	r.powerLoss().want(crowd-1, "first", "old")
+	r.must(r.m.Close(-1))
+}
+
+func TestPacedCheckpointLeavesFewFilesUnsynced(t *testing.T) {
+	r := newJournalRig(t, crowd, withJournalOf(1<<20)).pace()
+	r.round("a")
+	r.must(r.journal().checkpoint())
+	unsynced, most := 0, 0
+	epochs := "*" + logfile.LeaderEpochsFile + "*"
+	r.fs.Add(vfs.Rule{Op: vfs.OpWrite, Path: epochs, Hook: func(vfs.Event) { unsynced++; most = max(most, unsynced) }})
+	r.fs.Add(vfs.Rule{Op: vfs.OpSync, Path: epochs, Hook: func(vfs.Event) { unsynced-- }})
+	if r.must(r.m.Checkpoint()); most != 1 || r.m.dirs[0].pointOnDisk(r.log(crowd-1)) != 2 {
+		t.Errorf("the files of %d logs were unsynced at once", most)
+	}
+}
+
+func TestCompactionNeedsOnlyItsOwnRecoveryPoint(t *testing.T) {
+	r := newJournalRig(t, crowd, withJournalOf(1<<20))
+	l := r.log(0)
+	l.active().sealed = true
+	r.round("a")
+	r.round("b")
+	var pass cleanable
+	n := r.segmentSyncs(func() {
+		pass = must(r.m.cleaner.bounded(cleanable{log: l, segments: l.segments[:1], end: 1}))(t)
+	})
+	if n > 1 || pass.end != 1 {
+		t.Errorf("%d segments were synced for a pass up to offset %d", n, pass.end)
+	}
+}
+
+func TestBypassEndsWhenItsSyncsAreSmall(t *testing.T) {
+	for bytes, lasts := range map[int]bool{1000: false, 2 * minSyncBytes: true} {
+		var b bypass
+		now := time.UnixMilli(startMs)
+		b.count(now, 0, 0) // it began in a stall, so its rate tells nothing
+		b.begin(now)
+		b.begin(now)
+		now = now.Add(rateInterval)
+		if b.count(now, crowd*bytes, crowd); b.isOn(now) != lasts {
+			t.Errorf("with syncs of %d bytes it lasts: %v", bytes, b.isOn(now))
+		}
+	}
+}
+
+func TestBypassedJournalDoesNotGrow(t *testing.T) {
+	r := newJournalRig(t, 2, mayGrowTo(1<<20))
+	r.until(r.journal().mustGrow, func() { r.round(strings.Repeat("x", 5000)) })
+	r.journal().bypass.begin(r.m.env.now())
+	if r.journal().maintain(); r.m.Disks()[0].JournalBytes != minJournalBytes {
+		t.Errorf("it has %d bytes", r.m.Disks()[0].JournalBytes)
+	}
+}
