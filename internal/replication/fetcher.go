@@ -19,8 +19,8 @@ import (
 //
 //  1. Name the partitions whose position has changed (session.go).
 //  2. Wait until the response begins.
-//  3. Append to each log, or truncate it, while the rest of the response arrives
-//     (protocol.FetchReader). The batches stay in the connection's buffer.
+//  3. Append to each log while the rest of the response arrives (protocol.FetchReader).
+//     The batches stay in the connection's buffer. Truncations follow step 6 (truncate.go).
 //  4. Flush these logs in one round. Those that were behind the high watermark are flushed
 //     in the background: they catch up with disk and network at work together. Drop from
 //     the page cache what nobody will read.
@@ -65,8 +65,9 @@ type fetcher struct {
 	fetched   protocol.FetchReader
 	sharing   int // the number of further requests with step 6
 	// Of this round: the logs that the leader waits for, and the bytes that the others got.
-	urgent  []*storage.Log
-	backlog int
+	urgent      []*storage.Log
+	backlog     int
+	truncations []*truncation
 }
 
 var fetchAPI = interbroker.API{Key: 1, Version: protocol.FollowerFetchVersion, Flexible: true}
@@ -151,6 +152,7 @@ func (f *fetcher) round(conn *interbroker.Conn) error {
 		}
 	}
 	f.flush()
+	f.truncate()
 	if idle {
 		conn.Release() // an idle fetcher keeps no buffer
 	}
@@ -180,13 +182,13 @@ func fetch(ctx context.Context, conn *interbroker.Conn, req *protocol.FetchReque
 func (f *fetcher) take(c *cursor, p *protocol.FetchedPartition) error {
 	switch {
 	case p.Error == protocol.OffsetOutOfRange:
-		f.move(c)
-		return c.Restart(p.LogStartOffset)
+		f.restartSoon(c, p.LogStartOffset)
+		return nil
 	case p.Error != protocol.None:
 		return p.Error
 	case p.Diverging.EndOffset >= 0:
-		f.move(c)
-		return c.Truncate(replica.EpochEnd{LeaderEpoch: p.Diverging.Epoch, EndOffset: p.Diverging.EndOffset})
+		f.truncateSoon(c, replica.EpochEnd{LeaderEpoch: p.Diverging.Epoch, EndOffset: p.Diverging.EndOffset})
+		return nil
 	case c.toldHeld:
 		p.Records = nil // Kafka sends one batch also for 0 bytes
 	}

@@ -17,6 +17,7 @@ import (
 // after OFFSET_OUT_OF_RANGE, with which Kafka does not send it, and for the local start after
 // OFFSET_MOVED_TO_TIERED_STORAGE.
 func (f *fetcher) restartAt(leader kmsg.Requestor, timestamp int64, cursors []*cursor) error {
+	defer f.truncate()
 	for _, c := range cursors {
 		tp := c.Partition.TopicPartition()
 		req := kmsg.NewPtrListOffsetsRequest()
@@ -38,8 +39,8 @@ func (f *fetcher) restartAt(leader kmsg.Requestor, timestamp int64, cursors []*c
 			f.fail(c, protocol.Code(p.ErrorCode))
 		} else if timestamp == replica.EarliestLocal {
 			c.start = f.newEvictedStart(c, p.Offset)
-		} else if err := c.Restart(p.Offset); err != nil {
-			f.fail(c, err)
+		} else {
+			f.restartSoon(c, p.Offset)
 		}
 	}
 	return nil

@@ -261,3 +261,42 @@ func TestFollowerSavesManyLogStartsTogether(t *testing.T) {
 		}
 	})
 }
+
+func TestNewFollowersShareOneFlush(t *testing.T) {
+	inBubble(t, func(x *fixture) {
+		x.elect(0, 2, 5, 2)
+		x.wantFetch("new 0@0/-1")
+		for partition := int32(1); partition <= 3; partition++ {
+			log := x.elect(partition, 1, 5, 1, 2).Log()
+			x.must(log.AppendFetched(x.batch(0, 5, []byte("unflushed")), 5))
+			x.elect(partition, 2, 6, 2)
+		}
+		const syncs = vfs.OpSync | vfs.OpSyncFS | vfs.OpSyncDir
+		before := x.Faults.Count(syncs)
+		if x.reply("next 1@1/5 2@1/5 3@1/5"); x.Faults.Count(syncs)-before != 1 {
+			x.Errorf("three positions took %d syncs", x.Faults.Count(syncs)-before)
+		}
+	})
+}
+
+func TestDivergingLogsAreTruncatedTogether(t *testing.T) {
+	inBubble(t, func(x *fixture) {
+		x.follow()
+		x.reply("next 0@1/1 1@1/1", x.records(0, 0, 1, 0), x.records(1, 0, 1, 0))
+		// Each truncation waits for the other.
+		met := make(chan struct{})
+		x.Faults.Add(vfs.Rule{Op: vfs.OpTruncate, Path: "*.log", Count: 2, Hook: func(vfs.Event) {
+			select {
+			case met <- struct{}{}:
+			case <-met:
+			case <-time.After(time.Second):
+				x.Error("a truncation ran alone")
+			}
+		}})
+		diverging := []answer{kmsg.NewFetchResponseTopicPartition(), kmsg.NewFetchResponseTopicPartition()}
+		for i := range diverging {
+			diverging[i].Partition, diverging[i].DivergingEpoch.Epoch, diverging[i].DivergingEpoch.EndOffset = int32(i), 0, 0
+		}
+		x.reply("next 0@0/-1 1@0/-1", diverging...)
+	})
+}

@@ -7,6 +7,7 @@ import (
 
 	"ottla/internal/protocol"
 	"ottla/internal/replica"
+	"ottla/internal/storage"
 	"ottla/internal/xsync"
 )
 
@@ -164,6 +165,7 @@ func (f *fetcher) prepare() {
 	if len(f.unsaved) > 0 {
 		f.saveStarts(o.Elapsed())
 	}
+	f.flushAdded()
 	added := 0
 	f.moved = slices.DeleteFunc(f.moved, func(c *cursor) bool {
 		if !c.inSession && added == maxAdded {
@@ -196,6 +198,18 @@ func (f *fetcher) prepare() {
 	r := &f.request
 	r.ReplicaID, r.ReplicaEpoch = o.NodeID, o.BrokerEpoch()
 	r.MaxWaitMillis, r.MinBytes, r.MaxBytes = int32(max(1, wait.Milliseconds())), max(1, cfg.FetchMinBytes), cfg.FetchResponseMaxBytes
+}
+
+// flushAdded flushes in one round the logs that enter the session. Otherwise the position of each
+// would wait for a flush of its own.
+func (f *fetcher) flushAdded() {
+	var logs []*storage.Log
+	for _, c := range f.moved {
+		if !c.inSession && !c.paused && !f.ended(c) && c.MustFlush() {
+			logs = append(logs, c.Log)
+		}
+	}
+	storage.FlushFetched(logs)
 }
 
 // name adds the position of a partition to the request.
