@@ -155,7 +155,7 @@ func (l *topicLog) fetchOnce(ctx context.Context, scans []*scan) ([]chunk, error
 // fetch is fetchOnce. After a failure that may pass, it looks for new leaders and returns nothing.
 func (l *topicLog) fetch(ctx context.Context, scans []*scan) ([]chunk, error) {
 	chunks, err := l.fetchOnce(ctx, scans)
-	if refusal, ok := errors.AsType[*kerr.Error](err); err == nil || ok && !refusal.Retriable || l.failures == maxFetchFailures {
+	if err == nil || !worthRepeating(err) || l.failures == maxFetchFailures {
 		return chunks, err
 	}
 	l.failures++
@@ -170,6 +170,14 @@ func (l *topicLog) fetch(ctx context.Context, scans []*scan) ([]chunk, error) {
 		}
 	}
 	return nil, nil
+}
+
+// worthRepeating tells whether another fetch can have a better result.
+func worthRepeating(err error) bool {
+	if refusal, ok := errors.AsType[*kerr.Error](err); ok {
+		return refusal.Retriable
+	}
+	return !errors.Is(err, kgo.ErrMaxDecompress)
 }
 
 func (l *topicLog) fetchFrom(ctx context.Context, leader int32, scans []*scan) (chunks []chunk, _ error) {

@@ -2,8 +2,11 @@ package client
 
 import (
 	"errors"
+	"fmt"
+	"io"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -17,6 +20,16 @@ func TestAFetchStopsDecompressingAtItsLimit(t *testing.T) {
 	for i, want := range []error{nil, nil, errFetchFull} {
 		if _, err := log.Decompress(batch, kgo.CodecNone); !errors.Is(err, want) {
 			t.Errorf("batch %d: got %v, want %v", i, err, want)
+		}
+	}
+}
+
+func TestABatchThatIsTooLargeIsNotFetchedAgain(t *testing.T) {
+	for err, want := range map[error]bool{
+		&kgo.ErrDecompressTooLarge{}: false, kerr.TopicAuthorizationFailed: false, kerr.NotLeaderForPartition: true, io.EOF: true,
+	} {
+		if got := worthRepeating(fmt.Errorf("t [0]: %w", err)); got != want {
+			t.Errorf("%v: got %v", err, got)
 		}
 	}
 }
