@@ -130,6 +130,7 @@ sim-short: ## simulate the kept plans and fixed seeds
 	$(SIM) -plans 'internal/sim/testdata/*.json' -first 0 -seeds 60 -twice 5
 	$(SIM) -bucket -no-lulls -first 0 -seeds 8 -twice 1
 	$(SIM) -mirror -first 149 -seeds 2 -twice 1
+	$(SIM) -profile volumes -first 3 -seeds 2
 
 sim: ## simulate clusters under faults, with fresh seeds; options: SEEDS=100 FIRST=seed TWICE=n MINUTES=n HOURS=n JOBS=n BUCKET=1 PROFILE=sick BALANCE=1 DELAYS=1 MIRROR=1 PLAN=file
 	$(SIM) $(BUCKET:%=-bucket) $(PROFILE:%=-profile %) $(BALANCE:%=-balance) $(DELAYS:%=-delays) $(MIRROR:%=-mirror) $(if $(PLAN),-plans '$(PLAN)' -seeds 0 -shrink 0 -v,-seeds $(or $(SEEDS),100)) $(FIRST:%=-first %) $(TWICE:%=-twice %) $(MINUTES:%=-for %m) $(HOURS:%=-hours %) $(JOBS:%=-jobs %)
