@@ -76,7 +76,11 @@ func (m *machine) endWithJournal(dir string, end int64) int64 {
 	disk.SetCapacity(0)
 	for _, e := range entries {
 		segment := path.Join(path.Dir(dir), logfile.PartitionDirName(e.Topic, e.Partition), logfile.SegmentName(e.Segment, logfile.LogSuffix))
-		if f, err := disk.OpenFile(segment, os.O_RDWR, 0); err == nil {
+		flag := os.O_RDWR
+		if e.Segment == 0 && e.Pos == 0 && disk.MkdirAll(path.Dir(segment), 0o755) == nil { // it begins a new log
+			flag |= os.O_CREATE
+		}
+		if f, err := disk.OpenFile(segment, flag, 0o644); err == nil {
 			m.reach("only-in-journal")
 			_, _ = f.WriteAt(e.Batches, e.Pos) // what cannot be written does not count
 		}
