@@ -11,7 +11,7 @@ import (
 // background writes the bytes of a dir that no acknowledgement waits for, at the pace of the
 // disk's scheduler. In a round of the flusher they would delay all logs.
 //
-//   - The logs of followers that catch up are flushed. Those with little to flush join the rounds
+//   - The logs of followers that catch up are flushed. Many with little to flush join the rounds
 //     of the flusher instead, a step at a time: a frame of the journal costs less than their syncs.
 //   - A log whose appends gather in the page cache is written back after each writeBackBytes.
 //     These are logs in the journal, and those in page-cache mode. So a later sync, such
@@ -151,9 +151,10 @@ func (b *background) flush(logs []*Log, share int64) {
 	})
 }
 
-// flushSmall flushes the logs that suit the journal, and returns the others.
+// flushSmall flushes the logs that suit the journal, and returns the others. It returns a few
+// logs as they are: a round may sync those, which acknowledgements would wait for.
 func (b *background) flushSmall(logs []*Log) (others []*Log) {
-	if b.dir.journal == nil || b.dir.flusher.serial {
+	if len(logs) < manyLogs || b.dir.journal == nil || b.dir.flusher.serial {
 		return logs
 	}
 	var step []*Log
