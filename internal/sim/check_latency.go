@@ -32,7 +32,7 @@ const (
 // Its records are not in the history.
 type steadyLoad struct {
 	*world
-	slow   time.Duration // a factor
+	slow   int // a factor
 	client *kgo.Client
 	stop   context.CancelFunc
 	change plan.Kind // of the rate; empty: none
@@ -50,7 +50,7 @@ func (w *world) startSteadyLoad() {
 	for i := range replicas {
 		replicas[i] = probeReplicas[i%len(probeReplicas)]
 	}
-	l := &steadyLoad{world: w, slow: time.Duration(w.plan.Volume.Slow)}
+	l := &steadyLoad{world: w, slow: w.plan.Volume.Slow}
 	w.converge("for the topic of the steady load", func(ctx context.Context) (err error) {
 		l.client, err = kgo.NewClient(append(w.clientOptions().Connect, kgo.DefaultProduceTopic(steadyTopic), kgo.DisableClientMetrics(),
 			kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0), kgo.ProducerBatchCompression(kgo.NoCompression()),
@@ -90,7 +90,7 @@ func (m *machine) changeRate(f plan.Fault) func() {
 func (l *steadyLoad) produce(ctx context.Context) {
 	defer l.client.Close()
 	rates := map[plan.Kind]int64{"": steadyRate, plan.Silence: 0, plan.Burst: 3 * steadyRate, plan.Surge: 2 * volumeBandwidth}
-	for value := make([]byte, steadyRecordBytes); xsync.Sleep(ctx, l.slow*steadyLinger); {
+	for value := make([]byte, steadyRecordBytes); xsync.Sleep(ctx, time.Duration(l.slow)*steadyLinger); {
 		due, watched := time.Now(), l.watched
 		answered := func(_ *kgo.Record, err error) { l.answered(time.Since(due), watched, err) }
 		for range rates[l.change] * int64(steadyLinger) / int64(time.Second) / steadyRecordBytes {
@@ -107,17 +107,17 @@ func (l *steadyLoad) answered(wait time.Duration, watched bool, err error) {
 		return
 	}
 	l.acked, l.longest = l.acked+1, max(l.longest, wait)
-	if watched && wait <= l.slow*normalWait {
+	if watched && wait <= time.Duration(l.slow)*normalWait {
 		l.prompt++
 	}
 }
 
 func (l *steadyLoad) logEachSecond(ctx context.Context) {
 	for last := make([][2]int64, len(l.machines)); xsync.Sleep(ctx, time.Second); {
-		line := fmt.Sprintf("steady load: %d records acknowledged, the slowest after %v", l.acked, l.longest.Round(time.Millisecond))
+		line := fmt.Appendf(nil, "steady load: %d records acknowledged, the slowest after %v", l.acked, l.longest.Round(time.Millisecond))
 		for i, m := range l.machines {
 			operations, bytes := m.disk.volume.completed()
-			line += fmt.Sprintf("; %s %d operations, %d KiB", m.name, operations-last[i][0], (bytes-last[i][1])>>10)
+			line = fmt.Appendf(line, "; %s %d operations, %d KiB", m.name, operations-last[i][0], (bytes-last[i][1])>>10)
 			last[i] = [2]int64{operations, bytes}
 		}
 		l.logf("%s", line)
@@ -134,7 +134,7 @@ func (l *steadyLoad) checkBack() {
 	l.watched = true
 	time.Sleep(watchTime)
 	l.watched = false
-	time.Sleep(l.slow * normalWait)
+	time.Sleep(time.Duration(l.slow) * normalWait)
 	l.check(latencyCheck, 100*l.prompt >= 99*l.due, "from %v after the faults, %d of %d records were not acknowledged within %v",
-		recoveryTime, l.due-l.prompt, l.due, l.slow*normalWait)
+		recoveryTime, l.due-l.prompt, l.due, time.Duration(l.slow)*normalWait)
 }

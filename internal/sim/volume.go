@@ -28,7 +28,7 @@ const (
 // and a file system with a log. What is durable is up to vfs.Mem. Reads are free, as if all were cached.
 // A nil volume takes no time.
 type volume struct {
-	slow time.Duration // a factor; 0 lifts the limits
+	slow int // a factor; 0 lifts the limits
 	// dirty has the bytes that the disk lacks, for each file that has changed since its last sync.
 	dirty map[string]int
 	// Each limit has allowed all operations so far at this time.
@@ -56,12 +56,12 @@ func newVolume() *volume {
 // admit queues a write, and returns when it will be complete.
 func (v *volume) admit(bytes int) time.Time {
 	now := time.Now()
-	ends, saved := now, now.Add(-v.slow*volumeBurst)
+	ends, saved := now, now.Add(-time.Duration(v.slow)*volumeBurst)
 	for left := (bytes + vfs.BlockSize - 1) / vfs.BlockSize * vfs.BlockSize; left > 0; left -= maxOperationBytes {
 		n := min(left, maxOperationBytes)
-		v.operationsTo = latest(v.operationsTo, saved).Add(v.slow * time.Second / volumeOperations)
-		v.bytesTo = latest(v.bytesTo, saved).Add(v.slow * time.Duration(n) * time.Second / volumeBandwidth)
-		ends = latest(now, v.operationsTo, v.bytesTo).Add(v.slow * volumeLatency)
+		v.operationsTo = latest(v.operationsTo, saved).Add(time.Duration(v.slow) * time.Second / volumeOperations)
+		v.bytesTo = latest(v.bytesTo, saved).Add(time.Duration(v.slow*n) * time.Second / volumeBandwidth)
+		ends = latest(now, v.operationsTo, v.bytesTo).Add(time.Duration(v.slow) * volumeLatency)
 		v.queue = append(v.queue, diskOperation{ends, int64(n)})
 	}
 	return ends

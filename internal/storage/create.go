@@ -140,13 +140,14 @@ func (m *Manager) retireFolders(topic string, partitions []int32, suffix string)
 		return nil
 	}
 	// Several at once share the frames with which they leave the journal.
-	items, errs := make([]trashItem, len(logs)), make([]error, len(logs))
-	parallel(len(logs), logs[0].dir.flusher.width(), func(i int) { items[i], errs[i] = logs[i].retireFolder(suffix) })
+	items, failures := make([]trashItem, len(logs)), make([]error, len(logs))
+	parallel(len(logs), logs[0].dir.flusher.width(), func(i int) { items[i], failures[i] = logs[i].retireFolder(suffix) })
+	var errs []error
 	retired := make(map[*dir][]trashItem)
 	for i, l := range logs {
 		switch {
-		case errs[i] != nil:
-			errs[i] = fmt.Errorf("%s: %w", l.name(), errs[i])
+		case failures[i] != nil:
+			errs = append(errs, fmt.Errorf("%s: %w", l.name(), failures[i]))
 		case items[i].path != "":
 			retired[l.dir] = append(retired[l.dir], items[i])
 		}
