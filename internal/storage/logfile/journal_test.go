@@ -9,6 +9,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kbin"
+
 	"ottla/internal/vfs"
 )
 
@@ -52,6 +54,8 @@ func TestJournalFormat(t *testing.T) {
 func FuzzJournal(f *testing.F) {
 	f.Add(append((&JournalEntry{}).AppendHeader(nil, 1), 6))
 	f.Add([]byte{0x7f, 0xff, 1})
+	f.Add(append((&JournalEntry{}).AppendHeader(append((&JournalEntry{}).AppendHeader(nil, 1), 6), 0), 0, 0))
+	f.Add((&JournalEntry{}).AppendHeader(append((&JournalEntry{}).AppendHeader(nil, 1), 6), 0))
 	f.Fuzz(func(t *testing.T, entries []byte) {
 		id, header := JournalID{7}, make([]byte, JournalBlock)
 		id.PutHeader(header, JournalV1)
@@ -60,8 +64,26 @@ func FuzzJournal(f *testing.F) {
 		for _, e := range got {
 			size += JournalEntryLen(e.Topic, len(e.Batches))
 		}
-		if _, corrupt := errors.AsType[*CorruptError](err); !corrupt && size != len(entries) {
-			t.Errorf("read %d of %d bytes: %v", size, len(entries), err)
+		if _, corrupt := errors.AsType[*CorruptError](err); !corrupt && size != currentBytes(entries) {
+			t.Errorf("read %d of %d bytes: %v", size, currentBytes(entries), err)
 		}
 	})
+}
+
+// currentBytes counts those of the valid entries that no later one without batches has ended.
+func currentBytes(entries []byte) (sum int) {
+	sizes := map[PartitionKey]int{}
+	for r := (kbin.Reader{Src: entries}); len(r.Src) > 0; {
+		key := PartitionKey{r.String(), r.Int32()}
+		r.Span(32)
+		if batches := r.Bytes(); len(batches) > 0 {
+			sizes[key] += JournalEntryLen(key.Topic, len(batches))
+		} else {
+			delete(sizes, key)
+		}
+	}
+	for _, size := range sizes {
+		sum += size
+	}
+	return sum
 }
