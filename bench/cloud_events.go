@@ -55,7 +55,7 @@ func (e event) run(measured context.Context, b cloudBroker, c *cloudCase) (float
 	}
 	if measured.Err() != nil {
 		fmt.Fprintf(os.Stderr, "%s: the event has outlasted the round (%v); raise -duration\n", c.name, err)
-		return b.options.duration.Seconds(), nil
+		return b.options.duration.Seconds(), nil //nolint:nilerr // the end of the round is a result
 	}
 	return time.Since(began).Seconds(), err
 }
