@@ -24,10 +24,13 @@ const (
 // The Java client's pauses before a retry. With those of franz-go, a record may wait 5 s for any change of a leader.
 const firstBackoff, maxBackoff = 100 * time.Millisecond, time.Second
 
+// The Java client's limits. Overloaded, franz-go would have more in flight than a slow volume writes within its timeout.
+const batchBytes, requestBytes, bufferBytes, requestTimeout = 16 << 10, 1 << 20, 32 << 20, 30 * time.Second
+
 func backoff(tries int) time.Duration { return min(firstBackoff<<min(max(tries-1, 0), 4), maxBackoff) }
 
 // keyedLoad produces as applications do: idempotent producers with keys, acks=all, and the
-// Java client's batch size and linger. It begins at once and is measured between from and to.
+// Java client's limits and linger. It begins at once and is measured between from and to.
 //
 // Latency counts from when a record was due. A record that is never acknowledged counts
 // with the time until the producer gave up, so a stalled broker cannot look fast.
@@ -93,8 +96,11 @@ type keyedRun struct {
 
 // produce is one producer.
 func (r *keyedRun) produce(ctx context.Context) error {
-	client, err := kgo.NewClient(kgo.SeedBrokers(r.addr), kgo.DefaultProduceTopic(keyedTopic), kgo.ProducerLinger(time.Duration(r.slow*float64(keyedLinger))),
-		kgo.ProducerBatchMaxBytes(16<<10), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MetadataMinAge(firstBackoff), kgo.RetryBackoffFn(backoff))
+	client, err := kgo.NewClient(
+		kgo.SeedBrokers(r.addr), kgo.DefaultProduceTopic(keyedTopic), kgo.ProducerBatchCompression(kgo.NoCompression()),
+		kgo.ProducerLinger(time.Duration(r.slow*float64(keyedLinger))), kgo.MetadataMinAge(firstBackoff), kgo.RetryBackoffFn(backoff),
+		kgo.ProducerBatchMaxBytes(batchBytes), kgo.BrokerMaxWriteBytes(requestBytes), kgo.MaxBufferedBytes(bufferBytes), kgo.ProduceRequestTimeout(requestTimeout),
+	)
 	if err != nil {
 		return err
 	}
