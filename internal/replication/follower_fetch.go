@@ -24,8 +24,10 @@ func (s *FollowerSession) Fetch(ctx context.Context, req *protocol.FetchRequest)
 	s.continued = req.SessionEpoch > protocol.SessionInitial
 	s.loader.finish()
 	s.collect(false)
-	// The last eighth of the response is not worth a search among thousands of partitions.
-	full := max(1, int(req.MinBytes), s.maxBytes-s.maxBytes/8)
+	if s.part = 0; !s.filled.IsZero() && time.Since(s.filled) >= slowResponse {
+		s.part = max(s.maxBytes/max(len(s.queue), 1), minPart)
+	}
+	full := max(int(req.MinBytes), s.fullBytes())
 	for _, f := range s.queue {
 		if !f.counted || s.bytes < full {
 			s.read(f)
@@ -38,6 +40,9 @@ func (s *FollowerSession) Fetch(ctx context.Context, req *protocol.FetchRequest)
 	s.wait(ctx, int(req.MinBytes), time.Duration(req.MaxWaitMillis)*time.Millisecond)
 	return nil
 }
+
+// fullBytes leaves out the last eighth of a response, which is not worth a search among thousands of partitions.
+func (s *FollowerSession) fullBytes() int { return max(1, s.maxBytes-s.maxBytes/8) }
 
 // producedSince returns the bytes since its last call.
 func (s *FollowerSession) producedSince() int {
@@ -82,6 +87,8 @@ func (s *FollowerSession) read(f *Followed) {
 		behind := f.at.Offset < f.partition.HighWatermark()
 		if f.needsLoad = false; behind && s.sharing > 0 {
 			s.share(f, &o)
+		} else if !behind && 0 < s.part && s.part <= o.MaxBytes {
+			o.MaxBytes, o.MinOne = s.part, true
 		}
 		throttled := f.partition.Throttles(s.from.ID)
 		if throttled {

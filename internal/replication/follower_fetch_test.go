@@ -89,3 +89,34 @@ func TestRecordsInSyncDoNotWaitForTheReadOfABacklog(t *testing.T) {
 		}
 	})
 }
+
+func TestSlowFollowerGetsAPartOfEachPartition(t *testing.T) {
+	inBubble(t, func(x *fixture) {
+		s := newBacklogSession(x)
+		defer s.Close()
+		other := x.elect(2, 1, 0, 1, 2)
+		for range 30 {
+			s.write(s.inSync, 10_000)
+			s.write(other, 100_000) // larger than a part
+		}
+		served := func(epoch int32, after time.Duration) (partitions int) {
+			time.Sleep(after)
+			req := protocol.FetchRequest{ReplicaID: 2, ReplicaEpoch: 9, SessionID: 1, SessionEpoch: epoch, MinBytes: 1, MaxBytes: 2 * minPart}
+			for _, p := range []int32{1, 2} {
+				req.Add(topicID, protocol.FetchPartition{Index: p, LastFetchedEpoch: -1, MaxBytes: 1 << 20})
+			}
+			s.must(s.Fetch(s.Context(), &req))
+			defer s.Release()
+			for _, f := range s.Visited() {
+				if f.Read.Records.Len() > 0 {
+					partitions++
+				}
+			}
+			return partitions
+		}
+		served(0, 0)
+		if quick, slow := served(1, 0), served(2, slowResponse); quick != 1 || slow != 2 {
+			x.Errorf("a quick follower gets %d partitions, a slow one %d", quick, slow)
+		}
+	})
+}

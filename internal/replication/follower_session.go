@@ -58,6 +58,9 @@ func (fs *Followers) Partitions() int64 { return fs.partitions.Load() }
 //     response, because producers wait for all of it. That is sharedBytes and twice what was
 //     produced since the last request, so they do catch up. They get only records that the
 //     loader has read before (follower_load.go).
+//  7. A follower that needs slowResponse for a full response gets an equal part of each partition
+//     that is in sync. A request of a producer waits for all its partitions, so it would
+//     otherwise wait until the follower has all later requests of most of them, too.
 //
 // A follower cannot add a partition while its fetch waits. So an election on this
 // node ends the wait, and the next waits are short. Rejected: a new connection
@@ -82,10 +85,12 @@ type FollowerSession struct {
 	sharing    int   // the number of further requests with step 6
 	produced   int64 // Followers.Produced at the last request
 	loader     loader
+	filled     time.Time // when the last response was released; zero unless it was full
 
 	// The current request.
 	maxBytes, bytes int
 	backlogLeft     int // of step 6
+	part            int // of step 7; 0: no limit
 	urgent          bool
 	continued       bool // it has not begun the session
 
@@ -101,6 +106,9 @@ const minWait = time.Millisecond
 // sharedBytes take 4 ms on a small cloud volume. Step 6 lasts for sharedRequests after the last
 // records of a partition that is in sync.
 const sharedBytes, sharedRequests = 512 << 10, 256
+
+// minPart is worth a sync on the follower. The parts end in incomplete batches, so a quick follower gets none.
+const minPart, slowResponse = 64 << 10, 250 * time.Millisecond
 
 // Followed is a partition of a follower's session.
 type Followed struct {
@@ -315,6 +323,9 @@ func (s *FollowerSession) Release() {
 	s.queue = append(s.queue, served...)
 	clear(all[len(s.queue):])
 	clear(served)
+	if s.filled = (time.Time{}); s.bytes >= s.fullBytes() {
+		s.filled = time.Now()
+	}
 	s.served, s.bytes, s.urgent = served, 0, false
 	s.sharing = max(0, s.sharing-1)
 	if shrink {
