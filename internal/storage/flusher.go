@@ -26,7 +26,7 @@ import (
 //  3. Record for each log what is durable now, unless it was truncated meanwhile.
 //     Notify its owner without holding a lock.
 //  4. Wake appenders that were faster than the disk. Unflushed data is at most
-//     unflushedMax bytes plus one batch per appender.
+//     the limit of flusher_limit.go, plus one batch per appender.
 //
 // Rejected: one flusher per log. It needs as many commits as there are logs.
 // Also rejected: a delay to collect more appends. It slows down a single producer,
@@ -50,6 +50,9 @@ type flusher struct {
 	spare []*Log // the queue of the previous round, for reuse
 	// bytes were appended since the current round began, taken before that.
 	bytes, taken, limit int64
+	// fetchers is the number of calls of FlushFetched that wait. At sharedAt one has last waited long.
+	fetchers int
+	sharedAt time.Time
 	// all requests a round of every dirty log. begun and done count rounds.
 	all         bool
 	begun, done int64
@@ -67,9 +70,6 @@ const (
 	syncfsLogs = 8
 	// flushWidth is the number of files that are flushed at once.
 	flushWidth = 16
-	// unflushedMax limits the unflushed bytes of a dir. Otherwise producers with
-	// acks=1 could fill the memory while the disk does not respond.
-	unflushedMax = 64 << 20
 )
 
 func newFlusher(d *dir, method config.FlushMethod) (*flusher, error) {
@@ -116,24 +116,6 @@ func (f *flusher) enqueue(l *Log) {
 	}
 }
 
-// appended queues a log after an append of bytes, and waits while too many bytes are
-// unflushed. The caller holds no lock.
-func (f *flusher) appended(l *Log, bytes int64) {
-	f.mu.Lock()
-	f.bytes += bytes
-	f.enqueue(l)
-	f.mu.Unlock()
-	xsync.Signal(f.wake)
-	if f.serial {
-		return // the caller itself does the rounds
-	}
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	for f.bytes+f.taken > f.limit && !f.ended && f.dir.failed() == nil {
-		f.settled.Wait()
-	}
-}
-
 // flushDirty waits for a round that flushes every dirty log of the dir, also those that
 // requested no flush, because each keeps a file open. The caller holds no lock.
 func (f *flusher) flushDirty() {
@@ -159,7 +141,9 @@ func FlushFetched(logs []*Log) {
 	for _, l := range logs {
 		f.enqueue(l)
 	}
+	f.fetchers++
 	f.awaitRound()
+	f.fetchers--
 }
 
 // awaitRound waits for the end of a round that begins after the call. The caller
@@ -253,6 +237,7 @@ func (f *flusher) round() {
 	}
 	clear(logs)
 	f.mu.Lock()
+	f.adaptLimit(start, ended)
 	f.spare, f.taken = logs[:0], 0
 	f.done++
 	f.mu.Unlock()
@@ -317,15 +302,21 @@ func (f *flusher) usesSyncfs(logs []*Log) bool {
 	return len(logs) > 0 && f.bulk(len(logs)) && (!f.paces() || f.mostOfTheDirty(logs))
 }
 
-// mostOfTheDirty tells whether a syncfs would write little more than the logs. It also writes
-// what is in the journal, what followers catch up on, and the logs in page-cache mode.
+// mostOfTheDirty tells whether a syncfs would write little more than the logs.
 // Each log in the journal costs an operation, however little it has.
 func (f *flusher) mostOfTheDirty(logs []*Log) bool {
-	others := f.dir.background.unflushed() + f.cachedBytes.Load()
+	journaled, bytes := f.leftDirty()
+	return bytes+journaled*iosched.OperationCost <= 2*unwrittenBytes(logs)+int64(len(logs))*maxEntryBytes
+}
+
+// leftDirty returns the number of logs in the journal, and the bytes that no round will write: those
+// in the journal, those that followers catch up on, and those in page-cache mode. It waits for no disk.
+func (f *flusher) leftDirty() (journaled, bytes int64) {
+	bytes = f.dir.background.unflushed() + f.cachedBytes.Load()
 	if j := f.dir.journal; j != nil {
-		others += j.unsynced.Load() + (j.listed.Load()+j.logsLeft.Load())*iosched.OperationCost
+		return j.logsToSync(), bytes + j.unsynced.Load()
 	}
-	return others <= 2*unwrittenBytes(logs)+int64(len(logs))*maxEntryBytes
+	return 0, bytes
 }
 
 func (f *flusher) flushEach(logs []*Log) {

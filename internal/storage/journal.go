@@ -2,7 +2,6 @@ package storage
 
 import (
 	"errors"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -22,7 +21,7 @@ import (
 //     (journal_round.go). They now count as flushed.
 //  3. A checkpoint syncs the segments, and then writes a frame that makes the earlier ones
 //     obsolete. It runs beside the rounds, at the pace of the disk's scheduler: when a third of the
-//     ring is used, when the dir is idle, and before the recovery points move.
+//     ring is used, when the dir is idle, and before the recovery points move (journal_checkpoint.go).
 //  4. A log makes its own entries obsolete before it is truncated or removed (journal_leave.go).
 //     So an entry never contradicts its segment.
 //  5. After a power loss the recovery appends what the segments lack (journal_replay.go).
@@ -37,6 +36,8 @@ type journal struct {
 	dir *dir
 	// firstBytes is the size of a new file.
 	firstBytes int64
+	// costlyCommits is that of vfs.Usage; guarded by maintaining.
+	costlyCommits bool
 	// rounds counts those that could not use the file. It, jobs and bypass belong to the flusher.
 	rounds int64
 	jobs   []journalJob
@@ -83,6 +84,9 @@ type journal struct {
 	// checkpoint removes the file.
 	noSpace bool
 }
+
+// logsToSync counts the logs with entries. One that a running checkpoint has yet to sync may count twice.
+func (j *journal) logsToSync() int64 { return j.listed.Load() + j.logsLeft.Load() }
 
 // offset returns the place of a position in the ring. The caller holds mu.
 func (j *journal) offset(position int64) int64 { return (position - j.origin) % j.size }
@@ -171,93 +175,6 @@ func (j *journal) maintainRing() {
 	if small {
 		xsync.Signal(j.wake)
 	}
-}
-
-// checkpoint does step 3. An error has taken the dir offline. j may be nil.
-func (j *journal) checkpoint() error {
-	if j == nil {
-		return nil
-	}
-	j.maintaining.Lock()
-	defer j.maintaining.Unlock()
-	return j.checkpointHeld()
-}
-
-func (j *journal) checkpointHeld() error {
-	if !j.beginCheckpoint() {
-		return j.dir.failed()
-	}
-	defer j.checkpointing.Store(false)
-	synced, err := j.syncLogs()
-	if err != nil {
-		return err
-	}
-	j.mu.Lock()
-	if !j.noSpace {
-		err = j.moveStart(synced)
-	}
-	noSpace := j.noSpace
-	j.mu.Unlock()
-	if noSpace {
-		return j.remove()
-	}
-	return err
-}
-
-// moveStart makes the frames below a position obsolete. The caller holds mu.
-func (j *journal) moveStart(position int64) error {
-	if err := j.write(j.buf[:logfile.FrameHeaderLen], position, logfile.JournalV1); err != nil {
-		return err
-	}
-	if j.start.Store(position); j.endOfV2 > position {
-		return nil
-	}
-	return j.setVersion(logfile.JournalV1)
-}
-
-// beginCheckpoint returns false if there is nothing to do.
-func (j *journal) beginCheckpoint() bool {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	if len(j.logs) == 0 && (j.file == nil || !j.needsCheckpoint()) {
-		return false
-	}
-	j.logsLeft.Store(int64(len(j.logs)))
-	j.checkpointing.Store(true)
-	return true
-}
-
-// syncLogs syncs the segments that have entries, and returns the position after those. It
-// notifies no owner: a log with further bytes is about to get a round, which does.
-func (j *journal) syncLogs() (int64, error) {
-	j.mu.Lock()
-	logs, end := j.logs, j.end
-	j.logs, j.listedFrom, j.listedAt = nil, end, j.dir.env.now()
-	j.logsLeft.Store(j.listed.Swap(0))
-	j.mu.Unlock()
-	f, began := j.dir.flusher, j.percentUsed.Load()
-	parallel(len(logs), f.width(), func(i int) {
-		j.logsLeft.Add(-1)
-		if l := logs[i]; f.paces() && l.needsJournal() {
-			l.syncInSteps(iosched.Request{Kind: iosched.Checkpoint, Urgency: j.urgency(began, 100*i/len(logs))})
-			logs[i] = nil
-		}
-	})
-	logs = slices.DeleteFunc(logs, func(l *Log) bool { return l == nil || !l.needsJournal() })
-	j.dir.count(iosched.Checkpoint, logs)
-	if f.bulk(len(logs)) {
-		j.dir.syncTogether(logs, f.journalSyncer)
-	} else {
-		parallel(len(logs), f.width(), func(i int) { _ = logs[i].syncFiles() })
-	}
-	return end, j.dir.failed()
-}
-
-// needsJournal tells whether the log has records that are durable only in the journal.
-func (l *Log) needsJournal() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return slices.ContainsFunc(l.segments, func(s *segment) bool { return s.journaled > s.synced })
 }
 
 // close removes the file after the flusher has ended. In a failed dir the file stays, for

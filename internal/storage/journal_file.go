@@ -51,6 +51,8 @@ func (j *journal) create() {
 	if bytes < minJournalBytes {
 		return
 	}
+	usage, _ := d.env.fs.Usage(d.path) // it has just worked
+	j.costlyCommits = usage.CostlyCommits
 	id := logfile.JournalID(d.env.newID())
 	wanted := bytes - logfile.JournalBlock
 	bytes = min(bytes, createBytes)

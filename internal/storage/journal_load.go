@@ -15,7 +15,8 @@ import (
 const (
 	bytesPerLog = 256 << 10
 	// A checkpoint begins when one of ringParts is used, and should end before latePercent are.
-	ringParts, latePercent = 3, 75
+	// One that begins later has until fullPercent.
+	ringParts, latePercent, fullPercent = 3, 75, 95
 	// growTime is how rare checkpoints should be. With up to half of bytesPerLog they should
 	// be rarer on a slow disk: one flush after the other, they should take one of idleParts of the time.
 	// With more, the kernel would find too much to write back at once.
@@ -57,7 +58,12 @@ func (j *journal) grow() {
 		j.stopGrowing()
 		return
 	}
-	err := d.writeZeros(j.file, from, to, j.urgency(urgentPercent, 0))
+	var err error
+	if j.commitBytes(int(j.listed.Load())) > iosched.MaxStep { // each step would cost more than it adds
+		err = d.disk.Do(iosched.Request{Kind: iosched.Checkpoint, Bytes: to - from}, func() error { return syncZeros(j.file, from, to-from) })
+	} else {
+		err = d.writeZeros(j.file, from, to, j.urgency(urgentPercent, 0))
+	}
 	if err != nil {
 		j.stopGrowing()
 		if !vfs.IsNoSpace(err) {
@@ -87,15 +93,18 @@ func (j *journal) extend() {
 
 // writeZeros writes every block: after fallocate the first write to each would still change metadata.
 func (d *dir) writeZeros(f vfs.File, from, to, urgency int64) error {
-	zeros := vfs.AlignedBuffer(int(min(zerosBytes, to-from)))
-	return d.inSteps(iosched.Request{Kind: iosched.Checkpoint, Urgency: urgency}, from, to, func(off, n int64) error {
-		var pieces [][]byte
-		for ; n > 0; n -= int64(len(zeros)) {
-			pieces = append(pieces, zeros[:min(n, int64(len(zeros)))])
-		}
-		_, err := f.Writev(pieces, off)
-		return errors.Join(err, f.Sync())
-	})
+	r := iosched.Request{Kind: iosched.Checkpoint, Urgency: urgency}
+	return d.inSteps(r, from, to, func(off, n int64) error { return syncZeros(f, off, n) })
+}
+
+func syncZeros(f vfs.File, off, n int64) error {
+	zeros := vfs.AlignedBuffer(int(min(zerosBytes, n)))
+	var pieces [][]byte
+	for ; n > 0; n -= int64(len(zeros)) {
+		pieces = append(pieces, zeros[:min(n, int64(len(zeros)))])
+	}
+	_, err := f.Writev(pieces, off)
+	return errors.Join(err, f.Sync())
 }
 
 // maxUrgency lets all goroutines of a checkpoint run at once.
@@ -104,8 +113,10 @@ const maxUrgency = flushWidth
 // urgency is that of a checkpoint that has done a percentage of its work, and began when a
 // percentage of the ring was used. It rises while the ring fills faster than the work advances.
 func (j *journal) urgency(began int64, percentDone int) int64 {
-	began = min(max(began, 100/ringParts), latePercent-1)
-	behind := (j.percentUsed.Load()-began)*100/(latePercent-began) - int64(percentDone)
+	began = min(max(began, 100/ringParts), fullPercent-1)
+	// After a late one it takes its time. Catching up would leave nothing to the rounds.
+	ends := min(began+latePercent-100/ringParts, fullPercent)
+	behind := (j.percentUsed.Load()-began)*100/(ends-began) - int64(percentDone)
 	return min(max(behind, 1), maxUrgency)
 }
 
@@ -119,6 +130,8 @@ func (j *journal) urgency(began int64, percentDone int) int64 {
 //     syncs have become small.
 //  4. A round with little for each of many logs still uses the journal. Its disk is short
 //     of operations, not of bandwidth.
+//  5. A log with much in the journal stays there until a checkpoint has synced it. Otherwise
+//     the first round would write all that the ring holds.
 //
 // Only isOn may be called by others than the flusher.
 type bypass struct {
@@ -138,16 +151,22 @@ const (
 	relapseTime = 5 * time.Second
 )
 
-// watchLoad takes a round: the bytes of the jobs that suit the journal, and the other logs.
-func (j *journal) watchLoad(now time.Time, bytes, jobs int, others []*Log) {
-	large := 0
-	for _, l := range others {
-		n, _ := l.entryBytes()
-		if bytes += int(n); n > maxEntryBytes {
+// watchLoad takes a round: the jobs that suit the journal, and the other logs.
+func (j *journal) watchLoad(now time.Time, jobs []journalJob, others []*Log) {
+	bytes, large := 0, 0
+	count := func(n int) {
+		if bytes += n; n > maxEntryBytes {
 			large++
 		}
 	}
-	if j.bypass.count(now, bytes, jobs+len(others)); large >= syncfsLogs && j.percentUsed.Load() >= 100/ringParts && !j.bypass.isOn(now) {
+	for i := range jobs {
+		count(jobs[i].bytes)
+	}
+	for _, l := range others {
+		n, _ := l.entryBytes()
+		count(int(n))
+	}
+	if j.bypass.count(now, bytes, len(jobs)+len(others)); large >= syncfsLogs && j.percentUsed.Load() >= 100/ringParts && !j.bypass.isOn(now) {
 		j.bypass.begin(now)
 	}
 }

@@ -89,12 +89,75 @@ func TestDirWithWaitingWritesIsNotIdle(t *testing.T) {
 	r := newJournalRig(t, 2)
 	r.round("a")
 	r.append(0, "waits")
-	for range shrinkChecks + 1 {
-		r.m.checkJournals()
-	}
-	if n := r.segmentSyncs(func() { r.round() }); n > 0 {
+	n := r.segmentSyncs(func() {
+		for range shrinkChecks + 1 {
+			r.m.checkJournals()
+		}
+		r.round()
+	})
+	if n > 0 {
 		t.Error("the journal was switched off")
 	}
+}
+
+func TestBypassLeavesEarlierEntriesToTheCheckpoint(t *testing.T) {
+	r, value := newJournalRig(t, 2, withJournalOf(4<<20)).pace(), strings.Repeat("x", maxEntryBytes/2)
+	for range 5 {
+		r.append(0, value)
+		r.round()
+	}
+	r.journal().bypass.begin(r.m.env.now())
+	if r.round(value, value, value); !r.log(0).needsJournal() || r.log(1).needsJournal() {
+		t.Error("the round has not synced just the log without entries")
+	}
+	r.powerLoss().want(0, r.values(0)...)
+	r.must(r.journal().checkpoint())
+	if r.round(value); r.log(0).needsJournal() {
+		t.Error("the log stays in the journal after a checkpoint")
+	}
+}
+
+func TestCheckpointSharesCostlyCommits(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const logs, group = 512, 32
+		r := newJournalRig(t, logs, withJournalOf(4<<20), func(o *Options) { o.OpenFilesMax = 4 * logs }).pace()
+		r.round("a")
+		r.journal().costlyCommits, r.m.dirs[0].flusher.serial = true, false
+		r.fs.Add(vfs.Rule{Op: vfs.OpSync, Path: "*.log", Hook: func(vfs.Event) { time.Sleep(time.Millisecond) }})
+		began := time.Now()
+		r.must(r.journal().checkpoint())
+		if commits := time.Since(began).Milliseconds(); commits != logs/group {
+			t.Errorf("%d commits for %d logs", commits, logs)
+		}
+		after := r.powerLoss()
+		for p := range logs {
+			after.want(p, "first", "a")
+		}
+	})
+}
+
+func TestLeadersLeaveASlowDiskToFollowers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newJournalRig(t, 1, withTasks, withJournalOf(0), func(o *Options) { o.Now = time.Now })
+		f := r.m.dirs[0].flusher
+		limitAfter := func(took time.Duration, fetched bool) int64 {
+			r.fs.Add(vfs.Rule{Op: vfs.OpSync, Count: 1, Hook: func(vfs.Event) { time.Sleep(took) }})
+			if r.append(0, "a"); fetched {
+				synctest.Wait()
+				FlushFetched([]*Log{r.log(0)})
+			}
+			time.Sleep(took)
+			synctest.Wait()
+			f.mu.Lock()
+			defer f.mu.Unlock()
+			return f.limit
+		}
+		got := []int64{limitAfter(time.Second, false), limitAfter(time.Millisecond, true), limitAfter(time.Second, true), limitAfter(sharedTime, false)}
+		if want := []int64{unflushedMax, unflushedMax, unflushedShared, unflushedMax}; !slices.Equal(got, want) {
+			t.Errorf("the limits are %v, want %v", got, want)
+		}
+		r.must(r.m.Close(-1))
+	})
 }
 
 func TestRoundsUseTheJournalWhileAnIdleDirIsSynced(t *testing.T) {

@@ -15,10 +15,14 @@ const (
 	// maxEntryBytes is the size above which a second write of a log's new bytes costs more than
 	// syncing its segment.
 	maxEntryBytes = 2 * iosched.OperationCost
+	// maxCostlyBytes is that size while the sync would also write more than it for earlier entries.
+	maxCostlyBytes = bytesPerLog
 	// minSyncBytes is the size below which a sync costs more, however busy the disk is.
 	minSyncBytes = iosched.OperationCost / 2
 	// manyLogs is the number of syncs that take longer than waiting for the journal.
 	manyLogs = 2 * flushWidth
+	// From veryManyLogs on, syncs use up the operations of a disk unless they are nearly too large for an entry.
+	veryManyLogs = 8 * flushWidth
 )
 
 // journalJob is the unflushed end of a log. It holds Log.flushing and keeps the file open.
@@ -31,6 +35,8 @@ type journalJob struct {
 	end     int64
 	// newFolder is true if a power loss may still take the folder of the log.
 	newFolder bool
+	// costly is true if a sync would write much more than the job: the log's earlier entries.
+	costly bool
 }
 
 // flush makes those logs durable that suit the journal, and notifies their owners. It moves
@@ -50,11 +56,13 @@ func (j *journal) flush(logs []*Log) (others []*Log) {
 		}
 	}
 	now := j.dir.env.now()
-	j.watchLoad(now, bytes, len(jobs), others)
+	j.watchLoad(now, jobs, others)
 	// Syncs would make this round long, and so the next one larger.
-	needed := len(jobs) >= manyLogs && bytes < len(jobs)*minSyncBytes
-	written := (needed || !j.bypass.isOn(now)) && !j.dir.flusher.usesSyncfs(others) // which writes the jobs, too
-	for rest := jobs; len(rest) > 0; {
+	needed, rest := syncsCostMore(len(jobs), bytes), jobs
+	if !needed && j.bypass.isOn(now) {
+		rest, others = keepCostly(jobs, others)
+	}
+	for written := !j.dir.flusher.usesSyncfs(others); len(rest) > 0; { // a syncfs writes the jobs, too
 		n := 0
 		if written {
 			if needed || j.checkpointEndsSoon(len(jobs)) {
@@ -70,6 +78,24 @@ func (j *journal) flush(logs []*Log) (others []*Log) {
 	clear(jobs)
 	j.jobs = jobs
 	return others
+}
+
+// syncsCostMore tells whether the journal is better for a round of so many logs and bytes, however busy the disk is.
+func syncsCostMore(logs, bytes int) bool {
+	return logs >= manyLogs && bytes < logs*minSyncBytes || logs >= veryManyLogs && bytes < logs*maxEntryBytes*3/4
+}
+
+// keepCostly returns the jobs that are costly to sync, and appends the logs of the rest to others.
+func keepCostly(jobs []journalJob, others []*Log) ([]journalJob, []*Log) {
+	kept := jobs[:0]
+	for i := range jobs {
+		if jobs[i].costly {
+			kept = append(kept, jobs[i])
+		} else {
+			others = finishJobs(jobs[i:i+1], false, others)
+		}
+	}
+	return kept, others
 }
 
 // finishJobs notifies the owners of written jobs. Otherwise it appends their logs to others.
@@ -108,10 +134,12 @@ func (l *Log) beginJournalJob() (journalJob, bool) {
 	defer l.mu.Unlock()
 	s := l.active()
 	from := max(s.synced, s.journaled)
-	if l.durableUpToActive() && from < s.size && s.size-from <= maxEntryBytes {
+	bytes := s.size - from
+	costly := bytes <= maxCostlyBytes && from-s.unwritten() > max(bytes, maxEntryBytes)
+	if l.durableUpToActive() && bytes > 0 && (bytes <= maxEntryBytes || costly) {
 		if file := s.file.TryAcquire(); file != nil {
 			entry := logfile.JournalEntry{PartitionKey: l.key(), TopicID: l.tp.TopicID, Segment: s.base, Pos: from}
-			return journalJob{l, s, file, entry, int(s.size - from), l.end, l.newFolder}, true
+			return journalJob{l, s, file, entry, int(bytes), l.end, l.newFolder, costly}, true
 		}
 	}
 	l.flushing.Unlock()

@@ -28,3 +28,5 @@ func inodes(s *unix.Statfs_t) (all, free uint64) {
 
 // blockSize is the unit of the counts of statfs.
 func blockSize(s *unix.Statfs_t) uint64 { return uint64(s.Bsize) }
+
+func costlyCommits(*unix.Statfs_t) bool { return false }

@@ -196,3 +196,6 @@ func retryInterrupted(call func() error) error {
 		}
 	}
 }
+
+// costlyCommits is true for ext4, whose journal has whole blocks. The files of a partition are far from those of the next.
+func costlyCommits(s *unix.Statfs_t) bool { return s.Type == unix.EXT4_SUPER_MAGIC }

@@ -35,6 +35,7 @@ func diskUsage(name string) (Usage, error) {
 	size := blockSize(&s)
 	u := Usage{Total: uint64(s.Blocks) * size, Free: uint64(s.Bavail) * size} //nolint:unconvert // int64 on FreeBSD
 	u.Inodes, u.FreeInodes = inodes(&s)
+	u.CostlyCommits = costlyCommits(&s)
 	return u, nil
 }
 

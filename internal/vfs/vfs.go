@@ -114,6 +114,8 @@ type Usage struct {
 	Total, Free uint64
 	// Inodes is 0 if the file system does not limit the number of files.
 	Inodes, FreeInodes uint64
+	// CostlyCommits is true if a sync of a file that has grown writes a block for each changed file.
+	CostlyCommits bool
 }
 
 // lowInodes is the number of inodes that checkpoints and the metadata log can live on.
