@@ -76,7 +76,7 @@ func (w *world) addMachine(roles string) *machine {
 		roles: roles, broker: strings.Contains(roles, "broker"), voter: strings.Contains(roles, "controller"),
 	}
 	if w.plan.Volume != nil {
-		m.disk.volume = newVolume()
+		m.disk.volume = newVolume(w.plan.Volume.Uncounted)
 	}
 	w.machines = append(w.machines, m)
 	return m

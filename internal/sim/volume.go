@@ -28,7 +28,8 @@ const (
 // and a file system with a log. What is durable is up to vfs.Mem. Reads are free, as if all were cached.
 // A nil volume takes no time.
 type volume struct {
-	slow int // a factor; 0 lifts the limits
+	slow      int // a factor; 0 lifts the limits
+	uncounted bool
 	// dirty has the bytes that the disk lacks, for each file that has changed since its last sync.
 	dirty map[string]int
 	// Each limit has allowed all operations so far at this time.
@@ -43,8 +44,8 @@ type diskOperation struct {
 	bytes int64
 }
 
-func newVolume() *volume {
-	v := &volume{dirty: map[string]int{}}
+func newVolume(uncounted bool) *volume {
+	v := &volume{uncounted: uncounted, dirty: map[string]int{}}
 	go func() {
 		for range time.Tick(dirtyExpiry) {
 			v.writeAll()
@@ -77,7 +78,7 @@ func (v *volume) completed() (operations, bytes int64) {
 
 // counter is broker.Env.DiskWork.
 func (v *volume) counter(string) vfs.WorkCounter {
-	if v == nil {
+	if v == nil || v.uncounted {
 		return nil
 	}
 	return v.completed

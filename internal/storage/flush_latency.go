@@ -29,6 +29,9 @@ const (
 	// 10 MiB or 100 operations a second.
 	workUnit      = 1 << 20
 	operationWork = workUnit/10 + 1
+	slowUnit      = 100 * time.Millisecond
+	// writeBackLimit is half of the time between the kernel's write-backs. A disk that needs longer for one is too slow.
+	writeBackLimit = 15 * time.Second
 	// sampleInterval is well below the latency of a sick disk.
 	sampleInterval = 25 * time.Millisecond
 )
@@ -43,6 +46,8 @@ const BusyLimit = 30 * time.Second
 //  2. Each unit of work ends a part of the running flushes. PerUnit is the mean of those parts.
 //  3. Without such a counter, there is only what the node has asked of the disk. A flush is then
 //     divided by the units that were asked for while it ran.
+//  4. The kernel may also write back what the node has left dirty. So without a counter, slow
+//     flushes count only after the time that a healthy disk could need for that.
 //
 // Rejected: the work between two heartbeats, without samples. A disk that needs 300 ms for each
 // operation, but takes a hundred at once, would look like a healthy one with a queue.
@@ -51,6 +56,8 @@ type flushTimer struct {
 	// counter is nil for a log outside a Manager. now is set if it is that of the device.
 	counter vfs.WorkCounter
 	now     func() time.Time
+	// dirtyWork is for step 4, and nil without it.
+	dirtyWork func() int64
 
 	mu      sync.Mutex
 	running []runningFlush
@@ -63,6 +70,8 @@ type flushTimer struct {
 	done, told          int64
 	sampled, progressed time.Time
 	sampling            bool
+	// busyUntil ends step 4. It is zero while flushes are quick.
+	busyUntil time.Time
 }
 
 type timedFlush struct {
@@ -112,6 +121,10 @@ func (d *dir) watchDisk(diskWork func(dir string) vfs.WorkCounter) {
 			operations, bytes = operations+c.Operations, bytes+c.Bytes
 		}
 		return operations, bytes
+	}
+	d.flushes.dirtyWork = func() int64 {
+		logs, bytes := d.flusher.leftDirty()
+		return 2*logs*operationWork + bytes // its records and its size
 	}
 }
 
@@ -204,7 +217,24 @@ func (t *flushTimer) take(now time.Time) FlushLatency {
 		_, running.PerUnit = t.part(&t.running[i], now)
 		l = l.max(running)
 	}
+	if t.mayWriteBack(l, now) {
+		l.PerUnit, l.Worked = slowUnit/2, true
+	}
 	return l
+}
+
+// mayWriteBack does step 4. The caller holds mu.
+func (t *flushTimer) mayWriteBack(l FlushLatency, now time.Time) bool {
+	switch {
+	case t.dirtyWork == nil || l.Longest == 0:
+		return false
+	case l.PerUnit < slowUnit:
+		t.busyUntil = time.Time{}
+	case t.busyUntil.IsZero():
+		t.busyUntil = now.Add(min(time.Duration(t.dirtyWork()/workUnit)*slowUnit, writeBackLimit))
+	}
+	left := t.busyUntil.Sub(now)
+	return left > 0 && left <= writeBackLimit // the clock may jump back
 }
 
 func (t *flushTimer) stalled(waited time.Duration, now time.Time) time.Duration {

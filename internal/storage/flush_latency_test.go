@@ -110,6 +110,7 @@ func TestWithoutADeviceAFlushIsDividedByWhatTheNodeAskedFor(t *testing.T) {
 	now := time.Unix(0, 0)
 	d := &dir{disk: iosched.New(func() time.Time { return now })}
 	d.watchDisk(func(string) vfs.WorkCounter { return nil })
+	d.flushes.dirtyWork = nil
 	for _, tc := range []struct {
 		files      int
 		took, want time.Duration
@@ -120,6 +121,31 @@ func TestWithoutADeviceAFlushIsDividedByWhatTheNodeAskedFor(t *testing.T) {
 		d.flushes.end(f, now)
 		if got := d.flushes.take(now); got.PerUnit.Round(time.Millisecond) != tc.want {
 			t.Errorf("%d files in %v: %+v, want %v", tc.files, tc.took, got, tc.want)
+		}
+	}
+}
+
+func TestWithoutADeviceTheKernelMayWriteBackWhatIsDirty(t *testing.T) {
+	for logs, want := range map[int]time.Duration{1: 0, 100: 2 * time.Second, 800: writeBackLimit} {
+		c := &clock{startMs}
+		r := newJournalRig(t, logs, withJournalOf(4<<20), func(o *Options) { o.Now, o.OpenFilesMax = c.now, 4*logs })
+		r.round("a")
+		timer := &r.m.dirs[0].flushes
+		flush := func(ms int64) time.Duration {
+			f := timer.begin(c.now())
+			c.ms += ms
+			timer.end(f, c.now())
+			return r.m.TakeFlushLatency().PerUnit
+		}
+		for range 2 { // a quick flush renews the time
+			flush(1)
+			var hidden time.Duration
+			for hidden < time.Minute && flush(500) < slowUnit {
+				hidden += 500 * time.Millisecond
+			}
+			if hidden != want {
+				t.Errorf("%d logs in the journal explain slow flushes for %v, want %v", logs, hidden, want)
+			}
 		}
 	}
 }

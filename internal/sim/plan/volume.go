@@ -13,6 +13,8 @@ type Volume struct {
 	Slow int
 	// Partitions is the number of partitions of the load. Each has three replicas.
 	Partitions int
+	// Uncounted hides the counter of the block device from the nodes, as ZFS and NFS do.
+	Uncounted bool
 }
 
 // The changes of the steady load. They are planned like faults.
@@ -27,7 +29,7 @@ var RateKinds = []Kind{Silence, Burst, Surge}
 
 // drawVolumes has the default settings and one disturbance. Its volumes are small ones, with 500 operations a second.
 func (p *Plan) drawVolumes(r *rand.Rand) {
-	p.Volume = &Volume{Slow: 6, Partitions: pick(r, 100, 1000, 1000, 1000)}
+	p.Volume = &Volume{Slow: 6, Partitions: pick(r, 100, 1000, 1000, 1000), Uncounted: p.Seed%2 == 1}
 	p.Settings, p.Clients, p.Backoff = map[string]string{}, []string{"producer", "reader"}, 0
 	p.SyncLatency, p.NapOdds = 200*time.Microsecond, 0
 	node := pick(r, 1+r.IntN(3), Controller)
