@@ -163,7 +163,7 @@ func (j *journal) ready() bool {
 func (j *journal) maintainRing() {
 	j.mu.Lock()
 	j.extend()
-	due, wraps := j.needsCheckpoint(), j.wraps()
+	due, wraps := j.needsCheckpoint() || j.hindersBypass(j.dir.env.now()), j.wraps()
 	small := j.mustGrow() && !j.noSpace && !j.bypass.isOn(j.dir.env.now()) // the disk has no bandwidth for zeros
 	j.mu.Unlock()
 	switch {

@@ -8,6 +8,7 @@ import (
 	"ottla/internal/iosched"
 	"ottla/internal/storage/logfile"
 	"ottla/internal/vfs"
+	"ottla/internal/xsync"
 )
 
 // A checkpoint costs an operation for each log, however little it has. So the ring grows
@@ -169,6 +170,15 @@ func (j *journal) watchLoad(now time.Time, jobs []journalJob, others []*Log) {
 	if j.bypass.count(now, bytes, len(jobs)+len(others)); large >= syncfsLogs && j.percentUsed.Load() >= 100/ringParts && !j.bypass.isOn(now) {
 		j.bypass.begin(now)
 	}
+	if j.hindersBypass(now) {
+		xsync.Signal(j.wake)
+	}
+}
+
+// hindersBypass tells whether a checkpoint is due for step 5. Its entries also keep the rounds from syncfs.
+func (j *journal) hindersBypass(now time.Time) bool {
+	logs := j.listed.Load()
+	return j.bypass.isOn(now) && logs > 0 && j.unsynced.Load() > logs*iosched.OperationCost
 }
 
 // left returns the rest of the pause, which is negative after it.

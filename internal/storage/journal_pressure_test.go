@@ -111,9 +111,9 @@ func TestBypassLeavesEarlierEntriesToTheCheckpoint(t *testing.T) {
 		t.Error("the round has not synced just the log without entries")
 	}
 	r.powerLoss().want(0, r.values(0)...)
-	r.must(r.journal().checkpoint())
+	r.journal().maintain()
 	if r.round(value); r.log(0).needsJournal() {
-		t.Error("the log stays in the journal after a checkpoint")
+		t.Error("the log stays in the journal")
 	}
 }
 
