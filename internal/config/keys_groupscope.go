@@ -43,14 +43,14 @@ var groupScopeKeys = []Key{
 	key(backoffKey, Int, "0",
 		"Milliseconds that a record of the share group waits after its first release or expired lock. The wait doubles "+
 			"with each delivery, and other records pass meanwhile. 0 delivers it again at once.",
-		between(0, maxBackoffMs), extension, used),
+		between(0, maxBackoffMs), extension, used, since("0.4.0")),
 	key(maxBackoffKey, Int, "900000",
 		"The longest wait, in milliseconds, of a record of the share group between two deliveries.",
-		between(1, maxBackoffMs), extension, used),
+		between(1, maxBackoffMs), extension, used, since("0.4.0")),
 	key(recordTTLKey, Long, "0",
 		"A record whose timestamp is older than this many milliseconds fails instead of being delivered to the share group. "+
 			"0 lets no record expire.",
-		atLeast(0), extension, used),
+		atLeast(0), extension, used, since("0.4.0")),
 	key(deadLetterTopicKey, String, "",
 		"The topic that gets a dead letter for each record that the share group rejects or delivers too often; empty for none.",
 		since44, used),
@@ -75,7 +75,7 @@ var groupScopeKeys = []Key{
 	key(warmupKey, Int, "0",
 		"How long, in milliseconds, an instance copies the state of a task before the task moves to it. The task runs "+
 			"at its old place meanwhile. 0 moves tasks at once.",
-		atLeast(0), extension, used),
+		atLeast(0), extension, used, since("0.2.0")),
 	key(streamsAssignorKey, String, null,
 		"The assignor of the streams group's tasks. The only one is sticky.",
 		since44, used, from(same("group.streams.assignors"))),

@@ -75,7 +75,7 @@ func WriteMarkdown(w io.Writer) error {
 			}
 		}
 	}
-	_, err := io.WriteString(w, out.String()+unusedPreface+unused.String())
+	_, err := io.WriteString(w, out.String()+rollbackMarkdown()+unusedPreface+unused.String())
 	return err
 }
 

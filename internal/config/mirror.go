@@ -32,8 +32,8 @@ func (p MirrorPhase) Copies() bool { return p != "" && p != Held }
 var mirrorKeys = []Key{
 	key(MirrorName, String, null,
 		"The mirror that copies this topic from another cluster. The cluster sets it, and deletes it when the topic is promoted.",
-		extension, used),
+		extension, used, since("0.4.0")),
 	key(MirrorState, String, null,
 		"What the mirror does with this topic, as `ottla mirror status` shows it. While it is set, clients cannot write the topic.",
-		extension, used),
+		extension, used, since("0.4.0")),
 }
