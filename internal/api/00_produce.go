@@ -130,7 +130,7 @@ func (c *produceCall) append(ctx context.Context, r *Request) {
 			result.BaseOffset, result.LogAppendTimeMillis, result.LogStartOffset = -1, -1, -1
 			outcome := err
 			if outcome == nil {
-				outcome = c.appendOne(ctx, result, name, t.ID, p, produceWait{i, j})
+				outcome = c.appendOne(ctx, r.Session, result, name, t.ID, p, produceWait{i, j})
 			}
 			if outcome != nil {
 				c.fail(out, result, outcome)
@@ -182,7 +182,7 @@ func (c *produceCall) topic(name string, id metadata.UUID) *metadata.Topic {
 	return img.TopicByName(name)
 }
 
-func (c *produceCall) appendOne(ctx context.Context, result *protocol.ProduceResponsePartition, topic string, id metadata.UUID, p *protocol.ProducePartition, at produceWait) error {
+func (c *produceCall) appendOne(ctx context.Context, s *Session, result *protocol.ProduceResponsePartition, topic string, id metadata.UUID, p *protocol.ProducePartition, at produceWait) error {
 	batch, err := record.Single(p.Records)
 	if err != nil {
 		return err
@@ -193,7 +193,17 @@ func (c *produceCall) appendOne(ctx context.Context, result *protocol.ProduceRes
 	if batch.IsTransactional() && c.request.TransactionalID == nil {
 		return protocol.TransactionalIDAuthorizationFailed
 	}
-	partition, err := c.h.served(topic, p.Index, c.request.Acks == replica.AcksAll)
+	if err = s.refused.take(topic, p.Index, batch); err == nil {
+		err = c.appendBatch(ctx, result, topic, id, batch, at)
+	}
+	if err != nil {
+		s.refused.note(topic, p.Index, batch, err)
+	}
+	return err
+}
+
+func (c *produceCall) appendBatch(ctx context.Context, result *protocol.ProduceResponsePartition, topic string, id metadata.UUID, batch record.Batch, at produceWait) error {
+	partition, err := c.h.served(topic, result.Index, c.request.Acks == replica.AcksAll)
 	if err != nil {
 		return err
 	}

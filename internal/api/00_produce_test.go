@@ -516,6 +516,24 @@ func TestProduceDuplicates(t *testing.T) {
 	})
 }
 
+func TestProduceRefusesTheBatchesBehindARefusedOne(t *testing.T) {
+	withNode(t, nil, func(t *testing.T, x *fixture) {
+		send := func(sequence int32, want protocol.Code) {
+			t.Helper()
+			out := onlyProduced(x, ask[*kmsg.ProduceResponse](x, 9, produceTo("a", 0, idempotent(8, 0, sequence, "v", "w"))))
+			wantCode(x, fmt.Sprint("sequence ", sequence), out.ErrorCode, want)
+		}
+		send(0, protocol.UnknownTopicOrPartition)
+		x.topic("a", 1)
+		send(2, protocol.UnknownTopicOrPartition)
+		send(4, protocol.UnknownTopicOrPartition)
+		for _, sequence := range []int32{0, 2, 4, 6} {
+			send(sequence, protocol.None)
+		}
+		send(10, protocol.OutOfOrderSequenceNumber)
+	})
+}
+
 func TestProduceRefusesGarbage(t *testing.T) {
 	withNode(t, nil, func(t *testing.T, x *fixture) {
 		r := x.request(produceTo("a", 0, batch("v")))

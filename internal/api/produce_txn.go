@@ -42,8 +42,7 @@ func (c *produceCall) hold(p *replica.Partition, batch record.Batch, at produceW
 		return err
 	}
 	b := txnBatch{at: at, partition: p, batch: batch}
-	producer := record.ProducerInfo{ID: batch.ProducerID(), Epoch: batch.ProducerEpoch(), BaseSequence: batch.BaseSequence()}
-	b.check, b.known = c.h.guardTxn(p, producer, c.addsPartitions())
+	b.check, b.known = c.h.guardTxn(p, producerOf(batch), c.addsPartitions())
 	c.held = append(c.held, b)
 	return nil
 }

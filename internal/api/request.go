@@ -109,7 +109,8 @@ type Session struct {
 	drawn          uint64       // see Request.weight
 	decided        acl.Memo
 	// client caches the result of Request.client.
-	client string
+	client  string
+	refused refusedBatches
 
 	follower *followerFetch // nil until a follower fetches
 }
