@@ -24,7 +24,7 @@ var ottlaKeys = []Key{
 		oneOf("auto", "fdatasync", "syncfs"), used),
 	key("ottla.journal.bytes", Int, "33554432",
 		"Bytes of the journal of each log dir, which makes small appends to many partitions durable with one write. "+
-			"Unless this key is set, it grows under load to 512 MiB. It takes 64 KiB to a twentieth of the disk. "+
+			"Unless this key is set, it grows under load to 512 MiB. It takes at least 64 KiB, at most a twentieth of the disk. "+
 			"0: none; Kafka then finds all records even after a power loss.",
 		between(0, MaxJournalBytes), used),
 	key("ottla.open.files.max", Int, "0",

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"cmp"
 	"errors"
 	"os"
 	"path/filepath"
@@ -80,8 +81,13 @@ func (j *journal) setVersion(version logfile.JournalVersion) error {
 	if version == j.version {
 		return nil
 	}
+	return j.writeHeader(version)
+}
+
+// writeHeader is called with mu held.
+func (j *journal) writeHeader(version logfile.JournalVersion) error {
 	header := vfs.AlignedBuffer(logfile.JournalBlock)
-	j.id.PutHeader(header, version)
+	j.id.PutHeader(header, version, j.fileBytes.Load())
 	err := j.writeAt(header, 0)
 	if err == nil {
 		j.version = version
@@ -95,13 +101,16 @@ func (d *dir) writeEmptyJournal(flag int, id logfile.JournalID, bytes int64) (vf
 		return nil, err
 	}
 	header := vfs.AlignedBuffer(logfile.JournalBlock)
-	id.PutHeader(header, logfile.JournalV1)
+	id.PutHeader(header, logfile.JournalV1, 0)
 	_, err = f.WriteAt(header, 0) // alone: a disk with larger blocks must refuse now, not the first frame
 	if err == nil {
 		err = d.writeZeros(f, logfile.JournalBlock, bytes, maxUrgency) // the rounds are slow until then
 	}
+	if id.PutHeader(header, logfile.JournalV1, bytes); err == nil {
+		_, err = f.WriteAt(header, 0)
+	}
 	if err == nil {
-		err = d.env.fs.SyncDir(d.path)
+		err = cmp.Or(f.Sync(), d.env.fs.SyncDir(d.path))
 	}
 	if err != nil {
 		return nil, errors.Join(err, f.Close())

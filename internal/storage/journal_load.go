@@ -72,7 +72,11 @@ func (j *journal) grow() {
 		}
 		return
 	}
-	j.fileBytes.Store(to)
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if j.fileBytes.Store(to); !j.noSpace {
+		_ = j.writeHeader(j.version) // the dir is offline, or the next checkpoint removes the file
+	}
 }
 
 // stopGrowing lasts as long as the file.

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -259,4 +260,19 @@ func TestIdleDirNeedsNoJournal(t *testing.T) {
 	maintainJournal(r.m.dirs[0])
 	r.round("c")
 	r.wantRefused(r.visibleCopy())
+}
+
+func TestJournalThatWasCutShortIsKept(t *testing.T) {
+	for _, size := range []int64{100, logfile.JournalBlock, 2*logfile.JournalBlock + 1, createBytes + logfile.JournalBlock} {
+		r := newJournalRig(t, 2, withJournalOf(createBytes+growBytes))
+		r.until(func() bool { return r.m.Disks()[0].JournalBytes > createBytes }, r.journal().maintain)
+		r.round("a")
+		r.round("b")
+		disk := r.lost()
+		f := must(disk.OpenFile(journalPath, os.O_RDWR, 0))(t)
+		r.must(errors.Join(f.Truncate(size), f.Close()))
+		if kept := openJournalRig(t, disk).journals(); len(kept) != 1 || kept[0] == journalPath {
+			t.Errorf("of a journal that was cut to %d bytes, %v are kept", size, kept)
+		}
+	}
 }

@@ -23,6 +23,7 @@ const (
 	FrameHeaderLen = 40
 
 	entryFixedLen = 42
+	fileBytesAt   = 22
 )
 
 // JournalVersion says what a replay must understand.
@@ -52,11 +53,12 @@ type JournalEntry struct {
 	Batches      []byte
 }
 
-// PutHeader writes the header of the file to a block of zeros. The headers of two versions differ
-// only in their first sector, so one can replace the other in place.
-func (id JournalID) PutHeader(block []byte, version JournalVersion) {
+// PutHeader writes the header to a block of zeros. The file must durably have at least fileBytes.
+// Two headers of a file differ only in their first sector, so one can replace the other in place.
+func (id JournalID) PutHeader(block []byte, version JournalVersion, fileBytes int64) {
 	binary.BigEndian.PutUint16(block[4:], uint16(version))
 	copy(block[6:], id[:])
+	binary.BigEndian.PutUint64(block[fileBytesAt:], uint64(fileBytes))
 	binary.BigEndian.PutUint32(block, crc32.Checksum(block[4:JournalBlock], castagnoli))
 }
 
@@ -115,7 +117,7 @@ func ReadJournal(fsys vfs.FS, name string) ([]JournalEntry, error) {
 	}
 	ring := data[min(len(data), JournalBlock):]
 	if len(bytes.TrimLeft(ring, "\x00")) == 0 {
-		return nil, nil // it has no frame, and may be unfinished
+		return nil, checkJournalSize(name, data) // it has no frame, and may be unfinished
 	}
 	id := JournalID(data[6:])
 	switch {
@@ -124,6 +126,8 @@ func ReadJournal(fsys vfs.FS, name string) ([]JournalEntry, error) {
 		copy(id[:], ring) // no frame wraps around, so one begins here
 	case JournalVersion(binary.BigEndian.Uint16(data[4:])) > JournalV2:
 		return nil, fmt.Errorf("%s: %w", name, ErrJournalVersion)
+	default:
+		err = checkJournalSize(name, data)
 	}
 	var entries []JournalEntry
 	for _, f := range id.currentFrames(ring) {
@@ -137,6 +141,18 @@ func ReadJournal(fsys vfs.FS, name string) ([]JournalEntry, error) {
 		}
 	}
 	return withoutEnded(entries), err
+}
+
+// checkJournalSize finds a file that was cut short, as by a copy that was interrupted.
+func checkJournalSize(name string, data []byte) error {
+	header := make([]byte, JournalBlock)
+	if copy(header, data); binary.BigEndian.Uint32(header) != crc32.Checksum(header[4:], castagnoli) {
+		return nil
+	}
+	if had := int64(binary.BigEndian.Uint64(header[fileBytesAt:])); had > int64(len(data)) {
+		return &CorruptError{File: name, Segment: -1, Offset: -1, Pos: int64(len(data)), Reason: fmt.Sprintf("it was cut short from %d bytes", had)}
+	}
+	return nil
 }
 
 // withoutEnded removes each entry without batches, and the earlier ones of its partition.

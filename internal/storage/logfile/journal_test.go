@@ -30,7 +30,7 @@ func frameOf(id JournalID, position, start int64, entries []byte) []byte {
 func TestJournalFormat(t *testing.T) {
 	const zeros = "000000000000000000000000000000"
 	id, header := JournalID{7}, make([]byte, JournalBlock)
-	id.PutHeader(header, JournalV1)
+	id.PutHeader(header, JournalV1, 0)
 	e := JournalEntry{PartitionKey{"t", 2}, [16]byte{3}, 4, 5, []byte{6}}
 	entry := append(e.AppendHeader(nil, 1), 6)
 	frame := frameOf(id, 0x3000, 0x2000, entry)
@@ -58,7 +58,7 @@ func FuzzJournal(f *testing.F) {
 	f.Add((&JournalEntry{}).AppendHeader(append((&JournalEntry{}).AppendHeader(nil, 1), 6), 0))
 	f.Fuzz(func(t *testing.T, entries []byte) {
 		id, header := JournalID{7}, make([]byte, JournalBlock)
-		id.PutHeader(header, JournalV1)
+		id.PutHeader(header, JournalV1, 0)
 		got, err := journalOf(t, header, frameOf(id, 0, 0, entries))
 		size := 0
 		for _, e := range got {
