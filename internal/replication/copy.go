@@ -11,6 +11,7 @@ import (
 	"ottla/internal/protocol"
 	"ottla/internal/replica"
 	"ottla/internal/storage"
+	"ottla/internal/storage/logfile"
 	"ottla/internal/xsync"
 )
 
@@ -44,6 +45,7 @@ func (s *Service) moves(m *replica.Manager) {
 			case errors.Is(err, storage.ErrExists):
 				pause = checkInterval // a repair is about to give way
 			case !move.End():
+			case errors.Is(err, logfile.ErrClosed): // the replica was removed
 			case err != nil:
 				s.o.Log.Error("cannot move a partition to another log dir", "log", p.Log().Path(), "error", err)
 			default:
