@@ -9,10 +9,12 @@ import (
 
 // mutantPlans adapt the drawn plans for mutants that need a rare combination.
 var mutantPlans = map[string]func(*plan.Plan){
+	// With fsync, a new follower waits for the running flush before it learns that it diverges.
 	"flush-outlives-truncation": func(p *plan.Plan) {
-		p.Settings["ottla.durability"], p.Settings["ottla.flush.method"], p.Settings["ottla.journal.bytes"] = "fsync", "syncfs", "0"
-		p.Clients = slices.DeleteFunc(p.Clients, func(kind string) bool { return kind == "durability-changer" })
-		repeatFault(p, plan.Fault{Kind: plan.Isolate, For: 5 * time.Second, Node: plan.Leader}, 13*time.Second)
+		p.Settings["ottla.durability"], p.Settings["ottla.flush.method"], p.Settings["log.flush.interval.ms"] = "page-cache", "syncfs", "1"
+		p.Clients, p.Pace = []string{"plain-producer", "producer", "transactor"}, 20*time.Millisecond
+		repeatFault(p, plan.Fault{Kind: plan.Isolate, For: 4 * time.Second, Node: plan.Leader}, 10*time.Second)
+		p.Faults = slices.Insert(p.Faults, 0, plan.Fault{Kind: plan.SlowDisk, At: time.Second, For: p.Duration, Node: plan.All})
 	},
 	"demoted-broker-stays-in-isr": func(p *plan.Plan) { p.DrawProfile(plan.Sick) },
 	"hold-never-ends":             func(p *plan.Plan) { p.DrawProfile(plan.Sick) },
