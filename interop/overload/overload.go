@@ -15,6 +15,7 @@ import (
 	"net"
 	"runtime"
 	"sync"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -118,7 +119,12 @@ func Idle(ctx context.Context, addr string, n int) (*Crowd, error) {
 // does not accept stay in the kernel's queue.
 func Silent(ctx context.Context, addr string, n int) (*Crowd, error) {
 	return gatherBy(n, func(net.Conn) error { return nil }, func(i int) (net.Conn, error) {
-		return dialer(i).DialContext(ctx, "tcp", target.Listener(addr))
+		conn, err := dialer(i).DialContext(ctx, "tcp", target.Listener(addr))
+		if errors.Is(err, syscall.ECONNRESET) { // the broker has sent it away before the dial returned
+			conn, _ = net.Pipe()
+			return conn, nil
+		}
+		return conn, err
 	})
 }
 
