@@ -39,6 +39,7 @@ func (n *Node) initBrokerHandler() {
 		return int(n.config.Load().Network.FetchSessions)
 	})
 	h.Followers = &replication.Followers{
+		Elapsed:  n.clock.Elapsed,
 		Produced: &n.metrics.Topics.BytesIn,
 		Replicas: n.replicas, Image: n.controller.Image, Config: n.config.Load, Metrics: &n.metrics.Replication,
 		Throttle: replica.NewThrottle(n.clock.Elapsed, func() int64 { return n.config.Load().Replication.LeaderRate }),

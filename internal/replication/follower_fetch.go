@@ -24,7 +24,7 @@ func (s *FollowerSession) Fetch(ctx context.Context, req *protocol.FetchRequest)
 	s.continued = req.SessionEpoch > protocol.SessionInitial
 	s.loader.finish()
 	s.collect(false)
-	if s.part = 0; !s.filled.IsZero() && time.Since(s.filled) >= slowResponse {
+	if s.part = 0; s.slowFrom > 0 && s.shared.Elapsed() >= s.slowFrom {
 		s.part = max(s.maxBytes/max(len(s.queue), 1), minPart)
 	}
 	full := max(int(req.MinBytes), s.fullBytes())

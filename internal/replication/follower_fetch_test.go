@@ -94,13 +94,15 @@ func TestSlowFollowerGetsAPartOfEachPartition(t *testing.T) {
 	inBubble(t, func(x *fixture) {
 		s := newBacklogSession(x)
 		defer s.Close()
+		var now time.Duration
+		s.shared.Elapsed = func() time.Duration { return now }
 		other := x.elect(2, 1, 0, 1, 2)
 		for range 30 {
 			s.write(s.inSync, 10_000)
 			s.write(other, 100_000) // larger than a part
 		}
 		served := func(epoch int32, after time.Duration) (partitions int) {
-			time.Sleep(after)
+			now += after
 			req := protocol.FetchRequest{ReplicaID: 2, ReplicaEpoch: 9, SessionID: 1, SessionEpoch: epoch, MinBytes: 1, MaxBytes: 2 * minPart}
 			for _, p := range []int32{1, 2} {
 				req.Add(topicID, protocol.FetchPartition{Index: p, LastFetchedEpoch: -1, MaxBytes: 1 << 20})

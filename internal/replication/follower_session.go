@@ -25,6 +25,8 @@ type Followers struct {
 	Metrics  *metrics.Replication
 	// Produced counts the bytes from this node's producers. It may be nil.
 	Produced *metrics.Counter
+	// Elapsed is a monotonic clock. Without it no follower counts as slow.
+	Elapsed func() time.Duration
 
 	partitions  atomic.Int64 // in all sessions; at most maxFollowed
 	connections atomic.Uint32
@@ -85,7 +87,7 @@ type FollowerSession struct {
 	sharing    int   // the number of further requests with step 6
 	produced   int64 // Followers.Produced at the last request
 	loader     loader
-	filled     time.Time // when the last response was released; zero unless it was full
+	slowFrom   time.Duration // when step 7 begins; 0 unless the last response was full
 
 	// The current request.
 	maxBytes, bytes int
@@ -323,8 +325,8 @@ func (s *FollowerSession) Release() {
 	s.queue = append(s.queue, served...)
 	clear(all[len(s.queue):])
 	clear(served)
-	if s.filled = (time.Time{}); s.bytes >= s.fullBytes() {
-		s.filled = time.Now()
+	if s.slowFrom = 0; s.bytes >= s.fullBytes() && s.shared.Elapsed != nil {
+		s.slowFrom = s.shared.Elapsed() + slowResponse
 	}
 	s.served, s.bytes, s.urgent = served, 0, false
 	s.sharing = max(0, s.sharing-1)
