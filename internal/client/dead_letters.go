@@ -75,7 +75,7 @@ func FindDeadLetters(ctx context.Context, cl *kgo.Client, group string) (*DeadLe
 		return nil, err
 	}
 	d := &DeadLetters{Group: group, Topic: topic, TopicID: formatID(t.TopicID)}
-	return d, d.loadProgress(ctx, cl, len(t.Partitions), false)
+	return d, d.viewProgress(ctx, cl, len(t.Partitions))
 }
 
 // Done reports whether a redrive has copied or skipped a letter.

@@ -50,8 +50,12 @@ func (r *redrive) loadProgress(ctx context.Context) error {
 }
 
 // loadValidProgress drops what is beyond the end of a partition, as after an unclean election.
-func (r *redrive) loadValidProgress(ctx context.Context) error {
-	err := r.letters.loadProgress(ctx, r.client, len(r.scans), r.Execute)
+func (r *redrive) loadValidProgress(ctx context.Context) (err error) {
+	if r.Execute {
+		err = r.letters.loadProgress(ctx, r.client, len(r.scans), true)
+	} else {
+		err = r.letters.viewProgress(ctx, r.client, len(r.scans))
+	}
 	maps.DeleteFunc(r.letters.progress, func(number int32, p *progress) bool { return p.end() > r.scans[number].end })
 	return err
 }

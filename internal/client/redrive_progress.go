@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -80,6 +81,26 @@ func parseProgress(offset int64, metadata, topicID string) *progress {
 		p.chosen = append(p.chosen, offset)
 	}
 	return p
+}
+
+// viewProgress is for those who do not hold the transactional id. It has each commit that was answered,
+// although the markers come later. It does not wait for a transaction that is still open.
+func (d *DeadLetters) viewProgress(ctx context.Context, cl *kgo.Client, partitions int) error {
+	return retry(ctx, commitWait, func() error {
+		err := d.loadProgress(ctx, cl, partitions, true)
+		if isCode(err, kerr.UnstableOffsetCommit) && !isCommitting(ctx, cl, RedriveGroup(d.Group)) {
+			return d.loadProgress(ctx, cl, partitions, false)
+		}
+		return err
+	})
+}
+
+const commitWait = 10 * time.Second
+
+// isCommitting is false for a user who may not describe the transactional id.
+func isCommitting(ctx context.Context, cl *kgo.Client, id string) bool {
+	resp, err := (&kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{id}}).RequestWith(ctx, cl)
+	return err != nil || len(resp.TransactionStates) == 1 && resp.TransactionStates[0].State == "PrepareCommit"
 }
 
 // loadProgress names the partitions, because only then does stable wait for a first commit too.

@@ -141,6 +141,27 @@ func TestRedriveIsRepeatedAtEachStep(t *testing.T) {
 	})
 }
 
+// A commit is answered before its markers are written.
+func TestPlanKnowsTheRedriveBeforeIt(t *testing.T) {
+	onNodes(t, 3, func(r *rig) {
+		r.create("dlq", 1)
+		r.create("t", 1)
+		r.letter("g", "t", 0, 0, "a")
+		r.redrive(redriveOf("g"), "1 copied")
+		r.letter("g", "t", 0, 1, "b")
+		r.net.SetLatency(func(from, to string) time.Duration {
+			if from == "outside" || to == "outside" {
+				return 0
+			}
+			return 20 * time.Millisecond
+		})
+		r.redrive(redriveOf("g"), "1 copied")
+		plan := redriveOf("g")
+		plan.Execute = false
+		r.redrive(plan, "0 to copy")
+	})
+}
+
 func TestRedriveOfChosenLetters(t *testing.T) {
 	onNodes(t, 1, func(r *rig) {
 		r.create("dlq", 1)
