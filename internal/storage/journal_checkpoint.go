@@ -85,15 +85,19 @@ func (j *journal) syncLogs() (int64, error) {
 	return end, j.dir.failed()
 }
 
-// syncEach syncs logs at the pace of the scheduler, if it has one. It sets those to nil.
+// syncEach syncs logs at the pace of the scheduler, if it has one. It sets those to nil, and
+// those that a round has synced: their new entries are for the next checkpoint.
 func (j *journal) syncEach(logs []*Log) {
 	f, began := j.dir.flusher, j.percentUsed.Load()
 	parallel(len(logs), f.width(), func(i int) {
 		j.logsLeft.Add(-1)
-		if l := logs[i]; f.paces() && l.needsJournal() {
-			l.syncInSteps(iosched.Request{Kind: iosched.Checkpoint, Urgency: j.urgency(began, 100*i/len(logs))})
-			logs[i] = nil
+		if !f.paces() {
+			return
 		}
+		if l := logs[i]; l.needsJournal() {
+			l.syncInSteps(iosched.Request{Kind: iosched.Checkpoint, Urgency: j.urgency(began, 100*i/len(logs))})
+		}
+		logs[i] = nil
 	})
 }
 

@@ -117,6 +117,26 @@ func TestBypassLeavesEarlierEntriesToTheCheckpoint(t *testing.T) {
 	}
 }
 
+func TestCheckpointLeavesNewEntriesToTheNext(t *testing.T) {
+	const logs = 2 * syncfsLogs
+	r := newJournalRig(t, logs+1, withJournalOf(4<<20)).pace()
+	r.round("a")
+	for p := range logs { // as the rounds of a bypass do
+		r.must(r.log(p).Flush())
+	}
+	r.fs.Add(vfs.Rule{Op: vfs.OpSync, Path: r.log(logs).active().file.Path(), Count: 1, Hook: func(vfs.Event) {
+		for p := range logs {
+			r.append(p, "b")
+		}
+		r.m.dirs[0].flusher.round()
+	}})
+	before := r.fs.Count(vfs.OpSyncFS)
+	if r.must(r.journal().checkpoint()); r.fs.Count(vfs.OpSyncFS) > before || !r.log(0).needsJournal() {
+		t.Error("acknowledgements have waited for a syncfs")
+	}
+	r.powerLoss().want(0, "first", "a", "b")
+}
+
 func TestCheckpointSharesCostlyCommits(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const logs, group = 512, 32
