@@ -146,6 +146,26 @@ func TestGroupsReadWhatAnUncleanLeaderTakes(t *testing.T) {
 	})
 }
 
+// Such a consumer would commit its position again, and go on from there.
+func TestRunningConsumerWithoutEpochsJoinsAgain(t *testing.T) {
+	t.Parallel()
+	inCluster(t, func(t *testing.T, c *cluster) {
+		c.place(group.Topic, 1)
+		c.place("t", 2)
+		c.commitAt("ahead", 5)
+		c.commitAt("behind", 1)
+		conn, topic := c.connect(1), c.image().TopicByName("t")
+		ahead, behind := conn.member("ahead"), conn.member("behind")
+		cuts := map[int32]coordinator.Cut{0: {TopicID: topic.ID, End: 2}}
+		if _, err := c.nodes[1].groups.Rewind(t.Context(), 0, &coordinator.Cuts{Topics: map[string]map[int32]coordinator.Cut{"t": cuts}, UntilMs: time.Now().UnixMilli()}); err != nil {
+			t.Fatal(err)
+		}
+		wantCode(t, "ahead", conn.beat("ahead", ahead), protocol.UnknownMemberID)
+		wantCode(t, "behind", conn.beat("behind", behind), protocol.None)
+		c.wantCommitted("ahead", "t", 2)
+	})
+}
+
 // The offset of a transaction that is open during the loss counts only later.
 func TestGroupsAreRewoundAfterTheirTransaction(t *testing.T) {
 	t.Parallel()

@@ -45,13 +45,23 @@ func (m *Machine) rewind(at coordinator.Moment, to coordinator.Ticket, cuts *coo
 		return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 	out := coordinator.Answer(to, r)
-	out.Split = true
 	for _, x := range r.rewound {
 		c := m.offsets[x.Group].committed[x.Topic][x.Partition]
+		if g, ok := m.groups[x.Group].(*classicGroup); ok && c.leaderEpoch < 0 && g.size() > 0 && g.subscribed(x.Topic) {
+			g.restart(at, &out)
+		}
 		c.offset, c.leaderEpoch = x.To, -1
 		out.Records = append(out.Records, coordinator.Record{Key: appendOffsetKey(nil, x.Group, x.Topic, x.Partition), Value: appendOffset(nil, &c)})
 	}
+	out.Split = true
 	return out
+}
+
+// restart removes all members, so that they cannot commit, and read from the committed offsets
+// when they have joined again. Without leader epochs they would not notice the loss.
+func (g *classicGroup) restart(at coordinator.Moment, out *coordinator.Output) {
+	g.removeAll(out, func(*classicMember) bool { return true })
+	g.rebalance(at, out)
 }
 
 // beyondCuts leaves out what may be an offset of new records, for a request that comes late.
