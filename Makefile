@@ -129,11 +129,12 @@ powerloss: peers ## 20 power losses under load (as root on Linux), and a check t
 sim-short: ## simulate the kept plans and fixed seeds
 	$(SIM) -plans 'internal/sim/testdata/*.json' -first 0 -seeds 60 -twice 5
 	$(SIM) -bucket -no-lulls -first 0 -seeds 8 -twice 1
+	$(SIM) -durabilities -no-lulls -first 0 -seeds 6
 	$(SIM) -mirror -first 149 -seeds 2 -twice 1
 	$(SIM) -profile volumes -first 3 -seeds 2
 
-sim: ## simulate clusters under faults, with fresh seeds; options: SEEDS=100 FIRST=seed TWICE=n MINUTES=n HOURS=n JOBS=n BUCKET=1 PROFILE=sick BALANCE=1 DELAYS=1 MIRROR=1 PLAN=file
-	$(SIM) $(BUCKET:%=-bucket) $(PROFILE:%=-profile %) $(BALANCE:%=-balance) $(DELAYS:%=-delays) $(MIRROR:%=-mirror) $(if $(PLAN),-plans '$(PLAN)' -seeds 0 -shrink 0 -v,-seeds $(or $(SEEDS),100)) $(FIRST:%=-first %) $(TWICE:%=-twice %) $(MINUTES:%=-for %m) $(HOURS:%=-hours %) $(JOBS:%=-jobs %)
+sim: ## simulate clusters under faults, with fresh seeds; options: SEEDS=100 FIRST=seed TWICE=n MINUTES=n HOURS=n JOBS=n BUCKET=1 PROFILE=sick BALANCE=1 DELAYS=1 DURABILITIES=1 MIRROR=1 PLAN=file
+	$(SIM) $(BUCKET:%=-bucket) $(PROFILE:%=-profile %) $(BALANCE:%=-balance) $(DELAYS:%=-delays) $(DURABILITIES:%=-durabilities) $(MIRROR:%=-mirror) $(if $(PLAN),-plans '$(PLAN)' -seeds 0 -shrink 0 -v,-seeds $(or $(SEEDS),100)) $(FIRST:%=-first %) $(TWICE:%=-twice %) $(MINUTES:%=-for %m) $(HOURS:%=-hours %) $(JOBS:%=-jobs %)
 
 sim-bucket: ## simulate 30 fresh seeds with a bucket
 	$(SIM) -bucket -seeds 30

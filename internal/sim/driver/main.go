@@ -47,6 +47,7 @@ type driver struct {
 	bucket        bool
 	balance       bool
 	delays        bool
+	durabilities  bool
 	mirror        bool
 	noLulls       bool
 	mutants       bool
@@ -66,6 +67,7 @@ func main() {
 	flag.BoolVar(&d.bucket, "bucket", false, "add a bucket with its faults to the plan of each seed")
 	flag.BoolVar(&d.balance, "balance", false, "turn the balancer on in the plan of each seed, not in one of three")
 	flag.BoolVar(&d.delays, "delays", false, "add delayed records to the plan of each seed, not to one of four")
+	flag.BoolVar(&d.durabilities, "durabilities", false, "add transactions over both durabilities, and power losses, to the plan of each seed")
 	flag.BoolVar(&d.mirror, "mirror", false, "add a second cluster that mirrors the first to the plan of each seed")
 	flag.BoolVar(&d.noLulls, "no-lulls", false, "skip the seeds whose plan has a lull")
 	flag.StringVar(&d.mutant, "mutant", "", "enable this mutant")
@@ -104,6 +106,9 @@ func (d *driver) main() error {
 	}
 	if d.mirror && (d.bucket || d.delays || cmp.Or(d.profile, plan.Mixed) != plan.Mixed) {
 		return errors.New("a mirror needs a mixed plan without a bucket and delays: leave out -mirror, or -bucket, -delays and -profile")
+	}
+	if d.durabilities && (d.bucket || d.mirror || d.profile != "") {
+		return errors.New("-durabilities has faults of its own: leave out -bucket, -mirror and -profile")
 	}
 	if d.worker == "" {
 		d.worker = filepath.Join(workDir, "worker")
@@ -184,6 +189,8 @@ func (d *driver) draw(seed uint64) plan.Plan {
 		p.DrawBucket()
 	case d.mirror || strings.HasPrefix(d.mutant, "mirror-"):
 		p.DrawMirror()
+	case d.durabilities || strings.HasPrefix(d.mutant, "durabilities-"):
+		p.DrawDurabilities()
 	case d.mutant == "" && !d.delays || d.profile != "":
 		p.DrawProfile(cmp.Or(d.profile, plan.ProfileOf(seed)))
 	}

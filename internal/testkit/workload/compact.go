@@ -86,11 +86,14 @@ func (c *client) checkTable(ctx context.Context) error {
 	return err
 }
 
-// checkOwn runs the last checks of the compactor and the Delayer, if there are any.
+// checkOwn runs the last checks of the compactor, the Mixer and the Delayer, if there are any.
 func (w *Workload) checkOwn(ctx context.Context) (errs error) {
 	for _, c := range w.clients {
 		if c.table.last > 0 {
 			errs = errors.Join(errs, c.retry(ctx, (*client).checkTable))
+		}
+		if c.mixed.last > 0 {
+			errs = errors.Join(errs, c.retry(ctx, (*client).checkMixed))
 		}
 		if len(c.delays.sent) > 0 {
 			errs = errors.Join(errs, c.retry(ctx, (*client).checkDelays))

@@ -3,7 +3,7 @@
 // it.
 //
 // A test calls Start, injects its faults, heals them, and calls AwaitProgress and
-// Finish. The kinds of clients are in produce.go, consume.go, compact.go, admin.go, delay.go and bucket.go.
+// Finish. The kinds of clients are in produce.go, consume.go, compact.go, mix.go, admin.go, delay.go and bucket.go.
 package workload
 
 import (
@@ -33,7 +33,7 @@ const (
 	churnTopic  = "churn"
 	// CompactedTopic is compacted every few seconds.
 	CompactedTopic = "table"
-	// UncleanTopic allows unclean elections. Only an unclean-producer creates it.
+	// UncleanTopic may lose records. Only an unclean-producer or a Mixer creates it.
 	UncleanTopic = "unclean"
 	// Partitions is the number of partitions of Topic. The others have one.
 	Partitions = 3
@@ -61,6 +61,8 @@ var kinds = map[string]func(*client, context.Context) error{
 	"eraser":          (*client).erase,
 	"tierer":          (*client).switchTiering,
 	Configurer:        (*client).configure,
+	Mixer:             (*client).mix,
+	UncleanMixer:      (*client).mix,
 	Delayer:           (*client).sendDelayed,
 	durabilityChanger: (*client).changeDurability,
 }
@@ -73,7 +75,7 @@ const (
 // Kinds returns the names of all kinds of clients, but for those that let nodes lose
 // committed records, the Configurer, the Delayer, and those for a cluster with a bucket.
 func Kinds() []string {
-	special := []string{uncleanProducer, durabilityChanger, Configurer, Delayer, "rereader", "eraser", "tierer"}
+	special := []string{uncleanProducer, durabilityChanger, Mixer, UncleanMixer, Configurer, Delayer, "rereader", "eraser", "tierer"}
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(kinds)), func(kind string) bool { return slices.Contains(special, kind) })
 }
 
@@ -211,6 +213,7 @@ type client struct {
 	successes  atomic.Int64
 	topics     []topic // what an admin has done
 	table      table   // what a compactor has done
+	mixed      table   // what a Mixer has written to UncleanTopic
 	delays     delays
 }
 
@@ -218,6 +221,7 @@ func (w *Workload) newClient(kind string, i int) *client {
 	return &client{
 		Workload: w, kind: kind, name: fmt.Sprint(kind, i+1), rand: rand.New(rand.NewPCG(w.options.Seed, uint64(i))),
 		table: table{readable: map[history.Value]bool{}, committed: map[string]history.Value{}},
+		mixed: table{readable: map[history.Value]bool{}},
 	}
 }
 
