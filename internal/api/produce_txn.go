@@ -38,7 +38,7 @@ func (c *produceCall) addsPartitions() bool { return c.version >= 12 }
 
 // hold keeps a transactional batch for appendHeld.
 func (c *produceCall) hold(p *replica.Partition, batch record.Batch, at produceWait) error {
-	if err := p.Leads(replica.NoEpoch); err != nil {
+	if err := p.TakesProducers(); err != nil { // else the markers of a new leader would fail the check
 		return err
 	}
 	b := txnBatch{at: at, partition: p, batch: batch}

@@ -22,8 +22,8 @@ import (
 var services = []func(*Node) service.Service{
 	(*Node).openShares,
 	(*Node).openGroups,
-	(*Node).openRewind,
 	(*Node).openTransactions,
+	(*Node).openRewind,
 	(*Node).openBackup,
 	(*Node).openTier,
 	(*Node).openDelays,
@@ -85,7 +85,8 @@ func (n *Node) openGroups() service.Service {
 }
 
 func (n *Node) openRewind() service.Service {
-	return rewind.Open(n.host, map[string]rewind.Shard{group.Topic: n.groups.Rewind, share.Topic: n.shares.Coordinator.Rewind})
+	shards := map[string]rewind.Shard{group.Topic: n.groups.Rewind, share.Topic: n.shares.Coordinator.Rewind}
+	return rewind.Open(n.host, shards, n.transactions.Decide)
 }
 
 func (n *Node) openTransactions() service.Service {

@@ -22,6 +22,11 @@ func (c *cluster) transactorOn(coordinators ...int32) *transactor {
 	c.place(group.Topic, 2, 3, 1)
 	c.place("a", 3, 1, 2)
 	c.place("b", 2, 1, 3)
+	return c.connectedTransactor()
+}
+
+// connectedTransactor uses the topics as they are placed.
+func (c *cluster) connectedTransactor() *transactor {
 	conns := map[*Node]*client{}
 	x := &transactor{TB: c.T, leader: func(topic string) *client {
 		var id int32

@@ -77,7 +77,9 @@ func (d *isrDecision) alter(t *metadata.Topic, asked *kmsg.AlterPartitionRequest
 		m.TopicID, m.PartitionID, m.ISR = t.ID, p.ID, list(p.ISR)
 	}
 	if p.Recovering && asked.LeaderRecoveryState == 0 {
-		m.LeaderRecoveryState = 0
+		if m.LeaderRecoveryState = 0; len(p.LastKnownELR) > 0 {
+			m.LastKnownELR = []int32{}
+		}
 	}
 	d.records, d.changed[p] = append(d.records, m), true
 	if m.Leader != metadata.NoLeaderChange && m.Leader != p.Leader {

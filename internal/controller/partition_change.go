@@ -46,6 +46,8 @@ type partitionChange struct {
 	elr                bool // KIP-966 is on
 	// uncleanShutdown is a broker that lost its unflushed data, or NoLeader for none.
 	uncleanShutdown int32
+	// unclean tells of the election. followsLastLeader is set if it takes the last leader, or a longer log.
+	unclean, followsLastLeader bool
 
 	isr, replicas, removing, adding []int32
 	targetELR                       []int32
@@ -136,7 +138,7 @@ func (c *partitionChange) elect(m *metadata.PartitionChangeRecord) {
 	if leader == c.old.Leader {
 		return
 	}
-	m.Leader = leader
+	m.Leader, c.unclean = leader, unclean
 	if slices.Contains(c.targetELR, leader) {
 		c.isr = []int32{leader}
 		c.targetELR = without(c.targetELR, c.isr)
@@ -163,6 +165,7 @@ func (c *partitionChange) chooseLeader() (leader int32, unclean bool) {
 		return c.replicas[i], false
 	}
 	if c.lastLeaderCanLead() && (c.election >= electUnclean || !c.awaitsLogEnds()) {
+		c.followsLastLeader = true
 		return c.longest(c.old.LastKnownELR[0]), true
 	}
 	if i := slices.IndexFunc(c.replicas, c.acceptable); i >= 0 && c.election >= electUnclean {
@@ -202,14 +205,20 @@ func (c *partitionChange) recordELR(m *metadata.PartitionChangeRecord) {
 	}
 }
 
-// recordLastLeader records the last leader of a leaderless partition.
+// recordLastLeader records the last leader of a leaderless partition. It stays recorded while a
+// leader recovers that may be behind it (metadata.Image.MayLackMarkers).
 func (c *partitionChange) recordLastLeader(m *metadata.PartitionChangeRecord) {
+	behind := (c.old.Recovering || c.unclean) && !c.followsLastLeader && !slices.Contains(c.old.LastKnownELR, m.Leader)
 	switch {
 	case !c.elr:
-	case m.Leader == metadata.NoLeader && len(c.old.LastKnownELR) == 0:
+	case len(c.old.LastKnownELR) > 0:
+		if m.Leader >= 0 && !behind {
+			m.LastKnownELR = []int32{}
+		}
+	case c.unclean && c.old.Leader == metadata.NoLeader: // it lost its leader before KIP-966 was on
+		m.LastKnownELR = []int32{m.Leader}
+	case c.unclean, m.Leader == metadata.NoLeader:
 		m.LastKnownELR = []int32{c.old.Leader}
-	case m.Leader >= 0 && len(c.old.LastKnownELR) > 0:
-		m.LastKnownELR = []int32{}
 	}
 }
 

@@ -121,6 +121,13 @@ func idKey(id UUID) string { return string(id[:]) }
 // Incomplete tells whether no replica is known to have all committed records.
 func (p *Partition) Incomplete() bool { return len(p.ISR)+len(p.ELR) == 0 }
 
+// MayLackMarkers tells whether the leader of an unclean election may be behind the last leader.
+// Otherwise it has all committed markers, because those are flushed in every durability (T16).
+// Without KIP-966 the last leader is unknown.
+func (img *Image) MayLackMarkers(p *Partition) bool {
+	return p.Recovering && (len(p.LastKnownELR) > 0 || img.Feature(FeatureELRVersion) < 1)
+}
+
 // TopicByName returns a topic, nil if no topic has that name.
 func (img *Image) TopicByName(name string) *Topic {
 	t, _ := img.topicNames.Get(name)

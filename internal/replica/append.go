@@ -104,7 +104,7 @@ func (p *Partition) beginAppend(wanted int32, acks int16, by writer) (epoch int3
 	switch {
 	case p.waitsForTier():
 		return 0, errRecovering
-	case p.rewinding && by == byProducer:
+	case p.undecided, p.rewinding && by == byProducer:
 		return 0, errRewinding
 	case (by == byRestore) != p.state.config.Restoring:
 		return 0, errRestoring

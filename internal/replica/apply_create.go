@@ -48,7 +48,8 @@ func (m *Manager) createLog(tp storage.TopicPartition, part *metadata.Partition,
 
 // electable tells whether the controller counts on the records of this node's replica.
 func (m *Manager) electable(part *metadata.Partition) bool {
-	return slices.Contains(slices.Concat(part.ISR, part.ELR, part.LastKnownELR), m.options.NodeID)
+	id := m.options.NodeID
+	return slices.Contains(part.ISR, id) || slices.Contains(part.ELR, id) || part.Leader == metadata.NoLeader && slices.Contains(part.LastKnownELR, id)
 }
 
 // needed tells whether a replica that has lost its log must stay offline. If the controller

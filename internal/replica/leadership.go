@@ -34,9 +34,13 @@ func (p *Partition) apply(m *metadata.Partition, c *config.Topic) {
 		next.epochStart = p.Log().EndOffset()
 		p.Log().AssignEpoch(next.leaderEpoch, next.epochStart)
 	}
-	rewinds := lead && p.needsRewind(m, c)
+	var rewinds, undecided bool
+	if lead {
+		rewinds, undecided = p.needsRewind(m, c)
+	}
 	p.mu.Lock()
-	p.followers, p.recovering, p.rewinding = nil, lead && c.Remote.Enable && p.mayLackRecords(m), rewinds
+	p.followers, p.recovering = nil, lead && c.Remote.Enable && p.mayLackRecords(m)
+	p.rewinding, p.undecided = rewinds, undecided
 	p.setState(next)
 	var late []*ackWait
 	if !lead {
@@ -53,6 +57,8 @@ func (p *Partition) apply(m *metadata.Partition, c *config.Topic) {
 	complete(late, ErrNotLeader)
 	if rewinds {
 		p.options.rewind(p, next.leaderEpoch)
+	} else if undecided {
+		p.abortOpen(next.leaderEpoch)
 	}
 	p.isrChanged()
 	p.options.roleChanged(p)

@@ -18,6 +18,7 @@ import (
 	"log/slog"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"ottla/internal/config"
 	"ottla/internal/metadata"
@@ -44,8 +45,9 @@ type Options struct {
 
 	// tier is nil without a bucket.
 	tier Tier
-	// rewind is nil without UseRewind.
+	// rewind and now are nil without UseRewind.
 	rewind func(*Partition, int32)
+	now    func() time.Time
 	// Set by NewManager.
 	image  func() *metadata.Image
 	active *activeList

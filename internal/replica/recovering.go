@@ -91,7 +91,7 @@ func (p *Partition) EndTransaction(leaderEpoch int32, open storage.ProducerState
 	if p.mu.Unlock(); err != nil {
 		return err
 	}
-	appended, err := p.Log().AppendAsLeader(marker, storage.AppendOptions{LeaderEpoch: leaderEpoch, Origin: record.Coordinator})
+	appended, err := p.Log().AppendAsLeader(marker, storage.AppendOptions{LeaderEpoch: leaderEpoch, Origin: record.Coordinator, Txn: storage.TxnCheck{Ending: true}})
 	p.endAppend(appended, err == nil)
 	return err
 }

@@ -2,23 +2,81 @@ package replica
 
 import (
 	"fmt"
+	"time"
 
 	"ottla/internal/config"
 	"ottla/internal/metadata"
 )
 
-// errRewinding refuses producers until the groups are set back (package rewind). They all repeat such a request.
-var errRewinding = fmt.Errorf("%w: the new leader may lack records, and first checks the positions of groups", ErrNotLeader)
+// errRewinding refuses writers until package rewind has done its work. They all repeat such a request.
+var errRewinding = fmt.Errorf("%w: the new leader may lack records, and first checks groups and transactions", ErrNotLeader)
 
 // UseRewind is called before the first Apply. begin learns of each leader epoch that waits for
-// EndRewind. It must not wait itself.
-func (m *Manager) UseRewind(begin func(p *Partition, leaderEpoch int32)) { m.options.rewind = begin }
+// EndRewind. It must not wait itself. now is the time of markers.
+func (m *Manager) UseRewind(now func() time.Time, begin func(p *Partition, leaderEpoch int32)) {
+	m.options.now, m.options.rewind = now, begin
+}
 
-// needsRewind tells whether a new leader may give offsets that groups have passed to other
-// records. A mirror or a restore brings the same ones again.
-func (p *Partition) needsRewind(m *metadata.Partition, c *config.Topic) bool {
-	return m.Recovering && p.options.rewind != nil && c.Mirror == "" && !c.Restoring && !config.IsInternal(p.tp.Topic) &&
-		p.options.image().TopicByName(config.OffsetsTopic) != nil
+// needsRewind tells whether a new leader may give offsets that groups have passed to other records,
+// and whether it must decide its open transactions. A mirror or a restore brings the same records again.
+func (p *Partition) needsRewind(m *metadata.Partition, c *config.Topic) (rewinds, undecided bool) {
+	if !m.Recovering || p.options.rewind == nil || c.Mirror != "" || c.Restoring {
+		return false, false
+	}
+	img := p.options.image()
+	undecided = img.MayLackMarkers(m) && len(p.OpenTransactions()) > 0
+	if config.IsInternal(p.tp.Topic) {
+		return false, undecided
+	}
+	return undecided || img.TopicByName(config.OffsetsTopic) != nil, undecided
+}
+
+// abortOpen decides the transactions of an internal topic. That cannot wait for an answer, because
+// its coordinator is about to load it. A group that loses such offsets repeats records, and skips none.
+func (p *Partition) abortOpen(leaderEpoch int32) {
+	for _, open := range p.OpenTransactions() {
+		if p.EndTransaction(leaderEpoch, open, false, p.options.now().UnixMilli()) != nil {
+			return // the log dir has failed
+		}
+		p.options.Log.Warn("an unclean election has aborted the offsets of a transaction",
+			"topic", p.tp.Topic, "partition", p.tp.Partition, "producer_id", open.ProducerID)
+	}
+	_ = p.Decided(leaderEpoch) // the log dir has failed
+}
+
+// Undecided tells whether this node leads in an epoch, and refuses markers before Decided.
+func (p *Partition) Undecided(leaderEpoch int32) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.undecided && p.checkLeading(leaderEpoch) == nil
+}
+
+// Decided makes the markers of EndTransaction durable, and admits those of the coordinators.
+func (p *Partition) Decided(leaderEpoch int32) error {
+	if err := p.Flush(); err != nil {
+		return err
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.checkLeading(leaderEpoch) == nil {
+		p.undecided = false
+	}
+	return nil
+}
+
+// TakesProducers is Leads, and also fails while a new leader recovers.
+func (p *Partition) TakesProducers() error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	switch err := p.checkLeading(NoEpoch); {
+	case err != nil:
+		return err
+	case p.waitsForTier():
+		return errRecovering
+	case p.rewinding:
+		return errRewinding
+	}
+	return nil
 }
 
 // Rewinding tells whether this node leads, and takes no records before EndRewind.
@@ -40,7 +98,7 @@ func (p *Partition) EndIn(leaderEpoch int32) (int64, error) {
 func (p *Partition) EndRewind(leaderEpoch int32) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.checkLeading(leaderEpoch) != nil {
+	if p.checkLeading(leaderEpoch) != nil || p.undecided {
 		return
 	}
 	p.rewinding = false

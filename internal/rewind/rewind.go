@@ -5,7 +5,8 @@
 //     also a power loss with page-cache. Consumers may read, and learn that they are out of range.
 //  2. It tells the end of its log to all coordinators of groups and of share groups.
 //  3. They lower each position beyond that end, and name it in the log and in health.
-//  4. The leader takes records when all have answered, or after maxWait with a warning.
+//  4. Meanwhile a leader that may lack markers decides its open transactions (txn.Coordinator.Decide).
+//  5. The leader takes records when all have answered, or after maxWait with a warning.
 //
 // Rejected: judging a position by its leader epoch when it is read. Many clients commit none, and
 // the coordinator's own may be too old, which would repeat records after an ordinary failover.
@@ -40,34 +41,35 @@ const (
 // together with an error.
 type Shard func(ctx context.Context, shard int32, cuts *coordinator.Cuts) ([]coordinator.Rewound, error)
 
+// Decide ends open transactions, and returns the topics in which it has aborted any.
+type Decide func(ctx context.Context, leaders []replica.Leadership) (aborted []string)
+
 // Service implements service.Service.
 type Service struct {
 	host   service.Host
 	shards map[string]Shard // by internal topic
+	decide Decide
 	ctx    context.Context
 	stop   context.CancelFunc
 	tasks  sync.WaitGroup
 
-	mu                 sync.Mutex
-	elected            []leader // since the last Follow
-	rewound, unchecked notice
+	mu                          sync.Mutex
+	elected                     []leader // since the last Follow
+	rewound, unchecked, aborted notice
 }
 
 // leader is a partition that waits in a leader epoch.
-type leader struct {
-	*replica.Partition
-	epoch int32
-}
+type leader = replica.Leadership
 
 // Open takes the coordinators of this node by their internal topics.
-func Open(host service.Host, shards map[string]Shard) *Service {
-	s := &Service{host: host, shards: shards}
+func Open(host service.Host, shards map[string]Shard, decide Decide) *Service {
+	s := &Service{host: host, shards: shards, decide: decide}
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	service.Serve(host.Router, kindRewind, s.answer)
-	host.Replicas.UseRewind(func(p *replica.Partition, epoch int32) {
+	host.Replicas.UseRewind(host.Now, func(p *replica.Partition, epoch int32) {
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.elected = append(s.elected, leader{p, epoch})
+		s.elected = append(s.elected, leader{Partition: p, Epoch: epoch})
 	})
 	return s
 }
@@ -98,7 +100,7 @@ func (s *Service) afterTier(waiting []leader) {
 	for {
 		var ready []leader
 		waiting = slices.DeleteFunc(waiting, func(l leader) bool {
-			if l.Recovering() {
+			if l.Partition.Recovering() {
 				return false
 			}
 			ready = append(ready, l)
@@ -113,27 +115,46 @@ func (s *Service) afterTier(waiting []leader) {
 	}
 }
 
-// rewind does steps 2 to 4.
+// rewind does steps 2 to 5.
 func (s *Service) rewind(leaders []leader) {
 	ctx, cancel := context.WithTimeout(s.ctx, maxWait)
 	defer cancel()
+	var deciding sync.WaitGroup
+	deciding.Go(func() { s.decideAll(ctx, slices.Clone(leaders)) })
+	s.rewindGroups(ctx, leaders)
+	if deciding.Wait(); s.ctx.Err() != nil {
+		return // the next start repeats it
+	}
+	for _, l := range leaders {
+		l.Partition.EndRewind(l.Epoch)
+	}
+}
+
+func (s *Service) rewindGroups(ctx context.Context, leaders []leader) {
 	until := s.host.Now().Add(maxWait).UnixMilli()
 	for pause := firstPause; ; pause = min(2*pause, longestPause) {
 		cuts := cutsOf(leaders, until)
 		err := s.tellAll(ctx, cuts)
 		if err == nil {
-			break
+			return
 		}
 		if !xsync.Sleep(ctx, pause) {
-			if s.ctx.Err() != nil {
-				return // the next start repeats it
+			if s.ctx.Err() == nil {
+				s.noteUnchecked(cuts, err)
 			}
-			s.noteUnchecked(cuts, err)
-			break
+			return
 		}
 	}
-	for _, l := range leaders {
-		l.EndRewind(l.epoch)
+}
+
+// decideAll goes on after ctx has ended while a disk refuses the markers.
+func (s *Service) decideAll(ctx context.Context, leaders []leader) {
+	decided := func(l leader) bool { return !l.Partition.Undecided(l.Epoch) }
+	for leaders = slices.DeleteFunc(leaders, decided); len(leaders) > 0; {
+		s.noteAborted(s.decide(ctx, leaders))
+		if leaders = slices.DeleteFunc(leaders, decided); len(leaders) > 0 && !xsync.Sleep(s.ctx, longestPause) {
+			return
+		}
 	}
 }
 
@@ -141,15 +162,15 @@ func (s *Service) rewind(leaders []leader) {
 func cutsOf(leaders []leader, untilMs int64) *coordinator.Cuts {
 	cuts := &coordinator.Cuts{Topics: map[string]map[int32]coordinator.Cut{}, UntilMs: untilMs}
 	for _, l := range leaders {
-		end, err := l.EndIn(l.epoch)
+		end, err := l.Partition.EndIn(l.Epoch)
 		if err != nil {
 			continue
 		}
-		tp := l.TopicPartition()
+		tp := l.Partition.TopicPartition()
 		if cuts.Topics[tp.Topic] == nil {
 			cuts.Topics[tp.Topic] = map[int32]coordinator.Cut{}
 		}
-		cuts.Topics[tp.Topic][tp.Partition] = coordinator.Cut{TopicID: tp.TopicID, LeaderEpoch: l.epoch, End: end}
+		cuts.Topics[tp.Topic][tp.Partition] = coordinator.Cut{TopicID: tp.TopicID, LeaderEpoch: l.Epoch, End: end}
 	}
 	return cuts
 }

@@ -68,6 +68,15 @@ func (s *Service) noteUnchecked(cuts *coordinator.Cuts, reason error) {
 	n.detail = reason.Error()
 }
 
+func (s *Service) noteAborted(topics []string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for _, topic := range topics {
+		s.aborted.renew(s.host.Elapsed())
+		s.aborted.topics[topic] = true
+	}
+}
+
 // Warnings implements service.Service.
 func (s *Service) Warnings() (all []health.Finding) {
 	s.mu.Lock()
@@ -84,5 +93,7 @@ func (s *Service) Warnings() (all []health.Finding) {
 		"check the consumers that ran meanwhile; the broker's log has the offsets")
 	add(&s.unchecked, health.GroupsNotRewound, "broker %d may have lost records, and could not check whether groups are beyond its logs",
 		"use 'ottla group reset-offsets' for the groups that had passed the ends in the broker's log")
+	add(&s.aborted, health.TransactionsAborted, "broker %d has aborted transactions that were open at an unclean election, and may have been committed",
+		"the broker's log has their offsets; consumers with read_uncommitted still get the records")
 	return all
 }

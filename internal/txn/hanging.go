@@ -124,8 +124,7 @@ func (s *search) unowned(ctx context.Context, suspects []*watched, proof bool) (
 	}
 	q := inquiry{proof: proof}
 	for _, w := range suspects {
-		tp := w.partition.TopicPartition()
-		q.suspects = append(q.suspects, suspect{topicPartition{tp.Topic, tp.Partition}, Producer{w.producer.ProducerID, w.producer.Epoch}, w.leaderEpoch})
+		q.suspects = append(q.suspects, suspectOf(w.partition, w.leaderEpoch, w.producer))
 	}
 	verdicts, err := s.inquireAll(ctx, q)
 	if err != nil {
@@ -140,6 +139,11 @@ func (s *search) unowned(ctx context.Context, suspects []*watched, proof bool) (
 		}
 	}
 	return unowned
+}
+
+func suspectOf(p *replica.Partition, leaderEpoch int32, open storage.ProducerState) suspect {
+	tp := p.TopicPartition()
+	return suspect{topicPartition{tp.Topic, tp.Partition}, Producer{open.ProducerID, open.Epoch}, leaderEpoch}
 }
 
 // doubt tells whether the transaction is still open, and guards its marker.

@@ -18,7 +18,7 @@ import (
 //
 // Between nodes it is the field InquiryTag of an empty AddPartitionsToTxn 5:
 //
-//	request:  proof bool, [shard int32], [producer int64, epoch int16, topic string, partition int32, leader epoch int32]
+//	request:  proof bool, [shard int32], [producer int64, epoch int16, topic string, partition int32, leader epoch int32], exact bool
 //	response: a verdict int32 for each suspect
 //
 // Rejected: ListTransactions. It silently omits shards that have moved or failed, and ids that the
@@ -26,7 +26,9 @@ import (
 type inquiry struct {
 	// proof makes each shard commit a record before it answers. A deposed coordinator cannot. The
 	// record is the tombstone of the empty id, which no producer can have.
-	proof    bool
+	proof bool
+	// exact selects judgeExactly. Releases up to 0.4.0 ignore it.
+	exact    bool
 	shards   []int32
 	suspects []suspect
 }
@@ -72,15 +74,31 @@ func (s *state) judge(at coordinator.Moment, x suspect) verdict {
 	return unknown
 }
 
+// judgeExactly is judge for a log that may lack any number of markers. Only an epoch of
+// transaction version 2 proves that the suspect is the transaction of s. A decision that is
+// prepared counts at once: its marker may have gone to the last leader.
+func (s *state) judgeExactly(_ coordinator.Moment, x suspect) verdict {
+	switch {
+	case s.open() && s.ClientTransactionVersion >= version2 && s.producer() == x.Producer:
+		return askAgain
+	case s.ended(x.Producer) && (s.State == prepareCommit || s.State == completeCommit):
+		return lostCommit
+	}
+	return unknown
+}
+
 // inquire answers an inquiry. numbers are the indexes of its suspects by producer id.
 func (m *Machine) inquire(at coordinator.Moment, to coordinator.Ticket, q *inquiry, numbers map[int64][]int) coordinator.Output {
-	verdicts := map[int]verdict{}
+	verdicts, judge := map[int]verdict{}, (*state).judge
+	if q.exact {
+		judge = (*state).judgeExactly
+	}
 	for _, t := range m.ids {
 		for _, i := range numbers[t.ProducerID] {
-			verdicts[i] = t.judge(at, q.suspects[i])
+			verdicts[i] = judge(t.state, at, q.suspects[i])
 		}
 		for _, i := range numbers[t.PreviousProducerID] { // the last epoch of an id ends under the next id
-			if t.judge(at, q.suspects[i]) == lostCommit {
+			if judge(t.state, at, q.suspects[i]) == lostCommit {
 				verdicts[i] = lostCommit
 			}
 		}
@@ -108,7 +126,7 @@ func (c *Coordinator) inquireAll(ctx context.Context, q inquiry) ([]verdict, err
 		return nil, protocol.CoordinatorNotAvailable
 	}
 	for _, leader := range slices.Sorted(maps.Keys(shards)) {
-		found, err := c.inquireAt(ctx, leader, &inquiry{q.proof, shards[leader], q.suspects}, int32(topic.NumPartitions()))
+		found, err := c.inquireAt(ctx, leader, &inquiry{q.proof, q.exact, shards[leader], q.suspects}, int32(topic.NumPartitions()))
 		if err != nil {
 			return nil, err
 		}
@@ -214,7 +232,7 @@ func (q *inquiry) encode() []byte {
 		b = kbin.AppendInt32(kbin.AppendString(b, x.topic), x.partition)
 		b = kbin.AppendInt32(b, x.leaderEpoch)
 	}
-	return b
+	return kbin.AppendBool(b, q.exact)
 }
 
 func parseInquiry(body []byte) (q *inquiry, ok bool) {
@@ -230,5 +248,6 @@ func parseInquiry(body []byte) (q *inquiry, ok bool) {
 		p := Producer{r.Int64(), r.Int16()}
 		q.suspects = append(q.suspects, suspect{topicPartition{r.String(), r.Int32()}, p, r.Int32()})
 	}
+	q.exact = len(r.Src) > 0 && r.Bool()
 	return q, n <= maxSuspects && r.Ok()
 }
