@@ -16,7 +16,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/metadata"
-	"ottla/internal/protocol"
 	"ottla/internal/raft"
 	"ottla/internal/record"
 	"ottla/internal/storage/logfile"
@@ -321,28 +320,6 @@ func TestRefusedAdoptionChangesNothing(t *testing.T) {
 		w.must(w.mem.Remove(snapshot))
 		k.start(1, 2, 3) // with the settings of Kafka, as advised
 		k.wantServed("adopted")
-	})
-}
-
-func TestWipedStaticVoterObserves(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		k := newKafkaQuorum(t, true)
-		k.run(uneven)
-		k.start(1, 2, 3)
-		k.kill(3)
-		k.setDisk(3, vfs.NewMem())
-		k.start(3)
-		k.awaitLog(3, "run Apache Kafka on all controllers once")
-		k.awaitQuorum(1, "[1 2] [3]")
-		k.kill(2)
-		wantCode(t, "a change with one voter", int16(k.connect(1).create("t", 1)), protocol.RequestTimedOut)
-		k.start(2)
-		k.killAll()
-		k.run(noSnapshots)
-		k.start(1, 2, 3)
-		k.kill(2)
-		k.wantServed("healed")
 	})
 }
 

@@ -1,6 +1,9 @@
 package broker
 
 import (
+	"fmt"
+	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 
@@ -9,6 +12,7 @@ import (
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/record"
+	"ottla/internal/vfs"
 )
 
 // The files in which kafka-storage puts the first records, up to Kafka 4.3 and since.
@@ -119,5 +123,133 @@ func TestFormattedWithoutInitialControllersJoins(t *testing.T) {
 		f.appendTo(k.world(3), firstCheckpoint)
 		k.start(1, 2, 3)
 		k.wantServed("joined")
+	})
+}
+
+// onStaticVoters runs a test with three voters that Kafka has formatted for controller.quorum.voters.
+func onStaticVoters(t *testing.T, level int16, test func(t *testing.T, k *kafkaQuorum)) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		k := newKafkaQuorum(t, true)
+		k.format(bootstrapCheckpoint, level, 1, 2, 3)
+		k.start(1, 2, 3)
+		test(t, k)
+	})
+}
+
+func (k *kafkaQuorum) replaceDisk(id int32) {
+	k.kill(id)
+	k.setDisk(id, vfs.NewMem())
+	k.start(id)
+}
+
+// wantNeeded checks that voter 3 counts, also after a power loss.
+func (k *kafkaQuorum) wantNeeded() {
+	k.Helper()
+	k.awaitWhole()
+	k.awaitQuorum(1, "[1 2 3] []")
+	k.powerOff(1, 2, 3)
+	k.start(1, 3)
+	k.static = false
+	k.wantServed("healed")
+}
+
+func TestFormattedVoterWithANewDiskVotesAgain(t *testing.T) {
+	onStaticVoters(t, 30, func(_ *testing.T, k *kafkaQuorum) {
+		k.replaceDisk(3)
+		k.wantNeeded()
+	})
+}
+
+func TestAdoptedStaticVoterWithANewDiskVotesAgain(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		k := newKafkaQuorum(t, true)
+		k.run(uneven)
+		k.start(1, 2, 3)
+		k.replaceDisk(3)
+		k.wantNeeded()
+	})
+}
+
+func TestStaticVoterWaitsForALevelThatAllowsItsReturn(t *testing.T) {
+	onStaticVoters(t, metadata.DynamicQuorumLevel-1, func(t *testing.T, k *kafkaQuorum) {
+		k.replaceDisk(3)
+		k.awaitLog(3, "Raise it with 'ottla cluster upgrade'")
+		k.awaitQuorum(1, "[1 2] [3]")
+		k.wantServed("static")
+		req := kmsg.NewPtrUpdateFeaturesRequest()
+		req.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: metadata.FeatureMetadataVersion, MaxVersionLevel: metadata.DynamicQuorumLevel, UpgradeType: 1}}
+		wantCode(t, "the upgrade", ask[*kmsg.UpdateFeaturesResponse](k.connect(1), 1, req).ErrorCode, protocol.None)
+		k.wantNeeded()
+	})
+}
+
+func TestTwinOfAStaticVoterChangesNothing(t *testing.T) {
+	onStaticVoters(t, 30, func(_ *testing.T, k *kafkaQuorum) {
+		k.own[4] = append([]string{fmt.Sprint("node.id=", k.others(k.active())[0])}, controllerOnly...)
+		k.start(4)
+		k.awaitLog(4, "another process runs as voter")
+		k.kill(4)
+		k.wantServed("static")
+	})
+}
+
+// All lose power before one of the leader's writes, from the new kraft.version to the new voter.
+func TestPowerLossWhileAStaticVoterReturns(t *testing.T) {
+	t.Parallel()
+	var crashes [][3]*vfs.Mem
+	synctest.Test(t, func(t *testing.T) {
+		k := newKafkaQuorum(t, true)
+		k.format(bootstrapCheckpoint, 30, 1, 2, 3)
+		k.start(1, 2, 3)
+		k.kill(3)
+		k.setDisk(3, vfs.NewMem())
+		disks, joiner := [3]*vfs.Mem{k.world(1).mem, k.world(2).mem, k.world(3).mem}, k.world(3).log
+		var mu sync.Mutex
+		leader := k.world(k.active())
+		leader.faults.Add(vfs.Rule{Op: vfs.OpSync, Path: kafkaFolder, Hook: func(vfs.Event) {
+			mu.Lock()
+			defer mu.Unlock()
+			if !strings.Contains(joiner.String(), "joins the quorum") {
+				return
+			}
+			var left [3]*vfs.Mem
+			for i, disk := range disks {
+				left[i] = disk.CrashClone(vfs.CrashOptions{KeepProbability: float64((len(crashes) + i) % 2)})
+			}
+			crashes = append(crashes, left)
+		}})
+		k.start(3)
+		k.awaitWhole()
+	})
+	if len(crashes) < 4 {
+		t.Fatalf("only %d writes", len(crashes))
+	}
+	for _, disks := range crashes {
+		synctest.Test(t, func(t *testing.T) {
+			k := newKafkaQuorum(t, true)
+			for i, disk := range disks {
+				k.setDisk(int32(i+1), disk)
+			}
+			k.acls = 1
+			k.start(1, 2, 3)
+			k.wantNeeded()
+		})
+	}
+}
+
+func TestSingleStaticVoterGetsTwoMore(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		k := newKafkaQuorum(t, true)
+		k.format(bootstrapCheckpoint, 30, 1)
+		k.own[1] = []string{"controller.quorum.voters=1@n1:9093"}
+		k.start(1)
+		k.wantServed("alone")
+		k.stop(1)
+		delete(k.own, 1)
+		k.start(1, 2, 3)
+		k.wantNeeded()
 	})
 }

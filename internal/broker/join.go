@@ -30,8 +30,6 @@ func (n *Node) planJoin(ctx context.Context) error {
 	id, m := n.static.NodeID, n.static.Metadata
 	switch replaced := n.quorum.Voter(id) != nil; {
 	case err != nil || n.votes():
-	case n.quorum.KRaftVersion() == 0:
-		n.joinFailed(errors.New("its disk is not that of a voter, and the voters of kraft.version 0 cannot change: run Apache Kafka on all controllers once, then Ottla again"))
 	case !replaced && !n.transport.Listed() && !m.AutoJoin:
 		n.env.Log.Info("this controller does not vote until 'ottla quorum add' adds it", "id", id)
 	case m.NeverJoin && replaced:
@@ -64,9 +62,6 @@ func (n *Node) notVoting() error {
 // removes the voter of its old disk, adds itself, or updates its endpoints. The majority
 // commits each step, and until the last one the node only observes.
 func (n *Node) reconcileVoter(ctx context.Context) {
-	if n.quorum.KRaftVersion() == 0 {
-		return
-	}
 	for pause := probeDelay; n.static.ControllerRole && !n.static.Standalone(); pause = min(2*pause, time.Second) {
 		_, published := n.publisher.published()
 		switch v := n.quorum.Voter(n.static.NodeID); {
@@ -77,7 +72,9 @@ func (n *Node) reconcileVoter(ctx context.Context) {
 			if reflect.DeepEqual(v.Endpoints, n.voterEndpoints()) {
 				return
 			}
-			n.env.Log.Debug("new endpoints of this voter were sent", "error", n.changeVoters(ctx, n.updateVoterRequest(v)))
+			if n.quorum.KRaftVersion() > 0 { // static voters are where the configuration says
+				n.env.Log.Debug("new endpoints of this voter were sent", "error", n.changeVoters(ctx, n.updateVoterRequest(v)))
+			}
 		case n.joining.Load() == nil:
 			return
 		case !n.static.Metadata.NeverJoin:
@@ -97,10 +94,13 @@ func (n *Node) reconcileVoter(ctx context.Context) {
 // join takes the next step into the quorum. old is the voter with this node's id, if any.
 func (n *Node) join(ctx context.Context, old *metadata.Voter) error {
 	switch {
+	case old != nil && n.transport.Answers(ctx, old):
+		return fmt.Errorf("another process runs as voter %d: each node needs its own node.id", old.VoterID)
+	case n.quorum.KRaftVersion() == 0:
+		n.env.Log.Info("asking for kraft.version 1, because the voters of level 0 cannot change")
+		return n.changeVoters(ctx, raiseKRaftVersionRequest())
 	case old == nil:
 		return n.changeVoters(ctx, n.addVoterRequest())
-	case n.transport.Answers(ctx, old):
-		return fmt.Errorf("another process runs as voter %d: each node needs its own node.id", old.VoterID)
 	}
 	return n.changeVoters(ctx, &kmsg.RemoveRaftVoterRequest{ClusterID: &n.clusterID, VoterID: old.VoterID, VoterDirectoryID: old.VoterDirectoryID})
 }
@@ -123,6 +123,8 @@ func (n *Node) changeVoters(ctx context.Context, req kmsg.Request) error {
 		code, message = protocol.Code(resp.ErrorCode), resp.ErrorMessage
 	case *kmsg.RemoveRaftVoterResponse:
 		code, message = protocol.Code(resp.ErrorCode), resp.ErrorMessage
+	case *kmsg.UpdateFeaturesResponse:
+		code, message = protocol.Code(resp.ErrorCode), resp.ErrorMessage
 	}
 	switch {
 	case code == protocol.None || code == protocol.DuplicateVoter || code == protocol.VoterNotFound:
@@ -131,6 +133,13 @@ func (n *Node) changeVoters(ctx context.Context, req kmsg.Request) error {
 		return protocol.Errorf(code, "%s", *message)
 	}
 	return code
+}
+
+func raiseKRaftVersionRequest() kmsg.Request {
+	const upgrade = 1
+	req := kmsg.NewPtrUpdateFeaturesRequest()
+	req.FeatureUpdates = []kmsg.UpdateFeaturesRequestFeatureUpdate{{Feature: metadata.FeatureKRaftVersion, MaxVersionLevel: 1, UpgradeType: upgrade}}
+	return req
 }
 
 func (n *Node) addVoterRequest() kmsg.Request {

@@ -73,6 +73,7 @@ func (n *Node) openController(context.Context) error {
 		NodeID: n.static.NodeID, Config: n.static, Rand: n.env.random("controller"), Elapsed: n.clock.Elapsed, Log: n.env.Log,
 		FirstUsers: n.firstUsers, KRaftVersion: func() int16 { return int16(n.kraftVersion.Load()) }, Ended: n.transport.Ended, Refuses: n.refuses,
 		Voters: n.voterIDs, Demotes: n.demotes, Resign: n.handOverQuorum,
+		RaiseKRaftVersion: func(ctx context.Context) error { return n.quorum.RaiseKRaftVersion(ctx) },
 	})
 	n.initControllerHandler()
 	return nil

@@ -19,7 +19,7 @@ type Upgrade struct {
 }
 
 // PlanUpgrades returns the features that are below the highest level that a broker supports:
-// the named ones, or else all. It leaves out kraft.version, which changes the quorum.
+// the named ones, or else all but kraft.version, which changes the quorum.
 func PlanUpgrades(ctx context.Context, cl *kgo.Client, names []string) ([]Upgrade, error) {
 	versions, err := apiVersions(ctx, cl)
 	if err != nil {
@@ -31,11 +31,8 @@ func PlanUpgrades(ctx context.Context, cl *kgo.Client, names []string) ([]Upgrad
 	}
 	plan, known := []Upgrade{}, []string{}
 	for _, f := range versions.SupportedFeatures {
-		if f.Name == metadata.FeatureKRaftVersion {
-			continue
-		}
 		known = append(known, f.Name)
-		if levels[f.Name] < f.MaxVersion && (len(names) == 0 || slices.Contains(names, f.Name)) {
+		if levels[f.Name] < f.MaxVersion && (len(names) == 0 && f.Name != metadata.FeatureKRaftVersion || slices.Contains(names, f.Name)) {
 			plan = append(plan, Upgrade{f.Name, levels[f.Name], f.MaxVersion})
 		}
 	}

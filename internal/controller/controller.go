@@ -67,6 +67,8 @@ type Options struct {
 	FirstUsers []metadata.Message
 	// KRaftVersion returns the quorum's kraft.version. If it is nil, the version is 1.
 	KRaftVersion func() int16
+	// RaiseKRaftVersion makes it 1, unless it is. It may be nil if KRaftVersion is.
+	RaiseKRaftVersion func(context.Context) error
 	// Ended tells whether a node's process is known to have ended. It must not block.
 	// Refuses dials a broker and tells whether its machine refuses. Both may be nil.
 	Ended   func(nodeID int32) bool

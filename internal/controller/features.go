@@ -1,7 +1,9 @@
 package controller
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -18,11 +20,31 @@ func (c *Controller) UpdateFeatures(ctx context.Context, req *kmsg.UpdateFeature
 		records, resp := updateFeatures(v, req)
 		return outcome[*kmsg.UpdateFeaturesResponse]{records: records, reply: resp}, nil
 	})
+	if err == nil && resp.ErrorCode == 0 && raisesKRaftVersion(req) && c.o.RaiseKRaftVersion != nil {
+		if err = c.o.RaiseKRaftVersion(ctx); errors.Is(err, protocol.NotLeaderOrFollower) {
+			err = protocol.NotController
+		}
+	}
 	if err != nil {
 		resp = req.ResponseKind().(*kmsg.UpdateFeaturesResponse)
 		resp.ErrorCode, resp.ErrorMessage = code(err), text(err)
 	}
 	return resp
+}
+
+// raisesKRaftVersion tells whether an accepted request has a part for the quorum, which owns that feature.
+func raisesKRaftVersion(req *kmsg.UpdateFeaturesRequest) bool {
+	return !req.ValidateOnly && askedLevel(req, metadata.FeatureKRaftVersion) > 0
+}
+
+// askedLevel returns the level of a feature in a request, or 0.
+func askedLevel(req *kmsg.UpdateFeaturesRequest, name string) (level int16) {
+	for _, u := range req.FeatureUpdates {
+		if u.Feature == name {
+			level = u.MaxVersionLevel
+		}
+	}
+	return level
 }
 
 // The upgrade types of UpdateFeatures.
@@ -35,13 +57,13 @@ const (
 func updateFeatures(v *view, req *kmsg.UpdateFeaturesRequest) ([]metadata.Message, *kmsg.UpdateFeaturesResponse) {
 	resp := req.ResponseKind().(*kmsg.UpdateFeaturesResponse)
 	var records []metadata.Message
-	enableELR := false
+	enableELR, metadataLevel := false, cmp.Or(askedLevel(req, metadata.FeatureMetadataVersion), v.img.MetadataVersion())
 	for _, u := range req.FeatureUpdates {
 		kind := u.UpgradeType
 		if req.Version == 0 { // version 0 has no upgrade type
 			kind = upgrade
 		}
-		made, err := updateFeature(v, u.Feature, u.MaxVersionLevel, kind)
+		made, err := updateFeature(v, u.Feature, u.MaxVersionLevel, kind, metadataLevel)
 		if err != nil {
 			resp.ErrorCode = code(err)
 			message := "The update failed for all features since the following feature had an error: " + *text(err)
@@ -68,8 +90,8 @@ func updateFeatures(v *view, req *kmsg.UpdateFeaturesRequest) ([]metadata.Messag
 	return records, resp
 }
 
-// updateFeature decides one feature.
-func updateFeature(v *view, name string, level int16, kind int8) ([]metadata.Message, error) {
+// updateFeature decides one feature. metadataLevel is the metadata.version after the request.
+func updateFeature(v *view, name string, level int16, kind int8, metadataLevel int16) ([]metadata.Message, error) {
 	invalid := func(format string, args ...any) error {
 		return protocol.Errorf(protocol.InvalidUpdateVersion, "Invalid update version %d for feature %s. %s", level, name, fmt.Sprintf(format, args...))
 	}
@@ -95,9 +117,9 @@ func updateFeature(v *view, name string, level int16, kind int8) ([]metadata.Mes
 		if err := checkMetadataDowngrade(current, level, kind); err != nil {
 			return nil, err
 		}
-	case name == metadata.FeatureKRaftVersion && level > current:
-		return nil, invalid("Ottla does not move the voters of controller.quorum.voters into the metadata log yet. Let Apache Kafka do it.")
-	case name == metadata.FeatureKRaftVersion && level != current:
+	case name == metadata.FeatureKRaftVersion && level > current && metadataLevel < metadata.DynamicQuorumLevel:
+		return nil, invalid("%s", *text(tooOld("It", metadata.DynamicQuorumLevel, metadataLevel)))
+	case name == metadata.FeatureKRaftVersion && level < current:
 		return nil, invalid("Can't downgrade the version of this feature.")
 	case name == metadata.FeatureKRaftVersion && kind == upgrade:
 		return []metadata.Message{&metadata.NoOpRecord{}}, nil
@@ -109,7 +131,7 @@ func updateFeature(v *view, name string, level int16, kind int8) ([]metadata.Mes
 
 // newestKRaftVersion is the level of every quorum that Ottla creates. It is the
 // highest level, and Kafka has no downgrade either. A quorum that Kafka created from
-// controller.quorum.voters has level 0.
+// controller.quorum.voters has level 0, until its voters must change.
 const newestKRaftVersion int16 = 1
 
 // changedLevels are the metadata.version levels that added records or fields. A

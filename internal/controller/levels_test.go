@@ -51,7 +51,7 @@ func TestOldMetadataVersion(t *testing.T) {
 	}
 }
 
-// Static voters stay static.
+// Static voters stay static at an old metadata.version.
 func TestStaticVoters(t *testing.T) {
 	c, _ := oldest(t)
 	if level := c.KRaftVersion(); level != 0 {

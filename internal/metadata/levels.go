@@ -20,6 +20,8 @@ const (
 	// DirectoriesLevel is 3.7-IV2, which added log dirs to registrations and
 	// partitions (KIP-858).
 	DirectoriesLevel int16 = 17
+	// DynamicQuorumLevel is 3.9-IV0, which kraft.version 1 needs (KIP-853).
+	DynamicQuorumLevel int16 = 21
 	// Kafka44Level is 4.4-IV0. A node that supports it knows the configs of Kafka 4.4.
 	Kafka44Level int16 = 31
 	// NetworksLevel is 4.4-IV1, from which an ACL may name a network (KIP-1276).

@@ -183,6 +183,9 @@ func (c *core) collectApply(m *Message) error {
 		if err != nil {
 			return err
 		}
+		if kind, _ := kindOf(batch); kind&changesVoters != 0 { // applyVoters reports the error
+			c.store.kraft.Store(maxKRaftVersion) // before the owner gets the batch
+		}
 		task.entries = append(task.entries, entry{e.GetIndex(), batch})
 		if at, found := c.findParked(e.GetIndex()); found {
 			c.watch.committed(c.parked[at].at)

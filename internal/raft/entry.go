@@ -65,9 +65,14 @@ func newLeaderChangeBatch(at anchor, term int32, nowMs int64, leader int32, vote
 	return record.ControlBatch(o, nowMs, record.ControlLeaderChange, m.AppendTo(nil, 0))
 }
 
-// newVotersBatch makes the batch of a change of voters.
-func newVotersBatch(nowMs int64, voters *metadata.VotersRecord) (record.Batch, error) {
-	return record.ControlBatch(record.BuilderOptions{}, nowMs, record.ControlKRaftVoters, voters.AppendTo(nil, 0))
+// newVotersBatch makes the batch of a change of voters. The first one raises kraft.version, as in Kafka.
+func newVotersBatch(nowMs int64, voters *metadata.VotersRecord, first bool) (record.Batch, error) {
+	b := record.NewBuilder(record.BuilderOptions{})
+	if first {
+		b.AppendControl(nowMs, record.ControlKRaftVersion, (&metadata.KRaftVersionRecord{KRaftVersion: maxKRaftVersion}).AppendTo(nil, 0))
+	}
+	b.AppendControl(nowMs, record.ControlKRaftVoters, voters.AppendTo(nil, 0))
+	return b.Build()
 }
 
 // checkEntryBatch checks that bytes can be one entry: exactly one whole batch

@@ -99,6 +99,9 @@ func (c *core) applyVoters(index uint64, batch record.Batch) error {
 			p.lastCaughtUp = -1
 		}
 	}
+	if c.static { // a snapshot saves the new kraft.version, and a leader checks its endpoints
+		c.votersChanged, c.updated = batch.NextOffset(), false
+	}
 	c.voters, c.static = voters, false
 	return nil
 }

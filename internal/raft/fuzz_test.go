@@ -202,7 +202,7 @@ func FuzzEntry(f *testing.F) {
 		f.Fatal(err)
 	}
 	f.Add([]byte(change), true)
-	voters, err := newVotersBatch(5, &metadata.VotersRecord{Voters: []metadata.Voter{{VoterID: 3}}})
+	voters, err := newVotersBatch(5, &metadata.VotersRecord{Voters: []metadata.Voter{{VoterID: 3}}}, true)
 	if err != nil {
 		f.Fatal(err)
 	}

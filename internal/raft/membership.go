@@ -99,16 +99,27 @@ func (c *core) mayChangeVoters() error {
 	case !c.active():
 		return protocol.NotLeaderOrFollower
 	case c.static:
-		return protocol.Errorf(protocol.UnsupportedVersion, "The voters cannot be changed at kraft.version 0.")
+		return protocol.Errorf(protocol.UnsupportedVersion, "The voters cannot be changed at kraft.version 0. Raise it with 'ottla cluster upgrade kraft.version --execute'.")
 	}
 	return nil
+}
+
+// RaiseKRaftVersion puts static voters into the log, so that they can change, and returns when that is
+// committed. They keep their directory ids: a voter that has lost its disk still does not count.
+func (n *Node) RaiseKRaftVersion(ctx context.Context) error {
+	return n.awaitVoters(ctx, func(c *core, done chan<- error) (int64, error) {
+		if c.static {
+			return c.proposeVoters(c.epoch, c.voters, done)
+		}
+		done <- nil
+		return -1, nil
+	})
 }
 
 // changeVoters lets edit change a copy of the voters, proposes the result, and
 // waits until it is applied.
 func (n *Node) changeVoters(ctx context.Context, edit func(*core, *view) error) error {
-	waiting := make(chan error, 1)
-	_, done := n.proposal(waiting, func(c *core) (int64, error) {
+	return n.awaitVoters(ctx, func(c *core, done chan<- error) (int64, error) {
 		v := &view{voters: &metadata.VotersRecord{Voters: slices.Clone(c.voters.Voters)}}
 		if err := c.mayChangeVoters(); err != nil {
 			return -1, err
@@ -116,8 +127,14 @@ func (n *Node) changeVoters(ctx context.Context, edit func(*core, *view) error) 
 		if err := edit(c, v); err != nil {
 			return -1, err
 		}
-		return c.proposeVoters(c.epoch, v.voters, waiting)
+		return c.proposeVoters(c.epoch, v.voters, done)
 	})
+}
+
+// awaitVoters waits for a proposal of voters, and gives its error a code of Kafka.
+func (n *Node) awaitVoters(ctx context.Context, propose func(*core, chan<- error) (int64, error)) error {
+	waiting := make(chan error, 1)
+	_, done := n.proposal(waiting, func(c *core) (int64, error) { return propose(c, waiting) })
 	select {
 	case <-ctx.Done():
 		return protocol.RequestTimedOut

@@ -586,7 +586,7 @@ func (w *written) moveVoters(t *testing.T) {
 		for !c.active() || c.applied != c.tip {
 			runAll(t, c, a)
 		}
-		if c.static = false; kraft == 0 {
+		if kraft == 0 {
 			if _, err := c.proposeVoters(c.epoch, newVoters(&w.options), make(chan error, 1)); err != nil {
 				t.Fatal(err)
 			}

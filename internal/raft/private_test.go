@@ -203,9 +203,9 @@ func TestBrokerFollowsKafka(t *testing.T) {
 			bubble(t, func(t *testing.T) {
 				k, mem := &fakeLeader{T: t}, vfs.NewMem()
 				if k.elect(); !m.static { // the broker was the first voter
-					k.add(newVotersBatch(0, votersWithIDs(1)))
+					k.add(newVotersBatch(0, votersWithIDs(1), false))
 					k.commit()
-					k.add(newVotersBatch(0, m.voters))
+					k.add(newVotersBatch(0, m.voters, false))
 				}
 				k.observe(mem, func(n *Node, want func(string)) {
 					k.change(func() { k.commit("a", "b", "c", "d", "e") })

@@ -37,16 +37,13 @@ func (c *core) proposeVoters(term int32, voters *metadata.VotersRecord, done cha
 	if !c.active() || uint64(term) != c.leads {
 		return -1, ErrNotLeader
 	}
-	if c.static {
-		return -1, errors.New("raft: the voters are those of controller.quorum.voters (kraft.version 0)")
-	}
 	if c.pendingVoters > c.applied.index {
 		return -1, fmt.Errorf("%w: another change of voters is not applied yet", ErrBusy)
 	}
 	if err := checkVoters(voters); err != nil {
 		return -1, err
 	}
-	batch, err := newVotersBatch(c.nowMs(), voters)
+	batch, err := newVotersBatch(c.nowMs(), voters, c.static)
 	if err != nil {
 		return -1, err
 	}
@@ -55,7 +52,7 @@ func (c *core) proposeVoters(term int32, voters *metadata.VotersRecord, done cha
 	if err != nil {
 		return -1, err
 	}
-	if change != nil { // otherwise only an endpoint changed, which does not concern raft
+	if change != nil { // otherwise raft has these voters already
 		t, data, err := raftpb.MarshalConfChange(change)
 		if err != nil {
 			return -1, err
