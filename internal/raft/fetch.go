@@ -37,10 +37,7 @@ func (t *Transport) Fetch(ctx context.Context, req *kmsg.FetchRequest) (*kmsg.Fe
 		return resp, nil
 	}
 	if asked.CurrentLeaderEpoch == noEpoch && asked.LastFetchedEpoch == noEpoch {
-		newest := n.store.newestSnapshot().id
-		if !n.store.has(newest) { // a single static voter has no file 0-0; the sender will ask again
-			n.post((*core).snapshotSoon)
-		}
+		newest := n.offerSnapshot()
 		p.SnapshotID.EndOffset, p.SnapshotID.Epoch = newest.EndOffset, newest.Epoch
 		return resp, nil
 	}
@@ -87,6 +84,16 @@ func (t *Transport) answerFetch(ctx context.Context, asked *kmsg.FetchRequestTop
 		return v, err
 	}
 	return v, nil
+}
+
+// offerSnapshot returns the newest snapshot for a node without a log. A single static voter has
+// no file 0-0, so it makes another, and that node asks again.
+func (n *Node) offerSnapshot() SnapshotID {
+	newest := n.store.newestSnapshot().id
+	if !n.store.has(newest) {
+		n.post((*core).snapshotSoon)
+	}
+	return newest
 }
 
 // snapshotSoon makes a snapshot due, if the cluster has records. The first entry is a LeaderChange.

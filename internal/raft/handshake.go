@@ -116,6 +116,9 @@ func (t *Transport) AnswerHandshake(ctx context.Context, body []byte) (answer []
 			xsync.Sleep(ctx, holdTime)
 		}
 		w.Snapshot, w.Hash, w.Progress = new(n.store.newestSnapshot().id), n.hashes.newest(), n.progress()
+		if g.To == nil && g.Adopting == nil && g.Key.NodeID != w.Key.NodeID { // it may have no log
+			w.Snapshot = new(n.offerSnapshot())
+		}
 	}
 	if n != nil && g.ClusterID == w.ClusterID {
 		w.Generation = n.generation()
