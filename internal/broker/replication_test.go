@@ -401,20 +401,6 @@ func TestReplicasMoveWithAThrottle(t *testing.T) {
 	}
 }
 
-func TestReplicasThatMovedAwayAreStrays(t *testing.T) {
-	t.Parallel()
-	onReplicas(t, allThree, func(t *testing.T, r *replicaSet) {
-		r.write("a")
-		r.stop(3)
-		r.reassign(1, 2)
-		if r.start(3); !r.hasFile(3, "-stray") {
-			t.Error("the folder was not set aside")
-		}
-		r.reassign(1, 2, 3)
-		r.agree(1, 2, 3)
-	})
-}
-
 // rot changes a text in the first segment of a partition.
 func (r *replicaSet) rot(id int32, folder, text string) {
 	w, name := r.world(id), "/data/"+folder+"/00000000000000000000.log"

@@ -15,7 +15,7 @@ import (
 // delta from an empty image, after the node has caught up (M12).
 //
 //  1. Deleted topics, and partitions that moved to other nodes, are deleted.
-//     Only this step deletes data (M13): a folder of a topic that is not in the
+//     Only this step and SettleOldCopy delete data (M13): a folder of a topic that is not in the
 //     metadata is left unchanged and logged once, unless Replayed saw its deletion.
 //  2. New partitions get a log in the dir that the metadata names.
 //  3. Leader, epochs and ISR are passed to the partitions.
@@ -51,7 +51,7 @@ func (m *Manager) Apply(img *metadata.Image, delta *metadata.Delta) error {
 		errs = append(errs, m.reconfigure(img, delta.Configs)...)
 	} else {
 		m.begun = true
-		errs = append(errs, m.findStrays(img)...)
+		m.findStrays(img)
 		errs = append(errs, m.resumeMoves())
 	}
 	m.options.Storage.ForgetMissing(m.lossUnreported)
@@ -101,7 +101,7 @@ func (m *Manager) leave(d metadata.TopicDelta) (errs []error) {
 	var gone []int32
 	for _, id := range d.Partitions {
 		was := d.Old.Partition(id)
-		if was == nil || !slices.Contains(was.Replicas, m.options.NodeID) {
+		if was == nil || d.New != nil && !slices.Contains(was.Replicas, m.options.NodeID) { // a topic takes its old copies along
 			continue
 		}
 		if d.New != nil {
@@ -275,22 +275,6 @@ func (m *Manager) reconfigure(img *metadata.Image, changed []metadata.ConfigReso
 			p.flushed(0) // a flush may have ended while the log was durable and p was not yet
 		}
 		m.runHooks(img, p)
-	}
-	return errs
-}
-
-// findStrays looks for folders that the metadata does not place on this
-// node. A partition that moved away while the node was down is set aside.
-func (m *Manager) findStrays(img *metadata.Image) (errs []error) {
-	for log := range m.options.Storage.All() {
-		tp := log.TP()
-		switch t := img.TopicByID(tp.TopicID); {
-		case t == nil || t.Partition(tp.Partition) == nil:
-			m.options.Log.Warn("the topic of a folder is not in the metadata; the folder is left unchanged", "topic", tp.Topic, "partition", tp.Partition, "id", metadata.FormatUUID(tp.TopicID), "path", log.Path())
-		case !slices.Contains(t.Partition(tp.Partition).Replicas, m.options.NodeID):
-			m.options.Log.Warn("set aside the folder of a partition that moved to other brokers", "topic", tp.Topic, "partition", tp.Partition, "path", log.Path())
-			errs = append(errs, m.options.Storage.Quarantine(tp.Topic, tp.Partition))
-		}
 	}
 	return errs
 }

@@ -43,6 +43,9 @@ func (m *Manager) createLog(tp storage.TopicPartition, part *metadata.Partition,
 		m.emptied = append(m.emptied, tp.Topic)
 		m.mu.Unlock()
 	}
+	if dir == (metadata.UUID{}) && m.options.ChooseDir != nil {
+		dir = m.options.ChooseDir(m.image.Load(), tp)
+	}
 	return m.options.Storage.Create(tp, *c, dir)
 }
 

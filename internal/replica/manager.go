@@ -40,6 +40,8 @@ type Options struct {
 	// Metrics counts written and read data; nil: no counting.
 	Metrics *metrics.Metrics
 	Log     *slog.Logger
+	// ChooseDir returns the log dir for a new replica, or zero to let Storage choose. It may be nil.
+	ChooseDir func(*metadata.Image, storage.TopicPartition) metadata.UUID
 	// Replicator talks to the other nodes; nil: there are none.
 	Replicator Replicator
 
@@ -101,6 +103,8 @@ type Manager struct {
 	// deleted has the ids of the topics on disk until the first Apply: true for those
 	// that Replayed has seen deleted.
 	deleted map[metadata.UUID]bool
+	// strays are the logs that the first Apply did not place on this node.
+	strays []*storage.Log
 	// elected is closed and replaced by announce.
 	elected chan struct{}
 }

@@ -6,8 +6,13 @@ import (
 	"ottla/internal/health"
 )
 
-// Warnings names the topics that may have lost a folder before this start.
+// Warnings returns the findings about the folders of a node.
 func (m *Manager) Warnings(node int32) []health.Finding {
+	return append(m.emptiedWarnings(node), m.strayWarnings(node)...)
+}
+
+// emptiedWarnings names the topics that may have lost a folder before this start.
+func (m *Manager) emptiedWarnings(node int32) []health.Finding {
 	topics := m.Emptied()
 	if len(topics) == 0 {
 		return nil

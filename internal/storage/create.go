@@ -215,5 +215,8 @@ func (l *Log) retireFolder(suffix string) (trashItem, error) {
 	if err != nil {
 		return trashItem{}, d.fail(err)
 	}
+	if suffix == logfile.StrayDirSuffix {
+		d.noteStray(path)
+	}
 	return trashItem{path, d.env.now().Add(l.config.Load().FileDeleteDelay)}, nil
 }

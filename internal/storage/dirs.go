@@ -60,6 +60,10 @@ type dir struct {
 	missing map[logfile.PartitionKey]Absence
 	// logs is the number of the Manager's logs in the dir; guarded by its lock.
 	logs int
+	// share is the size of its disk as a part of the largest one; 0 if a size is not known.
+	share float64
+	// strays are the paths of the …-stray folders; guarded by mu.
+	strays []string
 	// clean is true if the last stop was clean; cleanEpoch is its broker epoch.
 	clean      bool
 	cleanEpoch int64
@@ -337,8 +341,8 @@ func (m *Manager) anyOnline() error {
 }
 
 // partitions lists the folders of partitions in use. Folders of deleted partitions go
-// to the trash. Copies are noted for settleFutures. Strays, the metadata log and other
-// folders are ignored.
+// to the trash. Copies are noted for settleFutures, and strays for health. The metadata
+// log and other folders are ignored.
 func (d *dir) partitions() ([]logfile.PartitionKey, error) {
 	entries, err := d.env.fs.ReadDir(d.path)
 	if err != nil {
@@ -359,6 +363,8 @@ func (d *dir) partitions() ([]logfile.PartitionKey, error) {
 			d.trash.add(trashItem{path: filepath.Join(d.path, name)})
 		case strings.HasSuffix(name, logfile.FutureDirSuffix) && strings.Contains(name, "."):
 			d.futures = append(d.futures, name)
+		case strings.HasSuffix(name, logfile.StrayDirSuffix) && !strings.HasPrefix(name, logfile.MetadataTopic):
+			d.noteStray(filepath.Join(d.path, name))
 		default:
 			d.env.log.Info("leaving a folder alone that is no partition in use", "folder", filepath.Join(d.path, name))
 		}

@@ -3,6 +3,8 @@ package storage
 import (
 	"cmp"
 	"errors"
+	"io/fs"
+	"slices"
 
 	"ottla/internal/storage/logfile"
 )
@@ -51,4 +53,25 @@ func (m *Manager) SettleTwins(current func(topicID [16]byte) bool) error {
 		errs = append(errs, twin.setAside("another log dir has a newer one"))
 	}
 	return errors.Join(errs...)
+}
+
+func (d *dir) noteStray(path string) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.strays = append(d.strays, path)
+}
+
+// Strays returns the paths of the …-stray folders of partitions that nobody has removed yet.
+func (m *Manager) Strays() (paths []string) {
+	for _, d := range m.dirs {
+		d.mu.Lock()
+		if d.failure == nil {
+			paths = append(paths, d.strays...)
+		}
+		d.mu.Unlock()
+	}
+	return slices.DeleteFunc(paths, func(path string) bool {
+		_, err := m.env.fs.Stat(path)
+		return errors.Is(err, fs.ErrNotExist)
+	})
 }

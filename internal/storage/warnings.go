@@ -10,7 +10,8 @@ import (
 	"ottla/internal/health"
 )
 
-// Warnings returns the findings about the log dirs of a node. Its only I/O asks for their free space.
+// Warnings returns the findings about the log dirs of a node. Its only I/O asks for their free space,
+// and whether strays are still there.
 func (m *Manager) Warnings(node int32, configured []string) []health.Finding {
 	online := m.Dirs()
 	warnings := offlineDirWarnings(node, configured, online)
@@ -18,7 +19,21 @@ func (m *Manager) Warnings(node int32, configured []string) []health.Finding {
 		_, err := m.Usage(dir)
 		warnings = append(warnings, usageWarnings(node, dir.Path, err)...)
 	}
-	return slices.Concat(warnings, journalWarnings(node, m.KeptJournals()), brokenWarnings(node, m.Broken()))
+	return slices.Concat(warnings, journalWarnings(node, m.KeptJournals()), brokenWarnings(node, m.Broken()), strayWarnings(node, m.Strays()))
+}
+
+// strayWarnings names the folders that were set aside. Nothing else would free their space.
+func strayWarnings(node int32, paths []string) []health.Finding {
+	if len(paths) == 0 {
+		return nil
+	}
+	return []health.Finding{{
+		Code:    health.StrayFolders,
+		Node:    &node,
+		Message: fmt.Sprintf("broker %d keeps folders whose names end in -stray, %d in all", node, len(paths)),
+		Detail:  "the first is " + paths[0],
+		Remedy:  "they may have records that no replica has: look at them with 'ottla storage dump', and remove them; the node may run meanwhile",
+	}}
 }
 
 // usageWarnings keeps a disk that cannot be asked from passing as one with space.

@@ -3,6 +3,7 @@ package tidy
 import (
 	"go/ast"
 	"slices"
+	"strings"
 )
 
 // codedFindings refuses a literal of health.Finding without a Code, and a code outside the table.
@@ -10,7 +11,7 @@ func codedFindings(s Source) (found []Finding) {
 	if s.Test {
 		return nil
 	}
-	mayDefine := s.Path == "internal/health/codes.go" || s.Package == "internal/testkit/copier"
+	mayDefine := strings.HasPrefix(s.Path, "internal/health/codes") || s.Package == "internal/testkit/copier"
 	ast.Inspect(s.ast, func(n ast.Node) bool {
 		switch n := n.(type) {
 		case *ast.CallExpr:
