@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -72,11 +73,23 @@ func registerBroker(v *view, req *kmsg.BrokerRegistrationRequest, connected bool
 		m.Fenced, m.InControlledShutdown, m.BrokerEpoch = old.Fenced, old.InControlledShutdown, old.Epoch
 	} else {
 		records = shutDown(v, req.BrokerID, func(topic string) bool { return cleanShutdown(v, old, req, topic) })
+		if old == nil {
+			records = append(records, endCordon(v, req.BrokerID)...)
+		}
 		m.BrokerEpoch = v.nextOffset() + int64(len(records))
 	}
 	resp := req.ResponseKind().(*kmsg.BrokerRegistrationResponse)
 	resp.BrokerEpoch = m.BrokerEpoch
 	return append(records, m), resp, nil
+}
+
+// endCordon deletes the cordon that an unregistered broker has left to the next one with its id.
+func endCordon(v *view, broker int32) []metadata.Message {
+	name := strconv.Itoa(int(broker))
+	if _, set := v.img.Config(metadata.ResourceBroker, name, cordonKey); !set {
+		return nil
+	}
+	return []metadata.Message{&metadata.ConfigRecord{ResourceType: metadata.ResourceBroker, ResourceName: name, Name: cordonKey}}
 }
 
 func checkRegistration(v *view, req *kmsg.BrokerRegistrationRequest) error {
