@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ottla/internal/config"
 	"ottla/internal/controller"
 	"ottla/internal/health"
 	"ottla/internal/metadata"
@@ -25,6 +26,8 @@ type balancing struct {
 	balancer *controller.Balancer
 	// status is the controller's answer to the last report, or nil.
 	status atomic.Pointer[health.Balance]
+	// roomiest is the log dir whose disk the last report has offered for moves, or nil.
+	roomiest atomic.Pointer[storage.Dir]
 }
 
 func (n *Node) openBalancer(context.Context) error {
@@ -49,34 +52,39 @@ func (n *Node) startBalancing(ctx context.Context) {
 	}
 }
 
-// reportLoads reports at the controller's pace until ctx is done.
+// reportLoads reports at the controller's pace until ctx is done. It balances the log dirs in the same rounds.
 func (n *Node) reportLoads(ctx context.Context) {
 	var meter trafficMeter
-	off := false
-	for pause := n.config.Load().Balance.Interval; xsync.Sleep(ctx, pause); {
-		answer, err := n.reportLoad(ctx, &meter, off)
+	var dirs dirBalancer
+	var last controller.LoadAnswer
+	for xsync.Sleep(ctx, cmp.Or(last.Interval, n.config.Load().Balance.Interval)) {
+		answer, err := n.reportLoad(ctx, &meter, last)
 		if err != nil {
 			n.env.Log.Debug("the load is not reported", "error", err)
 		} else {
-			pause, off = cmp.Or(answer.Interval, n.config.Load().Balance.Interval), answer.Off
+			last = answer
 		}
 		n.balancing.status.Store(answer.Status)
+		if answer.Status != nil && answer.Status.Mode == string(config.BalanceFull) && answer.DiskPercent > 0 {
+			n.balanceDirs(&dirs, answer.DiskPercent)
+		}
 	}
 }
 
-// reportLoad sends nothing if this is the only broker, or if the controller would not understand it.
-func (n *Node) reportLoad(ctx context.Context, meter *trafficMeter, empty bool) (answer controller.LoadAnswer, _ error) {
+// reportLoad sends nothing if this is the only broker and has one log dir, or if the controller would not understand it.
+func (n *Node) reportLoad(ctx context.Context, meter *trafficMeter, last controller.LoadAnswer) (answer controller.LoadAnswer, _ error) {
 	img, self := n.controller.Image(), n.static.NodeID
 	to, err := n.router.Controller()
 	if err != nil {
 		return answer, err
 	}
-	if len(slices.Collect(img.Brokers())) < 2 || to != self && !controller.TakesReports(img, to) {
+	if len(slices.Collect(img.Brokers())) < 2 && len(n.static.LogDirs) < 2 || to != self && !controller.TakesReports(img, to) {
 		return answer, nil
 	}
 	body := loadReport.Prefix()
-	if !empty {
-		report := controller.LoadReport{Broker: self, Epoch: n.epoch, Disks: n.openDisks(), Replicas: n.replicaLoads(img, meter)}
+	if !last.Off {
+		report := controller.LoadReport{Broker: self, Epoch: n.epoch, Replicas: n.replicaLoads(img, meter)}
+		report.Disks, report.Spare = n.offerDisks(cmp.Or(last.DiskPercent, n.config.Load().Balance.DiskPercent))
 		body = report.AppendTo(body)
 	}
 	text, err := n.router.Ask(ctx, to, loadReport.ControllerRoute(), body)
@@ -87,28 +95,12 @@ func (n *Node) reportLoad(ctx context.Context, meter *trafficMeter, empty bool) 
 	return answer, err
 }
 
-// openDisks returns the space of the log dirs that take new replicas. What cannot be read counts as none.
-func (n *Node) openDisks() (disks []controller.DiskSpace) {
-	full := n.fullDirs()
-	for _, dir := range n.storage.Dirs() {
-		if slices.Contains(n.config.Load().Logs.CordonedDirs, dir.Path) {
-			continue
-		}
-		usage, err := n.storage.Usage(dir)
-		if err != nil || slices.Contains(full, dir.Path) {
-			usage.Free = 0
-		}
-		disks = append(disks, controller.DiskSpace{Total: int64(usage.Total), Free: int64(usage.Free)})
-	}
-	return disks
-}
-
 func (n *Node) replicaLoads(img *metadata.Image, meter *trafficMeter) (loads []controller.ReplicaLoad) {
 	meter.begin(n.env.Elapsed())
 	for log := range n.storage.All() {
 		tp := log.TP()
 		t, size := img.TopicByID(tp.TopicID), log.Size()
-		if size == 0 || t == nil || t.Partition(tp.Partition) == nil {
+		if size == 0 || t == nil || t.Partition(tp.Partition) == nil || !slices.Contains(t.Partition(tp.Partition).Replicas, n.static.NodeID) {
 			continue
 		}
 		load := controller.ReplicaLoad{Topic: t.ID, Partition: tp.Partition, Bytes: size}

@@ -15,6 +15,7 @@ import (
 	"ottla/internal/health"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
+	"ottla/internal/vfs"
 )
 
 // balanced is three combined nodes with the topic t, whose ten partitions have a few records.
@@ -272,6 +273,64 @@ func TestBalancerAvoidsCordonedAndFullBrokers(t *testing.T) {
 			t.Errorf("the cordoned broker has %d replicas, the full one %d", c.replicasOn(4), c.replicasOn(5))
 		}
 	}, "ottla.balance.disk.max.percent=5")
+}
+
+func TestBalancerRelievesABrokerThatFillsUp(t *testing.T) {
+	inBalanced(t, "full", func(_ *testing.T, c balanced) {
+		c.start(4)
+		c.awaitEven(1, 2, 3, 4)
+		usage, err := c.world(4).mem.Usage("/")
+		c.world(4).must(err)
+		c.world(4).leaveFree(int64(usage.Total-usage.Free) * 10)
+		c.awaitLog(c.active(), "disk_limit")
+		c.await("an empty broker", func() bool { return c.replicasOn(4) == 0 })
+		c.world(4).mem.SetCapacity(0) // a false alarm, which ends by itself
+		c.awaitEven(1, 2, 3, 4)
+	}, "ottla.balance.disk.max.percent=5")
+}
+
+func TestGoneBrokerReturnsWhileItIsReplaced(t *testing.T) {
+	inBalanced(t, "heal", func(t *testing.T, c balanced) {
+		c.start(4)
+		c.throttle("100")
+		gone := c.active()%3 + 1
+		c.kill(gone)
+		c.awaitMove()
+		c.start(gone)
+		c.throttle("1000000")
+		c.await("the end of the moves", func() bool { return len(c.moving()) == 0 && c.image().ReplicasOn(gone).Behind == 0 })
+		if c.wantNoMove(15); c.replicasOn(gone) < balancedPartitions-2 {
+			t.Errorf("it has kept only %d replicas", c.replicasOn(gone))
+		}
+	})
+}
+
+func TestCordonOutlastsARestartButNotItsBroker(t *testing.T) {
+	inBalanced(t, "full", func(t *testing.T, c balanced) {
+		c.start(4)
+		c.configure(kmsg.ConfigResourceTypeBroker, "4", "cordoned.log.dirs", "*")
+		c.stop(4)
+		c.start(4)
+		c.await("the warning", func() bool { return strings.Contains(c.warnings(1), "ottla broker add 4") })
+		c.wantNoMove(15)
+		c.stop(4)
+		wantCode(t, "unregister", c.nodes[c.active()].controller.UnregisterBroker(t.Context(), &kmsg.UnregisterBrokerRequest{BrokerID: 4}).ErrorCode, protocol.None)
+		c.setDisk(4, vfs.NewMem())
+		c.start(4)
+		c.awaitEven(1, 2, 3, 4)
+	})
+}
+
+func TestCordonHoldsWhenAnotherBrokerIsGone(t *testing.T) {
+	inBalanced(t, "heal", func(_ *testing.T, c balanced) {
+		c.start(4)
+		c.configure(kmsg.ConfigResourceTypeBroker, "4", "cordoned.log.dirs", "*")
+		c.kill(c.active()%3 + 1)
+		c.await("the remedy", func() bool { return strings.Contains(c.warnings(4), "end the cordon of broker 4") })
+		c.wantNoMove(5)
+		c.configure(kmsg.ConfigResourceTypeBroker, "4", "cordoned.log.dirs", "")
+		c.await("the replacement", func() bool { return c.replicasOn(4) == balancedPartitions })
+	})
 }
 
 func TestBalancerLeavesTopicsThatOptOutOrWouldRefuseWrites(t *testing.T) {

@@ -27,7 +27,7 @@ func (n *Node) openReplicas() {
 	})
 	n.replicas = replica.NewManager(replica.Options{
 		NodeID: n.static.NodeID, Storage: n.storage, Durability: n.static.Ottla.Durability, TopicConfig: n.topicConfig,
-		Log: n.env.Log, Metrics: &n.metrics, Replicator: n.replication, FormerDirs: n.formerDirs,
+		Log: n.env.Log, Metrics: &n.metrics, Replicator: n.replication, FormerDirs: n.formerDirs, ChooseDir: n.dirOfMove,
 	})
 	n.replicas.Hold(n.static.HeldTopics)
 	n.controller.Subscribe(n.replicas.Replayed)

@@ -32,7 +32,7 @@ func (a *App) clusterBalance(l *link) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "balance",
 		Short:   "Even out replicas and leaders over the brokers and racks",
-		Long:    "Spread each partition over the racks, and even out the numbers of replicas and of preferred\nleaders with few moves. With --bytes, even out the bytes on disk instead of the numbers\nof replicas, as the controller does." + planGrammar,
+		Long:    "Spread each partition over the racks, and even out the numbers of replicas and of preferred\nleaders with few moves. With --bytes, even out how full the disks are instead of the numbers\nof replicas, as the controller does." + planGrammar,
 		Args:    usageArgs(cobra.NoArgs),
 		Example: example("ottla cluster balance\nottla cluster balance --execute --throttle 50M"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
@@ -51,7 +51,7 @@ func (a *App) clusterBalance(l *link) *cobra.Command {
 		},
 	}
 	cmd.Flags().StringSliceVarP(&topics, "topic", "t", nil, "count and move only these topics")
-	cmd.Flags().BoolVar(&byBytes, "bytes", false, "even out bytes on disk; fill no disk, and leave topics with ottla.balance.enable=false")
+	cmd.Flags().BoolVar(&byBytes, "bytes", false, "even out how full the disks are; fill no disk, and leave topics with ottla.balance.enable=false")
 	return m.flags(cmd)
 }
 

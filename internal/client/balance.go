@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -31,11 +30,11 @@ func DescribeBalance(ctx context.Context, cl *kgo.Client) (*health.Balance, erro
 }
 
 // MeasureLoad returns c with what a plan by load needs, but for the traffic, which a client cannot see.
-func MeasureLoad(ctx context.Context, cl *kgo.Client, c placement.Cluster) (_ placement.Cluster, err error) {
+func MeasureLoad(ctx context.Context, cl *kgo.Client, c placement.Cluster) (placement.Cluster, error) {
 	c.Brokers, c.Partitions = slices.Clone(c.Brokers), slices.Clone(c.Partitions)
 	sizes, topics := map[Partition]int64{}, map[string]bool{}
 	for i, b := range c.Brokers {
-		if c.Brokers[i].Room, err = measureBroker(ctx, cl.Broker(int(b.ID)), b.ID, sizes); err != nil {
+		if err := measureBroker(ctx, cl.Broker(int(b.ID)), &c.Brokers[i], sizes); err != nil {
 			return c, fmt.Errorf("the log dirs of broker %d: %w", b.ID, err)
 		}
 	}
@@ -53,12 +52,13 @@ func MeasureLoad(ctx context.Context, cl *kgo.Client, c placement.Cluster) (_ pl
 	return c, nil
 }
 
-// measureBroker raises sizes to those of a broker's replicas, and returns its placement.Broker.Room.
-func measureBroker(ctx context.Context, broker kmsg.Requestor, id int32, sizes map[Partition]int64) (room int64, _ error) {
-	name := strconv.Itoa(int(id))
+// measureBroker raises sizes to those of a broker's replicas, and sets its room. That is the least of its log dirs,
+// because it may choose any.
+func measureBroker(ctx context.Context, broker kmsg.Requestor, b *placement.Broker, sizes map[Partition]int64) error {
+	name := strconv.Itoa(int(b.ID))
 	configs, err := configValues(ctx, broker, kmsg.ConfigResourceTypeBroker, []string{name}, config.BalanceDiskPercent)
 	if err != nil {
-		return 0, err
+		return err
 	}
 	percent, err := strconv.Atoi(strings.TrimSpace(configs[name][config.BalanceDiskPercent]))
 	if err != nil { // Apache Kafka, or an earlier release
@@ -66,12 +66,12 @@ func measureBroker(ctx context.Context, broker kmsg.Requestor, id int32, sizes m
 	}
 	resp, err := kmsg.NewPtrDescribeLogDirsRequest().RequestWith(ctx, broker)
 	if err != nil {
-		return 0, err
+		return err
 	}
-	room = math.MaxInt64
+	var rooms []int64
 	for _, d := range resp.Dirs {
 		if d.ErrorCode == 0 && !d.IsCordoned {
-			room = min(room, placement.Room(d.TotalBytes, d.UsableBytes, percent))
+			rooms = append(rooms, placement.Room(d.TotalBytes, d.UsableBytes, percent))
 		}
 		for _, t := range d.Topics {
 			for _, p := range t.Partitions {
@@ -80,8 +80,13 @@ func measureBroker(ctx context.Context, broker kmsg.Requestor, id int32, sizes m
 			}
 		}
 	}
-	if room == math.MaxInt64 { // no log dir takes replicas
-		room = 0
+	slices.Sort(rooms)
+	for i, room := range rooms {
+		if i == 0 {
+			b.Room = room
+		} else {
+			b.Spare += room
+		}
 	}
-	return room, ErrorForCode(resp.ErrorCode, nil)
+	return ErrorForCode(resp.ErrorCode, nil)
 }

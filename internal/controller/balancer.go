@@ -86,6 +86,8 @@ type balancerTerm struct {
 	committed bool
 	// unevenSince is when the first of an unbroken series of plans was made.
 	unevenSince time.Duration
+	// full are the brokers that were beyond the limit in the last round.
+	full []int32
 	// heard is when no report was last missing.
 	heard       time.Duration
 	pausedUntil time.Duration

@@ -20,8 +20,9 @@ const MaxReportedReplicas = 100_000
 type LoadReport struct {
 	Broker int32
 	Epoch  int64
-	// Disks are those of the log dirs that take new replicas.
-	Disks []DiskSpace
+	// Disks are those on which the broker may put the replica of a move: the one with the most
+	// room, and in release 0.4.0 all. Spare are its other disks that take replicas.
+	Disks, Spare []DiskSpace
 	// Replicas are those that are not empty.
 	Replicas []ReplicaLoad
 }
@@ -43,19 +44,33 @@ type LoadAnswer struct {
 	Status   *health.Balance `json:"status"`
 	// Off asks for empty reports. Only the mode of the active controller counts.
 	Off bool `json:"off,omitempty"`
+	// DiskPercent is ottla.balance.disk.max.percent. Release 0.4.0 does not send it.
+	DiskPercent int `json:"disk_percent,omitempty"`
 }
 
 // AppendTo encodes the report. A later release may append fields.
 func (l *LoadReport) AppendTo(dst []byte) []byte {
-	dst = kbin.AppendArrayLen(kbin.AppendInt64(kbin.AppendInt32(dst, l.Broker), l.Epoch), len(l.Disks))
-	for _, d := range l.Disks {
-		dst = kbin.AppendInt64(kbin.AppendInt64(dst, d.Total), d.Free)
-	}
+	dst = appendDisks(kbin.AppendInt64(kbin.AppendInt32(dst, l.Broker), l.Epoch), l.Disks)
 	dst = kbin.AppendArrayLen(dst, len(l.Replicas))
 	for _, r := range l.Replicas {
 		dst = kbin.AppendInt64(kbin.AppendInt64(kbin.AppendInt32(kbin.AppendUuid(dst, r.Topic), r.Partition), r.Bytes), r.Traffic)
 	}
+	return appendDisks(dst, l.Spare)
+}
+
+func appendDisks(dst []byte, disks []DiskSpace) []byte {
+	dst = kbin.AppendArrayLen(dst, len(disks))
+	for _, d := range disks {
+		dst = kbin.AppendInt64(kbin.AppendInt64(dst, d.Total), d.Free)
+	}
 	return dst
+}
+
+func readDisks(r *kbin.Reader) (disks []DiskSpace) {
+	for n := r.ArrayLen(); n > 0 && r.Ok(); n-- {
+		disks = append(disks, DiskSpace{r.Int64(), r.Int64()})
+	}
+	return disks
 }
 
 // maxLoad is beyond any replica, and far from an overflow of the sums.
@@ -64,12 +79,12 @@ const maxLoad = 1 << 46
 func parseLoadReport(body []byte) (l LoadReport, err error) {
 	r := kbin.Reader{Src: body}
 	load := func() int64 { return min(max(r.Int64(), 0), maxLoad) }
-	l.Broker, l.Epoch = r.Int32(), r.Int64()
-	for n := r.ArrayLen(); n > 0 && r.Ok(); n-- {
-		l.Disks = append(l.Disks, DiskSpace{r.Int64(), r.Int64()})
-	}
+	l.Broker, l.Epoch, l.Disks = r.Int32(), r.Int64(), readDisks(&r)
 	for n := r.ArrayLen(); n > 0 && r.Ok(); n-- {
 		l.Replicas = append(l.Replicas, ReplicaLoad{r.Uuid(), r.Int32(), load(), load()})
+	}
+	if len(r.Src) > 0 { // release 0.4.0 ends here
+		l.Spare = readDisks(&r)
 	}
 	if !r.Ok() {
 		return l, protocol.Errorf(protocol.InvalidRequest, "The report of a broker's load is cut short.")
@@ -105,7 +120,7 @@ func (b *Balancer) Report(body []byte) (LoadAnswer, error) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.reports[report.Broker] = &received{LoadReport: report, at: now}
-	return LoadAnswer{Interval: cfg.Interval, Status: b.status}, nil
+	return LoadAnswer{Interval: cfg.Interval, Status: b.status, DiskPercent: cfg.DiskPercent}, nil
 }
 
 // TakesReports tells whether a controller knows LoadReport. A single voter registers only as a broker.
@@ -121,16 +136,30 @@ func TakesReports(img *metadata.Image, controller int32) bool {
 	return false
 }
 
-// room returns what the fullest disk takes, because the broker may choose any. It may be negative.
+// Room returns the bytes that the disk takes until it is so many percent full.
+func (d DiskSpace) Room(percent int) int64 { return placement.Room(d.Total, d.Free, percent) }
+
+// room returns what a move may add: the least room of the disks that the broker may choose. It may be negative.
 func (l *received) room(percent int) int64 {
 	if l == nil || len(l.Disks) == 0 {
 		return 0
 	}
-	least := int64(maxLoad)
+	least := l.Disks[0].Room(percent)
 	for _, d := range l.Disks {
-		least = min(least, placement.Room(d.Total, d.Free, percent))
+		least = min(least, d.Room(percent))
 	}
 	return least
+}
+
+// allRoom returns what the broker's disks take together.
+func (l *received) allRoom(percent int) (sum int64) {
+	if l == nil {
+		return 0
+	}
+	for _, d := range slices.Concat(l.Disks, l.Spare) {
+		sum += d.Room(percent)
+	}
+	return sum
 }
 
 // size returns the bytes of a replica.
@@ -159,4 +188,27 @@ func (r *round) loads() map[metadata.UUID][]placement.Load {
 		}
 	}
 	return loads
+}
+
+// pending returns what the running reassignments will still add to the disks of each broker, or free there.
+func (r *round) pending(loads map[metadata.UUID][]placement.Load) map[int32]int64 {
+	bytes, copies := map[int32]int64{}, map[copyID]bool{}
+	for t := range r.img.Topics() {
+		for p := range t.Partitions() {
+			for _, id := range p.Adding {
+				bytes[id], copies[copyID{t.ID, p.ID, id}] = bytes[id]+loads[t.ID][p.ID].Bytes, true
+			}
+			for _, id := range p.Removing {
+				bytes[id] -= loads[t.ID][p.ID].Bytes
+			}
+		}
+	}
+	for id, report := range r.reports {
+		for _, replica := range report.Replicas {
+			if copies[copyID{replica.Topic, replica.Partition, id}] {
+				bytes[id] -= replica.Bytes
+			}
+		}
+	}
+	return bytes
 }

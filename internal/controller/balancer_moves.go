@@ -58,6 +58,11 @@ func (v *view) notes(topic string) (notes []note) {
 	return notes
 }
 
+// BalancerMoves tells whether the balancer is moving a partition.
+func BalancerMoves(img *metadata.Image, topic string, partition int32) bool {
+	return slices.ContainsFunc((&view{img: img}).notes(topic), func(n note) bool { return n.partition == partition })
+}
+
 // setNote returns the record that notes the target of a partition, or with nil removes its note.
 func (v *view) setNote(topic string, partition int32, target []int32) metadata.Message {
 	var entries []string
@@ -356,5 +361,5 @@ func stepHolds(v *view, t *metadata.Topic, step placement.Step) bool {
 	case step.Reason == placement.BrokerGone:
 		return !slices.ContainsFunc(without(step.From, step.Replicas), v.active)
 	}
-	return len(p.ISR) == len(p.Replicas)
+	return step.Reason.Urgent() || len(p.ISR) == len(p.Replicas)
 }

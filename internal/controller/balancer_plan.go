@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 
 	"ottla/internal/config"
 	"ottla/internal/health"
@@ -22,6 +23,8 @@ type survey struct {
 	// changed have just started. foreign cannot report their load, and silent have not.
 	changed, foreign, silent []int32
 	sick, behind, cordoned   []int32
+	// full are beyond ottla.balance.disk.max.percent. drained are cordoned, and have no replica.
+	full, drained []int32
 	// othersMoves counts the reassignments that the balancer has not begun.
 	othersMoves int
 }
@@ -47,6 +50,8 @@ func (b *Balancer) survey(r *round, own []ownMove) *survey {
 		add(&s.silent, r.reports[id] == nil && !sick)
 		add(&s.sick, sick)
 		add(&s.cordoned, allCordoned(broker))
+		add(&s.drained, allCordoned(broker) && replicas.All == 0)
+		add(&s.full, r.reports[id].allRoom(r.DiskPercent) < 0)
 		add(&s.behind, replicas.Behind > 0)
 	}
 	for t := range r.img.Topics() {
@@ -82,7 +87,7 @@ func (b *Balancer) obstacle(r *round, s *survey) string {
 	return ""
 }
 
-// unrest returns why only the replicas of gone brokers may move, or "".
+// unrest returns why only urgent moves may begin, or "".
 func (s *survey) unrest() string {
 	switch {
 	case len(s.sick) > 0:
@@ -95,15 +100,27 @@ func (s *survey) unrest() string {
 	return ""
 }
 
+// allows tells whether a move may begin beside the unrest. A full disk causes unrest, so its relief cannot wait.
+func (s *survey) allows(reason placement.Reason) bool {
+	return reason == placement.BrokerGone || reason == placement.DiskLimit && s.othersMoves == 0 || s.unrest() == ""
+}
+
+// dropOutdated drops a plan that may not go on, or that would put off the relief of a disk.
+func (t *balancerTerm) dropOutdated(s *survey, obstacle string) {
+	filled := missing(t.full, s.full)
+	t.full = s.full
+	if len(t.plan) > 0 && (obstacle != "" || !s.allows(t.plan[0].Reason) || filled && t.committed && !t.plan[0].Reason.Urgent()) {
+		t.plan = nil
+	}
+}
+
 // replan keeps the plan up to date, and commits to it when it is due. It returns why it waits.
 func (b *Balancer) replan(r *round, s *survey) (waiting string) {
 	t := &b.term
 	obstacle := b.obstacle(r, s)
 	unrest := cmp.Or(obstacle, s.unrest())
 	heals := func() bool { return len(t.plan) > 0 && t.plan[0].Reason == placement.BrokerGone }
-	if obstacle != "" || unrest != "" && !heals() {
-		t.plan, t.committed = nil, false
-	}
+	t.dropOutdated(s, obstacle)
 	if t.committed = t.committed && len(t.plan) > 0 && permits(r.Mode, t.plan[0].Reason); t.committed {
 		return ""
 	}
@@ -111,7 +128,7 @@ func (b *Balancer) replan(r *round, s *survey) (waiting string) {
 		return unrest
 	}
 	wasUneven := len(t.plan) > 0 && !heals()
-	t.plan, t.nextPlan = makePlan(r, s.gone, unrest == ""), r.now+r.Interval
+	t.plan, t.nextPlan = makePlan(r, s), r.now+r.Interval
 	if !wasUneven {
 		t.unevenSince = r.now
 	}
@@ -127,17 +144,17 @@ func (b *Balancer) replan(r *round, s *survey) (waiting string) {
 	return ""
 }
 
-// makePlan evens out only when no replica is left to replace.
-func makePlan(r *round, gone []int32, even bool) (steps []placement.Step) {
-	if len(gone) == 0 && !even {
-		return nil
+// makePlan returns the first of these that has a step: replace, relieve, even out.
+func makePlan(r *round, s *survey) (steps []placement.Step) {
+	cluster := sync.OnceValue(r.cluster)
+	if len(s.gone) > 0 {
+		steps = cluster().Replace(s.gone...)
 	}
-	c := r.cluster()
-	if len(gone) > 0 {
-		steps = c.Replace(gone...)
+	if len(steps) == 0 && len(s.full) > 0 && s.allows(placement.DiskLimit) {
+		steps = cluster().Relieve()
 	}
-	if len(steps) == 0 && even {
-		return c.Even()
+	if len(steps) == 0 && s.allows(placement.DiskUse) {
+		steps = cluster().Even()
 	}
 	return steps
 }
@@ -145,7 +162,7 @@ func makePlan(r *round, gone []int32, even bool) (steps []placement.Step) {
 // cluster returns the planner's input. A partition that is moving counts where it will be.
 func (r *round) cluster() placement.Cluster {
 	c := placement.Cluster{Partitions: make([]placement.Partition, 0, r.img.NumPartitions())}
-	loads, arriving := r.loads(), map[int32]int64{}
+	loads := r.loads()
 	for t := range r.img.Topics() {
 		rule := r.moveRule(t)
 		for p := range t.Partitions() {
@@ -154,16 +171,15 @@ func (r *round) cluster() placement.Cluster {
 			if reassigning(p) {
 				part.Replicas = without(p.Replicas, p.Removing)
 			}
-			for _, id := range p.Adding {
-				arriving[id] += part.Load.Bytes
-			}
 			c.Partitions = append(c.Partitions, part)
 		}
 	}
+	pending := r.pending(loads)
 	for b := range r.img.Brokers() {
 		if report := r.reports[b.ID]; b.Active() {
 			c.Brokers = append(c.Brokers, placement.Broker{
-				ID: b.ID, Rack: *cmp.Or(b.Rack, new("")), Room: r.room(b.ID) - arriving[b.ID],
+				ID: b.ID, Rack: *cmp.Or(b.Rack, new("")),
+				Room: r.room(b.ID) - pending[b.ID], Spare: report.allRoom(r.DiskPercent) - report.room(r.DiskPercent),
 				Cordoned: !r.takesReplicas(b.ID) || report == nil || len(report.Disks) == 0,
 			})
 		}
@@ -183,7 +199,7 @@ func (r *round) room(broker int32) int64 {
 // takesReplicas also reads the config of a cordon, which the registration has only a heartbeat later.
 func (v *view) takesReplicas(id int32) bool {
 	b := v.img.Broker(id)
-	cordon, _ := v.img.Config(metadata.ResourceBroker, strconv.Itoa(int(id)), "cordoned.log.dirs")
+	cordon, _ := v.img.Config(metadata.ResourceBroker, strconv.Itoa(int(id)), cordonKey)
 	return v.active(id) && b.Sickness().Cause == metadata.Healthy && !allCordoned(b) && trimmed(cordon) != "*"
 }
 
@@ -194,8 +210,13 @@ type moveRule struct {
 }
 
 func (v *view) moveRule(t *metadata.Topic) moveRule {
-	value, set := v.img.Config(metadata.ResourceTopic, t.Name, config.TopicBalance)
-	return moveRule{set && !strings.EqualFold(trimmed(value), "true") || Restoring(v.img, t.Name), v.minISR(t)}
+	return moveRule{StaysPut(v.img, t.Name), v.minISR(t)}
+}
+
+// StaysPut tells whether a topic has opted out of balancing, or is being restored.
+func StaysPut(img *metadata.Image, topic string) bool {
+	value, set := img.Config(metadata.ResourceTopic, topic, config.TopicBalance)
+	return set && !strings.EqualFold(trimmed(value), "true") || Restoring(img, topic)
 }
 
 func (m moveRule) allows(p *metadata.Partition) bool {
@@ -251,11 +272,34 @@ func (b *Balancer) describe(r *round, s *survey, waiting string, running int) *h
 		if len(s.running) > smallCluster {
 			warn(health.BalanceLeadersAdvised, "balancing has a plan to even out the leaders", summary(reasons, 0), "set "+config.BalanceModeKey+"=full")
 		}
-	case advises && (len(s.running) > smallCluster || status.PlannedBytes >= notableBytes || reasons[placement.RackSpread] > 0):
+	case advises && (len(s.running) > smallCluster || status.PlannedBytes >= notableBytes || reasons[placement.RackSpread]+reasons[placement.DiskLimit] > 0):
 		warn(health.BalanceMovesAdvised, "balancing has a plan to even out the cluster", summary(reasons, status.PlannedBytes),
 			"run 'ottla cluster balance --bytes --execute', or set "+config.BalanceModeKey+"=full")
 	}
+	if r.Mode == config.BalanceFull {
+		status.Warnings = append(status.Warnings, s.leftUndone(r, running+reasons[placement.DiskLimit] > 0, waiting)...)
+	}
 	return status
+}
+
+// leftUndone names what an operator may expect of the mode full in vain.
+func (s *survey) leftUndone(r *round, relieving bool, waiting string) (warnings []health.Finding) {
+	if len(s.full) > 0 && !relieving {
+		warnings = append(warnings, health.Finding{
+			Code:    health.BalanceDisksFull,
+			Message: fmt.Sprintf("balancing does not relieve %s, whose disks are over %d %% full", health.Nodes("broker", s.full), r.DiskPercent),
+			Detail:  cmp.Or(waiting, "no other broker has room for the replicas, or their partitions cannot move"),
+			Remedy:  "lower the retention, enlarge the disks, or add a broker",
+		})
+	}
+	if len(s.drained) > 0 {
+		warnings = append(warnings, health.Finding{
+			Code:    health.BalanceCordoned,
+			Message: "a cordon keeps balancing from filling " + health.Nodes("broker", s.drained),
+			Remedy:  "stop and remove what you have drained, or " + health.CordonRemedy(s.drained),
+		})
+	}
+	return warnings
 }
 
 // summary returns a text such as "3 moves for disk_use, 20 MiB to copy".

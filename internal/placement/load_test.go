@@ -121,15 +121,80 @@ func TestEvenRespectsRacksRoomCordonsAndFixedPartitions(t *testing.T) {
 
 func TestReplaceTakesTheEmptiestBrokerWithRoom(t *testing.T) {
 	c := Cluster{Brokers: []Broker{{ID: 1, Room: 1 << 40}, {ID: 2, Room: 1 << 40}, {ID: 3, Room: 1 << 40}, {ID: 4, Room: 3 << 30}}}
-	for i, replicas := range [][]int32{{9, 1}, {9, 1}, {9, 1}, {9, 1, 2, 3}, {2, 1}} {
+	for i, replicas := range [][]int32{{9, 1}, {9, 1}, {9, 1}, {9, 1, 2, 3}, {9, 1, 2, 3}, {2, 1}} {
 		c.Partitions = append(c.Partitions, Partition{Index: int32(i), Replicas: replicas, Load: Load{Bytes: 2 << 30, Fixed: i == 2}})
 	}
 	var got [][]int32
 	for _, s := range c.Replace(9) {
 		got = append(got, s.Replicas)
 	}
-	if want := [][]int32{{1, 4}, {1, 3}}; !reflect.DeepEqual(got, want) {
+	if want := [][]int32{{1, 3}, {1, 2}, {1, 2, 3, 4}}; !reflect.DeepEqual(got, want) { // 4 is small
 		t.Errorf("got %v, want %v", got, want)
+	}
+}
+
+// onDisks gives each broker the Room that its replicas leave of a capacity.
+func onDisks(c Cluster, capacities ...float64) Cluster {
+	c.Brokers = slices.Clone(c.Brokers)
+	bytes, _ := weigh(c)
+	for i, capacity := range capacities {
+		c.Brokers[i].Room = int64(capacity - bytes[i])
+	}
+	return c
+}
+
+func TestEvenFillsUnequalDisksAlike(t *testing.T) {
+	for seed := range uint64(30) {
+		r := rand.New(rand.NewPCG(seed, 0))
+		c, capacities := loaded(r, 8, 6, 1, 600), make([]float64, 8)
+		for i := range capacities {
+			capacities[i] = (1 + 3*r.Float64()) * (1 << 40)
+		}
+		capacities[7] /= 8
+		c = onDisks(c, capacities...)
+		even, _ := take(t, c, c.Even())
+		levels, _ := weigh(even)
+		for i := range levels {
+			levels[i] /= capacities[i]
+		}
+		if again := onDisks(even, capacities...).Even(); spreadOf(levels) > 0.11 || len(again) > 0 {
+			t.Errorf("seed %d: the disks are filled to %.2f, and %d moves follow", seed, levels, len(again))
+		}
+	}
+}
+
+// sized has three brokers in the racks a, b and a. Each partition has that many GiB on the first two.
+func sized(gib ...int64) Cluster {
+	c := Cluster{Brokers: []Broker{{ID: 0, Rack: "b"}, {ID: 1, Rack: "a"}, {ID: 2, Rack: "a"}}}
+	for i, size := range gib {
+		c.Partitions = append(c.Partitions, Partition{Index: int32(i), Replicas: []int32{0, 1}, Load: Load{Bytes: size << 30}})
+	}
+	return c
+}
+
+func TestRelieveCopiesLittleAndIsNotUndone(t *testing.T) {
+	c := onDisks(sized(50, 0, 9, 20, 3, 18), 89<<30, 200<<30, 200<<30)
+	steps := c.Relieve()
+	after, received := take(t, c, steps)
+	if len(steps) != 2 || steps[0].Reason != DiskLimit || received[2] != (9+3)<<30 {
+		t.Fatalf("for 11 GiB too much it plans %+v", steps)
+	}
+	for _, s := range onDisks(after, 92<<30, 200<<30, 200<<30).Even() {
+		if slices.Contains(s.Added(), 0) {
+			t.Errorf("with a little room, the rack gets %+v back", s)
+		}
+	}
+}
+
+func TestRelieveNeedsAFullBrokerAndOneWithRoom(t *testing.T) {
+	for name, c := range map[string]struct{ room, spare, other int64 }{
+		"at the limit": {0, 0, 1 << 40}, "its other disk has room": {-1 << 30, 2 << 30, 1 << 40}, "no room elsewhere": {-1 << 30, 0, 4 << 30},
+	} {
+		cluster := sized(5, 5)
+		cluster.Brokers[0].Room, cluster.Brokers[0].Spare, cluster.Brokers[2].Room = c.room, c.spare, c.other
+		if steps := cluster.Relieve(); len(steps) > 0 {
+			t.Errorf("%s: it plans %+v", name, steps)
+		}
 	}
 }
 

@@ -3,7 +3,7 @@
 // what its goal needs, because every new replica is a copy of a whole log.
 //
 // Balance, Drain and Resize count replicas, so the plan that a user reviews is the one
-// that runs. Even and Replace weigh bytes and traffic (load.go), which change meanwhile.
+// that runs. Even, Relieve and Replace weigh bytes and traffic (load.go), which change meanwhile.
 //
 // Start reading at Cluster.Balance.
 package placement
@@ -28,8 +28,9 @@ type Broker struct {
 	Rack string
 	// Cordoned brokers get replicas only as the named receivers of Balance.
 	Cordoned bool
-	// Room is the number of bytes that a plan by load may add.
-	Room int64
+	// Room is the number of bytes that a plan by load may add. Spare is what the other disks
+	// of the broker take. Each is negative beyond the limit.
+	Room, Spare int64
 }
 
 // Partition has its preferred leader first in Replicas.
@@ -127,7 +128,8 @@ type broker struct {
 	holds   []*partition
 	byTopic []int // the number of replicas
 	// Only plans by load have these. received is the size of its new replicas.
-	bytes, received, traffic int64
+	bytes, traffic gauge
+	received       int64
 }
 
 func isOffline(b *broker) bool { return b.offline }
@@ -137,7 +139,7 @@ type partition struct {
 	topic     int
 	on        []*broker
 	// Only plans by load have these.
-	weight int64
+	weight float64
 	reason Reason
 }
 
@@ -148,14 +150,17 @@ func newPlanner(c Cluster) *planner {
 			topics[part.Topic] = len(topics)
 		}
 	}
-	return buildPlanner(c, topics, func(Load) int64 { return 0 })
+	return buildPlanner(c, topics, func(Load) float64 { return 0 })
 }
 
 // buildPlanner takes the number of each topic. Without them all count as one topic.
-func buildPlanner(c Cluster, topics map[string]int, weight func(Load) int64) *planner {
+func buildPlanner(c Cluster, topics map[string]int, weight func(Load) float64) *planner {
 	p, brokers := &planner{}, map[int32]*broker{}
+	newBroker := func(b Broker, offline bool) *broker {
+		return &broker{Broker: b, offline: offline, byTopic: make([]int, max(1, len(topics))), bytes: gauge{capacity: 1}, traffic: gauge{capacity: 1}}
+	}
 	for _, b := range c.Brokers {
-		brokers[b.ID] = &broker{Broker: b, byTopic: make([]int, max(1, len(topics)))}
+		brokers[b.ID] = newBroker(b, false)
 		p.online = append(p.online, brokers[b.ID])
 	}
 	p.targets = slices.DeleteFunc(slices.Clone(p.online), func(b *broker) bool { return b.Cordoned })
@@ -163,7 +168,7 @@ func buildPlanner(c Cluster, topics map[string]int, weight func(Load) int64) *pl
 		part := &partition{Partition: current, topic: topics[current.Topic], weight: weight(current.Load), on: make([]*broker, 0, len(current.Replicas))}
 		for _, id := range current.Replicas {
 			if brokers[id] == nil {
-				brokers[id] = &broker{Broker: Broker{ID: id}, offline: true, byTopic: make([]int, max(1, len(topics)))}
+				brokers[id] = newBroker(Broker{ID: id}, true)
 			}
 			part.add(brokers[id])
 		}
@@ -175,7 +180,7 @@ func buildPlanner(c Cluster, topics map[string]int, weight func(Load) int64) *pl
 func (part *partition) add(b *broker) {
 	part.on, b.holds = append(part.on, b), append(b.holds, part)
 	b.byTopic[part.topic]++
-	b.bytes += part.weight
+	b.bytes.load += part.weight
 	if !slices.Contains(part.Replicas, b.ID) {
 		b.received += part.Load.Bytes
 	}
@@ -184,7 +189,7 @@ func (part *partition) add(b *broker) {
 func (part *partition) remove(b *broker) {
 	part.on, b.holds = without(part.on, b), without(b.holds, part)
 	b.byTopic[part.topic]--
-	b.bytes -= part.weight
+	b.bytes.load -= part.weight
 }
 
 func without[T comparable](all []T, one T) []T {
@@ -208,7 +213,7 @@ func (part *partition) inRack(b *broker) (n int) {
 
 // compare orders brokers from the best place for a replica to the worst.
 func (part *partition) compare(a, b *broker) int {
-	return cmp.Or(part.inRack(a)-part.inRack(b), cmp.Compare(a.bytes, b.bytes),
+	return cmp.Or(part.inRack(a)-part.inRack(b), cmp.Compare(a.bytes.with(part.weight), b.bytes.with(part.weight)),
 		len(a.holds)-len(b.holds), a.byTopic[part.topic]-b.byTopic[part.topic], cmp.Compare(a.ID, b.ID))
 }
 
@@ -216,7 +221,7 @@ func (part *partition) compare(a, b *broker) int {
 func (p *planner) best(part *partition) (best *broker) {
 	crowd := 0 // in the rack of best
 	for _, b := range p.targets {
-		if best != nil && crowd == 0 && b.bytes > best.bytes { // most cannot win, and compare is slow
+		if best != nil && crowd == 0 && b.bytes.with(part.weight) > best.bytes.with(part.weight) { // most cannot win, and compare is slow
 			continue
 		}
 		if part.fits(b) && (best == nil || part.compare(b, best) < 0) {
@@ -296,9 +301,9 @@ func (p *planner) moveOne(stuck map[[2]*broker]bool) bool {
 
 // pick selects the partition that from gives to to, or nil.
 func pick(from, to *broker) (best *partition) {
-	surplus := func(part *partition) int { return from.byTopic[part.topic] - to.byTopic[part.topic] }
+	lead := func(part *partition) int { return from.byTopic[part.topic] - to.byTopic[part.topic] }
 	for _, part := range from.holds {
-		if (best == nil || surplus(part) > surplus(best)) && part.movable() && !slices.Contains(part.on, to) && part.keepsSpread(from, to) {
+		if (best == nil || lead(part) > lead(best)) && part.movable() && !slices.Contains(part.on, to) && part.keepsSpread(from, to) {
 			best = part
 		}
 	}

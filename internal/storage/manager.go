@@ -101,6 +101,7 @@ func (m *Manager) open(ctx context.Context) error {
 	if err := errors.Join(errs...); err != nil {
 		return err
 	}
+	m.measureDirs()
 	return m.settleFutures()
 }
 
@@ -329,8 +330,8 @@ func sortLogs(logs []*Log) {
 }
 
 // Create makes the log of a new partition in the dir with an id. For the zero id it
-// chooses the dir with the fewest logs. The first append creates the files (see
-// create.go).
+// chooses the dir with the fewest logs for its size. The first append creates the
+// files (see create.go).
 func (m *Manager) Create(tp TopicPartition, c config.Topic, dirID [16]byte) (*Log, error) {
 	key := logfile.PartitionKey{Topic: tp.Topic, Partition: tp.Partition}
 	d, err := m.reserve(key, dirID)
@@ -382,7 +383,7 @@ func (m *Manager) creatable(key logfile.PartitionKey) error {
 }
 
 // chooseDir returns the dir with an id or, for the zero id, the dir with the fewest
-// logs. A cordoned dir is the last resort. The caller holds mu.
+// logs for its size. A cordoned dir is the last resort. The caller holds mu.
 func (m *Manager) chooseDir(id [16]byte) (*dir, error) {
 	var best, cordoned *dir
 	for _, d := range m.dirs {
@@ -399,7 +400,7 @@ func (m *Manager) chooseDir(id [16]byte) (*dir, error) {
 			cordoned = d
 			continue
 		}
-		if best == nil || d.placementCost(d.logs) < best.placementCost(best.logs) {
+		if best == nil || d.placementCost() < best.placementCost() {
 			best = d
 		}
 	}

@@ -170,15 +170,6 @@ func (d *dir) takesRecordsOf(topic string) error {
 	return nil
 }
 
-// placementCost returns the cost of placing a new partition in the dir. A full disk outweighs
-// the partition count.
-func (d *dir) placementCost(partitions int) int {
-	if d.reserve.gone.Load() {
-		return partitions + 1<<30
-	}
-	return partitions
-}
-
 // releaseReserve releases the reserve and reports whether that freed space.
 func (d *dir) releaseReserve() bool {
 	if d.reserve == nil || !d.reserve.release() {
