@@ -110,6 +110,9 @@ func AddVoter(ctx context.Context, cl *kgo.Client, r *QuorumReplica, timeout tim
 
 // RemoveVoter makes a voter an observer.
 func RemoveVoter(ctx context.Context, cl *kgo.Client, r *QuorumReplica) error {
+	if r.directory == [16]byte{} {
+		return fmt.Errorf("voter %d has no directory id, so kraft.version is 0: first run 'ottla cluster upgrade kraft.version --execute'", r.ID)
+	}
 	resp, err := (&kmsg.RemoveRaftVoterRequest{VoterID: r.ID, VoterDirectoryID: r.directory}).RequestWith(ctx, cl)
 	if err != nil {
 		return err
