@@ -31,17 +31,13 @@ const (
 	MemoryHTTP
 )
 
-const (
-	// memoryParts is the unit of the shares.
-	memoryParts = 128
-	// From leastFittedMemory on, all shares and the partitions fit into the limit together.
-	leastFittedMemory = 256 << 20
-	// From ampleMemory on they do so without a reduction.
-	ampleMemory = 4 << 30
-	// reductionSteps is the unit of a reduction.
-	reductionSteps = 256
-)
+// memoryParts is the unit of the shares.
+const memoryParts = 128
 
+// The shares are limits, not reservations, and add up to more than the whole.
+//
+// Rejected: shrinking them until all fit at once. Hardly a node fills more than two, and each
+// would refuse clients while most of the memory is free.
 var memoryShares = [...]struct {
 	parts int64
 	// In MiB; 0 is no limit. unknown applies if ottla.memory.max is not known.
@@ -73,41 +69,14 @@ var memoryShares = [...]struct {
 
 // Of returns the bytes of the share, for a value of ottla.memory.max.
 func (m MemoryShare) Of(total int64) int64 {
-	switch {
-	case total <= 0:
-		return cmp.Or(memoryShares[m].unknown<<20, math.MaxInt64)
-	case total >= ampleMemory || m.isFixed():
-		return m.unreduced(total)
-	case total < leastFittedMemory:
-		return min(m.unreduced(total), m.Of(leastFittedMemory))
-	}
-	return m.unreduced(total) * reduction(total) / reductionSteps
-}
-
-func (m MemoryShare) unreduced(total int64) int64 {
 	s := &memoryShares[m]
+	if total <= 0 {
+		return cmp.Or(s.unknown<<20, math.MaxInt64)
+	}
 	return min(max(total/memoryParts*s.parts, s.least<<20, 1), cmp.Or(s.most<<20, math.MaxInt64))
 }
 
-// isFixed is true for the shares whose minimum one request needs.
-func (m MemoryShare) isFixed() bool { return m == MemoryScrape || m == MemoryHTTP }
-
-// reduction returns how many of reductionSteps the other shares keep, so that all fit.
-func reduction(total int64) int64 {
-	left, wanted := total-leastForPartitions(total), int64(0)
-	for m := range MemoryShare(len(memoryShares)) {
-		if m.isFixed() {
-			left -= m.unreduced(total)
-		} else {
-			wanted += m.unreduced(total)
-		}
-	}
-	return min(left*reductionSteps/wanted, reductionSteps)
-}
-
-func leastForPartitions(total int64) int64 { return min(total/8, 128<<20) }
-
-// MemoryForPartitions returns the bytes that the shares leave for partitions.
+// MemoryForPartitions returns the bytes that the shares leave for partitions, or else an eighth, up to 128 MiB.
 func MemoryForPartitions(total int64) int64 {
 	if total <= 0 {
 		return math.MaxInt64
@@ -116,7 +85,7 @@ func MemoryForPartitions(total int64) int64 {
 	for m := range MemoryShare(len(memoryShares)) {
 		left -= m.Of(total)
 	}
-	return max(left, leastForPartitions(total))
+	return max(left, min(total/8, 128<<20))
 }
 
 // Beside returns the bytes of the share, in proportion to the given memory for requests.
@@ -140,14 +109,11 @@ func memoryMarkdown() string {
 		fmt.Fprintf(&out, "| %s | %d/%d | %s | %s | %s | %s | %s |\n", s.use, s.parts, memoryParts, size(s.least), size(s.most), size(s.unknown),
 			size(MemoryShare(m).Of(256<<20)>>20), size(MemoryShare(m).Of(1<<30)>>20))
 	}
-	return out.String() + memoryReduction
+	return out.String() + memoryRest
 }
 
-const memoryReduction = `
-[Partitions](operations.md#partitions-and-memory) have the rest: at least an eighth, or 128 MiB if that is less. Where this would
-not fit, below about 4 GiB, the shares and their minimums shrink alike, except those of the metrics and of records over HTTP.
-So everything fits into a limit of 256 MiB or more. Under a lower limit the shares can exceed it, but not 224 MiB.
-A share that you set yourself does not shrink.
+const memoryRest = `
+The shares add up to more than the whole, because hardly a node fills many at once.
 
 [Performance](performance.md#memory) lists the smaller uses that the limit does not bound.
 `

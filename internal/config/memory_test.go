@@ -2,32 +2,31 @@ package config
 
 import "testing"
 
-func TestMemorySharesFit(t *testing.T) {
-	totals := []int64{64 << 30, 1<<63 - 1}
-	for total := int64(16 << 20); total < 20<<30; total += total/50 + 1 {
-		totals = append(totals, total, total&^(16<<20-1))
-	}
-	for _, total := range totals {
-		limit := max(total, 256<<20)
-		left := limit - min(limit/8, 128<<20) // for partitions
-		for m := range MemoryShare(len(memoryShares)) {
-			left -= m.Of(total)
-		}
-		if left < 0 {
-			t.Errorf("the shares of %d bytes exceed %d by %d", total, limit, -left)
-		}
-		for _, m := range []MemoryShare{MemoryResponses, MemoryNodeListeners} {
-			if got := m.Beside(MemoryRequests.Of(total)); got > m.Of(total)+1 {
-				t.Errorf("share %d of %d is %d beside the requests, and %d in the table", m, total, got, m.Of(total))
+// A smaller share refuses a load that the same settings have carried.
+func TestNoShareIsSmallerThanInARelease(t *testing.T) {
+	// In MiB, as release 0.3.0 had them. Those of 0.4.0 were not larger.
+	for total, shares := range map[int64][]int64{
+		64:       {8, 2, 10, 64, 32, 8, 4, 4, 10, 2, 4, 4, 2, 16, 16, 4, 32},
+		256:      {32, 8, 40, 64, 32, 32, 16, 16, 40, 8, 16, 16, 8, 16, 32, 4, 32},
+		1 << 10:  {128, 32, 160, 64, 32, 128, 64, 64, 160, 32, 64, 64, 32, 32, 128, 8, 64},
+		4 << 10:  {128, 32, 160, 128, 128, 512, 256, 256, 640, 128, 256, 256, 128, 128, 512, 32, 256},
+		32 << 10: {128, 32, 160, 1024, 1024, 4096, 1024, 2048, 5120, 1024, 2048, 2048, 1024, 1024, 1024, 64, 512},
+		0:        {128, 32, 160, 64, 32, 1 << 40, 1024, 1 << 40, 512, 64, 256, 256, 256, 128, 256, 16, 128},
+	} {
+		for m, mib := range shares {
+			if got := MemoryShare(m).Of(total << 20); got < mib<<20 {
+				t.Errorf("share %d of %d MiB has %d bytes, and had %d MiB", m, total, got, mib)
 			}
 		}
 	}
 }
 
-func TestMemorySharesOfALargeMachine(t *testing.T) {
-	for m, mib := range []int64{128, 32, 160, 128, 128, 512, 256, 256, 640, 128, 256, 256, 128, 128, 512, 32, 256} {
-		if got := MemoryShare(m).Of(4 << 30); got != mib<<20 {
-			t.Errorf("%s: %d bytes of 4 GiB, want %d MiB", memoryShares[m].use, got, mib)
+func TestSharesBesideRequestsAreThoseOfTheTable(t *testing.T) {
+	for _, total := range []int64{0, 64 << 20, 1 << 30, 1<<63 - 1} {
+		for _, m := range []MemoryShare{MemoryResponses, MemoryNodeListeners} {
+			if got := m.Beside(MemoryRequests.Of(total)); got != m.Of(total) {
+				t.Errorf("share %d of %d is %d beside the requests, and %d in the table", m, total, got, m.Of(total))
+			}
 		}
 	}
 }
