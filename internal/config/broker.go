@@ -94,6 +94,9 @@ type Broker struct {
 	former map[string]string
 }
 
+// MaxExtraConnections bounds Network.ExtraConnections.
+const MaxExtraConnections = 1024
+
 // Network is the configuration of the socket server.
 type Network struct {
 	RequestMaxBytes       int32         // socket.request.max.bytes
@@ -110,7 +113,9 @@ type Network struct {
 	MaxConnectionsPerIPOverrides map[string]int32
 	// PossibleConnections is what the process's limit of open files allows. The program
 	// sets it at the start; 0 is no limit.
-	PossibleConnections  int32
+	PossibleConnections int32
+	// ExtraConnections come on top, for nodes and health checks; 0 is MaxExtraConnections.
+	ExtraConnections     int32
 	RequestTimeout       time.Duration // request.timeout.ms, between nodes
 	FetchMaxBytes        int32         // fetch.max.bytes, of one Fetch response
 	FetchSessions        int32         // max.incremental.fetch.session.cache.slots

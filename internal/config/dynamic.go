@@ -46,7 +46,7 @@ func (b *Broker) inherit(from *Broker) {
 	b.Ottla.MemoryMax, b.Ottla.OpenFilesMax = from.Ottla.MemoryMax, from.Ottla.OpenFilesMax
 	b.Ottla.HTTPListener = from.Ottla.HTTPListener
 	if possible := from.Network.PossibleConnections; possible > 0 {
-		b.Network.PossibleConnections = possible
+		b.Network.PossibleConnections, b.Network.ExtraConnections = possible, from.Network.ExtraConnections
 		b.Network.MaxConnections = min(b.Network.MaxConnections, possible)
 	}
 }

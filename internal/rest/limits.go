@@ -25,7 +25,7 @@ type Limits struct {
 func LimitsFor(memory int64, files int) Limits {
 	l := Limits{Requests: 256, Bytes: config.MemoryHTTP.Of(memory), IdleInstance: 5 * time.Minute}
 	if files > 0 {
-		l.Requests = min(max(files/16, 16), l.Requests)
+		l.Requests = min(max(files/12, 16), l.Requests)
 	}
 	return l
 }

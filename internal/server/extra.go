@@ -19,8 +19,6 @@ import (
 //
 // Anybody can send a node's client id. That gains one of the extra connections and no right.
 const (
-	// One of extraPart possible connections is kept for extra ones, at most maxExtra.
-	extraPart, maxExtra = 8, 1024
 	// dropPause gives the other extra connections time for their first request.
 	dropPause = time.Millisecond
 	// A connection counts as leaked if it has sent no request for leakedIdle, or none at all for leakedUnused.

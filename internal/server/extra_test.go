@@ -19,7 +19,7 @@ func TestNodesGetInBehindALeak(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			const possible = 80
 			x := newTest(t)
-			x.options.Config.Network.PossibleConnections = possible
+			x.options.Config.Network.PossibleConnections, x.options.Config.Network.ExtraConnections = possible-10, 10
 			leak := func() {
 				for range 2 * possible {
 					if c := x.connect(); leakSends {
@@ -55,7 +55,7 @@ func TestLeakedConnectionsMakeRoomForClients(t *testing.T) {
 	for _, leakSends := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			x := newTest(t)
-			x.options.Config.Network.PossibleConnections = 16 // and 2 of them are extra
+			x.options.Config.Network.PossibleConnections, x.options.Config.Network.ExtraConnections = 14, 2
 			var leaked []*client
 			for range 13 {
 				c := x.connect()

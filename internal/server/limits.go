@@ -46,12 +46,11 @@ func newLimits() *limits {
 // override whose host cannot be resolved is left out, and is the error.
 func (s *Server) Reconfigure(c *config.Broker) (err error) {
 	possible := int(cmp.Or(s.config.PossibleConnections, math.MaxInt32))
-	extra := min(possible/extraPart, maxExtra)
 	a := allowance{
-		max: min(int(c.Network.MaxConnections), possible-extra), maxExtra: max(extra, 1),
+		max: min(int(c.Network.MaxConnections), possible), maxExtra: int(cmp.Or(s.config.ExtraConnections, config.MaxExtraConnections)),
 		perIP: int(c.Network.MaxConnectionsPerIP), perListener: map[string]int{}, overrides: map[netip.Addr]int{},
 	}
-	if a.max < possible-extra {
+	if a.max < possible {
 		a.maxKey = "max.connections"
 	}
 	for _, l := range s.options.Config.Listeners {

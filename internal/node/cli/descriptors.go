@@ -15,6 +15,8 @@ const (
 	keptDescriptors, keptShare = 128, 32
 	// Of the rest, filesShare of allShares are for segment files.
 	filesShare, allShares = 2, 5
+	// There is an extra connection for extraShare regular ones, and at most config.MaxExtraConnections.
+	extraShare = 8
 )
 
 // boundDescriptors divides the file descriptors of the process, so that clients
@@ -26,8 +28,11 @@ const (
 //     fifths if the key is 0.
 //  3. The remaining ones are for connections. max.connections is reduced to
 //     that number, or to half of it each for clients and controllers if
-//     controllers have their own listener. The server keeps some of them for
-//     other nodes and health checks.
+//     controllers have their own listener.
+//  4. Extra connections let nodes and health checks in when those are taken.
+//     They come from the node's own descriptors, and then from up to a quarter
+//     of those for segments. A segment can be opened again, but a client
+//     would be refused.
 //
 // limit is 0 if it is unknown; then nothing is changed. Embedded nodes do not
 // call this, because they do not own the process.
@@ -41,14 +46,18 @@ func boundDescriptors(cfg *config.Broker, limit int64) error {
 	if files == 0 {
 		files = rest * filesShare / allShares
 	}
-	connections := rest - files
+	groups := int64(1) // of listeners, each with a limit of its own
 	if separateControllers(cfg) {
-		connections /= 2
+		groups = 2
 	}
+	connections := (rest - files) / groups
 	if files < 1 || connections < 1 {
 		return fmt.Errorf("the process may open %d files: %d are for the node itself, %d for segments (ottla.open.files.max), none is left for connections; allow more (ulimit -n)", limit, limit-rest, max(files, 0))
 	}
-	cfg.Ottla.OpenFilesMax = int32(files)
+	spare := limit / keptShare / 2
+	extra := max(min(connections/extraShare, config.MaxExtraConnections, (spare+files/4)/groups), 1)
+	cfg.Ottla.OpenFilesMax = int32(files - max(extra*groups-spare, 0))
+	cfg.Network.ExtraConnections = int32(extra)
 	cfg.Network.PossibleConnections = int32(min(connections, math.MaxInt32))
 	cfg.Network.MaxConnections = min(cfg.Network.MaxConnections, cfg.Network.PossibleConnections)
 	return nil
