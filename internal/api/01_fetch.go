@@ -55,7 +55,7 @@ func (h *Handler) fetch(ctx context.Context, r *Request) (Reply, error) {
 	}
 	call.listener = r.Listener
 	call.isolation = isolationOf(call.req.IsolationLevel)
-	if err := call.openSession(); err != nil {
+	if err := call.openSession(r.Header.ClientID); err != nil {
 		call.response.Error = code(err)
 		return call.reply, nil
 	}
@@ -182,7 +182,7 @@ type fetched struct {
 
 // openSession resumes or creates the request's session. A sessionless request uses a
 // temporary session that is not cached.
-func (c *fetchCall) openSession() error {
+func (c *fetchCall) openSession(client string) error {
 	epoch, id := c.req.SessionEpoch, c.req.SessionID
 	byID := c.version >= 13
 	c.list(byID)
@@ -200,7 +200,7 @@ func (c *fetchCall) openSession() error {
 		c.h.Sessions.end(id)
 	}
 	if c.version >= 7 && epoch == protocol.SessionInitial {
-		c.session = c.h.Sessions.create(byID, c.changed)
+		c.session = c.h.Sessions.create(client, byID, c.changed)
 		c.kept = c.session != nil
 	}
 	if c.session == nil {

@@ -1,10 +1,13 @@
 package api
 
 import (
+	"context"
 	"math/rand/v2"
+	"strings"
 	"sync"
 	"time"
 
+	"ottla/internal/budgets"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 )
@@ -52,6 +55,7 @@ type fetchSession struct {
 	id      int32
 	byID    bool // partitions are named by topic id
 	created time.Time
+	client  string // its id, cut
 
 	// busy is held by the request in progress.
 	busy sync.Mutex
@@ -165,6 +169,9 @@ const maxSessionPartitions = 1 << 20
 // sessionPartition is the memory per partition in a session, in bytes.
 const sessionPartition = 256
 
+// maxSessionClient is how much of a client id a session keeps, in bytes.
+const maxSessionClient = 128
+
 // NewFetchSessions returns an empty cache. memory limits the partitions of all
 // sessions, in bytes; 0 means maxSessionPartitions. most returns the number of slots
 // and is called for each new session.
@@ -178,7 +185,7 @@ func NewFetchSessions(now func() time.Time, random *rand.Rand, memory int64, mos
 
 // create creates a session for a full fetch, or returns nil if no slot is available.
 // The caller must call release.
-func (c *FetchSessions) create(byID bool, partitions []fetchPartition) *fetchSession {
+func (c *FetchSessions) create(client string, byID bool, partitions []fetchPartition) *fetchSession {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := c.now()
@@ -187,6 +194,7 @@ func (c *FetchSessions) create(byID bool, partitions []fetchPartition) *fetchSes
 		return nil
 	}
 	s := &fetchSession{id: c.newID(), byID: byID, created: now, used: now, epoch: 1, index: make(map[fetchKey]*fetchPartition, len(partitions))}
+	s.client = strings.Clone(client[:min(len(client), maxSessionClient)])
 	s.busy.Lock()
 	s.update(partitions, nil)
 	c.sessions[s.id] = s
@@ -292,5 +300,26 @@ func (c *FetchSessions) end(id int32) {
 	defer c.mu.Unlock()
 	if s := c.sessions[id]; s != nil {
 		c.drop(s)
+	}
+}
+
+// Budgets is a budgets.Source.
+func (c *FetchSessions) Budgets(u *budgets.Uses) {
+	use := budgets.Use{Limit: int64(c.most) * sessionPartition, Users: func(_ context.Context, t *budgets.Tally) {
+		c.eachInUse(func(client string, bytes int64) { t.AddAlike("client", client, bytes) })
+	}}
+	c.eachInUse(func(_ string, bytes int64) { use.Used += bytes })
+	u[budgets.FetchSessions] = use
+}
+
+// eachInUse leaves out stale sessions, which any new one evicts.
+func (c *FetchSessions) eachInUse(f func(client string, bytes int64)) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	now := c.now()
+	for _, s := range c.sessions {
+		if now.Sub(s.used) <= sessionStale {
+			f(s.client, int64(s.size)*sessionPartition)
+		}
 	}
 }

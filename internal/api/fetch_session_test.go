@@ -7,7 +7,10 @@ import (
 	"testing"
 	"time"
 
+	"ottla/internal/budgets"
+	"ottla/internal/health"
 	"ottla/internal/protocol"
+	"ottla/internal/testkit/budgettest"
 )
 
 // sessionClock is a clock that a test moves.
@@ -29,7 +32,7 @@ func wanted(topic string, n int) []fetchPartition {
 
 func open(t *testing.T, c *FetchSessions, partitions []fetchPartition) *fetchSession {
 	t.Helper()
-	s := c.create(false, partitions)
+	s := c.create("app", false, partitions)
 	if s == nil {
 		t.Fatal("no slot for a session")
 	}
@@ -104,7 +107,7 @@ func TestSessionEpochs(t *testing.T) {
 // A second request before the answer to the first cannot know the next epoch.
 func TestSessionInUseIsRefused(t *testing.T) {
 	c, _ := newTestSessions(10)
-	s := c.create(false, wanted("a", 1))
+	s := c.create("app", false, wanted("a", 1))
 	if _, err := c.resume(s.id, 1, false, nil, nil); !errors.Is(err, protocol.InvalidFetchSessionEpoch) {
 		t.Errorf("resume of a session in use: %v", err)
 	}
@@ -144,7 +147,7 @@ func TestSessionEviction(t *testing.T) {
 		old := open(t, sessions, wanted("a", c.size))
 		clock.now = clock.now.Add(c.age)
 		old.used = clock.now.Add(-c.idle)
-		got := sessions.create(false, wanted("b", c.newSize))
+		got := sessions.create("app", false, wanted("b", c.newSize))
 		if (got != nil) != c.gets {
 			t.Errorf("%s: the new session got a slot: %v, want %v", c.name, got != nil, c.gets)
 		}
@@ -208,7 +211,7 @@ func TestSessionPartitionsAreBounded(t *testing.T) {
 	}
 	a, b := open(t, c, wanted("a", 4)), open(t, c, wanted("b", 4))
 	check("two sessions", 8)
-	if s := c.create(false, wanted("c", 3)); s != nil {
+	if s := c.create("app", false, wanted("c", 3)); s != nil {
 		t.Error("a session beyond the bound was made")
 	}
 	again := func(s *fetchSession, changed []fetchPartition, forgotten ...fetchKey) error {
@@ -245,7 +248,19 @@ func TestSessionPartitionsAreBounded(t *testing.T) {
 	open(t, c, wanted("e", 4))
 	clock.now = clock.now.Add(3 * time.Minute)
 	open(t, c, wanted("f", 4))
-	if s := c.create(false, wanted("g", 9)); s != nil {
+	if s := c.create("app", false, wanted("g", 9)); s != nil {
 		t.Error("the stale one did not make space enough")
+	}
+}
+
+// Clients that crash leave their sessions behind, so the cache of any node fills with stale ones.
+func TestBudgetOfFetchSessions(t *testing.T) {
+	c, clock := newTestSessions(10)
+	c.most = 10
+	open(t, c, wanted("a", 8))
+	budgettest.Want(t, budgettest.Monitor(c.Budgets), budgets.FetchSessions, health.StateWarning, `the client "app"`)
+	clock.now = clock.now.Add(sessionStale + 1)
+	if got := budgettest.Monitor(c.Budgets).Findings(); got != nil {
+		t.Errorf("with a stale session: %v", got)
 	}
 }

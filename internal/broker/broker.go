@@ -20,6 +20,7 @@ import (
 
 	"ottla/internal/api"
 	"ottla/internal/backup"
+	"ottla/internal/budgets"
 	"ottla/internal/config"
 	"ottla/internal/delay"
 	"ottla/internal/group"
@@ -81,6 +82,7 @@ type Node struct {
 	retiring   atomic.Bool
 	stopChecks stopChecks
 	reported   reported
+	budgets    *budgets.Monitor
 	wasFull    sync.Map // of dirs; see staysFull
 	// sessionEnd is the Env.Elapsed before which the controller keeps the session of this broker.
 	// controllerOffset is the controller's metadata offset at the last heartbeat.

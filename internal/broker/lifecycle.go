@@ -273,6 +273,7 @@ func (n *Node) live(ctx context.Context) {
 				s.Retry()
 			}
 			n.full.Store(n.hasPeers() && len(n.fullDirs()) > 0)
+			n.budgets.Read() // so that a refusal is noticed when it happens
 			n.changes.report(n.env.Log, n.env.Elapsed())
 			n.logs.Report(ctx, n.env.Now())
 		}

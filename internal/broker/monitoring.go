@@ -158,10 +158,11 @@ func (n *Node) offlinePaths() []string {
 
 // exposeMetrics exposes the components to /metrics once all of them exist.
 func (n *Node) exposeMetrics() {
+	n.watchBudgets()
 	n.monitored.Store(&monitoring.Node{
 		Quotas: n.quotas, Telemetry: n.handler.Telemetry,
 		Tier: n.tier, Bucket: func() *health.Bucket { return n.describeBucket(nil) },
-		Security: n.security, Audit: n.audit.Counts, Findings: n.findings, ConnectionsUsed: n.connectionsUsed,
+		Security: n.security, Audit: n.audit.Counts, Findings: n.findings, Budgets: n.budgets.Read, ConnectionsUsed: n.connectionsUsed,
 		ID: n.static.NodeID, Version: n.env.Version, Metrics: &n.metrics, Started: n.env.Now(), LogDirs: len(n.static.LogDirs),
 		Replicas: n.replicas, Storage: n.storage, Image: n.controller.Image, Quorum: n.quorum.Metrics, Connections: n.server.Connections,
 		DiskIO: n.diskIO, Groups: n.groupMetrics, Shares: n.shareMetrics, FirstRecord: monitoring.Logs{Host: &n.host}.FirstRecord,

@@ -13,6 +13,7 @@ import (
 
 	"ottla/internal/api"
 	"ottla/internal/backup"
+	"ottla/internal/budgets"
 	"ottla/internal/config"
 	"ottla/internal/datadir"
 	"ottla/internal/logs"
@@ -76,6 +77,7 @@ func newNode(cfg *config.Broker, env Env) *Node {
 	n.clock.start()
 	n.wall = wallclock.New(wallclock.Options{Now: env.Now, Elapsed: env.Elapsed, Suspended: env.Suspended, MaxSkew: cfg.Ottla.ClockSkewMax})
 	n.stop, n.stopHeartbeats = func() {}, func() {}
+	n.budgets = budgets.NewMonitor(cfg.NodeID, cfg.Ottla.MemoryMax, env.Elapsed)
 	n.warnOfUnused()
 	return n
 }

@@ -30,7 +30,7 @@ var ottlaKeys = []Key{
 	key("ottla.open.files.max", Int, "0",
 		"Maximum number of open segment and index files. Beyond it appends wait until files are flushed and "+
 			"closed, and reads get a retriable error. 0: two fifths of what the process may open (ulimit -n). "+
-			"The rest is for connections, except for a reserve for the node itself.",
+			"The rest is for connections, except for a reserve for the node, which under a low ulimit takes up to a quarter of these.",
 		atLeast(0), used),
 	key("ottla.disk.reserve.bytes", Long, "16777216",
 		"Bytes of each log dir that records cannot use, at most a twentieth of the disk. When the disk is full, "+

@@ -51,7 +51,7 @@ them. ` + "`ottla config describe KEY`" + ` prints the type, default and range o
 // others. It leaves out internal keys.
 func WriteMarkdown(w io.Writer) error {
 	var out, unused strings.Builder
-	out.WriteString(preface + memoryMarkdown())
+	out.WriteString(preface + memoryMarkdown)
 	last := ""
 	for _, s := range sections {
 		heading := s.title

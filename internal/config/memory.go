@@ -4,13 +4,12 @@ import (
 	"cmp"
 	"fmt"
 	"math"
-	"strings"
 )
 
 // MemoryShare is a use of memory that has its part of ottla.memory.max.
 type MemoryShare int
 
-// The shares. memoryShares describes them.
+// The shares. Package budgets describes them.
 const (
 	MemoryRequests MemoryShare = iota
 	MemoryResponses
@@ -29,6 +28,9 @@ const (
 	MemoryBucketCache
 	MemoryBucketIndexes
 	MemoryHTTP
+
+	// MemoryShares is their number.
+	MemoryShares
 )
 
 // memoryParts is the unit of the shares.
@@ -38,33 +40,32 @@ const memoryParts = 128
 //
 // Rejected: shrinking them until all fit at once. Hardly a node fills more than two, and each
 // would refuse clients while most of the memory is free.
-var memoryShares = [...]struct {
+var memoryShares = [MemoryShares]struct {
 	parts int64
 	// In MiB; 0 is no limit. unknown applies if ottla.memory.max is not known.
 	least, most, unknown int64
-	use                  string
 }{
 	// 128 MiB hold batches of 100 KB from a thousand producers at once. More would only be
 	// filled by producers that send faster than the disk writes.
-	MemoryRequests:      {16, 0, 128, 128, "requests of clients"},
-	MemoryResponses:     {4, 0, 32, 32, "responses of more than 64 KiB, and buffers for sending records"},
-	MemoryNodeListeners: {20, 0, 160, 160, "both again, half for the controller listener and half for a separate listener between brokers"},
+	MemoryRequests:      {16, 0, 128, 128},
+	MemoryResponses:     {4, 0, 32, 32},
+	MemoryNodeListeners: {20, 0, 160, 160},
 	// 64 MiB hold the metadata of 500,000 partitions.
-	MemoryLargestResponse: {4, 64, 0, 64, "one response while it is built"},
+	MemoryLargestResponse: {4, 64, 0, 64},
 	// 32 MiB hold 20,000 consumers of one partition.
-	MemoryWaitingRequests: {4, 32, 0, 32, "requests that wait for other clients"},
-	MemoryTLS:             {16, 8, 0, 0, "TLS connections, 32 KiB each"},
-	MemoryLogins:          {8, 0, 1024, 1024, "connections that have not logged in, 64 KiB each, divided among the secured listeners"},
-	MemoryFetchSessions:   {8, 0, 0, 0, "fetch sessions"},
-	MemoryGroups:          {20, 0, 0, 512, "groups"},
-	MemoryGroupResponses:  {4, 0, 0, 64, "responses of group coordinators that wait for a commit"},
-	MemoryTransactions:    {8, 0, 0, 256, "transactional ids"},
-	MemoryShareSessions:   {8, 0, 0, 256, "sessions and open partitions of share groups"},
-	MemoryShareStates:     {4, 0, 0, 256, "stored states of share groups"},
-	MemoryScrape:          {4, 16, 0, 128, "one answer of `/metrics`"},
-	MemoryBucketCache:     {16, 16, 1024, 256, "downloads from [the bucket](object-storage.md#tiered-topics), unless `ottla.bucket.cache.bytes` is set"},
-	MemoryBucketIndexes:   {1, 4, 64, 16, "the indexes of those downloads"},
-	MemoryHTTP:            {8, 32, 512, 128, "[records over HTTP](rest.md#limits)"},
+	MemoryWaitingRequests: {4, 32, 0, 32},
+	MemoryTLS:             {16, 8, 0, 0},
+	MemoryLogins:          {8, 0, 1024, 1024},
+	MemoryFetchSessions:   {8, 0, 0, 0},
+	MemoryGroups:          {20, 0, 0, 512},
+	MemoryGroupResponses:  {4, 0, 0, 64},
+	MemoryTransactions:    {8, 0, 0, 256},
+	MemoryShareSessions:   {8, 0, 0, 256},
+	MemoryShareStates:     {4, 0, 0, 256},
+	MemoryScrape:          {4, 16, 0, 128},
+	MemoryBucketCache:     {16, 16, 1024, 256},
+	MemoryBucketIndexes:   {1, 4, 64, 16},
+	MemoryHTTP:            {8, 32, 512, 128},
 }
 
 // Of returns the bytes of the share, for a value of ottla.memory.max.
@@ -82,7 +83,7 @@ func MemoryForPartitions(total int64) int64 {
 		return math.MaxInt64
 	}
 	left := total
-	for m := range MemoryShare(len(memoryShares)) {
+	for m := range MemoryShares {
 		left -= m.Of(total)
 	}
 	return max(left, min(total/8, 128<<20))
@@ -93,27 +94,22 @@ func (m MemoryShare) Beside(requests int64) int64 {
 	return min(requests, math.MaxInt64/memoryParts) * memoryShares[m].parts / memoryShares[MemoryRequests].parts
 }
 
-func memoryMarkdown() string {
-	var out strings.Builder
-	out.WriteString("\n## Memory\n\nEach use has its share of `ottla.memory.max`. A share is a limit, not a reservation.\n" +
-		"`queued.max.request.bytes` replaces the first share, and the next two follow in proportion.\n" +
-		"[Limits](differences.md#limits-that-kafka-does-not-have) says what clients see when a share is used up.\n\n" +
-		"| use | share | at least | at most | if the memory is unknown | of 256 MiB | of 1 GiB |\n|---|---|---|---|---|---|---|\n")
-	size := func(mib int64) string {
-		if mib == 0 {
-			return "–"
-		}
-		return fmt.Sprint(mib, " MiB")
+// Rule says how the share follows from ottla.memory.max.
+func (m MemoryShare) Rule() string {
+	s := &memoryShares[m]
+	rule := fmt.Sprintf("%d/%d", s.parts, memoryParts)
+	if s.least > 0 {
+		rule += fmt.Sprintf(", at least %d MiB", s.least)
 	}
-	for m, s := range memoryShares {
-		fmt.Fprintf(&out, "| %s | %d/%d | %s | %s | %s | %s | %s |\n", s.use, s.parts, memoryParts, size(s.least), size(s.most), size(s.unknown),
-			size(MemoryShare(m).Of(256<<20)>>20), size(MemoryShare(m).Of(1<<30)>>20))
+	if s.most > 0 {
+		rule += fmt.Sprintf(", at most %d MiB", s.most)
 	}
-	return out.String() + memoryRest
+	return rule
 }
 
-const memoryRest = `
-The shares add up to more than the whole, because hardly a node fills many at once.
+const memoryMarkdown = `
+## Memory
 
-[Performance](performance.md#memory) lists the smaller uses that the limit does not bound.
+Each use of memory has its share of ` + "`ottla.memory.max`" + `. [Limits](limits.md) has their sizes, and says what clients see
+when one is used up.
 `

@@ -19,6 +19,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/budgets"
 	"ottla/internal/client"
 )
 
@@ -65,6 +66,8 @@ type Node interface {
 	Clients(User) ([]Connections, error)
 	// Disks returns the work of the node's disks.
 	Disks(User) ([]Disk, error)
+	// Budgets returns the use of the node's limits.
+	Budgets(User) ([]budgets.Status, error)
 	// Log returns the last lines of the node's log.
 	Log(User) (string, error)
 }

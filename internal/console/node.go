@@ -7,10 +7,11 @@ import (
 
 func (v *visit) node() {
 	if v.Node == nil {
-		v.add("", nil, block{Text: "This console runs alone. The console of a node shows its disks, its connections and its log here."})
+		v.add("", nil, block{Text: "This console runs alone. The console of a node shows its budgets, its disks, its connections and its log here."})
 		return
 	}
 	v.live()
+	v.budgets()
 	v.disks()
 	clients, err := v.Node.Clients(v.user)
 	t := newTableData("SOFTWARE", "VERSION", "CLIENT", "PRINCIPAL", "ADDRESS", "LISTENER", "#CONNECTIONS")

@@ -629,6 +629,9 @@ func TestParkedIsBounded(t *testing.T) {
 			if n := served.Load(); n != 4 {
 				t.Fatalf("%s: %d requests were served beside too much, want 4", end, n)
 			}
+			if _, parked := w.runtime.MostParked(); parked < 4*large {
+				t.Errorf("%s: %d bytes are parked", end, parked)
+			}
 			switch end {
 			case "committed":
 				w.disk.catchUp()

@@ -67,7 +67,7 @@ type shard[M Machine] struct {
 	sweepAt int // size of waiting that triggers a sweep
 	parked  queue[parked[M]]
 	actions queue[heldAction]
-	size    int64 // bytes of parked responses
+	size    atomic.Int64 // bytes of parked responses; any goroutine may read it
 	timer   *time.Timer
 	armed   time.Duration // the timer's deadline; valid while set
 	set     bool
@@ -268,7 +268,7 @@ func (s *shard[M]) open() (err error) {
 
 // ready returns s.called, or nil if the parked replies use too much memory.
 func (s *shard[M]) ready() <-chan struct{} {
-	if o := &s.runtime.options; o.MaxParked != nil && s.size > o.MaxParked() {
+	if o := &s.runtime.options; o.MaxParked != nil && s.size.Load() > o.MaxParked() {
 		return nil
 	}
 	return s.called
@@ -394,13 +394,13 @@ func (s *shard[M]) park(p parked[M]) {
 	if size := s.runtime.options.Size; size != nil && p.response != nil {
 		p.size = size(p.response)
 	}
-	s.size += p.size
+	s.size.Add(p.size)
 	s.parked.push(p)
 }
 
 func (s *shard[M]) unpark(response any, err error) {
 	p := s.parked.front()
-	s.size -= p.size
+	s.size.Add(-p.size)
 	p.call.finish(response, err)
 	s.parked.pop()
 }

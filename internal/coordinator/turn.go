@@ -70,7 +70,7 @@ func (s *shard[M]) serveHere(c *Call[M]) bool {
 		return false
 	}
 	defer s.giveBack()
-	if s.size > 0 || !s.vacant() { // the loop must see when parked memory is freed
+	if s.size.Load() > 0 || !s.vacant() { // the loop must see when parked memory is freed
 		return false
 	}
 	s.serve(c)

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -70,7 +71,10 @@ type Coordinator struct {
 	options Options
 	runtime *coordinator.Runtime[*Machine]
 	matcher *matcher
-	mu      sync.Mutex
+	// refusals counts the requests that found no memory.
+	refusals atomic.Int64
+
+	mu sync.Mutex
 	// random seeds a separate source for each machine.
 	random *rand.Rand
 	// ledgers holds the machines' ledgers by partition.

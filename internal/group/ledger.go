@@ -91,7 +91,15 @@ func (t *timers) cancelMember(group, member string) {
 // full reports whether the additional bytes would put this node's groups over their
 // memory limit.
 func (c *Coordinator) full(more int64) bool {
-	return c.Kept()+more > config.MemoryGroups.Of(c.options.Config().Ottla.MemoryMax)
+	if c.Kept()+more <= c.memory() {
+		return false
+	}
+	c.refusals.Add(1)
+	return true
+}
+
+func (c *Coordinator) memory() int64 {
+	return config.MemoryGroups.Of(c.options.Config().Ottla.MemoryMax)
 }
 
 // Kept estimates the bytes used by the groups that this node coordinates.

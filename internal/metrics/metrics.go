@@ -33,6 +33,8 @@ type Metrics struct {
 	Replication Replication
 	// REST counts the use of records over HTTP.
 	REST REST
+	// ScrapedTopics and ScrapedGroups are the bytes of their series in the last scrape.
+	ScrapedTopics, ScrapedGroups atomic.Int64
 
 	apis [maxAPI]atomic.Pointer[API]
 

@@ -9,7 +9,10 @@ import (
 	"testing"
 	"time"
 
+	"ottla/internal/budgets"
+	"ottla/internal/health"
 	"ottla/internal/metrics"
+	"ottla/internal/testkit/budgettest"
 	"ottla/internal/testkit/race"
 )
 
@@ -90,8 +93,14 @@ func TestScrapeIsBounded(t *testing.T) {
 			if c.name != "little" {
 				race.Skip(t)
 			}
-			h := testHandler(t, hostile(c.topics, c.groups, c.partitions, c.known, c.id))
+			node := hostile(c.topics, c.groups, c.partitions, c.known, c.id)
+			h := testHandler(t, node)
 			text, allocated := scraped(t, h, "")
+			if monitor := budgettest.Monitor(ScrapeBudget(node.Metrics, node.MemoryMax)); c.omitsTopics || c.omitsGroups {
+				budgettest.Want(t, monitor, budgets.Scrape, health.StateWarning, "the part")
+			} else if c.name == "little" && monitor.Findings() != nil {
+				t.Error(monitor.Findings())
+			}
 			if len(text) > most+most/8 || allocated > 8*most {
 				t.Errorf("%d bytes, %d allocated, of %d", len(text), allocated, most)
 			}

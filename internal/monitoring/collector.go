@@ -7,6 +7,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"ottla/internal/budgets"
 	"ottla/internal/controller"
 	"ottla/internal/delay"
 	"ottla/internal/health"
@@ -60,6 +61,8 @@ type Node struct {
 	Bucket func() *health.Bucket
 	// Findings are those that the node reports to health. It may be nil.
 	Findings func() []health.Finding
+	// Budgets is budgets.Monitor.Read. It may be nil.
+	Budgets func() []budgets.Status
 	// Balance is controller.Balancer.Status. It may be nil.
 	Balance func() (*health.Balance, controller.BalanceCounts)
 	// Delays, Mirrors, Quotas and Telemetry may be nil.
@@ -165,6 +168,9 @@ func (c *Collector) collect(out output) {
 	if n.Findings != nil {
 		s.findings(n.Findings())
 	}
+	if n.Budgets != nil {
+		s.budgets(n.Budgets())
+	}
 	if n.Tier != nil {
 		s.bucket(n.Bucket(), n.Tier.Counters())
 	}
@@ -202,6 +208,7 @@ func (c *Collector) collect(out output) {
 		s.pushed()
 	}
 	s.left()
+	s.noteUse()
 }
 
 // groups collects group metrics for one scrape at a time, because the group list is

@@ -40,6 +40,7 @@ func (n Node) mountREST(cfg *config.Broker, version string) {
 			return n.ClusterAs(c.Principal, c.Addr, "ottla-rest", cmp.Or(version, "devel"))
 		},
 	})
+	n.Budgets().Watch(service.Budgets)
 	n.MountLimited(rest.Patterns, service, limits.Requests, service.Close)
 }
 

@@ -14,9 +14,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/budgets"
 	"ottla/internal/client"
+	"ottla/internal/health"
 	"ottla/internal/metrics"
 	"ottla/internal/rest"
+	"ottla/internal/testkit/budgettest"
 	"ottla/ottlatest"
 )
 
@@ -128,6 +131,7 @@ func TestStreamsLeaveRoom(t *testing.T) {
 	u.expect("GET /readyz", 200)
 	u.expect("GET /subjects", 200)
 	u.expect("GET /metrics", 200, `ottla_rest_refusals_total{limit="streams"} 1`)
+	u.expect("GET /metrics", 200, `ottla_budget_exhausted{budget="http_streams",key="ottla.open.files.max",unit="streams"} 1`, `{code="budget_exhausted",scope="node"} 1`)
 	u.fill("t", 1, 1)
 	for _, s := range all {
 		s.next("", `"offset":0`)
@@ -189,6 +193,8 @@ func TestLimits(t *testing.T) {
 		u.as(name).expect("POST /consumers/g", 429, "consumer instances")
 	}
 	u.expect("POST /consumers/g", 429)
+	monitor := budgettest.Monitor(service.Budgets)
+	budgettest.Want(t, monitor, budgets.HTTPConsumers, health.StateProblem, "with 4 consumers")
 
 	u.announce(4<<20+1, "413")
 	large := u.announce(100_000, "100")
@@ -197,9 +203,15 @@ func TestLimits(t *testing.T) {
 		u.announce(1, "100")
 	}
 	u.expect("GET /topics", 429, "requests at once")
+	budgettest.Want(t, monitor, budgets.HTTPRequests, health.StateProblem, "with 4 requests")
+	budgettest.Want(t, monitor, budgets.HTTPMemory, health.StateProblem, "the principal")
 	u.as("ann").expect("GET /topics", 200)
 	large.Close()
 	u.await(`POST /topics/t {"records":[{}]}`+strings.Repeat(" ", 100_000), 200)
+
+	u, service = node.limited(rest.Limits{Requests: 4, Bytes: 1 << 20, IdleInstance: time.Hour})
+	u.stream("/topics/t/stream")
+	budgettest.Want(t, budgettest.Monitor(service.Budgets), budgets.HTTPStreams, health.StateWarning, "with 1 streams")
 
 	u, _ = node.limited(rest.Limits{Requests: 8, Bytes: 1 << 20, IdleInstance: time.Millisecond})
 	for range 5 {

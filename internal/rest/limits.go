@@ -1,9 +1,11 @@
 package rest
 
 import (
+	"context"
 	"sync"
 	"time"
 
+	"ottla/internal/budgets"
 	"ottla/internal/client"
 	"ottla/internal/config"
 	"ottla/internal/metrics"
@@ -125,4 +127,27 @@ func (s *Service) lockLarge(data []byte) (unlock func()) {
 	}
 	s.converting.Lock()
 	return s.converting.Unlock
+}
+
+// Budgets is a budgets.Source.
+func (s *Service) Budgets(u *budgets.Uses) {
+	u[budgets.HTTPRequests], u[budgets.HTTPStreams] = s.requests.use(), s.streams.use()
+	u[budgets.HTTPConsumers], u[budgets.HTTPMemory] = s.instances.budget.use(), s.memory.use()
+}
+
+// use returns that of the largest principal if it is nearer to its own limit.
+func (b *budget) use() budgets.Use {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	var name string
+	var most int64
+	for principal, n := range b.used {
+		if n > most {
+			name, most = principal, n
+		}
+	}
+	all := budgets.Use{Used: b.metrics.Used.Load(), Limit: b.most, Refusals: b.metrics.Refused.Load()}
+	use := budgets.Fuller(all, budgets.Use{Used: most, Limit: b.most / 2})
+	use.Users = func(_ context.Context, t *budgets.Tally) { t.Add("principal", name, most) }
+	return use
 }

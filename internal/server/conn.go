@@ -59,7 +59,7 @@ type conn struct {
 	request  api.Request            // argument of the handler
 	consumed func()                 // Request.Consumed, allocated once
 	wait     func(n int) bool       // Request.Wait, allocated once
-	waits    int64                  // bytes taken from server.waiters
+	waits    atomic.Int64           // bytes taken from server.waiters
 	ctx      context.Context
 	cancel   context.CancelFunc
 	share    share // of the budget for requests
@@ -385,6 +385,9 @@ func (c *conn) refused(err error) error {
 		return errShutdown
 	}
 	c.server.metrics.API(c.header.Key).Refused.Add(1)
+	if errors.Is(err, meter.ErrTooLarge) {
+		c.server.largest.refuse(c)
+	}
 	if errors.Is(err, api.ErrStale) {
 		return errSentAway
 	}

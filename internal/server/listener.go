@@ -100,6 +100,7 @@ func (l *listener) admit(accepted net.Conn) {
 	l.resetOnClose(accepted)
 	peer := addrPort(accepted.RemoteAddr())
 	if l.lacksTLSMemory() {
+		l.server.tlsRefusals.Add(1)
 		l.server.log.Warn("connection refused", "listener", l.config.Name, "peer", peer.String(),
 			"reason", "TLS connections use all of their memory; raise ottla.memory.max", "connections", l.server.tlsConns.Load())
 		_ = accepted.Close() // the error has no receiver

@@ -13,8 +13,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/api"
+	"ottla/internal/budgets"
 	"ottla/internal/config"
+	"ottla/internal/health"
 	"ottla/internal/security"
+	"ottla/internal/testkit/budgettest"
 	"ottla/internal/testkit/securitytest"
 )
 
@@ -220,7 +223,11 @@ func TestTLSConnectionsHaveAShareOfMemory(t *testing.T) {
 			if connect() != (i < 256) {
 				t.Fatalf("connection %d", i)
 			}
+			if i == 255 {
+				budgettest.Want(t, x.monitor(), budgets.TLSConnections, health.StateWarning, "with 8.0 MiB")
+			}
 		}
+		budgettest.Want(t, x.monitor(), budgets.TLSConnections, health.StateProblem, "with 8.0 MiB")
 		if log := fmt.Sprint(x.log.take()); !strings.Contains(log, "raise ottla.memory.max") {
 			t.Error(log)
 		}

@@ -91,6 +91,7 @@ func (c *conn) reserveExpected(e *api.Endpoint, r *api.Request) error {
 // counts.
 func (c *conn) reserveResponseMemory(n int64) error {
 	c.metered += n
+	c.server.largest.note(c, c.metered)
 	if want := c.metered - c.out.share.held; want > 0 {
 		c.enter(waiting)
 		defer c.enter(handling)

@@ -79,13 +79,14 @@ type Server struct {
 	largeRequestSlots chan struct{}
 	// maxAnswer is the maximum memory of one response, in bytes.
 	maxAnswer int64
+	largest   largestResponse
 	limits    [2]*limits // for client listeners, and for controller listeners
 	timing    timing
 	// tick counts the rounds of watch. All timeouts are measured with it.
 	tick   atomic.Int64
 	nextID atomic.Int64
-	// tlsConns counts the open connections with TLS.
-	tlsConns atomic.Int64
+	// tlsConns counts the open connections with TLS, and tlsRefusals those that had no memory.
+	tlsConns, tlsRefusals atomic.Int64
 
 	// ctx is the context of the handlers. It ends when shutdown begins.
 	ctx     context.Context

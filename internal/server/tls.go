@@ -27,11 +27,15 @@ const tlsConnBytes = 32 << 10
 // lacksTLSMemory reports whether one more connection would exceed the share of TLS.
 // Those of a listener for other nodes count, but are never refused.
 func (l *listener) lacksTLSMemory() bool {
-	if l.security == nil || l.security.TLS() == nil || l.protected || l.config.Controller {
+	if !l.hasTLS() || l.protected || l.config.Controller {
 		return false
 	}
-	return l.server.tlsConns.Load() >= config.MemoryTLS.Of(l.server.options.Config.Ottla.MemoryMax)/tlsConnBytes
+	return l.server.tlsConns.Load() >= l.server.tlsMemory()/tlsConnBytes
 }
+
+func (l *listener) hasTLS() bool { return l.security != nil && l.security.TLS() != nil }
+
+func (s *Server) tlsMemory() int64 { return config.MemoryTLS.Of(s.options.Config.Ottla.MemoryMax) }
 
 // maxRecord is the most plaintext of a TLS record, in bytes.
 const maxRecord = 16 << 10

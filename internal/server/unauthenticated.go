@@ -33,22 +33,33 @@ type unauthenticatedConns struct {
 	mu       sync.Mutex
 	conns    list.List
 	byOrigin map[netip.Addr]*list.List
+	closed   int64 // to make room
 }
 
 // place is where a connection is in both lists of unauthenticatedConns; zero if it is not.
 type place struct{ all, origin *list.Element }
 
 // maxUnauthenticated is a quarter of the connections, and one listener's part of the memory.
-func maxUnauthenticated(c *config.Broker) int {
+// key is the config that sets it.
+func (l *listener) maxUnauthenticated() (most int, key string) {
 	const eachBytes, least = 64 << 10, 16
-	var secured int64
-	for _, l := range c.Listeners {
-		if l.Protocol != plaintext {
+	c, secured := l.server.options.Config, int64(0)
+	for _, other := range c.Listeners {
+		if other.Protocol != plaintext {
 			secured++
 		}
 	}
-	n := min(int64(c.Network.MaxConnections)/4, config.MemoryLogins.Of(c.Ottla.MemoryMax)/eachBytes/max(secured, 1))
-	return int(max(n, least))
+	n, key := config.MemoryLogins.Of(c.Ottla.MemoryMax)/eachBytes/max(secured, 1), "ottla.memory.max"
+	if quarter := int64(c.Network.MaxConnections) / 4; quarter < n {
+		n, key = quarter, "max.connections"
+		if c.Network.MaxConnections == c.Network.PossibleConnections {
+			key = descriptorLimit
+		}
+	}
+	if n = max(n, least); slices.Contains(l.security.Mechanisms(), security.GSSAPI) {
+		n /= 2 // each may hold a large ticket
+	}
+	return int(n), key
 }
 
 func (s *unauthenticatedConns) add(c *conn, limit int) {
@@ -61,6 +72,7 @@ func (s *unauthenticatedConns) add(c *conn, limit int) {
 			oldest = own.Front().Value.(*conn)
 		}
 		s.unlink(oldest)
+		s.closed++
 		oldest.kill(crowding("too many connections have not logged in"))
 	}
 	if s.byOrigin == nil {
@@ -108,10 +120,7 @@ func (c *conn) secure() {
 		c.server.tlsConns.Add(1)
 		c.allowForLogin(tlsTimeout)
 	}
-	limit := maxUnauthenticated(c.server.options.Config)
-	if slices.Contains(l.security.Mechanisms(), security.GSSAPI) {
-		limit /= 2 // each may hold a large ticket
-	}
+	limit, _ := l.maxUnauthenticated()
 	l.unauthenticated.add(c, limit)
 }
 

@@ -54,7 +54,8 @@ func (s *Server) Usage() []Usage {
 	return all
 }
 
-func (l *limits) usage(of *listener) Usage {
+// nearest is usage without the busiest address.
+func (l *limits) nearest(of *listener) Usage {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	name := of.config.Name
@@ -62,9 +63,16 @@ func (l *limits) usage(of *listener) Usage {
 	if own := (Usage{Open: l.byListener[name], Max: l.perListener[name]}); own.Ratio() > u.Ratio() {
 		u.Open, u.Max, u.Key = own.Open, own.Max, "listener.name."+strings.ToLower(name)+".max.connections"
 	}
+	return u
+}
+
+func (l *limits) usage(of *listener) Usage {
+	u := l.nearest(of)
 	if !u.Full() {
 		return u
 	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
 	for address, n := range l.byIP {
 		if n > u.OfBusiest || n == u.OfBusiest && address.Less(u.Busiest) {
 			u.Busiest, u.OfBusiest = address, n

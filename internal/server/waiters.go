@@ -7,25 +7,25 @@ import "sync/atomic"
 // nothing of the budget for requests; otherwise later requests would wait for
 // them. They do not wait for memory here: without memory they are answered at once.
 type waiters struct {
-	most int64
-	used atomic.Int64
+	most           int64
+	used, refusals atomic.Int64
 }
 
 // take takes n bytes and adds them to held. It returns false if there is no
 // memory.
-func (w *waiters) take(held *int64, n int64) bool {
+func (w *waiters) take(held *atomic.Int64, n int64) bool {
 	if w.used.Add(n) > w.most {
 		w.used.Add(-n)
+		w.refusals.Add(1)
 		return false
 	}
-	*held += n
+	held.Add(n)
 	return true
 }
 
 // give returns all held bytes.
-func (w *waiters) give(held *int64) {
-	if *held > 0 {
-		w.used.Add(-*held)
-		*held = 0
+func (w *waiters) give(held *atomic.Int64) {
+	if held.Load() > 0 {
+		w.used.Add(-held.Swap(0))
 	}
 }

@@ -18,8 +18,9 @@ import (
 // Coordinator is the share coordinator. It runs a machine for each partition of
 // Topic that this node leads.
 type Coordinator struct {
-	options *Options
-	runtime *coordinator.Runtime[*machine]
+	options  *Options
+	runtime  *coordinator.Runtime[*machine]
+	refusals atomic.Int64 // for lack of memory
 
 	mu    sync.Mutex
 	bytes map[int32]*atomic.Int64 // machine.bytes by partition
@@ -43,17 +44,30 @@ func (c *Coordinator) newMachine(partition int32) *machine {
 	return &machine{config: c.options.Config, full: c.full, bytes: c.bytes[partition], states: map[state.Key]*stored{}}
 }
 
+// full counts a refusal if it returns true.
 func (c *Coordinator) full() bool {
+	if c.kept() < c.memory() {
+		return false
+	}
+	c.refusals.Add(1)
+	return true
+}
+
+func (c *Coordinator) memory() int64 {
+	return config.MemoryShareStates.Of(c.options.Config().Ottla.MemoryMax)
+}
+
+// kept returns the memory of the states of all shards.
+func (c *Coordinator) kept() (sum int64) {
 	led := c.runtime.Led()
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	var sum int64
 	for _, partition := range led {
 		if n := c.bytes[partition]; n != nil {
 			sum += n.Load()
 		}
 	}
-	return sum >= config.MemoryShareStates.Of(c.options.Config().Ottla.MemoryMax)
+	return sum
 }
 
 // prune does a pruneBelow. After a failure the next one deletes more.

@@ -22,18 +22,20 @@ type Manager struct {
 	// Persister reaches the share coordinators of all nodes.
 	Persister *Persister
 
-	options  *Options
-	ctx      context.Context
-	cancel   context.CancelFunc
-	running  sync.WaitGroup
-	bytes    atomic.Int64 // memory of sessions and partitions
-	counters Counters
+	options        *Options
+	ctx            context.Context
+	cancel         context.CancelFunc
+	running        sync.WaitGroup
+	bytes          atomic.Int64 // memory of sessions and partitions
+	counters       Counters
+	memoryRefusals atomic.Int64
 	// forwarders has a token for each batch of dead letters in memory.
 	forwarders chan struct{}
 
-	mu         sync.Mutex // memory only
-	sessions   map[Member]*session
-	partitions map[state.Key]*partition
+	mu              sync.Mutex // memory only
+	sessions        map[Member]*session
+	partitions      map[state.Key]*partition
+	sessionRefusals int64
 }
 
 // NewManager returns a manager without sessions.
@@ -71,9 +73,17 @@ func (m *Manager) GroupConfig(group string) config.ShareGroup {
 	return m.options.Config().ShareGroup(m.options.Image().Configs(metadata.ResourceGroup, group))
 }
 
-// fits reports whether the memory allows n more bytes.
-func (m *Manager) fits(n int64) bool {
-	return m.bytes.Load()+n <= config.MemoryShareSessions.Of(m.options.Config().Ottla.MemoryMax)
+func (m *Manager) memory() int64 {
+	return config.MemoryShareSessions.Of(m.options.Config().Ottla.MemoryMax)
+}
+
+// admits reports whether the memory allows n more bytes, and otherwise counts a refusal.
+func (m *Manager) admits(n int64) bool {
+	if m.bytes.Load()+n <= m.memory() {
+		return true
+	}
+	m.memoryRefusals.Add(1)
+	return false
 }
 
 // led returns the replica of a partition if this node leads it.
@@ -116,7 +126,7 @@ func (m *Manager) partition(key state.Key, create bool) (*partition, error) {
 		return nil, replica.ErrNotLeader
 	case !create:
 		return nil, protocol.Errorf(protocol.UnknownTopicOrPartition, "The group has not fetched the partition from this leader.")
-	case !m.fits(partitionBytes):
+	case !m.admits(partitionBytes):
 		return nil, errNoMemory
 	}
 	p = newPartition(m, key, led, epoch)

@@ -187,7 +187,7 @@ func (p *partition) configure(c *config.ShareGroup) {
 		DeliveryLimit: c.DeliveryLimit, MaxLocks: c.MaxLocks, DeadLetters: c.DeadLetterTopic != "",
 		Backoff: c.Backoff, MaxBackoff: c.MaxBackoff,
 	}
-	if !p.m.fits(0) && p.window.Bytes() > partitionBytes {
+	if p.m.bytes.Load() > p.m.memory() && p.window.Bytes() > partitionBytes {
 		p.window.Rules.MaxLocks = 1 // memory is short: a large window takes no new records
 	}
 }

@@ -94,7 +94,10 @@ func (m *Manager) findSession(member Member, create bool) (*session, error) {
 		return s, nil
 	case !create:
 		return nil, protocol.ShareSessionNotFound
-	case len(m.sessions) >= m.options.Config().ShareGroups.MaxSessions || !m.fits(sessionBytes):
+	case len(m.sessions) >= m.options.Config().ShareGroups.MaxSessions:
+		m.sessionRefusals++
+		return nil, protocol.ShareSessionLimitReached
+	case !m.admits(sessionBytes):
 		return nil, protocol.ShareSessionLimitReached
 	}
 	s = m.newSession(member)
@@ -155,7 +158,7 @@ func (s *session) update(named []Result, forget []state.TopicPartition) error {
 	for i := range named {
 		tp := named[i].TopicPartition
 		if s.index[tp] == nil {
-			if len(s.entries) >= maxEntries || !s.m.fits(entryBytes) {
+			if len(s.entries) >= maxEntries || !s.m.admits(entryBytes) {
 				return protocol.ShareSessionLimitReached
 			}
 			s.m.bytes.Add(entryBytes)

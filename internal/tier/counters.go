@@ -7,6 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"ottla/internal/budgets"
 	"ottla/internal/metadata"
 	"ottla/internal/objstore"
 )
@@ -111,4 +112,12 @@ func (s countingStore) Delete(ctx context.Context, key string) error {
 	err := s.Store.Delete(ctx, key)
 	s.traffic.remove.count(0, err)
 	return err
+}
+
+// Budgets is a budgets.Source.
+func (s *Service) Budgets(u *budgets.Uses) {
+	blocks, _, _ := s.blocks.usage()
+	indexes, _, _ := s.indexes.usage()
+	u[budgets.BucketCache] = budgets.Use{Used: blocks, Limit: s.blocks.limit}
+	u[budgets.BucketIndexes] = budgets.Use{Used: indexes, Limit: s.indexes.limit}
 }

@@ -19,6 +19,7 @@ import (
 
 	"ottla/internal/acl"
 	"ottla/internal/broker"
+	"ottla/internal/budgets"
 	"ottla/internal/client"
 	"ottla/internal/config"
 	"ottla/internal/console"
@@ -146,6 +147,14 @@ func (v *nodeView) Disks(u console.User) ([]console.Disk, error) {
 		all = append(all, disk)
 	}
 	return all, nil
+}
+
+// Budgets implements console.Node.
+func (v *nodeView) Budgets(u console.User) ([]budgets.Status, error) {
+	if err := v.require(u, acl.Describe); err != nil {
+		return nil, err
+	}
+	return v.node.Budgets().Read(), nil
 }
 
 // Log implements console.Node. The log names any topic and any user, so it needs

@@ -284,7 +284,7 @@ func TestHostileTextOnEveryPage(t *testing.T) {
 			t.Errorf("no link leads to %s", path)
 		}
 	}
-	b.expect("GET node", 200, "Disk of ", "WITHOUT BACKGROUND WORK", "compaction")
+	b.expect("GET node", 200, "Disk of ", "WITHOUT BACKGROUND WORK", "compaction", "transactional_ids", "ottla.producer.ids.max")
 }
 
 var secured = map[string]string{

@@ -1,0 +1,52 @@
+package broker
+
+import (
+	"cmp"
+	"context"
+	"math"
+	"slices"
+
+	"ottla/internal/budgets"
+	"ottla/internal/controller"
+	"ottla/internal/monitoring"
+)
+
+// Budgets returns the monitor of the node's limits.
+func (n *Node) Budgets() *budgets.Monitor { return n.budgets }
+
+// watchBudgets lists the owners of budgets. Package node adds records over HTTP.
+func (n *Node) watchBudgets() {
+	n.budgets.Watch(n.server.Budgets, n.partitionBudget, monitoring.ScrapeBudget(&n.metrics, n.static.Ottla.MemoryMax))
+	if n.static.BrokerRole {
+		n.budgets.Watch(n.groups.Budgets, n.transactions.Budgets, n.shares.Budgets, n.handler.Sessions.Budgets, n.producerBudget)
+	}
+	if n.tier != nil {
+		n.budgets.Watch(n.tier.Budgets)
+	}
+}
+
+func (n *Node) partitionBudget(u *budgets.Uses) {
+	img := n.controller.Image()
+	u[budgets.Partitions] = budgets.Use{
+		Used:  controller.PartitionMemory(img.NumPartitions(), img.ReplicasOn(n.static.NodeID).All),
+		Limit: cmp.Or(n.static.Ottla.MemoryMax, math.MaxInt64),
+		Users: func(_ context.Context, tally *budgets.Tally) {
+			for t := range img.Topics() {
+				replicas := 0
+				for p := range t.Partitions() {
+					if slices.Contains(p.Replicas, n.static.NodeID) {
+						replicas++
+					}
+				}
+				tally.AddAlike("topic", t.Name, controller.PartitionMemory(t.NumPartitions(), replicas))
+			}
+		},
+	}
+}
+
+func (n *Node) producerBudget(u *budgets.Uses) {
+	known, limit := n.storage.ProducerIDs()
+	u[budgets.ProducerIDs] = budgets.Use{Used: known, Limit: limit, Users: func(_ context.Context, t *budgets.Tally) {
+		n.storage.ProducerIDsByTopic(func(topic string, ids int) { t.Add("topic", topic, int64(ids)) })
+	}}
+}

@@ -1,0 +1,197 @@
+package broker
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/budgets"
+	"ottla/internal/group"
+	"ottla/internal/health"
+	"ottla/internal/protocol"
+	"ottla/internal/record"
+	"ottla/internal/testkit/budgettest"
+)
+
+// withLittleMemory runs a test on a node with 1 MiB and the topic "t".
+func withLittleMemory(t *testing.T, partitions int32, test func(t *testing.T, w *world, n *Node, c *client), set ...string) {
+	t.Parallel()
+	bubble(t, func(t *testing.T, w *world) {
+		n := w.start(append(append(set, smallShares...), "ottla.memory.max=1048576")...)
+		defer w.close(n)
+		c := w.connect(n)
+		c.mustCreate("t", partitions)
+		test(t, w, n, c)
+	})
+}
+
+// fill calls add until a budget is nearly full, and returns a func that goes on until the node refuses.
+func (n *Node) fill(t *testing.T, b budgets.Budget, add func(i int)) (exhaust func()) {
+	i := 0
+	until := func(state health.State) {
+		for ; i < 2000; i++ {
+			for _, s := range n.budgets.Read() {
+				if s.Budget == b && s.State == state {
+					return
+				}
+			}
+			add(i)
+		}
+		t.Fatalf("the budget %s does not become a %s", b.Row().Name, state)
+	}
+	until(health.StateWarning)
+	return func() { until(health.StateProblem) }
+}
+
+// largeCommit has an offset with 4 KB of metadata.
+func largeCommit(group string) *kmsg.OffsetCommitRequest {
+	return &kmsg.OffsetCommitRequest{Group: group, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{
+		{Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Metadata: new(strings.Repeat("m", 4000))}}},
+	}}
+}
+
+func (c *client) tryCommit(group string) protocol.Code {
+	return protocol.Code(ask[*kmsg.OffsetCommitResponse](c, 9, largeCommit(group)).Topics[0].Partitions[0].ErrorCode)
+}
+
+func TestBudgetOfGroups(t *testing.T) {
+	withLittleMemory(t, 1, func(t *testing.T, _ *world, n *Node, c *client) {
+		c.findCoordinator("app")
+		c.commit("app", "t", 1)
+		exhaust := n.fill(t, budgets.Groups, func(i int) { c.tryCommit(fmt.Sprint("job-", i)) })
+		budgettest.Want(t, n.budgets, budgets.Groups, health.StateWarning, `every group like "job-*"`)
+		if got := problems(n); got != "[]" {
+			t.Errorf("before a refusal: %s", got)
+		}
+		exhaust()
+		if got := problems(n); !strings.Contains(got, "node 1 refuses clients at the limit of its budget groups") || !strings.Contains(got, "job-*") {
+			t.Errorf("after a refusal: %s", got)
+		}
+		remedy := &kmsg.DeleteGroupsRequest{}
+		for i := range 20 {
+			remedy.Groups = append(remedy.Groups, fmt.Sprint("job-", i))
+		}
+		ask[*kmsg.DeleteGroupsResponse](c, 2, remedy)
+		c.commit("new", "t", 1)
+		if elapse(time.Minute); n.warnings() != nil {
+			t.Errorf("after the remedy: %v", n.warnings())
+		}
+	})
+}
+
+func TestRefusalThatNobodyAskedAboutIsForgotten(t *testing.T) {
+	withLittleMemory(t, 1, func(t *testing.T, _ *world, n *Node, c *client) {
+		c.findCoordinator("app")
+		c.commit("app", "t", 1)
+		for i := 0; c.tryCommit(fmt.Sprint("job-", i)) == protocol.None; {
+			i++
+		}
+		elapse(time.Minute + 2*n.static.Metadata.BrokerHeartbeatInterval)
+		budgettest.Want(t, n.budgets, budgets.Groups, health.StateWarning, "job-*")
+	})
+}
+
+func TestBudgetsAreNamedWhileACoordinatorCannotCommit(t *testing.T) {
+	t.Parallel()
+	inCluster(t, func(t *testing.T, c *cluster) {
+		c.place("t", 1)
+		c.connect(1).findCoordinator("app")
+		c.settle()
+		id := c.image().TopicByName(group.Topic).Partition(0).Leader
+		n, app := c.nodes[id], c.connect(id)
+		app.commit("app", "t", 1)
+		n.fill(t, budgets.Groups, func(i int) { app.tryCommit(fmt.Sprint("job-", i)) })
+
+		c.kill(c.others(id)...)
+		n.groups.OffsetCommit(timeoutOf(t, time.Millisecond), group.Client{}, largeCommit("app"))
+		budgettest.Want(t, n.budgets, budgets.Groups, health.StateWarning, "job-*")
+		for range 20 {
+			fetch := &kmsg.OffsetFetchRequest{Version: 8, Groups: []kmsg.OffsetFetchRequestGroup{{Group: "app"}}}
+			n.groups.OffsetFetch(timeoutOf(t, time.Millisecond), nil, fetch)
+		}
+		stalled := budgettest.Monitor(n.groups.Budgets)
+		budgettest.Want(t, stalled, budgets.GroupResponses, health.StateWarning, group.Topic+"-0")
+		if got := stalled.Findings(); len(got) != 2 {
+			t.Errorf("while the shard takes no request: %v", got)
+		}
+	}, "ottla.memory.max=1048576", "offsets.topic.num.partitions=1")
+}
+
+func timeoutOf(t *testing.T, d time.Duration) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), d)
+	t.Cleanup(cancel)
+	return ctx
+}
+
+func TestBudgetOfTransactionalIDs(t *testing.T) {
+	withLittleMemory(t, 1, func(t *testing.T, _ *world, n *Node, c *client) {
+		c.transactor().initialize()
+		code := int16(0)
+		exhaust := n.fill(t, budgets.TransactionalIDs, func(i int) {
+			id := fmt.Sprint(strings.Repeat("s", 150), "-sink-0-", i)
+			code = ask[*kmsg.InitProducerIDResponse](c, 5, &kmsg.InitProducerIDRequest{TransactionalID: &id, TransactionTimeoutMillis: 1000, ProducerID: -1, ProducerEpoch: -1}).ErrorCode
+		})
+		wantCode(t, "before the limit", code, protocol.None)
+		budgettest.Want(t, n.budgets, budgets.TransactionalIDs, health.StateWarning, "-sink-*-*")
+		exhaust()
+		budgettest.Want(t, n.budgets, budgets.TransactionalIDs, health.StateProblem, "-sink-*-*")
+	})
+}
+
+func TestBudgetOfShareStates(t *testing.T) {
+	withLittleMemory(t, 8, func(t *testing.T, w *world, n *Node, c *client) {
+		w.joinShare(n)
+		exhaust := n.fill(t, budgets.ShareStates, func(i int) {
+			ask[*kmsg.ShareGroupHeartbeatResponse](c, 1, &kmsg.ShareGroupHeartbeatRequest{GroupID: fmt.Sprint("run-", i), MemberID: "m", SubscribedTopicNames: []string{"t"}})
+		})
+		budgettest.Want(t, n.budgets, budgets.ShareStates, health.StateWarning, `"run-*"`)
+		exhaust()
+		budgettest.Want(t, n.budgets, budgets.ShareStates, health.StateProblem, `"run-*"`)
+	})
+}
+
+// openShareSessions returns a func that lets one more member fetch.
+func (w *world) openShareSessions(n *Node) func(int) {
+	first := w.joinShare(n)
+	return func(i int) {
+		(&sharer{client: first.client, id: fmt.Sprint(i), topic: first.topic}).acquire(1)
+	}
+}
+
+func TestBudgetOfShareMemory(t *testing.T) {
+	withLittleMemory(t, 1, func(t *testing.T, w *world, n *Node, _ *client) {
+		exhaust := n.fill(t, budgets.ShareMemory, w.openShareSessions(n))
+		budgettest.Want(t, n.budgets, budgets.ShareMemory, health.StateWarning, `the group "g"`)
+		exhaust()
+		budgettest.Want(t, n.budgets, budgets.ShareMemory, health.StateProblem, `the group "g"`)
+	})
+}
+
+func TestBudgetOfShareSessions(t *testing.T) {
+	withLittleMemory(t, 1, func(t *testing.T, w *world, n *Node, _ *client) {
+		exhaust := n.fill(t, budgets.ShareSessions, w.openShareSessions(n))
+		budgettest.Want(t, n.budgets, budgets.ShareSessions, health.StateWarning, `the group "g", with 4 sessions`)
+		exhaust()
+		budgettest.Want(t, n.budgets, budgets.ShareSessions, health.StateProblem, `the group "g"`)
+	}, "group.share.max.share.sessions=5", "group.share.max.size=5")
+}
+
+func TestBudgetOfPartitions(t *testing.T) {
+	withLittleMemory(t, 210, func(t *testing.T, _ *world, n *Node, _ *client) {
+		budgettest.Want(t, n.budgets, budgets.Partitions, health.StateWarning, `the topic "t"`)
+		budgettest.Want(t, n.budgets, budgets.Memory, health.StateWarning, `the budget "partitions"`)
+	})
+}
+
+func TestBudgetOfProducerIDs(t *testing.T) {
+	withLittleMemory(t, 1, func(t *testing.T, _ *world, n *Node, c *client) {
+		n.fill(t, budgets.ProducerIDs, func(i int) {
+			ask[*kmsg.ProduceResponse](c, 9, produceOf("t", 0, 1, batch(&record.ProducerInfo{ID: int64(i)}, "v")))
+		})
+		budgettest.Want(t, n.budgets, budgets.ProducerIDs, health.StateWarning, `the topic "t", with 800 ids`)
+	}, "ottla.producer.ids.max=1000")
+}

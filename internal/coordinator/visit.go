@@ -1,0 +1,37 @@
+package coordinator
+
+import (
+	"context"
+	"time"
+)
+
+// visitTimeout is how long Visit waits for one shard.
+const visitTimeout = 100 * time.Millisecond
+
+// Visit shows f the machines of this node, one at a time, until ctx ends. It leaves out those that
+// are loading or stalled. f must not change them.
+func (r *Runtime[M]) Visit(ctx context.Context, f func(M)) {
+	for _, partition := range r.Led() {
+		visit, done := context.WithTimeout(ctx, visitTimeout)
+		_, _ = r.Begin(visit, partition, func(m M, _ Moment, to Ticket) Output {
+			f(m)
+			done() // what f has seen need not be committed
+			return Answer(to, nil)
+		}).Wait()
+		if done(); ctx.Err() != nil {
+			return
+		}
+	}
+}
+
+// MostParked returns the shard with the most bytes of responses that wait for a commit.
+func (r *Runtime[M]) MostParked() (partition int32, bytes int64) {
+	r.mu.RLock()
+	defer r.mu.RUnlock()
+	for id, s := range r.shards {
+		if n := s.size.Load(); n > bytes {
+			partition, bytes = id, n
+		}
+	}
+	return partition, bytes
+}
