@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/budgets"
+	"ottla/internal/coordinator"
 	"ottla/internal/group"
 	"ottla/internal/health"
 	"ottla/internal/protocol"
@@ -81,6 +82,36 @@ func TestBudgetOfGroups(t *testing.T) {
 			t.Errorf("after the remedy: %v", n.warnings())
 		}
 	})
+}
+
+// A failover takes full nodes beyond their limit. Whatever has filled it, the applications that run go on.
+func TestExistingGroupsWorkBeyondTheirBudget(t *testing.T) {
+	t.Parallel()
+	inCluster(t, func(t *testing.T, c *cluster) {
+		c.place("t", 1, 2, 3)
+		c.connect(1).findCoordinator("app")
+		c.settle()
+		leader := func(id string) int32 { return coordinator.Locate(c.image(), group.Topic, id).Leader }
+		c.connect(leader("app")).commit("app", "t", 1)
+		clients := map[int32]*client{1: c.connect(1), 2: c.connect(2), 3: c.connect(3)}
+		for i := range 150 { // more than all nodes take
+			id := fmt.Sprint("job-", i)
+			clients[leader(id)].tryCommit(id)
+		}
+
+		failed := leader("app")
+		c.stop(failed)
+		c.await("another coordinator", func() bool { return leader("app") != failed })
+		n, app := c.nodes[leader("app")], clients[leader("app")]
+		app.coordinated("a larger offset", func() protocol.Code { return app.tryCommit("app") })
+		app.coordinated("a new member", func() protocol.Code {
+			return protocol.Code(ask[*kmsg.JoinGroupResponse](app, 3, &kmsg.JoinGroupRequest{
+				Group: "app", ProtocolType: "consumer", SessionTimeoutMillis: 10_000, Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "range"}},
+			}).ErrorCode)
+		})
+		elapse(time.Minute)
+		budgettest.Want(t, n.budgets, budgets.Groups, health.StateWarning, "job-*")
+	}, "ottla.memory.max=1048576", "offsets.topic.num.partitions=12")
 }
 
 func TestRefusalThatNobodyAskedAboutIsForgotten(t *testing.T) {

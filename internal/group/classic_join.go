@@ -82,7 +82,7 @@ func (j *joinStep) admit(m *Machine) error {
 	if n > 0 && have+n > maxGroupBytes {
 		return protocol.GroupMaxSizeReached
 	}
-	return m.kept.admit(n)
+	return m.admit(j.req.Group, n)
 }
 
 // maxGroupBytes limits the member metadata of a classic group. Kafka cannot write a

@@ -133,7 +133,7 @@ func (h *heartbeat) admit() *refusal {
 	if h.before == nil {
 		n += keptMember
 	}
-	if h.kept.admit(n) != nil {
+	if h.Machine.admit(h.req.Group, n) != nil {
 		return noMemory
 	}
 	return nil

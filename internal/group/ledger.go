@@ -17,16 +17,26 @@ import (
 type ledger struct {
 	// timers is counted apart from bytes, because it does not follow from the log.
 	bytes, timers atomic.Int64
-	// full reports whether the additional bytes exceed the limit. Nil means no limit.
-	full func(more int64) bool
+	// full reports whether the additional bytes exceed so many times the limit. Nil means no limit.
+	full func(more, times int64) bool
 }
 
 func (l *ledger) add(n int) { l.bytes.Add(int64(n)) }
 
-// admit returns COORDINATOR_LOAD_IN_PROGRESS if there is no space for n more bytes.
+// admit returns COORDINATOR_LOAD_IN_PROGRESS if there is no space for n more bytes of a group.
 // Clients back off and retry on that error.
-func (l *ledger) admit(n int) error {
-	if l.full != nil && n > 0 && l.full(int64(n)) {
+//
+// A group that exists has twice the limit. Otherwise abandoned groups, or those of a failed
+// broker, would stop each running application at its next rebalance or transaction.
+func (m *Machine) admit(group string, n int) error {
+	if n <= 0 || m.kept.full == nil {
+		return nil
+	}
+	times := int64(1)
+	if m.groups[group] != nil {
+		times = 2
+	}
+	if m.kept.full(int64(n), times) {
 		return protocol.CoordinatorLoadInProgress
 	}
 	return nil
@@ -88,10 +98,9 @@ func (t *timers) cancelMember(group, member string) {
 	}
 }
 
-// full reports whether the additional bytes would put this node's groups over their
-// memory limit.
-func (c *Coordinator) full(more int64) bool {
-	if c.Kept()+more <= c.memory() {
+// full is ledger.full for the groups of this node. It counts a refusal if it returns true.
+func (c *Coordinator) full(more, times int64) bool {
+	if (c.Kept()+more)/times <= c.memory() {
 		return false
 	}
 	c.refusals.Add(1)

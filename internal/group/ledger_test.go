@@ -49,7 +49,7 @@ func checkKept(t interface{ Errorf(string, ...any) }, m *Machine) {
 func TestMemoryOfGroupsIsBounded(t *testing.T) {
 	e := newHarness(t, 1)
 	var limit int64
-	e.m.kept.full = func(more int64) bool { return e.m.kept.bytes.Load()+more > limit }
+	e.m.kept.full = func(more, _ int64) bool { return e.m.kept.bytes.Load()+more > limit }
 	join := func(group string, size int) protocol.Code {
 		var got protocol.Code
 		req := kmsg.NewPtrJoinGroupRequest()
@@ -156,9 +156,28 @@ func TestUpgradeNeedsMemory(t *testing.T) {
 	}))
 	for i, want := range []protocol.Code{protocol.CoordinatorLoadInProgress, protocol.None} {
 		limit := int64(1+i) << 20
-		e.m.kept.full = func(more int64) bool { return e.m.kept.bytes.Load()+more > limit }
+		e.m.kept.full = func(more, _ int64) bool { return e.m.kept.bytes.Load()+more > limit }
 		if got := protocol.Code(e.beat(joining("c", "t")).ErrorCode); got != want || e.m.kept.bytes.Load() > limit {
 			t.Errorf("with memory for %d bytes: %v, and %d are kept", limit, got, e.m.kept.bytes.Load())
 		}
+	}
+}
+
+func TestExistingGroupsGetTwiceTheMemory(t *testing.T) {
+	w := newOffsetWorld(t)
+	w.newTopic("t", 1)
+	w.newTopic("u", 2)
+	w.newTopic("v", 3)
+	w.commit("app", "t", 1)
+	limit := w.m.kept.bytes.Load()
+	w.m.kept.full = func(more, times int64) bool { return w.m.kept.bytes.Load()+more > times*limit }
+	if got := fmt.Sprint(w.commit("new", "t", 1).Name(), " ", w.commit("app", "u", 1).Name()); got != "COORDINATOR_LOAD_IN_PROGRESS NONE" {
+		t.Errorf("a new group and an existing one: %s", got)
+	}
+	large := func(req *kmsg.OffsetCommitRequest) {
+		req.Topics[0].Partitions[0].Metadata = new(strings.Repeat("m", int(limit)))
+	}
+	if code := w.commit("app", "v", 1, large); code != protocol.CoordinatorLoadInProgress {
+		t.Errorf("beyond twice the limit: %v", code)
 	}
 }

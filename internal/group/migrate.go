@@ -33,7 +33,7 @@ const anyEpoch = -1
 // upgrade is step 1. The rest of the heartbeat is decided on a scratch copy of the
 // new group, so a refusal or a failed append leaves the classic group as it is.
 func (h *heartbeat) upgrade(g *classicGroup) *refusal {
-	if h.kept.admit(g.upgradedSize()) != nil {
+	if h.Machine.admit(h.req.Group, g.upgradedSize()) != nil {
 		return noMemory
 	}
 	records, why := g.asConsumerGroup(h.at.Image)

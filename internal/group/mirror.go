@@ -84,7 +84,7 @@ func (m *Machine) mirrorOffsets(at coordinator.Moment, o *MirroredOffsets) ([]co
 		}
 		req.Topics = append(req.Topics, kmsg.OffsetCommitRequestTopic{Topic: t.Name, TopicID: t.ID, Partitions: changed})
 	}
-	if err := m.kept.admit(m.commitSize(req, nil)); err != nil {
+	if err := m.admit(req.Group, m.commitSize(req, nil)); err != nil {
 		return nil, nil, err
 	}
 	c := newCommit(m, at, req, nil)

@@ -99,7 +99,7 @@ func (m *Machine) commitOffsets(at coordinator.Moment, to coordinator.Ticket, re
 	if g := m.groups[req.Group]; g != nil && txn == nil {
 		g.touch(at, req.MemberID)
 	}
-	if err := m.kept.admit(m.commitSize(req, txn)); err != nil {
+	if err := m.admit(req.Group, m.commitSize(req, txn)); err != nil {
 		return coordinator.Answer(to, failCommit(req, err))
 	}
 	c := newCommit(m, at, req, check)

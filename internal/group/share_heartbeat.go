@@ -81,7 +81,7 @@ func (m *Machine) shareGroupHeartbeat(at coordinator.Moment, c Client, req *kmsg
 	if h.resubscribes() || h.checked != at.Image {
 		names := h.namesWith(h.memberID, h.next.sub.SubscribedTopicNames)
 		missing := h.uninitialized(at.Image, names)
-		if h.incomplete = len(missing) > 0; h.incomplete && job != nil && h.job(at) == nil && m.kept.admit(len(missing)*keptSharePartition) == nil {
+		if h.incomplete = len(missing) > 0; h.incomplete && job != nil && h.job(at) == nil && m.admit(h.groupID, len(missing)*keptSharePartition) == nil {
 			job.verb, job.ops = state.Initialize, missing
 			return h.begin(at, job), nil
 		}
@@ -131,7 +131,7 @@ func (h *shareHeartbeat) update(c Client) *refusal {
 	if !h.resubscribes() && sub.ClientID == old.ClientID && sub.ClientHost == old.ClientHost && equalText(sub.RackID, old.RackID) {
 		return nil
 	}
-	if h.m.kept.admit(h.next.size()-h.members[h.memberID].size()) != nil {
+	if h.m.admit(h.groupID, h.next.size()-h.members[h.memberID].size()) != nil {
 		return noMemory
 	}
 	h.records = append(h.records, newRecord(&ShareGroupMemberMetadataKey{h.groupID, h.memberID}, sub))

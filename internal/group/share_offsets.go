@@ -129,7 +129,7 @@ func (c *Coordinator) administer(ctx context.Context, reqMeter *meter.Meter, gro
 		switch plan(g, at.Image); {
 		case len(job.ops) == 0 && !job.dropGroup:
 			return nil, nil
-		case reqMeter.Add(len(job.ops)*opBytes) != nil, job.verb == state.Initialize && m.kept.admit(keptGroup+len(job.ops)*keptSharePartition) != nil:
+		case reqMeter.Add(len(job.ops)*opBytes) != nil, job.verb == state.Initialize && m.admit(group, keptGroup+len(job.ops)*keptSharePartition) != nil:
 			return nil, noMemory
 		}
 		return g.begin(at, job), nil

@@ -255,7 +255,7 @@ func (g *streamsGroup) assign(at coordinator.Moment, epoch int32, t *streamsTopo
 		}
 		targets[ids[i]], more = tasks, more+len(tasks)-len(old)
 	}
-	if g.m.kept.admit(more*keptTask) != nil {
+	if g.m.admit(g.groupID, more*keptTask) != nil {
 		return nil, nil, noMemory
 	}
 	return append(records, newRecord(&streams.TargetAssignmentMetadataKey{GroupID: g.groupID},

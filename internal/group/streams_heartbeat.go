@@ -208,7 +208,7 @@ func (h *streamsBeat) update() *refusal {
 		return nil
 	}
 	h.changed = h.before == nil || needsRebalance(h.before.meta, *meta)
-	if h.kept.admit(h.member.size()+h.topology.size-h.group.topology.size) != nil {
+	if h.admit(h.group.groupID, h.member.size()+h.topology.size-h.group.topology.size) != nil {
 		return noMemory
 	}
 	h.write(&streams.MemberMetadataKey{GroupID: h.group.groupID, MemberID: h.member.id}, meta)
