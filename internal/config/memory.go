@@ -61,11 +61,12 @@ var memoryShares = [MemoryShares]struct {
 	MemoryGroupResponses:  {4, 0, 0, 64},
 	MemoryTransactions:    {8, 0, 0, 256},
 	MemoryShareSessions:   {8, 0, 0, 256},
-	MemoryShareStates:     {4, 0, 0, 256},
-	MemoryScrape:          {4, 16, 0, 128},
-	MemoryBucketCache:     {16, 16, 1024, 256},
-	MemoryBucketIndexes:   {1, 4, 64, 16},
-	MemoryHTTP:            {8, 32, 512, 128},
+	// States never expire. An eighth of 1 GiB holds a year of 100 abandoned groups a day, with 12 partitions each.
+	MemoryShareStates:   {16, 0, 0, 256},
+	MemoryScrape:        {4, 16, 0, 128},
+	MemoryBucketCache:   {16, 16, 1024, 256},
+	MemoryBucketIndexes: {1, 4, 64, 16},
+	MemoryHTTP:          {8, 32, 512, 128},
 }
 
 // Of returns the bytes of the share, for a value of ottla.memory.max.
@@ -77,17 +78,8 @@ func (m MemoryShare) Of(total int64) int64 {
 	return min(max(total/memoryParts*s.parts, s.least<<20, 1), cmp.Or(s.most<<20, math.MaxInt64))
 }
 
-// MemoryForPartitions returns the bytes that the shares leave for partitions, or else an eighth, up to 128 MiB.
-func MemoryForPartitions(total int64) int64 {
-	if total <= 0 {
-		return math.MaxInt64
-	}
-	left := total
-	for m := range MemoryShares {
-		left -= m.Of(total)
-	}
-	return max(left, min(total/8, 128<<20))
-}
+// MemoryForPartitions returns the share of partitions. They may exceed it, with a warning.
+func MemoryForPartitions(total int64) int64 { return cmp.Or(total/8, math.MaxInt64) }
 
 // Beside returns the bytes of the share, in proportion to the given memory for requests.
 func (m MemoryShare) Beside(requests int64) int64 {

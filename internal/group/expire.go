@@ -25,6 +25,8 @@ func (m *Machine) expireLater(at coordinator.Moment) {
 //     offsets.retention.minutes after the group became empty. If the group has members
 //     or never had any, that time counts from the commit.
 //  3. An offset that an open transaction may change is kept.
+//  4. The progress of a share group counts as offsets, but ends only with its topics. A
+//     group that returned without it would skip the records that wait for it.
 //
 // It also deletes the offsets of deleted topics, in case the disk was full when the
 // topic was deleted.
@@ -35,7 +37,10 @@ func (m *Machine) expire(at coordinator.Moment, _ timerKey) coordinator.Output {
 		g := m.groups[id]
 		records, left := m.expireGroup(at, g)
 		out.Records = append(out.Records, records...)
-		if !left && g.empty() && g.kind() != Share {
+		if share, is := g.(*shareGroup); is {
+			left = len(share.topics) > 0 || share.job(at) != nil
+		}
+		if !left && g.empty() {
 			out.Records = append(out.Records, g.tombstones()...)
 		}
 	}

@@ -15,8 +15,8 @@ const Share Kind = "share"
 
 // shareGroup is a group of KIP-932. Its epochs are those of a consumerGroup. But
 // partitions are not exclusive, so a member gets its target at once and revokes
-// nothing. The group commits no offsets and never expires: its progress is in the
-// share coordinator (package share).
+// nothing. The group commits no offsets: its progress is in the share coordinator
+// (package share).
 //
 // A heartbeat:
 //

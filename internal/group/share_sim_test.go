@@ -11,6 +11,7 @@ import (
 
 	"ottla/internal/config"
 	"ottla/internal/coordinator"
+	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/share/state"
 	"ottla/internal/testkit/race"
@@ -164,4 +165,34 @@ func durableShares(m *Machine) string {
 		text += fmt.Sprint(id, *g.members[id])
 	}
 	return text
+}
+
+// A share group that is away for a year must still get the records that retention has kept.
+func TestShareGroupExpiresOnlyWithoutProgress(t *testing.T) {
+	w := newOffsetWorld(t)
+	w.topic("kept", 1)
+	w.topic("deleted", 1)
+	sim := &shareSim{harness: w.harness, stored: map[state.Key]bool{}, used: map[state.Key]bool{}}
+	beat := func(group string, epoch int32, job *stateJob, topics ...string) {
+		req := &kmsg.ShareGroupHeartbeatRequest{GroupID: group, MemberID: "m", MemberEpoch: epoch, SubscribedTopicNames: topics}
+		records, _ := w.m.shareGroupHeartbeat(w.at(), Client{}, req, job)
+		w.do(coordinator.Output{Records: records})
+	}
+	for group, topics := range map[string][]string{"one": {"kept"}, "both": {"kept", "deleted"}, "gone": {"deleted"}} {
+		job := &stateJob{}
+		beat(group, epochJoin, job, topics...)
+		sim.jobs = append(sim.jobs, job)
+	}
+	sim.finishJobs()
+	w.changed(&metadata.RemoveTopicRecord{TopicID: topicID("deleted")})
+	beat("waits", epochJoin, nil, "missing")
+	w.do(w.m.expire(w.at(), timerKey{}))
+	if got := fmt.Sprint(w.m.sorted()); got != "[both one waits]" {
+		t.Errorf("while a member waits for its topic: %s", got)
+	}
+	w.cfg.Groups.RetentionCheckInterval = 24 * time.Hour
+	w.advance(365 * 24 * time.Hour)
+	if live, loaded := fmt.Sprint(w.m.sorted()), fmt.Sprint(w.loaded(true).sorted()); live != "[both one]" || loaded != live {
+		t.Errorf("after a year: %s, and after a load %s", live, loaded)
+	}
 }

@@ -140,3 +140,12 @@ func TestPruning(t *testing.T) {
 		}
 	}
 }
+
+// States never expire, because a group that returns would skip records.
+func TestAYearOfAbandonedGroupsFits(t *testing.T) {
+	const groupsADay, partitions = 100, 12
+	year := 365 * groupsADay * partitions * new(stored).bytes(state.Key{Group: "worker-0a1b2c3d-aaaa-4bbb-8ccc-0123456789ab"})
+	if limit := config.MemoryShareStates.Of(1 << 30); year > limit/10*8 {
+		t.Errorf("a year takes %d MiB of %d", year>>20, limit>>20)
+	}
+}
