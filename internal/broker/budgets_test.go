@@ -3,8 +3,10 @@ package broker
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -22,7 +24,7 @@ import (
 func withLittleMemory(t *testing.T, partitions int32, test func(t *testing.T, w *world, n *Node, c *client), set ...string) {
 	t.Parallel()
 	bubble(t, func(t *testing.T, w *world) {
-		n := w.start(append(append(set, smallShares...), "ottla.memory.max=1048576")...)
+		n := w.start(slices.Concat(set, smallShares, []string{"ottla.memory.max=1048576"})...)
 		defer w.close(n)
 		c := w.connect(n)
 		c.mustCreate("t", partitions)
@@ -34,7 +36,7 @@ func withLittleMemory(t *testing.T, partitions int32, test func(t *testing.T, w 
 func (n *Node) fill(t *testing.T, b budgets.Budget, add func(i int)) (exhaust func()) {
 	i := 0
 	until := func(state health.State) {
-		for ; i < 2000; i++ {
+		for ; i < 10_000; i++ {
 			for _, s := range n.budgets.Read() {
 				if s.Budget == b && s.State == state {
 					return
@@ -158,27 +160,55 @@ func timeoutOf(t *testing.T, d time.Duration) context.Context {
 	return ctx
 }
 
+func (c *client) takeTransactionalID(i int) {
+	id := fmt.Sprint("flink-sink-0-", i)
+	req := &kmsg.InitProducerIDRequest{TransactionalID: &id, TransactionTimeoutMillis: 1000, ProducerID: -1, ProducerEpoch: -1}
+	wantCode(c, id, ask[*kmsg.InitProducerIDResponse](c, 5, req).ErrorCode, protocol.None)
+}
+
 func TestBudgetOfTransactionalIDs(t *testing.T) {
 	withLittleMemory(t, 1, func(t *testing.T, _ *world, n *Node, c *client) {
 		c.transactor().initialize()
-		code := int16(0)
-		exhaust := n.fill(t, budgets.TransactionalIDs, func(i int) {
-			id := fmt.Sprint(strings.Repeat("s", 150), "-sink-0-", i)
-			code = ask[*kmsg.InitProducerIDResponse](c, 5, &kmsg.InitProducerIDRequest{TransactionalID: &id, TransactionTimeoutMillis: 1000, ProducerID: -1, ProducerEpoch: -1}).ErrorCode
-		})
-		wantCode(t, "before the limit", code, protocol.None)
+		exhaust := n.fill(t, budgets.TransactionalIDs, c.takeTransactionalID)
 		budgettest.Want(t, n.budgets, budgets.TransactionalIDs, health.StateWarning, "-sink-*-*")
 		exhaust()
 		budgettest.Want(t, n.budgets, budgets.TransactionalIDs, health.StateProblem, "-sink-*-*")
 	})
 }
 
+// The second start has half the memory, so what is stored exceeds the limits.
+func TestStoredStateWorksBeyondItsBudget(t *testing.T) {
+	withLittleMemory(t, 8, func(t *testing.T, w *world, n *Node, c *client) {
+		c.transactor().initialize()
+		w.joinShare(n).acquire(1)
+		c.mustProduce("t", 0, "waits")
+		n.fill(t, budgets.ShareStates, c.startShareGroup)
+		n.fill(t, budgets.TransactionalIDs, c.takeTransactionalID)
+		w.close(n)
+
+		n = w.start(append([]string{"ottla.memory.max=524288"}, smallShares...)...)
+		defer w.close(n)
+		x := w.connect(n).transactor()
+		x.initialize()
+		x.ok(x.produce("t", "v"))
+		x.ok(x.end(true))
+		if got := w.joinShare(n).acquire(1); !strings.HasPrefix(got, "0-0") {
+			t.Errorf("the share group gets %s", got)
+		}
+		budgettest.Want(t, n.budgets, budgets.ShareStates, health.StateWarning, `"run-*"`)
+		budgettest.Want(t, n.budgets, budgets.TransactionalIDs, health.StateProblem, "-sink-*-*")
+	})
+}
+
+func (c *client) startShareGroup(i int) {
+	req := &kmsg.ShareGroupHeartbeatRequest{GroupID: fmt.Sprint("run-", i), MemberID: "m", SubscribedTopicNames: []string{"t"}}
+	ask[*kmsg.ShareGroupHeartbeatResponse](c, 1, req)
+}
+
 func TestBudgetOfShareStates(t *testing.T) {
 	withLittleMemory(t, 8, func(t *testing.T, w *world, n *Node, c *client) {
 		w.joinShare(n)
-		exhaust := n.fill(t, budgets.ShareStates, func(i int) {
-			ask[*kmsg.ShareGroupHeartbeatResponse](c, 1, &kmsg.ShareGroupHeartbeatRequest{GroupID: fmt.Sprint("run-", i), MemberID: "m", SubscribedTopicNames: []string{"t"}})
-		})
+		exhaust := n.fill(t, budgets.ShareStates, c.startShareGroup)
 		budgettest.Want(t, n.budgets, budgets.ShareStates, health.StateWarning, `"run-*"`)
 		exhaust()
 		budgettest.Want(t, n.budgets, budgets.ShareStates, health.StateProblem, `"run-*"`)
@@ -209,6 +239,25 @@ func TestBudgetOfShareSessions(t *testing.T) {
 		exhaust()
 		budgettest.Want(t, n.budgets, budgets.ShareSessions, health.StateProblem, `the group "g"`)
 	}, "group.share.max.share.sessions=5", "group.share.max.size=5")
+}
+
+func TestMemberThatDiesMakesRoomForAShareSession(t *testing.T) {
+	withLittleMemory(t, 1, func(t *testing.T, w *world, n *Node, c *client) {
+		dies := w.joinShare(n)
+		dies.acquire(1)
+		c.mustProduce("t", 0, "v")
+		if got := dies.acquire(1); !strings.HasPrefix(got, "0-0×1") {
+			t.Errorf("the member that has the last session gets %s", got)
+		}
+		next := func() string { return (&sharer{client: c, id: "next", topic: dies.topic}).acquire(1) }
+		if got := next(); got != "SHARE_SESSION_LIMIT_REACHED" {
+			t.Errorf("another member gets %s", got)
+		}
+		dies.conn.Close()
+		if synctest.Wait(); !strings.HasPrefix(next(), "0-0×2") {
+			t.Error("the record of the dead member does not come again")
+		}
+	}, "group.share.max.share.sessions=1", "group.share.max.size=1")
 }
 
 func TestBudgetOfPartitions(t *testing.T) {

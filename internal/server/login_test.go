@@ -235,5 +235,8 @@ func TestTLSConnectionsHaveAShareOfMemory(t *testing.T) {
 		if synctest.Wait(); !connect() {
 			t.Error("a closed connection keeps its memory")
 		}
+		if x.server.listeners[0].protected = true; !connect() {
+			t.Error("a broker that has restarted is refused")
+		}
 	})
 }
