@@ -47,6 +47,11 @@ func (p *partitionCheck) newSegmentCheck(base int64, last bool) *segmentCheck {
 // segment verifies the batches of a segment, its indexes and the snapshot at
 // its base.
 func (p *partitionCheck) segment(base int64, last bool) error {
+	if base > p.end {
+		p.gaps = append(p.gaps, logfile.Span{From: p.end, To: base})
+		p.producers.Reset() // the missing batches may have ended their transactions
+		p.known = false
+	}
 	if err := p.snapshot(base); err != nil {
 		return err
 	}
@@ -59,9 +64,6 @@ func (p *partitionCheck) segment(base int64, last bool) error {
 		if err := c.problem("P2", base, -1, "the segment before it reaches to offset %d", p.end); err != nil {
 			return err
 		}
-	}
-	if base > p.end {
-		p.gaps = append(p.gaps, logfile.Span{From: p.end, To: base})
 	}
 	p.end, p.aborted, p.abortMarkers = max(p.end, base), nil, make(map[int64]endedTxn)
 	c.size = p.folder.Sizes[logfile.SegmentName(base, logfile.LogSuffix)]
