@@ -18,9 +18,9 @@ import (
 //
 //  1. Choose the log with the largest fraction of uncompacted bytes, and the end of
 //     the pass. The pass covers whole segments below the active one. It is limited by
-//     the last stable offset, min.compaction.lag.ms, and a producer snapshot below
+//     the last stable offset, min.compaction.lag.ms, and a producer snapshot up to
 //     the recovery point on disk. So no recovery needs compacted batches for the
-//     state of the producers. See Log.cleanable.
+//     state of the producers. See Log.cleanable, and Log.rollOverdue for a quiet log.
 //  2. Read the uncompacted part and store the last offset of each key in a map of
 //     limited memory. If the map is full, the pass ends there.
 //  3. Group the segments, beginning with the first, so that each group fits into one

@@ -13,7 +13,6 @@ import (
 // does, and sees that no tombstone went too early.
 func (w *world) clean() {
 	w.flush()
-	w.doing = "clean"
 	for _, p := range w.partitions {
 		p.hw = max(p.hw, min(p.durable, p.end))
 		w.log(p).SetHighWatermark(p.hw)
@@ -21,6 +20,9 @@ func (w *world) clean() {
 	if w.rng.IntN(3) == 0 {
 		w.time.ms += w.rng.Int64N(1200)
 	}
+	w.doing = "roll of overdue segments" // unlike a pass, it holds the lock of appends
+	w.must(w.m.rollOverdue())
+	w.doing = "clean"
 	began := w.time.ms // another operation within a pass may move the clock
 	passes, err := w.m.Clean()
 	w.must(err)

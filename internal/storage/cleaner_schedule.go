@@ -2,7 +2,6 @@ package storage
 
 import (
 	"errors"
-	"math"
 	"slices"
 
 	"ottla/internal/storage/logfile"
@@ -45,10 +44,8 @@ func (c *cleanable) due(minRatio float64) bool {
 // A pass stops at the first of
 //
 //   - the active segment
-//   - the segment with the last offset below the last stable one. Records above are
-//     not committed, or belong to a transaction that may still be aborted. One offset
-//     is left out, so that no truncation lowers the recovery point to the end of the
-//     pass (see recoverable).
+//   - the segment with the last stable offset. Records from there on are not committed,
+//     or belong to a transaction that may still be aborted.
 //   - the first segment with a record younger than min.compaction.lag.ms
 //
 // It begins at the end of the last pass, or at the log start. Only the start on disk
@@ -59,9 +56,9 @@ func (l *Log) cleanable(nowMs int64) (cleanable, bool, error) {
 	c := l.config.Load()
 	t := cleanable{log: l, generation: l.generation, dirty: l.cleaned}
 	segments, limit := l.segments, l.hw
-	ready := l.configured && l.compactsLocally() && l.uncleanable == nil && !l.cleaning && !l.copying.Load() && l.usable() == nil
+	ready := l.awaitsPass()
 	start := max(l.dir.startOnDisk(l), segments[0].base)
-	limit = min(min(limit, max(l.producers.FirstUnstable(), start))-1, l.reach.limit(l.active().base))
+	limit = min(limit, max(l.producers.FirstUnstable(), start), l.reach.limit(l.active().base))
 	if t.dirty < start || t.dirty > l.end {
 		t.dirty = start
 	}
@@ -75,10 +72,13 @@ func (l *Log) cleanable(nowMs int64) (cleanable, bool, error) {
 		return t, false, err
 	}
 	t.stopAt(segments, limit)
-	if t.overdue, err = l.overdue(segments[from:len(segments)-1], nowMs, c.MaxCompactionLagMs); err != nil {
-		return t, false, err
-	}
+	t.overdue = l.overdue(segments[from:len(segments)-1], c.MaxCompactionLagMs)
 	return t, t.due(c.MinCleanableRatio), nil
+}
+
+// awaitsPass tells whether a pass may begin. The caller holds mu.
+func (l *Log) awaitsPass() bool {
+	return l.configured && l.compactsLocally() && l.uncleanable == nil && !l.cleaning && !l.copying.Load() && l.usable() == nil
 }
 
 // stopAt sets the end of the pass and the fields that depend on it.
@@ -120,29 +120,9 @@ func (l *Log) oldEnough(segments []*segment, limit, latestMs int64, bounded bool
 	return limit, nil
 }
 
-// overdue tells whether one of the segments begins before max.compaction.lag.ms.
-func (l *Log) overdue(segments []*segment, nowMs, maxLagMs int64) (bool, error) {
-	if maxLagMs == math.MaxInt64 {
-		return false, nil
-	}
-	for _, s := range segments {
-		l.mu.Lock()
-		first := s.first
-		l.mu.Unlock()
-		if first == unknownFirst {
-			first = l.learnFirst(s)
-		}
-		if first > 0 && first < nowMs-maxLagMs {
-			return true, nil
-		}
-	}
-	return false, nil
-}
-
 // recoverable returns the last segment base, at most limit, from which every recovery can
-// restore the producers: it is below the recovery point on disk and has a durable
-// snapshot. It returns 0 if there is none. A base that equals the recovery point is not
-// sufficient: see recovery.begin.
+// restore the producers: it is not above the recovery point on disk and has a durable
+// snapshot. It returns 0 if there is none.
 func (l *Log) recoverable(limit int64) int64 {
 	d := l.dir
 	d.checkpoints.Lock() // no save may be between taking the snapshots and making them durable
@@ -150,7 +130,7 @@ func (l *Log) recoverable(limit int64) int64 {
 	l.write.Lock()
 	defer l.write.Unlock()
 	d.mu.Lock()
-	limit = min(limit, d.points[l.key()]-1)
+	limit = min(limit, d.points[l.key()])
 	d.mu.Unlock()
 	for _, s := range slices.Backward(l.segments) {
 		if s.base <= limit && l.hasSnapshot(s.base) && !slices.Contains(l.snapshots.unsynced, s.base) {
@@ -299,6 +279,7 @@ func (m *Manager) Clean() (passes int, err error) { return m.cleaner.all(nil) }
 
 // all is Clean. When quit is closed it ends after the current pass.
 func (c *Cleaner) all(quit <-chan struct{}) (passes int, err error) {
+	err = c.manager.rollOverdue()
 	skip := make(map[*Log]bool)
 	for more := true; more && !isDone(quit); {
 		var passed bool

@@ -176,7 +176,7 @@ func TestCleanKeepsLeaderEpochs(t *testing.T) {
 			c.roll()
 		}
 	}
-	c.roll()
+	c.commit()
 	c.clean(1)
 	for b := range c.Batches(0, c.EndOffset()) {
 		if err := replica.AppendAsFollower(b); err != nil || b.BaseOffset() < 6 && b.HasProducer() {

@@ -210,14 +210,15 @@ func (r *recovery) begin(limit int64) error {
 	for {
 		r.loadProducers(limit)
 		r.from = floor(l.segments, r.snapshot)
-		s := l.segments[r.from]
-		if r.from > 0 && s.base >= r.point {
-			// The segment was started after the recovery point was written. The
-			// previous segment may be unfinished and the snapshot incomplete.
-			limit = s.base - 1
-			l.dropSnapshotsAbove(limit)
-			continue
+		// The roll may have come after the checkpoint, so the previous segment may be unfinished.
+		rolled := r.from > 0 && l.segments[r.from].base >= r.point
+		if rolled {
+			r.from--
+			for _, x := range l.segments[r.from].indexes() {
+				x.Unsynced = x.Exists // what the roll wrote may be only in the page cache
+			}
 		}
+		s := l.segments[r.from]
 		if r.snapshot <= s.base {
 			r.fromPos, r.firstScanned = 0, s.base
 			s.resetIndexes(true)
@@ -225,10 +226,15 @@ func (r *recovery) begin(limit int64) error {
 		}
 		had := s.offsets.Written
 		ok, err := r.resume(s)
+		r.rebuilt = r.rebuilt || !ok && had > 0
+		if err == nil && !ok && rolled { // compaction may have left no older snapshot
+			r.fromPos, r.firstScanned = 0, s.base
+			s.resetIndexes(false)
+			ok, err = r.keepAborted(s)
+		}
 		if err != nil || ok {
 			return err
 		}
-		r.rebuilt = r.rebuilt || had > 0
 		limit = s.base
 	}
 }
@@ -286,18 +292,27 @@ func (r *recovery) resume(s *segment) (bool, error) {
 			return false, err
 		}
 	}
-	txns, sound, err := s.txns.Before(r.snapshot)
-	if err != nil || !sound {
-		return false, dropShort(err)
+	if ok, err := r.keepAborted(s); !ok {
+		return false, err
 	}
 	s.offsets.Truncate(n)
 	s.times.Truncate(times)
-	s.txns.Truncate(txns)
-	s.foreignTxns.cut(txns, r.snapshot)
 	s.lastIndexed = e.Pos
 	s.max, s.maxKnown = last, true
 	s.times.Last, s.times.LastKnown = last, true
 	r.fromPos, r.firstScanned = e.Pos, e.Offset
+	return true, nil
+}
+
+// keepAborted keeps the entries of the transaction index up to the snapshot, which the scan
+// cannot rebuild. It returns false if they are not valid.
+func (r *recovery) keepAborted(s *segment) (bool, error) {
+	txns, sound, err := s.txns.Before(r.snapshot)
+	if err != nil || !sound {
+		return false, dropShort(err)
+	}
+	s.txns.Truncate(txns)
+	s.foreignTxns.cut(txns, r.snapshot)
 	return true, nil
 }
 

@@ -188,8 +188,8 @@ func (l *Log) belowStart() (gone []*segment, begin int64, err error) {
 // state of their batches must be in a snapshot that a recovery uses, even after a
 // crash that removed only some of them. This is a snapshot at or below the recovery
 // point, or one at the base of each segment that may then be the first. A snapshot
-// at the recovery point that is also the base of a segment is not sufficient, see
-// recovery.begin. The caller holds write and mu.
+// at the recovery point that is also the base of a segment is not sufficient: the
+// recovery reads the segment before it. The caller holds write and mu.
 func (l *Log) coveredUpTo(n int) int {
 	point := l.point
 	if l.dir.flusher != nil {
