@@ -160,3 +160,31 @@ func TestProducerIDsAreBounded(t *testing.T) {
 	}
 	o.close()
 }
+
+// Flink leaves a producer id for each subtask and checkpoint in every partition that it writes to.
+func TestFinishedTransactionsDisplaceNoProducer(t *testing.T) {
+	const limit, partitions = 320, 16
+	o := newLogTest(t, func(o *Options) { o.Producers.IDsMax = limit })
+	logs, steady := make([]*Log, partitions), batch(t, 1, record.BuilderOptions{Producer: &record.ProducerInfo{ID: 1}}, "v")
+	for i := range logs {
+		logs[i] = must(o.m.Create(TopicPartition{Topic: "sink", Partition: int32(i)}, o.o.Default, [16]byte{}))(t)
+		must(logs[i].AppendAsLeader(slices.Clone(steady), AppendOptions{}))(t)
+	}
+	for id := int64(2); id < 60; id++ {
+		for _, o.Log = range logs {
+			o.write(1, txn(id, 0))
+			if err := o.mark(id, 0, true, 0); err != nil {
+				t.Fatal(err)
+			}
+			if known := o.m.env.limit.known.Load(); known > limit {
+				t.Fatalf("%d producer ids", known)
+			}
+		}
+	}
+	for _, l := range logs {
+		if retry := must(l.AppendAsLeader(slices.Clone(steady), AppendOptions{}))(t); retry.BaseOffset != 0 {
+			t.Fatalf("%s has stored a retry again, at %d", l.name(), retry.BaseOffset)
+		}
+	}
+	o.close()
+}
