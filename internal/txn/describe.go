@@ -43,7 +43,7 @@ func (c *Coordinator) Describe(ctx context.Context, reqMeter *meter.Meter, req *
 }
 
 func (m *Machine) describe(reqMeter *meter.Meter, id string) described {
-	t := m.ids[id]
+	t := m.ids.find(id)
 	if t == nil || reqMeter.Add(Partitions(t.Topics).size()) != nil {
 		return described{TransactionalID: id, ErrorCode: int16(protocol.TransactionalIDNotFound)}
 	}
@@ -124,7 +124,7 @@ func newFilter(req *kmsg.ListTransactionsRequest) (*filter, protocol.Code) {
 
 func (m *Machine) list(at coordinator.Moment, reqMeter *meter.Meter, f *filter) *kmsg.ListTransactionsResponse {
 	resp := kmsg.NewPtrListTransactionsResponse()
-	for id, t := range m.ids {
+	for id, t := range m.ids.all {
 		_, named := slices.BinarySearch(f.producers, t.ProducerID)
 		if !f.states[t.State] || len(f.producers) > 0 && !named || f.olderThan >= 0 && at.Wall-t.StartTimestamp <= f.olderThan {
 			continue
@@ -132,7 +132,7 @@ func (m *Machine) list(at coordinator.Moment, reqMeter *meter.Meter, f *filter) 
 		if reqMeter.Add(2*meter.Size[listed]()+len(id)) != nil {
 			break
 		}
-		resp.TransactionStates = append(resp.TransactionStates, listed{TransactionalID: id, ProducerID: t.ProducerID, TransactionState: t.State.String()})
+		resp.TransactionStates = append(resp.TransactionStates, listed{TransactionalID: string(id), ProducerID: t.ProducerID, TransactionState: t.State.String()})
 	}
 	return resp
 }

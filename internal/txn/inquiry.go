@@ -93,7 +93,7 @@ func (m *Machine) inquire(at coordinator.Moment, to coordinator.Ticket, q *inqui
 	if q.exact {
 		judge = (*state).judgeExactly
 	}
-	for _, t := range m.ids {
+	for _, t := range m.ids.all {
 		for _, i := range numbers[t.ProducerID] {
 			verdicts[i] = judge(t.state, at, q.suspects[i])
 		}

@@ -34,7 +34,7 @@ type Machine struct {
 	totals *totals
 	gauges *gauges
 
-	ids    map[string]*transaction
+	ids    ids
 	timers coordinator.Timers[timerKey]
 }
 
@@ -50,6 +50,11 @@ type (
 type transaction struct {
 	*state
 	waiting []waiter
+	retries
+}
+
+// retries is what an id remembers of requests that may come again.
+type retries struct {
 	// bumped is the last InitProducerId that named a producer. Its retry gets the same answer.
 	bumped struct{ from, to Producer }
 	// doubted is the producer that was asked to repeat an EndTxn: see End.MayEndBeforeProduce.
@@ -102,11 +107,12 @@ const (
 	maxWait    = 500 * time.Millisecond
 	maxWaiters = 64          // of one id; each leader of a partition may send one
 	writeRetry = time.Second // pause after a failed append
-	idBytes    = 256         // memory of an id without its name and partitions
+	maxExpired = 10_000      // ids in one step
 )
 
 func newMachine(config func() *config.Broker, full func(int) bool, totals *totals) *Machine {
-	return &Machine{config: config, full: full, totals: totals, gauges: &gauges{}, ids: map[string]*transaction{}}
+	g := &gauges{}
+	return &Machine{config: config, full: full, totals: totals, gauges: g, ids: ids{busy: map[string]*transaction{}, gauges: g}}
 }
 
 // Apply folds a record.
@@ -115,19 +121,16 @@ func (m *Machine) Apply(r coordinator.Record, _ coordinator.Origin) error {
 	if err != nil {
 		return err
 	}
-	t := m.ids[id]
-	if t == nil {
-		t = &transaction{doubted: NoProducer}
-		t.bumped.to = NoProducer
-		m.ids[id] = t
-	} else {
-		m.count(id, t.state, -1)
-	}
-	if t.state = s; s == nil {
-		delete(m.ids, id)
+	t := m.ids.take(id)
+	if s == nil {
 		return nil
 	}
-	m.count(id, s, +1)
+	if t == nil {
+		t = &transaction{}
+		t.bumped.from, t.bumped.to, t.doubted = NoProducer, NoProducer, NoProducer
+	}
+	t.state = s
+	m.ids.put(id, t)
 	m.timers.Cancel(timerKey{id, completeTimer})
 	if s.State != ongoing {
 		m.timers.Cancel(timerKey{id, abortTimer})
@@ -136,14 +139,6 @@ func (m *Machine) Apply(r coordinator.Record, _ coordinator.Origin) error {
 		m.timers.Set(timerKey{id, resumeTimer}, 0)
 	}
 	return nil
-}
-
-func (m *Machine) count(id string, s *state, sign int64) {
-	m.gauges.ids.Add(sign)
-	m.gauges.bytes.Add(sign * int64(idBytes+len(id)+Partitions(s.Topics).size()))
-	if s.open() {
-		m.gauges.open.Add(sign)
-	}
 }
 
 // EndTransaction does nothing: Topic has no transactional records.
@@ -157,8 +152,8 @@ func (*Machine) TopicsChanged(coordinator.Moment, []metadata.TopicDelta) coordin
 // Loaded starts the timeouts of ongoing transactions and the markers of prepared ones.
 func (m *Machine) Loaded(at coordinator.Moment) (out coordinator.Output) {
 	m.timers.Set(timerKey{kind: expireTimer}, at.Mono+m.config().Transactions.ExpirationCheck)
-	for _, id := range slices.Sorted(maps.Keys(m.ids)) {
-		switch s := m.ids[id].state; {
+	for _, id := range slices.Sorted(maps.Keys(m.ids.busy)) {
+		switch s := m.ids.busy[id].state; {
 		case s.State == ongoing:
 			m.startTimeout(at, id, s)
 		case s.prepared():
@@ -186,7 +181,7 @@ func (m *Machine) Next() (time.Duration, bool) { return m.timers.Next() }
 // Tick handles the earliest deadline, if it is over.
 func (m *Machine) Tick(at coordinator.Moment) coordinator.Output {
 	key, due := m.timers.Due(at.Mono)
-	switch t := m.ids[key.id]; {
+	switch t := m.ids.busy[key.id]; {
 	case !due:
 	case key.kind == expireTimer:
 		return m.expire(at)
@@ -207,9 +202,15 @@ func (m *Machine) Tick(at coordinator.Moment) coordinator.Output {
 
 // submit decides a request, or queues it. A request never overtakes a waiting one.
 func (m *Machine) submit(at coordinator.Moment, to coordinator.Ticket, id string, r request) coordinator.Output {
-	t, d := m.ids[id], later
-	if t == nil || len(t.waiting) == 0 {
-		d = r.decide(m, at, t)
+	t, d := m.ids.find(id), later
+	switch {
+	case t == nil:
+		d = r.decide(m, at, nil)
+	case len(t.waiting) == 0:
+		before := t.retries
+		if d = r.decide(m, at, t); t.retries != before {
+			m.ids.update(id, t)
+		}
 	}
 	if !d.wait || len(t.waiting) == maxWaiters {
 		return m.answer(at, to, id, d)
@@ -232,6 +233,7 @@ func (m *Machine) resume(at coordinator.Moment, id string, t *transaction) coord
 		m.timers.Set(timerKey{id, resumeTimer}, 0)
 	} else {
 		t.waiting = nil
+		m.ids.update(id, t)
 	}
 	return m.answer(at, w.to, id, d)
 }
@@ -264,7 +266,7 @@ func (s *state) record(at coordinator.Moment, id string) coordinator.Record {
 // marked completes a transaction whose markers are all committed. A machine starts one action for
 // each Prepare record, and nothing else ends that state. So the report cannot be stale.
 func (m *Machine) marked(at coordinator.Moment, id string) coordinator.Output {
-	t := m.ids[id]
+	t := m.ids.busy[id]
 	if t.commits() {
 		m.totals.committed.Add(1)
 	} else {
@@ -282,17 +284,22 @@ func (m *Machine) complete(at coordinator.Moment, id string, t *transaction) coo
 
 // expire removes the ids that were idle for transactional.id.expiration.ms.
 func (m *Machine) expire(at coordinator.Moment) coordinator.Output {
-	cfg := m.config()
-	m.timers.Set(timerKey{kind: expireTimer}, at.Mono+cfg.Transactions.ExpirationCheck)
-	var idle []string
-	for id, t := range m.ids {
-		if !t.open() && len(t.waiting) == 0 && at.Expiry()-t.LastUpdateTimestamp >= cfg.Producers.TransactionIDExpiration.Milliseconds() {
-			idle = append(idle, id)
+	cfg, now := m.config(), at.Expiry()
+	next := cfg.Transactions.ExpirationCheck
+	var expired []string
+	for id, t := range m.ids.all {
+		if t.open() || len(t.waiting) > 0 || now-t.LastUpdateTimestamp < cfg.Producers.TransactionIDExpiration.Milliseconds() {
+			continue
+		}
+		if expired = append(expired, string(id)); len(expired) == maxExpired {
+			next = min(next, writeRetry)
+			break
 		}
 	}
-	slices.Sort(idle)
+	m.timers.Set(timerKey{kind: expireTimer}, at.Mono+next)
+	slices.Sort(expired)
 	out := coordinator.Output{Split: true}
-	for _, id := range idle {
+	for _, id := range expired {
 		out.Records = append(out.Records, coordinator.Record{Key: encodeKey(id)})
 	}
 	return out

@@ -359,7 +359,7 @@ func (s *sim) checkOwned() {
 		for _, p := range log.OpenTransactions() {
 			x := suspect{topicPartition{"t", int32(i)}, Producer{p.ProducerID, p.Epoch}, 0}
 			owns := func(id string) bool {
-				t := s.machine.ids[id]
+				t := s.machine.ids.find(id)
 				return t != nil && t.ProducerID == x.ID && !t.judge(s.at, x).hangs()
 			}
 			if !owns("a") && !owns("b") {

@@ -91,6 +91,9 @@ const (
 	// smallPartitionsSize is admitted without a look at the memory. So existing producers go on
 	// when new ids are refused.
 	smallPartitionsSize = 512
+	// fewOpen limits the transactions of a machine that are admitted so. An open id needs ten times
+	// the memory of an idle one.
+	fewOpen = 1024
 )
 
 func (r *Add) decide(m *Machine, at coordinator.Moment, t *transaction) decision {
@@ -107,7 +110,7 @@ func (r *Add) decide(m *Machine, at coordinator.Moment, t *transaction) decision
 		return decision{code: protocol.PolicyViolation}
 	case t.State == ongoing && size == before:
 		return decision{}
-	case size > smallPartitionsSize && m.full(size-before):
+	case (size > smallPartitionsSize || t.State != ongoing && m.gauges.open.Load() >= fewOpen) && m.full(size-before):
 		return exhausted
 	case t.State != ongoing:
 		s.StartTimestamp = at.Wall
@@ -118,7 +121,7 @@ func (r *Add) decide(m *Machine, at coordinator.Moment, t *transaction) decision
 
 // verify returns the partitions of a producer's ongoing transaction (T5).
 func (m *Machine) verify(id string, p Producer) *result {
-	t := m.ids[id]
+	t := m.ids.find(id)
 	if code := t.check(p); code != protocol.None {
 		return &result{code: code}
 	}

@@ -9,6 +9,7 @@
 //  4. CompleteCommit or CompleteAbort says that all markers are committed.
 //
 // Start reading at Machine and transitions.go, which are pure. Coordinator is their shell.
+// ids.go keeps finished ids small.
 // markers.go is step 3. enlist.go is how the leader of a partition asks for step 1.
 // hanging.go and inquiry.go end a transaction that has missed step 1 or 3.
 package txn

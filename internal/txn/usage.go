@@ -19,8 +19,8 @@ func (c *Coordinator) Budgets(u *budgets.Uses) {
 func (c *Coordinator) users(ctx context.Context, t *budgets.Tally) {
 	c.runtime.Visit(ctx, func(m *Machine) {
 		mean := m.gauges.bytes.Load() / max(m.gauges.ids.Load(), 1)
-		for id := range m.ids {
-			t.AddAlike("transactional id", id, mean)
+		for id := range m.ids.all {
+			t.AddAlike("transactional id", string(id), mean)
 		}
 	})
 }
