@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"cmp"
 	"errors"
+	"math"
 	"slices"
 
 	"ottla/internal/config"
@@ -64,9 +65,9 @@ func (l *leader) compactionEnd(c *config.Topic) (upTo int64, err error) {
 	if !configsKnown || c.CompactionPaused {
 		return 0, nil
 	}
-	h := l.claimed
+	h, overdue := l.claimed, l.options.Now().UnixMilli()-c.MaxCompactionLagMs // also by a clock in doubt
 	due := func(dirty, oldest int64) bool {
-		return float64(dirty) > c.MinCleanableRatio*float64(dirty+h.CleanBytes) || oldest < now-c.MaxCompactionLagMs
+		return float64(dirty) > c.MinCleanableRatio*float64(dirty+h.CleanBytes) || oldest < overdue
 	}
 	first := extent.Search(h.Refs, h.Cleaned)
 	if first == len(h.Refs) {
@@ -78,7 +79,7 @@ func (l *leader) compactionEnd(c *config.Topic) (upTo int64, err error) {
 		return 0, nil
 	}
 	var dirty int64
-	oldest = now
+	oldest = math.MaxInt64
 	for ref, err := range l.objects(h).Extents(l.ctx, h.Refs, h.Cleaned) {
 		if err != nil {
 			return 0, err
