@@ -22,6 +22,8 @@ type expiryState struct {
 	Settings map[string]string `json:"settings,omitempty"`
 	// Limits are those of config.Broker.LimitsForNextStart.
 	Limits map[string]string `json:"limits,omitempty"`
+	// Agreed are those of config.Broker.Agreed.
+	Agreed map[string]string `json:"agreed,omitempty"`
 	// Clock is a recent reading while the wall clock is in doubt.
 	Clock wallclock.Reading `json:"clock,omitzero"`
 	// Time is a recent time of expiry in ms.
@@ -31,7 +33,7 @@ type expiryState struct {
 // serves tells whether a saved state is close enough to the present one.
 func (s expiryState) serves(now expiryState) bool {
 	recent := func(ageMs int64, limit time.Duration) bool { return ageMs >= 0 && ageMs < limit.Milliseconds() }
-	return maps.Equal(s.Settings, now.Settings) && maps.Equal(s.Limits, now.Limits) &&
+	return maps.Equal(s.Settings, now.Settings) && maps.Equal(s.Limits, now.Limits) && maps.Equal(s.Agreed, now.Agreed) &&
 		recent(now.Clock.Wall-s.Clock.Wall, 30*time.Second) && recent(now.Time-s.Time, time.Hour)
 }
 
@@ -50,7 +52,7 @@ func (n *Node) loadExpiry(context.Context) error {
 	}
 	cfg := n.static.After(n.savedExpiry.Settings)
 	if n.static.BrokerRole {
-		cfg = cfg.Following(n.savedExpiry.Limits)
+		cfg = cfg.Following(n.savedExpiry.Limits).WithAgreed(n.savedExpiry.Agreed)
 	}
 	n.config.Store(cfg)
 	n.wall.Resume(n.savedExpiry.Clock)
@@ -61,7 +63,10 @@ func (n *Node) loadExpiry(context.Context) error {
 // saveExpiry writes the file if it is out of date. After a failure the next call tries again.
 func (n *Node) saveExpiry() {
 	cfg := n.config.Load()
-	next := expiryState{Settings: cfg.ForNextStart(), Limits: cfg.LimitsForNextStart(n.static), Time: cmp.Or(n.wall.Expiry(), n.savedExpiry.Time)}
+	next := expiryState{
+		Settings: cfg.ForNextStart(), Limits: cfg.LimitsForNextStart(n.static), Agreed: cfg.Agreed(),
+		Time: cmp.Or(n.wall.Expiry(), n.savedExpiry.Time),
+	}
 	if r := n.wall.Reading(); r.Wall != r.Believed {
 		next.Clock = r
 	}

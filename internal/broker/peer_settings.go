@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/config"
+	"ottla/internal/health"
 	"ottla/internal/metadata"
 )
 
@@ -25,31 +26,90 @@ func (n *Node) keepsFeatures() (features []kmsg.BrokerRegistrationRequestFeature
 
 // peerSettings returns each such setting of the other brokers once.
 func (n *Node) peerSettings(img *metadata.Image) (settings []config.PeerSetting) {
-	seen := map[string]bool{}
+	index := map[string]int{}
 	for b := range img.Brokers() {
 		for _, f := range b.Features {
 			setting, keeps := strings.CutPrefix(f.Name, keepsFeature)
-			if keeps && b.ID != n.static.NodeID && !seen[setting] {
-				seen[setting] = true
+			if !keeps || b.ID == n.static.NodeID {
+				continue
+			}
+			if _, seen := index[setting]; !seen {
 				name, value, _ := strings.Cut(setting, "=")
-				settings = append(settings, config.PeerSetting{Broker: b.ID, Name: name, Value: value})
+				index[setting], settings = len(settings), append(settings, config.PeerSetting{Broker: b.ID, Name: name, Value: value})
+			}
+			if s := &settings[index[setting]]; img.ReplicasOn(b.ID).All > 0 {
+				s.Holders = append(s.Holders, b.ID)
 			}
 		}
+	}
+	for i, s := range settings {
+		settings[i].HasOffsets = s.Name == config.OffsetsRetention && hasReplicaOn(img.TopicByName(config.OffsetsTopic), s.Holders)
 	}
 	return settings
 }
 
-// followPeers returns delta, with a change of the defaults if the settings of other brokers have changed.
+// hasReplicaOn tells whether one of the brokers has a replica of a topic, which may be nil.
+func hasReplicaOn(t *metadata.Topic, brokers []int32) bool {
+	if t == nil {
+		return false
+	}
+	for p := range t.Partitions() {
+		if slices.ContainsFunc(p.Replicas, func(id int32) bool { return slices.Contains(brokers, id) }) {
+			return true
+		}
+	}
+	return false
+}
+
+// followPeers returns delta, with a change of the configs that the settings of other brokers affect.
 func (n *Node) followPeers(img *metadata.Image, delta *metadata.Delta) *metadata.Delta {
-	if len(delta.Brokers) == 0 {
+	if len(delta.Brokers) == 0 && len(delta.Topics) == 0 {
 		return delta
 	}
 	peers := n.peerSettings(img)
-	before, next := n.changeConfig(func(c *config.Broker) *config.Broker { return c.Beside(peers) })
-	if slices.Equal(before.Ignored(), next.Ignored()) {
+	before, next := n.changeConfig(func(c *config.Broker) *config.Broker { return c.Beside(peers, n.static) })
+	var affected []metadata.ConfigResource
+	if !before.PausesLike(next) {
+		affected = append(affected, metadata.ConfigResource{Type: metadata.ResourceBroker})
+	}
+	for _, t := range delta.Topics {
+		if t.New != nil && len(next.Disputes()) > 0 { // its replicas may have moved
+			affected = append(affected, metadata.ConfigResource{Type: metadata.ResourceTopic, Name: t.New.Name})
+		}
+	}
+	if len(affected) == 0 {
 		return delta
 	}
 	changed := *delta
-	changed.Configs = append(slices.Clone(delta.Configs), metadata.ConfigResource{Type: metadata.ResourceBroker})
+	changed.Configs = slices.Concat(delta.Configs, affected)
 	return &changed
+}
+
+// pauseDisputed is replica.Options.Pause.
+func (n *Node) pauseDisputed(t *metadata.Topic, overrides map[string]string, c *config.Topic) {
+	for _, p := range n.config.Load().Disputes() {
+		if hasReplicaOn(t, p.Holders) {
+			p.Pause(c, overrides)
+		}
+	}
+}
+
+// disputeWarnings names the topics of this broker that pauseDisputed pauses.
+func (n *Node) disputeWarnings(img *metadata.Image, cfg *config.Broker) (warnings []health.Finding) {
+	for _, p := range cfg.Disputes() {
+		var topics []string
+		for t := range img.Topics() {
+			if !hasReplicaOn(t, p.Holders) || !hasReplicaOn(t, []int32{n.static.NodeID}) {
+				continue
+			}
+			overrides := img.Configs(metadata.ResourceTopic, t.Name)
+			if c, _ := cfg.Topic(overrides); p.Pause(&c, overrides) { // an invalid config has its own warning
+				topics = append(topics, t.Name)
+			}
+		}
+		if len(topics) > 0 {
+			warnings = append(warnings, cfg.DisputeFinding(p, topics))
+		}
+	}
+	return warnings
 }

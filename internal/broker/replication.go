@@ -26,7 +26,7 @@ func (n *Node) openReplicas() {
 		AssignDir:  n.assignDir, Storage: n.storage, Elapsed: n.clock.Elapsed, Metrics: &n.metrics.Replication, Log: n.env.Log,
 	})
 	n.replicas = replica.NewManager(replica.Options{
-		NodeID: n.static.NodeID, Storage: n.storage, Durability: n.static.Ottla.Durability, TopicConfig: n.topicConfig,
+		NodeID: n.static.NodeID, Storage: n.storage, Durability: n.static.Ottla.Durability, TopicConfig: n.topicConfig, Pause: n.pauseDisputed,
 		Log: n.env.Log, Metrics: &n.metrics, Replicator: n.replication, FormerDirs: n.formerDirs, ChooseDir: n.dirOfMove,
 	})
 	n.replicas.Hold(n.static.HeldTopics)

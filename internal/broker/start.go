@@ -125,6 +125,7 @@ func start(ctx context.Context, cfg *config.Broker, env Env) (*Node, error) {
 	n.background.Go(func() { n.reconcileVoter(running) })
 	n.background.Go(func() { n.stayRegistered(running) })
 	n.background.Go(func() { n.settleRetention(running) })
+	n.background.Go(func() { n.reportPauses(running) })
 	return n, nil
 }
 

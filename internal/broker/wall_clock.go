@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/api"
 	"ottla/internal/config"
 	"ottla/internal/health"
 	"ottla/internal/interbroker"
@@ -29,11 +30,15 @@ const (
 )
 
 // expiry returns the time by which things may expire, as wallclock.Clock.Expiry does. Without the
-// newest metadata the configs may be old, and nothing may be deleted by them (D1).
+// newest metadata the configs may be old, and nothing expires by them (D1).
+//
+// Retention by size and compaction only make room for new records. They go on while the quorum may
+// just be away, and stop when the broker learns that the cluster has gone on without it.
 func (n *Node) expiry() (nowMs int64, configsKnown bool) {
 	nowMs = n.wall.Expiry() // first, in case the process stands still in between
 	if n.outdated() {
-		return 0, false
+		published, _ := n.publisher.published()
+		return 0, published >= n.controllerOffset.Load() && n.staleness() == api.Current
 	}
 	return nowMs, true
 }
@@ -42,9 +47,12 @@ func (n *Node) expiry() (nowMs int64, configsKnown bool) {
 func (n *Node) startClockComparison(ctx context.Context) {
 	compared := make(chan struct{}, 1)
 	n.background.Go(func() {
-		var logged []health.Finding
+		var clocks, session []health.Finding
 		for ctx.Err() == nil {
-			logged = n.reportClocks(n.compareClocks(ctx), logged)
+			clocks = n.logChanges(n.reportClocks(n.compareClocks(ctx)), clocks, "no clock is in doubt any more")
+			if n.monitored.Load() != nil { // a start has no session yet
+				session = n.logChanges(n.sessionWarnings(), session, "the broker has the newest configs again")
+			}
 			n.saveExpiry()
 			xsync.Signal(compared)
 			xsync.Sleep(ctx, clockInterval)
@@ -151,9 +159,9 @@ func (n *Node) clockWarnings() []health.Finding {
 	return n.wall.Status().Warnings(n.static.NodeID, n.env.Now())
 }
 
-// reportClocks also names other nodes, because a released client asks no dedicated controller. It logs
-// what has changed since the warnings that it returned last.
-func (n *Node) reportClocks(far map[int32]int64, logged []health.Finding) []health.Finding {
+// reportClocks returns the findings about clocks. It also names other nodes, because a released
+// client asks no dedicated controller.
+func (n *Node) reportClocks(far map[int32]int64) []health.Finding {
 	own := n.clockWarnings()
 	var others []health.Finding
 	if len(own) == 0 {
@@ -162,16 +170,7 @@ func (n *Node) reportClocks(far map[int32]int64, logged []health.Finding) []heal
 		}
 	}
 	n.SetWarnings("clocks", others)
-	all := slices.Concat(own, others)
-	for _, w := range all {
-		if !slices.ContainsFunc(logged, w.Same) {
-			n.env.Log.Warn(w.Message, "detail", w.Detail, "remedy", w.Remedy)
-		}
-	}
-	if len(all) == 0 && len(logged) > 0 {
-		n.env.Log.Info("no clock is in doubt any more")
-	}
-	return all
+	return slices.Concat(own, others)
 }
 
 // sessionWarnings explains the pause of Node.expiry while the controller is out of reach.
@@ -182,7 +181,7 @@ func (n *Node) sessionWarnings() []health.Finding {
 	return []health.Finding{{
 		Code:    health.ControllerUnreachable,
 		Node:    new(n.static.NodeID),
-		Message: fmt.Sprintf("broker %d may lack the newest configs, which pauses retention and compaction", n.static.NodeID),
-		Remedy:  "restore its connection to the active controller",
+		Message: fmt.Sprintf("broker %d may lack the newest configs, which pauses retention by time and all other expiry", n.static.NodeID),
+		Remedy:  "start a majority of the controllers, or restore the connection to them",
 	}}
 }

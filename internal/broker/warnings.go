@@ -64,7 +64,7 @@ func (n *Node) findings() []health.Finding {
 		backup.RestoreWarnings(img, n.static, cfg),
 	)
 	if n.static.BrokerRole {
-		all = slices.Concat(all, cfg.TopicFindings(storedTopicConfigs(img)), controller.RuleWarnings(img, cfg))
+		all = slices.Concat(all, cfg.TopicFindings(storedTopicConfigs(img)), n.disputeWarnings(img, cfg), controller.RuleWarnings(img, cfg))
 	}
 	for _, s := range n.services {
 		all = append(all, s.Warnings()...)
@@ -72,7 +72,7 @@ func (n *Node) findings() []health.Finding {
 	if balance := n.balancing.status.Load(); balance != nil {
 		all = append(all, balance.Warnings...)
 	}
-	return all
+	return append(all, n.storage.PauseWarnings(id, all)...)
 }
 
 func storedTopicConfigs(img *metadata.Image) iter.Seq2[string, map[string]string] {

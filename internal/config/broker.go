@@ -89,7 +89,10 @@ type Broker struct {
 	stored           DynamicValues
 	earlier, keeping map[string]string
 	ignored          []Ignored
-	peers            []PeerSetting
+	// compared is set once Beside has told the peers.
+	peers, disputes []PeerSetting
+	compared        bool
+	agreed          map[string]string
 	// former are the Limits of the last start, until Settled.
 	former map[string]string
 }

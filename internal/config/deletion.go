@@ -50,7 +50,7 @@ var deletions = []deletion{{
 }, {
 	RetentionPaused, "", "retention and the expiry of offsets",
 	func(a, b *Broker) bool { return a.RetentionPaused && !b.RetentionPaused },
-	func(t *Topic) { t.RetentionMs, t.RetentionBytes = -1, -1 },
+	(*Topic).endRetention,
 }, {
 	OffsetsRetention, "", "the expiry of offsets",
 	higherLimit(func(b *Broker) int64 { return b.values.int64(OffsetsRetention) }),
@@ -106,7 +106,8 @@ const PausedPrefix = "ottla.paused."
 // DescribePaused returns these entries.
 func (b *Broker) DescribePaused() (entries []Entry) {
 	for _, d := range deletions {
-		if d.topicKey == "" || !b.Paused(d.brokerKey) {
+		disputed := slices.ContainsFunc(b.disputes, func(p PeerSetting) bool { return deletionOf(p.Name).brokerKey == d.brokerKey })
+		if d.topicKey == "" || !b.Paused(d.brokerKey) && !disputed {
 			continue
 		}
 		keepAll := "-1"
@@ -139,7 +140,7 @@ func (b *Broker) TopicInForce(overrides map[string]string) (Topic, error) {
 	t, err := b.Topic(overrides)
 	for _, d := range deletions {
 		if _, own := overrides[d.topicKey]; !own && d.pause != nil && b.Paused(d.brokerKey) {
-			d.pause(&t)
+			t.hold(d.pause)
 		}
 	}
 	if t.Restoring {
@@ -149,14 +150,33 @@ func (b *Broker) TopicInForce(overrides map[string]string) (Topic, error) {
 	if t.Delay.Target != "" { // a controller that does not know delay topics may have changed them
 		t.Compact, t.TimestampType = false, LogAppendTime
 	}
-	if b.RetentionPaused || t.Restoring || t.Delay.Target != "" {
-		t.RetentionMs, t.RetentionBytes = -1, -1
+	if t.Restoring || t.Delay.Target != "" {
+		t.endRetention()
+	}
+	if b.RetentionPaused {
+		t.hold((*Topic).endRetention)
 	}
 	return t, err
 }
 
 // KeepAll pauses retention and compaction.
-func (t *Topic) KeepAll() { t.RetentionMs, t.RetentionBytes, t.CompactionPaused = -1, -1, true }
+func (t *Topic) KeepAll() {
+	t.hold(func(t *Topic) { t.RetentionMs, t.RetentionBytes, t.CompactionPaused = -1, -1, true })
+}
+
+func (t *Topic) endRetention() { t.RetentionMs, t.RetentionBytes = -1, -1 }
+
+// hold applies a pause, and tells whether it stops a deletion that the topic had.
+func (t *Topic) hold(pause func(*Topic)) (stops bool) {
+	active := func() [3]bool {
+		return [...]bool{t.Delete && t.RetentionMs >= 0, t.Delete && t.RetentionBytes >= 0, t.Compact && !t.CompactionPaused}
+	}
+	before := active()
+	pause(t)
+	stops = active() != before
+	t.Paused = t.Paused || stops
+	return stops
+}
 
 // keepDespite sets what deletes nothing in the place of an invalid config.
 func (t *Topic) keepDespite(name string) {
@@ -166,6 +186,7 @@ func (t *Topic) keepDespite(name string) {
 	for _, d := range deletions {
 		if d.topicKey == name {
 			d.pause(t)
+			t.Paused = true // the value that was meant may delete
 		}
 	}
 }
@@ -183,7 +204,7 @@ func MissingStateConfig(topic string, overrides map[string]string) string {
 // KeepState keeps the broker's defaults of retention away from an internal topic.
 func (t *Topic) KeepState(topic string, overrides map[string]string) {
 	if MissingStateConfig(topic, overrides) != "" {
-		t.Delete = false
+		t.hold(func(t *Topic) { t.Delete = false })
 	}
 	if _, own := overrides["retention.bytes"]; !own && Internal(topic).Needs[0] != "" {
 		t.RetentionBytes = -1

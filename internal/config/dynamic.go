@@ -32,8 +32,10 @@ func (b *Broker) altered(stored DynamicValues) *Broker {
 	clusterWide, ofCluster := b.validAlone(stored.ClusterWide, SourceDynamicDefaultBroker)
 	next, conflicts := b.validTogether(DynamicValues{perNode, clusterWide})
 	next.inherit(b)
-	next.stored, next.peers = stored, b.peers
-	next.ignored = slices.Concat(ofNode, ofCluster, conflicts, next.misspelt(), next.missing(), next.lessThanPeers())
+	next.stored = stored
+	ofPeers, disputes := next.lessThanPeers()
+	next.disputes = disputes
+	next.ignored = slices.Concat(ofNode, ofCluster, conflicts, next.misspelt(), next.missing(), ofPeers)
 	next.ignored = append(next.ignored, next.shortened()...)
 	return next
 }
@@ -41,7 +43,7 @@ func (b *Broker) altered(stored DynamicValues) *Broker {
 // inherit copies what the start has learnt from the machine and not from a key.
 func (b *Broker) inherit(from *Broker) {
 	b.Warnings, b.earlier, b.keeping = from.Warnings, from.earlier, from.keeping
-	b.former = from.former
+	b.former, b.peers, b.compared, b.agreed = from.former, from.peers, from.compared, from.agreed
 	b.Security.JavaProperties, b.Bucket.Variables = from.Security.JavaProperties, from.Bucket.Variables
 	b.Ottla.MemoryMax, b.Ottla.OpenFilesMax = from.Ottla.MemoryMax, from.Ottla.OpenFilesMax
 	b.Ottla.HTTPListener = from.Ottla.HTTPListener

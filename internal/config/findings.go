@@ -16,20 +16,24 @@ const maxConfigWarnings = 20
 func (b *Broker) Findings() (warnings []health.Finding) {
 	ignored := slices.Concat(b.Ignored(), b.Unknown())
 	for _, c := range ignored[:min(len(ignored), maxConfigWarnings)] {
-		w := health.Finding{
-			Code:    health.ConfigIgnored,
-			Node:    new(b.NodeID),
-			Message: fmt.Sprintf("a config is not in force on node %d", b.NodeID),
-			Detail:  c.Reason,
-			Remedy:  b.remedy(c),
-		}
-		if paused := c.Pauses(); paused != "" {
-			w.Code = health.ConfigPausesDeletion
-			w.Message += ", which pauses " + paused
-		}
-		warnings = append(warnings, w)
+		warnings = append(warnings, b.finding(c))
 	}
 	return warnings
+}
+
+func (b *Broker) finding(c Ignored) health.Finding {
+	w := health.Finding{
+		Code:    health.ConfigIgnored,
+		Node:    new(b.NodeID),
+		Message: fmt.Sprintf("a config is not in force on node %d", b.NodeID),
+		Detail:  c.Reason,
+		Remedy:  b.remedy(c),
+	}
+	if paused := c.Pauses(); paused != "" {
+		w.Code = health.ConfigPausesDeletion
+		w.Message += ", which pauses " + paused
+	}
+	return w
 }
 
 // plainName matches what may stand in a command that an operator copies.
@@ -42,6 +46,8 @@ func (b *Broker) remedy(c Ignored) string {
 			"or after 'ottla config broker --set " + RetentionConfirm + "=$(date +%s)'"
 	}
 	switch c.Source {
+	case sourcePeer:
+		return peerRemedy(c.Name)
 	case SourceDefault:
 		return "start the node with that setting; to give the data up, start each broker with the value of " + c.Name + " that you want"
 	case SourceStaticBroker:

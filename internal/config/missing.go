@@ -7,8 +7,7 @@ import (
 	"sync"
 )
 
-// This file notices that a start lacks a setting that keeps data: the node had it at an
-// earlier start, or another broker has it.
+// This file notices that a start lacks a setting that keeps data, which an earlier start had.
 
 var defaults = sync.OnceValue(func() *Broker {
 	b, _ := Load(Sources{}) // the defaults are valid
@@ -76,48 +75,4 @@ func (b *Broker) missing() (found []Ignored) {
 // lacks tells whether a setting of the start would take effect and keep more.
 func (b *Broker) lacks(name, value string) bool {
 	return deletionOf(name) != nil && !slices.ContainsFunc(synonymsOf(name), b.values.isAltered) && b.wouldKeepMore(name, value)
-}
-
-// PeerSetting is a part of another broker's ForPeers.
-type PeerSetting struct {
-	Broker      int32
-	Name, Value string
-}
-
-// ForPeers returns the settings of this start that other brokers compare with their own.
-func (b *Broker) ForPeers() map[string]string {
-	settings := b.Limits()
-	delete(settings, retentionBytes)
-	maps.Copy(settings, b.Keeping())
-	return settings
-}
-
-// Beside returns the snapshot of a broker whose peers have the given settings.
-func (b *Broker) Beside(peers []PeerSetting) *Broker {
-	if slices.Equal(peers, b.peers) {
-		return b
-	}
-	next := *b
-	next.peers = peers
-	return next.altered(b.stored)
-}
-
-// lessThanPeers finds the values that keep less than another broker's. Once this broker leads,
-// its followers would delete what it has deleted. A limit of size may differ, as disks do.
-func (b *Broker) lessThanPeers() (found []Ignored) {
-	for _, p := range b.peers {
-		d := deletionOf(p.Name)
-		if d == nil || d.brokerKey == BackupEnable || !b.keepsLessThan(p.Name, p.Value) { // one broker turns the backup on for all
-			continue
-		}
-		own := b.limit(d)
-		if !d.keepsMore(b, defaults()) && !d.keepsMore(defaults(), b) {
-			own = "the default"
-		} else if !d.isLimit() {
-			continue
-		}
-		reason := fmt.Sprintf("broker %d has %s=%s, and this one %s", p.Broker, p.Name, p.Value, own)
-		found = append(found, Ignored{p.Name, SourceDefault, reason, p.Name})
-	}
-	return found
 }

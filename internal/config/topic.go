@@ -48,6 +48,8 @@ type Topic struct {
 	Restoring bool
 	// CompactionPaused is set while a config that compaction depends on is not in force.
 	CompactionPaused bool
+	// Paused is set while a pause keeps records that the topic would delete.
+	Paused bool
 
 	durability         Durability // the topic's own, if it has one
 	hasDurability      bool

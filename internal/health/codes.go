@@ -115,8 +115,14 @@ var (
 		"The broker is behind the metadata of the cluster.",
 		"Check its disks and its connection to the active controller.")
 	ControllerUnreachable = Define(OfNode, "controller_unreachable",
-		"The broker may lack the newest configs, so retention and compaction pause.",
-		"Restore its connection to the active controller.")
+		"The broker may lack the newest configs, so nothing expires there.",
+		"Start a majority of the controllers, or restore the connection to them.")
+	PauseFillsDisk = Define(OfNode, "pause_fills_disk",
+		"Deletion pauses, and the disk is more than 80 % full.",
+		"End the pause that the finding names, or enlarge the disk.")
+	CompactionFailed = Define(OfNode, "compaction_failed",
+		"Partitions cannot be compacted, so they grow and keep deleted values.",
+		"Stop the node, repair what `ottla storage verify` names, and start it again.")
 	ClocksDisagree = Define(OfNode, "clocks_disagree",
 		"No majority of the clocks agrees, so nothing expires.",
 		"Correct the wrong clocks.")

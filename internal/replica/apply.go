@@ -176,6 +176,9 @@ func (m *Manager) topicConfig(img *metadata.Image, topic string) (*config.Topic,
 		err = fmt.Errorf("config of topic %s: %w", topic, err)
 	}
 	c.KeepState(topic, overrides)
+	if m.options.Pause != nil {
+		m.options.Pause(img.TopicByName(topic), overrides, &c)
+	}
 	if m.isHeld(topic) {
 		c.KeepAll()
 	}

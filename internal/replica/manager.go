@@ -37,6 +37,8 @@ type Options struct {
 	// TopicConfig computes a topic's config from its overrides. It is
 	// config.Broker.Topic of the broker's current config.
 	TopicConfig func(overrides map[string]string) (config.Topic, error)
+	// Pause changes that config by where the topic's replicas are. It may be nil.
+	Pause func(t *metadata.Topic, overrides map[string]string, c *config.Topic)
 	// Metrics counts written and read data; nil: no counting.
 	Metrics *metrics.Metrics
 	Log     *slog.Logger

@@ -19,7 +19,8 @@ func (m *Manager) Warnings(node int32, configured []string) []health.Finding {
 		_, err := m.Usage(dir)
 		warnings = append(warnings, usageWarnings(node, dir.Path, err)...)
 	}
-	return slices.Concat(warnings, journalWarnings(node, m.KeptJournals()), brokenWarnings(node, m.Broken()), strayWarnings(node, m.Strays()))
+	return slices.Concat(warnings, journalWarnings(node, m.KeptJournals()), brokenWarnings(node, m.Broken()),
+		uncleanableWarnings(node, m.Uncleanable()), strayWarnings(node, m.Strays()))
 }
 
 // strayWarnings names the folders that were set aside. Nothing else would free their space.
@@ -90,12 +91,30 @@ func brokenWarnings(node int32, broken map[TopicPartition]error) []health.Findin
 		Code:    health.PartitionsDamaged,
 		Node:    &node,
 		Message: fmt.Sprintf("broker %d does not serve partitions whose folders are damaged", node),
+		Remedy:  repairRemedy,
 	}
 	for tp, err := range broken {
 		w.Topics, w.Detail = append(w.Topics, tp.Topic), max(w.Detail, err.Error())
 	}
-	slices.Sort(w.Topics)
-	w.Topics = slices.Compact(w.Topics)
-	w.Remedy = "stop the node, repair what 'ottla storage verify' and the log name, and start it again"
+	w.Topics = slices.Compact(slices.Sorted(slices.Values(w.Topics)))
+	return []health.Finding{w}
+}
+
+const repairRemedy = "stop the node, repair what 'ottla storage verify' and the log name, and start it again"
+
+func uncleanableWarnings(node int32, failed map[TopicPartition]error) []health.Finding {
+	if len(failed) == 0 {
+		return nil
+	}
+	w := health.Finding{
+		Code:    health.CompactionFailed,
+		Node:    &node,
+		Message: fmt.Sprintf("broker %d cannot compact partitions, so they grow and keep deleted values", node),
+		Remedy:  repairRemedy,
+	}
+	for tp, err := range failed {
+		w.Topics, w.Detail = append(w.Topics, tp.Topic), max(w.Detail, fmt.Sprintf("%s-%d: %v", tp.Topic, tp.Partition, err))
+	}
+	w.Topics = slices.Compact(slices.Sorted(slices.Values(w.Topics)))
 	return []health.Finding{w}
 }
