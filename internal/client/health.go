@@ -89,7 +89,7 @@ func readHealth(ctx context.Context, cl *kgo.Client) (*health.Cluster, error) {
 		c.KafkaBrokers, err = kafkaBrokers(ctx, cl, from, answering)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("the leader of the quorum cannot be asked: %w", err)
+		return nil, c.Answers.Despite(fmt.Errorf("the leader of the quorum cannot be asked: %w", err))
 	}
 	id, found := meta.ControllerID, meta.ControllerID >= 0
 	if c.Quorum != nil {

@@ -85,8 +85,22 @@ func (c *Cluster) Has(node int32) bool {
 
 // Unknown is the report on a cluster whose state could not be read.
 func Unknown(cause error) Report {
-	return Report{Problems: []Finding{{Code: CheckFailed, Message: cause.Error()}}, Warnings: []Finding{}, Nodes: []Node{}}
+	r := Report{Problems: []Finding{{Code: CheckFailed, Message: cause.Error()}}, Warnings: []Finding{}, Nodes: []Node{}}
+	if failed, ok := errors.AsType[*answeredError](cause); ok {
+		r.Warnings = append(r.Warnings, failed.warnings...)
+	}
+	return r
 }
+
+// Despite returns an error for which Unknown still shows the findings of the nodes.
+func (a Answers) Despite(cause error) error { return &answeredError{cause, a.Sum().Warnings} }
+
+type answeredError struct {
+	error
+	warnings []Finding
+}
+
+func (e *answeredError) Unwrap() error { return e.error }
 
 // Err returns the problems as one error, or nil.
 func (r Report) Err() error {

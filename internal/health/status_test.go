@@ -2,7 +2,9 @@ package health
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"testing"
 )
@@ -76,5 +78,13 @@ func TestStatusReadsTheJSONOfOtherReleases(t *testing.T) {
 	s := Answers{1: {Status: &status}}.Sum()
 	if got := fmt.Sprint(s.Configured, s.RemoteBytes, s.Cordoned, s.Warnings); got != "true 7 [1] [a [uncoded] b [later]]" {
 		t.Error(got)
+	}
+}
+
+func TestFindingsOfNodesNeedNoQuorum(t *testing.T) {
+	answers := Answers{2: {Status: &NodeStatus{Warnings: []Finding{{Code: ControllerUnreachable}}}}}
+	err := answers.Despite(io.EOF)
+	if r := Unknown(err); !errors.Is(err, io.EOF) || len(r.Problems) != 1 || len(r.Warnings) != 1 || r.Warnings[0].Code != ControllerUnreachable {
+		t.Errorf("%v: %+v", err, r)
 	}
 }
