@@ -56,14 +56,14 @@ func TestPauseCoversTheTopicsOfTheOtherBroker(t *testing.T) {
 func TestPauseWithoutAQuorum(t *testing.T) {
 	t.Parallel()
 	withTiering(t, 2, func(t *testing.T, r *tierRig) {
-		r.place("aged", 1, 2)
-		r.place("t", 1, 2)
+		r.place("aged", 1)
+		r.place("t", 1)
 		r.alter(ofTopic, "t", "retention.bytes", "0")
-		r.stop(9)
+		r.powerOff(2, 9)
 		r.awaitWarning(1, "may lack the newest configs")
 		r.awaitLogged(1, "may lack the newest configs")
-		r.to(1).mustProduce("t", 0, "a")
-		r.to(1).mustProduce("aged", 0, strings.Repeat("a", 900_000))
+		r.connect(1).mustProduce("t", 0, "a")
+		r.connect(1).mustProduce("aged", 0, strings.Repeat("a", 900_000))
 		r.wantStart(1)
 		if start := r.nodes[1].storage.Log("aged", 0).StartOffset(); start != 0 {
 			t.Errorf("retention by time has moved the start to %d", start)
@@ -77,7 +77,7 @@ func TestPauseWithoutAQuorum(t *testing.T) {
 		}
 		elapse(pauseReportInterval)
 		r.awaitLogged(1, "deletion pauses")
-		r.start(9)
+		r.start(2, 9)
 		r.await("retention by time", func() bool { return r.nodes[1].storage.Log("aged", 0).StartOffset() == 1 })
 		r.awaitNoWarnings()
 	}, "log.retention.ms=3000")
@@ -98,4 +98,14 @@ func TestQuietTopicIsCompacted(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestReplacedBrokerDeletesNothing(t *testing.T) {
+	t.Parallel()
+	withTiering(t, 3, func(_ *testing.T, r *tierRig) {
+		r.net.Cut("n9", "n3")
+		r.await("the end of all deletions", func() bool { _, configsKnown := r.nodes[3].expiry(); return !configsKnown })
+		r.net.HealAll()
+		r.await("the end of the pause", func() bool { now, configsKnown := r.nodes[3].expiry(); return configsKnown && now > 0 })
+	})
 }

@@ -81,7 +81,11 @@ func TestHeldTopicDeletesNothing(t *testing.T) {
 	withTiering(t, 1, func(_ *testing.T, r *tierRig) {
 		r.nodes[1].HoldTopics([]string{"t"})
 		r.place("t", 1)
+		r.place("other", 1)
+		r.wantRetention(1, "other", (7 * 24 * time.Hour).Milliseconds())
 		r.put("k", "old", 1)
+		r.wantStart(0)
+		r.configure("retention.bytes", "0")
 		r.wantStart(0)
 		r.nodes[1].HoldTopics(nil)
 		r.wantStart(1)

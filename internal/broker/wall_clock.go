@@ -38,7 +38,7 @@ func (n *Node) expiry() (nowMs int64, configsKnown bool) {
 	nowMs = n.wall.Expiry() // first, in case the process stands still in between
 	if n.outdated() {
 		published, _ := n.publisher.published()
-		return 0, published >= n.controllerOffset.Load() && n.staleness() == api.Current
+		return 0, published >= n.controllerOffset.Load() && n.staleness() < api.Stale
 	}
 	return nowMs, true
 }
