@@ -27,9 +27,6 @@ type refusedBatch struct {
 // maxRefusedBatches is more than a client has in flight that sends a request for each batch.
 const maxRefusedBatches = 8
 
-// maxRefusedName is the longest name that a topic can have.
-const maxRefusedName = 249
-
 // take forgets the refused batch of a partition, and returns its error if b is directly behind it.
 func (r *refusedBatches) take(topic string, partition int32, b record.Batch) error {
 	i := slices.IndexFunc(*r, func(x refusedBatch) bool { return x.partition == partition && x.topic == topic })
@@ -45,7 +42,7 @@ func (r *refusedBatches) take(topic string, partition int32, b record.Batch) err
 
 // note takes the error of a batch.
 func (r *refusedBatches) note(topic string, partition int32, b record.Batch, err error) {
-	if !b.HasProducer() || !isPassing(code(err)) || len(topic) > maxRefusedName {
+	if !b.HasProducer() || !isPassing(code(err)) || len(topic) > protocol.MaxTopicName {
 		return
 	}
 	next := producerOf(b)

@@ -12,6 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/protocol"
 )
 
 // readFrom returns the next records of a partition, at most up to its end.
@@ -68,15 +70,13 @@ func (o origin) String() string {
 	return fmt.Sprintf("offset %d of %s [%d]", o.offset, o.Topic, o.Number)
 }
 
-const maxTopicName = 249
-
 var topicName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[\w.-]+$`) })
 
 func originOf(letter *kgo.Record) (origin, error) {
 	topic := lastHeader(letter, LetterTopic)
 	partition, badPartition := strconv.ParseUint(string(lastHeader(letter, LetterPartition)), 10, 31)
 	offset, badOffset := strconv.ParseUint(string(lastHeader(letter, LetterOffset)), 10, 63)
-	if len(topic) > maxTopicName || !topicName().Match(topic) || badPartition != nil || badOffset != nil {
+	if len(topic) > protocol.MaxTopicName || !topicName().Match(topic) || badPartition != nil || badOffset != nil {
 		return origin{}, missingError("its headers name no record")
 	}
 	return origin{Partition{string(topic), int32(partition)}, int64(offset)}, nil

@@ -10,9 +10,6 @@ import (
 	"ottla/internal/protocol"
 )
 
-// maxTopicName leaves space for the partition number in a directory name.
-const maxTopicName = 249
-
 // clusterMetadataTopic is the name of the metadata log, which is not a topic.
 const clusterMetadataTopic = "__cluster_metadata"
 
@@ -25,7 +22,7 @@ func ValidTopicName(name string) error {
 		reason = "the empty string is not allowed"
 	case name == "." || name == "..":
 		reason = "'" + name + "' is not allowed"
-	case utf8.RuneCountInString(name) > maxTopicName:
+	case utf8.RuneCountInString(name) > protocol.MaxTopicName:
 		reason = "the length of '" + name + "' is longer than the max allowed length 249"
 	case strings.ContainsFunc(name, badTopicRune):
 		reason = "'" + name + "' contains one or more characters other than ASCII alphanumerics, '.', '_' and '-'"

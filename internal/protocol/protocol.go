@@ -9,3 +9,6 @@
 // Start reading at header.go, then decode.go and shape.go. codes.go has the error
 // codes.
 package protocol
+
+// MaxTopicName is the longest name of a topic. It leaves space for the partition in the name of a folder.
+const MaxTopicName = 249
