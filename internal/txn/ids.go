@@ -99,9 +99,13 @@ const packedFields = 16
 
 // pack appends the fields of an idle id as varints. The last ones are usually 0, and then left out.
 func (t *transaction) pack(b []byte) []byte {
+	start := t.StartTimestamp + 1
+	if t.State != empty {
+		start -= t.LastUpdateTimestamp
+	}
 	fields := [packedFields]int64{
 		int64(t.State), t.ProducerID, int64(t.ProducerEpoch), int64(t.TimeoutMillis),
-		t.LastUpdateTimestamp, t.LastUpdateTimestamp - t.StartTimestamp, int64(t.ClientTransactionVersion),
+		t.LastUpdateTimestamp, start, int64(t.ClientTransactionVersion),
 		t.PreviousProducerID - t.ProducerID, t.NextProducerID + 1, int64(t.NextProducerEpoch) + 1,
 		t.doubted.ID + 1, int64(t.doubted.Epoch) + 1,
 		t.bumped.to.ID + 1, int64(t.bumped.to.Epoch) + 1, t.bumped.from.ID + 1, int64(t.bumped.from.Epoch) + 1,
@@ -124,8 +128,10 @@ func (t *transaction) unpack(b []byte) {
 	}
 	producer := func() Producer { return Producer{next() - 1, int16(next() - 1)} }
 	t.State, t.ProducerID, t.ProducerEpoch, t.TimeoutMillis = kmsg.TransactionState(next()), next(), int16(next()), int32(next())
-	t.LastUpdateTimestamp = next()
-	t.StartTimestamp, t.ClientTransactionVersion = t.LastUpdateTimestamp-next(), int16(next())
+	t.LastUpdateTimestamp, t.StartTimestamp, t.ClientTransactionVersion = next(), next()-1, int16(next())
+	if t.State != empty {
+		t.StartTimestamp += t.LastUpdateTimestamp
+	}
 	t.PreviousProducerID, t.NextProducerID, t.NextProducerEpoch = t.ProducerID+next(), next()-1, int16(next()-1)
 	t.doubted, t.bumped.to, t.bumped.from = producer(), producer(), producer()
 }

@@ -17,14 +17,18 @@ import (
 	"ottla/internal/testkit/leaks"
 )
 
-// flinkID is the nth id of a sink with 16 subtasks.
+// stride picks the ids of one of about 50 partitions.
+const stride = 51
+
+// flinkID is the nth id of a sink with 100 subtasks.
 func flinkID(n int) string {
-	return "orders-to-warehouse-sink-" + strconv.Itoa(n%16) + "-" + strconv.Itoa(n/16)
+	return "orders-to-warehouse-sink-" + strconv.Itoa(n%100) + "-" + strconv.Itoa(n/100)
 }
 
 // transact commits a transaction, and returns the producer of the next one.
 func (h *harness) transact(id string, p Producer) (next Producer) {
 	h.submit(id, &Add{ID: id, Producer: p, V2: true, Partitions: Partitions{}.Append("t", 0)}, func(*result) {})
+	h.at.Wall += time.Minute.Milliseconds()
 	h.submit(id, &End{Producer: p, Commit: true, V2: true}, func(r *result) { next = r.producer })
 	h.act = func(markers) {}
 	h.commit(len(h.log))
@@ -38,7 +42,7 @@ func BenchmarkTransaction(b *testing.B) {
 		b.Run(fmt.Sprint(others), func(b *testing.B) {
 			h := newHarness(b, defaults(b))
 			for n := range others {
-				h.seed(flinkID(50*n), Producer{int64(n), 0})
+				h.seed(flinkID(stride*n), Producer{int64(n), 0})
 			}
 			id, p := flinkID(7), Producer{Epoch: lastEpoch}
 			b.ReportAllocs()
@@ -58,7 +62,7 @@ func BenchmarkTransaction(b *testing.B) {
 func withFinishedIDs(t testing.TB, n int) *harness {
 	h := newHarness(t, defaults(t))
 	for i := range n {
-		id, p := flinkID(50*i), Producer{int64(5_000_000 + 50*i), 0}
+		id, p := flinkID(stride*i), Producer{int64(5_000_000 + stride*i), 0}
 		h.at.Wall = 1_800_000_000_000 + int64(i)
 		h.seed(id, p)
 		h.transact(id, p)
@@ -103,8 +107,8 @@ func TestAMillionFinishedIDsFit(t *testing.T) {
 		t.Errorf("%d ids count as %d bytes and take %d; a million may have four fifths of %d", n, counted, heap, share)
 	}
 	for i := range n { // as a restored job does
-		p := Producer{int64(5_000_000 + 50*i), 0}
-		if commit, abort := h.ask(flinkID(50*i), &End{Producer: p, Commit: true, V2: true}), h.ask(flinkID(50*i), &End{Producer: p, V2: true}); commit != protocol.None || abort != protocol.InvalidTxnState {
+		p := Producer{int64(5_000_000 + stride*i), 0}
+		if commit, abort := h.ask(flinkID(stride*i), &End{Producer: p, Commit: true, V2: true}), h.ask(flinkID(stride*i), &End{Producer: p, V2: true}); commit != protocol.None || abort != protocol.InvalidTxnState {
 			t.Fatalf("id %d: the repeated commit gets %v, an abort %v", i, commit, abort)
 		}
 	}

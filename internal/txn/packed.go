@@ -20,7 +20,7 @@ type packedMap struct {
 	bytes  int      // of the blocks
 }
 
-const blockEntries = 24
+const blockEntries = 32
 
 // size returns the memory in bytes.
 func (p *packedMap) size() int { return p.bytes + cap(p.blocks)*int(unsafe.Sizeof([]byte{})) }
