@@ -3,7 +3,9 @@ package client
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
+	"io"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -30,10 +32,16 @@ type Txn struct {
 	Error         *Problem           `json:"error,omitempty"`
 }
 
+// ErrTooManyTxns is the likely reason why a broker ends the connection of a list without a filter.
+var ErrTooManyTxns = errors.New("a broker has closed the connection, as it does if the list of transactional ids is too long: " +
+	"ask for fewer, as with --state Ongoing")
+
 // ListTxns lists the transactional ids with these producer ids and states; nil is any.
 func ListTxns(ctx context.Context, cl *kgo.Client, producers []int64, states []string) ([]ListedTxn, error) {
 	found, err := kadm.NewClient(cl).ListTransactions(ctx, producers, states)
-	if err != nil {
+	if errors.Is(err, io.EOF) && len(producers)+len(states) == 0 {
+		return nil, ErrTooManyTxns
+	} else if err != nil {
 		return nil, err
 	}
 	all := []ListedTxn{}

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"errors"
 	"cmp"
 	"strconv"
 	"time"
@@ -40,6 +41,10 @@ func (c *call) showHangingTxns() error {
 
 func (c *call) showTxns() error {
 	all, err := client.ListTxns(c.ctx, c.kafka, nil, nil)
+	if errors.Is(err, client.ErrTooManyTxns) {
+		c.panel.Blocks = append(c.panel.Blocks, block{Text: "There are too many transactional ids for one list. These have an open transaction."})
+		all, err = client.ListTxns(c.ctx, c.kafka, nil, []string{"Ongoing", "PrepareCommit", "PrepareAbort"})
+	}
 	if err != nil {
 		return err
 	}
