@@ -2,6 +2,7 @@ package tidy
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 )
 
@@ -19,6 +20,20 @@ func Invariants(sources []Source, doc string) []Finding {
 					found = append(found, Finding{s.at(group), number + " is not in docs/invariants.md: add its row"})
 				}
 			}
+		}
+	}
+	return found
+}
+
+var citedTest = regexp.MustCompile("`(Test\\w+)`")
+
+// CitedTests finds the tests that doc names, and that do not exist.
+func CitedTests(sources []Source, doc string) []Finding {
+	var found []Finding
+	for _, match := range citedTest.FindAllStringSubmatch(doc, -1) {
+		declaration := "\nfunc " + match[1] + "("
+		if !slices.ContainsFunc(sources, func(s Source) bool { return s.Test && strings.Contains(s.Text, declaration) }) {
+			found = append(found, Finding{"docs/invariants.md", "there is no test " + match[1]})
 		}
 	}
 	return found

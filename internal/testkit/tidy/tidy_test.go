@@ -173,8 +173,11 @@ func TestInvariants(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, f := range Invariants(load(t), string(doc)) {
+	for _, f := range append(Invariants(load(t), string(doc)), CitedTests(load(t), string(doc))...) {
 		t.Errorf("%s: %s", f.Where, f.What)
+	}
+	if found := CitedTests(load(t), "`TestInvariants`, `TestInvariant`"); len(found) != 1 {
+		t.Errorf("one test is unknown, but found %v", found)
 	}
 	if found := Invariants([]Source{mustParse(t, "a.go", "package a // R6, R49 and P99")}, string(doc)); len(found) != 1 {
 		t.Errorf("one number is unknown, but found %v", found)
