@@ -91,7 +91,7 @@ func TestDoubt(t *testing.T) {
 }
 
 func FuzzInquiry(f *testing.F) {
-	f.Add((&inquiry{true, []int32{0, 7}, []suspect{{topicPartition{"t", 3}, Producer{9, 2}, 4}}}).encode())
+	f.Add((&inquiry{proof: true, shards: []int32{0, 7}, suspects: []suspect{{topicPartition{"t", 3}, Producer{9, 2}, 4}}}).encode())
 	f.Add((&inquiry{suspects: make([]suspect, maxSuspects+1)}).encode())
 	f.Fuzz(func(t *testing.T, body []byte) {
 		q, ok := parseInquiry(body)
