@@ -205,6 +205,29 @@ func TestFloodCutsOnlyItsOwnAddress(t *testing.T) {
 	})
 }
 
+// The node has restarted, so many hosts log in at once.
+func TestClientsReconnectDuringAFlood(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := newSecureTest(t, "SASL_PLAINTEXT")
+		var clients []*client
+		for i := range 12 {
+			c := x.connectFrom(fmt.Sprintf("10.0.1.%d:1", i))
+			c.say("hello:PLAIN")
+			clients = append(clients, c)
+			for range 30 {
+				x.connectBusiest()
+			}
+			synctest.Wait()
+		}
+		for i, c := range clients {
+			if got := c.say("auth:/a/p"); got != "60000ms" {
+				t.Errorf("the login of host %d: %s", i, got)
+			}
+		}
+		x.log.take()
+	})
+}
+
 func TestTLSConnectionsHaveAShareOfMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ca := securitytest.NewAuthority()

@@ -23,7 +23,7 @@ const (
 )
 
 // unauthenticatedConns are the connections of a listener that have not logged in yet, oldest
-// first. If there are too many, a new one closes the oldest. If its own address has a
+// first. If there are too many, a new one closes the oldest. If an address has a
 // quarter of the places, it closes the oldest of those. So a flood from one host does
 // not cut the logins of others.
 //
@@ -33,7 +33,8 @@ type unauthenticatedConns struct {
 	mu       sync.Mutex
 	conns    list.List
 	byOrigin map[netip.Addr]*list.List
-	closed   int64 // to make room
+	flooding netip.Addr // the last address that has connected with a quarter of the places
+	closed   int64      // to make room
 }
 
 // place is where a connection is in both lists of unauthenticatedConns; zero if it is not.
@@ -66,10 +67,14 @@ func (s *unauthenticatedConns) add(c *conn, limit int) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	origin := security.Origin(c.peer.Addr())
+	hasQuarter := func(a netip.Addr) bool { return s.byOrigin[a] != nil && s.byOrigin[a].Len() >= limit/4 }
+	if hasQuarter(origin) {
+		s.flooding = origin
+	}
 	if s.conns.Len() >= limit {
 		oldest := s.conns.Front().Value.(*conn)
-		if own := s.byOrigin[origin]; own != nil && own.Len() >= limit/4 {
-			oldest = own.Front().Value.(*conn)
+		if hasQuarter(s.flooding) {
+			oldest = s.byOrigin[s.flooding].Front().Value.(*conn)
 		}
 		s.unlink(oldest)
 		s.closed++
