@@ -123,3 +123,37 @@ func TestBudgetOfTheLargestResponse(t *testing.T) {
 		x.log.take()
 	})
 }
+
+// A client repeats a request that outgrows the limit, while another takes memory for responses and reads nothing.
+func TestTooLargeResponsesBesideAClientThatDoesNotRead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		x := newCrowded(t)
+		answer := x.echo
+		x.echo = func(ctx context.Context, r *api.Request) (api.Reply, error) {
+			for mib := 0; mib < 65 && string(r.Body) == "all"; mib++ {
+				if err := r.Meter.Charge(1 << 20); err != nil {
+					return api.Reply{}, err
+				}
+			}
+			return answer(ctx, r)
+		}
+		for range 3 {
+			x.ask(unreadLimit, same)
+			greedy := x.connectBusiest()
+			greedy.echo(1, "all")
+			synctest.Wait()
+			other := x.connect()
+			other.echo(2, "large")
+			if _, body := other.read(); len(body) != unreadSize {
+				t.Errorf("another client gets %d bytes", len(body))
+			}
+			greedy.expectClosed()
+		}
+		budgettest.Want(t, x.monitor(), budgets.LargestResponse, health.StateProblem, busiest)
+		time.Sleep(time.Hour)
+		if held := x.server.use(x.server.leaving).Used; held != 0 {
+			t.Errorf("closed connections hold %d bytes", held)
+		}
+		x.log.take()
+	})
+}
