@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -168,6 +169,35 @@ func TestFetchSessionCacheIsFull(t *testing.T) {
 			t.Errorf("the second: %+v", resp)
 		}
 		c.fetch("the first goes on", fetchOf(12), nil)
+	})
+}
+
+// A larger consumer takes the slot while a fetch waits. That answer is lost, and the larger consumer dies.
+func TestEvictedConsumerLosesAnAnswerAndNoRecord(t *testing.T) {
+	withNode(t, map[string]string{"max.incremental.fetch.session.cache.slots": "1"}, func(t *testing.T, x *fixture) {
+		x.topic("a", 2)
+		small, large := &consumer{x: x, version: 12}, &consumer{x: x, version: 12}
+		small.fetch("new", fetchOf(12, fetchPart{topic: "a"}), map[string]string{"a-0": ""})
+		time.Sleep(sessionStale + time.Second)
+		waits := fetchOf(12)
+		waits.SessionID, waits.SessionEpoch, waits.MaxWaitMillis = small.id, 1, 1000
+		lost := x.fetching(x.Context(), waits)
+		large.fetch("evicts", fetchOf(12, fetchPart{topic: "a"}, fetchPart{topic: "a", partition: 1}), map[string]string{"a-0": "", "a-1": ""})
+		x.produce("a", 0, batch("v"))
+		if got := told(x, <-lost); got["a-0"] != "v" {
+			t.Errorf("the fetch that waited: %v", got)
+		}
+
+		small.refused("the retry", 12, small.id, 1, protocol.FetchSessionIDNotFound)
+		full := fetchOf(12, fetchPart{topic: "a"})
+		full.SessionID, full.SessionEpoch = small.id, 0
+		if resp := ask[*kmsg.FetchResponse](x, 12, full); resp.SessionID != 0 || told(x, resp)["a-0"] != "v" {
+			t.Errorf("without a slot: session %d, %v", resp.SessionID, told(x, resp))
+		}
+		time.Sleep(sessionStale + time.Second)
+		x.produce("a", 0, batch("w"))
+		small.id, small.epoch = 0, 0
+		small.fetch("in the slot of the dead one", fetchOf(12, fetchPart{topic: "a", offset: 1}), map[string]string{"a-0": "w"})
 	})
 }
 
