@@ -196,3 +196,45 @@ func TestShareGroupExpiresOnlyWithoutProgress(t *testing.T) {
 		t.Errorf("after a year: %s, and after a load %s", live, loaded)
 	}
 }
+
+// The coordinator dies after any record of the deletion. Then the topic is created again and one group returns.
+func TestShareGroupReturnsAfterATornDeletion(t *testing.T) {
+	const tombstones = 3 // of a group
+	for written := range 2*tombstones + 1 {
+		w := newOffsetWorld(t)
+		w.topic("t", 1)
+		s := &shareSim{harness: w.harness, stored: map[state.Key]bool{}, used: map[state.Key]bool{}}
+		s.clients[0].topics = []string{"t"}
+		job := &stateJob{}
+		records, _ := w.m.shareGroupHeartbeat(w.at(), Client{}, &kmsg.ShareGroupHeartbeatRequest{GroupID: "abandoned", MemberID: "m", SubscribedTopicNames: []string{"t"}}, job)
+		w.do(coordinator.Output{Records: records})
+		s.jobs = append(s.jobs, job)
+		join := func() {
+			s.beat(0)
+			s.finishJobs()
+			s.advance(time.Second)
+			s.beat(0)
+		}
+		join()
+		s.clients[0].epoch = epochLeave
+		s.beat(0)
+		w.changed(&metadata.RemoveTopicRecord{TopicID: topicID("t")})
+
+		deletion := w.m.expire(w.at(), timerKey{}).Records
+		if len(deletion) != 2*tombstones {
+			t.Fatalf("the deletion has %d records", len(deletion))
+		}
+		w.do(coordinator.Output{Records: deletion[:written]})
+		w.reload()
+		id := w.newTopic("t", 9)
+		w.changed(&metadata.PartitionRecord{TopicID: id})
+		join()
+		if got := s.clients[0].assigned; !slices.Equal(got, []state.Key{state.NewKey("g", id, 0)}) {
+			t.Errorf("after %d records the member gets %v", written, got)
+		}
+		w.do(w.m.expire(w.at(), timerKey{}))
+		if got := fmt.Sprint(w.m.sorted()); got != "[g]" || durableShares(w.m) != durableShares(w.loaded(true)) {
+			t.Errorf("after %d records the next check leaves %s, and a load gives %s", written, got, durableShares(w.loaded(true)))
+		}
+	}
+}
