@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"fmt"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -8,6 +9,7 @@ import (
 	admin "ottla/internal/client"
 	"ottla/internal/group"
 	"ottla/internal/share"
+	"ottla/internal/share/state"
 )
 
 func TestBeyondTheEndIsNoLagOfZero(t *testing.T) {
@@ -40,6 +42,31 @@ func TestBeyondTheEndIsNoLagOfZero(t *testing.T) {
 						t.Errorf("at %d: %s is %v", row.at, name, got)
 					}
 				}
+			}
+		})
+	}
+}
+
+// The members are known to another broker than the lag, or to the same.
+func TestAbandonedShareGroupsHideNoLag(t *testing.T) {
+	t.Parallel()
+	for _, coordinator := range []int32{1, 2} {
+		inCluster(t, func(t *testing.T, c *cluster) {
+			c.place(group.Topic, coordinator)
+			c.place(share.Topic, 1)
+			c.place("t", 1)
+			c.writeSoon("a", "b")
+			n, topic := c.nodes[1], c.image().TopicByName("t").ID
+			states := []state.Op{{Key: state.NewKey("g", topic, 0), State: state.State{StateEpoch: 100}}}
+			for i := range 5000 {
+				states = append(states, state.Op{Key: state.NewKey(fmt.Sprint("abandoned-", i), topic, 0)})
+			}
+			n.shares.Persister.Do(t.Context(), state.Initialize, states)
+			c.world(coordinator).joinShare(c.nodes[coordinator])
+
+			f := n.shares.Metrics(t.Context(), 10)
+			if len(f.Stored) != 1 || f.Stored[0].Group != "g" || f.Stored[0].Lag != 2 || len(f.Empty) != 9 || f.Omitted != 4991 {
+				t.Errorf("with members %v, without %d, omitted %d", f.Stored, len(f.Empty), f.Omitted)
 			}
 		})
 	}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"ottla/internal/api"
 	"ottla/internal/backup"
 	"ottla/internal/config"
@@ -72,7 +74,12 @@ func (n *Node) createInternalTopic(ctx context.Context, name string) {
 }
 
 func (n *Node) openShares() service.Service {
-	n.shares = share.NewManager(share.Options{Host: n.host, Code: api.CoordinatorCode, CreateTopics: n.handler.CreateTopics})
+	n.shares = share.NewManager(share.Options{
+		Host: n.host, Code: api.CoordinatorCode, CreateTopics: n.handler.CreateTopics,
+		ListGroups: func(ctx context.Context, req *kmsg.ListGroupsRequest) *kmsg.ListGroupsResponse {
+			return n.groups.ListGroups(ctx, nil, req) // n.groups is opened later
+		},
+	})
 	return n.shares
 }
 

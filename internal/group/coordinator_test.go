@@ -631,6 +631,28 @@ func TestSeveralGroups(t *testing.T) {
 	})
 }
 
+func TestMetricsListGroupsWithMembersFirst(t *testing.T) {
+	onShards(t, func(s *shards) {
+		s.begin()
+		for i := range 10 {
+			s.mustCommitOffsets(fmt.Sprint("abandoned-", i), map[string][]int64{"t": {1}})
+		}
+		for _, id := range []string{"live-a", "live-b"} { // of different shards
+			s.mustCommitOffsets(id, map[string][]int64{"t": {7}})
+			join := joining("m", "t")
+			join.Group = id
+			if resp := s.ConsumerGroupHeartbeat(s.Context(), s.me, join); resp.ErrorCode != 0 {
+				t.Fatalf("%+v", resp)
+			}
+		}
+		few, omitted := s.Metrics(s.Context(), 3)
+		got := fmt.Sprint(few)
+		if !strings.Contains(got, "{live-a 1 [{t 0 7}] 0}") || !strings.Contains(got, "{live-b 1 [{t 0 7}] 0}") || len(few) != 3 || omitted != 9 {
+			t.Errorf("%s and %d more", got, omitted)
+		}
+	})
+}
+
 // TestMetrics: all groups are listed in pieces, up to the bound, and a shard that
 // is not there is left out.
 func TestMetrics(t *testing.T) {
@@ -656,10 +678,7 @@ func TestMetrics(t *testing.T) {
 			}
 		}
 		for shard := range int32(2) {
-			ids, err := s.groupIDs(s.Context(), shard)
-			if err != nil {
-				t.Fatal(err)
-			}
+			_, ids := s.groupIDs(s.Context(), shard)
 			if piece, done, err := s.metricsPiece(s.Context(), shard, ids, 1<<30); err != nil || len(piece) != metricsPiece/2 || done != len(piece) {
 				t.Errorf("%d groups in a piece, %d ids, %v", len(piece), done, err)
 			}

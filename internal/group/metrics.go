@@ -30,19 +30,15 @@ type CommittedOffset struct {
 // requests do not wait long. A group's offsets are never split across steps.
 const metricsPiece = 2_000
 
-// Metrics lists the groups of the loaded shards, sorted by id within each shard. The
+// Metrics lists the groups of the loaded shards, those with members first. The
 // argument limit bounds the number of offsets. A group without offsets counts as one.
 // omitted is the number of groups left out. Metrics waits like a request, and skips
 // shards that do not answer before ctx is done.
 func (c *Coordinator) Metrics(ctx context.Context, limit int) (all []Metrics, omitted int) {
-	shards := c.runtime.Led()
-	slices.Sort(shards)
-	for _, shard := range shards {
-		ids, err := c.groupIDs(ctx, shard)
-		for err == nil && limit > 0 && len(ids) > 0 {
-			var piece []Metrics
-			var done int
-			if piece, done, err = c.metricsPiece(ctx, shard, ids, limit); err != nil {
+	list := func(shard int32, ids []string) {
+		for limit > 0 && len(ids) > 0 {
+			piece, done, err := c.metricsPiece(ctx, shard, ids, limit)
+			if err != nil {
 				break
 			}
 			ids = ids[done:]
@@ -53,21 +49,41 @@ func (c *Coordinator) Metrics(ctx context.Context, limit int) (all []Metrics, om
 		}
 		omitted += len(ids)
 	}
+	shards := c.runtime.Led()
+	slices.Sort(shards)
+	empty := make([][]string, len(shards))
+	for i, shard := range shards {
+		var active []string
+		active, empty[i] = c.groupIDs(ctx, shard)
+		list(shard, active)
+	}
+	for i, shard := range shards {
+		list(shard, empty[i])
+	}
 	return all, omitted
 }
 
-// groupIDs returns a shard's sorted group ids. It sorts outside the shard to avoid
-// delaying requests.
-func (c *Coordinator) groupIDs(ctx context.Context, shard int32) (ids []string, err error) {
-	_, err = c.runtime.Do(ctx, shard, func(m *Machine, _ coordinator.Moment, to coordinator.Ticket) coordinator.Output {
-		ids = slices.AppendSeq(make([]string, 0, len(m.groups)), maps.Keys(m.groups))
+// groupIDs returns the sorted ids of a shard's groups with and without members, none if it does not
+// answer. It sorts outside the shard to avoid delaying requests. Package share reports share groups.
+func (c *Coordinator) groupIDs(ctx context.Context, shard int32) (active, empty []string) {
+	_, err := c.runtime.Do(ctx, shard, func(m *Machine, _ coordinator.Moment, to coordinator.Ticket) coordinator.Output {
+		for id, g := range m.groups {
+			switch {
+			case g.kind() == Share:
+			case g.size() > 0:
+				active = append(active, id)
+			default:
+				empty = append(empty, id)
+			}
+		}
 		return coordinator.Answer(to, nil)
 	})
 	if err != nil {
-		return nil, err
+		return nil, nil
 	}
-	slices.Sort(ids)
-	return ids, nil
+	slices.Sort(active)
+	slices.Sort(empty)
+	return active, empty
 }
 
 // metricsPiece lists the groups of a prefix of ids. done is the length of that prefix.

@@ -11,7 +11,11 @@ import (
 
 	"ottla/internal/budgets"
 	"ottla/internal/health"
+	"ottla/internal/metadata"
 	"ottla/internal/metrics"
+	"ottla/internal/replica"
+	"ottla/internal/share"
+	"ottla/internal/share/state"
 	"ottla/internal/testkit/budgettest"
 	"ottla/internal/testkit/race"
 )
@@ -132,6 +136,40 @@ func TestScrapeIsBounded(t *testing.T) {
 				t.Errorf("protobuf: %d bytes, %d allocated, of %d", len(other), allocated, most)
 			}
 		})
+	}
+}
+
+// Abandoned groups of both kinds exceed the memory of a scrape and ottla.metrics.partitions.max.
+func TestAbandonedGroupsHideNoLag(t *testing.T) {
+	topic := metadata.UUID{1, 15: 1}
+	img, _, err := metadata.Empty().Apply([]metadata.Message{&metadata.TopicRecord{Name: "t", TopicID: topic}}, 1, 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, c := range []struct {
+		abandoned int
+		series    string
+	}{
+		{10_000, `kafka_consumergroup_lag_sum{consumergroup="live",topic="t"} 3`},
+		{10_000, `ottla_share_group_lag{group="live",partition="0",topic="t"} 3`},
+		{10_000, `ottla_share_group_locked_records{group="live",partition="0",topic="t"} 1`},
+		{200, `kafka_consumergroup_lag{consumergroup="live",partition="0",topic="t"} 3`},
+	} {
+		var groups []Group
+		live := state.NewKey("live", topic, 0)
+		shares := share.Metrics{Counters: &share.Counters{}, Stored: []share.StoredMetrics{{Key: live, Lag: 3}}, Led: []share.LedMetrics{{Key: live, Acquired: 1}}}
+		for i := range c.abandoned {
+			id := fmt.Sprint(strings.Repeat("a", 240), i)
+			groups = append(groups, Group{ID: id, Partitions: []GroupLag{{Topic: "t", End: 3}}})
+			shares.Empty = append(shares.Empty, share.StoredMetrics{Key: state.NewKey(id, topic, 0)})
+		}
+		groups = append(groups, Group{ID: "live", Members: 1, Partitions: []GroupLag{{Topic: "t", End: 3}}})
+		node := hostile(0, 0, 0, 0, "")
+		node.PartitionsMax, node.Replicas, node.Image = 100, new(replica.Manager), func() *metadata.Image { return img }
+		node.Groups, node.Shares = func() ([]Group, int) { return groups, 0 }, func() share.Metrics { return shares }
+		if text, _ := scraped(t, testHandler(t, node), ""); !strings.Contains(text, "\n"+c.series+"\n") {
+			t.Errorf("beside %d abandoned groups there is no %s", c.abandoned, c.series)
+		}
 	}
 }
 

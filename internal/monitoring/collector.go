@@ -222,9 +222,6 @@ func (c *Collector) groups(s *scrape) {
 	defer cancel()
 	c.lags.fill(ctx, list, s.FirstRecord)
 	s.groups(list, s.Now())
-	if s.Shares != nil {
-		s.shares(s.Shares())
-	}
 }
 
 // scrape is a scrape in progress.

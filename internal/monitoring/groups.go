@@ -4,42 +4,61 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"ottla/internal/share"
 )
 
-// groups emits consumer group metrics: members, progress per topic and, up to
-// PartitionsMax, progress per partition. If the budget is too small, groups with
-// members have priority, and per-group series come before per-partition series.
+// groups emits the metrics of consumer groups and share groups. If the budget is too small,
+// groups with members have priority, and sums come before the partitions of consumer groups.
+// A share group has no sum.
 func (s *scrape) groups(list []Group, now time.Time) {
-	partitions := 0
-	for _, g := range list {
-		partitions += len(g.Partitions)
-	}
 	told := make(map[string]bool, min(len(list), s.PartitionsMax))
-	var kept []Group
-	for _, active := range []bool{true, false} {
-		for _, g := range list {
-			if g.Members > 0 == active && s.group(&g, told, now) {
-				kept = append(kept, g)
-			}
+	active := s.groupSums(list, true, told, now)
+	var emptyShares []share.StoredMetrics
+	if s.Shares != nil {
+		f := s.Shares()
+		s.shares(f)
+		emptyShares = f.Empty
+	}
+	empty := s.groupSums(list, false, told, now)
+	room := s.PartitionsMax
+	room -= s.groupPartitions(active, room, now)
+	s.groupPartitions(empty, room, now)
+	s.shareStates(emptyShares)
+}
+
+// groupSums emits members and progress per topic of the groups with members, or of those without.
+// It returns the groups that fit in the budget.
+func (s *scrape) groupSums(list []Group, active bool, told map[string]bool, now time.Time) (kept []Group) {
+	for _, g := range list {
+		if g.Members > 0 == active && s.group(&g, told, now) {
+			kept = append(kept, g)
 		}
 	}
 	for _, g := range kept {
 		s.omitted.groupPartitions += g.Omitted
 		eachTopic(g.Partitions, func(topic string, of []GroupLag) { s.groupTopic(g.ID, topic, of) })
 	}
-	if partitions > s.PartitionsMax {
-		for _, g := range kept {
-			s.omitted.groupPartitions += len(g.Partitions)
-		}
-		return
+	return kept
+}
+
+// groupPartitions emits the progress per partition, unless the groups have more than room. It returns how many they have.
+func (s *scrape) groupPartitions(groups []Group, room int, now time.Time) (partitions int) {
+	for _, g := range groups {
+		partitions += len(g.Partitions)
 	}
-	for _, g := range kept {
+	if partitions > room {
+		s.omitted.groupPartitions += partitions
+		return partitions
+	}
+	for _, g := range groups {
 		eachTopic(g.Partitions, func(topic string, of []GroupLag) {
 			for i := range of {
 				s.within(&s.bound.groups, &s.omitted.groupPartitions, func() { s.groupPartition(&of[i], now, g.ID, topic) })
 			}
 		})
 	}
+	return partitions
 }
 
 // group emits the per-group series and converts the group id to a label. It reports

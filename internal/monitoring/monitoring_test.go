@@ -107,7 +107,7 @@ func TestMetrics(t *testing.T) {
 			t.Errorf("%s is told, although a log could not be read", name)
 		}
 	}
-	node.PartitionsMax = 4
+	node.PartitionsMax = 3
 	_, few := get(testHandler(t, node), "/metrics", "192.0.2.7:5")
 	if strings.Contains(few, `kafka_consumergroup_lag{`) || strings.Contains(few, `kafka_consumergroup_group_lag_seconds{`) || strings.Contains(few, `kafka_consumergroup_current_offset{`) ||
 		!strings.Contains(few, `kafka_consumergroup_lag_sum{consumergroup="g",topic="a"} 3`+"\n") ||

@@ -7,9 +7,9 @@ import (
 	"ottla/internal/share/state"
 )
 
-// shares are the metrics of share groups. A node that never served one has none.
+// shares are the metrics of share groups, without f.Empty. A node that never served one has none.
 func (s *scrape) shares(f share.Metrics) {
-	if f.Sessions == 0 && len(f.Stored) == 0 && f.Acquired.Load() == 0 && f.Outdated.Load() == 0 {
+	if f.Sessions == 0 && len(f.Stored)+len(f.Empty) == 0 && f.Acquired.Load() == 0 && f.Outdated.Load() == 0 {
 		return
 	}
 	s.gauge("kafka_server_sharesessioncache_sharesessionscount", "Open share sessions.", float64(f.Sessions))
@@ -21,20 +21,25 @@ func (s *scrape) shares(f share.Metrics) {
 	for i, name := range []string{"Gap", "Accept", "Release", "Reject", "Renew"} {
 		s.counter("kafka_server_sharegroupmetrics_recordacknowledgements_total", "Acknowledged records.", f.Acknowledged[i].Load(), "acktype", name)
 	}
-	for _, p := range f.Stored {
-		s.sharePartition(p.Key, func(labels []string) {
-			s.gauge("ottla_share_group_start_offset", "Lowest offset that the group has not finished.", float64(p.StartOffset), labels...)
-			if p.Lag != state.Unset {
-				s.gauge("ottla_share_group_lag", "Records that the group has not finished.", float64(p.Lag), labels...)
-			}
-		})
-	}
+	s.omitted.groupPartitions += f.Omitted
+	s.shareStates(f.Stored)
 	for _, p := range f.Led {
 		s.sharePartition(p.Key, func(labels []string) {
 			s.gauge("ottla_share_group_locked_records", "Records that members hold.", float64(p.Acquired), labels...)
 			s.gauge("ottla_share_group_waiting_dead_letters", "Failed records whose dead letter is not written yet.", float64(p.Archiving), labels...)
 			if p.BacksOff {
 				s.gauge("ottla_share_group_backoff_records", "Records that wait for the end of their backoff.", float64(p.Waiting), labels...)
+			}
+		})
+	}
+}
+
+func (s *scrape) shareStates(states []share.StoredMetrics) {
+	for _, p := range states {
+		s.sharePartition(p.Key, func(labels []string) {
+			s.gauge("ottla_share_group_start_offset", "Lowest offset that the group has not finished.", float64(p.StartOffset), labels...)
+			if p.Lag != state.Unset {
+				s.gauge("ottla_share_group_lag", "Records that the group has not finished.", float64(p.Lag), labels...)
 			}
 		})
 	}

@@ -128,14 +128,17 @@ func (c *Coordinator) do(ctx context.Context, verb state.Verb, ops []state.Op) {
 	}
 }
 
-// summaries returns at most n of the states in this node's shards. It leaves out
-// a shard that does not answer.
-func (c *Coordinator) summaries(ctx context.Context, n int) (all []state.Op) {
+// summaries returns at most n of the states of the wanted groups in this node's shards, and how many
+// there are. It leaves out a shard that does not answer.
+func (c *Coordinator) summaries(ctx context.Context, n int, wanted func(group string) bool) (all []state.Op, total int) {
 	for _, partition := range c.runtime.Led() {
-		before := len(all)
+		before, count := len(all), 0
 		_, err := c.runtime.Do(ctx, partition, func(m *machine, _ coordinator.Moment, to coordinator.Ticket) coordinator.Output {
 			for key, s := range m.states {
-				if len(all) < n && s.StartOffset != state.Unset {
+				if s.StartOffset == state.Unset || !wanted(key.Group) {
+					continue
+				}
+				if count++; len(all) < n {
 					all = append(all, state.Op{Key: key, State: s.State})
 				}
 			}
@@ -143,7 +146,9 @@ func (c *Coordinator) summaries(ctx context.Context, n int) (all []state.Op) {
 		})
 		if err != nil {
 			all = all[:before]
+			continue
 		}
+		total += count
 	}
-	return all
+	return all, total
 }

@@ -40,10 +40,13 @@ type Metrics struct {
 	Sessions int
 	// Bytes is the memory of sessions and share partitions.
 	Bytes int64
-	// Led are the open share partitions. Stored are those of the node's share
-	// coordinator, also of groups without members. Both ascend by key.
-	Led    []LedMetrics
-	Stored []StoredMetrics
+	// Led are the open share partitions, ascending by key.
+	Led []LedMetrics
+	// Stored and Empty are the states of the node's share coordinator, each ascending by key.
+	// Empty has those of groups without members, but only if the node has many states.
+	Stored, Empty []StoredMetrics
+	// Omitted counts the states that are in neither.
+	Omitted int
 }
 
 // LedMetrics count the records of a share partition by their state.
@@ -61,8 +64,8 @@ type StoredMetrics struct {
 	StartOffset, Lag int64
 }
 
-// Metrics returns the metrics, with at most n elements in Stored. What does not
-// answer before ctx ends is left out.
+// Metrics returns the metrics, with at most n states, those of groups with members first.
+// What does not answer before ctx ends is left out.
 func (m *Manager) Metrics(ctx context.Context, n int) Metrics {
 	m.mu.Lock()
 	f := Metrics{Counters: &m.counters, Sessions: len(m.sessions), Bytes: m.bytes.Load()}
@@ -76,10 +79,30 @@ func (m *Manager) Metrics(ctx context.Context, n int) Metrics {
 		}
 		p.mu.Unlock()
 	}
-	summaries := m.Coordinator.summaries(ctx, n)
-	slices.SortFunc(summaries, func(x, y state.Op) int { return compareKeys(x.Key, y.Key) })
+	active, empty, total := m.states(ctx, n)
+	summaries := slices.Concat(active, empty)
+	stored := make([]StoredMetrics, len(summaries))
 	for i, lag := range m.Persister.Lags(ctx, summaries) {
-		f.Stored = append(f.Stored, StoredMetrics{summaries[i].Key, summaries[i].StartOffset, lag})
+		stored[i] = StoredMetrics{summaries[i].Key, summaries[i].StartOffset, lag}
 	}
+	f.Stored, f.Empty, f.Omitted = stored[:len(active)], stored[len(active):], max(0, total-len(stored))
 	return f
+}
+
+// fewStates fit into any scrape, so nobody is asked which of their groups have members.
+const fewStates = 1000
+
+// states returns at most n of the total. Share groups do not expire, so most may be abandoned.
+func (m *Manager) states(ctx context.Context, n int) (active, empty []state.Op, total int) {
+	active, total = m.Coordinator.summaries(ctx, n, func(string) bool { return true })
+	if total > fewStates && ctx.Err() == nil {
+		hasMembers := m.options.groupsWithMembers(ctx)
+		empty = slices.DeleteFunc(active, func(s state.Op) bool { return hasMembers[s.Group] })
+		active, _ = m.Coordinator.summaries(ctx, n, func(group string) bool { return hasMembers[group] })
+		empty = empty[:min(len(empty), n-len(active))]
+	}
+	byKey := func(x, y state.Op) int { return compareKeys(x.Key, y.Key) }
+	slices.SortFunc(active, byKey)
+	slices.SortFunc(empty, byKey)
+	return active, empty, total
 }

@@ -33,6 +33,8 @@ type Options struct {
 	service.Host
 	// CreateTopics creates dead-letter topics.
 	CreateTopics func(context.Context, *kmsg.CreateTopicsRequest) *kmsg.CreateTopicsResponse
+	// ListGroups asks the group coordinator of this node.
+	ListGroups func(context.Context, *kmsg.ListGroupsRequest) *kmsg.ListGroupsResponse
 	// Code maps the error of a shard that did not answer.
 	Code func(error) protocol.Code
 }
