@@ -160,19 +160,28 @@ func timeoutOf(t *testing.T, d time.Duration) context.Context {
 	return ctx
 }
 
-func (c *client) takeTransactionalID(i int) {
+func (c *client) tryTransactionalID(i int) protocol.Code {
 	id := fmt.Sprint("flink-sink-0-", i)
 	req := &kmsg.InitProducerIDRequest{TransactionalID: &id, TransactionTimeoutMillis: 1000, ProducerID: -1, ProducerEpoch: -1}
-	wantCode(c, id, ask[*kmsg.InitProducerIDResponse](c, 5, req).ErrorCode, protocol.None)
+	return protocol.Code(ask[*kmsg.InitProducerIDResponse](c, 5, req).ErrorCode)
+}
+
+func (c *client) takeTransactionalID(i int) {
+	wantCode(c, "a new id", int16(c.tryTransactionalID(i)), protocol.None)
 }
 
 func TestBudgetOfTransactionalIDs(t *testing.T) {
 	withLittleMemory(t, 1, func(t *testing.T, _ *world, n *Node, c *client) {
 		c.transactor().initialize()
-		exhaust := n.fill(t, budgets.TransactionalIDs, c.takeTransactionalID)
+		var last protocol.Code
+		exhaust := n.fill(t, budgets.TransactionalIDs, func(i int) { last = c.tryTransactionalID(i) })
 		budgettest.Want(t, n.budgets, budgets.TransactionalIDs, health.StateWarning, "-sink-*-*")
-		exhaust()
+		if exhaust(); last != protocol.CoordinatorLoadInProgress {
+			t.Errorf("health fails after the answer %v", last)
+		}
 		budgettest.Want(t, n.budgets, budgets.TransactionalIDs, health.StateProblem, "-sink-*-*")
+		elapse(time.Minute)
+		budgettest.Want(t, n.budgets, budgets.TransactionalIDs, health.StateWarning, "-sink-*-*")
 	})
 }
 
@@ -196,7 +205,7 @@ func TestStoredStateWorksBeyondItsBudget(t *testing.T) {
 			t.Errorf("the share group gets %s", got)
 		}
 		budgettest.Want(t, n.budgets, budgets.ShareStates, health.StateWarning, `"run-*"`)
-		budgettest.Want(t, n.budgets, budgets.TransactionalIDs, health.StateProblem, "-sink-*-*")
+		budgettest.Want(t, n.budgets, budgets.TransactionalIDs, health.StateWarning, "-sink-*-*")
 	})
 }
 

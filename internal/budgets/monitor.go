@@ -119,7 +119,7 @@ func (h *history) judge(k kind, u Use, now time.Duration) health.State {
 		h.roomAt = now
 	}
 	switch {
-	case u.Refusing || now < h.refusingUntil:
+	case now < h.refusingUntil:
 		return health.StateProblem
 	case hasRoom, k == cache, k == queue && now-h.roomAt < slowQueue:
 		return health.StateOK

@@ -12,8 +12,6 @@ type Use struct {
 	Used, Limit int64
 	// Refusals counts the requests that the limit has refused since the start.
 	Refusals int64
-	// Refusing is for an owner that does not count: the next request would be refused.
-	Refusing bool
 	// SetBy replaces Row.Key where something else sets the limit.
 	SetBy string
 	// Users adds up who uses the budget. It may be nil, and may take until ctx ends.

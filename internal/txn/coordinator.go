@@ -59,6 +59,7 @@ type Coordinator struct {
 	totals  totals
 
 	markerRetries, unverified, hanging, hangingEnded atomic.Int64
+	refusals                                         atomic.Int64 // for lack of memory
 
 	mu     sync.Mutex
 	gauges map[int32]*gauges // by partition
@@ -249,11 +250,17 @@ func (c *Coordinator) Metrics() Metrics {
 	return f
 }
 
+func (c *Coordinator) memory() int64 {
+	return config.MemoryTransactions.Of(c.options.Config().Ottla.MemoryMax)
+}
+
+// full counts a refusal if it returns true.
 func (c *Coordinator) full(more int) bool {
-	limit := config.MemoryTransactions.Of(c.options.Config().Ottla.MemoryMax)
+	limit := c.memory()
 	if c.Metrics().Bytes+int64(more) <= limit {
 		return false
 	}
+	c.refusals.Add(1)
 	c.options.Log.Warn("transactional ids use all of their memory; raise ottla.memory.max or lower transactional.id.expiration.ms", "bytes", limit)
 	return true
 }

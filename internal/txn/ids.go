@@ -19,6 +19,8 @@ type ids struct {
 // idBytes is the memory of a busy id without its name and partitions.
 const idBytes = 256
 
+func busyBytes(id string, t *transaction) int { return idBytes + len(id) + Partitions(t.Topics).size() }
+
 // find returns nil for an unknown id. The change of an idle one lasts only after update.
 func (x *ids) find(id string) *transaction {
 	if t := x.busy[id]; t != nil {
@@ -74,7 +76,7 @@ func (x *ids) setIdle(id string, packed []byte) {
 }
 
 func (x *ids) countBusy(id string, t *transaction, sign int64) {
-	x.gauges.bytes.Add(sign * int64(idBytes+len(id)+Partitions(t.Topics).size()))
+	x.gauges.bytes.Add(sign * int64(busyBytes(id, t)))
 	if t.open() {
 		x.gauges.open.Add(sign)
 	}
@@ -93,6 +95,24 @@ func (x *ids) all(yield func(id []byte, t *transaction) bool) {
 			return
 		}
 	}
+}
+
+// maxSample bounds the busy ids of a sample, and the idle ones.
+const maxSample = 1000
+
+// sample yields some ids, each with the memory of those that it stands for.
+func (x *ids) sample(yield func(id string, bytes int) bool) {
+	n := min(len(x.busy), maxSample)
+	left := n
+	for id, t := range x.busy { // in random order
+		if left--; left < 0 {
+			break
+		}
+		if !yield(id, busyBytes(id, t)*len(x.busy)/n) {
+			return
+		}
+	}
+	x.idle.sample(maxSample, yield)
 }
 
 const packedFields = 16

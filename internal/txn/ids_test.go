@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"ottla/internal/config"
 	"ottla/internal/coordinator"
 	"ottla/internal/protocol"
@@ -111,6 +113,27 @@ func TestAMillionFinishedIDsFit(t *testing.T) {
 		if commit, abort := h.ask(flinkID(stride*i), &End{Producer: p, Commit: true, V2: true}), h.ask(flinkID(stride*i), &End{Producer: p, V2: true}); commit != protocol.None || abort != protocol.InvalidTxnState {
 			t.Fatalf("id %d: the repeated commit gets %v, an abort %v", i, commit, abort)
 		}
+	}
+}
+
+func TestSampleFindsTheLargestUser(t *testing.T) {
+	x := ids{busy: map[string]*transaction{}, gauges: &gauges{}}
+	add := func(prefix string, n int, s kmsg.TransactionState) {
+		for i := range n {
+			x.put(prefix+strconv.Itoa(i), &transaction{state: &state{kmsg.TxnMetadataValue{State: s}}})
+		}
+	}
+	add("a-", 15_000, empty)
+	add("z-", 25_000, empty)
+	add("open-", 3*maxSample, ongoing)
+	visited, bytes := 0, map[byte]int{}
+	for id, n := range x.sample {
+		visited++
+		bytes[id[0]] += n
+	}
+	sum, all := int64(bytes['a']+bytes['z']+bytes['o']), x.gauges.bytes.Load()
+	if visited > 2*maxSample || bytes['z'] < bytes['a']*3/2 || bytes['a'] == 0 || sum < all*9/10 || sum > all*11/10 {
+		t.Errorf("%d ids stand for %v of %d bytes", visited, bytes, all)
 	}
 }
 

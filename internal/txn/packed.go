@@ -74,6 +74,16 @@ func (p *packedMap) all(yield func(name, value []byte) bool) {
 	}
 }
 
+// sample yields at most n names at even distances, each with the memory up to the next.
+func (p *packedMap) sample(n int, yield func(name string, bytes int) bool) {
+	step := len(p.blocks)/n + 1
+	for i := 0; i < len(p.blocks); i += step {
+		if _, first, _, _ := parseEntry(p.blocks[i][1:]); !yield(string(first), step*cap(p.blocks[i])) {
+			return
+		}
+	}
+}
+
 // search returns the block to which a name belongs.
 func (p *packedMap) search(name string) int {
 	return max(0, sort.Search(len(p.blocks), func(i int) bool {
