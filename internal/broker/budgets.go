@@ -45,8 +45,8 @@ func (n *Node) partitionBudget(u *budgets.Uses) {
 }
 
 func (n *Node) producerBudget(u *budgets.Uses) {
-	known, limit := n.storage.ProducerIDs()
-	u[budgets.ProducerIDs] = budgets.Use{Used: known, Limit: limit, Users: func(_ context.Context, t *budgets.Tally) {
+	used, limit := n.storage.ProducerIDs()
+	u[budgets.ProducerIDs] = budgets.Use{Used: used, Limit: limit, Users: func(_ context.Context, t *budgets.Tally) {
 		n.storage.ProducerIDsByTopic(func(topic string, ids int) { t.Add("topic", topic, int64(ids)) })
 	}}
 }

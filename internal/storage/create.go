@@ -198,8 +198,7 @@ func (l *Log) retireFolder(suffix string) (trashItem, error) {
 	d := l.dir
 	l.mu.Lock()
 	l.closed = logfile.ErrClosed
-	l.env.limit.known.Add(-int64(l.counted))
-	l.counted = 0
+	l.setCounted(producerCount{})
 	for _, s := range l.segments {
 		s.retire()
 	}

@@ -86,7 +86,7 @@ type Log struct {
 	producers logfile.Producers
 	// truncations counts how often a truncation replaced producers.
 	truncations int64
-	counted     int // number of its producers in env.limit
+	counted     producerCount // its part of env.limit
 	snapshots   *snapshots
 	recent      recent
 	// appendTime is the last assigned LogAppendTime. It never decreases.

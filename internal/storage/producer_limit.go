@@ -14,7 +14,11 @@ import (
 // (ottla.producer.ids.max). Any client can write with an invented id, and
 // producer.id.expiration.ms is a day.
 //
-// Above the limit the logs with the most ids remove those that wrote least recently, by
+// Above the limit the ids of finished transactions go first, in all logs. They have no batch
+// left to retry, and Flink leaves one for each checkpoint. So only the others are at risk, and
+// only when they fill the limit by themselves.
+//
+// The logs with the most ids remove those that wrote least recently, by
 // offset, because timestamps are set by the producer. Ids with an open transaction are
 // kept. So a client that invents ids in one partition does not affect the producers of
 // others. A sixteenth is removed at once, so that the cost per new id is small. This also
@@ -22,9 +26,21 @@ import (
 type producerLimit struct {
 	max   int64
 	known atomic.Int64
+	// unfinished is the part of known that is at risk.
+	unfinished atomic.Int64
 	// above is the number of ids above which a log removes some.
 	above    atomic.Int64
 	trimming sync.Mutex
+}
+
+// producerCount is the number of a log's producer ids, by logfile.Producer.Finished.
+type producerCount struct{ finished, unfinished int }
+
+func (c producerCount) of(finished bool) int {
+	if finished {
+		return c.finished
+	}
+	return c.unfinished
 }
 
 func (p *producerLimit) set(maxIDs int64) {
@@ -43,10 +59,18 @@ func (l *Log) countProducers() {
 	if len(l.producers.Open) > 0 {
 		l.join(transactionalLogs)
 	}
-	if n := len(l.producers.ByID); n != l.counted {
-		l.env.limit.known.Add(int64(n - l.counted))
-		l.counted = n
+	finished := l.producers.Finished()
+	l.setCounted(producerCount{finished, len(l.producers.ByID) - finished})
+}
+
+func (l *Log) setCounted(c producerCount) {
+	if c == l.counted {
+		return
 	}
+	more := c.unfinished - l.counted.unfinished
+	l.env.limit.unfinished.Add(int64(more))
+	l.env.limit.known.Add(int64(more + c.finished - l.counted.finished))
+	l.counted = c
 }
 
 // trimProducers removes producer ids from the logs with the most if there are too many. The
@@ -61,12 +85,11 @@ func (m *Manager) trimProducers() {
 		return
 	}
 	step := max(1, limit.max/16)
-	for excess := int(max(step, limit.known.Load()-limit.max)); excess > 0; {
-		removed := m.trimLargest(excess)
-		if removed == 0 {
-			break
+	excess := int(max(step, limit.known.Load()-limit.max))
+	for _, finished := range []bool{true, false} {
+		for removed := -1; removed != 0 && excess > 0; excess -= removed {
+			removed = m.trimLargest(excess, finished)
 		}
-		excess -= removed
 	}
 	// Ids with open transactions remain. Do not retry with each append.
 	limit.above.Store(max(limit.max, limit.known.Load()+step-1))
@@ -75,12 +98,12 @@ func (m *Manager) trimProducers() {
 	}
 }
 
-// trimLargest removes up to n ids from the logs that have more than half as many as the largest.
-func (m *Manager) trimLargest(n int) (removed int) {
+// trimLargest removes up to n ids of one kind from the logs that have more than half as many as the largest.
+func (m *Manager) trimLargest(n int, finished bool) (removed int) {
 	logs, counts := m.list(nil), map[*Log]int{}
 	for _, l := range logs {
 		l.mu.Lock()
-		counts[l] = l.counted
+		counts[l] = l.counted.of(finished)
 		l.mu.Unlock()
 	}
 	slices.SortStableFunc(logs, func(a, b *Log) int { return cmp.Compare(counts[b], counts[a]) })
@@ -88,8 +111,8 @@ func (m *Manager) trimLargest(n int) (removed int) {
 		if removed == n || 2*counts[l] <= counts[logs[0]] {
 			break
 		}
-		forgotten, transactional := l.forgetOldest(n - removed)
-		if forgotten > 0 && !transactional {
+		forgotten := l.forgetOldest(n-removed, finished)
+		if forgotten > 0 && !finished {
 			m.env.log.Warn("too many producer ids, forgetting the oldest ones of a partition", "partition", l.name(), "forgotten", forgotten, "ottla.producer.ids.max", m.env.limit.max)
 		}
 		removed += forgotten
@@ -97,33 +120,24 @@ func (m *Manager) trimLargest(n int) (removed int) {
 	return removed
 }
 
-// forgetOldest removes up to n producers, and at most the older half of one kind: those whose
-// transaction has ended, or those without transactions, whichever are more. The first kind has no
-// batch left to retry, and Flink leaves one for each checkpoint. It must not displace the second.
-func (l *Log) forgetOldest(n int) (forgotten int, transactional bool) {
+// forgetOldest removes up to n producers of one kind, and at most the older half of them.
+func (l *Log) forgetOldest(n int, finished bool) (forgotten int) {
 	l.write.Lock()
 	defer l.write.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	var ended, list []*logfile.Producer
+	var list []*logfile.Producer
 	for _, p := range l.producers.ByID {
-		switch {
-		case p.TxnFirst != logfile.NoOffset:
-		case p.CoordinatorEpoch >= 0:
-			ended = append(ended, p)
-		default:
+		if p.TxnFirst == logfile.NoOffset && p.Finished() == finished {
 			list = append(list, p)
 		}
-	}
-	if transactional = len(ended) >= len(list); transactional {
-		list = ended
 	}
 	slices.SortFunc(list, func(a, b *logfile.Producer) int { return cmp.Or(cmp.Compare(a.Seen, b.Seen), cmp.Compare(a.ID, b.ID)) })
 	list = list[:min(n, (len(list)+1)/2)]
 	for _, p := range list {
-		delete(l.producers.ByID, p.ID)
+		l.producers.Forget(p)
 	}
 	l.touched = l.touched || len(list) > 0
 	l.countProducers()
-	return len(list), transactional
+	return len(list)
 }

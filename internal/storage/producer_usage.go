@@ -1,15 +1,16 @@
 package storage
 
-// ProducerIDs returns the number of producer ids in all logs, and its limit.
-func (m *Manager) ProducerIDs() (known, limit int64) {
-	return m.env.limit.known.Load(), m.env.limit.max
+// ProducerIDs returns the number of producer ids in all logs, and its limit. It leaves out those
+// of finished transactions, which make room for any other.
+func (m *Manager) ProducerIDs() (unfinished, limit int64) {
+	return m.env.limit.unfinished.Load(), m.env.limit.max
 }
 
-// ProducerIDsByTopic calls add with the number of each log. It leaves out a log that is busy.
+// ProducerIDsByTopic calls add with that number of each log. It leaves out a log that is busy.
 func (m *Manager) ProducerIDsByTopic(add func(topic string, ids int)) {
 	for _, l := range m.list(nil) {
 		if l.mu.TryLock() {
-			ids := l.counted
+			ids := l.counted.unfinished
 			l.mu.Unlock()
 			add(l.tp.Topic, ids)
 		}

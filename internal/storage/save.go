@@ -262,8 +262,7 @@ func (l *Log) retire(err error) {
 		return
 	}
 	l.closed = err
-	l.env.limit.known.Add(-int64(l.counted))
-	l.counted = 0
+	l.setCounted(producerCount{})
 	for _, s := range l.segments {
 		s.retire()
 	}

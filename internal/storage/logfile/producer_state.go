@@ -68,6 +68,9 @@ func (p *Producer) LastSeq() int32 {
 	return record.NoSequence
 }
 
+// Finished tells whether the producer's last transaction has ended. It has no batch left to retry.
+func (p *Producer) Finished() bool { return p.TxnFirst == NoOffset && p.CoordinatorEpoch >= 0 }
+
 // SetEpoch removes the batches of the previous epoch, because sequences restart (T4).
 func (p *Producer) SetEpoch(epoch int16) {
 	if p.Epoch != epoch {
@@ -128,6 +131,8 @@ type Producers struct {
 	done []CompletedTxn
 	// firsts has the first batches of unknown producers that were not appended yet.
 	firsts []FirstBatch
+	// finished counts the producers that are Finished.
+	finished int
 }
 
 // Reset removes all producers.
@@ -139,6 +144,22 @@ func (s *Producers) put(p *Producer) {
 		s.ByID = make(map[int64]*Producer)
 	}
 	s.ByID[p.ID] = p
+	s.count(p, +1)
+}
+
+// Forget removes a producer without an open transaction.
+func (s *Producers) Forget(p *Producer) {
+	delete(s.ByID, p.ID)
+	s.count(p, -1)
+}
+
+// Finished returns the number of producers that are Finished.
+func (s *Producers) Finished() int { return s.finished }
+
+func (s *Producers) count(p *Producer, sign int) {
+	if p.Finished() {
+		s.finished += sign
+	}
 }
 
 // Apply updates the state for a batch of an idempotent producer. If a marker ends a
@@ -152,6 +173,8 @@ func (s *Producers) Apply(b record.Batch, marker *record.EndTxnMarker, markerTim
 		s.put(p)
 		s.firsts = slices.DeleteFunc(s.firsts, func(b FirstBatch) bool { return b.ProducerID == p.ID })
 	}
+	s.count(p, -1)
+	defer s.count(p, +1)
 	if marker != nil {
 		return s.applyMarker(p, b, marker, markerTimestamp)
 	}
@@ -224,9 +247,9 @@ func (s *Producers) FirstUnstable() int64 {
 // Expire removes producers that wrote nothing for expiryMs, except those with an open
 // transaction.
 func (s *Producers) Expire(nowMs, expiryMs int64) {
-	for id, p := range s.ByID {
+	for _, p := range s.ByID {
 		if p.expired(nowMs, expiryMs) {
-			delete(s.ByID, id)
+			s.Forget(p)
 		}
 	}
 }
