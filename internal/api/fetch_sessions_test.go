@@ -178,7 +178,7 @@ func TestEvictedConsumerLosesAnAnswerAndNoRecord(t *testing.T) {
 		x.topic("a", 2)
 		small, large := &consumer{x: x, version: 12}, &consumer{x: x, version: 12}
 		small.fetch("new", fetchOf(12, fetchPart{topic: "a"}), map[string]string{"a-0": ""})
-		time.Sleep(sessionStale + time.Second)
+		advanceClock(sessionStale + time.Second)
 		waits := fetchOf(12)
 		waits.SessionID, waits.SessionEpoch, waits.MaxWaitMillis = small.id, 1, 1000
 		lost := x.fetching(x.Context(), waits)
@@ -194,7 +194,7 @@ func TestEvictedConsumerLosesAnAnswerAndNoRecord(t *testing.T) {
 		if resp := ask[*kmsg.FetchResponse](x, 12, full); resp.SessionID != 0 || told(x, resp)["a-0"] != "v" {
 			t.Errorf("without a slot: session %d, %v", resp.SessionID, told(x, resp))
 		}
-		time.Sleep(sessionStale + time.Second)
+		advanceClock(sessionStale + time.Second)
 		x.produce("a", 0, batch("w"))
 		small.id, small.epoch = 0, 0
 		small.fetch("in the slot of the dead one", fetchOf(12, fetchPart{topic: "a", offset: 1}), map[string]string{"a-0": "w"})
