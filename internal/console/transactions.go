@@ -1,8 +1,8 @@
 package console
 
 import (
-	"errors"
 	"cmp"
+	"errors"
 	"strconv"
 	"time"
 

@@ -111,7 +111,7 @@ func TestBrokerLost(t *testing.T) {
 		{"another lives, out of sync", []int32{2}, metadata.PartitionRecord{Replicas: []int32{1, 2}, ISR: []int32{1}, Leader: 1}, []metadata.Message{elrOn}, false,
 			"ISR=[] Leader=-1 EligibleLeaderReplicas=[1] LastKnownELR=[1]"},
 		{"the same, unclean allowed", []int32{2}, metadata.PartitionRecord{Replicas: []int32{1, 2}, ISR: []int32{1}, Leader: 1}, []metadata.Message{elrOn, unclean}, false,
-			"ISR=[2] Leader=2 LeaderRecoveryState=1"},
+			"ISR=[2] Leader=2 LeaderRecoveryState=1 LastKnownELR=[1]"},
 		{"below min.insync.replicas", []int32{2}, metadata.PartitionRecord{Replicas: []int32{1, 2}, ISR: []int32{1, 2}, Leader: 1}, []metadata.Message{elrOn, setting(minISRKey, "2")}, false,
 			"ISR=[2] Leader=2 EligibleLeaderReplicas=[1]"},
 		{"not in it", []int32{2}, metadata.PartitionRecord{Replicas: []int32{1, 2}, ISR: []int32{2}, Leader: 2}, []metadata.Message{elrOn}, false, ""},
