@@ -146,6 +146,22 @@ func TestGroupsReadWhatAnUncleanLeaderTakes(t *testing.T) {
 	})
 }
 
+func TestGroupsReadAPartitionThatBeganEmpty(t *testing.T) {
+	t.Parallel()
+	withFirstBroker(t, func(_ *testing.T, c *cluster) {
+		c.place(group.Topic, 1)
+		c.place("t", 1)
+		c.writeSoon("lost", "lost")
+		c.commitAt("g", 2)
+		c.world(1).must(c.nodes[1].storage.Checkpoint())
+		c.kill(1)
+		c.withoutFolder(1)
+		c.start(1)
+		c.writeSoon("a", "b", "c")
+		c.wantCommitted("g", "t", 0)
+	})
+}
+
 // Such a consumer would commit its position again, and go on from there.
 func TestRunningConsumerWithoutEpochsJoinsAgain(t *testing.T) {
 	t.Parallel()

@@ -91,6 +91,9 @@ func TestHangingTransactionIsOnlyReported(t *testing.T) {
 		time.Sleep(90 * time.Second)
 		synctest.Wait()
 		before := w.gauge(n, late)
+		if told := problems(n); !strings.Contains(told, "hanging transactions block") {
+			t.Errorf("problems: %s", told)
+		}
 		x.ok(x.abortIn("a", 0))
 		time.Sleep(10 * time.Second)
 		synctest.Wait()

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/group"
+	"ottla/internal/protocol"
 	"ottla/internal/txn"
 )
 
@@ -117,6 +118,34 @@ func TestAbortedOffsetsStayAbortedAfterAnUncleanElection(t *testing.T) {
 		x.ok(x.end(true))
 		r.wantCommitted("g", "a", -1)
 	})
+}
+
+// The new coordinator does not know that the transaction has reached topic c.
+func TestCoordinatorThatIsBehindFencesItsProducers(t *testing.T) {
+	t.Parallel()
+	for _, old := range []bool{false, true} {
+		beforeUnclean(t, txn.Topic, old, func(r *replicaSet, x *transactor) {
+			r.place("c", 3)
+			write := func(value string) {
+				if x.old {
+					x.add("c")
+				}
+				x.ok(x.produce("c", value))
+			}
+			write("aborted")
+			r.electBehind(txn.Topic)
+			x.want(x.end(true), protocol.ProducerFenced)
+			x.initialize()
+			write("good")
+
+			r.await("the end of the recovery", func() bool { return !r.image().TopicByName(txn.Topic).Partition(0).Recovering })
+			r.stop(2)
+			r.start(2)
+			x.ok(x.end(true))
+			x.wantRead("c", "good")
+			x.wantRead("a")
+		})
+	}
 }
 
 // The longest log has all markers, so an older client's transaction goes on.

@@ -177,6 +177,9 @@ var (
 	GroupsNotRewound = Define(OfNode, "groups_not_rewound",
 		"Within the last hour, a leader that may lack records took new ones before all coordinators of groups had answered.",
 		"Use `ottla group reset-offsets` for the groups that had passed the ends in the broker's log.")
+	TransactionsHanging = Define(OfNode, "transactions_hanging",
+		"A [hanging transaction](transactions.md#hanging-transactions) blocks consumers with `read_committed`, and its leader does not end it.",
+		"List it with `ottla txn hanging`, and end it with `ottla txn abort`.")
 	TransactionsAborted = Define(OfNode, "transactions_aborted",
 		"Within the last hour, the leader of an unclean election aborted transactions whose end it could not learn.",
 		"Check whether their records are missed. See [transactions after a loss](replication.md#transactions-after-a-loss-of-records).")

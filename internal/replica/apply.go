@@ -198,6 +198,7 @@ func (m *Manager) obtain(t *metadata.Topic, part *metadata.Partition, c *config.
 		p.close(fmt.Errorf("%w: another topic took the name %s", ErrUnknownTopicOrPartition, t.Name))
 	}
 	tp := storage.TopicPartition{Topic: t.Name, TopicID: t.ID, Partition: part.ID}
+	emptied := m.options.Storage.Missing(tp.Topic, tp.Partition) != storage.NotMissing
 	log, err := m.openLog(tp, part, c)
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -208,7 +209,7 @@ func (m *Manager) obtain(t *metadata.Topic, part *metadata.Partition, c *config.
 	}
 	delete(m.failed, k)
 	p = newPartition(tp, &m.options, log)
-	m.partitions[k] = p
+	p.emptied, m.partitions[k] = emptied, p
 	m.noteUnflushed(p)
 	if f, offline := m.offline[log.DirID()]; offline {
 		p.failOffline(f)

@@ -34,13 +34,12 @@ func (p *Partition) apply(m *metadata.Partition, c *config.Topic) {
 		next.epochStart = p.Log().EndOffset()
 		p.Log().AssignEpoch(next.leaderEpoch, next.epochStart)
 	}
-	var rewinds, undecided bool
+	var r recovery
 	if lead {
-		rewinds, undecided = p.needsRewind(m, c)
+		r = p.planRecovery(m, c)
 	}
 	p.mu.Lock()
-	p.followers, p.recovering = nil, lead && c.Remote.Enable && p.mayLackRecords(m)
-	p.rewinding, p.undecided = rewinds, undecided
+	p.followers, p.recovering, p.recovery = nil, lead && c.Remote.Enable && p.mayLackRecords(m), r
 	p.setState(next)
 	var late []*ackWait
 	if !lead {
@@ -55,11 +54,7 @@ func (p *Partition) apply(m *metadata.Partition, c *config.Topic) {
 	}
 	p.mu.Unlock()
 	complete(late, ErrNotLeader)
-	if rewinds {
-		p.options.rewind(p, next.leaderEpoch)
-	} else if undecided {
-		p.abortOpen(next.leaderEpoch)
-	}
+	p.beginRecovery(r, next.leaderEpoch)
 	p.isrChanged()
 	p.options.roleChanged(p)
 }

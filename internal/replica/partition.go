@@ -57,8 +57,9 @@ type Partition struct {
 	leaderships []*Leadership
 	// recovering is true while a leader waits for its Tier, skipping during SkipTo.
 	recovering, skipping bool
-	// rewinding is true while a leader waits for EndRewind, undecided while it waits for Decided.
-	rewinding, undecided bool
+	recovery
+	// emptied is true if the log began empty at this start, because its folder was missing. It never changes.
+	emptied bool
 	// active is true while a call of Check is due; see activeList.
 	active bool
 	// closed is the reason why the partition is no longer served: it was

@@ -17,18 +17,40 @@ func (m *Manager) UseRewind(now func() time.Time, begin func(p *Partition, leade
 	m.options.now, m.options.rewind = now, begin
 }
 
-// needsRewind tells whether a new leader may give offsets that groups have passed to other records,
-// and whether it must decide its open transactions. A mirror or a restore brings the same records again.
-func (p *Partition) needsRewind(m *metadata.Partition, c *config.Topic) (rewinds, undecided bool) {
-	if !m.Recovering || p.options.rewind == nil || c.Mirror != "" || c.Restoring {
-		return false, false
+// recovery is what a new leader does before it is an ordinary one.
+type recovery struct {
+	// rewinding lasts until EndRewind, and undecided until Decided.
+	rewinding, undecided bool
+	// behind lasts until EndRewind. The log of an internal topic may lack what its coordinator has answered.
+	behind bool
+}
+
+// planRecovery is for a new leader. It rewinds if it may give offsets that groups have passed to
+// other records. A mirror or a restore brings the same records again.
+func (p *Partition) planRecovery(m *metadata.Partition, c *config.Topic) (r recovery) {
+	lost := m.Recovering || p.emptied && p.Log().EndOffset() == 0
+	if !lost || p.options.rewind == nil || c.Mirror != "" || c.Restoring {
+		return r
 	}
 	img := p.options.image()
-	undecided = img.MayLackMarkers(m) && len(p.OpenTransactions()) > 0
+	behind := img.MayLackMarkers(m)
+	r.undecided = behind && len(p.OpenTransactions()) > 0
 	if config.IsInternal(p.tp.Topic) {
-		return false, undecided
+		r.behind = behind
+	} else {
+		r.rewinding = r.undecided || img.TopicByName(config.OffsetsTopic) != nil
 	}
-	return undecided || img.TopicByName(config.OffsetsTopic) != nil, undecided
+	return r
+}
+
+// beginRecovery is called without mu.
+func (p *Partition) beginRecovery(r recovery, leaderEpoch int32) {
+	switch {
+	case r.rewinding:
+		p.options.rewind(p, leaderEpoch)
+	case r.undecided, r.behind && p.tp.Topic == config.OffsetsTopic:
+		p.abortOpen(leaderEpoch)
+	}
 }
 
 // abortOpen decides the transactions of an internal topic. That cannot wait for an answer, because
@@ -41,7 +63,16 @@ func (p *Partition) abortOpen(leaderEpoch int32) {
 		p.options.Log.Warn("an unclean election has aborted the offsets of a transaction",
 			"topic", p.tp.Topic, "partition", p.tp.Partition, "producer_id", open.ProducerID)
 	}
-	_ = p.Decided(leaderEpoch) // the log dir has failed
+	if p.Decided(leaderEpoch) == nil {
+		p.EndRewind(leaderEpoch)
+	}
+}
+
+// Behind tells whether this node leads a partition of an internal topic that may lack committed records.
+func (p *Partition) Behind() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.leading && p.behind
 }
 
 // Undecided tells whether this node leads in an epoch, and refuses markers before Decided.
@@ -101,7 +132,7 @@ func (p *Partition) EndRewind(leaderEpoch int32) {
 	if p.checkLeading(leaderEpoch) != nil || p.undecided {
 		return
 	}
-	p.rewinding = false
+	p.recovery = recovery{}
 	if p.expand(); p.proposal == nil {
 		p.propose(nil, nil)
 	}

@@ -12,7 +12,6 @@ import (
 
 	"ottla/internal/config"
 	"ottla/internal/coordinator"
-	"ottla/internal/health"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/record"
@@ -59,7 +58,8 @@ type Coordinator struct {
 	totals  totals
 
 	markerRetries, unverified, hanging, hangingEnded atomic.Int64
-	refusals                                         atomic.Int64 // for lack of memory
+	hangingTopics                                    atomic.Pointer[[]string] // of the last search
+	refusals                                         atomic.Int64             // for lack of memory
 
 	mu     sync.Mutex
 	gauges map[int32]*gauges // by partition
@@ -83,6 +83,9 @@ func NewCoordinator(o Options) *Coordinator {
 
 func (c *Coordinator) machine(partition int32) *Machine {
 	m := newMachine(c.options.Config, c.full, &c.totals)
+	if p, err := c.options.Replicas.Partition(Topic, partition); err == nil {
+		m.fencing = p.Behind()
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.gauges[partition] = m.gauges
@@ -96,9 +99,6 @@ func (c *Coordinator) Follow(img *metadata.Image, delta *metadata.Delta) {
 
 // Retry starts the shards that found no space on their disk.
 func (c *Coordinator) Retry() { c.runtime.Retry() }
-
-// Warnings implements service.Service. The coordinator has no findings of its own.
-func (*Coordinator) Warnings() []health.Finding { return nil }
 
 // Close stops all shards and their markers. Waiting requests get NOT_COORDINATOR.
 func (c *Coordinator) Close() { c.runtime.Close() }

@@ -3,11 +3,14 @@ package txn
 import (
 	"cmp"
 	"context"
+	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"time"
 
 	"ottla/internal/coordinator"
+	"ottla/internal/health"
 	"ottla/internal/record"
 	"ottla/internal/replica"
 	"ottla/internal/storage"
@@ -81,13 +84,30 @@ func (s *search) run(ctx context.Context) {
 		}
 		markers.Wait()
 	}
-	blocked := map[*replica.Partition]bool{}
+	blocked, topics := map[*replica.Partition]bool{}, map[string]bool{}
 	for _, w := range s.open {
 		if w.hanging {
-			blocked[w.partition] = true
+			blocked[w.partition], topics[w.partition.TopicPartition().Topic] = true, true
 		}
 	}
 	s.hanging.Store(int64(len(blocked)))
+	s.hangingTopics.Store(new(slices.Sorted(maps.Keys(topics))))
+}
+
+// Warnings implements service.Service. It names the hanging transactions that the search has not ended.
+func (c *Coordinator) Warnings() []health.Finding {
+	topics := c.hangingTopics.Load()
+	if topics == nil || len(*topics) == 0 {
+		return nil
+	}
+	return []health.Finding{{
+		Code:          health.TransactionsHanging,
+		Node:          new(c.options.NodeID),
+		Message:       fmt.Sprintf("hanging transactions block the read_committed consumers of broker %d", c.options.NodeID),
+		Topics:        slices.Clone(*topics),
+		Remedy:        "list them with 'ottla txn hanging', and end them with 'ottla txn abort'",
+		RefusesWrites: true,
+	}}
 }
 
 // suspects renews the list of open transactions, and returns those to ask about.

@@ -36,6 +36,8 @@ type Machine struct {
 
 	ids    ids
 	timers coordinator.Timers[timerKey]
+	// fencing is set while fenceAll has work.
+	fencing bool
 }
 
 var _ coordinator.Machine = (*Machine)(nil)
@@ -101,6 +103,7 @@ const (
 	completeTimer                  // the Complete record could not be written
 	resumeTimer                    // the first waiter can be answered
 	expireTimer                    // look for idle ids
+	fenceTimer                     // the next step of fenceAll
 )
 
 const (
@@ -151,6 +154,10 @@ func (*Machine) TopicsChanged(coordinator.Moment, []metadata.TopicDelta) coordin
 
 // Loaded starts the timeouts of ongoing transactions and the markers of prepared ones.
 func (m *Machine) Loaded(at coordinator.Moment) (out coordinator.Output) {
+	if m.fencing {
+		m.timers.Set(timerKey{kind: fenceTimer}, at.Mono)
+		return out
+	}
 	m.timers.Set(timerKey{kind: expireTimer}, at.Mono+m.config().Transactions.ExpirationCheck)
 	for _, id := range slices.Sorted(maps.Keys(m.ids.busy)) {
 		switch s := m.ids.busy[id].state; {
@@ -185,6 +192,8 @@ func (m *Machine) Tick(at coordinator.Moment) coordinator.Output {
 	case !due:
 	case key.kind == expireTimer:
 		return m.expire(at)
+	case key.kind == fenceTimer:
+		return m.fenceAll(at)
 	case t == nil:
 	case key.kind == resumeTimer && len(t.waiting) > 0:
 		return m.resume(at, key.id, t)
@@ -204,6 +213,8 @@ func (m *Machine) Tick(at coordinator.Moment) coordinator.Output {
 func (m *Machine) submit(at coordinator.Moment, to coordinator.Ticket, id string, r request) coordinator.Output {
 	t, d := m.ids.find(id), later
 	switch {
+	case m.fencing:
+		d = decision{code: stillFencing}
 	case t == nil:
 		d = r.decide(m, at, nil)
 	case len(t.waiting) == 0:

@@ -32,7 +32,11 @@ const (
 
 // finish writes the markers of a transaction and reports that to its machine.
 func (c *Coordinator) finish(ctx context.Context, shard coordinator.Shard[*Machine], action coordinator.Action) {
-	w := action.(markers)
+	w, ok := action.(markers)
+	if !ok {
+		c.endFencing(shard)
+		return
+	}
 	if w.timedOut {
 		c.totals.timedOut.Add(1)
 		c.options.Log.Info("a transaction timed out and is aborted", "transactional_id", w.id, "timeout_ms", w.TimeoutMillis)

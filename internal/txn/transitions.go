@@ -121,6 +121,9 @@ func (r *Add) decide(m *Machine, at coordinator.Moment, t *transaction) decision
 
 // verify returns the partitions of a producer's ongoing transaction (T5).
 func (m *Machine) verify(id string, p Producer) *result {
+	if m.fencing {
+		return &result{code: stillFencing}
+	}
 	t := m.ids.find(id)
 	if code := t.check(p); code != protocol.None {
 		return &result{code: code}
