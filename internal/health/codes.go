@@ -122,7 +122,7 @@ var (
 		"End the pause that the finding names, or enlarge the disk.")
 	CompactionFailed = Define(OfNode, "compaction_failed",
 		"Partitions cannot be compacted, so they grow and keep deleted values.",
-		"Stop the node, repair what `ottla storage verify` names, and start it again.")
+		"Stop the node, repair what `ottla storage verify` names, and start it again. If `log.cleaner.enable` is off, turn it on.")
 	ClocksDisagree = Define(OfNode, "clocks_disagree",
 		"No majority of the clocks agrees, so nothing expires.",
 		"Correct the wrong clocks.")

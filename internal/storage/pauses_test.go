@@ -4,6 +4,7 @@ import (
 	"errors"
 	"strings"
 	"testing"
+	"time"
 
 	"ottla/internal/config"
 	"ottla/internal/health"
@@ -52,6 +53,19 @@ func TestPauseWarnings(t *testing.T) {
 		t.Errorf("a small topic on a disk that others have filled: %v", got)
 	}
 	c.close()
+}
+
+func TestLagWithoutACleanerIsNamed(t *testing.T) {
+	for enable, want := range map[bool]int{false: 1, true: 0} {
+		c := newCleanTest(t, func(o *Options) {
+			o.manual, o.Default.MaxCompactionLagMs = false, 1000
+			o.Logs.CleanerEnable, o.Logs.CleanerThreads, o.Logs.CleanerBackoff = enable, 1, time.Hour
+		})
+		if got := c.made().m.Warnings(1, nil); len(got) != want {
+			t.Errorf("with log.cleaner.enable=%v the findings are %v", enable, got)
+		}
+		c.close()
+	}
 }
 
 func TestFailedCompactionIsNamed(t *testing.T) {

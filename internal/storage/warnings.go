@@ -3,6 +3,7 @@ package storage
 import (
 	"errors"
 	"fmt"
+	"math"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -20,7 +21,7 @@ func (m *Manager) Warnings(node int32, configured []string) []health.Finding {
 		warnings = append(warnings, usageWarnings(node, dir.Path, err)...)
 	}
 	return slices.Concat(warnings, journalWarnings(node, m.KeptJournals()), brokenWarnings(node, m.Broken()),
-		uncleanableWarnings(node, m.Uncleanable()), strayWarnings(node, m.Strays()))
+		uncleanableWarnings(node, m.Uncleanable()), m.noCleanerWarnings(node), strayWarnings(node, m.Strays()))
 }
 
 // strayWarnings names the folders that were set aside. Nothing else would free their space.
@@ -101,6 +102,31 @@ func brokenWarnings(node int32, broken map[TopicPartition]error) []health.Findin
 }
 
 const repairRemedy = "stop the node, repair what 'ottla storage verify' and the log name, and start it again"
+
+// noCleanerWarnings names the topics whose max.compaction.lag.ms no thread will keep.
+func (m *Manager) noCleanerWarnings(node int32) []health.Finding {
+	m.cleaner.mu.Lock()
+	threads := len(m.cleaner.threads)
+	m.cleaner.mu.Unlock()
+	if threads > 0 || m.options.manual {
+		return nil
+	}
+	w := health.Finding{
+		Code:    health.CompactionFailed,
+		Node:    &node,
+		Message: fmt.Sprintf("compaction is off on broker %d, so it keeps deleted values despite max.compaction.lag.ms", node),
+		Remedy:  "start it with log.cleaner.enable=true and log.cleaner.threads above 0",
+	}
+	for _, l := range m.list(nil) {
+		if c := l.config.Load(); c.Compact && c.MaxCompactionLagMs != math.MaxInt64 {
+			w.Topics = append(w.Topics, l.TP().Topic)
+		}
+	}
+	if w.Topics = slices.Compact(slices.Sorted(slices.Values(w.Topics))); len(w.Topics) == 0 {
+		return nil
+	}
+	return []health.Finding{w}
+}
 
 func uncleanableWarnings(node int32, failed map[TopicPartition]error) []health.Finding {
 	if len(failed) == 0 {
