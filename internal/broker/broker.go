@@ -59,6 +59,8 @@ type Node struct {
 	savedExpiry expiryState
 	// formerDirs are the ids that log dirs had before they got new ones.
 	formerDirs []metadata.UUID
+	// setBack is the result of compareLastRun.
+	setBack atomic.Bool
 	// advertised holds the listeners advertised to clients.
 	advertised []config.Listener
 

@@ -27,10 +27,11 @@ func (n *Node) openReplicas() {
 	})
 	n.replicas = replica.NewManager(replica.Options{
 		NodeID: n.static.NodeID, Storage: n.storage, Durability: n.static.Ottla.Durability, TopicConfig: n.topicConfig, Pause: n.pauseDisputed,
-		Log: n.env.Log, Metrics: &n.metrics, Replicator: n.replication, FormerDirs: n.formerDirs, ChooseDir: n.dirOfMove,
+		Log: n.env.Log, Metrics: &n.metrics, Replicator: n.replication, FormerDirs: n.formerDirs, ChooseDir: n.dirOfMove, SetBack: n.setBack.Load,
 	})
 	n.replicas.Hold(n.static.HeldTopics)
 	n.controller.Subscribe(n.replicas.Replayed)
+	n.controller.Subscribe(n.compareLastRun)
 	n.replication.Start(n.replicas)
 }
 

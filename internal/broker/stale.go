@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"path/filepath"
+	"slices"
 
 	"ottla/internal/datadir"
 	"ottla/internal/metadata"
@@ -74,6 +75,14 @@ func formerDirs(dirs []datadir.Dir) (ids []metadata.UUID) {
 		}
 	}
 	return ids
+}
+
+// compareLastRun notes whether the disks are not as the broker's last run has left them. The
+// newest registration before that of this process counts.
+func (n *Node) compareLastRun(img *metadata.Image, _ *metadata.Delta) {
+	if last := img.Broker(n.static.NodeID); last != nil && last.IncarnationID != n.incarnation {
+		n.setBack.Store(n.previousEpoch >= 0 && n.previousEpoch != last.Epoch || slices.ContainsFunc(n.formerDirs, last.HasLogDir))
+	}
 }
 
 // setMetadataAside makes a broker fetch the metadata again. Rejected: installing the new

@@ -148,6 +148,28 @@ func TestCoordinatorThatIsBehindFencesItsProducers(t *testing.T) {
 	}
 }
 
+func TestAbortStaysAnAbortOnAnOlderCopy(t *testing.T) {
+	t.Parallel()
+	beforeUnclean(t, "b", true, func(r *replicaSet, x *transactor) {
+		r.start(2)
+		r.place("c", 2)
+		x.add("c")
+		x.ok(x.produce("c", "aborted"))
+		r.stop(2)
+		older := r.copyOf(2)
+		r.start(2)
+		x.ok(x.end(false))
+		x.wantRead("c")
+		r.stop(2)
+		r.setDisk(2, older)
+		r.start(2)
+		x.add("c")
+		x.ok(x.produce("c", "good"))
+		x.ok(x.end(true))
+		x.wantRead("c", "good")
+	})
+}
+
 // The longest log has all markers, so an older client's transaction goes on.
 func TestCrashOfAllReplicasAbortsNoTransaction(t *testing.T) {
 	t.Parallel()

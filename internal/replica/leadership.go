@@ -36,7 +36,7 @@ func (p *Partition) apply(m *metadata.Partition, c *config.Topic) {
 	}
 	var r recovery
 	if lead {
-		r = p.planRecovery(m, c)
+		r = p.planRecovery(old.source, m, c)
 	}
 	p.mu.Lock()
 	p.followers, p.recovering, p.recovery = nil, lead && c.Remote.Enable && p.mayLackRecords(m), r

@@ -31,6 +31,8 @@ import (
 type Options struct {
 	// FormerDirs are earlier ids of log dirs that are still there.
 	FormerDirs []metadata.UUID
+	// SetBack tells whether the node lacks data that its last run had flushed. It may be nil.
+	SetBack    func() bool
 	NodeID     int32
 	Storage    *storage.Manager
 	Durability config.Durability

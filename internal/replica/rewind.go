@@ -2,6 +2,7 @@ package replica
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"ottla/internal/config"
@@ -27,13 +28,13 @@ type recovery struct {
 
 // planRecovery is for a new leader. It rewinds if it may give offsets that groups have passed to
 // other records. A mirror or a restore brings the same records again.
-func (p *Partition) planRecovery(m *metadata.Partition, c *config.Topic) (r recovery) {
+func (p *Partition) planRecovery(was, m *metadata.Partition, c *config.Topic) (r recovery) {
 	lost := m.Recovering || p.emptied && p.Log().EndOffset() == 0
 	if !lost || p.options.rewind == nil || c.Mirror != "" || c.Restoring {
 		return r
 	}
 	img := p.options.image()
-	behind := img.MayLackMarkers(m)
+	behind := img.MayLackMarkers(m) || m.Recovering && (p.followsAnother(was) || p.options.SetBack != nil && p.options.SetBack())
 	r.undecided = behind && len(p.OpenTransactions()) > 0
 	if config.IsInternal(p.tp.Topic) {
 		r.behind = behind
@@ -41,6 +42,13 @@ func (p *Partition) planRecovery(m *metadata.Partition, c *config.Topic) (r reco
 		r.rewinding = r.undecided || img.TopicByName(config.OffsetsTopic) != nil
 	}
 	return r
+}
+
+// followsAnother is MayLackMarkers under a controller of Kafka or of a release up to 0.4.0. was is
+// the state before the election, or nil. With page-cache the longest log may lead, which lacks none.
+func (p *Partition) followsAnother(was *metadata.Partition) bool {
+	return was != nil && !was.Recovering && p.durable.Load() && !config.IsInternal(p.tp.Topic) &&
+		was.Leader != p.node && !slices.Contains(was.LastKnownELR, p.node)
 }
 
 // beginRecovery is called without mu.
