@@ -12,9 +12,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/budgets"
+	"ottla/internal/config"
 	"ottla/internal/coordinator"
+	"ottla/internal/delay/header"
 	"ottla/internal/group"
 	"ottla/internal/health"
+	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/record"
 	"ottla/internal/testkit/budgettest"
@@ -183,6 +186,20 @@ func TestBudgetOfTransactionalIDs(t *testing.T) {
 		elapse(time.Minute)
 		budgettest.Want(t, n.budgets, budgets.TransactionalIDs, health.StateWarning, "-sink-*-*")
 	})
+}
+
+func TestDeliveriesGoOnWhileTransactionalIDsAreRefused(t *testing.T) {
+	withDelays(t, 1, func(t *testing.T, r delayRig) {
+		c := r.to(1)
+		c.transactor().initialize()
+		r.nodes[1].fill(t, budgets.TransactionalIDs, func(i int) { c.tryTransactionalID(i) })()
+		r.send("due", header.DelayMs, 500)
+		r.wantAfter(5*time.Second, "due")
+
+		id := config.DelayTransactionalIDs + metadata.FormatUUID(r.image().TopicByName("later").ID) + "-1"
+		alike := &kmsg.InitProducerIDRequest{TransactionalID: &id, TransactionTimeoutMillis: 1000, ProducerID: -1, ProducerEpoch: -1}
+		wantCode(t, "a client with such a name", ask[*kmsg.InitProducerIDResponse](c, 5, alike).ErrorCode, protocol.CoordinatorLoadInProgress)
+	}, append([]string{"ottla.memory.max=1048576"}, smallShares...)...)
 }
 
 // The second start has half the memory, so what is stored exceeds the limits.

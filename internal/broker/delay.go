@@ -22,11 +22,11 @@ func (n *Node) transact(ctx context.Context, t *delay.Transaction) error {
 	switch t.Step {
 	case delay.StepInit:
 		timeout := min(delay.TransactionTimeout, n.Config().Producers.TransactionMaxTimeout)
-		p, code = n.transactions.Init(ctx, txn.Init{ID: t.ID, Producer: txn.NoProducer, TimeoutMillis: int32(timeout.Milliseconds())})
+		p, code = n.transactions.Init(ctx, txn.Init{ID: t.ID, Producer: txn.NoProducer, TimeoutMillis: int32(timeout.Milliseconds()), Internal: true})
 		t.ProducerID, t.ProducerEpoch = p.ID, p.Epoch
 	case delay.StepAdd:
 		both := txn.Partitions{}.Append(t.Source, t.Partition).Append(t.Target, t.Partition)
-		code = n.transactions.Add(ctx, txn.Add{ID: t.ID, Producer: p, Partitions: both})(t.Target, t.Partition)
+		code = n.transactions.Add(ctx, txn.Add{ID: t.ID, Producer: p, Partitions: both, Internal: true})(t.Target, t.Partition)
 	case delay.StepCommit:
 		_, code = n.transactions.End(ctx, txn.End{ID: t.ID, Producer: p, Commit: true})
 	}

@@ -95,13 +95,13 @@ var table = [Count]Row{
 		Name: "groups", Unit: Bytes, Key: memoryMax, share: new(config.MemoryGroups),
 		What:    "groups, their members and their offsets",
 		AtLimit: "new groups get COORDINATOR_LOAD_IN_PROGRESS, and existing ones at twice the limit",
-		advice:  "delete unused groups with 'ottla group delete', lower offsets.retention.minutes",
+		advice:  "delete unused groups with 'ottla group delete', lower offsets.retention.minutes and restart the node",
 	},
 	TransactionalIDs: {
 		Name: "transactional_ids", Unit: Bytes, Key: memoryMax, share: new(config.MemoryTransactions),
 		What:    "transactional ids",
 		AtLimit: "new ids and large transactions are refused",
-		advice:  "let the producers use their ids again, lower transactional.id.expiration.ms",
+		advice:  "let the producers use their ids again, lower transactional.id.expiration.ms and restart the node (old ids then go within an hour, by default)",
 	},
 	ShareStates: {
 		Name: "share_states", Unit: Bytes, Key: memoryMax, share: new(config.MemoryShareStates),
@@ -197,7 +197,7 @@ var table = [Count]Row{
 		Name: "scrape", Unit: Bytes, Key: memoryMax, share: new(config.MemoryScrape), notHeld: true,
 		What:    "the last answer of /metrics: its part for topics or that for groups, whichever is fuller",
 		AtLimit: "series are left out",
-		advice:  "lower ottla.metrics.partitions.max, delete unused topics and groups",
+		advice:  "delete unused topics and groups, lower ottla.metrics.partitions.max and restart the node",
 	},
 	Requests: {
 		Name: "requests", Unit: Bytes, Key: queuedMax, share: new(config.MemoryRequests), kind: queue,

@@ -27,6 +27,18 @@ func TestEachShareOfMemoryIsABudget(t *testing.T) {
 	}
 }
 
+func TestAdviceNamesTheRestartThatAKeyNeeds(t *testing.T) {
+	lower := regexp.MustCompile(`lower (\w+(?:\.\w+)+)( and restart)?`)
+	for _, row := range table {
+		for _, match := range lower.FindAllStringSubmatch(row.advice, -1) {
+			key, known := config.Lookup(config.ScopeBroker, match[1])
+			if dynamic := key.Dynamic == config.PerBroker || key.Dynamic == config.ClusterWide; !known || dynamic != (match[2] == "") {
+				t.Errorf("%s: %q; the key is known: %t, and dynamic: %t", row.Name, row.advice, known, dynamic)
+			}
+		}
+	}
+}
+
 func TestEachBudgetIsFilledByATest(t *testing.T) {
 	files, err := filepath.Glob("../*/*_test.go")
 	if err != nil {

@@ -261,6 +261,6 @@ func (c *Coordinator) full(more int) bool {
 		return false
 	}
 	c.refusals.Add(1)
-	c.options.Log.Warn("transactional ids use all of their memory; raise ottla.memory.max or lower transactional.id.expiration.ms", "bytes", limit)
+	c.options.Log.Warn("transactional ids use all of their memory; raise ottla.memory.max or lower transactional.id.expiration.ms, and restart the node", "bytes", limit)
 	return true
 }

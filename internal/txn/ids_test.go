@@ -157,6 +157,10 @@ func TestFullNode(t *testing.T) {
 	if code := begin(fewOpen); code != exhausted.code {
 		t.Errorf("a transaction too many: %v", code)
 	}
+	own := &Add{ID: flinkID(fewOpen), Producer: Producer{fewOpen, 0}, Partitions: Partitions{}.Append("t", 0), Internal: true}
+	if code := h.ask(own.ID, own); code != protocol.None {
+		t.Errorf("a transaction of the broker: %v", code)
+	}
 	h.act = func(w markers) { h.carryOut(h.machine.marked(h.at, w.id)) }
 	h.pass(time.Minute)
 	h.commit(len(h.log))

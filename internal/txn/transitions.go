@@ -24,6 +24,9 @@ type Init struct {
 	TimeoutMillis int32
 	// TwoPhase asks for transactions without a timeout (KIP-939).
 	TwoPhase bool
+	// Internal is a broker's own producer, which the budget does not refuse. There is one for each
+	// delay partition. The id cannot tell, because a client may choose any.
+	Internal bool
 
 	fresh int64 // an unused producer id, or record.NoProducerID
 }
@@ -31,7 +34,7 @@ type Init struct {
 // decide aborts an ongoing transaction and answers when that is complete (T15).
 func (r *Init) decide(m *Machine, at coordinator.Moment, t *transaction) decision {
 	if t == nil {
-		if m.full(idBytes + len(r.ID)) {
+		if !r.Internal && m.full(idBytes+len(r.ID)) {
 			return exhausted
 		}
 		first := state{kmsg.NewTxnMetadataValue()}
@@ -82,6 +85,8 @@ type Add struct {
 	V2 bool
 	// VerifyOnly adds nothing. It asks which of the partitions are in the transaction.
 	VerifyOnly bool
+	// Internal is as in Init.
+	Internal bool
 }
 
 const (
@@ -110,7 +115,7 @@ func (r *Add) decide(m *Machine, at coordinator.Moment, t *transaction) decision
 		return decision{code: protocol.PolicyViolation}
 	case t.State == ongoing && size == before:
 		return decision{}
-	case (size > smallPartitionsSize || t.State != ongoing && m.gauges.open.Load() >= fewOpen) && m.full(size-before):
+	case !r.Internal && (size > smallPartitionsSize || t.State != ongoing && m.gauges.open.Load() >= fewOpen) && m.full(size-before):
 		return exhausted
 	case t.State != ongoing:
 		s.StartTimestamp = at.Wall
