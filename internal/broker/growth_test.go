@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -84,6 +85,33 @@ func TestInternalTopicsKeepAnExplicitFactor(t *testing.T) {
 		c.wantSize(group.Topic, 3, 1)
 		c.wantSize(txn.Topic, 1, 1)
 	}, "offsets.topic.replication.factor=3", "transaction.state.log.replication.factor=1")
+}
+
+func TestInternalTopicsUseCordonedBrokersAsALastResort(t *testing.T) {
+	t.Parallel()
+	withFirstBroker(t, func(t *testing.T, c *cluster) {
+		c.start(2, 3)
+		cordon := func(id string) {
+			(&replicaSet{cluster: c}).configure(kmsg.ConfigResourceTypeBroker, id, "cordoned.log.dirs", "*")
+			elapse(5 * time.Second)
+		}
+		create := func(topic string, replicas int) []int32 {
+			c.nodes[1].handler.CreateInternalTopic(t.Context(), topic)
+			if c.image().TopicByName(topic) == nil {
+				t.Fatalf("%s is not created", topic)
+			}
+			c.wantSize(topic, replicas, 1)
+			return slices.Sorted(slices.Values(c.image().TopicByName(topic).Partition(0).Replicas))
+		}
+		cordon("1")
+		create(group.Topic, 3)
+		if got := create(txn.Topic, 2); !slices.Equal(got, []int32{2, 3}) {
+			t.Errorf("with enough other brokers the replicas are %v", got)
+		}
+		cordon("2")
+		cordon("3")
+		create(share.Topic, 1)
+	}, "offsets.topic.replication.factor=3", "transaction.state.log.replication.factor=2", "transaction.state.log.min.isr=1")
 }
 
 func TestInternalTopicsYieldToTheOperator(t *testing.T) {

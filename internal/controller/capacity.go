@@ -100,9 +100,14 @@ func (v *view) admit(topic string, more additions) error {
 	return nil
 }
 
+// isInternal tells whether the brokers create a topic for their own work.
+func (v *view) isInternal(topic string) bool {
+	return config.IsInternal(topic) || topic == v.cfg.Security.AuditTopic
+}
+
 // checkMemory refuses no internal topic: the existing topics would be of little use without them.
 func (v *view) checkMemory(topic string, more additions) error {
-	if config.IsInternal(topic) || topic == v.cfg.Security.AuditTopic {
+	if v.isInternal(topic) {
 		return nil
 	}
 	for b := range v.img.Brokers() {

@@ -200,7 +200,7 @@ func newPartitions(v *view, t *kmsg.CreateTopicsRequestTopic) ([]assignment, err
 	if factor == -1 {
 		factor = v.cfg.Topics.ReplicationFactor
 	}
-	placed, err := v.place(int(partitions), factor)
+	placed, err := v.place(int(partitions), factor, v.neededCordoned(t.Topic, factor)...)
 	if err != nil {
 		return nil, protocol.Errorf(protocol.CodeOf(err), "Unable to replicate the partition %d time(s): %s", factor, *protocol.MessageOf(err))
 	}

@@ -41,8 +41,8 @@ func (v *view) defaultDir(broker int32) metadata.UUID {
 // place spreads new partitions over the brokers, like Kafka's striped placer:
 //
 //  1. Brokers are excluded if they are shutting down or all their log dirs are
-//     cordoned. One that has finished its shutdown counts as fenced. One that is full or
-//     sick is excluded, too. If the others are then too few, it counts as fenced.
+//     cordoned, unless needed names them. One that has finished its shutdown counts as fenced.
+//     One that is full or sick is excluded, too. If the others are then too few, it counts as fenced.
 //  2. The brokers of each rack form a ring. The racks are sorted by name. Both start
 //     at a random position.
 //  3. A partition's first replica, its leader, comes from the first rack with an
@@ -53,8 +53,8 @@ func (v *view) defaultDir(broker int32) metadata.UUID {
 //
 // Purely random placement would be simpler, but would put far more partitions on some
 // brokers than on others.
-func (v *view) place(partitions int, factor int16) ([]assignment, error) {
-	p := newPlacer(v, int(factor))
+func (v *view) place(partitions int, factor int16, needed ...int32) ([]assignment, error) {
+	p := newPlacer(v, int(factor), needed)
 	switch {
 	case factor <= 0:
 		return nil, protocol.Errorf(protocol.InvalidReplicationFactor,
@@ -74,6 +74,21 @@ func (v *view) place(partitions int, factor int16) ([]assignment, error) {
 	return out, nil
 }
 
+// neededCordoned returns the cordoned brokers without which an internal topic cannot be created.
+// Groups or transactions would wait for it, and no operator sees that error.
+func (v *view) neededCordoned(topic string, factor int16) (needed []int32) {
+	if !v.isInternal(topic) {
+		return nil
+	}
+	placeable, active := countBrokers(v.img)
+	for b := range v.img.Brokers() {
+		if b.Active() && allCordoned(b) && (placeable+len(needed) < int(factor) || active+len(needed) == 0) {
+			needed = append(needed, b.ID)
+		}
+	}
+	return needed
+}
+
 // placer holds the state of one placement.
 type placer struct {
 	rand            *rand.Rand
@@ -90,10 +105,10 @@ type rack struct {
 }
 
 // candidates does step 1. avoided are the unfit brokers among them.
-func candidates(v *view, factor int) (brokers, avoided []*metadata.Broker) {
+func candidates(v *view, factor int, needed []int32) (brokers, avoided []*metadata.Broker) {
 	fit := 0
 	for b := range v.img.Brokers() {
-		if b.InControlledShutdown && !b.Fenced || allCordoned(b) {
+		if b.InControlledShutdown && !b.Fenced || allCordoned(b) && !slices.Contains(needed, b.ID) {
 			continue
 		}
 		switch brokers = append(brokers, b); {
@@ -113,9 +128,9 @@ func candidates(v *view, factor int) (brokers, avoided []*metadata.Broker) {
 	return brokers, avoided
 }
 
-func newPlacer(v *view, factor int) *placer {
+func newPlacer(v *view, factor int, needed []int32) *placer {
 	p := &placer{rand: v.rand}
-	brokers, avoided := candidates(v, factor)
+	brokers, avoided := candidates(v, factor, needed)
 	for _, b := range brokers {
 		r := p.rack(b.Rack)
 		p.total++
