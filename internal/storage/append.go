@@ -498,6 +498,9 @@ func (l *Log) writeAt(h vfs.File, pos int64, part []record.Batch, list *batchLis
 
 // publish updates the state after a write. The caller holds write and mu.
 func (l *Log) publish(s *segment, list *batchList, from, to int, c *config.Topic) {
+	if s.size == 0 {
+		s.begunMs = l.env.nowMs()
+	}
 	for i := from; i < to; i++ {
 		b := list.batches[i]
 		s.note(b, s.size, c.IndexIntervalBytes, c.SegmentIndexBytes)

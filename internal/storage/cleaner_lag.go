@@ -33,7 +33,7 @@ func (l *Log) rollOverdue() error {
 	ready := l.awaitsPass()
 	l.mu.Unlock()
 	s, now := l.firstBeyondSnapshots(), l.env.nowMs()
-	due := s.size > 0 && l.age(s, now) > c.MaxCompactionLagMs && now-s.createdMs > min(c.MaxCompactionLagMs, maxRollWait.Milliseconds())
+	due := s.size > 0 && l.lag(s, now) > c.MaxCompactionLagMs && now-s.createdMs > min(c.MaxCompactionLagMs, maxRollWait.Milliseconds())
 	if !ready || !due || l.dir.reserve.gone.Load() && !l.dir.hasSpaceToRoll() {
 		return nil
 	}
@@ -48,6 +48,13 @@ func (l *Log) rollOverdue() error {
 	l.takeSnapshot(l.end)
 	return nil
 }
+
+// lag returns for how many ms the first batch of a segment has waited. The caller holds write.
+func (l *Log) lag(s *segment, nowMs int64) int64 { return max(l.age(s, nowMs), nowMs-s.arrivedMs()) }
+
+// arrivedMs is a time at which a segment had its first batch. The lag counts from it at the latest,
+// or a timestamp in the future would hold up the records behind it.
+func (s *segment) arrivedMs() int64 { return max(s.createdMs, s.begunMs) }
 
 // firstBeyondSnapshots returns the first segment that no pass can cover. The caller holds write.
 func (l *Log) firstBeyondSnapshots() *segment {
@@ -65,7 +72,7 @@ func (l *Log) overdue(segments []*segment, maxLagMs int64) bool {
 	}
 	for _, s := range segments {
 		l.mu.Lock()
-		first, created := s.first, s.createdMs
+		first, created, arrived := s.first, s.createdMs, s.arrivedMs()
 		l.mu.Unlock()
 		if first == unknownFirst {
 			first = l.learnFirst(s)
@@ -73,7 +80,7 @@ func (l *Log) overdue(segments []*segment, maxLagMs int64) bool {
 		if first < 0 { // as in Log.age
 			first = created
 		}
-		if first < l.env.nowMs()-maxLagMs {
+		if min(first, arrived) < l.env.nowMs()-maxLagMs {
 			return true
 		}
 	}

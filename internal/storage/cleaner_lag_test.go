@@ -88,6 +88,35 @@ func TestMaxLagHoldsOnAQuietLog(t *testing.T) {
 	}
 }
 
+func TestMaxLagHoldsBehindAFutureTimestamp(t *testing.T) {
+	for name, then := range map[string]func(*cleanTest){
+		"active segment":   func(*cleanTest) {},
+		"finished segment": func(c *cleanTest) { c.roll() },
+	} {
+		t.Run(name, func(t *testing.T) {
+			c := withSecret(t, func(*Options) {})
+			c.clock.ms += testLagMs + 1
+			c.clean(1)
+			c.clock.ms += 10 * testLagMs // the time of an empty segment does not count
+			future := record.NewBuilder(record.BuilderOptions{})
+			future.Append(c.clock.ms+time.Hour.Milliseconds(), []byte("user"), []byte("v"))
+			b, err := future.Build()
+			c.check(err)
+			c.appendBatch(b, record.Client)
+			c.put(record.BuilderOptions{}, kv("ann", "secret"))
+			c.put(record.BuilderOptions{}, kv("ann", ""))
+			then(c)
+			c.commit()
+			c.clock.ms += testLagMs
+			c.clean(0)
+			c.clock.ms++
+			c.clean(1)
+			c.wantSecret(false)
+			c.close()
+		})
+	}
+}
+
 func TestMaxLagWaitsForTheCommit(t *testing.T) {
 	c := withSecret(t, func(*Options) {})
 	committed := c.EndOffset()

@@ -69,7 +69,7 @@ func (l *Log) rollForUpload(due func(*segment, *config.Topic) bool) error {
 // overstays tells whether the active segment has passed local retention or
 // max.compaction.lag.ms. The caller holds write.
 func (l *Log) overstays(s *segment, c *config.Topic) bool {
-	return l.pastLocalRetention(c) > s.base || c.Compact && l.age(s, l.env.nowMs()) > c.MaxCompactionLagMs
+	return l.pastLocalRetention(c) > s.base || c.Compact && l.lag(s, l.env.nowMs()) > c.MaxCompactionLagMs
 }
 
 // A disk is nearly full when less than a tenth of it and less than lowSpaceBytes are free.

@@ -47,6 +47,8 @@ type segment struct {
 	// counts. It is noFirst without a batch, and unknownFirst until it is read.
 	first     int64
 	createdMs int64
+	// begunMs is when this process appended the first batch, or 0.
+	begunMs int64
 	// foreign is the number of bytes that another process wrote. They are verified
 	// before they are sent; checks has the verified ones. See checks.
 	foreign  int64
