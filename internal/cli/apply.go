@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"ottla/internal/manifest"
+	"ottla/internal/placement"
 	"ottla/internal/protocol"
 )
 
@@ -137,7 +138,7 @@ func (p *applier) resize(ctx context.Context, topic string, replicas int, dryRun
 		return err
 	}
 	p.readCordons(ctx, c.Brokers)
-	moves, err := c.Resize(replicas, topic)
+	moves, err := p.withinRoom(ctx, c, func(c placement.Cluster) ([]placement.Move, error) { return c.Resize(replicas, topic) })
 	if err != nil || dryRun || len(moves) == 0 {
 		return err
 	}

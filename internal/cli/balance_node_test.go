@@ -23,3 +23,24 @@ func TestRemediesOfBalancing(t *testing.T) {
 	o.await("cluster health --node 3", "^Node 3 may stop")
 	o.await("broker remove 3", "removed broker 3")
 }
+
+func TestPlansFillNoDisk(t *testing.T) {
+	t.Parallel()
+	cluster := ottlatest.Start(t, ottlatest.Nodes(3), ottlatest.With(map[string]string{"ottla.balance.disk.max.percent": "99"}))
+	o := newOperator(t, cluster.Addrs()...)
+	o.await("topic create t --replica-assignment 1,1,1,1", "exit 0|exists")
+	o.await("broker drain 1", ` 3 - 0 2 .* exit 0`)
+
+	o.want("config broker 3 --set ottla.balance.disk.max.percent=1", "exit 0")
+	o.await("broker drain 1", ` 2 - 0 4 .* 3 - 0 0 .* exit 0`)
+	o.want("cluster balance", ` 2 - 0 2 .* 3 - 0 0 .* exit 0`)
+	o.want("broker add 2 3", ` 3 - 0 0 .*Broker 3 gets less.* exit 0`)
+	o.want("broker add 3", "no room for a replica on broker 3.*ottla.balance.disk.max.percent.* exit 1")
+	o.want("broker drain 1 2 --execute", "no room on broker 3.*ottla.balance.disk.max.percent.* exit 1")
+	o.want("topic alter t --replication-factor 3", "no room on broker 3.* exit 1")
+
+	o.want("broker drain 3 --execute", "is cordoned.* exit 0")
+	o.await("topic alter t --replication-factor 3", "broker 3 is cordoned")
+	o.want("broker add 3 --execute", "Broker 3 gets less.* exit 0") // it ends the cordon
+	o.await("topic alter t --replication-factor 3", "no room on broker 3")
+}

@@ -46,7 +46,7 @@ func (a *App) clusterBalance(l *link) *cobra.Command {
 				if byBytes {
 					return m.planByBytes(cmd.Context(), c)
 				}
-				return c.Balance(), nil
+				return m.balance(cmd.Context(), c)
 			})
 		},
 	}
@@ -91,7 +91,7 @@ func (a *App) topicAlter(l *link) *cobra.Command {
 				if err := requireTopics(c, topics); err != nil {
 					return nil, err
 				}
-				return c.Resize(replicas, topics...)
+				return m.withinRoom(cmd.Context(), c, func(c placement.Cluster) ([]placement.Move, error) { return c.Resize(replicas, topics...) })
 			})
 		},
 	}
@@ -159,7 +159,7 @@ func (a *App) brokerAdd(l *link) *cobra.Command {
 						return nil, fmt.Errorf("broker %d is not online: start it first", id)
 					}
 				}
-				return c.Balance(m.added...), nil
+				return m.balance(cmd.Context(), c)
 			})
 		},
 	})
@@ -179,7 +179,7 @@ func (a *App) brokerDrain(l *link) *cobra.Command {
 					return nil, err
 				}
 				a.noteAbsent(c, m.drained)
-				return c.Drain(m.drained...)
+				return m.withinRoom(cmd.Context(), c, func(c placement.Cluster) ([]placement.Move, error) { return c.Drain(m.drained...) })
 			})
 		},
 	})

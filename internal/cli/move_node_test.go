@@ -17,7 +17,7 @@ import (
 func TestMovingPartitions(t *testing.T) {
 	t.Parallel()
 	cluster := ottlatest.Start(t, ottlatest.Nodes(3), ottlatest.With(map[string]string{
-		"replica.fetch.max.bytes": "1024",
+		"replica.fetch.max.bytes": "1024", "ottla.balance.disk.max.percent": "99",
 		// A busy machine must cause neither a fencing nor an election during a command.
 		"broker.session.timeout.ms": "120000", "controller.quorum.election.timeout.ms": "10000",
 	}))

@@ -1,12 +1,15 @@
 package client
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -34,7 +37,12 @@ func MeasureLoad(ctx context.Context, cl *kgo.Client, c placement.Cluster) (plac
 	c.Brokers, c.Partitions = slices.Clone(c.Brokers), slices.Clone(c.Partitions)
 	sizes, topics := map[Partition]int64{}, map[string]bool{}
 	for i, b := range c.Brokers {
-		if err := measureBroker(ctx, cl.Broker(int(b.ID)), &c.Brokers[i], sizes); err != nil {
+		broker := cl.Broker(int(b.ID))
+		percent, err := diskPercent(ctx, broker, b.ID)
+		if err == nil {
+			err = measureBroker(ctx, broker, &c.Brokers[i], percent, sizes)
+		}
+		if err != nil {
 			return c, fmt.Errorf("the log dirs of broker %d: %w", b.ID, err)
 		}
 	}
@@ -52,32 +60,70 @@ func MeasureLoad(ctx context.Context, cl *kgo.Client, c placement.Cluster) (plac
 	return c, nil
 }
 
-// measureBroker raises sizes to those of a broker's replicas, and sets its room. That is the least of its log dirs,
-// because it may choose any.
-func measureBroker(ctx context.Context, broker kmsg.Requestor, b *placement.Broker, sizes map[Partition]int64) error {
-	name := strconv.Itoa(int(b.ID))
+// MeasureRoom returns c with the sizes of partitions and the room of the brokers that tell it.
+// A warning names the others. Each has the timeout to answer.
+func MeasureRoom(ctx context.Context, cl *kgo.Client, c placement.Cluster, timeout time.Duration) (placement.Cluster, Warnings) {
+	c.Brokers, c.Partitions = slices.Clone(c.Brokers), slices.Clone(c.Partitions)
+	sizes := map[Partition]int64{}
+	var unknown []int32
+	var cause error
+	for i, b := range c.Brokers {
+		ctx, cancel := context.WithTimeout(ctx, timeout)
+		broker := cl.Broker(int(b.ID))
+		percent, _ := diskPercent(ctx, broker, b.ID) // the default is better than no limit
+		err := measureBroker(ctx, broker, &c.Brokers[i], percent, sizes)
+		cancel()
+		if !c.Brokers[i].Measured {
+			unknown, cause = append(unknown, b.ID), cmp.Or(cause, err, errNoSizes)
+		}
+	}
+	for i, p := range c.Partitions {
+		c.Partitions[i].Load.Bytes = sizes[Partition{Topic: p.Topic, Number: p.Index}]
+	}
+	if len(unknown) == 0 {
+		return c, nil
+	}
+	return c, Warnings{Warning{Code: DiskFilled}.cannotTell(cause, "whether the plan fills a disk, for lack of the log dirs of %s", health.Nodes("broker", unknown))}
+}
+
+// errNoSizes is the answer of Apache Kafka before 3.3.
+var errNoSizes = errors.New("the answer lacks the size of the disks")
+
+// diskPercent returns how full a move may make a broker's disks. With an error it returns the default.
+func diskPercent(ctx context.Context, broker kmsg.Requestor, id int32) (int, error) {
+	name := strconv.Itoa(int(id))
 	configs, err := configValues(ctx, broker, kmsg.ConfigResourceTypeBroker, []string{name}, config.BalanceDiskPercent)
-	if err != nil {
-		return err
-	}
-	percent, err := strconv.Atoi(strings.TrimSpace(configs[name][config.BalanceDiskPercent]))
-	if err != nil { // Apache Kafka, or an earlier release
-		percent = placement.DefaultDiskPercent
-	}
+	percent, _ := strconv.Atoi(strings.TrimSpace(configs[name][config.BalanceDiskPercent])) // Apache Kafka has none
+	return cmp.Or(percent, placement.DefaultDiskPercent), err
+}
+
+// measureBroker raises sizes to those of a broker's replicas, and sets its room.
+func measureBroker(ctx context.Context, broker kmsg.Requestor, b *placement.Broker, percent int, sizes map[Partition]int64) error {
 	resp, err := kmsg.NewPtrDescribeLogDirsRequest().RequestWith(ctx, broker)
 	if err != nil {
 		return err
 	}
-	var rooms []int64
 	for _, d := range resp.Dirs {
-		if d.ErrorCode == 0 && !d.IsCordoned {
-			rooms = append(rooms, placement.Room(d.TotalBytes, d.UsableBytes, percent))
-		}
 		for _, t := range d.Topics {
 			for _, p := range t.Partitions {
 				at := Partition{Topic: t.Topic, Number: p.Partition}
 				sizes[at] = max(sizes[at], p.Size)
 			}
+		}
+	}
+	setRoom(b, resp.Dirs, percent)
+	return ErrorForCode(resp.ErrorCode, nil)
+}
+
+// setRoom takes for Room the least of the log dirs, because the broker may choose any.
+// The dirs of a cordoned broker count, because it gets replicas only when its cordon ends.
+func setRoom(b *placement.Broker, dirs []kmsg.DescribeLogDirsResponseDir, percent int) {
+	var rooms []int64
+	b.Measured = len(dirs) > 0
+	for _, d := range dirs {
+		if d.ErrorCode == 0 && (!d.IsCordoned || b.Cordoned) {
+			rooms = append(rooms, placement.Room(d.TotalBytes, d.UsableBytes, percent))
+			b.Measured = b.Measured && d.TotalBytes > 0
 		}
 	}
 	slices.Sort(rooms)
@@ -88,5 +134,4 @@ func measureBroker(ctx context.Context, broker kmsg.Requestor, b *placement.Brok
 			b.Spare += room
 		}
 	}
-	return ErrorForCode(resp.ErrorCode, nil)
 }

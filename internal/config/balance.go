@@ -48,7 +48,7 @@ var balanceKeys = []Key{
 		"Number of partitions that the controller moves at a time. A broker sends or receives at most two of them.",
 		between(1, 100), clusterWide, used, since("0.4.0")),
 	key(BalanceDiskPercent, Int, "85",
-		"How full a move of the controller may make a disk, in percent. With ottla.balance.mode=full, a fuller disk gives replicas away.",
+		"How full a move that the controller or the command ottla plans may make a disk, in percent. With ottla.balance.mode=full, a fuller disk gives replicas away.",
 		between(1, 99), clusterWide, used, since("0.4.0")),
 }
 

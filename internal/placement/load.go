@@ -122,11 +122,6 @@ func (b *broker) allRoom() int64 { return b.Room + b.Spare }
 
 func (part *partition) free() bool { return !part.Load.Fixed && part.movable() }
 
-// fits tells whether a broker can take a replica. A plan by numbers knows no sizes.
-func (part *partition) fits(b *broker) bool {
-	return !slices.Contains(part.on, b) && (part.weight == 0 || b.received+part.Load.Bytes < b.Room)
-}
-
 // relieve copies little: it takes the largest replicas that are not too large, and then the smallest.
 func (p *planner) relieve() {
 	for _, from := range p.online {

@@ -3,7 +3,8 @@
 // what its goal needs, because every new replica is a copy of a whole log.
 //
 // Balance, Drain and Resize count replicas, so the plan that a user reviews is the one
-// that runs. Even, Relieve and Replace weigh bytes and traffic (load.go), which change meanwhile.
+// that runs, unless a disk is short of room (room.go). Even, Relieve and Replace weigh bytes and
+// traffic (load.go), which change meanwhile.
 //
 // Start reading at Cluster.Balance.
 package placement
@@ -31,6 +32,8 @@ type Broker struct {
 	// Room is the number of bytes that a plan by load may add. Spare is what the other disks
 	// of the broker take. Each is negative beyond the limit.
 	Room, Spare int64
+	// Measured tells that Room and Spare are known. Then a plan by numbers keeps to them, too.
+	Measured bool
 }
 
 // Partition has its preferred leader first in Replicas.
@@ -54,7 +57,10 @@ func (m Move) Added() []int32 {
 
 // Drain replaces every replica on the given brokers, which may be offline.
 func (c Cluster) Drain(ids ...int32) ([]Move, error) {
-	p := newPlanner(c)
+	return c.pack(func(p *planner) ([]Move, error) { return p.drain(ids) })
+}
+
+func (p *planner) drain(ids []int32) ([]Move, error) {
 	drained := func(b *broker) bool { return slices.Contains(ids, b.ID) }
 	p.targets = slices.DeleteFunc(p.targets, drained)
 	for _, part := range p.partitions {
@@ -75,7 +81,10 @@ func (c Cluster) Drain(ids ...int32) ([]Move, error) {
 // Resize gives each partition of the topics that many replicas, at least 1. It
 // removes offline replicas first, and never a preferred leader that is online.
 func (c Cluster) Resize(replicas int, topics ...string) ([]Move, error) {
-	p := newPlanner(c)
+	return c.pack(func(p *planner) ([]Move, error) { return p.resize(replicas, topics) })
+}
+
+func (p *planner) resize(replicas int, topics []string) ([]Move, error) {
 	for _, part := range p.partitions {
 		if !slices.Contains(topics, part.Topic) {
 			continue
@@ -100,7 +109,7 @@ func (c Cluster) Resize(replicas int, topics ...string) ([]Move, error) {
 //  1. A partition that is crowded in one rack spreads out.
 //  2. The fullest broker gives a replica to the emptiest one, while they differ by
 //     two or more and no partition becomes more crowded. It picks the topic of
-//     which it has the largest surplus.
+//     which it has the largest surplus. The receiver keeps its headroom.
 //  3. Preferred leaders are evened out by reordering replicas, which copies nothing.
 func (c Cluster) Balance(receivers ...int32) []Move {
 	p := newPlanner(c)
@@ -127,9 +136,12 @@ type broker struct {
 	offline bool
 	holds   []*partition
 	byTopic []int // the number of replicas
-	// Only plans by load have these. received is the size of its new replicas.
+	// received is the size of its new replicas.
+	received int64
+	// Only plans by load have these.
 	bytes, traffic gauge
-	received       int64
+	// Only plans by numbers have it: what a measured broker takes without its headroom.
+	ample int64
 }
 
 func isOffline(b *broker) bool { return b.offline }
@@ -150,7 +162,11 @@ func newPlanner(c Cluster) *planner {
 			topics[part.Topic] = len(topics)
 		}
 	}
-	return buildPlanner(c, topics, func(Load) float64 { return 0 })
+	p := buildPlanner(c, topics, func(Load) float64 { return 0 })
+	for _, b := range p.online {
+		b.ample = b.ampleRoom()
+	}
+	return p
 }
 
 // buildPlanner takes the number of each topic. Without them all count as one topic.
@@ -213,7 +229,7 @@ func (part *partition) inRack(b *broker) (n int) {
 
 // compare orders brokers from the best place for a replica to the worst.
 func (part *partition) compare(a, b *broker) int {
-	return cmp.Or(part.inRack(a)-part.inRack(b), cmp.Compare(a.bytes.with(part.weight), b.bytes.with(part.weight)),
+	return cmp.Or(part.inRack(a)-part.inRack(b), part.compareRoom(a, b), cmp.Compare(a.bytes.with(part.weight), b.bytes.with(part.weight)),
 		len(a.holds)-len(b.holds), a.byTopic[part.topic]-b.byTopic[part.topic], cmp.Compare(a.ID, b.ID))
 }
 
@@ -235,6 +251,9 @@ func (p *planner) grow(part *partition, replicas int) error {
 	for len(part.on) < replicas {
 		b := p.best(part)
 		if b == nil {
+			if err := p.lackOfRoom(part); err != nil {
+				return err
+			}
 			return fmt.Errorf("%s [%d] needs %d brokers, and only %d can have it%s", part.Topic, part.Index, replicas, len(part.on), p.cordons(part))
 		}
 		part.add(b)
@@ -303,7 +322,7 @@ func (p *planner) moveOne(stuck map[[2]*broker]bool) bool {
 func pick(from, to *broker) (best *partition) {
 	lead := func(part *partition) int { return from.byTopic[part.topic] - to.byTopic[part.topic] }
 	for _, part := range from.holds {
-		if (best == nil || lead(part) > lead(best)) && part.movable() && !slices.Contains(part.on, to) && part.keepsSpread(from, to) {
+		if (best == nil || lead(part) > lead(best)) && part.movable() && part.fits(to) && !part.cramps(to) && part.keepsSpread(from, to) {
 			best = part
 		}
 	}

@@ -35,6 +35,7 @@ var warningCommands = map[client.WarningCode]string{
 	client.TopicRuleBroken:       "topic create, topic add-partitions, topic config, topic delete, config broker, apply, restore",
 	client.SchemaDeleted:         "schema delete",
 	client.BackupDeleted:         "bucket delete",
+	client.DiskFilled:            "broker add, broker drain, cluster balance, topic alter, apply",
 }
 
 // excusedCommands has the other commands, by the reason why they need no warning.
@@ -51,7 +52,6 @@ var excusedCommands = map[string]string{
 	"it runs a server":                       "serve, dev, console, container run, container await-stop",
 	"it is an ordinary producer or consumer": "consume, bench consume, bench e2e, bench mixed, bench produce, bench share, bench txn",
 	"it only adds":                           "schema create, mirror create, mirror schemas, bucket check, bucket repair",
-	"each partition keeps its replicas until the new ones are in sync": "broker add, broker drain, cluster balance",
 	"it touches no record, offset or right": `broker remove, quorum add, quorum remove, quorum unregister, cluster upgrade,
 		client subscribe, client unsubscribe, schema config, schema mode`,
 	"it grants only the access that it names":                           "acl allow, user set, token create, token renew",

@@ -1,0 +1,70 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"ottla/internal/client"
+	"ottla/internal/config"
+	"ottla/internal/health"
+	"ottla/internal/placement"
+)
+
+const roomRemedy = "a move fills a disk only up to " + config.BalanceDiskPercent + ": free space, start another broker, " +
+	"raise that key with 'ottla config broker', or choose the replicas with 'ottla cluster reassign'"
+
+// withinRoom makes a plan by numbers that fills no disk.
+func (m *mover) withinRoom(ctx context.Context, c placement.Cluster, plan func(placement.Cluster) ([]placement.Move, error)) ([]placement.Move, error) {
+	moves, err := plan(c)
+	if err != nil || len(copies(moves)) == 0 {
+		return moves, err
+	}
+	if moves, err = plan(m.measureRoom(ctx, c)); errors.Is(err, placement.ErrNoRoom) {
+		return nil, fmt.Errorf("%w; %s", err, roomRemedy)
+	}
+	return moves, err
+}
+
+// balance gives replicas to the added brokers, or to all, as far as they have room.
+func (m *mover) balance(ctx context.Context, c placement.Cluster) ([]placement.Move, error) {
+	moves := c.Balance(m.added...)
+	wanted := copies(moves)
+	if len(wanted) == 0 {
+		return moves, nil
+	}
+	moves = m.measureRoom(ctx, c).Balance(m.added...)
+	planned, endsCordon := copies(moves), false
+	var short []int32
+	for _, b := range c.Brokers {
+		if planned[b.ID] < wanted[b.ID] {
+			short, endsCordon = append(short, b.ID), endsCordon || b.Cordoned
+		}
+	}
+	if len(m.added) > 0 && len(planned) == 0 && !endsCordon {
+		return nil, fmt.Errorf("there is no room for a replica on %s; %s", health.Nodes("broker", short), roomRemedy)
+	}
+	for _, id := range short {
+		m.app.Notef("Broker %d gets less than its share, so that disks stay below %s.", id, config.BalanceDiskPercent)
+	}
+	return moves, nil
+}
+
+func (m *mover) measureRoom(ctx context.Context, c placement.Cluster) placement.Cluster {
+	c, warnings := client.MeasureRoom(ctx, m.client, c, m.timeout)
+	if len(warnings) > 0 { // --file of earlier releases refuses even an empty plan_warnings
+		m.app.Warn(warnings)
+	}
+	return c
+}
+
+// copies counts the new replicas of each broker.
+func copies(moves []placement.Move) map[int32]int {
+	counts := map[int32]int{}
+	for _, move := range moves {
+		for _, id := range move.Added() {
+			counts[id]++
+		}
+	}
+	return counts
+}
