@@ -88,7 +88,7 @@ func (c *Cleaner) clean(t cleanable) (*cleanPass, error) {
 		builder:  record.NewBuilder(record.BuilderOptions{}),
 	}
 	for _, group := range p.groups() {
-		filter.producers = l.lastOfProducers()
+		filter.producers, filter.awaitedFrom, filter.removedBelow = l.lastOfProducers(), l.awaitedFrom(), 0
 		if err := p.cleanGroup(group, filter); err != nil {
 			return p, err
 		}
@@ -291,7 +291,7 @@ func (p *cleanPass) cleanGroup(group []*segment, filter *cleanFilter) error {
 		err = w.finish()
 	}
 	if err == nil {
-		err = p.swap(group, w.segments)
+		err = p.swap(group, w.segments, filter.removedBelow)
 	}
 	if err != nil {
 		p.discardUnfinished(w.segments)

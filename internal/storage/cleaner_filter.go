@@ -18,7 +18,7 @@ import (
 //     its delete horizon to now plus delete.retention.ms. The first pass after the
 //     horizon removes it. A slow reader has this time to read the deletion (P13). The
 //     same applies to a marker without a transaction. Attribute bit 6 means that the
-//     base timestamp is the horizon.
+//     base timestamp is the horizon. Both stay while a follower that catches up awaits them.
 //  4. A batch that keeps all records and needs no horizon is copied unchanged.
 //     Otherwise it is rebuilt with its codec, offsets, sequence, epochs and
 //     attributes. Its largest timestamp is that of the remaining records.
@@ -44,6 +44,8 @@ type cleanFilter struct {
 	producers map[int64]lastOfProducer
 	builder   *record.Builder
 	epoch     int32 // the highest leader epoch so far
+	// Tombstones and markers stay from awaitedFrom on. removedBelow is the offset after the last removed one.
+	awaitedFrom, removedBelow int64
 }
 
 // lastOfProducer is the state of a producer's last batch: its last offset, -1 if there is
@@ -63,7 +65,7 @@ func (f *cleanFilter) batch(b record.Batch, ends bool) (out record.Batch, kept *
 	if b.IsControl() {
 		useless, kept = f.txns.control(b)
 		horizon, ok := b.DeleteHorizon()
-		drop = useless && ok && horizon <= f.expiryMs
+		drop = useless && ok && horizon <= f.expiryMs && (b.Count() == 0 || f.remove(b.LastOffset()))
 	} else {
 		drop = f.txns.data(b)
 	}
@@ -126,7 +128,16 @@ func (f *cleanFilter) keep(b record.Batch, r *record.Record) bool {
 		return false
 	}
 	horizon, ok := b.DeleteHorizon()
-	return r.Value != nil || !ok || f.expiryMs < horizon
+	return r.Value != nil || !ok || f.expiryMs < horizon || !f.remove(r.Offset)
+}
+
+// remove tells whether an expired tombstone or marker may go, and notes it if so.
+func (f *cleanFilter) remove(offset int64) bool {
+	if offset >= f.awaitedFrom {
+		return false
+	}
+	f.removedBelow = max(f.removedBelow, offset+1)
+	return true
 }
 
 // empty does steps 5 and 6. begins is true if b is the first batch of a leader epoch.

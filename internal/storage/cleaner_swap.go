@@ -34,11 +34,17 @@ import (
 // Rejected: holding Log.write. An append would wait until the folder is synced four
 // times. Also rejected: checking a generation after the renames. The renames would have
 // to be undone if the group has changed.
-func (p *cleanPass) swap(group, fresh []*segment) error {
+func (p *cleanPass) swap(group, fresh []*segment, removedBelow int64) error {
 	l := p.log
 	l.reshaping.Lock()
 	defer l.reshaping.Unlock()
 	if err := p.current(group); err != nil {
+		return err
+	}
+	if removedBelow > l.awaitedFrom() { // a follower has begun to catch up meanwhile
+		return errCleaningAborted
+	}
+	if err := l.saveRemovals(removedBelow); err != nil {
 		return err
 	}
 	if err := renameAll(fresh, logfile.SwapSuffix, (*segment).existing); err != nil {
@@ -47,7 +53,7 @@ func (p *cleanPass) swap(group, fresh []*segment) error {
 	if err := l.env.fs.SyncDir(l.path); err != nil {
 		return l.dir.fail(err)
 	}
-	p.publish(group, fresh)
+	p.publish(group, fresh, removedBelow)
 	if err := l.discard(group); err != nil {
 		return err
 	}
@@ -96,7 +102,7 @@ func (p *cleanPass) current(group []*segment) error {
 }
 
 // publish does step 2. The caller holds Log.reshaping.
-func (p *cleanPass) publish(group, fresh []*segment) {
+func (p *cleanPass) publish(group, fresh []*segment, removedBelow int64) {
 	l := p.log
 	l.write.Lock()
 	defer l.write.Unlock()
@@ -105,6 +111,7 @@ func (p *cleanPass) publish(group, fresh []*segment) {
 	at := slices.Index(l.segments, group[0])
 	list := slices.Concat(l.segments[:at], fresh, l.segments[at+len(group):])
 	l.replaceSegments(list)
+	l.removals.removed(removedBelow)
 	l.findLoose()
 	p.published = true
 }

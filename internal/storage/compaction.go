@@ -1,6 +1,8 @@
 package storage
 
 import (
+	"math"
+
 	"ottla/internal/config"
 	"ottla/internal/record"
 	"ottla/internal/storage/logfile"
@@ -21,7 +23,8 @@ func (l *Log) NewCompaction(o *config.Logs, dirty int64) *Compaction {
 		keys: newKeyMap(settings.keyBytes, settings.load), txns: newCleanedTxns(l.env.codecs), codecs: l.env.codecs,
 		nowMs: l.env.nowMs(), expiryMs: l.env.expiryMs(),
 		retainMs: l.config.Load().DeleteRetentionMs, producers: l.lastOfProducers(),
-		builder: record.NewBuilder(record.BuilderOptions{}),
+		builder:     record.NewBuilder(record.BuilderOptions{}),
+		awaitedFrom: math.MaxInt64, // followers copy the uncompacted log, or begin behind the bucket
 	}}
 	c.Noted(dirty)
 	return c

@@ -33,6 +33,8 @@ type Future struct {
 	source, copy *Log
 	dir          *dir
 	generation   uint64 // of the source, when the copy was last compared with it
+	emptied      uint64 // likewise
+	holesBelow   int64  // see endOfHoles; of the batches of Fill
 	unflushed    int
 	buf          []byte
 	promoting    bool // step 3 has begun
@@ -110,8 +112,9 @@ func (f *Future) align() error {
 	l.mu.Lock()
 	start := l.localStart()
 	truncated := l.generation != f.generation && end > start && l.epochs.At(end-1) != epoch
-	again := truncated || end < start || end > l.end
-	f.generation = l.generation
+	recopied := l.emptied != f.emptied && end > start // the same epochs, but perhaps fewer records
+	again := truncated || recopied || end < start || end > l.end
+	f.generation, f.emptied = l.generation, l.emptied
 	l.mu.Unlock()
 	if again || f.copy.StartOffset() > start {
 		return f.restartAt(start)
@@ -157,6 +160,9 @@ func (f *Future) Fill(batches []byte) error {
 	}
 	if size == 0 {
 		return fmt.Errorf("%w: the other replica does not have offset %d of %s", ErrUnreadable, f.EndOffset(), l.name())
+	}
+	if l.config.Load().Compact {
+		f.holesBelow = max(f.holesBelow, endOfHoles(batches[:size], f.EndOffset()))
 	}
 	return f.append(batches[:size])
 }
@@ -215,6 +221,11 @@ func (f *Future) complete() (err error) {
 	}
 	if evicted.LogStart < evicted.LocalStart {
 		if err := f.copy.writeEvicted(evicted); err != nil {
+			return err
+		}
+	}
+	if s, _ := l.removalsToSave(f.holesBelow); s != (savedRemovals{}) {
+		if err := f.copy.writeRemovals(s); err != nil {
 			return err
 		}
 	}

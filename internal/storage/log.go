@@ -75,6 +75,8 @@ type Log struct {
 	// generation counts truncations. A flush that began before a truncation does
 	// not cover the bytes written after it.
 	generation uint64
+	// emptied counts those that left no batch.
+	emptied uint64
 	// names counts the new names in the folder; namesSynced is its value at the
 	// last sync of the folder. The first flush of a new folder also makes its own
 	// name durable, and logfile.NewFileCache in it (partition.metadata).
@@ -106,6 +108,7 @@ type Log struct {
 	uncleanable error
 	configured  bool
 	reach       cleanerReach
+	removals    removals
 
 	// unmade is true while nothing of the log is on disk, see create.go. With
 	// halfMade, a failed attempt has left a part.
@@ -275,6 +278,7 @@ func (l *Log) AssignEpoch(epoch int32, start int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.epochs.Assign(epoch, start)
+	l.removals.below = min(l.removals.below, l.end) // an unclean election may end a copy
 	l.touched = l.touched || l.epochs.Changed
 }
 

@@ -129,9 +129,11 @@ func (l *Log) load(point int64, on lines) error {
 	if err := r.run(); err != nil {
 		return err
 	}
-	err = r.finish()
+	if err := r.finish(); err != nil {
+		return err
+	}
 	l.ownFrom = l.end
-	return err
+	return l.loadRemovals(r.folder)
 }
 
 // finishRetention removes the segments below the log start on disk. A crash during

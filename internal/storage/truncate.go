@@ -131,8 +131,11 @@ func (l *Log) dropEmptyEpoch() {
 // shorten publishes the state after a truncation to end.
 func (l *Log) shorten(segments []*segment, end int64) {
 	l.generation++
+	if end <= segments[0].base {
+		l.emptied++
+	}
 	l.replaceSegments(segments)
-	l.end = end
+	l.end, l.removals.below = end, min(l.removals.below, end)
 	l.hw, l.flushed, l.synced = min(l.hw, end), min(l.flushed, end), min(l.synced, end)
 	l.join(changedLogs)
 	l.start = min(l.start, end)

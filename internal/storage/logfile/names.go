@@ -27,6 +27,7 @@ const (
 	CompleteFile          = ".ottla_complete" // in a complete Future: topic and partition
 	TierFile              = ".ottla_tier"     // while records are only in the bucket, see Evicted
 	RestartFile           = ".ottla_restart"  // during TruncateFullyAndStartAt: the new start
+	RemovalsFile          = ".ottla_removals" // how far compaction has removed tombstones and markers
 )
 
 // The files of a log dir.
