@@ -128,7 +128,10 @@ func (f *Follower) Append(batches []byte, highWatermark, logStart int64) error {
 		f.matched = true
 		// The offsets count also after a failed append: on a full disk a new log
 		// start frees space.
-		err := log.AppendFetched(batches, f.Epoch)
+		err := log.InheritRemovals(batches, highWatermark)
+		if err == nil {
+			err = log.AppendFetched(batches, f.Epoch)
+		}
 		end := log.EndOffset()
 		f.committed = highWatermark
 		f.lag.Store(max(0, highWatermark-end))
@@ -148,6 +151,10 @@ func (f *Follower) Truncate(leader EpochEnd) error {
 	p := f.Partition
 	return f.write(func(log *storage.Log) error {
 		to := leader.EndOffset
+		if to == 0 && log.Config().Compact && p.hw.Load() > 0 { // see ReadForFollower
+			p.options.Log.Warn("discarding a compacted log to copy the leader's", "topic", p.tp.Topic, "partition", p.tp.Partition, "leader", f.Leader)
+			return log.TruncateFullyAndStartAt(0)
+		}
 		if _, own := log.EpochEnd(leader.LeaderEpoch); own >= 0 {
 			to = min(to, own)
 		}

@@ -104,6 +104,9 @@ func (p *Partition) setState(next *state) {
 		default:
 			r = *old
 		}
+		if inSync {
+			p.Log().EndCatchUp(id)
+		}
 		r.inSync, r.proposed = inSync, r.proposed && !decided
 		followers = append(followers, r)
 	}

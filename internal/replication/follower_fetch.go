@@ -96,7 +96,11 @@ func (s *FollowerSession) read(f *Followed) {
 				o.MaxBytes, o.MinOne, s.maxWait = 0, false, min(s.maxWait, delay)
 			}
 		}
-		*f.Read, f.Err = f.partition.Read(o)
+		if f.held() { // its position is an old one
+			*f.Read, f.Err = f.partition.Read(o)
+		} else {
+			*f.Read, f.Err = f.partition.ReadForFollower(s.from.ID, f.at, o)
+		}
 		s.bytes += f.Read.Records.Len()
 		if behind {
 			s.backlogLeft -= f.Read.Records.Len()

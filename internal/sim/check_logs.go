@@ -152,7 +152,13 @@ func (m *machine) checkOffsets(v *replicaView, committed *committedLog) {
 	// start of that batch: first its start, then its end.
 	m.check("P1", highWatermark <= end || start == end, "%v has the high watermark %d above its end %d", r, highWatermark, end)
 	m.check("P12", kept <= end || start == end, "%v counts offset %d as flushed, and ends at %d", r, kept, end)
-	m.check("P11", end >= v.highWatermark || v.empty, "%v was truncated to %d, below its high watermark %d", r, end, v.highWatermark)
+	electable := m.electable(v)
+	// It may have missed a tombstone or a marker.
+	recopied := end < v.highWatermark && isCompacted(v.partition.TopicPartition().Topic) && electable == nil
+	if recopied {
+		v.compared, v.epoch = 0, 0
+	}
+	m.check("P11", end >= v.highWatermark || v.empty || recopied, "%v was truncated to %d, below its high watermark %d", r, end, v.highWatermark)
 	if end < v.end {
 		m.reach("log-truncated")
 	} else if start > v.end && v.end > 0 {
@@ -167,12 +173,20 @@ func (m *machine) checkOffsets(v *replicaView, committed *committedLog) {
 	if !m.plan.Durable() {
 		kept = end
 	}
+	if electable != nil {
+		m.check("R4", kept >= committed.end, "%v may be elected and keeps offsets below %d only; %d is committed: %v", r, kept, committed.end, *electable)
+	}
+}
+
+// electable returns the partition if the replica is in its ISR or ELR.
+func (m *machine) electable(v *replicaView) *described {
 	id := v.partition.TopicPartition()
 	if t := m.metadata.newest.TopicByID(id.TopicID); t != nil {
 		if p := t.Partition(id.Partition); slices.Contains(p.ISR, m.id) || slices.Contains(p.ELR, m.id) {
-			m.check("R4", kept >= committed.end, "%v may be elected and keeps offsets below %d only; %d is committed: %v", r, kept, committed.end, described{t, p})
+			return &described{t, p}
 		}
 	}
+	return nil
 }
 
 // checkBatches compares the batches below the high watermark with those of all
