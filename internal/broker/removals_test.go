@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -39,17 +40,23 @@ func (r *replicaSet) put(key string, value []byte) {
 	})
 }
 
+// letPass advances the time of the bubble.
+func (*replicaSet) letPass(d time.Duration) {
+	time.Sleep(d)
+	synctest.Wait()
+}
+
 // leave stops a broker, and waits for the end of its last fetch. That would keep tombstones in the log.
 func (r *replicaSet) leave(id int32) {
 	r.stop(id)
-	<-time.After(time.Second)
+	r.letPass(time.Second)
 }
 
 // compactOften causes enough passes to remove each tombstone and marker that may go.
 func (r *replicaSet) compactOften() {
 	for range 6 {
 		r.put("filler", []byte("filler"))
-		<-time.After(3 * time.Second)
+		r.letPass(3 * time.Second)
 	}
 }
 
@@ -65,7 +72,7 @@ func (r *replicaSet) erase() {
 func (r *replicaSet) wantValues(id int32, want ...string) {
 	r.Helper()
 	r.await(fmt.Sprint(id, " in sync"), func() bool { return slices.Contains(r.state().ISR, id) })
-	<-time.After(time.Second)
+	r.letPass(time.Second)
 	if got, code := r.connect(id).fetch("t", 0); !slices.Equal(slices.Compact(got), want) {
 		r.Fatalf("broker %d has %.20q, %v; want %q", id, got, code, want)
 	}
@@ -212,7 +219,7 @@ func TestMissedTombstoneOfADamagedLeader(t *testing.T) {
 			return damaged
 		})
 		r.start(2)
-		<-time.After(time.Minute)
+		r.letPass(time.Minute)
 		if end, isr := r.on(2).Log().EndOffset(), r.state().ISR; end != 2 || len(isr) != 1 {
 			r.Fatalf("the last copy of a record ends at %d, and the ISR is %v", end, isr)
 		}
