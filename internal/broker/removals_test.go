@@ -112,6 +112,18 @@ func TestMissedTombstone(t *testing.T) {
 	})
 }
 
+// No other follower can end the leader's recovery by joining the ISR.
+func TestMissedTombstoneAfterAnUncleanElection(t *testing.T) {
+	onCompacted(t, []int32{1, 2}, func(r *replicaSet) {
+		r.configure(kmsg.ConfigResourceTypeTopic, "t", "ottla.durability", "page-cache")
+		r.leave(2)
+		r.erase()
+		r.kill(1)
+		r.start(1, 2)
+		r.wantValues(2, "kept", "filler")
+	})
+}
+
 func TestMissedTombstoneInAnOldCopy(t *testing.T) {
 	onCompacted(t, []int32{1, 2}, func(r *replicaSet) {
 		r.leave(2)

@@ -35,12 +35,8 @@ func TestPlansFillNoDisk(t *testing.T) {
 	o.await("broker drain 1", ` 2 - 0 4 .* 3 - 0 0 .* exit 0`)
 	o.want("cluster balance", ` 2 - 0 2 .* 3 - 0 0 .* exit 0`)
 	o.want("broker add 2 3", ` 3 - 0 0 .*Broker 3 gets less.* exit 0`)
-	o.want("broker add 3", "no room for a replica on broker 3.*ottla.balance.disk.max.percent.* exit 1")
-	o.want("broker drain 1 2 --execute", "no room on broker 3.*ottla.balance.disk.max.percent.* exit 1")
-	o.want("topic alter t --replication-factor 3", "no room on broker 3.* exit 1")
-
-	o.want("broker drain 3 --execute", "is cordoned.* exit 0")
-	o.await("topic alter t --replication-factor 3", "broker 3 is cordoned")
-	o.want("broker add 3 --execute", "Broker 3 gets less.* exit 0") // it ends the cordon
-	o.await("topic alter t --replication-factor 3", "no room on broker 3")
+	const beyond = `disk_filled.* beyond ottla.balance.disk.max.percent.* exit 0`
+	o.want("broker add 3", beyond)
+	o.want("broker drain 1 2", beyond)
+	o.want("topic alter t --replication-factor 3", beyond)
 }

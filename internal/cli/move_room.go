@@ -11,8 +11,10 @@ import (
 	"ottla/internal/placement"
 )
 
-const roomRemedy = "a move fills a disk only up to " + config.BalanceDiskPercent + ": free space, start another broker, " +
-	"raise that key with 'ottla config broker', or choose the replicas with 'ottla cluster reassign'"
+const roomRemedy = "free space, start another broker, or choose the replicas with 'ottla cluster reassign'"
+
+// lastPercent is how full a plan makes disks if it finds no room below their limit.
+const lastPercent = 99
 
 // withinRoom makes a plan by numbers that fills no disk.
 func (m *mover) withinRoom(ctx context.Context, c placement.Cluster, plan func(placement.Cluster) ([]placement.Move, error)) ([]placement.Move, error) {
@@ -20,10 +22,14 @@ func (m *mover) withinRoom(ctx context.Context, c placement.Cluster, plan func(p
 	if err != nil || len(copies(moves)) == 0 {
 		return moves, err
 	}
-	if moves, err = plan(m.measureRoom(ctx, c)); errors.Is(err, placement.ErrNoRoom) {
+	if moves, err = plan(m.measureRoom(ctx, c)); !errors.Is(err, placement.ErrNoRoom) {
+		return moves, err
+	}
+	if moves, err = plan(m.measureAllRoom(ctx, c)); err != nil {
 		return nil, fmt.Errorf("%w; %s", err, roomRemedy)
 	}
-	return moves, err
+	m.warnBeyondLimit()
+	return moves, nil
 }
 
 // balance gives replicas to the added brokers, or to all, as far as they have room.
@@ -34,6 +40,11 @@ func (m *mover) balance(ctx context.Context, c placement.Cluster) ([]placement.M
 		return moves, nil
 	}
 	moves = m.measureRoom(ctx, c).Balance(m.added...)
+	if len(copies(moves)) == 0 {
+		if moves = m.measureAllRoom(ctx, c).Balance(m.added...); len(copies(moves)) > 0 {
+			m.warnBeyondLimit()
+		}
+	}
 	planned, endsCordon := copies(moves), false
 	var short []int32
 	for _, b := range c.Brokers {
@@ -51,11 +62,22 @@ func (m *mover) balance(ctx context.Context, c placement.Cluster) ([]placement.M
 }
 
 func (m *mover) measureRoom(ctx context.Context, c placement.Cluster) placement.Cluster {
-	c, warnings := client.MeasureRoom(ctx, m.client, c, m.timeout)
+	c, warnings := client.MeasureRoom(ctx, m.client, c, 0, m.timeout)
 	if len(warnings) > 0 { // --file of earlier releases refuses even an empty plan_warnings
 		m.app.Warn(warnings)
 	}
 	return c
+}
+
+// measureAllRoom follows measureRoom, which has warned of the brokers that tell nothing.
+func (m *mover) measureAllRoom(ctx context.Context, c placement.Cluster) placement.Cluster {
+	c, _ = client.MeasureRoom(ctx, m.client, c, lastPercent, m.timeout)
+	return c
+}
+
+func (m *mover) warnBeyondLimit() {
+	w := client.Warning{Code: client.DiskFilled}
+	m.app.Warn(client.Warnings{w.Saying("the plan fills disks beyond %s, because there is no room below it", config.BalanceDiskPercent)})
 }
 
 // copies counts the new replicas of each broker.

@@ -61,8 +61,9 @@ func MeasureLoad(ctx context.Context, cl *kgo.Client, c placement.Cluster) (plac
 }
 
 // MeasureRoom returns c with the sizes of partitions and the room of the brokers that tell it.
-// A warning names the others. Each has the timeout to answer.
-func MeasureRoom(ctx context.Context, cl *kgo.Client, c placement.Cluster, timeout time.Duration) (placement.Cluster, Warnings) {
+// A warning names the others. Each has the timeout to answer. A disk may become as full as its
+// broker allows, and at least so many percent.
+func MeasureRoom(ctx context.Context, cl *kgo.Client, c placement.Cluster, least int, timeout time.Duration) (placement.Cluster, Warnings) {
 	c.Brokers, c.Partitions = slices.Clone(c.Brokers), slices.Clone(c.Partitions)
 	sizes := map[Partition]int64{}
 	var unknown []int32
@@ -71,7 +72,7 @@ func MeasureRoom(ctx context.Context, cl *kgo.Client, c placement.Cluster, timeo
 		ctx, cancel := context.WithTimeout(ctx, timeout)
 		broker := cl.Broker(int(b.ID))
 		percent, _ := diskPercent(ctx, broker, b.ID) // the default is better than no limit
-		err := measureBroker(ctx, broker, &c.Brokers[i], percent, sizes)
+		err := measureBroker(ctx, broker, &c.Brokers[i], max(percent, least), sizes)
 		cancel()
 		if !c.Brokers[i].Measured {
 			unknown, cause = append(unknown, b.ID), cmp.Or(cause, err, errNoSizes)

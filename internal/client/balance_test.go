@@ -39,7 +39,7 @@ func TestBrokerThatDoesNotTellItsRoomIsAWarning(t *testing.T) {
 	}
 	defer cl.Close()
 	c := placement.Cluster{Brokers: []placement.Broker{{ID: 1}, {ID: 2}}, Partitions: []placement.Partition{{Topic: "t", Replicas: []int32{1}}}}
-	c, warnings := MeasureRoom(t.Context(), cl, c, time.Second)
+	c, warnings := MeasureRoom(t.Context(), cl, c, 0, time.Second)
 	if len(warnings) != 1 || warnings[0].Code != DiskFilled || !warnings[0].Unknown {
 		t.Errorf("the warnings are %+v", warnings)
 	}

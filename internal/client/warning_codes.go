@@ -55,5 +55,5 @@ var WarningCodes = []struct {
 	{TopicRuleBroken, "The topic will break a [rule for its roles](topic-roles.md). The message says what happens to its records."},
 	{SchemaDeleted, "Records that were written with the schema can no longer be decoded."},
 	{BackupDeleted, "Restore points, or records that were set aside in the bucket, are deleted."},
-	{DiskFilled, "The moves may fill a disk, whose broker then refuses records. The command could not find out how much room it has."},
+	{DiskFilled, "The moves may fill a disk, whose broker then refuses records. They take it beyond `ottla.balance.disk.max.percent`, or the command could not find out how much room it has."},
 }

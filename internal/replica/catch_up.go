@@ -54,10 +54,14 @@ func (p *Partition) catchUp(id int32, at Position) (storage.CatchUp, bool) {
 	return storage.CatchUp{Replica: id, LedSince: p.state.ledSince, Offset: at.Offset, Empty: at.Offset <= max(0, at.LogStart)}, true
 }
 
-// whole tells whether the log can replace that of another replica.
+// whole tells whether the log can replace that of another replica. It ends a recovery that has
+// nothing left to do: otherwise only a follower that joins would, and all may wait here.
 func (p *Partition) whole() bool {
 	_, damaged := p.Log().FirstDamage()
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	if p.leading && p.state.source.Recovering && p.recovery == (recovery{}) && !p.waitsForTier() && p.proposal == nil {
+		p.propose(nil, nil)
+	}
 	return !damaged && !p.state.source.Recovering
 }
