@@ -124,6 +124,25 @@ func TestMissedTombstoneAfterAnUncleanElection(t *testing.T) {
 	})
 }
 
+// The damaged replica has the value and its tombstone, and the other one neither.
+func TestMissedTombstoneInARepair(t *testing.T) {
+	onCompacted(t, []int32{1, 2}, func(r *replicaSet) {
+		r.own[2] = append(r.own[2], "log.cleaner.enable=false")
+		r.stop(2)
+		r.start(2)
+		r.awaitISR(1, 2)
+		r.erase()
+		r.stop(2)
+		r.rot(2, "t-0", "kept")
+		r.start(2)
+		r.await("the repair", func() bool {
+			r.connect(2).fetch("t", 0)
+			return r.nodes[2].metrics.Replication.Repairs.Load() == 1
+		})
+		r.wantValues(2, "kept", "filler")
+	})
+}
+
 func TestMissedTombstoneInAnOldCopy(t *testing.T) {
 	onCompacted(t, []int32{1, 2}, func(r *replicaSet) {
 		r.leave(2)

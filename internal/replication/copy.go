@@ -105,6 +105,9 @@ type copier struct {
 	// move and throttle are nil for a repair.
 	move     *replica.Move
 	throttle *replica.Throttle
+	// borrowsAll is set once a compacted log was unreadable. Each replica compacts by itself, so
+	// a mix of two could have a value without its tombstone.
+	borrowsAll bool
 }
 
 func (c *copier) run(dir [16]byte) error {
@@ -141,9 +144,12 @@ func (c *copier) catchUp(f *storage.Future) error {
 			continue
 		}
 		goal := c.partition.HighWatermark()
+		if c.borrowsAll && f.EndOffset() < goal && c.borrow(f.EndOffset(), f.Fill) == nil {
+			continue
+		}
 		n, err := f.Copy(goal)
 		if errors.Is(err, storage.ErrUnreadable) {
-			if failure := c.borrow(f.EndOffset(), f.Fill); failure != nil {
+			if failure := c.fill(f); failure != nil {
 				return errors.Join(err, failure)
 			}
 			continue
@@ -153,6 +159,15 @@ func (c *copier) catchUp(f *storage.Future) error {
 		}
 	}
 	return c.service.ctx.Err()
+}
+
+// fill gets past what the log cannot read.
+func (c *copier) fill(f *storage.Future) error {
+	if config := c.partition.Log().Config(); config.Compact && !config.Remote.Enable && !c.borrowsAll {
+		c.borrowsAll = true
+		return f.Restart()
+	}
+	return c.borrow(f.EndOffset(), f.Fill)
 }
 
 // delay counts copied bytes and returns how long the throttle wants to wait.

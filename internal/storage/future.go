@@ -122,6 +122,9 @@ func (f *Future) align() error {
 	return nil
 }
 
+// Restart empties the copy.
+func (f *Future) Restart() error { return f.restartAt(f.source.LocalStartOffset()) }
+
 // restartAt empties the copy. It inherits the transactions that began among evicted records.
 func (f *Future) restartAt(start int64) error {
 	l, e := f.source, Evicted{LogStart: start, LocalStart: start}
