@@ -29,7 +29,7 @@ DIST     := GOTOOLCHAIN=go$(shell cat .go-version) $(GO) run . -root ../.. -out 
 	-image=$(IMAGE) -debs '$(CURDIR)/.peers/debian' -apt-sources '$(abspath $(APT_SOURCES))'
 
 .DEFAULT_GOAL := help
-.PHONY: help vulncheck build serve test check test-long test-full quick unit slowest test-tools race compat interop-short mutants-txn fuzz-short vet vet-ports lint tidy interop interop-nodes interop-login peers peers-short powerloss sim-short sim sim-bucket mutants chaos migration conformance conformance-short bench bench-kafka bench-cluster bench-tier bench-cloud bench-groups fuzz golden golden-data generate docs dist dist-check image-pins clean
+.PHONY: help vulncheck build serve test check test-long test-full quick unit slowest test-tools race compat interop-short mutants-txn fuzz-short vet vet-ports lint tidy interop interop-nodes interop-login peers peers-short powerloss sim-short sim sim-bucket sim-durabilities mutants chaos migration conformance conformance-short bench bench-kafka bench-cluster bench-tier bench-cloud bench-groups fuzz golden golden-data generate docs dist dist-check image-pins clean
 
 help: ## list the tasks
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -48,7 +48,7 @@ check: ## what else a change must pass: linters, race detector, simulator, peers
 	@scripts/steps.sh peers-short lint race sim-short interop-short
 
 test-long: ## the searches and the heavy peers: fresh seeds, fuzzing, chaos, whole matrices, other platforms
-	@$(LONG) scripts/steps.sh peers vulncheck vet-ports unit sim sim-bucket mutants-txn fuzz-short interop conformance-short test-tools
+	@$(LONG) scripts/steps.sh peers vulncheck vet-ports unit sim sim-bucket sim-durabilities mutants-txn fuzz-short interop conformance-short test-tools
 
 test-full: ## the full form of the tests with peers: every client and matrix, long runs under faults
 	OTTLA_TEST=full scripts/peers.sh
@@ -138,6 +138,9 @@ sim: ## simulate clusters under faults, with fresh seeds; options: SEEDS=100 FIR
 
 sim-bucket: ## simulate 30 fresh seeds with a bucket
 	$(SIM) -bucket -seeds 30
+
+sim-durabilities: ## simulate 30 fresh seeds with transactions over both durabilities
+	$(SIM) -durabilities -no-lulls -seeds 30
 
 mutants: ## check that the simulator finds each mutant; options: MUTANT=name FIRST=seed
 	$(SIM) -mutants $(MUTANT:%=-mutant %) $(FIRST:%=-first %)
