@@ -163,7 +163,7 @@ func (c *copier) catchUp(f *storage.Future) error {
 
 // fill gets past what the log cannot read.
 func (c *copier) fill(f *storage.Future) error {
-	if config := c.partition.Log().Config(); config.Compact && !config.Remote.Enable && !c.borrowsAll {
+	if f.Compacted() && !c.borrowsAll {
 		c.borrowsAll = true
 		return f.Restart()
 	}

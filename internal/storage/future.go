@@ -122,6 +122,12 @@ func (f *Future) align() error {
 	return nil
 }
 
+// Compacted tells whether the log is compacted on this disk, and not in the bucket.
+func (f *Future) Compacted() bool {
+	c := f.source.config.Load()
+	return c.Compact && !c.Remote.Enable
+}
+
 // Restart empties the copy.
 func (f *Future) Restart() error { return f.restartAt(f.source.LocalStartOffset()) }
 
