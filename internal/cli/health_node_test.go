@@ -81,7 +81,10 @@ func (o *operator) wantNotes(notes map[string]string) {
 
 func TestHealthAndWaitsWithABrokerDown(t *testing.T) {
 	t.Parallel()
-	cluster := ottlatest.Start(t, ottlatest.Nodes(3), ottlatest.With(map[string]string{"offsets.topic.replication.factor": "4"}))
+	cluster := ottlatest.Start(t, ottlatest.Nodes(3), ottlatest.With(map[string]string{
+		"offsets.topic.replication.factor": "4",
+		"broker.session.timeout.ms":        "30000", // on a busy machine only the killed broker may be fenced
+	}))
 	o := newOperator(t, cluster.Addrs()...)
 	o.want("topic create pair --replica-assignment 3:1 -c min.insync.replicas=2", "exit 0")
 	o.want("topic create _schemas --replica-assignment 3", "exit 0")
