@@ -194,6 +194,7 @@ const offsetGrammar = `Offsets (-o), each also as FROM:UNTIL; the record at UNTI
   @TIME                                 the first record at or after TIME
   s@TIME, e@TIME                        kcat's form of @TIME: and :@TIME
   :UNTIL                                from the first record
-TIME is a date (2026-01-31), a date and time (2026-01-31T12:00:00Z), milliseconds
-since 1970, now, or a time before now: -90s, -15m, -1h30m, -7d. UNTIL is determined
-when the command starts.`
+TIME is a date (2026-01-31), a date and time (2026-01-31T12:00:00Z; UTC without a zone),
+now, a time before now (-90s, -1h30m, -7d), or a number since 1970: seconds with 10 digits,
+milliseconds with 13, microseconds with 16, nanoseconds with 19. UNTIL is determined when
+the command starts.`

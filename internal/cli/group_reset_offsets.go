@@ -16,6 +16,7 @@ import (
 	"ottla/internal/client"
 	"ottla/internal/client/display"
 	"ottla/internal/textfile"
+	"ottla/internal/timetext"
 )
 
 // resetFlags are the flags of group reset-offsets.
@@ -78,6 +79,7 @@ func (a *App) resetOffsets(ctx context.Context, cl *kgo.Client, f *resetFlags, r
 	if err != nil {
 		return err
 	}
+	a.NoteTime(r.Goal.Time)
 	a.Warn(r.Warnings(changes))
 	failures := &items{app: a}
 	if f.execute {
@@ -92,7 +94,8 @@ func (a *App) resetOffsets(ctx context.Context, cl *kgo.Client, f *resetFlags, r
 		Group    string                `json:"group"`
 		Offsets  []client.OffsetChange `json:"offsets"`
 		Executed bool                  `json:"executed"`
-	}{r.Group, changes, f.execute}
+		Time     *timetext.Time        `json:"time,omitempty"`
+	}{r.Group, changes, f.execute, r.Goal.Time}
 	err = a.Print(result, func(w io.Writer) {
 		if f.export {
 			exportOffsets(w, changes)

@@ -57,7 +57,7 @@ func newInput(from io.Reader, o inputOptions) (*input, error) {
 		if err != nil {
 			return nil, fmt.Errorf("format %q: %w", o.format, err)
 		}
-		in.read = r.ReadRecord
+		in.read = func() (*kgo.Record, error) { return in.nextFormatted(r) }
 	case o.envelopes:
 		values := textfile.NewValues(from, maxInputRecord)
 		in.parser.Warn = in.warn
@@ -160,6 +160,14 @@ func (in *input) nextLine(lines *textfile.Lines) ([]byte, error) {
 		}
 		return line, err
 	}
+}
+
+func (in *input) nextFormatted(reader *kgo.RecordReader) (*kgo.Record, error) {
+	r, err := reader.ReadRecord()
+	if err != nil || r.Timestamp.IsZero() || in.parser.Now {
+		return r, err
+	}
+	return r, client.CheckTimestamp(r.Timestamp)
 }
 
 func (in *input) nextEnvelope(values *textfile.Values) (*kgo.Record, error) {

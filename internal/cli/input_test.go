@@ -127,3 +127,15 @@ func TestInputOwnsItsMemory(t *testing.T) {
 		t.Errorf("the first record became %q", first.Value)
 	}
 }
+
+func TestInputRefusesTimestampInMicroseconds(t *testing.T) {
+	o := inputOptions{format: `%d %s\n`}
+	got, err := readInput(t, "1700000000123 a\n1700000000123456 b\n", o)
+	if len(got) != 1 || err == nil || !strings.Contains(err.Error(), "give milliseconds") {
+		t.Errorf("%q, %v", got, err)
+	}
+	o.parser.Now = true
+	if got, err := readInput(t, "1700000000123456 b\n", o); len(got) != 1 || err != nil {
+		t.Errorf("with --now: %q, %v", got, err)
+	}
+}

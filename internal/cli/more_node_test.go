@@ -125,6 +125,12 @@ orders          0      0       4        4
 orders          1      0       4        4
 Nothing was deleted: --execute does it.
 
+topic trim orders --before @1700000003000000 -p 0 --format json
+"read_as": "microseconds"
+
+!! topic trim orders --before @2200-01-01 --execute
+add your zone
+
 topic trim orders --before @2023-11-14T22:13:23Z -p 0 --execute --format json
 "before_offset": 2
 

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/client"
+	"ottla/internal/timetext"
 )
 
 func (a *App) topicTrim(l *link) *cobra.Command {
@@ -30,16 +31,16 @@ ottla topic trim orders --before @-7d
 ottla topic trim orders --before end --execute
 ottla topic trim orders -p 0 --before 4711 --execute`),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			at, err := client.ParsePosition(before, time.Now())
-			if err != nil || at.Kind == client.Stored {
-				return usagef("--before %q is neither an offset, end, nor @TIME", before)
+			at, err := client.ParseBoundary(before, time.Now())
+			if err != nil {
+				return usagef("--before %w", err)
 			}
 			return l.do(cmd, func(ctx context.Context, cl *kgo.Client) error {
-				plan, err := client.PlanTrim(ctx, cl, args, partitions, at)
+				plan, err := client.PlanTrim(ctx, cl, args, partitions, at.Position)
 				if err != nil {
 					return err
 				}
-				return a.trim(ctx, cl, plan, execute)
+				return a.trim(ctx, cl, plan, at.Time, execute)
 			})
 		},
 	}
@@ -53,7 +54,8 @@ ottla topic trim orders -p 0 --before 4711 --execute`),
 	return cmd
 }
 
-func (a *App) trim(ctx context.Context, cl *kgo.Client, plan []client.TrimmedPartition, execute bool) error {
+func (a *App) trim(ctx context.Context, cl *kgo.Client, plan []client.TrimmedPartition, at *timetext.Time, execute bool) error {
+	a.NoteTime(at)
 	a.Warn(client.Proposal{Trimmed: plan}.Warnings(ctx, cl))
 	failures := &items{app: a}
 	if execute {
@@ -67,7 +69,8 @@ func (a *App) trim(ctx context.Context, cl *kgo.Client, plan []client.TrimmedPar
 	result := struct {
 		Partitions []client.TrimmedPartition `json:"partitions"`
 		DryRun     bool                      `json:"dry_run"`
-	}{plan, !execute}
+		Time       *timetext.Time            `json:"time,omitempty"`
+	}{plan, !execute, at}
 	err := a.Print(result, func(w io.Writer) {
 		table := newTable("TOPIC", "#PARTITION", "#START", "#BEFORE", "#OFFSETS")
 		for _, t := range plan {

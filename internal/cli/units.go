@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/pflag"
 
 	"ottla/internal/client"
+	"ottla/internal/timetext"
 )
 
 // Duration sets a default, and returns the value of a flag that takes the units of configs.
@@ -31,7 +32,7 @@ func (d *durationValue) String() string {
 }
 
 func (d *durationValue) Set(text string) error {
-	value, err := client.ParseDuration(text)
+	value, err := timetext.ParseDuration(text)
 	*d = durationValue(value)
 	return err
 }

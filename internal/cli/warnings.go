@@ -11,6 +11,7 @@ import (
 
 	"ottla/internal/client"
 	"ottla/internal/client/display"
+	"ottla/internal/timetext"
 )
 
 // Warn prints the warnings of a plan to standard error, and adds them to the command's object as
@@ -22,6 +23,13 @@ func (a *App) Warn(warnings client.Warnings) {
 	a.noting.Lock()
 	defer a.noting.Unlock()
 	a.warnings = a.warnings.Update(warnings)
+}
+
+// NoteTime says on standard error how the time of a plan was read, if it has one. A command calls it before it acts.
+func (a *App) NoteTime(t *timetext.Time) {
+	if t != nil {
+		a.Notef("The time %s.", t)
+	}
 }
 
 // dryRunFlag is for a command whose plan has only warnings. printDryRun prints its result.

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/textfile"
+	"ottla/internal/timetext"
 )
 
 var envelopeFields = []string{
@@ -159,17 +160,28 @@ func checkComplete(o textfile.Object, format envelopeFormat) error {
 	return nil
 }
 
+// parseTimestamp takes every number as milliseconds, because consume prints a record's timestamp so, whatever it is.
 func parseTimestamp(v textfile.Value) (t time.Time, _ error) {
-	if ms, err := v.Int(64); err == nil {
+	ms, notNumber := v.Int(64)
+	text, _ := v.Text() // what is no text is no date
+	t, _, isDate := timetext.ParseDate(string(text))
+	if notNumber == nil {
 		t = time.UnixMilli(ms)
-	} else if t.UnmarshalJSON(v.Raw) != nil {
+	} else if !isDate {
 		return t, v.Errorf("expected milliseconds since 1970 or a time such as \"2026-01-31T12:00:00Z\", found %.40s", v.Raw)
 	}
-	// The client counts nanoseconds in 64 bits.
-	if t.Before(time.Unix(0, math.MinInt64)) || t.After(time.Unix(0, math.MaxInt64)) {
-		return t, v.Errorf("%s is not between the years 1678 and 2262; give milliseconds, or --now", v.Raw)
+	if err := CheckTimestamp(t); err != nil {
+		return t, v.Errorf("%v", err)
 	}
 	return t, nil
+}
+
+// CheckTimestamp refuses a timestamp that the client would garble: it counts nanoseconds in 64 bits.
+func CheckTimestamp(t time.Time) error {
+	if t.Before(time.Unix(0, math.MinInt64)) || t.After(time.Unix(0, math.MaxInt64)) {
+		return fmt.Errorf("the timestamp %d is not between the years 1678 and 2262; give milliseconds, or --now", t.UnixMilli())
+	}
+	return nil
 }
 
 // headers reads [name, value, …], or objects with a name or key and a value.

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -33,22 +32,6 @@ func TestParseTopics(t *testing.T) {
 	}
 	for _, bad := range [][]string{{""}, {":1"}, {"a:"}, {"a:-1"}, {"a:x"}, {"a", "a"}, {"a:1", "a"}, {"a", "a:1"}} {
 		if got, err := ParseTopics(bad); err == nil {
-			t.Errorf("%q became %v", bad, got)
-		}
-	}
-}
-
-func TestParseAgo(t *testing.T) {
-	for text, want := range map[string]time.Duration{
-		"90s": 90 * time.Second, "7d": 7 * 24 * time.Hour, "1d2h": 26 * time.Hour,
-		"P7D": 7 * 24 * time.Hour, "PT1H30M": 90 * time.Minute, "P1DT2H": 26 * time.Hour, "PT0.5S": 500 * time.Millisecond,
-	} {
-		if got, err := parseAgo(text); err != nil || got != want {
-			t.Errorf("%s: %v, %v; want %v", text, got, err, want)
-		}
-	}
-	for _, bad := range []string{"", "P", "PT", "P7", "P1Y", "P1H", "PT1D", "x", "7"} {
-		if got, err := parseAgo(bad); err == nil {
 			t.Errorf("%q became %v", bad, got)
 		}
 	}

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"ottla/internal/timetext"
 )
 
 // PositionKind is a kind of position in a partition.
@@ -85,8 +88,12 @@ func parseSpan(text string, now time.Time) (Span, error) {
 		if text[i] != ':' {
 			continue
 		}
-		if s, err := parseEnds(text[:i], text[i+1:], now); err == nil {
+		s, err := parseEnds(text[:i], text[i+1:], now)
+		if err == nil {
 			return s, nil
+		}
+		if strings.Count(text, ":") == 1 { // no other colon can be meant, so this is the cause
+			first = err
 		}
 	}
 	return Span{}, first
@@ -110,8 +117,9 @@ func parseEnds(left, right string, now time.Time) (s Span, err error) {
 		return s, errors.New("reading cannot end at a stored offset")
 	}
 	if s.From.Kind == ByTime && !strings.HasPrefix(right, "@") {
-		if s.Until, err = parseTime(right, now); err == nil {
-			return s, nil
+		isNumber := strings.Trim(right, "0123456789") == ""
+		if s.Until, err = parseTime(right, now); err == nil || isNumber {
+			return s, err
 		}
 	}
 	s.Until, err = ParsePosition(right, now)
@@ -145,52 +153,32 @@ func ParsePosition(text string, now time.Time) (Position, error) {
 	return Position{Absolute, n}, nil
 }
 
-// secondsBelow distinguishes Unix seconds from milliseconds. As milliseconds, smaller
-// numbers would be before May 1970. As seconds, they cover current dates.
-const secondsBelow = 10_000_000_000
-
-// parseTime reads a TIME.
 func parseTime(text string, now time.Time) (Position, error) {
-	if text == "now" {
-		return Position{ByTime, now.UnixMilli()}, nil
-	}
-	if ago, ok := strings.CutPrefix(text, "-"); ok {
-		d, err := ParseDuration(ago)
-		if err != nil {
-			return Position{}, err
-		}
-		return Position{ByTime, now.Add(-d).UnixMilli()}, nil
-	}
-	if n, err := strconv.ParseInt(text, 10, 64); err == nil {
-		if n > 0 && n < secondsBelow && len(text) == 10 {
-			n *= 1000 // seconds, as date +%s prints them
-		}
-		return Position{ByTime, n}, nil
-	}
-	for _, layout := range []string{time.RFC3339Nano, "2006-01-02T15:04:05", "2006-01-02T15:04", time.DateTime, time.DateOnly} {
-		if t, err := time.Parse(layout, text); err == nil {
-			return Position{ByTime, t.UnixMilli()}, nil
-		}
-	}
-	return Position{}, fmt.Errorf("%q is not a time", text)
+	t, err := timetext.Parse(text, now)
+	return Position{ByTime, t.UnixMilli()}, err
 }
 
-// parseDuration is like time.ParseDuration, but accepts a leading number of days.
-func parseDuration(text string) (time.Duration, error) {
-	days, rest, ok := strings.Cut(text, "d")
-	if !ok {
-		return time.ParseDuration(text)
+// Boundary is a position before which records are deleted or passed over.
+type Boundary struct {
+	Position
+	// Time says how a time was read, for the plan. It is nil for other positions.
+	Time *timetext.Time
+}
+
+// ParseBoundary is ParsePosition for a Boundary. It refuses a time that is in the future by mistake.
+func ParseBoundary(text string, now time.Time) (Boundary, error) {
+	if rest, ok := strings.CutPrefix(text, "@"); ok {
+		return timeBoundary(timetext.Parse(rest, now))
 	}
-	n, err := strconv.ParseUint(days, 10, 32)
-	if err != nil || n > math.MaxInt64/uint64(24*time.Hour) {
-		return 0, fmt.Errorf("%q is not a duration", text)
+	at, err := ParsePosition(text, now)
+	if err != nil || at.Kind == Stored {
+		return Boundary{}, fmt.Errorf("%q is neither an offset, end, nor @TIME", text)
 	}
-	d := time.Duration(n) * 24 * time.Hour
-	if rest == "" {
-		return d, nil
-	}
-	more, err := time.ParseDuration(rest)
-	return d + more, err
+	return Boundary{Position: at}, nil
+}
+
+func timeBoundary(t timetext.Time, err error) (Boundary, error) {
+	return Boundary{Position{ByTime, t.UnixMilli()}, &t}, cmp.Or(err, t.CheckPast())
 }
 
 // times returns the timestamps that need an offset lookup.

@@ -2,6 +2,7 @@ package client
 
 import (
 	"math"
+	"strings"
 	"testing"
 	"time"
 )
@@ -131,5 +132,21 @@ func TestResolve(t *testing.T) {
 	}
 	if got := saturated(1, math.MaxInt64); got != math.MaxInt64 {
 		t.Errorf("saturated = %d", got)
+	}
+}
+
+func TestPositionsByTime(t *testing.T) {
+	for text, want := range map[string]int64{
+		"@1700000000123456": 1700000000123, "@1700000000123456789": 1700000000123,
+		"@1969-12-31T23:59:59.999Z": 0, // -1 would ask for the end
+	} {
+		if got, err := ParsePosition(text, noon); err != nil || got != (Position{ByTime, want}) {
+			t.Errorf("%s: %v, %v; want %d", text, got, err, want)
+		}
+	}
+	for _, text := range []string{"@17000000001234", "@20260131", "@-1h:20260131", "@20260131:end"} {
+		if got, err := ParseOffsets([]string{text}, noon); err == nil || !strings.Contains(err.Error(), "since 1970") {
+			t.Errorf("%s: %v, %v", text, got, err)
+		}
 	}
 }

@@ -7,11 +7,12 @@ import (
 	"maps"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/timetext"
 )
 
 // OffsetReset describes a reset of a group's offsets: one goal for all selected partitions,
@@ -32,6 +33,9 @@ type ResetGoal struct {
 	to       Position
 	relative bool // shift the committed offset by to.n
 	current  bool // keep the committed offset, if there is one
+
+	// Time says how a time was read, for the plan. It is nil for other goals.
+	Time *timetext.Time
 }
 
 // OffsetChange is what a reset does to one partition.
@@ -73,11 +77,9 @@ func ParseResetGoal(name, value string, now time.Time) (ResetGoal, error) {
 		}
 		return ResetGoal{to: Position{Absolute, n}, relative: name == "shift-by"}, nil
 	case "to-datetime":
-		to, err := parseTime(value, now)
-		return ResetGoal{to: to}, err
+		return timeGoal(timeBoundary(timetext.Parse(value, now)))
 	case "by-duration":
-		ago, err := parseAgo(value)
-		return ResetGoal{to: Position{ByTime, now.Add(-ago).UnixMilli()}}, err
+		return timeGoal(timeBoundary(timetext.ParseAgo(value, now)))
 	}
 	goal, ok := map[string]ResetGoal{"to-earliest": {to: AtStart}, "to-latest": {to: AtEnd}, "to-current": {to: AtEnd, current: true}}[name]
 	switch {
@@ -89,22 +91,8 @@ func ParseResetGoal(name, value string, now time.Time) (ResetGoal, error) {
 	return goal, nil
 }
 
-// parseAgo reads a duration as the other commands do, or as Kafka's tool does:
-// ISO 8601, such as P7DT1H30M.
-func parseAgo(text string) (time.Duration, error) {
-	rest, iso := strings.CutPrefix(strings.ToLower(text), "p")
-	if !iso {
-		return ParseDuration(text)
-	}
-	days, clock, timed := strings.Cut(rest, "t")
-	if days != "" && !strings.HasSuffix(days, "d") || timed && clock == "" || rest == "" || strings.Contains(clock, "d") {
-		return 0, fmt.Errorf("%q is not a duration", text)
-	}
-	d, err := parseDuration(days + clock)
-	if err != nil {
-		return 0, fmt.Errorf("%q is not a duration", text)
-	}
-	return d, nil
+func timeGoal(b Boundary, err error) (ResetGoal, error) {
+	return ResetGoal{to: b.Position, Time: b.Time}, err
 }
 
 // Plan computes the changes in five steps. It checks that the group is empty, fetches

@@ -175,6 +175,7 @@ func (c *call) resetOffsets() error {
 	if err != nil {
 		return err
 	}
+	c.noteTime(goal.Time)
 	c.showWarnings(reset.Warnings(changes))
 	t := newTableData("TOPIC", "#PARTITION", "#OLD", "OLD TIME", "#NEW", "NEW TIME", "RECORDS")
 	for _, o := range changes {

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/client"
+	"ottla/internal/timetext"
 )
 
 func (c *call) createTopic() error {
@@ -74,21 +75,22 @@ func (c *call) alterTopic() error {
 }
 
 func (c *call) deleteRecords() error {
-	before, err := client.ParsePosition(c.value("before"), time.Now())
-	if err != nil || before.Kind == client.Stored {
-		return fmt.Errorf("%q is neither an offset, end, nor @TIME", c.value("before"))
+	before, err := client.ParseBoundary(c.value("before"), time.Now())
+	if err != nil {
+		return err
 	}
 	partitions, err := parsePartitions(c.value("partition"))
 	if err != nil {
 		return err
 	}
-	plan, err := client.PlanTrim(c.ctx, c.kafka, []string{c.name}, partitions, before)
+	plan, err := client.PlanTrim(c.ctx, c.kafka, []string{c.name}, partitions, before.Position)
 	if err == nil && c.confirmed() {
 		err = client.Trim(c.ctx, c.kafka, plan)
 	}
 	if err != nil {
 		return err
 	}
+	c.noteTime(before.Time)
 	c.warnOf(client.Proposal{Trimmed: plan})
 	t := newTableData("TOPIC", "#PARTITION", "#START", "#BEFORE", "#OFFSETS")
 	for _, p := range plan {
@@ -97,6 +99,13 @@ func (c *call) deleteRecords() error {
 	}
 	c.addTable(t)
 	return nil
+}
+
+// noteTime says how the time of a plan was read, if it has one.
+func (c *call) noteTime(t *timetext.Time) {
+	if t != nil {
+		c.addText("The time %s.", t)
+	}
 }
 
 func (c *call) deleteTopic() error {

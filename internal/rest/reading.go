@@ -70,7 +70,10 @@ func (r *reading) begin(t topicMetadata, numbers []string, offset string) error 
 		offset = "+" + rest
 	}
 	from, err := client.ParsePosition(offset, time.Now())
-	if err != nil || from.Kind == client.Stored || from.N < 0 {
+	if err != nil && strings.HasPrefix(offset, "@") {
+		return badRequest.errorf("the offset %v; in a URL, write + as %%2B", err)
+	}
+	if err != nil || from.Kind == client.Stored {
 		return badRequest.errorf("the offset %.40q is not one of earliest, latest, N, -N, +N and @TIME", offset)
 	}
 	chosen, err := parsePartitions(t, numbers)

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"ottla/internal/schemaregistry/format"
+	"ottla/internal/timetext"
 )
 
 type recordV3 struct {
@@ -19,7 +20,7 @@ type recordV3 struct {
 	Headers   list[header] `json:"headers"`
 	Key       dataV3       `json:"key"`
 	Value     dataV3       `json:"value"`
-	Timestamp *time.Time   `json:"timestamp"`
+	Timestamp *string      `json:"timestamp"`
 }
 
 type header struct {
@@ -82,8 +83,12 @@ func (b *batchV3) fill(d *delivery, in recordV3) (err error) {
 		}
 		d.record.Headers = append(d.record.Headers, kgo.RecordHeader{Key: *h.Name, Value: h.Value})
 	}
-	if at := in.Timestamp; at != nil {
-		if d.record.Timestamp = *at; at.Unix() < 0 || at.Year() > 2261 { // the client counts nanoseconds
+	if in.Timestamp != nil {
+		at, _, ok := timetext.ParseDate(*in.Timestamp)
+		if !ok {
+			return invalid.errorf("the timestamp %.60q is not a time such as 2026-01-31T12:00:00Z", *in.Timestamp)
+		}
+		if d.record.Timestamp = at; at.Unix() < 0 || at.Year() > 2261 { // the client counts nanoseconds
 			return invalid.errorf("the timestamp must be in the years 1970 to 2261")
 		}
 	}

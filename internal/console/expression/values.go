@@ -5,13 +5,13 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"cel.dev/cel-go/common/types"
 	"cel.dev/cel-go/common/types/ref"
 	"cel.dev/cel-go/common/types/traits"
 
 	"ottla/internal/schemaregistry/format"
+	"ottla/internal/timetext"
 )
 
 // valueOf converts the data of a record.
@@ -197,10 +197,8 @@ func compare(a, b ref.Val) (sign int, ok bool) {
 // with other zones or fractions would be in the wrong order.
 func instantBeside(value, other ref.Val) ref.Val {
 	if text, ok := value.(types.String); ok && other.Type() == types.TimestampType {
-		for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05", time.DateOnly} {
-			if instant, err := time.Parse(layout, string(text)); err == nil {
-				return types.Timestamp{Time: instant}
-			}
+		if instant, _, ok := timetext.ParseDate(string(text)); ok {
+			return types.Timestamp{Time: instant}
 		}
 	}
 	return value

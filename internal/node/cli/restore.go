@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ottla/internal/cli"
-	"ottla/internal/client"
+	"ottla/internal/timetext"
 )
 
 // restoreFlags are the flags of restore.
@@ -24,6 +24,7 @@ type restoreFlags struct {
 	only                     []string
 	allowLoss, withoutPoints bool
 	source                   cli.NodeFlags
+	time                     *timetext.Time // how at was read
 	// For a topic:
 	topic, as, aside string
 	configs          []string
@@ -63,6 +64,7 @@ func restoreCommand(app *cli.App) *cobra.Command {
 		if err := f.check(cmd); err != nil {
 			return err
 		}
+		app.NoteTime(f.time)
 		bucket, closeBucket, err := f.openSource(app)
 		if err != nil {
 			return err
@@ -129,9 +131,10 @@ func (f *restoreFlags) check(cmd *cobra.Command) error {
 	if f.atMs = math.MaxInt64; !cmd.Flags().Changed("at") {
 		return nil
 	}
-	at, err := client.ParsePosition("@"+f.at, time.Now())
-	if f.atMs = at.N; err != nil {
-		return cli.Usagef("--at: %w; write 2025-06-01T12:00:00Z or -2h", err)
+	at, err := timetext.Parse(strings.TrimPrefix(f.at, "@"), time.Now())
+	if err != nil {
+		return cli.Usagef("--at: %w", err)
 	}
+	f.atMs, f.time = at.UnixMilli(), &at
 	return nil
 }
