@@ -793,3 +793,21 @@ func TestNodeThatWaitsForItsQuorumAppliesNoRetention(t *testing.T) {
 		}
 	}, "log.retention.check.interval.ms=1000")
 }
+
+// The leader tells a voter of its removal only once. One that misses it must go on sending heartbeats.
+func TestVoterThatMissesItsRemovalIsNotFenced(t *testing.T) {
+	t.Parallel()
+	inCluster(t, func(t *testing.T, c *cluster) {
+		c.awaitQuorum(1, "[1 2 3] []")
+		leader := c.active()
+		id := c.others(leader)[0]
+		c.net.Stall(hostOf(leader), hostOf(id))
+		wantCode(t, "the removal", c.removeVoter(c.connect(leader), id), protocol.None)
+		synctest.Wait()
+		c.net.Reset(hostOf(leader), hostOf(id))
+		c.net.HealAll()
+		c.await("the removal", func() bool { return c.nodes[id].quorum.Voter(id) == nil })
+		c.settle()
+		c.wantFencings(0)
+	}, neverJoin)
+}

@@ -26,8 +26,8 @@ import (
 //     voter. So they are stored, applied and snapshotted by the same code, and
 //     the node can become a voter at any time.
 //
-// A voter that has had no leader for the fetch timeout fetches, too. It may have
-// been removed without learning of it.
+// A voter that has no leader fetches, too. It may have been removed without learning
+// of it, and its broker must find the controller before the session ends.
 //
 // Rejected: observers as raft learners. Each broker would be a change of raft's
 // configuration, for which Kafka's log has no record.
@@ -43,7 +43,7 @@ const (
 	fetchVersion = 17
 	// commitBackoff is the first pause before batches that were not committed are fetched again.
 	commitBackoff = 2 * time.Millisecond
-	// searchBackoff is the longest pause of an observer without a leader. It must be
+	// searchBackoff is the longest pause of a node without a leader. It must be
 	// well below a broker's session.
 	searchBackoff = 100 * time.Millisecond
 	// maxSnapshotBytes bounds a snapshot of another node, which is held in memory.
@@ -87,8 +87,9 @@ func (f *follower) needed(ctx context.Context) bool {
 	return ctx.Err() == nil
 }
 
+// awaitBriefly outlasts an ordinary election.
 func (f *follower) awaitBriefly(ctx context.Context, fulfilled func(*view) bool) *view {
-	ctx, cancel := context.WithTimeout(ctx, f.o.FetchTimeout)
+	ctx, cancel := context.WithTimeout(ctx, searchBackoff)
 	defer cancel()
 	return f.node.await(ctx, fulfilled)
 }
