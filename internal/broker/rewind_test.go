@@ -14,10 +14,12 @@ import (
 )
 
 // commitAt commits an offset of t for a group without members.
-func (c *cluster) commitAt(name string, offset int64) {
+func (c *cluster) commitAt(name string, offset int64) { c.commitWithEpoch(name, offset, -1) }
+
+func (c *cluster) commitWithEpoch(name string, offset int64, leaderEpoch int32) {
 	c.Helper()
 	req := &kmsg.OffsetCommitRequest{Group: name, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{{
-		Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: -1}},
+		Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: offset, LeaderEpoch: leaderEpoch}},
 	}}}
 	c.await("the commit", func() bool {
 		return ask[*kmsg.OffsetCommitResponse](c.leaderOf(group.Topic), 8, req).Topics[0].Partitions[0].ErrorCode == 0
@@ -162,7 +164,7 @@ func TestGroupsReadAPartitionThatBeganEmpty(t *testing.T) {
 	})
 }
 
-// Such a consumer would commit its position again, and go on from there.
+// Such a consumer would go on from its position, which may be beyond its last commit.
 func TestRunningConsumerWithoutEpochsJoinsAgain(t *testing.T) {
 	t.Parallel()
 	inCluster(t, func(t *testing.T, c *cluster) {
@@ -170,16 +172,56 @@ func TestRunningConsumerWithoutEpochsJoinsAgain(t *testing.T) {
 		c.place("t", 2)
 		c.commitAt("ahead", 5)
 		c.commitAt("behind", 1)
+		c.commitWithEpoch("with epochs", 1, 0)
 		conn, topic := c.connect(1), c.image().TopicByName("t")
-		ahead, behind := conn.member("ahead"), conn.member("behind")
-		cuts := map[int32]coordinator.Cut{0: {TopicID: topic.ID, End: 2}}
-		if _, err := c.nodes[1].groups.Rewind(t.Context(), 0, &coordinator.Cuts{Topics: map[string]map[int32]coordinator.Cut{"t": cuts}, UntilMs: time.Now().UnixMilli()}); err != nil {
-			t.Fatal(err)
+		want := map[string]protocol.Code{"ahead": protocol.UnknownMemberID, "behind": protocol.UnknownMemberID, "with epochs": 0, "without offsets": 0}
+		members := map[string]string{}
+		for name := range want {
+			members[name] = conn.member(name)
 		}
-		wantCode(t, "ahead", conn.beat("ahead", ahead), protocol.UnknownMemberID)
-		wantCode(t, "behind", conn.beat("behind", behind), protocol.None)
+		cut := map[int32]coordinator.Cut{0: {TopicID: topic.ID, End: 2}}
+		cuts := &coordinator.Cuts{Topics: map[string]map[int32]coordinator.Cut{"t": cut}, UntilMs: time.Now().UnixMilli()}
+		rewind := func() {
+			if _, err := c.nodes[1].groups.Rewind(t.Context(), 0, cuts); err != nil {
+				t.Fatal(err)
+			}
+		}
+		rewind()
+		for name, code := range want {
+			wantCode(t, name, conn.beat(name, members[name]), code)
+		}
 		c.wantCommitted("ahead", "t", 2)
-	})
+		c.wantCommitted("behind", "t", 1)
+
+		again := ask[*kmsg.JoinGroupResponse](conn, 3, &kmsg.JoinGroupRequest{
+			Group: "behind", SessionTimeoutMillis: 6000, RebalanceTimeoutMillis: 6000,
+			ProtocolType: "consumer", Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "p"}},
+		})
+		rewind()
+		sync := &kmsg.SyncGroupRequest{Group: "behind", Generation: again.Generation, MemberID: again.MemberID}
+		wantCode(t, "after a repeated request", ask[*kmsg.SyncGroupResponse](conn, 2, sync).ErrorCode, protocol.None)
+	}, "group.initial.rebalance.delay.ms=0")
+}
+
+// No broker knows the position of a consumer outside a group.
+func TestHealthTellsOfALogThatMayBeShorter(t *testing.T) {
+	t.Parallel()
+	inCluster(t, func(t *testing.T, c *cluster) {
+		c.withUnflushedTail(1)
+		c.stop(1)
+		c.start(1)
+		c.writeSoon("c")
+		if told := c.findingsOf(1); strings.Contains(told, "[unclean_election]") {
+			t.Errorf("after a clean stop health says: %s", told)
+		}
+		c.crashAll(allThree...)
+		c.start(allThree...)
+		c.writeSoon("d")
+		if told := c.findingsOf(1); !strings.Contains(told, "[unclean_election]") {
+			t.Errorf("after a power loss health says: %s", told)
+		}
+		c.awaitLog(1, "topic=t partition=0 end=5")
+	}, pageCache)
 }
 
 // The offset of a transaction that is open during the loss counts only later.

@@ -63,6 +63,8 @@ type classicGroup struct {
 	// joiner replaces the member with the same instance id when the record of this step is
 	// applied.
 	joiner *classicMember
+	// restartedUntil identifies the last cuts that have removed the members (rewind.go).
+	restartedUntil int64
 }
 
 // classicState is a state's name as Kafka shows it.

@@ -33,7 +33,11 @@ type rewinding struct {
 
 func (m *Machine) rewind(at coordinator.Moment, to coordinator.Ticket, cuts *coordinator.Cuts) coordinator.Output {
 	r := &rewinding{}
+	var unaware []string
 	for group, o := range m.offsets {
+		if g, ok := m.groups[group].(*classicGroup); ok && g.missesLoss(at.Image, cuts, o.committed) {
+			unaware = append(unaware, group)
+		}
 		r.rewound = append(r.rewound, beyondCuts(at.Image, cuts, group, o.committed)...)
 		for _, topics := range o.pending {
 			for _, x := range beyondCuts(at.Image, cuts, group, topics) { // a later commit makes it void
@@ -45,11 +49,11 @@ func (m *Machine) rewind(at coordinator.Moment, to coordinator.Ticket, cuts *coo
 		return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
 	out := coordinator.Answer(to, r)
+	for _, id := range slices.Sorted(slices.Values(unaware)) {
+		m.groups[id].(*classicGroup).restart(at, &out, cuts)
+	}
 	for _, x := range r.rewound {
 		c := m.offsets[x.Group].committed[x.Topic][x.Partition]
-		if g, ok := m.groups[x.Group].(*classicGroup); ok && c.leaderEpoch < 0 && g.size() > 0 && g.subscribed(x.Topic) {
-			g.restart(at, &out)
-		}
 		c.offset, c.leaderEpoch = x.To, -1
 		out.Records = append(out.Records, coordinator.Record{Key: appendOffsetKey(nil, x.Group, x.Topic, x.Partition), Value: appendOffset(nil, &c)})
 	}
@@ -57,9 +61,29 @@ func (m *Machine) rewind(at coordinator.Moment, to coordinator.Ticket, cuts *coo
 	return out
 }
 
+// missesLoss tells whether members read a partition of cuts, and commit no leader epochs. They may
+// not notice the loss, and their position may be beyond the cut although their last commit is not.
+func (g *classicGroup) missesLoss(img *metadata.Image, cuts *coordinator.Cuts, committed map[string]partitions) bool {
+	if g.restartedUntil == cuts.UntilMs { // the leader repeats its request
+		return false
+	}
+	for topic, ps := range committed {
+		if cuts.Topics[topic] == nil || !g.subscribed(topic) {
+			continue
+		}
+		for partition, c := range ps {
+			if _, ok := cuts.Of(img.TopicByName(topic), partition); ok && c.leaderEpoch < 0 && c.timestamp <= cuts.UntilMs {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // restart removes all members, so that they cannot commit, and read from the committed offsets
-// when they have joined again. Without leader epochs they would not notice the loss.
-func (g *classicGroup) restart(at coordinator.Moment, out *coordinator.Output) {
+// when they have joined again.
+func (g *classicGroup) restart(at coordinator.Moment, out *coordinator.Output, cuts *coordinator.Cuts) {
+	g.restartedUntil = cuts.UntilMs
 	g.removeAll(out, func(*classicMember) bool { return true })
 	g.rebalance(at, out)
 }

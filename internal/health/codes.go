@@ -171,6 +171,9 @@ var (
 	DeadLettersFailing = Define(OfNode, "dead_letters_failing",
 		"Dead letters cannot be written, so their share groups will stop.",
 		"Repair the dead-letter topic, or give the group another one.")
+	UncleanElection = Define(OfNode, "unclean_election",
+		"Within the last hour, the broker began to lead partitions that may have lost records. New records get their offsets.",
+		"Check the consumers that keep their position outside a group. See [groups after a loss](replication.md#groups-after-a-loss-of-records).")
 	GroupsRewound = Define(OfNode, "groups_rewound",
 		"Within the last hour, groups were set back to the end of a partition that had lost records.",
 		"Check the consumers that ran meanwhile. See [groups after a loss](replication.md#groups-after-a-loss-of-records).")

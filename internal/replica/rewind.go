@@ -33,22 +33,33 @@ func (p *Partition) planRecovery(was, m *metadata.Partition, c *config.Topic) (r
 	if !lost || p.options.rewind == nil || c.Mirror != "" || c.Restoring {
 		return r
 	}
-	img := p.options.image()
-	behind := img.MayLackMarkers(m) || m.Recovering && (p.followsAnother(was) || p.options.SetBack != nil && p.options.SetBack())
+	behind := p.mayLackMarkers(was, m)
 	r.undecided = behind && len(p.OpenTransactions()) > 0
 	if config.IsInternal(p.tp.Topic) {
 		r.behind = behind
 	} else {
-		r.rewinding = r.undecided || img.TopicByName(config.OffsetsTopic) != nil
+		r.rewinding = true
 	}
 	return r
 }
 
-// followsAnother is MayLackMarkers under a controller of Kafka or of a release up to 0.4.0. was is
-// the state before the election, or nil. With page-cache the longest log may lead, which lacks none.
-func (p *Partition) followsAnother(was *metadata.Partition) bool {
-	return was != nil && !was.Recovering && p.durable.Load() && !config.IsInternal(p.tp.Topic) &&
-		was.Leader != p.node && !slices.Contains(was.LastKnownELR, p.node)
+// mayLackMarkers tells whether a new leader may be behind the last one. was is the state before
+// the election, or nil.
+func (p *Partition) mayLackMarkers(was, m *metadata.Partition) bool {
+	switch {
+	case !m.Recovering:
+		return false
+	case p.options.image().MayLackMarkers(m):
+		return true
+	case p.options.SetBack != nil && p.options.SetBack():
+		return true // the controller takes it for the last leader, but its disk is an older copy
+	case was == nil || was.Recovering:
+		return false
+	case !p.durable.Load() || config.IsInternal(p.tp.Topic):
+		return false // the longest log may lead, which lacks none
+	}
+	// A controller of Kafka or of a release up to 0.4.0 forgets the last leader at the election.
+	return was.Leader != p.node && !slices.Contains(was.LastKnownELR, p.node)
 }
 
 // beginRecovery is called without mu.

@@ -1,12 +1,13 @@
 // Package rewind sets groups back after a log has lost records, so that they read the new records
 // which get the same offsets (G11).
 //
-//  1. The leader of an unclean election refuses producers. Each loss leads to such an election,
-//     also a power loss with page-cache. Consumers may read, and learn that they are out of range.
+//  1. A leader that may lack records refuses producers. It comes from an unclean election, as after a
+//     power loss with page-cache, or its folder was missing. Consumers may read, and learn that they are out of range.
 //  2. It tells the end of its log to all coordinators of groups and of share groups.
 //  3. They lower each position beyond that end, and name it in the log and in health.
 //  4. Meanwhile a leader that may lack markers decides its open transactions (txn.Coordinator.Decide).
 //  5. The leader takes records when all have answered, or after maxWait with a warning.
+//  6. Health names the partition, because no broker knows the positions that are kept elsewhere.
 //
 // Rejected: judging a position by its leader epoch when it is read. Many clients commit none, and
 // the coordinator's own may be too old, which would repeat records after an ordinary failover.
@@ -53,9 +54,10 @@ type Service struct {
 	stop   context.CancelFunc
 	tasks  sync.WaitGroup
 
-	mu                          sync.Mutex
-	elected                     []leader // since the last Follow
-	rewound, unchecked, aborted notice
+	mu      sync.Mutex
+	elected []leader // since the last Follow
+
+	shortened, rewound, unchecked, aborted notice
 }
 
 // leader is a partition that waits in a leader epoch.
@@ -119,6 +121,7 @@ func (s *Service) afterTier(waiting []leader) {
 func (s *Service) rewind(leaders []leader) {
 	ctx, cancel := context.WithTimeout(s.ctx, maxWait)
 	defer cancel()
+	s.noteShortened(cutsOf(leaders, 0))
 	var deciding sync.WaitGroup
 	deciding.Go(func() { s.decideAll(ctx, slices.Clone(leaders)) })
 	s.rewindGroups(ctx, leaders)
@@ -151,7 +154,7 @@ func (s *Service) rewindGroups(ctx context.Context, leaders []leader) {
 func (s *Service) decideAll(ctx context.Context, leaders []leader) {
 	decided := func(l leader) bool { return !l.Partition.Undecided(l.Epoch) }
 	for leaders = slices.DeleteFunc(leaders, decided); len(leaders) > 0; {
-		s.noteAborted(s.decide(ctx, leaders))
+		s.noteTopics(&s.aborted, s.decide(ctx, leaders), "")
 		if leaders = slices.DeleteFunc(leaders, decided); len(leaders) > 0 && !xsync.Sleep(s.ctx, longestPause) {
 			return
 		}

@@ -51,29 +51,28 @@ func (s *Service) noteRewound(rewound []coordinator.Rewound) {
 	n.detail = fmt.Sprintf("the groups include %q", n.groups)
 }
 
-func (s *Service) noteUnchecked(cuts *coordinator.Cuts, reason error) {
+func (s *Service) noteShortened(cuts *coordinator.Cuts) {
 	for _, topic := range slices.Sorted(maps.Keys(cuts.Topics)) {
 		for _, partition := range slices.Sorted(maps.Keys(cuts.Topics[topic])) {
-			s.host.Log.Warn("a partition may have lost records; a group that is beyond its end will skip new ones",
-				"topic", topic, "partition", partition, "end", cuts.Topics[topic][partition].End, "error", reason)
+			s.host.Log.Warn("a partition may have lost records; a consumer that is beyond its end will skip new ones",
+				"topic", topic, "partition", partition, "end", cuts.Topics[topic][partition].End)
 		}
 	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	n := &s.unchecked
-	n.renew(s.host.Elapsed())
-	for topic := range cuts.Topics {
-		n.topics[topic] = true
-	}
-	n.detail = reason.Error()
+	s.noteTopics(&s.shortened, slices.Collect(maps.Keys(cuts.Topics)), "")
 }
 
-func (s *Service) noteAborted(topics []string) {
+func (s *Service) noteUnchecked(cuts *coordinator.Cuts, reason error) {
+	topics := slices.Sorted(maps.Keys(cuts.Topics))
+	s.host.Log.Warn("partitions take records although their groups could not be checked", "topics", topics, "error", reason)
+	s.noteTopics(&s.unchecked, topics, reason.Error())
+}
+
+func (s *Service) noteTopics(n *notice, topics []string, detail string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, topic := range topics {
-		s.aborted.renew(s.host.Elapsed())
-		s.aborted.topics[topic] = true
+		n.renew(s.host.Elapsed())
+		n.topics[topic], n.detail = true, detail
 	}
 }
 
@@ -89,6 +88,8 @@ func (s *Service) Warnings() (all []health.Finding) {
 			})
 		}
 	}
+	add(&s.shortened, health.UncleanElection, "broker %d leads partitions that may have lost records, and gives their offsets to new ones",
+		"set consumers outside groups, such as Flink and Spark, back to the ends in the broker's log")
 	add(&s.rewound, health.GroupsRewound, "broker %d has set groups back, because records that they had read are lost",
 		"check the consumers that ran meanwhile; the broker's log has the offsets")
 	add(&s.unchecked, health.GroupsNotRewound, "broker %d may have lost records, and could not check whether groups are beyond its logs",

@@ -56,7 +56,7 @@ var mutantEdits = []edit{
 	{file: "raft/snapshot.go", find: `if err == nil`, with: `@ && !mutant.Is("snapshot-not-synced")`},
 	{file: "raft/snapshot.go", find: `if err := fsys.Rename(temp, id.file(folder)); err != nil`, with: `@ || mutant.Is("snapshot-folder-not-synced")`},
 	{file: "raft/worker.go", find: `if task.term >= 0`, with: `@ && !mutant.Is("vote-not-durable")`},
-	{file: "replica/rewind.go", find: `img.MayLackMarkers(m)`, with: `@ && !mutant.Is("durabilities-open-not-decided")`},
+	{file: "replica/rewind.go", find: `p.mayLackMarkers(was, m)`, with: `@ && !mutant.Is("durabilities-open-not-decided")`},
 	{file: "storage/durability.go", find: `l.flushed < min(l.markerEnd, l.end)`, with: `@ && !mutant.Is("durabilities-marker-not-flushed")`},
 	{file: "replica/apply.go", find: `errs = append(errs, m.deleteReplayed(img)...)`, with: `if !mutant.Is("stray-data-served") { @ }`},
 	{file: "replica/apply.go", find: `if log.TP().TopicID == tp.TopicID`, with: `@ || mutant.Is("stray-data-served")`},
