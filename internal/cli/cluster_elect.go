@@ -31,7 +31,11 @@ The command shows its plan and changes nothing without --execute.`,
 					return err
 				}
 				if unclean {
-					a.Warn(client.UncleanWarnings(plan))
+					warnings, err := client.UncleanWarnings(ctx, cl, plan)
+					if err != nil {
+						return err
+					}
+					a.Warn(warnings)
 				}
 				if unclean && len(plan) > 0 && !execute {
 					a.Notef("Where the controller can compare the logs, it elects the longest, which may be on another broker.")

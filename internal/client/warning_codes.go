@@ -40,7 +40,7 @@ var WarningCodes = []struct {
 	{RecordsSkipped, "The group will not get records that it has not read yet."},
 	{RecordsRepeated, "Consumers may get records a second time."},
 	{RecordsExposed, "A principal can read records that the ACLs have kept from it so far."},
-	{AbortedRecordsExposed, "The share group will get records of open and aborted transactions."},
+	{AbortedRecordsExposed, "Consumers that got only committed records may get those of open or aborted transactions."},
 	{OffsetsDeleted, "Groups have no offsets afterwards. They repeat or skip records, as their `auto.offset.reset` says."},
 	{OffsetsOutdated, "Groups go on from offsets that may not be their latest, so they may repeat or skip records."},
 	{KeysRepartitioned, "New records of a key may go to another partition than its earlier ones, and be read before them."},

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"ottla/internal/acl"
+	"ottla/internal/health"
 )
 
 func wantWarnings(t *testing.T, name string, all Warnings, want string) {
@@ -50,7 +51,15 @@ func TestWarningsOfTheLastACL(t *testing.T) {
 }
 
 func TestWarningsOfUncleanElections(t *testing.T) {
-	wantWarnings(t, "one has a candidate", UncleanWarnings([]Election{{Topic: "a", Candidate: -1}, {Topic: "b", Candidate: 1}}), "records_lost b 0")
+	wantWarnings(t, "one has a candidate", uncleanWarnings([]Election{{Topic: "a", Candidate: -1}, {Topic: "b", Candidate: 1}}, nil), "records_lost b 0")
+	older := decidingNoTransactions(health.Answers{
+		1: {Status: &health.NodeStatus{DecidesTransactions: true, Controllers: health.Answers{5: {}}}},
+		2: {Status: &health.NodeStatus{}}, 3: {}, 4: {Failure: "silent"},
+	})
+	if !slices.Equal(older, []int32{2, 3, 5}) {
+		t.Errorf("the older nodes are %v", older)
+	}
+	wantWarnings(t, "older nodes", uncleanWarnings([]Election{{Topic: "b"}}, older), "records_lost b 0; aborted_records_exposed b 0")
 }
 
 func TestWarningsOfAnUncountedDelayTopic(t *testing.T) {

@@ -102,18 +102,3 @@ func storedRecords(ctx context.Context, cl *kgo.Client, topic string, only []int
 	return records, nil
 }
 
-// UncleanWarnings returns the warnings of a plan of unclean elections.
-func UncleanWarnings(plan []Election) (all Warnings) {
-	elected := topicCounts{}
-	for _, e := range plan {
-		if e.Candidate >= 0 {
-			elected[e.Topic]++
-		}
-	}
-	for _, topic := range elected.topics() {
-		w := Warning{Code: RecordsLost, Topic: topic, Unknown: true}
-		all = append(all, w.Saying("in %s of %s, an unclean election loses the acknowledged records that the new leader lacks",
-			countOf(elected[topic], "partition"), topic))
-	}
-	return all
-}

@@ -21,6 +21,8 @@ type NodeStatus struct {
 	Cordoned []int32 `json:"cordoned,omitempty"`
 	// Delays has the partitions of delay topics that were asked for, by topic.
 	Delays map[string]map[int32]*DelayPartition `json:"delays,omitempty"`
+	// DecidesTransactions is false from releases up to 0.4.0, whose unclean elections may commit aborted records.
+	DecidesTransactions bool `json:"decides_transactions,omitempty"`
 	// Controllers has the voters that no client can reach, if the request said WithControllers.
 	Controllers Answers `json:"controllers,omitempty"`
 }

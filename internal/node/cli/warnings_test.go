@@ -20,7 +20,7 @@ var warningCommands = map[client.WarningCode]string{
 	client.RecordsSkipped:        "group reset-offsets, group config",
 	client.RecordsRepeated:       "group reset-offsets, group redrive, topic trim, restore",
 	client.RecordsExposed:        "acl delete, topic config, apply, copy, group redrive, restore",
-	client.AbortedRecordsExposed: "group config",
+	client.AbortedRecordsExposed: "group config, cluster elect",
 	client.OffsetsDeleted:        "group delete, group delete-offsets, restore",
 	client.OffsetsOutdated:       "mirror promote, mirror failover, mirror reverse, restore",
 	client.KeysRepartitioned:     "topic add-partitions, apply",
