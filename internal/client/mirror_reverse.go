@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -14,6 +13,7 @@ import (
 
 	"ottla/internal/config"
 	"ottla/internal/mirror/link"
+	"ottla/internal/pattern"
 	"ottla/internal/xsync"
 )
 
@@ -206,7 +206,7 @@ func (r *Reversal) hold(ctx context.Context, forward *link.Status, out *Reversed
 	}
 	out.Notices = append(out.Notices, link.Lines("topic", alone)...)
 	for _, t := range forward.Topics {
-		if !exist.Has(t.Name) || slices.ContainsFunc(s.Exclude, func(pattern string) bool { return link.Matches(pattern, t.Name) }) {
+		if !exist.Has(t.Name) || pattern.MatchAnyName(s.Exclude, t.Name) {
 			continue
 		}
 		if c.Topics = append(c.Topics, t.Name); !s.SelectsTopic(t.Name) && len(s.Topics) > 0 {
@@ -214,7 +214,7 @@ func (r *Reversal) hold(ctx context.Context, forward *link.Status, out *Reversed
 		}
 	}
 	for _, name := range s.Topics {
-		if !strings.Contains(name, "*") && !exist.Has(name) {
+		if pattern.IsName(name) && !exist.Has(name) {
 			s.Exclude = append(s.Exclude, name) // it was deleted on the new side, and stays as it is on the old one
 		}
 	}

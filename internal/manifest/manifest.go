@@ -12,10 +12,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"path"
 	"path/filepath"
-	"slices"
-	"strings"
 
 	"go.yaml.in/yaml/v3"
 
@@ -56,32 +53,6 @@ type Cluster struct {
 	SchemaCompatibility string  `yaml:"schemaCompatibility,omitempty"`
 }
 
-// Keep has patterns of the names that pruning leaves alone.
-type Keep struct {
-	Topics   []string `yaml:"topics,omitempty"`
-	Users    []string `yaml:"users,omitempty"`
-	Subjects []string `yaml:"subjects,omitempty"`
-}
-
-func (k Keep) check() error {
-	for _, pattern := range slices.Concat(k.Topics, k.Users, k.Subjects) {
-		if _, err := path.Match(pattern, ""); err != nil {
-			return fmt.Errorf("keep: %q is no pattern such as connect-*", pattern)
-		}
-	}
-	return nil
-}
-
-func matches(patterns []string, name string) bool {
-	return slices.ContainsFunc(patterns, func(pattern string) bool {
-		ok, _ := path.Match(hideSlashes.Replace(pattern), hideSlashes.Replace(name)) // Parse has checked it
-		return ok
-	})
-}
-
-// hideSlashes lets * match the slashes of a subject such as google/type/date.proto.
-var hideSlashes = strings.NewReplacer("/", "\x00")
-
 // Sources gives a manifest the files and variables that it names.
 type Sources struct {
 	Dir      string // of the manifest
@@ -107,7 +78,7 @@ func Parse(content []byte, s Sources) (*Manifest, error) {
 		return nil, err
 	}
 	return m, cmp.Or(
-		m.Cluster.Configs.resolve(), resolveLevel(&m.Cluster.SchemaCompatibility), m.Keep.check(),
+		m.Cluster.Configs.resolve(), resolveLevel(&m.Cluster.SchemaCompatibility),
 		resolveAll("topics", m.Topics, s), resolveAll("users", m.Users, s), resolveAll("acls", m.ACLs, s),
 		resolveAll("quotas", m.Quotas, s), resolveAll("schemas", m.Schemas, s), resolveAll("mirrors", m.Mirrors, s),
 	)

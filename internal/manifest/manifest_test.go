@@ -38,7 +38,6 @@ func TestMistakes(t *testing.T) {
 		"quotas: [{limits: {}}]":                       "give user",
 		"quotas: [{user: a, limits: {x: NaN}}]":        "not a number above 0",
 		"schemas: [{subject: a, versions: [{}]}]":      "either file or schema",
-		"keep: {topics: ['[']}":                        "no pattern",
 	} {
 		if _, err := Parse([]byte(text), noSources); err == nil || !strings.Contains(err.Error(), want) {
 			t.Errorf("%s: got %v, want %q", text, err, want)

@@ -101,6 +101,8 @@ type Plan struct {
 	mirrors  func() ([]link.Status, error)   // the same
 	checks   func() []*mirrorCheck           // the same
 	proposal client.Proposal
+	// existing has, for each of keptKinds, the names that a pattern of Keep could match.
+	existing map[string][]string
 	// hasTopics is false for a new cluster, where no change can delete records.
 	hasTopics bool
 	// skipped are the entries that a start has not brought into effect.
@@ -146,11 +148,14 @@ func NewPlan(ctx context.Context, m *Manifest, o Options) (*Plan, error) {
 		return nil, &client.InputError{Err: fmt.Errorf("nothing is pruned while files are not read: %s; rename them to NAME.yaml, "+
 			"name them with -f, or move them out of the folder", printable(m.unread))}
 	}
+	if err := m.Keep.check(); err != nil {
+		return nil, &client.InputError{Err: err}
+	}
 	p, err := compare(ctx, m, o)
 	if err != nil {
 		return nil, err
 	}
-	if err := p.checkPrefixes(); err != nil {
+	if err := cmp.Or(p.checkPrefixes(), p.checkKept()); err != nil {
 		return nil, &client.InputError{Err: err}
 	}
 	p.validate(ctx)
@@ -207,6 +212,7 @@ func newPlan(ctx context.Context, m *Manifest, o Options) *Plan {
 		defaults:       sync.OnceValues(func() (client.Defaults, error) { return readDefaults(ctx, o) }),
 		mirrors:        sync.OnceValues(func() ([]link.Status, error) { return client.DescribeMirrors(ctx, o.Client) }),
 		proposal:       client.Proposal{Topics: map[string]client.ConfigChange{}, Partitions: map[string]int{}, Replicas: map[string]int{}},
+		existing:       map[string][]string{},
 		missingDenials: slices.Clone(m.rejected.denials),
 	}
 	p.checks = sync.OnceValue(p.mirrorChecks)

@@ -12,7 +12,8 @@ func (s schemaPlan) compareUnlisted(ctx context.Context) error {
 	all, err := client.ListSubjects(ctx, s.registry, false)
 	unlisted := map[string]bool{}
 	for _, latest := range all {
-		if listed := s.subjects[latest.Subject]; listed == nil && s.owns(latest.Subject) && !matches(s.manifest.Keep.Subjects, latest.Subject) {
+		s.existing["subject"] = append(s.existing["subject"], latest.Subject)
+		if listed := s.subjects[latest.Subject]; listed == nil && s.owns(latest.Subject) && !s.keeps("subject", latest.Subject) {
 			unlisted[latest.Subject] = true
 		} else if n := len(listed) - 1; n >= 0 && listed[n].number > 0 && listed[n].number < latest.Version {
 			s.warnf("subject %s has the newer version %d, which stays: add it to the file, or remove it with 'ottla schema delete'", latest.Subject, latest.Version)

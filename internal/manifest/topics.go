@@ -276,9 +276,10 @@ func (p *Plan) deleteTopics(ctx context.Context, unlisted []string) {
 	if p.options.Unattended {
 		return
 	}
+	p.existing["topic"] = slices.Concat(unlisted, p.manifest.TopicNames())
 	unlisted = slices.DeleteFunc(unlisted, func(name string) bool {
 		// By custom, tools and services begin the names of their topics with an underscore.
-		return strings.HasPrefix(name, "_") || !p.owns(name) || matches(p.manifest.Keep.Topics, name) || p.brokers().auditTo(name)
+		return strings.HasPrefix(name, "_") || !p.owns(name) || p.keeps("topic", name) || p.brokers().auditTo(name)
 	})
 	for _, name := range p.withoutMirrored(ctx, unlisted) {
 		if p.options.Prune {

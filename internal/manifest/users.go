@@ -166,8 +166,9 @@ func (p *Plan) deleteUsers(ctx context.Context, unlisted map[string]credentials)
 	if p.options.Unattended {
 		return
 	}
-	for _, name := range slices.Sorted(maps.Keys(unlisted)) {
-		if len(unlisted[name]) == 0 || name == p.options.Self || !p.owns(name) || matches(p.manifest.Keep.Users, name) {
+	p.existing["user"] = slices.Sorted(maps.Keys(unlisted))
+	for _, name := range p.existing["user"] {
+		if len(unlisted[name]) == 0 || name == p.options.Self || !p.owns(name) || p.keeps("user", name) {
 			continue
 		}
 		superUsers, complete := p.brokers().superUsers()

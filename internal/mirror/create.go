@@ -7,7 +7,6 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -15,6 +14,7 @@ import (
 	"ottla/internal/config"
 	"ottla/internal/controller"
 	"ottla/internal/mirror/link"
+	"ottla/internal/pattern"
 	"ottla/internal/protocol"
 	"ottla/internal/security"
 )
@@ -98,15 +98,7 @@ func (s *Service) check(ctx context.Context, v view, src *source, sv *survey, r 
 			r.Topics, r.Partitions = append(r.Topics, name), r.Partitions+len(sv.topics[name].Partitions)
 		}
 	}
-	for _, pattern := range v.Topics {
-		switch found := slices.ContainsFunc(r.Topics, func(name string) bool { return link.Matches(pattern, name) }); {
-		case found || v.phase(pattern) != "" || slices.Contains(v.Exclude, pattern):
-		case strings.Contains(pattern, "*"):
-			sv.notices[pattern] = "no topic of the source matches yet"
-		default:
-			sv.problems[pattern] = "the source has no such topic, the login may not describe it, or it cannot be mirrored"
-		}
-	}
+	sv.checkPatterns(v, r.Topics)
 	for _, name := range v.in(readOnly...) {
 		if !v.SelectsTopic(name) {
 			sv.notices[name] = "it is not selected, but stays mirrored until it is promoted or deleted here"
@@ -129,6 +121,32 @@ func (s *Service) check(ctx context.Context, v view, src *source, sv *survey, r 
 	} else if left > 0 {
 		r.Notices = append(r.Notices, fmt.Sprintf("%d ACLs of the cluster itself, of users and of tokens are not copied", left))
 	}
+}
+
+// checkPatterns names those that match no topic of the source.
+func (sv *survey) checkPatterns(v view, selected []string) {
+	for _, text := range v.Topics {
+		switch {
+		case matchesOne(text, selected) || v.phase(text) != "" || slices.Contains(v.Exclude, text):
+		case pattern.IsName(text):
+			sv.problems[text] = "the source has no such topic, the login may not describe it, or it cannot be mirrored"
+		default:
+			sv.notices[text] = "no topic of the source matches yet"
+		}
+	}
+	for _, text := range v.Exclude {
+		if matchesOne(text, slices.Collect(maps.Keys(sv.topics))) {
+			continue
+		}
+		sv.notices[text] = "no topic of the source matches, so it excludes nothing"
+		if name, found := pattern.Misread(text, selected); found {
+			sv.notices[text] += ". It is not read as a regular expression, so " + name + " is copied"
+		}
+	}
+}
+
+func matchesOne(text string, names []string) bool {
+	return slices.ContainsFunc(names, func(name string) bool { return pattern.MatchName(text, name) })
 }
 
 func (s *Service) notCopied(v view, sv *survey, r *link.Result) []string {

@@ -105,9 +105,9 @@ func (g *sourceGroups) add(name string, fetched kadm.FetchOffsetsResponse, topic
 // unmatched names the patterns for which the source has no group.
 func (g *sourceGroups) unmatched(patterns []string) []string {
 	notices := map[string]string{}
-	for _, pattern := range patterns {
-		if !slices.ContainsFunc(slices.Collect(maps.Keys(g.states)), func(name string) bool { return link.Matches(pattern, name) }) {
-			notices[pattern] = "no group of the source matches yet"
+	for _, text := range patterns {
+		if !matchesOne(text, slices.Collect(maps.Keys(g.states))) {
+			notices[text] = "no group of the source matches yet"
 		}
 	}
 	return link.Lines("group", notices)

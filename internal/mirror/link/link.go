@@ -16,13 +16,14 @@ import (
 
 	"ottla/internal/acl"
 	"ottla/internal/config"
+	"ottla/internal/pattern"
 )
 
 // Settings are what an operator has chosen for a mirror. They hold no secret.
 type Settings struct {
 	// From are the bootstrap servers of the source.
 	From []string `json:"from"`
-	// Topics, Exclude and Groups are names in which * stands for any text. Without Topics or Groups all are copied.
+	// Topics, Exclude and Groups are patterns as pattern.MatchName reads them. Without Topics or Groups all are copied.
 	Topics  []string `json:"topics,omitempty"`
 	Exclude []string `json:"exclude,omitempty"`
 	Groups  []string `json:"groups,omitempty"`
@@ -48,10 +49,7 @@ const (
 	MinRate       = 1 << 10
 )
 
-var (
-	validName    = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9._-]{0,63}$`)
-	validPattern = regexp.MustCompile(`^[a-zA-Z0-9._*-]{1,249}$`)
-)
+var validName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9._-]{0,63}$`)
 
 // CheckName refuses what cannot be the name of a mirror.
 func CheckName(name string) error {
@@ -80,9 +78,9 @@ func (s *Settings) Check() error {
 			return errors.New("each address of the source must be host:port")
 		}
 	}
-	for _, pattern := range slices.Concat(s.Topics, s.Exclude) {
-		if !validPattern.MatchString(pattern) {
-			return fmt.Errorf("%.80q matches no topic: give a name, in which * stands for any text", pattern)
+	for _, text := range slices.Concat(s.Topics, s.Exclude) {
+		if err := pattern.CheckTopicName(text); err != nil {
+			return err
 		}
 	}
 	for _, from := range slices.Sorted(maps.Keys(s.Principals)) {
@@ -109,50 +107,26 @@ func checkConfigs(configs map[string]string) error {
 // underscore belongs to a service of that cluster, so it needs a pattern that begins with one.
 func (s *Settings) SelectsTopic(name string) bool {
 	switch {
-	case matchesAny(s.Exclude, name):
+	case pattern.MatchAnyName(s.Exclude, name):
 		return false
 	case name == config.SchemasTopic:
 		return !s.NoSchemas
 	case config.IsInternal(name):
 		return false
 	case strings.HasPrefix(name, "_"):
-		return slices.ContainsFunc(s.Topics, func(pattern string) bool { return pattern[0] == '_' && Matches(pattern, name) })
+		return slices.ContainsFunc(s.Topics, func(text string) bool { return text[0] == '_' && pattern.MatchName(text, name) })
 	}
-	return len(s.Topics) == 0 || matchesAny(s.Topics, name)
+	return len(s.Topics) == 0 || pattern.MatchAnyName(s.Topics, name)
 }
 
 // SelectsGroup tells whether the offsets of a group are to be copied.
 func (s *Settings) SelectsGroup(name string) bool {
-	return len(s.Groups) == 0 || matchesAny(s.Groups, name)
+	return len(s.Groups) == 0 || pattern.MatchAnyName(s.Groups, name)
 }
 
 // CopiesACLs tells whether a mirror copies those of a type. The others would give rights to the cluster itself.
 func CopiesACLs(t acl.ResourceType) bool {
 	return t == acl.Topic || t == acl.Group || t == acl.TransactionalID
-}
-
-func matchesAny(patterns []string, name string) bool {
-	return slices.ContainsFunc(patterns, func(pattern string) bool { return Matches(pattern, name) })
-}
-
-// Matches tells whether a pattern stands for a name.
-func Matches(pattern, name string) bool {
-	first, pattern, starred := strings.Cut(pattern, "*")
-	name, begins := strings.CutPrefix(name, first)
-	if !begins || !starred {
-		return begins && name == ""
-	}
-	for {
-		part, rest, more := strings.Cut(pattern, "*")
-		if !more {
-			return strings.HasSuffix(name, part)
-		}
-		_, after, found := strings.Cut(name, part)
-		if !found {
-			return false
-		}
-		pattern, name = rest, after
-	}
 }
 
 // Login is how the brokers connect to the source. All of it is secret.
