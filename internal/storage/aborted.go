@@ -76,8 +76,8 @@ func (l *Log) regionBound(p *readPlan, region *Slice) (int64, error) {
 	case !ok || !current || e.Pos < end || e.Offset >= planned:
 		return planned, nil
 	}
-	buf := l.env.search.Get().(*[]byte)
-	defer l.env.search.Put(buf)
+	buf := searchBuffers.Get().(*[]byte)
+	defer searchBuffers.Put(buf)
 	scan := logfile.NewScanner(region.handle, e.Pos, size, *buf)
 	if scan.Next() && scan.Header.LastOffset() == e.Offset {
 		return e.Offset, nil

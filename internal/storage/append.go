@@ -110,8 +110,8 @@ const maxFlushWaits = 100
 // ErrCoordinatorFenced, ErrBatchTooLarge, ErrFencedEpoch, ErrStorage and
 // ErrClosed. On error nothing was appended.
 func (l *Log) AppendAsLeader(batches []byte, o AppendOptions) (Appended, error) {
-	list := l.env.lists.Get().(*batchList)
-	defer l.env.lists.Put(list)
+	list := batchLists.Get().(*batchList)
+	defer batchLists.Put(list)
 	list.reset()
 	c := l.config.Load()
 	logAppendTime, err := l.validate(list, batches, c, o.Origin)
@@ -351,8 +351,8 @@ func (l *Log) AppendFetched(batches []byte, leaderEpoch int32) error {
 
 // appendCopies checks and writes the batches of a leader, and returns their size.
 func (l *Log) appendCopies(batches []byte, leaderEpoch int32) (int64, error) {
-	list := l.env.lists.Get().(*batchList)
-	defer l.env.lists.Put(list)
+	list := batchLists.Get().(*batchList)
+	defer batchLists.Put(list)
 	list.reset()
 	if err := list.split(batches, l.env.codecs); err != nil || len(list.batches) == 0 {
 		return 0, err

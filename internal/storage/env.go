@@ -39,8 +39,8 @@ type env struct {
 		snapshots snapshots
 	}
 
-	// Pools: buffers of searches and of recoveries, and lists of batches.
-	search, scan, lists sync.Pool
+	// scan has the buffers of recoveries. It is scanBuffers, except in tests.
+	scan *sync.Pool
 
 	mu  sync.Mutex
 	rng *rand.Rand
@@ -51,7 +51,9 @@ type env struct {
 func newEnv(e *env, openFilesMax, openFilesLimit int, seed uint64) *env {
 	e.flushed = [...]chan struct{}{make(chan struct{}, 1), make(chan struct{}, 1)}
 	if e.scanBytes == 0 {
-		e.scanBytes = logfile.ScanBytes
+		e.scanBytes, e.scan = logfile.ScanBytes, scanBuffers
+	} else {
+		e.scan = bufferPool(e.scanBytes)
 	}
 	if openFilesMax == 0 {
 		openFilesMax = DefaultOpenFiles
@@ -72,9 +74,6 @@ func newEnv(e *env, openFilesMax, openFilesLimit int, seed uint64) *env {
 		// Two runs of a node must generate different ids, also with the same seed.
 		e.rng = rand.New(rand.NewPCG(seed, uint64(e.now().UnixNano())))
 	}
-	e.search.New = func() any { b := make([]byte, logfile.SearchBytes); return &b }
-	e.scan.New = func() any { b := make([]byte, e.scanBytes); return &b }
-	e.lists.New = func() any { return new(batchList) }
 	return e
 }
 
@@ -121,4 +120,16 @@ func (e *env) noteFlush() {
 	for _, task := range e.flushed {
 		xsync.Signal(task)
 	}
+}
+
+// These pools belong to the process. The runtime keeps a pool, and what contains it, for two
+// collections. With one for each Manager, a test that opens thousands would fill the memory.
+var (
+	searchBuffers = bufferPool(logfile.SearchBytes)
+	scanBuffers   = bufferPool(logfile.ScanBytes)
+	batchLists    = &sync.Pool{New: func() any { return new(batchList) }}
+)
+
+func bufferPool(size int) *sync.Pool {
+	return &sync.Pool{New: func() any { return new(make([]byte, size)) }}
 }

@@ -303,8 +303,8 @@ func (l *Log) walkTo(s *segment, t *target, h vfs.File, end int64) (proven bool,
 	if t.pos < 0 || t.pos > end {
 		return false, errNotHere
 	}
-	buf := l.env.search.Get().(*[]byte)
-	defer l.env.search.Put(buf)
+	buf := searchBuffers.Get().(*[]byte)
+	defer searchBuffers.Put(buf)
 	scan := s.scanner(h, t.pos, end, *buf)
 	last, before := s.base-1, t.pos
 	proven = t.pos == 0

@@ -205,8 +205,8 @@ func (l *Log) provenLargest(s *segment, latest logfile.TimeEntry) (logfile.TimeE
 		return latest, err
 	}
 	l.env.log.Warn("a time index is wrong, reading the batches", "log", l.path, "segment", s.base)
-	buf := l.env.search.Get().(*[]byte)
-	defer l.env.search.Put(buf)
+	buf := searchBuffers.Get().(*[]byte)
+	defer searchBuffers.Put(buf)
 	latest = s.times.None()
 	scan := s.scanner(h, 0, end, *buf)
 	for scan.Next() {
@@ -259,8 +259,8 @@ func (l *Log) findTimestamp(s *segment, timestampMs, start int64) (TimestampOffs
 	if err != nil {
 		return TimestampOffset{}, false, l.readFailed(err)
 	}
-	buf := l.env.search.Get().(*[]byte)
-	defer l.env.search.Put(buf)
+	buf := searchBuffers.Get().(*[]byte)
+	defer searchBuffers.Put(buf)
 	scan := s.scanner(h, pos, end, *buf)
 	for scan.Next() {
 		if scan.Header.MaxTimestamp() < timestampMs || scan.Header.LastOffset() < start {

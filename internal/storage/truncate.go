@@ -160,8 +160,8 @@ func (l *Log) findCut(s *segment, offset int64) (pos, end int64, err error) {
 			return 0, 0, l.readFailed(err)
 		}
 	}
-	buf := l.env.search.Get().(*[]byte)
-	defer l.env.search.Put(buf)
+	buf := searchBuffers.Get().(*[]byte)
+	defer searchBuffers.Put(buf)
 	if s.holes.Load() != nil {
 		e.Pos = 0 // the batch of the entry may be damaged
 	}
@@ -280,8 +280,8 @@ func (l *Log) noteAgain(s *segment) error {
 		return err
 	}
 	defer s.file.Release()
-	buf := l.env.search.Get().(*[]byte)
-	defer l.env.search.Put(buf)
+	buf := searchBuffers.Get().(*[]byte)
+	defer searchBuffers.Put(buf)
 	scan := s.scanner(h, s.lastIndexed, s.size, *buf)
 	c := l.config.Load()
 	for scan.Next() {
