@@ -95,6 +95,10 @@ var topicKeys = []Key{
 		"Number of in-sync replicas that a write with acks=all requires; with fewer, producers get "+
 			"NOT_ENOUGH_REPLICAS.",
 		atLeast(1), used, from(same("min.insync.replicas"))),
+	key(FormerTopics, String, null,
+		"The names and ids that the records of this topic had before a restore or a promotion, and up to which offsets. "+
+			"Redrives and `ottla delay start` read it. Requests to change it have no effect, and it needs no step before a rollback.",
+		extension, used, since("0.5.0")),
 	key(RestoreFrom, String, null,
 		"The restore point and topic from which this topic is being filled. `ottla restore --topic` sets it, and the cluster deletes it "+
 			"when clients may use the topic.",

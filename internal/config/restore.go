@@ -8,3 +8,6 @@ const (
 	RestoreFrom    = "ottla.restore.from"
 	RestoreProblem = "ottla.restore.problem"
 )
+
+// FormerTopics is set on a topic by its restore or its promotion. Package former has its form.
+const FormerTopics = "ottla.former.topics"

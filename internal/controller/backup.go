@@ -2,6 +2,7 @@ package controller
 
 import (
 	"context"
+	"slices"
 
 	"ottla/internal/config"
 	"ottla/internal/metadata"
@@ -38,6 +39,11 @@ func (c *Controller) ReportRestore(ctx context.Context, topic metadata.UUID, don
 		return out, nil
 	})
 	return err
+}
+
+// restores tells whether some configs are those of a topic that a restore creates.
+func restores(ops []configOp, created bool) bool {
+	return created && slices.ContainsFunc(ops, func(op configOp) bool { return op.name == config.RestoreFrom })
 }
 
 // checkRestoreConfig keeps clients from filling a topic that exists, and from opening one too early.

@@ -63,6 +63,8 @@ type MirrorTopic struct {
 	// Phase is set unless it is empty. Promote ends the mirroring.
 	Phase   config.MirrorPhase `json:",omitempty"`
 	Promote bool               `json:",omitempty"`
+	// Former is the config.FormerTopics of a topic that is promoted.
+	Former string `json:",omitempty"`
 }
 
 // MirrorChanged is the result of a MirrorChange.
@@ -147,6 +149,9 @@ func changeMirrorTopic(v *view, mirror string, t *MirrorTopic) (records []metada
 	case t.Promote:
 		set(config.MirrorName, nil)
 		set(config.MirrorState, nil)
+		if t.Former != "" {
+			set(config.FormerTopics, &t.Former)
+		}
 		if delays { // the source may have delivered more than the log says
 			set(config.DelayPaused, new("true"))
 		}

@@ -79,7 +79,7 @@ func (r resource) declared() Configs {
 	temporary := []string{
 		config.TargetReplicas, config.TargetMinISR, config.RetentionPaused, config.RestoreFrom, config.RestoreProblem,
 		config.ClockConfirm, config.RetentionConfirm, config.DurabilityPending, config.BalanceMoves, config.DelayPaused,
-		config.MirrorName, config.MirrorState,
+		config.MirrorName, config.MirrorState, config.FormerTopics,
 	}
 	own := Configs{}
 	for _, c := range r.configs {

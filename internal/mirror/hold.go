@@ -20,7 +20,7 @@ func (s *Service) hold(ctx context.Context, v view, src *source, sv *survey, top
 		if here == nil || there == nil || controller.MirrorOf(v.img, name) != "" {
 			continue
 		}
-		n := note{SourceID: sourceID(there), SinceMs: s.host.Now().UnixMilli()}
+		n := note{SourceID: sourceID(there), SinceMs: s.host.Now().UnixMilli(), Former: sv.effective[name][config.FormerTopics]}
 		var err error
 		if n.Configs, _, err = toFollow(sv.effective[name]); err != nil {
 			return fmt.Errorf("topic %s: %w", name, err)

@@ -48,6 +48,8 @@ type note struct {
 	SourceID string `json:"source_id,omitempty"`
 	// Configs are those of the source when they were last followed.
 	Configs map[string]string `json:"configs,omitempty"`
+	// Former is the source's config.FormerTopics.
+	Former string `json:"former,omitempty"`
 	// SinceMs is when the copying began. At CurrentMs all partitions had all that the source had.
 	SinceMs   int64 `json:"since_ms"`
 	CurrentMs int64 `json:"current_ms,omitempty"`

@@ -12,6 +12,7 @@ import (
 
 	"ottla/internal/config"
 	"ottla/internal/controller"
+	"ottla/internal/former"
 	"ottla/internal/metadata"
 	"ottla/internal/mirror/link"
 	"ottla/internal/protocol"
@@ -89,10 +90,21 @@ func nextStep(v view, t *link.Topic) (_ controller.MirrorTopic, changes bool) {
 		}
 	}
 	if change.Promote = !slices.ContainsFunc(t.Partitions, func(p link.Partition) bool { return p.Markers > 0 }); change.Promote {
-		n.ID, n.Configs = metadata.FormatUUID(change.ID), nil
+		change.Former = formerTopics(v, t.Name, &n).String()
+		n.ID, n.Configs, n.Former = metadata.FormatUUID(change.ID), nil, ""
 	}
 	change.Notes = n.as(t.Name)
 	return change, change.Promote || t.State != config.Ending
+}
+
+// formerTopics needs the cuts. After a reversal the topic may have former topics of its own.
+func formerTopics(v view, name string, n *note) former.Topics {
+	source := former.Topic{Name: name, ID: n.SourceID}
+	for _, cut := range n.Cuts {
+		source.Ends = append(source.Ends, cut.Offset)
+	}
+	own, _ := v.img.Config(metadata.ResourceTopic, name, config.FormerTopics)
+	return former.OfCopy(source, slices.Concat(former.Parse(n.Former), former.Parse(own)))
 }
 
 // confirm is step 2.

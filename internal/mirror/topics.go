@@ -71,7 +71,7 @@ const configsPerRequest = 500
 
 func (sv *survey) describe(ctx context.Context, src *source, names []string) error {
 	sv.effective = map[string]map[string]string{}
-	keys := append([]string{config.DelayPaused, config.MirrorName}, followed...)
+	keys := append([]string{config.DelayPaused, config.MirrorName, config.FormerTopics}, followed...)
 	for some := range slices.Chunk(names, configsPerRequest) {
 		req := kmsg.NewPtrDescribeConfigsRequest()
 		for _, name := range some {
@@ -107,8 +107,9 @@ func (s *Service) compareTopic(v view, sv *survey, name string) error {
 	if here != nil {
 		n = *v.notes[name]
 	}
-	before, overrides := n.Configs, v.Configs
+	before, overrides, formerBefore := n.Configs, v.Configs, n.Former
 	if effective, asked := sv.effective[name]; asked || here == nil {
+		n.Former = cmp.Or(effective[config.FormerTopics], n.Former) // a broker of release 0.4.0 does not tell it
 		var invalid []string
 		var err error
 		if n.Configs, invalid, err = toFollow(effective); err != nil {
@@ -130,7 +131,7 @@ func (s *Service) compareTopic(v view, sv *survey, name string) error {
 	if len(there.Partitions) <= here.NumPartitions() {
 		change.Partitions = 0
 	}
-	if change.Partitions > 0 || !maps.Equal(before, n.Configs) {
+	if change.Partitions > 0 || !maps.Equal(before, n.Configs) || n.Former != formerBefore {
 		sv.changes = append(sv.changes, change)
 	}
 	return nil

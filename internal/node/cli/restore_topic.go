@@ -19,6 +19,7 @@ import (
 	"ottla/internal/cli"
 	"ottla/internal/client/display"
 	"ottla/internal/config"
+	"ottla/internal/former"
 	"ottla/internal/metadata"
 	"ottla/internal/objstore"
 	"ottla/internal/tier"
@@ -43,7 +44,8 @@ type restoredTopic struct {
 	// Paused is set for a delay topic.
 	Paused bool `json:"delays_paused,omitempty"`
 
-	source string
+	// startArgs are those of ottla delay start.
+	startArgs string
 }
 
 // topicRestore creates a topic that the cluster fills, and watches it.
@@ -180,7 +182,7 @@ func (t *topicRestore) errExists() error {
 }
 
 func (t *topicRestore) result() restoredTopic {
-	r := restoredTopic{Topic: t.name, SetAside: t.aside, DryRun: t.dryRun, source: cmp.Or(t.topic, t.name)}
+	r := restoredTopic{Topic: t.name, SetAside: t.aside, DryRun: t.dryRun, startArgs: t.name}
 	if t.aside == "" {
 		r.Point, r.Time = t.point.Name.String(), t.point.Name.UTC()
 	}
@@ -193,7 +195,14 @@ func (t *topicRestore) result() restoredTopic {
 	return r
 }
 
-// create lowers the replication factor only if the cluster has too few brokers, stopped ones included.
+func (t *topicRestore) formerTopics() former.Topics {
+	source := former.Topic{Name: t.topic}
+	for _, k := range t.keys {
+		source.ID, source.Ends = metadata.FormatUUID(k.TopicID), append(source.Ends, t.point.Partitions[k].End)
+	}
+	return former.OfCopy(source, former.Parse(t.oldConfigs[config.FormerTopics]))
+}
+
 func (t *topicRestore) create(ctx context.Context, r *restoredTopic) error {
 	configs := map[string]*string{}
 	for name, value := range t.oldConfigs {
@@ -209,11 +218,11 @@ func (t *topicRestore) create(ctx context.Context, r *restoredTopic) error {
 	delete(configs, config.DelayPaused) // the controller sets it
 	delete(configs, config.MirrorName)
 	delete(configs, config.MirrorState)
-	accepted, err := t.createdTopic(t.admin.ValidateCreateTopics(ctx, int32(r.Partitions), int16(r.Replicas), configs, t.name))
-	for r.Replicas > 1 && errors.Is(err, kerr.InvalidReplicationFactor) {
-		r.Replicas--
-		accepted, err = t.createdTopic(t.admin.ValidateCreateTopics(ctx, int32(r.Partitions), int16(r.Replicas), configs, t.name))
+	delete(configs, config.FormerTopics)
+	if t.aside == "" { // what was set aside has other records than its topic
+		configs[config.FormerTopics] = new(t.formerTopics().String())
 	}
+	accepted, err := t.validate(ctx, r, configs)
 	if err != nil {
 		return err
 	}
@@ -225,6 +234,25 @@ func (t *topicRestore) create(ctx context.Context, r *restoredTopic) error {
 		_, err = t.createdTopic(t.admin.CreateTopics(ctx, int32(r.Partitions), int16(r.Replicas), configs, t.name))
 	}
 	return err
+}
+
+// validate lowers the replication factor only if the cluster has too few brokers, stopped ones included.
+// It drops the former topics if the controller runs a release that does not know them.
+func (t *topicRestore) validate(ctx context.Context, r *restoredTopic, configs map[string]*string) (map[string]string, error) {
+	for {
+		accepted, err := t.createdTopic(t.admin.ValidateCreateTopics(ctx, int32(r.Partitions), int16(r.Replicas), configs, t.name))
+		switch {
+		case r.Replicas > 1 && errors.Is(err, kerr.InvalidReplicationFactor):
+			r.Replicas--
+		case configs[config.FormerTopics] != nil && errors.Is(err, kerr.InvalidConfig) && strings.Contains(err.Error(), config.FormerTopics):
+			delete(configs, config.FormerTopics)
+			r.startArgs += " --restored-from " + t.topic
+			r.Warnings = append(r.Warnings, "The controller runs a release before 0.5.0, so the topic will not know its former id. "+
+				"A redrive takes it for a new topic: it may copy letters again, or not find their records.")
+		default:
+			return accepted, err
+		}
+	}
 }
 
 // createdTopic returns the configs of the new topic, or why it is refused.
@@ -314,7 +342,7 @@ func (r restoredTopic) write(w io.Writer) {
 	fmt.Fprintln(w, "Groups have no offsets in it. Its retention applies, unless you gave --topic-config retention.ms=-1.")
 	if r.Paused {
 		fmt.Fprintln(w, "It is a delay topic, and paused. This resumes it without the records that were delivered since:")
-		fmt.Fprintf(w, "  ottla delay start %s --restored-from %s\n", r.Topic, r.source)
+		fmt.Fprintf(w, "  ottla delay start %s\n", r.startArgs)
 	}
 	writeWeakened(w, "", r.Stale, r.Warnings)
 }
