@@ -29,7 +29,7 @@ type Coordinator struct {
 func newCoordinator(o *Options) *Coordinator {
 	c := &Coordinator{options: o, bytes: map[int32]*atomic.Int64{}}
 	c.runtime = coordinator.New(coordinator.Options[*machine]{
-		Topic: Topic, NodeID: o.NodeID, Open: coordinator.Replicas(o.Replicas, Topic), New: c.newMachine, Act: c.prune,
+		Topic: Topic, NodeID: o.NodeID, Open: coordinator.Replicas(o.Replicas, Topic), New: c.newMachine, Act: c.act,
 		Now: o.Now, Elapsed: o.Elapsed, Codecs: o.Codecs, Log: o.Log,
 		Timeout:     func() time.Duration { return o.Config().ShareGroups.WriteTimeout },
 		Compression: func() record.Compression { return record.Compression(o.Config().ShareGroups.Compression) },
@@ -70,9 +70,17 @@ func (c *Coordinator) kept() (sum int64) {
 	return sum
 }
 
-// prune does a pruneBelow. After a failure the next one deletes more.
-func (c *Coordinator) prune(ctx context.Context, shard coordinator.Shard[*machine], action coordinator.Action) {
-	below, _ := action.(pruneBelow)
+func (c *Coordinator) act(ctx context.Context, shard coordinator.Shard[*machine], action coordinator.Action) {
+	switch a := action.(type) {
+	case pruneBelow:
+		c.prune(ctx, shard, a)
+	case remind:
+		c.remind(ctx, a)
+	}
+}
+
+// prune deletes old state. After a failure the next one deletes more.
+func (c *Coordinator) prune(ctx context.Context, shard coordinator.Shard[*machine], below pruneBelow) {
 	p, err := c.options.Replicas.Partition(Topic, shard.Partition)
 	if err == nil && int64(below) > p.Log().StartOffset() {
 		_, err = p.DeleteRecords(int64(below))

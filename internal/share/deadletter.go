@@ -2,10 +2,8 @@ package share
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -14,7 +12,6 @@ import (
 	"ottla/internal/config"
 	"ottla/internal/health"
 	"ottla/internal/metadata"
-	"ottla/internal/record"
 	"ottla/internal/service"
 	"ottla/internal/share/inflight"
 	"ottla/internal/xsync"
@@ -114,16 +111,15 @@ func (p *partition) forward(ranges []inflight.Failure) (end int64, err error) {
 	case <-ctx.Done():
 		return 0, ctx.Err()
 	}
-	topic, maxBytes, err := o.deadLetterTopic(ctx, l.config.DeadLetterTopic)
+	topic, rules, err := o.deadLetterTopic(ctx, l.config.DeadLetterTopic)
 	if err != nil {
 		return 0, err
 	}
-	l.maxBytes = maxBytes
-	l.builder.Reset(record.BuilderOptions{Codecs: o.Codecs})
-	if end, err = l.collect(ctx, ranges); err != nil || l.builder.Count() == 0 {
+	l.maxBytes, l.stored = int(min(rules.MaxMessageBytes, rules.SegmentBytes)), rules.Compression
+	if end, err = l.collect(ctx, ranges); err != nil || len(l.records) == 0 {
 		return end, err
 	}
-	batch, err := l.builder.Build()
+	batch, err := l.build(l.records, l.codec)
 	if err != nil {
 		return 0, err
 	}
@@ -135,112 +131,15 @@ func (p *partition) forward(ranges []inflight.Failure) (end int64, err error) {
 	return end, nil
 }
 
-// letters builds a batch of dead letters.
-type letters struct {
-	p        *partition
-	config   config.ShareGroup
-	now      int64 // ms since 1970
-	maxBytes int   // of a batch in the dead-letter topic
-	builder  record.Builder
-}
-
-// collect adds letters until the batch is full, and returns the offset to go on
-// from. A record that is no longer in the log gets no letter.
-func (l *letters) collect(ctx context.Context, ranges []inflight.Failure) (int64, error) {
-	key, end := l.p.key, ranges[len(ranges)-1].Last+1
-	failed := service.Range{TopicID: key.TopicID, Partition: key.Partition, From: ranges[0].First, Until: end, MaxBytes: maxLetterBytes}
-	for batch, err := range l.p.m.options.Read(ctx, failed) {
-		if _, removed := errors.AsType[*service.RemovedError](err); removed {
-			continue
-		} else if err != nil {
-			return end, err
-		}
-		for r, err := range batch.Records(l.p.m.options.Codecs) {
-			if err != nil || r.Offset >= end {
-				return end, err
-			}
-			for ranges[0].Last < r.Offset {
-				ranges = ranges[1:]
-			}
-			if r.Offset >= ranges[0].First && !l.add(r, ranges[0]) {
-				return r.Offset, nil
-			}
-		}
-	}
-	return end, nil
-}
-
-// The values of the header __dlq.errors.message. Programs match them, so the first
-// two are those of Kafka 4.4.
-const (
-	rejected  = "Offset rejected by client."
-	exhausted = "Offset delivery count exceeded the threshold."
-	outdated  = "Offset expired: it is older than ottla.share.record.ttl.ms."
-)
-
-// message says why records failed. The delivery count tells the likely cause if it is unknown.
-func (l *letters) message(f inflight.Failure) string {
-	switch {
-	case f.Cause == inflight.Outdated, f.Deliveries == 0:
-		return outdated
-	case f.Cause == inflight.Exhausted, f.Cause == inflight.Unknown && f.Deliveries >= l.config.DeliveryLimit:
-		return exhausted
-	}
-	return rejected
-}
-
-// add adds the letter of a record. It reports false if the batch is full.
-func (l *letters) add(r record.Record, f inflight.Failure) bool {
-	deliveries, why := f.Deliveries, l.message(f)
-	letter := record.Record{Headers: l.headers(r.Offset, deliveries, why)}
-	switch {
-	case !l.config.DeadLetterCopy:
-	case record.HeaderLen+recordSize(letter)+recordSize(r) > l.maxBytes:
-		letter.Headers = l.headers(r.Offset, deliveries, why+" The record is too large to be copied.")
-	default:
-		letter.Key, letter.Value, letter.Headers = r.Key, r.Value, slices.Concat(r.Headers, letter.Headers)
-	}
-	if l.builder.Count() > 0 && l.builder.Size()+recordSize(letter) > min(l.maxBytes, maxLetterBytes) {
-		return false
-	}
-	l.builder.Append(l.now, letter.Key, letter.Value, letter.Headers...)
-	return true
-}
-
-func (l *letters) headers(offset int64, deliveries int16, why string) (headers []record.Header) {
-	for _, h := range [][2]string{
-		{"topic", l.p.replica.TopicPartition().Topic},
-		{"partition", strconv.Itoa(int(l.p.key.Partition))},
-		{"offset", strconv.FormatInt(offset, 10)},
-		{"group", l.p.key.Group},
-		{"delivery.count", strconv.Itoa(int(deliveries))},
-		{"message", why},
-		{"topic.id", metadata.FormatUUID(l.p.key.TopicID)}, // not Kafka's: a redrive must not read a topic that was created again
-	} {
-		headers = append(headers, record.Header{Key: []byte("__dlq.errors." + h[0]), Value: []byte(h[1])})
-	}
-	return headers
-}
-
-// recordSize returns an upper bound of the bytes of a record in a batch.
-func recordSize(r record.Record) int {
-	const perRecord, perHeader = 32, 10
-	n := perRecord + len(r.Key) + len(r.Value)
-	for _, h := range r.Headers {
-		n += perHeader + len(h.Key) + len(h.Value)
-	}
-	return n
-}
-
-// deadLetterTopic returns a topic that takes dead letters, and its largest batch.
+// deadLetterTopic returns a topic that takes dead letters, and its configs.
 // The broker writes with its own rights. So the topic must consent by a config:
 // otherwise the right to alter a group would be a right to write anywhere. The leader
 // checks that again, unless it runs Apache Kafka or a release before 0.5.0.
-func (o *Options) deadLetterTopic(ctx context.Context, name string) (*metadata.Topic, int, error) {
+func (o *Options) deadLetterTopic(ctx context.Context, name string) (*metadata.Topic, *config.Topic, error) {
 	const consent = config.DeadLettersEnable
 	cfg := o.Config()
 	if prefix := cfg.ShareGroups.DeadLetterPrefix; !strings.HasPrefix(name, prefix) {
-		return nil, 0, fmt.Errorf("the name of topic %s does not begin with %q", name, prefix)
+		return nil, nil, fmt.Errorf("the name of topic %s does not begin with %q", name, prefix)
 	}
 	if cfg.ShareGroups.DeadLetterAutoCreate && o.Image().TopicByName(name) == nil {
 		req := kmsg.NewPtrCreateTopicsRequest()
@@ -254,11 +153,11 @@ func (o *Options) deadLetterTopic(ctx context.Context, name string) (*metadata.T
 	img := o.Image()
 	topic := img.TopicByName(name)
 	if topic == nil {
-		return nil, 0, fmt.Errorf("topic %s does not exist", name)
+		return nil, nil, fmt.Errorf("topic %s does not exist", name)
 	}
 	own, err := cfg.Topic(img.Configs(metadata.ResourceTopic, name))
 	if err == nil && !own.DeadLetters {
 		err = fmt.Errorf("topic %s does not have %s=true", name, consent)
 	}
-	return topic, int(min(own.MaxMessageBytes, own.SegmentBytes)), err
+	return topic, &own, err
 }

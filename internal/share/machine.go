@@ -54,6 +54,7 @@ type duty int8
 const (
 	snapshotCold duty = iota
 	prune
+	resumeLetters
 )
 
 // pruneBelow is the action that deletes the log below an offset.
@@ -190,8 +191,13 @@ func (m *machine) Loaded(at coordinator.Moment) coordinator.Output {
 	return m.TopicsChanged(at, nil)
 }
 
-// TopicsChanged deletes the states of deleted topics.
+// TopicsChanged deletes the states of deleted topics, and has new leaders reminded of dead letters.
 func (m *machine) TopicsChanged(at coordinator.Moment, topics []metadata.TopicDelta) coordinator.Output {
+	m.resumeSoon(at)
+	return m.dropDeleted(at, topics)
+}
+
+func (m *machine) dropDeleted(at coordinator.Moment, topics []metadata.TopicDelta) coordinator.Output {
 	out := coordinator.Output{Split: true}
 	if topics != nil && !slices.ContainsFunc(topics, func(d metadata.TopicDelta) bool { return d.New == nil }) {
 		return out
@@ -211,12 +217,14 @@ func (m *machine) Tick(at coordinator.Moment) coordinator.Output {
 	switch d, due := m.timers.Due(at.Mono); {
 	case !due:
 		return coordinator.Output{}
+	case d == resumeLetters:
+		return m.resumeLetters(at)
 	case d == snapshotCold:
 		m.timers.Set(d, at.Mono+c.ColdSnapshotInterval)
 		return m.snapshotCold(at, c.ColdSnapshotInterval)
 	}
 	m.timers.Set(prune, at.Mono+c.PruneInterval)
-	out := m.TopicsChanged(at, nil) // in case that the tombstones could not be written
+	out := m.dropDeleted(at, nil) // in case that the tombstones could not be written
 	out.Actions = []coordinator.Action{pruneBelow(m.oldestSnapshot())}
 	return out
 }

@@ -9,6 +9,7 @@ import (
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/replica"
+	"ottla/internal/service"
 	"ottla/internal/share/state"
 )
 
@@ -44,6 +45,7 @@ func NewManager(o Options) *Manager {
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	m.Coordinator = newCoordinator(m.options)
 	m.Persister = &Persister{options: m.options, local: m.Coordinator, ctx: m.ctx, queues: map[route][]*remoteOp{}}
+	service.Serve(o.Router, kindResume, m.serveResume)
 	return m
 }
 
