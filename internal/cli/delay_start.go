@@ -21,18 +21,19 @@ func (a *App) delayStart(l *link) *cobra.Command {
 		Short: "End the pause of a delay topic",
 		Long: "End the pause of a delay topic. Without --execute the command only shows what it would do.\n\n" +
 			"A restored topic has records that were delivered after its restore point. The command looks for them in the\n" +
-			"target, and skips those that it finds.",
+			"target, and skips those that it finds. It also skips those that the original or another copy of it delivers,\n" +
+			"and those that would replace a newer value in a compacted target.",
 		Args:              usageArgs(cobra.ExactArgs(1)),
 		ValidArgsFunction: a.completeTopics(func() *link { return l }, 1),
 		Example: example(`
 ottla delay start jobs.later --execute
-ottla delay start jobs.again --restored-from jobs.later`),
+ottla delay start jobs.again`),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.withDelayTopic(cmd.Context(), l, args[0], func(ctx context.Context, cl *kgo.Client, t *client.Topic) error {
 				if !t.DelaysPaused() {
 					return fmt.Errorf("%s is not paused: see 'ottla delay describe %s'", t.Name, t.Name)
 				}
-				delivered, err := client.FindDelivered(ctx, cl, t, cmp.Or(source, t.Name), l.timeout)
+				delivered, err := client.FindDelivered(ctx, cl, t, source, l.timeout)
 				if err != nil {
 					return fmt.Errorf("it is not known which records were delivered: %w", err)
 				}
@@ -40,7 +41,7 @@ ottla delay start jobs.again --restored-from jobs.later`),
 			})
 		},
 	}
-	cmd.Flags().StringVar(&source, "restored-from", "", "the `topic` of which this one is a restored copy, if its name differs")
+	cmd.Flags().StringVar(&source, "restored-from", "", "the `topic` of which this one is a copy under another name, if a release before 0.5.0 restored it")
 	cmd.Flags().BoolVar(&execute, "execute", false, "start; without it, only show what would happen")
 	return cmd
 }
@@ -65,9 +66,10 @@ func (a *App) withDelayTopic(ctx context.Context, l *link, name string, run func
 	return run(ctx, cl, &all[0])
 }
 
-func (a *App) startDelays(ctx context.Context, cl *kgo.Client, t *client.Topic, delivered map[int32][]int64, execute bool) error {
+func (a *App) startDelays(ctx context.Context, cl *kgo.Client, t *client.Topic, delivered *client.Delivered, execute bool) error {
+	a.Warn(delivered.Warnings)
 	if execute {
-		if err := client.SkipDelayed(ctx, cl, t, delivered); err != nil {
+		if err := client.SkipDelayed(ctx, cl, t, delivered.Offsets); err != nil {
 			return err
 		}
 		if err := client.StartDelays(ctx, cl, t.Name); err != nil {
@@ -79,14 +81,14 @@ func (a *App) startDelays(ctx context.Context, cl *kgo.Client, t *client.Topic, 
 		Delivered int           `json:"delivered_before"`
 		DryRun    bool          `json:"dry_run"`
 	}{t, 0, !execute}
-	for _, offsets := range delivered {
+	for _, offsets := range delivered.Offsets {
 		result.Delivered += len(offsets)
 	}
 	return a.Print(result, func(w io.Writer) {
 		if !execute {
 			writeDelays(w, *t)
 		}
-		fmt.Fprintf(w, "Pending records that %s has already, and that are skipped: %d.\n", t.DelayTarget(), result.Delivered)
+		fmt.Fprintf(w, "Pending records that %s has had already or gets from another topic, and that are skipped: %d.\n", t.DelayTarget(), result.Delivered)
 		if execute {
 			fmt.Fprintf(w, "%s delivers to %s.\n", t.Name, t.DelayTarget())
 		} else {

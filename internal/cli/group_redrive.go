@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ottla/internal/client"
+	"ottla/internal/timetext"
 )
 
 // redriveFlags are the flags of group redrive.
@@ -18,6 +19,8 @@ type redriveFlags struct {
 	client.RedriveOptions
 	letters []string
 	from    string
+	// fromTime is nil unless from is a time.
+	fromTime *timetext.Time
 }
 
 func (a *App) groupRedrive(l *link) *cobra.Command {
@@ -32,7 +35,9 @@ func (a *App) groupRedrive(l *link) *cobra.Command {
 			"ottla-redrive-GROUP. After an interruption, run the command again. If the progress may have expired or\n" +
 			"was deleted, the command stops until --from says where to begin.\n\n" +
 			"A letter without key and value stands for a record in its topic, which is read from there. If that is\n" +
-			"gone, the command stops at the letter, unless --skip-missing is given.",
+			"gone, the command stops at the letter, unless --skip-missing is given. It also stops at a letter that\n" +
+			"the target refuses, unless --skip-refused is given.\n\n" +
+			"A record of an aborted transaction is not copied. Nor is one whose key has a newer record in a compacted target.",
 		Args:              usageArgs(cobra.ExactArgs(1)),
 		ValidArgsFunction: a.completeGroups(l, 1),
 		Example: example(`
@@ -44,6 +49,7 @@ ottla group redrive workers --letter 0:12,0:15 --to jobs.retry --execute`),
 			if err := f.parse(cmd, args[0], l.timeout); err != nil {
 				return usage(err)
 			}
+			a.NoteTime(f.fromTime)
 			f.Warn = a.Warn
 			result, err := client.Redrive(cmd.Context(), l.connect, f.RedriveOptions)
 			if err != nil && interrupted(cmd.Context()) {
@@ -52,7 +58,7 @@ ottla group redrive workers --letter 0:12,0:15 --to jobs.retry --execute`),
 			if result == nil || err != nil && !f.Execute {
 				return err
 			}
-			return errors.Join(err, a.printRedrive(result, f.SkipMissing))
+			return errors.Join(err, a.printRedrive(result, f))
 		},
 	}
 	flags := cmd.Flags()
@@ -61,6 +67,7 @@ ottla group redrive workers --letter 0:12,0:15 --to jobs.retry --execute`),
 	flags.StringVar(&f.Topic, "dead-letter-topic", "", "read the letters from this `topic` (default: the group's errors.deadletterqueue.topic.name)")
 	flags.StringVar(&f.from, "from", "", "`where` partitions without progress begin: beginning, end or @TIME")
 	flags.BoolVar(&f.SkipMissing, "skip-missing", false, "give up the letters whose record is gone")
+	flags.BoolVar(&f.SkipRefused, "skip-refused", false, "give up the letters whose record the target refuses, such as for its size or schema")
 	flags.Var(Duration(&f.ClockSkew, 0), "clock-skew", "how much newer than its letter a record may be, and still count as the one that failed")
 	flags.BoolVar(&f.Execute, "execute", false, "copy the letters; without it, only show the plan")
 	for _, name := range []string{"to", "dead-letter-topic"} {
@@ -81,16 +88,24 @@ func (f *redriveFlags) parse(cmd *cobra.Command, group string, timeout time.Dura
 		return errors.New("GROUP is empty")
 	}
 	if f.from != "" {
-		if f.From, err = client.ParsePosition(f.from, time.Now()); err != nil {
+		at, err := client.ParseBoundary(f.from, time.Now())
+		if err != nil && strings.HasPrefix(f.from, "@") {
+			return fmt.Errorf("--from %w", err)
+		} else if err != nil {
 			return fmt.Errorf("--from %s: must be beginning, end or @TIME", f.from)
 		}
+		f.From, f.fromTime = at.Position, at.Time
 	}
 	f.Letters, err = client.ParseLetterIDs(f.letters)
 	return err
 }
 
-func (a *App) printRedrive(r *client.RedriveResult, skipMissing bool) error {
-	err := a.Print(r, func(w io.Writer) { writeRedrive(w, r) })
+func (a *App) printRedrive(r *client.RedriveResult, f *redriveFlags) error {
+	shown := struct {
+		*client.RedriveResult
+		Time *timetext.Time `json:"time,omitempty"`
+	}{r, f.fromTime}
+	err := a.Print(shown, func(w io.Writer) { writeRedrive(w, r) })
 	for _, warning := range r.Warnings {
 		a.Notef("ottla: warning: %s", warning)
 	}
@@ -98,10 +113,10 @@ func (a *App) printRedrive(r *client.RedriveResult, skipMissing bool) error {
 		a.Notef("ottla: warning: %s", r.FirstMissing)
 	}
 	switch {
-	case r.Executed, r.Letters+r.Missing == 0:
+	case r.Executed, !r.Changes():
 	case r.Doubt != "":
 		a.Notef("Nothing is changed yet, and --execute will stop: %s; %s.", r.Doubt, client.DoubtRemedy)
-	case r.Missing > 0 && !skipMissing:
+	case r.Missing > 0 && !f.SkipMissing:
 		a.Notef("Nothing is changed yet. --execute stops at that letter, unless --skip-missing gives up such letters.")
 	default:
 		a.Notef("Nothing is changed yet: --execute does it.")

@@ -25,6 +25,8 @@ const (
 	LetterCause      = letterPrefix + "errors.message"
 	// LetterTopicID is missing in the letters of Apache Kafka and of earlier releases.
 	LetterTopicID = letterPrefix + "errors.topic.id"
+	// LetterTransaction is none, committed, aborted or open. It is missing in those of Apache Kafka and of releases before 0.5.0.
+	LetterTransaction = letterPrefix + "errors.transaction"
 )
 
 // IsLetterOf reports whether a record is a dead letter of a group. The last header of a name
@@ -62,6 +64,12 @@ func ParseLetterIDs(texts []string) (ids []LetterID, _ error) {
 type DeadLetters struct {
 	Group, Topic, TopicID string
 	progress              map[int32]*progress // lacks the partitions for which none is stored
+	// inherited is what was redriven of the same letters from another topic: a restored copy of this one, or its original.
+	inherited map[int32]*progress
+	// foreign is set if the topic has the progress of an id that it does not know.
+	foreign bool
+	// topics is nil until it is needed.
+	topics *identities
 }
 
 // FindDeadLetters changes nothing.
@@ -75,13 +83,14 @@ func FindDeadLetters(ctx context.Context, cl *kgo.Client, group string) (*DeadLe
 		return nil, err
 	}
 	d := &DeadLetters{Group: group, Topic: topic, TopicID: formatID(t.TopicID)}
-	return d, d.viewProgress(ctx, cl, len(t.Partitions))
+	err = d.viewProgress(ctx, cl, len(t.Partitions))
+	d.inherit()
+	return d, err
 }
 
 // Done reports whether a redrive has copied or skipped a letter.
 func (d *DeadLetters) Done(id LetterID) bool {
-	p := d.progress[id.Partition]
-	return p != nil && p.has(id.Offset)
+	return d.progress[id.Partition].has(id.Offset)
 }
 
 // HasProgress is false before the first redrive, and when the progress has expired or was deleted.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"hash/maphash"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,38 +13,51 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/config"
 	"ottla/internal/delay/header"
 	"ottla/internal/record"
 )
 
-// FindDelivered returns, by partition, the offsets of a delay topic that its target has and that no
-// checkpoint covers. A restored topic has such records. source is its name at their delivery.
+// Delivered are the records of a paused delay topic that no checkpoint covers, and that it must not deliver.
+type Delivered struct {
+	Offsets  map[int32][]int64 // by partition
+	Warnings Warnings
+}
+
+// FindDelivered finds them. A restored or promoted topic has such records, and so has the original
+// of a copy that was started. source is its former name if the topic does not know that, or empty.
 //
 //  1. Read the checkpoints. What they do not cover was delivered after the last of them.
-//  2. Read the target from that time on.
-//  3. Compare the records. An offset may have had another one before or after the restore.
+//  2. Read the other topics that have the same records (delay_copies.go).
+//  3. Read the target from the time of that checkpoint on.
+//  4. Compare the records. An offset may have had another one before or after the restore.
+//  5. In a compacted target, compare the keys of the others (delay_compacted.go).
 //
 // Rejected: a time from the operator. A partition that was late would lose its overdue records.
-func FindDelivered(ctx context.Context, cl *kgo.Client, t *Topic, source string, timeout time.Duration) (map[int32][]int64, error) {
-	found := map[int32][]int64{}
+func FindDelivered(ctx context.Context, cl *kgo.Client, t *Topic, source string, timeout time.Duration) (*Delivered, error) {
+	var topics *identities
+	err := retryWithin(ctx, timeout, func(ctx context.Context) (err error) {
+		topics, err = readIdentities(ctx, cl)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	found, doubts := &Delivered{Offsets: map[int32][]int64{}}, keyDoubts{}
+	defaultMs, _ := strconv.ParseInt(strings.TrimSpace(t.Configs[config.DelayDefault]), 10, 64) // 0 if it is not set
 	for _, p := range t.Partitions {
-		s := deliveredSearch{client: cl, timeout: timeout, partition: p.Partition, seed: maphash.MakeSeed(), deliveries: map[int64][]delivery{}}
-		prefix := fmt.Sprintf("%s:%d:", source, p.Partition)
-		err := s.each(ctx, t.Name, time.Time{}, s.noteCheckpoint)
-		if err == nil && !s.since.IsZero() {
-			err = s.each(ctx, t.DelayTarget(), s.since.Add(-leaderClocks), func(r *kgo.Record) { s.noteDelivery(r, prefix) })
+		s := deliveredSearch{
+			client: cl, timeout: timeout, topics: topics, self: topics.of(t.Name, t.ID), target: t.DelayTarget(), partition: p.Partition,
+			defaultMs: defaultMs, seed: maphash.MakeSeed(), deliveries: map[int64][]delivery{},
 		}
-		if err == nil && len(s.deliveries) > 0 {
-			err = s.each(ctx, t.Name, time.Time{}, func(r *kgo.Record) {
-				if s.isDelivered(r) {
-					found[p.Partition] = append(found[p.Partition], r.Offset)
-				}
-			})
-		}
-		if err != nil {
+		if err := s.run(ctx, source); err != nil {
 			return nil, err
 		}
+		if skipped := append(s.skipped, s.keys.replaced(&doubts)...); len(skipped) > 0 {
+			found.Offsets[p.Partition] = skipped
+		}
 	}
+	found.Warnings = doubts.warnings(t)
 	return found, nil
 }
 
@@ -54,14 +68,20 @@ const leaderClocks = 10 * time.Minute
 type deliveredSearch struct {
 	client    *kgo.Client
 	timeout   time.Duration
+	topics    *identities
+	self      *identity
+	target    string
 	partition int32
+	defaultMs int64
 	seed      maphash.Seed
 
-	// since is the time of the last checkpoint, or else of the first record.
-	since time.Time
-	// checkpoints has, for each order, those that no later one includes.
-	checkpoints [header.Orders][]*header.Checkpoint
-	deliveries  map[int64][]delivery // by their offset in the delay topic
+	own    *delayLog
+	copies []*delayLog
+	// names has, for each name under which the records may have been delivered, the offset at which they end.
+	names      map[string]int64
+	deliveries map[int64][]delivery // by their offset in the delay topic
+	keys       *targetKeys          // nil unless the target is compacted
+	skipped    []int64
 }
 
 type delivery struct {
@@ -69,75 +89,127 @@ type delivery struct {
 	hash uint64
 }
 
-// each reads the committed records from a time on, up to the high watermark. So it waits for open transactions.
-func (s *deliveredSearch) each(ctx context.Context, topic string, from time.Time, visit func(*kgo.Record)) error {
-	var log *topicLog
-	var scans []*scan
-	var next int64
-	err := retryWithin(ctx, s.timeout, func(ctx context.Context) error {
-		t, err := topicMetadata(ctx, s.client, topic)
-		if err == nil {
-			log, scans, err = openConfirmed(ctx, s.client, t, []int32{s.partition}, false)
-		}
-		if err != nil {
-			return err
-		}
-		first, err := log.listOffsets(ctx, cmp.Or(max(from.UnixMilli(), 0), earliestOffset))
-		next, log.committed = first[s.partition], true
+func (s *deliveredSearch) run(ctx context.Context, source string) (err error) {
+	if s.own, err = s.readLog(ctx, s.self.Name); err != nil || s.own.since.IsZero() {
 		return err
-	})
-	for err == nil && next >= 0 && next < scans[0].end {
-		var c chunk
-		c, err = log.readFrom(ctx, s.timeout, scans[0], next)
-		for _, r := range c.records {
-			visit(r)
+	}
+	s.names = map[string]int64{}
+	for _, t := range s.self.Former {
+		s.names[t.Name] = s.self.EndOfName(t.Name, s.partition)
+	}
+	// The copies go first: a record that one of them delivers and deletes meanwhile is then in the target.
+	if err := s.readCopies(ctx); err != nil {
+		return err
+	}
+	s.names[cmp.Or(source, s.self.Name)] = math.MaxInt64
+	if err := s.readTarget(ctx); err != nil {
+		return err
+	}
+	if len(s.deliveries)+len(s.copies) == 0 && s.keys == nil {
+		return nil
+	}
+	_, err = s.each(ctx, s.self.Name, time.Time{}, s.judge)
+	return err
+}
+
+// each reads the committed records and the markers from a time on, up to the high watermark. So it waits for open transactions.
+func (s *deliveredSearch) each(ctx context.Context, topic string, from time.Time, visit func(*kgo.Record)) (*scan, error) {
+	log, scans, err := openToEnd(ctx, s.client, s.timeout, topic, []int32{s.partition})
+	if err != nil {
+		return nil, err
+	}
+	first, err := log.offsetsSince(ctx, s.timeout, from)
+	if err != nil {
+		return nil, err
+	}
+	log.committed = true
+	return scans[0], log.each(ctx, s.timeout, scans[0], first[s.partition], visit)
+}
+
+func (s *deliveredSearch) readTarget(ctx context.Context) error {
+	if target := s.topics.byName[s.target]; target != nil && target.compacted() {
+		s.keys = newTargetKeys(target)
+	}
+	p, err := s.each(ctx, s.target, s.own.since.Add(-leaderClocks), func(r *kgo.Record) {
+		offset := s.sourceOffset(r)
+		if offset >= 0 {
+			s.deliveries[offset] = append(s.deliveries[offset], delivery{r.Timestamp.UnixMilli(), s.hash(r)})
 		}
-		next = c.after
+		if len(s.self.Former) > 0 && offset >= s.sharedEnd() {
+			offset = -1 // the original has taken it after the restore point
+		}
+		s.keys.noteRecord(r, maphash.Bytes(s.seed, r.Key), offset)
+	})
+	if err == nil {
+		s.keys.noteEnd(p.end)
 	}
 	return err
 }
 
-func delayValues(r *kgo.Record) (header.Values, *record.Record, error) {
-	same := &record.Record{Offset: r.Offset, Timestamp: r.Timestamp.UnixMilli(), Key: r.Key}
-	for _, h := range r.Headers {
-		same.Headers = append(same.Headers, record.Header{Key: []byte(h.Key), Value: h.Value})
+// sourceOffset returns the offset that a record of the target has in this topic, or -1.
+func (s *deliveredSearch) sourceOffset(r *kgo.Record) int64 {
+	name, digits, ours := strings.Cut(string(lastHeader(r, header.Source)), fmt.Sprintf(":%d:", s.partition))
+	if offset, err := strconv.ParseInt(digits, 10, 64); ours && err == nil && offset < s.names[name] {
+		return offset
 	}
-	v, err := header.Parse(same)
-	return v, same, err
-}
-
-func (s *deliveredSearch) noteCheckpoint(r *kgo.Record) {
-	v, _, err := delayValues(r)
-	c := v.Checkpoint
-	if s.since.IsZero() || err == nil && c != nil {
-		s.since = r.Timestamp
-	}
-	if err != nil || c == nil {
-		return
-	}
-	for order, kept := range s.checkpoints {
-		s.checkpoints[order] = append(slices.DeleteFunc(kept, func(old *header.Checkpoint) bool { return !c.Last[order].Less(old.Last[order]) }), c)
-	}
+	return -1
 }
 
 func (s *deliveredSearch) hash(r *kgo.Record) uint64 {
 	return maphash.Comparable(s.seed, [2]uint64{maphash.Bytes(s.seed, r.Key), maphash.Bytes(s.seed, r.Value)})
 }
 
-func (s *deliveredSearch) noteDelivery(r *kgo.Record, prefix string) {
-	text, ours := strings.CutPrefix(string(lastHeader(r, header.Source)), prefix)
-	if offset, err := strconv.ParseInt(text, 10, 64); ours && err == nil {
-		s.deliveries[offset] = append(s.deliveries[offset], delivery{r.Timestamp.UnixMilli(), s.hash(r)})
+// judge is step 4 for a record of the delay topic.
+func (s *deliveredSearch) judge(r *kgo.Record) {
+	v, same, err := delayValues(r)
+	if err != nil || !v.Delivers() || r.Attrs.IsControl() {
+		return
+	}
+	order, rank := v.Rank(same)
+	if s.own.covers(order, rank) || s.own.skips[r.Offset] {
+		return
+	}
+	due := rank
+	if order == header.ByAppend {
+		due.Ms += s.defaultMs
+	}
+	matches := func(d delivery) bool { return d.ms >= rank.Ms && d.hash == s.hash(r) }
+	switch {
+	case slices.ContainsFunc(s.deliveries[r.Offset], matches):
+		s.skipped = append(s.skipped, r.Offset)
+		s.keys.noteDelivered(due)
+	case slices.ContainsFunc(s.copies, func(other *delayLog) bool { return other.delivers(order, rank) }):
+		s.skipped = append(s.skipped, r.Offset)
+	case r.Key != nil:
+		s.keys.notePending(pendingKey{maphash.Bytes(s.seed, r.Key), due, r.Offset < s.sharedEnd() && !s.wasStarted()})
 	}
 }
 
-func (s *deliveredSearch) isDelivered(r *kgo.Record) bool {
-	v, same, err := delayValues(r)
-	if err != nil || !v.Delivers() {
-		return false
+// sharedEnd returns the offset below which another topic had the records too.
+func (s *deliveredSearch) sharedEnd() (end int64) {
+	for _, t := range s.self.Former {
+		end = max(end, t.End(s.partition))
 	}
-	order, rank := v.Rank(same)
-	covers := func(c *header.Checkpoint) bool { return r.Offset < c.Seen && !c.Last[order].Less(rank) }
-	matches := func(d delivery) bool { return d.ms >= rank.Ms && d.hash == s.hash(r) }
-	return !slices.ContainsFunc(s.checkpoints[order], covers) && slices.ContainsFunc(s.deliveries[r.Offset], matches)
+	for _, other := range s.copies {
+		end = max(end, other.end)
+	}
+	return end
+}
+
+// wasStarted tells whether the topic has delivered since its restore or promotion, and no other can have.
+func (s *deliveredSearch) wasStarted() bool {
+	return len(s.copies) == 0 && s.own.checkpointed >= s.sharedEnd()
+}
+
+func recordHeaders(r *kgo.Record) (headers []record.Header) {
+	for _, h := range r.Headers {
+		headers = append(headers, record.Header{Key: []byte(h.Key), Value: h.Value})
+	}
+	return headers
+}
+
+func delayValues(r *kgo.Record) (header.Values, *record.Record, error) {
+	same := &record.Record{Offset: r.Offset, Timestamp: r.Timestamp.UnixMilli(), Key: r.Key, Headers: recordHeaders(r)}
+	v, err := header.Parse(same)
+	return v, same, err
 }

@@ -5,13 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // RedriveOptions says which dead letters Redrive copies, and where.
@@ -26,6 +22,8 @@ type RedriveOptions struct {
 	From Position
 	// SkipMissing passes over letters whose record cannot be had.
 	SkipMissing bool
+	// SkipRefused passes over letters whose record the target refuses.
+	SkipRefused bool
 	// ClockSkew is how much newer than its letter a record may be.
 	ClockSkew time.Duration
 	Execute   bool
@@ -50,7 +48,7 @@ func Redrive(ctx context.Context, connect ConnectFunc, o RedriveOptions) (*Redri
 		return nil, err
 	}
 	defer cl.Close()
-	r := &redrive{RedriveOptions: o, client: cl, finders: map[Partition]*recordFinder{}, targets: map[string]int{}}
+	r := &redrive{RedriveOptions: o, client: cl, finders: map[finderKey]*recordFinder{}, denied: map[string]error{}, targets: map[string]*redriveTarget{}}
 	if err := r.checkNames(ctx); err != nil {
 		return nil, err
 	}
@@ -58,8 +56,7 @@ func Redrive(ctx context.Context, connect ConnectFunc, o RedriveOptions) (*Redri
 		if o.Warn != nil {
 			r.warnFirst(ctx, connect)
 		}
-		r.writer = &redriveWriter{id: RedriveGroup(o.Group), timeout: o.Timeout}
-		if err := r.writer.open(ctx, connect); err != nil {
+		if r.writer, err = openRedriveWriter(ctx, connect, RedriveGroup(o.Group), o.Timeout); err != nil {
 			return nil, err
 		}
 		defer r.writer.client.Close()
@@ -86,49 +83,50 @@ type redrive struct {
 	log     *topicLog
 	scans   []*scan // by partition
 	letters *DeadLetters
-	finders map[Partition]*recordFinder
-	targets map[string]int // the number of partitions
-	result  *RedriveResult
+	topics  *identities
+	// producer is the id under which the group's redrives write, or -1.
+	producer int64
+	finders  map[finderKey]*recordFinder
+	// denied has the topics that the user may not read.
+	denied  map[string]error
+	targets map[string]*redriveTarget
+	// noTarget is the last topic that was none.
+	noTarget struct {
+		topic string
+		why   error
+	}
+	batch  letterBatch
+	result *RedriveResult
 	// starts has the offsets at which the partitions without progress begin.
 	starts         map[*scan]int64
 	readersUnknown error
 	// readsUncommitted is set if the group would get the copies of an aborted attempt.
 	readsUncommitted bool
-
-	// What the next transaction has.
-	copies  []*kgo.Record
-	counted []letterKind
-	bytes   int64
-	changed bool
+	// history has the ids of the dead-letter topic under which a redrive has run.
+	history []string
+	// repeats is set if From takes letters that were redriven from a copy of their topic.
+	repeats bool
+	// vanishedInDoubt is set if an earlier redrive may have copied the letters that are deleted.
+	vanishedInDoubt bool
 }
-
-// A transaction ends at one of these limits, or with a fetch of letters.
-const maxCopies, maxCopyBytes = 2000, 2 << 20
 
 // checkNames comes first, so that a typo does not stop another redrive.
 func (r *redrive) checkNames(ctx context.Context) error {
-	return retryWithin(ctx, r.Timeout, func(ctx context.Context) (err error) {
+	err := retryWithin(ctx, r.Timeout, func(ctx context.Context) (err error) {
 		if r.Topic == "" {
 			if r.Topic, err = deadLetterTopic(ctx, r.client, r.Group); err != nil {
 				return err
 			}
 		}
-		if _, err = topicMetadata(ctx, r.client, r.Topic); err == nil && r.Target != "" {
-			_, err = r.describeTarget(ctx, r.Target)
+		if _, err = topicMetadata(ctx, r.client, r.Topic); err == nil {
+			r.topics, err = readIdentities(ctx, r.client)
 		}
 		return err
 	})
-}
-
-func (r *redrive) describeTarget(ctx context.Context, topic string) (partitions int, _ error) {
-	if topic == r.Topic {
-		return 0, &InputError{fmt.Errorf("%s is the dead-letter topic itself: --to names the topic that group %s reads", topic, r.Group)}
+	if err == nil && r.Target != "" {
+		_, err = r.openTarget(ctx, r.Target)
 	}
-	t, err := topicMetadata(ctx, r.client, topic)
-	if err == nil && t.IsInternal {
-		err = &InputError{fmt.Errorf("%s is an internal topic", topic)}
-	}
-	return len(t.Partitions), err
+	return err
 }
 
 // begin commits the progress before any copy. So it is stored when the history says so.
@@ -143,7 +141,7 @@ func (r *redrive) begin(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	r.letters = &DeadLetters{Group: r.Group, Topic: r.Topic, TopicID: formatID(r.log.id)}
+	r.letters = &DeadLetters{Group: r.Group, Topic: r.Topic, TopicID: formatID(r.log.id), topics: r.topics}
 	r.result = &RedriveResult{Group: r.Group, Topic: r.Topic, Executed: r.Execute, Routes: []*RedriveRoute{}, Causes: []*RedriveCause{}, Warnings: []string{}}
 	if r.TopicID != "" && r.TopicID != r.letters.TopicID {
 		return fmt.Errorf("the dead-letter topic is not the one in which the letters were chosen, or %s was created again: choose them again", r.Topic)
@@ -151,16 +149,22 @@ func (r *redrive) begin(ctx context.Context) error {
 	if last := len(r.Letters) - 1; last >= 0 && int(r.Letters[last].Partition) >= len(r.scans) {
 		return &InputError{fmt.Errorf("topic %s has no partition %d", r.Topic, r.Letters[last].Partition)}
 	}
-	if err := r.loadProgress(ctx); err != nil || !r.Execute {
+	if err := r.loadProgress(ctx); err != nil {
 		return err
 	}
+	if !r.Execute {
+		r.producer = r.lastProducer(ctx)
+		return nil
+	}
+	r.producer = r.writer.producer
 	if r.result.Doubt != "" {
 		return fmt.Errorf("%s; %s", r.result.Doubt, DoubtRemedy)
 	}
-	if err := r.writer.commit(ctx, nil, r.letters.offsets()); err != nil {
-		return err
+	err = r.writer.transact(ctx, func(ctx context.Context) error { return r.writer.addOffsets(ctx, r.letters.offsets()) })
+	if err == nil {
+		_, _, err = r.writer.initialize(ctx, historyID(r.Group, r.letters.TopicID))
 	}
-	return r.writer.initialize(ctx, r.letters.historyID())
+	return err
 }
 
 // DoubtRemedy is the remedy for RedriveResult.Doubt.
@@ -172,29 +176,24 @@ func (r *redrive) copyPartition(ctx context.Context, p *scan) error {
 	if len(r.Letters) > 0 {
 		take = r.takeChosen
 	}
-	err := take(ctx, p, r.letters.progress[p.partition])
+	r.batch = letterBatch{partition: p.partition}
+	err := take(ctx, p)
 	return cmp.Or(r.commit(ctx), err)
 }
 
-func (r *redrive) takeAll(ctx context.Context, p *scan, done *progress) error {
-	for next := done.next; next < p.end; {
+func (r *redrive) takeAll(ctx context.Context, p *scan) error {
+	for next := r.letters.progress[p.partition].next; next < p.end; {
 		c, err := r.log.readFrom(ctx, r.Timeout, p, next)
 		if err != nil {
 			return err
 		}
+		r.countGaps(c, next)
 		for _, record := range c.records {
-			if !IsLetterOf(record, r.Group) {
-				r.result.Others++
-			} else if err := r.take(ctx, record, done); err != nil {
-				return err
-			}
-			done.advance(record.Offset + 1)
-			if err := r.commitIfFull(ctx); err != nil {
+			if err := r.takeRecord(ctx, record); err != nil {
 				return err
 			}
 		}
-		done.advance(c.after)
-		next, r.changed = c.after, true
+		next, r.batch.reached = c.after, c.after
 		if err := r.commit(ctx); err != nil {
 			return err
 		}
@@ -202,124 +201,72 @@ func (r *redrive) takeAll(ctx context.Context, p *scan, done *progress) error {
 	return nil
 }
 
-func (r *redrive) takeChosen(ctx context.Context, p *scan, done *progress) error {
+func (r *redrive) takeRecord(ctx context.Context, record *kgo.Record) error {
+	// What an earlier redrive has left goes first. Else each attempt would add letters to the progress.
+	if done := r.letters.progress[record.Partition]; r.batch.full() || len(done.chosen) > 0 && record.Offset >= done.end() {
+		if err := r.commit(ctx); err != nil {
+			return err
+		}
+	}
+	switch {
+	case record.Attrs.IsControl():
+	case !IsLetterOf(record, r.Group):
+		r.result.Others++
+	default:
+		if err := r.take(ctx, record); err != nil {
+			return err
+		}
+	}
+	r.batch.reached = record.Offset + 1
+	return nil
+}
+
+func (r *redrive) takeChosen(ctx context.Context, p *scan) error {
 	finder := &recordFinder{log: r.log, scan: p}
 	for _, id := range r.Letters {
 		if id.Partition != p.partition {
 			continue
 		}
-		letter, err := finder.at(ctx, r.Timeout, id.Offset)
+		stored, err := finder.at(ctx, r.Timeout, id.Offset)
 		if err != nil {
 			return err
 		}
-		if letter == nil || !IsLetterOf(letter, r.Group) {
+		if stored == nil || !IsLetterOf(stored, r.Group) {
 			return fmt.Errorf("%s has no letter of group %s at %s", r.Topic, r.Group, id)
 		}
-		if err := r.take(ctx, letter, done); err != nil {
-			return err
+		if err = r.take(ctx, stored); err == nil && r.batch.full() {
+			err = r.commit(ctx)
 		}
-		if !done.has(id.Offset) {
-			done.add(id.Offset)
-		}
-		if err := r.commitIfFull(ctx); err != nil {
+		if err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// take adds the copy of a letter to the next transaction. Without an error the caller marks it as done.
-func (r *redrive) take(ctx context.Context, letter *kgo.Record, done *progress) error {
-	if done.has(letter.Offset) {
+// take adds a letter to the batch, unless it is done.
+func (r *redrive) take(ctx context.Context, stored *kgo.Record) error {
+	l := &letter{id: LetterID{stored.Partition, stored.Offset}, cause: causeOf(stored)}
+	if r.letters.Done(l.id) {
 		r.result.Earlier++
 		return nil
 	}
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	err := r.addCopy(ctx, letter)
-	if err != nil {
-		err = fmt.Errorf("letter %s: %w", LetterID{letter.Partition, letter.Offset}, err)
-	}
-	switch {
-	case err == nil:
-	case !errors.As(err, new(missingError)):
-		return err
+	switch l.why = r.prepare(ctx, l, stored); {
+	case l.why == nil:
+	case !isMissing(l.why):
+		return l.problem()
 	case r.Execute && !r.SkipMissing:
-		return fmt.Errorf("%w; --skip-missing gives up such letters", err)
+		return fmt.Errorf("%w; --skip-missing gives up such letters", l.problem())
 	default:
-		r.result.Missing++
-		r.result.FirstMissing = cmp.Or(r.result.FirstMissing, err.Error())
+		l.outcome = letterMissing
 	}
-	r.changed = true
-	return nil
-}
-
-func (r *redrive) addCopy(ctx context.Context, letter *kgo.Record) error {
-	from, err := originOf(letter)
-	if err != nil {
-		return err
+	if l.outcome == letterToCopy {
+		r.batch.bytes += payloadBytes(l.again)
+		r.repeats = r.repeats || r.letters.inherited[l.id.Partition].has(l.id.Offset)
 	}
-	failed, err := r.original(ctx, letter, from)
-	if err != nil {
-		return err
-	}
-	again := &kgo.Record{Topic: cmp.Or(r.Target, from.Topic), Partition: from.Number, Key: failed.Key, Value: failed.Value}
-	again.Headers = slices.DeleteFunc(slices.Clone(failed.Headers), func(h kgo.RecordHeader) bool { return strings.HasPrefix(h.Key, letterPrefix) })
-	partitions, err := r.openTarget(ctx, again.Topic)
-	switch {
-	case err != nil:
-		return fmt.Errorf("%w (--to names another target)", err)
-	case again.Topic == from.Topic && int(from.Number) < partitions: // whichever partitioner chose it
-	case again.Key != nil:
-		again.Partition = javaPartition(again.Key, partitions)
-	default:
-		again.Partition %= int32(partitions)
-	}
-	r.copies, r.bytes = append(r.copies, again), r.bytes+payloadBytes(again)
-	r.counted = append(r.counted, letterKind{from.Topic, again.Topic, causeOf(letter)})
-	return nil
-}
-
-// openTarget returns the number of partitions.
-func (r *redrive) openTarget(ctx context.Context, topic string) (partitions int, _ error) {
-	if partitions, known := r.targets[topic]; known {
-		return partitions, nil
-	}
-	err := retryWithin(ctx, r.Timeout, func(ctx context.Context) (err error) {
-		if partitions, err = r.describeTarget(ctx, topic); err != nil || !r.Execute {
-			return err
-		}
-		text, _ := configValue(ctx, r.client, kmsg.ConfigResourceTypeTopic, topic, "max.message.bytes") // a producer need not have the right
-		if limit, err := strconv.ParseInt(text, 10, 32); err == nil {
-			r.writer.batchBytes.Store(topic, int32(limit))
-		}
-		return nil
-	})
-	if err == nil {
-		r.targets[topic] = partitions
-	}
-	return partitions, err
-}
-
-func (r *redrive) commitIfFull(ctx context.Context) error {
-	if len(r.copies) < maxCopies && r.bytes < maxCopyBytes {
-		return nil
-	}
-	return r.commit(ctx)
-}
-
-// commit does nothing a second time, also after an error.
-func (r *redrive) commit(ctx context.Context) error {
-	copies, counted, changed := r.copies, r.counted, r.changed
-	r.copies, r.counted, r.bytes, r.changed = nil, nil, 0, false
-	if r.Execute && changed {
-		if err := r.writer.commit(ctx, copies, r.letters.offsets()); err != nil {
-			return err
-		}
-	}
-	for _, kind := range counted {
-		r.result.count(kind)
-	}
+	r.batch.letters = append(r.batch.letters, l)
 	return nil
 }

@@ -5,7 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
+	"slices"
 	"strconv"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -20,16 +23,15 @@ import (
 // no request can delete. It has the id of the dead-letter topic, so a new topic begins without doubt.
 // That id expires too, but only when the letters of its last run are as old as its expiration time.
 
-func (d *DeadLetters) historyID() string { return RedriveGroup(d.Group) + "-" + d.TopicID }
+func historyID(group, topicID string) string { return RedriveGroup(group) + "-" + topicID }
 
 // loadProgress also gives a start to the partitions that have no progress.
 func (r *redrive) loadProgress(ctx context.Context) error {
-	var ranBefore bool
 	err := retryWithin(ctx, r.Timeout, func(ctx context.Context) (err error) {
 		if err = r.loadValidProgress(ctx); err != nil || len(r.letters.progress) == len(r.scans) || r.From.Kind != Unset {
 			return err
 		}
-		if ranBefore, err = r.hasHistory(ctx); err != nil || !ranBefore {
+		if err = r.loadHistory(ctx); err != nil || len(r.history) == 0 {
 			return err
 		}
 		return r.loadValidProgress(ctx) // a first run may have begun meanwhile
@@ -37,11 +39,11 @@ func (r *redrive) loadProgress(ctx context.Context) error {
 	switch {
 	case err != nil:
 		return err
-	case len(r.letters.progress) == len(r.scans) && r.From.Kind != Unset:
-		r.warn("--from has no effect, because group %s has the progress of each partition", RedriveGroup(r.Group))
-	case len(r.letters.progress) == len(r.scans):
 	case r.From.Kind == Unset:
-		err = r.checkLoss(ctx, ranBefore)
+		err = r.checkLoss(ctx)
+		r.letters.inherit()
+	case len(r.letters.progress) == len(r.scans):
+		r.warn("--from has no effect, because group %s has the progress of each partition", RedriveGroup(r.Group))
 	}
 	if err != nil {
 		return err
@@ -56,12 +58,39 @@ func (r *redrive) loadValidProgress(ctx context.Context) (err error) {
 	} else {
 		err = r.letters.viewProgress(ctx, r.client, len(r.scans))
 	}
-	maps.DeleteFunc(r.letters.progress, func(number int32, p *progress) bool { return p.end() > r.scans[number].end })
+	beyond := func(number int32, p *progress) bool { return p.end() > r.scans[number].end }
+	maps.DeleteFunc(r.letters.progress, beyond)
+	maps.DeleteFunc(r.letters.inherited, beyond)
 	return err
 }
 
-func (r *redrive) hasHistory(ctx context.Context) (bool, error) {
-	id := r.letters.historyID()
+func (r *redrive) identity() *identity { return r.topics.of(r.Topic, r.letters.TopicID) }
+
+// topicIDs returns the id of the dead-letter topic, and then its former ones.
+func (r *redrive) topicIDs() []string {
+	ids := []string{r.letters.TopicID}
+	for _, t := range r.identity().Former {
+		ids = append(ids, t.ID)
+	}
+	return ids
+}
+
+func (r *redrive) loadHistory(ctx context.Context) error {
+	r.history = nil
+	for _, id := range r.topicIDs() {
+		producer, err := r.producerOf(ctx, historyID(r.Group, id))
+		if err != nil {
+			return err
+		}
+		if producer >= 0 {
+			r.history = append(r.history, id)
+		}
+	}
+	return nil
+}
+
+// producerOf returns -1 for a transactional id that is not known.
+func (r *redrive) producerOf(ctx context.Context, id string) (int64, error) {
 	resp, err := (&kmsg.DescribeTransactionsRequest{TransactionalIDs: []string{id}}).RequestWith(ctx, r.client)
 	if err == nil && len(resp.TransactionStates) != 1 {
 		err = errors.New("its coordinator does not describe it")
@@ -69,15 +98,43 @@ func (r *redrive) hasHistory(ctx context.Context) (bool, error) {
 	if err == nil {
 		err = kerr.ErrorForCode(resp.TransactionStates[0].ErrorCode)
 	}
-	if err != nil && !isCode(err, kerr.TransactionalIDNotFound) {
-		return false, mayPass(fmt.Errorf("transactional id %s: %w", id, err))
+	switch {
+	case isCode(err, kerr.TransactionalIDNotFound):
+		return -1, nil
+	case err != nil:
+		return -1, mayPass(fmt.Errorf("transactional id %s: %w", id, err))
 	}
-	return err == nil, nil
+	return resp.TransactionStates[0].ProducerID, nil
 }
 
-// checkLoss looks at the first letter of each partition without progress.
-func (r *redrive) checkLoss(ctx context.Context, ranBefore bool) error {
-	remembered := r.idExpiration(ctx)
+// lastProducer is for a plan, which without it may take a copy for a newer record.
+func (r *redrive) lastProducer(ctx context.Context) int64 {
+	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
+	defer cancel()
+	producer, _ := r.producerOf(ctx, RedriveGroup(r.Group))
+	return producer
+}
+
+// lostBelow returns the offset below which a redrive may have copied letters whose progress is gone.
+// The progress of an id includes that of the ids before it.
+func (r *redrive) lostBelow(partition int32) int64 {
+	if r.letters.foreign {
+		return math.MaxInt64
+	}
+	for _, id := range r.topicIDs() {
+		if r.letters.inherited[partition].storedAs(id) {
+			break
+		}
+		if slices.Contains(r.history, id) {
+			return r.identity().EndOf(id, partition)
+		}
+	}
+	return 0
+}
+
+// checkLoss looks at the first letter of each partition without progress of its own.
+func (r *redrive) checkLoss(ctx context.Context) error {
+	remembered := sync.OnceValue(func() time.Duration { return r.idExpiration(ctx) })
 	for _, p := range r.scans {
 		if r.letters.progress[p.partition] != nil {
 			continue
@@ -87,13 +144,13 @@ func (r *redrive) checkLoss(ctx context.Context, ranBefore bool) error {
 		case err != nil:
 			return err
 		case first == nil:
-		case ranBefore:
-			r.result.Doubt = fmt.Sprintf("these letters were redriven before, but group %s has no progress for %s [%d]: it has expired or was deleted, or the partition is new",
-				RedriveGroup(r.Group), r.Topic, p.partition)
+		case first.Offset < r.lostBelow(p.partition):
+			r.result.Doubt = fmt.Sprintf("these letters were redriven before, but group %s has no progress for %s [%d]: "+
+				"it has expired or was deleted, alone or with its topic, or the partition is new", RedriveGroup(r.Group), r.Topic, p.partition)
 			return nil
-		case time.Since(first.Timestamp) >= remembered:
+		case r.letters.inherited[p.partition] == nil && time.Since(first.Timestamp) >= remembered():
 			r.result.Doubt = fmt.Sprintf("%s [%d] has letters older than %s, so the progress of an earlier redrive may have expired",
-				r.Topic, p.partition, FormatConfigValue(idExpirationKey, strconv.FormatInt(remembered.Milliseconds(), 10)))
+				r.Topic, p.partition, FormatConfigValue(idExpirationKey, strconv.FormatInt(remembered().Milliseconds(), 10)))
 			return nil
 		}
 	}
@@ -142,6 +199,7 @@ func (r *redrive) fillProgress(ctx context.Context) (err error) {
 		})
 	}
 	for _, p := range r.scans {
+		r.countTrimmed(p)
 		if r.letters.progress[p.partition] == nil {
 			start := min(byTime[p.partition], p.end)
 			if r.From == AtEnd || start < 0 {
@@ -153,4 +211,29 @@ func (r *redrive) fillProgress(ctx context.Context) (err error) {
 		r.letters.progress[p.partition].advance(p.start)
 	}
 	return err
+}
+
+// countTrimmed counts the offsets that were deleted from the start of a partition before a redrive reached them.
+func (r *redrive) countTrimmed(p *scan) {
+	switch done := r.letters.progress[p.partition]; {
+	case done != nil:
+		r.result.Vanished += done.countOpen(0, p.start)
+	case r.From.Kind == Unset && r.lostBelow(p.partition) == 0 && p.start > 0:
+		r.result.Vanished += p.start
+		r.vanishedInDoubt = true
+	}
+}
+
+// countGaps counts the offsets of a chunk that compaction has removed, or retention meanwhile.
+// In other chunks a gap is an aborted transaction, which has no letters.
+func (r *redrive) countGaps(c chunk, from int64) {
+	if len(c.records) > 0 && !r.identity().compacted() {
+		return
+	}
+	done := r.letters.progress[c.partition]
+	for _, record := range c.records {
+		r.result.Vanished += done.countOpen(from, record.Offset)
+		from = record.Offset + 1
+	}
+	r.result.Vanished += done.countOpen(from, c.after)
 }

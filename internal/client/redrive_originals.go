@@ -1,59 +1,18 @@
 package client
 
 import (
-	"cmp"
+	"bytes"
 	"context"
 	"fmt"
 	"regexp"
-	"slices"
 	"strconv"
 	"sync"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/protocol"
 )
-
-// readFrom returns the next records of a partition, at most up to its end.
-func (l *topicLog) readFrom(ctx context.Context, timeout time.Duration, p *scan, offset int64) (chunk, error) {
-	p.next, p.until, l.failures = offset, p.end, 0
-	chunks, err := l.fetchSome(ctx, timeout, []*scan{p}, l.fetch)
-	if err != nil {
-		return chunk{}, err
-	}
-	c := chunks[0]
-	c.after = min(c.after, p.end)
-	c.records = slices.DeleteFunc(c.records, func(r *kgo.Record) bool { return r.Offset >= p.end || r.Attrs.IsControl() })
-	return c, nil
-}
-
-// recordFinder reads single records of a partition. It keeps its last fetch.
-type recordFinder struct {
-	log  *topicLog
-	scan *scan
-	from int64
-	last chunk
-}
-
-// at returns nil if the partition has no record at an offset.
-func (f *recordFinder) at(ctx context.Context, timeout time.Duration, offset int64) (*kgo.Record, error) {
-	if offset < f.scan.start || offset >= f.scan.end {
-		return nil, nil
-	}
-	if offset < f.from || offset >= f.last.after {
-		c, err := f.log.readFrom(ctx, timeout, f.scan, offset)
-		if err != nil {
-			return nil, err
-		}
-		f.from, f.last = offset, c
-	}
-	if i, found := slices.BinarySearchFunc(f.last.records, offset, func(r *kgo.Record, offset int64) int { return cmp.Compare(r.Offset, offset) }); found {
-		return cloneRecord(f.last.records[i]), nil
-	}
-	return nil, nil
-}
 
 // missingError says why the record of a letter cannot be had.
 type missingError string
@@ -64,10 +23,20 @@ func (e missingError) Error() string { return string(e) }
 type origin struct {
 	Partition
 	offset int64
+	// topicID is empty if the letter lacks it.
+	topicID string
 }
 
 func (o origin) String() string {
 	return fmt.Sprintf("offset %d of %s [%d]", o.offset, o.Topic, o.Number)
+}
+
+// isIn tells whether a topic has or had the record at the same offset.
+func (o origin) isIn(t *identity) bool {
+	if o.topicID == "" {
+		return o.offset < t.EndOfName(o.Topic, o.Number)
+	}
+	return o.offset < t.EndOf(o.topicID, o.Number)
 }
 
 var topicName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[\w.-]+$`) })
@@ -79,7 +48,81 @@ func originOf(letter *kgo.Record) (origin, error) {
 	if len(topic) > protocol.MaxTopicName || !topicName().Match(topic) || badPartition != nil || badOffset != nil {
 		return origin{}, missingError("its headers name no record")
 	}
-	return origin{Partition{string(topic), int32(partition)}, int64(offset)}, nil
+	return origin{Partition{string(topic), int32(partition)}, int64(offset), string(lastHeader(letter, LetterTopicID))}, nil
+}
+
+func hasCopy(letter *kgo.Record) bool { return letter.Key != nil || letter.Value != nil }
+
+// original reads the record that has failed, from its topic or from a restored or promoted copy of that.
+// If none has it, the error is that of its own topic.
+func (r *redrive) original(ctx context.Context, letter *kgo.Record, from origin) (*kgo.Record, error) {
+	record, first := r.originalIn(ctx, from.Topic, letter, from)
+	if !isAbsence(first) {
+		return record, first
+	}
+	others := r.topics.copies
+	if renamed := r.topics.byID[from.topicID]; renamed != nil {
+		others = append([]*identity{renamed}, others...)
+	}
+	for _, t := range others {
+		if t.Name == from.Topic || !from.isIn(t) {
+			continue
+		}
+		if record, err := r.originalIn(ctx, t.Name, letter, from); !isAbsence(err) {
+			return record, err
+		}
+	}
+	return nil, first
+}
+
+// isAbsence tells whether an error says that this user cannot get a record from a topic.
+func isAbsence(err error) bool { return isMissing(err) || isCode(err, kerr.TopicAuthorizationFailed) }
+
+// originalIn looks in one topic. If that was created again, another record may have the offset.
+// Without the topic's id in the letter, only the content or the timestamp can tell.
+func (r *redrive) originalIn(ctx context.Context, topic string, letter *kgo.Record, from origin) (*kgo.Record, error) {
+	f, err := r.finder(ctx, Partition{topic, from.Number}, false)
+	switch {
+	case err != nil:
+		return nil, err
+	case f == nil:
+		return nil, missingError(fmt.Sprintf("%s [%d] does not exist", topic, from.Number))
+	case !from.isIn(r.topics.of(topic, formatID(f.log.id))):
+		return nil, missingError(fmt.Sprintf("the topic %s was created again, or restored without %s", topic, from))
+	}
+	record, err := f.at(ctx, r.Timeout, from.offset)
+	switch {
+	case isCode(err, kerr.TopicAuthorizationFailed):
+		r.denied[topic] = err
+		return nil, err
+	case err != nil:
+		return nil, err
+	case record == nil, hasCopy(letter) && !(bytes.Equal(record.Key, letter.Key) && bytes.Equal(record.Value, letter.Value)):
+		return nil, missingError(fmt.Sprintf("%s is gone", from))
+	case from.topicID == "" && record.Timestamp.Sub(letter.Timestamp) > r.ClockSkew && (!hasCopy(letter) || r.isCopy(record)):
+		return nil, missingError(fmt.Sprintf("the record at %s is %v newer than the letter: "+
+			"the topic was created again, or the producer's clock is ahead (--clock-skew allows that)", from, record.Timestamp.Sub(letter.Timestamp)))
+	}
+	return record, nil
+}
+
+// isAborted waits for the end of a record's transaction.
+func (r *redrive) isAborted(ctx context.Context, original *kgo.Record, from origin) (bool, error) {
+	if !original.Attrs.IsTransactional() {
+		return false, nil
+	}
+	f, err := r.finder(ctx, Partition{original.Topic, original.Partition}, true)
+	if err != nil {
+		return false, err
+	}
+	if f == nil {
+		return false, fmt.Errorf("the topic %s was deleted meanwhile", original.Topic)
+	}
+	committed, err := f.at(ctx, r.Timeout, original.Offset)
+	if err != nil {
+		return false, fmt.Errorf("the transaction of %s has not ended, or an earlier one there, or the partition cannot be read: %w", from, err)
+	}
+	return committed == nil, nil
 }
 
 const (
@@ -87,42 +130,15 @@ const (
 	originalFetchBytes = 128 << 10
 )
 
-// original returns the record that a letter stands for.
-//
-// If the topic was created again, another record may have the offset. Without the topic's id in
-// the letter, only its timestamp can tell.
-func (r *redrive) original(ctx context.Context, letter *kgo.Record, from origin) (*kgo.Record, error) {
-	if letter.Key != nil || letter.Value != nil {
-		return letter, nil
-	}
-	f, err := r.finder(ctx, from.Partition)
-	if err != nil {
-		return nil, err
-	}
-	if f == nil {
-		return nil, missingError(fmt.Sprintf("it has no key and value, and %s [%d] does not exist", from.Topic, from.Number))
-	}
-	id := string(lastHeader(letter, LetterTopicID))
-	if id != "" && id != formatID(f.log.id) {
-		return nil, missingError(fmt.Sprintf("it has no key and value, and the topic %s was created again", from.Topic))
-	}
-	record, err := f.at(ctx, r.Timeout, from.offset)
-	switch {
-	case err != nil:
-		return nil, err
-	case record == nil:
-		return nil, missingError(fmt.Sprintf("it has no key and value, and %s is gone", from))
-	case id == "" && record.Timestamp.Sub(letter.Timestamp) > r.ClockSkew:
-		return nil, missingError(fmt.Sprintf("it has no key and value, and the record at %s is %v newer than the letter: "+
-			"the topic was created again, or the producer's clock is ahead (--clock-skew allows that)", from, record.Timestamp.Sub(letter.Timestamp)))
-	}
-	return record, nil
+type finderKey struct {
+	Partition
+	committed bool
 }
 
 // finder returns nil if the partition does not exist.
-func (r *redrive) finder(ctx context.Context, p Partition) (f *recordFinder, _ error) {
-	if f, known := r.finders[p]; known {
-		return f, nil
+func (r *redrive) finder(ctx context.Context, p Partition, committed bool) (f *recordFinder, _ error) {
+	if f, known := r.finders[finderKey{p, committed}]; known || r.denied[p.Topic] != nil {
+		return f, r.denied[p.Topic]
 	}
 	err := retryWithin(ctx, r.Timeout, func(ctx context.Context) error {
 		t, err := topicMetadata(ctx, r.client, p.Topic)
@@ -132,15 +148,20 @@ func (r *redrive) finder(ctx context.Context, p Partition) (f *recordFinder, _ e
 		case err != nil:
 			return err
 		}
-		log, scans, err := openConfirmed(ctx, r.client, t, []int32{p.Number}, false) // a group can fail an aborted record too
+		log, scans, err := openConfirmed(ctx, r.client, t, []int32{p.Number}, false)
 		if err == nil {
-			log.fetchBytes, f = originalFetchBytes, &recordFinder{log: log, scan: scans[0]}
+			log.fetchBytes, log.committed, f = originalFetchBytes, committed, &recordFinder{log: log, scan: scans[0]}
 		}
 		return err
 	})
-	if len(r.finders) == maxFinders {
+	if len(r.finders)+len(r.denied) >= maxFinders {
 		clear(r.finders)
+		clear(r.denied)
 	}
-	r.finders[p] = f
+	if err == nil {
+		r.finders[finderKey{p, committed}] = f
+	} else if isCode(err, kerr.TopicAuthorizationFailed) {
+		r.denied[p.Topic] = err
+	}
 	return f, err
 }

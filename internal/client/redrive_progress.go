@@ -1,9 +1,11 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -12,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/former"
 )
 
 // RedriveGroup names the group that has the progress of a group's redrives. It is also their transactional id.
@@ -21,17 +25,45 @@ func RedriveGroup(group string) string { return "ottla-redrive-" + group }
 type progress struct {
 	next   int64   // all below it
 	chosen []int64 // and these, which are above it; sorted
+	// ids are those of the topics under which it was stored. An operator's reset has the empty one.
+	ids []string
 }
 
+// has takes a nil progress too.
 func (p *progress) has(offset int64) bool {
+	if p == nil {
+		return false
+	}
 	_, chosen := slices.BinarySearch(p.chosen, offset)
 	return chosen || offset < p.next
 }
 
 func (p *progress) add(offset int64) {
-	i, _ := slices.BinarySearch(p.chosen, offset)
-	p.chosen = slices.Insert(p.chosen, i, offset)
-	p.advance(p.next)
+	if i, found := slices.BinarySearch(p.chosen, offset); !found {
+		p.chosen = slices.Insert(p.chosen, i, offset)
+		p.advance(p.next)
+	}
+}
+
+// merged returns a progress with the offsets of another that are below end. p may be nil.
+func (p *progress) merged(other *progress, end int64) *progress {
+	p = cmp.Or(p, &progress{})
+	p.ids = append(p.ids, other.ids...)
+	p.advance(min(other.next, end))
+	for _, offset := range other.chosen {
+		if offset < end {
+			p.add(offset)
+		}
+	}
+	return p
+}
+
+// countOpen counts the offsets of a range that are not done.
+func (p *progress) countOpen(from, until int64) int64 {
+	from = max(from, p.next)
+	first, _ := slices.BinarySearch(p.chosen, from)
+	after, _ := slices.BinarySearch(p.chosen, until)
+	return max(0, until-from-int64(max(0, after-first)))
 }
 
 // advance makes all offsets below next done.
@@ -61,18 +93,17 @@ func (p *progress) metadata(topicID string) string {
 	return strings.Join(words, " ")
 }
 
-// parseProgress returns nil if a committed offset says nothing about this topic. One that
-// another tool has committed counts: that is how an operator resets the progress.
-func parseProgress(offset int64, metadata, topicID string) *progress {
-	p, words := &progress{next: offset}, strings.Fields(metadata)
+// parseProgress returns nil if a committed offset says nothing. One that another tool has
+// committed counts: that is how an operator resets the progress.
+func parseProgress(offset int64, metadata string) *progress {
+	p, words := &progress{next: offset, ids: []string{""}}, strings.Fields(metadata)
 	switch {
 	case offset < 0:
 		return nil
 	case len(words) < 2 || words[0] != progressMark:
 		return p
-	case words[1] != topicID:
-		return nil
 	}
+	p.ids[0] = words[1]
 	for _, word := range words[2:] {
 		distance, err := strconv.ParseUint(word, 10, 62)
 		if offset += int64(distance); err != nil || offset < p.end() {
@@ -103,13 +134,39 @@ func isCommitting(ctx context.Context, cl *kgo.Client, id string) bool {
 	return err != nil || len(resp.TransactionStates) == 1 && resp.TransactionStates[0].State == "PrepareCommit"
 }
 
-// loadProgress names the partitions, because only then does stable wait for a first commit too.
+// loadProgress names the partitions first, because only then does stable wait for a first commit too.
 func (d *DeadLetters) loadProgress(ctx context.Context, cl *kgo.Client, partitions int, stable bool) error {
-	req, asked := kmsg.NewPtrOffsetFetchRequest(), kmsg.OffsetFetchRequestTopic{Topic: d.Topic}
+	own := kmsg.OffsetFetchRequestTopic{Topic: d.Topic}
 	for number := range int32(partitions) {
-		asked.Partitions = append(asked.Partitions, number)
+		own.Partitions = append(own.Partitions, number)
 	}
-	req.Group, req.RequireStable, req.Topics = RedriveGroup(d.Group), stable, []kmsg.OffsetFetchRequestTopic{asked}
+	stored := map[Partition]*progress{}
+	if err := d.fetchProgress(ctx, cl, []kmsg.OffsetFetchRequestTopic{own}, stable, stored); err != nil {
+		return err
+	}
+	if len(stored) != partitions {
+		return &UnavailableError{fmt.Errorf("the coordinator of group %s has not answered for each partition of %s", RedriveGroup(d.Group), d.Topic)}
+	}
+	if err := d.fetchProgress(ctx, cl, nil, stable, stored); err != nil {
+		return err
+	}
+	d.progress, d.inherited, d.foreign = map[int32]*progress{}, map[int32]*progress{}, false
+	for at, p := range stored {
+		if p == nil || int(at.Number) >= partitions {
+			continue
+		}
+		if err := d.adopt(ctx, cl, at, p); err != nil {
+			return err
+		}
+	}
+	maps.DeleteFunc(d.inherited, func(number int32, _ *progress) bool { return d.progress[number].storedAs("") })
+	return nil
+}
+
+// fetchProgress adds that of some topics, or of all for nil.
+func (d *DeadLetters) fetchProgress(ctx context.Context, cl *kgo.Client, topics []kmsg.OffsetFetchRequestTopic, stable bool, stored map[Partition]*progress) error {
+	req := kmsg.NewPtrOffsetFetchRequest()
+	req.Group, req.RequireStable, req.Topics = RedriveGroup(d.Group), stable, topics
 	resp, err := req.RequestWith(ctx, cl)
 	if err == nil {
 		err = kerr.ErrorForCode(resp.ErrorCode)
@@ -117,22 +174,54 @@ func (d *DeadLetters) loadProgress(ctx context.Context, cl *kgo.Client, partitio
 	if err != nil {
 		return mayPass(fmt.Errorf("the progress in group %s: %w", req.Group, err))
 	}
-	d.progress = map[int32]*progress{}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
-				return mayPass(fmt.Errorf("the progress of %s [%d] in group %s: %w", d.Topic, p.Partition, req.Group, err))
+				return mayPass(fmt.Errorf("the progress of %s [%d] in group %s: %w", t.Topic, p.Partition, req.Group, err))
 			}
-			if stored := parseProgress(p.Offset, deref(p.Metadata), d.TopicID); stored != nil {
-				d.progress[p.Partition] = stored
-			}
-			partitions--
+			stored[Partition{t.Topic, p.Partition}] = parseProgress(p.Offset, deref(p.Metadata))
 		}
 	}
-	if partitions != 0 {
-		return &UnavailableError{fmt.Errorf("the coordinator of group %s has not answered for each partition of %s", req.Group, d.Topic)}
+	return nil
+}
+
+// adopt takes a stored progress as far as it is about the letters of this topic.
+func (d *DeadLetters) adopt(ctx context.Context, cl *kgo.Client, at Partition, p *progress) (err error) {
+	id := p.ids[0]
+	if at.Topic == d.Topic && (id == "" || id == d.TopicID) {
+		d.progress[at.Number] = p
+		return nil
+	}
+	if d.topics == nil {
+		if d.topics, err = readIdentities(ctx, cl); err != nil {
+			return err
+		}
+	}
+	self, other := d.topics.of(d.Topic, d.TopicID), d.topics.byName[at.Topic]
+	end := self.EndOf(id, at.Number)
+	if other != nil {
+		end = max(end, min(other.EndOf(cmp.Or(id, other.ID), at.Number), self.Shares(other.Identity, at.Number)))
+	}
+	switch {
+	case at.Topic != d.Topic && end > 0:
+		d.inherited[at.Number] = d.inherited[at.Number].merged(p, end)
+	case at.Topic != d.Topic:
+	case slices.ContainsFunc(self.Former, func(t former.Topic) bool { return t.ID == id }): // a mirror has copied it
+		d.progress[at.Number] = d.progress[at.Number].merged(p, end)
+	default:
+		d.foreign = true
 	}
 	return nil
+}
+
+// storedAs takes a nil progress too.
+func (p *progress) storedAs(id string) bool { return p != nil && slices.Contains(p.ids, id) }
+
+// inherit makes the letters done that were redriven from another topic.
+func (d *DeadLetters) inherit() {
+	for number, p := range d.inherited {
+		d.progress[number] = d.progress[number].merged(p, math.MaxInt64)
+	}
 }
 
 // offsets returns the progress for a commit. It has all partitions, so that they expire together.

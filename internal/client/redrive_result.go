@@ -25,6 +25,15 @@ type RedriveResult struct {
 	// Missing counts the letters whose record cannot be had.
 	Missing      int64  `json:"missing"`
 	FirstMissing string `json:"first_missing,omitempty"`
+	// Aborted counts the letters whose record belongs to an aborted transaction. They are not copied.
+	Aborted int64 `json:"aborted"`
+	// Replaced counts the letters whose key has a newer record in a compacted target. They are not copied.
+	Replaced int64 `json:"replaced"`
+	// Refused counts the letters that were given up because the target refuses them. A plan has none.
+	Refused int64 `json:"refused"`
+	// Vanished counts the offsets of the dead-letter topic that were deleted before a redrive reached them.
+	// Some may have had letters of other groups.
+	Vanished int64 `json:"vanished"`
 	// Doubt says why letters of the plan may have been copied before.
 	Doubt    string          `json:"doubt,omitempty"`
 	Routes   []*RedriveRoute `json:"routes"`
@@ -39,6 +48,8 @@ type RedriveRoute struct {
 	Letters int64  `json:"letters"`
 	// Groups are the other groups with offsets in Target, as far as the caller may see them. Only a plan has them.
 	Groups []string `json:"other_groups,omitempty"`
+
+	hasKeys bool
 }
 
 // RedriveCause counts the letters with one text in LetterCause.
@@ -47,12 +58,12 @@ type RedriveCause struct {
 	Letters int64  `json:"letters"`
 }
 
-type letterKind struct{ source, target, cause string }
-
 const (
 	maxKinds      = 100 // of sources, and of causes
 	otherKinds    = "(others)"
 	maxCauseBytes = 200
+	// maxRefusals is the number of refused letters that a result names.
+	maxRefusals = 100
 )
 
 func causeOf(letter *kgo.Record) string {
@@ -60,8 +71,27 @@ func causeOf(letter *kgo.Record) string {
 	return string(text[:min(len(text), maxCauseBytes)])
 }
 
-func (r *RedriveResult) count(k letterKind) {
+func (r *RedriveResult) count(l *letter) {
+	switch l.outcome {
+	case letterMissing:
+		r.Missing++
+		r.FirstMissing = cmp.Or(r.FirstMissing, l.problem().Error())
+	case letterAborted:
+		r.Aborted++
+	case letterReplaced:
+		r.Replaced++
+	case letterRefused:
+		if r.Refused++; r.Refused <= maxRefusals {
+			r.Warnings = append(r.Warnings, "given up: "+l.problem().Error())
+		}
+	default:
+		r.countCopy(l)
+	}
+}
+
+func (r *RedriveResult) countCopy(l *letter) {
 	r.Letters++
+	k := struct{ source, target, cause string }{l.from.Topic, l.again.Topic, l.cause}
 	route := func(x *RedriveRoute) bool { return x.Source == k.source }
 	if len(r.Routes) >= maxKinds && !slices.ContainsFunc(r.Routes, route) {
 		k.source, k.target = otherKinds, otherKinds
@@ -69,7 +99,9 @@ func (r *RedriveResult) count(k letterKind) {
 	if !slices.ContainsFunc(r.Routes, route) {
 		r.Routes = append(r.Routes, &RedriveRoute{Source: k.source, Target: k.target})
 	}
-	r.Routes[slices.IndexFunc(r.Routes, route)].Letters++
+	taken := r.Routes[slices.IndexFunc(r.Routes, route)]
+	taken.Letters++
+	taken.hasKeys = taken.hasKeys || l.again.Key != nil
 	cause := func(x *RedriveCause) bool { return x.Cause == k.cause }
 	if len(r.Causes) >= maxKinds && !slices.ContainsFunc(r.Causes, cause) {
 		k.cause = otherKinds
@@ -80,6 +112,11 @@ func (r *RedriveResult) count(k letterKind) {
 	r.Causes[slices.IndexFunc(r.Causes, cause)].Letters++
 }
 
+// Changes tells whether the redrive copies letters, or makes some count as done.
+func (r *RedriveResult) Changes() bool {
+	return r.Letters+r.Missing+r.Aborted+r.Replaced+r.Vanished > 0
+}
+
 // Summary has the numbers in one sentence.
 func (r *RedriveResult) Summary() string {
 	parts := []string{fmt.Sprintf("letters of group %s in %s: %d to copy", r.Group, r.Topic, r.Letters)}
@@ -87,13 +124,24 @@ func (r *RedriveResult) Summary() string {
 	if r.Executed {
 		parts[0], missing = fmt.Sprintf("letters of group %s in %s: %d copied", r.Group, r.Topic, r.Letters), "skipped without their record"
 	}
-	if r.Missing > 0 {
-		parts = append(parts, fmt.Sprintf("%d %s", r.Missing, missing))
-	}
-	if r.Earlier > 0 {
-		parts = append(parts, fmt.Sprintf("%d left out because they were redriven before", r.Earlier))
+	for _, part := range []struct {
+		letters int64
+		text    string
+	}{
+		{r.Missing, missing},
+		{r.Aborted, "left out because their transaction was aborted"},
+		{r.Replaced, "left out because their key has a newer record"},
+		{r.Refused, "refused by the target"},
+		{r.Earlier, "left out because they were redriven before"},
+	} {
+		if part.letters > 0 {
+			parts = append(parts, fmt.Sprintf("%d %s", part.letters, part.text))
+		}
 	}
 	text := strings.Join(parts, ", ")
+	if r.Vanished > 0 {
+		text += fmt.Sprintf("; deleted before their turn: up to %d", r.Vanished)
+	}
 	if r.Others > 0 {
 		text += fmt.Sprintf("; records of other groups: %d", r.Others)
 	}
@@ -122,6 +170,9 @@ func (r *redrive) describeReaders(ctx context.Context) {
 		return
 	}
 	for _, target := range slices.Sorted(maps.Keys(r.targets)) {
+		if !slices.ContainsFunc(r.result.Routes, func(route *RedriveRoute) bool { return route.Target == target }) {
+			continue
+		}
 		readers := slices.DeleteFunc(slices.Sorted(maps.Keys(s.Groups)), func(name string) bool {
 			_, reads := s.Groups[name].TopicLags[target]
 			return !reads

@@ -302,12 +302,12 @@ func TestRedriveKeepsTheLimitOfItsTarget(t *testing.T) {
 		}
 		r.redrive(redriveOf("g"), "30 copied")
 		r.letter("g", "t", 0, 0, "small")
-		r.letter("g", "t", 0, 0, strings.Repeat("x", 2000))
-		r.redrive(redriveOf("g"), "writing to t: MESSAGE_TOO_LARGE")
+		r.letter("g", "t", 0, 0, noise(3000))
+		r.redrive(redriveOf("g"), "letter 0:31: t refuses it: MESSAGE_TOO_LARGE")
 		o := redriveOf("g")
 		o.Target = "wide"
-		r.redrive(o, "2 copied")
-		if got := len(r.committed("t")); got != 30 {
+		r.redrive(o, "1 copied")
+		if got := len(r.committed("t")); got != 31 {
 			r.Errorf("t has %d records", got)
 		}
 	})

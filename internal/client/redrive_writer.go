@@ -5,93 +5,75 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
+
+	"ottla/internal/record"
 )
 
 // redriveWriter commits copies and their progress in one transaction. franz-go commits offsets
-// only for the members of a group, so this sends those requests itself.
+// only for the members of a group, so this sends the requests itself.
 type redriveWriter struct {
-	client   *kgo.Client
-	refusals Refusals
-	timeout  time.Duration
-	id       string // of the transactions and of the group
-	producer int64
-	epoch    int16
-	// batchBytes has the max.message.bytes of the targets, as int32.
-	batchBytes sync.Map
+	client     *kgo.Client
+	codecs     *record.Codecs
+	timeout    time.Duration
+	id         string // of the transactions and of the group
+	producer   int64
+	epoch      int16
+	partitions map[Partition]*partitionWriter
 }
 
-// open fences an earlier or concurrent redrive, and so ends its open transaction.
-func (w *redriveWriter) open(ctx context.Context, connect ConnectFunc) (err error) {
+// transactionTimeout ends the transaction of a redrive that was killed.
+const transactionTimeout = 40 * time.Second
+
+// openRedriveWriter fences an earlier or concurrent redrive, and so ends its open transaction.
+func openRedriveWriter(ctx context.Context, connect ConnectFunc, id string, timeout time.Duration) (_ *redriveWriter, err error) {
+	w := &redriveWriter{id: id, timeout: timeout, codecs: record.NewCodecs(), partitions: map[Partition]*partitionWriter{}}
 	// In these versions the epoch stays the same, and they work at each transaction.version.
 	versions := kversion.Stable()
-	for key, version := range map[kmsg.Key]int16{kmsg.Produce: 11, kmsg.TxnOffsetCommit: 4, kmsg.EndTxn: 4} {
+	for key, version := range map[kmsg.Key]int16{kmsg.Produce: 11, kmsg.AddPartitionsToTxn: 3, kmsg.TxnOffsetCommit: 4, kmsg.EndTxn: 4} {
 		versions.SetMaxKeyVersion(key.Int16(), version)
 	}
-	w.client, err = w.refusals.Connect(ctx, connect, kgo.TransactionalID(w.id), kgo.MaxVersions(versions), kgo.RecordPartitioner(kgo.ManualPartitioner()),
-		kgo.ProducerBatchMaxBytesFn(w.maxBatchBytes), kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MetadataMinAge(fetchRetryPause))
-	if err != nil {
-		return err
+	if w.client, err = connect(ctx, kgo.MaxVersions(versions), kgo.RequiredAcks(kgo.AllISRAcks()), kgo.MetadataMinAge(fetchRetryPause)); err != nil {
+		return nil, err
 	}
-	err = retryWithin(ctx, w.timeout, func(ctx context.Context) (err error) {
-		w.producer, w.epoch, err = w.client.ProducerID(ctx)
-		return mayPass(err)
-	})
-	if err != nil {
+	if w.producer, w.epoch, err = w.initialize(ctx, id); err != nil {
 		w.client.Close()
-		return fmt.Errorf("transactional id %s: %w", w.id, err)
+		return nil, err
 	}
-	return nil
-}
-
-func (w *redriveWriter) maxBatchBytes(topic string) int32 {
-	if limit, known := w.batchBytes.Load(topic); known {
-		return limit.(int32)
-	}
-	return MaxBatchBytes
+	return w, nil
 }
 
 // initialize makes the coordinator know a transactional id, or keep it longer.
-func (w *redriveWriter) initialize(ctx context.Context, id string) error {
+func (w *redriveWriter) initialize(ctx context.Context, id string) (producer int64, epoch int16, _ error) {
 	req := kmsg.NewPtrInitProducerIDRequest()
-	req.TransactionalID, req.TransactionTimeoutMillis = &id, 1000
+	req.TransactionalID, req.TransactionTimeoutMillis = &id, int32(transactionTimeout.Milliseconds())
 	err := retryWithin(ctx, w.timeout, func(ctx context.Context) error {
 		resp, err := req.RequestWith(ctx, w.client)
 		if err == nil {
-			err = kerr.ErrorForCode(resp.ErrorCode)
+			producer, epoch, err = resp.ProducerID, resp.ProducerEpoch, kerr.ErrorForCode(resp.ErrorCode)
 		}
 		return mayPass(err)
 	})
 	if err != nil {
-		return fmt.Errorf("transactional id %s: %w", id, err)
+		return 0, 0, fmt.Errorf("transactional id %s: %w", id, err)
 	}
-	return nil
+	return producer, epoch, nil
 }
 
-// commit does not stop at the end of ctx: readers without read_committed would see the aborted
+// transact does not stop at the end of ctx: readers without read_committed would see the aborted
 // copies too. After an error the writer must not be used again.
-func (w *redriveWriter) commit(ctx context.Context, copies []*kgo.Record, offsets kmsg.TxnOffsetCommitRequestTopic) error {
+func (w *redriveWriter) transact(ctx context.Context, fill func(context.Context) error) error {
 	ctx = context.WithoutCancel(ctx)
-	err := w.produce(ctx, copies)
-	if err == nil {
-		err = w.addOffsets(ctx, offsets)
-	}
-	if err != nil {
+	if err := fill(ctx); err != nil {
 		_ = w.end(ctx, false) // else its timeout or the next redrive aborts it
 		return w.explain(err)
 	}
-	if len(copies) == 0 { // the client knows of no transaction
-		return w.explain(w.end(ctx, true))
-	}
-	ctx, cancel := context.WithTimeout(ctx, w.timeout)
-	defer cancel()
-	return w.explain(w.client.EndTransaction(ctx, kgo.TryCommit))
+	return w.explain(w.end(ctx, true))
 }
 
 func (w *redriveWriter) explain(err error) error {
@@ -106,35 +88,6 @@ func (w *redriveWriter) explain(err error) error {
 	return err
 }
 
-func (w *redriveWriter) produce(ctx context.Context, copies []*kgo.Record) error {
-	if len(copies) == 0 {
-		return nil
-	}
-	if err := w.client.BeginTransaction(); err != nil {
-		return err
-	}
-	ctx, cancel := context.WithTimeout(ctx, w.timeout)
-	defer cancel()
-	results := make(chan error, len(copies))
-	for _, r := range copies {
-		w.client.Produce(ctx, r, func(r *kgo.Record, err error) {
-			if _, err = w.refusals.Explain(r, err); err != nil {
-				err = fmt.Errorf("writing to %s: %w", r.Topic, err)
-			}
-			results <- err
-		})
-	}
-	if err := w.client.Flush(ctx); err != nil {
-		return err
-	}
-	var first error
-	for range copies {
-		first = cmp.Or(first, <-results)
-	}
-	return first
-}
-
-// addOffsets has the epoch of open. So it fails if the client has taken a later one by itself.
 func (w *redriveWriter) addOffsets(ctx context.Context, offsets kmsg.TxnOffsetCommitRequestTopic) error {
 	add := &kmsg.AddOffsetsToTxnRequest{TransactionalID: w.id, ProducerID: w.producer, ProducerEpoch: w.epoch, Group: w.id}
 	commit := &kmsg.TxnOffsetCommitRequest{

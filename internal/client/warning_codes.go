@@ -12,6 +12,7 @@ const (
 	RecordsRepeated       WarningCode = "records_repeated"
 	RecordsExposed        WarningCode = "records_exposed"
 	AbortedRecordsExposed WarningCode = "aborted_records_exposed"
+	ValuesReverted        WarningCode = "values_reverted"
 	OffsetsDeleted        WarningCode = "offsets_deleted"
 	OffsetsOutdated       WarningCode = "offsets_outdated"
 	KeysRepartitioned     WarningCode = "keys_repartitioned"
@@ -41,6 +42,7 @@ var WarningCodes = []struct {
 	{RecordsRepeated, "Consumers may get records a second time."},
 	{RecordsExposed, "A principal can read records that the ACLs have kept from it so far."},
 	{AbortedRecordsExposed, "Consumers that got only committed records may get those of open or aborted transactions."},
+	{ValuesReverted, "A key of the compacted topic may get an older value back, also if it was deleted."},
 	{OffsetsDeleted, "Groups have no offsets afterwards. They repeat or skip records, as their `auto.offset.reset` says."},
 	{OffsetsOutdated, "Groups go on from offsets that may not be their latest, so they may repeat or skip records."},
 	{KeysRepartitioned, "New records of a key may go to another partition than its earlier ones, and be read before them."},

@@ -29,17 +29,17 @@ func (r *redrive) planWarnings(ctx context.Context) Warnings {
 	} else if skips {
 		all = append(all, skipped.Saying("the letters of group %s in %s before --from are never copied", r.Group, r.Topic))
 	}
-	if r.SkipMissing && r.result.Missing > 0 {
-		skipped.Records = r.result.Missing
-		all = append(all, skipped.Saying("group %s gives up %s in %s whose record is gone", r.Group, countOf(skipped.Records, "letter"), r.Topic))
-	}
+	all = append(all, r.leftOut()...)
 	copied := map[string]string{}
 	for _, route := range r.result.Routes {
 		w := Warning{Code: RecordsRepeated, Topic: route.Target, Group: r.Group, Records: route.Letters, Unknown: true}
-		if repeats || r.result.Doubt != "" {
+		if repeats || r.repeats || r.result.Doubt != "" {
 			all = append(all, w.Saying("group %s may get letters in %s that an earlier redrive has copied", r.Group, route.Target))
 		} else if r.readsUncommitted {
 			all = append(all, w.Saying("group %s reads uncommitted records, so it gets letters in %s twice if this fails halfway", r.Group, route.Target))
+		}
+		if to := r.targets[route.Target]; to != nil && to.unread != nil && route.hasKeys {
+			all = append(all, Warning{Code: ValuesReverted, Topic: to.Name}.cannotTell(to.unread, "whether %s is compacted, where a copy would replace newer values", to.Name))
 		}
 		if route.Source == route.Target {
 			all = append(all, r.otherReaders(route)...)
@@ -48,6 +48,25 @@ func (r *redrive) planWarnings(ctx context.Context) Warnings {
 		}
 	}
 	return slices.Concat(all, Proposal{Copied: copied}.Warnings(ctx, r.client))
+}
+
+// leftOut warns of the letters that will count as done without a copy.
+func (r *redrive) leftOut() (all Warnings) {
+	add := func(letters int64, unknown bool, format string) {
+		if w := (Warning{Code: DeadLettersSkipped, Topic: r.Topic, Group: r.Group, Records: letters, Unknown: unknown}); letters > 0 {
+			all = append(all, w.Saying(format, r.Group, countOf(letters, "letter"), r.Topic))
+		}
+	}
+	if r.SkipMissing {
+		add(r.result.Missing, false, "group %s gives up %s in %s whose record is gone")
+	}
+	if r.SkipRefused {
+		add(r.result.Letters, true, "group %s gives up those of %s in %s that the target refuses")
+	}
+	add(r.result.Aborted, false, "group %s does not get %s in %s again, whose transaction was aborted")
+	add(r.result.Replaced, false, "group %s does not get %s in %s again, whose key has a newer record in the compacted target")
+	add(r.result.Vanished, r.vanishedInDoubt, "group %s has lost up to %s in %s, which retention, compaction or a trim deleted before a redrive")
+	return all
 }
 
 // otherReaders warns the groups that get both a record and its copy.
@@ -67,8 +86,7 @@ func (r *redrive) effectOfFrom(ctx context.Context) (skips, repeats bool, err er
 	if r.From.Kind == Unset || len(r.starts) == 0 {
 		return false, false, nil
 	}
-	ranBefore, err := r.hasHistory(ctx)
-	if err != nil {
+	if err := r.loadHistory(ctx); err != nil {
 		return false, false, err
 	}
 	remembered := r.idExpiration(ctx)
@@ -79,7 +97,7 @@ func (r *redrive) effectOfFrom(ctx context.Context) (skips, repeats bool, err er
 		}
 		if first != nil {
 			skips = skips || first.Offset < start
-			repeats = repeats || ranBefore || time.Since(first.Timestamp) >= remembered
+			repeats = repeats || first.Offset < r.lostBelow(p.partition) || time.Since(first.Timestamp) >= remembered
 		}
 	}
 	return skips, repeats, nil

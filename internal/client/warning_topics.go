@@ -101,4 +101,3 @@ func storedRecords(ctx context.Context, cl *kgo.Client, topic string, only []int
 	}
 	return records, nil
 }
-

@@ -225,7 +225,7 @@ func (c *call) previewRedrive(r *client.RedriveResult, o client.RedriveOptions) 
 	switch {
 	case r.Missing > 0 && !o.SkipMissing:
 		return fmt.Errorf("%s; choose skip to give up such letters", r.FirstMissing)
-	case r.Letters+r.Missing == 0:
+	case !r.Changes():
 		return errors.New("there is nothing to redrive")
 	case r.Missing > 0:
 		c.warn("Letters that will be given up: %d. The first is %s.", r.Missing, r.FirstMissing)

@@ -63,7 +63,7 @@ func (t *topicRestore) warnings(ctx context.Context, r restoredTopic, own, confi
 		return all
 	}
 	if r.Paused {
-		add(client.RecordsRepeated, true, "once started, %s delivers records that were cancelled since, that the original still holds, or that its target no longer has", t.name)
+		add(client.RecordsRepeated, true, "once started, %s delivers records that were cancelled since, or that its target no longer has", t.name)
 	} else {
 		add(client.OffsetsDeleted, true, "groups have no offsets in %s, so they may repeat or skip its records", t.name)
 	}

@@ -136,6 +136,7 @@ func TestWarningsOfARedrive(t *testing.T) {
 	s.want("group config q --set share.isolation.level=read_committed", succeeds)
 	s.await("group config q", "read_committed")
 	s.warns(redrive + " --from beginning")
+	s.want(redrive+" --from @1700000000000000", "The time .*2023-11-14", "1 to copy")
 	s.warns(redrive+" --from end", "dead_letters_skipped empty q 0")
 	s.want("group reset-offsets other -t full --to-latest --execute", succeeds)
 	s.warns(redrive+" --execute", "records_repeated full other 1")

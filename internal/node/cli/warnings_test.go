@@ -21,12 +21,13 @@ var warningCommands = map[client.WarningCode]string{
 	client.RecordsRepeated:       "group reset-offsets, group redrive, topic trim, restore",
 	client.RecordsExposed:        "acl delete, topic config, apply, copy, group redrive, restore",
 	client.AbortedRecordsExposed: "group config, cluster elect",
+	client.ValuesReverted:        "group redrive, delay start",
 	client.OffsetsDeleted:        "group delete, group delete-offsets, restore",
 	client.OffsetsOutdated:       "mirror promote, mirror failover, mirror reverse, restore",
 	client.KeysRepartitioned:     "topic add-partitions, apply",
 	client.DurabilityLowered:     "topic config, config broker, topic alter, cluster reassign, apply, restore",
 	client.TransactionAborted:    "txn abort, mirror failover",
-	client.PendingDeleted:        "topic delete, topic trim, delay skip, apply",
+	client.PendingDeleted:        "topic delete, topic trim, delay skip, delay start, apply",
 	client.PendingBlocked:        "topic delete, topic config, apply",
 	client.PendingRedirected:     "topic config, apply",
 	client.DeadLettersSkipped:    "group redrive",
@@ -54,10 +55,9 @@ var excusedCommands = map[string]string{
 	"it only adds":                           "schema create, mirror create, mirror schemas, bucket check, bucket repair",
 	"it touches no record, offset or right": `broker remove, quorum add, quorum remove, quorum unregister, cluster upgrade,
 		client subscribe, client unsubscribe, schema config, schema mode`,
-	"it grants only the access that it names":                           "acl allow, user set, token create, token renew",
-	"a client that it limits waits or gets an error":                    "acl deny, user delete, token expire, quota set, quota delete",
-	"the mirror stops at a gap until mirror resume accepts the loss":    "mirror pause",
-	"it skips only delivered records, and restore has warned of others": "delay start",
+	"it grants only the access that it names":                        "acl allow, user set, token create, token renew",
+	"a client that it limits waits or gets an error":                 "acl deny, user delete, token expire, quota set, quota delete",
+	"the mirror stops at a gap until mirror resume accepts the loss": "mirror pause",
 }
 
 func splitList(list string) []string { return regexp.MustCompile(`,\s+`).Split(list, -1) }

@@ -1,0 +1,115 @@
+package client
+
+import (
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/delay/header"
+)
+
+// targetKeys finds the records that a compacted target has replaced. They cannot be found there,
+// and delivering one again would undo each later change of its key.
+// The methods do nothing for nil, which stands for a target that is not compacted.
+type targetKeys struct {
+	// forgottenMs is the time before which the target may have dropped tombstones.
+	forgottenMs int64
+	newest      map[uint64]keyWrite // by the hash of the key
+	// next is the offset after the last record. Records up to the time gapMs may be removed.
+	next, gapMs int64
+	// delivered has, by offset in the delay topic, when the records were due that the target has.
+	delivered map[int64]header.Rank
+	pending   []pendingKey
+}
+
+// keyWrite is a record of the target. source is its offset in the delay topic, or -1.
+type keyWrite struct{ ms, source int64 }
+
+// pendingKey is a record of the delay topic that the target does not have.
+type pendingKey struct {
+	key uint64
+	due header.Rank
+	// shared is set if another topic may have delivered it.
+	shared bool
+}
+
+func newTargetKeys(target *identity) *targetKeys {
+	keptMs, _ := strconv.ParseInt(target.configs["delete.retention.ms"], 10, 64) // with 0 every tombstone may be gone
+	return &targetKeys{forgottenMs: time.Now().UnixMilli() - keptMs, newest: map[uint64]keyWrite{}, delivered: map[int64]header.Rank{}}
+}
+
+func (k *targetKeys) noteRecord(r *kgo.Record, key uint64, source int64) {
+	if k == nil {
+		return
+	}
+	ms := r.Timestamp.UnixMilli()
+	if r.Offset > k.next {
+		k.gapMs = max(k.gapMs, ms)
+	}
+	if k.next = r.Offset + 1; !r.Attrs.IsControl() {
+		k.newest[key] = keyWrite{ms, source}
+	}
+}
+
+// noteEnd counts offsets that are missing at the end, unless no record is recent enough to be read.
+func (k *targetKeys) noteEnd(end int64) {
+	if k != nil && k.next > 0 && k.next < end {
+		k.gapMs = time.Now().UnixMilli()
+	}
+}
+
+func (k *targetKeys) noteDelivered(due header.Rank) {
+	if k != nil {
+		k.delivered[due.Offset] = due
+	}
+}
+
+// notePending leaves out a record that the target would still have, had it been delivered.
+func (k *targetKeys) notePending(p pendingKey) {
+	if k != nil && p.due.Ms <= k.gapMs {
+		k.pending = append(k.pending, p)
+	}
+}
+
+// keyDoubts counts the records of which it is not known whether they were delivered.
+type keyDoubts struct {
+	// skipped have a newer record of their key. Of the keys of revived the target has no trace.
+	skipped, revived int64
+}
+
+// replaced returns the offsets of the pending records whose key has a newer record.
+func (k *targetKeys) replaced(doubts *keyDoubts) (offsets []int64) {
+	if k == nil {
+		return nil
+	}
+	for _, p := range k.pending {
+		newest, written := k.newest[p.key]
+		due, delivered := k.delivered[newest.source]
+		switch {
+		case written && delivered && p.due.Less(due):
+			offsets = append(offsets, p.due.Offset)
+		case written && newest.source >= 0, !p.shared: // an earlier record was late, or nobody can have delivered this one
+		case written && newest.ms >= p.due.Ms:
+			offsets = append(offsets, p.due.Offset)
+			doubts.skipped++
+		case !written && p.due.Ms < k.forgottenMs:
+			doubts.revived++
+		}
+	}
+	return offsets
+}
+
+func (d keyDoubts) warnings(t *Topic) (all Warnings) {
+	if d.skipped > 0 {
+		w := Warning{Code: PendingDeleted, Topic: t.Name, Records: d.skipped, Unknown: true}
+		all = append(all, w.Saying("%s skips %s whose key has a newer record in the compacted topic %s, which no longer shows whether it had them",
+			t.Name, countOf(d.skipped, "overdue record"), t.DelayTarget()))
+	}
+	if d.revived > 0 {
+		w := Warning{Code: ValuesReverted, Topic: t.DelayTarget(), Records: d.revived, Unknown: true}
+		all = append(all, w.Saying("%s gets %s of %s whose key it may have had and deleted, longer ago than its delete.retention.ms",
+			t.DelayTarget(), countOf(d.revived, "overdue record"), t.Name))
+	}
+	return all
+}

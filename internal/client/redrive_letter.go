@@ -1,0 +1,122 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/record"
+)
+
+func isMissing(err error) bool { return errors.As(err, new(missingError)) }
+
+// prepare makes the copy of a letter, or gives it another outcome.
+func (r *redrive) prepare(ctx context.Context, l *letter, stored *kgo.Record) (err error) {
+	if l.from, err = originOf(stored); err != nil {
+		return err
+	}
+	transaction := string(lastHeader(stored, LetterTransaction))
+	if transaction == "aborted" {
+		l.outcome = letterAborted
+		return nil
+	}
+	committed := transaction == "none" || transaction == "committed"
+	to, noTarget := r.openTarget(ctx, cmp.Or(r.Target, l.from.Topic))
+	var original *kgo.Record
+	var absent error
+	if !hasCopy(stored) || !committed || noTarget == nil && to.compacted() {
+		if original, absent = r.original(ctx, stored, l.from); absent != nil && !isAbsence(absent) {
+			return absent
+		}
+	}
+	if l.outcome, err = r.judge(ctx, l, original, committed, to); err != nil || l.outcome != letterToCopy {
+		return err
+	}
+	switch {
+	case original == nil && !hasCopy(stored):
+		return fmt.Errorf("it has no key and value, and %w", absent)
+	case original == nil && transaction == "open":
+		return fmt.Errorf("its transaction may have been aborted, and %w", absent)
+	case noTarget != nil:
+		return fmt.Errorf("%w (--to names another target)", noTarget)
+	}
+	l.copyOf(cmp.Or(original, stored), to)
+	return nil
+}
+
+// judge finds the letters whose record must not come back. original and to may be nil.
+func (r *redrive) judge(ctx context.Context, l *letter, original *kgo.Record, committed bool, to *redriveTarget) (outcome, error) {
+	if original != nil && !committed {
+		if aborted, err := r.isAborted(ctx, original, l.from); aborted || err != nil {
+			return letterAborted, err
+		}
+	}
+	if to == nil || !to.compacted() || !l.from.isIn(to.identity) {
+		return letterToCopy, nil
+	}
+	f, err := r.finder(ctx, Partition{to.Name, l.from.Number}, false)
+	var there *kgo.Record
+	if err == nil && f != nil {
+		there, err = f.at(ctx, r.Timeout, l.from.offset)
+	}
+	switch {
+	case err != nil:
+		return letterToCopy, errNewerUnknown(to.Name, err)
+	case f == nil || l.from.offset >= f.scan.end || there != nil && original == nil: // the topic was created again
+	case there == nil && l.from.offset >= f.scan.start: // compaction has removed it, and perhaps the later tombstone too
+		return letterReplaced, nil
+	default:
+		l.inTarget = true
+	}
+	return letterToCopy, nil
+}
+
+func (l *letter) copyOf(failed *kgo.Record, to *redriveTarget) {
+	l.written, l.codec = failed.Timestamp, record.Compression(failed.Attrs.CompressionType())
+	l.again = &kgo.Record{Topic: to.Name, Partition: l.from.Number, Key: failed.Key, Value: failed.Value}
+	l.again.Headers = slices.DeleteFunc(slices.Clone(failed.Headers), func(h kgo.RecordHeader) bool { return strings.HasPrefix(h.Key, letterPrefix) })
+	switch {
+	case (to.Name == l.from.Topic || l.from.isIn(to.identity)) && int(l.from.Number) < to.partitions: // whichever partitioner chose it
+	case failed.Key != nil:
+		l.again.Partition = javaPartition(failed.Key, to.partitions)
+	default:
+		l.again.Partition %= int32(to.partitions)
+	}
+}
+
+// redriveTarget is a topic that gets copies.
+type redriveTarget struct {
+	*identity
+	partitions int
+}
+
+func (r *redrive) openTarget(ctx context.Context, topic string) (*redriveTarget, error) {
+	if to := r.targets[topic]; to != nil {
+		return to, nil
+	}
+	if topic == r.Topic {
+		return nil, &InputError{fmt.Errorf("%s is the dead-letter topic itself: --to names the topic that group %s reads", topic, r.Group)}
+	}
+	if topic == r.noTarget.topic {
+		return nil, r.noTarget.why
+	}
+	err := retryWithin(ctx, r.Timeout, func(ctx context.Context) error {
+		t, err := topicMetadata(ctx, r.client, topic)
+		if err == nil && t.IsInternal {
+			err = &InputError{fmt.Errorf("%s is an internal topic", topic)}
+		}
+		if err == nil {
+			r.targets[topic] = &redriveTarget{r.topics.of(topic, formatID(t.TopicID)), len(t.Partitions)}
+		}
+		return err
+	})
+	if err != nil {
+		r.noTarget.topic, r.noTarget.why = topic, err
+	}
+	return r.targets[topic], err
+}

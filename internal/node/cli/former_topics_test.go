@@ -1,0 +1,142 @@
+package cli
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+var smallCoordinators = map[string]string{"transaction.state.log.num.partitions": "1", "share.coordinator.state.topic.num.partitions": "1"}
+
+// siteWithBackup returns the beginning of a command that restores a topic.
+func siteWithBackup(t *testing.T) (s *site, restore string) {
+	t.Parallel()
+	url := "file:///" + strings.TrimPrefix(filepath.ToSlash(t.TempDir()), "/")
+	return startSite(t, map[string]string{
+		"transaction.state.log.num.partitions": "1", "share.coordinator.state.topic.num.partitions": "1", "log.cleaner.backoff.ms": "50",
+		"ottla.bucket.url": url, "ottla.backup.enable": "true", "ottla.backup.interval.ms": "50",
+	}), "restore " + url + " --topic "
+}
+
+// awaitPoint waits for a point with all earlier changes.
+func (s *site) awaitPoint(restore, mark string) {
+	s.want("topic create "+mark, succeeds)
+	s.await(restore+mark+" --as other --at now --dry-run", succeeds)
+}
+
+// fail has the group w reject the next records of jobs. Their letters have no copy.
+func (s *site) fail(values ...string) {
+	s.want("produce jobs < "+strings.Join(values, "\n"), succeeds)
+	for range values {
+		s.want("consume jobs --share-group w --ack reject -c 1", succeeds)
+	}
+}
+
+func (s *site) createQueue() {
+	s.want("topic create jobs", succeeds)
+	s.want("topic create dlq.jobs -c errors.deadletterqueue.group.enable=true", succeeds)
+	s.want("group config w --set share.auto.offset.reset=earliest --set errors.deadletterqueue.topic.name=dlq.jobs", succeeds)
+}
+
+const (
+	redriveJobs   = "group redrive w --dead-letter-topic dlq.jobs"
+	committedJobs = "consume jobs -e -X isolation.level=read_committed"
+)
+
+func TestRedriveAfterARestore(t *testing.T) {
+	s, restore := siteWithBackup(t)
+	s.createQueue()
+	s.fail("a", "b", "c")
+	s.await(redriveJobs, "3 to copy")
+	s.awaitPoint(restore, "mark")
+	s.want(redriveJobs+" --letter 0:0 --execute", "1 copied")
+
+	// The copies of both topics serve as the originals do.
+	s.want(restore+"dlq.jobs --at now --as dlq.copy", succeeds)
+	s.want(restore+"jobs --at now --as jobs.copy", succeeds)
+	s.want("topic trim jobs --before 3 --execute", succeeds)
+	s.want("group redrive w --dead-letter-topic dlq.copy --letter 0:0,0:1 --execute", "1 copied, 1 left out")
+	s.want(redriveJobs+" --execute", "1 copied", succeeds)
+	s.await(committedJobs, "^a b c ")
+
+	// The progress goes with its topic.
+	s.want("topic delete dlq.copy dlq.jobs", succeeds)
+	s.want(restore+"dlq.jobs", succeeds)
+	s.want(redriveJobs+" --execute", "redriven before", "exit 1")
+
+	s.want("topic config jobs.copy --set ottla.former.topics=x:y:1", succeeds)
+	s.want("topic create plain -c ottla.former.topics=x:y:1", succeeds)
+	s.want("topic config jobs.copy --overrides", `ottla.former.topics jobs:\S+:\d`)
+	s.want("topic config plain --overrides", "!former")
+	s.want("export", "jobs.copy", "!former")
+}
+
+func TestRedriveReadsNoRecordBeyondTheRestorePoint(t *testing.T) {
+	s, restore := siteWithBackup(t)
+	s.createQueue()
+	s.want("produce jobs < a", succeeds)
+	s.awaitPoint(restore, "mark")
+	s.want(restore+"jobs --at now --as jobs.copy", succeeds)
+	s.want("consume jobs --share-group w --ack reject -c 1", succeeds)
+	s.fail("b")
+	s.await(redriveJobs, "2 to copy")
+	s.want("produce jobs.copy < another", succeeds)
+	s.want("topic delete jobs", succeeds)
+	s.await(redriveJobs+" --to jobs.copy", "1 to copy, 1 without their record")
+}
+
+func TestRedriveAfterAPromotion(t *testing.T) {
+	t.Parallel()
+	first, second, third := startSite(t, smallCoordinators), startSite(t, smallCoordinators), startSite(t, smallCoordinators)
+	first.createQueue()
+	first.fail("a", "b", "c")
+	first.await(redriveJobs, "3 to copy")
+	first.want(redriveJobs+" --letter 0:1 --execute", "1 copied")
+	move := func(from, to *site) {
+		to.want("mirror create m --from "+from.node.Addr(), succeeds)
+		to.await("mirror promote m --execute", succeeds)
+	}
+	move(first, second)
+	move(second, third)
+	third.want(redriveJobs+" --execute", "2 copied, 1 left out")
+	third.await(committedJobs, "^a b c b a c ")
+}
+
+func (s *site) createPausedDelays(targetFlags string) {
+	s.want("topic create jobs"+targetFlags, succeeds)
+	s.want("topic create later -c ottla.delay.target=jobs -c ottla.delay.paused=true", succeeds)
+}
+
+func TestCopiesOfADelayTopicDeliverOnce(t *testing.T) {
+	s, restore := siteWithBackup(t)
+	s.createPausedDelays("")
+	s.want("produce later < due", succeeds)
+	s.want("produce later -H ottla-delay-ms=3600000 < pending", succeeds)
+	s.awaitPoint(restore, "mark")
+	s.want(restore+"later --at now --as first", succeeds)
+	s.want(restore+"later --at now --as second", succeeds)
+	s.want("delay start first --execute", "skipped: 0", succeeds)
+	s.await(committedJobs, "^due ")
+	s.want("delay start later --execute", "skipped: 2", succeeds)
+
+	// The original has left its records to the first copy, so they must stay there.
+	s.want("topic config first --set ottla.delay.paused=true", succeeds)
+	s.await("delay start first", "skipped: 0", succeeds)
+	s.want("delay start second", "skipped: 1", succeeds)
+}
+
+func TestRestoredDelayTopicKnowsItsName(t *testing.T) {
+	s, restore := siteWithBackup(t)
+	s.createPausedDelays(" -c cleanup.policy=compact -c segment.ms=50 -c max.compaction.lag.ms=50")
+	s.want("produce later -K: < ann:v1\nann:v2\nbob:v1\ncy:v1", succeeds)
+	s.want("produce later -K: -H ottla-delay-ms=3600000 < ann:v3", succeeds)
+	s.awaitPoint(restore, "mark")
+	s.want(restore+"later --at now --as again", succeeds)
+	s.want("delay start later --execute", succeeds)
+	s.await("get jobs cy", "v1")
+	s.want("produce jobs -K: < bob:direct", succeeds)
+	s.await(committedJobs, "^v2 v1 direct ")
+	s.want("topic delete later", succeeds)
+	s.want("delay start again", "skipped: 4")
+	s.warns("delay start again --execute", "pending_records_deleted again 1 unknown")
+}
