@@ -97,7 +97,7 @@ var topicKeys = []Key{
 		atLeast(1), used, from(same("min.insync.replicas"))),
 	key(FormerTopics, String, null,
 		"The names and ids that the records of this topic had before a restore or a promotion, and up to which offsets. "+
-			"Redrives and `ottla delay start` read it. Requests to change it have no effect, and it needs no step before a rollback.",
+			"Redrives and `ottla delay start` read it. Setting it has no effect. It can stay for a rollback to 0.4.0.",
 		extension, used, since("0.5.0")),
 	key(RestoreFrom, String, null,
 		"The restore point and topic from which this topic is being filled. `ottla restore --topic` sets it, and the cluster deletes it "+

@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"ottla/internal/config"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
@@ -41,9 +43,13 @@ func (c *Controller) ReportRestore(ctx context.Context, topic metadata.UUID, don
 	return err
 }
 
-// restores tells whether some configs are those of a topic that a restore creates.
-func restores(ops []configOp, created bool) bool {
-	return created && slices.ContainsFunc(ops, func(op configOp) bool { return op.name == config.RestoreFrom })
+// forgesFormer tells whether op gives a topic former ones, although no restore creates it.
+// Deleting them is a step of a rollback to release 0.3.0.
+func forgesFormer(op configOp, all []configOp, created bool) bool {
+	if op.name != config.FormerTopics || op.op == kmsg.IncrementalAlterConfigOpDelete {
+		return false
+	}
+	return !created || !slices.ContainsFunc(all, func(op configOp) bool { return op.name == config.RestoreFrom })
 }
 
 // checkRestoreConfig keeps clients from filling a topic that exists, and from opening one too early.

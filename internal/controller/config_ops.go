@@ -41,7 +41,7 @@ func alterResource(v *view, at metadata.ConfigResource, ops []configOp, created 
 	}
 	var records []metadata.Message
 	for _, op := range yieldMinISR(at, ops) {
-		if op.name == config.DurabilityPending || op.name == config.BalanceMoves || op.name == config.FormerTopics && !restores(ops, created) {
+		if op.name == config.DurabilityPending || op.name == config.BalanceMoves || forgesFormer(op, ops, created) {
 			continue // not refused: requests that copy or replace all configs name it
 		}
 		old, had := current[op.name]

@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/config"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 )
@@ -175,7 +176,7 @@ func (n *namedResources) check(at metadata.ConfigResource) error {
 
 // removals returns a delete operation for each config that is set but missing from a.
 func removals(v *view, a alteration) (ops []configOp) {
-	named := map[string]bool{}
+	named := map[string]bool{config.FormerTopics: a.at.Type == metadata.ResourceTopic} // only a request that names it deletes it
 	for _, op := range a.ops {
 		named[op.name] = true
 	}

@@ -69,6 +69,8 @@ func TestRedriveAfterARestore(t *testing.T) {
 	s.want("topic config jobs.copy --overrides", `ottla.former.topics jobs:\S+:\d`)
 	s.want("topic config plain --overrides", "!former")
 	s.want("export", "jobs.copy", "!former")
+	s.want("topic config jobs.copy --delete ottla.former.topics", succeeds)
+	s.await("topic config jobs.copy --overrides", "!former")
 }
 
 func TestRedriveReadsNoRecordBeyondTheRestorePoint(t *testing.T) {
