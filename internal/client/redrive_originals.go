@@ -97,7 +97,7 @@ func (r *redrive) originalIn(ctx context.Context, topic string, letter *kgo.Reco
 		return nil, err
 	case err != nil:
 		return nil, err
-	case record == nil, hasCopy(letter) && !(bytes.Equal(record.Key, letter.Key) && bytes.Equal(record.Value, letter.Value)):
+	case record == nil, hasCopy(letter) && (!bytes.Equal(record.Key, letter.Key) || !bytes.Equal(record.Value, letter.Value)):
 		return nil, missingError(fmt.Sprintf("%s is gone", from))
 	case from.topicID == "" && record.Timestamp.Sub(letter.Timestamp) > r.ClockSkew && (!hasCopy(letter) || r.isCopy(record)):
 		return nil, missingError(fmt.Sprintf("the record at %s is %v newer than the letter: "+
