@@ -13,6 +13,7 @@ import (
 func (n *Node) openDelays() service.Service {
 	n.delays = delay.Open(n.host, delay.Options{Reached: n.wall.Reached, Transact: n.transact})
 	n.host.Writes.CheckDelayed = n.delays.Check
+	n.host.Writes.DelayedBytes = n.delays.Usage
 	return n.delays
 }
 

@@ -23,14 +23,15 @@ type backlog struct {
 	// invalid counts the records that did not pass Check, because they were written elsewhere.
 	// They are neither delivered nor deleted.
 	invalid       int64
+	invalidBytes  int64
 	invalidOffset int64
 	invalidReason string
 }
 
-func newBacklog(start int64, create func() (File, error)) *backlog {
+func newBacklog(start int64, codecs *record.Codecs, create func() (File, error)) *backlog {
 	b := &backlog{seen: start, files: spill{create: create}, ids: ids{files: spill{create: create}, memory: map[id]use{}}}
 	for order := range b.queues {
-		b.queues[order] = newQueue(&b.files)
+		b.queues[order] = newQueue(&b.files, codecs)
 	}
 	return b
 }
@@ -59,6 +60,7 @@ func (b *backlog) apply(batch record.Batch, r *record.Record, memory int) error 
 	b.seen = r.Offset + 1
 	switch {
 	case err != nil:
+		b.invalidBytes += int64(shareOf(batch))
 		if b.invalid++; b.invalid == 1 {
 			b.invalidOffset, b.invalidReason = r.Offset, err.Error()
 		}
@@ -67,15 +69,18 @@ func (b *backlog) apply(batch record.Batch, r *record.Record, memory int) error 
 	case v.Skip != nil:
 		b.ids.memory[idOfOffset(v.Skip.Offset)] = use{Rank: header.Rank{Offset: r.Offset}}
 	default:
-		b.add(r, &v)
+		b.add(batch, r, &v)
 	}
 	return nil
 }
 
-func (b *backlog) add(r *record.Record, v *header.Values) {
+// shareOf returns the bytes of a batch for each of its records.
+func shareOf(batch record.Batch) int32 { return int32(len(batch)) / max(int32(batch.Count()), 1) }
+
+func (b *backlog) add(batch record.Batch, r *record.Record, v *header.Values) {
 	order, rank := v.Rank(r)
 	u := use{rank, order}
-	e := entry{Rank: u.Rank}
+	e := entry{Rank: u.Rank, stored: shareOf(batch), codec: batch.Compression()}
 	if v.ID != nil {
 		e.id = idOf(r.Key, v.ID)
 		if last, known := b.ids.memory[e.id]; known {
@@ -143,6 +148,11 @@ func (b *backlog) oldest() int64 {
 // pending counts a skipped record, and a spilled one that is replaced or cancelled, until it would be next.
 func (b *backlog) pending() int64 {
 	return b.queues[header.ByDue].count + b.queues[header.ByAppend].count
+}
+
+// pendingBytes is the size in the log of the records that pending counts, and of the invalid ones.
+func (b *backlog) pendingBytes() int64 {
+	return b.queues[header.ByDue].stored + b.queues[header.ByAppend].stored + b.invalidBytes
 }
 
 // never is the due time of no record.

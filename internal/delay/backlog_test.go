@@ -77,6 +77,19 @@ func (d *disk) create() (File, error) {
 // appended stands for the batch of each record.
 var appended, _ = record.NewBuilder(record.BuilderOptions{TimestampType: record.LogAppendTime}).Build()
 
+var codecs = record.NewCodecs()
+
+// compressed is appended with a codec.
+var compressed, _ = record.NewBuilder(record.BuilderOptions{TimestampType: record.LogAppendTime, Compression: record.LZ4, Codecs: codecs}).Build()
+
+// batchOf returns the batch of a record of a history.
+func batchOf(offset int64) record.Batch {
+	if offset%7 == 0 {
+		return compressed
+	}
+	return appended
+}
+
 func recordAt(offset, nowMs int64, headers ...any) record.Record {
 	r := record.Record{Offset: offset, Timestamp: nowMs, Key: []byte("k"), Value: strconv.AppendInt(nil, offset, 10)}
 	for pair := range slices.Chunk(headers, 2) {
@@ -140,7 +153,7 @@ func (h *history) dueOf(offset int64) int64 {
 func (h *history) catchUp() {
 	for h.backlog.seen < int64(len(h.log)) {
 		h.disk.full = h.rand.IntN(20) == 0
-		if err := h.backlog.apply(appended, &h.log[h.backlog.seen], h.memory); err != nil && !errors.Is(err, syscall.ENOSPC) {
+		if err := h.backlog.apply(batchOf(h.backlog.seen), &h.log[h.backlog.seen], h.memory); err != nil && !errors.Is(err, syscall.ENOSPC) {
 			h.Fatal(err)
 		}
 	}
@@ -163,6 +176,9 @@ func (h *history) round() (more bool) {
 	for _, e := range t.entries {
 		if _, pending := h.pending[e.Offset]; !pending || h.dueOf(e.Offset) > h.nowMs || !slices.Equal(e.data, encode(&h.log[e.Offset])) {
 			h.Fatalf("offset %d is delivered twice, early, changed or after its cancel", e.Offset)
+		}
+		if e.codec != batchOf(e.Offset).Compression() {
+			h.Fatalf("offset %d has the codec %v", e.Offset, e.codec)
 		}
 		if commits {
 			delete(h.pending, e.Offset)
@@ -201,7 +217,7 @@ func (h *history) step() {
 		h.nowMs -= 1000
 	case h.rand.IntN(3) == 0: // a new leader may have an earlier start
 		h.backlog.close()
-		h.backlog = newBacklog(max(0, h.start-h.rand.Int64N(50)), h.disk.create)
+		h.backlog = newBacklog(max(0, h.start-h.rand.Int64N(50)), codecs, h.disk.create)
 	}
 }
 
@@ -209,7 +225,7 @@ func (h *history) step() {
 func TestBacklogEqualsAnUnboundedModel(t *testing.T) {
 	for seed := range race.Less[uint64](40, 8) {
 		h := &history{T: t, rand: rand.New(rand.NewPCG(seed, 0)), nowMs: epochMs, pending: map[int64]int64{}, lastOf: map[string]int64{}}
-		h.memory, h.backlog = []int{0, 300, 3000, 1 << 20}[seed%4], newBacklog(0, h.disk.create)
+		h.memory, h.backlog = []int{0, 300, 3000, 1 << 20}[seed%4], newBacklog(0, codecs, h.disk.create)
 		for range 1000 {
 			h.step()
 		}
@@ -218,6 +234,9 @@ func TestBacklogEqualsAnUnboundedModel(t *testing.T) {
 				t.Fatalf("seed %d: %d records stay", seed, len(h.pending))
 			}
 			h.round()
+		}
+		if left := h.backlog.pendingBytes(); left != 0 {
+			t.Fatalf("seed %d: %d bytes count as pending", seed, left)
 		}
 		if h.backlog.close(); h.disk.open != 0 {
 			t.Fatalf("seed %d: %d files stay open", seed, h.disk.open)
@@ -229,7 +248,7 @@ func TestDamagedTemporaryFilesAreNoticed(t *testing.T) {
 	for _, headers := range [][]any{{header.DelayMs, 5}, {header.Cancel, "x"}} {
 		for at, size := 0, 1; at < size; at++ {
 			var d disk
-			b := newBacklog(0, d.create)
+			b := newBacklog(0, codecs, d.create)
 			for offset, memory := range []int{1000, 0, 1000, 1000, 0} {
 				r := recordAt(int64(offset), epochMs, headers...)
 				switch offset {
@@ -258,7 +277,7 @@ func TestDamagedTemporaryFilesAreNoticed(t *testing.T) {
 
 func TestRecordsThatWereNotCheckedAreKept(t *testing.T) {
 	created, _ := record.NewBuilder(record.BuilderOptions{}).Build()
-	b := newBacklog(3, nil)
+	b := newBacklog(3, codecs, nil)
 	for i, c := range []struct {
 		batch record.Batch
 		delay string
@@ -269,6 +288,19 @@ func TestRecordsThatWereNotCheckedAreKept(t *testing.T) {
 	}
 	if got, _ := b.take(epochMs, 0, 1000, 0); len(got.entries) != 2 || b.invalid != 2 || b.oldest() != 4 {
 		t.Errorf("%d are delivered, %d are invalid, and the log is kept from %d", len(got.entries), b.invalid, b.oldest())
+	}
+}
+
+// Release 0.4.0 has taken these times, which a producer can no longer send.
+func TestStoredRecordsWithOddTimesAreDelivered(t *testing.T) {
+	b := newBacklog(0, codecs, nil)
+	for offset, at := range []string{"202701150800", "100000000000", "0001800000000000"} {
+		if err := b.apply(appended, new(recordAt(int64(offset), epochMs, header.DeliverAt, at)), 1<<20); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if got, _ := b.take(epochMs, 0, 1000, 0); len(got.entries) != 3 {
+		t.Errorf("%d are delivered: %s", len(got.entries), b.invalidReason)
 	}
 }
 
@@ -284,7 +316,7 @@ func drain(tb testing.TB, n int64, memory int, d *disk) (w work) {
 		return float64(m.HeapAlloc), float64(m.Mallocs)
 	}
 	heap, allocations := live()
-	b, random := newBacklog(0, d.create), rand.New(rand.NewPCG(1, 2))
+	b, random := newBacklog(0, codecs, d.create), rand.New(rand.NewPCG(1, 2))
 	defer b.close()
 	r := recordAt(0, epochMs, header.DelayMs, 0, header.ID, 0)
 	r.Value = make([]byte, 100)

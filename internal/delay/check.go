@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"iter"
 	"sync"
+	"time"
 
 	"ottla/internal/config"
 	"ottla/internal/delay/header"
@@ -23,7 +24,10 @@ func (s *Service) Check(ctx context.Context, p *replica.Partition, batch record.
 	if err := c.all(batch.Records(s.host.Codecs)); err != nil || c.target == nil || !c.target.schemas.Enabled() {
 		return err
 	}
-	return s.host.Writes.ValidateSchemas(ctx, c.target.name, c.target.schemas, delivered(batch.Records(s.host.Codecs)))
+	if header.OnlyWithdraw(batch.Records(s.host.Codecs)) { // also while the registry is away
+		return nil
+	}
+	return s.host.Writes.ValidateSchemas(ctx, c.target.name, c.target.schemas, header.Delivered(batch.Records(s.host.Codecs)))
 }
 
 // check has the rules for the records of one batch.
@@ -55,6 +59,9 @@ func (c *check) all(records iter.Seq2[record.Record, error]) error {
 }
 
 func (c *check) one(r *record.Record) error {
+	if err := checkTimes(r, time.UnixMilli(c.nowMs)); err != nil {
+		return err
+	}
 	v, err := header.Parse(r)
 	switch {
 	case err != nil || v.Cancels:
@@ -83,18 +90,4 @@ func (c *check) skip(p *header.Place) error {
 		return errors.New("skipping a record needs the right to delete those of the topic")
 	}
 	return nil
-}
-
-// delivered blanks the records that the target will not get. The others keep their index.
-func delivered(records iter.Seq2[record.Record, error]) iter.Seq2[record.Record, error] {
-	return func(yield func(record.Record, error) bool) {
-		for r, err := range records {
-			if v, _ := header.Parse(&r); !v.Delivers() {
-				r.Key, r.Value = nil, nil
-			}
-			if !yield(r, err) {
-				return
-			}
-		}
-	}
 }

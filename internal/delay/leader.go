@@ -87,8 +87,8 @@ func (l *leader) reset() {
 	}
 	l.start, _ = l.partition.Bounds()
 	l.trimmed = l.host.Elapsed()
-	l.backlog = newBacklog(l.start, func() (File, error) { return l.partition.CreateTemp() })
-	l.update(func(s *status) { s.loading, s.nextDue = true, never })
+	l.backlog = newBacklog(l.start, l.host.Codecs, func() (File, error) { return l.partition.CreateTemp() })
+	l.update(func(s *status) { s.loading, s.nextDue, s.pendingBytes, s.seen = true, never, 0, 0 })
 }
 
 // round returns the time from the round's own to the next record, at most maxPause.

@@ -11,6 +11,7 @@ import (
 	"github.com/tidwall/btree"
 
 	"ottla/internal/delay/header"
+	"ottla/internal/record"
 )
 
 // entry is a pending record.
@@ -20,6 +21,9 @@ type entry struct {
 	id id
 	// data has key, value and headers.
 	data []byte
+	// stored is its share of the bytes of its batch, and codec the compression of that.
+	stored int32
+	codec  record.Compression
 }
 
 // entryOverhead is about the memory of an entry besides its data.
@@ -29,25 +33,27 @@ const entryOverhead = 96
 // merges those as it is read, so an entry is written and read at most once.
 type queue struct {
 	files  *spill
+	codecs *record.Codecs
 	memory *btree.BTreeG[entry]
 	// unsorted are the entries since the last look at memory. A leader that reads a long log only
 	// pushes and spills, and one sort costs a third of the insertions.
 	unsorted []entry
 	runs     runs
-	// bytes is the size of memory and unsorted. count includes the runs.
-	bytes int
-	count int64
+	// bytes is the size of memory and unsorted. count and stored include the runs.
+	bytes         int
+	count, stored int64
 }
 
-func newQueue(files *spill) queue {
+func newQueue(files *spill, codecs *record.Codecs) queue {
 	byRank := func(a, b entry) bool { return a.Less(b.Rank) }
-	return queue{files: files, memory: btree.NewBTreeGOptions(byRank, btree.Options{NoLocks: true})}
+	return queue{files: files, codecs: codecs, memory: btree.NewBTreeGOptions(byRank, btree.Options{NoLocks: true})}
 }
 
 func (q *queue) push(e entry) {
 	q.unsorted = append(q.unsorted, e)
 	q.bytes += entryOverhead + len(e.data)
 	q.count++
+	q.stored += int64(e.stored)
 }
 
 // sorted returns memory with all entries that are not spilled.
@@ -64,6 +70,7 @@ func (q *queue) remove(r header.Rank) {
 	if e, found := q.sorted().Delete(entry{Rank: r}); found {
 		q.bytes -= entryOverhead + len(e.data)
 		q.count--
+		q.stored -= int64(e.stored)
 	}
 }
 
@@ -83,10 +90,12 @@ func (q *queue) pop() (e entry, err error) {
 		return e, nil
 	}
 	r := q.runs[0]
-	if e.data, err = readChecked(r.reader, make([]byte, r.size+checksumLen)); err != nil {
+	e.data = make([]byte, r.size)
+	if err := r.reader.read(e.data); err != nil {
 		return e, err
 	}
 	q.count--
+	q.stored -= int64(e.stored)
 	if r.left--; r.left == 0 {
 		q.files.release(heap.Pop(&q.runs).(*run).region)
 		return e, nil
@@ -118,9 +127,6 @@ func (q *queue) oldestInMemory() int64 {
 	return offset
 }
 
-// readBufferShare is the part of a run's size that its buffer takes.
-const readBufferShare = 1024
-
 // spill moves the entries in memory to a new run.
 func (q *queue) spill() error {
 	q.unsorted = append(q.unsorted, q.memory.Items()...)
@@ -135,26 +141,28 @@ func (q *queue) spill() error {
 		}
 		return cmp.Compare(a.Offset, b.Offset)
 	})
-	first := all[0]
-	written, err := q.files.write(int64(q.bytes), func(w *bufio.Writer) error {
-		var buf []byte
-		for i, e := range all {
-			if buf = appendHead(buf[:0], e); i > 0 {
-				writeChecked(w, buf)
-			}
-			writeChecked(w, e.data)
-		}
-		return nil
-	})
+	format := newBlocks(q.codecs, slices.ContainsFunc(all, func(e entry) bool { return e.codec != record.None }), q.bytes)
+	written, err := q.files.write(int64(q.bytes), func(w *bufio.Writer) error { return writeRun(&blockWriter{blocks: format, to: w}, all) })
 	if err != nil {
 		return err
 	}
-	heap.Push(&q.runs, &run{
-		region: written, reader: bufio.NewReaderSize(written, int(written.Size()/readBufferShare)),
-		head: entry{Rank: first.Rank, id: first.id}, size: len(first.data), left: len(all), oldest: q.oldestInMemory(),
-	})
+	r := &run{region: written, reader: blockReader{blocks: format, from: written}, head: all[0], size: len(all[0].data), left: len(all), oldest: q.oldestInMemory()}
+	r.head.data = nil
+	heap.Push(&q.runs, r)
 	q.unsorted, q.bytes = make([]entry, 0, len(all)), 0
 	return nil
+}
+
+// writeRun leaves out the head of the first entry, which stays in memory.
+func writeRun(w *blockWriter, entries []entry) error {
+	var head []byte
+	for i, e := range entries {
+		if head = appendHead(head[:0], e); i > 0 {
+			w.write(head)
+		}
+		w.write(e.data)
+	}
+	return w.close()
 }
 
 func (q *queue) close() {
@@ -166,31 +174,34 @@ func (q *queue) close() {
 // run is a sorted region. Its reader stands before the data of head.
 type run struct {
 	region
-	reader *bufio.Reader
+	reader blockReader
 	head   entry
 	size   int // of the head's data
 	left   int // entries
 	oldest int64
-	buf    [headLen + checksumLen]byte
+	buf    [headLen]byte
 }
 
-const headLen = 8 + 8 + 16 + 4
+const headLen = 8 + 8 + 16 + 4 + 4 + 1
 
 func appendHead(b []byte, e entry) []byte {
 	for _, n := range [...]uint64{uint64(e.Ms), uint64(e.Offset), e.id.Hi, e.id.Lo} {
 		b = binary.BigEndian.AppendUint64(b, n)
 	}
-	return binary.BigEndian.AppendUint32(b, uint32(len(e.data)))
+	b = binary.BigEndian.AppendUint32(b, uint32(len(e.data)))
+	b = binary.BigEndian.AppendUint32(b, uint32(e.stored))
+	return append(b, byte(e.codec))
 }
 
 func (r *run) readHead() error {
-	b, err := readChecked(r.reader, r.buf[:])
-	if err != nil {
+	b := r.buf[:]
+	if err := r.reader.read(b); err != nil {
 		return err
 	}
 	number := binary.BigEndian.Uint64
 	r.head = entry{Rank: header.Rank{Ms: int64(number(b)), Offset: int64(number(b[8:]))}, id: id{Hi: number(b[16:]), Lo: number(b[24:])}}
 	r.size = int(binary.BigEndian.Uint32(b[32:]))
+	r.head.stored, r.head.codec = int32(binary.BigEndian.Uint32(b[36:])), record.Compression(b[40])
 	return nil
 }
 

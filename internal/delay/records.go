@@ -81,9 +81,13 @@ func (t *target) checkSize(size int) error {
 	return nil
 }
 
-// deliveryBatch returns the batch for the target.
-func deliveryBatch(from storage.TopicPartition, entries []entry, nowMs int64, producer record.ProducerInfo) (record.Batch, error) {
-	b := record.NewBuilder(record.BuilderOptions{Producer: &producer, Transactional: true})
+// deliveryBatch returns the batch for the target. It is compressed if a record was, with a codec that a producer has used.
+func deliveryBatch(from storage.TopicPartition, entries []entry, nowMs int64, producer record.ProducerInfo, codecs *record.Codecs) (record.Batch, error) {
+	codec := record.None
+	for i := range entries {
+		codec = max(codec, entries[i].codec)
+	}
+	b := record.NewBuilder(record.BuilderOptions{Producer: &producer, Transactional: true, Compression: codec, Codecs: codecs})
 	source := record.Header{Key: []byte(header.Source), Value: fmt.Appendf(nil, "%s:%d:", from.Topic, from.Partition)}
 	prefix := len(source.Value)
 	var headers []record.Header

@@ -100,12 +100,21 @@ func writeChecked(w *bufio.Writer, p []byte) {
 
 // readChecked fills p with the bytes of writeChecked, and returns them without the checksum.
 func readChecked(r io.Reader, p []byte) ([]byte, error) {
-	if _, err := io.ReadFull(r, p); err != nil {
+	_, err := io.ReadFull(r, p)
+	if err == nil {
+		p, err = checked(p)
+	}
+	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errSpill, err)
 	}
+	return p, nil
+}
+
+// checked returns the bytes of writeChecked without the checksum.
+func checked(p []byte) ([]byte, error) {
 	n := len(p) - checksumLen
 	if crc32.Checksum(p[:n], castagnoli) != binary.BigEndian.Uint32(p[n:]) {
-		return nil, fmt.Errorf("%w: its checksum is wrong", errSpill)
+		return nil, errors.New("its checksum is wrong")
 	}
 	return p[:n], nil
 }

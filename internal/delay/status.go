@@ -18,6 +18,8 @@ type status struct {
 	health.DelayPartition
 	loading bool
 	nextDue int64
+	// pendingBytes are those of the records below seen.
+	pendingBytes, seen int64
 	// failingSince is the time of the first failure after a success. logged tells whether the log has it.
 	failingSince time.Duration
 	logged       bool
@@ -28,6 +30,8 @@ const (
 	patience = 10 * time.Second
 	// lateAfter is the lateness that is a warning without a known cause.
 	lateAfter = time.Minute
+	// lastShownMs is the end of the year 9999, the last that JSON takes. Apache Kafka lets a record have a later time.
+	lastShownMs = 253_402_300_799_999
 )
 
 func (l *leader) update(change func(*status)) {
@@ -40,6 +44,7 @@ func (l *leader) publish(next head) {
 	b := l.backlog
 	l.update(func(s *status) {
 		s.loading, s.nextDue = false, next.due.Ms
+		s.pendingBytes, s.seen = b.pendingBytes(), b.seen
 		s.Pending, s.Invalid, s.DiskBytes = b.pending(), b.invalid, b.files.bytes+b.ids.files.bytes
 		if s.InvalidReason = ""; b.invalid > 0 {
 			s.InvalidReason = fmt.Sprintf("offset %d: %s", b.invalidOffset, b.invalidReason)
@@ -80,7 +85,7 @@ func (l *leader) describe() *health.DelayPartition {
 	d.Loading, d.Paused = s.loading, l.partition.Delay().Paused
 	d.Blocked = d.Obstacle != "" && waited >= patience || d.Loading && waited >= lateAfter
 	if s.nextDue != never {
-		d.NextDue = new(time.UnixMilli(s.nextDue).UTC())
+		d.NextDue = new(time.UnixMilli(min(s.nextDue, lastShownMs)).UTC())
 		d.LateSeconds = max(0, l.host.Now().Sub(*d.NextDue).Seconds())
 	}
 	return &d

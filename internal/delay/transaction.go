@@ -118,7 +118,7 @@ func (p *producer) writeCheckpoint(ctx context.Context, t *taken) error {
 }
 
 func (p *producer) writeRecords(ctx context.Context, to *target, entries []entry) error {
-	batch, err := deliveryBatch(p.leadership.Partition.TopicPartition(), entries, p.host.Now().UnixMilli(), p.info(p.records))
+	batch, err := deliveryBatch(p.leadership.Partition.TopicPartition(), entries, p.host.Now().UnixMilli(), p.info(p.records), p.host.Codecs)
 	if err != nil {
 		return err
 	}

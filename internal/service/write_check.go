@@ -6,6 +6,7 @@ import (
 
 	"ottla/internal/acl"
 	"ottla/internal/config"
+	"ottla/internal/delay/header"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/quota"
@@ -76,6 +77,8 @@ type WriteCheck struct {
 	ValidateSchemas func(ctx context.Context, topic string, rules config.SchemaValidation, records iter.Seq2[record.Record, error]) error
 	// CheckDelayed refuses a batch for a delay topic if a record could not be delivered.
 	CheckDelayed func(ctx context.Context, p *replica.Partition, batch record.Batch, mayDelete func() bool) error
+	// DelayedBytes is the size with which a partition of a delay topic counts for storage quotas.
+	DelayedBytes func(*replica.Partition) int64
 }
 
 // Check returns why a writer may not append records to a partition. Only a mirror and a restore
@@ -91,7 +94,7 @@ func (c *WriteCheck) Check(ctx context.Context, w *Writer, p *replica.Partition,
 	}
 	if applies&checkStorage != 0 && c.Quotas.AnyStorage() {
 		topics := quota.Topics{Measure: c.measure, Writable: func() []string { return c.writable(w) }}
-		if err := c.Quotas.Store(w.Account, topic, len(batches), topics); err != nil {
+		if err := c.Quotas.Store(w.Account, topic, len(batches), topics); err != nil && !c.withdraws(applies, p, batches) {
 			return err
 		}
 	}
@@ -109,6 +112,14 @@ func (c *WriteCheck) Check(ctx context.Context, w *Writer, p *replica.Partition,
 	return nil
 }
 
+// withdraws tells whether a batch only cancels or skips delayed records. That frees space, so no quota refuses it.
+func (c *WriteCheck) withdraws(applies checks, p *replica.Partition, batch record.Batch) bool {
+	if applies&checkDelay == 0 || p.Delay().Target == "" || len(batch) == 0 {
+		return false
+	}
+	return checkReadable(p, batch) == nil && header.OnlyWithdraw(batch.Records(c.Codecs))
+}
+
 func (c *WriteCheck) allows(w *Writer, op acl.Operation, topic string) bool {
 	return c.Authorizer == nil || w.User.Principal == "" || c.Authorizer.Authorize(w.User, op, acl.Topic, topic)
 }
@@ -117,7 +128,14 @@ func (c *WriteCheck) schemas(ctx context.Context, p *replica.Partition, rules co
 	if err := checkReadable(p, batch); err != nil {
 		return err
 	}
-	return c.ValidateSchemas(ctx, p.TopicPartition().Topic, rules, batch.Records(c.Codecs))
+	records := batch.Records(c.Codecs)
+	if p.Delay().Target != "" {
+		if header.OnlyWithdraw(records) { // also while the registry is away
+			return nil
+		}
+		records = header.Delivered(batch.Records(c.Codecs))
+	}
+	return c.ValidateSchemas(ctx, p.TopicPartition().Topic, rules, records)
 }
 
 // delayed checks a batch for a delay topic. It ends in the target, so the user needs Write there.
@@ -159,8 +177,15 @@ func (c *WriteCheck) measure(topic string) (u quota.Usage) {
 	}
 	for i := range int32(u.Partitions) {
 		if p, err := c.Replicas.Partition(topic, i); err == nil && p.Leader() == c.NodeID {
-			u.Led, u.Bytes = u.Led+1, u.Bytes+p.Size()
+			u.Led, u.Bytes = u.Led+1, u.Bytes+c.size(p)
 		}
 	}
 	return u
+}
+
+func (c *WriteCheck) size(p *replica.Partition) int64 {
+	if p.Delay().Target != "" {
+		return c.DelayedBytes(p)
+	}
+	return p.Size()
 }
