@@ -82,7 +82,7 @@ func (c *call) receiveQuery() (p *page, deadline time.Time, _ error) {
 // fill goes round until it has records. It goes beyond the deadline only to mend a failure.
 func (r *receiver) fill(deadline time.Time) error {
 	began := time.Now()
-	for wait := time.Duration(0); ; wait = time.Until(deadline) {
+	for wait := time.Duration(0); ; wait = r.nextWait(deadline) {
 		r.missed, r.again = nil, false
 		switch err := r.round(wait); {
 		case !r.taken.empty(): // they are locked, so no error may take their place
@@ -92,12 +92,28 @@ func (r *receiver) fill(deadline time.Time) error {
 		}
 		mending := (r.missed != nil || r.again) && time.Since(began) < leaderTimeout
 		if codeOf(r.missed) == unsupported || !mending && time.Until(deadline) <= 0 {
-			return r.missed
+			return r.whyEmpty()
 		}
 		if r.missed != nil {
 			xsync.Sleep(r.r.Context(), retryPause)
 		}
 	}
+}
+
+// nextWait gives a leader that was not ready some time, also after the deadline.
+func (r *receiver) nextWait(deadline time.Time) time.Duration {
+	if errors.Is(r.missed, kerr.OffsetNotAvailable) {
+		return max(time.Until(deadline), retryPause)
+	}
+	return time.Until(deadline)
+}
+
+// whyEmpty returns nil only if the last round has seen all records.
+func (r *receiver) whyEmpty() error {
+	if r.missed == nil && r.again {
+		return retriable.errorf("records may wait, but a quota throttles the caller or the broker is busy: try again")
+	}
+	return r.missed
 }
 
 func (r *receiver) round(wait time.Duration) error {

@@ -65,10 +65,12 @@ func (s source) readLog(f *Fetch, maxBytes int, use func(from int64, read *repli
 		var read replica.Read
 		switch read, err = s.replica.Read(o); {
 		case errors.Is(err, storage.ErrOffsetOutOfRange):
-			err = nil // the log start has just moved; the next try follows it
+			f.unfinished, err = s.partition, nil // the log start has just moved; the next try follows it
 		case err != nil:
 		case read.Records.Len() > 0:
 			err = use(from, &read)
+		case read.Evicted:
+			f.unfinished = s.partition
 		}
 	})
 	if err == nil {
@@ -103,6 +105,7 @@ func (s source) acquire(f *Fetch) error {
 		}
 		if a.Records == 0 {
 			if next, ok := s.acquirable(); ok && next > from {
+				f.unfinished = s.partition
 				f.signal() // all that was read is archived or outdated; more follows
 			}
 			read.Records.Release()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
+	"errors"
 	"time"
 
 	"ottla/internal/protocol"
@@ -19,6 +20,7 @@ import (
 //  3. A fetch first waits for the stored state. So an empty answer means that the group has begun.
 //  4. A group without its own share.auto.offset.reset begins at the earliest record.
 //  5. Its locks do not keep an administrator from deleting the group.
+//  6. A fetch without records has an error if records may wait. So an empty answer is no guess.
 
 // detachedSession returns the session of one request, locked. Its member's name is
 // longer than any that a request can have.
@@ -35,6 +37,26 @@ func (s *session) endDetached() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.close()
+}
+
+var errUnfinished = protocol.Errorf(protocol.OffsetNotAvailable,
+	"Records wait, but the leader is still loading them from the bucket, or passing over expired and aborted ones. Try again; if this lasts, see 'ottla cluster health'.")
+
+// confirmEmpty fails the sources of a fetch without records that may have some.
+func (f *Fetch) confirmEmpty() {
+	if f.records > 0 || f.failed {
+		return
+	}
+	if f.unfinished != nil {
+		f.fail(f.unfinished.key.TopicPartition, errUnfinished)
+		return
+	}
+	for _, from := range f.sources {
+		// A new leader does not know yet which records are committed.
+		if _, err := from.replica.ListOffset(replica.Latest, replica.ReadUncommitted, from.epoch); errors.Is(err, replica.ErrOffsetNotAvailable) {
+			f.fail(from.key.TopicPartition, err)
+		}
+	}
 }
 
 // maxReadWait is how long a share coordinator that is away delays a detached fetch.

@@ -46,6 +46,8 @@ type Fetch struct {
 	failed  bool
 	parked  bool
 	slices  []*storage.Slice
+	// unfinished is a source that had records at the last try, but gave none.
+	unfinished *partition
 	// evictedBytes is the size of the slices from the bucket.
 	evictedBytes int
 }
@@ -86,6 +88,9 @@ func (m *Manager) Fetch(ctx context.Context, r *Request, forget []state.TopicPar
 	if len(f.sources) > 0 {
 		if !f.try(limits.MinBytes) {
 			f.wait(ctx)
+		}
+		if detached {
+			f.confirmEmpty()
 		}
 		f.end()
 	}
@@ -168,6 +173,7 @@ func (f *Fetch) try(minBytes int) bool {
 	if s.fetch != f {
 		return true
 	}
+	f.unfinished = nil
 	if minBytes > 1 && !f.failed && !f.has(minBytes) {
 		return false
 	}
