@@ -1,8 +1,10 @@
 package client
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
@@ -21,7 +23,7 @@ type KeyQuery struct {
 	Partitions []int32 // empty: all
 	// Partitioner, if set, is one of Partitioners. Only the partition that it chooses is searched.
 	Partitioner string
-	// Match, if set, replaces Key. It sees no record without a key.
+	// Match, if set, replaces the comparison with Key. It sees no record without a key.
 	Match func(context.Context, *kgo.Record) (bool, error)
 	// MaxBytes limits the keys, values and headers that are searched; 0: no limit.
 	MaxBytes int64
@@ -95,13 +97,38 @@ func (r *KeyResult) Notes() (notes []string) {
 // If a leader fails it begins again, because another replica may be compacted differently.
 //
 // Rejected: an index. It would have to follow truncation, compaction, transactions and tiering.
-func Newest(ctx context.Context, cl *kgo.Client, q KeyQuery) (result *KeyResult, err error) {
+func Newest(ctx context.Context, cl *kgo.Client, q KeyQuery) (*KeyResult, error) {
 	if q.Partitioner != "" && len(q.Partitions) > 0 {
 		return nil, &InputError{errors.New("give partitions or a partitioner, not both")}
 	}
 	if q.Match == nil {
 		q.Match = q.Key.matcher(q.Partitioner != "")
 	}
+	found, err := q.search(ctx, cl)
+	if err != nil || found.Record == nil || !q.Key.lacksQuotesOf(found.Record.Key) {
+		return found, err
+	}
+	return q.preferExact(ctx, cl, found)
+}
+
+// preferExact looks for the key as it was given, after the same text in quotes was found. They are different keys.
+func (q KeyQuery) preferExact(ctx context.Context, cl *kgo.Client, quoted *KeyResult) (*KeyResult, error) {
+	matches := q.Match
+	q.Match = func(ctx context.Context, r *kgo.Record) (bool, error) {
+		if !bytes.Equal(r.Key, q.Key.Bytes) {
+			return false, nil
+		}
+		return matches(ctx, r)
+	}
+	exact, err := q.search(ctx, cl)
+	// A read shows ann and "ann" alike, so a large topic need not fail for the difference. It shows 7 and "7" apart.
+	if err == nil && exact.Record == nil || errors.Is(err, ErrSearchLimit) && !json.Valid(q.Key.Bytes) {
+		return quoted, nil
+	}
+	return exact, err
+}
+
+func (q KeyQuery) search(ctx context.Context, cl *kgo.Client) (result *KeyResult, err error) {
 	err = retry(ctx, q.Timeout, func() (err error) {
 		result, err = (&keySearch{KeyQuery: q}).run(ctx, cl)
 		return err

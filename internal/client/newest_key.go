@@ -25,6 +25,11 @@ type Key struct {
 	Codec func() (*serde.Codec, error)
 }
 
+// lacksQuotesOf tells whether the key of a record is k as a JSON string.
+func (k Key) lacksQuotesOf(key []byte) bool {
+	return json.Valid(key) && jsonTree(key) == any(string(k.Bytes))
+}
+
 // ErrKeyNotDecoded means that a key with a schema could not be compared.
 var ErrKeyNotDecoded = errors.New("a key with a schema cannot be compared")
 

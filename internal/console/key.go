@@ -53,7 +53,9 @@ func (v *visit) topicKey() {
 
 func (v *visit) findKey(s *search, keys *shownKeys) (found *client.KeyResult, err error) {
 	err = v.withReader(v.ctx, func(cl *kgo.Client) (err error) {
-		found, err = client.Newest(v.ctx, cl, client.KeyQuery{Topic: v.name, Partitions: s.partitions, Match: keys.matches, Timeout: keyPatience})
+		found, err = client.Newest(v.ctx, cl, client.KeyQuery{
+			Topic: v.name, Partitions: s.partitions, Key: client.Key{Bytes: []byte(keys.text)}, Match: keys.matches, Timeout: keyPatience,
+		})
 		return err
 	})
 	switch {
