@@ -34,8 +34,8 @@ func (a *App) copy() *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "copy SOURCE TARGET",
 		Short: "Copy the records of a topic to another one, or to another cluster",
-		Long: "Copy the records of the topic SOURCE to the topic TARGET, which must exist. Keys, values, headers and\n" +
-			"timestamps are kept, offsets are not. If TARGET has as many partitions as SOURCE, a record keeps its\n" +
+		Long: "Copy the records of the topic SOURCE to the topic TARGET, which must exist. Keys, values, headers, timestamps\n" +
+			"and compression are kept, offsets are not. If TARGET has as many partitions as SOURCE, a record keeps its\n" +
 			"partition; otherwise its key determines the partition. The copy stops at the current end of SOURCE,\n" +
 			"unless --follow is given. When it stops, it prints the offsets at which to continue. After a crash,\n" +
 			"records may be copied again (at least once).\n\n" + offsetGrammar,
@@ -55,7 +55,7 @@ ottla copy orders orders -o @-1h --follow --to-profile staging`),
 	flags.BoolVar(&f.follow, "follow", false, "continue with new records until interrupted")
 	flags.Int64VarP(&f.count, "count", "c", 0, "stop after this many records")
 	flags.Int32SliceVarP(&f.partitions, "partition", "p", nil, "only these partitions of SOURCE")
-	flags.StringVarP(&f.codec, "compression", "z", "none", "none, gzip, snappy, lz4 or zstd")
+	flags.StringVarP(&f.codec, "compression", "z", "", "none, gzip, snappy, lz4 or zstd (default: as in SOURCE)")
 	flags.BoolVar(&f.byKey, "by-key", false, "choose partitions by key, even if TARGET has as many as SOURCE")
 	flags.BoolVarP(&f.quiet, "quiet", "q", false, "no summary")
 	dryRunFlag(cmd, &f.dryRun)
@@ -73,12 +73,21 @@ func (f *copyFlags) target() *link {
 	return &to
 }
 
+// chosenCodec returns nil without -z.
+func (f *copyFlags) chosenCodec() (*kgo.CompressionCodec, error) {
+	if f.codec == "" {
+		return nil, nil
+	}
+	codec, err := parseCodec(f.codec)
+	return &codec, err
+}
+
 func (a *App) runCopy(ctx context.Context, f *copyFlags, source, target string) error {
 	what, err := client.ParseOffsets(f.offsets, time.Now())
 	if err != nil {
 		return usage(err)
 	}
-	codec, err := parseCodec(f.codec)
+	codec, err := f.chosenCodec()
 	if err != nil {
 		return usage(err)
 	}

@@ -17,11 +17,11 @@ import (
 type CopyOptions struct {
 	Source, Target string // topics
 	Span           Span
-	Follow         bool    // a Span without an end does not stop at the current end
-	Partitions     []int32 // empty: all
-	Count          int64   // 0: no limit
-	ByKey          bool    // choose partitions by key, even if their numbers could be kept
-	Codec          kgo.CompressionCodec
+	Follow         bool                   // a Span without an end does not stop at the current end
+	Partitions     []int32                // empty: all
+	Count          int64                  // 0: no limit
+	ByKey          bool                   // choose partitions by key, even if their numbers could be kept
+	Codec          *kgo.CompressionCodec  // nil: that of the source
 	Timeout        time.Duration          // of the lookups, and of the last flush
 	Lost           func(*kgo.ErrDataLoss) // see Reader
 
@@ -63,7 +63,7 @@ func Copy(ctx context.Context, from, to ConnectFunc, o CopyOptions) (*CopyResult
 			stored.Next, stored.Until = max(stored.Next, wanted.Next), min(stored.Until, wanted.Until)
 		}
 	}
-	c := &copying{CopyOptions: o, to: to, result: CopyResult{Source: o.Source, Target: o.Target, Next: map[int32]int64{}}}
+	c := &copying{CopyOptions: o, to: to, codec: newSourceCodec(), result: CopyResult{Source: o.Source, Target: o.Target, Next: map[int32]int64{}}}
 	writer, err := c.connect(ctx, len(plan))
 	if err != nil {
 		return nil, err
@@ -93,6 +93,7 @@ type copying struct {
 	to       ConnectFunc
 	exact    bool // keep the partition numbers
 	writer   *kgo.Client
+	codec    *sourceCodec
 	refusals Refusals
 	stop     context.CancelFunc // stops reading
 
@@ -121,7 +122,11 @@ func (c *copying) connect(ctx context.Context, partitions int) (*kgo.Client, err
 	}
 	there := len(topics[c.Target].Partitions)
 	c.exact = !c.ByKey && (len(c.Partitions) == 0 && there == partitions || len(c.Partitions) > 0 && there > int(slices.Max(c.Partitions)))
-	opts := []kgo.Opt{kgo.ProducerBatchMaxBytes(MaxBatchBytes), kgo.ProducerBatchCompression(c.Codec), kgo.RecordRetries(copyRetries)}
+	compression := kgo.WithCompressor(c.codec)
+	if c.Codec != nil {
+		compression = kgo.ProducerBatchCompression(*c.Codec)
+	}
+	opts := []kgo.Opt{kgo.ProducerBatchMaxBytes(MaxBatchBytes), compression, kgo.RecordRetries(copyRetries)}
 	if c.exact {
 		opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	}
@@ -167,6 +172,7 @@ func (c *copying) one(ctx context.Context, from *kgo.Record) error {
 		c.count(from)
 		return nil
 	}
+	c.codec.note(from)
 	r := &kgo.Record{Topic: c.Target, Partition: from.Partition, Key: from.Key, Value: from.Value, Headers: from.Headers, Timestamp: from.Timestamp}
 	c.writer.Produce(context.Background(), r, func(r *kgo.Record, err error) {
 		c.mu.Lock()
