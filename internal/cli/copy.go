@@ -97,6 +97,10 @@ func (a *App) runCopy(ctx context.Context, f *copyFlags, source, target string) 
 	if what.From.Kind == client.Stored || f.follow && what.Until.Kind != client.Unset {
 		return usagef("-o: a copy begins at an offset or a time, and --follow has no end")
 	}
+	if !f.quiet {
+		a.NoteTime(what.FromTime)
+		a.NoteTime(what.UntilTime)
+	}
 	defer f.from.explainWaits(ctx, client.Needs{Topics: []string{source}, Partitions: f.partitions})()
 	defer f.target().explainWaits(ctx, client.Needs{Topics: []string{target}, AcksAll: true})()
 	cl, _, err := f.target().newClient()

@@ -41,7 +41,11 @@ var (
 )
 
 // Span is the range [From, Until) to read. Until is Unset for an unbounded read.
-type Span struct{ From, Until Position }
+type Span struct {
+	From, Until Position
+	// FromTime and UntilTime say how ParseOffsets has read a time, for a plan.
+	FromTime, UntilTime *timetext.Time
+}
 
 // ParseOffsets parses ranges such as "-100" or "@-1h:@now". A later value can set the end that an earlier
 // one left open, as in kcat's -o s@1 -o e@2. By default reading starts at the first
@@ -57,10 +61,10 @@ func ParseOffsets(values []string, now time.Time) (Span, error) {
 			return Span{}, fmt.Errorf("offset %q: given twice", v)
 		}
 		if s.From != (Position{}) {
-			all.From = s.From
+			all.From, all.FromTime = s.From, s.FromTime
 		}
 		if s.Until != (Position{}) {
-			all.Until = s.Until
+			all.Until, all.UntilTime = s.Until, s.UntilTime
 		}
 	}
 	if all.From == (Position{}) {
@@ -72,17 +76,17 @@ func ParseOffsets(values []string, now time.Time) (Span, error) {
 // parseSpan parses one value. A time may contain colons, so every colon is tried as
 // the separator.
 func parseSpan(text string, now time.Time) (Span, error) {
-	if rest, ok := strings.CutPrefix(text, "s@"); ok {
-		at, err := parseTime(rest, now)
-		return Span{From: at}, err
+	if strings.HasPrefix(text, "s@") {
+		at, how, err := parseEnd(text[1:], now)
+		return Span{From: at, FromTime: how}, err
 	}
-	if rest, ok := strings.CutPrefix(text, "e@"); ok {
-		at, err := parseTime(rest, now)
-		return Span{Until: at}, err
+	if strings.HasPrefix(text, "e@") {
+		at, how, err := parseEnd(text[1:], now)
+		return Span{Until: at, UntilTime: how}, err
 	}
-	from, first := ParsePosition(text, now)
+	from, how, first := parseEnd(text, now)
 	if first == nil {
-		return Span{From: from}, nil
+		return Span{From: from, FromTime: how}, nil
 	}
 	for i := range len(text) {
 		if text[i] != ':' {
@@ -106,7 +110,7 @@ func parseEnds(left, right string, now time.Time) (s Span, err error) {
 		return s, errors.New("no offset")
 	}
 	if left != "" {
-		if s.From, err = ParsePosition(left, now); err != nil {
+		if s.From, s.FromTime, err = parseEnd(left, now); err != nil {
 			return s, err
 		}
 	}
@@ -118,16 +122,32 @@ func parseEnds(left, right string, now time.Time) (s Span, err error) {
 	}
 	if s.From.Kind == ByTime && !strings.HasPrefix(right, "@") {
 		isNumber := strings.Trim(right, "0123456789") == ""
-		if s.Until, err = parseTime(right, now); err == nil || isNumber {
+		if s.Until, s.UntilTime, err = parseEnd("@"+right, now); err == nil || isNumber {
 			return s, err
 		}
 	}
-	s.Until, err = ParsePosition(right, now)
+	s.Until, s.UntilTime, err = parseEnd(right, now)
 	return s, err
 }
 
 // ParsePosition reads one end.
 func ParsePosition(text string, now time.Time) (Position, error) {
+	at, _, err := parseEnd(text, now)
+	return at, err
+}
+
+// parseEnd also returns how a time was read.
+func parseEnd(text string, now time.Time) (Position, *timetext.Time, error) {
+	rest, isTime := strings.CutPrefix(text, "@")
+	if !isTime {
+		at, err := parseOffset(text)
+		return at, nil, err
+	}
+	t, err := timetext.Parse(rest, now)
+	return Position{ByTime, t.UnixMilli()}, &t, err
+}
+
+func parseOffset(text string) (Position, error) {
 	switch text {
 	case "beginning", "oldest", "earliest", "start":
 		return AtStart, nil
@@ -135,9 +155,6 @@ func ParsePosition(text string, now time.Time) (Position, error) {
 		return AtEnd, nil
 	case "stored":
 		return Position{Kind: Stored}, nil
-	}
-	if rest, ok := strings.CutPrefix(text, "@"); ok {
-		return parseTime(rest, now)
 	}
 	digits := strings.TrimLeft(text, "+-")
 	n, err := strconv.ParseInt(digits, 10, 64)
@@ -151,11 +168,6 @@ func ParsePosition(text string, now time.Time) (Position, error) {
 		return Position{FromStart, n}, nil
 	}
 	return Position{Absolute, n}, nil
-}
-
-func parseTime(text string, now time.Time) (Position, error) {
-	t, err := timetext.Parse(text, now)
-	return Position{ByTime, t.UnixMilli()}, err
 }
 
 // Boundary is a position before which records are deleted or passed over.

@@ -150,3 +150,11 @@ func TestPositionsByTime(t *testing.T) {
 		}
 	}
 }
+
+func TestSpanSaysHowItsTimesWereRead(t *testing.T) {
+	for _, in := range [][]string{{"@1700000000:2026-01-31"}, {"e@2026-01-31", "s@1700000000"}} {
+		if s, err := ParseOffsets(in, noon); err != nil || s.FromTime.Form != "seconds" || s.UntilTime.Form != "without_zone" {
+			t.Errorf("%q: %+v, %v", in, s, err)
+		}
+	}
+}
