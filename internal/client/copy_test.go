@@ -9,9 +9,10 @@ import (
 	"ottla/internal/client"
 )
 
+// It leaves out zstd: the finalizer of franz-go's decoder cannot run outside the bubble.
 func TestCopyKeepsTheCompression(t *testing.T) {
 	onNodes(t, 1, func(r *rig) {
-		for i, codec := range []kgo.CompressionCodec{kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression()} {
+		for i, codec := range []kgo.CompressionCodec{kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression()} {
 			from, to := fmt.Sprint("from", i), fmt.Sprint("to", i)
 			r.create(from, 1)
 			r.create(to, 1)
