@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"ottla/internal/delay"
+	"ottla/internal/delay/header"
 	"ottla/internal/health"
 	"ottla/internal/protocol"
 	"ottla/internal/service"
@@ -14,6 +15,7 @@ func (n *Node) openDelays() service.Service {
 	n.delays = delay.Open(n.host, delay.Options{Reached: n.wall.Reached, Transact: n.transact})
 	n.host.Writes.CheckDelayed = n.delays.Check
 	n.host.Writes.DelayedBytes = n.delays.Usage
+	n.host.Writes.OnlyWithdraw, n.host.Writes.Delivered = header.OnlyWithdraw, header.Delivered
 	return n.delays
 }
 

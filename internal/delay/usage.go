@@ -12,7 +12,7 @@ const keptShare = 10
 
 // Usage is service.WriteCheck.DelayedBytes: the size of the pending records, and of those that the leader has not read yet.
 func (s *Service) Usage(p *replica.Partition) int64 {
-	kept := p.Log().SizeFrom(0)
+	kept := p.SizeFrom(0)
 	l := s.leaderOf(p)
 	if l == nil { // the topic is mirrored, or being restored
 		return kept
@@ -20,7 +20,7 @@ func (s *Service) Usage(p *replica.Partition) int64 {
 	l.mu.Lock()
 	pending, seen := l.status.pendingBytes, l.status.seen
 	l.mu.Unlock()
-	return max(pending+p.Log().SizeFrom(seen), kept/keptShare)
+	return max(pending+p.SizeFrom(seen), kept/keptShare)
 }
 
 // leaderOf returns the newest leader of a partition, or nil.

@@ -67,6 +67,9 @@ func (p *Partition) TakesDeadLetters() bool { return p.Log().Config().DeadLetter
 // Size is the size of the log on this node's disk, in bytes.
 func (p *Partition) Size() int64 { return p.Log().Size() }
 
+// SizeFrom is Size from an offset on, or from the log start if that is higher.
+func (p *Partition) SizeFrom(offset int64) int64 { return p.Log().SizeFrom(offset) }
+
 // countAppend counts an append request and the written data.
 func (p *Partition) countAppend(bytes int, messages int64, ok bool) {
 	for _, t := range [...]*metrics.Topic{p.topic, p.all} {

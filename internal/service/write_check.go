@@ -6,7 +6,6 @@ import (
 
 	"ottla/internal/acl"
 	"ottla/internal/config"
-	"ottla/internal/delay/header"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/quota"
@@ -79,6 +78,9 @@ type WriteCheck struct {
 	CheckDelayed func(ctx context.Context, p *replica.Partition, batch record.Batch, mayDelete func() bool) error
 	// DelayedBytes is the size with which a partition of a delay topic counts for storage quotas.
 	DelayedBytes func(*replica.Partition) int64
+	// OnlyWithdraw tells whether each record cancels or skips a delayed one. Delivered blanks those that do.
+	OnlyWithdraw func(iter.Seq2[record.Record, error]) bool
+	Delivered    func(iter.Seq2[record.Record, error]) iter.Seq2[record.Record, error]
 }
 
 // Check returns why a writer may not append records to a partition. Only a mirror and a restore
@@ -117,7 +119,7 @@ func (c *WriteCheck) withdraws(applies checks, p *replica.Partition, batch recor
 	if applies&checkDelay == 0 || p.Delay().Target == "" || len(batch) == 0 {
 		return false
 	}
-	return checkReadable(p, batch) == nil && header.OnlyWithdraw(batch.Records(c.Codecs))
+	return checkReadable(p, batch) == nil && c.OnlyWithdraw(batch.Records(c.Codecs))
 }
 
 func (c *WriteCheck) allows(w *Writer, op acl.Operation, topic string) bool {
@@ -130,10 +132,10 @@ func (c *WriteCheck) schemas(ctx context.Context, p *replica.Partition, rules co
 	}
 	records := batch.Records(c.Codecs)
 	if p.Delay().Target != "" {
-		if header.OnlyWithdraw(records) { // also while the registry is away
+		if c.OnlyWithdraw(records) { // also while the registry is away
 			return nil
 		}
-		records = header.Delivered(batch.Records(c.Codecs))
+		records = c.Delivered(batch.Records(c.Codecs))
 	}
 	return c.ValidateSchemas(ctx, p.TopicPartition().Topic, rules, records)
 }
