@@ -23,7 +23,8 @@ func CheckStorage(t testing.TB, dir string) {
 	var files []string
 	err := filepath.WalkDir(dir, func(path string, d fs.DirEntry, err error) error {
 		empty := []string{".lock", ".ottla_reserve"} // these files are empty
-		if err == nil && !d.IsDir() && !slices.Contains(empty, d.Name()) {
+		unfinished := filepath.Ext(path) == ".tmp"   // of a broker that was killed
+		if err == nil && !d.IsDir() && !slices.Contains(empty, d.Name()) && !unfinished {
 			files = append(files, path)
 		}
 		return err
