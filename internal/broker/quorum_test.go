@@ -24,6 +24,7 @@ import (
 	"ottla/internal/protocol"
 	"ottla/internal/raft"
 	"ottla/internal/testkit/race"
+	"ottla/internal/testkit/memnet"
 	"ottla/internal/vfs"
 )
 
@@ -809,5 +810,32 @@ func TestVoterThatMissesItsRemovalIsNotFenced(t *testing.T) {
 		c.await("the removal", func() bool { return c.nodes[id].quorum.Voter(id) == nil })
 		c.settle()
 		c.wantFencings(0)
+	}, neverJoin)
+}
+
+// The commit of the removal is still in the link's queue when the leader applies it.
+func TestRemovedVoterIsTold(t *testing.T) {
+	t.Parallel()
+	inCluster(t, func(t *testing.T, c *cluster) {
+		c.awaitQuorum(1, "[1 2 3] []")
+		leader := c.active()
+		id := c.others(leader)[0]
+		admin := c.connect(leader)
+		c.net.Stall(hostOf(leader), hostOf(id))
+		for i := range memnet.Window/30_000 + 1 { // the link's writer then waits
+			ask[*kmsg.IncrementalAlterConfigsResponse](admin, 1, &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+				ResourceType: kmsg.ConfigResourceTypeBroker,
+				Configs:      []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: fmt.Sprint("filler", i), Value: new(strings.Repeat("x", 30_000))}},
+			}}})
+		}
+		wantCode(t, "the removal", c.removeVoter(admin, id), protocol.None)
+		synctest.Wait()
+		c.net.HealAll()
+		c.await("the removal", func() bool {
+			if c.nodes[id].link.current.Load().leader < 0 && c.nodes[id].quorum.Voter(id) != nil {
+				t.Fatal("it has lost its leader first")
+			}
+			return c.nodes[id].quorum.Voter(id) == nil
+		})
 	}, neverJoin)
 }

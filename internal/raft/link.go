@@ -54,6 +54,8 @@ const (
 	// refusedBackoff is the pause after a refused handshake. Its cause lasts until
 	// the voters or their configuration change.
 	refusedBackoff = 5 * time.Second
+	// lingering is how long a link outlives the removal of a voter. Its queue may have the commit of that removal.
+	lingering = time.Second
 )
 
 var errOverflow = errors.New("the voter does not read its messages")

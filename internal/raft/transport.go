@@ -128,7 +128,7 @@ func (t *Transport) keepLinks(n *Node) {
 		t.mu.Lock()
 		for id, l := range t.links {
 			if !votes || !v.votes(l.to) {
-				l.close()
+				time.AfterFunc(lingering, l.close)
 				delete(t.links, id)
 			}
 		}
