@@ -75,7 +75,7 @@ func (n *Node) createInternalTopic(ctx context.Context, name string) {
 
 func (n *Node) openShares() service.Service {
 	n.shares = share.NewManager(share.Options{
-		Host: n.host, Code: api.CoordinatorCode, CreateTopics: n.handler.CreateTopics,
+		Host: n.host, Code: api.CoordinatorCode, CreateTopics: n.handler.CreateTopics, Outdated: n.outdated,
 		ListGroups: func(ctx context.Context, req *kmsg.ListGroupsRequest) *kmsg.ListGroupsResponse {
 			return n.groups.ListGroups(ctx, nil, req) // n.groups is opened later
 		},

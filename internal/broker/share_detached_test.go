@@ -6,8 +6,10 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/group"
 	"ottla/internal/objstore"
 	"ottla/internal/protocol"
+	"ottla/internal/share"
 )
 
 func TestDetachedFetchIsNotEmptyWhileItsRecordsAreInTheBucket(t *testing.T) {
@@ -36,5 +38,32 @@ func TestDetachedFetchIsNotEmptyWhileItsRecordsAreInTheBucket(t *testing.T) {
 		if !waited {
 			t.Error("no answer has said that records wait")
 		}
+	})
+}
+
+func TestDetachedFetchIsNotEmptyAtALeaderThatMayBeReplaced(t *testing.T) {
+	t.Parallel()
+	inCluster(t, func(t *testing.T, c *cluster) {
+		old := c.others(c.active())[0]
+		c.place(group.Topic, old)
+		c.place(share.Topic, old)
+		c.place("t", old, c.active())
+		m := c.world(old).joinShare(c.nodes[old])
+		fetch := func() protocol.Code {
+			m.session = protocol.DetachedEpoch
+			req := m.fetchOf(1, 0)
+			req.MaxWaitMillis = 0
+			for _, topic := range ask[*kmsg.ShareFetchResponse](m.client, 2, req).Topics {
+				return protocol.Code(topic.Partitions[0].ErrorCode)
+			}
+			return protocol.None
+		}
+		c.await("an empty answer", func() bool { return fetch() == protocol.None })
+		for _, id := range c.others(old) {
+			c.net.Cut(hostOf(id), hostOf(old))
+		}
+		other := c.nodes[c.others(old)[0]]
+		c.await("another leader", func() bool { return other.controller.Image().TopicByName("t").Partition(0).Leader != old })
+		wantCode(t, "the old leader", int16(fetch()), protocol.NotLeaderOrFollower)
 	})
 }

@@ -52,9 +52,12 @@ func (f *Fetch) confirmEmpty() {
 		return
 	}
 	for _, from := range f.sources {
-		// A new leader does not know yet which records are committed.
-		if _, err := from.replica.ListOffset(replica.Latest, replica.ReadUncommitted, from.epoch); errors.Is(err, replica.ErrOffsetNotAvailable) {
+		_, err := from.replica.ListOffset(replica.Latest, replica.ReadUncommitted, from.epoch)
+		switch {
+		case errors.Is(err, replica.ErrOffsetNotAvailable): // a new leader does not know yet which records are committed
 			f.fail(from.key.TopicPartition, err)
+		case from.m.options.Outdated() && from.replica.HasOtherInSync(): // its successor may have records
+			f.fail(from.key.TopicPartition, protocol.NotLeaderOrFollower)
 		}
 	}
 }

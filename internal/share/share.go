@@ -37,6 +37,8 @@ type Options struct {
 	ListGroups func(context.Context, *kmsg.ListGroupsRequest) *kmsg.ListGroupsResponse
 	// Code maps the error of a shard that did not answer.
 	Code func(error) protocol.Code
+	// Outdated tells whether other leaders may have been elected without this node's knowledge.
+	Outdated func() bool
 }
 
 // maxGroupID is the length of the longest group id in bytes, as for all groups.
