@@ -8,6 +8,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/config"
@@ -52,11 +53,15 @@ func (s *deliveredSearch) readCopies(ctx context.Context) error {
 			continue
 		}
 		l, err := s.readLog(ctx, name)
-		if err = cmp.Or(t.unread, err); err != nil {
-			return fmt.Errorf("%s has the same records, so you need Read and DescribeConfigs on it: %w", name, err)
+		switch err = cmp.Or(t.unread, err); {
+		case isCode(err, kerr.TopicAuthorizationFailed):
+			s.denied, s.deniedEnd = fmt.Errorf("you need Read and DescribeConfigs on %s: %w", name, err), max(s.deniedEnd, shared)
+		case err != nil:
+			return fmt.Errorf("%s has the same records: %w", name, err)
+		default:
+			l.end, l.paused = min(l.end, shared), isTrue(t.configs[config.DelayPaused])
+			s.copies = append(s.copies, l)
 		}
-		l.end, l.paused = min(l.end, shared), isTrue(t.configs[config.DelayPaused])
-		s.copies = append(s.copies, l)
 	}
 	return nil
 }

@@ -44,6 +44,7 @@ func FindDelivered(ctx context.Context, cl *kgo.Client, t *Topic, source string,
 		return nil, err
 	}
 	found, doubts := &Delivered{Offsets: map[int32][]int64{}}, keyDoubts{}
+	repeated, denied := Warning{Code: RecordsRepeated, Topic: t.DelayTarget()}, error(nil)
 	defaultMs, _ := strconv.ParseInt(strings.TrimSpace(t.Configs[config.DelayDefault]), 10, 64) // 0 if it is not set
 	for _, p := range t.Partitions {
 		s := deliveredSearch{
@@ -56,8 +57,11 @@ func FindDelivered(ctx context.Context, cl *kgo.Client, t *Topic, source string,
 		if skipped := append(s.skipped, s.keys.replaced(&doubts)...); len(skipped) > 0 {
 			found.Offsets[p.Partition] = skipped
 		}
+		repeated.Records, denied = repeated.Records+s.unchecked, cmp.Or(denied, s.denied)
 	}
-	found.Warnings = doubts.warnings(t)
+	if found.Warnings = doubts.warnings(t); repeated.Records > 0 {
+		found.Warnings = append(found.Warnings, repeated.cannotTell(denied, "whether another topic delivers %s of %s too", countOf(repeated.Records, "record"), t.Name))
+	}
 	return found, nil
 }
 
@@ -82,6 +86,12 @@ type deliveredSearch struct {
 	deliveries map[int64][]delivery // by their offset in the delay topic
 	keys       *targetKeys          // nil unless the target is compacted
 	skipped    []int64
+
+	// denied names a topic that the user may not read. Such topics have the records below deniedEnd.
+	denied    error
+	deniedEnd int64
+	// unchecked counts those of them that are not skipped.
+	unchecked int64
 }
 
 type delivery struct {
@@ -105,7 +115,7 @@ func (s *deliveredSearch) run(ctx context.Context, source string) (err error) {
 	if err := s.readTarget(ctx); err != nil {
 		return err
 	}
-	if len(s.deliveries)+len(s.copies) == 0 && s.keys == nil {
+	if len(s.deliveries)+len(s.copies) == 0 && s.keys == nil && s.denied == nil {
 		return nil
 	}
 	_, err = s.each(ctx, s.self.Name, time.Time{}, s.judge)
@@ -180,13 +190,19 @@ func (s *deliveredSearch) judge(r *kgo.Record) {
 		s.keys.noteDelivered(due)
 	case slices.ContainsFunc(s.copies, func(other *delayLog) bool { return other.delivers(order, rank) }):
 		s.skipped = append(s.skipped, r.Offset)
-	case r.Key != nil:
-		s.keys.notePending(pendingKey{maphash.Bytes(s.seed, r.Key), due, r.Offset < s.sharedEnd() && !s.wasStarted()})
+	default:
+		if r.Offset < s.deniedEnd {
+			s.unchecked++
+		}
+		if r.Key != nil {
+			s.keys.notePending(pendingKey{maphash.Bytes(s.seed, r.Key), due, r.Offset < s.sharedEnd() && !s.wasStarted()})
+		}
 	}
 }
 
 // sharedEnd returns the offset below which another topic had the records too.
-func (s *deliveredSearch) sharedEnd() (end int64) {
+func (s *deliveredSearch) sharedEnd() int64 {
+	end := s.deniedEnd
 	for _, t := range s.self.Former {
 		end = max(end, t.End(s.partition))
 	}
@@ -198,7 +214,7 @@ func (s *deliveredSearch) sharedEnd() (end int64) {
 
 // wasStarted tells whether the topic has delivered since its restore or promotion, and no other can have.
 func (s *deliveredSearch) wasStarted() bool {
-	return len(s.copies) == 0 && s.own.checkpointed >= s.sharedEnd()
+	return len(s.copies) == 0 && s.denied == nil && s.own.checkpointed >= s.sharedEnd()
 }
 
 func recordHeaders(r *kgo.Record) (headers []record.Header) {

@@ -29,7 +29,7 @@ func (r *redrive) prepare(ctx context.Context, l *letter, stored *kgo.Record) (e
 	to, noTarget := r.openTarget(ctx, cmp.Or(r.Target, l.from.Topic))
 	var original *kgo.Record
 	var absent error
-	if !hasCopy(stored) || !committed || noTarget == nil && to.compacted() {
+	if !hasCopy(stored) || !committed || noTarget == nil && to.guarded {
 		if original, absent = r.original(ctx, stored, l.from); absent != nil && !isAbsence(absent) {
 			return absent
 		}
@@ -56,7 +56,7 @@ func (r *redrive) judge(ctx context.Context, l *letter, original *kgo.Record, co
 			return letterAborted, err
 		}
 	}
-	if to == nil || !to.compacted() || !l.from.isIn(to.identity) {
+	if to == nil || !to.guarded || !l.from.isIn(to.identity) {
 		return letterToCopy, nil
 	}
 	f, err := r.finder(ctx, Partition{to.Name, l.from.Number}, false)
@@ -87,36 +87,4 @@ func (l *letter) copyOf(failed *kgo.Record, to *redriveTarget) {
 	default:
 		l.again.Partition %= int32(to.partitions)
 	}
-}
-
-// redriveTarget is a topic that gets copies.
-type redriveTarget struct {
-	*identity
-	partitions int
-}
-
-func (r *redrive) openTarget(ctx context.Context, topic string) (*redriveTarget, error) {
-	if to := r.targets[topic]; to != nil {
-		return to, nil
-	}
-	if topic == r.Topic {
-		return nil, &InputError{fmt.Errorf("%s is the dead-letter topic itself: --to names the topic that group %s reads", topic, r.Group)}
-	}
-	if topic == r.noTarget.topic {
-		return nil, r.noTarget.why
-	}
-	err := retryWithin(ctx, r.Timeout, func(ctx context.Context) error {
-		t, err := topicMetadata(ctx, r.client, topic)
-		if err == nil && t.IsInternal {
-			err = &InputError{fmt.Errorf("%s is an internal topic", topic)}
-		}
-		if err == nil {
-			r.targets[topic] = &redriveTarget{r.topics.of(topic, formatID(t.TopicID)), len(t.Partitions)}
-		}
-		return err
-	})
-	if err != nil {
-		r.noTarget.topic, r.noTarget.why = topic, err
-	}
-	return r.targets[topic], err
 }

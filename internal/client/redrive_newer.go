@@ -28,7 +28,7 @@ func (r *redrive) markReplaced(ctx context.Context, letters []*letter) (all keyW
 	byTopic := map[string]*keyWatch{}
 	for _, l := range letters {
 		topic, key := l.again.Topic, string(l.again.Key)
-		if l.again.Key == nil || !r.targets[topic].compacted() {
+		if l.again.Key == nil || !r.targets[topic].guarded {
 			continue
 		}
 		if byTopic[topic] == nil {
@@ -47,7 +47,7 @@ func (r *redrive) markReplaced(ctx context.Context, letters []*letter) (all keyW
 
 func errNewerUnknown(topic string, cause error) error {
 	return fmt.Errorf("the redrive must read the compacted topic %s to its end, so that no copy replaces a newer value "+
-		"(that needs Read on it, and waits for open transactions): %w", topic, cause)
+		"(that waits for open transactions): %w", topic, cause)
 }
 
 func (w *keyWatch) search(ctx context.Context) error {

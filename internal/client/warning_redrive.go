@@ -38,8 +38,8 @@ func (r *redrive) planWarnings(ctx context.Context) Warnings {
 		} else if r.readsUncommitted {
 			all = append(all, w.Saying("group %s reads uncommitted records, so it gets letters in %s twice if this fails halfway", r.Group, route.Target))
 		}
-		if to := r.targets[route.Target]; to != nil && to.unread != nil && route.hasKeys {
-			all = append(all, Warning{Code: ValuesReverted, Topic: to.Name}.cannotTell(to.unread, "whether %s is compacted, where a copy would replace newer values", to.Name))
+		if to := r.targets[route.Target]; to != nil && to.denied != nil && route.hasKeys {
+			all = append(all, Warning{Code: ValuesReverted, Topic: to.Name}.cannotTell(to.denied, "whether a copy replaces a newer value in %s, which needs DescribeConfigs and Read on it", to.Name))
 		}
 		if route.Source == route.Target {
 			all = append(all, r.otherReaders(route)...)

@@ -9,12 +9,14 @@ import (
 var smallCoordinators = map[string]string{"transaction.state.log.num.partitions": "1", "share.coordinator.state.topic.num.partitions": "1"}
 
 // siteWithBackup returns the beginning of a command that restores a topic.
+// Everybody may do anything to a topic without ACLs.
 func siteWithBackup(t *testing.T) (s *site, restore string) {
 	t.Parallel()
 	url := "file:///" + strings.TrimPrefix(filepath.ToSlash(t.TempDir()), "/")
 	return startSite(t, map[string]string{
 		"transaction.state.log.num.partitions": "1", "share.coordinator.state.topic.num.partitions": "1", "log.cleaner.backoff.ms": "50",
 		"ottla.bucket.url": url, "ottla.backup.enable": "true", "ottla.backup.interval.ms": "50",
+		"authorizer.class.name": withAuthorizer["authorizer.class.name"], "allow.everyone.if.no.acl.found": "true",
 	}), "restore " + url + " --topic "
 }
 
@@ -30,6 +32,13 @@ func (s *site) fail(values ...string) {
 	for range values {
 		s.want("consume jobs --share-group w --ack reject -c 1", succeeds)
 	}
+}
+
+// deny leaves the test all other rights to a topic.
+func (s *site) deny(operation, topic string) {
+	s.want("acl allow ANONYMOUS --operation all --topic "+topic, succeeds)
+	s.want("acl deny ANONYMOUS --operation "+operation+" --topic "+topic, succeeds)
+	s.await("acl list --topic "+topic, "(?i)deny")
 }
 
 func (s *site) createQueue() {
@@ -71,6 +80,18 @@ func TestRedriveAfterARestore(t *testing.T) {
 	s.want("export", "jobs.copy", "!former")
 	s.want("topic config jobs.copy --delete ottla.former.topics", succeeds)
 	s.await("topic config jobs.copy --overrides", "!former")
+}
+
+func TestRedriveToACompactedTopicWithoutRead(t *testing.T) {
+	s, _ := siteWithBackup(t)
+	s.createQueue()
+	s.want("topic config jobs --set cleanup.policy=compact", succeeds)
+	s.want("group config w --set share.isolation.level=read_committed --set errors.deadletterqueue.copy.record.enable=true", succeeds)
+	s.want("produce jobs -K: < k:v", succeeds)
+	s.want("consume jobs --share-group w --ack reject -c 1", succeeds)
+	s.await(redriveJobs, "1 to copy", "!values_reverted")
+	s.deny("read", "jobs")
+	s.want(redriveJobs+" --execute", "values_reverted", "1 copied", succeeds)
 }
 
 func TestRedriveReadsNoRecordBeyondTheRestorePoint(t *testing.T) {
@@ -141,4 +162,32 @@ func TestRestoredDelayTopicKnowsItsName(t *testing.T) {
 	s.want("topic delete later", succeeds)
 	s.want("delay start again", "skipped: 4")
 	s.warns("delay start again --execute", "pending_records_deleted again 1 unknown")
+}
+
+// siteWithCopiedDelays has delivered the one record of later, which its paused copy again has too.
+func siteWithCopiedDelays(t *testing.T) *site {
+	s, restore := siteWithBackup(t)
+	s.createPausedDelays("")
+	s.want("produce later < due", succeeds)
+	s.awaitPoint(restore, "mark")
+	s.want(restore+"later --at now --as again", succeeds)
+	s.warns("topic config later --delete ottla.delay.paused")
+	s.await(committedJobs, "^due ")
+	return s
+}
+
+func TestDelayStartNeedsNoRightToTheOriginal(t *testing.T) {
+	s := siteWithCopiedDelays(t)
+	s.deny("read", "later")
+	s.want("delay start again --execute", "skipped: 1", "!records_repeated", succeeds)
+}
+
+func TestDelayStartWarnsOfAnUnreadOriginal(t *testing.T) {
+	s, restore := siteWithBackup(t)
+	s.createPausedDelays("")
+	s.want("produce later < due", succeeds)
+	s.awaitPoint(restore, "mark")
+	s.want(restore+"later --at now --as again", succeeds)
+	s.deny("describe-configs", "later")
+	s.warns("delay start again --execute", "records_repeated jobs 1 unknown")
 }

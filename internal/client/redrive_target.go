@@ -1,0 +1,75 @@
+package client
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// redriveTarget is a topic that gets copies.
+type redriveTarget struct {
+	*identity
+	partitions int
+	// guarded is set if it is compacted, and the redrive can look for newer values.
+	guarded bool
+	// denied is the missing right, if a copy may replace a newer value for lack of it.
+	denied error
+}
+
+func (r *redrive) openTarget(ctx context.Context, topic string) (*redriveTarget, error) {
+	if to := r.targets[topic]; to != nil {
+		return to, nil
+	}
+	if topic == r.Topic {
+		return nil, &InputError{fmt.Errorf("%s is the dead-letter topic itself: --to names the topic that group %s reads", topic, r.Group)}
+	}
+	if topic == r.noTarget.topic {
+		return nil, r.noTarget.why
+	}
+	err := retryWithin(ctx, r.Timeout, func(ctx context.Context) error {
+		t, err := topicMetadata(ctx, r.client, topic)
+		if err == nil && t.IsInternal {
+			err = &InputError{fmt.Errorf("%s is an internal topic", topic)}
+		}
+		if err != nil {
+			return err
+		}
+		to := &redriveTarget{identity: r.topics.of(topic, formatID(t.TopicID)), partitions: len(t.Partitions)}
+		if err = to.guard(ctx, r.client); err == nil {
+			r.targets[topic] = to
+		}
+		return err
+	})
+	if err != nil {
+		r.noTarget.topic, r.noTarget.why = topic, err
+	}
+	return r.targets[topic], err
+}
+
+// guard finds out whether the user may read a compacted target. A redrive needs only Write.
+func (to *redriveTarget) guard(ctx context.Context, cl *kgo.Client) error {
+	if to.denied = to.unread; !to.compacted() {
+		return nil
+	}
+	_, err := producersOf(ctx, cl, Partition{to.Name, 0}) // it needs Read
+	if to.guarded = err == nil; isCode(err, kerr.TopicAuthorizationFailed) {
+		to.denied, err = err, nil
+	}
+	return err
+}
+
+func producersOf(ctx context.Context, cl *kgo.Client, p Partition) ([]kmsg.DescribeProducersResponseTopicPartitionActiveProducer, error) {
+	req := &kmsg.DescribeProducersRequest{Topics: []kmsg.DescribeProducersRequestTopic{{Topic: p.Topic, Partitions: []int32{p.Number}}}}
+	resp, err := req.RequestWith(ctx, cl)
+	if err != nil {
+		return nil, mayPass(err)
+	}
+	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+		return nil, fmt.Errorf("the cluster does not describe the producers of %s [%d]", p.Topic, p.Number)
+	}
+	answer := &resp.Topics[0].Partitions[0]
+	return answer.ActiveProducers, mayPass(kerr.ErrorForCode(answer.ErrorCode))
+}
