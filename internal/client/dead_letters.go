@@ -64,6 +64,8 @@ func ParseLetterIDs(texts []string) (ids []LetterID, _ error) {
 type DeadLetters struct {
 	Group, Topic, TopicID string
 	progress              map[int32]*progress // lacks the partitions for which none is stored
+	// stored has what the group had at the beginning, also of other topics.
+	stored map[Partition]*progress
 	// inherited is what was redriven of the same letters from another topic: a restored copy of this one, or its original.
 	inherited map[int32]*progress
 	// foreign is set if the topic has the progress of an id that it does not know.

@@ -84,6 +84,10 @@ type redrive struct {
 	scans   []*scan // by partition
 	letters *DeadLetters
 	topics  *identities
+	// copies are the other topics with some of the letters.
+	copies []*identity
+	// began has, by partition, the offset at which this redrive began.
+	began map[int32]int64
 	// producer is the id under which the group's redrives write, or -1.
 	producer int64
 	finders  map[finderKey]*recordFinder
@@ -104,7 +108,7 @@ type redrive struct {
 	readsUncommitted bool
 	// history has the ids of the dead-letter topic under which a redrive has run.
 	history []string
-	// repeats is set if From takes letters that were redriven from a copy of their topic.
+	// repeats is set if it takes letters that were redriven from a copy of their topic.
 	repeats bool
 	// vanishedInDoubt is set if an earlier redrive may have copied the letters that are deleted.
 	vanishedInDoubt bool
@@ -156,11 +160,11 @@ func (r *redrive) begin(ctx context.Context) error {
 		r.producer = r.lastProducer(ctx)
 		return nil
 	}
-	r.producer = r.writer.producer
+	r.producer, r.copies = r.writer.producer, r.findCopies()
 	if r.result.Doubt != "" {
 		return fmt.Errorf("%s; %s", r.result.Doubt, DoubtRemedy)
 	}
-	err = r.writer.transact(ctx, func(ctx context.Context) error { return r.writer.addOffsets(ctx, r.letters.offsets()) })
+	err = r.writer.transact(ctx, func(ctx context.Context) error { return r.writer.addOffsets(ctx, r.offsets()) })
 	if err == nil {
 		_, _, err = r.writer.initialize(ctx, historyID(r.Group, r.letters.TopicID))
 	}

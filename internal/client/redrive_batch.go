@@ -115,7 +115,7 @@ func (r *redrive) commit(ctx context.Context) error {
 // Rejected: to abort at a refusal. Readers without read_committed would get the other copies at each attempt.
 func (r *redrive) write(ctx context.Context, b *letterBatch, before *progress) (left []*letter, _ error) {
 	// The progress goes first, because it may be refused too.
-	if err := r.writer.addOffsets(ctx, r.letters.offsets()); err != nil {
+	if err := r.writer.addOffsets(ctx, r.offsets()); err != nil {
 		return nil, err
 	}
 	if err := r.writer.produce(ctx, b.with(letterToCopy), r.SkipRefused); err != nil {
@@ -128,7 +128,7 @@ func (r *redrive) write(ctx context.Context, b *letterBatch, before *progress) (
 		return nil, nil
 	}
 	r.letters.progress[b.partition] = b.progressAfter(before, left)
-	return left, r.writer.addOffsets(ctx, r.letters.offsets())
+	return left, r.writer.addOffsets(ctx, r.offsets())
 }
 
 // whyLeft names the first letter. The others of its partition wait behind it.

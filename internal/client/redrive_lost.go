@@ -190,7 +190,7 @@ func (r *redrive) firstLetter(ctx context.Context, p *scan) (*kgo.Record, error)
 
 // fillProgress starts the partitions without progress at From.
 func (r *redrive) fillProgress(ctx context.Context) (err error) {
-	r.starts = map[*scan]int64{}
+	r.starts, r.began = map[*scan]int64{}, map[int32]int64{}
 	var byTime map[int32]int64
 	if r.From.Kind == ByTime {
 		err = retryWithin(ctx, r.Timeout, func(ctx context.Context) (err error) {
@@ -209,6 +209,7 @@ func (r *redrive) fillProgress(ctx context.Context) (err error) {
 			r.starts[p] = start
 		}
 		r.letters.progress[p.partition].advance(p.start)
+		r.began[p.partition] = r.letters.progress[p.partition].next
 	}
 	return err
 }

@@ -27,6 +27,8 @@ type progress struct {
 	chosen []int64 // and these, which are above it; sorted
 	// ids are those of the topics under which it was stored. An operator's reset has the empty one.
 	ids []string
+	// received is set if no redrive has read the partition. Those of the topics with ids have stored it.
+	received bool
 }
 
 // has takes a nil progress too.
@@ -48,7 +50,7 @@ func (p *progress) add(offset int64) {
 // merged returns a progress with the offsets of another that are below end. p may be nil.
 func (p *progress) merged(other *progress, end int64) *progress {
 	p = cmp.Or(p, &progress{})
-	p.ids = append(p.ids, other.ids...)
+	p.ids = slices.Compact(slices.Sorted(slices.Values(slices.Concat(p.ids, other.ids))))
 	p.advance(min(other.next, end))
 	for _, offset := range other.chosen {
 		if offset < end {
@@ -82,15 +84,16 @@ func (p *progress) end() int64 {
 	return p.chosen[len(p.chosen)-1] + 1
 }
 
-const progressMark = "redrive"
+// Release 0.4.0 takes receivedMark for the id of another topic, and ignores that progress.
+const progressMark, receivedMark = "redrive", "from:"
 
-// metadata has the id of the dead-letter topic, and each chosen offset as its distance from the one before.
-func (p *progress) metadata(topicID string) string {
+// committed has in its metadata the id of the dead-letter topic, and each chosen offset as its distance from the one before.
+func (p *progress) committed(partition int32, topicID string) kmsg.TxnOffsetCommitRequestTopicPartition {
 	words, last := []string{progressMark, topicID}, p.next
 	for _, offset := range p.chosen {
 		words, last = append(words, strconv.FormatInt(offset-last, 10)), offset
 	}
-	return strings.Join(words, " ")
+	return kmsg.TxnOffsetCommitRequestTopicPartition{Partition: partition, Offset: p.next, LeaderEpoch: -1, Metadata: new(strings.Join(words, " "))}
 }
 
 // parseProgress returns nil if a committed offset says nothing. One that another tool has
@@ -103,7 +106,8 @@ func parseProgress(offset int64, metadata string) *progress {
 	case len(words) < 2 || words[0] != progressMark:
 		return p
 	}
-	p.ids[0] = words[1]
+	ids, received := strings.CutPrefix(words[1], receivedMark)
+	p.ids, p.received = strings.Split(ids, ","), received
 	for _, word := range words[2:] {
 		distance, err := strconv.ParseUint(word, 10, 62)
 		if offset += int64(distance); err != nil || offset < p.end() {
@@ -150,7 +154,7 @@ func (d *DeadLetters) loadProgress(ctx context.Context, cl *kgo.Client, partitio
 	if err := d.fetchProgress(ctx, cl, nil, stable, stored); err != nil {
 		return err
 	}
-	d.progress, d.inherited, d.foreign = map[int32]*progress{}, map[int32]*progress{}, false
+	d.stored, d.progress, d.inherited, d.foreign = stored, map[int32]*progress{}, map[int32]*progress{}, false
 	for at, p := range stored {
 		if p == nil || int(at.Number) >= partitions {
 			continue
@@ -188,7 +192,12 @@ func (d *DeadLetters) fetchProgress(ctx context.Context, cl *kgo.Client, topics 
 // adopt takes a stored progress as far as it is about the letters of this topic.
 func (d *DeadLetters) adopt(ctx context.Context, cl *kgo.Client, at Partition, p *progress) (err error) {
 	id := p.ids[0]
-	if at.Topic == d.Topic && (id == "" || id == d.TopicID) {
+	switch {
+	case at.Topic != d.Topic:
+	case p.received:
+		d.inherited[at.Number] = d.inherited[at.Number].merged(p, math.MaxInt64)
+		return nil
+	case id == "" || id == d.TopicID:
 		d.progress[at.Number] = p
 		return nil
 	}
@@ -198,6 +207,9 @@ func (d *DeadLetters) adopt(ctx context.Context, cl *kgo.Client, at Partition, p
 		}
 	}
 	self, other := d.topics.of(d.Topic, d.TopicID), d.topics.byName[at.Topic]
+	if p.received { // it may lack the last letters of the topics with its ids
+		p, id = &progress{next: p.next, chosen: p.chosen}, ""
+	}
 	end := self.EndOf(id, at.Number)
 	if other != nil {
 		end = max(end, min(other.EndOf(cmp.Or(id, other.ID), at.Number), self.Shares(other.Identity, at.Number)))
@@ -217,19 +229,23 @@ func (d *DeadLetters) adopt(ctx context.Context, cl *kgo.Client, at Partition, p
 // storedAs takes a nil progress too.
 func (p *progress) storedAs(id string) bool { return p != nil && slices.Contains(p.ids, id) }
 
-// inherit makes the letters done that were redriven from another topic.
+// inherit lets the partitions without progress begin with that of the other topics. From then on
+// the redrives of those add to it (redrive_copies.go), but not what they have only passed over.
 func (d *DeadLetters) inherit() {
 	for number, p := range d.inherited {
-		d.progress[number] = d.progress[number].merged(p, math.MaxInt64)
+		if d.progress[number] == nil {
+			d.progress[number] = d.progress[number].merged(p, math.MaxInt64)
+		}
 	}
 }
 
 // offsets returns the progress for a commit. It has all partitions, so that they expire together.
-func (d *DeadLetters) offsets() kmsg.TxnOffsetCommitRequestTopic {
+// The dead-letter topic is the first.
+func (r *redrive) offsets() []kmsg.TxnOffsetCommitRequestTopic {
+	d := r.letters
 	t := kmsg.TxnOffsetCommitRequestTopic{Topic: d.Topic}
 	for _, number := range slices.Sorted(maps.Keys(d.progress)) {
-		p := d.progress[number]
-		t.Partitions = append(t.Partitions, kmsg.TxnOffsetCommitRequestTopicPartition{Partition: number, Offset: p.next, LeaderEpoch: -1, Metadata: new(p.metadata(d.TopicID))})
+		t.Partitions = append(t.Partitions, d.progress[number].committed(number, d.TopicID))
 	}
-	return t
+	return append([]kmsg.TxnOffsetCommitRequestTopic{t}, r.offsetsOfCopies()...)
 }

@@ -88,11 +88,12 @@ func (w *redriveWriter) explain(err error) error {
 	return err
 }
 
-func (w *redriveWriter) addOffsets(ctx context.Context, offsets kmsg.TxnOffsetCommitRequestTopic) error {
+// addOffsets needs only those of the first topic. The others may be deleted, or not the user's to read.
+func (w *redriveWriter) addOffsets(ctx context.Context, offsets []kmsg.TxnOffsetCommitRequestTopic) error {
 	add := &kmsg.AddOffsetsToTxnRequest{TransactionalID: w.id, ProducerID: w.producer, ProducerEpoch: w.epoch, Group: w.id}
 	commit := &kmsg.TxnOffsetCommitRequest{
 		TransactionalID: w.id, ProducerID: w.producer, ProducerEpoch: w.epoch, Group: w.id, Generation: -1,
-		Topics: []kmsg.TxnOffsetCommitRequestTopic{offsets},
+		Topics: offsets,
 	}
 	err := retryWithin(ctx, w.timeout, func(ctx context.Context) error {
 		added, err := add.RequestWith(ctx, w.client)
@@ -108,7 +109,9 @@ func (w *redriveWriter) addOffsets(ctx context.Context, offsets kmsg.TxnOffsetCo
 		}
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
-				err = cmp.Or(err, kerr.ErrorForCode(p.ErrorCode))
+				if t.Topic == offsets[0].Topic {
+					err = cmp.Or(err, kerr.ErrorForCode(p.ErrorCode))
+				}
 			}
 		}
 		return mayPass(err)

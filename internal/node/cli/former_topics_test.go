@@ -82,6 +82,55 @@ func TestRedriveAfterARestore(t *testing.T) {
 	s.await("topic config jobs.copy --overrides", "!former")
 }
 
+// siteWithCopiedLetters has the letters of a, b and c in dlq.jobs and in its restored copy.
+func siteWithCopiedLetters(t *testing.T) *site {
+	s, restore := siteWithBackup(t)
+	s.createQueue()
+	s.want("group config w --set share.isolation.level=read_committed", succeeds)
+	s.fail("a", "b", "c")
+	s.await(redriveJobs, "3 to copy")
+	s.awaitPoint(restore, "mark")
+	s.want(restore+"dlq.jobs --at now --as dlq.copy", succeeds)
+	return s
+}
+
+const redriveCopy = "group redrive w --dead-letter-topic dlq.copy"
+
+func TestRedriveOutlivesTheCopyOfItsLetters(t *testing.T) {
+	for name, first := range map[string]string{"the original has no progress": redriveCopy, "it has some": redriveJobs} {
+		t.Run(name, func(t *testing.T) {
+			s := siteWithCopiedLetters(t)
+			s.want(first+" --letter 0:2 --execute", "1 copied")
+			s.want(redriveCopy+" --letter 0:0 --execute", "1 copied")
+			s.want("topic delete dlq.copy", succeeds)
+			s.want(redriveJobs+" --execute", "1 copied", "!records_repeated")
+			s.await(committedJobs, "^a b c c a b ")
+		})
+	}
+}
+
+func TestRedriveOutlivesTheOriginalOfItsLetters(t *testing.T) {
+	s := siteWithCopiedLetters(t)
+	s.want(redriveJobs+" --letter 0:1 --execute", "1 copied")
+	s.want("topic delete dlq.jobs", succeeds)
+	s.want(redriveCopy+" --execute", "2 copied", "!records_repeated")
+}
+
+func TestRedriveOfVanishedLettersGoesOn(t *testing.T) {
+	s := siteWithCopiedLetters(t)
+	s.want("topic trim dlq.jobs --before 2 --execute", succeeds)
+	s.want(redriveCopy+" --from beginning --letter 0:0 --execute", "1 copied")
+	s.want(redriveJobs+" --execute", "1 copied")
+	s.want(redriveCopy+" --execute", "1 copied")
+	s.await(committedJobs, "^a b c a c b ")
+}
+
+func TestRedriveOfACopyNeedsNoRightToTheOriginal(t *testing.T) {
+	s := siteWithCopiedLetters(t)
+	s.deny("read", "dlq.jobs")
+	s.want(redriveCopy+" --execute", "3 copied", succeeds)
+}
+
 func TestRedriveToACompactedTopicWithoutRead(t *testing.T) {
 	s, _ := siteWithBackup(t)
 	s.createQueue()

@@ -1,0 +1,67 @@
+package client
+
+import (
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// A dead-letter topic and its restored copies have the same letters, and the progress of each is
+// deleted with it. So a redrive of one commits the progress of all.
+
+// findCopies returns the other topics that have some of the letters.
+func (r *redrive) findCopies() (copies []*identity) {
+	self := r.identity()
+	for _, name := range slices.Sorted(maps.Keys(r.topics.byName)) {
+		t := r.topics.byName[name]
+		if name != r.Topic && slices.ContainsFunc(r.scans, func(p *scan) bool { return self.Shares(t.Identity, p.partition) > 0 }) {
+			copies = append(copies, t)
+		}
+	}
+	return copies
+}
+
+func (r *redrive) offsetsOfCopies() (all []kmsg.TxnOffsetCommitRequestTopic) {
+	for _, other := range r.copies {
+		t := kmsg.TxnOffsetCommitRequestTopic{Topic: other.Name}
+		for _, p := range r.scans {
+			end, stored := r.identity().Shares(other.Identity, p.partition), r.letters.stored[Partition{other.Name, p.partition}]
+			if end > 0 && !stored.storedAs("") { // an operator's reset stays
+				t.Partitions = append(t.Partitions, r.offsetOfCopy(p.partition, stored, end))
+			}
+		}
+		if len(t.Partitions) > 0 {
+			all = append(all, t)
+		}
+	}
+	return all
+}
+
+// offsetOfCopy adds the letters below end to the stored progress of another topic, which may be nil.
+func (r *redrive) offsetOfCopy(partition int32, stored *progress, end int64) kmsg.TxnOffsetCommitRequestTopicPartition {
+	own, after := r.letters.progress[partition], &progress{}
+	if stored != nil {
+		after.merged(stored, stored.end())
+	}
+	if stored == nil || stored.received {
+		after.merged(&progress{next: own.next, chosen: own.chosen, ids: []string{r.letters.TopicID}}, end)
+		return after.committed(partition, receivedMark+strings.Join(after.ids, ","))
+	}
+	// The other topic may still have the letters that vanished here before this redrive began.
+	after.addRange(r.began[partition], min(own.next, end))
+	return after.merged(&progress{chosen: own.chosen}, end).committed(partition, stored.ids[0])
+}
+
+// addRange leaves out a range that the metadata cannot hold. A plan then warns of its letters.
+func (p *progress) addRange(from, until int64) {
+	switch {
+	case from <= p.next:
+		p.advance(until)
+	case p.countOpen(from, until)+int64(len(p.chosen)) <= maxLetters:
+		for offset := from; offset < until; offset++ {
+			p.add(offset)
+		}
+	}
+}
