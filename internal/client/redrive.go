@@ -110,6 +110,8 @@ type redrive struct {
 	history []string
 	// repeats is set if it takes letters that were redriven from a copy of their topic.
 	repeats bool
+	// repeatsUnknown is why a plan cannot tell that.
+	repeatsUnknown error
 	// vanishedInDoubt is set if an earlier redrive may have copied the letters that are deleted.
 	vanishedInDoubt bool
 }
@@ -270,6 +272,9 @@ func (r *redrive) take(ctx context.Context, stored *kgo.Record) error {
 	if l.outcome == letterToCopy {
 		r.batch.bytes += payloadBytes(l.again)
 		r.repeats = r.repeats || r.letters.inherited[l.id.Partition].has(l.id.Offset)
+		if !r.Execute && r.repeatsUnknown == nil {
+			r.repeatsUnknown = r.unknownCopy(l.id)
+		}
 	}
 	r.batch.letters = append(r.batch.letters, l)
 	return nil

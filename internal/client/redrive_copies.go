@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"strings"
@@ -52,6 +53,25 @@ func (r *redrive) offsetOfCopy(partition int32, stored *progress, end int64) kms
 	// The other topic may still have the letters that vanished here before this redrive began.
 	after.addRange(r.began[partition], min(own.next, end))
 	return after.merged(&progress{chosen: own.chosen}, end).committed(partition, stored.ids[0])
+}
+
+// unknownCopy returns the missing right, if without it a letter may have been redriven from another topic.
+func (r *redrive) unknownCopy(id LetterID) error {
+	self, alone := r.identity(), true
+	for at, p := range r.letters.stored {
+		other := r.topics.byName[at.Topic]
+		if p == nil || other == nil {
+			continue
+		}
+		alone = false
+		if err := cmp.Or(self.unread, other.unread); err != nil && at.Topic != r.Topic && at.Number == id.Partition && p.has(id.Offset) {
+			return err
+		}
+	}
+	if alone && r.producer >= 0 { // there was a redrive, and its topic may be deleted
+		return self.unread
+	}
+	return nil
 }
 
 // addRange leaves out a range that the metadata cannot hold. A plan then warns of its letters.

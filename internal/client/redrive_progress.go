@@ -19,7 +19,7 @@ import (
 )
 
 // RedriveGroup names the group that has the progress of a group's redrives. It is also their transactional id.
-func RedriveGroup(group string) string { return "ottla-redrive-" + group }
+func RedriveGroup(group string) string { return former.RedrivePrefix + group }
 
 // progress says which letters of a partition are done. It is stored as a committed offset.
 type progress struct {

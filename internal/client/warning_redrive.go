@@ -35,6 +35,8 @@ func (r *redrive) planWarnings(ctx context.Context) Warnings {
 		w := Warning{Code: RecordsRepeated, Topic: route.Target, Group: r.Group, Records: route.Letters, Unknown: true}
 		if repeats || r.repeats || r.result.Doubt != "" {
 			all = append(all, w.Saying("group %s may get letters in %s that an earlier redrive has copied", r.Group, route.Target))
+		} else if r.repeatsUnknown != nil {
+			all = append(all, w.cannotTell(r.repeatsUnknown, "whether the letters of %s were redriven from another topic, which needs DescribeConfigs on both", r.Topic))
 		} else if r.readsUncommitted {
 			all = append(all, w.Saying("group %s reads uncommitted records, so it gets letters in %s twice if this fails halfway", r.Group, route.Target))
 		}

@@ -16,6 +16,7 @@ import (
 
 	"ottla/internal/acl"
 	"ottla/internal/config"
+	"ottla/internal/former"
 	"ottla/internal/pattern"
 )
 
@@ -120,8 +121,9 @@ func (s *Settings) SelectsTopic(name string) bool {
 }
 
 // SelectsGroup tells whether the offsets of a group are to be copied.
+// The progress of redrives always is: without it, the letters of a promoted topic would repeat.
 func (s *Settings) SelectsGroup(name string) bool {
-	return len(s.Groups) == 0 || pattern.MatchAnyName(s.Groups, name)
+	return len(s.Groups) == 0 || pattern.MatchAnyName(s.Groups, name) || strings.HasPrefix(name, former.RedrivePrefix)
 }
 
 // CopiesACLs tells whether a mirror copies those of a type. The others would give rights to the cluster itself.

@@ -131,6 +131,17 @@ func TestRedriveOfACopyNeedsNoRightToTheOriginal(t *testing.T) {
 	s.want(redriveCopy+" --execute", "3 copied", succeeds)
 }
 
+func TestRedriveWarnsWithoutTheFormerTopics(t *testing.T) {
+	s := siteWithCopiedLetters(t)
+	s.deny("describe-configs", "dlq.copy")
+	s.warns(redriveCopy)
+	s.want(redriveJobs+" --letter 0:0 --execute", "1 copied")
+	s.warns(redriveCopy, "records_repeated jobs w 3 unknown")
+	s.warns(redriveCopy + " --letter 0:1")
+	s.want("topic delete dlq.jobs", succeeds)
+	s.warns(redriveCopy, "records_repeated jobs w 3 unknown")
+}
+
 func TestRedriveToACompactedTopicWithoutRead(t *testing.T) {
 	s, _ := siteWithBackup(t)
 	s.createQueue()
@@ -165,7 +176,7 @@ func TestRedriveAfterAPromotion(t *testing.T) {
 	first.await(redriveJobs, "3 to copy")
 	first.want(redriveJobs+" --letter 0:1 --execute", "1 copied")
 	move := func(from, to *site) {
-		to.want("mirror create m --from "+from.node.Addr(), succeeds)
+		to.want("mirror create m --group other --from "+from.node.Addr(), succeeds)
 		to.await("mirror promote m --execute", succeeds)
 	}
 	move(first, second)
