@@ -106,6 +106,8 @@ type redrive struct {
 	readersUnknown error
 	// readsUncommitted is set if the group would get the copies of an aborted attempt.
 	readsUncommitted bool
+	// readsCommitted is the opposite. Neither is set if the group's config is not known.
+	readsCommitted bool
 	// history has the ids of the dead-letter topic under which a redrive has run.
 	history []string
 	// repeats is set if it takes letters that were redriven from a copy of their topic.

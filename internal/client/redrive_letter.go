@@ -45,6 +45,7 @@ func (r *redrive) prepare(ctx context.Context, l *letter, stored *kgo.Record) (e
 	case noTarget != nil:
 		return fmt.Errorf("%w (--to names another target)", noTarget)
 	}
+	l.unverified = original == nil && !committed
 	l.copyOf(cmp.Or(original, stored), to)
 	return nil
 }

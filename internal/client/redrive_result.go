@@ -50,6 +50,9 @@ type RedriveRoute struct {
 	Groups []string `json:"other_groups,omitempty"`
 
 	hasKeys bool
+	// unverified counts the letters whose record may have been aborted. The last failed in unverifiedIn.
+	unverified   int64
+	unverifiedIn Partition
 }
 
 // RedriveCause counts the letters with one text in LetterCause.
@@ -102,6 +105,9 @@ func (r *RedriveResult) countCopy(l *letter) {
 	taken := r.Routes[slices.IndexFunc(r.Routes, route)]
 	taken.Letters++
 	taken.hasKeys = taken.hasKeys || l.again.Key != nil
+	if l.unverified {
+		taken.unverified, taken.unverifiedIn = taken.unverified+1, l.from.Partition
+	}
 	cause := func(x *RedriveCause) bool { return x.Cause == k.cause }
 	if len(r.Causes) >= maxKinds && !slices.ContainsFunc(r.Causes, cause) {
 		k.cause = otherKinds
@@ -159,7 +165,8 @@ func (r *redrive) describeReaders(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
 	defer cancel()
-	if level, err := configValue(ctx, r.client, kmsg.ConfigResourceTypeGroupConfig, r.Group, shareIsolation); err == nil && level != ReadCommitted {
+	level, err := configValue(ctx, r.client, kmsg.ConfigResourceTypeGroupConfig, r.Group, shareIsolation)
+	if r.readsCommitted = level == ReadCommitted; err == nil && !r.readsCommitted {
 		r.readsUncommitted = true
 		r.warn("group %s does not have %s=%s, so it may get a letter twice if a redrive fails halfway", r.Group, shareIsolation, ReadCommitted)
 	}

@@ -140,6 +140,31 @@ func TestRedriveToAnotherCompactedTopic(t *testing.T) {
 	})
 }
 
+// The letter is one of Apache Kafka, which does not tell the transaction.
+func TestRedriveWarnsOfARecordThatMayBeAborted(t *testing.T) {
+	onNodes(t, 1, func(r *rig) {
+		r.create("dlq", 1)
+		r.create("t", 1)
+		r.write(r.kafka, "t", 0, "k=plain")
+		r.copyLetter("t", 98, "k=gone")
+		r.redrive(redriveOf("g"), "1 copied")
+		r.copyLetter("t", 99, "k=gone")
+		r.copyLetter("t", 99, "k=gone", "__dlq.errors.transaction=none")
+		r.copyLetter("t", 0, "k=plain")
+		r.wantWarnings(redriveOf("g"), "")
+
+		producer := r.connect(kgo.TransactionalID("p"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		r.check(nil, producer.BeginTransaction())
+		r.write(producer, "t", 0, "k=aborted")
+		r.check(nil, producer.EndTransaction(r.Context(), kgo.TryAbort))
+		r.wantWarnings(redriveOf("g"), "aborted_records_exposed t 1")
+
+		committed := client.ConfigChange{Set: map[string]string{"share.isolation.level": client.ReadCommitted}}
+		r.check(client.AlterConfigs(r.Context(), r.kafka, kmsg.ConfigResourceTypeGroupConfig, []string{"g"}, committed))
+		r.wantWarnings(redriveOf("g"), "")
+	})
+}
+
 func TestRefusedLetterMakesNoOtherRepeat(t *testing.T) {
 	onNodes(t, 1, func(r *rig) {
 		r.create("dlq", 1)

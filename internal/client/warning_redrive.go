@@ -43,6 +43,7 @@ func (r *redrive) planWarnings(ctx context.Context) Warnings {
 		if to := r.targets[route.Target]; to != nil && to.denied != nil && route.hasKeys {
 			all = append(all, Warning{Code: ValuesReverted, Topic: to.Name}.cannotTell(to.denied, "whether a copy replaces a newer value in %s, which needs DescribeConfigs and Read on it", to.Name))
 		}
+		all = append(all, r.revived(ctx, route)...)
 		if route.Source == route.Target {
 			all = append(all, r.otherReaders(route)...)
 		} else {

@@ -20,7 +20,7 @@ var warningCommands = map[client.WarningCode]string{
 	client.RecordsSkipped:        "group reset-offsets, group config",
 	client.RecordsRepeated:       "group reset-offsets, group redrive, delay start, topic trim, restore",
 	client.RecordsExposed:        "acl delete, topic config, apply, copy, group redrive, restore",
-	client.AbortedRecordsExposed: "group config, cluster elect",
+	client.AbortedRecordsExposed: "group config, group redrive, cluster elect",
 	client.ValuesReverted:        "group redrive, delay start",
 	client.OffsetsDeleted:        "group delete, group delete-offsets, restore",
 	client.OffsetsOutdated:       "mirror promote, mirror failover, mirror reverse, restore",
