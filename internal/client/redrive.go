@@ -100,6 +100,7 @@ type redrive struct {
 		why   error
 	}
 	batch  letterBatch
+	newest newestSources
 	result *RedriveResult
 	// starts has the offsets at which the partitions without progress begin.
 	starts         map[*scan]int64

@@ -41,6 +41,8 @@ type letter struct {
 	written time.Time
 	// inTarget is set if the failed record has or had its offset in the target.
 	inTarget bool
+	// hasSource is set if the copy has sourceHeader.
+	hasSource bool
 	// unverified is set if neither the letter nor its record tells whether that was committed.
 	unverified bool
 }

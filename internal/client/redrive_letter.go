@@ -80,7 +80,12 @@ func (r *redrive) judge(ctx context.Context, l *letter, original *kgo.Record, co
 func (l *letter) copyOf(failed *kgo.Record, to *redriveTarget) {
 	l.written, l.codec = failed.Timestamp, record.Compression(failed.Attrs.CompressionType())
 	l.again = &kgo.Record{Topic: to.Name, Partition: l.from.Number, Key: failed.Key, Value: failed.Value}
-	l.again.Headers = slices.DeleteFunc(slices.Clone(failed.Headers), func(h kgo.RecordHeader) bool { return strings.HasPrefix(h.Key, letterPrefix) })
+	l.again.Headers = slices.DeleteFunc(slices.Clone(failed.Headers), func(h kgo.RecordHeader) bool {
+		return strings.HasPrefix(h.Key, letterPrefix) || h.Key == sourceHeader
+	})
+	if l.hasSource = to.guarded && !l.inTarget && failed.Key != nil; l.hasSource {
+		l.again.Headers = append(l.again.Headers, l.source().header())
+	}
 	switch {
 	case (to.Name == l.from.Topic || l.from.isIn(to.identity)) && int(l.from.Number) < to.partitions: // whichever partitioner chose it
 	case failed.Key != nil:

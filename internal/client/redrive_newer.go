@@ -42,6 +42,7 @@ func (r *redrive) markReplaced(ctx context.Context, letters []*letter) (all keyW
 		}
 		all = append(all, byTopic[topic])
 	}
+	r.newest.mark(letters)
 	return all, nil
 }
 
@@ -100,12 +101,16 @@ func (w *keyWatch) lettersOf(r *kgo.Record) []*letter {
 }
 
 // isNewer decides as Newest does: in a partition by the offset, and else by the timestamp.
-// That of a copy says nothing about the age of its value.
+// A copy is as old as its source.
 func (w *keyWatch) isNewer(r *kgo.Record, l *letter) bool {
 	if l.inTarget && r.Partition == l.from.Number {
 		return r.Offset > l.from.offset
 	}
-	return r.Timestamp.After(l.written) && !w.isCopy(r)
+	if w.isCopy(r) {
+		source, known := sourceOf(r)
+		return known && source.isAfter(l.source())
+	}
+	return r.Timestamp.After(l.written)
 }
 
 func (r *redrive) isCopy(record *kgo.Record) bool {

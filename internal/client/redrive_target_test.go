@@ -140,6 +140,26 @@ func TestRedriveToAnotherCompactedTopic(t *testing.T) {
 	})
 }
 
+func TestRedriveToAnotherCompactedTopicKeepsTheNewestValue(t *testing.T) {
+	onNodes(t, 1, func(r *rig) {
+		r.create("dlq", 1)
+		r.create("t", 1)
+		r.create("to", 1, "cleanup.policy=compact")
+		records := []string{"k=a", "k=b", "k=c", "k=d"}
+		r.write(r.kafka, "t", 0, records...)
+		o := redriveOf("g")
+		o.Target = "to"
+		for _, offsets := range [][]int{{2, 1}, {0, 3}} {
+			for _, offset := range offsets {
+				r.copyLetter("t", offset, records[offset])
+			}
+			r.wantWarnings(o, "dead_letters_skipped dlq 1")
+			r.redrive(o, "1 copied, 1 left out because their key has a newer record")
+		}
+		r.wantValues("to", "c d")
+	})
+}
+
 // The letter is one of Apache Kafka, which does not tell the transaction.
 func TestRedriveWarnsOfARecordThatMayBeAborted(t *testing.T) {
 	onNodes(t, 1, func(r *rig) {
