@@ -68,6 +68,7 @@ func (p Proposal) Estimate(ctx context.Context, cl *kgo.Client) (Warnings, Delet
 		p.ruleWarnings(ctx, cl, readTopics),
 		p.letterWarnings(ctx, cl, readTopics),
 		p.groupWarnings(ctx, cl),
+		p.pauseWarnings(ctx, cl),
 	)
 	deletions := p.deletions(ctx, cl) // last, because it waits for partitions without a leader
 	return append(deletions.warnings(), others...), deletions

@@ -251,3 +251,11 @@ func TestDelayStartWarnsOfAnUnreadOriginal(t *testing.T) {
 	s.deny("describe-configs", "later")
 	s.warns("delay start again --execute", "records_repeated jobs 1 unknown")
 }
+
+func TestEndOfAPauseByConfigWarns(t *testing.T) {
+	s := siteWithCopiedDelays(t)
+	s.warns("topic config again --set ottla.delay.paused=true --dry-run")
+	s.warns("topic config again --set ottla.delay.paused=false --dry-run", "records_repeated jobs 1")
+	s.warns("topic config again --delete ottla.delay.paused --dry-run", "records_repeated jobs 1")
+	s.warns("apply -f - < topics: [{name: again, configs: {ottla.delay.target: jobs, ottla.delay.paused: false}}]", "records_repeated jobs 1")
+}

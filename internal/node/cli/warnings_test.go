@@ -18,7 +18,7 @@ var warningCommands = map[client.WarningCode]string{
 	client.RecordsCompacted:      "topic config, config broker, apply",
 	client.RecordsLost:           "cluster elect, quorum recover, restore, bucket adopt, mirror failover, mirror resume, mirror delete",
 	client.RecordsSkipped:        "group reset-offsets, group config",
-	client.RecordsRepeated:       "group reset-offsets, group redrive, delay start, topic trim, restore",
+	client.RecordsRepeated:       "group reset-offsets, group redrive, delay start, topic trim, topic config, apply, restore",
 	client.RecordsExposed:        "acl delete, topic config, apply, copy, group redrive, restore",
 	client.AbortedRecordsExposed: "group config, group redrive, cluster elect",
 	client.ValuesReverted:        "group redrive, delay start",
