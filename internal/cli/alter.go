@@ -29,7 +29,7 @@ type configFlags struct {
 	dryRun bool
 }
 
-func (f *configFlags) add(cmd *cobra.Command, scope config.Scope) {
+func (f *configFlags) add(a *App, cmd *cobra.Command, scope config.Scope) {
 	flags := cmd.Flags()
 	flags.StringArrayVar(&f.set, "set", nil, "set `name=value`; a time or size may have a unit, as in 7d or 2GiB (repeatable)")
 	flags.StringArrayVar(&f.remove, "delete", nil, "reset `name` to its default (repeatable)")
@@ -46,8 +46,8 @@ func (f *configFlags) add(cmd *cobra.Command, scope config.Scope) {
 	}
 	flags.BoolVar(&f.doc, "doc", false, "show the documentation of each config, as returned by the cluster")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "only validate the change on the cluster, and say what it would delete")
-	mustComplete(cmd, "set", completeKeys("=", scope))
-	mustComplete(cmd, "delete", completeKeys("", scope))
+	a.mustComplete(cmd, "set", completeKeys("=", scope))
+	a.mustComplete(cmd, "delete", completeKeys("", scope))
 }
 
 // negation is a flag that turns a value off.

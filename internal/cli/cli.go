@@ -81,6 +81,8 @@ type App struct {
 	warnings client.Warnings // nil until Warn is called
 	format   string
 	printed  bool // the JSON object has been printed
+
+	completions []flagCompletion
 }
 
 // New builds the tree of client commands.
@@ -143,6 +145,7 @@ func (a *App) structured() bool { return a.format == "json" || a.format == "yaml
 // place that reports an error to the user.
 func (a *App) Execute(ctx context.Context, args []string) int {
 	a.Root.SetArgs(args)
+	a.registerCompletions(args)
 	cmd, err := a.Root.ExecuteContextC(ctx)
 	if err = cmp.Or(unknownCommand(cmd), err); err == nil {
 		return ExitOK

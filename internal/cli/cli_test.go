@@ -5,9 +5,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
+	"weak"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -333,5 +336,15 @@ func TestNodeSourcesLeaveTheClientsVariable(t *testing.T) {
 	}
 	if !isUsage(fmt.Errorf("loading: %w", &config.Error{})) {
 		t.Error("a wrong configuration is not exit code 2")
+	}
+}
+
+func TestAppIsFreedAfterItsCommand(t *testing.T) {
+	app := New(Streams{Out: io.Discard, Err: io.Discard})
+	app.Execute(t.Context(), []string{"version"})
+	used := weak.Make(app)
+	runtime.GC()
+	if used.Value() != nil {
+		t.Error("something global keeps the App, so a process that runs many commands grows")
 	}
 }

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -13,6 +14,32 @@ import (
 )
 
 type completion = func(*cobra.Command, []string, string) ([]cobra.Completion, cobra.ShellCompDirective)
+
+// flagCompletion is the completion of a flag of a command.
+type flagCompletion struct {
+	cmd      *cobra.Command
+	flag     string
+	complete completion
+}
+
+// mustComplete notes the completion of a flag that the caller just made.
+func (a *App) mustComplete(cmd *cobra.Command, flag string, c completion) {
+	if cmd.Flag(flag) == nil {
+		panic("no flag " + flag) // a mistake in this package
+	}
+	a.completions = append(a.completions, flagCompletion{cmd, flag, c})
+}
+
+// registerCompletions acts only when a shell asks. cobra keeps them in a global map, which
+// would keep each App of a process in memory.
+func (a *App) registerCompletions(args []string) {
+	if !slices.Contains(args, cobra.ShellCompRequestCmd) && !slices.Contains(args, cobra.ShellCompNoDescRequestCmd) {
+		return
+	}
+	for _, c := range a.completions {
+		_ = c.cmd.RegisterFlagCompletionFunc(c.flag, c.complete) // the flag exists, and a second time changes nothing
+	}
+}
 
 // completeTopics completes topic names. most limits how many leading arguments are
 // completed; 0 means all. It offers nothing if the cluster does not respond quickly.

@@ -39,6 +39,6 @@ ottla config broker --set log.retention.ms=86400000`),
 		},
 	}
 	l = a.linkFlags(cmd.Flags())
-	f.add(cmd, config.ScopeBroker)
+	f.add(a, cmd, config.ScopeBroker)
 	return cmd
 }

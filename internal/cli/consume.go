@@ -76,11 +76,11 @@ ottla consume jobs --share-group workers -c 10`),
 	flags.StringVar(&f.protocol, "group-protocol", "", "classic or consumer (default: -X group.protocol, else classic)")
 	flags.StringVar(&f.shareGroup, "share-group", "", "read as a member of this share `group` (see above)")
 	flags.StringVar(&f.ack, "ack", "", "accept, release or reject the records of a share group (default: accept)")
-	mustComplete(cmd, "ack", completeWords("accept", "release", "reject"))
-	mustComplete(cmd, "group", func(cmd *cobra.Command, _ []string, _ string) ([]cobra.Completion, cobra.ShellCompDirective) {
+	a.mustComplete(cmd, "ack", completeWords("accept", "release", "reject"))
+	a.mustComplete(cmd, "group", func(cmd *cobra.Command, _ []string, _ string) ([]cobra.Completion, cobra.ShellCompDirective) {
 		return a.completeGroups(f.link, 0)(cmd, nil, "")
 	})
-	mustComplete(cmd, "group-protocol", completeWords(client.ClassicGroup, client.ConsumerGroup))
+	a.mustComplete(cmd, "group-protocol", completeWords(client.ClassicGroup, client.ConsumerGroup))
 	return cmd
 }
 

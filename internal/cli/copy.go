@@ -59,7 +59,7 @@ ottla copy orders orders -o @-1h --follow --to-profile staging`),
 	flags.BoolVar(&f.byKey, "by-key", false, "choose partitions by key, even if TARGET has as many as SOURCE")
 	flags.BoolVarP(&f.quiet, "quiet", "q", false, "no summary")
 	dryRunFlag(cmd, &f.dryRun)
-	mustComplete(cmd, "to-profile", a.completeProfiles)
+	a.mustComplete(cmd, "to-profile", a.completeProfiles)
 	return cmd
 }
 

@@ -51,8 +51,8 @@ ottla get accounts 000000000000002a --key-format hex`),
 	flags.BoolVarP(&f.envelopes, "json", "J", false, "print the record as a JSON object with all its fields")
 	flags.StringVarP(&f.keyDelimiter, "key-delimiter", "K", "", "also print the key, with this after it")
 	flags.StringVarP(&f.delimiter, "delimiter", "D", `\n`, "print this after the record")
-	mustComplete(cmd, "key-format", completeWords("string", "hex", "base64"))
-	mustComplete(cmd, "partitioner", completeWords(client.Partitioners...))
+	a.mustComplete(cmd, "key-format", completeWords("string", "hex", "base64"))
+	a.mustComplete(cmd, "partitioner", completeWords(client.Partitioners...))
 	return cmd
 }
 

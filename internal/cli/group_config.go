@@ -29,6 +29,6 @@ ottla group config workers --set share.auto.offset.reset=earliest`),
 			})
 		},
 	}
-	f.add(cmd, config.ScopeGroup)
+	f.add(a, cmd, config.ScopeGroup)
 	return cmd
 }

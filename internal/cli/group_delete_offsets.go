@@ -46,7 +46,7 @@ func (a *App) groupDeleteOffsets(l *link) *cobra.Command {
 	}
 	cmd.Flags().StringArrayVarP(&topics, "topic", "t", nil, "a topic, or `TOPIC:0,3` for some partitions (repeatable)")
 	dryRunFlag(cmd, &dryRun)
-	mustComplete(cmd, "topic", a.completeTopics(func() *link { return l }, 0))
+	a.mustComplete(cmd, "topic", a.completeTopics(func() *link { return l }, 0))
 	return cmd
 }
 

@@ -26,8 +26,8 @@ func (a *App) groupList(l *link) *cobra.Command {
 	}
 	cmd.Flags().StringSliceVar(&states, "state", nil, "only groups in these `states`, such as Stable, Empty, PreparingRebalance")
 	cmd.Flags().StringSliceVar(&types, "type", nil, "only groups of these `types`: classic, consumer, share, streams")
-	mustComplete(cmd, "state", completeWords("Stable", "Empty", "PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling", "Dead"))
-	mustComplete(cmd, "type", completeWords(client.ClassicGroup, client.ConsumerGroup, client.ShareGroup, client.StreamsGroup))
+	a.mustComplete(cmd, "state", completeWords("Stable", "Empty", "PreparingRebalance", "CompletingRebalance", "Assigning", "Reconciling", "Dead"))
+	a.mustComplete(cmd, "type", completeWords(client.ClassicGroup, client.ConsumerGroup, client.ShareGroup, client.StreamsGroup))
 	return cmd
 }
 

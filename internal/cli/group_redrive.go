@@ -71,7 +71,7 @@ ottla group redrive workers --letter 0:12,0:15 --to jobs.retry --execute`),
 	flags.Var(Duration(&f.ClockSkew, 0), "clock-skew", "how much newer than its letter a record may be, and still count as the one that failed")
 	flags.BoolVar(&f.Execute, "execute", false, "copy the letters; without it, only show the plan")
 	for _, name := range []string{"to", "dead-letter-topic"} {
-		mustComplete(cmd, name, a.completeTopics(func() *link { return l }, 0))
+		a.mustComplete(cmd, name, a.completeTopics(func() *link { return l }, 0))
 	}
 	return cmd
 }

@@ -70,7 +70,7 @@ ottla group reset-offsets billing --from-file offsets.csv --execute`),
 	flags.BoolVar(&f.share, "share", false, "if the group does not exist, create it as a share group")
 	flags.BoolVar(&f.execute, "execute", false, "set the offsets; without it, only show them")
 	flags.BoolVar(&f.export, "export", false, "print lines topic,partition,offset of the new offsets, as --from-file reads them")
-	mustComplete(cmd, "topic", a.completeTopics(func() *link { return l }, 0))
+	a.mustComplete(cmd, "topic", a.completeTopics(func() *link { return l }, 0))
 	return cmd
 }
 

@@ -48,7 +48,7 @@ ottla schema config orders-value --reset`),
 	cmd.Flags().StringVar(&level, "compatibility", "", "none, backward, forward or full; the last three also with _transitive")
 	cmd.Flags().StringArrayVar(&set, "set", nil, "another setting as `name=value`, with its name in the API (repeatable)")
 	cmd.Flags().BoolVar(&reset, "reset", false, "delete the own config, so that the inherited one applies")
-	mustComplete(cmd, "compatibility", completeWords("none", "backward", "forward", "full", "backward_transitive", "forward_transitive", "full_transitive"))
+	a.mustComplete(cmd, "compatibility", completeWords("none", "backward", "forward", "full", "backward_transitive", "forward_transitive", "full_transitive"))
 	return cmd
 }
 
@@ -75,6 +75,6 @@ func (a *App) schemaMode(l *registryLink) *cobra.Command {
 	cmd.Flags().StringVar(&mode, "set", "", "readwrite, readonly, readonly_override or import")
 	cmd.Flags().BoolVar(&force, "force", false, "switch to import although there are schemas")
 	cmd.Flags().BoolVar(&reset, "reset", false, "delete the own mode, so that the inherited one applies")
-	mustComplete(cmd, "set", completeWords("readwrite", "readonly", "readonly_override", "import"))
+	a.mustComplete(cmd, "set", completeWords("readwrite", "readonly", "readonly_override", "import"))
 	return cmd
 }

@@ -22,11 +22,11 @@ type schemaFile struct {
 	normalize  bool
 }
 
-func (f *schemaFile) flags(cmd *cobra.Command) {
+func (f *schemaFile) flags(a *App, cmd *cobra.Command) {
 	cmd.Flags().StringVar(&f.language, "type", "", "avro, protobuf or json (default: by the file's name and content)")
 	cmd.Flags().StringArrayVar(&f.references, "reference", nil, "imported schema as `name=subject[@version]` (repeatable)")
 	cmd.Flags().BoolVar(&f.normalize, "normalize", false, "ignore the order of properties, imports and Protobuf fields")
-	mustComplete(cmd, "type", completeWords("avro", "protobuf", "json"))
+	a.mustComplete(cmd, "type", completeWords("avro", "protobuf", "json"))
 }
 
 // read reads the schema from the file in args, or from standard input.
@@ -85,7 +85,7 @@ ottla schema create invoices-value invoice.proto --reference money.proto=money@1
 			})
 		}),
 	}
-	f.flags(cmd)
+	f.flags(a, cmd)
 	return cmd
 }
 
@@ -122,7 +122,7 @@ func (a *App) schemaCheck(l *registryLink) *cobra.Command {
 			return err
 		}),
 	}
-	f.flags(cmd)
+	f.flags(a, cmd)
 	cmd.Flags().Var(&version, "version", "compare with this version only")
 	return cmd
 }

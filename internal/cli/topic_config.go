@@ -32,6 +32,6 @@ ottla topic config orders --set retention.ms=3600000 --delete segment.bytes`),
 			})
 		},
 	}
-	f.add(cmd, config.ScopeTopic)
+	f.add(a, cmd, config.ScopeTopic)
 	return cmd
 }

@@ -49,15 +49,8 @@ ottla topic create orders payments -p 12 -r 3 -c retention.ms=86400000 --if-not-
 	flags.StringVar(&f.assignment, "replica-assignment", "", "explicit brokers of each partition, such as 1:2,2:3")
 	flags.BoolVar(&f.ifNotExists, "if-not-exists", false, "a topic that exists is not an error")
 	flags.BoolVar(&f.dryRun, "dry-run", false, "only validate the change on the cluster")
-	mustComplete(cmd, "config", completeKeys("=", config.ScopeTopic))
+	a.mustComplete(cmd, "config", completeKeys("=", config.ScopeTopic))
 	return cmd
-}
-
-// mustComplete registers the completion of a flag that the caller just made.
-func mustComplete(cmd *cobra.Command, flag string, c completion) {
-	if err := cmd.RegisterFlagCompletionFunc(flag, c); err != nil {
-		panic(err) // no such flag: a mistake in this package
-	}
 }
 
 func (f *createFlags) request(topics []string, timeout time.Duration) (*client.NewTopics, error) {

@@ -53,7 +53,7 @@ func (a *App) txnList(l *link) *cobra.Command {
 	}
 	cmd.Flags().StringSliceVar(&states, "state", nil, "only ids in these `states`, such as Ongoing")
 	cmd.Flags().Int64SliceVar(&producers, "producer-id", nil, "only ids with these producer `ids`")
-	mustComplete(cmd, "state", completeWords("Empty", "Ongoing", "PrepareCommit", "PrepareAbort", "CompleteCommit", "CompleteAbort"))
+	a.mustComplete(cmd, "state", completeWords("Empty", "Ongoing", "PrepareCommit", "PrepareAbort", "CompleteCommit", "CompleteAbort"))
 	return cmd
 }
 
