@@ -24,6 +24,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"strings"
 	"sync"
 
@@ -58,6 +59,9 @@ type Streams struct {
 	// WriteFile replaces a file that only the user may read, and creates its directory. If it
 	// is nil, files cannot be written.
 	WriteFile func(name string, content []byte) error
+	// Dial, if set, opens the connections to brokers and registries that have no TLS.
+	// Tests reach a cluster in memory with it.
+	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 }
 
 // Getenv returns the value of an environment variable, or "" if it is not set. The

@@ -196,6 +196,9 @@ func (l *link) newClient(more ...kgo.Opt) (*kgo.Client, []string, error) {
 		kgo.SoftwareNameAndVersion("ottla", Version()),
 		kgo.DisableClientMetrics(),
 	}
+	if l.app.Dial != nil && secure.TLS == nil {
+		base = append(base, kgo.Dialer(l.app.Dial))
+	}
 	if l.verbose {
 		base = append(base, kgo.WithLogger(kgo.BasicLogger(l.app.Err, kgo.LogLevelInfo, nil)))
 	}

@@ -44,7 +44,7 @@ func (l *registryLink) open(ctx context.Context) (*sr.Client, error) {
 	if err != nil {
 		return nil, err
 	}
-	l.transport = &http.Transport{}
+	l.transport = &http.Transport{DialContext: l.app.Dial}
 	if urls := cmp.Or(l.urls, p[client.RegistryURL], l.app.Getenv(RegistryEnv)); urls != "" {
 		l.transport.DialTLSContext = l.dialTLS
 		return l.client(p, strings.Split(urls, ",")...)

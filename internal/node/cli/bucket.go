@@ -28,7 +28,7 @@ const bucketRetries = 4
 
 // openBucket opens the store at url, or at ottla.bucket.url if url is empty. Server and
 // credentials come from the sources of a node's configuration.
-func openBucket(app *cli.App, f *serveFlags, url string) (store *objstore.Bucket, closeStore func(), err error) {
+func openBucket(app *cli.App, env func(*slog.Logger) broker.Env, f *serveFlags, url string) (store *objstore.Bucket, closeStore func(), err error) {
 	flags := *f
 	if url != "" {
 		const key = "ottla.bucket.url="
@@ -42,7 +42,7 @@ func openBucket(app *cli.App, f *serveFlags, url string) (store *objstore.Bucket
 	if cfg.Bucket.URL == "" {
 		return nil, nil, cli.Usagef("no bucket is named: give its URL, or a node's configuration with ottla.bucket.url by -c")
 	}
-	store, err = broker.OpenBucket(cfg, broker.OS(slog.New(slog.DiscardHandler)), bucketRetries)
+	store, err = broker.OpenBucket(cfg, env(slog.New(slog.DiscardHandler)), bucketRetries)
 	if err != nil {
 		return nil, nil, cli.Usagef("%w", err)
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"ottla/internal/broker"
 	"ottla/internal/cli"
 	"ottla/internal/objstore"
 )
@@ -31,7 +32,7 @@ Exit code 0: the bucket is usable; 1: it is not; 2: invalid arguments or configu
 			"  ottla bucket check file:///mnt/ottla\n" +
 			"  ottla bucket check s3://logs/ottla --set ottla.bucket.region=eu-west-1 --set ottla.bucket.credentials=environment",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			store, closeStore, err := openBucket(app, f, strings.Join(args, ""))
+			store, closeStore, err := openBucket(app, broker.OS, f, strings.Join(args, ""))
 			if err != nil {
 				return err
 			}

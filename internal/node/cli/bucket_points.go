@@ -12,6 +12,7 @@ import (
 
 	"ottla/internal/backup/point"
 	"ottla/internal/backup/restore"
+	"ottla/internal/broker"
 	"ottla/internal/cli"
 	"ottla/internal/client/display"
 	"ottla/internal/objstore"
@@ -35,7 +36,7 @@ unclean elections have set aside. It reads no records; 'ottla bucket verify' doe
 		Args:    cli.UsageArgs(cobra.MaximumNArgs(1)),
 		Example: "  ottla bucket points -c server.properties\n  ottla bucket points file:///mnt/ottla --all",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			bucket, closeBucket, err := openBucket(app, f, strings.Join(args, ""))
+			bucket, closeBucket, err := openBucket(app, broker.OS, f, strings.Join(args, ""))
 			if err != nil {
 				return err
 			}

@@ -13,6 +13,7 @@ import (
 
 	"ottla/internal/backup/point"
 	"ottla/internal/backup/restore"
+	"ottla/internal/broker"
 	"ottla/internal/cli"
 	"ottla/internal/client/display"
 )
@@ -32,7 +33,7 @@ Exit code 0: all is intact; 1: it is not, or could not be read; 2: invalid argum
 		Args:    cli.UsageArgs(cobra.MaximumNArgs(1)),
 		Example: "  ottla bucket verify -c server.properties",
 		RunE: func(cmd *cobra.Command, args []string) error {
-			bucket, closeBucket, err := openBucket(app, f, strings.Join(args, ""))
+			bucket, closeBucket, err := openBucket(app, broker.OS, f, strings.Join(args, ""))
 			if err != nil {
 				return err
 			}

@@ -6,12 +6,14 @@ package cli
 import (
 	"context"
 	"io/fs"
+	"log/slog"
 	"os"
 	"os/signal"
 	"path/filepath"
 	"strings"
 	"syscall"
 
+	"ottla/internal/broker"
 	"ottla/internal/cli"
 )
 
@@ -45,11 +47,14 @@ func Main() int {
 }
 
 // New returns the complete command line.
-func New(s cli.Streams) *cli.App {
+func New(s cli.Streams) *cli.App { return NewWithEnv(s, broker.OS) }
+
+// NewWithEnv is New for a test whose nodes are in memory. restore takes its disk and its bucket from env.
+func NewWithEnv(s cli.Streams, env func(*slog.Logger) broker.Env) *cli.App {
 	app := cli.New(s)
 	app.Add(cli.NodeCommands, serve(app), dev(app), containerCommand(app))
 	app.Add(cli.ClusterCommands, consoleCommand(app))
-	app.Add(cli.BackupCommands, bucketCommand(app), restoreCommand(app))
+	app.Add(cli.BackupCommands, bucketCommand(app), restoreCommand(app, env))
 	app.Add(cli.DebugCommands, storageCommand(app))
 	quorum, _, _ := app.Root.Find([]string{"quorum"}) // cli.New has added it
 	quorum.AddCommand(quorumRecover(app))

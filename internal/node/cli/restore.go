@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"log/slog"
 	"math"
 	"slices"
 	"strings"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"ottla/internal/broker"
 	"ottla/internal/cli"
 	"ottla/internal/timetext"
 )
@@ -15,6 +17,7 @@ import (
 // restoreFlags are the flags of restore.
 type restoreFlags struct {
 	serveFlags
+	env     func(*slog.Logger) broker.Env
 	url, at string
 	atMs    int64
 	dryRun  bool
@@ -46,8 +49,8 @@ Clients wait until the topic is whole. This needs the right to alter the cluster
 
 `
 
-func restoreCommand(app *cli.App) *cobra.Command {
-	f := &restoreFlags{}
+func restoreCommand(app *cli.App, env func(*slog.Logger) broker.Env) *cobra.Command {
+	f := &restoreFlags{env: env}
 	cmd := &cobra.Command{
 		Use:   "restore [URL]",
 		Short: "Restore a cluster, or a deleted topic, from its bucket",

@@ -15,6 +15,7 @@ import (
 
 	"ottla/internal/backup/point"
 	"ottla/internal/backup/restore"
+	"ottla/internal/broker"
 	"ottla/internal/cli"
 	"ottla/internal/tier/extent"
 )
@@ -54,7 +55,7 @@ func (o *operator) await(what string, holds func() bool) {
 
 // stored opens the root of the running or last cluster.
 func (o *operator) stored() storedCluster {
-	bucket, closeBucket, err := openBucket(&cli.App{}, &serveFlags{}, o.args("$URL")[0])
+	bucket, closeBucket, err := openBucket(&cli.App{}, broker.OS, &serveFlags{}, o.args("$URL")[0])
 	o.check(err)
 	o.Cleanup(closeBucket)
 	clusters, err := findClusters(o.Context(), bucket, o.node.ClusterID)

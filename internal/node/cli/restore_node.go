@@ -12,7 +12,6 @@ import (
 	"sync/atomic"
 
 	"ottla/internal/backup/restore"
-	"ottla/internal/broker"
 	"ottla/internal/cli"
 	"ottla/internal/client/display"
 	"ottla/internal/config"
@@ -39,7 +38,7 @@ func (f *restoreFlags) restoreNode(ctx context.Context, app *cli.App, bucket obj
 	if err := boundDescriptors(cfg, descriptorLimit()); err != nil {
 		return err
 	}
-	env := broker.OS(slog.New(slog.NewTextHandler(app.Err, &slog.HandlerOptions{Level: slog.LevelError})))
+	env := f.env(slog.New(slog.NewTextHandler(app.Err, &slog.HandlerOptions{Level: slog.LevelError})))
 	o := restore.Options{Config: cfg, DryRun: f.dryRun, FS: env.FS, Now: env.Now, Log: env.Log}
 	source, err := f.choosePlan(ctx, app, bucket, &o)
 	if err != nil {
@@ -49,7 +48,7 @@ func (f *restoreFlags) restoreNode(ctx context.Context, app *cli.App, bucket obj
 		o.Target = bucket
 	}
 	if cfg.Bucket.URL != "" && !f.dryRun {
-		own, closeOwn, err := openBucket(app, &f.serveFlags, "")
+		own, closeOwn, err := openBucket(app, f.env, &f.serveFlags, "")
 		if err != nil {
 			return err
 		}

@@ -16,7 +16,7 @@ func (f *restoreFlags) hasOwnSource() bool { return f.source.File != "" || len(f
 // no secret of the new bucket reaches another server.
 func (f *restoreFlags) openSource(app *cli.App) (store *objstore.Bucket, closeStore func(), err error) {
 	if !f.hasOwnSource() {
-		return openBucket(app, &f.serveFlags, f.url)
+		return openBucket(app, f.env, &f.serveFlags, f.url)
 	}
 	for _, setting := range f.source.Set {
 		if name, _, _ := strings.Cut(setting, "="); !strings.HasPrefix(name, "ottla.bucket.") {
@@ -29,7 +29,7 @@ func (f *restoreFlags) openSource(app *cli.App) (store *objstore.Bucket, closeSt
 	alone.Env = slices.DeleteFunc(slices.Clone(app.Env), func(variable string) bool {
 		return strings.HasPrefix(variable, "OTTLA_") || strings.HasPrefix(variable, "KAFKA_")
 	})
-	if store, closeStore, err = openBucket(alone, &serveFlags{NodeFlags: f.source}, f.url); err != nil {
+	if store, closeStore, err = openBucket(alone, f.env, &serveFlags{NodeFlags: f.source}, f.url); err != nil {
 		return nil, nil, cli.Usagef("the source has only the settings of --source-config and --source-set: %w", err)
 	}
 	return store, closeStore, nil
