@@ -47,11 +47,11 @@ func TestShrink(t *testing.T) {
 		return o
 	}
 	failure := run(whole)
-	if got := shrink(failure, 100, run).plan; !slices.Equal(got.Faults, needed) || !slices.Equal(got.Clients, []string{"reader"}) {
+	if got := shrinkPlan(failure, 100, run).plan; !slices.Equal(got.Faults, needed) || !slices.Equal(got.Clients, []string{"reader"}) {
 		t.Errorf("shrunk to %v and %v", got.Faults, got.Clients)
 	}
 	runs = 0
-	if got := shrink(failure, 3, run); runs != 3 || got.Violated != "the bug" {
+	if got := shrinkPlan(failure, 3, run); runs != 3 || got.Violated != "the bug" {
 		t.Errorf("a budget of 3 gave %d runs and %q", runs, got.Violated)
 	}
 }

@@ -207,7 +207,7 @@ func (d *driver) draw(seed uint64) plan.Plan {
 // repeat it.
 func (d *driver) report(o outcome) error {
 	fmt.Printf("FAIL seed %d at %v: %s: %s\n", o.plan.Seed, o.Simulated.Round(time.Millisecond), o.Violated, o.Detail)
-	small := shrink(o, d.shrinks, d.run)
+	small := shrinkPlan(o, d.shrinks, d.run)
 	if len(small.plan.Faults) < len(o.plan.Faults) {
 		fmt.Printf("  it also fails with the clients %v and %d of the %d faults\n", small.plan.Clients, len(small.plan.Faults), len(o.plan.Faults))
 		for _, f := range small.plan.Faults {
