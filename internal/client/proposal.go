@@ -53,6 +53,7 @@ func (p Proposal) Warnings(ctx context.Context, cl *kgo.Client) Warnings {
 func (p Proposal) Estimate(ctx context.Context, cl *kgo.Client) (Warnings, Deletions) {
 	ctx, cancel := estimateContext(ctx)
 	defer cancel()
+	p.Trimmed = withoutRefused(ctx, cl, p.Trimmed)
 	readTopics := sync.OnceValues(func() (topicrule.State, error) { return readTopicStates(ctx, cl) })
 	delays, unknown := p.affectedDelays(ctx, cl, readTopics)
 	p.Copied = p.withRedirected(delays)

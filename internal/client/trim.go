@@ -3,9 +3,11 @@ package client
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // TrimmedPartition is the result of trimming one partition.
@@ -42,6 +44,16 @@ func PlanTrim(ctx context.Context, cl *kgo.Client, names []string, only []int32,
 		return comparePartitions(Partition{x.Topic, x.Partition}, Partition{y.Topic, y.Partition})
 	})
 	return plan, nil
+}
+
+// withoutRefused leaves out the topics whose cleanup.policy forbids a trim. One whose policy cannot be read stays.
+func withoutRefused(ctx context.Context, cl *kgo.Client, plan []TrimmedPartition) []TrimmedPartition {
+	refused := map[string]bool{}
+	topics := Proposal{Trimmed: plan}.trimmedRecords().topics()
+	_ = eachConfig(ctx, cl, kmsg.ConfigResourceTypeTopic, topics, []string{"cleanup.policy"}, func(topic string, c describedConfig) {
+		refused[topic] = c.Value != nil && !strings.Contains(*c.Value, "delete")
+	})
+	return slices.DeleteFunc(slices.Clone(plan), func(t TrimmedPartition) bool { return refused[t.Topic] })
 }
 
 // Trim deletes the records of a plan, and notes the results in it.

@@ -57,6 +57,9 @@ func TestWarningsOfTopics(t *testing.T) {
 	s := siteWithRecords(t, nil)
 	s.warns("topic trim full empty --before 2", "records_deleted full 2")
 	s.warns("topic trim full --before 0")
+	s.want("topic create table -c cleanup.policy=compact", succeeds)
+	s.warns("produce table -k key < a\n")
+	s.warns("topic trim table --before end") // the broker refuses it
 	s.warns("topic add-partitions empty 2")
 	s.warns("topic add-partitions full +1", "keys_repartitioned full 0")
 	s.warns("apply -f - < topics: [{name: full, partitions: 3}, {name: empty, partitions: 3}]", "keys_repartitioned full 0")
