@@ -6,6 +6,7 @@ LONG     := OTTLA_TEST=long
 LESS_GC  := GOGC=300
 SIM      := $(LESS_GC) $(GO) run ./internal/sim/driver
 INTEROP  := $(GO) -C interop test -count=1 -timeout 30m
+OPERATIONS := $(LESS_GC) $(GO) test -count=1 -timeout 0 ./internal/sim/operations -run TestSequences
 # A tool of the module in tools/. It is built once.
 LINT     := .peers/bin/golangci-lint
 # Many tests wait for timers or the disk, so more packages run at once than there are processors.
@@ -29,7 +30,7 @@ DIST     := GOTOOLCHAIN=go$(shell cat .go-version) $(GO) run . -root ../.. -out 
 	-image=$(IMAGE) -debs '$(CURDIR)/.peers/debian' -apt-sources '$(abspath $(APT_SOURCES))'
 
 .DEFAULT_GOAL := help
-.PHONY: help vulncheck build serve test check test-long test-full quick unit slowest test-tools race compat interop-short mutants-txn fuzz-short vet vet-ports lint tidy interop interop-nodes interop-login peers peers-short powerloss sim-short sim sim-bucket sim-durabilities mutants chaos migration conformance conformance-short bench bench-kafka bench-cluster bench-tier bench-cloud bench-groups fuzz golden golden-data generate docs dist dist-check image-pins clean
+.PHONY: help vulncheck build serve test check test-long test-full quick unit slowest test-tools race compat interop-short mutants-txn fuzz-short vet vet-ports lint tidy interop interop-nodes interop-login peers peers-short powerloss sim-short operations-short operations sim sim-bucket sim-durabilities mutants chaos migration conformance conformance-short bench bench-kafka bench-cluster bench-tier bench-cloud bench-groups fuzz golden golden-data generate docs dist dist-check image-pins clean
 
 help: ## list the tasks
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -45,10 +46,10 @@ test: unit ## test every package, real nodes included; needs only Go and install
 	@echo "'make check' adds the linters, the race detector, the simulator, and tests with other clients and Apache Kafka."
 
 check: ## what else a change must pass: linters, race detector, simulator, peers; installs what it needs
-	@scripts/steps.sh peers-short lint race sim-short interop-short
+	@scripts/steps.sh peers-short lint race sim-short operations-short interop-short
 
 test-long: ## the searches and the heavy peers: fresh seeds, fuzzing, chaos, whole matrices, other platforms
-	@$(LONG) scripts/steps.sh peers vulncheck vet-ports unit sim sim-bucket sim-durabilities mutants-txn fuzz-short interop conformance-short test-tools
+	@$(LONG) scripts/steps.sh peers vulncheck vet-ports unit sim sim-bucket sim-durabilities operations mutants-txn fuzz-short interop conformance-short test-tools
 
 test-full: ## the full form of the tests with peers: every client and matrix, long runs under faults
 	OTTLA_TEST=full scripts/peers.sh
@@ -141,6 +142,13 @@ sim-bucket: ## simulate 30 fresh seeds with a bucket
 
 sim-durabilities: ## simulate 30 fresh seeds with transactions over both durabilities
 	$(SIM) -durabilities -no-lulls -seeds 30
+
+operations-short: ## run fixed sequences of an operator's actions against one application
+	$(OPERATIONS) -sequences 50
+
+# The time is the first seed, so each run has fresh ones.
+operations: ## the same with fresh seeds; options: SEQUENCES=1000 FIRST=seed JOBS=n WITHOUT=action
+	$(OPERATIONS) -without '$(WITHOUT)' $(JOBS:%=-parallel %) -first $(or $(FIRST),$$(date +%s)000) -sequences $(or $(SEQUENCES),1000) -logs '$(CURDIR)/.sim'
 
 mutants: ## check that the simulator finds each mutant; options: MUTANT=name FIRST=seed
 	$(SIM) -mutants $(MUTANT:%=-mutant %) $(FIRST:%=-first %)

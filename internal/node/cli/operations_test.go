@@ -1,0 +1,46 @@
+package cli_test
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"ottla/internal/node/cli"
+	"ottla/internal/sim/operations"
+)
+
+// undrawnCommands has the changing commands that the test of operations does not draw, by the reason.
+var undrawnCommands = map[string]string{
+	"it only sets the application up":           "acl allow, quota set, schema create",
+	"the application writes its records itself": "produce, copy",
+	"it needs a second cluster": `mirror create, mirror delete, mirror failover, mirror pause, mirror promote, mirror resume,
+		mirror reverse, mirror schemas`,
+	"the teams keep their logins, rights and quotas": `acl delete, acl deny, quota delete, token create, token expire, token renew,
+		user delete, user set`,
+	"the application keeps its one schema":                "schema config, schema delete, schema mode",
+	"its readers then go on as after group reset-offsets": "group delete, group delete-offsets",
+	"it mends a fault, and only the simulator has those": `bucket adopt, bucket check, bucket delete, bucket repair, cluster elect,
+		quorum recover, txn abort`,
+	"it moves replicas as broker drain does": "broker add, cluster balance, cluster reassign, topic alter",
+	"no application sees it":                 "client subscribe, client unsubscribe, cluster upgrade, quorum add, quorum remove, quorum unregister",
+}
+
+func TestEachChangingCommandIsDrawnOrExcused(t *testing.T) {
+	listed := operations.DrawnCommands()
+	for _, list := range undrawnCommands {
+		for name := range strings.SplitSeq(list, ",") {
+			listed = append(listed, strings.TrimSpace(name))
+		}
+	}
+	for _, name := range cli.ChangingCommands() {
+		i := slices.Index(listed, name)
+		if i < 0 {
+			t.Errorf("%s: add an action with it to internal/sim/operations, or add it to undrawnCommands", name)
+			continue
+		}
+		listed = slices.Delete(listed, i, i+1)
+	}
+	for _, name := range listed {
+		t.Errorf("%s is listed twice, or is no changing command", name)
+	}
+}

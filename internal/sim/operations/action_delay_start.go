@@ -1,0 +1,36 @@
+package operations
+
+import (
+	"slices"
+	"time"
+
+	"ottla/internal/client"
+	"ottla/internal/config"
+)
+
+// startDelays ends a pause. The topic must skip what its target has, and what another topic will deliver.
+func (w *world) startDelays(name string) {
+	w.ottla("delay start %s --execute", name)
+	w.settings.set(ofTopic, name, config.DelayPaused, "")
+	target := w.topics[w.settings.target(name)]
+	for _, a := range w.pending(name) {
+		w.forget(a)
+		w.mayWarn(w.isSuperseded(target, a.message), client.PendingDeleted, name) // compaction may have hidden its delivery
+		done := w.has(delivered, a.label)
+		if done && target.holds(a.label) || w.isRunningElsewhere(a) {
+			continue
+		}
+		// The restore has warned that these may come: the target has lost them, or they were cancelled since.
+		a.repeats, a.reverts = done, w.warned(client.ValuesReverted, target.name)
+		a.optional = a.optional || done || w.has(cancelled, a.label)
+		w.expected = append(w.expected, a)
+		w.mayWarn(w.settings.compacted(target.name) && time.Since(a.due) > day, client.ValuesReverted, target.name) // tombstones last a day
+	}
+}
+
+// isRunningElsewhere reports whether a delay topic that is not paused owes the same record.
+func (w *world) isRunningElsewhere(a arrival) bool {
+	return slices.ContainsFunc(w.expected, func(other arrival) bool {
+		return other.label == a.label && other.from != "" && !w.settings.paused(other.from) && w.isOwed(other)
+	})
+}

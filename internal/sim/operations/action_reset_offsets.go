@@ -1,0 +1,28 @@
+package operations
+
+import "ottla/internal/client"
+
+// resetOffsets lets the reader of the chosen part skip all records, or read them again.
+func (w *world) resetOffsets(c choice) bool {
+	group, t := bookingGroup, w.topics[payments]
+	if partOf(c.topic) != partOf(payments) {
+		q := queueFor(c)
+		group, t = q.group, w.topics[q.topic]
+	}
+	if c.IntN(2) == 0 {
+		w.ottla("group reset-offsets %s --topic %s --to-latest --execute", group, t.name)
+		w.mayWarn(t.offsets > 0, client.RecordsSkipped, t.name)
+		for _, r := range t.stored() {
+			w.mustWarn(!t.handled[r.position], client.RecordsSkipped, t.name)
+			t.handled[r.position] = true
+		}
+		return true
+	}
+	w.ottla("group reset-offsets %s --topic %s --to-earliest --execute", group, t.name)
+	w.mayWarn(t.offsets > 0, client.RecordsRepeated, t.name)
+	for _, r := range t.stored() {
+		w.mustWarn(t.handled[r.position], client.RecordsRepeated, t.name)
+	}
+	clear(t.handled)
+	return true
+}

@@ -1,0 +1,94 @@
+package operations
+
+import (
+	"math/rand/v2"
+	"slices"
+
+	"ottla/internal/sim/shrink"
+)
+
+// Sequence is the input of a run.
+type Sequence struct {
+	Seed uint64
+	// Writers names the kinds of records that the application writes.
+	Writers []string
+	Steps   []Step
+}
+
+// Step is one action. Its choices do not depend on the steps before it, so that these can be removed.
+type Step struct {
+	action action
+	// topic is the one to which the action applies, if it takes one.
+	topic string
+	seed  uint64
+}
+
+// choice is what an action gets of its step.
+type choice struct {
+	*rand.Rand
+	topic string
+}
+
+func (s Step) choice() choice { return choice{rand.New(rand.NewPCG(s.seed, 0)), s.topic} }
+
+func pick[T any](r *rand.Rand, among []T) T { return among[r.IntN(len(among))] }
+
+// drawnSteps leaves out the last two, which are always the same.
+const drawnSteps = 6
+
+// Draw returns the sequence of a seed.
+//
+// Most of its steps concern one part of the application, because actions on different parts rarely
+// meet. It ends with the remedies and a redrive, which show what has waited.
+func Draw(seed uint64) Sequence {
+	r := rand.New(rand.NewPCG(seed, 1))
+	s := Sequence{Seed: seed}
+	for _, w := range writers {
+		if r.IntN(100) < w.percent {
+			s.Writers = append(s.Writers, w.name)
+		}
+	}
+	part := pick(r, topics).part
+	near := slices.DeleteFunc(slices.Clone(topics), func(t topicSpec) bool { return t.part != part })
+	add := func(a action, among []topicSpec) {
+		s.Steps = append(s.Steps, Step{a, pick(r, among).name, r.Uint64()})
+	}
+	for range drawnSteps {
+		if r.IntN(5) > 0 {
+			add(drawAction(r), near)
+		} else {
+			add(drawAction(r), topics)
+		}
+	}
+	add(actionNamed("remedy"), near)
+	add(actionNamed("redrive"), near)
+	return s
+}
+
+func drawAction(r *rand.Rand) action {
+	var weighted []action
+	for _, a := range actions {
+		weighted = append(weighted, slices.Repeat([]action{a}, a.weight)...)
+	}
+	return pick(r, weighted)
+}
+
+// Shrink removes steps and writers from a failed sequence, while run gives the same failure.
+func Shrink(s Sequence, result Result, run func(Sequence) Result) (Sequence, Result) {
+	fails := func(smaller Sequence) bool {
+		next := run(smaller)
+		if !result.Failure.Is(next.Failure) {
+			return false
+		}
+		s, result = smaller, next
+		return true
+	}
+	shrink.List(s.Steps, func(steps []Step) bool { return fails(Sequence{s.Seed, s.Writers, steps}) })
+	for i := range s.Steps { // many steps are only needed for the round that follows them
+		steps := slices.Clone(s.Steps)
+		steps[i].action = idle
+		fails(Sequence{s.Seed, s.Writers, steps})
+	}
+	shrink.List(s.Writers, func(names []string) bool { return fails(Sequence{s.Seed, names, s.Steps}) })
+	return s, result
+}
