@@ -79,17 +79,19 @@ type keyDoubts struct {
 }
 
 // replaced returns the offsets of the pending records whose key has a newer record.
-func (k *targetKeys) replaced(doubts *keyDoubts) (offsets []int64) {
+func (k *targetKeys) replaced(own *delayLog, doubts *keyDoubts) (offsets []int64) {
 	if k == nil {
 		return nil
 	}
 	for _, p := range k.pending {
 		newest, written := k.newest[p.key]
 		due, delivered := k.delivered[newest.source]
+		// The name in a header can also be that of a topic which was created again, and has other records at these offsets.
+		ours := written && newest.source >= 0 && (delivered || own.skips[newest.source] || newest.ms <= own.since.UnixMilli())
 		switch {
 		case written && delivered && p.due.Less(due):
 			offsets = append(offsets, p.due.Offset)
-		case written && newest.source >= 0, !p.shared: // an earlier record was late, or nobody can have delivered this one
+		case ours, !p.shared: // an earlier record was late, or nobody can have delivered this one
 		case written && newest.ms >= p.due.Ms:
 			offsets = append(offsets, p.due.Offset)
 			doubts.skipped++

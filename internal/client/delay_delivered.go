@@ -54,7 +54,7 @@ func FindDelivered(ctx context.Context, cl *kgo.Client, t *Topic, source string,
 		if err := s.run(ctx, source); err != nil {
 			return nil, err
 		}
-		if skipped := append(s.skipped, s.keys.replaced(&doubts)...); len(skipped) > 0 {
+		if skipped := append(s.skipped, s.keys.replaced(s.own, &doubts)...); len(skipped) > 0 {
 			found.Offsets[p.Partition] = skipped
 		}
 		repeated.Records, denied = repeated.Records+s.unchecked, cmp.Or(denied, s.denied)

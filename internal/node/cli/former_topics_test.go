@@ -259,3 +259,18 @@ func TestEndOfAPauseByConfigWarns(t *testing.T) {
 	s.warns("topic config again --delete ottla.delay.paused --dry-run", "records_repeated jobs 1")
 	s.warns("apply -f - < topics: [{name: again, configs: {ottla.delay.target: jobs, ottla.delay.paused: false}}]", "records_repeated jobs 1")
 }
+
+func TestDelayTopicThatWasCreatedAgainIsNoFormerOne(t *testing.T) {
+	s, restore := siteWithBackup(t)
+	s.createPausedDelays(" -c cleanup.policy=compact -c segment.ms=50 -c max.compaction.lag.ms=50")
+	s.want("produce later -K: < ann:old", succeeds)
+	s.awaitPoint(restore, "mark")
+	s.want(restore+"later --at now --as again", succeeds)
+	s.want("delay start later --execute", succeeds)
+	s.await("get jobs ann", "old")
+	s.want("topic delete later", succeeds)
+	s.want("topic create later -c ottla.delay.target=jobs", succeeds)
+	s.want("produce later -K: < ann:new", succeeds)
+	s.await(committedJobs, "^new ")
+	s.want("delay start again", "skipped: 1")
+}
