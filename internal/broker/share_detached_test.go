@@ -49,21 +49,40 @@ func TestDetachedFetchIsNotEmptyAtALeaderThatMayBeReplaced(t *testing.T) {
 		c.place(share.Topic, old)
 		c.place("t", old, c.active())
 		m := c.world(old).joinShare(c.nodes[old])
-		fetch := func() protocol.Code {
-			m.session = protocol.DetachedEpoch
-			req := m.fetchOf(1, 0)
-			req.MaxWaitMillis = 0
-			for _, topic := range ask[*kmsg.ShareFetchResponse](m.client, 2, req).Topics {
-				return protocol.Code(topic.Partitions[0].ErrorCode)
-			}
-			return protocol.None
-		}
-		c.await("an empty answer", func() bool { return fetch() == protocol.None })
+		c.await("an empty answer", func() bool { return m.fetchDetached() == protocol.None })
 		for _, id := range c.others(old) {
 			c.net.Cut(hostOf(id), hostOf(old))
 		}
 		other := c.nodes[c.others(old)[0]]
 		c.await("another leader", func() bool { return other.controller.Image().TopicByName("t").Partition(0).Leader != old })
-		wantCode(t, "the old leader", int16(fetch()), protocol.NotLeaderOrFollower)
+		wantCode(t, "the old leader", int16(m.fetchDetached()), protocol.NotLeaderOrFollower)
 	})
+}
+
+func TestDetachedFetchIsNotEmptyBehindDeadLettersThatWait(t *testing.T) {
+	t.Parallel()
+	inCluster(t, func(t *testing.T, c *cluster) {
+		c.place("t", 1)
+		admin := c.connect(1)
+		admin.setConfigs(kmsg.ConfigResourceTypeGroupConfig, "g", map[string]string{
+			"share.auto.offset.reset": "earliest", "errors.deadletterqueue.topic.name": "dlq.missing", "share.partition.max.record.locks": "100",
+		})
+		admin.mustProduce("t", 0, make([]string, 100)...)
+		admin.mustProduce("t", 0, "behind")
+		m := c.world(1).joinShare(c.nodes[1])
+		c.await("the first records", func() bool { return m.acquire(100) != "" })
+		wantCode(t, "reject", int16(m.acknowledge("0-99:reject")), protocol.None)
+		wantCode(t, "a fetch", int16(m.fetchDetached()), protocol.OffsetNotAvailable)
+	})
+}
+
+// fetchDetached returns the error of a fetch without a session that does not wait.
+func (m *sharer) fetchDetached() protocol.Code {
+	m.session = protocol.DetachedEpoch
+	req := m.fetchOf(1, 0)
+	req.MaxWaitMillis = 0
+	for _, topic := range ask[*kmsg.ShareFetchResponse](m.client, 2, req).Topics {
+		return protocol.Code(topic.Partitions[0].ErrorCode)
+	}
+	return protocol.None
 }

@@ -51,6 +51,9 @@ func (s source) readLog(f *Fetch, maxBytes int, use func(from int64, read *repli
 		}
 		s.configure(&f.request.Config)
 		if _, ok := s.acquirable(); !ok {
+			if s.heldBack() {
+				f.unfinished = s.partition
+			}
 			return
 		}
 		if s.followLog(); s.err() != nil {

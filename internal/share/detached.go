@@ -40,7 +40,8 @@ func (s *session) endDetached() {
 }
 
 var errUnfinished = protocol.Errorf(protocol.OffsetNotAvailable,
-	"Records wait, but the leader is still loading them from the bucket, or passing over expired and aborted ones. Try again; if this lasts, see 'ottla cluster health'.")
+	"Records wait, but the leader is still loading them from the bucket, passing over expired and aborted ones, or writing dead letters. "+
+		"Try again; if this lasts, see 'ottla cluster health'.")
 
 // confirmEmpty fails the sources of a fetch without records that may have some.
 func (f *Fetch) confirmEmpty() {

@@ -234,6 +234,12 @@ func (p *partition) acquirable() (int64, bool) {
 	return next, next < p.replica.HighWatermark()
 }
 
+// heldBack tells whether records may wait for the leader's own writes: of dead letters, or of the state.
+func (p *partition) heldBack() bool {
+	next, hasRoom := p.window.Next()
+	return next < p.replica.HighWatermark() && (p.failing || !hasRoom && p.forwarding)
+}
+
 // wake wakes the first waiting fetch if there is a record for it. A fetch with
 // MinBytes may decline, so the one after it is woken, too.
 func (p *partition) wake() {
