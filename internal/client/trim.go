@@ -2,12 +2,16 @@ package client
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/timetext"
 )
 
 // TrimmedPartition is the result of trimming one partition.
@@ -36,6 +40,10 @@ func PlanTrim(ctx context.Context, cl *kgo.Client, names []string, only []int32,
 	for p, b := range all {
 		if len(only) > 0 && !slices.Contains(only, p.Number) {
 			continue
+		}
+		if before.Kind == Absolute && before.N > 2*b.End && timetext.MayBeTime(before.N, time.Now()) {
+			return nil, &InputError{fmt.Errorf("offset %d is far beyond the end of %s [%d], and looks like a time: write @TIME, or end to delete all records",
+				before.N, p.Topic, p.Number)}
 		}
 		from, _ := what.resolve(*b)
 		plan = append(plan, TrimmedPartition{Topic: p.Topic, Partition: p.Number, Start: b.Start, Before: from, Records: from - b.Start})

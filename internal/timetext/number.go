@@ -44,3 +44,10 @@ func isCompactDate(digits string) bool {
 	}
 	return false
 }
+
+// MayBeTime tells whether a number that stands for something else may be meant as a recent time, or as a date.
+func MayBeTime(n int64, now time.Time) bool {
+	digits := strconv.FormatInt(n, 10)
+	t, err := Parse(digits, now)
+	return isCompactDate(digits) || err == nil && -year < t.AgeSeconds && t.AgeSeconds < 10*year
+}

@@ -108,3 +108,14 @@ func TestParseDuration(t *testing.T) {
 		}
 	}
 }
+
+func TestMayBeTime(t *testing.T) {
+	for n, want := range map[int64]bool{
+		noon.Unix(): true, noon.UnixMilli(): true, noon.UnixMicro(): true, 20260101: true,
+		4711: false, 999_999_999: false, 999_999_999_999: false, 1<<31 - 1: false, 1<<63 - 1: false,
+	} {
+		if got := MayBeTime(n, noon); got != want {
+			t.Errorf("%d: %t", n, got)
+		}
+	}
+}
