@@ -98,3 +98,21 @@ func (l *delayLog) delivers(order int, rank header.Rank) bool {
 	has := l.start <= rank.Offset && rank.Offset < l.end && !l.skips[rank.Offset]
 	return has && (!l.paused || l.covers(order, rank))
 }
+
+// findStrangers is for a topic that has a former name, but other records. It may have delivered an equal one from the same offset.
+func (s *deliveredSearch) findStrangers(ctx context.Context) error {
+	for _, was := range s.self.Former {
+		t := s.topics.byName[was.Name]
+		if t == nil || t.unread != nil || t.configs[config.DelayTarget] == "" || s.self.Shares(t.Identity, s.partition) > 0 {
+			continue
+		}
+		producers, _, err := ListProducers(ctx, s.client, t.Name) // without the right to read it there are none
+		if err != nil {
+			return fmt.Errorf("the producers of %s: %w", t.Name, err)
+		}
+		for _, p := range producers {
+			s.strangers = append(s.strangers, p.ID)
+		}
+	}
+	return nil
+}

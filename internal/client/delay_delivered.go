@@ -82,7 +82,9 @@ type deliveredSearch struct {
 	own    *delayLog
 	copies []*delayLog
 	// names has, for each name under which the records may have been delivered, the offset at which they end.
-	names      map[string]int64
+	names map[string]int64
+	// strangers are the producers of topics that were created again under such a name.
+	strangers  []int64
 	deliveries map[int64][]delivery // by their offset in the delay topic
 	keys       *targetKeys          // nil unless the target is compacted
 	skipped    []int64
@@ -112,7 +114,7 @@ func (s *deliveredSearch) run(ctx context.Context, source string) (err error) {
 		return err
 	}
 	s.names[cmp.Or(source, s.self.Name)] = math.MaxInt64
-	if err := s.readTarget(ctx); err != nil {
+	if err := cmp.Or(s.findStrangers(ctx), s.readTarget(ctx)); err != nil {
 		return err
 	}
 	if len(s.deliveries)+len(s.copies) == 0 && s.keys == nil && s.denied == nil {
@@ -159,14 +161,29 @@ func (s *deliveredSearch) readTarget(ctx context.Context) error {
 // sourceOffset returns the offset that a record of the target has in this topic, or -1.
 func (s *deliveredSearch) sourceOffset(r *kgo.Record) int64 {
 	name, digits, ours := strings.Cut(string(lastHeader(r, header.Source)), fmt.Sprintf(":%d:", s.partition))
-	if offset, err := strconv.ParseInt(digits, 10, 64); ours && err == nil && offset < s.names[name] {
+	end, known := s.names[name]
+	if !known && s.topics.byName[name] == nil { // it may be a copy that was deleted
+		end = s.sharedEnd()
+	}
+	if offset, err := strconv.ParseInt(digits, 10, 64); ours && err == nil && offset < end && !slices.Contains(s.strangers, r.ProducerID) {
 		return offset
 	}
 	return -1
 }
 
+// hash covers all that a delivery keeps of a record.
 func (s *deliveredSearch) hash(r *kgo.Record) uint64 {
-	return maphash.Comparable(s.seed, [2]uint64{maphash.Bytes(s.seed, r.Key), maphash.Bytes(s.seed, r.Value)})
+	sum := uint64(0)
+	add := func(part []byte) { sum = maphash.Comparable(s.seed, [2]uint64{sum, maphash.Bytes(s.seed, part)}) }
+	add(r.Key)
+	add(r.Value)
+	for _, h := range r.Headers {
+		if name := []byte(h.Key); !header.Is(name) {
+			add(name)
+			add(h.Value)
+		}
+	}
+	return sum
 }
 
 // judge is step 4 for a record of the delay topic.

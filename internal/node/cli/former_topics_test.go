@@ -274,3 +274,30 @@ func TestDelayTopicThatWasCreatedAgainIsNoFormerOne(t *testing.T) {
 	s.await(committedJobs, "^new ")
 	s.want("delay start again", "skipped: 1")
 }
+
+func TestDelayStartKeepsARecordThatANewTopicHasToo(t *testing.T) {
+	s, restore := siteWithBackup(t)
+	s.createPausedDelays("")
+	s.want("produce later < tick", succeeds)
+	s.awaitPoint(restore, "mark")
+	s.want(restore+"later --at now --as again", succeeds)
+	s.want("topic delete later", succeeds)
+	s.await("topic create later -c ottla.delay.target=jobs -c ottla.delay.default.ms=0", succeeds)
+	s.want("produce later < tick", succeeds)
+	s.await(committedJobs, "^tick ")
+	s.want("delay start again --execute", "skipped: 0", succeeds)
+	s.await(committedJobs, "^tick tick ")
+}
+
+func TestDelayStartSkipsWhatADeletedCopyHasDelivered(t *testing.T) {
+	s, restore := siteWithBackup(t)
+	s.createPausedDelays("")
+	s.want("produce later -H job=7 < due", succeeds)
+	s.awaitPoint(restore, "mark")
+	s.want(restore+"later --at now --as first", succeeds)
+	s.want(restore+"later --at now --as second", succeeds)
+	s.want("delay start first --execute", succeeds)
+	s.await(committedJobs, "^due ")
+	s.want("topic delete first later", succeeds)
+	s.want("delay start second", "skipped: 1", succeeds)
+}
