@@ -64,6 +64,7 @@ func Redrive(ctx context.Context, connect ConnectFunc, o RedriveOptions) (*Redri
 	if err := r.begin(ctx); err != nil {
 		return nil, err
 	}
+	defer r.warnOfCopies()
 	for _, p := range r.scans {
 		if err := r.copyPartition(ctx, p); err != nil {
 			return r.result, err

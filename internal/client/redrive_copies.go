@@ -55,6 +55,14 @@ func (r *redrive) offsetOfCopy(partition int32, stored *progress, end int64) kms
 	return after.merged(&progress{chosen: own.chosen}, end).committed(partition, stored.ids[0])
 }
 
+func (r *redrive) warnOfCopies() {
+	for _, t := range r.copies {
+		if err := r.writer.unstored[t.Name]; err != nil && r.result.Letters > 0 {
+			r.warn("%s has the same letters, and its progress is not stored, so a redrive from there may repeat them: %s", t.Name, Explain(err))
+		}
+	}
+}
+
 // unknownCopy returns the missing right, if without it a letter may have been redriven from another topic.
 func (r *redrive) unknownCopy(id LetterID) error {
 	self, alone := r.identity(), true

@@ -25,6 +25,8 @@ type redriveWriter struct {
 	producer   int64
 	epoch      int16
 	partitions map[Partition]*partitionWriter
+	// unstored has the other topics whose progress was refused.
+	unstored map[string]error
 }
 
 // transactionTimeout ends the transaction of a redrive that was killed.
@@ -32,7 +34,7 @@ const transactionTimeout = 40 * time.Second
 
 // openRedriveWriter fences an earlier or concurrent redrive, and so ends its open transaction.
 func openRedriveWriter(ctx context.Context, connect ConnectFunc, id string, timeout time.Duration) (_ *redriveWriter, err error) {
-	w := &redriveWriter{id: id, timeout: timeout, codecs: record.NewCodecs(), partitions: map[Partition]*partitionWriter{}}
+	w := &redriveWriter{id: id, timeout: timeout, codecs: record.NewCodecs(), partitions: map[Partition]*partitionWriter{}, unstored: map[string]error{}}
 	// In these versions the epoch stays the same, and they work at each transaction.version.
 	versions := kversion.Stable()
 	for key, version := range map[kmsg.Key]int16{kmsg.Produce: 11, kmsg.AddPartitionsToTxn: 3, kmsg.TxnOffsetCommit: 4, kmsg.EndTxn: 4} {
@@ -109,8 +111,10 @@ func (w *redriveWriter) addOffsets(ctx context.Context, offsets []kmsg.TxnOffset
 		}
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
-				if t.Topic == offsets[0].Topic {
-					err = cmp.Or(err, kerr.ErrorForCode(p.ErrorCode))
+				if refusal := kerr.ErrorForCode(p.ErrorCode); t.Topic == offsets[0].Topic {
+					err = cmp.Or(err, refusal)
+				} else if isCode(refusal, kerr.TopicAuthorizationFailed, kerr.OffsetMetadataTooLarge) {
+					w.unstored[t.Topic] = refusal
 				}
 			}
 		}

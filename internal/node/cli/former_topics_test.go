@@ -128,7 +128,7 @@ func TestRedriveOfVanishedLettersGoesOn(t *testing.T) {
 func TestRedriveOfACopyNeedsNoRightToTheOriginal(t *testing.T) {
 	s := siteWithCopiedLetters(t)
 	s.deny("read", "dlq.jobs")
-	s.want(redriveCopy+" --execute", "3 copied", succeeds)
+	s.want(redriveCopy+" --execute", "3 copied", "dlq.jobs has the same letters, and its progress is not stored", succeeds)
 }
 
 func TestRedriveWarnsWithoutTheFormerTopics(t *testing.T) {
