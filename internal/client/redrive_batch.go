@@ -45,6 +45,8 @@ type letter struct {
 	hasSource bool
 	// unverified is set if neither the letter nor its record tells whether that was committed.
 	unverified bool
+	// mayRevive is set if the target has deleted records that may have been newer ones of its key.
+	mayRevive bool
 }
 
 func (l *letter) problem() error { return fmt.Errorf("letter %s: %w", l.id, l.why) }

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -63,7 +64,9 @@ func (w *keyWatch) search(ctx context.Context) error {
 	log.committed = true
 	for _, p := range scans {
 		w.searched[p.partition] = p.end
+		var first *kgo.Record
 		err := log.each(ctx, w.Timeout, p, starts[p.partition], func(r *kgo.Record) {
+			first = cmp.Or(first, r)
 			for _, l := range w.lettersOf(r) {
 				if w.isNewer(r, l) {
 					l.outcome = letterReplaced
@@ -73,8 +76,25 @@ func (w *keyWatch) search(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		w.markRevivals(p, starts[p.partition], first)
 	}
 	return nil
+}
+
+// markRevivals finds the letters that are older than what retention or a trim has deleted from a partition.
+// The search began at from, where it found first, which may be nil. A tombstone revives nothing.
+func (w *keyWatch) markRevivals(p *scan, from int64, first *kgo.Record) {
+	for _, letters := range w.byKey {
+		for _, l := range letters {
+			switch {
+			case p.start == 0 || l.again.Value == nil:
+			case l.inTarget && p.partition == l.from.Number:
+				l.mayRevive = l.from.offset+1 < p.start
+			case !l.inTarget && p.partition == l.again.Partition:
+				l.mayRevive = p.start == p.end || from <= p.start && first != nil && first.Timestamp.After(l.written)
+			}
+		}
+	}
 }
 
 // firstOffsets returns where a newer record can be in each partition, or -1.

@@ -50,6 +50,8 @@ type RedriveRoute struct {
 	Groups []string `json:"other_groups,omitempty"`
 
 	hasKeys bool
+	// revivals counts the letters with mayRevive.
+	revivals int64
 	// unverified counts the letters whose record may have been aborted. The last failed in unverifiedIn.
 	unverified   int64
 	unverifiedIn Partition
@@ -105,6 +107,9 @@ func (r *RedriveResult) countCopy(l *letter) {
 	taken := r.Routes[slices.IndexFunc(r.Routes, route)]
 	taken.Letters++
 	taken.hasKeys = taken.hasKeys || l.again.Key != nil
+	if l.mayRevive {
+		taken.revivals++
+	}
 	if l.unverified {
 		taken.unverified, taken.unverifiedIn = taken.unverified+1, l.from.Partition
 	}

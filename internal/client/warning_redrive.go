@@ -40,9 +40,7 @@ func (r *redrive) planWarnings(ctx context.Context) Warnings {
 		} else if r.readsUncommitted {
 			all = append(all, w.Saying("group %s reads uncommitted records, so it gets letters in %s twice if this fails halfway", r.Group, route.Target))
 		}
-		if to := r.targets[route.Target]; to != nil && to.denied != nil && route.hasKeys {
-			all = append(all, Warning{Code: ValuesReverted, Topic: to.Name}.cannotTell(to.denied, "whether a copy replaces a newer value in %s, which needs DescribeConfigs and Read on it", to.Name))
-		}
+		all = append(all, r.reverted(route)...)
 		all = append(all, r.revived(ctx, route)...)
 		if route.Source == route.Target {
 			all = append(all, r.otherReaders(route)...)
@@ -51,6 +49,24 @@ func (r *redrive) planWarnings(ctx context.Context) Warnings {
 		}
 	}
 	return slices.Concat(all, Proposal{Copied: copied}.Warnings(ctx, r.client))
+}
+
+// reverted warns of the copies that may be older than a value or a tombstone which the redrive cannot see.
+func (r *redrive) reverted(route *RedriveRoute) Warnings {
+	to := r.targets[route.Target]
+	if to == nil || !route.hasKeys {
+		return nil
+	}
+	w := Warning{Code: ValuesReverted, Topic: to.Name}
+	switch {
+	case to.denied != nil:
+		return Warnings{w.cannotTell(to.denied, "whether a copy replaces a newer value in %s, which needs DescribeConfigs and Read on it", w.Topic)}
+	case route.revivals > 0:
+		w.Records, w.Unknown = route.revivals, true
+		return Warnings{w.Saying("%s gets %s whose key may have been changed or deleted since, by a record that retention or a trim has removed",
+			w.Topic, countOf(w.Records, "letter"))}
+	}
+	return nil
 }
 
 // leftOut warns of the letters that will count as done without a copy.

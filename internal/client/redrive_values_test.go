@@ -1,0 +1,52 @@
+package client_test
+
+import (
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"ottla/internal/client"
+)
+
+func (r *rig) trimBefore(topic string, offset int64) {
+	r.Helper()
+	r.check(r.admin.DeleteRecords(r.Context(), kadm.OffsetsList{{Topic: topic, At: offset}}.Offsets()))
+}
+
+func redriveTo(target string) client.RedriveOptions {
+	o := redriveOf("g")
+	o.Target = target
+	return o
+}
+
+func TestRedriveWarnsOfATrimmedTombstone(t *testing.T) {
+	onNodes(t, 1, func(r *rig) {
+		r.create("dlq", 1)
+		r.create("t", 1, "cleanup.policy=compact,delete")
+		r.write(r.kafka, "t", 0, "k=old")
+		r.copyLetter("t", 0, "k=old")
+		r.trimBefore("t", 1)
+		r.wantWarnings(redriveOf("g"), "")
+		r.write(r.kafka, "t", 0, "k")
+		r.trimBefore("t", 2)
+		r.wantWarnings(redriveOf("g"), "values_reverted t 1")
+		r.write(r.kafka, "t", 0, "k=new")
+		r.wantWarnings(redriveOf("g"), "dead_letters_skipped dlq 1")
+	})
+}
+
+func TestRedriveWarnsOfATrimmedTombstoneInAnotherTopic(t *testing.T) {
+	onNodes(t, 1, func(r *rig) {
+		r.create("dlq", 1)
+		r.create("to", 1, "cleanup.policy=compact,delete")
+		r.write(r.kafka, "to", 0, "a=older", "b=older")
+		r.copyLetter("t", 0, "k=old")
+		r.trimBefore("to", 1)
+		r.wantWarnings(redriveTo("to"), "")
+		r.write(r.kafka, "to", 0, "k", "c=newer")
+		for _, start := range []int64{3, 4} {
+			r.trimBefore("to", start)
+			r.wantWarnings(redriveTo("to"), "values_reverted to 1")
+		}
+	})
+}
