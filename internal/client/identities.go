@@ -22,7 +22,7 @@ type identity struct {
 	unread  error
 }
 
-var identityKeys = []string{config.FormerTopics, config.RestoreFrom, config.DelayTarget, config.DelayPaused, "cleanup.policy", "delete.retention.ms"}
+var identityKeys = []string{config.FormerTopics, config.RestoreFrom, config.MirrorState, config.DelayTarget, config.DelayPaused, "cleanup.policy", "delete.retention.ms"}
 
 func (t *identity) compacted() bool { return strings.Contains(t.configs["cleanup.policy"], "compact") }
 

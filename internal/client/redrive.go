@@ -53,6 +53,9 @@ func Redrive(ctx context.Context, connect ConnectFunc, o RedriveOptions) (*Redri
 		return nil, err
 	}
 	if o.Execute {
+		if idle, err := r.checkMirrored(ctx, connect); idle != nil || err != nil {
+			return idle, err
+		}
 		if o.Warn != nil {
 			r.warnFirst(ctx, connect)
 		}
@@ -71,6 +74,7 @@ func Redrive(ctx context.Context, connect ConnectFunc, o RedriveOptions) (*Redri
 		}
 	}
 	r.describeReaders(ctx)
+	r.announceRefusal()
 	if !o.Execute && o.Warn != nil {
 		o.Warn(r.planWarnings(ctx))
 	}

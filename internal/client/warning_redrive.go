@@ -29,7 +29,7 @@ func (r *redrive) planWarnings(ctx context.Context) Warnings {
 	} else if skips {
 		all = append(all, skipped.Saying("the letters of group %s in %s before --from are never copied", r.Group, r.Topic))
 	}
-	all = append(all, r.leftOut()...)
+	all = slices.Concat(all, r.leftOut(), r.leavesMirror())
 	copied := map[string]string{}
 	for _, route := range r.result.Routes {
 		w := Warning{Code: RecordsRepeated, Topic: route.Target, Group: r.Group, Records: route.Letters, Unknown: true}

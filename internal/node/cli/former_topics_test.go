@@ -185,6 +185,33 @@ func TestRedriveAfterAPromotion(t *testing.T) {
 	third.await(committedJobs, "^a b c b a c ")
 }
 
+// sitesWithMirroredLetters has the letters of a and b, with their copies, on both sites.
+func sitesWithMirroredLetters(t *testing.T) (source, standby *site) {
+	t.Parallel()
+	source, standby = startSite(t, smallCoordinators), startSite(t, smallCoordinators)
+	source.createQueue()
+	source.want("group config w --set errors.deadletterqueue.copy.record.enable=true", succeeds)
+	source.fail("a", "b")
+	standby.want("mirror create m --from "+source.node.Addr(), succeeds)
+	standby.await(redriveJobs, "2 to copy", "will be refused", "!stops following")
+	return source, standby
+}
+
+func TestRedriveOnAStandbyLeavesTheProgressToTheMirror(t *testing.T) {
+	source, standby := sitesWithMirroredLetters(t)
+	standby.want(redriveJobs+" --execute", "its target jobs are mirrored", "exit 1")
+	standby.want(redriveJobs+" --from end --execute", "is mirrored", "exit 1")
+	source.want(redriveJobs+" --execute", "2 copied")
+	standby.await("mirror promote m --execute", succeeds)
+	standby.want(redriveJobs+" --execute", "0 copied", succeeds)
+}
+
+func TestRedriveOfMirroredLettersToAWritableTopic(t *testing.T) {
+	_, standby := sitesWithMirroredLetters(t)
+	standby.want("topic create local", succeeds)
+	standby.want(redriveJobs+" --to local --execute", "stops following", "2 copied", succeeds)
+}
+
 func (s *site) createPausedDelays(targetFlags string) {
 	s.want("topic create jobs"+targetFlags, succeeds)
 	s.want("topic create later -c ottla.delay.target=jobs -c ottla.delay.paused=true", succeeds)

@@ -1,0 +1,71 @@
+package client
+
+import (
+	"context"
+	"fmt"
+
+	"ottla/internal/config"
+)
+
+// A mirror copies the progress of a dead-letter topic until a redrive commits its own. After that, a
+// promotion repeats the letters that were redriven in the source. So a redrive that can copy nothing
+// must commit nothing.
+
+func (r *redrive) isMirrored(topic string) bool {
+	t := r.topics.byName[topic]
+	return t != nil && t.configs[config.MirrorState] != ""
+}
+
+// checkMirrored returns a result if the letters are mirrored, and there is nothing to do.
+func (r *redrive) checkMirrored(ctx context.Context, connect ConnectFunc) (idle *RedriveResult, _ error) {
+	if !r.isMirrored(r.Topic) || r.Target != "" && !r.isMirrored(r.Target) {
+		return nil, nil
+	}
+	o := r.RedriveOptions
+	o.Execute, o.Warn = false, nil
+	plan, err := Redrive(ctx, connect, o)
+	switch {
+	case err != nil:
+		return nil, err
+	case !plan.Changes() && r.From.Kind == Unset:
+		if plan.Executed = true; r.Warn != nil {
+			r.Warn(nil)
+		}
+		return plan, nil
+	}
+	return nil, r.refuseMirrored(plan)
+}
+
+// refuseMirrored returns nil if the targets of a plan take the letters of a mirrored topic.
+func (r *redrive) refuseMirrored(plan *RedriveResult) error {
+	const remedy = "redrive in the source, promote the topics first, or name a writable topic with --to"
+	for _, route := range plan.Routes {
+		if r.isMirrored(route.Target) {
+			return fmt.Errorf("%s and its target %s are mirrored, and so read-only: %s", r.Topic, route.Target, remedy)
+		}
+	}
+	if plan.Letters == 0 && (r.Target == "" || r.isMirrored(r.Target)) {
+		return fmt.Errorf("%s is mirrored, and its progress follows the source: %s", r.Topic, remedy)
+	}
+	return nil
+}
+
+// announceRefusal is for a finished plan.
+func (r *redrive) announceRefusal() {
+	if r.Execute || !r.isMirrored(r.Topic) || !r.result.Changes() {
+		return
+	}
+	if err := r.refuseMirrored(r.result); err != nil {
+		r.warn("--execute will be refused: %v", err)
+	}
+}
+
+// leavesMirror warns of a redrive that will commit the progress of a mirrored topic.
+func (r *redrive) leavesMirror() Warnings {
+	if !r.isMirrored(r.Topic) || r.refuseMirrored(r.result) != nil {
+		return nil
+	}
+	w := Warning{Code: RecordsRepeated, Topic: r.Topic, Group: r.Group, Unknown: true}
+	return Warnings{w.Saying("%s is mirrored, and the progress of group %s stops following the source: "+
+		"letters that are redriven there may be copied again here", r.Topic, r.Group)}
+}
