@@ -41,7 +41,7 @@ type letter struct {
 	written time.Time
 	// inTarget is set if the failed record has or had its offset in the target.
 	inTarget bool
-	// hasSource is set if the copy has sourceHeader.
+	// hasSource is set if the age of the copy is that of its source. It then has sourceHeader, except in a delay topic.
 	hasSource bool
 	// unverified is set if neither the letter nor its record tells whether that was committed.
 	unverified bool

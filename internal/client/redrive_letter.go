@@ -57,17 +57,17 @@ func (r *redrive) judge(ctx context.Context, l *letter, original *kgo.Record, co
 			return letterAborted, err
 		}
 	}
-	if to == nil || !to.guarded || !l.from.isIn(to.identity) {
+	if to == nil || !to.guarded || !l.from.isIn(to.final) {
 		return letterToCopy, nil
 	}
-	f, err := r.finder(ctx, Partition{to.Name, l.from.Number}, false)
+	f, err := r.finder(ctx, Partition{to.final.Name, l.from.Number}, false)
 	var there *kgo.Record
 	if err == nil && f != nil {
 		there, err = f.at(ctx, r.Timeout, l.from.offset)
 	}
 	switch {
 	case err != nil:
-		return letterToCopy, errNewerUnknown(to.Name, err)
+		return letterToCopy, errNewerUnknown(to.final.Name, err)
 	case f == nil || l.from.offset >= f.scan.end || there != nil && original == nil: // the topic was created again
 	case there == nil && l.from.offset >= f.scan.start: // compaction has removed it, and perhaps the later tombstone too
 		return letterReplaced, nil
@@ -83,7 +83,7 @@ func (l *letter) copyOf(failed *kgo.Record, to *redriveTarget) {
 	l.again.Headers = slices.DeleteFunc(slices.Clone(failed.Headers), func(h kgo.RecordHeader) bool {
 		return strings.HasPrefix(h.Key, letterPrefix) || h.Key == sourceHeader
 	})
-	if l.hasSource = to.guarded && !l.inTarget && failed.Key != nil; l.hasSource {
+	if l.hasSource = to.guarded && !l.inTarget && failed.Key != nil; l.hasSource && !to.delays() { // a delay topic refuses the header
 		l.again.Headers = append(l.again.Headers, l.source().header())
 	}
 	switch {

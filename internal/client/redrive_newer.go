@@ -8,6 +8,8 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/delay/header"
 )
 
 // A copy is the newest record of its key. In a compacted target it would undo each later change of
@@ -17,7 +19,9 @@ import (
 type keyWatch struct {
 	*redrive
 	topic string
-	byKey map[string][]*letter
+	// delayed is set if the copies get there through a delay topic.
+	delayed bool
+	byKey   map[string][]*letter
 	// searched has the end of the last search, by partition.
 	searched map[int32]int64
 }
@@ -32,16 +36,19 @@ func (r *redrive) markReplaced(ctx context.Context, letters []*letter) (all keyW
 		if l.again.Key == nil || !r.targets[topic].guarded {
 			continue
 		}
-		if byTopic[topic] == nil {
-			byTopic[topic] = &keyWatch{redrive: r, topic: topic, byKey: map[string][]*letter{}, searched: map[int32]int64{}}
+		if to := r.targets[topic]; byTopic[topic] == nil {
+			byTopic[topic] = &keyWatch{redrive: r, topic: to.final.Name, delayed: to.delays(), byKey: map[string][]*letter{}, searched: map[int32]int64{}}
 		}
 		byTopic[topic].byKey[key] = append(byTopic[topic].byKey[key], l)
 	}
 	for _, topic := range slices.Sorted(maps.Keys(byTopic)) {
-		if err := byTopic[topic].search(ctx); err != nil {
-			return nil, errNewerUnknown(topic, err)
+		w := byTopic[topic]
+		if err := w.search(ctx); err != nil {
+			return nil, errNewerUnknown(w.topic, err)
 		}
-		all = append(all, byTopic[topic])
+		if !w.delayed { // else the copies arrive after any check
+			all = append(all, w)
+		}
 	}
 	r.newest.mark(letters)
 	return all, nil
@@ -129,6 +136,9 @@ func (w *keyWatch) isNewer(r *kgo.Record, l *letter) bool {
 	if w.isCopy(r) {
 		source, known := sourceOf(r)
 		return known && source.isAfter(l.source())
+	}
+	if w.delayed && lastHeader(r, header.Source) != nil { // it may be the copy of an older letter
+		return false
 	}
 	return r.Timestamp.After(l.written)
 }

@@ -1,23 +1,30 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/config"
 )
 
 // redriveTarget is a topic that gets copies.
 type redriveTarget struct {
 	*identity
 	partitions int
-	// guarded is set if it is compacted, and the redrive can look for newer values.
+	// final is where the copies end: the topic itself, or the target of a delay topic.
+	final *identity
+	// guarded is set if final is compacted, and the redrive can look for newer values.
 	guarded bool
 	// denied is the missing right, if a copy may replace a newer value for lack of it.
 	denied error
 }
+
+func (to *redriveTarget) delays() bool { return to.final != to.identity }
 
 func (r *redrive) openTarget(ctx context.Context, topic string) (*redriveTarget, error) {
 	if to := r.targets[topic]; to != nil {
@@ -38,6 +45,7 @@ func (r *redrive) openTarget(ctx context.Context, topic string) (*redriveTarget,
 			return err
 		}
 		to := &redriveTarget{identity: r.topics.of(topic, formatID(t.TopicID)), partitions: len(t.Partitions)}
+		to.final = cmp.Or(r.topics.byName[to.configs[config.DelayTarget]], to.identity)
 		if err = to.guard(ctx, r.client); err == nil {
 			r.targets[topic] = to
 		}
@@ -51,10 +59,10 @@ func (r *redrive) openTarget(ctx context.Context, topic string) (*redriveTarget,
 
 // guard finds out whether the user may read a compacted target. A redrive needs only Write.
 func (to *redriveTarget) guard(ctx context.Context, cl *kgo.Client) error {
-	if to.denied = to.unread; !to.compacted() {
+	if to.denied = to.final.unread; !to.final.compacted() {
 		return nil
 	}
-	_, err := producersOf(ctx, cl, Partition{to.Name, 0}) // it needs Read
+	_, err := producersOf(ctx, cl, Partition{to.final.Name, 0}) // it needs Read
 	if to.guarded = err == nil; isCode(err, kerr.TopicAuthorizationFailed) {
 		to.denied, err = err, nil
 	}

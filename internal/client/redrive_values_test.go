@@ -50,3 +50,23 @@ func TestRedriveWarnsOfATrimmedTombstoneInAnotherTopic(t *testing.T) {
 		}
 	})
 }
+
+func TestRedriveThroughADelayTopicKeepsNewerValues(t *testing.T) {
+	onNodes(t, 1, func(r *rig) {
+		r.create("dlq", 1)
+		r.create("t", 1, "cleanup.policy=compact")
+		r.create("plain", 1)
+		r.create("t.later", 1, "ottla.delay.target=t")
+		r.create("plain.later", 1, "ottla.delay.target=plain")
+		r.write(r.kafka, "t", 0, "k=old", "same=a", "k=new")
+		r.copyLetter("t", 0, "k=old")
+		r.wantWarnings(redriveTo("t.later"), "dead_letters_skipped dlq 1")
+		r.copyLetter("t", 1, "same=a")
+		r.copyLetter("elsewhere", 0, "other=b")
+		r.wantWarnings(redriveTo("plain.later"), "")
+		r.wantWarnings(redriveTo("t.later"), "dead_letters_skipped dlq 1, values_reverted t 1, values_reverted t 1")
+		r.redrive(redriveTo("t.later"), "2 copied, 1 left out because their key has a newer record")
+		r.await("the delivery", func() bool { return len(r.committed("t")) >= 5 })
+		r.wantValues("t", "old a new a b")
+	})
+}

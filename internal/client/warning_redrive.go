@@ -57,10 +57,14 @@ func (r *redrive) reverted(route *RedriveRoute) Warnings {
 	if to == nil || !route.hasKeys {
 		return nil
 	}
-	w := Warning{Code: ValuesReverted, Topic: to.Name}
+	w := Warning{Code: ValuesReverted, Topic: to.final.Name}
 	switch {
 	case to.denied != nil:
 		return Warnings{w.cannotTell(to.denied, "whether a copy replaces a newer value in %s, which needs DescribeConfigs and Read on it", w.Topic)}
+	case to.guarded && to.delays():
+		w.Records, w.Unknown = route.Letters, true
+		return Warnings{w.Saying("the compacted topic %s gets %s through the delay topic %s, and a copy replaces what its key gets during the delay",
+			w.Topic, countOf(w.Records, "letter"), to.Name)}
 	case route.revivals > 0:
 		w.Records, w.Unknown = route.revivals, true
 		return Warnings{w.Saying("%s gets %s whose key may have been changed or deleted since, by a record that retention or a trim has removed",
