@@ -115,6 +115,21 @@ func (r *redrive) lastProducer(ctx context.Context) int64 {
 	return producer
 }
 
+// isNew tells whether a partition was added after the last redrive, which has stored the progress of all that it saw.
+// An operator's reset may be of some partitions only, so it proves nothing.
+func (r *redrive) isNew(partition int32) (isNew bool) {
+	for at, p := range r.letters.stored {
+		switch {
+		case at.Topic != r.Topic || p == nil || p.received:
+		case at.Number >= partition:
+			return false
+		case !p.storedAs(""):
+			isNew = true
+		}
+	}
+	return isNew && !r.letters.foreign
+}
+
 // lostBelow returns the offset below which a redrive may have copied letters whose progress is gone.
 // The progress of an id includes that of the ids before it.
 func (r *redrive) lostBelow(partition int32) int64 {
@@ -136,7 +151,7 @@ func (r *redrive) lostBelow(partition int32) int64 {
 func (r *redrive) checkLoss(ctx context.Context) error {
 	remembered := sync.OnceValue(func() time.Duration { return r.idExpiration(ctx) })
 	for _, p := range r.scans {
-		if r.letters.progress[p.partition] != nil {
+		if r.letters.progress[p.partition] != nil || r.isNew(p.partition) {
 			continue
 		}
 		first, err := r.firstLetter(ctx, p)
@@ -146,7 +161,7 @@ func (r *redrive) checkLoss(ctx context.Context) error {
 		case first == nil:
 		case first.Offset < r.lostBelow(p.partition):
 			r.result.Doubt = fmt.Sprintf("these letters were redriven before, but group %s has no progress for %s [%d]: "+
-				"it has expired or was deleted, alone or with its topic, or the partition is new", RedriveGroup(r.Group), r.Topic, p.partition)
+				"it has expired or was deleted, alone or with its topic", RedriveGroup(r.Group), r.Topic, p.partition)
 			return nil
 		case r.letters.inherited[p.partition] == nil && time.Since(first.Timestamp) >= remembered():
 			r.result.Doubt = fmt.Sprintf("%s [%d] has letters older than %s, so the progress of an earlier redrive may have expired",
@@ -219,6 +234,8 @@ func (r *redrive) countTrimmed(p *scan) {
 	switch done := r.letters.progress[p.partition]; {
 	case done != nil:
 		r.result.Vanished += done.countOpen(0, p.start)
+	case r.From.Kind == Unset && r.isNew(p.partition):
+		r.result.Vanished += p.start
 	case r.From.Kind == Unset && r.lostBelow(p.partition) == 0 && p.start > 0:
 		r.result.Vanished += p.start
 		r.vanishedInDoubt = true

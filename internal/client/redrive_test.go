@@ -312,3 +312,23 @@ func TestRedriveKeepsTheLimitOfItsTarget(t *testing.T) {
 		}
 	})
 }
+
+func TestRedriveBeginsNewPartitionsAtTheirStart(t *testing.T) {
+	onNodes(t, 1, func(r *rig) {
+		r.create("dlq", 1)
+		r.create("t", 3)
+		r.letter("g", "t", 0, 0, "a")
+		r.redrive(redriveOf("g"), "1 copied")
+		r.check(r.admin.UpdatePartitions(r.Context(), 3, "dlq"))
+		elapse(time.Second)
+		r.kafka.PurgeTopicsFromClient("dlq")
+		r.letter("g", "t", 2, 0, "b")
+		r.redrive(redriveOf("g"), "1 copied")
+		r.wantValues("t", "a b")
+
+		// A reset of one partition does not make the others new.
+		r.check(r.admin.DeleteGroup(r.Context(), client.RedriveGroup("g")))
+		r.check(nil, r.admin.CommitAllOffsets(r.Context(), client.RedriveGroup("g"), kadm.OffsetsList{{Topic: "dlq", At: 1, LeaderEpoch: -1}}.Offsets()))
+		r.redrive(redriveOf("g"), "redriven before")
+	})
+}

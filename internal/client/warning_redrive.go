@@ -120,7 +120,7 @@ func (r *redrive) effectOfFrom(ctx context.Context) (skips, repeats bool, err er
 		}
 		if first != nil {
 			skips = skips || first.Offset < start
-			repeats = repeats || first.Offset < r.lostBelow(p.partition) || time.Since(first.Timestamp) >= remembered
+			repeats = repeats || !r.isNew(p.partition) && (first.Offset < r.lostBelow(p.partition) || time.Since(first.Timestamp) >= remembered)
 		}
 	}
 	return skips, repeats, nil
