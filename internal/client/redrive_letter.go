@@ -38,7 +38,7 @@ func (r *redrive) prepare(ctx context.Context, l *letter, stored *kgo.Record) (e
 		return err
 	}
 	switch {
-	case original == nil && !hasCopy(stored):
+	case original == nil && !hasCopy(stored) && !hasCopiedHeaders(stored):
 		return fmt.Errorf("it has no key and value, and %w", absent)
 	case original == nil && transaction == "open":
 		return fmt.Errorf("its transaction may have been aborted, and %w", absent)

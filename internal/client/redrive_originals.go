@@ -5,7 +5,9 @@ import (
 	"context"
 	"fmt"
 	"regexp"
+	"slices"
 	"strconv"
+	"strings"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -52,6 +54,12 @@ func originOf(letter *kgo.Record) (origin, error) {
 }
 
 func hasCopy(letter *kgo.Record) bool { return letter.Key != nil || letter.Value != nil }
+
+// hasCopiedHeaders tells the copy of a record with only headers from a letter without a copy.
+// The record itself is preferred, because a tool that copies letters may add headers.
+func hasCopiedHeaders(letter *kgo.Record) bool {
+	return slices.ContainsFunc(letter.Headers, func(h kgo.RecordHeader) bool { return !strings.HasPrefix(h.Key, letterPrefix) })
+}
 
 // original reads the record that has failed, from its topic or from a restored or promoted copy of that.
 // If none has it, the error is that of its own topic.

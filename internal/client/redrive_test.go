@@ -332,3 +332,17 @@ func TestRedriveBeginsNewPartitionsAtTheirStart(t *testing.T) {
 		r.redrive(redriveOf("g"), "redriven before")
 	})
 }
+
+func TestRedriveUsesTheCopyOfARecordWithOnlyHeaders(t *testing.T) {
+	onNodes(t, 1, func(r *rig) {
+		r.create("dlq", 1)
+		r.create("t", 1)
+		r.check(nil, r.kafka.ProduceSync(r.Context(), &kgo.Record{Topic: "dlq", Headers: client.ParseHeaders([]string{
+			"event=ping", client.LetterTopic + "=t", client.LetterPartition + "=0", client.LetterOffset + "=9", client.LetterGroup + "=g",
+		})}).FirstErr())
+		r.redrive(redriveOf("g"), "1 copied")
+		if got := r.committed("t")[0]; got.Key != nil || got.Value != nil || len(got.Headers) != 1 || got.Headers[0].Key != "event" {
+			r.Errorf("the copy is %+v", got)
+		}
+	})
+}
