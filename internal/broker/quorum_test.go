@@ -23,8 +23,8 @@ import (
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/raft"
-	"ottla/internal/testkit/race"
 	"ottla/internal/testkit/memnet"
+	"ottla/internal/testkit/race"
 	"ottla/internal/vfs"
 )
 

@@ -75,7 +75,7 @@ func (b *backlog) apply(batch record.Batch, r *record.Record, memory int) error 
 }
 
 // shareOf returns the bytes of a batch for each of its records.
-func shareOf(batch record.Batch) int32 { return int32(len(batch)) / max(int32(batch.Count()), 1) }
+func shareOf(batch record.Batch) int32 { return int32(len(batch)) / max(batch.Count(), 1) }
 
 func (b *backlog) add(batch record.Batch, r *record.Record, v *header.Values) {
 	order, rank := v.Rank(r)

@@ -3,6 +3,7 @@ package operations
 import (
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"ottla/internal/client"
@@ -14,13 +15,13 @@ func (w *world) recreate(c choice) bool {
 	w.ottla("topic delete %s", c.topic)
 	own := w.deleteTopic(c.topic)
 	w.fitToTarget(own)
-	flags := "-p " + own[partitionCount]
+	flags := []string{"-p " + own[partitionCount]}
 	for _, key := range slices.Sorted(maps.Keys(own)) {
 		if key != partitionCount {
-			flags += " -c " + key + "=" + own[key]
+			flags = append(flags, "-c "+key+"="+own[key])
 		}
 	}
-	w.ottla("topic create %s %s", c.topic, flags)
+	w.ottla("topic create %s %s", c.topic, strings.Join(flags, " "))
 	w.createTopic(c.topic, own)
 	return true
 }

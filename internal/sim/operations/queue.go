@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -25,11 +26,8 @@ func (q queue) letters() string { return "dlq." + q.topic }
 
 // flags are those of group config.
 func (q queue) flags() string {
-	flags := "--set share.auto.offset.reset=earliest --set errors.deadletterqueue.topic.name=" + q.letters()
-	for _, c := range q.configs {
-		flags += " --set " + c
-	}
-	return flags
+	common := []string{"share.auto.offset.reset=earliest", "errors.deadletterqueue.topic.name=" + q.letters()}
+	return "--set " + strings.Join(append(common, q.configs...), " --set ")
 }
 
 // queueFor returns the queue in the part of the chosen topic, or else any.

@@ -140,7 +140,7 @@ func (s *site) request(user, method, path string, body, result any) error {
 	if err != nil {
 		return err
 	}
-	defer resp.Body.Close()
+	defer func() { _ = resp.Body.Close() }()
 	text, err := io.ReadAll(resp.Body)
 	if err != nil || resp.StatusCode != http.StatusOK {
 		return cmp.Or(err, fmt.Errorf("%s %s: %s: %s", method, path, resp.Status, text))

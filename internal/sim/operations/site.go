@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -104,11 +105,11 @@ func (m *machine) settings() map[string]string {
 }
 
 func plainLogins() string {
-	line := fmt.Sprintf("org.apache.kafka.common.security.plain.PlainLoginModule required username=%q password=%q", admin, password)
+	words := []string{fmt.Sprintf("org.apache.kafka.common.security.plain.PlainLoginModule required username=%q password=%q", admin, password)}
 	for _, user := range append([]string{admin}, teams...) {
-		line += fmt.Sprintf(" user_%s=%q", user, password)
+		words = append(words, fmt.Sprintf("user_%s=%q", user, password))
 	}
-	return line + ";"
+	return strings.Join(words, " ") + ";"
 }
 
 func (s *site) env(m *machine, log *slog.Logger) broker.Env {
