@@ -839,3 +839,22 @@ func TestRemovedVoterIsTold(t *testing.T) {
 		})
 	}, neverJoin)
 }
+
+// The end of a leadership makes a broker repeat what it forwards, and a repetition may be refused.
+func TestRemovedVoterKeepsItsLeader(t *testing.T) {
+	t.Parallel()
+	inCluster(t, func(t *testing.T, c *cluster) {
+		c.awaitQuorum(1, "[1 2 3] []")
+		leader := c.active()
+		for _, id := range c.others(leader) {
+			before := c.nodes[id].link.current.Load()
+			wantCode(t, "the removal", c.removeVoter(c.connect(leader), id), protocol.None)
+			c.await("its fetch", func() bool {
+				return slices.ContainsFunc(c.nodes[leader].quorum.Status().Observers, func(o raft.VoterStatus) bool { return o.NodeID == id })
+			})
+			if before.ctx.Err() != nil {
+				t.Errorf("node %d has forgotten its leader", id)
+			}
+		}
+	}, neverJoin)
+}

@@ -54,7 +54,12 @@ var errNotOnePartition = errors.New("the response does not have exactly one part
 
 func (f *follower) run(ctx context.Context) {
 	addr, backoff := "", f.o.RetryBackoff
-	for f.needed(ctx) {
+	for before := f.node.view.Load(); f.needed(ctx); before = f.node.view.Load() {
+		// A voter that was just removed knows leader and epoch. After a refusal it would forget them.
+		if v := f.node.view.Load(); v.leader >= 0 && before.votes(f.node.core.self) {
+			addr, _ = f.Addr(v.leader)
+			f.epoch = v.epoch
+		}
 		if addr == "" {
 			addr = f.next()
 		}
