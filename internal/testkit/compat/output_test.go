@@ -4,10 +4,12 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -84,6 +86,8 @@ func TestOutput(t *testing.T) {
 	// The removed voter is an observer only from its next fetch on.
 	delete(r.fields, "ottla quorum remove .observers[].listeners[] string")
 	delete(r.fields, "ottla quorum unregister .observers[].listeners[] string")
+	// Plans of moves warn only if the disk of this machine is nearly full.
+	maps.DeleteFunc(r.fields, func(field string, _ bool) bool { return warningOfMoves.MatchString(field) })
 	checkList(t, "json.txt", r.fields)
 	for entry := range readList(t, "metrics.txt") {
 		if _, err := os.Stat("/proc/self/io"); err != nil && strings.Contains(entry, "_linux_") {
@@ -281,3 +285,5 @@ func (r *recorder) addFields(path string, value any) {
 		r.fields.addf("%s %T", path, v)
 	}
 }
+
+var warningOfMoves = regexp.MustCompile(`^ottla (broker add|broker drain|cluster balance) \.plan_warnings`)
