@@ -137,10 +137,6 @@ func (r *tierRig) put(key, value string, timestamp int64) {
 	b := record.NewBuilder(record.BuilderOptions{})
 	b.Append(timestamp, []byte(key), append([]byte(nil), value...))
 	data, _ := b.Build()
-	r.await("the end of a rewind", func() bool {
-		p, err := r.nodes[r.leader()].replicas.Partition("t", 0)
-		return err != nil || !p.Rewinding()
-	})
 	got := ask[*kmsg.ProduceResponse](r.to(r.leader()), 9, produceOf("t", 0, -1, data)).Topics[0].Partitions[0]
 	if got.ErrorCode != 0 || got.BaseOffset != int64(len(r.sent)) {
 		r.Fatalf("produce: offset %d, %v; want %d", got.BaseOffset, protocol.Code(got.ErrorCode), len(r.sent))

@@ -52,8 +52,9 @@ type Options struct {
 	// tier is nil without a bucket.
 	tier Tier
 	// rewind and now are nil without UseRewind.
-	rewind func(*Partition, int32)
-	now    func() time.Time
+	rewind    func(*Partition, int32)
+	shortened func(topic string, partition int32, end int64)
+	now       func() time.Time
 	// Set by NewManager.
 	image  func() *metadata.Image
 	active *activeList

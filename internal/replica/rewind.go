@@ -13,9 +13,10 @@ import (
 var errRewinding = fmt.Errorf("%w: the new leader may lack records, and first checks groups and transactions", ErrNotLeader)
 
 // UseRewind is called before the first Apply. begin learns of each leader epoch that waits for
-// EndRewind. It must not wait itself. now is the time of markers.
-func (m *Manager) UseRewind(now func() time.Time, begin func(p *Partition, leaderEpoch int32)) {
-	m.options.now, m.options.rewind = now, begin
+// EndRewind, and shortened of each one that may lack records and has nothing to wait for.
+// They must not wait themselves. now is the time of markers.
+func (m *Manager) UseRewind(now func() time.Time, begin func(p *Partition, leaderEpoch int32), shortened func(topic string, partition int32, end int64)) {
+	m.options.now, m.options.rewind, m.options.shortened = now, begin, shortened
 }
 
 // recovery is what a new leader does before it is an ordinary one.
@@ -27,7 +28,7 @@ type recovery struct {
 }
 
 // planRecovery is for a new leader. It rewinds if it may give offsets that groups have passed to
-// other records. A mirror or a restore brings the same records again.
+// other records. A mirror or a restore brings the same records again. It is called without mu.
 func (p *Partition) planRecovery(was, m *metadata.Partition, c *config.Topic) (r recovery) {
 	lost := m.Recovering || p.emptied && p.Log().EndOffset() == 0
 	if !lost || p.options.rewind == nil || c.Mirror != "" || c.Restoring {
@@ -38,7 +39,10 @@ func (p *Partition) planRecovery(was, m *metadata.Partition, c *config.Topic) (r
 	if config.IsInternal(p.tp.Topic) {
 		r.behind = behind
 	} else {
-		r.rewinding = true
+		r.rewinding = r.undecided || p.options.image().TopicByName(config.OffsetsTopic) != nil
+		if !r.rewinding {
+			p.options.shortened(p.tp.Topic, p.tp.Partition, p.Log().EndOffset())
+		}
 	}
 	return r
 }

@@ -72,7 +72,7 @@ func Open(host service.Host, shards map[string]Shard, decide Decide) *Service {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		s.elected = append(s.elected, leader{Partition: p, Epoch: epoch})
-	})
+	}, s.noteShortened)
 	return s
 }
 
@@ -121,7 +121,12 @@ func (s *Service) afterTier(waiting []leader) {
 func (s *Service) rewind(leaders []leader) {
 	ctx, cancel := context.WithTimeout(s.ctx, maxWait)
 	defer cancel()
-	s.noteShortened(cutsOf(leaders, 0))
+	for _, l := range leaders {
+		if end, err := l.Partition.EndIn(l.Epoch); err == nil {
+			tp := l.Partition.TopicPartition()
+			s.noteShortened(tp.Topic, tp.Partition, end)
+		}
+	}
 	var deciding sync.WaitGroup
 	deciding.Go(func() { s.decideAll(ctx, slices.Clone(leaders)) })
 	s.rewindGroups(ctx, leaders)

@@ -51,14 +51,10 @@ func (s *Service) noteRewound(rewound []coordinator.Rewound) {
 	n.detail = fmt.Sprintf("the groups include %q", n.groups)
 }
 
-func (s *Service) noteShortened(cuts *coordinator.Cuts) {
-	for _, topic := range slices.Sorted(maps.Keys(cuts.Topics)) {
-		for _, partition := range slices.Sorted(maps.Keys(cuts.Topics[topic])) {
-			s.host.Log.Warn("a partition may have lost records; a consumer that is beyond its end will skip new ones",
-				"topic", topic, "partition", partition, "end", cuts.Topics[topic][partition].End)
-		}
-	}
-	s.noteTopics(&s.shortened, slices.Collect(maps.Keys(cuts.Topics)), "")
+func (s *Service) noteShortened(topic string, partition int32, end int64) {
+	s.host.Log.Warn("a partition may have lost records; a consumer that is beyond its end will skip new ones",
+		"topic", topic, "partition", partition, "end", end)
+	s.noteTopics(&s.shortened, []string{topic}, "")
 }
 
 func (s *Service) noteUnchecked(cuts *coordinator.Cuts, reason error) {
