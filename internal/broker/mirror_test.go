@@ -550,8 +550,8 @@ func TestMirrorTellsAHiddenGroupFromADeletedOne(t *testing.T) {
 		mayAlter.Operation, mayAlter.Permission = acl.All, acl.Allow
 		source.changeACLs(commands.CreateACLs, append(hiding, mayAlter)...)
 		mirror.restartAll()
-		mirror.awaitProblem("group g: its offsets are no longer copied")
-		mirror.wantObstacle("group g: its offsets are no longer copied")
+		mirror.awaitProblem("group g: its offsets are not copied")
+		mirror.wantObstacle("group g: its offsets are not copied")
 		source.changeACLs(commands.DeleteACLs, hiding...)
 		if _, err := kadm.NewClient(source.admin).DeleteGroup(t.Context(), "g"); err != nil {
 			t.Fatal(err)

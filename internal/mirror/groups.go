@@ -18,6 +18,7 @@ import (
 	"ottla/internal/coordinator"
 	"ottla/internal/group"
 	"ottla/internal/mirror/link"
+	"ottla/internal/pattern"
 	"ottla/internal/schema"
 	"ottla/internal/service"
 	"ottla/internal/xsync"
@@ -69,8 +70,9 @@ func readGroups(ctx context.Context, v view, src *source, topics []string, stabl
 			names, g.states[l.Group] = append(names, l.Group), l.State
 		}
 	}
-	// The source lists only what the login may describe. Asked by name, it tells a lost right from a deleted group.
-	for _, name := range v.groups {
+	// The source lists only what the login may describe, and some services only groups with members.
+	// Asked by name, it tells a lost right from a deleted group.
+	for _, name := range v.namedGroups() {
 		if _, isListed := listed[name]; !isListed && v.SelectsGroup(name) {
 			names = append(names, name)
 		}
@@ -85,6 +87,12 @@ func readGroups(ctx context.Context, v view, src *source, topics []string, stabl
 	return g
 }
 
+// namedGroups returns those that are followed, and those that the settings name without a wildcard.
+func (v view) namedGroups() []string {
+	named := slices.DeleteFunc(slices.Clone(v.Groups), func(text string) bool { return !pattern.IsName(text) })
+	return slices.Compact(slices.Sorted(slices.Values(append(named, v.groups...))))
+}
+
 // add keeps the offsets of topics, which are sorted.
 func (g *sourceGroups) add(name string, fetched kadm.FetchOffsetsResponse, topics []string) {
 	maps.DeleteFunc(fetched.Fetched, func(topic string, _ map[int32]kadm.OffsetResponse) bool {
@@ -94,7 +102,7 @@ func (g *sourceGroups) add(name string, fetched kadm.FetchOffsetsResponse, topic
 	switch err := errors.Join(fetched.Err, fetched.Fetched.Error()); {
 	case errors.Is(err, kerr.GroupIDNotFound):
 	case errors.Is(err, kerr.GroupAuthorizationFailed):
-		g.problems[name] = "its offsets are no longer copied: give the mirror's login Describe on it in the source, or choose the groups with --group"
+		g.problems[name] = "its offsets are not copied: give the mirror's login Describe on it in the source, or choose the groups with --group"
 	case err != nil:
 		g.problems[name] = "its offsets in the source are not known: " + err.Error()
 	case len(fetched.Fetched) > 0:
@@ -106,7 +114,7 @@ func (g *sourceGroups) add(name string, fetched kadm.FetchOffsetsResponse, topic
 func (g *sourceGroups) unmatched(patterns []string) []string {
 	notices := map[string]string{}
 	for _, text := range patterns {
-		if !matchesOne(text, slices.Collect(maps.Keys(g.states))) {
+		if g.offsets[text] == nil && !matchesOne(text, slices.Collect(maps.Keys(g.states))) {
 			notices[text] = "no group of the source matches yet"
 		}
 	}
