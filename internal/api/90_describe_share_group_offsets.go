@@ -15,7 +15,7 @@ import (
 // (protocol.InFlightTag).
 func (h *Handler) describeShareGroupOffsets(ctx context.Context, r *Request, req *kmsg.DescribeShareGroupOffsetsRequest) (kmsg.Response, error) {
 	if !protocol.AsksInFlight(r.Body) {
-		return h.Groups.DescribeShareGroupOffsets(ctx, r.Meter, req), nil
+		return h.Groups.DescribeShareGroupOffsets(ctx, r.Meter, req, protocol.AsksFinished(r.Body)), nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, h.Config().ShareGroups.WriteTimeout)
 	defer cancel()

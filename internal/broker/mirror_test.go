@@ -660,10 +660,10 @@ func TestTieredMirrorGoesOnAfterARestore(t *testing.T) {
 		x := source.producer()
 		x.timeout = 10 * time.Minute
 		x.initialize()
-		x.ok(x.produce("t", "open"))
 		source.commit(3, 0)
 		mirror.awaitCommitted(3)
-		mirror.awaitCurrent()
+		x.ok(x.produce("t", "open"))
+		mirror.await("the open transaction", func() bool { _, p := mirror.lead("t"); return p.HighWatermark() == 11 })
 		r.awaitEvicted()
 		name := r.awaitPoint()
 		r.powerOff(1)

@@ -32,8 +32,8 @@ type Machine struct {
 	hashes topicHashes
 	// stateJobs are the running jobs of share groups, by group id. They are soft.
 	stateJobs map[string]*stateJob
-	// mirrorVersions has the highest MirroredOffsets.Version of each mirror. It is soft.
-	mirrorVersions map[string]int64
+
+	mirrorVersions coordinator.MirrorVersions
 
 	// offsets holds the committed offsets by group. A group with offsets is also in
 	// groups, unless the current batch deleted it.

@@ -2,6 +2,8 @@ package group
 
 import (
 	"context"
+	"maps"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -9,6 +11,7 @@ import (
 	"ottla/internal/coordinator"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
+	"ottla/internal/share/state"
 )
 
 // MirroredOffsets are the offsets that a group has in the source of a mirror.
@@ -25,6 +28,8 @@ type MirroredTopic struct {
 	// SinceMs is when the mirror took the topic. What clients have committed here before is replaced.
 	SinceMs    int64
 	Partitions []MirroredOffset
+	// Bounds limit those offsets, and those that the other partitions have. Release 0.4.0 neither sends nor reads them.
+	Bounds map[int32]coordinator.Bounds `json:",omitempty"`
 }
 
 // MirroredOffset has no leader epoch, because those of the source mean nothing here.
@@ -32,6 +37,37 @@ type MirroredOffset struct {
 	Partition int32
 	Offset    int64
 	Metadata  string `json:",omitempty"`
+}
+
+// topic returns nil unless the mirror writes it.
+func (o *MirroredOffsets) topic(img *metadata.Image, i int) *metadata.Topic {
+	if t := img.TopicByID(o.Topics[i].ID); t != nil && img.Configs(metadata.ResourceTopic, t.Name)[config.MirrorName] == o.Mirror {
+		return t
+	}
+	return nil
+}
+
+// bounded returns the offsets that a group is to have. Metadata belongs to its offset, and does not move.
+func (t *MirroredTopic) bounded(known partitions) (all []MirroredOffset) {
+	wanted := map[int32]MirroredOffset{}
+	for partition := range t.Bounds {
+		if old, has := known[partition]; has && (old.topic == t.ID || old.topic == metadata.UUID{}) {
+			wanted[partition] = MirroredOffset{partition, old.offset, old.metadata}
+		} else {
+			wanted[partition] = MirroredOffset{Partition: partition}
+		}
+	}
+	for _, p := range t.Partitions {
+		wanted[p.Partition] = p
+	}
+	for _, partition := range slices.Sorted(maps.Keys(wanted)) {
+		p := wanted[partition]
+		if b, has := t.Bounds[partition]; has && b.Clamp(p.Offset) != p.Offset {
+			p = MirroredOffset{Partition: partition, Offset: b.Clamp(p.Offset)}
+		}
+		all = append(all, p)
+	}
+	return all
 }
 
 // MirrorOffsets commits the offsets that have changed. It returns the topics that the group has
@@ -64,18 +100,15 @@ func refusedTopic(name string, code protocol.Code) kmsg.OffsetCommitResponseTopi
 func (m *Machine) mirrorOffsets(at coordinator.Moment, o *MirroredOffsets) ([]coordinator.Record, *kmsg.OffsetCommitResponse, error) {
 	g, resp := m.groups[o.Group], kmsg.NewPtrOffsetCommitResponse()
 	switch {
-	case o.Version < m.mirrorVersions[o.Mirror]:
+	case !m.mirrorVersions.Admit(o.Mirror, o.Version):
 		return nil, nil, protocol.InvalidUpdateVersion
 	case g != nil && g.kind() == Share:
 		return nil, nil, protocol.InconsistentGroupProtocol
-	case m.mirrorVersions == nil:
-		m.mirrorVersions = map[string]int64{}
 	}
-	m.mirrorVersions[o.Mirror] = o.Version
 	req := &kmsg.OffsetCommitRequest{Version: 10, Group: o.Group}
 	for i := range o.Topics {
-		t := at.Image.TopicByID(o.Topics[i].ID)
-		if t == nil || at.Image.Configs(metadata.ResourceTopic, t.Name)[config.MirrorName] != o.Mirror {
+		t := o.topic(at.Image, i)
+		if t == nil {
 			return nil, nil, protocol.UnknownTopicID
 		}
 		changed, own := m.changedOffsets(at, o.Group, t.Name, &o.Topics[i])
@@ -107,8 +140,7 @@ func (m *Machine) changedOffsets(at coordinator.Moment, name, topic string, t *M
 	if offsets != nil {
 		known = offsets.committed[topic]
 	}
-	for i := range t.Partitions {
-		p := &t.Partitions[i]
+	for _, p := range t.bounded(known) {
 		switch old, has := known[p.Partition]; {
 		case has && !old.mirrored && old.timestamp >= t.SinceMs, offsets.unstable(topic, p.Partition):
 			own = true
@@ -117,4 +149,44 @@ func (m *Machine) changedOffsets(at coordinator.Moment, name, topic string, t *M
 		}
 	}
 	return changed, own
+}
+
+// MirrorShareGroup creates a share group and its states in some topics, as the heartbeat of a member would.
+// The share coordinators take the offsets. It returns the topics to which members here subscribe.
+func (c *Coordinator) MirrorShareGroup(ctx context.Context, o *MirroredOffsets) (own []string, _ error) {
+	if !c.ServesShares() {
+		return nil, protocol.Errorf(protocol.UnsupportedVersion, "this cluster has no share groups: raise its feature %s", metadata.FeatureShareVersion)
+	}
+	job := &stateJob{verb: state.Initialize}
+	fail := c.run(ctx, o.Group, job, func(m *Machine, at coordinator.Moment) ([]coordinator.Record, *refusal) {
+		g, fail := m.obtainShare(o.Group)
+		if fail != nil {
+			return nil, fail
+		}
+		var names []string
+		subscribed := g.namesWith("", nil)
+		for i := range o.Topics {
+			switch t := o.topic(at.Image, i); {
+			case t == nil:
+				return nil, &refusal{code: protocol.UnknownTopicID}
+			case contains(subscribed, t.Name):
+				own = append(own, t.Name)
+			default:
+				names = append(names, t.Name)
+			}
+		}
+		switch job.ops = g.uninitialized(at.Image, names); {
+		case g.job(at) != nil:
+			return nil, shareBusy
+		case len(job.ops) == 0:
+			return nil, nil
+		case m.admit(o.Group, keptGroup+len(job.ops)*keptSharePartition) != nil:
+			return nil, noMemory
+		}
+		return g.begin(at, job), nil
+	})
+	if fail != nil {
+		return nil, fail
+	}
+	return own, nil
 }

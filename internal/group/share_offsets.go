@@ -2,6 +2,7 @@ package group
 
 import (
 	"context"
+	"encoding/json"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -9,6 +10,7 @@ import (
 	"ottla/internal/metadata"
 	"ottla/internal/meter"
 	"ottla/internal/protocol"
+	"ottla/internal/share/inflight"
 	"ottla/internal/share/state"
 )
 
@@ -40,8 +42,8 @@ func firstError(ops []state.Op) error {
 
 // DescribeShareGroupOffsets answers DescribeShareGroupOffsets, versions 0–1. A
 // partition on which the group has not started has the offset -1, also if the
-// group or the topic does not exist. See OffsetFetch for reqMeter.
-func (c *Coordinator) DescribeShareGroupOffsets(ctx context.Context, reqMeter *meter.Meter, req *kmsg.DescribeShareGroupOffsetsRequest) *kmsg.DescribeShareGroupOffsetsResponse {
+// group or the topic does not exist. See OffsetFetch for reqMeter. finished is protocol.AsksFinished.
+func (c *Coordinator) DescribeShareGroupOffsets(ctx context.Context, reqMeter *meter.Meter, req *kmsg.DescribeShareGroupOffsetsRequest, finished bool) *kmsg.DescribeShareGroupOffsetsResponse {
 	resp := kmsg.NewPtrDescribeShareGroupOffsetsResponse()
 	for _, asked := range req.Groups {
 		if reqMeter.Charge(opBytes) != nil {
@@ -61,7 +63,7 @@ func (c *Coordinator) DescribeShareGroupOffsets(ctx context.Context, reqMeter *m
 		if fail != nil {
 			answer.ErrorCode, answer.ErrorMessage = outcome(fail)
 		} else {
-			answer.Topics = c.shareOffsets(ctx, reqMeter, asked, known)
+			answer.Topics = c.shareOffsets(ctx, reqMeter, asked, known, finished)
 		}
 		resp.Groups = append(resp.Groups, answer)
 	}
@@ -69,7 +71,7 @@ func (c *Coordinator) DescribeShareGroupOffsets(ctx context.Context, reqMeter *m
 }
 
 // shareOffsets asks the share coordinators for the partitions that are initialized.
-func (c *Coordinator) shareOffsets(ctx context.Context, reqMeter *meter.Meter, asked kmsg.DescribeShareGroupOffsetsRequestGroup, known shareTopics) (topics []kmsg.DescribeShareGroupOffsetsResponseGroupTopic) {
+func (c *Coordinator) shareOffsets(ctx context.Context, reqMeter *meter.Meter, asked kmsg.DescribeShareGroupOffsetsRequestGroup, known shareTopics, finished bool) (topics []kmsg.DescribeShareGroupOffsetsResponseGroupTopic) {
 	type partition = kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition
 	if asked.Topics == nil {
 		for _, id := range known.ids() {
@@ -106,7 +108,35 @@ func (c *Coordinator) shareOffsets(ctx context.Context, reqMeter *meter.Meter, a
 			a.StartOffset, a.LeaderEpoch, a.Lag = ops[i].StartOffset, ops[i].LeaderEpoch, lag
 		}
 	}
+	if finished {
+		c.addFinished(ctx, reqMeter, ops, answers)
+	}
 	return topics
+}
+
+// addFinished tells a mirror which offsets beyond the start are done. It leaves out the partitions that it cannot read.
+func (c *Coordinator) addFinished(ctx context.Context, reqMeter *meter.Meter, summaries []state.Op, answers []*kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition) {
+	var reads []state.Op
+	var waiting []*kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition
+	for i, s := range summaries {
+		switch {
+		case s.Err != nil:
+		case s.Complete == 0:
+			answers[i].UnknownTags.Set(protocol.MirrorTag, []byte("[]"))
+		case s.StartOffset != state.Unset:
+			reads = append(reads, state.Op{Key: s.Key, State: state.State{LeaderEpoch: state.Unset}}) // fences no leader
+			waiting = append(waiting, answers[i])
+		}
+	}
+	c.options.Shares.Do(ctx, state.Read, reads)
+	for i, read := range reads {
+		if read.Err != nil || reqMeter.Charge(len(read.Batches)*opBytes/4) != nil {
+			continue
+		}
+		text, _ := json.Marshal(inflight.Finished(read.Batches)) // numbers cannot fail
+		waiting[i].StartOffset = read.StartOffset
+		waiting[i].UnknownTags.Set(protocol.MirrorTag, text)
+	}
 }
 
 // administer runs the job of an administrator on an empty share group. plan sets

@@ -26,6 +26,8 @@ import (
 	"ottla/internal/replica"
 	"ottla/internal/security"
 	"ottla/internal/service"
+	"ottla/internal/share"
+	sharestate "ottla/internal/share/state"
 	"ottla/internal/xsync"
 )
 
@@ -34,6 +36,9 @@ const (
 	kindChange  service.Kind = 4
 	kindStatus  service.Kind = 5
 	kindOffsets service.Kind = 6
+
+	kindShareGroup  service.Kind = 12
+	kindShareStates service.Kind = 13
 )
 
 // Options are what the Service needs besides its host.
@@ -42,8 +47,9 @@ type Options struct {
 	Network security.Env
 	// Published waits until this node has acted on the metadata up to an offset, or until ctx ends.
 	Published func(ctx context.Context, offset int64)
-	// CommitOffsets is group.Coordinator.MirrorOffsets.
-	CommitOffsets func(context.Context, *group.MirroredOffsets) (own []string, _ error)
+	// These are MirrorOffsets and MirrorShareGroup of group.Coordinator, and share.Coordinator.Mirror.
+	CommitOffsets, OpenShareGroup func(context.Context, *group.MirroredOffsets) (own []string, _ error)
+	SetShareStates                func(context.Context, *share.MirroredStates) (own []sharestate.Key, _ error)
 }
 
 // Service runs the mirrors of a broker. Without one it has no goroutine.
@@ -86,6 +92,8 @@ func Open(host service.Host, o Options) *Service {
 	s.closed, s.stop = context.WithCancel(context.Background())
 	service.Serve(host.Router, kindStatus, s.serveStatus)
 	service.Serve(host.Router, kindOffsets, s.serveOffsets)
+	service.Serve(host.Router, kindShareGroup, s.serveShareGroup)
+	service.Serve(host.Router, kindShareStates, s.serveShareStates)
 	selects := func(img *metadata.Image, topic string) bool { return controller.MirrorOf(img, topic) != "" }
 	host.Replicas.AddHook(replica.Hook{Context: s.closed, Selects: selects, Begin: s.begin})
 	return s

@@ -178,6 +178,7 @@ func (p *partition) describe(v view) link.Partition {
 }
 
 func (p *partition) describeLog(v view, d *link.Partition) {
+	d.Stable = new(p.Partition.LastStableOffset())
 	for _, open := range p.Partition.OpenTransactions() {
 		d.Open = append(d.Open, link.Transaction{ProducerID: open.ProducerID, FirstOffset: open.TxnFirstOffset})
 	}

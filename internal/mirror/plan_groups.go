@@ -19,7 +19,9 @@ func (m *mirror) planGroups(ctx context.Context, v view, src *source, topics []s
 		return err
 	}
 	status := m.gather(ctx, v, topics, false) // after the offsets, as in followGroups
-	own := m.commitGroups(ctx, v, groups, status, func(p *link.Partition) bool { return p.Matches })
+	result := m.advanceGroups(ctx, v, nil, groups.offsets, status)
+	own := result.own
+	maps.Copy(groups.problems, result.problems)
 	if err := groups.checkStarts(ctx, src, status); err != nil {
 		return err
 	}
@@ -52,32 +54,26 @@ func (m *mirror) planGroups(ctx context.Context, v view, src *source, topics []s
 func (g *sourceGroups) checkStarts(ctx context.Context, src *source, status *link.Status) error {
 	starts := kadm.ListedOffsets{}
 	for _, name := range slices.Sorted(maps.Keys(g.offsets)) {
-		for _, o := range g.offsets[name].Sorted() {
-			t := status.Topic(o.Topic)
-			if t == nil || o.At < 0 || int(o.Partition) >= len(t.Partitions) || o.At >= t.Partitions[o.Partition].Start {
-				continue
-			}
-			if _, known := starts[o.Topic]; !known {
-				listing, cancel := context.WithTimeout(ctx, requestTimeout)
-				listed, err := kadm.NewClient(src.Client).ListStartOffsets(listing, o.Topic)
-				if cancel(); err != nil {
-					return src.unreachable(err)
+		for _, topic := range slices.Sorted(maps.Keys(g.offsets[name].Topics)) {
+			for _, partition := range slices.Sorted(maps.Keys(g.offsets[name].Topics[topic])) {
+				at, p := g.offsets[name].Topics[topic][partition].Offset, partitionOf(status, topic, partition)
+				if p == nil || at >= p.Start {
+					continue
 				}
-				starts[o.Topic] = listed[o.Topic]
-			}
-			if o.At >= starts[o.Topic][o.Partition].Offset {
-				g.problems[name] = fmt.Sprintf("it is at offset %d of %s, partition %d, which begins at %d here. "+
-					"Let it read on in the source, or delete the topic here to copy it anew", o.At, o.Topic, o.Partition, t.Partitions[o.Partition].Start)
+				if _, known := starts[topic]; !known {
+					listing, cancel := context.WithTimeout(ctx, requestTimeout)
+					listed, err := kadm.NewClient(src.Client).ListStartOffsets(listing, topic)
+					if cancel(); err != nil {
+						return src.unreachable(err)
+					}
+					starts[topic] = listed[topic]
+				}
+				if at >= starts[topic][partition].Offset {
+					g.problems[name] = fmt.Sprintf("it is at offset %d of %s, partition %d, which begins at %d here. "+
+						"Let it read on in the source, or delete the topic here to copy it anew", at, topic, partition, p.Start)
+				}
 			}
 		}
 	}
 	return nil
-}
-
-func (g *sourceGroups) shareNotices() map[string]string {
-	notices := map[string]string{}
-	for _, name := range g.shares {
-		notices[name] = "what it has acknowledged is not copied. Let it finish in the source, and set its start here with 'ottla group reset-offsets'"
-	}
-	return notices
 }

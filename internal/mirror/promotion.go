@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -131,7 +132,7 @@ func (m *mirror) copyLastOffsets(ctx context.Context, v view, topics []string, s
 	if len(behind) > 0 {
 		return errors.New(link.Lines("topic", behind)[0])
 	}
-	m.commitGroups(ctx, v, groups, status, func(*link.Partition) bool { return true })
+	maps.Copy(groups.problems, m.commitGroups(ctx, v, groups.offsets, topics, status).problems)
 	if len(groups.problems) > 0 {
 		return errors.New(link.Lines("group", groups.problems)[0])
 	}

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"ottla/internal/config"
@@ -40,6 +39,7 @@ type syncer struct {
 	rounds int
 	// These are the results of the last slow round.
 	slowProblems, slowNotices []string
+	snapshots                 snapshots
 }
 
 // runSync follows all but records, while this broker coordinates.
@@ -119,20 +119,54 @@ func (s *syncer) followSource(ctx context.Context, v view, src *source) error {
 
 // followGroups asks the leaders after it has read the offsets. So they vouch for the logs to which those refer.
 func (s *syncer) followGroups(ctx context.Context, v view, src *source) {
-	began := s.host.Now()
-	groups := readGroups(ctx, v, src, v.in(config.Mirroring), false)
-	var skipped atomic.Bool
-	own := s.commitGroups(ctx, v, groups, s.noteProgress(ctx), func(p *link.Partition) bool {
-		skipped.CompareAndSwap(false, !p.Matches)
-		return p.Matches
-	})
-	s.noteGroups(ctx, groups)
+	began := s.now()
+	groups := readGroups(ctx, v, src, v.in(config.Mirroring, config.Paused), false)
+	var problems []string
 	if groups.unlisted != nil {
-		s.Problems = append(s.Problems, protocol.Cut(groups.unlisted.Error(), maxProblem))
-	} else if len(groups.problems) == 0 && !skipped.Load() {
-		s.Groups, s.GroupsAt = len(groups.offsets), &began
+		problems = append(problems, protocol.Cut(groups.unlisted.Error(), maxProblem))
 	}
-	s.Problems = slices.Concat(s.Problems, link.Lines("group", groups.problems), link.Lines("group", own))
+	if err := s.addSnapshot(ctx, v, src, groups.offsets, began); err != nil {
+		problems = append(problems, protocol.Cut("group offsets do not advance: "+err.Error(), maxProblem))
+	}
+	status := s.noteProgress(ctx)
+	s.snapshots.advance(status)
+	result := s.advanceGroups(ctx, v, s.snapshots.groups(), groups.offsets, status)
+	maps.Copy(groups.problems, result.problems)
+	s.noteGroups(ctx, groups)
+	if usable := s.snapshots.usable; usable != nil && groups.unlisted == nil && len(groups.problems) == 0 {
+		s.Groups, s.GroupsAt = len(usable.groups), new(time.UnixMilli(usable.read.ms))
+	}
+	problems = slices.Concat(problems, link.Lines("group", groups.problems), link.Lines("group", result.own))
+	var notices []string
+	if held := s.snapshots.heldBack(status, s.host.Elapsed()); held.stuck {
+		problems = append(problems, held.text)
+	} else if held.text != "" {
+		notices = append(notices, held.text)
+	}
+	s.Problems, s.Notices = append(s.Problems, problems...), append(s.Notices, notices...)
+	s.LastSeen = slices.Concat(problems, notices, link.Lines("group", unused(groups.offsets, s.snapshots.groups())))
+}
+
+func (s *syncer) addSnapshot(ctx context.Context, v view, src *source, groups link.Groups, began moment) (err error) {
+	var needs map[string]need
+	if len(groups) > 0 {
+		needs, err = readNeeds(ctx, v, src)
+	}
+	if err == nil {
+		s.snapshots.add(newSnapshot(groups, began, needs))
+	}
+	return err
+}
+
+// unused names the groups that have no usable positions yet.
+func unused(newest, usable link.Groups) map[string]string {
+	notices := map[string]string{}
+	for name := range newest {
+		if !usable.Has(name) {
+			notices[name] = "its offsets could not be used yet. Unless it has earlier ones here, it reads its topics from their first records"
+		}
+	}
+	return notices
 }
 
 // noteProgress stores what a later leader must know, and returns what the leaders have said.
@@ -141,7 +175,7 @@ func (m *mirror) noteProgress(ctx context.Context) *link.Status {
 	if err != nil {
 		return new(link.Status)
 	}
-	status := m.gather(ctx, v, v.in(config.Mirroring), false)
+	status := m.gather(ctx, v, v.in(readOnly...), false)
 	var c controller.MirrorChange
 	for _, name := range v.in(config.Mirroring) {
 		if t := status.Topic(name); t == nil {

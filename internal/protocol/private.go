@@ -72,7 +72,8 @@ const ClockTag = 10_081
 
 // MirrorTag is like BucketTag. DescribeLogDirs returns the broker's link.Status of each mirror.
 // AlterReplicaLogDirs takes a link.Command, and returns its link.Result. In the value of a
-// committed offset it has no value, and says that a mirror has written it.
+// committed offset it has no value, and says that a mirror has written it. A group in
+// DescribeShareGroupOffsets has it empty; each partition then has its inflight.Finished as JSON.
 const MirrorTag = 10_082
 
 // WriterTag is a tagged field of a Produce request from another broker: the service.Writer.

@@ -21,6 +21,12 @@ func AsksInFlight(body []byte) bool {
 	return bytes.HasSuffix(body, append(kbin.AppendUvarint(nil, InFlightTag), 0))
 }
 
+// AsksFinished tells whether the last group in the body of a DescribeShareGroupOffsets has MirrorTag.
+// The tags of the request follow it, and are none.
+func AsksFinished(body []byte) bool {
+	return bytes.HasSuffix(body, append(kbin.AppendUvarint(nil, MirrorTag), 0, 0))
+}
+
 // InFlight counts the unfinished records of a share partition that have the same
 // state, delivery count and holder. The fields are encoded in this order, Member as
 // a compact string.

@@ -37,6 +37,8 @@ type machine struct {
 	states map[state.Key]*stored
 	end    int64 // offset after the last record
 	timers coordinator.Timers[duty]
+
+	mirrorVersions coordinator.MirrorVersions
 }
 
 // stored is the state of a share partition and the facts of its last snapshot.
@@ -136,7 +138,7 @@ func initialize(at coordinator.Moment, op *state.Op, s *stored) []coordinator.Re
 		if s.StateEpoch == op.StateEpoch {
 			return nil
 		}
-		next.snapshotEpoch, next.LeaderEpoch = s.snapshotEpoch+1, s.LeaderEpoch
+		next.snapshotEpoch, next.LeaderEpoch = s.snapshotEpoch+1, max(s.LeaderEpoch, 0) // it is no longer a mirror's
 	}
 	return []coordinator.Record{snapshotRecord(op.Key, next, at.Wall)}
 }

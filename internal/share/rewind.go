@@ -32,7 +32,9 @@ func (m *machine) rewind(at coordinator.Moment, to coordinator.Ticket, cuts *coo
 		s, topic := m.states[key], at.Image.TopicByID(key.TopicID)
 		cut, _ := cuts.Of(topic, key.Partition)
 		next := stored{State: s.below(cut.End), snapshotEpoch: s.snapshotEpoch + 1, created: at.Wall}
-		next.LeaderEpoch = cut.LeaderEpoch // fences a late write of the old leader
+		if s.LeaderEpoch != state.Unset { // otherwise it is a mirror's, and no leader has read it
+			next.LeaderEpoch = cut.LeaderEpoch // fences a late write of the old leader
+		}
 		records = append(records, snapshotRecord(key, next, at.Wall))
 		rewound = append(rewound, coordinator.Rewound{Group: key.Group, Topic: topic.Name, Partition: key.Partition, From: s.end(), To: cut.End})
 	}

@@ -30,6 +30,8 @@ type Sync struct {
 	// Problems need an operator. Notices name what differs from the source on purpose.
 	Problems []string `json:"problems,omitempty"`
 	Notices  []string `json:"notices,omitempty"`
+	// LastSeen is what was wrong with groups when the source last answered.
+	LastSeen []string `json:"groups_last_seen,omitempty"`
 	// Late counts, by topic, the offsets that only the source has after a promotion. LateFrom has the first of each partition.
 	Late     map[string]int64           `json:"late_offsets,omitempty"`
 	LateFrom map[string]map[int32]int64 `json:"late_from,omitempty"`
@@ -91,6 +93,8 @@ type Partition struct {
 	Diverged bool   `json:"diverged"`
 
 	Open []Transaction `json:"open_transactions,omitempty"`
+	// Stable is the last stable offset here. A leader of release 0.4.0 leaves it nil.
+	Stable *int64 `json:"stable_offset,omitempty"`
 	// Settled tells that a promotion has stopped the copying, and that all of the log is committed.
 	// Markers is the number of markers that the promotion must still write.
 	Settled bool `json:"settled,omitempty"`
@@ -99,6 +103,18 @@ type Partition struct {
 
 // Lag is the number of offsets that are known to be missing.
 func (p *Partition) Lag() int64 { return max(0, p.SourceEnd-p.End) }
+
+// StableEnd is the offset below which no transaction is open.
+func (p *Partition) StableEnd() int64 {
+	if p.Stable != nil {
+		return *p.Stable
+	}
+	end := p.End
+	for _, open := range p.Open {
+		end = min(end, open.FirstOffset)
+	}
+	return end
+}
 
 // Lag sums the lag of the partitions, and returns the longest in seconds.
 func (t *Topic) Lag() (records int64, seconds float64) {

@@ -29,6 +29,21 @@ func (b Batch) continuedBy(next Batch) bool {
 	return b.Last+1 == next.First && b.State == next.State && b.Deliveries == next.Deliveries
 }
 
+// Finished returns the first and the last offset of each range that is done. The batches must ascend.
+func Finished(batches []Batch) [][2]int64 {
+	spans := [][2]int64{}
+	for _, b := range batches {
+		switch n := len(spans); {
+		case !b.State.done():
+		case n > 0 && spans[n-1][1]+1 == b.First:
+			spans[n-1][1] = b.Last
+		default:
+			spans = append(spans, [2]int64{b.First, b.Last})
+		}
+	}
+	return spans
+}
+
 // appendBatch appends b, or extends the last batch by it.
 func appendBatch(list []Batch, b Batch) []Batch {
 	if n := len(list); n > 0 && list[n-1].continuedBy(b) {
