@@ -135,6 +135,9 @@ func (s *Service) serveLost(r *kbin.Reader) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
+		if p.Truncation().Covers(h.End.Epoch, h.End.Offset) {
+			continue // a mirror has saved them
+		}
 		if log := p.Log(); h.End.Offset > log.StartOffset() && (h.End.Offset > log.EndOffset() || log.EpochAt(h.End.Offset-1) > h.End.Epoch) {
 			lost = append(lost, h.Key)
 		}

@@ -36,6 +36,7 @@ import (
 	"ottla/internal/record"
 	"ottla/internal/replica"
 	"ottla/internal/replication"
+	"ottla/internal/rewind"
 	"ottla/internal/server"
 	"ottla/internal/service"
 	"ottla/internal/share"
@@ -105,6 +106,7 @@ type Node struct {
 	tier         *tier.Service
 	delays       *delay.Service
 	mirrors      *mirror.Service
+	rewinds      *rewind.Service
 	backup       *backup.Service
 
 	// brokers is the pool for short requests. Markers and packs have their own, so that none waits for another.

@@ -12,6 +12,7 @@ func (n *Node) openMirrors() service.Service {
 		Network:   security.Env{Dial: n.env.Dial, DNS: n.env.DNS, Now: n.env.Now},
 		Published: n.publisher.await, CommitOffsets: n.groups.MirrorOffsets,
 		OpenShareGroup: n.groups.MirrorShareGroup, SetShareStates: n.shares.Coordinator.Mirror,
+		Rewind: n.rewinds.Planned,
 	})
 	return n.mirrors
 }

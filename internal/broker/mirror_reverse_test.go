@@ -14,7 +14,7 @@ import (
 )
 
 func (s *site) reversal(to *site) *commands.Reversal {
-	return &commands.Reversal{Name: "m", Old: s.admin, New: to.admin, ConnectOld: s.newClient, From: to.addrs(), Wait: 2 * time.Minute, Timeout: 10 * time.Second}
+	return &commands.Reversal{Name: "m", Old: s.admin, New: to.admin, ConnectOld: s.newClient, ConnectNew: to.newClient, From: to.addrs(), Wait: 2 * time.Minute, Timeout: 10 * time.Second}
 }
 
 func (s *site) reverse(to *site) *commands.Reversed {

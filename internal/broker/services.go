@@ -93,7 +93,8 @@ func (n *Node) openGroups() service.Service {
 
 func (n *Node) openRewind() service.Service {
 	shards := map[string]rewind.Shard{group.Topic: n.groups.Rewind, share.Topic: n.shares.Coordinator.Rewind}
-	return rewind.Open(n.host, shards, n.transactions.Decide)
+	n.rewinds = rewind.Open(n.host, shards, n.transactions.Decide)
+	return n.rewinds
 }
 
 func (n *Node) openTransactions() service.Service {

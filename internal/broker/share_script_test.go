@@ -243,6 +243,7 @@ func (s *shareScript) nodeCommand(c golden.Command) bool {
 			s.must(err)
 			for r, err := range b.Records(nil) {
 				s.must(err)
+				r.Headers = r.Headers[:len(r.Headers)-1] // the record's timestamp
 				id := r.Headers[len(r.Headers)-1]
 				if string(id.Key) != "__dlq.errors.topic.id" || string(id.Value) != metadata.FormatUUID(s.node.controller.Image().TopicByName("t").ID) {
 					s.told.Line("the last header is %s", id)

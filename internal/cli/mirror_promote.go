@@ -99,7 +99,7 @@ func (a *App) mirrorReverse(l *link) *cobra.Command {
 		Long: "Make the source of a mirror the mirror of the other side. Run it on the old source; --from names the cluster that has\n" +
 			"the mirror, with a login that may alter it. Both must be Ottla.\n\n" +
 			"Topics that are still mirrored are promoted. If the old source has records of a topic that the other side lacks, as after\n" +
-			"a failover, they are saved in a new topic, and the topic is copied anew. The command can be repeated.",
+			"a failover, they are saved in a new topic, and cut off. The command can be repeated.",
 		Args:    usageArgs(cobra.ExactArgs(1)),
 		Example: example("ottla mirror reverse standby -b site-a:9092 --from site-b:9092 --execute"),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -110,7 +110,7 @@ func (a *App) mirrorReverse(l *link) *cobra.Command {
 			}
 			return l.withMirrors(cmd.Context(), r.Name, func(old *kgo.Client) error {
 				return from.withMirrors(cmd.Context(), r.Name, func(other *kgo.Client) error {
-					r.Old, r.New = old, other
+					r.Old, r.New, r.ConnectNew = old, other, from.connect
 					warnings, err := r.Warnings(cmd.Context())
 					if err != nil {
 						return err
@@ -140,7 +140,7 @@ func writeReversed(w io.Writer, r *client.Reversed) {
 	if len(r.Saved) == 0 {
 		return
 	}
-	fmt.Fprintln(w, "\nOnly this cluster has records of these topics. Those are saved, and each topic is deleted here and copied anew:")
+	fmt.Fprintln(w, "\nOnly this cluster has records of these topics. Those are saved, and cut off:")
 	table := newTable("TOPIC", "#OFFSETS-BEYOND", "#RECORDS-SAVED", "SAVED-AS")
 	for _, s := range r.Saved {
 		table.row(s.Topic, s.Offsets, s.Records, s.As)

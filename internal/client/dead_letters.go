@@ -25,6 +25,8 @@ const (
 	LetterCause      = letterPrefix + "errors.message"
 	// LetterTopicID is missing in the letters of Apache Kafka and of earlier releases.
 	LetterTopicID = letterPrefix + "errors.topic.id"
+	// LetterTimestamp is that of the record. It is missing up to release 0.4.0.
+	LetterTimestamp = letterPrefix + "errors.timestamp"
 	// LetterTransaction is none, committed, aborted or open. It is missing in those of Apache Kafka and of releases before 0.5.0.
 	LetterTransaction = letterPrefix + "errors.transaction"
 )

@@ -6,9 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/acl"
 	"ottla/internal/mirror/link"
@@ -32,7 +32,7 @@ func (r *Reversal) checkACLs(ctx context.Context, forward *link.Status) ([]strin
 	for _, b := range old {
 		there := b
 		there.Principal = cmp.Or(forward.Principals[b.Principal], b.Principal)
-		if link.CopiesACLs(b.Type) && !copied[there] && !strings.Contains(b.Name, savedInfix) {
+		if link.CopiesACLs(b.Type) && !copied[there] && !link.IsSaved(b.Name) {
 			alone["'"+b.String()+"'"] = "only this cluster has it. If it was revoked on the other side, delete it here with 'ottla acl delete'; otherwise create it there"
 		}
 	}
@@ -40,8 +40,8 @@ func (r *Reversal) checkACLs(ctx context.Context, forward *link.Status) ([]strin
 }
 
 // protect gives the copy of a saved topic no reader that the topic itself has not.
-func (r *Reversal) protect(ctx context.Context, s *SavedTopic) error {
-	all, err := ListACLs(ctx, r.Old)
+func protect(ctx context.Context, cl *kgo.Client, s *SavedTopic) error {
+	all, err := ListACLs(ctx, cl)
 	if refusal, ok := errors.AsType[*kerr.Error](err); ok && refusal.Code == kerr.SecurityDisabled.Code {
 		return nil
 	}
@@ -49,7 +49,7 @@ func (r *Reversal) protect(ctx context.Context, s *SavedTopic) error {
 	if err != nil || len(missing) == 0 {
 		return err
 	}
-	errs, err := CreateACLs(ctx, r.Old, missing)
+	errs, err := CreateACLs(ctx, cl, missing)
 	return cmp.Or(err, cmp.Or(errs...))
 }
 

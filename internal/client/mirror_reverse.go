@@ -5,11 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/config"
 	"ottla/internal/mirror/link"
@@ -22,16 +23,15 @@ import (
 //  1. Nothing may stand in the way of promoting the new side.
 //  2. The old side gets a mirror of the same name, which holds its topics: producers are refused.
 //  3. The new side is promoted, as far as it was not by a failover.
-//  4. A topic of which the old side has more is saved and deleted there, so that it is copied anew.
+//  4. What only the old side has is saved there, and cut off.
 //  5. The old side follows the new one, whose mirror is deleted.
 //
-// Each step finds what an earlier attempt has done. Rejected: truncating the old side. Its
-// followers, its bucket and its restore points rely on committed records to stay.
+// Each step finds what an earlier attempt has done.
 type Reversal struct {
 	Name string
-	// Old and New need MirrorOptions. ConnectOld makes further clients of Old.
-	Old, New   *kgo.Client
-	ConnectOld ConnectFunc
+	// Old and New need MirrorOptions. ConnectOld and ConnectNew make further clients of them.
+	Old, New               *kgo.Client
+	ConnectOld, ConnectNew ConnectFunc
 	// From and Login are how the brokers of the old side reach the new one.
 	From    []string
 	Login   *link.Login
@@ -46,6 +46,8 @@ type Reversal struct {
 type Reversed struct {
 	*link.Result
 	Saved []*SavedTopic `json:"saved"`
+	// Clashes are the ids under which the two sides have different schemas.
+	Clashes []int32 `json:"clashing_schema_ids,omitempty"`
 }
 
 // Run does all steps. With obstacles it returns a result that is not done.
@@ -70,6 +72,7 @@ func (r *Reversal) Run(ctx context.Context) (*Reversed, error) {
 		return out, err
 	}
 	if forward != nil {
+		out.Notices = append(out.Notices, r.keepFromPruning(ctx, forward)...)
 		deleted, err := CommandMirror(ctx, r.New, link.Command{Action: link.Delete, Name: r.Name})
 		if err != nil {
 			return out, err
@@ -79,6 +82,25 @@ func (r *Reversal) Run(ctx context.Context) (*Reversed, error) {
 	out.Done = len(out.Obstacles) == 0
 	return out, nil
 }
+
+// keepFromPruning is for the topics that the new side's mirror has created. That has protected them so far.
+func (r *Reversal) keepFromPruning(ctx context.Context, forward *link.Status) (notices []string) {
+	var names []string
+	for _, t := range forward.Topics {
+		if !t.Own && !config.IsInternal(t.Name) {
+			names = append(names, t.Name)
+		}
+	}
+	for some := range slices.Chunk(names, configsAtOnce) {
+		altered, err := AlterConfigs(ctx, r.New, kmsg.ConfigResourceTypeTopic, some, ConfigChange{Set: map[string]string{config.PruneKeep: "true"}})
+		if err != nil || slices.ContainsFunc(altered, func(a AlteredResource) bool { return a.Error != nil && a.Error.Code != "UNKNOWN_TOPIC_OR_PARTITION" }) {
+			return []string{"'ottla apply --prune' on the other side deletes the topics that its mirror has created, unless the file lists them: export it again there"}
+		}
+	}
+	return nil
+}
+
+const configsAtOnce = 200
 
 // mirrors returns that of the old side and that of the new one. One of them may be nil.
 func (r *Reversal) mirrors(ctx context.Context) (back, forward *link.Status, _ error) {
@@ -139,7 +161,7 @@ func (r *Reversal) changeSides(ctx context.Context, forward *link.Status, out *R
 			return nil
 		}
 	}
-	return r.saveAll(ctx, forward, out)
+	return r.cutOff(ctx, forward, out)
 }
 
 // plan is step 1.
@@ -191,14 +213,14 @@ func (r *Reversal) hold(ctx context.Context, forward *link.Status, out *Reversed
 		s.Principals[renamed] = min(old, cmp.Or(s.Principals[renamed], old))
 	}
 	c := link.Command{Action: link.Hold, Name: r.Name, Settings: &s, Login: r.Login, Replace: true, DryRun: r.DryRun}
-	c.Former = link.Former{Configs: forward.Configs, Replicas: forward.Replicas}
-	exist, errNew := kadm.NewClient(r.New).ListTopics(ctx)
-	old, errOld := kadm.NewClient(r.Old).ListTopics(ctx)
+	c.Former, c.Promotions = link.Former{Configs: forward.Configs, Replicas: forward.Replicas}, map[string]link.Promotion{}
+	exist, errNew := topicIDs(ctx, r.New)
+	old, errOld := topicIDs(ctx, r.Old)
 	alone := map[string]string{}
-	for _, name := range old.Names() {
+	for _, name := range slices.Sorted(maps.Keys(old)) {
 		switch {
 		case !s.SelectsTopic(name) || name == config.SchemasTopic:
-		case !exist.Has(name):
+		case exist[name] == "":
 			alone[name] = "only this cluster has it. It stays as it is, and has no copy until the next reversal"
 		case forward.Topic(name) == nil: // each side has created its own
 			c.Topics = append(c.Topics, name)
@@ -206,60 +228,34 @@ func (r *Reversal) hold(ctx context.Context, forward *link.Status, out *Reversed
 	}
 	out.Notices = append(out.Notices, link.Lines("topic", alone)...)
 	for _, t := range forward.Topics {
-		if !exist.Has(t.Name) || pattern.MatchAnyName(s.Exclude, t.Name) {
+		if exist[t.Name] == "" || pattern.MatchAnyName(s.Exclude, t.Name) {
 			continue
+		}
+		if t.State != link.Promoted {
+			c.Promotions[t.Name] = link.Promotion{}
+		} else if t.Promotion != nil && t.ID == exist[t.Name] {
+			c.Promotions[t.Name] = *t.Promotion
 		}
 		if c.Topics = append(c.Topics, t.Name); !s.SelectsTopic(t.Name) && len(s.Topics) > 0 {
 			s.Topics = append(s.Topics, t.Name)
 		}
 	}
 	for _, name := range s.Topics {
-		if pattern.IsName(name) && !exist.Has(name) {
+		if pattern.IsName(name) && exist[name] == "" {
 			s.Exclude = append(s.Exclude, name) // it was deleted on the new side, and stays as it is on the old one
 		}
 	}
 	return c, cmp.Or(errNew, errOld)
 }
-
-// saveAll is step 4.
-func (r *Reversal) saveAll(ctx context.Context, forward *link.Status, out *Reversed) error {
-	back, err := DescribeMirror(ctx, r.Old, r.Name)
+// topicIDs asks anew each time: an outdated id would make a topic look like another.
+func topicIDs(ctx context.Context, cl *kgo.Client) (map[string]string, error) {
+	meta, err := metadataOf(ctx, cl, nil)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	exist, err := kadm.NewClient(r.New).ListTopics(ctx)
-	if err != nil {
-		return err
+	ids := map[string]string{}
+	for _, t := range meta.Topics {
+		ids[deref(t.Topic)] = formatID(t.TopicID)
 	}
-	var topics []*link.Topic
-	for _, name := range out.Topics {
-		var here *link.Topic
-		if back != nil {
-			here = back.Topic(name)
-		}
-		switch t := forward.Topic(name); {
-		case here == nil && !r.DryRun, here != nil && here.State != config.Held:
-		case t == nil || t.State == link.Promoted && t.ID != formatID(exist[name].ID): // the new side's topic is no copy of this one
-			topics = append(topics, &link.Topic{Name: name})
-		case t.State == link.Promoted:
-			topics = append(topics, t)
-		}
-	}
-	err = r.patiently(ctx, out, func() (result *link.Result, err error) {
-		result = &link.Result{Obstacles: []string{}}
-		out.Saved, err = r.planSaving(ctx, topics, result)
-		return result, err
-	})
-	if err != nil || r.DryRun {
-		return err
-	} else if len(out.Obstacles) > 0 {
-		out.Obstacles = append(out.Obstacles, stillHeld)
-		return nil
-	}
-	for _, s := range out.Saved {
-		if err := r.save(ctx, s); err != nil {
-			return fmt.Errorf("topic %s is not saved, and stays: %w. %s", s.Topic, err, stillHeld)
-		}
-	}
-	return nil
+	return ids, nil
 }

@@ -85,13 +85,17 @@ func (r *Reversal) Warnings(ctx context.Context) (Warnings, error) {
 	}
 	var all Warnings
 	if len(plan.Obstacles) > 0 {
-		all = append(all, Warning{Code: RecordsDeleted}.cannotTell(errors.New("the plan has obstacles"), "which topics are deleted here and copied anew"))
+		all = append(all, Warning{Code: RecordsDeleted}.cannotTell(errors.New("the plan has obstacles"), "which topics lose records here"))
 	}
 	for _, s := range plan.Saved {
 		if s.Offsets > 0 {
 			w := Warning{Code: RecordsDeleted, Topic: s.Topic, Records: s.Offsets}
 			all = append(all, w.Saying("%s will lose about %s that only this cluster has: they are saved in %s", s.Topic, countOf(s.Offsets, "record"), s.As))
 		}
+	}
+	if len(plan.Clashes) > 0 {
+		w := Warning{Code: RecordsDeleted, Topic: config.SchemasTopic}
+		all = append(all, w.Saying("the other side has given %s of this cluster to other schemas, so records that use them will be decoded wrongly", countOf(int64(len(plan.Clashes)), "schema id")))
 	}
 	promote := link.Command{Action: link.Promote, Name: r.Name, ActiveGroups: r.ActiveGroups, LocalOffsets: r.LocalOffsets}
 	return append(all, MirrorWarnings(ctx, r.New, promote)...), nil

@@ -5,6 +5,8 @@ const (
 	// MirrorName and MirrorState are set on a topic until it is promoted.
 	MirrorName  = "ottla.mirror.name"
 	MirrorState = "ottla.mirror.state"
+	// PruneKeep is set on the topics of a mirror when a reversal deletes it.
+	PruneKeep = "ottla.prune.keep"
 	// MirrorLogin is the secret of a mirror. It is stored with the mirror, and is no key of a broker.
 	MirrorLogin = "ottla.mirror.login"
 )
@@ -36,4 +38,8 @@ var mirrorKeys = []Key{
 	key(MirrorState, String, null,
 		"What the mirror does with this topic, as `ottla mirror status` shows it. While it is set, clients cannot write the topic.",
 		extension, used, since("0.4.0")),
+	key(PruneKeep, Boolean, "false",
+		"Whether `ottla apply --prune` keeps the topic although the file does not list it. `ottla mirror reverse` sets it on the topics "+
+			"that the mirror has created. Pruning with a file that lists the topic deletes it. It can stay for a rollback to 0.4.0.",
+		extension, used, since("0.5.0")),
 }

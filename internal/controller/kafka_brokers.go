@@ -90,7 +90,7 @@ func Extensions(img *metadata.Image) []string {
 	used := map[string]bool{}
 	for at, configs := range img.AllConfigs() {
 		for name := range configs {
-			if isExtension(img, at, name) && name != config.FormerTopics { // no broker acts on that
+			if isExtension(img, at, name) && name != config.FormerTopics && name != config.PruneKeep { // no broker acts on those
 				used[name] = true
 			}
 		}

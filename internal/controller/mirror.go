@@ -65,6 +65,9 @@ type MirrorTopic struct {
 	Promote bool               `json:",omitempty"`
 	// Former is the config.FormerTopics of a topic that is promoted.
 	Former string `json:",omitempty"`
+	// Inherit are configs that the promotion deletes.
+	Inherit  []string           `json:",omitempty"`
+	Truncate []MirrorTruncation `json:",omitempty"`
 }
 
 // MirrorChanged is the result of a MirrorChange.
@@ -149,6 +152,9 @@ func changeMirrorTopic(v *view, mirror string, t *MirrorTopic) (records []metada
 	case t.Promote:
 		set(config.MirrorName, nil)
 		set(config.MirrorState, nil)
+		for _, name := range t.Inherit {
+			set(name, nil)
+		}
 		if t.Former != "" {
 			set(config.FormerTopics, &t.Former)
 		}
@@ -188,6 +194,8 @@ func alterMirrorTopic(v *view, mirror string, t *MirrorTopic) (records []metadat
 		}
 	case owner != mirror:
 		return nil, protocol.Errorf(protocol.InvalidRequest, "the topic does not belong to this mirror")
+	case len(t.Truncate) > 0:
+		return truncateMirrorTopic(mirror, topic, t.Truncate)
 	}
 	if have := int32(topic.NumPartitions()); t.Partitions > have {
 		more := kmsg.CreatePartitionsRequestTopic{Topic: t.Name, Count: min(t.Partitions, have+maxRecordsPerBatch/2)}

@@ -21,7 +21,12 @@ type Topic struct {
 	Name, ID string
 	// Ends has, by partition, the offset at which the copy ended. From there on the two topics differ.
 	Ends []int64
+	// Partial means that the topic may have had more records, as at a failover.
+	Partial bool
 }
+
+// partialField follows the ends of such a topic.
+const partialField = "partial"
 
 // End is 0 for a partition that was not copied.
 func (t Topic) End(partition int32) int64 {
@@ -49,7 +54,7 @@ func parseTopic(entry string) (t Topic, ok bool) {
 	if len(fields) < 3 {
 		return t, false
 	}
-	t.Name, t.ID = fields[0], fields[1]
+	t.Name, t.ID, t.Partial = fields[0], fields[1], slices.Contains(fields[3:], partialField)
 	for digits := range strings.SplitSeq(fields[2], "/") {
 		end, err := strconv.ParseUint(digits, 10, 63)
 		if err != nil {
@@ -75,6 +80,9 @@ func (all Topics) String() string {
 				return string(text[1:])
 			}
 			text, before = longer, "/"
+		}
+		if t.Partial && len(t.Ends) > 0 {
+			text = append(text, ":"+partialField...)
 		}
 	}
 	return strings.TrimPrefix(string(text), ",")

@@ -14,6 +14,7 @@ import (
 
 	"ottla/internal/acl"
 	"ottla/internal/client"
+	"ottla/internal/mirror/link"
 )
 
 // ACL allows or denies a principal operations on one resource. As in 'ottla acl', a name that
@@ -118,7 +119,7 @@ func (p *Plan) compareACLs(ctx context.Context) error {
 	}
 	missing = p.creatable(missing)
 	p.warnOfClosing(current, missing)
-	unlisted := slices.DeleteFunc(current, func(b acl.Binding) bool { return listed[b] || !p.owns(resourceName(b)) })
+	unlisted := slices.DeleteFunc(current, func(b acl.Binding) bool { return listed[b] || !p.owns(resourceName(b)) || link.IsSaved(b.Name) })
 	if unlisted, err = p.withoutMirroredACLs(unlisted); err != nil && p.options.Prune {
 		return err
 	}

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"ottla/internal/mirror/link"
 	"ottla/internal/pattern"
 )
 
@@ -36,9 +37,9 @@ func (k Keep) of(kind string) []string {
 	return map[string][]string{"topic": k.Topics, "user": k.Users, "subject": k.Subjects}[kind]
 }
 
-// keeps tells whether a pattern protects a name from pruning.
+// keeps tells whether a name is protected from pruning, by a pattern or as the only copy of what a mirror has saved.
 func (p *Plan) keeps(kind, name string) bool {
-	return pattern.MatchAnyName(p.manifest.Keep.of(kind), name)
+	return link.IsSaved(name) || pattern.MatchAnyName(p.manifest.Keep.of(kind), name)
 }
 
 // checkKept names the patterns that match nothing, if the plan deletes something of their kind.

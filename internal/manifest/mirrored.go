@@ -41,6 +41,10 @@ func (p *Plan) withoutMirrored(ctx context.Context, names []string) []string {
 		if err != nil && unknown != nil {
 			p.warnf("topic %s may belong to a mirror: that cannot be seen without DescribeConfigs on it", name)
 		}
+		if configs[name].find(config.PruneKeep).ValueText() == "true" {
+			p.warnf("topic %s is kept, because a mirror has created it since the file was written: add it to the file, or use 'ottla topic delete'", name)
+			return true
+		}
 		return configs[name].mirror() != ""
 	})
 }

@@ -32,7 +32,8 @@ func (m *Manifest) exportTopics(ctx context.Context, o Options) error {
 			continue
 		}
 		t := topics[name]
-		if own := configs[name].declared(); len(own) > 0 {
+		own := configs[name].declared()
+		if delete(own, config.PruneKeep); len(own) > 0 {
 			t.Configs = own
 		}
 		if t.Configs != nil && configs[name].find(config.TopicDurability).Value != nil { // Apache Kafka has other rules

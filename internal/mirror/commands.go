@@ -25,6 +25,7 @@ var commands = map[link.Action]func(*mirror, context.Context, view, *link.Comman
 	link.Pause:    (*mirror).pause,
 	link.Resume:   (*mirror).resume,
 	link.Release:  (*mirror).release,
+	link.Truncate: (*mirror).truncate,
 	link.Promote:  (*mirror).promote,
 	link.Failover: (*mirror).failover,
 	link.Delete:   (*mirror).delete,

@@ -48,7 +48,7 @@ func (s *Service) create(ctx context.Context, c *link.Command, r *link.Result) e
 	change := controller.MirrorChange{Notes: map[string]string{}}
 	if c.Action == link.Hold {
 		v.Former = c.Former
-		if err := s.hold(ctx, v, src, sv, c.Topics, &change); err != nil {
+		if err := s.hold(ctx, v, src, sv, c, &change); err != nil {
 			return err
 		}
 		v.Paused = v.Paused || v.version == 0 // until its release

@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"ottla/internal/controller"
+	"ottla/internal/coordinator"
 	"ottla/internal/group"
 	"ottla/internal/metadata"
 	"ottla/internal/replica"
@@ -50,6 +51,8 @@ type Options struct {
 	// These are MirrorOffsets and MirrorShareGroup of group.Coordinator, and share.Coordinator.Mirror.
 	CommitOffsets, OpenShareGroup func(context.Context, *group.MirroredOffsets) (own []string, _ error)
 	SetShareStates                func(context.Context, *share.MirroredStates) (own []sharestate.Key, _ error)
+	// Rewind is rewind.Service.Planned.
+	Rewind func(context.Context, map[string]map[int32]coordinator.Cut) error
 }
 
 // Service runs the mirrors of a broker. Without one it has no goroutine.

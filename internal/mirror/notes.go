@@ -58,6 +58,13 @@ type note struct {
 	// Diverged has the first difference of each partition that must not go on.
 	Diverged map[int32]string `json:"diverged,omitempty"`
 	Cuts     []link.Cut       `json:"cuts,omitempty"`
+	// Partial is set if a failover has made the cuts.
+	Partial bool `json:"partial,omitempty"`
+	// Own is set if a reversal took the topic from this cluster. The logs had all that the source had at CompleteMs, if that is set.
+	Own        *ownSettings `json:"own,omitempty"`
+	CompleteMs int64        `json:"complete_ms,omitempty"`
+	// Promotion is set together with ID, except by release 0.4.0.
+	Promotion *link.Promotion `json:"promotion,omitempty"`
 }
 
 func (n *note) promoted() bool { return n != nil && n.ID != "" }

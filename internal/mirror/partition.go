@@ -187,6 +187,6 @@ func (p *partition) describeLog(v view, d *link.Partition) {
 		d.Markers, d.Settled = len(producers), err == nil
 	}
 	start, end := p.Partition.Bounds() // after the markers, so that those which are written count
-	d.Start, d.End = start, p.Partition.HighWatermark()
+	d.Start, d.End, d.LogEnd, d.Recovering = start, p.Partition.HighWatermark(), end, p.Partition.Recovering()
 	d.Settled = d.Settled && d.End == end && p.Partition.AllEndAt(end)
 }

@@ -68,7 +68,7 @@ func (m *mirror) advance(ctx context.Context, v view) error {
 		}
 	}
 	for _, name := range ready {
-		if change, changes := nextStep(v, status.Topic(name)); changes {
+		if change, changes := m.nextStep(v, status.Topic(name)); changes {
 			c.Topics = append(c.Topics, change)
 		}
 	}
@@ -82,16 +82,20 @@ func (m *mirror) advance(ctx context.Context, v view) error {
 }
 
 // nextStep is step 3 or 4.
-func nextStep(v view, t *link.Topic) (_ controller.MirrorTopic, changes bool) {
+func (m *mirror) nextStep(v view, t *link.Topic) (_ controller.MirrorTopic, changes bool) {
 	n, change := *v.notes[t.Name], v.entering(t.Name, config.Ending)
 	if t.State != config.Ending {
-		n.Cuts = nil
+		n.Cuts, n.Partial = nil, t.State == config.FailingOver
 		for _, p := range t.Partitions {
 			n.Cuts = append(n.Cuts, link.Cut{Offset: p.End, Missing: p.Lag(), Aborted: p.Open})
 		}
 	}
 	if change.Promote = !slices.ContainsFunc(t.Partitions, func(p link.Partition) bool { return p.Markers > 0 }); change.Promote {
 		change.Former = formerTopics(v, t.Name, &n).String()
+		set := v.img.Configs(metadata.ResourceTopic, t.Name)
+		change.Inherit = n.Own.unpinned(set, m.effective(v.img, nil))
+		n.Promotion = &link.Promotion{Ms: m.host.Now().UnixMilli()}
+		n.Promotion.Configs, _, _ = toFollow(m.effective(v.img, set)) // this cluster's own values are valid
 		n.ID, n.Configs, n.Former = metadata.FormatUUID(change.ID), nil, ""
 	}
 	change.Notes = n.as(t.Name)
@@ -100,7 +104,7 @@ func nextStep(v view, t *link.Topic) (_ controller.MirrorTopic, changes bool) {
 
 // formerTopics needs the cuts. After a reversal the topic may have former topics of its own.
 func formerTopics(v view, name string, n *note) former.Topics {
-	source := former.Topic{Name: name, ID: n.SourceID}
+	source := former.Topic{Name: name, ID: n.SourceID, Partial: n.Partial}
 	for _, cut := range n.Cuts {
 		source.Ends = append(source.Ends, cut.Offset)
 	}

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -203,7 +204,7 @@ func (r *route) compare(ctx context.Context, batches []byte, end int64) ([]byte,
 // checkRemovals refuses batches from which compaction may have removed a tombstone or a marker that
 // this log needs. Both stay for delete.retention.ms, and none was there when the log was last current.
 func (r *route) checkRemovals(n *note, batches []byte, end int64) error {
-	nowMs, safeMs := r.mirror.host.Now().UnixMilli(), max(n.SinceMs, n.CurrentMs)
+	nowMs, safeMs := r.mirror.host.Now().UnixMilli(), max(cmp.Or(n.CompleteMs, n.SinceMs), n.CurrentMs)
 	r.p.update(func() {
 		if end == 0 {
 			r.p.emptyMs = nowMs

@@ -48,6 +48,7 @@ func (m *mirror) describe(v view) link.Status {
 	status := link.Status{Name: m.name, Link: v.Link, Version: v.version}
 	for _, name := range v.names {
 		t := link.Topic{Name: name, State: v.phase(name), ID: v.notes[name].ID, SourceID: v.notes[name].SourceID, Cuts: v.notes[name].Cuts}
+		t.Promotion, t.Own = v.notes[name].Promotion, v.notes[name].Own != nil
 		if here := v.topic(name); here != nil {
 			t.ID, t.Count = metadata.FormatUUID(here.ID), int32(here.NumPartitions())
 		}

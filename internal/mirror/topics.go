@@ -106,6 +106,8 @@ func (s *Service) compareTopic(v view, sv *survey, name string) error {
 	n := note{SourceID: sourceID(there), SinceMs: s.host.Now().UnixMilli()}
 	if here != nil {
 		n = *v.notes[name]
+	} else if deleted := v.notes[name]; deleted != nil {
+		n.Own = deleted.Own
 	}
 	before, overrides, formerBefore := n.Configs, v.Configs, n.Former
 	if effective, asked := sv.effective[name]; asked || here == nil {
@@ -124,6 +126,7 @@ func (s *Service) compareTopic(v view, sv *survey, name string) error {
 	change := controller.MirrorTopic{Name: name, Partitions: int32(len(there.Partitions)), Notes: n.as(name)}
 	if here == nil {
 		change.Replicas, change.Phase, change.Configs = s.replicasOf(v, there), config.Mirroring, firstConfigs(n.Configs, overrides)
+		n.Own.giveTo(&change)
 		sv.changes = append(sv.changes, change)
 		return nil
 	}

@@ -30,6 +30,7 @@ func (p *Partition) apply(m *metadata.Partition, c *config.Topic) {
 	}
 	// resign unlocks.
 	p.resign(ErrNotLeader, lead)
+	p.truncate()
 	if lead {
 		next.epochStart = p.Log().EndOffset()
 		p.Log().AssignEpoch(next.leaderEpoch, next.epochStart)

@@ -3,6 +3,7 @@ package replica
 import (
 	"errors"
 	"fmt"
+	"iter"
 
 	"ottla/internal/metadata"
 	"ottla/internal/record"
@@ -13,9 +14,9 @@ import (
 // the bucket. A write would give the partition a second history. They all repeat such a request.
 var errRecovering = fmt.Errorf("%w: the new leader compares its log with the bucket", ErrNotLeader)
 
-// mayLackRecords tells whether a new leader was elected uncleanly, or may have lost its log.
+// mayLackRecords tells whether a new leader was elected uncleanly, or may have lost or given up its log.
 func (p *Partition) mayLackRecords(m *metadata.Partition) bool {
-	return p.options.tier != nil && (m.Recovering || m.LeaderEpoch > 0 && p.Log().EndOffset() == 0)
+	return p.options.tier != nil && (m.Recovering || m.LeaderEpoch > 0 && p.Log().EndOffset() == 0 || p.emptiedByTruncation())
 }
 
 // waitsForTier is called with mu held.
@@ -40,14 +41,17 @@ func (p *Partition) EndRecovery(leaderEpoch int32) {
 // ErrWritten is the error of SkipTo after a write in the leader epoch.
 var ErrWritten = errors.New("the leader has taken records")
 
-// SkipTo lets the log of a leader continue behind records that only the bucket has. They count as
-// committed. The caller must then call EndRecovery.
-func (p *Partition) SkipTo(leaderEpoch int32, e storage.Evicted) error {
+// SkipTo lets the log of a leader continue behind records that only the bucket has, and with
+// further batches from there, which may be nil. All count as committed. The caller must then call EndRecovery.
+func (p *Partition) SkipTo(leaderEpoch int32, e storage.Evicted, further iter.Seq2[record.Batch, error]) error {
 	if err := p.beginSkip(leaderEpoch); err != nil {
 		return err
 	}
 	log := p.Log()
 	err := log.StartEvicted(e)
+	if err == nil && further != nil {
+		err = appendCommitted(log, further)
+	}
 	log.AssignEpoch(leaderEpoch, log.EndOffset())
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -56,6 +60,20 @@ func (p *Partition) SkipTo(leaderEpoch int32, e storage.Evicted) error {
 	p.state, p.counting, p.skipping = &next, next.epochStart, false
 	p.hw.Store(log.HighWatermark())
 	p.endWrite()
+	return err
+}
+
+func appendCommitted(log *storage.Log, batches iter.Seq2[record.Batch, error]) (err error) {
+	for b, failed := range batches {
+		if err = failed; err == nil && b.BaseOffset() >= log.EndOffset() { // the first one may begin before the log start
+			err = log.AppendAsFollower(b)
+		}
+		if err != nil {
+			break
+		}
+	}
+	err = errors.Join(err, log.Flush())
+	log.SetHighWatermark(log.FlushedOffset())
 	return err
 }
 

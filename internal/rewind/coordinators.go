@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"iter"
 	"maps"
 	"slices"
 	"sync"
@@ -13,6 +14,7 @@ import (
 	"ottla/internal/protocol"
 	"ottla/internal/schema"
 	"ottla/internal/service"
+	"ottla/internal/xsync"
 )
 
 const kindRewind service.Kind = 8
@@ -22,10 +24,47 @@ type request struct {
 	Topic  string
 	Shards []int32
 	Cuts   *coordinator.Cuts
+	// Planned means that an operator has asked for the cuts, so health does not warn of them.
+	Planned bool `json:",omitempty"`
+}
+
+// Planned sets groups back for logs that were truncated on purpose, and take no records yet.
+func (s *Service) Planned(ctx context.Context, topics map[string]map[int32]coordinator.Cut) error {
+	for some := range chunksOf(topics) {
+		cuts := &coordinator.Cuts{Topics: some, UntilMs: s.host.Now().Add(maxWait).UnixMilli()}
+		for err := s.tellAll(ctx, cuts, true); err != nil; err = s.tellAll(ctx, cuts, true) {
+			if !xsync.Sleep(ctx, longestPause) {
+				return fmt.Errorf("the groups are not set back: %w", err)
+			}
+		}
+	}
+	return nil
+}
+
+// chunksOf yields parts with at most maxCuts each.
+func chunksOf(topics map[string]map[int32]coordinator.Cut) iter.Seq[map[string]map[int32]coordinator.Cut] {
+	return func(yield func(map[string]map[int32]coordinator.Cut) bool) {
+		some, n := map[string]map[int32]coordinator.Cut{}, 0
+		for _, topic := range slices.Sorted(maps.Keys(topics)) {
+			for _, partition := range slices.Sorted(maps.Keys(topics[topic])) {
+				if n == maxCuts {
+					if !yield(some) {
+						return
+					}
+					some, n = map[string]map[int32]coordinator.Cut{}, 0
+				}
+				if some[topic] == nil {
+					some[topic] = map[int32]coordinator.Cut{}
+				}
+				some[topic][partition], n = topics[topic][partition], n+1
+			}
+		}
+		yield(some)
+	}
 }
 
 // tellAll makes one attempt at each shard of the cluster.
-func (s *Service) tellAll(ctx context.Context, cuts *coordinator.Cuts) error {
+func (s *Service) tellAll(ctx context.Context, cuts *coordinator.Cuts, planned bool) error {
 	if len(cuts.Topics) == 0 {
 		return nil
 	}
@@ -33,7 +72,7 @@ func (s *Service) tellAll(ctx context.Context, cuts *coordinator.Cuts) error {
 	for _, topic := range slices.Sorted(maps.Keys(s.shards)) {
 		shards := byLeader(s.host.Image().TopicByName(topic))
 		for _, broker := range slices.Sorted(maps.Keys(shards)) {
-			calls = append(calls, func() error { return s.tell(ctx, broker, request{topic, shards[broker], cuts}) })
+			calls = append(calls, func() error { return s.tell(ctx, broker, request{topic, shards[broker], cuts, planned}) })
 		}
 	}
 	return together(len(calls), func(i int) error { return calls[i]() })
@@ -68,18 +107,20 @@ func (s *Service) answer(ctx context.Context, message *service.JSON[request]) (s
 	if t == nil || s.shards[r.Topic] == nil || r.Cuts == nil || len(r.Shards) > t.NumPartitions() {
 		return nil, protocol.InvalidRequest
 	}
-	return &service.JSON[struct{}]{}, together(len(r.Shards), func(i int) error { return s.rewindShard(ctx, r.Topic, r.Shards[i], r.Cuts) })
+	return &service.JSON[struct{}]{}, together(len(r.Shards), func(i int) error { return s.rewindShard(ctx, r, r.Shards[i]) })
 }
 
 // rewindShard flushes what it has changed. With page-cache, a second power loss could otherwise
 // keep the new records, and bring the old positions back.
-func (s *Service) rewindShard(ctx context.Context, topic string, shard int32, cuts *coordinator.Cuts) error {
-	rewound, err := s.shards[topic](ctx, shard, cuts)
+func (s *Service) rewindShard(ctx context.Context, r *request, shard int32) error {
+	rewound, err := s.shards[r.Topic](ctx, shard, r.Cuts)
 	if len(rewound) == 0 {
 		return err
 	}
-	s.noteRewound(rewound)
-	p, failure := s.host.Replicas.Partition(topic, shard)
+	if !r.Planned {
+		s.noteRewound(rewound)
+	}
+	p, failure := s.host.Replicas.Partition(r.Topic, shard)
 	if failure == nil {
 		failure = p.Flush()
 	}

@@ -142,7 +142,7 @@ func (s *Service) rewindGroups(ctx context.Context, leaders []leader) {
 	until := s.host.Now().Add(maxWait).UnixMilli()
 	for pause := firstPause; ; pause = min(2*pause, longestPause) {
 		cuts := cutsOf(leaders, until)
-		err := s.tellAll(ctx, cuts)
+		err := s.tellAll(ctx, cuts, false)
 		if err == nil {
 			return
 		}

@@ -2,7 +2,6 @@ package schemaregistry
 
 import (
 	"bytes"
-	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -16,7 +15,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/config"
 	"ottla/internal/protocol"
 	"ottla/internal/record"
 )
@@ -149,9 +147,6 @@ func (l *topicLog) appendAt(ctx context.Context, in incarnation, offset int64, e
 		return false, err
 	}
 	err = l.produce(ctx, in, batch)
-	if errors.Is(err, kerr.PolicyViolation) {
-		return false, cmp.Or(l.checkNotMirrored(ctx), err)
-	}
 	if err != nil && !errors.Is(err, kerr.OutOfOrderSequenceNumber) && !errors.Is(err, kerr.InvalidProducerEpoch) {
 		return false, err
 	}
@@ -199,18 +194,9 @@ func newTopic() kmsg.CreateTopicsRequestTopic {
 	}}
 }
 
-// checkNotMirrored names the mirror for which the leader has refused a batch.
-func (l *topicLog) checkNotMirrored(ctx context.Context) error {
-	described, _ := kadm.NewClient(l.client).DescribeTopicConfigs(ctx, Topic) // without them the refusal stands as it is
-	for _, topic := range described {
-		for _, c := range topic.Configs {
-			if c.Key == config.MirrorName && c.MaybeValue() != "" {
-				return notPermitted.errorf("This registry is read-only, because the mirror %[1]s copies its topic %[2]s. "+
-					"Make the change in the source's registry, or first run 'ottla mirror promote %[1]s'.", c.MaybeValue(), Topic)
-			}
-		}
-	}
-	return nil
+func readOnly(mirror string) error {
+	return notPermitted.errorf("This registry is read-only, because the mirror %[1]s copies its topic %[2]s. "+
+		"Make the change in the source's registry, or first run 'ottla mirror promote %[1]s'.", mirror, Topic)
 }
 
 // checkPolicy refuses a topic whose retention would delete schemas. A producer

@@ -72,9 +72,11 @@ func (x index[K]) find(key K) iter.Seq[*version] {
 // state is the fold of the log up to an offset. A published state is immutable. A
 // clone shares its trees, so a change costs only its own size.
 type state struct {
-	log  incarnation
-	end  int64 // the offset after the last applied record
-	size int   // an estimate of the memory in bytes
+	log incarnation
+	end int64 // the offset after the last applied record
+	// written is end without the markers there.
+	written int64
+	size    int // an estimate of the memory in bytes
 
 	byName      index[versionKey]
 	byID        index[int32]      // of all contexts
@@ -109,7 +111,7 @@ func newState(log incarnation, start int64) *state {
 // clone may run beside readers of s, but not beside another clone.
 func (s *state) clone() *state {
 	return &state{
-		s.log, s.end, s.size, s.byName.clone(), s.byID.clone(), s.byDigest.clone(), s.byReference.clone(),
+		s.log, s.end, s.written, s.size, s.byName.clone(), s.byID.clone(), s.byDigest.clone(), s.byReference.clone(),
 		s.configs.Copy(), s.modes.Copy(), s.maxIDs.Copy(), s.contexts.Copy(), s.spellings.Copy(), s.merged,
 	}
 }

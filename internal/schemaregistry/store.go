@@ -141,7 +141,7 @@ func (s *store) write(ctx context.Context, decide func(*state) ([]entry, error))
 		}
 		written := false
 		if state.log.exists {
-			written, err = s.append(ctx, state, state.withSpellings(entries))
+			written, err = s.appendOwn(ctx, state, state.withSpellings(entries))
 		} else {
 			err = s.retry(ctx, func() error { return s.create(ctx) })
 		}
@@ -153,6 +153,23 @@ func (s *store) write(ctx context.Context, decide func(*state) ([]entry, error))
 			return nil
 		}
 	}
+}
+
+// appendOwn is append, unless ids must be left out first. The caller then decides again.
+func (s *store) appendOwn(ctx context.Context, base *state, entries []entry) (written bool, _ error) {
+	var first []entry
+	err := s.retry(ctx, func() (err error) {
+		first, err = s.log.leaveOutIDs(ctx, base)
+		return err
+	})
+	if err != nil {
+		return false, err
+	}
+	if len(first) == 0 {
+		return s.append(ctx, base, entries)
+	}
+	_, err = s.append(ctx, base, first)
+	return false, err
 }
 
 // create returns nil when the topic is visible.
@@ -356,6 +373,7 @@ func (s *store) applyBatch(to *state, batch record.Batch) error {
 		if batch.IsControl() || r.Offset < to.end {
 			continue
 		}
+		to.written = r.Offset + 1
 		if err := to.apply(entry{r.Key, r.Value}); err != nil {
 			s.options.Log.Warn("the schema registry skips a record that it cannot read", "topic", Topic, "offset", r.Offset, "error", err)
 		}

@@ -164,9 +164,10 @@ func (l *letters) headers(f failure, why string) (headers []record.Header) {
 		{"group", l.p.key.Group},
 		{"delivery.count", strconv.Itoa(int(f.how.Deliveries))},
 		{"message", why},
-		// The others are not Kafka's. A redrive must not commit an aborted record, or read a topic that was created again.
+		// The others are not Kafka's. A redrive must not commit an aborted record, or take another one that has got its offset.
 		{"transaction", f.transaction},
 		{"topic.id", metadata.FormatUUID(l.p.key.TopicID)},
+		{"timestamp", strconv.FormatInt(f.record.Timestamp, 10)},
 	} {
 		headers = append(headers, record.Header{Key: []byte("__dlq.errors." + h[0]), Value: []byte(h[1])})
 	}

@@ -25,6 +25,9 @@ func (l *leader) reconcile() error {
 	if done, err := l.findEvicted(old); done || err != nil {
 		return err
 	}
+	if done, err := l.resumeTruncated(old); done || err != nil {
+		return err
+	}
 	if len(old.Refs) > 0 {
 		if done, err := l.resume(old); done || err != nil {
 			return err
@@ -92,6 +95,11 @@ func (l *leader) setAsideIfOther(h extent.Head) error {
 			return err
 		}
 	}
+	return l.setAsideOnce(h)
+}
+
+func (l *leader) setAsideOnce(h extent.Head) error {
+	last, _ := h.Last()
 	if l.lastAside == last.Name {
 		return nil
 	}
@@ -120,14 +128,20 @@ func (l *leader) restart(old extent.Head) error {
 // matching does step 1. Nothing is kept of a log that its replicas compacted themselves, and that
 // is still whole on this one.
 func (l *leader) matching(h extent.Head) (extent.Head, error) {
-	log, objects, refs := l.log(), l.objects(&h), h.Refs
+	log := l.log()
 	start := log.StartOffset()
 	if cleaned, _ := log.Cleaning(); log.LocalStartOffset() == start && (log.Config().Compact || cleaned > 0) {
 		return emptied(h, start), nil
 	}
+	return l.keeping(h, start, func(r *extent.Ref) bool { return r.Matches(log) })
+}
+
+// keeping returns a head with the extents up to the last one that is right, for a log from start on.
+func (l *leader) keeping(h extent.Head, start int64, right func(*extent.Ref) bool) (extent.Head, error) {
+	objects, refs := l.objects(&h), h.Refs
 	for len(refs) > 0 {
 		last := refs[len(refs)-1]
-		if last.Level == 0 && last.Matches(log) {
+		if last.Level == 0 && right(&last) {
 			break
 		}
 		if refs = refs[:len(refs)-1]; last.Level > 0 {

@@ -63,11 +63,11 @@ func (l *leader) agrees(state *extent.State, offset int64) bool {
 // skip lets the log continue behind the tiered end.
 func (l *leader) skip(h extent.Head, state extent.State) (bool, error) {
 	end := l.log().EndOffset()
-	if !h.Tiered || state.EpochBefore(h.End) >= l.epoch {
+	if !h.Tiered || state.EpochBefore(h.End) >= l.epoch || l.partition.Truncation().Covers(state.EpochBefore(h.End), h.End) {
 		return false, nil
 	}
 	start := max(h.Start, l.log().StartOffset())
-	err := l.partition.SkipTo(l.epoch, storage.Evicted{LogStart: start, LocalStart: h.End, Epochs: state.Epochs, Producers: state.Producers})
+	err := l.partition.SkipTo(l.epoch, storage.Evicted{LogStart: start, LocalStart: h.End, Epochs: state.Epochs, Producers: state.Producers}, nil)
 	if errors.Is(err, replica.ErrWritten) {
 		return false, nil
 	} else if err != nil {

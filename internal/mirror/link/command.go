@@ -14,8 +14,11 @@ type Command struct {
 	Settings *Settings `json:"settings,omitempty"`
 	Login    *Login    `json:"login,omitempty"`
 	Replace  bool      `json:"replace,omitempty"`
-	// Former is for Hold.
-	Former Former `json:"former,omitzero"`
+	// Former and Promotions are for Hold. Promotions has those of the source's topics that are copies of the ones here.
+	Former     Former               `json:"former,omitzero"`
+	Promotions map[string]Promotion `json:"promotions,omitempty"`
+	// Truncations is for Truncate, by topic.
+	Truncations map[string]Truncation `json:"truncations,omitempty"`
 
 	// AcceptLoss lets Resume go on behind records that the source has removed.
 	AcceptLoss bool `json:"accept_loss,omitempty"`
@@ -44,9 +47,10 @@ const (
 	// Verify must be sent to the partition's leader.
 	Verify Action = "verify"
 	// Hold is Create for a reversal: it also closes the existing Topics to producers.
-	// Release lets those topics follow the source.
-	Hold    Action = "hold"
-	Release Action = "release"
+	// Truncate cuts off what only they have. Release lets them follow the source.
+	Hold     Action = "hold"
+	Truncate Action = "truncate"
+	Release  Action = "release"
 )
 
 // Result is the answer to a Command.

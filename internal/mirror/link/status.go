@@ -52,6 +52,10 @@ type Topic struct {
 	Partitions []Partition `json:"partitions,omitempty"`
 	// Cuts has one entry for each partition, once a promotion cannot be undone.
 	Cuts []Cut `json:"cuts,omitempty"`
+	// Promotion is nil before the promotion, and after one by release 0.4.0.
+	Promotion *Promotion `json:"promotion,omitempty"`
+	// Own tells that the topic was in this cluster before the mirror.
+	Own bool `json:"own,omitempty"`
 }
 
 // Cut says where the records of the source end in a partition.
@@ -79,6 +83,9 @@ type Partition struct {
 	Start     int64 `json:"start_offset"`
 	End       int64 `json:"end_offset"`
 	SourceEnd int64 `json:"source_end_offset"`
+	// LogEnd includes what is not committed yet. It may still rise without the source while Recovering is set.
+	LogEnd     int64 `json:"log_end_offset"`
+	Recovering bool  `json:"recovering,omitempty"`
 	// LagSeconds is the time since the partition had all that the source had.
 	LagSeconds float64 `json:"lag_seconds"`
 	// CurrentMs is that moment, in milliseconds since 1970; 0 if it is not known.

@@ -1,0 +1,74 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/config"
+	"ottla/internal/schemaregistry"
+)
+
+// carrySchemas gives the new side the schemas that only the old one has, with their ids. Saved records
+// need them, and so may records that were copied sooner than their schema.
+func (r *Reversal) carrySchemas(ctx context.Context, tails []*tail, out *Reversed) error {
+	i := slices.IndexFunc(tails, func(t *tail) bool { return t.Topic == config.SchemasTopic && t.Offsets > 0 })
+	if i < 0 {
+		return nil
+	}
+	old, errOld := r.readSchemas(ctx, r.ConnectOld)
+	other, errNew := r.readSchemas(ctx, r.ConnectNew)
+	if err := cmp.Or(errOld, errNew); err != nil {
+		return fmt.Errorf("the schemas of both sides cannot be compared: %w", err)
+	}
+	suffix := strings.TrimPrefix(tails[i].As, config.SchemasTopic)
+	lacking, clashes := schemaregistry.Lacking(old, other, tails[i].cuts[0].Offset, suffix)
+	if len(clashes) > 0 {
+		out.Clashes = clashes
+		out.Notices = append(out.Notices, clashNotice(clashes, tails[i].As))
+	}
+	if len(lacking) == 0 {
+		return nil
+	}
+	out.Notices = append(out.Notices, fmt.Sprintf("the other side gets %s that only this cluster has, with their ids, in subjects that end with %s",
+		countOf(int64(len(lacking)), "schema"), suffix))
+	if r.DryRun {
+		return nil
+	}
+	writer, err := r.ConnectNew(ctx, kgo.ProducerBatchMaxBytes(MaxBatchBytes), kgo.RecordRetries(copyRetries))
+	if err != nil {
+		return err
+	}
+	defer writer.Close()
+	if err := writer.ProduceSync(ctx, lacking...).FirstErr(); err != nil {
+		return fmt.Errorf("the other side does not take the schemas that only this cluster has; its login needs Write on %s: %w", config.SchemasTopic, err)
+	}
+	return nil
+}
+
+func clashNotice(ids []int32, savedAs string) string {
+	return fmt.Sprintf("the other side has given the ids %v to other schemas. Records that were written here with them will be decoded wrongly. Their schemas are saved in %s",
+		ids[:min(len(ids), 20)], savedAs)
+}
+
+func (r *Reversal) readSchemas(ctx context.Context, connect ConnectFunc) (all []*kgo.Record, _ error) {
+	cl, err := connect(ctx, kgo.KeepControlRecords(), kgo.FetchMaxWait(FetchWait))
+	if err != nil {
+		return nil, err
+	}
+	defer cl.Close()
+	plan, err := PlanRead(ctx, cl, Selection{Topics: []string{config.SchemasTopic}, Span: Span{From: AtStart, Until: AtEnd}})
+	if err != nil {
+		return nil, err
+	}
+	reader := &Reader{Client: cl, Left: plan, Each: func(record *kgo.Record, _ int32) error {
+		all = append(all, record)
+		return nil
+	}}
+	err = reader.Run(ctx)
+	return all, cmp.Or(err, ctx.Err())
+}

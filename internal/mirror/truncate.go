@@ -1,0 +1,124 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"ottla/internal/config"
+	"ottla/internal/controller"
+	"ottla/internal/coordinator"
+	"ottla/internal/mirror/link"
+	"ottla/internal/xsync"
+)
+
+// truncationPoll is the pause between two looks at the leaders of truncated partitions.
+const truncationPoll = 20 * time.Millisecond
+
+// truncate gives up the ends of held topics, which the command's sender has saved.
+//
+//  1. Each partition with more gets a metadata.Truncation, which its replicas follow.
+//  2. It waits for the leaders.
+//  3. Groups that have passed the cuts are set back, or they would skip the records that come there.
+func (m *mirror) truncate(ctx context.Context, v view, c *link.Command, r *link.Result) error {
+	if err := v.checkTruncation(); err != nil || c.DryRun {
+		return err
+	}
+	r.Topics = slices.Sorted(maps.Keys(c.Truncations))
+	for _, name := range r.Topics {
+		if v.phase(name) != config.Held || len(c.Truncations[name].Cuts) != v.topic(name).NumPartitions() {
+			return fmt.Errorf("topic %s has changed meanwhile: repeat the command", name)
+		}
+	}
+	if err := m.truncateLogs(ctx, v, c.Truncations); err != nil {
+		return err
+	}
+	r.Done = true
+	return nil
+}
+
+// checkTruncation refuses what a replica would ignore.
+func (v view) checkTruncation() error {
+	brokers := slices.Collect(v.img.Brokers())
+	for _, b := range brokers {
+		if len(brokers) > 1 && !controller.KnowsTruncation(b) {
+			return fmt.Errorf("broker %d runs an earlier release, which cannot cut off the end of a log: upgrade it first", b.ID)
+		}
+	}
+	return nil
+}
+
+func (m *mirror) truncateLogs(ctx context.Context, v view, all map[string]link.Truncation) error {
+	for ; ; xsync.Sleep(ctx, truncationPoll) {
+		topics := slices.Sorted(maps.Keys(all))
+		if slices.ContainsFunc(topics, func(name string) bool { return v.topic(name) == nil }) {
+			return errors.New("a topic was deleted meanwhile: repeat the command")
+		}
+		change, waiting := planTruncations(v, m.gather(ctx, v, topics, false), all)
+		switch {
+		case waiting == "":
+			return m.options.Rewind(ctx, v.cutsOf(all))
+		case ctx.Err() != nil:
+			return fmt.Errorf("%s is not truncated yet: see 'ottla cluster health', and repeat the command", waiting)
+		}
+		if err := m.changeAll(ctx, v, change); err != nil {
+			return err
+		}
+		next, err := m.load()
+		if err != nil {
+			return err
+		}
+		if len(change.Topics) > 0 && !next.hasTruncated(v, change.Topics[0]) {
+			return errors.New("the controller runs an earlier release, which cannot cut off the end of a log: upgrade it first")
+		}
+		v = next
+	}
+}
+
+// planTruncations returns the next step, and names a partition that is not done.
+func planTruncations(v view, status *link.Status, all map[string]link.Truncation) (c controller.MirrorChange, waiting string) {
+	room := controller.MaxTruncations
+	for _, name := range slices.Sorted(maps.Keys(all)) {
+		here, step := v.topic(name), controller.MirrorTopic{Name: name, ID: v.topic(name).ID}
+		for partition, end := range all[name].Ends() {
+			id, p := int32(partition), partitionOf(status, name, int32(partition))
+			switch {
+			case p == nil || p.LeaderEpoch < here.Partition(id).LeaderEpoch || p.Recovering:
+			case p.LogEnd <= end:
+				continue
+			case room > 0 && p.LeaderEpoch == here.Partition(id).LeaderEpoch:
+				step.Truncate, room = append(step.Truncate, controller.MirrorTruncation{Partition: id, End: end, Recopy: all[name].Compacted}), room-1
+			}
+			waiting = fmt.Sprintf("partition %d of %s", id, name)
+		}
+		if len(step.Truncate) == 0 {
+			continue
+		}
+		if n := *v.notes[name]; all[name].Anew {
+			n.CompleteMs = 0
+			step.Notes = n.as(name)
+		}
+		c.Topics = append(c.Topics, step)
+	}
+	return c, waiting
+}
+
+// hasTruncated tells whether a step was taken since another view.
+func (v view) hasTruncated(before view, step controller.MirrorTopic) bool {
+	partition := step.Truncate[0].Partition
+	return v.img.Truncation(step.ID, partition) != before.img.Truncation(step.ID, partition)
+}
+
+func (v view) cutsOf(all map[string]link.Truncation) map[string]map[int32]coordinator.Cut {
+	cuts := map[string]map[int32]coordinator.Cut{}
+	for name, t := range all {
+		cuts[name] = map[int32]coordinator.Cut{}
+		for p := range v.topic(name).Partitions() {
+			cuts[name][p.ID] = coordinator.Cut{TopicID: v.topic(name).ID, LeaderEpoch: p.LeaderEpoch, End: t.Cuts[p.ID].Offset}
+		}
+	}
+	return cuts
+}
