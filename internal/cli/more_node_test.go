@@ -128,6 +128,9 @@ Nothing was deleted: --execute does it.
 topic trim orders --before @1700000003000000 -p 0 --format json
 "read_as": "microseconds"
 
+!! topic trim orders --before 1700000003000 --execute
+looks like a time: write @TIME
+
 !! topic trim orders --before @2200-01-01 --execute
 add your zone
 
