@@ -23,10 +23,12 @@ type Topic struct {
 	Ends []int64
 	// Partial means that the topic may have had more records, as at a failover.
 	Partial bool
+	// Promoted is set if it was in another cluster, from which a mirror has copied it.
+	Promoted bool
 }
 
-// partialField follows the ends of such a topic.
-const partialField = "partial"
+// These fields follow the ends of such a topic.
+const partialField, promotedField = "partial", "mirror"
 
 // End is 0 for a partition that was not copied.
 func (t Topic) End(partition int32) int64 {
@@ -55,6 +57,7 @@ func parseTopic(entry string) (t Topic, ok bool) {
 		return t, false
 	}
 	t.Name, t.ID, t.Partial = fields[0], fields[1], slices.Contains(fields[3:], partialField)
+	t.Promoted = slices.Contains(fields[3:], promotedField)
 	for digits := range strings.SplitSeq(fields[2], "/") {
 		end, err := strconv.ParseUint(digits, 10, 63)
 		if err != nil {
@@ -84,8 +87,20 @@ func (all Topics) String() string {
 		if t.Partial && len(t.Ends) > 0 {
 			text = append(text, ":"+partialField...)
 		}
+		if t.Promoted && len(t.Ends) > 0 {
+			text = append(text, ":"+promotedField...)
+		}
 	}
 	return strings.TrimPrefix(string(text), ",")
+}
+
+// LastPromotion returns the latest topic that a mirror has copied.
+func (all Topics) LastPromotion() (Topic, bool) {
+	i := slices.IndexFunc(all, func(t Topic) bool { return t.Promoted })
+	if i < 0 {
+		return Topic{}, false
+	}
+	return all[i], true
 }
 
 // OfCopy returns the former topics of a copy of source, whose own former topics are earlier.
@@ -108,6 +123,15 @@ func OfCopy(source Topic, earlier Topics) Topics {
 type Identity struct {
 	Name, ID string
 	Former   Topics
+}
+
+// IDs returns the id of the topic, and then its former ones.
+func (i Identity) IDs() []string {
+	ids := []string{i.ID}
+	for _, t := range i.Former {
+		ids = append(ids, t.ID)
+	}
+	return ids
 }
 
 // EndOf returns the offset below which a partition has the records of the topic with an id.

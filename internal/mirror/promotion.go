@@ -104,7 +104,7 @@ func (m *mirror) nextStep(v view, t *link.Topic) (_ controller.MirrorTopic, chan
 
 // formerTopics needs the cuts. After a reversal the topic may have former topics of its own.
 func formerTopics(v view, name string, n *note) former.Topics {
-	source := former.Topic{Name: name, ID: n.SourceID, Partial: n.Partial}
+	source := former.Topic{Name: name, ID: n.SourceID, Partial: n.Partial, Promoted: true}
 	for _, cut := range n.Cuts {
 		source.Ends = append(source.Ends, cut.Offset)
 	}
