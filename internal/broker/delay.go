@@ -15,6 +15,7 @@ func (n *Node) openDelays() service.Service {
 	n.delays = delay.Open(n.host, delay.Options{Reached: n.wall.Reached, Transact: n.transact})
 	n.host.Writes.CheckDelayed = n.delays.Check
 	n.host.Writes.DelayedBytes = n.delays.Usage
+	n.host.Writes.AdmitWithdrawal = n.delays.AdmitWithdrawal
 	n.host.Writes.OnlyWithdraw, n.host.Writes.Delivered = header.OnlyWithdraw, header.Delivered
 	return n.delays
 }

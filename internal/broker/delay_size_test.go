@@ -67,6 +67,22 @@ func TestStorageQuotaCountsPendingRecords(t *testing.T) {
 	})
 }
 
+func TestCancelsCannotFillTheDisk(t *testing.T) {
+	withDelays(t, 1, func(t *testing.T, r delayRig) {
+		r.set("later", "ottla.quota.storage.bytes", "50000")
+		r.sendMany(record.None, 100, time.Hour)
+		r.wantSent("a large cancel", protocol.PolicyViolation, header.Cancel, strings.Repeat("x", 100_000))
+		id, code := strings.Repeat("x", 3900), protocol.None
+		for sent := 0; code == protocol.None; sent += len(id) {
+			if sent > 5<<20 {
+				t.Fatalf("%d bytes of cancels have passed the quota", sent)
+			}
+			code, _ = r.leaderOf("later").sendLater("v", header.Cancel, id)
+		}
+		r.wantSent("an ordinary cancel", protocol.None, header.Cancel, "id")
+	})
+}
+
 func TestCancelNeedsNoSchema(t *testing.T) {
 	withDelays(t, 1, func(t *testing.T, r delayRig) {
 		for _, topic := range []string{"t", "later"} {

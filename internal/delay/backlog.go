@@ -20,6 +20,8 @@ type backlog struct {
 	files  spill
 	queues [header.Orders]queue
 	ids    ids
+	// added is the offset after the last record that is meant for the target.
+	added int64
 	// invalid counts the records that did not pass Check, because they were written elsewhere.
 	// They are neither delivered nor deleted.
 	invalid       int64
@@ -89,7 +91,7 @@ func (b *backlog) add(batch record.Batch, r *record.Record, v *header.Values) {
 		b.ids.memory[e.id] = u
 	}
 	if !v.Cancels {
-		e.data = encode(r)
+		e.data, b.added = encode(r), r.Offset+1
 		b.queues[u.order].push(e)
 	}
 }

@@ -65,7 +65,7 @@ func (s *Service) begin(leadership *replica.Leadership) {
 		return
 	}
 	l := &leader{Service: s, partition: leadership.Partition, producer: s.newProducer(leadership), batchBytes: maxDeliveryBytes}
-	l.status = status{loading: true, nextDue: never, failingSince: s.host.Elapsed()}
+	l.status = status{loading: true, nextDue: never, failingSince: s.host.Elapsed(), room: withdrawalRoom{bytes: spareRoom}}
 	s.leaders = append(s.leaders, l)
 	s.tasks.Go(func() {
 		l.run(leadership.Context)

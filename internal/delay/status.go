@@ -20,6 +20,7 @@ type status struct {
 	nextDue int64
 	// pendingBytes are those of the records below seen.
 	pendingBytes, seen int64
+	room               withdrawalRoom
 	// failingSince is the time of the first failure after a success. logged tells whether the log has it.
 	failingSince time.Duration
 	logged       bool
@@ -45,6 +46,7 @@ func (l *leader) publish(next head) {
 	l.update(func(s *status) {
 		s.loading, s.nextDue = false, next.due.Ms
 		s.pendingBytes, s.seen = b.pendingBytes(), b.seen
+		s.room.renew(b)
 		s.Pending, s.Invalid, s.DiskBytes = b.pending(), b.invalid, b.files.bytes+b.ids.files.bytes
 		if s.InvalidReason = ""; b.invalid > 0 {
 			s.InvalidReason = fmt.Sprintf("offset %d: %s", b.invalidOffset, b.invalidReason)

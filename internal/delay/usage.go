@@ -2,6 +2,7 @@ package delay
 
 import (
 	"slices"
+	"time"
 
 	"ottla/internal/replica"
 )
@@ -21,6 +22,51 @@ func (s *Service) Usage(p *replica.Partition) int64 {
 	pending, seen := l.status.pendingBytes, l.status.seen
 	l.mu.Unlock()
 	return max(pending+p.SizeFrom(seen), kept/keptShare)
+}
+
+// Cancels and skips pass a storage quota while their partition has room for them.
+// Each new record, which the quota has admitted, renews the room.
+const (
+	spareRoom     = 4 << 20
+	roomPerRecord = 1 << 10 // besides its size, as a cancel repeats key and id
+	// roomPerSecond lets a cancel through soon after useless ones have taken all.
+	roomPerSecond = 256
+)
+
+// withdrawalRoom is the number of bytes that may still pass.
+type withdrawalRoom struct {
+	bytes int64
+	// grown is the time up to which bytes has roomPerSecond.
+	grown time.Duration
+	// renewedBy is the backlog's added at the last renewal.
+	renewedBy int64
+}
+
+func (r *withdrawalRoom) renew(b *backlog) {
+	if r.renewedBy != b.added {
+		r.bytes, r.renewedBy = spareRoom+roomPerRecord*b.pending()+b.pendingBytes(), b.added
+	}
+}
+
+func (r *withdrawalRoom) take(bytes int64, now time.Duration) bool {
+	seconds := (now - r.grown) / time.Second
+	r.bytes = max(r.bytes, min(r.bytes+roomPerSecond*int64(seconds), spareRoom))
+	r.grown += seconds * time.Second
+	if bytes > r.bytes {
+		return false
+	}
+	r.bytes -= bytes
+	return true
+}
+
+// AdmitWithdrawal is service.WriteCheck.AdmitWithdrawal.
+func (s *Service) AdmitWithdrawal(p *replica.Partition, bytes int) (admitted bool) {
+	l := s.leaderOf(p)
+	if l == nil { // it begins in a moment, or the append fails
+		return true
+	}
+	l.update(func(st *status) { admitted = st.room.take(int64(bytes), s.host.Elapsed()) })
+	return admitted
 }
 
 // leaderOf returns the newest leader of a partition, or nil.

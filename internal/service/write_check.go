@@ -78,6 +78,8 @@ type WriteCheck struct {
 	CheckDelayed func(ctx context.Context, p *replica.Partition, batch record.Batch, mayDelete func() bool) error
 	// DelayedBytes is the size with which a partition of a delay topic counts for storage quotas.
 	DelayedBytes func(*replica.Partition) int64
+	// AdmitWithdrawal counts the bytes of cancels and skips beyond a storage quota. It is false if there are too many.
+	AdmitWithdrawal func(p *replica.Partition, bytes int) bool
 	// OnlyWithdraw tells whether each record cancels or skips a delayed one. Delivered blanks those that do.
 	OnlyWithdraw func(iter.Seq2[record.Record, error]) bool
 	Delivered    func(iter.Seq2[record.Record, error]) iter.Seq2[record.Record, error]
@@ -96,8 +98,10 @@ func (c *WriteCheck) Check(ctx context.Context, w *Writer, p *replica.Partition,
 	}
 	if applies&checkStorage != 0 && c.Quotas.AnyStorage() {
 		topics := quota.Topics{Measure: c.measure, Writable: func() []string { return c.writable(w) }}
-		if err := c.Quotas.Store(w.Account, topic, len(batches), topics); err != nil && !c.withdraws(applies, p, batches) {
-			return err
+		if err := c.Quotas.Store(w.Account, topic, len(batches), topics); err != nil {
+			if err = c.exempt(err, applies, p, batches); err != nil {
+				return err
+			}
 		}
 	}
 	if len(batches) == 0 {
@@ -114,12 +118,22 @@ func (c *WriteCheck) Check(ctx context.Context, w *Writer, p *replica.Partition,
 	return nil
 }
 
-// withdraws tells whether a batch only cancels or skips delayed records. That frees space, so no quota refuses it.
-func (c *WriteCheck) withdraws(applies checks, p *replica.Partition, batch record.Batch) bool {
-	if applies&checkDelay == 0 || p.Delay().Target == "" || len(batch) == 0 {
-		return false
+// maxWithdrawalBytes is the size of a cancel or a skip up to which it passes a storage quota.
+const maxWithdrawalBytes = 4 << 10
+
+// exempt returns the refusal of a quota, unless a batch only cancels or skips delayed records. That frees space.
+func (c *WriteCheck) exempt(refusal error, applies checks, p *replica.Partition, batch record.Batch) error {
+	switch {
+	case applies&checkDelay == 0 || p.Delay().Target == "" || len(batch) == 0:
+		return refusal
+	case checkReadable(p, batch) != nil || !c.OnlyWithdraw(batch.Records(c.Codecs)):
+		return refusal
+	case len(batch) > maxWithdrawalBytes*int(batch.Count()):
+		return protocol.Errorf(protocol.PolicyViolation, "A storage quota is reached, and only a cancel of at most %d bytes passes it: leave out its value.", maxWithdrawalBytes)
+	case !c.AdmitWithdrawal(p, len(batch)):
+		return protocol.Errorf(protocol.PolicyViolation, "A storage quota is reached, and far more cancels have passed it than records were pending: send this one again later.")
 	}
-	return checkReadable(p, batch) == nil && c.OnlyWithdraw(batch.Records(c.Codecs))
+	return nil
 }
 
 func (c *WriteCheck) allows(w *Writer, op acl.Operation, topic string) bool {
