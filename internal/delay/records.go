@@ -105,8 +105,9 @@ func deliveryBatch(from storage.TopicPartition, entries []entry, nowMs int64, pr
 }
 
 // checkpointBatch returns the batch for the delay partition.
-func checkpointBatch(c header.Checkpoint, nowMs int64, producer record.ProducerInfo) (record.Batch, error) {
+func checkpointBatch(c header.Checkpoint, to metadata.UUID, nowMs int64, producer record.ProducerInfo) (record.Batch, error) {
 	b := record.NewBuilder(record.BuilderOptions{Producer: &producer, Transactional: true})
-	b.Append(nowMs, nil, nil, record.Header{Key: []byte(header.Done), Value: []byte(c.String())})
+	done := record.Header{Key: []byte(header.Done), Value: []byte(c.String())}
+	b.Append(nowMs, nil, nil, done, record.Header{Key: []byte(header.TargetID), Value: []byte(metadata.FormatUUID(to))})
 	return b.Build()
 }

@@ -8,6 +8,7 @@ import (
 
 	"ottla/internal/config"
 	"ottla/internal/coordinator"
+	"ottla/internal/former"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/record"
@@ -55,6 +56,11 @@ type producer struct {
 func (s *Service) newProducer(l *replica.Leadership) *producer {
 	tp := l.Partition.TopicPartition()
 	id := fmt.Sprintf("%s%s-%d", config.DelayTransactionalIDs, metadata.FormatUUID(tp.TopicID), tp.Partition)
+	// The id of the first original lets 'ottla delay start' tell the deliveries of a copy from those of a namesake.
+	text, _ := s.host.Image().Config(metadata.ResourceTopic, tp.Topic, config.FormerTopics)
+	if all := former.Parse(text); len(all) > 0 {
+		id += "-" + all[len(all)-1].ID
+	}
 	return &producer{Service: s, leadership: l, state: Transaction{ID: id, Source: tp.Topic, Partition: tp.Partition}}
 }
 
@@ -85,7 +91,7 @@ func (p *producer) commit(ctx context.Context, to *target, t *taken) error {
 	if err := p.ask(ctx, StepAdd); err != nil {
 		return err
 	}
-	if err := p.writeCheckpoint(ctx, t); err != nil {
+	if err := p.writeCheckpoint(ctx, to, t); err != nil {
 		return fmt.Errorf("the checkpoint is not written: %w", err)
 	}
 	if err := p.writeRecords(ctx, to, t.entries); err != nil {
@@ -108,9 +114,9 @@ func (p *producer) info(sequence int32) record.ProducerInfo {
 	return record.ProducerInfo{ID: p.state.ProducerID, Epoch: p.state.ProducerEpoch, BaseSequence: sequence}
 }
 
-func (p *producer) writeCheckpoint(ctx context.Context, t *taken) error {
+func (p *producer) writeCheckpoint(ctx context.Context, to *target, t *taken) error {
 	l := p.leadership
-	batch, err := checkpointBatch(t.checkpoint, p.host.Now().UnixMilli(), p.info(p.checkpoints))
+	batch, err := checkpointBatch(t.checkpoint, to.id, p.host.Now().UnixMilli(), p.info(p.checkpoints))
 	if err != nil {
 		return err
 	}

@@ -31,6 +31,15 @@ type Checkpoint struct {
 	Last [Orders]Rank
 }
 
+// Covers tells whether a record is done.
+func (c Checkpoint) Covers(order int, rank Rank) bool {
+	return rank.Offset < c.Seen && !c.Last[order].Less(rank)
+}
+
+// TargetID is a further header of a checkpoint, with the id of the topic that got the records.
+// Release 0.4.0 would refuse a name that begins with ottla.
+const TargetID = "target-id"
+
 // checkpointLayout begins with its version.
 const checkpointLayout = "1 %d %d:%d %d:%d"
 
