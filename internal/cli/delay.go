@@ -68,7 +68,7 @@ func writeDelays(w io.Writer, topics ...client.Topic) {
 	table := newTable("TOPIC", "TARGET", "#PARTITION", "#PENDING", "NEXT-DUE", "#LATE", "STATE")
 	for _, t := range topics {
 		for _, p := range t.Partitions {
-			pending, next, late, state := display.Delay(p.Delay)
+			pending, next, late, state := display.Delay(p.Delay, t.Mirrored())
 			table.row(t.Name, t.DelayTarget(), p.Partition, pending, next, late, state)
 		}
 	}

@@ -14,7 +14,7 @@ import (
 )
 
 func (a *App) delayStart(l *link) *cobra.Command {
-	var source string
+	var o client.StartOptions
 	var execute bool
 	cmd := &cobra.Command{
 		Use:   "start TOPIC",
@@ -22,7 +22,9 @@ func (a *App) delayStart(l *link) *cobra.Command {
 		Long: "End the pause of a delay topic. Without --execute the command only shows what it would do.\n\n" +
 			"A restored topic has records that were delivered after its restore point. The command looks for them in the\n" +
 			"target, and skips those that it finds. It also skips those that the original or another copy of it delivers,\n" +
-			"and those that would replace a newer value in a compacted target.",
+			"and those that would replace a newer value in a compacted target. After a mirror's failover it delivers again\n" +
+			"what the source had delivered, and the target here lacks.\n\n" +
+			"It stops if it cannot check a record, as without the rights to read the original.",
 		Args:              usageArgs(cobra.ExactArgs(1)),
 		ValidArgsFunction: a.completeTopics(func() *link { return l }, 1),
 		Example: example(`
@@ -30,25 +32,32 @@ ottla delay start jobs.later --execute
 ottla delay start jobs.again`),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.withDelayTopic(cmd.Context(), l, args[0], func(ctx context.Context, cl *kgo.Client, t *client.Topic) error {
+				if t.Mirrored() {
+					return fmt.Errorf("%s is mirrored, and its source delivers the records: promote it first, with 'ottla mirror promote' or 'failover'", t.Name)
+				}
 				if !t.DelaysPaused() {
 					return fmt.Errorf("%s is not paused: see 'ottla delay describe %s'", t.Name, t.Name)
 				}
-				delivered, err := client.FindDelivered(ctx, cl, t, source, l.timeout)
+				o.Timeout = l.timeout
+				delivered, err := client.FindDelivered(ctx, cl, t, o)
 				if err != nil {
 					return fmt.Errorf("it is not known which records were delivered: %w", err)
 				}
-				return a.startDelays(ctx, cl, t, delivered, execute)
+				return a.startDelays(ctx, cl, t, delivered, o, execute)
 			})
 		},
 	}
-	cmd.Flags().StringVar(&source, "restored-from", "", "the `topic` of which this one is a copy under another name, if a release before 0.5.0 restored it")
+	cmd.Flags().StringVar(&o.RestoredFrom, "restored-from", "", "the `topic` of which this one is a copy under another name, if a release before 0.5.0 restored it")
+	cmd.Flags().BoolVar(&o.AllowRepeats, "allow-repeats", false, "also deliver the records that cannot be checked, and those that a topic with another target delivers")
 	cmd.Flags().BoolVar(&execute, "execute", false, "start; without it, only show what would happen")
 	return cmd
 }
 
 // withDelayTopic limits only the description by the timeout, because run may read whole topics.
 func (a *App) withDelayTopic(ctx context.Context, l *link, name string, run func(context.Context, *kgo.Client, *client.Topic) error) error {
-	cl, err := l.connect(ctx, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.RecordDeliveryTimeout(max(l.timeout, time.Second)))
+	const maxDeliveryBytes = 4 << 20
+	cl, err := l.connect(ctx, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.RecordDeliveryTimeout(max(l.timeout, time.Second)),
+		kgo.ProducerBatchMaxBytes(maxDeliveryBytes))
 	if err != nil {
 		return err
 	}
@@ -66,9 +75,22 @@ func (a *App) withDelayTopic(ctx context.Context, l *link, name string, run func
 	return run(ctx, cl, &all[0])
 }
 
-func (a *App) startDelays(ctx context.Context, cl *kgo.Client, t *client.Topic, delivered *client.Delivered, execute bool) error {
+func (a *App) startDelays(ctx context.Context, cl *kgo.Client, t *client.Topic, delivered *client.Delivered, o client.StartOptions, execute bool) error {
 	a.Warn(delivered.Warnings)
+	if delivered.Unproven > 0 {
+		a.Notef("ottla: %d of the skipped records are known only by offset and content: a deleted topic of the same name may have delivered equal ones.", delivered.Unproven)
+	}
+	if len(delivered.Doubts) > 0 && !o.AllowRepeats {
+		const remedy = "remove the cause, give up the records with 'ottla delay skip', or deliver them with --allow-repeats"
+		if execute {
+			return fmt.Errorf("%s stays paused: %s; %s", t.Name, delivered.Doubts[0].Message, remedy)
+		}
+		a.Notef("--execute will stop: %s.", remedy)
+	}
 	if execute {
+		if err := delivered.DeliverLost(ctx, cl, t, o.Timeout); err != nil {
+			return err
+		}
 		if err := client.SkipDelayed(ctx, cl, t, delivered.Offsets); err != nil {
 			return err
 		}
@@ -78,17 +100,18 @@ func (a *App) startDelays(ctx context.Context, cl *kgo.Client, t *client.Topic, 
 	}
 	result := struct {
 		Topic     *client.Topic `json:"topic"`
-		Delivered int           `json:"delivered_before"`
+		Delivered int64         `json:"delivered_before"`
+		Lost      int64         `json:"delivered_again"`
 		DryRun    bool          `json:"dry_run"`
-	}{t, 0, !execute}
-	for _, offsets := range delivered.Offsets {
-		result.Delivered += len(offsets)
-	}
+	}{t, client.CountOffsets(delivered.Offsets), client.CountOffsets(delivered.Lost), !execute}
 	return a.Print(result, func(w io.Writer) {
 		if !execute {
 			writeDelays(w, *t)
 		}
 		fmt.Fprintf(w, "Pending records that %s has had already or gets from another topic, and that are skipped: %d.\n", t.DelayTarget(), result.Delivered)
+		if result.Lost > 0 {
+			fmt.Fprintf(w, "Records that the source had delivered, that %s lacks, and that are delivered again: %d.\n", t.DelayTarget(), result.Lost)
+		}
 		if execute {
 			fmt.Fprintf(w, "%s delivers to %s.\n", t.Name, t.DelayTarget())
 		} else {

@@ -68,6 +68,7 @@ ottla group redrive workers --letter 0:12,0:15 --to jobs.retry --execute`),
 	flags.StringVar(&f.from, "from", "", "`where` partitions without progress begin: beginning, end or @TIME")
 	flags.BoolVar(&f.SkipMissing, "skip-missing", false, "give up the letters whose record is gone")
 	flags.BoolVar(&f.SkipRefused, "skip-refused", false, "give up the letters whose record the target refuses, such as for its size or schema")
+	flags.BoolVar(&f.AllowAborted, "allow-aborted", false, "copy the letters that do not tell their transaction and whose record is gone, although it may have been aborted")
 	flags.Var(Duration(&f.ClockSkew, 0), "clock-skew", "how much newer than its letter a record may be, and still count as the one that failed")
 	flags.BoolVar(&f.Execute, "execute", false, "copy the letters; without it, only show the plan")
 	for _, name := range []string{"to", "dead-letter-topic"} {

@@ -19,6 +19,9 @@ func (t *Topic) DelayTarget() string { return t.Configs[config.DelayTarget] }
 // DelaysPaused tells whether a delay topic is paused.
 func (t *Topic) DelaysPaused() bool { return isTrue(t.Configs[config.DelayPaused]) }
 
+// Mirrored tells whether a mirror writes the topic.
+func (t *Topic) Mirrored() bool { return t.Configs[config.MirrorState] != "" }
+
 // DescribeDelays describes delay topics; without names all of them.
 func DescribeDelays(ctx context.Context, cl *kgo.Client, names []string) ([]Topic, error) {
 	all, err := DescribeTopics(ctx, cl, names)
@@ -43,6 +46,14 @@ func IgnoresDelay(ctx context.Context, cl *kgo.Client, topic string, headers []k
 	}
 	values, _ := configValues(ctx, cl, kmsg.ConfigResourceTypeTopic, []string{topic}, config.DelayTarget, "retention.ms") // a producer may lack the right
 	return len(values[topic]) > 0 && values[topic][config.DelayTarget] == ""
+}
+
+// CountOffsets sums the offsets of all partitions.
+func CountOffsets(offsets map[int32][]int64) (n int64) {
+	for _, some := range offsets {
+		n += int64(len(some))
+	}
+	return n
 }
 
 // SkipDelayed deletes pending records of a delay topic, given by their offsets in each partition.

@@ -1,7 +1,6 @@
 package client
 
 import (
-	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -13,6 +12,8 @@ import (
 // and delivering one again would undo each later change of its key.
 // The methods do nothing for nil, which stands for a target that is not compacted.
 type targetKeys struct {
+	// assumed is set if the user may not see whether the target is compacted.
+	assumed bool
 	// forgottenMs is the time before which the target may have dropped tombstones.
 	forgottenMs int64
 	newest      map[uint64]keyWrite // by the hash of the key
@@ -35,8 +36,8 @@ type pendingKey struct {
 }
 
 func newTargetKeys(target *identity) *targetKeys {
-	keptMs, _ := strconv.ParseInt(target.configs["delete.retention.ms"], 10, 64) // with 0 every tombstone may be gone
-	return &targetKeys{forgottenMs: time.Now().UnixMilli() - keptMs, newest: map[uint64]keyWrite{}, delivered: map[int64]header.Rank{}}
+	keptMs := target.number("delete.retention.ms") // with 0 every tombstone may be gone
+	return &targetKeys{assumed: target.unread != nil, forgottenMs: time.Now().UnixMilli() - keptMs, newest: map[uint64]keyWrite{}, delivered: map[int64]header.Rank{}}
 }
 
 func (k *targetKeys) noteRecord(r *kgo.Record, key uint64, source int64) {
@@ -76,6 +77,8 @@ func (k *targetKeys) notePending(p pendingKey) {
 type keyDoubts struct {
 	// skipped have a newer record of their key. Of the keys of revived the target has no trace.
 	skipped, revived int64
+	// unchecked would be one of these or replaced, if the target is compacted.
+	unchecked int64
 }
 
 // replaced returns the offsets of the pending records whose key has a newer record.
@@ -88,14 +91,18 @@ func (k *targetKeys) replaced(own *delayLog, doubts *keyDoubts) (offsets []int64
 		due, delivered := k.delivered[newest.source]
 		// The name in a header can also be that of a topic which was created again, and has other records at these offsets.
 		ours := written && newest.source >= 0 && (delivered || own.skips[newest.source] || newest.ms <= own.since.UnixMilli())
+		followed := written && delivered && p.due.Less(due)
+		older, forgotten := written && newest.ms >= p.due.Ms, !written && p.due.Ms < k.forgottenMs
 		switch {
-		case written && delivered && p.due.Less(due):
+		case followed && !k.assumed:
 			offsets = append(offsets, p.due.Offset)
-		case ours, !p.shared: // an earlier record was late, or nobody can have delivered this one
-		case written && newest.ms >= p.due.Ms:
+		case !followed && (ours || !p.shared): // an earlier record was late, or nobody can have delivered this one
+		case k.assumed && (followed || older || forgotten):
+			doubts.unchecked++
+		case older:
 			offsets = append(offsets, p.due.Offset)
 			doubts.skipped++
-		case !written && p.due.Ms < k.forgottenMs:
+		case forgotten:
 			doubts.revived++
 		}
 	}

@@ -1,35 +1,39 @@
 package client
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/config"
 	"ottla/internal/delay/header"
 )
 
-// A delay topic and its restored copies have the same records. Of those with one target, the one
-// that is started first delivers them, and the others skip them at their start.
+// A delay topic and its restored copies have the same records. The one that is started first
+// delivers them, and the others skip them at their start. A copy with another target may be a
+// trial, so no topic leaves records to it unasked.
 
 // delayLog is what a partition of a delay topic says of its records.
 type delayLog struct {
 	// It has the records from start up to end. For a copy, end is where the two topics begin to differ.
 	start, end int64
 	paused     bool
+	// trial is set for such a copy.
+	trial bool
 	// since is the time of the last checkpoint, or else of the first record.
 	since time.Time
 	// checkpoints has, for each order, those that no later one includes.
 	checkpoints [header.Orders][]*header.Checkpoint
-	// checkpointed is the offset of the last one.
-	checkpointed int64
-	skips        map[int64]bool
+	// checkpointed is the offset of the last one, and producer its writer.
+	checkpointed, producer int64
+	skips                  map[int64]bool
 }
 
 func (s *deliveredSearch) readLog(ctx context.Context, topic string) (*delayLog, error) {
@@ -49,19 +53,56 @@ func (s *deliveredSearch) readCopies(ctx context.Context) error {
 		if name == s.self.Name || shared == 0 || t.configs[config.RestoreFrom] != "" {
 			continue
 		}
-		if s.names[name] = max(s.names[name], shared); t.unread == nil && t.configs[config.DelayTarget] != s.target {
+		s.names[name] = max(s.names[name], shared)
+		err := t.unread
+		if err == nil {
+			err = s.readCopy(ctx, t, shared)
+		}
+		if err = s.noteDenial(name, shared, err); err != nil {
+			return err
+		}
+	}
+	for _, t := range s.self.Former { // a list of topics lacks those that the user may not describe
+		if s.topics.byName[t.Name] != nil {
 			continue
 		}
-		l, err := s.readLog(ctx, name)
-		switch err = cmp.Or(t.unread, err); {
-		case isCode(err, kerr.TopicAuthorizationFailed):
-			s.denied, s.deniedEnd = fmt.Errorf("you need Read and DescribeConfigs on %s: %w", name, err), max(s.deniedEnd, shared)
-		case err != nil:
-			return fmt.Errorf("%s has the same records: %w", name, err)
-		default:
-			l.end, l.paused = min(l.end, shared), isTrue(t.configs[config.DelayPaused])
-			s.copies = append(s.copies, l)
+		_, _, err := openToEnd(ctx, s.client, s.Timeout, t.Name, []int32{s.partition})
+		if isCode(err, kerr.UnknownTopicOrPartition) {
+			continue
 		}
+		if err = s.noteDenial(t.Name, t.End(s.partition), err); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *deliveredSearch) readCopy(ctx context.Context, t *identity, shared int64) error {
+	target := t.configs[config.DelayTarget]
+	if target != s.target.Name && s.AllowRepeats {
+		return nil
+	}
+	l, err := s.readLog(ctx, t.Name)
+	if err != nil {
+		return err
+	}
+	l.end, l.paused = min(l.end, shared), target == "" || isTrue(t.configs[config.DelayPaused])
+	l.trial = target != s.target.Name && !slices.Contains(s.self.IDs(), t.ID)
+	s.copies = append(s.copies, l)
+	if other := s.topics.byName[target]; other != nil && target != s.target.Name && !l.trial {
+		_, err = s.readDeliveries(ctx, other, nil)
+		return s.noteDenial(target, shared, err)
+	}
+	return nil
+}
+
+// noteDenial takes the result of reading a topic that tells of the records below end.
+func (s *deliveredSearch) noteDenial(name string, end int64, err error) error {
+	switch {
+	case isCode(err, kerr.TopicAuthorizationFailed):
+		s.denied, s.deniedEnd = fmt.Errorf("you need Read and DescribeConfigs on %s: %w", name, err), max(s.deniedEnd, end)
+	case err != nil:
+		return fmt.Errorf("%s may have the same records: %w", name, err)
 	}
 	return nil
 }
@@ -80,7 +121,7 @@ func (l *delayLog) note(r *kgo.Record) {
 	case v.Skip != nil:
 		l.skips[v.Skip.Offset] = true
 	case c != nil:
-		l.checkpointed = r.Offset
+		l.checkpointed, l.producer = r.Offset, r.ProducerID
 		for order, kept := range l.checkpoints {
 			l.checkpoints[order] = append(slices.DeleteFunc(kept, func(old *header.Checkpoint) bool { return !c.Last[order].Less(old.Last[order]) }), c)
 		}
@@ -89,7 +130,7 @@ func (l *delayLog) note(r *kgo.Record) {
 
 // covers tells whether a record is done.
 func (l *delayLog) covers(order int, rank header.Rank) bool {
-	return slices.ContainsFunc(l.checkpoints[order], func(c *header.Checkpoint) bool { return rank.Offset < c.Seen && !c.Last[order].Less(rank) })
+	return slices.ContainsFunc(l.checkpoints[order], func(c *header.Checkpoint) bool { return c.Covers(order, rank) })
 }
 
 // delivers tells whether the topic has delivered a record or will, unless it is cancelled there.
@@ -111,8 +152,29 @@ func (s *deliveredSearch) findStrangers(ctx context.Context) error {
 			return fmt.Errorf("the producers of %s: %w", t.Name, err)
 		}
 		for _, p := range producers {
-			s.strangers = append(s.strangers, p.ID)
+			s.related[p.ID] = false
 		}
 	}
 	return nil
+}
+
+// relatedProducers tells for the producer of each delay topic, even a deleted one, whether that has
+// records of self. The cluster lists only the transactional ids that the user may describe, until they expire.
+func relatedProducers(ctx context.Context, cl *kgo.Client, timeout time.Duration, self *identity) (map[int64]bool, error) {
+	related := map[int64]bool{}
+	if len(self.Former) == 0 { // a release before 0.5.0 may have restored it
+		return related, nil
+	}
+	return related, retryWithin(ctx, timeout, func(ctx context.Context) error {
+		listed, err := kmsg.NewPtrListTransactionsRequest().RequestWith(ctx, cl)
+		if err != nil {
+			return mayPass(err)
+		}
+		for _, t := range listed.TransactionStates {
+			if strings.HasPrefix(t.TransactionalID, config.DelayTransactionalIDs) {
+				related[t.ProducerID] = slices.ContainsFunc(self.IDs(), func(id string) bool { return strings.Contains(t.TransactionalID, id) })
+			}
+		}
+		return mayPass(kerr.ErrorForCode(listed.ErrorCode))
+	})
 }

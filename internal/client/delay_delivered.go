@@ -18,50 +18,79 @@ import (
 	"ottla/internal/record"
 )
 
-// Delivered are the records of a paused delay topic that no checkpoint covers, and that it must not deliver.
+// Delivered says where the checkpoints of a paused delay topic differ from what was delivered.
 type Delivered struct {
-	Offsets  map[int32][]int64 // by partition
-	Warnings Warnings
+	// Offsets has, by partition, the records that no checkpoint covers, and that the topic must not deliver.
+	Offsets map[int32][]int64
+	// Lost has those that a checkpoint covers, and that the target lacks since a failover, in the order of their delivery.
+	Lost map[int32][]int64
+	// Unproven counts those of Offsets whose delivery may be that of a deleted topic with an equal record.
+	Unproven int64
+	// Doubts are the Warnings of records that would be delivered, and perhaps must not.
+	Warnings, Doubts Warnings
+
+	batchBytes int64
 }
 
-// FindDelivered finds them. A restored or promoted topic has such records, and so has the original
-// of a copy that was started. source is its former name if the topic does not know that, or empty.
+// StartOptions are those of FindDelivered.
+type StartOptions struct {
+	// RestoredFrom is the former name of a topic that does not know it.
+	RestoredFrom string
+	// AllowRepeats ignores the topics with another target.
+	AllowRepeats bool
+	Timeout      time.Duration // of each step
+}
+
+// FindDelivered compares them. They differ in a restored or promoted topic, and in the original
+// of a copy that was started.
 //
 //  1. Read the checkpoints. What they do not cover was delivered after the last of them.
 //  2. Read the other topics that have the same records (delay_copies.go).
 //  3. Read the target from the time of that checkpoint on.
 //  4. Compare the records. An offset may have had another one before or after the restore.
 //  5. In a compacted target, compare the keys of the others (delay_compacted.go).
+//  6. After a promotion, look for the deliveries that the mirror has not copied (delay_lost.go).
 //
 // Rejected: a time from the operator. A partition that was late would lose its overdue records.
-func FindDelivered(ctx context.Context, cl *kgo.Client, t *Topic, source string, timeout time.Duration) (*Delivered, error) {
+func FindDelivered(ctx context.Context, cl *kgo.Client, t *Topic, o StartOptions) (*Delivered, error) {
 	var topics *identities
-	err := retryWithin(ctx, timeout, func(ctx context.Context) (err error) {
+	err := retryWithin(ctx, o.Timeout, func(ctx context.Context) (err error) {
 		topics, err = readIdentities(ctx, cl)
 		return err
 	})
 	if err != nil {
 		return nil, err
 	}
-	found, doubts := &Delivered{Offsets: map[int32][]int64{}}, keyDoubts{}
-	repeated, denied := Warning{Code: RecordsRepeated, Topic: t.DelayTarget()}, error(nil)
+	self, target := topics.of(t.Name, t.ID), cmp.Or(topics.byName[t.DelayTarget()], topics.of(t.DelayTarget(), ""))
+	if topics.isMirrored(target.Name) {
+		return nil, fmt.Errorf("its target %s is still mirrored, and may get more of them from the source: promote that first", target.Name)
+	}
+	related, err := relatedProducers(ctx, cl, o.Timeout, self)
+	if err != nil {
+		return nil, err
+	}
+	const maxBatchBytes = 512 << 10
+	found := &Delivered{Offsets: map[int32][]int64{}, Lost: map[int32][]int64{}, batchBytes: min(target.number("max.message.bytes")/2, maxBatchBytes)}
+	var counts startCounts
 	defaultMs, _ := strconv.ParseInt(strings.TrimSpace(t.Configs[config.DelayDefault]), 10, 64) // 0 if it is not set
 	for _, p := range t.Partitions {
 		s := deliveredSearch{
-			client: cl, timeout: timeout, topics: topics, self: topics.of(t.Name, t.ID), target: t.DelayTarget(), partition: p.Partition,
-			defaultMs: defaultMs, seed: maphash.MakeSeed(), deliveries: map[int64][]delivery{},
+			StartOptions: o, client: cl, topics: topics, self: self, target: target, partition: p.Partition, defaultMs: defaultMs,
+			seed: maphash.MakeSeed(), deliveries: map[int64][]delivery{}, related: related, counts: &counts,
 		}
-		if err := s.run(ctx, source); err != nil {
+		if err := s.run(ctx); err != nil {
 			return nil, err
 		}
-		if skipped := append(s.skipped, s.keys.replaced(s.own, &doubts)...); len(skipped) > 0 {
+		if skipped := append(s.skipped, s.keys.replaced(s.own, &counts.keys)...); len(skipped) > 0 {
 			found.Offsets[p.Partition] = skipped
 		}
-		repeated.Records, denied = repeated.Records+s.unchecked, cmp.Or(denied, s.denied)
+		if len(s.lost) > 0 {
+			found.Lost[p.Partition] = s.lost
+		}
+		found.Unproven, counts.denied = found.Unproven+s.unproven, cmp.Or(counts.denied, s.denied)
 	}
-	if found.Warnings = doubts.warnings(t); repeated.Records > 0 {
-		found.Warnings = append(found.Warnings, repeated.cannotTell(denied, "whether another topic delivers %s of %s too", countOf(repeated.Records, "record"), t.Name))
-	}
+	found.Doubts = counts.doubts(t, target)
+	found.Warnings = append(counts.warnings(t), found.Doubts...)
 	return found, nil
 }
 
@@ -70,11 +99,11 @@ const leaderClocks = 10 * time.Minute
 
 // deliveredSearch is FindDelivered for one partition.
 type deliveredSearch struct {
+	StartOptions
 	client    *kgo.Client
-	timeout   time.Duration
 	topics    *identities
 	self      *identity
-	target    string
+	target    *identity
 	partition int32
 	defaultMs int64
 	seed      maphash.Seed
@@ -83,25 +112,28 @@ type deliveredSearch struct {
 	copies []*delayLog
 	// names has, for each name under which the records may have been delivered, the offset at which they end.
 	names map[string]int64
-	// strangers are the producers of topics that were created again under such a name.
-	strangers  []int64
+	// related is false for the producers of other delay topics, such as one that was created again under such a name.
+	related    map[int64]bool
 	deliveries map[int64][]delivery // by their offset in the delay topic
 	keys       *targetKeys          // nil unless the target is compacted
 	skipped    []int64
+	lost       []int64
+	unproven   int64
+	counts     *startCounts
 
 	// denied names a topic that the user may not read. Such topics have the records below deniedEnd.
 	denied    error
 	deniedEnd int64
-	// unchecked counts those of them that are not skipped.
-	unchecked int64
 }
 
 type delivery struct {
 	ms   int64
 	hash uint64
+	// proven is set if it is known to come from a topic with the same records.
+	proven bool
 }
 
-func (s *deliveredSearch) run(ctx context.Context, source string) (err error) {
+func (s *deliveredSearch) run(ctx context.Context) (err error) {
 	if s.own, err = s.readLog(ctx, s.self.Name); err != nil || s.own.since.IsZero() {
 		return err
 	}
@@ -109,12 +141,15 @@ func (s *deliveredSearch) run(ctx context.Context, source string) (err error) {
 	for _, t := range s.self.Former {
 		s.names[t.Name] = s.self.EndOfName(t.Name, s.partition)
 	}
+	s.names[cmp.Or(s.RestoredFrom, s.self.Name)] = math.MaxInt64
+	if err := s.findStrangers(ctx); err != nil {
+		return err
+	}
 	// The copies go first: a record that one of them delivers and deletes meanwhile is then in the target.
 	if err := s.readCopies(ctx); err != nil {
 		return err
 	}
-	s.names[cmp.Or(source, s.self.Name)] = math.MaxInt64
-	if err := cmp.Or(s.findStrangers(ctx), s.readTarget(ctx)); err != nil {
+	if err := cmp.Or(s.readTarget(ctx), s.findLost(ctx)); err != nil {
 		return err
 	}
 	if len(s.deliveries)+len(s.copies) == 0 && s.keys == nil && s.denied == nil {
@@ -126,46 +161,65 @@ func (s *deliveredSearch) run(ctx context.Context, source string) (err error) {
 
 // each reads the committed records and the markers from a time on, up to the high watermark. So it waits for open transactions.
 func (s *deliveredSearch) each(ctx context.Context, topic string, from time.Time, visit func(*kgo.Record)) (*scan, error) {
-	log, scans, err := openToEnd(ctx, s.client, s.timeout, topic, []int32{s.partition})
+	log, scans, err := openToEnd(ctx, s.client, s.Timeout, topic, []int32{s.partition})
 	if err != nil {
 		return nil, err
 	}
-	first, err := log.offsetsSince(ctx, s.timeout, from)
+	first, err := log.offsetsSince(ctx, s.Timeout, from)
 	if err != nil {
 		return nil, err
 	}
 	log.committed = true
-	return scans[0], log.each(ctx, s.timeout, scans[0], first[s.partition], visit)
+	return scans[0], log.each(ctx, s.Timeout, scans[0], first[s.partition], visit)
 }
 
 func (s *deliveredSearch) readTarget(ctx context.Context) error {
-	if target := s.topics.byName[s.target]; target != nil && target.compacted() {
-		s.keys = newTargetKeys(target)
+	if s.target.compacted() || s.target.unread != nil {
+		s.keys = newTargetKeys(s.target)
 	}
-	p, err := s.each(ctx, s.target, s.own.since.Add(-leaderClocks), func(r *kgo.Record) {
-		offset := s.sourceOffset(r)
-		if offset >= 0 {
-			s.deliveries[offset] = append(s.deliveries[offset], delivery{r.Timestamp.UnixMilli(), s.hash(r)})
-		}
-		if len(s.self.Former) > 0 && offset >= s.sharedEnd() {
-			offset = -1 // the original has taken it after the restore point
-		}
-		s.keys.noteRecord(r, maphash.Bytes(s.seed, r.Key), offset)
-	})
+	p, err := s.readDeliveries(ctx, s.target, s.keys)
 	if err == nil {
 		s.keys.noteEnd(p.end)
 	}
 	return err
 }
 
-// sourceOffset returns the offset that a record of the target has in this topic, or -1.
-func (s *deliveredSearch) sourceOffset(r *kgo.Record) int64 {
+// readDeliveries is for the target of this topic or of its original. keys may be nil.
+func (s *deliveredSearch) readDeliveries(ctx context.Context, target *identity, keys *targetKeys) (*scan, error) {
+	return s.each(ctx, target.Name, s.own.since.Add(-leaderClocks), func(r *kgo.Record) {
+		offset := s.sourceOffset(target, r)
+		if offset >= 0 {
+			related, known := s.isRelated(target, r)
+			proven := related && known || s.own.checkpointed >= 0 && r.ProducerID == s.own.producer || len(s.self.Former) == 0
+			s.deliveries[offset] = append(s.deliveries[offset], delivery{r.Timestamp.UnixMilli(), s.hash(r), proven})
+		}
+		if len(s.self.Former) > 0 && offset >= s.sharedEnd() {
+			offset = -1 // the original has taken it after the restore point
+		}
+		keys.noteRecord(r, maphash.Bytes(s.seed, r.Key), offset)
+	})
+}
+
+// isRelated looks up the producer of a record, unless that wrote in another cluster.
+func (s *deliveredSearch) isRelated(target *identity, r *kgo.Record) (related, known bool) {
+	if promotion, _ := target.Former.LastPromotion(); r.Offset < promotion.End(s.partition) {
+		return false, false
+	}
+	related, known = s.related[r.ProducerID]
+	return related, known
+}
+
+// sourceOffset returns the offset that a record of a target has in this topic, or -1.
+func (s *deliveredSearch) sourceOffset(target *identity, r *kgo.Record) int64 {
 	name, digits, ours := strings.Cut(string(lastHeader(r, header.Source)), fmt.Sprintf(":%d:", s.partition))
+	if related, known := s.isRelated(target, r); !ours || known && !related && name != s.RestoredFrom {
+		return -1
+	}
 	end, known := s.names[name]
 	if !known && s.topics.byName[name] == nil { // it may be a copy that was deleted
 		end = s.sharedEnd()
 	}
-	if offset, err := strconv.ParseInt(digits, 10, 64); ours && err == nil && offset < end && !slices.Contains(s.strangers, r.ProducerID) {
+	if offset, err := strconv.ParseInt(digits, 10, 64); err == nil && offset < end {
 		return offset
 	}
 	return -1
@@ -196,25 +250,35 @@ func (s *deliveredSearch) judge(r *kgo.Record) {
 	if s.own.covers(order, rank) || s.own.skips[r.Offset] {
 		return
 	}
-	due := rank
-	if order == header.ByAppend {
-		due.Ms += s.defaultMs
-	}
+	due := s.due(order, rank)
 	matches := func(d delivery) bool { return d.ms >= rank.Ms && d.hash == s.hash(r) }
+	delivers := func(other *delayLog) bool { return other.delivers(order, rank) }
 	switch {
 	case slices.ContainsFunc(s.deliveries[r.Offset], matches):
+		if !slices.ContainsFunc(s.deliveries[r.Offset], func(d delivery) bool { return d.proven && matches(d) }) {
+			s.unproven++
+		}
 		s.skipped = append(s.skipped, r.Offset)
 		s.keys.noteDelivered(due)
-	case slices.ContainsFunc(s.copies, func(other *delayLog) bool { return other.delivers(order, rank) }):
+	case slices.ContainsFunc(s.copies, func(other *delayLog) bool { return !other.trial && delivers(other) }):
 		s.skipped = append(s.skipped, r.Offset)
 	default:
 		if r.Offset < s.deniedEnd {
-			s.unchecked++
+			s.counts.unchecked++
+		} else if slices.ContainsFunc(s.copies, delivers) {
+			s.counts.elsewhere++
 		}
 		if r.Key != nil {
 			s.keys.notePending(pendingKey{maphash.Bytes(s.seed, r.Key), due, r.Offset < s.sharedEnd() && !s.wasStarted()})
 		}
 	}
+}
+
+func (s *deliveredSearch) due(order int, rank header.Rank) header.Rank {
+	if order == header.ByAppend {
+		rank.Ms += s.defaultMs
+	}
+	return rank
 }
 
 // sharedEnd returns the offset below which another topic had the records too.

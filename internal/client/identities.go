@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -22,7 +23,16 @@ type identity struct {
 	unread  error
 }
 
-var identityKeys = []string{config.FormerTopics, config.RestoreFrom, config.MirrorState, config.DelayTarget, config.DelayPaused, "cleanup.policy", "delete.retention.ms"}
+var identityKeys = []string{
+	config.FormerTopics, config.RestoreFrom, config.MirrorState, config.DelayTarget, config.DelayPaused,
+	"cleanup.policy", "retention.ms", "delete.retention.ms", "max.message.bytes",
+}
+
+// number is 0 for a config that is not known.
+func (t *identity) number(key string) int64 {
+	n, _ := strconv.ParseInt(t.configs[key], 10, 64)
+	return n
+}
 
 func (t *identity) compacted() bool { return strings.Contains(t.configs["cleanup.policy"], "compact") }
 
@@ -39,6 +49,11 @@ func (all *identities) of(name, id string) *identity {
 		return t
 	}
 	return &identity{Identity: former.Identity{Name: name, ID: id}}
+}
+
+func (all *identities) isMirrored(name string) bool {
+	t := all.byName[name]
+	return t != nil && t.configs[config.MirrorState] != ""
 }
 
 func readIdentities(ctx context.Context, cl *kgo.Client) (*identities, error) {

@@ -22,6 +22,8 @@ type RedriveOptions struct {
 	From Position
 	// SkipMissing passes over letters whose record cannot be had.
 	SkipMissing bool
+	// AllowAborted copies a letter whose record is gone and may have been aborted.
+	AllowAborted bool
 	// SkipRefused passes over letters whose record the target refuses.
 	SkipRefused bool
 	// ClockSkew is how much newer than its letter a record may be.
@@ -112,8 +114,10 @@ type redrive struct {
 	readersUnknown error
 	// readsUncommitted is set if the group would get the copies of an aborted attempt.
 	readsUncommitted bool
-	// readsCommitted is the opposite. Neither is set if the group's config is not known.
-	readsCommitted bool
+	// transactional tells for some partitions whether they show a transactional producer.
+	transactional map[Partition]bool
+	// remembered is how long the cluster keeps the history, or 0 until it is needed.
+	remembered time.Duration
 	// history has the ids of the dead-letter topic under which a redrive has run.
 	history []string
 	// repeats is set if it takes letters that were redriven from a copy of their topic.
@@ -271,6 +275,8 @@ func (r *redrive) take(ctx context.Context, stored *kgo.Record) error {
 	switch l.why = r.prepare(ctx, l, stored); {
 	case l.why == nil:
 	case !isMissing(l.why):
+		return l.problem()
+	case r.Execute && r.topics.isMirrored(r.Topic) && r.topics.isMirrored(l.from.Topic): // the record may be there
 		return l.problem()
 	case r.Execute && !r.SkipMissing:
 		return fmt.Errorf("%w; --skip-missing gives up such letters", l.problem())

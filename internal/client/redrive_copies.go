@@ -12,12 +12,12 @@ import (
 // A dead-letter topic and its restored copies have the same letters, and the progress of each is
 // deleted with it. So a redrive of one commits the progress of all.
 
-// findCopies returns the other topics that have some of the letters.
+// findCopies returns the other topics that have some of the letters. The progress of a mirrored one is left to its mirror.
 func (r *redrive) findCopies() (copies []*identity) {
 	self := r.identity()
 	for _, name := range slices.Sorted(maps.Keys(r.topics.byName)) {
 		t := r.topics.byName[name]
-		if name != r.Topic && slices.ContainsFunc(r.scans, func(p *scan) bool { return self.Shares(t.Identity, p.partition) > 0 }) {
+		if name != r.Topic && !r.topics.isMirrored(name) && slices.ContainsFunc(r.scans, func(p *scan) bool { return self.Shares(t.Identity, p.partition) > 0 }) {
 			copies = append(copies, t)
 		}
 	}
@@ -44,6 +44,7 @@ func (r *redrive) offsetsOfCopies() (all []kmsg.TxnOffsetCommitRequestTopic) {
 func (r *redrive) offsetOfCopy(partition int32, stored *progress, end int64) kmsg.TxnOffsetCommitRequestTopicPartition {
 	own, after := r.letters.progress[partition], &progress{}
 	if stored != nil {
+		after.last = stored.last
 		after.merged(stored, stored.end())
 	}
 	if stored == nil || stored.received {
@@ -82,7 +83,7 @@ func (r *redrive) unknownCopy(id LetterID) error {
 	return nil
 }
 
-// addRange leaves out a range that the metadata cannot hold. A plan then warns of its letters.
+// addRange leaves out a range that the metadata cannot hold. A redrive from there then stops.
 func (p *progress) addRange(from, until int64) {
 	switch {
 	case from <= p.next:

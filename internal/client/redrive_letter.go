@@ -45,7 +45,11 @@ func (r *redrive) prepare(ctx context.Context, l *letter, stored *kgo.Record) (e
 	case noTarget != nil:
 		return fmt.Errorf("%w (--to names another target)", noTarget)
 	}
-	l.unverified = original == nil && !committed
+	if l.unverified = original == nil && !committed; l.unverified {
+		if err := r.checkUnverified(ctx, l.from, absent); err != nil {
+			return err
+		}
+	}
 	l.copyOf(cmp.Or(original, stored), to)
 	return nil
 }

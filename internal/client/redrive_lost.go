@@ -8,7 +8,6 @@ import (
 	"math"
 	"slices"
 	"strconv"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -36,19 +35,17 @@ func (r *redrive) loadProgress(ctx context.Context) error {
 		}
 		return r.loadValidProgress(ctx) // a first run may have begun meanwhile
 	})
-	switch {
-	case err != nil:
-		return err
-	case r.From.Kind == Unset:
+	if err == nil && r.From.Kind == Unset {
 		err = r.checkLoss(ctx)
 		r.letters.inherit()
-	case len(r.letters.progress) == len(r.scans):
+	}
+	if err == nil {
+		err = r.fillProgress(ctx)
+	}
+	if err == nil && r.From.Kind != Unset && len(r.starts) == 0 {
 		r.warn("--from has no effect, because group %s has the progress of each partition", RedriveGroup(r.Group))
 	}
-	if err != nil {
-		return err
-	}
-	return r.fillProgress(ctx)
+	return err
 }
 
 // loadValidProgress drops what is beyond the end of a partition, as after an unclean election.
@@ -66,18 +63,9 @@ func (r *redrive) loadValidProgress(ctx context.Context) (err error) {
 
 func (r *redrive) identity() *identity { return r.topics.of(r.Topic, r.letters.TopicID) }
 
-// topicIDs returns the id of the dead-letter topic, and then its former ones.
-func (r *redrive) topicIDs() []string {
-	ids := []string{r.letters.TopicID}
-	for _, t := range r.identity().Former {
-		ids = append(ids, t.ID)
-	}
-	return ids
-}
-
 func (r *redrive) loadHistory(ctx context.Context) error {
 	r.history = nil
-	for _, id := range r.topicIDs() {
+	for _, id := range r.identity().IDs() {
 		producer, err := r.producerOf(ctx, historyID(r.Group, id))
 		if err != nil {
 			return err
@@ -115,15 +103,14 @@ func (r *redrive) lastProducer(ctx context.Context) int64 {
 	return producer
 }
 
-// isNew tells whether a partition was added after the last redrive, which has stored the progress of all that it saw.
-// An operator's reset may be of some partitions only, so it proves nothing.
+// isNew tells whether a partition was added after the last redrive, which has marked the last one that it saw.
 func (r *redrive) isNew(partition int32) (isNew bool) {
 	for at, p := range r.letters.stored {
 		switch {
 		case at.Topic != r.Topic || p == nil || p.received:
 		case at.Number >= partition:
 			return false
-		case !p.storedAs(""):
+		case p.last:
 			isNew = true
 		}
 	}
@@ -136,7 +123,7 @@ func (r *redrive) lostBelow(partition int32) int64 {
 	if r.letters.foreign {
 		return math.MaxInt64
 	}
-	for _, id := range r.topicIDs() {
+	for _, id := range r.identity().IDs() {
 		if r.letters.inherited[partition].storedAs(id) {
 			break
 		}
@@ -145,31 +132,6 @@ func (r *redrive) lostBelow(partition int32) int64 {
 		}
 	}
 	return 0
-}
-
-// checkLoss looks at the first letter of each partition without progress of its own.
-func (r *redrive) checkLoss(ctx context.Context) error {
-	remembered := sync.OnceValue(func() time.Duration { return r.idExpiration(ctx) })
-	for _, p := range r.scans {
-		if r.letters.progress[p.partition] != nil || r.isNew(p.partition) {
-			continue
-		}
-		first, err := r.firstLetter(ctx, p)
-		switch {
-		case err != nil:
-			return err
-		case first == nil:
-		case first.Offset < r.lostBelow(p.partition):
-			r.result.Doubt = fmt.Sprintf("these letters were redriven before, but group %s has no progress for %s [%d]: "+
-				"it has expired or was deleted, alone or with its topic", RedriveGroup(r.Group), r.Topic, p.partition)
-			return nil
-		case r.letters.inherited[p.partition] == nil && time.Since(first.Timestamp) >= remembered():
-			r.result.Doubt = fmt.Sprintf("%s [%d] has letters older than %s, so the progress of an earlier redrive may have expired",
-				r.Topic, p.partition, FormatConfigValue(idExpirationKey, strconv.FormatInt(remembered().Milliseconds(), 10)))
-			return nil
-		}
-	}
-	return nil
 }
 
 const idExpirationKey = "transactional.id.expiration.ms"
@@ -187,14 +149,15 @@ func (r *redrive) idExpiration(ctx context.Context) time.Duration {
 	return time.Duration(ms) * time.Millisecond
 }
 
-func (r *redrive) firstLetter(ctx context.Context, p *scan) (*kgo.Record, error) {
-	for next := p.start; next < p.end; {
+// firstLetter returns nil if a range has no letter that done lacks. done may be nil.
+func (r *redrive) firstLetter(ctx context.Context, p *scan, from, until int64, done *progress) (*kgo.Record, error) {
+	for next := max(from, p.start); next < min(until, p.end); {
 		c, err := r.log.readFrom(ctx, r.Timeout, p, next)
 		if err != nil {
 			return nil, err
 		}
 		for _, record := range c.records {
-			if IsLetterOf(record, r.Group) {
+			if record.Offset < until && IsLetterOf(record, r.Group) && !done.has(record.Offset) {
 				return record, nil
 			}
 		}
@@ -203,7 +166,7 @@ func (r *redrive) firstLetter(ctx context.Context, p *scan) (*kgo.Record, error)
 	return nil, nil
 }
 
-// fillProgress starts the partitions without progress at From.
+// fillProgress starts the partitions without progress at From, and lets it decide on the letters that are done elsewhere.
 func (r *redrive) fillProgress(ctx context.Context) (err error) {
 	r.starts, r.began = map[*scan]int64{}, map[int32]int64{}
 	var byTime map[int32]int64
@@ -212,19 +175,42 @@ func (r *redrive) fillProgress(ctx context.Context) (err error) {
 			byTime, err = r.log.listOffsets(ctx, r.From.N)
 			return err
 		})
+		if err != nil {
+			return err
+		}
 	}
 	for _, p := range r.scans {
 		r.countTrimmed(p)
-		if r.letters.progress[p.partition] == nil {
-			start := min(byTime[p.partition], p.end)
-			if r.From == AtEnd || start < 0 {
-				start = p.end
-			}
-			r.letters.progress[p.partition] = &progress{next: start}
-			r.starts[p] = start
+		start := min(byTime[p.partition], p.end)
+		if r.From == AtEnd || start < 0 {
+			start = p.end
+		}
+		if err := r.startAt(ctx, p, start); err != nil {
+			return err
 		}
 		r.letters.progress[p.partition].advance(p.start)
 		r.began[p.partition] = r.letters.progress[p.partition].next
+	}
+	return nil
+}
+
+func (r *redrive) startAt(ctx context.Context, p *scan, start int64) error {
+	own := r.letters.progress[p.partition]
+	if own == nil {
+		r.letters.progress[p.partition], r.starts[p] = &progress{next: start}, start
+		return nil
+	}
+	letter, err := r.doneElsewhere(ctx, p)
+	switch {
+	case letter == nil:
+	case r.From.Kind == Unset:
+		r.result.Doubt = fmt.Sprintf("a redrive from a restored copy of %s, or from its original, has copied or passed over letter %s",
+			r.Topic, LetterID{letter.Partition, letter.Offset})
+	case start > letter.Offset:
+		own.merged(r.letters.inherited[p.partition], start)
+		r.starts[p] = start
+	default:
+		r.starts[p] = 0
 	}
 	return err
 }

@@ -3,22 +3,15 @@ package client
 import (
 	"context"
 	"fmt"
-
-	"ottla/internal/config"
 )
 
 // A mirror copies the progress of a dead-letter topic until a redrive commits its own. After that, a
 // promotion repeats the letters that were redriven in the source. So a redrive that can copy nothing
 // must commit nothing.
 
-func (r *redrive) isMirrored(topic string) bool {
-	t := r.topics.byName[topic]
-	return t != nil && t.configs[config.MirrorState] != ""
-}
-
 // checkMirrored returns a result if the letters are mirrored, and there is nothing to do.
 func (r *redrive) checkMirrored(ctx context.Context, connect ConnectFunc) (idle *RedriveResult, _ error) {
-	if !r.isMirrored(r.Topic) || r.Target != "" && !r.isMirrored(r.Target) {
+	if !r.topics.isMirrored(r.Topic) || r.Target != "" && !r.topics.isMirrored(r.Target) {
 		return nil, nil
 	}
 	o := r.RedriveOptions
@@ -40,11 +33,11 @@ func (r *redrive) checkMirrored(ctx context.Context, connect ConnectFunc) (idle 
 func (r *redrive) refuseMirrored(plan *RedriveResult) error {
 	const remedy = "redrive in the source, promote the topics first, or name a writable topic with --to"
 	for _, route := range plan.Routes {
-		if r.isMirrored(route.Target) {
+		if r.topics.isMirrored(route.Target) {
 			return fmt.Errorf("%s and its target %s are mirrored, and so read-only: %s", r.Topic, route.Target, remedy)
 		}
 	}
-	if plan.Letters == 0 && (r.Target == "" || r.isMirrored(r.Target)) {
+	if plan.Letters == 0 && (r.Target == "" || r.topics.isMirrored(r.Target)) {
 		return fmt.Errorf("%s is mirrored, and its progress follows the source: %s", r.Topic, remedy)
 	}
 	return nil
@@ -52,7 +45,7 @@ func (r *redrive) refuseMirrored(plan *RedriveResult) error {
 
 // announceRefusal is for a finished plan.
 func (r *redrive) announceRefusal() {
-	if r.Execute || !r.isMirrored(r.Topic) || !r.result.Changes() {
+	if r.Execute || !r.topics.isMirrored(r.Topic) || !r.result.Changes() {
 		return
 	}
 	if err := r.refuseMirrored(r.result); err != nil {
@@ -62,7 +55,7 @@ func (r *redrive) announceRefusal() {
 
 // leavesMirror warns of a redrive that will commit the progress of a mirrored topic.
 func (r *redrive) leavesMirror() Warnings {
-	if !r.isMirrored(r.Topic) || r.refuseMirrored(r.result) != nil {
+	if !r.topics.isMirrored(r.Topic) || r.refuseMirrored(r.result) != nil {
 		return nil
 	}
 	w := Warning{Code: RecordsRepeated, Topic: r.Topic, Group: r.Group, Unknown: true}

@@ -95,6 +95,8 @@ func (r *redrive) originalIn(ctx context.Context, topic string, letter *kgo.Reco
 		return nil, err
 	case f == nil:
 		return nil, missingError(fmt.Sprintf("%s [%d] does not exist", topic, from.Number))
+	case r.topics.isMirrored(topic) && !from.isIn(r.topics.byName[topic]):
+		return nil, missingError(topic + " is mirrored, and knows the id of its source only after its promotion: promote it, or redrive in the source")
 	case !from.isIn(r.topics.of(topic, formatID(f.log.id))):
 		return nil, missingError(fmt.Sprintf("the topic %s was created again, or restored without %s", topic, from))
 	}

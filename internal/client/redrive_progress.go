@@ -29,6 +29,10 @@ type progress struct {
 	ids []string
 	// received is set if no redrive has read the partition. Those of the topics with ids have stored it.
 	received bool
+	// mirrored is set if a mirror has copied it from a former topic.
+	mirrored bool
+	// last is set if the redrive that stored it saw no higher partition.
+	last bool
 }
 
 // has takes a nil progress too.
@@ -87,13 +91,20 @@ func (p *progress) end() int64 {
 // Release 0.4.0 takes receivedMark for the id of another topic, and ignores that progress.
 const progressMark, receivedMark = "redrive", "from:"
 
+// lastMark ends the metadata. It is a space, because release 0.4.0 would not read a progress with another word.
+const lastMark = " "
+
 // committed has in its metadata the id of the dead-letter topic, and each chosen offset as its distance from the one before.
 func (p *progress) committed(partition int32, topicID string) kmsg.TxnOffsetCommitRequestTopicPartition {
 	words, last := []string{progressMark, topicID}, p.next
 	for _, offset := range p.chosen {
 		words, last = append(words, strconv.FormatInt(offset-last, 10)), offset
 	}
-	return kmsg.TxnOffsetCommitRequestTopicPartition{Partition: partition, Offset: p.next, LeaderEpoch: -1, Metadata: new(strings.Join(words, " "))}
+	metadata := strings.Join(words, " ")
+	if p.last {
+		metadata += lastMark
+	}
+	return kmsg.TxnOffsetCommitRequestTopicPartition{Partition: partition, Offset: p.next, LeaderEpoch: -1, Metadata: &metadata}
 }
 
 // parseProgress returns nil if a committed offset says nothing. One that another tool has
@@ -107,7 +118,7 @@ func parseProgress(offset int64, metadata string) *progress {
 		return p
 	}
 	ids, received := strings.CutPrefix(words[1], receivedMark)
-	p.ids, p.received = strings.Split(ids, ","), received
+	p.ids, p.received, p.last = strings.Split(ids, ","), received, strings.HasSuffix(metadata, lastMark)
 	for _, word := range words[2:] {
 		distance, err := strconv.ParseUint(word, 10, 62)
 		if offset += int64(distance); err != nil || offset < p.end() {
@@ -220,6 +231,7 @@ func (d *DeadLetters) adopt(ctx context.Context, cl *kgo.Client, at Partition, p
 	case at.Topic != d.Topic:
 	case slices.ContainsFunc(self.Former, func(t former.Topic) bool { return t.ID == id }): // a mirror has copied it
 		d.progress[at.Number] = d.progress[at.Number].merged(p, end)
+		d.progress[at.Number].mirrored = true
 	default:
 		d.foreign = true
 	}
@@ -229,11 +241,11 @@ func (d *DeadLetters) adopt(ctx context.Context, cl *kgo.Client, at Partition, p
 // storedAs takes a nil progress too.
 func (p *progress) storedAs(id string) bool { return p != nil && slices.Contains(p.ids, id) }
 
-// inherit lets the partitions without progress begin with that of the other topics. From then on
-// the redrives of those add to it (redrive_copies.go), but not what they have only passed over.
+// inherit lets the partitions that no redrive has read here begin with the progress of the other topics.
+// From then on the redrives of those add to it (redrive_copies.go), but not what they have only passed over.
 func (d *DeadLetters) inherit() {
 	for number, p := range d.inherited {
-		if d.progress[number] == nil {
+		if own := d.progress[number]; own == nil || own.mirrored {
 			d.progress[number] = d.progress[number].merged(p, math.MaxInt64)
 		}
 	}
@@ -245,6 +257,7 @@ func (r *redrive) offsets() []kmsg.TxnOffsetCommitRequestTopic {
 	d := r.letters
 	t := kmsg.TxnOffsetCommitRequestTopic{Topic: d.Topic}
 	for _, number := range slices.Sorted(maps.Keys(d.progress)) {
+		d.progress[number].last = int(number) == len(r.scans)-1
 		t.Partitions = append(t.Partitions, d.progress[number].committed(number, d.TopicID))
 	}
 	return append([]kmsg.TxnOffsetCommitRequestTopic{t}, r.offsetsOfCopies()...)

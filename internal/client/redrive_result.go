@@ -52,9 +52,8 @@ type RedriveRoute struct {
 	hasKeys bool
 	// revivals counts the letters with mayRevive.
 	revivals int64
-	// unverified counts the letters whose record may have been aborted. The last failed in unverifiedIn.
-	unverified   int64
-	unverifiedIn Partition
+	// unverified counts the letters whose record may have been aborted.
+	unverified int64
 }
 
 // RedriveCause counts the letters with one text in LetterCause.
@@ -111,7 +110,7 @@ func (r *RedriveResult) countCopy(l *letter) {
 		taken.revivals++
 	}
 	if l.unverified {
-		taken.unverified, taken.unverifiedIn = taken.unverified+1, l.from.Partition
+		taken.unverified++
 	}
 	cause := func(x *RedriveCause) bool { return x.Cause == k.cause }
 	if len(r.Causes) >= maxKinds && !slices.ContainsFunc(r.Causes, cause) {
@@ -171,7 +170,7 @@ func (r *redrive) describeReaders(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
 	defer cancel()
 	level, err := configValue(ctx, r.client, kmsg.ConfigResourceTypeGroupConfig, r.Group, shareIsolation)
-	if r.readsCommitted = level == ReadCommitted; err == nil && !r.readsCommitted {
+	if err == nil && level != ReadCommitted {
 		r.readsUncommitted = true
 		r.warn("group %s does not have %s=%s, so it may get a letter twice if a redrive fails halfway", r.Group, shareIsolation, ReadCommitted)
 	}

@@ -171,17 +171,21 @@ func TestRedriveWarnsOfARecordThatMayBeAborted(t *testing.T) {
 		r.copyLetter("t", 99, "k=gone")
 		r.copyLetter("t", 99, "k=gone", "__dlq.errors.transaction=none")
 		r.copyLetter("t", 0, "k=plain")
-		r.wantWarnings(redriveOf("g"), "")
+		r.wantWarnings(redriveOf("g"), "aborted_records_exposed t 1")
 
 		producer := r.connect(kgo.TransactionalID("p"), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 		r.check(nil, producer.BeginTransaction())
 		r.write(producer, "t", 0, "k=aborted")
 		r.check(nil, producer.EndTransaction(r.Context(), kgo.TryAbort))
-		r.wantWarnings(redriveOf("g"), "aborted_records_exposed t 1")
+		r.redrive(redriveOf("g"), "--allow-aborted")
 
+		// The group may have got the record before this change.
 		committed := client.ConfigChange{Set: map[string]string{"share.isolation.level": client.ReadCommitted}}
 		r.check(client.AlterConfigs(r.Context(), r.kafka, kmsg.ConfigResourceTypeGroupConfig, []string{"g"}, committed))
-		r.wantWarnings(redriveOf("g"), "")
+		o := redriveOf("g")
+		o.AllowAborted = true
+		r.wantWarnings(o, "aborted_records_exposed t 1")
+		r.redrive(o, "3 copied")
 	})
 }
 
@@ -224,7 +228,7 @@ func TestRedriveCountsVanishedLetters(t *testing.T) {
 		trim(2)
 		r.wantWarnings(redriveOf("g"), "")
 		for _, value := range []string{"lost", "b", "lost", "c"} {
-			r.letter("g", "t", 0, 0, value)
+			r.copyLetter("t", 0, "k="+value, noTransaction)
 		}
 		r.redrive(redriveOf("g", "0:3"), "1 copied")
 		trim(5)

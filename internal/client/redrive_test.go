@@ -284,10 +284,12 @@ func TestRedriveNoticesLostProgress(t *testing.T) {
 		r.recreate("dlq", 1)
 		r.letter("g", "t", 0, 2, "c")
 		r.redrive(old, "choose them again")
-		r.redrive(redriveOf("g"), "1 copied")
+		o = redriveOf("g")
+		o.AllowAborted = true // the producer of the first redrives has outlived its transactional id
+		r.redrive(o, "1 copied")
 
 		r.check(nil, r.admin.CommitAllOffsets(r.Context(), client.RedriveGroup("g"), kadm.OffsetsList{{Topic: "dlq", LeaderEpoch: -1}}.Offsets()))
-		r.redrive(redriveOf("g"), "1 copied")
+		r.redrive(o, "1 copied")
 		r.wantValues("t", "a b c c")
 	}, "offsets.retention.minutes=1", "offsets.retention.check.interval.ms=5000", "transactional.id.expiration.ms=60000", "transaction.remove.expired.transaction.cleanup.interval.ms=5000")
 }
@@ -325,6 +327,10 @@ func TestRedriveBeginsNewPartitionsAtTheirStart(t *testing.T) {
 		r.letter("g", "t", 2, 0, "b")
 		r.redrive(redriveOf("g"), "1 copied")
 		r.wantValues("t", "a b")
+
+		// The last partition is not new once a redrive has seen it.
+		r.check(r.admin.DeleteOffsets(r.Context(), client.RedriveGroup("g"), kadm.TopicsSet{"dlq": {2: {}}}))
+		r.redrive(redriveOf("g"), "redriven before")
 
 		// A reset of one partition does not make the others new.
 		r.check(r.admin.DeleteGroup(r.Context(), client.RedriveGroup("g")))

@@ -13,6 +13,8 @@ func (r *rig) trimBefore(topic string, offset int64) {
 	r.check(r.admin.DeleteRecords(r.Context(), kadm.OffsetsList{{Topic: topic, At: offset}}.Offsets()))
 }
 
+const noTransaction = "__dlq.errors.transaction=none"
+
 func redriveTo(target string) client.RedriveOptions {
 	o := redriveOf("g")
 	o.Target = target
@@ -24,7 +26,7 @@ func TestRedriveWarnsOfATrimmedTombstone(t *testing.T) {
 		r.create("dlq", 1)
 		r.create("t", 1, "cleanup.policy=compact,delete")
 		r.write(r.kafka, "t", 0, "k=old")
-		r.copyLetter("t", 0, "k=old")
+		r.copyLetter("t", 0, "k=old", noTransaction)
 		r.trimBefore("t", 1)
 		r.wantWarnings(redriveOf("g"), "")
 		r.write(r.kafka, "t", 0, "k")
@@ -40,7 +42,7 @@ func TestRedriveWarnsOfATrimmedTombstoneInAnotherTopic(t *testing.T) {
 		r.create("dlq", 1)
 		r.create("to", 1, "cleanup.policy=compact,delete")
 		r.write(r.kafka, "to", 0, "a=older", "b=older")
-		r.copyLetter("t", 0, "k=old")
+		r.copyLetter("t", 0, "k=old", noTransaction)
 		r.trimBefore("to", 1)
 		r.wantWarnings(redriveTo("to"), "")
 		r.write(r.kafka, "to", 0, "k", "c=newer")
@@ -59,10 +61,10 @@ func TestRedriveThroughADelayTopicKeepsNewerValues(t *testing.T) {
 		r.create("t.later", 1, "ottla.delay.target=t")
 		r.create("plain.later", 1, "ottla.delay.target=plain")
 		r.write(r.kafka, "t", 0, "k=old", "same=a", "k=new")
-		r.copyLetter("t", 0, "k=old")
+		r.copyLetter("t", 0, "k=old", noTransaction)
 		r.wantWarnings(redriveTo("t.later"), "dead_letters_skipped dlq 1")
-		r.copyLetter("t", 1, "same=a")
-		r.copyLetter("elsewhere", 0, "other=b")
+		r.copyLetter("t", 1, "same=a", noTransaction)
+		r.copyLetter("elsewhere", 0, "other=b", noTransaction)
 		r.wantWarnings(redriveTo("plain.later"), "")
 		r.wantWarnings(redriveTo("t.later"), "dead_letters_skipped dlq 1, values_reverted t 1, values_reverted t 1")
 		r.redrive(redriveTo("t.later"), "2 copied, 1 left out because their key has a newer record")

@@ -46,16 +46,18 @@ func repeatedDelays(ctx context.Context, cl *kgo.Client, t *identity) Warnings {
 	var found *Delivered
 	described, err := DescribeDelays(ctx, cl, []string{t.Name})
 	if err == nil {
-		found, err = FindDelivered(ctx, cl, &described[0], "", timeout)
+		found, err = FindDelivered(ctx, cl, &described[0], StartOptions{Timeout: timeout})
 	}
 	if err != nil {
 		return Warnings{w.cannotTell(err, "whether %s delivers records a second time, which 'ottla delay start %[1]s' avoids", t.Name)}
 	}
-	for _, offsets := range found.Offsets {
-		w.Records += int64(len(offsets))
+	const remedy = "end the pause with 'ottla delay start %[3]s' instead"
+	all := found.Doubts
+	if w.Records = CountOffsets(found.Offsets); w.Records > 0 {
+		all = all.Update(Warnings{w.Saying("%s gets %s of %s a second time: "+remedy, w.Topic, countOf(w.Records, "record"), t.Name)})
 	}
-	if w.Records == 0 {
-		return slices.DeleteFunc(found.Warnings, func(w Warning) bool { return w.Code != RecordsRepeated })
+	if lost := (Warning{Code: PendingDeleted, Topic: t.Name, Records: CountOffsets(found.Lost)}); lost.Records > 0 {
+		all = append(all, lost.Saying("%s lacks %s of %s since the failover, and never gets them: "+remedy, w.Topic, countOf(lost.Records, "record"), t.Name))
 	}
-	return Warnings{w.Saying("%s gets %s of %s a second time: end the pause with 'ottla delay start %[3]s' instead", w.Topic, countOf(w.Records, "record"), t.Name)}
+	return all
 }

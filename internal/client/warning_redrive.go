@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 	"slices"
-	"time"
 )
 
 // warnFirst makes the plan of a redrive that is about to run. An error only makes the warnings
@@ -41,7 +40,7 @@ func (r *redrive) planWarnings(ctx context.Context) Warnings {
 			all = append(all, w.Saying("group %s reads uncommitted records, so it gets letters in %s twice if this fails halfway", r.Group, route.Target))
 		}
 		all = append(all, r.reverted(route)...)
-		all = append(all, r.revived(ctx, route)...)
+		all = append(all, route.revived()...)
 		if route.Source == route.Target {
 			all = append(all, r.otherReaders(route)...)
 		} else {
@@ -112,16 +111,16 @@ func (r *redrive) effectOfFrom(ctx context.Context) (skips, repeats bool, err er
 	if err := r.loadHistory(ctx); err != nil {
 		return false, false, err
 	}
-	remembered := r.idExpiration(ctx)
 	for p, start := range r.starts {
-		first, err := r.firstLetter(ctx, p)
+		first, err := r.firstLetter(ctx, p, p.start, p.end, nil)
+		doubt := ""
+		if first != nil && !r.isNew(p.partition) {
+			doubt, err = r.doubt(ctx, first)
+		}
 		if err != nil {
 			return false, false, err
 		}
-		if first != nil {
-			skips = skips || first.Offset < start
-			repeats = repeats || !r.isNew(p.partition) && (first.Offset < r.lostBelow(p.partition) || time.Since(first.Timestamp) >= remembered)
-		}
+		skips, repeats = skips || first != nil && first.Offset < start, repeats || doubt != ""
 	}
 	return skips, repeats, nil
 }

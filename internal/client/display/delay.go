@@ -7,8 +7,10 @@ import (
 )
 
 // Delay returns the columns for a partition of a delay topic. d is nil if its leader has not told.
-func Delay(d *health.DelayPartition) (pending, nextDue, late, state string) {
+func Delay(d *health.DelayPartition, mirrored bool) (pending, nextDue, late, state string) {
 	switch {
+	case mirrored:
+		return "", "", "", "mirrored: the source delivers until the promotion"
 	case d == nil:
 		return "", "", "", "unknown: no leader has answered, or you may not describe the cluster"
 	case d.Loading:

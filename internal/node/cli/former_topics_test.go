@@ -121,7 +121,8 @@ func TestRedriveOfVanishedLettersGoesOn(t *testing.T) {
 	s.want("topic trim dlq.jobs --before 2 --execute", succeeds)
 	s.want(redriveCopy+" --from beginning --letter 0:0 --execute", "1 copied")
 	s.want(redriveJobs+" --execute", "1 copied")
-	s.want(redriveCopy+" --execute", "1 copied")
+	s.want(redriveCopy+" --execute", "passed over letter 0:1", "exit 1")
+	s.want(redriveCopy+" --from beginning --execute", "1 copied")
 	s.await(committedJobs, "^a b c a c b ")
 }
 
@@ -209,7 +210,7 @@ func TestRedriveOnAStandbyLeavesTheProgressToTheMirror(t *testing.T) {
 func TestRedriveOfMirroredLettersToAWritableTopic(t *testing.T) {
 	_, standby := sitesWithMirroredLetters(t)
 	standby.want("topic create local", succeeds)
-	standby.want(redriveJobs+" --to local --execute", "stops following", "2 copied", succeeds)
+	standby.want(redriveJobs+" --to local --from beginning --execute", "stops following", "2 copied", succeeds)
 }
 
 func (s *site) createPausedDelays(targetFlags string) {
@@ -267,16 +268,6 @@ func TestDelayStartNeedsNoRightToTheOriginal(t *testing.T) {
 	s := siteWithCopiedDelays(t)
 	s.deny("read", "later")
 	s.want("delay start again --execute", "skipped: 1", "!records_repeated", succeeds)
-}
-
-func TestDelayStartWarnsOfAnUnreadOriginal(t *testing.T) {
-	s, restore := siteWithBackup(t)
-	s.createPausedDelays("")
-	s.want("produce later < due", succeeds)
-	s.awaitPoint(restore, "mark")
-	s.want(restore+"later --at now --as again", succeeds)
-	s.deny("describe-configs", "later")
-	s.warns("delay start again --execute", "records_repeated jobs 1 unknown")
 }
 
 func TestEndOfAPauseByConfigWarns(t *testing.T) {

@@ -1,0 +1,100 @@
+package client
+
+import (
+	"context"
+	"hash/maphash"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// copiedTarget is what a partition of a promoted target says of its last deliveries.
+type copiedTarget struct {
+	*identity
+	// cut is where the copy has ended. The mirror has copied all deliveries before since.
+	cut   int64
+	since time.Time
+	// last is the last delivery below cut, and lastSource its offset in the delay topic, or -1.
+	last       delivery
+	lastSource int64
+	// again has the hashes of the deliveries from cut on, by that offset.
+	again map[int64]uint64
+	// Retention may have deleted the deliveries after last up to deletedMs, and compaction those up to compactedMs.
+	deletedMs, compactedMs int64
+	// emptied is set if no record below cut is left to show that.
+	emptied bool
+	// newest has the time of each key that was written after last, if the topic is compacted.
+	newest map[uint64]int64
+}
+
+// producerClocks is the default of message.timestamp.after.max.ms.
+const producerClocks = time.Hour
+
+func (t *copiedTarget) read(ctx context.Context, s *deliveredSearch) error {
+	promotion, _ := t.Former.LastPromotion()
+	t.cut, t.lastSource, t.again, t.newest = promotion.End(s.partition), -1, map[int64]uint64{}, map[uint64]int64{}
+	log, scans, err := openToEnd(ctx, s.client, s.Timeout, t.Name, []int32{s.partition})
+	if err != nil {
+		return err
+	}
+	log.committed = true
+	p, tail := scans[0], *scans[0]
+	tail.end = min(t.cut, p.end)
+	const tailOffsets = 1000
+	err = log.each(ctx, s.Timeout, &tail, max(p.start, tail.end-tailOffsets), func(r *kgo.Record) {
+		t.since = time.UnixMilli(min(r.Timestamp.UnixMilli(), time.Now().UnixMilli())).Add(-producerClocks - leaderClocks)
+	})
+	if err != nil {
+		return err
+	}
+	first, err := log.offsetsSince(ctx, s.Timeout, t.since.Add(-leaderClocks))
+	if err != nil {
+		return err
+	}
+	if t.emptied = t.cut > 0 && p.start >= t.cut; t.emptied && t.number("retention.ms") >= 0 {
+		t.deletedMs = time.Now().UnixMilli() - t.number("retention.ms")
+	}
+	next := first[s.partition]
+	return log.each(ctx, s.Timeout, p, next, func(r *kgo.Record) {
+		switch ms := r.Timestamp.UnixMilli(); {
+		case r.Offset >= t.cut:
+		case next == p.start && p.start > 0:
+			t.deletedMs = ms
+		case r.Offset > next && t.compacted():
+			t.compactedMs = max(t.compactedMs, ms)
+		}
+		next = r.Offset + 1
+		t.note(s, r)
+	})
+}
+
+func (t *copiedTarget) note(s *deliveredSearch, r *kgo.Record) {
+	switch source := s.sourceOffset(t.identity, r); {
+	case r.Attrs.IsControl():
+	case source >= 0 && r.Offset < t.cut:
+		t.last, t.lastSource = delivery{ms: r.Timestamp.UnixMilli(), hash: s.hash(r)}, source
+		t.deletedMs, t.compactedMs = 0, 0
+		clear(t.newest)
+	case source >= 0:
+		t.again[source] = s.hash(r)
+	case t.compacted() && r.Offset >= t.cut:
+		t.newest[maphash.Bytes(s.seed, r.Key)] = math.MaxInt64
+	case t.compacted():
+		t.newest[maphash.Bytes(s.seed, r.Key)] = r.Timestamp.UnixMilli()
+	}
+}
+
+// lacks is for a delivery after last. It is false if that went to another target, or may have been here.
+func (t *copiedTarget) lacks(c storedCheckpoint, r *lostRecord) bool {
+	if hash, delivered := t.again[r.due.Offset]; delivered && hash == r.hash {
+		return false
+	}
+	if c.targetID != "" && !slices.Contains(t.IDs(), c.targetID) || c.ms <= t.deletedMs {
+		return false
+	}
+	_, written := t.newest[r.key]
+	forgotten := c.ms < time.Now().UnixMilli()-t.number("delete.retention.ms")
+	return c.ms > t.compactedMs || !written && !forgotten
+}

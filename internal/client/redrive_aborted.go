@@ -1,0 +1,79 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/former"
+)
+
+// A letter of Apache Kafka or of a release before 0.5.0 does not tell its transaction. Once its record is gone,
+// nothing proves that it was committed: producers expire, and the group may have had another isolation level.
+
+// checkUnverified refuses such a letter if its partition has transactions.
+func (r *redrive) checkUnverified(ctx context.Context, from origin, absent error) error {
+	if r.AllowAborted {
+		return nil
+	}
+	used, known := r.transactional[from.Partition]
+	if !known {
+		err := retryWithin(ctx, r.Timeout, func(ctx context.Context) (err error) {
+			used, err = r.hasTransactions(ctx, from)
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		if r.transactional == nil || len(r.transactional) >= maxLetters {
+			r.transactional = map[Partition]bool{}
+		}
+		r.transactional[from.Partition] = used
+	}
+	if !used {
+		return nil
+	}
+	return fmt.Errorf("its record may have been aborted (--allow-aborted copies it anyway), and %w", absent)
+}
+
+// hasTransactions leaves out those of redrives.
+func (r *redrive) hasTransactions(ctx context.Context, from origin) (bool, error) {
+	if f, err := r.finder(ctx, from.Partition, false); f == nil && (err == nil || isAbsence(err)) {
+		return false, nil
+	}
+	producers, err := producersOf(ctx, r.client, from.Partition)
+	if isCode(err, kerr.TopicAuthorizationFailed) {
+		return false, nil
+	}
+	others := map[int64]bool{}
+	for _, p := range producers {
+		if p.CoordinatorEpoch >= 0 && p.ProducerID != r.producer { // it has a marker
+			others[p.ProducerID] = true
+		}
+	}
+	if len(others) == 0 {
+		return false, err
+	}
+	listed, err := kmsg.NewPtrListTransactionsRequest().RequestWith(ctx, r.client)
+	if err != nil {
+		return false, mayPass(err)
+	}
+	for _, t := range listed.TransactionStates {
+		if strings.HasPrefix(t.TransactionalID, former.RedrivePrefix) {
+			delete(others, t.ProducerID)
+		}
+	}
+	return len(others) > 0, mayPass(kerr.ErrorForCode(listed.ErrorCode))
+}
+
+// revived warns of those that are copied.
+func (route *RedriveRoute) revived() Warnings {
+	if route.unverified == 0 {
+		return nil
+	}
+	w := Warning{Code: AbortedRecordsExposed, Topic: route.Target, Records: route.unverified, Unknown: true}
+	return Warnings{w.Saying("%s gets %s as committed whose record in %s is gone, and may have been aborted", route.Target, countOf(w.Records, "letter"), route.Source)}
+}
