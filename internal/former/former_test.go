@@ -7,9 +7,9 @@ import (
 )
 
 func TestCopyOfACopy(t *testing.T) {
-	first := OfCopy(Topic{"a", "A", []int64{10, 20}}, nil)
-	second := OfCopy(Topic{"b", "B", []int64{5, 30, 7}}, slices.Concat(Parse(first.String()), first))
-	if got, want := second.String(), "b:B:5/30/7,a:A:5/20"; got != want {
+	first := OfCopy(Topic{Name: "a", ID: "A", Ends: []int64{10, 20}, Partial: true, Promoted: true}, nil)
+	second := OfCopy(Topic{Name: "b", ID: "B", Ends: []int64{5, 30, 7}}, slices.Concat(Parse(first.String()), first))
+	if got, want := second.String(), "b:B:5/30/7,a:A:5/20:partial:mirror"; got != want {
 		t.Fatalf("got %s, want %s", got, want)
 	}
 	a, b, c := Identity{"a", "A", nil}, Identity{"b", "B", first}, Identity{"c", "C", second}
@@ -33,7 +33,7 @@ func TestParseLeavesOutWhatItCannotRead(t *testing.T) {
 }
 
 func TestTextFitsAConfig(t *testing.T) {
-	text := Topics{{"a", "A", slices.Repeat([]int64{123_456_789}, 10_000)}, {"b", "B", []int64{1}}}.String()
+	text := Topics{{Name: "a", ID: "A", Ends: slices.Repeat([]int64{123_456_789}, 10_000)}, {Name: "b", ID: "B", Ends: []int64{1}}}.String()
 	got := Parse(text)
 	if len(text) > math.MaxInt16 || len(got) != 1 || got[0].End(3000) != 123_456_789 || got[0].End(9999) != 0 {
 		t.Errorf("%d bytes with %d topics", len(text), len(got))
