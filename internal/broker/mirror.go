@@ -11,7 +11,7 @@ func (n *Node) openMirrors() service.Service {
 	n.mirrors = mirror.Open(n.host, mirror.Options{
 		Network:   security.Env{Dial: n.env.Dial, DNS: n.env.DNS, Now: n.env.Now},
 		Published: n.publisher.await, CommitOffsets: n.groups.MirrorOffsets,
-		OpenShareGroup: n.groups.MirrorShareGroup, SetShareStates: n.shares.Coordinator.Mirror,
+		OpenShareGroup: n.groups.MirrorShareGroup, SetShareStates: n.shares.Coordinator.Mirror, ListGroups: n.listGroups,
 		Rewind: n.rewinds.Planned,
 	})
 	return n.mirrors

@@ -73,12 +73,15 @@ func (n *Node) createInternalTopic(ctx context.Context, name string) {
 	}
 }
 
+// listGroups may be handed on before n.groups is opened.
+func (n *Node) listGroups(ctx context.Context, req *kmsg.ListGroupsRequest) *kmsg.ListGroupsResponse {
+	return n.groups.ListGroups(ctx, nil, req)
+}
+
 func (n *Node) openShares() service.Service {
 	n.shares = share.NewManager(share.Options{
 		Host: n.host, Code: api.CoordinatorCode, CreateTopics: n.handler.CreateTopics, Outdated: n.outdated,
-		ListGroups: func(ctx context.Context, req *kmsg.ListGroupsRequest) *kmsg.ListGroupsResponse {
-			return n.groups.ListGroups(ctx, nil, req) // n.groups is opened later
-		},
+		ListGroups: n.listGroups,
 	})
 	return n.shares
 }

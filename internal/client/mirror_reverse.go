@@ -214,6 +214,7 @@ func (r *Reversal) hold(ctx context.Context, forward *link.Status, out *Reversed
 	}
 	c := link.Command{Action: link.Hold, Name: r.Name, Settings: &s, Login: r.Login, Replace: true, DryRun: r.DryRun}
 	c.Former, c.Promotions = link.Former{Configs: forward.Configs, Replicas: forward.Replicas}, map[string]link.Promotion{}
+	c.Kept = forward.Sync.Kept
 	exist, errNew := topicIDs(ctx, r.New)
 	old, errOld := topicIDs(ctx, r.Old)
 	alone := map[string]string{}

@@ -45,6 +45,8 @@ type MirrorChange struct {
 	Notes  map[string]string `json:",omitempty"`
 	Delete bool              `json:",omitempty"`
 	Topics []MirrorTopic     `json:",omitempty"`
+	// A controller of release 0.4.0 ignores Values, together with their notes.
+	Values []MirrorValues `json:",omitempty"`
 	// The ACLs change together with the notes, or nothing does.
 	CreateACLs, DeleteACLs []acl.Binding `json:",omitempty"`
 }
@@ -105,6 +107,13 @@ func changeMirror(v *view, c *MirrorChange) (out outcome[MirrorChanged], _ error
 			out.reply.Failed[t.Name] = *protocol.MessageOf(err)
 		} else {
 			records = append(append(records, made...), mirrorNoteRecords(v, c.Mirror, t.Notes)...)
+		}
+	}
+	for i := range c.Values {
+		if made, err := changeMirrorValues(v, &c.Values[i]); err != nil {
+			out.reply.Failed[c.Values[i].Name] = *protocol.MessageOf(err)
+		} else {
+			records = append(append(records, made...), mirrorNoteRecords(v, c.Mirror, c.Values[i].Notes)...)
 		}
 	}
 	if c.Delete {

@@ -14,7 +14,7 @@ import (
 	"ottla/internal/mirror/link"
 )
 
-// This file keeps the other sections away from the topics, schemas and ACLs that a mirror writes.
+// This file keeps the other sections away from the topics, schemas, ACLs and quotas that a mirror writes.
 
 // mirror returns the one that writes a topic, or "".
 func (r resource) mirror() string {
@@ -161,4 +161,27 @@ func (m *Manifest) omitMirroredACLs(ctx context.Context, o Options, all []acl.Bi
 		all = slices.DeleteFunc(all, mayBeMirrored)
 	}
 	return all, err
+}
+
+// leavesQuotas tells whether pruning must leave them. The mirror would take a deletion for this cluster's own choice.
+func (p *Plan) leavesQuotas() bool {
+	if !p.options.Prune {
+		return false
+	}
+	current, _ := p.mirrors() // the owner of quotas may lack the right to see them
+	i := slices.IndexFunc(current, func(s link.Status) bool { return s.Quotas })
+	if i >= 0 {
+		p.warnf("quotas are not pruned, because the mirror %s may have copied them: 'ottla quota delete' deletes one of this cluster's own", current[i].Name)
+	}
+	return i >= 0
+}
+
+// omitsQuotas keeps an export from setting again what the source has changed since.
+func (m *Manifest) omitsQuotas(ctx context.Context, o Options) bool {
+	mirrors, _ := readMirrors(ctx, o) // without the right to see them, the export has what the cluster has
+	i := slices.IndexFunc(mirrors, func(s link.Status) bool { return s.Quotas && !s.Promoted })
+	if i >= 0 {
+		m.notef("the quotas are left out, because the mirror %s copies quotas: add those of this cluster's own", mirrors[i].Name)
+	}
+	return i >= 0
 }

@@ -25,6 +25,7 @@ type Mirror struct {
 	Groups            []string          `yaml:"groups,omitempty,flow"`
 	NoSchemas         bool              `yaml:"noSchemas,omitempty"`
 	ACLs              bool              `yaml:"acls,omitempty"`
+	Quotas            bool              `yaml:"quotas,omitempty"`
 	Principals        map[string]string `yaml:"principals,omitempty"`
 	Configs           Configs           `yaml:"configs,omitempty"`
 	ReplicationFactor int16             `yaml:"replicationFactor,omitempty"`
@@ -48,7 +49,7 @@ func (m *Mirror) resolve(s Sources) (_ string, err error) {
 		return m.Name, err
 	}
 	m.settings = link.Settings{
-		From: m.From, Topics: m.Topics, Exclude: m.Exclude, Groups: m.Groups, NoSchemas: m.NoSchemas, ACLs: m.ACLs,
+		From: m.From, Topics: m.Topics, Exclude: m.Exclude, Groups: m.Groups, NoSchemas: m.NoSchemas, ACLs: m.ACLs, Quotas: m.Quotas,
 		Principals: m.Principals, Configs: m.Configs, Replicas: m.ReplicationFactor, Rate: rate, Memory: memory,
 	}
 	switch err = m.settings.Check(); {
@@ -79,7 +80,7 @@ func mirrorOf(name string, s link.Settings) Mirror {
 		return client.FormatConfigValue(sizeConfig, strconv.FormatInt(bytes, 10))
 	}
 	m := Mirror{
-		Name: name, From: s.From, Topics: s.Topics, Exclude: s.Exclude, Groups: s.Groups, NoSchemas: s.NoSchemas, ACLs: s.ACLs,
+		Name: name, From: s.From, Topics: s.Topics, Exclude: s.Exclude, Groups: s.Groups, NoSchemas: s.NoSchemas, ACLs: s.ACLs, Quotas: s.Quotas,
 		Principals: s.Principals, ReplicationFactor: s.Replicas, RateBytes: size(s.Rate), MemoryBytes: size(s.Memory),
 	}
 	if len(s.Configs) > 0 {
@@ -96,7 +97,8 @@ func settingTexts(s link.Settings) [][2]string {
 	m, quoted := mirrorOf("", s), func(value any) string { return strings.TrimPrefix(fmt.Sprintf("%q", value), "map") }
 	return [][2]string{
 		{"from", quoted(m.From)}, {"topics", quoted(m.Topics)}, {"exclude", quoted(m.Exclude)}, {"groups", quoted(m.Groups)},
-		{"noSchemas", strconv.FormatBool(m.NoSchemas)}, {"acls", strconv.FormatBool(m.ACLs)}, {"principals", quoted(m.Principals)}, {"configs", quoted(m.Configs)},
+		{"noSchemas", strconv.FormatBool(m.NoSchemas)}, {"acls", strconv.FormatBool(m.ACLs)}, {"quotas", strconv.FormatBool(m.Quotas)},
+		{"principals", quoted(m.Principals)}, {"configs", quoted(m.Configs)},
 		{"replicationFactor", strconv.Itoa(int(m.ReplicationFactor))}, {"rateBytes", cmp.Or(m.RateBytes, "no limit")}, {"memoryBytes", cmp.Or(m.MemoryBytes, "the default")},
 	}
 }

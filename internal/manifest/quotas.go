@@ -129,6 +129,9 @@ func (p *Plan) compareQuotas(ctx context.Context) error {
 		p.changeQuota(action, q, now, changed)
 		maps.DeleteFunc(now, func(key string, _ float64) bool { return q.values[key] != 0 })
 	}
+	if len(current) == 0 || p.leavesQuotas() {
+		return nil
+	}
 	names := slices.Sorted(maps.Keys(current))
 	slices.SortStableFunc(names, func(a, b string) int { return byPrecedence(current[b], current[a]) })
 	for _, name := range names {
@@ -171,6 +174,9 @@ func (p *Plan) changeQuota(action string, q Quota, from, to map[string]float64) 
 
 func (m *Manifest) exportQuotas(ctx context.Context, o Options) error {
 	all, err := readQuotas(ctx, o)
+	if len(all) > 0 && m.omitsQuotas(ctx, o) {
+		return err
+	}
 	m.Quotas = section[Quota]{}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		m.Quotas = append(m.Quotas, all[name])

@@ -48,6 +48,7 @@ func (s *Service) create(ctx context.Context, c *link.Command, r *link.Result) e
 	change := controller.MirrorChange{Notes: map[string]string{}}
 	if c.Action == link.Hold {
 		v.Former = c.Former
+		leaveKept(v, c.Kept, &change)
 		if err := s.hold(ctx, v, src, sv, c, &change); err != nil {
 			return err
 		}
@@ -59,6 +60,9 @@ func (s *Service) create(ctx context.Context, c *link.Command, r *link.Result) e
 	}
 	r.Notices, r.Obstacles, r.Done = append(r.Obstacles, r.Notices...), nil, true // a new password must not wait for them
 	change.Notes[settingsNote], change.Notes[config.MirrorLogin] = encode(v.Link), v.login
+	if change.Notes[quotasNote] = ""; v.Quotas {
+		change.Notes[quotasNote] = "true"
+	}
 	if c.Action == link.Create && !v.Paused {
 		sv.addTo(ctx, v, src, &change)
 	}
@@ -110,6 +114,7 @@ func (s *Service) check(ctx context.Context, v view, src *source, sv *survey, r 
 	groups := readGroups(ctx, v, src, r.Topics, false)
 	r.Groups, r.Obstacles = len(groups.offsets), slices.Concat(r.Obstacles, link.Lines("topic", sv.problems), link.Lines("group", groups.problems))
 	r.Notices = slices.Concat(link.Lines("topic", sv.notices), link.Lines("share group", groups.shareNotices()), groups.unmatched(v.Groups), s.notCopied(v, sv, r))
+	checkQuotaRight(ctx, v, src, r)
 	if groups.unlisted != nil {
 		r.Obstacles = append(r.Obstacles, groups.unlisted.Error())
 	}
@@ -152,7 +157,10 @@ func matchesOne(text string, names []string) bool {
 func (s *Service) notCopied(v view, sv *survey, r *link.Result) []string {
 	notices := []string{
 		"topics and groups that the login may not describe are left out, and the source does not name them",
-		"users, passwords, quotas and the policies of a hosted service are not copied",
+		"users, passwords, transactional ids and the policies of a hosted service are not copied",
+	}
+	if !v.Quotas {
+		notices = append(notices, "quotas are not copied without --quotas")
 	}
 	if v.Promoted {
 		notices = append(notices, "the mirror is promoted, and follows no new topics. To begin anew, delete it first")

@@ -127,27 +127,36 @@ func (g *sourceGroups) unmatched(patterns []string) []string {
 	return link.Lines("group", notices)
 }
 
-// noteGroups stores which groups are followed, for readGroups on any broker. A round changes at most groupsPerRequest.
-func (m *mirror) noteGroups(ctx context.Context, g *sourceGroups) {
+// noteGroups stores which groups are followed, for readGroups on any broker, and which the source has deleted.
+// A round changes about groupsPerRequest of each. added tells whether any is new.
+func (m *mirror) noteGroups(ctx context.Context, g *sourceGroups) (added bool) {
 	v, err := m.load()
 	if err != nil || g.unlisted != nil || len(v.in(config.Mirroring)) == 0 {
-		return
+		return false
 	}
-	notes := map[string]string{}
-	for _, name := range v.groups {
-		if !g.offsets.Has(name) && g.problems[name] == "" && len(notes) < groupsPerRequest {
-			notes[groupNotes+url.PathEscape(name)] = ""
+	notes, deleted := map[string]string{}, m.deletedGroups(ctx, v, g)
+	for _, name := range v.deleted {
+		if _, still := slices.BinarySearch(deleted, name); !still && g.problems[name] == "" {
+			notes[deletedGroupNotes+url.PathEscape(name)] = ""
 		}
 	}
+	gone := slices.DeleteFunc(slices.Clone(v.groups), func(name string) bool { return g.offsets.Has(name) || g.problems[name] != "" })
+	for i, name := range gone[:min(len(gone), groupsPerRequest)] {
+		notes[groupNotes+url.PathEscape(name)] = ""
+		if _, found := slices.BinarySearch(deleted, name); found && len(v.deleted)+i < maxDeletedGroups {
+			notes[deletedGroupNotes+url.PathEscape(name)] = "true"
+		}
+	}
+	room := min(groupsPerRequest, maxNotedGroups-len(v.groups))
 	for _, name := range slices.Sorted(maps.Keys(g.offsets)) {
-		_, noted := slices.BinarySearch(v.groups, name)
-		if !noted && len(name) <= maxNotedName && len(notes) < min(groupsPerRequest, maxNotedGroups-len(v.groups)) {
-			notes[groupNotes+url.PathEscape(name)] = "true"
+		if _, noted := slices.BinarySearch(v.groups, name); !noted && len(name) <= maxNotedName && room > 0 {
+			notes[groupNotes+url.PathEscape(name)], added, room = "true", true, room-1
 		}
 	}
 	if _, err := m.change(ctx, v, controller.MirrorChange{Notes: notes}); err != nil {
 		m.host.Log.Debug("the groups of a mirror are stored later", "mirror", m.name, "error", err)
 	}
+	return added
 }
 
 // active returns the groups with offsets that have members in the source.

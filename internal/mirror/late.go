@@ -8,12 +8,13 @@ import (
 	"ottla/internal/mirror/link"
 )
 
-// watchPromoted looks for records that were written to the source after a promotion. No fence keeps them out.
+// watchPromoted looks for records and offsets that were written to the source after a promotion. No fence keeps them out.
 func (s *syncer) watchPromoted(ctx context.Context, v view, src *source) {
 	if !v.Promoted && len(v.in(link.Promoted)) == 0 {
-		s.Late, s.LateFrom = nil, nil
+		s.Late, s.LateFrom, s.lateCommits = nil, nil, commitWatch{}
 		return
 	}
+	defer s.nameLateCommits()
 	_, topics, err := src.metadata(ctx, nil)
 	if err != nil {
 		return
@@ -33,6 +34,8 @@ func (s *syncer) watchPromoted(ctx context.Context, v view, src *source) {
 	if err != nil {
 		return
 	}
+	promoted := slices.DeleteFunc(slices.Sorted(maps.Keys(cuts)), func(name string) bool { return cuts[name] == nil })
+	s.lateCommits.observe(readGroups(ctx, v, src, promoted, false), promoted, s.now(), func(*sourceGroups, string) bool { return false })
 	s.Late, s.LateFrom = map[string]int64{}, map[string]map[int32]int64{}
 	for name, partitions := range ends {
 		for partition, end := range partitions {
@@ -49,4 +52,18 @@ func (s *syncer) watchPromoted(ctx context.Context, v view, src *source) {
 			s.LateFrom[name][partition] = cut
 		}
 	}
+}
+
+// nameLateCommits has a problem for each group that still commits, and a notice for each that has stopped.
+func (s *syncer) nameLateCommits() {
+	recent, problems, notices := s.lateCommits.since(s.host.Elapsed()-lagAfter), map[string]string{}, map[string]string{}
+	for name, topics := range s.lateCommits.since(-1) {
+		text := "it has committed in the source since the promotion of " + topics[0] + ", and reads those records again here"
+		if recent[name] != nil {
+			problems[name] = text + ". Move its consumers to this cluster"
+		} else {
+			notices[name] = text
+		}
+	}
+	s.Problems, s.Notices = append(s.Problems, link.Lines("group", problems)...), append(s.Notices, link.Lines("group", notices)...)
 }

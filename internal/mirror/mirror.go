@@ -20,6 +20,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"ottla/internal/controller"
 	"ottla/internal/coordinator"
 	"ottla/internal/group"
@@ -40,6 +42,7 @@ const (
 
 	kindShareGroup  service.Kind = 12
 	kindShareStates service.Kind = 13
+	kindGroupsHere  service.Kind = 14
 )
 
 // Options are what the Service needs besides its host.
@@ -51,6 +54,8 @@ type Options struct {
 	// These are MirrorOffsets and MirrorShareGroup of group.Coordinator, and share.Coordinator.Mirror.
 	CommitOffsets, OpenShareGroup func(context.Context, *group.MirroredOffsets) (own []string, _ error)
 	SetShareStates                func(context.Context, *share.MirroredStates) (own []sharestate.Key, _ error)
+	// ListGroups lists those that this broker coordinates.
+	ListGroups func(context.Context, *kmsg.ListGroupsRequest) *kmsg.ListGroupsResponse
 	// Rewind is rewind.Service.Planned.
 	Rewind func(context.Context, map[string]map[int32]coordinator.Cut) error
 }
@@ -97,6 +102,7 @@ func Open(host service.Host, o Options) *Service {
 	service.Serve(host.Router, kindOffsets, s.serveOffsets)
 	service.Serve(host.Router, kindShareGroup, s.serveShareGroup)
 	service.Serve(host.Router, kindShareStates, s.serveShareStates)
+	service.Serve(host.Router, kindGroupsHere, s.serveGroupsHere)
 	selects := func(img *metadata.Image, topic string) bool { return controller.MirrorOf(img, topic) != "" }
 	host.Replicas.AddHook(replica.Hook{Context: s.closed, Selects: selects, Begin: s.begin})
 	return s

@@ -25,6 +25,13 @@ const (
 	aclsNote     = "acls"
 	topicNotes   = "topic/"
 	groupNotes   = "group/"
+
+	// Release 0.4.0 leaves these alone. It would drop link.Settings.Quotas from settingsNote, so quotasNote has that.
+	quotasNote        = "copies-quotas"
+	differencesNote   = "differences"
+	deletedGroupNotes = "deleted-group/"
+	groupConfigNotes  = "group-configs/"
+	quotaNotes        = "quota/"
 )
 
 // state is one version of a mirror's notes. It is immutable.
@@ -36,6 +43,11 @@ type state struct {
 	acls []acl.Binding
 	// groups are those whose offsets it has copied, and which the source still has.
 	groups []string
+	// deleted are those that only this cluster still has.
+	deleted     []string
+	differences siteDifferences
+	// values has the notes of each valueKind, by their names.
+	values values
 	notes  map[string]*note
 	// names are the keys of notes, sorted.
 	names []string
@@ -80,8 +92,9 @@ func (n *note) as(topic string) map[string]string {
 }
 
 func parseState(img *metadata.Image, name string) (*state, error) {
-	s := &state{version: controller.MirrorVersion(img, name), notes: map[string]*note{}}
-	for key, text := range controller.MirrorNotes(img, name) {
+	s := &state{version: controller.MirrorVersion(img, name), notes: map[string]*note{}, values: values{}}
+	stored := controller.MirrorNotes(img, name)
+	for key, text := range stored {
 		var err error
 		switch topic, isTopic := strings.CutPrefix(key, topicNotes); {
 		case isTopic:
@@ -91,6 +104,16 @@ func parseState(img *metadata.Image, name string) (*state, error) {
 			var group string
 			group, err = url.PathUnescape(key[len(groupNotes):])
 			s.groups = append(s.groups, group)
+		case strings.HasPrefix(key, deletedGroupNotes):
+			var group string
+			group, err = url.PathUnescape(key[len(deletedGroupNotes):])
+			s.deleted = append(s.deleted, group)
+		case isValuesNote(key):
+			var followed map[string]string
+			err = json.Unmarshal([]byte(text), &followed)
+			s.values[key] = followed
+		case key == differencesNote:
+			err = json.Unmarshal([]byte(text), &s.differences)
 		case key == settingsNote:
 			err = json.Unmarshal([]byte(text), &s.Link)
 		case key == aclsNote:
@@ -104,6 +127,8 @@ func parseState(img *metadata.Image, name string) (*state, error) {
 	}
 	s.names = slices.Sorted(maps.Keys(s.notes))
 	slices.Sort(s.groups)
+	slices.Sort(s.deleted)
+	s.Quotas = stored[quotasNote] != ""
 	return s, nil
 }
 

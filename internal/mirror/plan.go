@@ -148,14 +148,11 @@ func (m *mirror) failover(ctx context.Context, v view, c *link.Command, r *link.
 		r.Notices = []string{"the source has answered in the last seconds. If it works, 'ottla mirror promote NAME' loses nothing"}
 	}
 	r.Notices = slices.Concat(r.Notices, link.Lines("topic", losses), delayNotices(v, topics), problemsOf("topic", status))
-	if len(topics) > 0 && status.Sync != nil {
-		r.Notices = append(r.Notices, status.Sync.LastSeen...)
+	if len(topics) > 0 {
+		r.Notices = append(r.Notices, lastSeen(v, status.Sync)...)
 	}
-	if s := status.Sync; len(topics) > 0 && s != nil && s.GroupsAt != nil {
-		r.Groups, r.Notices = s.Groups, append(r.Notices, "groups read again what they have read since "+s.GroupsAt.UTC().Format(time.RFC3339)+
-			". One that the mirror has not seen in a partition begins there as its auto.offset.reset says")
-	} else if len(topics) > 0 {
-		r.Notices = append(r.Notices, "groups go on at the offsets that were last copied; it is not known when that was")
+	if len(topics) > 0 && status.Sync != nil {
+		r.Groups = status.Sync.Groups
 	}
 	return m.stopTopics(ctx, v, c, r, config.FailingOver, topics)
 }

@@ -5,13 +5,14 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"ottla/internal/mirror/link"
 )
 
-// planGroups names those that would skip or repeat records.
+// planGroups names those that would skip or repeat records, and what else differs between the sites.
 func (m *mirror) planGroups(ctx context.Context, v view, src *source, topics []string, c *link.Command, r *link.Result) error {
 	groups := readGroups(ctx, v, src, topics, true)
 	active, err := groups.active(ctx, src)
@@ -34,20 +35,51 @@ func (m *mirror) planGroups(ctx context.Context, v view, src *source, topics []s
 	if groups.unlisted != nil {
 		r.Obstacles = append(r.Obstacles, groups.unlisted.Error())
 	}
-	members := map[string]string{}
-	for _, name := range active {
-		if members[name] = "it has members in the source, and what they read from now on is repeated here"; !c.ActiveGroups {
-			groups.problems[name] = members[name] + ". Stop them and wait for their session timeout, or give --active-groups"
-			delete(members, name)
-		}
-	}
-	r.Groups, r.Obstacles = len(groups.offsets), append(r.Obstacles, link.Lines("group", groups.problems)...)
-	shares := groups.shareNotices()
-	r.Notices = slices.Concat(r.Notices, link.Lines("group", members), link.Lines("group", own), link.Lines("share group", shares))
+	members := groups.running(active, status, c.ActiveGroups)
+	differences, problems := m.compareSites(ctx, v, src, groups, !c.DryRun)
+	r.Groups, r.Obstacles = len(groups.offsets), slices.Concat(r.Obstacles, link.Lines("group", groups.problems), problems)
+	r.Notices = slices.Concat(r.Notices, link.Lines("group", members), link.Lines("group", own), link.Lines("share group", groups.repeats))
+	r.Notices = slices.Concat(r.Notices, deletedLines(m.deletedGroups(ctx, v, groups)), differences.lines(), []string{flinkPromotion})
 	r.OutdatedGroups = members
 	maps.Copy(r.OutdatedGroups, own)
-	maps.Copy(r.OutdatedGroups, shares)
+	maps.Copy(r.OutdatedGroups, groups.repeats)
 	return nil
+}
+
+// running adds a problem for each group that still reads in the source. With accept it returns notices instead.
+func (g *sourceGroups) running(active []string, status *link.Status, accept bool) (notices map[string]string) {
+	notices = map[string]string{}
+	add := func(name, text, remedy string) {
+		if text += ", and what it reads from now on is repeated here"; accept {
+			notices[name] = text
+		} else {
+			g.problems[name] = text + ". " + remedy + ", or give --active-groups"
+		}
+	}
+	if status.Sync != nil {
+		for name, topics := range status.Sync.Committing {
+			if slices.ContainsFunc(topics, func(topic string) bool { return !atEnd(g.offsets[name], topic, status) }) {
+				add(name, "it still commits in the source without members", fmt.Sprintf("Stop its consumers and wait %d s", commitQuiet/time.Second))
+			}
+		}
+	}
+	for _, name := range active {
+		add(name, "it has members in the source", "Stop them and wait for their session timeout")
+	}
+	return notices
+}
+
+// lastSeen is the part of a failover's plan that is about groups, users and quotas.
+func lastSeen(v view, s *link.Sync) []string {
+	notices := []string{"groups go on at the offsets that were last copied; it is not known when that was"}
+	if s != nil && s.GroupsAt != nil {
+		notices[0] = "groups read again what they have read since " + s.GroupsAt.UTC().Format(time.RFC3339)
+	}
+	notices[0] += ". One that the mirror has not seen in a partition begins there as its auto.offset.reset says"
+	if s != nil {
+		notices = append(notices, s.LastSeen...)
+	}
+	return slices.Concat(notices, deletedLines(v.deleted), v.differences.lines(), []string{flinkFailover})
 }
 
 // checkStarts adds a problem for each group whose next record only the source has.

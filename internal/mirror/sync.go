@@ -39,7 +39,11 @@ type syncer struct {
 	rounds int
 	// These are the results of the last slow round.
 	slowProblems, slowNotices []string
-	snapshots                 snapshots
+	siteProblems              []string
+
+	snapshots snapshots
+	// These watch the groups of the topics that are mirrored, and of those that are promoted.
+	commits, lateCommits commitWatch
 }
 
 // runSync follows all but records, while this broker coordinates.
@@ -62,7 +66,7 @@ func (m *mirror) runSync(ctx context.Context) {
 }
 
 func (s *syncer) round(ctx context.Context, v view) error {
-	s.Problems, s.Notices = nil, link.Lines("topic", keptConfigs(v, v.in(readOnly...)))
+	s.Problems, s.Notices, s.Committing = nil, link.Lines("topic", keptConfigs(v, v.in(readOnly...))), nil
 	defer func() { s.Problems = append(s.Problems, otherReleases(v)...) }()
 	if v.Paused {
 		return nil
@@ -113,14 +117,16 @@ func (s *syncer) followSource(ctx context.Context, v view, src *source) error {
 	} else {
 		s.slowProblems = link.Lines("topic", sv.problems)
 	}
-	s.Problems, s.Notices = slices.Clone(s.slowProblems), append(s.Notices, s.slowNotices...)
+	s.Problems, s.Notices = append(s.Problems, s.slowProblems...), append(s.Notices, s.slowNotices...)
 	return nil
 }
 
 // followGroups asks the leaders after it has read the offsets. So they vouch for the logs to which those refer.
 func (s *syncer) followGroups(ctx context.Context, v view, src *source) {
-	began := s.now()
-	groups := readGroups(ctx, v, src, v.in(config.Mirroring, config.Paused), false)
+	began, topics := s.now(), v.in(config.Mirroring, config.Paused)
+	groups := readGroups(ctx, v, src, topics, false)
+	s.commits.observe(groups, topics, began, (*sourceGroups).hasMembers)
+	s.Committing = s.commits.since(began.elapsed - commitQuiet)
 	var problems []string
 	if groups.unlisted != nil {
 		problems = append(problems, protocol.Cut(groups.unlisted.Error(), maxProblem))
@@ -132,7 +138,7 @@ func (s *syncer) followGroups(ctx context.Context, v view, src *source) {
 	s.snapshots.advance(status)
 	result := s.advanceGroups(ctx, v, s.snapshots.groups(), groups.offsets, status)
 	maps.Copy(groups.problems, result.problems)
-	s.noteGroups(ctx, groups)
+	s.followSite(ctx, src, groups, s.noteGroups(ctx, groups))
 	if usable := s.snapshots.usable; usable != nil && groups.unlisted == nil && len(groups.problems) == 0 {
 		s.Groups, s.GroupsAt = len(usable.groups), new(time.UnixMilli(usable.read.ms))
 	}
@@ -145,6 +151,27 @@ func (s *syncer) followGroups(ctx context.Context, v view, src *source) {
 	}
 	s.Problems, s.Notices = append(s.Problems, problems...), append(s.Notices, notices...)
 	s.LastSeen = slices.Concat(problems, notices, link.Lines("group", unused(groups.offsets, s.snapshots.groups())))
+}
+
+// followSite follows group configs and quotas, and stores what differs. It does so in slow rounds, and for a new group.
+func (s *syncer) followSite(ctx context.Context, src *source, groups *sourceGroups, newGroup bool) {
+	v, err := s.load()
+	if err != nil {
+		return
+	}
+	d := v.differences
+	if groups.unlisted == nil && (newGroup || (s.rounds-1)%slowRounds == 0 || len(s.siteProblems) > 0) {
+		d, s.siteProblems = s.compareSites(ctx, v, src, groups, true)
+	}
+	if v, err = s.load(); err == nil && encode(d) != encode(v.differences) {
+		if _, err := s.change(ctx, v, controller.MirrorChange{Notes: map[string]string{differencesNote: encode(d)}}); err != nil {
+			s.host.Log.Debug("what differs from the source of a mirror is stored later", "mirror", s.name, "error", err)
+		}
+	}
+	s.Problems, s.Notices = append(s.Problems, s.siteProblems...), append(s.Notices, d.GroupConfigs.Lines...)
+	if err == nil && v.Quotas {
+		s.Notices = append(s.Notices, d.Quotas.Lines...)
+	}
 }
 
 func (s *syncer) addSnapshot(ctx context.Context, v view, src *source, groups link.Groups, began moment) (err error) {

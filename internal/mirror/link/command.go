@@ -20,6 +20,9 @@ type Command struct {
 	// Truncations is for Truncate, by topic.
 	Truncations map[string]Truncation `json:"truncations,omitempty"`
 
+	// Kept is for Hold, too: the Sync.Kept of the other side.
+	Kept map[string]map[string]string `json:"kept_values,omitempty"`
+
 	// AcceptLoss lets Resume go on behind records that the source has removed.
 	AcceptLoss bool `json:"accept_loss,omitempty"`
 	// ActiveGroups lets Promote go on while groups have members in the source.

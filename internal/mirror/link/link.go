@@ -33,6 +33,8 @@ type Settings struct {
 	// ACLs copies those of topics, groups and transactional ids. Principals renames their principals.
 	ACLs       bool              `json:"acls,omitempty"`
 	Principals map[string]string `json:"principals,omitempty"`
+	// Quotas copies the client quotas. Principals renames their users too.
+	Quotas bool `json:"quotas,omitempty"`
 	// Configs are set on each new topic, in place of the source's.
 	Configs map[string]string `json:"configs,omitempty"`
 	// Replicas is the replication factor of new topics; 0 is the cluster's default, or the source's if that is higher.
@@ -71,8 +73,8 @@ func (s *Settings) Check() error {
 		return fmt.Errorf("the memory must be at least %d bytes", MinMemory)
 	case s.Replicas < 0:
 		return errors.New("the replication factor must be positive")
-	case len(s.Principals) > 0 && !s.ACLs:
-		return errors.New("principals are renamed only in ACLs, which this mirror does not copy")
+	case len(s.Principals) > 0 && !s.ACLs && !s.Quotas:
+		return errors.New("principals are renamed only in ACLs and quotas, which this mirror does not copy")
 	}
 	for _, addr := range s.From {
 		if _, _, err := net.SplitHostPort(addr); err != nil || strings.ContainsAny(addr, "@/ ") { // not quoted: it may have a password

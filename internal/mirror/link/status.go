@@ -32,6 +32,10 @@ type Sync struct {
 	Notices  []string `json:"notices,omitempty"`
 	// LastSeen is what was wrong with groups when the source last answered.
 	LastSeen []string `json:"groups_last_seen,omitempty"`
+	// Committing has the topics of the groups that have just committed in the source, although they have no members.
+	Committing map[string][]string `json:"committing_groups,omitempty"`
+	// Kept has the group configs and quotas that are this cluster's own. A reversal gives it to Hold.
+	Kept map[string]map[string]string `json:"kept_values,omitempty"`
 	// Late counts, by topic, the offsets that only the source has after a promotion. LateFrom has the first of each partition.
 	Late     map[string]int64           `json:"late_offsets,omitempty"`
 	LateFrom map[string]map[int32]int64 `json:"late_from,omitempty"`
