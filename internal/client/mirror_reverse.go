@@ -248,6 +248,7 @@ func (r *Reversal) hold(ctx context.Context, forward *link.Status, out *Reversed
 	}
 	return c, cmp.Or(errNew, errOld)
 }
+
 // topicIDs asks anew each time: an outdated id would make a topic look like another.
 func topicIDs(ctx context.Context, cl *kgo.Client) (map[string]string, error) {
 	meta, err := metadataOf(ctx, cl, nil)

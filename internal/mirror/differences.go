@@ -121,11 +121,14 @@ func (c *siteComparison) quotas(ctx context.Context) section {
 
 func (c *siteComparison) values(ctx context.Context, k *valueKind, there values, follow bool) (s section) {
 	var failed map[string]string
-	if follow {
-		var err error
-		if failed, err = c.followAll(ctx, k, there); err != nil {
-			c.problems = append(c.problems, protocol.Cut("the values of a "+k.label+" are copied later: "+err.Error(), maxProblem))
+	var err error
+	for conflicts := 0; follow && conflicts < maxConflicts; conflicts++ {
+		if failed, err = c.followAll(ctx, k, there); !errors.Is(err, protocol.InvalidUpdateVersion) {
+			break
 		}
+	}
+	if err != nil {
+		c.problems = append(c.problems, protocol.Cut("the values of a "+k.label+" are copied later: "+err.Error(), maxProblem))
 	}
 	s.Lines, s.Kept = k.compare(c.host.Image(), there, failed)
 	return s
