@@ -31,7 +31,7 @@ func (h *Handler) alterReplicaLogDirs(ctx context.Context, r *Request, req *kmsg
 		return resp, nil
 	}
 	if command, asked := r.privateTag(req, protocol.MirrorTag); asked && len(req.Dirs) == 0 && h.MirrorCommand != nil {
-		return resp, setMirrorTag(r, &resp.UnknownTags, h.mirrorCommand(ctx, r, command))
+		return resp, setJSONTag(r, &resp.UnknownTags, protocol.MirrorTag, h.mirrorCommand(ctx, r, command))
 	}
 	places := map[string]int{} // a topic is answered once, for all its dirs
 	for _, d := range req.Dirs {

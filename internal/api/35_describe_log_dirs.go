@@ -25,7 +25,10 @@ import (
 func (h *Handler) describeLogDirs(ctx context.Context, r *Request, req *kmsg.DescribeLogDirsRequest) (kmsg.Response, error) {
 	resp := kmsg.NewPtrDescribeLogDirsResponse()
 	if _, asked := r.privateTag(req, protocol.MirrorTag); asked && h.Mirrors != nil {
-		return resp, setMirrorTag(r, &resp.UnknownTags, h.Mirrors())
+		return resp, setJSONTag(r, &resp.UnknownTags, protocol.MirrorTag, h.Mirrors())
+	}
+	if request, asked := r.privateTag(req, protocol.CutTag); asked && h.OfferCut != nil {
+		return resp, setJSONTag(r, &resp.UnknownTags, protocol.CutTag, h.offerCut(ctx, r, request))
 	}
 	wanted := wantedPartitions(req)
 	online := map[string]storage.Dir{}

@@ -75,6 +75,8 @@ type Handler struct {
 	// Mirrors describes this broker's part in the mirrors. MirrorCommand carries out a command of 'ottla mirror'.
 	Mirrors       func() []link.Status
 	MirrorCommand func(context.Context, *link.Command) (*link.Result, error)
+	// OfferCut makes a consistent cut for a mirror in another cluster.
+	OfferCut func(context.Context, *link.CutRequest, link.Rights) (*link.ConsistentCut, error)
 	// Quorum describes the metadata quorum.
 	Quorum func() raft.Status
 	// Outdated reports whether the controller may have elected other leaders without this

@@ -7,8 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/acl"
 	"ottla/internal/mirror/link"
-	"ottla/internal/protocol"
 )
 
 // mirrorCommand carries out a command of 'ottla mirror'. Its sender has Alter on the cluster.
@@ -27,11 +27,30 @@ func (h *Handler) mirrorCommand(ctx context.Context, r *Request, text []byte) *l
 	return result
 }
 
-func setMirrorTag(r *Request, tags *kmsg.Tags, value any) error {
+// offerCut answers with the topics and groups that its sender may describe.
+func (h *Handler) offerCut(ctx context.Context, r *Request, text []byte) link.CutResponse {
+	var request link.CutRequest
+	if json.Unmarshal(text, &request) != nil {
+		return link.CutResponse{Error: fmt.Sprintf("broker %d cannot read the request", h.Static.NodeID)}
+	}
+	if !r.park(len(text)) {
+		return link.CutResponse{Error: fmt.Sprintf("too many requests wait on broker %d", h.Static.NodeID)}
+	}
+	describes := func(t acl.ResourceType) func(string) bool {
+		return func(name string) bool { return h.probes(r, acl.Describe, t, name) }
+	}
+	cut, err := h.OfferCut(ctx, &request, link.Rights{Topic: describes(acl.Topic), Group: describes(acl.Group)})
+	if err != nil {
+		return link.CutResponse{Error: err.Error()}
+	}
+	return link.CutResponse{Cut: cut}
+}
+
+func setJSONTag(r *Request, tags *kmsg.Tags, tag uint32, value any) error {
 	text, err := json.Marshal(value)
 	if err != nil {
 		return err
 	}
-	tags.Set(protocol.MirrorTag, text)
+	tags.Set(tag, text)
 	return r.Meter.Charge(len(text))
 }

@@ -31,19 +31,23 @@ func ServeAsController(router *service.Router, c *controller.Controller) {
 	})
 }
 
-// newestImage returns metadata that has all that the quorum had committed before the call.
-func (s *Service) newestImage(ctx context.Context) (*metadata.Image, error) {
-	answer, err := s.o.AskController(ctx, toController, nil)
+// NewestImage returns metadata that has all that the quorum had committed before the call. It needs no bucket.
+func NewestImage(ctx context.Context, router *service.Router, published func(context.Context, int64)) (*metadata.Image, error) {
+	answer, err := router.AskController(ctx, toController, nil)
 	if err != nil {
 		return nil, err
 	}
 	r := kbin.Reader{Src: answer}
 	offset := r.Int64()
-	s.o.Published(ctx, offset)
-	if img := s.o.Image(); r.Ok() && img.Offset >= offset {
+	published(ctx, offset)
+	if img := router.Image(); r.Ok() && img.Offset >= offset {
 		return img, nil
 	}
 	return nil, protocol.RequestTimedOut
+}
+
+func (s *Service) newestImage(ctx context.Context) (*metadata.Image, error) {
+	return NewestImage(ctx, s.o.Router, s.o.Published)
 }
 
 func (s *Service) reportRestore(ctx context.Context, topic metadata.UUID, done bool, problem string) error {

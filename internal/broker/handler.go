@@ -31,7 +31,7 @@ func (n *Node) initBrokerHandler() {
 	h.Groups, h.Transactions, h.Shares, h.ProducerID = n.groups, n.transactions, n.shares, n.producerIDs.Next
 	h.Status = n.describeHealth
 	h.AskControllers = n.askControllers
-	h.Mirrors, h.MirrorCommand = n.mirrors.Describe, n.mirrors.Do
+	h.Mirrors, h.MirrorCommand, h.OfferCut = n.mirrors.Describe, n.mirrors.Do, n.mirrors.Offer
 	if n.backup != nil {
 		h.BucketCommand = n.backup.Do
 	}

@@ -1,6 +1,10 @@
 package broker
 
 import (
+	"context"
+
+	"ottla/internal/backup"
+	"ottla/internal/metadata"
 	"ottla/internal/mirror"
 	"ottla/internal/security"
 	"ottla/internal/service"
@@ -12,7 +16,10 @@ func (n *Node) openMirrors() service.Service {
 		Network:   security.Env{Dial: n.env.Dial, DNS: n.env.DNS, Now: n.env.Now},
 		Published: n.publisher.await, CommitOffsets: n.groups.MirrorOffsets,
 		OpenShareGroup: n.groups.MirrorShareGroup, SetShareStates: n.shares.Coordinator.Mirror, ListGroups: n.listGroups,
-		Rewind: n.rewinds.Planned,
+		Rewind: n.rewinds.Planned, HoldCommits: n.transactions.HoldCommits, AllOffsets: n.groups.AllOffsets,
+		NewestImage: func(ctx context.Context) (*metadata.Image, error) {
+			return backup.NewestImage(ctx, n.router, n.publisher.await)
+		},
 	})
 	return n.mirrors
 }

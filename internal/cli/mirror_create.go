@@ -117,6 +117,7 @@ func (f *mirrorFlags) add(a *App, flags *pflag.FlagSet) {
 	flags.StringArrayVar(&s.Groups, "group", nil, "only the offsets and configs of groups of this `name` (repeatable; default: all)")
 	flags.BoolVar(&s.NoSchemas, "no-schemas", false, "leave out the topic "+config.SchemasTopic)
 	flags.BoolVar(&s.ACLs, "acls", false, "also follow the ACLs of topics, groups and transactional ids")
+	flags.BoolVar(&s.Consistent, "consistent", false, "keep consistent cuts of an Ottla source, for 'failover --consistent'")
 	flags.BoolVar(&s.Quotas, "quotas", false, "also follow the client quotas")
 	flags.StringArrayVar(&f.principals, "principal", nil, "rename a principal in those ACLs and quotas, as `'User:old=>User:new'` (repeatable)")
 	flags.StringArrayVarP(&f.configs, "config", "c", nil, "topic config `name=value` for each new topic, in place of the source's (repeatable)")

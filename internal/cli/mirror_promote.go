@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/client"
+	"ottla/internal/client/display"
 	mirror "ottla/internal/mirror/link"
 )
 
@@ -36,13 +37,19 @@ func (a *App) mirrorPromote(l *link) *cobra.Command {
 }
 
 func (a *App) mirrorFailover(l *link) *cobra.Command {
-	return a.promotion(l, &mirror.Command{Action: mirror.Failover}, &cobra.Command{
+	c := &mirror.Command{Action: mirror.Failover}
+	cmd := a.promotion(l, c, &cobra.Command{
 		Use:   "failover NAME",
 		Short: "Make mirrored topics writable without the source, and say what may be missing",
 		Long: "Make mirrored topics writable without the source. Records that were not copied stay missing, and open transactions\n" +
-			"are aborted. Without --execute the command shows what may be missing. It can be repeated.",
-		Example: example("ottla mirror failover standby\nottla mirror failover standby --execute"),
+			"are aborted. Without --execute the command shows what may be missing. It can be repeated.\n\n" +
+			"With --consistent the topics and groups go back to the newest moment of which all has arrived, so that applications with\n" +
+			"transactions go on exactly once. The records after it are saved in new topics. The mirror must have been created with --consistent.",
+		Example: example("ottla mirror failover standby\nottla mirror failover standby --consistent --execute"),
 	})
+	cmd.Flags().BoolVar(&c.Consistent, "consistent", false, "open the newest consistent cut, and save the records beyond it")
+	cmd.MarkFlagsMutuallyExclusive("consistent", "topic")
+	return cmd
 }
 
 func (a *App) promotion(l *link, c *mirror.Command, cmd *cobra.Command) *cobra.Command {
@@ -51,14 +58,26 @@ func (a *App) promotion(l *link, c *mirror.Command, cmd *cobra.Command) *cobra.C
 	cmd.Args, cmd.RunE = checkTopicFlag, func(cmd *cobra.Command, args []string) error {
 		c.Name, c.DryRun = args[0], !execute
 		return l.withMirrors(cmd.Context(), c.Name, func(cl *kgo.Client) error {
-			a.Warn(client.MirrorWarnings(cmd.Context(), cl, *c))
-			p, err := client.Promote(cmd.Context(), cl, *c, wait)
+			var p *client.Promotion
+			var err error
+			if c.Consistent {
+				f := &client.ConsistentFailover{Name: c.Name, Client: cl, Connect: l.connect, DryRun: c.DryRun, Wait: wait, Timeout: l.timeout}
+				a.Warn(f.Warnings(cmd.Context()))
+				p, err = f.Run(cmd.Context())
+			} else {
+				a.Warn(client.MirrorWarnings(cmd.Context(), cl, *c))
+				p, err = client.Promote(cmd.Context(), cl, *c, wait)
+			}
 			if err != nil {
 				return err
 			}
 			return a.printResult(p, p.Result, func(w io.Writer) {
 				fmt.Fprintln(w, outcome(p.Result, "Clients can write "+counted(len(p.Promoted), "promoted topic")+".", "It would promote "+extent(p.Result)+"."))
+				if p.CutAt != nil {
+					fmt.Fprintf(w, "The topics and groups are as the source had them at %s.\n", display.Time(p.CutAt))
+				}
 				writeCuts(w, p.Promoted)
+				writeSaved(w, "These topics have later records. Those are saved, and cut off:", p.Saved)
 			})
 		})
 	}
@@ -137,12 +156,16 @@ func (a *App) mirrorReverse(l *link) *cobra.Command {
 func writeReversed(w io.Writer, r *client.Reversed) {
 	fmt.Fprintln(w, outcome(r.Result, "This cluster now follows the other side. Clients write there.",
 		"This cluster would follow the other side, and take no more records for "+counted(len(r.Topics), "topic")+"."))
-	if len(r.Saved) == 0 {
+	writeSaved(w, "Only this cluster has records of these topics. Those are saved, and cut off:", r.Saved)
+}
+
+func writeSaved(w io.Writer, heading string, saved []*client.SavedTopic) {
+	if len(saved) == 0 {
 		return
 	}
-	fmt.Fprintln(w, "\nOnly this cluster has records of these topics. Those are saved, and cut off:")
+	fmt.Fprintln(w, "\n"+heading)
 	table := newTable("TOPIC", "#OFFSETS-BEYOND", "#RECORDS-SAVED", "SAVED-AS")
-	for _, s := range r.Saved {
+	for _, s := range saved {
 		table.row(s.Topic, s.Offsets, s.Records, s.As)
 	}
 	table.write(w)

@@ -71,6 +71,9 @@ func writeMirror(w io.Writer, s *mirror.Status, partitions bool) {
 	if s.Sync.GroupsAt != nil && !s.Promoted {
 		fmt.Fprintf(w, "the offsets of %s are those of %s\n", counted(s.Sync.Groups, "group"), display.Time(s.Sync.GroupsAt))
 	}
+	if s.Consistent && !s.Promoted {
+		fmt.Fprintln(w, "the newest consistent cut is", s.Sync.CutText())
+	}
 	table := newTable("TOPIC", "STATE", "#PARTITIONS", "#LAG", "#LAG-SECONDS")
 	if partitions {
 		table = newTable("TOPIC", "STATE", "#PARTITION", "#LEADER", "#END", "#SOURCE-END", "#LAG-SECONDS")

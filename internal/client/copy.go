@@ -33,6 +33,8 @@ type CopyOptions struct {
 	Writing func(*kgo.Record)
 	// Copied, if set, gets each record of the source that the result counts, one at a time.
 	Copied func(*kgo.Record)
+	// Uncommitted also reads the records of aborted and open transactions, for Match to judge.
+	Uncommitted bool
 	// DryRun reads and counts, but writes nothing.
 	DryRun bool
 }
@@ -46,14 +48,18 @@ func Copy(ctx context.Context, from, to ConnectFunc, o CopyOptions) (*CopyResult
 	if !o.Follow && o.Span.Until.Kind == Unset {
 		o.Span.Until = AtEnd
 	}
-	reader, err := from(ctx, kgo.KeepControlRecords(), kgo.FetchMaxWait(FetchWait), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+	isolation := kgo.ReadCommitted()
+	if o.Uncommitted {
+		isolation = kgo.ReadUncommitted()
+	}
+	reader, err := from(ctx, kgo.KeepControlRecords(), kgo.FetchMaxWait(FetchWait), kgo.FetchIsolationLevel(isolation))
 	if err != nil {
 		return nil, err
 	}
 	defer reader.Close()
 	planning, cancel := context.WithTimeout(ctx, o.Timeout)
 	defer cancel()
-	plan, err := PlanRead(planning, reader, Selection{Topics: []string{o.Source}, Partitions: o.Partitions, Span: o.Span, Committed: true})
+	plan, err := PlanRead(planning, reader, Selection{Topics: []string{o.Source}, Partitions: o.Partitions, Span: o.Span, Committed: !o.Uncommitted})
 	if err != nil {
 		return nil, err
 	}

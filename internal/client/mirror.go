@@ -126,6 +126,8 @@ type Promotion struct {
 	*link.Result
 	// Promoted has the command's topics that clients may write now, with their cuts.
 	Promoted []link.Topic `json:"promoted"`
+	// Saved is set by a ConsistentFailover.
+	Saved []*SavedTopic `json:"saved,omitempty"`
 }
 
 // The pauses between two attempts of a promotion, and between two looks at one that has begun.
@@ -144,7 +146,7 @@ func Promote(ctx context.Context, cl *kgo.Client, c link.Command, wait time.Dura
 		if err != nil {
 			return nil, err
 		}
-		p := &Promotion{r, []link.Topic{}}
+		p := &Promotion{Result: r, Promoted: []link.Topic{}}
 		if r.Done {
 			if err := p.await(ctx, waiting, cl, &c); err != nil {
 				return nil, err

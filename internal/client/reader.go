@@ -30,6 +30,8 @@ type Reader struct {
 	Flush func() error           // called by Run after each fetch
 	Lost  func(*kgo.ErrDataLoss) // told of a truncated log; reading goes on
 	Stop  func(Partition)        // stops fetching a partition, in place of removing it
+	// Control receives the markers.
+	Control func(*kgo.Record) error
 }
 
 // Run reads until nothing is left, Count is reached or ctx ends, which is no error.
@@ -107,6 +109,11 @@ func (r *Reader) Deliver(fetches kgo.Fetches) (full bool, err error) {
 			}
 			plan.Next = rec.Offset + 1
 			if rec.Attrs.IsControl() {
+				if r.Control != nil {
+					if err = r.Control(rec); err != nil {
+						return
+					}
+				}
 				continue
 			}
 			if err = r.Each(rec, broker); err != nil {

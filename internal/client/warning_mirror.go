@@ -5,6 +5,7 @@ import (
 	"errors"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -71,6 +72,25 @@ func failoverWarnings(t *link.Topic) Warnings {
 	if slices.ContainsFunc(t.Partitions, func(p link.Partition) bool { return p.Leader < 0 || p.End > p.Start }) {
 		w := Warning{Code: OffsetsOutdated, Topic: t.Name, Unknown: true}
 		all = append(all, w.Saying("groups read again what they have read of %s since their offsets were last copied", t.Name))
+	}
+	return all
+}
+
+// Warnings makes the plan of a failover, and returns its warnings. Without a plan the failover fails too.
+func (f *ConsistentFailover) Warnings(ctx context.Context) (all Warnings) {
+	dry := *f
+	dry.DryRun = true
+	plan, err := dry.Run(ctx)
+	if err != nil || plan.CutAt == nil {
+		return nil
+	}
+	for _, topic := range plan.Topics {
+		w := Warning{Code: RecordsLost, Topic: topic, Unknown: true}
+		all = append(all, w.Saying("%s will lack what the source got after %s", topic, plan.CutAt.UTC().Format(time.RFC3339)))
+	}
+	for _, s := range plan.Saved {
+		w := Warning{Code: RecordsDeleted, Topic: s.Topic, Records: s.Offsets}
+		all = append(all, w.Saying("%s will lose about %s beyond the cut: they are saved in %s", s.Topic, countOf(s.Offsets, "record"), s.As))
 	}
 	return all
 }

@@ -10,7 +10,8 @@ const (
 	OffsetsTopic      = "__consumer_offsets"
 	TransactionsTopic = "__transaction_state"
 	ShareTopic        = "__share_group_state"
-	TierTopic         = "__ottla_tier" // the catalog of the bucket
+	TierTopic         = "__ottla_tier"   // the catalog of the bucket
+	MirrorTopic       = "__ottla_mirror" // the consistent cuts of mirrors
 	SchemasTopic      = "_schemas"
 )
 
@@ -75,6 +76,12 @@ var InternalTopics = []InternalTopic{
 		Shape:        OnePartition,
 		Configs:      [][2]string{compacted, {"compression.type", "producer"}, {"unclean.leader.election.enable", "false"}, {"max.message.bytes", "8388608"}},
 		BrokersWrite: true, Protected: true, Flushed: true, Durable: true, UsesReserve: true, NoBackup: true,
+	},
+	{
+		Name:         MirrorTopic,
+		Shape:        OnePartition,
+		Configs:      [][2]string{compacted, {"compression.type", "producer"}, {"unclean.leader.election.enable", "false"}, {"max.message.bytes", "8388608"}},
+		BrokersWrite: true, Protected: true, Flushed: true, Durable: true, NoBackup: true,
 	},
 	{Name: SchemasTopic, Needs: compacted},
 }

@@ -53,6 +53,9 @@ func (c *call) showMirror() error {
 	if s.Sync.GroupsAt != nil && !s.Promoted {
 		facts = append(facts, fact{"GROUPS", numberCell(s.Sync.Groups)}, fact{"THEIR OFFSETS AS OF", textCell(display.Time(s.Sync.GroupsAt))})
 	}
+	if s.Consistent && !s.Promoted {
+		facts = append(facts, fact{"CONSISTENT CUT", textCell(s.Sync.CutText())})
+	}
 	c.addFacts(facts)
 	var passing []string
 	t := newTableData("TOPIC", "STATE", "#PARTITIONS", "#LAG", "#LAG-SECONDS")

@@ -21,6 +21,12 @@ func (r *Runtime[M]) Hold(ctx context.Context) {
 	}
 }
 
+// Active tells whether this node has loaded a partition, and serves it.
+func (r *Runtime[M]) Active(partition int32) bool {
+	s := r.shard(partition)
+	return s != nil && s.active()
+}
+
 func (s *shard[M]) active() bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

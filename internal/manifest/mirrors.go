@@ -26,6 +26,7 @@ type Mirror struct {
 	NoSchemas         bool              `yaml:"noSchemas,omitempty"`
 	ACLs              bool              `yaml:"acls,omitempty"`
 	Quotas            bool              `yaml:"quotas,omitempty"`
+	Consistent        bool              `yaml:"consistent,omitempty"`
 	Principals        map[string]string `yaml:"principals,omitempty"`
 	Configs           Configs           `yaml:"configs,omitempty"`
 	ReplicationFactor int16             `yaml:"replicationFactor,omitempty"`
@@ -50,6 +51,7 @@ func (m *Mirror) resolve(s Sources) (_ string, err error) {
 	}
 	m.settings = link.Settings{
 		From: m.From, Topics: m.Topics, Exclude: m.Exclude, Groups: m.Groups, NoSchemas: m.NoSchemas, ACLs: m.ACLs, Quotas: m.Quotas,
+		Consistent: m.Consistent,
 		Principals: m.Principals, Configs: m.Configs, Replicas: m.ReplicationFactor, Rate: rate, Memory: memory,
 	}
 	switch err = m.settings.Check(); {
@@ -81,6 +83,7 @@ func mirrorOf(name string, s link.Settings) Mirror {
 	}
 	m := Mirror{
 		Name: name, From: s.From, Topics: s.Topics, Exclude: s.Exclude, Groups: s.Groups, NoSchemas: s.NoSchemas, ACLs: s.ACLs, Quotas: s.Quotas,
+		Consistent: s.Consistent,
 		Principals: s.Principals, ReplicationFactor: s.Replicas, RateBytes: size(s.Rate), MemoryBytes: size(s.Memory),
 	}
 	if len(s.Configs) > 0 {
@@ -98,7 +101,7 @@ func settingTexts(s link.Settings) [][2]string {
 	return [][2]string{
 		{"from", quoted(m.From)}, {"topics", quoted(m.Topics)}, {"exclude", quoted(m.Exclude)}, {"groups", quoted(m.Groups)},
 		{"noSchemas", strconv.FormatBool(m.NoSchemas)}, {"acls", strconv.FormatBool(m.ACLs)}, {"quotas", strconv.FormatBool(m.Quotas)},
-		{"principals", quoted(m.Principals)}, {"configs", quoted(m.Configs)},
+		{"consistent", strconv.FormatBool(m.Consistent)}, {"principals", quoted(m.Principals)}, {"configs", quoted(m.Configs)},
 		{"replicationFactor", strconv.Itoa(int(m.ReplicationFactor))}, {"rateBytes", cmp.Or(m.RateBytes, "no limit")}, {"memoryBytes", cmp.Or(m.MemoryBytes, "the default")},
 	}
 }

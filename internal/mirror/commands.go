@@ -22,14 +22,15 @@ const (
 
 // commands are those for a mirror that exists.
 var commands = map[link.Action]func(*mirror, context.Context, view, *link.Command, *link.Result) error{
-	link.Pause:    (*mirror).pause,
-	link.Resume:   (*mirror).resume,
-	link.Release:  (*mirror).release,
-	link.Truncate: (*mirror).truncate,
-	link.Promote:  (*mirror).promote,
-	link.Failover: (*mirror).failover,
-	link.Delete:   (*mirror).delete,
-	link.Verify:   (*mirror).verify,
+	link.Pause:     (*mirror).pause,
+	link.Resume:    (*mirror).resume,
+	link.Release:   (*mirror).release,
+	link.ChooseCut: (*mirror).chooseCut,
+	link.Truncate:  (*mirror).truncate,
+	link.Promote:   (*mirror).promote,
+	link.Failover:  (*mirror).failover,
+	link.Delete:    (*mirror).delete,
+	link.Verify:    (*mirror).verify,
 }
 
 // Do carries out an operator's command. Each can be repeated.
@@ -117,7 +118,7 @@ func (m *mirror) resume(ctx context.Context, v view, c *link.Command, r *link.Re
 	case len(c.Topics) == 0 && v.Promoted && len(r.Topics) == 0:
 		return errors.New("all topics are promoted. To go back to the source, see 'ottla mirror reverse NAME --from HOST'")
 	case len(c.Topics) == 0:
-		whole.Paused, whole.Promoted = false, false
+		whole.Paused, whole.Promoted, whole.CutMs = false, false, 0
 	}
 	return m.enter(ctx, v, r, whole, config.Mirroring, func(n *note) {
 		if c.AcceptLoss {

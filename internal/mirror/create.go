@@ -118,6 +118,11 @@ func (s *Service) check(ctx context.Context, v view, src *source, sv *survey, r 
 	if groups.unlisted != nil {
 		r.Obstacles = append(r.Obstacles, groups.unlisted.Error())
 	}
+	if v.Consistent {
+		if err := checkOffer(ctx, v, src); err != nil {
+			r.Obstacles = append(r.Obstacles, err.Error())
+		}
+	}
 	if !v.ACLs {
 		return
 	}

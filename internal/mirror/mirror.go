@@ -9,7 +9,7 @@
 // was decided. So any broker can take over at any step.
 //
 // Start reading at router.go, fetcher.go and route.go for records; at sync.go and promotion.go for the
-// coordinator; and at commands.go.
+// coordinator; at offer.go and cuts.go for consistent cuts; and at commands.go.
 package mirror
 
 import (
@@ -36,9 +36,12 @@ import (
 
 // The requests between nodes.
 const (
-	kindChange  service.Kind = 4
-	kindStatus  service.Kind = 5
-	kindOffsets service.Kind = 6
+	kindChange   service.Kind = 4
+	kindStatus   service.Kind = 5
+	kindOffsets  service.Kind = 6
+	kindCut      service.Kind = 20
+	kindStoreCut service.Kind = 21
+	kindReadCut  service.Kind = 22
 
 	kindShareGroup  service.Kind = 12
 	kindShareStates service.Kind = 13
@@ -58,6 +61,10 @@ type Options struct {
 	ListGroups func(context.Context, *kmsg.ListGroupsRequest) *kmsg.ListGroupsResponse
 	// Rewind is rewind.Service.Planned.
 	Rewind func(context.Context, map[string]map[int32]coordinator.Cut) error
+	// These are txn.Coordinator.HoldCommits, group.Coordinator.AllOffsets and backup.NewestImage.
+	HoldCommits func(ctx context.Context, shards []int32) (check func() error, _ error)
+	AllOffsets  func(ctx context.Context, shards []int32) ([]group.StoredOffset, error)
+	NewestImage func(context.Context) (*metadata.Image, error)
 }
 
 // Service runs the mirrors of a broker. Without one it has no goroutine.
@@ -67,6 +74,7 @@ type Service struct {
 	closed  context.Context
 	stop    context.CancelFunc
 	tasks   sync.WaitGroup
+	offers  offers
 
 	mu       sync.Mutex
 	followed bool
@@ -81,7 +89,7 @@ type mirror struct {
 	name string
 	end  context.CancelFunc
 	// Each wakes one of its loops.
-	reroute, resync, readvance chan struct{}
+	reroute, resync, readvance, recut chan struct{}
 	// copied counts the appended bytes, and converted the batches made of old formats.
 	copied, converted atomic.Int64
 
@@ -92,12 +100,17 @@ type mirror struct {
 	// freeAt is when the rate allows the next fetch.
 	freeAt time.Duration
 	synced synced
+	cut    keptCut
 }
 
 // Open registers the requests and the hook.
 func Open(host service.Host, o Options) *Service {
 	s := &Service{host: host, options: o, mirrors: map[string]*mirror{}}
 	s.closed, s.stop = context.WithCancel(context.Background())
+	s.offers.making = make(chan struct{}, 1)
+	service.Serve(host.Router, kindCut, s.serveCut)
+	service.Serve(host.Router, kindStoreCut, s.serveStoreCut)
+	service.Serve(host.Router, kindReadCut, s.serveReadCut)
 	service.Serve(host.Router, kindStatus, s.serveStatus)
 	service.Serve(host.Router, kindOffsets, s.serveOffsets)
 	service.Serve(host.Router, kindShareGroup, s.serveShareGroup)
@@ -111,7 +124,9 @@ func Open(host service.Host, o Options) *Service {
 func (s *Service) begin(l *replica.Leadership) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.led = append(s.led, s.newPartition(l))
+	p := s.newPartition(l)
+	p.gaps = gaps{{at: s.host.Elapsed()}} // those of earlier leaders are not known
+	s.led = append(s.led, p)
 	for _, m := range s.mirrors {
 		xsync.Signal(m.reroute)
 	}
@@ -148,7 +163,7 @@ func (s *Service) followMirror(name string, exists bool) {
 		s.led = slices.DeleteFunc(s.led, (*partition).ended)
 	case exists && s.closed.Err() == nil:
 		signal := func() chan struct{} { return make(chan struct{}, 1) }
-		m = &mirror{Service: s, name: name, reroute: signal(), resync: signal(), readvance: signal(), fetchers: map[int32]*fetcher{}}
+		m = &mirror{Service: s, name: name, reroute: signal(), resync: signal(), readvance: signal(), recut: signal(), fetchers: map[int32]*fetcher{}}
 		ctx, end := context.WithCancel(s.closed)
 		m.end, s.mirrors[name] = end, m
 		s.tasks.Go(func() { m.run(ctx) })
@@ -158,13 +173,15 @@ func (s *Service) followMirror(name string, exists bool) {
 func (m *mirror) wake() {
 	xsync.Signal(m.reroute)
 	xsync.Signal(m.readvance)
+	xsync.Signal(m.recut)
 }
 
-// run has three loops, so that a source that hangs delays no failover.
+// run has four loops, so that a source that hangs delays no failover.
 func (m *mirror) run(ctx context.Context) {
 	var loops sync.WaitGroup
 	loops.Go(func() { m.runSync(ctx) })
 	loops.Go(func() { m.runPromotions(ctx) })
+	loops.Go(func() { m.runCuts(ctx) })
 	m.runRouter(ctx, &loops)
 	loops.Wait()
 	m.mu.Lock()

@@ -23,6 +23,7 @@ import (
 const (
 	settingsNote = "settings"
 	aclsNote     = "acls"
+	floorsNote   = "floors"
 	topicNotes   = "topic/"
 	groupNotes   = "group/"
 
@@ -49,6 +50,8 @@ type state struct {
 	// values has the notes of each valueKind, by their names.
 	values values
 	notes  map[string]*note
+	// floors is nil until a consistent cut is stored.
+	floors *floors
 	// names are the keys of notes, sorted.
 	names []string
 }
@@ -116,6 +119,8 @@ func parseState(img *metadata.Image, name string) (*state, error) {
 			err = json.Unmarshal([]byte(text), &s.differences)
 		case key == settingsNote:
 			err = json.Unmarshal([]byte(text), &s.Link)
+		case key == floorsNote:
+			err = json.Unmarshal([]byte(text), &s.floors)
 		case key == aclsNote:
 			err = json.Unmarshal([]byte(text), &s.acls)
 		case key == config.MirrorLogin:

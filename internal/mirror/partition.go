@@ -49,6 +49,7 @@ type partition struct {
 	goal      struct{ ms, end int64 }
 	// emptyMs is when the log got its first records, if that was in this leadership.
 	emptyMs int64
+	gaps    gaps
 }
 
 func (s *Service) newPartition(l *replica.Leadership) *partition {
@@ -154,9 +155,12 @@ func (p *partition) describe(v view) link.Partition {
 	d := link.Partition{
 		Partition: p.tp.Partition, Leader: p.service.host.NodeID, LeaderEpoch: p.Epoch, SourceEnd: p.sourceEnd, CurrentMs: max(p.currentMs, n.CurrentMs),
 		Matches: p.matches, Written: now.elapsed < p.quietAt, Problem: p.problem, Diverged: p.diverged,
-		Settled: slices.Contains(stopping, phase) && phase == v.phase(p.tp.Topic) && !p.busy,
+		Settled: (slices.Contains(stopping, phase) || phase == config.Paused && v.CutMs != 0) && phase == v.phase(p.tp.Topic) && !p.busy,
 	}
 	failingSince, heardAt := p.failingSince, p.heardAt
+	if v.Consistent {
+		d.Gaps = p.gaps.describe(now.elapsed)
+	}
 	p.mu.Unlock()
 	switch noted := n.Diverged[p.tp.Partition]; {
 	case noted != "":

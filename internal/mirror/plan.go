@@ -137,6 +137,13 @@ func delayNotices(v view, topics []string) []string {
 func (m *mirror) failover(ctx context.Context, v view, c *link.Command, r *link.Result) error {
 	r.Topics = chosen(v, c, readOnly...)
 	topics := chosen(v, c, config.Held, config.Mirroring, config.Paused, config.Promoting)
+	if c.Consistent {
+		r.Notices = delayNotices(v, topics)
+		if err := m.openCut(ctx, v, c, r); err != nil {
+			return err
+		}
+		return m.stopTopics(ctx, v, c, r, config.FailingOver, topics)
+	}
 	status, losses, answers := m.gather(ctx, v, topics, false), map[string]string{}, false
 	for _, name := range topics {
 		if t := status.Topic(name); t != nil && t.State != config.Held && t.State != link.Promoted {
@@ -186,7 +193,7 @@ func (m *mirror) stopTopics(ctx context.Context, v view, c *link.Command, r *lin
 	}
 	var change controller.MirrorChange
 	if whole := v.Link; len(c.Topics) == 0 && !v.Promoted {
-		whole.Promoted, whole.Paused = true, false
+		whole.Promoted, whole.Paused, whole.CutMs = true, false, 0
 		change.Notes = map[string]string{settingsNote: encode(whole)}
 	}
 	for _, name := range topics {

@@ -249,6 +249,7 @@ func (r *route) append(batches []byte) error {
 	if err := r.mirror.host.Writes.Check(r.p.Context, &service.Writer{Kind: service.Mirror}, r.p.Partition, batches[:size]); err != nil {
 		return err
 	}
+	r.p.update(func() { r.p.gaps = r.p.gaps.with(batches[:size], end, r.mirror.host.Elapsed()) })
 	if err := r.p.Partition.AppendMirrored(r.p.Epoch, batches[:size], records); err != nil {
 		return fmt.Errorf("the records from offset %d on are not written here: %w", base, err)
 	}

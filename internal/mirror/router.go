@@ -23,6 +23,7 @@ func (m *mirror) runRouter(ctx context.Context, fetchers *sync.WaitGroup) {
 	for askedAt := m.host.Elapsed(); ctx.Err() == nil; {
 		next := m.host.Elapsed() + metadataAge
 		if v, err := m.load(); err == nil {
+			m.applyFloors(v)
 			wanted, due := m.wanted(v)
 			if next = min(due, askedAt+metadataAge); next <= m.host.Elapsed() {
 				askedAt = m.host.Elapsed()

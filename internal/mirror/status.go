@@ -63,6 +63,7 @@ func (m *mirror) describe(v view) link.Status {
 	if v.coordinator() == m.host.NodeID {
 		m.mu.Lock()
 		known := m.synced
+		m.cut.describe(&known.Sync, m.host.Now())
 		m.mu.Unlock()
 		if known.Broker = m.host.NodeID; known.undone != "" && len(v.in(config.Mirroring)) > 0 {
 			known.Notices = append(slices.Clip(known.Notices), "the last promotion was taken back: "+known.undone)
@@ -147,7 +148,7 @@ func (s *Service) Warnings() (warnings []health.Finding) {
 		}
 		if m := s.mirror(status.Name); status.Sync != nil && m != nil {
 			m.mu.Lock()
-			lasting := s.host.Elapsed()-m.synced.failingSince >= patience
+			lasting := s.host.Elapsed()-m.synced.failingSince >= patience || m.cut.problem != ""
 			m.mu.Unlock()
 			w.addSync(&status, lasting)
 		}

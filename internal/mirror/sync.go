@@ -136,6 +136,9 @@ func (s *syncer) followGroups(ctx context.Context, v view, src *source) {
 	}
 	status := s.noteProgress(ctx)
 	s.snapshots.advance(status)
+	if v.Consistent {
+		s.followCut(groups)
+	}
 	result := s.advanceGroups(ctx, v, s.snapshots.groups(), groups.offsets, status)
 	maps.Copy(groups.problems, result.problems)
 	s.followSite(ctx, src, groups, s.noteGroups(ctx, groups))
@@ -176,7 +179,7 @@ func (s *syncer) followSite(ctx context.Context, src *source, groups *sourceGrou
 
 func (s *syncer) addSnapshot(ctx context.Context, v view, src *source, groups link.Groups, began moment) (err error) {
 	var needs map[string]need
-	if len(groups) > 0 {
+	if len(groups) > 0 && !v.Consistent {
 		needs, err = readNeeds(ctx, v, src)
 	}
 	if err == nil {

@@ -18,18 +18,19 @@ import (
 // truncationPoll is the pause between two looks at the leaders of truncated partitions.
 const truncationPoll = 20 * time.Millisecond
 
-// truncate gives up the ends of held topics, which the command's sender has saved.
+// truncate gives up the ends of topics that are held or paused at a cut, which the command's sender has saved.
 //
 //  1. Each partition with more gets a metadata.Truncation, which its replicas follow.
 //  2. It waits for the leaders.
 //  3. Groups that have passed the cuts are set back, or they would skip the records that come there.
 func (m *mirror) truncate(ctx context.Context, v view, c *link.Command, r *link.Result) error {
-	if err := v.checkTruncation(); err != nil || c.DryRun {
+	if err := v.checkRelease(); err != nil || c.DryRun {
 		return err
 	}
 	r.Topics = slices.Sorted(maps.Keys(c.Truncations))
 	for _, name := range r.Topics {
-		if v.phase(name) != config.Held || len(c.Truncations[name].Cuts) != v.topic(name).NumPartitions() {
+		stopped := v.phase(name) == config.Held || v.phase(name) == config.Paused && v.CutMs != 0
+		if !stopped || len(c.Truncations[name].Cuts) != v.topic(name).NumPartitions() {
 			return fmt.Errorf("topic %s has changed meanwhile: repeat the command", name)
 		}
 	}
@@ -40,12 +41,12 @@ func (m *mirror) truncate(ctx context.Context, v view, c *link.Command, r *link.
 	return nil
 }
 
-// checkTruncation refuses what a replica would ignore.
-func (v view) checkTruncation() error {
+// checkRelease refuses brokers that know neither truncations nor consistent cuts.
+func (v view) checkRelease() error {
 	brokers := slices.Collect(v.img.Brokers())
 	for _, b := range brokers {
 		if len(brokers) > 1 && !controller.KnowsTruncation(b) {
-			return fmt.Errorf("broker %d runs an earlier release, which cannot cut off the end of a log: upgrade it first", b.ID)
+			return fmt.Errorf("broker %d runs Ottla 0.4.0 or earlier, or Apache Kafka: upgrade it first", b.ID)
 		}
 	}
 	return nil

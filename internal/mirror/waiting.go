@@ -156,18 +156,22 @@ type snapshots struct {
 	waiting []*snapshot
 }
 
-// add makes room by dropping the snapshot whose neighbours are closest. The oldest stays, or a mirror that always lags would reach none.
 func (q *snapshots) add(s *snapshot) {
 	for q.waiting = append(q.waiting, s); q.full(); {
-		gap := func(i int) time.Duration { return q.waiting[i+1].read.elapsed - q.waiting[i-1].read.elapsed }
-		closest := 1
-		for i := 2; i < len(q.waiting)-1; i++ {
-			if gap(i) <= gap(closest) {
-				closest = i
-			}
-		}
-		q.waiting = slices.Delete(q.waiting, closest, closest+1)
+		q.waiting = thinned(q.waiting, func(s *snapshot) time.Duration { return s.read.elapsed })
 	}
+}
+
+// thinned drops the entry whose neighbours are closest in time. The oldest stays, or a mirror that always lags would reach none.
+func thinned[T any](all []T, at func(T) time.Duration) []T {
+	gap := func(i int) time.Duration { return at(all[i+1]) - at(all[i-1]) }
+	closest := 1
+	for i := 2; i < len(all)-1; i++ {
+		if gap(i) <= gap(closest) {
+			closest = i
+		}
+	}
+	return slices.Delete(all, closest, closest+1)
 }
 
 func (q *snapshots) full() bool {

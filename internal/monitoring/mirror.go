@@ -47,4 +47,7 @@ func (s *scrape) coordinatedMirror(m *link.Status) {
 	s.gauge("ottla_mirror_paused", "1 if the mirror is paused, or has a topic that is neither copied nor writable.", boolValue(paused), "mirror", m.Name)
 	s.gauge("ottla_mirror_problems", "Problems in following topics, configs, groups and ACLs.", float64(len(m.Sync.Problems)), "mirror", m.Name)
 	s.gauge("ottla_mirror_late_offsets", "Offsets that the source has beyond the promotion of their topic.", float64(late), "mirror", m.Name)
+	if m.Consistent && !m.Promoted {
+		s.gauge("ottla_mirror_cut_age_seconds", "Age of the newest consistent cut that has arrived whole; +Inf without one.", m.Sync.CutAge(), "mirror", m.Name)
+	}
 }

@@ -76,6 +76,9 @@ const ClockTag = 10_081
 // DescribeShareGroupOffsets has it empty; each partition then has its inflight.Finished as JSON.
 const MirrorTag = 10_082
 
+// CutTag is a tagged field of DescribeLogDirs: a link.CutRequest, and a link.CutResponse in the response.
+const CutTag = 10_083
+
 // WriterTag is a tagged field of a Produce request from another broker: the service.Writer.
 const WriterTag = 10_090
 

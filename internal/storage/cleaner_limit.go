@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"math"
 	"slices"
 	"sync"
 )
@@ -32,6 +33,18 @@ func (l *Log) LimitCleaning(offset int64) (release func()) {
 		i := slices.Index(l.reach.limits, offset)
 		l.reach.limits = slices.Delete(l.reach.limits, i, i+1)
 	})
+}
+
+// SetFloor sets the Floor of a mirrored topic. It is 0 until then.
+func (l *Log) SetFloor(offset int64) { l.floor.Store(offset) }
+
+// Floor is the offset down to which a mirror may still truncate the log. So what lies beyond it
+// must not cancel earlier records, nor leave the disk.
+func (l *Log) Floor() int64 {
+	if l.config.Load().Mirror == "" {
+		return math.MaxInt64
+	}
+	return l.floor.Load()
 }
 
 // Cleaning returns how far the passes of the cleaner went or the running one will go, 0 without

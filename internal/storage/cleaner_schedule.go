@@ -58,7 +58,7 @@ func (l *Log) cleanable(nowMs int64) (cleanable, bool, error) {
 	segments, limit := l.segments, l.hw
 	ready := l.awaitsPass()
 	start := max(l.dir.startOnDisk(l), segments[0].base)
-	limit = min(limit, max(l.producers.FirstUnstable(), start), l.reach.limit(l.active().base))
+	limit = min(limit, max(min(l.producers.FirstUnstable(), l.Floor()), start), l.reach.limit(l.active().base))
 	if t.dirty < start || t.dirty > l.end {
 		t.dirty = start
 	}

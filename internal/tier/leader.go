@@ -100,10 +100,18 @@ func (l *leader) publish(h *extent.Head) {
 	l.partition.Downloaded()
 }
 
+// stable returns the offset below which records may be uploaded.
+func (l *leader) stable() int64 {
+	if log := l.log(); log.Config().Remote.Enable {
+		return min(l.partition.LastStableOffset(), max(log.Floor(), log.StartOffset()))
+	}
+	return l.partition.LastStableOffset()
+}
+
 // closedEnd returns the end of the closed segments whose transactions are decided. On full disks
 // a part of a segment counts too: the rest may wait for a follower that waits for space.
 func (l *leader) closedEnd() int64 {
-	log, stable := l.log(), l.partition.LastStableOffset()
+	log, stable := l.log(), l.stable()
 	if log.DiskNearlyFull() {
 		return min(stable, log.SegmentBase(math.MaxInt64))
 	}

@@ -52,7 +52,7 @@ func (l *leader) upload() (more bool, err error) {
 // unless the disk needs the space.
 func (l *leader) plan(asked bool) (upTo int64, extents int) {
 	now, c, end := l.options.Elapsed(), l.options.Config(), l.claimed.End
-	stable, closed := l.partition.LastStableOffset(), l.closedEnd()
+	stable, closed := l.stable(), l.closedEnd()
 	if closed <= end {
 		l.behindSince.Store(never)
 	} else {

@@ -61,6 +61,9 @@ type Coordinator struct {
 	hangingTopics                                    atomic.Pointer[[]string] // of the last search
 	refusals                                         atomic.Int64             // for lack of memory
 
+	// held is closed when the last HoldCommits has ended.
+	held atomic.Pointer[<-chan struct{}]
+
 	mu     sync.Mutex
 	gauges map[int32]*gauges // by partition
 }
@@ -125,6 +128,9 @@ func (c *Coordinator) End(ctx context.Context, r End) (Producer, protocol.Code) 
 	r.fresh = record.NoProducerID
 	if r.V2 && r.Producer.Epoch == lastEpoch {
 		r.fresh = c.freshID(ctx)
+	}
+	if r.Commit {
+		c.awaitRelease(ctx)
 	}
 	return c.submit(ctx, r.ID, &r)
 }

@@ -44,7 +44,7 @@ var _ coordinator.Machine = (*Machine)(nil)
 
 // gauges describe a machine, and totals count for all machines. Any goroutine may read them.
 type (
-	gauges struct{ bytes, ids, open atomic.Int64 }
+	gauges struct{ bytes, ids, open, committing atomic.Int64 }
 	totals struct{ committed, aborted, timedOut atomic.Int64 }
 )
 
@@ -125,6 +125,12 @@ func (m *Machine) Apply(r coordinator.Record, _ coordinator.Origin) error {
 		return err
 	}
 	t := m.ids.take(id)
+	if s != nil && s.State == prepareCommit {
+		m.gauges.committing.Add(1)
+	}
+	if t != nil && t.State == prepareCommit {
+		m.gauges.committing.Add(-1)
+	}
 	if s == nil {
 		return nil
 	}

@@ -1,5 +1,7 @@
 package link
 
+import "time"
+
 // Command is an operator's request to any broker.
 type Command struct {
 	Action Action `json:"action"`
@@ -30,6 +32,9 @@ type Command struct {
 	// LocalOffsets lets Promote go on although groups have read here, and no longer follow the source.
 	LocalOffsets bool `json:"local_offsets,omitempty"`
 
+	// Consistent lets Failover set the groups to the cut of ChooseCut.
+	Consistent bool `json:"consistent,omitempty"`
+
 	// Partition and Offset say where Verify begins, in the only one of Topics.
 	Partition int32 `json:"partition,omitempty"`
 	Offset    int64 `json:"offset,omitempty"`
@@ -54,6 +59,8 @@ const (
 	Hold     Action = "hold"
 	Truncate Action = "truncate"
 	Release  Action = "release"
+	// ChooseCut pauses the mirror for a failover to its newest consistent cut.
+	ChooseCut Action = "choose-cut"
 )
 
 // Result is the answer to a Command.
@@ -73,6 +80,9 @@ type Result struct {
 	Done bool `json:"done"`
 
 	Verified *Verified `json:"verified,omitempty"`
+	// CutAt is the time of a consistent cut. ChooseCut also returns what lies beyond it.
+	CutAt       *time.Time            `json:"cut_at,omitempty"`
+	Truncations map[string]Truncation `json:"truncations,omitempty"`
 }
 
 // Verified is the result of comparing a part of a partition.

@@ -35,6 +35,8 @@ type Settings struct {
 	Principals map[string]string `json:"principals,omitempty"`
 	// Quotas copies the client quotas. Principals renames their users too.
 	Quotas bool `json:"quotas,omitempty"`
+	// Consistent asks the source for consistent cuts.
+	Consistent bool `json:"consistent,omitempty"`
 	// Configs are set on each new topic, in place of the source's.
 	Configs map[string]string `json:"configs,omitempty"`
 	// Replicas is the replication factor of new topics; 0 is the cluster's default, or the source's if that is higher.
@@ -157,6 +159,8 @@ type Link struct {
 	// Paused and Promoted are set for the whole mirror. It then follows no new topics and no ACLs.
 	Paused   bool `json:"paused"`
 	Promoted bool `json:"promoted"`
+	// CutMs is the time of the cut that a failover has chosen, while the mirror is paused for it.
+	CutMs int64 `json:"chosen_cut_ms,omitempty"`
 	// Former is of the mirror that a reversal has replaced with this one. The next reversal restores it.
 	Former Former `json:"former,omitzero"`
 }

@@ -27,6 +27,9 @@ type Sync struct {
 	// Groups counts those whose offsets were copied at GroupsAt.
 	Groups   int        `json:"groups"`
 	GroupsAt *time.Time `json:"groups_copied_at,omitempty"`
+	// CutAt is the time of the newest consistent cut that has arrived whole.
+	CutAt         *time.Time `json:"consistent_cut_at,omitempty"`
+	CutAgeSeconds float64    `json:"consistent_cut_age_seconds,omitempty"`
 	// Problems need an operator. Notices name what differs from the source on purpose.
 	Problems []string `json:"problems,omitempty"`
 	Notices  []string `json:"notices,omitempty"`
@@ -106,6 +109,8 @@ type Partition struct {
 	Open []Transaction `json:"open_transactions,omitempty"`
 	// Stable is the last stable offset here. A leader of release 0.4.0 leaves it nil.
 	Stable *int64 `json:"stable_offset,omitempty"`
+	// Gaps is set for a mirror with consistent cuts.
+	Gaps []Gap `json:"gaps,omitempty"`
 	// Settled tells that a promotion has stopped the copying, and that all of the log is committed.
 	// Markers is the number of markers that the promotion must still write.
 	Settled bool `json:"settled,omitempty"`

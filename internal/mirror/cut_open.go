@@ -1,0 +1,136 @@
+package mirror
+
+// This file is a failover to a consistent cut. Its command takes these steps, and can repeat each:
+//
+//  1. link.ChooseCut pauses the mirror at the newest cut, and says what lies beyond it.
+//  2. The command saves those records.
+//  3. link.Truncate cuts them off.
+//  4. link.Failover with Consistent sets the groups to the cut, and goes on as any failover.
+//
+// No group here is ever ahead of the stored cut. So a resume or a plain failover is safe after each step.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"ottla/internal/config"
+	"ottla/internal/metadata"
+	"ottla/internal/mirror/link"
+	"ottla/internal/xsync"
+)
+
+// chooseCut is step 1.
+func (m *mirror) chooseCut(ctx context.Context, v view, c *link.Command, r *link.Result) error {
+	if r.Topics = v.in(config.Mirroring, config.Paused); v.Promoted && len(r.Topics) == 0 {
+		r.Done = !c.DryRun
+		return nil // step 4 has begun
+	}
+	cut, err := m.chosenCut(ctx, v)
+	if err != nil {
+		return err
+	}
+	if r.Truncations, err = truncationsOf(v, cut); err != nil || c.DryRun {
+		r.CutAt = new(time.UnixMilli(cut.AtMs))
+		return err
+	}
+	whole := v.Link
+	whole.Paused, whole.CutMs, r.CutAt = true, cut.AtMs, new(time.UnixMilli(cut.AtMs))
+	if err := m.enter(ctx, v, r, whole, config.Paused, func(*note) {}); err != nil {
+		return err
+	}
+	return m.awaitSettled(ctx, r.Topics)
+}
+
+// chosenCut is the newest until step 1 has chosen one.
+func (m *mirror) chosenCut(ctx context.Context, v view) (*link.ConsistentCut, error) {
+	switch busy := v.in(append([]config.MirrorPhase{config.Held}, stopping...)...); {
+	case !v.Consistent:
+		return nil, errors.New("the mirror has no consistent cuts, because it was created without --consistent. A failover without that flag needs none")
+	case len(busy) > 0:
+		return nil, fmt.Errorf("topic %s is %s: see 'ottla mirror status %s'", busy[0], v.phase(busy[0]), v.name)
+	}
+	if err := v.checkRelease(); err != nil {
+		return nil, err
+	}
+	return m.readCut(ctx, v)
+}
+
+// truncationsOf gives up all of the topics and partitions that came after a cut. Later schemas do no harm, and stay.
+func truncationsOf(v view, cut *link.ConsistentCut) (map[string]link.Truncation, error) {
+	for _, name := range slices.Sorted(maps.Keys(cut.Topics)) {
+		t, here := cut.Topics[name], v.topic(name)
+		if here != nil && (t.ID != metadata.FormatUUID(here.ID) || t.SinceMs != v.notes[name].SinceMs) {
+			return nil, fmt.Errorf("topic %s was copied anew since the last consistent cut, and no later one has arrived. A failover without --consistent needs none", name)
+		}
+	}
+	all := map[string]link.Truncation{}
+	for _, name := range v.in(config.Mirroring, config.Paused) {
+		if name != config.SchemasTopic {
+			all[name] = link.Truncation{Cuts: make([]link.Cut, v.topic(name).NumPartitions())}
+			copy(all[name].Cuts, cut.Topics[name].Cuts)
+		}
+	}
+	return all, nil
+}
+
+// awaitSettled returns when no more records arrive, and all are committed.
+func (m *mirror) awaitSettled(ctx context.Context, topics []string) error {
+	for ; ; xsync.Sleep(ctx, truncationPoll) {
+		v, err := m.load()
+		if err != nil {
+			return err
+		}
+		topics = slices.DeleteFunc(slices.Clone(topics), func(name string) bool { return v.topic(name) == nil })
+		status := m.gather(ctx, v, topics, false)
+		i := slices.IndexFunc(topics, func(name string) bool {
+			t := status.Topic(name)
+			return t == nil || slices.ContainsFunc(t.Partitions, func(p link.Partition) bool { return !p.Settled })
+		})
+		if i < 0 {
+			return nil
+		} else if ctx.Err() != nil {
+			return fmt.Errorf("the replicas of topic %s have not confirmed its end: see 'ottla cluster health', and repeat the command", topics[i])
+		}
+	}
+}
+
+// openCut is the first part of step 4.
+func (m *mirror) openCut(ctx context.Context, v view, c *link.Command, r *link.Result) error {
+	topics := v.in(config.Mirroring, config.Paused)
+	if len(c.Topics) > 0 {
+		return errors.New("a consistent cut has all topics: leave out --topic")
+	} else if c.DryRun || v.Promoted && len(topics) == 0 {
+		return nil
+	} else if v.CutMs == 0 {
+		return errors.New("the mirror was resumed meanwhile: repeat the command")
+	}
+	cut, err := m.chosenCut(ctx, v)
+	if err != nil {
+		return err
+	}
+	wanted, err := truncationsOf(v, cut)
+	if err != nil {
+		return err
+	}
+	status := m.gather(ctx, v, topics, false)
+	for _, name := range slices.Sorted(maps.Keys(wanted)) {
+		for partition, end := range wanted[name].Ends() {
+			if p := partitionOf(status, name, int32(partition)); p == nil || p.LogEnd > end {
+				return fmt.Errorf("partition %d of %s is not cut off yet: see 'ottla cluster health', and repeat the command", partition, name)
+			} else if p.LogEnd < end {
+				return fmt.Errorf("partition %d of %s has lost records of the cut. A failover without --consistent opens what is there", partition, name)
+			}
+		}
+	}
+	if err := m.awaitSettled(ctx, topics); err != nil { // a new leader epoch has an older high watermark at first
+		return err
+	}
+	result := m.commitGroups(ctx, v, cut.Groups, topics, m.gather(ctx, v, topics, false))
+	r.Groups, r.CutAt = len(cut.Groups), new(time.UnixMilli(cut.AtMs))
+	r.Obstacles, r.Notices = link.Lines("group", result.problems), append(r.Notices, link.Lines("group", result.own)...)
+	return nil
+}
