@@ -14,6 +14,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/interop/migration"
@@ -32,6 +33,8 @@ func TestBench(t *testing.T) {
 	t.Run("throughput", func(t *testing.T) { benchThroughput(t, 20_000*percent) })
 	t.Run("lag", func(t *testing.T) { benchLag(t, 30*percent) })
 	t.Run("promotion", func(t *testing.T) { benchPromotion(t, 10*percent) })
+	t.Run("cuts", func(t *testing.T) { benchCuts(t, time.Duration(percent)*40*time.Millisecond) })
+	t.Run("return", func(t *testing.T) { benchReturn(t, 2_000*percent) })
 }
 
 // halfRoundTrip is the delay of a distant link in each direction.
@@ -163,4 +166,59 @@ func benchPromotion(t *testing.T, partitions int) {
 	began := time.Now()
 	to.run("ottla mirror promote old --execute")
 	fmt.Printf("promotion of %d partitions: %.2f s\n", partitions, time.Since(began).Seconds())
+}
+
+// benchCuts counts the transactions of four producers, in turns without and with consistent cuts. The mirror copies in both.
+func benchCuts(t *testing.T, turn time.Duration) {
+	from, to := newOttla(t, 1).up(), newOttla(t, 1).up()
+	from.run("ottla topic create events -p 4")
+	var commits atomic.Int64
+	for i := range 4 {
+		from.background(func(ctx context.Context, client *kgo.Client) {
+			for client.BeginTransaction() == nil && client.ProduceSync(ctx, kgo.StringRecord("x")).FirstErr() == nil && client.EndTransaction(ctx, kgo.TryCommit) == nil {
+				commits.Add(1)
+			}
+		}, kgo.TransactionalID(fmt.Sprint("bench-", i)), kgo.DefaultProduceTopic("events"), kgo.ProducerLinger(0))
+	}
+	var counts [2]int64
+	var oldest float64
+	for i := range 12 {
+		cuts := (i + 1) / 2 % 2
+		if to.run("ottla mirror create old --replace --from " + from.bootstrap() + strings.Repeat(" --consistent", cuts)); cuts == 1 {
+			to.awaitCut()
+		}
+		before := commits.Load()
+		for end, pace := time.Now().Add(turn), time.NewTicker(turn/10); time.Now().Before(end); <-pace.C {
+			oldest = max(oldest, must(to.status()).Sync.CutAgeSeconds)
+		}
+		counts[cuts] += commits.Load() - before
+	}
+	fmt.Printf("transactions in %v: %d without cuts, %d with them, ratio %.3f; the cut was at most %.1f s old\n",
+		6*turn, counts[0], counts[1], float64(counts[1])/float64(counts[0]), oldest)
+}
+
+// benchReturn compares what a reversal copies with what the other side has got since its failover.
+func benchReturn(t *testing.T, records int) {
+	home, standby := newOttla(t, 1), newOttla(t, 1)
+	there, back := home.addProxy("PLAINTEXT", 0), standby.addProxy("PLAINTEXT", 0)
+	home.up().run("ottla topic create events -p 4")
+	standby.up().run("ottla mirror create old --from " + there.bootstrap())
+	home.fill(10 * records)
+	standby.awaitCopy(home, "events")
+	standby.run("ottla mirror pause old")
+	home.fill(records / 10)
+	standby.run("ottla mirror failover old --execute")
+	size := func() (bytes int64) {
+		for _, dirs := range must(standby.admin.DescribeAllLogDirs(t.Context(), nil)) {
+			dirs.EachPartition(func(p kadm.DescribedLogDirPartition) { bytes += p.Size })
+		}
+		return bytes
+	}
+	before := size()
+	standby.fill(records)
+	written, passed := size()-before, there.passed.Load()
+	home.run("ottla mirror reverse old --execute --from " + back.bootstrap())
+	home.awaitCopy(standby, "events")
+	passed = there.passed.Load() + back.passed.Load() - passed
+	fmt.Printf("going home: %d bytes were written meanwhile, and %d crossed the link, ratio %.3f\n", written, passed, float64(passed)/float64(written))
 }

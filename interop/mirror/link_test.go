@@ -6,6 +6,7 @@ import (
 	"net"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -25,6 +26,8 @@ type proxy struct {
 	addrs []string
 	// delay is that of each direction.
 	delay time.Duration
+	// passed counts the bytes of both directions.
+	passed atomic.Int64
 
 	mu sync.Mutex
 	// whole ends with a cut.
@@ -112,6 +115,7 @@ func (p *proxy) forward(to, from net.Conn) {
 		defer close(chunks)
 		for buffer := make([]byte, 256<<10); ; {
 			n, err := from.Read(buffer)
+			p.passed.Add(int64(n))
 			if chunks <- (chunk{append([]byte(nil), buffer[:n]...), time.After(p.delay)}); err != nil {
 				return
 			}
