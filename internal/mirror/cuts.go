@@ -172,9 +172,10 @@ func (s *source) askForCut(ctx context.Context, of *link.Settings) (*link.Consis
 	req := &kmsg.DescribeLogDirsRequest{Topics: []kmsg.DescribeLogDirsRequestTopic{}}
 	req.UnknownTags.Set(protocol.CutTag, []byte(encode(link.CutRequest{Topics: of.Topics, Exclude: of.Exclude, Groups: of.Groups, NoSchemas: of.NoSchemas})))
 	resp, err := req.RequestWith(ctx, s.Broker(int(first.NodeID)))
-	if err != nil && !s.serves(ctx, req) {
-		return nil, errForeignSource
-	} else if err != nil {
+	if err != nil {
+		if served, unknown := readAPIs(ctx, s); unknown == nil && !served.has(kmsg.DescribeLogDirs, 0) {
+			return nil, errForeignSource
+		}
 		return nil, s.unreachable(err)
 	}
 	var answer link.CutResponse
@@ -193,12 +194,6 @@ var (
 	errNoOffer       = errors.New("the source offers no consistent cut")
 	errForeignSource = fmt.Errorf("%w: that needs Ottla after 0.4.0 there. Leave out --consistent for any other source", errNoOffer)
 )
-
-// serves is also true if the source does not answer.
-func (s *source) serves(ctx context.Context, req kmsg.Request) bool {
-	resp, err := kmsg.NewPtrApiVersionsRequest().RequestWith(ctx, s)
-	return err != nil || slices.ContainsFunc(resp.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == req.Key() })
-}
 
 // keepArrived stores the newest cut that is whole.
 func (k *cutKeeper) keepArrived(ctx context.Context) error {

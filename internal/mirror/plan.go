@@ -138,7 +138,7 @@ func (m *mirror) failover(ctx context.Context, v view, c *link.Command, r *link.
 	r.Topics = chosen(v, c, readOnly...)
 	topics := chosen(v, c, config.Held, config.Mirroring, config.Paused, config.Promoting)
 	if c.Consistent {
-		r.Notices = delayNotices(v, topics)
+		r.Notices = slices.Concat(delayNotices(v, topics), deletedLines(v.deleted), v.differences.lines(), []string{flinkFailover})
 		if err := m.openCut(ctx, v, c, r); err != nil {
 			return err
 		}
