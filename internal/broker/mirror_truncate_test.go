@@ -231,3 +231,21 @@ func TestOnlyHeldTopicsAreTruncated(t *testing.T) {
 		}
 	})
 }
+
+func TestReversalBringsBackDelayedRecordsThatTheOldSideHasDeleted(t *testing.T) {
+	withSites(t, 1, func(t *testing.T, a, b *site) {
+		a.place("due", a.ids...)
+		a.set("t", config.DelayTarget, "due", config.DelayDefault, "60000")
+		a.write("t", "pending")
+		b.follow(a.addrs()...)
+		b.fallBehind(a)
+		b.promote(mirrors.Command{Action: mirrors.Failover})
+		a.await("the deletion of the delivered record", func() bool {
+			_, p := a.lead("t")
+			return p.Log().StartOffset() > 0
+		})
+		a.reverse(b)
+		a.awaitValues("t", "pending")
+		a.awaitValues("due")
+	})
+}

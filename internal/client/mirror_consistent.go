@@ -46,7 +46,7 @@ func (f *ConsistentFailover) Run(ctx context.Context) (*Promotion, error) {
 	if err != nil {
 		return nil, err
 	}
-	p.Saved, p.CutAt = saved, chosen.CutAt
+	p.Saved, p.CutAt, p.Notices = saved, chosen.CutAt, append(chosen.Notices, p.Notices...)
 	return p, nil
 }
 

@@ -168,11 +168,12 @@ func (r *Reversal) planTails(ctx context.Context, held []*link.Topic, result *li
 // plan decides what the topic gives up, and says why if that is all.
 func (t *tail) plan(s *sides, promotion *link.Promotion) (notice string) {
 	t.ends = s.ends[t.Topic]
-	written := false
+	written, trimmed := false, false
 	for partition, end := range t.ends {
 		cut := t.cuts[partition].Offset
 		t.Offsets += max(0, end.Offset-max(cut, s.starts[t.Topic][partition].Offset))
 		written = written || s.newEnds[t.Topic][partition].Offset > cut
+		trimmed = trimmed || s.starts[t.Topic][partition].Offset > s.newStarts[t.Topic][partition].Offset
 	}
 	compacts := func(configs kadm.ResourceConfigs) bool {
 		return strings.Contains(configOf(configs, t.Topic, "cleanup.policy"), "compact")
@@ -186,6 +187,9 @@ func (t *tail) plan(s *sides, promotion *link.Promotion) (notice string) {
 		notice = "the other side has another topic of this name. It is deleted here, and copied anew with its settings here"
 	case len(s.newEnds[t.Topic]) < len(t.cuts):
 		t.replaced, notice = true, "it has fewer partitions on the other side. It is deleted here, and copied anew with its settings here"
+	case trimmed && configOf(s.configs, t.Topic, config.DelayTarget) != "":
+		t.anew = true // what the other side has deleted is done with, and is not saved
+		return "it has deleted delayed records that may be pending on the other side, so it is copied anew"
 	case written && outdated && compacts(s.newConfigs):
 		t.anew, notice = true, "compaction on the other side may have removed tombstones that it lacks, so it is copied anew"
 	}

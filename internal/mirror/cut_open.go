@@ -33,12 +33,18 @@ func (m *mirror) chooseCut(ctx context.Context, v view, c *link.Command, r *link
 	if err != nil {
 		return err
 	}
+	outside := map[string]string{}
+	for _, name := range r.Topics {
+		if v.outside(cut, name) {
+			outside[name] = "the cut lacks it, because the source has deleted or hides it, or it is no longer selected. It is opened with all that it has"
+		}
+	}
+	r.CutAt, r.Notices = new(time.UnixMilli(cut.AtMs)), link.Lines("topic", outside)
 	if r.Truncations, err = truncationsOf(v, cut); err != nil || c.DryRun {
-		r.CutAt = new(time.UnixMilli(cut.AtMs))
 		return err
 	}
 	whole := v.Link
-	whole.Paused, whole.CutMs, r.CutAt = true, cut.AtMs, new(time.UnixMilli(cut.AtMs))
+	whole.Paused, whole.CutMs = true, cut.AtMs
 	if err := m.enter(ctx, v, r, whole, config.Paused, func(*note) {}); err != nil {
 		return err
 	}
@@ -59,6 +65,12 @@ func (m *mirror) chosenCut(ctx context.Context, v view) (*link.ConsistentCut, er
 	return m.readCut(ctx, v)
 }
 
+// outside tells whether a topic was here before a cut that lacks it, as after its deletion in the source.
+func (v view) outside(cut *link.ConsistentCut, topic string) bool {
+	_, has := cut.Topics[topic]
+	return !has && v.notes[topic].SinceMs < cut.AtMs
+}
+
 // truncationsOf gives up all of the topics and partitions that came after a cut. Later schemas do no harm, and stay.
 func truncationsOf(v view, cut *link.ConsistentCut) (map[string]link.Truncation, error) {
 	for _, name := range slices.Sorted(maps.Keys(cut.Topics)) {
@@ -69,7 +81,7 @@ func truncationsOf(v view, cut *link.ConsistentCut) (map[string]link.Truncation,
 	}
 	all := map[string]link.Truncation{}
 	for _, name := range v.in(config.Mirroring, config.Paused) {
-		if name != config.SchemasTopic {
+		if name != config.SchemasTopic && !v.outside(cut, name) {
 			all[name] = link.Truncation{Cuts: make([]link.Cut, v.topic(name).NumPartitions())}
 			copy(all[name].Cuts, cut.Topics[name].Cuts)
 		}

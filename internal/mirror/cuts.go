@@ -217,9 +217,9 @@ func (p *pendingCut) advance(v view, status *link.Status, now time.Duration) boo
 	for name, t := range p.Topics {
 		here := v.topic(name)
 		switch {
-		case here == nil && t.ID == "":
+		case t.ID == "" && (here == nil || t.SourceID != v.notes[name].SourceID):
 			continue
-		case here == nil || t.SourceID != v.notes[name].SourceID:
+		case here == nil:
 			return false
 		case t.ID == "":
 			t.ID, t.SinceMs = metadata.FormatUUID(here.ID), v.notes[name].SinceMs
