@@ -12,8 +12,8 @@ func (r *recorder) mirror(metrics entries) {
 	r.must("topic create orders" + there)
 	r.must("a,b | produce orders" + there)
 	r.line("mirror check m" + from)
-	r.line("mirror create m --topic orders --exclude tmp* --group g* -c retention.ms=30d -r 1 --rate 1MiB --memory 1MiB" + from)
-	for _, state := range []string{`"end_offset": 2,`, `"matches": true`} {
+	r.line("mirror create m --topic orders --exclude tmp* --group g* -c retention.ms=30d -r 1 --rate 1MiB --memory 1MiB --consistent" + from)
+	for _, state := range []string{`"end_offset": 2,`, `"matches": true`, `"consistent_cut_age_seconds"`} {
 		r.await("mirror status m --format json", state)
 	}
 	r.line("mirror status m => groups_copied_at")
@@ -24,6 +24,7 @@ func (r *recorder) mirror(metrics entries) {
 	r.line("! mirror promote m")
 	r.line("! mirror delete m")
 	r.line("mirror resume m")
+	r.line("mirror failover m --consistent")
 	r.line("mirror failover m --execute")
 	r.must("c | produce orders" + there)
 	r.line("mirror reverse m --execute --from " + addrs[1] + there)
