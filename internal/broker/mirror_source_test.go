@@ -4,6 +4,9 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/acl"
 	commands "ottla/internal/client"
@@ -23,4 +26,94 @@ func TestMirrorAsksForANamedGroupThatIsNotListed(t *testing.T) {
 			t.Errorf("got %+v, %v", r, err)
 		}
 	}, withACLs[0], "allow.everyone.if.no.acl.found=true")
+}
+
+// staysWell looks at the status each second.
+func (s *site) staysWell(seconds int) {
+	s.Helper()
+	for range seconds {
+		if elapse(time.Second); len(s.status().Problems()) > 0 {
+			s.Fatal(s.status().Problems())
+		}
+	}
+}
+
+func (s *site) verify(topic string) *commands.VerifiedPartition {
+	s.Helper()
+	all, err := commands.VerifyMirror(s.Context(), s.admin, "m", []string{topic})
+	if err != nil {
+		s.Fatal(err)
+	}
+	return all[0]
+}
+
+func TestMirrorGoesOnUnderAQuota(t *testing.T) {
+	withOldKafka(t, 1, func(t *testing.T, k *oldKafka, mirror *site) {
+		k.add(valuesAt(0, "a"), valuesAt(1, "b"), valuesAt(2, "c"))
+		fetches, passes := 0, true
+		k.with(func() {
+			k.perFetch, k.fetched = 1, func(resp *kmsg.FetchResponse) {
+				if fetches++; fetches%2 == 1 || !passes {
+					resp.Topics, resp.ThrottleMillis = nil, 11_000
+				}
+			}
+		})
+		mirror.follow(oldAddr)
+		mirror.staysWell(40)
+		mirror.awaitValues("t", "a", "b", "c")
+		mirror.restartAll() // the comparison is throttled, too
+		mirror.lead("t")
+		mirror.staysWell(50)
+		mirror.command(mirrors.Command{Action: mirrors.Pause})
+		elapse(12 * time.Second)
+		if v := mirror.verify("t"); v.Records != 3 || v.Error != "" {
+			t.Errorf("verify: %+v", v)
+		}
+		k.with(func() { passes = false })
+		mirror.command(mirrors.Command{Action: mirrors.Resume})
+		elapse(30 * time.Second)
+		mirror.awaitProblem("quota")
+	})
+}
+
+func TestPartitionThatDoesNotAdvanceIsAProblem(t *testing.T) {
+	for problem, change := range map[string]func(*kmsg.FetchResponseTopicPartition){
+		"returns no records": func(p *kmsg.FetchResponseTopicPartition) { p.RecordBatches = nil },
+		"not written here":   func(p *kmsg.FetchResponseTopicPartition) { p.RecordBatches[len(p.RecordBatches)-1]++ },
+	} {
+		t.Run(problem, func(t *testing.T) {
+			withOldKafka(t, 1, func(t *testing.T, k *oldKafka, mirror *site) {
+				k.add(valuesAt(0, "a"), valuesAt(1, "stuck"))
+				k.with(func() {
+					k.perFetch, k.fetched = 1, func(resp *kmsg.FetchResponse) {
+						if p := &resp.Topics[0].Partitions[0]; strings.Contains(string(p.RecordBatches), "stuck") {
+							change(p)
+						}
+					}
+				})
+				mirror.follow(oldAddr)
+				mirror.awaitProblem(problem)
+				elapse(3 * time.Second)
+				for range 100 {
+					if elapse(70 * time.Millisecond); len(mirror.status().Problems()) == 0 {
+						t.Fatal("a retry has ended the problem")
+					}
+				}
+				k.with(func() { k.fetched = nil })
+				mirror.awaitCurrent()
+			})
+		})
+	}
+}
+
+func TestMirrorTakesTombstonesThatStayForEver(t *testing.T) {
+	withOldKafka(t, 1, func(t *testing.T, k *oldKafka, mirror *site) {
+		k.with(func() { k.configs["cleanup.policy"], k.configs["delete.retention.ms"] = "compact", "-1" })
+		k.add(valuesAt(3, "a"))
+		mirror.follow(oldAddr)
+		mirror.awaitValues("t", "a")
+		if got := mirror.config("t", "delete.retention.ms"); got != "3153600000000" {
+			t.Errorf("delete.retention.ms is %s", got)
+		}
+	})
 }

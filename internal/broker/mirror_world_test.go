@@ -285,6 +285,8 @@ type oldKafka struct {
 	configs map[string]string
 	// perFetch limits the batches of a response, unless it is 0.
 	perFetch int
+	// fetched may change each response to a fetch.
+	fetched func(*kmsg.FetchResponse)
 }
 
 const oldAddr = "old:9092"
@@ -406,6 +408,9 @@ func (k *oldKafka) answer(req kmsg.Request, resp kmsg.Response) bool {
 			got.ErrorCode = int16(protocol.OffsetOutOfRange)
 		}
 		resp.Topics = []kmsg.FetchResponseTopic{{Topic: "t", Partitions: []kmsg.FetchResponseTopicPartition{got}}}
+		if k.fetched != nil {
+			k.fetched(resp)
+		}
 		return len(got.RecordBatches) > 0
 	}
 	return true

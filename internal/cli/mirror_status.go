@@ -76,7 +76,7 @@ func writeMirror(w io.Writer, s *mirror.Status, partitions bool) {
 	}
 	table := newTable("TOPIC", "STATE", "#PARTITIONS", "#LAG", "#LAG-SECONDS")
 	if partitions {
-		table = newTable("TOPIC", "STATE", "#PARTITION", "#LEADER", "#END", "#SOURCE-END", "#LAG-SECONDS")
+		table = newTable("TOPIC", "STATE", "#PARTITION", "#LEADER", "#END", "#SOURCE-END", "#LAG-SECONDS", "#START", "#SOURCE-START")
 	}
 	var passing []string
 	for _, t := range s.Topics {
@@ -91,11 +91,11 @@ func writeMirror(w io.Writer, s *mirror.Status, partitions bool) {
 			table.row(t.Name, t.Condition(), t.Count, records, fmt.Sprintf("%.1f", seconds))
 		case t.State == mirror.Promoted:
 			for partition, cut := range t.Cuts {
-				table.row(t.Name, t.State, partition, "", cut.Offset, "", "")
+				table.row(t.Name, t.State, partition, "", cut.Offset, "", "", "", "")
 			}
 		default:
 			for _, p := range t.Partitions {
-				table.row(t.Name, t.State, p.Partition, p.Leader, p.End, p.SourceEnd, fmt.Sprintf("%.1f", p.LagSeconds))
+				table.row(t.Name, t.State, p.Partition, p.Leader, p.End, p.SourceEnd, fmt.Sprintf("%.1f", p.LagSeconds), p.Start, p.SourceStart)
 			}
 		}
 	}
@@ -110,7 +110,7 @@ func (a *App) mirrorVerify(l *link) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:   "verify NAME",
 		Short: "Compare each record with the source's",
-		Long: "Compare each record with the source's, as far as both sides still have it. The leaders read all of them again, within\n" +
+		Long: "Compare each record with the source's, and the log starts and configs. The leaders read all records again, within\n" +
 			"the mirror's rate. A promoted topic is compared up to its promotion. The exit code is 1 unless all are equal.",
 		Args:    checkTopicFlag,
 		Example: example("ottla mirror verify old\nottla mirror verify old --topic orders"),
@@ -138,7 +138,11 @@ func (a *App) verifyMirror(ctx context.Context, cl *kgo.Client, name string, top
 	}
 	var records int64
 	var faults []string
+	notices := map[string]string{}
 	for _, v := range all {
+		if len(v.Notices) > 0 && notices[v.Topic] == "" {
+			notices[v.Topic] = strings.Join(v.Notices, "; ")
+		}
 		if records += v.Records; v.Difference+v.Error != "" {
 			faults = append(faults, fmt.Sprintf("topic %s, partition %d: %s", v.Topic, v.Partition, cmp.Or(v.Difference, "it is not compared: "+v.Error)))
 		}
@@ -146,6 +150,7 @@ func (a *App) verifyMirror(ctx context.Context, cl *kgo.Client, name string, top
 	err = a.Print(map[string]any{"partitions": all}, func(w io.Writer) {
 		fmt.Fprintf(w, "%d of %s equal the source's, with %d records and markers compared.\n", len(all)-len(faults), counted(len(all), "partition"), records)
 		writeLines(w, "Problems", faults)
+		writeLines(w, "Notices", mirror.Lines("topic", notices))
 	})
 	if err == nil && len(faults) > 0 {
 		return errItems

@@ -236,7 +236,7 @@ func (v *VerifiedPartition) run(ctx context.Context, cl *kgo.Client, leader int3
 			return
 		}
 		if r.Verified.Records += v.Records; !first {
-			r.Verified.End = v.End
+			r.Verified.End, r.Verified.Notices = v.End, v.Notices
 		}
 		v.Verified = *r.Verified
 	}

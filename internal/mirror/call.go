@@ -3,10 +3,15 @@ package mirror
 import (
 	"cmp"
 	"context"
+	"errors"
+	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/protocol"
 	"ottla/internal/record"
+	"ottla/internal/xsync"
 )
 
 // call is one fetch from the source.
@@ -18,6 +23,9 @@ type call struct {
 	done  chan struct{}
 	err   error
 	bytes int64
+	// throttle is the pause that the source asks for. If it has refused, the response has nothing else.
+	throttle time.Duration
+	refused  bool
 }
 
 // part is a partition in a call.
@@ -35,7 +43,7 @@ func (c *call) run(ctx context.Context, src *source, leader int32) {
 		c.err = src.unreachable(err)
 		return
 	}
-	c.err = refusal(resp.ErrorCode)
+	c.err, c.throttle, c.refused = refusal(resp.ErrorCode), throttleOf(resp), protocol.OnlyThrottled(resp)
 	answers := make(map[place]*kmsg.FetchResponseTopicPartition, len(c.parts))
 	for _, t := range resp.Topics {
 		for i, p := range t.Partitions {
@@ -46,6 +54,31 @@ func (c *call) run(ctx context.Context, src *source, leader int32) {
 	for i, p := range c.parts {
 		tp := p.route.p.tp
 		c.parts[i].got = cmp.Or(answers[place{id: p.route.topicID, partition: tp.Partition}], answers[place{topic: tp.Topic, partition: tp.Partition}])
+	}
+}
+
+func throttleOf(resp *kmsg.FetchResponse) time.Duration {
+	return time.Duration(resp.ThrottleMillis) * time.Millisecond
+}
+
+// maxRefusal is how long a source may refuse all fetches for a quota. Kafka measures over 11 seconds.
+const maxRefusal = 30 * time.Second
+
+var errQuota = errors.New("the source refuses each fetch for a quota: raise that of the mirror's login. In ten seconds it must allow the largest batch")
+
+// fetchPatiently repeats a single fetch while a quota refuses it.
+func (s *source) fetchPatiently(ctx context.Context, broker *kgo.Broker, req *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
+	for waited := time.Duration(0); ; {
+		resp, err := req.RequestWith(ctx, broker)
+		if err != nil {
+			return nil, s.unreachable(err)
+		}
+		if !protocol.OnlyThrottled(resp) {
+			return resp, nil
+		}
+		if waited += throttleOf(resp); waited > maxRefusal || !xsync.Sleep(ctx, throttleOf(resp)) {
+			return nil, errQuota
+		}
 	}
 }
 

@@ -19,6 +19,8 @@ const compareBytes = 1 << 20
 type comparison struct {
 	partition *replica.Partition
 	codecs    *record.Codecs
+	// ownMarkers allows for the markers of route.closeGap. A source that has crashed may show again what they replace.
+	ownMarkers bool
 	// ahead are the batches of the log that were read and not passed yet.
 	ahead []byte
 	// equal counts the records that both have. missing counts those that only the source has, from firstMissing on.
@@ -48,7 +50,9 @@ func (c *comparison) add(ctx context.Context, theirs record.Batch) error {
 			if err != nil {
 				return err
 			}
-			digests[r.Offset] = digest(ours, &r)
+			if !c.ownMarkers || !ours.IsControl() {
+				digests[r.Offset] = digest(ours, &r)
+			}
 		}
 		at = ours.NextOffset()
 	}

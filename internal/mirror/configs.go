@@ -2,13 +2,16 @@ package mirror
 
 import (
 	"cmp"
+	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
 
 	"ottla/internal/config"
+	"ottla/internal/metadata"
 )
 
 // deleting are the followed configs by which records are deleted. A mirrored topic has them all, so that no default of
@@ -33,27 +36,48 @@ func valueOf(configs map[string]string, name string) string {
 	return key.Default
 }
 
-// toFollow returns what a note keeps of the effective configs of the source, and what is not valid here.
-func toFollow(effective map[string]string) (configs map[string]string, invalid []string, _ error) {
+// century is a time in milliseconds that stands for no limit, and to which any broker can add its clock.
+const century = "3153600000000"
+
+// keepAll has the value of each deleting config by which it deletes nothing.
+var keepAll = map[string]string{
+	"cleanup.policy": "", "delete.retention.ms": century, "min.compaction.lag.ms": century, "retention.bytes": "-1", "retention.ms": "-1",
+}
+
+// toFollow returns what a note keeps of the effective configs of the source, and says what is not copied as it is.
+// In place of a value that is unknown, nothing is deleted.
+func toFollow(effective map[string]string) (configs map[string]string, notices []string, _ error) {
+	if effective == nil {
+		return nil, nil, errors.New("the source does not tell the topic's configs")
+	}
 	configs = map[string]string{}
 	for _, name := range followed {
 		value, known := effective[name]
-		deletes := slices.Contains(deleting, name)
-		switch err := config.ValidateTopicConfig(name, value); {
+		keeping, deletes := keepAll[name]
+		switch valid := config.ValidateTopicConfig(name, value) == nil; {
 		case !known && (name == "cleanup.policy" || name == "retention.ms"):
-			return nil, nil, fmt.Errorf("the source does not tell the topic's %s", name)
+			configs[name], notices = keeping, append(notices, fmt.Sprintf("the source does not tell its %s, so that is %q here", name, keeping))
 		case !known && deletes:
 			configs[name] = valueOf(nil, name)
 		case !known:
-		case err != nil && deletes:
-			return nil, nil, fmt.Errorf("the source's %s is not valid here: %w", name, err)
-		case err != nil:
-			invalid = append(invalid, name+"="+value)
-		case deletes || value != valueOf(nil, name):
+		case valid && (deletes || value != valueOf(nil, name)):
 			configs[name] = value
+		case valid:
+		case name == "delete.retention.ms" && value == "-1": // Redpanda's default: tombstones stay
+			configs[name] = century
+		case deletes:
+			if name == "cleanup.policy" && slices.Contains(policies(value), "compact") {
+				keeping = "compact" // so that tombstones are watched
+			}
+			configs[name], notices = keeping, append(notices, fmt.Sprintf("%s=%.80s is not valid here, and becomes %q", name, value, keeping))
+		default:
+			notices = append(notices, fmt.Sprintf("%s=%.80s is not valid here, and is not copied", name, value))
 		}
 	}
-	return configs, invalid, nil
+	if configs["min.compaction.lag.ms"] == century {
+		delete(configs, "max.compaction.lag.ms") // it must not be lower
+	}
+	return configs, notices, nil
 }
 
 func policies(value string) []string {
@@ -64,9 +88,30 @@ func (n *note) compacts() bool {
 	return slices.Contains(policies(valueOf(n.Configs, "cleanup.policy")), "compact")
 }
 
-func (n *note) deleteRetentionMs() int64 {
-	ms, _ := strconv.ParseInt(valueOf(n.Configs, "delete.retention.ms"), 10, 64) // toFollow has checked it
-	return ms
+func (n *note) number(name string) int64 {
+	value, _ := strconv.ParseInt(valueOf(n.Configs, name), 10, 64) // toFollow has checked it
+	return value
+}
+
+func (n *note) deleteRetentionMs() int64 { return n.number("delete.retention.ms") }
+
+// retention returns the limits of the source. Each is negative if there is none.
+func (n *note) retention() (ms, bytes int64) {
+	if !slices.Contains(policies(valueOf(n.Configs, "cleanup.policy")), "delete") {
+		return -1, -1
+	}
+	if ms = n.number("retention.ms"); ms == math.MaxInt64 { // as Kafka Streams set it before 2.2
+		ms = -1
+	}
+	return ms, n.number("retention.bytes")
+}
+
+// keepsLess tells whether an operator has given a topic here a lower retention than its source has.
+func (v view) keepsLess(topic string) bool {
+	ms, bytes := (&note{Configs: v.img.Configs(metadata.ResourceTopic, topic)}).retention()
+	sourceMs, sourceBytes := v.notes[topic].retention()
+	lower := func(here, there int64) bool { return here >= 0 && (there < 0 || here < there) }
+	return lower(ms, sourceMs) || lower(bytes, sourceBytes)
 }
 
 // keepingBoth returns the value of a config by which no record is deleted that one of two values keeps.
@@ -114,9 +159,26 @@ func differences(here, there map[string]string) (text string) {
 	return strings.Join(all, ", ")
 }
 
-// firstConfigs returns those of a new topic.
-func firstConfigs(source, overrides map[string]string) map[string]*string {
+// otherConfigs compares what is in effect on both sides, with the defaults of their brokers.
+func (s *Service) otherConfigs(v view, sv *survey, topics []string) map[string]string {
+	texts := map[string]string{}
+	for _, name := range topics {
+		there, _, err := toFollow(sv.effective[name])
+		if text := differences(s.effective(v.img, v.img.Configs(metadata.ResourceTopic, name)), there); err == nil && text != "" {
+			texts[name] = text
+		}
+	}
+	return texts
+}
+
+// firstConfigs returns those of a new topic. defaults are this cluster's.
+func firstConfigs(source, overrides, defaults map[string]string) map[string]*string {
 	all, configs := maps.Clone(source), map[string]*string{}
+	for name, value := range defaults {
+		if value != valueOf(source, name) {
+			all[name] = valueOf(source, name)
+		}
+	}
 	maps.Copy(all, overrides)
 	for name, value := range all {
 		configs[name] = &value

@@ -1,6 +1,12 @@
 package mirror
 
-import "testing"
+import (
+	"errors"
+	"slices"
+	"testing"
+
+	"ottla/internal/config"
+)
 
 func TestFollowedConfigsDeleteNothing(t *testing.T) {
 	const stays = "stays"
@@ -31,8 +37,22 @@ func TestFollowedConfigsDeleteNothing(t *testing.T) {
 }
 
 func TestUnknownRetentionIsNoDefault(t *testing.T) {
-	if _, _, err := toFollow(map[string]string{"cleanup.policy": "delete"}); err == nil {
-		t.Error("a topic without a known retention would be created")
+	for _, c := range []struct{ name, value, want string }{
+		{"segment.ms", "1", "-1"}, // the source tells no retention.ms
+		{"retention.ms", "infinite", "-1"},
+		{"retention.bytes", "none", "-1"},
+		{"delete.retention.ms", "-1", century},
+		{"min.compaction.lag.ms", "-1", century},
+		{"cleanup.policy", "archive,delete", ""},
+		{"cleanup.policy", "archive,compact", "compact"},
+	} {
+		configs, _, err := toFollow(map[string]string{c.name: c.value})
+		if !slices.Contains(deleting, c.name) {
+			c.name = "retention.ms"
+		}
+		if got, set := configs[c.name]; got != c.want || !set || errors.Join(err, config.ValidateTopicConfig(c.name, got)) != nil {
+			t.Errorf("%+v: %q, %v", c, got, err)
+		}
 	}
 	configs, invalid, err := toFollow(map[string]string{"cleanup.policy": "delete", "retention.ms": "-1", "segment.bytes": "100"})
 	if len(configs) != len(deleting) || len(invalid) != 1 || err != nil {

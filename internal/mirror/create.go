@@ -195,11 +195,11 @@ func checkRead(ctx context.Context, src *source, sv *survey, topics []string) er
 		names[sv.topics[name].TopicID] = name
 		protocol.AddToFetch(req, protocol.FetchFrom{Topic: name, TopicID: sv.topics[name].TopicID, LeaderEpoch: -1, Offset: math.MaxInt64, MaxBytes: 1})
 	}
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	ctx, cancel := context.WithTimeout(ctx, maxRefusal)
 	defer cancel()
-	resp, err := req.RequestWith(ctx, brokers[0])
+	resp, err := src.fetchPatiently(ctx, brokers[0], req)
 	if err != nil {
-		return fmt.Errorf("a broker that the source advertises cannot be reached: %w", err)
+		return fmt.Errorf("a broker that the source advertises does not serve a fetch: %w", err)
 	}
 	for _, t := range resp.Topics {
 		if t.Topic == "" {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -17,8 +18,11 @@ import (
 
 const (
 	// A fetch grows from firstFetchBytes while the link keeps up, so that a slow one meets no timeout.
+	// It shrinks to minFetchBytes while a quota asks for pauses above longThrottle.
+	minFetchBytes   = 64 << 10
 	firstFetchBytes = 1 << 20
 	maxFetchBytes   = 16 << 20
+	longThrottle    = 2 * time.Second
 	// fetchWait is how long the source holds a fetch without records.
 	fetchWait = 500 * time.Millisecond
 	// fetchInterval is the least time between two small fetches of up to 500 partitions. Each names
@@ -30,13 +34,16 @@ const (
 type fetcher struct {
 	*mirror
 	leader int32
-	// added is guarded by mirror.mu.
-	added []*route
+	// added and pausedUntil are guarded by mirror.mu.
+	added       []*route
+	pausedUntil time.Duration
 	// routes has those first that have waited longest, because the source fills a response in that order.
 	routes   []*route
 	maxBytes int64
 	// ahead was sent before the last response was appended, so that a backlog keeps the link busy.
 	ahead *call
+	// refusedFor is how long the source has answered only with throttle times.
+	refusedFor time.Duration
 }
 
 func (f *fetcher) run(ctx context.Context) {
@@ -107,7 +114,7 @@ func (f *fetcher) begin(ctx context.Context, v view, src *source) error {
 		if err != nil {
 			r.fail(err)
 		} else {
-			r.p.heard(r, asked, end.Offset)
+			r.p.heard(r, asked, start.Offset, end.Offset)
 		}
 	}
 	return nil
@@ -159,8 +166,16 @@ func (f *fetcher) fetch(ctx context.Context, v view, src *source) error {
 	if <-c.done; c.err != nil {
 		return c.err
 	}
+	if c.refused || c.throttle > longThrottle {
+		f.maxBytes = max(f.maxBytes/2, minFetchBytes)
+	}
+	if c.refused {
+		f.awaitQuota(ctx, c)
+		return nil
+	}
+	f.refusedFor = 0
 	interval := fetchInterval * time.Duration(1+len(c.parts)/500)
-	quick := f.host.Elapsed()-c.sent.elapsed < fetchTimeout/16
+	quick := c.throttle == 0 && f.host.Elapsed()-c.sent.elapsed < fetchTimeout/16
 	if quick && c.bytes >= int64(c.req.MaxBytes)/2 {
 		f.maxBytes, interval = min(4*f.maxBytes, maxFetchBytes), 0
 	}
@@ -170,14 +185,33 @@ func (f *fetcher) fetch(ctx context.Context, v view, src *source) error {
 		f.ahead, interval = f.send(ctx, v, src, following), 0
 	}
 	f.deliver(ctx, v, c)
-	if wait := f.pace(c.sent, c.bytes, v.Rate); wait > 0 {
-		for _, r := range f.routes {
-			r.p.update(func() { r.p.heardAt += wait }) // the source is not to blame
-		}
-		xsync.Sleep(ctx, wait)
-	}
+	f.pause(ctx, max(f.pace(c.sent, c.bytes, v.Rate), c.throttle))
 	xsync.Sleep(ctx, c.sent.elapsed+interval-f.host.Elapsed())
 	return nil
+}
+
+// awaitQuota keeps the routes: a new one would spend the quota on its comparison.
+func (f *fetcher) awaitQuota(ctx context.Context, c *call) {
+	if f.refusedFor += max(c.throttle, f.host.Elapsed()-c.sent.elapsed); f.refusedFor > maxRefusal {
+		for _, p := range c.parts {
+			p.route.p.stall(p.route, errQuota)
+		}
+	}
+	f.pause(ctx, min(c.throttle, maxRefusal))
+}
+
+// pause waits for a rate or a quota.
+func (f *fetcher) pause(ctx context.Context, wait time.Duration) {
+	if wait <= 0 {
+		return
+	}
+	f.mu.Lock()
+	f.pausedUntil = f.host.Elapsed() + wait
+	for _, r := range slices.Concat(f.routes, f.added) {
+		r.excuse(f.pausedUntil)
+	}
+	f.mu.Unlock()
+	xsync.Sleep(ctx, wait)
 }
 
 // memory is this fetcher's part of the mirror's.
@@ -221,8 +255,10 @@ func (f *fetcher) moveBack(served map[*route]int64) {
 
 // deliver passes a response to the routes.
 func (f *fetcher) deliver(ctx context.Context, v view, c *call) {
+	first := true // the source owes records only to the first partition that has any
 	for _, p := range c.parts {
-		r := p.route
+		r, hasTurn := p.route, first
+		first = first && (p.got == nil || len(p.got.RecordBatches) == 0)
 		if p.from != r.from {
 			continue // it was asked ahead, and has not taken all of the response before: these records would leave a gap
 		}
@@ -235,8 +271,12 @@ func (f *fetcher) deliver(ctx context.Context, v view, c *call) {
 		}
 		if err != nil {
 			r.fail(err)
-		} else {
-			r.p.heard(r, c.sent, p.got.HighWatermark)
+			continue
+		}
+		r.sourceStart = max(r.sourceStart, p.got.LogStartOffset)
+		r.p.heard(r, c.sent, r.sourceStart, p.got.HighWatermark)
+		if hasTurn && r.from == p.from && r.from < p.got.HighWatermark {
+			r.p.stall(r, fmt.Errorf("the source returns no records from offset %d on, although it ends at %d", r.from, p.got.HighWatermark))
 		}
 	}
 }

@@ -46,6 +46,7 @@ const (
 	kindShareGroup  service.Kind = 12
 	kindShareStates service.Kind = 13
 	kindGroupsHere  service.Kind = 14
+	kindStart       service.Kind = 23
 )
 
 // Options are what the Service needs besides its host.
@@ -116,6 +117,7 @@ func Open(host service.Host, o Options) *Service {
 	service.Serve(host.Router, kindShareGroup, s.serveShareGroup)
 	service.Serve(host.Router, kindShareStates, s.serveShareStates)
 	service.Serve(host.Router, kindGroupsHere, s.serveGroupsHere)
+	service.Serve(host.Router, kindStart, s.serveStart)
 	selects := func(img *metadata.Image, topic string) bool { return controller.MirrorOf(img, topic) != "" }
 	host.Replicas.AddHook(replica.Hook{Context: s.closed, Selects: selects, Begin: s.begin})
 	return s

@@ -1,6 +1,8 @@
 package mirror
 
 import (
+	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -37,23 +39,32 @@ type partition struct {
 	route *route
 	// busy is set while the log is being changed.
 	busy bool
-	// problem is empty if the log matches the source's, or if the partition is not to be fetched.
+	// problem is the last failure since the log has advanced, which it did up to reached.
 	problem           string
+	reached           int64
 	matches, diverged bool
 	failures          int
-	// These are times of Host.Elapsed. heardAt is when the last fetch that was answered was sent.
-	failingSince, retryAt, heardAt, quietAt time.Duration
-	sourceEnd                               int64
+	// These are times of Host.Elapsed. The failures reach from failingSince to failedAt. heardAt is when
+	// the last fetch that was answered was sent, or the end of a pause that a rate or a quota asks for.
+	failingSince, failedAt, retryAt, heardAt, quietAt time.Duration
+	sourceStart, sourceEnd                            int64
 	// At currentMs the log had all that the source had. The same holds for goal.ms once it reaches goal.end.
 	currentMs int64
 	goal      struct{ ms, end int64 }
 	// emptyMs is when the log got its first records, if that was in this leadership.
 	emptyMs int64
 	gaps    gaps
+	// toldStart is the log start that limitRetention has last seen.
+	toldStart int64
 }
 
 func (s *Service) newPartition(l *replica.Leadership) *partition {
-	return &partition{Leadership: l, service: s, tp: l.Partition.TopicPartition(), beganMs: s.host.Now().UnixMilli(), sourceEnd: -1, failingSince: s.host.Elapsed()}
+	_, end := l.Partition.Bounds()
+	context.AfterFunc(l.Context, func() { l.Partition.KeepFrom(0) })
+	return &partition{
+		Leadership: l, service: s, tp: l.Partition.TopicPartition(), beganMs: s.host.Now().UnixMilli(),
+		reached: end, sourceStart: -1, sourceEnd: -1, failingSince: s.host.Elapsed(),
+	}
 }
 
 func (p *partition) ended() bool { return p.Context.Err() != nil }
@@ -94,18 +105,33 @@ func (p *partition) fail(r *route, err error) {
 	if p.route != r {
 		return
 	}
-	now, first := p.service.host.Elapsed(), p.failures == 0
-	if p.matches {
-		p.failingSince = now
-	}
+	first := p.failures == 0
+	p.setBack(err)
 	p.route, p.matches, p.diverged = nil, false, errors.As(err, new(divergence))
-	p.problem, p.retryAt = protocol.Cut(err.Error(), maxProblem), now+min(firstRetry<<min(p.failures, 8), lastRetry)
+	p.retryAt = p.failedAt + min(firstRetry<<min(p.failures, 8), lastRetry)
 	p.failures++
 	if log := p.service.host.Log; p.diverged || p.failures == 8 {
 		log.Warn("a partition is not mirrored", "topic", p.tp.Topic, "partition", p.tp.Partition, "error", p.problem)
 	} else if first {
 		log.Debug("a partition is mirrored later", "topic", p.tp.Topic, "partition", p.tp.Partition, "error", p.problem)
 	}
+}
+
+// stall notes an answer that has not helped. The route stays.
+func (p *partition) stall(r *route, err error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.route == r {
+		p.setBack(err)
+	}
+}
+
+// setBack is called with mu held.
+func (p *partition) setBack(err error) {
+	if p.failedAt = p.service.host.Elapsed(); p.problem == "" {
+		p.failingSince = max(p.failingSince, min(p.heardAt, p.failedAt)) // a silence before it counts
+	}
+	p.problem = protocol.Cut(err.Error(), maxProblem)
 }
 
 // rest ends the fetching without a failure.
@@ -117,18 +143,22 @@ func (p *partition) rest() {
 	}
 }
 
-// heard notes a response of the source, to a fetch that was sent at a time.
-func (p *partition) heard(r *route, sent moment, sourceEnd int64) {
+// heard notes a response of the source, to a fetch that was sent at a time. Only progress ends a
+// problem: a retry may get answers, and then fail at the same offset.
+func (p *partition) heard(r *route, sent moment, sourceStart, sourceEnd int64) {
 	_, end := p.Partition.Bounds()
+	committed := p.Partition.HighWatermark()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.route != r {
 		return
 	}
-	if p.heardAt, p.sourceEnd = sent.elapsed, sourceEnd; !r.matches {
+	if p.heardAt, p.sourceStart, p.sourceEnd = sent.elapsed, sourceStart, sourceEnd; !r.matches {
 		return
 	}
-	p.matches, p.problem, p.failures = true, "", 0
+	if p.matches = true; end > p.reached || committed >= sourceEnd {
+		p.reached, p.problem, p.failures = end, "", 0
+	}
 	if p.goal.ms != 0 && end >= p.goal.end {
 		p.currentMs, p.goal.ms = p.goal.ms, 0
 	}
@@ -153,11 +183,12 @@ func (p *partition) describe(v view) link.Partition {
 	p.mu.Lock()
 	phase := p.Partition.MirrorPhase()
 	d := link.Partition{
-		Partition: p.tp.Partition, Leader: p.service.host.NodeID, LeaderEpoch: p.Epoch, SourceEnd: p.sourceEnd, CurrentMs: max(p.currentMs, n.CurrentMs),
+		Partition: p.tp.Partition, Leader: p.service.host.NodeID, LeaderEpoch: p.Epoch,
+		SourceStart: p.sourceStart, SourceEnd: p.sourceEnd, CurrentMs: max(p.currentMs, n.CurrentMs),
 		Matches: p.matches, Written: now.elapsed < p.quietAt, Problem: p.problem, Diverged: p.diverged,
 		Settled: (slices.Contains(stopping, phase) || phase == config.Paused && v.CutMs != 0) && phase == v.phase(p.tp.Topic) && !p.busy,
 	}
-	failingSince, heardAt := p.failingSince, p.heardAt
+	answers, blocked := p.judge(now.elapsed)
 	if v.Consistent {
 		d.Gaps = p.gaps.describe(now.elapsed)
 	}
@@ -168,17 +199,27 @@ func (p *partition) describe(v view) link.Partition {
 	case d.Diverged:
 	case phase != config.Mirroring:
 		d.Problem, d.Matches = "", false
-	case d.Matches && now.elapsed-heardAt > patience:
-		d.Problem, d.Matches, failingSince = "the source does not answer", false, heardAt
+	case d.Matches && !answers:
+		d.Problem, d.Matches, blocked = cmp.Or(d.Problem, "the source does not answer"), false, true
 	case !d.Matches && d.Problem == "":
 		d.Problem = "the log is being compared with the source's"
 	}
-	d.Blocked = d.Diverged || d.Problem != "" && now.elapsed-failingSince >= patience
+	d.Blocked = d.Diverged || d.Problem != "" && blocked
 	p.describeLog(v, &d)
 	if d.Lag() > 0 || !d.Matches {
 		d.LagSeconds = max(0, float64(now.ms-max(d.CurrentMs, p.beganMs))/1000)
 	}
 	return d
+}
+
+// judge is called with mu held. A partition is blocked if its failures have lasted, or if it has no
+// answers. A comparison or a wait for its turn may take any time.
+func (p *partition) judge(now time.Duration) (answers, blocked bool) {
+	answers = p.route != nil && now-p.heardAt <= patience
+	if answers {
+		return true, p.problem != "" && p.failedAt-p.failingSince >= patience
+	}
+	return false, now-p.failingSince >= patience
 }
 
 func (p *partition) describeLog(v view, d *link.Partition) {

@@ -61,9 +61,10 @@ func (m *mirror) planPromotion(ctx context.Context, v view, c *link.Command, r *
 		return v, err
 	}
 	maps.Copy(obstacles, delivering)
+	maps.Copy(obstacles, m.checkPause(ctx, v, src, topics))
 	maps.Copy(obstacles, topicObstacles(v, c, sv, status))
 	r.Obstacles = append(r.Obstacles, link.Lines("topic", obstacles)...)
-	r.Notices = slices.Concat(link.Lines("topic", keptConfigs(v, topics)), delayNotices(v, topics))
+	r.Notices = slices.Concat(link.Lines("topic", m.otherConfigs(v, sv, topics)), link.Lines("topic", laterStarts(status, topics)), delayNotices(v, topics))
 	return v, m.planGroups(ctx, v, src, topics, c, r)
 }
 
@@ -154,7 +155,7 @@ func (m *mirror) failover(ctx context.Context, v view, c *link.Command, r *link.
 	if answers {
 		r.Notices = []string{"the source has answered in the last seconds. If it works, 'ottla mirror promote NAME' loses nothing"}
 	}
-	r.Notices = slices.Concat(r.Notices, link.Lines("topic", losses), delayNotices(v, topics), problemsOf("topic", status))
+	r.Notices = slices.Concat(r.Notices, link.Lines("topic", losses), link.Lines("topic", earlierStarts(v, status, topics)), delayNotices(v, topics), problemsOf("topic", status))
 	if len(topics) > 0 {
 		r.Notices = append(r.Notices, lastSeen(v, status.Sync)...)
 	}

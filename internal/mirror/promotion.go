@@ -140,7 +140,10 @@ func (m *mirror) copyLastOffsets(ctx context.Context, v view, topics []string, s
 	if len(groups.problems) > 0 {
 		return errors.New(link.Lines("group", groups.problems)[0])
 	}
-	return groups.unlisted
+	if groups.unlisted != nil {
+		return groups.unlisted
+	}
+	return m.takeDelayStarts(ctx, v, src, topics)
 }
 
 // checkEnds names the topics that do not end where the source's do, or have a transaction open.

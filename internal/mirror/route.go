@@ -5,11 +5,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"ottla/internal/config"
 	"ottla/internal/record"
 	"ottla/internal/service"
+	"ottla/internal/storage"
 	"ottla/internal/xsync"
 )
 
@@ -29,7 +31,8 @@ const (
 // route copies one partition from one leader of the source, in one of its leader epochs. Only its
 // fetcher uses it. After any error the partition gets a new one.
 //
-//  1. The source's log must reach from at most the end of this one to at least that end.
+//  1. The source's log must reach from at most the end of this one to at least that end. It may
+//     begin later if it deletes only what is done with, see starts.go.
 //  2. The last records that both have must be equal. Compaction may have removed those at the
 //     end on either side, so the comparison goes further back until it has met one.
 //  3. The batches from the log end on are appended.
@@ -47,8 +50,9 @@ type route struct {
 	from int64
 	// The comparison of step 2 began at first, and has found so many equal records. Below floor one side has none.
 	first, floor, equal int64
-	// The source has no offsets below skipTo. raiseTo is the log start, once that is committed.
-	skipTo, raiseTo int64
+	// The source has no offsets below sourceStart. skipTo is that offset if it was beyond the log end.
+	// raiseTo is the log start, once that is committed.
+	sourceStart, skipTo, raiseTo int64
 	// The next fetch waits until the log is committed up to unconfirmed, which it was not at appendedAt.
 	unconfirmed int64
 	appendedAt  time.Duration
@@ -63,6 +67,15 @@ func (r *route) current() bool {
 func (r *route) fail(err error) {
 	r.p.fail(r, err)
 	xsync.Signal(r.mirror.reroute)
+}
+
+// excuse keeps a pause of the fetcher from counting as the source's silence.
+func (r *route) excuse(until time.Duration) {
+	r.p.update(func() {
+		if r.p.route == r {
+			r.p.heardAt = max(r.p.heardAt, until)
+		}
+	})
 }
 
 func (r *route) write(change func() error) error {
@@ -94,18 +107,18 @@ var errUnconfirmed = errors.New("the replicas here have not confirmed the last r
 // begin is step 1.
 func (r *route) begin(ctx context.Context, n *note, asked moment, sourceStart, sourceEnd int64) error {
 	start, end := r.p.Partition.Bounds()
-	r.p.update(func() { r.p.sourceEnd = sourceEnd })
+	r.p.update(func() { r.p.sourceStart, r.p.sourceEnd = sourceStart, sourceEnd })
 	switch {
 	case sourceStart < 0 || sourceEnd < sourceStart:
 		return fmt.Errorf("the source does not know its offsets yet: it names %d to %d", sourceStart, sourceEnd)
 	case sourceEnd < end:
 		return fmt.Errorf("the source ends at offset %d, below the end here, %d: it has lost records, or was emptied. %s", sourceEnd, end, keepOrCopy)
-	case sourceStart > end && end > 0 && !r.accepts(n):
+	case sourceStart > end && end > 0 && !n.deletesDone(r.p.tp.Topic) && !r.accepts(n):
 		return fmt.Errorf("the source has deleted the offsets %d to %d before they were copied. "+
 			"Go on without them by 'ottla mirror resume NAME --topic TOPIC --accept-loss'", end, sourceStart-1)
 	}
 	r.begun, r.floor, r.unconfirmed, r.appendedAt = true, max(start, sourceStart), end, asked.elapsed
-	if end == 0 {
+	if r.sourceStart = sourceStart; end == 0 {
 		r.raiseTo = sourceStart
 	}
 	if sourceStart > end {
@@ -126,23 +139,50 @@ func (r *route) lookBack(end, offsets int64) {
 	r.from, r.matches = r.first, r.first == end
 }
 
-// skip continues at the start of the source. The markers of open transactions may be among what is gone.
+// skip continues at the start of the source.
 func (r *route) skip(ctx context.Context, to int64, nothingFollows bool) error {
-	_, end := r.p.Partition.Bounds()
-	open := r.p.Partition.OpenTransactions()
-	if end+int64(len(open)) > to {
-		return errors.New("the source has deleted records, and too few offsets to abort the open transactions in their place. " + keepOrCopy)
+	if nothingFollows {
+		if err := r.abortBefore(to, r.p.Partition.OpenTransactions()); err != nil {
+			return err
+		}
 	}
-	if err := r.p.abort(open, false); err != nil {
-		return err
-	}
-	for _, end = r.p.Partition.Bounds(); nothingFollows && end < to && ctx.Err() == nil; _, end = r.p.Partition.Bounds() {
+	for _, end := r.p.Partition.Bounds(); nothingFollows && end < to && ctx.Err() == nil; _, end = r.p.Partition.Bounds() {
 		if err := r.append(emptyBatch(to)); err != nil {
 			return err
 		}
 	}
 	r.skipTo, r.from, r.matches = to, to, true
 	return ctx.Err()
+}
+
+// closeGap aborts the transactions whose markers may be among the offsets that the source has deleted before some batches.
+func (r *route) closeGap(n *note, batches []byte, end int64) error {
+	base := record.Batch(batches).BaseOffset()
+	if end >= min(base, r.skipTo) {
+		return nil
+	}
+	open := r.p.Partition.OpenTransactions()
+	if end+int64(len(open)) > base && n.deletesDone(r.p.tp.Topic) { // the outcome of records that are done with does not matter
+		open = slices.DeleteFunc(open, func(s storage.ProducerState) bool { return hasTransaction(batches, s.ProducerID) })
+	}
+	return r.abortBefore(base, open)
+}
+
+// hasTransaction tells whether a marker of a producer is among the batches, or must follow them.
+func hasTransaction(batches []byte, producer int64) bool {
+	for batch, rest, err := record.Next(batches); err == nil; batch, rest, err = record.Next(rest) {
+		if batch.IsTransactional() && batch.ProducerID() == producer {
+			return true
+		}
+	}
+	return false
+}
+
+func (r *route) abortBefore(offset int64, open []storage.ProducerState) error {
+	if _, end := r.p.Partition.Bounds(); end+int64(len(open)) > offset {
+		return errors.New("the source has deleted records, and too few offsets to abort the open transactions in their place. " + keepOrCopy)
+	}
+	return r.p.abort(open, false)
 }
 
 // emptyBatch makes a log end at an offset.
@@ -159,7 +199,7 @@ func (r *route) take(ctx context.Context, n *note, response []byte) error {
 	}
 	r.mirror.converted.Add(int64(converted))
 	_, end := r.p.Partition.Bounds()
-	if batches, err = r.compare(ctx, batches, end); err != nil {
+	if batches, err = r.compare(ctx, n, batches, end); err != nil {
 		return err
 	}
 	switch reached := r.from >= end || len(batches) > 0; {
@@ -176,17 +216,20 @@ func (r *route) take(ctx context.Context, n *note, response []byte) error {
 	if err := r.checkRemovals(n, batches, end); err != nil {
 		return err
 	}
+	if err := r.closeGap(n, batches, end); err != nil {
+		return err
+	}
 	return r.append(batches)
 }
 
 // compare returns the batches from an offset on, if those before it are equal to the log's.
-func (r *route) compare(ctx context.Context, batches []byte, end int64) ([]byte, error) {
+func (r *route) compare(ctx context.Context, n *note, batches []byte, end int64) ([]byte, error) {
 	if len(batches) == 0 || record.Batch(batches).BaseOffset() >= end {
 		return batches, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	c := comparison{partition: r.p.Partition, codecs: r.mirror.host.Codecs}
+	c := comparison{partition: r.p.Partition, codecs: r.mirror.host.Codecs, ownMarkers: n.deletesDone(r.p.tp.Topic)}
 	for len(batches) > 0 && record.Batch(batches).BaseOffset() < end {
 		batch, rest, _ := record.Next(batches) // they are whole
 		if err := c.add(ctx, batch); err != nil {

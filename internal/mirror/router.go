@@ -40,6 +40,7 @@ func (m *mirror) runRouter(ctx context.Context, fetchers *sync.WaitGroup) {
 func (m *mirror) wanted(v view) (wanted []*partition, due time.Duration) {
 	due = m.host.Elapsed() + metadataAge
 	for _, p := range m.partitions(v) {
+		p.limitRetention(v)
 		if v.phase(p.tp.Topic) != config.Mirroring || v.notes[p.tp.Topic].Diverged[p.tp.Partition] != "" {
 			p.rest()
 			continue
@@ -111,7 +112,7 @@ func (p *partition) reroute(found *route, err error, answered bool) (taken bool)
 	old := p.route
 	waits := p.diverged || old == nil && p.service.host.Elapsed() < p.retryAt
 	if taken = !waits && err == nil && (old == nil || found.epoch > old.epoch || found.epoch == old.epoch && found.leader != old.leader); taken {
-		if p.matches {
+		if p.matches && p.problem == "" {
 			p.failingSince = p.service.host.Elapsed()
 		}
 		p.route, p.matches = found, false
@@ -135,5 +136,6 @@ func (m *mirror) dispatch(ctx context.Context, routes []*route, fetchers *sync.W
 			fetchers.Go(func() { f.run(ctx) })
 		}
 		f.added = append(f.added, r)
+		r.excuse(f.pausedUntil)
 	}
 }

@@ -42,6 +42,7 @@ type syncer struct {
 	siteProblems              []string
 
 	snapshots snapshots
+	seen      seenStarts
 	// These watch the groups of the topics that are mirrored, and of those that are promoted.
 	commits, lateCommits commitWatch
 }
@@ -154,6 +155,7 @@ func (s *syncer) followGroups(ctx context.Context, v view, src *source) {
 	}
 	s.Problems, s.Notices = append(s.Problems, problems...), append(s.Notices, notices...)
 	s.LastSeen = slices.Concat(problems, notices, link.Lines("group", unused(groups.offsets, s.snapshots.groups())))
+	s.followStarts(ctx, v, groups, status)
 }
 
 // followSite follows group configs and quotas, and stores what differs. It does so in slow rounds, and for a new group.

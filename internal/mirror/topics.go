@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -112,12 +113,12 @@ func (s *Service) compareTopic(v view, sv *survey, name string) error {
 	before, overrides, formerBefore := n.Configs, v.Configs, n.Former
 	if effective, asked := sv.effective[name]; asked || here == nil {
 		n.Former = cmp.Or(effective[config.FormerTopics], n.Former) // a broker of release 0.4.0 does not tell it
-		var invalid []string
+		var notices []string
 		var err error
-		if n.Configs, invalid, err = toFollow(effective); err != nil {
+		if n.Configs, notices, err = toFollow(effective); err != nil {
 			return err
-		} else if len(invalid) > 0 {
-			sv.notices[name] = fmt.Sprintf("%v is not valid here, and is not copied", invalid)
+		} else if len(notices) > 0 {
+			sv.notices[name] = strings.Join(notices, "; ")
 		}
 	}
 	if config.IsInternal(name) || n.Configs[config.DelayTarget] != "" {
@@ -125,7 +126,9 @@ func (s *Service) compareTopic(v view, sv *survey, name string) error {
 	}
 	change := controller.MirrorTopic{Name: name, Partitions: int32(len(there.Partitions)), Notes: n.as(name)}
 	if here == nil {
-		change.Replicas, change.Phase, change.Configs = s.replicasOf(v, there), config.Mirroring, firstConfigs(n.Configs, overrides)
+		defaults := s.effective(v.img, nil)
+		maps.DeleteFunc(defaults, func(key, _ string) bool { return sv.effective[name][key] != valueOf(nil, key) }) // the source must have told it
+		change.Replicas, change.Phase, change.Configs = s.replicasOf(v, there), config.Mirroring, firstConfigs(n.Configs, overrides, defaults)
 		n.Own.giveTo(&change)
 		sv.changes = append(sv.changes, change)
 		return nil

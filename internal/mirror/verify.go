@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -52,21 +53,22 @@ func (m *mirror) verify(ctx context.Context, v view, c *link.Command, r *link.Re
 	case n.promoted():
 		x.End = n.Cuts[c.Partition].Offset
 	}
-	if x.Next >= x.End {
+	if x.Next >= x.End && n.promoted() {
 		return nil
 	}
 	if x.src, err = m.newSource(v.Link, v.login); err != nil {
 		return err
 	}
 	defer x.src.close()
-	if err := x.run(ctx, n); err != nil {
+	x.ownMarkers = n.deletesDone(c.Topics[0])
+	if err := x.run(ctx, v, n, c.Offset == 0); err != nil {
 		d, differs := errors.AsType[divergence](err)
 		if !differs {
 			return err
 		}
 		x.Difference, x.DiffersAt = fmt.Sprintf("the source has another record at offset %d", d.offset), d.offset
 	}
-	if x.missing > 0 && !n.compacts() && !p.Compacts() {
+	if x.missing > 0 && !n.compacts() && !p.Compacts() && !x.ownMarkers {
 		x.Difference, x.DiffersAt = fmt.Sprintf("offset %d is missing here", x.firstMissing), x.firstMissing
 	}
 	if noted := n.Diverged[c.Partition]; noted != "" && x.Difference == "" { // the source may have deleted what differed
@@ -76,7 +78,7 @@ func (m *mirror) verify(ctx context.Context, v view, c *link.Command, r *link.Re
 	return nil
 }
 
-func (x *verifier) run(ctx context.Context, n *note) error {
+func (x *verifier) run(ctx context.Context, v view, n *note, firstStep bool) error {
 	tp := x.partition.TopicPartition()
 	_, topics, err := x.src.metadata(ctx, []string{tp.Topic})
 	if err != nil {
@@ -85,13 +87,14 @@ func (x *verifier) run(ctx context.Context, n *note) error {
 	if x.route, err = x.locate(&partition{tp: tp}, topics[tp.Topic], n); err != nil {
 		return err
 	}
-	starts, err := listOffsets(ctx, x.src, x.route.leader, []*route{x.route}, replica.Earliest)
+	sourceStart, err := x.offsetAt(ctx, replica.Earliest)
+	if err == nil && firstStep && !n.promoted() {
+		err = errors.Join(x.compareConfigs(ctx, v), x.compareStarts(ctx, v, sourceStart))
+	}
 	if err != nil {
 		return err
 	}
-	if start := starts[place{topic: tp.Topic, partition: tp.Partition}]; start != nil && start.ErrorCode == 0 {
-		x.Next = max(x.Next, start.Offset)
-	}
+	x.Next = max(x.Next, sourceStart)
 	first := x.Next
 	for began := x.host.Elapsed(); x.Next < x.End && x.host.Elapsed()-began < verifyStep; {
 		if err := x.compareNext(ctx); err != nil {
@@ -104,15 +107,62 @@ func (x *verifier) run(ctx context.Context, n *note) error {
 	return nil
 }
 
+// offsetAt asks the source for the first offset since a time. It is -1 if there is none.
+func (x *verifier) offsetAt(ctx context.Context, ms int64) (int64, error) {
+	offsets, err := listOffsets(ctx, x.src, x.route.leader, []*route{x.route}, ms)
+	got := offsets[place{topic: x.route.p.tp.Topic, partition: x.route.p.tp.Partition}]
+	if got == nil {
+		return -1, cmp.Or(err, errNoPartition)
+	}
+	return got.Offset, refusal(got.ErrorCode)
+}
+
+func (x *verifier) compareConfigs(ctx context.Context, v view) error {
+	tp, sv := x.route.p.tp, &survey{problems: map[string]string{}}
+	if tp.Partition != 0 {
+		return nil
+	}
+	if err := sv.describe(ctx, x.src, []string{tp.Topic}); err != nil {
+		return err
+	}
+	if text := cmp.Or(sv.problems[tp.Topic], x.otherConfigs(v, sv, []string{tp.Topic})[tp.Topic]); text != "" {
+		x.Notices = append(x.Notices, text)
+	}
+	return nil
+}
+
+// compareStarts names records that only the source has. That is a fault unless retention may have deleted them.
+func (x *verifier) compareStarts(ctx context.Context, v view, sourceStart int64) error {
+	tp := x.route.p.tp
+	start, _ := x.partition.Bounds()
+	if start <= sourceStart {
+		return nil
+	}
+	text, sinceMs, n := startsDiffer(tp.Partition, start, sourceStart), int64(0), v.notes[tp.Topic]
+	ms, bytes := n.retention()
+	if x.src.pausesRetention(ctx) {
+		bytes = -1
+	} else if ms >= 0 {
+		sinceMs = max(0, x.host.Now().UnixMilli()-ms)
+	}
+	kept, err := x.offsetAt(ctx, sinceMs)
+	if err == nil && kept >= 0 && kept < start && bytes < 0 && !v.keepsLess(tp.Topic) && !n.deletesDone(tp.Topic) {
+		x.Difference, x.DiffersAt = text+". To get those records, delete the topic here: it is copied anew", kept
+	} else {
+		x.Notices = append(x.Notices, text)
+	}
+	return err
+}
+
 func (x *verifier) compareNext(ctx context.Context) error {
 	tp, req, sent := x.partition.TopicPartition(), kmsg.NewPtrFetchRequest(), x.now()
 	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(fetchWait.Milliseconds()), 1, firstFetchBytes
 	protocol.AddToFetch(req, protocol.FetchFrom{
 		Topic: tp.Topic, TopicID: x.route.topicID, Partition: tp.Partition, LeaderEpoch: x.route.epoch, Offset: x.Next, MaxBytes: req.MaxBytes,
 	})
-	resp, err := req.RequestWith(ctx, x.src.Broker(int(x.route.leader)))
+	resp, err := x.src.fetchPatiently(ctx, x.src.Broker(int(x.route.leader)), req)
 	if err != nil {
-		return x.src.unreachable(err)
+		return err
 	}
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 		return errNoPartition

@@ -72,6 +72,9 @@ func (p *Partition) MirrorPhase() config.MirrorPhase {
 	return p.state.config.Mirror
 }
 
+// KeepFrom keeps the retention of a mirrored topic from deleting an offset, and those after it.
+func (p *Partition) KeepFrom(offset int64) { p.Log().KeepFrom(offset) }
+
 // OpenTransactions lists the producers that have a transaction open, the oldest one first.
 func (p *Partition) OpenTransactions() []storage.ProducerState { return p.Log().OpenTransactions() }
 

@@ -111,6 +111,9 @@ func (l *topicLog) fetch(ctx context.Context, in incarnation, offset int64) (bat
 	request := kmsg.NewPtrFetchRequest()
 	protocol.AddToFetch(request, protocol.FetchFrom{Topic: Topic, TopicID: in.topicID, LeaderEpoch: in.epoch, Offset: offset, MaxBytes: 1 << 20})
 	response, err := request.RequestWith(ctx, l.client.Broker(int(in.leader)))
+	for err == nil && protocol.OnlyThrottled(response) { // the client waits for the throttle time, or until ctx ends
+		response, err = request.RequestWith(ctx, l.client.Broker(int(in.leader)))
+	}
 	if err != nil {
 		return nil, 0, err
 	}

@@ -136,6 +136,9 @@ func (h *Host) fetchFrom(ctx context.Context, leader int32, topic string, r Rang
 	if err != nil {
 		return c, err
 	}
+	if protocol.OnlyThrottled(resp) { // the leader may be Kafka
+		return c, protocol.OffsetNotAvailable
+	}
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 		return c, errNoPartition
 	}

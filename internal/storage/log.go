@@ -44,6 +44,8 @@ type Log struct {
 	config atomic.Pointer[config.Topic]
 	// floor is what SetFloor has set.
 	floor atomic.Int64
+	// keepFrom is what KeepFrom has set.
+	keepFrom atomic.Int64
 	// copying is true while the log has a Future.
 	copying atomic.Bool
 	// flushTimed is true while a timer runs for flush.ms.

@@ -2,6 +2,7 @@ package storage
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -75,6 +76,17 @@ func (l *Log) retireSegments() (bool, error) {
 	return l.start > before, nil
 }
 
+// KeepFrom sets the RetentionLimit of a mirrored topic. It is 0 until then, so followers go by their leader's start.
+func (l *Log) KeepFrom(offset int64) { l.keepFrom.Store(offset) }
+
+// RetentionLimit is the offset from which on retention deletes nothing.
+func (l *Log) RetentionLimit() int64 {
+	if l.config.Load().Mirror == "" {
+		return math.MaxInt64
+	}
+	return l.keepFrom.Load()
+}
+
 // expired counts the expired segments, beginning with the first.
 func (l *Log) expired(c *config.Topic, now int64) (int, error) {
 	hw := l.HighWatermark()
@@ -98,7 +110,7 @@ func (l *Log) expired(c *config.Topic, now int64) (int, error) {
 		if err != nil {
 			return 0, err
 		}
-		if !tooMuch && !tooOld && upper > l.start {
+		if (!tooMuch && !tooOld || upper > l.RetentionLimit()) && upper > l.start {
 			return i, nil
 		}
 		excess -= s.size

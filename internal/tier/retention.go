@@ -47,7 +47,8 @@ func (l *leader) expire() error {
 
 // retention decides which extents go, the oldest first.
 type retention struct {
-	start, highWatermark int64
+	// limit is the high watermark, or less for a mirror.
+	start, limit int64
 	// excess is the number of bytes above retention.bytes. Extents before the time oldest go.
 	excess, oldest int64
 }
@@ -55,7 +56,8 @@ type retention struct {
 func (l *leader) retention(h *extent.Head) retention {
 	now, configsKnown := l.options.Expiry()
 	c := l.log().Config()
-	r := retention{start: max(h.Start, l.log().StartOffset()), highWatermark: l.partition.HighWatermark(), excess: -1, oldest: math.MinInt64}
+	limit := min(l.partition.HighWatermark(), l.log().RetentionLimit())
+	r := retention{start: max(h.Start, l.log().StartOffset()), limit: limit, excess: -1, oldest: math.MinInt64}
 	if !c.Remote.Enable || !c.Delete || !configsKnown {
 		return r
 	}
@@ -71,5 +73,5 @@ func (l *leader) retention(h *extent.Head) retention {
 }
 
 func (r *retention) expires(ref *extent.Ref) bool {
-	return ref.End <= r.start || ref.End <= r.highWatermark && (ref.Time < r.oldest || ref.Bytes <= r.excess)
+	return ref.End <= r.start || ref.End <= r.limit && (ref.Time < r.oldest || ref.Bytes <= r.excess)
 }

@@ -95,4 +95,6 @@ type Verified struct {
 	// Difference names the first one, which is at DiffersAt.
 	Difference string `json:"difference,omitempty"`
 	DiffersAt  int64  `json:"differs_at,omitempty"`
+	// Notices name what differs without being a fault. Those of partition 0 include the topic's configs.
+	Notices []string `json:"notices,omitempty"`
 }

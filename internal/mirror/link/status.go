@@ -86,10 +86,11 @@ type Partition struct {
 	// Leader and LeaderEpoch are -1 if no leader has answered. Then nothing else is known.
 	Leader      int32 `json:"leader"`
 	LeaderEpoch int32 `json:"leader_epoch"`
-	// End is the high watermark here. SourceEnd is the last known one of the source, or -1.
-	Start     int64 `json:"start_offset"`
-	End       int64 `json:"end_offset"`
-	SourceEnd int64 `json:"source_end_offset"`
+	// End is the high watermark here. SourceStart and SourceEnd are the last known bounds of the source, or -1.
+	Start       int64 `json:"start_offset"`
+	End         int64 `json:"end_offset"`
+	SourceStart int64 `json:"source_start_offset"`
+	SourceEnd   int64 `json:"source_end_offset"`
 	// LogEnd includes what is not committed yet. It may still rise without the source while Recovering is set.
 	LogEnd     int64 `json:"log_end_offset"`
 	Recovering bool  `json:"recovering,omitempty"`
@@ -257,7 +258,7 @@ func (s *Status) unanswered() Status {
 		t.Partitions = nil
 		for id := range t.Count {
 			t.Partitions = append(t.Partitions, Partition{
-				Partition: id, Leader: -1, LeaderEpoch: -1, SourceEnd: -1, Blocked: true,
+				Partition: id, Leader: -1, LeaderEpoch: -1, SourceStart: -1, SourceEnd: -1, Blocked: true,
 				Problem: "it has no leader here that answers: see 'ottla cluster health'",
 			})
 		}

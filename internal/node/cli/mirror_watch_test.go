@@ -27,7 +27,7 @@ func TestMirrorIsWatched(t *testing.T) {
 	to.want("mirror create m --from "+from.node.Addr(), succeeds)
 
 	const orders = `\{mirror="m",topic="orders"\} `
-	to.await("mirror status --partitions", "clicks mirroring 0 1 1 1 0.0 orders mirroring 0 1 2 2 0.0")
+	to.await("mirror status --partitions", "clicks mirroring 0 1 1 1 0.0 0 0 orders mirroring 0 1 2 2 0.0 0 0")
 	metrics := to.await("/metrics", "ottla_mirror_lag_records"+orders+"0 ", "ottla_mirror_lag_seconds"+orders+"0 ", "ottla_mirror_stopped_partitions"+orders+"0 ",
 		`copied_bytes_total\{mirror="m"\} [1-9]`, `converted_messages_total\{mirror="m"\} 0`, `mirror_paused\{mirror="m"\} 0`, `mirror_problems\{mirror="m"\} 0`)
 	alerts, err := os.ReadFile("../../../packaging/helm/ottla/files/alerts.yaml")

@@ -1,0 +1,257 @@
+package mirror
+
+// This file keeps the log starts in step. Retention here deletes nothing that the source still has.
+// A deletion in the source is copied only where it means that records are done with:
+//
+//   - A delay topic is trimmed up to its oldest pending record, or by an operator who withdraws some.
+//   - Kafka Streams deletes what it has committed of a repartition topic.
+//
+// What came of those records is in other topics, whose copies may be behind. So the start follows only
+// when all topics and groups have what the source had when it was seen. A failover before that still finds the records.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/config"
+	"ottla/internal/metadata"
+	"ottla/internal/mirror/link"
+	"ottla/internal/replica"
+	"ottla/internal/schema"
+	"ottla/internal/service"
+	"ottla/internal/xsync"
+)
+
+const (
+	// startMargin allows for brokers whose clocks differ.
+	startMargin  = 10 * time.Second
+	startsAtOnce = 8
+)
+
+// repartitionSuffixes end the names of the topics that Kafka Streams purges.
+var repartitionSuffixes = []string{"-repartition", "-subscription-registration-topic", "-subscription-response-topic"}
+
+func (n *note) delays() bool { return n.Configs[config.DelayTarget] != "" }
+
+// deletesDone tells whether the source deletes the records of a topic as soon as they are done with. It is no loss to miss them.
+func (n *note) deletesDone(topic string) bool {
+	joins := strings.Contains(topic, "-KTABLE-FK-JOIN-SUBSCRIPTION-") && strings.HasSuffix(topic, "-topic")
+	repartitions := joins || slices.ContainsFunc(repartitionSuffixes, func(suffix string) bool { return strings.HasSuffix(topic, suffix) })
+	return n.delays() || repartitions && !n.compacts()
+}
+
+// limitRetention is called by the router, at least every metadataAge.
+func (p *partition) limitRetention(v view) {
+	limit := int64(math.MaxInt64)
+	if !v.keepsLess(p.tp.Topic) {
+		p.update(func() { limit = p.sourceStart })
+	}
+	p.Partition.KeepFrom(limit)
+	if start, _ := p.Partition.Bounds(); start > p.toldStart && p.Partition.RaiseStart(start) == nil { // which tells idle followers
+		p.toldStart = start
+	}
+}
+
+// startRequest asks a leader to raise a log start. With Durable the answer waits until no replica can lose that.
+type startRequest struct {
+	Topic     string
+	TopicID   metadata.UUID
+	Partition int32
+	Start     int64
+	Durable   bool
+}
+
+// seenStarts are those that the source had at a time.
+type seenStarts struct {
+	requests []startRequest
+	at       time.Time
+}
+
+// followStarts is a step of each round.
+func (s *syncer) followStarts(ctx context.Context, v view, groups *sourceGroups, status *link.Status) {
+	if len(s.seen.requests) > 0 && !s.hasAll(status, s.seen.at.Add(startMargin)) {
+		return
+	}
+	if err := s.raiseStarts(ctx, s.seen.requests); err != nil {
+		s.host.Log.Debug("a log start is followed later", "mirror", s.name, "error", err)
+	}
+	s.seen = seenStarts{at: s.host.Now()}
+	for _, name := range v.in(config.Mirroring) {
+		t := status.Topic(name)
+		for i := 0; t != nil && i < len(t.Partitions); i++ {
+			p := &t.Partitions[i]
+			if done := doneBefore(name, v.notes[name], p, groups); p.Matches && done > p.Start {
+				s.seen.requests = append(s.seen.requests, startRequest{Topic: name, TopicID: v.topic(name).ID, Partition: p.Partition, Start: done})
+			}
+		}
+	}
+}
+
+// hasAll tells whether the topics and the groups have what the source had at a time.
+func (s *syncer) hasAll(status *link.Status, at time.Time) bool {
+	behind := func(t link.Topic) bool { return t.State != link.Promoted && currentMs(&t) < at.UnixMilli() }
+	return s.GroupsAt != nil && s.GroupsAt.After(at) && len(status.Topics) > 0 && !slices.ContainsFunc(status.Topics, behind)
+}
+
+// doneBefore returns the offset before which the source is done with a partition, or 0. A name alone deletes
+// nothing: a repartition topic must also lack a retention, and each of its groups must have passed the records.
+func doneBefore(topic string, n *note, p *link.Partition, groups *sourceGroups) int64 {
+	if n.delays() {
+		return p.SourceStart
+	}
+	if ms, bytes := n.retention(); !n.deletesDone(topic) || ms >= 0 || bytes >= 0 || groups.unlisted != nil || len(groups.problems) > 0 {
+		return 0
+	}
+	var committed []int64
+	for _, g := range groups.offsets {
+		if at, has := g.Topics[topic][p.Partition]; has {
+			committed = append(committed, at.Offset)
+		}
+	}
+	if len(committed) == 0 {
+		return 0
+	}
+	return min(p.SourceStart, slices.Min(committed))
+}
+
+// takeDelayStarts is the last step of a planned promotion. So no record is delivered that the source has withdrawn.
+func (m *mirror) takeDelayStarts(ctx context.Context, v view, src *source, topics []string) error {
+	topics = slices.DeleteFunc(slices.Clone(topics), func(name string) bool { return !v.notes[name].delays() })
+	if len(topics) == 0 {
+		return nil
+	}
+	listing, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	starts, err := kadm.NewClient(src.Client).ListStartOffsets(listing, topics...)
+	if err := errors.Join(err, starts.Error()); err != nil {
+		return src.unreachable(err)
+	}
+	var requests []startRequest
+	for _, name := range topics {
+		for p := range int32(v.topic(name).NumPartitions()) {
+			if start := starts[name][p].Offset; start > 0 {
+				requests = append(requests, startRequest{Topic: name, TopicID: v.topic(name).ID, Partition: p, Start: start, Durable: true})
+			}
+		}
+	}
+	return m.raiseStarts(ctx, requests)
+}
+
+// raiseStarts ends at the first error.
+func (m *mirror) raiseStarts(ctx context.Context, requests []startRequest) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	return xsync.Each(ctx, startsAtOnce, requests, func(ctx context.Context, r startRequest) error {
+		call := service.Call{Topic: r.Topic, Partition: r.Partition, Kind: kindStart, Request: &service.JSON[startRequest]{Value: r}, Response: new(service.JSON[startRequest])}
+		if err := m.host.Call(ctx, call); err != nil {
+			return fmt.Errorf("topic %s: partition %d does not begin at the source's offset %d yet: %w", r.Topic, r.Partition, r.Start, err)
+		}
+		return nil
+	})
+}
+
+func (s *Service) serveStart(ctx context.Context, request *service.JSON[startRequest]) (schema.Value, error) {
+	r := request.Value
+	p, err := s.host.Replicas.Partition(r.Topic, r.Partition)
+	if err != nil {
+		return nil, err
+	}
+	if phase := p.MirrorPhase(); p.TopicPartition().TopicID != r.TopicID || phase != config.Mirroring && phase != config.Promoting {
+		return nil, errDropped
+	}
+	if err = p.Leads(replica.NoEpoch); err == nil {
+		err = p.RaiseStart(r.Start)
+	}
+	if err == nil && r.Durable {
+		err = awaitStart(ctx, p, r.Start)
+	}
+	return request, err
+}
+
+func awaitStart(ctx context.Context, p *replica.Partition, start int64) error {
+	ctx, cancel := context.WithTimeout(ctx, commitWait)
+	defer cancel()
+	for {
+		if low, err := p.LowWatermark(); err != nil || low >= start {
+			return err
+		}
+		if !xsync.Sleep(ctx, firstRetry/4) {
+			return errors.New("the replicas here have not confirmed it: see 'ottla cluster health'")
+		}
+	}
+}
+
+func startsDiffer(partition int32, here, there int64) string {
+	return fmt.Sprintf("partition %d begins at offset %d here and at %d in the source", partition, here, there)
+}
+
+// laterStarts names the topics that lack records at their beginning.
+func laterStarts(status *link.Status, topics []string) map[string]string {
+	return firstPartitions(status, topics, ", so the records between are not taken over", func(_ string, p link.Partition) bool {
+		return p.SourceStart >= 0 && p.Start > p.SourceStart
+	})
+}
+
+// earlierStarts names the delay topics whose start has not followed yet.
+func earlierStarts(v view, status *link.Status, topics []string) map[string]string {
+	const effect = ". Delayed records between are delivered here if they look pending, also those that were withdrawn there"
+	return firstPartitions(status, topics, effect, func(topic string, p link.Partition) bool {
+		return v.notes[topic].delays() && p.Start < p.SourceStart
+	})
+}
+
+func firstPartitions(status *link.Status, topics []string, effect string, differs func(string, link.Partition) bool) map[string]string {
+	texts := map[string]string{}
+	for _, name := range topics {
+		t := status.Topic(name)
+		if t == nil {
+			continue
+		}
+		if i := slices.IndexFunc(t.Partitions, func(p link.Partition) bool { return differs(name, p) }); i >= 0 {
+			texts[name] = startsDiffer(t.Partitions[i].Partition, t.Partitions[i].Start, t.Partitions[i].SourceStart) + effect
+		}
+	}
+	return texts
+}
+
+// checkPause names the topics whose records only the source's pause of retention keeps. A promotion would let them expire.
+func (m *mirror) checkPause(ctx context.Context, v view, src *source, topics []string) map[string]string {
+	obstacles := map[string]string{}
+	for _, name := range topics {
+		ms, bytes := (&note{Configs: v.img.Configs(metadata.ResourceTopic, name)}).retention()
+		if (ms >= 0 || bytes >= 0) && !v.notes[name].delays() && !v.keepsLess(name) {
+			obstacles[name] = "retention is paused in the source, and would delete its old records here after the promotion. " +
+				"Run 'ottla config broker --set " + config.RetentionPaused + "=true' here, or end the pause there"
+		}
+	}
+	if len(obstacles) == 0 || m.host.Config().RetentionPaused || !src.pausesRetention(ctx) {
+		return nil
+	}
+	return obstacles
+}
+
+// pausesRetention is false if the source does not tell. That takes DescribeConfigs on its cluster.
+func (s *source) pausesRetention(ctx context.Context) bool {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	meta, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}).RequestWith(ctx, s)
+	if err != nil || len(meta.Brokers) == 0 {
+		return false
+	}
+	broker := kmsg.DescribeConfigsRequestResource{
+		ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(meta.Brokers[0].NodeID)), ConfigNames: []string{config.RetentionPaused},
+	}
+	resp, err := (&kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{broker}}).RequestWith(ctx, s)
+	return err == nil && len(resp.Resources) == 1 && slices.ContainsFunc(resp.Resources[0].Configs, func(c kmsg.DescribeConfigsResponseResourceConfig) bool {
+		return c.Name == config.RetentionPaused && c.Value != nil && strings.EqualFold(*c.Value, "true")
+	})
+}
