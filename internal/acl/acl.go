@@ -126,12 +126,20 @@ func (b Binding) Check() error {
 	return nil
 }
 
-// covers reports whether the pattern of the binding matches a resource name.
-func (b Binding) covers(name string) bool {
+// Covers reports whether the pattern of the binding matches a resource name.
+func (b Binding) Covers(name string) bool {
 	if b.Pattern == Prefixed {
 		return strings.HasPrefix(name, b.Name)
 	}
 	return b.Name == name || b.Name == Wildcard
+}
+
+// Prefix returns the text with which the names of its resources begin. Unless wide is set, that is the only name.
+func (b Binding) Prefix() (text string, wide bool) {
+	if b.Pattern == Literal && b.Name == Wildcard {
+		return "", true
+	}
+	return b.Name, b.Pattern == Prefixed
 }
 
 // Filter selects bindings for DescribeAcls and DeleteAcls. Nil and Any select
@@ -163,7 +171,7 @@ func (f *Filter) Matches(b *Binding) bool {
 		return false
 	}
 	if f.Pattern == Match {
-		return f.Name == nil || b.covers(*f.Name)
+		return f.Name == nil || b.Covers(*f.Name)
 	}
 	return selects(f.Pattern, b.Pattern) && selectsText(f.Name, b.Name)
 }

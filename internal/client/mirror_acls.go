@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -25,18 +26,45 @@ func (r *Reversal) checkACLs(ctx context.Context, forward *link.Status) ([]strin
 	if err := cmp.Or(errOld, errNew); err != nil {
 		return nil, fmt.Errorf("the ACLs of both sides cannot be compared: %w", err)
 	}
-	copied, alone := map[acl.Binding]bool{}, map[string]string{}
+	rights, alone := map[acl.Binding][]acl.Binding{}, map[string]string{}
 	for _, b := range other {
-		copied[b] = true
+		rights[rightOf(b)] = append(rights[rightOf(b)], b)
 	}
 	for _, b := range old {
 		there := b
 		there.Principal = cmp.Or(forward.Principals[b.Principal], b.Principal)
-		if link.CopiesACLs(b.Type) && !copied[there] && !link.IsSaved(b.Name) {
+		if link.CopiesACLs(b.Type) && !isCopied(there, rights[rightOf(there)], forward.Topics) && !link.IsSaved(b.Name) {
 			alone["'"+b.String()+"'"] = "only this cluster has it. If it was revoked on the other side, delete it here with 'ottla acl delete'; otherwise create it there"
 		}
 	}
 	return link.Lines("ACL", alone), nil
+}
+
+// rightOf leaves out the name. For transactional ids an operator replaces a wildcard, perhaps with other operations.
+func rightOf(b acl.Binding) acl.Binding {
+	if b.Name, b.Pattern = "", acl.Literal; b.Type == acl.TransactionalID && b.Permission == acl.Allow {
+		b.Operation, b.Host = acl.All, acl.Wildcard
+	}
+	return b
+}
+
+// isCopied tells whether some ACLs with the same right are what a mirror makes of one: it narrows those that reach beyond its topics.
+func isCopied(b acl.Binding, others []acl.Binding, topics []link.Topic) bool {
+	if slices.Contains(others, b) {
+		return true
+	}
+	if b.Type == acl.Topic {
+		return !slices.ContainsFunc(topics, func(t link.Topic) bool {
+			return b.Covers(t.Name) && !slices.ContainsFunc(others, func(other acl.Binding) bool { return other.Covers(t.Name) })
+		})
+	}
+	stem, wide := b.Prefix()
+	narrows := wide && b.Permission == acl.Allow && (b.Type == acl.Group || stem == "")
+	return slices.ContainsFunc(others, func(other acl.Binding) bool {
+		otherStem, otherWide := other.Prefix()
+		includes := otherWide && strings.HasPrefix(stem, otherStem) && other.Operation == b.Operation && other.Host == b.Host
+		return includes || narrows && b.Covers(other.Name)
+	})
 }
 
 // protect gives the copy of a saved topic no reader that the topic itself has not.

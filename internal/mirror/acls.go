@@ -3,9 +3,10 @@ package mirror
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
-	"maps"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -18,7 +19,7 @@ import (
 
 // readACLs returns those of topics, groups and transactional ids, with the principals of this
 // cluster. left counts the others.
-func readACLs(ctx context.Context, v view, src *source) (wanted map[acl.Binding]bool, left int, _ error) {
+func readACLs(ctx context.Context, v view, src *source) (all aclSet, left int, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	req := &kmsg.DescribeACLsRequest{
@@ -32,88 +33,159 @@ func readACLs(ctx context.Context, v view, src *source) (wanted map[acl.Binding]
 	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
 		return nil, 0, fmt.Errorf("ACLs are not copied: the source needs an authorizer, and the mirror's login Describe on the cluster: %w", err)
 	}
-	wanted = map[acl.Binding]bool{}
+	all = aclSet{}
 	for _, r := range resp.Resources {
 		if !link.CopiesACLs(r.ResourceType) {
 			left += len(r.ACLs)
 			continue
 		}
 		for _, a := range r.ACLs {
-			b := acl.Binding{
+			all[acl.Binding{
 				Type: r.ResourceType, Name: r.ResourceName, Pattern: r.ResourcePatternType,
 				Principal: cmp.Or(v.Principals[a.Principal], a.Principal), Host: a.Host, Operation: a.Operation, Permission: a.PermissionType,
-			}
-			if err := b.Check(); err != nil {
-				return nil, 0, fmt.Errorf("no ACL is copied, because %.300s is not valid here: %w", b, err)
-			}
-			wanted[b] = true
+			}] = true
 		}
 	}
-	return wanted, left, nil
+	return all, left, nil
 }
 
-func (m *mirror) followACLs(ctx context.Context, src *source) error {
-	v, err := m.load()
-	c := controller.MirrorChange{Notes: map[string]string{}}
-	if err == nil {
-		err = addACLs(ctx, v, src, &c)
+// newACLPlan takes the topics that a change adds to the mirror. left is that of readACLs.
+func newACLPlan(ctx context.Context, v view, src *source, added []controller.MirrorTopic) (p *aclPlan, left int, err error) {
+	var names []string
+	for _, t := range added {
+		names = append(names, t.Name)
 	}
+	p = &aclPlan{scope: newACLScope(v, names), here: aclSet{}, own: setOf(v.acls), adopted: setOf(v.adopted)}
+	for record := range v.img.ACLs() {
+		p.here[security.Binding(record)] = true
+	}
+	if p.source, left, err = readACLs(ctx, v, src); err == nil && v.adopted == nil && len(v.acls) > 0 {
+		var reversed bool
+		reversed, err = src.wasMirrored(ctx, v.in(readOnly...))
+		p.inherit(reversed)
+	}
+	return p, left, err
+}
+
+// wasMirrored tells whether one of some topics sets all deleting configs itself, as a mirror does. Release 0.4.0 leaves no other trace of a reversal.
+func (s *source) wasMirrored(ctx context.Context, topics []string) (bool, error) {
+	if len(topics) == 0 {
+		return false, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	for _, name := range topics[:min(len(topics), configsPerRequest)] {
+		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name, ConfigNames: deleting})
+	}
+	resp, err := req.RequestWith(ctx, s)
 	if err != nil {
-		return err
+		return false, s.unreachable(err)
 	}
-	if _, err := m.change(ctx, v, c); err != nil {
-		return fmt.Errorf("ACLs are not copied: %w", err)
-	}
-	return nil
+	return slices.ContainsFunc(resp.Resources, func(r kmsg.DescribeConfigsResponseResource) bool {
+		set := slices.DeleteFunc(r.Configs, func(c kmsg.DescribeConfigsResponseResourceConfig) bool {
+			return c.Source != kmsg.ConfigSourceDynamicTopicConfig || !slices.Contains(deleting, c.Name)
+		})
+		return len(set) == len(deleting)
+	}), nil
 }
 
-// addACLs lets a change create the source's ACLs. It deletes those of the mirror that the source has
-// deleted: a right that was revoked must not live on. It never deletes another.
+// addTo adds the plan to a change, unless nothing is to be done.
+func (p *aclPlan) addTo(v view, c *controller.MirrorChange) {
+	own, adopted := p.own.sorted(), append([]acl.Binding{}, p.adopted.sorted()...)
+	if len(p.create)+len(p.remove) > 0 || !slices.Equal(own, v.acls) || !slices.Equal(adopted, v.adopted) || v.adopted == nil && len(own) > 0 {
+		c.CreateACLs, c.DeleteACLs = p.create.sorted(), p.remove.sorted()
+		c.Notes[aclsNote], c.Notes[adoptedNote] = encode(own), encode(adopted)
+	}
+}
+
+var errACLs = errors.New("not all ACLs are followed")
+
+func (p *aclPlan) obstacle() error {
+	if len(p.obstacles) == 0 {
+		return nil
+	}
+	lines := link.Lines("ACL", p.obstacles)
+	return fmt.Errorf("%w: %s", errACLs, strings.Join(lines[:min(len(lines), 3)], "; "))
+}
+
+// followACLs returns the obstacles after it has done all that they allow.
+func (m *mirror) followACLs(ctx context.Context, src *source) error {
+	for range 2 * maxOwnACLs / aclsPerChange {
+		v, err := m.load()
+		if err != nil || !v.ACLs || v.Promoted {
+			return err
+		}
+		p, _, err := newACLPlan(ctx, v, src, nil)
+		if err != nil {
+			return err
+		}
+		c := controller.MirrorChange{Notes: map[string]string{}}
+		p.run()
+		p.addTo(v, &c)
+		if _, err := m.change(ctx, v, c); err != nil {
+			return fmt.Errorf("ACLs are not copied: %w", err)
+		}
+		if !p.more {
+			return p.obstacle()
+		}
+	}
+	return errors.New("not all ACLs are copied yet")
+}
+
+// addACLs adds those of the new topics of a change. It fails if one of their denials might be missing.
 func addACLs(ctx context.Context, v view, src *source, c *controller.MirrorChange) error {
 	if !v.ACLs || v.Promoted {
 		return nil
 	}
-	missing, _, err := readACLs(ctx, v, src)
+	p, _, err := newACLPlan(ctx, v, src, c.Topics)
 	if err != nil {
 		return err
 	}
-	own := map[acl.Binding]bool{}
-	for _, b := range v.acls {
-		if missing[b] {
-			own[b] = true
-		} else {
-			c.DeleteACLs = append(c.DeleteACLs, b)
-		}
+	if p.run(); p.unsafe {
+		return p.obstacle()
 	}
-	for record := range v.img.ACLs() {
-		delete(missing, security.Binding(record))
-	}
-	if len(missing)+len(c.DeleteACLs) > 0 {
-		maps.Copy(own, missing)
-		c.CreateACLs, c.Notes[aclsNote] = sortedACLs(missing), encode(sortedACLs(own))
-	}
+	p.addTo(v, c)
 	return nil
 }
 
-// adoptACLs makes those that both sides have the mirror's own. So the old side of a reversal follows their revocation.
+// adoptACLs is aclPlan.adopt for the change that holds the topics.
 func adoptACLs(ctx context.Context, v view, src *source, c *controller.MirrorChange) error {
 	if !v.ACLs {
 		return nil
 	}
-	there, _, err := readACLs(ctx, v, src)
-	own := map[acl.Binding]bool{}
-	for _, b := range v.acls {
-		own[b] = true
+	p, _, err := newACLPlan(ctx, v, src, c.Topics)
+	if err == nil {
+		p.adopt()
+		p.addTo(v, c)
 	}
-	for record := range v.img.ACLs() {
-		if b := security.Binding(record); there[b] {
-			own[b] = true
-		}
-	}
-	c.Notes[aclsNote] = encode(sortedACLs(own))
 	return err
 }
 
-func sortedACLs(set map[acl.Binding]bool) []acl.Binding {
-	return slices.SortedFunc(maps.Keys(set), func(a, b acl.Binding) int { return cmp.Compare(a.String(), b.String()) })
+// checkACLs adds to the result of a command what following the ACLs would meet.
+func (s *Service) checkACLs(ctx context.Context, v view, src *source, added []controller.MirrorTopic, adopts bool, r *link.Result) {
+	if !v.ACLs || v.Promoted {
+		return
+	}
+	p, left, err := newACLPlan(ctx, v, src, added)
+	if err != nil {
+		r.Obstacles = append(r.Obstacles, err.Error())
+		return
+	}
+	if adopts {
+		p.adopt()
+	}
+	p.run()
+	r.Obstacles = append(r.Obstacles, link.Lines("ACL", p.obstacles)...)
+	r.Notices = slices.Concat(r.Notices, s.authorizerNotice(v), link.Lines("ACL", p.narrowed))
+	if left > 0 {
+		r.Notices = append(r.Notices, fmt.Sprintf("%d ACLs of the cluster itself, of users and of tokens are not copied", left))
+	}
+}
+
+func (s *Service) authorizerNotice(v view) []string {
+	if !v.ACLs || s.host.Writes.Authorizer != nil {
+		return nil
+	}
+	return []string{"this cluster has no authorizer, so the copied ACLs have no effect, and anybody may read the topics. Set authorizer.class.name on its nodes"}
 }

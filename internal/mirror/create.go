@@ -55,6 +55,7 @@ func (s *Service) create(ctx context.Context, c *link.Command, r *link.Result) e
 		v.Paused = v.Paused || v.version == 0 // until its release
 	}
 	s.check(ctx, v, src, sv, r)
+	s.checkACLs(ctx, v, src, slices.Concat(sv.changes, change.Topics), c.Action == link.Hold, r)
 	if c.Action == link.Check || c.DryRun || len(r.Obstacles) > 0 && v.version == 0 {
 		return nil
 	}
@@ -122,14 +123,6 @@ func (s *Service) check(ctx context.Context, v view, src *source, sv *survey, r 
 		if err := checkOffer(ctx, v, src); err != nil {
 			r.Obstacles = append(r.Obstacles, err.Error())
 		}
-	}
-	if !v.ACLs {
-		return
-	}
-	if _, left, err := readACLs(ctx, v, src); err != nil {
-		r.Obstacles = append(r.Obstacles, err.Error())
-	} else if left > 0 {
-		r.Notices = append(r.Notices, fmt.Sprintf("%d ACLs of the cluster itself, of users and of tokens are not copied", left))
 	}
 }
 

@@ -24,6 +24,7 @@ const (
 	settingsNote = "settings"
 	aclsNote     = "acls"
 	floorsNote   = "floors"
+	adoptedNote  = "adopted-acls"
 	topicNotes   = "topic/"
 	groupNotes   = "group/"
 
@@ -42,6 +43,8 @@ type state struct {
 	login   string
 	// acls are those that the mirror has created.
 	acls []acl.Binding
+	// adopted are those of the source for which this cluster had its own before a reversal. Release 0.4.0 leaves it nil.
+	adopted []acl.Binding
 	// groups are those whose offsets it has copied, and which the source still has.
 	groups []string
 	// deleted are those that only this cluster still has.
@@ -123,6 +126,8 @@ func parseState(img *metadata.Image, name string) (*state, error) {
 			err = json.Unmarshal([]byte(text), &s.floors)
 		case key == aclsNote:
 			err = json.Unmarshal([]byte(text), &s.acls)
+		case key == adoptedNote:
+			err = json.Unmarshal([]byte(text), &s.adopted)
 		case key == config.MirrorLogin:
 			s.login = text
 		}

@@ -2,6 +2,7 @@ package mirror
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -40,7 +41,7 @@ func (m *mirror) planPromotion(ctx context.Context, v view, c *link.Command, r *
 		if err := m.followTopics(ctx, v, src, sv); err != nil {
 			return v, err
 		}
-		if err := m.followACLs(ctx, src); err != nil {
+		if err := m.followACLs(ctx, src); err != nil && !errors.Is(err, errACLs) { // checkACLs names those
 			r.Obstacles = append(r.Obstacles, err.Error())
 		}
 		if v, err = m.load(); err != nil {
@@ -65,6 +66,7 @@ func (m *mirror) planPromotion(ctx context.Context, v view, c *link.Command, r *
 	maps.Copy(obstacles, topicObstacles(v, c, sv, status))
 	r.Obstacles = append(r.Obstacles, link.Lines("topic", obstacles)...)
 	r.Notices = slices.Concat(link.Lines("topic", m.otherConfigs(v, sv, topics)), link.Lines("topic", laterStarts(status, topics)), delayNotices(v, topics))
+	m.checkACLs(ctx, v, src, nil, false, r)
 	return v, m.planGroups(ctx, v, src, topics, c, r)
 }
 
