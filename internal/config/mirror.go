@@ -43,3 +43,35 @@ var mirrorKeys = []Key{
 			"that the mirror has created. Pruning with a file that lists the topic deletes it. It can stay for a rollback to 0.4.0.",
 		extension, used, since("0.5.0")),
 }
+
+// MirrorCredentials is the key by which an operator lends a broker's identity in AWS to mirrors.
+const MirrorCredentials = "ottla.mirror.aws.credentials"
+
+// mirrorLoginKeys: Mirrors. None is dynamic, or the right to alter configs would give that identity.
+var mirrorLoginKeys = []Key{
+	key(MirrorCredentials, String, "none",
+		"The identity of this broker that a mirror uses for AWS_MSK_IAM if its login has no key. Whoever may create a mirror can then read "+
+			"what that identity and the roles that trust it may read in MSK. "+
+			"web-identity: AWS_WEB_IDENTITY_TOKEN_FILE and AWS_ROLE_ARN. instance-role: the role of the EC2 instance or container.",
+		oneOf("none", "web-identity", "instance-role"), used, since("0.5.0")),
+	key(MirrorCredentials+".endpoint", String, null,
+		"URL of the token service for web-identity, or of the metadata service for instance-role. Not set: Amazon's.",
+		used, since("0.5.0")),
+	key("ottla.mirror.aws.role.endpoint", String, null,
+		"URL of the token service at which a mirror assumes the awsRoleArn of its login. Not set: Amazon's.",
+		used, since("0.5.0")),
+}
+
+// MirrorAWS has these keys, and the variables of Bucket.
+type MirrorAWS struct {
+	Credentials, CredentialsEndpoint, RoleEndpoint string
+	Variables                                      map[string]Secret
+}
+
+// MirrorAWS must be called on the snapshot of Load.
+func (b *Broker) MirrorAWS() MirrorAWS {
+	return MirrorAWS{
+		Credentials: b.values.str(MirrorCredentials), CredentialsEndpoint: b.values.str(MirrorCredentials + ".endpoint"),
+		RoleEndpoint: b.values.str("ottla.mirror.aws.role.endpoint"), Variables: b.Bucket.Variables,
+	}
+}

@@ -31,6 +31,7 @@ var sections = []section{
 	{"Metrics", ScopeBroker, metricsKeys},
 	{"Object storage", ScopeBroker, bucketKeys},
 	{"Tiered storage", ScopeBroker, remoteKeys},
+	{"Mirrors", ScopeBroker, mirrorLoginKeys},
 	{"Security", ScopeBroker, securityKeys},
 	{"TLS", ScopeBroker, sslKeys},
 	{"SASL", ScopeBroker, saslKeys},

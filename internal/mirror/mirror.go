@@ -22,6 +22,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/config"
 	"ottla/internal/controller"
 	"ottla/internal/coordinator"
 	"ottla/internal/group"
@@ -31,6 +32,7 @@ import (
 	"ottla/internal/service"
 	"ottla/internal/share"
 	sharestate "ottla/internal/share/state"
+	"ottla/internal/vfs"
 	"ottla/internal/xsync"
 )
 
@@ -53,6 +55,9 @@ const (
 type Options struct {
 	// Network reaches the source. It has no files.
 	Network security.Env
+	// AWS says whether a login may use the broker's identity. FS has only that purpose.
+	AWS config.MirrorAWS
+	FS  vfs.FS
 	// Published waits until this node has acted on the metadata up to an offset, or until ctx ends.
 	Published func(ctx context.Context, offset int64)
 	// These are MirrorOffsets and MirrorShareGroup of group.Coordinator, and share.Coordinator.Mirror.

@@ -120,6 +120,7 @@ func (s *Service) secure(stored string) (*security.Client, error) {
 		return nil, errors.New("it cannot be read: give it again with 'ottla mirror create NAME --from HOST --replace'")
 	}
 	env := s.options.Network
+	env.IAM = s.iamKeys
 	env.Variables, env.ReadFile = login.Variables, func(name string) ([]byte, error) {
 		if content, sent := login.Files[name]; sent {
 			return content, nil

@@ -64,6 +64,8 @@ func NewClient(s Settings, env Env) (c *Client, err error) {
 	c.User = m.options["username"]
 	if name := strings.ToUpper(s("sasl.mechanism")); name == GSSAPI || name == "" {
 		c.SASL, err = commandKerberos(s, m, env)
+	} else if name == MSKIAM {
+		c.SASL, err = iamMechanism(m.options, env)
 	} else {
 		c.SASL, err = clientMechanism("sasl.mechanism", name, s, m.options, env)
 	}

@@ -42,6 +42,8 @@ type Env struct {
 	Variables []string
 	// Dial reaches nodes, identity providers and KDCs.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
+	// IAM gives the keys for MSKIAM. If it is nil, the login must have one.
+	IAM func(IAMLogin) (IAMKeys, error)
 	// Now is the wall clock, for the expiry of certificates and tokens.
 	Now func() time.Time
 	// Log gets reloads and warnings. A Client does not use it.
