@@ -18,6 +18,8 @@ import (
 type ownSettings struct {
 	Configs  map[string]string `json:"configs,omitempty"`
 	Replicas int16             `json:"replicas"`
+	// Source has the source's configs at that time.
+	Source map[string]string `json:"source,omitempty"`
 	// Inherited are the configs that the mirror has set to this cluster's defaults.
 	Inherited []string `json:"inherited,omitempty"`
 }
@@ -39,7 +41,7 @@ func (s *Service) hold(ctx context.Context, v view, src *source, sv *survey, com
 		effective := s.effective(v.img, set)
 		promotion, known := command.Promotions[name]
 		configs := heldConfigs(effective, n.Configs, v.Link, promotion, known)
-		n.CompleteMs, n.Own = promotion.Ms, &ownSettings{Replicas: int16(len(here.Partition(0).Replicas))}
+		n.CompleteMs, n.Own = promotion.Ms, &ownSettings{Replicas: int16(len(here.Partition(0).Replicas)), Source: n.Configs}
 		n.Own.pin(set, effective, configs)
 		c.Topics = append(c.Topics, controller.MirrorTopic{Name: name, ID: here.ID, Phase: config.Held, Configs: configs, Notes: n.as(name)})
 	}
@@ -96,17 +98,18 @@ func (o *ownSettings) pin(set, effective map[string]string, changes map[string]*
 	})
 }
 
-// giveTo sets them for a topic that is created again. A delay topic needs the configs of its source.
-func (o *ownSettings) giveTo(t *controller.MirrorTopic) {
+// giveTo sets them for a topic that is created again, with what the source has changed since.
+// A delay topic needs the configs of its source.
+func (o *ownSettings) giveTo(t *controller.MirrorTopic, source, overrides map[string]string) {
 	if o == nil {
 		return
 	}
 	delays := t.Configs[config.DelayTarget] != nil
 	if !delays {
-		clear(t.Configs)
+		t.Configs = followConfigs(o.Configs, o.Source, source, overrides)
 	}
 	for name, value := range o.Configs {
-		if !delays || !slices.Contains(followed, name) {
+		if t.Configs[name] == nil && (!delays || !slices.Contains(followed, name)) {
 			t.Configs[name] = &value
 		}
 	}

@@ -129,7 +129,7 @@ func (s *Service) compareTopic(v view, sv *survey, name string) error {
 		defaults := s.effective(v.img, nil)
 		maps.DeleteFunc(defaults, func(key, _ string) bool { return sv.effective[name][key] != valueOf(nil, key) }) // the source must have told it
 		change.Replicas, change.Phase, change.Configs = s.replicasOf(v, there), config.Mirroring, firstConfigs(n.Configs, overrides, defaults)
-		n.Own.giveTo(&change)
+		n.Own.giveTo(&change, n.Configs, overrides)
 		sv.changes = append(sv.changes, change)
 		return nil
 	}
