@@ -92,8 +92,9 @@ func (s *Service) serveReadCut(ctx context.Context, request *service.JSON[cutQue
 	if err != nil {
 		return nil, err
 	}
+	start, _ := p.Bounds()
 	q, found := request.Value, storedCut{AtMs: request.Value.FromMs}
-	all := service.Range{TopicID: p.TopicPartition().TopicID, From: p.Log().StartOffset(), Until: end.Offset, Isolation: replica.ReadUncommitted, MaxBytes: firstFetchBytes}
+	all := service.Range{TopicID: p.TopicPartition().TopicID, From: start, Until: end.Offset, Isolation: replica.ReadUncommitted, MaxBytes: firstFetchBytes}
 	for b, err := range s.host.Read(ctx, all) {
 		if err != nil {
 			return nil, err
@@ -186,7 +187,7 @@ func (m *mirror) applyFloors(v view) {
 				floor = offsets[placed.ID]
 			}
 			if p, err := m.host.Replicas.Partition(name, placed.ID); err == nil {
-				p.Log().SetFloor(floor)
+				p.SetFloor(floor)
 			}
 		}
 	}

@@ -75,6 +75,9 @@ func (p *Partition) MirrorPhase() config.MirrorPhase {
 // KeepFrom keeps the retention of a mirrored topic from deleting an offset, and those after it.
 func (p *Partition) KeepFrom(offset int64) { p.Log().KeepFrom(offset) }
 
+// SetFloor keeps compaction and tiering of a mirrored topic below an offset.
+func (p *Partition) SetFloor(offset int64) { p.Log().SetFloor(offset) }
+
 // OpenTransactions lists the producers that have a transaction open, the oldest one first.
 func (p *Partition) OpenTransactions() []storage.ProducerState { return p.Log().OpenTransactions() }
 
