@@ -31,7 +31,8 @@ func (m *machine) rewind(at coordinator.Moment, to coordinator.Ticket, cuts *coo
 	}) {
 		s, topic := m.states[key], at.Image.TopicByID(key.TopicID)
 		cut, _ := cuts.Of(topic, key.Partition)
-		next := stored{State: s.below(cut.End), snapshotEpoch: s.snapshotEpoch + 1, created: at.Wall}
+		// A mirror would take a state with a newer time for the group's own.
+		next := stored{State: s.below(cut.End), snapshotEpoch: s.snapshotEpoch + 1, created: s.created}
 		if s.LeaderEpoch != state.Unset { // otherwise it is a mirror's, and no leader has read it
 			next.LeaderEpoch = cut.LeaderEpoch // fences a late write of the old leader
 		}
