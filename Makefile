@@ -30,7 +30,7 @@ DIST     := GOTOOLCHAIN=go$(shell cat .go-version) $(GO) run . -root ../.. -out 
 	-image=$(IMAGE) -debs '$(CURDIR)/.peers/debian' -apt-sources '$(abspath $(APT_SOURCES))'
 
 .DEFAULT_GOAL := help
-.PHONY: help vulncheck build serve test check test-long test-full quick unit slowest test-tools race compat interop-short mutants-txn fuzz-short vet vet-ports lint tidy interop interop-nodes interop-login peers peers-short powerloss sim-short operations-short operations sim sim-bucket sim-durabilities mutants chaos migration conformance conformance-short bench bench-kafka bench-cluster bench-tier bench-cloud bench-groups fuzz golden golden-data generate docs dist dist-check image-pins clean
+.PHONY: help vulncheck build serve test check test-long test-full quick unit slowest test-tools race compat interop-short mutants-txn fuzz-short vet vet-ports lint tidy interop interop-nodes interop-login peers peers-short powerloss sim-short operations-short operations operations-sites sim sim-bucket sim-durabilities mutants chaos migration conformance conformance-short bench bench-kafka bench-cluster bench-tier bench-cloud bench-groups fuzz golden golden-data generate docs dist dist-check image-pins clean
 
 help: ## list the tasks
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -49,7 +49,7 @@ check: ## what else a change must pass: linters, race detector, simulator, peers
 	@scripts/steps.sh peers-short lint race sim-short operations-short interop-short
 
 test-long: ## the searches and the heavy peers: fresh seeds, fuzzing, chaos, whole matrices, other platforms
-	@$(LONG) scripts/steps.sh peers vulncheck vet-ports unit sim sim-bucket sim-durabilities operations mutants-txn fuzz-short interop conformance-short test-tools
+	@$(LONG) scripts/steps.sh peers vulncheck vet-ports unit sim sim-bucket sim-durabilities operations operations-sites mutants-txn fuzz-short interop conformance-short test-tools
 
 test-full: ## the full form of the tests with peers: every client and matrix, long runs under faults
 	OTTLA_TEST=full scripts/peers.sh
@@ -145,10 +145,14 @@ sim-durabilities: ## simulate 30 fresh seeds with transactions over both durabil
 
 operations-short: ## run fixed sequences of an operator's actions against one application
 	$(OPERATIONS) -sequences 50
+	$(OPERATIONS) -sequences 8 -sites 2
 
 # The time is the first seed, so each run has fresh ones.
-operations: ## the same with fresh seeds; options: SEQUENCES=1000 FIRST=seed JOBS=n WITHOUT=action
-	$(OPERATIONS) -without '$(WITHOUT)' $(JOBS:%=-parallel %) -first $(or $(FIRST),$$(date +%s)000) -sequences $(or $(SEQUENCES),1000) -logs '$(CURDIR)/.sim'
+operations: ## the same with fresh seeds; options: SEQUENCES=1000 FIRST=seed SITES=2 JOBS=n WITHOUT=action
+	$(OPERATIONS) -sites $(or $(SITES),1) -without '$(WITHOUT)' $(JOBS:%=-parallel %) -first $(or $(FIRST),$$(date +%s)000) -sequences $(or $(SEQUENCES),1000) -logs '$(CURDIR)/.sim'
+
+operations-sites: ## the same with a standby site, for 300 fresh seeds
+	$(MAKE) operations SITES=2 SEQUENCES=$(or $(SEQUENCES),300)
 
 mutants: ## check that the simulator finds each mutant; options: MUTANT=name FIRST=seed
 	$(SIM) -mutants $(MUTANT:%=-mutant %) $(FIRST:%=-first %)

@@ -11,10 +11,9 @@ import (
 
 // undrawnCommands has the changing commands that the test of operations does not draw, by the reason.
 var undrawnCommands = map[string]string{
-	"it only sets the application up":           "acl allow, quota set, schema create",
+	"it only sets the application up":           "acl allow, mirror create, quota set, schema create",
 	"the application writes its records itself": "produce, copy",
-	"it needs a second cluster": `mirror create, mirror delete, mirror failover, mirror pause, mirror promote, mirror resume,
-		mirror reverse, mirror schemas`,
+	"it is for leaving another Kafka":           "mirror delete, mirror schemas",
 	"the teams keep their logins, rights and quotas": `acl delete, acl deny, quota delete, token create, token expire, token renew,
 		user delete, user set`,
 	"the application keeps its one schema":                "schema config, schema delete, schema mode",

@@ -22,7 +22,7 @@ var configChanges = []configChange{
 	{ofTopic, cleanupPolicy, "compact", []string{"dlq." + jobs, "dlq." + users}, (*world).warnOfCompactedLetters},
 	{ofTopic, config.TopicDurability, "page-cache", []string{payments, ledger, users}, (*world).warnOfDurability},
 	{ofTopic, validation, "true", []string{jobs}, nil},
-	{ofTopic, maxMessageBytes, "1000", []string{jobs}, nil},
+	{ofTopic, maxMessageBytes, smallMessages, []string{jobs}, nil},
 	{ofTopic, storageQuota, "1", []string{jobsLater}, nil},
 	{ofTopic, config.DelayPaused, "true", []string{jobsLater, usersLater}, nil},
 	{ofGroup, isolationLevel, "read_committed", []string{"shop.workers", "shop.indexer"}, (*world).warnOfIsolation},
@@ -36,6 +36,9 @@ func (w *world) changeConfig(c choice) bool {
 		return !slices.Contains(change.names, names[change.kind]) || change.kind == ofGroup && c.IntN(2) == 0
 	})
 	change := pick(c.Rand, fitting)
+	if change.key == cleanupPolicy && w.standby != nil {
+		return false // jobs whose letters are refused come again on the other site, and the model has them as finished
+	}
 	w.toggle(change, names[change.kind])
 	return true
 }

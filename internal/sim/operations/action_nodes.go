@@ -36,13 +36,22 @@ func (w *world) restart(choice) bool {
 func (w *world) passDays(c choice) bool {
 	days := pick(c.Rand, []int{1, 3, 8})
 	w.journal.command("# all nodes stop for %d days", days)
-	w.site.stop()
+	for _, s := range w.sites() {
+		s.stop()
+	}
 	time.Sleep(time.Duration(days) * day)
-	w.site.start()
+	for _, s := range w.sites() {
+		s.start()
+	}
 
 	now := strconv.FormatInt(time.Now().Unix(), 10)
 	w.ottla("config broker --set %s=%s", config.ClockConfirm, now)
 	w.settings.set(ofBroker, "", config.ClockConfirm, now)
+	if b := w.standby; b != nil {
+		w.at(b.site, func() { w.ottla("config broker --set %s=%s", config.ClockConfirm, now) })
+		b.settings.set(ofBroker, "", config.ClockConfirm, now)
+		b.mayStop = true
+	}
 	w.mayWarn(true, client.RecordsDeleted, "")
 	time.Sleep(6 * time.Second) // nodes compare their clocks, and retention runs
 	return true

@@ -38,10 +38,14 @@ func (w *world) followRemedies(choice) bool {
 
 func (w *world) resumeDelays(f health.Finding) {
 	for _, name := range f.Topics {
-		w.startDelays(name)
-		time.Sleep(time.Second) // it catches up first: the overdue records of two topics have no order
-		w.checkRecords()
+		w.startAndAwait(name)
 	}
+}
+
+func (w *world) startAndAwait(delayTopic string) {
+	w.startDelays(delayTopic)
+	time.Sleep(time.Second) // it catches up first: the overdue records of two topics have no order
+	w.checkRecords()
 }
 
 func (w *world) resumeRetention(health.Finding) {

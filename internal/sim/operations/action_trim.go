@@ -46,6 +46,9 @@ func (w *world) earlier(c choice) snapshot {
 // deleteRecords takes the records before a time out of the model.
 func (w *world) deleteRecords(t *topic, before time.Time) {
 	before = before.Truncate(time.Millisecond)
+	if w.standby != nil {
+		w.standby.outdated[t.name] = true
+	}
 	w.mayWarn(t.offsets > 0, client.RecordsDeleted, t.name)
 	for _, r := range t.stored() {
 		if r.time.Before(before) {

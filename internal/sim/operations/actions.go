@@ -35,6 +35,28 @@ var actions = []action{
 	{"remedy", 3, (*world).followRemedies, "delay start, config broker, topic config"},
 }
 
+// siteActions need two sites.
+var siteActions = []action{
+	{"link", 4, (*world).disturbLink, ""},
+	{"pause", 3, (*world).pauseMirror, "mirror pause, mirror resume"},
+	{"promote", 4, (*world).promote, "mirror promote"},
+	{"failover", 10, (*world).failover, "mirror failover"},
+	{"reverse", 9, (*world).reverse, "mirror reverse"},
+}
+
+// oneSiteOnly has the actions that the model cannot follow with two sites.
+var oneSiteOnly = []string{
+	"restore-cluster", // the source goes back behind its mirror
+	"prune",           // it keeps the topics that a mirror has created
+}
+
+func actionsFor(twoSites bool) []action {
+	if !twoSites {
+		return actions
+	}
+	return slices.DeleteFunc(slices.Concat(actions, siteActions), func(a action) bool { return slices.Contains(oneSiteOnly, a.name) })
+}
+
 // idle is never drawn. Shrink puts it in place of other actions.
 var idle = action{name: "idle", run: func(w *world, _ choice) bool {
 	w.journal.command("# the application runs another round")
@@ -42,11 +64,14 @@ var idle = action{name: "idle", run: func(w *world, _ choice) bool {
 }}
 
 func actionNamed(name string) action {
-	return actions[slices.IndexFunc(actions, func(a action) bool { return a.name == name })]
+	all := slices.Concat(actions, siteActions)
+	return all[slices.IndexFunc(all, func(a action) bool { return a.name == name })]
 }
 
 // DrawnCommands returns the commands with which the actions change a cluster, such as "topic trim".
-func DrawnCommands() (commands []string) {
+func DrawnCommands() []string { return commandsOf(slices.Concat(actions, siteActions)) }
+
+func commandsOf(actions []action) (commands []string) {
 	for _, a := range actions {
 		if a.commands != "" {
 			commands = append(commands, strings.Split(a.commands, ", ")...)

@@ -1,8 +1,12 @@
 package operations
 
+import "slices"
+
 // handle notes that the reader of a topic has finished a record.
 func (t *topic) handle(group string, at position, m *message) {
-	if t.handled[at] {
+	if i := slices.Index(t.repeatable, at); i >= 0 {
+		t.repeatable = slices.Delete(t.repeatable, i, i+1)
+	} else if t.handled[at] {
 		fail(doubled, t.name, "group %s gets %s at %v again", group, m.id, at)
 	}
 	t.handled[at] = true
@@ -25,6 +29,7 @@ func (w *world) backlog() map[string][]record {
 func (w *world) checkHandled(backlog map[string][]record) {
 	for _, name := range w.topicNames() {
 		t := w.topics[name]
+		t.repeatable = nil
 		for _, r := range backlog[name] {
 			if !t.handled[r.position] && !t.records[r.position].removed {
 				fail(skipped, name, "its reader is told that nothing waits, and has not had %s at %v", r.id, r.position)

@@ -16,9 +16,7 @@ import (
 // Each record that has come or gone needs a cause in the model.
 func (w *world) checkRecords() {
 	for deadline := time.Now().Add(patience); ; time.Sleep(time.Second) {
-		for _, name := range w.topicNames() {
-			w.compare(w.topics[name], w.readTopic(name))
-		}
+		w.compareTopics()
 		late := slices.IndexFunc(w.expected, w.isOverdue)
 		if late < 0 {
 			return
@@ -26,6 +24,12 @@ func (w *world) checkRecords() {
 		if a := w.expected[late]; time.Now().After(deadline) {
 			fail(stuck, a.to, "%s does not arrive", a.content)
 		}
+	}
+}
+
+func (w *world) compareTopics() {
+	for _, name := range w.topicNames() {
+		w.compare(w.topics[name], w.readTopic(name))
 	}
 }
 

@@ -17,8 +17,9 @@ import (
 )
 
 // checkSettings fails if a setting differs from what the operator has asked for.
-func (w *world) checkSettings() {
-	found := w.readSettings()
+func (w *world) checkSettings() { w.compareSettings(w.readSettings()) }
+
+func (w *world) compareSettings(found settings) {
 	all := slices.AppendSeq(slices.Collect(maps.Keys(found)), maps.Keys(w.settings))
 	slices.SortFunc(all, func(a, b setting) int { return cmp.Or(cmp.Compare(a.name, b.name), cmp.Compare(a.key, b.key)) })
 	for _, at := range all {
@@ -45,6 +46,9 @@ var configKinds = map[kmsg.ConfigResourceType]struct {
 	kmsg.ConfigResourceTypeBroker:      {ofBroker, kmsg.ConfigSourceDynamicDefaultBrokerConfig},
 }
 
+// states are configs that no operator sets.
+var states = []string{config.FormerTopics, config.PruneKeep}
+
 func (w *world) readConfigs(found settings) error {
 	listed, err := w.listTopics(admin)
 	if err != nil {
@@ -59,7 +63,7 @@ func (w *world) readConfigs(found settings) error {
 		add(kmsg.ConfigResourceTypeGroupConfig, q.group)
 	}
 	for _, t := range listed {
-		if !config.IsInternal(*t.Topic) {
+		if !config.IsInternal(*t.Topic) && !isSaved(*t.Topic) {
 			add(kmsg.ConfigResourceTypeTopic, *t.Topic)
 			found.set(ofTopic, *t.Topic, partitionCount, strconv.Itoa(len(t.Partitions)))
 		}
@@ -71,7 +75,7 @@ func (w *world) readConfigs(found settings) error {
 	for _, r := range resp.Resources {
 		err = cmp.Or(err, kerr.ErrorForCode(r.ErrorCode))
 		for _, c := range r.Configs {
-			if kind := configKinds[r.ResourceType]; c.Source == kind.source && c.Value != nil && c.Name != config.FormerTopics {
+			if kind := configKinds[r.ResourceType]; c.Source == kind.source && c.Value != nil && !slices.Contains(states, c.Name) {
 				found.set(kind.name, r.ResourceName, c.Name, *c.Value)
 			}
 		}
@@ -89,6 +93,9 @@ func (w *world) readACLs(found settings) error {
 		return err
 	}
 	for _, r := range resp.Resources {
+		if isSaved(r.ResourceName) {
+			continue
+		}
 		for _, a := range r.ACLs {
 			right := fmt.Sprintf("%v on %v %v %s from %s", a.Operation, r.ResourcePatternType, r.ResourceType, r.ResourceName, a.Host)
 			found.set("principal", a.Principal, right, a.PermissionType.String())

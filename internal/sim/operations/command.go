@@ -23,11 +23,15 @@ type output struct {
 	stdout, stderr string
 }
 
-// login is what a profile would give to each command.
-var login = []string{
-	"-b", bootstrap, "-X", "security.protocol=SASL_PLAINTEXT", "-X", "sasl.mechanism=PLAIN",
-	"-X", "sasl.username=" + admin, "-X", "sasl.password=" + password,
-	"-X", client.RegistryURL + "=" + webURL, "-X", client.RegistryUser + "=" + admin + ":" + password,
+var login = []string{"security.protocol=SASL_PLAINTEXT", "sasl.mechanism=PLAIN", "sasl.username=" + admin, "sasl.password=" + password}
+
+// profile is what a profile would give to each command.
+func (s *site) profile() []string {
+	flags := []string{"-b", s.bootstrap(), "-X", client.RegistryURL + "=" + s.webURL(), "-X", client.RegistryUser + "=" + admin + ":" + password}
+	for _, property := range login {
+		flags = append(flags, "-X", property)
+	}
+	return flags
 }
 
 // ottla runs a command that must succeed. No argument has a space.
@@ -45,12 +49,16 @@ func (w *world) mustSucceed(out output) {
 
 // try runs a command that may fail.
 func (w *world) try(format string, args ...any) output {
-	return w.execute(fmt.Sprintf(format, args...), login)
+	return w.execute(fmt.Sprintf(format, args...), w.site.profile())
 }
 
 // execute runs a line as the program would, and adds its warnings to the plan.
 func (w *world) execute(line string, flags []string) output {
-	w.journal.command("ottla %s", line)
+	if w.standby == nil {
+		w.journal.command("ottla %s", line)
+	} else {
+		w.journal.command("ottla %s -b %s", line, w.site.bootstrap())
+	}
 	var stdout, stderr bytes.Buffer
 	streams := cli.Streams{In: strings.NewReader(""), Out: &stdout, Err: &stderr, ReadFile: w.readFile, Dial: w.site.clientHost().Dial}
 	env := func(log *slog.Logger) broker.Env { return w.site.env(w.site.machines[0], log) }

@@ -40,6 +40,8 @@ type topic struct {
 	former [][16]byte
 	// handled has what the topic's reader has finished.
 	handled map[position]bool
+	// repeatable has those of them that it may get again in the round after a change of sites.
+	repeatable []position
 	// progress is set once a redrive has run, and vanished while it has not been told of deleted letters.
 	progress, vanished bool
 	// extent is that of the last read.

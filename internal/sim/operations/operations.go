@@ -7,14 +7,17 @@
 //
 // Start reading at Run. To add something:
 //
-//   - an action: a file action_*.go, and a row in actions;
+//   - an action: a file action_*.go, and a row in actions, or in siteActions if it needs two sites;
 //   - a change of a config: a row in configChanges;
 //   - a topic, a queue or a kind of record: a row in topics, queues or writers.
 package operations
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"time"
+
+	"ottla/internal/testkit/memnet"
 )
 
 // Result is the outcome of a sequence.
@@ -65,14 +68,18 @@ const (
 // world is the state of one run. Only the goroutine of Run uses it.
 type world struct {
 	*model
+	// site is where the application runs. standby is nil unless the sequence has two sites.
 	site    *site
+	standby *standby
 	journal *journal
 	// writers are those of the sequence.
 	writers []string
 	round   int
 	// messages has all that the application has tried to write, by id. No restore sets it back.
 	messages map[string]*message
-	// snapshots has the model after each round since the cluster began.
+	// delayed has all that delay topics have taken.
+	delayed []arrival
+	// snapshots has the model after each round since the application came to its cluster.
 	snapshots []snapshot
 	// files are those that commands read.
 	files map[string]string
@@ -86,7 +93,7 @@ var start = time.Date(2030, time.March, 1, 12, 0, 0, 0, time.UTC)
 func Run(s Sequence) (result Result) {
 	time.Sleep(time.Until(start))
 	w := &world{model: newModel(), journal: &journal{}, writers: s.Writers, messages: map[string]*message{}, files: map[string]string{}}
-	w.site = newSite(s.Seed, w.journal)
+	w.site = newSite("node", memnet.New(), rand.New(rand.NewPCG(s.Seed, 2)), w.journal)
 	defer func() {
 		thrown := recover()
 		failure, failed := thrown.(*Failure)
@@ -94,9 +101,15 @@ func Run(s Sequence) (result Result) {
 			panic(thrown)
 		}
 		result.Failure, result.Commands, result.Log = failure, w.journal.commands, w.journal.String()
-		w.site.close()
+		for _, site := range w.sites() {
+			site.close()
+		}
+		time.Sleep(time.Minute) // closed clients leave timers, and a bubble must end without goroutines
 	}()
 	w.setUp()
+	if s.TwoSites {
+		w.setUpStandby(s.Seed)
+	}
 	w.runRound()
 	for _, step := range s.Steps {
 		w.plan = plan{}
@@ -105,6 +118,7 @@ func Run(s Sequence) (result Result) {
 		}
 		result.Ran = append(result.Ran, step.action.name)
 		w.checkWarnings()
+		w.followSettings()
 		w.runRound()
 	}
 	return result

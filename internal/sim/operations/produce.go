@@ -35,7 +35,7 @@ const (
 	rejected fate = "reject"
 )
 
-const idHeader = "id"
+const idHeader, cancelHeader = "id", "ottla-delay-cancel"
 
 func (w *world) newMessage(topic string, m message) *message {
 	m.number, m.team = len(w.messages), teamOf(topic)
@@ -118,7 +118,8 @@ func (w *world) send(cl *kgo.Client, topic string, m *message) {
 		w.expected = append(w.expected, arrival{content: m.content(), to: topic})
 	default:
 		written := r.Timestamp.Truncate(time.Millisecond)
-		w.expected = append(w.expected, arrival{content: m.content(), to: target, from: topic, at: position{r.Partition, r.Offset}, written: written, due: written.Add(m.delay)})
+		a := arrival{content: m.content(), to: target, from: topic, at: position{r.Partition, r.Offset}, written: written, due: written.Add(m.delay)}
+		w.expected, w.delayed = append(w.expected, a), append(w.delayed, a)
 	}
 }
 
@@ -146,7 +147,7 @@ func inTransaction(cl *kgo.Client, commit bool, topic string, write func(*kgo.Cl
 // cancel must get through, whatever the topic's limits are.
 func (w *world) cancel(p *producers, a arrival) {
 	r := &kgo.Record{Topic: a.from, Partition: a.at.partition, Key: []byte(a.key)}
-	addHeader(r, "ottla-delay-cancel", a.id)
+	addHeader(r, cancelHeader, a.id)
 	if err := p.plain(a.from).ProduceSync(context.Background(), r).FirstErr(); err != nil {
 		fail(refused, a.from, "the cancel of %s is not taken: %v", a.id, err)
 	}

@@ -131,7 +131,7 @@ func (s *site) request(user, method, path string, body, result any) error {
 			return err
 		}
 	}
-	req, err := http.NewRequest(method, webURL+path, &sent)
+	req, err := http.NewRequest(method, s.webURL()+path, &sent)
 	if err != nil {
 		return err
 	}

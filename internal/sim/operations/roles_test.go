@@ -13,7 +13,7 @@ var excusedRoles = map[string]string{
 	"internal":  "the brokers create such topics for the application's groups, transactions and schemas",
 	"restoring": "a topic has it during each restore",
 	"audit":     "no application reads it",
-	"mirrored":  "it needs a second cluster",
+	"mirrored":  "the topics of the standby have it",
 }
 
 func TestEachRoleIsDrawnOrExcused(t *testing.T) {

@@ -10,6 +10,8 @@ import (
 // Sequence is the input of a run.
 type Sequence struct {
 	Seed uint64
+	// TwoSites gives the cluster a standby.
+	TwoSites bool
 	// Writers names the kinds of records that the application writes.
 	Writers []string
 	Steps   []Step
@@ -33,16 +35,17 @@ func (s Step) choice() choice { return choice{rand.New(rand.NewPCG(s.seed, 0)), 
 
 func pick[T any](r *rand.Rand, among []T) T { return among[r.IntN(len(among))] }
 
-// drawnSteps leaves out the last two, which are always the same.
+// drawnSteps leaves out the last ones, which are always the same.
 const drawnSteps = 6
 
 // Draw returns the sequence of a seed.
 //
 // Most of its steps concern one part of the application, because actions on different parts rarely
 // meet. It ends with the remedies and a redrive, which show what has waited.
-func Draw(seed uint64) Sequence {
+// With two sites a reversal comes before those, and shows what the standby has.
+func Draw(seed uint64, twoSites bool) Sequence {
 	r := rand.New(rand.NewPCG(seed, 1))
-	s := Sequence{Seed: seed}
+	s := Sequence{Seed: seed, TwoSites: twoSites}
 	for _, w := range writers {
 		if r.IntN(100) < w.percent {
 			s.Writers = append(s.Writers, w.name)
@@ -55,19 +58,22 @@ func Draw(seed uint64) Sequence {
 	}
 	for range drawnSteps {
 		if r.IntN(5) > 0 {
-			add(drawAction(r), near)
+			add(drawAction(r, twoSites), near)
 		} else {
-			add(drawAction(r), topics)
+			add(drawAction(r, twoSites), topics)
 		}
+	}
+	if twoSites {
+		add(actionNamed("reverse"), near)
 	}
 	add(actionNamed("remedy"), near)
 	add(actionNamed("redrive"), near)
 	return s
 }
 
-func drawAction(r *rand.Rand) action {
+func drawAction(r *rand.Rand, twoSites bool) action {
 	var weighted []action
-	for _, a := range actions {
+	for _, a := range actionsFor(twoSites) {
 		weighted = append(weighted, slices.Repeat([]action{a}, a.weight)...)
 	}
 	return pick(r, weighted)
@@ -83,12 +89,12 @@ func Shrink(s Sequence, result Result, run func(Sequence) Result) (Sequence, Res
 		s, result = smaller, next
 		return true
 	}
-	shrink.List(s.Steps, func(steps []Step) bool { return fails(Sequence{s.Seed, s.Writers, steps}) })
+	shrink.List(s.Steps, func(steps []Step) bool { return fails(Sequence{s.Seed, s.TwoSites, s.Writers, steps}) })
 	for i := range s.Steps { // many steps are only needed for the round that follows them
 		steps := slices.Clone(s.Steps)
 		steps[i].action = idle
-		fails(Sequence{s.Seed, s.Writers, steps})
+		fails(Sequence{s.Seed, s.TwoSites, s.Writers, steps})
 	}
-	shrink.List(s.Writers, func(names []string) bool { return fails(Sequence{s.Seed, names, s.Steps}) })
+	shrink.List(s.Writers, func(names []string) bool { return fails(Sequence{s.Seed, s.TwoSites, names, s.Steps}) })
 	return s, result
 }

@@ -32,6 +32,9 @@ const (
 	copyRecord      = "errors.deadletterqueue.copy.record.enable"
 )
 
+// smallMessages is a max.message.bytes that no large message fits.
+const smallMessages = "1000"
+
 func (s settings) clone() settings { return maps.Clone(s) }
 
 func (s settings) config(topic, key string) string { return s[setting{ofTopic, topic, key}] }
@@ -98,6 +101,6 @@ func (s settings) expired(topic string, timestamp time.Time) bool {
 // configChanges sets each limit so low that the sizes need no calculation.
 func (s settings) mayRefuse(topic string, m *message) bool {
 	return s.config(topic, storageQuota) != "" ||
-		m.large && s.config(topic, maxMessageBytes) != "" ||
+		m.large && s.config(topic, maxMessageBytes) == smallMessages ||
 		m.junk && s.config(topic, validation) == "true"
 }

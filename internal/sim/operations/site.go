@@ -25,6 +25,8 @@ import (
 
 // site is a cluster with its bucket. The first machine is its controller, and the one that clients know.
 type site struct {
+	// prefix begins the names of its machines.
+	prefix   string
 	network  *memnet.Network
 	bucket   *objstore.Mem
 	machines []*machine
@@ -37,30 +39,33 @@ type site struct {
 
 // machine is a disk, and the node that runs on it.
 type machine struct {
+	site *site
 	id   int
 	disk *vfs.Mem
 	node *broker.Node // nil while it is stopped
 }
 
 const (
-	bootstrap = "node1:9092"
-	webURL    = "http://node1:9644"
 	bucketURL = "file:///bucket"
 	// pointInterval is the time between two restore points.
 	pointInterval = 500 * time.Millisecond
 )
 
-func newSite(seed uint64, j *journal) *site {
-	s := &site{network: memnet.New(), bucket: objstore.NewMem(), random: rand.New(rand.NewPCG(seed, 2)), journal: j, clients: map[string]*kgo.Client{}}
+func newSite(prefix string, network *memnet.Network, random *rand.Rand, j *journal) *site {
+	s := &site{prefix: prefix, network: network, bucket: objstore.NewMem(), random: random, journal: j, clients: map[string]*kgo.Client{}}
 	s.web = &http.Client{Transport: &http.Transport{DialContext: s.clientHost().Dial}}
 	s.addMachine()
 	return s
 }
 
+func (s *site) bootstrap() string { return s.prefix + "1:9092" }
+
+func (s *site) webURL() string { return "http://" + s.prefix + "1:9644" }
+
 func (s *site) clientHost() *memnet.Host { return s.network.Host("client") }
 
 func (s *site) addMachine() *machine {
-	m := &machine{id: 1, disk: vfs.NewMem()}
+	m := &machine{site: s, id: 1, disk: vfs.NewMem()}
 	if len(s.machines) > 0 {
 		m.id = s.newest().id + 1
 	}
@@ -71,7 +76,7 @@ func (s *site) addMachine() *machine {
 // newest returns the machine that has the replicas.
 func (s *site) newest() *machine { return s.machines[len(s.machines)-1] }
 
-func (m *machine) name() string { return "node" + strconv.Itoa(m.id) }
+func (m *machine) name() string { return m.site.prefix + strconv.Itoa(m.id) }
 
 // settings has logins by PLAIN, because those by SCRAM would take most of the CPU time.
 func (m *machine) settings() map[string]string {
@@ -79,7 +84,7 @@ func (m *machine) settings() map[string]string {
 	for name, value := range map[string]string{
 		"node.id": strconv.Itoa(m.id), "process.roles": "broker", "log.dirs": "/data",
 		"listeners": "SASL_PLAINTEXT://" + m.name() + ":9092", "inter.broker.listener.name": "SASL_PLAINTEXT",
-		"controller.listener.names": "CONTROLLER", "controller.quorum.voters": "1@node1:9093",
+		"controller.listener.names": "CONTROLLER", "controller.quorum.voters": "1@" + m.site.prefix + "1:9093",
 		"listener.security.protocol.map": "SASL_PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
 
 		"sasl.enabled.mechanisms": "PLAIN", "sasl.mechanism.inter.broker.protocol": "PLAIN",
@@ -99,7 +104,7 @@ func (m *machine) settings() map[string]string {
 	}
 	if m.id == 1 {
 		settings["process.roles"] += ",controller"
-		settings["listeners"] += ",CONTROLLER://node1:9093"
+		settings["listeners"] += ",CONTROLLER://" + m.name() + ":9093"
 	}
 	return settings
 }
@@ -131,7 +136,7 @@ func (s *site) start() {
 		if err != nil {
 			panic(err) // the settings above are wrong
 		}
-		log := slog.New(slog.NewTextHandler(s.journal, nil)).With("node", m.id)
+		log := slog.New(slog.NewTextHandler(s.journal, nil)).With("node", m.name())
 		started, err := node.Start(context.Background(), cfg, s.env(m, log))
 		if err != nil {
 			fail(refused, "", "%s does not start: %v", m.name(), err)
@@ -164,7 +169,6 @@ func (s *site) close() {
 			_ = m.node.Close()
 		}
 	}
-	time.Sleep(time.Minute) // closed clients leave timers, and a bubble must end without goroutines
 }
 
 func (s *site) disconnect() {
@@ -186,7 +190,7 @@ func (s *site) client(user string) *kgo.Client {
 // connect returns a new client, which the caller closes.
 func (s *site) connect(user string, more ...kgo.Opt) *kgo.Client {
 	cl, err := kgo.NewClient(append(more,
-		kgo.SeedBrokers(bootstrap), kgo.Dialer(s.clientHost().Dial), kgo.DisableClientMetrics(),
+		kgo.SeedBrokers(s.bootstrap()), kgo.Dialer(s.clientHost().Dial), kgo.DisableClientMetrics(),
 		kgo.SASL(plain.Auth{User: user, Pass: password}.AsMechanism()), kgo.MetadataMinAge(100*time.Millisecond),
 	)...)
 	if err != nil {
