@@ -53,7 +53,7 @@ func TestDrillChangesNoWideACLAtHome(t *testing.T) {
 	withSites(t, 1, func(t *testing.T, a, b *site) {
 		wide, narrow := reading("User:ann", acl.Allow, "*"), reading("User:ann", acl.Allow, "t")
 		a.changeACLs(commands.CreateACLs, wide)
-		b.followWithACLs(a)
+		b.command(mirrors.Command{Action: mirrors.Create, Settings: &mirrors.Settings{From: a.addrs(), ACLs: true, Topics: []string{"t"}}})
 		b.awaitCurrent()
 		a.reverse(b)
 		a.staysWell(15)

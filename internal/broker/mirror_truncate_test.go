@@ -234,18 +234,21 @@ func TestOnlyHeldTopicsAreTruncated(t *testing.T) {
 
 func TestReversalBringsBackDelayedRecordsThatTheOldSideHasDeleted(t *testing.T) {
 	withSites(t, 1, func(t *testing.T, a, b *site) {
-		a.place("due", a.ids...)
-		a.set("t", config.DelayTarget, "due", config.DelayDefault, "60000")
-		a.write("t", "pending")
+		delays := map[string]string{config.DelayTarget: "t", config.DelayDefault: "60000"}
+		later := commands.NewTopics{Names: []string{"later"}, Partitions: 1, ReplicationFactor: 1, Configs: delays, Timeout: time.Minute}
+		if created, err := commands.CreateTopics(t.Context(), a.admin, later); err != nil || created[0].Error != nil {
+			t.Fatal(created, err)
+		}
+		a.write("later", "pending")
 		b.follow(a.addrs()...)
-		b.fallBehind(a)
+		b.awaitCopy(a, "later")
 		b.promote(mirrors.Command{Action: mirrors.Failover})
 		a.await("the deletion of the delivered record", func() bool {
-			_, p := a.lead("t")
+			_, p := a.lead("later")
 			return p.Log().StartOffset() > 0
 		})
 		a.reverse(b)
-		a.awaitValues("t", "pending")
-		a.awaitValues("due")
+		a.awaitValues("later", "pending")
+		a.awaitValues("t")
 	})
 }

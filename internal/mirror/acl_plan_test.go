@@ -42,7 +42,8 @@ func TestACLsAreTranslated(t *testing.T) {
 		source, local, old, want   string
 		reversed, obstacle, unsafe bool
 	}{
-		{source: "+topic:* +topic:b", want: "+topic:a.1 +topic:a.2"},
+		{foreign: "b", source: "+topic:* +topic:b", want: "+topic:a.1 +topic:a.2"},
+		{source: "+topic:* +topic:b", want: "+topic:* +topic:b"},
 		{topics: "a.*", source: "+topic:* +topic:a.x% +topic:a.3 +topic:b%", want: "+topic:a.% +topic:a.x% +topic:a.3"},
 		{topics: "a.*", foreign: "a.theirs", source: "+topic:a% +topic:a.theirs", want: "+topic:a.1 +topic:a.2"},
 		{topics: "*", source: "+topic:* +group:* +txn:*", want: "+topic:* +group:* +txn:*"},

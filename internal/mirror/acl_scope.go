@@ -38,7 +38,11 @@ func newACLScope(v view, added []string) aclScope {
 func scopeOf(v view, copied, foreign []string) aclScope {
 	s := aclScope{selection: v.Topics, foreign: foreign, namesGroups: len(v.Groups) > 0}
 	s.shared = len(foreign) > 0 && !slices.Contains(v.Topics, "*")
-	s.topics = namespace{slices.DeleteFunc(prefixesOf(v.Topics), s.hasForeign), copied}
+	prefixes := prefixesOf(v.Topics)
+	if len(v.Topics) == 0 { // all are selected
+		prefixes = []string{""}
+	}
+	s.topics = namespace{slices.DeleteFunc(prefixes, s.hasForeign), copied}
 	s.groups = namespace{prefixesOf(v.Groups), v.namedGroups()}
 	return s
 }

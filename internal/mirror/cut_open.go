@@ -68,7 +68,7 @@ func (m *mirror) chosenCut(ctx context.Context, v view) (*link.ConsistentCut, er
 // outside tells whether a topic was here before a cut that lacks it, as after its deletion in the source.
 func (v view) outside(cut *link.ConsistentCut, topic string) bool {
 	_, has := cut.Topics[topic]
-	return !has && v.notes[topic].SinceMs < cut.AtMs
+	return !has && v.notes[topic].SinceMs <= cut.AtMs
 }
 
 // truncationsOf gives up all of the topics and partitions that came after a cut. Later schemas do no harm, and stay.
