@@ -72,7 +72,7 @@ func (r *redrive) isFromAnotherCluster(ctx context.Context, letter *kgo.Record) 
 		return false, nil
 	}
 	if self.unread != nil {
-		return true, nil
+		return true, nil //nolint:nilerr // without its configs it may be a copy
 	}
 	// A topic that was created again has only records that are newer than the letter.
 	f, err := r.finder(ctx, from.Partition, false)

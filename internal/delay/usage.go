@@ -49,9 +49,9 @@ func (r *withdrawalRoom) renew(b *backlog) {
 }
 
 func (r *withdrawalRoom) take(bytes int64, now time.Duration) bool {
-	seconds := (now - r.grown) / time.Second
-	r.bytes = max(r.bytes, min(r.bytes+roomPerSecond*int64(seconds), spareRoom))
-	r.grown += seconds * time.Second
+	passed := (now - r.grown).Truncate(time.Second)
+	r.bytes = max(r.bytes, min(r.bytes+roomPerSecond*int64(passed/time.Second), spareRoom))
+	r.grown += passed
 	if bytes > r.bytes {
 		return false
 	}
