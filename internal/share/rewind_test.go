@@ -20,7 +20,7 @@ func TestMirrorReplacesARewoundState(t *testing.T) {
 	s.second()
 	var err error
 	s.at.Image, _, err = s.at.Image.Apply([]metadata.Message{
-		&metadata.ConfigRecord{ResourceType: int8(metadata.ResourceTopic), ResourceName: "t", Name: config.MirrorName, Value: new("m")},
+		&metadata.ConfigRecord{ResourceType: metadata.ResourceTopic, ResourceName: "t", Name: config.MirrorName, Value: new("m")},
 	}, 2, 1)
 	if err != nil {
 		t.Fatal(err)
