@@ -126,7 +126,7 @@ func rows() []Endpoint {
 		{31, "DeleteAcls", 1, 3, OnBroker | OnController, smallFrame, plain((*Handler).deleteAcls), onCluster(acl.Alter)},
 		{32, "DescribeConfigs", 1, 4, OnBroker | OnController, listFrame, describes((*Handler).describeConfigs), needs(eachConfigResource(acl.DescribeConfigs))},
 		{33, "AlterConfigs", 0, 2, OnBroker | OnController, listFrame, plain((*Handler).alterConfigs), needs(eachConfigResource(acl.AlterConfigs), alteredDelayTargets)},
-		{34, "AlterReplicaLogDirs", 1, 2, OnBroker, smallFrame, plain((*Handler).alterReplicaLogDirs), onCluster(acl.Alter)},
+		{34, "AlterReplicaLogDirs", 1, 2, OnBroker, largeFrame, plain((*Handler).alterReplicaLogDirs), onCluster(acl.Alter)},
 		{35, "DescribeLogDirs", 1, 5, OnBroker, listFrame, describes((*Handler).describeLogDirs), onCluster(acl.Describe)},
 		{36, "SaslAuthenticate", 0, 2, OnBroker | OnController, smallFrame, plain((*Handler).saslAuthenticate), anybody},
 		{37, "CreatePartitions", 0, 3, OnBroker | OnController, listFrame, plain((*Handler).createPartitions), needs(eachTopic(acl.Alter))},
