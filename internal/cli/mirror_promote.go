@@ -33,6 +33,7 @@ func (a *App) mirrorPromote(l *link) *cobra.Command {
 	})
 	cmd.Flags().BoolVar(&c.ActiveGroups, "active-groups", false, activeGroupsHelp)
 	cmd.Flags().BoolVar(&c.LocalOffsets, "local-offsets", false, localOffsetsHelp)
+	cmd.Flags().BoolVar(&c.LaggingOutputs, "lagging-outputs", false, "with --topic, go on although the other topics may lack what the groups have written")
 	return cmd
 }
 

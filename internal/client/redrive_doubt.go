@@ -46,11 +46,28 @@ func (r *redrive) doubt(ctx context.Context, first *kgo.Record) (string, error) 
 		return fmt.Sprintf("%s has letters older than %s, so the progress of an earlier redrive may have expired",
 			where, FormatConfigValue(idExpirationKey, strconv.FormatInt(r.remembered.Milliseconds(), 10))), nil
 	}
+	if r.cameWithAllRedrives(first) {
+		return "", nil
+	}
 	if elsewhere, err := r.isFromAnotherCluster(ctx, first); !elsewhere {
 		return "", err
 	}
 	return fmt.Sprintf("the letters of %s seem to come from another cluster, and no progress of group %s has come with them: "+
 		"they were never redriven there, or the mirror did not copy that group%s", where, RedriveGroup(r.Group), r.mayBeMirrored()), nil
+}
+
+// cameWithAllRedrives tells whether a letter was in other topics, and each has passed on the progress of its redrives.
+func (r *redrive) cameWithAllRedrives(letter *kgo.Record) (came bool) {
+	for _, t := range r.identity().Former {
+		if letter.Offset >= t.End(letter.Partition) {
+			continue
+		}
+		if !t.AllRedrives {
+			return false
+		}
+		came = true
+	}
+	return came && !r.topics.isMirrored(r.Topic)
 }
 
 func (r *redrive) mayBeMirrored() string {

@@ -25,10 +25,12 @@ type Topic struct {
 	Partial bool
 	// Promoted is set if it was in another cluster, from which a mirror has copied it.
 	Promoted bool
+	// AllRedrives is set if that mirror could see the progress of each redrive. So a group without one had none.
+	AllRedrives bool
 }
 
 // These fields follow the ends of such a topic.
-const partialField, promotedField = "partial", "mirror"
+const partialField, promotedField, redrivesField = "partial", "mirror", "redrives"
 
 // End is 0 for a partition that was not copied.
 func (t Topic) End(partition int32) int64 {
@@ -57,7 +59,7 @@ func parseTopic(entry string) (t Topic, ok bool) {
 		return t, false
 	}
 	t.Name, t.ID, t.Partial = fields[0], fields[1], slices.Contains(fields[3:], partialField)
-	t.Promoted = slices.Contains(fields[3:], promotedField)
+	t.Promoted, t.AllRedrives = slices.Contains(fields[3:], promotedField), slices.Contains(fields[3:], redrivesField)
 	for digits := range strings.SplitSeq(fields[2], "/") {
 		end, err := strconv.ParseUint(digits, 10, 63)
 		if err != nil {
@@ -89,6 +91,9 @@ func (all Topics) String() string {
 		}
 		if t.Promoted && len(t.Ends) > 0 {
 			text = append(text, ":"+promotedField...)
+		}
+		if t.AllRedrives && len(t.Ends) > 0 {
+			text = append(text, ":"+redrivesField...)
 		}
 	}
 	return strings.TrimPrefix(string(text), ",")

@@ -97,6 +97,9 @@ func (k *cutKeeper) round(ctx context.Context, v view) {
 		stored, err := k.readCut(ctx, v)
 		k.loaded = err == nil || errors.Is(err, errNoCut)
 		k.updateCut(func(c *keptCut) { c.stored = stored })
+		if stored != nil {
+			k.setUsable(usable{groups: stored.Groups, readMs: stored.AtMs})
+		}
 	}
 	if v.Paused {
 		k.pending, k.answeredAt, k.keptAt = nil, k.host.Elapsed(), k.host.Elapsed() // a failover may truncate what has arrived

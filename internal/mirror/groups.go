@@ -37,6 +37,8 @@ type sourceGroups struct {
 	unlisted error
 	// repeats has the share groups whose positions lack finished jobs.
 	repeats map[string]string
+	// shares are the names of all share groups, also those that are not selected.
+	shares []string
 }
 
 // readGroups with stable reports the offsets that an open transaction may change as a problem.
@@ -55,6 +57,9 @@ func readGroups(ctx context.Context, v view, src *source, topics []string, stabl
 	}
 	var names, shares []string
 	for _, l := range listed.Sorted() {
+		if l.ProtocolType == "share" {
+			g.shares = append(g.shares, l.Group)
+		}
 		if !v.SelectsGroup(l.Group) {
 			continue
 		}

@@ -49,6 +49,7 @@ const (
 	kindShareStates service.Kind = 13
 	kindGroupsHere  service.Kind = 14
 	kindStart       service.Kind = 23
+	kindUnusable    service.Kind = 15
 )
 
 // Options are what the Service needs besides its host.
@@ -107,6 +108,7 @@ type mirror struct {
 	freeAt time.Duration
 	synced synced
 	cut    keptCut
+	usable usable
 }
 
 // Open registers the requests and the hook.
@@ -122,6 +124,7 @@ func Open(host service.Host, o Options) *Service {
 	service.Serve(host.Router, kindShareGroup, s.serveShareGroup)
 	service.Serve(host.Router, kindShareStates, s.serveShareStates)
 	service.Serve(host.Router, kindGroupsHere, s.serveGroupsHere)
+	service.Serve(host.Router, kindUnusable, s.serveUnusable)
 	service.Serve(host.Router, kindStart, s.serveStart)
 	selects := func(img *metadata.Image, topic string) bool { return controller.MirrorOf(img, topic) != "" }
 	host.Replicas.AddHook(replica.Hook{Context: s.closed, Selects: selects, Begin: s.begin})

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -35,7 +36,18 @@ func (m *mirror) planGroups(ctx context.Context, v view, src *source, topics []s
 	if groups.unlisted != nil {
 		r.Obstacles = append(r.Obstacles, groups.unlisted.Error())
 	}
+	var ahead map[string]string
+	if len(c.Topics) > 0 {
+		ahead = m.aheadOfOutputs(ctx, v, src, groups.offsets)
+	}
+	if !c.LaggingOutputs {
+		for name, text := range ahead {
+			groups.problems[name] = cmp.Or(groups.problems[name], text+". Let the mirror catch up, or give --lagging-outputs")
+		}
+		ahead = nil
+	}
 	members := groups.running(active, status, c.ActiveGroups)
+	maps.Copy(members, ahead)
 	differences, problems := m.compareSites(ctx, v, src, groups, !c.DryRun)
 	r.Groups, r.Obstacles = len(groups.offsets), slices.Concat(r.Obstacles, link.Lines("group", groups.problems), problems)
 	r.Notices = slices.Concat(r.Notices, link.Lines("group", members), link.Lines("group", own), link.Lines("share group", groups.repeats))

@@ -59,16 +59,23 @@ func (m *mirror) advance(ctx context.Context, v view) error {
 	}
 	ready, planned := slices.Concat(settled(config.FailingOver), settled(config.Ending)), settled(config.Promoting)
 	var c controller.MirrorChange
+	groups := m.lastUsable()
 	if len(ready) == 0 && len(planned) > 0 { // a failover does not wait for the source
-		if ready = planned; !m.confirm(ctx, v, planned, status) {
-			ready = nil
+		if last, confirmed := m.confirm(ctx, v, planned, status); confirmed {
+			ready, groups = planned, last
+		} else {
 			for _, name := range planned {
 				c.Topics = append(c.Topics, v.entering(name, config.Mirroring))
 			}
 		}
 	}
+	offsets := groups.byTopic(v)
 	for _, name := range ready {
-		if change, changes := m.nextStep(v, status.Topic(name)); changes {
+		n := *v.notes[name]
+		if v.phase(name) != config.Ending && groups.readMs >= n.SinceMs {
+			n.Offsets, n.AllRedrives = offsets[name], groups.allRedrives
+		}
+		if change, changes := m.nextStep(v, status.Topic(name), n); changes {
 			c.Topics = append(c.Topics, change)
 		}
 	}
@@ -82,8 +89,8 @@ func (m *mirror) advance(ctx context.Context, v view) error {
 }
 
 // nextStep is step 3 or 4.
-func (m *mirror) nextStep(v view, t *link.Topic) (_ controller.MirrorTopic, changes bool) {
-	n, change := *v.notes[t.Name], v.entering(t.Name, config.Ending)
+func (m *mirror) nextStep(v view, t *link.Topic, n note) (_ controller.MirrorTopic, changes bool) {
+	change := v.entering(t.Name, config.Ending)
 	if t.State != config.Ending {
 		n.Cuts, n.Partial = nil, t.State == config.FailingOver
 		for _, p := range t.Partitions {
@@ -94,9 +101,9 @@ func (m *mirror) nextStep(v view, t *link.Topic) (_ controller.MirrorTopic, chan
 		change.Former = formerTopics(v, t.Name, &n).String()
 		set := v.img.Configs(metadata.ResourceTopic, t.Name)
 		change.Inherit = n.Own.unpinned(set, m.effective(v.img, nil))
-		n.Promotion = &link.Promotion{Ms: m.host.Now().UnixMilli()}
+		n.Promotion = &link.Promotion{Ms: m.host.Now().UnixMilli(), Offsets: n.Offsets}
 		n.Promotion.Configs, _, _ = toFollow(m.effective(v.img, set)) // this cluster's own values are valid
-		n.ID, n.Configs, n.Former = metadata.FormatUUID(change.ID), nil, ""
+		n.ID, n.Configs, n.Former, n.Offsets = metadata.FormatUUID(change.ID), nil, "", nil
 	}
 	change.Notes = n.as(t.Name)
 	return change, change.Promote || t.State != config.Ending
@@ -104,7 +111,7 @@ func (m *mirror) nextStep(v view, t *link.Topic) (_ controller.MirrorTopic, chan
 
 // formerTopics needs the cuts. After a reversal the topic may have former topics of its own.
 func formerTopics(v view, name string, n *note) former.Topics {
-	source := former.Topic{Name: name, ID: n.SourceID, Partial: n.Partial, Promoted: true}
+	source := former.Topic{Name: name, ID: n.SourceID, Partial: n.Partial, Promoted: true, AllRedrives: n.AllRedrives}
 	for _, cut := range n.Cuts {
 		source.Ends = append(source.Ends, cut.Offset)
 	}
@@ -113,22 +120,22 @@ func formerTopics(v view, name string, n *note) former.Topics {
 }
 
 // confirm is step 2.
-func (m *mirror) confirm(ctx context.Context, v view, topics []string, status *link.Status) bool {
-	err := m.copyLastOffsets(ctx, v, topics, status)
+func (m *mirror) confirm(ctx context.Context, v view, topics []string, status *link.Status) (last usable, confirmed bool) {
+	src, err := m.connect(v)
+	if err == nil {
+		groups := readGroups(ctx, v, src, topics, true)
+		last = usable{groups.offsets, m.now().ms, groups.hasAllRedrives(ctx, src)}
+		err = m.copyLastOffsets(ctx, v, src, groups, topics, status)
+	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if m.synced.undone = ""; err != nil {
 		m.synced.undone = protocol.Cut(err.Error(), maxProblem)
 	}
-	return err == nil
+	return last, err == nil
 }
 
-func (m *mirror) copyLastOffsets(ctx context.Context, v view, topics []string, status *link.Status) error {
-	src, err := m.connect(v)
-	if err != nil {
-		return err
-	}
-	groups := readGroups(ctx, v, src, topics, true)
+func (m *mirror) copyLastOffsets(ctx context.Context, v view, src *source, groups *sourceGroups, topics []string, status *link.Status) error {
 	behind, err := checkEnds(ctx, v, src, topics, status) // after the offsets, which are then within the ends
 	if err != nil {
 		return err

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/coordinator"
+	"ottla/internal/former"
 	"ottla/internal/group"
 	"ottla/internal/metadata"
 	"ottla/internal/mirror/link"
@@ -95,6 +96,28 @@ func sharePosition(p *kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition,
 		return link.Position{Offset: max(p.StartOffset, end)}, 0
 	}
 	return link.Position{Offset: p.StartOffset}, max(0, end-p.StartOffset-max(p.Lag, 0))
+}
+
+// hasAllRedrives tells whether a share group without the progress of a redrive has none in the source. That lists only
+// the groups which the login may describe, so they are asked for by name. The prefix alone stands for unlisted share groups.
+func (g *sourceGroups) hasAllRedrives(ctx context.Context, src *source) bool {
+	if len(g.shares) == 0 || g.unlisted != nil || len(g.problems) > 0 {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	names := []string{former.RedrivePrefix}
+	for _, name := range g.shares {
+		names = append(names, former.RedrivePrefix+name)
+	}
+	for some := range slices.Chunk(names, groupsPerRequest) {
+		for _, fetched := range kadm.NewClient(src.Client).FetchManyOffsets(ctx, some...) {
+			if fetched.Err != nil && !errors.Is(fetched.Err, kerr.GroupIDNotFound) {
+				return false
+			}
+		}
+	}
+	return true
 }
 
 // shareNotices names the share groups that would repeat jobs.

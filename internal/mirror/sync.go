@@ -40,6 +40,7 @@ type syncer struct {
 	// These are the results of the last slow round.
 	slowProblems, slowNotices []string
 	siteProblems              []string
+	allRedrives               bool
 
 	snapshots snapshots
 	seen      seenStarts
@@ -143,9 +144,7 @@ func (s *syncer) followGroups(ctx context.Context, v view, src *source) {
 	result := s.advanceGroups(ctx, v, s.snapshots.groups(), groups.offsets, status)
 	maps.Copy(groups.problems, result.problems)
 	s.followSite(ctx, src, groups, s.noteGroups(ctx, groups))
-	if usable := s.snapshots.usable; usable != nil && groups.unlisted == nil && len(groups.problems) == 0 {
-		s.Groups, s.GroupsAt = len(usable.groups), new(time.UnixMilli(usable.read.ms))
-	}
+	s.noteUsable(groups)
 	problems = slices.Concat(problems, link.Lines("group", groups.problems), link.Lines("group", result.own))
 	var notices []string
 	if held := s.snapshots.heldBack(status, s.host.Elapsed()); held.stuck {
@@ -158,6 +157,21 @@ func (s *syncer) followGroups(ctx context.Context, v view, src *source) {
 	s.followStarts(ctx, v, groups, status)
 }
 
+// noteUsable follows the commit of the usable positions.
+func (s *syncer) noteUsable(groups *sourceGroups) {
+	last := s.snapshots.usable
+	if last == nil {
+		return
+	}
+	complete := groups.unlisted == nil && len(groups.problems) == 0
+	if complete {
+		s.Groups, s.GroupsAt = len(last.groups), new(time.UnixMilli(last.read.ms))
+	}
+	if complete || s.GroupsAt == nil { // a source that has just failed must not take away what is known
+		s.setUsable(usable{last.groups, last.read.ms, complete && s.allRedrives})
+	}
+}
+
 // followSite follows group configs and quotas, and stores what differs. It does so in slow rounds, and for a new group.
 func (s *syncer) followSite(ctx context.Context, src *source, groups *sourceGroups, newGroup bool) {
 	v, err := s.load()
@@ -166,6 +180,7 @@ func (s *syncer) followSite(ctx context.Context, src *source, groups *sourceGrou
 	}
 	d := v.differences
 	if groups.unlisted == nil && (newGroup || (s.rounds-1)%slowRounds == 0 || len(s.siteProblems) > 0) {
+		s.allRedrives = groups.hasAllRedrives(ctx, src)
 		d, s.siteProblems = s.compareSites(ctx, v, src, groups, true)
 	}
 	if v, err = s.load(); err == nil && encode(d) != encode(v.differences) {

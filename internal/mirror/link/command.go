@@ -31,6 +31,8 @@ type Command struct {
 	ActiveGroups bool `json:"active_groups,omitempty"`
 	// LocalOffsets lets Promote go on although groups have read here, and no longer follow the source.
 	LocalOffsets bool `json:"local_offsets,omitempty"`
+	// LaggingOutputs lets Promote open some topics although the others may lack what their groups have written.
+	LaggingOutputs bool `json:"lagging_outputs,omitempty"`
 
 	// Consistent lets Failover set the groups to the cut of ChooseCut.
 	Consistent bool `json:"consistent,omitempty"`

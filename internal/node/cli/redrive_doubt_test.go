@@ -28,9 +28,28 @@ func TestRedriveOfACopyLeavesAMirroredTopicToTheMirror(t *testing.T) {
 	standby.await(committedJobs, "^a b c b c exit")
 }
 
-// The mirror cannot tell a group that it may not describe from none.
-func TestRedriveAfterAPromotionWithoutProgressStops(t *testing.T) {
+func TestFirstRedriveAfterAPromotion(t *testing.T) {
 	_, standby := sitesWithMirroredLetters(t)
+	standby.await("mirror promote m --execute", succeeds)
+	standby.want(redriveJobs+" --execute", "2 copied", succeeds)
+}
+
+func TestFirstRedriveAfterAFailover(t *testing.T) {
+	_, standby := sitesWithMirroredLetters(t)
+	standby.await("mirror failover m", "groups read again what they have read since 2")
+	standby.want("mirror failover m --execute", succeeds)
+	standby.want(redriveJobs+" --execute", "2 copied", succeeds)
+}
+
+func TestRedriveStopsIfTheSourceHasHiddenItsProgress(t *testing.T) {
+	t.Parallel()
+	source := startSite(t, map[string]string{"authorizer.class.name": withAuthorizer["authorizer.class.name"], "allow.everyone.if.no.acl.found": "true"})
+	standby := startSite(t, smallCoordinators)
+	source.createQueue()
+	source.fail("a", "b")
+	source.want("acl deny ANONYMOUS --operation describe --group ottla-redrive-w", succeeds)
+	source.await("acl list", "(?i)deny")
+	standby.want("mirror create m --from "+source.node.Addr(), succeeds)
 	standby.await("mirror promote m --execute", succeeds)
 	standby.want(redriveJobs+" --execute", "another cluster", "--from beginning", "exit 1")
 	standby.want(redriveJobs+" --from beginning --execute", "2 copied", succeeds)

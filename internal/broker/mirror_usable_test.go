@@ -1,0 +1,83 @@
+package broker
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	mirrors "ottla/internal/mirror/link"
+)
+
+// loseOutput lets a group work at a, whose output b lacks, and fails over to b and straight back.
+func loseOutput(a, b *site, work, workAgain func()) {
+	b.command(mirrors.Command{Action: mirrors.Pause})
+	a.write("out", "B", "C")
+	work()
+	b.promote(mirrors.Command{Action: mirrors.Failover})
+	x := b.producer() // no position of b becomes usable
+	x.initialize()
+	x.ok(x.produce("out", "open"))
+	b.write("out", "B", "C")
+	workAgain()
+	elapse(time.Second) // a commit in the millisecond of the reversal counts as a later one
+	a.reverse(b)
+	b.kill(b.ids...)
+	a.promote(mirrors.Command{Action: mirrors.Failover})
+}
+
+func TestFailoverRightAfterAReversalSkipsNoOutput(t *testing.T) {
+	withSites(t, 1, func(t *testing.T, a, b *site) {
+		a.place("out", a.ids...)
+		a.write("t", "a", "b", "c")
+		a.commit(1, 0)
+		b.follow(a.addrs()...)
+		b.awaitCommitted(1)
+		loseOutput(a, b, func() { a.commit(3, 0) }, func() { b.commit(3, 0) })
+		if got := a.committed().Offset; got != 1 {
+			t.Errorf("the group is at %d, and its output is known up to 1", got)
+		}
+	})
+}
+
+func TestFailoverRightAfterAReversalSkipsNoJob(t *testing.T) {
+	withSites(t, 1, func(t *testing.T, a, b *site) {
+		a.place("out", a.ids...)
+		a.work("nothing")
+		a.write("t", "a")
+		a.work("0-0×1", "0-0:accept")
+		a.write("t", "b", "c")
+		b.follow(a.addrs()...)
+		b.awaitShare("t-0 start 1 lag 2")
+		loseOutput(a, b, func() { a.work("1-2×1", "1-2:accept") }, func() { b.work("1-2×1", "1-2:accept") })
+		a.work("1-2×1")
+	}, oneShareCoordinator)
+}
+
+func TestPromotionOfAnInputWaitsForItsOutput(t *testing.T) {
+	withSites(t, 1, func(t *testing.T, a, b *site) {
+		a.place("out", a.ids...)
+		a.write("t", "a", "b")
+		a.commit(1, 0)
+		b.follow(a.addrs()...)
+		b.awaitCommitted(1)
+		b.command(mirrors.Command{Action: mirrors.Pause, Topics: []string{"out"}})
+		a.write("out", "B")
+		promote := mirrors.Command{Action: mirrors.Promote, Topics: []string{"t"}, DryRun: true}
+		obstacles := func() string {
+			r, err := b.try(promote)
+			return fmt.Sprint(r.Obstacles, err)
+		}
+		b.await("no obstacle for a group that has not moved", func() bool { return obstacles() == "[] <nil>" })
+
+		a.commit(2, 0)
+		promote.DryRun = false
+		if got := obstacles(); !strings.Contains(got, "It waits for topic out, partition 0: it is paused") {
+			t.Fatalf("the obstacles are %s", got)
+		}
+		promote.LaggingOutputs = true
+		if p := b.promote(promote); p.OutdatedGroups["g"] == "" || b.committed().Offset != 2 {
+			t.Errorf("the group is at %d after %+v", b.committed().Offset, p.Result)
+		}
+	})
+}
