@@ -108,7 +108,7 @@ func (n *note) retention() (ms, bytes int64) {
 
 // keepsLess tells whether an operator has given a topic here a lower retention than its source has.
 func (v view) keepsLess(topic string) bool {
-	ms, bytes := (&note{Configs: v.img.Configs(metadata.ResourceTopic, topic)}).retention()
+	ms, bytes := v.retention(topic)
 	sourceMs, sourceBytes := v.notes[topic].retention()
 	lower := func(here, there int64) bool { return here >= 0 && (there < 0 || here < there) }
 	return lower(ms, sourceMs) || lower(bytes, sourceBytes)

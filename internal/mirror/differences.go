@@ -19,6 +19,8 @@ type siteDifferences struct {
 	GroupConfigs section `json:"group_configs,omitzero"`
 	Quotas       section `json:"quotas,omitzero"`
 	Users        section `json:"users,omitzero"`
+	// RetentionPaused is what the source has last told of config.RetentionPaused.
+	RetentionPaused bool `json:"retention_paused,omitempty"`
 }
 
 // section is the part of siteDifferences that one request to the source tells.
@@ -80,6 +82,8 @@ func (m *mirror) compareSites(ctx context.Context, v view, src *source, groups *
 	}
 	c := &siteComparison{mirror: m, v: v, src: src, served: served, follow: follow && !v.Promoted}
 	d = siteDifferences{GroupConfigs: c.groupConfigs(ctx, groups), Quotas: c.quotas(ctx), Users: c.users(ctx)}
+	pause := src.retentionPause(ctx)
+	d.RetentionPaused = pause == paused || pause == maybePaused && v.differences.RetentionPaused
 	return d, c.problems
 }
 

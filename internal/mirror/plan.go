@@ -62,7 +62,7 @@ func (m *mirror) planPromotion(ctx context.Context, v view, c *link.Command, r *
 		return v, err
 	}
 	maps.Copy(obstacles, delivering)
-	maps.Copy(obstacles, m.checkPause(ctx, v, src, topics))
+	maps.Copy(obstacles, m.checkPause(ctx, v, src, sv, status, topics))
 	maps.Copy(obstacles, topicObstacles(v, c, sv, status))
 	r.Obstacles = append(r.Obstacles, link.Lines("topic", obstacles)...)
 	r.Notices = slices.Concat(link.Lines("topic", m.otherConfigs(v, sv, topics)), link.Lines("topic", laterStarts(status, topics)), delayNotices(v, topics))
@@ -191,6 +191,7 @@ func lossOf(t *link.Topic) string {
 
 // stopTopics is the last step of both commands. The coordinator does the rest.
 func (m *mirror) stopTopics(ctx context.Context, v view, c *link.Command, r *link.Result, phase config.MirrorPhase, topics []string) error {
+	r.Notices = slices.Concat(r.Notices, m.retentionNotice(v, topics))
 	if r.Partitions = v.count(r.Topics); c.DryRun || len(r.Obstacles) > 0 {
 		return nil
 	}

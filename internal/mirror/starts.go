@@ -15,12 +15,10 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/config"
 	"ottla/internal/metadata"
@@ -221,37 +219,4 @@ func firstPartitions(status *link.Status, topics []string, effect string, differ
 		}
 	}
 	return texts
-}
-
-// checkPause names the topics whose records only the source's pause of retention keeps. A promotion would let them expire.
-func (m *mirror) checkPause(ctx context.Context, v view, src *source, topics []string) map[string]string {
-	obstacles := map[string]string{}
-	for _, name := range topics {
-		ms, bytes := (&note{Configs: v.img.Configs(metadata.ResourceTopic, name)}).retention()
-		if (ms >= 0 || bytes >= 0) && !v.notes[name].delays() && !v.keepsLess(name) {
-			obstacles[name] = "retention is paused in the source, and would delete its old records here after the promotion. " +
-				"Run 'ottla config broker --set " + config.RetentionPaused + "=true' here, or end the pause there"
-		}
-	}
-	if len(obstacles) == 0 || m.host.Config().RetentionPaused || !src.pausesRetention(ctx) {
-		return nil
-	}
-	return obstacles
-}
-
-// pausesRetention is false if the source does not tell. That takes DescribeConfigs on its cluster.
-func (s *source) pausesRetention(ctx context.Context) bool {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	meta, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}).RequestWith(ctx, s)
-	if err != nil || len(meta.Brokers) == 0 {
-		return false
-	}
-	broker := kmsg.DescribeConfigsRequestResource{
-		ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(meta.Brokers[0].NodeID)), ConfigNames: []string{config.RetentionPaused},
-	}
-	resp, err := (&kmsg.DescribeConfigsRequest{Resources: []kmsg.DescribeConfigsRequestResource{broker}}).RequestWith(ctx, s)
-	return err == nil && len(resp.Resources) == 1 && slices.ContainsFunc(resp.Resources[0].Configs, func(c kmsg.DescribeConfigsResponseResourceConfig) bool {
-		return c.Name == config.RetentionPaused && c.Value != nil && strings.EqualFold(*c.Value, "true")
-	})
 }
