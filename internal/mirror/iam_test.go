@@ -45,7 +45,10 @@ func newAmazon(t *testing.T) *amazon {
 		t.Fatal(err)
 	}
 	a := &amazon{broker: broker, logins: make(chan map[string]string, 16)}
-	a.tokens = httptest.NewServer(http.HandlerFunc(a.issue))
+	routes := http.NewServeMux()
+	routes.HandleFunc("/", a.issue)
+	routes.HandleFunc("/latest/", a.describeInstance)
+	a.tokens = httptest.NewServer(routes)
 	var serving sync.WaitGroup
 	serving.Go(func() {
 		for conn, err := broker.Accept(); err == nil; conn, err = broker.Accept() {
@@ -69,6 +72,21 @@ func (a *amazon) issue(w http.ResponseWriter, r *http.Request) {
 	_, _ = fmt.Fprintf(w, `<%[1]sResponse xmlns="https://sts.amazonaws.com/doc/2011-06-15/"><%[1]sResult><Credentials><AccessKeyId>%s.%d</AccessKeyId>`+
 		`<SecretAccessKey>s</SecretAccessKey><SessionToken>session</SessionToken><Expiration>2001-01-01T00:00:00Z</Expiration></Credentials></%[1]sResult></%[1]sResponse>`,
 		action, proof, a.issued.Add(1))
+}
+
+// describeInstance is the metadata service of EC2, in version 2.
+func (a *amazon) describeInstance(w http.ResponseWriter, r *http.Request) {
+	const roles = "/latest/meta-data/iam/security-credentials/"
+	switch {
+	case r.Method == http.MethodPut && r.URL.Path == "/latest/api/token":
+		_, _ = io.WriteString(w, "token")
+	case r.Header.Get("X-Aws-Ec2-Metadata-Token") != "token":
+		w.WriteHeader(http.StatusUnauthorized)
+	case r.URL.Path == roles:
+		_, _ = io.WriteString(w, "node")
+	case r.URL.Path == roles+"node":
+		_, _ = fmt.Fprintf(w, `{"Code":"Success","AccessKeyId":"node.%d","SecretAccessKey":"s","Token":"session","Expiration":"2001-01-01T00:00:00Z"}`, a.issued.Add(1))
+	}
 }
 
 // dial reaches nothing but the mocks.
@@ -118,6 +136,9 @@ func (a *amazon) serve(conn net.Conn) {
 }
 
 func TestIAMLogin(t *testing.T) {
+	for _, name := range []string{"AWS_WEB_IDENTITY_TOKEN_FILE", "AWS_CONTAINER_CREDENTIALS_RELATIVE_URI", "AWS_CONTAINER_CREDENTIALS_FULL_URI"} {
+		t.Setenv(name, "") // the library would prefer them to the mock
+	}
 	tokenFile := filepath.Join(t.TempDir(), "token")
 	if err := os.WriteFile(tokenFile, []byte("pod"), 0o600); err != nil {
 		t.Fatal(err)
@@ -128,6 +149,8 @@ func TestIAMLogin(t *testing.T) {
 		{allowed: "none", options: key + role, keys: "mine.1 mine.2"},
 		{allowed: "web-identity", keys: "pod.1 pod.2"},
 		{allowed: "web-identity", options: role, keys: "pod.1.2 pod.3.4"},
+		{allowed: "instance-role", keys: "node.1 node.2"},
+		{allowed: "instance-role", options: role, keys: "node.1.2 node.3.4"},
 		{allowed: "none", refusal: "do not lend their own identity"},
 		{allowed: "none", options: role, refusal: "do not lend their own identity"},
 		{allowed: "web-identity", options: `awsRoleAccessKeyId="half"`, refusal: "needs both"},
@@ -136,7 +159,9 @@ func TestIAMLogin(t *testing.T) {
 	} {
 		a := newAmazon(t)
 		cfg := config.MirrorAWS{Credentials: c.allowed, CredentialsEndpoint: a.tokens.URL, RoleEndpoint: a.tokens.URL}
-		cfg.Variables = map[string]config.Secret{"AWS_WEB_IDENTITY_TOKEN_FILE": config.Secret(tokenFile), "AWS_ROLE_ARN": "arn:aws:iam::1:role/pod"}
+		if c.allowed != "instance-role" {
+			cfg.Variables = map[string]config.Secret{"AWS_WEB_IDENTITY_TOKEN_FILE": config.Secret(tokenFile), "AWS_ROLE_ARN": "arn:aws:iam::1:role/pod"}
+		}
 		s := &Service{closed: t.Context(), options: Options{Network: security.Env{Dial: a.dial, Now: time.Now}, AWS: cfg, FS: vfs.OS{}}}
 		s.host = service.Host{Config: func() *config.Broker { return new(config.Broker) }}
 		src, err := s.newSource(link.Link{Settings: link.Settings{From: []string{mskAddr}}}, encode(link.Login{Settings: map[string]string{
