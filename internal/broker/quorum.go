@@ -14,6 +14,7 @@ import (
 	"ottla/internal/config"
 	"ottla/internal/controller"
 	"ottla/internal/metadata"
+	"ottla/internal/mirror"
 	"ottla/internal/raft"
 	"ottla/internal/xsync"
 )
@@ -72,7 +73,7 @@ func (n *Node) openController(context.Context) error {
 	n.controller = controller.New(controller.Options{
 		NodeID: n.static.NodeID, Config: n.static, Rand: n.env.random("controller"), Elapsed: n.clock.Elapsed, Log: n.env.Log,
 		FirstUsers: n.firstUsers, KRaftVersion: func() int16 { return int16(n.kraftVersion.Load()) }, Ended: n.transport.Ended, Refuses: n.refuses,
-		Voters: n.voterIDs, Demotes: n.demotes, Resign: n.handOverQuorum,
+		Voters: n.voterIDs, Demotes: n.demotes, Resign: n.handOverQuorum, NarrowACLs: mirror.NarrowACLs,
 		RaiseKRaftVersion: func(ctx context.Context) error { return n.quorum.RaiseKRaftVersion(ctx) },
 	})
 	n.initControllerHandler()

@@ -79,6 +79,8 @@ type Options struct {
 	// Both may be nil.
 	Demotes func() bool
 	Resign  func(context.Context)
+	// NarrowACLs may be nil.
+	NarrowACLs NarrowACLs
 }
 
 // Controller is this node's controller. It is active while the node leads the quorum.

@@ -64,10 +64,11 @@ func createTopics(v *view, req *kmsg.CreateTopicsRequest) ([]metadata.Message, *
 		}
 		resp.Topics = append(resp.Topics, failedTopic(name, err))
 	}
+	records, err := withNarrowedACLs(v, records, "")
 	if req.ValidateOnly {
 		records = nil
 	}
-	return records, resp, nil
+	return records, resp, err
 }
 
 // splitDuplicates separates the names that are always rejected: duplicates and the

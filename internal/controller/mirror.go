@@ -12,7 +12,6 @@ import (
 	"ottla/internal/config"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
-	"ottla/internal/security"
 )
 
 // FeatureMirror is registered by the brokers that know mirrors. It is never finalized.
@@ -49,6 +48,8 @@ type MirrorChange struct {
 	Values []MirrorValues `json:",omitempty"`
 	// The ACLs change together with the notes, or nothing does.
 	CreateACLs, DeleteACLs []acl.Binding `json:",omitempty"`
+	// SourceID is for CopiedACLID.
+	SourceID string `json:",omitempty"`
 }
 
 // MirrorTopic is the change of one topic. It succeeds or fails as a whole.
@@ -119,6 +120,9 @@ func changeMirror(v *view, c *MirrorChange) (out outcome[MirrorChanged], _ error
 	if c.Delete {
 		out.records, out.reply.Offset = deleteMirror(v, c.Mirror)
 		return out, nil
+	}
+	if records, err = withNarrowedACLs(v, records, c.Mirror); err != nil {
+		return out, err
 	}
 	if out.reply.Version = c.Version; len(records) > 0 {
 		out.reply.Offset = v.nextOffset() + int64(len(records))
@@ -221,37 +225,4 @@ func alterMirrorTopic(v *view, mirror string, t *MirrorTopic) (records []metadat
 	}
 	altered, err := alterResource(v, metadata.ConfigResource{Type: metadata.ResourceTopic, Name: t.Name}, ops, false)
 	return append(records, altered...), err
-}
-
-// changeMirrorACLs refuses all for one that is invalid, which may be a denial.
-func changeMirrorACLs(v *view, c *MirrorChange) (records []metadata.Message, _ error) {
-	if len(c.CreateACLs)+len(c.DeleteACLs) == 0 {
-		return nil, nil
-	}
-	req := &kmsg.CreateACLsRequest{}
-	for _, b := range c.CreateACLs {
-		req.Creations = append(req.Creations, kmsg.CreateACLsRequestCreation{
-			ResourceType: b.Type, ResourceName: b.Name, ResourcePatternType: b.Pattern,
-			Principal: b.Principal, Host: b.Host, Operation: b.Operation, PermissionType: b.Permission,
-		})
-	}
-	created, err := createACLs(v, req)
-	if err != nil {
-		return nil, err
-	}
-	for i, result := range created.reply.(*kmsg.CreateACLsResponse).Results {
-		if result.ErrorCode != 0 {
-			return nil, protocol.Errorf(protocol.InvalidRequest, "the ACL %s is refused: %s", c.CreateACLs[i], *result.ErrorMessage)
-		}
-	}
-	deleted := map[acl.Binding]bool{}
-	for _, b := range c.DeleteACLs {
-		deleted[b] = true
-	}
-	for record := range v.img.ACLs() {
-		if deleted[security.Binding(record)] {
-			records = append(records, &metadata.RemoveAccessControlEntryRecord{ID: record.ID})
-		}
-	}
-	return append(records, created.records...), nil
 }

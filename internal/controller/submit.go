@@ -154,6 +154,7 @@ func (c *Controller) view() *view {
 	return &view{
 		img: c.tip, kraftVersion: c.KRaftVersion(), bootstrap: c.o.Bootstrap, nodeID: c.o.NodeID, clusterID: c.o.ClusterID,
 		cfg: c.o.Config, configured: c.configured, rand: c.o.Rand, logEnds: c.sentLogEnds(), voters: c.o.Voters, unfit: c.unfit,
+		narrowACLs: c.o.NarrowACLs,
 	}
 }
 

@@ -34,8 +34,9 @@ type view struct {
 	collides func(name string) string
 	// logEnds has, by broker, the log ends of its registered incarnation.
 	logEnds map[int32]logEnds
-	// voters is as in Options.
-	voters func() []int32
+	// voters and narrowACLs are as in Options.
+	voters     func() []int32
+	narrowACLs NarrowACLs
 	// unfit reports whether a broker should get no new replicas. nil means that none is.
 	unfit func(*metadata.Broker) bool
 	// admitted is what the earlier parts of the request add.

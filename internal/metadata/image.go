@@ -196,6 +196,17 @@ func (img *Image) AllConfigs() iter.Seq2[ConfigResource, map[string]string] {
 	}
 }
 
+// ResourceNames iterates over the resources of one type that have configs, ascending.
+func (img *Image) ResourceNames(kind ResourceType) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for _, r := range img.configs.From(ConfigResource{Type: kind}.key()) {
+			if r.Type != kind || !yield(r.Name) {
+				return
+			}
+		}
+	}
+}
+
 // MigratesFromZooKeeper tells whether a migration has begun and is not finalized (KIP-866).
 func (img *Image) MigratesFromZooKeeper() bool {
 	const migration, preMigration = 1, 2

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 
 	"ottla/internal/acl"
@@ -57,6 +58,8 @@ func (s aclSet) including(b acl.Binding) (all []acl.Binding) {
 type aclPlan struct {
 	scope        aclScope
 	source, here aclSet
+	// marked are the rights to topics that have their controller.CopiedACLID.
+	marked aclSet
 	// own and adopted are those of state. run changes them.
 	own, adopted aclSet
 
@@ -172,8 +175,13 @@ func (p *aclPlan) removeOthers(wanted aclSet, waiting []acl.Binding) {
 }
 
 // adopt is for the old side of a reversal. Its ACLs stay as they are, and follow the revocations on the new side.
+// But a standby takes back the rights that it had copied before the drill.
 func (p *aclPlan) adopt() {
+	takesBack := !p.scope.selectsForeign()
 	for b := range p.source {
+		if takesBack && p.marked[b] && !p.adopted[b] {
+			p.own[b] = true
+		}
 		if !p.own[b] && len(p.here.including(b)) > 0 {
 			p.adopted[b] = true
 			continue
@@ -194,5 +202,24 @@ func (p *aclPlan) inherit(reversed bool) {
 			p.adopted[b] = true
 			delete(p.own, b)
 		}
+	}
+}
+
+// markOwn creates the rights again that release 0.4.0 has copied, so that they are marked.
+func (p *aclPlan) markOwn() {
+	rights := slices.DeleteFunc(p.own.sorted(), func(b acl.Binding) bool { return !allowsTopics(b) || !p.here[b] })
+	p.create, p.more = setOf(rights[:min(len(rights), aclsPerChange)]), true
+}
+
+// closeForeign narrows the mirror's own rights that open a foreign topic. Unlike run, it needs no source.
+func (p *aclPlan) closeForeign() {
+	p.create, p.remove = aclSet{}, aclSet{}
+	for _, b := range p.own.sorted() {
+		if !p.here[b] || p.scope.opened(b) == "" || len(p.create) > maxOwnACLs { // the controller refuses that many
+			continue
+		}
+		p.remove[b] = true
+		delete(p.own, b)
+		p.createMissing(setOf(p.scope.topics.narrow(b)), math.MaxInt)
 	}
 }

@@ -6,13 +6,14 @@ import (
 
 	"ottla/internal/acl"
 	"ottla/internal/config"
+	"ottla/internal/mirror/link"
 	"ottla/internal/pattern"
 )
 
 // aclScope translates the source's ACLs, so that they give no right to what others have in this cluster.
 type aclScope struct {
 	topics, groups namespace
-	// selection are the patterns of the mirror's topics. foreign are the topics here that it does not copy.
+	// selection are the patterns of the mirror's topics. foreign are the topics here that it does not copy, sorted.
 	selection, foreign []string
 	// namesGroups is set if the operator has chosen groups. shared is set if the cluster seems to have other applications.
 	namesGroups, shared bool
@@ -21,16 +22,19 @@ type aclScope struct {
 // namespace has the resources that belong to a mirror. names are sorted.
 type namespace struct{ prefixes, names []string }
 
-// newACLScope takes the topics that a change adds to the mirror.
-func newACLScope(v view, added []string) aclScope {
+// newACLScope takes the topics that a change adds to the mirror, and those that it adds beside it.
+func newACLScope(v view, added, others []string) aclScope {
 	copied := slices.DeleteFunc(slices.Clone(v.names), func(name string) bool { return v.phase(name) == "" })
 	copied = slices.Compact(slices.Sorted(slices.Values(append(copied, added...))))
-	var foreign []string
+	all := slices.Clone(others)
 	for t := range v.img.Topics() {
-		if _, own := slices.BinarySearch(copied, t.Name); !own && (!config.IsInternal(t.Name) || t.Name == config.SchemasTopic) {
-			foreign = append(foreign, t.Name)
-		}
+		all = append(all, t.Name)
 	}
+	foreign := slices.DeleteFunc(all, func(name string) bool {
+		_, own := slices.BinarySearch(copied, name)
+		return own || link.IsSaved(name) || config.IsInternal(name) && name != config.SchemasTopic // a saved topic has the rights of its original
+	})
+	slices.Sort(foreign)
 	return scopeOf(v, copied, foreign)
 }
 
@@ -58,6 +62,22 @@ func prefixesOf(patterns []string) (prefixes []string) {
 
 func (s aclScope) hasForeign(prefix string) bool {
 	return slices.ContainsFunc(s.foreign, func(name string) bool { return strings.HasPrefix(name, prefix) })
+}
+
+// selectsForeign tells whether the patterns match a foreign topic. The mirror's application may have created it here.
+func (s aclScope) selectsForeign() bool {
+	return slices.ContainsFunc(s.foreign, func(name string) bool { return len(s.selection) == 0 || pattern.MatchAnyName(s.selection, name) })
+}
+
+func allowsTopics(b acl.Binding) bool { return b.Type == acl.Topic && b.Permission == acl.Allow }
+
+// opened returns the first foreign topic to which an ACL gives a right, or "".
+func (s aclScope) opened(b acl.Binding) string {
+	stem, _ := b.Prefix()
+	if i, _ := slices.BinarySearch(s.foreign, stem); allowsTopics(b) && i < len(s.foreign) && b.Covers(s.foreign[i]) {
+		return s.foreign[i]
+	}
+	return ""
 }
 
 // narrow returns ACLs that have the effect of one within the namespace, and none outside it.

@@ -13,6 +13,7 @@ import (
 
 	"ottla/internal/acl"
 	"ottla/internal/controller"
+	"ottla/internal/metadata"
 	"ottla/internal/mirror/link"
 	"ottla/internal/security"
 )
@@ -55,16 +56,68 @@ func newACLPlan(ctx context.Context, v view, src *source, added []controller.Mir
 	for _, t := range added {
 		names = append(names, t.Name)
 	}
-	p = &aclPlan{scope: newACLScope(v, names), here: aclSet{}, own: setOf(v.acls), adopted: setOf(v.adopted)}
-	for record := range v.img.ACLs() {
-		p.here[security.Binding(record)] = true
-	}
-	if p.source, left, err = readACLs(ctx, v, src); err == nil && v.adopted == nil && len(v.acls) > 0 {
+	p = localACLPlan(v, newACLScope(v, names, nil))
+	if p.source, left, err = readACLs(ctx, v, src); err == nil && v.inheritsACLs() {
 		var reversed bool
-		reversed, err = src.wasMirrored(ctx, v.in(readOnly...))
+		reversed, err = src.wasMirrored(ctx, append(v.in(readOnly...), v.in(link.Promoted)...))
 		p.inherit(reversed)
 	}
 	return p, left, err
+}
+
+// localACLPlan lacks the source's ACLs.
+func localACLPlan(v view, scope aclScope) *aclPlan {
+	p := &aclPlan{scope: scope, here: aclSet{}, marked: aclSet{}, own: setOf(v.acls), adopted: setOf(v.adopted)}
+	for record := range v.img.ACLs() {
+		b := security.Binding(record)
+		if p.here[b] = true; allowsTopics(b) && record.ID == controller.CopiedACLID(v.name, v.SourceID, b) {
+			p.marked[b] = true
+		}
+	}
+	return p
+}
+
+// inheritsACLs tells whether aclPlan.inherit is still to be done.
+func (v view) inheritsACLs() bool { return v.adopted == nil && len(v.acls) > 0 }
+
+// NarrowACLs implements controller.NarrowACLs. After the promotion a new topic may be the application's own.
+func NarrowACLs(img *metadata.Image, name string, created []string) *controller.MirrorChange {
+	if _, has := img.Config(metadata.ResourceMirror, name, adoptedNote); !has {
+		return nil // it has no ACLs, or does not know yet which it has copied
+	}
+	s, err := parseState(img, name)
+	if err != nil || !s.ACLs || s.Promoted { // the status names the error
+		return nil
+	}
+	v := view{s, name, img}
+	p := localACLPlan(v, newACLScope(v, nil, created))
+	if p.closeForeign(); len(p.remove) == 0 && slices.Equal(p.scope.topics.prefixes, newACLScope(v, nil, nil).topics.prefixes) {
+		return nil
+	}
+	// Any note raises the version, so the coordinator cannot add a right that it has decided without these topics.
+	c := &controller.MirrorChange{Mirror: name, Version: v.version, Notes: map[string]string{adoptedNote: encode(v.adopted)}}
+	p.addTo(v, c)
+	return c
+}
+
+// openTopics names the rights that the mirror leaves wide, because their principals may need them.
+func openTopics(v view) []string {
+	if len(v.acls)+len(v.adopted) == 0 {
+		return nil
+	}
+	scope, open, texts := newACLScope(v, nil, nil), aclSet{}, map[string]string{}
+	for _, b := range slices.Concat(v.acls, v.adopted) {
+		if scope.opened(b) != "" {
+			open[b] = true
+		}
+	}
+	for record := range v.img.ACLs() {
+		if b := security.Binding(record); open[b] {
+			texts[label(b)] = "it also opens topics that the mirror has not copied, such as " + scope.opened(b) +
+				". If those belong to others, replace it here with 'ottla acl allow' and 'ottla acl delete'"
+		}
+	}
+	return link.Lines("ACL", texts)
 }
 
 // wasMirrored tells whether one of some topics sets all deleting configs itself, as a mirror does. Release 0.4.0 leaves no other trace of a reversal.
@@ -94,7 +147,7 @@ func (s *source) wasMirrored(ctx context.Context, topics []string) (bool, error)
 func (p *aclPlan) addTo(v view, c *controller.MirrorChange) {
 	own, adopted := p.own.sorted(), append([]acl.Binding{}, p.adopted.sorted()...)
 	if len(p.create)+len(p.remove) > 0 || !slices.Equal(own, v.acls) || !slices.Equal(adopted, v.adopted) || v.adopted == nil && len(own) > 0 {
-		c.CreateACLs, c.DeleteACLs = p.create.sorted(), p.remove.sorted()
+		c.CreateACLs, c.DeleteACLs, c.SourceID = p.create.sorted(), p.remove.sorted(), v.SourceID
 		c.Notes[aclsNote], c.Notes[adoptedNote] = encode(own), encode(adopted)
 	}
 }
@@ -109,11 +162,11 @@ func (p *aclPlan) obstacle() error {
 	return fmt.Errorf("%w: %s", errACLs, strings.Join(lines[:min(len(lines), 3)], "; "))
 }
 
-// followACLs returns the obstacles after it has done all that they allow.
+// followACLs returns the obstacles after it has done all that they allow. After the promotion it changes no right.
 func (m *mirror) followACLs(ctx context.Context, src *source) error {
 	for range 2 * maxOwnACLs / aclsPerChange {
 		v, err := m.load()
-		if err != nil || !v.ACLs || v.Promoted {
+		if err != nil || !v.ACLs || v.Promoted && !v.inheritsACLs() {
 			return err
 		}
 		p, _, err := newACLPlan(ctx, v, src, nil)
@@ -121,7 +174,11 @@ func (m *mirror) followACLs(ctx context.Context, src *source) error {
 			return err
 		}
 		c := controller.MirrorChange{Notes: map[string]string{}}
-		p.run()
+		if v.inheritsACLs() {
+			p.markOwn()
+		} else {
+			p.run()
+		}
 		p.addTo(v, &c)
 		if _, err := m.change(ctx, v, c); err != nil {
 			return fmt.Errorf("ACLs are not copied: %w", err)

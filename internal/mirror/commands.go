@@ -155,6 +155,7 @@ func (m *mirror) delete(ctx context.Context, v view, c *link.Command, r *link.Re
 	if status := m.gather(ctx, v, nil, false); status.Sync != nil {
 		r.Notices = status.Sync.LateLines()
 	}
+	r.Notices = append(r.Notices, openTopics(v)...)
 	if c.DryRun || len(r.Obstacles) > 0 {
 		return nil
 	}

@@ -19,6 +19,9 @@ func (s *syncer) watchPromoted(ctx context.Context, v view, src *source) {
 	if err != nil {
 		return
 	}
+	if v.Promoted {
+		_ = s.followACLs(ctx, src) // the next round tries again, and openTopics names what stays wide
+	}
 	// A topic that is new in the source, or was created again, has no cuts.
 	cuts := map[string][]link.Cut{}
 	for name, t := range topics {

@@ -191,7 +191,7 @@ func lossOf(t *link.Topic) string {
 
 // stopTopics is the last step of both commands. The coordinator does the rest.
 func (m *mirror) stopTopics(ctx context.Context, v view, c *link.Command, r *link.Result, phase config.MirrorPhase, topics []string) error {
-	r.Notices = slices.Concat(r.Notices, m.retentionNotice(v, topics))
+	r.Notices = slices.Concat(r.Notices, openTopics(v), m.retentionNotice(v, topics))
 	if r.Partitions = v.count(r.Topics); c.DryRun || len(r.Obstacles) > 0 {
 		return nil
 	}

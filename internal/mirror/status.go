@@ -69,7 +69,7 @@ func (m *mirror) describe(v view) link.Status {
 			known.Notices = append(slices.Clip(known.Notices), "the last promotion was taken back: "+known.undone)
 		}
 		known.Kept = v.differences.kept()
-		known.Notices = slices.Concat(m.authorizerNotice(v), known.Notices)
+		known.Notices = slices.Concat(m.authorizerNotice(v), openTopics(v), known.Notices)
 		status.Sync = &known.Sync
 	}
 	return status
