@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"errors"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -140,7 +141,11 @@ func (h *Handler) topicEntries(img *metadata.Image, name string, only []string) 
 	if img.TopicByName(name) == nil {
 		return nil, protocol.UnknownTopicOrPartition
 	}
-	return h.Config().DescribeTopic(img.Configs(metadata.ResourceTopic, name), h.dynamic(img), only...), nil
+	entries := h.Config().DescribeTopic(img.Configs(metadata.ResourceTopic, name), h.dynamic(img), only...)
+	if slices.Contains(only, config.PausedAll) {
+		entries = append(entries, h.Config().DescribePausedAll()...)
+	}
+	return entries, nil
 }
 
 // dynamic returns this broker's dynamic configs.

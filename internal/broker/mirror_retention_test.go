@@ -8,6 +8,7 @@ import (
 
 	"ottla/internal/acl"
 	commands "ottla/internal/client"
+	"ottla/internal/config"
 	mirrors "ottla/internal/mirror/link"
 )
 
@@ -18,7 +19,7 @@ func (s *site) wantInPlan(action mirrors.Action, part string) {
 	}
 }
 
-func TestTakeoverWaitsForAPauseThatItCannotSee(t *testing.T) {
+func TestTakeoverSeesAPauseWithoutARightToTheCluster(t *testing.T) {
 	withSites(t, 1, func(t *testing.T, source, mirror *site) {
 		source.pauseRetention("true")
 		source.set("t", "retention.ms", "30000", "message.timestamp.type", "LogAppendTime")
@@ -28,10 +29,8 @@ func TestTakeoverWaitsForAPauseThatItCannotSee(t *testing.T) {
 		configs.Operation, configs.Permission = acl.DescribeConfigs, acl.Deny
 		source.changeACLs(commands.CreateACLs, all, configs)
 		mirror.follow(source.addrs()...)
-		elapse(10 * time.Second)
-		mirror.command(mirrors.Command{Action: mirrors.Promote, DryRun: true}) // no record is old yet
-		elapse(30 * time.Second)
-		mirror.wantObstacle("DescribeConfigs on the source's cluster")
+		elapse(40 * time.Second)
+		mirror.wantObstacle("retention is paused in the source")
 		mirror.pauseRetention("true")
 		mirror.promote(mirrors.Command{Action: mirrors.Promote})
 		elapse(5 * time.Second)
@@ -39,15 +38,20 @@ func TestTakeoverWaitsForAPauseThatItCannotSee(t *testing.T) {
 	}, withACLs[0], "allow.everyone.if.no.acl.found=true", "log.retention.check.interval.ms=1000", "log.initial.task.delay.ms=0")
 }
 
-func TestTakeoverWithoutTheSourceNamesItsPause(t *testing.T) {
+func TestTakeoverWithoutTheSourceKeepsItsPause(t *testing.T) {
 	withSites(t, 1, func(_ *testing.T, source, mirror *site) {
 		source.pauseRetention("true")
+		source.set("t", "retention.ms", "1000", "message.timestamp.type", "LogAppendTime")
+		source.write("t", "a", "b")
 		mirror.follow(source.addrs()...)
 		mirror.staysWell(5)
 		source.kill(source.ids...)
 		mirror.restartAll()
 		mirror.wantInPlan(mirrors.Failover, "retention was paused in the source")
-	})
+		mirror.promote(mirrors.Command{Action: mirrors.Failover})
+		elapse(20 * time.Second)
+		mirror.awaitValues("t", "a", "b")
+	}, "log.retention.check.interval.ms=1000", "log.initial.task.delay.ms=0")
 }
 
 func TestTakeoverFromKafkaOnlyNamesRetention(t *testing.T) {
@@ -59,5 +63,14 @@ func TestTakeoverFromKafkaOnlyNamesRetention(t *testing.T) {
 		mirror.wantInPlan(mirrors.Promote, "also if the source has kept them")
 		mirror.wantInPlan(mirrors.Failover, "also if the source has kept them")
 		mirror.promote(mirrors.Command{Action: mirrors.Promote})
+	})
+}
+
+func TestTakeoverWaitsForAPauseThatRelease040DoesNotTell(t *testing.T) {
+	withOldKafka(t, 1, func(_ *testing.T, k *oldKafka, mirror *site) {
+		k.with(func() { k.configs["retention.ms"], k.configs[config.TopicDurability] = "1", "fsync" })
+		k.add(valuesAt(0, "a"))
+		mirror.follow(oldAddr)
+		mirror.wantObstacle("DescribeConfigs on the source's cluster")
 	})
 }

@@ -388,6 +388,9 @@ func (k *oldKafka) answer(req kmsg.Request, resp kmsg.Response) bool {
 		resp.Topics = []kmsg.MetadataResponseTopic{{Topic: new("t"), Partitions: []kmsg.MetadataResponseTopicPartition{{Leader: 7, LeaderEpoch: 50}}}}
 	case *kmsg.DescribeConfigsResponse:
 		resp.Resources = []kmsg.DescribeConfigsResponseResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "t"}}
+		if req.(*kmsg.DescribeConfigsRequest).Resources[0].ResourceType == kmsg.ConfigResourceTypeBroker {
+			resp.Resources[0].ErrorCode = int16(protocol.ClusterAuthorizationFailed)
+		}
 		for name, value := range k.configs {
 			resp.Resources[0].Configs = append(resp.Resources[0].Configs, kmsg.DescribeConfigsResponseResourceConfig{Name: name, Value: &value})
 		}

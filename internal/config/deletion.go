@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"strconv"
 )
 
 // deletion is a key that decides what is deleted. While its setting is invalid, misspelt or
@@ -117,6 +118,18 @@ func (b *Broker) DescribePaused() (entries []Entry) {
 		entries = append(entries, Entry{Name: PausedPrefix + d.topicKey, Value: &keepAll, ReadOnly: true, Source: SourceDefault})
 	}
 	return entries
+}
+
+// PausedAll names an entry that DescribeConfigs of any topic has on request. It tells RetentionPaused to a
+// mirror that has no right to the cluster. It is missing while another pause may cover only some topics.
+const PausedAll = PausedPrefix + "all"
+
+// DescribePausedAll returns that entry, or none.
+func (b *Broker) DescribePausedAll() []Entry {
+	if !b.RetentionPaused && (b.Paused(RetentionPaused) || len(b.DescribePaused()) > 0) {
+		return nil
+	}
+	return []Entry{{Name: PausedAll, Value: new(strconv.FormatBool(b.RetentionPaused)), ReadOnly: true, Source: SourceDefault}}
 }
 
 // DecidedBy returns the key of topics whose deletion a name of a broker's config decides, also

@@ -50,6 +50,8 @@ type MirrorChange struct {
 	CreateACLs, DeleteACLs []acl.Binding `json:",omitempty"`
 	// SourceID is for CopiedACLID.
 	SourceID string `json:",omitempty"`
+	// PauseRetention sets config.RetentionPaused for all brokers.
+	PauseRetention bool `json:",omitempty"`
 }
 
 // MirrorTopic is the change of one topic. It succeeds or fails as a whole.
@@ -101,6 +103,9 @@ func changeMirror(v *view, c *MirrorChange) (out outcome[MirrorChanged], _ error
 		return out, err
 	}
 	records, out.reply.Failed = append(records, mirrorNoteRecords(v, c.Mirror, c.Notes)...), map[string]string{}
+	if c.PauseRetention {
+		records = append(records, &metadata.ConfigRecord{ResourceType: metadata.ResourceBroker, Name: config.RetentionPaused, Value: new("true")})
+	}
 	v.collides = func(name string) string { return collisionOf(v.img, name) }
 	for i := range c.Topics {
 		t := &c.Topics[i]

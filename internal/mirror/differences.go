@@ -82,7 +82,7 @@ func (m *mirror) compareSites(ctx context.Context, v view, src *source, groups *
 	}
 	c := &siteComparison{mirror: m, v: v, src: src, served: served, follow: follow && !v.Promoted}
 	d = siteDifferences{GroupConfigs: c.groupConfigs(ctx, groups), Quotas: c.quotas(ctx), Users: c.users(ctx)}
-	pause := src.retentionPause(ctx)
+	pause := src.retentionPause(ctx, v.in(readOnly...)...)
 	d.RetentionPaused = pause == paused || pause == maybePaused && v.differences.RetentionPaused
 	return d, c.problems
 }

@@ -17,7 +17,7 @@ import (
 
 // promote begins the planned move, if nothing can be lost by it.
 func (m *mirror) promote(ctx context.Context, v view, c *link.Command, r *link.Result) error {
-	r.Topics = chosen(v, c, readOnly...)
+	r.Topics, r.OutdatedGroups = chosen(v, c, readOnly...), map[string]string{}
 	if len(c.Topics) > 0 || !v.Promoted || len(chosen(v, c, config.Held, config.Mirroring, config.Paused)) > 0 {
 		var err error
 		if v, err = m.planPromotion(ctx, v, c, r); err != nil {
@@ -191,11 +191,12 @@ func lossOf(t *link.Topic) string {
 
 // stopTopics is the last step of both commands. The coordinator does the rest.
 func (m *mirror) stopTopics(ctx context.Context, v view, c *link.Command, r *link.Result, phase config.MirrorPhase, topics []string) error {
-	r.Notices = slices.Concat(r.Notices, openTopics(v), m.retentionNotice(v, topics))
+	expiry, pause := m.planRetention(v, topics, phase)
+	r.Notices = slices.Concat(r.Notices, openTopics(v), expiry)
 	if r.Partitions = v.count(r.Topics); c.DryRun || len(r.Obstacles) > 0 {
 		return nil
 	}
-	var change controller.MirrorChange
+	change := controller.MirrorChange{PauseRetention: pause}
 	if whole := v.Link; len(c.Topics) == 0 && !v.Promoted {
 		whole.Promoted, whole.Paused, whole.CutMs = true, false, 0
 		change.Notes = map[string]string{settingsNote: encode(whole)}

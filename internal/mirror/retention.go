@@ -33,17 +33,19 @@ func (m *mirror) expiring(v view, topics []string) []string {
 	})
 }
 
-// retentionNotice is in the plan of each takeover: no source tells all its reasons to keep records, and a failover must not wait.
-func (m *mirror) retentionNotice(v view, topics []string) []string {
-	if topics = m.expiring(v, topics); len(topics) == 0 {
-		return nil
+// planRetention is a part of each takeover, because no source tells all its reasons to keep records.
+// A failover cannot wait for the operator, so it takes over the pause that the source had.
+func (m *mirror) planRetention(v view, topics []string, phase config.MirrorPhase) (notices []string, pause bool) {
+	switch topics = m.expiring(v, topics); {
+	case len(topics) == 0:
+		return nil, false
+	case phase == config.FailingOver && v.differences.RetentionPaused:
+		return []string{"retention was paused in the source, so it is paused in this whole cluster too. " +
+			"End that with 'ottla config broker --delete " + config.RetentionPaused + "'"}, true
 	}
 	text := fmt.Sprintf("records beyond the retention of their topic, such as %s, expire here once it is open, also if the source has kept them. "+
 		"To keep them, first run %s here", topics[0], pauseCommand)
-	if v.differences.RetentionPaused {
-		text = "retention was paused in the source, and is not here: " + text
-	}
-	return []string{text}
+	return []string{text}, false
 }
 
 // checkPause names the topics with records that only a pause of retention in the source may be keeping.
@@ -52,7 +54,7 @@ func (m *mirror) checkPause(ctx context.Context, v view, src *source, sv *survey
 		return nil
 	}
 	text := "retention is paused in the source, and would delete its old records here after the promotion. Run " + pauseCommand + " here, or end the pause there"
-	switch src.retentionPause(ctx) {
+	switch src.retentionPause(ctx, topics...) {
 	case notPaused:
 		return nil
 	case maybePaused:
@@ -105,8 +107,23 @@ const (
 	paused
 )
 
-// retentionPause needs DescribeConfigs on the source's cluster.
-func (s *source) retentionPause(ctx context.Context) (state pauseState) {
+// retentionPause asks the brokers, or else the first of some topics. Those of release 0.4.0 do not tell.
+func (s *source) retentionPause(ctx context.Context, topics ...string) pauseState {
+	state, sv := s.pauseOfBrokers(ctx), &survey{problems: map[string]string{}}
+	if state != maybePaused || len(topics) == 0 || sv.describe(ctx, s, topics[:1]) != nil {
+		return state
+	}
+	switch sv.effective[topics[0]][config.PausedAll] {
+	case "true":
+		return paused
+	case "false":
+		return notPaused
+	}
+	return maybePaused
+}
+
+// pauseOfBrokers needs DescribeConfigs on the source's cluster.
+func (s *source) pauseOfBrokers(ctx context.Context) (state pauseState) {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	meta, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}).RequestWith(ctx, s)

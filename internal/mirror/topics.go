@@ -72,7 +72,7 @@ const configsPerRequest = 500
 
 func (sv *survey) describe(ctx context.Context, src *source, names []string) error {
 	sv.effective = map[string]map[string]string{}
-	keys := append([]string{config.DelayPaused, config.MirrorName, config.FormerTopics, config.TopicDurability}, followed...)
+	keys := append([]string{config.DelayPaused, config.MirrorName, config.FormerTopics, config.TopicDurability, config.PausedAll}, followed...)
 	for some := range slices.Chunk(names, configsPerRequest) {
 		req := kmsg.NewPtrDescribeConfigsRequest()
 		for _, name := range some {

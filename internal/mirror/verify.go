@@ -140,7 +140,7 @@ func (x *verifier) compareStarts(ctx context.Context, v view, sourceStart int64)
 	}
 	text, sinceMs, n := startsDiffer(tp.Partition, start, sourceStart), int64(0), v.notes[tp.Topic]
 	ms, bytes := n.retention()
-	if x.src.retentionPause(ctx) == paused {
+	if x.src.retentionPause(ctx, tp.Topic) == paused {
 		bytes = -1
 	} else if ms >= 0 {
 		sinceMs = max(0, x.host.Now().UnixMilli()-ms)
