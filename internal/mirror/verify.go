@@ -28,6 +28,8 @@ type verifier struct {
 	src   *source
 	route *route
 	rate  int64
+	// fetchBytes grows, because a reversal compares only the last records before a cut.
+	fetchBytes int32
 }
 
 // verify compares all records that the source still has, up to the high watermark or the cut.
@@ -156,7 +158,8 @@ func (x *verifier) compareStarts(ctx context.Context, v view, sourceStart int64)
 
 func (x *verifier) compareNext(ctx context.Context) error {
 	tp, req, sent := x.partition.TopicPartition(), kmsg.NewPtrFetchRequest(), x.now()
-	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(fetchWait.Milliseconds()), 1, firstFetchBytes
+	x.fetchBytes = min(max(2*x.fetchBytes, minFetchBytes), firstFetchBytes)
+	req.MaxWaitMillis, req.MinBytes, req.MaxBytes = int32(fetchWait.Milliseconds()), 1, x.fetchBytes
 	protocol.AddToFetch(req, protocol.FetchFrom{
 		Topic: tp.Topic, TopicID: x.route.topicID, Partition: tp.Partition, LeaderEpoch: x.route.epoch, Offset: x.Next, MaxBytes: req.MaxBytes,
 	})
