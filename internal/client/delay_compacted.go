@@ -8,8 +8,8 @@ import (
 	"ottla/internal/delay/header"
 )
 
-// targetKeys finds the records that a compacted target has replaced. They cannot be found there,
-// and delivering one again would undo each later change of its key.
+// targetKeys finds the records whose key has a newer one in a compacted target. Delivering one would
+// undo each later change of its key, whether or not the target has had it.
 // The methods do nothing for nil, which stands for a target that is not compacted.
 type targetKeys struct {
 	// assumed is set if the user may not see whether the target is compacted.
@@ -66,9 +66,12 @@ func (k *targetKeys) noteDelivered(due header.Rank) {
 	}
 }
 
-// notePending leaves out a record that the target would still have, had it been delivered.
+// notePending leaves out a record whose key the target has not had. Only a gap suggests that an unread target is compacted.
 func (k *targetKeys) notePending(p pendingKey) {
-	if k != nil && p.due.Ms <= k.gapMs {
+	if k == nil {
+		return
+	}
+	if _, written := k.newest[p.key]; written && !k.assumed || p.due.Ms <= k.gapMs {
 		k.pending = append(k.pending, p)
 	}
 }
@@ -90,16 +93,16 @@ func (k *targetKeys) replaced(own *delayLog, doubts *keyDoubts) (offsets []int64
 		newest, written := k.newest[p.key]
 		due, delivered := k.delivered[newest.source]
 		// The name in a header can also be that of a topic which was created again, and has other records at these offsets.
-		ours := written && newest.source >= 0 && (delivered || own.skips[newest.source] || newest.ms <= own.since.UnixMilli())
+		ours := written && newest.source >= 0 && (delivered || newest.ms <= own.since.UnixMilli())
 		followed := written && delivered && p.due.Less(due)
 		older, forgotten := written && newest.ms >= p.due.Ms, !written && p.due.Ms < k.forgottenMs
 		switch {
-		case followed && !k.assumed:
+		case followed && !k.assumed && p.due.Ms <= k.gapMs: // compaction has removed its delivery
 			offsets = append(offsets, p.due.Offset)
 		case !followed && (ours || !p.shared): // an earlier record was late, or nobody can have delivered this one
 		case k.assumed && (followed || older || forgotten):
 			doubts.unchecked++
-		case older:
+		case followed || older:
 			offsets = append(offsets, p.due.Offset)
 			doubts.skipped++
 		case forgotten:
@@ -112,7 +115,7 @@ func (k *targetKeys) replaced(own *delayLog, doubts *keyDoubts) (offsets []int64
 func (d keyDoubts) warnings(t *Topic) (all Warnings) {
 	if d.skipped > 0 {
 		w := Warning{Code: PendingDeleted, Topic: t.Name, Records: d.skipped, Unknown: true}
-		all = append(all, w.Saying("%s skips %s whose key has a newer record in the compacted topic %s, which no longer shows whether it had them",
+		all = append(all, w.Saying("%s skips %s whose key has a newer record in the compacted topic %s, which may never have had them",
 			t.Name, countOf(d.skipped, "overdue record"), t.DelayTarget()))
 	}
 	if d.revived > 0 {

@@ -247,19 +247,23 @@ func (s *deliveredSearch) judge(r *kgo.Record) {
 		return
 	}
 	order, rank := v.Rank(same)
-	if s.own.covers(order, rank) || s.own.skips[r.Offset] {
+	if s.own.covers(order, rank) {
 		return
 	}
 	due := s.due(order, rank)
 	matches := func(d delivery) bool { return d.ms >= rank.Ms && d.hash == s.hash(r) }
 	delivers := func(other *delayLog) bool { return other.delivers(order, rank) }
+	delivered := slices.ContainsFunc(s.deliveries[r.Offset], matches)
+	if delivered {
+		s.keys.noteDelivered(due)
+	}
 	switch {
-	case slices.ContainsFunc(s.deliveries[r.Offset], matches):
+	case s.own.skips[r.Offset]:
+	case delivered:
 		if !slices.ContainsFunc(s.deliveries[r.Offset], func(d delivery) bool { return d.proven && matches(d) }) {
 			s.unproven++
 		}
 		s.skipped = append(s.skipped, r.Offset)
-		s.keys.noteDelivered(due)
 	case slices.ContainsFunc(s.copies, func(other *delayLog) bool { return !other.trial && delivers(other) }):
 		s.skipped = append(s.skipped, r.Offset)
 	default:

@@ -146,21 +146,29 @@ func (l *lostSearch) judge(first int) {
 		c := l.recent[r.checkpoint]
 		switch {
 		case r.checkpoint < first, r.withdrawn, l.own.skips[offset], !l.copied.lacks(c, r):
-		case l.copied.newest[r.key] >= c.ms:
+		case l.copied.newest[r.key] >= c.ms, l.isFollowed(r):
 			l.counts.superseded++
 		default:
 			lost = append(lost, r)
 		}
 	}
-	slices.SortFunc(lost, func(a, b *lostRecord) int {
-		return cmp.Or(cmp.Compare(a.checkpoint, b.checkpoint), cmp.Compare(a.due.Ms, b.due.Ms), cmp.Compare(a.due.Offset, b.due.Offset))
-	})
+	slices.SortFunc(lost, byDelivery)
 	for _, r := range lost {
 		l.lost = append(l.lost, r.due.Offset)
 	}
 	if l.copied.emptied {
 		l.counts.maybeLost += int64(len(lost))
 	}
+}
+
+func byDelivery(a, b *lostRecord) int {
+	return cmp.Or(cmp.Compare(a.checkpoint, b.checkpoint), cmp.Compare(a.due.Ms, b.due.Ms), cmp.Compare(a.due.Offset, b.due.Offset))
+}
+
+// isFollowed tells whether a compacted target has got a later delivery of a record's key since the failover.
+func (l *lostSearch) isFollowed(r *lostRecord) bool {
+	offset, written := l.copied.lastAgain[r.key]
+	return written && l.copied.compacted() && (l.records[offset] == nil || byDelivery(r, l.records[offset]) < 0)
 }
 
 // findGone finds the lost deliveries whose record the delay topic lacks too. A checkpoint names only its last ones.

@@ -21,6 +21,8 @@ type copiedTarget struct {
 	lastSource int64
 	// again has the hashes of the deliveries from cut on, by that offset.
 	again map[int64]uint64
+	// lastAgain has that offset for the last of them with each key.
+	lastAgain map[uint64]int64
 	// Retention may have deleted the deliveries after last up to deletedMs, and compaction those up to compactedMs.
 	deletedMs, compactedMs int64
 	// emptied is set if no record below cut is left to show that.
@@ -35,6 +37,7 @@ const producerClocks = time.Hour
 func (t *copiedTarget) read(ctx context.Context, s *deliveredSearch) error {
 	promotion, _ := t.Former.LastPromotion()
 	t.cut, t.lastSource, t.again, t.newest = promotion.End(s.partition), -1, map[int64]uint64{}, map[uint64]int64{}
+	t.lastAgain = map[uint64]int64{}
 	log, scans, err := openToEnd(ctx, s.client, s.Timeout, t.Name, []int32{s.partition})
 	if err != nil {
 		return err
@@ -78,7 +81,7 @@ func (t *copiedTarget) note(s *deliveredSearch, r *kgo.Record) {
 		t.deletedMs, t.compactedMs = 0, 0
 		clear(t.newest)
 	case source >= 0:
-		t.again[source] = s.hash(r)
+		t.again[source], t.lastAgain[maphash.Bytes(s.seed, r.Key)] = s.hash(r), source
 	case t.compacted() && r.Offset >= t.cut:
 		t.newest[maphash.Bytes(s.seed, r.Key)] = math.MaxInt64
 	case t.compacted():

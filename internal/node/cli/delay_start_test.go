@@ -5,7 +5,9 @@ import "testing"
 // sitesWithDelays has delivered and mirrored the record "first". The standby then gets no more of one topic.
 func sitesWithDelays(t *testing.T, behind, targetFlags string) (source, standby *site) {
 	t.Parallel()
-	source, standby = startSite(t, smallCoordinators), startSite(t, smallCoordinators)
+	source, standby = startSite(t, smallCoordinators), startSite(t, map[string]string{
+		"transaction.state.log.num.partitions": "1", "authorizer.class.name": withAuthorizer["authorizer.class.name"], "allow.everyone.if.no.acl.found": "true",
+	})
 	source.want("topic create jobs"+targetFlags, succeeds)
 	source.want("topic create later -c ottla.delay.target=jobs", succeeds)
 	source.want("produce later -k far -H ottla-delay-ms=3600000 < distant", succeeds) // it keeps the log
@@ -146,4 +148,44 @@ func TestDelayStartKeepsARecordThatADeletedTopicHadToo(t *testing.T) {
 	s.await(committedJobs, "^due ")
 	s.want("topic delete later", succeeds)
 	s.want("delay start again", "skipped: 0", succeeds)
+}
+
+func TestDelayStartKeepsANewerValueInATargetWithoutGaps(t *testing.T) {
+	s := siteWithPendingCopy(t, " -c cleanup.policy=compact")
+	s.want("delay start later --execute", succeeds)
+	s.await("get jobs ann", "due")
+	s.want("topic delete later jobs", succeeds)
+	s.await("topic create jobs -c cleanup.policy=compact", succeeds)
+	s.want("produce jobs -k ann < newer", succeeds)
+	s.warns("delay start again --execute", "pending_records_deleted again 1 unknown")
+	s.want("produce again -k bob < last", succeeds)
+	s.await(committedJobs, "last")
+	s.want(committedJobs, "^newer last exit")
+}
+
+// An interrupted start has written only some of its skips.
+func TestDelayStartKeepsTheNewerValueOfASkippedRecord(t *testing.T) {
+	s, restore := siteWithBackup(t)
+	s.createPausedDelays(" -c cleanup.policy=compact")
+	s.want("produce later -K: < ann:old\nann:new", succeeds)
+	s.awaitPoint(restore, "mark")
+	s.want(restore+"later --at now --as again", succeeds)
+	s.want("delay start later --execute", succeeds)
+	s.await(committedJobs, "new")
+	s.want("topic delete later", succeeds)
+	s.want("topic config jobs --set segment.ms=50 --set max.compaction.lag.ms=50", succeeds)
+	s.await(committedJobs, "^new ")
+	s.want("delay skip again -p 0 --offset 1 --execute", succeeds)
+	s.want("delay start again", "skipped: 1")
+}
+
+func TestLostDeliveryThatCompactionHasRemovedDoesNotComeAgain(t *testing.T) {
+	source, standby := sitesWithDelays(t, "jobs", " -c cleanup.policy=compact")
+	source.want("produce later -k b < newer", succeeds)
+	source.want("delay start later --execute", succeeds)
+	standby.await(committedLater, `newer.*1 \d+ 0:0 \d+:9`)
+	standby.await("mirror failover m --execute", succeeds)
+	standby.want("produce jobs -k b -H ottla-delay-source=later:0:9 < newer", succeeds) // what is left of this key after an earlier start
+	standby.want("delay start later --execute", succeeds)
+	standby.want(committedJobs, "^first newer third last exit")
 }
