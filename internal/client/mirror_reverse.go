@@ -144,6 +144,9 @@ func (r *Reversal) changeSides(ctx context.Context, forward *link.Status, out *R
 	if err != nil {
 		return err
 	}
+	if err := r.checkRecreation(ctx, forward, hold); err != nil {
+		return err
+	}
 	held, err := CommandMirror(ctx, r.Old, hold)
 	if err != nil {
 		return err
@@ -161,7 +164,7 @@ func (r *Reversal) changeSides(ctx context.Context, forward *link.Status, out *R
 			return nil
 		}
 	}
-	return r.cutOff(ctx, forward, out)
+	return r.cutOff(ctx, forward, hold, r.mustRecreate(ctx), out)
 }
 
 // plan is step 1.

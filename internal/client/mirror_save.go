@@ -26,6 +26,7 @@ type SavedTopic struct {
 	Offsets int64 `json:"offsets_beyond"`
 	Records int64 `json:"records"`
 
+	id       string
 	replicas int16
 	// cuts has one entry for each partition.
 	cuts []link.Cut
@@ -35,7 +36,7 @@ type SavedTopic struct {
 
 // newSavedTopic takes the cuts of the first partitions. The others are saved whole.
 func newSavedTopic(t *kmsg.MetadataResponseTopic, cuts []link.Cut) *SavedTopic {
-	s := &SavedTopic{Topic: deref(t.Topic), replicas: -1, cuts: make([]link.Cut, len(t.Partitions))}
+	s := &SavedTopic{Topic: deref(t.Topic), id: formatID(t.TopicID), replicas: -1, cuts: make([]link.Cut, len(t.Partitions))}
 	if copy(s.cuts, cuts); len(t.Partitions) > 0 {
 		s.replicas = int16(len(t.Partitions[0].Replicas))
 	}

@@ -25,8 +25,10 @@ import (
 // tail is what a topic of the old side gives up to follow the new one.
 type tail struct {
 	*SavedTopic
-	// replaced means that the topic is deleted: the new side has another one, or fewer partitions.
+	// replaced means that the topic is deleted: the new side has another one or fewer partitions, or the old one cannot truncate.
 	replaced bool
+	// own has its settings in the last case.
+	own *NewTopics
 	// The others are those of link.Truncation.
 	compacted, anew bool
 	// ends are those of the partitions.
@@ -37,16 +39,16 @@ func (t *tail) hasRecords() bool { return t.Offsets > 0 || len(t.starts) > 0 }
 
 func (t *tail) changes() bool { return t.Offsets > 0 || t.replaced || t.anew }
 
-// cutOff plans the step, and takes it unless it is a dry run.
-func (r *Reversal) cutOff(ctx context.Context, forward *link.Status, out *Reversed) error {
-	held, err := r.heldTopics(ctx, forward, out.Topics)
+// cutOff plans the step, and takes it unless it is a dry run. With recreate it truncates nothing.
+func (r *Reversal) cutOff(ctx context.Context, forward *link.Status, hold link.Command, recreate bool, out *Reversed) error {
+	held, err := r.heldTopics(ctx, forward, hold.Topics)
 	if err != nil {
 		return err
 	}
 	var tails []*tail
 	err = r.patiently(ctx, out, func() (result *link.Result, err error) {
 		result = &link.Result{Obstacles: []string{}}
-		tails, err = r.planTails(ctx, held, result)
+		tails, err = r.planTails(ctx, held, recreate, result)
 		return result, err
 	})
 	if err != nil {
@@ -63,7 +65,10 @@ func (r *Reversal) cutOff(ctx context.Context, forward *link.Status, out *Revers
 		out.Obstacles = append(out.Obstacles, stillHeld)
 		return nil
 	}
-	if err := r.giveUp(ctx, tails, out); err != nil {
+	if err := r.giveUp(ctx, tails, hold, out); lacksTruncation(err) && !recreate { // only an attempt shows the controller's release
+		out.Saved = out.Saved[:0]
+		return r.cutOff(ctx, forward, hold, true, out)
+	} else if err != nil {
 		return fmt.Errorf("%w. %s", err, stillHeld)
 	}
 	return nil
@@ -123,7 +128,7 @@ func configOf(all kadm.ResourceConfigs, topic, name string) string {
 }
 
 // planTails returns one for each topic that the old side has. An open transaction is an obstacle.
-func (r *Reversal) planTails(ctx context.Context, held []*link.Topic, result *link.Result) (tails []*tail, _ error) {
+func (r *Reversal) planTails(ctx context.Context, held []*link.Topic, recreate bool, result *link.Result) (tails []*tail, _ error) {
 	meta, err := metadataOf(ctx, r.Old, nil)
 	if err != nil {
 		return nil, err
@@ -152,7 +157,7 @@ func (r *Reversal) planTails(ctx context.Context, held []*link.Topic, result *li
 	}
 	open, notices := map[string]string{}, map[string]string{}
 	for _, t := range tails {
-		if notice := t.plan(&s, promoted[t.Topic].Promotion); notice != "" {
+		if notice := t.plan(&s, promoted[t.Topic].Promotion, recreate); notice != "" {
 			notices[t.Topic] = notice
 		}
 		for partition, end := range t.ends {
@@ -162,11 +167,14 @@ func (r *Reversal) planTails(ctx context.Context, held []*link.Topic, result *li
 		}
 	}
 	result.Obstacles, result.Notices = link.Lines("topic", open), link.Lines("topic", notices)
+	if recreate {
+		return r.planRecreations(ctx, tails, &s)
+	}
 	return tails, nil
 }
 
 // plan decides what the topic gives up, and says why if that is all.
-func (t *tail) plan(s *sides, promotion *link.Promotion) (notice string) {
+func (t *tail) plan(s *sides, promotion *link.Promotion, recreate bool) (notice string) {
 	t.ends = s.ends[t.Topic]
 	written, trimmed := false, false
 	for partition, end := range t.ends {
@@ -192,6 +200,8 @@ func (t *tail) plan(s *sides, promotion *link.Promotion) (notice string) {
 		return "it has deleted delayed records that may be pending on the other side, so it is copied anew"
 	case written && outdated && compacts(s.newConfigs):
 		t.anew, notice = true, "compaction on the other side may have removed tombstones that it lacks, so it is copied anew"
+	case recreate && t.Offsets > 0:
+		t.replaced, notice = true, "Ottla 0.4.0 cannot cut it off. It is deleted here with its groups' offsets, and copied anew with its settings here"
 	}
 	if t.replaced || t.anew || t.compacted && t.Offsets > 0 {
 		t.saveOlder(s)
@@ -210,20 +220,15 @@ func (t *tail) saveOlder(s *sides) {
 }
 
 // giveUp saves all before it cuts off or deletes anything.
-func (r *Reversal) giveUp(ctx context.Context, tails []*tail, out *Reversed) error {
-	truncate := link.Command{Action: link.Truncate, Name: r.Name, Truncations: map[string]link.Truncation{}, DryRun: true}
-	if _, err := CommandMirror(ctx, r.Old, truncate); err != nil && slices.ContainsFunc(tails, (*tail).changes) {
-		return fmt.Errorf("this cluster cannot give up what only it has, and needs a release after 0.4.0 for that: %w", err)
-	} else if err != nil {
-		return nil //nolint:nilerr // its groups are within the logs
-	}
-	var replaced []string
+func (r *Reversal) giveUp(ctx context.Context, tails []*tail, hold link.Command, out *Reversed) error {
+	truncate := link.Command{Action: link.Truncate, Name: r.Name, Truncations: map[string]link.Truncation{}}
+	var replaced []*tail
 	for _, t := range tails {
 		if err := r.saveTail(ctx, t); err != nil {
 			return fmt.Errorf("topic %s is not saved, and stays: %w", t.Topic, err)
 		}
 		if t.replaced {
-			replaced = append(replaced, t.Topic)
+			replaced = append(replaced, t)
 		} else {
 			truncate.Truncations[t.Topic] = link.Truncation{Cuts: t.cuts, Compacted: t.compacted && t.Offsets > 0, Anew: t.anew}
 		}
@@ -231,16 +236,15 @@ func (r *Reversal) giveUp(ctx context.Context, tails []*tail, out *Reversed) err
 	if err := r.carrySchemas(ctx, tails, out); err != nil {
 		return err
 	}
-	if err := truncateAll(ctx, r.Old, truncate); err != nil || len(replaced) == 0 {
+	if err := truncateAll(ctx, r.Old, truncate); err != nil {
 		return err
 	}
-	problems, err := DeleteTopics(ctx, r.Old, replaced, false)
-	for _, name := range replaced {
-		if p := problems[name]; p != nil {
-			return fmt.Errorf("topic %s: %s", name, p)
+	for _, t := range replaced {
+		if err := r.replace(ctx, t, hold); err != nil {
+			return fmt.Errorf("topic %s: %w", t.Topic, err)
 		}
 	}
-	return err
+	return nil
 }
 
 // truncatedAtOnce is the number of partitions in one command, unless a topic has more.
@@ -278,7 +282,8 @@ const firstCompared = 64
 
 // compareSides moves each cut down to the first record that the new side lacks: the old side may
 // have lost records after they were copied, and taken others. Where the new side cannot compare,
-// the cut stays. The mirror back then compares, and stops at a difference.
+// the cut stays. The mirror back then compares, and stops at a difference. That is too late for a
+// topic that is deleted, so in doubt all of it is saved.
 func (r *Reversal) compareSides(ctx context.Context, t *tail) error {
 	meta, err := metadataOf(ctx, r.New, []string{t.Topic})
 	if err != nil || len(meta.Topics) != 1 {
@@ -293,6 +298,8 @@ func (r *Reversal) compareSides(ctx context.Context, t *tail) error {
 			v := &VerifiedPartition{Topic: t.Topic, Partition: p.Partition, Verified: link.Verified{Next: max(0, end-back)}}
 			if v.run(ctx, r.New, p.Leader, r.Name); v.Difference != "" {
 				cut.Offset = min(cut.Offset, v.DiffersAt)
+			} else if v.Error != "" && t.replaced {
+				cut.Offset = 0
 			}
 			if v.Records > 0 || v.Error != "" || back >= end {
 				break
