@@ -88,7 +88,7 @@ func (a *App) startDelays(ctx context.Context, cl *kgo.Client, t *client.Topic, 
 		a.Notef("--execute will stop: %s.", remedy)
 	}
 	if execute {
-		if err := delivered.DeliverLost(ctx, cl, t, o.Timeout); err != nil {
+		if err := delivered.DeliverLost(ctx, cl, t, o); err != nil {
 			return err
 		}
 		if err := client.SkipDelayed(ctx, cl, t, delivered.Offsets); err != nil {

@@ -1,19 +1,65 @@
 package client
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/delay/header"
 )
 
+// delayStartPrefix begins the transactional id of DeliverLost. The name of the delay topic follows.
+const delayStartPrefix = "ottla-delay-start-"
+
 // DeliverLost writes the records of Lost to the target, as their leader would. The next FindDelivered
-// finds them there, so it can be interrupted. The client must use kgo.ManualPartitioner.
-func (d *Delivered) DeliverLost(ctx context.Context, cl *kgo.Client, t *Topic, timeout time.Duration) error {
+// finds them there, so it can be interrupted. It fences a concurrent call, if the user may write the
+// transactional id. The client must use kgo.ManualPartitioner.
+func (d *Delivered) DeliverLost(ctx context.Context, cl *kgo.Client, t *Topic, o StartOptions) error {
+	if len(d.Lost) == 0 {
+		return nil
+	}
+	writer, err := kgo.NewClient(append(slices.Clone(cl.Opts()), kgo.TransactionalID(delayStartPrefix+t.Name))...)
+	if err != nil {
+		return err
+	}
+	defer writer.Close()
+	if _, _, err := writer.ProducerID(ctx); isCode(err, kerr.TransactionalIDAuthorizationFailed) {
+		return d.writeLost(ctx, cl, t, o.Timeout, func(batch []*kgo.Record) error { return cl.ProduceSync(ctx, batch...).FirstErr() })
+	} else if err != nil {
+		return fmt.Errorf("transactional id %s: %w", delayStartPrefix+t.Name, err)
+	}
+	left, err := FindDelivered(ctx, cl, t, o) // the other call may have written some before it was fenced
+	if err != nil {
+		return err
+	}
+	d.Lost = left.Lost
+	return d.writeLost(ctx, cl, t, o.Timeout, func(batch []*kgo.Record) error { return commitBatch(ctx, writer, batch) })
+}
+
+var errOtherStart = errors.New("another 'ottla delay start' has taken over, or a transaction has timed out: repeat the command if the topic stays paused")
+
+// commitBatch does not stop at the end of ctx: an open transaction would hold up the target's readers.
+func commitBatch(ctx context.Context, writer *kgo.Client, batch []*kgo.Record) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), transactionTimeout)
+	defer cancel()
+	err := writer.BeginTransaction()
+	if err == nil {
+		err = writer.ProduceSync(ctx, batch...).FirstErr()
+		err = cmp.Or(err, writer.EndTransaction(ctx, err == nil))
+	}
+	if isCode(err, kerr.ProducerFenced, kerr.InvalidProducerEpoch, kerr.InvalidTxnState) {
+		return errOtherStart
+	}
+	return err
+}
+
+func (d *Delivered) writeLost(ctx context.Context, cl *kgo.Client, t *Topic, timeout time.Duration, write func([]*kgo.Record) error) error {
 	for partition, offsets := range d.Lost {
 		log, scans, err := openToEnd(ctx, cl, timeout, t.Name, []int32{partition})
 		if err != nil {
@@ -24,9 +70,11 @@ func (d *Delivered) DeliverLost(ctx context.Context, cl *kgo.Client, t *Topic, t
 		for len(offsets) > 0 {
 			batch, err := d.nextBatch(ctx, finder, t, offsets, timeout)
 			if err == nil {
-				err = cl.ProduceSync(ctx, batch...).FirstErr()
+				err = write(batch)
 			}
-			if err != nil {
+			if errors.Is(err, errOtherStart) {
+				return err
+			} else if err != nil {
 				return fmt.Errorf("%s lacks the record at offset %d of %s [%d], and it is not delivered again ('ottla delay skip' gives it up): %w",
 					t.DelayTarget(), offsets[0], t.Name, partition, err)
 			}
