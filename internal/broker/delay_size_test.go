@@ -6,6 +6,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/delay/header"
@@ -78,6 +79,9 @@ func TestCancelsCannotFillTheDisk(t *testing.T) {
 				t.Fatalf("%d bytes of cancels have passed the quota", sent)
 			}
 			code, _ = r.leaderOf("later").sendLater("v", header.Cancel, id)
+		}
+		if !kerr.IsRetriable(kerr.ErrorForCode(int16(code))) {
+			t.Errorf("a producer gives up its cancel after %v", code)
 		}
 		r.wantSent("an ordinary cancel", protocol.None, header.Cancel, "id")
 	})

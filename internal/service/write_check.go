@@ -130,8 +130,8 @@ func (c *WriteCheck) exempt(refusal error, applies checks, p *replica.Partition,
 		return refusal
 	case len(batch) > maxWithdrawalBytes*int(batch.Count()):
 		return protocol.Errorf(protocol.PolicyViolation, "A storage quota is reached, and only a cancel of at most %d bytes passes it: leave out its value.", maxWithdrawalBytes)
-	case !c.AdmitWithdrawal(p, len(batch)):
-		return protocol.Errorf(protocol.PolicyViolation, "A storage quota is reached, and far more cancels have passed it than records were pending: send this one again later.")
+	case !c.AdmitWithdrawal(p, len(batch)): // the room grows again, and clients retry this code as for a full disk
+		return protocol.Errorf(protocol.KafkaStorageError, "A storage quota is reached, and far more cancels have passed it than records were pending: send this one again later.")
 	}
 	return nil
 }
