@@ -24,7 +24,7 @@ const truncationPoll = 20 * time.Millisecond
 //  2. It waits for the leaders.
 //  3. Groups that have passed the cuts are set back, or they would skip the records that come there.
 func (m *mirror) truncate(ctx context.Context, v view, c *link.Command, r *link.Result) error {
-	if err := v.checkRelease(); err != nil || c.DryRun {
+	if err := v.checkRelease(); err != nil {
 		return err
 	}
 	r.Topics = slices.Sorted(maps.Keys(c.Truncations))
