@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/config"
 	"ottla/internal/former"
@@ -34,7 +35,44 @@ func (l *topicLog) leaveOutIDs(ctx context.Context, s *state) (entries []entry, 
 			}
 		}
 	}
-	return entries, described[0].Err
+	if len(entries) > 0 || s.written > 0 || described[0].Err != nil {
+		return entries, described[0].Err
+	}
+	failedOver, err := l.hasFailedOver(ctx)
+	if failedOver {
+		entries = append(entries, maxIDEntry(defaultContext, idGap))
+	}
+	return entries, err
+}
+
+// hasFailedOver asks the other topics, because the source may have failed before Topic was copied at all.
+func (l *topicLog) hasFailedOver(ctx context.Context) (bool, error) {
+	const topicsPerRequest = 500
+	topics, err := kadm.NewClient(l.client).ListTopics(ctx)
+	if err != nil {
+		return false, err
+	}
+	for some := range slices.Chunk(topics.Names(), topicsPerRequest) {
+		req := kmsg.NewPtrDescribeConfigsRequest()
+		for _, name := range some {
+			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{
+				ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name, ConfigNames: []string{config.FormerTopics},
+			})
+		}
+		resp, err := req.RequestWith(ctx, l.client)
+		if err != nil || slices.ContainsFunc(resp.Resources, isFailedOver) {
+			return err == nil, err
+		}
+	}
+	return false, nil
+}
+
+func isFailedOver(topic kmsg.DescribeConfigsResponseResource) bool {
+	if len(topic.Configs) == 0 || topic.Configs[0].Value == nil {
+		return false
+	}
+	last, _ := former.Parse(*topic.Configs[0].Value).LastPromotion()
+	return last.Partial
 }
 
 // Lacking compares the records of two copies of Topic, which differ from an offset on. It returns records that give the second
