@@ -88,7 +88,7 @@ func TestReversalCutsOffTheTailOnEachReplica(t *testing.T) {
 		saved := a.reverse(b).Saved
 		a.awaitValues(saved[0].As, "tail 1", "tail 2")
 		a.awaitCopy(b, "t")
-		if got := a.committed().Offset; got != 1 || a.image().TopicByName("t").ID != id {
+		if got := a.committed().Offset; got != 0 || a.image().TopicByName("t").ID != id {
 			t.Errorf("the group that only the old side has is at %d, or the topic is another", got)
 		}
 		leader, _ := a.lead("t")

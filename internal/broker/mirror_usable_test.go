@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
 	mirrors "ottla/internal/mirror/link"
 )
 
@@ -79,5 +81,38 @@ func TestPromotionOfAnInputWaitsForItsOutput(t *testing.T) {
 		if p := b.promote(promote); p.OutdatedGroups["g"] == "" || b.committed().Offset != 2 {
 			t.Errorf("the group is at %d after %+v", b.committed().Offset, p.Result)
 		}
+	})
+}
+
+func TestReversalSetsBackAGroupThatTheOtherSideNeverSaw(t *testing.T) {
+	withSites(t, 1, func(_ *testing.T, a, b *site) {
+		a.place("out", a.ids...)
+		a.write("t", "a", "b", "c")
+		b.follow(a.addrs()...)
+		b.awaitCurrent()
+		loseOutput(a, b, func() { a.commit(3, 0) }, func() {})
+		a.wantCommitted(0)
+	})
+}
+
+func TestTakeoverNamesWhatWasDeletedOnOneSide(t *testing.T) {
+	withSites(t, 1, func(t *testing.T, a, b *site) {
+		a.place("drill", a.ids...)
+		a.place("out", a.ids...)
+		a.write("t", "a")
+		b.follow(a.addrs()...)
+		b.awaitCurrent()
+		if _, err := kadm.NewClient(a.admin).DeleteRecords(t.Context(), kadm.Offsets{"t": {0: {Topic: "t", At: 1}}}); err != nil {
+			t.Fatal(err)
+		}
+		b.awaitPlan(mirrors.Promote, "begins at offset 0 here and at 1 in the source")
+
+		b.promote(mirrors.Command{Action: mirrors.Failover, Topics: []string{"drill"}})
+		b.at("").delete("drill")
+		b.awaitProblem("promoted and then deleted here")
+
+		a.kill(a.ids...)
+		b.at("").delete("out")
+		b.awaitPlan(mirrors.Failover, "topic out: it was deleted here")
 	})
 }

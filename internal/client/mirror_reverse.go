@@ -223,7 +223,10 @@ func (r *Reversal) hold(ctx context.Context, forward *link.Status, out *Reversed
 	alone := map[string]string{}
 	for _, name := range slices.Sorted(maps.Keys(old)) {
 		switch {
-		case !s.SelectsTopic(name) || name == config.SchemasTopic:
+		case pattern.MatchAnyName(r.Exclude, name) && forward.Topic(name) != nil && exist[name] != "":
+			alone[name] = "it is excluded, so both sides take records for it and neither copies them. Let its clients use one side"
+		case !s.SelectsTopic(name):
+		case name == config.SchemasTopic && (exist[name] == "" || forward.Topic(name) != nil || !r.schemasFit(ctx)):
 		case exist[name] == "":
 			alone[name] = "only this cluster has it. It stays as it is, and has no copy until the next reversal"
 		case forward.Topic(name) == nil: // each side has created its own

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/config"
+	"ottla/internal/mirror/link"
 	"ottla/internal/schemaregistry"
 )
 
@@ -48,6 +49,14 @@ func (r *Reversal) carrySchemas(ctx context.Context, tails []*tail, out *Reverse
 		return fmt.Errorf("the other side does not take the schemas that only this cluster has; its login needs Write on %s: %w", config.SchemasTopic, err)
 	}
 	return nil
+}
+
+// schemasFit is for two sides that have each begun a registry. It is true if no id has different schemas.
+func (r *Reversal) schemasFit(ctx context.Context) bool {
+	old, errOld := r.readSchemas(ctx, r.ConnectOld)
+	other, errNew := r.readSchemas(ctx, r.ConnectNew)
+	_, clashes := schemaregistry.Lacking(old, other, 0, link.SavedInfix)
+	return errOld == nil && errNew == nil && len(clashes) == 0
 }
 
 func clashNotice(ids []int32, savedAs string) string {

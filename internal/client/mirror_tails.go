@@ -60,7 +60,7 @@ func (r *Reversal) cutOff(ctx context.Context, forward *link.Status, hold link.C
 		}
 	}
 	if r.DryRun {
-		return r.carrySchemas(ctx, tails, out)
+		return cmp.Or(r.carrySchemas(ctx, tails, out), r.setGroupsBack(ctx, tails, out))
 	} else if len(out.Obstacles) > 0 {
 		out.Obstacles = append(out.Obstacles, stillHeld)
 		return nil
@@ -234,6 +234,9 @@ func (r *Reversal) giveUp(ctx context.Context, tails []*tail, hold link.Command,
 		}
 	}
 	if err := r.carrySchemas(ctx, tails, out); err != nil {
+		return err
+	}
+	if err := r.setGroupsBack(ctx, tails, out); err != nil {
 		return err
 	}
 	if err := truncateAll(ctx, r.Old, truncate); err != nil {

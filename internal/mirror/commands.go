@@ -22,15 +22,17 @@ const (
 
 // commands are those for a mirror that exists.
 var commands = map[link.Action]func(*mirror, context.Context, view, *link.Command, *link.Result) error{
-	link.Pause:     (*mirror).pause,
-	link.Resume:    (*mirror).resume,
-	link.Release:   (*mirror).release,
-	link.ChooseCut: (*mirror).chooseCut,
-	link.Truncate:  (*mirror).truncate,
-	link.Promote:   (*mirror).promote,
-	link.Failover:  (*mirror).failover,
-	link.Delete:    (*mirror).delete,
-	link.Verify:    (*mirror).verify,
+	link.Pause:          (*mirror).pause,
+	link.Resume:         (*mirror).resume,
+	link.Release:        (*mirror).release,
+	link.ChooseCut:      (*mirror).chooseCut,
+	link.Truncate:       (*mirror).truncate,
+	link.Promote:        (*mirror).promote,
+	link.Failover:       (*mirror).failover,
+	link.Delete:         (*mirror).delete,
+	link.FirstPositions: (*mirror).firstPositions,
+	link.SetBack:        (*mirror).setBack,
+	link.Verify:         (*mirror).verify,
 }
 
 // Do carries out an operator's command. Each can be repeated.

@@ -42,10 +42,6 @@ func (s *Service) hold(ctx context.Context, v view, src *source, sv *survey, com
 		promotion, known := command.Promotions[name]
 		configs := heldConfigs(effective, n.Configs, v.Link, promotion, known)
 		n.CompleteMs, n.Own = promotion.Ms, &ownSettings{Replicas: int16(len(here.Partition(0).Replicas)), Source: n.Configs}
-		if !known || promotion.Ms != 0 {
-			n.Offsets = link.Offsets{}
-			maps.Copy(n.Offsets, promotion.Offsets)
-		}
 		n.Own.pin(set, effective, configs)
 		c.Topics = append(c.Topics, controller.MirrorTopic{Name: name, ID: here.ID, Phase: config.Held, Configs: configs, Notes: n.as(name)})
 	}

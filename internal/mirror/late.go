@@ -5,6 +5,8 @@ import (
 	"maps"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"ottla/internal/mirror/link"
 )
 
@@ -22,6 +24,7 @@ func (s *syncer) watchPromoted(ctx context.Context, v view, src *source) {
 	if v.Promoted {
 		_ = s.followACLs(ctx, src) // the next round tries again, and openTopics names what stays wide
 	}
+	s.nameDeleted(v, topics)
 	// A topic that is new in the source, or was created again, has no cuts.
 	cuts := map[string][]link.Cut{}
 	for name, t := range topics {
@@ -55,6 +58,17 @@ func (s *syncer) watchPromoted(ctx context.Context, v view, src *source) {
 			s.LateFrom[name][partition] = cut
 		}
 	}
+}
+
+// nameDeleted is for topics that a drill has promoted and then deleted. A failover would lack them.
+func (s *syncer) nameDeleted(v view, there map[string]*kmsg.MetadataResponseTopic) {
+	problems := map[string]string{}
+	for _, name := range v.in(link.Promoted) {
+		if !v.Promoted && v.SelectsTopic(name) && there[name] != nil && v.img.TopicByName(name) == nil {
+			problems[name] = "it was promoted and then deleted here, so it has no copy. Run 'ottla mirror resume NAME --topic TOPIC', or leave it out with --exclude"
+		}
+	}
+	s.Problems = append(s.Problems, link.Lines("topic", problems)...)
 }
 
 // nameLateCommits has a problem for each group that still commits, and a notice for each that has stopped.

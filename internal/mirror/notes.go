@@ -78,9 +78,8 @@ type note struct {
 	Cuts     []link.Cut       `json:"cuts,omitempty"`
 	// Partial is set if a failover has made the cuts.
 	Partial bool `json:"partial,omitempty"`
-	// Offsets have all their outputs here. A promotion sets them with the cuts, and a reversal takes those of the other side.
-	// They are nil if the reversal itself promotes that side.
-	Offsets link.Offsets `json:"offsets,omitzero"`
+	// Groups has the last usable positions in this topic. It is set with the cuts.
+	Groups link.Groups `json:"groups,omitempty"`
 	// AllRedrives is that of former.Topic.
 	AllRedrives bool `json:"all_redrives,omitempty"`
 	// Own is set if a reversal took the topic from this cluster. The logs had all that the source had at CompleteMs, if that is set.

@@ -66,6 +66,7 @@ func (m *mirror) planPromotion(ctx context.Context, v view, c *link.Command, r *
 	maps.Copy(obstacles, topicObstacles(v, c, sv, status))
 	r.Obstacles = append(r.Obstacles, link.Lines("topic", obstacles)...)
 	r.Notices = slices.Concat(link.Lines("topic", m.otherConfigs(v, sv, topics)), link.Lines("topic", laterStarts(status, topics)), delayNotices(v, topics))
+	r.Notices = append(r.Notices, link.Lines("topic", keptRecords(v, status, topics))...)
 	m.checkACLs(ctx, v, src, nil, false, r)
 	return v, m.planGroups(ctx, v, src, topics, c, r)
 }
@@ -154,10 +155,14 @@ func (m *mirror) failover(ctx context.Context, v view, c *link.Command, r *link.
 			answers = answers || slices.ContainsFunc(t.Partitions, func(p link.Partition) bool { return p.Matches })
 		}
 	}
+	for _, name := range chosen(v, c, "") {
+		losses[name] = "it was deleted here, and is not copied anew yet. Groups that have written it skip that output"
+	}
 	if answers {
 		r.Notices = []string{"the source has answered in the last seconds. If it works, 'ottla mirror promote NAME' loses nothing"}
 	}
-	r.Notices = slices.Concat(r.Notices, link.Lines("topic", losses), link.Lines("topic", earlierStarts(v, status, topics)), delayNotices(v, topics), problemsOf("topic", status))
+	r.Notices = slices.Concat(r.Notices, link.Lines("topic", losses), link.Lines("topic", earlierStarts(v, status, topics)), link.Lines("topic", keptRecords(v, status, topics)))
+	r.Notices = slices.Concat(r.Notices, delayNotices(v, topics), problemsOf("topic", status))
 	if len(topics) > 0 {
 		r.Notices = append(r.Notices, lastSeen(v, status.Sync)...)
 	}
@@ -173,7 +178,8 @@ func lossOf(t *link.Topic) string {
 	for _, p := range t.Partitions {
 		open, leaderless = open+len(p.Open), leaderless || p.Leader < 0
 	}
-	parts := []string{"it is not known to have been complete at any time"}
+	parts := []string{"it is not known to have been complete at any time, and groups may have passed the inputs of what it lacks. " +
+		"Set those back with 'ottla group reset-offsets', or they skip that output"}
 	if current := currentMs(t); current > 0 {
 		parts[0] = "what the source got after " + time.UnixMilli(current).UTC().Format(time.RFC3339) + " may be missing"
 	}

@@ -69,11 +69,14 @@ func (m *mirror) advance(ctx context.Context, v view) error {
 			}
 		}
 	}
-	offsets := groups.byTopic(v)
+	if len(ready) == 0 {
+		return m.changeAll(ctx, v, c)
+	}
+	positions := byTopic(groups.groups)
 	for _, name := range ready {
 		n := *v.notes[name]
 		if v.phase(name) != config.Ending && groups.readMs >= n.SinceMs {
-			n.Offsets, n.AllRedrives = offsets[name], groups.allRedrives
+			n.Groups, n.AllRedrives = positions[name], groups.allRedrives
 		}
 		if change, changes := m.nextStep(v, status.Topic(name), n); changes {
 			c.Topics = append(c.Topics, change)
@@ -101,9 +104,9 @@ func (m *mirror) nextStep(v view, t *link.Topic, n note) (_ controller.MirrorTop
 		change.Former = formerTopics(v, t.Name, &n).String()
 		set := v.img.Configs(metadata.ResourceTopic, t.Name)
 		change.Inherit = n.Own.unpinned(set, m.effective(v.img, nil))
-		n.Promotion = &link.Promotion{Ms: m.host.Now().UnixMilli(), Offsets: n.Offsets}
+		n.Promotion = &link.Promotion{Ms: m.host.Now().UnixMilli()}
 		n.Promotion.Configs, _, _ = toFollow(m.effective(v.img, set)) // this cluster's own values are valid
-		n.ID, n.Configs, n.Former, n.Offsets = metadata.FormatUUID(change.ID), nil, "", nil
+		n.ID, n.Configs, n.Former = metadata.FormatUUID(change.ID), nil, ""
 	}
 	change.Notes = n.as(t.Name)
 	return change, change.Promote || t.State != config.Ending

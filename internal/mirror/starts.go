@@ -207,6 +207,14 @@ func earlierStarts(v view, status *link.Status, topics []string) map[string]stri
 	})
 }
 
+// keptRecords names the other topics that begin earlier here.
+func keptRecords(v view, status *link.Status, topics []string) map[string]string {
+	const effect = ", because no deletion is copied. If the records between must go, run 'ottla topic trim' here once the topic is open"
+	return firstPartitions(status, topics, effect, func(topic string, p link.Partition) bool {
+		return !v.notes[topic].deletesDone(topic) && p.Start < min(p.SourceStart, p.End)
+	})
+}
+
 func firstPartitions(status *link.Status, topics []string, effect string, differs func(string, link.Partition) bool) map[string]string {
 	texts := map[string]string{}
 	for _, name := range topics {

@@ -164,7 +164,7 @@ func checkNoConflict(v view, name string) error {
 	case other != "":
 		return fmt.Errorf("the mirror %s copies a topic of this name. Leave it out with --exclude", other)
 	case name == config.SchemasTopic:
-		return errors.New("this cluster has schemas of its own, whose ids may clash with the source's. Delete its topic " + name + ", or leave them out with --no-schemas")
+		return errors.New("this cluster has schemas of its own, whose ids may clash with the source's. Delete its topic " + name + ", or leave them out with --no-schemas; a reversal takes --exclude " + name)
 	}
 	return errors.New("this cluster has a topic of that name already: leave it out with --exclude. " +
 		"Delete it here only if -b and --from are not exchanged, and none of its records is needed")

@@ -34,9 +34,6 @@ func (m *mirror) truncate(ctx context.Context, v view, c *link.Command, r *link.
 			return fmt.Errorf("topic %s has changed meanwhile: repeat the command", name)
 		}
 	}
-	if err := m.setGroupsBack(ctx, v, c.Truncations); err != nil {
-		return err
-	}
 	if err := m.truncateLogs(ctx, v, c.Truncations); err != nil {
 		return err
 	}

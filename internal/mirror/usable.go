@@ -4,11 +4,9 @@ package mirror
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
 
-	"ottla/internal/config"
 	"ottla/internal/mirror/link"
 	"ottla/internal/schema"
 	"ottla/internal/service"
@@ -34,84 +32,6 @@ func (m *mirror) lastUsable() usable {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.usable
-}
-
-// maxOffsetBytes limits what byTopic returns, because that is metadata and a part of the status.
-const maxOffsetBytes = 256 << 10
-
-// byTopic leaves out the groups beyond its limit.
-func (u usable) byTopic(v view) map[string]link.Offsets {
-	const offsetBytes = 12
-	all, room := map[string]link.Offsets{}, maxOffsetBytes
-	for _, name := range slices.Sorted(maps.Keys(u.groups)) {
-		for _, topic := range slices.Sorted(maps.Keys(u.groups[name].Topics)) {
-			here := v.topic(topic)
-			if here == nil {
-				continue
-			}
-			if room -= len(name) + offsetBytes*here.NumPartitions(); room < 0 {
-				return all
-			}
-			if all[topic] == nil {
-				all[topic] = link.Offsets{}
-			}
-			for partition := range int32(here.NumPartitions()) {
-				all[topic][name] = append(all[topic][name], u.groups[name].Topics[topic][partition].Offset)
-			}
-		}
-	}
-	return all
-}
-
-// setGroupsBack is for a reversal that cuts off records. Those may be the output of any group, and a failover
-// may come before the mirror has usable positions. So the groups of the other side go back to where they began there.
-func (m *mirror) setGroupsBack(ctx context.Context, v view, cuts map[string]link.Truncation) error {
-	topics := slices.DeleteFunc(v.in(config.Held), func(name string) bool { return v.notes[name].Offsets == nil })
-	if len(topics) == 0 {
-		return nil
-	}
-	status := m.gather(ctx, v, v.in(config.Held), false)
-	if !mayExceed(status, cuts) {
-		return nil
-	}
-	src, err := m.connect(v)
-	if err != nil {
-		return err
-	}
-	groups, earlier := readGroups(ctx, v, src, topics, false), link.Groups{}
-	for name, g := range groups.offsets {
-		for topic := range g.Topics {
-			for partition := range int32(v.topic(topic).NumPartitions()) {
-				if _, has := g.Topics[topic][partition]; has {
-					offset := max(v.notes[topic].Offsets.Of(name, partition), startOf(status, topic, partition))
-					earlier.Set(name, g.Share, topic, partition, link.Position{Offset: offset})
-				}
-			}
-		}
-	}
-	if problems := m.commitGroups(ctx, v, earlier, topics, status).problems; len(problems) > 0 {
-		return errors.New(link.Lines("group", problems)[0])
-	}
-	return groups.unlisted
-}
-
-func startOf(status *link.Status, topic string, partition int32) int64 {
-	if p := partitionOf(status, topic, partition); p != nil {
-		return p.Start
-	}
-	return 0
-}
-
-// mayExceed is false if all partitions are known to end at their cuts or before.
-func mayExceed(status *link.Status, cuts map[string]link.Truncation) bool {
-	for name, t := range cuts {
-		for partition, cut := range t.Cuts {
-			if p := partitionOf(status, name, int32(partition)); p == nil || p.LogEnd > cut.Offset {
-				return true
-			}
-		}
-	}
-	return false
 }
 
 // aheadOfOutputs is for the promotion of some topics. It names the groups whose newest positions in them are not usable.

@@ -19,6 +19,8 @@ type Command struct {
 	// Former and Promotions are for Hold. Promotions has those of the source's topics that are copies of the ones here.
 	Former     Former               `json:"former,omitzero"`
 	Promotions map[string]Promotion `json:"promotions,omitempty"`
+	// Positions is for SetBack.
+	Positions Groups `json:"positions,omitempty"`
 	// Truncations is for Truncate, by topic.
 	Truncations map[string]Truncation `json:"truncations,omitempty"`
 
@@ -61,6 +63,9 @@ const (
 	Hold     Action = "hold"
 	Truncate Action = "truncate"
 	Release  Action = "release"
+	// FirstPositions asks the other side of a reversal where the groups began there. SetBack gives those to the held topics.
+	FirstPositions Action = "first-positions"
+	SetBack        Action = "set-back"
 	// ChooseCut pauses the mirror for a failover to its newest consistent cut.
 	ChooseCut Action = "choose-cut"
 )
@@ -82,6 +87,8 @@ type Result struct {
 	Done bool `json:"done"`
 
 	Verified *Verified `json:"verified,omitempty"`
+	// Positions is the answer to FirstPositions.
+	Positions Groups `json:"positions,omitempty"`
 	// CutAt is the time of a consistent cut. ChooseCut also returns what lies beyond it.
 	CutAt       *time.Time            `json:"cut_at,omitempty"`
 	Truncations map[string]Truncation `json:"truncations,omitempty"`

@@ -32,13 +32,13 @@ func (all Groups) Set(group string, share bool, topic string, partition int32, p
 // Has tells whether a group has any position.
 func (all Groups) Has(group string) bool { return len(all[group].Topics) > 0 }
 
-// Offsets are those of the groups in one topic, by group and partition.
-type Offsets map[string][]int64
-
-// Of returns 0 for one that is not known.
-func (o Offsets) Of(group string, partition int32) int64 {
-	if int(partition) >= len(o[group]) {
-		return 0
+// Add sets all positions of other groups.
+func (all Groups) Add(other Groups) {
+	for name, g := range other {
+		for topic, positions := range g.Topics {
+			for partition, p := range positions {
+				all.Set(name, g.Share, topic, partition, p)
+			}
+		}
 	}
-	return o[group][partition]
 }

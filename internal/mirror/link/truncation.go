@@ -47,6 +47,4 @@ type Promotion struct {
 	Ms int64 `json:"at_ms"`
 	// Configs are those that a mirror follows, as far as they delete or differ from Kafka's defaults.
 	Configs map[string]string `json:"configs,omitempty"`
-	// Offsets are those of its groups, or earlier ones.
-	Offsets Offsets `json:"group_offsets,omitempty"`
 }

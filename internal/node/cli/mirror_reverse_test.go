@@ -36,3 +36,17 @@ func TestReversalKeepsSchemasAndSurvivesPruning(t *testing.T) {
 	b.want(prune+b.file("b.yaml", "topics:\n- name: other\n"), succeeds)
 	b.want("topic list", "!orders")
 }
+
+func TestReversalKeepsAFirstSchemaThatWasNotCopied(t *testing.T) {
+	t.Parallel()
+	a, b := startSite(t, nil), startSite(t, nil)
+	a.want("topic create orders stock", succeeds)
+	b.want("mirror create m --from "+a.node.Addr(), succeeds)
+	b.want("mirror pause m", succeeds)
+	a.want(`schema create orders-value --type avro < "long"`, "has id 1")
+	b.want("mirror failover m --execute", succeeds)
+	b.want(`schema create users-value --type avro < "string"`, "has id 10001")
+	a.want("mirror reverse m --execute --exclude stock --from "+b.node.Addr(), "stock: it is excluded, so both sides take records", succeeds)
+	a.await("/schemas/ids/10001", "string")
+	a.await("/schemas/ids/1", "long")
+}
