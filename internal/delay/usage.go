@@ -15,7 +15,10 @@ const keptShare = 10
 func (s *Service) Usage(p *replica.Partition) int64 {
 	kept := p.SizeFrom(0)
 	l := s.leaderOf(p)
-	if l == nil { // the topic is mirrored, or being restored
+	switch {
+	case p.MirrorPhase() != "": // only the source knows what is pending
+		return kept / keptShare
+	case l == nil: // it is being restored
 		return kept
 	}
 	l.mu.Lock()
