@@ -25,6 +25,7 @@ func (w *world) moveAsPlanned(c choice, command func()) {
 		w.catchUp()
 	} else {
 		w.mendLink()
+		w.liftQuotas()
 	}
 	command()
 	w.changeSites()

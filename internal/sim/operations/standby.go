@@ -89,6 +89,7 @@ func (b *standby) needsCare() bool { return b.mayStop || len(b.outdated) > 0 }
 func (w *world) catchUp() *model {
 	b := w.standby
 	w.mendLink()
+	w.liftQuotas()
 	for _, name := range slices.Sorted(maps.Keys(b.outdated)) {
 		w.copyAnew(name)
 	}
@@ -115,6 +116,24 @@ func (w *world) catchUp() *model {
 	b.mayStop, b.changed = false, false
 	w.compareStandby(present.clone())
 	return present
+}
+
+// liftQuotas is for a storage quota that the standby has from when the application ran there. It stops the mirror too.
+func (w *world) liftQuotas() {
+	b := w.standby
+	for _, name := range w.topicNames() {
+		if b.settings.config(name, storageQuota) != "" {
+			w.at(b.site, func() {
+				eventually(name, func() error { // a reversal may be creating it again
+					if out := w.try("topic config %s --delete %s", name, storageQuota); out.code != 0 {
+						return errors.New(out.stderr)
+					}
+					return nil
+				})
+			})
+			b.settings.set(ofTopic, name, storageQuota, "")
+		}
+	}
 }
 
 // checkStatus returns nil if the mirror says that it has all from before a time.
