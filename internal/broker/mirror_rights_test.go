@@ -149,3 +149,19 @@ func TestCopiedRightsThatAreTooManyToNarrowRefuseTheTopic(t *testing.T) {
 		}
 	})
 }
+
+func TestRightsOfTheStandbyStayThere(t *testing.T) {
+	withStandby(t, func(t *testing.T, a, b *site) {
+		own, live := reading("User:drill", acl.Allow, "*"), reading("User:new", acl.Allow, "t")
+		b.changeACLs(commands.CreateACLs, own)
+		for range 2 {
+			b.staysWell(12)
+			a.reverse(b)
+			b.changeACLs(commands.CreateACLs, live)
+			b.reverse(a)
+			if a.hasACL(own) || !b.hasACL(own) || !a.hasACL(live) {
+				t.Fatalf("the standby's right is at home: %t, still there: %t; the new one is at home: %t", a.hasACL(own), b.hasACL(own), a.hasACL(live))
+			}
+		}
+	})
+}

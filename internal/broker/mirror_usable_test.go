@@ -107,6 +107,13 @@ func TestTakeoverNamesWhatWasDeletedOnOneSide(t *testing.T) {
 		}
 		b.awaitPlan(mirrors.Promote, "begins at offset 0 here and at 1 in the source")
 
+		a.commit(1, 0)
+		b.awaitCommitted(1)
+		if _, err := kadm.NewClient(a.admin).DeleteOffsets(t.Context(), "g", kadm.TopicsSet{"t": {0: {}}}); err != nil {
+			t.Fatal(err)
+		}
+		b.awaitPlan(mirrors.Promote, "group g: it has offsets in t that the source lacks")
+
 		b.promote(mirrors.Command{Action: mirrors.Failover, Topics: []string{"drill"}})
 		b.at("").delete("drill")
 		b.awaitProblem("promoted and then deleted here")

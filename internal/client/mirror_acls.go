@@ -31,6 +31,9 @@ func (r *Reversal) checkACLs(ctx context.Context, forward *link.Status) ([]strin
 		rights[rightOf(b)] = append(rights[rightOf(b)], b)
 	}
 	for _, b := range old {
+		if _, stays := slices.BinarySearch(forward.Sync.StandbyACLs, link.ACLKey(b)); stays {
+			continue
+		}
 		there := b
 		there.Principal = cmp.Or(forward.Principals[b.Principal], b.Principal)
 		if link.CopiesACLs(b.Type) && !isCopied(there, rights[rightOf(there)], forward.Topics) && !link.IsSaved(b.Name) {

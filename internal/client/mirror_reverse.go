@@ -121,7 +121,8 @@ func (r *Reversal) mirrors(ctx context.Context) (back, forward *link.Status, _ e
 	switch back, forward = mirrors[0], mirrors[1]; {
 	case forward != nil && forward.SourceID != ids[0]:
 		return nil, nil, fmt.Errorf("the mirror %s at --from copies the cluster %s, and this one is %s. "+
-			"If this one was emptied, delete that mirror after its failover, and run 'ottla mirror create' here", r.Name, forward.SourceID, ids[0])
+			"If this one was emptied or restored, delete that mirror after its failover, and run 'ottla mirror create' here. "+
+			"Restored topics must be deleted first: save what the other side lacks with 'ottla copy'", r.Name, forward.SourceID, ids[0])
 	case back != nil && back.SourceID != ids[1]:
 		return nil, nil, fmt.Errorf("this cluster has a mirror %s of another cluster than that at --from", r.Name)
 	case forward != nil && back != nil && back.Promoted:
@@ -217,13 +218,13 @@ func (r *Reversal) hold(ctx context.Context, forward *link.Status, out *Reversed
 	}
 	c := link.Command{Action: link.Hold, Name: r.Name, Settings: &s, Login: r.Login, Replace: true, DryRun: r.DryRun}
 	c.Former, c.Promotions = link.Former{Configs: forward.Configs, Replicas: forward.Replicas}, map[string]link.Promotion{}
-	c.Kept = forward.Sync.Kept
+	c.Kept, c.StandbyACLs, c.Home = forward.Sync.Kept, forward.Sync.StandbyACLs, !forward.Home
 	exist, errNew := topicIDs(ctx, r.New)
 	old, errOld := topicIDs(ctx, r.Old)
 	alone := map[string]string{}
 	for _, name := range slices.Sorted(maps.Keys(old)) {
 		switch {
-		case pattern.MatchAnyName(r.Exclude, name) && forward.Topic(name) != nil && exist[name] != "":
+		case pattern.MatchAnyName(s.Exclude, name) && forward.Topic(name) != nil && exist[name] != "":
 			alone[name] = "it is excluded, so both sides take records for it and neither copies them. Let its clients use one side"
 		case !s.SelectsTopic(name):
 		case name == config.SchemasTopic && (exist[name] == "" || forward.Topic(name) != nil || !r.schemasFit(ctx)):

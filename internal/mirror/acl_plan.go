@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"ottla/internal/acl"
+	"ottla/internal/mirror/link"
 )
 
 const (
@@ -222,4 +223,16 @@ func (p *aclPlan) closeForeign() {
 		delete(p.own, b)
 		p.createMissing(setOf(p.scope.topics.narrow(b)), math.MaxInt)
 	}
+}
+
+// localRights returns the link.ACLKey of those that have nothing to do with the source.
+func (p *aclPlan) localRights() (keys []string) {
+	for b := range p.here {
+		followed := p.own[b] || p.adopted[b] || p.remove[b] || p.marked[b] || len(p.source.including(b)) > 0
+		if !followed && link.CopiesACLs(b.Type) && b.Permission == acl.Allow && !link.IsSaved(b.Name) {
+			keys = append(keys, link.ACLKey(b))
+		}
+	}
+	slices.Sort(keys)
+	return keys[:min(len(keys), maxOwnACLs)]
 }

@@ -41,10 +41,14 @@ func readACLs(ctx context.Context, v view, src *source) (all aclSet, left int, _
 			continue
 		}
 		for _, a := range r.ACLs {
-			all[acl.Binding{
+			b := acl.Binding{
 				Type: r.ResourceType, Name: r.ResourceName, Pattern: r.ResourcePatternType,
-				Principal: cmp.Or(v.Principals[a.Principal], a.Principal), Host: a.Host, Operation: a.Operation, Permission: a.PermissionType,
-			}] = true
+				Principal: a.Principal, Host: a.Host, Operation: a.Operation, Permission: a.PermissionType,
+			}
+			if _, stays := slices.BinarySearch(v.standbyACLs, link.ACLKey(b)); !stays || !v.Home {
+				b.Principal = cmp.Or(v.Principals[b.Principal], b.Principal)
+				all[b] = true
+			}
 		}
 	}
 	return all, left, nil
@@ -149,6 +153,12 @@ func (p *aclPlan) addTo(v view, c *controller.MirrorChange) {
 	if len(p.create)+len(p.remove) > 0 || !slices.Equal(own, v.acls) || !slices.Equal(adopted, v.adopted) || v.adopted == nil && len(own) > 0 {
 		c.CreateACLs, c.DeleteACLs, c.SourceID = p.create.sorted(), p.remove.sorted(), v.SourceID
 		c.Notes[aclsNote], c.Notes[adoptedNote] = encode(own), encode(adopted)
+	}
+	if v.Home || v.Promoted || p.source == nil {
+		return
+	}
+	if keys := p.localRights(); !slices.Equal(keys, v.standbyACLs) {
+		c.Notes[standbyNote] = encode(keys)
 	}
 }
 

@@ -47,7 +47,8 @@ func (s *Service) create(ctx context.Context, c *link.Command, r *link.Result) e
 	}
 	change := controller.MirrorChange{Notes: map[string]string{}}
 	if c.Action == link.Hold {
-		v.Former = c.Former
+		v.Former, v.Home, v.standbyACLs = c.Former, c.Home, c.StandbyACLs
+		change.Notes[standbyNote] = encode(v.standbyACLs)
 		leaveKept(v, c.Kept, &change)
 		if err := s.hold(ctx, v, src, sv, c, &change); err != nil {
 			return err
@@ -55,6 +56,9 @@ func (s *Service) create(ctx context.Context, c *link.Command, r *link.Result) e
 		v.Paused = v.Paused || v.version == 0 // until its release
 	}
 	s.check(ctx, v, src, sv, r)
+	if stored.Consistent && !v.Consistent {
+		r.Notices = append(r.Notices, "without --consistent the mirror keeps no more consistent cuts")
+	}
 	s.checkACLs(ctx, v, src, slices.Concat(sv.changes, change.Topics), c.Action == link.Hold, r)
 	if c.Action == link.Check || c.DryRun || len(r.Obstacles) > 0 && v.version == 0 {
 		return nil

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -9,6 +10,8 @@ import (
 
 	"ottla/internal/config"
 	"ottla/internal/coordinator"
+	"ottla/internal/group"
+	"ottla/internal/metadata"
 	"ottla/internal/mirror/link"
 	"ottla/internal/protocol"
 	"ottla/internal/schema"
@@ -64,6 +67,26 @@ func deletedLines(deleted []string) []string {
 	texts := map[string]string{}
 	for _, name := range deleted {
 		texts[name] = "the source no longer has it, and it keeps its offsets here. If it is to begin anew, run 'ottla group delete GROUP'"
+	}
+	return link.Lines("group", texts)
+}
+
+// deletedOffsets names the groups of the source that have offsets in one of some topics only here. The topics are sorted.
+func (m *mirror) deletedOffsets(ctx context.Context, v view, g *sourceGroups, topics []string) []string {
+	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
+	defer cancel()
+	here, t := &cutting{Service: m.Service, img: v.img}, v.img.TopicByName(config.OffsetsTopic)
+	if t == nil || here.findLeaders([]*metadata.Topic{t}) != nil || here.ask(ctx, stepGroups) != nil {
+		return nil // the commit of the offsets names such a problem
+	}
+	texts := map[string]string{}
+	slices.SortFunc(here.Offsets, func(a, b group.StoredOffset) int { return cmp.Compare(a.Topic, b.Topic) })
+	for _, o := range here.Offsets {
+		_, listed := g.states[o.Group]
+		_, chosen := slices.BinarySearch(topics, o.Topic)
+		if _, has := g.offsets[o.Group].Topics[o.Topic][o.Partition]; listed && chosen && !has && g.problems[o.Group] == "" {
+			texts[o.Group] = "it has offsets in " + o.Topic + " that the source lacks. If it is to begin anew there, run 'ottla group delete-offsets GROUP --topic TOPIC'"
+		}
 	}
 	return link.Lines("group", texts)
 }

@@ -25,6 +25,7 @@ const (
 	aclsNote     = "acls"
 	floorsNote   = "floors"
 	adoptedNote  = "adopted-acls"
+	standbyNote  = "standby-acls"
 	topicNotes   = "topic/"
 	groupNotes   = "group/"
 
@@ -45,6 +46,8 @@ type state struct {
 	acls []acl.Binding
 	// adopted are those of the source for which this cluster had its own before a reversal. Release 0.4.0 leaves it nil.
 	adopted []acl.Binding
+	// standbyACLs is link.Sync.StandbyACLs.
+	standbyACLs []string
 	// groups are those whose offsets it has copied, and which the source still has.
 	groups []string
 	// deleted are those that only this cluster still has.
@@ -130,6 +133,8 @@ func parseState(img *metadata.Image, name string) (*state, error) {
 			err = json.Unmarshal([]byte(text), &s.floors)
 		case key == aclsNote:
 			err = json.Unmarshal([]byte(text), &s.acls)
+		case key == standbyNote:
+			err = json.Unmarshal([]byte(text), &s.standbyACLs)
 		case key == adoptedNote:
 			err = json.Unmarshal([]byte(text), &s.adopted)
 		case key == config.MirrorLogin:

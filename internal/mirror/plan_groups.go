@@ -51,7 +51,7 @@ func (m *mirror) planGroups(ctx context.Context, v view, src *source, topics []s
 	differences, problems := m.compareSites(ctx, v, src, groups, !c.DryRun)
 	r.Groups, r.Obstacles = len(groups.offsets), slices.Concat(r.Obstacles, link.Lines("group", groups.problems), problems)
 	r.Notices = slices.Concat(r.Notices, link.Lines("group", members), link.Lines("group", own), link.Lines("share group", groups.repeats))
-	r.Notices = slices.Concat(r.Notices, deletedLines(m.deletedGroups(ctx, v, groups)), differences.lines(), []string{flinkPromotion})
+	r.Notices = slices.Concat(r.Notices, deletedLines(m.deletedGroups(ctx, v, groups)), m.deletedOffsets(ctx, v, groups, topics), differences.lines(), []string{flinkPromotion})
 	r.OutdatedGroups = members
 	maps.Copy(r.OutdatedGroups, own)
 	maps.Copy(r.OutdatedGroups, groups.repeats)

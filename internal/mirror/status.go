@@ -68,7 +68,7 @@ func (m *mirror) describe(v view) link.Status {
 		if known.Broker = m.host.NodeID; known.undone != "" && len(v.in(config.Mirroring)) > 0 {
 			known.Notices = append(slices.Clip(known.Notices), "the last promotion was taken back: "+known.undone)
 		}
-		known.Kept = v.differences.kept()
+		known.Kept, known.StandbyACLs = v.differences.kept(), v.standbyACLs
 		known.Notices = slices.Concat(m.authorizerNotice(v), openTopics(v), known.Notices)
 		status.Sync = &known.Sync
 	}

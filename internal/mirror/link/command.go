@@ -26,6 +26,9 @@ type Command struct {
 
 	// Kept is for Hold, too: the Sync.Kept of the other side.
 	Kept map[string]map[string]string `json:"kept_values,omitempty"`
+	// So are its Sync.StandbyACLs, and the Link.Home of this side.
+	StandbyACLs []string `json:"standby_acls,omitempty"`
+	Home        bool     `json:"home,omitempty"`
 
 	// AcceptLoss lets Resume go on behind records that the source has removed.
 	AcceptLoss bool `json:"accept_loss,omitempty"`

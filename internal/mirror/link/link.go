@@ -6,6 +6,8 @@
 package link
 
 import (
+	"crypto/sha256"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"maps"
@@ -163,10 +165,18 @@ type Link struct {
 	CutMs int64 `json:"chosen_cut_ms,omitempty"`
 	// Former is of the mirror that a reversal has replaced with this one. The next reversal restores it.
 	Former Former `json:"former,omitzero"`
+	// Home is set after an odd number of reversals: the first source follows its standby.
+	Home bool `json:"home,omitempty"`
 }
 
 // Former has the Settings that belong to the cluster which receives the records.
 type Former struct {
 	Configs  map[string]string `json:"configs,omitempty"`
 	Replicas int16             `json:"replicas,omitempty"`
+}
+
+// ACLKey stands for an ACL in Sync.StandbyACLs. It is stored.
+func ACLKey(b acl.Binding) string {
+	sum := sha256.Sum256(fmt.Appendf(nil, "%d %x %d %x %x %d %d", b.Type, b.Name, b.Pattern, b.Principal, b.Host, b.Operation, b.Permission))
+	return hex.EncodeToString(sum[:8])
 }

@@ -39,6 +39,8 @@ type Sync struct {
 	Committing map[string][]string `json:"committing_groups,omitempty"`
 	// Kept has the group configs and quotas that are this cluster's own. A reversal gives it to Hold.
 	Kept map[string]map[string]string `json:"kept_values,omitempty"`
+	// StandbyACLs has the ACLKey of each right that the standby had beside the copied ones, sorted. No reversal copies them.
+	StandbyACLs []string `json:"standby_acls,omitempty"`
 	// Late counts, by topic, the offsets that only the source has after a promotion. LateFrom has the first of each partition.
 	Late     map[string]int64           `json:"late_offsets,omitempty"`
 	LateFrom map[string]map[int32]int64 `json:"late_from,omitempty"`
