@@ -165,3 +165,18 @@ func TestRightsOfTheStandbyStayThere(t *testing.T) {
 		}
 	})
 }
+
+func TestCopiedRightToAllGroupsEndsWithTheFirstLocalTopic(t *testing.T) {
+	withStandby(t, func(t *testing.T, a, b *site) {
+		all, copied := annReads("*"), annReads("g")
+		all.Type, copied.Type = acl.Group, acl.Group
+		a.commit(0, 0)
+		a.changeACLs(commands.CreateACLs, all)
+		b.await("the right", func() bool { return b.hasACL(all) })
+		a.kill(a.ids...)
+		b.place("theirs", b.ids...)
+		if b.hasACL(all) || !b.hasACL(copied) {
+			t.Errorf("ann may read all groups: %t, and the copied one: %t", b.hasACL(all), b.hasACL(copied))
+		}
+	})
+}

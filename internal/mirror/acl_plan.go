@@ -212,16 +212,17 @@ func (p *aclPlan) markOwn() {
 	p.create, p.more = setOf(rights[:min(len(rights), aclsPerChange)]), true
 }
 
-// closeForeign narrows the mirror's own rights that open a foreign topic. Unlike run, it needs no source.
+// closeForeign narrows the mirror's own rights that open a foreign topic or its groups. Unlike run, it needs no source.
 func (p *aclPlan) closeForeign() {
 	p.create, p.remove = aclSet{}, aclSet{}
 	for _, b := range p.own.sorted() {
-		if !p.here[b] || p.scope.opened(b) == "" || len(p.create) > maxOwnACLs { // the controller refuses that many
+		opens := p.scope.opened(b) != "" || b.Type == acl.Group && !slices.Contains(p.scope.translate(b), b)
+		if !p.here[b] || !opens || len(p.create) > maxOwnACLs { // the controller refuses that many
 			continue
 		}
 		p.remove[b] = true
 		delete(p.own, b)
-		p.createMissing(setOf(p.scope.topics.narrow(b)), math.MaxInt)
+		p.createMissing(setOf(p.scope.translate(b)), math.MaxInt)
 	}
 }
 
