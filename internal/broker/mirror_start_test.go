@@ -172,3 +172,17 @@ func TestCopyHasTheSourcesConfigsDespiteOtherDefaults(t *testing.T) {
 		}
 	})
 }
+
+func TestMirroredDelayTopicFitsTheQuotaOfItsSource(t *testing.T) {
+	withSites(t, 1, func(_ *testing.T, source, mirror *site) {
+		source.at("").mustCreate("later", 1, config.DelayTarget, "t")
+		source.delay("it keeps the log", 3_600_000)
+		mirror.follow(source.addrs()...)
+		mirror.set("later", "ottla.quota.storage.bytes", "10000")
+		for range 4 {
+			source.delay(strings.Repeat("x", 8000), 0)
+			elapse(3 * time.Second)
+		}
+		mirror.awaitCopy(source, "later")
+	})
+}

@@ -66,12 +66,12 @@ func (k *targetKeys) noteDelivered(due header.Rank) {
 	}
 }
 
-// notePending leaves out a record whose key the target has not had. Only a gap suggests that an unread target is compacted.
+// notePending leaves out a record whose key the target has not had.
 func (k *targetKeys) notePending(p pendingKey) {
 	if k == nil {
 		return
 	}
-	if _, written := k.newest[p.key]; written && !k.assumed || p.due.Ms <= k.gapMs {
+	if _, written := k.newest[p.key]; written || p.due.Ms <= k.gapMs {
 		k.pending = append(k.pending, p)
 	}
 }
@@ -82,6 +82,8 @@ type keyDoubts struct {
 	skipped, revived int64
 	// unchecked would be one of these or replaced, if the target is compacted.
 	unchecked int64
+	// overtaken would be skipped then. They stop nothing, because no gap suggests a compaction.
+	overtaken int64
 }
 
 // replaced returns the offsets of the pending records whose key has a newer record.
@@ -100,6 +102,8 @@ func (k *targetKeys) replaced(own *delayLog, doubts *keyDoubts) (offsets []int64
 		case followed && !k.assumed && p.due.Ms <= k.gapMs: // compaction has removed its delivery
 			offsets = append(offsets, p.due.Offset)
 		case !followed && (ours || !p.shared): // an earlier record was late, or nobody can have delivered this one
+		case k.assumed && (followed || older) && p.due.Ms > k.gapMs:
+			doubts.overtaken++
 		case k.assumed && (followed || older || forgotten):
 			doubts.unchecked++
 		case followed || older:
@@ -122,6 +126,11 @@ func (d keyDoubts) warnings(t *Topic) (all Warnings) {
 		w := Warning{Code: ValuesReverted, Topic: t.DelayTarget(), Records: d.revived, Unknown: true}
 		all = append(all, w.Saying("%s gets %s of %s whose key it may have had and deleted, longer ago than its delete.retention.ms",
 			t.DelayTarget(), countOf(d.revived, "overdue record"), t.Name))
+	}
+	if d.overtaken > 0 {
+		w := Warning{Code: ValuesReverted, Topic: t.DelayTarget(), Records: d.overtaken, Unknown: true}
+		all = append(all, w.Saying("%s gets %s of %s whose key has a newer record there. If it is compacted, you need DescribeConfigs on it to skip those",
+			t.DelayTarget(), countOf(d.overtaken, "overdue record"), t.Name))
 	}
 	return all
 }

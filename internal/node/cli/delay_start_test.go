@@ -189,3 +189,11 @@ func TestLostDeliveryThatCompactionHasRemovedDoesNotComeAgain(t *testing.T) {
 	standby.want("delay start later --execute", succeeds)
 	standby.want(committedJobs, "^first newer third last exit")
 }
+
+func TestDelayStartWarnsOfANewerRecordInATargetThatItCannotDescribe(t *testing.T) {
+	s := siteWithPendingCopy(t, " -c cleanup.policy=compact")
+	s.want("topic delete later", succeeds)
+	s.want("produce jobs -k ann < newer", succeeds)
+	s.deny("describe-configs", "jobs")
+	s.want("delay start again", "values_reverted", "DescribeConfigs", succeeds)
+}
