@@ -106,7 +106,6 @@ func (m *move) run(t *testing.T) {
 	m.load.awaitProgress()
 	m.load.stop()
 
-	m.acceptPurges()
 	to.await("ottla mirror promote old")
 	m.compare()
 	promotedAt := from.awaitEnds("in")
@@ -209,31 +208,7 @@ func (m *move) cutLink() {
 	})
 	m.link.mend(m.from.t.Context())
 	m.awaitFlow()
-	if !m.acceptPurges() {
-		m.to.t.Fatal("the mirror has skipped deleted records without asking")
-	}
-}
-
-// acceptPurges does what an operator must when Streams has deleted records that were not copied.
-func (m *move) acceptPurges() (accepted bool) {
-	m.to.Eventually("a mirror without problems", func() error {
-		s, err := m.to.status()
-		if err != nil {
-			return err
-		}
-		for _, topic := range s.Topics {
-			problem, _ := topic.Problem()
-			if topic.Name == repartition && strings.Contains(problem, "before they were copied") {
-				m.to.run("ottla mirror resume old --accept-loss --topic " + repartition)
-				accepted = true
-			}
-			if problem != "" {
-				return fmt.Errorf("%s: %s", topic.Name, problem)
-			}
-		}
-		return nil
-	})
-	return accepted
+	m.to.awaitCopy(m.from, repartition) // what Streams has deleted was done with, and stops nothing
 }
 
 // compare takes only the values of "state", which each side compacts at its own times.
