@@ -33,7 +33,9 @@ type delayLog struct {
 	checkpoints [header.Orders][]*header.Checkpoint
 	// checkpointed is the offset of the last one, and producer its writer.
 	checkpointed, producer int64
-	skips                  map[int64]bool
+	// writers has the producers of all checkpoints.
+	writers []int64
+	skips   map[int64]bool
 }
 
 func (s *deliveredSearch) readLog(ctx context.Context, topic string) (*delayLog, error) {
@@ -122,6 +124,9 @@ func (l *delayLog) note(r *kgo.Record) {
 		l.skips[v.Skip.Offset] = true
 	case c != nil:
 		l.checkpointed, l.producer = r.Offset, r.ProducerID
+		if !slices.Contains(l.writers, r.ProducerID) {
+			l.writers = append(l.writers, r.ProducerID)
+		}
 		for order, kept := range l.checkpoints {
 			l.checkpoints[order] = append(slices.DeleteFunc(kept, func(old *header.Checkpoint) bool { return !c.Last[order].Less(old.Last[order]) }), c)
 		}

@@ -19,9 +19,9 @@ type copiedTarget struct {
 	// last is the last delivery below cut, and lastSource its offset in the delay topic, or -1.
 	last       delivery
 	lastSource int64
-	// again has the hashes of the deliveries from cut on, by that offset.
-	again map[int64]uint64
-	// lastAgain has that offset for the last of them with each key.
+	// held has the hashes of all deliveries since then, by that offset.
+	held map[int64]uint64
+	// lastAgain has that offset for the last one from cut on with each key.
 	lastAgain map[uint64]int64
 	// Retention may have deleted the deliveries after last up to deletedMs, and compaction those up to compactedMs.
 	deletedMs, compactedMs int64
@@ -36,7 +36,7 @@ const producerClocks = time.Hour
 
 func (t *copiedTarget) read(ctx context.Context, s *deliveredSearch) error {
 	promotion, _ := t.Former.LastPromotion()
-	t.cut, t.lastSource, t.again, t.newest = promotion.End(s.partition), -1, map[int64]uint64{}, map[uint64]int64{}
+	t.cut, t.lastSource, t.held, t.newest = promotion.End(s.partition), -1, map[int64]uint64{}, map[uint64]int64{}
 	t.lastAgain = map[uint64]int64{}
 	log, scans, err := openToEnd(ctx, s.client, s.Timeout, t.Name, []int32{s.partition})
 	if err != nil {
@@ -73,15 +73,20 @@ func (t *copiedTarget) read(ctx context.Context, s *deliveredSearch) error {
 	})
 }
 
+// note takes only what a leader has delivered for the last delivery. A redrive or an application may write a record again, with its headers.
 func (t *copiedTarget) note(s *deliveredSearch, r *kgo.Record) {
-	switch source := s.sourceOffset(t.identity, r); {
+	source, repeated := s.sourceOffset(t.identity, r), false
+	if source >= 0 {
+		repeated, t.held[source] = t.held[source] == s.hash(r), s.hash(r)
+	}
+	switch {
 	case r.Attrs.IsControl():
-	case source >= 0 && r.Offset < t.cut:
+	case source >= 0 && r.Offset < t.cut && !repeated && slices.Contains(s.own.writers, r.ProducerID):
 		t.last, t.lastSource = delivery{ms: r.Timestamp.UnixMilli(), hash: s.hash(r)}, source
 		t.deletedMs, t.compactedMs = 0, 0
 		clear(t.newest)
-	case source >= 0:
-		t.again[source], t.lastAgain[maphash.Bytes(s.seed, r.Key)] = s.hash(r), source
+	case source >= 0 && r.Offset >= t.cut:
+		t.lastAgain[maphash.Bytes(s.seed, r.Key)] = source
 	case t.compacted() && r.Offset >= t.cut:
 		t.newest[maphash.Bytes(s.seed, r.Key)] = math.MaxInt64
 	case t.compacted():
@@ -91,7 +96,7 @@ func (t *copiedTarget) note(s *deliveredSearch, r *kgo.Record) {
 
 // lacks is for a delivery after last. It is false if that went to another target, or may have been here.
 func (t *copiedTarget) lacks(c storedCheckpoint, r *lostRecord) bool {
-	if hash, delivered := t.again[r.due.Offset]; delivered && hash == r.hash {
+	if hash, delivered := t.held[r.due.Offset]; delivered && hash == r.hash {
 		return false
 	}
 	if c.targetID != "" && !slices.Contains(t.IDs(), c.targetID) || c.ms <= t.deletedMs {

@@ -25,3 +25,21 @@ func TestDelayStartNeedsNoTransactionalID(t *testing.T) {
 	standby.want("delay start later --execute", "delivered again: 3", succeeds)
 	standby.want(committedJobs, "^first second third last exit")
 }
+
+func TestDelayStartTakesNoCopyOfARecordForTheLastDelivery(t *testing.T) {
+	t.Parallel()
+	source, standby := startSite(t, smallCoordinators), startSite(t, smallCoordinators)
+	source.want("topic create jobs", succeeds)
+	source.want("topic create later -c ottla.delay.target=jobs", succeeds)
+	source.want("produce later -k far -H ottla-delay-ms=3600000 < distant", succeeds) // it keeps the log
+	for _, value := range []string{"first", "second"} {
+		source.want("produce later -k a < "+value, succeeds)
+		source.await(committedJobs, value)
+	}
+	standby.want("mirror create m --from "+source.node.Addr(), succeeds)
+	source.want("produce jobs -k a -H ottla-delay-source=later:0:1 < first", succeeds) // as a redrive does
+	source.want("topic config later --set ottla.delay.paused=true", succeeds)
+	standby.await("mirror promote m --execute", succeeds)
+	standby.want("delay start later --execute", succeeds)
+	standby.want(committedJobs, "^first second first exit")
+}
