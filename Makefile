@@ -146,6 +146,7 @@ sim-durabilities: ## simulate 30 fresh seeds with transactions over both durabil
 operations-short: ## run fixed sequences of an operator's actions against one application
 	$(OPERATIONS) -sequences 50
 	$(OPERATIONS) -sequences 8 -sites 2
+	$(OPERATIONS) -sequences 1 -sites 2 -first 716
 
 # The time is the first seed, so each run has fresh ones.
 operations: ## the same with fresh seeds; options: SEQUENCES=1000 FIRST=seed SITES=2 JOBS=n WITHOUT=action

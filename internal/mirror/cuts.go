@@ -41,8 +41,9 @@ type pendingCut struct {
 type keptCut struct {
 	// stored is the newest that a failover would open, or nil.
 	stored *link.ConsistentCut
-	// shares are the positions of the share groups, as they were last read.
-	shares link.Groups
+	// shares are the positions of the share groups, as they were last read. At sharesMs none was missing.
+	shares   link.Groups
+	sharesMs int64
 	// problem is why there is no newer one, and notice what it waits for.
 	problem, notice string
 }
@@ -143,14 +144,14 @@ func (k *cutKeeper) ask(ctx context.Context, v view) error {
 			return err
 		}
 	}
-	shares, asked := k.keptCut().shares, k.now()
+	before, asked := k.keptCut(), k.now()
 	cut, err := k.src.askForCut(ctx, &v.Settings)
 	if err != nil {
 		return err
 	}
-	maps.Copy(cut.Groups, shares)
+	maps.Copy(cut.Groups, before.shares)
 	p := &pendingCut{ConsistentCut: cut, asked: asked, lacking: map[string][]int32{}}
-	p.AtMs = asked.ms
+	p.AtMs, p.SharesMs = asked.ms, before.sharesMs
 	maps.DeleteFunc(p.Topics, func(name string, _ link.CutTopic) bool { return v.phase(name) == link.Promoted })
 	for name, t := range p.Topics {
 		for partition := range t.Cuts {
@@ -284,13 +285,16 @@ func (c keptCut) describe(s *link.Sync, now time.Time) {
 }
 
 // followCut lets the groups advance only to the stored cut, and offers the share groups to the next one.
-func (s *syncer) followCut(groups *sourceGroups) {
+func (s *syncer) followCut(groups *sourceGroups, read moment) {
 	shares := maps.Clone(groups.offsets)
 	maps.DeleteFunc(shares, func(_ string, g link.Group) bool { return !g.Share })
 	s.snapshots = snapshots{}
 	s.updateCut(func(c *keptCut) {
-		if c.shares = shares; c.stored != nil {
-			s.snapshots.usable = &snapshot{groups: c.stored.Groups, read: moment{ms: c.stored.AtMs}}
+		if c.shares = shares; groups.complete() {
+			c.sharesMs = read.ms
+		}
+		if c.stored != nil {
+			s.snapshots.usable = &snapshot{groups: c.stored.Groups, read: moment{ms: c.stored.AtMs}, oldestMs: c.stored.SharesMs}
 		}
 	})
 }

@@ -87,6 +87,9 @@ func readGroups(ctx context.Context, v view, src *source, topics []string, stabl
 	return g
 }
 
+// complete tells whether the source has answered for each group.
+func (g *sourceGroups) complete() bool { return g.unlisted == nil && len(g.problems) == 0 }
+
 // namedGroups returns those that are followed, and those that the settings name without a wildcard.
 func (v view) namedGroups() []string {
 	named := slices.DeleteFunc(slices.Clone(v.Groups), func(text string) bool { return !pattern.IsName(text) })

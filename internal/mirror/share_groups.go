@@ -101,7 +101,7 @@ func sharePosition(p *kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition,
 // hasAllRedrives tells whether a share group without the progress of a redrive has none in the source. That lists only
 // the groups which the login may describe, so they are asked for by name. The prefix alone stands for unlisted share groups.
 func (g *sourceGroups) hasAllRedrives(ctx context.Context, src *source) bool {
-	if len(g.shares) == 0 || g.unlisted != nil || len(g.problems) > 0 {
+	if len(g.shares) == 0 || !g.complete() {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)

@@ -106,7 +106,7 @@ func doneBefore(topic string, n *note, p *link.Partition, groups *sourceGroups) 
 	if n.delays() {
 		return p.SourceStart
 	}
-	if ms, bytes := n.retention(); !n.deletesDone(topic) || ms >= 0 || bytes >= 0 || groups.unlisted != nil || len(groups.problems) > 0 {
+	if ms, bytes := n.retention(); !n.deletesDone(topic) || ms >= 0 || bytes >= 0 || !groups.complete() {
 		return 0
 	}
 	var committed []int64

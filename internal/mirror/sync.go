@@ -139,7 +139,7 @@ func (s *syncer) followGroups(ctx context.Context, v view, src *source) {
 	status := s.noteProgress(ctx)
 	s.snapshots.advance(status)
 	if v.Consistent {
-		s.followCut(groups)
+		s.followCut(groups, began)
 	}
 	result := s.advanceGroups(ctx, v, s.snapshots.groups(), groups.offsets, status)
 	maps.Copy(groups.problems, result.problems)
@@ -163,9 +163,9 @@ func (s *syncer) noteUsable(groups *sourceGroups) {
 	if last == nil {
 		return
 	}
-	complete := groups.unlisted == nil && len(groups.problems) == 0
-	if complete {
-		s.Groups, s.GroupsAt = len(last.groups), new(time.UnixMilli(last.read.ms))
+	complete := groups.complete()
+	if complete && last.oldestMs > 0 {
+		s.Groups, s.GroupsAt = len(last.groups), new(time.UnixMilli(last.oldestMs))
 	}
 	if complete || s.GroupsAt == nil { // a source that has just failed must not take away what is known
 		s.setUsable(usable{last.groups, last.read.ms, complete && s.allRedrives})

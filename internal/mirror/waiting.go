@@ -32,6 +32,8 @@ type snapshot struct {
 	read   moment
 	needs  map[string]need
 	bytes  int
+	// oldestMs is the time of the oldest position, or 0 if that is not known.
+	oldestMs int64
 }
 
 // need is what the source had of a topic.
@@ -75,7 +77,7 @@ func readNeeds(ctx context.Context, v view, src *source) (map[string]need, error
 
 func newSnapshot(groups link.Groups, read moment, needs map[string]need) *snapshot {
 	const entryBytes, spanBytes = 128, 16
-	s := &snapshot{groups: groups, read: read, needs: needs}
+	s := &snapshot{groups: groups, read: read, needs: needs, oldestMs: read.ms}
 	for name, g := range groups {
 		for topic, partitions := range g.Topics {
 			s.bytes += 4*entryBytes + len(name) + len(topic)

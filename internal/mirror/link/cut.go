@@ -12,6 +12,8 @@ type ConsistentCut struct {
 	AtMs   int64               `json:"at_ms,omitempty"`
 	Topics map[string]CutTopic `json:"topics"`
 	Groups Groups              `json:"groups"`
+	// SharesMs is when the mirror had last read all share groups, or 0. Their positions are that old.
+	SharesMs int64 `json:"shares_ms,omitempty"`
 }
 
 // CutTopic is a part of a ConsistentCut.
