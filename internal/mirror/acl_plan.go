@@ -228,8 +228,12 @@ func (p *aclPlan) closeForeign() {
 
 // localRights returns the link.ACLKey of those that have nothing to do with the source.
 func (p *aclPlan) localRights() (keys []string) {
+	adopting := aclSet{} // a reversal by release 0.4.0 does not set Link.Home
+	for b := range p.adopted {
+		maps.Copy(adopting, setOf(p.here.including(b)))
+	}
 	for b := range p.here {
-		followed := p.own[b] || p.adopted[b] || p.remove[b] || p.marked[b] || len(p.source.including(b)) > 0
+		followed := p.own[b] || adopting[b] || p.remove[b] || p.marked[b] || len(p.source.including(b)) > 0
 		if !followed && link.CopiesACLs(b.Type) && b.Permission == acl.Allow && !link.IsSaved(b.Name) {
 			keys = append(keys, link.ACLKey(b))
 		}
