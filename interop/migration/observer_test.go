@@ -105,7 +105,7 @@ func TestEmptyBrokersJoinKafka(t *testing.T) {
 			m.checkForwarding()
 			m.checkBrokerConfigs()
 			m.checkProducerIDs()
-			m.Eventually("OFFSET_OUT_OF_RANGE", func() error { return m.fetchBeyondEnd("t0", kerr.OffsetOutOfRange) })
+			m.Eventually("OFFSET_OUT_OF_RANGE", func() error { return m.fetchBeyondEnd(m.topicAt(m.ottla, "t0", false).TopicID, kerr.OffsetOutOfRange) })
 			m.Stop(m.ottla)
 			m.Start(Ottla, m.ottla) // it fetches the whole log again, in cut responses
 			m.create(m.controller, "last", []int32{1})
@@ -165,12 +165,16 @@ func (m *mixed) checkProducerIDs() {
 	}
 }
 
-func (m *mixed) fetchBeyondEnd(topic string, want *kerr.Error) error {
+func (m *mixed) fetchBeyondEnd(topicID [16]byte, want *kerr.Error) error {
 	p := kmsg.NewFetchRequestTopicPartition()
 	p.FetchOffset = 1 << 40
 	req := kmsg.NewPtrFetchRequest()
-	req.Topics = []kmsg.FetchRequestTopic{{TopicID: m.topicAt(m.ottla, topic, false).TopicID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
-	if code := answerOf[*kmsg.FetchResponse](m.ottla, req).Topics[0].Partitions[0].ErrorCode; code != want.Code {
+	req.Topics = []kmsg.FetchRequestTopic{{TopicID: topicID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
+	resp, err := m.ottla.Request(req)
+	if err != nil { // a broker closes its connections when it learns that it was replaced
+		resp = answerOf[*kmsg.FetchResponse](m.ottla, req)
+	}
+	if code := resp.(*kmsg.FetchResponse).Topics[0].Partitions[0].ErrorCode; code != want.Code {
 		return fmt.Errorf("error %d, want %w", code, want)
 	}
 	return nil
@@ -418,7 +422,8 @@ func (m *mixed) checkConsole() {
 
 // checkDeposedLeader shows that a leader that cannot know of its successor resets no consumer.
 func (m *mixed) checkDeposedLeader() {
-	m.Eventually("OFFSET_OUT_OF_RANGE", func() error { return m.fetchBeyondEnd("work", kerr.OffsetOutOfRange) })
+	work := m.topicAt(m.ottla, "work", false).TopicID
+	m.Eventually("OFFSET_OUT_OF_RANGE", func() error { return m.fetchBeyondEnd(work, kerr.OffsetOutOfRange) })
 	m.ottla.Pause()
 	m.Eventually("a new leader", func() error {
 		if p := m.topicAt(m.java, "work", false).Partitions[0]; p.Leader != m.java.ID {
@@ -428,7 +433,7 @@ func (m *mixed) checkDeposedLeader() {
 	})
 	m.controller.Pause()
 	m.ottla.Resume()
-	m.check(m.fetchBeyondEnd("work", kerr.NotLeaderForPartition))
+	m.check(m.fetchBeyondEnd(work, kerr.NotLeaderForPartition))
 	m.controller.Resume()
 }
 
