@@ -13,8 +13,13 @@ import (
 func (w *world) drain(choice) bool {
 	s := w.site
 	old := s.newest()
+	// These would grow onto the new broker, and two replicas cannot leave the old one. The second may not exist.
+	for _, name := range []string{config.TierTopic, config.MirrorTopic} {
+		w.try("topic config %s --set %s=1", name, config.TargetReplicas)
+	}
 	w.journal.command("# broker %d starts", s.addMachine().id)
 	s.start()
+	time.Sleep(time.Second) // no operator is faster than the controller
 	w.ottla("broker drain %d --execute", old.id)
 	if old != s.machines[0] {
 		old.stop()
