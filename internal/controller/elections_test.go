@@ -66,6 +66,9 @@ func TestElections(t *testing.T) {
 		{"preferred is eligible, and nobody is in sync", []int32{1, 2}, metadata.PartitionRecord{Replicas: []int32{1, 2}, EligibleLeaderReplicas: []int32{2, 1}, LastKnownELR: []int32{2}, Leader: -1},
 			[]metadata.Message{elrOn, two}, electPreferred,
 			"PartitionChangeRecord PartitionID=0 ISR=[1] Leader=1 EligibleLeaderReplicas=[2] LastKnownELR=[]"},
+		{"one eligible replica commits alone, as after a restore", []int32{1}, metadata.PartitionRecord{Replicas: []int32{1, 2, 3}, EligibleLeaderReplicas: []int32{1, 2, 3}, LastKnownELR: []int32{1}, Leader: -1},
+			[]metadata.Message{elrOn}, electPreferred,
+			"PartitionChangeRecord PartitionID=0 ISR=[1] Leader=1 EligibleLeaderReplicas=[] LastKnownELR=[]"},
 		{"unclean takes what lives", []int32{3}, metadata.PartitionRecord{Replicas: []int32{1, 2, 3}, ISR: []int32{1}, Leader: -1}, nil, electUnclean,
 			"PartitionChangeRecord PartitionID=0 ISR=[3] Leader=3 LeaderRecoveryState=1"},
 		{"unclean prefers what is in sync", []int32{2, 3}, metadata.PartitionRecord{Replicas: []int32{3, 2, 1}, ISR: []int32{2}, Leader: -1}, nil, electUnclean,
@@ -114,6 +117,8 @@ func TestBrokerLost(t *testing.T) {
 			"ISR=[2] Leader=2 LeaderRecoveryState=1 LastKnownELR=[1]"},
 		{"below min.insync.replicas", []int32{2}, metadata.PartitionRecord{Replicas: []int32{1, 2}, ISR: []int32{1, 2}, Leader: 1}, []metadata.Message{elrOn, setting(minISRKey, "2")}, false,
 			"ISR=[2] Leader=2 EligibleLeaderReplicas=[1]"},
+		{"it has committed alone, and an earlier release has left others eligible", []int32{2}, metadata.PartitionRecord{Replicas: []int32{1, 2}, ISR: []int32{1}, EligibleLeaderReplicas: []int32{2}, Leader: 1},
+			[]metadata.Message{elrOn}, false, "ISR=[] Leader=-1 EligibleLeaderReplicas=[1] LastKnownELR=[1]"},
 		{"not in it", []int32{2}, metadata.PartitionRecord{Replicas: []int32{1, 2}, ISR: []int32{2}, Leader: 2}, []metadata.Message{elrOn}, false, ""},
 	} {
 		v := partitionOf(t, row.live, row.partition, row.features...)

@@ -70,7 +70,18 @@ func (v *view) changes(t *metadata.Topic) partitionChange {
 // of returns a copy of c that starts from the state of p.
 func (c partitionChange) of(p *metadata.Partition) partitionChange {
 	c.old, c.isr, c.replicas, c.removing, c.adding, c.targetELR = p, p.ISR, p.Replicas, p.Removing, p.Adding, p.ELR
+	c.endEligibility() // releases up to 0.4.0 kept the ELR through the first election after a restore
 	return c
+}
+
+// commits reports whether the ISR is large enough to commit records. The leader counts in the same way.
+func (c *partitionChange) commits() bool { return len(c.isr) >= min(c.minISR, len(c.replicas)) }
+
+// endEligibility empties the ELR if the ISR commits records without it.
+func (c *partitionChange) endEligibility() {
+	if c.commits() {
+		c.targetELR = nil
+	}
 }
 
 // acceptable reports whether a broker may lead.
@@ -123,7 +134,7 @@ func (c *partitionChange) populateELR() {
 	if !c.elr {
 		return
 	}
-	if len(c.isr) >= min(c.minISR, len(c.replicas)) { // the leader counts in the same way
+	if c.commits() {
 		c.targetELR = nil
 		return
 	}
@@ -142,6 +153,7 @@ func (c *partitionChange) elect(m *metadata.PartitionChangeRecord) {
 	if slices.Contains(c.targetELR, leader) {
 		c.isr = []int32{leader}
 		c.targetELR = without(c.targetELR, c.isr)
+		c.endEligibility()
 	}
 	if unclean {
 		m.ISR = []int32{leader}
