@@ -6,6 +6,29 @@ import (
 	"testing"
 )
 
+// go test reports a timeout as output of the test that has ended last, and then lets that one pass.
+func TestTimeoutShowsTheTestThatHangs(t *testing.T) {
+	var out strings.Builder
+	r := newReport(&out)
+	for _, e := range []event{
+		{Action: "output", Test: "TestHangs", Output: "=== CONT  TestHangs\n"},
+		{Action: "output", Test: "TestGood", Output: "--- PASS: TestGood (0.00s)\n"},
+		{Action: "output", Test: "TestGood", Output: "panic: test timed out after 25m0s\n"},
+		{Action: "output", Test: "TestGood", Output: "goroutine 7 [sync.Mutex.Lock]:\n"},
+		{Action: "pass", Test: "TestGood"},
+		{Action: "fail"},
+	} {
+		e.Package = "p"
+		r.add(e)
+	}
+	r.printSummary()
+	for _, want := range []string{"test timed out", "sync.Mutex.Lock", "unfinished: p TestHangs"} {
+		if !strings.Contains(out.String(), want) {
+			t.Errorf("no %q in:\n%s", want, &out)
+		}
+	}
+}
+
 // TestRun checks that each way to fail gives an error and shows its cause.
 func TestRun(t *testing.T) {
 	const source = `package p

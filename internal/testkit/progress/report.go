@@ -18,8 +18,29 @@ type event struct {
 	Elapsed                       float64 // seconds
 }
 
-// outputs has the output of a package's failed and unfinished tests by their names, and its own under "".
-type outputs map[string][]byte
+// progress is that of one package.
+type progress struct {
+	// outputs has those of the failed and unfinished tests by their names, and the package's own under "".
+	outputs map[string][]byte
+	// started has the tests that run, and do not wait for their turn.
+	started map[string]bool
+	// crashed tells that all further output is the package's. go test ascribes it to the last test, even one that has passed.
+	crashed bool
+}
+
+func (p *progress) add(test, line string) {
+	p.crashed = p.crashed || strings.HasPrefix(line, "panic: ") || strings.HasPrefix(line, "fatal error: ")
+	switch {
+	case p.crashed:
+		p.outputs[""] = append(p.outputs[""], line...)
+	case strings.HasPrefix(line, "=== PAUSE"):
+		delete(p.started, test)
+	case strings.HasPrefix(line, "=== RUN"), strings.HasPrefix(line, "=== CONT"):
+		p.started[test] = true
+	case !strings.HasPrefix(line, "=== "):
+		p.outputs[test] = append(p.outputs[test], line...)
+	}
+}
 
 // report prints a line for each package, and the output of failures at the end.
 type report struct {
@@ -27,16 +48,16 @@ type report struct {
 	began time.Time
 
 	mu       sync.Mutex
-	partial  []byte             // the beginning of the next line
-	running  map[string]outputs // by package
-	results  map[string]int     // tests and subtests by action
-	failures bytes.Buffer       // their output
-	failed   bytes.Buffer       // their names
+	partial  []byte               // the beginning of the next line
+	running  map[string]*progress // by package
+	results  map[string]int       // tests and subtests by action
+	failures bytes.Buffer         // their output
+	failed   bytes.Buffer         // their names
 	times    bytes.Buffer
 }
 
 func newReport(out io.Writer) *report {
-	return &report{out: out, began: time.Now(), running: map[string]outputs{}, results: map[string]int{}}
+	return &report{out: out, began: time.Now(), running: map[string]*progress{}, results: map[string]int{}}
 }
 
 // Write takes the output of go test -json.
@@ -61,12 +82,7 @@ func (r *report) add(e event) {
 	case "build-output":
 		r.failures.WriteString(e.Output)
 	case "output":
-		if r.running[e.Package] == nil {
-			r.running[e.Package] = outputs{}
-		}
-		if o := r.running[e.Package]; !strings.HasPrefix(e.Output, "=== ") {
-			o[e.Test] = append(o[e.Test], e.Output...)
-		}
+		r.of(e.Package).add(e.Test, e.Output)
 	case "pass", "fail", "skip":
 		if e.Test == "" {
 			r.endPackage(e)
@@ -76,27 +92,37 @@ func (r *report) add(e event) {
 	}
 }
 
+func (r *report) of(name string) *progress {
+	if r.running[name] == nil {
+		r.running[name] = &progress{outputs: map[string][]byte{}, started: map[string]bool{}}
+	}
+	return r.running[name]
+}
+
 func (r *report) endTest(e event) {
+	delete(r.of(e.Package).started, e.Test)
 	r.results[e.Action]++
 	fmt.Fprintf(&r.times, "%7.2f s  %s %s\n", e.Elapsed, e.Package, e.Test)
 	if e.Action == "fail" {
 		fmt.Fprintln(&r.failed, "failed:", e.Package, e.Test)
 	} else {
-		delete(r.running[e.Package], e.Test)
+		delete(r.of(e.Package).outputs, e.Test)
 	}
 }
 
 func (r *report) endPackage(e event) {
-	left := r.running[e.Package]
+	left := r.of(e.Package)
 	delete(r.running, e.Package)
 	switch e.Action {
 	case "pass":
 		fmt.Fprintf(r.out, "ok  \t%s\t%.1fs\n", e.Package, e.Elapsed)
 	case "fail":
 		fmt.Fprintf(r.out, "FAIL\t%s\t%.1fs\n", e.Package, e.Elapsed)
-		// After a crash or a timeout the cause is in a test that has no result.
-		for _, test := range slices.Sorted(maps.Keys(left)) {
-			fmt.Fprintf(&r.failures, "\n=== FAIL: %s %s\n%s", e.Package, test, left[test])
+		for _, test := range slices.Sorted(maps.Keys(left.outputs)) {
+			fmt.Fprintf(&r.failures, "\n=== FAIL: %s %s\n%s", e.Package, test, left.outputs[test])
+		}
+		for _, test := range slices.Sorted(maps.Keys(left.started)) {
+			fmt.Fprintln(&r.failed, "unfinished:", e.Package, test)
 		}
 		fmt.Fprintln(&r.failed, "failed:", e.Package)
 	}
