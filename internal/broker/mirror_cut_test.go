@@ -125,8 +125,13 @@ func (s *site) copyExactlyOnce(ctx context.Context) {
 			continue
 		}
 		value := fetches.Records()[0].Value
-		written := session.ProduceSync(ctx, &kgo.Record{Topic: "a", Value: value}, &kgo.Record{Topic: "b", Key: make([]byte, 2000), Value: value})
-		if _, err := session.End(ctx, written.FirstErr() == nil); err != nil {
+		var written kgo.FirstErrPromise
+		session.Produce(ctx, &kgo.Record{Topic: "a", Value: value}, written.Promise())
+		session.Produce(ctx, &kgo.Record{Topic: "b", Key: make([]byte, 2000), Value: value}, written.Promise())
+		if session.Client().Flush(ctx) != nil { // ProduceSync outlasts ctx for a batch that a killed broker has got
+			return
+		}
+		if _, err := session.End(ctx, written.Err() == nil); err != nil {
 			return
 		}
 	}
