@@ -67,7 +67,7 @@ func SkipDelayed(ctx context.Context, cl *kgo.Client, t *Topic, offsets map[int3
 				skip := kgo.RecordHeader{Key: header.Skip, Value: []byte(header.Place{TopicID: t.ID, Offset: offset}.String())}
 				records = append(records, &kgo.Record{Topic: t.Name, Partition: partition, Headers: []kgo.RecordHeader{skip}})
 			}
-			if err := cl.ProduceSync(ctx, records...).FirstErr(); err != nil {
+			if err := produceAll(ctx, cl, records); err != nil {
 				return fmt.Errorf("skipping records needs the rights to write to %s and %s, and to delete records of the first: %w", t.Name, t.DelayTarget(), err)
 			}
 		}

@@ -30,7 +30,7 @@ func (d *Delivered) DeliverLost(ctx context.Context, cl *kgo.Client, t *Topic, o
 	}
 	defer writer.Close()
 	if _, _, err := writer.ProducerID(ctx); isCode(err, kerr.TransactionalIDAuthorizationFailed) {
-		return d.writeLost(ctx, cl, t, o.Timeout, func(batch []*kgo.Record) error { return cl.ProduceSync(ctx, batch...).FirstErr() })
+		return d.writeLost(ctx, cl, t, o.Timeout, func(batch []*kgo.Record) error { return produceAll(ctx, cl, batch) })
 	} else if err != nil {
 		return fmt.Errorf("transactional id %s: %w", delayStartPrefix+t.Name, err)
 	}
@@ -50,7 +50,7 @@ func commitBatch(ctx context.Context, writer *kgo.Client, batch []*kgo.Record) e
 	defer cancel()
 	err := writer.BeginTransaction()
 	if err == nil {
-		err = writer.ProduceSync(ctx, batch...).FirstErr()
+		err = produceAll(ctx, writer, batch)
 		err = cmp.Or(err, writer.EndTransaction(ctx, err == nil))
 	}
 	if isCode(err, kerr.ProducerFenced, kerr.InvalidProducerEpoch, kerr.InvalidTxnState) {

@@ -45,7 +45,7 @@ func (r *Reversal) carrySchemas(ctx context.Context, tails []*tail, out *Reverse
 		return err
 	}
 	defer writer.Close()
-	if err := writer.ProduceSync(ctx, lacking...).FirstErr(); err != nil {
+	if err := produceAll(ctx, writer, lacking); err != nil {
 		return fmt.Errorf("the other side does not take the schemas that only this cluster has; its login needs Write on %s: %w", config.SchemasTopic, err)
 	}
 	return nil
