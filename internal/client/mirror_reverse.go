@@ -40,6 +40,9 @@ type Reversal struct {
 	ActiveGroups, LocalOffsets, DryRun bool
 	// Wait is how long each obstacle may take to pass, and Timeout how long a request.
 	Wait, Timeout time.Duration
+
+	// onlyTails lets a dry run leave out step 1, whose obstacles a real one waits for.
+	onlyTails bool
 }
 
 // Reversed is the result of a Reversal, or its plan.
@@ -170,6 +173,9 @@ func (r *Reversal) changeSides(ctx context.Context, forward *link.Status, out *R
 
 // plan is step 1.
 func (r *Reversal) plan(ctx context.Context, forward *link.Status, promote link.Command) (*link.Result, error) {
+	if r.onlyTails {
+		return new(link.Result), nil
+	}
 	result, err := CommandMirror(ctx, r.New, promote)
 	if err != nil {
 		return nil, err

@@ -98,7 +98,7 @@ func (f *ConsistentFailover) Warnings(ctx context.Context) (all Warnings) {
 // Warnings makes the plan of a reversal, and returns its warnings.
 func (r *Reversal) Warnings(ctx context.Context) (Warnings, error) {
 	dry := *r
-	dry.DryRun = true
+	dry.DryRun, dry.onlyTails = true, true
 	plan, err := dry.Run(ctx)
 	if err != nil {
 		return nil, err

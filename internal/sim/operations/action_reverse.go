@@ -17,7 +17,6 @@ func (w *world) reverse(c choice) bool {
 			w.mirror("reverse", "--execute --from "+w.site.bootstrap())
 			w.site, b.site = b.site, w.site
 		})
-		w.mayWarn(true, client.RecordsDeleted, "") // a plan cannot tell while the mirror is behind
 		b.left = nil
 		return true
 	}
