@@ -27,6 +27,8 @@ func (m *Machine) expireLater(at coordinator.Moment) {
 //  3. An offset that an open transaction may change is kept.
 //  4. The progress of a share group counts as offsets, but ends only with its topics. A
 //     group that returned without it would skip the records that wait for it.
+//  5. An offset that a mirror has copied is kept while its source has the group. The
+//     source may be away for longer than the retention, and a failover needs the offset.
 //
 // It also deletes the offsets of deleted topics, in case the disk was full when the
 // topic was deleted.
@@ -74,7 +76,7 @@ func (m *Machine) expireGroup(at coordinator.Moment, g group) (records []coordin
 			if c.expires >= 0 {
 				over = now >= c.expires
 			}
-			if !over || offsets.unstable(topic, id) {
+			if !over || offsets.unstable(topic, id) || c.mirrored && at.Image.MirrorsGroup(g.id()) {
 				left = true
 				continue
 			}
