@@ -85,11 +85,11 @@ func TestReversalCutsOffTheTailOnEachReplica(t *testing.T) {
 		b.promote(mirrors.Command{Action: mirrors.Failover})
 		b.write("t", "new")
 		a.await("an ISR of two", func() bool { return len(a.image().TopicByName("t").Partition(0).ISR) == 2 })
-		saved := a.reverse(b).Saved
-		a.awaitValues(saved[0].As, "tail 1", "tail 2")
+		reversed := a.reverse(b)
+		a.awaitValues(reversed.Saved[0].As, "tail 1", "tail 2")
 		a.awaitCopy(b, "t")
 		if got := a.committed().Offset; got != 0 || a.image().TopicByName("t").ID != id {
-			t.Errorf("the group that only the old side has is at %d, or the topic is another", got)
+			t.Errorf("the group that only the old side has is at %d, or the topic is another: %q", got, reversed.Notices)
 		}
 		leader, _ := a.lead("t")
 		if copied, _ := leader.mirrors.Copied("m"); copied > 100 {

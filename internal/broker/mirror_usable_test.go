@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"ottla/internal/config"
 	mirrors "ottla/internal/mirror/link"
 )
 
@@ -22,7 +23,6 @@ func loseOutput(a, b *site, work, workAgain func()) {
 	x.ok(x.produce("out", "open"))
 	b.write("out", "B", "C")
 	workAgain()
-	elapse(time.Second) // a commit in the millisecond of the reversal counts as a later one
 	a.reverse(b)
 	b.kill(b.ids...)
 	a.promote(mirrors.Command{Action: mirrors.Failover})
@@ -93,6 +93,70 @@ func TestReversalSetsBackAGroupThatTheOtherSideNeverSaw(t *testing.T) {
 		loseOutput(a, b, func() { a.commit(3, 0) }, func() {})
 		a.wantCommitted(0)
 	})
+}
+
+// holdAfterFailover takes the first steps of a reversal. Only a has the last record of "t".
+func holdAfterFailover(a, b *site) {
+	a.write("t", "a")
+	b.follow(a.addrs()...)
+	b.fallBehind(a)
+	a.write("t", "b")
+	b.promote(mirrors.Command{Action: mirrors.Failover})
+	a.command(mirrors.Command{Action: mirrors.Hold, Settings: &mirrors.Settings{From: b.addrs()}, Topics: []string{"t"}})
+}
+
+func TestReversalSetsBackAGroupThatCommitsWhileItsTopicIsHeld(t *testing.T) {
+	withSites(t, 1, func(_ *testing.T, a, b *site) {
+		holdAfterFailover(a, b)
+		elapse(time.Second)
+		a.commit(2, 0)
+		a.reverse(b)
+		a.wantCommitted(0)
+	})
+}
+
+func TestReversalWaitsForTheCoordinatorOfAGroup(t *testing.T) {
+	withSites(t, 3, func(t *testing.T, a, b *site) {
+		holdAfterFailover(a, b)
+		a.commit(2, 0)
+		coordinator, _ := a.lead(config.OffsetsTopic)
+		host := hostOf(coordinator.static.NodeID)
+		for _, id := range b.ids {
+			b.world(id).hangsUp.Store(host + ":9092")
+			b.net.Reset(hostOf(id), host)
+		}
+		if _, err := a.reversal(b).Run(t.Context()); !strings.Contains(fmt.Sprint(err), "not all groups are known") {
+			t.Errorf("without the coordinator: %v", err)
+		}
+		for _, id := range b.ids {
+			b.world(id).hangsUp.Store("")
+		}
+		a.reverse(b)
+		a.wantCommitted(0)
+	})
+}
+
+func TestCopiedOffsetsExpireOnlyAfterThoseOfTheSource(t *testing.T) {
+	for _, sourceIsLost := range []bool{true, false} {
+		t.Run(fmt.Sprint(sourceIsLost), func(t *testing.T) {
+			withSites(t, 1, func(_ *testing.T, a, b *site) {
+				a.write("t", "a", "b")
+				a.commit(1, 0)
+				b.follow(a.addrs()...)
+				b.awaitCommitted(1)
+				if elapse(5 * time.Second); !sourceIsLost {
+					elapse(2 * time.Minute)
+					b.awaitCommitted(-1)
+					return
+				}
+				a.kill(a.ids...)
+				elapse(2 * time.Minute)
+				b.promote(mirrors.Command{Action: mirrors.Failover})
+				elapse(5 * time.Second)
+				b.wantCommitted(1)
+			}, "offsets.retention.minutes=1", "offsets.retention.check.interval.ms=1000")
+		})
+	}
 }
 
 func TestTakeoverNamesWhatWasDeletedOnOneSide(t *testing.T) {

@@ -149,7 +149,7 @@ func (m *mirror) moveGroup(ctx context.Context, v view, name string, share bool,
 		if share {
 			own, err = m.moveShareGroup(ctx, v, name, moves)
 		} else {
-			own, err = m.askCoordinator(ctx, kindOffsets, mirroredOffsets(v, name, moves))
+			own, err = m.askCoordinator(ctx, kindOffsets, m.mirroredOffsets(v, name, moves))
 		}
 		if err == nil || pause > 4*firstRetry || !xsync.Sleep(ctx, pause) {
 			return own, err
@@ -157,11 +157,19 @@ func (m *mirror) moveGroup(ctx context.Context, v view, name string, share bool,
 	}
 }
 
-func mirroredOffsets(v view, name string, moves []move) *group.MirroredOffsets {
+// ownSinceMs is the time from which a group's progress in this cluster is its own. In a held topic none is so far.
+func (m *mirror) ownSinceMs(v view, topic string) int64 {
+	if v.phase(topic) == config.Held {
+		return m.host.Now().UnixMilli() + 1
+	}
+	return v.notes[topic].SinceMs
+}
+
+func (m *mirror) mirroredOffsets(v view, name string, moves []move) *group.MirroredOffsets {
 	all := &group.MirroredOffsets{Group: name, Mirror: v.name, Version: v.version}
 	for i, mv := range moves {
 		if i == 0 || mv.topic != moves[i-1].topic {
-			all.Topics = append(all.Topics, group.MirroredTopic{ID: v.topic(mv.topic).ID, SinceMs: v.notes[mv.topic].SinceMs, Bounds: map[int32]coordinator.Bounds{}})
+			all.Topics = append(all.Topics, group.MirroredTopic{ID: v.topic(mv.topic).ID, SinceMs: m.ownSinceMs(v, mv.topic), Bounds: map[int32]coordinator.Bounds{}})
 		}
 		t := &all.Topics[len(all.Topics)-1]
 		if t.Bounds[mv.partition] = mv.bounds; mv.to != nil {

@@ -13,6 +13,7 @@ import (
 
 	"ottla/internal/config"
 	"ottla/internal/controller"
+	"ottla/internal/metadata"
 	"ottla/internal/mirror/link"
 	"ottla/internal/pattern"
 )
@@ -113,12 +114,24 @@ func (g *sourceGroups) add(name string, fetched kadm.FetchOffsetsResponse, topic
 	})
 }
 
+const hiddenGroup = "its offsets are not copied: give the mirror's login Describe on it in the source, or choose the groups with --group"
+
+// unanswered returns why groups are missing that the login may describe.
+func (g *sourceGroups) unanswered() error {
+	for _, name := range slices.Sorted(maps.Keys(g.problems)) {
+		if g.unlisted == nil && g.problems[name] != hiddenGroup {
+			return fmt.Errorf("group %.200s: %s", name, g.problems[name])
+		}
+	}
+	return g.unlisted
+}
+
 // refused takes the error with which the source has answered for a group.
 func (g *sourceGroups) refused(name string, err error) {
 	switch delete(g.offsets, name); {
 	case errors.Is(err, kerr.GroupIDNotFound):
 	case errors.Is(err, kerr.GroupAuthorizationFailed):
-		g.problems[name] = "its offsets are not copied: give the mirror's login Describe on it in the source, or choose the groups with --group"
+		g.problems[name] = hiddenGroup
 	default:
 		g.problems[name] = "its offsets in the source are not known: " + err.Error()
 	}
@@ -150,7 +163,7 @@ func (m *mirror) noteGroups(ctx context.Context, g *sourceGroups) (added bool) {
 	}
 	gone := slices.DeleteFunc(slices.Clone(v.groups), func(name string) bool { return g.offsets.Has(name) || g.problems[name] != "" })
 	for i, name := range gone[:min(len(gone), groupsPerRequest)] {
-		notes[groupNotes+url.PathEscape(name)] = ""
+		notes[metadata.GroupNote(name)] = ""
 		if _, found := slices.BinarySearch(deleted, name); found && len(v.deleted)+i < maxDeletedGroups {
 			notes[deletedGroupNotes+url.PathEscape(name)] = "true"
 		}
@@ -158,7 +171,7 @@ func (m *mirror) noteGroups(ctx context.Context, g *sourceGroups) (added bool) {
 	room := min(groupsPerRequest, maxNotedGroups-len(v.groups))
 	for _, name := range slices.Sorted(maps.Keys(g.offsets)) {
 		if _, noted := slices.BinarySearch(v.groups, name); !noted && len(name) <= maxNotedName && room > 0 {
-			notes[groupNotes+url.PathEscape(name)], added, room = "true", true, room-1
+			notes[metadata.GroupNote(name)], added, room = "true", true, room-1
 		}
 	}
 	if _, err := m.change(ctx, v, controller.MirrorChange{Notes: notes}); err != nil {

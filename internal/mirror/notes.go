@@ -27,7 +27,7 @@ const (
 	adoptedNote  = "adopted-acls"
 	standbyNote  = "standby-acls"
 	topicNotes   = "topic/"
-	groupNotes   = "group/"
+	groupNotes   = metadata.GroupNotes
 
 	// Release 0.4.0 leaves these alone. It would drop link.Settings.Quotas from settingsNote, so quotasNote has that.
 	quotasNote        = "copies-quotas"

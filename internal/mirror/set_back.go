@@ -7,11 +7,14 @@ package mirror
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 
 	"ottla/internal/config"
+	"ottla/internal/metadata"
 	"ottla/internal/mirror/link"
+	"ottla/internal/xsync"
 )
 
 // firstPositions runs on the new side. It answers for the groups that the mirror follows in the source,
@@ -22,7 +25,10 @@ func (m *mirror) firstPositions(ctx context.Context, v view, _ *link.Command, r 
 		return err
 	}
 	topics, unknown := v.in(link.Promoted), map[string]string{}
-	there := readGroups(ctx, v, src, topics, false)
+	there, err := awaitGroups(ctx, v, src, topics)
+	if err != nil {
+		return err
+	}
 	r.Positions = there.offsets
 	for name, g := range r.Positions {
 		for topic, positions := range g.Topics {
@@ -34,7 +40,7 @@ func (m *mirror) firstPositions(ctx context.Context, v view, _ *link.Command, r 
 			}
 		}
 	}
-	if r.Notices = link.Lines("group", unknown); there.unlisted != nil || len(there.problems) > 0 {
+	if r.Notices = link.Lines("group", unknown); !there.complete() {
 		r.Notices = append(r.Notices, "the other side cannot read all groups here. One that it has never seen keeps its offsets, although its output may be cut off")
 		for _, topic := range topics {
 			r.Positions.Add(v.notes[topic].Groups)
@@ -43,8 +49,31 @@ func (m *mirror) firstPositions(ctx context.Context, v view, _ *link.Command, r 
 	return nil
 }
 
+// awaitGroups waits for the coordinators of a source that answers at all. It may just have started.
+func awaitGroups(ctx context.Context, v view, src *source, topics []string) (*sourceGroups, error) {
+	waiting, cancel := context.WithTimeout(ctx, 2*requestTimeout)
+	defer cancel()
+	_, _, away := src.metadata(ctx, []string{})
+	for {
+		groups := readGroups(ctx, v, src, topics, false)
+		switch err := groups.unanswered(); {
+		case err == nil || away != nil && len(groups.offsets) == 0:
+			return groups, nil
+		case !xsync.Sleep(waiting, syncInterval):
+			return nil, fmt.Errorf("the groups of the old side must be set back, and the other side cannot read them: %w; see 'ottla cluster health'", err)
+		}
+	}
+}
+
 // setBack runs on the old side.
 func (m *mirror) setBack(ctx context.Context, v view, c *link.Command, r *link.Result) error {
+	if t := v.img.TopicByName(config.OffsetsTopic); t != nil {
+		for p := range t.Partitions() {
+			if p.Leader == metadata.NoLeader { // no broker has listed its groups
+				return fmt.Errorf("partition %d of %s has no leader: see 'ottla cluster health'", p.ID, t.Name)
+			}
+		}
+	}
 	r.Topics = chosen(v, c, config.Held)
 	status := m.gather(ctx, v, r.Topics, false)
 	for _, g := range c.Positions {

@@ -125,14 +125,14 @@ func (g *sourceGroups) shareNotices() map[string]string { return g.repeats }
 
 // moveShareGroup has the group's coordinator create the states, and the share coordinators set them.
 func (m *mirror) moveShareGroup(ctx context.Context, v view, name string, moves []move) (own []string, _ error) {
-	own, err := m.askCoordinator(ctx, kindShareGroup, mirroredOffsets(v, name, moves))
+	own, err := m.askCoordinator(ctx, kindShareGroup, m.mirroredOffsets(v, name, moves))
 	if err != nil {
 		return nil, err
 	}
 	m.host.CreateInternalTopic(ctx, share.Topic)
 	img, byLeader := m.host.Image(), map[int32][]share.MirroredState{}
 	for _, mv := range moves {
-		s := share.MirroredState{Key: sharestate.NewKey(name, v.topic(mv.topic).ID, mv.partition), SinceMs: v.notes[mv.topic].SinceMs, StartOffset: sharestate.Unset, Bounds: mv.bounds}
+		s := share.MirroredState{Key: sharestate.NewKey(name, v.topic(mv.topic).ID, mv.partition), SinceMs: m.ownSinceMs(v, mv.topic), StartOffset: sharestate.Unset, Bounds: mv.bounds}
 		if mv.to != nil {
 			s.StartOffset, s.Done = mv.to.Offset, mv.to.Done
 		}
