@@ -53,7 +53,7 @@ func (m *mirror) firstPositions(ctx context.Context, v view, _ *link.Command, r 
 func awaitGroups(ctx context.Context, v view, src *source, topics []string) (*sourceGroups, error) {
 	waiting, cancel := context.WithTimeout(ctx, 2*requestTimeout)
 	defer cancel()
-	_, _, away := src.metadata(ctx, []string{})
+	away := src.Ping(waiting)
 	for {
 		groups := readGroups(ctx, v, src, topics, false)
 		switch err := groups.unanswered(); {
