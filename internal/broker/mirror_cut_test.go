@@ -110,6 +110,28 @@ func TestConsistentFailoverOpensTheLastWholeCut(t *testing.T) {
 	})
 }
 
+func TestRecordsAreSavedWhileBrokersLearnOfTheirTopic(t *testing.T) {
+	withSites(t, 3, func(t *testing.T, a, b *site) {
+		topics := []string{"a", "b", "c", "d", "e", "f"} // a client asks any broker
+		b.followCuts(a, 0)
+		b.awaitCut()
+		b.command(mirrors.Command{Action: mirrors.Pause, Topics: []string{"t"}})
+		a.write("t", "missing")
+		for _, topic := range topics {
+			a.place(topic, a.ids...)
+			a.write(topic, "after the cut")
+		}
+		for _, topic := range topics {
+			b.awaitCopy(a, topic)
+		}
+		a.kill(a.ids...)
+		b.delayMetadata(b.ids[2])
+		if saved := b.openCut().Saved; len(saved) != len(topics) {
+			t.Errorf("saved: %+v", saved)
+		}
+	})
+}
+
 // copyExactlyOnce writes each record of "t" to "a", and much larger to "b", until ctx ends.
 func (s *site) copyExactlyOnce(ctx context.Context) {
 	session, err := kgo.NewGroupTransactSession(kgo.SeedBrokers(s.addrs()...), kgo.Dialer(s.outside.Dial), kgo.DisableClientMetrics(), kgo.WithContext(ctx),

@@ -109,6 +109,30 @@ func TestReversalCutsOffTheTailOnEachReplica(t *testing.T) {
 	})
 }
 
+func TestDrillWithABrokerThatLearnsLate(t *testing.T) {
+	for late := range 3 {
+		t.Run(fmt.Sprint(late), func(t *testing.T) {
+			withSites(t, 3, func(_ *testing.T, a, b *site) {
+				a.write("t", "both")
+				a.commit(1, 0)
+				b.follow(a.addrs()...)
+				b.awaitCommitted(1)
+				b.fallBehind(a)
+				a.write("t", "tail")
+				a.commit(2, 0)
+				a.delayMetadata(a.ids[late], b.ids[late])
+				b.promote(mirrors.Command{Action: mirrors.Failover})
+				b.write("t", "new")
+				a.awaitValues(a.reverse(b).Saved[0].As, "tail")
+				b.reverse(a)
+				a.write("t", "home")
+				b.awaitValues("t", "both", "new", "home")
+				a.wantCommitted(1)
+			})
+		})
+	}
+}
+
 func TestDrillChangesNoSettingOfEitherSite(t *testing.T) {
 	for _, morePartitions := range []bool{false, true} {
 		t.Run(fmt.Sprint(morePartitions), func(t *testing.T) {

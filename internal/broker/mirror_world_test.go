@@ -271,6 +271,16 @@ func (s *site) awaitCommitted(offset int64) {
 	s.await(fmt.Sprint("the group at ", offset), func() bool { return s.committed().Offset == offset })
 }
 
+// delayMetadata lets some nodes hear later from the others than from clients.
+func (s *site) delayMetadata(ids ...int32) {
+	s.net.SetLatency(func(from, to string) time.Duration {
+		if from != "outside" && slices.ContainsFunc(ids, func(id int32) bool { return to == hostOf(id) }) {
+			return 50 * time.Millisecond
+		}
+		return 0
+	})
+}
+
 func (s *site) restartAll() {
 	s.kill(s.ids...)
 	s.start(s.ids...)

@@ -80,10 +80,22 @@ func (r *Reversal) Run(ctx context.Context) (*Reversed, error) {
 		if err != nil {
 			return out, err
 		}
-		out.Obstacles = deleted.Obstacles
+		if out.Obstacles = deleted.Obstacles; deleted.Done {
+			r.awaitDeletion(ctx)
+		}
 	}
 	out.Done = len(out.Obstacles) == 0
 	return out, nil
+}
+
+// awaitDeletion waits until no broker of the new side names its mirror, which would stop the next reversal.
+func (r *Reversal) awaitDeletion(ctx context.Context) {
+	_ = retry(ctx, r.Timeout, func() error { // this one is done in any case
+		if left, _ := DescribeMirror(ctx, r.New, r.Name); left != nil {
+			return &UnavailableError{errors.New("a broker is behind")}
+		}
+		return nil
+	})
 }
 
 // keepFromPruning is for the topics that the new side's mirror has created. That has protected them so far.

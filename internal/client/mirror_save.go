@@ -86,7 +86,13 @@ func (x saver) copy(ctx context.Context, s *SavedTopic, o CopyOptions) error {
 		return err
 	}
 	o.Source, o.Target, o.Ranges, o.Timeout = s.Topic, s.As, s.ranges(), x.timeout
-	copied, err := Copy(ctx, x.connect, x.connect, o)
+	var copied *CopyResult
+	err := retry(ctx, x.timeout, func() (err error) {
+		if copied, err = Copy(ctx, x.connect, x.connect, o); copied == nil { // nothing is written, and a broker may not know the topic yet
+			return mayPass(err)
+		}
+		return err
+	})
 	if err != nil || !copied.Complete {
 		return cmp.Or(err, ctx.Err(), errors.New("the copy has ended early"))
 	}
