@@ -172,9 +172,13 @@ func (l *lostSearch) isFollowed(r *lostRecord) bool {
 }
 
 // findGone finds the lost deliveries whose record the delay topic lacks too. A checkpoint names only its last ones.
+// Without the record, neither its content nor its key can be compared.
 func (l *lostSearch) findGone(first int) {
 	for _, c := range l.recent[first:] {
 		for _, last := range c.Last {
+			if _, held := l.copied.held[last.Offset]; held || c.ms <= l.copied.compactedMs {
+				continue
+			}
 			if last != (header.Rank{}) && l.records[last.Offset] == nil && l.copied.lacks(c, &lostRecord{due: last}) {
 				l.counts.gone = append(l.counts.gone, fmt.Sprintf("%d:%d", l.partition, last.Offset))
 			}

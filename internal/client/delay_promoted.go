@@ -16,6 +16,8 @@ type copiedTarget struct {
 	// cut is where the copy has ended. The mirror has copied all deliveries before since.
 	cut   int64
 	since time.Time
+	// ids are those of the targets whose deliveries the mirror may have missed.
+	ids []string
 	// last is the last delivery below cut, and lastSource its offset in the delay topic, or -1.
 	last       delivery
 	lastSource int64
@@ -37,7 +39,7 @@ const producerClocks = time.Hour
 func (t *copiedTarget) read(ctx context.Context, s *deliveredSearch) error {
 	promotion, _ := t.Former.LastPromotion()
 	t.cut, t.lastSource, t.held, t.newest = promotion.End(s.partition), -1, map[int64]uint64{}, map[uint64]int64{}
-	t.lastAgain = map[uint64]int64{}
+	t.lastAgain, t.ids = map[uint64]int64{}, t.mirroredIDs(s.partition)
 	log, scans, err := openToEnd(ctx, s.client, s.Timeout, t.Name, []int32{s.partition})
 	if err != nil {
 		return err
@@ -73,6 +75,21 @@ func (t *copiedTarget) read(ctx context.Context, s *deliveredSearch) error {
 	})
 }
 
+// mirroredIDs leaves out a topic that this one was restored from, unless a failover may have cut its records short.
+// What it got after the restore point was dropped on purpose.
+func (t *copiedTarget) mirroredIDs(partition int32) []string {
+	ids, failover := []string{t.ID}, int64(math.MaxInt64)
+	for _, f := range t.Former {
+		if f.Promoted && f.Partial {
+			failover = f.End(partition)
+		}
+		if f.Promoted || f.End(partition) >= failover {
+			ids = append(ids, f.ID)
+		}
+	}
+	return ids
+}
+
 // note takes only what a leader has delivered for the last delivery. A redrive or an application may write a record again, with its headers.
 func (t *copiedTarget) note(s *deliveredSearch, r *kgo.Record) {
 	source, repeated := s.sourceOffset(t.identity, r), false
@@ -99,7 +116,7 @@ func (t *copiedTarget) lacks(c storedCheckpoint, r *lostRecord) bool {
 	if hash, delivered := t.held[r.due.Offset]; delivered && hash == r.hash {
 		return false
 	}
-	if c.targetID != "" && !slices.Contains(t.IDs(), c.targetID) || c.ms <= t.deletedMs {
+	if c.targetID != "" && !slices.Contains(t.ids, c.targetID) || c.ms <= t.deletedMs {
 		return false
 	}
 	_, written := t.newest[r.key]

@@ -43,3 +43,22 @@ func TestDelayStartTakesNoCopyOfARecordForTheLastDelivery(t *testing.T) {
 	standby.want("delay start later --execute", succeeds)
 	standby.want(committedJobs, "^first second first exit")
 }
+
+func TestDeliveriesThatARestoreHasDroppedAreNotLostByTheMirror(t *testing.T) {
+	source, restore := siteWithBackup(t)
+	source.createPausedDelays("")
+	source.want("produce later -H ottla-delay-ms=3600000 < distant", succeeds) // it keeps the log
+	source.want("produce later < dropped", succeeds)
+	source.want("produce jobs < kept", succeeds)
+	source.awaitPoint(restore, "mark")
+	source.want(restore+"jobs --at now --as earlier", succeeds)
+	source.want("delay start later --execute", succeeds)
+	source.await(committedJobs, "dropped")
+	source.want("topic config later --set ottla.delay.paused=true --set ottla.delay.target=earlier", succeeds)
+
+	standby := startSite(t, smallCoordinators)
+	standby.want("mirror create m --from "+source.node.Addr(), succeeds)
+	standby.await("mirror promote m --execute", succeeds)
+	standby.want("delay start later --execute", succeeds)
+	standby.want("consume earlier -e -X isolation.level=read_committed", "^kept exit")
+}
