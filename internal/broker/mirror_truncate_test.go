@@ -109,6 +109,38 @@ func TestReversalCutsOffTheTailOnEachReplica(t *testing.T) {
 	})
 }
 
+func TestReversalTakesExpiredMarkersOfThePromotionForNoLoss(t *testing.T) {
+	for _, withRecord := range []bool{false, true} {
+		t.Run(fmt.Sprint(withRecord), func(t *testing.T) {
+			withSites(t, 1, func(_ *testing.T, a, b *site) {
+				x := a.producer()
+				x.initialize()
+				x.ok(x.produce("t", "open"))
+				b.follow(a.addrs()...)
+				b.fallBehind(a)
+				x.ok(x.end(false))
+				b.promote(mirrors.Command{Action: mirrors.Failover})
+				if withRecord {
+					b.write("t", "missed")
+				}
+				b.set("t", "retention.ms", "1000")
+				b.await("an empty log", func() bool {
+					_, p := b.lead("t")
+					start, end := p.Bounds()
+					return start == end
+				})
+				b.set("t", "retention.ms", "-1")
+				if a.reverse(b); withRecord {
+					a.awaitProblem("before they were copied")
+					return
+				}
+				b.write("t", "new")
+				a.awaitValues("t", "new")
+			}, "log.retention.check.interval.ms=1000", "log.initial.task.delay.ms=0")
+		})
+	}
+}
+
 func TestDrillWithABrokerThatLearnsLate(t *testing.T) {
 	for late := range 3 {
 		t.Run(fmt.Sprint(late), func(t *testing.T) {

@@ -71,7 +71,7 @@ func (r *Reversal) Run(ctx context.Context) (*Reversed, error) {
 	if r.DryRun {
 		return out, nil
 	}
-	if _, err := CommandMirror(ctx, r.Old, link.Command{Action: link.Release, Name: r.Name}); err != nil {
+	if _, err := CommandMirror(ctx, r.Old, link.Command{Action: link.Release, Name: r.Name, Marked: markedCuts(forward)}); err != nil {
 		return out, err
 	}
 	if forward != nil {
@@ -86,6 +86,20 @@ func (r *Reversal) Run(ctx context.Context) (*Reversed, error) {
 	}
 	out.Done = len(out.Obstacles) == 0
 	return out, nil
+}
+
+// markedCuts returns link.Command.Marked. forward may be nil.
+func markedCuts(forward *link.Status) map[string]map[int32]link.Cut {
+	all := map[string]map[int32]link.Cut{}
+	for _, t := range cmp.Or(forward, new(link.Status)).Topics {
+		marked := map[int32]link.Cut{}
+		for partition, cut := range t.Cuts {
+			if cut.Markers > 0 {
+				marked[int32(partition)], all[t.ID] = link.Cut{Offset: cut.Offset, Markers: cut.Markers}, marked
+			}
+		}
+	}
+	return all
 }
 
 // awaitDeletion waits until no broker of the new side names its mirror, which would stop the next reversal.

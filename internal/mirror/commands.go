@@ -148,7 +148,7 @@ func (m *mirror) copyAgain(ctx context.Context, v view, promoted []string, r *li
 func (m *mirror) release(ctx context.Context, v view, c *link.Command, r *link.Result) error {
 	whole := v.Link
 	whole.Paused, r.Topics = false, chosen(v, c, config.Held)
-	return m.enter(ctx, v, r, whole, config.Mirroring, func(n *note) { n.SinceMs = m.host.Now().UnixMilli() })
+	return m.enter(ctx, v, r, whole, config.Mirroring, func(n *note) { n.SinceMs, n.Marked = m.host.Now().UnixMilli(), c.Marked[n.SourceID] })
 }
 
 // delete leaves the promoted topics and the ACLs.

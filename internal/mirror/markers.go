@@ -60,3 +60,10 @@ func (p *partition) abort(producers []storage.ProducerState, fence bool) error {
 	}
 	return p.Partition.AppendMirrored(p.Epoch, markers, int64(len(producers)))
 }
+
+// onlyMarkers tells whether some offsets of the source have nothing but those of its promotion.
+// They have old times, so its retention may delete them at once.
+func (n *note) onlyMarkers(partition int32, from, until int64) bool {
+	cut := n.Marked[partition]
+	return from >= cut.Offset && until <= cut.Offset+cut.Markers
+}

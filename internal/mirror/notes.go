@@ -88,6 +88,8 @@ type note struct {
 	// Own is set if a reversal took the topic from this cluster. The logs had all that the source had at CompleteMs, if that is set.
 	Own        *ownSettings `json:"own,omitempty"`
 	CompleteMs int64        `json:"complete_ms,omitempty"`
+	// Marked is that of link.Command.
+	Marked map[int32]link.Cut `json:"marked,omitempty"`
 	// Promotion is set together with ID, except by release 0.4.0.
 	Promotion *link.Promotion `json:"promotion,omitempty"`
 }

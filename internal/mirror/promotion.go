@@ -101,6 +101,10 @@ func (m *mirror) nextStep(v view, t *link.Topic, n note) (_ controller.MirrorTop
 		}
 	}
 	if change.Promote = !slices.ContainsFunc(t.Partitions, func(p link.Partition) bool { return p.Markers > 0 }); change.Promote {
+		n.Cuts = slices.Clone(n.Cuts)
+		for i := range n.Cuts {
+			n.Cuts[i].Markers = t.Partitions[i].End - n.Cuts[i].Offset
+		}
 		change.Former = formerTopics(v, t.Name, &n).String()
 		set := v.img.Configs(metadata.ResourceTopic, t.Name)
 		change.Inherit = n.Own.unpinned(set, m.effective(v.img, nil))

@@ -113,6 +113,7 @@ func (r *route) begin(ctx context.Context, n *note, asked moment, sourceStart, s
 		return fmt.Errorf("the source does not know its offsets yet: it names %d to %d", sourceStart, sourceEnd)
 	case sourceEnd < end:
 		return fmt.Errorf("the source ends at offset %d, below the end here, %d: it has lost records, or was emptied. %s", sourceEnd, end, keepOrCopy)
+	case n.onlyMarkers(r.p.tp.Partition, end, sourceStart):
 	case sourceStart > end && end > 0 && !n.deletesDone(r.p.tp.Topic) && !r.accepts(n):
 		return fmt.Errorf("the source has deleted the offsets %d to %d before they were copied. "+
 			"Go on without them by 'ottla mirror resume NAME --topic TOPIC --accept-loss'", end, sourceStart-1)

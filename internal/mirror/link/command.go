@@ -19,6 +19,8 @@ type Command struct {
 	// Former and Promotions are for Hold. Promotions has those of the source's topics that are copies of the ones here.
 	Former     Former               `json:"former,omitzero"`
 	Promotions map[string]Promotion `json:"promotions,omitempty"`
+	// Marked is for Release. It has the cuts with markers, by the topic's id in the source and by partition.
+	Marked map[string]map[int32]Cut `json:"marked,omitempty"`
 	// Positions is for SetBack.
 	Positions Groups `json:"positions,omitempty"`
 	// Truncations is for Truncate, by topic.

@@ -74,6 +74,8 @@ type Cut struct {
 	Missing int64 `json:"missing,omitempty"`
 	// Aborted are the transactions that were open there.
 	Aborted []Transaction `json:"aborted,omitempty"`
+	// Markers is the number of those that a promotion has written there.
+	Markers int64 `json:"markers,omitempty"`
 }
 
 // Transaction is one that is open in a partition.
