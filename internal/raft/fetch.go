@@ -76,6 +76,8 @@ func (t *Transport) answerFetch(ctx context.Context, asked *kmsg.FetchRequestTop
 		p.HighWatermark = -1 // the last leader may have told a higher one, and Kafka's brokers end if it falls
 	case needsVoters:
 		p.SnapshotID.EndOffset, p.SnapshotID.Epoch = v.snapshot.EndOffset, v.snapshot.Epoch
+	case asked.LastFetchedEpoch == v.epoch && asked.FetchOffset > v.applied.offset && n.hasCommittedAfter(v.applied):
+		// The other voters commit without the leader's disk, so one that was just removed can be ahead of it.
 	default:
 		diverges, err := n.store.read(asked, p, maxBytes)
 		if diverges {
@@ -84,6 +86,15 @@ func (t *Transport) answerFetch(ctx context.Context, asked *kmsg.FetchRequestTop
 		return v, err
 	}
 	return v, nil
+}
+
+func (n *Node) hasCommittedAfter(at anchor) bool {
+	var committed uint64
+	err := n.do(func(c *core) error {
+		committed = c.raw.BasicStatus().GetCommit()
+		return nil
+	})
+	return err == nil && committed > at.index
 }
 
 // offerSnapshot returns the newest snapshot for a node without a log. A single static voter has

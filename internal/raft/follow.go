@@ -54,11 +54,12 @@ var errNotOnePartition = errors.New("the response does not have exactly one part
 
 func (f *follower) run(ctx context.Context) {
 	addr, backoff := "", f.o.RetryBackoff
-	for before := f.node.view.Load(); f.needed(ctx); before = f.node.view.Load() {
+	for f.needed(ctx) {
 		// A voter that was just removed knows leader and epoch. After a refusal it would forget them.
-		if v := f.node.view.Load(); v.leader >= 0 && before.votes(f.node.core.self) {
-			addr, _ = f.Addr(v.leader)
-			f.epoch = v.epoch
+		before := f.node.view.Load()
+		if before.leader >= 0 && before.epoch >= f.epoch {
+			addr, _ = f.Addr(before.leader)
+			f.epoch = before.epoch
 		}
 		if addr == "" {
 			addr = f.next()
@@ -71,7 +72,7 @@ func (f *follower) run(ctx context.Context) {
 		} else if err != nil {
 			f.o.Log.Debug("the metadata log cannot be fetched", "from", addr, "error", err)
 		}
-		if v := f.node.view.Load(); v.leader >= 0 && !v.votes(f.node.core.self) {
+		if v := f.node.view.Load(); v.leader >= 0 && !v.votes(f.node.core.self) && !before.votes(f.node.core.self) {
 			f.node.post(func(c *core) { c.leaderLost(v.leader) })
 			backoff = f.o.RetryBackoff
 		}
