@@ -213,7 +213,7 @@ func TestCutWaitsForTheMarkersOfACommit(t *testing.T) {
 		if err != nil || check() == nil {
 			t.Fatalf("the offer: %v; the check after a commit: %v", err, check())
 		}
-		if got := fmt.Sprint(cut.Topics["a"].Cuts, cut.Topics["b"].Cuts, cut.Groups["g"].Topics["a"][0].Offset); got != "[{2 0 []}] [{2 0 []}] 1" {
+		if got := fmt.Sprint(cut.Topics["a"].Cuts, cut.Topics["b"].Cuts, cut.Groups["g"].Topics["a"][0].Offset); got != "[{2 0 [] 0}] [{2 0 [] 0}] 1" {
 			t.Errorf("the cut just after the commit is %s", got)
 		}
 		onlyA := mirrors.Rights{Topic: func(name string) bool { return name == "a" }, Group: func(string) bool { return false }}
