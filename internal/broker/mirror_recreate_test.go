@@ -19,18 +19,16 @@ import (
 // earlierRelease is a connection to a broker that does not know the command to truncate.
 type earlierRelease struct {
 	net.Conn
-	beforeHold func()
+	before func(request []byte)
 }
 
 func (c earlierRelease) Write(request []byte) (int, error) {
-	if bytes.Contains(request, []byte(`"hold"`)) {
-		c.beforeHold()
-	}
+	c.before(request)
 	return c.Conn.Write(bytes.ReplaceAll(request, []byte(`"truncate"`), []byte(`"unknown!"`)))
 }
 
 // reversalWithoutTruncation fails over, and leaves a tail in "t".
-func (s *site) reversalWithoutTruncation(to *site, beforeHold func()) *commands.Reversal {
+func (s *site) reversalWithoutTruncation(to *site, before func(request []byte)) *commands.Reversal {
 	s.write("t", "both")
 	to.follow(s.addrs()...)
 	to.fallBehind(s)
@@ -39,7 +37,7 @@ func (s *site) reversalWithoutTruncation(to *site, beforeHold func()) *commands.
 	to.write("t", "new")
 	old, err := kgo.NewClient(kgo.SeedBrokers(s.addrs()...), kgo.DisableClientMetrics(), kgo.Dialer(func(ctx context.Context, network, host string) (net.Conn, error) {
 		conn, err := s.outside.Dial(ctx, network, host)
-		return earlierRelease{conn, beforeHold}, err
+		return earlierRelease{conn, before}, err
 	}))
 	if err != nil {
 		s.Fatal(err)
@@ -53,7 +51,7 @@ func (s *site) reversalWithoutTruncation(to *site, beforeHold func()) *commands.
 func TestReversalWithoutTruncationCopiesAnew(t *testing.T) {
 	withSites(t, 3, func(t *testing.T, a, b *site) {
 		a.set("t", "retention.ms", "-1", "flush.messages", "7")
-		r := a.reversalWithoutTruncation(b, func() {})
+		r := a.reversalWithoutTruncation(b, func([]byte) {})
 		b.set("t", "retention.ms", "40000000")
 		for _, r.DryRun = range []bool{true, false} {
 			out, err := r.Run(t.Context())
@@ -75,7 +73,10 @@ func TestReversalWithoutTruncationCopiesAnew(t *testing.T) {
 func TestReversalSavesARecordThatARecreatedTopicHasTaken(t *testing.T) {
 	withSites(t, 1, func(t *testing.T, a, b *site) {
 		holds := 0
-		r := a.reversalWithoutTruncation(b, func() {
+		r := a.reversalWithoutTruncation(b, func(request []byte) {
+			if !bytes.Contains(request, []byte(`"hold"`)) {
+				return
+			}
 			if holds++; holds == 2 {
 				a.write("t", "stray")
 			}
@@ -92,9 +93,43 @@ func TestReversalSavesARecordThatARecreatedTopicHasTaken(t *testing.T) {
 	})
 }
 
+func TestSettingsOutliveAReversalThatEndsAfterTheDeletion(t *testing.T) {
+	for _, autoCreated := range []bool{false, true} {
+		t.Run(fmt.Sprint(autoCreated), func(t *testing.T) {
+			withSites(t, 1, func(t *testing.T, a, b *site) {
+				a.set("t", "retention.ms", "-1", "flush.messages", "7")
+				ends := true
+				r := a.reversalWithoutTruncation(b, func(request []byte) {
+					if i := bytes.Index(request, []byte("flush.messages")); i >= 0 && ends && a.image().TopicByName("t") == nil {
+						request[i] = '?' // the creation fails
+					}
+				})
+				if _, err := r.Run(t.Context()); err == nil || a.image().TopicByName("t") != nil {
+					t.Fatalf("the first attempt: %v", err)
+				}
+				if ends = false; autoCreated {
+					a.place("t", a.ids...)
+				}
+				if out, err := r.Run(t.Context()); err != nil || !out.Done {
+					t.Fatalf("%v, %+v", err, out.Result)
+				}
+				a.awaitValues("t", "both", "new")
+				if got := a.ownConfigs("t"); got["retention.ms"] != "-1" || got["flush.messages"] != "7" {
+					t.Errorf("the topic has %v", got)
+				}
+				for topic := range a.image().Topics() {
+					if strings.Contains(topic.Name, "settings") {
+						t.Errorf("%s is left", topic.Name)
+					}
+				}
+			})
+		})
+	}
+}
+
 func TestReversalHoldsNothingIfATopicCannotBeRecreated(t *testing.T) {
 	withSites(t, 1, func(t *testing.T, a, b *site) {
-		r := a.reversalWithoutTruncation(b, func() {})
+		r := a.reversalWithoutTruncation(b, func([]byte) {})
 		denial := reading("User:ANONYMOUS", acl.Deny, "t")
 		denial.Operation = acl.Delete
 		all := reading("User:ANONYMOUS", acl.Allow, "t")

@@ -55,10 +55,14 @@ func (r *Reversal) planRecreation(ctx context.Context, t *tail, s *sides) error 
 	if t.replaced = true; config.IsInternal(t.Topic) { // the mirror creates it
 		return nil
 	}
-	t.own = &NewTopics{
+	kept, err := r.keptSettings(ctx, t.Topic) // a client may have created the topic since
+	if err != nil {
+		return err
+	}
+	t.own = cmp.Or(kept, &NewTopics{
 		Names: []string{t.Topic}, Partitions: int32(min(len(t.cuts), len(s.newEnds[t.Topic]))), ReplicationFactor: t.replicas,
 		Configs: lastingConfigs(s.configs, t.Topic), Timeout: r.Timeout,
-	}
+	})
 	trial := *t.own
 	trial.Names, trial.DryRun, trial.IfNotExists = []string{t.Topic, t.As}, true, true // settings are checked only under a free name
 	if err := cmp.Or(r.checkDelete(ctx, t.Topic), r.create(ctx, trial)); err != nil {
@@ -104,20 +108,38 @@ func (r *Reversal) replace(ctx context.Context, t *tail, hold link.Command) erro
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	ctx = context.WithoutCancel(ctx) // for a moment only this process has the settings
-	problems, err := DeleteTopics(ctx, r.Old, []string{t.Topic}, false)
-	if p := problems[t.Topic]; p != nil {
-		return errors.New(p.String())
+	ctx = context.WithoutCancel(ctx)
+	if t.own == nil {
+		return r.delete(ctx, t.Topic)
 	}
-	if err != nil || t.own == nil {
+	kept := *t.own
+	kept.Names, kept.IfNotExists = []string{settingsTopic(t.Topic)}, true
+	if err := r.create(ctx, kept); err != nil {
+		return fmt.Errorf("its settings are not saved in %s: %w", kept.Names[0], err)
+	}
+	if err := r.delete(ctx, t.Topic); err != nil {
 		return err
 	}
+	return r.recreate(ctx, t, hold)
+}
+
+func (r *Reversal) delete(ctx context.Context, topic string) error {
+	problems, err := DeleteTopics(ctx, r.Old, []string{topic}, false)
+	if p := problems[topic]; p != nil {
+		return fmt.Errorf("%s is not deleted: %s", topic, p)
+	}
+	return err
+}
+
+func (r *Reversal) recreate(ctx context.Context, t *tail, hold link.Command) error {
 	if err := r.create(ctx, *t.own); err != nil {
-		return fmt.Errorf("it is saved and deleted, but not created again: %w. Create it with %d partitions, %d replicas and the configs %v",
-			err, t.own.Partitions, t.own.ReplicationFactor, t.own.Configs)
+		return fmt.Errorf("it is saved and deleted, but not created again: %w. The topic %s has its settings", err, settingsTopic(t.Topic))
 	}
 	hold.Topics = t.own.Names
-	return retry(ctx, r.Timeout, func() error { return r.holdEmpty(ctx, t, hold) })
+	if err := retry(ctx, r.Timeout, func() error { return r.holdEmpty(ctx, t, hold) }); err != nil {
+		return err
+	}
+	return r.delete(ctx, settingsTopic(t.Topic))
 }
 
 // holdEmpty fails with an UnavailableError until the brokers know the new topic.

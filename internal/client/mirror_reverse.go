@@ -185,6 +185,9 @@ func (r *Reversal) changeSides(ctx context.Context, forward *link.Status, out *R
 		return nil
 	}
 	if promote.DryRun = r.DryRun; !r.DryRun {
+		if err := r.finishRecreations(ctx, hold); err != nil {
+			return fmt.Errorf("%w. %s", err, stillHeld)
+		}
 		promoted, err := Promote(ctx, r.New, promote, r.Wait)
 		if err != nil {
 			return fmt.Errorf("%w. %s", err, stillHeld)
