@@ -14,7 +14,7 @@ func TestConcurrentDelayStartsDeliverOnce(t *testing.T) {
 	}
 	starts.Wait()
 	standby.await(committedJobs, "last")
-	standby.want(committedJobs, "^first second third last exit")
+	standby.await(committedJobs, "^first second third last exit")
 }
 
 func TestDelayStartNeedsNoTransactionalID(t *testing.T) {
@@ -23,7 +23,7 @@ func TestDelayStartNeedsNoTransactionalID(t *testing.T) {
 	standby.want("acl deny ANONYMOUS --operation all --transactional-id ottla-delay-start-later", succeeds)
 	standby.await("acl list", "(?i)deny")
 	standby.want("delay start later --execute", "delivered again: 3", succeeds)
-	standby.want(committedJobs, "^first second third last exit")
+	standby.await(committedJobs, "^first second third last exit")
 }
 
 func TestDelayStartTakesNoCopyOfARecordForTheLastDelivery(t *testing.T) {
@@ -41,7 +41,7 @@ func TestDelayStartTakesNoCopyOfARecordForTheLastDelivery(t *testing.T) {
 	source.want("topic config later --set ottla.delay.paused=true", succeeds)
 	standby.await("mirror promote m --execute", succeeds)
 	standby.want("delay start later --execute", succeeds)
-	standby.want(committedJobs, "^first second first exit")
+	standby.await(committedJobs, "^first second first exit")
 }
 
 func TestDeliveriesThatARestoreHasDroppedAreNotLostByTheMirror(t *testing.T) {

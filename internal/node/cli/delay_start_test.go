@@ -39,12 +39,12 @@ func TestDelayStartDeliversWhatAFailoverHasLost(t *testing.T) {
 	deliverAndFailOver(source, standby)
 	standby.warns("topic config later --delete ottla.delay.paused --dry-run", "pending_records_deleted later 3")
 	standby.want("delay start later --execute", "delivered again: 3", succeeds)
-	standby.want(committedJobs, "^first second third last exit")
+	standby.await(committedJobs, "^first second third last exit")
 	standby.want("consume jobs -e -J", `job.*7.*ottla-delay-source.*later:0:4`)
 
 	standby.want("topic config later --set ottla.delay.paused=true", succeeds)
 	standby.await("delay start later --execute", succeeds)
-	standby.want(committedJobs, "^first second third last exit")
+	standby.await(committedJobs, "^first second third last exit")
 }
 
 func TestLostDeliveryReplacesNoNewerValue(t *testing.T) {
@@ -52,7 +52,7 @@ func TestLostDeliveryReplacesNoNewerValue(t *testing.T) {
 	deliverAndFailOver(source, standby)
 	standby.want("produce jobs -k c < newer", succeeds)
 	standby.warns("delay start later --execute", "pending_records_deleted later 1")
-	standby.want(committedJobs, "^first newer second last exit")
+	standby.await(committedJobs, "^first newer second last exit")
 }
 
 func TestDeliveriesToAnotherTargetAreNotLost(t *testing.T) {
@@ -62,7 +62,7 @@ func TestDeliveriesToAnotherTargetAreNotLost(t *testing.T) {
 	deliverAndFailOver(source, standby)
 	standby.want("topic config later --set ottla.delay.target=jobs", succeeds)
 	standby.await("delay start later --execute", "delivers to jobs", succeeds)
-	standby.want(committedJobs, "^first exit")
+	standby.await(committedJobs, "^first exit")
 }
 
 func TestDelayStartDoubtsAnEmptiedTarget(t *testing.T) {
@@ -160,7 +160,7 @@ func TestDelayStartKeepsANewerValueInATargetWithoutGaps(t *testing.T) {
 	s.warns("delay start again --execute", "pending_records_deleted again 1 unknown")
 	s.want("produce again -k bob < last", succeeds)
 	s.await(committedJobs, "last")
-	s.want(committedJobs, "^newer last exit")
+	s.await(committedJobs, "^newer last exit")
 }
 
 // An interrupted start has written only some of its skips.
@@ -187,7 +187,7 @@ func TestLostDeliveryThatCompactionHasRemovedDoesNotComeAgain(t *testing.T) {
 	standby.await("mirror failover m --execute", succeeds)
 	standby.want("produce jobs -k b -H ottla-delay-source=later:0:9 < newer", succeeds) // what is left of this key after an earlier start
 	standby.want("delay start later --execute", succeeds)
-	standby.want(committedJobs, "^first newer third last exit")
+	standby.await(committedJobs, "^first newer third last exit")
 }
 
 func TestDelayStartWarnsOfANewerRecordInATargetThatItCannotDescribe(t *testing.T) {
