@@ -15,6 +15,7 @@ import (
 
 // A bounded read ends at a record at or after the bound. After compaction there may be
 // none: a partition can end in gaps or empty batches, which the client skips silently.
+// It also skips aborted records, whose marker may be behind an open transaction.
 // So the leader is queried directly when nothing arrives for a while.
 
 // CheckTails stops reading each partition that has no more records before its bound.
@@ -49,7 +50,7 @@ func (r *Reader) tailIsEmpty(ctx context.Context, p Partition, plan *OffsetRange
 		return false, nil // the client is looking for one
 	}
 	req := kmsg.NewPtrFetchRequest()
-	req.MaxBytes = 1 << 20
+	req.MaxBytes, req.IsolationLevel = 1<<20, r.Client.OptValue(kgo.FetchIsolationLevel).(int8)
 	protocol.AddToFetch(req, protocol.FetchFrom{Topic: p.Topic, TopicID: plan.TopicID, Partition: p.Number, LeaderEpoch: epoch, Offset: plan.Next, MaxBytes: req.MaxBytes})
 	resp, err := r.Client.Broker(int(leader)).RetriableRequest(ctx, req)
 	if err != nil {
@@ -60,10 +61,13 @@ func (r *Reader) tailIsEmpty(ctx context.Context, p Partition, plan *OffsetRange
 		return false, kerr.ErrorForCode(fetch.ErrorCode)
 	}
 	got := fetch.Topics[0].Partitions[0]
-	if got.ErrorCode != 0 || got.HighWatermark < plan.Until {
+	if got.ErrorCode != 0 || got.HighWatermark < plan.Until || req.IsolationLevel != 0 && got.LastStableOffset < plan.Until {
 		return false, nil // the client gets the same error and handles it
 	}
 	next, records := skipEmpty(got.RecordBatches, plan.Next)
+	if records && len(got.AbortedTransactions) > 0 {
+		next, records = r.skipAborted(&got, next)
+	}
 	plan.Next = next
 	return !records && (next >= plan.Until || len(got.RecordBatches) == 0 && !isEvicted(ctx, r.Client, p, next)), nil
 }
@@ -83,6 +87,16 @@ func skipEmpty(batches []byte, next int64) (int64, bool) {
 		}
 	}
 	return next, false
+}
+
+// skipAborted is skipEmpty for an answer that may have only aborted records.
+func (r *Reader) skipAborted(got *kmsg.FetchResponseTopicPartition, next int64) (int64, bool) {
+	opts := kgo.ProcessFetchPartitionOpts{KeepControlRecords: true, IsolationLevel: kgo.ReadCommitted(), Offset: next}
+	left, after := kgo.ProcessFetchPartition(opts, got, r.Client.OptValue(kgo.WithDecompressor).(kgo.Decompressor), nil)
+	if len(left.Records) > 0 || left.Err != nil {
+		return next, true
+	}
+	return after, false
 }
 
 // Drop stops reading a partition.
