@@ -104,10 +104,9 @@ func (d *Description) compare(ctx context.Context, c Cluster, v version, now tim
 		next, end := at[number].Offset, t.bounds[number].End
 		d.Partitions = append(d.Partitions, Partition{number, next, &end, new(max(end-next, 0))})
 	}
-	if c.mayMissTombstones(ctx, t, v, now) {
-		d.Notes = append(d.Notes, missedTombstones)
-	}
-	d.addProblem(c.noteOpenTransactions(ctx, d.Topic, func(note string) { d.Notes = append(d.Notes, note) }))
+	note := func(text string) { d.Notes = append(d.Notes, text) }
+	c.noteTombstones(ctx, t, v, now, note)
+	d.addProblem(c.noteOpenTransactions(ctx, d.Topic, note))
 	return nil
 }
 

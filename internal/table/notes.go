@@ -24,17 +24,21 @@ func (c Cluster) noteOpenTransactions(ctx context.Context, name string, note fun
 const missedTombstones = "the topic is compacted, and the table's last commit is older than its delete.retention.ms: " +
 	"if no writer ran meanwhile, the table may lack tombstones. A new table would not have their keys"
 
-// mayMissTombstones is false for a user who may not describe the topic's configs.
-func (c Cluster) mayMissTombstones(ctx context.Context, t topic, v version, now time.Time) bool {
+const unknownTombstones = "the topic's configs cannot be read, so tombstones that compaction has removed would be missed unnoticed: " +
+	"allow DescribeConfigs on the topic"
+
+// noteTombstones says so if the table may lack some, or if that is unknown.
+func (c Cluster) noteTombstones(ctx context.Context, t topic, v version, now time.Time, note func(string)) {
 	lags := func(number int32) bool { return v.state.Positions[number].Offset < t.bounds[number].End }
 	if v.state.Rows == 0 || !slices.ContainsFunc(t.partitions(), lags) {
-		return false
+		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	described, err := kadm.NewClient(c.Client).DescribeTopicConfigs(ctx, t.name)
-	if err != nil || len(described) != 1 {
-		return false
+	if err != nil || len(described) != 1 || described[0].Err != nil {
+		note(unknownTombstones)
+		return
 	}
 	configs := map[string]string{}
 	for _, config := range described[0].Configs {
@@ -42,5 +46,7 @@ func (c Cluster) mayMissTombstones(ctx context.Context, t topic, v version, now 
 	}
 	keptMs, err := strconv.ParseInt(configs["delete.retention.ms"], 10, 64)
 	last := v.Snapshot(v.state.Snapshot)
-	return err == nil && strings.Contains(configs["cleanup.policy"], "compact") && (last == nil || now.UnixMilli()-last.TimestampMs >= keptMs)
+	if err == nil && strings.Contains(configs["cleanup.policy"], "compact") && (last == nil || now.UnixMilli()-last.TimestampMs >= keptMs) {
+		note(missedTombstones)
+	}
 }

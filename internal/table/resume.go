@@ -35,9 +35,7 @@ func (w *writer) resume(ctx context.Context, partitions []int32) (*session, erro
 		w.Notef("ottla: %s were deleted, and the table goes on without them", g)
 		v.state.skip(g)
 	}
-	if w.mayMissTombstones(ctx, t, v, w.Now()) {
-		w.Notef("ottla: %s", missedTombstones)
-	}
+	w.noteTombstones(ctx, t, v, w.Now(), func(note string) { w.Notef("ottla: %s", note) })
 	s := &session{writer: w, partitions: partitions, start: v.state.Positions.of(partitions), decoder: rows.NewDecoder(v.state.complete(w.Rows))}
 	if err := s.adopt(v); err != nil {
 		return nil, err

@@ -33,9 +33,12 @@ type rig struct {
 	bucket   *objstore.Mem
 }
 
-func newRig(t *testing.T) *rig {
+func newRig(t *testing.T) *rig { return newRigWith(t, map[string]string{}) }
+
+func newRigWith(t *testing.T, configs map[string]string) *rig {
 	t.Parallel()
-	node := ottlatest.Start(t, ottlatest.With(map[string]string{"group.initial.rebalance.delay.ms": "0"}))
+	configs["group.initial.rebalance.delay.ms"], configs["log.cleaner.backoff.ms"] = "0", "50"
+	node := ottlatest.Start(t, ottlatest.With(configs))
 	cl, err := kgo.NewClient(kgo.SeedBrokers(node.Addr()), kgo.DefaultProduceTopic("t"), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.HeartbeatInterval(50*time.Millisecond), kgo.MetadataMinAge(10*time.Millisecond))
 	r := &rig{T: t, client: cl, admin: kadm.NewClient(cl), catalog: tabletest.NewCatalog("s3://lake/t"), bucket: objstore.NewMem()}
@@ -55,6 +58,17 @@ func (r *rig) must(err error) {
 func (r *rig) createTopic() {
 	_, err := r.admin.CreateTopic(r.Context(), 2, 1, map[string]*string{"retention.ms": new("-1")}, "t")
 	r.must(err)
+}
+
+func (r *rig) recreateTopic() {
+	_, err := r.admin.DeleteTopic(r.Context(), "t")
+	r.must(err)
+	r.client.PurgeTopicsFromClient("t")
+	r.createTopic()
+}
+
+func (r *rig) replaceInState(old, text string) {
+	r.catalog.Change(func(t *iceberg.Table) { t.Properties[stateKey] = strings.Replace(t.Properties[stateKey], old, text, 1) })
 }
 
 var noon = time.Date(2020, 1, 1, 12, 0, 0, 0, time.UTC)

@@ -60,7 +60,8 @@ func (s *session) assign(ctx context.Context, cl *kgo.Client) {
 		Stop: func(p client.Partition) {
 			cl.RemoveConsumePartitions(map[string][]int32{p.Topic: {p.Number}})
 			if until := s.first.bounds[p.Number].End; s.end[p.Number].Offset < until { // compaction has left nothing there
-				s.end[p.Number] = position{Offset: until, Epoch: -1}
+				latest := max(s.end[p.Number].MaxTimestamp, s.Now().UnixMilli()) // another replica may still have those records
+				s.end[p.Number] = position{Offset: until, Epoch: -1, MaxTimestamp: latest}
 			}
 		},
 	}
@@ -79,7 +80,8 @@ func (s *session) assign(ctx context.Context, cl *kgo.Client) {
 }
 
 func (s *session) advance(r *kgo.Record) error {
-	s.end[r.Partition] = position{r.Offset + 1, r.LeaderEpoch, checksum(r)}
+	latest := max(s.end[r.Partition].MaxTimestamp, r.Timestamp.UnixMilli())
+	s.end[r.Partition] = position{r.Offset + 1, r.LeaderEpoch, checksum(r), latest}
 	return nil
 }
 

@@ -51,6 +51,8 @@ type position struct {
 	Offset   int64  `json:"offset"`
 	Epoch    int32  `json:"epoch"`
 	Checksum uint32 `json:"checksum,omitempty"`
+	// MaxTimestamp is that of all committed records before Offset, or 0.
+	MaxTimestamp int64 `json:"max_timestamp,omitempty"`
 }
 
 type positions map[int32]position

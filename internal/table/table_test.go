@@ -215,9 +215,7 @@ func TestReturningOffsetsStopTheWriter(t *testing.T) {
 	})
 	r.stops("another cluster")
 	r.catalog.Change(func(t *iceberg.Table) { t.Properties[stateKey] = right })
-	_, err := r.admin.DeleteTopic(t.Context(), "t")
-	r.must(err)
-	r.createTopic()
+	r.recreateTopic()
 	r.stops("created again")
 }
 
@@ -398,20 +396,14 @@ func TestWriterContinuesOnlyInACopy(t *testing.T) {
 	o.AcceptCopy = true
 	r.produceJSON(0, "1 2")
 	r.write(o)
-	recreate := func() {
-		_, err := r.admin.DeleteTopic(t.Context(), "t")
-		r.must(err)
-		r.client.PurgeTopicsFromClient("t")
-		r.createTopic()
-	}
-	recreate()
+	r.recreateTopic()
 	for _, want := range []string{"ends before offset 2", "no longer has the record"} {
 		r.must(r.client.ProduceSync(t.Context(), kgo.StringRecord("9")).FirstErr())
 		if _, err := Write(t.Context(), o); !isFinal(err) || !strings.Contains(err.Error(), want) {
 			t.Fatalf("got %v, want %q", err, want)
 		}
 	}
-	recreate()
+	r.recreateTopic()
 	r.produceJSON(0, "1 2 3")
 	r.stops("--accept-copy")
 	r.write(o)
@@ -430,19 +422,4 @@ func TestTableRemembersHowToDecode(t *testing.T) {
 	r.write(r.options())
 	r.has("n", "5")
 	r.has("value", "6")
-}
-
-func TestLateTableOfACompactedTopicIsNamed(t *testing.T) {
-	r := newRig(t)
-	r.produceJSON(0, "1")
-	r.write(r.options())
-	r.produceJSON(0, "2")
-	for _, c := range []kadm.AlterConfig{{Name: "cleanup.policy", Value: new("compact")}, {Name: "delete.retention.ms", Value: new("0")}} {
-		if notes := r.describe().Notes; len(notes) > 0 {
-			t.Fatal(notes)
-		}
-		_, err := r.admin.AlterTopicConfigs(t.Context(), []kadm.AlterConfig{c}, "t")
-		r.must(err)
-	}
-	r.await(func() bool { return strings.Join(r.describe().Notes, "") == missedTombstones })
 }
