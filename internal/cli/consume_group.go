@@ -211,13 +211,11 @@ func (r *groupReading) run(ctx context.Context) error {
 }
 
 // printAll prints the fetched records, flushes the output, and then commits.
+// After an error it commits the records before the one that has failed.
 func (r *groupReading) printAll(ctx context.Context, fetches kgo.Fetches) (full bool, err error) {
 	full, err = r.Deliver(fetches)
 	if flushed := r.out.Flush(); flushed != nil {
 		return full, fmt.Errorf("printing records: %w", flushed)
-	}
-	if err != nil {
-		return full, err
 	}
 	var last []*kgo.Record
 	fetches.EachPartition(func(f kgo.FetchTopicPartition) {
@@ -229,7 +227,7 @@ func (r *groupReading) printAll(ctx context.Context, fetches kgo.Fetches) (full 
 			}
 		}
 	})
-	return full, r.commit(ctx, last)
+	return full, errors.Join(err, r.commit(ctx, last))
 }
 
 // displaced lists the errors of a commit that arrived too late. The group has moved on

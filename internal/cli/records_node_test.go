@@ -60,6 +60,8 @@ func TestFilterOfConsumeAndCopy(t *testing.T) {
 		{"consume t -g g --filter record.value.m==1", ExitFailed, "", "not committed"},
 		{"consume t -g g -f %o -c 1" + odd, 0, "1", "also commits"},
 		{"consume t -g g -f %o -c 1", 0, "2", ""},
+		{"consume t -g g -f %o" + odd, ExitFailed, "3", "not committed"},
+		{"consume t -g g -f %o -c 1", 0, "5", ""},
 		{"copy t u -q -c 2" + odd, 0, "", ""},
 		{"consume u -e -f %s", 0, `{"n":1}{"n":3}`, ""},
 	} {

@@ -127,15 +127,16 @@ func (r *Reader) deliver(rec *kgo.Record, broker int32, plan *OffsetRange) (full
 			return false, err
 		}
 	}
-	plan.Next = rec.Offset + 1
-	if rec.Attrs.IsControl() && r.Control != nil {
-		return false, r.Control(rec)
+	if wanted {
+		err = r.Each(rec, broker)
+	} else if rec.Attrs.IsControl() && r.Control != nil {
+		err = r.Control(rec)
 	}
-	if !wanted {
-		return false, nil
-	}
-	if err := r.Each(rec, broker); err != nil {
+	if err != nil {
 		return false, err
+	}
+	if plan.Next = rec.Offset + 1; !wanted {
+		return false, nil
 	}
 	r.Done++
 	return r.Count > 0 && r.Done >= r.Count, nil
