@@ -112,6 +112,22 @@ func TestLettersHaveTheRightsAndQuotasOfTheirUser(t *testing.T) {
 	})
 }
 
+func TestMemberOfTwoTeamsCannotJoinThem(t *testing.T) {
+	withTeam(t, func(t *testing.T, c *cluster) {
+		c.connect(1).createACLs(right("Group:other", acl.Allow, acl.All, acl.Topic, "other"), right("Group:other", acl.Allow, acl.All, acl.Topic, "dlq.other"))
+		c.settle()
+		member := ann
+		member.Groups = acl.NewGroups("team", "other")
+		both := c.connectAs(member, 1)
+		both.mustCreate("other", 1)
+		both.mustCreate("other.later", 1, config.DelayTarget, "other")
+		code := both.setConfigs(kmsg.ConfigResourceTypeTopic, "other.later", map[string]string{config.DelayTarget: "t"})
+		wantCode(t, "deliveries into the other team", int16(code), protocol.TopicAuthorizationFailed)
+		code = both.setConfigs(kmsg.ConfigResourceTypeGroupConfig, "g", map[string]string{config.DeadLetterTopic: "dlq.other", config.RunAs: ann.Principal})
+		wantCode(t, "letters to the other team", int16(code), protocol.TopicAuthorizationFailed)
+	})
+}
+
 func TestDeliveriesWaitForTheRightOfTheirUser(t *testing.T) {
 	withTeam(t, func(t *testing.T, c *cluster) {
 		c.connectAs(ann, 2).mustCreate("later", 1, config.DelayTarget, "t")

@@ -71,7 +71,20 @@ func runAsRecords(v *view, at metadata.ConfigResource, ops []configOp, next map[
 	if len(after.User) > math.MaxInt16 {
 		return nil, invalidConfig("%s may have %d bytes. Name a user with fewer groups.", config.RunAs, math.MaxInt16)
 	}
+	if err == nil && (after.User != before.User || runas.Changes(at.Type, v.img.Configs(at.Type, at.Name), next)) && !v.sender.administers() {
+		err = v.sender.requireWholeOwners(after)
+	}
 	return after.Records(v.img), err
+}
+
+func (s Sender) requireWholeOwners(setting runas.Setting) error {
+	owner := setting.PartialOwner(s.Authorizer)
+	if owner == "" {
+		return nil
+	}
+	return protocol.Errorf(protocol.TopicAuthorizationFailed,
+		"%.249s has rights on %.249s, but may not by itself write to its target. The setting would outlast your membership in a group. "+
+			"Allow that, or let an administrator name a user in %s.", owner, setting.At.Name, config.RunAs)
 }
 
 func namedUser(ops []configOp) (text string, deleted bool) {
