@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ottla/internal/cli"
+	"ottla/internal/config"
 	"ottla/internal/xsync"
 )
 
@@ -86,6 +87,12 @@ func (f *fixture) run(ctx context.Context, s cli.Streams) error {
 }
 
 func (f *fixture) start(ctx context.Context, s cli.Streams) error {
+	for _, setting := range f.set { // nobody reads the warnings of a test that passes
+		name, _, _ := strings.Cut(setting, "=")
+		if why := config.WhyUnknown(strings.TrimSpace(name)); why != "" {
+			return cli.Usagef("%s", why)
+		}
+	}
 	c := &f.cluster
 	if err := c.configure(f.size, f.set, s); err != nil {
 		return err

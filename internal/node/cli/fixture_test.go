@@ -31,3 +31,10 @@ func TestFixtureObeysItsInputAndEndsWithIt(t *testing.T) {
 		t.Errorf("%q is left: %v", state.Data, err)
 	}
 }
+
+func TestFixtureRefusesAnUnknownConfig(t *testing.T) {
+	code, out, errs := call(t, cli.Streams{In: strings.NewReader("")}, "fixture", "--set", "min.insync.replica=2")
+	if code != cli.ExitUsage || out != "" || !strings.Contains(errs, "min.insync.replicas") {
+		t.Errorf("exit %d: %s%s", code, out, errs)
+	}
+}
