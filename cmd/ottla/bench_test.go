@@ -21,8 +21,7 @@ import (
 // BenchmarkStart runs the real binary. It reports the time from the start of
 // the process on an empty folder to the first acknowledged record (acks=all, on
 // disk) in ms, the memory that the process then uses, and the size of the
-// binary, both in MB (10⁶ bytes). Time and memory are medians. The goals are
-// 150 ms, 40 MB and 40 MB.
+// binary, both in MB (10⁶ bytes). Time and memory are medians.
 func BenchmarkStart(b *testing.B) {
 	binary := buildBinary(b)
 	info, err := os.Stat(binary)
@@ -58,7 +57,7 @@ func BenchmarkStart(b *testing.B) {
 
 // BenchmarkIdleServices reports what console and schema registry add to the memory
 // of a node that nobody looks at, in MB: the median with them, less the median with
-// no HTTP listener. Both nodes run the same binary. The goal is 6 MB.
+// no HTTP listener. Both nodes run the same binary.
 func BenchmarkIdleServices(b *testing.B) {
 	binary := buildBinary(b)
 	resident := func(listener string) float64 {
@@ -84,7 +83,7 @@ func BenchmarkIdleServices(b *testing.B) {
 // BenchmarkRestart kills a node with 10,000 partitions, each with records, and
 // starts it again. It reports the time from the start of the process to the
 // first acknowledged record in seconds, and the memory that the process then
-// uses in MB. The goals are 2 s and 250 MB.
+// uses in MB.
 func BenchmarkRestart(b *testing.B) {
 	const topics, partitions = 10, 1000
 	binary, dir := buildBinary(b), b.TempDir()
