@@ -42,6 +42,9 @@ func TestTripKerberos(t *testing.T) {
 		tr.Start(Kafka, second)
 		tr.step("a new keytab", "next: Stop broker 2")
 		tr.replace(controller)
+		// Without a KDC Kafka opens no connection. A start ends only when its heartbeats have one.
+		tr.Stop(second)
+		tr.Start(Kafka, second)
 		tr.step("Ottla's controller", "next: Stop broker 2")
 
 		expired := tr.kdc.Tickets(kerberos.Service, tr.keytab)
