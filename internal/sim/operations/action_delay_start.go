@@ -2,6 +2,7 @@ package operations
 
 import (
 	"slices"
+	"strings"
 	"time"
 
 	"ottla/internal/client"
@@ -10,9 +11,13 @@ import (
 
 // startDelays ends a pause. The topic must skip what its target has, and what another topic will deliver.
 func (w *world) startDelays(name string) {
-	w.ottla("delay start %s --execute", name)
-	w.settings.set(ofTopic, name, config.DelayPaused, "")
 	target := w.topics[w.settings.target(name)]
+	out := w.try("delay start %s --execute", name)
+	if w.standby != nil && target.offsets < target.written && strings.Contains(out.stderr, "whether the mirror had copied") {
+		out = w.allowRepeats(name, target)
+	}
+	w.mustSucceed(out)
+	w.settings.set(ofTopic, name, config.DelayPaused, "")
 	for _, a := range w.pending(name) {
 		w.forget(a)
 		w.mayWarn(w.isSuperseded(target, a.message), client.PendingDeleted, name) // compaction may have hidden its delivery
@@ -26,6 +31,18 @@ func (w *world) startDelays(name string) {
 		w.expected = append(w.expected, a)
 		w.mayWarn(w.settings.compacted(target.name) && time.Since(a.due) > day, client.ValuesReverted, target.name) // tombstones last a day
 	}
+}
+
+// allowRepeats follows the remedy for a target that was emptied after a failover. Its deleted deliveries may come again.
+func (w *world) allowRepeats(name string, target *topic) output {
+	w.mayWarn(true, client.RecordsRepeated, target.name)
+	for _, a := range w.delayed {
+		if a.from == name && w.has(delivered, a.label) && !target.holds(a.label) {
+			w.forget(a)
+			w.expected = append(w.expected, a)
+		}
+	}
+	return w.try("delay start %s --execute --allow-repeats", name)
 }
 
 // isRunningElsewhere reports whether a delay topic that is not paused owes the same record.
