@@ -21,8 +21,8 @@ func (r *rig) topic() topic {
 	return t
 }
 
-func (r *rig) produceKey(key string, hour time.Duration) {
-	record := &kgo.Record{Key: []byte(key), Value: []byte("1"), Timestamp: noon.Add(hour * time.Hour)}
+func (r *rig) produceKey(key string, hour int) {
+	record := &kgo.Record{Key: []byte(key), Value: []byte("1"), Timestamp: noon.Add(time.Duration(hour) * time.Hour)}
 	r.must(r.client.ProduceSync(r.Context(), record).FirstErr())
 }
 
