@@ -44,23 +44,6 @@ func (s *session) commit(ctx context.Context) error {
 	return nil
 }
 
-// verifyBatch leaves a verdict to the next session: the table is sound if only the batch has lost records.
-func (s *session) verifyBatch(ctx context.Context) error {
-	t, err := s.lookUp(ctx, s.Topic)
-	if err == nil {
-		err = s.verifyOffsets(ctx, t, s.table.state, s.end)
-	}
-	if err == nil {
-		continued := maps.Clone(s.start)
-		maps.DeleteFunc(continued, func(number int32, p position) bool { return p == s.end[number] })
-		err = s.verifyRecords(ctx, t, continued)
-	}
-	if errors.As(err, new(*stopError)) {
-		return errMoved
-	}
-	return err
-}
-
 func (s *session) commitTo(ctx context.Context, v version) (err error) {
 	b := s.batch
 	switch has := v.state.Positions.of(s.partitions); {

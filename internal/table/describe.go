@@ -94,7 +94,7 @@ func (d *Description) compare(ctx context.Context, c Cluster, v version, now tim
 		return err
 	}
 	at := v.state.Positions.of(t.partitions())
-	if err := c.verify(ctx, t, v.state, at); err != nil {
+	if err := c.verify(ctx, t, v.state, at, []string{d.Group}); err != nil {
 		return err
 	}
 	if gaps := t.gaps(at); len(gaps) > 0 {

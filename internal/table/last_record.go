@@ -21,31 +21,47 @@ func checksum(r *kgo.Record) uint32 {
 	return crc32.Update(sum, crc32.IEEETable, r.Value)
 }
 
-// verifyRecords compares the records before some positions. A cluster that
-// starts from an older copy of its disks repeats its leader epochs, so those cannot tell.
-func (c Cluster) verifyRecords(ctx context.Context, t topic, at positions) error {
+// verifyRecords compares the records before some positions, or else the checkpoints of some writers' groups.
+// A cluster that starts from an older copy of its disks repeats its leader epochs, so those cannot tell.
+func (c Cluster) verifyRecords(ctx context.Context, t topic, at positions, groups []string) error {
+	gone := positions{}
 	for number, p := range at {
-		if p.Offset <= t.bounds[number].Start {
+		if !t.retainsBefore(number, p) {
+			if p.followsRecord() {
+				gone[number] = p
+			}
 			continue
 		}
-		switch rewritten, err := c.rewritten(ctx, t, number, p); {
+		switch found, differs, err := c.compareLast(ctx, t, number, p); {
 		case err != nil:
 			return fmt.Errorf("reading partition %d of %s: %w", number, t.name, err)
-		case rewritten:
+		case differs:
 			return truncated(number, p)
+		case !found:
+			gone[number] = p
 		}
 	}
-	return nil
+	return c.verifyCheckpoints(ctx, t, gone, groups)
 }
 
-// rewritten reports whether the last record before a position differs. If compaction has
-// removed that, it looks for one that is later than all that were read.
-func (c Cluster) rewritten(ctx context.Context, t topic, partition int32, p position) (bool, error) {
-	if p.Epoch >= 0 {
-		if r, err := c.recordAt(ctx, t, partition, p.Offset-1, kgo.ReadUncommitted()); r != nil || err != nil {
-			return err == nil && checksum(r) != p.Checksum, err
+// compareLast looks for the last record before a position.
+func (c Cluster) compareLast(ctx context.Context, t topic, partition int32, p position) (found, differs bool, err error) {
+	if p.followsRecord() {
+		r, err := c.recordAt(ctx, t, partition, p.Offset-1, kgo.ReadUncommitted())
+		if err != nil {
+			return false, false, err
+		}
+		if r != nil {
+			return true, checksum(r) != p.Checksum, nil
 		}
 	}
+	differs, err = c.hasLaterRecord(ctx, t, partition, p)
+	return false, differs, err
+}
+
+// hasLaterRecord reports whether a record before a position is later than all that were read.
+// That proves a rewritten log, whatever has become of the checkpoint.
+func (c Cluster) hasLaterRecord(ctx context.Context, t topic, partition int32, p position) (bool, error) {
 	later, err := c.offsetAfter(ctx, t, partition, p.MaxTimestamp)
 	if err != nil || later < 0 || later >= p.Offset {
 		return false, err
@@ -105,7 +121,7 @@ func (c Cluster) recordAt(ctx context.Context, t topic, partition int32, offset 
 }
 
 // moveTo lets a state continue in a topic with the same offsets, such as a promoted mirror.
-// One of its last records must be there. verify then compares them.
+// One of its last records must be there. The caller then verifies all partitions.
 func (c Cluster) moveTo(ctx context.Context, t topic, s *state) error {
 	found := false
 	for number, p := range s.Positions {
@@ -113,7 +129,7 @@ func (c Cluster) moveTo(ctx context.Context, t topic, s *state) error {
 		if b == nil || p.Offset > b.End {
 			return stopf("partition %d ends before offset %d, up to which the table has it: let the copy catch up, or write to a new table", number, p.Offset)
 		}
-		if s.Positions[number] = (position{Offset: p.Offset, Epoch: -1, MaxTimestamp: p.MaxTimestamp}); p.Epoch < 0 || p.Offset <= b.Start {
+		if s.Positions[number] = (position{Offset: p.Offset, Epoch: -1, MaxTimestamp: p.MaxTimestamp}); !p.followsRecord() || !t.retainsBefore(number, p) {
 			continue
 		}
 		switch r, err := c.recordAt(ctx, t, number, p.Offset-1, kgo.ReadUncommitted()); {

@@ -1,6 +1,7 @@
 package table
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -20,11 +21,16 @@ func (w *writer) resume(ctx context.Context, partitions []int32) (*session, erro
 	if err != nil {
 		return nil, err
 	}
-	changed := v.foreign() || v.state.origin != t.origin()
+	moved := v.state.origin != t.origin()
+	changed := moved || v.foreign()
 	if err := w.chooseState(ctx, &v, t); err != nil {
 		return nil, err
 	}
-	if err := w.verify(ctx, t, v.state, v.state.Positions.of(partitions)); err != nil {
+	verified := partitions
+	if moved { // for all writers
+		verified = t.partitions()
+	}
+	if err := w.verifyState(ctx, t, v.state, verified); err != nil {
 		return nil, err
 	}
 	gaps := t.gaps(v.state.Positions.of(partitions))
@@ -36,7 +42,10 @@ func (w *writer) resume(ctx context.Context, partitions []int32) (*session, erro
 		v.state.skip(g)
 	}
 	w.noteTombstones(ctx, t, v, w.Now(), func(note string) { w.Notef("ottla: %s", note) })
-	s := &session{writer: w, partitions: partitions, start: v.state.Positions.of(partitions), decoder: rows.NewDecoder(v.state.complete(w.Rows))}
+	s := &session{
+		writer: w, partitions: partitions, start: v.state.Positions.of(partitions),
+		decoder: rows.NewDecoder(v.state.complete(w.Rows)), renewed: w.Now(),
+	}
 	if err := s.adopt(v); err != nil {
 		return nil, err
 	}
@@ -44,6 +53,19 @@ func (w *writer) resume(ctx context.Context, partitions []int32) (*session, erro
 		err = w.commitState(ctx, v, iceberg.Spec{}, nil, w.Now())
 	}
 	return s, err
+}
+
+// verifyState checks some partitions, and commits their checkpoints.
+func (w *writer) verifyState(ctx context.Context, t topic, s state, partitions []int32) error {
+	at := s.Positions.of(partitions)
+	groups := slices.Compact([]string{cmp.Or(s.Group, w.group), w.group}) // the prefix may have changed
+	switch err := w.verify(ctx, t, s, at, groups); {
+	case errors.Is(err, errUnverified) && w.AcceptUnverified:
+		w.Notef("ottla: the table goes on without proof that its offsets still mean the same records")
+	case err != nil:
+		return err
+	}
+	return w.commitCheckpoints(ctx, t, at)
 }
 
 // chooseState replaces the state of a table that is new, was rolled back, or continues in a copy of its topic.

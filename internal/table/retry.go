@@ -18,6 +18,8 @@ import (
 // stopError is a state that only an operator can resolve.
 type stopError struct{ error }
 
+func (e *stopError) Unwrap() error { return e.error }
+
 func stopf(format string, args ...any) error { return &stopError{fmt.Errorf(format, args...)} }
 
 // isFinal reports whether trying again cannot help.

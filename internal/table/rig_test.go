@@ -26,6 +26,8 @@ import (
 // rig is a node with the topic "t" of two partitions, and registry, catalog and bucket in memory.
 type rig struct {
 	*testing.T
+	node     *ottlatest.Cluster
+	dir      string
 	client   *kgo.Client
 	admin    *kadm.Client
 	registry tabletest.Registry
@@ -35,13 +37,14 @@ type rig struct {
 
 func newRig(t *testing.T) *rig { return newRigWith(t, map[string]string{}) }
 
-func newRigWith(t *testing.T, configs map[string]string) *rig {
+func newRigWith(t *testing.T, configs map[string]string, options ...ottlatest.Option) *rig {
 	t.Parallel()
 	configs["group.initial.rebalance.delay.ms"], configs["log.cleaner.backoff.ms"] = "0", "50"
-	node := ottlatest.Start(t, ottlatest.With(configs))
+	dir := t.TempDir()
+	node := ottlatest.Start(t, append(options, ottlatest.With(configs), ottlatest.InDir(dir))...)
 	cl, err := kgo.NewClient(kgo.SeedBrokers(node.Addr()), kgo.DefaultProduceTopic("t"), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.HeartbeatInterval(50*time.Millisecond), kgo.MetadataMinAge(10*time.Millisecond))
-	r := &rig{T: t, client: cl, admin: kadm.NewClient(cl), catalog: tabletest.NewCatalog("s3://lake/t"), bucket: objstore.NewMem()}
+	r := &rig{T: t, node: node, dir: dir, client: cl, admin: kadm.NewClient(cl), catalog: tabletest.NewCatalog("s3://lake/t"), bucket: objstore.NewMem()}
 	r.must(err)
 	t.Cleanup(cl.Close)
 	r.createTopic()
@@ -127,6 +130,14 @@ func (r *rig) write(o Options) Result {
 	result, err := Write(r.Context(), o)
 	r.must(err)
 	return result
+}
+
+// writeOnly is one of several writers.
+func (r *rig) writeOnly(o Options, partition int32) error {
+	w := newWriter(o)
+	r.must(w.create(r.Context()))
+	w.first = r.topic()
+	return w.write(r.Context(), r.Context(), []int32{partition})
 }
 
 // stops checks that a writer and describe both name a problem.

@@ -4,6 +4,8 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -24,11 +26,14 @@ type session struct {
 	start, end positions
 	batch      *batch
 	reader     client.Reader
+	reconnects reconnects
+	// renewed is when all partitions last got a checkpoint.
+	renewed time.Time
 }
 
 // run returns nil at the ends of UntilEnd.
 func (s *session) run(ctx, reading context.Context) error {
-	cl, err := files.NewReader(s.Client.Opts())
+	cl, err := files.NewReader(append(slices.Clone(s.Client.Opts()), kgo.WithHooks(&s.reconnects)))
 	if err != nil {
 		return err
 	}
@@ -82,6 +87,7 @@ func (s *session) assign(ctx context.Context, cl *kgo.Client) {
 func (s *session) advance(r *kgo.Record) error {
 	latest := max(s.end[r.Partition].MaxTimestamp, r.Timestamp.UnixMilli())
 	s.end[r.Partition] = position{r.Offset + 1, r.LeaderEpoch, checksum(r), latest}
+	s.batch.last[r.Partition] = s.end[r.Partition]
 	return nil
 }
 
@@ -109,6 +115,9 @@ func (s *session) fill(reading context.Context) error {
 			if f.Topic != "" || !idle && interval.Err() == nil { // else only the wait has ended
 				return fmt.Errorf("reading partition %d of %s: %w", f.Partition, s.Topic, f.Err)
 			}
+		}
+		if err := s.verifyPoll(reading); err != nil {
+			return err
 		}
 		if _, err := s.reader.Deliver(fetches); err != nil {
 			return err

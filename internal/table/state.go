@@ -55,6 +55,9 @@ type position struct {
 	MaxTimestamp int64 `json:"max_timestamp,omitempty"`
 }
 
+// followsRecord reports whether the checksum is known. Records of old message formats have no epoch.
+func (p position) followsRecord() bool { return p.Epoch >= 0 || p.Checksum != 0 }
+
 type positions map[int32]position
 
 // of returns those of some partitions. One that was added to the topic begins at 0.

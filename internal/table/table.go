@@ -1,5 +1,5 @@
 // Package table writes a topic to an Iceberg table, each committed record once. It is a
-// Kafka client, and the table is its only state:
+// Kafka client, and only the table says where it continues:
 //
 //  1. Load the table, and read committed records from the offsets in its properties.
 //  2. Write Parquet files until the interval ends, and upload them under random names.
@@ -44,8 +44,9 @@ type Options struct {
 	// Interval is the time between commits.
 	Interval time.Duration
 	// UntilEnd writes all partitions up to their current ends, without joining the group.
-	UntilEnd                                               bool
-	AcceptGap, AcceptRollback, AcceptDeletions, AcceptCopy bool
+	UntilEnd bool
+	// Each of these continues where a writer would stop.
+	AcceptGap, AcceptRollback, AcceptDeletions, AcceptCopy, AcceptUnverified bool
 	// RetryTimeout is how long failures may last; 0: no limit.
 	RetryTimeout time.Duration
 	Now          func() time.Time

@@ -139,12 +139,7 @@ func TestConcurrentSchemaChangesKeepTheirIDs(t *testing.T) {
 	r.produce(0, r.registry.Avro(t, "a=int")(`{"a":1}`))
 	r.write(r.intercept("add-schema", func(func()) bool {
 		r.produce(1, r.registry.Avro(t, "b=int")(`{"b":2}`))
-		other := newWriter(r.options())
-		r.must(other.create(t.Context()))
-		var err error
-		other.first, err = other.lookUp(t.Context(), "t")
-		r.must(err)
-		r.must(other.write(t.Context(), t.Context(), []int32{1}))
+		r.must(r.writeOnly(r.options(), 1))
 		return true
 	}))
 	r.has("a", "1")
@@ -409,6 +404,22 @@ func TestWriterContinuesOnlyInACopy(t *testing.T) {
 	r.write(o)
 	r.write(r.options())
 	r.has("_kafka_json", "1 2 3")
+}
+
+func TestCopyIsComparedInThePartitionsOfOtherWriters(t *testing.T) {
+	r := newRig(t)
+	o := r.options()
+	o.AcceptCopy = true
+	r.produceJSON(0, "1")
+	r.produceJSON(1, "2")
+	r.write(o)
+	r.recreateTopic()
+	r.produceJSON(0, "1 3")
+	r.produceJSON(1, "9")
+	if err := r.writeOnly(o, 0); !isFinal(err) || !strings.Contains(err.Error(), "partition 1 no longer") {
+		t.Fatal(err)
+	}
+	r.has("_kafka_json", "1 2")
 }
 
 func TestTableRemembersHowToDecode(t *testing.T) {

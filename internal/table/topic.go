@@ -41,6 +41,9 @@ func (t topic) origin() origin {
 
 func (t topic) partitions() []int32 { return slices.Sorted(maps.Keys(t.bounds)) }
 
+// retainsBefore reports whether a partition's log starts before a position.
+func (t topic) retainsBefore(number int32, p position) bool { return t.bounds[number].Start < p.Offset }
+
 func (c Cluster) lookUp(ctx context.Context, name string) (topic, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
@@ -68,11 +71,11 @@ func (c Cluster) lookUp(ctx context.Context, name string) (topic, error) {
 }
 
 // verify checks that the offsets below some positions still stand for the records that were read.
-func (c Cluster) verify(ctx context.Context, t topic, s state, at positions) error {
+func (c Cluster) verify(ctx context.Context, t topic, s state, at positions, groups []string) error {
 	if err := c.verifyOffsets(ctx, t, s, at); err != nil {
 		return err
 	}
-	return c.verifyRecords(ctx, t, at)
+	return c.verifyRecords(ctx, t, at, groups)
 }
 
 // verifyOffsets is the part of verify that reads no record.
@@ -89,7 +92,7 @@ func (c Cluster) verifyOffsets(ctx context.Context, t topic, s state, at positio
 		switch b := t.bounds[number]; {
 		case b == nil:
 			return fmt.Errorf("the cluster does not list partition %d of topic %s", number, t.name)
-		case p.Offset > b.Start && p.Epoch >= 0:
+		case t.retainsBefore(number, p) && p.Epoch >= 0:
 			epochs.Add(t.name, number, p.Epoch)
 		case p.Offset > b.End:
 			return truncated(number, p)

@@ -1,0 +1,93 @@
+package table
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// A checkpoint is the end of a partition, committed to the cluster before the table gets those
+// records. It goes back with the cluster's disks, and so tells of a restore when no record is
+// left to compare. Its group has no members, so any writer can commit during a rebalance.
+const checkpointSuffix = "-checkpoint"
+
+// checkpointRenewal is well below offsets.retention.minutes.
+const checkpointRenewal = time.Hour
+
+// checkpointMetadata tells a writer's offset from one that was reset or mirrored.
+func (t topic) checkpointMetadata(offset int64) string {
+	return fmt.Sprintf("%s/%s/%d", t.clusterID, t.origin().TopicID, offset)
+}
+
+// commitCheckpoints must follow the verification of these positions.
+func (w *writer) commitCheckpoints(ctx context.Context, t topic, at positions) error {
+	if len(at) == 0 {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, w.Timeout)
+	defer cancel()
+	var offsets kadm.Offsets
+	for number, p := range at {
+		end := max(t.bounds[number].End, p.Offset)
+		offsets.Add(kadm.Offset{Topic: t.name, Partition: number, At: end, LeaderEpoch: -1, Metadata: t.checkpointMetadata(end)})
+	}
+	group := w.group + checkpointSuffix
+	if err := kadm.NewClient(w.Client).CommitAllOffsets(ctx, group, offsets); err != nil {
+		return fmt.Errorf("committing to group %s: %w", group, err)
+	}
+	return nil
+}
+
+// checkpoints returns the highest that the writers of some groups have committed.
+func (c Cluster) checkpoints(ctx context.Context, t topic, groups []string) (map[int32]int64, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
+	defer cancel()
+	highest := map[int32]int64{}
+	for _, group := range groups {
+		group += checkpointSuffix
+		committed, err := kadm.NewClient(c.Client).FetchOffsets(ctx, group)
+		if errors.Is(err, kerr.GroupAuthorizationFailed) || errors.Is(err, kerr.GroupIDNotFound) {
+			continue
+		}
+		if err := cmp.Or(err, committed.Error()); err != nil {
+			return nil, fmt.Errorf("the offsets of group %s: %w", group, err)
+		}
+		for number, o := range committed[t.name] {
+			if o.Metadata == t.checkpointMetadata(o.At) {
+				highest[number] = max(highest[number], o.At)
+			}
+		}
+	}
+	return highest, nil
+}
+
+var errUnverified = errors.New("if the cluster was started from older disks, write to a new table; else --accept-unverified continues")
+
+// verifyCheckpoints checks the positions whose last records are gone.
+func (c Cluster) verifyCheckpoints(ctx context.Context, t topic, gone positions, groups []string) error {
+	if len(gone) == 0 {
+		return nil
+	}
+	checkpoints, err := c.checkpoints(ctx, t, groups)
+	if err != nil {
+		return err
+	}
+	for _, number := range slices.Sorted(maps.Keys(gone)) {
+		p := gone[number]
+		subject := fmt.Sprintf("partition %d has no record to compare at offset %d, and its checkpoint in group %s", number, p.Offset-1, groups[0]+checkpointSuffix)
+		switch end, found := checkpoints[number]; {
+		case found && end < p.Offset:
+			return stopf("%s has gone back to offset %d: %w", subject, end, errUnverified)
+		case !found && t.retainsBefore(number, p): // else there is no record that could be skipped
+			return stopf("%s has expired, was reset or may not be read: %w", subject, errUnverified)
+		}
+	}
+	return nil
+}

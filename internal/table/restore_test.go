@@ -1,0 +1,216 @@
+package table
+
+import (
+	"context"
+	"errors"
+	"net"
+	"os"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/ottlatest"
+)
+
+func newRestartableRig(t *testing.T) *rig {
+	return newRigWith(t, map[string]string{}, ottlatest.Nodes(1))
+}
+
+// copyDisk copies the files of the stopped node. A start from them repeats offsets and leader epochs.
+func (r *rig) copyDisk() (restore func()) {
+	saved := r.TempDir()
+	replace := func(to, from string) {
+		r.node.Kill(1)
+		r.must(os.RemoveAll(to))
+		r.must(os.CopyFS(to, os.DirFS(from)))
+		r.node.Restart(1)
+		r.client = r.newClient()
+		r.admin = kadm.NewClient(r.client)
+	}
+	replace(saved, r.dir)
+	return func() { replace(r.dir, saved) }
+}
+
+func (r *rig) newClient(opts ...kgo.Opt) *kgo.Client {
+	cl, err := kgo.NewClient(append(r.client.Opts(), opts...)...)
+	r.must(err)
+	r.Cleanup(cl.Close)
+	return cl
+}
+
+// backfillAfterRestore puts other records below the table's offset 3, with no later timestamps.
+func (r *rig) backfillAfterRestore() {
+	r.produceKey("kept", 1)
+	r.write(r.options())
+	restore := r.copyDisk()
+	r.produceKey("lost", 1)
+	r.produceKey("last", 1)
+	r.write(r.options())
+	restore()
+	r.produceKey("unread", 1)
+	r.produceKey("other", 1)
+}
+
+func (r *rig) deleteRecordsBefore(offset int64) {
+	_, err := r.admin.DeleteRecords(r.Context(), kadm.Offsets{"t": {0: {Topic: "t", At: offset}}})
+	r.must(err)
+}
+
+func (r *rig) groups() []string {
+	listed, err := r.admin.ListGroups(r.Context())
+	r.must(err)
+	return listed.Groups()
+}
+
+func (r *rig) deleteGroups() {
+	deleted, err := r.admin.DeleteGroups(r.Context(), r.groups()...)
+	r.must(err)
+	r.must(deleted.Error())
+}
+
+func TestRestoreIsNoticedAfterCompaction(t *testing.T) {
+	r := newRestartableRig(t)
+	r.backfillAfterRestore()
+	r.compactAway("other", 2)
+	r.stops("older disks")
+	for _, group := range r.groups() { // a reset to the end that keeps the metadata
+		committed, err := r.admin.FetchOffsets(t.Context(), group)
+		r.must(err)
+		reset := committed["t"][0].Offset
+		reset.At = 5
+		r.must(r.admin.CommitAllOffsets(t.Context(), group, kadm.Offsets{"t": {0: reset}}))
+	}
+	r.stops("older disks")
+	r.deleteGroups()
+	r.stops("older disks")
+}
+
+func TestRestoreIsNoticedAfterRetention(t *testing.T) {
+	r := newRestartableRig(t)
+	r.backfillAfterRestore()
+	r.deleteRecordsBefore(3)
+	r.stops("older disks")
+}
+
+// consumed gets a signal for each record that a client has polled.
+type consumed chan struct{}
+
+func (c consumed) OnFetchRecordUnbuffered(_ *kgo.Record, polled bool) {
+	if polled {
+		c <- struct{}{}
+	}
+}
+
+func TestRestoreWithinABatchIsReadAgain(t *testing.T) {
+	r := newRestartableRig(t)
+	restore := r.copyDisk()
+	r.produceJSON(0, "1 2")
+	var outage sync.Mutex
+	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
+		outage.Lock()
+		defer outage.Unlock()
+		return new(net.Dialer).DialContext(ctx, network, addr)
+	}
+	o, polled := r.options(), make(consumed, 100)
+	o.Client, o.UntilEnd = r.newClient(kgo.Dialer(dial), kgo.WithHooks(polled)), false
+	s := r.resume(o)
+	reading, stop := context.WithCancel(t.Context())
+	ended := make(chan error)
+	go func() { ended <- s.run(t.Context(), reading) }()
+	r.await(func() bool { return len(polled) == 2 })
+
+	outage.Lock()
+	restore()
+	r.produceJSON(0, "3 4 5")
+	outage.Unlock()
+	r.await(func() bool { return len(polled) > 2 })
+	stop()
+	t.Log(<-ended)
+	r.write(r.options())
+	r.has("_kafka_json", "3 4 5")
+}
+
+// resume begins a session for partition 0, outside a group.
+func (r *rig) resume(o Options) *session {
+	w := newWriter(o)
+	r.must(w.create(r.Context()))
+	w.first = r.topic()
+	s, err := w.resume(r.Context(), []int32{0})
+	r.must(err)
+	return s
+}
+
+func TestCompactionAloneStopsNoWriter(t *testing.T) {
+	r := newRestartableRig(t)
+	r.produceKey("a", 1)
+	killed, kill := context.WithCancel(t.Context())
+	s := r.resume(r.intercept(withRows, func(deliver func()) bool {
+		deliver()
+		kill()
+		return false
+	}))
+	s.first.bounds[0].End++ // it also reads a record beyond its first checkpoint
+	r.produceKey("b", 1)
+	t.Log(s.run(killed, killed))
+	r.has("_kafka_offset", "0 1")
+
+	r.copyDisk()() // a restore that loses nothing
+	r.compactAway("b", 1)
+	o := r.options()
+	o.GroupPrefix = "another"
+	r.write(o)
+	r.has("_kafka_offset", "0 1 2 3")
+}
+
+func TestLostCheckpointMattersOnlyAfterCompaction(t *testing.T) {
+	r := newRig(t)
+	o := r.options()
+	r.produceKey("a", 1)
+	r.write(o)
+	r.deleteGroups()
+	r.write(o)
+	r.deleteGroups()
+	r.deleteRecordsBefore(1)
+	r.produceKey("b", 1)
+	r.write(o)
+
+	r.deleteGroups()
+	r.compactAway("b", 1)
+	r.stops("--accept-unverified")
+	o.AcceptUnverified = true
+	r.write(o)
+	r.write(r.options())
+	r.has("_kafka_offset", "0 1 2 3")
+}
+
+func TestCheckpointOfAnIdlePartitionIsRenewed(t *testing.T) {
+	r := newRig(t)
+	r.produceKey("a", 1)
+	r.write(r.options())
+	s := r.resume(r.options())
+	s.end, s.batch = s.start, newBatch(time.Now())
+	r.deleteGroups()
+	for want := range 2 {
+		r.must(s.commit(t.Context()))
+		if groups := r.groups(); len(groups) != want {
+			t.Fatalf("after %d hours: %q", want, groups)
+		}
+		s.renewed = s.renewed.Add(-checkpointRenewal)
+	}
+}
+
+// Its own offset lies before the restore, so it finds nothing wrong with the topic.
+func TestOvertakenWriterCommitsNoCheckpoint(t *testing.T) {
+	r := newRestartableRig(t)
+	paused := r.resume(r.options())
+	r.backfillAfterRestore()
+	r.compactAway("other", 2)
+	paused.first = r.topic()
+	if err := paused.run(t.Context(), t.Context()); !errors.Is(err, errMoved) {
+		t.Fatal(err)
+	}
+	r.stops("older disks")
+}
