@@ -30,7 +30,6 @@ const (
 // timestamps would make a file of each record.
 type batch struct {
 	begun        time.Time
-	last         positions  // after the last record or marker that it has read
 	open         []*dayFile // the one that was last used is last
 	waiting      map[int64][]*kgo.Record
 	waitingBytes int
@@ -42,9 +41,7 @@ type batch struct {
 	err error
 }
 
-func newBatch(now time.Time) *batch {
-	return &batch{begun: now, last: positions{}, waiting: map[int64][]*kgo.Record{}}
-}
+func newBatch(now time.Time) *batch { return &batch{begun: now, waiting: map[int64][]*kgo.Record{}} }
 
 func (b *batch) full() bool {
 	var size int64

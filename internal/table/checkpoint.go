@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -18,9 +17,6 @@ import (
 // left to compare. Its group has no members, so any writer can commit during a rebalance.
 const checkpointSuffix = "-checkpoint"
 
-// checkpointRenewal is well below offsets.retention.minutes.
-const checkpointRenewal = time.Hour
-
 // checkpointMetadata tells a writer's offset from one that was reset or mirrored.
 func (t topic) checkpointMetadata(offset int64) string {
 	return fmt.Sprintf("%s/%s/%d", t.clusterID, t.origin().TopicID, offset)
@@ -28,9 +24,6 @@ func (t topic) checkpointMetadata(offset int64) string {
 
 // commitCheckpoints must follow the verification of these positions.
 func (w *writer) commitCheckpoints(ctx context.Context, t topic, at positions) error {
-	if len(at) == 0 {
-		return nil
-	}
 	ctx, cancel := context.WithTimeout(ctx, w.Timeout)
 	defer cancel()
 	var offsets kadm.Offsets

@@ -10,7 +10,7 @@ import (
 	"ottla/internal/iceberg"
 )
 
-var errMoved = errors.New("the table's offsets or the topic have changed meanwhile, so the records are read again")
+var errMoved = errors.New("the table's offsets have changed meanwhile, so the records are read again")
 
 // commit adds the batch to the table. It checks table and topic even without records.
 func (s *session) commit(ctx context.Context) error {

@@ -7,12 +7,14 @@ import (
 	"fmt"
 	"hash/crc32"
 	"math"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/protocol"
+	"ottla/internal/xsync"
 )
 
 // checksum is the CRC-32 of key and value, begun with the low bits of the timestamp.
@@ -92,32 +94,52 @@ func (c Cluster) offsetAfter(ctx context.Context, t topic, partition int32, time
 	return found.Offset, kerr.ErrorForCode(found.ErrorCode)
 }
 
-var errThrottled = errors.New("a quota holds the record back")
-
 // recordAt returns nil if the leader sends no record or marker with that offset, as after compaction.
 func (c Cluster) recordAt(ctx context.Context, t topic, partition int32, offset int64, level kgo.IsolationLevel) (*kgo.Record, error) {
-	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
-	defer cancel()
 	req := kmsg.NewPtrFetchRequest()
 	req.MinBytes, req.MaxBytes, req.MaxWaitMillis = 1, 1, int32(c.Timeout.Milliseconds()/2) // the first batch always comes whole, but slowly from a bucket
 	if level == kgo.ReadCommitted() {
 		req.IsolationLevel = 1
 	}
 	protocol.AddToFetch(req, protocol.FetchFrom{Topic: t.name, TopicID: t.id, Partition: partition, LeaderEpoch: -1, Offset: offset, MaxBytes: 1})
-	answer, err := c.Client.Broker(int(t.leaders[partition])).RetriableRequest(ctx, req)
+	fetched, err := c.fetch(ctx, t.leaders[partition], req)
 	if err != nil {
 		return nil, err
 	}
-	resp := answer.(*kmsg.FetchResponse)
-	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return nil, cmp.Or(kerr.ErrorForCode(resp.ErrorCode), errThrottled)
-	}
 	opts := kgo.ProcessFetchPartitionOpts{KeepControlRecords: true, IsolationLevel: level, Offset: offset, Topic: t.name, Partition: partition}
-	got, _ := kgo.ProcessFetchPartition(opts, &resp.Topics[0].Partitions[0], c.Client.OptValue(kgo.WithDecompressor).(kgo.Decompressor), nil)
+	got, _ := kgo.ProcessFetchPartition(opts, fetched, c.Client.OptValue(kgo.WithDecompressor).(kgo.Decompressor), nil)
 	if len(got.Records) == 0 || got.Records[0].Offset != offset {
 		return nil, got.Err
 	}
 	return got.Records[0], nil
+}
+
+// maxThrottle is how long a quota may hold one record back.
+const maxThrottle = 5 * time.Minute
+
+// fetch asks for one partition. Above a quota, Apache Kafka answers without it.
+func (c Cluster) fetch(ctx context.Context, leader int32, req *kmsg.FetchRequest) (*kmsg.FetchResponseTopicPartition, error) {
+	for waited := time.Duration(0); waited < maxThrottle; {
+		limited, cancel := context.WithTimeout(ctx, c.Timeout)
+		answer, err := c.Client.Broker(int(leader)).RetriableRequest(limited, req)
+		cancel()
+		if err != nil {
+			return nil, err
+		}
+		resp := answer.(*kmsg.FetchResponse)
+		throttle := min(time.Duration(resp.ThrottleMillis)*time.Millisecond, maxThrottle)
+		if !xsync.Sleep(ctx, throttle) { // or it would count against the next request's timeout
+			return nil, context.Cause(ctx)
+		}
+		if len(resp.Topics) == 1 && len(resp.Topics[0].Partitions) == 1 {
+			return &resp.Topics[0].Partitions[0], nil
+		}
+		if throttle <= 0 {
+			return nil, cmp.Or(kerr.ErrorForCode(resp.ErrorCode), errors.New("the leader has answered without the partition"))
+		}
+		waited += throttle
+	}
+	return nil, errors.New("a quota holds the record back: raise consumer_byte_rate")
 }
 
 // moveTo lets a state continue in a topic with the same offsets, such as a promoted mirror.

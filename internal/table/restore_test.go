@@ -3,14 +3,17 @@ package table
 import (
 	"context"
 	"errors"
+	"maps"
 	"net"
 	"os"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/ottlatest"
 )
@@ -118,7 +121,7 @@ func TestRestoreWithinABatchIsReadAgain(t *testing.T) {
 	o.Client, o.UntilEnd = r.newClient(kgo.Dialer(dial), kgo.WithHooks(polled)), false
 	s := r.resume(o)
 	reading, stop := context.WithCancel(t.Context())
-	ended := make(chan error)
+	ended := make(chan error, 1)
 	go func() { ended <- s.run(t.Context(), reading) }()
 	r.await(func() bool { return len(polled) == 2 })
 
@@ -126,7 +129,7 @@ func TestRestoreWithinABatchIsReadAgain(t *testing.T) {
 	restore()
 	r.produceJSON(0, "3 4 5")
 	outage.Unlock()
-	r.await(func() bool { return len(polled) > 2 })
+	r.await(func() bool { return len(polled) > 2 || len(ended) > 0 })
 	stop()
 	t.Log(<-ended)
 	r.write(r.options())
@@ -135,10 +138,7 @@ func TestRestoreWithinABatchIsReadAgain(t *testing.T) {
 
 // resume begins a session for partition 0, outside a group.
 func (r *rig) resume(o Options) *session {
-	w := newWriter(o)
-	r.must(w.create(r.Context()))
-	w.first = r.topic()
-	s, err := w.resume(r.Context(), []int32{0})
+	s, err := r.writer(o).resume(r.Context(), []int32{0})
 	r.must(err)
 	return s
 }
@@ -186,19 +186,50 @@ func TestLostCheckpointMattersOnlyAfterCompaction(t *testing.T) {
 	r.has("_kafka_offset", "0 1 2 3")
 }
 
-func TestCheckpointOfAnIdlePartitionIsRenewed(t *testing.T) {
+// fetchCount counts the Fetch requests of a client.
+type fetchCount struct{ atomic.Int64 }
+
+func (c *fetchCount) OnBrokerWrite(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, _ error) {
+	if key == kmsg.Fetch.Int16() {
+		c.Add(1)
+	}
+}
+
+// idleSession has no reader.
+func (r *rig) idleSession(o Options) *session {
+	s := r.resume(o)
+	s.end, s.lastRead, s.batch = maps.Clone(s.start), maps.Clone(s.start), newBatch(time.Now())
+	r.must(s.commit(r.Context()))
+	return s
+}
+
+func TestIdleWriterRenewsItsCheckpointWithoutAFetch(t *testing.T) {
 	r := newRig(t)
 	r.produceKey("a", 1)
-	r.write(r.options())
-	s := r.resume(r.options())
-	s.end, s.batch = s.start, newBatch(time.Now())
+	o := r.options()
+	r.write(o)
+	var fetches fetchCount
+	o.Client = r.newClient(kgo.WithHooks(&fetches))
+	s := r.idleSession(o)
 	r.deleteGroups()
-	for want := range 2 {
-		r.must(s.commit(t.Context()))
-		if groups := r.groups(); len(groups) != want {
-			t.Fatalf("after %d hours: %q", want, groups)
-		}
-		s.renewed = s.renewed.Add(-checkpointRenewal)
+	fetches.Store(0)
+	r.must(s.commit(t.Context()))
+	if groups := r.groups(); len(groups) != 1 || fetches.Load() != 0 {
+		t.Fatalf("groups %q after %d fetches", groups, fetches.Load())
+	}
+}
+
+func TestBufferedRecordsOfAnOldConnectionAreCompared(t *testing.T) {
+	r := newRig(t)
+	r.produceKey("new", 1)
+	s := r.idleSession(r.options())
+	s.connections.Add(1)
+	old := kgo.KeyStringRecord("old", "1")
+	polled := kgo.Fetches{{Topics: []kgo.FetchTopic{{Partitions: []kgo.FetchPartition{{Records: []*kgo.Record{old}}}}}}}
+	r.must(s.verifyPoll(t.Context(), polled))
+	r.must(s.advance(old))
+	if err := s.verifyPoll(t.Context(), nil); !errors.Is(err, errRewritten) {
+		t.Fatal(err)
 	}
 }
 

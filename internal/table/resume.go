@@ -42,10 +42,7 @@ func (w *writer) resume(ctx context.Context, partitions []int32) (*session, erro
 		v.state.skip(g)
 	}
 	w.noteTombstones(ctx, t, v, w.Now(), func(note string) { w.Notef("ottla: %s", note) })
-	s := &session{
-		writer: w, partitions: partitions, start: v.state.Positions.of(partitions),
-		decoder: rows.NewDecoder(v.state.complete(w.Rows)), renewed: w.Now(),
-	}
+	s := &session{writer: w, partitions: partitions, start: v.state.Positions.of(partitions), decoder: rows.NewDecoder(v.state.complete(w.Rows))}
 	if err := s.adopt(v); err != nil {
 		return nil, err
 	}

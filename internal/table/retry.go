@@ -68,7 +68,7 @@ func (w *writer) pause(ctx context.Context, err error) error {
 func (w *writer) retry(ctx context.Context, step func() error) error {
 	for {
 		err := step()
-		if err == nil || errors.Is(err, errMoved) || errors.Is(err, errTooOld) {
+		if err == nil || errors.Is(err, errMoved) || errors.Is(err, errRewritten) || errors.Is(err, errTooOld) {
 			return err
 		}
 		if err := w.pause(ctx, err); err != nil {

@@ -132,12 +132,18 @@ func (r *rig) write(o Options) Result {
 	return result
 }
 
-// writeOnly is one of several writers.
-func (r *rig) writeOnly(o Options, partition int32) error {
-	w := newWriter(o)
+// writer is outside a group. The test gives it partitions.
+func (r *rig) writer(o Options) *writer {
+	w, err := newWriter(o)
+	r.must(err)
+	r.Cleanup(w.Client.Close)
 	r.must(w.create(r.Context()))
 	w.first = r.topic()
-	return w.write(r.Context(), r.Context(), []int32{partition})
+	return w
+}
+
+func (r *rig) writeOnly(o Options, partition int32) error {
+	return r.writer(o).write(r.Context(), r.Context(), []int32{partition})
 }
 
 // stops checks that a writer and describe both name a problem.

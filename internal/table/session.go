@@ -4,8 +4,6 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -26,14 +24,14 @@ type session struct {
 	start, end positions
 	batch      *batch
 	reader     client.Reader
-	reconnects reconnects
-	// renewed is when all partitions last got a checkpoint.
-	renewed time.Time
+	// lastRead is end, without offsets that were passed for lack of records.
+	lastRead     positions
+	verification verification
 }
 
 // run returns nil at the ends of UntilEnd.
 func (s *session) run(ctx, reading context.Context) error {
-	cl, err := files.NewReader(append(slices.Clone(s.Client.Opts()), kgo.WithHooks(&s.reconnects)))
+	cl, err := files.NewReader(s.Client.Opts())
 	if err != nil {
 		return err
 	}
@@ -51,7 +49,7 @@ func (s *session) run(ctx, reading context.Context) error {
 }
 
 func (s *session) assign(ctx context.Context, cl *kgo.Client) {
-	s.end = maps.Clone(s.start)
+	s.end, s.lastRead = maps.Clone(s.start), maps.Clone(s.start)
 	s.reader = client.Reader{
 		Client: cl,
 		Left:   map[client.Partition]*client.OffsetRange{},
@@ -87,7 +85,7 @@ func (s *session) assign(ctx context.Context, cl *kgo.Client) {
 func (s *session) advance(r *kgo.Record) error {
 	latest := max(s.end[r.Partition].MaxTimestamp, r.Timestamp.UnixMilli())
 	s.end[r.Partition] = position{r.Offset + 1, r.LeaderEpoch, checksum(r), latest}
-	s.batch.last[r.Partition] = s.end[r.Partition]
+	s.lastRead[r.Partition] = s.end[r.Partition]
 	return nil
 }
 
@@ -116,7 +114,7 @@ func (s *session) fill(reading context.Context) error {
 				return fmt.Errorf("reading partition %d of %s: %w", f.Partition, s.Topic, f.Err)
 			}
 		}
-		if err := s.verifyPoll(reading); err != nil {
+		if err := s.verifyPoll(reading, fetches); err != nil {
 			return err
 		}
 		if _, err := s.reader.Deliver(fetches); err != nil {

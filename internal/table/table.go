@@ -18,7 +18,10 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/iceberg"
 	"ottla/internal/rows"
@@ -65,27 +68,39 @@ type Result struct {
 
 type writer struct {
 	Options
-	group   string
-	first   topic   // at the start
-	member  *member // nil with UntilEnd
-	backoff backoff
-	result  Result
+	group       string
+	first       topic   // at the start
+	member      *member // nil with UntilEnd
+	backoff     backoff
+	result      Result
+	connections connections
 }
 
-func newWriter(o Options) *writer {
-	return &writer{Options: o, result: Result{Topic: o.Topic, Table: o.Table.String()}}
+// connIdleTimeout is Java's. Each new connection makes a writer compare records.
+const connIdleTimeout = 9 * time.Minute
+
+// newWriter gives the writer a client of its own, which the caller closes.
+func newWriter(o Options) (w *writer, err error) {
+	w = &writer{Options: o, result: Result{Topic: o.Topic, Table: o.Table.String()}}
+	opts := slices.Concat([]kgo.Opt{kgo.ConnIdleTimeout(connIdleTimeout)}, o.Client.Opts())
+	w.Client, err = kgo.NewClient(append(opts, kgo.WithHooks(&w.connections))...)
+	return w, err
 }
 
 // Write creates the table if need be, and writes until ctx ends. It then commits what it has read.
 func Write(ctx context.Context, o Options) (Result, error) {
-	w := newWriter(o)
+	w, err := newWriter(o)
+	if err != nil {
+		return w.result, err
+	}
+	defer w.Client.Close()
 	work, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
 	defer context.AfterFunc(ctx, func() {
 		xsync.Sleep(work, lastCommitTimeout)
 		cancel()
 	})()
-	err := w.run(work, ctx)
+	err = w.run(work, ctx)
 	switch {
 	case err == nil || ctx.Err() == nil || isFinal(err):
 	case o.UntilEnd:

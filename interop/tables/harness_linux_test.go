@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -140,6 +141,13 @@ func (s site) await(p *target.Broker, condition func() bool) {
 			s.Fatal("waited in vain")
 		}
 	}
+}
+
+// startKafka returns the address of one broker of Apache Kafka.
+func (s site) startKafka(configs ...string) string {
+	alone := strings.Fields(`offsets.topic.replication.factor=1 offsets.topic.num.partitions=1
+		transaction.state.log.replication.factor=1 transaction.state.log.min.isr=1 transaction.state.log.num.partitions=1`)
+	return target.Start(s, target.Options{Kind: target.Kafka, Set: slices.Concat(alone, quickGroups, configs)}).Addr
 }
 
 // startCatalog starts the catalog of the example, and returns its URL.

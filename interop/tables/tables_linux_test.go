@@ -33,11 +33,26 @@ func TestTables(t *testing.T) {
 	part("maintenance", checkMaintenance)
 	part("faults from Ottla", func(l lake) { checkFaults(l, "minio.first") })
 	part("faults from Kafka", func(l lake) {
-		alone := strings.Fields(`offsets.topic.replication.factor=1 offsets.topic.num.partitions=1
-			transaction.state.log.replication.factor=1 transaction.state.log.min.isr=1 transaction.state.log.num.partitions=1`)
-		l.addr = target.Start(l, target.Options{Kind: target.Kafka, Set: append(alone, quickGroups...)}).Addr
+		l.addr = l.startKafka()
 		checkFaults(l, "folder.second")
 	})
+}
+
+// Above a quota, Kafka answers a fetch without records. The last batches of all partitions are above it.
+func TestTableUnderAQuotaOfKafka(t *testing.T) {
+	s := newSite(t)
+	s.addr = s.startKafka("quota.window.num=2")
+	catalog, producer := s.startCatalog(), s.producer("slow", kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	s.ottla("quota set --default-client-id consumer_byte_rate=100000")
+	for range 2 {
+		for partition := range int32(4) {
+			s.must(producer.ProduceSync(t.Context(), &kgo.Record{Partition: partition, Value: make([]byte, 80_000)}).FirstErr())
+		}
+		s.ottla("table write slow --raw --until-end --table kafka.slow --catalog " + catalog)
+	}
+	if described := s.ottla("table describe kafka.slow --format json --catalog " + catalog); !strings.Contains(described, `"rows": 8,`) {
+		t.Error(described)
+	}
 }
 
 func checkTypes(l lake) {
