@@ -12,9 +12,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 )
 
-// A checkpoint is the end of a partition, committed to the cluster before the table gets those
-// records. It goes back with the cluster's disks, and so tells of a restore when no record is
-// left to compare. Its group has no members, so any writer can commit during a rebalance.
+// checkpoint is the end of a partition, committed to the cluster before the table gets those
+// records. It goes back with the cluster's disks, and so tells of a restore when no record is left to compare.
+type checkpoint struct {
+	group  string
+	offset int64
+}
+
+// checkpointSuffix names a group without members, so any writer can commit during a rebalance.
 const checkpointSuffix = "-checkpoint"
 
 // checkpointMetadata tells a writer's offset from one that was reset or mirrored.
@@ -39,10 +44,10 @@ func (w *writer) commitCheckpoints(ctx context.Context, t topic, at positions) e
 }
 
 // checkpoints returns the highest that the writers of some groups have committed.
-func (c Cluster) checkpoints(ctx context.Context, t topic, groups []string) (map[int32]int64, error) {
+func (c Cluster) checkpoints(ctx context.Context, t topic, groups []string) (map[int32]checkpoint, error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
-	highest := map[int32]int64{}
+	highest := map[int32]checkpoint{}
 	for _, group := range groups {
 		group += checkpointSuffix
 		committed, err := kadm.NewClient(c.Client).FetchOffsets(ctx, group)
@@ -53,8 +58,8 @@ func (c Cluster) checkpoints(ctx context.Context, t topic, groups []string) (map
 			return nil, fmt.Errorf("the offsets of group %s: %w", group, err)
 		}
 		for number, o := range committed[t.name] {
-			if o.Metadata == t.checkpointMetadata(o.At) {
-				highest[number] = max(highest[number], o.At)
+			if o.Metadata == t.checkpointMetadata(o.At) && o.At >= highest[number].offset {
+				highest[number] = checkpoint{group, o.At}
 			}
 		}
 	}
@@ -72,15 +77,17 @@ func (c Cluster) verifyCheckpoints(ctx context.Context, t topic, gone positions,
 	if err != nil {
 		return err
 	}
+	var doubt error
 	for _, number := range slices.Sorted(maps.Keys(gone)) {
 		p := gone[number]
-		subject := fmt.Sprintf("partition %d has no record to compare at offset %d, and its checkpoint in group %s", number, p.Offset-1, groups[0]+checkpointSuffix)
-		switch end, found := checkpoints[number]; {
-		case found && end < p.Offset:
-			return stopf("%s has gone back to offset %d: %w", subject, end, errUnverified)
-		case !found && t.retainsBefore(number, p): // else there is no record that could be skipped
-			return stopf("%s has expired, was reset or may not be read: %w", subject, errUnverified)
+		subject := fmt.Sprintf("partition %d has no record to compare at offset %d, and its checkpoint", number, p.Offset-1)
+		switch at, found := checkpoints[number]; {
+		case found && at.offset < p.Offset:
+			return stopf("%s has gone back to offset %d, as after a start from older disks: write to a new table. "+
+				"If there was no such start, delete group %s and use --accept-unverified", subject, at.offset, at.group)
+		case !found && doubt == nil && p.Offset >= t.bounds[number].Start: // else a gap stops the writer
+			doubt = stopf("%s in group %s has expired, was reset or may not be read: %w", subject, groups[0]+checkpointSuffix, errUnverified)
 		}
 	}
-	return nil
+	return doubt
 }

@@ -79,6 +79,11 @@ func TestRestoreIsNoticedAfterCompaction(t *testing.T) {
 	r.backfillAfterRestore()
 	r.compactAway("other", 2)
 	r.stops("older disks")
+	accepting := r.options()
+	accepting.AcceptUnverified = true // as a monthly job may always have it
+	if _, err := Write(t.Context(), accepting); !isFinal(err) {
+		t.Fatal(err)
+	}
 	for _, group := range r.groups() { // a reset to the end that keeps the metadata
 		committed, err := r.admin.FetchOffsets(t.Context(), group)
 		r.must(err)
@@ -96,6 +101,11 @@ func TestRestoreIsNoticedAfterRetention(t *testing.T) {
 	r.backfillAfterRestore()
 	r.deleteRecordsBefore(3)
 	r.stops("older disks")
+	r.deleteGroups()
+	r.stops("older disks")
+	r.produceKey("deleted", 1)
+	r.deleteRecordsBefore(4)
+	r.stops("--accept-gap")
 }
 
 // consumed gets a signal for each record that a client has polled.
@@ -165,14 +175,13 @@ func TestCompactionAloneStopsNoWriter(t *testing.T) {
 	r.has("_kafka_offset", "0 1 2 3")
 }
 
-func TestLostCheckpointMattersOnlyAfterCompaction(t *testing.T) {
+func TestLostCheckpointMattersOnlyWithoutTheLastRecord(t *testing.T) {
 	r := newRig(t)
 	o := r.options()
 	r.produceKey("a", 1)
 	r.write(o)
 	r.deleteGroups()
 	r.write(o)
-	r.deleteGroups()
 	r.deleteRecordsBefore(1)
 	r.produceKey("b", 1)
 	r.write(o)
@@ -231,6 +240,19 @@ func TestBufferedRecordsOfAnOldConnectionAreCompared(t *testing.T) {
 	if err := s.verifyPoll(t.Context(), nil); !errors.Is(err, errRewritten) {
 		t.Fatal(err)
 	}
+}
+
+func TestBatchOutlivesItsRecords(t *testing.T) {
+	r := newRig(t)
+	s := r.idleSession(r.options())
+	read := kgo.StringRecord("1")
+	r.must(r.client.ProduceSync(t.Context(), read).FirstErr())
+	r.must(s.add(t.Context(), read))
+	r.must(s.advance(read))
+	r.deleteRecordsBefore(1)
+	s.connections.Add(1)
+	r.must(s.commit(t.Context()))
+	r.has("_kafka_json", "1")
 }
 
 // Its own offset lies before the restore, so it finds nothing wrong with the topic.
