@@ -36,7 +36,10 @@ func (a *App) tableDescribe(l *link, c *catalogLink) *cobra.Command {
 				return err
 			}
 			defer cl.Close()
-			d, err := tables.Describe(cmd.Context(), tables.Cluster{Client: cl, Timeout: l.timeout}, catalog, name, time.Now())
+			dest := tables.Destination{
+				Cluster: tables.Cluster{Client: cl, Timeout: l.timeout}, Catalog: catalog, Table: name, Storage: &iceberg.Storage{Open: c.openStore},
+			}
+			d, err := tables.Describe(cmd.Context(), dest, time.Now())
 			if err != nil {
 				return err
 			}

@@ -65,7 +65,7 @@ ottla table write orders --catalog https://catalog.example --table kafka.orders 
 	flags.BoolVar(&f.write.AcceptGap, "accept-gap", false, "if records were deleted before the table had them, record the gap and continue")
 	flags.BoolVar(&f.write.AcceptDeletions, "accept-deletions", false, "if the table has lost rows and its history has expired, take them as deleted on purpose")
 	flags.BoolVar(&f.write.AcceptCopy, "accept-copy", false, "continue in a mirrored or restored topic, if it has the table's last records at their offsets")
-	flags.BoolVar(&f.write.AcceptUnverified, "accept-unverified", false, "if the table's last record and its checkpoint are gone, trust that the cluster was not restored")
+	flags.BoolVar(&f.write.AcceptUnverified, "accept-unverified", false, "if a checkpoint or row to compare is gone, trust that the cluster was not restored")
 	flags.BoolVar(&f.write.AcceptRollback, "accept-rollback", false, "if the table was rolled back, write its missing rows again")
 	return cmd
 }

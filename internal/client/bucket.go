@@ -103,9 +103,9 @@ func addBucket(ctx context.Context, cl *kgo.Client, topics []Topic) {
 	}
 }
 
-// isEvicted tells whether an offset is only in remote storage, or may be. A leader answers a
+// IsEvicted tells whether an offset is only in remote storage, or may be. A leader answers a
 // fetch there without records until it has downloaded them.
-func isEvicted(ctx context.Context, leader kmsg.Requestor, p Partition, offset int64) bool {
+func IsEvicted(ctx context.Context, leader kmsg.Requestor, p Partition, offset int64) bool {
 	const earliestLocal, since = -4, 8 // KIP-405
 	req, asked := kmsg.NewPtrListOffsetsRequest(), kmsg.NewListOffsetsRequestTopicPartition()
 	asked.Partition, asked.Timestamp = p.Number, earliestLocal

@@ -235,7 +235,7 @@ func (l *topicLog) chunkOf(ctx context.Context, s *scan, p *kmsg.FetchResponseTo
 		if start, err := l.firstSince(ctx, map[int32]int64{s.partition: earliest}); err == nil && start[0].offset > s.next {
 			return chunk{s, nil, start[0].offset}, nil
 		}
-	case got.Err == nil && empty && readable >= s.until && !isEvicted(ctx, l.leader(s.partition), Partition{l.topic, s.partition}, s.next):
+	case got.Err == nil && empty && readable >= s.until && !IsEvicted(ctx, l.leader(s.partition), Partition{l.topic, s.partition}, s.next):
 		after = s.until // compaction has left nothing
 	}
 	return chunk{s, got.Records, after}, got.Err

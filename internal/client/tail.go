@@ -69,7 +69,7 @@ func (r *Reader) tailIsEmpty(ctx context.Context, p Partition, plan *OffsetRange
 		next, records = r.skipAborted(&got, next)
 	}
 	plan.Next = next
-	return !records && (next >= plan.Until || len(got.RecordBatches) == 0 && !isEvicted(ctx, r.Client, p, next)), nil
+	return !records && (next >= plan.Until || len(got.RecordBatches) == 0 && !IsEvicted(ctx, r.Client, p, next)), nil
 }
 
 // skipEmpty skips leading batches without records. It returns the offset after them,

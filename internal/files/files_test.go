@@ -182,7 +182,7 @@ func TestMask(t *testing.T) {
 	file := write(t, JSONLines, rows.Options{Registry: r.Client, Mask: mask}, all)
 	wantLines(t, file, `{"name":"ann","pin":"***","doc":"***","m":{"pin":null,"n":1},"l":[{"pin":"***"}]`,
 		`"born":"***"`, "cannot be decoded", "cannot be decoded", `"_kafka_json":"***"`, `{"key":"pin","value":"***"`)
-	if strings.Contains(file, "4711") || strings.Contains(file, `raw":"`) {
+	if strings.Contains(file, "4711") || strings.Contains(file, `raw":"`) || strings.Count(file, `checksum":null`) != len(all) {
 		t.Errorf("the file reveals something:\n%s", file)
 	}
 }

@@ -22,6 +22,7 @@ type entry struct {
 const (
 	statusExisting = 0
 	statusAdded    = 1
+	statusDeleted  = 2
 )
 
 func entrySchema(spec Spec) string {

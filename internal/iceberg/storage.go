@@ -65,12 +65,16 @@ func (s *Storage) Put(ctx context.Context, location string, body io.ReaderAt, si
 	return store.Put(ctx, key, body, size)
 }
 
-func (s *Storage) get(ctx context.Context, location string) ([]byte, error) {
+func (s *Storage) getRange(ctx context.Context, location string, pos, length int64) (io.ReadCloser, error) {
 	store, key, err := s.locate(location)
 	if err != nil {
 		return nil, err
 	}
-	body, err := store.Get(ctx, key, 0, -1)
+	return store.Get(ctx, key, pos, length)
+}
+
+func (s *Storage) get(ctx context.Context, location string) ([]byte, error) {
+	body, err := s.getRange(ctx, location, 0, -1)
 	if err != nil {
 		return nil, err
 	}

@@ -1,6 +1,7 @@
 package rows
 
 import (
+	"hash/crc32"
 	"slices"
 	"strings"
 
@@ -20,6 +21,7 @@ const (
 	headersColumn
 	schemaIDColumn
 	tombstoneColumn
+	checksumColumn
 	jsonColumn
 	textColumn
 	rawColumn
@@ -30,8 +32,6 @@ const (
 const (
 	// TimestampName is the column with the record's timestamp.
 	TimestampName = kafkaPrefix + "timestamp"
-	// TimestampIdentity finds that column under any name.
-	TimestampIdentity = kafkaIdentity + "timestamp"
 
 	kafkaPrefix   = "_kafka_"
 	kafkaIdentity = "kafka:"
@@ -53,6 +53,7 @@ func KafkaColumns() *column.Field {
 		headersColumn:     column.ListOf(header).Named("headers"),
 		schemaIDColumn:    {Name: "schema_id", Kind: column.Int},
 		tombstoneColumn:   {Name: "tombstone", Kind: column.Boolean},
+		checksumColumn:    {Name: "checksum", Kind: column.Int},
 		jsonColumn:        {Name: "json", Kind: column.JSON},
 		textColumn:        {Name: "text", Kind: column.String},
 		rawColumn:         {Name: "raw", Kind: column.Binary},
@@ -68,12 +69,37 @@ func isKafkaColumn(f *column.Field) bool {
 	return slices.ContainsFunc(f.Identities, func(id string) bool { return strings.HasPrefix(id, kafkaIdentity) })
 }
 
+// FieldIDs are those of some columns _kafka_* in a table. One that the table lacks is 0.
+type FieldIDs struct{ Partition, Offset, Timestamp, Checksum int }
+
+// FieldIDsOf finds the columns under any name.
+func FieldIDsOf(root *column.Field) FieldIDs {
+	kafka := KafkaColumns().Fields
+	id := func(place int) int {
+		for _, f := range root.Fields {
+			sameKind := f.Kind == kafka[place].Kind || f.Kind == column.Long && kafka[place].Kind == column.Int
+			if sameKind && slices.Contains(f.Identities, kafka[place].Identities[0]) {
+				return f.ID
+			}
+		}
+		return 0
+	}
+	return FieldIDs{id(partitionColumn), id(offsetColumn), id(timestampColumn), id(checksumColumn)}
+}
+
+// Checksum is the CRC-32 of key and value, begun with the low bits of the timestamp.
+func Checksum(r *kgo.Record) uint32 {
+	sum := crc32.Update(uint32(r.Timestamp.UnixMilli()), crc32.IEEETable, r.Key)
+	return crc32.Update(sum, crc32.IEEETable, r.Value)
+}
+
 // setEnvelope sets the columns that need no schema.
 func (d *Decoder) setEnvelope(values []column.Value, r *kgo.Record) {
 	values[partitionColumn] = column.IntValue(int64(r.Partition))
 	values[offsetColumn] = column.IntValue(r.Offset)
 	values[leaderEpochColumn] = column.IntValue(int64(r.LeaderEpoch))
 	values[tombstoneColumn] = column.BoolValue(r.Value == nil)
+	values[checksumColumn] = column.IntValue(int64(int32(Checksum(r))))
 	if ms := r.Timestamp.UnixMilli(); ms >= 0 && ms <= maxTimestampMs {
 		values[timestampColumn] = column.IntValue(1000 * ms)
 	}

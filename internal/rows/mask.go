@@ -9,8 +9,8 @@ import (
 
 const maskText = "***"
 
-// Mask hides fields. A hidden field is a string column of "***". Rows have no raw bytes
-// and no reasons for errors, since both may hold a hidden value.
+// Mask hides fields. A hidden field is a string column of "***". Rows have no raw bytes,
+// checksums or reasons for errors, since each may reveal a hidden value.
 type Mask struct {
 	// Hidden reports whether a field, a key of a map or a header with this name is hidden.
 	Hidden func(name string) bool
@@ -44,6 +44,7 @@ func (m *Mask) apply(row Row) {
 		return
 	}
 	values := row.values
+	values[checksumColumn] = column.Value{}
 	for i, f := range row.Layout.columns.Fields {
 		m.value(f, true, &values[kafkaColumns+i])
 	}

@@ -8,6 +8,7 @@ import (
 
 	"ottla/internal/client/display"
 	"ottla/internal/iceberg"
+	"ottla/internal/rows"
 )
 
 var errMoved = errors.New("the table's offsets have changed meanwhile, so the records are read again")
@@ -58,7 +59,7 @@ func (s *session) commitTo(ctx context.Context, v version) (err error) {
 	}
 	var spec iceberg.Spec
 	if len(b.uploaded) > 0 {
-		if spec, err = v.DaySpec(s.timestampID()); err != nil {
+		if spec, err = v.DaySpec(rows.FieldIDsOf(s.union.Root).Timestamp); err != nil {
 			return err
 		}
 	}

@@ -33,7 +33,7 @@ func (r *rig) compactAway(key string, offset int64) {
 	r.produceKey(key, 100)
 	r.produceKey("in the active segment", 200)
 	r.await(func() bool {
-		found, err := r.options().recordAt(r.Context(), r.topic(), 0, offset, kgo.ReadUncommitted())
+		found, err := r.options().lastRecord(r.Context(), r.topic(), 0, position{Offset: offset + 1})
 		r.must(err)
 		return found == nil
 	})
@@ -43,7 +43,7 @@ func TestRewrittenLogIsNoticedWithoutTheLastRecord(t *testing.T) {
 	r := newRig(t)
 	r.produceKey("a", 2)
 	r.write(r.options())
-	r.produceKey("b", 1) // the last record is not the latest
+	r.produceKey("b", 1)
 	r.write(r.options())
 	r.compactAway("b", 1)
 	if problems := r.describe().Problems; len(problems) > 0 {
@@ -60,7 +60,7 @@ func TestRewrittenLogIsNoticedWithoutTheLastRecord(t *testing.T) {
 	r.stops("after a restore")
 }
 
-// The run must not wait for the open one. The late timestamp must not look like a rewritten log.
+// The run must not wait for the open one. The aborted record has no row, and must not look like a rewritten log.
 func TestAbortedTailBeforeAnOpenTransaction(t *testing.T) {
 	r := newRig(t)
 	begin := func(id string) *kgo.Client {
@@ -68,7 +68,7 @@ func TestAbortedTailBeforeAnOpenTransaction(t *testing.T) {
 		r.must(err)
 		t.Cleanup(cl.Close)
 		r.must(cl.BeginTransaction())
-		r.must(cl.ProduceSync(t.Context(), &kgo.Record{Value: []byte("1"), Timestamp: time.Now().Add(30 * time.Minute)}).FirstErr())
+		r.must(cl.ProduceSync(t.Context(), &kgo.Record{Value: []byte("1")}).FirstErr())
 		return cl
 	}
 	aborted := begin("aborted")

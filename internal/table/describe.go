@@ -47,17 +47,17 @@ type Partition struct {
 }
 
 // Describe compares a table with its topic. A cluster that does not answer is one of its Problems.
-func Describe(ctx context.Context, c Cluster, catalog *iceberg.Catalog, name iceberg.Name, now time.Time) (*Description, error) {
-	v, err := load(ctx, catalog, name, iceberg.AllSnapshots)
+func Describe(ctx context.Context, dest Destination, now time.Time) (*Description, error) {
+	v, err := load(ctx, dest.Catalog, dest.Table, iceberg.AllSnapshots)
 	if err != nil {
 		return nil, err
 	}
 	s, current := v.state, v.Current()
 	if s.Topic == "" {
-		return nil, fmt.Errorf("table %s has no offsets: 'ottla table write' has not committed to it", name)
+		return nil, fmt.Errorf("table %s has no offsets: 'ottla table write' has not committed to it", dest.Table)
 	}
 	d := &Description{
-		Table: name.String(), Location: v.Location, Topic: s.Topic, Group: s.Group, Snapshots: len(v.Snapshots),
+		Table: dest.Table.String(), Location: v.Location, Topic: s.Topic, Group: s.Group, Snapshots: len(v.Snapshots),
 		Rows: current.Total(iceberg.TotalRecords), Files: current.Total(iceberg.TotalFiles), Bytes: current.Total(iceberg.TotalBytes),
 		Bad: s.Bad, Gaps: append([]Gap{}, s.Gaps...), Missing: s.Missing, Problems: []string{}, Notes: maintenance(v.Table, now),
 	}
@@ -69,7 +69,7 @@ func Describe(ctx context.Context, c Cluster, catalog *iceberg.Catalog, name ice
 	for _, f := range root.Fields {
 		d.Columns = append(d.Columns, Column{f.Name, f.Type()})
 	}
-	if err := d.compare(ctx, c, v, now); err != nil {
+	if err := d.compare(ctx, dest, v, now); err != nil {
 		d.addProblem(err)
 		for _, number := range slices.Sorted(maps.Keys(s.Positions)) {
 			d.Partitions = append(d.Partitions, Partition{Partition: number, Next: s.Positions[number].Offset})
@@ -85,16 +85,16 @@ func (d *Description) addProblem(err error) {
 }
 
 // compare adds the partitions, unless their lag would mean nothing.
-func (d *Description) compare(ctx context.Context, c Cluster, v version, now time.Time) error {
+func (d *Description) compare(ctx context.Context, dest Destination, v version, now time.Time) error {
 	if err := v.checkHistory(); err != nil {
 		return err
 	}
-	t, err := c.lookUp(ctx, d.Topic)
+	t, err := dest.lookUp(ctx, d.Topic)
 	if err != nil {
 		return err
 	}
 	at := v.state.Positions.of(t.partitions())
-	if err := c.verify(ctx, t, v.state, at, []string{d.Group}); err != nil {
+	if err := dest.verify(ctx, t, v.state, at, []string{d.Group}); err != nil {
 		return err
 	}
 	if gaps := t.gaps(at); len(gaps) > 0 {
@@ -105,8 +105,8 @@ func (d *Description) compare(ctx context.Context, c Cluster, v version, now tim
 		d.Partitions = append(d.Partitions, Partition{number, next, &end, new(max(end-next, 0))})
 	}
 	note := func(text string) { d.Notes = append(d.Notes, text) }
-	c.noteTombstones(ctx, t, v, now, note)
-	d.addProblem(c.noteOpenTransactions(ctx, d.Topic, note))
+	dest.noteTombstones(ctx, t, v, now, note)
+	d.addProblem(dest.noteOpenTransactions(ctx, d.Topic, note))
 	return nil
 }
 

@@ -79,6 +79,15 @@ func TestRestoreIsNoticedAfterCompaction(t *testing.T) {
 	r.backfillAfterRestore()
 	r.compactAway("other", 2)
 	r.stops("older disks")
+	r.deleteGroups()
+	r.stops("no longer has the record that was read at offset 1")
+}
+
+func TestRestoreIsNoticedAfterRetention(t *testing.T) {
+	r := newRestartableRig(t)
+	r.backfillAfterRestore()
+	r.deleteRecordsBefore(3)
+	r.stops("older disks")
 	accepting := r.options()
 	accepting.AcceptUnverified = true // as a monthly job may always have it
 	if _, err := Write(t.Context(), accepting); !isFinal(err) {
@@ -88,18 +97,9 @@ func TestRestoreIsNoticedAfterCompaction(t *testing.T) {
 		committed, err := r.admin.FetchOffsets(t.Context(), group)
 		r.must(err)
 		reset := committed["t"][0].Offset
-		reset.At = 5
+		reset.At = 3
 		r.must(r.admin.CommitAllOffsets(t.Context(), group, kadm.Offsets{"t": {0: reset}}))
 	}
-	r.stops("older disks")
-	r.deleteGroups()
-	r.stops("older disks")
-}
-
-func TestRestoreIsNoticedAfterRetention(t *testing.T) {
-	r := newRestartableRig(t)
-	r.backfillAfterRestore()
-	r.deleteRecordsBefore(3)
 	r.stops("older disks")
 	r.deleteGroups()
 	r.stops("older disks")

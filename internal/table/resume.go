@@ -8,7 +8,6 @@ import (
 
 	"ottla/internal/iceberg"
 	"ottla/internal/rows"
-	"ottla/internal/schemaregistry/column"
 )
 
 // resume returns a session at the table's offsets. If they must change first, it commits that.
@@ -57,13 +56,15 @@ func (w *writer) verifyState(ctx context.Context, t topic, s state, partitions [
 	at := s.Positions.of(partitions)
 	groups := slices.Compact([]string{cmp.Or(s.Group, w.group), w.group}) // the prefix may have changed
 	switch err := w.verify(ctx, t, s, at, groups); {
-	case errors.Is(err, errUnverified) && w.AcceptUnverified:
+	case w.accepts(err):
 		w.Notef("ottla: the table goes on without proof that its offsets still mean the same records")
 	case err != nil:
 		return err
 	}
 	return w.commitCheckpoints(ctx, t, at)
 }
+
+func (w *writer) accepts(err error) bool { return w.AcceptUnverified && errors.Is(err, errUnverified) }
 
 // chooseState replaces the state of a table that is new, was rolled back, or continues in a copy of its topic.
 func (w *writer) chooseState(ctx context.Context, v *version, t topic) error {
@@ -126,14 +127,4 @@ func (s *session) extend(ctx context.Context, layout *rows.Layout) error {
 			return err
 		}
 	}
-}
-
-// timestampID is the field id by whose day the session splits its files.
-func (s *session) timestampID() int {
-	for _, f := range s.union.Root.Fields {
-		if f.Kind == column.TimestampTZ && slices.Contains(f.Identities, rows.TimestampIdentity) {
-			return f.ID
-		}
-	}
-	return 0
 }

@@ -95,8 +95,11 @@ func (r *rig) through(serve http.HandlerFunc) Options {
 	catalog, err := iceberg.Connect(r.Context(), &http.Client{Transport: tabletest.Direct(serve)}, "http://catalog", "")
 	r.must(err)
 	return Options{
-		Cluster: Cluster{r.client, time.Minute}, Topic: "t", GroupPrefix: "g", Catalog: catalog, Table: iceberg.Name{"kafka", "t"},
-		Storage:  &iceberg.Storage{Open: func(string) (objstore.Store, error) { return r.bucket, nil }},
+		Destination: Destination{
+			Cluster: Cluster{r.client, time.Minute}, Catalog: catalog, Table: iceberg.Name{"kafka", "t"},
+			Storage: &iceberg.Storage{Open: func(string) (objstore.Store, error) { return r.bucket, nil }},
+		},
+		Topic: "t", GroupPrefix: "g",
 		Rows:     rows.Options{Registry: r.registry.Client, OwnSubjects: true},
 		Interval: MaxInterval, UntilEnd: true, RetryTimeout: time.Minute, Now: time.Now, Notef: r.Logf,
 	}
@@ -159,7 +162,7 @@ func (r *rig) stops(text string) {
 
 func (r *rig) describe() *Description {
 	o := r.options()
-	d, err := Describe(r.Context(), o.Cluster, o.Catalog, o.Table, time.Now())
+	d, err := Describe(r.Context(), o.Destination, time.Now())
 	r.must(err)
 	return d
 }

@@ -63,8 +63,7 @@ func (s *session) assign(ctx context.Context, cl *kgo.Client) {
 		Stop: func(p client.Partition) {
 			cl.RemoveConsumePartitions(map[string][]int32{p.Topic: {p.Number}})
 			if until := s.first.bounds[p.Number].End; s.end[p.Number].Offset < until { // compaction has left nothing there
-				latest := max(s.end[p.Number].MaxTimestamp, s.Now().UnixMilli()) // another replica may still have those records
-				s.end[p.Number] = position{Offset: until, Epoch: -1, MaxTimestamp: latest}
+				s.end[p.Number] = position{Offset: until, Epoch: -1}
 			}
 		},
 	}
@@ -83,8 +82,7 @@ func (s *session) assign(ctx context.Context, cl *kgo.Client) {
 }
 
 func (s *session) advance(r *kgo.Record) error {
-	latest := max(s.end[r.Partition].MaxTimestamp, r.Timestamp.UnixMilli())
-	s.end[r.Partition] = position{r.Offset + 1, r.LeaderEpoch, checksum(r), latest}
+	s.end[r.Partition] = position{r.Offset + 1, r.LeaderEpoch, rows.Checksum(r)}
 	s.lastRead[r.Partition] = s.end[r.Partition]
 	return nil
 }

@@ -51,8 +51,6 @@ type position struct {
 	Offset   int64  `json:"offset"`
 	Epoch    int32  `json:"epoch"`
 	Checksum uint32 `json:"checksum,omitempty"`
-	// MaxTimestamp is that of all committed records before Offset, or 0.
-	MaxTimestamp int64 `json:"max_timestamp,omitempty"`
 }
 
 // followsRecord reports whether the checksum is known. Records of old message formats have no epoch.

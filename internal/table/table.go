@@ -34,15 +34,20 @@ const MaxInterval = maxFileAge / 2
 // lastCommitTimeout is the time for a commit when a writer stops, or gives up partitions.
 const lastCommitTimeout = 20 * time.Second
 
+// Destination is a table, with the ways to its files and its topic.
+type Destination struct {
+	Cluster
+	Catalog *iceberg.Catalog
+	Table   iceberg.Name
+	Storage *iceberg.Storage
+}
+
 // Options say what Write writes.
 type Options struct {
-	Cluster
+	Destination
 	Topic string
 	// GroupPrefix is followed by the table's name and id, so no application or other table has the group.
 	GroupPrefix string
-	Catalog     *iceberg.Catalog
-	Table       iceberg.Name
-	Storage     *iceberg.Storage
 	Rows        rows.Options
 	// Interval is the time between commits.
 	Interval time.Duration

@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/iceberg"
@@ -216,18 +215,12 @@ func TestReturningOffsetsStopTheWriter(t *testing.T) {
 
 func TestGapStopsTheWriter(t *testing.T) {
 	r := newRig(t)
-	trim := func(before int64) {
-		var offsets kadm.Offsets
-		offsets.AddOffset("t", 0, before, -1)
-		_, err := r.admin.DeleteRecords(t.Context(), offsets)
-		r.must(err)
-	}
 	r.produceJSON(0, "0 1")
-	trim(1) // a new table begins at the start
+	r.deleteRecordsBefore(1) // a new table begins at the start
 	o := r.options()
 	r.write(o)
 	r.produceJSON(0, "2 3 4")
-	trim(4)
+	r.deleteRecordsBefore(4)
 	r.stops("offsets 2 to 3 of partition 0")
 	o.AcceptGap = true
 	r.write(o)
@@ -241,8 +234,7 @@ func TestTrimBeforeTheFetchIsAGap(t *testing.T) {
 	r := newRig(t)
 	r.produceJSON(0, "0 1 2")
 	_, err := Write(t.Context(), r.intercept("add-snapshot", func(func()) bool {
-		_, err := r.admin.DeleteRecords(t.Context(), kadm.Offsets{"t": {0: {Topic: "t", At: 2}}})
-		r.must(err)
+		r.deleteRecordsBefore(2)
 		return true
 	}))
 	if err == nil || !strings.Contains(err.Error(), "offsets 0 to 1") {

@@ -71,11 +71,11 @@ func (c Cluster) lookUp(ctx context.Context, name string) (topic, error) {
 }
 
 // verify checks that the offsets below some positions still stand for the records that were read.
-func (c Cluster) verify(ctx context.Context, t topic, s state, at positions, groups []string) error {
-	if err := c.verifyOffsets(ctx, t, s, at); err != nil {
+func (d Destination) verify(ctx context.Context, t topic, s state, at positions, groups []string) error {
+	if err := d.verifyOffsets(ctx, t, s, at); err != nil {
 		return err
 	}
-	return c.verifyRecords(ctx, t, at, groups)
+	return d.verifyRecords(ctx, t, at, groups)
 }
 
 // verifyOffsets is the part of verify that reads no record.

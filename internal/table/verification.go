@@ -82,7 +82,7 @@ func (s *session) verifyRead(ctx context.Context) (topic, error) {
 			at[number] = s.start[number]
 		}
 	}
-	if err := s.verifyRecords(ctx, t, at, []string{s.group}); err != nil {
+	if err := s.verifyRecords(ctx, t, at, []string{s.group}); err != nil && !s.accepts(err) {
 		return t, asRewritten(err)
 	}
 	s.verification.due = nil

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"regexp"
 	"strings"
 	"sync"
 	"syscall"
@@ -174,6 +175,17 @@ func (o *orders) verify() {
 	o.equal(fmt.Sprintf("PyIceberg, %q", filters), o.pyIceberg(o.table, filters...), strings.Join(wants, "\n"))
 }
 
+// compareWithRows takes the last records out of the state. describe must then find rows in the table's files.
+func (o *orders) compareWithRows() {
+	state := strings.TrimPrefix(o.spark("show tblproperties "+o.table+" ('ottla.state')"), "ottla.state ")
+	without := regexp.MustCompile(`"epoch":\d+,"checksum":\d+`).ReplaceAllString(state, `"epoch":-1`)
+	if without == state {
+		o.Fatalf("no last record in %s", state)
+	}
+	o.spark("alter table " + o.table + " set tblproperties ('ottla.state'='" + without + "')")
+	o.ottla("table describe --catalog " + o.catalog + " " + o.table)
+}
+
 // checkMaintenance lets Spark do what a table's owner does, between the commits of a writer.
 func checkMaintenance(l lake) {
 	o := newOrders(l, "folder.kept")
@@ -195,6 +207,7 @@ func checkMaintenance(l lake) {
 
 	l.spark("call system.rewrite_data_files(table => 'folder.kept', options => map('rewrite-all', 'true'))")
 	l.spark("call system.expire_snapshots(table => 'folder.kept', older_than => timestamp '2999-01-01 00:00:00')")
+	o.compareWithRows()
 	write(1)
 	earlier := strings.Fields(l.spark("call system.ancestors_of('folder.kept')"))[0]
 	write(1)
@@ -307,5 +320,6 @@ func checkFaults(l lake, table string) {
 		p.Kill()
 	}
 	o.verify()
+	o.compareWithRows()
 	l.Logf("%d orders, %d committed, %d bad records, %d schemas, after %v", o.next, len(o.ids), o.bad, len(o.schemaIDs), f.done)
 }

@@ -49,6 +49,9 @@ func TestColumns(t *testing.T) {
 			if f.Name == "_kafka_error" { // its words may change
 				second[f.Name] = nil
 			}
+			if f.Name == "_kafka_checksum" && language != format.JSON { // the others encode maps in any order
+				first[f.Name], second[f.Name] = nil, nil
+			}
 			mapping.addf("%s %s %s = %s | %s %v", name, f.Name, f.Type(), first[f.Name], second[f.Name], f.Identities)
 		}
 	}

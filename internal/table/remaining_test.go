@@ -1,0 +1,60 @@
+package table
+
+import (
+	"cmp"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/iceberg"
+)
+
+// The disk with the groups' offsets was not restored. The other record has the key and time of the row.
+func TestRestoreIsNoticedBehindASoundCheckpoint(t *testing.T) {
+	r := newRestartableRig(t)
+	restore := r.copyDisk()
+	fill := func(value string) {
+		record := &kgo.Record{Key: []byte("a"), Value: []byte(value), Timestamp: noon}
+		r.must(r.client.ProduceSync(t.Context(), record).FirstErr())
+		r.produceKey("last", 0)
+	}
+	fill("1")
+	r.write(r.options())
+	restore()
+	fill("2")
+	r.compactAway("last", 1)
+	r.must(r.writer(r.options()).commitCheckpoints(t.Context(), r.topic(), r.version().state.Positions))
+	r.stops("no longer has the record that was read at offset 0")
+}
+
+func TestRemainingRecordWithoutARowStopsTheWriter(t *testing.T) {
+	r := newRig(t)
+	r.produceKey("a", 0)
+	r.produceKey("last", 0)
+	o := r.options()
+	r.write(o)
+	r.catalog.Change(func(t *iceberg.Table) { t.Current().ManifestList = t.Snapshots[0].ManifestList })
+	r.compactAway("last", 1)
+	r.stops("no row with a checksum for offset 0")
+	o.AcceptUnverified = true
+	r.write(o)
+	r.has("_kafka_offset", "2 3")
+}
+
+func TestNewestRemainingRecord(t *testing.T) {
+	r := newRig(t)
+	const log = "...ab.c..............d.efg......"
+	for _, key := range log {
+		r.produceKey(string(key), 0)
+	}
+	r.compactAway(".", int64(len(log)-1))
+	for end := range len(log) + 1 {
+		newest, err := r.options().newestBefore(t.Context(), r.topic(), 0, int64(end))
+		r.must(err)
+		got := cmp.Or(newest, &kgo.Record{Offset: -1}).Offset
+		if want := len(strings.TrimRight(log[:end], ".")) - 1; got != int64(want) {
+			t.Errorf("before %d: got %d, want %d", end, got, want)
+		}
+	}
+}
