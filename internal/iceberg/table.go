@@ -14,7 +14,7 @@ import (
 )
 
 // ErrUnsupported means that the table must be changed before this package can append to it.
-var ErrUnsupported = errors.New("the table cannot be written")
+var ErrUnsupported = errors.New("the table cannot be used")
 
 // Table is the metadata of a table at one time. A change fails with 409 Conflict if what it builds on is outdated.
 type Table struct {

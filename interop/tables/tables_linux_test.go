@@ -183,7 +183,7 @@ func (o *orders) compareWithRows() {
 		o.Fatalf("no last record in %s", state)
 	}
 	o.spark("alter table " + o.table + " set tblproperties ('ottla.state'='" + without + "')")
-	o.ottla("table describe --catalog " + o.catalog + " " + o.table)
+	o.ottla("table describe -c bucket.properties --catalog " + o.catalog + " " + o.table)
 }
 
 // checkMaintenance lets Spark do what a table's owner does, between the commits of a writer.
