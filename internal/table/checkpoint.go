@@ -29,11 +29,15 @@ func (t topic) checkpointMetadata(offset int64) string {
 
 // commitCheckpoints must follow the verification of these positions.
 func (w *writer) commitCheckpoints(ctx context.Context, t topic, at positions) error {
+	earlier, err := w.checkpoints(ctx, t, []string{w.group}) // another writer may have seen a later end
+	if err != nil {
+		return err
+	}
 	ctx, cancel := context.WithTimeout(ctx, w.Timeout)
 	defer cancel()
 	var offsets kadm.Offsets
 	for number, p := range at {
-		end := max(t.bounds[number].End, p.Offset)
+		end := max(t.bounds[number].End, p.Offset, earlier[number].offset)
 		offsets.Add(kadm.Offset{Topic: t.name, Partition: number, At: end, LeaderEpoch: -1, Metadata: t.checkpointMetadata(end)})
 	}
 	group := w.group + checkpointSuffix
@@ -68,7 +72,7 @@ func (c Cluster) checkpoints(ctx context.Context, t topic, groups []string) (map
 
 var errUnverified = errors.New("if the cluster was started from older disks, write to a new table; else --accept-unverified continues")
 
-// verifyCheckpoints checks the positions whose last records are gone.
+// verifyCheckpoints checks the positions that no record has proven.
 func (c Cluster) verifyCheckpoints(ctx context.Context, t topic, gone positions, groups []string) error {
 	if len(gone) == 0 {
 		return nil

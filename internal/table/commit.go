@@ -35,7 +35,7 @@ func (s *session) commit(ctx context.Context) error {
 		return err
 	}
 	if !maps.Equal(s.start, s.end) {
-		s.start = maps.Clone(s.end)
+		s.start, s.backoff = maps.Clone(s.end), backoff{}
 		s.commitGroup(ctx)
 		s.report()
 	}

@@ -17,7 +17,7 @@ import (
 )
 
 // verifyRecords compares the records before some positions. Where those are gone, it compares the
-// checkpoints of some writers' groups, and the records that remain. A cluster that starts from an
+// records that remain, or else the checkpoints of some writers' groups. A cluster that starts from an
 // older copy of its disks repeats its leader epochs, so those cannot tell.
 func (d Destination) verifyRecords(ctx context.Context, t topic, at positions, groups []string) error {
 	gone := positions{}
@@ -31,11 +31,11 @@ func (d Destination) verifyRecords(ctx context.Context, t topic, at positions, g
 			gone[number] = p
 		}
 	}
-	err := d.verifyCheckpoints(ctx, t, gone, groups)
-	if err != nil && !errors.Is(err, errUnverified) {
+	err := d.verifyRemaining(ctx, t, gone)
+	if err != nil && !errors.Is(err, errNoRow) {
 		return err
 	}
-	return cmp.Or(d.verifyRemaining(ctx, t, gone), err)
+	return cmp.Or(d.verifyCheckpoints(ctx, t, gone, groups), err)
 }
 
 // lastRecord returns nil if the one before a position is gone, or was not read.

@@ -21,7 +21,9 @@ type remaining struct {
 	checksum       uint32
 }
 
-// verifyRemaining compares those of some positions with the table's rows.
+var errNoRow = fmt.Errorf("its owner may have deleted that: %w", errUnverified)
+
+// verifyRemaining compares the remaining records with the table's rows. It removes from gone the positions that they prove.
 func (d Destination) verifyRemaining(ctx context.Context, t topic, gone positions) error {
 	wanted := map[int32]remaining{}
 	for number, p := range gone {
@@ -33,17 +35,22 @@ func (d Destination) verifyRemaining(ctx context.Context, t topic, gone position
 			wanted[number] = remaining{r.Offset, r.Timestamp.UnixMicro(), rows.Checksum(r)}
 		}
 	}
+	compared := slices.Collect(maps.Keys(wanted))
 	for _, byTime := range []bool{true, false} { // few files have the time, but a row that differs may have another
 		if err := d.compareRows(ctx, wanted, byTime); err != nil {
 			return err
+		}
+	}
+	for _, number := range compared {
+		if _, lacksRow := wanted[number]; !lacksRow {
+			delete(gone, number)
 		}
 	}
 	if len(wanted) == 0 {
 		return nil
 	}
 	number := slices.Min(slices.Collect(maps.Keys(wanted)))
-	return stopf("the table has no row with a checksum for offset %d of partition %d, which its owner may have deleted: %w",
-		wanted[number].offset, number, errUnverified)
+	return stopf("the table has no row with a checksum for offset %d of partition %d; %w", wanted[number].offset, number, errNoRow)
 }
 
 // newestBefore returns a committed record, or nil. It goes back in growing steps, and then bisects.

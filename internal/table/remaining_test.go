@@ -2,6 +2,7 @@ package table
 
 import (
 	"cmp"
+	"errors"
 	"strings"
 	"testing"
 
@@ -56,5 +57,51 @@ func TestNewestRemainingRecord(t *testing.T) {
 		if want := len(strings.TrimRight(log[:end], ".")) - 1; got != int64(want) {
 			t.Errorf("before %d: got %d, want %d", end, got, want)
 		}
+	}
+}
+
+func TestSlowerWriterLowersNoCheckpoint(t *testing.T) {
+	r := newRig(t)
+	slower := r.resume(r.options())
+	r.produceKey("a", 0)
+	r.write(r.options())
+	r.must(slower.commitCheckpoints(t.Context(), slower.first, slower.start))
+	r.compactAway("a", 0)
+	r.write(r.options())
+	r.has("_kafka_offset", "0 1 2")
+}
+
+func TestMatchingRowNeedsNoCheckpoint(t *testing.T) {
+	r := newRig(t)
+	r.produceKey("a", 0)
+	r.produceKey("last", 0)
+	r.write(r.options())
+	r.compactAway("last", 1)
+	r.deleteGroups()
+	r.write(r.options())
+	r.has("_kafka_offset", "0 1 2 3")
+}
+
+// The batch has the row to compare, so that waits until the table has it.
+func TestBatchIsComparedAfterItsCommit(t *testing.T) {
+	for key, want := range map[string]error{"a": nil, "of an older log": errRewritten} {
+		t.Run(key, func(t *testing.T) {
+			r := newRig(t)
+			r.produceKey("a", 0)
+			r.produceKey("last", 0)
+			s := r.idleSession(r.options())
+			for offset, key := range []string{key, "last"} {
+				read := &kgo.Record{Offset: int64(offset), Key: []byte(key), Value: []byte("1"), Timestamp: noon}
+				r.must(s.add(t.Context(), read))
+				r.must(s.advance(read))
+			}
+			r.compactAway("last", 1)
+			s.connections.Add(1)
+			r.must(s.commit(t.Context()))
+			r.has("_kafka_offset", "0 1")
+			if err := s.verifyPoll(t.Context(), nil); !errors.Is(err, want) {
+				t.Fatal(err)
+			}
+		})
 	}
 }

@@ -78,8 +78,6 @@ func TestRestoreIsNoticedAfterCompaction(t *testing.T) {
 	r := newRestartableRig(t)
 	r.backfillAfterRestore()
 	r.compactAway("other", 2)
-	r.stops("older disks")
-	r.deleteGroups()
 	r.stops("no longer has the record that was read at offset 1")
 }
 
@@ -258,11 +256,10 @@ func TestBatchOutlivesItsRecords(t *testing.T) {
 // Its own offset lies before the restore, so it finds nothing wrong with the topic.
 func TestOvertakenWriterCommitsNoCheckpoint(t *testing.T) {
 	r := newRestartableRig(t)
-	paused := r.resume(r.options())
+	paused := r.idleSession(r.options())
 	r.backfillAfterRestore()
-	r.compactAway("other", 2)
-	paused.first = r.topic()
-	if err := paused.run(t.Context(), t.Context()); !errors.Is(err, errMoved) {
+	r.deleteRecordsBefore(3)
+	if err := paused.commit(t.Context()); !errors.Is(err, errMoved) {
 		t.Fatal(err)
 	}
 	r.stops("older disks")

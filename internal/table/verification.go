@@ -35,7 +35,7 @@ func (s *session) verifyPoll(ctx context.Context, fetches kgo.Fetches) error {
 	v := &s.verification
 	if v.connections != s.connections.Load() || len(v.due) > 0 {
 		if _, err := s.verifyRead(ctx); err != nil {
-			return err
+			return asRewritten(err)
 		}
 	}
 	if v.buffered {
@@ -58,8 +58,8 @@ func (s *session) verifyBatch(ctx context.Context) error {
 		return errMoved
 	}
 	t, err := s.verifyRead(ctx)
-	if err != nil {
-		return err
+	if err != nil && !errors.Is(err, errNoRow) { // the row may be in the batch: its partition stays due
+		return asRewritten(err)
 	}
 	return s.commitCheckpoints(ctx, t, s.end)
 }
@@ -71,7 +71,7 @@ func (s *session) verifyRead(ctx context.Context) (topic, error) {
 		return t, err
 	}
 	if err := s.verifyOffsets(ctx, t, s.table.state, s.end); err != nil {
-		return t, asRewritten(err)
+		return t, err
 	}
 	if count := s.connections.Load(); count != s.verification.connections {
 		s.verification = verification{connections: count, due: slices.Clone(s.partitions), buffered: true}
@@ -83,13 +83,13 @@ func (s *session) verifyRead(ctx context.Context) (topic, error) {
 		}
 	}
 	if err := s.verifyRecords(ctx, t, at, []string{s.group}); err != nil && !s.accepts(err) {
-		return t, asRewritten(err)
+		return t, err
 	}
 	s.verification.due = nil
 	return t, nil
 }
 
-var errRewritten = errors.New("the topic may no longer have the records that were read, so they are read again")
+var errRewritten = errors.New("the topic may no longer have the records that were read, so reading resumes at the table's offsets")
 
 // asRewritten leaves a verdict to the next session: the table is sound if only the batch has lost records.
 func asRewritten(err error) error {
