@@ -100,6 +100,7 @@ type console struct {
 	sessions  sessions
 	people    *sso.Sessions // nil without SSO
 	snapshots snapshots
+	writers   client.Throttles
 	// readers has a slot for each search, download and live tail.
 	readers chan struct{}
 	// redriving has one slot. The second request of a double click would abort the transaction of

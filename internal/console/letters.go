@@ -191,6 +191,9 @@ func (v *visit) redriveInTurn(o client.RedriveOptions) (*client.RedriveResult, e
 		case <-v.ctx.Done():
 			return nil, v.ctx.Err()
 		}
+		if err := v.beginWrite(); err != nil {
+			return nil, err
+		}
 	}
 	return client.Redrive(v.ctx, v.connectReader, o)
 }

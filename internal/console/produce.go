@@ -49,6 +49,9 @@ func (c *call) produce() error {
 	if r.Value, err = client.EncodeTyped(ctx, c.cluster.Registry, c.value("schema"), c.name+"-value", r.Value, warn); err != nil {
 		return fmt.Errorf("encoding the value: %w", err)
 	}
+	if err := c.beginWrite(); err != nil {
+		return err
+	}
 	if err := client.Produce(ctx, c.cluster, r); err != nil {
 		return err
 	}

@@ -62,6 +62,9 @@ func (c *call) replay() error {
 	o.Match = func(ctx context.Context, r *kgo.Record) (bool, error) { return s.matches(ctx, r), nil }
 	c.panel.Command = s.command("copy", []string{"--offset=" + s.offsets}, o.Source, o.Target)
 	if c.confirmed() {
+		if err := c.beginWrite(); err != nil {
+			return err
+		}
 		return c.writeReplay(o)
 	}
 	return c.previewReplay(s, o)

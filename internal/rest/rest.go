@@ -73,8 +73,6 @@ func New(o Options) *Service {
 		clients:  pool{connect: o.Connect, most: l.Requests / 4},
 	}
 	s.instances.init(newBudget(int64(l.Requests), "consumer instances", &m.Instances), l.IdleInstance)
-	s.writers.until, s.readers.until = map[string]time.Time{}, map[string]time.Time{}
-	s.acknowledgers.until = map[string]time.Time{}
 	s.mux = sync.OnceValue(s.newMux)
 	return s
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/go-json-experiment/json/jsontext"
 
+	"ottla/internal/client"
 	"ottla/internal/xsync"
 )
 
@@ -120,7 +121,7 @@ func (s *produceStream) await() error {
 
 func (s *produceStream) flush() error {
 	for s.writers.await(s.call) != nil && s.alive() == nil { // a quota slows a stream down
-		xsync.Sleep(s.ctx, maxQuotaWait)
+		xsync.Sleep(s.ctx, client.MaxQuotaWait)
 		s.renew()
 	}
 	var out []byte
