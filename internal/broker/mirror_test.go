@@ -412,6 +412,19 @@ func TestMirrorBeginsAtTheLogStartAndNamesWhatItMissed(t *testing.T) {
 	}
 }
 
+func TestMirrorNamesWhatAnEmptyPartitionMissed(t *testing.T) {
+	withOldKafka(t, 1, func(t *testing.T, k *oldKafka, mirror *site) {
+		k.with(func() { k.start, k.log = 0, nil })
+		mirror.follow(oldAddr)
+		mirror.command(mirrors.Command{Action: mirrors.Pause})
+		k.with(func() { k.start, k.log = 40, []record.Batch{valuesAt(40, "a")} })
+		mirror.command(mirrors.Command{Action: mirrors.Resume})
+		mirror.awaitProblem("deleted the offsets 0 to 39")
+		mirror.command(mirrors.Command{Action: mirrors.Resume, Topics: []string{"t"}, AcceptLoss: true})
+		mirror.awaitValues("t", "a")
+	})
+}
+
 func TestMirrorCopiesNothingOfARecreatedTopic(t *testing.T) {
 	withSites(t, 1, func(t *testing.T, source, mirror *site) {
 		source.write("t", "a")

@@ -74,6 +74,9 @@ type note struct {
 	// SinceMs is when the copying began. At CurrentMs all partitions had all that the source had.
 	SinceMs   int64 `json:"since_ms"`
 	CurrentMs int64 `json:"current_ms,omitempty"`
+	// Starts has the source's log start of each partition at SinceMs, or -1 if the source did not tell it.
+	// A reversal and the releases before 0.6.0 store none.
+	Starts []int64 `json:"starts,omitempty"`
 	// AcceptMs is when an operator accepted a loss. That holds for a partition until it is current.
 	AcceptMs int64 `json:"accept_ms,omitempty"`
 	// Diverged has the first difference of each partition that must not go on.
@@ -95,6 +98,19 @@ type note struct {
 }
 
 func (n *note) promoted() bool { return n != nil && n.ID != "" }
+
+// firstNeeded returns the next offset that a log with an end must get from the source, or -1 if any will do.
+func (n *note) firstNeeded(partition int32, end int64) int64 {
+	switch known := int(partition) < len(n.Starts); {
+	case end > 0:
+		return end
+	case known && n.Starts[partition] >= 0:
+		return n.Starts[partition]
+	case !known && n.Starts != nil, n.CurrentMs != 0: // the partition was added later, or was current while empty
+		return 0
+	}
+	return -1
+}
 
 func encode(value any) string {
 	text, _ := json.Marshal(value) // these types cannot fail

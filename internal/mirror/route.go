@@ -108,15 +108,15 @@ var errUnconfirmed = errors.New("the replicas here have not confirmed the last r
 func (r *route) begin(ctx context.Context, n *note, asked moment, sourceStart, sourceEnd int64) error {
 	start, end := r.p.Partition.Bounds()
 	r.p.update(func() { r.p.sourceStart, r.p.sourceEnd = sourceStart, sourceEnd })
-	switch {
+	switch needed := n.firstNeeded(r.p.tp.Partition, end); {
 	case sourceStart < 0 || sourceEnd < sourceStart:
 		return fmt.Errorf("the source does not know its offsets yet: it names %d to %d", sourceStart, sourceEnd)
 	case sourceEnd < end:
 		return fmt.Errorf("the source ends at offset %d, below the end here, %d: it has lost records, or was emptied. %s", sourceEnd, end, keepOrCopy)
 	case n.onlyMarkers(r.p.tp.Partition, end, sourceStart):
-	case sourceStart > end && end > 0 && !n.deletesDone(r.p.tp.Topic) && !r.accepts(n):
+	case sourceStart > needed && needed >= 0 && !n.deletesDone(r.p.tp.Topic) && !r.accepts(n):
 		return fmt.Errorf("the source has deleted the offsets %d to %d before they were copied. "+
-			"Go on without them by 'ottla mirror resume NAME --topic TOPIC --accept-loss'", end, sourceStart-1)
+			"Go on without them by 'ottla mirror resume NAME --topic TOPIC --accept-loss'", needed, sourceStart-1)
 	}
 	r.begun, r.floor, r.unconfirmed, r.appendedAt = true, max(start, sourceStart), end, asked.elapsed
 	if r.sourceStart = sourceStart; end == 0 {

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/config"
@@ -24,6 +25,8 @@ type survey struct {
 	topics    map[string]*kmsg.MetadataResponseTopic
 	effective map[string]map[string]string
 	changes   []controller.MirrorTopic
+	// starts has the log starts of the new topics.
+	starts kadm.ListedOffsets
 	// problems and notices are by topic.
 	problems, notices map[string]string
 	// forget has the notes of topics that were deleted here and are not copied again.
@@ -51,6 +54,7 @@ func (s *Service) survey(ctx context.Context, v view, src *source, allConfigs bo
 	if err := sv.describe(ctx, src, described); err != nil {
 		return nil, err
 	}
+	sv.listStarts(ctx, v, src, names)
 	for _, name := range names {
 		if sv.problems[name] != "" {
 			continue
@@ -98,13 +102,34 @@ func (sv *survey) describe(ctx context.Context, src *source, names []string) err
 	return nil
 }
 
+// listStarts waits only briefly, so that a partition without a leader holds up no other.
+func (sv *survey) listStarts(ctx context.Context, v view, src *source, names []string) {
+	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return v.img.TopicByName(name) != nil || sv.problems[name] != "" })
+	if len(names) > 0 { // none would mean all
+		ctx, cancel := context.WithTimeout(ctx, lastRetry)
+		defer cancel()
+		sv.starts, _ = kadm.NewClient(src.Client).ListStartOffsets(ctx, names...)
+	}
+}
+
+// startsOf returns note.Starts for a new topic.
+func (sv *survey) startsOf(name string) []int64 {
+	starts := slices.Repeat([]int64{-1}, len(sv.topics[name].Partitions))
+	for p := range starts {
+		if start, listed := sv.starts.Lookup(name, int32(p)); listed && start.Err == nil {
+			starts[p] = start.Offset
+		}
+	}
+	return starts
+}
+
 // compareTopic adds the change of one topic to a survey.
 func (s *Service) compareTopic(v view, sv *survey, name string) error {
 	there, here := sv.topics[name], v.topic(name)
 	if err := cmp.Or(refusal(there.ErrorCode), checkNoConflict(v, name)); err != nil {
 		return err
 	}
-	n := note{SourceID: sourceID(there), SinceMs: s.host.Now().UnixMilli()}
+	n := note{SourceID: sourceID(there), SinceMs: s.host.Now().UnixMilli(), Starts: sv.startsOf(name)}
 	if here != nil {
 		n = *v.notes[name]
 	} else if deleted := v.notes[name]; deleted != nil {
