@@ -47,6 +47,39 @@ func TestBeyondTheEndIsNoLagOfZero(t *testing.T) {
 	}
 }
 
+func TestLagLeavesOutDeletedRecords(t *testing.T) {
+	t.Parallel()
+	inCluster(t, func(t *testing.T, c *cluster) {
+		c.place(group.Topic, 1)
+		c.place(share.Topic, 1)
+		c.place("t", 2)
+		c.writeSoon("a", "b", "c", "d", "e")
+		cl, w := c.queueClient(), c.world(1)
+		defer cl.Close()
+		c.commitAt("g", 1)
+		_, err := admin.SetOffsets(t.Context(), cl, "q", true, kadm.Offsets{"t": {0: {Topic: "t", At: 1}}})
+		w.must(err)
+		for _, row := range []struct{ start, retained int64 }{{1, 4}, {3, 2}, {5, 0}} {
+			_, err = kadm.NewClient(cl).DeleteRecords(t.Context(), kadm.Offsets{"t": {0: {Topic: "t", At: row.start}}})
+			w.must(err)
+			summary, err := admin.Summarize(t.Context(), cl)
+			w.must(err)
+			lags, err := admin.Lags(t.Context(), cl, []string{"g", "q"})
+			w.must(err)
+			for _, g := range lags {
+				if sum := summary.Groups[g.Name].Lag; g.Lag != 4 || g.RetainedLag != row.retained || sum != row.retained {
+					t.Errorf("%s with the log start %d: lag %d, retained %d, in the summary %d", g.Name, row.start, g.Lag, g.RetainedLag, sum)
+				}
+			}
+			for name, want := range map[string]int64{"kafka_consumergroup_lag": 4, "ottla_group_retained_lag": row.retained} {
+				if got := w.gauge(c.nodes[1], name); got != float64(want) {
+					t.Errorf("with the log start %d: %s is %v", row.start, name, got)
+				}
+			}
+		}
+	})
+}
+
 // The members are known to another broker than the lag, or to the same.
 func TestAbandonedShareGroupsHideNoLag(t *testing.T) {
 	t.Parallel()

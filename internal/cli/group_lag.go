@@ -19,7 +19,9 @@ func (a *App) groupLag(l *link) *cobra.Command {
 		Long: "Show the lag of groups. LAG is the number of offsets between the committed offset and the\n" +
 			"end of the partition. AGE is the age of the oldest unread record, by its timestamp.\n" +
 			"Partitions without a committed offset have neither. For a share group COMMITTED is the start offset,\n" +
-			"and LAG leaves out the finished records after it.",
+			"and LAG leaves out the finished records after it.\n\n" +
+			"LAG does not count records that retention or a trim has deleted. In JSON that figure is retained_lag,\n" +
+			"while lag includes the deleted records, as Kafka's tools do.",
 		Args:              usageArgs(cobra.MinimumNArgs(1)),
 		ValidArgsFunction: a.completeGroups(l, 0),
 		Example:           example("ottla group lag billing --format json"),
@@ -61,7 +63,10 @@ func writeLag(w io.Writer, lag client.GroupLag) {
 		fmt.Fprintf(w, "%s  %s  %s  lag unknown\n", lag.Name, lag.Type, lag.State)
 		fmt.Fprintf(w, "  partitions with an offset beyond the end: %d (the group would skip their next records; see 'ottla group reset-offsets')\n", lag.BeyondEnd)
 	} else {
-		fmt.Fprintf(w, "%s  %s  %s  lag %d  age %s\n", lag.Name, lag.Type, lag.State, lag.Lag, display.Age(&lag.LagSeconds))
+		fmt.Fprintf(w, "%s  %s  %s  lag %d  age %s\n", lag.Name, lag.Type, lag.State, lag.RetainedLag, display.Age(&lag.LagSeconds))
+	}
+	if deleted := lag.Lag - lag.RetainedLag; deleted > 0 {
+		fmt.Fprintf(w, "  records deleted before the group read them: %d (they are not in the lag)\n", deleted)
 	}
 	if lag.Uncommitted > 0 {
 		fmt.Fprintf(w, "  partitions without a commit: %d (their records are not in the lag)\n", lag.Uncommitted)
@@ -75,7 +80,7 @@ func writeLag(w io.Writer, lag client.GroupLag) {
 	}
 	table := newTable("TOPIC", "#PARTITION", "#COMMITTED", "#END", "#LAG", "#AGE", "MEMBER", "CLIENT", "HOST")
 	for _, p := range lag.Partitions {
-		table.row(p.Topic, p.Partition, display.Optional(p.Committed), display.Optional(p.End), display.Optional(p.Lag), display.Age(p.LagSeconds), p.Member, p.ClientID, p.Host)
+		table.row(p.Topic, p.Partition, display.Optional(p.Committed), display.Optional(p.End), display.Optional(p.RetainedLag), display.Age(p.LagSeconds), p.Member, p.ClientID, p.Host)
 	}
 	table.write(w)
 }

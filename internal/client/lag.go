@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -16,8 +17,9 @@ type GroupLag struct {
 	Name        string         `json:"name"`
 	Type        string         `json:"type"`
 	State       string         `json:"state"`
-	Lag         int64          `json:"lag"`         // records
-	LagSeconds  float64        `json:"lag_seconds"` // of the partition that is furthest behind
+	Lag         int64          `json:"lag"`          // records, as in Kafka's tools
+	RetainedLag int64          `json:"retained_lag"` // without the records below the log start
+	LagSeconds  float64        `json:"lag_seconds"`  // of the partition that is furthest behind
 	Uncommitted int            `json:"partitions_without_commit"`
 	Unknown     int            `json:"partitions_with_unknown_lag"` // they have no leader
 	BeyondEnd   int            `json:"partitions_beyond_end"`       // the group would skip their next records
@@ -33,6 +35,8 @@ type PartitionLag struct {
 	Committed *int64 `json:"committed"`
 	End       *int64 `json:"end"`
 	Lag       *int64 `json:"lag"`
+	// RetainedLag is Lag without the records that retention or a trim has deleted.
+	RetainedLag *int64 `json:"retained_lag"`
 	// LagSeconds is the age of the oldest record that is not read yet, by its
 	// timestamp; 0 when all are read.
 	LagSeconds *float64 `json:"lag_seconds"`
@@ -81,7 +85,7 @@ func (lag *GroupLag) measure(ctx context.Context, cl *kgo.Client, g Group, withS
 		return err
 	}
 	rows := lagRows(g, committed)
-	ends, err := endsOf(ctx, kadm.NewClient(cl), rows)
+	starts, ends, err := boundsOf(ctx, kadm.NewClient(cl), rows)
 	if err != nil {
 		return err
 	}
@@ -104,8 +108,8 @@ func (lag *GroupLag) measure(ctx context.Context, cl *kgo.Client, g Group, withS
 		if exact, ok := shareLags[p]; ok && exact >= 0 {
 			records = exact
 		}
-		row.Lag = &records
-		if records > 0 {
+		row.Lag, row.RetainedLag = &records, new(retainedLag(records, starts[p.Topic][p.Number].Offset, end.Offset))
+		if *row.RetainedLag > 0 {
 			behind[p] = *row.Committed
 		} else {
 			row.LagSeconds = new(float64)
@@ -155,20 +159,23 @@ func lagRows(g Group, committed kadm.OffsetResponses) map[Partition]*PartitionLa
 	return rows
 }
 
-// endsOf fetches the end offsets of partitions. It omits those not found.
-func endsOf(ctx context.Context, admin *kadm.Client, rows map[Partition]*PartitionLag) (kadm.ListedOffsets, error) {
+// boundsOf fetches the start and end offsets of partitions. It omits those not found.
+func boundsOf(ctx context.Context, admin *kadm.Client, rows map[Partition]*PartitionLag) (starts, ends kadm.ListedOffsets, err error) {
 	topics := map[string]bool{}
 	for p := range rows {
 		topics[p.Topic] = true
 	}
 	if len(topics) == 0 {
-		return nil, nil
+		return nil, nil, nil
 	}
-	ends, err := admin.ListEndOffsets(ctx, slices.Sorted(maps.Keys(topics))...)
-	if err != nil && !isPartial(err) {
-		return nil, err
+	names := slices.Sorted(maps.Keys(topics))
+	var asking sync.WaitGroup                                               // each request may wait for a partition without a leader
+	asking.Go(func() { starts, _ = admin.ListStartOffsets(ctx, names...) }) // without a start all of the lag counts
+	ends, err = admin.ListEndOffsets(ctx, names...)
+	if asking.Wait(); err != nil && !isPartial(err) {
+		return nil, nil, err
 	}
-	return ends, nil
+	return starts, ends, nil
 }
 
 func (lag *GroupLag) add(rows map[Partition]*PartitionLag) {
@@ -184,13 +191,14 @@ func (lag *GroupLag) add(rows map[Partition]*PartitionLag) {
 		}
 		if row.Lag != nil {
 			lag.Lag += *row.Lag
+			lag.RetainedLag += *row.RetainedLag
 		}
 		if row.LagSeconds != nil {
 			lag.LagSeconds = max(lag.LagSeconds, *row.LagSeconds)
 		}
 	}
 	if lag.BeyondEnd > 0 {
-		lag.Lag = UnknownLag
+		lag.Lag, lag.RetainedLag = UnknownLag, UnknownLag
 	}
 }
 
@@ -204,6 +212,9 @@ func lagBetween(committed, end int64) int64 {
 	}
 	return end - committed
 }
+
+// retainedLag limits a lag to the offsets that a log still has.
+func retainedLag(lag, start, end int64) int64 { return min(lag, max(0, end-start)) }
 
 func sumOfLags(a, b int64) int64 {
 	if a == UnknownLag || b == UnknownLag {

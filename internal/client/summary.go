@@ -17,6 +17,7 @@ import (
 
 // Summary has the sizes, end offsets and lags of all topics and groups. A value that a
 // broker refuses or cannot give is left out. A sum of lags with such a part is UnknownLag.
+// No lag counts the records below a log start.
 type Summary struct {
 	Brokers, Partitions, UnderReplicated, Offline int
 	Bytes, Lag                                    int64
@@ -31,6 +32,7 @@ type TopicSummary struct {
 	Replicas, Groups int
 	Bytes, Lag       int64
 	Ends             []int64 // by partition; -1: not known
+	starts           []int64
 }
 
 // GroupSummary is a group in a Summary.
@@ -45,15 +47,20 @@ type GroupSummary struct {
 // the same time. The ends of the partitions follow the metadata.
 func Summarize(ctx context.Context, cl *kgo.Client) (*Summary, error) {
 	s := &Summary{Topics: map[string]*TopicSummary{}, Groups: map[string]*GroupSummary{}}
-	var dirs []kgo.ResponseShard
+	var dirs, shares []kgo.ResponseShard
 	var committed kadm.FetchOffsetsResponses
 	var requests sync.WaitGroup
 	requests.Go(func() { dirs = cl.RequestSharded(ctx, kmsg.NewPtrDescribeLogDirsRequest()) })
-	requests.Go(func() { committed = s.askGroups(ctx, cl) })
+	requests.Go(func() { committed, shares = s.askGroups(ctx, cl) })
 	err := s.askTopics(ctx, cl)
 	requests.Wait()
 	s.addSizes(dirs)
 	s.renewPassedEnds(ctx, cl, committed)
+	for _, shard := range shares {
+		if shard.Err == nil {
+			s.addShareLags(shard.Resp.(*kmsg.DescribeShareGroupOffsetsResponse))
+		}
+	}
 	s.addLags(committed)
 	return s, err
 }
@@ -80,11 +87,9 @@ func (s *Summary) askTopics(ctx context.Context, cl *kgo.Client) error {
 	})
 	for leader, topics := range led {
 		leaders.Go(func() {
-			req := kmsg.NewPtrListOffsetsRequest()
-			req.Topics = topics
-			if resp, err := req.RequestWith(ctx, cl.Broker(int(leader))); err == nil {
-				s.addEnds(resp)
-			}
+			const latest, earliest = -1, -2
+			s.askOffsets(ctx, cl.Broker(int(leader)), topics, latest, func(t *TopicSummary) []int64 { return t.Ends })
+			s.askOffsets(ctx, cl.Broker(int(leader)), topics, earliest, func(t *TopicSummary) []int64 { return t.starts })
 		})
 	}
 	leaders.Wait()
@@ -93,7 +98,7 @@ func (s *Summary) askTopics(ctx context.Context, cl *kgo.Client) error {
 
 // addTopic counts a topic, and adds each partition to the request to its leader.
 func (s *Summary) addTopic(name string, partitions []kmsg.MetadataResponseTopicPartition, led map[int32][]kmsg.ListOffsetsRequestTopic) {
-	s.Topics[name] = &TopicSummary{Replicas: len(partitions[0].Replicas), Ends: slices.Repeat([]int64{-1}, len(partitions))}
+	s.Topics[name] = &TopicSummary{Replicas: len(partitions[0].Replicas), Ends: slices.Repeat([]int64{-1}, len(partitions)), starts: make([]int64, len(partitions))}
 	s.Partitions += len(partitions)
 	for _, p := range partitions {
 		if len(p.ISR) < len(p.Replicas) {
@@ -107,10 +112,10 @@ func (s *Summary) addTopic(name string, partitions []kmsg.MetadataResponseTopicP
 		if len(topics) == 0 || topics[len(topics)-1].Topic != name {
 			topics = append(topics, kmsg.ListOffsetsRequestTopic{Topic: name})
 		}
-		latest := kmsg.NewListOffsetsRequestTopicPartition()
-		latest.Partition, latest.Timestamp = p.Partition, -1
+		asked := kmsg.NewListOffsetsRequestTopicPartition()
+		asked.Partition = p.Partition
 		last := &topics[len(topics)-1]
-		last.Partitions = append(last.Partitions, latest)
+		last.Partitions = append(last.Partitions, asked)
 		led[p.Leader] = topics
 	}
 }
@@ -123,17 +128,37 @@ func (s *Summary) end(topic string, partition int32) *int64 {
 	return nil
 }
 
-func (s *Summary) addEnds(resp *kmsg.ListOffsetsResponse) {
+// askOffsets stores the offsets that a leader has for a timestamp.
+func (s *Summary) askOffsets(ctx context.Context, leader *kgo.Broker, topics []kmsg.ListOffsetsRequestTopic, timestamp int64, into func(*TopicSummary) []int64) {
+	req := kmsg.NewPtrListOffsetsRequest()
+	for _, t := range topics {
+		t.Partitions = slices.Clone(t.Partitions)
+		for i := range t.Partitions {
+			t.Partitions[i].Timestamp = timestamp
+		}
+		req.Topics = append(req.Topics, t)
+	}
+	resp, err := req.RequestWith(ctx, leader)
+	if err != nil {
+		return
+	}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
-			if end := s.end(t.Topic, p.Partition); end != nil && p.ErrorCode == 0 {
-				*end = p.Offset
+			if s.end(t.Topic, p.Partition) != nil && p.ErrorCode == 0 {
+				into(s.Topics[t.Topic])[p.Partition] = p.Offset
 			}
 		}
 	}
 }
 
-func (s *Summary) askGroups(ctx context.Context, cl *kgo.Client) kadm.FetchOffsetsResponses {
+func (s *Summary) retained(topic string, partition int32, lag int64) int64 {
+	if end := s.end(topic, partition); end != nil && *end >= 0 {
+		return retainedLag(lag, s.Topics[topic].starts[partition], *end)
+	}
+	return lag
+}
+
+func (s *Summary) askGroups(ctx context.Context, cl *kgo.Client) (_ kadm.FetchOffsetsResponses, shares []kgo.ResponseShard) {
 	for _, shard := range cl.RequestSharded(ctx, kmsg.NewPtrListGroupsRequest()) {
 		if shard.Err != nil {
 			continue
@@ -152,13 +177,9 @@ func (s *Summary) askGroups(ctx context.Context, cl *kgo.Client) kadm.FetchOffse
 		}
 	}
 	if sharing.Groups != nil {
-		for _, shard := range cl.RequestSharded(ctx, sharing) {
-			if shard.Err == nil {
-				s.addShareLags(shard.Resp.(*kmsg.DescribeShareGroupOffsetsResponse))
-			}
-		}
+		shares = cl.RequestSharded(ctx, sharing)
 	}
-	return kadm.NewClient(cl).FetchManyOffsets(ctx, committing...)
+	return kadm.NewClient(cl).FetchManyOffsets(ctx, committing...), shares
 }
 
 // addShareLags takes the lags that the coordinator knows (KIP-1226).
@@ -168,7 +189,7 @@ func (s *Summary) addShareLags(resp *kmsg.DescribeShareGroupOffsetsResponse) {
 		for _, t := range described.Topics {
 			for _, p := range t.Partitions {
 				if g != nil && p.ErrorCode == 0 && (p.Lag >= 0 || p.StartOffset >= 0) {
-					g.TopicLags[t.Topic] = sumOfLags(g.TopicLags[t.Topic], max(p.Lag, UnknownLag))
+					g.TopicLags[t.Topic] = sumOfLags(g.TopicLags[t.Topic], s.retained(t.Topic, p.Partition, max(p.Lag, UnknownLag)))
 				}
 			}
 		}
@@ -217,7 +238,7 @@ func (s *Summary) addLags(committed kadm.FetchOffsetsResponses) {
 	for name, g := range s.Groups {
 		committed[name].Fetched.Each(func(o kadm.OffsetResponse) {
 			if end := s.end(o.Topic, o.Partition); end != nil && o.Err == nil && o.At >= 0 {
-				g.TopicLags[o.Topic] = sumOfLags(g.TopicLags[o.Topic], lagBetween(o.At, *end))
+				g.TopicLags[o.Topic] = sumOfLags(g.TopicLags[o.Topic], s.retained(o.Topic, o.Partition, lagBetween(o.At, *end)))
 			}
 		})
 		for topic, lag := range g.TopicLags {

@@ -9,7 +9,7 @@ import (
 
 // A partition without a leader has no known end. Its readers have not caught up.
 func TestUnknownEndIsNoLagOfZero(t *testing.T) {
-	s := &Summary{Topics: map[string]*TopicSummary{"t": {Ends: []int64{10, -1}}}, Groups: map[string]*GroupSummary{}}
+	s := &Summary{Topics: map[string]*TopicSummary{"t": {Ends: []int64{10, -1}, starts: []int64{0, 0}}}, Groups: map[string]*GroupSummary{}}
 	committed := kadm.FetchOffsetsResponses{}
 	for name, partitions := range map[string][]int32{"both": {0, 1}, "first": {0}, "second": {1}} {
 		offsets := map[int32]kadm.OffsetResponse{}

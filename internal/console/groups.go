@@ -60,9 +60,12 @@ func (c *call) showLag() error {
 	if g.BeyondEnd > 0 {
 		age = ageCell(nil)
 	}
-	c.addFacts([]fact{{"TYPE", textCell(g.Type)}, {"STATE", stateCell(g.State)}, {"LAG", lagCell(g.Lag)}, {"AGE", age}})
+	c.addFacts([]fact{{"TYPE", textCell(g.Type)}, {"STATE", stateCell(g.State)}, {"LAG", lagCell(g.RetainedLag)}, {"AGE", age}})
 	if g.BeyondEnd > 0 {
 		c.addText("partitions with an offset beyond the end: %d (the group would skip their next records; reset its offsets)", g.BeyondEnd)
+	}
+	if deleted := g.Lag - g.RetainedLag; deleted > 0 {
+		c.addText("records deleted before the group read them: %d (they are not in the lag)", deleted)
 	}
 	if g.Unknown > 0 {
 		c.addText("partitions whose end is unknown: %d (the real lag may be higher)", g.Unknown)
@@ -76,8 +79,8 @@ func (c *call) showLag() error {
 	}
 	t := newTableData("TOPIC", "#PARTITION", "#COMMITTED", "#END", "#LAG", "#AGE", "MEMBER", "CLIENT", "HOST")
 	for _, p := range g.Partitions {
-		committed, lag := optionalCell(p.Committed), optionalCell(p.Lag)
-		if p.Lag != nil && *p.Lag > 0 { // to the record at which the group stands
+		committed, lag := optionalCell(p.Committed), optionalCell(p.RetainedLag)
+		if p.RetainedLag != nil && *p.RetainedLag > 0 { // to the record at which the group stands
 			lag.URL = (&message{topic: p.Topic, Partition: p.Partition}).recordURL("topic", count(*p.Committed))
 			committed.URL = lag.URL
 		}

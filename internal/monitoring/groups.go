@@ -92,10 +92,10 @@ func eachTopic(partitions []GroupLag, f func(topic string, of []GroupLag)) {
 	}
 }
 
-// groupMax emits a group's largest partition lag, and the longest wait, each only if it is
+// groupMax emits a group's largest partition lag, its retained lag and the longest wait, each only if it is
 // known for all partitions. The largest of some would look like a group that has caught up.
 func (s *scrape) groupMax(g Group, now time.Time) {
-	maxLag, longest := int64(-1), 0.0
+	maxLag, retained, longest := int64(-1), int64(0), 0.0
 	complete := true
 	for i := range g.Partitions {
 		l := &g.Partitions[i]
@@ -103,6 +103,7 @@ func (s *scrape) groupMax(g Group, now time.Time) {
 			return
 		}
 		maxLag = max(maxLag, l.lag())
+		retained += max(0, l.End-l.from())
 		seconds, ok := l.seconds(now)
 		complete = complete && ok
 		longest = max(longest, seconds)
@@ -111,6 +112,7 @@ func (s *scrape) groupMax(g Group, now time.Time) {
 		return
 	}
 	s.gauge("kafka_consumergroup_group_max_lag", "Largest lag of the group in a partition.", float64(maxLag), "group", g.ID)
+	s.gauge("ottla_group_retained_lag", "Records that the group has not read, and that are not deleted.", float64(retained), "group", g.ID)
 	if complete {
 		s.gauge("kafka_consumergroup_group_max_lag_seconds", "Longest wait of a record that the group has not read.", longest, "group", g.ID)
 	}
