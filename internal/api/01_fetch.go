@@ -240,6 +240,9 @@ func newFetchKey(id metadata.UUID, topic string, partition int32, byID bool) fet
 
 func (c *fetchCall) limits(r *Request) {
 	c.maxBytes, c.withheld = r.fetchLimit(max(0, int(min(c.req.MaxBytes, c.h.Config().Network.FetchMaxBytes))))
+	if c.withheld { // the debt may be paid before the response is sent, and older readers would take that for the end of the log
+		c.response.ThrottleMillis = 1
+	}
 	c.minBytes = max(0, min(int(c.req.MinBytes), c.maxBytes))
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	admin "ottla/internal/client"
+	"ottla/internal/fetch"
 	"ottla/internal/health"
 	"ottla/internal/metadata"
 	"ottla/internal/objstore"
@@ -284,11 +285,11 @@ func TestToolsWithASlowOrFailingBucket(t *testing.T) {
 	withTiering(t, 1, func(t *testing.T, r *tierRig) {
 		r.evictTwelve()
 		ctx, n := t.Context(), r.nodes[1]
-		cl, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers("n1:9092"), kgo.Dialer(r.outside.Dial)}, admin.ProbeOptions...)...)
+		cl, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers("n1:9092"), kgo.Dialer(r.outside.Dial)}, fetch.ReaderOptions()...)...)
 		r.world(1).must(err)
 		defer cl.Close()
 		r.inject(objstore.OpGet, objstore.Fault{Delay: 3 * time.Second})
-		reader := admin.Reader{Client: cl, Each: func(*kgo.Record, int32) error { return nil }, Left: map[admin.Partition]*admin.OffsetRange{
+		reader := fetch.Reader{Client: cl, Each: func(*kgo.Record, int32) error { return nil }, Left: map[admin.Partition]*fetch.Range{
 			{Topic: "t"}: {TopicID: r.image().TopicByName("t").ID, Until: 13},
 		}}
 		if err := reader.Run(ctx); err != nil || reader.Done != 13 {

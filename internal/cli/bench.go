@@ -157,9 +157,9 @@ func (t *benchTopic) bounds(ctx context.Context, l *link, cl *kgo.Client, topic 
 	ctx, cancel := context.WithTimeout(ctx, l.timeout)
 	defer cancel()
 	t.start, t.ends = map[int32]int64{}, map[int32]int64{}
-	all, err := client.ListBounds(ctx, kadm.NewClient(cl), []string{topic}, client.Span{}, false)
+	all, err := client.PlanRead(ctx, cl, client.Selection{Topics: []string{topic}, Span: client.Span{From: client.AtStart, Until: client.AtEnd}})
 	for p, b := range all {
-		t.start[p.Number], t.ends[p.Number] = b.Start, b.End
+		t.start[p.Number], t.ends[p.Number] = b.Next, b.Until
 	}
 	return err
 }

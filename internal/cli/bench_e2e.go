@@ -9,6 +9,7 @@ import (
 
 	"ottla/internal/cli/bench"
 	"ottla/internal/client"
+	"ottla/internal/fetch"
 )
 
 // benchEndToEndFlags are the flags of bench e2e.
@@ -97,7 +98,7 @@ func (a *App) runBenchEndToEnd(ctx context.Context, l *link, f *benchEndToEndFla
 	for p, end := range t.ends {
 		from[p] = kgo.NewOffset().At(end)
 	}
-	consumer, err := l.connect(ctx, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: from}), kgo.FetchMaxWait(client.FetchWait))
+	consumer, err := l.connect(ctx, kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: from}), kgo.FetchMaxWait(fetch.Wait))
 	if err != nil {
 		return err
 	}

@@ -14,6 +14,7 @@ import (
 
 	"ottla/internal/cli/bench"
 	"ottla/internal/client"
+	"ottla/internal/fetch"
 	"ottla/internal/record"
 )
 
@@ -160,7 +161,7 @@ func joinAt(ctx context.Context, l *link, group, topic string, from map[int32]in
 		return offsets, nil
 	}
 	member, err := l.connect(ctx, kgo.ConsumerGroup(group), kgo.ConsumeTopics(topic), kgo.DisableAutoCommit(),
-		kgo.AdjustFetchOffsetsFn(start), kgo.FetchMaxWait(client.FetchWait))
+		kgo.AdjustFetchOffsetsFn(start), kgo.FetchMaxWait(fetch.Wait))
 	if err != nil {
 		return nil, err
 	}

@@ -14,6 +14,7 @@ import (
 
 	"ottla/internal/cli/bench"
 	"ottla/internal/client"
+	"ottla/internal/fetch"
 	"ottla/internal/xsync"
 )
 
@@ -126,7 +127,7 @@ func createShareGroup(ctx context.Context, cl *kgo.Client, group string, offsets
 // begins when the consumer has received a first record.
 func (a *App) shareEndToEnd(ctx context.Context, l *link, producer *kgo.Client, ends map[int32]int64, load *bench.EndToEnd, quiet bool) error {
 	return a.withShareGroup(ctx, l, producer, load.Topic, ends, func(group string) error {
-		consumer, err := l.connect(ctx, kgo.ShareGroup(group), kgo.ConsumeTopics(load.Topic), kgo.FetchMaxWait(client.FetchWait))
+		consumer, err := l.connect(ctx, kgo.ShareGroup(group), kgo.ConsumeTopics(load.Topic), kgo.FetchMaxWait(fetch.Wait))
 		if err != nil {
 			return err
 		}

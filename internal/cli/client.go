@@ -238,12 +238,7 @@ func (l *link) ping(ctx context.Context, cl *kgo.Client, servers []string) error
 
 // do connects, runs a short command within its timeout, and closes.
 func (l *link) do(cmd *cobra.Command, run func(ctx context.Context, cl *kgo.Client) error) error {
-	return l.doWith(cmd, nil, run)
-}
-
-// doWith is like do, with extra client options.
-func (l *link) doWith(cmd *cobra.Command, more []kgo.Opt, run func(ctx context.Context, cl *kgo.Client) error) error {
-	cl, err := l.connect(cmd.Context(), more...)
+	cl, err := l.connect(cmd.Context())
 	if err != nil {
 		return err
 	}

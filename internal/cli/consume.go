@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/client"
+	"ottla/internal/fetch"
 )
 
 // consumeFlags are the flags of consume.
@@ -32,6 +33,8 @@ type consumeFlags struct {
 	protocol     string
 	shareGroup   string
 	ack          string
+	// offline names the partitions that had no leader when the read was planned.
+	offline error
 }
 
 func (a *App) consume() *cobra.Command {
@@ -156,7 +159,7 @@ func (a *App) runConsume(ctx context.Context, f *consumeFlags, topics []string) 
 	if f.group != "" {
 		return a.runGroup(ctx, f, topics, what, format)
 	}
-	cl, err := f.link.connect(ctx, kgo.KeepControlRecords(), kgo.FetchMaxWait(client.FetchWait))
+	cl, err := f.link.connect(ctx, fetch.ReaderOptions()...)
 	if err != nil {
 		return err
 	}
@@ -169,7 +172,7 @@ func (a *App) runConsume(ctx context.Context, f *consumeFlags, topics []string) 
 	r.Client, r.Left = cl, plan
 	err = r.Run(ctx)
 	a.printed = true // no error object after the records
-	return errors.Join(err, r.out.Flush())
+	return r.finish(ctx, f, err)
 }
 
 // checkIsolation makes the isolation flag override the other client settings. It
@@ -187,10 +190,13 @@ func (f *consumeFlags) checkIsolation() error {
 }
 
 // plan asks the cluster where the partitions of the topics begin and end.
-func (f *consumeFlags) plan(ctx context.Context, cl *kgo.Client, names []string, what client.Span) (map[client.Partition]*client.OffsetRange, error) {
+func (f *consumeFlags) plan(ctx context.Context, cl *kgo.Client, names []string, what client.Span) (map[client.Partition]*fetch.Range, error) {
 	ctx, cancel := context.WithTimeout(ctx, f.link.timeout)
 	defer cancel()
-	return client.PlanRead(ctx, cl, client.Selection{Topics: names, Regex: f.pattern, Partitions: f.partitions, Span: what, Committed: f.isolation == client.ReadCommitted})
+	return client.PlanRead(ctx, cl, client.Selection{
+		Topics: names, Regex: f.pattern, Partitions: f.partitions, Span: what, Committed: f.isolation == client.ReadCommitted,
+		Offline: func(err error) { f.offline = err },
+	})
 }
 
 const envelopeGrammar = `-J prints kcat's object for each record, which is not valid JSON if a record is not UTF-8.

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/client"
+	"ottla/internal/fetch"
 )
 
 const groupGrammar = `With -g GROUP the command joins that consumer group. The members share the partitions,
@@ -31,10 +32,10 @@ type groupReading struct {
 	flags *consumeFlags
 	// plans holds the assigned partitions. Those that have not reached their bound are
 	// also in left.
-	plans map[client.Partition]*client.OffsetRange
+	plans map[client.Partition]*fetch.Range
 	// bounds holds the readable ranges at the start of the command. It stays empty if the
 	// command reads without an end.
-	bounds    map[client.Partition]*client.OffsetRange
+	bounds    map[client.Partition]*fetch.Range
 	given     bool // partitions were assigned at least once
 	idlePolls int  // in a row
 }
@@ -59,7 +60,7 @@ func (a *App) runGroup(ctx context.Context, f *consumeFlags, topics []string, wh
 	if err != nil {
 		return usage(err)
 	}
-	r := &groupReading{flags: f, plans: map[client.Partition]*client.OffsetRange{}}
+	r := &groupReading{flags: f, plans: map[client.Partition]*fetch.Range{}}
 	if err := r.findBounds(ctx, topics, what); err != nil {
 		return err
 	}
@@ -89,7 +90,7 @@ func (a *App) runGroup(ctx context.Context, f *consumeFlags, topics []string, wh
 		abandon() // or Close would go on looking for the coordinator
 		a.Notef("ottla: leaving group %s: %s", f.group, client.NewProblem(left, ""))
 	}
-	return errors.Join(err, r.out.Flush())
+	return r.finish(ctx, f, err)
 }
 
 // groupOptions are the client's options for a member of the group.
@@ -105,7 +106,7 @@ func (f *consumeFlags) groupOptions(topics []string, what client.Span) ([]kgo.Op
 		return nil, errors.New("-g cannot stop at an offset: other members may read what stands before it")
 	}
 	opts := []kgo.Opt{
-		kgo.KeepControlRecords(), kgo.FetchMaxWait(client.FetchWait),
+		kgo.KeepControlRecords(), kgo.FetchMaxWait(fetch.Wait),
 		kgo.ConsumerGroup(f.group), kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(),
 	}
 	switch {
@@ -164,7 +165,7 @@ func (r *groupReading) assigned(_ context.Context, cl *kgo.Client, partitions ma
 	for topic, numbers := range partitions {
 		for _, number := range numbers {
 			p := client.Partition{Topic: topic, Number: number}
-			plan := client.OffsetRange{Until: -1}
+			plan := fetch.Range{Until: -1}
 			if bound := r.bounds[p]; bound != nil {
 				plan = *bound
 			}
@@ -187,7 +188,7 @@ func (r *groupReading) revoked(_ context.Context, _ *kgo.Client, partitions map[
 // written.
 func (r *groupReading) run(ctx context.Context) error {
 	for {
-		fetches, idle := client.Poll(ctx, r.Client)
+		fetches, idle := fetch.Poll(ctx, r.Client)
 		if interrupted(ctx) {
 			return nil
 		}

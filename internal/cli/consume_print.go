@@ -4,17 +4,19 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/client"
+	"ottla/internal/fetch"
 )
 
 // reading prints the records of a reader.
 type reading struct {
-	client.Reader
+	fetch.Reader
 	app   *App
 	print formatter // nil: envelopes
 	// decode changes a record before it is printed; it may be nil.
@@ -28,13 +30,23 @@ type reading struct {
 
 func (a *App) newReading(ctx context.Context, f *consumeFlags, format formatter) *reading {
 	r := &reading{app: a, print: format, decode: f.decoder(ctx, format), out: bufio.NewWriterSize(a.Out, 64<<10)}
-	r.Reader = client.Reader{Left: map[client.Partition]*client.OffsetRange{}, Count: f.count, Each: r.one, Flush: r.flushOutput, Lost: a.noteDataLoss}
+	r.Reader = fetch.Reader{Left: map[client.Partition]*fetch.Range{}, Count: f.count, Each: r.one, Flush: r.flushOutput, Lost: a.noteDataLoss, Removed: a.noteError}
 	r.Match = func(rec *kgo.Record) (bool, error) { return f.filter.matches(ctx, rec) }
 	return r
 }
 
+func (a *App) noteError(err error) { a.Notef("ottla: %v", err) }
+
 func (a *App) noteDataLoss(lost *kgo.ErrDataLoss) {
 	a.Notef("ottla: %s [%d]: records up to offset %d were lost, going on at %d", lost.Topic, lost.Partition, lost.ConsumedTo, lost.ResetTo)
+}
+
+// finish fails if a read to the end has left out partitions.
+func (r *reading) finish(ctx context.Context, f *consumeFlags, err error) error {
+	if err == nil && f.offline != nil && !interrupted(ctx) && (r.Count == 0 || r.Done < r.Count) {
+		err = fmt.Errorf("the result is incomplete: %w", f.offline)
+	}
+	return errors.Join(err, r.out.Flush())
 }
 
 func (r *reading) flushOutput() error {

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/client"
+	"ottla/internal/fetch"
 )
 
 const shareGrammar = `With --share-group GROUP the command takes records from a queue (KIP-932). Each record goes
@@ -61,7 +62,7 @@ func (a *App) runShare(ctx context.Context, f *consumeFlags, topics []string, fo
 	alive, abandon := context.WithCancel(context.WithoutCancel(ctx))
 	defer abandon()
 	// The client must not fetch ahead: each record that it acquires costs a delivery.
-	cl, err := f.link.connect(ctx, kgo.ShareGroup(f.group), kgo.ConsumeTopics(r.topics.Names()...), kgo.FetchMaxWait(client.FetchWait),
+	cl, err := f.link.connect(ctx, kgo.ShareGroup(f.group), kgo.ConsumeTopics(r.topics.Names()...), kgo.FetchMaxWait(fetch.Wait),
 		kgo.ShareMaxRecords(int32(r.wanted())), kgo.ShareMaxRecordsStrict(), kgo.ShareAckCallback(r.acknowledged), kgo.WithContext(alive))
 	if err != nil {
 		return err
@@ -84,7 +85,7 @@ func (r *shareReading) findTopics(ctx context.Context, names []string) error {
 	defer cancel()
 	r.topics, err = client.FindTopics(ctx, cl, names, r.flags.pattern)
 	r.topics.EachPartition(func(p kadm.PartitionDetail) {
-		r.Left[client.Partition{Topic: p.Topic, Number: p.Partition}] = &client.OffsetRange{Until: -1}
+		r.Left[client.Partition{Topic: p.Topic, Number: p.Partition}] = &fetch.Range{Until: -1}
 	})
 	return err
 }
@@ -99,7 +100,7 @@ func (r *shareReading) wanted() int {
 
 func (r *shareReading) run(ctx context.Context) error {
 	for r.wanted() > 0 && !interrupted(ctx) {
-		polling, cancel := context.WithTimeout(ctx, client.IdleTime)
+		polling, cancel := context.WithTimeout(ctx, fetch.IdleTime)
 		fetches := r.Client.PollRecords(polling, r.wanted())
 		idle := polling.Err() != nil && fetches.NumRecords() == 0
 		cancel()

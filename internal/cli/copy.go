@@ -137,7 +137,7 @@ func (a *App) runCopy(ctx context.Context, f *copyFlags, source, target string) 
 	})
 	result, err := client.Copy(ctx, f.from.connect, f.target().connect, client.CopyOptions{
 		Source: source, Target: target, Span: what, Follow: f.follow, Partitions: f.partitions, Count: f.count, Match: f.match(),
-		ByKey: f.byKey, Codec: codec, Timeout: f.from.timeout, Lost: a.noteDataLoss, Copied: written.Add, DryRun: f.dryRun,
+		ByKey: f.byKey, Codec: codec, Timeout: f.from.timeout, Lost: a.noteDataLoss, Removed: a.noteError, Copied: written.Add, DryRun: f.dryRun,
 		Open: func(note string) { a.Notef("ottla: %s", note) },
 		Writing: func(r *kgo.Record) {
 			checkReaders()

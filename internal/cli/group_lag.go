@@ -26,7 +26,7 @@ func (a *App) groupLag(l *link) *cobra.Command {
 		ValidArgsFunction: a.completeGroups(l, 0),
 		Example:           example("ottla group lag billing --format json"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			return l.doWith(cmd, client.ProbeOptions, func(ctx context.Context, cl *kgo.Client) error {
+			return l.do(cmd, func(ctx context.Context, cl *kgo.Client) error {
 				lags, err := client.Lags(ctx, cl, args)
 				if err != nil {
 					return err

@@ -51,7 +51,7 @@ ottla group reset-offsets billing --from-file offsets.csv --execute`),
 				return usage(err)
 			}
 			r.Share = f.share
-			return l.doWith(cmd, client.ProbeOptions, func(ctx context.Context, cl *kgo.Client) error {
+			return l.do(cmd, func(ctx context.Context, cl *kgo.Client) error {
 				return a.resetOffsets(ctx, cl, f, r)
 			})
 		},

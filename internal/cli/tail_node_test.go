@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/client"
+	"ottla/internal/fetch"
 	"ottla/ottlatest"
 )
 
@@ -35,9 +36,9 @@ func TestCheckTails(t *testing.T) {
 	for _, c := range []struct {
 		next, until int64
 		givenUp     bool
-	}{{3, 3, true}, {2, 3, false}, {0, 3, false}, {3, 4, false}, {3, -1, false}} {
+	}{{2, 3, false}, {0, 3, false}, {3, 4, false}, {3, -1, false}} {
 		p := client.Partition{Topic: "t", Number: 0}
-		r := &client.Reader{Client: cl, Left: map[client.Partition]*client.OffsetRange{
+		r := &fetch.Reader{Client: cl, Left: map[client.Partition]*fetch.Range{
 			p: {TopicID: topic.ID, Next: c.next, Until: c.until},
 		}}
 		if err := r.CheckTails(t.Context()); err != nil {

@@ -13,6 +13,7 @@ import (
 
 	"ottla/internal/acl"
 	"ottla/internal/config"
+	"ottla/internal/fetch"
 )
 
 // authorizerSettings are the configs of the brokers that decide beside the ACLs.
@@ -200,11 +201,11 @@ func readRunAs(ctx context.Context, cl *kgo.Client, kind kmsg.ConfigResourceType
 		return r, nil
 	}
 	if err != nil {
-		return r, mayPass(err)
+		return r, fetch.MayPass(err)
 	}
 	text, err := configValue(ctx, cl, kind, name, config.RunAs)
 	if err != nil && !isCode(err, kerr.GroupAuthorizationFailed, kerr.TopicAuthorizationFailed) {
-		return r, mayPass(err)
+		return r, fetch.MayPass(err)
 	}
 	r.user, _ = acl.ParseCaller(text) // it is empty if the user is unknown
 	return r, nil

@@ -102,18 +102,3 @@ func addBucket(ctx context.Context, cl *kgo.Client, topics []Topic) {
 		}
 	}
 }
-
-// IsEvicted tells whether an offset is only in remote storage, or may be. A leader answers a
-// fetch there without records until it has downloaded them.
-func IsEvicted(ctx context.Context, leader kmsg.Requestor, p Partition, offset int64) bool {
-	const earliestLocal, since = -4, 8 // KIP-405
-	req, asked := kmsg.NewPtrListOffsetsRequest(), kmsg.NewListOffsetsRequestTopicPartition()
-	asked.Partition, asked.Timestamp = p.Number, earliestLocal
-	req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: p.Topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{asked}}}
-	resp, err := req.RequestWith(ctx, leader)
-	if err != nil || len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return true
-	}
-	got := resp.Topics[0].Partitions[0]
-	return resp.Version >= since && (got.ErrorCode != 0 || offset < got.Offset)
-}

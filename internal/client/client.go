@@ -7,8 +7,8 @@
 // the whole call failed. An item that failed alone has a Problem, or is listed as a
 // Failure.
 //
-// Each file has one subject. Start reading at topics.go, and at PlanRead and Reader
-// for records.
+// Each file has one subject. Start reading at topics.go, and at PlanRead and package
+// fetch for records.
 package client
 
 func deref(s *string) string {

@@ -9,9 +9,12 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/fetch"
 )
 
 // CopyOptions says what Copy copies.
@@ -24,11 +27,12 @@ type CopyOptions struct {
 	ByKey          bool                   // choose partitions by key, even if their numbers could be kept
 	Codec          *kgo.CompressionCodec  // nil: that of the source
 	Timeout        time.Duration          // of the lookups, and of the last flush
-	Lost           func(*kgo.ErrDataLoss) // see Reader
+	Lost           func(*kgo.ErrDataLoss) // see fetch.Reader
+	Removed        func(error)            // see fetch.Reader
 	Open           func(note string)      // see Selection
 
 	// Ranges, unless it is empty, replaces Span. Nothing is copied of a partition that it lacks.
-	Ranges map[int32]OffsetRange
+	Ranges map[int32]fetch.Range
 	// Match, if set, selects the records. Only those count for Count.
 	Match func(context.Context, *kgo.Record) (bool, error)
 	// Writing, if set, gets each record of the source before it is written, or would be.
@@ -54,7 +58,7 @@ func Copy(ctx context.Context, from, to ConnectFunc, o CopyOptions) (*CopyResult
 	if o.Uncommitted {
 		isolation = kgo.ReadUncommitted()
 	}
-	reader, err := from(ctx, kgo.KeepControlRecords(), kgo.FetchMaxWait(FetchWait), kgo.FetchIsolationLevel(isolation))
+	reader, err := from(ctx, fetch.ReaderOptions(kgo.FetchIsolationLevel(isolation))...)
 	if err != nil {
 		return nil, err
 	}
@@ -105,6 +109,8 @@ type copying struct {
 	refusals Refusals
 	stop     context.CancelFunc // stops reading
 
+	throttledUntil atomic.Int64 // ns since 1970
+
 	mu     sync.Mutex
 	result CopyResult
 	failed error // the first produce error
@@ -134,14 +140,14 @@ func (c *copying) connect(ctx context.Context, partitions int) (*kgo.Client, err
 	if c.Codec != nil {
 		compression = kgo.ProducerBatchCompression(*c.Codec)
 	}
-	opts := []kgo.Opt{kgo.ProducerBatchMaxBytes(MaxBatchBytes), compression, kgo.RecordRetries(copyRetries)}
+	opts := []kgo.Opt{kgo.ProducerBatchMaxBytes(MaxBatchBytes), compression, kgo.RecordRetries(copyRetries), kgo.WithHooks(c)}
 	if c.exact {
 		opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	}
 	return c.refusals.Connect(ctx, c.to, opts...)
 }
 
-func (c *copying) run(ctx context.Context, reader, writer *kgo.Client, plan map[Partition]*OffsetRange) (*CopyResult, error) {
+func (c *copying) run(ctx context.Context, reader, writer *kgo.Client, plan map[Partition]*fetch.Range) (*CopyResult, error) {
 	began := time.Now()
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
@@ -149,7 +155,7 @@ func (c *copying) run(ctx context.Context, reader, writer *kgo.Client, plan map[
 	for p, left := range plan {
 		c.result.Next[p.Number] = left.Next
 	}
-	r := &Reader{Client: reader, Left: maps.Clone(plan), Count: c.Count, Lost: c.Lost}
+	r := &fetch.Reader{Client: reader, Left: maps.Clone(plan), Count: c.Count, Lost: c.Lost, Removed: c.Removed}
 	r.Each = func(from *kgo.Record, _ int32) error {
 		c.one(from)
 		return nil
@@ -161,9 +167,7 @@ func (c *copying) run(ctx context.Context, reader, writer *kgo.Client, plan map[
 		}
 	}
 	err := r.Run(ctx)
-	flushing, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.Timeout)
-	defer cancel()
-	err = errors.Join(err, writer.Flush(flushing))
+	err = errors.Join(err, c.flush(ctx))
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.failed != nil {
@@ -179,6 +183,23 @@ func (c *copying) run(ctx context.Context, reader, writer *kgo.Client, plan map[
 	result := c.result
 	result.Next = maps.Clone(result.Next) // after a timeout, acknowledgements may still arrive
 	return &result, err
+}
+
+// OnBrokerThrottle implements kgo.HookBrokerThrottle.
+func (c *copying) OnBrokerThrottle(_ kgo.BrokerMetadata, pause time.Duration, _ bool) {
+	c.throttledUntil.Store(max(c.throttledUntil.Load(), time.Now().Add(pause).UnixNano()))
+}
+
+// flush waits for the last acknowledgements. Unless ctx has ended, the pauses of a quota do not count against the timeout.
+func (c *copying) flush(ctx context.Context) error {
+	for {
+		began := time.Now()
+		flushing, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.Timeout)
+		err := c.writer.Flush(flushing)
+		if cancel(); err == nil || ctx.Err() != nil || c.throttledUntil.Load() < began.UnixNano() {
+			return err
+		}
+	}
 }
 
 // one produces one record. It is called in order for each partition.

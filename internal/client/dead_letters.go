@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/fetch"
 	"ottla/internal/textfile"
 )
 
@@ -104,7 +105,7 @@ func deadLetterTopic(ctx context.Context, cl *kgo.Client, group string) (string,
 	const key = "errors.deadletterqueue.topic.name"
 	topic, err := configValue(ctx, cl, kmsg.ConfigResourceTypeGroupConfig, group, key)
 	if err != nil || topic != "" {
-		return topic, mayPass(err)
+		return topic, fetch.MayPass(err)
 	}
 	names := GroupNames(ctx, cl)()
 	if near := textfile.Nearest(group, names); near != "" && !slices.Contains(names, group) {

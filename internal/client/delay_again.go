@@ -15,6 +15,7 @@ import (
 	"ottla/internal/acl"
 	"ottla/internal/config"
 	"ottla/internal/delay/header"
+	"ottla/internal/fetch"
 )
 
 // DeliverLost writes the records of Lost to the target, as their leader would. The next FindDelivered
@@ -47,7 +48,7 @@ func (d *Delivered) DeliverLost(ctx context.Context, cl *kgo.Client, t *Topic, o
 
 // checkDelayUser refuses what the leader would: the command may have more rights than the topic's user.
 func checkDelayUser(ctx context.Context, cl *kgo.Client, t *Topic, timeout time.Duration) error {
-	return retryWithin(ctx, timeout, func(ctx context.Context) error {
+	return fetch.RetryWithin(ctx, timeout, func(ctx context.Context) error {
 		r, err := readRunAs(ctx, cl, kmsg.ConfigResourceTypeTopic, t.Name)
 		if err == nil && r.deniesWrite(t.DelayTarget()) {
 			return fmt.Errorf("%s stays paused, because its user %s may not write to %s: allow it, or name another user in %s",
@@ -80,8 +81,8 @@ func (d *Delivered) writeLost(ctx context.Context, cl *kgo.Client, t *Topic, tim
 		if err != nil {
 			return err
 		}
-		log.fetchBytes = originalFetchBytes
-		finder := &recordFinder{log: log, scan: scans[0]}
+		log.FetchBytes = originalFetchBytes
+		finder := &fetch.Finder{Log: log, Scan: scans[0]}
 		for len(offsets) > 0 {
 			batch, err := d.nextBatch(ctx, finder, t, offsets, timeout)
 			if err == nil {
@@ -100,11 +101,11 @@ func (d *Delivered) writeLost(ctx context.Context, cl *kgo.Client, t *Topic, tim
 }
 
 // nextBatch returns the deliveries of the first offsets, at least one.
-func (d *Delivered) nextBatch(ctx context.Context, finder *recordFinder, t *Topic, offsets []int64, timeout time.Duration) (batch []*kgo.Record, _ error) {
+func (d *Delivered) nextBatch(ctx context.Context, finder *fetch.Finder, t *Topic, offsets []int64, timeout time.Duration) (batch []*kgo.Record, _ error) {
 	const framing = 100
 	room := d.batchBytes
 	for _, offset := range offsets {
-		r, err := finder.at(ctx, timeout, offset)
+		r, err := finder.At(ctx, offset)
 		if err != nil {
 			return nil, err
 		}

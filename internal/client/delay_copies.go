@@ -14,6 +14,7 @@ import (
 
 	"ottla/internal/config"
 	"ottla/internal/delay/header"
+	"ottla/internal/fetch"
 )
 
 // A delay topic and its restored copies have the same records. The one that is started first
@@ -44,7 +45,7 @@ func (s *deliveredSearch) readLog(ctx context.Context, topic string) (*delayLog,
 	if err != nil {
 		return nil, err
 	}
-	l.start, l.end = p.start, p.end
+	l.start, l.end = p.Start, p.End
 	return l, nil
 }
 
@@ -170,16 +171,16 @@ func relatedProducers(ctx context.Context, cl *kgo.Client, timeout time.Duration
 	if len(self.Former) == 0 { // a release before 0.5.0 may have restored it
 		return related, nil
 	}
-	return related, retryWithin(ctx, timeout, func(ctx context.Context) error {
+	return related, fetch.RetryWithin(ctx, timeout, func(ctx context.Context) error {
 		listed, err := kmsg.NewPtrListTransactionsRequest().RequestWith(ctx, cl)
 		if err != nil {
-			return mayPass(err)
+			return fetch.MayPass(err)
 		}
 		for _, t := range listed.TransactionStates {
 			if strings.HasPrefix(t.TransactionalID, config.DelayTransactionalIDs) {
 				related[t.ProducerID] = slices.ContainsFunc(self.IDs(), func(id string) bool { return strings.Contains(t.TransactionalID, id) })
 			}
 		}
-		return mayPass(kerr.ErrorForCode(listed.ErrorCode))
+		return fetch.MayPass(kerr.ErrorForCode(listed.ErrorCode))
 	})
 }

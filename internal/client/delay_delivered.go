@@ -15,6 +15,7 @@ import (
 
 	"ottla/internal/config"
 	"ottla/internal/delay/header"
+	"ottla/internal/fetch"
 	"ottla/internal/record"
 )
 
@@ -54,7 +55,7 @@ type StartOptions struct {
 // Rejected: a time from the operator. A partition that was late would lose its overdue records.
 func FindDelivered(ctx context.Context, cl *kgo.Client, t *Topic, o StartOptions) (*Delivered, error) {
 	var topics *identities
-	err := retryWithin(ctx, o.Timeout, func(ctx context.Context) (err error) {
+	err := fetch.RetryWithin(ctx, o.Timeout, func(ctx context.Context) (err error) {
 		topics, err = readIdentities(ctx, cl)
 		return err
 	})
@@ -160,17 +161,17 @@ func (s *deliveredSearch) run(ctx context.Context) (err error) {
 }
 
 // each reads the committed records and the markers from a time on, up to the high watermark. So it waits for open transactions.
-func (s *deliveredSearch) each(ctx context.Context, topic string, from time.Time, visit func(*kgo.Record)) (*scan, error) {
+func (s *deliveredSearch) each(ctx context.Context, topic string, from time.Time, visit func(*kgo.Record)) (*fetch.Scan, error) {
 	log, scans, err := openToEnd(ctx, s.client, s.Timeout, topic, []int32{s.partition})
 	if err != nil {
 		return nil, err
 	}
-	first, err := log.offsetsSince(ctx, s.Timeout, from)
+	first, err := log.OffsetsSince(ctx, from)
 	if err != nil {
 		return nil, err
 	}
-	log.committed = true
-	return scans[0], log.each(ctx, s.Timeout, scans[0], first[s.partition], visit)
+	log.Committed = true
+	return scans[0], log.Each(ctx, scans[0], first[s.partition], visit)
 }
 
 func (s *deliveredSearch) readTarget(ctx context.Context) error {
@@ -179,13 +180,13 @@ func (s *deliveredSearch) readTarget(ctx context.Context) error {
 	}
 	p, err := s.readDeliveries(ctx, s.target, s.keys)
 	if err == nil {
-		s.keys.noteEnd(p.end)
+		s.keys.noteEnd(p.End)
 	}
 	return err
 }
 
 // readDeliveries is for the target of this topic or of its original. keys may be nil.
-func (s *deliveredSearch) readDeliveries(ctx context.Context, target *identity, keys *targetKeys) (*scan, error) {
+func (s *deliveredSearch) readDeliveries(ctx context.Context, target *identity, keys *targetKeys) (*fetch.Scan, error) {
 	return s.each(ctx, target.Name, s.own.since.Add(-leaderClocks), func(r *kgo.Record) {
 		offset := s.sourceOffset(target, r)
 		if offset >= 0 {

@@ -44,28 +44,28 @@ func (t *copiedTarget) read(ctx context.Context, s *deliveredSearch) error {
 	if err != nil {
 		return err
 	}
-	log.committed = true
+	log.Committed = true
 	p, tail := scans[0], *scans[0]
-	tail.end = min(t.cut, p.end)
+	tail.End = min(t.cut, p.End)
 	const tailOffsets = 1000
-	err = log.each(ctx, s.Timeout, &tail, max(p.start, tail.end-tailOffsets), func(r *kgo.Record) {
+	err = log.Each(ctx, &tail, max(p.Start, tail.End-tailOffsets), func(r *kgo.Record) {
 		t.since = time.UnixMilli(min(r.Timestamp.UnixMilli(), time.Now().UnixMilli())).Add(-producerClocks - leaderClocks)
 	})
 	if err != nil {
 		return err
 	}
-	first, err := log.offsetsSince(ctx, s.Timeout, t.since.Add(-leaderClocks))
+	first, err := log.OffsetsSince(ctx, t.since.Add(-leaderClocks))
 	if err != nil {
 		return err
 	}
-	if t.emptied = t.cut > 0 && p.start >= t.cut; t.emptied && t.number("retention.ms") >= 0 {
+	if t.emptied = t.cut > 0 && p.Start >= t.cut; t.emptied && t.number("retention.ms") >= 0 {
 		t.deletedMs = time.Now().UnixMilli() - t.number("retention.ms")
 	}
 	next := first[s.partition]
-	return log.each(ctx, s.Timeout, p, next, func(r *kgo.Record) {
+	return log.Each(ctx, p, next, func(r *kgo.Record) {
 		switch ms := r.Timestamp.UnixMilli(); {
 		case r.Offset >= t.cut:
-		case next == p.start && p.start > 0:
+		case next == p.Start && p.Start > 0:
 			t.deletedMs = ms
 		case r.Offset > next && t.compacted():
 			t.compactedMs = max(t.compactedMs, ms)

@@ -102,7 +102,7 @@ func (t affectedTopic) deletion(find func(p Partition, leader int32) (storedPart
 	d := Deletion{Topic: t.name}
 	causes := map[string]bool{}
 	for _, number := range slices.Sorted(maps.Keys(t.leaders)) {
-		s, err := find(Partition{t.name, number}, t.leaders[number])
+		s, err := find(Partition{Topic: t.name, Number: number}, t.leaders[number])
 		if err == nil && t.maxBytes >= 0 && s.bytesOf(s.end-s.start) < 0 {
 			err = errors.New("its leader did not tell its size")
 		}

@@ -2,6 +2,7 @@ package client
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -102,4 +103,9 @@ func appendFailure(all []Failure, item string, p *Problem) []Failure {
 		return all
 	}
 	return append(all, Failure{item, p})
+}
+
+func isCode(err error, codes ...*kerr.Error) bool {
+	refusal, ok := errors.AsType[*kerr.Error](err)
+	return ok && slices.ContainsFunc(codes, func(c *kerr.Error) bool { return c.Code == refusal.Code })
 }

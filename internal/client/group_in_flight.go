@@ -37,7 +37,7 @@ func ListInFlight(ctx context.Context, cl *kgo.Client, group string) (all []Reco
 		all, err = append(all, some...), cmp.Or(err, failed)
 	}
 	slices.SortStableFunc(all, func(x, y RecordsInFlight) int {
-		return comparePartitions(Partition{x.Topic, x.Partition}, Partition{y.Topic, y.Partition})
+		return comparePartitions(Partition{Topic: x.Topic, Number: x.Partition}, Partition{Topic: y.Topic, Number: y.Partition})
 	})
 	return all, err
 }
@@ -52,7 +52,7 @@ func laggingByLeader(ctx context.Context, cl *kgo.Client, group string) (map[int
 	found, err := kadm.NewClient(cl).Metadata(ctx, slices.Collect(maps.Keys(offsets))...)
 	led := map[int32]kadm.TopicsSet{}
 	found.Topics.EachPartition(func(p kadm.PartitionDetail) {
-		if set := led[p.Leader]; lags[Partition{p.Topic, p.Partition}] != 0 {
+		if set := led[p.Leader]; lags[Partition{Topic: p.Topic, Number: p.Partition}] != 0 {
 			set.Add(p.Topic, p.Partition)
 			led[p.Leader] = set
 		}

@@ -41,7 +41,7 @@ func shareOffsets(ctx context.Context, cl *kgo.Client, group string) (kadm.Offse
 					return nil, nil, err
 				}
 				offsets.Add(kadm.OffsetResponse{Offset: kadm.Offset{Topic: t.Topic, Partition: p.Partition, At: p.StartOffset}})
-				lags[Partition{t.Topic, p.Partition}] = p.Lag
+				lags[Partition{Topic: t.Topic, Number: p.Partition}] = p.Lag
 			}
 		}
 	}

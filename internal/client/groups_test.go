@@ -40,7 +40,7 @@ func TestParseTopics(t *testing.T) {
 // TestResetChange: where a partition of the offsets 10 to 20 goes, with 15 or
 // nothing committed.
 func TestResetChange(t *testing.T) {
-	p := Partition{"t", 0}
+	p := Partition{Topic: "t", Number: 0}
 	ends := Bounds{Start: 10, End: 20, at: map[int64]int64{1000: 17}}
 	for _, c := range []struct {
 		name           string

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/config"
+	"ottla/internal/fetch"
 	"ottla/internal/former"
 )
 
@@ -59,7 +60,7 @@ func (all *identities) isMirrored(name string) bool {
 func readIdentities(ctx context.Context, cl *kgo.Client) (*identities, error) {
 	meta, err := metadataOf(ctx, cl, nil)
 	if err != nil {
-		return nil, mayPass(err)
+		return nil, fetch.MayPass(err)
 	}
 	all := &identities{byName: map[string]*identity{}, byID: map[string]*identity{}}
 	for _, m := range meta.Topics {
@@ -70,7 +71,7 @@ func readIdentities(ctx context.Context, cl *kgo.Client) (*identities, error) {
 	for some := range slices.Chunk(names, topicsPerRequest) {
 		withheld, err := all.describe(ctx, cl, some)
 		if err != nil {
-			return nil, mayPass(err)
+			return nil, fetch.MayPass(err)
 		}
 		for _, id := range brokerIDs(meta) {
 			if left, err := all.describe(ctx, cl.Broker(int(id)), withheld); err == nil {

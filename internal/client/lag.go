@@ -9,6 +9,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/fetch"
 )
 
 // GroupLag is how far a group is behind. The sums are over the partitions for
@@ -72,7 +74,7 @@ func Lags(ctx context.Context, cl *kgo.Client, names []string) ([]GroupLag, erro
 }
 
 // LagInRecords is the lag of one group without its seconds. It reads no record, so it
-// needs neither ProbeOptions nor the right to read.
+// needs no right to read.
 func LagInRecords(ctx context.Context, cl *kgo.Client, g Group) (GroupLag, error) {
 	lag := GroupLag{Name: g.Name, Type: g.Type, State: g.State}
 	err := lag.measure(ctx, cl, g, false)
@@ -90,7 +92,7 @@ func (lag *GroupLag) measure(ctx context.Context, cl *kgo.Client, g Group, withS
 		return err
 	}
 	ends.Each(func(end kadm.ListedOffset) { // the other partitions of the group's topics
-		if p := (Partition{end.Topic, end.Partition}); rows[p] == nil && p.Number >= 0 {
+		if p := (Partition{Topic: end.Topic, Number: end.Partition}); rows[p] == nil && p.Number >= 0 {
 			rows[p] = &PartitionLag{Topic: p.Topic, Partition: p.Number}
 		}
 	})
@@ -119,13 +121,8 @@ func (lag *GroupLag) measure(ctx context.Context, cl *kgo.Client, g Group, withS
 		lag.add(rows)
 		return nil
 	}
-	first, err := firstRecords(ctx, cl, behind)
-	if err != nil {
-		return err
-	}
-	at := time.Now()
-	for p, record := range first {
-		seconds := max(0, at.Sub(record.Timestamp).Truncate(time.Millisecond).Seconds())
+	for p, first := range fetch.FirstTimes(ctx, cl, behind) {
+		seconds := max(0, time.Since(first).Truncate(time.Millisecond).Seconds())
 		rows[p].LagSeconds = &seconds
 	}
 	lag.add(rows)
@@ -137,7 +134,7 @@ func (lag *GroupLag) measure(ctx context.Context, cl *kgo.Client, g Group, withS
 func lagRows(g Group, committed kadm.OffsetResponses) map[Partition]*PartitionLag {
 	rows := map[Partition]*PartitionLag{}
 	row := func(topic string, number int32) *PartitionLag {
-		p := Partition{topic, number}
+		p := Partition{Topic: topic, Number: number}
 		if rows[p] == nil {
 			rows[p] = &PartitionLag{Topic: topic, Partition: number}
 		}

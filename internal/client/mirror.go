@@ -219,7 +219,7 @@ func VerifyMirror(ctx context.Context, cl *kgo.Client, name string, topics []str
 		}
 	}
 	slices.SortFunc(all, func(a, b *VerifiedPartition) int {
-		return comparePartitions(Partition{a.Topic, a.Partition}, Partition{b.Topic, b.Partition})
+		return comparePartitions(Partition{Topic: a.Topic, Number: a.Partition}, Partition{Topic: b.Topic, Number: b.Partition})
 	})
 	return all, xsync.Each(ctx, verifiedAtOnce, all, func(ctx context.Context, v *VerifiedPartition) error {
 		v.run(ctx, cl, leaders[v], name)

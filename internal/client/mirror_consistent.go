@@ -110,39 +110,35 @@ func (x saver) saveDecided(ctx context.Context, s *SavedTopic) error {
 		i, _ := slices.BinarySearchFunc(ends, r.Offset, func(m marker, offset int64) int { return cmp.Compare(m.offset, offset) })
 		return i < len(ends) && ends[i].commit
 	}
-	return x.copy(ctx, s, CopyOptions{Uncommitted: true, Match: func(_ context.Context, r *kgo.Record) (bool, error) {
-		return s.beyond(r) && (!r.Attrs.IsTransactional() || committed(r)), nil
-	}})
+	return x.copy(ctx, s, false, func(r *kgo.Record) bool { return s.beyond(r) && (!r.Attrs.IsTransactional() || committed(r)) })
 }
 
 // maxMarkers limits the memory of readMarkers.
 const maxMarkers = 50_000_000
 
 func (x saver) readMarkers(ctx context.Context, s *SavedTopic) (map[producerIn][]marker, error) {
-	cl, err := x.connect(ctx, kgo.KeepControlRecords(), kgo.FetchMaxWait(FetchWait))
+	log, scans, err := openToEnd(ctx, x.cl, x.timeout, s.Topic, nil)
 	if err != nil {
 		return nil, err
 	}
-	defer cl.Close()
-	plan, err := PlanRead(ctx, cl, Selection{Topics: []string{s.Topic}, Span: Span{From: AtStart, Until: AtEnd}})
-	if err != nil {
-		return nil, err
-	}
-	ranges := s.ranges()
-	for p, stored := range plan {
-		stored.Next = max(stored.Next, ranges[p.Number].Next)
-	}
-	markers, count := map[producerIn][]marker{}, 0
-	reader := &Reader{Client: cl, Left: plan, Each: func(*kgo.Record, int32) error { return nil }}
-	reader.Control = func(r *kgo.Record) error {
-		if count++; count > maxMarkers {
-			return fmt.Errorf("more than %d transactions are beyond the cut", maxMarkers)
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	markers, count, ranges := map[producerIn][]marker{}, 0, s.ranges()
+	note := func(r *kgo.Record) {
+		if !r.Attrs.IsControl() {
+			return
 		}
 		kind, err := record.ParseControlKey(r.Key)
+		if count++; err != nil || count > maxMarkers {
+			fail(cmp.Or(err, fmt.Errorf("more than %d transactions are beyond the cut", maxMarkers)))
+		}
 		at := producerIn{r.Partition, r.ProducerID}
 		markers[at] = append(markers[at], marker{r.Offset, kind == record.ControlCommit})
-		return err
 	}
-	err = reader.Run(ctx)
-	return markers, cmp.Or(err, ctx.Err())
+	for _, p := range scans {
+		if err := log.Each(ctx, p, ranges[p.Partition].Next, note); err != nil {
+			return nil, cmp.Or(context.Cause(ctx), err)
+		}
+	}
+	return markers, context.Cause(ctx)
 }

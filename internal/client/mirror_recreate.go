@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/config"
+	"ottla/internal/fetch"
 	"ottla/internal/mirror/link"
 )
 
@@ -136,7 +137,7 @@ func (r *Reversal) recreate(ctx context.Context, t *tail, hold link.Command) err
 		return fmt.Errorf("it is saved and deleted, but not created again: %w. The topic %s has its settings", err, settingsTopic(t.Topic))
 	}
 	hold.Topics = t.own.Names
-	if err := retry(ctx, r.Timeout, func() error { return r.holdEmpty(ctx, t, hold) }); err != nil {
+	if err := fetch.Retry(ctx, r.Timeout, func() error { return r.holdEmpty(ctx, t, hold) }); err != nil {
 		return err
 	}
 	return r.delete(ctx, settingsTopic(t.Topic))
@@ -153,11 +154,11 @@ func (r *Reversal) holdEmpty(ctx context.Context, t *tail, hold link.Command) er
 		return cmp.Or(err, errors.New("the mirror was deleted meanwhile"))
 	}
 	if here := back.Topic(t.Topic); here == nil || here.State != config.Held || here.ID == t.id {
-		return &UnavailableError{fmt.Errorf("it is created again, but not held %v", held.Obstacles)}
+		return &fetch.UnavailableError{Err: fmt.Errorf("it is created again, but not held %v", held.Obstacles)}
 	}
 	_, scans, err := openToEnd(ctx, r.Old, r.Timeout, t.Topic, nil)
-	if slices.ContainsFunc(scans, func(p *scan) bool { return p.end > 0 }) {
+	if slices.ContainsFunc(scans, func(p *fetch.Scan) bool { return p.End > 0 }) {
 		return errors.New("a producer has written to it while it was created again, and the next attempt saves those records")
 	}
-	return mayPass(err)
+	return fetch.MayPass(err)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/config"
+	"ottla/internal/fetch"
 	"ottla/internal/mirror/link"
 	"ottla/internal/pattern"
 	"ottla/internal/xsync"
@@ -104,9 +105,9 @@ func markedCuts(forward *link.Status) map[string]map[int32]link.Cut {
 
 // awaitDeletion waits until no broker of the new side names its mirror, which would stop the next reversal.
 func (r *Reversal) awaitDeletion(ctx context.Context) {
-	_ = retry(ctx, r.Timeout, func() error { // this one is done in any case
+	_ = fetch.Retry(ctx, r.Timeout, func() error { // this one is done in any case
 		if left, _ := DescribeMirror(ctx, r.New, r.Name); left != nil {
-			return &UnavailableError{errors.New("a broker is behind")}
+			return &fetch.UnavailableError{Err: errors.New("a broker is behind")}
 		}
 		return nil
 	})

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/fetch"
 	"ottla/internal/mirror/link"
 )
 
@@ -57,14 +58,14 @@ func (s *SavedTopic) beyond(r *kgo.Record) bool {
 }
 
 // ranges are those that have such records.
-func (s *SavedTopic) ranges() map[int32]OffsetRange {
-	ranges := map[int32]OffsetRange{}
+func (s *SavedTopic) ranges() map[int32]fetch.Range {
+	ranges := map[int32]fetch.Range{}
 	for partition, cut := range s.cuts {
 		from := cut.Stable()
 		if s.starts[int32(partition)] > 0 {
 			from = 0
 		}
-		ranges[int32(partition)] = OffsetRange{Next: from, Until: math.MaxInt64}
+		ranges[int32(partition)] = fetch.Range{Next: from, Until: math.MaxInt64}
 	}
 	return ranges
 }
@@ -78,18 +79,24 @@ type saver struct {
 
 // save copies the committed records beyond the cuts. After an interruption the copy may have some twice.
 func (x saver) save(ctx context.Context, s *SavedTopic) error {
-	return x.copy(ctx, s, CopyOptions{Match: func(_ context.Context, r *kgo.Record) (bool, error) { return s.beyond(r), nil }})
+	return x.copy(ctx, s, true, s.beyond)
 }
 
-func (x saver) copy(ctx context.Context, s *SavedTopic, o CopyOptions) error {
+// copy succeeds only if the saved topic has grown by all the wanted records, because the caller then deletes them.
+func (x saver) copy(ctx context.Context, s *SavedTopic, committed bool, wanted func(*kgo.Record) bool) error {
 	if err := x.create(ctx, s); err != nil {
 		return err
 	}
-	o.Source, o.Target, o.Ranges, o.Timeout = s.Topic, s.As, s.ranges(), x.timeout
+	o := CopyOptions{Source: s.Topic, Target: s.As, Ranges: s.ranges(), Uncommitted: !committed, Timeout: x.timeout}
+	o.Match = func(_ context.Context, r *kgo.Record) (bool, error) { return wanted(r), nil }
+	var before int64
 	var copied *CopyResult
-	err := retry(ctx, x.timeout, func() (err error) {
-		if copied, err = Copy(ctx, x.connect, x.connect, o); copied == nil { // nothing is written, and a broker may not know the topic yet
-			return mayPass(err)
+	err := fetch.Retry(ctx, x.timeout, func() (err error) {
+		if before, err = x.written(ctx, s.As); err == nil {
+			copied, err = Copy(ctx, x.connect, x.connect, o)
+		}
+		if copied == nil { // nothing is written, and a broker may not know the topic yet
+			return fetch.MayPass(err)
 		}
 		return err
 	})
@@ -97,7 +104,57 @@ func (x saver) copy(ctx context.Context, s *SavedTopic, o CopyOptions) error {
 		return cmp.Or(err, ctx.Err(), errors.New("the copy has ended early"))
 	}
 	s.Records = copied.Records
-	return nil
+	count, err := x.countOriginals(ctx, s, committed, wanted)
+	if err != nil {
+		return fmt.Errorf("its records cannot be counted: %w", err)
+	}
+	return fetch.Retry(ctx, x.timeout, func() error { // the high watermark of a new leader may be behind
+		after, err := x.written(ctx, s.As)
+		if err == nil && after-before < count {
+			err = fmt.Errorf("%s has received only %d of %d records", s.As, after-before, count)
+		}
+		return fetch.MayPass(err)
+	})
+}
+
+// written asks the leaders how many records a saved topic has ever received.
+func (x saver) written(ctx context.Context, topic string) (sum int64, _ error) {
+	_, scans, err := openToEnd(ctx, x.cl, x.timeout, topic, nil)
+	for _, p := range scans {
+		sum += p.End
+	}
+	return sum, err
+}
+
+// countOriginals uses neither the plan nor the consumer of the copy. It reads the records
+// again, unless the copy has one for each offset.
+func (x saver) countOriginals(ctx context.Context, s *SavedTopic, committed bool, wanted func(*kgo.Record) bool) (count int64, _ error) {
+	log, scans, err := openToEnd(ctx, x.cl, x.timeout, s.Topic, nil)
+	if err != nil {
+		return 0, err
+	} else if len(scans) != len(s.cuts) {
+		return 0, errors.New("its partitions have changed")
+	}
+	ranges, offsets := s.ranges(), int64(0)
+	for _, p := range scans {
+		p.Start = max(p.Start, ranges[p.Partition].Next)
+		offsets += max(0, p.End-p.Start)
+	}
+	if offsets == s.Records {
+		return offsets, nil
+	}
+	log.Committed = committed
+	for _, p := range scans {
+		err := log.Each(ctx, p, p.Start, func(r *kgo.Record) {
+			if !r.Attrs.IsControl() && wanted(r) {
+				count++
+			}
+		})
+		if err != nil {
+			return 0, err
+		}
+	}
+	return count, nil
 }
 
 // create makes a topic that takes any record, and deletes none.

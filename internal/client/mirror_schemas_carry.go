@@ -21,8 +21,8 @@ func (r *Reversal) carrySchemas(ctx context.Context, tails []*tail, out *Reverse
 	if i < 0 {
 		return nil
 	}
-	old, errOld := r.readSchemas(ctx, r.ConnectOld)
-	other, errNew := r.readSchemas(ctx, r.ConnectNew)
+	old, errOld := r.readSchemas(ctx, r.Old)
+	other, errNew := r.readSchemas(ctx, r.New)
 	if err := cmp.Or(errOld, errNew); err != nil {
 		return fmt.Errorf("the schemas of both sides cannot be compared: %w", err)
 	}
@@ -53,8 +53,8 @@ func (r *Reversal) carrySchemas(ctx context.Context, tails []*tail, out *Reverse
 
 // schemasFit is for two sides that have each begun a registry. It is true if no id has different schemas.
 func (r *Reversal) schemasFit(ctx context.Context) bool {
-	old, errOld := r.readSchemas(ctx, r.ConnectOld)
-	other, errNew := r.readSchemas(ctx, r.ConnectNew)
+	old, errOld := r.readSchemas(ctx, r.Old)
+	other, errNew := r.readSchemas(ctx, r.New)
 	_, clashes := schemaregistry.Lacking(old, other, 0, link.SavedInfix)
 	return errOld == nil && errNew == nil && len(clashes) == 0
 }
@@ -64,20 +64,10 @@ func clashNotice(ids []int32, savedAs string) string {
 		ids[:min(len(ids), 20)], savedAs)
 }
 
-func (r *Reversal) readSchemas(ctx context.Context, connect ConnectFunc) (all []*kgo.Record, _ error) {
-	cl, err := connect(ctx, kgo.KeepControlRecords(), kgo.FetchMaxWait(FetchWait))
-	if err != nil {
-		return nil, err
+func (r *Reversal) readSchemas(ctx context.Context, cl *kgo.Client) (all []*kgo.Record, _ error) {
+	log, scans, err := openToEnd(ctx, cl, r.Timeout, config.SchemasTopic, []int32{0})
+	if err == nil {
+		err = log.Each(ctx, scans[0], scans[0].Start, func(record *kgo.Record) { all = append(all, record) })
 	}
-	defer cl.Close()
-	plan, err := PlanRead(ctx, cl, Selection{Topics: []string{config.SchemasTopic}, Span: Span{From: AtStart, Until: AtEnd}})
-	if err != nil {
-		return nil, err
-	}
-	reader := &Reader{Client: cl, Left: plan, Each: func(record *kgo.Record, _ int32) error {
-		all = append(all, record)
-		return nil
-	}}
-	err = reader.Run(ctx)
-	return all, cmp.Or(err, ctx.Err())
+	return slices.DeleteFunc(all, func(record *kgo.Record) bool { return record.Attrs.IsControl() }), err
 }

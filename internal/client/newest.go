@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/client/display"
+	"ottla/internal/fetch"
 	"ottla/internal/xsync"
 )
 
@@ -129,7 +130,7 @@ func (q KeyQuery) preferExact(ctx context.Context, cl *kgo.Client, quoted *KeyRe
 }
 
 func (q KeyQuery) search(ctx context.Context, cl *kgo.Client) (result *KeyResult, err error) {
-	err = retry(ctx, q.Timeout, func() (err error) {
+	err = fetch.Retry(ctx, q.Timeout, func() (err error) {
 		result, err = (&keySearch{KeyQuery: q}).run(ctx, cl)
 		return err
 	})
@@ -139,7 +140,7 @@ func (q KeyQuery) search(ctx context.Context, cl *kgo.Client) (result *KeyResult
 // keySearch is one attempt of Newest.
 type keySearch struct {
 	KeyQuery
-	log   *topicLog
+	log   topicLog
 	scans []*scan
 	found map[int32]*keyRecords // by partition
 	bytes int64
@@ -168,9 +169,9 @@ func (s *keySearch) run(ctx context.Context, cl *kgo.Client) (*KeyResult, error)
 	if err := s.searchBackward(ctx); err != nil {
 		return nil, err
 	}
-	s.log.committed = false
+	s.log.Committed = false
 	for _, p := range s.scans {
-		p.next = p.end
+		p.Next = p.End
 	}
 	for waited := time.Duration(0); ; waited += markerPause {
 		if err := s.searchForward(ctx); err != nil {
@@ -197,17 +198,19 @@ func (s *keySearch) open(ctx context.Context, cl *kgo.Client) error {
 		}
 		s.Partitions = []int32{number}
 	}
-	s.log, s.scans, err = openConfirmed(ctx, cl, t, s.Partitions, true)
+	s.log.Log = &fetch.Log{Client: cl, Committed: true, Pinned: true, Timeout: s.Timeout}
+	scans, err := openLog(ctx, s.log.Log, t, s.Partitions)
 	s.found = map[int32]*keyRecords{}
-	for _, p := range s.scans {
-		s.found[p.partition] = &keyRecords{open: map[int64]*kgo.Record{}}
+	for _, p := range scans {
+		s.scans = append(s.scans, &scan{Scan: *p})
+		s.found[p.Partition] = &keyRecords{open: map[int64]*kgo.Record{}}
 	}
 	return err
 }
 
 func (s *keySearch) searchBackward(ctx context.Context) error {
 	for _, p := range s.scans {
-		p.reached, p.size = p.end, firstWindow
+		p.reached, p.size = p.End, firstWindow
 		p.stepBack()
 	}
 	return s.read(ctx, func(c chunk, found *keyRecords) error {
@@ -221,7 +224,7 @@ func (s *keySearch) searchBackward(ctx context.Context) error {
 				found.offer(r)
 			}
 		}
-		if c.next = c.after; c.next >= c.until && found.newest == nil {
+		if c.Next = c.after; c.Next >= c.until && found.newest == nil {
 			c.reached, c.size = c.from, min(2*c.size, 1<<60)
 			c.stepBack()
 		}
@@ -234,12 +237,12 @@ func (s *keySearch) searchBackward(ctx context.Context) error {
 func (s *keySearch) searchForward(ctx context.Context) error {
 	asking, cancel := context.WithTimeout(ctx, s.Timeout)
 	defer cancel()
-	ends, err := s.log.listOffsets(asking, latestOffset)
+	ends, err := s.log.Offsets(asking, fetch.Latest)
 	if err != nil {
 		return err
 	}
 	for _, p := range s.scans {
-		p.until = ends[p.partition]
+		p.until = ends[p.Partition]
 	}
 	return s.read(ctx, func(c chunk, found *keyRecords) error {
 		for _, r := range c.records {
@@ -249,11 +252,11 @@ func (s *keySearch) searchForward(ctx context.Context) error {
 			}
 			found.follow(r, matches)
 		}
-		if c.next = c.after; c.next < c.until || c.next >= c.highWatermark || found.newest != nil {
+		if c.Next = c.after; c.Next < c.until || c.Next >= c.highWatermark || found.newest != nil {
 			return nil
 		}
 		if c.until, found.rounds = c.highWatermark, found.rounds+1; found.rounds > maxRounds {
-			return &UnavailableError{fmt.Errorf("%s [%d] is written faster than it can be searched", s.Topic, c.partition)}
+			return &fetch.UnavailableError{Err: fmt.Errorf("%s [%d] is written faster than it can be searched", s.Topic, c.Partition)}
 		}
 		return nil
 	})
@@ -262,19 +265,19 @@ func (s *keySearch) searchForward(ctx context.Context) error {
 // read passes chunks to take until each scan is at the end of its window.
 func (s *keySearch) read(ctx context.Context, take func(chunk, *keyRecords) error) error {
 	for {
-		open := slices.DeleteFunc(slices.Clone(s.scans), func(p *scan) bool { return p.next >= p.until })
+		open := slices.DeleteFunc(slices.Clone(s.scans), func(p *scan) bool { return p.Next >= p.until })
 		if len(open) == 0 {
 			return nil
 		}
 		if s.MaxBytes > 0 && s.bytes >= s.MaxBytes {
-			return fmt.Errorf("%w of %s before the end of %s [%d]", ErrSearchLimit, display.Size(s.MaxBytes), s.Topic, open[0].partition)
+			return fmt.Errorf("%w of %s before the end of %s [%d]", ErrSearchLimit, display.Size(s.MaxBytes), s.Topic, open[0].Partition)
 		}
-		chunks, err := s.log.fetchSome(ctx, s.Timeout, open, s.log.fetchOnce)
+		chunks, err := s.log.fetch(ctx, open)
 		if err != nil {
 			return err
 		}
 		for _, c := range chunks {
-			if err := take(c, s.found[c.partition]); err != nil {
+			if err := take(c, s.found[c.Partition]); err != nil {
 				return err
 			}
 		}
@@ -292,7 +295,7 @@ func (s *keySearch) matches(ctx context.Context, r *kgo.Record) (bool, error) {
 // offer takes a committed record of the key.
 func (k *keyRecords) offer(r *kgo.Record) {
 	if k.newest == nil || r.Offset > k.newest.Offset {
-		k.newest = cloneRecord(r)
+		k.newest = fetch.Clone(r)
 	}
 }
 
@@ -306,7 +309,7 @@ func (k *keyRecords) follow(r *kgo.Record, matches bool) {
 		}
 		delete(k.open, r.ProducerID)
 	case matches && r.Attrs.IsTransactional():
-		k.open[r.ProducerID] = cloneRecord(r)
+		k.open[r.ProducerID] = fetch.Clone(r)
 	case matches:
 		k.offer(r)
 	}
@@ -329,7 +332,7 @@ func (s *keySearch) result() *KeyResult {
 	slices.SortFunc(all, func(a, b *kgo.Record) int {
 		return cmp.Or(b.Timestamp.Compare(a.Timestamp), cmp.Compare(a.Partition, b.Partition))
 	})
-	result.Record, result.Broker = all[0], s.log.leaders[all[0].Partition]
+	result.Record, result.Broker = all[0], s.log.Leaders[all[0].Partition]
 	for _, r := range all[1:] {
 		result.Others = append(result.Others, KeyPlace{r.Partition, r.Offset, r.Timestamp.UnixMilli(), r.Value == nil})
 	}

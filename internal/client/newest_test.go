@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/client"
+	"ottla/internal/fetch"
 	"ottla/internal/objstore"
 )
 
@@ -50,7 +51,7 @@ func (r *rig) wantValue(cl *kgo.Client, q client.KeyQuery, want string) *client.
 func (r *rig) wantUnavailable(cl *kgo.Client, q client.KeyQuery) {
 	r.Helper()
 	q.Timeout = 2 * time.Second
-	if found, err := client.Newest(r.Context(), cl, q); !errors.As(err, new(*client.UnavailableError)) {
+	if found, err := client.Newest(r.Context(), cl, q); !errors.As(err, new(*fetch.UnavailableError)) {
 		r.Errorf("key %q: got %+v, %v", q.Key.Bytes, found, err)
 	}
 }

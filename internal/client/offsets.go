@@ -2,15 +2,11 @@ package client
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"fmt"
-	"math"
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kadm"
 
 	"ottla/internal/timetext"
 )
@@ -202,86 +198,4 @@ func (s Span) times() []int64 {
 		}
 	}
 	return list
-}
-
-// Bounds holds a partition's start and end offsets, as reported by the cluster. at
-// maps timestamps to offsets.
-type Bounds struct {
-	Start, End int64
-	at         map[int64]int64
-}
-
-// resolve converts the span to offsets of one partition. until is -1 for an unbounded
-// read.
-func (s Span) resolve(b Bounds) (from, until int64) {
-	from = clamp(b.offset(s.From), b.Start, b.End)
-	if s.Until.Kind == Unset {
-		return from, -1
-	}
-	return from, max(from, clamp(b.offset(s.Until), b.Start, b.End))
-}
-
-func (b Bounds) offset(p Position) int64 {
-	switch p.Kind {
-	case FromStart:
-		return saturated(b.Start, p.N)
-	case FromEnd:
-		return b.End - p.N
-	case ByTime:
-		return b.at[p.N]
-	default:
-		return p.N
-	}
-}
-
-// saturated is a+b for b ≥ 0 without overflow.
-func saturated(a, b int64) int64 {
-	if b > math.MaxInt64-a {
-		return math.MaxInt64
-	}
-	return a + b
-}
-
-func clamp(n, low, high int64) int64 { return max(low, min(n, high)) }
-
-// ListBounds fetches the start and end offsets of all partitions, and the offsets for
-// the timestamps in what. If committed is set, a partition ends before its first open
-// transaction.
-func ListBounds(ctx context.Context, admin *kadm.Client, topics []string, what Span, committed bool) (map[Partition]*Bounds, error) {
-	all := map[Partition]*Bounds{}
-	ask := func(list kadm.ListedOffsets, err error, keep func(*Bounds, int64)) error {
-		if err != nil {
-			return err
-		}
-		if err := list.Error(); err != nil {
-			return err
-		}
-		list.Each(func(o kadm.ListedOffset) {
-			p := Partition{o.Topic, o.Partition}
-			if all[p] == nil {
-				all[p] = &Bounds{at: map[int64]int64{}}
-			}
-			keep(all[p], o.Offset)
-		})
-		return nil
-	}
-	list, err := admin.ListStartOffsets(ctx, topics...)
-	if err := ask(list, err, func(b *Bounds, n int64) { b.Start = n }); err != nil {
-		return nil, err
-	}
-	if committed {
-		list, err = admin.ListCommittedOffsets(ctx, topics...)
-	} else {
-		list, err = admin.ListEndOffsets(ctx, topics...)
-	}
-	if err := ask(list, err, func(b *Bounds, n int64) { b.End = n }); err != nil {
-		return nil, err
-	}
-	for _, ms := range what.times() {
-		list, err = admin.ListOffsetsAfterMilli(ctx, ms, topics...)
-		if err := ask(list, err, func(b *Bounds, n int64) { b.at[ms] = n }); err != nil {
-			return nil, err
-		}
-	}
-	return all, nil
 }

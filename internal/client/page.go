@@ -8,7 +8,8 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/fetch"
 )
 
 // PageQuery asks for the records of one topic on one side of a position.
@@ -35,6 +36,8 @@ type Page[T any] struct {
 	HasOlder, HasNewer bool
 	// Stopped means that the context ended before the page was full. The cursors hold.
 	Stopped bool
+	// Offline names the partitions that the page lacks, because they have no leader.
+	Offline error
 }
 
 // ReadPage reads one page. It includes the records of open and aborted transactions.
@@ -43,7 +46,9 @@ func ReadPage[T any](ctx context.Context, cl *kgo.Client, q PageQuery[T]) (Page[
 	if err != nil {
 		return Page[T]{}, err
 	}
-	return (&pager[T]{PageQuery: q, log: log, topicID: log.id, scans: scans}).read(ctx)
+	page, err := (&pager[T]{PageQuery: q, log: log, topicID: log.ID, scans: scans}).read(ctx)
+	page.Offline = log.offline
+	return page, err
 }
 
 // pager merges partitions into pages.
@@ -80,19 +85,15 @@ type rank struct {
 
 // scan is the progress of a page in one partition.
 type scan struct {
-	partition  int32
-	logStart   int64
-	start, end int64 // what pages may show
-	cursor     int64
-	// highWatermark and aborted are those of the last fetch.
-	highWatermark int64
-	aborted       []kmsg.FetchResponseTopicPartitionAbortedTransaction
+	fetch.Scan       // what pages may show
+	logStart, cursor int64
+	offline          bool
 	// Everything between cursor and reached is read. Nothing else is nearer than unread.
 	reached int64
 	unread  rank
 	dropped int64 // the farthest place for the new cursor
 	// The window that is being read, and the size of the next one.
-	from, next, until, size int64
+	from, until, size int64
 	// The times of the first and the last rank in the window, once timed is set.
 	first, latest int64
 	timed         bool
@@ -103,9 +104,9 @@ func (p *pager[T]) read(ctx context.Context) (Page[T], error) {
 		return Page[T]{}, err
 	}
 	for _, s := range p.scans {
-		s.reached, s.next, s.until, s.dropped, s.unread.time = s.cursor, s.cursor, s.end, s.end, math.MinInt64
+		s.reached, s.Next, s.until, s.dropped, s.unread.time = s.cursor, s.cursor, s.End, s.End, math.MinInt64
 		if p.Backward {
-			s.dropped, s.unread.time, s.size = s.start, math.MaxInt64, int64(4+p.Limit/len(p.scans))
+			s.dropped, s.unread.time, s.size = s.Start, math.MaxInt64, int64(4+p.Limit/len(p.scans))
 			s.stepBack()
 		}
 	}
@@ -127,7 +128,7 @@ func (p *pager[T]) read(ctx context.Context) (Page[T], error) {
 	return page, nil
 }
 
-var errNoProgress = errors.New("some partitions were not read in time: try again, or choose fewer partitions")
+var errNoProgress = errors.New("some partitions were not read in time: try again, or choose fewer partitions. A quota can slow the reading")
 
 // compare is negative if a is nearer to the cursor than b.
 func (p *pager[T]) compare(a, b rank) int {
@@ -142,7 +143,7 @@ func (p *pager[T]) hasRoom(r rank) bool {
 }
 
 func (p *pager[T]) unfinished() []*scan {
-	return slices.DeleteFunc(slices.Clone(p.scans), func(s *scan) bool { return s.next >= s.until || !p.hasRoom(s.unread) })
+	return slices.DeleteFunc(slices.Clone(p.scans), func(s *scan) bool { return s.Next >= s.until || !p.hasRoom(s.unread) })
 }
 
 // advance handles one fetch.
@@ -174,7 +175,7 @@ func (s *scan) rankOf(r *kgo.Record) rank {
 	if s.timed {
 		s.latest = max(s.latest, timeOf(r))
 	}
-	return rank{s.latest, s.partition, r.Offset}
+	return rank{s.latest, s.Partition, r.Offset}
 }
 
 func (p *pager[T]) takeForward(ctx context.Context, c chunk) {
@@ -183,8 +184,8 @@ func (p *pager[T]) takeForward(ctx context.Context, c chunk) {
 			return
 		}
 	}
-	c.next = min(c.after, c.until)
-	c.reached, c.unread.offset = c.next, c.next
+	c.Next = min(c.after, c.until)
+	c.reached, c.unread.offset = c.Next, c.Next
 }
 
 func (p *pager[T]) takeBackward(ctx context.Context, c chunk) {
@@ -199,23 +200,23 @@ func (p *pager[T]) takeBackward(ctx context.Context, c chunk) {
 		}
 	}
 	if c.after < c.until {
-		c.next = c.after
+		c.Next = c.after
 		return
 	}
-	if c.next == c.from { // one fetch was enough
+	if c.Next == c.from { // one fetch was enough
 		c.size = min(4*c.size, 1<<60)
 	}
 	if c.timed || len(p.scans) == 1 {
 		c.unread.time = min(c.first, c.unread.time)
 	}
-	c.reached, c.unread.partition, c.unread.offset = c.from, c.partition, c.from-1
+	c.reached, c.unread.partition, c.unread.offset = c.from, c.Partition, c.from-1
 	c.stepBack()
 }
 
 // stepBack begins the window before what is read.
 func (s *scan) stepBack() {
-	s.from = max(s.start, s.reached-s.size)
-	s.next, s.until, s.timed = s.from, s.reached, false
+	s.from = max(s.Start, s.reached-s.size)
+	s.Next, s.until, s.timed = s.from, s.reached, false
 }
 
 // offer returns false if ctx has ended: the answer of Row then means nothing.
@@ -266,7 +267,7 @@ func (p *pager[T]) page() (page Page[T]) {
 			start, end = max(s.reached, s.dropped), s.cursor
 		}
 		starts, ends = append(starts, start), append(ends, end)
-		page.HasOlder, page.HasNewer = page.HasOlder || start > s.start, page.HasNewer || end < s.end
+		page.HasOlder, page.HasNewer = page.HasOlder || start > s.Start, page.HasNewer || end < s.End
 	}
 	if page.Start, page.End = formatCursor(p.topicID, starts), formatCursor(p.topicID, ends); max(len(page.Start), len(page.End)) > maxCursor {
 		page.Start, page.End = "", ""

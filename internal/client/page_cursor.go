@@ -2,6 +2,7 @@ package client
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/base64"
 	"encoding/binary"
@@ -9,6 +10,8 @@ import (
 	"hash/crc32"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/fetch"
 )
 
 // The cursors before and after all records.
@@ -60,31 +63,33 @@ func seek(scans []*scan, topicID [16]byte, cursor string) error {
 		switch {
 		case cursor == "":
 		case cursor == CursorEnd:
-			s.cursor = s.end
+			s.cursor = s.End
 		case cursor == CursorStart, ok && i >= len(offsets):
-			s.cursor = s.start
+			s.cursor = s.Start
 		case !ok || len(offsets) > len(scans):
 			return errCursor
+		case s.offline: // it keeps its place for later pages
+			s.cursor, s.Start, s.End = offsets[i], offsets[i], offsets[i]
 		default:
-			s.cursor = clamp(offsets[i], s.logStart, s.end)
-			s.start = min(s.start, s.cursor) // a range such as -100:end moves between pages
+			s.cursor = clamp(offsets[i], s.logStart, s.End)
+			s.Start = min(s.Start, s.cursor) // a range such as -100:end moves between pages
 		}
 	}
 	return nil
 }
 
 // PlanReadAfter is PlanRead for all that the pages after a cursor have.
-func PlanReadAfter(ctx context.Context, cl *kgo.Client, topic string, partitions []int32, span Span, cursor string) (map[Partition]*OffsetRange, error) {
+func PlanReadAfter(ctx context.Context, cl *kgo.Client, topic string, partitions []int32, span Span, cursor string) (map[Partition]*fetch.Range, error) {
 	log, scans, err := openTopicLog(ctx, cl, topic, partitions, span)
 	if err == nil {
-		err = seek(scans, log.id, cursor)
+		err = cmp.Or(log.offline, seek(scans, log.ID, cursor))
 	}
 	if err != nil {
 		return nil, err
 	}
-	plan := map[Partition]*OffsetRange{}
+	plan := map[Partition]*fetch.Range{}
 	for _, s := range scans {
-		plan[Partition{topic, s.partition}] = &OffsetRange{TopicID: log.id, Next: s.cursor, Until: s.end}
+		plan[Partition{Topic: topic, Number: s.Partition}] = &fetch.Range{TopicID: log.ID, Next: s.cursor, Until: s.End}
 	}
 	return plan, nil
 }

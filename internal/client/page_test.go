@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/fetch"
 )
 
 // memoryLog is a topic with gaps, markers, and equal, missing and disordered timestamps.
@@ -67,8 +69,8 @@ func (l *memoryLog) remove() {
 func (l *memoryLog) fetch(_ context.Context, scans []*scan) (chunks []chunk, _ error) {
 	l.meanwhile()
 	for _, i := range l.Perm(len(scans))[l.IntN(len(scans)):] {
-		c := chunk{scan: scans[i], after: l.ends[scans[i].partition]}
-		c.records = slices.DeleteFunc(slices.Clone(l.partitions[c.partition]), func(r *kgo.Record) bool { return r.Offset < c.next })
+		c := chunk{scan: scans[i], after: l.ends[scans[i].Partition]}
+		c.records = slices.DeleteFunc(slices.Clone(l.partitions[c.Partition]), func(r *kgo.Record) bool { return r.Offset < c.Next })
 		if n := 1 + l.IntN(12); n <= len(c.records) {
 			c.records, c.after = c.records[:n], c.records[n-1].Offset+1
 		}
@@ -114,7 +116,7 @@ func (l *memoryLog) page(t *testing.T, cursor string, backward bool) Page[*kgo.R
 		return r, r.Key != nil && ctx.Err() == nil
 	}
 	for i := range l.partitions {
-		p.scans = append(p.scans, &scan{partition: int32(i), logStart: l.starts[i], start: l.starts[i], end: l.ends[i]})
+		p.scans = append(p.scans, &scan{logStart: l.starts[i], Scan: fetch.Scan{Partition: int32(i), Start: l.starts[i], End: l.ends[i]}})
 	}
 	page, err := p.read(ctx)
 	more := backward && page.HasOlder || !backward && page.HasNewer
@@ -196,7 +198,7 @@ func TestCursorsAreBoundedAndChecked(t *testing.T) {
 }
 
 func TestAMovingRangeDoesNotPassItsCursor(t *testing.T) {
-	s := &scan{logStart: 10, start: 70, end: 170}
+	s := &scan{logStart: 10, Scan: fetch.Scan{Start: 70, End: 170}}
 	if err := seek([]*scan{s}, [16]byte{}, formatCursor([16]byte{}, []int64{50})); err != nil || s.cursor != 50 {
 		t.Error(s.cursor, err)
 	}

@@ -8,13 +8,12 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"ottla/internal/fetch"
 )
 
 // Partition names a partition of a topic.
-type Partition struct {
-	Topic  string
-	Number int32
-}
+type Partition = fetch.Partition
 
 // comparePartitions orders partitions by topic and number.
 func comparePartitions(x, y Partition) int {

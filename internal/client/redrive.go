@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/fetch"
 )
 
 // RedriveOptions says which dead letters Redrive copies, and where.
@@ -52,7 +54,7 @@ func Redrive(ctx context.Context, connect ConnectFunc, o RedriveOptions) (*Redri
 		return nil, err
 	}
 	defer cl.Close()
-	r := &redrive{RedriveOptions: o, client: cl, finders: map[finderKey]*recordFinder{}, denied: map[string]error{}, targets: map[string]*redriveTarget{}}
+	r := &redrive{RedriveOptions: o, client: cl, finders: map[finderKey]*fetch.Finder{}, denied: map[string]error{}, targets: map[string]*redriveTarget{}}
 	if err := r.checkNames(ctx); err != nil {
 		return nil, err
 	}
@@ -89,8 +91,8 @@ type redrive struct {
 	RedriveOptions
 	client  *kgo.Client
 	writer  *redriveWriter // nil for a plan
-	log     *topicLog
-	scans   []*scan // by partition
+	log     *fetch.Log
+	scans   []*fetch.Scan // by partition
 	letters *DeadLetters
 	topics  *identities
 	trust   letterTrust
@@ -100,7 +102,7 @@ type redrive struct {
 	began map[int32]int64
 	// producer is the id under which the group's redrives write, or -1.
 	producer int64
-	finders  map[finderKey]*recordFinder
+	finders  map[finderKey]*fetch.Finder
 	// denied has the topics that the user may not read.
 	denied  map[string]error
 	targets map[string]*redriveTarget
@@ -113,7 +115,7 @@ type redrive struct {
 	newest newestSources
 	result *RedriveResult
 	// starts has the offsets at which the partitions without progress begin.
-	starts         map[*scan]int64
+	starts         map[*fetch.Scan]int64
 	readersUnknown error
 	// readsUncommitted is set if the group would get the copies of an aborted attempt.
 	readsUncommitted bool
@@ -133,7 +135,7 @@ type redrive struct {
 
 // checkNames comes first, so that a typo does not stop another redrive.
 func (r *redrive) checkNames(ctx context.Context) error {
-	err := retryWithin(ctx, r.Timeout, func(ctx context.Context) (err error) {
+	err := fetch.RetryWithin(ctx, r.Timeout, func(ctx context.Context) (err error) {
 		if r.Topic == "" {
 			if r.Topic, err = deadLetterTopic(ctx, r.client, r.Group); err != nil {
 				return err
@@ -155,17 +157,18 @@ func (r *redrive) checkNames(ctx context.Context) error {
 
 // begin commits the progress before any copy. So it is stored when the history says so.
 func (r *redrive) begin(ctx context.Context) error {
-	err := retryWithin(ctx, r.Timeout, func(ctx context.Context) error {
+	err := fetch.RetryWithin(ctx, r.Timeout, func(ctx context.Context) error {
 		t, err := topicMetadata(ctx, r.client, r.Topic)
 		if err == nil {
-			r.log, r.scans, err = openConfirmed(ctx, r.client, t, nil, true)
+			r.log = &fetch.Log{Client: r.client, Committed: true, Timeout: r.Timeout}
+			r.scans, err = openLog(ctx, r.log, t, nil)
 		}
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	r.letters = &DeadLetters{Group: r.Group, Topic: r.Topic, TopicID: formatID(r.log.id), topics: r.topics}
+	r.letters = &DeadLetters{Group: r.Group, Topic: r.Topic, TopicID: formatID(r.log.ID), topics: r.topics}
 	r.result = &RedriveResult{Group: r.Group, Topic: r.Topic, Executed: r.Execute, Routes: []*RedriveRoute{}, Causes: []*RedriveCause{}, Warnings: []string{}}
 	if r.TopicID != "" && r.TopicID != r.letters.TopicID {
 		return fmt.Errorf("the dead-letter topic is not the one in which the letters were chosen, or %s was created again: choose them again", r.Topic)
@@ -195,29 +198,29 @@ func (r *redrive) begin(ctx context.Context) error {
 const DoubtRemedy = "say where to begin: --from beginning copies all letters, --from @TIME those since the last redrive, --from end none"
 
 // copyPartition also commits what precedes a letter that stops it.
-func (r *redrive) copyPartition(ctx context.Context, p *scan) error {
+func (r *redrive) copyPartition(ctx context.Context, p *fetch.Scan) error {
 	take := r.takeAll
 	if len(r.Letters) > 0 {
 		take = r.takeChosen
 	}
-	r.batch = letterBatch{partition: p.partition}
+	r.batch = letterBatch{partition: p.Partition}
 	err := take(ctx, p)
 	return cmp.Or(r.commit(ctx), err)
 }
 
-func (r *redrive) takeAll(ctx context.Context, p *scan) error {
-	for next := r.letters.progress[p.partition].next; next < p.end; {
-		c, err := r.log.readFrom(ctx, r.Timeout, p, next)
+func (r *redrive) takeAll(ctx context.Context, p *fetch.Scan) error {
+	for next := r.letters.progress[p.Partition].next; next < p.End; {
+		c, err := r.log.ReadFrom(ctx, p, next)
 		if err != nil {
 			return err
 		}
 		r.countGaps(c, next)
-		for _, record := range c.records {
+		for _, record := range c.Records {
 			if err := r.takeRecord(ctx, record); err != nil {
 				return err
 			}
 		}
-		next, r.batch.reached = c.after, c.after
+		next, r.batch.reached = c.After, c.After
 		if err := r.commit(ctx); err != nil {
 			return err
 		}
@@ -245,13 +248,13 @@ func (r *redrive) takeRecord(ctx context.Context, record *kgo.Record) error {
 	return nil
 }
 
-func (r *redrive) takeChosen(ctx context.Context, p *scan) error {
-	finder := &recordFinder{log: r.log, scan: p}
+func (r *redrive) takeChosen(ctx context.Context, p *fetch.Scan) error {
+	finder := &fetch.Finder{Log: r.log, Scan: p}
 	for _, id := range r.Letters {
-		if id.Partition != p.partition {
+		if id.Partition != p.Partition {
 			continue
 		}
-		stored, err := finder.at(ctx, r.Timeout, id.Offset)
+		stored, err := finder.At(ctx, id.Offset)
 		if err != nil {
 			return err
 		}

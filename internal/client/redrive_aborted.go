@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/acl"
+	"ottla/internal/fetch"
 )
 
 // A letter of Apache Kafka or of a release before 0.5.0 does not tell its transaction. Once its record is gone,
@@ -21,7 +22,7 @@ func (r *redrive) checkUnverified(ctx context.Context, from origin, absent error
 	}
 	used, known := r.transactional[from.Partition]
 	if !known {
-		err := retryWithin(ctx, r.Timeout, func(ctx context.Context) (err error) {
+		err := fetch.RetryWithin(ctx, r.Timeout, func(ctx context.Context) (err error) {
 			used, err = r.hasTransactions(ctx, from)
 			return err
 		})
@@ -59,14 +60,14 @@ func (r *redrive) hasTransactions(ctx context.Context, from origin) (bool, error
 	}
 	listed, err := kmsg.NewPtrListTransactionsRequest().RequestWith(ctx, r.client)
 	if err != nil {
-		return false, mayPass(err)
+		return false, fetch.MayPass(err)
 	}
 	for _, t := range listed.TransactionStates {
 		if strings.HasPrefix(t.TransactionalID, acl.RedrivePrefix) {
 			delete(others, t.ProducerID)
 		}
 	}
-	return len(others) > 0, mayPass(kerr.ErrorForCode(listed.ErrorCode))
+	return len(others) > 0, fetch.MayPass(kerr.ErrorForCode(listed.ErrorCode))
 }
 
 // revived warns of those that are copied.

@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/fetch"
 )
 
 // A dead-letter topic and its restored copies have the same letters, and the progress of each is
@@ -17,7 +19,7 @@ func (r *redrive) findCopies() (copies []*identity) {
 	self := r.identity()
 	for _, name := range slices.Sorted(maps.Keys(r.topics.byName)) {
 		t := r.topics.byName[name]
-		if name != r.Topic && !r.topics.isMirrored(name) && slices.ContainsFunc(r.scans, func(p *scan) bool { return self.Shares(t.Identity, p.partition) > 0 }) {
+		if name != r.Topic && !r.topics.isMirrored(name) && slices.ContainsFunc(r.scans, func(p *fetch.Scan) bool { return self.Shares(t.Identity, p.Partition) > 0 }) {
 			copies = append(copies, t)
 		}
 	}
@@ -28,9 +30,9 @@ func (r *redrive) offsetsOfCopies() (all []kmsg.TxnOffsetCommitRequestTopic) {
 	for _, other := range r.copies {
 		t := kmsg.TxnOffsetCommitRequestTopic{Topic: other.Name}
 		for _, p := range r.scans {
-			end, stored := r.identity().Shares(other.Identity, p.partition), r.letters.stored[Partition{other.Name, p.partition}]
+			end, stored := r.identity().Shares(other.Identity, p.Partition), r.letters.stored[Partition{Topic: other.Name, Number: p.Partition}]
 			if end > 0 && !stored.storedAs("") { // an operator's reset stays
-				t.Partitions = append(t.Partitions, r.offsetOfCopy(p.partition, stored, end))
+				t.Partitions = append(t.Partitions, r.offsetOfCopy(p.Partition, stored, end))
 			}
 		}
 		if len(t.Partitions) > 0 {

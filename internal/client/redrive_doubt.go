@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/fetch"
 )
 
 // A letter that the progress lacks is new only if no redrive can have copied it: here, from a copy
@@ -15,10 +17,10 @@ import (
 // checkLoss looks at the first letter of each partition without progress of its own.
 func (r *redrive) checkLoss(ctx context.Context) error {
 	for _, p := range r.scans {
-		if r.letters.progress[p.partition] != nil || r.isNew(p.partition) {
+		if r.letters.progress[p.Partition] != nil || r.isNew(p.Partition) {
 			continue
 		}
-		first, err := r.firstLetter(ctx, p, p.start, p.end, nil)
+		first, err := r.firstLetter(ctx, p, p.Start, p.End, nil)
 		if first != nil {
 			r.result.Doubt, err = r.doubt(ctx, first)
 		}
@@ -95,7 +97,7 @@ func (r *redrive) isFromAnotherCluster(ctx context.Context, letter *kgo.Record) 
 	f, err := r.finder(ctx, from.Partition, false)
 	var there *kgo.Record
 	if f != nil {
-		there, err = f.at(ctx, r.Timeout, from.offset)
+		there, err = f.At(ctx, from.offset)
 	}
 	if isAbsence(err) {
 		return false, nil
@@ -104,8 +106,8 @@ func (r *redrive) isFromAnotherCluster(ctx context.Context, letter *kgo.Record) 
 }
 
 // doneElsewhere returns the first letter that the progress of a partition lacks, and that of another topic has.
-func (r *redrive) doneElsewhere(ctx context.Context, p *scan) (*kgo.Record, error) {
-	own, other := r.letters.progress[p.partition], r.letters.inherited[p.partition]
+func (r *redrive) doneElsewhere(ctx context.Context, p *fetch.Scan) (*kgo.Record, error) {
+	own, other := r.letters.progress[p.Partition], r.letters.inherited[p.Partition]
 	if other == nil {
 		return nil, nil
 	}

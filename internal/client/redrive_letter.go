@@ -70,16 +70,16 @@ func (r *redrive) judge(ctx context.Context, l *letter, original *kgo.Record, co
 	if to == nil || !to.guarded || !l.from.isIn(to.final) {
 		return letterToCopy, nil
 	}
-	f, err := r.finder(ctx, Partition{to.final.Name, l.from.Number}, false)
+	f, err := r.finder(ctx, Partition{Topic: to.final.Name, Number: l.from.Number}, false)
 	var there *kgo.Record
 	if err == nil && f != nil {
-		there, err = f.at(ctx, r.Timeout, l.from.offset)
+		there, err = f.At(ctx, l.from.offset)
 	}
 	switch {
 	case err != nil:
 		return letterToCopy, errNewerUnknown(to.final.Name, err)
-	case f == nil || l.from.offset >= f.scan.end || there != nil && original == nil: // the topic was created again
-	case there == nil && l.from.offset >= f.scan.start: // compaction has removed it, and perhaps the later tombstone too
+	case f == nil || l.from.offset >= f.Scan.End || there != nil && original == nil: // the topic was created again
+	case there == nil && l.from.offset >= f.Scan.Start: // compaction has removed it, and perhaps the later tombstone too
 		return letterReplaced, nil
 	default:
 		l.inTarget = true

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/config"
+	"ottla/internal/fetch"
 )
 
 // Committed offsets expire and can be deleted. A redrive must not take that for a first run, and copy
@@ -26,7 +27,7 @@ func historyID(group, topicID string) string { return RedriveGroup(group) + "-" 
 
 // loadProgress also gives a start to the partitions that have no progress.
 func (r *redrive) loadProgress(ctx context.Context) error {
-	err := retryWithin(ctx, r.Timeout, func(ctx context.Context) (err error) {
+	err := fetch.RetryWithin(ctx, r.Timeout, func(ctx context.Context) (err error) {
 		if err = r.loadValidProgress(ctx); err != nil || len(r.letters.progress) == len(r.scans) || r.From.Kind != Unset {
 			return err
 		}
@@ -55,7 +56,7 @@ func (r *redrive) loadValidProgress(ctx context.Context) (err error) {
 	} else {
 		err = r.letters.viewProgress(ctx, r.client, len(r.scans))
 	}
-	beyond := func(number int32, p *progress) bool { return p.end() > r.scans[number].end }
+	beyond := func(number int32, p *progress) bool { return p.end() > r.scans[number].End }
 	maps.DeleteFunc(r.letters.progress, beyond)
 	maps.DeleteFunc(r.letters.inherited, beyond)
 	return err
@@ -90,7 +91,7 @@ func (r *redrive) producerOf(ctx context.Context, id string) (int64, error) {
 	case isCode(err, kerr.TransactionalIDNotFound):
 		return -1, nil
 	case err != nil:
-		return -1, mayPass(fmt.Errorf("transactional id %s: %w", id, err))
+		return -1, fetch.MayPass(fmt.Errorf("transactional id %s: %w", id, err))
 	}
 	return resp.TransactionStates[0].ProducerID, nil
 }
@@ -140,7 +141,7 @@ const idExpirationKey = "transactional.id.expiration.ms"
 func (r *redrive) idExpiration(ctx context.Context) time.Duration {
 	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
 	defer cancel()
-	text, err := configValue(ctx, r.client, kmsg.ConfigResourceTypeBroker, strconv.Itoa(int(r.log.leaders[0])), idExpirationKey)
+	text, err := configValue(ctx, r.client, kmsg.ConfigResourceTypeBroker, strconv.Itoa(int(r.log.Leaders[0])), idExpirationKey)
 	if err != nil || text == "" {
 		key, _ := config.Lookup(config.ScopeBroker, idExpirationKey)
 		text = key.Default
@@ -150,29 +151,29 @@ func (r *redrive) idExpiration(ctx context.Context) time.Duration {
 }
 
 // firstLetter returns nil if a range has no letter that done lacks. done may be nil.
-func (r *redrive) firstLetter(ctx context.Context, p *scan, from, until int64, done *progress) (*kgo.Record, error) {
-	for next := max(from, p.start); next < min(until, p.end); {
-		c, err := r.log.readFrom(ctx, r.Timeout, p, next)
+func (r *redrive) firstLetter(ctx context.Context, p *fetch.Scan, from, until int64, done *progress) (*kgo.Record, error) {
+	for next := max(from, p.Start); next < min(until, p.End); {
+		c, err := r.log.ReadFrom(ctx, p, next)
 		if err != nil {
 			return nil, err
 		}
-		for _, record := range c.records {
+		for _, record := range c.Records {
 			if record.Offset < until && IsLetterOf(record, r.Group) && !done.has(record.Offset) {
 				return record, nil
 			}
 		}
-		next = c.after
+		next = c.After
 	}
 	return nil, nil
 }
 
 // fillProgress starts the partitions without progress at From, and lets it decide on the letters that are done elsewhere.
 func (r *redrive) fillProgress(ctx context.Context) (err error) {
-	r.starts, r.began = map[*scan]int64{}, map[int32]int64{}
+	r.starts, r.began = map[*fetch.Scan]int64{}, map[int32]int64{}
 	var byTime map[int32]int64
 	if r.From.Kind == ByTime {
-		err = retryWithin(ctx, r.Timeout, func(ctx context.Context) (err error) {
-			byTime, err = r.log.listOffsets(ctx, r.From.N)
+		err = fetch.RetryWithin(ctx, r.Timeout, func(ctx context.Context) (err error) {
+			byTime, err = r.log.Offsets(ctx, r.From.N)
 			return err
 		})
 		if err != nil {
@@ -181,23 +182,23 @@ func (r *redrive) fillProgress(ctx context.Context) (err error) {
 	}
 	for _, p := range r.scans {
 		r.countTrimmed(p)
-		start := min(byTime[p.partition], p.end)
+		start := min(byTime[p.Partition], p.End)
 		if r.From == AtEnd || start < 0 {
-			start = p.end
+			start = p.End
 		}
 		if err := r.startAt(ctx, p, start); err != nil {
 			return err
 		}
-		r.letters.progress[p.partition].advance(p.start)
-		r.began[p.partition] = r.letters.progress[p.partition].next
+		r.letters.progress[p.Partition].advance(p.Start)
+		r.began[p.Partition] = r.letters.progress[p.Partition].next
 	}
 	return nil
 }
 
-func (r *redrive) startAt(ctx context.Context, p *scan, start int64) error {
-	own := r.letters.progress[p.partition]
+func (r *redrive) startAt(ctx context.Context, p *fetch.Scan, start int64) error {
+	own := r.letters.progress[p.Partition]
 	if own == nil {
-		r.letters.progress[p.partition], r.starts[p] = &progress{next: start}, start
+		r.letters.progress[p.Partition], r.starts[p] = &progress{next: start}, start
 		return nil
 	}
 	letter, err := r.doneElsewhere(ctx, p)
@@ -207,7 +208,7 @@ func (r *redrive) startAt(ctx context.Context, p *scan, start int64) error {
 		r.result.Doubt = fmt.Sprintf("a redrive from a restored copy of %s, or from its original, has copied or passed over letter %s",
 			r.Topic, LetterID{letter.Partition, letter.Offset})
 	case start > letter.Offset:
-		own.merged(r.letters.inherited[p.partition], start)
+		own.merged(r.letters.inherited[p.Partition], start)
 		r.starts[p] = start
 	default:
 		r.starts[p] = 0
@@ -216,28 +217,28 @@ func (r *redrive) startAt(ctx context.Context, p *scan, start int64) error {
 }
 
 // countTrimmed counts the offsets that were deleted from the start of a partition before a redrive reached them.
-func (r *redrive) countTrimmed(p *scan) {
-	switch done := r.letters.progress[p.partition]; {
+func (r *redrive) countTrimmed(p *fetch.Scan) {
+	switch done := r.letters.progress[p.Partition]; {
 	case done != nil:
-		r.result.Vanished += done.countOpen(0, p.start)
-	case r.From.Kind == Unset && r.isNew(p.partition):
-		r.result.Vanished += p.start
-	case r.From.Kind == Unset && r.lostBelow(p.partition) == 0 && p.start > 0:
-		r.result.Vanished += p.start
+		r.result.Vanished += done.countOpen(0, p.Start)
+	case r.From.Kind == Unset && r.isNew(p.Partition):
+		r.result.Vanished += p.Start
+	case r.From.Kind == Unset && r.lostBelow(p.Partition) == 0 && p.Start > 0:
+		r.result.Vanished += p.Start
 		r.vanishedInDoubt = true
 	}
 }
 
 // countGaps counts the offsets of a chunk that compaction has removed, or retention meanwhile.
 // In other chunks a gap is an aborted transaction, which has no letters.
-func (r *redrive) countGaps(c chunk, from int64) {
-	if len(c.records) > 0 && !r.identity().compacted() {
+func (r *redrive) countGaps(c fetch.Chunk, from int64) {
+	if len(c.Records) > 0 && !r.identity().compacted() {
 		return
 	}
-	done := r.letters.progress[c.partition]
-	for _, record := range c.records {
+	done := r.letters.progress[c.Partition]
+	for _, record := range c.Records {
 		r.result.Vanished += done.countOpen(from, record.Offset)
 		from = record.Offset + 1
 	}
-	r.result.Vanished += done.countOpen(from, c.after)
+	r.result.Vanished += done.countOpen(from, c.After)
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/delay/header"
+	"ottla/internal/fetch"
 )
 
 // A copy is the newest record of its key. In a compacted target it would undo each later change of
@@ -68,11 +69,11 @@ func (w *keyWatch) search(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	log.committed = true
+	log.Committed = true
 	for _, p := range scans {
-		w.searched[p.partition] = p.end
+		w.searched[p.Partition] = p.End
 		var first *kgo.Record
-		err := log.each(ctx, w.Timeout, p, starts[p.partition], func(r *kgo.Record) {
+		err := log.Each(ctx, p, starts[p.Partition], func(r *kgo.Record) {
 			first = cmp.Or(first, r)
 			for _, l := range w.lettersOf(r) {
 				if w.isNewer(r, l) {
@@ -83,32 +84,32 @@ func (w *keyWatch) search(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		w.markRevivals(p, starts[p.partition], first)
+		w.markRevivals(p, starts[p.Partition], first)
 	}
 	return nil
 }
 
 // markRevivals finds the letters that are older than what retention or a trim has deleted from a partition.
 // The search began at from, where it found first, which may be nil. A tombstone revives nothing.
-func (w *keyWatch) markRevivals(p *scan, from int64, first *kgo.Record) {
+func (w *keyWatch) markRevivals(p *fetch.Scan, from int64, first *kgo.Record) {
 	for _, letters := range w.byKey {
 		for _, l := range letters {
 			switch {
-			case p.start == 0 || l.again.Value == nil:
-			case l.inTarget && p.partition == l.from.Number:
-				l.mayRevive = l.from.offset+1 < p.start
-			case !l.inTarget && p.partition == l.again.Partition:
-				l.mayRevive = p.start == p.end || from <= p.start && first != nil && first.Timestamp.After(l.written)
+			case p.Start == 0 || l.again.Value == nil:
+			case l.inTarget && p.Partition == l.from.Number:
+				l.mayRevive = l.from.offset+1 < p.Start
+			case !l.inTarget && p.Partition == l.again.Partition:
+				l.mayRevive = p.Start == p.End || from <= p.Start && first != nil && first.Timestamp.After(l.written)
 			}
 		}
 	}
 }
 
 // firstOffsets returns where a newer record can be in each partition, or -1.
-func (w *keyWatch) firstOffsets(ctx context.Context, log *topicLog) (map[int32]int64, error) {
+func (w *keyWatch) firstOffsets(ctx context.Context, log *fetch.Log) (map[int32]int64, error) {
 	letters := slices.Concat(slices.Collect(maps.Values(w.byKey))...)
 	oldest := slices.MinFunc(letters, func(a, b *letter) int { return a.written.Compare(b.written) })
-	starts, err := log.offsetsSince(ctx, w.Timeout, oldest.written)
+	starts, err := log.OffsetsSince(ctx, oldest.written)
 	if err != nil {
 		return nil, err
 	}
@@ -167,7 +168,7 @@ func (w *keyWatch) findOvertaken(ctx context.Context) (overtaken *letter, _ erro
 		return nil, err
 	}
 	for _, p := range scans {
-		err := log.each(ctx, w.Timeout, p, w.searched[p.partition], func(r *kgo.Record) {
+		err := log.Each(ctx, p, w.searched[p.Partition], func(r *kgo.Record) {
 			for _, l := range w.lettersOf(r) {
 				if l.outcome == letterCopied && !w.isCopy(r) && (r.Partition != l.again.Partition || r.Offset < l.again.Offset) {
 					overtaken = l

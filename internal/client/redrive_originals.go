@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/fetch"
 	"ottla/internal/protocol"
 )
 
@@ -50,7 +51,7 @@ func originOf(letter *kgo.Record) (origin, error) {
 	if len(topic) > protocol.MaxTopicName || !topicName().Match(topic) || badPartition != nil || badOffset != nil {
 		return origin{}, missingError("its headers name no record")
 	}
-	return origin{Partition{string(topic), int32(partition)}, int64(offset), string(lastHeader(letter, LetterTopicID))}, nil
+	return origin{Partition{Topic: string(topic), Number: int32(partition)}, int64(offset), string(lastHeader(letter, LetterTopicID))}, nil
 }
 
 func hasCopy(letter *kgo.Record) bool { return letter.Key != nil || letter.Value != nil }
@@ -89,7 +90,7 @@ func isAbsence(err error) bool { return isMissing(err) || isCode(err, kerr.Topic
 // originalIn looks in one topic. If that was created again, another record may have the offset.
 // Without the topic's id in the letter, only the content or the timestamp can tell.
 func (r *redrive) originalIn(ctx context.Context, topic string, letter *kgo.Record, from origin) (*kgo.Record, error) {
-	f, err := r.finder(ctx, Partition{topic, from.Number}, false)
+	f, err := r.finder(ctx, Partition{Topic: topic, Number: from.Number}, false)
 	switch {
 	case err != nil:
 		return nil, err
@@ -97,10 +98,10 @@ func (r *redrive) originalIn(ctx context.Context, topic string, letter *kgo.Reco
 		return nil, missingError(fmt.Sprintf("%s [%d] does not exist", topic, from.Number))
 	case r.topics.isMirrored(topic) && !from.isIn(r.topics.byName[topic]):
 		return nil, missingError(topic + " is mirrored, and knows the id of its source only after its promotion: promote it, or redrive in the source")
-	case !from.isIn(r.topics.of(topic, formatID(f.log.id))):
+	case !from.isIn(r.topics.of(topic, formatID(f.Log.ID))):
 		return nil, missingError(fmt.Sprintf("the topic %s was created again, or restored without %s", topic, from))
 	}
-	record, err := f.at(ctx, r.Timeout, from.offset)
+	record, err := f.At(ctx, from.offset)
 	switch {
 	case isCode(err, kerr.TopicAuthorizationFailed):
 		r.denied[topic] = err
@@ -129,14 +130,14 @@ func (r *redrive) isAborted(ctx context.Context, original *kgo.Record, from orig
 	if !original.Attrs.IsTransactional() {
 		return false, nil
 	}
-	f, err := r.finder(ctx, Partition{original.Topic, original.Partition}, true)
+	f, err := r.finder(ctx, Partition{Topic: original.Topic, Number: original.Partition}, true)
 	if err != nil {
 		return false, err
 	}
 	if f == nil {
 		return false, fmt.Errorf("the topic %s was deleted meanwhile", original.Topic)
 	}
-	committed, err := f.at(ctx, r.Timeout, original.Offset)
+	committed, err := f.At(ctx, original.Offset)
 	if err != nil {
 		return false, fmt.Errorf("the transaction of %s has not ended, or an earlier one there, or the partition cannot be read: %w", from, err)
 	}
@@ -154,11 +155,11 @@ type finderKey struct {
 }
 
 // finder returns nil if the partition does not exist.
-func (r *redrive) finder(ctx context.Context, p Partition, committed bool) (f *recordFinder, _ error) {
+func (r *redrive) finder(ctx context.Context, p Partition, committed bool) (f *fetch.Finder, _ error) {
 	if f, known := r.finders[finderKey{p, committed}]; known || r.denied[p.Topic] != nil {
 		return f, r.denied[p.Topic]
 	}
-	err := retryWithin(ctx, r.Timeout, func(ctx context.Context) error {
+	err := fetch.RetryWithin(ctx, r.Timeout, func(ctx context.Context) error {
 		t, err := topicMetadata(ctx, r.client, p.Topic)
 		switch {
 		case t.ErrorCode == kerr.UnknownTopicOrPartition.Code, t.ErrorCode == kerr.InvalidTopicException.Code, err == nil && int(p.Number) >= len(t.Partitions):
@@ -166,9 +167,10 @@ func (r *redrive) finder(ctx context.Context, p Partition, committed bool) (f *r
 		case err != nil:
 			return err
 		}
-		log, scans, err := openConfirmed(ctx, r.client, t, []int32{p.Number}, false)
+		log := &fetch.Log{Client: r.client, FetchBytes: originalFetchBytes, Timeout: r.Timeout}
+		scans, err := openLog(ctx, log, t, []int32{p.Number})
 		if err == nil {
-			log.fetchBytes, log.committed, f = originalFetchBytes, committed, &recordFinder{log: log, scan: scans[0]}
+			log.Committed, f = committed, &fetch.Finder{Log: log, Scan: scans[0]}
 		}
 		return err
 	})

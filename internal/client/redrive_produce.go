@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/fetch"
 	"ottla/internal/record"
 	"ottla/internal/xsync"
 )
@@ -38,7 +39,7 @@ const partitionsAtOnce = 16
 func (w *redriveWriter) produce(ctx context.Context, letters []*letter, skipRefused bool) error {
 	var writers []*partitionWriter
 	for _, l := range letters {
-		to := Partition{l.again.Topic, l.again.Partition}
+		to := Partition{Topic: l.again.Topic, Number: l.again.Partition}
 		p := cmp.Or(w.partitions[to], &partitionWriter{redriveWriter: w, Partition: to, leader: -1})
 		if w.partitions[to] = p; p.letters == nil {
 			writers = append(writers, p)
@@ -69,15 +70,15 @@ func (w *redriveWriter) addPartitions(ctx context.Context, writers []*partitionW
 		}
 		req.Topics[i].Partitions = append(req.Topics[i].Partitions, p.Number)
 	}
-	return retryWithin(ctx, w.timeout, func(ctx context.Context) error {
+	return fetch.RetryWithin(ctx, w.timeout, func(ctx context.Context) error {
 		resp, err := req.RequestWith(ctx, w.client)
 		if err != nil {
-			return mayPass(err)
+			return fetch.MayPass(err)
 		}
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
 				if err := kerr.ErrorForCode(p.ErrorCode); err != nil && !isCode(err, kerr.OperationNotAttempted) {
-					return mayPass(fmt.Errorf("writing to %s: %w", t.Topic, err))
+					return fetch.MayPass(fmt.Errorf("writing to %s: %w", t.Topic, err))
 				}
 			}
 		}
@@ -121,12 +122,12 @@ func (p *partitionWriter) send(ctx context.Context, letters []*letter) (offset i
 		return 0, nil, err
 	}
 	sent := 0
-	err = retryWithin(ctx, p.timeout, func(ctx context.Context) (err error) {
+	err = fetch.RetryWithin(ctx, p.timeout, func(ctx context.Context) (err error) {
 		if err = p.findLeader(ctx); err != nil {
 			return err
 		}
 		sent++
-		if offset, err = p.request(ctx, batch); errors.As(err, new(*UnavailableError)) {
+		if offset, err = p.request(ctx, batch); errors.As(err, new(*fetch.UnavailableError)) {
 			p.leader = -1
 		}
 		return err
@@ -169,7 +170,7 @@ func (p *partitionWriter) findLeader(ctx context.Context) error {
 		}
 	}
 	if err == nil && p.leader < 0 {
-		return &UnavailableError{fmt.Errorf("partition %d has no leader", p.Number)}
+		return &fetch.UnavailableError{Err: fmt.Errorf("partition %d has no leader", p.Number)}
 	}
 	return err
 }
@@ -179,7 +180,7 @@ func (p *partitionWriter) request(ctx context.Context, batch record.Batch) (offs
 	req.Topics = []kmsg.ProduceRequestTopic{{Topic: p.Topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: p.Number, Records: batch}}}}
 	resp, err := req.RequestWith(ctx, p.client.Broker(int(p.leader)))
 	if err != nil {
-		return 0, mayPass(err)
+		return 0, fetch.MayPass(err)
 	}
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 		return 0, fmt.Errorf("broker %d has not answered for partition %d", p.leader, p.Number)
@@ -188,5 +189,5 @@ func (p *partitionWriter) request(ctx context.Context, batch record.Batch) (offs
 	if len(answer.ErrorRecords) > 0 {
 		answer.ErrorMessage = cmp.Or(answer.ErrorRecords[0].ErrorMessage, answer.ErrorMessage)
 	}
-	return answer.BaseOffset, mayPass(ErrorForCode(answer.ErrorCode, answer.ErrorMessage))
+	return answer.BaseOffset, fetch.MayPass(ErrorForCode(answer.ErrorCode, answer.ErrorMessage))
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/acl"
+	"ottla/internal/fetch"
 	"ottla/internal/former"
 )
 
@@ -133,7 +134,7 @@ func parseProgress(offset int64, metadata string) *progress {
 // viewProgress is for those who do not hold the transactional id. It has each commit that was answered,
 // although the markers come later. It does not wait for a transaction that is still open.
 func (d *DeadLetters) viewProgress(ctx context.Context, cl *kgo.Client, partitions int) error {
-	return retry(ctx, commitWait, func() error {
+	return fetch.Retry(ctx, commitWait, func() error {
 		err := d.loadProgress(ctx, cl, partitions, true)
 		if isCode(err, kerr.UnstableOffsetCommit) && !isCommitting(ctx, cl, RedriveGroup(d.Group)) {
 			return d.loadProgress(ctx, cl, partitions, false)
@@ -161,7 +162,7 @@ func (d *DeadLetters) loadProgress(ctx context.Context, cl *kgo.Client, partitio
 		return err
 	}
 	if len(stored) != partitions {
-		return &UnavailableError{fmt.Errorf("the coordinator of group %s has not answered for each partition of %s", RedriveGroup(d.Group), d.Topic)}
+		return &fetch.UnavailableError{Err: fmt.Errorf("the coordinator of group %s has not answered for each partition of %s", RedriveGroup(d.Group), d.Topic)}
 	}
 	if err := d.fetchProgress(ctx, cl, nil, stable, stored); err != nil {
 		return err
@@ -188,14 +189,14 @@ func (d *DeadLetters) fetchProgress(ctx context.Context, cl *kgo.Client, topics 
 		err = kerr.ErrorForCode(resp.ErrorCode)
 	}
 	if err != nil {
-		return mayPass(fmt.Errorf("the progress in group %s: %w", req.Group, err))
+		return fetch.MayPass(fmt.Errorf("the progress in group %s: %w", req.Group, err))
 	}
 	for _, t := range resp.Topics {
 		for _, p := range t.Partitions {
 			if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
-				return mayPass(fmt.Errorf("the progress of %s [%d] in group %s: %w", t.Topic, p.Partition, req.Group, err))
+				return fetch.MayPass(fmt.Errorf("the progress of %s [%d] in group %s: %w", t.Topic, p.Partition, req.Group, err))
 			}
-			stored[Partition{t.Topic, p.Partition}] = parseProgress(p.Offset, deref(p.Metadata))
+			stored[Partition{Topic: t.Topic, Number: p.Partition}] = parseProgress(p.Offset, deref(p.Metadata))
 		}
 	}
 	return nil

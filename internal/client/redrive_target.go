@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/config"
+	"ottla/internal/fetch"
 )
 
 // redriveTarget is a topic that gets copies.
@@ -36,7 +37,7 @@ func (r *redrive) openTarget(ctx context.Context, topic string) (*redriveTarget,
 	if topic == r.noTarget.topic {
 		return nil, r.noTarget.why
 	}
-	err := retryWithin(ctx, r.Timeout, func(ctx context.Context) error {
+	err := fetch.RetryWithin(ctx, r.Timeout, func(ctx context.Context) error {
 		t, err := topicMetadata(ctx, r.client, topic)
 		if err == nil && t.IsInternal {
 			err = &InputError{fmt.Errorf("%s is an internal topic", topic)}
@@ -62,7 +63,7 @@ func (to *redriveTarget) guard(ctx context.Context, cl *kgo.Client) error {
 	if to.denied = to.final.unread; !to.final.compacted() {
 		return nil
 	}
-	_, err := producersOf(ctx, cl, Partition{to.final.Name, 0}) // it needs Read
+	_, err := producersOf(ctx, cl, Partition{Topic: to.final.Name, Number: 0}) // it needs Read
 	if to.guarded = err == nil; isCode(err, kerr.TopicAuthorizationFailed) {
 		to.denied, err = err, nil
 	}
@@ -73,11 +74,11 @@ func producersOf(ctx context.Context, cl *kgo.Client, p Partition) ([]kmsg.Descr
 	req := &kmsg.DescribeProducersRequest{Topics: []kmsg.DescribeProducersRequestTopic{{Topic: p.Topic, Partitions: []int32{p.Number}}}}
 	resp, err := req.RequestWith(ctx, cl)
 	if err != nil {
-		return nil, mayPass(err)
+		return nil, fetch.MayPass(err)
 	}
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 		return nil, fmt.Errorf("the cluster does not describe the producers of %s [%d]", p.Topic, p.Number)
 	}
 	answer := &resp.Topics[0].Partitions[0]
-	return answer.ActiveProducers, mayPass(kerr.ErrorForCode(answer.ErrorCode))
+	return answer.ActiveProducers, fetch.MayPass(kerr.ErrorForCode(answer.ErrorCode))
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/fetch"
 	"ottla/internal/record"
 )
 
@@ -41,7 +42,7 @@ func (t *letterTrust) read(ctx context.Context, cl *kgo.Client, group string) (e
 		return err
 	}
 	t.marks, err = brokersMarkLetters(ctx, cl)
-	return mayPass(err)
+	return fetch.MayPass(err)
 }
 
 // brokersMarkLetters asks for the delays of no topic, which came with the same release.
@@ -91,12 +92,12 @@ func (r *redrive) readStarts(ctx context.Context) error {
 	if r.trust.starts != nil {
 		return nil
 	}
-	return retryWithin(ctx, r.Timeout, func(ctx context.Context) (err error) {
+	return fetch.RetryWithin(ctx, r.Timeout, func(ctx context.Context) (err error) {
 		r.trust.starts, _, err = shareOffsets(ctx, r.client, r.Group)
 		if isCode(err, kerr.GroupAuthorizationFailed, kerr.GroupIDNotFound) {
 			r.trust.starts, err = kadm.OffsetResponses{}, nil
 		}
-		return mayPass(err)
+		return fetch.MayPass(err)
 	})
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"ottla/internal/fetch"
 	"ottla/internal/record"
 )
 
@@ -40,7 +41,7 @@ func openRedriveWriter(ctx context.Context, connect ConnectFunc, id string, time
 	for key, version := range map[kmsg.Key]int16{kmsg.Produce: 11, kmsg.AddPartitionsToTxn: 3, kmsg.TxnOffsetCommit: 4, kmsg.EndTxn: 4} {
 		versions.SetMaxKeyVersion(key.Int16(), version)
 	}
-	if w.client, err = connect(ctx, kgo.MaxVersions(versions), kgo.RequiredAcks(kgo.AllISRAcks()), kgo.MetadataMinAge(fetchRetryPause)); err != nil {
+	if w.client, err = connect(ctx, kgo.MaxVersions(versions), kgo.RequiredAcks(kgo.AllISRAcks()), kgo.MetadataMinAge(fetch.Wait/2)); err != nil {
 		return nil, err
 	}
 	if w.producer, w.epoch, err = w.initialize(ctx, id); err != nil {
@@ -54,12 +55,12 @@ func openRedriveWriter(ctx context.Context, connect ConnectFunc, id string, time
 func (w *redriveWriter) initialize(ctx context.Context, id string) (producer int64, epoch int16, _ error) {
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.TransactionalID, req.TransactionTimeoutMillis = &id, int32(transactionTimeout.Milliseconds())
-	err := retryWithin(ctx, w.timeout, func(ctx context.Context) error {
+	err := fetch.RetryWithin(ctx, w.timeout, func(ctx context.Context) error {
 		resp, err := req.RequestWith(ctx, w.client)
 		if err == nil {
 			producer, epoch, err = resp.ProducerID, resp.ProducerEpoch, kerr.ErrorForCode(resp.ErrorCode)
 		}
-		return mayPass(err)
+		return fetch.MayPass(err)
 	})
 	if err != nil {
 		return 0, 0, fmt.Errorf("transactional id %s: %w", id, err)
@@ -97,17 +98,17 @@ func (w *redriveWriter) addOffsets(ctx context.Context, offsets []kmsg.TxnOffset
 		TransactionalID: w.id, ProducerID: w.producer, ProducerEpoch: w.epoch, Group: w.id, Generation: -1,
 		Topics: offsets,
 	}
-	err := retryWithin(ctx, w.timeout, func(ctx context.Context) error {
+	err := fetch.RetryWithin(ctx, w.timeout, func(ctx context.Context) error {
 		added, err := add.RequestWith(ctx, w.client)
 		if err == nil {
 			err = kerr.ErrorForCode(added.ErrorCode)
 		}
 		if err != nil {
-			return mayPass(err)
+			return fetch.MayPass(err)
 		}
 		resp, err := commit.RequestWith(ctx, w.client)
 		if err != nil {
-			return mayPass(err)
+			return fetch.MayPass(err)
 		}
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
@@ -118,7 +119,7 @@ func (w *redriveWriter) addOffsets(ctx context.Context, offsets []kmsg.TxnOffset
 				}
 			}
 		}
-		return mayPass(err)
+		return fetch.MayPass(err)
 	})
 	if err != nil {
 		return fmt.Errorf("the progress in group %s: %w", w.id, err)
@@ -128,11 +129,11 @@ func (w *redriveWriter) addOffsets(ctx context.Context, offsets []kmsg.TxnOffset
 
 func (w *redriveWriter) end(ctx context.Context, commit bool) error {
 	req := &kmsg.EndTxnRequest{TransactionalID: w.id, ProducerID: w.producer, ProducerEpoch: w.epoch, Commit: commit}
-	return retryWithin(ctx, w.timeout, func(ctx context.Context) error {
+	return fetch.RetryWithin(ctx, w.timeout, func(ctx context.Context) error {
 		resp, err := req.RequestWith(ctx, w.client)
 		if err == nil {
 			err = kerr.ErrorForCode(resp.ErrorCode)
 		}
-		return mayPass(err)
+		return fetch.MayPass(err)
 	})
 }

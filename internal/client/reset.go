@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/fetch"
 	"ottla/internal/timetext"
 )
 
@@ -99,7 +100,6 @@ func timeGoal(b Boundary, err error) (ResetGoal, error) {
 // the committed offsets, selects the partitions, computes the new offsets and reads
 // the records there.
 func (r *OffsetReset) Plan(ctx context.Context, cl *kgo.Client) ([]OffsetChange, error) {
-	admin := kadm.NewClient(cl)
 	fetched, err := r.current(ctx, cl)
 	if err != nil {
 		return nil, err
@@ -107,10 +107,10 @@ func (r *OffsetReset) Plan(ctx context.Context, cl *kgo.Client) ([]OffsetChange,
 	committed := map[Partition]int64{}
 	fetched.Each(func(o kadm.OffsetResponse) {
 		if o.Err == nil && o.At >= 0 {
-			committed[Partition{o.Topic, o.Partition}] = o.At
+			committed[Partition{Topic: o.Topic, Number: o.Partition}] = o.At
 		}
 	})
-	ends, err := r.ends(ctx, admin, committed)
+	ends, err := r.ends(ctx, cl, committed)
 	if err != nil {
 		return nil, err
 	}
@@ -126,7 +126,8 @@ func (r *OffsetReset) Plan(ctx context.Context, cl *kgo.Client) ([]OffsetChange,
 		}
 		changes = append(changes, change)
 	}
-	return changes, addTimes(ctx, cl, changes, ends)
+	addTimes(ctx, cl, changes, ends)
+	return changes, nil
 }
 
 // current returns the offsets of the group, none if it does not exist. It refuses
@@ -153,7 +154,7 @@ func (r *OffsetReset) current(ctx context.Context, cl *kgo.Client) (kadm.OffsetR
 }
 
 // ends fetches the start and end offsets of all affected topics.
-func (r *OffsetReset) ends(ctx context.Context, admin *kadm.Client, committed map[Partition]int64) (map[Partition]*Bounds, error) {
+func (r *OffsetReset) ends(ctx context.Context, cl *kgo.Client, committed map[Partition]int64) (map[Partition]*Bounds, error) {
 	topics := map[string]bool{}
 	for topic := range r.Topics {
 		topics[topic] = true
@@ -169,17 +170,7 @@ func (r *OffsetReset) ends(ctx context.Context, admin *kadm.Client, committed ma
 	if len(topics) == 0 {
 		return nil, fmt.Errorf("group %s has committed no offsets: say which --topic", r.Group)
 	}
-	names := slices.Sorted(maps.Keys(topics))
-	found, err := admin.ListTopicsWithInternal(ctx, names...)
-	if err != nil {
-		return nil, err
-	}
-	for _, t := range found.Sorted() {
-		if t.Err != nil {
-			return nil, fmt.Errorf("topic %s: %s", t.Topic, NewProblem(t.Err, ""))
-		}
-	}
-	return ListBounds(ctx, admin, names, Span{From: r.Goal.to}, false)
+	return ListBounds(ctx, cl, Selection{Topics: slices.Sorted(maps.Keys(topics)), Span: Span{From: r.Goal.to}})
 }
 
 // choose returns the selected partitions, sorted.
@@ -190,7 +181,7 @@ func (r *OffsetReset) choose(ends map[Partition]*Bounds, committed map[Partition
 	}
 	for topic, numbers := range r.Topics {
 		for _, number := range numbers {
-			chosen = append(chosen, Partition{topic, number})
+			chosen = append(chosen, Partition{Topic: topic, Number: number})
 		}
 		if numbers != nil {
 			continue
@@ -240,29 +231,25 @@ func (r *OffsetReset) change(p Partition, b Bounds, committed map[Partition]int6
 }
 
 // addTimes reads the records at the old and at the new offsets.
-func addTimes(ctx context.Context, cl *kgo.Client, changes []OffsetChange, ends map[Partition]*Bounds) error {
-	read := func(of func(*OffsetChange) *int64, keep func(*OffsetChange, *time.Time)) error {
+func addTimes(ctx context.Context, cl *kgo.Client, changes []OffsetChange, ends map[Partition]*Bounds) {
+	read := func(of func(*OffsetChange) *int64, keep func(*OffsetChange, *time.Time)) {
 		at := map[Partition]int64{}
 		for i := range changes {
 			c := &changes[i]
-			p := Partition{c.Topic, c.Partition}
+			p := Partition{Topic: c.Topic, Number: c.Partition}
 			if offset := of(c); offset != nil && *offset >= ends[p].Start && *offset < ends[p].End {
 				at[p] = *offset
 			}
 		}
-		first, err := firstRecords(ctx, cl, at)
-		for i := range changes {
-			if record := first[Partition{changes[i].Topic, changes[i].Partition}]; record != nil {
-				utc := record.Timestamp.UTC()
-				keep(&changes[i], &utc)
+		times := fetch.FirstTimes(ctx, cl, at)
+		for i, c := range changes {
+			if first, known := times[Partition{Topic: c.Topic, Number: c.Partition}]; known {
+				keep(&changes[i], new(first.UTC()))
 			}
 		}
-		return err
 	}
-	if err := read(func(c *OffsetChange) *int64 { return c.Old }, func(c *OffsetChange, t *time.Time) { c.OldTime = t }); err != nil {
-		return err
-	}
-	return read(func(c *OffsetChange) *int64 { return &c.New }, func(c *OffsetChange, t *time.Time) { c.NewTime = t })
+	read(func(c *OffsetChange) *int64 { return c.Old }, func(c *OffsetChange, t *time.Time) { c.OldTime = t })
+	read(func(c *OffsetChange) *int64 { return &c.New }, func(c *OffsetChange, t *time.Time) { c.NewTime = t })
 }
 
 // Execute commits the new offsets and records the failures.

@@ -17,6 +17,7 @@ import (
 	"ottla/internal/broker"
 	"ottla/internal/client"
 	"ottla/internal/config"
+	"ottla/internal/fetch"
 	"ottla/internal/objstore"
 	"ottla/internal/testkit/memnet"
 	"ottla/internal/vfs"
@@ -159,12 +160,12 @@ func fillers(prefix string, n int) (records []string) {
 func (r *rig) committed(topic string) (records []*kgo.Record) {
 	r.Helper()
 	synctest.Wait() // for the markers
-	cl, err := r.Connect(r.Context(), kgo.KeepControlRecords(), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(client.FetchWait))
+	cl, err := r.Connect(r.Context(), kgo.KeepControlRecords(), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(fetch.Wait))
 	r.check(nil, err)
 	defer cl.Close()
 	plan, err := client.PlanRead(r.Context(), cl, client.Selection{Topics: []string{topic}, Span: client.Span{From: client.AtStart, Until: client.AtEnd}, Committed: true})
 	r.check(nil, err)
-	reader := client.Reader{Client: cl, Left: plan, Each: func(record *kgo.Record, _ int32) error {
+	reader := fetch.Reader{Client: cl, Left: plan, Each: func(record *kgo.Record, _ int32) error {
 		records = append(records, record)
 		return nil
 	}}

@@ -5,19 +5,14 @@ import (
 	"fmt"
 	"maps"
 	"regexp"
-	"slices"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
-)
 
-// OffsetRange is the remaining range to read in one partition.
-type OffsetRange struct {
-	TopicID [16]byte
-	Next    int64
-	Until   int64 // -1: no end
-}
+	"ottla/internal/fetch"
+)
 
 // Selection names records.
 type Selection struct {
@@ -28,10 +23,12 @@ type Selection struct {
 	Committed  bool // a partition ends before its first open transaction
 	// Open, if set, is told of each partition that ends early because of Committed.
 	Open func(note string)
+	// Offline, if set, is told of the partitions without a leader, and the others are read. Without it they are an error.
+	Offline func(error)
 }
 
 // PlanRead resolves a selection to a range of offsets in each partition.
-func PlanRead(ctx context.Context, cl *kgo.Client, s Selection) (map[Partition]*OffsetRange, error) {
+func PlanRead(ctx context.Context, cl *kgo.Client, s Selection) (map[Partition]*fetch.Range, error) {
 	if s.Open == nil || !s.Committed {
 		return planRead(ctx, cl, s)
 	}
@@ -50,32 +47,28 @@ func PlanRead(ctx context.Context, cl *kgo.Client, s Selection) (map[Partition]*
 	return plan, err
 }
 
-func planRead(ctx context.Context, cl *kgo.Client, s Selection) (map[Partition]*OffsetRange, error) {
-	admin := kadm.NewClient(cl)
+// leaderWait is the time for a cluster to replace a leader that has died.
+const leaderWait = 30 * time.Second
+
+func planRead(ctx context.Context, cl *kgo.Client, s Selection) (map[Partition]*fetch.Range, error) {
 	topics, err := FindTopics(ctx, cl, s.Topics, s.Regex)
 	if err != nil {
 		return nil, err
 	}
-	ends, err := ListBounds(ctx, admin, topics.Names(), s.Span, s.Committed)
-	if err != nil {
-		return nil, err
-	}
-	plan := map[Partition]*OffsetRange{}
-	for p, b := range ends {
-		if len(s.Partitions) > 0 && !slices.Contains(s.Partitions, p.Number) {
-			continue
-		}
+	s.Topics = topics.Names()
+	var bounds map[Partition]*Bounds
+	err = fetch.Retry(ctx, leaderWait, func() (err error) {
+		bounds, err = ListBounds(ctx, cl, s)
+		return err
+	})
+	plan := map[Partition]*fetch.Range{}
+	for p, b := range bounds {
 		from, until := s.Span.resolve(*b)
-		plan[p] = &OffsetRange{TopicID: topics[p.Topic].ID, Next: from, Until: until}
-	}
-	for _, topic := range topics.Names() {
-		for _, number := range s.Partitions {
-			if ends[Partition{topic, number}] == nil {
-				return nil, fmt.Errorf("topic %s has no partition %d", topic, number)
-			}
+		if plan[p] = (&fetch.Range{TopicID: topics[p.Topic].ID, Next: from, Until: until}); b.offline {
+			plan[p].Unresolved = new(s.Span.From.consumerOffset())
 		}
 	}
-	return plan, nil
+	return plan, err
 }
 
 // FindTopics finds the topics that are named, or that match the expressions.

@@ -37,7 +37,7 @@ func MeasureTopic(ctx context.Context, cl *kgo.Client, name string) (TopicConten
 	if configs, err := configValues(ctx, cl, kmsg.ConfigResourceTypeTopic, names, "cleanup.policy", "retention.ms", "retention.bytes", tiered, config.MirrorName); err == nil {
 		c.Policy, c.Mirror = configs[name], configs[name][config.MirrorName]
 	}
-	if bounds, err := ListBounds(ctx, kadm.NewClient(cl), names, Span{}, false); err == nil {
+	if bounds, err := ListBounds(ctx, cl, Selection{Topics: names}); err == nil {
 		c.Offsets = 0
 		for _, b := range bounds {
 			c.Offsets += b.End - b.Start

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/fetch"
 	"ottla/internal/health"
 )
 
@@ -96,10 +97,10 @@ func describeMore(ctx context.Context, cl *kgo.Client, topics kadm.TopicDetails,
 	if len(names) == 0 {
 		return nil, nil, nil, nil
 	}
-	if starts, err = offsetsOfLed(ctx, cl, topics, earliestOffset); err != nil {
+	if starts, err = offsetsOfLed(ctx, cl, topics, fetch.Earliest); err != nil {
 		return nil, nil, nil, err
 	}
-	if ends, err = offsetsOfLed(ctx, cl, topics, latestOffset); err != nil {
+	if ends, err = offsetsOfLed(ctx, cl, topics, fetch.Latest); err != nil {
 		return nil, nil, nil, err
 	}
 	configs, err := kadm.NewClient(cl).DescribeTopicConfigs(ctx, names...)
@@ -117,12 +118,6 @@ func describeMore(ctx context.Context, cl *kgo.Client, topics kadm.TopicDetails,
 	}
 	return starts, ends, set, nil
 }
-
-// The timestamps by which ListOffsets asks for the two ends of a log.
-const (
-	earliestOffset = -2
-	latestOffset   = -1
-)
 
 // offsetsOfLed lists an offset of each partition that has a leader. kadm would retry the others
 // and then fail.

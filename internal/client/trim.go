@@ -32,7 +32,7 @@ func PlanTrim(ctx context.Context, cl *kgo.Client, names []string, only []int32,
 	if err != nil {
 		return nil, err
 	}
-	all, err := ListBounds(ctx, kadm.NewClient(cl), topics.Names(), what, false)
+	all, err := ListBounds(ctx, cl, Selection{Topics: topics.Names(), Span: what})
 	if err != nil {
 		return nil, err
 	}
@@ -49,7 +49,7 @@ func PlanTrim(ctx context.Context, cl *kgo.Client, names []string, only []int32,
 		plan = append(plan, TrimmedPartition{Topic: p.Topic, Partition: p.Number, Start: b.Start, Before: from, Records: from - b.Start})
 	}
 	slices.SortFunc(plan, func(x, y TrimmedPartition) int {
-		return comparePartitions(Partition{x.Topic, x.Partition}, Partition{y.Topic, y.Partition})
+		return comparePartitions(Partition{Topic: x.Topic, Number: x.Partition}, Partition{Topic: y.Topic, Number: y.Partition})
 	})
 	return plan, nil
 }

@@ -31,7 +31,7 @@ func (r *OffsetReset) Warnings(changes []OffsetChange) Warnings {
 		skipped[c.Topic] += max(0, c.New-next)
 		repeated[c.Topic] += max(0, next-c.New)
 		// A share group also forgets what it has acknowledged beyond its start offset.
-		if lag, known := r.lags[Partition{c.Topic, c.Partition}]; known && lag >= 0 && c.Old != nil {
+		if lag, known := r.lags[Partition{Topic: c.Topic, Number: c.Partition}]; known && lag >= 0 && c.Old != nil {
 			repeated[c.Topic] += clamp(c.stored.End-next-lag, 0, c.stored.End-c.New)
 		}
 	}
@@ -158,7 +158,7 @@ func expiryWarnings(ctx context.Context, cl *kgo.Client, w Warning, from, to str
 	var stored map[Partition]*Bounds
 	g, offsets, err := groupWithOffsets(ctx, cl, w.Group)
 	if err == nil && g.Type == ShareGroup && len(offsets) > 0 {
-		stored, err = ListBounds(ctx, kadm.NewClient(cl), offsets.Partitions().Topics(), Span{From: firstYoung}, false)
+		stored, err = ListBounds(ctx, cl, Selection{Topics: offsets.Partitions().Topics(), Span: Span{From: firstYoung}})
 	}
 	if err != nil {
 		return Warnings{w.cannotTell(err, "how many records will expire for group %s", w.Group)}

@@ -115,9 +115,9 @@ func (r *redrive) effectOfFrom(ctx context.Context) (skips, repeats bool, err er
 		return false, false, err
 	}
 	for p, start := range r.starts {
-		first, err := r.firstLetter(ctx, p, p.start, p.end, nil)
+		first, err := r.firstLetter(ctx, p, p.Start, p.End, nil)
 		doubt := ""
-		if first != nil && !r.isNew(p.partition) {
+		if first != nil && !r.isNew(p.Partition) {
 			doubt, err = r.doubt(ctx, first)
 		}
 		if err != nil {

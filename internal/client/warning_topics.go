@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"ottla/internal/config"
+	"ottla/internal/fetch"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -81,11 +82,11 @@ func storedRecords(ctx context.Context, cl *kgo.Client, topic string, only []int
 	if err != nil {
 		return 0, err
 	}
-	starts, err := offsetsOfLed(ctx, cl, topics, earliestOffset)
+	starts, err := offsetsOfLed(ctx, cl, topics, fetch.Earliest)
 	if err != nil {
 		return 0, err
 	}
-	ends, err := offsetsOfLed(ctx, cl, topics, latestOffset)
+	ends, err := offsetsOfLed(ctx, cl, topics, fetch.Latest)
 	if err != nil {
 		return 0, err
 	}

@@ -29,7 +29,7 @@ func (v *visit) addPanel(title, command string, fill func(*call) error) *panel {
 	c := &call{visit: v, ctx: ctx, panel: v.add(title, nil)}
 	c.panel.Command = command
 	var err error
-	if c.kafka, err = v.cluster.Connect(ctx, client.ProbeOptions...); err == nil {
+	if c.kafka, err = v.cluster.Connect(ctx); err == nil {
 		defer c.kafka.Close()
 		err = fill(c)
 	}

@@ -16,7 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sr"
 
-	"ottla/internal/client"
+	"ottla/internal/fetch"
 	"ottla/internal/schemaregistry/serde"
 )
 
@@ -28,7 +28,7 @@ type message struct {
 	Key       datum
 	Value     datum
 	Headers   []header
-	Outcome   client.Outcome
+	Outcome   fetch.Outcome
 	producer  int64
 	// Size is the number of bytes before decoding.
 	Size     int
@@ -37,7 +37,7 @@ type message struct {
 }
 
 // inTransaction is the outcome of a transactional record until it is looked up.
-const inTransaction client.Outcome = "in a transaction"
+const inTransaction fetch.Outcome = "in a transaction"
 
 func (m *message) noteTransaction(r *kgo.Record) {
 	if r.Attrs.IsTransactional() {

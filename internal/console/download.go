@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/client"
+	"ottla/internal/fetch"
 	"ottla/internal/files"
 )
 
@@ -24,8 +25,8 @@ const (
 // downloadFile is a kind of file. It sees all its records in plan before it gets them to write.
 type downloadFile interface {
 	// plan returns false for a record that the file leaves out.
-	plan(context.Context, *kgo.Record, client.Outcome) (bool, error)
-	write(context.Context, *kgo.Record, client.Outcome) error
+	plan(context.Context, *kgo.Record, fetch.Outcome) (bool, error)
+	write(context.Context, *kgo.Record, fetch.Outcome) error
 	close() error
 }
 
@@ -38,7 +39,7 @@ type download struct {
 	extension string
 
 	// chosen has the records that are still to be written, and ranges their bounds.
-	chosen  map[place]client.Outcome
+	chosen  map[place]fetch.Outcome
 	ranges  offsetRanges
 	topicID [16]byte
 	// What the file lacks: matches beyond the limit, all but the newest records, pending ones.
@@ -52,7 +53,7 @@ type place struct {
 }
 
 func (v *visit) download() {
-	d := &download{visit: v, chosen: map[place]client.Outcome{}, ranges: offsetRanges{}}
+	d := &download{visit: v, chosen: map[place]fetch.Outcome{}, ranges: offsetRanges{}}
 	if err := d.parse(v.w); err != nil {
 		http.Error(v.w, client.Explain(err), http.StatusBadRequest)
 		return
@@ -111,7 +112,7 @@ func (d *download) choose(cl *kgo.Client) error {
 		if !s.matches(ctx, r) {
 			return nil
 		}
-		var outcome client.Outcome
+		var outcome fetch.Outcome
 		if r.Attrs.IsTransactional() {
 			if outcome, err = outcomes.Of(ctx, r.Partition, r.Offset, r.ProducerID); err != nil {
 				return err
@@ -130,12 +131,12 @@ func (d *download) choose(cl *kgo.Client) error {
 
 var errDownloadFull = errors.New("the download is full")
 
-func (d *download) offer(ctx context.Context, r *kgo.Record, outcome client.Outcome) error {
+func (d *download) offer(ctx context.Context, r *kgo.Record, outcome fetch.Outcome) error {
 	switch wanted, err := d.file.plan(ctx, r, outcome); {
 	case err != nil:
 		return err
 	case !wanted:
-		d.lacksPending = d.lacksPending || outcome == client.Pending
+		d.lacksPending = d.lacksPending || outcome == fetch.Pending
 		return nil
 	case len(d.chosen) == downloadMessages:
 		d.lacksLater = true
@@ -144,7 +145,7 @@ func (d *download) offer(ctx context.Context, r *kgo.Record, outcome client.Outc
 	d.chosen[place{r.Partition, r.Offset}] = outcome
 	p := client.Partition{Topic: r.Topic, Number: r.Partition}
 	if d.ranges[p] == nil {
-		d.ranges[p] = &client.OffsetRange{TopicID: d.topicID, Next: r.Offset}
+		d.ranges[p] = &fetch.Range{TopicID: d.topicID, Next: r.Offset}
 	}
 	d.ranges[p].Until = r.Offset + 1
 	return nil
@@ -192,11 +193,11 @@ func (d *download) send() error {
 
 // readRanges uses a client of its own, which has fetched nothing ahead. The end of ctx is an error.
 func (d *download) readRanges(ctx context.Context, ranges offsetRanges, each func(*kgo.Record) error) error {
-	cl, err := d.connectReader(ctx, kgo.KeepControlRecords(), kgo.FetchMaxWait(client.FetchWait))
+	cl, err := d.connectReader(ctx, fetch.ReaderOptions()...)
 	if err != nil {
 		return err
 	}
 	defer cl.Close()
-	reader := client.Reader{Client: cl, Left: ranges, Each: func(r *kgo.Record, _ int32) error { return cmp.Or(each(r), ctx.Err()) }}
+	reader := fetch.Reader{Client: cl, Left: ranges, Each: func(r *kgo.Record, _ int32) error { return cmp.Or(each(r), ctx.Err()) }}
 	return cmp.Or(reader.Run(ctx), ctx.Err())
 }

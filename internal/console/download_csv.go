@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/client"
+	"ottla/internal/fetch"
 	"ottla/internal/files"
 )
 
@@ -27,12 +27,12 @@ func newCSVFile(out io.Writer, d *decoder) *csvFile {
 	return &csvFile{out: csv.NewWriter(out), decoder: d}
 }
 
-func (f *csvFile) plan(_ context.Context, _ *kgo.Record, outcome client.Outcome) (bool, error) {
+func (f *csvFile) plan(_ context.Context, _ *kgo.Record, outcome fetch.Outcome) (bool, error) {
 	f.hasOutcomes = f.hasOutcomes || outcome != ""
 	return true, nil
 }
 
-func (f *csvFile) write(ctx context.Context, r *kgo.Record, outcome client.Outcome) error {
+func (f *csvFile) write(ctx context.Context, r *kgo.Record, outcome fetch.Outcome) error {
 	m := f.decoder.message(ctx, r)
 	headers, err := json.Marshal(m.Headers)
 	if err != nil {

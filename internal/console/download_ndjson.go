@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/client"
+	"ottla/internal/fetch"
 	"ottla/internal/textfile"
 )
 
@@ -21,9 +22,9 @@ type ndjsonFile struct {
 	decoder *decoder
 }
 
-func (ndjsonFile) plan(context.Context, *kgo.Record, client.Outcome) (bool, error) { return true, nil }
+func (ndjsonFile) plan(context.Context, *kgo.Record, fetch.Outcome) (bool, error) { return true, nil }
 
-func (f ndjsonFile) write(ctx context.Context, r *kgo.Record, outcome client.Outcome) error {
+func (f ndjsonFile) write(ctx context.Context, r *kgo.Record, outcome fetch.Outcome) error {
 	m := f.decoder.message(ctx, r)
 	m.Outcome = outcome
 	return f.decoder.writeLine(f.out, r, m)
@@ -46,8 +47,8 @@ type downloadLine struct {
 	KeyDecoder   string `json:"key_decoder,omitempty"`
 	ValueDecoder string `json:"value_decoder,omitempty"`
 	// Masked means that the line lacks a part of the record.
-	Masked  bool           `json:"masked"`
-	Outcome client.Outcome `json:"transaction,omitempty"`
+	Masked  bool          `json:"masked"`
+	Outcome fetch.Outcome `json:"transaction,omitempty"`
 
 	masking bool
 	err     error

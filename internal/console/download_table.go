@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sr"
 
-	"ottla/internal/client"
+	"ottla/internal/fetch"
 	"ottla/internal/files"
 	"ottla/internal/rows"
 )
@@ -26,14 +26,14 @@ func newTableFile(out io.Writer, t files.Type, registry *sr.Client, d *decoder) 
 	return tableFile{files.NewWriter(out, t, rows.NewDecoder(o))}
 }
 
-func (f tableFile) plan(ctx context.Context, r *kgo.Record, outcome client.Outcome) (bool, error) {
+func (f tableFile) plan(ctx context.Context, r *kgo.Record, outcome fetch.Outcome) (bool, error) {
 	if outcome != "" {
 		return false, nil
 	}
 	return true, f.writer.Plan(ctx, r)
 }
 
-func (f tableFile) write(ctx context.Context, r *kgo.Record, _ client.Outcome) error {
+func (f tableFile) write(ctx context.Context, r *kgo.Record, _ fetch.Outcome) error {
 	return f.writer.Write(ctx, r)
 }
 

@@ -15,6 +15,7 @@ import (
 
 	"ottla/internal/client"
 	"ottla/internal/console/expression"
+	"ottla/internal/fetch"
 	"ottla/internal/testkit/race"
 	"ottla/internal/textfile"
 )
@@ -115,7 +116,7 @@ func TestMaskedDownloads(t *testing.T) {
 }
 
 func TestDownloadIsFullOnlyBeyondItsLimit(t *testing.T) {
-	d := &download{file: ndjsonFile{}, chosen: map[place]client.Outcome{}, ranges: offsetRanges{}}
+	d := &download{file: ndjsonFile{}, chosen: map[place]fetch.Outcome{}, ranges: offsetRanges{}}
 	for offset := range int64(downloadMessages + 1) {
 		err := d.offer(t.Context(), &kgo.Record{Offset: offset}, "")
 		if errors.Is(err, errDownloadFull) != (offset == downloadMessages) {

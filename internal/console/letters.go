@@ -59,6 +59,9 @@ func (c *call) showLetters() error {
 		stored = "in group " + client.RedriveGroup(c.name)
 	}
 	c.addFacts([]fact{{"DEAD-LETTER TOPIC", linkCell("topic", letters.Topic)}, {"PROGRESS", textCell(stored)}})
+	if page.Offline != nil {
+		c.panel.Warnings = append(c.panel.Warnings, page.Offline.Error())
+	}
 	if page.Stopped {
 		c.addText("stopped after %v: the next page searches on", searchTime)
 	}

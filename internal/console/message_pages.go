@@ -44,7 +44,7 @@ func (v *visit) messages() {
 		return
 	}
 	page, read, err := v.readPage(s)
-	p := v.add("", err)
+	p := v.add("", cmp.Or(err, page.Offline))
 	p.Command = s.hint(v.name, page.Rows)
 	p.Messages = &messageList{Rows: page.Rows, Summary: s.summary(page, read), Pages: v.pageLinks(page, err != nil && s.cursor != ""), Tail: v.searchURL("tail", "", "")}
 	if s.newest {

@@ -15,6 +15,7 @@ import (
 
 	"ottla/internal/client"
 	"ottla/internal/console/expression"
+	"ottla/internal/fetch"
 	"ottla/internal/xsync"
 )
 
@@ -46,8 +47,10 @@ type search struct {
 	// following, if set, makes a read wait for new records. It is called once the start
 	// offsets are known.
 	following func()
-	filter    filter
-	decoder   *decoder
+	// offline is client.Selection.Offline.
+	offline func(error)
+	filter  filter
+	decoder *decoder
 	// newest means that no start was given: the last records are wanted.
 	newest bool
 }
@@ -91,8 +94,8 @@ func (s *search) matches(ctx context.Context, r *kgo.Record) bool {
 	return s.filter == (filter{}) || s.filter.matches(ctx, s.decoder.message(ctx, r))
 }
 
-func (v *visit) outcomes(cl *kgo.Client) *client.Outcomes {
-	return &client.Outcomes{Client: cl, Topic: v.name, Timeout: searchTime}
+func (v *visit) outcomes(cl *kgo.Client) *fetch.Outcomes {
+	return fetch.NewOutcomes(fetch.Log{Client: cl, Topic: v.name, Timeout: searchTime})
 }
 
 func (v *visit) takeReaderSlot() (release func(), _ error) {
@@ -116,7 +119,7 @@ func (v *visit) withReader(ctx context.Context, read func(*kgo.Client) error) er
 		return err
 	}
 	defer release()
-	cl, err := v.connectReader(ctx, kgo.KeepControlRecords(), kgo.FetchMaxWait(client.FetchWait))
+	cl, err := v.connectReader(ctx, fetch.ReaderOptions()...)
 	if err != nil {
 		return err
 	}
@@ -135,7 +138,7 @@ func (v *visit) read(ctx context.Context, s *search, each func(r *kgo.Record, m 
 		s.following()
 		ctx, stop := context.WithCancel(ctx)
 		defer stop()
-		reader := client.Reader{Client: cl, Left: plan, Each: func(r *kgo.Record, _ int32) error {
+		reader := fetch.Reader{Client: cl, Left: plan, Each: func(r *kgo.Record, _ int32) error {
 			if ctx.Err() == nil {
 				if m := s.decoder.message(ctx, r); !each(r, m, s.filter.matches(ctx, m)) {
 					stop()
@@ -143,11 +146,12 @@ func (v *visit) read(ctx context.Context, s *search, each func(r *kgo.Record, m 
 			}
 			return nil
 		}}
+		reader.Removed = func(err error) { _ = v.event("status", "Live; "+err.Error()) } // the next event fails too
 		return reader.Run(ctx)
 	})
 }
 
-type offsetRanges = map[client.Partition]*client.OffsetRange
+type offsetRanges = map[client.Partition]*fetch.Range
 
 func (s *search) plan(ctx context.Context, cl *kgo.Client, topic string) (offsetRanges, error) {
 	span := s.span
@@ -159,7 +163,7 @@ func (s *search) plan(ctx context.Context, cl *kgo.Client, topic string) (offset
 	if s.cursor != "" {
 		return client.PlanReadAfter(ctx, cl, topic, s.partitions, s.span, s.cursor)
 	}
-	return client.PlanRead(ctx, cl, client.Selection{Topics: []string{topic}, Partitions: s.partitions, Span: span})
+	return client.PlanRead(ctx, cl, client.Selection{Topics: []string{topic}, Partitions: s.partitions, Span: span, Offline: s.offline})
 }
 
 // tail sends new messages as server-sent events. The data of an event is a JSON
@@ -169,6 +173,7 @@ func (v *visit) tail() {
 	s, err := v.search()
 	for status, rest := "Live", minTailRest; err == nil && v.ctx.Err() == nil; rest = min(2*rest, maxTailRest) {
 		s.span, s.cursor = client.Span{From: client.AtEnd}, ""
+		s.offline = func(err error) { status += "; " + err.Error() }
 		s.following = func() { _ = v.event("status", status) } // the next event fails too
 		began := time.Now()
 		var filtered time.Duration

@@ -13,6 +13,7 @@ import (
 
 	"ottla/internal/client"
 	"ottla/internal/client/display"
+	"ottla/internal/fetch"
 )
 
 const (
@@ -72,7 +73,7 @@ func (c *call) replay() error {
 
 func (c *call) previewReplay(s *search, o client.CopyOptions) error {
 	written := &client.Written{Topic: o.Target}
-	ranges := map[int32]client.OffsetRange{}
+	ranges := map[int32]fetch.Range{}
 	var first []*message
 	o.DryRun = true
 	o.Copied = func(r *kgo.Record) {
@@ -81,7 +82,7 @@ func (c *call) previewReplay(s *search, o client.CopyOptions) error {
 		if !found {
 			seen.Next = r.Offset
 		}
-		ranges[r.Partition] = client.OffsetRange{Next: seen.Next, Until: r.Offset + 1}
+		ranges[r.Partition] = fetch.Range{Next: seen.Next, Until: r.Offset + 1}
 		if len(first) < previewMessages {
 			first = append(first, s.decoder.message(c.visit.ctx, r).shortened())
 		}
@@ -122,7 +123,7 @@ func (c *call) writeReplay(o client.CopyOptions) (err error) {
 	return err
 }
 
-func formatRanges(ranges map[int32]client.OffsetRange) string {
+func formatRanges(ranges map[int32]fetch.Range) string {
 	var words []string
 	for _, partition := range slices.Sorted(maps.Keys(ranges)) {
 		words = append(words, fmt.Sprintf(rangeFormat, partition, ranges[partition].Next, ranges[partition].Until))
@@ -130,11 +131,11 @@ func formatRanges(ranges map[int32]client.OffsetRange) string {
 	return strings.Join(words, " ")
 }
 
-func parseRanges(text string) (map[int32]client.OffsetRange, error) {
-	ranges := map[int32]client.OffsetRange{}
+func parseRanges(text string) (map[int32]fetch.Range, error) {
+	ranges := map[int32]fetch.Range{}
 	for word := range strings.FieldsSeq(text) {
 		var partition int32
-		var r client.OffsetRange
+		var r fetch.Range
 		if _, err := fmt.Sscanf(word, rangeFormat, &partition, &r.Next, &r.Until); err != nil || r.Next < 0 || r.Until < r.Next {
 			return nil, fmt.Errorf("%q is no range of a preview: preview the replay again", word)
 		}

@@ -11,18 +11,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/client"
+	"ottla/internal/fetch"
 )
 
 // NewReader returns a client that reads committed records and markers in little memory, and
 // never skips an offset. Its settings override those of cluster.
 func NewReader(cluster []kgo.Opt) (*kgo.Client, error) {
-	return kgo.NewClient(append(slices.Clone(cluster),
+	return kgo.NewClient(slices.Concat(cluster, fetch.ReaderOptions(
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()),
-		kgo.KeepControlRecords(),
 		kgo.ConsumeResetOffset(kgo.NoResetOffset()),
-		kgo.FetchMaxWait(client.FetchWait),
 		kgo.FetchMaxBytes(1<<20),
-	)...)
+	))...)
 }
 
 // Export writes the committed records in some ranges of a topic as one file. It reads them
@@ -30,7 +29,7 @@ func NewReader(cluster []kgo.Opt) (*kgo.Client, error) {
 type Export struct {
 	Cluster []kgo.Opt
 	// Ranges must have ends.
-	Ranges map[client.Partition]*client.OffsetRange
+	Ranges map[client.Partition]*fetch.Range
 	Writer *Writer
 	// Rewind empties the Writer's file for the second reading.
 	Rewind func() (io.Writer, error)
@@ -79,11 +78,11 @@ func (e Export) read(ctx context.Context, each func(context.Context, *kgo.Record
 	defer cl.Close()
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	left, total := map[client.Partition]*client.OffsetRange{}, countOffsets(e.Ranges)
+	left, total := map[client.Partition]*fetch.Range{}, countOffsets(e.Ranges)
 	for p, r := range e.Ranges {
 		left[p] = new(*r)
 	}
-	reader := client.Reader{
+	reader := fetch.Reader{
 		Client: cl, Left: left,
 		Each: func(r *kgo.Record, _ int32) error {
 			if matches, err := e.Match(ctx, r); !matches || err != nil {
@@ -101,7 +100,7 @@ func (e Export) read(ctx context.Context, each func(context.Context, *kgo.Record
 	return cmp.Or(context.Cause(ctx), err)
 }
 
-func countOffsets(ranges map[client.Partition]*client.OffsetRange) (n int64) {
+func countOffsets(ranges map[client.Partition]*fetch.Range) (n int64) {
 	for _, r := range ranges {
 		n += max(r.Until-r.Next, 0)
 	}

@@ -1,9 +1,9 @@
 package mirror
 
 import (
-	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -23,7 +23,7 @@ type call struct {
 	done  chan struct{}
 	err   error
 	bytes int64
-	// throttle is the pause that the source asks for. If it has refused, the response has nothing else.
+	// throttle is the pause that the source asks for. If it has refused, the response has no records.
 	throttle time.Duration
 	refused  bool
 }
@@ -43,17 +43,12 @@ func (c *call) run(ctx context.Context, src *source, leader int32) {
 		c.err = src.unreachable(err)
 		return
 	}
-	c.err, c.throttle, c.refused = refusal(resp.ErrorCode), throttleOf(resp), protocol.OnlyThrottled(resp)
-	answers := make(map[place]*kmsg.FetchResponseTopicPartition, len(c.parts))
-	for _, t := range resp.Topics {
-		for i, p := range t.Partitions {
-			answers[place{t.Topic, t.TopicID, p.Partition}] = &t.Partitions[i]
-			c.bytes += int64(len(p.RecordBatches))
+	c.err, c.throttle = refusal(resp.ErrorCode), throttleOf(resp)
+	for i, a := range protocol.JudgeFetch(c.req, resp) {
+		c.parts[i].got, c.refused = a.Got, c.refused || a.Throttled()
+		if a.Verdict == protocol.FetchRecords {
+			c.bytes += int64(len(a.Got.RecordBatches))
 		}
-	}
-	for i, p := range c.parts {
-		tp := p.route.p.tp
-		c.parts[i].got = cmp.Or(answers[place{id: p.route.topicID, partition: tp.Partition}], answers[place{topic: tp.Topic, partition: tp.Partition}])
 	}
 }
 
@@ -67,14 +62,14 @@ const maxRefusal = 30 * time.Second
 var errQuota = errors.New("the source refuses each fetch for a quota: raise that of the mirror's login. In ten seconds it must allow the largest batch")
 
 // fetchPatiently repeats a single fetch while a quota refuses it.
-func (s *source) fetchPatiently(ctx context.Context, broker *kgo.Broker, req *kmsg.FetchRequest) (*kmsg.FetchResponse, error) {
+func (s *source) fetchPatiently(ctx context.Context, broker *kgo.Broker, req *kmsg.FetchRequest) ([]protocol.FetchAnswer, error) {
 	for waited := time.Duration(0); ; {
 		resp, err := req.RequestWith(ctx, broker)
 		if err != nil {
 			return nil, s.unreachable(err)
 		}
-		if !protocol.OnlyThrottled(resp) {
-			return resp, nil
+		if answers := protocol.JudgeFetch(req, resp); !slices.ContainsFunc(answers, protocol.FetchAnswer.Throttled) {
+			return answers, nil
 		}
 		if waited += throttleOf(resp); waited > maxRefusal || !xsync.Sleep(ctx, throttleOf(resp)) {
 			return nil, errQuota

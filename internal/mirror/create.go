@@ -8,7 +8,6 @@ import (
 	"math"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/config"
@@ -187,23 +186,19 @@ func checkRead(ctx context.Context, src *source, sv *survey, topics []string) er
 	if len(topics) == 0 || len(brokers) == 0 {
 		return nil
 	}
-	req, names := kmsg.NewPtrFetchRequest(), map[[16]byte]string{}
+	req := kmsg.NewPtrFetchRequest()
 	for _, name := range topics {
-		names[sv.topics[name].TopicID] = name
 		protocol.AddToFetch(req, protocol.FetchFrom{Topic: name, TopicID: sv.topics[name].TopicID, LeaderEpoch: -1, Offset: math.MaxInt64, MaxBytes: 1})
 	}
 	ctx, cancel := context.WithTimeout(ctx, maxRefusal)
 	defer cancel()
-	resp, err := src.fetchPatiently(ctx, brokers[0], req)
+	answers, err := src.fetchPatiently(ctx, brokers[0], req)
 	if err != nil {
 		return fmt.Errorf("a broker that the source advertises does not serve a fetch: %w", err)
 	}
-	for _, t := range resp.Topics {
-		if t.Topic == "" {
-			t.Topic = names[t.TopicID]
-		}
-		if len(t.Partitions) > 0 && t.Partitions[0].ErrorCode == kerr.TopicAuthorizationFailed.Code {
-			sv.problems[t.Topic] = refusal(t.Partitions[0].ErrorCode).Error()
+	for i, a := range answers {
+		if a.Code == protocol.TopicAuthorizationFailed {
+			sv.problems[topics[i]] = refusal(int16(a.Code)).Error()
 		}
 	}
 	return nil

@@ -163,14 +163,14 @@ func (x *verifier) compareNext(ctx context.Context) error {
 	protocol.AddToFetch(req, protocol.FetchFrom{
 		Topic: tp.Topic, TopicID: x.route.topicID, Partition: tp.Partition, LeaderEpoch: x.route.epoch, Offset: x.Next, MaxBytes: req.MaxBytes,
 	})
-	resp, err := x.src.fetchPatiently(ctx, x.src.Broker(int(x.route.leader)), req)
+	answers, err := x.src.fetchPatiently(ctx, x.src.Broker(int(x.route.leader)), req)
 	if err != nil {
 		return err
 	}
-	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+	got := answers[0].Got
+	if got == nil {
 		return errNoPartition
 	}
-	got := &resp.Topics[0].Partitions[0]
 	if err := refusal(got.ErrorCode); err != nil {
 		return fmt.Errorf("offset %d: %w", x.Next, err)
 	}

@@ -21,8 +21,3 @@ func AddToFetch(req *kmsg.FetchRequest, f FetchFrom) {
 	last := &req.Topics[len(req.Topics)-1]
 	last.Partitions = append(last.Partitions, p)
 }
-
-// OnlyThrottled tells whether a quota has left a response without partitions, as Kafka does. The fetch is to be repeated.
-func OnlyThrottled(resp *kmsg.FetchResponse) bool {
-	return resp.ThrottleMillis > 0 && resp.ErrorCode == 0 && len(resp.Topics) == 0
-}

@@ -7,14 +7,13 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/client"
+	"ottla/internal/fetch"
 	"ottla/internal/protocol"
 	"ottla/internal/xsync"
 )
@@ -36,21 +35,19 @@ func (ps positions) sorted() []client.Partition {
 type cursor struct {
 	next      positions
 	topics    map[string]topicMetadata // with the leaders
-	isolation int8
+	committed bool
 	turn      int // the partition that comes first, so that none starves
 
 	behind bool  // the last read saw records after the positions
 	retry  error // why the last read missed a partition
 }
 
-const readCommitted = 1
-
-func parseIsolation(name string) (int8, error) {
-	level := slices.Index([]string{"read_uncommitted", "read_committed"}, cmp.Or(name, "read_uncommitted"))
-	if level < 0 {
-		return 0, invalid.errorf("the isolation level %.40q is neither read_uncommitted nor read_committed", name)
+// parseIsolation tells whether a level is read_committed.
+func parseIsolation(name string) (bool, error) {
+	if !slices.Contains([]string{"", "read_uncommitted", client.ReadCommitted}, name) {
+		return false, invalid.errorf("the isolation level %.40q is neither read_uncommitted nor read_committed", name)
 	}
-	return int8(level), nil
+	return name == client.ReadCommitted, nil
 }
 
 // gap says that a position is no longer in its partition.
@@ -82,8 +79,8 @@ func (cur *cursor) read(c *call, wait time.Duration, each func(*kgo.Record) erro
 	}
 	moved := false
 	for i, p := range order {
-		from, got := cur.next[p], fetched[p]
-		if got == nil || got.ErrorCode != 0 {
+		from, got := cur.next[p], fetched[i]
+		if got.Verdict != protocol.FetchRecords {
 			continue
 		}
 		err := cur.deliver(c, p, got, each)
@@ -97,11 +94,7 @@ func (cur *cursor) read(c *call, wait time.Duration, each func(*kgo.Record) erro
 			cur.behind = true
 			return nil, err
 		}
-		end := got.HighWatermark
-		if cur.isolation == readCommitted {
-			end = got.LastStableOffset
-		}
-		cur.behind = cur.behind || cur.next[p] < end
+		cur.behind = cur.behind || cur.next[p] < got.Limit
 	}
 	if cur.retry != nil && !moved {
 		xsync.Sleep(c.ctx, retryPause)
@@ -115,81 +108,39 @@ const (
 	leaderTimeout                  = 5 * time.Second
 )
 
-type fetchedPartitions map[client.Partition]*kmsg.FetchResponseTopicPartition
-
 // fetch asks all leaders at once.
-func (cur *cursor) fetch(c *call, order []client.Partition, wait time.Duration) fetchedPartitions {
-	requests, names := cur.requests(order), map[[16]byte]string{}
-	for name, t := range cur.topics {
-		names[t.TopicID] = name
-	}
-	if wait = min(max(wait, 0), oneLeaderWait); len(requests) > 1 {
-		wait = min(wait, manyLeadersWait)
-	}
-	ctx, cancel := context.WithTimeout(c.ctx, leaderTimeout)
-	defer cancel()
-	var mu sync.Mutex
-	var running sync.WaitGroup
-	fetched := fetchedPartitions{}
-	for leader, req := range requests {
-		req.IsolationLevel, req.MaxWaitMillis = cur.isolation, int32((wait + time.Millisecond - 1).Milliseconds())
-		req.MinBytes, req.MaxBytes = 1, int32(maxFetchBytes/2/len(requests))
-		running.Go(func() {
-			resp, err := req.RequestWith(ctx, c.kafka.Broker(int(leader)))
-			mu.Lock()
-			defer mu.Unlock()
-			if err != nil {
-				c.kafka.ForceMetadataRefresh() // it may have a new address
-				cur.retry = retriable.errorf("fetching from broker %d: %v", leader, err)
-				return
-			}
-			for _, t := range resp.Topics {
-				for i, p := range t.Partitions {
-					fetched[client.Partition{Topic: cmp.Or(t.Topic, names[t.TopicID]), Number: p.Partition}] = &t.Partitions[i]
-				}
-			}
-		})
-	}
-	running.Wait()
-	c.readers.note(c.kafka)
-	return fetched
-}
-
-// requests divides partitions by their leaders.
-func (cur *cursor) requests(order []client.Partition) map[int32]*kmsg.FetchRequest {
-	requests := map[int32]*kmsg.FetchRequest{}
+func (cur *cursor) fetch(c *call, order []client.Partition, wait time.Duration) []fetch.Answer {
+	req, leaders := fetch.Request{Committed: cur.committed, MaxBytes: maxFetchBytes / 2, Wait: min(wait, oneLeaderWait)}, map[int32]bool{}
 	for _, p := range order {
 		t := cur.topics[p.Topic]
 		known := t.Partitions[p.Number]
-		if known.Leader < 0 {
-			cur.retry = partitionError(p, kerr.LeaderNotAvailable)
-			continue
-		}
-		if requests[known.Leader] == nil {
-			requests[known.Leader] = kmsg.NewPtrFetchRequest()
-		}
-		protocol.AddToFetch(requests[known.Leader], protocol.FetchFrom{
+		req.Add(known.Leader, protocol.FetchFrom{
 			Topic: p.Topic, TopicID: t.TopicID, Partition: p.Number, LeaderEpoch: known.LeaderEpoch, Offset: cur.next[p], MaxBytes: maxFetchBytes,
 		})
+		if leaders[known.Leader] = true; len(leaders) > 1 {
+			req.Wait = min(wait, manyLeadersWait)
+		}
 	}
-	return requests
+	ctx, cancel := context.WithTimeout(c.ctx, leaderTimeout)
+	defer cancel()
+	defer c.readers.note(c.kafka)
+	return req.Send(ctx, c.kafka.Client)
 }
 
-// check sorts out the errors of partitions.
-func (cur *cursor) check(c *call, order []client.Partition, fetched fetchedPartitions) ([]gap, error) {
+// check sorts out the answers without records.
+func (cur *cursor) check(c *call, order []client.Partition, fetched []fetch.Answer) ([]gap, error) {
 	var outside []client.Partition
-	for _, p := range order {
-		if fetched[p] == nil { // as in the response to a throttled client
+	for i, p := range order {
+		switch a := fetched[i]; a.Verdict {
+		case protocol.FetchAgain, protocol.FetchThrottled, protocol.FetchGap:
 			cur.behind = true
-			continue
-		}
-		switch err := kerr.ErrorForCode(fetched[p].ErrorCode); {
-		case errors.Is(err, kerr.OffsetOutOfRange):
+		case protocol.FetchOutOfRange:
 			outside = append(outside, p)
-		case kerr.IsRetriable(err) && !errors.Is(err, kerr.CorruptMessage), errors.Is(err, kerr.FencedLeaderEpoch):
-			cur.retry = retriable.errorf("%v", partitionError(p, err))
-		case err != nil:
-			return nil, partitionError(p, fmt.Errorf("offset %d: %w", cur.next[p], err))
+		case protocol.FetchFailed:
+			if a.Code == protocol.CorruptMessage || a.Code != protocol.None && a.Code != protocol.FencedLeaderEpoch && !kerr.IsRetriable(a.Err) {
+				return nil, partitionError(p, fmt.Errorf("offset %d: %w", cur.next[p], a.Err))
+			}
+			cur.retry = retriable.errorf("%v", partitionError(p, a.Err))
 		}
 	}
 	if outside == nil {
@@ -199,11 +150,11 @@ func (cur *cursor) check(c *call, order []client.Partition, fetched fetchedParti
 }
 
 func (cur *cursor) gaps(c *call, outside []client.Partition) (gaps []gap, _ error) {
-	starts, err := c.listOffsets(outside, earliest, 0)
+	starts, err := c.listOffsets(outside, fetch.Earliest, false)
 	if err != nil {
 		return nil, err
 	}
-	ends, err := c.listOffsets(outside, latest, 0)
+	ends, err := c.listOffsets(outside, fetch.Latest, false)
 	if err != nil {
 		return nil, err
 	}
@@ -227,17 +178,16 @@ func (cur *cursor) skip(g gap) {
 	cur.next[client.Partition{Topic: g.Topic, Number: g.Partition}] = g.To
 }
 
-func (cur *cursor) deliver(c *call, p client.Partition, got *kmsg.FetchResponseTopicPartition, each func(*kgo.Record) error) error {
-	if err := c.reserve(len(got.RecordBatches)); err != nil {
+func (cur *cursor) deliver(c *call, p client.Partition, a fetch.Answer, each func(*kgo.Record) error) error {
+	if err := c.reserve(len(a.Got.RecordBatches)); err != nil {
 		return err
 	}
-	o := kgo.ProcessFetchPartitionOpts{Topic: p.Topic, Partition: p.Number, Offset: cur.next[p]}
-	if cur.isolation == readCommitted {
-		o.IsolationLevel = kgo.ReadCommitted()
-	}
 	d := &decompressor{call: c}
-	parsed, next := kgo.ProcessFetchPartition(o, got, d, nil)
-	for _, r := range parsed.Records {
+	records, next, err := a.Records(d)
+	for _, r := range records {
+		if r.Attrs.IsControl() {
+			continue
+		}
 		cur.next[p] = r.Offset + 1
 		if err := each(r); err != nil {
 			cur.next[p] = r.Offset
@@ -245,8 +195,8 @@ func (cur *cursor) deliver(c *call, p client.Partition, got *kmsg.FetchResponseT
 		}
 	}
 	cur.next[p] = next // after markers and aborted records
-	if parsed.Err != nil && d.refusal == nil {
-		return undecodable.errorf("the batch at offset %d of partition %d of topic %s cannot be read: %v; use a Kafka client, or go on at a later offset", next, p.Number, p.Topic, parsed.Err)
+	if err != nil && d.refusal == nil {
+		return undecodable.errorf("the batch at offset %d of partition %d of topic %s cannot be read: %v; use a Kafka client, or go on at a later offset", next, p.Number, p.Topic, err)
 	}
 	return d.refusal
 }

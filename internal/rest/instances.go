@@ -211,7 +211,7 @@ func (in *instance) configure(config instanceConfig) (err error) {
 		return invalid.errorf("consumer.request.timeout.ms must be a whole number from 0")
 	}
 	in.timeout = min(time.Duration(millis)*time.Millisecond, maxWait)
-	if in.cursor.isolation, err = parseIsolation(config.Isolation); err != nil {
+	if in.cursor.committed, err = parseIsolation(config.Isolation); err != nil {
 		return err
 	}
 	in.format, err = parseFormat(cmp.Or(config.Format, string(asBinary)))

@@ -7,11 +7,11 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/client"
+	"ottla/internal/fetch"
 	"ottla/internal/xsync"
 )
 
@@ -122,46 +122,15 @@ func (c *call) partition() (p partitionMetadata, err error) {
 	return t.Partitions[number], nil
 }
 
-// The times of ListOffsets that stand for the ends of a partition.
-const (
-	latest   = -1
-	earliest = -2
-)
-
-// listOffsets returns the offset of each partition at a time; -1 if no record is that
-// new. Unlike client.ListBounds it needs no leader for the topic's other partitions.
-func (c *call) listOffsets(all []client.Partition, millis int64, isolation int8) (positions, error) {
-	req, set := kmsg.NewPtrListOffsetsRequest(), kadm.TopicsSet{}
-	req.IsolationLevel = isolation
-	for _, p := range all {
-		set.Add(p.Topic, p.Number)
-	}
-	for topic, numbers := range set {
-		t := kmsg.ListOffsetsRequestTopic{Topic: topic}
-		for number := range numbers {
-			t.Partitions = append(t.Partitions, kmsg.ListOffsetsRequestTopicPartition{Partition: number, CurrentLeaderEpoch: -1, Timestamp: millis})
-		}
-		req.Topics = append(req.Topics, t)
-	}
+// listOffsets returns the offset of each partition at a time; -1 if no record is that new.
+func (c *call) listOffsets(all []client.Partition, millis int64, committed bool) (positions, error) {
 	found := positions{}
-	if len(all) == 0 {
-		return found, nil
-	}
 	return found, c.retry(func() error {
-		resp, err := req.RequestWith(c.ctx, c.kafka)
-		if err != nil {
-			return err
+		listed, err := fetch.ListOffsets(c.ctx, c.kafka, fetch.At(millis, all...), committed)
+		for p, first := range listed {
+			found[p] = first.Offset
 		}
-		for _, t := range resp.Topics {
-			for _, got := range t.Partitions {
-				p := client.Partition{Topic: t.Topic, Number: got.Partition}
-				if err := kerr.ErrorForCode(got.ErrorCode); err != nil {
-					return partitionError(p, err)
-				}
-				found[p] = got.Offset
-			}
-		}
-		return nil
+		return err
 	})
 }
 

@@ -218,7 +218,7 @@ func seekTo(end int64) func(*call, *instance) (any, error) {
 		if in.awaitJoin(c.ctx); all == nil {
 			all = in.assigned()
 		}
-		to, err := c.listOffsets(all, end, in.cursor.isolation)
+		to, err := c.listOffsets(all, end, in.cursor.committed)
 		if err != nil {
 			return nil, err
 		}

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/client"
+	"ottla/internal/fetch"
 	"ottla/internal/xsync"
 )
 
@@ -151,13 +152,13 @@ func (in *instance) locate(c *call) error {
 		in.cursor.next[o.key()], in.committed[o.key()] = *o.Offset, *o.Offset
 	}
 	unknown = slices.DeleteFunc(unknown, known)
-	end := int64(latest)
+	end := int64(fetch.Latest)
 	if in.reset == "earliest" {
-		end = earliest
+		end = fetch.Earliest
 	} else if in.reset == "none" && len(unknown) > 0 {
 		return partitionError(unknown[0], positionLost.errorf("it has no committed offset, and auto.offset.reset is none: POST one to the instance's positions"))
 	}
-	found, err := c.listOffsets(unknown, end, in.cursor.isolation)
+	found, err := c.listOffsets(unknown, end, in.cursor.committed)
 	for p, offset := range found {
 		if former, ok := in.former[p]; ok { // otherwise each rebalance would skip to the end
 			offset = min(offset, former)

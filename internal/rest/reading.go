@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/client"
+	"ottla/internal/fetch"
 	"ottla/internal/textfile"
 )
 
@@ -40,7 +41,7 @@ func (c *call) startReading(position, from string, more ...string) (*reading, er
 	var errs [3]error
 	r.value, errs[0] = parseReadFormat(query.Get("format"))
 	r.key, errs[1] = parseReadFormat(query.Get("key_format"))
-	r.cursor.isolation, errs[2] = parseIsolation(query.Get("isolation"))
+	r.cursor.committed, errs[2] = parseIsolation(query.Get("isolation"))
 	t, err := c.topic(false)
 	if err = cmp.Or(cmp.Or(errs[:]...), err); err != nil {
 		return nil, err
@@ -103,15 +104,15 @@ func parsePartitions(t topicMetadata, numbers []string) (chosen []client.Partiti
 }
 
 func (r *reading) seek(chosen []client.Partition, from client.Position) error {
-	at := int64(earliest)
+	at := int64(fetch.Earliest)
 	if from.Kind == client.ByTime {
 		at = from.N
 	}
-	ends, err := r.listOffsets(chosen, latest, r.cursor.isolation)
+	ends, err := r.listOffsets(chosen, fetch.Latest, r.cursor.committed)
 	if err != nil {
 		return err
 	}
-	starts, err := r.listOffsets(chosen, at, r.cursor.isolation)
+	starts, err := r.listOffsets(chosen, at, r.cursor.committed)
 	for p, start := range starts {
 		switch {
 		case from.Kind == client.Absolute:

@@ -3,6 +3,8 @@ package rest
 import (
 	_ "embed" // for the OpenAPI file
 	"net/http"
+
+	"ottla/internal/fetch"
 )
 
 const (
@@ -54,8 +56,8 @@ func routes() []route {
 		{get, consumer + "/offsets", onInstance(getCommitted)},
 		{post, consumer + "/offsets", onInstance(commitOffsets)},
 		{post, consumer + "/positions", onInstance(seek)},
-		{post, consumer + "/positions/beginning", onInstance(seekTo(earliest))},
-		{post, consumer + "/positions/end", onInstance(seekTo(latest))},
+		{post, consumer + "/positions/beginning", onInstance(seekTo(fetch.Earliest))},
+		{post, consumer + "/positions/end", onInstance(seekTo(fetch.Latest))},
 		{get, consumer + "/records", changesState(onInstance(poll))},
 
 		{get, clustersPath, listOf(clusterKind, clusters)},

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"ottla/internal/client"
+	"ottla/internal/fetch"
 )
 
 func listBrokersV2(c *call) (any, error) {
@@ -77,10 +78,10 @@ func getOffsetsV2(c *call) (any, error) {
 		return nil, err
 	}
 	p := client.Partition{Topic: c.r.PathValue("topic"), Number: found.Partition}
-	starts, err := c.listOffsets([]client.Partition{p}, earliest, 0)
+	starts, err := c.listOffsets([]client.Partition{p}, fetch.Earliest, false)
 	if err != nil {
 		return nil, err
 	}
-	ends, err := c.listOffsets([]client.Partition{p}, latest, 0)
+	ends, err := c.listOffsets([]client.Partition{p}, fetch.Latest, false)
 	return object{"beginning_offset": starts[p], "end_offset": ends[p]}, err
 }

@@ -2,6 +2,7 @@ package schemaregistry
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -15,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/fetch"
 	"ottla/internal/protocol"
 	"ottla/internal/record"
 )
@@ -83,12 +85,6 @@ func (l *topicLog) locate(ctx context.Context) (incarnation, error) {
 	return incarnation{}, kerr.LeaderNotAvailable
 }
 
-// The timestamps of ListOffsets that ask for the ends of the log.
-const (
-	logEnd   = -1
-	logStart = -2
-)
-
 func (l *topicLog) offset(ctx context.Context, in incarnation, which int64) (int64, error) {
 	partition := kmsg.NewListOffsetsRequestTopicPartition()
 	partition.CurrentLeaderEpoch, partition.Timestamp = in.epoch, which
@@ -105,26 +101,24 @@ func (l *topicLog) offset(ctx context.Context, in incarnation, which int64) (int
 	return p.Offset, kerr.ErrorForCode(p.ErrorCode)
 }
 
-// fetch returns committed batches from an offset and the high watermark. It does
-// not wait for records.
+// fetch returns committed batches from an offset and the high watermark. It returns
+// no batch only at the high watermark, and does not wait there.
 func (l *topicLog) fetch(ctx context.Context, in incarnation, offset int64) (batches []record.Batch, end int64, err error) {
-	request := kmsg.NewPtrFetchRequest()
-	protocol.AddToFetch(request, protocol.FetchFrom{Topic: Topic, TopicID: in.topicID, LeaderEpoch: in.epoch, Offset: offset, MaxBytes: 1 << 20})
-	response, err := request.RequestWith(ctx, l.client.Broker(int(in.leader)))
-	for err == nil && protocol.OnlyThrottled(response) { // the client waits for the throttle time, or until ctx ends
-		response, err = request.RequestWith(ctx, l.client.Broker(int(in.leader)))
-	}
+	const maxBytes = 1 << 20
+	request := fetch.Request{MaxBytes: maxBytes}
+	request.Add(in.leader, protocol.FetchFrom{Topic: Topic, TopicID: in.topicID, LeaderEpoch: in.epoch, Offset: offset, MaxBytes: maxBytes})
+	answers, err := request.Await(ctx, l.client)
 	if err != nil {
 		return nil, 0, err
 	}
-	if len(response.Topics) != 1 || len(response.Topics[0].Partitions) != 1 {
-		return nil, 0, errors.Join(errNoPartition, kerr.ErrorForCode(response.ErrorCode))
+	a := answers[0]
+	if a.Verdict != protocol.FetchRecords && a.Verdict != protocol.FetchEnd {
+		return nil, 0, cmp.Or(a.Err, error(kerr.OffsetNotAvailable))
 	}
-	p := response.Topics[0].Partitions[0]
-	for rest := p.RecordBatches; ; {
+	for rest := a.Got.RecordBatches; ; {
 		var batch record.Batch
 		if batch, rest, err = record.Next(rest); errors.Is(err, io.EOF) || errors.Is(err, record.ErrTruncated) {
-			return batches, p.HighWatermark, kerr.ErrorForCode(p.ErrorCode)
+			return batches, a.Limit, nil
 		}
 		if err == nil {
 			err = batch.CheckCRC()

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/fetch"
 	"ottla/internal/record"
 
 	"ottla/internal/protocol"
@@ -204,7 +205,7 @@ func (s *store) append(ctx context.Context, base *state, entries []entry) (writt
 				return err
 			}
 			// After an unclean election, this batch's epoch would fence the next writers.
-			if end, err := s.log.offset(ctx, in, logEnd); err != nil || end < base.end {
+			if end, err := s.log.offset(ctx, in, fetch.Latest); err != nil || end < base.end {
 				return err
 			}
 		}
@@ -335,10 +336,10 @@ func (s *store) load(in incarnation) (*state, error) {
 	ctx, cancel := context.WithTimeout(s.ctx, attemptTimeout)
 	defer cancel()
 	// A new leader refuses this until its high watermark is up to date (KIP-207).
-	if _, err := s.log.offset(ctx, in, logEnd); err != nil {
+	if _, err := s.log.offset(ctx, in, fetch.Latest); err != nil {
 		return nil, err
 	}
-	start, err := s.log.offset(ctx, in, logStart)
+	start, err := s.log.offset(ctx, in, fetch.Earliest)
 	if err != nil {
 		return nil, err
 	}
@@ -353,12 +354,10 @@ func (s *store) catchUp(known *state) (next *state, records int64, err error) {
 		ctx, cancel := context.WithTimeout(s.ctx, attemptTimeout)
 		batches, end, err := s.log.fetch(ctx, next.log, next.end)
 		cancel()
-		if target = min(target, end); err == nil && len(batches) == 0 && next.end < target {
-			err = kerr.OffsetNotAvailable
-		}
 		if err != nil {
 			return nil, 0, err
 		}
+		target = min(target, end)
 		if next == known && len(batches) > 0 {
 			next = known.clone()
 		}

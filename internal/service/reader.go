@@ -1,6 +1,7 @@
 package service
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -136,32 +137,21 @@ func (h *Host) fetchFrom(ctx context.Context, leader int32, topic string, r Rang
 	if err != nil {
 		return c, err
 	}
-	if protocol.OnlyThrottled(resp) { // the leader may be Kafka
-		return c, protocol.OffsetNotAvailable
-	}
-	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
-		return c, errNoPartition
-	}
-	got := &resp.Topics[0].Partitions[0]
-	if code := protocol.Code(got.ErrorCode); code == protocol.OffsetOutOfRange {
+	switch a := protocol.JudgeFetch(req, resp)[0]; a.Verdict {
+	case protocol.FetchRecords, protocol.FetchEnd:
+		c.batches, c.limit = a.Got.RecordBatches, a.Limit
+		for _, t := range a.Got.AbortedTransactions {
+			c.aborted = append(c.aborted, storage.AbortedTxn{ProducerID: t.ProducerID, FirstOffset: t.FirstOffset})
+		}
+		return c, nil
+	case protocol.FetchOutOfRange:
 		if c.logStart, err = h.logStart(ctx, leader, topic, r.Partition); err == nil && c.logStart <= r.From {
-			err = code
+			err = a.Code
 		}
 		return c, err
-	} else if code != protocol.None {
-		return c, code
+	default:
+		return c, cmp.Or(a.Code, protocol.OffsetNotAvailable)
 	}
-	c.batches, c.limit = got.RecordBatches, got.HighWatermark
-	if r.Isolation == replica.ReadCommitted {
-		c.limit = got.LastStableOffset
-	}
-	for _, t := range got.AbortedTransactions {
-		c.aborted = append(c.aborted, storage.AbortedTxn{ProducerID: t.ProducerID, FirstOffset: t.FirstOffset})
-	}
-	if len(c.batches) == 0 && r.From < c.limit { // a download or a quota, which must not pass for the end
-		return c, protocol.OffsetNotAvailable
-	}
-	return c, nil
 }
 
 func (h *Host) logStart(ctx context.Context, leader int32, topic string, partition int32) (int64, error) {

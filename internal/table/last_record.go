@@ -5,15 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/protocol"
+	"ottla/internal/fetch"
 	"ottla/internal/rows"
-	"ottla/internal/xsync"
 )
 
 // verifyRecords compares the records before some positions. Where those are gone, it compares the
@@ -43,56 +40,21 @@ func (c Cluster) lastRecord(ctx context.Context, t topic, partition int32, p pos
 	if !p.followsRecord() || !t.retainsBefore(partition, p) {
 		return nil, nil
 	}
-	batch, _, err := c.batchAt(ctx, t, partition, p.Offset-1, kgo.ReadUncommitted())
-	if len(batch) == 0 || batch[0].Offset != p.Offset-1 {
+	batch, err := c.batchAt(ctx, t, &fetch.Scan{Partition: partition, End: p.Offset}, p.Offset-1, false)
+	if len(batch.Records) == 0 {
 		return nil, err
 	}
-	return batch[0], nil
+	return batch.Records[0], nil
 }
 
-// batchAt returns the records and markers of one batch from an offset on.
-func (c Cluster) batchAt(ctx context.Context, t topic, partition int32, offset int64, level kgo.IsolationLevel) (_ []*kgo.Record, next int64, _ error) {
-	req := kmsg.NewPtrFetchRequest()
-	req.MinBytes, req.MaxBytes, req.MaxWaitMillis = 1, 1, int32(c.Timeout.Milliseconds()/2) // the first batch always comes whole, but slowly from a bucket
-	if level == kgo.ReadCommitted() {
-		req.IsolationLevel = 1
+// batchAt returns the records and markers of one batch from an offset on. It fails if t is outdated.
+func (c Cluster) batchAt(ctx context.Context, t topic, s *fetch.Scan, offset int64, committed bool) (fetch.Chunk, error) {
+	log := fetch.Log{Client: c.Client, Topic: t.name, ID: t.id, Leaders: t.leaders, Pinned: true, Committed: committed, FetchBytes: 1, Timeout: c.Timeout}
+	batch, err := log.ReadFrom(ctx, s, offset)
+	if batch.Removed {
+		return batch, kerr.OffsetOutOfRange
 	}
-	protocol.AddToFetch(req, protocol.FetchFrom{Topic: t.name, TopicID: t.id, Partition: partition, LeaderEpoch: -1, Offset: offset, MaxBytes: 1})
-	fetched, err := c.fetch(ctx, t.leaders[partition], req)
-	if err != nil {
-		return nil, 0, err
-	}
-	opts := kgo.ProcessFetchPartitionOpts{KeepControlRecords: true, IsolationLevel: level, Offset: offset, Topic: t.name, Partition: partition}
-	got, next := kgo.ProcessFetchPartition(opts, fetched, c.Client.OptValue(kgo.WithDecompressor).(kgo.Decompressor), nil)
-	return got.Records, next, got.Err
-}
-
-// maxThrottle is how long a quota may hold one record back.
-const maxThrottle = 5 * time.Minute
-
-// fetch asks for one partition. Above a quota, Apache Kafka answers without it.
-func (c Cluster) fetch(ctx context.Context, leader int32, req *kmsg.FetchRequest) (*kmsg.FetchResponseTopicPartition, error) {
-	for waited := time.Duration(0); waited < maxThrottle; {
-		limited, cancel := context.WithTimeout(ctx, c.Timeout)
-		answer, err := c.Client.Broker(int(leader)).RetriableRequest(limited, req)
-		cancel()
-		if err != nil {
-			return nil, err
-		}
-		resp := answer.(*kmsg.FetchResponse)
-		throttle := min(time.Duration(resp.ThrottleMillis)*time.Millisecond, maxThrottle)
-		if !xsync.Sleep(ctx, throttle) { // or it would count against the next request's timeout
-			return nil, context.Cause(ctx)
-		}
-		if len(resp.Topics) == 1 && len(resp.Topics[0].Partitions) == 1 {
-			return &resp.Topics[0].Partitions[0], nil
-		}
-		if throttle <= 0 {
-			return nil, cmp.Or(kerr.ErrorForCode(resp.ErrorCode), errors.New("the leader has answered without the partition"))
-		}
-		waited += throttle
-	}
-	return nil, errors.New("a quota holds the record back: raise consumer_byte_rate")
+	return batch, err
 }
 
 // moveTo lets a state continue in a topic with the same offsets, such as a promoted mirror.

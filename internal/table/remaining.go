@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/client"
+	"ottla/internal/fetch"
 	"ottla/internal/files"
 	"ottla/internal/iceberg"
 	"ottla/internal/rows"
@@ -72,31 +72,18 @@ func (c Cluster) newestBefore(ctx context.Context, t topic, partition int32, end
 // recordBetween returns any committed record of a range, or nil.
 func (c Cluster) recordBetween(ctx context.Context, t topic, partition int32, from, until int64) (*kgo.Record, error) {
 	for from < until {
-		batch, next, err := c.batchAt(ctx, t, partition, from, kgo.ReadCommitted())
+		batch, err := c.batchAt(ctx, t, &fetch.Scan{Partition: partition, End: until}, from, true)
 		if err != nil {
 			return nil, err
 		}
-		for _, r := range slices.Backward(batch) {
-			if r.Offset < until && !r.Attrs.IsControl() {
+		for _, r := range slices.Backward(batch.Records) {
+			if !r.Attrs.IsControl() {
 				return r, nil
 			}
 		}
-		if next <= from {
-			return nil, c.checkEmpty(ctx, t, partition, from, until)
-		}
-		from = next
+		from = batch.After
 	}
 	return nil, nil
-}
-
-// checkEmpty tells a log that ends without records from a leader that cannot send them yet.
-func (c Cluster) checkEmpty(ctx context.Context, t topic, partition int32, from, until int64) error {
-	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
-	defer cancel()
-	if t.bounds[partition].End < until || client.IsEvicted(ctx, c.Client, client.Partition{Topic: t.name, Number: partition}, from) {
-		return fmt.Errorf("the leader has not sent offset %d in time", from)
-	}
-	return nil
 }
 
 // compareRows removes the records from wanted whose rows it finds.

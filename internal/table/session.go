@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/client"
+	"ottla/internal/fetch"
 	"ottla/internal/files"
 	"ottla/internal/rows"
 )
@@ -23,7 +24,7 @@ type session struct {
 	// start is what the table has, and end what it has with the batch.
 	start, end positions
 	batch      *batch
-	reader     client.Reader
+	reader     fetch.Reader
 	// lastRead is end, without offsets that were passed for lack of records.
 	lastRead     positions
 	verification verification
@@ -50,9 +51,9 @@ func (s *session) run(ctx, reading context.Context) error {
 
 func (s *session) assign(ctx context.Context, cl *kgo.Client) {
 	s.end, s.lastRead = maps.Clone(s.start), maps.Clone(s.start)
-	s.reader = client.Reader{
+	s.reader = fetch.Reader{
 		Client: cl,
-		Left:   map[client.Partition]*client.OffsetRange{},
+		Left:   map[client.Partition]*fetch.Range{},
 		Each: func(r *kgo.Record, _ int32) error {
 			if err := s.add(ctx, r); err != nil {
 				return err
@@ -75,7 +76,7 @@ func (s *session) assign(ctx context.Context, cl *kgo.Client) {
 				continue
 			}
 		}
-		s.reader.Left[client.Partition{Topic: s.Topic, Number: number}] = &client.OffsetRange{TopicID: s.first.id, Next: p.Offset, Until: until}
+		s.reader.Left[client.Partition{Topic: s.Topic, Number: number}] = &fetch.Range{TopicID: s.first.id, Next: p.Offset, Until: until}
 		offsets[number] = kgo.NewOffset().At(p.Offset).WithEpoch(p.Epoch)
 	}
 	cl.AddConsumePartitions(map[string]map[int32]kgo.Offset{s.Topic: offsets})
@@ -106,7 +107,7 @@ func (s *session) fill(reading context.Context) error {
 	interval, cancel := context.WithTimeout(reading, s.Interval)
 	defer cancel()
 	for len(s.reader.Left) > 0 && interval.Err() == nil && !s.batch.full() {
-		fetches, idle := client.Poll(interval, s.reader.Client)
+		fetches, idle := fetch.Poll(interval, s.reader.Client)
 		for _, f := range fetches.Errors() {
 			if f.Topic != "" || !idle && interval.Err() == nil { // else only the wait has ended
 				return fmt.Errorf("reading partition %d of %s: %w", f.Partition, s.Topic, f.Err)

@@ -60,7 +60,7 @@ func (c Cluster) lookUp(ctx context.Context, name string) (topic, error) {
 		return t, fmt.Errorf("topic %s: %w", name, err)
 	}
 	t.clusterID = *cmp.Or(meta.ClusterID, new(""))
-	bounds, err := client.ListBounds(ctx, kadm.NewClient(c.Client), []string{name}, client.Span{}, true)
+	bounds, err := client.ListBounds(ctx, c.Client, client.Selection{Topics: []string{name}, Committed: true})
 	if err != nil {
 		return t, fmt.Errorf("the offsets of topic %s: %w", name, err)
 	}

@@ -36,6 +36,7 @@ var Rules = []Rule{
 	{"few users of logs", "a log has neither the records in the bucket nor an isolation level", logUsers},
 	{"coded findings", "alerts and scripts tell the findings of health apart by their codes", eachFile(codedFindings)},
 	{"checked writes", "quotas, schemas and rights must not depend on who writes", eachFile(uncheckedWrites)},
+	{"one reader", "each reader of its own would have to learn what an answer without records means", eachFile(ownFetches)},
 	{"no init", "an import must have no side effects", eachFile(noInit)},
 	{"short functions", "a function must be readable in one go", eachFile(shortFunctions)},
 	{"short files", "a file contains one type or one activity", eachFile(shortFiles)},
@@ -84,7 +85,7 @@ var allowed = map[string][]string{
 // broker fills Env, command line, console, rest and table are clients. The packages of the last
 // three lines are not part of a node.
 var atTheEdge = []string{
-	"internal/vfs", "internal/client", "internal/cli", "internal/cli/bench", "internal/node/cli", "internal/console", "internal/rest", "internal/table",
+	"internal/vfs", "internal/fetch", "internal/client", "internal/cli", "internal/cli/bench", "internal/node/cli", "internal/console", "internal/rest", "internal/table",
 	"internal/testkit/tidy", "internal/testkit/golden", "internal/testkit/securitytest", "internal/testkit/replicatest", "internal/schema/gen",
 	"internal/testkit/kerberostest", "internal/testkit/memnet", "internal/testkit/s3test", "internal/testkit/workload",
 	"internal/testkit/progress", "internal/sim", "internal/sim/worker", "internal/sim/driver", "internal/sim/operations",

@@ -1,4 +1,4 @@
-package client
+package fetch
 
 import (
 	"errors"
@@ -11,14 +11,9 @@ import (
 )
 
 func TestAFetchStopsDecompressingAtItsLimit(t *testing.T) {
-	cl, err := kgo.NewClient(kgo.SeedBrokers("127.0.0.1:0"), kgo.DisableClientMetrics()) // it never dials
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer cl.Close()
-	log, batch := &topicLog{client: cl}, make([]byte, maxDecompressed/2+1)
+	d, batch := &decompressor{inner: kgo.DefaultDecompressor()}, make([]byte, maxDecompressed/2+1)
 	for i, want := range []error{nil, nil, errFetchFull} {
-		if _, err := log.Decompress(batch, kgo.CodecNone); !errors.Is(err, want) {
+		if _, err := d.Decompress(batch, kgo.CodecNone); !errors.Is(err, want) {
 			t.Errorf("batch %d: got %v, want %v", i, err, want)
 		}
 	}
@@ -28,7 +23,7 @@ func TestABatchThatIsTooLargeIsNotFetchedAgain(t *testing.T) {
 	for err, want := range map[error]bool{
 		&kgo.ErrDecompressTooLarge{}: false, kerr.TopicAuthorizationFailed: false, kerr.NotLeaderForPartition: true, io.EOF: true,
 	} {
-		if got := worthRepeating(fmt.Errorf("t [0]: %w", err)); got != want {
+		if got := isUnavailable(MayPass(fmt.Errorf("t [0]: %w", err))); got != want {
 			t.Errorf("%v: got %v", err, got)
 		}
 	}
