@@ -5,8 +5,9 @@ LONG     := OTTLA_TEST=long
 # Compiler and tests have small heaps that grow fast. Fewer collections save CPU time, and cost some memory.
 LESS_GC  := GOGC=300
 SIM      := $(LESS_GC) $(GO) run ./internal/sim/driver
-INTEROP  := $(GO) -C interop test -count=1 -timeout 30m
-OPERATIONS := $(LESS_GC) $(GO) test -count=1 -timeout 0 ./internal/sim/operations -run TestSequences
+# lint runs go vet. In go test it would analyze all dependencies once more.
+INTEROP  := $(GO) -C interop test -count=1 -vet=off -timeout 30m
+OPERATIONS := $(LESS_GC) $(GO) test -count=1 -vet=off -timeout 0 ./internal/sim/operations -run TestSequences
 # A tool of the module in tools/. It is built once.
 LINT     := .peers/bin/golangci-lint
 # Many tests wait for timers or the disk, so more packages run at once than there are processors.
@@ -16,6 +17,9 @@ SLOWEST  := ./internal/storage ./internal/broker
 # TEST is go test with progress. It prints the failures at the end, and records the time of each test in .times/TASK.txt.
 # It has no build flag, so it reuses what `go run ./cmd/ottla` has compiled.
 TEST      = $(LESS_GC) $(GO) run ./internal/testkit/progress .times/$@.txt -count=1 -vet=off -p $(PACKAGES_AT_ONCE) -timeout 25m
+# By default the detector sleeps for a second at the end of each package. Its reports need no DWARF.
+RACE      = GORACE="atexit_sleep_ms=0 $$GORACE" $(TEST) -race -trimpath -gcflags=all=-dwarf=false
+RACE_PACKAGES = $(SLOWEST) $$($(GO) list ./... | grep -vE '/testkit/(tidy|compat)$$')
 # The version of a build or release. CHANGELOG.md lists the changes.
 VERSION  ?= $(shell sed -n 's/^const release = "\(.*\)"/\1/p' internal/cli/version.go)
 COMMIT   ?= $(shell git rev-parse HEAD 2>/dev/null)
@@ -30,7 +34,7 @@ DIST     := GOTOOLCHAIN=go$(shell cat .go-version) $(GO) run . -root ../.. -out 
 	-image=$(IMAGE) -debs '$(CURDIR)/.peers/debian' -apt-sources '$(abspath $(APT_SOURCES))'
 
 .DEFAULT_GOAL := help
-.PHONY: help vulncheck build serve test check test-long test-full quick unit slowest test-tools race compat interop-short mutants-txn fuzz-short vet vet-ports lint tidy interop interop-nodes interop-login peers peers-short powerloss sim-short operations-short operations operations-sites sim sim-bucket sim-durabilities mutants chaos migration conformance conformance-short bench bench-kafka bench-cluster bench-tier bench-cloud bench-groups fuzz golden golden-data generate docs dist dist-check image-pins clean
+.PHONY: help vulncheck build serve test check test-long test-full quick unit slowest test-tools race race-all compat interop-short mutants-txn fuzz-short vet vet-ports lint tidy interop interop-nodes interop-login peers peers-short powerloss sim-short operations-short operations operations-sites sim sim-bucket sim-durabilities mutants chaos migration conformance conformance-short bench bench-kafka bench-cluster bench-tier bench-cloud bench-groups fuzz golden golden-data generate docs dist dist-check image-pins clean
 
 help: ## list the tasks
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
@@ -49,7 +53,7 @@ check: ## what else a change must pass: linters, race detector, simulator, peers
 	@scripts/steps.sh peers-short lint race sim-short operations-short interop-short
 
 test-long: ## the searches and the heavy peers: fresh seeds, fuzzing, chaos, whole matrices, other platforms
-	@$(LONG) scripts/steps.sh peers vulncheck vet-ports unit sim sim-bucket sim-durabilities operations operations-sites mutants-txn fuzz-short interop conformance-short test-tools
+	@$(LONG) scripts/steps.sh peers vulncheck vet-ports unit race-all sim sim-bucket sim-durabilities operations operations-sites mutants-txn fuzz-short interop conformance-short test-tools
 
 test-full: ## the full form of the tests with peers: every client and matrix, long runs under faults
 	OTTLA_TEST=full scripts/peers.sh
@@ -62,9 +66,12 @@ quick: ## the quick check: the Go tests that a change affects, in their short fo
 unit: ## all Go tests in full, without the race detector: also crashes, faults, allocations, tidy and compat
 	$(TEST) $(SLOWEST) ./...
 
-# By default the detector sleeps for a second at the end of each package. Its reports need no DWARF.
-race: ## the Go tests and the saved fuzz inputs with the race detector
-	GORACE="atexit_sleep_ms=0 $$GORACE" $(TEST) -race -trimpath -gcflags=all=-dwarf=false $(SLOWEST) $$($(GO) list ./... | grep -vE '/testkit/(tidy|compat)$$')
+race: ## the Go tests with the race detector; of a package with testdata/race.list only the listed tests
+	$(RACE) -exec '"$(CURDIR)/scripts/race-list.sh"' $(RACE_PACKAGES)
+
+# The inputs of the long form would show the detector nothing new.
+race-all: ## all Go tests with the race detector
+	OTTLA_TEST= $(RACE) $(RACE_PACKAGES)
 
 slowest: ## list the slowest tests of the last unit and race
 	@for times in .times/*.txt; do echo "== $$times"; sort -rn $$times | sed -n 1,30p; done

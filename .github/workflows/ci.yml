@@ -27,7 +27,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        tasks: [lint, peers-short unit, peers-short race, sim-short, interop-short]
+        tasks: [lint, peers-short unit, peers-short race, sim-short, operations-short, interop-short]
     env:
       OTTLA_PEERS: required
     runs-on: ubuntu-24.04
