@@ -16,11 +16,6 @@ func (c *cluster) wantRetention(id int32, topic string, want int64) {
 	}
 }
 
-func (c *cluster) awaitLogged(id int32, part string) {
-	c.Helper()
-	c.await("the log line "+part, func() bool { return strings.Contains(c.world(id).log.String(), part) })
-}
-
 func TestPauseCoversTheTopicsOfTheOtherBroker(t *testing.T) {
 	t.Parallel()
 	withTiering(t, 2, func(t *testing.T, r *tierRig) {
@@ -61,7 +56,7 @@ func TestPauseWithoutAQuorum(t *testing.T) {
 		r.alter(ofTopic, "t", "retention.bytes", "0")
 		r.powerOff(2, 9)
 		r.awaitWarning(1, "may lack the newest configs")
-		r.awaitLogged(1, "may lack the newest configs")
+		r.awaitLog(1, "may lack the newest configs")
 		r.connect(1).mustProduce("t", 0, "a")
 		r.connect(1).mustProduce("aged", 0, strings.Repeat("a", 900_000))
 		r.wantStart(1)
@@ -76,7 +71,7 @@ func TestPauseWithoutAQuorum(t *testing.T) {
 			t.Errorf("health does not fail: %v", r.nodes[1].findings())
 		}
 		elapse(pauseReportInterval)
-		r.awaitLogged(1, "deletion pauses")
+		r.awaitLog(1, "deletion pauses")
 		r.start(2, 9)
 		r.await("retention by time", func() bool { return r.nodes[1].storage.Log("aged", 0).StartOffset() == 1 })
 		r.awaitNoWarnings()

@@ -131,7 +131,7 @@ func (c *cluster) awaitQuorum(broker int32, want string) {
 
 func (c *cluster) awaitLog(id int32, text string) {
 	c.Helper()
-	c.await(fmt.Sprintf("node %d logs %q", id, text), func() bool { return strings.Contains(c.world(id).log.String(), text) })
+	c.await(fmt.Sprintf("node %d logs %q", id, text), c.world(id).log.watch(text))
 }
 
 func (c *cluster) wantRefused(id int32, text string) {

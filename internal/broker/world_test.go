@@ -183,6 +183,20 @@ func (j *journal) String() string {
 	return j.buf.String()
 }
 
+// watch returns a function that tells whether the log has a text. Each call searches only the new part.
+func (j *journal) watch(text string) func() bool {
+	from := 0
+	return func() bool {
+		j.mu.Lock()
+		defer j.mu.Unlock()
+		found := bytes.Contains(j.buf.Bytes()[from:], []byte(text))
+		if !found {
+			from = max(0, j.buf.Len()-len(text))
+		}
+		return found
+	}
+}
+
 // client is a connection to a node, that sends one request after the other.
 type client struct {
 	testing.TB
