@@ -86,9 +86,13 @@ func TestRestoreUnderAnExactlyOnceCopier(t *testing.T) {
 
 // While the releases are mixed, they also restore a topic together. At the end all disks are destroyed.
 func TestUpgradeWithTieringAndBackup(t *testing.T) {
+	fromReleases(t, upgradeWithTieringAndBackup, "0.3.0", "0.5.0")
+}
+
+func upgradeWithTieringAndBackup(t *testing.T, released string) {
 	c := newBackedUpCluster(t)
 	present := c.program
-	c.program = buildRelease(t, "79c4b2a")
+	c.program = released
 	c.startWithTopics()
 	c.program = present
 

@@ -156,11 +156,12 @@ func TestAllDisksAreReplacedUnderLoad(t *testing.T) {
 }
 
 func TestUpgradeAndRollback(t *testing.T) {
-	if !target.Long() {
-		t.Skip("it builds a release; make test-long runs it")
-	}
+	fromReleases(t, upgradeAndRollBack, "0.2.0", "0.4.0", "0.5.0")
+}
+
+func upgradeAndRollBack(t *testing.T, released string) {
 	c := newCluster(t, workload.Settings(3))
-	present, released := c.program, buildRelease(t, "98f4c42")
+	present := c.program
 	install := func(program string) func(*node) {
 		return func(n *node) {
 			c.program = program
@@ -169,6 +170,19 @@ func TestUpgradeAndRollback(t *testing.T) {
 	}
 	c.program = released
 	c.underLoad(install(present), func(n *node) { n.follow("Replace a disk") }, install(released))
+}
+
+// releases has the commit of each release that can form a cluster.
+var releases = map[string]string{"0.2.0": "98f4c42", "0.3.0": "79c4b2a", "0.4.0": "ffafd0a7", "0.5.0": "3ef33afb"}
+
+// fromReleases runs a test with the program of each release. The builds end before the clusters start.
+func fromReleases(t *testing.T, test func(t *testing.T, released string), numbers ...string) {
+	if !target.Long() {
+		t.Skip("it builds releases; make test-long runs it")
+	}
+	for _, number := range numbers {
+		t.Run(number, func(t *testing.T) { test(t, buildRelease(t, releases[number])) })
+	}
 }
 
 // buildRelease builds the program of a commit of the history.
