@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"os/exec"
 	"strconv"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -31,12 +30,7 @@ func storeDemotion(s *shell, nodes []*exec.Cmd) {
 		signal("-STOP", len(nodes)-1)
 		signal("-CONT", len(nodes))
 	}
-	check(s.t, eventually(func() error {
-		if out, _ := s.run("cluster health"); !strings.Contains(out, "demoted") {
-			return fmt.Errorf("no broker is demoted:\n%s", out)
-		}
-		return nil
-	}))
+	s.awaitFinding("demoted")
 }
 
 // checkNoDemotion waits until every replica is in sync: a restart ends a demotion.

@@ -6,22 +6,17 @@
 //
 //	go test ./internal/testkit/compat -rewrite
 //
-// testdata/golden has data folders that released programs wrote. Those in testdata/pending
-// have unfinished work: a mirror, delayed records and backoffs. For a new release:
+// testdata also has data folders that released programs wrote; docs/testing.md lists their
+// kinds. For a new release:
 //
-//	go test ./internal/testkit/compat -run TestGolden -program /path/to/ottla -golden NAME
-//
-// testdata/journals and testdata/tiered have folders whose segments lack records: these are
-// in the journal after a power loss, or in a bucket. For a new release:
-//
-//	go test ./internal/testkit/compat -run TestIncomplete -program /path/to/ottla -incomplete NAME
+//	go test ./internal/testkit/compat -run 'TestGolden|TestIncomplete' -program /path/to/ottla -golden NAME
 //
 // testdata/buckets has a backup in each version of the format of objects. For a new one:
 //
 //	go test ./internal/testkit/compat -run TestBucket -bucket NAME
 //
 // The first releases have no tags. Tests and folders name them by their commits:
-// 45e6103 is 0.1.0, 98f4c42 is 0.2.0, 79c4b2a is 0.3.0, and ffafd0a is 0.4.0.
+// 45e6103 is 0.1.0, 98f4c42 is 0.2.0, 79c4b2a is 0.3.0, ffafd0a is 0.4.0, and 3ef33af is 0.5.0.
 //
 // Start reading at checkList in list_test.go.
 package compat

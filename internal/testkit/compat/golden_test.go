@@ -29,7 +29,7 @@ import (
 	"ottla/internal/node/console"
 )
 
-var goldenName = flag.String("golden", "", "let -program write testdata/golden/`name`-*")
+var goldenName = flag.String("golden", "", "let -program write the folders of the release `name` to testdata")
 
 // manifest describes a golden folder, which has a data folder for each node id.
 type manifest struct {
@@ -37,19 +37,23 @@ type manifest struct {
 	ClusterID   string
 	Controllers []string // their addresses; none for a single node
 	Source      string   `json:",omitempty"` // the address of a mirror's source
+	Secured     bool     `json:",omitempty"` // a single node has logins and ACLs, as a cluster always does
 }
 
 func (m manifest) clustered() bool { return len(m.Controllers) > 0 }
 func (m manifest) nodes() int      { return max(len(m.Controllers), 1) }
 
 func (m manifest) user() string {
-	if m.clustered() {
+	if m.clustered() || m.Secured {
 		return "admin"
 	}
 	return ""
 }
 
 func (m manifest) settings(id int) string {
+	if m.Secured {
+		return small + secured + " "
+	}
 	if !m.clustered() {
 		return small + plain
 	}
@@ -220,6 +224,28 @@ func endNodes(s *shell, end os.Signal, nodes ...*exec.Cmd) {
 		if err := n.Wait(); end != syscall.SIGKILL {
 			check(s.t, err)
 		}
+	}
+}
+
+// eachFolder runs write for a new release. Otherwise it runs test on a copy of each stored folder of a kind.
+func eachFolder(t *testing.T, kind string, write func(*shell, *manifest), test func(*shell, manifest)) {
+	if *goldenName != "" {
+		s := newShell(t)
+		var m manifest
+		write(s, &m)
+		m.Written = time.Now().UTC()
+		saveGolden(s, m, filepath.Join("testdata", kind, *goldenName))
+		return
+	}
+	dirs, _ := filepath.Glob(filepath.Join("testdata", kind, "*"))
+	if len(dirs) == 0 {
+		t.Fatal("no stored folder")
+	}
+	for _, dir := range dirs {
+		t.Run(filepath.Base(dir), func(t *testing.T) {
+			s := newShell(t)
+			test(s, copyGolden(s, dir))
+		})
 	}
 }
 

@@ -1,42 +1,20 @@
 package compat
 
 import (
+	"bytes"
 	"errors"
-	"flag"
 	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	"ottla/internal/storage/logfile"
 	"ottla/internal/vfs"
 )
-
-var incompleteName = flag.String("incomplete", "", "let -program write testdata/journals/`name` and testdata/tiered/name")
-
-// eachFolder runs write for a new release. Otherwise it runs test on a copy of each stored folder of a kind.
-func eachFolder(t *testing.T, kind string, write func(*shell), test func(*shell, manifest)) {
-	if *incompleteName != "" {
-		s := newShell(t)
-		write(s)
-		saveGolden(s, manifest{Written: time.Now().UTC()}, filepath.Join("testdata", kind, *incompleteName))
-		return
-	}
-	dirs, _ := filepath.Glob(filepath.Join("testdata", kind, "*"))
-	if len(dirs) == 0 {
-		t.Fatal("no stored folder")
-	}
-	for _, dir := range dirs {
-		t.Run(filepath.Base(dir), func(t *testing.T) {
-			s := newShell(t)
-			test(s, copyGolden(s, dir))
-		})
-	}
-}
 
 // TestIncompleteJournal opens folders whose newest records are only in the journal.
 func TestIncompleteJournal(t *testing.T) {
@@ -48,14 +26,17 @@ func TestIncompleteJournal(t *testing.T) {
 		startGolden(s, m, "")
 		checkTopics(s)
 		s.expect("consume newest -e", "0 1 2 3")
-		if kept, _ := filepath.Glob(filepath.Join(s.dir, "1", "*"+logfile.CutSuffix)); len(kept) > 0 {
-			s.t.Errorf("the start has kept %v", kept)
-		}
+		checkReplayed(s)
 	})
 }
 
-// writeJournal kills a node, and cuts off what its segments have not synced, as a power loss does.
-func writeJournal(s *shell) {
+func checkReplayed(s *shell) {
+	if kept, _ := filepath.Glob(filepath.Join(s.dir, "1", "*"+logfile.CutSuffix)); len(kept) > 0 {
+		s.t.Errorf("the start has kept %v", kept)
+	}
+}
+
+func writeJournal(s *shell, _ *manifest) {
 	node, ready := s.start("serve --data $DIR/data/1" + setFlags(small+plain+" ottla.journal.bytes=98304"))
 	s.connectTo(ready(), "")
 	storeTopics(s)
@@ -63,8 +44,12 @@ func writeJournal(s *shell) {
 	for i := range 4 {
 		s.must(fmt.Sprint(i, " | produce newest"))
 	}
-	check(s.t, node.Process.Kill())
-	_ = node.Wait() // it reports the signal
+	losePower(s, node)
+}
+
+// losePower kills a node, and cuts off what its segments have not synced.
+func losePower(s *shell, node *exec.Cmd) {
+	endNodes(s, syscall.SIGKILL, node)
 	dir := filepath.Join(s.dir, "data", "1")
 	entries, err := logfile.ReadJournal(vfs.OS{}, filepath.Join(dir, logfile.JournalFile))
 	check(s.t, err)
@@ -72,6 +57,41 @@ func writeJournal(s *shell) {
 		folder := filepath.Join(dir, logfile.PartitionDirName(e.Topic, e.Partition))
 		check(s.t, os.Truncate(filepath.Join(folder, logfile.SegmentName(e.Segment, logfile.LogSuffix)), e.Pos))
 	}
+}
+
+// TestIncompleteJournalV2 replays both kinds of entries that version 2 adds: the end of a deleted
+// partition, and the first records of a partition whose folder is lost.
+func TestIncompleteJournalV2(t *testing.T) {
+	t.Parallel()
+	eachFolder(t, "journals-v2", writeJournalV2, func(s *shell, m manifest) {
+		journal, err := os.ReadFile(filepath.Join(s.dir, "1", logfile.JournalFile))
+		check(s.t, err)
+		if version := logfile.JournalVersion(journal[5]); version != logfile.JournalV2 || !bytes.Contains(journal, []byte("obsolete")) {
+			s.t.Fatalf("the journal has version %d, or lacks the record of the deleted topic", version)
+		}
+		startGolden(s, m, "")
+		s.must("c | produce again")
+		s.expect("consume again -e -f %o:%s;", "0:a;1:b;2:c;")
+		checkReplayed(s)
+	})
+}
+
+func writeJournalV2(s *shell, _ *manifest) {
+	dir := filepath.Join(s.dir, "data", "1")
+	node, ready := s.start("serve --data $DIR/data/1" + setFlags(small+plain+" ottla.journal.bytes=262144"))
+	s.connectTo(ready(), "")
+	s.must("topic create again")
+	check(s.t, eventually(func() error { // a log dir gets its journal after some flushes
+		s.must("early | produce again")
+		_, err := os.Stat(filepath.Join(dir, "ottla_journal_needed"))
+		return err
+	}))
+	s.must("obsolete | produce again -z none")
+	s.must("topic delete again")
+	s.must("topic create again")
+	s.must("a,b | produce again")
+	losePower(s, node)
+	check(s.t, os.RemoveAll(filepath.Join(dir, "again-0")))
 }
 
 // TestIncompleteTiered opens folders whose oldest records are only in the bucket beside them.
@@ -86,7 +106,7 @@ func TestIncompleteTiered(t *testing.T) {
 	})
 }
 
-func writeTiered(s *shell) {
+func writeTiered(s *shell, _ *manifest) {
 	const tiering = " ottla.bucket.url=file://$DIR/data/bucket remote.log.manager.task.interval.ms=100 log.retention.check.interval.ms=100"
 	node, ready := s.start("serve --data $DIR/data/1" + setFlags(small+plain+tiering))
 	s.connectTo(ready(), "")

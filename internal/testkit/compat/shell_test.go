@@ -127,6 +127,17 @@ func (s *shell) await(line, want string) (out string) {
 	return out
 }
 
+// awaitFinding waits for a text in the cluster's health, whether or not the command fails.
+func (s *shell) awaitFinding(want string) {
+	s.t.Helper()
+	check(s.t, eventually(func() error {
+		if out, _ := s.run("cluster health --format json"); !strings.Contains(out, want) {
+			return fmt.Errorf("want %q in the health:\n%s", want, out)
+		}
+		return nil
+	}))
+}
+
 func eventually(try func() error) error {
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
