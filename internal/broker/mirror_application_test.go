@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	commands "ottla/internal/client"
+	"ottla/internal/client/sites"
 	"ottla/internal/controller"
 	"ottla/internal/metadata"
 	mirrors "ottla/internal/mirror/link"
@@ -81,7 +82,7 @@ func TestGroupConfigsAndQuotasFollowButEachSiteKeepsItsOwn(t *testing.T) {
 		mirror.awaitQuotas("map[CN=ann,O=a#b:1000 own:3000]")
 		mirror.awaitPlan(mirrors.Failover, deliveryLimit+" is 7 here and 4 in the source", "quota user=own: producer_byte_rate is 3000 here and not set in the source")
 
-		r := &commands.Reversal{Name: "m", Old: source.admin, New: mirror.admin, ConnectOld: source.newClient, From: mirror.addrs(), Wait: time.Minute, Timeout: time.Minute}
+		r := &sites.Reversal{Name: "m", Old: source.admin, New: mirror.admin, ConnectOld: source.newClient, From: mirror.addrs(), Wait: time.Minute, Timeout: time.Minute}
 		if out, err := r.Run(t.Context()); err != nil || !out.Done {
 			t.Fatalf("%+v, %v", out, err)
 		}

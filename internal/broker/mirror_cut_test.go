@@ -12,7 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	commands "ottla/internal/client"
+	"ottla/internal/client/sites"
 	"ottla/internal/config"
 	mirrors "ottla/internal/mirror/link"
 	"ottla/internal/replica"
@@ -39,9 +39,9 @@ func (s *site) awaitCut() {
 	})
 }
 
-func (s *site) openCut() *commands.Promotion {
+func (s *site) openCut() *sites.Promotion {
 	s.Helper()
-	f := &commands.ConsistentFailover{Name: "m", Client: s.admin, Connect: s.newClient, Wait: time.Minute, Timeout: 10 * time.Second}
+	f := &sites.ConsistentFailover{Name: "m", Client: s.admin, Connect: s.newClient, Wait: time.Minute, Timeout: 10 * time.Second}
 	p, err := f.Run(s.Context())
 	if err != nil || !p.Done {
 		s.Fatalf("failover: %v, %+v", err, p)

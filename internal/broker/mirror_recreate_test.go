@@ -12,6 +12,7 @@ import (
 
 	"ottla/internal/acl"
 	commands "ottla/internal/client"
+	"ottla/internal/client/sites"
 	"ottla/internal/config"
 	mirrors "ottla/internal/mirror/link"
 )
@@ -28,7 +29,7 @@ func (c earlierRelease) Write(request []byte) (int, error) {
 }
 
 // reversalWithoutTruncation fails over, and leaves a tail in "t".
-func (s *site) reversalWithoutTruncation(to *site, before func(request []byte)) *commands.Reversal {
+func (s *site) reversalWithoutTruncation(to *site, before func(request []byte)) *sites.Reversal {
 	s.write("t", "both")
 	to.follow(s.addrs()...)
 	to.fallBehind(s)

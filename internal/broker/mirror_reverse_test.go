@@ -9,15 +9,16 @@ import (
 
 	"ottla/internal/acl"
 	commands "ottla/internal/client"
+	"ottla/internal/client/sites"
 	mirrors "ottla/internal/mirror/link"
 	"ottla/internal/protocol"
 )
 
-func (s *site) reversal(to *site) *commands.Reversal {
-	return &commands.Reversal{Name: "m", Old: s.admin, New: to.admin, ConnectOld: s.newClient, ConnectNew: to.newClient, From: to.addrs(), Wait: 2 * time.Minute, Timeout: 10 * time.Second}
+func (s *site) reversal(to *site) *sites.Reversal {
+	return &sites.Reversal{Name: "m", Old: s.admin, New: to.admin, ConnectOld: s.newClient, ConnectNew: to.newClient, From: to.addrs(), Wait: 2 * time.Minute, Timeout: 10 * time.Second}
 }
 
-func (s *site) reverse(to *site) *commands.Reversed {
+func (s *site) reverse(to *site) *sites.Reversed {
 	s.Helper()
 	done, err := s.reversal(to).Run(s.Context())
 	if err != nil || !done.Done {

@@ -10,6 +10,7 @@ import (
 
 	"ottla/internal/acl"
 	commands "ottla/internal/client"
+	"ottla/internal/client/sites"
 	mirrors "ottla/internal/mirror/link"
 )
 
@@ -38,9 +39,9 @@ func (s *site) staysWell(seconds int) {
 	}
 }
 
-func (s *site) verify(topic string) *commands.VerifiedPartition {
+func (s *site) verify(topic string) *sites.VerifiedPartition {
 	s.Helper()
-	all, err := commands.VerifyMirror(s.Context(), s.admin, "m", []string{topic})
+	all, err := sites.VerifyMirror(s.Context(), s.admin, "m", []string{topic})
 	if err != nil {
 		s.Fatal(err)
 	}

@@ -15,6 +15,7 @@ import (
 
 	"ottla/internal/acl"
 	commands "ottla/internal/client"
+	"ottla/internal/client/sites"
 	"ottla/internal/config"
 	"ottla/internal/controller"
 	"ottla/internal/delay/header"
@@ -46,7 +47,7 @@ func TestMirrorKeepsEveryByteWhileLeadersAreKilled(t *testing.T) {
 		}
 		mirror.awaitValues("t", "zipped", "0", "zipped", "zipped", "2", "zipped")
 		mirror.awaitCurrent()
-		verified, err := commands.VerifyMirror(t.Context(), mirror.admin, "m", []string{"t"})
+		verified, err := sites.VerifyMirror(t.Context(), mirror.admin, "m", []string{"t"})
 		if err != nil || verified[0].Records != 12 || verified[0].Difference+verified[0].Error != "" {
 			t.Errorf("verify: %+v, %v", verified[0], err)
 		}

@@ -7,15 +7,16 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	commands "ottla/internal/client"
+	"ottla/internal/client/sites"
 	"ottla/internal/config"
 	"ottla/internal/metadata"
 	mirrors "ottla/internal/mirror/link"
 	"ottla/internal/protocol"
 	"ottla/internal/record"
 	"ottla/internal/replica"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // fallBehind pauses the mirror once it has all of "t".
@@ -245,7 +246,7 @@ func TestReversalCutsOffATailInTheBucket(t *testing.T) {
 			t.Parallel()
 			withTiering(t, brokers, func(t *testing.T, r *tierRig) {
 				a := &site{cluster: r.cluster, ids: []int32{1, 2, 3}[:brokers], conns: r.conns}
-				a.admin, _ = a.newClient(t.Context(), commands.MirrorOptions()...)
+				a.admin, _ = a.newClient(t.Context(), sites.MirrorOptions()...)
 				defer a.admin.Close()
 				b := newSite(t, a, []int32{11})
 				r.create(evictAll...)

@@ -20,7 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/acl"
-	commands "ottla/internal/client"
+	"ottla/internal/client/sites"
 	"ottla/internal/config"
 	"ottla/internal/metadata"
 	mirrors "ottla/internal/mirror/link"
@@ -51,7 +51,7 @@ func newSite(t *testing.T, beside *site, ids []int32, set ...string) *site {
 		s.net, s.outside = beside.net, beside.outside
 	}
 	s.start(ids...)
-	s.admin, _ = s.newClient(t.Context(), commands.MirrorOptions()...)
+	s.admin, _ = s.newClient(t.Context(), sites.MirrorOptions()...)
 	t.Cleanup(s.admin.Close)
 	return s
 }
@@ -210,10 +210,10 @@ func (s *site) awaitCurrent() {
 	})
 }
 
-func (s *site) promote(c mirrors.Command) *commands.Promotion {
+func (s *site) promote(c mirrors.Command) *sites.Promotion {
 	s.Helper()
 	c.Name = "m"
-	p, err := commands.Promote(s.Context(), s.admin, c, 30*time.Second)
+	p, err := sites.Promote(s.Context(), s.admin, c, 30*time.Second)
 	if err != nil || !p.Done {
 		s.Fatalf("%s: %v, %+v", c.Action, err, p)
 	}

@@ -14,6 +14,7 @@ import (
 
 	"ottla/internal/acl"
 	commands "ottla/internal/client"
+	"ottla/internal/client/redrive"
 	"ottla/internal/config"
 	"ottla/internal/metadata"
 	mirrors "ottla/internal/mirror/link"
@@ -161,17 +162,17 @@ func TestDeliveriesWaitForTheRightOfTheirUser(t *testing.T) {
 func TestRedriveBelievesOnlyWhatItCanConfirm(t *testing.T) {
 	withTeam(t, func(t *testing.T, c *cluster) {
 		admin := acl.Caller{Principal: "User:ANONYMOUS"}
-		redrive := func(user acl.Caller, o commands.RedriveOptions, want string) {
+		redriveAs := func(user acl.Caller, o redrive.Options, want string) {
 			t.Helper()
 			o.Group, o.Execute, o.Timeout = "g", true, time.Minute
-			r, err := commands.Redrive(t.Context(), c.commandsAs(user), o)
+			r, err := redrive.Run(t.Context(), c.commandsAs(user), o)
 			if got := fmt.Sprint(err); err != nil && !strings.Contains(got, want) || err == nil && fmt.Sprint(r.Letters, r.Untrusted) != want {
 				t.Fatalf("%+v, %v; want %s", r, err, want)
 			}
 		}
 		forge := func(o record.BuilderOptions, topic, value string) int16 {
-			letter := delayedBatch(o, []byte("k"), value, commands.LetterGroup, "g", commands.LetterTopic, topic,
-				commands.LetterPartition, 0, commands.LetterOffset, 0, commands.LetterTransaction, "none")
+			letter := delayedBatch(o, []byte("k"), value, redrive.LetterGroup, "g", redrive.LetterTopic, topic,
+				redrive.LetterPartition, 0, redrive.LetterOffset, 0, redrive.LetterTransaction, "none")
 			return ask[*kmsg.ProduceResponse](c.connectAs(ann, 2), 9, produceOf("dlq.t", 0, -1, letter)).Topics[0].Partitions[0].ErrorCode
 		}
 		c.place("pay", 3)
@@ -181,18 +182,18 @@ func TestRedriveBelievesOnlyWhatItCanConfirm(t *testing.T) {
 		c.letters(1)
 
 		c.denyAnn(acl.Write, "t")
-		redrive(admin, commands.RedriveOptions{}, "User:ann, who may not write to t")
+		redriveAs(admin, redrive.Options{}, "User:ann, who may not write to t")
 		c.connect(1).revoke(ann.Principal)
 		c.denyAnn(acl.Read, "t") // so only its mark confirms the letter
-		redrive(ann, commands.RedriveOptions{}, "1 0")
+		redriveAs(ann, redrive.Options{}, "1 0")
 
 		marked := record.BuilderOptions{Producer: &record.ProducerInfo{ID: record.NoProducerID, Epoch: record.LetterEpoch, BaseSequence: record.NoSequence}}
 		wantCode(t, "a producer's letter with the mark", forge(marked, "pay", "mine"), protocol.InvalidRecord)
 		for _, letter := range [][2]string{{"pay", "mine"}, {"pay", "theirs"}, {"t", "invented"}, {"t", "bad"}} {
 			wantCode(t, "a producer's letter", forge(record.BuilderOptions{}, letter[0], letter[1]), protocol.None)
 		}
-		redrive(admin, commands.RedriveOptions{SkipMissing: true}, "letter 0:1: any producer may have written it")
-		redrive(admin, commands.RedriveOptions{SkipUntrusted: true}, "1 3")
+		redriveAs(admin, redrive.Options{SkipMissing: true}, "letter 0:1: any producer may have written it")
+		redriveAs(admin, redrive.Options{SkipUntrusted: true}, "1 3")
 		c.wantValues(3, "pay", "theirs")
 	})
 }

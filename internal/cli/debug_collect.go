@@ -21,6 +21,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/client"
+	"ottla/internal/client/sites"
 	"ottla/internal/config"
 	"ottla/internal/health"
 )
@@ -136,8 +137,8 @@ func (b *bundle) collectCluster(ctx context.Context, cl *kgo.Client) kadm.Broker
 		return dirs, nil
 	})
 	query(ctx, b, cl, "metadata/mirrors.json", func(ctx context.Context, cl *kgo.Client) (any, error) {
-		mirrors, err := client.DescribeMirrors(ctx, cl)
-		if errors.Is(err, client.ErrNoMirrors) {
+		mirrors, err := sites.DescribeMirrors(ctx, cl)
+		if errors.Is(err, sites.ErrNoMirrors) {
 			return []any{}, nil
 		}
 		return mirrors, err

@@ -11,10 +11,11 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/client"
+	"ottla/internal/client/delaystart"
 )
 
 func (a *App) delayStart(l *link) *cobra.Command {
-	var o client.StartOptions
+	var o delaystart.Options
 	var execute bool
 	cmd := &cobra.Command{
 		Use:   "start TOPIC",
@@ -39,7 +40,7 @@ ottla delay start jobs.again`),
 					return fmt.Errorf("%s is not paused: see 'ottla delay describe %s'", t.Name, t.Name)
 				}
 				o.Timeout = l.timeout
-				delivered, err := client.FindDelivered(ctx, cl, t, o)
+				delivered, err := delaystart.FindDelivered(ctx, cl, t, o)
 				if err != nil {
 					return fmt.Errorf("it is not known which records were delivered: %w", err)
 				}
@@ -75,7 +76,7 @@ func (a *App) withDelayTopic(ctx context.Context, l *link, name string, run func
 	return run(ctx, cl, &all[0])
 }
 
-func (a *App) startDelays(ctx context.Context, cl *kgo.Client, t *client.Topic, delivered *client.Delivered, o client.StartOptions, execute bool) error {
+func (a *App) startDelays(ctx context.Context, cl *kgo.Client, t *client.Topic, delivered *delaystart.Delivered, o delaystart.Options, execute bool) error {
 	a.Warn(delivered.Warnings)
 	if delivered.Unproven > 0 {
 		a.Notef("ottla: %d of the skipped records are known only by offset and content: a deleted topic of the same name may have delivered equal ones.", delivered.Unproven)

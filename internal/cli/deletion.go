@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/client"
+	"ottla/internal/client/delaystart"
 	"ottla/internal/xsync"
 )
 
@@ -41,7 +42,7 @@ func (a *App) warnOfConfigs(ctx context.Context, cl *kgo.Client, kind kmsg.Confi
 			accepted = append(accepted, r.Name)
 		}
 	}
-	warnings, deletions := proposalOf(kind, accepted, change).Estimate(ctx, cl)
+	warnings, deletions := proposalOf(kind, accepted, change).Estimate(ctx, cl, delaystart.PauseWarnings)
 	a.Warn(warnings)
 	return deletions, nil
 }

@@ -11,12 +11,13 @@ import (
 	"github.com/spf13/cobra"
 
 	"ottla/internal/client"
+	"ottla/internal/client/redrive"
 	"ottla/internal/timetext"
 )
 
 // redriveFlags are the flags of group redrive.
 type redriveFlags struct {
-	client.RedriveOptions
+	redrive.Options
 	letters []string
 	from    string
 	// fromTime is nil unless from is a time.
@@ -51,7 +52,7 @@ ottla group redrive workers --letter 0:12,0:15 --to jobs.retry --execute`),
 			}
 			a.NoteTime(f.fromTime)
 			f.Warn = a.Warn
-			result, err := client.Redrive(cmd.Context(), l.connect, f.RedriveOptions)
+			result, err := redrive.Run(cmd.Context(), l.connect, f.Options)
 			if err != nil && interrupted(cmd.Context()) {
 				err = errors.New("interrupted: the same command goes on from here")
 			}
@@ -102,13 +103,13 @@ func (f *redriveFlags) parse(cmd *cobra.Command, group string, timeout time.Dura
 		}
 		f.From, f.fromTime = at.Position, at.Time
 	}
-	f.Letters, err = client.ParseLetterIDs(f.letters)
+	f.Letters, err = redrive.ParseLetterIDs(f.letters)
 	return err
 }
 
-func (a *App) printRedrive(r *client.RedriveResult, f *redriveFlags) error {
+func (a *App) printRedrive(r *redrive.Result, f *redriveFlags) error {
 	shown := struct {
-		*client.RedriveResult
+		*redrive.Result
 		Time *timetext.Time `json:"time,omitempty"`
 	}{r, f.fromTime}
 	err := a.Print(shown, func(w io.Writer) { writeRedrive(w, r) })
@@ -124,9 +125,9 @@ func (a *App) printRedrive(r *client.RedriveResult, f *redriveFlags) error {
 	switch {
 	case r.Executed, !r.Changes():
 	case r.Doubt != "":
-		a.Notef("Nothing is changed yet, and --execute will stop: %s; %s.", r.Doubt, client.DoubtRemedy)
+		a.Notef("Nothing is changed yet, and --execute will stop: %s; %s.", r.Doubt, redrive.DoubtRemedy)
 	case r.Untrusted > 0 && !f.SkipUntrusted:
-		a.Notef("Nothing is changed yet. --execute stops at that letter; %s.", client.UntrustedRemedy)
+		a.Notef("Nothing is changed yet. --execute stops at that letter; %s.", redrive.UntrustedRemedy)
 	case r.Missing > 0 && !f.SkipMissing:
 		a.Notef("Nothing is changed yet. --execute stops at that letter, unless --skip-missing gives up such letters.")
 	default:
@@ -135,7 +136,7 @@ func (a *App) printRedrive(r *client.RedriveResult, f *redriveFlags) error {
 	return err
 }
 
-func writeRedrive(w io.Writer, r *client.RedriveResult) {
+func writeRedrive(w io.Writer, r *redrive.Result) {
 	fmt.Fprintln(w, r.Summary())
 	if r.Letters == 0 {
 		return

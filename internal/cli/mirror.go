@@ -9,7 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/client"
+	"ottla/internal/client/sites"
 	mirror "ottla/internal/mirror/link"
 )
 
@@ -38,7 +38,7 @@ func (l *link) withMirrors(ctx context.Context, name string, run func(*kgo.Clien
 	if err := mirror.CheckName(name); err != nil {
 		return usage(err)
 	}
-	cl, err := l.connect(ctx, client.MirrorOptions()...)
+	cl, err := l.connect(ctx, sites.MirrorOptions()...)
 	if err != nil {
 		return err
 	}
@@ -49,8 +49,8 @@ func (l *link) withMirrors(ctx context.Context, name string, run func(*kgo.Clien
 // commandMirror sends a command, and prints its result after a first line.
 func (a *App) commandMirror(ctx context.Context, l *link, c mirror.Command, headline func(*mirror.Result) string) error {
 	return l.withMirrors(ctx, c.Name, func(cl *kgo.Client) error {
-		a.Warn(client.MirrorWarnings(ctx, cl, c))
-		r, err := client.CommandMirror(ctx, cl, c)
+		a.Warn(sites.MirrorWarnings(ctx, cl, c))
+		r, err := sites.CommandMirror(ctx, cl, c)
 		if err != nil {
 			return err
 		}

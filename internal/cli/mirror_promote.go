@@ -9,8 +9,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/client"
 	"ottla/internal/client/display"
+	"ottla/internal/client/sites"
 	mirror "ottla/internal/mirror/link"
 )
 
@@ -59,15 +59,15 @@ func (a *App) promotion(l *link, c *mirror.Command, cmd *cobra.Command) *cobra.C
 	cmd.Args, cmd.RunE = checkTopicFlag, func(cmd *cobra.Command, args []string) error {
 		c.Name, c.DryRun = args[0], !execute
 		return l.withMirrors(cmd.Context(), c.Name, func(cl *kgo.Client) error {
-			var p *client.Promotion
+			var p *sites.Promotion
 			var err error
 			if c.Consistent {
-				f := &client.ConsistentFailover{Name: c.Name, Client: cl, Connect: l.connect, DryRun: c.DryRun, Wait: wait, Timeout: l.timeout}
+				f := &sites.ConsistentFailover{Name: c.Name, Client: cl, Connect: l.connect, DryRun: c.DryRun, Wait: wait, Timeout: l.timeout}
 				a.Warn(f.Warnings(cmd.Context()))
 				p, err = f.Run(cmd.Context())
 			} else {
-				a.Warn(client.MirrorWarnings(cmd.Context(), cl, *c))
-				p, err = client.Promote(cmd.Context(), cl, *c, wait)
+				a.Warn(sites.MirrorWarnings(cmd.Context(), cl, *c))
+				p, err = sites.Promote(cmd.Context(), cl, *c, wait)
 			}
 			if err != nil {
 				return err
@@ -110,7 +110,7 @@ func writeCuts(w io.Writer, topics []mirror.Topic) {
 }
 
 func (a *App) mirrorReverse(l *link) *cobra.Command {
-	r := &client.Reversal{}
+	r := &sites.Reversal{}
 	var from *link
 	var execute bool
 	cmd := &cobra.Command{
@@ -154,13 +154,13 @@ func (a *App) mirrorReverse(l *link) *cobra.Command {
 	return cmd
 }
 
-func writeReversed(w io.Writer, r *client.Reversed) {
+func writeReversed(w io.Writer, r *sites.Reversed) {
 	fmt.Fprintln(w, outcome(r.Result, "This cluster now follows the other side. Clients write there.",
 		"This cluster would follow the other side, and take no more records for "+counted(len(r.Topics), "topic")+"."))
 	writeSaved(w, "Only this cluster has records of these topics. Those are saved, and cut off:", r.Saved)
 }
 
-func writeSaved(w io.Writer, heading string, saved []*client.SavedTopic) {
+func writeSaved(w io.Writer, heading string, saved []*sites.SavedTopic) {
 	if len(saved) == 0 {
 		return
 	}

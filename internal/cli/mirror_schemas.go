@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"ottla/internal/client"
+	"ottla/internal/client/sites"
 	mirror "ottla/internal/mirror/link"
 )
 
@@ -39,7 +40,7 @@ func (a *App) mirrorSchemas(l *link) *cobra.Command {
 		if err != nil {
 			return err
 		}
-		c, err := client.CopySchemas(ctx, source, to, !execute)
+		c, err := sites.CopySchemas(ctx, source, to, !execute)
 		if err != nil {
 			return err
 		}
@@ -64,7 +65,7 @@ func (l *registryLink) openSource(ctx context.Context) (*sr.Client, error) {
 	return l.open(ctx)
 }
 
-func schemaCopyNotices(c *client.SchemaCopy) (notices []string) {
+func schemaCopyNotices(c *sites.SchemaCopy) (notices []string) {
 	if len(c.Obstacles) > 0 {
 		notices = append(notices, "an id or a version of this cluster's own is free again after 'ottla schema delete', and once more with --permanent. Its records then cannot be decoded")
 	}

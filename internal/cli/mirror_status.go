@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/client"
 	"ottla/internal/client/display"
+	"ottla/internal/client/sites"
 	mirror "ottla/internal/mirror/link"
 )
 
@@ -27,7 +27,7 @@ func (a *App) mirrorStatus(l *link) *cobra.Command {
 		Example: example("ottla mirror status\nottla mirror status old --partitions"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return l.do(cmd, func(ctx context.Context, cl *kgo.Client) error {
-				all, err := client.DescribeMirrors(ctx, cl)
+				all, err := sites.DescribeMirrors(ctx, cl)
 				if err != nil {
 					return err
 				}
@@ -123,7 +123,7 @@ func (a *App) mirrorVerify(l *link) *cobra.Command {
 }
 
 func (a *App) verifyMirror(ctx context.Context, cl *kgo.Client, name string, topics []string) error {
-	status, err := client.DescribeMirror(ctx, cl, name)
+	status, err := sites.DescribeMirror(ctx, cl, name)
 	if err != nil || status == nil {
 		return cmp.Or(err, errNoMirror(name))
 	}
@@ -132,7 +132,7 @@ func (a *App) verifyMirror(ctx context.Context, cl *kgo.Client, name string, top
 			topics = append(topics, t.Name)
 		}
 	}
-	all, err := client.VerifyMirror(ctx, cl, name, topics)
+	all, err := sites.VerifyMirror(ctx, cl, name, topics)
 	if err != nil {
 		return err
 	}

@@ -31,20 +31,20 @@ func readAuthorizerSettings(ctx context.Context, cl *kgo.Client) (s authorizerSe
 	ctx, cancel := estimateContext(ctx) // a broker may be silent
 	defer cancel()
 	const superUsers, durability = "super.users", "ottla.durability"
-	meta, err := metadataOf(ctx, cl, []string{})
+	meta, err := MetadataOf(ctx, cl, []string{})
 	if err != nil {
 		return authorizerSettings{err: err}
 	}
 	var brokers []string
-	for _, id := range brokerIDs(meta) {
+	for _, id := range BrokerIDs(meta) {
 		brokers = append(brokers, strconv.Itoa(int(id)))
 	}
 	keys, hidden := []string{allowEveryone, superUsers, config.GroupsClaim, durability}, map[string]bool{}
 	s.err = eachConfig(ctx, cl, kmsg.ConfigResourceTypeBroker, brokers, keys, func(_ string, c describedConfig) {
 		hidden[c.Name] = hidden[c.Name] || c.IsSensitive
-		switch value := deref(c.Value); c.Name {
+		switch value := Deref(c.Value); c.Name {
 		case allowEveryone:
-			s.open = s.open || isTrue(value)
+			s.open = s.open || IsTrue(value)
 		case config.GroupsClaim:
 			s.groups = s.groups || value != ""
 		case durability:
@@ -86,7 +86,7 @@ type Access struct {
 // ReadAccess needs Describe on the cluster. Without DescribeConfigs its answers have doubts.
 func ReadAccess(ctx context.Context, cl *kgo.Client) (*Access, error) {
 	bindings, err := ListACLs(ctx, cl)
-	if isCode(err, kerr.SecurityDisabled) {
+	if IsCode(err, kerr.SecurityDisabled) {
 		return &Access{}, nil
 	}
 	if err != nil {
@@ -188,33 +188,34 @@ func DoubtsOf(all []Explanation) (doubts []string) {
 	return slices.Compact(doubts)
 }
 
-// runAs is the ottla.run.as of a topic or a group, for a command that writes in that user's place.
-type runAs struct {
-	// access is nil, and user has no principal, if they cannot be read. Whoever may not read them is no administrator.
+// RunAs is the ottla.run.as of a topic or a group, for a command that writes in that user's place.
+type RunAs struct {
+	// access is nil, and User has no principal, if they cannot be read. Whoever may not read them is no administrator.
 	access *Access
-	user   acl.Caller
+	User   acl.Caller
 }
 
-func readRunAs(ctx context.Context, cl *kgo.Client, kind kmsg.ConfigResourceType, name string) (r runAs, err error) {
+// ReadRunAs reads the user of a topic or a group, and the ACLs.
+func ReadRunAs(ctx context.Context, cl *kgo.Client, kind kmsg.ConfigResourceType, name string) (r RunAs, err error) {
 	r.access, err = ReadAccess(ctx, cl)
-	if isCode(err, kerr.ClusterAuthorizationFailed) || r.open() {
+	if IsCode(err, kerr.ClusterAuthorizationFailed) || r.Open() {
 		return r, nil
 	}
 	if err != nil {
 		return r, fetch.MayPass(err)
 	}
-	text, err := configValue(ctx, cl, kind, name, config.RunAs)
-	if err != nil && !isCode(err, kerr.GroupAuthorizationFailed, kerr.TopicAuthorizationFailed) {
+	text, err := ConfigValue(ctx, cl, kind, name, config.RunAs)
+	if err != nil && !IsCode(err, kerr.GroupAuthorizationFailed, kerr.TopicAuthorizationFailed) {
 		return r, fetch.MayPass(err)
 	}
-	r.user, _ = acl.ParseCaller(text) // it is empty if the user is unknown
+	r.User, _ = acl.ParseCaller(text) // it is empty if the user is unknown
 	return r, nil
 }
 
-// open tells that the cluster has no authorizer.
-func (r runAs) open() bool { return r.access != nil && r.access.authorizer == nil }
+// Open tells that the cluster has no authorizer.
+func (r RunAs) Open() bool { return r.access != nil && r.access.authorizer == nil }
 
-// deniesWrite reports whether the user is known, and may not write to a topic.
-func (r runAs) deniesWrite(topic string) bool {
-	return r.user.Principal != "" && r.access.settings.ottla && !r.access.authorizer.Probe(r.user, acl.Write, acl.Topic, topic)
+// DeniesWrite reports whether the user is known, and may not write to a topic.
+func (r RunAs) DeniesWrite(topic string) bool {
+	return r.User.Principal != "" && r.access.settings.ottla && !r.access.authorizer.Probe(r.User, acl.Write, acl.Topic, topic)
 }

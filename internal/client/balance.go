@@ -21,11 +21,11 @@ import (
 
 // DescribeBalance returns the controller's plan as the brokers last heard it, or nil.
 func DescribeBalance(ctx context.Context, cl *kgo.Client) (*health.Balance, error) {
-	meta, err := metadataOf(ctx, cl, []string{})
+	meta, err := MetadataOf(ctx, cl, []string{})
 	if err != nil {
 		return nil, err
 	}
-	answers := statusRequest{}.ask(ctx, cl, brokerIDs(meta))
+	answers := statusRequest{}.ask(ctx, cl, BrokerIDs(meta))
 	if balance := answers.Sum().Balance; balance != nil {
 		return balance, nil
 	}
@@ -55,7 +55,7 @@ func MeasureLoad(ctx context.Context, cl *kgo.Client, c placement.Cluster) (plac
 	}
 	for i, p := range c.Partitions {
 		enabled, set := configs[p.Topic][config.TopicBalance]
-		c.Partitions[i].Load = placement.Load{Bytes: sizes[Partition{Topic: p.Topic, Number: p.Index}], Fixed: set && !isTrue(enabled)}
+		c.Partitions[i].Load = placement.Load{Bytes: sizes[Partition{Topic: p.Topic, Number: p.Index}], Fixed: set && !IsTrue(enabled)}
 	}
 	return c, nil
 }
@@ -84,7 +84,7 @@ func MeasureRoom(ctx context.Context, cl *kgo.Client, c placement.Cluster, least
 	if len(unknown) == 0 {
 		return c, nil
 	}
-	return c, Warnings{Warning{Code: DiskFilled}.cannotTell(cause, "whether the plan fills a disk, for lack of the log dirs of %s", health.Nodes("broker", unknown))}
+	return c, Warnings{Warning{Code: DiskFilled}.CannotTell(cause, "whether the plan fills a disk, for lack of the log dirs of %s", health.Nodes("broker", unknown))}
 }
 
 // errNoSizes is the answer of Apache Kafka before 3.3.

@@ -104,13 +104,13 @@ func ListBounds(ctx context.Context, cl *kgo.Client, s Selection) (map[Partition
 
 // partitions divides the chosen partitions by whether they have a leader.
 func (s Selection) partitions(ctx context.Context, cl *kgo.Client) (led []Partition, offline kadm.TopicsSet, _ error) {
-	meta, err := metadataOf(ctx, cl, s.Topics)
+	meta, err := MetadataOf(ctx, cl, s.Topics)
 	if err != nil {
 		return nil, nil, fetch.MayPass(err)
 	}
 	for _, t := range meta.Topics {
 		if err := kerr.ErrorForCode(t.ErrorCode); err != nil {
-			return nil, nil, fetch.MayPass(fmt.Errorf("topic %s: %w", deref(t.Topic), err))
+			return nil, nil, fetch.MayPass(fmt.Errorf("topic %s: %w", Deref(t.Topic), err))
 		}
 		chosen, err := choosePartitions(t, s.Partitions)
 		if err != nil {
@@ -118,9 +118,9 @@ func (s Selection) partitions(ctx context.Context, cl *kgo.Client) (led []Partit
 		}
 		for _, p := range chosen {
 			if p.Leader < 0 {
-				offline.Add(deref(t.Topic), p.Partition)
+				offline.Add(Deref(t.Topic), p.Partition)
 			} else {
-				led = append(led, Partition{Topic: deref(t.Topic), Number: p.Partition})
+				led = append(led, Partition{Topic: Deref(t.Topic), Number: p.Partition})
 			}
 		}
 	}

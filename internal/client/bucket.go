@@ -20,11 +20,11 @@ import (
 
 // DescribePoints returns what the cluster's check of its bucket has found, or nil.
 func DescribePoints(ctx context.Context, cl *kgo.Client) (*health.Points, error) {
-	meta, err := metadataOf(ctx, cl, []string{})
+	meta, err := MetadataOf(ctx, cl, []string{})
 	if err != nil {
 		return nil, err
 	}
-	answers := statusRequest{}.ask(ctx, cl, brokerIDs(meta))
+	answers := statusRequest{}.ask(ctx, cl, BrokerIDs(meta))
 	if points := answers.Sum().Points; points != nil {
 		return points, nil
 	}
@@ -33,7 +33,7 @@ func DescribePoints(ctx context.Context, cl *kgo.Client) (*health.Points, error)
 
 // CommandBucket has the leader of the bucket's catalog carry out a command. It needs Alter on the cluster.
 func CommandBucket(ctx context.Context, cl *kgo.Client, command health.BucketCommand) error {
-	meta, err := metadataOf(ctx, cl, []string{config.TierTopic})
+	meta, err := MetadataOf(ctx, cl, []string{config.TierTopic})
 	if err != nil {
 		return err
 	}
@@ -74,7 +74,7 @@ func addBucket(ctx context.Context, cl *kgo.Client, topics []Topic) {
 	var leaders []int32
 	var tiered []kmsg.DescribeLogDirsRequestTopic
 	for _, t := range topics {
-		if !isTrue(t.Configs["remote.storage.enable"]) && t.DelayTarget() == "" {
+		if !IsTrue(t.Configs["remote.storage.enable"]) && t.DelayTarget() == "" {
 			continue
 		}
 		asked := kmsg.DescribeLogDirsRequestTopic{Topic: t.Name}
@@ -92,7 +92,7 @@ func addBucket(ctx context.Context, cl *kgo.Client, topics []Topic) {
 			t.Partitions[j].Delay = b.Delays[t.Name][t.Partitions[j].Partition]
 		}
 		told := b.Partitions[t.Name]
-		if told == nil || !isTrue(t.Configs["remote.storage.enable"]) {
+		if told == nil || !IsTrue(t.Configs["remote.storage.enable"]) {
 			continue
 		}
 		t.Bucket = &health.Bucket{Configured: true, BucketUse: b.Topics[t.Name], Backup: b.Backup}

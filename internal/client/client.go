@@ -11,15 +11,16 @@
 // fetch for records.
 package client
 
-func deref(s *string) string {
+// Deref returns "" for nil.
+func Deref(s *string) string {
 	if s == nil {
 		return ""
 	}
 	return *s
 }
 
-// list replaces nil with an empty slice, so that JSON has [].
-func list[T any](items []T) []T {
+// List replaces nil with an empty slice, so that JSON has [].
+func List[T any](items []T) []T {
 	if items == nil {
 		return []T{}
 	}

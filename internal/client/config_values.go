@@ -80,7 +80,7 @@ func sizeInWords(bytes int64) string {
 			return fmt.Sprint(bytes/unit.bytes, " ", unit.name)
 		}
 	}
-	return countOf(bytes, "byte")
+	return CountOf(bytes, "byte")
 }
 
 func durationInWords(n int64, unit string) string {
@@ -91,14 +91,15 @@ func durationInWords(n int64, unit string) string {
 	var parts []string
 	for _, u := range units[slices.Index([]string{"ms", "s", "m", "h"}, unit):] {
 		if n%u.perNext > 0 {
-			parts = slices.Insert(parts, 0, countOf(n%u.perNext, u.word))
+			parts = slices.Insert(parts, 0, CountOf(n%u.perNext, u.word))
 		}
 		n /= u.perNext
 	}
 	return strings.Join(parts, " ")
 }
 
-func countOf(n int64, word string) string {
+// CountOf returns a text such as "2 records".
+func CountOf(n int64, word string) string {
 	if n != 1 {
 		word += "s"
 	}
@@ -118,11 +119,12 @@ func DeletesRecords(name, from, to string) bool {
 			return strings.Contains(to, policy) && !strings.Contains(from, policy)
 		})
 	case config.RemoteEnable, config.RetentionPaused:
-		return isTrue(from) && !isTrue(to)
+		return IsTrue(from) && !IsTrue(to)
 	case "unclean.leader.election.enable":
-		return !isTrue(from) && isTrue(to)
+		return !IsTrue(from) && IsTrue(to)
 	}
 	return false
 }
 
-func isTrue(value string) bool { return strings.EqualFold(strings.TrimSpace(value), "true") }
+// IsTrue reads the value of a boolean config.
+func IsTrue(value string) bool { return strings.EqualFold(strings.TrimSpace(value), "true") }

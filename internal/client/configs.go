@@ -44,7 +44,7 @@ type AlteredResource struct {
 
 // ValueText returns the value, or says in brackets why there is none.
 func (c Config) ValueText() string {
-	value := deref(c.Value)
+	value := Deref(c.Value)
 	switch {
 	case c.Sensitive:
 		value = "(secret)"
@@ -99,8 +99,8 @@ func (change ConfigChange) changes(isKey func(string) bool) bool {
 	return slices.ContainsFunc(change.Names(), isKey)
 }
 
-// valueAfter returns the value of a config after the change; "" if it is reset.
-func (change ConfigChange) valueAfter(name, before string) string {
+// ValueAfter returns the value of a config after the change; "" if it is reset.
+func (change ConfigChange) ValueAfter(name, before string) string {
 	if value, set := change.Set[name]; set {
 		return strings.TrimSpace(value)
 	}
@@ -139,7 +139,7 @@ func AlterConfigs(ctx context.Context, cl *kgo.Client, kind kmsg.ConfigResourceT
 			return nil, shard.Err
 		}
 		for _, r := range shard.Resp.(*kmsg.IncrementalAlterConfigsResponse).Resources {
-			p := NewProblem(kerr.ErrorForCode(r.ErrorCode), deref(r.ErrorMessage))
+			p := NewProblem(kerr.ErrorForCode(r.ErrorCode), Deref(r.ErrorMessage))
 			altered = append(altered, AlteredResource{r.ResourceName, p == nil && !change.DryRun, p})
 		}
 	}
@@ -190,7 +190,7 @@ func fallbackOf(c kmsg.DescribeConfigsResponseResourceConfig) string {
 
 func describeResource(r kmsg.DescribeConfigsResponseResource, all bool) ResourceConfigs {
 	d := ResourceConfigs{Name: r.ResourceName, Configs: []Config{}}
-	d.Error = NewProblem(kerr.ErrorForCode(r.ErrorCode), deref(r.ErrorMessage))
+	d.Error = NewProblem(kerr.ErrorForCode(r.ErrorCode), Deref(r.ErrorMessage))
 	for _, c := range r.Configs {
 		if !all && c.Source == kmsg.ConfigSourceDefaultConfig {
 			continue
@@ -200,7 +200,7 @@ func describeResource(r kmsg.DescribeConfigsResponseResource, all bool) Resource
 		}
 		d.Configs = append(d.Configs, Config{
 			Name: c.Name, Value: c.Value, Source: sources[c.Source], ReadOnly: c.ReadOnly, Sensitive: c.IsSensitive,
-			Doc: deref(c.Documentation), Fallback: fallbackOf(c), own: c.Source == kmsg.ConfigSourceDynamicTopicConfig,
+			Doc: Deref(c.Documentation), Fallback: fallbackOf(c), own: c.Source == kmsg.ConfigSourceDynamicTopicConfig,
 		})
 	}
 	slices.SortFunc(d.Configs, func(x, y Config) int {
@@ -213,4 +213,10 @@ func describeResource(r kmsg.DescribeConfigsResponseResource, all bool) Resource
 		return strings.Compare(x.Name, y.Name)
 	})
 	return d
+}
+
+// ConfigValue returns one config of one resource, or "".
+func ConfigValue(ctx context.Context, cl *kgo.Client, kind kmsg.ConfigResourceType, name, key string) (string, error) {
+	values, err := configValues(ctx, cl, kind, []string{name}, key)
+	return strings.TrimSpace(values[name][key]), err
 }

@@ -116,9 +116,9 @@ type copying struct {
 	failed error // the first produce error
 }
 
-// copyRetries limits the attempts for a record when there is no leader or no response.
+// CopyRetries limits the attempts for a record when there is no leader or no response.
 // (A delivery timeout would count from the record's own timestamp.)
-const copyRetries = 20
+const CopyRetries = 20
 
 // connect connects to the target cluster, and decides how partitions are
 // chosen.
@@ -140,7 +140,7 @@ func (c *copying) connect(ctx context.Context, partitions int) (*kgo.Client, err
 	if c.Codec != nil {
 		compression = kgo.ProducerBatchCompression(*c.Codec)
 	}
-	opts := []kgo.Opt{kgo.ProducerBatchMaxBytes(MaxBatchBytes), compression, kgo.RecordRetries(copyRetries), kgo.WithHooks(c)}
+	opts := []kgo.Opt{kgo.ProducerBatchMaxBytes(MaxBatchBytes), compression, kgo.RecordRetries(CopyRetries), kgo.WithHooks(c)}
 	if c.exact {
 		opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	}
@@ -229,7 +229,7 @@ func (c *copying) one(from *kgo.Record) {
 
 func (c *copying) count(from *kgo.Record) {
 	c.result.Records++
-	c.result.Bytes += payloadBytes(from)
+	c.result.Bytes += PayloadBytes(from)
 	c.result.Next[from.Partition] = max(c.result.Next[from.Partition], from.Offset+1)
 	if c.Copied != nil {
 		c.Copied(from)

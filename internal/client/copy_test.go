@@ -14,12 +14,12 @@ func TestCopyKeepsTheCompression(t *testing.T) {
 	onNodes(t, 1, func(r *rig) {
 		for i, codec := range []kgo.CompressionCodec{kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression()} {
 			from, to := fmt.Sprint("from", i), fmt.Sprint("to", i)
-			r.create(from, 1)
-			r.create(to, 1)
-			producer := r.connect(kgo.ProducerBatchCompression(codec))
-			r.check(nil, producer.ProduceSync(r.Context(), &kgo.Record{Topic: from, Value: make([]byte, 10_000)}).FirstErr())
-			r.check(client.Copy(r.Context(), r.Connect, r.Connect, client.CopyOptions{Source: from, Target: to, Span: client.Span{From: client.AtStart}, Timeout: patience}))
-			if got := r.committed(to)[0].Attrs.CompressionType(); int(got) != i {
+			r.Create(from, 1)
+			r.Create(to, 1)
+			producer := r.NewClient(kgo.ProducerBatchCompression(codec))
+			r.Check(nil, producer.ProduceSync(r.Context(), &kgo.Record{Topic: from, Value: make([]byte, 10_000)}).FirstErr())
+			r.Check(client.Copy(r.Context(), r.Connect, r.Connect, client.CopyOptions{Source: from, Target: to, Span: client.Span{From: client.AtStart}, Timeout: patience}))
+			if got := r.Committed(to)[0].Attrs.CompressionType(); int(got) != i {
 				r.Errorf("the codec %d became %d", i, got)
 			}
 		}
@@ -28,13 +28,13 @@ func TestCopyKeepsTheCompression(t *testing.T) {
 
 func TestNewestPrefersTheKeyAsItIsGiven(t *testing.T) {
 	onNodes(t, 1, func(r *rig) {
-		r.create("t", 1)
+		r.Create("t", 1)
 		for _, key := range []string{`7`, `"7"`, `eve`, `"eve"`, `"8"`} {
-			r.check(nil, r.kafka.ProduceSync(r.Context(), &kgo.Record{Topic: "t", Key: []byte(key), Value: []byte("v")}).FirstErr())
+			r.Check(nil, r.Kafka.ProduceSync(r.Context(), &kgo.Record{Topic: "t", Key: []byte(key), Value: []byte("v")}).FirstErr())
 		}
 		for given, want := range map[string]string{`7`: `7`, `"7"`: `"7"`, `eve`: `eve`, `8`: `"8"`} {
-			found, err := client.Newest(r.Context(), r.kafka, client.KeyQuery{Topic: "t", Key: client.Key{Bytes: []byte(given), JSON: true}, Timeout: patience})
-			if r.check(nil, err); string(found.Record.Key) != want {
+			found, err := client.Newest(r.Context(), r.Kafka, client.KeyQuery{Topic: "t", Key: client.Key{Bytes: []byte(given), JSON: true}, Timeout: patience})
+			if r.Check(nil, err); string(found.Record.Key) != want {
 				r.Errorf("%s has found the key %s", given, found.Record.Key)
 			}
 		}

@@ -17,7 +17,7 @@ import (
 func (t *Topic) DelayTarget() string { return t.Configs[config.DelayTarget] }
 
 // DelaysPaused tells whether a delay topic is paused.
-func (t *Topic) DelaysPaused() bool { return isTrue(t.Configs[config.DelayPaused]) }
+func (t *Topic) DelaysPaused() bool { return IsTrue(t.Configs[config.DelayPaused]) }
 
 // Mirrored tells whether a mirror writes the topic.
 func (t *Topic) Mirrored() bool { return t.Configs[config.MirrorState] != "" }
@@ -67,7 +67,7 @@ func SkipDelayed(ctx context.Context, cl *kgo.Client, t *Topic, offsets map[int3
 				skip := kgo.RecordHeader{Key: header.Skip, Value: []byte(header.Place{TopicID: t.ID, Offset: offset}.String())}
 				records = append(records, &kgo.Record{Topic: t.Name, Partition: partition, Headers: []kgo.RecordHeader{skip}})
 			}
-			if err := produceAll(ctx, cl, records); err != nil {
+			if err := ProduceAll(ctx, cl, records); err != nil {
 				return fmt.Errorf("skipping records needs the rights to write to %s and %s, and to delete records of the first: %w", t.Name, t.DelayTarget(), err)
 			}
 		}

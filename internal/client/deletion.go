@@ -50,7 +50,7 @@ func unknownDeletion(topic string, err error) Deletion {
 
 // Lines describes the first topics for a reader, and sums up the others.
 func (all Deletions) Lines() (lines []string) {
-	named := min(len(all), maxNamed)
+	named := min(len(all), MaxNamed)
 	for _, w := range all[:named].warnings() {
 		lines = append(lines, w.Message)
 	}
@@ -65,10 +65,10 @@ func (all Deletions) Lines() (lines []string) {
 		bytes = addKnown(bytes, addKnown(d.Bytes, d.CompactableBytes))
 	}
 	if counted > 0 {
-		lines = append(lines, fmt.Sprintf("%s will lose up to %s", countOf(counted, "more topic"), amount(records, bytes)))
+		lines = append(lines, fmt.Sprintf("%s will lose up to %s", CountOf(counted, "more topic"), amount(records, bytes)))
 	}
 	if uncounted > 0 {
-		lines = append(lines, fmt.Sprintf("cannot tell how many records %s will lose", countOf(uncounted, "more topic")))
+		lines = append(lines, fmt.Sprintf("cannot tell how many records %s will lose", CountOf(uncounted, "more topic")))
 	}
 	return lines
 }
@@ -92,7 +92,7 @@ func (all Deletions) warnings() (warnings Warnings) {
 }
 
 func amount(records, bytes int64) string {
-	return fmt.Sprintf("%s (%s)", countOf(records, "record"), cmp.Or(display.Size(bytes), "size unknown"))
+	return fmt.Sprintf("%s (%s)", CountOf(records, "record"), cmp.Or(display.Size(bytes), "size unknown"))
 }
 
 // addKnown returns -1 if one of the numbers is.

@@ -71,8 +71,8 @@ func (t *affectedTopic) tighten(before, after cleanup) (tighter bool) {
 	if after.has("compact") && (!before.has("compact") || lowers(compactionLag) || lowers(deleteRetention)) {
 		t.compacted, tighter = true, true
 	}
-	t.paused = isTrue(after[config.RetentionPaused])
-	t.tiered, t.leavesBucket = isTrue(before[config.RemoteEnable]), lowers(config.RemoteEnable)
+	t.paused = IsTrue(after[config.RetentionPaused])
+	t.tiered, t.leavesBucket = IsTrue(before[config.RemoteEnable]), lowers(config.RemoteEnable)
 	return tighter || t.leavesBucket
 }
 
@@ -180,9 +180,9 @@ func (d defaultsChange) valuesOn(broker int32, keys []string, configs []Config, 
 	}
 	for _, c := range configs {
 		if c.own || d.before == nil {
-			before[c.Name] = deref(c.Value)
+			before[c.Name] = Deref(c.Value)
 			if !slices.Contains(change.Delete, c.Name) {
-				after[c.Name] = deref(c.Value)
+				after[c.Name] = Deref(c.Value)
 			}
 		}
 	}

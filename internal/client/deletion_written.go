@@ -39,11 +39,11 @@ func (w *Written) Add(r *kgo.Record) {
 	if w.byAge == nil {
 		w.byAge = map[int64]volume{}
 	}
-	w.byAge[age] = w.byAge[age].plus(volume{1, payloadBytes(r)})
+	w.byAge[age] = w.byAge[age].plus(volume{1, PayloadBytes(r)})
 }
 
-// payloadBytes is the size of key, value and headers.
-func payloadBytes(r *kgo.Record) int64 {
+// PayloadBytes is the size of key, value and headers.
+func PayloadBytes(r *kgo.Record) int64 {
 	n := len(r.Key) + len(r.Value)
 	for _, h := range r.Headers {
 		n += len(h.Key) + len(h.Value)

@@ -33,20 +33,20 @@ const electionsPerRequest = 1000
 // PlanElections lists the partitions that their preferred replica does not lead, or with
 // unclean those without a leader. nil means all topics.
 func PlanElections(ctx context.Context, cl *kgo.Client, topics []string, unclean bool) ([]Election, error) {
-	meta, err := metadataOf(ctx, cl, topics)
+	meta, err := MetadataOf(ctx, cl, topics)
 	if err != nil {
 		return nil, err
 	}
-	plan, brokers := []Election{}, brokerIDs(meta)
+	plan, brokers := []Election{}, BrokerIDs(meta)
 	for _, t := range meta.Topics {
 		if err := ErrorForCode(t.ErrorCode, nil); err != nil {
-			return nil, fmt.Errorf("topic %s: %w", deref(t.Topic), err)
+			return nil, fmt.Errorf("topic %s: %w", Deref(t.Topic), err)
 		}
 		for _, p := range t.Partitions {
 			if len(p.Replicas) == 0 || p.Leader == p.Replicas[0] || unclean && p.Leader >= 0 {
 				continue
 			}
-			e := Election{Topic: deref(t.Topic), Partition: p.Partition, Leader: p.Leader, Candidate: -1}
+			e := Election{Topic: Deref(t.Topic), Partition: p.Partition, Leader: p.Leader, Candidate: -1}
 			running := except(p.Replicas, except(p.Replicas, brokers))
 			switch online := except(running, p.OfflineReplicas); {
 			case len(online) > 0 && (unclean || online[0] == p.Replicas[0] && slices.Contains(p.ISR, online[0])):
@@ -106,13 +106,13 @@ func noteWinners(ctx context.Context, cl *kgo.Client, plan []Election) {
 	}
 	for try := 0; try < 20 && len(open) > 0; try++ {
 		time.Sleep(time.Duration(min(try, 1)) * 50 * time.Millisecond)
-		meta, err := metadataOf(ctx, cl, nil)
+		meta, err := MetadataOf(ctx, cl, nil)
 		if err != nil {
 			return
 		}
 		for _, t := range meta.Topics {
 			for _, p := range t.Partitions {
-				if k := (id{deref(t.Topic), p.Partition}); open[k] != nil && p.Leader >= 0 {
+				if k := (id{Deref(t.Topic), p.Partition}); open[k] != nil && p.Leader >= 0 {
 					open[k].Candidate = p.Leader
 					delete(open, k)
 				}

@@ -105,7 +105,8 @@ func appendFailure(all []Failure, item string, p *Problem) []Failure {
 	return append(all, Failure{item, p})
 }
 
-func isCode(err error, codes ...*kerr.Error) bool {
+// IsCode tells whether an error is one of some Kafka errors.
+func IsCode(err error, codes ...*kerr.Error) bool {
 	refusal, ok := errors.AsType[*kerr.Error](err)
 	return ok && slices.ContainsFunc(codes, func(c *kerr.Error) bool { return c.Code == refusal.Code })
 }

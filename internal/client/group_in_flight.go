@@ -37,7 +37,7 @@ func ListInFlight(ctx context.Context, cl *kgo.Client, group string) (all []Reco
 		all, err = append(all, some...), cmp.Or(err, failed)
 	}
 	slices.SortStableFunc(all, func(x, y RecordsInFlight) int {
-		return comparePartitions(Partition{Topic: x.Topic, Number: x.Partition}, Partition{Topic: y.Topic, Number: y.Partition})
+		return ComparePartitions(Partition{Topic: x.Topic, Number: x.Partition}, Partition{Topic: y.Topic, Number: y.Partition})
 	})
 	return all, err
 }
@@ -45,7 +45,7 @@ func ListInFlight(ctx context.Context, cl *kgo.Client, group string) (all []Reco
 // laggingByLeader returns the partitions in which a share group may have unfinished
 // records.
 func laggingByLeader(ctx context.Context, cl *kgo.Client, group string) (map[int32]kadm.TopicsSet, error) {
-	offsets, lags, err := shareOffsets(ctx, cl, group)
+	offsets, lags, err := ShareOffsets(ctx, cl, group)
 	if err != nil || len(offsets) == 0 {
 		return nil, err
 	}

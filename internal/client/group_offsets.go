@@ -14,7 +14,7 @@ import (
 // are the start offsets, and lags has the lag of each, -1 if it is not known.
 func GroupOffsets(ctx context.Context, cl *kgo.Client, group string, share bool) (offsets kadm.OffsetResponses, lags map[Partition]int64, err error) {
 	if share {
-		offsets, lags, err = shareOffsets(ctx, cl, group)
+		offsets, lags, err = ShareOffsets(ctx, cl, group)
 	} else {
 		offsets, err = kadm.NewClient(cl).FetchOffsets(ctx, group)
 	}
@@ -24,7 +24,8 @@ func GroupOffsets(ctx context.Context, cl *kgo.Client, group string, share bool)
 	return offsets, lags, nil
 }
 
-func shareOffsets(ctx context.Context, cl *kgo.Client, group string) (kadm.OffsetResponses, map[Partition]int64, error) {
+// ShareOffsets returns the start offsets and the lags of a share group.
+func ShareOffsets(ctx context.Context, cl *kgo.Client, group string) (kadm.OffsetResponses, map[Partition]int64, error) {
 	req := &kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: group}}}
 	resp, err := req.RequestWith(ctx, cl)
 	if err != nil {

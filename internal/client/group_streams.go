@@ -30,7 +30,7 @@ func describeStreams(ctx context.Context, coordinator *kgo.Broker, name string) 
 	g := resp.Groups[0]
 	d := Group{
 		Name: name, Type: StreamsGroup, State: g.State, ProtocolType: StreamsGroup, Epoch: &g.Epoch,
-		AssignmentEpoch: &g.AssignmentEpoch, Members: []GroupMember{}, Error: NewProblem(kerr.ErrorForCode(g.ErrorCode), deref(g.ErrorMessage)),
+		AssignmentEpoch: &g.AssignmentEpoch, Members: []GroupMember{}, Error: NewProblem(kerr.ErrorForCode(g.ErrorCode), Deref(g.ErrorMessage)),
 	}
 	inputs := inputTopics(g.Topology)
 	for _, m := range g.Members {

@@ -173,7 +173,7 @@ func describeShare(ctx context.Context, coordinator *kgo.Broker, name string) (G
 	g := resp.Groups[0]
 	d := Group{
 		Name: name, Type: ShareGroup, State: g.GroupState, ProtocolType: ShareGroup, Assignor: g.Assignor, Epoch: &g.GroupEpoch,
-		AssignmentEpoch: &g.AssignmentEpoch, Members: []GroupMember{}, Error: NewProblem(kerr.ErrorForCode(g.ErrorCode), deref(g.ErrorMessage)),
+		AssignmentEpoch: &g.AssignmentEpoch, Members: []GroupMember{}, Error: NewProblem(kerr.ErrorForCode(g.ErrorCode), Deref(g.ErrorMessage)),
 	}
 	for _, m := range g.Members {
 		set := kadm.TopicsSet{}

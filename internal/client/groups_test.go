@@ -105,7 +105,7 @@ func TestLagRows(t *testing.T) {
 		3: {Offset: kadm.Offset{Topic: "t", Partition: 3, At: -1}},
 	}})
 	var got []string
-	for _, p := range slices.SortedFunc(maps.Keys(rows), comparePartitions) {
+	for _, p := range slices.SortedFunc(maps.Keys(rows), ComparePartitions) {
 		got = append(got, fmt.Sprintf("%d %s %s", p.Number, rows[p].Member, display.Optional(rows[p].Committed)))
 	}
 	if text := strings.Join(got, "|"); text != "0 m |1 m 5|2  6" {

@@ -52,9 +52,9 @@ func CheckHealth(ctx context.Context, cl *kgo.Client, node int32) (health.Report
 
 // markMoves sets Adding, which Metadata does not name. It changes only the text of a report.
 func markMoves(ctx context.Context, cl *kgo.Client, c *health.Cluster) {
-	ctx, cancel := context.WithTimeout(ctx, detailTimeout)
+	ctx, cancel := context.WithTimeout(ctx, DetailTimeout)
 	defer cancel()
-	moves, err := ListMoves(ctx, cl, detailTimeout)
+	moves, err := ListMoves(ctx, cl, DetailTimeout)
 	if err != nil {
 		return
 	}
@@ -76,7 +76,7 @@ func readHealth(ctx context.Context, cl *kgo.Client) (*health.Cluster, error) {
 	if err != nil {
 		return nil, fmt.Errorf("no broker answers: %w", err)
 	}
-	listed, status := brokerIDs(meta), statusRequest{controllers: true, timeout: statusTimeout}
+	listed, status := BrokerIDs(meta), statusRequest{controllers: true, timeout: statusTimeout}
 	c := &health.Cluster{Brokers: listed, Answers: status.ask(ctx, cl, listed)}
 	answering := slices.DeleteFunc(slices.Clone(listed), func(id int32) bool { return c.Answers[id].Failure != "" })
 	var from kmsg.Requestor = cl
@@ -116,7 +116,7 @@ func listBrokers(ctx context.Context, cl *kgo.Client) (_ *kmsg.MetadataResponse,
 	answers := make(chan answer, listAttempts)
 	for range listAttempts {
 		go func() { // it is not cancelled, which would close a connection that the next requests use
-			meta, err := metadataOf(ctx, cl, []string{})
+			meta, err := MetadataOf(ctx, cl, []string{})
 			answers <- answer{meta, err}
 		}()
 	}
@@ -175,15 +175,15 @@ func readTopicHealth(ctx context.Context, broker kmsg.Requestor, id int32, c *he
 	}
 	own := configs[name]
 	c.Controllers = len(strings.Fields(strings.ReplaceAll(cmp.Or(own[voters], own[servers]), ",", " ")))
-	meta, err := metadataOf(ctx, broker, nil)
+	meta, err := MetadataOf(ctx, broker, nil)
 	if err != nil {
 		return err
 	}
-	c.Brokers = brokerIDs(meta)
+	c.Brokers = BrokerIDs(meta)
 	var names []string
 	for _, t := range meta.Topics {
-		if names = append(names, deref(t.Topic)); t.ErrorCode != 0 {
-			return fmt.Errorf("topic %s: %w", deref(t.Topic), ErrorForCode(t.ErrorCode, nil))
+		if names = append(names, Deref(t.Topic)); t.ErrorCode != 0 {
+			return fmt.Errorf("topic %s: %w", Deref(t.Topic), ErrorForCode(t.ErrorCode, nil))
 		}
 	}
 	least, err := minISRs(ctx, broker, names)
@@ -201,8 +201,8 @@ func readTopicHealth(ctx context.Context, broker kmsg.Requestor, id int32, c *he
 	return err
 }
 
-// metadataOf returns topics in order, without kadm's cache. nil asks for all.
-func metadataOf(ctx context.Context, from kmsg.Requestor, topics []string) (*kmsg.MetadataResponse, error) {
+// MetadataOf returns topics in order, without kadm's cache. nil asks for all.
+func MetadataOf(ctx context.Context, from kmsg.Requestor, topics []string) (*kmsg.MetadataResponse, error) {
 	req := &kmsg.MetadataRequest{}
 	if topics != nil {
 		req.Topics = []kmsg.MetadataRequestTopic{}
@@ -215,11 +215,12 @@ func metadataOf(ctx context.Context, from kmsg.Requestor, topics []string) (*kms
 		return nil, err
 	}
 	sorted := *resp // the client keeps the response
-	sorted.Topics = slices.SortedFunc(slices.Values(resp.Topics), func(a, b kmsg.MetadataResponseTopic) int { return cmp.Compare(deref(a.Topic), deref(b.Topic)) })
+	sorted.Topics = slices.SortedFunc(slices.Values(resp.Topics), func(a, b kmsg.MetadataResponseTopic) int { return cmp.Compare(Deref(a.Topic), Deref(b.Topic)) })
 	return &sorted, nil
 }
 
-func brokerIDs(meta *kmsg.MetadataResponse) (ids []int32) {
+// BrokerIDs lists the brokers of a response.
+func BrokerIDs(meta *kmsg.MetadataResponse) (ids []int32) {
 	for _, b := range meta.Brokers {
 		ids = append(ids, b.NodeID)
 	}
@@ -252,7 +253,7 @@ func configValues(ctx context.Context, from kmsg.Requestor, kind kmsg.ConfigReso
 		if values[resource] == nil {
 			values[resource] = map[string]string{}
 		}
-		values[resource][c.Name] = deref(c.Value)
+		values[resource][c.Name] = Deref(c.Value)
 	})
 }
 

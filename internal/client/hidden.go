@@ -15,11 +15,11 @@ import (
 // DescribeHidden returns what the brokers tell of the topics that the caller may not describe,
 // or nil if none tells.
 func DescribeHidden(ctx context.Context, cl *kgo.Client) (*health.Hidden, error) {
-	meta, err := metadataOf(ctx, cl, []string{})
+	meta, err := MetadataOf(ctx, cl, []string{})
 	if err != nil {
 		return nil, err
 	}
-	return statusRequest{}.ask(ctx, cl, brokerIDs(meta)).Sum().Hidden, nil
+	return statusRequest{}.ask(ctx, cl, BrokerIDs(meta)).Sum().Hidden, nil
 }
 
 // RequireNoneHidden fails unless it is certain that Metadata shows all replicas of these brokers,

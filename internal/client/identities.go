@@ -16,12 +16,12 @@ import (
 	"ottla/internal/former"
 )
 
-// identity is a topic with its former names and ids, and the configs that say what becomes of a record.
-type identity struct {
+// TopicIdentity is a topic with its former names and ids, and the configs that say what becomes of a record.
+type TopicIdentity struct {
 	former.Identity
-	// configs has the values in force of identityKeys, unless unread says why not.
-	configs map[string]string
-	unread  error
+	// Configs has the values in force of identityKeys, unless Unread says why not.
+	Configs map[string]string
+	Unread  error
 }
 
 var identityKeys = []string{
@@ -29,67 +29,72 @@ var identityKeys = []string{
 	"cleanup.policy", "retention.ms", "delete.retention.ms", "max.message.bytes",
 }
 
-// number is 0 for a config that is not known.
-func (t *identity) number(key string) int64 {
-	n, _ := strconv.ParseInt(t.configs[key], 10, 64)
+// Number is 0 for a config that is not known.
+func (t *TopicIdentity) Number(key string) int64 {
+	n, _ := strconv.ParseInt(t.Configs[key], 10, 64)
 	return n
 }
 
-func (t *identity) compacted() bool { return strings.Contains(t.configs["cleanup.policy"], "compact") }
-
-// identities are the topics that the user may describe.
-type identities struct {
-	byName, byID map[string]*identity
-	// copies have former topics, and can be read. They are sorted by name.
-	copies []*identity
+// Compacted is false if the configs are unread.
+func (t *TopicIdentity) Compacted() bool {
+	return strings.Contains(t.Configs["cleanup.policy"], "compact")
 }
 
-// of also takes a topic that was created after the identities were read.
-func (all *identities) of(name, id string) *identity {
-	if t := all.byName[name]; t != nil && t.ID == id {
+// TopicIdentities are the topics that the user may describe.
+type TopicIdentities struct {
+	ByName, ByID map[string]*TopicIdentity
+	// Copies have former topics, and can be read. They are sorted by name.
+	Copies []*TopicIdentity
+}
+
+// Of also takes a topic that was created after the identities were read.
+func (all *TopicIdentities) Of(name, id string) *TopicIdentity {
+	if t := all.ByName[name]; t != nil && t.ID == id {
 		return t
 	}
-	return &identity{Identity: former.Identity{Name: name, ID: id}}
+	return &TopicIdentity{Identity: former.Identity{Name: name, ID: id}}
 }
 
-func (all *identities) isMirrored(name string) bool {
-	t := all.byName[name]
-	return t != nil && t.configs[config.MirrorState] != ""
+// IsMirrored tells whether a mirror writes a topic.
+func (all *TopicIdentities) IsMirrored(name string) bool {
+	t := all.ByName[name]
+	return t != nil && t.Configs[config.MirrorState] != ""
 }
 
-func readIdentities(ctx context.Context, cl *kgo.Client) (*identities, error) {
-	meta, err := metadataOf(ctx, cl, nil)
+// ReadIdentities describes all topics.
+func ReadIdentities(ctx context.Context, cl *kgo.Client) (*TopicIdentities, error) {
+	meta, err := MetadataOf(ctx, cl, nil)
 	if err != nil {
 		return nil, fetch.MayPass(err)
 	}
-	all := &identities{byName: map[string]*identity{}, byID: map[string]*identity{}}
+	all := &TopicIdentities{ByName: map[string]*TopicIdentity{}, ByID: map[string]*TopicIdentity{}}
 	for _, m := range meta.Topics {
-		t := &identity{Identity: former.Identity{Name: deref(m.Topic), ID: formatID(m.TopicID)}, configs: map[string]string{}}
-		all.byName[t.Name], all.byID[t.ID] = t, t
+		t := &TopicIdentity{Identity: former.Identity{Name: Deref(m.Topic), ID: FormatID(m.TopicID)}, Configs: map[string]string{}}
+		all.ByName[t.Name], all.ByID[t.ID] = t, t
 	}
-	names := slices.Sorted(maps.Keys(all.byName))
+	names := slices.Sorted(maps.Keys(all.ByName))
 	for some := range slices.Chunk(names, topicsPerRequest) {
 		withheld, err := all.describe(ctx, cl, some)
 		if err != nil {
 			return nil, fetch.MayPass(err)
 		}
-		for _, id := range brokerIDs(meta) {
+		for _, id := range BrokerIDs(meta) {
 			if left, err := all.describe(ctx, cl.Broker(int(id)), withheld); err == nil {
 				withheld = left
 			}
 		}
 	}
 	for _, name := range names {
-		t := all.byName[name]
-		if t.Former = former.Parse(t.configs[config.FormerTopics]); t.Former != nil && t.configs[config.RestoreFrom] == "" {
-			all.copies = append(all.copies, t)
+		t := all.ByName[name]
+		if t.Former = former.Parse(t.Configs[config.FormerTopics]); t.Former != nil && t.Configs[config.RestoreFrom] == "" {
+			all.Copies = append(all.Copies, t)
 		}
 	}
 	return all, nil
 }
 
 // describe returns the topics whose former ones a broker has withheld. A release before 0.5.0 takes them for a secret.
-func (all *identities) describe(ctx context.Context, from kmsg.Requestor, names []string) (withheld []string, _ error) {
+func (all *TopicIdentities) describe(ctx context.Context, from kmsg.Requestor, names []string) (withheld []string, _ error) {
 	if len(names) == 0 {
 		return nil, nil
 	}
@@ -102,18 +107,25 @@ func (all *identities) describe(ctx context.Context, from kmsg.Requestor, names 
 		return nil, err
 	}
 	for _, r := range resp.Resources {
-		t := all.byName[r.ResourceName]
+		t := all.ByName[r.ResourceName]
 		if t == nil {
 			continue
 		}
-		if t.unread = ErrorForCode(r.ErrorCode, r.ErrorMessage); kerr.IsRetriable(t.unread) {
-			return nil, t.unread
+		if t.Unread = ErrorForCode(r.ErrorCode, r.ErrorMessage); kerr.IsRetriable(t.Unread) {
+			return nil, t.Unread
 		}
 		for _, c := range r.Configs {
-			if t.configs[c.Name] = deref(c.Value); c.Name == config.FormerTopics && c.IsSensitive {
+			if t.Configs[c.Name] = Deref(c.Value); c.Name == config.FormerTopics && c.IsSensitive {
 				withheld = append(withheld, t.Name)
 			}
 		}
 	}
 	return withheld, nil
+}
+
+// IsCopied tells whether another topic has or had the records of one.
+func (all *TopicIdentities) IsCopied(t *TopicIdentity) bool {
+	return t.Former != nil || slices.ContainsFunc(all.Copies, func(other *TopicIdentity) bool {
+		return slices.ContainsFunc(other.Former, func(f former.Topic) bool { return f.ID == t.ID })
+	})
 }

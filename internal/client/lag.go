@@ -176,7 +176,7 @@ func boundsOf(ctx context.Context, admin *kadm.Client, rows map[Partition]*Parti
 }
 
 func (lag *GroupLag) add(rows map[Partition]*PartitionLag) {
-	for _, p := range slices.SortedFunc(maps.Keys(rows), comparePartitions) {
+	for _, p := range slices.SortedFunc(maps.Keys(rows), ComparePartitions) {
 		row := *rows[p]
 		lag.Partitions = append(lag.Partitions, row)
 		if row.Committed == nil {

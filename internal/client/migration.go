@@ -45,7 +45,7 @@ func CheckMigration(ctx context.Context, cl *kgo.Client, to migration.Program) (
 }
 
 func readBrokers(ctx context.Context, cl *kgo.Client, c *migration.Cluster) (map[int32]migration.Node, error) {
-	meta, err := metadataOf(ctx, cl, []string{})
+	meta, err := MetadataOf(ctx, cl, []string{})
 	if err != nil {
 		return nil, err
 	}

@@ -187,7 +187,7 @@ func (s *keySearch) run(ctx context.Context, cl *kgo.Client) (*KeyResult, error)
 func (s *keySearch) open(ctx context.Context, cl *kgo.Client) error {
 	ctx, cancel := context.WithTimeout(ctx, s.Timeout)
 	defer cancel()
-	t, err := topicMetadata(ctx, cl, s.Topic)
+	t, err := TopicMetadata(ctx, cl, s.Topic)
 	if err != nil {
 		return err
 	}
@@ -199,7 +199,7 @@ func (s *keySearch) open(ctx context.Context, cl *kgo.Client) error {
 		s.Partitions = []int32{number}
 	}
 	s.log.Log = &fetch.Log{Client: cl, Committed: true, Pinned: true, Timeout: s.Timeout}
-	scans, err := openLog(ctx, s.log.Log, t, s.Partitions)
+	scans, err := OpenLog(ctx, s.log.Log, t, s.Partitions)
 	s.found = map[int32]*keyRecords{}
 	for _, p := range scans {
 		s.scans = append(s.scans, &scan{Scan: *p})
@@ -285,7 +285,7 @@ func (s *keySearch) read(ctx context.Context, take func(chunk, *keyRecords) erro
 }
 
 func (s *keySearch) matches(ctx context.Context, r *kgo.Record) (bool, error) {
-	s.bytes += max(payloadBytes(r), leastRecordBytes)
+	s.bytes += max(PayloadBytes(r), leastRecordBytes)
 	if r.Key == nil || r.Attrs.IsControl() {
 		return false, nil
 	}

@@ -35,7 +35,7 @@ var ErrKeyNotDecoded = errors.New("a key with a schema cannot be compared")
 
 // KeyHasSchema reports whether the key of a record has the wire format.
 func KeyHasSchema(r *kgo.Record) bool {
-	_, _, ok := format.Split(lastHeader(r, format.KeyHeader), r.Key)
+	_, _, ok := format.Split(LastHeader(r, format.KeyHeader), r.Key)
 	return ok
 }
 
@@ -139,7 +139,7 @@ var Partitioners = []string{"java", "librdkafka"}
 func partitionOf(partitioner string, key []byte, partitions int) (int32, error) {
 	switch {
 	case partitioner == "java":
-		return javaPartition(list(key), partitions), nil
+		return JavaPartition(List(key), partitions), nil
 	case partitioner != "librdkafka":
 		return 0, fmt.Errorf("the partitioner %.40q is neither java nor librdkafka", partitioner)
 	case len(key) == 0:
@@ -148,6 +148,7 @@ func partitionOf(partitioner string, key []byte, partitions int) (int32, error) 
 	return int32(crc32.ChecksumIEEE(key) % uint32(partitions)), nil
 }
 
-func javaPartition(key []byte, partitions int) int32 {
+// JavaPartition is the partition that Java's producer chooses for a key.
+func JavaPartition(key []byte, partitions int) int32 {
 	return int32(kgo.StickyKeyPartitioner(nil).ForTopic("").Partition(&kgo.Record{Key: key}, partitions))
 }

@@ -18,8 +18,8 @@ import (
 	"ottla/internal/protocol"
 )
 
-// detailTimeout keeps a silent broker from failing a result that its answer only adds to.
-const detailTimeout = 2 * time.Second
+// DetailTimeout keeps a silent broker from failing a result that its answer only adds to.
+const DetailTimeout = 2 * time.Second
 
 // statusRequest asks brokers for their health.NodeStatus. It needs Describe on the cluster.
 type statusRequest struct {
@@ -37,7 +37,7 @@ type statusRequest struct {
 
 // ask returns an answer for each broker.
 func (r statusRequest) ask(ctx context.Context, cl *kgo.Client, brokers []int32) health.Answers {
-	ctx, cancel := context.WithTimeout(ctx, cmp.Or(r.timeout, detailTimeout))
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(r.timeout, DetailTimeout))
 	defer cancel()
 	answers := health.Answers{}
 	var mu sync.Mutex
@@ -108,4 +108,24 @@ func firstFailure(answers health.Answers) error {
 		return fmt.Errorf("broker %d cannot be asked: %s", *failed[0].Node, failed[0].Detail)
 	}
 	return nil
+}
+
+// BrokersMarkLetters asks for the delays of no topic, which came with the same release.
+func BrokersMarkLetters(ctx context.Context, cl *kgo.Client) (marks bool, _ error) {
+	meta, err := MetadataOf(ctx, cl, []string{})
+	if err != nil {
+		return false, err
+	}
+	answers := statusRequest{onlyDelays: true}.ask(ctx, cl, BrokerIDs(meta))
+	for _, answer := range answers {
+		if answer.Status != nil {
+			marks = true
+		} else if answer.Failure == "" {
+			return false, nil
+		}
+	}
+	if !marks {
+		return false, firstFailure(answers)
+	}
+	return true, nil
 }

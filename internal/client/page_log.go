@@ -78,14 +78,14 @@ type topicLog struct {
 
 // openTopicLog returns a scan for each partition, with its cursor at the start of the span.
 func openTopicLog(ctx context.Context, cl *kgo.Client, topic string, partitions []int32, span Span) (*topicLog, []*scan, error) {
-	t, err := topicMetadata(ctx, cl, topic)
+	t, err := TopicMetadata(ctx, cl, topic)
 	if err != nil {
 		return nil, nil, err
 	}
 	log := &topicLog{Log: &fetch.Log{Client: cl, Topic: topic, ID: t.TopicID, Timeout: pageStall}}
 	bounds, err := ListBounds(ctx, cl, Selection{Topics: []string{topic}, Partitions: partitions, Span: span, Offline: func(err error) { log.offline = err }})
 	var scans []*scan
-	for _, p := range slices.SortedFunc(maps.Keys(bounds), comparePartitions) {
+	for _, p := range slices.SortedFunc(maps.Keys(bounds), ComparePartitions) {
 		b := bounds[p]
 		from, until := span.resolve(*b)
 		s := &scan{Scan: fetch.Scan{Partition: p.Number, Start: b.Start, End: b.End}, logStart: b.Start, cursor: from, offline: b.offline}

@@ -15,8 +15,8 @@ import (
 // Partition names a partition of a topic.
 type Partition = fetch.Partition
 
-// comparePartitions orders partitions by topic and number.
-func comparePartitions(x, y Partition) int {
+// ComparePartitions orders partitions by topic and number.
+func ComparePartitions(x, y Partition) int {
 	if c := strings.Compare(x.Topic, y.Topic); c != 0 {
 		return c
 	}

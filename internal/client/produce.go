@@ -94,9 +94,9 @@ func Produce(ctx context.Context, c Cluster, r kgo.Record) error {
 	}
 }
 
-// produceAll returns the first error of some records. Unlike ProduceSync it returns at the end of ctx,
+// ProduceAll returns the first error of some records. Unlike ProduceSync it returns at the end of ctx,
 // also if a broker has died with their batch. They may then be written, and the caller must close the client.
-func produceAll(ctx context.Context, cl *kgo.Client, records []*kgo.Record) error {
+func ProduceAll(ctx context.Context, cl *kgo.Client, records []*kgo.Record) error {
 	done := make(chan error, 1)
 	go func() { done <- cl.ProduceSync(ctx, records...).FirstErr() }()
 	select {

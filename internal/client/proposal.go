@@ -45,12 +45,13 @@ type Proposal struct {
 //
 // It works with any Kafka and changes nothing. It never fails: a Warning says what it could not find out.
 func (p Proposal) Warnings(ctx context.Context, cl *kgo.Client) Warnings {
-	warnings, _ := p.Estimate(ctx, cl)
+	warnings, _ := p.Estimate(ctx, cl, nil)
 	return warnings
 }
 
-// Estimate is Warnings, with the deletions on which they build.
-func (p Proposal) Estimate(ctx context.Context, cl *kgo.Client) (Warnings, Deletions) {
+// Estimate is Warnings, with the deletions on which they build. A proposal that changes the configs
+// of Topics needs delaystart.PauseWarnings as pauses.
+func (p Proposal) Estimate(ctx context.Context, cl *kgo.Client, pauses func(context.Context, *kgo.Client, Proposal) Warnings) (Warnings, Deletions) {
 	ctx, cancel := estimateContext(ctx)
 	defer cancel()
 	p.Trimmed = withoutRefused(ctx, cl, p.Trimmed)
@@ -69,8 +70,10 @@ func (p Proposal) Estimate(ctx context.Context, cl *kgo.Client) (Warnings, Delet
 		p.ruleWarnings(ctx, cl, readTopics),
 		p.letterWarnings(ctx, cl, readTopics),
 		p.groupWarnings(ctx, cl),
-		p.pauseWarnings(ctx, cl),
 	)
+	if pauses != nil {
+		others = append(others, pauses(ctx, cl, p)...)
+	}
 	deletions := p.deletions(ctx, cl) // last, because it waits for partitions without a leader
 	return append(deletions.warnings(), others...), deletions
 }

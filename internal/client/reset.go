@@ -195,7 +195,7 @@ func (r *OffsetReset) choose(ends map[Partition]*Bounds, committed map[Partition
 	if len(chosen) == 0 { // --all-topics
 		chosen = slices.Collect(maps.Keys(committed))
 	}
-	slices.SortFunc(chosen, comparePartitions)
+	slices.SortFunc(chosen, ComparePartitions)
 	for _, p := range chosen {
 		if ends[p] == nil {
 			return nil, fmt.Errorf("topic %s has no partition %d", p.Topic, p.Number)

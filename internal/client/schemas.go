@@ -59,7 +59,7 @@ type Schema struct {
 }
 
 func newSchema(s sr.SubjectSchema) Schema {
-	return Schema{s.Subject, s.Version, s.ID, s.Type.String(), list(s.References), s.Schema.Schema}
+	return Schema{s.Subject, s.Version, s.ID, s.Type.String(), List(s.References), s.Schema.Schema}
 }
 
 // withParam adds a parameter to the requests of ctx if it is wanted.

@@ -81,7 +81,7 @@ func (s *Summary) askTopics(ctx context.Context, cl *kgo.Client) error {
 	}
 	var leaders sync.WaitGroup
 	leaders.Go(func() {
-		answers := statusRequest{}.ask(ctx, cl, brokerIDs(metadata))
+		answers := statusRequest{}.ask(ctx, cl, BrokerIDs(metadata))
 		sum := answers.Sum()
 		s.Bucket, s.Findings = &sum.Bucket, append(sum.Warnings, answers.Failed()...)
 	})

@@ -81,10 +81,10 @@ func CreateTopics(ctx context.Context, cl *kgo.Client, n NewTopics) ([]CreatedTo
 		err := kerr.ErrorForCode(t.ErrorCode)
 		switch {
 		case err == nil:
-			c.ID, c.Partitions, c.Replicas, c.Created = formatID(t.TopicID), t.NumPartitions, t.ReplicationFactor, !n.DryRun
+			c.ID, c.Partitions, c.Replicas, c.Created = FormatID(t.TopicID), t.NumPartitions, t.ReplicationFactor, !n.DryRun
 		case errors.Is(err, kerr.TopicAlreadyExists) && n.IfNotExists:
 		default:
-			c.Error = NewProblem(err, deref(t.ErrorMessage))
+			c.Error = NewProblem(err, Deref(t.ErrorMessage))
 		}
 		topics = append(topics, c)
 	}

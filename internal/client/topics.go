@@ -65,7 +65,7 @@ func ListTopics(ctx context.Context, cl *kgo.Client, internal bool) ([]ListedTop
 			continue
 		}
 		topics = append(topics, ListedTopic{
-			Name: t.Topic, ID: formatID(t.ID), Internal: t.IsInternal,
+			Name: t.Topic, ID: FormatID(t.ID), Internal: t.IsInternal,
 			Partitions: len(t.Partitions), Replicas: t.Partitions.NumReplicas(),
 		})
 	}
@@ -112,7 +112,7 @@ func describeMore(ctx context.Context, cl *kgo.Client, topics kadm.TopicDetails,
 		set[c.Name] = map[string]string{}
 		for _, entry := range c.Configs {
 			if entry.Source == kmsg.ConfigSourceDynamicTopicConfig {
-				set[c.Name][entry.Key] = deref(entry.Value)
+				set[c.Name][entry.Key] = Deref(entry.Value)
 			}
 		}
 	}
@@ -160,12 +160,12 @@ func describeTopic(t kadm.TopicDetail, starts, ends kadm.ListedOffsets, configs 
 		d.Configs = map[string]string{}
 	}
 	if t.Err == nil {
-		d.ID = formatID(t.ID)
+		d.ID = FormatID(t.ID)
 	}
 	for _, p := range t.Partitions.Sorted() {
 		d.Partitions = append(d.Partitions, PartitionDetail{
 			Partition: p.Partition, Leader: p.Leader, LeaderEpoch: p.LeaderEpoch,
-			Replicas: list(p.Replicas), ISR: list(p.ISR), Offline: list(p.OfflineReplicas),
+			Replicas: List(p.Replicas), ISR: List(p.ISR), Offline: List(p.OfflineReplicas),
 			StartOffset: listed(starts, p), EndOffset: listed(ends, p), Error: NewProblem(p.Err, ""),
 		})
 	}
@@ -179,7 +179,7 @@ func listed(offsets kadm.ListedOffsets, p kadm.PartitionDetail) int64 {
 	return -1
 }
 
-// formatID is a topic or directory id as Kafka's tools print it.
-func formatID(id [16]byte) string {
+// FormatID is a topic or directory id as Kafka's tools print it.
+func FormatID(id [16]byte) string {
 	return base64.RawURLEncoding.EncodeToString(id[:])
 }

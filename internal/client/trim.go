@@ -49,7 +49,7 @@ func PlanTrim(ctx context.Context, cl *kgo.Client, names []string, only []int32,
 		plan = append(plan, TrimmedPartition{Topic: p.Topic, Partition: p.Number, Start: b.Start, Before: from, Records: from - b.Start})
 	}
 	slices.SortFunc(plan, func(x, y TrimmedPartition) int {
-		return comparePartitions(Partition{Topic: x.Topic, Number: x.Partition}, Partition{Topic: y.Topic, Number: y.Partition})
+		return ComparePartitions(Partition{Topic: x.Topic, Number: x.Partition}, Partition{Topic: y.Topic, Number: y.Partition})
 	})
 	return plan, nil
 }

@@ -20,15 +20,15 @@ func TestListOfTooManyTransactionalIDsSaysSo(t *testing.T) {
 		req := kmsg.NewPtrInitProducerIDRequest()
 		for i := range 2300 { // their names exceed the largest response
 			req.TransactionalID, req.TransactionTimeoutMillis = new(fmt.Sprint(strings.Repeat("x", 30_000), i)), 1000
-			r.await("the id", func() bool {
-				resp, err := req.RequestWith(r.Context(), r.kafka)
+			r.Await("the id", func() bool {
+				resp, err := req.RequestWith(r.Context(), r.Kafka)
 				return err == nil && kerr.ErrorForCode(resp.ErrorCode) == nil
 			})
 		}
-		cl := r.connect(kgo.RequestRetries(0))
+		cl := r.NewClient(kgo.RequestRetries(0))
 		if _, err := client.ListTxns(r.Context(), cl, nil, nil); !errors.Is(err, client.ErrTooManyTxns) {
 			r.Errorf("got %.200v", err)
 		}
-		r.check(client.ListTxns(r.Context(), cl, nil, []string{"Ongoing"}))
+		r.Check(client.ListTxns(r.Context(), cl, nil, []string{"Ongoing"}))
 	})
 }

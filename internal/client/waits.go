@@ -29,13 +29,13 @@ type Needs struct {
 
 // Missing returns the first thing that the cluster lacks, as the end of "waiting for …", or "".
 func (n Needs) Missing(ctx context.Context, cl *kgo.Client) string {
-	meta, err := metadataOf(ctx, cl, list(n.Topics))
+	meta, err := MetadataOf(ctx, cl, List(n.Topics))
 	if err != nil || len(meta.Brokers) == 0 {
 		return "a broker that answers"
 	}
 	for _, t := range meta.Topics {
 		if t.ErrorCode == kerr.UnknownTopicOrPartition.Code && !n.Writes {
-			return "the creation of topic " + deref(t.Topic)
+			return "the creation of topic " + Deref(t.Topic)
 		}
 		if what := n.missingReplicas(ctx, cl, t); what != "" {
 			return what
@@ -52,7 +52,7 @@ func (n Needs) uses(partition int32) bool {
 }
 
 func (n Needs) missingReplicas(ctx context.Context, cl *kgo.Client, t kmsg.MetadataResponseTopic) string {
-	name := deref(t.Topic)
+	name := Deref(t.Topic)
 	var least map[string]int
 	if n.AcksAll && slices.ContainsFunc(t.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool { return len(p.ISR) < len(p.Replicas) }) {
 		least, _ = minISRs(ctx, cl, []string{name}) // a producer need not have the right
@@ -86,7 +86,7 @@ func (n Needs) silentLeader(ctx context.Context, cl *kgo.Client, meta *kmsg.Meta
 		if !leads[b.NodeID] {
 			continue
 		}
-		if _, err := metadataOf(ctx, cl.Broker(int(b.NodeID)), []string{}); err != nil {
+		if _, err := MetadataOf(ctx, cl.Broker(int(b.NodeID)), []string{}); err != nil {
 			return fmt.Sprintf("an answer of broker %d at %s:%d", b.NodeID, b.Host, b.Port)
 		}
 	}
@@ -96,7 +96,7 @@ func (n Needs) silentLeader(ctx context.Context, cl *kgo.Client, meta *kmsg.Meta
 func (n Needs) missingCoordinator(ctx context.Context, cl *kgo.Client, meta *kmsg.MetadataResponse) string {
 	var shareKey string
 	if n.Share && len(meta.Topics) > 0 {
-		shareKey = n.Group + ":" + formatID(meta.Topics[0].TopicID) + ":0"
+		shareKey = n.Group + ":" + FormatID(meta.Topics[0].TopicID) + ":0"
 	}
 	for kind, c := range []struct{ key, of, topic, prefix string }{ // by coordinator type
 		{n.Group, "group " + n.Group, config.OffsetsTopic, "offsets.topic"},
@@ -106,7 +106,7 @@ func (n Needs) missingCoordinator(ctx context.Context, cl *kgo.Client, meta *kms
 		if c.key == "" {
 			continue
 		}
-		state, err := metadataOf(ctx, cl, []string{c.topic})
+		state, err := MetadataOf(ctx, cl, []string{c.topic})
 		if err != nil || len(state.Topics) == 0 {
 			continue
 		}
@@ -145,19 +145,19 @@ func topicsOf(moves []placement.Move) (topics []string) {
 	for _, m := range moves {
 		topics = append(topics, m.Topic)
 	}
-	return list(slices.Compact(topics))
+	return List(slices.Compact(topics))
 }
 
 // BlockedMoves returns, for each of the sorted moves that cannot advance, what it waits for.
 func BlockedMoves(ctx context.Context, cl *kgo.Client, moves []placement.Move) (awaited []string, err error) {
-	meta, err := metadataOf(ctx, cl, topicsOf(moves))
+	meta, err := MetadataOf(ctx, cl, topicsOf(moves))
 	if err != nil {
 		return nil, err
 	}
-	brokers := brokerIDs(meta)
+	brokers := BrokerIDs(meta)
 	for _, t := range meta.Topics {
 		for _, p := range t.Partitions {
-			at := placement.Partition{Topic: deref(t.Topic), Index: p.Partition}
+			at := placement.Partition{Topic: Deref(t.Topic), Index: p.Partition}
 			i, moving := slices.BinarySearchFunc(moves, at, func(m placement.Move, at placement.Partition) int { return ComparePlaced(m.Partition, at) })
 			if !moving {
 				continue

@@ -28,8 +28,8 @@ func (w Warning) Saying(format string, args ...any) Warning {
 	return w
 }
 
-// cannotTell returns the warning for a question that an error has left open.
-func (w Warning) cannotTell(err error, question string, args ...any) Warning {
+// CannotTell returns the warning for a question that an error has left open.
+func (w Warning) CannotTell(err error, question string, args ...any) Warning {
 	w.Unknown = true
 	return w.Saying("cannot tell %s: %s", fmt.Sprintf(question, args...), Explain(err))
 }
@@ -39,23 +39,23 @@ func (w Warning) String() string { return fmt.Sprintf("[%s] %s", w.Code, w.Messa
 // Warnings are those of one plan.
 type Warnings []Warning
 
-// maxNamed is the number of topics or groups that a text names for one kind of loss.
-const maxNamed = 10
+// MaxNamed is the number of topics or groups that a text names for one kind of loss.
+const MaxNamed = 10
 
 // Lines has the first warnings of each code for a reader, and sums up the others.
 func (all Warnings) Lines() (lines []string) {
 	seen, records := map[WarningCode]int64{}, map[WarningCode]int64{}
 	for _, w := range all {
-		if seen[w.Code]++; seen[w.Code] <= maxNamed {
+		if seen[w.Code]++; seen[w.Code] <= MaxNamed {
 			lines = append(lines, w.String())
 		} else {
 			records[w.Code] += w.Records
 		}
 	}
 	for _, code := range slices.Sorted(maps.Keys(records)) {
-		rest := Warning{Code: code}.Saying("and %d more", seen[code]-maxNamed)
+		rest := Warning{Code: code}.Saying("and %d more", seen[code]-MaxNamed)
 		if records[code] > 0 {
-			rest.Message += ", with " + countOf(records[code], "record")
+			rest.Message += ", with " + CountOf(records[code], "record")
 		}
 		lines = append(lines, rest.String()+": the command lists all with --format json")
 	}
@@ -73,20 +73,20 @@ func (all Warnings) Update(newer Warnings) Warnings {
 	return append(kept, newer...)
 }
 
-// topicCounts sums records or partitions by topic.
-type topicCounts map[string]int64
+// TopicCounts sums records or partitions by topic.
+type TopicCounts map[string]int64
 
-// warnings returns a warning like w for each topic with records. The format gets the topic, then their number in words.
-func (counts topicCounts) warnings(w Warning, format string, more ...any) (all Warnings) {
+// Warnings returns a warning like w for each topic with records. The format gets the topic, then their number in words.
+func (counts TopicCounts) Warnings(w Warning, format string, more ...any) (all Warnings) {
 	for _, topic := range counts.topics() {
 		w.Topic, w.Records = topic, counts[topic]
-		all = append(all, w.Saying(format, append([]any{topic, countOf(w.Records, "record")}, more...)...))
+		all = append(all, w.Saying(format, append([]any{topic, CountOf(w.Records, "record")}, more...)...))
 	}
 	return all
 }
 
 // topics returns those with a count, the greatest first.
-func (counts topicCounts) topics() []string {
+func (counts TopicCounts) topics() []string {
 	names := slices.SortedFunc(maps.Keys(counts), func(a, b string) int {
 		return cmp.Or(cmp.Compare(counts[b], counts[a]), cmp.Compare(a, b))
 	})

@@ -25,7 +25,7 @@ func (p Proposal) exposureWarnings(ctx context.Context, cl *kgo.Client) (all War
 		return nil
 	}
 	current, err := ListACLs(ctx, cl)
-	if isCode(err, kerr.SecurityDisabled) {
+	if IsCode(err, kerr.SecurityDisabled) {
 		return nil
 	}
 	targets := p.Copied
@@ -35,10 +35,10 @@ func (p Proposal) exposureWarnings(ctx context.Context, cl *kgo.Client) (all War
 	if err != nil {
 		for _, source := range slices.Sorted(maps.Keys(p.Copied)) {
 			w := Warning{Code: RecordsExposed, Topic: source}
-			all = append(all, w.cannotTell(err, "whether %s has other readers than %s", p.Copied[source], source))
+			all = append(all, w.CannotTell(err, "whether %s has other readers than %s", p.Copied[source], source))
 		}
 		if len(p.DeletedACLs) > 0 {
-			all = append(all, Warning{Code: RecordsExposed}.cannotTell(err, "who can read topics without these ACLs"))
+			all = append(all, Warning{Code: RecordsExposed}.CannotTell(err, "who can read topics without these ACLs"))
 		}
 		return all
 	}
@@ -57,13 +57,13 @@ func isOfTopic(b acl.Binding) bool { return b.Type == acl.Topic }
 
 // topicsOfDeletedACLs returns Copied, and each topic that stays and loses an ACL as its own target.
 func (p Proposal) topicsOfDeletedACLs(ctx context.Context, cl *kgo.Client) (map[string]string, error) {
-	meta, err := metadataOf(ctx, cl, nil)
+	meta, err := MetadataOf(ctx, cl, nil)
 	if err != nil {
 		return nil, err
 	}
 	targets := map[string]string{}
 	for _, t := range meta.Topics {
-		name := deref(t.Topic)
+		name := Deref(t.Topic)
 		covers := func(b acl.Binding) bool {
 			return isOfTopic(b) && (b.Name == acl.Wildcard || strings.HasPrefix(name, b.Name))
 		}

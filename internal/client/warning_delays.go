@@ -34,7 +34,7 @@ func (p Proposal) affectedDelays(ctx context.Context, cl *kgo.Client, readTopics
 	if err != nil {
 		for _, name := range changed {
 			w := Warning{Code: PendingDeleted, Topic: name}
-			unknown = append(unknown, w.cannotTell(err, "whether delayed records are pending in or for %s", name))
+			unknown = append(unknown, w.CannotTell(err, "whether delayed records are pending in or for %s", name))
 		}
 	}
 	return delays, unknown
@@ -54,7 +54,7 @@ func findDelays(topics topicrule.State, among []string) (delays []string) {
 func (p Proposal) delayWarnings(delays []Topic) (all Warnings) {
 	trimmed := p.trimmedRecords()
 	for _, t := range delays {
-		target := p.Topics[t.Name].valueAfter(config.DelayTarget, t.DelayTarget())
+		target := p.Topics[t.Name].ValueAfter(config.DelayTarget, t.DelayTarget())
 		var w Warnings
 		switch {
 		case slices.Contains(p.DeletedTopics, t.Name):
@@ -65,7 +65,7 @@ func (p Proposal) delayWarnings(delays []Topic) (all Warnings) {
 			w = t.warnOfPending(PendingBlocked, nil, "cannot be delivered without the target "+t.DelayTarget())
 		case target != t.DelayTarget():
 			w = t.warnOfPending(PendingRedirected, nil, "will be delivered to "+target+" instead of "+t.DelayTarget())
-		case trimmed[target] > 0 && t.DelaysPaused(): // see FindDelivered
+		case trimmed[target] > 0 && t.DelaysPaused(): // see delaystart.FindDelivered
 			w = t.warnOfPending(RecordsRepeated, nil, "may be delivered to "+target+" again, if it is paused after a restore or a promotion")
 			for i := range w {
 				w[i].Unknown = true
@@ -81,7 +81,7 @@ func (p Proposal) withRedirected(delays []Topic) map[string]string {
 	copied := map[string]string{}
 	maps.Copy(copied, p.Copied)
 	for _, t := range delays {
-		if target := p.Topics[t.Name].valueAfter(config.DelayTarget, ""); target != "" && target != t.DelayTarget() {
+		if target := p.Topics[t.Name].ValueAfter(config.DelayTarget, ""); target != "" && target != t.DelayTarget() {
 			copied[t.DelayTarget()] = target
 		}
 	}
@@ -108,12 +108,12 @@ func (t *Topic) warnOfPending(code WarningCode, limits map[int32]int64, outcome 
 	pending, err := t.pending(limits)
 	switch {
 	case err != nil:
-		return Warnings{w.cannotTell(err, "how many pending records of the delay topic %s %s", t.Name, outcome)}
+		return Warnings{w.CannotTell(err, "how many pending records of the delay topic %s %s", t.Name, outcome)}
 	case pending == 0:
 		return nil
 	}
 	w.Records = pending
-	return Warnings{w.Saying("up to %s of the delay topic %s %s", countOf(pending, "pending record"), t.Name, outcome)}
+	return Warnings{w.Saying("up to %s of the delay topic %s %s", CountOf(pending, "pending record"), t.Name, outcome)}
 }
 
 // pending counts the pending records. Unless limits is nil, a partition counts only up to its limit.

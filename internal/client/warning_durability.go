@@ -41,7 +41,7 @@ func LowersDurability(name, from, to string) bool {
 	case durability:
 		return !cached(from) && cached(to)
 	case uncleanElection, copyDisable:
-		return !isTrue(from) && isTrue(to)
+		return !IsTrue(from) && IsTrue(to)
 	}
 	return false
 }
@@ -51,14 +51,14 @@ func isDurabilityKey(name string) bool { return slices.Contains(durabilityKeys, 
 func (p Proposal) replicaWarnings() (all Warnings) {
 	for _, topic := range slices.Sorted(maps.Keys(p.Replicas)) {
 		w := Warning{Code: DurabilityLowered, Topic: topic}
-		all = append(all, w.Saying("partitions of %s keep only %s", topic, countOf(int64(p.Replicas[topic]), "replica")))
+		all = append(all, w.Saying("partitions of %s keep only %s", topic, CountOf(int64(p.Replicas[topic]), "replica")))
 	}
 	return all
 }
 
 func (p Proposal) durabilityWarnings(ctx context.Context, cl *kgo.Client) (all Warnings) {
 	unknown := func(topic string, err error) Warning {
-		return Warning{Code: DurabilityLowered, Topic: topic}.cannotTell(err, "whether %s will be less durable", cmp.Or(topic, "topics"))
+		return Warning{Code: DurabilityLowered, Topic: topic}.CannotTell(err, "whether %s will be less durable", cmp.Or(topic, "topics"))
 	}
 	topics, err := p.candidates(ctx, cl, isDurabilityKey)
 	if err != nil {
@@ -123,7 +123,7 @@ func hasEffect(name string, values map[string]string, replicas int) bool {
 	case flushMs, flushMessages:
 		return values[durability] != "fsync"
 	case copyDisable:
-		return isTrue(values[config.RemoteEnable])
+		return IsTrue(values[config.RemoteEnable])
 	}
 	return true
 }

@@ -14,13 +14,13 @@ import (
 
 // UncleanWarnings returns the warnings of a plan of unclean elections.
 func UncleanWarnings(ctx context.Context, cl *kgo.Client, plan []Election) (Warnings, error) {
-	meta, err := metadataOf(ctx, cl, []string{config.TransactionsTopic})
+	meta, err := MetadataOf(ctx, cl, []string{config.TransactionsTopic})
 	if err != nil {
 		return nil, err
 	}
 	var older []int32
 	if len(meta.Topics) != 1 || meta.Topics[0].ErrorCode != kerr.UnknownTopicOrPartition.Code {
-		older = decidingNoTransactions(statusRequest{controllers: true}.ask(ctx, cl, brokerIDs(meta)))
+		older = decidingNoTransactions(statusRequest{controllers: true}.ask(ctx, cl, BrokerIDs(meta)))
 	}
 	return uncleanWarnings(plan, older), nil
 }
@@ -35,7 +35,7 @@ func decidingNoTransactions(answers health.Answers) []int32 {
 }
 
 func uncleanWarnings(plan []Election, older []int32) (all Warnings) {
-	elected := topicCounts{}
+	elected := TopicCounts{}
 	for _, e := range plan {
 		if e.Candidate >= 0 {
 			elected[e.Topic]++
@@ -44,7 +44,7 @@ func uncleanWarnings(plan []Election, older []int32) (all Warnings) {
 	for _, topic := range elected.topics() {
 		w := Warning{Code: RecordsLost, Topic: topic, Unknown: true}
 		all = append(all, w.Saying("in %s of %s, an unclean election loses the acknowledged records that the new leader lacks, "+
-			"also those that deleted a key", countOf(elected[topic], "partition"), topic))
+			"also those that deleted a key", CountOf(elected[topic], "partition"), topic))
 		if w.Code = AbortedRecordsExposed; len(older) > 0 {
 			all = append(all, w.Saying("aborted records of %s may become committed, because node %d runs Apache Kafka or a release "+
 				"up to 0.4.0; upgrade all nodes first, if you can", topic, older[0]))

@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	shareIsolation = "share.isolation.level"
+	ShareIsolation = "share.isolation.level"
 	shareLetters   = "errors.deadletterqueue.topic.name"
 	shareLimit     = "share.delivery.count.limit"
 	shareTTL       = "ottla.share.record.ttl.ms"
@@ -22,7 +22,7 @@ const (
 
 // Warnings returns those of the changes that Plan has returned.
 func (r *OffsetReset) Warnings(changes []OffsetChange) Warnings {
-	skipped, repeated := topicCounts{}, topicCounts{}
+	skipped, repeated := TopicCounts{}, TopicCounts{}
 	for _, c := range changes {
 		next := c.stored.Start // a group without an offset has read nothing
 		if c.Old != nil {
@@ -36,8 +36,8 @@ func (r *OffsetReset) Warnings(changes []OffsetChange) Warnings {
 		}
 	}
 	return slices.Concat(
-		skipped.warnings(Warning{Code: RecordsSkipped, Group: r.Group}, "group %[3]s will skip about %[2]s of %[1]s", r.Group),
-		repeated.warnings(Warning{Code: RecordsRepeated, Group: r.Group}, "group %[3]s will read about %[2]s of %[1]s again", r.Group),
+		skipped.Warnings(Warning{Code: RecordsSkipped, Group: r.Group}, "group %[3]s will skip about %[2]s of %[1]s", r.Group),
+		repeated.Warnings(Warning{Code: RecordsRepeated, Group: r.Group}, "group %[3]s will read about %[2]s of %[1]s again", r.Group),
 	)
 }
 
@@ -73,7 +73,7 @@ func deletedOffsetWarnings(ctx context.Context, cl *kgo.Client, group string, on
 	w := Warning{Code: OffsetsDeleted, Group: group}
 	g, offsets, err := groupWithOffsets(ctx, cl, group)
 	if err != nil {
-		return Warnings{w.cannotTell(err, "which offsets group %s will lose", group)}
+		return Warnings{w.CannotTell(err, "which offsets group %s will lose", group)}
 	}
 	if len(g.Members) > 0 && (only == nil || g.Type == ShareGroup) {
 		return nil // the cluster refuses it
@@ -85,10 +85,10 @@ func deletedOffsetWarnings(ctx context.Context, cl *kgo.Client, group string, on
 		w.Topic = t.Topic
 		switch w.Records, err = storedRecords(ctx, cl, t.Topic, t.Partitions); {
 		case err != nil:
-			all = append(all, w.cannotTell(err, "how many records of %s group %s will repeat or skip", t.Topic, group))
+			all = append(all, w.CannotTell(err, "how many records of %s group %s will repeat or skip", t.Topic, group))
 		case w.Records > 0:
 			all = append(all, w.Saying("group %s will lose its offsets in %s: if it runs again, it may repeat or skip up to %s",
-				group, t.Topic, countOf(w.Records, "record")))
+				group, t.Topic, CountOf(w.Records, "record")))
 		}
 	}
 	return all
@@ -102,18 +102,18 @@ func (g Group) reads(topic string) bool {
 
 func groupConfigWarnings(ctx context.Context, cl *kgo.Client, group string, change ConfigChange) (all Warnings) {
 	codes := map[string]WarningCode{
-		shareIsolation: AbortedRecordsExposed, shareLetters: DeadLettersDisabled, shareTTL: RecordsSkipped, shareLimit: RecordsSkipped,
+		ShareIsolation: AbortedRecordsExposed, shareLetters: DeadLettersDisabled, shareTTL: RecordsSkipped, shareLimit: RecordsSkipped,
 	}
 	for _, name := range change.Names() {
 		w := Warning{Code: codes[name], Group: group}
 		if w.Code == "" {
 			continue
 		}
-		before, err := configValue(ctx, cl, kmsg.ConfigResourceTypeGroupConfig, group, name)
-		switch after := change.valueAfter(name, before); {
+		before, err := ConfigValue(ctx, cl, kmsg.ConfigResourceTypeGroupConfig, group, name)
+		switch after := change.ValueAfter(name, before); {
 		case err != nil:
-			all = append(all, w.cannotTell(err, "how %s changes for group %s", name, group))
-		case name == shareIsolation && before == ReadCommitted && after != ReadCommitted:
+			all = append(all, w.CannotTell(err, "how %s changes for group %s", name, group))
+		case name == ShareIsolation && before == ReadCommitted && after != ReadCommitted:
 			all = append(all, w.Saying("group %s will get records of open and aborted transactions", group))
 		case name == shareLetters && before != "" && after == "":
 			all = append(all, w.Saying("records that fail in group %s will be dropped, without a letter in %s", group, before))
@@ -135,7 +135,7 @@ func limitWarnings(ctx context.Context, cl *kgo.Client, w Warning, from, to stri
 	}
 	g, offsets, err := groupWithOffsets(ctx, cl, w.Group)
 	if err != nil {
-		return Warnings{w.cannotTell(err, "whether group %s is retrying records", w.Group)}
+		return Warnings{w.CannotTell(err, "whether group %s is retrying records", w.Group)}
 	}
 	if g.Type != ShareGroup {
 		return nil
@@ -161,13 +161,13 @@ func expiryWarnings(ctx context.Context, cl *kgo.Client, w Warning, from, to str
 		stored, err = ListBounds(ctx, cl, Selection{Topics: offsets.Partitions().Topics(), Span: Span{From: firstYoung}})
 	}
 	if err != nil {
-		return Warnings{w.cannotTell(err, "how many records will expire for group %s", w.Group)}
+		return Warnings{w.CannotTell(err, "how many records will expire for group %s", w.Group)}
 	}
-	expired := topicCounts{}
+	expired := TopicCounts{}
 	for p, b := range stored {
 		if o, found := offsets.Lookup(p.Topic, p.Number); found {
 			expired[p.Topic] += max(0, b.offset(firstYoung)-max(o.At, b.Start))
 		}
 	}
-	return expired.warnings(w, "group %[3]s will not get about %[2]s of %[1]s: they are older than "+shareTTL, w.Group)
+	return expired.Warnings(w, "group %[3]s will not get about %[2]s of %[1]s: they are older than "+shareTTL, w.Group)
 }

@@ -16,7 +16,7 @@ import (
 func (p Proposal) letterWarnings(ctx context.Context, cl *kgo.Client, readTopics topicReader) (all Warnings) {
 	topicOf := map[string]string{} // by group
 	for group, change := range p.Groups {
-		if topic := change.valueAfter(shareLetters, ""); topic != "" {
+		if topic := change.ValueAfter(shareLetters, ""); topic != "" {
 			topicOf[group] = topic
 		}
 	}
@@ -28,7 +28,7 @@ func (p Proposal) letterWarnings(ctx context.Context, cl *kgo.Client, readTopics
 	closed := slices.DeleteFunc(slices.Sorted(maps.Keys(before)), func(name string) bool { return !takesLetters(before[name]) || takesLetters(after[name]) })
 	if err := addSenders(ctx, cl, closed, topicOf); err != nil {
 		for _, topic := range closed {
-			all = append(all, Warning{Code: DeadLettersBlocked, Topic: topic}.cannotTell(err, "which groups send their dead letters to %s", topic))
+			all = append(all, Warning{Code: DeadLettersBlocked, Topic: topic}.CannotTell(err, "which groups send their dead letters to %s", topic))
 		}
 	}
 	for _, group := range slices.Sorted(maps.Keys(topicOf)) {
@@ -42,7 +42,7 @@ func (p Proposal) letterWarnings(ctx context.Context, cl *kgo.Client, readTopics
 }
 
 func takesLetters(t *topicrule.Topic) bool {
-	return t != nil && isTrue(t.Configs[config.DeadLettersEnable])
+	return t != nil && IsTrue(t.Configs[config.DeadLettersEnable])
 }
 
 // addSenders adds the share groups that have one of some dead-letter topics.
@@ -59,7 +59,7 @@ func addSenders(ctx context.Context, cl *kgo.Client, topics []string, topicOf ma
 		names = append(names, g.Name)
 	}
 	return eachConfig(ctx, cl, kmsg.ConfigResourceTypeGroupConfig, names, []string{shareLetters}, func(group string, c describedConfig) {
-		if slices.Contains(topics, deref(c.Value)) {
+		if slices.Contains(topics, Deref(c.Value)) {
 			topicOf[group] = *c.Value
 		}
 	})
@@ -67,5 +67,5 @@ func addSenders(ctx context.Context, cl *kgo.Client, topics []string, topicOf ma
 
 func createsLetterTopics(ctx context.Context, cl *kgo.Client) bool {
 	defaults, _ := ReadDefaults(ctx, cl) // in doubt, warn
-	return slices.ContainsFunc(defaults.Values("errors.deadletterqueue.auto.create.topics.enable"), isTrue)
+	return slices.ContainsFunc(defaults.Values("errors.deadletterqueue.auto.create.topics.enable"), IsTrue)
 }

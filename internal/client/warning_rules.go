@@ -34,7 +34,7 @@ func (p Proposal) ruleWarnings(ctx context.Context, cl *kgo.Client, readTopics t
 	before, err := readTopics()
 	if err != nil {
 		for _, name := range slices.Sorted(maps.Keys(p.Partitions)) {
-			all = append(all, Warning{Code: TopicRuleBroken, Topic: name}.cannotTell(err, "whether %s is the target of a delay topic", name))
+			all = append(all, Warning{Code: TopicRuleBroken, Topic: name}.CannotTell(err, "whether %s is the target of a delay topic", name))
 		}
 	}
 	if before == nil {
@@ -116,13 +116,13 @@ type topicReader func() (topicrule.State, error)
 
 // readTopicStates returns the topics that the user may describe. With an error some lack their configs, or the state is nil.
 func readTopicStates(ctx context.Context, cl *kgo.Client) (_ topicrule.State, unread error) {
-	meta, err := metadataOf(ctx, cl, nil)
+	meta, err := MetadataOf(ctx, cl, nil)
 	if err != nil {
 		return nil, err
 	}
 	s := topicrule.State{}
 	for _, t := range meta.Topics {
-		s[deref(t.Topic)] = &topicrule.Topic{Name: deref(t.Topic), Partitions: len(t.Partitions), Configs: map[string]string{}}
+		s[Deref(t.Topic)] = &topicrule.Topic{Name: Deref(t.Topic), Partitions: len(t.Partitions), Configs: map[string]string{}}
 	}
 	for some := range slices.Chunk(slices.Sorted(maps.Keys(s)), topicsPerRequest) {
 		described, err := DescribeConfigs(ctx, cl, kmsg.ConfigResourceTypeTopic, some, ConfigQuery{Keys: topicrule.Keys()})

@@ -14,7 +14,7 @@ func SchemaWarnings(ctx context.Context, registry *sr.Client, subject string, ve
 	w := Warning{Code: SchemaDeleted, Subject: subject, Unknown: true} // any topic may have records with the ids
 	ids, err := vanishingIDs(ctx, registry, subject, int(version))
 	if err != nil {
-		return Warnings{w.cannotTell(err, "which schemas of %s are removed", subject)}
+		return Warnings{w.CannotTell(err, "which schemas of %s are removed", subject)}
 	}
 	if len(ids) == 0 {
 		return nil

@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-func (p Proposal) trimmedRecords() topicCounts {
-	counts := topicCounts{}
+func (p Proposal) trimmedRecords() TopicCounts {
+	counts := TopicCounts{}
 	for _, t := range p.Trimmed {
 		counts[t.Topic] += t.Records
 	}
@@ -23,11 +23,11 @@ func (p Proposal) trimmedRecords() topicCounts {
 
 // trimWarnings also says that a trimmed target does not stay empty.
 func (p Proposal) trimWarnings(delays []Topic) Warnings {
-	all := p.trimmedRecords().warnings(Warning{Code: RecordsDeleted}, "%s will lose about %s: the topic is trimmed")
+	all := p.trimmedRecords().Warnings(Warning{Code: RecordsDeleted}, "%s will lose about %s: the topic is trimmed")
 	for i := range all {
 		for _, t := range delays {
 			if pending, _ := t.pending(nil); pending > 0 && t.DelayTarget() == all[i].Topic {
-				all[i].Message += fmt.Sprintf("; %s still has %s for it", t.Name, countOf(pending, "pending record"))
+				all[i].Message += fmt.Sprintf("; %s still has %s for it", t.Name, CountOf(pending, "pending record"))
 			}
 		}
 	}
@@ -50,7 +50,7 @@ func (p Proposal) confirmationWarnings() (all Warnings) {
 func GrowthWarnings(ctx context.Context, cl *kgo.Client, topic string, n int, more bool) Warnings {
 	topics, err := kadm.NewClient(cl).ListTopicsWithInternal(ctx, topic)
 	if err != nil {
-		return Warnings{Warning{Code: KeysRepartitioned, Topic: topic}.cannotTell(err, "how many partitions %s has", topic)}
+		return Warnings{Warning{Code: KeysRepartitioned, Topic: topic}.CannotTell(err, "how many partitions %s has", topic)}
 	}
 	before := len(topics[topic].Partitions)
 	if more {
@@ -67,7 +67,7 @@ func (p Proposal) partitionWarnings(ctx context.Context, cl *kgo.Client) (all Wa
 		w := Warning{Code: KeysRepartitioned, Topic: name}
 		switch stored, err := storedRecords(ctx, cl, name, nil); {
 		case err != nil:
-			all = append(all, w.cannotTell(err, "whether %s has keys that move to another partition", name))
+			all = append(all, w.CannotTell(err, "whether %s has keys that move to another partition", name))
 		case stored > 0:
 			all = append(all, w.Saying("with %d partitions, new records of a key in %s may go to another one, and be read before the earlier records",
 				p.Partitions[name], name))

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/client"
+	"ottla/internal/client/delaystart"
 	"ottla/internal/client/display"
 )
 
@@ -119,7 +120,7 @@ func (c *call) warnOfConfigs(change client.ConfigChange) {
 	if c.confirmed() {
 		return
 	}
-	warnings, deletions := client.Proposal{Topics: map[string]client.ConfigChange{c.name: change}}.Estimate(c.ctx, c.kafka)
+	warnings, deletions := client.Proposal{Topics: map[string]client.ConfigChange{c.name: change}}.Estimate(c.ctx, c.kafka, delaystart.PauseWarnings)
 	c.showWarnings(warnings)
 	if len(deletions) == 0 && c.mustConfirm() {
 		c.addText("The change deletes no record at once.")

@@ -15,6 +15,7 @@ import (
 
 	"ottla/internal/client"
 	"ottla/internal/client/display"
+	"ottla/internal/client/redrive"
 )
 
 // chosenForm is the id of the form to which the checkboxes of letters belong.
@@ -45,7 +46,7 @@ func (v *visit) groupLetters() {
 }
 
 func (c *call) showLetters() error {
-	letters, err := client.FindDeadLetters(c.ctx, c.kafka, c.name)
+	letters, err := redrive.FindDeadLetters(c.ctx, c.kafka, c.name)
 	if err != nil {
 		return err
 	}
@@ -56,7 +57,7 @@ func (c *call) showLetters() error {
 	}
 	stored := "none is stored: there was no redrive, or it has expired or was deleted"
 	if letters.HasProgress() {
-		stored = "in group " + client.RedriveGroup(c.name)
+		stored = "in group " + redrive.ProgressGroup(c.name)
 	}
 	c.addFacts([]fact{{"DEAD-LETTER TOPIC", linkCell("topic", letters.Topic)}, {"PROGRESS", textCell(stored)}})
 	if page.Offline != nil {
@@ -67,7 +68,7 @@ func (c *call) showLetters() error {
 	}
 	t, waiting := newTableData("", "LETTER", "TIME (UTC)", "CAUSE", "#DELIVERIES", "RECORD", "KEY", "VALUE"), false
 	for _, m := range slices.Backward(page.Rows) {
-		id := client.LetterID{Partition: m.Partition, Offset: m.Offset}
+		id := redrive.LetterID{Partition: m.Partition, Offset: m.Offset}
 		var state cell
 		if letters.Done(id) {
 			state = styledCell("done", "state good")
@@ -96,7 +97,7 @@ func (c *call) readLetters(topic string) (page client.Page[*message], err error)
 		Cursor: cmp.Or(get("before"), get("after"), client.CursorEnd), Backward: get("before") != "" || get("after") == "",
 	}
 	q.Row = func(r *kgo.Record) (*message, bool) {
-		if !client.IsLetterOf(r, c.name) {
+		if !redrive.IsLetterOf(r, c.name) {
 			return nil, false
 		}
 		m := d.message(ctx, r)
@@ -111,17 +112,17 @@ func (c *call) readLetters(topic string) (page client.Page[*message], err error)
 }
 
 // letterCells takes everything from the message, so the masks apply.
-func letterCells(id client.LetterID, m *message) []cell {
+func letterCells(id redrive.LetterID, m *message) []cell {
 	headers := map[string]string{}
 	for _, h := range m.Headers {
 		headers[h.Name] = h.Value.Text
 	}
-	topic, partition, offset := headers[client.LetterTopic], headers[client.LetterPartition], headers[client.LetterOffset]
+	topic, partition, offset := headers[redrive.LetterTopic], headers[redrive.LetterPartition], headers[redrive.LetterOffset]
 	failed := textCell(fmt.Sprintf("%s %s @ %s", topic, partition, offset))
-	if ids, err := client.ParseLetterIDs([]string{partition + ":" + offset}); err == nil {
+	if ids, err := redrive.ParseLetterIDs([]string{partition + ":" + offset}); err == nil {
 		failed.URL = onlyRecordURL(topic, ids[0].Partition, ids[0].Offset)
 	}
-	deliveries := textCell(headers[client.LetterDeliveries])
+	deliveries := textCell(headers[redrive.LetterDeliveries])
 	if n, err := strconv.Atoi(deliveries.Text); err == nil {
 		deliveries = numberCell(n)
 	}
@@ -133,7 +134,7 @@ func letterCells(id client.LetterID, m *message) []cell {
 	}
 	return []cell{
 		{Text: id.String(), URL: onlyRecordURL(m.topic, id.Partition, id.Offset)}, textCell(display.Time(&m.Time)),
-		textCell(headers[client.LetterCause]), deliveries, failed, data(m.Key), data(m.Value),
+		textCell(headers[redrive.LetterCause]), deliveries, failed, data(m.Key), data(m.Value),
 	}
 }
 
@@ -145,7 +146,7 @@ func (c *call) redriveAll() error { return c.redrive(redriveFields, nil) }
 
 func (c *call) redriveChosen() error {
 	c.r.Form.Set("letter", strings.Join(c.r.Form["letter"], ",")) // one field carries them on
-	letters, err := client.ParseLetterIDs(strings.Split(c.value("letter"), ","))
+	letters, err := redrive.ParseLetterIDs(strings.Split(c.value("letter"), ","))
 	if err != nil {
 		return err
 	}
@@ -153,13 +154,13 @@ func (c *call) redriveChosen() error {
 }
 
 // redrive may be repeated: the progress is in the cluster.
-func (c *call) redrive(fields []field, letters []client.LetterID) error {
+func (c *call) redrive(fields []field, letters []redrive.LetterID) error {
 	release, err := c.takeReaderSlot()
 	if err != nil {
 		return err
 	}
 	defer release()
-	o := client.RedriveOptions{
+	o := redrive.Options{
 		Group: c.name, TopicID: c.value("topic-id"), Target: strings.TrimSpace(c.value("to")), Letters: letters,
 		SkipMissing: c.value("missing") == "skip", Execute: c.confirmed(), Timeout: requestTimeout,
 		SkipUntrusted: c.value("untrusted") == "skip", AllowUntrusted: c.value("untrusted") == "copy",
@@ -186,7 +187,7 @@ func (c *call) redrive(fields []field, letters []client.LetterID) error {
 	return c.previewRedrive(result, o)
 }
 
-func (v *visit) redriveInTurn(o client.RedriveOptions) (*client.RedriveResult, error) {
+func (v *visit) redriveInTurn(o redrive.Options) (*redrive.Result, error) {
 	if o.Execute {
 		select {
 		case v.redriving <- struct{}{}:
@@ -198,10 +199,10 @@ func (v *visit) redriveInTurn(o client.RedriveOptions) (*client.RedriveResult, e
 			return nil, err
 		}
 	}
-	return client.Redrive(v.ctx, v.connectReader, o)
+	return redrive.Run(v.ctx, v.connectReader, o)
 }
 
-func redriveHint(o client.RedriveOptions, fields []field, get func(string) string) string {
+func redriveHint(o redrive.Options, fields []field, get func(string) string) string {
 	a := action{command: "group redrive", fields: fields}
 	if o.SkipMissing {
 		a.command += " --skip-missing"
@@ -218,7 +219,7 @@ func redriveHint(o client.RedriveOptions, fields []field, get func(string) strin
 	return a.hint(get)
 }
 
-func (c *call) showRedrive(r *client.RedriveResult) {
+func (c *call) showRedrive(r *redrive.Result) {
 	c.addText("%s", r.Summary())
 	if r.Letters == 0 {
 		return
@@ -235,7 +236,7 @@ func (c *call) showRedrive(r *client.RedriveResult) {
 	c.addTable(t)
 }
 
-func (c *call) previewRedrive(r *client.RedriveResult, o client.RedriveOptions) error {
+func (c *call) previewRedrive(r *redrive.Result, o redrive.Options) error {
 	switch {
 	case r.Untrusted > 0 && !o.SkipUntrusted:
 		return fmt.Errorf("%s; choose whether to skip or to copy such letters", r.FirstUntrusted)

@@ -8,6 +8,7 @@ import (
 
 	"ottla/internal/client"
 	"ottla/internal/client/display"
+	"ottla/internal/client/sites"
 	"ottla/internal/config"
 	mirror "ottla/internal/mirror/link"
 )
@@ -25,8 +26,8 @@ func (v *visit) mirror() {
 }
 
 func (c *call) showMirrors() error {
-	all, err := client.DescribeMirrors(c.ctx, c.kafka)
-	if err != nil && !errors.Is(err, client.ErrNoMirrors) {
+	all, err := sites.DescribeMirrors(c.ctx, c.kafka)
+	if err != nil && !errors.Is(err, sites.ErrNoMirrors) {
 		return err
 	}
 	if len(all) == 0 {
@@ -43,7 +44,7 @@ func (c *call) showMirrors() error {
 }
 
 func (c *call) showMirror() error {
-	s, err := client.DescribeMirror(c.ctx, c.kafka, c.name)
+	s, err := sites.DescribeMirror(c.ctx, c.kafka, c.name)
 	if err != nil {
 		return err
 	} else if s == nil {

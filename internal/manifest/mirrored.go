@@ -10,6 +10,7 @@ import (
 
 	"ottla/internal/acl"
 	"ottla/internal/client"
+	"ottla/internal/client/sites"
 	"ottla/internal/config"
 	"ottla/internal/mirror/link"
 )
@@ -34,7 +35,7 @@ func (p *Plan) withoutMirrored(ctx context.Context, names []string) []string {
 	return slices.DeleteFunc(names, func(name string) bool {
 		if slices.ContainsFunc(mirrors, func(s link.Status) bool { return s.Topic(name) != nil }) {
 			return true
-		} else if !p.options.Prune || errors.Is(unknown, client.ErrNoMirrors) {
+		} else if !p.options.Prune || errors.Is(unknown, sites.ErrNoMirrors) {
 			return false
 		}
 		configs, err := readConfigs(ctx, p.options, kmsg.ConfigResourceTypeTopic, name) // the owner of a topic may lack the right to see mirrors

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/client"
+	"ottla/internal/client/sites"
 	"ottla/internal/mirror/link"
 )
 
@@ -109,7 +110,7 @@ func settingTexts(s link.Settings) [][2]string {
 // compareMirrors plans no deletion, pause or promotion: those need an operator.
 func (p *Plan) compareMirrors(context.Context) error {
 	current, err := p.mirrors()
-	if err != nil && (len(p.manifest.Mirrors) > 0 || !errors.Is(err, client.ErrNoMirrors)) {
+	if err != nil && (len(p.manifest.Mirrors) > 0 || !errors.Is(err, sites.ErrNoMirrors)) {
 		return err
 	}
 	for _, m := range p.manifest.Mirrors {
@@ -177,12 +178,12 @@ func (p *Plan) setMirror(ctx context.Context, m Mirror, isNew, dryRun bool) erro
 
 // commandMirror has a client of its own, because the broker waits for the source before it answers.
 func (p *Plan) commandMirror(ctx context.Context, c link.Command) (*link.Result, error) {
-	cl, err := kgo.NewClient(slices.Concat(p.options.Client.Opts(), client.MirrorOptions())...)
+	cl, err := kgo.NewClient(slices.Concat(p.options.Client.Opts(), sites.MirrorOptions())...)
 	if err != nil {
 		return nil, err
 	}
 	defer cl.Close()
-	return client.CommandMirror(ctx, cl, c)
+	return sites.CommandMirror(ctx, cl, c)
 }
 
 // exportMirrors leaves out a promoted one: another cluster would begin to copy the old source.
@@ -211,12 +212,12 @@ func excludePromoted(s *link.Status) []string {
 
 // readMirrors finds none in a cluster that is not known to be Ottla, whatever that answers.
 func readMirrors(ctx context.Context, o Options) ([]link.Status, error) {
-	all, err := client.DescribeMirrors(ctx, o.Client)
+	all, err := sites.DescribeMirrors(ctx, o.Client)
 	return all, unlessForeign(err, func() brokers { return readBrokers(ctx, o) })
 }
 
 func unlessForeign(err error, read func() brokers) error {
-	if err == nil || errors.Is(err, client.ErrNoMirrors) || !read().runOttla() {
+	if err == nil || errors.Is(err, sites.ErrNoMirrors) || !read().runOttla() {
 		return nil
 	}
 	return fmt.Errorf("the mirrors: %w", err)

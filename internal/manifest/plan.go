@@ -15,7 +15,9 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"ottla/internal/client"
+	"ottla/internal/client/delaystart"
 	"ottla/internal/client/display"
+	"ottla/internal/client/sites"
 	"ottla/internal/mirror/link"
 )
 
@@ -177,7 +179,7 @@ func (p *Plan) estimate(ctx context.Context) {
 		}
 	}
 	var deletions client.Deletions
-	p.PlanWarnings, deletions = p.proposal.Estimate(ctx, p.options.Client)
+	p.PlanWarnings, deletions = p.proposal.Estimate(ctx, p.options.Client, delaystart.PauseWarnings)
 	if len(causes) == 0 {
 		return
 	}
@@ -210,7 +212,7 @@ func newPlan(ctx context.Context, m *Manifest, o Options) *Plan {
 		Changes: []*Change{}, Warnings: []string{}, options: o, manifest: m,
 		brokers:        sync.OnceValue(func() brokers { return readBrokers(ctx, o) }),
 		defaults:       sync.OnceValues(func() (client.Defaults, error) { return readDefaults(ctx, o) }),
-		mirrors:        sync.OnceValues(func() ([]link.Status, error) { return client.DescribeMirrors(ctx, o.Client) }),
+		mirrors:        sync.OnceValues(func() ([]link.Status, error) { return sites.DescribeMirrors(ctx, o.Client) }),
 		proposal:       client.Proposal{Topics: map[string]client.ConfigChange{}, Partitions: map[string]int{}, Replicas: map[string]int{}},
 		existing:       map[string][]string{},
 		missingDenials: slices.Clone(m.rejected.denials),

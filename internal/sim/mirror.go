@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/client"
+	"ottla/internal/client/sites"
 	"ottla/internal/config"
 	"ottla/internal/metadata"
 	"ottla/internal/mirror/link"
@@ -135,7 +135,7 @@ func (m *mirror) command(c link.Command) (promoted []link.Topic) {
 	what := fmt.Sprintf("%s of %v, dry run %t", c.Action, c.Topics, c.DryRun)
 	m.logf("OPERATION %s", what)
 	m.insist(what, m.withClient(func(ctx context.Context, cl *kgo.Client) error {
-		p, err := client.Promote(ctx, cl, c, 3*time.Second)
+		p, err := sites.Promote(ctx, cl, c, 3*time.Second)
 		if err == nil {
 			promoted, err = p.Promoted, obstacle(p.Result)
 		}
@@ -156,7 +156,7 @@ func obstacle(r *link.Result) error {
 }
 
 func (m *mirror) create(ctx context.Context, cl *kgo.Client) error {
-	r, err := client.CommandMirror(ctx, cl, link.Command{Action: link.Create, Name: mirrorName, Settings: &link.Settings{From: m.source.addresses()}})
+	r, err := sites.CommandMirror(ctx, cl, link.Command{Action: link.Create, Name: mirrorName, Settings: &link.Settings{From: m.source.addresses()}})
 	if err != nil || r.Done {
 		return err
 	}
@@ -165,7 +165,7 @@ func (m *mirror) create(ctx context.Context, cl *kgo.Client) error {
 
 // caughtUp fails until each topic has all of the source, or has stopped for a reason and is named.
 func (m *mirror) caughtUp(ctx context.Context, cl *kgo.Client) (stopped []string, _ error) {
-	status, err := client.DescribeMirror(ctx, cl, mirrorName)
+	status, err := sites.DescribeMirror(ctx, cl, mirrorName)
 	if status == nil {
 		return nil, errors.Join(errors.New("it is not described"), err)
 	}
@@ -201,7 +201,7 @@ func (m *mirror) isComplete(t *link.Topic) bool {
 // withClient gives each call of a step a new client, as each command has.
 func (w *world) withClient(step func(context.Context, *kgo.Client) error, opts ...kgo.Opt) func(context.Context) error {
 	return func(ctx context.Context) error {
-		cl, err := kgo.NewClient(slices.Concat(w.clientOptions().Connect, client.MirrorOptions(), opts, []kgo.Opt{
+		cl, err := kgo.NewClient(slices.Concat(w.clientOptions().Connect, sites.MirrorOptions(), opts, []kgo.Opt{
 			kgo.WithContext(ctx), kgo.DisableClientMetrics(), kgo.MetadataMinAge(250 * time.Millisecond),
 		})...)
 		if err != nil {

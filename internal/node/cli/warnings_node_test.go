@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/client"
+	"ottla/internal/client/redrive"
 )
 
 // warns wants exactly these warnings of a command, each as "code topic group records", and all on standard error too.
@@ -134,7 +135,7 @@ func TestWarningsOfGroups(t *testing.T) {
 func TestWarningsOfARedrive(t *testing.T) {
 	s := siteWithRecords(t, nil)
 	const redrive = "group redrive q --dead-letter-topic empty"
-	s.want(fmt.Sprintf("produce empty -H %s=full -H %s=0 -H %s=0 -H %s=q < a", client.LetterTopic, client.LetterPartition, client.LetterOffset, client.LetterGroup), succeeds)
+	s.want(fmt.Sprintf("produce empty -H %s=full -H %s=0 -H %s=0 -H %s=q < a", redrive.LetterTopic, redrive.LetterPartition, redrive.LetterOffset, redrive.LetterGroup), succeeds)
 	s.warns(redrive+" --from beginning", "records_repeated full q 1 unknown")
 	s.want("group config q --set share.isolation.level=read_committed", succeeds)
 	s.await("group config q", "read_committed")
@@ -144,7 +145,7 @@ func TestWarningsOfARedrive(t *testing.T) {
 	s.want("group reset-offsets other -t full --to-latest --execute", succeeds)
 	s.warns(redrive+" --execute", "records_repeated full other 1")
 	s.await(redrive, "0 to copy", "!records_repeated")
-	s.await("group delete "+client.RedriveGroup("q"), succeeds)
+	s.await("group delete "+redrive.ProgressGroup("q"), succeeds)
 	s.warns(redrive+" --from beginning", "records_repeated full q 1 unknown", "records_repeated full other 1")
 }
 

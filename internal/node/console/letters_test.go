@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"ottla/internal/client"
+	"ottla/internal/client/redrive"
 )
 
 // writeLetters gives the group workers four letters in dlq.jobs, and another group the one at offset 1.
@@ -24,7 +25,7 @@ func (b *browser) writeLetters(cl *kgo.Client) {
 	b.check(altered[0].Error.Err())
 	for i, group := range []string{"workers", "others", "workers", "workers", "workers"} {
 		b.check(cl.ProduceSync(b.Context(), &kgo.Record{Topic: "dlq.jobs", Value: fmt.Appendf(nil, `{"card":"4111","job":"job-%d"}`, i), Headers: client.ParseHeaders([]string{
-			client.LetterGroup + "=" + group, client.LetterTopic + "=jobs", client.LetterPartition + "=0", fmt.Sprint(client.LetterOffset, "=", i), client.LetterCause + "=<evil>New cause.",
+			redrive.LetterGroup + "=" + group, redrive.LetterTopic + "=jobs", redrive.LetterPartition + "=0", fmt.Sprint(redrive.LetterOffset, "=", i), redrive.LetterCause + "=<evil>New cause.",
 		})}).FirstErr())
 	}
 }

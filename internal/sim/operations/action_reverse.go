@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/client"
+	"ottla/internal/client/sites"
 )
 
 // reverse lets the site that the application has left follow the other. If it follows already, the two change places.
@@ -23,7 +24,7 @@ func (w *world) reverse(c choice) bool {
 	w.mendLink()
 	var owed map[string][]record
 	w.at(b.site, func() { owed = w.stillUnmirrored() })
-	var result client.Reversed
+	var result sites.Reversed
 	w.mirror("reverse", "--execute --from "+w.site.bootstrap()).decode(&result)
 	for _, name := range b.left.topicNames() {
 		former := w.topics[name].former
@@ -61,7 +62,7 @@ func (w *world) stillUnmirrored() map[string][]record {
 func (r record) isAt(got *kgo.Record) bool { return r.position == position{got.Partition, got.Offset} }
 
 // checkSaved reads as the topic's team, which must keep its rights to those records.
-func (w *world) checkSaved(name string, owed []record, saved []*client.SavedTopic) {
+func (w *world) checkSaved(name string, owed []record, saved []*sites.SavedTopic) {
 	var stored []*kgo.Record
 	for _, s := range saved {
 		if s.Topic == name {

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/client"
+	deadletter "ottla/internal/client/redrive"
 )
 
 // checkRecords reads all topics as their teams, until nothing that is due is missing.
@@ -80,8 +80,8 @@ func (w *world) compare(t *topic, read *topicReader) {
 }
 
 func labelOf(r *kgo.Record) string {
-	if id := header(r, client.LetterTopicID); id != "" {
-		return letterLabel(id, header(r, client.LetterPartition), header(r, client.LetterOffset))
+	if id := header(r, deadletter.LetterTopicID); id != "" {
+		return letterLabel(id, header(r, deadletter.LetterPartition), header(r, deadletter.LetterOffset))
 	}
 	return header(r, idHeader)
 }

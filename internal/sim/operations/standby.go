@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"ottla/internal/client"
+	"ottla/internal/client/sites"
 	"ottla/internal/config"
 	"ottla/internal/mirror/link"
 )
@@ -98,10 +98,10 @@ func (w *world) catchUp() *model {
 	}
 	w.compareTopics()
 	present, since := w.model.clone(), time.Now()
-	cl := b.connect(admin, client.MirrorOptions()...)
+	cl := b.connect(admin, sites.MirrorOptions()...)
 	defer cl.Close()
 	eventually("", func() error {
-		status, err := client.DescribeMirror(context.Background(), cl, mirrorName)
+		status, err := sites.DescribeMirror(context.Background(), cl, mirrorName)
 		if err != nil {
 			return err
 		}

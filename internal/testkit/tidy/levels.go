@@ -13,7 +13,8 @@ const Module = "ottla"
 
 // clientSide is the level of the packages that are plain Kafka clients. They may
 // import only the packages in forClients and each other, so that they can run
-// without a node. A package must not import the package whose folder it is in.
+// without a node. A package must not import the package whose folder it is in, except
+// that procedures build on internal/client.
 const clientSide = -1
 
 // testSide is the level of packages that only tests use. They may import all
@@ -88,7 +89,7 @@ func forbiddenImports(s Source, levels map[string]int) []Finding {
 		if !own {
 			continue
 		}
-		bothClients := from == clientSide && levels[pkg] == clientSide && !strings.HasPrefix(s.Package, pkg+"/")
+		bothClients := from == clientSide && levels[pkg] == clientSide && (pkg == "internal/client" || !strings.HasPrefix(s.Package, pkg+"/"))
 		if !bothClients && !mayImport(from, pkg, levels[pkg]) {
 			found = append(found, Finding{
 				s.at(spec),

@@ -1,0 +1,127 @@
+package delaystart
+
+import (
+	"context"
+	"hash/maphash"
+	"math"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/client"
+)
+
+// copiedTarget is what a partition of a promoted target says of its last deliveries.
+type copiedTarget struct {
+	*client.TopicIdentity
+	// cut is where the copy has ended. The mirror has copied all deliveries before since.
+	cut   int64
+	since time.Time
+	// ids are those of the targets whose deliveries the mirror may have missed.
+	ids []string
+	// last is the last delivery below cut, and lastSource its offset in the delay topic, or -1.
+	last       delivery
+	lastSource int64
+	// held has the hashes of all deliveries since then, by that offset.
+	held map[int64]uint64
+	// lastAgain has that offset for the last one from cut on with each key.
+	lastAgain map[uint64]int64
+	// Retention may have deleted the deliveries after last up to deletedMs, and compaction those up to compactedMs.
+	deletedMs, compactedMs int64
+	// emptied is set if no record below cut is left to show that.
+	emptied bool
+	// newest has the time of each key that was written after last, if the topic is compacted.
+	newest map[uint64]int64
+}
+
+// producerClocks is the default of message.timestamp.after.max.ms.
+const producerClocks = time.Hour
+
+func (t *copiedTarget) read(ctx context.Context, s *deliveredSearch) error {
+	promotion, _ := t.Former.LastPromotion()
+	t.cut, t.lastSource, t.held, t.newest = promotion.End(s.partition), -1, map[int64]uint64{}, map[uint64]int64{}
+	t.lastAgain, t.ids = map[uint64]int64{}, t.mirroredIDs(s.partition)
+	log, scans, err := client.OpenToEnd(ctx, s.client, s.Timeout, t.Name, []int32{s.partition})
+	if err != nil {
+		return err
+	}
+	log.Committed = true
+	p, tail := scans[0], *scans[0]
+	tail.End = min(t.cut, p.End)
+	const tailOffsets = 1000
+	err = log.Each(ctx, &tail, max(p.Start, tail.End-tailOffsets), func(r *kgo.Record) {
+		t.since = time.UnixMilli(min(r.Timestamp.UnixMilli(), time.Now().UnixMilli())).Add(-producerClocks - leaderClocks)
+	})
+	if err != nil {
+		return err
+	}
+	first, err := log.OffsetsSince(ctx, t.since.Add(-leaderClocks))
+	if err != nil {
+		return err
+	}
+	if t.emptied = t.cut > 0 && p.Start >= t.cut; t.emptied && t.Number("retention.ms") >= 0 {
+		t.deletedMs = time.Now().UnixMilli() - t.Number("retention.ms")
+	}
+	next := first[s.partition]
+	return log.Each(ctx, p, next, func(r *kgo.Record) {
+		switch ms := r.Timestamp.UnixMilli(); {
+		case r.Offset >= t.cut:
+		case next == p.Start && p.Start > 0:
+			t.deletedMs = ms
+		case r.Offset > next && t.Compacted():
+			t.compactedMs = max(t.compactedMs, ms)
+		}
+		next = r.Offset + 1
+		t.note(s, r)
+	})
+}
+
+// mirroredIDs leaves out a topic that this one was restored from, unless a failover may have cut its records short.
+// What it got after the restore point was dropped on purpose.
+func (t *copiedTarget) mirroredIDs(partition int32) []string {
+	ids, failover := []string{t.ID}, int64(math.MaxInt64)
+	for _, f := range t.Former {
+		if f.Promoted && f.Partial {
+			failover = f.End(partition)
+		}
+		if f.Promoted || f.End(partition) >= failover {
+			ids = append(ids, f.ID)
+		}
+	}
+	return ids
+}
+
+// note takes only what a leader has delivered for the last delivery. A redrive or an application may write a record again, with its headers.
+func (t *copiedTarget) note(s *deliveredSearch, r *kgo.Record) {
+	source, repeated := s.sourceOffset(t.TopicIdentity, r), false
+	if source >= 0 {
+		repeated, t.held[source] = t.held[source] == s.hash(r), s.hash(r)
+	}
+	switch {
+	case r.Attrs.IsControl():
+	case source >= 0 && r.Offset < t.cut && !repeated && slices.Contains(s.own.writers, r.ProducerID):
+		t.last, t.lastSource = delivery{ms: r.Timestamp.UnixMilli(), hash: s.hash(r)}, source
+		t.deletedMs, t.compactedMs = 0, 0
+		clear(t.newest)
+	case source >= 0 && r.Offset >= t.cut:
+		t.lastAgain[maphash.Bytes(s.seed, r.Key)] = source
+	case t.Compacted() && r.Offset >= t.cut:
+		t.newest[maphash.Bytes(s.seed, r.Key)] = math.MaxInt64
+	case t.Compacted():
+		t.newest[maphash.Bytes(s.seed, r.Key)] = r.Timestamp.UnixMilli()
+	}
+}
+
+// lacks is for a delivery after last. It is false if that went to another target, or may have been here.
+func (t *copiedTarget) lacks(c storedCheckpoint, r *lostRecord) bool {
+	if hash, delivered := t.held[r.due.Offset]; delivered && hash == r.hash {
+		return false
+	}
+	if c.targetID != "" && !slices.Contains(t.ids, c.targetID) || c.ms <= t.deletedMs {
+		return false
+	}
+	_, written := t.newest[r.key]
+	forgotten := c.ms < time.Now().UnixMilli()-t.Number("delete.retention.ms")
+	return c.ms > t.compactedMs || !written && !forgotten
+}

@@ -1,0 +1,31 @@
+package sites
+
+import (
+	"context"
+	"slices"
+
+	"ottla/internal/mirror/link"
+)
+
+// setGroupsBack comes before any tail is cut off. Package mirror says why.
+func (r *Reversal) setGroupsBack(ctx context.Context, tails []*tail, out *Reversed) error {
+	if !slices.ContainsFunc(tails, func(t *tail) bool { return t.Offsets > 0 }) {
+		return nil
+	}
+	result, err := CommandMirror(ctx, r.New, link.Command{Action: link.FirstPositions, Name: r.Name})
+	if err == nil && !r.DryRun {
+		planned := result.Notices
+		if result, err = CommandMirror(ctx, r.Old, link.Command{Action: link.SetBack, Name: r.Name, Positions: result.Positions}); err == nil {
+			result.Notices = slices.Concat(planned, result.Notices)
+		}
+	}
+	switch {
+	case lacksTruncation(err):
+		out.Notices = append(out.Notices, "with Ottla 0.4.0 on one side, groups here stay beyond the inputs of what is cut off, until they follow the other side")
+	case err != nil:
+		return err
+	default:
+		out.Notices = append(out.Notices, result.Notices...)
+	}
+	return nil
+}

@@ -1,0 +1,309 @@
+package sites
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/client"
+	"ottla/internal/config"
+	"ottla/internal/fetch"
+	"ottla/internal/mirror/link"
+	"ottla/internal/pattern"
+	"ottla/internal/xsync"
+)
+
+// Reversal makes the source of a mirror the mirror of the other side. Both must be Ottla.
+//
+//  1. Nothing may stand in the way of promoting the new side.
+//  2. The old side gets a mirror of the same name, which holds its topics: producers are refused.
+//  3. The new side is promoted, as far as it was not by a failover.
+//  4. What only the old side has is saved there, and cut off.
+//  5. The old side follows the new one, whose mirror is deleted.
+//
+// Each step finds what an earlier attempt has done.
+type Reversal struct {
+	Name string
+	// Old and New need MirrorOptions. ConnectOld and ConnectNew make further clients of them.
+	Old, New               *kgo.Client
+	ConnectOld, ConnectNew client.ConnectFunc
+	// From and Login are how the brokers of the old side reach the new one.
+	From    []string
+	Login   *link.Login
+	Exclude []string
+	// ActiveGroups and LocalOffsets are those of link.Command.
+	ActiveGroups, LocalOffsets, DryRun bool
+	// Wait is how long each obstacle may take to pass, and Timeout how long a request.
+	Wait, Timeout time.Duration
+
+	// onlyTails lets a dry run leave out step 1, whose obstacles a real one waits for.
+	onlyTails bool
+}
+
+// Reversed is the result of a Reversal, or its plan.
+type Reversed struct {
+	*link.Result
+	Saved []*SavedTopic `json:"saved"`
+	// Clashes are the ids under which the two sides have different schemas.
+	Clashes []int32 `json:"clashing_schema_ids,omitempty"`
+}
+
+// Run does all steps. With obstacles it returns a result that is not done.
+func (r *Reversal) Run(ctx context.Context) (*Reversed, error) {
+	back, forward, err := r.mirrors(ctx)
+	if err != nil {
+		return nil, err
+	}
+	out := &Reversed{Result: &link.Result{Topics: []string{}, Obstacles: []string{}, Notices: []string{}}, Saved: []*SavedTopic{}}
+	if forward != nil {
+		if err := r.changeSides(ctx, forward, out); err != nil || len(out.Obstacles) > 0 {
+			return out, err
+		}
+	} else if !slices.ContainsFunc(back.Topics, func(t link.Topic) bool { return t.State == config.Held }) {
+		out.Done, out.Notices = true, []string{"it did so before. For the other direction, exchange the two addresses"}
+		return out, nil
+	}
+	if r.DryRun {
+		return out, nil
+	}
+	if _, err := CommandMirror(ctx, r.Old, link.Command{Action: link.Release, Name: r.Name, Marked: markedCuts(forward)}); err != nil {
+		return out, err
+	}
+	if forward != nil {
+		out.Notices = append(out.Notices, r.keepFromPruning(ctx, forward)...)
+		deleted, err := CommandMirror(ctx, r.New, link.Command{Action: link.Delete, Name: r.Name})
+		if err != nil {
+			return out, err
+		}
+		if out.Obstacles = deleted.Obstacles; deleted.Done {
+			r.awaitDeletion(ctx)
+		}
+	}
+	out.Done = len(out.Obstacles) == 0
+	return out, nil
+}
+
+// markedCuts returns link.Command.Marked. forward may be nil.
+func markedCuts(forward *link.Status) map[string]map[int32]link.Cut {
+	all := map[string]map[int32]link.Cut{}
+	for _, t := range cmp.Or(forward, new(link.Status)).Topics {
+		marked := map[int32]link.Cut{}
+		for partition, cut := range t.Cuts {
+			if cut.Markers > 0 {
+				marked[int32(partition)], all[t.ID] = link.Cut{Offset: cut.Offset, Markers: cut.Markers}, marked
+			}
+		}
+	}
+	return all
+}
+
+// awaitDeletion waits until no broker of the new side names its mirror, which would stop the next reversal.
+func (r *Reversal) awaitDeletion(ctx context.Context) {
+	_ = fetch.Retry(ctx, r.Timeout, func() error { // this one is done in any case
+		if left, _ := DescribeMirror(ctx, r.New, r.Name); left != nil {
+			return &fetch.UnavailableError{Err: errors.New("a broker is behind")}
+		}
+		return nil
+	})
+}
+
+// keepFromPruning is for the topics that the new side's mirror has created. That has protected them so far.
+func (r *Reversal) keepFromPruning(ctx context.Context, forward *link.Status) (notices []string) {
+	var names []string
+	for _, t := range forward.Topics {
+		if !t.Own && !config.IsInternal(t.Name) {
+			names = append(names, t.Name)
+		}
+	}
+	for some := range slices.Chunk(names, configsAtOnce) {
+		altered, err := client.AlterConfigs(ctx, r.New, kmsg.ConfigResourceTypeTopic, some, client.ConfigChange{Set: map[string]string{config.PruneKeep: "true"}})
+		if err != nil || slices.ContainsFunc(altered, func(a client.AlteredResource) bool {
+			return a.Error != nil && a.Error.Code != "UNKNOWN_TOPIC_OR_PARTITION"
+		}) {
+			return []string{"'ottla apply --prune' on the other side deletes the topics that its mirror has created, unless the file lists them: export it again there"}
+		}
+	}
+	return nil
+}
+
+const configsAtOnce = 200
+
+// mirrors returns that of the old side and that of the new one. One of them may be nil.
+func (r *Reversal) mirrors(ctx context.Context) (back, forward *link.Status, _ error) {
+	var ids [2]string
+	var mirrors [2]*link.Status
+	for i, side := range []*kgo.Client{r.Old, r.New} {
+		meta, err := client.MetadataOf(ctx, side, []string{})
+		if err == nil {
+			ids[i] = client.Deref(meta.ClusterID)
+			mirrors[i], err = DescribeMirror(ctx, side, r.Name)
+		}
+		if errors.Is(err, ErrNoMirrors) {
+			return nil, nil, errors.New("a mirror can be reversed only between two clusters of this release of Ottla; 'ottla copy' works with any, without the offsets")
+		} else if err != nil {
+			return nil, nil, err
+		}
+	}
+	switch back, forward = mirrors[0], mirrors[1]; {
+	case forward != nil && forward.SourceID != ids[0]:
+		return nil, nil, fmt.Errorf("the mirror %s at --from copies the cluster %s, and this one is %s. "+
+			"If this one was emptied or restored, delete that mirror after its failover, and run 'ottla mirror create' here. "+
+			"Restored topics must be deleted first: save what the other side lacks with 'ottla copy'", r.Name, forward.SourceID, ids[0])
+	case back != nil && back.SourceID != ids[1]:
+		return nil, nil, fmt.Errorf("this cluster has a mirror %s of another cluster than that at --from", r.Name)
+	case forward != nil && back != nil && back.Promoted:
+		return nil, nil, fmt.Errorf("this cluster has a mirror %s that is promoted: if it is to follow the other side, delete that first", r.Name)
+	case forward == nil && back == nil:
+		return nil, nil, fmt.Errorf("the cluster at --from has no mirror %s: run the command on the old source, and name the mirror's cluster with --from", r.Name)
+	case forward == nil && back.Promoted:
+		return nil, nil, errors.New("this cluster is the promoted side: run the command on the old source, and name this one with --from")
+	}
+	return back, forward, nil
+}
+
+// changeSides is steps 1 to 4.
+func (r *Reversal) changeSides(ctx context.Context, forward *link.Status, out *Reversed) error {
+	promote := link.Command{Action: link.Promote, Name: r.Name, ActiveGroups: r.ActiveGroups, LocalOffsets: r.LocalOffsets, DryRun: true}
+	if err := r.patiently(ctx, out, func() (*link.Result, error) { return r.plan(ctx, forward, promote) }); err != nil || len(out.Obstacles) > 0 {
+		return err
+	}
+	hold, err := r.hold(ctx, forward, out)
+	if err != nil {
+		return err
+	}
+	if err := r.checkRecreation(ctx, forward, hold); err != nil {
+		return err
+	}
+	held, err := CommandMirror(ctx, r.Old, hold)
+	if err != nil {
+		return err
+	}
+	if out.Topics, out.Obstacles = client.List(hold.Topics), held.Obstacles; len(out.Obstacles) > 0 {
+		return nil
+	}
+	if promote.DryRun = r.DryRun; !r.DryRun {
+		if err := r.finishRecreations(ctx, hold); err != nil {
+			return fmt.Errorf("%w. %s", err, stillHeld)
+		}
+		promoted, err := Promote(ctx, r.New, promote, r.Wait)
+		if err != nil {
+			return fmt.Errorf("%w. %s", err, stillHeld)
+		}
+		if forward.Topics = promoted.Promoted; !promoted.Done {
+			out.Obstacles = append(ofOtherSide(promoted.Obstacles), stillHeld)
+			return nil
+		}
+	}
+	return r.cutOff(ctx, forward, hold, r.mustRecreate(ctx), out)
+}
+
+// plan is step 1.
+func (r *Reversal) plan(ctx context.Context, forward *link.Status, promote link.Command) (*link.Result, error) {
+	if r.onlyTails {
+		return new(link.Result), nil
+	}
+	result, err := CommandMirror(ctx, r.New, promote)
+	if err != nil {
+		return nil, err
+	}
+	acls, err := r.checkACLs(ctx, forward)
+	result.Obstacles, result.Notices = append(ofOtherSide(result.Obstacles), acls...), ofOtherSide(result.Notices)
+	return result, err
+}
+
+// ofOtherSide marks the lines in which "here" means the new side.
+func ofOtherSide(lines []string) []string {
+	for i, line := range lines {
+		lines[i] = "the cluster at --from says: " + line
+	}
+	return lines
+}
+
+const stillHeld = "The old side takes no records now. Repeat the command, or open its topics again with 'ottla mirror failover NAME'"
+
+// patiently repeats a plan until it has no obstacles, for at most Wait.
+func (r *Reversal) patiently(ctx context.Context, out *Reversed, plan func() (*link.Result, error)) error {
+	waiting, cancel := context.WithTimeout(ctx, r.Wait)
+	defer cancel()
+	for {
+		result, err := plan()
+		if err != nil {
+			return err
+		}
+		if out.Obstacles = result.Obstacles; len(out.Obstacles) == 0 || r.DryRun || !xsync.Sleep(waiting, promotionRetry) {
+			out.Notices = append(out.Notices, result.Notices...)
+			return nil
+		}
+	}
+}
+
+// hold returns the command of step 2. The mirror back selects what the forward one did.
+func (r *Reversal) hold(ctx context.Context, forward *link.Status, out *Reversed) (link.Command, error) {
+	s := forward.Settings
+	s.From, s.Exclude, s.Principals = r.From, slices.Concat(s.Exclude, r.Exclude), nil
+	s.Configs, s.Replicas = forward.Former.Configs, forward.Former.Replicas
+	for old, renamed := range forward.Principals {
+		if s.Principals == nil {
+			s.Principals = map[string]string{}
+		}
+		s.Principals[renamed] = min(old, cmp.Or(s.Principals[renamed], old))
+	}
+	c := link.Command{Action: link.Hold, Name: r.Name, Settings: &s, Login: r.Login, Replace: true, DryRun: r.DryRun}
+	c.Former, c.Promotions = link.Former{Configs: forward.Configs, Replicas: forward.Replicas}, map[string]link.Promotion{}
+	c.Kept, c.StandbyACLs, c.Home = forward.Sync.Kept, forward.Sync.StandbyACLs, !forward.Home
+	exist, errNew := topicIDs(ctx, r.New)
+	old, errOld := topicIDs(ctx, r.Old)
+	alone := map[string]string{}
+	for _, name := range slices.Sorted(maps.Keys(old)) {
+		switch {
+		case pattern.MatchAnyName(s.Exclude, name) && forward.Topic(name) != nil && exist[name] != "":
+			alone[name] = "it is excluded, so both sides take records for it and neither copies them. Let its clients use one side"
+		case !s.SelectsTopic(name):
+		case name == config.SchemasTopic && (exist[name] == "" || forward.Topic(name) != nil || !r.schemasFit(ctx)):
+		case exist[name] == "":
+			alone[name] = "only this cluster has it. It stays as it is, and has no copy until the next reversal"
+		case forward.Topic(name) == nil: // each side has created its own
+			c.Topics = append(c.Topics, name)
+		}
+	}
+	out.Notices = append(out.Notices, link.Lines("topic", alone)...)
+	for _, t := range forward.Topics {
+		if exist[t.Name] == "" || pattern.MatchAnyName(s.Exclude, t.Name) {
+			continue
+		}
+		if t.State != link.Promoted {
+			c.Promotions[t.Name] = link.Promotion{}
+		} else if t.Promotion != nil && t.ID == exist[t.Name] {
+			c.Promotions[t.Name] = *t.Promotion
+		}
+		if c.Topics = append(c.Topics, t.Name); !s.SelectsTopic(t.Name) && len(s.Topics) > 0 {
+			s.Topics = append(s.Topics, t.Name)
+		}
+	}
+	for _, name := range s.Topics {
+		if pattern.IsName(name) && exist[name] == "" {
+			s.Exclude = append(s.Exclude, name) // it was deleted on the new side, and stays as it is on the old one
+		}
+	}
+	return c, cmp.Or(errNew, errOld)
+}
+
+// topicIDs asks anew each time: an outdated id would make a topic look like another.
+func topicIDs(ctx context.Context, cl *kgo.Client) (map[string]string, error) {
+	meta, err := client.MetadataOf(ctx, cl, nil)
+	if err != nil {
+		return nil, err
+	}
+	ids := map[string]string{}
+	for _, t := range meta.Topics {
+		ids[client.Deref(t.Topic)] = client.FormatID(t.TopicID)
+	}
+	return ids, nil
+}
