@@ -19,7 +19,7 @@ import (
 var (
 	first     = flag.Uint64("first", 0, "the first seed")
 	sequences = flag.Int("sequences", 0, "the number of seeds; 0 means a few")
-	sites     = flag.Int("sites", 1, "2 gives the cluster a standby")
+	siteCount = flag.Int("sites", 1, "2 gives the cluster a standby")
 	without   = flag.String("without", "", "leave out these actions and writers, to look past a known fault")
 	noShrink  = flag.Bool("no-shrink", false, "report a failed sequence as it was drawn")
 	logDir    = flag.String("logs", "", "write the log of each failed sequence to this `folder`")
@@ -41,7 +41,7 @@ type search struct {
 }
 
 func TestSequences(t *testing.T) {
-	if *sites != 1 && *sites != 2 {
+	if *siteCount != 1 && *siteCount != 2 {
 		t.Fatal("-sites must be 1 or 2")
 	}
 	n := *sequences
@@ -53,7 +53,7 @@ func TestSequences(t *testing.T) {
 		for i := range uint64(n) {
 			t.Run(fmt.Sprint(*first+i), func(t *testing.T) {
 				t.Parallel()
-				s.run(t, leaveOut(Draw(*first+i, *sites == 2), strings.Split(*without, ",")))
+				s.run(t, leaveOut(Draw(*first+i, *siteCount == 2), strings.Split(*without, ",")))
 			})
 		}
 	})
@@ -79,7 +79,7 @@ func (s *search) run(t *testing.T, drawn Sequence) {
 		return
 	}
 	t.Errorf("%v\nThe application writes: %s. The operator has run:\n  %s\nTo repeat it: make operations SITES=%d FIRST=%d SEQUENCES=1",
-		result.Failure, strings.Join(drawn.Writers, ", "), strings.Join(result.Commands, "\n  "), *sites, drawn.Seed)
+		result.Failure, strings.Join(drawn.Writers, ", "), strings.Join(result.Commands, "\n  "), *siteCount, drawn.Seed)
 	if *logDir != "" {
 		name := filepath.Join(*logDir, fmt.Sprintf("operations-%d.log", drawn.Seed))
 		if err := errors.Join(os.MkdirAll(*logDir, 0o755), os.WriteFile(name, []byte(result.Log), 0o644)); err != nil {
@@ -115,7 +115,7 @@ func (s *search) add(result Result) bool {
 const enoughForAll = 1000
 
 func (s *search) checkOrders(t *testing.T, n int) {
-	table, least, actions := "", n, actionsFor(*sites == 2)
+	table, least, actions := "", n, actionsFor(*siteCount == 2)
 	for _, earlier := range actions {
 		table += fmt.Sprintf("\n%-16s", earlier.name)
 		for _, later := range actions {
@@ -132,7 +132,7 @@ func (s *search) checkOrders(t *testing.T, n int) {
 
 func (s *search) checkCommands(t *testing.T, n int) {
 	lines := slices.Collect(maps.Keys(s.commands))
-	for _, command := range commandsOf(actionsFor(*sites == 2)) {
+	for _, command := range commandsOf(actionsFor(*siteCount == 2)) {
 		if n >= enoughForAll && !slices.ContainsFunc(lines, func(line string) bool { return strings.HasPrefix(line, "ottla "+command+" ") }) {
 			t.Errorf("an action lists %s, and none has run it", command)
 		}
