@@ -68,6 +68,9 @@ func writeLag(w io.Writer, lag client.GroupLag) {
 	if deleted := lag.Lag - lag.RetainedLag; deleted > 0 {
 		fmt.Fprintf(w, "  records deleted before the group read them: %d (they are not in the lag)\n", deleted)
 	}
+	if lag.UnknownAge > 0 {
+		fmt.Fprintf(w, "  partitions whose next record could not be read: %d (the real age may be higher; check rights and quotas)\n", lag.UnknownAge)
+	}
 	if lag.Uncommitted > 0 {
 		fmt.Fprintf(w, "  partitions without a commit: %d (their records are not in the lag)\n", lag.Uncommitted)
 	}

@@ -24,6 +24,7 @@ type GroupLag struct {
 	LagSeconds  float64        `json:"lag_seconds"`  // of the partition that is furthest behind
 	Uncommitted int            `json:"partitions_without_commit"`
 	Unknown     int            `json:"partitions_with_unknown_lag"` // they have no leader
+	UnknownAge  int            `json:"partitions_with_unknown_age"` // their next record could not be read
 	BeyondEnd   int            `json:"partitions_beyond_end"`       // the group would skip their next records
 	Partitions  []PartitionLag `json:"partitions"`
 	Error       *Problem       `json:"error,omitempty"`
@@ -192,6 +193,8 @@ func (lag *GroupLag) add(rows map[Partition]*PartitionLag) {
 		}
 		if row.LagSeconds != nil {
 			lag.LagSeconds = max(lag.LagSeconds, *row.LagSeconds)
+		} else if row.Lag != nil {
+			lag.UnknownAge++
 		}
 	}
 	if lag.BeyondEnd > 0 {

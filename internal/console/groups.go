@@ -57,7 +57,7 @@ func (c *call) showLag() error {
 		c.shareTabs()
 	}
 	age := ageCell(&g.LagSeconds)
-	if g.BeyondEnd > 0 {
+	if g.BeyondEnd > 0 || g.UnknownAge > 0 {
 		age = ageCell(nil)
 	}
 	c.addFacts([]fact{{"TYPE", textCell(g.Type)}, {"STATE", stateCell(g.State)}, {"LAG", lagCell(g.RetainedLag)}, {"AGE", age}})
