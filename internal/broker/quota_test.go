@@ -262,3 +262,23 @@ func TestAlteredConnectionLimits(t *testing.T) {
 		s.expect("a second connection of the address", plain(), "")
 	})
 }
+
+// Releases before 0.6.0 take an answer without records and without a throttle time for the end of the log.
+func TestAFetchSaysThatItWasThrottledAfterTheDebtIsPaid(t *testing.T) {
+	t.Parallel()
+	bubble(t, func(t *testing.T, w *world) {
+		n := w.start()
+		defer w.close(n)
+		c := w.connect(n)
+		c.mustCreate("t", 1)
+		c.mustProduce("t", 0, strings.Repeat("x", 3000))
+		c.setQuota("client-id", "consumer_byte_rate", 1000)
+		_, debt := c.fetchOnce("t")
+		req := kmsg.NewPtrFetchRequest()
+		req.MinBytes, req.MaxWaitMillis = 1, debt+100
+		protocol.AddToFetch(req, protocol.FetchFrom{Topic: "t", LeaderEpoch: -1, MaxBytes: 1 << 20})
+		if a := protocol.JudgeFetch(req, ask[*kmsg.FetchResponse](w.connect(n), 12, req))[0]; !a.Throttled() {
+			t.Errorf("after a debt of %d ms: %+v", debt, a)
+		}
+	})
+}

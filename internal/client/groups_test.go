@@ -81,10 +81,10 @@ func TestChoose(t *testing.T) {
 	}
 	committed := map[Partition]int64{{"b", 1}: 3}
 	for want, r := range map[string]OffsetReset{
-		"[{b 1}]":       {},
-		"[{a 0} {a 1}]": {Topics: map[string][]int32{"a": nil}},
-		"[{a 1} {b 0}]": {Topics: map[string][]int32{"a": {1, 1}, "b": {0}}},
-		"[{a 0} {b 1}]": {Fixed: map[Partition]int64{{"b", 1}: 1, {"a", 0}: 1}},
+		"[b [1]]":       {},
+		"[a [0] a [1]]": {Topics: map[string][]int32{"a": nil}},
+		"[a [1] b [0]]": {Topics: map[string][]int32{"a": {1, 1}, "b": {0}}},
+		"[a [0] b [1]]": {Fixed: map[Partition]int64{{"b", 1}: 1, {"a", 0}: 1}},
 	} {
 		if got, err := r.choose(ends, committed); err != nil || fmt.Sprint(got) != want {
 			t.Errorf("%v, %v; want %s", got, err, want)

@@ -65,7 +65,6 @@ func TestACopyIsWholeUnderAQuota(t *testing.T) {
 					r.LimitAll(quota, rate)
 					copied, err := client.Copy(r.Context(), r.Connect, r.Connect, client.CopyOptions{Source: "from", Target: "to", Span: everything, Timeout: 5 * time.Second})
 					r.Check(nil, err)
-					r.Log(copied.Seconds, float64(records)*1e5/rate)
 					r.LimitAll(quota, 1e9)
 					if got := len(r.Committed("to")); got != records || !copied.Complete {
 						r.Errorf("copied %d of %d records: %+v", got, records, copied)
