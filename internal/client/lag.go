@@ -4,7 +4,6 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -88,19 +87,23 @@ func (lag *GroupLag) measure(ctx context.Context, cl *kgo.Client, g Group, withS
 		return err
 	}
 	rows := lagRows(g, committed)
-	starts, ends, err := boundsOf(ctx, kadm.NewClient(cl), rows)
+	topics, err := topicsOfRows(ctx, cl, rows)
 	if err != nil {
 		return err
 	}
-	ends.Each(func(end kadm.ListedOffset) { // the other partitions of the group's topics
-		if p := (Partition{Topic: end.Topic, Number: end.Partition}); rows[p] == nil && p.Number >= 0 {
+	starts, ends, err := boundsOfLed(ctx, cl, topics)
+	if err != nil {
+		return err
+	}
+	for p := range ends { // the other partitions of the group's topics
+		if rows[p] == nil {
 			rows[p] = &PartitionLag{Topic: p.Topic, Partition: p.Number}
 		}
-	})
+	}
 	behind := map[Partition]int64{}
 	for p, row := range rows {
-		end, ok := ends.Lookup(p.Topic, p.Number)
-		if !ok || end.Err != nil {
+		end, ok := ends[p]
+		if !ok {
 			continue // the topic is gone, or has no leader now
 		}
 		row.End = &end.Offset
@@ -111,7 +114,7 @@ func (lag *GroupLag) measure(ctx context.Context, cl *kgo.Client, g Group, withS
 		if exact, ok := shareLags[p]; ok && exact >= 0 {
 			records = exact
 		}
-		row.Lag, row.RetainedLag = &records, new(retainedLag(records, starts[p.Topic][p.Number].Offset, end.Offset))
+		row.Lag, row.RetainedLag = &records, new(retainedLag(records, starts[p].Offset, end.Offset))
 		if *row.RetainedLag > 0 {
 			behind[p] = *row.Committed
 		} else {
@@ -157,23 +160,15 @@ func lagRows(g Group, committed kadm.OffsetResponses) map[Partition]*PartitionLa
 	return rows
 }
 
-// boundsOf fetches the start and end offsets of partitions. It omits those not found.
-func boundsOf(ctx context.Context, admin *kadm.Client, rows map[Partition]*PartitionLag) (starts, ends kadm.ListedOffsets, err error) {
-	topics := map[string]bool{}
+func topicsOfRows(ctx context.Context, cl *kgo.Client, rows map[Partition]*PartitionLag) (kadm.TopicDetails, error) {
+	var topics kadm.TopicsSet
 	for p := range rows {
-		topics[p.Topic] = true
+		topics.Add(p.Topic)
 	}
-	if len(topics) == 0 {
-		return nil, nil, nil
+	if len(topics) == 0 { // none would mean all
+		return nil, nil
 	}
-	names := slices.Sorted(maps.Keys(topics))
-	var asking sync.WaitGroup                                               // each request may wait for a partition without a leader
-	asking.Go(func() { starts, _ = admin.ListStartOffsets(ctx, names...) }) // without a start all of the lag counts
-	ends, err = admin.ListEndOffsets(ctx, names...)
-	if asking.Wait(); err != nil && !isPartial(err) {
-		return nil, nil, err
-	}
-	return starts, ends, nil
+	return kadm.NewClient(cl).ListTopicsWithInternal(ctx, topics.Topics()...)
 }
 
 func (lag *GroupLag) add(rows map[Partition]*PartitionLag) {

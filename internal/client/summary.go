@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/fetch"
 	"ottla/internal/health"
 )
 
@@ -73,7 +74,7 @@ func (s *Summary) askTopics(ctx context.Context, cl *kgo.Client) error {
 		return err
 	}
 	s.Brokers = len(metadata.Brokers)
-	led := map[int32][]kmsg.ListOffsetsRequestTopic{}
+	led := map[int32][]Partition{}
 	for _, t := range metadata.Topics {
 		if t.Topic != nil && len(t.Partitions) > 0 {
 			s.addTopic(*t.Topic, t.Partitions, led)
@@ -85,19 +86,15 @@ func (s *Summary) askTopics(ctx context.Context, cl *kgo.Client) error {
 		sum := answers.Sum()
 		s.Bucket, s.Findings = &sum.Bucket, append(sum.Warnings, answers.Failed()...)
 	})
-	for leader, topics := range led {
-		leaders.Go(func() {
-			const latest, earliest = -1, -2
-			s.askOffsets(ctx, cl.Broker(int(leader)), topics, latest, func(t *TopicSummary) []int64 { return t.Ends })
-			s.askOffsets(ctx, cl.Broker(int(leader)), topics, earliest, func(t *TopicSummary) []int64 { return t.starts })
-		})
+	for leader, partitions := range led {
+		leaders.Go(func() { s.askOffsets(ctx, cl.Broker(int(leader)), partitions) })
 	}
 	leaders.Wait()
 	return nil
 }
 
-// addTopic counts a topic, and adds each partition to the request to its leader.
-func (s *Summary) addTopic(name string, partitions []kmsg.MetadataResponseTopicPartition, led map[int32][]kmsg.ListOffsetsRequestTopic) {
+// addTopic counts a topic, and adds each partition to the list of its leader.
+func (s *Summary) addTopic(name string, partitions []kmsg.MetadataResponseTopicPartition, led map[int32][]Partition) {
 	s.Topics[name] = &TopicSummary{Replicas: len(partitions[0].Replicas), Ends: slices.Repeat([]int64{-1}, len(partitions)), starts: make([]int64, len(partitions))}
 	s.Partitions += len(partitions)
 	for _, p := range partitions {
@@ -108,15 +105,7 @@ func (s *Summary) addTopic(name string, partitions []kmsg.MetadataResponseTopicP
 			s.Offline++
 			continue
 		}
-		topics := led[p.Leader]
-		if len(topics) == 0 || topics[len(topics)-1].Topic != name {
-			topics = append(topics, kmsg.ListOffsetsRequestTopic{Topic: name})
-		}
-		asked := kmsg.NewListOffsetsRequestTopicPartition()
-		asked.Partition = p.Partition
-		last := &topics[len(topics)-1]
-		last.Partitions = append(last.Partitions, asked)
-		led[p.Leader] = topics
+		led[p.Leader] = append(led[p.Leader], Partition{Topic: name, Number: p.Partition})
 	}
 }
 
@@ -128,25 +117,13 @@ func (s *Summary) end(topic string, partition int32) *int64 {
 	return nil
 }
 
-// askOffsets stores the offsets that a leader has for a timestamp.
-func (s *Summary) askOffsets(ctx context.Context, leader *kgo.Broker, topics []kmsg.ListOffsetsRequestTopic, timestamp int64, into func(*TopicSummary) []int64) {
-	req := kmsg.NewPtrListOffsetsRequest()
-	for _, t := range topics {
-		t.Partitions = slices.Clone(t.Partitions)
-		for i := range t.Partitions {
-			t.Partitions[i].Timestamp = timestamp
-		}
-		req.Topics = append(req.Topics, t)
-	}
-	resp, err := req.RequestWith(ctx, leader)
-	if err != nil {
-		return
-	}
-	for _, t := range resp.Topics {
-		for _, p := range t.Partitions {
-			if s.end(t.Topic, p.Partition) != nil && p.ErrorCode == 0 {
-				into(s.Topics[t.Topic])[p.Partition] = p.Offset
-			}
+// askOffsets stores what a leader tells. The other ends stay unknown.
+func (s *Summary) askOffsets(ctx context.Context, leader *kgo.Broker, partitions []Partition) {
+	ends, _ := fetch.ListOffsets(ctx, leader, fetch.At(fetch.Latest, partitions...), false)
+	starts, _ := fetch.ListOffsets(ctx, leader, fetch.At(fetch.Earliest, partitions...), false)
+	for p, listed := range ends {
+		if end := s.end(p.Topic, p.Number); end != nil {
+			*end, s.Topics[p.Topic].starts[p.Number] = listed.Offset, starts[p].Offset
 		}
 	}
 }

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"encoding/base64"
+	"errors"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -93,14 +94,11 @@ func DescribeTopics(ctx context.Context, cl *kgo.Client, names []string) ([]Topi
 
 // describeMore fetches offsets and configs. A partition without a leader has no
 // offsets, which is not an error here.
-func describeMore(ctx context.Context, cl *kgo.Client, topics kadm.TopicDetails, names []string) (starts, ends kadm.ListedOffsets, set map[string]map[string]string, err error) {
+func describeMore(ctx context.Context, cl *kgo.Client, topics kadm.TopicDetails, names []string) (starts, ends listedOffsets, set map[string]map[string]string, err error) {
 	if len(names) == 0 {
 		return nil, nil, nil, nil
 	}
-	if starts, err = offsetsOfLed(ctx, cl, topics, fetch.Earliest); err != nil {
-		return nil, nil, nil, err
-	}
-	if ends, err = offsetsOfLed(ctx, cl, topics, fetch.Latest); err != nil {
+	if starts, ends, err = boundsOfLed(ctx, cl, topics); err != nil {
 		return nil, nil, nil, err
 	}
 	configs, err := kadm.NewClient(cl).DescribeTopicConfigs(ctx, names...)
@@ -119,42 +117,25 @@ func describeMore(ctx context.Context, cl *kgo.Client, topics kadm.TopicDetails,
 	return starts, ends, set, nil
 }
 
-// offsetsOfLed lists an offset of each partition that has a leader. kadm would retry the others
-// and then fail.
-func offsetsOfLed(ctx context.Context, cl *kgo.Client, topics kadm.TopicDetails, timestamp int64) (kadm.ListedOffsets, error) {
-	req, offsets := kmsg.NewPtrListOffsetsRequest(), kadm.ListedOffsets{}
-	for _, t := range topics.Sorted() {
-		asked := kmsg.ListOffsetsRequestTopic{Topic: t.Topic}
-		for _, p := range t.Partitions.Sorted() {
-			if p.Leader >= 0 {
-				asked.Partitions = append(asked.Partitions, kmsg.ListOffsetsRequestTopicPartition{Partition: p.Partition, CurrentLeaderEpoch: -1, Timestamp: timestamp})
-			}
+type listedOffsets = map[Partition]fetch.Listed
+
+// boundsOfLed lists the start and end of each partition whose leader tells them.
+func boundsOfLed(ctx context.Context, cl *kgo.Client, topics kadm.TopicDetails) (starts, ends listedOffsets, _ error) {
+	var led []Partition
+	topics.EachPartition(func(p kadm.PartitionDetail) {
+		if p.Leader >= 0 {
+			led = append(led, Partition{Topic: p.Topic, Number: p.Partition})
 		}
-		if offsets[t.Topic] = map[int32]kadm.ListedOffset{}; asked.Partitions != nil {
-			req.Topics = append(req.Topics, asked)
-		}
+	})
+	starts, _ = fetch.ListOffsets(ctx, cl, fetch.At(fetch.Earliest, led...), false)
+	ends, err := fetch.ListOffsets(ctx, cl, fetch.At(fetch.Latest, led...), false)
+	if len(ends) > 0 || errors.As(err, new(*kerr.Error)) { // a leader has gone meanwhile
+		err = nil
 	}
-	if req.Topics == nil {
-		return offsets, nil
-	}
-	for _, shard := range cl.RequestSharded(ctx, req) {
-		if kerr.IsRetriable(shard.Err) {
-			continue // the leader has gone meanwhile
-		} else if shard.Err != nil {
-			return nil, shard.Err
-		}
-		for _, t := range shard.Resp.(*kmsg.ListOffsetsResponse).Topics {
-			for _, p := range t.Partitions {
-				if of, asked := offsets[t.Topic]; asked {
-					of[p.Partition] = kadm.ListedOffset{Offset: p.Offset, Err: kerr.ErrorForCode(p.ErrorCode)}
-				}
-			}
-		}
-	}
-	return offsets, nil
+	return starts, ends, err
 }
 
-func describeTopic(t kadm.TopicDetail, starts, ends kadm.ListedOffsets, configs map[string]string) Topic {
+func describeTopic(t kadm.TopicDetail, starts, ends listedOffsets, configs map[string]string) Topic {
 	d := Topic{Name: t.Topic, Internal: t.IsInternal, Partitions: []PartitionDetail{}, Configs: configs, Error: NewProblem(t.Err, "")}
 	if configs == nil {
 		d.Configs = map[string]string{}
@@ -172,8 +153,8 @@ func describeTopic(t kadm.TopicDetail, starts, ends kadm.ListedOffsets, configs 
 	return d
 }
 
-func listed(offsets kadm.ListedOffsets, p kadm.PartitionDetail) int64 {
-	if o, ok := offsets.Lookup(p.Topic, p.Partition); ok && o.Err == nil {
+func listed(offsets listedOffsets, p kadm.PartitionDetail) int64 {
+	if o, ok := offsets[Partition{Topic: p.Topic, Number: p.Partition}]; ok {
 		return o.Offset
 	}
 	return -1

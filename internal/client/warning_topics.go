@@ -7,7 +7,6 @@ import (
 	"slices"
 
 	"ottla/internal/config"
-	"ottla/internal/fetch"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -82,11 +81,7 @@ func storedRecords(ctx context.Context, cl *kgo.Client, topic string, only []int
 	if err != nil {
 		return 0, err
 	}
-	starts, err := offsetsOfLed(ctx, cl, topics, fetch.Earliest)
-	if err != nil {
-		return 0, err
-	}
-	ends, err := offsetsOfLed(ctx, cl, topics, fetch.Latest)
+	starts, ends, err := boundsOfLed(ctx, cl, topics)
 	if err != nil {
 		return 0, err
 	}

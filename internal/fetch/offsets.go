@@ -24,6 +24,7 @@ const (
 type Listed struct{ Offset, Timestamp int64 }
 
 // ListOffsets asks for a timestamp in each partition. It needs no leader for the other partitions of their topics.
+// With an error it still returns the partitions that were answered.
 func ListOffsets(ctx context.Context, from kmsg.Requestor, times map[Partition]int64, committed bool) (map[Partition]Listed, error) {
 	found, byTopic := map[Partition]Listed{}, map[string][]kmsg.ListOffsetsRequestTopicPartition{}
 	if len(times) == 0 {
@@ -38,18 +39,20 @@ func ListOffsets(ctx context.Context, from kmsg.Requestor, times map[Partition]i
 		req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: topic, Partitions: partitions})
 	}
 	resp, err := req.RequestWith(ctx, from) // if one leader fails, the response has the others
+	refusals := map[Partition]error{}
 	for _, t := range cmp.Or(resp, new(kmsg.ListOffsetsResponse)).Topics {
 		for _, got := range t.Partitions {
 			p := Partition{t.Topic, got.Partition}
-			if err := kerr.ErrorForCode(got.ErrorCode); err != nil {
-				return nil, MayPass(fmt.Errorf("%s: %w", p, err))
+			if got.ErrorCode == 0 {
+				found[p] = Listed{got.Offset, got.Timestamp}
+			} else {
+				refusals[p] = kerr.ErrorForCode(got.ErrorCode)
 			}
-			found[p] = Listed{got.Offset, got.Timestamp}
 		}
 	}
 	for p := range times {
 		if _, answered := found[p]; !answered {
-			return nil, MayPass(fmt.Errorf("%s: %w", p, cmp.Or(err, errors.New("the leader has answered without the partition"))))
+			return found, MayPass(fmt.Errorf("%s: %w", p, cmp.Or(refusals[p], err, errors.New("the leader has answered without the partition"))))
 		}
 	}
 	return found, nil
