@@ -344,6 +344,34 @@ func TestDelegationTokens(t *testing.T) {
 	}, "delegation.token.expiry.time.ms=20000", "delegation.token.expiry.check.interval.ms=60000")
 }
 
+// Unlike Go's client, browsers, curl and Java accept session tickets by default.
+func TestHTTPSWithSessionTickets(t *testing.T) {
+	t.Parallel()
+	for clientAuth, resumes := range map[string]bool{"none": true, "requested": false} {
+		for _, version := range []uint16{tls.VersionTLS12, tls.VersionTLS13} {
+			withSecurity(t, func(t *testing.T, s *secured) {
+				s.start(1)
+				settings := s.settings().TLS
+				settings.MaxVersion, settings.ClientSessionCache = version, tls.NewLRUClientSessionCache(1)
+				transport := &http.Transport{TLSClientConfig: settings, DisableKeepAlives: true, DialContext: s.outside.Dial}
+				get := func(what string, resumed bool) {
+					t.Helper()
+					req, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "https://n1:9644/livez", nil)
+					resp, err := transport.RoundTrip(req)
+					s.world(1).must(err)
+					defer resp.Body.Close()
+					s.expect(what, fmt.Sprint(resp.StatusCode, resp.TLS.DidResume), fmt.Sprint(200, resumed))
+				}
+				get("the first connection", false)
+				get("the second connection", resumes)
+				s.write(1, "/key.pem", s.ca.KeyStore("admin", 50, "n1"))
+				time.Sleep(21 * time.Second)
+				get("after a reload", false)
+			}, "ottla.http.listener=:9644", "ottla.http.tls=true", "listener.name.http.ssl.client.auth="+clientAuth)
+		}
+	}
+}
+
 func TestHTTPLogins(t *testing.T) {
 	t.Parallel()
 	withSecurity(t, func(t *testing.T, s *secured) {

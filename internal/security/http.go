@@ -38,7 +38,7 @@ func (n *Node) HTTPS() *tls.Config {
 	if n.https == nil {
 		return nil
 	}
-	return &tls.Config{SessionTicketsDisabled: true, GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return n.https.TLS(), nil }}
+	return &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return n.https.TLS(), nil }}
 }
 
 // Authenticate returns who has sent an HTTP request: by the header Authorization

@@ -33,6 +33,8 @@ func forServer(c *tls.Config, s Settings, trust *store) error {
 	case "requested":
 		c.ClientAuth = tls.VerifyClientCertIfGiven
 	default:
+		// HTTPS would otherwise take the ticket keys of its outer configuration, which outlast a reload.
+		c.WrapSession, c.UnwrapSession = c.EncryptTicket, c.DecryptTicket
 		return nil
 	}
 	if c.ClientCAs = trust.pool(); c.ClientCAs == nil {
