@@ -1,13 +1,16 @@
 package broker
 
 import (
+	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/group"
 	"ottla/internal/protocol"
+	"ottla/internal/record"
 	"ottla/internal/txn"
 )
 
@@ -38,6 +41,15 @@ func (r *replicaSet) electBehind(topic string) {
 	r.await("the election", func() bool { return r.image().TopicByName(topic).Partition(0).Leader == 2 })
 }
 
+// wantCommitRefused also starts the producer again.
+func (x *transactor) wantCommitRefused() {
+	x.Helper()
+	if code := x.end(true); code != protocol.ProducerFenced && code != protocol.InvalidTxnState {
+		x.Fatalf("the commit got %v", code)
+	}
+	x.initialize()
+}
+
 func TestAbortStaysAnAbortAfterAnUncleanElection(t *testing.T) {
 	t.Parallel()
 	for _, old := range []bool{false, true} {
@@ -45,24 +57,23 @@ func TestAbortStaysAnAbortAfterAnUncleanElection(t *testing.T) {
 			beforeUnclean(t, "a", old, func(r *replicaSet, x *transactor) {
 				x.ok(x.end(false))
 				x.wantRead("a")
-				want := []string{"2"}
 				if nextIsOpen {
 					x.work(2)
-					want = nil
 				}
-				if r.electBehind("a"); !nextIsOpen {
-					x.work(2)
+				r.electBehind("a")
+				if x.wantRead("a"); nextIsOpen {
+					x.wantCommitRefused()
 				}
+				x.work(3)
 				x.ok(x.end(true))
-				x.wantRead("b", "2")
-				x.wantRead("a", want...)
+				x.wantRead("a", "3")
+				x.wantRead("b", "3")
 				if told := r.findingsOf(2); !strings.Contains(told, "[transactions_aborted]") {
 					r.Errorf("health says: %s", told)
 				}
-				r.await("the end of the recovery", func() bool {
-					p := r.image().TopicByName("a").Partition(0)
-					return !p.Recovering && len(p.LastKnownELR) == 0
-				})
+				if r.awaitRecovered("a"); len(r.image().TopicByName("a").Partition(0).LastKnownELR) > 0 {
+					r.Error("the last leader is still recorded")
+				}
 			})
 		}
 	}
@@ -70,41 +81,92 @@ func TestAbortStaysAnAbortAfterAnUncleanElection(t *testing.T) {
 
 func TestUncleanElectionKeepsATransactionThatItsCoordinatorKnows(t *testing.T) {
 	t.Parallel()
-	for _, ended := range []bool{false, true} {
-		beforeUnclean(t, "a", false, func(r *replicaSet, x *transactor) {
-			if ended {
-				x.ok(x.end(true))
-				x.wantRead("a", "1")
+	for _, topic := range []string{"a", group.Topic} {
+		for _, old := range []bool{false, true} {
+			for _, commit := range []string{"before", "without a leader", "after"} {
+				t.Run(fmt.Sprintf("%s, old %t, commit %s", topic, old, commit), func(t *testing.T) {
+					beforeUnclean(t, topic, old, func(r *replicaSet, x *transactor) {
+						if commit == "before" {
+							x.ok(x.end(true))
+							x.wantDone("1")
+						}
+						if r.stop(1); commit == "without a leader" {
+							x.ok(x.end(true))
+						}
+						r.start(2)
+						if r.awaitRecovered(topic); commit == "after" {
+							x.ok(x.end(true))
+						}
+						x.work(2)
+						x.ok(x.end(false))
+						x.wantDone("1")
+						if told := r.findingsOf(2); strings.Contains(told, "[transactions_aborted]") {
+							r.Errorf("health says: %s", told)
+						}
+					})
+				})
 			}
-			if r.electBehind("a"); !ended {
-				x.ok(x.end(true))
+		}
+	}
+}
+
+func (r *replicaSet) awaitRecovered(topic string) {
+	r.await("the end of the recovery", func() bool {
+		p := r.image().TopicByName(topic).Partition(0)
+		return p.Leader == 2 && !p.Recovering
+	})
+}
+
+// Neither a coordinator that is down nor a restart of the new leader decides a transaction.
+func TestUncleanLeaderWaitsForTheCoordinator(t *testing.T) {
+	t.Parallel()
+	for _, aborted := range []bool{false, true} {
+		beforeUnclean(t, "a", true, func(r *replicaSet, x *transactor) {
+			want := []string{"1", "plain", "2"}
+			if aborted {
+				x.ok(x.end(false))
+				x.wantRead("a")
+				want = want[1:]
 			}
+			r.stop(3)
+			r.electBehind("a")
+			r.kill(2)
+			r.start(2)
+			b := record.NewBuilder(record.BuilderOptions{})
+			b.Append(time.Now().UnixMilli(), nil, []byte("plain"))
+			batch, _ := b.Build()
+			x.ok(x.retry(func() int16 {
+				return ask[*kmsg.ProduceResponse](x.leader("a"), 11, produceOf("a", 0, -1, batch)).Topics[0].Partitions[0].ErrorCode
+			}))
+			warns := func() bool { return strings.Contains(r.findingsOf(2), "[transactions_undecided]") }
+			r.await("the finding", warns)
+			r.start(3)
+			r.awaitRecovered("a")
 			x.work(2)
-			x.ok(x.end(false))
-			x.wantRead("a", "1")
-			if told := r.findingsOf(2); strings.Contains(told, "[transactions_aborted]") {
-				r.Errorf("health says: %s", told)
-			}
+			x.ok(x.end(true))
+			x.wantRead("a", want...)
+			r.await("the end of the finding", func() bool { return !warns() })
 		})
 	}
 }
 
-// Neither a coordinator that is down nor a restart of the new leader lets the abort be forgotten.
-func TestUncleanLeaderAbortsWithoutTheCoordinator(t *testing.T) {
+func TestLastLeaderShowsWhetherAnElectionLostRecords(t *testing.T) {
 	t.Parallel()
-	beforeUnclean(t, "a", true, func(r *replicaSet, x *transactor) {
-		x.ok(x.end(false))
-		x.wantRead("a")
-		r.stop(3)
-		r.electBehind("a")
-		r.kill(2)
-		r.start(2)
-		r.await("the end of the recovery", func() bool { return !r.image().TopicByName("a").Partition(0).Recovering })
-		r.start(3)
-		x.work(2)
-		x.ok(x.end(true))
-		x.wantRead("a", "2")
-	})
+	for _, lost := range []bool{false, true} {
+		beforeUnclean(t, "a", true, func(r *replicaSet, x *transactor) {
+			if lost {
+				x.work(2)
+			}
+			r.electBehind("a")
+			x.ok(x.end(false)) // the new leader's log grows
+			x.wantRead("a")
+			r.start(1)
+			r.await("the full ISR", func() bool { return len(r.image().TopicByName("a").Partition(0).ISR) == 2 })
+			if told := r.findingsOf(2); strings.Contains(told, "[unclean_election]") != lost {
+				r.Errorf("lost %t, and health says: %s", lost, told)
+			}
+		})
+	}
 }
 
 func TestAbortedOffsetsStayAbortedAfterAnUncleanElection(t *testing.T) {
@@ -113,6 +175,7 @@ func TestAbortedOffsetsStayAbortedAfterAnUncleanElection(t *testing.T) {
 		x.ok(x.end(false))
 		r.wantCommitted("g", "a", -1)
 		r.electBehind(group.Topic)
+		r.awaitRecovered(group.Topic)
 		req := &kmsg.AddOffsetsToTxnRequest{TransactionalID: "x", ProducerID: x.ID, ProducerEpoch: x.Epoch, Group: "g"}
 		x.ok(x.retry(func() int16 { return ask[*kmsg.AddOffsetsToTxnResponse](x.leader(txn.Topic), 4, req).ErrorCode }))
 		x.ok(x.end(true))
@@ -163,6 +226,7 @@ func TestAbortStaysAnAbortOnAnOlderCopy(t *testing.T) {
 		r.stop(2)
 		r.setDisk(2, older)
 		r.start(2)
+		r.awaitRecovered("c")
 		x.add("c")
 		x.ok(x.produce("c", "good"))
 		x.ok(x.end(true))

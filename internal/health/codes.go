@@ -189,6 +189,9 @@ var (
 	TransactionsAborted = Define(OfNode, "transactions_aborted",
 		"Within the last hour, the leader of an unclean election aborted transactions whose end it could not learn.",
 		"Check whether their records are missed. See [transactions after a loss](replication.md#transactions-after-a-loss-of-records).")
+	TransactionsUndecided = Define(OfNode, "transactions_undecided",
+		"The leader of an unclean election has waited 15 seconds for the transaction coordinators, and refuses transactional writes.",
+		"Bring back the replicas of `__transaction_state`. See [transactions after a loss](replication.md#transactions-after-a-loss-of-records).")
 	DelayPaused = Define(OfNode, "delay_paused",
 		"Delay topics are paused.",
 		"Resume them with `ottla delay start`.")

@@ -39,7 +39,7 @@ func (p *Partition) Append(records []byte, o AppendOptions) (storage.Appended, e
 // written before its leader epoch. In another epoch it writes nothing.
 // Additional errors: ErrFencedLeaderEpoch, ErrUnknownLeaderEpoch.
 func (p *Partition) AppendInEpoch(leaderEpoch int32, records []byte, o AppendOptions) (storage.Appended, error) {
-	epoch, err := p.beginAppend(leaderEpoch, o.Acks, writerOf(o))
+	epoch, err := p.beginAppend(leaderEpoch, o.Acks, writerOf(records, o))
 	if err != nil {
 		p.countAppend(0, 0, false)
 		return storage.Appended{}, err
@@ -107,7 +107,7 @@ func (p *Partition) beginAppend(wanted int32, acks int16, by writer) (epoch int3
 	switch {
 	case p.waitsForTier():
 		return 0, errRecovering
-	case p.undecided, p.rewinding && by == byProducer:
+	case p.undecided && by != byProducer, p.rewinding && (by == byProducer || by == byTransaction):
 		return 0, errRewinding
 	case (by == byRestore) != p.state.config.Restoring:
 		return 0, errRestoring

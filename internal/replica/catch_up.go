@@ -47,6 +47,7 @@ func (p *Partition) copyAnew(id int32, at Position, own Progress) (Read, error) 
 func (p *Partition) catchUp(id int32, at Position) (storage.CatchUp, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.compareWithLastLeader(id, at)
 	r := p.stateOf(id)
 	if r == nil || r.inSync || r.proposed || p.checkLeading(at.LeaderEpoch) != nil || slices.Contains(p.state.source.ELR, id) {
 		return storage.CatchUp{}, false

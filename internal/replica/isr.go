@@ -162,7 +162,7 @@ func (p *Partition) eligible(r *followerState) bool {
 // serve deleted records after a failover. During a rewind none joins: it could lead without one.
 // Called with mu held.
 func (p *Partition) expand() {
-	if !p.leading || p.rewinding || p.proposal != nil {
+	if !p.leading || p.rewinding || p.undecided || p.proposal != nil {
 		return
 	}
 	var add []Member

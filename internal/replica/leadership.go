@@ -36,11 +36,12 @@ func (p *Partition) apply(m *metadata.Partition, c *config.Topic) {
 		p.Log().AssignEpoch(next.leaderEpoch, next.epochStart)
 	}
 	var r recovery
+	var loss *Loss
 	if lead {
-		r = p.planRecovery(old.source, m, c)
+		r, loss = p.planRecovery(old.source, m, c)
 	}
 	p.mu.Lock()
-	p.followers, p.recovering, p.recovery = nil, lead && c.Remote.Enable && p.mayLackRecords(m), r
+	p.followers, p.recovering, p.recovery, p.loss = nil, lead && c.Remote.Enable && p.mayLackRecords(m), r, loss
 	p.setState(next)
 	var late []*ackWait
 	if !lead {
@@ -55,7 +56,9 @@ func (p *Partition) apply(m *metadata.Partition, c *config.Topic) {
 	}
 	p.mu.Unlock()
 	complete(late, ErrNotLeader)
-	p.beginRecovery(r, next.leaderEpoch)
+	if loss != nil {
+		p.options.rewind(p, next.leaderEpoch)
+	}
 	p.isrChanged()
 	p.options.roleChanged(p)
 }

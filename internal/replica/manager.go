@@ -18,7 +18,6 @@ import (
 	"log/slog"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"ottla/internal/config"
 	"ottla/internal/metadata"
@@ -51,10 +50,8 @@ type Options struct {
 
 	// tier is nil without a bucket.
 	tier Tier
-	// rewind and now are nil without UseRewind.
-	rewind    func(*Partition, int32)
-	shortened func(topic string, partition int32, end int64)
-	now       func() time.Time
+	// rewind is nil without UseRewind.
+	rewind func(*Partition, int32)
 	// Set by NewManager.
 	image  func() *metadata.Image
 	active *activeList

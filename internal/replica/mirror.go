@@ -6,6 +6,7 @@ import (
 
 	"ottla/internal/config"
 	"ottla/internal/protocol"
+	"ottla/internal/record"
 	"ottla/internal/storage"
 )
 
@@ -20,14 +21,18 @@ type writer int8
 
 const (
 	byProducer writer = iota
+	byTransaction
 	byMarker
 	byRestore
 	byMirror
 )
 
-func writerOf(o AppendOptions) writer {
-	if o.Txn.Ending {
+func writerOf(b record.Batch, o AppendOptions) writer {
+	switch {
+	case o.Txn.Ending:
 		return byMarker
+	case len(b) >= record.HeaderLen && b.IsTransactional():
+		return byTransaction
 	}
 	return byProducer
 }

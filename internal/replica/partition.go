@@ -58,6 +58,8 @@ type Partition struct {
 	// recovering is true while a leader waits for its Tier, skipping during SkipTo.
 	recovering, skipping bool
 	recovery
+	// loss is nil unless this node leads, and may lack records.
+	loss *Loss
 	// emptied is true if the log began empty at this start, because its folder was missing. It never changes.
 	emptied bool
 	// active is true while a call of Check is due; see activeList.

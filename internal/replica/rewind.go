@@ -3,7 +3,6 @@ package replica
 import (
 	"fmt"
 	"slices"
-	"time"
 
 	"ottla/internal/config"
 	"ottla/internal/metadata"
@@ -12,39 +11,29 @@ import (
 // errRewinding refuses writers until package rewind has done its work. They all repeat such a request.
 var errRewinding = fmt.Errorf("%w: the new leader may lack records, and first checks groups and transactions", ErrNotLeader)
 
-// UseRewind is called before the first Apply. begin learns of each leader epoch that waits for
-// EndRewind, and shortened of each one that may lack records and has nothing to wait for.
-// They must not wait themselves. now is the time of markers.
-func (m *Manager) UseRewind(now func() time.Time, begin func(p *Partition, leaderEpoch int32), shortened func(topic string, partition int32, end int64)) {
-	m.options.now, m.options.rewind, m.options.shortened = now, begin, shortened
-}
+// UseRewind is called before the first Apply. begin learns of each leader epoch that may lack
+// records, and must not wait.
+func (m *Manager) UseRewind(begin func(p *Partition, leaderEpoch int32)) { m.options.rewind = begin }
 
 // recovery is what a new leader does before it is an ordinary one.
 type recovery struct {
 	// rewinding lasts until EndRewind, and undecided until Decided.
 	rewinding, undecided bool
-	// behind lasts until EndRewind. The log of an internal topic may lack what its coordinator has answered.
+	// behind lasts until EndRewind. The log may lack markers, or what its coordinator has answered.
 	behind bool
 }
 
 // planRecovery is for a new leader. It rewinds if it may give offsets that groups have passed to
 // other records. A mirror or a restore brings the same records again. It is called without mu.
-func (p *Partition) planRecovery(was, m *metadata.Partition, c *config.Topic) (r recovery) {
+func (p *Partition) planRecovery(was, m *metadata.Partition, c *config.Topic) (r recovery, loss *Loss) {
 	lost := m.Recovering || p.emptied && p.Log().EndOffset() == 0
 	if !lost || p.options.rewind == nil || c.Mirror != "" || c.Restoring {
-		return r
+		return r, nil
 	}
-	behind := p.mayLackMarkers(was, m)
-	r.undecided = behind && len(p.OpenTransactions()) > 0
-	if config.IsInternal(p.tp.Topic) {
-		r.behind = behind
-	} else {
-		r.rewinding = r.undecided || p.options.image().TopicByName(config.OffsetsTopic) != nil
-		if !r.rewinding {
-			p.options.shortened(p.tp.Topic, p.tp.Partition, p.Log().EndOffset())
-		}
-	}
-	return r
+	r.behind = p.mayLackMarkers(was, m)
+	r.undecided = r.behind && len(p.OpenTransactions()) > 0
+	r.rewinding = !config.IsInternal(p.tp.Topic) && p.options.image().TopicByName(config.OffsetsTopic) != nil
+	return r, p.newLoss(was, m)
 }
 
 // mayLackMarkers tells whether a new leader may be behind the last one. was is the state before
@@ -66,46 +55,21 @@ func (p *Partition) mayLackMarkers(was, m *metadata.Partition) bool {
 	return was.Leader != p.node && !slices.Contains(was.LastKnownELR, p.node)
 }
 
-// beginRecovery is called without mu.
-func (p *Partition) beginRecovery(r recovery, leaderEpoch int32) {
-	switch {
-	case r.rewinding:
-		p.options.rewind(p, leaderEpoch)
-	case r.undecided, r.behind && p.tp.Topic == config.OffsetsTopic:
-		p.abortOpen(leaderEpoch)
-	}
-}
-
-// abortOpen decides the transactions of an internal topic. That cannot wait for an answer, because
-// its coordinator is about to load it. A group that loses such offsets repeats records, and skips none.
-func (p *Partition) abortOpen(leaderEpoch int32) {
-	for _, open := range p.OpenTransactions() {
-		if p.EndTransaction(leaderEpoch, open, false, p.options.now().UnixMilli()) != nil {
-			return // the log dir has failed
-		}
-		p.options.Log.Warn("an unclean election has aborted the offsets of a transaction",
-			"topic", p.tp.Topic, "partition", p.tp.Partition, "producer_id", open.ProducerID)
-	}
-	if p.Decided(leaderEpoch) == nil {
-		p.EndRewind(leaderEpoch)
-	}
-}
-
-// Behind tells whether this node leads a partition of an internal topic that may lack committed records.
+// Behind tells whether this node leads a partition that may lack committed records.
 func (p *Partition) Behind() bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.leading && p.behind
 }
 
-// Undecided tells whether this node leads in an epoch, and refuses markers before Decided.
+// Undecided tells whether this node leads in an epoch, and refuses transactional writes before Decided.
 func (p *Partition) Undecided(leaderEpoch int32) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.undecided && p.checkLeading(leaderEpoch) == nil
 }
 
-// Decided makes the markers of EndTransaction durable, and admits those of the coordinators.
+// Decided makes the markers of EndTransaction durable, and admits transactional writes.
 func (p *Partition) Decided(leaderEpoch int32) error {
 	if err := p.Flush(); err != nil {
 		return err
@@ -114,11 +78,12 @@ func (p *Partition) Decided(leaderEpoch int32) error {
 	defer p.mu.Unlock()
 	if p.checkLeading(leaderEpoch) == nil {
 		p.undecided = false
+		p.proposeRecovered()
 	}
 	return nil
 }
 
-// TakesProducers is Leads, and also fails while a new leader recovers.
+// TakesProducers is Leads, and also fails while a new leader refuses transactional producers.
 func (p *Partition) TakesProducers() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -127,7 +92,7 @@ func (p *Partition) TakesProducers() error {
 		return err
 	case p.waitsForTier():
 		return errRecovering
-	case p.rewinding:
+	case p.rewinding, p.undecided:
 		return errRewinding
 	}
 	return nil
@@ -147,15 +112,22 @@ func (p *Partition) EndIn(leaderEpoch int32) (int64, error) {
 	return p.Log().EndOffset(), p.checkLeading(leaderEpoch)
 }
 
-// EndRewind lets the leader of an epoch take records. Any change of the ISR then ends the recovery
-// in the metadata (KIP-704). Until that, the next leader epoch begins with a rewind again.
+// EndRewind lets the leader of an epoch take records.
 func (p *Partition) EndRewind(leaderEpoch int32) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.checkLeading(leaderEpoch) != nil || p.undecided {
+	if p.checkLeading(leaderEpoch) == nil && (p.rewinding || p.behind) {
+		p.rewinding, p.behind = false, false
+		p.proposeRecovered()
+	}
+}
+
+// proposeRecovered ends the recovery in the metadata, as any change of the ISR does (KIP-704). Until
+// that, the next leader epoch begins with a recovery again. It is called with mu held.
+func (p *Partition) proposeRecovered() {
+	if p.recovery != (recovery{}) {
 		return
 	}
-	p.recovery = recovery{}
 	if p.expand(); p.proposal == nil {
 		p.propose(nil, nil)
 	}

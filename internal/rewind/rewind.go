@@ -5,9 +5,11 @@
 //     power loss with page-cache, or its folder was missing. Consumers may read, and learn that they are out of range.
 //  2. It tells the end of its log to all coordinators of groups and of share groups.
 //  3. They lower each position beyond that end, and name it in the log and in health.
-//  4. Meanwhile a leader that may lack markers decides its open transactions (txn.Coordinator.Decide).
-//  5. The leader takes records when all have answered, or after maxWait with a warning.
+//  4. The leader takes records when all have answered, or after maxWait with a warning.
+//  5. Meanwhile a leader that may lack markers decides its open transactions (txn.Coordinator.Decide).
+//     It takes no transactional write before that, however long the coordinators are away.
 //  6. Health names the partition, because no broker knows the positions that are kept elsewhere.
+//     It stops when the last leader shows that nothing was lost (replica.Loss).
 //
 // Rejected: judging a position by its leader epoch when it is read. Many clients commit none, and
 // the coordinator's own may be too old, which would repeat records after an ordinary failover.
@@ -21,10 +23,12 @@ import (
 	"sync"
 	"time"
 
+	"ottla/internal/config"
 	"ottla/internal/coordinator"
 	"ottla/internal/metadata"
 	"ottla/internal/replica"
 	"ottla/internal/service"
+	"ottla/internal/storage"
 	"ottla/internal/xsync"
 )
 
@@ -34,6 +38,8 @@ const (
 	// The pause between two attempts doubles from firstPause to longestPause.
 	firstPause   = 5 * time.Millisecond
 	longestPause = 250 * time.Millisecond
+	// longestDecidePause is longer, because each attempt writes a record to each coordinator that answers.
+	longestDecidePause = 2 * time.Second
 	// maxCuts keeps a request below the frame limit.
 	maxCuts = 5000
 )
@@ -56,6 +62,10 @@ type Service struct {
 
 	mu      sync.Mutex
 	elected []leader // since the last Follow
+	// overdue are the leaders that were undecided after maxWait.
+	overdue []leader
+	// losses are the partitions of shortened. A value is nil after a second loss.
+	losses map[storage.TopicPartition]*replica.Loss
 
 	shortened, rewound, unchecked, aborted notice
 }
@@ -68,12 +78,22 @@ func Open(host service.Host, shards map[string]Shard, decide Decide) *Service {
 	s := &Service{host: host, shards: shards, decide: decide}
 	s.ctx, s.stop = context.WithCancel(context.Background())
 	service.Serve(host.Router, kindRewind, s.answer)
-	host.Replicas.UseRewind(host.Now, func(p *replica.Partition, epoch int32) {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.elected = append(s.elected, leader{Partition: p, Epoch: epoch})
-	}, s.noteShortened)
+	host.Replicas.UseRewind(s.begin)
 	return s
+}
+
+// begin takes a new leader that may lack records.
+func (s *Service) begin(p *replica.Partition, epoch int32) {
+	l := leader{Partition: p, Epoch: epoch}
+	switch topic := p.TopicPartition().Topic; {
+	case topic == config.TransactionsTopic:
+		return // its coordinator ends the recovery when it has fenced its producers
+	case !config.IsInternal(topic) && !p.Rewinding():
+		s.noteShortened(l)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.elected = append(s.elected, l)
 }
 
 // Follow begins the rewind of the partitions that were elected together.
@@ -110,6 +130,7 @@ func (s *Service) afterTier(waiting []leader) {
 		})
 		for some := range slices.Chunk(ready, maxCuts) {
 			s.tasks.Go(func() { s.rewind(some) })
+			s.tasks.Go(func() { s.decideAll(some) })
 		}
 		if len(waiting) == 0 || !xsync.Sleep(s.ctx, longestPause) {
 			return
@@ -117,20 +138,20 @@ func (s *Service) afterTier(waiting []leader) {
 	}
 }
 
-// rewind does steps 2 to 5.
-func (s *Service) rewind(leaders []leader) {
+// rewind does steps 2 to 4.
+func (s *Service) rewind(all []leader) {
 	ctx, cancel := context.WithTimeout(s.ctx, maxWait)
 	defer cancel()
-	for _, l := range leaders {
-		if end, err := l.Partition.EndIn(l.Epoch); err == nil {
-			tp := l.Partition.TopicPartition()
-			s.noteShortened(tp.Topic, tp.Partition, end)
+	var leaders []leader
+	for _, l := range all {
+		if l.Partition.Rewinding() {
+			s.noteShortened(l)
+			leaders = append(leaders, l)
+		} else {
+			l.Partition.EndRewind(l.Epoch) // no group has a position there
 		}
 	}
-	var deciding sync.WaitGroup
-	deciding.Go(func() { s.decideAll(ctx, slices.Clone(leaders)) })
-	s.rewindGroups(ctx, leaders)
-	if deciding.Wait(); s.ctx.Err() != nil {
+	if s.rewindGroups(ctx, leaders); s.ctx.Err() != nil {
 		return // the next start repeats it
 	}
 	for _, l := range leaders {
@@ -155,16 +176,21 @@ func (s *Service) rewindGroups(ctx context.Context, leaders []leader) {
 	}
 }
 
-// decideAll goes on after ctx has ended while a disk refuses the markers.
-func (s *Service) decideAll(ctx context.Context, leaders []leader) {
-	decided := func(l leader) bool { return !l.Partition.Undecided(l.Epoch) }
-	for leaders = slices.DeleteFunc(leaders, decided); len(leaders) > 0; {
-		s.noteTopics(&s.aborted, s.decide(ctx, leaders), "")
-		if leaders = slices.DeleteFunc(leaders, decided); len(leaders) > 0 && !xsync.Sleep(s.ctx, longestPause) {
+// decideAll is step 5.
+func (s *Service) decideAll(all []leader) {
+	leaders := slices.Clone(all)
+	defer time.AfterFunc(maxWait, func() { s.noteOverdue(all) }).Stop()
+	for pause := longestPause; ; pause = min(2*pause, longestDecidePause) {
+		if leaders = slices.DeleteFunc(leaders, decided); len(leaders) == 0 {
+			return
+		}
+		if s.noteTopics(&s.aborted, s.decide(s.ctx, leaders), ""); !xsync.Sleep(s.ctx, pause) {
 			return
 		}
 	}
 }
+
+func decided(l leader) bool { return !l.Partition.Undecided(l.Epoch) }
 
 // cutsOf leaves out the partitions whose leader epoch is over.
 func cutsOf(leaders []leader, untilMs int64) *coordinator.Cuts {

@@ -8,6 +8,8 @@ import (
 
 	"ottla/internal/coordinator"
 	"ottla/internal/health"
+	"ottla/internal/replica"
+	"ottla/internal/storage"
 )
 
 const (
@@ -51,10 +53,31 @@ func (s *Service) noteRewound(rewound []coordinator.Rewound) {
 	n.detail = fmt.Sprintf("the groups include %q", n.groups)
 }
 
-func (s *Service) noteShortened(topic string, partition int32, end int64) {
+func (s *Service) noteShortened(l leader) {
+	end, loss := l.Partition.Loss(l.Epoch)
+	if loss == nil || loss.Disproved() {
+		return
+	}
+	tp := l.Partition.TopicPartition()
 	s.host.Log.Warn("a partition may have lost records; a consumer that is beyond its end will skip new ones",
-		"topic", topic, "partition", partition, "end", end)
-	s.noteTopics(&s.shortened, []string{topic}, "")
+		"topic", tp.Topic, "partition", tp.Partition, "end", end)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	now := s.host.Elapsed()
+	if now >= s.shortened.until {
+		s.losses = map[storage.TopicPartition]*replica.Loss{}
+	}
+	if earlier, found := s.losses[tp]; found && !earlier.Disproved() {
+		loss = nil
+	}
+	s.losses[tp] = loss
+	s.shortened.renew(now)
+}
+
+func (s *Service) noteOverdue(leaders []leader) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.overdue = slices.DeleteFunc(append(s.overdue, leaders...), decided)
 }
 
 func (s *Service) noteUnchecked(cuts *coordinator.Cuts, reason error) {
@@ -77,13 +100,28 @@ func (s *Service) Warnings() (all []health.Finding) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	add := func(n *notice, code health.Code, message, remedy string) {
-		if s.host.Elapsed() < n.until {
+		if s.host.Elapsed() < n.until && len(n.topics) > 0 {
 			all = append(all, health.Finding{
 				Code: code, Node: new(s.host.NodeID), Message: fmt.Sprintf(message, s.host.NodeID),
 				Topics: slices.Sorted(maps.Keys(n.topics)), Detail: n.detail, Remedy: remedy,
+				RefusesWrites: code == health.TransactionsUndecided,
 			})
 		}
 	}
+	clear(s.shortened.topics)
+	for tp, loss := range s.losses {
+		if !loss.Disproved() {
+			s.shortened.topics[tp.Topic] = true
+		}
+	}
+	var undecided notice
+	s.overdue = slices.DeleteFunc(s.overdue, decided)
+	for _, l := range s.overdue {
+		undecided.renew(s.host.Elapsed())
+		undecided.topics[l.Partition.TopicPartition().Topic] = true
+	}
+	add(&undecided, health.TransactionsUndecided, "broker %d cannot decide the transactions that were open at an unclean election, and refuses transactional writes there",
+		"bring back the replicas of __transaction_state, so that all its partitions take writes")
 	add(&s.shortened, health.UncleanElection, "broker %d leads partitions that may have lost records, and gives their offsets to new ones",
 		"set consumers outside groups, such as Flink and Spark, back to the ends in the broker's log")
 	add(&s.rewound, health.GroupsRewound, "broker %d has set groups back, because records that they had read are lost",

@@ -12,8 +12,9 @@ import (
 // transactions. Their next commit would take those records, also aborted ones (T17). So no producer
 // id of it goes on:
 //
-//  1. Requests are refused, while each id gets the epoch after the last. What is open is aborted,
-//     also a prepared commit: its markers could reach a later transaction.
+//  1. Requests are refused, while each id gets the epoch after the last. What is open is aborted.
+//     A prepared commit of transaction version 2 is completed first. An older client's is aborted
+//     too, because its markers could reach a later transaction.
 //  2. Each producer is then fenced, and its successor gets a new producer id.
 //  3. What the log has missed is now a hanging transaction, which its leader aborts.
 //
@@ -28,18 +29,24 @@ type allFenced struct{}
 // stillFencing is the answer during step 1.
 const stillFencing = protocol.CoordinatorLoadInProgress
 
+func (s *state) committingV2() bool {
+	return s.State == prepareCommit && s.ClientTransactionVersion >= version2
+}
+
 // fenceAll does a part of step 1, or ends it.
 func (m *Machine) fenceAll(at coordinator.Moment) coordinator.Output {
 	var left []string
+	committing := false
 	for id, t := range m.ids.all {
-		if t.ProducerEpoch > lastEpoch {
+		committing = committing || t.committingV2()
+		if t.ProducerEpoch > lastEpoch || t.committingV2() {
 			continue
 		}
 		if left = append(left, string(id)); len(left) == maxExpired {
 			break
 		}
 	}
-	if len(left) == 0 {
+	if len(left) == 0 && !committing {
 		m.fencing = false
 		out := m.Loaded(at)
 		out.Actions = append(out.Actions, allFenced{})

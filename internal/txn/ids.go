@@ -123,8 +123,12 @@ func (t *transaction) pack(b []byte) []byte {
 	if t.State != empty {
 		start -= t.LastUpdateTimestamp
 	}
+	kind := int64(t.State) << 1
+	if t.neverAborted {
+		kind |= 1
+	}
 	fields := [packedFields]int64{
-		int64(t.State), t.ProducerID, int64(t.ProducerEpoch), int64(t.TimeoutMillis),
+		kind, t.ProducerID, int64(t.ProducerEpoch), int64(t.TimeoutMillis),
 		t.LastUpdateTimestamp, start, int64(t.ClientTransactionVersion),
 		t.PreviousProducerID - t.ProducerID, t.NextProducerID + 1, int64(t.NextProducerEpoch) + 1,
 		t.doubted.ID + 1, int64(t.doubted.Epoch) + 1,
@@ -147,7 +151,9 @@ func (t *transaction) unpack(b []byte) {
 		return f
 	}
 	producer := func() Producer { return Producer{next() - 1, int16(next() - 1)} }
-	t.State, t.ProducerID, t.ProducerEpoch, t.TimeoutMillis = kmsg.TransactionState(next()), next(), int16(next()), int32(next())
+	kind := next()
+	t.State, t.neverAborted = kmsg.TransactionState(kind>>1), kind&1 == 1
+	t.ProducerID, t.ProducerEpoch, t.TimeoutMillis = next(), int16(next()), int32(next())
 	t.LastUpdateTimestamp, t.StartTimestamp, t.ClientTransactionVersion = next(), next()-1, int16(next())
 	if t.State != empty {
 		t.StartTimestamp += t.LastUpdateTimestamp

@@ -120,7 +120,7 @@ func TestSampleFindsTheLargestUser(t *testing.T) {
 	x := ids{busy: map[string]*transaction{}, gauges: &gauges{}}
 	add := func(prefix string, n int, s kmsg.TransactionState) {
 		for i := range n {
-			x.put(prefix+strconv.Itoa(i), &transaction{state: &state{kmsg.TxnMetadataValue{State: s}}})
+			x.put(prefix+strconv.Itoa(i), &transaction{state: &state{TxnMetadataValue: kmsg.TxnMetadataValue{State: s}}})
 		}
 	}
 	add("a-", 15_000, empty)
@@ -187,6 +187,7 @@ func TestPackKeepsEachField(t *testing.T) {
 				field.SetInt(number())
 			}
 		}
+		want.neverAborted = random.IntN(2) == 0
 		want.Version = 0 // each record gets its own
 		if got.unpack(want.pack(nil)); !reflect.DeepEqual(got, want) {
 			t.Fatalf("%+v %+v became %+v %+v", want.state, want.retries, got.state, got.retries)

@@ -11,6 +11,7 @@ import (
 	"ottla/internal/coordinator"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
+	"ottla/internal/record"
 )
 
 // inquiry asks shards whether they will end some open transactions. A partition knows only the
@@ -19,7 +20,7 @@ import (
 // Between nodes it is the field InquiryTag of an empty AddPartitionsToTxn 5:
 //
 //	request:  proof bool, [shard int32], [producer int64, epoch int16, topic string, partition int32, leader epoch int32], exact bool
-//	response: a verdict int32 for each suspect
+//	response: a verdict int32 for each suspect, fences bool (from release 0.6.0 on)
 //
 // Rejected: ListTransactions. It silently omits shards that have moved or failed, and ids that the
 // broker may not describe.
@@ -27,7 +28,8 @@ type inquiry struct {
 	// proof makes each shard commit a record before it answers. A deposed coordinator cannot. The
 	// record is the tombstone of the empty id, which no producer can have.
 	proof bool
-	// exact selects judgeExactly. Releases up to 0.4.0 ignore it.
+	// exact selects judgeExactly, and fences each producer whose part the asking leader will abort.
+	// Releases up to 0.4.0 ignore it, and 0.5.0 fences nobody.
 	exact    bool
 	shards   []int32
 	suspects []suspect
@@ -74,28 +76,39 @@ func (s *state) judge(at coordinator.Moment, x suspect) verdict {
 	return unknown
 }
 
-// judgeExactly is judge for a log that may lack any number of markers. Only an epoch of
-// transaction version 2 proves that the suspect is the transaction of s. A decision that is
-// prepared counts at once: its marker may have gone to the last leader.
+// judgeExactly is judge for a log that may lack any number of markers. Two things prove that the
+// suspect was not aborted: an epoch of transaction version 2, and an epoch without any abort.
+// A decision that is prepared counts at once: its marker may have gone to the last leader.
 func (s *state) judgeExactly(_ coordinator.Moment, x suspect) verdict {
+	sameEpoch := s.producer() == x.Producer
 	switch {
-	case s.open() && s.ClientTransactionVersion >= version2 && s.producer() == x.Producer:
+	case sameEpoch && s.open() && s.ClientTransactionVersion >= version2, sameEpoch && s.neverAborted && s.ongoingIn(x):
 		return askAgain
-	case s.ended(x.Producer) && (s.State == prepareCommit || s.State == completeCommit):
+	case s.ended(x.Producer) && s.commits(), sameEpoch && s.neverAborted:
 		return lostCommit
 	}
 	return unknown
 }
 
+func (s *state) ongoingIn(x suspect) bool {
+	return s.State == ongoing && Partitions(s.Topics).has(x.topic, x.partition)
+}
+
 // inquire answers an inquiry. numbers are the indexes of its suspects by producer id.
 func (m *Machine) inquire(at coordinator.Moment, to coordinator.Ticket, q *inquiry, numbers map[int64][]int) coordinator.Output {
-	verdicts, judge := map[int]verdict{}, (*state).judge
+	verdicts, judge, torn := map[int]verdict{}, (*state).judge, map[string]*state{}
 	if q.exact {
 		judge = (*state).judgeExactly
 	}
-	for _, t := range m.ids.all {
+	for id, t := range m.ids.all {
 		for _, i := range numbers[t.ProducerID] {
+			if m.fencing && t.ProducerEpoch <= lastEpoch && !t.committingV2() { // its state may be outdated
+				return coordinator.Answer(to, &result{code: stillFencing})
+			}
 			verdicts[i] = judge(t.state, at, q.suspects[i])
+			if q.exact && verdicts[i] == unknown && t.ongoingIn(q.suspects[i]) {
+				torn[string(id)] = t.fence(at, record.NoProducerID)
+			}
 		}
 		for _, i := range numbers[t.PreviousProducerID] { // the last epoch of an id ends under the next id
 			if judge(t.state, at, q.suspects[i]) == lostCommit {
@@ -106,6 +119,16 @@ func (m *Machine) inquire(at coordinator.Moment, to coordinator.Ticket, q *inqui
 	out := coordinator.Answer(to, &result{verdicts: verdicts})
 	if q.proof {
 		out.Records = []coordinator.Record{{Key: encodeKey("")}}
+	}
+	// An append that fails drops all actions, so the aborts must fit in one batch.
+	size := 0
+	for _, id := range slices.Sorted(maps.Keys(torn)) {
+		abort := torn[id].record(at, id)
+		if size += len(abort.Key) + len(abort.Value); size > maxPartitionsSize && len(out.Actions) > 0 {
+			out.Replies[0].Response = &result{code: stillFencing}
+			break
+		}
+		out.Records, out.Actions = append(out.Records, abort), append(out.Actions, markers{id: id, state: torn[id]})
 	}
 	return out
 }
@@ -145,6 +168,10 @@ func (c *Coordinator) inquireAt(ctx context.Context, leader int32, q *inquiry, p
 	if c.options.RunsKafka != nil && c.options.RunsKafka(leader) {
 		return inquireKafka(ctx, to, q, partitions)
 	}
+	return inquireOttla(ctx, to, q)
+}
+
+func inquireOttla(ctx context.Context, to kmsg.Requestor, q *inquiry) ([]verdict, error) {
 	req := &kmsg.AddPartitionsToTxnRequest{Version: 5}
 	req.UnknownTags.Set(InquiryTag, q.encode())
 	resp, err := req.RequestWith(ctx, to)
@@ -159,7 +186,31 @@ func (c *Coordinator) inquireAt(ctx context.Context, leader int32, q *inquiry, p
 	for i := range verdicts {
 		verdicts[i] = verdict(r.Int32())
 	}
+	if fences := len(r.Src) > 0; q.exact && !fences && r.Ok() {
+		return verdicts, keepUnfenced(ctx, to, q, verdicts)
+	}
 	return verdicts, r.Complete()
+}
+
+// keepUnfenced leaves a suspect open if a coordinator of release 0.5.0 could still commit it: its
+// open transaction has the suspect's epoch and partition. judge is content with either, so each
+// is asked for alone.
+func keepUnfenced(ctx context.Context, to kmsg.Requestor, q *inquiry, verdicts []verdict) error {
+	byEpoch, byPartition := slices.Clone(q.suspects), slices.Clone(q.suspects)
+	for i := range q.suspects {
+		byEpoch[i].topic, byPartition[i].Epoch = "", record.NoProducerEpoch
+	}
+	hasEpoch, err := inquireOttla(ctx, to, &inquiry{shards: q.shards, suspects: byEpoch})
+	if err != nil {
+		return err
+	}
+	hasPartition, err := inquireOttla(ctx, to, &inquiry{shards: q.shards, suspects: byPartition})
+	for i, v := range hasPartition {
+		if verdicts[i] == unknown && !v.hangs() && !hasEpoch[i].hangs() {
+			verdicts[i] = askAgain
+		}
+	}
+	return err
 }
 
 func (c *Coordinator) inquireHere(ctx context.Context, q *inquiry) (verdicts []verdict, failed error) {
@@ -173,6 +224,9 @@ func (c *Coordinator) inquireHere(ctx context.Context, q *inquiry) (verdicts []v
 		})
 	}
 	coordinator.AskEach(nil, len(q.shards), begin, func(_ int, answer *result, err error) {
+		if err == nil && answer.code != protocol.None {
+			err = answer.code
+		}
 		if err != nil {
 			failed = err
 			return
@@ -217,7 +271,7 @@ func (c *Coordinator) Inquire(ctx context.Context, body []byte) *kmsg.AddPartiti
 		answer = kbin.AppendInt32(answer, int32(v))
 	}
 	resp := kmsg.NewPtrAddPartitionsToTxnResponse()
-	resp.UnknownTags.Set(InquiryTag, answer)
+	resp.UnknownTags.Set(InquiryTag, kbin.AppendBool(answer, true))
 	return resp
 }
 

@@ -137,6 +137,8 @@ func (m *Machine) Apply(r coordinator.Record, _ coordinator.Origin) error {
 	if t == nil {
 		t = &transaction{}
 		t.bumped.from, t.bumped.to, t.doubted = NoProducer, NoProducer, NoProducer
+	} else {
+		s.inheritNeverAborted(t.state)
 	}
 	t.state = s
 	m.ids.put(id, t)
@@ -162,11 +164,12 @@ func (*Machine) TopicsChanged(coordinator.Moment, []metadata.TopicDelta) coordin
 func (m *Machine) Loaded(at coordinator.Moment) (out coordinator.Output) {
 	if m.fencing {
 		m.timers.Set(timerKey{kind: fenceTimer}, at.Mono)
-		return out
+	} else {
+		m.timers.Set(timerKey{kind: expireTimer}, at.Mono+m.config().Transactions.ExpirationCheck)
 	}
-	m.timers.Set(timerKey{kind: expireTimer}, at.Mono+m.config().Transactions.ExpirationCheck)
 	for _, id := range slices.Sorted(maps.Keys(m.ids.busy)) {
 		switch s := m.ids.busy[id].state; {
+		case m.fencing && !s.committingV2():
 		case s.State == ongoing:
 			m.startTimeout(at, id, s)
 		case s.prepared():
@@ -277,7 +280,7 @@ func (m *Machine) write(at coordinator.Moment, id string, s *state) (out coordin
 func (s *state) record(at coordinator.Moment, id string) coordinator.Record {
 	// Version 0 has no field for what a client of transaction.version 2 relies on.
 	s.Version = min(1, max(at.Image.Feature(metadata.FeatureTransactionVersion), s.ClientTransactionVersion))
-	return coordinator.Record{Key: encodeKey(id), Value: s.AppendTo(make([]byte, 0, 128))}
+	return coordinator.Record{Key: encodeKey(id), Value: s.encode()}
 }
 
 // marked completes a transaction whose markers are all committed. A machine starts one action for

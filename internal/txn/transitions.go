@@ -37,7 +37,7 @@ func (r *Init) decide(m *Machine, at coordinator.Moment, t *transaction) decisio
 		if !r.Internal && m.full(idBytes+len(r.ID)) {
 			return exhausted
 		}
-		first := state{kmsg.NewTxnMetadataValue()}
+		first := state{TxnMetadataValue: kmsg.NewTxnMetadataValue()}
 		first.ProducerID = r.fresh
 		return r.grant(at, &first, Producer{r.fresh, 0})
 	}
@@ -185,6 +185,8 @@ func (r *End) decide(_ *Machine, at coordinator.Moment, t *transaction) decision
 	switch code := t.check(r.Producer); {
 	case code != protocol.None:
 		return decision{code: code}
+	case t.State == ongoing && r.Commit && !r.V2 && t.mayBeTorn(at.Image):
+		return decision{code: protocol.ConcurrentTransactions}
 	case t.State == ongoing:
 	case !r.V2 && t.State != empty:
 		return r.repeat(at, t)
@@ -202,6 +204,20 @@ func (r *End) decide(_ *Machine, at coordinator.Moment, t *transaction) decision
 		return exhausted
 	}
 	return decision{producer: s.successor(), write: s}
+}
+
+// mayBeTorn tells whether a partition may yet have to abort its part of an older client's
+// transaction. The commit waits until the partition's next leader has asked (Coordinator.Decide).
+func (s *state) mayBeTorn(img *metadata.Image) bool {
+	if s.neverAborted {
+		return false
+	}
+	for topic, partition := range Partitions(s.Topics).all {
+		if p := find(img, topic, partition); p != nil && (p.Leader == metadata.NoLeader || img.MayLackMarkers(p)) {
+			return true
+		}
+	}
+	return false
 }
 
 // repeat answers an EndTxn for a transaction that is decided.

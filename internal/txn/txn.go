@@ -12,6 +12,7 @@
 // ids.go keeps finished ids small.
 // markers.go is step 3. enlist.go is how the leader of a partition asks for step 1.
 // hanging.go and inquiry.go end a transaction that has missed step 1 or 3.
+// unclean.go decides the transactions that are open at an unclean election.
 package txn
 
 import (
@@ -60,7 +61,11 @@ const (
 )
 
 // state is the last record of a transactional id. Its Topics are sorted and never changed.
-type state struct{ kmsg.TxnMetadataValue }
+type state struct {
+	kmsg.TxnMetadataValue
+	// neverAborted tells that no transaction of this producer epoch was aborted; see neverAbortedTag.
+	neverAborted bool
+}
 
 func (s *state) producer() Producer { return Producer{s.ProducerID, s.ProducerEpoch} }
 func (s *state) prepared() bool     { return s.State == prepareCommit || s.State == prepareAbort }
@@ -92,6 +97,7 @@ func (s *state) next(to kmsg.TransactionState, at coordinator.Moment) *state {
 	next := *s
 	next.State, next.LastUpdateTimestamp = to, at.Wall
 	next.PreviousProducerID, next.NextProducerID = s.ProducerID, record.NoProducerID
+	next.neverAborted = s.neverAborted || s.State == empty
 	return &next
 }
 
@@ -115,6 +121,7 @@ func parseRecord(r coordinator.Record) (id string, s *state, err error) {
 		return "", nil, fmt.Errorf("record of transactional id %q: %w", key.TransactionalID, cmp.Or(err, errUnknownLayout))
 	}
 	s.Topics = Partitions(s.Topics).sort() // Kafka writes them in the order of a hash table
+	s.takeNeverAborted()
 	return key.TransactionalID, s, nil
 }
 

@@ -2,17 +2,11 @@ package txn
 
 import (
 	"context"
-	"errors"
 	"slices"
-	"time"
 
 	"ottla/internal/replica"
 	"ottla/internal/storage"
-	"ottla/internal/xsync"
 )
-
-// decidePause is the time between two attempts of Decide.
-const decidePause = 250 * time.Millisecond
 
 // inherited is a transaction that was open in a log at its unclean election.
 type inherited struct {
@@ -22,11 +16,14 @@ type inherited struct {
 
 // Decide ends the transactions that are open in the logs of new leaders which may lack markers.
 // The producer's next marker would otherwise decide them, and could commit aborted records (T17).
-// A transaction stays open, or is committed, only if its coordinator proves that. All others are
-// aborted, also when the deadline of ctx passes without an answer. It returns the topics in which
-// it has aborted any.
 //
-// A leader stays undecided if a write fails, or if ctx is canceled.
+//  1. All coordinators are asked, with a proof that they are in office.
+//  2. A transaction stays open, or is committed, if its coordinator proves that it was not aborted.
+//  3. Any other is aborted here. If the producer could still commit it, the coordinator has aborted
+//     the whole transaction and fenced the producer before it answered (T18).
+//
+// It returns the topics in which it has aborted any. A leader stays undecided if a write fails, or
+// if a coordinator does not answer. Rejected: aborting after a timeout, which tears the transaction.
 func (c *Coordinator) Decide(ctx context.Context, leaders []replica.Leadership) (aborted []string) {
 	var all []inherited
 	for _, l := range leaders {
@@ -36,8 +33,13 @@ func (c *Coordinator) Decide(ctx context.Context, leaders []replica.Leadership) 
 	}
 	failed := map[*replica.Partition]bool{}
 	for some := range slices.Chunk(all, maxSuspects) {
-		verdicts := c.awaitVerdicts(ctx, some)
-		if errors.Is(ctx.Err(), context.Canceled) {
+		q := inquiry{proof: true, exact: true}
+		for _, t := range some {
+			q.suspects = append(q.suspects, suspectOf(t.leader.Partition, t.leader.Epoch, t.producer))
+		}
+		verdicts, err := c.inquireAll(ctx, q)
+		if err != nil {
+			c.options.Log.Debug("a new leader waits for a transaction coordinator", "error", err)
 			return aborted
 		}
 		for i, v := range verdicts {
@@ -55,22 +57,6 @@ func (c *Coordinator) Decide(ctx context.Context, leaders []replica.Leadership) 
 		}
 	}
 	return aborted
-}
-
-// awaitVerdicts asks with a proof, because a deposed coordinator may not know that a transaction is over.
-func (c *Coordinator) awaitVerdicts(ctx context.Context, open []inherited) []verdict {
-	q := inquiry{proof: true, exact: true}
-	for _, t := range open {
-		q.suspects = append(q.suspects, suspectOf(t.leader.Partition, t.leader.Epoch, t.producer))
-	}
-	for {
-		if verdicts, err := c.inquireAll(ctx, q); err == nil {
-			return verdicts
-		}
-		if !xsync.Sleep(ctx, decidePause) {
-			return q.allUnknown()
-		}
-	}
 }
 
 func (c *Coordinator) endInherited(t inherited, commit bool) error {

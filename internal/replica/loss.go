@@ -1,0 +1,58 @@
+package replica
+
+import (
+	"slices"
+	"sync/atomic"
+
+	"ottla/internal/metadata"
+)
+
+// Loss is what a new leader may lack. Only the last leader knows whether that is anything: its
+// first fetch tells where its log ends.
+type Loss struct {
+	// lastLeader is NoLeader if its log proves nothing, or has been compared. Partition.mu guards it.
+	lastLeader int32
+	dir        metadata.UUID
+	disproved  atomic.Bool
+}
+
+// Disproved tells that the election has lost nothing. l may be nil.
+func (l *Loss) Disproved() bool { return l != nil && l.disproved.Load() }
+
+// newLoss trusts only a last leader that had all committed records on its disk.
+func (p *Partition) newLoss(was, m *metadata.Partition) *Loss {
+	l := &Loss{lastLeader: metadata.NoLeader}
+	if was == nil || was.Recovering || len(m.LastKnownELR) != 1 || !p.durable.Load() {
+		return l
+	}
+	if id := m.LastKnownELR[0]; id == was.Leader || slices.Contains(was.ELR, id) {
+		l.lastLeader = id
+		l.dir, _ = was.Directory(id)
+	}
+	return l
+}
+
+// Loss returns the offset at which a leader epoch began, and what the log may lack from there.
+// The latter is nil after a clean election, and when the epoch is over.
+func (p *Partition) Loss(leaderEpoch int32) (end int64, _ *Loss) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.checkLeading(leaderEpoch) != nil {
+		return 0, nil
+	}
+	return p.state.epochStart, p.loss
+}
+
+// compareWithLastLeader takes the position of a follower. It is called with mu held.
+func (p *Partition) compareWithLastLeader(id int32, at Position) {
+	l := p.loss
+	if l == nil || l.lastLeader != id || p.checkLeading(at.LeaderEpoch) != nil {
+		return
+	}
+	l.lastLeader = metadata.NoLeader // a later fetch may follow a truncation
+	sameEnd := at.Offset == p.state.epochStart && (at.Offset == at.LogStart || at.LastEpoch == p.Log().EpochAt(at.Offset-1))
+	if b := p.options.image().Broker(id); sameEnd && b != nil && b.HasLogDir(l.dir) {
+		l.disproved.Store(true)
+		p.options.Log.Info("the last leader is back, and the unclean election has lost no record", "topic", p.tp.Topic, "partition", p.tp.Partition)
+	}
+}
