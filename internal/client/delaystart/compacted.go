@@ -11,7 +11,9 @@ import (
 
 // targetKeys finds the records whose key has a newer one in a compacted target. Delivering one would
 // undo each later change of its key, whether or not the target has had it.
-// The methods do nothing for nil, which stands for a target that is not compacted.
+//
+// For example, price=10 is delivered at 9:00, an application writes price=12 at 9:30, and compaction removes
+// the delivery. A copy of the delay topic from 8:00 still has price=10 as pending, and must skip it.
 type targetKeys struct {
 	// assumed is set if the user may not see whether the target is compacted.
 	assumed bool
@@ -42,9 +44,6 @@ func newTargetKeys(target *client.TopicIdentity) *targetKeys {
 }
 
 func (k *targetKeys) noteRecord(r *kgo.Record, key uint64, source int64) {
-	if k == nil {
-		return
-	}
 	ms := r.Timestamp.UnixMilli()
 	if r.Offset > k.next {
 		k.gapMs = max(k.gapMs, ms)
@@ -54,84 +53,24 @@ func (k *targetKeys) noteRecord(r *kgo.Record, key uint64, source int64) {
 	}
 }
 
-// noteEnd counts offsets that are missing at the end, unless no record is recent enough to be read.
-func (k *targetKeys) noteEnd(end int64) {
-	if k != nil && k.next > 0 && k.next < end {
-		k.gapMs = time.Now().UnixMilli()
-	}
-}
-
-func (k *targetKeys) noteDelivered(due header.Rank) {
-	if k != nil {
-		k.delivered[due.Offset] = due
-	}
-}
-
 // notePending leaves out a record whose key the target has not had.
 func (k *targetKeys) notePending(p pendingKey) {
-	if k == nil {
-		return
-	}
 	if _, written := k.newest[p.key]; written || p.due.Ms <= k.gapMs {
 		k.pending = append(k.pending, p)
 	}
 }
 
-// keyDoubts counts the records of which it is not known whether they were delivered.
-type keyDoubts struct {
-	// skipped have a newer record of their key. Of the keys of revived the target has no trace.
-	skipped, revived int64
-	// unchecked would be one of these or replaced, if the target is compacted.
-	unchecked int64
-	// overtaken would be skipped then. They stop nothing, because no gap suggests a compaction.
-	overtaken int64
-}
-
-// replaced returns the offsets of the pending records whose key has a newer record.
-func (k *targetKeys) replaced(own *delayLog, doubts *keyDoubts) (offsets []int64) {
-	if k == nil {
-		return nil
+// factsOf needs all of delivered. The delay topic has its last checkpoint from checkpointMs.
+func (k *targetKeys) factsOf(p pendingKey, checkpointMs int64) keyFacts {
+	f := keyFacts{assumed: k.assumed, shared: p.shared, inGap: p.due.Ms <= k.gapMs}
+	newest, written := k.newest[p.key]
+	if !written {
+		f.forgotten = p.due.Ms < k.forgottenMs
+		return f
 	}
-	for _, p := range k.pending {
-		newest, written := k.newest[p.key]
-		due, delivered := k.delivered[newest.source]
-		// The name in a header can also be that of a topic which was created again, and has other records at these offsets.
-		ours := written && newest.source >= 0 && (delivered || newest.ms <= own.since.UnixMilli())
-		followed := written && delivered && p.due.Less(due)
-		older, forgotten := written && newest.ms >= p.due.Ms, !written && p.due.Ms < k.forgottenMs
-		switch {
-		case followed && !k.assumed && p.due.Ms <= k.gapMs: // compaction has removed its delivery
-			offsets = append(offsets, p.due.Offset)
-		case !followed && (ours || !p.shared): // an earlier record was late, or nobody can have delivered this one
-		case k.assumed && (followed || older) && p.due.Ms > k.gapMs:
-			doubts.overtaken++
-		case k.assumed && (followed || older || forgotten):
-			doubts.unchecked++
-		case followed || older:
-			offsets = append(offsets, p.due.Offset)
-			doubts.skipped++
-		case forgotten:
-			doubts.revived++
-		}
-	}
-	return offsets
-}
-
-func (d keyDoubts) warnings(t *client.Topic) (all client.Warnings) {
-	if d.skipped > 0 {
-		w := client.Warning{Code: client.PendingDeleted, Topic: t.Name, Records: d.skipped, Unknown: true}
-		all = append(all, w.Saying("%s skips %s whose key has a newer record in the compacted topic %s, which may never have had them",
-			t.Name, client.CountOf(d.skipped, "overdue record"), t.DelayTarget()))
-	}
-	if d.revived > 0 {
-		w := client.Warning{Code: client.ValuesReverted, Topic: t.DelayTarget(), Records: d.revived, Unknown: true}
-		all = append(all, w.Saying("%s gets %s of %s whose key it may have had and deleted, longer ago than its delete.retention.ms",
-			t.DelayTarget(), client.CountOf(d.revived, "overdue record"), t.Name))
-	}
-	if d.overtaken > 0 {
-		w := client.Warning{Code: client.ValuesReverted, Topic: t.DelayTarget(), Records: d.overtaken, Unknown: true}
-		all = append(all, w.Saying("%s gets %s of %s whose key has a newer record there. If it is compacted, you need DescribeConfigs on it to skip those",
-			t.DelayTarget(), client.CountOf(d.overtaken, "overdue record"), t.Name))
-	}
-	return all
+	due, delivered := k.delivered[newest.source]
+	// The name in a header can also belong to a topic which was created again, and has other records at these offsets.
+	f.ours = newest.source >= 0 && (delivered || newest.ms <= checkpointMs)
+	f.followed, f.newer = delivered && p.due.Less(due), newest.ms >= p.due.Ms
+	return f
 }

@@ -40,7 +40,7 @@ type delayLog struct {
 	skips   map[int64]bool
 }
 
-func (s *deliveredSearch) readLog(ctx context.Context, topic string) (*delayLog, error) {
+func (s *search) readLog(ctx context.Context, topic string) (*delayLog, error) {
 	l := &delayLog{checkpointed: -1, skips: map[int64]bool{}}
 	p, err := s.each(ctx, topic, time.Time{}, l.note)
 	if err != nil {
@@ -50,7 +50,7 @@ func (s *deliveredSearch) readLog(ctx context.Context, topic string) (*delayLog,
 	return l, nil
 }
 
-func (s *deliveredSearch) readCopies(ctx context.Context) error {
+func (s *search) readCopies(ctx context.Context) error {
 	for _, name := range slices.Sorted(maps.Keys(s.topics.ByName)) {
 		t := s.topics.ByName[name]
 		shared := s.self.Shares(t.Identity, s.partition)
@@ -81,7 +81,7 @@ func (s *deliveredSearch) readCopies(ctx context.Context) error {
 	return nil
 }
 
-func (s *deliveredSearch) readCopy(ctx context.Context, t *client.TopicIdentity, shared int64) error {
+func (s *search) readCopy(ctx context.Context, t *client.TopicIdentity, shared int64) error {
 	target := t.Configs[config.DelayTarget]
 	if target != s.target.Name && s.AllowRepeats {
 		return nil
@@ -101,7 +101,7 @@ func (s *deliveredSearch) readCopy(ctx context.Context, t *client.TopicIdentity,
 }
 
 // noteDenial takes the result of reading a topic that tells of the records below end.
-func (s *deliveredSearch) noteDenial(name string, end int64, err error) error {
+func (s *search) noteDenial(name string, end int64, err error) error {
 	switch {
 	case client.IsCode(err, kerr.TopicAuthorizationFailed):
 		s.denied, s.deniedEnd = fmt.Errorf("you need Read and DescribeConfigs on %s: %w", name, err), max(s.deniedEnd, end)
@@ -147,8 +147,8 @@ func (l *delayLog) delivers(order int, rank header.Rank) bool {
 	return has && (!l.paused || l.covers(order, rank))
 }
 
-// findStrangers is for a topic that has a former name, but other records. It may have delivered an equal one from the same offset.
-func (s *deliveredSearch) findStrangers(ctx context.Context) error {
+// markUnrelatedProducers is for a topic that has a former name, but other records. It may have delivered an equal one from the same offset.
+func (s *search) markUnrelatedProducers(ctx context.Context) error {
 	for _, was := range s.self.Former {
 		t := s.topics.ByName[was.Name]
 		if t == nil || t.Unread != nil || t.Configs[config.DelayTarget] == "" || s.self.Shares(t.Identity, s.partition) > 0 {

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"hash/maphash"
 	"math"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -78,22 +77,16 @@ func FindDelivered(ctx context.Context, cl *kgo.Client, t *client.Topic, o Optio
 	var counts startCounts
 	defaultMs, _ := strconv.ParseInt(strings.TrimSpace(t.Configs[config.DelayDefault]), 10, 64) // 0 if it is not set
 	for _, p := range t.Partitions {
-		s := deliveredSearch{
+		s := search{
 			Options: o, client: cl, topics: topics, self: self, target: target, partition: p.Partition, defaultMs: defaultMs,
-			seed: maphash.MakeSeed(), deliveries: map[int64][]delivery{}, related: related, counts: &counts,
+			seed: maphash.MakeSeed(), deliveries: map[int64][]delivery{}, related: related, found: found, counts: &counts,
 		}
 		if err := s.run(ctx); err != nil {
 			return nil, err
 		}
-		if skipped := append(s.skipped, s.keys.replaced(s.own, &counts.keys)...); len(skipped) > 0 {
-			found.Offsets[p.Partition] = skipped
-		}
-		if len(s.lost) > 0 {
-			found.Lost[p.Partition] = s.lost
-		}
-		found.Unproven, counts.denied = found.Unproven+s.unproven, cmp.Or(counts.denied, s.denied)
+		counts.denied = cmp.Or(counts.denied, s.denied)
 	}
-	found.Doubts = counts.doubts(t, target)
+	found.Unproven, found.Doubts = counts.of[skipUnproven], counts.doubts(t, target)
 	found.Warnings = append(counts.warnings(t), found.Doubts...)
 	return found, nil
 }
@@ -101,8 +94,8 @@ func FindDelivered(ctx context.Context, cl *kgo.Client, t *client.Topic, o Optio
 // leaderClocks is more than the clocks of two leaders differ.
 const leaderClocks = 10 * time.Minute
 
-// deliveredSearch is FindDelivered for one partition.
-type deliveredSearch struct {
+// search is FindDelivered for one partition.
+type search struct {
 	Options
 	client    *kgo.Client
 	topics    *client.TopicIdentities
@@ -120,9 +113,7 @@ type deliveredSearch struct {
 	related    map[int64]bool
 	deliveries map[int64][]delivery // by their offset in the delay topic
 	keys       *targetKeys          // nil unless the target is compacted
-	skipped    []int64
-	lost       []int64
-	unproven   int64
+	found      *Delivered
 	counts     *startCounts
 
 	// denied names a topic that the user may not read. Such topics have the records below deniedEnd.
@@ -137,7 +128,7 @@ type delivery struct {
 	proven bool
 }
 
-func (s *deliveredSearch) run(ctx context.Context) (err error) {
+func (s *search) run(ctx context.Context) (err error) {
 	if s.own, err = s.readLog(ctx, s.self.Name); err != nil || s.own.since.IsZero() {
 		return err
 	}
@@ -146,7 +137,7 @@ func (s *deliveredSearch) run(ctx context.Context) (err error) {
 		s.names[t.Name] = s.self.EndOfName(t.Name, s.partition)
 	}
 	s.names[cmp.Or(s.RestoredFrom, s.self.Name)] = math.MaxInt64
-	if err := s.findStrangers(ctx); err != nil {
+	if err := s.markUnrelatedProducers(ctx); err != nil {
 		return err
 	}
 	// The copies go first: a record that one of them delivers and deletes meanwhile is then in the target.
@@ -159,12 +150,17 @@ func (s *deliveredSearch) run(ctx context.Context) (err error) {
 	if len(s.deliveries)+len(s.copies) == 0 && s.keys == nil && s.denied == nil {
 		return nil
 	}
-	_, err = s.each(ctx, s.self.Name, time.Time{}, s.judge)
-	return err
+	if _, err = s.each(ctx, s.self.Name, time.Time{}, s.compare); err != nil || s.keys == nil {
+		return err
+	}
+	for _, p := range s.keys.pending {
+		s.apply(p.due.Offset, s.keys.factsOf(p, s.own.since.UnixMilli()).decide())
+	}
+	return nil
 }
 
 // each reads the committed records and the markers from a time on, up to the high watermark. So it waits for open transactions.
-func (s *deliveredSearch) each(ctx context.Context, topic string, from time.Time, visit func(*kgo.Record)) (*fetch.Scan, error) {
+func (s *search) each(ctx context.Context, topic string, from time.Time, visit func(*kgo.Record)) (*fetch.Scan, error) {
 	log, scans, err := client.OpenToEnd(ctx, s.client, s.Timeout, topic, []int32{s.partition})
 	if err != nil {
 		return nil, err
@@ -177,19 +173,19 @@ func (s *deliveredSearch) each(ctx context.Context, topic string, from time.Time
 	return scans[0], log.Each(ctx, scans[0], first[s.partition], visit)
 }
 
-func (s *deliveredSearch) readTarget(ctx context.Context) error {
+func (s *search) readTarget(ctx context.Context) error {
 	if s.target.Compacted() || s.target.Unread != nil {
 		s.keys = newTargetKeys(s.target)
 	}
 	p, err := s.readDeliveries(ctx, s.target, s.keys)
-	if err == nil {
-		s.keys.noteEnd(p.End)
+	if k := s.keys; err == nil && k != nil && k.next > 0 && k.next < p.End { // offsets are missing after the last record that was read
+		k.gapMs = time.Now().UnixMilli()
 	}
 	return err
 }
 
 // readDeliveries is for the target of this topic or of its original. keys may be nil.
-func (s *deliveredSearch) readDeliveries(ctx context.Context, target *client.TopicIdentity, keys *targetKeys) (*fetch.Scan, error) {
+func (s *search) readDeliveries(ctx context.Context, target *client.TopicIdentity, keys *targetKeys) (*fetch.Scan, error) {
 	return s.each(ctx, target.Name, s.own.since.Add(-leaderClocks), func(r *kgo.Record) {
 		offset := s.sourceOffset(target, r)
 		if offset >= 0 {
@@ -200,12 +196,14 @@ func (s *deliveredSearch) readDeliveries(ctx context.Context, target *client.Top
 		if len(s.self.Former) > 0 && offset >= s.sharedEnd() {
 			offset = -1 // the original has taken it after the restore point
 		}
-		keys.noteRecord(r, maphash.Bytes(s.seed, r.Key), offset)
+		if keys != nil {
+			keys.noteRecord(r, maphash.Bytes(s.seed, r.Key), offset)
+		}
 	})
 }
 
 // isRelated looks up the producer of a record, unless that wrote in another cluster.
-func (s *deliveredSearch) isRelated(target *client.TopicIdentity, r *kgo.Record) (related, known bool) {
+func (s *search) isRelated(target *client.TopicIdentity, r *kgo.Record) (related, known bool) {
 	if promotion, _ := target.Former.LastPromotion(); r.Offset < promotion.End(s.partition) {
 		return false, false
 	}
@@ -214,7 +212,7 @@ func (s *deliveredSearch) isRelated(target *client.TopicIdentity, r *kgo.Record)
 }
 
 // sourceOffset returns the offset that a record of a target has in this topic, or -1.
-func (s *deliveredSearch) sourceOffset(target *client.TopicIdentity, r *kgo.Record) int64 {
+func (s *search) sourceOffset(target *client.TopicIdentity, r *kgo.Record) int64 {
 	name, digits, ours := strings.Cut(string(client.LastHeader(r, header.Source)), fmt.Sprintf(":%d:", s.partition))
 	if related, known := s.isRelated(target, r); !ours || known && !related && name != s.RestoredFrom {
 		return -1
@@ -230,7 +228,7 @@ func (s *deliveredSearch) sourceOffset(target *client.TopicIdentity, r *kgo.Reco
 }
 
 // hash covers all that a delivery keeps of a record.
-func (s *deliveredSearch) hash(r *kgo.Record) uint64 {
+func (s *search) hash(r *kgo.Record) uint64 {
 	sum := uint64(0)
 	add := func(part []byte) { sum = maphash.Comparable(s.seed, [2]uint64{sum, maphash.Bytes(s.seed, part)}) }
 	add(r.Key)
@@ -244,8 +242,8 @@ func (s *deliveredSearch) hash(r *kgo.Record) uint64 {
 	return sum
 }
 
-// judge is step 4 for a record of the delay topic.
-func (s *deliveredSearch) judge(r *kgo.Record) {
+// compare is step 4 for a record of the delay topic.
+func (s *search) compare(r *kgo.Record) {
 	v, same, err := delayValues(r)
 	if err != nil || !v.Delivers() || r.Attrs.IsControl() {
 		return
@@ -254,35 +252,41 @@ func (s *deliveredSearch) judge(r *kgo.Record) {
 	if s.own.covers(order, rank) {
 		return
 	}
-	due := s.due(order, rank)
-	matches := func(d delivery) bool { return d.ms >= rank.Ms && d.hash == s.hash(r) }
-	delivers := func(other *delayLog) bool { return other.delivers(order, rank) }
-	delivered := slices.ContainsFunc(s.deliveries[r.Offset], matches)
-	if delivered {
-		s.keys.noteDelivered(due)
+	f, due := s.factsOf(r, order, rank), s.due(order, rank)
+	if f.inTarget && s.keys != nil {
+		s.keys.delivered[r.Offset] = due
 	}
-	switch {
-	case s.own.skips[r.Offset]:
-	case delivered:
-		if !slices.ContainsFunc(s.deliveries[r.Offset], func(d delivery) bool { return d.proven && matches(d) }) {
-			s.unproven++
-		}
-		s.skipped = append(s.skipped, r.Offset)
-	case slices.ContainsFunc(s.copies, func(other *delayLog) bool { return !other.trial && delivers(other) }):
-		s.skipped = append(s.skipped, r.Offset)
-	default:
-		if r.Offset < s.deniedEnd {
-			s.counts.unchecked++
-		} else if slices.ContainsFunc(s.copies, delivers) {
-			s.counts.elsewhere++
-		}
-		if r.Key != nil {
-			s.keys.notePending(pendingKey{maphash.Bytes(s.seed, r.Key), due, r.Offset < s.sharedEnd() && !s.wasStarted()})
-		}
+	if s.own.skips[r.Offset] {
+		return
+	}
+	decided := f.decide()
+	if s.apply(r.Offset, decided); !decided.skips() && r.Key != nil && s.keys != nil {
+		s.keys.notePending(pendingKey{maphash.Bytes(s.seed, r.Key), due, r.Offset < s.sharedEnd() && !s.wasStarted()})
 	}
 }
 
-func (s *deliveredSearch) due(order int, rank header.Rank) header.Rank {
+func (s *search) factsOf(r *kgo.Record, order int, rank header.Rank) recordFacts {
+	f := recordFacts{inUnreadCopy: r.Offset < s.deniedEnd}
+	for _, d := range s.deliveries[r.Offset] {
+		if d.ms >= rank.Ms && d.hash == s.hash(r) {
+			f.inTarget, f.proven = true, f.proven || d.proven
+		}
+	}
+	for _, other := range s.copies {
+		if other.delivers(order, rank) {
+			f.byCopy, f.byTrial = f.byCopy || !other.trial, f.byTrial || other.trial
+		}
+	}
+	return f
+}
+
+func (s *search) apply(offset int64, v verdict) {
+	if s.counts.of[v]++; v.skips() {
+		s.found.Offsets[s.partition] = append(s.found.Offsets[s.partition], offset)
+	}
+}
+
+func (s *search) due(order int, rank header.Rank) header.Rank {
 	if order == header.ByAppend {
 		rank.Ms += s.defaultMs
 	}
@@ -290,7 +294,7 @@ func (s *deliveredSearch) due(order int, rank header.Rank) header.Rank {
 }
 
 // sharedEnd returns the offset below which another topic had the records too.
-func (s *deliveredSearch) sharedEnd() int64 {
+func (s *search) sharedEnd() int64 {
 	end := s.deniedEnd
 	for _, t := range s.self.Former {
 		end = max(end, t.End(s.partition))
@@ -302,7 +306,7 @@ func (s *deliveredSearch) sharedEnd() int64 {
 }
 
 // wasStarted tells whether the topic has delivered since its restore or promotion, and no other can have.
-func (s *deliveredSearch) wasStarted() bool {
+func (s *search) wasStarted() bool {
 	return len(s.copies) == 0 && s.denied == nil && s.own.checkpointed >= s.sharedEnd()
 }
 

@@ -39,7 +39,7 @@ type storedCheckpoint struct {
 
 // lostSearch finds the lost deliveries of one partition.
 type lostSearch struct {
-	*deliveredSearch
+	*search
 	copied copiedTarget
 	// older has the checkpoints before copied.since, and recent the others.
 	older  delayLog
@@ -51,7 +51,7 @@ type lostSearch struct {
 }
 
 // findLost is for a promoted topic that has delivered nothing since.
-func (s *deliveredSearch) findLost(ctx context.Context) error {
+func (s *search) findLost(ctx context.Context) error {
 	promotion, promoted := s.self.Former.LastPromotion()
 	target := s.target
 	if !promoted || s.own.checkpointed < 0 || s.own.checkpointed >= promotion.End(s.partition) {
@@ -64,7 +64,7 @@ func (s *deliveredSearch) findLost(ctx context.Context) error {
 		return nil
 	}
 	l := lostSearch{
-		deliveredSearch: s, copied: copiedTarget{TopicIdentity: target}, older: delayLog{skips: map[int64]bool{}},
+		search: s, copied: copiedTarget{TopicIdentity: target}, older: delayLog{skips: map[int64]bool{}},
 		records: map[int64]*lostRecord{}, byID: map[[2]string]*lostRecord{},
 	}
 	if err := l.copied.read(ctx, s); err != nil {
@@ -155,7 +155,7 @@ func (l *lostSearch) judge(first int) {
 	}
 	slices.SortFunc(lost, byDelivery)
 	for _, r := range lost {
-		l.lost = append(l.lost, r.due.Offset)
+		l.found.Lost[l.partition] = append(l.found.Lost[l.partition], r.due.Offset)
 	}
 	if l.copied.emptied {
 		l.counts.maybeLost += int64(len(lost))

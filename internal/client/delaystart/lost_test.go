@@ -11,7 +11,7 @@ import (
 
 func TestOnlyACertainLossCountsAsGone(t *testing.T) {
 	now := time.Now().UnixMilli()
-	l := lostSearch{deliveredSearch: &deliveredSearch{counts: new(startCounts)}}
+	l := lostSearch{search: &search{counts: new(startCounts)}}
 	l.copied = copiedTarget{TopicIdentity: &client.TopicIdentity{Configs: map[string]string{"delete.retention.ms": "86400000"}}, compactedMs: now + 1, held: map[int64]uint64{2: 77}}
 	for offset := int64(1); offset <= 3; offset++ { // compacted away, in the target, and lost
 		c := storedCheckpoint{Checkpoint: new(header.Checkpoint), ms: now + offset}

@@ -38,7 +38,7 @@ type copiedTarget struct {
 // producerClocks is the default of message.timestamp.after.max.ms.
 const producerClocks = time.Hour
 
-func (t *copiedTarget) read(ctx context.Context, s *deliveredSearch) error {
+func (t *copiedTarget) read(ctx context.Context, s *search) error {
 	promotion, _ := t.Former.LastPromotion()
 	t.cut, t.lastSource, t.held, t.newest = promotion.End(s.partition), -1, map[int64]uint64{}, map[uint64]int64{}
 	t.lastAgain, t.ids = map[uint64]int64{}, t.mirroredIDs(s.partition)
@@ -93,7 +93,7 @@ func (t *copiedTarget) mirroredIDs(partition int32) []string {
 }
 
 // note takes only what a leader has delivered for the last delivery. A redrive or an application may write a record again, with its headers.
-func (t *copiedTarget) note(s *deliveredSearch, r *kgo.Record) {
+func (t *copiedTarget) note(s *search, r *kgo.Record) {
 	source, repeated := s.sourceOffset(t.TopicIdentity, r), false
 	if source >= 0 {
 		repeated, t.held[source] = t.held[source] == s.hash(r), s.hash(r)

@@ -2,7 +2,6 @@ package redrive
 
 import (
 	"context"
-	"fmt"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -16,33 +15,23 @@ import (
 // A letter of Apache Kafka or of a release before 0.5.0 does not tell its transaction. Once its record is gone,
 // nothing proves that it was committed: producers expire, and the group may have had another isolation level.
 
-// checkUnverified refuses such a letter if its partition has transactions.
-func (r *run) checkUnverified(ctx context.Context, from origin, absent error) error {
-	if r.AllowAborted {
-		return nil
+// hasTransactions tells whether the partition of such a record shows a transactional producer.
+func (r *run) hasTransactions(ctx context.Context, from origin) (bool, error) {
+	if used, known := r.transactional[from.Partition]; known {
+		return used, nil
 	}
-	used, known := r.transactional[from.Partition]
-	if !known {
-		err := fetch.RetryWithin(ctx, r.Timeout, func(ctx context.Context) (err error) {
-			used, err = r.hasTransactions(ctx, from)
-			return err
-		})
-		if err != nil {
-			return err
-		}
-		if r.transactional == nil || len(r.transactional) >= maxLetters {
-			r.transactional = map[client.Partition]bool{}
-		}
-		r.transactional[from.Partition] = used
+	if r.transactional == nil || len(r.transactional) >= maxLetters {
+		r.transactional = map[client.Partition]bool{}
 	}
-	if !used {
-		return nil
-	}
-	return fmt.Errorf("its record may have been aborted (--allow-aborted copies it anyway), and %w", absent)
+	err := fetch.RetryWithin(ctx, r.Timeout, func(ctx context.Context) (err error) {
+		r.transactional[from.Partition], err = r.readTransactions(ctx, from)
+		return err
+	})
+	return r.transactional[from.Partition], err
 }
 
-// hasTransactions leaves out those of redrives.
-func (r *run) hasTransactions(ctx context.Context, from origin) (bool, error) {
+// readTransactions leaves out those of redrives.
+func (r *run) readTransactions(ctx context.Context, from origin) (bool, error) {
 	if f, err := r.finder(ctx, from.Partition, false); f == nil && (err == nil || isAbsence(err)) {
 		return false, nil
 	}

@@ -24,6 +24,7 @@ const (
 	letterReplaced          // by a newer record of its key in a compacted target
 	letterRefused           // the target does not take this record
 	letterBlocked           // the target takes no records
+	letterStops             // the redrive must not pass it
 )
 
 // letter is a dead letter on its way back.
@@ -32,7 +33,7 @@ type letter struct {
 	from    origin
 	cause   string
 	outcome outcome
-	// why explains letterMissing, letterUntrusted, letterRefused and letterBlocked.
+	// why explains letterMissing, letterUntrusted, letterRefused, letterBlocked and letterStops.
 	why error
 
 	// again is the copy. It has its offset once it is written.

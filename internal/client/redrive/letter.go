@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -16,76 +15,64 @@ import (
 
 func isMissing(err error) bool { return errors.As(err, new(missingError)) }
 
-// prepare makes the copy of a letter, or gives it another outcome.
+// prepare gives a letter its outcome, and makes its copy. It returns an error if a fact cannot be read.
 func (r *run) prepare(ctx context.Context, l *letter, stored *kgo.Record) (err error) {
-	if l.from, err = originOf(stored); err != nil {
-		return err
+	f := &letterFacts{transaction: string(client.LastHeader(stored, LetterTransaction)), believed: r.believes(stored)}
+	if l.from, f.absent = originOf(stored); f.absent != nil {
+		l.outcome, l.why = f.missing(&r.Options, f.absent)
+		return nil //nolint:nilerr // the outcome has it
 	}
-	transaction := string(client.LastHeader(stored, LetterTransaction))
-	if transaction == "aborted" {
-		l.outcome = letterAborted
-		return nil
-	}
-	believed := r.believes(stored)
-	committed := believed && (transaction == "none" || transaction == "committed")
-	to, noTarget := r.openTarget(ctx, cmp.Or(r.Target, l.from.Topic))
+	target := cmp.Or(r.Target, l.from.Topic)
+	f.hasData, f.denied = hasCopy(stored) || hasCopiedHeaders(stored), r.checkUser(target)
+	f.mirrored = r.topics.IsMirrored(r.Topic) && r.topics.IsMirrored(l.from.Topic)
+	to, noTarget := r.openTarget(ctx, target)
 	var original *kgo.Record
-	var absent error
-	if !hasCopy(stored) || !committed || noTarget == nil && to.guarded {
-		if original, absent = r.original(ctx, stored, l.from); absent != nil && !isAbsence(absent) {
-			return absent
-		}
-	}
-	if l.outcome, err = r.judge(ctx, l, original, committed, to); err != nil || l.outcome != letterToCopy {
-		return err
-	}
-	switch {
-	case original == nil && !hasCopy(stored) && !hasCopiedHeaders(stored):
-		return fmt.Errorf("it has no key and value, and %w", absent)
-	case original == nil && transaction == "open":
-		return fmt.Errorf("its transaction may have been aborted, and %w", absent)
-	case noTarget != nil:
-		return fmt.Errorf("%w (--to names another target)", noTarget)
-	}
-	if !believed {
-		if err := r.checkClaim(ctx, l, stored, original, absent); err != nil {
+	if f.noTarget = noTarget; f.transaction != "aborted" && (!hasCopy(stored) || !f.committed() || to != nil && to.guarded) {
+		if original, err = r.examineRecord(ctx, l, stored, f); err != nil {
 			return err
 		}
-	}
-	if l.unverified = original == nil && !committed; l.unverified {
-		if err := r.checkUnverified(ctx, l.from, absent); err != nil {
-			return err
+		if to != nil && to.guarded && l.from.isIn(to.final) {
+			if l.inTarget, f.compactedAway, err = r.findInTarget(ctx, to.final.Name, l.from, original); err != nil {
+				return errNewerUnknown(to.final.Name, err)
+			}
 		}
 	}
-	l.copyOf(cmp.Or(original, stored), to)
-	return r.checkUser(to.Name)
+	if l.outcome, l.why = f.decide(&r.Options, l.from); l.outcome == letterToCopy {
+		l.copyOf(cmp.Or(original, stored), to)
+	}
+	return nil
 }
 
-// judge finds the letters whose record must not come back. original and to may be nil.
-func (r *run) judge(ctx context.Context, l *letter, original *kgo.Record, committed bool, to *target) (outcome, error) {
-	if original != nil && !committed {
-		if aborted, err := r.isAborted(ctx, original, l.from); aborted || err != nil {
-			return letterAborted, err
+// examineRecord returns the record that has failed, or nil, and adds what the letter alone does not prove.
+func (r *run) examineRecord(ctx context.Context, l *letter, stored *kgo.Record, f *letterFacts) (original *kgo.Record, err error) {
+	switch original, f.absent = r.original(ctx, stored, l.from); {
+	case f.absent != nil && !isAbsence(f.absent):
+		return nil, f.absent
+	case f.committed():
+	case original == nil:
+		if l.unverified = true; f.hasData && !r.AllowAborted {
+			f.amongTransactions, err = r.hasTransactions(ctx, l.from)
+		}
+	default:
+		var aborted bool
+		if aborted, err = r.isAborted(ctx, original, l.from); aborted {
+			f.transaction = "aborted"
+		} else if err == nil && !f.believed {
+			f.groupHasRead, err = r.groupHasRead(ctx, stored, original)
 		}
 	}
-	if to == nil || !to.guarded || !l.from.isIn(to.final) {
-		return letterToCopy, nil
+	return original, err
+}
+
+// findInTarget tells whether a compacted target has or had the failed record, and whether compaction has removed it.
+func (r *run) findInTarget(ctx context.Context, topic string, from origin, original *kgo.Record) (had, removed bool, _ error) {
+	f, err := r.finder(ctx, client.Partition{Topic: topic, Number: from.Number}, false)
+	if err != nil || f == nil || from.offset >= f.Scan.End {
+		return false, false, err
 	}
-	f, err := r.finder(ctx, client.Partition{Topic: to.final.Name, Number: l.from.Number}, false)
-	var there *kgo.Record
-	if err == nil && f != nil {
-		there, err = f.At(ctx, l.from.offset)
-	}
-	switch {
-	case err != nil:
-		return letterToCopy, errNewerUnknown(to.final.Name, err)
-	case f == nil || l.from.offset >= f.Scan.End || there != nil && original == nil: // the topic was created again
-	case there == nil && l.from.offset >= f.Scan.Start: // compaction has removed it, and perhaps the later tombstone too
-		return letterReplaced, nil
-	default:
-		l.inTarget = true
-	}
-	return letterToCopy, nil
+	there, err := f.At(ctx, from.offset)
+	recreated := there != nil && original == nil
+	return !recreated, there == nil && from.offset >= f.Scan.Start, err
 }
 
 func (l *letter) copyOf(failed *kgo.Record, to *target) {

@@ -23,6 +23,9 @@ import (
 // everything again. So once progress is stored, each run initializes a second transactional id, which
 // no request can delete. It has the id of the dead-letter topic, so a new topic begins without doubt.
 // That id expires too, but only when the letters of its last run are as old as its expiration time.
+//
+// For example, a redrive copies the letters 0 to 99 on Monday, and somebody deletes its group on Tuesday.
+// Wednesday's redrive finds no progress, but it finds Monday's transactional id. It stops and asks for --from.
 
 func historyID(group, topicID string) string { return ProgressGroup(group) + "-" + topicID }
 

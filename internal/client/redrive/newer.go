@@ -85,14 +85,14 @@ func (w *keyWatch) search(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		w.markRevivals(p, starts[p.Partition], first)
+		w.markOlderThanLogStart(p, starts[p.Partition], first)
 	}
 	return nil
 }
 
-// markRevivals finds the letters that are older than what retention or a trim has deleted from a partition.
+// markOlderThanLogStart finds the letters that are older than what retention or a trim has deleted from a partition.
 // The search began at from, where it found first, which may be nil. A tombstone revives nothing.
-func (w *keyWatch) markRevivals(p *fetch.Scan, from int64, first *kgo.Record) {
+func (w *keyWatch) markOlderThanLogStart(p *fetch.Scan, from int64, first *kgo.Record) {
 	for _, letters := range w.byKey {
 		for _, l := range letters {
 			switch {

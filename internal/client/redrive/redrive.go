@@ -283,20 +283,9 @@ func (r *run) take(ctx context.Context, stored *kgo.Record) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	switch l.why = r.prepare(ctx, l, stored); {
-	case l.why == nil:
-	case isUntrusted(l.why) && r.Execute && !r.SkipUntrusted:
-		return fmt.Errorf("%w; %s", l.problem(), UntrustedRemedy)
-	case isUntrusted(l.why):
-		l.outcome = letterUntrusted
-	case !isMissing(l.why):
+	if err := r.prepare(ctx, l, stored); err != nil || l.outcome == letterStops {
+		l.why = cmp.Or(err, l.why)
 		return l.problem()
-	case r.Execute && r.topics.IsMirrored(r.Topic) && r.topics.IsMirrored(l.from.Topic): // the record may be there
-		return l.problem()
-	case r.Execute && !r.SkipMissing:
-		return fmt.Errorf("%w; --skip-missing gives up such letters", l.problem())
-	default:
-		l.outcome = letterMissing
 	}
 	if l.outcome == letterToCopy {
 		r.batch.bytes += client.PayloadBytes(l.again)

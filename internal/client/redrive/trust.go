@@ -2,7 +2,6 @@ package redrive
 
 import (
 	"context"
-	"errors"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -28,13 +27,6 @@ type letterTrust struct {
 	starts kadm.OffsetResponses
 }
 
-// untrustedError says why a letter may be a producer's invention.
-type untrustedError string
-
-func (e untrustedError) Error() string { return "any producer may have written it, and " + string(e) }
-
-func isUntrusted(err error) bool { return errors.As(err, new(untrustedError)) }
-
 // UntrustedRemedy is the remedy for Result.Untrusted.
 const UntrustedRemedy = "--allow-untrusted copies such letters, and --skip-untrusted gives them up"
 
@@ -52,21 +44,13 @@ func (r *run) believes(letter *kgo.Record) bool {
 	return r.AllowUntrusted || r.trust.Open() || r.trust.marks && marked
 }
 
-// checkClaim is step 3. original is nil if absent says why.
-func (r *run) checkClaim(ctx context.Context, l *letter, stored, original *kgo.Record, absent error) error {
-	if original == nil {
-		return untrustedError(absent.Error())
-	}
-	if err := r.readStarts(ctx); err != nil {
-		return err
-	}
+// groupHasRead is step 3.
+func (r *run) groupHasRead(ctx context.Context, stored, original *kgo.Record) (bool, error) {
+	err := r.readStarts(ctx)
 	start, has := r.trust.starts.Lookup(original.Topic, original.Partition)
 	// The group may have lost its right since. A copy in the letter shows that its writer knew the record.
 	reveals := !hasCopy(stored) && r.Target != "" && r.Target != original.Topic
-	if !has || start.At < 0 || reveals && start.At <= original.Offset {
-		return untrustedError(fmt.Sprintf("the offsets of group %s do not show that it has read %s", r.Group, l.from))
-	}
-	return nil
+	return has && start.At >= 0 && (!reveals || start.At > original.Offset), err
 }
 
 func (r *run) readStarts(ctx context.Context) error {

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"ottla/internal/client"
+	"ottla/internal/fetch"
 )
 
 // warnFirst makes the plan of a redrive that is about to run. An error only makes the warnings
@@ -20,8 +21,6 @@ func (r *run) warnFirst(ctx context.Context, connect client.ConnectFunc) {
 
 // planWarnings needs a finished plan.
 func (r *run) planWarnings(ctx context.Context) client.Warnings {
-	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
-	defer cancel()
 	var all client.Warnings
 	skips, repeats, err := r.effectOfFrom(ctx)
 	skipped := client.Warning{Code: client.DeadLettersSkipped, Topic: r.Topic, Group: r.Group}
@@ -49,6 +48,8 @@ func (r *run) planWarnings(ctx context.Context) client.Warnings {
 			copied[route.Source] = route.Target
 		}
 	}
+	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
+	defer cancel()
 	return slices.Concat(all, client.Proposal{Copied: copied}.Warnings(ctx, r.client))
 }
 
@@ -113,15 +114,11 @@ func (r *run) effectOfFrom(ctx context.Context) (skips, repeats bool, err error)
 	if r.From.Kind == client.Unset || len(r.starts) == 0 {
 		return false, false, nil
 	}
-	if err := r.loadHistory(ctx); err != nil {
+	if err := fetch.RetryWithin(ctx, r.Timeout, r.loadHistory); err != nil {
 		return false, false, err
 	}
 	for p, start := range r.starts {
-		first, err := r.firstLetter(ctx, p, p.Start, p.End, nil)
-		doubt := ""
-		if first != nil && !r.isNew(p.Partition) {
-			doubt, err = r.doubt(ctx, first)
-		}
+		first, doubt, err := r.examineStart(ctx, p)
 		if err != nil {
 			return false, false, err
 		}
