@@ -34,7 +34,7 @@ func (d *Delivered) DeliverLost(ctx context.Context, cl *kgo.Client, t *client.T
 	if err := checkDelayUser(ctx, cl, t, o.Timeout); err != nil {
 		return err
 	}
-	writer, err := kgo.NewClient(append(slices.Clone(cl.Opts()), kgo.TransactionalID(acl.DelayStartPrefix+t.Name))...)
+	writer, err := kgo.NewClient(append(slices.Clone(cl.Opts()), kgo.WithHooks(&d.pace), kgo.TransactionalID(acl.DelayStartPrefix+t.Name))...)
 	if err != nil {
 		return err
 	}
@@ -90,9 +90,9 @@ func (d *Delivered) writeLost(ctx context.Context, cl *kgo.Client, t *client.Top
 		log.FetchBytes = lostFetchBytes
 		finder := &fetch.Finder{Log: log, Scan: scans[0]}
 		for len(offsets) > 0 {
-			batch, err := d.nextBatch(ctx, finder, t, offsets, timeout)
+			batch, bytes, err := d.nextBatch(ctx, finder, t, offsets, timeout)
 			if err == nil {
-				err = write(batch)
+				err = d.pace.Do(ctx, bytes, func() error { return write(batch) })
 			}
 			if errors.Is(err, errOtherStart) {
 				return err
@@ -106,25 +106,25 @@ func (d *Delivered) writeLost(ctx context.Context, cl *kgo.Client, t *client.Top
 	return nil
 }
 
-// nextBatch returns the deliveries of the first offsets, at least one.
-func (d *Delivered) nextBatch(ctx context.Context, finder *fetch.Finder, t *client.Topic, offsets []int64, timeout time.Duration) (batch []*kgo.Record, _ error) {
+// nextBatch returns the deliveries of the first offsets, at least one, and their size.
+func (d *Delivered) nextBatch(ctx context.Context, finder *fetch.Finder, t *client.Topic, offsets []int64, timeout time.Duration) (batch []*kgo.Record, bytes int64, _ error) {
 	const framing = 100
-	room := d.batchBytes
 	for _, offset := range offsets {
 		r, err := finder.At(ctx, offset)
 		if err != nil {
-			return nil, err
+			return nil, 0, err
 		}
 		if r == nil {
-			return nil, fmt.Errorf("offset %d was deleted meanwhile", offset)
+			return nil, 0, fmt.Errorf("offset %d was deleted meanwhile", offset)
 		}
 		headers := slices.DeleteFunc(r.Headers, func(h kgo.RecordHeader) bool { return header.Is([]byte(h.Key)) })
 		headers = append(headers, kgo.RecordHeader{Key: header.Source, Value: fmt.Appendf(nil, "%s:%d:%d", t.Name, r.Partition, offset)})
 		again := &kgo.Record{Topic: t.DelayTarget(), Partition: r.Partition, Key: r.Key, Value: r.Value, Headers: headers}
-		if room -= client.PayloadBytes(again) + framing; room < 0 && len(batch) > 0 {
+		size := client.PayloadBytes(again) + framing
+		if bytes+size > min(d.batchBytes, d.pace.Bytes()) && len(batch) > 0 {
 			break
 		}
-		batch = append(batch, again)
+		batch, bytes = append(batch, again), bytes+size
 	}
-	return batch, nil
+	return batch, bytes, nil
 }

@@ -33,6 +33,7 @@ type Delivered struct {
 	Warnings, Doubts client.Warnings
 
 	batchBytes int64
+	pace       client.Pace
 }
 
 // Options are those of FindDelivered.

@@ -65,7 +65,9 @@ type letterBatch struct {
 // A transaction ends at one of these limits, or with a fetch of letters. The progress can name each of so many letters.
 const maxLetters, maxCopyBytes = 1000, 2 << 20
 
-func (b *letterBatch) full() bool { return len(b.letters) >= maxLetters || b.bytes >= maxCopyBytes }
+func (r *run) batchFull() bool {
+	return len(r.batch.letters) >= maxLetters || r.batch.bytes >= maxCopyBytes || r.Execute && r.batch.bytes >= r.pace.Bytes()
+}
 
 func (b *letterBatch) with(o outcome) []*letter {
 	return slices.DeleteFunc(slices.Clone(b.letters), func(l *letter) bool { return l.outcome != o })
@@ -100,7 +102,7 @@ func (r *run) commit(ctx context.Context) error {
 	r.letters.progress[b.partition] = b.progressAfter(before, nil)
 	var left []*letter
 	if r.Execute {
-		err = r.writer.transact(ctx, func(ctx context.Context) (err error) {
+		err = r.writer.transact(ctx, b.bytes, func(ctx context.Context) (err error) {
 			if left, err = r.write(ctx, &b, before); err != nil {
 				return err
 			}

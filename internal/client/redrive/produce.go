@@ -123,7 +123,9 @@ func (p *partitionWriter) send(ctx context.Context, letters []*letter) (offset i
 		return 0, nil, err
 	}
 	sent := 0
-	err = fetch.RetryWithin(ctx, p.timeout, func(ctx context.Context) (err error) {
+	ctx, cancel := context.WithTimeout(ctx, transactionTimeout) // a batch may have to wait for the throttle of the one before
+	defer cancel()
+	err = fetch.Retry(ctx, p.timeout, func() (err error) {
 		if err = p.findLeader(ctx); err != nil {
 			return err
 		}

@@ -51,12 +51,13 @@ func Run(ctx context.Context, connect client.ConnectFunc, o Options) (*Result, e
 	if o.From != client.AtStart && o.From != client.AtEnd && o.From.Kind != client.Unset && o.From.Kind != client.ByTime {
 		return nil, &client.InputError{Err: errors.New("--from is beginning, end or @TIME")}
 	}
-	cl, err := connect(ctx)
+	pace := new(client.Pace)
+	cl, err := connect(ctx, kgo.WithHooks(pace))
 	if err != nil {
 		return nil, err
 	}
 	defer cl.Close()
-	r := &run{Options: o, client: cl, finders: map[finderKey]*fetch.Finder{}, denied: map[string]error{}, targets: map[string]*target{}}
+	r := &run{Options: o, client: cl, pace: pace, finders: map[finderKey]*fetch.Finder{}, denied: map[string]error{}, targets: map[string]*target{}}
 	if err := r.checkNames(ctx); err != nil {
 		return nil, err
 	}
@@ -67,7 +68,7 @@ func Run(ctx context.Context, connect client.ConnectFunc, o Options) (*Result, e
 		if o.Warn != nil {
 			r.warnFirst(ctx, connect)
 		}
-		if r.writer, err = openWriter(ctx, connect, ProgressGroup(o.Group), o.Timeout); err != nil {
+		if r.writer, err = openWriter(ctx, connect, pace, ProgressGroup(o.Group), o.Timeout); err != nil {
 			return nil, err
 		}
 		defer r.writer.client.Close()
@@ -93,6 +94,7 @@ type run struct {
 	Options
 	client  *kgo.Client
 	writer  *writer // nil for a plan
+	pace    *client.Pace
 	log     *fetch.Log
 	scans   []*fetch.Scan // by partition
 	letters *DeadLetters
@@ -189,7 +191,7 @@ func (r *run) begin(ctx context.Context) error {
 	if r.result.Doubt != "" {
 		return fmt.Errorf("%s; %s", r.result.Doubt, DoubtRemedy)
 	}
-	err = r.writer.transact(ctx, func(ctx context.Context) error { return r.writer.addOffsets(ctx, r.offsets()) })
+	err = r.writer.transact(ctx, 0, func(ctx context.Context) error { return r.writer.addOffsets(ctx, r.offsets()) })
 	if err == nil {
 		_, _, err = r.writer.initialize(ctx, historyID(r.Group, r.letters.TopicID))
 	}
@@ -232,7 +234,7 @@ func (r *run) takeAll(ctx context.Context, p *fetch.Scan) error {
 
 func (r *run) takeRecord(ctx context.Context, record *kgo.Record) error {
 	// What an earlier redrive has left goes first. Else each attempt would add letters to the progress.
-	if done := r.letters.progress[record.Partition]; r.batch.full() || len(done.chosen) > 0 && record.Offset >= done.end() {
+	if done := r.letters.progress[record.Partition]; r.batchFull() || len(done.chosen) > 0 && record.Offset >= done.end() {
 		if err := r.commit(ctx); err != nil {
 			return err
 		}
@@ -263,7 +265,7 @@ func (r *run) takeChosen(ctx context.Context, p *fetch.Scan) error {
 		if stored == nil || !IsLetterOf(stored, r.Group) {
 			return fmt.Errorf("%s has no letter of group %s at %s", r.Topic, r.Group, id)
 		}
-		if err = r.take(ctx, stored); err == nil && r.batch.full() {
+		if err = r.take(ctx, stored); err == nil && r.batchFull() {
 			err = r.commit(ctx)
 		}
 		if err != nil {

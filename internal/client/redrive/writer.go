@@ -21,6 +21,7 @@ import (
 // only for the members of a group, so this sends the requests itself.
 type writer struct {
 	client     *kgo.Client
+	pace       *client.Pace
 	codecs     *record.Codecs
 	timeout    time.Duration
 	id         string // of the transactions and of the group
@@ -35,14 +36,14 @@ type writer struct {
 const transactionTimeout = 40 * time.Second
 
 // openWriter fences an earlier or concurrent redrive, and so ends its open transaction.
-func openWriter(ctx context.Context, connect client.ConnectFunc, id string, timeout time.Duration) (_ *writer, err error) {
-	w := &writer{id: id, timeout: timeout, codecs: record.NewCodecs(), partitions: map[client.Partition]*partitionWriter{}, unstored: map[string]error{}}
+func openWriter(ctx context.Context, connect client.ConnectFunc, pace *client.Pace, id string, timeout time.Duration) (_ *writer, err error) {
+	w := &writer{id: id, pace: pace, timeout: timeout, codecs: record.NewCodecs(), partitions: map[client.Partition]*partitionWriter{}, unstored: map[string]error{}}
 	// In these versions the epoch stays the same, and they work at each transaction.version.
 	versions := kversion.Stable()
 	for key, version := range map[kmsg.Key]int16{kmsg.Produce: 11, kmsg.AddPartitionsToTxn: 3, kmsg.TxnOffsetCommit: 4, kmsg.EndTxn: 4} {
 		versions.SetMaxKeyVersion(key.Int16(), version)
 	}
-	if w.client, err = connect(ctx, kgo.MaxVersions(versions), kgo.RequiredAcks(kgo.AllISRAcks()), kgo.MetadataMinAge(fetch.Wait/2)); err != nil {
+	if w.client, err = connect(ctx, kgo.WithHooks(pace), kgo.MaxVersions(versions), kgo.RequiredAcks(kgo.AllISRAcks()), kgo.MetadataMinAge(fetch.Wait/2)); err != nil {
 		return nil, err
 	}
 	if w.producer, w.epoch, err = w.initialize(ctx, id); err != nil {
@@ -71,13 +72,15 @@ func (w *writer) initialize(ctx context.Context, id string) (producer int64, epo
 
 // transact does not stop at the end of ctx: readers without read_committed would see the aborted
 // copies too. After an error the writer must not be used again.
-func (w *writer) transact(ctx context.Context, fill func(context.Context) error) error {
-	ctx = context.WithoutCancel(ctx)
-	if err := fill(ctx); err != nil {
-		_ = w.end(ctx, false) // else its timeout or the next redrive aborts it
-		return w.explain(err)
-	}
-	return w.explain(w.end(ctx, true))
+func (w *writer) transact(ctx context.Context, bytes int64, fill func(context.Context) error) error {
+	return w.pace.Do(ctx, bytes, func() error {
+		ctx := context.WithoutCancel(ctx)
+		if err := fill(ctx); err != nil {
+			_ = w.end(ctx, false) // else its timeout or the next redrive aborts it
+			return w.explain(err)
+		}
+		return w.explain(w.end(ctx, true))
+	})
 }
 
 func (w *writer) explain(err error) error {
@@ -87,7 +90,7 @@ func (w *writer) explain(err error) error {
 	case client.IsCode(err, kerr.OffsetMetadataTooLarge):
 		return errors.New("the progress cannot hold more chosen letters: redrive all letters, or raise offset.metadata.max.bytes")
 	case errors.Is(err, context.DeadlineExceeded):
-		return fmt.Errorf("a transaction got no answer within %v", w.timeout)
+		return errors.New("a transaction got no answer in time")
 	}
 	return err
 }
