@@ -90,7 +90,7 @@ func (d *Delivered) writeLost(ctx context.Context, cl *kgo.Client, t *client.Top
 		log.FetchBytes = lostFetchBytes
 		finder := &fetch.Finder{Log: log, Scan: scans[0]}
 		for len(offsets) > 0 {
-			batch, bytes, err := d.nextBatch(ctx, finder, t, offsets, timeout)
+			batch, bytes, err := d.nextBatch(ctx, finder, t, offsets)
 			if err == nil {
 				err = d.pace.Do(ctx, bytes, func() error { return write(batch) })
 			}
@@ -107,7 +107,7 @@ func (d *Delivered) writeLost(ctx context.Context, cl *kgo.Client, t *client.Top
 }
 
 // nextBatch returns the deliveries of the first offsets, at least one, and their size.
-func (d *Delivered) nextBatch(ctx context.Context, finder *fetch.Finder, t *client.Topic, offsets []int64, timeout time.Duration) (batch []*kgo.Record, bytes int64, _ error) {
+func (d *Delivered) nextBatch(ctx context.Context, finder *fetch.Finder, t *client.Topic, offsets []int64) (batch []*kgo.Record, bytes int64, _ error) {
 	const framing = 100
 	for _, offset := range offsets {
 		r, err := finder.At(ctx, offset)
