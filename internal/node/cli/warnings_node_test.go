@@ -134,19 +134,19 @@ func TestWarningsOfGroups(t *testing.T) {
 
 func TestWarningsOfARedrive(t *testing.T) {
 	s := siteWithRecords(t, nil)
-	const redrive = "group redrive q --dead-letter-topic empty"
+	const command = "group redrive q --dead-letter-topic empty"
 	s.want(fmt.Sprintf("produce empty -H %s=full -H %s=0 -H %s=0 -H %s=q < a", redrive.LetterTopic, redrive.LetterPartition, redrive.LetterOffset, redrive.LetterGroup), succeeds)
-	s.warns(redrive+" --from beginning", "records_repeated full q 1 unknown")
+	s.warns(command+" --from beginning", "records_repeated full q 1 unknown")
 	s.want("group config q --set share.isolation.level=read_committed", succeeds)
 	s.await("group config q", "read_committed")
-	s.warns(redrive + " --from beginning")
-	s.want(redrive+" --from @1700000000000000", "The time .*2023-11-14", "1 to copy")
-	s.warns(redrive+" --from end", "dead_letters_skipped empty q 0")
+	s.warns(command + " --from beginning")
+	s.want(command+" --from @1700000000000000", "The time .*2023-11-14", "1 to copy")
+	s.warns(command+" --from end", "dead_letters_skipped empty q 0")
 	s.want("group reset-offsets other -t full --to-latest --execute", succeeds)
-	s.warns(redrive+" --execute", "records_repeated full other 1")
-	s.await(redrive, "0 to copy", "!records_repeated")
+	s.warns(command+" --execute", "records_repeated full other 1")
+	s.await(command, "0 to copy", "!records_repeated")
 	s.await("group delete "+redrive.ProgressGroup("q"), succeeds)
-	s.warns(redrive+" --from beginning", "records_repeated full q 1 unknown", "records_repeated full other 1")
+	s.warns(command+" --from beginning", "records_repeated full q 1 unknown", "records_repeated full other 1")
 }
 
 func TestWarningsOfACLs(t *testing.T) {
