@@ -156,12 +156,16 @@ func (f *folder) put(key string, u *upload) error {
 
 // writeDurably flushes in steps: on a disk that also has logs, their flushes wait for each one.
 func writeDurably(file vfs.File, u *upload) error {
+	var sum vfs.Checksum
 	for pos := int64(0); ; pos += flushBytes {
-		if _, err := transfer(io.NewOffsetWriter(file, pos), u, pos, min(flushBytes, u.size-pos)); err != nil {
+		if _, err := transfer(io.MultiWriter(io.NewOffsetWriter(file, pos), &sum), u, pos, min(flushBytes, u.size-pos)); err != nil {
 			return err
 		}
-		if err := file.Sync(); err != nil || pos+flushBytes >= u.size {
+		if err := file.Sync(); err != nil {
 			return err
+		}
+		if pos+flushBytes >= u.size {
+			return sum.Verify(file.Name(), file)
 		}
 	}
 }

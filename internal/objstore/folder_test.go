@@ -121,3 +121,14 @@ func TestObjectsOfSeveralFlushes(t *testing.T) {
 		}
 	}
 }
+
+func TestFolderPublishesNoCopyThatDiffers(t *testing.T) {
+	mem := vfs.NewMem()
+	disk := vfs.NewFault(mem)
+	s := createFolder(t, disk, "/mnt/bucket")
+	disk.Add(vfs.DamageOnRead(mem, uploadsDir, 1))
+	failed := put(t.Context(), s, "a", "content")
+	if _, err := get(t.Context(), s, "a", 0, -1); !errors.Is(failed, vfs.ErrDiffers) || !errors.Is(err, ErrNotFound) {
+		t.Errorf("put: %v; get: %v", failed, err)
+	}
+}

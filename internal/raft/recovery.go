@@ -156,14 +156,15 @@ func copyFile(fsys vfs.FS, from, to string) error {
 	return writeFile(fsys, to, io.NewSectionReader(r.file, 0, r.size))
 }
 
-// writeFile writes and syncs a file, but not its name.
+// writeFile writes, syncs and verifies a file. It does not sync the name.
 func writeFile(fsys vfs.FS, name string, content io.Reader) error {
 	f, err := fsys.OpenFile(name, os.O_RDWR|os.O_CREATE|os.O_TRUNC, 0o644)
 	if err != nil {
 		return err
 	}
-	if _, err = io.Copy(io.NewOffsetWriter(f, 0), content); err == nil {
-		err = f.Sync()
+	var sum vfs.Checksum
+	if _, err = io.Copy(io.NewOffsetWriter(f, 0), io.TeeReader(content, &sum)); err == nil {
+		err = sum.SyncAndVerify(f)
 	}
 	return errors.Join(err, f.Close())
 }

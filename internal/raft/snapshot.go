@@ -131,7 +131,7 @@ const snapshotBatchBytes = 1 << 20
 //  1. write ID.checkpoint.part: a control batch with SnapshotHeader and, unless
 //     the voters are static, KRaftVersion and KRaftVoters, the records in data batches, a control batch with
 //     SnapshotFooter; all in the snapshot's epoch, with offsets from 0
-//  2. sync it
+//  2. sync it, and read it back
 //  3. rename it
 //  4. sync the folder
 func writeSnapshot(fsys vfs.FS, folder string, m snapshotMeta, nowMs int64, records iter.Seq[metadata.Message]) error {
@@ -143,7 +143,7 @@ func writeSnapshot(fsys vfs.FS, folder string, m snapshotMeta, nowMs int64, reco
 	w := &snapshotWriter{file: f, epoch: m.id.Epoch, nowMs: nowMs}
 	err = w.write(&m, records)
 	if err == nil {
-		err = f.Sync()
+		err = w.sum.SyncAndVerify(f)
 	}
 	if err = errors.Join(err, f.Close()); err != nil {
 		_ = fsys.Remove(temp) // best effort: the first error is reported
@@ -164,6 +164,7 @@ type snapshotWriter struct {
 	file  vfs.File
 	epoch int32
 	nowMs int64
+	sum   vfs.Checksum
 	pos   int64
 	next  int64 // offset of the next record in the file
 }
@@ -231,6 +232,7 @@ func (w *snapshotWriter) flush(b *record.Builder) error {
 	if _, err := w.file.WriteAt(batch, w.pos); err != nil {
 		return err
 	}
+	w.sum.Add(batch)
 	w.pos += int64(len(batch))
 	w.next = batch.NextOffset()
 	return nil

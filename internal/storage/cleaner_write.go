@@ -25,6 +25,8 @@ type cleanWriter struct {
 	written int64
 	// writtenBack of them have been sent to the disk.
 	writtenBack int64
+	// sum is of the batches of the last segment.
+	sum vfs.Checksum
 }
 
 // append adds a batch and its transaction index entry.
@@ -45,6 +47,7 @@ func (w *cleanWriter) append(b record.Batch, kept *logfile.AbortedTxn) error {
 	} else {
 		w.out = append(w.out, b...)
 	}
+	w.sum.Add(b)
 	s.note(b, s.size, w.config.IndexIntervalBytes, w.config.SegmentIndexBytes)
 	if kept != nil {
 		s.txns.Add(*kept)
@@ -66,7 +69,7 @@ func (w *cleanWriter) segment(b record.Batch) (*segment, error) {
 		if !full {
 			return s, nil
 		}
-		if err := w.flush(); err != nil {
+		if err := w.endSegment(); err != nil {
 			return nil, err
 		}
 	}
@@ -91,12 +94,24 @@ func (w *cleanWriter) begin() (*segment, error) {
 		}
 		w.held = append(w.held, f)
 		if f == s.file {
-			w.handle, w.written, w.writtenBack = h, 0, 0
+			w.handle, w.written, w.writtenBack, w.sum = h, 0, 0, vfs.Checksum{}
 		}
 	}
 	s.offsets.Exists, s.times.Exists = true, true
 	s.startEmpty(l.env.nowMs())
 	return s, nil
+}
+
+// endSegment writes the rest of the last segment, and reads the segment back.
+func (w *cleanWriter) endSegment() error {
+	if err := w.flush(); err != nil || w.handle == nil {
+		return err
+	}
+	file := &scheduledFile{File: w.handle, dir: w.log.dir, kind: iosched.Compaction, size: w.written}
+	if err := w.sum.Verify(file.Name(), file); err != nil {
+		return w.log.readFailed(err)
+	}
+	return nil
 }
 
 // flush writes the buffered batches.
@@ -138,7 +153,7 @@ func (w *cleanWriter) spill(s *segment, list ...*logfile.Index) error {
 // finish completes the segments and makes their content and names durable. A full disk is
 // detected here at the latest, while the segments can still be discarded.
 func (w *cleanWriter) finish() error {
-	if err := w.flush(); err != nil {
+	if err := w.endSegment(); err != nil {
 		return err
 	}
 	for _, s := range w.segments {

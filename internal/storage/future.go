@@ -143,8 +143,12 @@ func (f *Future) restartAt(start int64) error {
 }
 
 func (f *Future) append(batches []byte) error {
+	from := f.EndOffset()
 	if err := f.copy.AppendFetched(batches, math.MaxInt32); err != nil {
 		return err
+	}
+	if err := f.readBack(from, batches); err != nil {
+		return &StorageError{Dir: f.dir.path, Err: err}
 	}
 	f.copy.SetHighWatermark(f.source.HighWatermark())
 	f.copy.writeBack(iosched.Request{Kind: iosched.Replication})
@@ -154,6 +158,27 @@ func (f *Future) append(batches []byte) error {
 	f.unflushed = 0
 	_, err := f.copy.Checkpoint() // so that Promote has little to write
 	return errors.Join(err, f.copy.Flush())
+}
+
+// readBack compares the copy from an offset on with the batches that were appended there.
+func (f *Future) readBack(from int64, batches []byte) error {
+	for from < f.EndOffset() {
+		slice, err := f.copy.ReadFor(iosched.Replication, from, f.EndOffset(), len(batches), true)
+		if err != nil {
+			return err
+		}
+		var sum vfs.Checksum
+		size := 0 // a slice ends with its segment
+		for b, rest, err := record.Next(batches); err == nil && (size == 0 || size < slice.Len()); b, rest, err = record.Next(rest) {
+			sum.Add(b)
+			size, from, batches = size+len(b), b.NextOffset(), rest
+		}
+		err = sum.Verify(f.copy.path, &slice)
+		if slice.Release(); err != nil || size == 0 {
+			return err
+		}
+	}
+	return nil
 }
 
 // Fill appends committed batches of another replica, from EndOffset on. It takes only

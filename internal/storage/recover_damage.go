@@ -176,15 +176,17 @@ func (r *recovery) keepBytes(s *segment, scan *logfile.Scanner) (string, error) 
 	if err != nil {
 		return "", err
 	}
+	var sum vfs.Checksum
 	for at := scan.Pos; err == nil && at < s.size; {
 		part := r.buf[:min(int64(len(r.buf)), s.size-at)]
 		if err = logfile.ReadFull(scan.File, part, at); err == nil {
+			sum.Add(part)
 			_, err = f.WriteAt(part, at-scan.Pos)
 		}
 		at += int64(len(part))
 	}
 	if err == nil {
-		err = f.Sync()
+		err = sum.SyncAndVerify(f)
 	}
 	if err := errors.Join(err, f.Close()); err != nil {
 		return "", err

@@ -9,13 +9,16 @@ import (
 	"ottla/internal/iosched"
 	"ottla/internal/record"
 	"ottla/internal/storage"
+	"ottla/internal/vfs"
 )
 
-// body is an extent whose batches are still in their segments. It is read twice, to verify it and
-// to send it, so an upload needs little memory. Retention and compaction do not change it.
+// body is an extent whose batches are still in their segments. It is read to verify it, to send it,
+// and to verify it again, so an upload needs little memory. Retention and compaction do not change it.
 type body struct {
 	regions []region
 	tail    []byte
+	// sum is of the batches as fill has checked them.
+	sum vfs.Checksum
 }
 
 // region is the whole batches at the beginning of a slice.
@@ -53,6 +56,7 @@ func (b *body) fill(log *storage.Log, from, upTo, room int64, visit func(record.
 				}
 			}
 			from, first = batch.NextOffset(), false
+			b.sum.Add(batch)
 			return visit(batch)
 		})
 		if errors.Is(err, errBadBatch) || err == nil && r.size == 0 {
@@ -64,6 +68,9 @@ func (b *body) fill(log *storage.Log, from, upTo, room int64, visit func(record.
 	}
 	return nil
 }
+
+// unchanged is called after the upload. The store's checksum covers only what was read for sending.
+func (b *body) unchanged() error { return b.sum.Verify("the uploaded batches", b) }
 
 var errBadBatch = errors.New("the local batch is damaged")
 

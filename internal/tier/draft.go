@@ -121,7 +121,9 @@ func (d *draft) copyExtents(upTo int64, n int) (err error) {
 		uploads, from = append(uploads, u), u.ref.End
 		sending.Go(func() {
 			defer u.body.release()
-			u.err = d.leader.put(&u.ref, &u.body)
+			if u.err = d.leader.put(&u.ref, &u.body); u.err == nil {
+				u.err = u.body.unchanged()
+			}
 		})
 	}
 	sending.Wait()

@@ -77,6 +77,16 @@ type Rule struct {
 	Short int
 }
 
+// DamageOnRead returns a rule that changes a byte of each matching file in base before it is read.
+func DamageOnRead(base FS, path string, pos int64) Rule {
+	return Rule{Op: OpRead, Path: path, Hook: func(e Event) {
+		if f, err := base.OpenFile(e.Path, os.O_RDWR, 0); err == nil {
+			_, _ = f.WriteAt([]byte{0xa5}, pos) // the test fails without the damage
+			_ = f.Close()
+		}
+	}}
+}
+
 func (r *Rule) matches(e Event) bool {
 	if r.Op != 0 && r.Op&e.Op == 0 {
 		return false
