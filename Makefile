@@ -153,11 +153,11 @@ sim-durabilities: ## simulate 30 fresh seeds with transactions over both durabil
 operations-short: ## run fixed sequences of an operator's actions against one application
 	$(OPERATIONS) -sequences 50
 	$(OPERATIONS) -sequences 8 -sites 2
-	$(OPERATIONS) -sequences 1 -sites 2 -first 716
+	$(OPERATIONS) -sequences 1 -sites 2 -first 716 -quotas none -run 'TestSequences|TestReversalUnderAQuota'
 
 # The time is the first seed, so each run has fresh ones.
-operations: ## the same with fresh seeds; options: SEQUENCES=1000 FIRST=seed SITES=2 JOBS=n WITHOUT=action
-	$(OPERATIONS) -sites $(or $(SITES),1) -without '$(WITHOUT)' $(JOBS:%=-parallel %) -first $(or $(FIRST),$$(date +%s)000) -sequences $(or $(SEQUENCES),1000) -logs '$(CURDIR)/.sim'
+operations: ## the same with fresh seeds; options: SEQUENCES=1000 FIRST=seed SITES=2 JOBS=n WITHOUT=action QUOTAS=none
+	$(OPERATIONS) -sites $(or $(SITES),1) -without '$(WITHOUT)' -quotas '$(QUOTAS)' $(JOBS:%=-parallel %) -first $(or $(FIRST),$$(date +%s)000) -sequences $(or $(SEQUENCES),1000) -logs '$(CURDIR)/.sim'
 
 operations-sites: ## the same with a standby site, for 300 fresh seeds
 	$(MAKE) operations SITES=2 SEQUENCES=$(or $(SEQUENCES),300)

@@ -11,10 +11,10 @@ import (
 
 // undrawnCommands has the changing commands that the test of operations does not draw, by the reason.
 var undrawnCommands = map[string]string{
-	"it only sets the application up":           "acl allow, mirror create, quota set, schema create",
+	"it only sets the application up":           "acl allow, mirror create, schema create",
 	"the application writes its records itself": "produce, copy",
 	"it is for leaving another Kafka":           "mirror delete, mirror schemas",
-	"the teams keep their logins and quotas": `quota delete, token create, token expire, token renew,
+	"the teams keep their logins": `token create, token expire, token renew,
 		user delete, user set`,
 	"the application keeps its one schema":                "schema config, schema delete, schema mode",
 	"its readers then go on as after group reset-offsets": "group delete, group delete-offsets",

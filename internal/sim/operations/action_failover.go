@@ -14,17 +14,24 @@ import (
 //
 // Only the application runs while the mirror falls behind: the model cannot take back half of an action.
 func (w *world) failover(c choice) bool {
-	b := w.standby
-	if !b.follows() {
+	if !w.standby.follows() {
 		return w.reverse(c)
 	}
-	f := failover{world: w, copied: w.catchUp(), consistent: b.consistent && c.IntN(3) > 0}
-	switch c.IntN(5) {
-	case 0, 1:
-		w.disturbLink(c)
-	case 2, 3:
-		w.pauseMirror(c)
-	}
+	w.failoverAfter(c, func() {
+		switch c.IntN(5) {
+		case 0, 1:
+			w.disturbLink(c)
+		case 2, 3:
+			w.pauseMirror(c)
+		}
+	})
+	return true
+}
+
+// failoverAfter calls disturb once the mirror has caught up.
+func (w *world) failoverAfter(c choice, disturb func()) {
+	f := failover{world: w, copied: w.catchUp(), consistent: w.standby.consistent && c.IntN(3) > 0}
+	disturb()
 	for range 1 + c.IntN(2) {
 		w.journal.command("# the application runs a round")
 		w.runRound()
@@ -45,7 +52,6 @@ func (w *world) failover(c choice) bool {
 	f.rewindDelays()
 	f.warn()
 	w.restartDelays(c, running)
-	return true
 }
 
 // failover is one run of that action. It takes out of the model what has not arrived.

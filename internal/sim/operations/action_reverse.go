@@ -25,7 +25,7 @@ func (w *world) reverse(c choice) bool {
 	var owed map[string][]record
 	w.at(b.site, func() { owed = w.stillUnmirrored() })
 	var result sites.Reversed
-	w.mirror("reverse", "--execute --from "+w.site.bootstrap()).decode(&result)
+	w.throttleReversal(func() { w.mirror("reverse", "--execute --from "+w.site.bootstrap()).decode(&result) })
 	for _, name := range b.left.topicNames() {
 		former := w.topics[name].former
 		replaced := len(former) == 0 || former[len(former)-1] != b.left.topics[name].id

@@ -42,7 +42,7 @@ var siteActions = []action{
 	{"pause", 3, (*world).pauseMirror, "mirror pause, mirror resume"},
 	{"promote", 4, (*world).promote, "mirror promote"},
 	{"failover", 10, (*world).failover, "mirror failover"},
-	{"reverse", 9, (*world).reverse, "mirror reverse"},
+	{"reverse", 9, (*world).reverse, "mirror reverse, quota set, quota delete"},
 }
 
 // oneSiteOnly has the actions that the model cannot follow with two sites.

@@ -65,7 +65,6 @@ func (w *world) setUp() {
 		w.ottla("acl allow %[1]s --operation all --topic %[1]s.* --topic dlq.%[1]s.* --group %[1]s.* --transactional-id %[1]s.*", team)
 	}
 	w.ottla("acl allow %s --operation write --topic shop.*", timer)
-	w.ottla("quota set --user shop ottla.quota.storage.bytes=10000000 producer_byte_rate=10000000")
 	for _, t := range topics {
 		w.ottla("topic create %s %s", t.name, t.flags)
 		w.topics[t.name] = newTopic(t.name)
@@ -75,8 +74,8 @@ func (w *world) setUp() {
 	}
 	w.files["job.avsc"] = `"string"`
 	w.ottla("schema create %s-value job.avsc", jobs)
+	w.setQuotas()
 	w.settings = w.readSettings()
-	w.journal.commands = nil
 }
 
 // runRound lets the application do what has waited, and leave new work for the next action to meet.

@@ -110,8 +110,13 @@ func (w *world) readQuotas(found settings) error {
 		return err
 	}
 	for _, e := range resp.Entries {
+		var entity []string
+		for _, part := range e.Entity {
+			entity = append(entity, part.Type+"="+*part.Name)
+		}
+		slices.Sort(entity)
 		for _, v := range e.Values {
-			found.set(e.Entity[0].Type, *e.Entity[0].Name, v.Key, fmt.Sprint(v.Value))
+			found.set("quota", fmt.Sprint(entity), v.Key, fmt.Sprint(v.Value))
 		}
 	}
 	return kerr.ErrorForCode(resp.ErrorCode)

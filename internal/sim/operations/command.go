@@ -62,7 +62,7 @@ func (w *world) execute(line string, flags []string) output {
 	var stdout, stderr bytes.Buffer
 	streams := cli.Streams{In: strings.NewReader(""), Out: &stdout, Err: &stderr, ReadFile: w.readFile, Dial: w.site.clientHost().Dial}
 	env := func(log *slog.Logger) broker.Env { return w.site.env(w.site.machines[0], log) }
-	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Hour) // a quota can make it slow
 	defer cancel()
 	code := nodecli.NewWithEnv(streams, env).Execute(ctx, slices.Concat(strings.Fields(line), flags, []string{"--format", "json"}))
 	out := output{code, stdout.String(), stderr.String()}

@@ -9,7 +9,7 @@
 //
 //   - an action: a file action_*.go, and a row in actions, or in siteActions if it needs two sites;
 //   - a change of a config: a row in configChanges;
-//   - a topic, a queue or a kind of record: a row in topics, queues or writers.
+//   - a topic, a queue, a kind of record or a quota: a row in topics, queues, writers or quotas.
 package operations
 
 import (
@@ -72,9 +72,9 @@ type world struct {
 	site    *site
 	standby *standby
 	journal *journal
-	// writers are those of the sequence.
-	writers []string
-	round   int
+	// writers and quotas come from the sequence.
+	writers, quotas []string
+	round           int
 	// messages has all that the application has tried to write, by id. No restore sets it back.
 	messages map[string]*message
 	// delayed has all that delay topics have taken.
@@ -92,7 +92,7 @@ var start = time.Date(2030, time.March, 1, 12, 0, 0, 0, time.UTC)
 // Run runs a sequence. It must be called in a bubble of testing/synctest.
 func Run(s Sequence) (result Result) {
 	time.Sleep(time.Until(start))
-	w := &world{model: newModel(), journal: &journal{}, writers: s.Writers, messages: map[string]*message{}, files: map[string]string{}}
+	w := &world{model: newModel(), journal: &journal{}, writers: s.Writers, quotas: s.Quotas, messages: map[string]*message{}, files: map[string]string{}}
 	w.site = newSite("node", memnet.New(), rand.New(rand.NewPCG(s.Seed, 2)), w.journal)
 	defer func() {
 		thrown := recover()

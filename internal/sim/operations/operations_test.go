@@ -21,6 +21,7 @@ var (
 	sequences = flag.Int("sequences", 0, "the number of seeds; 0 means a few")
 	siteCount = flag.Int("sites", 1, "2 gives the cluster a standby")
 	without   = flag.String("without", "", "leave out these actions and writers, to look past a known fault")
+	tight     = flag.String("quotas", "", "set these tight quotas, or none, in place of the drawn ones")
 	noShrink  = flag.Bool("no-shrink", false, "report a failed sequence as it was drawn")
 	logDir    = flag.String("logs", "", "write the log of each failed sequence to this `folder`")
 )
@@ -53,7 +54,7 @@ func TestSequences(t *testing.T) {
 		for i := range uint64(n) {
 			t.Run(fmt.Sprint(*first+i), func(t *testing.T) {
 				t.Parallel()
-				s.run(t, leaveOut(Draw(*first+i, *siteCount == 2), strings.Split(*without, ",")))
+				s.run(t, leaveOut(withQuotas(t, Draw(*first+i, *siteCount == 2)), strings.Split(*without, ",")))
 			})
 		}
 	})
@@ -61,6 +62,19 @@ func TestSequences(t *testing.T) {
 		s.checkOrders(t, n)
 		s.checkCommands(t, n)
 	}
+}
+
+// withQuotas applies the flag -quotas.
+func withQuotas(t *testing.T, s Sequence) Sequence {
+	if *tight != "" {
+		s.Quotas = strings.Split(*tight, ",")
+	}
+	for _, name := range s.Quotas {
+		if name != "none" && !slices.ContainsFunc(quotas, func(q quota) bool { return q.name == name }) {
+			t.Fatalf("-quotas: %q is not listed in quotas.go", name)
+		}
+	}
+	return s
 }
 
 func leaveOut(s Sequence, names []string) Sequence {
@@ -78,8 +92,8 @@ func (s *search) run(t *testing.T, drawn Sequence) {
 	if result.Failure == nil {
 		return
 	}
-	t.Errorf("%v\nThe application writes: %s. The operator has run:\n  %s\nTo repeat it: make operations SITES=%d FIRST=%d SEQUENCES=1",
-		result.Failure, strings.Join(drawn.Writers, ", "), strings.Join(result.Commands, "\n  "), *siteCount, drawn.Seed)
+	t.Errorf("%v\nThe application writes: %s. The operator has run:\n  %s\nTo repeat it: make operations SITES=%d FIRST=%d SEQUENCES=1 QUOTAS=%s",
+		result.Failure, strings.Join(drawn.Writers, ", "), strings.Join(result.Commands, "\n  "), *siteCount, drawn.Seed, *tight)
 	if *logDir != "" {
 		name := filepath.Join(*logDir, fmt.Sprintf("operations-%d.log", drawn.Seed))
 		if err := errors.Join(os.MkdirAll(*logDir, 0o755), os.WriteFile(name, []byte(result.Log), 0o644)); err != nil {

@@ -51,7 +51,7 @@ func (r *topicReader) readPartition(leader *kgo.Broker, partition int32) error {
 		return err
 	}
 	for next, wait := first, int32(0); ; wait = 500 {
-		fetched, err := r.fetch(leader, partition, next, wait)
+		fetched, throttled, err := r.fetch(leader, partition, next, wait)
 		if err != nil {
 			return err
 		}
@@ -65,7 +65,7 @@ func (r *topicReader) readPartition(leader *kgo.Broker, partition int32) error {
 			r.offsets += fetched.HighWatermark - first
 			r.written += fetched.HighWatermark
 			return nil
-		case after == next && wait > 0:
+		case after == next && wait > 0 && !throttled:
 			return fmt.Errorf("partition %d gives nothing at offset %d, and ends at %d", partition, next, fetched.HighWatermark)
 		}
 		next = after
@@ -96,7 +96,7 @@ func (r *topicReader) logStart(leader *kgo.Broker, partition int32) (int64, erro
 	return listed.Offset, kerr.ErrorForCode(listed.ErrorCode)
 }
 
-func (r *topicReader) fetch(leader *kgo.Broker, partition int32, offset int64, waitMs int32) (*kmsg.FetchResponseTopicPartition, error) {
+func (r *topicReader) fetch(leader *kgo.Broker, partition int32, offset int64, waitMs int32) (_ *kmsg.FetchResponseTopicPartition, throttled bool, _ error) {
 	p := kmsg.NewFetchRequestTopicPartition()
 	p.Partition, p.FetchOffset, p.PartitionMaxBytes = partition, offset, 1<<20
 	req := kmsg.NewPtrFetchRequest()
@@ -104,13 +104,13 @@ func (r *topicReader) fetch(leader *kgo.Broker, partition int32, offset int64, w
 	req.Topics = []kmsg.FetchRequestTopic{{Topic: r.name, TopicID: r.id, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
 	resp, err := req.RequestWith(context.Background(), leader)
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	if len(resp.Topics) == 0 {
-		return nil, fmt.Errorf("a fetch has no partition, and the error code %d", resp.ErrorCode)
+		return nil, false, fmt.Errorf("a fetch has no partition, and the error code %d", resp.ErrorCode)
 	}
 	fetched := &resp.Topics[0].Partitions[0]
-	return fetched, kerr.ErrorForCode(fetched.ErrorCode)
+	return fetched, resp.ThrottleMillis > 0, kerr.ErrorForCode(fetched.ErrorCode)
 }
 
 // header returns the value of a header, or "".

@@ -14,7 +14,9 @@ type Sequence struct {
 	TwoSites bool
 	// Writers names the kinds of records that the application writes.
 	Writers []string
-	Steps   []Step
+	// Quotas names the tight quotas.
+	Quotas []string
+	Steps  []Step
 }
 
 // Step is one action. Its choices do not depend on the steps before it, so that these can be removed.
@@ -76,6 +78,7 @@ func Draw(seed uint64, twoSites bool) Sequence {
 			s.Steps = slices.Insert(s.Steps, r.IntN(drawnSteps), Step{actionNamed("revoke"), pick(r, near).name, r.Uint64()})
 		}
 	}
+	s.Quotas = drawQuotas(r) // a new draw comes last, so that a seed keeps its steps
 	return s
 }
 
@@ -87,7 +90,7 @@ func drawAction(r *rand.Rand, twoSites bool) action {
 	return pick(r, weighted)
 }
 
-// Shrink removes steps and writers from a failed sequence, while run gives the same failure.
+// Shrink removes steps, writers and quotas from a failed sequence, while run gives the same failure.
 func Shrink(s Sequence, result Result, run func(Sequence) Result) (Sequence, Result) {
 	fails := func(smaller Sequence) bool {
 		next := run(smaller)
@@ -97,12 +100,13 @@ func Shrink(s Sequence, result Result, run func(Sequence) Result) (Sequence, Res
 		s, result = smaller, next
 		return true
 	}
-	shrink.List(s.Steps, func(steps []Step) bool { return fails(Sequence{s.Seed, s.TwoSites, s.Writers, steps}) })
+	shrink.List(s.Steps, func(steps []Step) bool { return fails(Sequence{s.Seed, s.TwoSites, s.Writers, s.Quotas, steps}) })
 	for i := range s.Steps { // many steps are only needed for the round that follows them
 		steps := slices.Clone(s.Steps)
 		steps[i].action = idle
-		fails(Sequence{s.Seed, s.TwoSites, s.Writers, steps})
+		fails(Sequence{s.Seed, s.TwoSites, s.Writers, s.Quotas, steps})
 	}
-	shrink.List(s.Writers, func(names []string) bool { return fails(Sequence{s.Seed, s.TwoSites, names, s.Steps}) })
+	shrink.List(s.Writers, func(names []string) bool { return fails(Sequence{s.Seed, s.TwoSites, names, s.Quotas, s.Steps}) })
+	shrink.List(s.Quotas, func(names []string) bool { return fails(Sequence{s.Seed, s.TwoSites, s.Writers, names, s.Steps}) })
 	return s, result
 }

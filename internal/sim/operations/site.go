@@ -99,6 +99,7 @@ func (m *machine) settings() map[string]string {
 		"offsets.retention.minutes": "43200", "offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1",
 		"ottla.journal.bytes": "262144", "ottla.disk.reserve.bytes": "131072", "log.cleaner.dedupe.buffer.size": "2097152",
 		"log.cleaner.backoff.ms": "8000", // each pass ends with a garbage collection
+		"quota.window.num":       "2",    // the default burst of ten seconds would cover all that a client does
 	} {
 		settings[name] = value
 	}
@@ -182,7 +183,7 @@ func (s *site) disconnect() {
 // client returns the user's client for plain requests.
 func (s *site) client(user string) *kgo.Client {
 	if s.clients[user] == nil {
-		s.clients[user] = s.connect(user)
+		s.clients[user] = s.connect(user, kgo.ClientID(modelClient))
 	}
 	return s.clients[user]
 }

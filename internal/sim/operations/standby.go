@@ -74,7 +74,7 @@ func (w *world) mirror(command, flags string) (out output) {
 	line := strings.TrimSpace(fmt.Sprintf("mirror %s %s %s", command, mirrorName, flags))
 	w.at(w.standby.site, func() { out = w.execute(line, profile) })
 	if out.code != 0 {
-		var result link.Result
+		var result struct{ Obstacles []string }
 		out.decode(&result)
 		fail(refused, "", "a command of the mirror fails: %s %q", strings.TrimSpace(out.stderr), result.Obstacles)
 	}
