@@ -272,7 +272,7 @@ func TestAFetchSaysThatItWasThrottledAfterTheDebtIsPaid(t *testing.T) {
 		c := w.connect(n)
 		c.mustCreate("t", 1)
 		c.mustProduce("t", 0, strings.Repeat("x", 3000))
-		c.setQuota("client-id", "consumer_byte_rate", 1000)
+		c.setQuota("client-id", "consumer_byte_rate", 200)
 		_, debt := c.fetchOnce("t")
 		req := kmsg.NewPtrFetchRequest()
 		req.MinBytes, req.MaxWaitMillis = 1, debt+100

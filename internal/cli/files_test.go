@@ -44,8 +44,8 @@ func TestFormsOfFiles(t *testing.T) {
 		{"Avro", "{\"type\":\n\"int\"}\n", `AVRO [{"type": "int"}]`, schema("f")},
 		{"JSON Schema", "{\"title\":\"ä\"}\n", `JSON [{"title":"ä"}]`, schema("-")},
 		{"Protobuf", "message M {\n}\n", "PROTOBUF [message M { }]", schema("f")},
-		{"offsets", "t,0,5\ng,t,1,7\n", "map[{t 0}:5 {t 1}:7]", offsets},
-		{"offsets of a spreadsheet", "Our offsets;;\nTopic;Offset;Partition\nt;5;0\n", "map[{t 0}:5]", offsets},
+		{"offsets", "t,0,5\ng,t,1,7\n", "map[t [0]:5 t [1]:7]", offsets},
+		{"offsets of a spreadsheet", "Our offsets;;\nTopic;Offset;Partition\nt;5;0\n", "map[t [0]:5]", offsets},
 		{"password file", "pässword \n", "pässword ", func(b []byte) (any, error) { return appWith(b).password("f", false) }},
 		{"piped password", "pässword\n", "pässword", func(b []byte) (any, error) { return appWith(b).password("", false) }},
 		{"profiles", "current: a\nprofiles:\n  a:\n    client.id: ä\n", "map[client.id:ä]", func(b []byte) (any, error) {
