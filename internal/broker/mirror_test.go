@@ -413,6 +413,16 @@ func TestMirrorBeginsAtTheLogStartAndNamesWhatItMissed(t *testing.T) {
 	}
 }
 
+func TestArchiveNamesATopicThatItFoundTooLate(t *testing.T) {
+	withOldKafka(t, 1, func(t *testing.T, k *oldKafka, mirror *site) {
+		k.with(func() { k.start, k.log = 40, []record.Batch{valuesAt(40, "a")} })
+		mirror.command(mirrors.Command{Action: mirrors.Create, Settings: &mirrors.Settings{From: []string{oldAddr}, Configs: map[string]string{"retention.ms": "-1"}}})
+		mirror.await("the notice", func() bool {
+			return strings.Contains(fmt.Sprint(mirror.status().Notices), "before the mirror found it")
+		})
+	})
+}
+
 func TestMirrorNamesWhatAnEmptyPartitionMissed(t *testing.T) {
 	withOldKafka(t, 1, func(t *testing.T, k *oldKafka, mirror *site) {
 		k.with(func() { k.start, k.log = 0, nil })

@@ -153,6 +153,7 @@ func (a *App) runConsume(ctx context.Context, f *consumeFlags, topics []string) 
 	if f.exitAtEnd && what.Until.Kind == client.Unset {
 		what.Until = client.AtEnd
 	}
+	f.exitAtEnd = what.Until.Kind != client.Unset
 	if err := f.checkIsolation(); err != nil {
 		return err
 	}
@@ -195,6 +196,7 @@ func (f *consumeFlags) plan(ctx context.Context, cl *kgo.Client, names []string,
 	defer cancel()
 	return client.PlanRead(ctx, cl, client.Selection{
 		Topics: names, Regex: f.pattern, Partitions: f.partitions, Span: what, Committed: f.isolation == client.ReadCommitted,
+		Open:    func(note string) { f.link.app.Notef("ottla: %s", note) },
 		Offline: func(err error) { f.offline = err },
 	})
 }

@@ -41,9 +41,15 @@ func (a *App) noteDataLoss(lost *kgo.ErrDataLoss) {
 	a.Notef("ottla: %s [%d]: records up to offset %d were lost, going on at %d", lost.Topic, lost.Partition, lost.ConsumedTo, lost.ResetTo)
 }
 
-// finish fails if a read to the end has left out partitions.
+var errInterruptedRead = errors.New("the result is incomplete: the command was interrupted before the end")
+
+// finish fails if a read to an end has left out records.
 func (r *reading) finish(ctx context.Context, f *consumeFlags, err error) error {
-	if err == nil && f.offline != nil && !interrupted(ctx) && (r.Count == 0 || r.Done < r.Count) {
+	switch {
+	case !f.exitAtEnd, r.Count > 0 && r.Done >= r.Count:
+	case interrupted(ctx):
+		err = errInterruptedRead
+	case err == nil && f.offline != nil:
 		err = fmt.Errorf("the result is incomplete: %w", f.offline)
 	}
 	return errors.Join(err, r.out.Flush())

@@ -72,7 +72,7 @@ func (a *App) runShare(ctx context.Context, f *consumeFlags, topics []string, fo
 		cl.Close()
 	}()
 	r.Client, a.printed = cl, true
-	return r.run(ctx)
+	return r.finish(ctx, f, r.run(ctx))
 }
 
 func (r *shareReading) findTopics(ctx context.Context, names []string) error {
@@ -104,7 +104,7 @@ func (r *shareReading) run(ctx context.Context) error {
 		fetches := r.Client.PollRecords(polling, r.wanted())
 		idle := polling.Err() != nil && fetches.NumRecords() == 0
 		cancel()
-		r.noteIdle(idle && r.flags.exitAtEnd, "its lag to reach 0; other members may hold records")
+		r.noteIdle(idle && r.flags.exitAtEnd, "its lag to reach 0; other members may hold records, or a transaction may be open")
 		if !idle {
 			if err := errors.Join(r.printAll(ctx, fetches), r.errors(fetches)); err != nil {
 				return err
@@ -151,7 +151,11 @@ func (r *shareReading) acknowledged(_ *kgo.Client, results kgo.ShareAckResults) 
 func (r *shareReading) caughtUp(ctx context.Context) (bool, error) {
 	_, lags, err := client.GroupOffsets(ctx, r.Client, r.flags.group, true)
 	for p := range r.Left {
-		if lag, known := lags[p]; !known || lag != 0 {
+		lag, known := lags[p]
+		if err == nil && (!known || lag < 0) { // a deleted topic never gets one
+			_, err = client.FindTopics(ctx, r.Client, []string{p.Topic}, false)
+		}
+		if !known || lag != 0 {
 			return false, err
 		}
 	}

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -145,6 +146,9 @@ func (a *App) runCopy(ctx context.Context, f *copyFlags, source, target string) 
 		},
 	})
 	finish()
+	if result != nil && !result.Complete && !f.follow {
+		err = cmp.Or(err, errInterruptedRead)
+	}
 	if f.dryRun && result != nil {
 		return errors.Join(err, a.printDryRun())
 	}

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -108,8 +107,7 @@ type copying struct {
 	codec    *sourceCodec
 	refusals Refusals
 	stop     context.CancelFunc // stops reading
-
-	throttledUntil atomic.Int64 // ns since 1970
+	pace     Pace
 
 	mu     sync.Mutex
 	result CopyResult
@@ -140,7 +138,7 @@ func (c *copying) connect(ctx context.Context, partitions int) (*kgo.Client, err
 	if c.Codec != nil {
 		compression = kgo.ProducerBatchCompression(*c.Codec)
 	}
-	opts := []kgo.Opt{kgo.ProducerBatchMaxBytes(MaxBatchBytes), compression, kgo.RecordRetries(CopyRetries), kgo.WithHooks(c)}
+	opts := []kgo.Opt{kgo.ProducerBatchMaxBytes(MaxBatchBytes), compression, kgo.RecordRetries(CopyRetries), kgo.WithHooks(&c.pace)}
 	if c.exact {
 		opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	}
@@ -185,18 +183,13 @@ func (c *copying) run(ctx context.Context, reader, writer *kgo.Client, plan map[
 	return &result, err
 }
 
-// OnBrokerThrottle implements kgo.HookBrokerThrottle.
-func (c *copying) OnBrokerThrottle(_ kgo.BrokerMetadata, pause time.Duration, _ bool) {
-	c.throttledUntil.Store(max(c.throttledUntil.Load(), time.Now().Add(pause).UnixNano()))
-}
-
 // flush waits for the last acknowledgements. Unless ctx has ended, the pauses of a quota do not count against the timeout.
 func (c *copying) flush(ctx context.Context) error {
 	for {
 		began := time.Now()
 		flushing, cancel := context.WithTimeout(context.WithoutCancel(ctx), c.Timeout)
 		err := c.writer.Flush(flushing)
-		if cancel(); err == nil || ctx.Err() != nil || c.throttledUntil.Load() < began.UnixNano() {
+		if cancel(); err == nil || ctx.Err() != nil || c.pace.throttledUntil().Before(began) {
 			return err
 		}
 	}

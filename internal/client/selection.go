@@ -29,7 +29,7 @@ type Selection struct {
 
 // PlanRead resolves a selection to a range of offsets in each partition.
 func PlanRead(ctx context.Context, cl *kgo.Client, s Selection) (map[Partition]*fetch.Range, error) {
-	if s.Open == nil || !s.Committed {
+	if s.Open == nil || !s.Committed || s.Span.Until.Kind == Unset {
 		return planRead(ctx, cl, s)
 	}
 	uncommitted := s
@@ -41,7 +41,11 @@ func PlanRead(ctx context.Context, cl *kgo.Client, s Selection) (map[Partition]*
 	plan, err := planRead(ctx, cl, s)
 	for p, r := range plan {
 		if all := written[p]; all != nil && r.Until < all.Until {
-			s.Open(fmt.Sprintf("partition %d ends at offset %d, not %d: a transaction is open", p.Number, r.Until, all.Until))
+			note := fmt.Sprintf("partition %d ends at offset %d, not %d: a transaction is open", p.Number, r.Until, all.Until)
+			if s.Regex || len(s.Topics) > 1 {
+				note += " in topic " + p.Topic
+			}
+			s.Open(note)
 		}
 	}
 	return plan, err

@@ -99,6 +99,13 @@ type note struct {
 
 func (n *note) promoted() bool { return n != nil && n.ID != "" }
 
+// beginsLate tells whether a mirror with a retention of its own lacks the first records of a topic.
+// Any other mirror would have deleted those records too.
+func (n *note) beginsLate(topic string, overrides map[string]string) bool {
+	ownRetention := overrides["retention.ms"] != "" || overrides["retention.bytes"] != ""
+	return ownRetention && !n.deletesDone(topic) && slices.ContainsFunc(n.Starts, func(start int64) bool { return start > 0 })
+}
+
 // firstNeeded returns the next offset that a log with an end must get from the source, or -1 if any will do.
 func (n *note) firstNeeded(partition int32, end int64) int64 {
 	switch known := int(partition) < len(n.Starts); {

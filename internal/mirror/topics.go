@@ -142,7 +142,11 @@ func (s *Service) compareTopic(v view, sv *survey, name string) error {
 		var err error
 		if n.Configs, notices, err = toFollow(effective); err != nil {
 			return err
-		} else if len(notices) > 0 {
+		}
+		if n.beginsLate(name, overrides) {
+			notices = append(notices, "the source had deleted its oldest records before the mirror found it")
+		}
+		if len(notices) > 0 {
 			sv.notices[name] = strings.Join(notices, "; ")
 		}
 	}
