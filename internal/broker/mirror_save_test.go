@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	mirrors "ottla/internal/mirror/link"
@@ -68,4 +69,26 @@ func TestReversalKeepsTheOriginalsOfAnIncompleteCopy(t *testing.T) {
 			})
 		})
 	}
+}
+
+// afterWrite calls a function for each acknowledged record.
+type afterWrite func(*kgo.Record)
+
+func (f afterWrite) OnProduceRecordUnbuffered(r *kgo.Record, _ error) { f(r) }
+
+func TestReversalKeepsTheOriginalsOfATrimmedCopy(t *testing.T) {
+	withSites(t, 1, func(t *testing.T, a, b *site) {
+		failOverBefore(a, b, "first", "second")
+		trim := afterWrite(func(r *kgo.Record) {
+			kadm.NewClient(a.admin).DeleteRecords(t.Context(), kadm.Offsets{r.Topic: {0: {Topic: r.Topic, At: 1}}})
+		})
+		r := a.reversal(b)
+		r.ConnectOld = func(ctx context.Context, opts ...kgo.Opt) (*kgo.Client, error) {
+			return a.newClient(ctx, append(opts, kgo.WithHooks(trim))...)
+		}
+		if _, err := r.Run(t.Context()); !strings.Contains(fmt.Sprint(err), "only 1 of 2 records") {
+			t.Fatalf("the reversal ends with %v", err)
+		}
+		a.awaitValues("t", "first", "second")
+	})
 }

@@ -112,17 +112,17 @@ func (x saver) copy(ctx context.Context, s *SavedTopic, committed bool, wanted f
 	return fetch.Retry(ctx, x.timeout, func() error { // the high watermark of a new leader may be behind
 		after, err := x.written(ctx, s.As)
 		if err == nil && after-before < count {
-			err = fmt.Errorf("%s has received only %d of %d records", s.As, after-before, count)
+			err = fmt.Errorf("%s has gained only %d of %d records", s.As, after-before, count)
 		}
 		return fetch.MayPass(err)
 	})
 }
 
-// written asks the leaders how many records a saved topic has ever received.
+// written asks the leaders how many records a saved topic holds.
 func (x saver) written(ctx context.Context, topic string) (sum int64, _ error) {
 	_, scans, err := client.OpenToEnd(ctx, x.cl, x.timeout, topic, nil)
 	for _, p := range scans {
-		sum += p.End
+		sum += p.End - p.Start
 	}
 	return sum, err
 }
