@@ -40,6 +40,9 @@ func TestAReadThatEndsEarlySaysSo(t *testing.T) {
 	}
 
 	do("produce u")
+	do("topic trim u --before 1 --execute")
+	ottla(t.Context(), "consume u -e -o 0", func() {}, 0, "begins at offset 1")
+	do("produce u")
 	ottla(t.Context(), "consume u -e --share-group s", func() { do("topic delete u") }, ExitFailed, "UNKNOWN_TOPIC")
 
 	cl, err := kgo.NewClient(kgo.SeedBrokers(node.Addr()), kgo.TransactionalID("x"), kgo.DefaultProduceTopic("t"))

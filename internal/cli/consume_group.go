@@ -281,7 +281,9 @@ func (r *groupReading) dropEmpty(ctx context.Context) error {
 		return nil
 	}
 	committed, err := kadm.NewClient(r.Client).FetchOffsets(ctx, r.flags.group)
-	if err != nil {
+	if errors.As(fetch.MayPass(err), new(*fetch.UnavailableError)) {
+		return nil // the coordinator is being replaced, and the next idle poll asks again
+	} else if err != nil {
 		return fmt.Errorf("group %s: %s", r.flags.group, client.NewProblem(err, ""))
 	}
 	for p, plan := range r.Left {

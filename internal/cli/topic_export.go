@@ -113,11 +113,6 @@ func (f *topicExportFlags) plan(cmd *cobra.Command, topic string, export *files.
 		selection.Open = func(note string) { f.app.Notef("ottla: %s", note) }
 		export.Cluster = cl.Opts()
 		export.Ranges, err = client.PlanRead(ctx, cl, selection)
-		for p, r := range export.Ranges {
-			if span.From.Kind == client.Absolute && span.From.N < r.Next {
-				f.app.Notef("ottla: partition %d begins at offset %d: the records before it are deleted", p.Number, r.Next)
-			}
-		}
 		return err
 	})
 }

@@ -95,11 +95,11 @@ func (lag *GroupLag) measure(ctx context.Context, cl *kgo.Client, g Group, withS
 	if err != nil {
 		return err
 	}
-	for p := range ends { // the other partitions of the group's topics
-		if rows[p] == nil {
+	topics.EachPartition(func(other kadm.PartitionDetail) {
+		if p := (Partition{Topic: other.Topic, Number: other.Partition}); rows[p] == nil {
 			rows[p] = &PartitionLag{Topic: p.Topic, Partition: p.Number}
 		}
-	}
+	})
 	behind := map[Partition]int64{}
 	for p, row := range rows {
 		end, ok := ends[p]

@@ -21,7 +21,7 @@ type Selection struct {
 	Partitions []int32 // empty: all
 	Span       Span
 	Committed  bool // a partition ends before its first open transaction
-	// Open, if set, is told of each partition that ends early because of Committed.
+	// Open, if set, is told of each partition that ends early because of Committed, or no longer has the offset to begin at.
 	Open func(note string)
 	// Offline, if set, is told of the partitions without a leader, and the others are read. Without it they are an error.
 	Offline func(error)
@@ -33,7 +33,7 @@ func PlanRead(ctx context.Context, cl *kgo.Client, s Selection) (map[Partition]*
 		return planRead(ctx, cl, s)
 	}
 	uncommitted := s
-	uncommitted.Committed = false
+	uncommitted.Committed, uncommitted.Open = false, nil
 	written, err := planRead(ctx, cl, uncommitted)
 	if err != nil {
 		return nil, err
@@ -41,14 +41,18 @@ func PlanRead(ctx context.Context, cl *kgo.Client, s Selection) (map[Partition]*
 	plan, err := planRead(ctx, cl, s)
 	for p, r := range plan {
 		if all := written[p]; all != nil && r.Until < all.Until {
-			note := fmt.Sprintf("partition %d ends at offset %d, not %d: a transaction is open", p.Number, r.Until, all.Until)
-			if s.Regex || len(s.Topics) > 1 {
-				note += " in topic " + p.Topic
-			}
-			s.Open(note)
+			s.note(p, "ends at offset %d, not %d: a transaction is open", r.Until, all.Until)
 		}
 	}
 	return plan, err
+}
+
+func (s Selection) note(p Partition, format string, args ...any) {
+	name := fmt.Sprintf("partition %d ", p.Number)
+	if s.Regex || len(s.Topics) > 1 {
+		name += "of " + p.Topic + " "
+	}
+	s.Open(name + fmt.Sprintf(format, args...))
 }
 
 // leaderWait is the time for a cluster to replace a leader that has died.
@@ -68,6 +72,9 @@ func planRead(ctx context.Context, cl *kgo.Client, s Selection) (map[Partition]*
 	plan := map[Partition]*fetch.Range{}
 	for p, b := range bounds {
 		from, until := s.Span.resolve(*b)
+		if s.Open != nil && s.Span.From.Kind == Absolute && s.Span.From.N < from {
+			s.note(p, "begins at offset %d: the records before it are deleted", from)
+		}
 		if plan[p] = (&fetch.Range{TopicID: topics[p.Topic].ID, Next: from, Until: until}); b.offline {
 			plan[p].Unresolved = new(s.Span.From.consumerOffset())
 		}
