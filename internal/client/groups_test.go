@@ -76,15 +76,15 @@ func TestResetChange(t *testing.T) {
 // TestChoose: which partitions a reset means.
 func TestChoose(t *testing.T) {
 	ends := map[Partition]*Bounds{}
-	for _, p := range []Partition{{"a", 0}, {"a", 1}, {"b", 0}, {"b", 1}} {
+	for _, p := range []Partition{{Topic: "a", Number: 0}, {Topic: "a", Number: 1}, {Topic: "b", Number: 0}, {Topic: "b", Number: 1}} {
 		ends[p] = &Bounds{}
 	}
-	committed := map[Partition]int64{{"b", 1}: 3}
+	committed := map[Partition]int64{{Topic: "b", Number: 1}: 3}
 	for want, r := range map[string]OffsetReset{
 		"[b [1]]":       {},
 		"[a [0] a [1]]": {Topics: map[string][]int32{"a": nil}},
 		"[a [1] b [0]]": {Topics: map[string][]int32{"a": {1, 1}, "b": {0}}},
-		"[a [0] b [1]]": {Fixed: map[Partition]int64{{"b", 1}: 1, {"a", 0}: 1}},
+		"[a [0] b [1]]": {Fixed: map[Partition]int64{{Topic: "b", Number: 1}: 1, {Topic: "a", Number: 0}: 1}},
 	} {
 		if got, err := r.choose(ends, committed); err != nil || fmt.Sprint(got) != want {
 			t.Errorf("%v, %v; want %s", got, err, want)

@@ -14,6 +14,7 @@ import (
 )
 
 const (
+	// ShareIsolation is the config that says whether a share group reads only committed records.
 	ShareIsolation = "share.isolation.level"
 	shareLetters   = "errors.deadletterqueue.topic.name"
 	shareLimit     = "share.delivery.count.limit"

@@ -38,7 +38,7 @@ func TestWarningsOfAReset(t *testing.T) {
 		"forward":                    {3, 12, -1, "records_skipped t 2"},
 		"a queue with finished ones": {12, 12, 5, "records_repeated t 3"},
 	} {
-		r := OffsetReset{lags: map[Partition]int64{{"t", 0}: c.lag}}
+		r := OffsetReset{lags: map[Partition]int64{{Topic: "t", Number: 0}: c.lag}}
 		wantWarnings(t, name, r.Warnings([]OffsetChange{{Topic: "t", Old: &c.from, New: c.to, stored: Bounds{Start: 10, End: 20}}}), c.want)
 	}
 }

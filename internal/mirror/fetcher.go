@@ -122,10 +122,9 @@ func (f *fetcher) begin(ctx context.Context, v view, src *source) error {
 
 var errNoPartition = errors.New("the source's response lacks the partition")
 
-// place is a partition in a response, which has either the name or the id of its topic.
+// place is a partition in a response.
 type place struct {
 	topic     string
-	id        [16]byte
 	partition int32
 }
 

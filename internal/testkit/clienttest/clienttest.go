@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -64,8 +65,8 @@ func OnNodes(t *testing.T, nodes int32, test func(r *Rig), set ...string) {
 
 func (r *Rig) start(id int32, set []string) {
 	flags := map[string]string{
-		"node.id": fmt.Sprint(id), "log.dirs": "/data", "listeners": "PLAINTEXT://:9092,CONTROLLER://:9093", "ottla.http.listener": "none",
-		"ottla.disk.reserve.bytes": "0", "ottla.durability": "page-cache", "default.replication.factor": fmt.Sprint(len(r.Hosts)),
+		"node.id": strconv.Itoa(int(id)), "log.dirs": "/data", "listeners": "PLAINTEXT://:9092,CONTROLLER://:9093", "ottla.http.listener": "none",
+		"ottla.disk.reserve.bytes": "0", "ottla.durability": "page-cache", "default.replication.factor": strconv.Itoa(len(r.Hosts)),
 		"offsets.topic.num.partitions": "1", "transaction.state.log.num.partitions": "1", "share.coordinator.state.topic.num.partitions": "1",
 		"log.retention.check.interval.ms": "1000", "log.initial.task.delay.ms": "1000", "log.cleaner.backoff.ms": "1000",
 	}
@@ -93,7 +94,7 @@ func (r *Rig) start(id int32, set []string) {
 		r.Error(err)
 		return
 	}
-	r.Cleanup(func() { node.Close() })
+	r.Cleanup(func() { _ = node.Close() })
 }
 
 // Check ends the test at an error.
