@@ -418,7 +418,7 @@ func TestArchiveNamesATopicThatItFoundTooLate(t *testing.T) {
 		k.with(func() { k.start, k.log = 40, []record.Batch{valuesAt(40, "a")} })
 		mirror.command(mirrors.Command{Action: mirrors.Create, Settings: &mirrors.Settings{From: []string{oldAddr}, Configs: map[string]string{"retention.ms": "-1"}}})
 		mirror.await("the notice", func() bool {
-			return strings.Contains(fmt.Sprint(mirror.status().Notices), "before the mirror found it")
+			return strings.Contains(fmt.Sprint(mirror.status().Sync), "before the mirror found it")
 		})
 	})
 }

@@ -46,7 +46,7 @@ func TestTxnCommands(t *testing.T) {
 	want("txn list --state Empty", "", 0, `COORDINATOR\n$`)
 	want("txn describe job nobody", "", 1, `(?s)job +Ongoing.*10m0s.*t:0\n.*nobody: TRANSACTIONAL_ID_NOT_FOUND`)
 	want("topic describe t --lso", "", 0, `\nt +0 +5 .* job +billing@127.0.0.1 +20.* false\n`)
-	want("consume t -e --isolation read_committed", "", 0, "^a\nb\n$")
+	want("consume t -e --isolation read_committed", "", 0, "^a\nb\nottla: partition 0 ends at offset 5, not 6: a transaction is open\n$")
 	want("txn abort -t t -p 0 --first-offset 5", "", 1, "does not hang")
 	want("txn abort job -t t", "", 2, "give a transactional id")
 

@@ -19,8 +19,8 @@ type GroupLag struct {
 	Type        string         `json:"type"`
 	State       string         `json:"state"`
 	Lag         int64          `json:"lag"`          // records, as in Kafka's tools
-	RetainedLag int64          `json:"retained_lag"` // without the records below the log start
 	LagSeconds  float64        `json:"lag_seconds"`  // of the partition that is furthest behind
+	RetainedLag int64          `json:"retained_lag"` // without the records below the log start
 	Uncommitted int            `json:"partitions_without_commit"`
 	Unknown     int            `json:"partitions_with_unknown_lag"` // they have no leader
 	UnknownAge  int            `json:"partitions_with_unknown_age"` // their next record could not be read
