@@ -13,7 +13,8 @@ func TestGoldenCut(t *testing.T) {
 		s.must("storage verify $DIR/1")
 		startGolden(s, m, "")
 		s.await("consume ledger -e", "booked beyond")
-		s.await("mirror status standby --format json", cutAge)
+		s.awaitOutput("mirror status standby --format json", "cannot be asked") // from then on the command fails
+		s.awaitOutput("mirror status standby --format json", cutAge)
 		s.must("mirror failover standby --consistent --execute")
 
 		s.await("new | produce ledger", "")

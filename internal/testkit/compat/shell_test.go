@@ -127,15 +127,20 @@ func (s *shell) await(line, want string) (out string) {
 	return out
 }
 
-// awaitFinding waits for a text in the cluster's health, whether or not the command fails.
-func (s *shell) awaitFinding(want string) {
+// awaitOutput waits for a text in the output of a command, whether or not the command fails.
+func (s *shell) awaitOutput(line, want string) {
 	s.t.Helper()
 	check(s.t, eventually(func() error {
-		if out, _ := s.run("cluster health --format json"); !strings.Contains(out, want) {
-			return fmt.Errorf("want %q in the health:\n%s", want, out)
+		if out, _ := s.run(line); !strings.Contains(out, want) {
+			return fmt.Errorf("ottla %s: want %q in:\n%s", line, want, out)
 		}
 		return nil
 	}))
+}
+
+func (s *shell) awaitFinding(want string) {
+	s.t.Helper()
+	s.awaitOutput("cluster health --format json", want)
 }
 
 func eventually(try func() error) error {
