@@ -338,7 +338,7 @@ func TestDelaysGoOnAfterAnUncleanElection(t *testing.T) {
 		r.await("no leader", func() bool { return r.image().TopicByName("later").Partition(0).Leader == metadata.NoLeader })
 		r.to(3).electUnclean("later")
 		r.settle()
-		r.await("the new leader", func() bool { return r.later().TakesProducers() == nil })
+		r.await("the new leader", func() bool { return r.later().Leads(replica.NoEpoch) == nil && !r.later().Rewinding() })
 		r.send("new") // at an offset that the old leader had passed
 		r.start(1, 2)
 		r.wantAfter(2*time.Minute, "lost", "lost", "lost", "lost", "lost", "new", "kept")

@@ -18,7 +18,7 @@ import (
 // is not nil. It makes no request.
 func (n *Node) describeHealth(wanted func(topic string, partition int32) bool) *health.NodeStatus {
 	s := &health.NodeStatus{Bucket: *n.describeBucket(wanted), Warnings: n.findings(), Balance: n.balancing.status.Load()}
-	s.DecidesTransactions = true
+	s.DecidesTransactions, s.FencesProducers = true, true
 	n.describeDelays(s, wanted)
 	return s
 }
@@ -42,7 +42,7 @@ func (n *Node) tellStatus(context.Context, []byte) ([]byte, error) {
 	if n.monitored.Load() == nil {
 		return nil, protocol.Errorf(protocol.BrokerNotAvailable, "it is still starting")
 	}
-	return json.Marshal(health.NodeStatus{Warnings: n.findings(), DecidesTransactions: true})
+	return json.Marshal(health.NodeStatus{Warnings: n.findings(), DecidesTransactions: true, FencesProducers: true})
 }
 
 // askControllers asks the voters that Metadata does not list, because a client cannot.

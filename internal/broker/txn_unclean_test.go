@@ -37,8 +37,14 @@ func beforeUnclean(t *testing.T, topic string, old bool, test func(r *replicaSet
 // electBehind lets broker 2 lead, which lacks all since its stop.
 func (r *replicaSet) electBehind(topic string) {
 	r.stop(1)
+	r.startAndLead(topic)
+}
+
+// startAndLead starts broker 2, and waits until all nodes know of its election.
+func (r *replicaSet) startAndLead(topic string) {
 	r.start(2)
 	r.await("the election", func() bool { return r.image().TopicByName(topic).Partition(0).Leader == 2 })
+	r.settle()
 }
 
 // wantCommitRefused also starts the producer again.
@@ -79,11 +85,11 @@ func TestAbortStaysAnAbortAfterAnUncleanElection(t *testing.T) {
 	}
 }
 
-func TestUncleanElectionKeepsATransactionThatItsCoordinatorKnows(t *testing.T) {
+func TestUncleanElectionKeepsACommitThatItsCoordinatorKnows(t *testing.T) {
 	t.Parallel()
 	for _, topic := range []string{"a", group.Topic} {
 		for _, old := range []bool{false, true} {
-			for _, commit := range []string{"before", "without a leader", "after"} {
+			for _, commit := range []string{"before", "without a leader"} {
 				t.Run(fmt.Sprintf("%s, old %t, commit %s", topic, old, commit), func(t *testing.T) {
 					beforeUnclean(t, topic, old, func(r *replicaSet, x *transactor) {
 						if commit == "before" {
@@ -94,9 +100,7 @@ func TestUncleanElectionKeepsATransactionThatItsCoordinatorKnows(t *testing.T) {
 							x.ok(x.end(true))
 						}
 						r.start(2)
-						if r.awaitRecovered(topic); commit == "after" {
-							x.ok(x.end(true))
-						}
+						r.awaitRecovered(topic)
 						x.work(2)
 						x.ok(x.end(false))
 						x.wantDone("1")
@@ -108,6 +112,71 @@ func TestUncleanElectionKeepsATransactionThatItsCoordinatorKnows(t *testing.T) {
 			}
 		}
 	}
+}
+
+// The new leader has none of the transaction's records, so its log does not show the transaction.
+func TestCommitFailsIfAnElectionMayHaveLostItsRecords(t *testing.T) {
+	t.Parallel()
+	for _, topic := range []string{"a", group.Topic} {
+		for _, old := range []bool{false, true} {
+			for _, lastLeaderReturns := range []bool{false, true} {
+				t.Run(fmt.Sprintf("%s, old %t, last leader returns %t", topic, old, lastLeaderReturns), func(t *testing.T) {
+					beforeUnclean(t, topic, old, func(r *replicaSet, x *transactor) {
+						x.ok(x.end(true))
+						r.startInSync(topic)
+						x.wantDone("1")
+						r.stop(2)
+						x.work(2)
+						if r.electBehind(topic); lastLeaderReturns {
+							r.start(1)
+						}
+						x.wantCommitRefused()
+						x.wantDone("1")
+						if told := r.findingsOf(2); !strings.Contains(told, "[transactions_aborted]") {
+							r.Errorf("health says: %s", told)
+						}
+					})
+				})
+			}
+		}
+	}
+}
+
+// An older client that has aborted in its epoch has no proof at its coordinator.
+func TestElectionThatLosesNothingAbortsNothing(t *testing.T) {
+	t.Parallel()
+	for _, topic := range []string{"a", group.Topic} {
+		for _, old := range []bool{false, true} {
+			for _, commit := range []string{"at the stop", "after the election"} {
+				t.Run(fmt.Sprintf("%s, old %t, commit %s", topic, old, commit), func(t *testing.T) {
+					beforeUnclean(t, topic, old, func(r *replicaSet, x *transactor) {
+						x.ok(x.end(false))
+						r.startInSync(topic)
+						x.work(2)
+						r.stop(2)
+						if r.kill(1); commit == "at the stop" {
+							x.ok(x.end(true))
+						}
+						r.startAndLead(topic)
+						time.Sleep(5 * time.Second)
+						if r.start(1); commit == "after the election" {
+							x.ok(x.end(true))
+						}
+						x.wantDone("2")
+						if told := r.findingsOf(2); strings.Contains(told, "[transactions_aborted]") {
+							r.Errorf("health says: %s", told)
+						}
+					})
+				})
+			}
+		}
+	}
+}
+
+// startInSync starts broker 2 again.
+func (r *replicaSet) startInSync(topic string) {
+	r.start(2)
+	r.await("the full ISR", func() bool { return len(r.image().TopicByName(topic).Partition(0).ISR) == 2 })
 }
 
 func (r *replicaSet) awaitRecovered(topic string) {
@@ -122,11 +191,9 @@ func TestUncleanLeaderWaitsForTheCoordinator(t *testing.T) {
 	t.Parallel()
 	for _, aborted := range []bool{false, true} {
 		beforeUnclean(t, "a", true, func(r *replicaSet, x *transactor) {
-			want := []string{"1", "plain", "2"}
 			if aborted {
 				x.ok(x.end(false))
 				x.wantRead("a")
-				want = want[1:]
 			}
 			r.stop(3)
 			r.electBehind("a")
@@ -141,10 +208,12 @@ func TestUncleanLeaderWaitsForTheCoordinator(t *testing.T) {
 			warns := func() bool { return strings.Contains(r.findingsOf(2), "[transactions_undecided]") }
 			r.await("the finding", warns)
 			r.start(3)
-			r.awaitRecovered("a")
+			if r.awaitRecovered("a"); !aborted {
+				x.wantCommitRefused()
+			}
 			x.work(2)
 			x.ok(x.end(true))
-			x.wantRead("a", want...)
+			x.wantRead("a", "plain", "2")
 			r.await("the end of the finding", func() bool { return !warns() })
 		})
 	}
@@ -158,7 +227,7 @@ func TestLastLeaderShowsWhetherAnElectionLostRecords(t *testing.T) {
 				x.work(2)
 			}
 			r.electBehind("a")
-			x.ok(x.end(false)) // the new leader's log grows
+			x.wantCommitRefused() // the new leader's log grows
 			x.wantRead("a")
 			r.start(1)
 			r.await("the full ISR", func() bool { return len(r.image().TopicByName("a").Partition(0).ISR) == 2 })

@@ -25,12 +25,12 @@ func UncleanWarnings(ctx context.Context, cl *kgo.Client, plan []Election) (Warn
 	return uncleanWarnings(plan, older), nil
 }
 
-// decidingNoTransactions returns the nodes that run Apache Kafka or a release up to 0.4.0.
+// decidingNoTransactions returns the nodes that run Apache Kafka or a release up to 0.5.0.
 func decidingNoTransactions(answers health.Answers) []int32 {
 	answers.AddControllers()
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(answers)), func(id int32) bool {
 		a := answers[id]
-		return a.Failure != "" || a.Status != nil && a.Status.DecidesTransactions
+		return a.Failure != "" || a.Status != nil && a.Status.FencesProducers
 	})
 }
 
@@ -46,8 +46,8 @@ func uncleanWarnings(plan []Election, older []int32) (all Warnings) {
 		all = append(all, w.Saying("in %s of %s, an unclean election loses the acknowledged records that the new leader lacks, "+
 			"also those that deleted a key", CountOf(elected[topic], "partition"), topic))
 		if w.Code = AbortedRecordsExposed; len(older) > 0 {
-			all = append(all, w.Saying("aborted records of %s may become committed, because node %d runs Apache Kafka or a release "+
-				"up to 0.4.0; upgrade all nodes first, if you can", topic, older[0]))
+			all = append(all, w.Saying("aborted records of %s may become committed, and a commit may lose records there, because node %d runs "+
+				"Apache Kafka or a release up to 0.5.0; upgrade all nodes first, if you can", topic, older[0]))
 		}
 	}
 	return all

@@ -53,8 +53,8 @@ func TestWarningsOfTheLastACL(t *testing.T) {
 func TestWarningsOfUncleanElections(t *testing.T) {
 	wantWarnings(t, "one has a candidate", uncleanWarnings([]Election{{Topic: "a", Candidate: -1}, {Topic: "b", Candidate: 1}}, nil), "records_lost b 0")
 	older := decidingNoTransactions(health.Answers{
-		1: {Status: &health.NodeStatus{DecidesTransactions: true, Controllers: health.Answers{5: {}}}},
-		2: {Status: &health.NodeStatus{}}, 3: {}, 4: {Failure: "silent"},
+		1: {Status: &health.NodeStatus{FencesProducers: true, Controllers: health.Answers{5: {}}}},
+		2: {Status: &health.NodeStatus{DecidesTransactions: true}}, 3: {}, 4: {Failure: "silent"},
 	})
 	if !slices.Equal(older, []int32{2, 3, 5}) {
 		t.Errorf("the older nodes are %v", older)

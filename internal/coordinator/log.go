@@ -48,7 +48,7 @@ func Replicas(m *replica.Manager, topic string) func(partition, epoch int32) (Lo
 		if err := p.Leads(epoch); err != nil {
 			return nil, err
 		}
-		if p.Undecided(epoch) { // its leader has yet to write markers; Runtime.Retry opens it afterwards
+		if p.Inherits() { // its leader has yet to write markers; Runtime.Retry opens it afterwards
 			return nil, ErrNotCoordinator
 		}
 		l := &replicaLog{partition: p, epoch: epoch, waiter: replica.NewWaiter()}

@@ -187,11 +187,11 @@ var (
 		"A [hanging transaction](transactions.md#hanging-transactions) blocks consumers with `read_committed`, and its leader does not end it.",
 		"List it with `ottla txn hanging`, and end it with `ottla txn abort`.")
 	TransactionsAborted = Define(OfNode, "transactions_aborted",
-		"Within the last hour, the leader of an unclean election aborted transactions whose end it could not learn.",
-		"Check whether their records are missed. See [transactions after a loss](replication.md#transactions-after-a-loss-of-records).")
+		"Within the last hour, the leader of an unclean election aborted transactions that may have lost records, or whose end it could not learn.",
+		"Start their producers again, and check whether records are missing. See [transactions after a loss](replication.md#transactions-after-a-loss-of-records).")
 	TransactionsUndecided = Define(OfNode, "transactions_undecided",
-		"The leader of an unclean election has waited 15 seconds for the transaction coordinators, and refuses transactional writes.",
-		"Bring back the replicas of `__transaction_state`. See [transactions after a loss](replication.md#transactions-after-a-loss-of-records).")
+		"The leader of an unclean election has not reached all transaction coordinators in 30 seconds. It refuses transactional writes, and no follower joins its ISR.",
+		"Bring back or replace the replicas of `__transaction_state`. See [transactions after a loss](replication.md#transactions-after-a-loss-of-records).")
 	DelayPaused = Define(OfNode, "delay_paused",
 		"Delay topics are paused.",
 		"Resume them with `ottla delay start`.")

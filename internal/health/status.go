@@ -23,6 +23,8 @@ type NodeStatus struct {
 	Delays map[string]map[int32]*DelayPartition `json:"delays,omitempty"`
 	// DecidesTransactions is false from releases up to 0.4.0, whose unclean elections may commit aborted records.
 	DecidesTransactions bool `json:"decides_transactions,omitempty"`
+	// FencesProducers is false from releases up to 0.5.0, whose unclean elections may tear a transaction.
+	FencesProducers bool `json:"fences_producers,omitempty"`
 	// Controllers has the voters that no client can reach, if the request said WithControllers.
 	Controllers Answers `json:"controllers,omitempty"`
 }

@@ -107,7 +107,7 @@ func (p *Partition) beginAppend(wanted int32, acks int16, by writer) (epoch int3
 	switch {
 	case p.waitsForTier():
 		return 0, errRecovering
-	case p.undecided && by != byProducer, p.rewinding && (by == byProducer || by == byTransaction):
+	case p.inherits && by != byProducer, p.rewinding && (by == byProducer || by == byTransaction):
 		return 0, errRewinding
 	case (by == byRestore) != p.state.config.Restoring:
 		return 0, errRestoring

@@ -61,8 +61,6 @@ func (p *Partition) whole() bool {
 	_, damaged := p.Log().FirstDamage()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.leading && p.state.source.Recovering && p.recovery == (recovery{}) && !p.waitsForTier() && p.proposal == nil {
-		p.propose(nil, nil)
-	}
+	p.endIdleRecovery()
 	return !damaged && !p.state.source.Recovering
 }

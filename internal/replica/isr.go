@@ -121,7 +121,9 @@ func (p *Partition) isrChanged() {
 	if p.state.underMinISR() {
 		failed = p.acks.takeAll()
 	}
-	p.expand()
+	if p.expand(); p.leading && p.options.image().MayLackMarkers(p.state.source) {
+		p.endIdleRecovery() // commits wait for it
+	}
 	p.mu.Unlock()
 	complete(failed, ErrNotEnoughReplicasAfterAppend)
 	p.wake(ReadUncommitted)

@@ -43,6 +43,13 @@ func (p *Partition) Loss(leaderEpoch int32) (end int64, _ *Loss) {
 	return p.state.epochStart, p.loss
 }
 
+// AwaitsLastLeader tells whether the last leader may yet show that the election has lost nothing.
+func (p *Partition) AwaitsLastLeader() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.loss != nil && p.loss.lastLeader != metadata.NoLeader
+}
+
 // compareWithLastLeader takes the position of a follower. It is called with mu held.
 func (p *Partition) compareWithLastLeader(id int32, at Position) {
 	l := p.loss

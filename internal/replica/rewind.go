@@ -19,6 +19,8 @@ func (m *Manager) UseRewind(begin func(p *Partition, leaderEpoch int32)) { m.opt
 type recovery struct {
 	// rewinding lasts until EndRewind, and undecided until Decided.
 	rewinding, undecided bool
+	// inherits lasts until Decided. Transactions were open in the log at the election.
+	inherits bool
 	// behind lasts until EndRewind. The log may lack markers, or what its coordinator has answered.
 	behind bool
 }
@@ -31,9 +33,16 @@ func (p *Partition) planRecovery(was, m *metadata.Partition, c *config.Topic) (r
 		return r, nil
 	}
 	r.behind = p.mayLackMarkers(was, m)
-	r.undecided = r.behind && len(p.OpenTransactions()) > 0
+	r.inherits = r.behind && len(p.OpenTransactions()) > 0
+	r.undecided = r.inherits || r.behind && p.mayBeInTransactions()
 	r.rewinding = !config.IsInternal(p.tp.Topic) && p.options.image().TopicByName(config.OffsetsTopic) != nil
 	return r, p.newLoss(was, m)
+}
+
+// mayBeInTransactions tells whether a coordinator can have a transaction that includes the partition.
+func (p *Partition) mayBeInTransactions() bool {
+	takesThem := !config.IsInternal(p.tp.Topic) || p.tp.Topic == config.OffsetsTopic
+	return takesThem && p.options.image().TopicByName(config.TransactionsTopic) != nil
 }
 
 // mayLackMarkers tells whether a new leader may be behind the last one. was is the state before
@@ -62,11 +71,19 @@ func (p *Partition) Behind() bool {
 	return p.leading && p.behind
 }
 
-// Undecided tells whether this node leads in an epoch, and refuses transactional writes before Decided.
+// Undecided tells whether this node leads in an epoch, and refuses transactional producers before Decided.
 func (p *Partition) Undecided(leaderEpoch int32) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return p.undecided && p.checkLeading(leaderEpoch) == nil
+}
+
+// Inherits tells whether an undecided leader had open transactions in its log at the election.
+// It then takes no marker and no transactional record.
+func (p *Partition) Inherits() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.leading && p.inherits
 }
 
 // Decided makes the markers of EndTransaction durable, and admits transactional writes.
@@ -77,7 +94,7 @@ func (p *Partition) Decided(leaderEpoch int32) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.checkLeading(leaderEpoch) == nil {
-		p.undecided = false
+		p.undecided, p.inherits = false, false
 		p.proposeRecovered()
 	}
 	return nil
@@ -129,6 +146,13 @@ func (p *Partition) proposeRecovered() {
 		return
 	}
 	if p.expand(); p.proposal == nil {
+		p.propose(nil, nil)
+	}
+}
+
+// endIdleRecovery ends a recovery that has nothing to do, such as that of a mirror. It is called with mu held.
+func (p *Partition) endIdleRecovery() {
+	if p.leading && p.state.source.Recovering && p.recovery == (recovery{}) && !p.waitsForTier() && p.proposal == nil {
 		p.propose(nil, nil)
 	}
 }

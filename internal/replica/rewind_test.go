@@ -36,3 +36,12 @@ func TestWhichLeaderMayLackMarkers(t *testing.T) {
 		}
 	}
 }
+
+// Commits wait while the metadata says that a partition recovers, and a mirror may be promoted.
+func TestMirrorEndsItsRecoveryWithoutAFollower(t *testing.T) {
+	l, c, elected := newLeader(t, self), topicConfig(), led(self, 4, self)
+	l.options.rewind = func(*Partition, int32) { t.Error("a mirror rewinds") }
+	c.Mirror, elected.Recovering, elected.LastKnownELR = "standby", true, []int32{other}
+	l.apply(elected, &c)
+	l.want(10, "[{1 -1}]", "after the election")
+}

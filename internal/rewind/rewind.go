@@ -6,8 +6,8 @@
 //  2. It tells the end of its log to all coordinators of groups and of share groups.
 //  3. They lower each position beyond that end, and name it in the log and in health.
 //  4. The leader takes records when all have answered, or after maxWait with a warning.
-//  5. Meanwhile a leader that may lack markers decides its open transactions (txn.Coordinator.Decide).
-//     It takes no transactional write before that, however long the coordinators are away.
+//  5. Meanwhile a leader that may be behind the last one decides its transactions (txn.Coordinator.Decide).
+//     It takes no transactional producer before that, however long the coordinators are away.
 //  6. Health names the partition, because no broker knows the positions that are kept elsewhere.
 //     It stops when the last leader shows that nothing was lost (replica.Loss).
 //
@@ -33,7 +33,7 @@ import (
 )
 
 const (
-	// maxWait is how long a leader refuses producers for the coordinators.
+	// maxWait is how long a leader refuses producers for the coordinators, and how long it waits for the last leader.
 	maxWait = 15 * time.Second
 	// The pause between two attempts doubles from firstPause to longestPause.
 	firstPause   = 5 * time.Millisecond
@@ -48,8 +48,9 @@ const (
 // together with an error.
 type Shard func(ctx context.Context, shard int32, cuts *coordinator.Cuts) ([]coordinator.Rewound, error)
 
-// Decide ends open transactions, and returns the topics in which it has aborted any.
-type Decide func(ctx context.Context, leaders []replica.Leadership) (aborted []string)
+// Decide ends open transactions, and returns the topics in which it has aborted any. With patient
+// it aborts none while the last leader may yet show that nothing is lost.
+type Decide func(ctx context.Context, leaders []replica.Leadership, patient bool) (aborted []string)
 
 // Service implements service.Service.
 type Service struct {
@@ -62,7 +63,7 @@ type Service struct {
 
 	mu      sync.Mutex
 	elected []leader // since the last Follow
-	// overdue are the leaders that were undecided after maxWait.
+	// overdue are the leaders that were undecided after twice maxWait.
 	overdue []leader
 	// losses are the partitions of shortened. A value is nil after a second loss.
 	losses map[storage.TopicPartition]*replica.Loss
@@ -178,13 +179,14 @@ func (s *Service) rewindGroups(ctx context.Context, leaders []leader) {
 
 // decideAll is step 5.
 func (s *Service) decideAll(all []leader) {
-	leaders := slices.Clone(all)
-	defer time.AfterFunc(maxWait, func() { s.noteOverdue(all) }).Stop()
+	leaders, began := slices.Clone(all), s.host.Elapsed()
+	defer time.AfterFunc(2*maxWait, func() { s.noteOverdue(all) }).Stop()
 	for pause := longestPause; ; pause = min(2*pause, longestDecidePause) {
 		if leaders = slices.DeleteFunc(leaders, decided); len(leaders) == 0 {
 			return
 		}
-		if s.noteTopics(&s.aborted, s.decide(s.ctx, leaders), ""); !xsync.Sleep(s.ctx, pause) {
+		aborted := s.decide(s.ctx, leaders, s.host.Elapsed() < began+maxWait)
+		if s.noteTopics(&s.aborted, aborted, ""); !xsync.Sleep(s.ctx, pause) {
 			return
 		}
 	}

@@ -120,15 +120,15 @@ func (s *Service) Warnings() (all []health.Finding) {
 		undecided.renew(s.host.Elapsed())
 		undecided.topics[l.Partition.TopicPartition().Topic] = true
 	}
-	add(&undecided, health.TransactionsUndecided, "broker %d cannot decide the transactions that were open at an unclean election, and refuses transactional writes there",
-		"bring back the replicas of __transaction_state, so that all its partitions take writes")
+	add(&undecided, health.TransactionsUndecided, "broker %d cannot ask all transaction coordinators after an unclean election; the partitions take no transactions and no followers",
+		"bring back or replace the replicas of __transaction_state, so that all its partitions have a leader and take writes")
 	add(&s.shortened, health.UncleanElection, "broker %d leads partitions that may have lost records, and gives their offsets to new ones",
 		"set consumers outside groups, such as Flink and Spark, back to the ends in the broker's log")
 	add(&s.rewound, health.GroupsRewound, "broker %d has set groups back, because records that they had read are lost",
 		"check the consumers that ran meanwhile; the broker's log has the offsets")
 	add(&s.unchecked, health.GroupsNotRewound, "broker %d may have lost records, and could not check whether groups are beyond its logs",
 		"use 'ottla group reset-offsets' for the groups that had passed the ends in the broker's log")
-	add(&s.aborted, health.TransactionsAborted, "broker %d has aborted transactions that were open at an unclean election, and may have been committed",
-		"the broker's log has their offsets; consumers with read_uncommitted still get the records")
+	add(&s.aborted, health.TransactionsAborted, "broker %d has aborted transactions that were open at an unclean election",
+		"start the fenced producers again; if the broker's log names offsets, check whether those records had been committed")
 	return all
 }

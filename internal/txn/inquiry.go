@@ -28,8 +28,8 @@ type inquiry struct {
 	// proof makes each shard commit a record before it answers. A deposed coordinator cannot. The
 	// record is the tombstone of the empty id, which no producer can have.
 	proof bool
-	// exact selects judgeExactly, and fences each producer whose part the asking leader will abort.
-	// Releases up to 0.4.0 ignore it, and 0.5.0 fences nobody.
+	// exact selects judgeExactly, and answers for anyProducer. With proof it also aborts the ongoing
+	// transactions that include a partition of the suspects. Releases up to 0.4.0 ignore it, and 0.5.0 aborts nothing.
 	exact    bool
 	shards   []int32
 	suspects []suspect
@@ -49,6 +49,10 @@ type suspect struct {
 	leaderEpoch int32 // of the node that asks
 }
 
+// anyProducer makes a suspect stand for all transactions that include its partition. No id has it,
+// not even as its previous one.
+var anyProducer = Producer{ID: record.NoProducerID - 1}
+
 // verdict is what a shard knows about a suspect. The highest verdict of all shards counts. From 0
 // on the shard will end the transaction, and the verdict is the rest of its timeout in ms.
 type verdict int32
@@ -58,6 +62,7 @@ const (
 	ambiguous  verdict = -2 // an older client has committed: the marker is lost, or a batch came after it; see also inquireKafka
 	lostCommit verdict = -1 // the transaction was committed, and the partition has lost its marker
 	askAgain   verdict = 0  // in the next search
+	included   verdict = 1  // for anyProducer: an ongoing transaction includes the partition
 )
 
 func (v verdict) hangs() bool { return v < 0 }
@@ -96,19 +101,16 @@ func (s *state) ongoingIn(x suspect) bool {
 
 // inquire answers an inquiry. numbers are the indexes of its suspects by producer id.
 func (m *Machine) inquire(at coordinator.Moment, to coordinator.Ticket, q *inquiry, numbers map[int64][]int) coordinator.Output {
-	verdicts, judge, torn := map[int]verdict{}, (*state).judge, map[string]*state{}
+	verdicts, judge := map[int]verdict{}, (*state).judge
 	if q.exact {
 		judge = (*state).judgeExactly
 	}
-	for id, t := range m.ids.all {
+	for _, t := range m.ids.all {
 		for _, i := range numbers[t.ProducerID] {
 			if m.fencing && t.ProducerEpoch <= lastEpoch && !t.committingV2() { // its state may be outdated
 				return coordinator.Answer(to, &result{code: stillFencing})
 			}
 			verdicts[i] = judge(t.state, at, q.suspects[i])
-			if q.exact && verdicts[i] == unknown && t.ongoingIn(q.suspects[i]) {
-				torn[string(id)] = t.fence(at, record.NoProducerID)
-			}
 		}
 		for _, i := range numbers[t.PreviousProducerID] { // the last epoch of an id ends under the next id
 			if judge(t.state, at, q.suspects[i]) == lostCommit {
@@ -120,15 +122,10 @@ func (m *Machine) inquire(at coordinator.Moment, to coordinator.Ticket, q *inqui
 	if q.proof {
 		out.Records = []coordinator.Record{{Key: encodeKey("")}}
 	}
-	// An append that fails drops all actions, so the aborts must fit in one batch.
-	size := 0
-	for _, id := range slices.Sorted(maps.Keys(torn)) {
-		abort := torn[id].record(at, id)
-		if size += len(abort.Key) + len(abort.Value); size > maxPartitionsSize && len(out.Actions) > 0 {
-			out.Replies[0].Response = &result{code: stillFencing}
-			break
+	if q.exact && !m.fencing { // fenceAll aborts all transactions anyway
+		if torn := m.including(at.Image, q.suspects, verdicts); q.proof {
+			m.abortAll(at, torn, &out)
 		}
-		out.Records, out.Actions = append(out.Records, abort), append(out.Actions, markers{id: id, state: torn[id]})
 	}
 	return out
 }

@@ -67,10 +67,10 @@ func TestUncleanLeaderAsksForAnOlderClient(t *testing.T) {
 		verdict verdict
 		commit  protocol.Code
 	}{
-		{[]string{"a"}, askAgain, protocol.None},
-		{[]string{"a", "compaction"}, askAgain, protocol.None},
+		{[]string{"a"}, askAgain, protocol.ProducerFenced},
+		{[]string{"a", "compaction"}, askAgain, protocol.ProducerFenced},
 		{[]string{"a", "commit"}, lostCommit, protocol.None},
-		{[]string{"a", "commit", "markers", "a"}, askAgain, protocol.None},
+		{[]string{"a", "commit", "markers", "a"}, askAgain, protocol.ProducerFenced},
 		{[]string{"a", "commit", "markers", "b"}, lostCommit, protocol.None},
 		{[]string{"a", "abort"}, unknown, protocol.InvalidTxnState},
 		{[]string{"a", "abort", "markers", "b"}, unknown, protocol.None},
@@ -85,7 +85,31 @@ func TestUncleanLeaderAsksForAnOlderClient(t *testing.T) {
 	}
 }
 
-func TestCommitWithoutAProofWaitsForTheLeader(t *testing.T) {
+// Only the inquiry with a proof aborts, and only what includes the partition.
+func TestUncleanLeaderAsksForAllTransactionsOfItsPartition(t *testing.T) {
+	for _, row := range []struct {
+		steps    []string
+		proof    bool
+		included bool
+		commit   protocol.Code
+	}{
+		{[]string{"a"}, false, true, protocol.None},
+		{[]string{"b", "a"}, true, true, protocol.ProducerFenced},
+		{[]string{"b"}, true, false, protocol.None},
+		{[]string{"a", "commit"}, true, false, protocol.None},
+	} {
+		c, x := olderClientAfter(t, row.steps...), suspect{topicPartition: openInA.topicPartition, Producer: anyProducer}
+		var answer *result
+		q := &inquiry{proof: row.proof, exact: true, suspects: []suspect{x}}
+		c.carryOut(c.machine.inquire(c.at, c.caller(func(r *result) { answer = r }), q, map[int64][]int{x.ID: {0}}))
+		c.commit(len(c.log))
+		if got, code := answer.verdicts[0] == included, c.end(true); got != row.included || code != row.commit {
+			t.Errorf("%+v: included %t, and the commit gets %v", row, got, code)
+		}
+	}
+}
+
+func TestCommitWaitsForTheLeader(t *testing.T) {
 	for _, row := range []struct {
 		before     string
 		leader     int32
@@ -93,6 +117,7 @@ func TestCommitWithoutAProofWaitsForTheLeader(t *testing.T) {
 		want       protocol.Code
 	}{
 		{"commit", metadata.NoLeader, 0, protocol.None},
+		{"commit", 1, 1, protocol.ConcurrentTransactions},
 		{"abort", 1, 0, protocol.None},
 		{"abort", metadata.NoLeader, 0, protocol.ConcurrentTransactions},
 		{"abort", 1, 1, protocol.ConcurrentTransactions},

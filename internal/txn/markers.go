@@ -19,7 +19,8 @@ import (
 type markers struct {
 	id string
 	*state
-	timedOut bool
+	// timedOut and torn are the reasons for which the coordinator aborts by itself.
+	timedOut, torn bool
 }
 
 // The pause between two attempts doubles from minBackoff to maxBackoff.
@@ -40,6 +41,9 @@ func (c *Coordinator) finish(ctx context.Context, shard coordinator.Shard[*Machi
 	if w.timedOut {
 		c.totals.timedOut.Add(1)
 		c.options.Log.Info("a transaction timed out and is aborted", "transactional_id", w.id, "timeout_ms", w.TimeoutMillis)
+	}
+	if w.torn {
+		c.options.Log.Warn("a transaction is aborted, because an unclean election may have lost some of its records", "transactional_id", w.id)
 	}
 	d := delivery{c, w, shard.Epoch}
 	if d.run(ctx, w.Topics, 0); ctx.Err() == nil {

@@ -185,7 +185,7 @@ func (r *End) decide(_ *Machine, at coordinator.Moment, t *transaction) decision
 	switch code := t.check(r.Producer); {
 	case code != protocol.None:
 		return decision{code: code}
-	case t.State == ongoing && r.Commit && !r.V2 && t.mayBeTorn(at.Image):
+	case t.State == ongoing && r.Commit && t.mayBeTorn(at.Image, r.V2 || t.neverAborted):
 		return decision{code: protocol.ConcurrentTransactions}
 	case t.State == ongoing:
 	case !r.V2 && t.State != empty:
@@ -206,14 +206,12 @@ func (r *End) decide(_ *Machine, at coordinator.Moment, t *transaction) decision
 	return decision{producer: s.successor(), write: s}
 }
 
-// mayBeTorn tells whether a partition may yet have to abort its part of an older client's
-// transaction. The commit waits until the partition's next leader has asked (Coordinator.Decide).
-func (s *state) mayBeTorn(img *metadata.Image) bool {
-	if s.neverAborted {
-		return false
-	}
+// mayBeTorn tells whether a partition may have lost records of the transaction, or may yet have to abort
+// them. The commit waits until the partition's leader has asked (Coordinator.Decide). proven tells
+// that a later leader would learn of the commit.
+func (s *state) mayBeTorn(img *metadata.Image, proven bool) bool {
 	for topic, partition := range Partitions(s.Topics).all {
-		if p := find(img, topic, partition); p != nil && (p.Leader == metadata.NoLeader || img.MayLackMarkers(p)) {
+		if p := find(img, topic, partition); p != nil && (img.MayLackMarkers(p) || !proven && p.Leader == metadata.NoLeader) {
 			return true
 		}
 	}

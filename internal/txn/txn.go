@@ -12,7 +12,7 @@
 // ids.go keeps finished ids small.
 // markers.go is step 3. enlist.go is how the leader of a partition asks for step 1.
 // hanging.go and inquiry.go end a transaction that has missed step 1 or 3.
-// unclean.go decides the transactions that are open at an unclean election.
+// unclean.go decides the transactions of a partition after an unclean election.
 package txn
 
 import (
