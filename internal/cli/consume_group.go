@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -31,7 +32,7 @@ type groupReading struct {
 	*reading
 	flags *consumeFlags
 	// plans holds the assigned partitions. Those that have not reached their bound are
-	// also in left.
+	// also in Left, and stay there from their revocation to the next assignment.
 	plans map[client.Partition]*fetch.Range
 	// bounds holds the readable ranges at the start of the command. It stays empty if the
 	// command reads without an end.
@@ -78,6 +79,7 @@ func (a *App) runGroup(ctx context.Context, f *consumeFlags, topics []string, wh
 	if err != nil {
 		return err
 	}
+	defer cl.AllowRebalance() // Close polls once more, which blocks a leave that was abandoned
 	defer cl.CloseAllowingRebalance()
 	r.Client = cl
 	r.Stop = func(p client.Partition) { cl.PauseFetchPartitions(map[string][]int32{p.Topic: {p.Number}}) }
@@ -162,10 +164,11 @@ func (r *groupReading) findBounds(ctx context.Context, topics []string, what cli
 
 func (r *groupReading) assigned(_ context.Context, cl *kgo.Client, partitions map[string][]int32) {
 	cl.ResumeFetchPartitions(partitions) // may be paused from an earlier assignment
+	maps.DeleteFunc(r.Left, func(p client.Partition, _ *fetch.Range) bool { return r.plans[p] == nil })
 	for topic, numbers := range partitions {
 		for _, number := range numbers {
 			p := client.Partition{Topic: topic, Number: number}
-			plan := fetch.Range{Until: -1}
+			plan := fetch.Range{Until: -1, Unresolved: new(kgo.Offset)}
 			if bound := r.bounds[p]; bound != nil {
 				plan = *bound
 			}
@@ -179,7 +182,6 @@ func (r *groupReading) revoked(_ context.Context, _ *kgo.Client, partitions map[
 	for topic, numbers := range partitions {
 		for _, number := range numbers {
 			delete(r.plans, client.Partition{Topic: topic, Number: number})
-			delete(r.Left, client.Partition{Topic: topic, Number: number})
 		}
 	}
 }
@@ -193,11 +195,16 @@ func (r *groupReading) run(ctx context.Context) error {
 			return nil
 		}
 		r.noteIdle(idle && len(r.plans) == 0, "an assignment of partitions; other members may have them all")
+		for topic, offsets := range r.Client.CommittedOffsets() {
+			for number, o := range offsets {
+				r.resume(client.Partition{Topic: topic, Number: number}, o.Offset)
+			}
+		}
 		if idle {
 			if err := r.dropEmpty(ctx); err != nil {
 				return err
 			}
-		} else if err := r.errors(fetches); err != nil {
+		} else if err := r.errors(ctx, fetches); err != nil {
 			return err
 		}
 		full, err := r.printAll(ctx, fetches)
@@ -205,9 +212,16 @@ func (r *groupReading) run(ctx context.Context) error {
 			return err
 		}
 		if full || r.given && r.bounds != nil && len(r.Left) == 0 {
-			return nil
+			return r.Incomplete()
 		}
 		r.Client.AllowRebalance()
+	}
+}
+
+// resume lets a range that has had no record yet begin at the group's offset, unless that was deleted before.
+func (r *groupReading) resume(p client.Partition, committed int64) {
+	if plan, bound := r.Left[p], r.bounds[p]; plan != nil && bound != nil && plan.Next == bound.Next && committed >= bound.Start {
+		plan.Next = committed
 	}
 }
 
@@ -260,7 +274,7 @@ var refused = []error{
 
 // errors returns an error if the client cannot recover from it. It only prints the
 // others.
-func (r *groupReading) errors(fetches kgo.Fetches) error {
+func (r *groupReading) errors(ctx context.Context, fetches kgo.Fetches) error {
 	for _, e := range fetches.Errors() {
 		var session *kgo.ErrGroupSession
 		if !errors.As(e.Err, &session) {
@@ -271,7 +285,7 @@ func (r *groupReading) errors(fetches kgo.Fetches) error {
 		}
 		r.app.Notef("ottla: group %s: joining again: %s", r.flags.group, client.NewProblem(session.Err, ""))
 	}
-	return r.reading.CheckErrors(fetches)
+	return r.Check(ctx, fetches)
 }
 
 // dropEmpty stops reading partitions whose records before the bound were already
@@ -282,14 +296,13 @@ func (r *groupReading) dropEmpty(ctx context.Context) error {
 	}
 	committed, err := kadm.NewClient(r.Client).FetchOffsets(ctx, r.flags.group)
 	if errors.As(fetch.MayPass(err), new(*fetch.UnavailableError)) {
-		return nil // the coordinator is being replaced, and the next idle poll asks again
+		return r.CheckTails(ctx) // the coordinator is being replaced, and the next idle poll asks again
 	} else if err != nil {
 		return fmt.Errorf("group %s: %s", r.flags.group, client.NewProblem(err, ""))
 	}
 	for p, plan := range r.Left {
-		o, ok := committed.Lookup(p.Topic, p.Number)
-		if bound := r.bounds[p]; ok && o.Err == nil && o.At >= 0 && bound != nil && plan.Next == bound.Next {
-			plan.Next = o.At // no record received yet
+		if o, ok := committed.Lookup(p.Topic, p.Number); ok && o.Err == nil {
+			r.resume(p, o.At)
 		}
 		if plan.Until >= 0 && plan.Next >= plan.Until {
 			r.Drop(p)

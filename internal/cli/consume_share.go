@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -87,6 +89,9 @@ func (r *shareReading) findTopics(ctx context.Context, names []string) error {
 	r.topics.EachPartition(func(p kadm.PartitionDetail) {
 		r.Left[client.Partition{Topic: p.Topic, Number: p.Partition}] = &fetch.Range{Until: -1}
 	})
+	if err == nil && r.flags.exitAtEnd {
+		r.findStarts(ctx, cl)
+	}
 	return err
 }
 
@@ -106,11 +111,13 @@ func (r *shareReading) run(ctx context.Context) error {
 		cancel()
 		r.noteIdle(idle && r.flags.exitAtEnd, "its lag to reach 0; other members may hold records, or a transaction may be open")
 		if !idle {
-			if err := errors.Join(r.printAll(ctx, fetches), r.errors(fetches)); err != nil {
+			r.noteRemoved(ctx, r.skipping(fetches))
+			if err := errors.Join(r.printAll(ctx, fetches), r.errors(ctx, fetches)); err != nil {
 				return err
 			}
 		} else if r.flags.exitAtEnd && !interrupted(ctx) {
 			if done, err := r.caughtUp(ctx); done || err != nil {
+				r.noteRemoved(ctx, slices.Collect(maps.Keys(r.Left)))
 				return err
 			}
 		}

@@ -84,7 +84,7 @@ func (f *topicExportFlags) run(cmd *cobra.Command, topic, name string) error {
 		return err
 	}
 	defer file.discard()
-	export := files.Export{Writer: files.NewWriter(file, fileType, decoder), Match: f.filter.matches}
+	export := files.Export{Writer: files.NewWriter(file, fileType, decoder), Match: f.filter.matches, Timeout: f.timeout}
 	if err := f.plan(cmd, topic, &export); err != nil {
 		return err
 	}

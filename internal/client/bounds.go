@@ -17,7 +17,8 @@ import (
 type Bounds struct {
 	Start, End int64
 	at         map[int64]int64
-	offline    bool // it has no leader, and its offsets are 0
+	epoch      *int32 // of the leader that has listed End
+	offline    bool   // it has no leader, and its offsets are 0
 }
 
 // resolve converts the span to offsets of one partition. until is -1 for an unbounded
@@ -89,6 +90,9 @@ func ListBounds(ctx context.Context, cl *kgo.Client, s Selection) (map[Partition
 		for p, b := range all {
 			if b.at[ms] = found[p].Offset; b.at[ms] < 0 { // no record is that new
 				b.at[ms] = b.End
+			}
+			if ms == fetch.Latest {
+				b.epoch = found[p].KnownEpoch()
 			}
 			b.Start, b.End = b.at[fetch.Earliest], b.at[fetch.Latest]
 		}

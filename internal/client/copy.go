@@ -25,7 +25,7 @@ type CopyOptions struct {
 	Count          int64                  // 0: no limit
 	ByKey          bool                   // choose partitions by key, even if their numbers could be kept
 	Codec          *kgo.CompressionCodec  // nil: that of the source
-	Timeout        time.Duration          // of the lookups, and of the last flush
+	Timeout        time.Duration          // of the lookups and the last flush; see also fetch.Reader
 	Lost           func(*kgo.ErrDataLoss) // see fetch.Reader
 	Removed        func(error)            // see fetch.Reader
 	Open           func(note string)      // see Selection
@@ -71,11 +71,11 @@ func Copy(ctx context.Context, from, to ConnectFunc, o CopyOptions) (*CopyResult
 	if len(o.Ranges) > 0 {
 		for p, stored := range plan {
 			wanted := o.Ranges[p.Number]
-			stored.Next, stored.Until = max(stored.Next, wanted.Next), min(stored.Until, wanted.Until)
+			stored.Next, stored.Until, stored.Movable = max(stored.Next, wanted.Next), min(stored.Until, wanted.Until), false
 		}
 	}
 	c := &copying{CopyOptions: o, to: to, codec: newSourceCodec(), result: CopyResult{Source: o.Source, Target: o.Target, Next: map[int32]int64{}}}
-	writer, err := c.connect(ctx, len(plan))
+	writer, err := c.connect(ctx, plan)
 	if err != nil {
 		return nil, err
 	}
@@ -120,7 +120,7 @@ const CopyRetries = 20
 
 // connect connects to the target cluster, and decides how partitions are
 // chosen.
-func (c *copying) connect(ctx context.Context, partitions int) (*kgo.Client, error) {
+func (c *copying) connect(ctx context.Context, plan map[Partition]*fetch.Range) (*kgo.Client, error) {
 	probe, err := c.to(ctx)
 	if err != nil {
 		return nil, err
@@ -132,8 +132,11 @@ func (c *copying) connect(ctx context.Context, partitions int) (*kgo.Client, err
 	if err != nil {
 		return nil, err
 	}
+	for _, r := range plan { // a copy into its source must not read its own records
+		r.Movable = r.Movable && (c.Source != c.Target || r.TopicID != topics[c.Target].ID)
+	}
 	there := len(topics[c.Target].Partitions)
-	c.exact = !c.ByKey && (len(c.Partitions) == 0 && there == partitions || len(c.Partitions) > 0 && there > int(slices.Max(c.Partitions)))
+	c.exact = !c.ByKey && (len(c.Partitions) == 0 && there == len(plan) || len(c.Partitions) > 0 && there > int(slices.Max(c.Partitions)))
 	compression := kgo.WithCompressor(c.codec)
 	if c.Codec != nil {
 		compression = kgo.ProducerBatchCompression(*c.Codec)
@@ -153,7 +156,7 @@ func (c *copying) run(ctx context.Context, reader, writer *kgo.Client, plan map[
 	for p, left := range plan {
 		c.result.Next[p.Number] = left.Next
 	}
-	r := &fetch.Reader{Client: reader, Left: maps.Clone(plan), Count: c.Count, Lost: c.Lost, Removed: c.Removed}
+	r := &fetch.Reader{Client: reader, Left: maps.Clone(plan), Count: c.Count, Timeout: c.Timeout, Lost: c.Lost, Removed: c.Removed}
 	r.Each = func(from *kgo.Record, _ int32) error {
 		c.one(from)
 		return nil

@@ -10,6 +10,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/fetch"
 )
@@ -29,6 +30,29 @@ type Selection struct {
 
 // PlanRead resolves a selection to a range of offsets in each partition.
 func PlanRead(ctx context.Context, cl *kgo.Client, s Selection) (map[Partition]*fetch.Range, error) {
+	plan, err := planAndNote(ctx, cl, s)
+	if err == nil && s.Span.Until == AtEnd {
+		markMovable(ctx, cl, plan)
+	}
+	return plan, err
+}
+
+// markMovable lets the ends of compacted topics move. A topic whose policy is unknown, for example to a user who
+// may only read it, counts as compacted: newer records do less harm than missing keys.
+func markMovable(ctx context.Context, cl *kgo.Client, plan map[Partition]*fetch.Range) {
+	const policy = "cleanup.policy"
+	topics := kadm.TopicsSet{}
+	for p := range plan {
+		topics.Add(p.Topic, p.Number)
+	}
+	configs, _ := configValues(ctx, cl, kmsg.ConfigResourceTypeTopic, topics.Topics(), policy)
+	for p, r := range plan {
+		value, known := configs[p.Topic][policy]
+		r.Movable = !known || strings.Contains(value, "compact")
+	}
+}
+
+func planAndNote(ctx context.Context, cl *kgo.Client, s Selection) (map[Partition]*fetch.Range, error) {
 	if s.Open == nil || !s.Committed || s.Span.Until.Kind == Unset {
 		return planRead(ctx, cl, s)
 	}
@@ -75,7 +99,7 @@ func planRead(ctx context.Context, cl *kgo.Client, s Selection) (map[Partition]*
 		if s.Open != nil && s.Span.From.Kind == Absolute && s.Span.From.N < from {
 			s.note(p, "begins at offset %d: the records before it are deleted", from)
 		}
-		if plan[p] = (&fetch.Range{TopicID: topics[p.Topic].ID, Next: from, Until: until}); b.offline {
+		if plan[p] = (&fetch.Range{TopicID: topics[p.Topic].ID, Next: from, Until: until, Start: b.Start, Epoch: b.epoch}); b.offline {
 			plan[p].Unresolved = new(s.Span.From.consumerOffset())
 		}
 	}

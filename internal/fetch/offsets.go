@@ -21,7 +21,19 @@ const (
 )
 
 // Listed is the first record with at least a timestamp. Its offset is -1 if there is none.
-type Listed struct{ Offset, Timestamp int64 }
+type Listed struct {
+	Offset, Timestamp int64
+	// Epoch is the leader epoch of the record, or for Latest that of the leader; -1: unknown.
+	Epoch int32
+}
+
+// KnownEpoch returns nil if the broker has named none.
+func (l Listed) KnownEpoch() *int32 {
+	if l.Epoch < 0 {
+		return nil
+	}
+	return &l.Epoch
+}
 
 // ListOffsets asks for a timestamp in each partition. It needs no leader for the other partitions of their topics.
 // With an error it still returns the partitions that were answered.
@@ -44,7 +56,7 @@ func ListOffsets(ctx context.Context, from kmsg.Requestor, times map[Partition]i
 		for _, got := range t.Partitions {
 			p := Partition{t.Topic, got.Partition}
 			if got.ErrorCode == 0 {
-				found[p] = Listed{got.Offset, got.Timestamp}
+				found[p] = Listed{got.Offset, got.Timestamp, got.LeaderEpoch}
 			} else {
 				refusals[p] = kerr.ErrorForCode(got.ErrorCode)
 			}

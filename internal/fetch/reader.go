@@ -18,15 +18,6 @@ func ReaderOptions(more ...kgo.Opt) []kgo.Opt {
 	return append([]kgo.Opt{kgo.KeepControlRecords(), kgo.FetchMaxWait(Wait)}, more...)
 }
 
-// Range is what is left to read in one partition.
-type Range struct {
-	TopicID [16]byte
-	Next    int64
-	Until   int64 // -1: no end
-	// Unresolved replaces Next in a partition that had no leader to ask for its offsets.
-	Unresolved *kgo.Offset
-}
-
 // Reader reads ranges of partitions. Run does all of it. A member of a group, which
 // polls by itself, calls the other methods.
 type Reader struct {
@@ -34,12 +25,14 @@ type Reader struct {
 	Left   map[Partition]*Range // what is not read yet
 	Count  int64                // the most records to deliver; 0: no limit
 	Done   int64                // records delivered
+	// Timeout is how long ranges with an end may stay unreadable, if that is above five minutes.
+	Timeout time.Duration
 	// Each receives a record and the id of the broker that it came from.
 	Each func(r *kgo.Record, broker int32) error
 
 	// The functions below may be nil.
 	Flush func() error           // called by Run after each fetch
-	Lost  func(*kgo.ErrDataLoss) // told of a truncated log; reading goes on
+	Lost  func(*kgo.ErrDataLoss) // told of a truncated log that does not fail the read
 	Stop  func(Partition)        // stops fetching a partition, in place of removing it
 	// Match selects the records for Each and Count. context.Canceled ends the read before that record, without an error.
 	Match func(*kgo.Record) (bool, error)
@@ -52,12 +45,13 @@ type Reader struct {
 	incomplete bool // Removed was told of a range with an end
 	nextCheck  time.Time
 	checkPause time.Duration
+	stalled    time.Time // since when no leader has answered for what is left
 }
 
 var errIncomplete = errors.New("the result is incomplete: retention or a trim has deleted records before they were read")
 
 // Run reads until nothing is left, Count is reached or ctx ends, which is no error.
-// It fails if a range with an end has lost records meanwhile.
+// It fails if a range with an end has lost records meanwhile, or stays unreadable.
 func (r *Reader) Run(ctx context.Context) error {
 	r.assign()
 	for full := false; !full && len(r.Left) > 0 && ctx.Err() == nil; {
@@ -66,6 +60,11 @@ func (r *Reader) Run(ctx context.Context) error {
 			return err
 		}
 	}
+	return r.Incomplete()
+}
+
+// Incomplete returns an error if a range with an end has gone on after deleted records.
+func (r *Reader) Incomplete() error {
 	if r.incomplete {
 		return errIncomplete
 	}
@@ -93,12 +92,7 @@ func (r *Reader) step(ctx context.Context) (full bool, _ error) {
 	if idle || ctx.Err() != nil {
 		return false, r.CheckTails(ctx)
 	}
-	err := r.CheckErrors(fetches)
-	fetches.EachPartition(func(f kgo.FetchTopicPartition) {
-		if len(f.Records) > 0 { // the consumer goes on at the start of the log without a word
-			err = cmp.Or(err, r.skipRemoved(Partition{f.Topic, f.Partition}, min(f.LogStartOffset, f.Records[0].Offset)))
-		}
-	})
+	err := r.Check(ctx, fetches)
 	if err != nil {
 		return false, err
 	}
@@ -116,8 +110,8 @@ func Poll(ctx context.Context, cl *kgo.Client) (fetches kgo.Fetches, idle bool) 
 	return fetches, ctx.Err() != nil && fetches.NumRecords() == 0
 }
 
-// skipRemoved moves a range on if the start of the log has passed it.
-func (r *Reader) skipRemoved(p Partition, start int64) error {
+// SkipRemoved moves a range on if the start of the log has passed it.
+func (r *Reader) SkipRemoved(p Partition, start int64) error {
 	plan := r.Left[p]
 	if plan == nil || start <= plan.Next || plan.Unresolved != nil && plan.Next == 0 {
 		return nil
@@ -131,20 +125,35 @@ func (r *Reader) skipRemoved(p Partition, start int64) error {
 	return nil
 }
 
-// CheckErrors reports data loss and continues. Errors that the client cannot recover from
-// end the read.
-func (r *Reader) CheckErrors(fetches kgo.Fetches) error {
-	var fatal error
-	fetches.EachError(func(topic string, number int32, err error) {
-		var lost *kgo.ErrDataLoss
-		if errors.As(err, &lost) {
-			if r.Lost != nil {
-				r.Lost(lost)
-			}
+// Check comes before Deliver. It finds the errors of a poll, and the records that the consumer has passed without a word.
+func (r *Reader) Check(ctx context.Context, fetches kgo.Fetches) error {
+	var elected []Partition
+	err := r.checkErrors(fetches)
+	fetches.EachPartition(func(f kgo.FetchTopicPartition) {
+		p, n := Partition{f.Topic, f.Partition}, len(f.Records)
+		if n == 0 || r.Left[p] == nil {
 			return
 		}
-		if r.Left[Partition{topic, number}] != nil || number < 0 {
-			fatal = errors.Join(fatal, fmt.Errorf("%s [%d]: %w", topic, number, err))
+		err = cmp.Or(err, r.SkipRemoved(p, min(f.LogStartOffset, f.Records[0].Offset)))
+		if r.Left[p].isLater(f.Records[n-1]) { // a gap before that record may hide a loss
+			elected = append(elected, p)
+		}
+	})
+	return cmp.Or(r.checkEpochs(ctx, elected), err)
+}
+
+// checkErrors returns the errors that the client cannot recover from, and a loss of records in a range with an end.
+func (r *Reader) checkErrors(fetches kgo.Fetches) (fatal error) {
+	fetches.EachError(func(topic string, number int32, err error) {
+		p := Partition{topic, number}
+		lost, isLoss := errors.AsType[*kgo.ErrDataLoss](err)
+		switch plan := r.Left[p]; {
+		case isLoss && plan != nil && plan.Epoch != nil && plan.begun: // else a group's offset tells of an older loss
+			fatal = errors.Join(fatal, plan.lostFrom(p, lost.ResetTo))
+		case isLoss && r.Lost != nil:
+			r.Lost(lost)
+		case !isLoss && (plan != nil || number < 0):
+			fatal = errors.Join(fatal, fmt.Errorf("%s: %w", p, err))
 		}
 	})
 	return fatal
@@ -153,27 +162,39 @@ func (r *Reader) CheckErrors(fetches kgo.Fetches) error {
 // Deliver passes the fetched records to Each. full means that Count is reached, or Match was canceled.
 func (r *Reader) Deliver(fetches kgo.Fetches) (full bool, err error) {
 	fetches.EachPartition(func(f kgo.FetchTopicPartition) {
-		p := Partition{f.Topic, f.Partition}
-		plan := r.Left[p]
-		if plan == nil || full || err != nil {
-			return
-		}
-		broker, _, _ := r.Client.PartitionLeader(p.Topic, p.Number) // -1 if it is unknown
-		for _, rec := range f.Records {
-			if plan.Until >= 0 && rec.Offset >= plan.Until {
-				break
-			}
-			if full, err = r.deliver(rec, broker, plan); full || err != nil {
-				return
-			}
-		}
-		// A record after the bound also counts, because compaction may have removed the offsets before it.
-		if n := len(f.Records); n > 0 && plan.Until >= 0 && f.Records[n-1].Offset+1 >= plan.Until {
-			r.Drop(p)
+		if p := (Partition{f.Topic, f.Partition}); r.Left[p] != nil && len(f.Records) > 0 && !full && err == nil {
+			r.stalled = time.Time{}
+			full, err = r.deliverPartition(p, f.FetchPartition)
 		}
 	})
 	return full, err
 }
+
+func (r *Reader) deliverPartition(p Partition, f kgo.FetchPartition) (full bool, _ error) {
+	broker, epoch, _ := r.Client.PartitionLeader(p.Topic, p.Number) // -1 if it is unknown
+	plan, end := r.Left[p], Listed{Offset: f.HighWatermark, Epoch: epoch}
+	if r.committed() {
+		end.Offset = f.LastStableOffset
+	}
+	for _, rec := range f.Records {
+		plan.noteOffset(rec.Offset, end)
+		if dropped, err := r.dropAt(p, rec.Offset); dropped || err != nil { // compaction may have removed the last offsets
+			return false, err
+		}
+		if plan.isLater(rec) {
+			return false, plan.lostFrom(p, rec.Offset)
+		}
+		if full, err := r.deliver(rec, broker, plan); full || err != nil {
+			return full, err
+		}
+		if dropped, err := r.dropAt(p, plan.Next); dropped || err != nil {
+			return false, err
+		}
+	}
+	return false, nil
+}
+
+func (r *Reader) committed() bool { return r.Client.OptValue(kgo.FetchIsolationLevel).(int8) != 0 }
 
 func (r *Reader) deliver(rec *kgo.Record, broker int32, plan *Range) (full bool, err error) {
 	wanted := !rec.Attrs.IsControl()
@@ -192,11 +213,20 @@ func (r *Reader) deliver(rec *kgo.Record, broker int32, plan *Range) (full bool,
 	if err != nil {
 		return false, err
 	}
-	if plan.Next = rec.Offset + 1; !wanted {
+	if plan.Next, plan.begun = rec.Offset+1, true; !wanted {
 		return false, nil
 	}
 	r.Done++
 	return r.Count > 0 && r.Done >= r.Count, nil
+}
+
+// dropAt stops reading a partition if its range ends by an offset.
+func (r *Reader) dropAt(p Partition, offset int64) (bool, error) {
+	ended, err := r.Left[p].endsBy(p, offset)
+	if ended {
+		r.Drop(p)
+	}
+	return ended, err
 }
 
 // Drop stops reading a partition.

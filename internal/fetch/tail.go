@@ -1,19 +1,27 @@
 package fetch
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// maxCheckPause is the longest time between two checks of the tails.
-const maxCheckPause = 30 * time.Second
+const (
+	// maxCheckPause is the longest time between two checks of the tails.
+	maxCheckPause = 30 * time.Second
+	// maxStall outlasts a failover, and the restart of a broker.
+	maxStall = 5 * time.Minute
+)
 
 // CheckTails stops reading each partition that has no more records before its bound. It is called
-// when nothing has arrived for a while.
+// when nothing has arrived for a while. It fails if a range has lost its end, or stays unreadable.
 //
 // A range ends at a record at or after its bound, but the consumer may never deliver one. It silently skips
 // the gaps and empty batches of compaction, and aborted records whose marker is behind an open transaction.
@@ -21,6 +29,10 @@ func (r *Reader) CheckTails(ctx context.Context) error {
 	if time.Now().Before(r.nextCheck) {
 		return nil
 	}
+	if err := r.checkEpochs(ctx, slices.Collect(maps.Keys(r.Left))); err != nil {
+		return err
+	}
+	var unavailable error
 	byTopic := map[string][]*Scan{}
 	for p, left := range r.Left {
 		if left.Until >= 0 {
@@ -31,34 +43,66 @@ func (r *Reader) CheckTails(ctx context.Context) error {
 		switch err := r.checkTopic(ctx, topic, scans); {
 		case errors.Is(err, errRecordsLeft): // the consumer is only slow, and each check uses up some of its quota
 			r.checkPause = min(4*max(r.checkPause, IdleTime), maxCheckPause)
-			r.nextCheck = time.Now().Add(r.checkPause)
+			r.nextCheck, r.stalled = time.Now().Add(r.checkPause), time.Time{}
 			return nil
-		case ctx.Err() != nil, isUnavailable(err), errors.Is(err, kerr.OffsetOutOfRange): // the consumer handles these
+		case ctx.Err() != nil:
+			return nil
+		case isUnavailable(err), errors.Is(err, kerr.OffsetOutOfRange): // the consumer goes on when these pass
+			unavailable = err
 		case err != nil:
 			return err
 		}
 	}
-	return nil
+	return r.checkStall(unavailable)
+}
+
+// checkStall ends the wait for leaders. The other partitions are read by then, because nothing arrives.
+func (r *Reader) checkStall(cause error) error {
+	if cause == nil {
+		r.stalled = time.Time{}
+		return nil
+	}
+	limit := max(r.Timeout, maxStall)
+	if r.stalled = cmp.Or(r.stalled, time.Now()); time.Since(r.stalled) < limit {
+		return nil
+	}
+	var names []string
+	for p := range r.Left {
+		names = append(names, p.String())
+	}
+	slices.Sort(names)
+	// The cause is not wrapped, so that no caller takes the failure for one that may pass.
+	return fmt.Errorf("the result is incomplete: %.500s could not be read for %v (%s): see 'ottla cluster health'", strings.Join(names, ", "), limit, cause.Error())
 }
 
 var errRecordsLeft = errors.New("the range has more records")
 
 func (r *Reader) checkTopic(ctx context.Context, topic string, scans []*Scan) error {
 	log := &Log{Client: r.Client, Topic: topic, Timeout: Wait, FetchBytes: smallFetchBytes}
-	log.ID, log.Committed = r.Left[log.name(scans[0])].TopicID, r.Client.OptValue(kgo.FetchIsolationLevel).(int8) != 0
+	log.ID, log.Committed = r.Left[log.name(scans[0])].TopicID, r.committed()
 	return log.skipEmpty(ctx, scans, func(c Chunk) error {
-		p := log.name(c.Scan)
 		if len(c.Records) > 0 {
 			return errRecordsLeft
 		}
-		if c.Removed {
-			if err := r.skipRemoved(p, c.After); err != nil {
-				return err
-			}
-		}
-		if r.Left[p].Next = min(c.After, c.End); c.After >= c.End {
-			r.Drop(p)
-		}
-		return nil
+		return r.skipGap(ctx, log.name(c.Scan), c)
 	})
+}
+
+// skipGap moves a range over a chunk without records.
+func (r *Reader) skipGap(ctx context.Context, p Partition, c Chunk) error {
+	plan := r.Left[p]
+	if c.Removed {
+		if err := r.SkipRemoved(p, c.After); err != nil {
+			return err
+		}
+	} else if plan.Movable { // the fetch has not told the leader epoch of its end
+		ends, err := ListOffsets(ctx, r.Client, At(Latest, p), r.committed())
+		if err != nil {
+			return err
+		}
+		plan.noteOffset(c.After, ends[p])
+	}
+	_, err := r.dropAt(p, c.After)
+	plan.Next, c.End = min(c.After, plan.Until), plan.Until
+	return err
 }

@@ -6,7 +6,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -25,13 +27,15 @@ func NewReader(cluster []kgo.Opt) (*kgo.Client, error) {
 }
 
 // Export writes the committed records in some ranges of a topic as one file. It reads them
-// a second time if a later record has more columns than the first.
+// again if a later record has more columns than the first.
 type Export struct {
 	Cluster []kgo.Opt
-	// Ranges must have ends.
+	// Ranges must have ends. Run sets them to the ends that the file has.
 	Ranges map[client.Partition]*fetch.Range
-	Writer *Writer
-	// Rewind empties the Writer's file for the second reading.
+	// Timeout is that of fetch.Reader.
+	Timeout time.Duration
+	Writer  *Writer
+	// Rewind empties the Writer's file for the next reading.
 	Rewind func() (io.Writer, error)
 	// Match selects the records.
 	Match func(context.Context, *kgo.Record) (bool, error)
@@ -39,10 +43,38 @@ type Export struct {
 	Progress func(done, total int64)
 }
 
+// maxReadings is above two because the end of a compacted topic moves, and may bring more columns.
+const maxReadings = 4
+
 // Run writes and closes the Writer. After an error the file is incomplete.
 func (e Export) Run(ctx context.Context) error {
-	outgrown := false
-	err := e.read(ctx, func(ctx context.Context, r *kgo.Record) error {
+	for range maxReadings {
+		ranges := map[client.Partition]*fetch.Range{}
+		for p, r := range e.Ranges {
+			ranges[p] = new(*r)
+		}
+		outgrown, err := e.write(ctx, ranges)
+		if err != nil {
+			return err
+		}
+		if !outgrown {
+			for p, r := range ranges {
+				e.Ranges[p].Until = r.Until
+			}
+			return e.Writer.Close()
+		}
+		out, err := e.Rewind()
+		if err != nil {
+			return err
+		}
+		e.Writer.Reset(out)
+	}
+	return errors.New("each reading has found records with new columns: repeat the export, or give an offset or a time as the end")
+}
+
+// write only plans the columns after a record that has outgrown them.
+func (e Export) write(ctx context.Context, ranges map[client.Partition]*fetch.Range) (outgrown bool, _ error) {
+	err := e.read(ctx, ranges, func(ctx context.Context, r *kgo.Record) error {
 		if outgrown {
 			return e.Writer.Plan(ctx, r)
 		}
@@ -52,25 +84,10 @@ func (e Export) Run(ctx context.Context) error {
 		}
 		return err
 	})
-	if err == nil && outgrown {
-		err = e.rewrite(ctx)
-	}
-	if err != nil {
-		return err
-	}
-	return e.Writer.Close()
+	return outgrown, err
 }
 
-func (e Export) rewrite(ctx context.Context) error {
-	out, err := e.Rewind()
-	if err != nil {
-		return err
-	}
-	e.Writer.Reset(out)
-	return e.read(ctx, e.Writer.Write)
-}
-
-func (e Export) read(ctx context.Context, each func(context.Context, *kgo.Record) error) error {
+func (e Export) read(ctx context.Context, ranges map[client.Partition]*fetch.Range, each func(context.Context, *kgo.Record) error) error {
 	cl, err := NewReader(e.Cluster)
 	if err != nil {
 		return err
@@ -78,12 +95,9 @@ func (e Export) read(ctx context.Context, each func(context.Context, *kgo.Record
 	defer cl.Close()
 	ctx, stop := context.WithCancelCause(ctx)
 	defer stop(nil)
-	left, total := map[client.Partition]*fetch.Range{}, countOffsets(e.Ranges)
-	for p, r := range e.Ranges {
-		left[p] = new(*r)
-	}
+	left := maps.Clone(ranges)
 	reader := fetch.Reader{
-		Client: cl, Left: left,
+		Client: cl, Left: left, Timeout: e.Timeout,
 		Each: func(r *kgo.Record, _ int32) error {
 			if matches, err := e.Match(ctx, r); !matches || err != nil {
 				return err
@@ -91,7 +105,7 @@ func (e Export) read(ctx context.Context, each func(context.Context, *kgo.Record
 			return each(ctx, r)
 		},
 		Flush: func() error {
-			e.Progress(total-countOffsets(left), total)
+			e.Progress(e.countOffsets(ranges, left))
 			return nil
 		},
 		Lost: func(lost *kgo.ErrDataLoss) { stop(fmt.Errorf("the log was truncated meanwhile: %w", lost)) },
@@ -100,9 +114,13 @@ func (e Export) read(ctx context.Context, each func(context.Context, *kgo.Record
 	return cmp.Or(context.Cause(ctx), err)
 }
 
-func countOffsets(ranges map[client.Partition]*fetch.Range) (n int64) {
-	for _, r := range ranges {
-		n += max(r.Until-r.Next, 0)
+func (e Export) countOffsets(ranges, left map[client.Partition]*fetch.Range) (done, total int64) {
+	for p, r := range ranges {
+		total += max(r.Until-e.Ranges[p].Next, 0)
 	}
-	return n
+	done = total
+	for _, r := range left {
+		done -= max(r.Until-r.Next, 0)
+	}
+	return done, total
 }
