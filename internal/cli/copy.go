@@ -146,6 +146,7 @@ func (a *App) runCopy(ctx context.Context, f *copyFlags, source, target string) 
 		},
 	})
 	finish()
+	a.noteSizeRemedy(err)
 	if result != nil && !result.Complete && !f.follow {
 		err = cmp.Or(err, errInterruptedRead)
 	}

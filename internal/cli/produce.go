@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/client"
@@ -257,6 +258,14 @@ func (f *produceFlags) warnOfIgnoredDelay(ctx context.Context, a *App, cl *kgo.C
 	}
 }
 
+// noteSizeRemedy is for a record that is too large, and for a user who may not ask for the limit of the topic.
+func (a *App) noteSizeRemedy(err error) {
+	if client.IsCode(err, kerr.MessageTooLarge) {
+		a.Notef("ottla: a batch must fit both the topic's max.message.bytes and -X max.request.size: " +
+			"raise them for a large record, or lower the second to the first if each record fits")
+	}
+}
+
 // tally counts produce results.
 type tally struct {
 	app   *App
@@ -288,6 +297,7 @@ type partitionTally struct {
 func (t *tally) send(ctx context.Context, cl *kgo.Client, read <-chan readRecord, f *produceFlags) error {
 	sending := context.WithoutCancel(ctx)
 	checkAge := t.timed.CheckAges(ctx, cl, t.app.Warn)
+	limit := client.LimitBatches(ctx, cl, t.topic)
 	for f.count == 0 || t.sent < f.count {
 		var next readRecord
 		select {
@@ -303,6 +313,9 @@ func (t *tally) send(ctx context.Context, cl *kgo.Client, read <-chan readRecord
 		}
 		r := next.record
 		r.Topic, r.Partition = t.topic, f.partition
+		if limit(r) != nil {
+			return nil // interrupted
+		}
 		t.sent++
 		if r.Timestamp.UnixMilli() >= 0 {
 			checkAge(r)
@@ -393,6 +406,7 @@ func (t *tally) finish(err error, quiet bool) error {
 	if t.failed > t.reported {
 		t.app.Notef("ottla: and %d more records failed", t.failed-t.reported)
 	}
+	t.app.noteSizeRemedy(t.first)
 	if !quiet || err != nil || t.failed > 0 {
 		t.app.Notef("%d of %d records written to %s", t.produced, t.sent, t.topic)
 	}

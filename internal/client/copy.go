@@ -157,7 +157,11 @@ func (c *copying) run(ctx context.Context, reader, writer *kgo.Client, plan map[
 		c.result.Next[p.Number] = left.Next
 	}
 	r := &fetch.Reader{Client: reader, Left: maps.Clone(plan), Count: c.Count, Timeout: c.Timeout, Lost: c.Lost, Removed: c.Removed}
+	limit := LimitBatches(ctx, writer, c.Target)
 	r.Each = func(from *kgo.Record, _ int32) error {
+		if err := limit(from); err != nil {
+			return err
+		}
 		c.one(from)
 		return nil
 	}
@@ -168,6 +172,9 @@ func (c *copying) run(ctx context.Context, reader, writer *kgo.Client, plan map[
 		}
 	}
 	err := r.Run(ctx)
+	if errors.Is(err, context.Canceled) { // while it waited for the target
+		err = nil
+	}
 	err = errors.Join(err, c.flush(ctx))
 	c.mu.Lock()
 	defer c.mu.Unlock()
