@@ -158,7 +158,7 @@ func TestElectionThatLosesNothingAbortsNothing(t *testing.T) {
 							x.ok(x.end(true))
 						}
 						r.startAndLead(topic)
-						time.Sleep(5 * time.Second)
+						elapse(5 * time.Second)
 						if r.start(1); commit == "after the election" {
 							x.ok(x.end(true))
 						}
