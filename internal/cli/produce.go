@@ -314,7 +314,7 @@ func (t *tally) send(ctx context.Context, cl *kgo.Client, read <-chan readRecord
 		r := next.record
 		r.Topic, r.Partition = t.topic, f.partition
 		if limit(r) != nil {
-			return nil // interrupted
+			return nil //nolint:nilerr // an interrupt ends the input, as above
 		}
 		t.sent++
 		if r.Timestamp.UnixMilli() >= 0 {

@@ -46,7 +46,7 @@ func (r *Reader) CheckTails(ctx context.Context) error {
 			r.nextCheck, r.stalled = time.Now().Add(r.checkPause), time.Time{}
 			return nil
 		case ctx.Err() != nil:
-			return nil
+			return nil //nolint:nilerr // the end of ctx is no error of a read
 		case isUnavailable(err), errors.Is(err, kerr.OffsetOutOfRange): // the consumer goes on when these pass
 			unavailable = err
 		case err != nil:
