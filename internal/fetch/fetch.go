@@ -114,7 +114,8 @@ func isolation(committed bool) int8 {
 	return 0
 }
 
-// maxThrottle is how long a leader may refuse each fetch for a quota.
+// maxThrottle is how long Kafka may refuse each fetch for a quota. It never sends a batch that is too large
+// for the quota. Ottla does, and its pauses afterwards end, however long they are.
 const maxThrottle = 5 * time.Minute
 
 var errQuota = errors.New("a quota holds the records back: raise consumer_byte_rate, so that it allows the largest batch in ten seconds")
@@ -123,7 +124,8 @@ var errQuota = errors.New("a quota holds the records back: raise consumer_byte_r
 func (r *Request) Await(ctx context.Context, cl *kgo.Client) ([]Answer, error) {
 	var refusedSince time.Time
 	for slices.ContainsFunc(r.Send(ctx, cl), Answer.Throttled) {
-		if refusedSince = cmp.Or(refusedSince, time.Now()); time.Since(refusedSince) > maxThrottle {
+		omitted := slices.ContainsFunc(r.answers, func(a Answer) bool { return a.Throttled() && a.Got == nil })
+		if refusedSince = cmp.Or(refusedSince, time.Now()); omitted && time.Since(refusedSince) > maxThrottle {
 			return nil, errQuota
 		}
 		r.MaxBytes /= 4 // Kafka refuses a response that would exceed the quota, but may send a smaller one

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"slices"
 	"strings"
 	"time"
@@ -26,7 +27,8 @@ const (
 // A range ends at a record at or after its bound, but the consumer may never deliver one. It silently skips
 // the gaps and empty batches of compaction, and aborted records whose marker is behind an open transaction.
 func (r *Reader) CheckTails(ctx context.Context) error {
-	if time.Now().Before(r.nextCheck) {
+	began := time.Now()
+	if began.Before(r.nextCheck) {
 		return nil
 	}
 	if err := r.checkEpochs(ctx, slices.Collect(maps.Keys(r.Left))); err != nil {
@@ -41,9 +43,10 @@ func (r *Reader) CheckTails(ctx context.Context) error {
 	}
 	for topic, scans := range byTopic {
 		switch err := r.checkTopic(ctx, topic, scans); {
-		case errors.Is(err, errRecordsLeft): // the consumer is only slow, and each check uses up some of its quota
+		case errors.Is(err, errRecordsLeft), isHeld(err): // the consumer is only slow, and each check uses up some of its quota
 			r.checkPause = min(4*max(r.checkPause, IdleTime), maxCheckPause)
-			r.nextCheck, r.stalled = time.Now().Add(r.checkPause), time.Time{}
+			// A check that times out closes the consumer's connection, so the consumer needs a longer turn.
+			r.nextCheck, r.stalled = time.Now().Add(max(r.checkPause, 3*time.Since(began))), time.Time{}
 			return nil
 		case ctx.Err() != nil:
 			return nil //nolint:nilerr // the end of ctx is no error of a read
@@ -54,6 +57,12 @@ func (r *Reader) CheckTails(ctx context.Context) error {
 		}
 	}
 	return r.checkStall(unavailable)
+}
+
+// isHeld tells whether a broker has taken the connection, and has not answered in time. A quota does that.
+func isHeld(err error) bool {
+	failure, ok := errors.AsType[*net.OpError](err)
+	return ok && failure.Op == "read" && failure.Timeout()
 }
 
 // checkStall ends the wait for leaders. The other partitions are read by then, because nothing arrives.
