@@ -18,7 +18,7 @@ func (n *Node) Budgets() *budgets.Monitor { return n.budgets }
 func (n *Node) watchBudgets() {
 	n.budgets.Watch(n.server.Budgets, n.partitionBudget, monitoring.ScrapeBudget(&n.metrics, n.static.Ottla.MemoryMax))
 	if n.static.BrokerRole {
-		n.budgets.Watch(n.groups.Budgets, n.transactions.Budgets, n.shares.Budgets, n.handler.Sessions.Budgets, n.producerBudget)
+		n.budgets.Watch(n.groups.Budgets, n.transactions.Budgets, n.shares.Budgets, n.handler.Sessions.Budgets, n.producerBudget, n.bufferBudget)
 	}
 	if n.tier != nil {
 		n.budgets.Watch(n.tier.Budgets)
@@ -49,4 +49,9 @@ func (n *Node) producerBudget(u *budgets.Uses) {
 	u[budgets.ProducerIDs] = budgets.Use{Used: used, Limit: limit, Users: func(_ context.Context, t *budgets.Tally) {
 		n.storage.ProducerIDsByTopic(func(topic string, ids int) { t.Add("topic", topic, int64(ids)) })
 	}}
+}
+
+func (n *Node) bufferBudget(u *budgets.Uses) {
+	used, limit := n.storage.Buffered()
+	u[budgets.WriteBuffer] = budgets.Use{Used: used, Limit: limit}
 }

@@ -6,6 +6,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/budgets"
 	"ottla/internal/storage/logfile"
 )
 
@@ -58,6 +61,32 @@ func TestIdleBrokerNeedsNoJournal(t *testing.T) {
 		r.start(1)
 		r.agree(1)
 	}, smallJournal)
+}
+
+func TestKilledBrokersKeepTheRecordsOfTheirBuffers(t *testing.T) {
+	t.Parallel()
+	onReplicas(t, allThree, func(t *testing.T, r *replicaSet) {
+		buffers := func(id int32) bool {
+			return slices.ContainsFunc(r.nodes[id].budgets.Read(), func(s budgets.Status) bool { return s.Budget == budgets.WriteBuffer && s.Used > 0 })
+		}
+		r.await("records in all buffers", func() bool {
+			r.write(fmt.Sprint(len(r.written)))
+			return buffers(1) && buffers(2) && buffers(3)
+		})
+		r.kill(1, 2, 3)
+		r.start(1, 2, 3)
+		r.agree(1, 2, 3)
+
+		r.await("records in the leader's buffer", func() bool {
+			r.write(fmt.Sprint(len(r.written)))
+			return buffers(r.state().Leader)
+		})
+		leader := r.state().Leader
+		ask[*kmsg.ProduceResponse](r.connect(leader), 9, produceOf("t", 0, 1, batch(nil, "acks=1")))
+		if buffers(leader) {
+			t.Error("a record that is acknowledged before its flush waits in the buffer")
+		}
+	}, smallJournal, "ottla.write.buffer.bytes=262144", "ottla.disk.reserve.bytes=65536")
 }
 
 func TestHealthNamesAKeptJournal(t *testing.T) {

@@ -38,6 +38,7 @@ const (
 	GroupResponses
 	BucketCache
 	BucketIndexes
+	WriteBuffer
 	// Memory is last, because it sums up the others.
 	Memory
 
@@ -239,6 +240,11 @@ var table = [Count]Row{
 		Name: "bucket_indexes", Unit: Bytes, Key: cacheMax, share: new(config.MemoryBucketIndexes), kind: cache,
 		What:    "the indexes of those downloads",
 		AtLimit: "the oldest are dropped",
+	},
+	WriteBuffer: {
+		Name: "write_buffer", Unit: Bytes, Key: "ottla.write.buffer.bytes", kind: cache,
+		What:    "records that are in the journal, and not yet in their segments",
+		AtLimit: "further records go straight to their segments",
 	},
 	Memory: {
 		Name: "memory", Unit: Bytes, Key: memoryMax,

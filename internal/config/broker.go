@@ -250,6 +250,7 @@ type Own struct {
 	ScrubInterval time.Duration // ottla.scrub.interval.ms; 0: never
 	JournalBytes  int32         // ottla.journal.bytes, of each log dir; 0: none
 	JournalGrows  bool          // ottla.journal.bytes is not set
+	WriteBuffer   int64         // ottla.write.buffer.bytes, of all log dirs together; 0: none
 	DiskReserve   int64         // ottla.disk.reserve.bytes, of each log dir; 0: none
 	MemoryMax     int64         // ottla.memory.max, bytes; 0: not known
 	DelayMemory   int64         // ottla.delay.memory.bytes

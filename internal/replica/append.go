@@ -44,7 +44,7 @@ func (p *Partition) AppendInEpoch(leaderEpoch int32, records []byte, o AppendOpt
 		p.countAppend(0, 0, false)
 		return storage.Appended{}, err
 	}
-	appended, err := p.Log().AppendAsLeader(records, storage.AppendOptions{LeaderEpoch: epoch, Origin: o.Origin, Txn: o.Txn})
+	appended, err := p.Log().AppendAsLeader(records, storage.AppendOptions{LeaderEpoch: epoch, Origin: o.Origin, Txn: o.Txn, AwaitsFlush: o.Acks == AcksAll})
 	p.endAppend(appended, err == nil)
 	switch {
 	case err != nil:

@@ -21,6 +21,9 @@ type AppendOptions struct {
 	Origin record.Origin
 	// Txn applies to transactional batches and markers.
 	Txn TxnCheck
+	// AwaitsFlush promises that in a durable log the writer is answered only after the flush, as
+	// with acks=all. Only then may the batches wait in the buffer, where a kill would lose them.
+	AwaitsFlush bool
 }
 
 // Appended is the result of an append.
@@ -45,6 +48,8 @@ type batchList struct {
 	bufs    [][]byte
 	bytes   int64
 	rules   record.Rules
+	// mayWait lets the batches wait in the buffer.
+	mayWait bool
 	// producers has the states of producers with several batches in the list.
 	producers []logfile.Producer
 }
@@ -113,6 +118,7 @@ func (l *Log) AppendAsLeader(batches []byte, o AppendOptions) (Appended, error) 
 	list := batchLists.Get().(*batchList)
 	defer batchLists.Put(list)
 	list.reset()
+	list.mayWait = o.AwaitsFlush
 	c := l.config.Load()
 	logAppendTime, err := l.validate(list, batches, c, o.Origin)
 	if err != nil {
@@ -354,6 +360,7 @@ func (l *Log) appendCopies(batches []byte, leaderEpoch int32) (int64, error) {
 	list := batchLists.Get().(*batchList)
 	defer batchLists.Put(list)
 	list.reset()
+	list.mayWait = true // a follower of a durable log confirms only what it has flushed
 	if err := list.split(batches, l.env.codecs); err != nil || len(list.batches) == 0 {
 		return 0, err
 	}
@@ -470,9 +477,12 @@ func (l *Log) appendBatches(list *batchList, from, to int, c *config.Topic) erro
 	return nil
 }
 
-// writeAt writes the batches. If the disk is full, the written part is truncated
+// writeAt writes the batches, or leaves them in the buffer. If the disk is full, the written part is truncated
 // again. If this also fails, or on any other error, the dir goes offline.
 func (l *Log) writeAt(h vfs.File, pos int64, part []record.Batch, list *batchList) error {
+	if list.mayWait && l.dir.buffer.hold(l, h, pos, part) {
+		return nil
+	}
 	var err error
 	if len(part) == 1 {
 		_, err = h.WriteAt(part[0], pos)

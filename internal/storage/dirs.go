@@ -39,6 +39,8 @@ type dir struct {
 	// journal is nil unless the flusher may use one. replay is nil once the logs are loaded.
 	journal *journal
 	replay  *replay
+	// buffer is nil without a journal or a budget.
+	buffer *buffer
 	// recordsLost is true if the open has found or made logfile.RecordsLostFile.
 	recordsLost bool
 	// hadEvicted is true if the open has found the mark of evictions.
@@ -236,8 +238,8 @@ func (m *Manager) identify(d *dir) error {
 		}
 	}
 	d.id = meta.DirectoryID
-	m.mark.some = m.mark.some || meta.Evicted
-	d.hadEvicted = meta.Evicted
+	m.mark.some = m.mark.some || meta.Incomplete
+	d.hadEvicted = meta.Incomplete
 	return nil
 }
 
@@ -325,6 +327,7 @@ func (m *Manager) loadDir(ctx context.Context, d *dir) error {
 		d.flushLoaded(durable)
 	}
 	d.journal = newJournal(d, m.options.JournalBytes)
+	d.buffer = newBuffer(d, m.options.BufferBytes/int64(len(m.dirs)))
 	return m.anyOnline()
 }
 

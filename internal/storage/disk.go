@@ -66,6 +66,7 @@ func (d *dir) load(kind iosched.Kind, h vfs.File, from, to, size int64) (loaded 
 	if d.disk == nil {
 		return 0
 	}
+	size = min(size, waitsFrom(h))
 	to = min(to, size)
 	last := min((to+iosched.MinStep-1)/iosched.MinStep*iosched.MinStep, size)
 	for from < to {
@@ -156,9 +157,15 @@ func (l *Log) writeBackSegment(r iosched.Request, s *segment) {
 	l.mu.Lock()
 	from, to := s.unwritten(), s.size/iosched.MinStep*iosched.MinStep
 	l.mu.Unlock()
-	if to-from < iosched.MinStep {
-		return
+	if to-from >= iosched.MinStep {
+		l.writeBackUpTo(r, s, to)
 	}
+}
+
+func (l *Log) writeBackUpTo(r iosched.Request, s *segment, to int64) {
+	l.mu.Lock()
+	from := min(s.unwritten(), waitsFrom(s.pinned)) // a truncation leaves writtenBack
+	l.mu.Unlock()
 	h := s.file.TryAcquire() // closed: synced or removed
 	if h == nil {
 		return

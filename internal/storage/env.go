@@ -25,7 +25,9 @@ type env struct {
 	files  *logfile.FileCache
 	// durable is ottla.durability=fsync: a segment is durable before the next one
 	// begins, and every append requests a flush.
-	durable          bool
+	durable bool
+	// buffers is true if the dirs may have buffers.
+	buffers          bool
 	producerExpiryMs atomic.Int64
 	limit            producerLimit
 	metrics          *metrics.Metrics
@@ -58,7 +60,11 @@ func newEnv(e *env, openFilesMax, openFilesLimit int, seed uint64) *env {
 	if openFilesMax == 0 {
 		openFilesMax = DefaultOpenFiles
 	}
-	e.files = logfile.NewFileCache(e.fs, openFilesMax, openFilesLimit)
+	segments := e.fs
+	if e.buffers {
+		segments = bufferedFS{e.fs}
+	}
+	e.files = logfile.NewFileCache(segments, openFilesMax, openFilesLimit)
 	empty := openSegment(e.files, "", 0)
 	empty.startEmpty(0)
 	empty.retire() // it opens no file

@@ -65,7 +65,7 @@ func (w *world) checkEvicted(l *Log) {
 	}
 	meta, err := logfile.ReadMetaProperties(l.env.fs, l.dir.path)
 	w.must(err)
-	if _, err := l.Read(l.StartOffset(), math.MaxInt64, 1, true); !errors.Is(err, ErrEvicted) || len(l.Damaged()) > 0 || !meta.Evicted {
+	if _, err := l.Read(l.StartOffset(), math.MaxInt64, 1, true); !errors.Is(err, ErrEvicted) || len(l.Damaged()) > 0 || !meta.Incomplete {
 		w.fatal("a read gives %v, with the damage %v and %+v", err, l.Damaged(), meta)
 	}
 }
@@ -125,7 +125,7 @@ func TestEvictionMarkEndsWithTheEvictedRecords(t *testing.T) {
 		marked := func(want bool) {
 			_, err := o.mem.Stat("/data/t-0/" + logfile.TierFile)
 			for _, dir := range []string{"/data", "/other", "/meta"} {
-				if meta := must(logfile.ReadMetaProperties(o.mem, dir))(t); meta.Evicted != want || (err == nil) != want {
+				if meta := must(logfile.ReadMetaProperties(o.mem, dir))(t); meta.Incomplete != want || (err == nil) != want {
 					t.Errorf("%s: %s has %+v, and the file of the log %v", name, dir, meta, err)
 				}
 			}

@@ -79,13 +79,28 @@ func (d *dir) syncTogether(logs []*Log, syncer vfs.Syncer) {
 	if len(jobs) == 0 {
 		return
 	}
-	err := syncer.Sync()
+	err := drainAll(jobs)
+	if err == nil {
+		err = syncer.Sync()
+	}
 	if err != nil {
 		err = d.fail(err)
 	}
 	for i := range jobs {
 		jobs[i].log.settle(jobs[i], err)
 	}
+}
+
+// drainAll writes the bytes that wait in the buffer, which a syncfs would not find.
+func drainAll(jobs []flushJob) error {
+	for i := range jobs {
+		for _, s := range jobs[i].segments {
+			if err := drain(s.file); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 // capture lists the dirty segments and keeps their files open.

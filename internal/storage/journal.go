@@ -15,8 +15,7 @@ import (
 // segment writes its data and its new size, for each file. The journal's file is written
 // in full beforehand and then used as a ring, so a write changes no metadata.
 //
-//  1. Appends go to their segments as without a journal. So after kill -9 the segments
-//     are complete, and Kafka can open them.
+//  1. Appends go to their segments as without a journal, or wait in the buffer (buffer.go).
 //  2. A round of the flusher copies the new bytes of its logs into one frame and writes it
 //     (journal_round.go). They now count as flushed.
 //  3. A checkpoint syncs the segments, and then writes a frame that makes the earlier ones
@@ -24,14 +23,12 @@ import (
 //     ring is used, when the dir is idle, and before the recovery points move (journal_checkpoint.go).
 //  4. A log makes its own entries obsolete before it is truncated or removed (journal_leave.go).
 //     So an entry never contradicts its segment.
-//  5. After a power loss the recovery appends what the segments lack (journal_replay.go).
+//  5. After a crash the recovery appends what the segments lack (journal_replay.go).
 //
 // What does not fit is flushed by syncing its segment where that is cheap. Otherwise the round
 // waits for room. journal_load.go adapts the ring to the load.
 //
-// Rejected: writing the segments only at the checkpoint. It saves a copy, but reads would
-// need a cache, and a killed node would leave a folder that only Ottla can open.
-// Also rejected: preallocated segments. They save a tenth of the CPU at most, the journal half.
+// Rejected: preallocated segments. They save a tenth of the CPU at most, the journal half.
 type journal struct {
 	dir *dir
 	// firstBytes is the size of a new file.

@@ -32,6 +32,13 @@ func (j *journal) mark() {
 	j.marked, j.used = true, true
 }
 
+// inUse tells whether rounds may use the file. It may wait for a write.
+func (j *journal) inUse() bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.marked
+}
+
 func (d *dir) unmarkJournal() error { return d.removeMarker(logfile.JournalNeededFile) }
 
 // endRounds keeps the rounds from the file, unless one has used it since the last idle check.

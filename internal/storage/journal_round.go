@@ -273,7 +273,7 @@ func fitting(jobs []journalJob, limit int) (_ []journalJob, size int) {
 	return jobs, size
 }
 
-// appendTo reads the bytes from the page cache, so appends need not keep a copy. They are
+// appendTo reads the bytes from the buffer or the page cache. They are
 // checked, because the kernel may drop a page that it could not write. A sync of the
 // segment then reports the error.
 func (job *journalJob) appendTo(frame []byte) ([]byte, bool) {

@@ -232,9 +232,12 @@ func (l *Log) Delay() config.Delay { return l.config.Load().Delay }
 // whose config was set here, or at Create, is compacted.
 func (l *Log) UpdateConfig(c config.Topic) {
 	l.mu.Lock()
-	defer l.mu.Unlock()
+	journaled := l.journaled()
 	l.setConfig(c)
 	l.configured = true
+	if l.mu.Unlock(); journaled && !l.journaled() && l.dir.buffer != nil {
+		l.drainActive() // its records now count before their flush
+	}
 }
 
 func (l *Log) setConfig(c config.Topic) {

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"ottla/internal/config"
@@ -26,7 +27,9 @@ type Manager struct {
 	offline []DirFailure
 	// interrupted does not change after open.
 	interrupted []Move
-	mark        evictionMark
+	mark        incompleteMark
+	// bufferAllowed is what AllowBuffer has set.
+	bufferAllowed atomic.Bool
 
 	mu     sync.Mutex
 	logs   map[logfile.PartitionKey]*Log
@@ -65,6 +68,7 @@ func OpenManager(ctx context.Context, o Options) (*Manager, error) {
 		durable:   o.Durability == config.Fsync,
 		scanBytes: o.scanBytes,
 		metrics:   o.Metrics,
+		buffers:   o.BufferBytes > 0,
 	}, o.OpenFilesMax, o.OpenFilesLimit, o.Seed)
 	m.env.producerExpiryMs.Store(o.Producers.IDExpiration.Milliseconds())
 	m.env.limit.set(int64(o.Producers.IDsMax))
@@ -122,7 +126,9 @@ func (m *Manager) start() {
 		return
 	}
 	for _, d := range m.dirs {
-		d.flusher.start()
+		if d.flusher.start(); d.buffer != nil {
+			m.tasks.Go(d.buffer.run)
+		}
 	}
 	m.every(o.Logs.RetentionCheckInterval, func() { _, _ = m.CheckRetention() })
 	if o.Logs.RecoveryCheckpointInterval > 0 {
@@ -507,6 +513,9 @@ func (m *Manager) Close(brokerEpoch int64) error {
 		d.flusher.ending.Store(true)
 	}
 	m.tasks.Wait()
+	for _, d := range m.dirs {
+		d.buffer.turnOff()
+	}
 	m.settleMarkAtClose()
 	errs := make([]error, len(m.dirs))
 	parallel(len(m.dirs), len(m.dirs), func(i int) { errs[i] = m.dirs[i].close(brokerEpoch) })

@@ -49,6 +49,8 @@ type Options struct {
 	FlushMethod config.FlushMethod
 	// JournalBytes is ottla.journal.bytes; 0: none. Under load the journal may grow to JournalMaxBytes.
 	JournalBytes, JournalMaxBytes int64
+	// BufferBytes is ottla.write.buffer.bytes, of all dirs together; 0: none. See also Manager.AllowBuffer.
+	BufferBytes int64
 	// OpenFilesMax is the number of segment files that stay open. More are open only
 	// while they are read or dirty. 0: DefaultOpenFiles.
 	OpenFilesMax int

@@ -29,6 +29,9 @@ import (
 //  4. The dir accepts records again when twice the file's size is free. This is
 //     checked on every append and once a second.
 //
+// While the buffer is on, the file is larger by the buffer's size. After step 2 the buffer is
+// written into that space, and the dir accepts no records before that is done.
+//
 // A disk that is about to run out of inodes is treated the same, so the last ones are left
 // for checkpoints and the metadata log.
 //
@@ -43,6 +46,7 @@ type reserve struct {
 
 	mu   xsync.Mutex // held during I/O
 	file vfs.File    // guarded by mu
+	lent bool        // from lend to endLoan; guarded by mu
 	// gone is written under mu.
 	gone atomic.Bool
 }
@@ -91,6 +95,8 @@ func (r *reserve) reallocate() error {
 	defer r.mu.Unlock()
 	if !r.gone.Load() {
 		return nil
+	} else if r.lent {
+		return errReserved
 	}
 	// Require more space than was released, or every record would release it again. Check
 	// first, because a partial allocation would use up the free space.
@@ -119,6 +125,28 @@ func (r *reserve) take() error {
 	r.file = f
 	r.gone.Store(false)
 	return nil
+}
+
+// lend makes the file larger by the bytes of the buffer, and tells whether it could.
+func (r *reserve) lend(bytes int64) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.file == nil {
+		return false
+	}
+	if r.lent = r.file.Allocate(r.bytes+bytes) == nil; !r.lent {
+		_ = r.file.Truncate(r.bytes) // a larger file does no harm
+	}
+	return r.lent
+}
+
+// endLoan is called when the buffer is empty.
+func (r *reserve) endLoan() {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.lent = false; r.file != nil {
+		_ = r.file.Truncate(r.bytes) // a larger file does no harm
+	}
 }
 
 // release frees the reserved space and reports whether there was any.
@@ -174,6 +202,9 @@ func (d *dir) takesRecordsOf(topic string) error {
 func (d *dir) releaseReserve() bool {
 	if d.reserve == nil || !d.reserve.release() {
 		return false
+	}
+	if d.buffer != nil {
+		xsync.Signal(d.buffer.wake)
 	}
 	if d.outOfInodes() {
 		d.env.log.Error("log dir is out of inodes, records are refused until files are deleted on its disk", "dir", d.path)

@@ -84,9 +84,9 @@ func (s *Slice) Memory() []byte {
 
 // File returns the open file and the position of the region's first byte, for
 // sendfile. The file may be used only between Pin and Unpin. The Slice must not be empty.
-// A MemorySlice has no file, and must not be pinned.
+// A MemorySlice has no file, and must not be pinned. Nor has a region with bytes in the buffer.
 func (s *Slice) File() (vfs.File, int64) {
-	if s.memory != nil {
+	if s.memory != nil || waitsFrom(s.handle) < s.end() {
 		return nil, 0
 	}
 	s.log.mu.Lock()

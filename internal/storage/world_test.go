@@ -57,6 +57,8 @@ type model struct {
 	epoch    int32
 	// durable is the offset below which a crash must lose nothing.
 	durable int64
+	// written is the offset below which a kill must lose nothing, flushed or not.
+	written int64
 	// pending are batches of the append that is under way.
 	pending []record.Batch
 	// cutting is the offset of a truncation that is under way, -1: none; then
@@ -96,6 +98,9 @@ func newWorld(t testing.TB, seed uint64, durability config.Durability) *world {
 	}
 	if seed%3 == 0 {
 		w.o.ReserveBytes = 2 * vfs.BlockSize
+	}
+	if seed%8 < 3 || seed%8 == 4 { // from one page to more than a segment
+		w.o.ReserveBytes, w.o.BufferBytes = 2*vfs.BlockSize, pageBytes<<(seed/2%5)
 	}
 	if w.compacted = seed%3 == 2; w.compacted {
 		w.o.Default.Compact, w.o.Default.Delete = true, seed%4 >= 2
@@ -143,6 +148,7 @@ func worldConfig(small bool) config.Topic {
 func (w *world) open() {
 	w.doing = "open"
 	w.m = openManager(w.t, w.o)
+	w.m.AllowBuffer(true)
 	for _, p := range w.partitions {
 		l := w.log(p)
 		if l == nil {
@@ -363,12 +369,15 @@ func (w *world) append(p *model) {
 	}
 	w.doing = fmt.Sprintf("append %v to %d", b, p.tp.Partition)
 	p.pending = []record.Batch{p.stamped(b)}
-	a, err := w.log(p).AppendAsLeader(bytes.Clone(b), AppendOptions{LeaderEpoch: p.epoch, Origin: origin})
+	acksAll := p.end%5 > 0
+	a, err := w.log(p).AppendAsLeader(bytes.Clone(b), AppendOptions{LeaderEpoch: p.epoch, Origin: origin, AwaitsFlush: acksAll})
 	w.must(err)
 	if a.BaseOffset != p.end || a.LastOffset != p.pending[0].LastOffset() || a.Duplicate {
 		w.fatal("appended at %+v, expected %d", a, p.end)
 	}
-	p.appended()
+	if p.appended(); !acksAll {
+		p.written = p.end
+	}
 }
 
 func (p *model) appended() {
@@ -411,7 +420,9 @@ func (w *world) flush() {
 			}
 		}
 		d.flusher.round()
-		maintainJournal(d)
+		if maintainJournal(d); d.buffer != nil {
+			d.buffer.maintain()
+		}
 		if w.rng.IntN(2) == 0 { // as every second
 			w.must(d.writeFlushed())
 		} else {
@@ -476,7 +487,7 @@ func (w *world) truncate(p *model) {
 
 func (p *model) cut(end int64) {
 	p.batches = slices.DeleteFunc(p.batches, func(b record.Batch) bool { return b.LastOffset() >= end })
-	p.end, p.cutting = end, -1
+	p.end, p.cutting, p.written = end, -1, min(p.written, end)
 	p.hw, p.start, p.startLow = min(p.hw, end), min(p.start, end), min(p.startLow, end)
 	maps.DeleteFunc(p.tombstones, func(offset, _ int64) bool { return offset >= end })
 	p.resetProducers()
@@ -503,7 +514,7 @@ func (w *world) restart(p *model) {
 	w.must(w.log(p).TruncateFullyAndStartAt(offset))
 	p.batches, p.restarting = nil, -1
 	clear(p.tombstones)
-	p.start, p.startLow, p.end, p.hw, p.durable = offset, offset, offset, offset, offset
+	p.start, p.startLow, p.end, p.hw, p.durable, p.written = offset, offset, offset, offset, offset, offset
 	p.unflushed, p.made = false, true
 	p.resetProducers()
 }
@@ -533,16 +544,31 @@ func (w *world) closeAndOpen() {
 	}
 }
 
-// kill ends the process without a close; the page cache survives.
+// kill ends the process without a close. The page cache survives, and the buffer does not.
 func (w *world) kill() {
 	w.doing = "kill"
+	waiting, _ := w.m.Buffered()
 	w.m.abandon()
+	if waiting > 0 && !isMarked(w.t, w.mem) {
+		w.fatal("Kafka would open the incomplete segments")
+	}
+	before := map[*model]model{}
 	for _, p := range w.partitions {
 		if w.o.Durability == config.PageCache {
 			p.durable = min(p.durable, p.end)
 		}
+		before[p] = *p
 	}
 	w.open()
+	for p, was := range before {
+		switch {
+		case p.end == was.end:
+		case waiting == 0 || p.end < max(was.durable, was.written):
+			w.fatal("partition %d ends at %d, not at %d", p.tp.Partition, p.end, was.end)
+		default:
+			p.cut(p.end)
+		}
+	}
 }
 
 func (w *world) verify(fsys vfs.FS) {

@@ -181,8 +181,12 @@ func (c *checker) contents(ctx context.Context) error {
 	c.partitions()
 	c.configs()
 	c.notServed()
-	if slices.ContainsFunc(c.dirs, func(d datadir.Dir) bool { return d.Meta != nil && d.Meta.Evicted }) {
+	switch {
+	case !slices.ContainsFunc(c.dirs, func(d datadir.Dir) bool { return d.Meta != nil && d.Meta.Incomplete }):
+	case c.result.Clean:
 		c.note("the node needs its ottla.bucket.url, and Kafka refuses these log dirs", "older records of tiered topics are only in the bucket")
+	default:
+		c.note("Kafka refuses these log dirs; start and stop Ottla once, with its ottla.bucket.url if it has one", "records may be only in the journal, or only in the bucket")
 	}
 	c.internalTopics(internal[group.Topic], internal[txn.Topic])
 	c.note("ottla.durability=page-cache is what Kafka does", "a record (acks=all) is acknowledged when it is on disk, unless ottla.durability says otherwise")

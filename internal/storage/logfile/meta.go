@@ -27,14 +27,14 @@ type MetaProperties struct {
 	DirectoryID [16]byte
 	// FormerDirectoryID is ottla.former.directory.id, zero unless the dir got a new id. Kafka ignores it.
 	FormerDirectoryID [16]byte
-	// Evicted is version=1001: the node has logs whose first records are only in the bucket.
-	// Programs that would take those for lost refuse this version.
-	Evicted bool
+	// Incomplete is version=1001: the segments may lack records that are only in the bucket or in the
+	// journal. Programs that would take those for lost refuse this version.
+	Incomplete bool
 }
 
 const (
-	metaVersion        = "1"
-	evictedMetaVersion = "1001"
+	metaVersion           = "1"
+	incompleteMetaVersion = "1001"
 )
 
 // ReadMetaProperties reads meta.properties of a dir. It returns fs.ErrNotExist if there is
@@ -60,8 +60,8 @@ func WriteMetaProperties(fsys vfs.FS, dir string, p MetaProperties) error {
 
 func encodeMetaProperties(p MetaProperties) []byte {
 	version := metaVersion
-	if p.Evicted {
-		version = evictedMetaVersion
+	if p.Incomplete {
+		version = incompleteMetaVersion
 	}
 	text := fmt.Appendf(nil, "#\ncluster.id=%s\ndirectory.id=%s\nnode.id=%d\nversion=%s\n", p.ClusterID, FormatID(p.DirectoryID), p.NodeID, version)
 	if p.FormerDirectoryID != [16]byte{} {
@@ -73,14 +73,14 @@ func encodeMetaProperties(p MetaProperties) []byte {
 // DecodeMetaProperties parses meta.properties.
 func DecodeMetaProperties(data []byte) (MetaProperties, error) {
 	values := properties(string(data))
-	if version := values["version"]; version != metaVersion && version != evictedMetaVersion {
+	if version := values["version"]; version != metaVersion && version != incompleteMetaVersion {
 		return MetaProperties{}, fmt.Errorf("version %q is unknown; only 1 and 1001 are supported", version)
 	}
 	node, err := strconv.ParseInt(values["node.id"], 10, 32)
 	if err != nil || node < 0 {
 		return MetaProperties{}, fmt.Errorf("node.id is %q", values["node.id"])
 	}
-	p := MetaProperties{ClusterID: values["cluster.id"], NodeID: int32(node), Evicted: values["version"] == evictedMetaVersion}
+	p := MetaProperties{ClusterID: values["cluster.id"], NodeID: int32(node), Incomplete: values["version"] == incompleteMetaVersion}
 	if p.ClusterID == "" {
 		return MetaProperties{}, errors.New("cluster.id is missing")
 	}

@@ -9,12 +9,13 @@ import (
 	"ottla/internal/xsync"
 )
 
-// evictionMark is the state of logfile.MetaProperties.Evicted in the dirs of a node.
-type evictionMark struct {
+// incompleteMark is the state of logfile.MetaProperties.Incomplete in the dirs of a node. Evicted
+// segments and the buffer need it.
+type incompleteMark struct {
 	mu xsync.Mutex // held during I/O; taken after Log.reshaping and before Log.mu
 	// some is true if a dir may have the mark, all if each online one has it.
 	some, all bool
-	// holders counts the calls of whileMarked.
+	// holders counts the calls of holdMark without releaseMark.
 	holders int
 }
 
@@ -23,17 +24,26 @@ func (m *Manager) whileMarked(evict func() error) error {
 	if m == nil {
 		return evict()
 	}
-	m.mark.mu.Lock()
-	m.mark.holders++
-	err := m.setMark(true)
-	m.mark.mu.Unlock()
-	if err == nil {
-		err = evict()
+	defer m.releaseMark()
+	if err := m.holdMark(); err != nil {
+		return err
 	}
+	return evict()
+}
+
+// holdMark gives all dirs the mark. It needs a releaseMark, also after an error.
+func (m *Manager) holdMark() error {
+	m.mark.mu.Lock()
+	defer m.mark.mu.Unlock()
+	m.mark.holders++
+	return m.setMark(true)
+}
+
+// releaseMark lets the next settleMark remove the mark.
+func (m *Manager) releaseMark() {
 	m.mark.mu.Lock()
 	defer m.mark.mu.Unlock()
 	m.mark.holders--
-	return err
 }
 
 // settleMark removes the mark if no log needs it, and otherwise gives it to new dirs.
@@ -75,8 +85,8 @@ func (m *Manager) setMark(on bool) error {
 	all := on
 	for _, path := range paths {
 		meta, err := logfile.ReadMetaProperties(m.env.fs, path)
-		if err == nil && meta.Evicted != on {
-			meta.Evicted = on
+		if err == nil && meta.Incomplete != on {
+			meta.Incomplete = on
 			err = logfile.WriteMetaProperties(m.env.fs, path, meta)
 		} else if err == nil {
 			err = m.env.fs.SyncDir(path) // an earlier attempt may have ended before this
