@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"os"
 	"path"
 	"slices"
@@ -9,6 +10,7 @@ import (
 
 	"ottla/internal/metadata"
 	"ottla/internal/record"
+	"ottla/internal/sim/plan"
 	"ottla/internal/storage"
 	"ottla/internal/storage/logfile"
 	"ottla/internal/vfs"
@@ -62,10 +64,21 @@ func (m *machine) checkFlushed(r placed, log *storage.Log) {
 	}
 	left := endOnDisk(m.disk.mem.CrashClone(vfs.CrashOptions{Only: dir}), dir)
 	if left < flushed {
+		if endOnDisk(m.disk.mem, dir) < flushed {
+			m.reach("in-buffer")
+		}
 		left = m.endWithJournal(dir, left)
 	}
-	// A log that is being truncated or deleted lacks the records before a power loss, too.
-	m.check("P12", left >= flushed || endOnDisk(m.disk.mem, dir) < flushed, "%v counts offset %d as flushed, but only %d is durable", r, flushed, left)
+	m.check("P12", left >= flushed || m.losesRecords(log, dir, flushed), "%v counts offset %d as flushed, but only %d is durable", r, flushed, left)
+}
+
+// losesRecords tells whether a log is being truncated or deleted, and so lacks the records below an
+// offset before a power loss, too. With a buffer its files may also lack those that wait.
+func (m *machine) losesRecords(log *storage.Log, dir string, offset int64) bool {
+	if _, err := m.disk.mem.Stat(dir); err != nil || log.FlushedOffset() < offset || log.LocalStartOffset() >= offset {
+		return true
+	}
+	return cmp.Or(m.plan.Settings[plan.WriteBuffer], "0") == "0" && endOnDisk(m.disk.mem, dir) < offset
 }
 
 // endWithJournal returns how far the durable entries of the journal continue a log that ends at end.

@@ -23,7 +23,7 @@ var unchecked = []string{
 var events = []string{
 	"controller-failover", "leader-failover", "no-leader", "isr-shrink", "isr-expand", "elr-election", "reassignment",
 	"log-truncated", "log-damaged", "log-start-jumped", "node-gave-up", "liveness-mode", "beyond-guarantees",
-	"raft-lost", "raft-doubled", "raft-overtaken", "syncfs-held", "only-in-journal", "unclean-election", "older-copy-noticed", "quorum-recovered",
+	"raft-lost", "raft-doubled", "raft-overtaken", "syncfs-held", "only-in-journal", "in-buffer", "unclean-election", "older-copy-noticed", "quorum-recovered",
 	"records-expired", "wrong-config-stored",
 	"demoted-slow_disk", "demoted-unreachable", "demoted-flapping", "demoted-stale_metadata", "demotion-ended",
 	"balancer-began", "balancer-replaced-gone", "balancer-evened-out", "balancer-completed", "balancer-cancelled",

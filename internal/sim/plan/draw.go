@@ -27,6 +27,9 @@ var shapes = [][]string{
 	{controller, controller, controller, broker, broker, broker},
 }
 
+// WriteBuffer is the key of the write buffer. One of less than 1 MiB is on with any number of partitions.
+const WriteBuffer = "ottla.write.buffer.bytes"
+
 // knobs are keys with values that make rare events frequent. A plan sets about
 // half of them.
 var knobs = [][]string{
@@ -67,6 +70,7 @@ func Draw(seed uint64) Plan {
 	for _, knob := range subset(r, knobs, 0.6) {
 		p.Settings[knob[0]] = pick(r, knob[1:]...)
 	}
+	p.Settings[WriteBuffer] = []string{"0", "8192", "65536", "262144"}[seed%4] // no draw, so each seed keeps its faults
 	p.Clients = append(p.Clients, slices.Concat(subset(r, [][]string{
 		{"plain-producer"}, {"churner"}, {"committer"}, {"watcher"}, {"admin"}, {"recreator"}, {"mover"}, {"sharer"}, {"compactor"},
 		{"member", "member"}, {"transactor", "transactor"}, {"copier", "copier"},
