@@ -17,6 +17,9 @@ import (
 // smallJournal is made after a few rounds, and is soon overwritten.
 const smallJournal = "ottla.journal.bytes=1048576"
 
+// smallBuffer is on with any number of partitions, from a second after the journal's first use.
+const smallBuffer = "ottla.write.buffer.bytes=524288"
+
 // writeRounds writes one record to each partition of "journal" at a time.
 func writeRounds(t *testing.T, addr string, rounds int, acked map[position]string) {
 	t.Helper()
@@ -84,7 +87,7 @@ func TestPowerLossOfJournal(t *testing.T) {
 func TestPowerLossOfGrowingJournal(t *testing.T) {
 	const partitions, padding, firstSize = 200, 15_000, 32 << 20
 	w := &powerWorld{disk: target.NewDisk(t), acked: map[position]string{}}
-	w.broker = target.Start(t, target.Options{Kind: target.Ottla, Dir: filepath.Join(w.disk.Dir, "data")})
+	w.broker = target.Start(t, target.Options{Kind: target.Ottla, Dir: filepath.Join(w.disk.Dir, "data"), Set: []string{"ottla.write.buffer.bytes=33554432"}})
 	grown := func() bool {
 		info, err := os.Stat(filepath.Join(w.broker.Dir, ".ottla_journal"))
 		return err == nil && info.Size() > firstSize

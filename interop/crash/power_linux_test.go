@@ -128,7 +128,7 @@ func newPowerWorld(t *testing.T, durability string) *powerWorld {
 	t.Logf("OTTLA_SEED=%d", seed)
 	w := &powerWorld{disk: target.NewDisk(t), rng: rand.New(rand.NewPCG(seed, 0)), acked: make(map[position]string)}
 	w.broker = target.Start(t, target.Options{Dir: filepath.Join(w.disk.Dir, "data"), Set: []string{
-		"ottla.durability=" + durability, "log.segment.delete.delay.ms=100", smallJournal,
+		"ottla.durability=" + durability, "log.segment.delete.delay.ms=100", smallJournal, smallBuffer,
 	}})
 	if err := clients.NewFranz(w.broker.Addr).Create(patient(t), "power", powerPartitions, map[string]string{
 		"internal.segment.bytes": "150000",
