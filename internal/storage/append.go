@@ -519,6 +519,7 @@ func (l *Log) publish(s *segment, list *batchList, from, to int, c *config.Topic
 		l.applyProducer(s, b, list.marker(i))
 		s.size += int64(len(b))
 		l.snapshots.appended += int64(len(b))
+		l.unsaved += int64(len(b))
 		l.end = b.NextOffset()
 	}
 	l.countProducers()

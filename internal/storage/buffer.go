@@ -1,12 +1,9 @@
 package storage
 
 import (
-	"cmp"
-	"slices"
 	"sync/atomic"
 	"time"
 
-	"ottla/internal/iosched"
 	"ottla/internal/record"
 	"ottla/internal/vfs"
 	"ottla/internal/xsync"
@@ -18,8 +15,8 @@ import (
 //  1. An append waits here only if nobody is answered before its flush. The journal makes it durable,
 //     and takes it from here, as readers do (bufferedFile). So kill -9 loses no acknowledged record.
 //  2. Any sync of the segment writes the bytes, usually that of a checkpoint of the journal.
-//  3. When the buffer gets full before that, the logs with the most bytes are written back, at the
-//     pace of the disk's scheduler. An append that finds no room goes to its segment.
+//  3. When the buffer gets full before that, the logs with the most bytes get their visit early.
+//     An append that finds no room goes to its segment.
 //
 // The buffer is on only while many logs use the journal, and while two things protect it:
 //
@@ -44,8 +41,9 @@ const (
 	// bufferLogs is the number of logs from which it is: the kernel writes fewer files in a moment.
 	// A small buffer needs one log for each bufferBytesPerLog.
 	bufferLogs, bufferBytesPerLog = 128, 1 << 20
-	// Step 3 begins when startEighths of the buffer are used, and leaves endEighths.
-	startEighths, endEighths = 6, 5
+	// Step 3 begins when startEighths of the buffer are used. It goes below that by one of
+	// freedParts, so that it never has much to do at once.
+	startEighths = 6
 )
 
 // newBuffer returns nil if the dir has none.
@@ -121,7 +119,7 @@ func (b *buffer) adapt() {
 	switch on := b.on.Load(); {
 	case on && (!usable || d.reserve.gone.Load()):
 		b.turnOff()
-	case !on && usable && d.journal.logsToSync() >= min(bufferLogs, b.maxPages*pageBytes/bufferBytesPerLog):
+	case !on && usable && d.journal.listed.Load() >= min(bufferLogs, b.maxPages*pageBytes/bufferBytesPerLog):
 		b.turnOn()
 	}
 }
@@ -175,12 +173,16 @@ func (l *Log) drainActive() {
 
 // writeLargest does step 3. An error takes the dir offline.
 func (b *buffer) writeLargest() {
-	d, logs := b.dir, b.largest(b.pages.Load()-b.maxPages*endEighths/8)
-	parallel(len(logs), d.flusher.width(), func(i int) {
-		if w := logs[i]; !d.reserve.gone.Load() && !d.flusher.ending.Load() { // else turnOff is due
-			w.log.writeBackUpTo(iosched.Request{Kind: iosched.Checkpoint, Urgency: b.urgency()}, w.segment, w.to)
+	d := b.dir
+	logs := b.largest(b.pages.Load() - b.maxPages*startEighths/8 + b.maxPages/freedParts)
+	for len(logs) > 0 && !d.reserve.gone.Load() && !d.flusher.ending.Load() { // else turnOff is due
+		urgency := b.urgency()
+		n := min(d.journal.groupSize(urgency), len(logs))
+		if d.visit(logs[:n], urgency) != nil {
+			return
 		}
-	})
+		logs = logs[n:]
+	}
 }
 
 // urgency rises from 1 at the beginning of step 3 to maxUrgency when the buffer is full.
@@ -189,29 +191,15 @@ func (b *buffer) urgency() int64 {
 	return min(max(over*maxUrgency/((8-startEighths)*b.maxPages), 1), maxUrgency)
 }
 
-// waitingLog is the place of a log's waiting bytes.
-type waitingLog struct {
-	log      *Log
-	segment  *segment
-	from, to int64
-}
-
 // largest returns the fewest logs that have so many pages.
-func (b *buffer) largest(pages int64) []waitingLog {
-	var all []waitingLog
+func (b *buffer) largest(pages int64) (logs []*Log) {
+	var all []sizedLog
 	for _, l := range b.dir.manager.list(b.dir) {
 		l.mu.Lock()
-		s := l.active()
-		from, to := waitingIn(s.pinned)
+		from, to := waitingIn(l.active().pinned)
 		if l.mu.Unlock(); from < to {
-			all = append(all, waitingLog{l, s, from, to})
+			all = append(all, sizedLog{l, (to-1)/pageBytes - from/pageBytes + 1})
 		}
 	}
-	slices.SortStableFunc(all, func(a, b waitingLog) int { return cmp.Compare(b.to-b.from, a.to-a.from) })
-	for i, w := range all {
-		if pages -= (w.to-1)/pageBytes - w.from/pageBytes + 1; pages <= 0 {
-			return all[:i+1]
-		}
-	}
-	return all
+	return largestLogs(all, pages)
 }

@@ -162,6 +162,15 @@ func (l *Log) writeBackSegment(r iosched.Request, s *segment) {
 	}
 }
 
+// writeBackActive is writeBack for all of the active segment.
+func (l *Log) writeBackActive(r iosched.Request) {
+	l.mu.Lock()
+	s := l.active()
+	to := s.size
+	l.mu.Unlock()
+	l.writeBackUpTo(r, s, to)
+}
+
 func (l *Log) writeBackUpTo(r iosched.Request, s *segment, to int64) {
 	l.mu.Lock()
 	from := min(s.unwritten(), waitsFrom(s.pinned)) // a truncation leaves writtenBack

@@ -37,7 +37,9 @@ type flusher struct {
 	method config.FlushMethod
 	// syncer is for rounds, the others for background work; nil if not supported. The kernel
 	// reports a failure once per descriptor, so a shared one would tell only one of them.
-	syncer, saveSyncer, journalSyncer, behindSyncer vfs.Syncer
+	syncer, saveSyncer, visitSyncer, behindSyncer vfs.Syncer
+	// visiting is held while visitSyncer is in use.
+	visiting xsync.Mutex
 	// started is false for the rounds of the open, ending true from the beginning of the close.
 	started, ending atomic.Bool
 	// cachedBytes were appended in page-cache mode since the dir's last checkpoint.
@@ -97,7 +99,7 @@ func newFlusher(d *dir, method config.FlushMethod) (*flusher, error) {
 }
 
 func (f *flusher) syncers() []*vfs.Syncer {
-	return []*vfs.Syncer{&f.syncer, &f.saveSyncer, &f.journalSyncer, &f.behindSyncer}
+	return []*vfs.Syncer{&f.syncer, &f.saveSyncer, &f.visitSyncer, &f.behindSyncer}
 }
 
 // add queues a log for the next round.
@@ -314,7 +316,7 @@ func (f *flusher) mostOfTheDirty(logs []*Log) bool {
 func (f *flusher) leftDirty() (journaled, bytes int64) {
 	bytes = f.dir.background.unflushed() + f.cachedBytes.Load()
 	if j := f.dir.journal; j != nil {
-		return j.logsToSync(), bytes + j.unsynced.Load()
+		return j.listed.Load(), bytes + j.unsynced.Load()
 	}
 	return 0, bytes
 }

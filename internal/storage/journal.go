@@ -3,7 +3,6 @@ package storage
 import (
 	"errors"
 	"sync/atomic"
-	"time"
 
 	"ottla/internal/iosched"
 	"ottla/internal/storage/logfile"
@@ -18,9 +17,8 @@ import (
 //  1. Appends go to their segments as without a journal, or wait in the buffer (buffer.go).
 //  2. A round of the flusher copies the new bytes of its logs into one frame and writes it
 //     (journal_round.go). They now count as flushed.
-//  3. A checkpoint syncs the segments, and then writes a frame that makes the earlier ones
-//     obsolete. It runs beside the rounds, at the pace of the disk's scheduler: when a third of the
-//     ring is used, when the dir is idle, and before the recovery points move (journal_checkpoint.go).
+//  3. A checkpoint syncs the segments, and writes frames that make the earlier ones obsolete. It
+//     runs beside the rounds, and when the dir is idle (journal_checkpoint.go).
 //  4. A log makes its own entries obsolete before it is truncated or removed (journal_leave.go).
 //     So an entry never contradicts its segment.
 //  5. After a crash the recovery appends what the segments lack (journal_replay.go).
@@ -33,15 +31,12 @@ type journal struct {
 	dir *dir
 	// firstBytes is the size of a new file.
 	firstBytes int64
-	// costlyCommits is that of vfs.Usage; guarded by maintaining.
-	costlyCommits bool
+	// costlyCommits is that of vfs.Usage.
+	costlyCommits atomic.Bool
 	// rounds counts those that could not use the file. It, jobs and bypass belong to the flusher.
 	rounds int64
 	jobs   []journalJob
 	bypass bypass
-	// checkpointing is true while a checkpoint runs. It has not begun to sync logsLeft logs.
-	checkpointing atomic.Bool
-	logsLeft      atomic.Int64
 	// listed is len(logs).
 	listed atomic.Int64
 	// leaving are the logs that wait for a frame, see leaveJournal.
@@ -51,7 +46,7 @@ type journal struct {
 	// wake asks for a call of maintain.
 	wake chan struct{}
 
-	// maintaining is held during a checkpoint and while the file is made or removed. It is
+	// maintaining is held during a step of a checkpoint and while the file is made or removed. It is
 	// taken after Log.flushing and before Log.syncing.
 	maintaining xsync.QueuedMutex
 	idleChecks  int // in a row; guarded by maintaining
@@ -70,10 +65,11 @@ type journal struct {
 	end          int64
 	// The ring should grow to wanted bytes. The file may grow to maxBytes.
 	wanted, maxBytes int64
-	// logs have entries from listedFrom on, where the last checkpoint began at listedAt.
+	// logs may need their entries. entriesEnd is the position after the last entry of any log.
 	logs       []*Log
-	listedFrom int64
-	listedAt   time.Time
+	entriesEnd int64
+	// latest is the checkpoint that runs, or the last one; changed under both locks.
+	latest checkpoint
 	// marked is true while rounds may use the file; changed under both locks. used is true if one
 	// has done so since the last syncIfIdle.
 	marked, used bool
@@ -81,9 +77,6 @@ type journal struct {
 	// checkpoint removes the file.
 	noSpace bool
 }
-
-// logsToSync counts the logs with entries. One that a running checkpoint has yet to sync may count twice.
-func (j *journal) logsToSync() int64 { return j.listed.Load() + j.logsLeft.Load() }
 
 // offset returns the place of a position in the ring. The caller holds mu.
 func (j *journal) offset(position int64) int64 { return (position - j.origin) % j.size }
@@ -131,17 +124,12 @@ func (j *journal) writeAt(blocks []byte, offset int64) error {
 	return err
 }
 
-// needsCheckpoint is called with mu held.
-func (j *journal) needsCheckpoint() bool {
-	return j.noSpace || j.end-j.start.Load() >= j.size/ringParts
-}
-
 // maintain does the work that a round should not wait for.
 func (j *journal) maintain() {
 	j.maintaining.Lock()
 	defer j.maintaining.Unlock()
 	if j.ready() {
-		j.maintainRing()
+		j.maintainRing(false)
 	}
 }
 
@@ -156,22 +144,29 @@ func (j *journal) ready() bool {
 	return j.marked && j.dir.failed() == nil
 }
 
-// maintainRing makes room in the ring if that is due. The caller holds maintaining.
-func (j *journal) maintainRing() {
+// maintainRing grows the ring or does a step of a checkpoint, if that is due or the ring is full. It
+// tells whether another step can make more room. The caller holds maintaining.
+func (j *journal) maintainRing(full bool) (more bool) {
 	j.mu.Lock()
 	j.extend()
-	due, wraps := j.needsCheckpoint() || j.hindersBypass(j.dir.env.now()), j.wraps()
-	small := j.mustGrow() && !j.noSpace && !j.bypass.isOn(j.dir.env.now()) // the disk has no bandwidth for zeros
+	now := j.dir.env.now()
+	due, wraps := full || j.stepDue(now), j.wraps()
+	small := j.mustGrow() && !j.noSpace && !j.bypass.isOn(now) // the disk has no bandwidth for zeros
 	j.mu.Unlock()
 	switch {
 	case small && (!due || !wraps): // first: a ring that is too small is always due
 		j.grow()
 	case due:
-		_ = j.checkpointHeld() // the dir is offline
+		if len(j.latest.pending) == 0 {
+			j.beginCheckpoint()
+		}
+		_, err := j.step() // the dir is offline
+		more = err == nil && j.listed.Load() > 0
 	}
-	if small {
+	if small || due && len(j.latest.pending) > 0 {
 		xsync.Signal(j.wake)
 	}
+	return more
 }
 
 // close removes the file after the flusher has ended. In a failed dir the file stays, for

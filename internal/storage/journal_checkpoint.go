@@ -1,13 +1,42 @@
 package storage
 
 import (
+	"cmp"
 	"slices"
+	"time"
 
-	"ottla/internal/iosched"
 	"ottla/internal/storage/logfile"
 )
 
-// checkpoint does step 3 of the journal. An error has taken the dir offline. j may be nil.
+// A checkpoint does step 3 of the journal. It begins each time that the rounds have filled one of
+// ringParts, and visits the logs that have entries then, those with the oldest first.
+//
+// Beside acknowledgements it keeps pace with the rounds: it has visited half of its logs when they
+// have filled half of the next part. So the disk has the same small load in every second. Each
+// group of logs frees the frames that only they needed.
+//
+// Rejected: visiting as fast as the disk's scheduler allows. That takes all operations and much CPU
+// for seconds.
+type checkpoint struct {
+	// from is the journal's position at the beginning.
+	from    int64
+	began   time.Time
+	logs    int
+	pending []*Log
+}
+
+const (
+	// maxUrgency is that of work which stops the rounds if it falls further behind.
+	maxUrgency = flushWidth
+	// A checkpoint is late if it lags by more than latePercent of its logs.
+	latePercent = 10
+	// From fullPercent of the ring on it keeps no pace.
+	fullPercent = 75
+	// A frame moves the start as soon as that frees one of freedParts of the ring.
+	freedParts = 32
+)
+
+// checkpoint makes all entries obsolete now. An error has taken the dir offline. j may be nil.
 func (j *journal) checkpoint() error {
 	if j == nil {
 		return nil
@@ -18,17 +47,120 @@ func (j *journal) checkpoint() error {
 }
 
 func (j *journal) checkpointHeld() error {
-	if !j.beginCheckpoint() {
+	j.mu.Lock()
+	needless := j.entriesEnd <= j.start.Load() && (j.file == nil || !j.needsCheckpoint())
+	j.mu.Unlock()
+	if needless {
 		return j.dir.failed()
 	}
-	defer j.checkpointing.Store(false)
-	synced, err := j.syncLogs()
-	if err != nil {
-		return err
+	for j.beginCheckpoint(); ; {
+		if more, err := j.step(); !more {
+			return err
+		}
 	}
+}
+
+// needsCheckpoint is called with mu held.
+func (j *journal) needsCheckpoint() bool {
+	return j.noSpace || j.end-j.latest.from >= j.size/ringParts
+}
+
+// stepDue tells whether a checkpoint should begin or go on. The caller holds mu.
+func (j *journal) stepDue(now time.Time) bool {
+	if j.needsCheckpoint() || j.hindersBypass(now) {
+		return true
+	}
+	return len(j.latest.pending) > 0 && (j.lag() >= 0 || j.percentUsed.Load() >= fullPercent)
+}
+
+// lag returns by how many percent of its logs the checkpoint is behind the rounds. The caller holds mu.
+func (j *journal) lag() int64 {
+	c := &j.latest
+	if len(c.pending) == 0 {
+		return 0
+	}
+	return (j.end-c.from)*100*ringParts/j.size - int64((c.logs-len(c.pending))*100/c.logs)
+}
+
+// beginCheckpoint replaces one that runs. The caller holds maintaining.
+func (j *journal) beginCheckpoint() {
 	j.mu.Lock()
-	if !j.noSpace {
-		err = j.moveStart(synced)
+	defer j.mu.Unlock()
+	logs := slices.Clone(j.logs)
+	slices.SortStableFunc(logs, func(a, b *Log) int { return cmp.Compare(a.entries.from, b.entries.from) })
+	j.latest = checkpoint{from: j.end, began: j.dir.env.now(), logs: len(logs), pending: logs}
+}
+
+// step visits the next logs of the checkpoint and frees their frames. It tells whether the
+// checkpoint has more. The caller holds maintaining.
+func (j *journal) step() (more bool, err error) {
+	if more, err = j.visitNext(); err != nil {
+		return false, err
+	}
+	least := j.size / freedParts
+	if !more {
+		least = 0
+	}
+	if err := j.free(least); err != nil {
+		return false, err
+	}
+	return more && j.file != nil, nil
+}
+
+// visitNext visits the next group of logs, or all if the disk needs no pace. It skips a log that
+// has had a visit since the checkpoint began. The caller holds maintaining.
+func (j *journal) visitNext() (more bool, err error) {
+	j.mu.Lock()
+	c, urgency := &j.latest, min(max(j.lag()-latePercent, 1), maxUrgency)
+	n := len(c.pending)
+	if j.dir.flusher.paces() {
+		n = min(n, j.groupSize(urgency))
+	}
+	logs := slices.DeleteFunc(slices.Clone(c.pending[:n]), func(l *Log) bool { return l.entries.from >= c.from })
+	j.mu.Unlock()
+
+	err = j.dir.visit(logs, urgency)
+
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if c.pending = c.pending[n:]; len(c.pending) == 0 {
+		c.pending = nil // it would keep deleted logs in memory
+	}
+	return len(c.pending) > 0, err
+}
+
+// groupSize is the number of logs that share a commit of the file system.
+func (j *journal) groupSize(urgency int64) int {
+	return int(max(flushWidth*(1+urgency/4), j.commitBytes()/maxEntryBytes))
+}
+
+// commitBytes estimates what the sync of a grown file writes beside it.
+func (j *journal) commitBytes() int64 {
+	if !j.costlyCommits.Load() {
+		return 0
+	}
+	return min(j.listed.Load()*logfile.JournalBlock, growBytes)
+}
+
+// freeVisited frees the frames of the logs that were visited outside a checkpoint. j may be nil.
+func (j *journal) freeVisited() error {
+	if j == nil {
+		return nil
+	}
+	j.maintaining.Lock()
+	defer j.maintaining.Unlock()
+	if j.file == nil || j.entriesUpTo() <= j.start.Load() {
+		return nil
+	}
+	return j.free(0)
+}
+
+// free makes the frames obsolete that no log needs, if they have more than so many bytes. The caller
+// holds maintaining.
+func (j *journal) free(bytes int64) (err error) {
+	j.mu.Lock()
+	if needed := j.neededFrom(); needed-j.start.Load() > bytes && !j.noSpace {
+		err = j.moveStart(needed)
 	}
 	noSpace := j.noSpace
 	j.mu.Unlock()
@@ -47,91 +179,4 @@ func (j *journal) moveStart(position int64) error {
 		return nil
 	}
 	return j.setVersion(logfile.JournalV1)
-}
-
-// beginCheckpoint returns false if there is nothing to do.
-func (j *journal) beginCheckpoint() bool {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	if len(j.logs) == 0 && (j.file == nil || !j.needsCheckpoint()) {
-		return false
-	}
-	j.logsLeft.Store(int64(len(j.logs)))
-	j.checkpointing.Store(true)
-	return true
-}
-
-// syncLogs syncs the segments that have entries, and returns the position after those. It
-// notifies no owner: a log with further bytes is about to get a round, which does.
-func (j *journal) syncLogs() (int64, error) {
-	j.mu.Lock()
-	logs, end := j.logs, j.end
-	j.logs, j.listedFrom, j.listedAt = nil, end, j.dir.env.now()
-	j.logsLeft.Store(j.listed.Swap(0))
-	j.mu.Unlock()
-	f := j.dir.flusher
-	if group := j.commitBytes(len(logs)) / maxEntryBytes; group >= flushWidth && !f.serial {
-		j.syncInGroups(logs, int(group))
-	} else {
-		j.syncEach(logs)
-	}
-	logs = slices.DeleteFunc(logs, func(l *Log) bool { return l == nil || !l.needsJournal() })
-	j.dir.count(iosched.Checkpoint, logs)
-	if f.bulk(len(logs)) {
-		j.dir.syncTogether(logs, f.journalSyncer)
-	} else {
-		parallel(len(logs), f.width(), func(i int) { _ = logs[i].syncFiles() })
-	}
-	return end, j.dir.failed()
-}
-
-// syncEach syncs logs at the pace of the scheduler, if it has one. It sets those to nil, and
-// those that a round has synced: their new entries are for the next checkpoint.
-func (j *journal) syncEach(logs []*Log) {
-	f, began := j.dir.flusher, j.percentUsed.Load()
-	parallel(len(logs), f.width(), func(i int) {
-		j.logsLeft.Add(-1)
-		if !f.paces() {
-			return
-		}
-		if l := logs[i]; l.needsJournal() {
-			l.syncInSteps(iosched.Request{Kind: iosched.Checkpoint, Urgency: j.urgency(began, 100*i/len(logs))})
-		}
-		logs[i] = nil
-	})
-}
-
-// syncInGroups is syncEach where a commit costs more than the few logs that the scheduler admits
-// at once. The logs of a group share their commits.
-func (j *journal) syncInGroups(logs []*Log, size int) {
-	d, r := j.dir, iosched.Request{Kind: iosched.Checkpoint}
-	for group := range slices.Chunk(logs, size) {
-		if j.logsLeft.Add(-int64(len(group))); !d.flusher.paces() {
-			continue
-		}
-		parallel(len(group), flushWidth, func(i int) { group[i].writeBack(r) })
-		r.Bytes = unwrittenBytes(group)
-		_ = d.disk.Do(r, func() error {
-			parallel(len(group), size, func(i int) { _ = group[i].syncFiles() }) // the dir is offline
-			return nil
-		})
-		d.disk.Count(r.Kind, len(group)-1, 0)
-		clear(group)
-	}
-}
-
-// commitBytes estimates what a sync of a grown file writes beside it, while so many logs are in use.
-// The caller holds maintaining.
-func (j *journal) commitBytes(logs int) int64 {
-	if !j.costlyCommits {
-		return 0
-	}
-	return min(int64(logs)*logfile.JournalBlock, growBytes)
-}
-
-// needsJournal tells whether the log has records that are durable only in the journal.
-func (l *Log) needsJournal() bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return slices.ContainsFunc(l.segments, func(s *segment) bool { return s.journaled > s.synced })
 }

@@ -53,7 +53,7 @@ func (j *journal) create() {
 		return
 	}
 	usage, _ := d.env.fs.Usage(d.path) // it has just worked
-	j.costlyCommits = usage.CostlyCommits
+	j.costlyCommits.Store(usage.CostlyCommits)
 	id := logfile.JournalID(d.env.newID())
 	wanted := bytes - logfile.JournalBlock
 	bytes = min(bytes, createBytes)
@@ -70,8 +70,8 @@ func (j *journal) create() {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.file, j.id, j.buf, j.size = file, id, buf, bytes-logfile.JournalBlock
-	j.origin, j.listedAt, j.wanted, j.maxBytes = j.end, d.env.now(), wanted, d.manager.options.JournalMaxBytes
-	j.version = logfile.JournalV1
+	j.origin, j.wanted, j.maxBytes = j.end, wanted, d.manager.options.JournalMaxBytes
+	j.version, j.latest = logfile.JournalV1, checkpoint{from: j.end, began: d.env.now()}
 	j.fileBytes.Store(bytes)
 }
 
@@ -122,14 +122,20 @@ func (d *dir) writeEmptyJournal(flag int, id logfile.JournalID, bytes int64) (vf
 // holds maintaining.
 func (j *journal) remove() error {
 	_ = j.closeFile() // it ends the rounds; all that counts is durable
-	synced, err := j.syncLogs()
+	j.beginCheckpoint()
+	more, err := j.visitNext()
+	for more && err == nil {
+		more, err = j.visitNext()
+	}
 	if err == nil {
 		err = j.dir.removeJournal()
 	}
 	if err != nil {
 		return j.dir.fail(err)
 	}
-	j.start.Store(synced)
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.start.Store(j.neededFrom())
 	j.unsynced.Store(0)
 	j.percentUsed.Store(0)
 	return nil

@@ -17,7 +17,7 @@ type leavingLog struct {
 // Rejected: a checkpoint, unless the ring is full. It syncs every log of the dir.
 func (l *Log) leaveJournal() error {
 	j := l.dir.journal
-	if j == nil || l.journalEnd <= j.start.Load() {
+	if j == nil || l.entries.end <= j.start.Load() {
 		return nil
 	}
 	if err := l.syncFiles(); err != nil {
@@ -26,7 +26,9 @@ func (l *Log) leaveJournal() error {
 	if !j.endEntries(l.key()) {
 		return j.checkpoint()
 	}
-	l.journalEnd = 0
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	l.entries.end = 0
 	return nil
 }
 

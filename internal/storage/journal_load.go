@@ -15,14 +15,13 @@ import (
 // until a checkpoint finds about bytesPerLog for each, or until checkpoints are rare.
 const (
 	bytesPerLog = 256 << 10
-	// A checkpoint begins when one of ringParts is used, and should end before latePercent are.
-	// One that begins later has until fullPercent.
-	ringParts, latePercent, fullPercent = 3, 75, 95
+	// A checkpoint begins each time that the rounds have filled one of ringParts.
+	ringParts = 3
 	// growTime is how rare checkpoints should be. With up to half of bytesPerLog they should
 	// be rarer on a slow disk: one flush after the other, they should take one of idleParts of the time.
 	// With more, the kernel would find too much to write back at once.
 	growTime, idleParts = 8 * time.Second, 4
-	// Growth need only stay ahead of the rounds. It is urgent when urgentPercent are used.
+	// Growth need only stay ahead of the rounds. It becomes urgent when urgentPercent are used.
 	urgentPercent = 60
 	// growBytes is what one call of maintain adds. A round may wait for it.
 	growBytes  = 4 << 20
@@ -33,8 +32,8 @@ const (
 
 // planGrowth sets the size that the ring should have. The caller holds mu.
 func (j *journal) planGrowth(now time.Time) {
-	if bytes := j.end - j.listedFrom; bytes >= j.size/(2*ringParts) {
-		elapsed := max(now.Sub(j.listedAt).Abs(), growTime/64)
+	if bytes := j.end - j.latest.from; bytes >= j.size/(2*ringParts) {
+		elapsed := max(now.Sub(j.latest.began).Abs(), growTime/64)
 		bytesIn := func(d time.Duration) int64 { return bytes * d.Milliseconds() / elapsed.Milliseconds() }
 		logs := int64(len(j.logs))
 		slowTime := idleParts * time.Duration(logs) * j.dir.disk.BaseLatency()
@@ -60,10 +59,10 @@ func (j *journal) grow() {
 		return
 	}
 	var err error
-	if j.commitBytes(int(j.listed.Load())) > iosched.MaxStep { // each step would cost more than it adds
+	if j.commitBytes() > iosched.MaxStep { // each step would cost more than it adds
 		err = d.disk.Do(iosched.Request{Kind: iosched.Checkpoint, Bytes: to - from}, func() error { return syncZeros(j.file, from, to-from) })
 	} else {
-		err = d.writeZeros(j.file, from, to, j.urgency(urgentPercent, 0))
+		err = d.writeZeros(j.file, from, to, min(max(3*(j.percentUsed.Load()-urgentPercent), 1), maxUrgency))
 	}
 	if err != nil {
 		j.stopGrowing()
@@ -112,23 +111,10 @@ func syncZeros(f vfs.File, off, n int64) error {
 	return errors.Join(err, f.Sync())
 }
 
-// maxUrgency lets all goroutines of a checkpoint run at once.
-const maxUrgency = flushWidth
-
-// urgency is that of a checkpoint that has done a percentage of its work, and began when a
-// percentage of the ring was used. It rises while the ring fills faster than the work advances.
-func (j *journal) urgency(began int64, percentDone int) int64 {
-	began = min(max(began, 100/ringParts), fullPercent-1)
-	// After a late one it takes its time. Catching up would leave nothing to the rounds.
-	ends := min(began+latePercent-100/ringParts, fullPercent)
-	behind := (j.percentUsed.Load()-began)*100/(ends-began) - int64(percentDone)
-	return min(max(behind, 1), maxUrgency)
-}
-
 // bypass keeps the rounds from the journal while the disk cannot write their bytes twice.
 //
-//  1. That shows while a checkpoint runs: the ring becomes full, or the rounds take so long
-//     that many logs outgrow an entry.
+//  1. That shows when the ring becomes full, or when a checkpoint is late and the rounds take
+//     so long that many logs outgrow an entry.
 //  2. The rounds then sync their segments for a pause. It is longer each time that step 1
 //     soon recurs, because each attempt ends in a slow round.
 //  3. The pause ends early when the load has fallen well below that of step 1, or when the
@@ -171,12 +157,19 @@ func (j *journal) watchLoad(now time.Time, jobs []journalJob, others []*Log) {
 		n, _ := l.entryBytes()
 		count(int(n))
 	}
-	if j.bypass.count(now, bytes, len(jobs)+len(others)); large >= syncfsLogs && j.percentUsed.Load() >= 100/ringParts && !j.bypass.isOn(now) {
+	if j.bypass.count(now, bytes, len(jobs)+len(others)); large >= syncfsLogs && !j.bypass.isOn(now) && j.isLate() {
 		j.bypass.begin(now)
 	}
 	if j.hindersBypass(now) {
 		xsync.Signal(j.wake)
 	}
+}
+
+// isLate tells whether the checkpoint has fallen behind the rounds.
+func (j *journal) isLate() bool {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.lag() > latePercent || j.percentUsed.Load() >= fullPercent
 }
 
 // hindersBypass tells whether a checkpoint is due for step 5. Its entries also keep the rounds from syncfs.

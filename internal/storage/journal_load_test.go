@@ -170,10 +170,15 @@ func TestFullJournalIsBypassed(t *testing.T) {
 	}
 }
 
-func TestLongRoundsDuringACheckpointBypassTheJournal(t *testing.T) {
+func TestLongRoundsBypassTheJournalIfItsCheckpointIsLate(t *testing.T) {
 	r, large := newJournalRig(t, syncfsLogs), strings.Repeat("x", maxEntryBytes)
 	if r.round(large); r.m.Disks()[0].JournalBypassed {
 		t.Error("large batches alone count as an overload")
+	}
+	r.round("small")
+	r.journal().beginCheckpoint()
+	if r.round(large); r.m.Disks()[0].JournalBypassed {
+		t.Error("a checkpoint that keeps pace counts as an overload")
 	}
 	r.until(r.journal().needsCheckpoint, func() { r.round("small") })
 	if r.round(large); !r.m.Disks()[0].JournalBypassed {

@@ -167,10 +167,13 @@ func (l *Log) isNew() bool {
 	return l.newFolder && l.tp.TopicID != [16]byte{} && s.base == 0 && s.synced == 0 && s.size > 0
 }
 
-// checkpointEndsSoon tells whether a checkpoint runs, and has far fewer syncs left than a round
-// has logs. One that is a little late must not cost a bypass.
+// checkpointEndsSoon tells whether a checkpoint runs, and has one group left, or far fewer
+// logs than a round. One that is a little late must not cost a bypass.
 func (j *journal) checkpointEndsSoon(logs int) bool {
-	return j.checkpointing.Load() && 2*j.logsLeft.Load() < int64(logs)
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	left := len(j.latest.pending)
+	return left > 0 && (left <= flushWidth || 2*left < logs || !j.dir.flusher.paces())
 }
 
 // makeRoom returns when the journal can take the first jobs, or has failed to. It does the
@@ -181,8 +184,8 @@ func (j *journal) makeRoom(jobs []journalJob) {
 	}
 	j.maintaining.Lock()
 	defer j.maintaining.Unlock()
-	if j.ready() && !j.hasRoom(jobs) {
-		j.maintainRing()
+	for more := true; more && j.ready() && !j.hasRoom(jobs); {
+		more = j.maintainRing(true)
 	}
 }
 
@@ -229,19 +232,15 @@ func (j *journal) writeJobs(jobs []journalJob, now time.Time) int {
 		}
 	}
 	j.used = true
+	position := j.end
 	err := j.write(frame, j.start.Load(), version)
 	for i := range jobs { // also after an error: the frame may be on the disk
-		l := jobs[i].log
-		if l.journalEnd <= j.listedFrom {
-			j.logs = append(j.logs, l)
-			j.listed.Add(1)
-		}
-		l.journalEnd = j.end
+		j.noteEntry(jobs[i].log, position)
 		if err == nil {
 			jobs[i].journaled()
 		}
 	}
-	if j.planGrowth(now); j.needsCheckpoint() || j.mustGrow() {
+	if j.planGrowth(now); j.stepDue(now) || j.mustGrow() {
 		xsync.Signal(j.wake)
 	}
 	if err != nil {

@@ -72,10 +72,11 @@ type Log struct {
 	flushed, synced int64
 	// markerEnd is the offset after the last marker of a transaction. A truncation leaves it.
 	markerEnd int64
-	// journalEnd is the position after its last entry in the journal. Guarded by flushing.
-	journalEnd int64
-	// point is the recovery point: the value of synced at the last save.
+	entries   journalEntries
+	// point is the recovery point. The last save has made the indexes below it durable.
 	point int64
+	// unsaved is the bytes that were appended after the last save, at savedMs.
+	unsaved, savedMs int64
 	// generation counts truncations. A flush that began before a truncation does
 	// not cover the bytes written after it.
 	generation uint64

@@ -188,12 +188,12 @@ func (m *Manager) every(interval time.Duration, do func()) {
 	})
 }
 
-// checkpointEvery calls Checkpoint at an interval until Close. It syncs several files of each
-// log, so on a slow disk the interval grows until that takes one of idleParts of the time.
+// checkpointEvery moves recovery points at an interval until Close. That syncs several files of
+// each log, so on a slow disk the interval grows until that takes one of idleParts of the time.
 func (m *Manager) checkpointEvery(interval time.Duration) {
 	for pause := interval; m.sleep(pause, nil); {
 		began := m.env.now()
-		_ = m.Checkpoint() // the dir is offline, or the next call retries
+		_ = m.eachDir((*dir).checkpointDue) // the dir is offline, or the next call retries
 		took := min(m.env.now().Sub(began).Abs(), maxCheckpointTime)
 		pause = max(interval-took, (idleParts-1)*took)
 	}

@@ -45,7 +45,7 @@ const afterCleanStop int64 = math.MaxInt64
 // them. A disk that loses blocks leaves the same. Only the flushed offset
 // distinguishes them. bound is the maximum of
 //
-//   - the recovery point, which is a minute old, or a few on a slow disk;
+//   - the recovery point, which is a minute old, or more in a dir with many busy logs;
 //   - the flushed offset in .ottla_flushed, which is at most a second old, see
 //     dir.writeFlushed. It adds no cost to an append;
 //   - the newest batch of the journal that is in its segment;
@@ -573,7 +573,9 @@ func (r *recovery) noteBatch(s *segment, scan *logfile.Scanner) error {
 	if l.end = b.NextOffset(); l.end > r.bound {
 		r.unflushedPos = min(r.unflushedPos, scan.Pos)
 	}
-	l.snapshots.appended += scan.Size
+	if l.snapshots.appended += scan.Size; l.end > r.point {
+		l.unsaved += scan.Size
+	}
 	return l.noteScanned(s, scan)
 }
 

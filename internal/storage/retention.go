@@ -190,7 +190,7 @@ func (l *Log) belowStart() (gone []*segment, begin int64, err error) {
 		n++
 	}
 	if covered := l.coveredUpTo(n); covered < n {
-		l.snapshots.wanted = true
+		l.snapshots.wanted.Store(true)
 		n = covered
 	}
 	return l.segments[:n:n], l.segments[n].base, nil

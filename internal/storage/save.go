@@ -18,6 +18,8 @@ type saved struct {
 	log        *Log
 	generation uint64
 	point      int64 // the new recovery point, once all is durable
+	end        int64 // the point may rise to it, if the records below it are synced meanwhile
+	bytes      int64 // Log.unsaved
 	indexes    []*logfile.Index
 	snapshots  []int64
 	names      []string
@@ -46,15 +48,15 @@ func (l *Log) save(closing bool) (saved, error) {
 	if !l.touched || l.unmade {
 		return s, nil
 	}
-	if closing {
-		l.mu.Lock()
+	l.mu.Lock()
+	if s.end, s.bytes = l.end, l.unsaved; closing {
 		l.active().finish()
-		l.mu.Unlock()
 	}
+	l.mu.Unlock()
 	if err := l.spillAll(closing); err != nil {
 		return saved{}, err
 	}
-	if closing || l.snapshots.wanted || l.snapshots.appended >= max(snapshotEvery, logfile.SnapshotBytes(len(l.producers.ByID))) {
+	if closing || l.snapshots.wanted.Load() || l.snapshots.appended >= max(snapshotEvery, logfile.SnapshotBytes(len(l.producers.ByID))) {
 		l.takeSnapshot(l.end)
 	}
 	if err := l.saveEpochs(&s); err != nil {
@@ -198,6 +200,9 @@ func (s *saved) undo() {
 	l.epochs.Changed = l.epochs.Changed || s.epochs
 }
 
+// includeSynced raises the point over the records that were synced since save.
+func (s *saved) includeSynced() { s.point = max(s.point, min(s.end, s.log.syncedOffset())) }
+
 // finish moves the recovery point, unless the log was truncated since save: then the
 // durable names may belong to other snapshots.
 func (s *saved) finish() {
@@ -206,6 +211,7 @@ func (s *saved) finish() {
 	current := l.generation == s.generation
 	if current {
 		l.point = max(l.point, s.point)
+		l.unsaved, l.savedMs = max(l.unsaved-s.bytes, 0), l.env.nowMs()
 	}
 	l.mu.Unlock()
 	if current && len(s.snapshots) > 0 {

@@ -4,6 +4,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"sync/atomic"
 
 	"ottla/internal/storage/logfile"
 	"ottla/internal/vfs"
@@ -26,7 +27,7 @@ type snapshots struct {
 	// were made, or when segments were merged.
 	loose []int64
 	// wanted tells that retention waits for one, see Log.coveredUpTo.
-	wanted bool
+	wanted atomic.Bool
 	// unsynced lists the snapshots that no save or retention has made durable yet. A
 	// snapshot torn by a crash fails its CRC, and the previous one is used.
 	unsynced []int64
@@ -56,7 +57,8 @@ func (l *Log) takeSnapshot(offset int64) {
 	if !l.isBase(offset) {
 		l.snapshots.loose = append(l.snapshots.loose, offset)
 	}
-	l.snapshots.appended, l.snapshots.wanted = 0, false
+	l.snapshots.appended = 0
+	l.snapshots.wanted.Store(false)
 }
 
 // takeRollSnapshot is takeSnapshot at the base of a new segment, if it is worth

@@ -271,8 +271,7 @@ func (w *world) step() {
 	case n < 80:
 		w.retention()
 	case n < 86:
-		w.doing = "checkpoint"
-		w.must(w.m.Checkpoint())
+		w.checkpoint(p)
 	case n < 91:
 		w.truncate(p)
 	case n < 92:
@@ -428,6 +427,23 @@ func (w *world) flush() {
 		} else {
 			w.must(d.writeRecent())
 		}
+	}
+}
+
+// checkpoint visits all logs or one. The journal must then keep the entries of the others.
+func (w *world) checkpoint(p *model) {
+	w.doing = "checkpoint"
+	switch l := w.log(p); w.time.ms % 4 {
+	case 0:
+		w.must(w.m.Checkpoint())
+	case 1:
+		w.must(l.dir.checkpointDue())
+	case 2:
+		w.must(l.dir.checkpointLog(l))
+		w.must(l.dir.journal.freeVisited())
+	default:
+		w.must(l.dir.visit([]*Log{l}, 1))
+		w.must(l.dir.journal.freeVisited())
 	}
 }
 

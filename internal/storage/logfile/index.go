@@ -42,10 +42,10 @@ type Index struct {
 }
 
 // The entries of the tail: SpillEntries new entries are written together (with an entry
-// every 4 KiB this is each 1 MiB of log). KeepEntries stay in memory for readers near the
-// end.
+// every 4 KiB this is each 4 MiB of log). Mostly a save comes first, which also syncs them.
+// KeepEntries stay in memory for readers near the end.
 const (
-	SpillEntries = 256
+	SpillEntries = 1024
 	KeepEntries  = 256
 )
 

@@ -1,0 +1,170 @@
+package storage
+
+import (
+	"cmp"
+	"errors"
+	"slices"
+
+	"ottla/internal/iosched"
+)
+
+// Moving the recovery point of a log syncs several files, so a dir cannot do that for thousands
+// of logs each minute. It moves enough of them to limit what a start after a crash has to read.
+const (
+	// pointsPerTurn logs get their turn in each interval, however little they have.
+	pointsPerTurn = 128
+	// maxUnsavedBytes is how much all other logs together may keep above their recovery points.
+	maxUnsavedBytes = 1 << 30
+)
+
+// checkpointDue moves the recovery points that are due.
+func (d *dir) checkpointDue() error {
+	if err := d.checkpointLogs(dueLogs(d.manager.list(d), pointsPerTurn, maxUnsavedBytes), false); err != nil {
+		return err
+	}
+	d.flusher.cachedBytes.Store(0)
+	return d.journal.freeVisited()
+}
+
+// dueLogs selects so many logs that have waited longest, and then those with the most unsaved bytes,
+// until the rest have at most maxBytes. A log without such bytes is always due: it has little or
+// nothing to write. So is one whose retention waits for a snapshot.
+func dueLogs(logs []*Log, turns int, maxBytes int64) (due []*Log) {
+	var waiting []sizedLog
+	savedMs := map[*Log]int64{}
+	for _, l := range logs {
+		l.mu.Lock()
+		if l.unsaved == 0 || l.snapshots.wanted.Load() {
+			due = append(due, l)
+		} else {
+			waiting, savedMs[l] = append(waiting, sizedLog{l, l.unsaved}), l.savedMs
+		}
+		l.mu.Unlock()
+	}
+	slices.SortStableFunc(waiting, func(a, b sizedLog) int { return cmp.Compare(savedMs[a.log], savedMs[b.log]) })
+	turns, excess := min(turns, len(waiting)), -maxBytes
+	for _, x := range waiting[:turns] {
+		due = append(due, x.log)
+	}
+	for _, x := range waiting[turns:] {
+		excess += x.size
+	}
+	return append(due, largestLogs(waiting[turns:], excess)...)
+}
+
+// checkpoint moves the recovery points of all logs of the dir. With closing it is the last
+// checkpoint. It then leaves the logs in the state of Kafka's clean stop and also writes the
+// other checkpoints.
+func (d *dir) checkpoint(closing bool) error {
+	if err := d.journal.checkpoint(); err != nil {
+		return err
+	}
+	d.flusher.cachedBytes.Store(0)
+	if err := d.checkpointLogs(d.manager.list(d), closing); err != nil || !closing {
+		return err
+	}
+	if err := d.writeStarts(); err != nil {
+		return err
+	}
+	if err := d.writeCleaned(); err != nil {
+		return err
+	}
+	return d.writeHighWatermarks()
+}
+
+// checkpointLog moves the recovery point of one log, whose compaction or eviction waits for that.
+func (d *dir) checkpointLog(l *Log) error { return d.checkpointLogs([]*Log{l}, false) }
+
+// checkpointLogs writes the data that a recovery of the logs needs, makes it durable, and then
+// writes their recovery points.
+func (d *dir) checkpointLogs(logs []*Log, closing bool) error {
+	for len(logs) > 0 {
+		n := len(logs)
+		if d.flusher.paces() {
+			// That leaves most operations to others, and the kernel no heap of files to write at once.
+			n = 1
+		}
+		if err := d.movePoints(logs[:n], closing); err != nil {
+			return err
+		}
+		logs = logs[n:]
+	}
+	if err := d.writePoints(); err != nil || closing {
+		return err
+	}
+	return d.writeFlushed() // it contains a hash of the points
+}
+
+// movePoints moves the recovery points of logs in memory.
+func (d *dir) movePoints(logs []*Log, closing bool) error {
+	d.checkpoints.Lock()
+	defer d.checkpoints.Unlock()
+	saves, err := d.saveLogs(logs, closing)
+	for i := range saves {
+		if err != nil {
+			saves[i].undo()
+		} else {
+			saves[i].includeSynced()
+			saves[i].finish()
+		}
+	}
+	return err
+}
+
+// saveLogs saves each log and makes its records and those files durable.
+// If there are many, and no acknowledgements
+// would wait, it uses two syncfs: one for the content, one for the names.
+func (d *dir) saveLogs(logs []*Log, closing bool) ([]saved, error) {
+	all := make([]saved, len(logs))
+	errs := make([]error, len(logs))
+	parallel(len(logs), d.flusher.width(), func(i int) { all[i], errs[i] = logs[i].save(closing) })
+	var saves []saved
+	var failed error
+	for i, err := range errs {
+		switch {
+		case err == nil:
+			saves = append(saves, all[i])
+		case !isClosed(err):
+			failed = err
+		}
+	}
+	if failed != nil {
+		return saves, failed
+	}
+	// After the saves, so that the recovery points reach their snapshots.
+	if err := d.visit(logs, 1); err != nil {
+		return saves, err
+	}
+	if err := d.syncSaves(saves, (*saved).contents, (*saved).sync); err != nil {
+		return saves, err
+	}
+	for i := range saves {
+		if err := saves[i].rename(); err != nil {
+			return saves, err
+		}
+	}
+	return saves, d.syncSaves(saves, (*saved).folders, (*saved).syncNames)
+}
+
+// syncSaves makes the count files of each save durable: by calling each for every save,
+// or with one syncfs for all.
+func (d *dir) syncSaves(saves []saved, count func(*saved) int, each func(*saved) error) error {
+	total := 0
+	for i := range saves {
+		total += count(&saves[i])
+	}
+	if !d.flusher.paces() && d.flusher.bulk(total) {
+		d.disk.Count(iosched.Checkpoint, total, 0)
+		if err := d.flusher.saveSyncer.Sync(); err != nil {
+			return d.fail(err)
+		}
+		return nil
+	}
+	errs := make([]error, len(saves))
+	parallel(len(saves), d.flusher.width(), func(i int) {
+		if count(&saves[i]) > 0 {
+			errs[i] = d.disk.Do(iosched.Request{Kind: iosched.Checkpoint}, func() error { return each(&saves[i]) })
+		}
+	})
+	return errors.Join(errs...)
+}

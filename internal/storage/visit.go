@@ -1,0 +1,90 @@
+package storage
+
+import (
+	"cmp"
+	"slices"
+
+	"ottla/internal/iosched"
+)
+
+// visit makes those records of the logs durable in their segments that only the journal has. It is
+// the one way in which background work writes them: for the journal's checkpoint, for a full
+// buffer, and for a recovery point. Each of these counts for the others.
+//
+// It notifies no owner: a log with further bytes is about to get a round, which does. An error
+// has taken the dir offline.
+func (d *dir) visit(logs []*Log, urgency int64) error {
+	j := d.journal
+	if j == nil {
+		return d.failed()
+	}
+	position, size := j.position(), j.groupSize(urgency)
+	rest := slices.DeleteFunc(slices.Clone(logs), func(l *Log) bool { return !l.needsJournal() })
+	for len(rest) > 0 && d.flusher.paces() {
+		n := min(size, len(rest))
+		d.syncGroup(rest[:n], iosched.Request{Kind: iosched.Checkpoint, Urgency: urgency})
+		rest = rest[n:]
+	}
+	d.syncAtOnce(rest)
+	if err := d.failed(); err != nil {
+		return err
+	}
+	j.noteSynced(logs, position)
+	return nil
+}
+
+// syncGroup writes each log at the pace of the disk's scheduler, and then syncs them together. So
+// they share one commit of the file system, which costs more than the write of a log.
+func (d *dir) syncGroup(logs []*Log, r iosched.Request) {
+	if len(logs) == 1 {
+		logs[0].syncInSteps(r)
+		return
+	}
+	width := len(logs)
+	if d.flusher.serial {
+		width = 1
+	}
+	parallel(len(logs), width, func(i int) { logs[i].writeBackActive(r) })
+	r.Bytes = unwrittenBytes(logs)
+	_ = d.disk.Do(r, func() error {
+		parallel(len(logs), width, func(i int) { _ = logs[i].syncFiles() }) // the dir is offline
+		return nil
+	})
+}
+
+// syncAtOnce is for a disk on which no acknowledgement waits.
+func (d *dir) syncAtOnce(logs []*Log) {
+	f := d.flusher
+	if d.count(iosched.Checkpoint, logs); len(logs) == 0 || !f.bulk(len(logs)) {
+		parallel(len(logs), f.width(), func(i int) { _ = logs[i].syncFiles() }) // the dir is offline
+		return
+	}
+	f.visiting.Lock()
+	defer f.visiting.Unlock()
+	d.syncTogether(logs, f.visitSyncer)
+}
+
+// needsJournal tells whether the log has records that are durable only in the journal.
+func (l *Log) needsJournal() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return slices.ContainsFunc(l.segments, func(s *segment) bool { return s.journaled > s.synced })
+}
+
+// sizedLog is a log with the amount of work that its visit would do.
+type sizedLog struct {
+	log  *Log
+	size int64
+}
+
+// largestLogs returns the fewest logs whose sizes reach a sum. It sorts the list.
+func largestLogs(list []sizedLog, sum int64) (logs []*Log) {
+	slices.SortStableFunc(list, func(a, b sizedLog) int { return cmp.Compare(b.size, a.size) })
+	for _, x := range list {
+		if sum <= 0 {
+			break
+		}
+		logs, sum = append(logs, x.log), sum-x.size
+	}
+	return logs
+}
