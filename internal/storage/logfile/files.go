@@ -115,8 +115,8 @@ func (f *File) Open(flag int) (vfs.File, error) {
 		return nil, ErrClosed
 	}
 	f.handle, f.refs = h, 1
+	victims := c.evict(1) // first: OverMax takes no lock
 	c.open.Add(1)
-	victims := c.evict()
 	c.mu.Unlock()
 	closeAll(victims)
 	return h, nil
@@ -165,7 +165,7 @@ func (f *File) Release() {
 			victims = append(victims, f.drop())
 		} else {
 			f.link()
-			victims = c.evict()
+			victims = c.evict(0)
 		}
 	}
 	c.mu.Unlock()
@@ -225,14 +225,14 @@ func (c *FileCache) OverMax() bool { return c.max > 0 && c.open.Load() > int64(c
 // AtLimit tells whether requests of clients may open no more files.
 func (c *FileCache) AtLimit() bool { return c.limit > 0 && c.open.Load() >= int64(c.limit) }
 
-// evict removes idle files from the ring until at most max are open. The caller holds
+// evict removes idle files from the ring until so many more fit below max. The caller holds
 // mu, and closes the returned files after it has released mu.
-func (c *FileCache) evict() []vfs.File {
+func (c *FileCache) evict(more int64) []vfs.File {
 	if c.max == 0 {
 		return nil
 	}
 	var victims []vfs.File
-	for c.open.Load() > int64(c.max) && c.idle.next != &c.idle {
+	for c.open.Load()+more > int64(c.max) && c.idle.next != &c.idle {
 		victims = append(victims, c.idle.next.drop())
 	}
 	return victims

@@ -137,3 +137,29 @@ func must[T any](v T, err error) func(testing.TB) T {
 		return v
 	}
 }
+
+// An append that sees OverMax flushes all logs of its dir, so idle files must never cause it.
+func TestIdleFilesNeverExceedTheMaximum(t *testing.T) {
+	c := NewFileCache(vfs.NewMem(), 1, 0)
+	files, done := []*File{c.File("/a"), c.File("/b")}, make(chan struct{})
+	go func() {
+		defer close(done)
+		for i := range 20_000 {
+			if _, err := files[i%2].Create(); err != nil {
+				t.Error(err)
+				return
+			}
+			files[i%2].Release()
+		}
+	}()
+	for over := false; ; over = over || c.OverMax() {
+		select {
+		case <-done:
+			if over {
+				t.Error("one used file and one idle file count as too many")
+			}
+			return
+		default:
+		}
+	}
+}
