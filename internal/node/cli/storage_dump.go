@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"slices"
 	"strings"
 	"unicode/utf8"
 
@@ -15,6 +16,7 @@ import (
 	"ottla/internal/raft"
 	"ottla/internal/record"
 	"ottla/internal/storage/inspect"
+	"ottla/internal/storage/logfile"
 	"ottla/internal/vfs"
 )
 
@@ -62,10 +64,28 @@ func dump(app *cli.App, fsys vfs.FS, names []string, f *dumpFlags) error {
 			app.Notef("ottla: %v", err)
 		}
 	}
+	for _, journal := range neededJournals(fsys, names) {
+		app.Notef("ottla: the last records may be only in %s, because the node is running or has crashed; dump that file too, or start and stop the node", journal)
+	}
 	if failed {
 		return cli.ErrItems
 	}
 	return nil
+}
+
+// neededJournals returns the journals that may continue one of the named segments.
+func neededJournals(fsys vfs.FS, names []string) (journals []string) {
+	for _, name := range names {
+		dir := filepath.Join(filepath.Dir(name), "..")
+		journal := filepath.Join(dir, logfile.JournalFile)
+		if filepath.Ext(name) != logfile.LogSuffix || slices.Contains(names, journal) || slices.Contains(journals, journal) {
+			continue
+		}
+		if _, err := fsys.Stat(filepath.Join(dir, logfile.JournalNeededFile)); err == nil {
+			journals = append(journals, journal)
+		}
+	}
+	return journals
 }
 
 // dumpFile is inspect.Dump, extended by quorum-state, which storage does not

@@ -3,6 +3,7 @@ package cli
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -10,6 +11,7 @@ import (
 	"testing"
 
 	"ottla/internal/cli"
+	"ottla/internal/storage/logfile"
 )
 
 // TestStorageCommands runs a node and checks its data. The data has no
@@ -104,6 +106,23 @@ func dumped(t *testing.T, name string, want int) (out, errs string) {
 		t.Errorf("%s: exit %d, %q, %q", name, code, out, errs)
 	}
 	return out, errs
+}
+
+func TestDumpOfASegmentNamesANeededJournal(t *testing.T) {
+	data := t.TempDir()
+	segment := filepath.Join(data, "orders-0", "00000000000000000000.log")
+	if err := errors.Join(os.Mkdir(filepath.Dir(segment), 0o755), os.WriteFile(segment, nil, 0o644)); err != nil {
+		t.Fatal(err)
+	}
+	if _, errs := dumped(t, segment, 0); errs != "" {
+		t.Errorf("without a journal: %s", errs)
+	}
+	if err := os.WriteFile(filepath.Join(data, logfile.JournalNeededFile), nil, 0o644); err != nil {
+		t.Fatal(err)
+	}
+	if _, errs := dumped(t, segment, 0); !strings.Contains(errs, "may be only in "+filepath.Join(data, logfile.JournalFile)) {
+		t.Errorf("with a journal: %s", errs)
+	}
 }
 
 // TestDumpText checks the printed files of a node with one record.
