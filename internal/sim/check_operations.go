@@ -11,7 +11,11 @@ import (
 
 // checkMayStop checks a node's answer that it may stop.
 func (m *machine) checkMayStop() {
-	for p := range m.metadata.newest.TopicByName(workload.Topic).Partitions() {
+	topic := m.metadata.newest.TopicByName(workload.Topic)
+	if topic == nil { // the plan has no clients
+		return
+	}
+	for p := range topic.Partitions() {
 		if len(p.Replicas) >= 3 && slices.Contains(p.ISR, m.id) {
 			m.check("R17", len(p.ISR) >= 3, "%s may stop, but partition %d has the ISR %v", m.name, p.ID, p.ISR)
 		}

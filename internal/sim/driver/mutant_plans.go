@@ -16,6 +16,10 @@ var mutantPlans = map[string]func(*plan.Plan){
 		repeatFault(p, plan.Fault{Kind: plan.Isolate, For: 4 * time.Second, Node: plan.Leader}, 10*time.Second)
 		p.Faults = slices.Insert(p.Faults, 0, plan.Fault{Kind: plan.SlowDisk, At: time.Second, For: p.Duration, Node: plan.All})
 	},
+	"sync-skips-buffer":           useBuffer("fdatasync"),
+	"syncfs-skips-buffer":         useBuffer("syncfs"),
+	"buffer-frees-later-bytes":    useBuffer("fdatasync"),
+	"visit-covers-later-entries":  useBuffer("fdatasync"),
 	"demoted-broker-stays-in-isr": func(p *plan.Plan) { p.DrawProfile(plan.Sick) },
 	"hold-never-ends":             func(p *plan.Plan) { p.DrawProfile(plan.Sick) },
 	"slow-disk-not-compared":      func(p *plan.Plan) { p.DrawProfile(plan.Overload) },
@@ -55,6 +59,15 @@ var mutantPlans = map[string]func(*plan.Plan){
 		p.Settings["replica.lag.time.max.ms"], p.Settings["unclean.leader.election.interval.ms"] = "1000", "1000"
 		repeatFault(p, plan.Fault{Kind: plan.LastReplica, For: 14 * time.Second}, 10*time.Second)
 	},
+}
+
+// useBuffer keeps the buffer busy on slow disks, so that appends arrive while it is written.
+func useBuffer(flushMethod string) func(*plan.Plan) {
+	return func(p *plan.Plan) {
+		p.Settings["ottla.durability"], p.Settings["ottla.flush.method"], p.Settings[plan.WriteBuffer] = "fsync", flushMethod, "262144"
+		p.Clients, p.Pace = []string{"plain-producer", "producer", "transactor"}, 20*time.Millisecond
+		repeatFault(p, plan.Fault{Kind: plan.SlowDisk, For: 5 * time.Second, Node: plan.All}, 10*time.Second)
+	}
 }
 
 // backUpTransactions makes many points, for which the hold is often too short.
