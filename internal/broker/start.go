@@ -173,7 +173,7 @@ func (n *Node) openStorage(ctx context.Context) (err error) {
 		Log: n.env.Log, Codecs: n.codecs, Seed: n.env.random("storage").Uint64(),
 		NodeID: n.static.NodeID, ClusterID: n.clusterID, MetadataDir: n.static.MetadataLogDir,
 		Durability: n.static.Ottla.Durability, FlushMethod: n.static.Ottla.FlushMethod, JournalBytes: int64(n.static.Ottla.JournalBytes),
-		JournalMaxBytes: n.static.Ottla.JournalMaxBytes(len(n.static.LogDirs)), BufferBytes: n.static.Ottla.WriteBuffer,
+		JournalMaxBytes: n.static.Ottla.JournalMaxBytes(len(n.static.LogDirs)), BufferBytes: n.static.Ottla.WriteBufferBytes(),
 		OpenFilesMax: openFiles, OpenFilesLimit: openFilesLimit,
 		ReserveBytes: n.static.Ottla.DiskReserve, ScrubInterval: n.static.Ottla.ScrubInterval,
 		Default: defaults, Logs: n.static.Logs, HighWatermarkInterval: n.static.Replication.CheckpointInterval,

@@ -242,7 +242,7 @@ var table = [Count]Row{
 		AtLimit: "the oldest are dropped",
 	},
 	WriteBuffer: {
-		Name: "write_buffer", Unit: Bytes, Key: "ottla.write.buffer.bytes", kind: cache,
+		Name: "write_buffer", Unit: Bytes, Key: "ottla.write.buffer.bytes", share: new(config.MemoryWriteBuffer), kind: cache,
 		What:    "records that are in the journal, and not yet in their segments",
 		AtLimit: "further records go straight to their segments",
 	},

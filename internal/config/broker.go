@@ -251,6 +251,7 @@ type Own struct {
 	JournalBytes  int32         // ottla.journal.bytes, of each log dir; 0: none
 	JournalGrows  bool          // ottla.journal.bytes is not set
 	WriteBuffer   int64         // ottla.write.buffer.bytes, of all log dirs together; 0: none
+	BufferIsShare bool          // ottla.write.buffer.bytes is not set
 	DiskReserve   int64         // ottla.disk.reserve.bytes, of each log dir; 0: none
 	MemoryMax     int64         // ottla.memory.max, bytes; 0: not known
 	DelayMemory   int64         // ottla.delay.memory.bytes
@@ -277,6 +278,14 @@ func (o *Own) JournalMaxBytes(dirs int) int64 {
 		return int64(o.JournalBytes)
 	}
 	return min(cmp.Or(o.MemoryMax/2/int64(max(dirs, 1)), MaxJournalBytes), MaxJournalBytes)
+}
+
+// WriteBufferBytes returns the size of the write buffer.
+func (o *Own) WriteBufferBytes() int64 {
+	if o.BufferIsShare {
+		return MemoryWriteBuffer.Of(o.MemoryMax)
+	}
+	return o.WriteBuffer
 }
 
 // Durability says when a record counts as written.

@@ -36,7 +36,7 @@ func TestWithoutAnything(t *testing.T) {
 		"offsets":      {b.Offsets, TopicShape{Partitions: 50, ReplicationFactor: 1, SegmentBytes: 104857600, FactorKey: "offsets.topic.replication.factor"}},
 		"txn":          {b.Txn, TopicShape{Partitions: 50, ReplicationFactor: 1, SegmentBytes: 104857600, FactorKey: "transaction.state.log.replication.factor", MinInsyncReplicas: 1}},
 		"share":        {b.Share, TopicShape{Partitions: 50, ReplicationFactor: 1, SegmentBytes: 104857600, FactorKey: "share.coordinator.state.topic.replication.factor", MinInsyncReplicas: 1}},
-		"own":          {b.Ottla, Own{ClockSkewMax: time.Minute, Demotion: true, ScrubInterval: 7 * 24 * time.Hour, JournalBytes: 32 << 20, JournalGrows: true, DelayMemory: 64 << 20, DiskReserve: 16 << 20, HTTPHosts: []string{}, HTTPServices: []string{"console", "registry"}, ConsoleMasked: []string{}, MetricsPartitionsMax: 10000}},
+		"own":          {b.Ottla, Own{ClockSkewMax: time.Minute, Demotion: true, ScrubInterval: 7 * 24 * time.Hour, JournalBytes: 32 << 20, JournalGrows: true, WriteBuffer: 128 << 20, BufferIsShare: true, DelayMemory: 64 << 20, DiskReserve: 16 << 20, HTTPHosts: []string{}, HTTPServices: []string{"console", "registry"}, ConsoleMasked: []string{}, MetricsPartitionsMax: 10000}},
 		"network": {b.Network, Network{
 			RequestMaxBytes: 104857600, QueuedMaxRequestBytes: -1, QueuedMaxRequests: 500, SendBufferBytes: 102400,
 			ReceiveBufferBytes: 102400, ListenBacklog: 50, MaxIdle: 10 * time.Minute, MaxConnections: math.MaxInt32,
@@ -349,7 +349,7 @@ func TestOwnKeys(t *testing.T) {
 	b := mustLoad(t, "ottla.durability=page-cache\nottla.flush.method=syncfs\nottla.open.files.max=7\nottla.disk.reserve.bytes=4096\nottla.memory.max=99999999999\n"+
 		"ottla.http.listener=:8080\nottla.http.hosts=a, b.example\nottla.log.level=WARN\nbroker.rack=r1\nmetadata.log.dir=/m\ncordoned.log.dirs=*\n"+
 		"internal.metadata.log.segment.bytes=4096\nmax.connections.per.ip=0\nmax.connections.per.ip.overrides=127.0.0.1:2, [::1]:3 ,host:4")
-	if want := (Own{ClockSkewMax: time.Minute, Demotion: true, Durability: PageCache, FlushMethod: FlushSyncfs, OpenFilesMax: 7, ScrubInterval: 7 * 24 * time.Hour, JournalBytes: 32 << 20, JournalGrows: true, DelayMemory: 64 << 20, DiskReserve: 4096, MemoryMax: 99999999999, HTTPListener: ":8080", HTTPHosts: []string{"a", "b.example"}, HTTPServices: []string{"console", "registry"}, ConsoleMasked: []string{}, MetricsPartitionsMax: 10000}); !reflect.DeepEqual(b.Ottla, want) {
+	if want := (Own{ClockSkewMax: time.Minute, Demotion: true, Durability: PageCache, FlushMethod: FlushSyncfs, OpenFilesMax: 7, ScrubInterval: 7 * 24 * time.Hour, JournalBytes: 32 << 20, JournalGrows: true, WriteBuffer: 128 << 20, BufferIsShare: true, DelayMemory: 64 << 20, DiskReserve: 4096, MemoryMax: 99999999999, HTTPListener: ":8080", HTTPHosts: []string{"a", "b.example"}, HTTPServices: []string{"console", "registry"}, ConsoleMasked: []string{}, MetricsPartitionsMax: 10000}); !reflect.DeepEqual(b.Ottla, want) {
 		t.Errorf("%+v", b.Ottla)
 	}
 	if b.LogLevel != slog.LevelWarn || b.Rack == nil || *b.Rack != "r1" || b.MetadataLogDir != "/m" || b.Metadata.SegmentBytes != 4096 {

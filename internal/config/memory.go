@@ -28,6 +28,7 @@ const (
 	MemoryBucketCache
 	MemoryBucketIndexes
 	MemoryHTTP
+	MemoryWriteBuffer
 
 	// MemoryShares is their number.
 	MemoryShares
@@ -67,6 +68,7 @@ var memoryShares = [MemoryShares]struct {
 	MemoryBucketCache:   {16, 16, 1024, 256},
 	MemoryBucketIndexes: {1, 4, 64, 16},
 	MemoryHTTP:          {8, 32, 512, 128},
+	MemoryWriteBuffer:   {16, 0, 128, 128},
 }
 
 // Of returns the bytes of the share, for a value of ottla.memory.max.

@@ -30,3 +30,20 @@ func TestSharesBesideRequestsAreThoseOfTheTable(t *testing.T) {
 		}
 	}
 }
+
+func TestWriteBufferFitsTheMemoryUnlessItIsSet(t *testing.T) {
+	for want, set := range map[int64][]string{
+		128 << 20: {"ottla.memory.max=8589934592"},
+		32 << 20:  {"ottla.memory.max=268435456"},
+		64 << 20:  {"ottla.memory.max=268435456", "ottla.write.buffer.bytes=67108864"},
+		0:         {"ottla.write.buffer.bytes=0"},
+	} {
+		b, err := Load(Sources{Set: append(set, "node.id=1")})
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got := b.Ottla.WriteBufferBytes(); got != want {
+			t.Errorf("%v gives %d bytes, want %d", set, got, want)
+		}
+	}
+}

@@ -120,6 +120,7 @@ func (b *Broker) fill(v *values) *Error {
 		JournalBytes:  v.int32("ottla.journal.bytes"),
 		JournalGrows:  !v.isSet("ottla.journal.bytes"),
 		WriteBuffer:   v.int64("ottla.write.buffer.bytes"),
+		BufferIsShare: !v.isSet("ottla.write.buffer.bytes"),
 		DiskReserve:   v.int64("ottla.disk.reserve.bytes"),
 		MemoryMax:     v.int64("ottla.memory.max"),
 		DelayMemory:   v.int64("ottla.delay.memory.bytes"),

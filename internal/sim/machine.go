@@ -104,7 +104,7 @@ func (m *machine) config() (*config.Broker, error) {
 		"node.id": strconv.Itoa(int(m.id)), "process.roles": m.roles, "broker.rack": fmt.Sprint("rack", m.id%3),
 		"listeners": strings.Join(listeners, ","), "controller.listener.names": "CONTROLLER", "controller.quorum.voters": strings.Join(voters, ","),
 		"log.dirs": dataDir, "ottla.journal.bytes": "262144",
-		"ottla.http.listener": "none", "ottla.disk.reserve.bytes": "131072", "log.cleaner.dedupe.buffer.size": "2097152",
+		"ottla.http.listener": "none", "ottla.disk.reserve.bytes": "131072", plan.WriteBuffer: "0", "log.cleaner.dedupe.buffer.size": "2097152",
 		"initial.broker.registration.timeout.ms": "600000",
 		// Connections pile up behind a stalled disk. The overlay's maps hold only some hundred of them.
 		"listener.name.plaintext.max.connections": "500",
@@ -117,6 +117,7 @@ func (m *machine) config() (*config.Broker, error) {
 	}
 	if m.plan.Volume != nil { // a journal without a setting grows with the load
 		delete(settings, "ottla.journal.bytes")
+		delete(settings, plan.WriteBuffer)
 	}
 	if m.rebuilt { // restored members keep their partitions for one session
 		settings["group.share.min.session.timeout.ms"], settings["group.share.session.timeout.ms"] = "6000", "6000"
