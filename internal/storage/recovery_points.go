@@ -17,9 +17,13 @@ const (
 	maxUnsavedBytes = 1 << 30
 )
 
-// checkpointDue moves the recovery points that are due.
+// checkpointDue moves the recovery points that are due, or all if no acknowledgement waits for the disk.
 func (d *dir) checkpointDue() error {
-	if err := d.checkpointLogs(dueLogs(d.manager.list(d), pointsPerTurn, maxUnsavedBytes), false); err != nil {
+	logs := d.manager.list(d)
+	if d.disk.Pacing() {
+		logs = dueLogs(logs, pointsPerTurn, maxUnsavedBytes)
+	}
+	if err := d.checkpointLogs(logs, false); err != nil {
 		return err
 	}
 	d.flusher.cachedBytes.Store(0)

@@ -116,7 +116,7 @@ func TestEachLogGetsItsTurn(t *testing.T) {
 	r.must(r.m.Checkpoint())
 	moved := func(value string) (n int) {
 		c.ms += 60_000
-		r.round(value)
+		r.pace().round(value)
 		r.must(d.checkpointDue())
 		for p := range logs {
 			if d.pointOnDisk(r.log(p)) > 1 {
@@ -128,5 +128,10 @@ func TestEachLogGetsItsTurn(t *testing.T) {
 	}
 	if first, second := moved("a"), moved("b"); first != pointsPerTurn || second != logs {
 		t.Errorf("%d points have moved after one interval, %d after two", first, second)
+	}
+	r.round("c")
+	c.ms += 60_000
+	if r.must(d.checkpointDue()); slices.ContainsFunc(r.m.all(), func(l *Log) bool { return d.pointOnDisk(l) < l.EndOffset() }) {
+		t.Error("an idle disk has not moved all points")
 	}
 }
