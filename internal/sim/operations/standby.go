@@ -162,6 +162,10 @@ func (w *world) copyAnew(name string) {
 	if !slices.Contains(b.ownTopics, name) || w.settings.target(name) != "" {
 		b.copyTopic(name, w.settings)
 	}
+	if quota := b.asLeft.config(name, storageQuota); quota != "" { // it returns with the topic, also if it was lifted
+		b.settings.set(ofTopic, name, storageQuota, quota)
+		w.liftQuotas()
+	}
 }
 
 // compareStandby fails unless the standby's topics read as the model says. It changes that model.

@@ -17,6 +17,8 @@ type standbySettings struct {
 	source settings
 	// ownTopics are those that it had when the application left. They keep their settings if they are copied anew.
 	ownTopics []string
+	// asLeft has the settings of that time.
+	asLeft settings
 	// changed is set until the mirror has had the time to follow.
 	changed bool
 }
@@ -109,5 +111,5 @@ func (w *world) takeSettings() {
 	}
 	w.compareSettings(found)
 	b.standbySettings = newStandbySettings(left, w.settings)
-	b.ownTopics = w.topicNames()
+	b.ownTopics, b.asLeft = w.topicNames(), left.clone()
 }
