@@ -33,21 +33,29 @@ func (d *dir) visit(logs []*Log, urgency int64) error {
 	return nil
 }
 
-// syncGroup writes each log at the pace of the disk's scheduler, and then syncs them together. So
-// they share one commit of the file system, which costs more than the write of a log.
+// syncGroup writes each log at the pace of the disk's scheduler. It then syncs the small ones
+// together, so that they share a commit of the file system, which costs more than their writes.
+// A large log would get new bytes while it waits for the others.
 func (d *dir) syncGroup(logs []*Log, r iosched.Request) {
-	if len(logs) == 1 {
-		logs[0].syncInSteps(r)
-		return
-	}
 	width := len(logs)
 	if d.flusher.serial {
 		width = 1
 	}
-	parallel(len(logs), width, func(i int) { logs[i].writeBackActive(r) })
-	r.Bytes = unwrittenBytes(logs)
+	small := make([]*Log, len(logs))
+	parallel(len(logs), width, func(i int) {
+		if l := logs[i]; len(logs) == 1 || l.unwrittenBytes() >= iosched.MinStep {
+			l.syncInSteps(r)
+		} else {
+			l.writeBackActive(r)
+			small[i] = l
+		}
+	})
+	if small = slices.DeleteFunc(small, func(l *Log) bool { return l == nil }); len(small) == 0 {
+		return
+	}
+	r.Bytes = unwrittenBytes(small)
 	_ = d.disk.Do(r, func() error {
-		parallel(len(logs), width, func(i int) { _ = logs[i].syncFiles() }) // the dir is offline
+		parallel(len(small), width, func(i int) { _ = small[i].syncFiles() }) // the dir is offline
 		return nil
 	})
 }
