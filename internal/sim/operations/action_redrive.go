@@ -43,7 +43,7 @@ func (r *redrive) run() {
 	if r.letters.name != r.queue.letters() {
 		line += " --dead-letter-topic " + r.letters.name
 	}
-	for out := r.try("%s", line); out.code != cli.ExitOK; out = r.try("%s", line) {
+	for out := r.tryWithinQuota(line); out.code != cli.ExitOK; out = r.tryWithinQuota(line) {
 		i := slices.IndexFunc(redriveHints, func(hint string) bool {
 			return strings.Contains(out.stderr, hint) && !slices.Contains(r.hints, hint)
 		})

@@ -3,6 +3,7 @@ package operations
 import (
 	"math/rand/v2"
 	"slices"
+	"strings"
 )
 
 // quota is a tight limit that lasts for a whole sequence. The mirror copies it to the standby.
@@ -37,6 +38,20 @@ func (w *world) throttleReversal(reverse func()) {
 	w.at(w.standby.site, func() { w.ottla("quota set %s=10", rate) })
 	reverse()
 	w.at(w.standby.site, func() { w.ottla("quota delete %s", rate) })
+}
+
+// tryWithinQuota runs a command that writes a transaction. If that times out under the quota, it
+// follows the remedy of the error.
+func (w *world) tryWithinQuota(line string) output {
+	out := w.try("%s", line)
+	if !slices.Contains(w.quotas, "command-writes") || !strings.Contains(out.stderr, "raise producer_byte_rate") {
+		return out
+	}
+	const rate = "--client-id ottla producer_byte_rate"
+	w.ottla("quota set %s=1000000", rate)
+	out = w.try("%s", line)
+	w.ottla("quota set %s=100", rate)
+	return out
 }
 
 // drawQuotas leaves most sequences without any: a slow command meets fewer pending records.
