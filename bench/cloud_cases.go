@@ -68,6 +68,7 @@ func cloudLoads(o *cloudOptions) []cloudCase {
 		{name: "burst", about: "a pause and a burst, " + many, partitions: o.partitions, rates: low, shape: pauseAndBurst, p99: p99},
 		{name: "overload", about: "an overload, " + many, partitions: o.partitions, rates: low, shape: rampAndOverload, p99: p99},
 		{name: "new-topic", about: "a new topic, " + many, partitions: o.partitions, rates: low, event: addTopic, p99: p99},
+		{name: "crash", about: "kill -9 and a start, " + many, partitions: o.partitions, rates: low, event: crash, restarts: true, p99: p99},
 		{name: "roll", about: "a rolling restart, " + many, partitions: o.partitions, rates: low, event: roll, restarts: true, p99: p99, cluster: true},
 		{name: "kill", about: "kill -9 of the controller, " + many, partitions: o.partitions, rates: low, event: killController, restarts: true, p99: p99, cluster: true},
 	}
@@ -138,7 +139,7 @@ func (c *cloudCase) metrics() []metric {
 	if c.restarts {
 		return append(list, idleCPU) // the CPU time of a process ends with it
 	}
-	return append(list, brokerCPU, idleCPU, compilers)
+	return append(list, brokerCPU, peak, idleCPU, compilers)
 }
 
 // ownMetrics are those of the consumers, the shape or the event.

@@ -65,6 +65,16 @@ func addTopic(b *cloudBroker, c *cloudCase) error {
 	return b.createKeyedTopic(backlogTopic, c.partitions, nil)
 }
 
+// crash kills the first node and starts it at once. It ends when each partition has taken a record.
+func crash(b *cloudBroker, c *cloudCase) error {
+	node := b.processes()[0]
+	node.Kill()
+	if err := node.Up(); err != nil {
+		return err
+	}
+	return cmp.Or(b.awaitInSync(), b.fill(keyedTopic, c.partitions, 1, keyedRecordBytes))
+}
+
 // roll restarts each node when the one before it is back in all ISRs.
 func roll(b *cloudBroker, _ *cloudCase) (err error) {
 	for _, node := range b.nodes {

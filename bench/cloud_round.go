@@ -133,15 +133,18 @@ func (b *cloudBroker) tasks(measured context.Context, c *cloudCase, k kind, work
 	return list
 }
 
-// observeCPU measures the broker's CPU until ctx ends.
+// observeCPU measures the broker's CPU until ctx ends, and the peak of its memory.
 func (b *cloudBroker) observeCPU(ctx context.Context, s *sample) error {
 	compiled := b.compiling()
 	cpu, _, err := b.usage()
+	for _, pid := range b.pids() {
+		err = cmp.Or(err, forgetPeak(pid)) // Kafka has run the earlier cases, too
+	}
 	if err != nil {
 		return err
 	}
 	<-ctx.Done()
-	s.cpu, _, err = b.usage()
+	s.cpu, s.peakMB, err = b.usage()
 	s.compiling = max(0, b.compiling()-compiled)
 	s.cpu -= cpu + s.compiling
 	return err
