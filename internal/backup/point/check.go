@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"ottla/internal/objstore"
 	"ottla/internal/tier/extent"
@@ -27,11 +28,21 @@ type Checker struct {
 
 	mu sync.Mutex
 	// intact has the verdicts on what heads name. That on a page includes what it lists.
-	intact map[string]bool
+	intact map[span]bool
 }
 
-// checkers is the number of concurrent requests.
-const checkers = 4
+// span is the part of an object that a Ref names. Only that part of a page is checked.
+type span struct {
+	path      string
+	base, end int64
+}
+
+const (
+	// checkers is the number of concurrent probes. Each may download a large object.
+	checkers = 4
+	// pageReaders is the number of further goroutines that read pages. A page is small, so it costs a round trip and little else.
+	pageReaders = 32
+)
 
 // Series returns the points of one series that can be restored.
 func (c *Checker) Series(ctx context.Context, names []Name) (whole []Name, _ error) {
@@ -67,8 +78,9 @@ func (c *Checker) Point(ctx context.Context, p *Point) ([]extent.Key, error) {
 
 func (c *Checker) partitions(ctx context.Context, p *Point, keys []extent.Key, badPacks map[int64]bool) (map[extent.Key]bool, error) {
 	broken := map[extent.Key]bool{}
+	w := walk{c, make(chan struct{}, checkers), make(chan struct{}, pageReaders)}
 	return broken, xsync.Each(ctx, checkers, keys, func(ctx context.Context, k extent.Key) error {
-		intact, err := c.refs(ctx, extent.Objects{Store: c.Root, Key: k}, p.Refs(k), true)
+		intact, err := w.refs(ctx, extent.Objects{Store: c.Root, Key: k}, p.Refs(k), true)
 		c.mu.Lock()
 		defer c.mu.Unlock()
 		if !intact || slices.ContainsFunc(p.Partitions[k].Pieces, func(piece Piece) bool { return badPacks[piece.Pack] }) {
@@ -97,49 +109,85 @@ func (c *Checker) packs(ctx context.Context, s Series, partitions map[extent.Key
 	})
 }
 
-// refs remembers no verdicts on the extents of a page, so that a long history takes little memory.
-func (c *Checker) refs(ctx context.Context, o extent.Objects, refs []extent.Ref, ofHead bool) (all bool, err error) {
-	all = true
-	for _, ref := range refs {
-		path := o.Path(ref.Name)
-		c.mu.Lock()
-		intact, known := c.intact[path]
-		c.mu.Unlock()
-		if !known {
-			if intact, err = c.object(ctx, o, ref); err != nil {
-				return false, err
-			}
-			if ofHead || ref.Level > 0 {
-				c.remember(path, intact)
-			}
-		}
-		all = all && intact
-	}
-	return all, nil
+// walk descends from heads to their extents. Its channels have a token for each probe and each reader of pages.
+type walk struct {
+	*Checker
+	probes, readers chan struct{}
 }
 
-func (c *Checker) remember(path string, intact bool) {
+// refs hands pages to other goroutines while some are free, so that a long history does not take a round trip for each page.
+func (w walk) refs(ctx context.Context, o extent.Objects, refs []extent.Ref, ofHead bool) (all bool, _ error) {
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	var broken atomic.Bool
+	check := func(ref extent.Ref) {
+		if intact, err := w.ref(ctx, o, ref, ofHead); err != nil {
+			fail(err)
+		} else if !intact {
+			broken.Store(true)
+		}
+	}
+	var others sync.WaitGroup
+	for i := 0; i < len(refs) && ctx.Err() == nil; i++ {
+		readers := w.readers
+		if refs[i].Level == 0 || i == len(refs)-1 { // after the last, this goroutine would only wait
+			readers = nil
+		}
+		select {
+		case readers <- struct{}{}:
+			others.Go(func() {
+				check(refs[i])
+				<-readers
+			})
+		default:
+			check(refs[i])
+		}
+	}
+	others.Wait()
+	err := context.Cause(ctx)
+	return err == nil && !broken.Load(), err
+}
+
+// ref remembers no verdicts on the extents of a page, so that a long history takes little memory.
+func (w walk) ref(ctx context.Context, o extent.Objects, ref extent.Ref, ofHead bool) (bool, error) {
+	s := span{o.Path(ref.Name), ref.Base, ref.End}
+	w.mu.Lock()
+	intact, known := w.intact[s]
+	w.mu.Unlock()
+	if known {
+		return intact, nil
+	}
+	intact, err := w.object(ctx, o, ref)
+	if err == nil && (ofHead || ref.Level > 0) {
+		w.remember(s, intact)
+	}
+	return intact, err
+}
+
+func (c *Checker) remember(s span, intact bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.intact == nil {
-		c.intact = map[string]bool{}
+		c.intact = map[span]bool{}
 	}
-	c.intact[path] = intact
+	c.intact[s] = intact
 }
 
-func (c *Checker) object(ctx context.Context, o extent.Objects, ref extent.Ref) (intact bool, _ error) {
-	err := c.Probe(ctx, o.Path(ref.Name), ref.ObjectSize(), func(ctx context.Context) error {
+func (w walk) object(ctx context.Context, o extent.Objects, ref extent.Ref) (intact bool, _ error) {
+	w.probes <- struct{}{}
+	err := w.Probe(ctx, o.Path(ref.Name), ref.ObjectSize(), func(ctx context.Context) error {
 		_, err := o.Verify(ctx, ref, io.Discard)
 		return err
 	})
+	<-w.probes
 	if err != nil || ref.Level == 0 {
-		return err == nil, c.note(err)
+		return err == nil, w.note(err)
 	}
 	inner, err := o.Page(ctx, ref)
 	if err != nil {
-		return false, c.note(err)
+		return false, w.note(err)
 	}
-	return c.refs(ctx, o, inner, false)
+	return w.refs(ctx, o, inner, false)
 }
 
 // note reports damage, and returns other errors.
