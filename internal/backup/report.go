@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -35,13 +36,7 @@ func (s *Service) report() (*health.Points, []health.Finding) {
 	}
 	points := &health.Points{WholeAgeSeconds: seconds(s.o.Elapsed() - l.began)}
 	result, latest := l.result.Load(), l.latest.Load()
-	warnings := l.reportAsides(points, result)
-	if failure := l.failure.Load(); failure != nil && l.isOverdue(result) {
-		warnings = append(warnings, health.Finding{
-			Code:    health.BucketNotChecked,
-			Message: "the objects in the bucket cannot be checked", Detail: (*failure).Error(), Remedy: "run 'ottla bucket check'",
-		})
-	}
+	warnings := append(l.reportAsides(points, result), l.checkWarnings(result)...)
 	if latest != nil && len(latest.stale) > 0 && status.Enabled {
 		points.StalePartitions = len(latest.stale)
 		warnings = append(warnings, health.Finding{
@@ -70,6 +65,24 @@ func (l *leadership) isOverdue(result *checked) bool {
 		return l.o.Elapsed() > l.began+overdue*c.Backup.Interval
 	}
 	return l.o.Elapsed() > result.at+2*c.Bucket.CheckInterval+overdue*c.Backup.Interval
+}
+
+// checkWarnings says why there is no check to go by.
+func (l *leadership) checkWarnings(result *checked) []health.Finding {
+	if failure := l.failure.Load(); failure != nil && l.isOverdue(result) {
+		return []health.Finding{{
+			Code:    health.BucketNotChecked,
+			Message: "the objects in the bucket cannot be checked", Detail: (*failure).Error(), Remedy: "run 'ottla bucket check'",
+		}}
+	}
+	if l.isOverdue(cmp.Or(result, &checked{at: l.began})) { // the first check has as much time as the others
+		return []health.Finding{{
+			Code:    health.BucketNotChecked,
+			Message: "the objects in the bucket cannot be checked in time", Detail: "no check has begun and ended within the last two intervals",
+			Remedy: "run 'ottla bucket check'; if the bucket works, raise ottla.bucket.check.interval.ms",
+		}}
+	}
+	return nil
 }
 
 // reportWhole counts the points after a check without a fault as whole: the store has confirmed their uploads.
