@@ -221,7 +221,7 @@ func (r *groupReading) run(ctx context.Context) error {
 // resume lets a range that has had no record yet begin at the group's offset, unless that was deleted before.
 func (r *groupReading) resume(p client.Partition, committed int64) {
 	if plan, bound := r.Left[p], r.bounds[p]; plan != nil && bound != nil && plan.Next == bound.Next && committed >= bound.Start {
-		plan.Next = committed
+		plan.Next, plan.Inherited = committed, plan.Movable && committed > bound.Start
 	}
 }
 
@@ -304,7 +304,7 @@ func (r *groupReading) dropEmpty(ctx context.Context) error {
 		if o, ok := committed.Lookup(p.Topic, p.Number); ok && o.Err == nil {
 			r.resume(p, o.At)
 		}
-		if plan.Until >= 0 && plan.Next >= plan.Until {
+		if plan.Until >= 0 && plan.Next >= plan.Until && !plan.Inherited {
 			r.Drop(p)
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/testkit/clienttest"
 )
@@ -112,4 +113,43 @@ func TestAnExportNamesTheEndThatCompactionHasMoved(t *testing.T) {
 			r.Errorf("exit %d, %s%s%s", code, printed, notes, file)
 		}
 	})
+}
+
+// The first member passes the gap that the key a has left, so the second never sees it.
+func TestAMemberThatTakesOverBehindAGapMissesNoKey(t *testing.T) {
+	for name, c := range map[string]struct {
+		policy    string
+		committed int64
+		flags     string
+		want      string
+	}{
+		"before its end":     {"compact", 2, "", "c,a,roll,"},
+		"at its end":         {"compact", 3, "", "a,roll,"},
+		"with a slow fetch":  {"compact", 3, "-X fetch.min.bytes=1MB -X fetch.max.wait.ms=5000", "a,roll,"},
+		"with nothing left":  {"compact", 5, "", ""},
+		"without compaction": {"delete", 2, "", "c,"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			clienttest.OnNodes(t, 1, func(r *clienttest.Rig) {
+				r.Create("t", 1, "cleanup.policy="+c.policy, "segment.ms=1000", "min.cleanable.dirty.ratio=0")
+				r.Write(r.Kafka, "t", 0, "a=", "b=", "c=")
+				first := r.NewClient(kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit())
+				r.Check(nil, first.PollFetches(r.Context()).Err())
+				var leaving sync.WaitGroup
+				defer leaving.Wait()
+				leaving.Go(func() {
+					for _, record := range []string{"a=", "roll="} {
+						clienttest.Elapse(10 * time.Second)
+						r.Write(r.Kafka, "t", 0, record)
+					}
+					clienttest.Elapse(5 * time.Second)
+					r.Check(nil, first.CommitRecords(r.Context(), &kgo.Record{Topic: "t", Offset: c.committed - 1}))
+					first.LeaveGroup()
+				})
+				if code, keys, notes := inBubble(r, "consume t -e -g g -f %k, "+c.flags, "", func() {}); code != 0 || keys != c.want {
+					r.Errorf("exit %d, %q, %q", code, keys, notes)
+				}
+			})
+		})
+	}
 }

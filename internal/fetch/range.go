@@ -1,6 +1,7 @@
 package fetch
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -20,6 +21,8 @@ type Range struct {
 	// Movable means that Until is only the end that a compacted partition had. Compaction may remove a key's record ahead of
 	// the reader, in favour of one beyond Until. So after a gap, Until moves to the end that the partition had at that fetch.
 	Movable bool
+	// Inherited means that another reader has brought a movable range to Next, and may have passed a gap. That counts as one.
+	Inherited bool
 
 	endAtGap Listed
 	moves    int
@@ -29,10 +32,13 @@ type Range struct {
 // maxMoves limits how often the end of a range moves. Once is usual, because the newest segment is never compacted.
 const maxMoves = 10
 
+// ErrOvertaken follows the name of a partition whose end has moved too often.
+var ErrOvertaken = errors.New("is compacted faster than it is read, so keys may be missing: raise the topic's min.compaction.lag.ms above the time of the read")
+
 // noteOffset takes the next offset that has a record, and the end of the partition in the same fetch.
 func (r *Range) noteOffset(offset int64, end Listed) {
-	if r.Movable && r.Next < min(offset, r.Until) {
-		r.endAtGap = end
+	if r.Inherited || r.Movable && r.Next < min(offset, r.Until) {
+		r.endAtGap, r.Inherited = end, false
 	}
 }
 
@@ -43,8 +49,7 @@ func (r *Range) endsBy(p Partition, offset int64) (bool, error) {
 	}
 	if r.endAtGap.Offset > r.Until {
 		if r.moves++; r.moves > maxMoves {
-			return false, fmt.Errorf("the result is incomplete: %s is compacted faster than it is read, so keys may be missing: "+
-				"raise the topic's min.compaction.lag.ms above the time of the read, or give an offset or a time as the end", p)
+			return false, fmt.Errorf("the result is incomplete: %s %w", p, ErrOvertaken)
 		}
 		r.Until, r.Epoch = r.endAtGap.Offset, r.endAtGap.KnownEpoch()
 	}

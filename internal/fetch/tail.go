@@ -34,10 +34,13 @@ func (r *Reader) CheckTails(ctx context.Context) error {
 	if err := r.checkEpochs(ctx, slices.Collect(maps.Keys(r.Left))); err != nil {
 		return err
 	}
-	var unavailable error
+	unavailable := r.moveInherited(ctx)
+	if unavailable != nil && !isUnavailable(unavailable) {
+		return unavailable
+	}
 	byTopic := map[string][]*Scan{}
 	for p, left := range r.Left {
-		if left.Until >= 0 {
+		if left.Until >= 0 && !left.Inherited {
 			byTopic[p.Topic] = append(byTopic[p.Topic], &Scan{Partition: p.Number, Next: left.Next, End: left.Until})
 		}
 	}
@@ -57,6 +60,32 @@ func (r *Reader) CheckTails(ctx context.Context) error {
 		}
 	}
 	return r.checkStall(unavailable)
+}
+
+// moveInherited lists the ends of the inherited ranges, because no fetch has told them.
+func (r *Reader) moveInherited(ctx context.Context) error {
+	ends, failure := r.listEnds(ctx, func(left *Range) bool { return left.Inherited })
+	for p, end := range ends {
+		next := r.Left[p].Next
+		r.Left[p].noteOffset(next, end)
+		if _, err := r.dropAt(p, next); err != nil {
+			return err
+		}
+	}
+	return failure
+}
+
+// listEnds asks where the partitions of some ranges end now.
+func (r *Reader) listEnds(ctx context.Context, wanted func(*Range) bool) (map[Partition]Listed, error) {
+	ctx, cancel := context.WithTimeout(ctx, maxCheckPause)
+	defer cancel()
+	asked := map[Partition]int64{}
+	for p, left := range r.Left {
+		if wanted(left) {
+			asked[p] = Latest
+		}
+	}
+	return ListOffsets(ctx, r.Client, asked, r.committed())
 }
 
 // isHeld tells whether a broker has taken the connection, and has not answered in time. A quota does that.
