@@ -2,6 +2,7 @@ package table
 
 import (
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -108,5 +109,29 @@ func TestUnreadableConfigsAreNamed(t *testing.T) {
 	r.produceJSON(0, "2")
 	if notes := r.describe().Notes; len(notes) != 1 || !strings.Contains(notes[0], "DescribeConfigs") {
 		t.Fatal(notes)
+	}
+}
+
+func TestCompactionDuringARunDropsNoKey(t *testing.T) {
+	for name, overtaken := range map[string]bool{"it meets the gap": false, "it resumes behind the gap": true} {
+		t.Run(name, func(t *testing.T) {
+			r := newRig(t)
+			r.configure("cleanup.policy", "compact")
+			r.produceKey("a", 0)
+			r.produceKey("b", 0)
+			o, other := r.options(), r.writer(r.options())
+			compact := sync.OnceFunc(func() {
+				if r.compactAway("a", 0); overtaken {
+					r.must(other.write(t.Context(), t.Context(), []int32{0}))
+					r.has("_kafka_offset", "1")
+				}
+			})
+			o.Now = func() time.Time { // the first call comes after the ends are listed, and before the first fetch
+				compact()
+				return time.Now()
+			}
+			r.write(o)
+			r.has("_kafka_offset", "1 2 3")
+		})
 	}
 }

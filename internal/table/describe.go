@@ -106,7 +106,8 @@ func (d *Description) compare(ctx context.Context, dest Destination, v version, 
 	}
 	note := func(text string) { d.Notes = append(d.Notes, text) }
 	dest.noteTombstones(ctx, t, v, now, note)
-	d.addProblem(dest.noteOpenTransactions(ctx, d.Topic, note))
+	_, err = dest.noteOpenTransactions(ctx, d.Topic, note)
+	d.addProblem(err)
 	return nil
 }
 

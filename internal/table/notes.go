@@ -12,13 +12,16 @@ import (
 	"ottla/internal/client"
 )
 
-// noteOpenTransactions names the partitions whose records wait behind one.
-func (c Cluster) noteOpenTransactions(ctx context.Context, name string, note func(string)) error {
+// noteOpenTransactions names the partitions whose records wait behind one. Its plan also tells whether the topic may be compacted.
+func (c Cluster) noteOpenTransactions(ctx context.Context, name string, note func(string)) (compacted bool, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	all := client.Span{From: client.AtStart, Until: client.AtEnd}
-	_, err := client.PlanRead(ctx, c.Client, client.Selection{Topics: []string{name}, Span: all, Committed: true, Open: note})
-	return err
+	plan, err := client.PlanRead(ctx, c.Client, client.Selection{Topics: []string{name}, Span: all, Committed: true, Open: note})
+	for _, r := range plan {
+		compacted = r.Movable
+	}
+	return compacted, err
 }
 
 const missedTombstones = "the topic is compacted, and the table's last commit is older than its delete.retention.ms: " +

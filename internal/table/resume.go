@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 
 	"ottla/internal/iceberg"
@@ -39,6 +40,9 @@ func (w *writer) resume(ctx context.Context, partitions []int32) (*session, erro
 	for _, g := range gaps {
 		w.Notef("ottla: %s were deleted, and the table goes on without them", g)
 		v.state.skip(g)
+	}
+	if w.movable { // an earlier session or another writer may have passed a gap
+		maps.Copy(w.first.bounds, t.bounds)
 	}
 	w.noteTombstones(ctx, t, v, w.Now(), func(note string) { w.Notef("ottla: %s", note) })
 	s := &session{writer: w, partitions: partitions, start: v.state.Positions.of(partitions), decoder: rows.NewDecoder(v.state.complete(w.Rows))}

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/internal/client"
+	"ottla/internal/fetch"
 	"ottla/internal/iceberg"
 	"ottla/internal/xsync"
 )
@@ -28,7 +29,7 @@ func isFinal(err error) bool {
 		return refusal.Code == kerr.TopicAuthorizationFailed.Code || refusal.Code == kerr.GroupAuthorizationFailed.Code ||
 			refusal.Code == kerr.SaslAuthenticationFailed.Code
 	}
-	return errors.As(err, new(*stopError)) || errors.Is(err, iceberg.ErrUnsupported) ||
+	return errors.As(err, new(*stopError)) || errors.Is(err, iceberg.ErrUnsupported) || errors.Is(err, fetch.ErrOvertaken) ||
 		iceberg.HasStatus(err, http.StatusBadRequest, http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound)
 }
 

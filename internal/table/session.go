@@ -51,6 +51,7 @@ func (s *session) run(ctx, reading context.Context) error {
 
 func (s *session) assign(ctx context.Context, cl *kgo.Client) {
 	s.end, s.lastRead = maps.Clone(s.start), maps.Clone(s.start)
+	ranges := map[int32]*fetch.Range{}
 	s.reader = fetch.Reader{
 		Client: cl,
 		Left:   map[client.Partition]*fetch.Range{},
@@ -63,7 +64,7 @@ func (s *session) assign(ctx context.Context, cl *kgo.Client) {
 		Control: s.advance, // markers move a partition past its aborted records
 		Stop: func(p client.Partition) {
 			cl.RemoveConsumePartitions(map[string][]int32{p.Topic: {p.Number}})
-			if until := s.first.bounds[p.Number].End; s.end[p.Number].Offset < until { // compaction has left nothing there
+			if until := ranges[p.Number].Until; s.end[p.Number].Offset < until { // compaction has left nothing there
 				s.end[p.Number] = position{Offset: until, Epoch: -1}
 			}
 		},
@@ -76,7 +77,8 @@ func (s *session) assign(ctx context.Context, cl *kgo.Client) {
 				continue
 			}
 		}
-		s.reader.Left[client.Partition{Topic: s.Topic, Number: number}] = &fetch.Range{TopicID: s.first.id, Next: p.Offset, Until: until}
+		ranges[number] = &fetch.Range{TopicID: s.first.id, Next: p.Offset, Until: until, Movable: s.movable}
+		s.reader.Left[client.Partition{Topic: s.Topic, Number: number}] = ranges[number]
 		offsets[number] = kgo.NewOffset().At(p.Offset).WithEpoch(p.Epoch)
 	}
 	cl.AddConsumePartitions(map[string]map[int32]kgo.Offset{s.Topic: offsets})

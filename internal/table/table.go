@@ -74,7 +74,8 @@ type Result struct {
 type writer struct {
 	Options
 	group       string
-	first       topic   // at the start
+	first       topic   // at the start; with movable, its bounds are those of the newest session
+	movable     bool    // the ends of UntilEnd follow compaction, as in fetch.Range
 	member      *member // nil with UntilEnd
 	backoff     backoff
 	result      Result
@@ -158,8 +159,8 @@ func (w *writer) load(ctx context.Context) (version, error) {
 	return load(ctx, w.Catalog, w.Table, iceberg.RefSnapshots)
 }
 
-func (w *writer) writeToEnd(ctx, reading context.Context) error {
-	if err := w.noteOpenTransactions(reading, w.Topic, func(note string) { w.Notef("ottla: %s", note) }); err != nil {
+func (w *writer) writeToEnd(ctx, reading context.Context) (err error) {
+	if w.movable, err = w.noteOpenTransactions(reading, w.Topic, func(note string) { w.Notef("ottla: %s", note) }); err != nil {
 		return err
 	}
 	return w.write(ctx, reading, w.first.partitions())
