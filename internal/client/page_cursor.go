@@ -91,5 +91,8 @@ func PlanReadAfter(ctx context.Context, cl *kgo.Client, topic string, partitions
 	for _, s := range scans {
 		plan[Partition{Topic: topic, Number: s.Partition}] = &fetch.Range{TopicID: log.ID, Next: s.cursor, Until: s.End}
 	}
+	if span.Until.Kind == Unset || span.Until == AtEnd {
+		markMovable(ctx, cl, plan)
+	}
 	return plan, nil
 }

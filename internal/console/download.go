@@ -107,13 +107,17 @@ func (d *download) choose(cl *kgo.Client) error {
 		d.topicID = r.TopicID
 		d.lacksOlder = d.lacksOlder || s.newest && s.cursor == "" && r.Next > 0 && r.Until-r.Next == pageMessages
 	}
-	outcomes := d.outcomes(cl)
+	outcomes, ends := d.outcomes(cl), map[int32]int64{}
 	err = d.readRanges(ctx, ranges, func(r *kgo.Record) (err error) {
 		if !s.matches(ctx, r) {
 			return nil
 		}
 		var outcome fetch.Outcome
 		if r.Attrs.IsTransactional() {
+			if end := ranges[client.Partition{Topic: r.Topic, Number: r.Partition}].Until; end != ends[r.Partition] {
+				ends[r.Partition] = end
+				outcomes.Forget(r.Partition) // or all records beyond an end that has moved would count as pending
+			}
 			if outcome, err = outcomes.Of(ctx, r.Partition, r.Offset, r.ProducerID); err != nil {
 				return err
 			}

@@ -52,6 +52,12 @@ func (o *Outcomes) Of(ctx context.Context, partition int32, offset, producer int
 	return Pending, nil // it was deleted meanwhile, so nothing proves a commit
 }
 
+// Forget makes the next call of Of ask again for the last stable offset of a partition.
+func (o *Outcomes) Forget(partition int32) {
+	delete(o.stable, partition)
+	o.finder = Finder{}
+}
+
 func (o *Outcomes) stableOffset(ctx context.Context, partition int32) (_ int64, err error) {
 	if _, known := o.stable[partition]; !known {
 		p := Partition{o.log.Topic, partition}
