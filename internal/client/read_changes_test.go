@@ -222,3 +222,26 @@ func TestAReadGivesUpAPartitionThatStaysWithoutALeader(t *testing.T) {
 		})
 	}
 }
+
+func TestAReadGivesUpALeaderThatStaysSilent(t *testing.T) {
+	for silent, want := range map[time.Duration]string{4 * time.Minute: "<nil>", time.Hour: "t [0] could not be read for 5m"} {
+		t.Run(fmt.Sprint(silent), func(t *testing.T) {
+			onNodes(t, 1, func(r *rig) {
+				r.Create("t", 1)
+				r.Write(r.Kafka, "t", 0, clienttest.Fillers("k", 10)...)
+				ctx, cancel := context.WithTimeout(r.Context(), 10*time.Minute)
+				defer cancel()
+				defer r.Hosts[1].Resume()
+				defer time.AfterFunc(silent, r.Hosts[1].Resume).Stop()
+				got, err := r.read(ctx, client.Selection{Topics: []string{"t"}, Span: everything}, fetch.Reader{}, func(done int64) {
+					if done == 0 {
+						r.Hosts[1].Pause()
+					}
+				})
+				if !strings.Contains(fmt.Sprint(err), want) || err == nil && got != 10 {
+					r.Errorf("read %d records, %v", got, err)
+				}
+			})
+		})
+	}
+}

@@ -46,7 +46,12 @@ func (r *Reader) CheckTails(ctx context.Context) error {
 	}
 	for topic, scans := range byTopic {
 		switch err := r.checkTopic(ctx, topic, scans); {
-		case errors.Is(err, errRecordsLeft), isHeld(err): // the consumer is only slow, and each check uses up some of its quota
+		case isHeld(err): // a quota holds only the connection of the fetches, so a sound leader answers on another
+			if _, silent := r.listEnds(ctx, func(left *Range) bool { return left.Until >= 0 }); silent != nil {
+				return r.checkStall(silent)
+			}
+			fallthrough
+		case errors.Is(err, errRecordsLeft): // the consumer is only slow, and each check uses up some of its quota
 			r.checkPause = min(4*max(r.checkPause, IdleTime), maxCheckPause)
 			// A check that times out closes the consumer's connection, so the consumer needs a longer turn.
 			r.nextCheck, r.stalled = time.Now().Add(max(r.checkPause, 3*time.Since(began))), time.Time{}
