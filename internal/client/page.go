@@ -88,6 +88,7 @@ type scan struct {
 	fetch.Scan       // what pages may show
 	logStart, cursor int64
 	offline          bool
+	epoch            *int32 // as in fetch.Range
 	// Everything between cursor and reached is read. Nothing else is nearer than unread.
 	reached int64
 	unread  rank

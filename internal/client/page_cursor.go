@@ -89,7 +89,7 @@ func PlanReadAfter(ctx context.Context, cl *kgo.Client, topic string, partitions
 	}
 	plan := map[Partition]*fetch.Range{}
 	for _, s := range scans {
-		plan[Partition{Topic: topic, Number: s.Partition}] = &fetch.Range{TopicID: log.ID, Next: s.cursor, Until: s.End}
+		plan[Partition{Topic: topic, Number: s.Partition}] = &fetch.Range{TopicID: log.ID, Next: s.cursor, Until: s.End, Epoch: s.epoch}
 	}
 	if span.Until.Kind == Unset || span.Until == AtEnd {
 		markMovable(ctx, cl, plan)

@@ -88,7 +88,7 @@ func openTopicLog(ctx context.Context, cl *kgo.Client, topic string, partitions 
 	for _, p := range slices.SortedFunc(maps.Keys(bounds), ComparePartitions) {
 		b := bounds[p]
 		from, until := span.resolve(*b)
-		s := &scan{Scan: fetch.Scan{Partition: p.Number, Start: b.Start, End: b.End}, logStart: b.Start, cursor: from, offline: b.offline}
+		s := &scan{Scan: fetch.Scan{Partition: p.Number, Start: b.Start, End: b.End}, logStart: b.Start, cursor: from, offline: b.offline, epoch: b.epoch}
 		if until >= 0 {
 			s.Start, s.End = from, until
 		}

@@ -146,7 +146,7 @@ func TestAReadFailsIfAnUncleanElectionTakesItsRecords(t *testing.T) {
 	}{"ahead": {0, 0}, "ahead and written again": {0, 10}, "behind": {6, 0}, "behind and written again": {6, 10}} {
 		t.Run(name, func(t *testing.T) {
 			onNodes(t, 3, func(r *rig) {
-				r.placeOn("t", []int32{3, 2})
+				r.PlaceOn("t", []int32{3, 2})
 				r.Write(r.Kafka, "t", 0, clienttest.Fillers("kept", 4)...)
 				r.Net.Isolate("n2")
 				clienttest.Elapse(time.Minute)
@@ -204,7 +204,7 @@ func TestAReadGivesUpAPartitionThatStaysWithoutALeader(t *testing.T) {
 		t.Run(fmt.Sprint(away), func(t *testing.T) {
 			onNodes(t, 3, func(r *rig) {
 				r.Options = append(r.Options, kgo.Dialer(r.dialBriefly))
-				r.placeOn("t", []int32{1}, []int32{3})
+				r.PlaceOn("t", []int32{1}, []int32{3})
 				r.Write(r.Kafka, "t", 0, clienttest.Fillers("k", 10)...)
 				r.Write(r.Kafka, "t", 1, clienttest.Fillers("k", 5)...)
 				ctx, cancel := context.WithTimeout(r.Context(), 10*time.Minute)

@@ -27,18 +27,6 @@ func (r *rig) writeLarge(topic string, partition int32, n int) {
 	}
 }
 
-func (r *rig) placeOn(topic string, replicas ...[]int32) {
-	r.Create(topic, int32(len(replicas)))
-	var moves kadm.AlterPartitionAssignmentsReq
-	for number, brokers := range replicas {
-		moves.Assign(topic, int32(number), brokers)
-	}
-	r.Check(r.Admin.AlterPartitionAssignments(r.Context(), moves))
-	clienttest.Elapse(5 * time.Second)
-	r.Check(r.Admin.ElectLeaders(r.Context(), kadm.ElectPreferredReplica, nil))
-	clienttest.Elapse(time.Second)
-}
-
 // read calls each with the number of records before.
 func (r *rig) read(ctx context.Context, s client.Selection, reader fetch.Reader, each func(int64)) (_ int64, err error) {
 	reader.Client = r.NewClient(fetch.ReaderOptions(kgo.FetchMaxBytes(1))...)
@@ -93,7 +81,7 @@ func TestAReadIsWholeThroughAChangeOfLeaders(t *testing.T) {
 	for _, after := range []int64{-1, 2} {
 		t.Run(fmt.Sprint(after), func(t *testing.T) {
 			onNodes(t, 3, func(r *rig) {
-				r.placeOn("t", []int32{3, 1, 2})
+				r.PlaceOn("t", []int32{3, 1, 2})
 				r.writeLarge("t", 0, 10)
 				kill := func(done int64) {
 					if done == after {
@@ -129,7 +117,7 @@ func TestAReadFailsIfRecordsAreDeletedAheadOfIt(t *testing.T) {
 
 func TestAPartitionWithoutALeaderHidesNoOther(t *testing.T) {
 	onNodes(t, 3, func(r *rig) {
-		r.placeOn("t", []int32{1}, []int32{3})
+		r.PlaceOn("t", []int32{1}, []int32{3})
 		r.Write(r.Kafka, "t", 0, "a=1")
 		r.Write(r.Kafka, "t", 1, "b=2")
 		r.Net.Isolate("n3")

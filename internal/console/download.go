@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"time"
 
@@ -107,7 +108,7 @@ func (d *download) choose(cl *kgo.Client) error {
 		d.topicID = r.TopicID
 		d.lacksOlder = d.lacksOlder || s.newest && s.cursor == "" && r.Next > 0 && r.Until-r.Next == pageMessages
 	}
-	outcomes, ends := d.outcomes(cl), map[int32]int64{}
+	outcomes, ends, planned := d.outcomes(cl), map[int32]int64{}, maps.Clone(ranges)
 	err = d.readRanges(ctx, ranges, func(r *kgo.Record) (err error) {
 		if !s.matches(ctx, r) {
 			return nil
@@ -124,6 +125,9 @@ func (d *download) choose(cl *kgo.Client) error {
 		}
 		return d.offer(ctx, r, outcome)
 	})
+	for p, r := range d.ranges {
+		r.Epoch = planned[p].Epoch // so the second reading notices if other records have taken these offsets
+	}
 	if ctx.Err() != nil {
 		return errors.New("the search takes more than a minute: choose fewer offsets or partitions, or use ottla topic export, which has no limit")
 	}

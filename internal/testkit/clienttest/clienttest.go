@@ -134,6 +134,19 @@ func (r *Rig) Create(topic string, partitions int32, configs ...string) {
 	synctest.Wait()
 }
 
+// PlaceOn creates a topic with these replicas for each partition. The first replica leads.
+func (r *Rig) PlaceOn(topic string, replicas ...[]int32) {
+	r.Create(topic, int32(len(replicas)))
+	var moves kadm.AlterPartitionAssignmentsReq
+	for number, brokers := range replicas {
+		moves.Assign(topic, int32(number), brokers)
+	}
+	r.Check(r.Admin.AlterPartitionAssignments(r.Context(), moves))
+	Elapse(5 * time.Second)
+	r.Check(r.Admin.ElectLeaders(r.Context(), kadm.ElectPreferredReplica, nil))
+	Elapse(time.Second)
+}
+
 // Recreate deletes a topic, and creates it again.
 func (r *Rig) Recreate(topic string, partitions int32, configs ...string) {
 	r.Helper()
