@@ -98,15 +98,21 @@ func (r *recovery) fitting(s *segment, lacking []logfile.JournalBatch, pos int64
 
 // restore writes batches to their segment. The scan then checks them like any other bytes.
 func (r *recovery) restore(s *segment, batches []logfile.JournalBatch) error {
-	for _, b := range batches {
-		_, err := s.pinned.WriteAt(b.Batch, b.Pos)
+	for len(batches) > 0 {
+		run := logfile.Adjacent(batches)
+		bufs := make([][]byte, len(run))
+		for i, b := range run {
+			bufs[i] = b.Batch
+		}
+		_, err := s.pinned.Writev(bufs, run[0].Pos)
 		if vfs.IsNoSpace(err) && r.log.dir.releaseReserve() {
-			_, err = s.pinned.WriteAt(b.Batch, b.Pos)
+			_, err = s.pinned.Writev(bufs, run[0].Pos)
 		}
 		if err != nil {
 			return fmt.Errorf("restoring records from %s: %w", logfile.JournalFile, err)
 		}
-		s.size, r.bound = max(s.size, b.End()), max(r.bound, b.BaseOffset())
+		last := run[len(run)-1]
+		s.size, r.bound, batches = max(s.size, last.End()), max(r.bound, last.BaseOffset()), batches[len(run):]
 	}
 	return nil
 }

@@ -93,14 +93,19 @@ func JournalBatches(entries []JournalEntry) map[PartitionKey][]JournalBatch {
 	return batches
 }
 
+// Adjacent returns the first batch, and those that follow it in its segment without a gap.
+func Adjacent(batches []JournalBatch) []JournalBatch {
+	n := 1
+	for n < len(batches) && batches[n].Segment == batches[0].Segment && batches[n].Pos == batches[n-1].End() {
+		n++
+	}
+	return batches[:n]
+}
+
 // Lacking returns the batches of one partition that are not at their positions in its folder.
 func Lacking(fsys vfs.FS, folder string, batches []JournalBatch) (lacking []JournalBatch, _ error) {
 	for len(batches) > 0 {
-		n := 1
-		for n < len(batches) && batches[n].Segment == batches[0].Segment && batches[n].Pos == batches[n-1].End() {
-			n++
-		}
-		from := batches[0].Pos
+		n, from := len(Adjacent(batches)), batches[0].Pos
 		found, err := readRange(fsys, filepath.Join(folder, SegmentName(batches[0].Segment, LogSuffix)), from, batches[n-1].End())
 		if err != nil {
 			return nil, err
