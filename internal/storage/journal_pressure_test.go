@@ -252,6 +252,21 @@ func TestCheckpointsTakeAPartOfTheTime(t *testing.T) {
 	})
 }
 
+func TestRecoveryPointsMoveWithPausesBetweenLogs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const each = time.Second
+		r := newJournalRig(t, 2, func(o *Options) { o.Now = time.Now }).pace()
+		var begun []time.Time
+		r.fs.Add(vfs.Rule{Op: vfs.OpSync, Path: "*" + logfile.LeaderEpochsFile + "*", Count: 2, Hook: func(vfs.Event) {
+			begun = append(begun, time.Now())
+			time.Sleep(each)
+		}})
+		if r.must(r.m.dirs[0].checkpointDue(r.m.pauser())); len(begun) != 2 || begun[1].Sub(begun[0]) != idleParts*each {
+			t.Errorf("visits of %v began at %v", each, begun)
+		}
+	})
+}
+
 func TestLogLeavesTheJournalAlone(t *testing.T) {
 	r := newJournalRig(t, crowd, withJournalOf(1<<20))
 	r.round("a")

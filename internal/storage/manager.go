@@ -188,20 +188,6 @@ func (m *Manager) every(interval time.Duration, do func()) {
 	})
 }
 
-// checkpointEvery moves recovery points at an interval until Close. That syncs several files of
-// each log, so on a slow disk the interval grows until that takes one of idleParts of the time.
-func (m *Manager) checkpointEvery(interval time.Duration) {
-	for pause := interval; m.sleep(pause, nil); {
-		began := m.env.now()
-		_ = m.eachDir((*dir).checkpointDue) // the dir is offline, or the next call retries
-		took := min(m.env.now().Sub(began).Abs(), maxCheckpointTime)
-		pause = max(interval-took, (idleParts-1)*took)
-	}
-}
-
-// maxCheckpointTime limits the pause after a jump of the clock.
-const maxCheckpointTime = 2 * time.Minute
-
 // afterFlushes calls write at an interval until Close. While no log is flushed, it does
 // so ten times less often: an idle node should neither wake nor visit all logs for nothing.
 func (m *Manager) afterFlushes(flushed <-chan struct{}, interval time.Duration, write func(*dir) error) {

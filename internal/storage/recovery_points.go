@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"slices"
+	"time"
 
 	"ottla/internal/iosched"
 )
@@ -17,13 +18,38 @@ const (
 	maxUnsavedBytes = 1 << 30
 )
 
+// checkpointEvery moves recovery points at an interval until Close. It works for at most one of
+// idleParts of the time, so on a slow disk the interval grows.
+func (m *Manager) checkpointEvery(interval time.Duration) {
+	for wait := interval; m.sleep(wait, nil); {
+		began, pause := m.env.now(), m.pauser()
+		_ = m.eachDir(func(d *dir) error { return d.checkpointDue(pause) }) // the dir is offline, or the next call retries
+		pause()
+		wait = interval - m.env.now().Sub(began).Abs()
+	}
+}
+
+// pauser returns a function that sleeps in proportion to the work since its last sleep.
+func (m *Manager) pauser() func() {
+	const shortest, longest = 10 * time.Millisecond, 2 * time.Minute // the clock may jump
+	began := m.env.now()
+	return func() {
+		if took := m.env.now().Sub(began).Abs(); took >= shortest {
+			m.sleep((idleParts-1)*min(took, longest), nil)
+			began = m.env.now()
+		}
+	}
+}
+
+func noPause() {}
+
 // checkpointDue moves the recovery points that are due, or all if no acknowledgement waits for the disk.
-func (d *dir) checkpointDue() error {
+func (d *dir) checkpointDue(pause func()) error {
 	logs := d.manager.list(d)
 	if d.disk.Pacing() {
 		logs = dueLogs(logs, pointsPerTurn, maxUnsavedBytes)
 	}
-	if err := d.checkpointLogs(logs, false); err != nil {
+	if err := d.checkpointLogs(logs, false, pause); err != nil {
 		return err
 	}
 	d.flusher.cachedBytes.Store(0)
@@ -64,7 +90,7 @@ func (d *dir) checkpoint(closing bool) error {
 		return err
 	}
 	d.flusher.cachedBytes.Store(0)
-	if err := d.checkpointLogs(d.manager.list(d), closing); err != nil || !closing {
+	if err := d.checkpointLogs(d.manager.list(d), closing, noPause); err != nil || !closing {
 		return err
 	}
 	if err := d.writeStarts(); err != nil {
@@ -77,11 +103,11 @@ func (d *dir) checkpoint(closing bool) error {
 }
 
 // checkpointLog moves the recovery point of one log, whose compaction or eviction waits for that.
-func (d *dir) checkpointLog(l *Log) error { return d.checkpointLogs([]*Log{l}, false) }
+func (d *dir) checkpointLog(l *Log) error { return d.checkpointLogs([]*Log{l}, false, noPause) }
 
 // checkpointLogs writes the data that a recovery of the logs needs, makes it durable, and then
-// writes their recovery points.
-func (d *dir) checkpointLogs(logs []*Log, closing bool) error {
+// writes their recovery points. It calls pause between its steps, and holds no lock then.
+func (d *dir) checkpointLogs(logs []*Log, closing bool, pause func()) error {
 	for len(logs) > 0 {
 		n := len(logs)
 		if d.flusher.paces() {
@@ -91,7 +117,9 @@ func (d *dir) checkpointLogs(logs []*Log, closing bool) error {
 		if err := d.movePoints(logs[:n], closing); err != nil {
 			return err
 		}
-		logs = logs[n:]
+		if logs = logs[n:]; len(logs) > 0 {
+			pause()
+		}
 	}
 	if err := d.writePoints(); err != nil || closing {
 		return err

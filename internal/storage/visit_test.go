@@ -72,7 +72,7 @@ func TestOneVisitMovesTheRecoveryPointToItsSnapshot(t *testing.T) {
 	for l.snapshots.appended < snapshotEvery {
 		r.round(strings.Repeat("x", maxEntryBytes/2))
 	}
-	r.must(l.dir.checkpointDue())
+	r.must(l.dir.checkpointDue(noPause))
 	if point := l.dir.pointOnDisk(l); point != l.EndOffset() || !l.hasSnapshot(point) || l.unsaved > 0 {
 		t.Errorf("the point is %d of %d, the snapshots are %v", point, l.EndOffset(), l.snapshots.offsets)
 	}
@@ -117,7 +117,7 @@ func TestEachLogGetsItsTurn(t *testing.T) {
 	moved := func(value string) (n int) {
 		c.ms += 60_000
 		r.pace().round(value)
-		r.must(d.checkpointDue())
+		r.must(d.checkpointDue(noPause))
 		for p := range logs {
 			if d.pointOnDisk(r.log(p)) > 1 {
 				n++
@@ -131,7 +131,7 @@ func TestEachLogGetsItsTurn(t *testing.T) {
 	}
 	r.round("c")
 	c.ms += 60_000
-	if r.must(d.checkpointDue()); slices.ContainsFunc(r.m.all(), func(l *Log) bool { return d.pointOnDisk(l) < l.EndOffset() }) {
+	if r.must(d.checkpointDue(noPause)); slices.ContainsFunc(r.m.all(), func(l *Log) bool { return d.pointOnDisk(l) < l.EndOffset() }) {
 		t.Error("an idle disk has not moved all points")
 	}
 }

@@ -437,7 +437,7 @@ func (w *world) checkpoint(p *model) {
 	case 0:
 		w.must(w.m.Checkpoint())
 	case 1:
-		w.must(l.dir.checkpointDue())
+		w.must(l.dir.checkpointDue(noPause))
 	case 2:
 		w.must(l.dir.checkpointLog(l))
 		w.must(l.dir.journal.freeVisited())
