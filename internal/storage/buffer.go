@@ -29,7 +29,8 @@ type buffer struct {
 	dir *dir
 	// maxPages is the dir's part of the budget.
 	maxPages int64
-	pages    atomic.Int64
+	// pages are in use, by so many files.
+	pages, files atomic.Int64
 	// on changes only in adapt.
 	on   atomic.Bool
 	wake chan struct{}

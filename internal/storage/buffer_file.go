@@ -81,6 +81,9 @@ func (f *bufferedFile) hold(b *buffer, batches []record.Batch, pos, n int64) boo
 	if !b.take(more) {
 		return false
 	}
+	if len(f.pages) == 0 {
+		b.files.Add(1)
+	}
 	for range more {
 		f.pages = append(f.pages, pages.Get().(*page))
 	}
@@ -175,7 +178,9 @@ func (f *bufferedFile) free(below int64) {
 		pages.Put(p)
 	}
 	f.pages = slices.Clone(f.pages[n:]) // an idle file keeps no list
-	f.buffer.give(n)
+	if f.buffer.give(n); len(f.pages) == 0 {
+		f.buffer.files.Add(-1)
+	}
 }
 
 func (f *bufferedFile) WriteAt(p []byte, off int64) (int, error) {

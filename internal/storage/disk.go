@@ -50,7 +50,7 @@ func (m *Manager) Disks() []Disk {
 		disk.Dirs = append(disk.Dirs, d.path)
 		if j := d.journal; j != nil {
 			disk.JournalBytes += j.fileBytes.Load()
-			disk.JournalBypassed = disk.JournalBypassed || j.bypass.isOn(m.env.now())
+			disk.JournalBypassed = disk.JournalBypassed || j.bypassed.Load()
 		}
 	}
 	return disks

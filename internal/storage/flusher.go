@@ -242,6 +242,9 @@ func (f *flusher) round() {
 	f.adaptLimit(start, ended)
 	f.spare, f.taken = logs[:0], 0
 	f.done++
+	if j := f.dir.journal; j != nil && len(f.queue) == 0 {
+		j.bypassed.Store(false)
+	}
 	f.mu.Unlock()
 	f.settled.Broadcast()
 }
@@ -308,6 +311,10 @@ func (f *flusher) usesSyncfs(logs []*Log) bool {
 // Each log in the journal costs an operation, however little it has.
 func (f *flusher) mostOfTheDirty(logs []*Log) bool {
 	journaled, bytes := f.leftDirty()
+	if j := f.dir.journal; j != nil && j.bypassed.Load() && 4*int64(len(logs)) >= journaled {
+		// A few such rounds sync all its logs, although it keeps their entries until a checkpoint.
+		journaled, bytes = 0, bytes-j.unsynced.Load()
+	}
 	return bytes+journaled*iosched.OperationCost <= 2*unwrittenBytes(logs)+int64(len(logs))*maxEntryBytes
 }
 

@@ -23,8 +23,8 @@ import (
 //     So an entry never contradicts its segment.
 //  5. After a crash the recovery appends what the segments lack (journal_replay.go).
 //
-// What does not fit is flushed by syncing its segment where that is cheap. Otherwise the round
-// waits for room. journal_load.go adapts the ring to the load.
+// A round syncs its segments instead if that costs less (journal_choice.go). Otherwise it waits
+// for room in the ring. journal_load.go adapts the ring to the load.
 //
 // Rejected: preallocated segments. They save a tenth of the CPU at most, the journal half.
 type journal struct {
@@ -33,10 +33,11 @@ type journal struct {
 	firstBytes int64
 	// costlyCommits is that of vfs.Usage.
 	costlyCommits atomic.Bool
-	// rounds counts those that could not use the file. It, jobs and bypass belong to the flusher.
+	// rounds counts those that could not use the file. It and jobs belong to the flusher.
 	rounds int64
 	jobs   []journalJob
-	bypass bypass
+	// bypassed is true from a round that bypasses the journal until one uses it, or the flusher has a pause.
+	bypassed atomic.Bool
 	// listed is len(logs).
 	listed atomic.Int64
 	// leaving are the logs that wait for a frame, see leaveJournal.
@@ -149,9 +150,8 @@ func (j *journal) ready() bool {
 func (j *journal) maintainRing(full bool) (more bool) {
 	j.mu.Lock()
 	j.extend()
-	now := j.dir.env.now()
-	due, wraps := full || j.stepDue(now), j.wraps()
-	small := j.mustGrow() && !j.noSpace && !j.bypass.isOn(now) // the disk has no bandwidth for zeros
+	due, wraps := full || j.stepDue(), j.wraps()
+	small := j.mustGrow() && !j.noSpace && !j.bypassed.Load() // the disk has no bandwidth for zeros
 	j.mu.Unlock()
 	switch {
 	case small && (!due || !wraps): // first: a ring that is too small is always due

@@ -66,11 +66,8 @@ func (j *journal) needsCheckpoint() bool {
 }
 
 // stepDue tells whether a checkpoint should begin or go on. The caller holds mu.
-func (j *journal) stepDue(now time.Time) bool {
-	if j.needsCheckpoint() || j.hindersBypass(now) {
-		return true
-	}
-	return len(j.latest.pending) > 0 && (j.lag() >= 0 || j.percentUsed.Load() >= fullPercent)
+func (j *journal) stepDue() bool {
+	return j.needsCheckpoint() || len(j.latest.pending) > 0 && (j.lag() >= 0 || j.percentUsed.Load() >= fullPercent)
 }
 
 // lag returns by how many percent of its logs the checkpoint is behind the rounds. The caller holds mu.
@@ -134,12 +131,17 @@ func (j *journal) groupSize(urgency int64) int {
 	return int(max(flushWidth*(1+urgency/4), j.commitBytes()/maxEntryBytes))
 }
 
-// commitBytes estimates what the sync of a grown file writes beside it.
+// commitBytes estimates what the sync of a grown file writes beside it: a block for each other file
+// that has grown. A file whose appends wait in the buffer has not.
 func (j *journal) commitBytes() int64 {
 	if !j.costlyCommits.Load() {
 		return 0
 	}
-	return min(j.listed.Load()*logfile.JournalBlock, growBytes)
+	grown := j.listed.Load()
+	if b := j.dir.buffer; b != nil {
+		grown = max(grown-b.files.Load(), 0)
+	}
+	return min(grown*logfile.JournalBlock, growBytes)
 }
 
 // freeVisited frees the frames of the logs that were visited outside a checkpoint. j may be nil.

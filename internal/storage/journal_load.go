@@ -2,13 +2,11 @@ package storage
 
 import (
 	"errors"
-	"sync/atomic"
 	"time"
 
 	"ottla/internal/iosched"
 	"ottla/internal/storage/logfile"
 	"ottla/internal/vfs"
-	"ottla/internal/xsync"
 )
 
 // A checkpoint costs an operation for each log, however little it has. So the ring grows
@@ -109,102 +107,4 @@ func syncZeros(f vfs.File, off, n int64) error {
 	}
 	_, err := f.Writev(pieces, off)
 	return errors.Join(err, f.Sync())
-}
-
-// bypass keeps the rounds from the journal while the disk cannot write their bytes twice.
-//
-//  1. That shows when the ring becomes full, or when a checkpoint is late and the rounds take
-//     so long that many logs outgrow an entry.
-//  2. The rounds then sync their segments for a pause. It is longer each time that step 1
-//     soon recurs, because each attempt ends in a slow round.
-//  3. The pause ends early when the load has fallen well below that of step 1, or when the
-//     syncs have become small.
-//  4. A round with little for each of many logs still uses the journal. Its disk is short
-//     of operations, not of bandwidth.
-//  5. A log with much in the journal stays there until a checkpoint has synced it. Otherwise
-//     the first round would write all that the ring holds.
-//
-// Only isOn may be called by others than the flusher.
-type bypass struct {
-	until atomic.Int64 // Unix ns; also after the pause
-	pause time.Duration
-	// rate is the bytes a second in the last whole interval, tooMuch that of step 1.
-	rate, tooMuch float64
-	since         time.Time
-	bytes, logs   int64
-}
-
-const (
-	rateInterval = time.Second
-	firstBypass  = time.Second
-	maxBypass    = 5 * time.Minute
-	// relapseTime is how soon after a pause step 1 makes the next one longer.
-	relapseTime = 5 * time.Second
-)
-
-// watchLoad takes a round: the jobs that suit the journal, and the other logs.
-func (j *journal) watchLoad(now time.Time, jobs []journalJob, others []*Log) {
-	bytes, large := 0, 0
-	count := func(n int) {
-		if bytes += n; n > maxEntryBytes {
-			large++
-		}
-	}
-	for i := range jobs {
-		count(jobs[i].bytes)
-	}
-	for _, l := range others {
-		n, _ := l.entryBytes()
-		count(int(n))
-	}
-	if j.bypass.count(now, bytes, len(jobs)+len(others)); large >= syncfsLogs && !j.bypass.isOn(now) && j.isLate() {
-		j.bypass.begin(now)
-	}
-	if j.hindersBypass(now) {
-		xsync.Signal(j.wake)
-	}
-}
-
-// isLate tells whether the checkpoint has fallen behind the rounds.
-func (j *journal) isLate() bool {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	return j.lag() > latePercent || j.percentUsed.Load() >= fullPercent
-}
-
-// hindersBypass tells whether a checkpoint is due for step 5. Its entries also keep the rounds from syncfs.
-func (j *journal) hindersBypass(now time.Time) bool {
-	logs := j.listed.Load()
-	return j.bypass.isOn(now) && logs > 0 && j.unsynced.Load() > logs*iosched.OperationCost
-}
-
-// left returns the rest of the pause, which is negative after it.
-func (b *bypass) left(now time.Time) time.Duration { return time.Unix(0, b.until.Load()).Sub(now) }
-
-func (b *bypass) isOn(now time.Time) bool {
-	left := b.left(now)
-	return left > 0 && left <= maxBypass // the clock may jump back
-}
-
-// count notes the bytes and logs of a round, and does step 3.
-func (b *bypass) count(now time.Time, bytes, logs int) {
-	b.bytes, b.logs = b.bytes+int64(bytes), b.logs+int64(logs)
-	elapsed := now.Sub(b.since).Abs()
-	if elapsed < rateInterval {
-		return
-	}
-	small := b.logs >= manyLogs && b.bytes < b.logs*minSyncBytes/2
-	b.rate, b.since, b.bytes, b.logs = float64(b.bytes)/elapsed.Seconds(), now, 0, 0
-	if b.isOn(now) && (small || b.rate < b.tooMuch*2/3) {
-		b.until.Store(now.UnixNano())
-	}
-}
-
-// begin does step 2.
-func (b *bypass) begin(now time.Time) {
-	if b.left(now).Abs() > relapseTime {
-		b.pause = 0
-	}
-	b.pause, b.tooMuch = min(max(8*b.pause, firstBypass), maxBypass), b.rate
-	b.until.Store(now.Add(b.pause).UnixNano())
 }

@@ -135,57 +135,6 @@ func TestJournalThatCannotGrow(t *testing.T) {
 	r.powerLoss().want(1, r.values(1)...)
 }
 
-func TestFullJournalIsBypassed(t *testing.T) {
-	c := &clock{startMs}
-	r := newJournalRig(t, 2, func(o *Options) { o.Now = c.now })
-	j, value := r.journal(), strings.Repeat("x", 5000)
-	// load offers so many rounds a second, and returns how long they bypass the journal.
-	load := func(perSecond int64) time.Duration {
-		from := c.ms
-		for j.bypass.isOn(c.now()) {
-			j.bypass.count(c.now(), len(value)*2, 2)
-			c.ms += 1000 / perSecond
-		}
-		return time.Duration(c.ms-from) * time.Millisecond
-	}
-	fill := func() {
-		r.must(j.checkpoint())
-		r.until(func() bool { return r.m.Disks()[0].JournalBypassed }, func() { r.round(value); c.ms += 250 })
-	}
-	fill()
-	r.must(j.checkpoint())
-	if r.round("once"); r.log(0).needsJournal() {
-		t.Error("a round was written twice")
-	}
-	r.powerLoss().want(1, r.values(1)...)
-	first := load(4)
-	fill()
-	second := load(4)
-	fill()
-	if fallen := load(1); first > time.Second || second < 7*time.Second || fallen > 3*time.Second {
-		t.Errorf("the pauses are %v and %v, and %v after the load has fallen", first, second, fallen)
-	}
-	if r.round("twice"); !r.log(0).needsJournal() {
-		t.Error("the rounds have not returned to the journal")
-	}
-}
-
-func TestLongRoundsBypassTheJournalIfItsCheckpointIsLate(t *testing.T) {
-	r, large := newJournalRig(t, syncfsLogs), strings.Repeat("x", maxEntryBytes)
-	if r.round(large); r.m.Disks()[0].JournalBypassed {
-		t.Error("large batches alone count as an overload")
-	}
-	r.round("small")
-	r.journal().beginCheckpoint()
-	if r.round(large); r.m.Disks()[0].JournalBypassed {
-		t.Error("a checkpoint that keeps pace counts as an overload")
-	}
-	r.until(r.journal().needsCheckpoint, func() { r.round("small") })
-	if r.round(large); !r.m.Disks()[0].JournalBypassed {
-		t.Error("the journal is still in use")
-	}
-}
-
 func TestRoundWaitsForACheckpointThatIsNearlyDone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const logs = 4

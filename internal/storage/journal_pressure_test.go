@@ -43,7 +43,7 @@ func TestRoundOfManyLogsWaitsForTheJournal(t *testing.T) {
 	for name, prepare := range map[string]func(*journalRig){
 		"after a start":   func(*journalRig) {},
 		"after a pause":   func(r *journalRig) { r.journal().maintain(); r.m.checkJournals(); r.m.checkJournals() },
-		"during a bypass": func(r *journalRig) { r.journal().maintain(); r.journal().bypass.begin(r.m.env.now()) },
+		"during a bypass": func(r *journalRig) { r.journal().maintain(); r.journal().bypassed.Store(true) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := openJournalRig(t, vfs.NewMem(), withJournalOf(1<<20))
@@ -97,23 +97,6 @@ func TestDirWithWaitingWritesIsNotIdle(t *testing.T) {
 	})
 	if n > 0 {
 		t.Error("the journal was switched off")
-	}
-}
-
-func TestBypassLeavesEarlierEntriesToTheCheckpoint(t *testing.T) {
-	r, value := newJournalRig(t, 2, withJournalOf(4<<20)).pace(), strings.Repeat("x", maxEntryBytes/2)
-	for range 5 {
-		r.append(0, value)
-		r.round()
-	}
-	r.journal().bypass.begin(r.m.env.now())
-	if r.round(value, value, value); !r.log(0).needsJournal() || r.log(1).needsJournal() {
-		t.Error("the round has not synced just the log without entries")
-	}
-	r.powerLoss().want(0, r.values(0)...)
-	r.journal().maintain()
-	if r.round(value); r.log(0).needsJournal() {
-		t.Error("the log stays in the journal")
 	}
 }
 
@@ -415,24 +398,10 @@ func TestCompactionNeedsOnlyItsOwnRecoveryPoint(t *testing.T) {
 	}
 }
 
-func TestBypassEndsWhenItsSyncsAreSmall(t *testing.T) {
-	for bytes, lasts := range map[int]bool{1000: false, 2 * minSyncBytes: true} {
-		var b bypass
-		now := time.UnixMilli(startMs)
-		b.count(now, 0, 0) // it began in a stall, so its rate tells nothing
-		b.begin(now)
-		b.begin(now)
-		now = now.Add(rateInterval)
-		if b.count(now, crowd*bytes, crowd); b.isOn(now) != lasts {
-			t.Errorf("with syncs of %d bytes it lasts: %v", bytes, b.isOn(now))
-		}
-	}
-}
-
 func TestBypassedJournalDoesNotGrow(t *testing.T) {
 	r := newJournalRig(t, 2, mayGrowTo(1<<20))
 	r.until(r.journal().mustGrow, func() { r.round(strings.Repeat("x", 5000)) })
-	r.journal().bypass.begin(r.m.env.now())
+	r.journal().bypassed.Store(true)
 	if r.journal().maintain(); r.m.Disks()[0].JournalBytes != minJournalBytes {
 		t.Errorf("it has %d bytes", r.m.Disks()[0].JournalBytes)
 	}

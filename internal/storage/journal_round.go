@@ -4,25 +4,10 @@ import (
 	"slices"
 	"time"
 
-	"ottla/internal/iosched"
 	"ottla/internal/record"
 	"ottla/internal/storage/logfile"
 	"ottla/internal/vfs"
 	"ottla/internal/xsync"
-)
-
-const (
-	// maxEntryBytes is the size above which a second write of a log's new bytes costs more than
-	// syncing its segment.
-	maxEntryBytes = 2 * iosched.OperationCost
-	// maxCostlyBytes is that size while the sync would also write more than it for earlier entries.
-	maxCostlyBytes = bytesPerLog
-	// minSyncBytes is the size below which a sync costs more, however busy the disk is.
-	minSyncBytes = iosched.OperationCost / 2
-	// manyLogs is the number of syncs that take longer than waiting for the journal.
-	manyLogs = 2 * flushWidth
-	// From veryManyLogs on, syncs use up the operations of a disk unless they are nearly too large for an entry.
-	veryManyLogs = 8 * flushWidth
 )
 
 // journalJob is the unflushed end of a log. It holds Log.flushing and keeps the file open.
@@ -35,8 +20,6 @@ type journalJob struct {
 	end     int64
 	// newFolder is true if a power loss may still take the folder of the log.
 	newFolder bool
-	// costly is true if a sync would write much more than the job: the log's earlier entries.
-	costly bool
 }
 
 // flush makes those logs durable that suit the journal, and notifies their owners. It moves
@@ -47,70 +30,46 @@ func (j *journal) flush(logs []*Log) (others []*Log) {
 	}
 	// The last round may have included the append that queued a log.
 	logs = slices.DeleteFunc(logs, (*Log).reportIfFlushed)
-	others, jobs, bytes := logs[:0], j.jobs[:0], 0
+	others, jobs := logs[:0], j.jobs[:0]
 	for _, l := range logs {
 		if job, ok := l.beginJournalJob(); ok {
-			jobs, bytes = append(jobs, job), bytes+job.bytes
+			jobs = append(jobs, job)
 		} else {
 			others = append(others, l)
 		}
 	}
-	now := j.dir.env.now()
-	j.watchLoad(now, jobs, others)
-	// Syncs would make this round long, and so the next one larger.
-	needed, rest := syncsCostMore(len(jobs), bytes), jobs
-	if !needed && j.bypass.isOn(now) {
-		rest, others = keepCostly(jobs, others)
+	rest := jobs
+	if !j.bypasses(jobs, others) && !j.dir.flusher.usesSyncfs(others) { // a syncfs writes the jobs, too
+		rest = j.writeFrames(jobs)
 	}
-	for written := !j.dir.flusher.usesSyncfs(others); len(rest) > 0; { // a syncfs writes the jobs, too
-		n := 0
-		if written {
-			if needed || j.checkpointEndsSoon(len(jobs)) {
-				j.makeRoom(rest)
-			}
-			n = j.writeJobs(rest, now)
-		}
-		if written = n > 0; !written {
-			n = len(rest)
-		}
-		others, rest = finishJobs(rest[:n], written, others), rest[n:]
+	for i := range rest {
+		rest[i].finish(false)
+		others = append(others, rest[i].log)
 	}
 	clear(jobs)
 	j.jobs = jobs
 	return others
 }
 
-// syncsCostMore tells whether the journal is better for a round of so many logs and bytes, however busy the disk is.
-func syncsCostMore(logs, bytes int) bool {
-	return logs >= manyLogs && bytes < logs*minSyncBytes || logs >= veryManyLogs && bytes < logs*maxEntryBytes*3/4
-}
-
-// keepCostly returns the jobs that are costly to sync, and appends the logs of the rest to others.
-func keepCostly(jobs []journalJob, others []*Log) ([]journalJob, []*Log) {
-	kept := jobs[:0]
-	for i := range jobs {
-		if jobs[i].costly {
-			kept = append(kept, jobs[i])
-		} else {
-			others = finishJobs(jobs[i:i+1], false, others)
+// writeFrames makes jobs durable, and notifies their owners. It returns the jobs that the journal cannot take.
+func (j *journal) writeFrames(jobs []journalJob) []journalJob {
+	for len(jobs) > 0 {
+		if len(jobs) >= manyLogs || j.inUse() {
+			j.makeRoom(jobs)
 		}
-	}
-	return kept, others
-}
-
-// finishJobs notifies the owners of written jobs. Otherwise it appends their logs to others.
-func finishJobs(jobs []journalJob, written bool, others []*Log) []*Log {
-	for i := range jobs {
-		jobs[i].finish(written)
-	}
-	for i := range jobs {
-		if written {
+		n := j.writeJobs(jobs, j.dir.env.now())
+		if n == 0 {
+			break
+		}
+		for i := range n {
+			jobs[i].finish(true)
+		}
+		for i := range n {
 			jobs[i].log.reportFlushed()
-		} else {
-			others = append(others, jobs[i].log)
 		}
+		jobs = jobs[n:]
 	}
-	return others
+	return jobs
 }
 
 // reportIfFlushed tells whether the log has nothing to flush, and then notifies its owner.
@@ -135,11 +94,10 @@ func (l *Log) beginJournalJob() (journalJob, bool) {
 	s := l.active()
 	from := max(s.synced, s.journaled)
 	bytes := s.size - from
-	costly := bytes <= maxCostlyBytes && from-s.unwritten() > max(bytes, maxEntryBytes)
-	if l.durableUpToActive() && bytes > 0 && (bytes <= maxEntryBytes || costly) {
+	if l.durableUpToActive() && bytes > 0 && bytes <= maxEntryBytes {
 		if file := s.file.TryAcquire(); file != nil {
 			entry := logfile.JournalEntry{PartitionKey: l.key(), TopicID: l.tp.TopicID, Segment: s.base, Pos: from}
-			return journalJob{l, s, file, entry, int(bytes), l.end, l.newFolder, costly}, true
+			return journalJob{l, s, file, entry, int(bytes), l.end, l.newFolder}, true
 		}
 	}
 	l.flushing.Unlock()
@@ -165,15 +123,6 @@ func (l *Log) durableUpToActive() bool {
 func (l *Log) isNew() bool {
 	s := l.active()
 	return l.newFolder && l.tp.TopicID != [16]byte{} && s.base == 0 && s.synced == 0 && s.size > 0
-}
-
-// checkpointEndsSoon tells whether a checkpoint runs, and has one group left, or far fewer
-// logs than a round. One that is a little late must not cost a bypass.
-func (j *journal) checkpointEndsSoon(logs int) bool {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	left := len(j.latest.pending)
-	return left > 0 && (left <= flushWidth || 2*left < logs || !j.dir.flusher.paces())
 }
 
 // makeRoom returns when the journal can take the first jobs, or has failed to. It does the
@@ -216,9 +165,6 @@ func (j *journal) writeJobs(jobs []journalJob, now time.Time) int {
 	}
 	j.extend()
 	if _, free := j.place(size); !free {
-		if !j.mustGrow() {
-			j.bypass.begin(now)
-		}
 		return 0
 	}
 	frame, version := j.buf[:logfile.FrameHeaderLen], logfile.JournalV1
@@ -240,7 +186,7 @@ func (j *journal) writeJobs(jobs []journalJob, now time.Time) int {
 			jobs[i].journaled()
 		}
 	}
-	if j.planGrowth(now); j.stepDue(now) || j.mustGrow() {
+	if j.planGrowth(now); j.stepDue() || j.mustGrow() {
 		xsync.Signal(j.wake)
 	}
 	if err != nil {

@@ -191,7 +191,6 @@ func TestJournalCrashesAroundTheRing(t *testing.T) {
 		value := fmt.Sprint(i, strings.Repeat("x", i*2311%race.Less(9000, 5000)))
 		r.round(value)
 		if flushed = append(flushed, value); i%30 < 15 {
-			j.bypass.until.Store(0)
 			j.maintain()
 		}
 	}

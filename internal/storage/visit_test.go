@@ -11,7 +11,7 @@ import (
 // maintainAll does what the journal's goroutine would until it sleeps.
 func (r *journalRig) maintainAll() {
 	j := r.journal()
-	r.until(func() bool { return !j.stepDue(r.m.env.now()) }, j.maintain)
+	r.until(func() bool { return !j.stepDue() }, j.maintain)
 }
 
 func TestCheckpointKeepsPaceWithTheRounds(t *testing.T) {
