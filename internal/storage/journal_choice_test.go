@@ -74,6 +74,7 @@ func TestBypassSyncsAllLogsAtOnce(t *testing.T) {
 	for range 10 {
 		r.round(strings.Repeat("x", 25<<10))
 	}
+	r.round(strings.Repeat("x", 50<<10)) // the segments now have all entries
 	before := r.fs.Count(vfs.OpSyncFS)
 	if r.round(strings.Repeat("x", 50<<10)); r.fs.Count(vfs.OpSyncFS) != before+1 {
 		t.Error("the earlier entries of its own logs have cost the round a sync for each")
