@@ -20,7 +20,7 @@
 # The long and full forms and the argument "cloud" add the XFS tools.
 # The long and full forms and the argument "conformance" add Apache Kafka's own tests.
 # The argument "rabbitmq" adds Debian's RabbitMQ, for a benchmark.
-# The long and full forms add Keycloak, Apache Iceberg, and Apache Kafka 2.8 as the source of a mirror.
+# The long and full forms add nginx, HAProxy, Keycloak, Apache Iceberg, and Apache Kafka 2.8 as the source of a mirror.
 # They also add the readers of files and tables: Spark, PyIceberg, pyarrow and DuckDB.
 # The full form adds Flink, Debezium and PostgreSQL.
 set -euo pipefail
@@ -89,6 +89,15 @@ install_prometheus() {
   (cd "$1" && apt-get download -qq prometheus && dpkg-deb -x prometheus_*.deb .)
 }
 
+# Unpacked, because an installation would start the services. Their libraries are installed.
+install_proxies() {
+  local libraries
+  (cd "$1" && apt-get download -qq nginx haproxy && for deb in *.deb; do dpkg-deb -x "$deb" . || exit; done) || return
+  mapfile -t libraries < <(apt-cache depends --important nginx haproxy | awk '/Depends: lib/ {print $2}')
+  "$1/usr/sbin/haproxy" -v &>/dev/null ||
+    DEBIAN_FRONTEND=noninteractive apt-get install -y -qq --no-install-recommends --no-upgrade "${libraries[@]}" >/dev/null
+}
+
 # Unpacked, because an installation would start a KDC. The names of its libraries change with Debian's release.
 install_kerberos() {
   local programs=(krb5-kdc krb5-admin-server krb5-user libsasl2-modules-gssapi-mit) libraries
@@ -109,6 +118,9 @@ system kcat kcat || true
 [ "${1:-}" != rabbitmq ] || part rabbitmq /etc/debian_version install_rabbitmq
 case "${OTTLA_TEST:-}-${1:-}" in
   long-* | full-* | *-migration) ! have apt-get || part kerberos /etc/debian_version install_kerberos ;;
+esac
+case "${OTTLA_TEST:-}" in
+  long | full) ! have apt-get || part proxies /etc/debian_version install_proxies ;;
 esac
 if [ -z "$short" ]; then
   # The power loss test mounts a disk.
