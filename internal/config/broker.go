@@ -62,6 +62,7 @@ type Broker struct {
 	Audit       TopicShape // only the replication factor
 	Security    Security
 	Ottla       Own
+	HTTP        HTTP
 	Balance     Balance
 	Bucket      Bucket
 	Backup      Backup

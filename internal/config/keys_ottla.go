@@ -67,7 +67,7 @@ var ottlaKeys = []Key{
 	key("ottla.http.services", List, "console,registry",
 		"What the HTTP listener of a broker serves besides metrics, health and profiles: any of console, registry and rest "+
 			"(records over HTTP). If the key is not set, a listener on loopback also serves rest, unless ottla.http.hosts, "+
-			"ottla.http.insecure, masked fields or a read-only console or registry are set.",
+			"ottla.http.insecure, ottla.http.trusted.proxies, masked fields or a read-only console or registry are set.",
 		used),
 	key("ottla.http.insecure", Boolean, "false",
 		"Allows the services of ottla.http.services without ottla.http.tls on an address that other machines can reach.",
@@ -86,6 +86,24 @@ var ottlaKeys = []Key{
 			"the machine's name and the host of ottla.http.listener; *: any name. Requests with other names are refused, "+
 			"because a web page could make a browser send them (DNS rebinding). Health, and /metrics outside a browser, accept every name.",
 		used),
+	key("ottla.http.trusted.proxies", List, "",
+		"Proxies whose header X-Forwarded-For names the client. That address then counts for the limit of failed logins, "+
+			"the log, the audit log and the hosts of ACLs. Every program at one of these addresses can claim another address.",
+		networkList, used),
+	key("ottla.http.connections.max", Int, "0",
+		"Maximum number of connections of the HTTP listener, at least 64. Further ones wait. Records over HTTP add up to 256 of their own. "+
+			"0: 2048, or fewer if ottla.memory.max is below 1 GiB or the process may open few files (ulimit -n).",
+		atLeast(0), used),
+	key("ottla.http.requests.max", Int, "32",
+		"Number of requests that console and schema registry handle at once. Further ones wait for up to 30 seconds, and then get the status 503.",
+		atLeast(1), used),
+	key("ottla.http.idle.max.ms", Long, "620000",
+		"Milliseconds after which the HTTP listener closes an idle connection. Keep it above the idle time of proxies and connection pools.",
+		atLeast(1), used),
+	key("ottla.http.login.failures.max", Int, "10",
+		"Number of different wrong passwords that one address may send for one user in a minute over HTTP. "+
+			"For all users and tokens together it may send ten times as many.",
+		between(1, 100), used),
 	key("ottla.metrics.partitions.max", Int, "10000",
 		"Number of partitions of the cluster above which /metrics has only sums, no series of single partitions.",
 		atLeast(0), used),

@@ -110,7 +110,7 @@ func (b *Broker) fill(v *values) *Error {
 		return fail
 	}
 	b.Backup, b.RetentionPaused = v.backup(), v.bool(RetentionPaused)
-	b.Balance = v.balance()
+	b.Balance, b.HTTP = v.balance(), v.http()
 	b.Ottla = Own{
 		ClockSkewMax:  v.ms("ottla.clock.skew.max.ms"),
 		ClockConfirm:  v.int64(ClockConfirm),
