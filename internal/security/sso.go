@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -19,7 +20,9 @@ type SSO struct {
 	ClientSecret     config.Secret
 	Scopes           []string
 	// Origin has scheme and host of the console as browsers know it; nil if only commands log in.
-	Origin     *url.URL
+	Origin *url.URL
+	// PathPrefix is what a proxy puts before /console/, such as /kafka. It may be empty.
+	PathPrefix string
 	CookieKeys []config.Secret
 	// HTTP reaches the provider, within limits of time and size.
 	HTTP *http.Client
@@ -74,8 +77,9 @@ func (o *SSO) readConsole(s Settings) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", config.SSOConsoleURL, err)
 	}
-	if path := strings.Trim(u.Path, "/"); path != "" && path != "console" || u.RawQuery != "" {
-		return fmt.Errorf("%s: the console cannot move to another path: write %s://%s", config.SSOConsoleURL, u.Scheme, u.Host)
+	o.PathPrefix = strings.TrimRight(strings.TrimSuffix(strings.TrimRight(u.RequestURI(), "/"), "/console"), "/")
+	if err := CheckPathPrefix(o.PathPrefix); err != nil {
+		return fmt.Errorf("%s: %w", config.SSOConsoleURL, err)
 	}
 	o.Origin = &url.URL{Scheme: u.Scheme, Host: strings.ToLower(u.Host)}
 	for _, key := range s.list(config.SSOCookieKeys) {
@@ -83,6 +87,21 @@ func (o *SSO) readConsole(s Settings) error {
 	}
 	if o.CookieKeys == nil || slices.ContainsFunc(o.CookieKeys, func(key config.Secret) bool { return len(key) < minCookieKey }) {
 		return fmt.Errorf("%s needs a key of at least %d characters, the same on all nodes: make one with 'openssl rand -hex 32'", config.SSOCookieKeys, minCookieKey)
+	}
+	return nil
+}
+
+// BaseURL returns what precedes /console/ in a browser. It needs an Origin.
+func (o *SSO) BaseURL() string { return o.Origin.String() + o.PathPrefix }
+
+const maxPathPrefix = 100 // bytes; a page repeats it in each link
+
+var pathPrefix = regexp.MustCompile(`^(/[\w~-][\w.~-]*)*$`)
+
+// CheckPathPrefix accepts a path that stays on its site, and needs no escaping in a URL, a cookie or HTML.
+func CheckPathPrefix(prefix string) error {
+	if len(prefix) > maxPathPrefix || !pathPrefix.MatchString(prefix) {
+		return fmt.Errorf("%.40q is not a path prefix: write one like /tools/kafka, with at most %d letters, digits and -._~", prefix, maxPathPrefix)
 	}
 	return nil
 }

@@ -31,7 +31,7 @@ func TestWrongSSOSettings(t *testing.T) {
 		{config.SSOIssuer, "http://id.test", "use https"},
 		{config.SSOClientID, "", "needs ottla.sso.client.id"},
 		{config.SSOConsoleURL, "https://console.test/console/", "at least 32"},
-		{config.SSOConsoleURL, "https://console.test/kafka", "another path"},
+		{config.SSOConsoleURL, "https://console.test/kafka?a=b", "not a path prefix"},
 		{config.SSOCookieKeys, strings.Repeat("k", 32), config.SSOConsoleURL},
 		{"super.users", "User:sso/ann", "reserved"},
 	} {
