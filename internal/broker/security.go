@@ -42,7 +42,7 @@ func (n *Node) openSecurity(context.Context) (err error) {
 		return &config.Error{Name: "ottla.bootstrap.scram", Message: "ottla.bootstrap.scram: " + err.Error()}
 	}
 	n.security, err = security.New(n.static, security.Env{
-		ReadFile: n.readStore, ReadDir: n.env.FS.ReadDir, Registered: n.hasIncarnation,
+		ReadFile: n.readStore, ReadDir: n.env.FS.ReadDir, Registered: n.hasIncarnation, HasPeers: n.othersRegistered,
 		Dial: n.env.Dial, DNS: n.env.DNS, Now: n.env.Now, Log: n.env.Log,
 	})
 	if err != nil {
@@ -65,6 +65,25 @@ func (n *Node) hasIncarnation(id metadata.UUID) bool {
 	}
 	for _, c := range img.Controllers() {
 		if c.IncarnationID == id {
+			return true
+		}
+	}
+	return false
+}
+
+// othersRegistered reports whether another broker or controller is registered.
+func (n *Node) othersRegistered() bool {
+	if n.controller == nil {
+		return false
+	}
+	img := n.controller.Image()
+	for b := range img.Brokers() {
+		if b.ID != n.static.NodeID {
+			return true
+		}
+	}
+	for _, c := range img.Controllers() {
+		if c.ControllerID != n.static.NodeID {
 			return true
 		}
 	}
@@ -97,7 +116,6 @@ func (n *Node) enforceSecurity(running context.Context) error {
 	n.security.Publish(img)
 	n.reloadSecurity(img)
 	n.enforced = true
-	n.background.Go(func() { n.security.Run(running) })
 	if n.static.Security.TokenKey != "" && n.static.ControllerRole {
 		n.background.Go(func() { n.removeExpiredTokens(running) })
 	}

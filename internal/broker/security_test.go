@@ -275,7 +275,7 @@ func TestCertificateReload(t *testing.T) {
 		alter("ssl.keystore.location", "/new.pem", protocol.None)
 		served("an altered config", "70 days, resumed false")
 		log := s.world(1).log.String()
-		s.expect("lines", fmt.Sprint(strings.Count(log, "error=listener SASL_SSL"), strings.Count(log, "has expired listener=SASL_SSL")), "4 1")
+		s.expect("lines", fmt.Sprint(strings.Count(log, "error=listener SASL_SSL"), strings.Count(log, "expires soon listener=SASL_SSL")), "4 1")
 
 		alter("sasl.oauthbearer.expected.issuer", "other", protocol.None)
 		alter("plain.sasl.jaas.config", `PlainLoginModule required user_bob=hush/bob;`, protocol.InvalidRequest)
@@ -412,8 +412,9 @@ func TestHTTPLogins(t *testing.T) {
 				t.Errorf("the metrics lack %s", want)
 			}
 		}
-		for range 10 {
-			get("/metrics", "Bearer wrong", 401)
+		get("/metrics", "Bearer wrong", 401)
+		for i := range 10 {
+			get("/metrics", basic("admin", fmt.Sprint("wrong", i)), 401)
 		}
 		get("/metrics", admin, 401)
 		time.Sleep(time.Minute)

@@ -86,6 +86,10 @@ func start(ctx context.Context, cfg *config.Broker, env Env) (*Node, error) {
 	n := newNode(cfg, env)
 	running, stop := context.WithCancel(context.Background())
 	n.stop = stop
+	watchFiles := func(context.Context) error { // before any wait for peers, which a renewed certificate may end
+		n.background.Go(func() { n.security.Run(running) })
+		return nil
+	}
 	secure := func(context.Context) error {
 		if err := n.enforceSecurity(running); err != nil {
 			return err
@@ -96,7 +100,7 @@ func start(ctx context.Context, cfg *config.Broker, env Env) (*Node, error) {
 		return nil
 	}
 	for _, step := range []func(context.Context) error{
-		n.openSecurity, n.openBucket, n.listen, n.openMonitoring, n.openController, n.checkData, n.adopt, n.moveBootstrap, n.bootstrap,
+		n.openSecurity, n.openBucket, n.listen, n.openMonitoring, n.openController, watchFiles, n.checkData, n.adopt, n.moveBootstrap, n.bootstrap,
 		n.openStorage, n.loadExpiry, n.openQuorum, n.verifyFirst, n.openServices, n.openBalancer, n.startQuorum,
 		n.register, n.lossReported, n.registerController, n.catchUp, n.planJoin, secure, n.unfence,
 	} {

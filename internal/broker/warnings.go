@@ -57,6 +57,7 @@ func (n *Node) findings() []health.Finding {
 		n.storage.Warnings(id, n.static.LogDirs),
 		n.replicas.Warnings(id),
 		n.server.Warnings(id),
+		n.security.Findings(),
 		n.budgets.Findings(),
 		controller.MemoryWarnings(id, img.NumPartitions(), img.ReplicasOn(id).All, n.static.Ottla.MemoryMax),
 		cfg.Findings(),

@@ -26,7 +26,7 @@ func (d *examination) handshake(ctx context.Context, subject, address string, co
 	}
 	state := secure.ConnectionState()
 	for _, c := range state.PeerCertificates {
-		if time.Until(c.NotAfter) < security.ExpiryWarning {
+		if security.ExpiresSoon(c, time.Now()) {
 			d.bad(subject, "renew it; a node reloads its key store without a restart", "the certificate of %s expires on %s", c.Subject, c.NotAfter.Format(time.DateOnly))
 		}
 	}

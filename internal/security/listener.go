@@ -1,9 +1,11 @@
 package security
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"crypto/tls"
+	"crypto/x509"
 	"encoding/hex"
 	"fmt"
 	"net"
@@ -42,7 +44,10 @@ type Listener struct {
 	config  config.Listener
 	bound   bool // false: the node only connects to such listeners
 	state   atomic.Pointer[state]
-	refused string // the last error of reload
+	refused atomic.Pointer[string] // why the present keys and files are not in force
+	// asked tells whether a peer has asked for the node's certificate. A broker cannot see
+	// that in its settings for the controllers' listener.
+	asked atomic.Bool
 	// noTicket is the minute of the last warning that the node gets no ticket.
 	noTicket atomic.Int64
 }
@@ -52,10 +57,11 @@ type Listener struct {
 type state struct {
 	inputs *inputs
 
-	tls   *tls.Config
-	rules mappingRules
-	// skipped has an error for each unusable certificate of the trust store.
-	skipped []error
+	// base is what tls and client.TLS are made from, so that both have the same certificate.
+	base, tls *tls.Config
+	trust     *store
+	keyStore  string // its file or key, for messages
+	rules     mappingRules
 
 	mechanisms []string
 	lifetimes  map[string]time.Duration // by mechanism
@@ -94,17 +100,22 @@ func (l *Listener) Peer(s tls.ConnectionState) (Identity, error) {
 	if len(s.VerifiedChains) == 0 {
 		return Identity{Principal: Anonymous}, nil
 	}
-	name, err := distinguishedName(s.VerifiedChains[0][0].RawSubject)
+	principal, err := l.state.Load().principal(s.VerifiedChains[0][0])
 	if err == nil {
-		name, err = l.state.Load().rules.apply(name)
-	}
-	if err == nil {
-		err = l.node.SSO.checkNoPerson(userType + name)
+		err = l.node.SSO.checkNoPerson(principal)
 	}
 	if err != nil {
 		return Identity{}, err
 	}
-	return Identity{Principal: userType + name}, nil
+	return Identity{Principal: principal}, nil
+}
+
+func (s *state) principal(c *x509.Certificate) (string, error) {
+	name, err := distinguishedName(c.RawSubject)
+	if err == nil {
+		name, err = s.rules.apply(name)
+	}
+	return userType + name, err
 }
 
 // Exchange is the server's side of one SASL login. It takes the client's next
@@ -158,9 +169,6 @@ func (l *Listener) Expiry() time.Time {
 	return time.Time{}
 }
 
-// ExpiryWarning is how long before its end a certificate causes warnings.
-const ExpiryWarning = 30 * 24 * time.Hour
-
 // exposed reports whether other machines can use the listener without authentication.
 func (l *Listener) exposed() bool {
 	local := l.config.Host == "localhost" || net.ParseIP(l.config.Host).IsLoopback()
@@ -173,14 +181,14 @@ func (l *Listener) warn() {
 	if l.config.Controller && l.exposed() && l.node.Secured() {
 		env.Log.Warn("other machines can use the controller listener without authentication: give it SASL, or SSL with ssl.client.auth=required", "listener", l.Name())
 	}
-	if end := l.Expiry(); !end.IsZero() && end.Sub(env.Now()) < ExpiryWarning {
-		env.Log.Warn("a certificate expires soon or has expired", "listener", l.Name(), "expires", end)
+	for _, f := range l.certificateFaults() {
+		env.Log.Warn(f.message, "listener", l.Name(), "reason", f.detail, "remedy", f.remedy)
 	}
 	s := l.state.Load()
 	if s.tls != nil && s.client != nil && !s.client.TLS.InsecureSkipVerify && len(Hosts(s.tls.Certificates[0].Leaf)) == 0 {
 		env.Log.Warn("other nodes of Ottla refuse a certificate that has only a common name: "+hostsRemedy, "listener", l.Name())
 	}
-	for _, err := range s.skipped {
+	for _, err := range s.trust.skipped {
 		env.Log.Warn("a certificate of the trust store is skipped", "listener", l.Name(), "error", err)
 	}
 	if v := s.bearer; v != nil && v.issuer == "" && !v.anyIssuer {
@@ -190,41 +198,44 @@ func (l *Listener) warn() {
 
 func (l *Listener) reload(cfg *config.Broker) {
 	if !l.state.Load().inputs.changed(cfg) {
+		l.refused.Store(nil)
 		return
 	}
 	next, err := l.load(cfg)
-	switch log := l.node.env.Log; {
-	case err == nil:
-		l.refused = ""
-		l.state.Store(next)
-		log.Info("security settings reloaded", "listener", l.Name())
-		l.warn()
-	case err.Error() != l.refused:
-		l.refused = err.Error()
-		log.Error("new security settings are refused; the old ones stay in force", "error", err)
+	if err != nil {
+		if last := l.refused.Swap(new(err.Error())); last == nil || *last != err.Error() {
+			l.node.env.Log.Error("new security settings are refused; the old ones stay in force", "error", l.named(err))
+		}
+		return
 	}
+	l.state.Store(next)
+	l.refused.Store(nil)
+	l.node.env.Log.Info("security settings reloaded", "listener", l.Name())
+	l.warn()
 }
+
+func (l *Listener) named(err error) error { return fmt.Errorf("listener %s: %w", l.Name(), err) }
 
 // load makes the state for a configuration.
 func (l *Listener) load(cfg *config.Broker) (*state, error) {
-	s := &state{early: new(users), inputs: &inputs{
+	s := &state{early: new(users), trust: new(store), inputs: &inputs{
 		node: l.node, config: cfg, prefix: "listener.name." + strings.ToLower(l.Name()) + ".",
 		values: map[string]string{}, files: map[string][sha256.Size]byte{},
 	}}
-	for _, step := range []func(*state) error{l.loadTLS, l.loadSASL, l.loadClient, l.checkUsable} {
+	for _, step := range []func(*state) error{l.loadTLS, l.loadSASL, l.loadClient, l.checkRenewal} {
 		err := step(s)
 		if s.inputs.unreadable != nil {
 			err = s.inputs.unreadable
 		}
 		if err != nil {
-			return nil, fmt.Errorf("listener %s: %w", l.Name(), err)
+			return nil, err
 		}
 	}
 	return s, nil
 }
 
 func (l *Listener) loadTLS(s *state) (err error) {
-	if !l.bound || !usesTLS(l.config.Protocol) {
+	if !usesTLS(l.config.Protocol) {
 		return nil
 	}
 	in := s.inputs
@@ -233,40 +244,30 @@ func (l *Listener) loadTLS(s *state) (err error) {
 		auth, _ := in.value(in.prefix, "ssl.client.auth")
 		settings = settings.with("ssl.client.auth", auth)
 	}
-	if s.rules, err = parseRules(settings("ssl.principal.mapping.rules")); err != nil {
+	if s.rules, err = parseRules(settings("ssl.principal.mapping.rules")); err != nil && l.bound {
 		return fmt.Errorf("ssl.principal.mapping.rules: %w", err)
 	}
-	var trust *store
-	if s.tls, trust, err = baseTLS(settings, in.readFile, l.node.env.Now); err != nil {
+	s.keyStore = cmp.Or(settings("ssl.keystore.location"), "ssl.keystore.key")
+	if s.base, s.trust, err = baseTLS(settings, in.readFile, l.node.env.Now); err != nil || !l.bound {
 		return err
 	}
-	s.skipped = trust.skipped
-	if err = forServer(s.tls, settings, trust); err != nil {
-		return err
-	}
-	if old := l.state.Load(); old != nil {
-		return checkSuccessors(settings, old.tls.Certificates, s.tls.Certificates)
-	}
-	return nil
+	s.tls = s.base.Clone()
+	return forServer(s.tls, settings, s.trust)
 }
 
-// checkUsable refuses a reload after which peers would refuse the node. If they refuse
-// it already, every change is allowed.
-func (l *Listener) checkUsable(s *state) error {
-	old, now := l.state.Load(), l.node.env.Now()
-	if old == nil || s.tls == nil {
-		return nil
+// ownTLS is the node's side of a connection to this listener of another node.
+func (l *Listener) ownTLS(s *state) *tls.Config {
+	c := forClient(s.base.Clone(), s.inputs.settings(""), s.trust)
+	c.GetClientCertificate = func(request *tls.CertificateRequestInfo) (*tls.Certificate, error) {
+		l.asked.Store(true)
+		for i := range c.Certificates {
+			if request.SupportsCertificate(&c.Certificates[i]) == nil {
+				return &c.Certificates[i], nil
+			}
+		}
+		return new(tls.Certificate), nil
 	}
-	if err := checkPeriods(s.tls.Certificates, now); err != nil && checkPeriods(old.tls.Certificates, now) == nil {
-		return err
-	}
-	if old.client == nil || s.client == nil || l.node.static.Standalone() {
-		return nil
-	}
-	if err := trustsItself(s.client.TLS); err != nil && trustsItself(old.client.TLS) == nil {
-		return fmt.Errorf("nodes with this trust store would refuse this key store; add a new authority first and remove the old one last: %w", err)
-	}
-	return nil
+	return c
 }
 
 func (l *Listener) loadSASL(s *state) error {
@@ -325,9 +326,7 @@ func (l *Listener) ownClient(s *state, key string) (c *Client, err error) {
 	in := s.inputs
 	c = &Client{env: l.node.env}
 	if usesTLS(l.config.Protocol) {
-		if c.TLS, err = clientTLS(in.settings(""), in.readFile, c.env.Now); err != nil {
-			return nil, err
-		}
+		c.TLS = l.ownTLS(s)
 	}
 	if !l.SASL() {
 		return c, nil

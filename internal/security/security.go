@@ -5,7 +5,7 @@
 //
 // Start reading at Node, then listener.go. The other files have one subject each:
 //
-//	TLS      tls.go stores.go jks.go pkcs8.go pkcs12*.go names.go authority.go
+//	TLS      tls.go renewal.go findings.go stores.go jks.go pkcs8.go pkcs12*.go names.go authority.go
 //	SASL     jaas.go plain.go scram.go users.go node_user.go incarnation.go oauth.go jwks.go
 //	GSSAPI   kerberos.go kerberos_names.go
 //	configs  settings.go secrets.go
@@ -55,6 +55,8 @@ type Env struct {
 	// Registered reports whether a broker or controller has this incarnation id in the
 	// metadata. A Client does not use it.
 	Registered func(incarnation metadata.UUID) bool
+	// HasPeers reports whether other nodes have joined a lone voter. It may be nil.
+	HasPeers func() bool
 }
 
 // Anonymous is the principal of a client that has not proved who it is.
@@ -99,6 +101,7 @@ type Node struct {
 
 	reloading xsync.Mutex
 	config    *config.Broker // of the last Reload
+	started   bool           // Reload has been given the altered configs
 }
 
 // New reads the keys and certificates of all listeners. An error is a
@@ -134,7 +137,7 @@ func New(cfg *config.Broker, env Env) (*Node, error) {
 	for _, l := range n.listeners {
 		s, err := l.load(cfg)
 		if err != nil {
-			return nil, &config.Error{Message: err.Error()}
+			return nil, &config.Error{Message: l.named(err).Error()}
 		}
 		l.state.Store(s)
 	}
@@ -195,15 +198,17 @@ func (n *Node) Check(cfg *config.Broker) error {
 	defer n.reloading.Unlock()
 	var errs []error
 	for _, l := range n.listeners {
-		_, err := l.load(cfg)
-		errs = append(errs, err)
+		if _, err := l.load(cfg); err != nil {
+			errs = append(errs, l.named(err))
+		}
 	}
 	return errors.Join(errs...)
 }
 
 // Reload puts changed settings and files in force for new connections. Open
 // connections stay. A listener whose new settings are invalid keeps its old ones,
-// and that is logged. With a nil cfg only the files are compared.
+// and Findings says so. With a nil cfg only the files are compared. The first call with
+// a cfg ends the node's start.
 func (n *Node) Reload(cfg *config.Broker) {
 	n.reloading.Lock()
 	defer n.reloading.Unlock()
@@ -213,6 +218,7 @@ func (n *Node) Reload(cfg *config.Broker) {
 	for _, l := range n.listeners {
 		l.reload(n.config)
 	}
+	n.started = n.started || cfg != nil
 }
 
 const (

@@ -25,6 +25,7 @@ type store struct {
 	forTrust              bool
 	password, keyPassword string
 
+	source       string // the key and the file of a trust store, for messages
 	keys         []crypto.Signer
 	certificates []*x509.Certificate
 	revoked      map[serial]bool
@@ -52,25 +53,39 @@ func loadKeyStore(s Settings, read readFile) ([]tls.Certificate, error) {
 	chains := make([]tls.Certificate, len(st.keys))
 	for i, key := range st.keys {
 		if chains[i] = st.chain(key); chains[i].Leaf == nil {
-			return nil, st.lacks(source + ": no certificate belongs to the private key")
+			return nil, st.lacks(source + ": no certificate belongs to the private key; replace key and certificate together")
 		}
 	}
 	return chains, nil
 }
 
-// addBesideKey reads NAME.crt for a file NAME.key without a certificate. A TLS secret of Kubernetes
-// has such a pair, and a config provider would not follow its renewal.
+// certificateFile returns the file that tools write beside a file with only a key, or "".
+func certificateFile(keyFile string) string {
+	if name, ok := strings.CutSuffix(keyFile, ".key"); ok { // Kubernetes, cert-manager
+		return name + ".crt"
+	}
+	if folder, ok := strings.CutSuffix(keyFile, "privkey.pem"); ok { // certbot
+		return folder + "fullchain.pem"
+	}
+	return ""
+}
+
+// addBesideKey reads the certificateFile of a store without a certificate. A config provider
+// could join the two files too, but would not follow their renewal.
 func (st *store) addBesideKey(location string, read readFile) error {
-	name, isKey := strings.CutSuffix(location, ".key")
-	if !isKey || len(st.certificates) > 0 {
+	if len(st.certificates) > 0 {
 		return nil
 	}
-	content, err := read(name + ".crt")
+	name := certificateFile(location)
+	if name == "" {
+		return st.lacks("a second file is read only for NAME.key (NAME.crt) and privkey.pem (fullchain.pem)")
+	}
+	content, err := read(name)
 	if err == nil {
 		err = st.parse(content)
 	}
 	if err != nil {
-		return fmt.Errorf("%s.crt cannot be used in its place: %w", name, err)
+		return fmt.Errorf("%s cannot be used in its place: %w", name, err)
 	}
 	return nil
 }
@@ -82,6 +97,7 @@ func loadTrustStore(s Settings, read readFile) (*store, error) {
 	if err == nil && source != "" && len(st.certificates) == 0 {
 		err = st.lacks(source + " has no certificate")
 	}
+	st.source = source
 	return st, err
 }
 
@@ -255,9 +271,7 @@ func (st *store) chain(key crypto.Signer) tls.Certificate {
 		c := left[i]
 		chain.Leaf, chain.Certificate = cmp.Or(chain.Leaf, c), append(chain.Certificate, c.Raw)
 		left = slices.DeleteFunc(left, c.Equal)
-		i = slices.IndexFunc(left, func(issuer *x509.Certificate) bool {
-			return bytes.Equal(issuer.RawSubject, c.RawIssuer) && c.CheckSignatureFrom(issuer) == nil
-		})
+		i = slices.IndexFunc(left, func(issuer *x509.Certificate) bool { return issuedBy(c, issuer) })
 	}
 	return chain
 }

@@ -87,7 +87,7 @@ func TestUnusableCertificatesAreNamed(t *testing.T) {
 	var ca, peer store
 	ca.parsePEM(oneLine("cert.pem"))
 	peer.parsePEM(oneLine("sha1.pem"))
-	_, err = verifyChain(&tls.Config{RootCAs: ca.pool(), Time: func() time.Time { return peer.certificates[0].NotBefore }}, peer.certificates)
+	_, err = verifyChain(peer.certificates, ca.pool(), peer.certificates[0].NotBefore, x509.ExtKeyUsageServerAuth)
 	if !strings.Contains(fmt.Sprint(err), `"CN=old" is signed with SHA-1`) {
 		t.Error(err)
 	}

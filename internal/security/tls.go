@@ -45,33 +45,37 @@ func forServer(c *tls.Config, s Settings, trust *store) error {
 	return nil
 }
 
-// clientTLS trusts the system's authorities if there is no trust store.
 func clientTLS(s Settings, read readFile, now func() time.Time) (*tls.Config, error) {
 	c, trust, err := baseTLS(s, read, now)
 	if err != nil {
 		return nil, err
 	}
+	return forClient(c, s, trust), nil
+}
+
+// forClient completes the result of baseTLS. It trusts the system's authorities if there is no trust store.
+func forClient(c *tls.Config, s Settings, trust *store) *tls.Config {
 	c.RootCAs = trust.pool()
 	c.VerifyConnection = func(s tls.ConnectionState) error { return trust.checkRevoked(s.VerifiedChains) }
 	if check := s("ssl.endpoint.identification.algorithm"); check != "" && check != "none" {
-		return c, nil
+		return c
 	}
 	// crypto/tls checks both the name and the chain, or neither.
 	c.InsecureSkipVerify = true
 	c.VerifyConnection = func(s tls.ConnectionState) error {
-		chains, err := verifyChain(c, s.PeerCertificates)
+		chains, err := verifyChain(s.PeerCertificates, c.RootCAs, c.Time(), x509.ExtKeyUsageServerAuth)
 		if err != nil {
 			return err
 		}
 		return trust.checkRevoked(chains)
 	}
-	return c, nil
+	return c
 }
 
-// verifyChain verifies the certificates of a server, but not its name.
-func verifyChain(c *tls.Config, chain []*x509.Certificate) ([][]*x509.Certificate, error) {
+// verifyChain verifies the certificates of a peer, but not its name.
+func verifyChain(chain []*x509.Certificate, roots *x509.CertPool, now time.Time, usage x509.ExtKeyUsage) ([][]*x509.Certificate, error) {
 	sent := store{certificates: chain[1:]}
-	chains, err := chain[0].Verify(x509.VerifyOptions{Roots: c.RootCAs, Intermediates: sent.pool(), CurrentTime: c.Time()})
+	chains, err := chain[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: sent.pool(), CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{usage}})
 	if err != nil {
 		return nil, explainChain(err, chain)
 	}
@@ -106,24 +110,6 @@ func explainChain(err error, chain []*x509.Certificate) error {
 	return err
 }
 
-// trustsItself verifies the first key of a node by the node's own trust store.
-func trustsItself(c *tls.Config) error {
-	chain, err := x509.ParseCertificates(slices.Concat(c.Certificates[0].Certificate...))
-	if err == nil {
-		_, err = verifyChain(c, chain)
-	}
-	return err
-}
-
-func checkPeriods(chains []tls.Certificate, now time.Time) error {
-	for _, c := range chains {
-		if now.Before(c.Leaf.NotBefore) || now.After(c.Leaf.NotAfter) {
-			return fmt.Errorf("the certificate of %s is valid only from %s to %s", c.Leaf.Subject, c.Leaf.NotBefore.Format(time.RFC3339), c.Leaf.NotAfter.Format(time.RFC3339))
-		}
-	}
-	return nil
-}
-
 // chooseVersions applies ssl.enabled.protocols and ssl.cipher.suites. Old versions
 // and weak or unknown suites are left out, which only allows less.
 func chooseVersions(c *tls.Config, s Settings) error {
@@ -153,26 +139,6 @@ func chooseVersions(c *tls.Config, s Settings) error {
 		c.MinVersion = tls.VersionTLS13
 	case !v13:
 		c.MaxVersion = tls.VersionTLS12
-	}
-	return nil
-}
-
-// checkSuccessors refuses new certificates that would change the node's principal
-// or lock out clients (KIP-978).
-func checkSuccessors(s Settings, old, next []tls.Certificate) error {
-	var subjects, hosts []string
-	for _, c := range next {
-		subjects, hosts = append(subjects, c.Leaf.Subject.String()), append(hosts, Hosts(c.Leaf)...)
-	}
-	for _, c := range old {
-		if !slices.Contains(subjects, c.Leaf.Subject.String()) && !s.enabled("ssl.allow.dn.changes") {
-			return fmt.Errorf("the new key store has no certificate of %s; see ssl.allow.dn.changes", c.Leaf.Subject)
-		}
-		for _, host := range Hosts(c.Leaf) {
-			if !slices.Contains(hosts, host) && !s.enabled("ssl.allow.san.changes") {
-				return fmt.Errorf("the new certificate is not valid for %s; see ssl.allow.san.changes", host)
-			}
-		}
 	}
 	return nil
 }
