@@ -67,7 +67,7 @@ func (n *Node) moveBootstrap(context.Context) error {
 // eligible to lead.
 func (n *Node) bootstrap(ctx context.Context) (err error) {
 	if n.static.Standalone() {
-		return nil
+		return n.awaitEmptyPeers(ctx)
 	}
 	if n.static.ControllerRole {
 		n.server.Serve(n.static.ControllerListenerNames...)

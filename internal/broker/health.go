@@ -53,9 +53,7 @@ func (n *Node) MayStop(ctx context.Context) error { return n.stopReport(ctx).Err
 func (n *Node) stopReport(ctx context.Context) health.Report {
 	s := &n.stopChecks
 	if s.founding.Load() {
-		return health.Report{Warnings: []health.Finding{{
-			Code: health.FirstStart, Node: new(n.static.NodeID), Message: "this node is empty and waits for the first start of the cluster",
-		}}}
+		return health.Report{Warnings: []health.Finding{n.firstStart()}}
 	}
 	if err := n.Ready(); err != nil {
 		return health.Unknown(err)

@@ -14,6 +14,10 @@ var quorumKeys = []Key{
 		"Addresses host:port of controllers, used if controller.quorum.voters is not set. At the first start "+
 			"they become the voters.",
 		serverList, used),
+	key(BootstrapPeers, List, "",
+		"Addresses host:port of the HTTP listeners of the brokers, for a cluster with one voter. A name stands for all its "+
+			"addresses. If that voter has no metadata, it founds a cluster only when they all say that they are empty.",
+		serverList, used),
 	key("controller.quorum.auto.join.enable", Boolean, "false",
 		"Whether a controller that is no voter adds itself when it starts. It replaces a voter with its node id. "+
 			"If the key is not set, a controller does so if it is among the configured controllers, or if its node id is a voter.",

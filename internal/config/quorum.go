@@ -70,6 +70,12 @@ func (b *Broker) checkRoles() *Error {
 	return nil
 }
 
+// BootstrapPeers is the key that names the nodes that a lone voter asks before it founds a cluster.
+const BootstrapPeers = "ottla.bootstrap.peers"
+
+// BootstrapPeers returns the entries of that key, each host:port.
+func (b *Broker) BootstrapPeers() []string { return b.values.list(BootstrapPeers) }
+
 // MayExpectPeers tells whether the node is a controller that was given addresses, unlike one
 // that runs on a laptop or in a test.
 func (b *Broker) MayExpectPeers() bool {
