@@ -15,6 +15,7 @@ import (
 	"context"
 	"net/http"
 	"net/netip"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -149,7 +150,7 @@ func New(o Options) http.Handler {
 	return origins.Handler(http.MaxBytesHandler(protect(mux), maxFormBytes))
 }
 
-// protect sets the headers that tell a browser what a page may do.
+// protect sets the headers that tell a browser what a page may do, and checks the path prefix.
 func protect(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		h := w.Header()
@@ -157,7 +158,9 @@ func protect(next http.Handler) http.Handler {
 		h.Set("X-Content-Type-Options", "nosniff")
 		h.Set("Referrer-Policy", "same-origin")
 		h.Set("Cache-Control", "no-store")
-		next.ServeHTTP(w, r)
+		if acceptPrefix(w, r) {
+			next.ServeHTTP(w, r)
+		}
 	})
 }
 
@@ -172,6 +175,8 @@ type visit struct {
 	// name is the topic, group, broker or subject that the request is about.
 	name string
 	page page
+	// eventMu guards w after startEvents.
+	eventMu sync.Mutex
 }
 
 // visit calls serve for a user who is logged in, and shows the login otherwise.
@@ -204,7 +209,7 @@ func (v *visit) show(section string, fill func(*visit)) {
 	}
 	fill(v)
 	v.page.Pause = pauseAfter(time.Since(began)-v.page.waited, minPause)
-	v.page.send(v.w)
+	v.page.send(v.w, v.r)
 }
 
 // pauseAfter returns how long to wait before work is repeated: a hundred times what it

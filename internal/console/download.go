@@ -19,7 +19,7 @@ import (
 
 const (
 	downloadMessages = 100_000
-	// downloadTime is the limit of each of the two readings.
+	// downloadTime is the limit of each reading.
 	downloadTime = time.Minute
 )
 
@@ -38,8 +38,11 @@ type download struct {
 	query     *search
 	file      downloadFile
 	extension string
+	// With needsLength, trial is a second file that counts the bytes of body in a further reading.
+	trial downloadFile
+	body  sizedBody
 
-	// chosen has the records that are still to be written, and ranges their bounds.
+	// chosen has the records that are to be written, and ranges their bounds.
 	chosen  map[place]fetch.Outcome
 	ranges  offsetRanges
 	topicID [16]byte
@@ -55,7 +58,7 @@ type place struct {
 
 func (v *visit) download() {
 	d := &download{visit: v, chosen: map[place]fetch.Outcome{}, ranges: offsetRanges{}}
-	if err := d.parse(v.w); err != nil {
+	if err := d.parse(); err != nil {
 		http.Error(v.w, client.Explain(err), http.StatusBadRequest)
 		return
 	}
@@ -74,10 +77,11 @@ func (v *visit) download() {
 	}
 }
 
-func (d *download) parse(out io.Writer) (err error) {
+func (d *download) parse() (err error) {
 	if d.query, err = d.search(); err != nil {
 		return err
 	}
+	var newFile func(io.Writer) downloadFile
 	switch format, table := d.r.Form.Get("format"), d.r.Form.Get("table"); {
 	case d.query.backward:
 		return errors.New("a download reads forward: give after, not before")
@@ -86,11 +90,20 @@ func (d *download) parse(out io.Writer) (err error) {
 		if err != nil {
 			return fmt.Errorf("table: %w", err)
 		}
-		d.extension, d.file = string(t), newTableFile(out, t, d.cluster.Registry, d.query.decoder)
+		d.extension = string(t)
+		newFile = func(out io.Writer) downloadFile { return newTableFile(out, t, d.cluster.Registry, d.query.decoder) }
 	case format == "csv":
-		d.extension, d.file = "csv", newCSVFile(out, d.query.decoder)
+		d.extension = "csv"
+		newFile = func(out io.Writer) downloadFile { return newCSVFile(out, d.query.decoder) }
 	default:
-		d.extension, d.file = "ndjson", ndjsonFile{out, d.query.decoder.standard(d.cluster.Registry)}
+		d.extension = "ndjson"
+		newFile = func(out io.Writer) downloadFile { return ndjsonFile{out, d.query.decoder.standard(d.cluster.Registry)} }
+	}
+	if needsLength(d.r, d.extension) {
+		d.body.out = d.w
+		d.file, d.trial = newFile(&d.body), newFile(&d.body.left)
+	} else {
+		d.file = newFile(d.w)
 	}
 	return nil
 }
@@ -126,7 +139,7 @@ func (d *download) choose(cl *kgo.Client) error {
 		return d.offer(ctx, r, outcome)
 	})
 	for p, r := range d.ranges {
-		r.Epoch = planned[p].Epoch // so the second reading notices if other records have taken these offsets
+		r.Epoch = planned[p].Epoch // so a later reading notices if other records have taken these offsets
 	}
 	if ctx.Err() != nil {
 		return errors.New("the search takes more than a minute: choose fewer offsets or partitions, or use ottla topic export, which has no limit")
@@ -140,6 +153,11 @@ func (d *download) choose(cl *kgo.Client) error {
 var errDownloadFull = errors.New("the download is full")
 
 func (d *download) offer(ctx context.Context, r *kgo.Record, outcome fetch.Outcome) error {
+	if d.trial != nil {
+		if _, err := d.trial.plan(ctx, r, outcome); err != nil {
+			return err
+		}
+	}
 	switch wanted, err := d.file.plan(ctx, r, outcome); {
 	case err != nil:
 		return err
@@ -174,29 +192,46 @@ func (d *download) fileName() string {
 	return name + "." + d.extension
 }
 
-// send is the second reading.
 func (d *download) send() error {
-	ctx, cancel := context.WithTimeout(d.ctx, downloadTime)
-	defer cancel()
+	if d.trial != nil {
+		if err := d.fill(d.trial); err != nil {
+			return err
+		}
+		d.w.Header().Set("Content-Length", count(int64(d.body.left)))
+	}
 	d.sending = true
 	d.w.Header().Set("Content-Type", "application/octet-stream")
 	d.w.Header().Set("Content-Disposition", "attachment; filename="+d.fileName())
-	err := d.readRanges(ctx, d.ranges, func(r *kgo.Record) error {
+	if err := d.fill(d.file); err != nil || d.trial == nil {
+		return err
+	}
+	return d.body.close()
+}
+
+// fill reads the chosen records again, and writes them to a file.
+func (d *download) fill(file downloadFile) error {
+	ctx, cancel := context.WithTimeout(d.ctx, downloadTime)
+	defer cancel()
+	left, ranges := maps.Clone(d.chosen), offsetRanges{}
+	for p, r := range d.ranges {
+		ranges[p] = new(*r) // the reader advances it
+	}
+	err := d.readRanges(ctx, ranges, func(r *kgo.Record) error {
 		at := place{r.Partition, r.Offset}
-		outcome, chosen := d.chosen[at]
+		outcome, chosen := left[at]
 		if !chosen {
 			return nil
 		}
-		delete(d.chosen, at)
-		return d.file.write(ctx, r, outcome)
+		delete(left, at)
+		return file.write(ctx, r, outcome)
 	})
 	if err != nil {
 		return err
 	}
-	if len(d.chosen) > 0 {
+	if len(left) > 0 {
 		return errors.New("records were deleted meanwhile")
 	}
-	return d.file.close()
+	return file.close()
 }
 
 // readRanges uses a client of its own, which has fetched nothing ahead. The end of ctx is an error.

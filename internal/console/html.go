@@ -12,7 +12,8 @@ import (
 
 // This file turns a page into HTML. The library escapes every text and attribute.
 // Every URL begins with Path or has passed security.SSO.ParseURL, and no page has inline
-// scripts or styles. So there is no other context to escape for.
+// scripts or styles. So there is no other context to escape for. An attribute with a URL
+// must be one of urlAttributes.
 //
 // Rejected: html/template. It calls methods by name, so the linker keeps every
 // exported method of the program. Console and registry then add 9.1 MB to it, not 4.8.

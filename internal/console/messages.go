@@ -3,10 +3,8 @@ package console
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"net/http"
 	"strconv"
 	"strings"
 	"time"
@@ -32,8 +30,6 @@ const (
 	tailBytes                = 4 << 20
 	tailFilterTime           = 20 * time.Millisecond
 	minTailRest, maxTailRest = time.Second, 4 * time.Second
-	// tailWriteTime is how long a browser may take to accept an event.
-	tailWriteTime = 30 * time.Second
 )
 
 // search is what the form of the messages page asks for.
@@ -169,7 +165,8 @@ func (s *search) plan(ctx context.Context, cl *kgo.Client, topic string) (offset
 // tail sends new messages as server-sent events. The data of an event is a JSON
 // string: the HTML of a row, or the text of a status.
 func (v *visit) tail() {
-	v.w.Header().Set("Content-Type", "text/event-stream")
+	stop := v.startEvents()
+	defer stop()
 	s, err := v.search()
 	for status, rest := "Live", minTailRest; err == nil && v.ctx.Err() == nil; rest = min(2*rest, maxTailRest) {
 		s.span, s.cursor = client.Span{From: client.AtEnd}, ""
@@ -209,23 +206,10 @@ func (v *visit) follow(s *search) (filtered time.Duration, _ error) {
 		if matches {
 			rows++
 			m.noteTransaction(r)
-			var html strings.Builder
-			failure = errors.Join(m.shortened().html().Render(&html), v.event("row", html.String()))
+			html, err := render(v.r, m.shortened().html())
+			failure = errors.Join(err, v.event("row", string(html)))
 		}
 		return failure == nil && rows < tailRows && size < tailBytes && filtered < tailFilterTime
 	})
 	return filtered, cmp.Or(err, failure)
-}
-
-func (v *visit) event(name, text string) error {
-	if v.ended != nil && v.ended() {
-		return errors.New("the session has ended")
-	}
-	control := http.NewResponseController(v.w)
-	data, err := json.Marshal(text)
-	if err = cmp.Or(err, control.SetWriteDeadline(time.Now().Add(tailWriteTime))); err != nil {
-		return err
-	}
-	fmt.Fprintf(v.w, "event: %s\ndata: %s\n\n", name, data)
-	return cmp.Or(control.Flush(), control.SetWriteDeadline(time.Time{}))
 }

@@ -1,7 +1,6 @@
 package console
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/json"
 	"fmt"
@@ -84,15 +83,15 @@ type fact struct {
 	Value cell
 }
 
-func (p *page) send(w http.ResponseWriter) {
-	var html bytes.Buffer
-	if err := p.html().Render(&html); err != nil {
+func (p *page) send(w http.ResponseWriter, r *http.Request) {
+	html, err := render(r, p.html())
+	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
 	}
 	w.Header().Set("Content-Type", "text/html; charset=utf-8")
 	w.WriteHeader(p.status)
-	_, _ = html.WriteTo(w) // it fails if the browser has gone
+	_, _ = w.Write(html) // it fails if the browser has gone
 }
 
 // add adds a panel with blocks, and with err if there is one.

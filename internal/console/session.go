@@ -123,7 +123,7 @@ func (c *console) login(w http.ResponseWriter, r *http.Request) {
 	stamp := c.Stamp(name) // first: the password may change during the login
 	who, err := c.Login(r.Context(), addrOf(r), name, r.PostFormValue("secret"))
 	if err != nil {
-		c.showLogin(w, "The user, password or token is not valid. After several attempts, wait a minute.", next) // the reason would tell which users exist
+		c.showLogin(w, r, "The user, password or token is not valid. After several attempts, wait a minute.", next) // the reason would tell which users exist
 		return
 	}
 	expires := who.Expires
@@ -131,7 +131,7 @@ func (c *console) login(w http.ResponseWriter, r *http.Request) {
 		expires = latest
 	}
 	setCookie(w, r, c.sessions.open(session{who.Principal, who.Groups, expires, name, stamp}), 0)
-	http.Redirect(w, r, ownPage(next), http.StatusSeeOther)
+	redirect(w, r, ownPage(next))
 }
 
 // ownPage returns url if it is a page of the console, and the first page if not.
@@ -148,7 +148,7 @@ func ownPage(url string) string {
 func (c *console) logout(w http.ResponseWriter, r *http.Request) {
 	c.closeSession(w, r)
 	if c.SSO == nil || !c.logoutPerson(w, r) {
-		http.Redirect(w, r, Path, http.StatusSeeOther)
+		redirect(w, r, Path)
 	}
 }
 
@@ -164,7 +164,7 @@ func (c *console) closeSession(w http.ResponseWriter, r *http.Request) {
 func setCookie(w http.ResponseWriter, r *http.Request, value string, maxAge int) {
 	secure := r.TLS != nil || strings.HasPrefix(r.Header.Get("Origin"), "https://") // a proxy may end TLS
 	http.SetCookie(w, &http.Cookie{
-		Name: cookieName, Value: value, Path: Path, MaxAge: maxAge,
+		Name: cookieName, Value: value, Path: prefixOf(r) + Path, MaxAge: maxAge,
 		HttpOnly: true, Secure: secure, SameSite: http.SameSiteStrictMode,
 	})
 }
@@ -181,11 +181,11 @@ func (c *console) askForLogin(w http.ResponseWriter, r *http.Request, cause erro
 	default:
 		leaveFor(w, c.beginURL(next))
 	}
-	c.showLogin(w, failure, next)
+	c.showLogin(w, r, failure, next)
 }
 
 // showLogin asks for a login, which leads on to the URL next.
-func (c *console) showLogin(w http.ResponseWriter, failure, next string) {
+func (c *console) showLogin(w http.ResponseWriter, r *http.Request, failure, next string) {
 	login := &form{URL: Path + "login", Method: http.MethodPost, Button: "Log in", Fields: []field{
 		{Name: "user", Label: "User", Hint: "empty for a token"},
 		{Name: "secret", Label: "Password or bearer token", Type: password, Required: true},
@@ -200,5 +200,5 @@ func (c *console) showLogin(w http.ResponseWriter, failure, next string) {
 		login = nil
 	}
 	p.Panels = []*panel{{Error: failure, Form: login}}
-	p.send(w)
+	p.send(w, r)
 }

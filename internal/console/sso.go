@@ -22,7 +22,7 @@ const (
 func (c *console) routeSSO(mux *http.ServeMux, origins *http.CrossOriginProtection) {
 	c.people = sso.NewSessions(*c.SSO, Path, callbackPath)
 	// A proxy may replace the Host header.
-	_ = origins.AddTrustedOrigin(c.people.URL("")) // it has only scheme and host
+	_ = origins.AddTrustedOrigin(c.SSO.Settings.Origin.String()) // it has only scheme and host
 	mux.HandleFunc("GET "+beginPath, c.beginSSO)
 	mux.HandleFunc("GET "+callbackPath, c.finishSSO)
 	mux.HandleFunc("POST "+renewPath, c.renewSSO)
@@ -56,7 +56,7 @@ func (c *console) beginSSO(w http.ResponseWriter, r *http.Request) {
 	next := ownPage(r.URL.Query().Get("next"))
 	address, err := c.people.Begin(w, r, next)
 	if err != nil {
-		c.showLogin(w, ssoFailure(err), next)
+		c.showLogin(w, r, ssoFailure(err), next)
 		return
 	}
 	http.Redirect(w, r, address, http.StatusSeeOther)
@@ -65,11 +65,11 @@ func (c *console) beginSSO(w http.ResponseWriter, r *http.Request) {
 func (c *console) finishSSO(w http.ResponseWriter, r *http.Request) {
 	next, err := c.people.Finish(w, r)
 	if err != nil {
-		c.showLogin(w, ssoFailure(err), next)
+		c.showLogin(w, r, ssoFailure(err), next)
 		return
 	}
 	c.closeSession(w, r) // it would win
-	http.Redirect(w, r, ownPage(next), http.StatusSeeOther)
+	redirect(w, r, ownPage(next))
 }
 
 // renewSSO answers with the milliseconds after which console.js asks again.
@@ -97,7 +97,7 @@ func (c *console) logoutPerson(w http.ResponseWriter, r *http.Request) bool {
 		leaveFor(w, address)
 	}
 	p := page{Title: "Logged out", Panels: []*panel{box}, status: http.StatusOK}
-	p.send(w)
+	p.send(w, r)
 	return true
 }
 

@@ -21,6 +21,8 @@ import (
 type cookies struct {
 	keys   []cipher.AEAD
 	secure bool
+	// path keeps the cookies from other consoles and applications on the same host.
+	path string
 }
 
 // A browser takes 4096 bytes a cookie, and the HTTP listener 16 KiB of headers.
@@ -33,10 +35,10 @@ var errTooLarge = errors.New("the login is too large for a browser's cookies: le
 
 // newCookies derives the keys. So no other console takes the cookies, even if it has the same secret.
 func newCookies(s *security.SSO) cookies {
-	c := cookies{secure: s.Origin.Scheme == "https"}
+	c := cookies{secure: s.Origin.Scheme == "https", path: s.PathPrefix + "/"}
 	for _, secret := range s.CookieKeys {
 		key := hmac.New(sha256.New, []byte(secret))
-		fmt.Fprintf(key, "ottla cookies 1 %q %q %q", s.Issuer, s.ClientID, s.Origin)
+		fmt.Fprintf(key, "ottla cookies 1 %q %q %q", s.Issuer, s.ClientID, s.BaseURL())
 		block, _ := aes.NewCipher(key.Sum(nil))        // the key has 32 bytes
 		aead, _ := cipher.NewGCMWithRandomNonce(block) // the block is AES
 		c.keys = append(c.keys, aead)
@@ -91,15 +93,18 @@ func (c cookies) write(w http.ResponseWriter, r *http.Request, name, text string
 
 // set uses Lax, because the browser comes back from the provider's site.
 func (c cookies) set(w http.ResponseWriter, name, value string, maxAge int) {
-	http.SetCookie(w, &http.Cookie{Name: name, Value: value, Path: "/", MaxAge: maxAge, HttpOnly: true, Secure: c.secure, SameSite: http.SameSiteLaxMode})
+	http.SetCookie(w, &http.Cookie{Name: name, Value: value, Path: c.path, MaxAge: maxAge, HttpOnly: true, Secure: c.secure, SameSite: http.SameSiteLaxMode})
 }
 
 func (c cookies) partName(name string, i int) string { return c.prefixed(name) + "_" + strconv.Itoa(i) }
 
-// prefixed keeps other hosts of the domain from setting a cookie.
+// prefixed keeps other hosts of the domain from setting a cookie. Browsers offer that only for the path /.
 func (c cookies) prefixed(name string) string {
-	if c.secure {
+	switch {
+	case !c.secure:
+		return name
+	case c.path == "/":
 		return "__Host-" + name
 	}
-	return name
+	return "__Secure-" + name
 }

@@ -84,7 +84,7 @@ func NewSessions(o Options, home, callback string) *Sessions {
 }
 
 // URL returns the address of a path for browsers. No header of a request has a part in it.
-func (s *Sessions) URL(path string) string { return s.Settings.Origin.String() + path }
+func (s *Sessions) URL(path string) string { return s.Settings.BaseURL() + path }
 
 // Current returns the session of a request. It renews one in the last quarter of its life.
 func (s *Sessions) Current(w http.ResponseWriter, r *http.Request) (Session, error) {

@@ -299,6 +299,20 @@ func TestCookieKeys(t *testing.T) {
 	s.expect(s.node(config.SSOConsoleURL, "https://staging.test"), s.request(nil), ErrNoSession)
 }
 
+func TestCookiesStayBelowThePathPrefix(t *testing.T) {
+	s := newSite(t)
+	for _, path := range []string{"/kafka", "/kafka/", "/kafka/console/"} {
+		w := httptest.NewRecorder()
+		address, err := s.node(config.SSOConsoleURL, origin+path).Begin(w, s.request(nil), "")
+		s.check(err)
+		c, err := http.ParseSetCookie(w.Header().Get("Set-Cookie"))
+		s.check(err)
+		if c.Path != "/kafka/" || !strings.HasPrefix(c.Name, "__Secure-") || !strings.Contains(address, url.QueryEscape(origin+"/kafka/back")) {
+			t.Errorf("%s: the cookie %s for %s, and the address %s", path, c.Name, c.Path, address)
+		}
+	}
+}
+
 func TestAttemptsOfTabsAreKeptWithinALimit(t *testing.T) {
 	s := newSite(t)
 	for range 20 {

@@ -92,6 +92,7 @@ func (v *nodeView) mount(log *slog.Logger) {
 		o.SSO = &sso.Options{Settings: logins.SSO, GroupsOf: logins.GroupsOf, Log: log}
 	}
 	v.node.Mount(console.Path, console.New(o), v.history.start())
+	v.node.Mount(console.BarePath, console.Home(), func() {})
 	v.node.Mount("GET /{$}", browsersToConsole(v.node.Root), func() {})
 }
 
@@ -172,7 +173,7 @@ func (v *nodeView) Log(u console.User) (string, error) {
 func browsersToConsole(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasPrefix(r.Header.Get("Accept"), "text/html,application/xhtml") {
-			http.Redirect(w, r, console.Path, http.StatusFound)
+			console.Home().ServeHTTP(w, r)
 			return
 		}
 		next.ServeHTTP(w, r)

@@ -1,0 +1,60 @@
+package console
+
+import (
+	"errors"
+	"io"
+	"net/http"
+
+	"ottla/internal/files"
+)
+
+// needsLength reports whether only a Content-Length can show that a download was cut. HTTP/1.0,
+// which nginx speaks by default, has no chunks, so a closed connection is the regular end.
+//
+// The size of a Parquet file depends on the order in which partitions arrive. But it ends with
+// its metadata, so no program opens a part of it.
+//
+// Rejected: a temporary file. It could fill the disk of a broker.
+func needsLength(r *http.Request, extension string) bool {
+	return !r.ProtoAtLeast(1, 1) && extension != string(files.Parquet)
+}
+
+// byteCount is a writer that only counts.
+type byteCount int64
+
+func (c *byteCount) Write(p []byte) (int, error) {
+	*c += byteCount(len(p))
+	return len(p), nil
+}
+
+// sizedBody withholds its last byte until close. So a file that turns out longer than it was
+// measured does not look whole.
+type sizedBody struct {
+	out  io.Writer
+	left byteCount
+	last []byte
+}
+
+var errLengthChanged = errors.New("the size of the download has changed")
+
+func (b *sizedBody) Write(p []byte) (int, error) {
+	n := len(p)
+	switch b.left -= byteCount(n); {
+	case b.left < 0:
+		return 0, errLengthChanged
+	case b.left == 0 && n > 0:
+		p, b.last = p[:n-1], []byte{p[n-1]}
+	}
+	if written, err := b.out.Write(p); err != nil {
+		return written, err
+	}
+	return n, nil
+}
+
+func (b *sizedBody) close() error {
+	if b.left != 0 {
+		return errLengthChanged
+	}
+	_, err := b.out.Write(b.last)
+	return err
+}
