@@ -120,7 +120,7 @@ peers-short: ## install only the peers that check uses
 	scripts/peers.sh short
 
 interop-short: peers-short ## one short pass with every client and with Apache Kafka
-	$(INTEROP) -run '^Test(Clients|KcatQueries|KafkaReadsFiles|GroupAdminClient|Tutorial)$$' .
+	$(INTEROP) -run '^Test(Clients|HTTPS|KcatQueries|KafkaReadsFiles|GroupAdminClient|Tutorial)$$' .
 	$(INTEROP) ./differential -timed=false
 	$(INTEROP) ./examples
 

@@ -47,14 +47,14 @@ func freeAddr(t *testing.T) string {
 	return fmt.Sprint("127.0.0.1:", port)
 }
 
-func startSecured(t *testing.T) *securedNode {
+func startSecured(t *testing.T, set ...string) *securedNode {
 	s := &securedNode{dir: t.TempDir(), ssl: freeAddr(t), sasl: freeAddr(t), ca: securitytest.NewAuthority(), idp: securitytest.NewProvider()}
 	provider := httptest.NewServer(s.idp)
 	t.Cleanup(provider.Close)
 	s.tokenURL = provider.URL
 	javaCertificate, _ := os.ReadFile("../internal/security/testdata/cert.pem")
 	s.file(t, "ca.pem", s.ca.TrustStore())
-	s.Broker = target.Start(t, target.Options{Kind: target.Ottla, HTTP: true, Listeners: []string{"SSL://" + s.ssl, "SASL_SSL://" + s.sasl}, Set: append([]string{
+	s.Broker = target.Start(t, target.Options{Kind: target.Ottla, HTTP: true, Listeners: []string{"SSL://" + s.ssl, "SASL_SSL://" + s.sasl}, Set: slices.Concat([]string{
 		"ssl.keystore.location=" + s.file(t, "node.pem", s.ca.KeyStore("node", 99, "127.0.0.1")), "ssl.client.auth=required",
 		"ssl.truststore.location=" + s.file(t, "trust.pem", s.ca.TrustStore(), string(javaCertificate)), `ssl.principal.mapping.rules=RULE:.*DC=com/alice/,RULE:CN=(.*)/$1/`,
 		"sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256,SCRAM-SHA-512,OAUTHBEARER", "sasl.oauthbearer.jwks.endpoint.url=" + provider.URL,
@@ -63,7 +63,7 @@ func startSecured(t *testing.T) *securedNode {
 		"ottla.bootstrap.scram=SCRAM-SHA-256=[name=alice,password=hush-alice],SCRAM-SHA-512=[name=alice,password=hush-alice],SCRAM-SHA-256=[name=auditor,password=hush-auditor]",
 		"ottla.audit.topic=audit",
 		"delegation.token.secret.key=hush", "group.initial.rebalance.delay.ms=0", "offsets.topic.num.partitions=1", "transaction.state.log.num.partitions=1",
-	}, guarded...)})
+	}, guarded, set)})
 	withAdmin(t, s.Addr, func(ctx context.Context, admin *kadm.Client) error {
 		if _, err := admin.CreateTopic(ctx, 1, 1, nil, "alice"); err != nil {
 			return err
