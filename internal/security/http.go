@@ -4,15 +4,14 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
-	"maps"
+	"fmt"
 	"net/http"
 	"net/netip"
 	"slices"
 	"strings"
-	"sync"
-	"time"
+	"sync/atomic"
 
-	"ottla/internal/xsync"
+	"ottla/internal/logs"
 )
 
 // httpListener is the name of the HTTP listener in keys: listener.name.http.ssl.….
@@ -52,22 +51,55 @@ func (n *Node) Authenticate(r *http.Request) (Identity, error) {
 		return n.Login(r.Context(), peer.Addr(), "", token)
 	}
 	if n.https != nil && r.TLS != nil && len(r.TLS.VerifiedChains) > 0 {
-		return n.https.Peer(*r.TLS)
+		who, err := n.https.Peer(*r.TLS)
+		if err != nil {
+			n.HTTPLoginFailed(peer.Addr(), "TLS", err)
+		}
+		return who, err
 	}
 	return Identity{}, ErrNoCredentials
 }
 
 // Login checks the password of a SCRAM user, or of a PLAIN user of a listener for
 // clients. If user is empty, secret is a bearer token. It is cheap to repeat a
-// successful login. The error is for the log.
+// login. Failures are limited, logged and counted.
 func (n *Node) Login(ctx context.Context, peer netip.Addr, user, secret string) (Identity, error) {
+	who, err := n.limitedLogin(ctx, peer.Unmap(), user, secret)
+	switch {
+	case err == nil:
+	case user == "":
+		n.HTTPLoginFailed(peer, "token", err)
+	case errors.Is(err, ErrTooManyLogins):
+		n.HTTPLoginFailed(peer, "password", fmt.Errorf("%w: %.100q", err, user))
+	default:
+		n.HTTPLoginFailed(peer, "password", err)
+	}
+	return who, err
+}
+
+// HTTPLoginFailed logs and counts a failed login. The log limits the lines of each method.
+func (n *Node) HTTPLoginFailed(peer netip.Addr, method string, err error) {
+	n.FailedHTTPLogins().Add(1)
+	n.env.Log.Warn("a login over HTTP was refused", "listener", httpListener, "peer", peer.Unmap().String(),
+		"reason", logs.Reason{Kind: method, Text: method + " authentication failed: " + Explain(err).Error()})
+}
+
+// FailedHTTPLogins returns the counter of HTTPLoginFailed. With ottla.http.tls it is that of a Listener.
+func (n *Node) FailedHTTPLogins() *atomic.Int64 {
+	if n.https != nil {
+		return &n.https.FailedLogins
+	}
+	return &n.logins.failed
+}
+
+func (n *Node) limitedLogin(ctx context.Context, peer netip.Addr, user, secret string) (Identity, error) {
 	if user != "" {
 		// One password of an origin at a time, also against the cache. Otherwise
 		// concurrent guesses would all pass the limit.
 		defer n.logins.takeTurn(Origin(peer))()
 	}
-	key := loginKey{n.Stamp(user), user, string(scram256.mac([]byte(n.logins.salt), secret))}
-	if who, err := n.logins.find(n.env.Now(), peer, key); err != nil || who.Principal != "" {
+	a := n.logins.newAttempt(peer, user, n.Stamp(user), secret)
+	if who, err := n.logins.find(n.env.Now(), a, int(n.static.HTTP.LoginFailures)); err != nil || who.Principal != "" {
 		return who, err
 	}
 	if user != "" {
@@ -75,7 +107,7 @@ func (n *Node) Login(ctx context.Context, peer netip.Addr, user, secret string) 
 		defer n.logins.deriving.Unlock()
 	}
 	who, err := n.login(ctx, n.users.Load(), user, secret)
-	n.logins.add(peer, key, who)
+	n.logins.add(a, who)
 	return who, err
 }
 
@@ -107,103 +139,4 @@ func Origin(peer netip.Addr) netip.Addr {
 		return netip.PrefixFrom(peer, 64).Masked().Addr()
 	}
 	return peer
-}
-
-// recentLogins has the accepted credentials, and the failures of the current minute.
-// HTTP clients log in with each request, and a password costs milliseconds.
-type recentLogins struct {
-	salt string
-	// deriving is held while a password is hashed, so guesses take one processor at most.
-	deriving xsync.Mutex
-
-	mu       sync.Mutex
-	turns    map[netip.Addr]*turn // by origin
-	since    time.Time
-	accepted map[loginKey]Identity
-	failures map[netip.Addr]int
-	byOrigin map[netip.Addr]int // failures
-}
-
-// turn is the lock of an origin. It exists while requests hold it or wait for it.
-type turn struct {
-	xsync.Mutex
-	requests int
-}
-
-// takeTurn waits for the earlier logins of an origin.
-func (r *recentLogins) takeTurn(origin netip.Addr) (end func()) {
-	r.mu.Lock()
-	if r.turns == nil {
-		r.turns = map[netip.Addr]*turn{}
-	}
-	t := r.turns[origin]
-	if t == nil {
-		t = new(turn)
-		r.turns[origin] = t
-	}
-	t.requests++
-	r.mu.Unlock()
-	t.Lock()
-	return func() {
-		t.Unlock()
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		if t.requests--; t.requests == 0 {
-			delete(r.turns, origin)
-		}
-	}
-}
-
-// loginKey includes the user's Stamp, so that a changed password counts at once.
-type loginKey struct{ stamp, user, digest string }
-
-// The limits of one minute.
-const (
-	maxFailures       = 10     // of one address
-	maxOriginFailures = 1000   // of one IPv6 network
-	maxRemembered     = 10_000 // addresses; also accepted credentials
-)
-
-// find returns the zero Identity and no error if the credentials must be checked.
-// An address with too many failures learns nothing, not even from the cache.
-func (r *recentLogins) find(now time.Time, peer netip.Addr, key loginKey) (Identity, error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.failures == nil || now.Sub(r.since).Abs() >= time.Minute {
-		r.since, r.failures, r.byOrigin = now, map[netip.Addr]int{}, map[netip.Addr]int{}
-		// The key of a token may have been withdrawn. A password has its stamp.
-		maps.DeleteFunc(r.accepted, func(key loginKey, _ Identity) bool { return key.user == "" })
-	}
-	if r.failures[r.countedAs(peer)] >= maxFailures || r.byOrigin[Origin(peer)] >= maxOriginFailures {
-		return Identity{}, ErrTooManyLogins
-	}
-	if who := r.accepted[key]; who.Expires.IsZero() || now.Before(who.Expires) {
-		return who, nil
-	}
-	return Identity{}, nil
-}
-
-func (r *recentLogins) add(peer netip.Addr, key loginKey, who Identity) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if who.Principal == "" {
-		peer = r.countedAs(peer)
-		r.failures[peer]++
-		r.byOrigin[Origin(peer)]++
-		return
-	}
-	if r.accepted == nil || len(r.accepted) >= maxRemembered {
-		r.accepted = map[loginKey]Identity{}
-	}
-	r.accepted[key] = who
-}
-
-// countedAs returns the address under which the failures of a peer count. When
-// there is no space for more addresses, it is the peer's /16 network. So the table
-// has a bound, and no failure is forgotten.
-func (r *recentLogins) countedAs(peer netip.Addr) netip.Addr {
-	if len(r.failures) < maxRemembered || r.failures[peer] > 0 {
-		return peer
-	}
-	return netip.PrefixFrom(peer.Unmap(), 16).Masked().Addr()
 }

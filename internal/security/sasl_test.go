@@ -4,14 +4,11 @@ import (
 	"bytes"
 	"crypto/sha1"
 	"encoding/base64"
-	"errors"
 	"fmt"
 	"hash"
 	"log/slog"
 	"net/netip"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"testing"
 	"time"
 
@@ -211,75 +208,6 @@ func TestPasswords(t *testing.T) {
 	n.Reload(nil)
 	if _, err := n.Login(t.Context(), netip.IPv6Loopback(), "all", "p"); err == nil {
 		t.Error("an old PLAIN password is accepted")
-	}
-}
-
-// Concurrent requests give no more guesses. A network has a larger limit than an address.
-func TestGuessesAreLimited(t *testing.T) {
-	n := &Node{env: Env{Now: func() time.Time { return time.Unix(1, 0) }}}
-	n.users.Store(newUsers(imageOf(t, rfcUser), "", ""))
-	var all sync.WaitGroup
-	var checked atomic.Int32
-	for range 50 {
-		all.Go(func() {
-			if _, err := n.Login(t.Context(), netip.IPv6Loopback(), "user", "guess"); !errors.Is(err, ErrTooManyLogins) {
-				checked.Add(1)
-			}
-		})
-	}
-	if all.Wait(); checked.Load() != maxFailures {
-		t.Errorf("%d passwords were checked", checked.Load())
-	}
-	for i, peer := 0, netip.MustParseAddr("fd00::1"); i <= maxOriginFailures; i, peer = i+1, peer.Next() {
-		if _, err := n.Login(t.Context(), peer, "", "guess"); errors.Is(err, ErrTooManyLogins) != (i == maxOriginFailures) {
-			t.Fatalf("guess %d of a network: %v", i, err)
-		}
-	}
-}
-
-// A known password does not wait while the guess of another address is checked.
-func TestGuessesDelayNoKnownLogin(t *testing.T) {
-	now := time.Unix(1, 0)
-	n, u := &Node{env: Env{Now: func() time.Time { return now }}}, newUsers(imageOf(t, rfcUser), "", "")
-	n.users.Store(u)
-	known := func() {
-		if _, err := n.Login(t.Context(), netip.MustParseAddr("10.0.0.1"), "user", "pencil"); err != nil {
-			t.Error(err)
-		}
-	}
-	known()
-	now = now.Add(time.Hour)
-	n.logins.deriving.Lock() // a guess that takes long
-	var guess sync.WaitGroup
-	guess.Go(func() { n.Login(t.Context(), netip.MustParseAddr("10.0.0.2"), "user", "guess") })
-	known()
-	n.logins.deriving.Unlock()
-	if guess.Wait(); len(n.logins.turns) != 0 {
-		t.Errorf("%d turns are left", len(n.logins.turns))
-	}
-}
-
-// Failures of many addresses end no lockout, and do not lift the limit of further addresses.
-func TestLockoutsOutliveACrowd(t *testing.T) {
-	n := &Node{env: Env{Now: func() time.Time { return time.Unix(1, 0) }}}
-	refused := func(peer netip.Addr) bool {
-		_, err := n.Login(t.Context(), peer, "", "guess")
-		return errors.Is(err, ErrTooManyLogins)
-	}
-	early, late := netip.MustParseAddr("192.168.0.1"), netip.MustParseAddr("172.16.0.1")
-	for range maxFailures {
-		refused(early)
-	}
-	for i, peer := 0, netip.MustParseAddr("10.0.0.1"); i < 2*maxRemembered; i, peer = i+1, peer.Next() {
-		refused(peer)
-	}
-	if !refused(early) || len(n.logins.failures) > maxRemembered+1 {
-		t.Errorf("the lockout has ended, or %d addresses are too many", len(n.logins.failures))
-	}
-	for i := range maxFailures + 1 {
-		if refused(late) != (i == maxFailures) {
-			t.Errorf("guess %d of a late address", i)
-		}
 	}
 }
 
