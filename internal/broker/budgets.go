@@ -20,6 +20,9 @@ func (n *Node) watchBudgets() {
 	if n.static.BrokerRole {
 		n.budgets.Watch(n.groups.Budgets, n.transactions.Budgets, n.shares.Budgets, n.handler.Sessions.Budgets, n.producerBudget, n.bufferBudget)
 	}
+	if n.monitoring != nil {
+		n.budgets.Watch(n.monitoring.Budgets)
+	}
 	if n.tier != nil {
 		n.budgets.Watch(n.tier.Budgets)
 	}

@@ -23,6 +23,8 @@ const (
 	Logins
 	WaitingRequests
 	LargestResponse
+	HTTPConnections
+	HTTPServiceRequests
 	HTTPRequests
 	HTTPStreams
 	HTTPConsumers
@@ -152,6 +154,18 @@ var table = [Count]Row{
 		What:    "the largest response of the last ten minutes",
 		AtLimit: "the connection of a larger one is closed",
 		advice:  "let the client ask for fewer topics or groups at once",
+	},
+	HTTPConnections: {
+		Name: "http_connections", Unit: "connections", Key: "ottla.http.connections.max", kind: queue,
+		What:    "the connections of the HTTP listener that are not idle",
+		AtLimit: "new connections wait, and requests other than probes get the status 503",
+		advice:  otherNodes,
+	},
+	HTTPServiceRequests: {
+		Name: "http_service_requests", Unit: "requests", Key: "ottla.http.requests.max", kind: queue,
+		What:    "requests that console and schema registry are handling",
+		AtLimit: "further requests wait, and get the status 503 after 30 s",
+		advice:  otherNodes,
 	},
 	HTTPRequests: {
 		Name: "http_requests", Unit: "requests", Key: filesMax, capped: true,

@@ -2,133 +2,195 @@ package httpserver
 
 import (
 	"context"
+	"crypto/tls"
 	"net"
 	"net/http"
-	"net/netip"
-	"strings"
 	"sync"
-	"sync/atomic"
+	"time"
+
+	"ottla/internal/budgets"
 )
 
-// connections limits the listener to maxConnections. A new connection is always
-// accepted and evicts the one that has been idle longest. Connections that send
-// nothing, or a partial request, therefore cannot lock others out.
+// connections limits the connections of the listener. At the limit the next ones wait in
+// the kernel's backlog. Three rules keep that wait short, also for probes:
 //
-// A connection counts as idle unless it runs a work request. There are fewer of those
-// (maxRequests) than slots. A health check also counts as idle: its response is sent
-// immediately, unless the caller does not read it.
+//   - From 7/8 of the limit, a connection ends after its response, and says so in it.
+//   - Requests other than probes never hold the last 1/16 of the connections.
+//   - A connection without such a request is evicted once its grace period is over.
 type connections struct {
-	extra atomic.Int64 // slots beyond maxConnections; see MountLimited
+	now     func() time.Time
+	freed   chan struct{} // wakes opened
+	closing context.Context
 
-	mu   sync.Mutex
-	all  map[net.Conn]*connection
-	last uint64 // the newest turn
+	mu       sync.Mutex
+	limit    int
+	all      map[net.Conn]*connection
+	working  int
+	refusals int64
+	// stalled counts the evicted connections that were not idle, since the last pause of maxGrace.
+	stalled     int
+	lastStalled time.Time
 }
 
-// connection is one connection slot.
 type connection struct {
-	of      *connections
-	turn    uint64 // order of becoming idle; lower is earlier
-	working bool
+	since         time.Time // of its last change
+	idle, working bool
 }
+
+// maxGrace is the time in which a client of a full listener must send its request or read its response.
+const maxGrace = 3 * time.Second
 
 // ownConnection is the context key of a request's *connection.
 type ownConnection struct{}
 
-// opened is http.Server's ConnContext.
-func (cs *connections) opened(ctx context.Context, c net.Conn) context.Context {
+func newConnections(closing context.Context, limit int, now func() time.Time) *connections {
+	return &connections{now: now, freed: make(chan struct{}, 1), closing: closing, limit: limit, all: map[net.Conn]*connection{}}
+}
+
+func (cs *connections) raiseLimit(by int) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	cs.last++
-	own := &connection{of: cs, turn: cs.last}
-	cs.all[c] = own
-	if len(cs.all) > maxConnections+int(cs.extra.Load()) {
-		cs.closeOldest()
-	}
-	return context.WithValue(ctx, ownConnection{}, own)
+	cs.limit += by
 }
 
-// closeOldest closes the connection that has been idle longest. The caller holds mu.
-func (cs *connections) closeOldest() {
-	var oldest net.Conn
-	for c, own := range cs.all {
-		if !own.working && (oldest == nil || own.turn < cs.all[oldest].turn) {
-			oldest = c
+// opened is http.Server's ConnContext. While it waits for room, the server accepts nothing.
+func (cs *connections) opened(ctx context.Context, c net.Conn) context.Context {
+	for wait := cs.makeRoom(); wait > 0 && cs.closing.Err() == nil; wait = cs.makeRoom() {
+		select {
+		case <-cs.freed:
+		case <-time.After(wait):
+		case <-cs.closing.Done():
 		}
 	}
-	if oldest != nil {
-		delete(cs.all, oldest)
-		_ = oldest.Close() // the server notices
-	}
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	cs.all[c] = &connection{since: cs.now()}
+	return context.WithValue(ctx, ownConnection{}, cs.all[c])
 }
 
-// changed is http.Server's ConnState.
+// makeRoom returns 0 if another connection fits, and else when to try again.
+func (cs *connections) makeRoom() time.Duration {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	if len(cs.all) < cs.limit {
+		return 0
+	}
+	now := cs.now()
+	c, own := cs.oldest()
+	if wait := cs.grace(now) - now.Sub(own.since).Abs(); wait > 0 {
+		return wait
+	}
+	if !own.idle {
+		cs.stalled, cs.lastStalled = cs.stalled+1, now
+	}
+	delete(cs.all, c)
+	if secure, ok := c.(*tls.Conn); ok {
+		c = secure.NetConn() // closing TLS writes, which can block
+	}
+	_ = c.Close() // the server notices
+	return 0
+}
+
+// oldest returns the connection that has waited longest for its client. A full listener always has one.
+func (cs *connections) oldest() (c net.Conn, own *connection) {
+	for candidate, state := range cs.all {
+		if !state.working && (own == nil || state.since.Before(own.since)) {
+			c, own = candidate, state
+		}
+	}
+	return c, own
+}
+
+// grace shrinks to 1/64 while stalled connections keep coming. Otherwise a backlog full of
+// them would delay a probe for minutes.
+func (cs *connections) grace(now time.Time) time.Duration {
+	if now.Sub(cs.lastStalled) >= maxGrace {
+		cs.stalled = 0
+	}
+	return maxGrace >> min(2*cs.stalled/(cs.limit-cs.working), 6)
+}
+
+// changed follows http.Server's ConnState.
 func (cs *connections) changed(c net.Conn, state http.ConnState) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	own := cs.all[c]
-	switch {
-	case own == nil: // already evicted
-	case state == http.StateIdle:
-		cs.last++
-		own.turn = cs.last
+	switch own := cs.all[c]; {
+	case own == nil: // evicted
 	case state == http.StateClosed:
 		delete(cs.all, c)
+		select {
+		case cs.freed <- struct{}{}:
+		default:
+		}
+	default:
+		own.since, own.idle = cs.now(), state == http.StateIdle
 	}
 }
 
-// working protects a request's connection from eviction while next runs.
-func working(next http.Handler) http.Handler {
+// limitKeepAlive ends connections in order while few are left. An eviction could meet the client's next request.
+func (cs *connections) limitKeepAlive(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		own, ok := r.Context().Value(ownConnection{}).(*connection)
-		if ok { // false if the handler runs without a server
-			own.set(true)
-			defer own.set(false)
+		cs.mu.Lock()
+		if len(cs.all) > cs.limit-cs.limit/8 {
+			w.Header().Set("Connection", "close")
+		}
+		cs.mu.Unlock()
+		next.ServeHTTP(w, r)
+	})
+}
+
+// admit protects the connection of a request from eviction while next runs, or refuses the request.
+func (cs *connections) admit(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if own, ok := r.Context().Value(ownConnection{}).(*connection); ok { // false without a server
+			if !cs.begin(own) {
+				cs.refuse(w)
+				return
+			}
+			defer cs.end(own)
 		}
 		next.ServeHTTP(w, r)
 	})
 }
 
-func (c *connection) set(working bool) {
-	c.of.mu.Lock()
-	defer c.of.mu.Unlock()
-	if c.working = working; !working { // the response still has to be sent
-		c.of.last++
-		c.turn = c.of.last
+func (cs *connections) begin(own *connection) bool {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	if own.working = cs.working < cs.limit-cs.limit/16; own.working {
+		cs.working++
 	}
+	return own.working
 }
 
-// hosts accepts requests whose Host header is one of names, localhost or an IP
-// address. This blocks DNS rebinding. If evil.example resolves to the node's address,
-// its page can send requests from a browser on the node's machine, but only with Host:
-// evil.example. Browsers never omit the header.
-func hosts(names []string, next http.Handler) http.Handler {
-	known := map[string]bool{"": true, "localhost": true}
-	for _, name := range names {
-		known[hostKey(name)] = true
+func (cs *connections) end(own *connection) {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	cs.working--
+	own.working, own.since = false, cs.now() // the response still has to be sent
+}
+
+func (cs *connections) refuse(w http.ResponseWriter) {
+	cs.mu.Lock()
+	cs.refusals++
+	cs.mu.Unlock()
+	overloaded(w, budgets.HTTPConnections)
+}
+
+// use leaves out idle connections, because they give way to new ones.
+func (cs *connections) use() budgets.Use {
+	cs.mu.Lock()
+	defer cs.mu.Unlock()
+	use := budgets.Use{Limit: int64(cs.limit), Refusals: cs.refusals}
+	for _, own := range cs.all {
+		if !own.idle {
+			use.Used++
+		}
 	}
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		host := r.Host
-		if h, _, err := net.SplitHostPort(host); err == nil {
-			host = h
-		}
-		host = hostKey(host)
-		if _, err := netip.ParseAddr(host); err != nil && !known[host] && !known["*"] && !isScraper(r) {
-			http.Error(w, "this is not a name of the node: ask by its address, or add the name to ottla.http.hosts", http.StatusForbidden)
-			return
-		}
-		next.ServeHTTP(w, r)
-	})
+	return use
 }
 
-// isScraper tells whether a program other than a browser asks for metrics. It may know
-// the node by any name. Some browsers let a page replace User-Agent, so Accept-Language
-// counts too.
-func isScraper(r *http.Request) bool {
-	return r.URL.Path == "/metrics" && !strings.HasPrefix(r.UserAgent(), "Mozilla/") && r.Header["Accept-Language"] == nil
-}
-
-// hostKey normalizes a host for comparison.
-func hostKey(host string) string {
-	return strings.ToLower(strings.TrimSuffix(strings.Trim(host, "[]"), "."))
+func overloaded(w http.ResponseWriter, full budgets.Budget) {
+	w.Header().Set("Connection", "close")
+	w.Header().Set("Retry-After", "1")
+	http.Error(w, "too many requests at once: try again, use another node, or raise "+full.Row().Key, http.StatusServiceUnavailable)
 }

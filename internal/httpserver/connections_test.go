@@ -3,193 +3,198 @@ package httpserver
 import (
 	"bufio"
 	"context"
-	"errors"
+	"crypto/tls"
 	"io"
 	"net"
 	"net/http"
-	"net/http/httptest"
-	"os"
+	"net/netip"
 	"strings"
+	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
-	"ottla/internal/testkit/race"
+	"ottla/internal/budgets"
+	"ottla/internal/config"
+	"ottla/internal/health"
+	"ottla/internal/testkit/budgettest"
+	"ottla/internal/testkit/memnet"
 )
 
-// dial opens a connection and sends what a caller would.
-func dial(t *testing.T, s *Server, sent string) net.Conn {
-	t.Helper()
-	c, err := net.Dial("tcp", s.Addr().String())
+const (
+	probe   = "GET /livez HTTP/1.1\r\nHost: x\r\n\r\n"
+	scrape  = "GET /metrics HTTP/1.1\r\nHost: x\r\n\r\n"
+	request = "GET / HTTP/1.1\r\nHost: localhost\r\n\r\n"
+)
+
+// rig is a server with 64 connections, on a simulated network and clock.
+type rig struct {
+	*testing.T
+	*Server
+	host *memnet.Host
+}
+
+// simulate runs a test with a service that reads its body, and then works for so long.
+func simulate(t *testing.T, work time.Duration, test func(rig)) {
+	synctest.Test(t, func(t *testing.T) {
+		host := memnet.New().Host("node")
+		l, err := host.Listen("tcp", "node:80")
+		if err != nil {
+			t.Fatal(err)
+		}
+		service := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if _, err := io.ReadAll(r.Body); err != nil {
+				w.WriteHeader(http.StatusBadRequest)
+			}
+			select {
+			case <-time.After(work):
+			case <-r.Context().Done():
+			}
+		})
+		o := testOptions(t, nil)
+		o.Config.Connections, o.Metrics = config.MinHTTPConnections, service
+		s := Serve(l, o)
+		s.Mount("/", service, func() {})
+		test(rig{t, s, host})
+		s.Unmount()
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		s.Close(ctx)
+	})
+}
+
+func (r rig) dial(sent string) net.Conn {
+	c, err := r.host.Dial(r.Context(), "tcp", "node:80")
 	if err != nil {
-		t.Fatal(err)
+		r.Fatal(err)
 	}
-	t.Cleanup(func() { _ = c.Close() })
-	_, _ = io.WriteString(c, sent) // it may be closed by now
+	io.WriteString(c, sent)
 	return c
 }
 
-// healthy asks for health on a new connection.
-func healthy(t *testing.T, s *Server) {
-	t.Helper()
-	for _, path := range []string{"/livez", "/readyz"} {
-		c := dial(t, s, "GET "+path+" HTTP/1.1\r\nHost: evil.example\r\n\r\n")
-		if status, err := bufio.NewReader(c).ReadString('\n'); !strings.HasPrefix(status, "HTTP/1.1 200") {
-			t.Fatalf("%s: %q, %v", path, status, err)
-		}
+// status sends more, and returns 0 if no response comes in time.
+func status(c net.Conn, more string, timeout time.Duration) int {
+	c.SetDeadline(time.Now().Add(timeout))
+	io.WriteString(c, more)
+	resp, err := http.ReadResponse(bufio.NewReader(c), nil)
+	if err != nil {
+		return 0
+	}
+	resp.Body.Close()
+	return resp.StatusCode
+}
+
+func (r rig) want(c net.Conn, more string, timeout time.Duration, want int) {
+	r.Helper()
+	if got := status(c, more, timeout); got != want {
+		r.Errorf("status %d, want %d", got, want)
 	}
 }
 
-// TestHealthHasItsPlace: health answers beside callers who keep more connections
-// than there are slots, whatever they send; those who wait longest are closed.
+func TestEachRequestOfABurstIsAnswered(t *testing.T) {
+	simulate(t, 100*time.Millisecond, func(r rig) {
+		var all sync.WaitGroup
+		for range 1000 {
+			c := r.dial("")
+			all.Go(func() {
+				<-time.After(time.Second) // as for a handshake
+				if got := status(c, request, 10*time.Second); got != http.StatusOK && got != http.StatusServiceUnavailable {
+					r.Errorf("status %d", got)
+				}
+			})
+		}
+		all.Wait()
+	})
+}
+
+// The chart gives a probe 10 s.
 func TestHealthHasItsPlace(t *testing.T) {
-	requests := race.Less(2000, 200)
 	for name, sent := range map[string]string{
 		"nothing":            "",
 		"half a request":     "GET /metrics HTTP/1.1\r\nHost: x\r\nX-Slow: ",
-		"a finished request": "GET /livez HTTP/1.1\r\nHost: x\r\n\r\n",
-		"answers not read":   strings.Repeat("GET /livez HTTP/1.1\r\nHost: x\r\n\r\n", requests),
-		"scrapes not read":   strings.Repeat("GET /metrics HTTP/1.1\r\nHost: 127.0.0.1\r\n\r\n", requests),
+		"half a body":        "POST / HTTP/1.1\r\nHost: localhost\r\nContent-Length: 9\r\n\r\n",
+		"a finished request": probe,
+		"many requests":      strings.Repeat(probe, 10),
+		"slow requests":      request,
 	} {
 		t.Run(name, func(t *testing.T) {
-			s := serve(t)
-			defer func() { // some connections are busy writing to nobody
-				ctx, cancel := context.WithCancel(context.Background())
-				cancel()
-				_ = s.Close(ctx)
-			}()
-			var held []net.Conn
-			for range 2 * maxConnections {
-				held = append(held, dial(t, s, sent))
-			}
-			healthy(t, s)
-			if sent != "" {
-				return
-			}
-			_ = held[0].SetReadDeadline(time.Now().Add(time.Minute))
-			if _, err := held[0].Read(make([]byte, 1)); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
-				t.Errorf("the oldest is not closed: %v", err)
-			}
+			simulate(t, time.Minute, func(r rig) {
+				for range maxScrapes {
+					r.dial(scrape)
+				}
+				for range 300 { // fills the backlog
+					r.dial(sent)
+				}
+				r.want(r.dial(""), probe, 9*time.Second, http.StatusOK)
+			})
 		})
 	}
 }
 
-// TestWorkIsKept: a connection whose request is under way is not closed for new
-// ones.
+// Requests keep their connections while they wait or run, and get new time for their bodies.
 func TestWorkIsKept(t *testing.T) {
-	entered, leave := make(chan struct{}), make(chan struct{})
-	conns := &connections{all: make(map[net.Conn]*connection)}
-	s := httptest.NewUnstartedServer(working(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
-		close(entered)
-		<-leave
-		_, _ = io.WriteString(w, "done")
-	})))
-	s.Config.ConnContext, s.Config.ConnState = conns.opened, conns.changed
-	s.Start()
-	defer s.Close()
-	answers := make(chan string, 1)
-	go func() {
-		resp, err := http.Get(s.URL)
-		if err != nil {
-			answers <- err.Error()
-			return
+	simulate(t, 2*bodyTimeout, func(r rig) {
+		var held []net.Conn
+		for range defaultRequests + 1 {
+			held = append(held, r.dial("POST / HTTP/1.1\r\nHost: localhost\r\nContent-Length: 9000\r\n\r\n"+strings.Repeat("x", 9000)))
 		}
-		defer resp.Body.Close()
-		body, _ := io.ReadAll(resp.Body)
-		answers <- string(body)
-	}()
-	<-entered
-	for range 2 * maxConnections {
-		c, err := net.Dial("tcp", s.Listener.Addr().String())
-		if err != nil {
-			t.Fatal(err)
+		for range 200 {
+			r.dial("")
 		}
-		defer c.Close()
-	}
-	for turns := uint64(0); turns < 1+2*maxConnections; { // the server has to accept them all
-		conns.mu.Lock()
-		turns = conns.last
-		conns.mu.Unlock()
-	}
-	close(leave)
-	if got := <-answers; got != "done" {
-		t.Errorf("%q", got)
-	}
-	conns.mu.Lock()
-	defer conns.mu.Unlock()
-	if len(conns.all) > maxConnections {
-		t.Errorf("%d connections", len(conns.all))
-	}
+		for _, c := range held {
+			r.want(c, "", time.Minute, http.StatusOK)
+		}
+	})
 }
 
-// TestHosts: health answers to every name, the rest to the node's own.
-func TestHosts(t *testing.T) {
-	h := testHandler(t, nil, "Node1.example", "")
-	anybody := testHandler(t, nil, "*")
-	ask := func(h http.Handler, path, host string) int {
-		r := httptest.NewRequest(http.MethodGet, path, nil)
-		r.RemoteAddr, r.Host = "127.0.0.1:5", host
-		r.Header.Set("User-Agent", "Mozilla/5.0")
-		w := httptest.NewRecorder()
-		h.ServeHTTP(w, r)
-		return w.Code
-	}
-	for host, ok := range map[string]bool{
-		"": true, "localhost": true, "localhost:9644": true, "LOCALHOST.": true, "127.0.0.1:9644": true, "[::1]:9644": true, "[::1]": true,
-		"10.1.2.3": true, "node1.example:9644": true, "evil.example": false, "evil.example:9644": false, "127.0.0.1.evil.example": false,
-		"localhost.evil.example": false, "*": false, "[evil.example]": false, ":::": false,
-	} {
-		for _, path := range []string{"/metrics", "/debug/pprof/symbol"} {
-			want := http.StatusOK
-			if !ok {
-				want = http.StatusForbidden
-			}
-			if got := ask(h, path, host); got != want {
-				t.Errorf("%s of %q: %d, want %d", path, host, got, want)
-			}
-			if got := ask(anybody, path, host); got != http.StatusOK {
-				t.Errorf("%s of %q where any name is let in: %d", path, host, got)
-			}
+func TestFullQueue(t *testing.T) {
+	simulate(t, time.Minute, func(r rig) {
+		var last net.Conn
+		for range cap(r.queue.admitted) {
+			last = r.dial(request)
+			synctest.Wait()
 		}
-		for _, path := range []string{"/livez", "/readyz", "/healthz", "/v1/status/ready"} {
-			if got := ask(h, path, host); got != http.StatusOK {
-				t.Errorf("%s of %q: %d", path, host, got)
-			}
-		}
-	}
+		monitor := budgettest.Monitor(r.Budgets)
+		budgettest.Want(r, monitor, budgets.HTTPConnections, health.StateWarning, "")
+		r.want(r.dial(""), request, time.Second, http.StatusServiceUnavailable)
+		budgettest.Want(r, monitor, budgets.HTTPConnections, health.StateProblem, "")
+		metrics := r.dial(scrape)
+		r.want(last, "", maxWait+time.Second, http.StatusServiceUnavailable)
+		budgettest.Want(r, monitor, budgets.HTTPServiceRequests, health.StateProblem, "")
+		r.want(metrics, "", time.Minute, http.StatusOK)
+	})
 }
 
-func TestScrapersMayUseAnyName(t *testing.T) {
-	for _, c := range []struct {
-		path, language string
-		want           int
-	}{{"/metrics", "", http.StatusOK}, {"/metrics", "en", http.StatusForbidden}, {"/debug/pprof/cmdline", "", http.StatusForbidden}} {
-		r, w := httptest.NewRequest(http.MethodGet, "http://ottla.kafka.svc:9644"+c.path, nil), httptest.NewRecorder()
-		r.RemoteAddr = "127.0.0.1:5"
-		if r.Header.Set("User-Agent", "Prometheus/3.5.0"); c.language != "" {
-			r.Header.Set("Accept-Language", c.language)
-		}
-		if testHandler(t, nil).ServeHTTP(w, r); w.Code != c.want {
-			t.Errorf("%+v: %d", c, w.Code)
-		}
-	}
+func TestOnlyTheBodyMustComeSoon(t *testing.T) {
+	simulate(t, 0, func(r rig) {
+		c := r.dial("")
+		<-time.After(30 * time.Second)
+		r.want(c, "POST / HTTP/1.1\r\nHost: localhost\r\nContent-Length: 9\r\n\r\n", bodyTimeout+time.Second, http.StatusBadRequest)
+	})
 }
 
-// A response is still in its buffer when the handler returns. The next new
-// connection must not take its place.
-func TestFinishedWorkIsNotTheOldest(t *testing.T) {
-	conns := &connections{all: make(map[net.Conn]*connection)}
-	open := func() net.Conn {
-		c, _ := net.Pipe()
-		conns.opened(t.Context(), c)
-		return c
-	}
-	first := open()
-	conns.all[first].set(true)
-	for range maxConnections {
-		open()
-	}
-	conns.all[first].set(false)
-	if open(); conns.all[first] == nil {
-		t.Error("the connection was closed before its response could leave")
+func TestIdleConnectionOutlivesPools(t *testing.T) {
+	simulate(t, 0, func(r rig) {
+		c := r.dial("")
+		r.want(c, request, time.Second, http.StatusOK)
+		<-time.After(10 * time.Minute)
+		r.want(c, request, time.Second, http.StatusOK)
+		<-time.After(defaultIdle + time.Second)
+		r.want(c, request, time.Second, 0)
+	})
+}
+
+func TestFailedHandshakesAreReported(t *testing.T) {
+	for sent, want := range map[string]bool{"": false, probe: true} {
+		client, server := net.Pipe()
+		go func() {
+			io.WriteString(client, sent)
+			client.Close()
+		}()
+		reported := false
+		o := Options{LoginFailed: func(netip.Addr, string, error) { reported = true }}
+		if o.reportHandshake(tls.Server(server, new(tls.Config))); reported != want {
+			t.Errorf("%q is reported: %t", sent, reported)
+		}
 	}
 }

@@ -8,13 +8,18 @@ package httpserver
 import (
 	"cmp"
 	"context"
+	"crypto/tls"
 	"errors"
+	"io"
 	"log/slog"
 	"net"
 	"net/http"
+	"net/netip"
 	"time"
 
 	"ottla/internal/acl"
+	"ottla/internal/budgets"
+	"ottla/internal/config"
 	"ottla/internal/health"
 )
 
@@ -31,14 +36,14 @@ import (
 //
 // Every other path belongs to a service (Mount), or is 404.
 //
-// Health checks are answered under any load. They are exempt from the concurrency
-// limits (maxRequests in total, maxScrapes of them for /metrics), and a new connection
-// can evict an idle one. All other requests are rejected if the Host header is not a
+// Health checks are answered under any load: they wait for no other request, and find
+// room among the connections. All other requests are rejected if the Host header is not a
 // name of the node; see hosts.
 type Server struct {
-	http *http.Server
-	addr net.Addr
-	done chan struct{}
+	http          *http.Server
+	addr          net.Addr
+	done          chan struct{}
+	stopAccepting context.CancelFunc
 	services
 }
 
@@ -60,28 +65,49 @@ type Options struct {
 	Hosts []string
 	Log   *slog.Logger
 
-	services http.Handler // answers all other paths; set by Serve
+	// Config has the limits and the proxies. Limits of 0 are the defaults.
+	Config config.HTTP
+	// MemoryMax is ottla.memory.max, or 0.
+	MemoryMax int64
+	// Now is required. Only its differences count.
+	Now func() time.Time
+	// LoginFailed is told of failed TLS handshakes. It is required with TLS.
+	LoginFailed func(peer netip.Addr, method string, err error)
+
+	// Serve sets these.
+	services http.Handler // answers all other paths
+	conns    *connections
 }
 
 // The limits of the listener.
 const (
-	maxConnections = 64 // more would take descriptors from the logs
-	maxRequests    = 16
-	maxScrapes     = 4 // each of them has all series in memory
-	readTimeout    = 10 * time.Second
-	writeTimeout   = 2 * time.Minute // profiles take a long time
-	maxHeaderSize  = 16 << 10
+	defaultRequests = 32
+	defaultIdle     = 620 * time.Second
+
+	maxRequests   = 16               // for metrics and profiles
+	maxScrapes    = 4                // each of them has all series in memory
+	readTimeout   = time.Minute      // also of the TLS handshake, which is slow in a burst
+	bodyTimeout   = 10 * time.Second // shorter, because the request has a slot
+	writeTimeout  = 2 * time.Minute  // profiles take a long time
+	maxHeaderSize = 16 << 10
 )
 
 // Serve serves l until Close.
 func Serve(l net.Listener, o Options) *Server {
-	s := &Server{addr: l.Addr(), done: make(chan struct{})}
-	s.services.init()
-	o.services = &s.services
+	closing, cancel := context.WithCancel(context.Background())
+	s := &Server{addr: l.Addr(), done: make(chan struct{}), stopAccepting: cancel}
+	o.services, o.conns = &s.services, newConnections(closing, o.Config.MaxConnections(o.MemoryMax), o.Now)
+	s.services.init(o.conns, cmp.Or(int(o.Config.Requests), defaultRequests))
 	s.http = &http.Server{
-		Handler:           handler(o),
+		Handler: s.conns.limitKeepAlive(handler(o)), IdleTimeout: cmp.Or(o.Config.MaxIdle, defaultIdle),
 		ReadHeaderTimeout: readTimeout, ReadTimeout: readTimeout, WriteTimeout: writeTimeout, MaxHeaderBytes: maxHeaderSize,
-		ConnContext: s.conns.opened, ConnState: s.conns.changed, ErrorLog: slog.NewLogLogger(o.Log.Handler(), slog.LevelDebug),
+		ConnContext: s.conns.opened, ErrorLog: slog.NewLogLogger(o.Log.Handler(), slog.LevelDebug),
+		ConnState: func(c net.Conn, state http.ConnState) {
+			s.conns.changed(c, state)
+			if secure, ok := c.(*tls.Conn); ok && state == http.StateClosed {
+				o.reportHandshake(secure)
+			}
+		},
 	}
 	go func() {
 		defer close(s.done)
@@ -92,11 +118,27 @@ func Serve(l net.Listener, o Options) *Server {
 	return s
 }
 
+// reportHandshake reports why the handshake of a closed connection has failed. A peer that
+// just leaves, as the health check of a load balancer does, has tried no login.
+func (o *Options) reportHandshake(c *tls.Conn) {
+	err := c.Handshake() // repeats its result
+	broken, ok := errors.AsType[*net.OpError](err)
+	if left := errors.Is(err, io.EOF) || ok && (broken.Op == "read" || broken.Op == "write"); err != nil && !left {
+		o.LoginFailed(parseHop(c.RemoteAddr().String()), "TLS", err)
+	}
+}
+
+// Budgets is a budgets.Source.
+func (s *Server) Budgets(u *budgets.Uses) {
+	u[budgets.HTTPConnections], u[budgets.HTTPServiceRequests] = s.conns.use(), s.queue.use()
+}
+
 // Addr is where the server listens.
 func (s *Server) Addr() net.Addr { return s.addr }
 
 // Close stops the server. In-flight requests may run until ctx is done.
 func (s *Server) Close(ctx context.Context) error {
+	s.stopAccepting()
 	err := s.http.Shutdown(ctx)
 	if err != nil {
 		err = s.http.Close()
@@ -117,16 +159,17 @@ func handler(o Options) http.Handler {
 	mux.HandleFunc("GET /livez", live)
 	mux.HandleFunc("GET /healthz", live)
 	mux.HandleFunc("GET /v1/status/ready", func(w http.ResponseWriter, _ *http.Request) { readyJSON(w, o.Ready()) })
-	own := hosts(o.Hosts, limited(working(work), maxRequests, http.StatusTooManyRequests, "too many requests at once"))
+	own := hosts(o.Hosts, limited(work, maxRequests, http.StatusTooManyRequests, "too many requests at once"))
 	metrics, profiles := own, own
 	if o.Require != nil {
 		metrics, profiles = o.Require(acl.Describe, own), o.Require(acl.Alter, own)
 	}
+	metrics, profiles = o.conns.admit(metrics), o.conns.admit(profiles)
 	mux.Handle("GET /readyz", readiness(o, metrics))
 	mux.Handle("/metrics", metrics)
 	mux.Handle("/debug/", profiles)
-	mux.Handle("/", hosts(o.Hosts, cmp.Or(o.services, http.NotFoundHandler())))
-	return mux
+	mux.Handle("/", o.conns.admit(hosts(o.Hosts, cmp.Or(o.services, http.NotFoundHandler()))))
+	return proxies(o.Config.TrustedProxies).handler(mux)
 }
 
 // limited caps concurrent requests at limit, and rejects the rest so that they retry.

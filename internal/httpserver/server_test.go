@@ -10,6 +10,7 @@ import (
 	"net/http/httptest"
 	"strings"
 	"testing"
+	"time"
 
 	"ottla/internal/acl"
 	"ottla/internal/health"
@@ -24,7 +25,7 @@ func testOptions(t *testing.T, checks []Check, names ...string) Options {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return Options{Ready: func() []Check { return checks }, Metrics: metrics, Profiles: monitoring.ProfilesHandler(), Hosts: names, Log: log}
+	return Options{Ready: func() []Check { return checks }, Metrics: metrics, Profiles: monitoring.ProfilesHandler(), Hosts: names, Log: log, Now: time.Now}
 }
 
 // testHandler answers /metrics with an empty page.

@@ -2,23 +2,17 @@ package httpserver
 
 import (
 	"context"
-	"net"
 	"net/http"
 	"sync"
 	"sync/atomic"
 )
 
-// maxServiceRequests is the number of requests that services handle at once.
-// Further requests wait. Together with maxRequests it is below maxConnections, so
-// health always finds a connection.
-const maxServiceRequests = 32
-
 // services are the handlers that share the listener with metrics and health: the
 // console, the schema registry and records over HTTP.
 type services struct {
 	mux     http.ServeMux
-	conns   connections
-	slots   chan struct{}
+	conns   *connections
+	queue   *queue
 	started atomic.Bool
 	// mounted ends with Unmount, and with it the requests in progress.
 	mounted context.Context
@@ -28,31 +22,27 @@ type services struct {
 	stops []func()
 }
 
-func (s *services) init() {
-	s.conns.all = make(map[net.Conn]*connection)
-	s.slots = make(chan struct{}, maxServiceRequests)
+func (s *services) init(conns *connections, requests int) {
+	s.conns, s.queue = conns, newQueue(conns, requests)
 	s.mounted, s.cancel = context.WithCancel(context.Background())
 }
 
 // Mount serves handler for an http.ServeMux pattern until Unmount, which calls
 // stop. Before the first call all paths of services answer 503.
 func (s *services) Mount(pattern string, handler http.Handler, stop func()) {
-	s.mux.Handle(pattern, s.queued(working(handler)))
+	s.mux.Handle(pattern, s.queue.handler(limitBodyTime(s.run(handler))))
 	s.started.Store(true)
 	s.onUnmount(stop)
 }
 
 // MountLimited is Mount for a handler that itself refuses more than so many requests at
-// once. From its first request on the listener has as many more connections. So long
+// once, and limits the time for bodies.
+// The listener gets as many more connections. So long
 // requests take nothing from health checks or other services. It does not end the 503.
 func (s *services) MountLimited(patterns []string, handler http.Handler, requests int, stop func()) {
-	var first sync.Once
-	handler = working(handler)
+	s.conns.raiseLimit(requests)
 	for _, pattern := range patterns {
-		s.mux.HandleFunc(pattern, func(w http.ResponseWriter, r *http.Request) {
-			first.Do(func() { s.conns.extra.Add(int64(requests)) })
-			handler.ServeHTTP(w, r)
-		})
+		s.mux.Handle(pattern, s.run(handler))
 	}
 	s.onUnmount(stop)
 }
@@ -89,18 +79,14 @@ func (s *services) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	s.mux.ServeHTTP(w, r.WithContext(ctx))
 }
 
-// queued lets a request wait for one of the slots.
-func (s *services) queued(next http.Handler) http.HandlerFunc {
+// run starts a request whose turn has come.
+func (s *services) run(next http.Handler) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		select {
-		case s.slots <- struct{}{}:
-			defer func() { <-s.slots }()
-		case <-r.Context().Done():
-		}
 		if r.Context().Err() != nil || s.mounted.Err() != nil {
 			unavailable(w)
 			return
 		}
+		unpackBody(r)
 		next.ServeHTTP(w, r)
 	}
 }

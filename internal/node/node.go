@@ -25,7 +25,7 @@ const (
 
 // Serves reports whether a node serves a service.
 func Serves(cfg *config.Broker, service string) bool {
-	wanted := slices.Contains(cfg.Ottla.HTTPServices, service) || service == REST && restByDefault(cfg.Ottla)
+	wanted := slices.Contains(cfg.Ottla.HTTPServices, service) || service == REST && restByDefault(cfg)
 	return cfg.BrokerRole && cfg.Ottla.HTTPListener != "none" && wanted && !needsTLS(cfg)
 }
 

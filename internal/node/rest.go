@@ -16,8 +16,9 @@ import (
 
 // restByDefault reports whether records over HTTP give nobody more than the console does
 // on this machine. Other host names or ottla.http.insecure point to a proxy.
-func restByDefault(o config.Own) bool {
-	local := !Exposed(o.HTTPListener) && len(o.HTTPHosts) == 0 && !o.HTTPInsecure
+func restByDefault(cfg *config.Broker) bool {
+	o := cfg.Ottla
+	local := !Exposed(o.HTTPListener) && len(o.HTTPHosts) == 0 && !o.HTTPInsecure && len(cfg.HTTP.TrustedProxies) == 0
 	return local && !o.HTTPServicesSet && !o.ConsoleReadOnly && !o.RegistryReadOnly && len(o.ConsoleMasked) == 0
 }
 

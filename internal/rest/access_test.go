@@ -121,7 +121,7 @@ func TestDisabled(t *testing.T) {
 // TestStreamsLeaveRoom opens as many streams as the listener has connections without them.
 func TestStreamsLeaveRoom(t *testing.T) {
 	t.Parallel()
-	u := start(t, nil)
+	u := start(t, map[string]string{"ottla.http.connections.max": "64"})
 	u.createTopic("t", 1)
 	var all []events
 	for range 64 {

@@ -20,6 +20,9 @@ func (c *call) body(buffer []byte, limit int) ([]byte, error) {
 	if size > int64(limit) {
 		return nil, bodyTooLarge(limit)
 	}
+	if size != 0 { // without a body, the deadline would end the request
+		c.extend(c.control.SetReadDeadline, bodyTimeout)
+	}
 	if size < 0 {
 		return io.ReadAll(&meteredBody{call: c, limit: limit})
 	}
@@ -31,6 +34,23 @@ func (c *call) body(buffer []byte, limit int) ([]byte, error) {
 		return nil, badRequest.errorf("reading the body: %v", err)
 	}
 	return body, nil
+}
+
+// measureBody reads a body that was sent with a length, and has lost it by being unpacked.
+// It must not count as a stream, whose status is 200 also if its only record fails.
+func (c *call) measureBody(limit int) error {
+	if c.r.ContentLength >= 0 || c.r.Header.Get("Content-Length") == "" {
+		return nil
+	}
+	body, err := c.body(nil, limit)
+	if err != nil {
+		return err
+	}
+	size := int64(len(body))
+	c.reserved -= size // this copy outlives releaseMemory
+	c.atEnd(func() { c.memory.release(c.login.Principal, size) })
+	c.r.Body, c.r.ContentLength = io.NopCloser(bytes.NewReader(body)), size
+	return nil
 }
 
 func bodyTooLarge(limit int) error {

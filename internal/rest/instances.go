@@ -160,9 +160,6 @@ func onInstance(serve func(*call, *instance) (any, error)) func(*call) (any, err
 			<-in.turn
 		}()
 		c.renew()
-		if c.r.ContentLength != 0 { // the body may have waited for a poll
-			c.extend(c.control.SetReadDeadline, writeTimeout)
-		}
 		return serve(c, in)
 	}
 }

@@ -47,6 +47,7 @@ const (
 
 	kafkaTimeout  = 30 * time.Second
 	maxWait       = 60 * time.Second // for records
+	bodyTimeout   = 10 * time.Second
 	writeTimeout  = 10 * time.Second // for a caller to take what is sent at once
 	idleStream    = time.Minute      // between the records that a caller sends
 	idleClient    = time.Minute

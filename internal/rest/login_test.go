@@ -1,6 +1,7 @@
 package rest_test
 
 import (
+	"encoding/base64"
 	"net/http/httptest"
 	"strings"
 	"testing"
@@ -61,4 +62,18 @@ func TestLoginsWithoutAnAuthorizer(t *testing.T) {
 	large := `POST /topics/t {"records":[{"value":"` + strings.Repeat("x", 50_000) + `"}]}`
 	ann.await(large, 429, "User:ann has exceeded a quota")
 	root.expect(large, 200)
+}
+
+func TestLoginsBehindAProxy(t *testing.T) {
+	t.Parallel()
+	_, settings := withProvider(t)
+	settings["ottla.http.services"], settings["ottla.http.trusted.proxies"] = "registry,rest", "127.0.0.0/8"
+	settings["ottla.http.login.failures.max"] = "1"
+	u := start(t, settings)
+	guesser := u.with("X-Forwarded-For", "192.0.2.1")
+	guesser.with("Authorization", "Basic "+base64.StdEncoding.EncodeToString([]byte("root:guess"))).expect("GET /subjects", 401)
+	guesser.as("root").expect("GET /topics", 429)
+	guesser.as("root").expect("GET /subjects", 429)
+	u.with("X-Forwarded-For", "192.0.2.2").as("root").expect("GET /topics", 200)
+	u.expect("GET /metrics", 200, `failed_authentication_total{listener="HTTP"} 3`)
 }

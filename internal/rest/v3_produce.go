@@ -3,6 +3,8 @@ package rest
 import (
 	"bufio"
 	"cmp"
+	"compress/flate"
+	"compress/gzip"
 	"errors"
 	"io"
 	"net/http"
@@ -28,6 +30,9 @@ type produceStream struct {
 const streamBufferBytes = 32 << 10
 
 func produceV3(c *call) (any, error) {
+	if err := c.measureBody(maxProduceBytes); err != nil {
+		return nil, err
+	}
 	size := c.r.ContentLength
 	if size < 0 || size > maxProduceBytes {
 		if err := c.hold(c.streams); err != nil {
@@ -36,10 +41,11 @@ func produceV3(c *call) (any, error) {
 		size = streamBufferBytes
 	}
 	_ = c.control.EnableFullDuplex() // HTTP/2 always has it
+	ofListener := c.w.Header()["Connection"]
 	c.w.Header().Set("Connection", "close")
 	s := &produceStream{batchV3: batchV3{call: c}, input: bufio.NewReaderSize(c.r.Body, int(min(size, streamBufferBytes)))}
 	if err := s.decodeAll(); errors.Is(err, io.EOF) {
-		c.w.Header().Del("Connection") // nothing of the body is left in it
+		c.w.Header()["Connection"] = ofListener // nothing of the body is left in it
 	} else {
 		s.deliveries = append(s.deliveries, &delivery{err: jsonError(err)})
 		c.atEnd(s.drain)
@@ -112,6 +118,9 @@ func (s *produceStream) await() error {
 	s.renew()
 	if errors.Is(err, io.EOF) {
 		return err
+	}
+	if errors.Is(err, gzip.ErrHeader) || errors.Is(err, gzip.ErrChecksum) || errors.As(err, new(flate.CorruptInputError)) {
+		return badRequest.errorf("reading the body: %v", err)
 	}
 	if err != nil {
 		return retriable.errorf("the stream was cut or idle for %v, or the node is shutting down", idleStream)

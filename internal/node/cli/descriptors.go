@@ -17,6 +17,8 @@ const (
 	filesShare, allShares = 2, 5
 	// There is an extra connection for extraShare regular ones, and at most config.MaxExtraConnections.
 	extraShare = 8
+	// Segments give no descriptors to the HTTP listener unless they keep so many.
+	ampleFiles = 4096
 )
 
 // boundDescriptors divides the file descriptors of the process, so that clients
@@ -33,6 +35,8 @@ const (
 //     They come from the node's own descriptors, and then from up to a quarter
 //     of those for segments. A segment can be opened again, but a client
 //     would be refused.
+//  5. The HTTP listener has config.MinHTTPConnections of the node's own, and what
+//     step 4 has left. If ottla.http.connections.max is set, step 1 reserves them.
 //
 // limit is 0 if it is unknown; then nothing is changed. Embedded nodes do not
 // call this, because they do not own the process.
@@ -41,7 +45,7 @@ func boundDescriptors(cfg *config.Broker, limit int64) error {
 		return nil
 	}
 	limit = min(limit, 1<<30) // "unlimited" is reported as a large number
-	rest := limit - keptDescriptors - limit/keptShare
+	rest := limit - keptDescriptors - limit/keptShare - max(int64(cfg.HTTP.Connections)-config.MinHTTPConnections, 0)
 	files := int64(cfg.Ottla.OpenFilesMax)
 	if files == 0 {
 		files = rest * filesShare / allShares
@@ -52,15 +56,28 @@ func boundDescriptors(cfg *config.Broker, limit int64) error {
 	}
 	connections := (rest - files) / groups
 	if files < 1 || connections < 1 {
-		return fmt.Errorf("the process may open %d files: %d are for the node itself, %d for segments (ottla.open.files.max), none is left for connections; allow more (ulimit -n)", limit, limit-rest, max(files, 0))
+		return fmt.Errorf("the process may open %d files: %d are for the node itself and ottla.http.connections.max, %d for segments (ottla.open.files.max), none is left for connections; allow more (ulimit -n)", limit, limit-rest, max(files, 0))
 	}
 	spare := limit / keptShare / 2
 	extra := max(min(connections/extraShare, config.MaxExtraConnections, (spare+files/4)/groups), 1)
-	cfg.Ottla.OpenFilesMax = int32(files - max(extra*groups-spare, 0))
+	http := moreHTTPConnections(cfg, spare-extra*groups, files)
+	cfg.Ottla.OpenFilesMax = int32(files - max(extra*groups+http-spare, 0))
+	cfg.HTTP.PossibleConnections = int32(config.MinHTTPConnections + http)
 	cfg.Network.ExtraConnections = int32(extra)
 	cfg.Network.PossibleConnections = int32(min(connections, math.MaxInt32))
 	cfg.Network.MaxConnections = min(cfg.Network.MaxConnections, cfg.Network.PossibleConnections)
 	return nil
+}
+
+// moreHTTPConnections is step 5. spare is negative if step 4 has taken from the files.
+func moreHTTPConnections(cfg *config.Broker, spare, files int64) int64 {
+	if cfg.HTTP.Connections > 0 || cfg.Ottla.HTTPListener == "none" {
+		return 0
+	}
+	if cfg.Ottla.OpenFilesMax == 0 {
+		spare += min(files/4, max(files-ampleFiles, 0))
+	}
+	return min(max(spare, 0), config.DefaultHTTPConnections-config.MinHTTPConnections)
 }
 
 // separateControllers reports whether controllers have their own listener.
