@@ -97,13 +97,14 @@ func (f *consoleFlags) serve(ctx context.Context, app *cli.App, log *slog.Logger
 	}
 	url, profiles := "http://"+l.Addr().String()+console.Path, monitoring.ProfilesHandler()
 	if f.SSO != nil { // profiles have no login
-		url, profiles = f.SSO.Settings.Origin.String()+console.Path, http.NotFoundHandler()
+		url, profiles = f.SSO.Settings.BaseURL()+console.Path, http.NotFoundHandler()
 	}
 	server := httpserver.Serve(l, httpserver.Options{
-		Ready: func() []httpserver.Check { return nil }, Hosts: f.hosts, Metrics: metrics, Profiles: profiles, Log: log,
+		Ready: func() []httpserver.Check { return nil }, Hosts: f.hosts, Metrics: metrics, Profiles: profiles, Log: log, Now: time.Now,
 	})
 	server.Mount(console.Path, console.New(f.Options), func() {})
-	server.Mount("/{$}", http.RedirectHandler(console.Path, http.StatusFound), func() {})
+	server.Mount("/{$}", console.Home(), func() {})
+	server.Mount(console.BarePath, console.Home(), func() {})
 	if err = app.Print(map[string]string{"console": url}, func(w io.Writer) { fmt.Fprintln(w, url) }); err == nil {
 		<-ctx.Done()
 	}
