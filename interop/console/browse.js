@@ -172,18 +172,19 @@ async function look(page, width, colorScheme) {
 (async () => {
   const browser = await chromium.launch({ executablePath, args: ['--disable-gpu', '--disable-quic'] });
   try {
-    const plain = await browser.newContext({ javaScriptEnabled: false });
+    const plain = await browser.newContext({ javaScriptEnabled: false, ignoreHTTPSErrors: true });
     plain.setDefaultTimeout(120_000);
     const first = await plain.newPage();
     if (user) await logIn(first);
     await withoutScripts(first);
-    const context = await browser.newContext();
+    const context = await browser.newContext({ ignoreHTTPSErrors: true });
     await context.addCookies(await plain.cookies());
     await plain.close();
     context.setDefaultTimeout(120_000);
     const errors = [];
     context.on('console', (message) => message.type() === 'error' && errors.push(message.text()));
     context.on('weberror', (event) => errors.push(event.error().message));
+    context.on('request', (request) => /^http/.test(request.url()) && !request.url().startsWith(base) && errors.push(`${request.url()} is outside the console`));
     const page = await context.newPage();
     await flows(page, await context.newPage());
     for (const flow of [records, lagOnAPhone]) await flow(page);

@@ -87,7 +87,6 @@ func browse(t *testing.T, node *target.Broker, url string, args ...string) {
 			t.Fatal(err)
 		}
 	}
-	chromium, modules := target.Program(t, "chromium"), target.Installed(t, "browser", "node_modules")
 	client, err := kgo.NewClient(kgo.SeedBrokers(node.Addr), kgo.DefaultProduceTopic("orders"), kgo.AllowAutoTopicCreation(),
 		kgo.TransactionalID("checkout"), kgo.TransactionTimeout(15*time.Minute))
 	check(err)
@@ -99,12 +98,19 @@ func browse(t *testing.T, node *target.Broker, url string, args ...string) {
 	}
 	check(client.ProduceSync(t.Context(), orders...).FirstErr())
 
-	browse := exec.CommandContext(t.Context(), target.Program(t, "node"), append([]string{"browse.js", chromium, url}, args...)...)
-	browse.Env = append(os.Environ(), "NODE_PATH="+modules)
-	if out, err := browse.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
+	runScript(t, "browse.js", append([]string{url}, args...)...)
 	if client.EndTransaction(t.Context(), kgo.TryCommit) == nil {
 		t.Error("the transaction was not aborted")
+	}
+}
+
+// runScript runs a script that drives Chromium.
+func runScript(t *testing.T, script string, args ...string) {
+	t.Helper()
+	chromium, modules := target.Program(t, "chromium"), target.Installed(t, "browser", "node_modules")
+	cmd := exec.CommandContext(t.Context(), target.Program(t, "node"), append([]string{script, chromium}, args...)...)
+	cmd.Env = append(os.Environ(), "NODE_PATH="+modules)
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
 	}
 }
