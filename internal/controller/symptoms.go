@@ -126,12 +126,15 @@ func (s *symptoms) current(now time.Duration) bool {
 	return s != nil && s.heard > 0 && now-s.heard <= s.reportAge
 }
 
+func (s *symptoms) hasLoadOf(other *symptoms) bool {
+	return s.load >= (other.load-lightLoad)/loadFactor
+}
+
 // peerFlush returns the upper median of the other brokers with a like load, or 0 if none has flushed.
 func (c cluster) peerFlush(broker int32, now time.Duration) time.Duration {
 	var flushes []time.Duration
-	least := (c[broker].load - lightLoad) / loadFactor
 	for id, s := range c {
-		if id != broker && s.flush > 0 && now-s.heard < calmTime && s.load >= least {
+		if id != broker && s.flush > 0 && now-s.heard < calmTime && s.hasLoadOf(c[broker]) {
 			flushes = append(flushes, s.flush)
 		}
 	}
@@ -156,7 +159,7 @@ func (c cluster) diagnose(now time.Duration, known func(broker int32) bool) map[
 		switch {
 		case s.slow >= slowReports && s.slowAt-s.slowSince >= slowTime && now-s.slowAt <= s.reportAge:
 			found[id] = metadata.SlowDisk
-		case s.current(now) && s.status.Stale && c.fewLag(s.status.MetadataLag, now):
+		case s.current(now) && s.status.Stale && c.fewLag(s, now):
 			found[id] = metadata.StaleMetadata
 		case flapping && s.flaps >= flapPoints && now-s.flapped <= s.reportAge:
 			found[id] = metadata.Flapping
@@ -172,9 +175,14 @@ func (c cluster) diagnose(now time.Duration, known func(broker int32) bool) map[
 }
 
 // fewLag tells whether most brokers keep up with the metadata, on disks that would not explain a lag.
-func (c cluster) fewLag(lag, now time.Duration) bool {
+// One with much less load might flush as slowly as the stale one, if it had that load.
+func (c cluster) fewLag(stale *symptoms, now time.Duration) bool {
 	return c.minority(func(s *symptoms) bool {
-		return s.current(now) && (s.status.MetadataLag >= excuse || s.longest >= excuse && flushesPerChange*s.longest >= lag)
+		flush := s.longest
+		if !s.hasLoadOf(stale) {
+			flush = max(flush, stale.longest)
+		}
+		return s.current(now) && (s.status.MetadataLag >= excuse || flush >= excuse && flushesPerChange*flush >= stale.status.MetadataLag)
 	})
 }
 

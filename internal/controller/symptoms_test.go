@@ -41,6 +41,11 @@ func TestDiagnosisIsByComparison(t *testing.T) {
 		return func(int32) status { return status{Flush: d, LongestFlush: d, Appended: bytes} }
 	}
 	stale := func(int32) status { return status{Stale: true, MetadataLag: time.Minute} }
+	staleAndBusy := func(flush time.Duration) func(int32) status {
+		return func(int32) status {
+			return status{Stale: true, MetadataLag: 4 * time.Second, LongestFlush: flush, Appended: 1 << 20}
+		}
+	}
 	pausing := func(round int32) status { return status{Pauses: round, Flush: time.Second, LongestFlush: time.Second} }
 	waitsFor1 := func(int32) status { return status{Followers: []protocol.FollowerWait{{Broker: 1, Wait: time.Minute}}} }
 	for name, tc := range map[string]struct {
@@ -59,6 +64,9 @@ func TestDiagnosisIsByComparison(t *testing.T) {
 		}, quick, metadata.Healthy},
 		"only its probes":            {func(int32) status { return status{Probe: time.Minute} }, quick, metadata.Healthy},
 		"stale":                      {stale, quick, metadata.StaleMetadata},
+		"stale by its own load":      {staleAndBusy(time.Second), quick, metadata.Healthy},
+		"stale under a like load":    {staleAndBusy(time.Second), loaded(time.Millisecond, 1<<20), metadata.StaleMetadata},
+		"stale with quick flushes":   {staleAndBusy(time.Millisecond), quick, metadata.StaleMetadata},
 		"all stale":                  {stale, stale, metadata.Healthy},
 		"stale, and all disks stall": {stale, func(round int32) status { return flush(time.Duration((round+1)%2) * 10 * time.Second)(0) }, metadata.Healthy},
 		"pausing":                    {pausing, quick, metadata.Flapping},
