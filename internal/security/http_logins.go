@@ -57,7 +57,7 @@ type loginAttempt struct {
 
 func (r *recentLogins) newAttempt(peer netip.Addr, user, stamp, secret string) loginAttempt {
 	digest := func(text string) string { return string(scram256.mac([]byte(r.salt), text)) }
-	return loginAttempt{loginSource{peer, digest(user)}, loginKey{user, digest(stamp + secret)}}
+	return loginAttempt{loginSource{peer, digest(user)}, loginKey{user, digest(digest(stamp) + secret)}}
 }
 
 func (a loginAttempt) guess() uint64 { return binary.BigEndian.Uint64([]byte(a.digest)) }
