@@ -65,9 +65,9 @@ var ottlaKeys = []Key{
 			"127.0.0.1:9644, unless another program uses it.",
 		used),
 	key("ottla.http.services", List, "console,registry",
-		"What the HTTP listener of a broker serves besides metrics, health and profiles: any of console, registry and rest "+
-			"(records over HTTP). If the key is not set, a listener on loopback also serves rest, unless ottla.http.hosts, "+
-			"ottla.http.insecure, ottla.http.trusted.proxies, masked fields or a read-only console or registry are set.",
+		"What a broker's HTTP listener serves besides metrics, health and profiles: any of console, registry and rest "+
+			"(records over HTTP). Without the key, a listener on loopback also serves rest, unless ottla.http.hosts, "+
+			"ottla.http.insecure, trusted proxies, masked fields or a read-only console or registry are set.",
 		used),
 	key("ottla.http.insecure", Boolean, "false",
 		"Allows the services of ottla.http.services without ottla.http.tls on an address that other machines can reach.",
