@@ -90,6 +90,9 @@ var (
 	PartitionsDamaged = Define(OfNode, "partitions_damaged",
 		"Partitions are not served, because their folders are damaged.",
 		"Stop the node, and repair what `ottla storage verify` names.")
+	RecordsDamaged = Define(OfNode, "records_damaged",
+		"Records are damaged or missing on a broker, and consumers stop at them.",
+		"Start the other replicas. If none has the records, move the consumers past them, or use `ottla topic trim`.")
 	PartitionsEmptied = Define(OfNode, "partitions_emptied",
 		"Folders of partitions were missing after a crash, so the partitions began empty.",
 		"Stop the node, and put the folders back.")

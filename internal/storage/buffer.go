@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -34,6 +35,8 @@ type buffer struct {
 	// on changes only in adapt.
 	on   atomic.Bool
 	wake chan struct{}
+	// noSpace logs the first failure to turn it on.
+	noSpace sync.Once
 }
 
 const (
@@ -129,6 +132,9 @@ func (b *buffer) adapt() {
 func (b *buffer) turnOn() {
 	d, bytes := b.dir, b.maxPages*pageBytes
 	if d.spareBytes(bytes) < bytes || !d.reserve.lend(bytes) {
+		b.noSpace.Do(func() {
+			d.env.log.Info("the write buffer stays off while the disk's reserve cannot grow by its size; see ottla.write.buffer.bytes", "dir", d.path, "bytes", bytes)
+		})
 		return
 	}
 	if err := d.manager.holdMark(); err != nil {

@@ -2,8 +2,6 @@ package storage
 
 import (
 	"errors"
-	"fmt"
-	"hash/fnv"
 	"iter"
 	"math"
 	"path/filepath"
@@ -130,22 +128,14 @@ const (
 	recentLogs      = 1000
 )
 
-// pointsKey is the key of the line with the hash of the recovery points in
-// .ottla_flushed. It is not a valid topic name.
-var pointsKey = logfile.PartitionKey{Topic: "/recovery-points"}
-
 // pointsLine returns the line with the hash of the recovery points on disk.
 func (d *dir) pointsLine() logfile.OffsetLine {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.pointsHash == 0 {
-		for key, offset := range d.points {
-			h := fnv.New64a()
-			fmt.Fprintf(h, "%s-%d %d", key.Topic, key.Partition, offset)
-			d.pointsHash += h.Sum64() // independent of the order
-		}
+		d.pointsHash = logfile.HashPoints(d.points)
 	}
-	return logfile.OffsetLine{PartitionKey: pointsKey, Offset: int64(d.pointsHash >> 1)}
+	return logfile.OffsetLine{PartitionKey: logfile.PointsKey, Offset: d.pointsHash}
 }
 
 // readFlushed reads .ottla_flushed and .ottla_flushed.recent. It removes them durably if
@@ -166,7 +156,7 @@ func (d *dir) readFlushed() error {
 		if err == nil && offsets == nil {
 			continue // the file is missing
 		}
-		if err == nil && !d.clean && offsets[pointsKey] == hash {
+		if err == nil && !d.clean && offsets[logfile.PointsKey] == hash {
 			*x.to = offsets
 			continue
 		}

@@ -82,7 +82,7 @@ type dir struct {
 	// These are the contents of the checkpoints on disk.
 	points, starts, highWatermarks, cleaned, flushed, moves, scrubbed, missingOnDisk map[logfile.PartitionKey]int64
 	// pointsHash is the hash of points, 0 until it is computed.
-	pointsHash uint64
+	pointsHash int64
 	// recent is the content of .ottla_flushed.recent, if it exists. Guarded by
 	// writing.
 	recent      map[logfile.PartitionKey]int64

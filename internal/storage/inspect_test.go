@@ -106,7 +106,7 @@ func TestVerifyOfRunningNode(t *testing.T) {
 func TestDumpReadsEverything(t *testing.T) {
 	mem, o := full(t, true)
 	for _, name := range []string{logfile.FlushedFile, logfile.RecentFlushedFile} { // a clean stop has removed them
-		if err := writeFile(mem, "/data/"+name, logfile.EncodeOffsets([]logfile.OffsetLine{{PartitionKey: pointsKey, Offset: 7}})); err != nil {
+		if err := writeFile(mem, "/data/"+name, logfile.EncodeOffsets([]logfile.OffsetLine{{PartitionKey: logfile.PointsKey, Offset: 7}})); err != nil {
 			t.Fatal(err)
 		}
 	}

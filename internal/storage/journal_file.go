@@ -141,6 +141,26 @@ func (j *journal) remove() error {
 	return nil
 }
 
+// dropIfDeleted gives up a file that another program has deleted or cut: writes to it succeed, but
+// no recovery would find them. Later rounds make a new one. j may be nil.
+func (j *journal) dropIfDeleted() error {
+	if j == nil {
+		return nil
+	}
+	j.maintaining.Lock()
+	defer j.maintaining.Unlock()
+	if j.file == nil {
+		return nil
+	}
+	d := j.dir
+	if info, err := d.env.fs.Stat(d.journalPath()); errors.Is(err, os.ErrNotExist) || err == nil && info.Size() < j.fileBytes.Load() {
+		d.env.log.Error("another program has deleted or cut the journal; its records are written to their segments now",
+			"file", d.journalPath(), "remedy", "keep that program out of the log dir: a crash at such a moment loses records")
+		return j.remove()
+	}
+	return nil
+}
+
 func (j *journal) closeFile() (err error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()

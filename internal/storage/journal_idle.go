@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"errors"
 	"time"
 
 	"ottla/internal/storage/logfile"
@@ -85,6 +86,6 @@ func (j *journal) syncIfIdle() error {
 func (m *Manager) checkJournals() {
 	_ = m.eachDir(func(d *dir) error { // the dir is offline
 		d.refreshKeptJournals()
-		return d.journal.syncIfIdle()
+		return errors.Join(d.journal.dropIfDeleted(), d.journal.syncIfIdle())
 	})
 }

@@ -20,7 +20,7 @@ func (m *Manager) Warnings(node int32, configured []string) []health.Finding {
 		_, err := m.Usage(dir)
 		warnings = append(warnings, usageWarnings(node, dir.Path, err)...)
 	}
-	return slices.Concat(warnings, journalWarnings(node, m.KeptJournals()), brokenWarnings(node, m.Broken()),
+	return slices.Concat(warnings, journalWarnings(node, m.KeptJournals()), brokenWarnings(node, m.Broken()), m.damageWarnings(node),
 		uncleanableWarnings(node, m.Uncleanable()), m.noCleanerWarnings(node), strayWarnings(node, m.Strays()))
 }
 
@@ -98,6 +98,27 @@ func brokenWarnings(node int32, broken map[TopicPartition]error) []health.Findin
 		w.Topics, w.Detail = append(w.Topics, tp.Topic), max(w.Detail, err.Error())
 	}
 	w.Topics = slices.Compact(slices.Sorted(slices.Values(w.Topics)))
+	return []health.Finding{w}
+}
+
+// damageWarnings names the topics in which consumers cannot get past some offsets.
+func (m *Manager) damageWarnings(node int32) []health.Finding {
+	w := health.Finding{
+		Code:    health.RecordsDamaged,
+		Node:    &node,
+		Message: fmt.Sprintf("records are damaged or missing on broker %d, and consumers stop at them", node),
+		Remedy: "start the other replicas, which repair them; if none has the records, move the consumers past the offsets " +
+			"that the node's log names, or delete all up to there with 'ottla topic trim'",
+	}
+	for _, l := range m.WithDamage() {
+		if offset, ok := l.FirstDamage(); ok {
+			tp := l.TP()
+			w.Topics, w.Detail = append(w.Topics, tp.Topic), max(w.Detail, fmt.Sprintf("%s-%d from offset %d", tp.Topic, tp.Partition, offset))
+		}
+	}
+	if w.Topics = slices.Compact(slices.Sorted(slices.Values(w.Topics))); len(w.Topics) == 0 {
+		return nil
+	}
 	return []health.Finding{w}
 }
 

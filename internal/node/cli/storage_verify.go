@@ -106,6 +106,9 @@ func verify(app *cli.App, fsys vfs.FS, dirs []string, f *verifyFlags) error {
 }
 
 func verifyDir(fsys vfs.FS, codecs *record.Codecs, dir string, f *verifyFlags) ([]inspect.Problem, error) {
+	if here, err := filepath.Abs(dir); err == nil && filepath.Clean(dir) == "." {
+		dir = here // its name tells a partition from a log dir
+	}
 	unlock, err := lockDir(fsys, dir)
 	if errors.Is(err, vfs.ErrLocked) {
 		return nil, fmt.Errorf("a node is running there: stop it first (%s is locked)", lockFile)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"path/filepath"
 	"slices"
 
@@ -12,8 +13,8 @@ import (
 	"ottla/internal/vfs"
 )
 
-// journal reports a journal that is missing, was kept, or has the only copy of records.
-func (v *verifier) journal(dir string) error {
+// journal reports a journal that is missing, was kept, or has the only copy of records: of one partition, or with nil of any.
+func (v *verifier) journal(dir string, only *logfile.PartitionKey) error {
 	state, err := logfile.ReadJournalState(v.FS, dir)
 	if err != nil {
 		return err
@@ -33,12 +34,42 @@ func (v *verifier) journal(dir string) error {
 	if vfs.IgnoreNotExist(err) != nil {
 		return v.unreadable(name, err)
 	}
-	n, err := v.lackingPartitions(dir, entries, state.Clean || state.EarlierRelease)
+	v.clean, v.journaled = state.Clean, logfile.JournalBatches(entries)
+	maps.DeleteFunc(v.journaled, func(key logfile.PartitionKey, _ []logfile.JournalBatch) bool { return only != nil && key != *only })
+	n, err := v.lackingPartitions(dir, state.Clean || state.EarlierRelease)
 	if err != nil || n == 0 {
 		return err
 	}
 	return v.reportJournal(name, fmt.Sprintf(
 		"it has records that the segments of %d partitions lack; start and stop Ottla before Kafka or an older release opens the dir", n))
+}
+
+// flushed reports the logs whose last flushed records are neither in their segments nor in the journal.
+func (v *verifier) flushed(dir string, logs map[logfile.PartitionKey]extent) error {
+	if v.clean {
+		return nil
+	}
+	// A recovery, too, does without the files that a crash has torn.
+	points, _ := logfile.ReadOffsets(v.FS, filepath.Join(dir, logfile.RecoveryPointsFile))
+	read := func(name string) map[logfile.PartitionKey]int64 {
+		if offsets, err := logfile.ReadOffsets(v.FS, filepath.Join(dir, name)); err == nil && offsets[logfile.PointsKey] == logfile.HashPoints(points) {
+			return offsets
+		}
+		return nil
+	}
+	durable, recent := read(logfile.FlushedFile), read(logfile.RecentFlushedFile)
+	for key, log := range logs {
+		if batches := v.journaled[key]; len(batches) > 0 {
+			log.end = max(log.end, batches[len(batches)-1].LastOffset()+1)
+		}
+		if flushed := max(durable[key], recent[key]); log.end < flushed {
+			message := fmt.Sprintf("the offsets from %d to %d were flushed, but neither the segments nor the journal have them", log.end, flushed-1)
+			if err := v.reportJournal(filepath.Join(dir, logfile.PartitionDirName(key.Topic, key.Partition)), message); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }
 
 func (v *verifier) reportJournal(name, message string) error {
@@ -47,8 +78,8 @@ func (v *verifier) reportJournal(name, message string) error {
 
 // lackingPartitions counts the partitions that lack a batch of the journal. A roll syncs its
 // segment, so earlier segments count only if another program may have begun the last one.
-func (v *verifier) lackingPartitions(dir string, entries []logfile.JournalEntry, foreign bool) (n int, _ error) {
-	for key, batches := range logfile.JournalBatches(entries) {
+func (v *verifier) lackingPartitions(dir string, foreign bool) (n int, _ error) {
+	for key, batches := range v.journaled {
 		path := filepath.Join(dir, logfile.PartitionDirName(key.Topic, key.Partition))
 		lacking, err := logfile.Lacking(v.FS, path, batches)
 		if err != nil {

@@ -65,7 +65,7 @@ const defaultProblems = 1000
 //
 //	batches     P2 ascending offsets, P4 leader epochs, P5 CRC, P6 offset
 //	            deltas, P8 largest timestamp
-//	segments    P12: none is missing, and none lacks records of the journal
+//	segments    P12: none is missing, and none lacks flushed records
 //	indexes     P9: every entry matches its batch, and none is missing at
 //	            the end
 //	producers   every snapshot is readable and equals the previous one plus the
@@ -100,6 +100,8 @@ type verifier struct {
 	problems []Problem
 	// clean is set if the dir was stopped cleanly.
 	clean bool
+	// journaled are the batches of its journal.
+	journaled map[logfile.PartitionKey][]logfile.JournalBatch
 }
 
 // report adds a problem. At the limit, it returns an error that ends the scan.
@@ -113,16 +115,15 @@ func (v *verifier) report(p Problem) error {
 
 // dir verifies a log dir or a single partition folder.
 func (v *verifier) dir(path string) error {
-	if _, _, ok := logfile.ParsePartitionDir(filepath.Base(path)); ok {
+	if topic, partition, ok := logfile.ParsePartitionDir(filepath.Base(path)); ok {
 		if _, err := v.FS.Stat(filepath.Join(path, logfile.MetaPropertiesFile)); errors.Is(err, fs.ErrNotExist) {
-			_, err := v.partition(path, false)
-			return err
+			return v.alone(path, logfile.PartitionKey{Topic: topic, Partition: partition})
 		}
 	}
 	if err := v.identity(path); err != nil {
 		return err
 	}
-	if err := v.journal(path); err != nil {
+	if err := v.journal(path, nil); err != nil {
 		return err
 	}
 	entries, err := v.FS.ReadDir(path)
@@ -144,7 +145,26 @@ func (v *verifier) dir(path string) error {
 			logs[logfile.PartitionKey{Topic: topic, Partition: partition}] = found
 		}
 	}
+	if err := v.flushed(path, logs); err != nil {
+		return err
+	}
 	return v.checkpoints(path, logs)
+}
+
+// alone verifies a partition folder, and that the log dir around it knows of no further records.
+func (v *verifier) alone(path string, key logfile.PartitionKey) error {
+	found, err := v.partition(path, false)
+	if err != nil || key.Topic == logfile.MetadataTopic {
+		return err
+	}
+	dir := filepath.Join(path, "..")
+	if _, err := v.FS.Stat(filepath.Join(dir, logfile.MetaPropertiesFile)); err != nil {
+		return vfs.IgnoreNotExist(err)
+	}
+	if err := v.journal(dir, &key); err != nil {
+		return err
+	}
+	return v.flushed(dir, map[logfile.PartitionKey]extent{key: found})
 }
 
 // identity verifies meta.properties and the marker of a clean stop, whose
