@@ -56,6 +56,8 @@ func (a *App) apply() *cobra.Command {
 	f.BoolVar(&p.options.Prune, "prune", false, "delete what a section of the file does not list")
 	f.StringArrayVar(&p.options.PrunePrefixes, "prune-prefix", nil, "limit --prune to the names that begin with this `prefix` (repeatable)")
 	f.BoolVar(&p.options.ResetPasswords, "reset-passwords", false, "set the passwords, and the logins of mirrors, without comparing them")
+	f.BoolVar(&p.options.Unattended, "unattended", false, "for the job of the Helm chart: apply the file as a node does, and try until --timeout")
+	cmd.Flag("unattended").Hidden = true
 	f.Var(&p.throttle, "throttle", "bytes per second that each broker may send and receive for new replicas, such as 50MiB (default: no limit)")
 	return cmd
 }
@@ -66,6 +68,8 @@ func (p *applier) checkArgs(_ *cobra.Command, args []string) error {
 		return fmt.Errorf("each file needs its own -f: write -f before %s, or name the folder", args[0])
 	case len(p.files) == 0:
 		return errors.New("name a file or a folder with -f")
+	case p.options.Unattended && (!p.execute || p.options.Prune):
+		return errors.New("--unattended shows no plan and deletes nothing: give --execute, and no --prune")
 	}
 	for _, prefix := range p.options.PrunePrefixes {
 		switch {
@@ -86,6 +90,9 @@ func (p *applier) apply(ctx context.Context, m *manifest.Manifest) error {
 	o := p.options
 	o.Client, o.Timeout, o.Self, o.HasPassword, o.Resize = p.client, p.timeout, p.userName(), p.hasPassword, p.resize
 	o.Registry = sync.OnceValues(func() (*sr.Client, error) { return p.registry.open(ctx) })
+	if o.Unattended {
+		return p.applyUnattended(ctx, m, o)
+	}
 	plan, err := manifest.NewPlan(ctx, m, o)
 	if err != nil {
 		return err

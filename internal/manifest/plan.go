@@ -43,6 +43,8 @@ type Options struct {
 	ResetPasswords bool
 	// Unattended is set by Startup.
 	Unattended bool
+	// Brokers is how many must run before Startup creates a topic, so that each gets its share.
+	Brokers int
 }
 
 // The actions of a Change.

@@ -44,6 +44,9 @@ func (m *Manifest) TopicNames() []string {
 	return names
 }
 
+// Restart lets the next attempt make all changes, as the first does.
+func (s *Startup) Restart() { s.failed = nil }
+
 // GiveUp lets further attempts only compare, except for the topics that were never created.
 func (s *Startup) GiveUp() {
 	kept := map[string]bool{}
@@ -183,6 +186,8 @@ func (a *attempt) obstacle(s step) error {
 	switch c := s.changes[0]; {
 	case s.phase == creatingACLs && a.aclsFailed:
 		return errors.New(waitsForDenial)
+	case c.Kind == "topic" && c.Action == Create && a.options.Brokers > 1 && len(a.brokers()) < a.options.Brokers:
+		return fmt.Errorf("it waits until %d brokers run, so that each gets its share", a.options.Brokers)
 	case c.Kind == "schema" && (a.subjects[c.Name] || a.subjects[""]):
 		return errors.New("it waits for an earlier version or for its compatibility level")
 	case c.Kind == "user" && c.Action == Create && a.lacksDenial("User:"+c.Name):

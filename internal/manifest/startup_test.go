@@ -213,3 +213,14 @@ func TestTopicDurability(t *testing.T) {
 	r.apply(flushed)
 	r.expect(r.export(), "ottla.durability: fsync", "!pending")
 }
+
+func TestOnlyTopicsWaitForAllBrokers(t *testing.T) {
+	const file = "{topics: [{name: orders}], users: [{name: ann, passwordEnv: P}]}"
+	r, s := newRig(t, 1, nil), new(Startup)
+	r.Brokers = 2
+	r.expect(r.start(s, file), "waits until 2 brokers run")
+	r.expect(r.export(), "!orders", "name: ann")
+	r.Brokers = 1
+	r.expect(r.start(s, file), "!orders")
+	r.expect(r.export(), "orders")
+}

@@ -10,7 +10,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -22,16 +21,11 @@ import (
 	"ottla/internal/manifest"
 	"ottla/internal/node"
 	"ottla/internal/storage/logfile"
-	"ottla/internal/xsync"
 )
 
 const (
 	// applyTimeout limits one attempt. The next one continues where it ended.
-	applyTimeout = time.Minute
-	// applyPatience is how long serve tries: a topic may need brokers that start later.
-	applyPatience = 15 * time.Minute
-	// maxApplyPause is how long a warning may outlast its cause.
-	maxApplyPause    = 10 * time.Second
+	applyTimeout     = time.Minute
 	maxApplyWarnings = 20
 )
 
@@ -58,7 +52,10 @@ type startManifest struct {
 	lastPath
 	streams cli.Streams
 	hasData bool // the node has run before
+	follows bool // --apply-watch
+	brokers int  // --apply-brokers
 
+	digest     string // of the files that were read last
 	manifest   *manifest.Manifest
 	unreadable error // in place of a manifest
 	startup    manifest.Startup
@@ -75,16 +72,20 @@ func (s *startManifest) addFlag(flags *pflag.FlagSet) {
 // read comes before the start. A mistake in the file stops only a new node, which nobody depends on yet.
 func (s *startManifest) read(streams cli.Streams, cfg *config.Broker) error {
 	s.file = cmp.Or(s.file, streams.Getenv(config.ApplyVariable))
+	if s.file == "" && (s.follows || s.brokers > 0) {
+		return cli.Usagef("--apply-watch and --apply-brokers need a file: name it with --apply")
+	}
 	if s.file == "" {
 		return nil
 	}
 	s.streams, s.hasData = streams, hasData(cfg)
 	s.streams.ReadFile = rereadable(streams.ReadFile)
 	if s.hasData {
-		s.manifest, s.unreadable = s.streams.ReadManifest(manifest.ParseValidFiles, s.file)
+		s.brokers = 0
+		s.load(manifest.ParseValidFiles)
 		return nil
 	}
-	s.manifest, s.unreadable = s.streams.ReadManifest(manifest.ParseFiles, s.file)
+	s.load(manifest.ParseFiles)
 	return s.unreadable
 }
 
@@ -139,7 +140,7 @@ func (s *startManifest) apply(ctx context.Context, n node.Node, log *slog.Logger
 	if more := len(problems) - maxApplyWarnings; more > 0 {
 		problems = append(problems[:maxApplyWarnings], fmt.Sprintf("%d more, which 'ottla apply' shows", more))
 	}
-	first := len(s.problems) == 0 // no attempt follows one without problems
+	first := len(s.problems) == 0 // with this content of the file
 	if first {
 		for _, file := range s.replaced {
 			log.Warn("only the last --apply counts: put the files into one folder, and name that", "ignored", file)
@@ -172,7 +173,7 @@ func (s *startManifest) attempt(ctx context.Context, n node.Node) manifest.Outco
 	}
 	defer cl.Close()
 	return s.startup.Apply(ctx, s.manifest, manifest.Options{
-		Client: cl, Timeout: applyTimeout / 4,
+		Client: cl, Timeout: applyTimeout / 4, Brokers: s.brokers,
 		Registry: func() (*sr.Client, error) { return cluster.Registry, nil },
 		HasPassword: func(_ context.Context, user, mechanism, password string) (bool, error) {
 			return n.Security().HasPassword(user, mechanism, password), nil
@@ -207,30 +208,4 @@ func (s *startManifest) report(n node.Node, log *slog.Logger, problems []string)
 	}
 	s.problems = problems
 	n.SetWarnings("apply", warnings)
-}
-
-// watch reads the file and makes further attempts until no problem is left, or stop is called.
-func (s *startManifest) watch(ctx context.Context, n node.Node, log *slog.Logger) (stop func()) {
-	ctx, cancel := context.WithCancel(ctx)
-	var watcher sync.WaitGroup
-	watcher.Go(func() {
-		var waited time.Duration
-		for pause := time.Second / 4; len(s.problems) > 0; pause = min(2*pause, maxApplyPause) {
-			if !xsync.Sleep(ctx, pause) {
-				return
-			}
-			waited += pause
-			if waited > applyPatience {
-				s.startup.GiveUp()
-			}
-			if s.file != "-" {
-				s.manifest, s.unreadable = s.streams.ReadManifest(manifest.ParseValidFiles, s.file)
-			}
-			_ = s.apply(ctx, n, log) // it has reported the failure
-		}
-	})
-	return func() {
-		cancel()
-		watcher.Wait()
-	}
 }

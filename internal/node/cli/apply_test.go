@@ -64,6 +64,38 @@ func TestDevAppliesAFile(t *testing.T) {
 	}
 }
 
+func awaitOutput(t *testing.T, command, text string, present bool) {
+	t.Helper()
+	// Few calls: cobra keeps the commands of each, and TestPaceCollector needs a small heap.
+	for tick, end := time.Tick(time.Second), time.Now().Add(2*time.Minute); ; <-tick {
+		_, out, errs := call(t, cli.Streams{ReadFile: os.ReadFile}, strings.Fields(command)...)
+		if out != "" && strings.Contains(out, text) == present {
+			return
+		}
+		if time.Now().After(end) {
+			t.Fatalf("%s: want %q to be there: %v\n%s%s", command, text, present, out, errs)
+		}
+	}
+}
+
+func TestChangedFileNeedsNoRestart(t *testing.T) {
+	const text = "{users: [{name: alice, passwordFile: password}], topics: [%s]}"
+	dir := t.TempDir()
+	n := startServe(t, "--data", t.TempDir(), "--apply-watch", "--apply", writeManifest(t, dir, fmt.Sprintf(text, "{name: orders}"), "first"),
+		"--set", "listeners=SASL_PLAINTEXT://127.0.0.1:0", "--set", "sasl.enabled.mechanisms=SCRAM-SHA-256")
+	login := " -b " + n.Bootstrap + " -X security.protocol=SASL_PLAINTEXT -X sasl.mechanism=SCRAM-SHA-256 -X sasl.username=alice -X sasl.password=second"
+	writeManifest(t, dir, fmt.Sprintf(text, "{name: orders}"), "second")
+	awaitOutput(t, "topic list"+login, "orders", true)
+
+	file := writeManifest(t, dir, fmt.Sprintf(text, "{name: clicks}, {name: orders, configs: {retention.ms: 1 hour}}"), "second")
+	awaitOutput(t, "cluster health"+login, "retention.ms stays", true)
+	awaitOutput(t, "topic list"+login, "clicks", true)
+	code, _, errs := call(t, cli.Streams{ReadFile: os.ReadFile}, strings.Fields("apply --unattended --execute -f "+file+login)...)
+	if code == 0 || !strings.Contains(errs, "retention.ms stays") {
+		t.Errorf("the command of the chart's job exits with %d: %s", code, errs)
+	}
+}
+
 func TestBadFileStopsNoNodeThatHasData(t *testing.T) {
 	dir, data := t.TempDir(), t.TempDir()
 	startServe(t, "--data", data).stop()
@@ -71,16 +103,7 @@ func TestBadFileStopsNoNodeThatHasData(t *testing.T) {
 	n := startServe(t, "--data", data, "--apply", file)
 	await := func(command, text string, present bool) {
 		t.Helper()
-		// Few calls: cobra keeps the commands of each, and TestPaceCollector needs a small heap.
-		for tick, end := time.Tick(time.Second), time.Now().Add(2*time.Minute); ; <-tick {
-			_, out, errs := call(t, cli.Streams{ReadFile: os.ReadFile}, strings.Fields(command+" -b "+n.Bootstrap)...)
-			if out != "" && strings.Contains(out, text) == present {
-				return
-			}
-			if time.Now().After(end) {
-				t.Fatalf("%s: want %q to be there: %v\n%s%s", command, text, present, out, errs)
-			}
-		}
+		awaitOutput(t, command+" -b "+n.Bootstrap, text, present)
 	}
 	await("cluster health", "the whole file", true)
 
