@@ -2,6 +2,7 @@ package cli
 
 import (
 	"context"
+	"net"
 	"os"
 	"os/exec"
 	"slices"
@@ -22,7 +23,7 @@ func containerCommand(app *cli.App) *cobra.Command {
 		Args: cli.UsageArgs(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
-	cmd.AddCommand(containerRun(app), awaitStop())
+	cmd.AddCommand(containerRun(app), awaitStop(), awaitRoll())
 	cmd.AddCommand(kafkatool.Commands(app)...)
 	return cmd
 }
@@ -48,12 +49,29 @@ func containerRun(app *cli.App) *cobra.Command {
 
 func awaitStop() *cobra.Command {
 	cmd := &cobra.Command{Use: "await-stop URL", Short: "Wait until the node with this HTTP listener may stop", Args: cli.UsageArgs(cobra.ExactArgs(1))}
+	others := cmd.Flags().String("others", "", "DNS `name` of the nodes that stay; the wait ends if it does not exist")
+	return withTimeout(cmd, func(ctx context.Context, args []string) error {
+		return container.AwaitStop(ctx, args[0], func() (err error) {
+			if *others != "" {
+				_, err = net.DefaultResolver.LookupHost(ctx, *others)
+			}
+			return err
+		})
+	})
+}
+
+func awaitRoll() *cobra.Command {
+	cmd := &cobra.Command{Use: "await-roll URL…", Short: "Wait until the nodes with these HTTP listeners may restart, the last one first", Args: cli.UsageArgs(cobra.MinimumNArgs(1))}
+	return withTimeout(cmd, container.AwaitRoll)
+}
+
+func withTimeout(cmd *cobra.Command, run func(context.Context, []string) error) *cobra.Command {
 	var timeout time.Duration
 	cmd.Flags().Var(cli.Duration(&timeout, 5*time.Minute), "timeout", "time after which the command fails")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
 		ctx, cancel := context.WithTimeout(cmd.Context(), timeout)
 		defer cancel()
-		return container.AwaitStop(ctx, args[0])
+		return run(ctx, args)
 	}
 	return cmd
 }

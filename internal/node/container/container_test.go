@@ -47,7 +47,11 @@ func TestAwaitStop(t *testing.T) {
 		name            string
 		ready, timesOut bool
 		asks            int32
-	}{{"safe later", true, false, 2}, {"never safe", true, true, 2}, {"not ready", false, false, 1}} {
+		others          error
+	}{
+		{"safe later", true, false, 2, nil}, {"never safe", true, true, 2, nil}, {"not ready", false, false, 1, nil},
+		{"no node stays", true, false, 1, &net.DNSError{IsNotFound: true}}, {"DNS is silent", true, true, 2, &net.DNSError{IsTimeout: true}},
+	} {
 		ctx, cancel := context.WithCancel(t.Context())
 		var asks atomic.Int32
 		node := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -59,7 +63,7 @@ func TestAwaitStop(t *testing.T) {
 				w.WriteHeader(http.StatusServiceUnavailable)
 			}
 		}))
-		err := AwaitStop(ctx, node.URL)
+		err := AwaitStop(ctx, node.URL, func() error { return c.others })
 		if asks.Load() != c.asks || (err != nil) != c.timesOut || err != nil && !strings.Contains(err.Error(), "broker 2") {
 			t.Errorf("%s: %v after %d questions", c.name, err, asks.Load())
 		}
@@ -68,5 +72,29 @@ func TestAwaitStop(t *testing.T) {
 	}
 	if !servesNobody(&net.DNSError{IsNotFound: true}) || servesNobody(&net.DNSError{IsTimeout: true}) {
 		t.Error("only a name that is gone may end the wait")
+	}
+}
+
+func TestAwaitRoll(t *testing.T) {
+	for states, allowed := range map[string]bool{"up up up": true, "up up down": true, "down down down": true, "down up up": false, "up down up": false, "down up down": false} {
+		ctx, cancel := context.WithCancel(t.Context())
+		var asks atomic.Int32
+		nodes := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if asks.Add(1) > 3 {
+				cancel()
+			}
+			if r.URL.Path != "/up/readyz" {
+				http.Error(w, "no quorum", http.StatusServiceUnavailable)
+			}
+		}))
+		var urls []string
+		for state := range strings.FieldsSeq(states) {
+			urls = append(urls, nodes.URL+"/"+state)
+		}
+		if err := AwaitRoll(ctx, urls); (err == nil) != allowed || err != nil && !strings.Contains(err.Error(), "/down is down: the node says: no quorum") {
+			t.Errorf("%s: %v", states, err)
+		}
+		cancel()
+		nodes.Close()
 	}
 }

@@ -9,24 +9,59 @@ import (
 	"net"
 	"net/http"
 	"strings"
+	"sync"
 	"syscall"
 	"time"
 
 	"ottla/internal/xsync"
 )
 
+// prober, as the kubelet's probes, sends nothing secret and verifies no certificate.
+func prober() *http.Client {
+	return &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
+}
+
 // AwaitStop returns when the node with the HTTP listener at url may stop, or with the
 // reason against it when ctx ends.
 //
 // It does not wait for a node that is not ready, which may need the restart. Nor does it
-// wait once the host of url has no address: the whole cluster is being removed.
-func AwaitStop(ctx context.Context, url string) error {
-	// As the kubelet's probes, it sends nothing secret and verifies no certificate.
-	cl := &http.Client{Timeout: 10 * time.Second, Transport: &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}}
-	var reason error
-	for {
+// wait once lookUpOthers finds no such name: then no node stays that could take over.
+func AwaitStop(ctx context.Context, url string, lookUpOthers func() error) error {
+	cl := prober()
+	return await(ctx, func() error {
 		err := get(ctx, cl, url+"/readyz?safe")
-		if err == nil || servesNobody(get(ctx, cl, url+"/readyz")) {
+		if err == nil || servesNobody(get(ctx, cl, url+"/readyz")) || nameIsGone(lookUpOthers()) {
+			return nil
+		}
+		return err
+	})
+}
+
+// AwaitRoll returns when the nodes with these HTTP listeners may restart, the last one first.
+// A roll waits for each node that it reaches. So the last nodes may be down: the roll may be their remedy.
+func AwaitRoll(ctx context.Context, urls []string) error {
+	cl := prober()
+	return await(ctx, func() error {
+		errs := make([]error, len(urls))
+		var probes sync.WaitGroup
+		for i, url := range urls {
+			probes.Go(func() { errs[i] = get(ctx, cl, url+"/readyz") })
+		}
+		probes.Wait()
+		for i := 1; i < len(urls); i++ {
+			if errs[i] == nil && errs[i-1] != nil {
+				return fmt.Errorf("a roll would stop a second node while %s is down: %w", urls[i-1], errs[i-1])
+			}
+		}
+		return ctx.Err() // all probes fail after its end
+	})
+}
+
+// await repeats check until it passes, and otherwise returns its last error from before the end of ctx.
+func await(ctx context.Context, check func() error) (reason error) {
+	for {
+		err := check()
+		if err == nil {
 			return nil
 		}
 		if reason == nil || ctx.Err() == nil {
@@ -41,8 +76,12 @@ func AwaitStop(ctx context.Context, url string) error {
 var errUnavailable = errors.New("the node says")
 
 func servesNobody(readiness error) bool {
-	lookup, ok := errors.AsType[*net.DNSError](readiness)
-	return ok && lookup.IsNotFound || errors.Is(readiness, errUnavailable) || errors.Is(readiness, syscall.ECONNREFUSED)
+	return nameIsGone(readiness) || errors.Is(readiness, errUnavailable) || errors.Is(readiness, syscall.ECONNREFUSED)
+}
+
+func nameIsGone(err error) bool {
+	lookup, ok := errors.AsType[*net.DNSError](err)
+	return ok && lookup.IsNotFound
 }
 
 func get(ctx context.Context, cl *http.Client, url string) error {
