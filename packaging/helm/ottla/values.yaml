@@ -39,7 +39,7 @@ controllers:
 
 # Keys of server.properties for all nodes.
 config: {}
-# A file of `ottla apply`: topics, acls, quotas, schemas, mirrors. Each broker applies it at its start.
+# A file of `ottla apply`: topics, acls, quotas, schemas, mirrors. A change of it restarts no pod.
 apply: {}
 
 tls:
@@ -57,6 +57,11 @@ auth:
   secret: ""
   superUsers: [admin]
   users: []
+  clientCertificates:
+    # A secret with the ca.crt of the clients' authority. It adds port 9095, where the subject of a certificate is the user.
+    caSecret: ""
+    # true: clients outside also log in by certificate, and no longer by password.
+    external: false
 
 # Single sign-on by OpenID Connect. It needs auth.secret.
 sso:
@@ -82,6 +87,10 @@ external:
   hosts: []
   # With NodePort, broker N has this port plus N.
   firstNodePort: 30092
+  # One more service, which leads to any ready broker. host is its {host}. nodePort 0 is the port below firstNodePort.
+  bootstrap: {enabled: false, host: "", nodePort: 0}
+  # A secret of the type kubernetes.io/tls with another certificate for clients outside, such as one of a public authority.
+  tlsSecret: ""
   sourceRanges: []
   # Of each service. {host} stands for the broker's name.
   annotations: {}
@@ -108,6 +117,8 @@ monitoring:
 
 # The longest time that a pod delays its stop while the cluster cannot do without it.
 stopWaitSeconds: 300
+# true: a pod that starts runs no node, so that commands can work on its volume. Running nodes go on.
+maintenance: false
 # Lets only the nodes reach the ports between nodes.
 networkPolicy: true
 clusterDomain: cluster.local
@@ -116,6 +127,10 @@ serviceAccountAnnotations: {}
 pod:
   # required or preferred: whether the pods of a StatefulSet must be on different machines.
   antiAffinity: preferred
+  # As in a pod. It adds to antiAffinity.
+  affinity: {}
+  # As in a pod; without a labelSelector, for the pods of the same StatefulSet. Empty: over the zones, if possible.
+  topologySpreadConstraints: []
   labels: {}
   annotations: {}
   nodeSelector: {}

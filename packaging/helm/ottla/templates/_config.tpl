@@ -9,10 +9,12 @@ ssl.truststore.location=/etc/ottla/{{ if .Values.tls.caSecret }}ca{{ else }}tls{
 {{- define "ottla.common" -}}
 {{- $nodes := ternary "PLAINTEXT" "SSL" (empty .Values.tls.secret) -}}
 {{- $clients := include "ottla.clientProtocol" . -}}
+{{- $certificates := .Values.auth.clientCertificates | default dict -}}
 log.dirs=/var/lib/kafka/data/log
 controller.listener.names=CONTROLLER
 inter.broker.listener.name=INTERNAL
-listener.security.protocol.map=CONTROLLER:{{ $nodes }},INTERNAL:{{ $nodes }},CLIENT:{{ $clients }},EXTERNAL:{{ $clients }}
+listener.security.protocol.map=CONTROLLER:{{ $nodes }},INTERNAL:{{ $nodes }},CLIENT:{{ $clients }},EXTERNAL:{{ if $certificates.external }}SSL{{ else }}{{ $clients }}{{ end }}
+{{- if $certificates.caSecret }},MTLS:SSL{{ end }}
 ottla.http.listener=:9644
 config.providers=env
 config.providers.env.class=org.apache.kafka.common.config.provider.EnvVarConfigProvider
@@ -84,36 +86,25 @@ listener.name.{{ . }}.oauthbearer.sasl.jaas.config=OAuthBearerLoginModule requir
 {{- end }}
 {{- end -}}
 
-{{/* The settings of one broker. It takes the root and the ordinal. */}}
-{{- define "ottla.broker" -}}
-{{- $root := first . }}{{ $i := last . -}}
-{{- $set := (include "ottla.sets" $root | fromYaml).broker -}}
-{{- $host := printf "%s-%d.%s" $set.name $i $set.domain -}}
-{{- $roles := "broker" -}}
-{{- $bound := "CLIENT://:9092,INTERNAL://:9091" -}}
-{{- $advertised := printf "CLIENT://%s:9092,INTERNAL://%s:9091" $host $host -}}
-{{- if and (not $root.Values.controllers.dedicated) (lt $i (include "ottla.controllers" $root | int)) -}}
-  {{- $roles = "broker,controller" -}}
-  {{- $bound = print $bound ",CONTROLLER://:9093" -}}
-  {{- $advertised = printf "%s,CONTROLLER://%s:9093" $advertised $host -}}
-{{- end -}}
-{{- $external := $root.Values.external -}}
-{{- if $external.type -}}
-  {{- $outside := "${env:HOST_IP}" -}}
-  {{- if lt $i (len $external.hosts) }}{{ $outside = index $external.hosts $i }}{{ end -}}
-  {{- $bound = print $bound ",EXTERNAL://:9094" -}}
-  {{- $advertised = printf "%s,EXTERNAL://%s:%d" $advertised $outside (ternary (add $external.firstNodePort $i) 9094 (eq $external.type "NodePort")) -}}
-{{- end -}}
-{{- $http := printf "%s-http.%s" $set.name $root.Release.Namespace -}}
-node.id={{ $i }}
-process.roles={{ $roles }}
-listeners={{ $bound }}
-advertised.listeners={{ $advertised }}
-ottla.http.hosts={{ $host }},{{ $set.name }}-http,{{ $http }},{{ $http }}.svc,{{ $http }}.svc.{{ $root.Values.clusterDomain }}
-{{- with get $root.Values.config "ottla.http.hosts" }},{{ . }}{{ end }}
+{{/* The listeners that take certificates of clients, and the one with a certificate of its own. */}}
+{{- define "ottla.certificates" -}}
+{{- $clients := .Values.auth.clientCertificates | default dict -}}
+{{- if $clients.caSecret }}
+{{- /* An empty name is refused, so the clients' authority cannot make anybody a node. */}}
+{{- $node := regexQuoteMeta .Values.tls.nodeSubject | replace "/" "\\/" }}
+{{- $rules := printf "RULE:^%s$//,%s" $node (get .Values.config "ssl.principal.mapping.rules" | default "DEFAULT") }}
+{{- range ternary (list "mtls") (list "mtls" "external") (not $clients.external) }}
+listener.name.{{ . }}.ssl.client.auth=required
+listener.name.{{ . }}.ssl.truststore.location=/etc/ottla/ottla-clients/ca.crt
+listener.name.{{ . }}.ssl.principal.mapping.rules={{ $rules | replace "\\" "\\\\" | replace "\n" "\\n" }}
+{{- end }}
+{{- end }}
+{{- if .Values.external.tlsSecret }}
+listener.name.external.ssl.keystore.location=/etc/ottla/ottla-external/tls.key
+{{- end }}
 {{- end -}}
 
-{{/* .Values.apply with the users of the secrets; empty if there is nothing to apply. */}}
+{{/* .Values.apply with the users of the secrets. */}}
 {{- define "ottla.apply" -}}
 {{- $file := deepCopy .Values.apply -}}
 {{- if .Values.auth.secret -}}
@@ -131,5 +122,5 @@ ottla.http.hosts={{ $host }},{{ $set.name }}-http,{{ $http }},{{ $http }}.svc,{{
     {{- $_ := set $file "users" (append ($file.users | default list) $user) -}}
   {{- end -}}
 {{- end -}}
-{{- if $file }}{{ toYaml $file }}{{ end -}}
+{{- $file | default (dict "topics" list) | toYaml -}}
 {{- end -}}

@@ -29,6 +29,15 @@
   {{- fail "bucket.url is missing" }}
 {{- end }}
 
+{{- with $v.auth.clientCertificates }}
+  {{- if and .caSecret (not $v.auth.secret) }}
+    {{- fail "auth.clientCertificates needs auth.secret: without it anybody may use port 9092" }}
+  {{- end }}
+  {{- if and .external (not (and .caSecret $v.external.type)) }}
+    {{- fail "auth.clientCertificates.external needs auth.clientCertificates.caSecret and external.type" }}
+  {{- end }}
+{{- end }}
+
 {{- with $v.sso }}
   {{- $login := compact (values (.login | default dict)) }}
   {{- if and (or .issuer .clientId .url .secret .caSecret .groupsClaim $login) (not (and .issuer .clientId .url .secret)) }}
@@ -43,8 +52,14 @@
 {{- end }}
 
 {{- with $v.external }}
-  {{- if and .hosts (not .type) }}
-    {{- fail "external.hosts needs external.type" }}
+  {{- if and (or .hosts .tlsSecret (.bootstrap).enabled) (not .type) }}
+    {{- fail "external.hosts, external.tlsSecret and external.bootstrap need external.type" }}
+  {{- end }}
+  {{- if and .tlsSecret (not $v.tls.secret) }}
+    {{- fail "external.tlsSecret needs tls.secret: without it TLS is off" }}
+  {{- end }}
+  {{- if and (or (.bootstrap).host (.bootstrap).nodePort) (not .bootstrap.enabled) }}
+    {{- fail "external.bootstrap has no effect: set external.bootstrap.enabled=true" }}
   {{- end }}
   {{- if and .type (not $v.auth.secret) (not .insecure) }}
     {{- fail "external.type would let anybody read and delete all topics: set auth.secret, or external.insecure=true" }}

@@ -1,35 +1,27 @@
-{{- $sets := include "ottla.sets" . | fromYaml -}}
+{{- $name := include "ottla.fullname" . -}}
+# What changes without a roll. The settings of the nodes are in their pods.
 apiVersion: v1
 kind: ConfigMap
 metadata:
-  name: {{ include "ottla.fullname" . }}
+  name: {{ $name }}-release
   {{ include "ottla.metadata" . }}
 data:
-  broker.properties: |
-    {{- print (include "ottla.bucket" .) (include "ottla.sso" .) "\n" (include "ottla.common" .) | trim | nindent 4 }}
-  {{- range $i := until (int $sets.broker.count) }}
-  {{ $sets.broker.name }}-{{ $i }}.properties: |
-    {{- include "ottla.broker" (list $ $i) | nindent 4 }}
-  {{- end }}
-  {{- with $set := $sets.controller }}
-  controller.properties: |
-    {{- include "ottla.common" $ | nindent 4 }}
-  {{- range $i := until (int $set.count) }}
-  {{ $set.name }}-{{ $i }}.properties: |
-    node.id={{ add $set.firstID $i }}
-    process.roles=controller
-    listeners=CONTROLLER://:9093
-    advertised.listeners=CONTROLLER://{{ $set.name }}-{{ $i }}.{{ $set.domain }}:9093
-  {{- end }}
-  {{- end }}
-  {{- with include "ottla.apply" . }}
   apply.yaml: |
-    {{- . | nindent 4 }}
+    {{- include "ottla.apply" . | nindent 4 }}
+  brokers: {{ quote .Values.brokers.count }}
+  revision: {{ quote .Release.Revision }}
+  protocol: {{ include "ottla.clientProtocol" . }}
+  {{- if .Values.maintenance }}
+  maintenance: "true"
   {{- end }}
-  # For commands in a pod, which act as the node.
-  admin.properties: |
-    bootstrap.servers={{ $sets.broker.domain }}:9091
-    {{- if .Values.tls.secret }}
-    security.protocol=SSL
-    {{- include "ottla.stores" . | nindent 4 }}
-    {{- end }}
+{{- $old := (lookup "v1" "ConfigMap" .Release.Namespace $name).data | default dict }}
+{{- if and .Release.IsUpgrade (hasKey $old "admin.properties") }}
+---
+# The pods of a chart before 0.6.0 have their settings here, and may restart during the roll.
+apiVersion: v1
+kind: ConfigMap
+metadata:
+  name: {{ $name }}
+  {{ include "ottla.metadata" . }}
+data: {{ toJson $old }}
+{{- end }}

@@ -9,7 +9,7 @@ spec:
     matchLabels: { {{ include "ottla.labels" . }} }
   policyTypes: [Ingress]
   ingress:
-    - ports: [{port: 9092}, {port: 9094}, {port: 9644}]
+    - ports: [{port: 9092}, {port: 9094}, {port: 9095}, {port: 9644}]
     - ports: [{port: 9091}, {port: 9093}]
       from:
         - podSelector:

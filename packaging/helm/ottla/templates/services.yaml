@@ -14,6 +14,9 @@ spec:
     {{- if eq $role "broker" }}
     - {name: tcp-client, port: 9092}
     - {name: tcp-internal, port: 9091}
+    {{- if ($.Values.auth.clientCertificates).caSecret }}
+    - {name: tcp-mtls, port: 9095}
+    {{- end }}
     {{- end }}
     - {name: tcp-controller, port: 9093}
 {{- end }}
@@ -29,7 +32,40 @@ spec:
   selector: { {{ include "ottla.labels" . }}, app.kubernetes.io/component: broker }
   ports:
     - {name: web, port: 9644}
+---
+# Its name exists while some node is ready and not being deleted. Only then does a pod delay its stop.
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "ottla.fullname" . }}-ready
+  {{ include "ottla.metadata" . }}
+spec:
+  clusterIP: None
+  selector: { {{ include "ottla.labels" . }} }
+  ports:
+    - {name: web, port: 9644}
 {{- $external := .Values.external }}
+{{- if ($external.bootstrap).enabled }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "ottla.fullname" . }}-bootstrap
+  {{ include "ottla.metadata" . }}
+  annotations: {{ toJson $external.annotations | replace "{host}" ($external.bootstrap.host | default "") }}
+spec:
+  type: {{ $external.type }}
+  {{- with $external.sourceRanges }}
+  loadBalancerSourceRanges: {{ toJson . }}
+  {{- end }}
+  selector: { {{ include "ottla.labels" . }}, app.kubernetes.io/component: broker }
+  ports:
+    - name: tcp-external
+      port: 9094
+      {{- if eq $external.type "NodePort" }}
+      nodePort: {{ $external.bootstrap.nodePort | default (sub $external.firstNodePort 1) }}
+      {{- end }}
+{{- end }}
 {{- if $external.type }}
 {{- range $i := until (int .Values.brokers.count) }}
 {{- $host := "" }}
