@@ -6,7 +6,7 @@ LONG     := OTTLA_TEST=long
 LESS_GC  := GOGC=300
 SIM      := $(LESS_GC) $(GO) run ./internal/sim/driver
 # lint runs go vet. In go test it would analyze all dependencies once more.
-INTEROP  := $(GO) -C interop test -count=1 -vet=off -timeout 30m
+INTEROP  := $(GO) -C interop test -count=1 -vet=off -timeout 60m
 OPERATIONS := $(LESS_GC) $(GO) test -count=1 -vet=off -timeout 0 ./internal/sim/operations -run TestSequences
 # A tool of the module in tools/. It is built once.
 LINT     := .peers/bin/golangci-lint

@@ -89,6 +89,11 @@ install_prometheus() {
   (cd "$1" && apt-get download -qq prometheus && dpkg-deb -x prometheus_*.deb .)
 }
 
+# Unpacked, because an installation would start the service.
+install_containerd() {
+  (cd "$1" && apt-get download -qq containerd containernetworking-plugins catatonit && for deb in *.deb; do dpkg-deb -x "$deb" . || exit; done)
+}
+
 # Unpacked, because an installation would start the services. Their libraries are installed.
 install_proxies() {
   local libraries
@@ -115,6 +120,7 @@ install_rabbitmq() {
 }
 
 system kcat kcat || true
+system curl curl || true
 [ "${1:-}" != rabbitmq ] || part rabbitmq /etc/debian_version install_rabbitmq
 case "${OTTLA_TEST:-}-${1:-}" in
   long-* | full-* | *-migration) ! have apt-get || part kerberos /etc/debian_version install_kerberos ;;
@@ -197,8 +203,9 @@ fi
 # interop/deploy runs the image and the Helm chart.
 case "${OTTLA_TEST:-}-$(uname -s)" in
   long-Linux | full-Linux)
-    for program in runc podman iptables /usr/lib/podman/{netavark,aardvark-dns}; do system "$program" "${program##*/}" || true; done
+    for program in runc podman iptables openssl /usr/lib/podman/{netavark,aardvark-dns}; do system "$program" "${program##*/}" || true; done
     [ -z "$conda" ] || part kubernetes interop/deploy/peers.txt install_conda
+    ! have apt-get || part containerd /etc/debian_version install_containerd
     ! have apt-get || part prometheus /etc/debian_version install_prometheus
     if have mvn; then
       part testcontainers interop/deploy/testcontainers/pom.xml install_java

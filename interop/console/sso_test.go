@@ -1,11 +1,9 @@
 package console
 
 import (
-	"encoding/json"
 	"fmt"
 	"io"
 	"log"
-	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
@@ -16,7 +14,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"ottla/interop/target"
 )
@@ -33,8 +30,9 @@ func TestSingleSignOn(t *testing.T) {
 		t.Fatal(err)
 	}
 	nodes, alone := newProxy(t), newProxy(t)
-	keycloak := startKeycloak(t)
-	createRealm(t, keycloak, strings.NewReplacer("$NODES", nodes.url, "$ALONE", alone.url))
+	provider := freeAddr(t)
+	keycloak := "http://" + provider
+	target.StartKeycloak(t, strings.NewReplacer("$NODES", nodes.url, "$ALONE", alone.url), provider, "--hostname="+keycloak)
 	issuer := keycloak + "/realms/company"
 	client := []string{
 		"ottla.sso.issuer=" + issuer, "ottla.sso.client.id=ottla-console", "ottla.sso.client.secret=secret", "ottla.sso.cookie.keys=" + strings.Repeat("k", 32),
@@ -72,7 +70,7 @@ func TestSingleSignOn(t *testing.T) {
 
 	addr := freeAddr(t)
 	line := "console --listen " + addr + link + " -X ottla.sso.console.url=" + alone.url + " -X " + strings.Join(client, " -X ")
-	serve(t, "http://"+addr+"/livez", append([]string{binary}, strings.Fields(line)...)...)
+	target.Serve(t, "http://"+addr+"/livez", append([]string{binary}, strings.Fields(line)...)...)
 	alone.start("http://" + addr)
 
 	run(script, "sso.js", chromium, binary, keycloak, nodes.url, alone.url)
@@ -107,72 +105,4 @@ func freeAddr(t *testing.T) string {
 		t.Fatal(err)
 	}
 	return fmt.Sprint("127.0.0.1:", port)
-}
-
-// startKeycloak returns its URL.
-func startKeycloak(t *testing.T) string {
-	home, addr := filepath.Dir(target.Installed(t, "keycloak", ".stamp")), freeAddr(t)
-	host, port, _ := strings.Cut(addr, ":")
-	// Not by kc.sh, whose JVM would outlive it.
-	serve(t, "http://"+addr+"/realms/master", "env", "KC_BOOTSTRAP_ADMIN_USERNAME=admin", "KC_BOOTSTRAP_ADMIN_PASSWORD=secret",
-		target.Program(t, "java"), "-Xmx512m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Dkc.home.dir="+home,
-		"-Djava.util.logging.manager=org.jboss.logmanager.LogManager",
-		"-Djava.util.concurrent.ForkJoinPool.common.threadFactory=io.quarkus.bootstrap.forkjoin.QuarkusForkJoinWorkerThreadFactory",
-		"-jar", filepath.Join(home, "lib", "quarkus-run.jar"),
-		"start", "--optimized", "--cache=local", "--http-enabled=true", "--http-host="+host, "--http-port="+port, "--hostname=http://"+addr)
-	return "http://" + addr
-}
-
-// createRealm puts the addresses of the consoles into realm.json.
-func createRealm(t *testing.T, keycloak string, addresses *strings.Replacer) {
-	check := func(err error) {
-		t.Helper()
-		if err != nil {
-			t.Fatal(err)
-		}
-	}
-	login, err := http.PostForm(keycloak+"/realms/master/protocol/openid-connect/token", url.Values{
-		"grant_type": {"password"}, "client_id": {"admin-cli"}, "username": {"admin"}, "password": {"secret"},
-	})
-	check(err)
-	defer login.Body.Close()
-	var tokens map[string]any
-	check(json.NewDecoder(login.Body).Decode(&tokens))
-	realm, err := os.ReadFile("keycloak/realm.json")
-	check(err)
-	req, err := http.NewRequest(http.MethodPost, keycloak+"/admin/realms", strings.NewReader(addresses.Replace(string(realm))))
-	check(err)
-	req.Header = http.Header{"Content-Type": {"application/json"}, "Authorization": {fmt.Sprint("Bearer ", tokens["access_token"])}}
-	resp, err := http.DefaultClient.Do(req)
-	check(err)
-	if resp.Body.Close(); resp.StatusCode != http.StatusCreated {
-		t.Fatalf("creating the realm: %s", resp.Status)
-	}
-}
-
-// serve starts a program, and waits until it answers a URL.
-func serve(t *testing.T, ready string, argv ...string) {
-	process, err := target.Spawn(argv...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if process.Kill(); t.Failed() {
-			t.Log(process.Log())
-		}
-	})
-	web := http.Client{Timeout: time.Minute}
-	for tick, end := time.Tick(200*time.Millisecond), time.Now().Add(5*time.Minute); time.Now().Before(end); {
-		select {
-		case <-process.Done():
-			t.Fatalf("the server of %s has ended", ready)
-		case <-tick:
-		}
-		if resp, err := web.Get(ready); err == nil {
-			if resp.Body.Close(); resp.StatusCode == http.StatusOK {
-				return
-			}
-		}
-	}
-	t.Fatalf("%s does not answer", ready)
 }

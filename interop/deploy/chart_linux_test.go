@@ -28,7 +28,9 @@ func TestBadValues(t *testing.T) {
 		"auth.secret=s":              "needs tls.secret",
 		"auth.users={a}":             "need auth.secret",
 		"sso.issuer=i":               "sso needs issuer",
-		"sso.issuer=i,sso.clientId=c,sso.url=u,sso.secret=s": "all rights",
+		"sso.issuer=i,sso.clientId=c,sso.url=u,sso.secret=s":  "all rights",
+		"auth.clientCertificates.caSecret=s":                  "needs auth.secret",
+		"external.bootstrap.enabled=true":                     "need external.type",
 		"bucket.backup=true":                                  "bucket.url is missing",
 		"external.type=NodePort":                              "anybody",
 		"brokers.drained={1}":                                 "would run",
@@ -72,7 +74,7 @@ func TestSubchart(t *testing.T) {
 			t.Errorf("an object of %s has the name of the release:\n%.2000s", own, part)
 		}
 	}
-	contains(t, rendered, "kafka-0.kafka.default", "app-events-0.app-events.default")
+	contains(t, rendered, "POD_NAME.kafka.default", "POD_NAME.app-events.default")
 }
 
 // A release of an earlier version keeps its pods and volumes only with these.
@@ -87,7 +89,7 @@ func TestNamesAndSelectorsStay(t *testing.T) {
 func TestRackFromZone(t *testing.T) {
 	begin(t)
 	set := parse(run(t, template(t, "--set", "brokers.rackFromZone=true")...)).all("StatefulSet")[0]
-	contains(t, set.text("spec.template.spec.containers"), "--set=broker.rack=$(ZONE)", "topology.kubernetes.io/zone")
+	contains(t, set.text("spec.template.spec.containers"), "--set=broker.rack=$$ZONE", "topology.kubernetes.io/zone")
 	check := set.list("spec.template.spec.initContainers")[0]["command"].([]any)[2].(string)
 	run(t, "env", "ZONE=a", "sh", "-c", check)
 	refused(t, "Label the machine m1", "env", "ZONE=", "MACHINE=m1", "sh", "-c", check)
@@ -103,8 +105,9 @@ func TestTLSSecretOfKubernetes(t *testing.T) {
 				mounted["/etc/ottla/"+v.text("name")+"/"+item.text("path")] = v.text("secret.secretName") + "/" + item.text("key")
 			}
 		}
+		start := all.all("StatefulSet")[0].list("spec.template.spec.containers")[0].text("command")
 		for _, name := range []string{"broker.properties", "admin.properties"} {
-			stores := regexp.MustCompile(`(?s)keystore.location=(\S+).*truststore.location=(\S+)`).FindStringSubmatch(all.all("ConfigMap")[0].at("data")[name].(string))
+			stores := regexp.MustCompile(`(?s)` + name + ` <<.*?keystore.location=(\S+).*?truststore.location=(\S+)`).FindStringSubmatch(start)
 			got := []string{mounted[stores[1]], mounted[strings.TrimSuffix(stores[1], "key")+"crt"], mounted[stores[2]]}
 			if want := []string{"pair/tls.key", "pair/tls.crt", ca + "/ca.crt"}; !slices.Equal(got, want) || len(mounted) != len(want) {
 				t.Errorf("%s with %s reads %v of %v", name, values, got, mounted)
@@ -114,76 +117,28 @@ func TestTLSSecretOfKubernetes(t *testing.T) {
 	}
 }
 
-// startAPIServer returns the kubeconfig of a new API server.
-func startAPIServer(t *testing.T) string {
-	dir := folder(t, map[string]string{"tokens": "secret,admin,1,system:masters\n"})
-	run(t, ottla(), "cluster", "certs", "127.0.0.1", "--dir", dir)
-	const etcd = "http://127.0.0.1:2379"
-	key := dir + "/127.0.0.1.pem"
-	spawn(t, peer(t, "etcd"), "--data-dir", dir+"/etcd", "--unsafe-no-fsync", "--listen-client-urls", etcd, "--advertise-client-urls", etcd)
-	server := spawn(t, peer(t, "kube-apiserver"), "--etcd-servers", etcd, "--bind-address=127.0.0.1", "--advertise-address=127.0.0.1",
-		"--endpoint-reconciler-type=none", "--tls-cert-file", key, "--tls-private-key-file", key, "--token-auth-file", dir+"/tokens",
-		"--service-account-key-file", key, "--service-account-signing-key-file", key, "--service-account-issuer=test", "--service-cluster-ip-range=10.96.0.0/24")
-	config := file(t, `{apiVersion: v1, kind: Config, current-context: c, contexts: [{name: c, context: {cluster: c, user: u}}],
-users: [{name: u, user: {token: secret}}], clusters: [{name: c, cluster: {server: "https://127.0.0.1:6443", certificate-authority: "`+dir+`/ca.pem"}}]}`)
-	eventually(t, func() error {
-		alive(t, server)
-		_, err := probe("https://127.0.0.1:6443/readyz", "Bearer secret")
-		return err
-	})
-	return config
-}
-
-// operatorKind stands in for a definition of the Prometheus Operator. It accepts any spec.
-const operatorKind = `apiVersion: apiextensions.k8s.io/v1
-kind: CustomResourceDefinition
-metadata: {name: %[1]ss.monitoring.coreos.com}
-spec:
-  group: monitoring.coreos.com
-  scope: Namespaced
-  names: {plural: %[1]ss, kind: %[2]s}
-  versions: [{name: v1, served: true, storage: true, schema: {openAPIV3Schema: {type: object, x-kubernetes-preserve-unknown-fields: true}}}]
-`
-
-func TestAPIServer(t *testing.T) {
-	begin(t)
-	config := startAPIServer(t)
-	kubectl := func(args ...string) []string {
-		return append([]string{peer(t, "kubectl"), "--kubeconfig", config, "--warnings-as-errors"}, args...)
+func TestAPIServerAcceptsTheVariants(t *testing.T) {
+	r := newRelease(t, "variants")
+	apply := func(text string) string {
+		return "kubectl -n kafka apply --warnings-as-errors --server-side --dry-run=server --validate=strict -f " + file(t, text)
 	}
-	for _, kind := range []string{"PodMonitor", "PrometheusRule"} {
-		run(t, kubectl("create", "-f", file(t, fmt.Sprintf(operatorKind, strings.ToLower(kind), kind)))...)
-	}
-	run(t, kubectl("wait", "--for=condition=established", "crd", "--all")...)
-	apply := func(text string) []string {
-		return kubectl("apply", "--server-side", "--validate=strict", "-f", file(t, text))
-	}
-	for _, variant := range []string{"single", "combined", "secured"} {
-		render := template(t, "-n", variant, "-f", "testdata/"+variant+".yaml")
+	for _, values := range []string{"testdata/single.yaml", "testdata/combined.yaml", "testdata/secured.yaml", file(t, strings.Join(blocks("Zones", "yaml"), ""))} {
+		render := template(t, "-n", r.namespace, "--api-versions", "batch/v1/Job", "-f", values)
 		text := run(t, render...)
 		if text != run(t, render...) {
-			t.Errorf("%s renders differently each time", variant)
+			t.Errorf("%s renders differently each time", values)
 		}
-		run(t, apply("kind: Namespace\napiVersion: v1\nmetadata: {name: "+variant+", labels: {pod-security.kubernetes.io/enforce: restricted}}\n"+text+podsOf(text))...)
+		r.sh(apply(text + podsOf(text)))
 	}
-	refused(t, "violates PodSecurity", apply(podsOf(run(t, template(t, "-n", "single", "--set", "pod.securityContext.runAsNonRoot=false")...)))...)
-	refused(t, `StatefulSet "ottla" is invalid`, apply(run(t, template(t, "-n", "single")...))...)
+	r.refuses("violates PodSecurity", apply(podsOf(run(t, template(t, "-n", r.namespace, "--set", "pod.securityContext.runAsNonRoot=false")...))))
+}
 
-	upgrade := func(values string) []string {
-		return []string{peer(t, "helm"), "upgrade", "--install", "ottla", chart, "--kubeconfig", config, "--set", "image.repository=ottla," + values}
-	}
-	contains(t, run(t, upgrade("brokers.count=4")...), "ottla.default.svc.cluster.local:9092")
-	refused(t, "ottla broker drain 3", upgrade("brokers.count=3")...)
-	contains(t, run(t, append(upgrade("brokers.drained={3}"), "--dry-run=server")...), "helm.sh/hook: pre-upgrade", "broker, drained", `args: ["3"]`)
-	run(t, append(upgrade("brokers.drained={3}"), "--no-hooks")...) // no kubelet would run the job
-	refused(t, "from 3-combined to 1-combined", upgrade("controllers.count=1")...)
-	refused(t, "from 3-combined to 3-dedicated", upgrade("controllers.dedicated=true")...)
-	refused(t, "set fullnameOverride=ottla", upgrade("nameOverride=kafka")...)
-	run(t, upgrade("fullnameOverride=ottla,pod.labels.team=shop")...)
-	refused(t, "stop the nodes first", upgrade("tls.secret=tls")...)
-	run(t, kubectl("scale", "statefulset", "-l", "app.kubernetes.io/instance=ottla", "--replicas=0")...)
-	run(t, upgrade("tls.secret=tls")...)
-	contains(t, run(t, kubectl("get", "statefulset", "ottla")...), "0/3")
+func TestPlacement(t *testing.T) {
+	begin(t)
+	const own = "pod.affinity.podAntiAffinity.requiredDuringSchedulingIgnoredDuringExecution[0].topologyKey=rack"
+	pod := parse(run(t, template(t, "-f", file(t, blocks("Zones", "yaml")[1]), "--set", "pod.antiAffinity=required,"+own)...)).all("StatefulSet")[0].at("spec.template.spec")
+	contains(t, pod.text("affinity"), "key:pool", "topologyKey:rack", "topologyKey:kubernetes.io/hostname")
+	contains(t, pod.text("topologySpreadConstraints"), "DoNotSchedule", "app.kubernetes.io/component:broker")
 }
 
 // podsOf returns a pod of each StatefulSet. The API server checks pods more strictly than
@@ -194,6 +149,7 @@ func podsOf(rendered string) (pods string) {
 		pod["apiVersion"], pod["kind"] = "v1", "Pod"
 		pod.at("metadata")["name"], pod.at("metadata")["namespace"] = fmt.Sprint("pod-", containers.Add(1)), set.text("metadata.namespace")
 		pod.at("spec")["volumes"] = append(pod.list("spec.volumes"), object{"name": "data", "persistentVolumeClaim": object{"claimName": "data"}})
+		delete(pod.at("spec"), "serviceAccountName") // a dry run creates none
 		pods += "---\n" + string(must(yaml.Marshal(pod)))
 	}
 	return pods

@@ -17,8 +17,10 @@ import (
 
 const (
 	// limit is how long a step may take on a busy machine.
-	limit   = 3 * time.Minute
+	limit   = 6 * time.Minute
 	version = "1.2.3" // of the release that these tests build
+	// The chart is upgraded from this release.
+	oldVersion, oldCommit = "0.5.0", "3ef33afb"
 	// releaseVariable names the folder of the release to the process inside the namespaces.
 	releaseVariable = "DEPLOY_TEST_RELEASE"
 )
@@ -34,25 +36,27 @@ func TestMain(m *testing.M) {
 	}
 }
 
-// isolate builds a release, and runs the tests in new namespaces. All processes and mounts
+// isolate builds the releases, and runs the tests in new namespaces. All processes and mounts
 // end with those.
 func isolate() error {
 	dir := must(os.MkdirTemp("", "ottla-deploy"))
 	defer os.RemoveAll(dir)
-	debs := filepath.Join(cmp.Or(os.Getenv("OTTLA_PEERS_DIR"), "../../.peers"), "debian")
-	const setup = `set -e; ip link set lo up; mount -t tmpfs none /run; mount -t tmpfs none /dev/shm; mount -t tmpfs none /var/lib; "$@"; exit`
-	for _, argv := range [][]string{
-		{"go", "-C", "../../tools/dist", "run", ".", "-root", "../..", "-out", dir, "-version", version, "-commit", "test", "-native", "-newer", "-debs", debs},
-		append([]string{"unshare", "--net", "--pid", "--mount-proc", "--kill-child", "bash", "-c", setup, "bash"}, os.Args...),
-	} {
-		cmd := exec.Command(argv[0], argv[1:]...)
+	debs := must(filepath.Abs(filepath.Join(cmp.Or(os.Getenv("OTTLA_PEERS_DIR"), "../../.peers"), "debian")))
+	dist := func(root, out, version string) *exec.Cmd {
+		return exec.Command("go", "-C", "../../tools/dist", "run", ".", "-root", root, "-out", out, "-version", version, "-commit", "test", "-native", "-newer", "-debs", debs)
+	}
+	steps := []*exec.Cmd{dist("../..", dir, version)}
+	if exec.Command("git", "cat-file", "-e", oldCommit).Run() == nil {
+		unpack := exec.Command("sh", "-c", `git -C ../.. archive --prefix old/ "$0" | tar -xC "$1"`, oldCommit, dir)
+		steps = append(steps, unpack, dist(dir+"/old", dir+"/old/dist", oldVersion))
+	}
+	tests := exec.Command("./isolate.sh", os.Args...)
+	tests.Env = []string{releaseVariable + "=" + dir, "HOME=" + dir}
+	for _, name := range []string{"PATH", "OTTLA_TEST", "OTTLA_PEERS", "OTTLA_PEERS_DIR", "OTTLA_SCREENSHOTS"} {
+		tests.Env = append(tests.Env, name+"="+os.Getenv(name))
+	}
+	for _, cmd := range append(steps, tests) {
 		cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
-		if argv[0] == "unshare" {
-			cmd.Env = []string{releaseVariable + "=" + dir, "HOME=" + dir}
-			for _, name := range []string{"PATH", "OTTLA_TEST", "OTTLA_PEERS", "OTTLA_PEERS_DIR"} {
-				cmd.Env = append(cmd.Env, name+"="+os.Getenv(name))
-			}
-		}
 		if err := cmd.Run(); err != nil {
 			return err
 		}
@@ -130,7 +134,7 @@ func run(t *testing.T, argv ...string) string {
 func refused(t *testing.T, reason string, argv ...string) {
 	t.Helper()
 	if out, err := try(argv...); err == nil || !strings.Contains(out, reason) {
-		t.Errorf("%q is not refused for %q: %.1000s", argv, reason, out)
+		t.Errorf("not refused for %q: %.1000s\nby %q", reason, out, argv)
 	}
 }
 
@@ -157,7 +161,7 @@ func spawn(t *testing.T, argv ...string) *target.Broker {
 
 func eventually(t *testing.T, attempt func() error) {
 	t.Helper()
-	tick, end := time.Tick(200*time.Millisecond), time.Now().Add(limit)
+	tick, end := time.Tick(time.Second), time.Now().Add(limit)
 	for err := attempt(); err != nil; err = attempt() {
 		if (<-tick).After(end) {
 			t.Fatal(err)

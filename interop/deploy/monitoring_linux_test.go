@@ -26,11 +26,11 @@ const prometheus = "127.0.0.1:9090"
 
 // startPrometheus scrapes the pods as the PodMonitor says, and returns the name of the job.
 func (r *release) startPrometheus(rules object) string {
-	endpoint := r.objects.all("PodMonitor")[0].list("spec.podMetricsEndpoints")[0]
+	endpoint := r.get("podmonitor ottla").list("spec.podMetricsEndpoints")[0]
 	job := endpoint.list("relabelings").where("targetLabel", "job").text("replacement")
 	var targets objects
-	for _, p := range r.pods {
-		targets = append(targets, object{"targets": []string{p.ip + ":9644"}, "labels": object{"instance": p.name}})
+	for _, p := range r.pods() {
+		targets = append(targets, object{"targets": []string{p.text("status.podIP") + ":9644"}, "labels": object{"instance": p.text("metadata.name")}})
 	}
 	write := func(o object) string { return file(r.T, string(must(yaml.Marshal(o)))) }
 	config := write(object{"rule_files": []string{write(rules)}, "scrape_configs": objects{{
@@ -45,10 +45,10 @@ func (r *release) startPrometheus(rules object) string {
 // checkQueries requires a number from each query of the dashboard and each series of an
 // alert. No alert may hold.
 func (r *release) checkQueries() {
-	rules := r.objects.all("PrometheusRule")[0].at("spec")
+	rules := r.get("prometheusrule ottla").at("spec")
 	variables := strings.NewReplacer("$job", r.startPrometheus(rules), "$__rate_interval", "1m")
-	queries := []string{fmt.Sprint("count(ottla_build_info) == ", len(r.pods))}
-	dashboard := r.objects.all("ConfigMap").where("metadata.name", "ottla-dashboard").at("data")["ottla.json"]
+	queries := []string{fmt.Sprint("count(ottla_build_info) == ", len(r.pods()))}
+	dashboard := r.get("configmap ottla-dashboard").at("data")["ottla.json"]
 	for _, panel := range parse(dashboard.(string))[0].list("panels") {
 		for _, query := range panel.list("targets") {
 			queries = append(queries, variables.Replace(query.text("expr")))
@@ -64,7 +64,7 @@ func (r *release) checkQueries() {
 	}
 	for _, query := range queries {
 		eventually(r.T, func() error {
-			answer, err := probe("http://"+prometheus+"/api/v1/query?query="+url.QueryEscape(query), "")
+			answer, err := try("curl", "-fsS", "http://"+prometheus+"/api/v1/query?query="+url.QueryEscape(query))
 			if err == nil && !slices.ContainsFunc(parse(answer)[0].list("data.result"), func(o object) bool { return !strings.Contains(o.text("value"), "NaN") }) {
 				err = fmt.Errorf("no data for %s", query)
 			}

@@ -25,6 +25,8 @@ if os.environ.get("LOGIN_MECHANISM") == "OAUTHBEARER":
                  "bearer.auth.logical.cluster": "unused", "bearer.auth.identity.pool.id": "unused"}
 elif "LOGIN_MECHANISM" in os.environ:
     registry["basic.auth.user.info"] = f"{os.environ['LOGIN_USER']}:{os.environ['LOGIN_SECRET']}"
+if url.startswith("https:"):
+    registry["ssl.ca.location"] = os.environ["REGISTRY_CA"]
 writing, reading = SchemaRegistryClient(dict(registry)), SchemaRegistryClient(dict(registry))
 value = {"description": "python", "url": "ü"}
 avro = json.dumps({"name": "Link", "type": "record", "doc": "a new version",
