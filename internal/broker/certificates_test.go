@@ -7,6 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"ottla/internal/health"
 	"ottla/internal/testkit/securitytest"
 )
 
@@ -40,4 +41,38 @@ func TestWaitingNodeReadsRenewedFiles(t *testing.T) {
 		time.AfterFunc(5*time.Second, func() { s.write(2, "/key.pem", s.ca.KeyStore("admin", 50, "n2")) })
 		s.start(2)
 	}, "controller.quorum.voters=1@n1:9093,2@n2:9093")
+}
+
+func TestNoStopWhileAuthoritiesDiffer(t *testing.T) {
+	t.Parallel()
+	withSecurity(t, func(t *testing.T, s *secured) {
+		s.start(1, 2, 3)
+		next := securitytest.NewAuthority()
+		mayStopAfter := func(ids ...int32) error {
+			for _, id := range ids {
+				s.write(id, "/key.pem", next.KeyStore("admin", 20, hostOf(id)))
+				s.write(id, "/ca.pem", next.TrustStore())
+			}
+			time.Sleep(20 * time.Second)
+			c := health.Cluster{Answers: health.Answers{1: {Status: s.nodes[1].describeHealth(nil)}}}
+			return c.Check(3).Err()
+		}
+		if err := mayStopAfter(1); !strings.Contains(fmt.Sprint(err), "certificates_differ") {
+			t.Errorf("with a new authority on one node: %v", err)
+		}
+		if err := mayStopAfter(2, 3); err != nil {
+			t.Errorf("with it on all: %v", err)
+		}
+	}, "controller.quorum.voters=1@n1:9093,2@n2:9093,3@n3:9093")
+}
+
+func TestNodeThatRefusesItsPeersHaltsARoll(t *testing.T) {
+	t.Parallel()
+	withSecurity(t, func(t *testing.T, s *secured) {
+		s.own[2] = []string{"process.roles=broker", "listeners=SSL://:9094", "inter.broker.listener.name=SSL", "super.users=User:other"}
+		s.start(1, 2)
+		if right, wrong := s.nodes[1].synced(), s.nodes[2].synced(); right != nil || !strings.Contains(fmt.Sprint(wrong), "super.users") {
+			t.Errorf("synced: %v and %v", right, wrong)
+		}
+	})
 }

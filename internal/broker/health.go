@@ -43,7 +43,7 @@ func (n *Node) synced() error {
 	if behind := n.controller.Image().ReplicasOn(n.static.NodeID).Behind; behind > 0 {
 		return fmt.Errorf("replicas that are catching up: %d", behind)
 	}
-	return nil
+	return n.checkOwnRights()
 }
 
 // MayStop is the answer of /readyz?safe: nil if the node is ready and the cluster can do

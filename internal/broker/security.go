@@ -119,6 +119,7 @@ func (n *Node) enforceSecurity(running context.Context) error {
 	if n.static.Security.TokenKey != "" && n.static.ControllerRole {
 		n.background.Go(func() { n.removeExpiredTokens(running) })
 	}
+	n.background.Go(func() { n.checkRenewals(running) })
 	n.background.Go(func() { n.runAudit(running) })
 	return nil
 }

@@ -11,6 +11,9 @@ var (
 	CertificateExpired = Define(OfNode, "certificate_expired",
 		"The certificate of a listener or of an authority has expired.",
 		"Renew it, or remove an authority that is no longer used.")
+	CertificatesDiffer = Define(OfNode, "certificates_differ",
+		"Since its certificates have changed, a node cannot open connections to other nodes. No other node may stop.",
+		"Give all nodes the new authority, or that node its old files.")
 	CertificateUnusable = Define(OfNode, "certificate_unusable",
 		"A listener runs with a certificate that clients or other nodes will refuse.",
 		"Replace it. The node reads the new file without a restart.")

@@ -16,6 +16,7 @@ import (
 
 	"ottla/internal/config"
 	"ottla/internal/kerberos"
+	"ottla/internal/xsync"
 )
 
 // The SASL mechanisms.
@@ -210,6 +211,9 @@ func (l *Listener) reload(cfg *config.Broker) {
 	}
 	l.state.Store(next)
 	l.refused.Store(nil)
+	if next.client != nil && next.client.TLS != nil {
+		xsync.Signal(l.node.renewed)
+	}
 	l.node.env.Log.Info("security settings reloaded", "listener", l.Name())
 	l.warn()
 }

@@ -2,6 +2,7 @@ package security
 
 import (
 	"bytes"
+	"crypto/rsa"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -52,6 +53,22 @@ func (l *Listener) certificates(s *state) *certificates {
 	return c
 }
 
+// Renewed gets a value when the TLS settings for other nodes have changed. It has one receiver.
+func (n *Node) Renewed() <-chan struct{} { return n.renewed }
+
+// OwnPrincipal returns what a listener between nodes makes of this node's certificate, if that decides its rights.
+func (n *Node) OwnPrincipal() (principal string, ok bool) {
+	for _, l := range n.listeners {
+		if s := l.state.Load(); n.Authorizer != nil && s.tls != nil && s.client != nil && !l.SASL() {
+			if c := l.certificates(s); c != nil && c.logsIn {
+				principal, _ = c.principal(c.ofNode()[0]) // one that no rule matches has no rights
+				return principal, true
+			}
+		}
+	}
+	return "", false
+}
+
 // checkRenewal refuses stores that fail a check which the present ones pass. So a certificate
 // that is already expired or untrusted can always be replaced.
 func (l *Listener) checkRenewal(s *state) error {
@@ -68,14 +85,14 @@ func (l *Listener) checkRenewal(s *state) error {
 	}
 	checks := []func(*certificates) error{
 		(*certificates).checkPeriod, (*certificates).checkIssuerPeriods, (*certificates).checkServerAuth, (*certificates).checkClientAuth,
-		(*certificates).checkKey, (*certificates).checkPeersTrust, (*certificates).checkSuperUser,
+		(*certificates).checkKey, (*certificates).checkStrength, (*certificates).checkPeersTrust, (*certificates).checkSuperUser,
 	}
 	// A node that is still starting may have begun with a wrong certificate, which no client knows.
 	if l.node.started && !slices.EqualFunc(slices.Concat(old.chains...), slices.Concat(next.chains...), (*x509.Certificate).Equal) {
 		if err := next.checkNames(old); err != nil {
 			return err
 		}
-		checks = append(checks, (*certificates).checkNotRevoked, (*certificates).checkKnownAuthority)
+		checks = append(checks, (*certificates).checkNotRevoked, func(c *certificates) error { return c.checkKnownAuthority(old) })
 	}
 	for _, check := range checks {
 		if err := check(next); err != nil && check(old) == nil {
@@ -145,6 +162,17 @@ func (c *certificates) checkKey() error {
 	})
 }
 
+// checkStrength refuses what OpenSSL and browsers refuse by default.
+func (c *certificates) checkStrength() error {
+	return c.each(func(ch chain) error {
+		key, isRSA := ch[0].PublicKey.(*rsa.PublicKey)
+		if isRSA && key.N.BitLen() < 2048 || slices.Contains([]x509.SignatureAlgorithm{x509.MD5WithRSA, x509.SHA1WithRSA, x509.ECDSAWithSHA1}, ch[0].SignatureAlgorithm) {
+			return errors.New("the certificate is too weak for many clients; issue it with SHA-256, and with at least 2048 bits for RSA")
+		}
+		return nil
+	})
+}
+
 func (c *certificates) checkPeersTrust() error {
 	if !c.forPeers {
 		return nil
@@ -156,10 +184,17 @@ func (c *certificates) checkPeersTrust() error {
 }
 
 // checkKnownAuthority stands in for the trust stores of the clients, which the node does not have.
-func (c *certificates) checkKnownAuthority() error {
+// They are taken to have the authority at which an old chain ends, unless that has expired or signs itself.
+func (c *certificates) checkKnownAuthority(old *certificates) error {
 	return c.each(func(ch chain) error {
+		for _, was := range old.chains {
+			selfSigned := bytes.Equal(was[0].RawIssuer, was[0].RawSubject)
+			if !selfSigned && was.validAt(c.now) == nil && was.verify(old.trust.pool(), c.now) != nil && ch.leadsTo(was[len(was)-1]) {
+				return nil
+			}
+		}
 		if err := ch.verify(c.trust.pool(), c.now); err != nil && ch.verify(nil, c.now) != nil {
-			return fmt.Errorf("neither the trust store nor the system knows the certificate's authority; "+
+			return fmt.Errorf("the certificate's authority is not that of the old one, nor in the trust store or the system's; "+
 				"add missing issuers to the file, or restart the node if clients trust it: %w", err)
 		}
 		return nil
@@ -202,6 +237,20 @@ func (c *certificates) each(check func(chain) error) error {
 func (ch chain) verify(roots *x509.CertPool, now time.Time) error {
 	_, err := verifyChain(ch, roots, now, x509.ExtKeyUsageAny)
 	return err
+}
+
+// leadsTo tells whether signatures lead from the first certificate to one with the issuer of top.
+func (ch chain) leadsTo(top *x509.Certificate) bool {
+	for i, c := range ch {
+		if i > 0 && !issuedBy(ch[i-1], c) {
+			return false
+		}
+		otherKey := len(c.AuthorityKeyId) > 0 && len(top.AuthorityKeyId) > 0 && !bytes.Equal(c.AuthorityKeyId, top.AuthorityKeyId)
+		if bytes.Equal(c.RawIssuer, top.RawIssuer) && !otherKey {
+			return true
+		}
+	}
+	return false
 }
 
 func (ch chain) validAt(now time.Time) error {

@@ -1,11 +1,13 @@
 package security
 
 import (
+	"crypto/rsa"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"fmt"
 	"log/slog"
+	"math/big"
 	"slices"
 	"strings"
 	"testing"
@@ -245,4 +247,34 @@ func TestExpiryOfAuthorities(t *testing.T) {
 	der, _ := x509.CreateCertificate(entropy, &longer, &longer, r.ca.Key.Public(), r.ca.Key)
 	r.files["ca.crt"] = append(r.files["ca.crt"], encodePEM("CERTIFICATE", der)...)
 	r.expect()
+}
+
+func TestRenewalByAnAuthorityThatOnlyClientsKnow(t *testing.T) {
+	r := newRenewing(t)
+	root := r.authority(nil, "company", 999*day)
+	issuer, next := r.authority(root, "issuer", 999*day), r.authority(root, "next", 999*day)
+	r.renewWithIssuer(issuer)
+	r.start()
+	r.renew(issuer)
+	r.expect("HTTP)", "add missing issuers")
+	r.files["fullchain.pem"] = append(r.files["fullchain.pem"], next.CertificatePEM()...)
+	r.expect("HTTP)", "add missing issuers")
+	r.renewWithIssuer(r.authority(r.authority(nil, "company", 999*day), "issuer", 999*day))
+	r.expect("HTTP)", "add missing issuers")
+	r.renewWithIssuer(next)
+	if r.node.Reload(nil); !issuedBy(r.served(), next.Certificate) {
+		t.Errorf("another issuer of the same root is refused: %v", r.node.Findings())
+	}
+}
+
+func TestWeakCertificates(t *testing.T) {
+	for bits, weak := range map[uint]bool{1024: true, 2048: false} {
+		c := certificates{chains: []chain{{{PublicKey: &rsa.PublicKey{N: new(big.Int).Lsh(big.NewInt(1), bits-1)}}}}}
+		if err := c.checkStrength(); (err != nil) != weak {
+			t.Errorf("%d bits: %v", bits, err)
+		}
+		if c.chains[0][0].SignatureAlgorithm = x509.SHA1WithRSA; c.checkStrength() == nil {
+			t.Error("SHA-1 is accepted")
+		}
+	}
 }

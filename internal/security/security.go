@@ -102,6 +102,7 @@ type Node struct {
 	reloading xsync.Mutex
 	config    *config.Broker // of the last Reload
 	started   bool           // Reload has been given the altered configs
+	renewed   chan struct{}  // see Renewed
 }
 
 // New reads the keys and certificates of all listeners. An error is a
@@ -134,6 +135,7 @@ func New(cfg *config.Broker, env Env) (*Node, error) {
 	if slices.ContainsFunc(n.listeners, (*Listener).SASL) {
 		n.incarnation = newIncarnation(env.Registered)
 	}
+	n.renewed = make(chan struct{}, 1)
 	for _, l := range n.listeners {
 		s, err := l.load(cfg)
 		if err != nil {
