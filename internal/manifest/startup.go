@@ -24,7 +24,7 @@ type Startup struct {
 
 // Outcome is the result of an attempt.
 type Outcome struct {
-	Changes int // that were made
+	Changes []string // that were made
 	// Failed are the changes and sections that another attempt repeats.
 	Failed []string
 	// Skipped are the other entries that are not in effect. They need an operator.
@@ -81,7 +81,7 @@ func (s *Startup) Apply(ctx context.Context, m *Manifest, o Options) Outcome {
 	for _, step := range a.steps {
 		a.run(ctx, step)
 	}
-	if a.outcome.Changes > 0 {
+	if len(a.outcome.Changes) > 0 {
 		if err := a.confirm(ctx); err != nil {
 			a.warnf("%v", err)
 		}
@@ -155,7 +155,9 @@ func (a *attempt) run(ctx context.Context, s step) {
 	}
 	if err == nil && due {
 		s.finish()
-		a.outcome.Changes += len(s.changes)
+		for _, c := range s.changes {
+			a.outcome.Changes = append(a.outcome.Changes, c.String())
+		}
 		return
 	}
 	if err != nil {

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -149,8 +150,9 @@ func (s *startManifest) apply(ctx context.Context, n node.Node, log *slog.Logger
 			log.Warn("an entry of the file may not do what it should", "file", s.file, "reason", note)
 		}
 	}
-	if first || outcome.Changes > 0 || len(problems) == 0 {
-		log.Info("applied the file", "file", s.file, "changes", outcome.Changes, "problems", len(problems))
+	if first || len(outcome.Changes) > 0 || len(problems) == 0 {
+		log.Info("applied the file", "file", s.file, "changes", len(outcome.Changes), "problems", len(problems),
+			"made", strings.Join(outcome.Changes[:min(len(outcome.Changes), maxApplyWarnings)], ", "))
 	}
 	s.report(n, log, problems)
 	if len(outcome.Failed) > 0 {
