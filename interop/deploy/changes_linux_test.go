@@ -105,6 +105,9 @@ func TestUpgradeAndRollback(t *testing.T) {
 		}
 	}
 	r.wantValues(stop())
+	if strings.Contains(r.producerLog.Tail(1<<30), "NOT_ENOUGH_REPLICAS") {
+		t.Error("a roll has left a partition with too few replicas in sync")
+	}
 }
 
 func TestOnlyController(t *testing.T) {

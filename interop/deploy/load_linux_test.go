@@ -8,17 +8,14 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"ottla/interop/target"
 )
 
 // produce writes to the topic orders with acks=all. The result stops that, and returns the
-// acknowledged values. No partition may lack replicas meanwhile.
+// acknowledged values.
 func (r *release) produce(options ...kgo.Opt) func() []string {
-	log := &target.Output{}
 	cl := must(kgo.NewClient(append(options, kgo.SeedBrokers("ottla."+r.namespace+".svc.cluster.local"), kgo.DefaultProduceTopic("orders"),
 		kgo.MetadataMinAge(250*time.Millisecond), kgo.DialTimeout(2*time.Second), kgo.UnknownTopicRetries(-1),
-		kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.WithLogger(kgo.BasicLogger(log, kgo.LogLevelDebug, nil)))...))
+		kgo.RecordPartitioner(kgo.RoundRobinPartitioner()), kgo.WithLogger(kgo.BasicLogger(&r.producerLog, kgo.LogLevelDebug, nil)))...))
 	r.Cleanup(cl.Close)
 	var values []string
 	ctx, stop := context.WithCancel(r.Context())
@@ -34,9 +31,7 @@ func (r *release) produce(options ...kgo.Opt) func() []string {
 	return func() []string {
 		stop()
 		defer time.AfterFunc(limit, cl.Close).Stop()
-		if check(r.T, <-done); strings.Contains(log.Tail(1<<30), "NOT_ENOUGH_REPLICAS") {
-			r.Error("a partition had too few replicas in sync")
-		}
+		check(r.T, <-done)
 		return values
 	}
 }

@@ -66,13 +66,14 @@ func blocks(heading, language string) (code []string) {
 // release is the chart in a namespace of its own, which replaces kafka in all commands.
 type release struct {
 	*testing.T
-	namespace string
-	dir       string // of the commands
+	namespace   string
+	dir         string // of the commands
+	producerLog target.Output
 }
 
 func newRelease(t *testing.T, namespace string) *release {
 	needKubernetes(t)
-	r := &release{t, namespace, t.TempDir()}
+	r := &release{T: t, namespace: namespace, dir: t.TempDir()}
 	r.useChartOf("../..")
 	r.sh("kubectl create namespace " + namespace + "; kubectl label namespace " + namespace + " pod-security.kubernetes.io/enforce=restricted")
 	t.Cleanup(func() {
