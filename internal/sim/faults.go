@@ -62,14 +62,17 @@ var injectors = map[plan.Kind]func(*machine, plan.Fault) func(){
 	plan.Burst:         (*machine).changeRate,
 	plan.Surge:         (*machine).changeRate,
 	plan.LastReplica:   (*machine).killLastReplica,
-	plan.LinkCut:       (*machine).cutLink,
-	plan.LinkStall:     (*machine).stallLink,
-	plan.LinkReset:     (*machine).resetLink,
-	plan.ObjectsLost:   (*machine).loseObjects,
-	plan.BucketLost:    (*machine).loseObjects,
-	plan.Lull:          (*machine).lull,
-	plan.FarClock:      (*machine).setClockFar,
-	plan.ClockJump:     func(m *machine, _ plan.Fault) func() { return set(&m.skew, m.upTo(2*time.Hour)-time.Hour) },
+
+	plan.UnfetchedLeader: (*machine).killLastReplica,
+
+	plan.LinkCut:     (*machine).cutLink,
+	plan.LinkStall:   (*machine).stallLink,
+	plan.LinkReset:   (*machine).resetLink,
+	plan.ObjectsLost: (*machine).loseObjects,
+	plan.BucketLost:  (*machine).loseObjects,
+	plan.Lull:        (*machine).lull,
+	plan.FarClock:    (*machine).setClockFar,
+	plan.ClockJump:   func(m *machine, _ plan.Fault) func() { return set(&m.skew, m.upTo(2*time.Hour)-time.Hour) },
 }
 
 // injectAll plays faults for at most a duration. All have ended when it returns.

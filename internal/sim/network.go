@@ -135,7 +135,7 @@ func (m *machine) seesaw(f plan.Fault) func() {
 
 // killLastReplica keeps followers from fetching until they have left the ISR. The next
 // leader of the topic with unclean elections then lacks committed records.
-func (m *machine) killLastReplica(plan.Fault) func() {
+func (m *machine) killLastReplica(f plan.Fault) func() {
 	if m.metadata.newest.TopicByName(workload.UncleanTopic) == nil || time.Now().Before(m.fetchesHeldTo) {
 		return nil
 	}
@@ -143,6 +143,8 @@ func (m *machine) killLastReplica(plan.Fault) func() {
 	held, heldTo := 3*time.Second, &m.fetchesHeldTo
 	if m.bucket != nil { // the last replica needs time and a working catalog for its uploads
 		held, heldTo = 6*time.Second, &leader().unfetchedTo
+	} else if f.Kind == plan.UnfetchedLeader {
+		heldTo = &leader().unfetchedTo
 	}
 	*heldTo = time.Now().Add(held)
 	killed := make(chan func(), 1)

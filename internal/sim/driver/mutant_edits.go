@@ -130,6 +130,8 @@ var mutantEdits = []edit{
 	{file: "tier/read.go", find: `t.First < end`, with: `@ && (t.Last < ref.End || !mutant.Is("bucket-later-abort-forgotten"))`},
 	{file: "tier/extent/sizes.go", find: `exists && listed >= size`, with: `@ || mutant.Is("bucket-loss-unnoticed")`},
 	{file: "mirror/compare.go", find: `has && ours != digest(theirs, &r)`, with: `@ && !mutant.Is("mirror-records-not-compared")`},
+	// The usable positions are within the logs anyway.
+	{file: "mirror/commit.go", find: `usable, newest link.Groups, status *link.Status) committed {`, with: `@ if mutant.Is("mirror-offsets-not-capped") { usable = newest }`},
 	{file: "mirror/commit.go", find: `min(at.Offset, p.End)`, with: `map[bool]int64{false: @, true: at.Offset}[mutant.Is("mirror-offsets-not-capped")]`},
 	{file: "mirror/markers.go", find: `s.TxnFirstOffset == logfile.NoOffset`, with: `(@ || mutant.Is("mirror-transactions-stay-open"))`},
 	{file: "mirror/partition.go", find: `d.End == end`, with: `(@ || mutant.Is("mirror-cut-before-commit"))`},

@@ -34,6 +34,15 @@ var mutantPlans = map[string]func(*plan.Plan){
 		p.Early, p.Clients, p.Operations, p.Lasting = true, []string{"committer", "transactor"}, nil, nil
 		p.Faults = []plan.Fault{{Kind: plan.Kill, At: time.Duration(p.Seed%20) * 100 * time.Millisecond, For: 10 * time.Second, Node: len(p.Roles)}}
 	},
+	"internal-topic-stays-small": growOrRecover,
+	"old-voters-return":          growOrRecover,
+	"recovery-keeps-epochs":      growOrRecover,
+	// The followers must stop between the records of a transaction and its marker.
+	"durabilities-open-not-decided": func(p *plan.Plan) {
+		p.Clients, p.Pace, p.Duration = []string{"unclean-mixer"}, 50*time.Millisecond, 2*time.Minute
+		p.Settings["replica.lag.time.max.ms"], p.Settings["unclean.leader.election.interval.ms"] = "1000", "1000"
+		repeatFault(p, plan.Fault{Kind: plan.UnfetchedLeader, For: 10 * time.Second}, 15*time.Second)
+	},
 	"mirror-offsets-not-capped": failOverBehind,
 	"mirror-cut-before-commit":  failOverBehind,
 	"mirror-records-not-compared": func(p *plan.Plan) {
@@ -59,6 +68,16 @@ var mutantPlans = map[string]func(*plan.Plan){
 		p.Settings["replica.lag.time.max.ms"], p.Settings["unclean.leader.election.interval.ms"] = "1000", "1000"
 		repeatFault(p, plan.Fault{Kind: plan.LastReplica, For: 14 * time.Second}, 10*time.Second)
 	},
+}
+
+// growOrRecover adds nodes to a single one, and lets a cluster recover its quorum.
+func growOrRecover(p *plan.Plan) {
+	p.Clients, p.Duration, p.Faults, p.Lasting = []string{"producer", "committer"}, 5*time.Second, nil, nil
+	p.Lossy, p.Settings["ottla.durability"] = 0, "fsync"
+	p.Operations = []plan.Operation{{Kind: plan.Recover, Node: plan.Controller, Down: time.Second, Seed: p.Seed}}
+	if len(p.Roles) == 1 {
+		p.Operations = slices.Repeat([]plan.Operation{{Kind: plan.AddNode, Node: 1, Down: time.Second}}, 2)
+	}
 }
 
 // useBuffer keeps the buffer busy on slow disks, so that appends arrive while it is written.

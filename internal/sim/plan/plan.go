@@ -106,6 +106,9 @@ const (
 // LastReplica kills the leader of the topic with unclean elections when it is alone in the ISR.
 const LastReplica Kind = "last-replica"
 
+// UnfetchedLeader is LastReplica in which the other leaders keep their followers, so that transactions go on.
+const UnfetchedLeader Kind = "unfetched-leader"
+
 // Lull is planned like a fault: the clients slow down for minutes.
 const Lull Kind = "lull"
 
