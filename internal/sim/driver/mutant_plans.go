@@ -37,6 +37,8 @@ var mutantPlans = map[string]func(*plan.Plan){
 	"internal-topic-stays-small": growOrRecover,
 	"old-voters-return":          growOrRecover,
 	"recovery-keeps-epochs":      growOrRecover,
+	// With fsync a restart loses nothing. Operations need it.
+	"unclean-restart-stays-eligible": func(p *plan.Plan) { p.Settings["ottla.durability"], p.Operations = "page-cache", nil },
 	// The followers must stop between the records of a transaction and its marker.
 	"durabilities-open-not-decided": func(p *plan.Plan) {
 		p.Clients, p.Pace, p.Duration = []string{"unclean-mixer"}, 50*time.Millisecond, 2*time.Minute
