@@ -55,13 +55,10 @@ func (o object) text(path string) string {
 	return ""
 }
 
-func (o object) list(path string) objects   { return items[object](o, path) }
-func (o object) texts(path string) []string { return items[string](o, path) }
-
-func items[T any](o object, path string) (all []T) {
+func (o object) list(path string) (all objects) {
 	list, _ := o.value(path).([]any)
 	for _, item := range list {
-		all = append(all, item.(T))
+		all = append(all, item.(object))
 	}
 	return all
 }
