@@ -51,7 +51,7 @@ var excusedCommands = map[string]string{
 	"it prints what Kafka's tool of that name does": `container kafka-acls, container kafka-broker-api-versions, container kafka-cluster,
 		container kafka-configs, container kafka-console-consumer, container kafka-console-producer, container kafka-consumer-groups,
 		container kafka-metadata-quorum, container kafka-server-start, container kafka-storage, container kafka-topics`,
-	"it runs a server":                       "serve, dev, fixture, console, container run, container await-stop",
+	"it runs a server":                       "serve, dev, fixture, console, container run, container await-stop, container await-roll",
 	"it is an ordinary producer or consumer": "consume, bench consume, bench e2e, bench mixed, bench produce, bench share, bench txn, table write",
 	"it only adds":                           "schema create, mirror create, mirror schemas, bucket check, bucket repair",
 	"it touches no record, offset or right": `broker remove, quorum add, quorum remove, quorum unregister, cluster upgrade,
