@@ -99,7 +99,7 @@ func (d *download) parse() (err error) {
 		d.extension = "ndjson"
 		newFile = func(out io.Writer) downloadFile { return ndjsonFile{out, d.query.decoder.standard(d.cluster.Registry)} }
 	}
-	if needsLength(d.r, d.extension) {
+	if needsLength(d.r) {
 		d.body.out = d.w
 		d.file, d.trial = newFile(&d.body), newFile(&d.body.left)
 	} else {
@@ -122,7 +122,7 @@ func (d *download) choose(cl *kgo.Client) error {
 		d.lacksOlder = d.lacksOlder || s.newest && s.cursor == "" && r.Next > 0 && r.Until-r.Next == pageMessages
 	}
 	outcomes, ends, planned := d.outcomes(cl), map[int32]int64{}, maps.Clone(ranges)
-	err = d.readRanges(ctx, ranges, func(r *kgo.Record) (err error) {
+	err = d.readRanges(ctx, []offsetRanges{ranges}, func(r *kgo.Record) (err error) {
 		if !s.matches(ctx, r) {
 			return nil
 		}
@@ -212,11 +212,8 @@ func (d *download) send() error {
 func (d *download) fill(file downloadFile) error {
 	ctx, cancel := context.WithTimeout(d.ctx, downloadTime)
 	defer cancel()
-	left, ranges := maps.Clone(d.chosen), offsetRanges{}
-	for p, r := range d.ranges {
-		ranges[p] = new(*r) // the reader advances it
-	}
-	err := d.readRanges(ctx, ranges, func(r *kgo.Record) error {
+	left := maps.Clone(d.chosen)
+	err := d.readRanges(ctx, d.readings(), func(r *kgo.Record) error {
 		at := place{r.Partition, r.Offset}
 		outcome, chosen := left[at]
 		if !chosen {
@@ -235,12 +232,17 @@ func (d *download) fill(file downloadFile) error {
 }
 
 // readRanges uses a client of its own, which has fetched nothing ahead. The end of ctx is an error.
-func (d *download) readRanges(ctx context.Context, ranges offsetRanges, each func(*kgo.Record) error) error {
+func (d *download) readRanges(ctx context.Context, readings []offsetRanges, each func(*kgo.Record) error) error {
 	cl, err := d.connectReader(ctx, fetch.ReaderOptions()...)
 	if err != nil {
 		return err
 	}
 	defer cl.Close()
-	reader := fetch.Reader{Client: cl, Left: ranges, Each: func(r *kgo.Record, _ int32) error { return cmp.Or(each(r), ctx.Err()) }}
-	return cmp.Or(reader.Run(ctx), ctx.Err())
+	for _, ranges := range readings {
+		reader := fetch.Reader{Client: cl, Left: ranges, Each: func(r *kgo.Record, _ int32) error { return cmp.Or(each(r), ctx.Err()) }}
+		if err := cmp.Or(reader.Run(ctx), ctx.Err()); err != nil {
+			return err
+		}
+	}
+	return nil
 }

@@ -1,22 +1,36 @@
 package console
 
 import (
+	"cmp"
 	"errors"
 	"io"
+	"maps"
 	"net/http"
+	"slices"
 
+	"ottla/internal/client"
 	"ottla/internal/files"
 )
 
 // needsLength reports whether only a Content-Length can show that a download was cut. HTTP/1.0,
 // which nginx speaks by default, has no chunks, so a closed connection is the regular end.
 //
-// The size of a Parquet file depends on the order in which partitions arrive. But it ends with
-// its metadata, so no program opens a part of it.
-//
 // Rejected: a temporary file. It could fill the disk of a broker.
-func needsLength(r *http.Request, extension string) bool {
-	return !r.ProtoAtLeast(1, 1) && extension != string(files.Parquet)
+func needsLength(r *http.Request) bool { return !r.ProtoAtLeast(1, 1) }
+
+// readings returns copies of the ranges, to be read one after the other. The size of a Parquet
+// file depends on the order of its rows, so one that needs a length gets its partitions in order.
+func (d *download) readings() []offsetRanges {
+	ordered := d.trial != nil && d.extension == string(files.Parquet)
+	byNumber := func(a, b client.Partition) int { return cmp.Compare(a.Number, b.Number) }
+	var list []offsetRanges
+	for _, p := range slices.SortedFunc(maps.Keys(d.ranges), byNumber) {
+		if ordered || list == nil {
+			list = append(list, offsetRanges{})
+		}
+		list[len(list)-1][p] = new(*d.ranges[p])
+	}
+	return list
 }
 
 // byteCount is a writer that only counts.

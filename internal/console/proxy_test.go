@@ -63,8 +63,19 @@ func TestDownloadByHTTP10HasALength(t *testing.T) {
 				r.Errorf("%s: %v\n%s", query, got.Header(), got.Body)
 			}
 		}
-		if got := getProxied(r.Context(), r, "download?name=t&table=parquet"); !strings.HasSuffix(got.Body.String(), "PAR1") {
-			r.Errorf("Parquet: %q", got.Body)
+	})
+}
+
+func TestParquetByHTTP10HasALength(t *testing.T) {
+	clienttest.OnNodes(t, 1, func(r *clienttest.Rig) {
+		const partitions = 300 // a pause for each would exceed the time of a download
+		r.Create("t", partitions)
+		for p := range int32(partitions) {
+			r.Write(r.Kafka, "t", p, "k="+strconv.Itoa(int(p*p)))
+		}
+		got := getProxied(r.Context(), r, "download?name=t&offset=0&table=parquet")
+		if got.Header().Get("Content-Length") != strconv.Itoa(got.Body.Len()) || !strings.HasSuffix(got.Body.String(), "PAR1") {
+			r.Errorf("%v\n%.200q", got.Header(), got.Body)
 		}
 	})
 }
