@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ottla/internal/cli"
+	"ottla/internal/manifest"
 )
 
 func writeManifest(t *testing.T, dir, text, password string) string {
@@ -79,7 +80,7 @@ func awaitOutput(t *testing.T, command, text string, present bool) {
 }
 
 func TestChangedFileNeedsNoRestart(t *testing.T) {
-	const text = "{users: [{name: alice, passwordFile: password}], topics: [%s]}"
+	const text = "{users: [{name: alice, passwordFile: password}], topics: [%s]}\n...\n"
 	dir := t.TempDir()
 	n := startServe(t, "--data", t.TempDir(), "--apply-watch", "--apply", writeManifest(t, dir, fmt.Sprintf(text, "{name: orders}"), "first"),
 		"--set", "listeners=SASL_PLAINTEXT://127.0.0.1:0", "--set", "sasl.enabled.mechanisms=SCRAM-SHA-256")
@@ -93,6 +94,18 @@ func TestChangedFileNeedsNoRestart(t *testing.T) {
 	code, _, errs := call(t, cli.Streams{ReadFile: os.ReadFile}, strings.Fields("apply --unattended --execute -f "+file+login)...)
 	if code == 0 || !strings.Contains(errs, "retention.ms stays") {
 		t.Errorf("the command of the chart's job exits with %d: %s", code, errs)
+	}
+}
+
+func TestNoPartOfAWatchedFileIsTaken(t *testing.T) {
+	const text = "acls:\n- principal: alice\n  topic: orders\n  allow: [read]\n  host: 10.0.0.7\n..."
+	for size := range len(text) + 1 {
+		s := startManifest{lastPath: lastPath{file: "cluster.yaml"}, follows: true}
+		s.streams.ReadFile = func(string) ([]byte, error) { return []byte(text[:size]), nil }
+		s.load(manifest.ParseValidFiles)
+		if taken := s.unreadable == nil && len(s.manifest.ACLs) > 0; taken != (size == len(text)) {
+			t.Errorf("%q is taken: %t, %v", text[:size], taken, s.unreadable)
+		}
 	}
 }
 

@@ -1,8 +1,10 @@
 package cli
 
 import (
+	"bytes"
 	"context"
 	"crypto/sha256"
+	"errors"
 	"fmt"
 	"log/slog"
 	"sync"
@@ -21,7 +23,7 @@ const (
 	brokersPatience = 5 * time.Minute
 	// maxApplyPause is how long a warning may outlast its cause, and a changed file go unnoticed.
 	minApplyPause, maxApplyPause = time.Second / 4, 10 * time.Second
-	// settleTime is how long a changed file must stay the same. A half-written one may lack denials.
+	// settleTime is how long changed files must stay the same, because several may change together.
 	settleTime = time.Second
 )
 
@@ -33,10 +35,26 @@ func (s *startManifest) load(parser cli.ManifestParser) (changed bool) {
 		fmt.Fprintln(hash, name, sha256.Sum256(content))
 		return content, err
 	}
+	if s.follows {
+		parser = requireEndMarker(parser)
+	}
 	s.manifest, s.unreadable = streams.ReadManifest(parser, s.file)
 	before := s.digest
 	s.digest = string(hash.Sum(nil))
 	return s.digest != before
+}
+
+// requireEndMarker refuses files without YAML's end marker. The first half of a file is often
+// valid too, and may grant more: it can lack a denial, or the host of an ACL.
+func requireEndMarker(parser cli.ManifestParser) cli.ManifestParser {
+	return func(files []manifest.File, sources manifest.Sources) (*manifest.Manifest, error) {
+		for i, f := range files {
+			if f.Err == nil && !bytes.HasSuffix(bytes.TrimSpace(f.Content), []byte("\n...")) {
+				files[i].Err = errors.New(`the file may be incomplete: with --apply-watch, end it with the line "..."`)
+			}
+		}
+		return parser(files, sources)
+	}
 }
 
 // watch makes further attempts until no problem is left, or with --apply-watch until stop is called.

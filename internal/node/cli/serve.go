@@ -89,7 +89,7 @@ SIGQUIT writes the stacks of all goroutines to standard error; the node continue
 	cmd.Flag("container").Hidden = true
 	cmd.Flags().StringArrayVar(&f.users, "add-scram", nil, "first `user` of a new cluster: SCRAM-SHA-256=[name=N,password=P]; $OTTLA_BOOTSTRAP_SCRAM keeps it off the command line")
 	f.apply.addFlag(cmd.Flags())
-	cmd.Flags().BoolVar(&f.apply.follows, "apply-watch", false, "apply the file again whenever it changes, or a file that it names")
+	cmd.Flags().BoolVar(&f.apply.follows, "apply-watch", false, "apply the file again whenever it changes, or a file that it names; its last line must be '...'")
 	cmd.Flags().IntVar(&f.apply.brokers, "apply-brokers", 0, "a new node waits up to five minutes for this `number` of brokers before it creates the file's topics")
 	return cmd
 }

@@ -8,6 +8,7 @@ metadata:
 data:
   apply.yaml: |
     {{- include "ottla.apply" . | nindent 4 }}
+    ...
   brokers: {{ quote .Values.brokers.count }}
   revision: {{ quote .Release.Revision }}
   protocol: {{ include "ottla.clientProtocol" . }}
