@@ -81,6 +81,7 @@ type Node struct {
 	// monitoring is nil without an HTTP listener. monitored is its data source, once
 	// available. retiring is set when the node shuts down.
 	monitoring *httpserver.Server
+	lentFiles  atomic.Int64 // descriptors of segments that HTTP connections use
 	monitored  atomic.Pointer[monitoring.Node]
 	retiring   atomic.Bool
 	stopChecks stopChecks

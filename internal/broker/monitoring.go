@@ -61,7 +61,7 @@ func (n *Node) openMonitoring(context.Context) error {
 	}
 	n.monitoring = httpserver.Serve(l, httpserver.Options{
 		Ready: n.ready, Synced: n.synced, MayStop: n.stopReport, Require: n.requireOnCluster, Metrics: scrapes, Profiles: monitoring.ProfilesHandler(), Hosts: n.httpHosts(host), Log: n.env.Log,
-		Config: n.static.HTTP, MemoryMax: n.static.Ottla.MemoryMax, Now: n.env.Now, LoginFailed: n.security.HTTPLoginFailed,
+		Config: n.static.HTTP, Borrowed: &n.lentFiles, MemoryMax: n.static.Ottla.MemoryMax, Now: n.env.Now, LoginFailed: n.security.HTTPLoginFailed,
 	})
 	return nil
 }

@@ -178,7 +178,7 @@ func (n *Node) openStorage(ctx context.Context) (err error) {
 		NodeID: n.static.NodeID, ClusterID: n.clusterID, MetadataDir: n.static.MetadataLogDir,
 		Durability: n.static.Ottla.Durability, FlushMethod: n.static.Ottla.FlushMethod, JournalBytes: int64(n.static.Ottla.JournalBytes),
 		JournalMaxBytes: n.static.Ottla.JournalMaxBytes(len(n.static.LogDirs)), BufferBytes: n.static.Ottla.WriteBufferBytes(),
-		OpenFilesMax: openFiles, OpenFilesLimit: openFilesLimit,
+		OpenFilesMax: openFiles, OpenFilesLimit: openFilesLimit, LentFiles: &n.lentFiles,
 		ReserveBytes: n.static.Ottla.DiskReserve, ScrubInterval: n.static.Ottla.ScrubInterval,
 		Default: defaults, Logs: n.static.Logs, HighWatermarkInterval: n.static.Replication.CheckpointInterval,
 		Producers: n.static.Producers, OnDirFailure: func(f storage.DirFailure) { n.failures <- f }, Metrics: &n.metrics,

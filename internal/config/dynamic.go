@@ -46,7 +46,8 @@ func (b *Broker) inherit(from *Broker) {
 	b.former, b.peers, b.compared, b.agreed = from.former, from.peers, from.compared, from.agreed
 	b.Security.JavaProperties, b.Bucket.Variables = from.Security.JavaProperties, from.Bucket.Variables
 	b.Ottla.MemoryMax, b.Ottla.OpenFilesMax = from.Ottla.MemoryMax, from.Ottla.OpenFilesMax
-	b.Ottla.HTTPListener, b.HTTP.PossibleConnections = from.Ottla.HTTPListener, from.HTTP.PossibleConnections
+	b.Ottla.HTTPListener = from.Ottla.HTTPListener
+	b.HTTP.PossibleConnections, b.HTTP.BorrowedConnections = from.HTTP.PossibleConnections, from.HTTP.BorrowedConnections
 	if possible := from.Network.PossibleConnections; possible > 0 {
 		b.Network.PossibleConnections, b.Network.ExtraConnections = possible, from.Network.ExtraConnections
 		b.Network.MaxConnections = min(b.Network.MaxConnections, possible)

@@ -12,6 +12,8 @@ type HTTP struct {
 	// PossibleConnections is what the process's limit of open files allows. The program
 	// sets it at the start; 0 is no limit.
 	PossibleConnections int32
+	// BorrowedConnections are those of them that use descriptors of segments while they are open.
+	BorrowedConnections int32
 	Requests            int32          // ottla.http.requests.max
 	MaxIdle             time.Duration  // ottla.http.idle.max.ms
 	LoginFailures       int32          // ottla.http.login.failures.max

@@ -1,11 +1,13 @@
 package httpserver
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"net"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"ottla/internal/budgets"
@@ -21,9 +23,12 @@ type connections struct {
 	now     func() time.Time
 	freed   chan struct{} // wakes opened
 	closing context.Context
+	// borrowed counts the open connections beyond owned, for which the listener has descriptors.
+	borrowed *atomic.Int64
 
 	mu       sync.Mutex
 	limit    int
+	owned    int
 	all      map[net.Conn]*connection
 	working  int
 	refusals int64
@@ -43,15 +48,21 @@ const maxGrace = 3 * time.Second
 // ownConnection is the context key of a request's *connection.
 type ownConnection struct{}
 
-func newConnections(closing context.Context, limit int, now func() time.Time) *connections {
-	return &connections{now: now, freed: make(chan struct{}, 1), closing: closing, limit: limit, all: map[net.Conn]*connection{}}
+func newConnections(closing context.Context, o Options) *connections {
+	limit := o.Config.MaxConnections(o.MemoryMax)
+	return &connections{
+		now: o.Now, freed: make(chan struct{}, 1), closing: closing, borrowed: cmp.Or(o.Borrowed, new(atomic.Int64)),
+		limit: limit, owned: cmp.Or(int(o.Config.PossibleConnections-o.Config.BorrowedConnections), limit), all: map[net.Conn]*connection{},
+	}
 }
 
 func (cs *connections) raiseLimit(by int) {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	cs.limit += by
+	cs.limit, cs.owned = cs.limit+by, cs.owned+by
 }
+
+func (cs *connections) countBorrowed() { cs.borrowed.Store(int64(max(len(cs.all)-cs.owned, 0))) }
 
 // opened is http.Server's ConnContext. While it waits for room, the server accepts nothing.
 func (cs *connections) opened(ctx context.Context, c net.Conn) context.Context {
@@ -65,6 +76,7 @@ func (cs *connections) opened(ctx context.Context, c net.Conn) context.Context {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	cs.all[c] = &connection{since: cs.now()}
+	cs.countBorrowed()
 	return context.WithValue(ctx, ownConnection{}, cs.all[c])
 }
 
@@ -82,6 +94,7 @@ func (cs *connections) makeRoom() time.Duration {
 	}
 	if !own.idle {
 		cs.stalled, cs.lastStalled = cs.stalled+1, now
+		cs.refusals++ // its client may only be slow
 	}
 	delete(cs.all, c)
 	if secure, ok := c.(*tls.Conn); ok {
@@ -118,6 +131,7 @@ func (cs *connections) changed(c net.Conn, state http.ConnState) {
 	case own == nil: // evicted
 	case state == http.StateClosed:
 		delete(cs.all, c)
+		cs.countBorrowed()
 		select {
 		case cs.freed <- struct{}{}:
 		default:

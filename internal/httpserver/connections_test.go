@@ -52,7 +52,7 @@ func simulate(t *testing.T, work time.Duration, test func(rig)) {
 			}
 		})
 		o := testOptions(t, nil)
-		o.Config.Connections, o.Metrics = config.MinHTTPConnections, service
+		o.Config, o.Metrics = config.HTTP{PossibleConnections: 64, BorrowedConnections: 10}, service
 		s := Serve(l, o)
 		s.Mount("/", service, func() {})
 		test(rig{t, s, host})
@@ -104,6 +104,33 @@ func TestEachRequestOfABurstIsAnswered(t *testing.T) {
 			})
 		}
 		all.Wait()
+	})
+}
+
+func TestDescriptorsAreBorrowedOnlyWhileNeeded(t *testing.T) {
+	simulate(t, 0, func(r rig) {
+		var open []net.Conn
+		for range 56 {
+			open = append(open, r.dial(""))
+		}
+		for i, want := range []int64{2, 1, 0, 0} {
+			synctest.Wait()
+			if got := r.conns.borrowed.Load(); got != want {
+				r.Errorf("%d connections borrow %d descriptors, want %d", len(open)-i, got, want)
+			}
+			open[i].Close()
+		}
+	})
+}
+
+func TestHealthNamesEvictedClients(t *testing.T) {
+	simulate(t, 0, func(r rig) {
+		monitor := budgettest.Monitor(r.Budgets)
+		for range 64 {
+			r.dial("")
+		}
+		r.want(r.dial(""), probe, time.Minute, http.StatusOK)
+		budgettest.Want(r, monitor, budgets.HTTPConnections, health.StateProblem, "")
 	})
 }
 

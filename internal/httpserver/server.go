@@ -15,6 +15,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"sync/atomic"
 	"time"
 
 	"ottla/internal/acl"
@@ -69,6 +70,8 @@ type Options struct {
 	Config config.HTTP
 	// MemoryMax is ottla.memory.max, or 0.
 	MemoryMax int64
+	// Borrowed, which may be nil, is set to the number of Config.BorrowedConnections that are open.
+	Borrowed *atomic.Int64
 	// Now is required. Only its differences count.
 	Now func() time.Time
 	// LoginFailed is told of failed TLS handshakes. It is required with TLS.
@@ -96,7 +99,7 @@ const (
 func Serve(l net.Listener, o Options) *Server {
 	closing, cancel := context.WithCancel(context.Background())
 	s := &Server{addr: l.Addr(), done: make(chan struct{}), stopAccepting: cancel}
-	o.services, o.conns = &s.services, newConnections(closing, o.Config.MaxConnections(o.MemoryMax), o.Now)
+	o.services, o.conns = &s.services, newConnections(closing, o)
 	s.services.init(o.conns, cmp.Or(int(o.Config.Requests), defaultRequests))
 	s.http = &http.Server{
 		Handler: s.conns.limitKeepAlive(handler(o)), IdleTimeout: cmp.Or(o.Config.MaxIdle, defaultIdle),

@@ -70,6 +70,9 @@ func OpenManager(ctx context.Context, o Options) (*Manager, error) {
 		metrics:   o.Metrics,
 		buffers:   o.BufferBytes > 0,
 	}, o.OpenFilesMax, o.OpenFilesLimit, o.Seed)
+	if o.LentFiles != nil {
+		m.env.files.Lent = o.LentFiles
+	}
 	m.env.producerExpiryMs.Store(o.Producers.IDExpiration.Milliseconds())
 	m.env.limit.set(int64(o.Producers.IDsMax))
 	m.cordoned = o.Logs.CordonedDirs

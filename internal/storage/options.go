@@ -2,6 +2,7 @@ package storage
 
 import (
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"ottla/internal/config"
@@ -57,6 +58,8 @@ type Options struct {
 	// OpenFilesLimit is the number of open files above which appends and reads get
 	// ErrStorage, which is retriable; 0: no limit.
 	OpenFilesLimit int
+	// LentFiles is logfile.FileCache.Lent, or nil.
+	LentFiles *atomic.Int64
 
 	// ReserveBytes is ottla.disk.reserve.bytes, at most a twentieth of the disk;
 	// 0: none.

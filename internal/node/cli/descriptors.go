@@ -17,8 +17,9 @@ const (
 	filesShare, allShares = 2, 5
 	// There is an extra connection for extraShare regular ones, and at most config.MaxExtraConnections.
 	extraShare = 8
-	// Segments give no descriptors to the HTTP listener unless they keep so many.
-	ampleFiles = 4096
+	// The HTTP listener may borrow one of lentShare descriptors for segments. Idle segments
+	// leave a quarter free, so a loan never waits for them to close.
+	lentShare = 5
 )
 
 // boundDescriptors divides the file descriptors of the process, so that clients
@@ -36,7 +37,8 @@ const (
 //     of those for segments. A segment can be opened again, but a client
 //     would be refused.
 //  5. The HTTP listener has config.MinHTTPConnections of the node's own, and what
-//     step 4 has left. If ottla.http.connections.max is set, step 1 reserves them.
+//     step 4 has left. It borrows more from the segments while it needs them.
+//     If ottla.http.connections.max is set, step 1 reserves them instead.
 //
 // limit is 0 if it is unknown; then nothing is changed. Embedded nodes do not
 // call this, because they do not own the process.
@@ -60,24 +62,25 @@ func boundDescriptors(cfg *config.Broker, limit int64) error {
 	}
 	spare := limit / keptShare / 2
 	extra := max(min(connections/extraShare, config.MaxExtraConnections, (spare+files/4)/groups), 1)
-	http := moreHTTPConnections(cfg, spare-extra*groups, files)
-	cfg.Ottla.OpenFilesMax = int32(files - max(extra*groups+http-spare, 0))
-	cfg.HTTP.PossibleConnections = int32(config.MinHTTPConnections + http)
+	files -= max(extra*groups-spare, 0)
+	boundHTTP(cfg, max(spare-extra*groups, 0), files)
+	cfg.Ottla.OpenFilesMax = int32(files)
 	cfg.Network.ExtraConnections = int32(extra)
 	cfg.Network.PossibleConnections = int32(min(connections, math.MaxInt32))
 	cfg.Network.MaxConnections = min(cfg.Network.MaxConnections, cfg.Network.PossibleConnections)
 	return nil
 }
 
-// moreHTTPConnections is step 5. spare is negative if step 4 has taken from the files.
-func moreHTTPConnections(cfg *config.Broker, spare, files int64) int64 {
-	if cfg.HTTP.Connections > 0 || cfg.Ottla.HTTPListener == "none" {
-		return 0
+// boundHTTP is step 5.
+func boundHTTP(cfg *config.Broker, spare, files int64) {
+	if cfg.HTTP.Connections > 0 {
+		return
 	}
+	own := min(config.MinHTTPConnections+spare, config.DefaultHTTPConnections)
 	if cfg.Ottla.OpenFilesMax == 0 {
-		spare += min(files/4, max(files-ampleFiles, 0))
+		cfg.HTTP.BorrowedConnections = int32(min(files/lentShare, config.DefaultHTTPConnections-own))
 	}
-	return min(max(spare, 0), config.DefaultHTTPConnections-config.MinHTTPConnections)
+	cfg.HTTP.PossibleConnections = int32(own) + cfg.HTTP.BorrowedConnections
 }
 
 // separateControllers reports whether controllers have their own listener.

@@ -24,7 +24,7 @@ func TestBoundDescriptors(t *testing.T) {
 		"unknown":                  {0, both, 0, most, 0, most, ""},
 		"1,024":                    {1024, one, 0, most, 297, 519, ""},
 		"a port of controllers":    {1024, both, 0, most, 297, 259, ""},
-		"20,000":                   {20000, one, 0, most, 5774, 11549, ""},
+		"20,000":                   {20000, one, 0, most, 6986, 11549, ""},
 		"a million":                {1 << 20, one, 0, most, 406272, 609408, ""},
 		"unlimited":                {math.MaxInt64, one, 0, most, 416074905, 624112359, ""},
 		"few connections wanted":   {1024, one, 0, 10, 297, 10, ""},
@@ -58,9 +58,10 @@ func TestExtraConnectionsTakeNothingFromClients(t *testing.T) {
 			}
 			files, regular, extra := int64(cfg.Ottla.OpenFilesMax), int64(cfg.Network.MaxConnections), int64(cfg.Network.ExtraConnections)
 			http := int64(cfg.HTTP.PossibleConnections) - config.MinHTTPConnections
-			if limit >= 20_000 && http < 750 {
+			if config.MinHTTPConnections+http < min(limit/17, 1000) {
 				t.Errorf("%d descriptors: only %d more HTTP connections", limit, http)
 			}
+			http -= int64(cfg.HTTP.BorrowedConnections)
 			left := limit - 128 - limit/32
 			if regular < (left-left*2/5)/groups || extra < min(regular/8, 1024) || files+http+groups*(regular+extra) > limit-128-limit/64 {
 				t.Errorf("%d descriptors: %d files, and %d times %d regular and %d extra connections", limit, files, groups, regular, extra)

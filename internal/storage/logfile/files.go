@@ -25,6 +25,10 @@ import (
 //     always open files. They need few at a time, so they do not reach the limit of
 //     the process.
 type FileCache struct {
+	// Lent counts descriptors that others use for now, fewer than limit-max. Idle files make
+	// room for them. It may be replaced before the first use.
+	Lent *atomic.Int64
+
 	fs    vfs.FS
 	max   int // 0: no limit
 	limit int // above max; 0: no limit
@@ -40,7 +44,7 @@ type FileCache struct {
 // NewFileCache returns a cache that closes idle files above maxOpen, and refuses clients
 // at limit. 0 means no limit.
 func NewFileCache(fsys vfs.FS, maxOpen, limit int) *FileCache {
-	f := &FileCache{fs: fsys, max: maxOpen, limit: limit}
+	f := &FileCache{Lent: new(atomic.Int64), fs: fsys, max: maxOpen, limit: limit}
 	f.idle.prev, f.idle.next = &f.idle, &f.idle
 	f.pages.New = func() any { b := make([]byte, PageEntries*TxnEntryLen); return &b }
 	return f
@@ -223,7 +227,9 @@ func (f *File) Remove() error {
 func (c *FileCache) OverMax() bool { return c.max > 0 && c.open.Load() > int64(c.max) }
 
 // AtLimit tells whether requests of clients may open no more files.
-func (c *FileCache) AtLimit() bool { return c.limit > 0 && c.open.Load() >= int64(c.limit) }
+func (c *FileCache) AtLimit() bool {
+	return c.limit > 0 && c.open.Load()+c.Lent.Load() >= int64(c.limit)
+}
 
 // evict removes idle files from the ring until so many more fit below max. The caller holds
 // mu, and closes the returned files after it has released mu.
@@ -232,7 +238,7 @@ func (c *FileCache) evict(more int64) []vfs.File {
 		return nil
 	}
 	var victims []vfs.File
-	for c.open.Load()+more > int64(c.max) && c.idle.next != &c.idle {
+	for c.open.Load()+c.Lent.Load()+more > int64(c.max) && c.idle.next != &c.idle {
 		victims = append(victims, c.idle.next.drop())
 	}
 	return victims

@@ -163,3 +163,22 @@ func TestIdleFilesNeverExceedTheMaximum(t *testing.T) {
 		}
 	}
 }
+
+func TestIdleFilesMakeRoomForLentDescriptors(t *testing.T) {
+	c := NewFileCache(vfs.NewMem(), 6, 9)
+	for _, lent := range []int64{0, 2, 0} {
+		c.Lent.Store(lent)
+		var used []*File
+		for !c.AtLimit() {
+			f := c.File(fmt.Sprintf("/%d", len(used)))
+			must(f.Create())(t)
+			used = append(used, f)
+		}
+		for _, f := range used {
+			f.Release()
+		}
+		if int64(len(used)) != 9-lent || c.OpenCount() != 6-lent {
+			t.Errorf("%d are lent: %d files can be used, and %d stay open", lent, len(used), c.OpenCount())
+		}
+	}
+}
