@@ -13,7 +13,10 @@ import (
 func (w *world) startDelays(name string) {
 	target := w.topics[w.settings.target(name)]
 	out := w.try("delay start %s --execute", name)
-	if w.standby != nil && target.offsets < target.written && strings.Contains(out.stderr, "whether the mirror had copied") {
+	// After a trim, the target cannot show whether the mirror had copied a delivery.
+	trimmed := w.standby != nil && target.offsets < target.written
+	w.mayWarn(trimmed, client.RecordsLost, target.name)
+	if trimmed && strings.Contains(out.stderr, "whether the mirror had copied") {
 		out = w.allowRepeats(name, target)
 	}
 	w.mustSucceed(out)
