@@ -8,6 +8,7 @@ import (
 	"log/slog"
 	"net"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -157,8 +158,17 @@ func (n *Node) listen(context.Context) (err error) {
 	return nil
 }
 
+// maxRefusal is how long a broker refuses clients while it recovers from a crash. By then they know
+// the new leaders. A longer time would fail three checks of the port, after which Kubernetes kills a pod.
+const maxRefusal = 15 * time.Second
+
 func (n *Node) openStorage(ctx context.Context) (err error) {
 	dirs := datadir.Survey(n.env.FS, datadir.Paths(n.static))
+	crashed := slices.ContainsFunc(dirs, func(d datadir.Dir) bool { return len(d.Partitions) > 0 && !d.Clean() })
+	if crashed && !n.static.Standalone() {
+		resume := n.server.RefuseClients(maxRefusal)
+		defer func() { err = cmp.Or(err, resume()) }()
+	}
 	if n.clusterID, err = datadir.ClusterID(n.static, dirs); err != nil {
 		return err
 	}
