@@ -41,9 +41,9 @@ func (d *dir) syncGroup(logs []*Log, r iosched.Request) {
 	if d.flusher.serial {
 		width = 1
 	}
-	small := make([]*Log, len(logs))
+	small, together := make([]*Log, len(logs)), len(logs) > 1 && d.sharesCommits()
 	parallel(len(logs), width, func(i int) {
-		if l := logs[i]; len(logs) == 1 || l.unwrittenBytes() >= iosched.MinStep {
+		if l := logs[i]; !together || l.unwrittenBytes() >= iosched.MinStep {
 			l.syncInSteps(r)
 		} else {
 			l.writeBackActive(r)
@@ -58,6 +58,12 @@ func (d *dir) syncGroup(logs []*Log, r iosched.Request) {
 		parallel(len(small), width, func(i int) { _ = small[i].syncFiles() }) // the dir is offline
 		return nil
 	})
+}
+
+// sharesCommits tells whether small logs are synced together. A flush waits for the whole group,
+// so that pays only where the logs are many, or where one commit writes as much as a group.
+func (d *dir) sharesCommits() bool {
+	return d.journal.commitBytes() >= flushWidth*maxEntryBytes || d.buffer != nil && d.buffer.on.Load()
 }
 
 // syncAtOnce is for a disk on which no acknowledgement waits.
