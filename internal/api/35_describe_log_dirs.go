@@ -27,8 +27,8 @@ func (h *Handler) describeLogDirs(ctx context.Context, r *Request, req *kmsg.Des
 	if _, asked := r.privateTag(req, protocol.DelaysTag); asked {
 		return resp, setJSONTag(r, &resp.UnknownTags, protocol.DelaysTag, h.visibleDelays(r, wantedPartitions(req)))
 	}
-	if _, asked := r.privateTag(req, protocol.MirrorTag); asked && h.Mirrors != nil {
-		return resp, setJSONTag(r, &resp.UnknownTags, protocol.MirrorTag, h.Mirrors())
+	if refresh, asked := r.privateTag(req, protocol.MirrorTag); asked && h.Mirrors != nil {
+		return resp, setJSONTag(r, &resp.UnknownTags, protocol.MirrorTag, h.Mirrors(len(refresh) > 0))
 	}
 	if request, asked := r.privateTag(req, protocol.CutTag); asked && h.OfferCut != nil {
 		return resp, setJSONTag(r, &resp.UnknownTags, protocol.CutTag, h.offerCut(ctx, r, request))

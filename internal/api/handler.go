@@ -75,7 +75,7 @@ type Handler struct {
 	// BucketCommand is nil without a bucket.
 	BucketCommand func(context.Context, health.BucketCommand) error
 	// Mirrors describes this broker's part in the mirrors. MirrorCommand carries out a command of 'ottla mirror'.
-	Mirrors       func() []link.Status
+	Mirrors       func(refresh bool) []link.Status
 	MirrorCommand func(context.Context, *link.Command) (*link.Result, error)
 	// OfferCut makes a consistent cut for a mirror in another cluster.
 	OfferCut func(context.Context, *link.CutRequest, link.Rights) (*link.ConsistentCut, error)

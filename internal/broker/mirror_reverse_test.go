@@ -129,7 +129,7 @@ func TestReversalFollowsConfigsButNotThoseOfTheStandby(t *testing.T) {
 func TestReversalGivesNobodyNewRights(t *testing.T) {
 	withSites(t, 1, func(t *testing.T, a, b *site) {
 		revoked, later := reading("User:bob", acl.Allow, "t"), reading("User:ann", acl.Allow, "t")
-		byPrefix := reading("User:joe", acl.Allow, "t.")
+		byPrefix := reading("User:joe", acl.Allow, "_saved.")
 		byPrefix.Pattern = acl.Prefixed
 		a.changeACLs(commands.CreateACLs, revoked, later, byPrefix, reading("User:eve", acl.Allow, "*"), reading("User:eve", acl.Deny, "t"))
 		b.command(mirrors.Command{Action: mirrors.Create, Settings: &mirrors.Settings{From: a.addrs(), ACLs: true}})
@@ -158,7 +158,7 @@ func TestHeldTopicIsAProblem(t *testing.T) {
 	withSites(t, 1, func(t *testing.T, a, b *site) {
 		b.place("t", b.ids...)
 		a.command(mirrors.Command{Action: mirrors.Hold, Topics: []string{"t"}, Settings: &mirrors.Settings{From: b.addrs()}})
-		if got := fmt.Sprint(a.status().Problems()); !strings.Contains(got, "'ottla mirror reverse m --from HOST'") {
+		if got := fmt.Sprint(a.status().Problems()); !strings.Contains(got, "held for a reversal") {
 			t.Errorf("the problems are %s", got)
 		}
 	})

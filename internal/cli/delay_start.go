@@ -34,7 +34,7 @@ ottla delay start jobs.again`),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return a.withDelayTopic(cmd.Context(), l, args[0], func(ctx context.Context, cl *kgo.Client, t *client.Topic) error {
 				if t.Mirrored() {
-					return fmt.Errorf("%s is mirrored, and its source delivers the records: promote it first, with 'ottla mirror promote' or 'failover'", t.Name)
+					return fmt.Errorf("%s is mirrored, and its source delivers the records: promote it first; see 'ottla mirror status'", t.Name)
 				}
 				if !t.DelaysPaused() {
 					return fmt.Errorf("%s is not paused: see 'ottla delay describe %s'", t.Name, t.Name)

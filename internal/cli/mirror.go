@@ -46,16 +46,23 @@ func (l *link) withMirrors(ctx context.Context, name string, run func(*kgo.Clien
 	return run(cl)
 }
 
+// withAdvice is withMirrors for a command whose refusal names the next step.
+func (l *link) withAdvice(ctx context.Context, name string, run func(*kgo.Client) error) error {
+	return l.withMirrors(ctx, name, func(cl *kgo.Client) error { return l.app.withNextStep(ctx, run(cl), name, l) })
+}
+
 // commandMirror sends a command, and prints its result after a first line.
 func (a *App) commandMirror(ctx context.Context, l *link, c mirror.Command, headline func(*mirror.Result) string) error {
-	return l.withMirrors(ctx, c.Name, func(cl *kgo.Client) error {
-		a.Warn(sites.MirrorWarnings(ctx, cl, c))
-		r, err := sites.CommandMirror(ctx, cl, c)
-		if err != nil {
-			return err
-		}
-		return a.printResult(r, r, func(w io.Writer) { fmt.Fprintln(w, headline(r)) })
-	})
+	return l.withAdvice(ctx, c.Name, func(cl *kgo.Client) error { return a.sendToMirror(ctx, cl, c, headline) })
+}
+
+func (a *App) sendToMirror(ctx context.Context, cl *kgo.Client, c mirror.Command, headline func(*mirror.Result) string) error {
+	a.Warn(sites.MirrorWarnings(ctx, cl, c))
+	r, err := sites.CommandMirror(ctx, cl, c)
+	if err != nil {
+		return err
+	}
+	return a.printResult(r, r, func(w io.Writer) { fmt.Fprintln(w, headline(r)) })
 }
 
 // printResult fails if the result has obstacles.
@@ -127,25 +134,6 @@ func (a *App) mirrorPause(l *link) *cobra.Command {
 		},
 	}
 	topicFlag(cmd, &c.Topics)
-	return cmd
-}
-
-func (a *App) mirrorResume(l *link) *cobra.Command {
-	c := mirror.Command{Action: mirror.Resume}
-	cmd := &cobra.Command{
-		Use:   "resume NAME",
-		Short: "Go on copying",
-		Long: "Go on copying after a pause, or after a planned promotion that has not ended.\n" +
-			"With --topic it also copies a topic anew that was promoted and then deleted here.",
-		Args:    checkTopicFlag,
-		Example: example("ottla mirror resume old\nottla mirror resume old --topic clicks --accept-loss"),
-		RunE: func(cmd *cobra.Command, args []string) error {
-			c.Name = args[0]
-			return a.commandMirror(cmd.Context(), l, c, func(r *mirror.Result) string { return "Resumed " + counted(len(r.Topics), "topic") + "." })
-		},
-	}
-	topicFlag(cmd, &c.Topics)
-	cmd.Flags().BoolVar(&c.AcceptLoss, "accept-loss", false, "go on without the records that the source has removed before they were copied")
 	return cmd
 }
 

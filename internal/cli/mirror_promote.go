@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"context"
 	"fmt"
 	"io"
 	"strings"
@@ -58,7 +59,8 @@ func (a *App) promotion(l *link, c *mirror.Command, cmd *cobra.Command) *cobra.C
 	var wait time.Duration
 	cmd.Args, cmd.RunE = checkTopicFlag, func(cmd *cobra.Command, args []string) error {
 		c.Name, c.DryRun = args[0], !execute
-		return l.withMirrors(cmd.Context(), c.Name, func(cl *kgo.Client) error {
+		return l.withAdvice(cmd.Context(), c.Name, func(cl *kgo.Client) error {
+			_, _ = sites.RefreshMirrors(cmd.Context(), cl, c.Name, time.Second) // for the notices; the command names any error
 			var p *sites.Promotion
 			var err error
 			if c.Consistent {
@@ -131,16 +133,7 @@ func (a *App) mirrorReverse(l *link) *cobra.Command {
 			return l.withMirrors(cmd.Context(), r.Name, func(old *kgo.Client) error {
 				return from.withMirrors(cmd.Context(), r.Name, func(other *kgo.Client) error {
 					r.Old, r.New, r.ConnectNew = old, other, from.connect
-					warnings, err := r.Warnings(cmd.Context())
-					if err != nil {
-						return err
-					}
-					a.Warn(warnings)
-					result, err := r.Run(cmd.Context())
-					if err != nil {
-						return err
-					}
-					return a.printResult(result, result.Result, func(w io.Writer) { writeReversed(w, result) })
+					return a.withNextStep(cmd.Context(), a.reverseMirror(cmd.Context(), r), r.Name, from, l)
 				})
 			})
 		},
@@ -148,10 +141,24 @@ func (a *App) mirrorReverse(l *link) *cobra.Command {
 	from = a.sourceFlags(cmd.Flags())
 	cmd.Flags().StringSliceVar(&r.Exclude, "exclude", nil, "leave out topics of these `names`")
 	cmd.Flags().BoolVar(&r.ActiveGroups, "active-groups", false, activeGroupsHelp)
+	cmd.Flags().BoolVar(&r.ActiveClients, "active-clients", false, "after a failover, make this cluster read-only although the clients still use it")
 	cmd.Flags().BoolVar(&r.LocalOffsets, "local-offsets", false, localOffsetsHelp)
 	cmd.Flags().BoolVar(&execute, "execute", false, "reverse; without it, only show what would happen")
 	cmd.Flags().Var(Duration(&r.Wait, promotionWait), "wait", "with --execute, how long to wait for each obstacle to pass")
 	return cmd
+}
+
+func (a *App) reverseMirror(ctx context.Context, r *sites.Reversal) error {
+	warnings, err := r.Warnings(ctx)
+	if err != nil {
+		return err
+	}
+	a.Warn(warnings)
+	result, err := r.Run(ctx)
+	if err != nil {
+		return err
+	}
+	return a.printResult(result, result.Result, func(w io.Writer) { writeReversed(w, result) })
 }
 
 func writeReversed(w io.Writer, r *sites.Reversed) {

@@ -21,22 +21,21 @@ func (a *App) mirrorStatus(l *link) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "status [NAME]",
 		Aliases: []string{"list", "describe"},
-		Short:   "Show the topics, lag and problems of mirrors",
-		Long:    "Show the topics, lag and problems of mirrors. The exit code is 1 if a problem needs you.",
+		Short:   "Show the state of both sites, and the next step",
+		Long: "Show which site is writable and has the clients, and the topics, lag and problems of each mirror.\n" +
+			"The output ends with the next step, and what that would lose. The exit code is 1 if a problem needs you.",
 		Args:    usageArgs(cobra.MaximumNArgs(1)),
 		Example: example("ottla mirror status\nottla mirror status old --partitions"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			return l.do(cmd, func(ctx context.Context, cl *kgo.Client) error {
-				all, err := sites.DescribeMirrors(ctx, cl)
+				name := cmp.Or(args...)
+				all, err := sites.RefreshMirrors(ctx, cl, name, min(refreshWait, l.timeout/2))
 				if err != nil {
 					return err
+				} else if len(args) == 1 && (len(all) == 0 || name == "") {
+					return errNoMirror(name)
 				}
-				if len(args) == 1 {
-					if all = slices.DeleteFunc(all, func(s mirror.Status) bool { return s.Name != args[0] }); len(all) == 0 {
-						return errNoMirror(args[0])
-					}
-				}
-				return a.printMirrors(all, partitions)
+				return l.printMirrors(all, partitions)
 			})
 		},
 	}
@@ -45,19 +44,23 @@ func (a *App) mirrorStatus(l *link) *cobra.Command {
 }
 
 func errNoMirror(name string) error {
-	return fmt.Errorf("there is no mirror %q: see 'ottla mirror status'", name)
+	return fmt.Errorf("there is no mirror %q in this cluster: see 'ottla mirror status', also on the other site", name)
 }
 
-func (a *App) printMirrors(all []mirror.Status, partitions bool) error {
-	if len(all) == 0 {
-		a.Notef("This cluster has no mirror.")
+func (l *link) printMirrors(all []mirror.Status, partitions bool) error {
+	a, advised := l.app, []*sites.Advised{}
+	for _, s := range all {
+		advised = append(advised, sites.Advise(s, l.address(), l.addressOf(s.From)))
 	}
-	err := a.Print(map[string]any{"mirrors": all}, func(w io.Writer) {
+	if len(all) == 0 {
+		a.Notef("This cluster has no mirror. If it has a standby, ask that site.")
+	}
+	err := a.Print(map[string]any{"mirrors": advised}, func(w io.Writer) {
 		for i := range all {
 			if i > 0 {
 				fmt.Fprintln(w)
 			}
-			writeMirror(w, &all[i], partitions)
+			l.writeMirror(w, advised[i], partitions)
 		}
 	})
 	if err == nil && slices.ContainsFunc(all, func(s mirror.Status) bool { return len(s.Problems()) > 0 }) {
@@ -66,7 +69,7 @@ func (a *App) printMirrors(all []mirror.Status, partitions bool) error {
 	return err
 }
 
-func writeMirror(w io.Writer, s *mirror.Status, partitions bool) {
+func (l *link) writeMirror(w io.Writer, s *sites.Advised, partitions bool) {
 	fmt.Fprintf(w, "mirror %s of %s (cluster %s): %s\n", s.Name, strings.Join(s.From, ","), printable(s.SourceID), s.State())
 	if s.Sync.GroupsAt != nil && !s.Promoted {
 		fmt.Fprintf(w, "the offsets of %s are those of %s\n", counted(s.Sync.Groups, "group"), display.Time(s.Sync.GroupsAt))
@@ -74,6 +77,7 @@ func writeMirror(w io.Writer, s *mirror.Status, partitions bool) {
 	if s.Consistent && !s.Promoted {
 		fmt.Fprintln(w, "the newest consistent cut is", s.Sync.CutText())
 	}
+	l.writeSites(w, s)
 	table := newTable("TOPIC", "STATE", "#PARTITIONS", "#LAG", "#LAG-SECONDS")
 	if partitions {
 		table = newTable("TOPIC", "STATE", "#PARTITION", "#LEADER", "#END", "#SOURCE-END", "#LAG-SECONDS", "#START", "#SOURCE-START")
@@ -103,6 +107,12 @@ func writeMirror(w io.Writer, s *mirror.Status, partitions bool) {
 	table.write(w)
 	writeLines(w, "Problems", s.Problems())
 	writeLines(w, "Notices", slices.Concat(passing[:min(len(passing), 5)], s.Sync.Notices))
+	if s.Summary != nil {
+		writeLines(w, "Without a standby", mirror.Lines("topic", s.Summary.NoStandby))
+		writeLines(w, "Saved records", s.SavedLines())
+	}
+	fmt.Fprintln(w)
+	l.writeNextStep(w, s)
 }
 
 func (a *App) mirrorVerify(l *link) *cobra.Command {

@@ -9,6 +9,7 @@ import (
 
 	"ottla/internal/acl"
 	"ottla/internal/client"
+	"ottla/internal/client/display"
 )
 
 // explainAccess is ottla acl explain.
@@ -78,5 +79,5 @@ func explainHint(q acl.Decision) string {
 	if q.Host.IsValid() {
 		flags = append(flags, "--host="+q.Host.String())
 	}
-	return shellLine(arguments("acl explain", flags, []string{q.Principal}))
+	return display.ShellLine(arguments("acl explain", flags, []string{q.Principal}))
 }

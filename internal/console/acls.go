@@ -14,6 +14,7 @@ import (
 
 	"ottla/internal/acl"
 	"ottla/internal/client"
+	"ottla/internal/client/display"
 )
 
 // The choices are in the order of their numbers. Types and operations are named as in ottla acl.
@@ -124,7 +125,7 @@ func aclHint(b acl.Binding, deletes bool) string {
 	if deletes {
 		command = "acl delete --permission=" + get("permission")
 	}
-	return shellLine(arguments(command, []string{"--operation=" + get("operation"), resource, "--host=" + b.Host}, []string{b.Principal}))
+	return display.ShellLine(arguments(command, []string{"--operation=" + get("operation"), resource, "--host=" + b.Host}, []string{b.Principal}))
 }
 
 // findACL returns all ACLs, and the one that the request names.

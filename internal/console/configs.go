@@ -99,7 +99,7 @@ func (c *call) resetConfig() error {
 
 // changeConfig lets the cluster check a change before the user is asked to confirm it.
 func (c *call) changeConfig(config client.Config, value, flag string, change client.ConfigChange) error {
-	c.panel.Command = shellLine(arguments("topic config", []string{flag}, []string{c.name}))
+	c.panel.Command = display.ShellLine(arguments("topic config", []string{flag}, []string{c.name}))
 	from, to := cmp.Or(client.FormatConfigValue(config.Name, config.ValueText()), "empty"), cmp.Or(client.FormatConfigValue(config.Name, value), "empty")
 	if client.DeletesRecords(config.Name, config.ValueText(), value) {
 		c.warn("Changing %s from %s to %s can delete records of %s. Changing it back does not restore them.", config.Name, from, to, c.name)

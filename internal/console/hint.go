@@ -3,11 +3,14 @@ package console
 import (
 	"slices"
 	"strings"
-	"unicode"
+
+	"ottla/internal/client/display"
 )
 
 // hint is the command line that shows the same as a panel.
-func hint(command string, names ...string) string { return shellLine(arguments(command, nil, names)) }
+func hint(command string, names ...string) string {
+	return display.ShellLine(arguments(command, nil, names))
+}
 
 // use is what the value of a field is for a command. No value can name a flag that
 // the action does not list.
@@ -43,12 +46,12 @@ func (a action) hint(get func(name string) string) string {
 		case asArgument:
 			names = append(names, value)
 		case asInput:
-			pipe = "printf %s " + quote(value) + " | "
+			pipe = "printf %s " + display.ShellWord(value) + " | "
 		case asChoice:
 			flags = append(flags, strings.TrimSuffix("--"+value+"="+get("to"), "="))
 		}
 	}
-	return pipe + shellLine(arguments(a.command, flags, names))
+	return pipe + display.ShellLine(arguments(a.command, flags, names))
 }
 
 // arguments joins the parts of a command so that no name can be taken for a flag.
@@ -61,23 +64,4 @@ func arguments(command string, flags, names []string) []string {
 		}
 	}
 	return append(args, names...)
-}
-
-// shellLine is a command as a POSIX shell reads it.
-func shellLine(args []string) string {
-	words := []string{"ottla"}
-	for _, arg := range args {
-		words = append(words, quote(arg))
-	}
-	return strings.Join(words, " ")
-}
-
-func quote(word string) string {
-	special := func(r rune) bool {
-		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("-_=.,:/@+", r)
-	}
-	if word != "" && !strings.ContainsFunc(word, special) {
-		return word
-	}
-	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/client"
+	"ottla/internal/client/display"
 )
 
 // keyPatience is how long a search for a key may stand still.
@@ -109,5 +110,5 @@ func (k *shownKeys) hint(topic string, partitions []int32) string {
 	for _, number := range partitions {
 		flags = append(flags, "--partition="+strconv.Itoa(int(number)))
 	}
-	return shellLine(arguments("get", flags, []string{topic, k.text}))
+	return display.ShellLine(arguments("get", flags, []string{topic, k.text}))
 }

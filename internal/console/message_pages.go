@@ -152,7 +152,7 @@ func (s *search) command(name string, flags []string, topics ...string) string {
 	for _, number := range s.partitions {
 		flags = append(flags, "--partition="+strconv.Itoa(int(number)))
 	}
-	return shellLine(arguments(name, flags, topics))
+	return display.ShellLine(arguments(name, flags, topics))
 }
 
 // pageLinks keeps the way to both ends open after a position has failed.

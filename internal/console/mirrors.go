@@ -57,7 +57,8 @@ func (c *call) showMirror() error {
 	if s.Consistent && !s.Promoted {
 		facts = append(facts, fact{"CONSISTENT CUT", textCell(s.Sync.CutText())})
 	}
-	c.addFacts(facts)
+	advised := sites.Advise(*s, sites.Address{Servers: []string{"THIS-CLUSTER"}}, sites.Address{Servers: s.From})
+	c.addAdvice(facts, advised)
 	var passing []string
 	t := newTableData("TOPIC", "STATE", "#PARTITIONS", "#LAG", "#LAG-SECONDS")
 	for _, topic := range s.Topics {
@@ -67,14 +68,34 @@ func (c *call) showMirror() error {
 			passing = append(passing, "topic "+topic.Name+", "+problem)
 		}
 	}
-	for _, text := range s.Problems() {
-		c.panel.Blocks = append(c.panel.Blocks, block{State: "Problem", Text: text})
-	}
-	for _, text := range slices.Concat(passing, s.Sync.Notices) {
-		c.panel.Blocks = append(c.panel.Blocks, block{State: "Notice", Text: text})
-	}
+	c.addLines("Problem", s.Problems()...)
+	c.addLines("Notice", slices.Concat(passing, s.Sync.Notices)...)
 	c.addTable(t)
 	return nil
+}
+
+// addAdvice leaves the exact command to the status: the console knows neither the operator's address of this cluster nor the login.
+func (c *call) addAdvice(facts []fact, s *sites.Advised) {
+	if sum := s.Summary; sum != nil {
+		facts = append(facts, fact{"WRITABLE HERE", textCell(sum.Here.Writable)}, fact{"CLIENTS HERE", textCell(sum.Here.Clients)},
+			fact{"SOURCE WRITABLE", textCell(sum.Source.Writable)}, fact{"CLIENTS OF THE SOURCE", textCell(sum.Source.Clients)})
+	}
+	c.addFacts(facts)
+	c.addLines("Next step", s.Next.Why+" "+s.Next.Do+" "+s.Next.Otherwise)
+	c.addLines("Command", s.Next.Lines...)
+	if s.Next.Cost != "" {
+		c.addLines("Cost", s.Next.Cost)
+	}
+	if s.Summary != nil {
+		c.addLines("No standby", mirror.Lines("topic", s.Summary.NoStandby)...)
+		c.addLines("Saved", s.SavedLines()...)
+	}
+}
+
+func (c *call) addLines(state string, lines ...string) {
+	for _, text := range lines {
+		c.panel.Blocks = append(c.panel.Blocks, block{State: state, Text: text})
+	}
 }
 
 // mirrorLagCells shows no lag of 0 for a partition whose leader or source has not answered.

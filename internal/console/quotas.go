@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"ottla/internal/client"
+	"ottla/internal/client/display"
 )
 
 var (
@@ -93,7 +94,7 @@ func (c *call) writeQuota(entity kadm.ClientQuotaEntity, name string) error {
 	if err != nil {
 		return err
 	}
-	c.panel.Command = shellLine(arguments("quota set", entityFlags(entity), []string{name + "=" + strconv.FormatFloat(value, 'f', -1, 64)}))
+	c.panel.Command = display.ShellLine(arguments("quota set", entityFlags(entity), []string{name + "=" + strconv.FormatFloat(value, 'f', -1, 64)}))
 	if err := client.AlterQuotas(c.ctx, c.kafka, entity, kadm.AlterClientQuotaOp{Key: name, Value: value}); err != nil {
 		return err
 	}
@@ -107,7 +108,7 @@ func (c *call) deleteQuota() error {
 		return err
 	}
 	name := q.Quota.Quota
-	c.panel.Command = shellLine(arguments("quota delete", entityFlags(q.Entity), []string{name}))
+	c.panel.Command = display.ShellLine(arguments("quota delete", entityFlags(q.Entity), []string{name}))
 	if err := client.AlterQuotas(c.ctx, c.kafka, q.Entity, kadm.AlterClientQuotaOp{Key: name, Remove: true}); err != nil {
 		return err
 	}

@@ -224,26 +224,31 @@ var (
 		"Give all nodes the same release and `ottla.oauthbearer.groups.claim.name`.")
 	MirrorBlocked = Define(OfNode, "mirror_blocked",
 		"Partitions of a mirror are not copied.",
-		"Remove the cause that `ottla mirror status` names.")
+		mirrorRemedy)
 	MirrorBehind = Define(OfNode, "mirror_behind",
 		"A mirror is behind its source.",
-		"Check the source and the network. `ottla mirror status` shows the lag.")
+		mirrorRemedy)
 	MirrorPaused = Define(OfNode, "mirror_paused",
 		"A mirror is paused.",
-		"Run `ottla mirror resume`.")
+		mirrorRemedy)
 	MirrorTopicsStopped = Define(OfNode, "mirror_topics_stopped",
 		"Mirrored topics are neither copied nor writable.",
-		"Resume them, or finish their promotion.")
+		mirrorRemedy)
 	MirrorPromotionIncomplete = Define(OfNode, "mirror_promotion_incomplete",
 		"The promotion of a mirror has left topics out.",
-		"Promote them too, or delete them.")
+		mirrorRemedy)
 	MirrorSyncFailing = Define(OfNode, "mirror_sync_failing",
 		"A mirror does not follow all topics, groups or ACLs.",
-		"Remove the cause that `ottla mirror status` names.")
+		mirrorRemedy)
 	MirrorSourceWritten = Define(OfNode, "mirror_source_written",
 		"The source has records that promoted topics lack.",
-		"Stop the producers of the source. `ottla mirror status` names the topics.")
+		mirrorRemedy)
+	MirrorCutOld = Define(OfNode, "mirror_cut_old",
+		"The newest consistent cut is older than a minute, and a consistent failover would go back that far. The check of the whole cluster fails.",
+		mirrorRemedy)
 )
+
+const mirrorRemedy = "Take the next step that `ottla mirror status` names."
 
 // The findings of tiering, backup and restores.
 var (

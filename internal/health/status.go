@@ -127,7 +127,7 @@ func (f Finding) repeats(other Finding) bool {
 
 func (r *Report) addStatus(sum *NodeStatus, node int32) {
 	for _, w := range sum.Warnings {
-		r.add(w, w.RefusesWrites && node == AnyNode || w.Code == CertificatesDiffer && w.node() != node)
+		r.add(w, (w.RefusesWrites || w.Code == MirrorCutOld) && node == AnyNode || w.Code == CertificatesDiffer && w.node() != node)
 	}
 	if sum.Configured {
 		r.Bucket = &Bucket{Configured: true, BucketUse: sum.BucketUse, Backup: sum.Backup, Points: sum.Points}

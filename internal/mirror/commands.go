@@ -32,6 +32,8 @@ var commands = map[link.Action]func(*mirror, context.Context, view, *link.Comman
 	link.Delete:         (*mirror).delete,
 	link.FirstPositions: (*mirror).firstPositions,
 	link.SetBack:        (*mirror).setBack,
+	link.Undo:           (*mirror).undo,
+	link.FollowAgain:    (*mirror).followAgain,
 	link.Verify:         (*mirror).verify,
 }
 
@@ -113,17 +115,17 @@ func (m *mirror) resume(ctx context.Context, v view, c *link.Command, r *link.Re
 	r.Topics = chosen(v, c, config.Mirroring, config.Paused, config.Promoting)
 	switch held, promoted := chosen(v, c, config.Held), chosen(v, c, link.Promoted); {
 	case len(held) > 0:
-		return fmt.Errorf("topic %s: %s", held[0], link.HeldAdvice)
+		return fmt.Errorf("topic %s: %s", held[0], link.HeldProblem)
 	case len(c.Topics) > 0 && len(promoted) > 0:
 		return m.copyAgain(ctx, v, promoted, r)
 	case len(c.Topics) > 0 && v.Paused:
-		return fmt.Errorf("the whole mirror is paused: resume it with 'ottla mirror resume %s'", v.name)
+		return errors.New("the whole mirror is paused, so one topic cannot be resumed alone")
 	case len(c.Topics) == 0 && c.AcceptLoss:
 		return errors.New("name the topics whose loss you accept")
 	case len(c.Topics) == 0 && v.Promoted && len(r.Topics) == 0:
-		return errors.New("all topics are promoted. To go back to the source, see 'ottla mirror reverse NAME --from HOST'")
+		return errors.New("all topics are promoted, or are being promoted. To undo that, you need the command of Ottla 0.6.0 or later, and Describe on the cluster")
 	case len(c.Topics) == 0:
-		whole.Paused, whole.Promoted, whole.CutMs = false, false, 0
+		whole.Paused, whole.Promoted, whole.CutMs, whole.OpenedCutMs = false, false, 0, 0
 	}
 	return m.enter(ctx, v, r, whole, config.Mirroring, func(n *note) {
 		if c.AcceptLoss {
@@ -146,6 +148,9 @@ func (m *mirror) copyAgain(ctx context.Context, v view, promoted []string, r *li
 }
 
 func (m *mirror) release(ctx context.Context, v view, c *link.Command, r *link.Result) error {
+	if undoing := v.undoing(); len(undoing) > 0 {
+		return fmt.Errorf("topic %s: %s", undoing[0], link.HeldProblem)
+	}
 	whole := v.Link
 	whole.Paused, r.Topics = false, chosen(v, c, config.Held)
 	return m.enter(ctx, v, r, whole, config.Mirroring, func(n *note) { n.SinceMs, n.Marked = m.host.Now().UnixMilli(), c.Marked[n.SourceID] })
@@ -154,8 +159,7 @@ func (m *mirror) release(ctx context.Context, v view, c *link.Command, r *link.R
 // delete leaves the promoted topics and the ACLs.
 func (m *mirror) delete(ctx context.Context, v view, c *link.Command, r *link.Result) error {
 	if r.Topics = v.in(readOnly...); len(r.Topics) > 0 {
-		r.Obstacles = []string{fmt.Sprintf("%d topics are still mirrored, such as %s. Keep them with 'ottla mirror promote NAME' or 'ottla mirror failover NAME'; "+
-			"or pause the mirror and delete them", len(r.Topics), r.Topics[0])}
+		r.Obstacles = []string{fmt.Sprintf("%d topics are still mirrored, such as %s. Promote them first, or pause the mirror and delete them", len(r.Topics), r.Topics[0])}
 	}
 	if status := m.gather(ctx, v, nil, false); status.Sync != nil {
 		r.Notices = status.Sync.LateLines()

@@ -67,10 +67,9 @@ func (w *commitWatch) since(elapsed time.Duration) map[string][]string {
 }
 
 // hasMembers is false if the source does not say.
-func (g *sourceGroups) hasMembers(name string) bool {
-	state := g.states[name]
-	return state != "" && state != "Empty" && state != "Dead"
-}
+func (g *sourceGroups) hasMembers(name string) bool { return stateHasMembers(g.states[name]) }
+
+func stateHasMembers(state string) bool { return state != "" && state != "Empty" && state != "Dead" }
 
 // atEnd tells whether a group has nothing left to read in a topic.
 func atEnd(g link.Group, topic string, status *link.Status) bool {

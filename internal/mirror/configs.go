@@ -88,6 +88,12 @@ func (n *note) compacts() bool {
 	return slices.Contains(policies(valueOf(n.Configs, "cleanup.policy")), "compact")
 }
 
+// compacts tells whether a topic is compacted here.
+func (v view) compacts(topic string) bool {
+	policy, set := v.img.Config(metadata.ResourceTopic, topic, "cleanup.policy")
+	return slices.Contains(policies(policy), "compact") || !set && v.notes[topic].compacts()
+}
+
 func (n *note) number(name string) int64 {
 	value, _ := strconv.ParseInt(valueOf(n.Configs, name), 10, 64) // toFollow has checked it
 	return value

@@ -46,7 +46,7 @@ func (s *Service) create(ctx context.Context, c *link.Command, r *link.Result) e
 	}
 	change := controller.MirrorChange{Notes: map[string]string{}}
 	if c.Action == link.Hold {
-		v.Former, v.Home, v.standbyACLs = c.Former, c.Home, c.StandbyACLs
+		v.Former, v.Home, v.Reversals, v.standbyACLs = c.Former, c.Home, c.Reversals, c.StandbyACLs
 		change.Notes[standbyNote] = encode(v.standbyACLs)
 		leaveKept(v, c.Kept, &change)
 		if err := s.hold(ctx, v, src, sv, c, &change); err != nil {
@@ -164,7 +164,7 @@ func (s *Service) notCopied(v view, sv *survey, r *link.Result) []string {
 		notices = append(notices, "quotas are not copied without --quotas")
 	}
 	if v.Promoted {
-		notices = append(notices, "the mirror is promoted, and follows no new topics. To begin anew, delete it first")
+		notices = append(notices, "the mirror is promoted, and follows no new topics: see 'ottla mirror status'")
 	} else if len(r.Topics) == 0 {
 		notices = append(notices, "the source shows no topic to copy yet")
 	}

@@ -10,6 +10,7 @@ package mirror
 // No group here is ever ahead of the stored cut. So a resume or a plain failover is safe after each step.
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -25,21 +26,19 @@ import (
 
 // chooseCut is step 1.
 func (m *mirror) chooseCut(ctx context.Context, v view, c *link.Command, r *link.Result) error {
-	if r.Topics = v.in(config.Mirroring, config.Paused); v.Promoted && len(r.Topics) == 0 {
+	switch r.Topics = v.in(config.Mirroring, config.Paused); {
+	case len(r.Topics)+len(v.in(config.Held)) == 0 && v.OpenedCutMs != 0: // step 4 has begun
 		r.Done = !c.DryRun
-		return nil // step 4 has begun
+		return nil
+	case v.Promoted && v.OpenedCutMs == 0, len(v.in(readOnly...)) == 0 && len(v.in(link.Promoted)) > 0:
+		return errors.New("the topics were opened without --consistent, or by a release before 0.6.0, and cannot go back to a cut now. " +
+			"After a plain failover, applications with transactions may repeat output")
 	}
 	cut, err := m.chosenCut(ctx, v)
 	if err != nil {
 		return err
 	}
-	outside := map[string]string{}
-	for _, name := range r.Topics {
-		if v.outside(cut, name) {
-			outside[name] = "the cut lacks it, because the source has deleted or hides it, or it is no longer selected. It is opened with all that it has"
-		}
-	}
-	r.CutAt, r.Notices = new(time.UnixMilli(cut.AtMs)), link.Lines("topic", outside)
+	r.CutAt, r.Notices = new(time.UnixMilli(cut.AtMs)), append([]string{m.cutAge(ctx, v, cut)}, link.Lines("topic", v.leftOut(cut))...)
 	if r.Truncations, err = truncationsOf(v, cut); err != nil || c.DryRun {
 		return err
 	}
@@ -49,6 +48,36 @@ func (m *mirror) chooseCut(ctx context.Context, v view, c *link.Command, r *link
 		return err
 	}
 	return m.awaitSettled(ctx, r.Topics)
+}
+
+// cutAge says how old a cut is, and why.
+func (m *mirror) cutAge(ctx context.Context, v view, cut *link.ConsistentCut) string {
+	age, known := m.host.Now().Sub(time.UnixMilli(cut.AtMs)).Seconds(), cmp.Or(m.gather(ctx, v, nil, false).Sync, new(link.Sync))
+	text := "the cut is " + link.Age(min(age, known.CutAge())) + " old" // a later cut that equals it is not stored
+	if known.Sites != nil && known.Sites.SilentSeconds > 0 {
+		text += ", and the source has not answered for at least " + link.Age(known.Sites.SilentSeconds)
+	}
+	if known.CutHeldBy != "" {
+		text += ". What has held it back: " + known.CutHeldBy
+	}
+	return text
+}
+
+// leftOut names the topics that do not go back to a cut.
+func (v view) leftOut(cut *link.ConsistentCut) map[string]string {
+	texts := map[string]string{}
+	for _, name := range v.names {
+		switch {
+		case slices.Contains(cut.Recreated, name):
+			texts[name] = "the cut lacks it, because it was deleted and created again in the source. The new topic's records are missing, " +
+				"and groups that have written them do not write them again"
+		case v.phase(name) == link.Promoted && v.OpenedCutMs == 0:
+			texts[name] = "it is open already, and does not go back to the cut. Applications may repeat or skip its records"
+		case v.topic(name) != nil && v.outside(cut, name):
+			texts[name] = "the cut lacks it, because the source has deleted or hides it, or it is no longer selected. It is opened with all that it has"
+		}
+	}
+	return texts
 }
 
 // chosenCut is the newest until step 1 has chosen one.
@@ -76,13 +105,16 @@ func truncationsOf(v view, cut *link.ConsistentCut) (map[string]link.Truncation,
 	for _, name := range slices.Sorted(maps.Keys(cut.Topics)) {
 		t, here := cut.Topics[name], v.topic(name)
 		if here != nil && (t.ID != metadata.FormatUUID(here.ID) || t.SinceMs != v.notes[name].SinceMs) {
-			return nil, fmt.Errorf("topic %s was copied anew since the last consistent cut, and no later one has arrived. A failover without --consistent needs none", name)
+			return nil, fmt.Errorf("topic %s was copied anew or resumed since the last consistent cut, and no later one has arrived", name)
 		}
 	}
 	all := map[string]link.Truncation{}
 	for _, name := range v.in(config.Mirroring, config.Paused) {
+		if n := v.notes[name]; n.CompleteMs != 0 && n.SinceMs > cut.AtMs { // it had records before the cut, which lacks it
+			return nil, fmt.Errorf("topic %s was resumed since the last consistent cut, and no later one has arrived", name)
+		}
 		if name != config.SchemasTopic && !v.outside(cut, name) {
-			all[name] = link.Truncation{Cuts: make([]link.Cut, v.topic(name).NumPartitions())}
+			all[name] = link.Truncation{Cuts: make([]link.Cut, v.topic(name).NumPartitions()), SourceID: v.notes[name].SourceID}
 			copy(all[name].Cuts, cut.Topics[name].Cuts)
 		}
 	}

@@ -37,7 +37,7 @@ type floors struct {
 	Topics map[string][]int64 `json:"topics"`
 }
 
-var errNoCut = errors.New("no consistent cut has arrived: see 'ottla mirror status'. A failover without --consistent needs none")
+var errNoCut = errors.New("no consistent cut has arrived")
 
 func (m *mirror) writeCut(ctx context.Context, cut *link.ConsistentCut) error {
 	m.host.CreateInternalTopic(ctx, config.MirrorTopic)

@@ -46,6 +46,8 @@ type keptCut struct {
 	sharesMs int64
 	// problem is why there is no newer one, and notice what it waits for.
 	problem, notice string
+	// heldBy is link.Sync.CutHeldBy.
+	heldBy string
 }
 
 // cutKeeper has what lasts from one round to the next.
@@ -104,6 +106,9 @@ func (k *cutKeeper) round(ctx context.Context, v view) {
 	}
 	if v.Paused {
 		k.pending, k.answeredAt, k.keptAt = nil, k.host.Elapsed(), k.host.Elapsed() // a failover may truncate what has arrived
+		if v.CutMs == 0 {
+			k.updateCut(func(c *keptCut) { c.heldBy = "the mirror was paused" })
+		}
 		return
 	}
 	failure := k.ask(ctx, v)
@@ -116,6 +121,11 @@ func (k *cutKeeper) round(ctx context.Context, v view) {
 	failure = cmp.Or(failure, k.keepArrived(ctx))
 	age := k.host.Elapsed() - k.keptAt
 	k.updateCut(func(c *keptCut) {
+		if k.answeredAt-k.keptAt > cutInterval {
+			c.heldBy = k.waitsFor()
+		} else if failure != nil {
+			c.heldBy = cmp.Or(c.heldBy, protocol.Cut(failure.Error(), maxProblem))
+		}
 		switch c.problem, c.notice = "", ""; {
 		case failure != nil:
 			c.problem = protocol.Cut("there is no new consistent cut: "+failure.Error(), maxProblem)
@@ -153,6 +163,7 @@ func (k *cutKeeper) ask(ctx context.Context, v view) error {
 	p := &pendingCut{ConsistentCut: cut, asked: asked, lacking: map[string][]int32{}}
 	p.AtMs, p.SharesMs = asked.ms, before.sharesMs
 	maps.DeleteFunc(p.Topics, func(name string, _ link.CutTopic) bool { return v.phase(name) == link.Promoted })
+	p.leaveOutRecreated(v)
 	for name, t := range p.Topics {
 		for partition := range t.Cuts {
 			p.lacking[name] = append(p.lacking[name], int32(partition))
@@ -162,6 +173,23 @@ func (k *cutKeeper) ask(ctx context.Context, v view) error {
 		k.pending = thinned(k.pending, func(p *pendingCut) time.Duration { return p.asked.elapsed })
 	}
 	return nil
+}
+
+// leaveOutRecreated drops the topics that will not arrive without an operator, because this cluster has an earlier
+// topic of their name. The positions of groups in them do not fit the records here.
+func (p *pendingCut) leaveOutRecreated(v view) {
+	for _, topic := range slices.Sorted(maps.Keys(p.Topics)) {
+		if v.topic(topic) == nil || !v.notes[topic].recreated(p.Topics[topic].SourceID) {
+			continue
+		}
+		p.Recreated = append(p.Recreated, topic)
+		delete(p.Topics, topic)
+		for name, g := range p.Groups {
+			g.Topics = maps.Clone(g.Topics) // the next cut may have the same share groups
+			delete(g.Topics, topic)
+			p.Groups[name] = g
+		}
+	}
 }
 
 func (s *source) askForCut(ctx context.Context, of *link.Settings) (*link.ConsistentCut, error) {
@@ -256,7 +284,7 @@ func hasGap(gaps []link.Gap, below int64, within time.Duration) bool {
 // store writes a cut, unless it equals the last one.
 func (k *cutKeeper) store(ctx context.Context, v view, cut *link.ConsistentCut) error {
 	last := k.keptCut().stored
-	same := last != nil && encode(last.Topics) == encode(cut.Topics) && encode(last.Groups) == encode(cut.Groups)
+	same := last != nil && encode(last.Topics) == encode(cut.Topics) && encode(last.Groups) == encode(cut.Groups) && slices.Equal(last.Recreated, cut.Recreated)
 	if !same || v.floors == nil || cut.AtMs-k.writtenMs >= floorInterval.Milliseconds() {
 		if err := k.writeCut(ctx, cut); err != nil {
 			return fmt.Errorf("it is not stored in %s: %w", config.MirrorTopic, err)
@@ -266,14 +294,14 @@ func (k *cutKeeper) store(ctx context.Context, v view, cut *link.ConsistentCut) 
 			return err
 		}
 	}
-	k.updateCut(func(c *keptCut) { c.stored = cut })
+	k.updateCut(func(c *keptCut) { c.stored, c.heldBy = cut, "" })
 	return nil
 }
 
 // describe adds the cuts to what the coordinator knows.
 func (c keptCut) describe(s *link.Sync, now time.Time) {
 	if c.stored != nil {
-		s.CutAt = new(time.UnixMilli(c.stored.AtMs))
+		s.CutAt, s.CutHeldBy = new(time.UnixMilli(c.stored.AtMs)), c.heldBy
 		s.CutAgeSeconds = max(0, now.Sub(*s.CutAt).Seconds())
 	}
 	if c.problem != "" {

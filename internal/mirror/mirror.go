@@ -9,7 +9,7 @@
 // was decided. So any broker can take over at any step.
 //
 // Start reading at router.go, fetcher.go and route.go for records; at sync.go and promotion.go for the
-// coordinator; at offer.go and cuts.go for consistent cuts; and at commands.go.
+// coordinator; at offer.go and cuts.go for consistent cuts; at watch.go for the state of both sites; and at commands.go.
 package mirror
 
 import (
@@ -50,6 +50,7 @@ const (
 	kindGroupsHere  service.Kind = 14
 	kindStart       service.Kind = 23
 	kindUnusable    service.Kind = 15
+	kindUse         service.Kind = 24
 )
 
 // Options are what the Service needs besides its host.
@@ -98,7 +99,7 @@ type mirror struct {
 	name string
 	end  context.CancelFunc
 	// Each wakes one of its loops.
-	reroute, resync, readvance, recut chan struct{}
+	reroute, resync, readvance, recut, rewatch chan struct{}
 	// copied counts the appended bytes, and converted the batches made of old formats.
 	copied, converted atomic.Int64
 
@@ -107,10 +108,11 @@ type mirror struct {
 	source   *source
 	fetchers map[int32]*fetcher
 	// freeAt is when the rate allows the next fetch.
-	freeAt time.Duration
-	synced synced
-	cut    keptCut
-	usable usable
+	freeAt  time.Duration
+	synced  synced
+	cut     keptCut
+	usable  usable
+	watched watched
 }
 
 // Open registers the requests and the hook.
@@ -127,6 +129,7 @@ func Open(host service.Host, o Options) *Service {
 	service.Serve(host.Router, kindShareStates, s.serveShareStates)
 	service.Serve(host.Router, kindGroupsHere, s.serveGroupsHere)
 	service.Serve(host.Router, kindUnusable, s.serveUnusable)
+	service.Serve(host.Router, kindUse, s.serveUse)
 	service.Serve(host.Router, kindStart, s.serveStart)
 	selects := func(img *metadata.Image, topic string) bool { return controller.MirrorOf(img, topic) != "" }
 	host.Replicas.AddHook(replica.Hook{Context: s.closed, Selects: selects, Begin: s.begin})
@@ -175,7 +178,7 @@ func (s *Service) followMirror(name string, exists bool) {
 		s.led = slices.DeleteFunc(s.led, (*partition).ended)
 	case exists && s.closed.Err() == nil:
 		signal := func() chan struct{} { return make(chan struct{}, 1) }
-		m = &mirror{Service: s, name: name, reroute: signal(), resync: signal(), readvance: signal(), recut: signal(), fetchers: map[int32]*fetcher{}}
+		m = &mirror{Service: s, name: name, reroute: signal(), resync: signal(), readvance: signal(), recut: signal(), rewatch: signal(), fetchers: map[int32]*fetcher{}}
 		ctx, end := context.WithCancel(s.closed)
 		m.end, s.mirrors[name] = end, m
 		s.tasks.Go(func() { m.run(ctx) })
@@ -186,14 +189,16 @@ func (m *mirror) wake() {
 	xsync.Signal(m.reroute)
 	xsync.Signal(m.readvance)
 	xsync.Signal(m.recut)
+	xsync.Signal(m.rewatch)
 }
 
-// run has four loops, so that a source that hangs delays no failover.
+// run has five loops, so that a source that hangs delays no failover.
 func (m *mirror) run(ctx context.Context) {
 	var loops sync.WaitGroup
 	loops.Go(func() { m.runSync(ctx) })
 	loops.Go(func() { m.runPromotions(ctx) })
 	loops.Go(func() { m.runCuts(ctx) })
+	loops.Go(func() { m.runWatch(ctx) })
 	m.runRouter(ctx, &loops)
 	loops.Wait()
 	m.mu.Lock()

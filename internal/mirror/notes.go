@@ -82,6 +82,8 @@ type note struct {
 	// Diverged has the first difference of each partition that must not go on.
 	Diverged map[int32]string `json:"diverged,omitempty"`
 	Cuts     []link.Cut       `json:"cuts,omitempty"`
+	// Undone has the cuts of a promotion while it is being taken back.
+	Undone []link.Cut `json:"undone,omitempty"`
 	// Partial is set if a failover has made the cuts.
 	Partial bool `json:"partial,omitempty"`
 	// Groups has the last usable positions in this topic. It is set with the cuts.
@@ -98,6 +100,11 @@ type note struct {
 }
 
 func (n *note) promoted() bool { return n != nil && n.ID != "" }
+
+// recreated tells whether the source's topic with an id is another than the one that was copied.
+func (n *note) recreated(sourceID string) bool {
+	return n.SourceID != "" && sourceID != "" && sourceID != n.SourceID
+}
 
 // beginsLate tells whether a mirror with a retention of its own lacks the first records of a topic.
 // Any other mirror would have deleted those records too.
@@ -183,7 +190,7 @@ type view struct {
 	img  *metadata.Image
 }
 
-var errNoMirror = errors.New("there is no such mirror: see 'ottla mirror status'")
+var errNoMirror = errors.New("there is no such mirror in this cluster: see 'ottla mirror status', also on the other site")
 
 // load returns the current view.
 func (m *mirror) load() (view, error) {

@@ -41,6 +41,7 @@ type partition struct {
 	busy bool
 	// problem is the last failure since the log has advanced, which it did up to reached.
 	problem           string
+	stop              link.Stop
 	reached           int64
 	matches, diverged bool
 	failures          int
@@ -95,7 +96,17 @@ var errDropped = errors.New("the partition has changed meanwhile")
 type divergence struct{ offset int64 }
 
 func (d divergence) Error() string {
-	return fmt.Sprintf("the source has other records at offset %d, as after a loss of its data. %s", d.offset, keepOrCopy)
+	return fmt.Sprintf("the source has other records at offset %d, as after a loss of its data. The records here stay", d.offset)
+}
+
+// stopError is a problem that only an operator can end.
+type stopError struct {
+	error
+	kind link.Stop
+}
+
+func stopf(kind link.Stop, format string, args ...any) error {
+	return stopError{fmt.Errorf(format+". The records here stay", args...), kind}
 }
 
 // fail ends a route, which is nil before the partition has one.
@@ -131,7 +142,8 @@ func (p *partition) setBack(err error) {
 	if p.failedAt = p.service.host.Elapsed(); p.problem == "" {
 		p.failingSince = max(p.failingSince, min(p.heardAt, p.failedAt)) // a silence before it counts
 	}
-	p.problem = protocol.Cut(err.Error(), maxProblem)
+	stop, _ := errors.AsType[stopError](err)
+	p.problem, p.stop = protocol.Cut(err.Error(), maxProblem), stop.kind
 }
 
 // rest ends the fetching without a failure.
@@ -186,7 +198,10 @@ func (p *partition) describe(v view) link.Partition {
 		Partition: p.tp.Partition, Leader: p.service.host.NodeID, LeaderEpoch: p.Epoch,
 		SourceStart: p.sourceStart, SourceEnd: p.sourceEnd, CurrentMs: max(p.currentMs, n.CurrentMs),
 		Matches: p.matches, Written: now.elapsed < p.quietAt, Problem: p.problem, Diverged: p.diverged,
-		Settled: (slices.Contains(stopping, phase) || phase == config.Paused && v.CutMs != 0) && phase == v.phase(p.tp.Topic) && !p.busy,
+		Settled: (slices.Contains(stopping, phase) || phase == config.Paused && v.CutMs != 0 || n.Undone != nil) && phase == v.phase(p.tp.Topic) && !p.busy,
+	}
+	if p.problem != "" && phase == config.Mirroring {
+		d.Stop = p.stop
 	}
 	answers, blocked := p.judge(now.elapsed)
 	if v.Consistent {
@@ -204,7 +219,9 @@ func (p *partition) describe(v view) link.Partition {
 	case !d.Matches && d.Problem == "":
 		d.Problem = "the log is being compared with the source's"
 	}
-	d.Blocked = d.Diverged || d.Problem != "" && blocked
+	if d.Blocked = d.Diverged || d.Problem != "" && blocked; d.Diverged {
+		d.Stop = link.Differs
+	}
 	p.describeLog(v, &d)
 	if d.Lag() > 0 || !d.Matches {
 		d.LagSeconds = max(0, float64(now.ms-max(d.CurrentMs, p.beganMs))/1000)

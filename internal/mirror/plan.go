@@ -35,7 +35,7 @@ func (m *mirror) planPromotion(ctx context.Context, v view, c *link.Command, r *
 	}
 	sv, err := m.survey(ctx, v, src, true)
 	if err != nil {
-		return v, fmt.Errorf("%w. Without the source only 'ottla mirror failover NAME' can promote", err)
+		return v, fmt.Errorf("%w. A promotion needs the source", err)
 	}
 	if !c.DryRun {
 		if err := m.followTopics(ctx, v, src, sv); err != nil {
@@ -66,7 +66,7 @@ func (m *mirror) planPromotion(ctx context.Context, v view, c *link.Command, r *
 	maps.Copy(obstacles, topicObstacles(v, c, sv, status))
 	r.Obstacles = append(r.Obstacles, link.Lines("topic", obstacles)...)
 	r.Notices = slices.Concat(link.Lines("topic", m.otherConfigs(v, sv, topics)), link.Lines("topic", laterStarts(status, topics)), delayNotices(v, topics))
-	r.Notices = append(r.Notices, link.Lines("topic", keptRecords(v, status, topics))...)
+	r.Notices = append(r.Notices, returning(v, c, status, topics)...)
 	m.checkACLs(ctx, v, src, nil, false, r)
 	return v, m.planGroups(ctx, v, src, topics, c, r)
 }
@@ -141,28 +141,28 @@ func delayNotices(v view, topics []string) []string {
 func (m *mirror) failover(ctx context.Context, v view, c *link.Command, r *link.Result) error {
 	r.Topics = chosen(v, c, readOnly...)
 	topics := chosen(v, c, config.Held, config.Mirroring, config.Paused, config.Promoting)
+	status := m.gather(ctx, v, topics, false)
+	if seen := status.Sites(); seen != nil && seen.Contact == link.Answers && slices.ContainsFunc(status.Topics, hasNoProblem) {
+		r.Notices = []string{"the source still answered " + link.Age(seen.AgeSeconds) + " ago. If its clients reach it too, a failover is needless, and leaves two writable sites"}
+	}
+	r.Notices = slices.Concat(r.Notices, link.Lines("topic", earlierStarts(v, status, topics)), returning(v, c, status, topics))
 	if c.Consistent {
-		r.Notices = slices.Concat(delayNotices(v, topics), deletedLines(v.deleted), v.differences.lines(), []string{flinkFailover})
+		r.Notices = slices.Concat(r.Notices, delayNotices(v, topics), deletedLines(v.deleted), v.differences.lines(), []string{flinkFailover})
 		if err := m.openCut(ctx, v, c, r); err != nil {
 			return err
 		}
 		return m.stopTopics(ctx, v, c, r, config.FailingOver, topics)
 	}
-	status, losses, answers := m.gather(ctx, v, topics, false), map[string]string{}, false
+	losses := map[string]string{}
 	for _, name := range topics {
 		if t := status.Topic(name); t != nil && t.State != config.Held && t.State != link.Promoted {
 			losses[name] = lossOf(t)
-			answers = answers || slices.ContainsFunc(t.Partitions, func(p link.Partition) bool { return p.Matches })
 		}
 	}
 	for _, name := range chosen(v, c, "") {
 		losses[name] = "it was deleted here, and is not copied anew yet. Groups that have written it skip that output"
 	}
-	if answers {
-		r.Notices = []string{"the source has answered in the last seconds. If it works, 'ottla mirror promote NAME' loses nothing"}
-	}
-	r.Notices = slices.Concat(r.Notices, link.Lines("topic", losses), link.Lines("topic", earlierStarts(v, status, topics)), link.Lines("topic", keptRecords(v, status, topics)))
-	r.Notices = slices.Concat(r.Notices, delayNotices(v, topics), problemsOf("topic", status))
+	r.Notices = slices.Concat(r.Notices, link.Lines("topic", losses), delayNotices(v, topics), problemsOf("topic", status))
 	if len(topics) > 0 {
 		r.Notices = append(r.Notices, lastSeen(v, status.Sync)...)
 	}
@@ -170,6 +170,26 @@ func (m *mirror) failover(ctx context.Context, v view, c *link.Command, r *link.
 		r.Groups = status.Sync.Groups
 	}
 	return m.stopTopics(ctx, v, c, r, config.FailingOver, topics)
+}
+
+// hasNoProblem is for a mirrored topic, whose fetches notice an outage first.
+func hasNoProblem(t link.Topic) bool {
+	problem, _ := t.Problem()
+	return t.State != link.Promoted && problem == ""
+}
+
+// returning names the records and topics that the source has deleted, and that clients find here again.
+func returning(v view, c *link.Command, status *link.Status, topics []string) []string {
+	texts := keptRecords(v, status, topics)
+	if seen := status.Sites(); seen != nil && len(topics) > 0 {
+		for name, why := range seen.Unpaired {
+			chosen := slices.Contains(c.Topics, name) || len(c.Topics) == 0 && (v.SelectsTopic(name) || v.topic(name) != nil)
+			if chosen && (why == link.OnlyHere || why == link.Different) {
+				texts[name] = "the source does not have this topic, or has another of its name. If it was deleted there, its records return for the clients"
+			}
+		}
+	}
+	return link.Lines("topic", texts)
 }
 
 // lossOf says what a topic may lack.
@@ -204,7 +224,9 @@ func (m *mirror) stopTopics(ctx context.Context, v view, c *link.Command, r *lin
 	}
 	change := controller.MirrorChange{PauseRetention: pause}
 	if whole := v.Link; len(c.Topics) == 0 && !v.Promoted {
-		whole.Promoted, whole.Paused, whole.CutMs = true, false, 0
+		if whole.Promoted, whole.Paused, whole.CutMs = true, false, 0; c.Consistent {
+			whole.OpenedCutMs = v.CutMs
+		}
 		change.Notes = map[string]string{settingsNote: encode(whole)}
 	}
 	for _, name := range topics {
@@ -214,10 +236,12 @@ func (m *mirror) stopTopics(ctx context.Context, v view, c *link.Command, r *lin
 	return m.changeAll(ctx, v, change)
 }
 
-// count returns the number of partitions of mirrored topics.
+// count returns the number of partitions that some topics have here.
 func (v view) count(topics []string) (partitions int) {
 	for _, name := range topics {
-		partitions += v.topic(name).NumPartitions()
+		if t := v.img.TopicByName(name); t != nil {
+			partitions += t.NumPartitions()
+		}
 	}
 	return partitions
 }

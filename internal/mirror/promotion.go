@@ -104,13 +104,18 @@ func (m *mirror) nextStep(v view, t *link.Topic, n note) (_ controller.MirrorTop
 		n.Cuts = slices.Clone(n.Cuts)
 		for i := range n.Cuts {
 			n.Cuts[i].Markers = t.Partitions[i].End - n.Cuts[i].Offset
+			if n.Undone != nil && n.Undone[i].Offset < n.Cuts[i].Offset { // the undo has not cut off this cluster's own records
+				n.Cuts[i] = n.Undone[i]
+			}
 		}
 		change.Former = formerTopics(v, t.Name, &n).String()
 		set := v.img.Configs(metadata.ResourceTopic, t.Name)
 		change.Inherit = n.Own.unpinned(set, m.effective(v.img, nil))
-		n.Promotion = &link.Promotion{Ms: m.host.Now().UnixMilli()}
-		n.Promotion.Configs, _, _ = toFollow(m.effective(v.img, set)) // this cluster's own values are valid
-		n.ID, n.Configs, n.Former = metadata.FormatUUID(change.ID), nil, ""
+		if n.Promotion == nil { // or that of the undo still holds
+			n.Promotion = &link.Promotion{Ms: m.host.Now().UnixMilli()}
+			n.Promotion.Configs, _, _ = toFollow(m.effective(v.img, set)) // this cluster's own values are valid
+		}
+		n.ID, n.Undone, n.Former = metadata.FormatUUID(change.ID), nil, ""
 	}
 	change.Notes = n.as(t.Name)
 	return change, change.Promote || t.State != config.Ending

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"ottla/internal/config"
+	"ottla/internal/mirror/link"
 	"ottla/internal/record"
 	"ottla/internal/service"
 	"ottla/internal/storage"
@@ -112,11 +113,10 @@ func (r *route) begin(ctx context.Context, n *note, asked moment, sourceStart, s
 	case sourceStart < 0 || sourceEnd < sourceStart:
 		return fmt.Errorf("the source does not know its offsets yet: it names %d to %d", sourceStart, sourceEnd)
 	case sourceEnd < end:
-		return fmt.Errorf("the source ends at offset %d, below the end here, %d: it has lost records, or was emptied. %s", sourceEnd, end, keepOrCopy)
+		return stopf(link.Differs, "the source ends at offset %d, below the end here, %d: it has lost records, or was emptied", sourceEnd, end)
 	case n.onlyMarkers(r.p.tp.Partition, end, sourceStart):
 	case sourceStart > needed && needed >= 0 && !n.deletesDone(r.p.tp.Topic) && !r.accepts(n):
-		return fmt.Errorf("the source has deleted the offsets %d to %d before they were copied. "+
-			"Go on without them by 'ottla mirror resume NAME --topic TOPIC --accept-loss'", needed, sourceStart-1)
+		return stopf(link.MissedRecords, "the source has deleted the offsets %d to %d before they were copied", needed, sourceStart-1)
 	}
 	r.begun, r.floor, r.unconfirmed, r.appendedAt = true, max(start, sourceStart), end, asked.elapsed
 	if r.sourceStart = sourceStart; end == 0 {
@@ -181,7 +181,7 @@ func hasTransaction(batches []byte, producer int64) bool {
 
 func (r *route) abortBefore(offset int64, open []storage.ProducerState) error {
 	if _, end := r.p.Partition.Bounds(); end+int64(len(open)) > offset {
-		return errors.New("the source has deleted records, and too few offsets to abort the open transactions in their place. " + keepOrCopy)
+		return stopf(link.Differs, "the source has deleted records, and too few offsets to abort the open transactions in their place")
 	}
 	return r.p.abort(open, false)
 }
@@ -261,9 +261,8 @@ func (r *route) checkRemovals(n *note, batches []byte, end int64) error {
 	for next := max(end, r.skipTo); len(batches) > 0; {
 		batch, rest, _ := record.Next(batches)
 		if batch.BaseOffset() > next || batch.Count() <= batch.LastOffsetDelta() {
-			return fmt.Errorf("the source has compacted offset %d and later ones, and the mirror is behind by more than delete.retention.ms. "+
-				"Keys that were deleted there might stay here. Delete the topic here to copy it anew, "+
-				"or go on by 'ottla mirror resume NAME --topic TOPIC --accept-loss'", next)
+			return stopf(link.MissedTombstones, "the source has compacted offset %d and later ones, and the mirror is behind by more than delete.retention.ms. "+
+				"Keys that were deleted there might stay here", next)
 		}
 		next, batches = batch.NextOffset(), rest
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/config"
+	"ottla/internal/mirror/link"
 	"ottla/internal/xsync"
 )
 
@@ -98,7 +99,7 @@ func (m *mirror) locate(p *partition, t *kmsg.MetadataResponseTopic, n *note) (*
 	}
 	switch {
 	case i < 0:
-		return nil, errors.New("the source does not have the partition. " + keepOrCopy)
+		return nil, stopf(link.Differs, "the source does not have the partition")
 	case t.Partitions[i].Leader < 0:
 		return nil, errors.New("the partition has no leader in the source")
 	}

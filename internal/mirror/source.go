@@ -157,8 +157,7 @@ func (s *source) metadata(ctx context.Context, names []string) (cluster string, 
 		cluster = *resp.ClusterID
 	}
 	if s.id != "" && cluster != s.id {
-		return "", nil, fmt.Errorf("%w: its id is %.80s, not %s. Nothing is copied from it. Correct the address with 'ottla mirror create NAME --from HOST --replace'. "+
-			"If the source has lost its data, keep the records here with 'ottla mirror failover NAME'", errOtherCluster, cluster, s.id)
+		return "", nil, fmt.Errorf("%w: its id is %.80s, not %s. Nothing is copied from it", errOtherCluster, cluster, s.id)
 	}
 	topics := map[string]*kmsg.MetadataResponseTopic{}
 	for i, t := range resp.Topics {
@@ -168,9 +167,6 @@ func (s *source) metadata(ctx context.Context, names []string) (cluster string, 
 	}
 	return cluster, topics, nil
 }
-
-// keepOrCopy is the remedy for a topic that cannot go on.
-const keepOrCopy = "The records here stay. Keep them with 'ottla mirror failover NAME --topic TOPIC', or delete the topic here to copy it anew"
 
 func sourceID(t *kmsg.MetadataResponseTopic) string {
 	if t.TopicID == (metadata.UUID{}) {
@@ -183,11 +179,11 @@ func sourceID(t *kmsg.MetadataResponseTopic) string {
 func checkSameTopic(t *kmsg.MetadataResponseTopic, n *note) error {
 	switch {
 	case t == nil || t.ErrorCode == kerr.UnknownTopicOrPartition.Code:
-		return errors.New("the source no longer has the topic. The records here stay. Keep them with 'ottla mirror failover NAME --topic TOPIC', or delete the topic here")
+		return errors.New("the source no longer has the topic. The records here stay")
 	case t.ErrorCode != 0:
 		return refusal(t.ErrorCode)
-	case n.SourceID != "" && sourceID(t) != "" && sourceID(t) != n.SourceID:
-		return errors.New("the topic was deleted and created again in the source. " + keepOrCopy)
+	case n.recreated(sourceID(t)):
+		return stopf(link.Differs, "the topic was deleted and created again in the source")
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 	"ottla/internal/config"
 	"ottla/internal/health"
 	"ottla/internal/metadata"
+	"ottla/internal/mirror/advice"
 	"ottla/internal/mirror/link"
 	"ottla/internal/schema"
 	"ottla/internal/service"
@@ -49,6 +50,7 @@ func (m *mirror) describe(v view) link.Status {
 	for _, name := range v.names {
 		t := link.Topic{Name: name, State: v.phase(name), ID: v.notes[name].ID, SourceID: v.notes[name].SourceID, Cuts: v.notes[name].Cuts}
 		t.Promotion, t.Own = v.notes[name].Promotion, v.notes[name].Own != nil
+		t.FailedOver, t.Undoing, t.Compacted = v.notes[name].Partial, v.notes[name].Undone != nil, v.compacts(name)
 		if here := v.topic(name); here != nil {
 			t.ID, t.Count = metadata.FormatUUID(here.ID), int32(here.NumPartitions())
 		}
@@ -62,10 +64,11 @@ func (m *mirror) describe(v view) link.Status {
 	}
 	if v.coordinator() == m.host.NodeID {
 		m.mu.Lock()
-		known := m.synced
+		known, seen := m.synced, m.watched
 		m.cut.describe(&known.Sync, m.host.Now())
 		m.mu.Unlock()
-		if known.Broker = m.host.NodeID; known.undone != "" && len(v.in(config.Mirroring)) > 0 {
+		seen.describe(v, &known.Sync, m.host.Elapsed())
+		if known.Broker, known.Watches = m.host.NodeID, true; known.undone != "" && len(v.in(config.Mirroring)) > 0 {
 			known.Notices = append(slices.Clip(known.Notices), "the last promotion was taken back: "+known.undone)
 		}
 		known.Kept, known.StandbyACLs = v.differences.kept(), v.standbyACLs
@@ -143,19 +146,33 @@ func currentMs(t *link.Topic) (ms int64) {
 // Warnings names what keeps this broker's part of the mirrors from being current.
 func (s *Service) Warnings() (warnings []health.Finding) {
 	for _, status := range s.Describe() {
-		w := warner{node: s.host.NodeID, remedy: fmt.Sprintf("see 'ottla mirror status %s'", status.Name)}
+		m := s.mirror(status.Name)
+		if m == nil {
+			continue
+		}
+		m.mu.Lock()
+		step, cutFails, failingSince := m.watched.step, m.cut.problem != "", m.synced.failingSince
+		m.mu.Unlock()
+		w := warner{node: s.host.NodeID, remedy: remedyOf(status.Name, step)}
 		for i := range status.Topics {
 			w.addTopic(&status, &status.Topics[i])
 		}
-		if m := s.mirror(status.Name); status.Sync != nil && m != nil {
-			m.mu.Lock()
-			lasting := s.host.Elapsed()-m.synced.failingSince >= patience || m.cut.problem != ""
-			m.mu.Unlock()
-			w.addSync(&status, lasting)
+		if status.Sync != nil {
+			w.addSync(&status, s.host.Elapsed()-failingSince >= patience || cutFails)
+			w.addCut(&status, cutFails)
 		}
 		warnings = append(warnings, w.findings...)
 	}
 	return warnings
+}
+
+// remedyOf leaves the command to the status, which knows the operator's addresses. Only the coordinator has a step.
+func remedyOf(mirror string, step advice.Step) string {
+	remedy := fmt.Sprintf("see 'ottla mirror status %s'", mirror)
+	if step.Code == "" || step.Code == advice.None {
+		return remedy
+	}
+	return remedy + ", whose next step is: " + step.Do
 }
 
 // warner collects the topics of each code, for one mirror.
@@ -190,6 +207,13 @@ func (w *warner) addTopic(s *link.Status, t *link.Topic) {
 			fmt.Sprintf("%s is %s", t.Name, t.State), t.Name)
 	case s.Promoted:
 		w.add(health.MirrorPromotionIncomplete, fmt.Sprintf("the promotion of the mirror %s has left topics out", s.Name), "", t.Name)
+	}
+}
+
+// addCut leaves out the old cut with which a coordinator begins, unless the next one fails.
+func (w *warner) addCut(s *link.Status, fails bool) {
+	if s.Sync.CutAgeSeconds > lagAfter.Seconds() && !s.Promoted && (fails || s.Paused) {
+		w.add(health.MirrorCutOld, fmt.Sprintf("the newest consistent cut of the mirror %s is %s", s.Name, s.Sync.CutText()), s.Sync.CutHeldBy)
 	}
 }
 

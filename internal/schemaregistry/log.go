@@ -193,7 +193,7 @@ func newTopic() kmsg.CreateTopicsRequestTopic {
 
 func readOnly(mirror string) error {
 	return notPermitted.errorf("This registry is read-only, because the mirror %[1]s copies its topic %[2]s. "+
-		"Make the change in the source's registry, or first run 'ottla mirror promote %[1]s'.", mirror, Topic)
+		"Make the change in the source's registry, or see 'ottla mirror status %[1]s'.", mirror, Topic)
 }
 
 // checkPolicy refuses a topic whose retention would delete schemas. A producer

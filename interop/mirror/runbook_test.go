@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// runbook is a section of docs/mirror.md.
+// runbook is a section or a page of the docs.
 type runbook struct {
 	*cluster
 	section string
@@ -16,14 +16,17 @@ type runbook struct {
 }
 
 // openRunbook replaces the hosts of the text by addresses, which come in pairs.
-func openRunbook(c *cluster, title string, hosts ...string) *runbook {
-	_, section, _ := strings.Cut(string(must(os.ReadFile("../../docs/mirror.md"))), "\n## "+title+"\n")
-	section, _, _ = strings.Cut(section, "\n## ")
+func openRunbook(c *cluster, page, title string, hosts ...string) *runbook {
+	section := string(must(os.ReadFile("../../docs/" + page)))
+	if title != "" {
+		_, section, _ = strings.Cut(section, "\n## "+title+"\n")
+		section, _, _ = strings.Cut(section, "\n## ")
+	}
 	r := &runbook{cluster: c, section: strings.NewReplacer(hosts...).Replace(section)}
 	r.steps = r.blocks("sh")
 	c.t.Cleanup(func() {
 		if len(r.steps) > 0 && !c.t.Failed() {
-			c.t.Errorf("these commands of %q have not run: %q", title, r.steps)
+			c.t.Errorf("these commands of %q have not run: %q", page, r.steps)
 		}
 	})
 	return r
@@ -60,7 +63,7 @@ func TestLeaveAHostedKafka(t *testing.T) {
 	link := hosted.startSecured(own)
 	hosted.run("ottla topic create orders")
 	hosted.run("seq 5 | ottla produce orders")
-	r := openRunbook(own, "Leave a hosted Kafka", "kafka.example.com:9092", link.bootstrap(), "ottla1:9092", own.bootstrap(), "PASSWORD", password)
+	r := openRunbook(own, "mirror.md", "Leave a hosted Kafka", "kafka.example.com:9092", link.bootstrap(), "ottla1:9092", own.bootstrap(), "PASSWORD", password)
 	own.write("hosted.properties", strings.Join(r.blocks("properties"), "\n"))
 
 	r.step("create")
@@ -81,7 +84,7 @@ func TestStandbySite(t *testing.T) {
 	a.run("ottla topic create orders")
 	a.run("seq 5 | ottla produce orders")
 	a.expect("ottla consume orders -g billing -c 3", "1 2 3")
-	r := openRunbook(b, "A standby site, with a drill", "site-a:9092", a.bootstrap(), "site-b:9092", b.bootstrap())
+	r := openRunbook(b, "standby.md", "", "site-a:9092", a.bootstrap(), "site-b:9092", b.bootstrap())
 	refuses := func(c *cluster) {
 		t.Helper()
 		if _, err := c.try("seq 1 | ottla produce orders"); err == nil || !strings.Contains(err.Error(), "mirror") {
@@ -105,17 +108,24 @@ func TestStandbySite(t *testing.T) {
 	b.expect("ottla consume orders -g billing -c 3", "4 5 6")
 
 	a.up()
-	saved := regexp.MustCompile(`orders\.unmirrored-\w+`).FindString(r.step("reverse"))
+	saved := regexp.MustCompile(`_saved\.orders\.unmirrored-\w+`).FindString(r.step("reverse"))
 	a.expect("ottla consume -e "+saved, "101 102")
 	a.awaitCopy(b, "orders")
 	refuses(a)
 
 	b.run("seq 9 9 | ottla produce orders")
+	b.await("ottla mirror reverse standby --from " + a.bootstrap())
 	r.step("reverse")
 	a.run("seq 10 10 | ottla produce orders")
 	a.expect("ottla consume orders -g billing -e", "7 8 9 10")
 	b.awaitCopy(a, "orders")
 	b.awaitGroup(a, "billing")
 	b.expect("ottla consume orders -e", "1 2 3 4 5 6 7 8 9 10")
+	refuses(b)
+
+	b.run("ottla mirror failover standby --execute")
+	a.run("seq 11 11 | ottla produce orders")
+	r.step("resume")
+	b.awaitCopy(a, "orders")
 	refuses(b)
 }

@@ -34,12 +34,13 @@ func (f *ConsistentFailover) Run(ctx context.Context) (*Promotion, error) {
 	if err != nil {
 		return nil, err
 	}
-	saved, err := f.plan(ctx, chosen.Truncations)
+	x := saver{f.Client, f.Connect, f.Timeout}
+	saved, err := x.plan(ctx, chosen.Truncations)
 	if err == nil && !f.DryRun {
-		err = f.cutOff(ctx, saved, chosen.Truncations)
+		err = x.cutOff(ctx, f.Name, saved, chosen.Truncations)
 	}
 	if err != nil && !f.DryRun {
-		return nil, fmt.Errorf("%w. The mirror is paused now. Repeat the command, or run it without --consistent, or run 'ottla mirror resume %s'", err, f.Name)
+		return nil, fmt.Errorf("%w. The mirror is paused now", err)
 	} else if err != nil {
 		return nil, err
 	}
@@ -52,18 +53,20 @@ func (f *ConsistentFailover) Run(ctx context.Context) (*Promotion, error) {
 }
 
 // plan returns the topics that have more than the cut.
-func (f *ConsistentFailover) plan(ctx context.Context, truncations map[string]link.Truncation) (saved []*SavedTopic, _ error) {
+func (x saver) plan(ctx context.Context, truncations map[string]link.Truncation) (saved []*SavedTopic, _ error) {
 	if len(truncations) == 0 {
 		return nil, nil
 	}
 	names := slices.Sorted(maps.Keys(truncations))
-	meta, errMeta := client.MetadataOf(ctx, f.Client, names)
-	ends, errEnds := kadm.NewClient(f.Client).ListEndOffsets(ctx, names...)
+	meta, errMeta := client.MetadataOf(ctx, x.cl, names)
+	ends, errEnds := kadm.NewClient(x.cl).ListEndOffsets(ctx, names...)
 	if err := cmp.Or(errMeta, errEnds, ends.Error()); err != nil {
 		return nil, fmt.Errorf("the ends of the topics are not known: %w", err)
 	}
 	for i := range meta.Topics {
-		s := newSavedTopic(&meta.Topics[i], truncations[client.Deref(meta.Topics[i].Topic)].Cuts)
+		t := truncations[client.Deref(meta.Topics[i].Topic)]
+		s := newSavedTopic(&meta.Topics[i], t.Cuts)
+		s.As, s.starts = s.name(cmp.Or(t.SourceID, s.id)), t.SaveBefore
 		for partition, cut := range s.cuts {
 			end, listed := ends[s.Topic][int32(partition)]
 			if !listed {
@@ -71,7 +74,7 @@ func (f *ConsistentFailover) plan(ctx context.Context, truncations map[string]li
 			}
 			s.Offsets += max(0, end.Offset-cut.Offset)
 		}
-		if s.Offsets > 0 {
+		if s.Offsets > 0 || len(s.starts) > 0 {
 			saved = append(saved, s)
 		}
 	}
@@ -79,13 +82,13 @@ func (f *ConsistentFailover) plan(ctx context.Context, truncations map[string]li
 	return saved, nil
 }
 
-func (f *ConsistentFailover) cutOff(ctx context.Context, saved []*SavedTopic, truncations map[string]link.Truncation) error {
+func (x saver) cutOff(ctx context.Context, mirror string, saved []*SavedTopic, truncations map[string]link.Truncation) error {
 	for _, s := range saved {
-		if err := (saver{f.Client, f.Connect, f.Timeout}).saveDecided(ctx, s); err != nil {
+		if err := x.saveDecided(ctx, s); err != nil {
 			return fmt.Errorf("topic %s is not saved, and stays: %w", s.Topic, err)
 		}
 	}
-	return truncateAll(ctx, f.Client, link.Command{Action: link.Truncate, Name: f.Name, Truncations: truncations})
+	return truncateAll(ctx, x.cl, link.Command{Action: link.Truncate, Name: mirror, Truncations: truncations})
 }
 
 // marker is the end of a transaction.

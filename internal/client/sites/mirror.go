@@ -29,6 +29,10 @@ const mirrorsTimeout = 30 * time.Second
 
 // DescribeMirrors returns the mirrors of a cluster, by name. It needs Describe on the cluster.
 func DescribeMirrors(ctx context.Context, cl *kgo.Client) ([]link.Status, error) {
+	return describeMirrors(ctx, cl, false)
+}
+
+func describeMirrors(ctx context.Context, cl *kgo.Client, refresh bool) ([]link.Status, error) {
 	meta, err := client.MetadataOf(ctx, cl, []string{})
 	if err != nil {
 		return nil, err
@@ -40,7 +44,7 @@ func DescribeMirrors(ctx context.Context, cl *kgo.Client) ([]link.Status, error)
 	var requests sync.WaitGroup
 	for i, id := range brokers {
 		requests.Go(func() {
-			if errs[i] = askMirrors(ctx, cl.Broker(int(id)), &parts[i]); errs[i] == nil {
+			if errs[i] = askMirrors(ctx, cl.Broker(int(id)), refresh, &parts[i]); errs[i] == nil {
 				time.AfterFunc(client.DetailTimeout, cancel) // one answer names all mirrors, so a silent broker need not fail the call
 			}
 		})
@@ -57,9 +61,13 @@ func DescribeMirrors(ctx context.Context, cl *kgo.Client) ([]link.Status, error)
 	return client.List(all), nil
 }
 
-func askMirrors(ctx context.Context, broker kmsg.Requestor, into *[]link.Status) error {
+func askMirrors(ctx context.Context, broker kmsg.Requestor, refresh bool, into *[]link.Status) error {
 	req := &kmsg.DescribeLogDirsRequest{Topics: []kmsg.DescribeLogDirsRequestTopic{}}
-	req.UnknownTags.Set(protocol.MirrorTag, nil)
+	var value []byte
+	if refresh {
+		value = []byte("refresh")
+	}
+	req.UnknownTags.Set(protocol.MirrorTag, value)
 	resp, err := req.RequestWith(ctx, broker)
 	if err != nil {
 		return err
@@ -100,7 +108,7 @@ func commandMirrorAt(ctx context.Context, cl *kgo.Client, broker int32, c link.C
 		return nil, err
 	}
 	if c.Login != nil { // another program would ignore the secret, or log it
-		if err := askMirrors(ctx, cl.Broker(int(broker)), new([]link.Status)); errors.Is(err, ErrNoMirrors) {
+		if err := askMirrors(ctx, cl.Broker(int(broker)), false, new([]link.Status)); errors.Is(err, ErrNoMirrors) {
 			return nil, err
 		}
 	}

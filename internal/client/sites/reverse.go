@@ -15,6 +15,7 @@ import (
 	"ottla/internal/client"
 	"ottla/internal/config"
 	"ottla/internal/fetch"
+	"ottla/internal/mirror/advice"
 	"ottla/internal/mirror/link"
 	"ottla/internal/pattern"
 	"ottla/internal/xsync"
@@ -40,6 +41,8 @@ type Reversal struct {
 	Exclude []string
 	// ActiveGroups and LocalOffsets are those of link.Command.
 	ActiveGroups, LocalOffsets, DryRun bool
+	// ActiveClients goes on although the old side has the clients.
+	ActiveClients bool
 	// Wait is how long each obstacle may take to pass, and Timeout how long a request.
 	Wait, Timeout time.Duration
 
@@ -47,7 +50,7 @@ type Reversal struct {
 	onlyTails bool
 }
 
-// Reversed is the result of a Reversal, or its plan.
+// Reversed is the result of a Reversal or an Undo, or its plan.
 type Reversed struct {
 	*link.Result
 	Saved []*SavedTopic `json:"saved"`
@@ -63,11 +66,11 @@ func (r *Reversal) Run(ctx context.Context) (*Reversed, error) {
 	}
 	out := &Reversed{Result: &link.Result{Topics: []string{}, Obstacles: []string{}, Notices: []string{}}, Saved: []*SavedTopic{}}
 	if forward != nil {
-		if err := r.changeSides(ctx, forward, out); err != nil || len(out.Obstacles) > 0 {
+		if err := r.changeSides(ctx, forward, back != nil, out); err != nil || len(out.Obstacles) > 0 {
 			return out, err
 		}
 	} else if !slices.ContainsFunc(back.Topics, func(t link.Topic) bool { return t.State == config.Held }) {
-		out.Done, out.Notices = true, []string{"it did so before. For the other direction, exchange the two addresses"}
+		out.Done, out.Notices = true, []string{"it did so before, and nothing was changed: see 'ottla mirror status'"}
 		return out, nil
 	}
 	if r.DryRun {
@@ -159,19 +162,19 @@ func (r *Reversal) mirrors(ctx context.Context) (back, forward *link.Status, _ e
 	case back != nil && back.SourceID != ids[1]:
 		return nil, nil, fmt.Errorf("this cluster has a mirror %s of another cluster than that at --from", r.Name)
 	case forward != nil && back != nil && back.Promoted:
-		return nil, nil, fmt.Errorf("this cluster has a mirror %s that is promoted: if it is to follow the other side, delete that first", r.Name)
+		return nil, nil, fmt.Errorf("this cluster has a mirror %s that is promoted", r.Name)
 	case forward == nil && back == nil:
-		return nil, nil, fmt.Errorf("the cluster at --from has no mirror %s: run the command on the old source, and name the mirror's cluster with --from", r.Name)
+		return nil, nil, fmt.Errorf("neither cluster has a mirror %s", r.Name)
 	case forward == nil && back.Promoted:
-		return nil, nil, errors.New("this cluster is the promoted side: run the command on the old source, and name this one with --from")
+		return nil, nil, errors.New("this cluster is the promoted side, and only the old source can be reversed")
 	}
 	return back, forward, nil
 }
 
-// changeSides is steps 1 to 4.
-func (r *Reversal) changeSides(ctx context.Context, forward *link.Status, out *Reversed) error {
+// changeSides is steps 1 to 4. begun tells that an earlier attempt has done step 2.
+func (r *Reversal) changeSides(ctx context.Context, forward *link.Status, begun bool, out *Reversed) error {
 	promote := link.Command{Action: link.Promote, Name: r.Name, ActiveGroups: r.ActiveGroups, LocalOffsets: r.LocalOffsets, DryRun: true}
-	if err := r.patiently(ctx, out, func() (*link.Result, error) { return r.plan(ctx, forward, promote) }); err != nil || len(out.Obstacles) > 0 {
+	if err := r.patiently(ctx, out, func() (*link.Result, error) { return r.plan(ctx, forward, begun, promote) }); err != nil || len(out.Obstacles) > 0 {
 		return err
 	}
 	hold, err := r.hold(ctx, forward, out)
@@ -205,7 +208,7 @@ func (r *Reversal) changeSides(ctx context.Context, forward *link.Status, out *R
 }
 
 // plan is step 1.
-func (r *Reversal) plan(ctx context.Context, forward *link.Status, promote link.Command) (*link.Result, error) {
+func (r *Reversal) plan(ctx context.Context, forward *link.Status, begun bool, promote link.Command) (*link.Result, error) {
 	if r.onlyTails {
 		return new(link.Result), nil
 	}
@@ -215,7 +218,27 @@ func (r *Reversal) plan(ctx context.Context, forward *link.Status, promote link.
 	}
 	acls, err := r.checkACLs(ctx, forward)
 	result.Obstacles, result.Notices = append(ofOtherSide(result.Obstacles), acls...), ofOtherSide(result.Notices)
+	if err == nil && forward.Promoted && !begun && !r.ActiveClients {
+		err = r.checkClients(ctx, result)
+	}
 	return result, err
+}
+
+// clientsWait lets a request of the new side to a source that was down end, and two more follow.
+const clientsWait = 30 * time.Second
+
+// checkClients keeps the old side writable while it has the clients. Before a promotion, the obstacles of that do.
+func (r *Reversal) checkClients(ctx context.Context, result *link.Result) error {
+	all, err := RefreshMirrors(ctx, r.New, r.Name, clientsWait)
+	if err != nil || len(all) == 0 {
+		return cmp.Or(err, errors.New("the mirror was deleted meanwhile"))
+	}
+	if why := advice.ReversalObstacle(&all[0]); why != "" {
+		result.Obstacles = append(result.Obstacles, why+". If you want that, give --active-clients")
+	} else if all[0].Sync.Sites == nil {
+		result.Notices = append(result.Notices, "the other side does not tell which site has the clients, as no release before 0.6.0 does")
+	}
+	return nil
 }
 
 // ofOtherSide marks the lines in which "here" means the new side.
@@ -226,7 +249,7 @@ func ofOtherSide(lines []string) []string {
 	return lines
 }
 
-const stillHeld = "The old side takes no records now. Repeat the command, or open its topics again with 'ottla mirror failover NAME'"
+const stillHeld = "The old side takes no records now"
 
 // patiently repeats a plan until it has no obstacles, for at most Wait.
 func (r *Reversal) patiently(ctx context.Context, out *Reversed, plan func() (*link.Result, error)) error {
@@ -257,7 +280,7 @@ func (r *Reversal) hold(ctx context.Context, forward *link.Status, out *Reversed
 	}
 	c := link.Command{Action: link.Hold, Name: r.Name, Settings: &s, Login: r.Login, Replace: true, DryRun: r.DryRun}
 	c.Former, c.Promotions = link.Former{Configs: forward.Configs, Replicas: forward.Replicas}, map[string]link.Promotion{}
-	c.Kept, c.StandbyACLs, c.Home = forward.Sync.Kept, forward.Sync.StandbyACLs, !forward.Home
+	c.Kept, c.StandbyACLs, c.Home, c.Reversals = forward.Sync.Kept, forward.Sync.StandbyACLs, !forward.Home, forward.Reversals+1
 	exist, errNew := topicIDs(ctx, r.New)
 	old, errOld := topicIDs(ctx, r.Old)
 	alone := map[string]string{}
@@ -268,9 +291,14 @@ func (r *Reversal) hold(ctx context.Context, forward *link.Status, out *Reversed
 		case !s.SelectsTopic(name):
 		case name == config.SchemasTopic && (exist[name] == "" || forward.Topic(name) != nil || !r.schemasFit(ctx)):
 		case exist[name] == "":
-			alone[name] = "only this cluster has it. It stays as it is, and has no copy until the next reversal"
+			alone[name] = "only this cluster has it. It stays as it is, and has no copy until the next reversal. If the other side has deleted it, it returns then"
 		case forward.Topic(name) == nil: // each side has created its own
 			c.Topics = append(c.Topics, name)
+		}
+	}
+	for name := range exist {
+		if old[name] == "" && s.SelectsTopic(name) {
+			alone[name] = "only the other side has it, and it is copied here. If it was deleted here, it returns"
 		}
 	}
 	out.Notices = append(out.Notices, link.Lines("topic", alone)...)

@@ -22,7 +22,7 @@ import (
 // SavedTopic is a topic whose records beyond its cuts are saved before they are given up.
 type SavedTopic struct {
 	Topic string `json:"topic"`
-	// As is the topic that gets those records. Its name depends on the id of Topic and on the cuts.
+	// As is the topic that gets those records.
 	As string `json:"saved_as"`
 	// Offsets counts those beyond the cuts. Records counts the saved records.
 	Offsets int64 `json:"offsets_beyond"`
@@ -42,12 +42,19 @@ func newSavedTopic(t *kmsg.MetadataResponseTopic, cuts []link.Cut) *SavedTopic {
 	if copy(s.cuts, cuts); len(t.Partitions) > 0 {
 		s.replicas = int16(len(t.Partitions[0].Replicas))
 	}
-	identity := t.TopicID[:]
-	for _, cut := range s.cuts {
-		identity = fmt.Append(identity, " ", cut.Offset)
-	}
-	s.As = fmt.Sprintf("%.200s%s%08x", s.Topic, link.SavedInfix, crc32.ChecksumIEEE(identity))
+	s.As = s.name(s.id)
 	return s
+}
+
+// name takes the id of the topic that the records were written to. So two sites that save the same records choose the same name.
+func (s *SavedTopic) name(origin string) string {
+	identity := []byte(origin)
+	for partition, cut := range s.cuts {
+		if cut.Offset > 0 { // one site may have more partitions
+			identity = fmt.Appendf(identity, " %d:%d", partition, cut.Offset)
+		}
+	}
+	return link.SavedName(s.Topic, fmt.Sprintf("%08x", crc32.ChecksumIEEE(identity)))
 }
 
 // beyond tells whether a record is to be saved.

@@ -27,7 +27,7 @@ func (r *Reversal) carrySchemas(ctx context.Context, tails []*tail, out *Reverse
 	if err := cmp.Or(errOld, errNew); err != nil {
 		return fmt.Errorf("the schemas of both sides cannot be compared: %w", err)
 	}
-	suffix := strings.TrimPrefix(tails[i].As, config.SchemasTopic)
+	_, suffix, _ := strings.Cut(tails[i].As, config.SchemasTopic)
 	lacking, clashes := schemaregistry.Lacking(old, other, tails[i].cuts[0].Offset, suffix)
 	if len(clashes) > 0 {
 		out.Clashes = clashes

@@ -174,14 +174,15 @@ func (r *Reversal) planTails(ctx context.Context, held []*link.Topic, recreate b
 	return tails, nil
 }
 
-// plan decides what the topic gives up, and says why if that is all.
+// plan decides what the topic gives up, and says why if that is all. Otherwise it names different log starts.
 func (t *tail) plan(s *sides, promotion *link.Promotion, recreate bool) (notice string) {
 	t.ends = s.ends[t.Topic]
-	written, trimmed := false, false
+	written, trimmed, keeps := false, false, false
 	for partition, end := range t.ends {
 		cut := t.cuts[partition].Offset
 		t.Offsets += max(0, end.Offset-max(cut, s.starts[t.Topic][partition].Offset))
 		written = written || s.newEnds[t.Topic][partition].Offset > cut
+		keeps = keeps || s.starts[t.Topic][partition].Offset < min(cut, s.newStarts[t.Topic][partition].Offset)
 		trimmed = trimmed || s.starts[t.Topic][partition].Offset > s.newStarts[t.Topic][partition].Offset
 	}
 	compacts := func(configs kadm.ResourceConfigs) bool {
@@ -203,6 +204,10 @@ func (t *tail) plan(s *sides, promotion *link.Promotion, recreate bool) (notice 
 		t.anew, notice = true, "compaction on the other side may have removed tombstones that it lacks, so it is copied anew"
 	case recreate && t.Offsets > 0:
 		t.replaced, notice = true, "Ottla 0.4.0 cannot cut it off. It is deleted here with its groups' offsets, and copied anew with its settings here"
+	case keeps && configOf(s.configs, t.Topic, config.DelayTarget) == "":
+		notice = "it keeps older records that the other side has deleted. They return when the clients move here"
+	case trimmed:
+		notice = "the other side has older records that were deleted here, and the clients find them there"
 	}
 	if t.replaced || t.anew || t.compacted && t.Offsets > 0 {
 		t.saveOlder(s)

@@ -41,6 +41,10 @@ func MirrorWarnings(ctx context.Context, cl *kgo.Client, c link.Command) (all cl
 			all = append(all, w.Saying("%s goes on without the records that the source has removed before they were copied", t.Name))
 		}
 	}
+	if c.Action == link.Failover && len(all) > 0 && len(c.Topics) == 0 && status.Sync.CutAt != nil {
+		all = append(all, client.Warning{Code: client.RecordsRepeated, Unknown: true}.Saying("without --consistent, applications with transactions repeat "+
+			"their output since the consistent cut, which is %s. The flag cannot be added afterwards", status.Sync.CutText()))
+	}
 	return all
 }
 

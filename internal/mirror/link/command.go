@@ -28,12 +28,15 @@ type Command struct {
 
 	// Kept is for Hold, too: the Sync.Kept of the other side.
 	Kept map[string]map[string]string `json:"kept_values,omitempty"`
-	// So are its Sync.StandbyACLs, and the Link.Home of this side.
+	// So are its Sync.StandbyACLs, and the Link.Home and Link.Reversals of this side.
 	StandbyACLs []string `json:"standby_acls,omitempty"`
 	Home        bool     `json:"home,omitempty"`
+	Reversals   int      `json:"reversals,omitempty"`
 
 	// AcceptLoss lets Resume go on behind records that the source has removed.
 	AcceptLoss bool `json:"accept_loss,omitempty"`
+	// SaveRecords lets Undo go on although topics have taken records since their promotion.
+	SaveRecords bool `json:"save_records,omitempty"`
 	// ActiveGroups lets Promote go on while groups have members in the source.
 	ActiveGroups bool `json:"active_groups,omitempty"`
 	// LocalOffsets lets Promote go on although groups have read here, and no longer follow the source.
@@ -73,6 +76,9 @@ const (
 	SetBack        Action = "set-back"
 	// ChooseCut pauses the mirror for a failover to its newest consistent cut.
 	ChooseCut Action = "choose-cut"
+	// Undo closes promoted topics to producers again. After Truncate, FollowAgain lets them follow the source.
+	Undo        Action = "undo"
+	FollowAgain Action = "follow-again"
 )
 
 // Result is the answer to a Command.
@@ -91,10 +97,13 @@ type Result struct {
 	// Done tells whether the command has acted.
 	Done bool `json:"done"`
 
+	// Own is the Site.Own that Undo has found here.
+	Own map[string]int64 `json:"own_offsets,omitempty"`
+
 	Verified *Verified `json:"verified,omitempty"`
 	// Positions is the answer to FirstPositions.
 	Positions Groups `json:"positions,omitempty"`
-	// CutAt is the time of a consistent cut. ChooseCut also returns what lies beyond it.
+	// CutAt is the time of a consistent cut. ChooseCut and Undo return what is to be cut off.
 	CutAt       *time.Time            `json:"cut_at,omitempty"`
 	Truncations map[string]Truncation `json:"truncations,omitempty"`
 }

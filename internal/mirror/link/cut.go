@@ -3,6 +3,7 @@ package link
 import (
 	"fmt"
 	"math"
+	"time"
 )
 
 // ConsistentCut is a state of the source in which each transaction is whole or open, and no group
@@ -12,6 +13,8 @@ type ConsistentCut struct {
 	AtMs   int64               `json:"at_ms,omitempty"`
 	Topics map[string]CutTopic `json:"topics"`
 	Groups Groups              `json:"groups"`
+	// Recreated are the topics that the mirror has left out, because it has an earlier topic of their name.
+	Recreated []string `json:"recreated,omitempty"`
 	// SharesMs is when the mirror had last read all share groups, or 0. Their positions are that old.
 	SharesMs int64 `json:"shares_ms,omitempty"`
 }
@@ -62,5 +65,13 @@ func (s *Sync) CutText() string {
 	if s.CutAt == nil {
 		return "not here yet"
 	}
-	return fmt.Sprintf("%.1f s old", s.CutAgeSeconds)
+	return Age(s.CutAgeSeconds) + " old"
+}
+
+// Age returns seconds as a text such as "1.5 s" or "26h3m0s".
+func Age(seconds float64) string {
+	if seconds < 120 {
+		return fmt.Sprintf("%.1f s", seconds)
+	}
+	return (time.Duration(seconds) * time.Second).String()
 }

@@ -117,7 +117,7 @@ func (s *Settings) SelectsTopic(name string) bool {
 		return false
 	case name == config.SchemasTopic:
 		return !s.NoSchemas
-	case config.IsInternal(name):
+	case config.IsInternal(name), strings.HasPrefix(name, savedPrefix) && IsSaved(name):
 		return false
 	case strings.HasPrefix(name, "_"):
 		return slices.ContainsFunc(s.Topics, func(text string) bool { return text[0] == '_' && pattern.MatchName(text, name) })
@@ -162,10 +162,14 @@ type Link struct {
 	Promoted bool `json:"promoted"`
 	// CutMs is the time of the cut that a failover has chosen, while the mirror is paused for it.
 	CutMs int64 `json:"chosen_cut_ms,omitempty"`
+	// OpenedCutMs is the time of the cut that a failover has opened. The releases before 0.6.0 leave it 0.
+	OpenedCutMs int64 `json:"opened_cut_ms,omitempty"`
 	// Former is of the mirror that a reversal has replaced with this one. The next reversal restores it.
 	Former Former `json:"former,omitzero"`
 	// Home is set after an odd number of reversals: the first source follows its standby.
 	Home bool `json:"home,omitempty"`
+	// Reversals counts them from release 0.6.0 on, and so tells which of two opposite mirrors is newer.
+	Reversals int `json:"reversals,omitempty"`
 }
 
 // Former has the Settings that belong to the cluster which receives the records.

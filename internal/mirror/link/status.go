@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"ottla/internal/config"
@@ -30,6 +29,11 @@ type Sync struct {
 	// CutAt is the time of the newest consistent cut that has arrived whole.
 	CutAt         *time.Time `json:"consistent_cut_at,omitempty"`
 	CutAgeSeconds float64    `json:"consistent_cut_age_seconds,omitempty"`
+	// CutHeldBy is why no newer cut had arrived when the source last answered.
+	CutHeldBy string `json:"consistent_cut_held_by,omitempty"`
+	// Sites is nil until the broker has asked both. Watches is false for the releases before 0.6.0, which never do.
+	Sites   *Sites `json:"sites,omitempty"`
+	Watches bool   `json:"watches_sites,omitempty"`
 	// Problems need an operator. Notices name what differs from the source on purpose.
 	Problems []string `json:"problems,omitempty"`
 	Notices  []string `json:"notices,omitempty"`
@@ -65,6 +69,10 @@ type Topic struct {
 	Promotion *Promotion `json:"promotion,omitempty"`
 	// Own tells that the topic was in this cluster before the mirror.
 	Own bool `json:"own,omitempty"`
+	// FailedOver tells that the promotion was a failover. Undoing is set while the topic is held to take a promotion back.
+	FailedOver bool `json:"failed_over,omitempty"`
+	Undoing    bool `json:"undoing,omitempty"`
+	Compacted  bool `json:"compacted,omitempty"`
 }
 
 // Cut says where the records of the source end in a partition.
@@ -110,6 +118,8 @@ type Partition struct {
 	Problem  string `json:"problem,omitempty"`
 	Blocked  bool   `json:"blocked"`
 	Diverged bool   `json:"diverged"`
+	// Stop is the kind of the problem, if no retry can end it.
+	Stop Stop `json:"stop,omitempty"`
 
 	Open []Transaction `json:"open_transactions,omitempty"`
 	// Stable is the last stable offset here. A leader of release 0.4.0 leaves it nil.
@@ -192,8 +202,8 @@ func Lines(kind string, texts map[string]string) (all []string) {
 	return all
 }
 
-// HeldAdvice is the problem of a topic in the phase config.Held.
-const HeldAdvice = "it is held for a reversal. Finish that with 'ottla mirror reverse NAME --from HOST', or open it with 'ottla mirror failover NAME'"
+// HeldProblem is that of a topic in the phase config.Held.
+const HeldProblem = "it is held for a reversal or a resume that has not ended, and is neither copied nor writable"
 
 // Problems lists what needs an operator.
 func (s *Status) Problems() []string {
@@ -202,10 +212,10 @@ func (s *Status) Problems() []string {
 		t := &s.Topics[i]
 		problem, blocked := t.Problem()
 		if t.State == config.Held {
-			problem, blocked = HeldAdvice, true
+			problem, blocked = HeldProblem, true
 		}
 		if blocked {
-			stopped[t.Name] = strings.NewReplacer(" NAME ", " "+s.Name+" ", " NAME'", " "+s.Name+"'", "--topic TOPIC", "--topic "+t.Name).Replace(problem)
+			stopped[t.Name] = problem
 		}
 	}
 	if s.Sync == nil {
@@ -216,19 +226,9 @@ func (s *Status) Problems() []string {
 
 // LateLines has Late in words.
 func (s *Sync) LateLines() []string {
-	const shown = 6
 	texts := map[string]string{}
 	for topic, offsets := range s.Late {
-		var spans []string
-		for _, partition := range slices.Sorted(maps.Keys(s.LateFrom[topic])) {
-			spans = append(spans, fmt.Sprintf("'-p %d -o %d'", partition, s.LateFrom[topic][partition]))
-		}
-		if len(spans) > shown {
-			spans = append(spans[:shown], "the others of late_from in 'ottla mirror status --format json'")
-		}
-		texts[topic] = fmt.Sprintf("the source has %d offsets beyond the promotion. Stop its producers. To bring the records here, run "+
-			"'ottla copy %s %s -b SOURCE --to-bootstrap-server HERE' with %s. Do that once: this message stays until the mirror is deleted",
-			offsets, topic, topic, strings.Join(spans, ", then with "))
+		texts[topic] = fmt.Sprintf("the source has %d offsets beyond the promotion", offsets)
 	}
 	return Lines("topic", texts)
 }

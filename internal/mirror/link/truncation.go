@@ -1,9 +1,20 @@
 package link
 
-import "strings"
+import (
+	"fmt"
+	"strings"
+)
 
 // SavedInfix is part of the names of the topics and subjects that have what only one side had.
 const SavedInfix = ".unmirrored-"
+
+// savedPrefix keeps a saved topic from subscriptions such as ^orders.*, and from mirrors.
+const savedPrefix = "_saved."
+
+// SavedName names the topic that gets records of another.
+func SavedName(topic, id string) string {
+	return fmt.Sprintf("%s%.200s%s%s", savedPrefix, topic, SavedInfix, id)
+}
 
 // IsSaved tells whether a name is such a one. Nothing deletes those unasked.
 func IsSaved(name string) bool { return strings.Contains(name, SavedInfix) }
@@ -16,6 +27,11 @@ type Truncation struct {
 	Compacted bool `json:"compacted,omitempty"`
 	// Anew gives up all records.
 	Anew bool `json:"anew,omitempty"`
+
+	// The others are for the command that saves the records. SourceID is set if they are copies of that topic's.
+	SourceID string `json:"source_id,omitempty"`
+	// SaveBefore has the source's log starts, where a new copy would lack the first records here.
+	SaveBefore map[int32]int64 `json:"save_before,omitempty"`
 }
 
 // Ends returns the offsets at which the logs are cut off.
@@ -32,6 +48,9 @@ func (t Truncation) Ends() []int64 {
 	}
 	return ends
 }
+
+// FirstOwn returns the offset of the first record that a client has written after the promotion.
+func (c Cut) FirstOwn() int64 { return c.Offset + c.Markers }
 
 // Stable returns the offset below which no transaction was open.
 func (c Cut) Stable() int64 {

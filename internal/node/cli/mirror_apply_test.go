@@ -73,7 +73,7 @@ func TestExportOfAPartlyPromotedMirror(t *testing.T) {
 	exported := to.export()
 	to.want(pruneInput+exported, unchanged)
 	fresh.want(applyInput+exported, "create topic early", succeeds)
-	fresh.await("mirror status", "late mirroring", "!early", succeeds)
+	fresh.await("mirror status", "late mirroring", "early: the mirror does not select it", "!early mirroring", succeeds)
 }
 
 func TestApplyLeavesMirroredACLs(t *testing.T) {

@@ -22,7 +22,7 @@ func TestReversalKeepsSchemasAndSurvivesPruning(t *testing.T) {
 	b.want("schema create users-value"+schema("userId"), "has id 10002")
 
 	reversed := a.want("mirror reverse m --execute --from "+b.node.Addr(), "gets 1 schema that only this cluster has", succeeds)
-	saved := regexp.MustCompile(`orders\.unmirrored-\w+`).FindString(reversed)
+	saved := regexp.MustCompile(`_saved\.orders\.unmirrored-\w+`).FindString(reversed)
 	a.await("/schemas/ids/10002", "userId")
 	a.await("consume "+saved+" -o beginning -e", `"cents": ?500`)
 	b.want("/subjects/orders-value/versions", `^\[1\]`)

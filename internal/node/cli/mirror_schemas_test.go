@@ -27,7 +27,7 @@ func TestMirroredRegistry(t *testing.T) {
 	to.want("/subjects", `\["a","b"\]`)
 	to.want(`schema create a --type avro < "int"`, "has id 1", succeeds)
 	for _, change := range []string{`schema create c --type avro < "float"`, "schema mode --set readonly"} {
-		to.want(change, "read-only, because the mirror m copies .* 'ottla mirror promote m'", "exit 1$")
+		to.want(change, "read-only, because the mirror m copies .* 'ottla mirror status m'", "exit 1$")
 	}
 
 	to.want("mirror promote m --execute", "!warning", succeeds)

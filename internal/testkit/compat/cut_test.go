@@ -20,7 +20,7 @@ func TestGoldenCut(t *testing.T) {
 		s.await("new | produce ledger", "")
 		s.expect("consume ledger -e", "booked new")
 		s.expect("consume payments -g booking -e", "waiting")
-		saved := regexp.MustCompile(`ledger\.unmirrored-\w+`).FindString(s.must("topic list"))
+		saved := regexp.MustCompile(`_saved\.ledger\.unmirrored-\w+`).FindString(s.must("topic list"))
 		s.expect("consume -e "+saved, "beyond")
 	})
 }

@@ -24,7 +24,7 @@ const testSide = 100
 var forClients = []string{
 	"internal/protocol", "internal/config", "internal/record", "internal/pattern", "internal/acl", "internal/health", "internal/metadata",
 	"internal/security", "internal/textfile", "internal/metrics", "internal/placement", "internal/xsync", "internal/delay/header",
-	"internal/mirror/link", "internal/topicrule", "internal/budgets", "internal/former", "internal/timetext",
+	"internal/mirror/link", "internal/mirror/advice", "internal/topicrule", "internal/budgets", "internal/former", "internal/timetext",
 	"internal/objstore", "internal/vfs",
 }
 

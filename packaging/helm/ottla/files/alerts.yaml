@@ -158,14 +158,14 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "Mirror {{ $labels.mirror }} is paused, or has topics that are neither copied nor writable."
-          description: Resume it before the source deletes records, or finish its promotion or reversal.
+          description: Take the next step that 'ottla mirror status' names, before the source deletes records.
       - alert: OttlaMirrorLateWriters
         expr: max by (job, mirror) (ottla_mirror_late_offsets{job=~"ottla.*"}) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
           summary: "The source of mirror {{ $labels.mirror }} has records that promoted topics lack."
-          description: Stop the producers of the source. 'ottla mirror status' names the topics.
+          description: Both sites are writable. Take the next step that 'ottla mirror status' names.
       - alert: OttlaNodeWarnings
         # One alert for each code. The second line is for nodes of 0.4.0 and earlier, which have no codes.
         expr: >-

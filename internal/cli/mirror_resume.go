@@ -1,0 +1,59 @@
+package cli
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/client/sites"
+	mirror "ottla/internal/mirror/link"
+)
+
+func (a *App) mirrorResume(l *link) *cobra.Command {
+	c := mirror.Command{Action: mirror.Resume}
+	cmd := &cobra.Command{
+		Use:   "resume NAME",
+		Short: "Go on copying after a pause, or undo a needless failover",
+		Long: "Go on copying after a pause, or after a planned promotion that has not ended.\n\n" +
+			"After a failover or a promotion, the command makes the topics read-only again, and they follow the source from where they\n" +
+			"stopped. It refuses if they have taken records, unless you give --save-records. A topic that was promoted on its own\n" +
+			"needs --topic. If it was deleted here, it is copied anew.",
+		Args:    checkTopicFlag,
+		Example: example("ottla mirror resume old\nottla mirror resume old --topic clicks --accept-loss"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			c.Name = args[0]
+			return l.withAdvice(cmd.Context(), c.Name, func(cl *kgo.Client) error {
+				return a.resumeMirror(cmd.Context(), &sites.Undo{Command: c, Client: cl, Connect: l.connect, Wait: promotionWait, Timeout: l.timeout})
+			})
+		},
+	}
+	topicFlag(cmd, &c.Topics)
+	cmd.Flags().BoolVar(&c.AcceptLoss, "accept-loss", false, "go on without the records that the source has removed before they were copied")
+	cmd.Flags().BoolVar(&c.SaveRecords, "save-records", false, "undo a failover although the topics have taken records; those are saved in new topics, and cut off")
+	cmd.Flags().BoolVar(&c.DryRun, "dry-run", false, "only show what undoing a failover would do")
+	return cmd
+}
+
+func (a *App) resumeMirror(ctx context.Context, u *sites.Undo) error {
+	if applies := u.Applies(ctx); !applies && u.DryRun {
+		return errors.New("there is no failover or promotion to undo, and only that has a plan")
+	} else if !applies {
+		return a.sendToMirror(ctx, u.Client, u.Command, func(r *mirror.Result) string { return "Resumed " + counted(len(r.Topics), "topic") + "." })
+	}
+	r, err := u.Run(ctx, a.Warn)
+	if err != nil {
+		return err
+	}
+	return a.printResult(r, r.Result, func(w io.Writer) {
+		if u.DryRun && len(r.Obstacles) == 0 {
+			fmt.Fprintf(w, "This cluster would follow the source again for %s. Nothing was changed.\n", extent(r.Result))
+		} else {
+			fmt.Fprintln(w, outcome(r.Result, "This cluster follows the source again for "+extent(r.Result)+". Clients write there.", ""))
+		}
+		writeSaved(w, "Only this cluster had records of these topics. Those are saved, and cut off:", r.Saved)
+	})
+}

@@ -1,0 +1,125 @@
+package advice
+
+// This file has the steps of a standby whose source answers.
+
+import (
+	"slices"
+
+	"ottla/internal/config"
+	"ottla/internal/mirror/link"
+)
+
+// following takes the steps that lose nothing first.
+func (s state) following() Step {
+	if s.Paused || len(s.in(config.Paused)) > 0 {
+		return s.resume()
+	}
+	if topics := s.where(s.needlesslyOpen); len(topics) > 0 && s.sites.Here.Unknown+s.sites.Source.Unknown == "" {
+		return s.undo(topics)
+	}
+	if topics := s.where(s.is(link.Promoted, link.OnlyInSource)); len(topics) > 0 {
+		return Step{
+			Code: Resume, Do: "Copy the deleted topics anew.", Why: "These topics were promoted and then deleted here: " + list(topics) + ".",
+			Commands: s.mirror("resume", topicFlag(topics)...), Cost: losesNothing,
+		}
+	}
+	deleted := func(t *link.Topic) bool {
+		_, lasting := t.Problem()
+		return lasting && s.is(config.Mirroring, link.OnlyHere)(t)
+	}
+	if topics := s.where(deleted); len(topics) > 0 {
+		return Step{
+			Code: KeepTopics, Do: "Take the topics that the source has deleted out of the mirror.", Why: "The source has deleted " + list(topics) + ", or hides that from the mirror's login.",
+			Commands: s.mirror("failover", append(topicFlag(topics), "--execute")...), Cost: "It loses nothing. The topics stay here, and become writable.",
+			Otherwise: "If they were deleted on purpose, delete them here too with 'ottla topic delete'.",
+		}
+	}
+	if topics := s.stopped(link.MissedRecords); len(topics) > 0 {
+		return Step{
+			Code: AcceptLoss, Do: "Let the mirror go on without the records that it has missed.",
+			Why:      "The source has deleted records of " + list(topics) + " before they were copied.",
+			Commands: s.mirror("resume", append(topicFlag(topics), "--accept-loss")...), Loses: topics,
+			Cost: "Neither site has those records. The records here stay, and their open transactions are aborted.",
+		}
+	}
+	// Any other problem may be the beginning of an outage, in which no copy should be deleted.
+	failing := s.withPartition(func(p link.Partition) bool { return p.Problem != "" && p.Stop == "" })
+	if topics := slices.Concat(s.unpaired(link.Different), s.stopped(link.Differs), s.stopped(link.MissedTombstones)); len(topics) > 0 && len(failing) == 0 {
+		return s.copyAnew(slices.Min(topics))
+	}
+	return s.copying()
+}
+
+func (s state) is(phase config.MirrorPhase, why link.Unpaired) func(*link.Topic) bool {
+	return func(t *link.Topic) bool { return t.State == phase && s.sites.Unpaired[t.Name] == why }
+}
+
+func (s state) stopped(by link.Stop) []string {
+	return s.withPartition(func(p link.Partition) bool { return p.Stop == by && p.Blocked })
+}
+
+// needlesslyOpen is stayedInSource for a topic that was opened alone.
+func (s state) needlesslyOpen(t *link.Topic) bool {
+	here, source := s.sites.Here.Own[t.Name], s.sites.Source.Own[t.Name]
+	return s.is(link.Promoted, "")(t) && !slices.Contains(s.sites.Here.Producers, t.Name) && (source > here || here == 0 && t.FailedOver)
+}
+
+func (s state) resume() Step {
+	step := Step{Code: Resume, Do: "Resume the mirror.", Why: "The mirror is paused.", Commands: s.mirror("resume"), Cost: losesNothing}
+	if s.CutMs != 0 {
+		step.Why = "A failover has paused the mirror and has not ended, and the source answers."
+	} else if !s.Paused {
+		step.Why = "These topics are paused: " + list(s.in(config.Paused)) + "."
+	}
+	return step
+}
+
+// copyAnew takes one topic at a time, because it deletes records.
+func (s state) copyAnew(topic string) Step {
+	if s.sites.Here.Unknown != "" {
+		return wait("It is not known what this cluster has: %s. If that lasts, see 'ottla cluster health'.", s.sites.Here.Unknown)
+	}
+	why := "The topic " + topic + " here is no longer a copy of the source's, so the source's topic has no standby."
+	if t := s.Topic(topic); t == nil || s.sites.Here.Own[topic] > 0 {
+		return Step{
+			Code: Repair, Do: "Leave the topic out with 'ottla mirror create --replace --exclude', or delete it here if nobody needs its records.",
+			Why: "Each site has a topic " + topic + " of its own, so the source's topic has no standby.",
+		}
+	}
+	return Step{
+		Code: CopyAnew, Do: "Delete the topic here, so that the mirror copies it anew.", Why: why,
+		Commands: []Command{{Name: "topic delete", Args: []string{topic}}}, Loses: []string{topic},
+		Cost:      "It deletes all records of " + topic + " here, also those that the source no longer has.",
+		Otherwise: "If the source has lost records by accident, this may be their only copy. First save them in a new topic with 'ottla copy'.",
+	}
+}
+
+// copying is for a mirror that needs no command.
+func (s state) copying() Step {
+	if problems := s.Problems(); len(problems) > 0 {
+		return Step{
+			Code: Repair, Do: "Remove the cause of the first problem.", Why: "The source answers, but the mirror has a problem: " + problems[0] + ".",
+			Otherwise: "If the source has failed for its clients, 'ottla mirror failover' shows what a failover would lose.",
+		}
+	}
+	behind := s.withPartition(func(p link.Partition) bool { return !p.Matches || p.Problem != "" || p.LagSeconds > behindAfter })
+	switch behind = append(behind, s.unpaired(link.OnlyInSource)...); {
+	case len(behind) > 0:
+		return wait("The mirror is catching up with %s.", list(behind))
+	case s.Consistent && (s.Sync.CutAge() > behindAfter || s.sites.CutUnusable != ""):
+		return wait("The mirror has no recent consistent cut yet.")
+	}
+	step := Step{Code: None, Do: "Nothing needs you.", Why: "This cluster follows the source."}
+	if s.sites.Foreign {
+		step.Otherwise = "To move the clients here, stop them and run 'ottla mirror promote'."
+	}
+	return step
+}
+
+// Move returns the command that shows the plan of a lossless change of sites, or nil if the mirror is not ready for one.
+func Move(status *link.Status) []Command {
+	if Next(status).Code != None || status.Sync.Sites.Foreign {
+		return nil
+	}
+	return []Command{{Name: "mirror reverse", Args: []string{status.Name}, OnSource: true, From: true}}
+}

@@ -1,0 +1,185 @@
+package advice
+
+// This file has the steps while both sites are writable, and those that finish an interrupted command.
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+
+	"ottla/internal/config"
+	"ottla/internal/mirror/link"
+)
+
+func (s state) finishUndo() Step {
+	return Step{
+		Code: Undo, Do: "Repeat the interrupted resume.", Why: "These topics are neither copied nor writable: " + list(s.where(isUndoing)) + ".",
+		Commands: s.mirror("resume"), Cost: "It loses nothing: records that only this cluster has are saved in topics of their own.",
+	}
+}
+
+// finishReversal acts on the site whose mirror the reversal has created.
+func (s state) finishReversal() Step {
+	onSource, reopened := false, s.Promoted && len(s.in(config.Held)) == 0
+	if back := s.sites.Back; back != nil && back.Newer {
+		onSource, reopened = true, back.Promoted
+	}
+	if reopened {
+		commands := s.mirror("delete", "--execute")
+		commands[0].OnSource = onSource
+		return Step{
+			Code: DeleteMirror, Do: "Delete the mirror that the reversal has left, and then ask for the status of the other mirror.",
+			Why: "A reversal was given up by a failover, so each site has a mirror of the other.", Commands: commands, Cost: losesNothing,
+		}
+	}
+	return Step{
+		Code: Reverse, Do: "Repeat the reversal, unless it is still running.", Why: "A reversal has begun and not ended.",
+		Commands: s.reverse(onSource), Cost: "It loses nothing: records that only the new standby has are saved in topics of their own.",
+	}
+}
+
+// promoted decides which of two writable sites follows the other.
+func (s state) promoted() Step {
+	here, source := &s.sites.Here, &s.sites.Source
+	if unknown := cmp.Or(here.Unknown, source.Unknown); unknown != "" {
+		return wait("It is not known which site has the clients: %s. If that lasts, see 'ottla cluster health' on both sites.", unknown)
+	}
+	switch left := s.where(isReadOnly); {
+	case len(left) > 0:
+		return s.partlyPromoted(left)
+	case s.stayedInSource():
+		return s.undo(nil)
+	case source.Active():
+		return s.stopClients()
+	case s.sites.Foreign:
+		return s.leaveForeign()
+	}
+	step := Step{
+		Code: Reverse, Do: "Let the old source follow this cluster.", Commands: s.reverse(true), Cost: savingCost("the old source", source.Own),
+		Why: "Both sites are writable, and no client uses the old source.",
+	}
+	if !here.Active() && len(here.Own) == 0 {
+		step.Otherwise = "If the clients are to stay in the source, 'ottla mirror resume' lets this cluster follow it again."
+	}
+	return step
+}
+
+// stayedInSource tells whether the promotion was needless. The site with more records of its own never gives way by this advice.
+func (s state) stayedInSource() bool {
+	here, source := &s.sites.Here, &s.sites.Source
+	switch {
+	case len(here.Own) > 0:
+		return !here.Active() && (source.Active() || source.Written) && source.OwnOffsets() > here.OwnOffsets()
+	case source.Written:
+		return true
+	case here.Active():
+		return false
+	}
+	failedOver := len(s.where(func(t *link.Topic) bool { return t.FailedOver })) > 0
+	return source.Active() || (failedOver || len(source.Own) > 0) && len(s.unpaired(link.Different)) == 0
+}
+
+// ReversalObstacle says why the source of a promoted mirror must stay writable, or is empty.
+func ReversalObstacle(status *link.Status) string {
+	if status.Sites() == nil || !status.Promoted {
+		return ""
+	}
+	s := state{status, status.Sync.Sites}
+	switch here, source := &s.sites.Here, &s.sites.Source; {
+	case s.sites.Outdated:
+		return "the other side has not seen yet which site has the clients"
+	case source.Active() && !here.Active(), len(source.Producers) > 0 && source.OwnOffsets() > here.OwnOffsets():
+		return "the clients still use this cluster (" + Clients(source) + "), and a reversal makes it read-only"
+	case source.Written && s.stayedInSource():
+		return "clients have gone on writing to this cluster since the failover, and a reversal makes it read-only"
+	case source.Unknown != "" && !here.Active() && len(here.Own) == 0:
+		return "no client has used the other side, which cannot see whether this cluster has clients: " + source.Unknown
+	}
+	return ""
+}
+
+// undo is for some topics, or for the whole mirror.
+func (s state) undo(topics []string) Step {
+	step := Step{
+		Code: Undo, Do: "Let this cluster follow the source again.", Why: "Both sites are writable, and the clients have not moved here.",
+		Otherwise: "If the clients are to move here, stop them in the source, start them here, and ask for the status again.",
+	}
+	var flags []string
+	own := maps.Clone(s.sites.Here.Own)
+	if topics != nil {
+		flags, step.Why = topicFlag(topics), "Both sites take records for "+list(topics)+", and the clients have not moved here."
+		maps.DeleteFunc(own, func(name string, _ int64) bool { return !slices.Contains(topics, name) })
+	}
+	if len(own) > 0 {
+		flags = append(flags, "--save-records")
+	}
+	step.Commands, step.Cost = s.mirror("resume", flags...), savingCost("this cluster", own)
+	return step
+}
+
+func savingCost(site string, own map[string]int64) string {
+	if len(own) == 0 {
+		return losesNothing
+	}
+	return fmt.Sprintf("Only %s has %d offsets of %s. They are cut off and saved in topics of their own, which no application reads.",
+		site, (&link.Site{Own: own}).OwnOffsets(), list(slices.Sorted(maps.Keys(own))))
+}
+
+func (s state) stopClients() Step {
+	here, source := &s.sites.Here, &s.sites.Source
+	step := Step{
+		Code: StopClients, Do: "Move the remaining clients of the source to this cluster, and ask for the status again.",
+		Why: fmt.Sprintf("Clients have used both sites, and neither site copies the other. This cluster has %d offsets of its own, and the source %d.",
+			here.OwnOffsets(), source.OwnOffsets()),
+		Otherwise: "If the clients are to stay in the source, 'ottla mirror resume --save-records' lets this cluster follow it again.",
+	}
+	if source.OwnOffsets() > here.OwnOffsets() {
+		step.Do = "Stop all clients of the site that is to be the standby, and ask for the status again after 30 seconds."
+	}
+	return step
+}
+
+// partlyPromoted is for a promotion of the whole mirror that has left topics out.
+func (s state) partlyPromoted(left []string) Step {
+	why := "A promotion has not opened " + list(left) + "."
+	if len(s.sites.Here.Own) == 0 {
+		return Step{Code: Resume, Do: "Resume the mirror.", Why: why, Commands: s.mirror("resume"), Cost: losesNothing}
+	}
+	step := s.failover()
+	step.Do, step.Why = "Stop the clients of the source, and open the other topics too.", why
+	return step
+}
+
+// leaveForeign ends a move from a source that cannot be a standby.
+func (s state) leaveForeign() Step {
+	if len(s.Sync.Late) == 0 {
+		return Step{
+			Code: None, Do: "Nothing needs you.", Why: "This cluster has taken over, and the source has got no record since.",
+			Otherwise: "When no forgotten producer can write to the source any more, delete the mirror with 'ottla mirror delete'.",
+		}
+	}
+	step := Step{
+		Code: CopyLate, Do: "Copy the source's last records once, and then delete the mirror: this advice stays until then.",
+		Why:  "The source has got records of " + list(slices.Sorted(maps.Keys(s.Sync.Late))) + " that this cluster lacks.",
+		Cost: "It loses nothing, but the records arrive after newer ones. Records of a compacted or unknown topic go to a saved topic, so that they replace no newer value.",
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.Sync.LateFrom)) {
+		step.Commands = append(step.Commands, s.copyLate(name)...)
+	}
+	return step
+}
+
+func (s state) copyLate(name string) (commands []Command) {
+	target := name
+	if t := s.Topic(name); t == nil || t.Compacted || s.sites.Unpaired[name] != "" {
+		target = link.SavedName(name, "late")
+		commands = []Command{{Name: "topic create", Args: []string{target}, Flags: []string{"-c", "cleanup.policy=delete", "-c", "retention.ms=-1"}}}
+	}
+	for _, partition := range slices.Sorted(maps.Keys(s.Sync.LateFrom[name])) {
+		flags := []string{"-p", strconv.Itoa(int(partition)), "-o", strconv.FormatInt(s.Sync.LateFrom[name][partition], 10)}
+		commands = append(commands, Command{Name: "copy", Args: []string{name, target}, Flags: flags, OnSource: true, To: true})
+	}
+	return commands
+}

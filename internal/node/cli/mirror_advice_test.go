@@ -1,0 +1,57 @@
+package cli
+
+import (
+	"regexp"
+	"testing"
+)
+
+func TestNeedlessFailoverIsUndone(t *testing.T) {
+	t.Parallel()
+	a, b := startSite(t, nil), startSite(t, nil)
+	a.want("topic create orders", succeeds)
+	a.want("produce orders < 1\n2\n", succeeds)
+	b.want("mirror create m --consistent --from "+a.node.Addr(), succeeds)
+	b.await("mirror status m", "Next step: Nothing needs you", succeeds)
+	b.want("mirror failover m --execute", "without --consistent", "the source still answer", succeeds)
+	b.want("mirror failover m --consistent --execute", "cannot go back to a cut", "exit 1$")
+
+	b.await("mirror status m", "ottla mirror resume m -b "+b.node.Addr()+" Cost: It loses nothing")
+	a.want("produce orders < 3\n4\n", succeeds)
+	a.want("mirror reverse m --execute --wait 1ms --from "+b.node.Addr(), "give --active-clients", "ottla mirror resume m", "exit 1$")
+	a.want("mirror reverse m --active-clients --from "+b.node.Addr(), succeeds)
+	b.await("cluster health", "Let this cluster follow the source again", "!ottla copy")
+	b.want("/console/mirror?name=m", "ottla mirror resume m")
+
+	b.want("produce orders < probe\n", succeeds)
+	b.want("mirror resume m", "it has taken 1 offsets", "exit 1$")
+	b.want("mirror resume m --save-records --dry-run", "records_deleted", "Nothing was changed", succeeds)
+	saved := regexp.MustCompile(`_saved\.orders\S+`).FindString(b.want("mirror resume m --save-records", succeeds))
+	b.await("consume orders -o beginning -e", "^1 2 3 4 exit 0$")
+	b.want("consume -o beginning -e "+saved, "^probe exit 0$")
+	b.await("mirror status m", "ottla topic delete "+saved, "Next step: Nothing needs you", succeeds)
+}
+
+func TestPlansNameWhatReturns(t *testing.T) {
+	t.Parallel()
+	a, b := startSite(t, nil), startSite(t, nil)
+	a.want("topic create orders scratch held", succeeds)
+	a.want("produce orders < 1\n2\n", succeeds)
+	b.want("mirror create m --consistent --from "+a.node.Addr(), succeeds)
+	b.await("mirror status m", "Next step: Nothing needs you")
+
+	a.want("topic delete scratch", succeeds)
+	a.want("topic create scratch", succeeds)
+	a.want("topic trim orders -p 0 --before 1 --execute", succeeds)
+	b.await("mirror failover m --consistent", "scratch: the cut lacks it, because it was deleted and created again", "its records return", "begins at offset 0 here and at 1")
+
+	b.want("mirror pause m --topic held", succeeds)
+	a.want("produce held < x\n", succeeds)
+	a.want("produce orders < 3\n", succeeds)
+	b.await("mirror failover m --consistent", "the cut is .* old.* waits for topic held", "_saved.orders")
+	b.want("mirror failover m --consistent --execute", succeeds)
+	b.want("mirror failover m --consistent --execute", succeeds)
+	b.want("topic delete held", succeeds)
+	a.want("mirror reverse m --execute --from "+b.node.Addr(), "held: only this cluster has it.* it returns then", succeeds)
+	a.await("mirror status m", `_saved.orders\S+ here: 1 record. The other site's topic of this name begins with the same records`, "held: only this cluster has it")
+	b.await("mirror reverse m --from "+a.node.Addr(), "held: only the other side has it.* it returns", succeeds)
+}
