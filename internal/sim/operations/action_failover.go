@@ -30,19 +30,14 @@ func (w *world) failover(c choice) bool {
 
 // failoverAfter calls disturb once the mirror has caught up.
 func (w *world) failoverAfter(c choice, disturb func()) {
-	f := failover{world: w, copied: w.catchUp(), consistent: w.standby.consistent && c.IntN(3) > 0}
+	f := w.newFailover(c)
 	disturb()
 	for range 1 + c.IntN(2) {
-		w.journal.command("# the application runs a round")
-		w.runRound()
+		w.extraRound()
 	}
 	w.journal.command("# the nodes of %s stop until the failover is done", w.site.bootstrap())
 	w.site.stop()
-	if f.consistent {
-		w.mirror("failover", "--consistent --execute")
-	} else {
-		w.mirror("failover", "--execute")
-	}
+	f.open()
 	w.site.start()
 
 	running := w.changeSites()
@@ -60,6 +55,23 @@ type failover struct {
 	// copied is a model of which all has arrived.
 	copied     *model
 	consistent bool
+}
+
+func (w *world) newFailover(c choice) *failover {
+	return &failover{world: w, copied: w.catchUp(), consistent: w.standby.consistent && c.IntN(3) > 0}
+}
+
+func (w *world) extraRound() {
+	w.journal.command("# the application runs a round")
+	w.runRound()
+}
+
+func (f *failover) open() {
+	if f.consistent {
+		f.mirror("failover", "--consistent --execute")
+	} else {
+		f.mirror("failover", "--execute")
+	}
 }
 
 func (f *failover) dropMissing() {
@@ -156,8 +168,9 @@ func (f *failover) rewindDelays() {
 }
 
 func (f *failover) warn() {
+	f.mustWarn(f.standby.consistent && !f.consistent, client.RecordsRepeated, "")
 	for _, given := range f.plan.given {
-		if config.IsInternal(given.Topic) || isSaved(given.Topic) {
+		if config.IsInternal(given.Topic) {
 			f.mayWarn(true, given.Code, given.Topic)
 		}
 	}

@@ -43,6 +43,7 @@ var siteActions = []action{
 	{"promote", 4, (*world).promote, "mirror promote"},
 	{"failover", 10, (*world).failover, "mirror failover"},
 	{"reverse", 9, (*world).reverse, "mirror reverse, quota set, quota delete"},
+	{"false-alarm", 0, (*world).falseAlarm, "mirror failover, mirror resume"}, // Draw adds it to the other steps
 }
 
 // oneSiteOnly has the actions that the model cannot follow with two sites.

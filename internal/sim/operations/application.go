@@ -15,7 +15,7 @@ const (
 var teams = []string{"bank", "shop"}
 
 func teamOf(name string) string {
-	team, _, _ := strings.Cut(strings.TrimPrefix(name, "dlq."), ".")
+	team, _, _ := strings.Cut(strings.TrimPrefix(originalOf(name), "dlq."), ".")
 	return team
 }
 

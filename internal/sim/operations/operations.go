@@ -3,11 +3,12 @@
 //
 // A seed draws a Sequence. The application runs one round before the first action and one after each.
 // An action runs commands, and tells the model what they were asked to do. The model then says which
-// warnings were due, and each round compares the cluster with it.
+// warnings were due, and each round compares the cluster with it. With two sites an incident follows.
 //
 // Start reading at Run. To add something:
 //
 //   - an action: a file action_*.go, and a row in actions, or in siteActions if it needs two sites;
+//   - a mistake with a mirror: a row in slips;
 //   - a change of a config: a row in configChanges;
 //   - a topic, a queue, a kind of record or a quota: a row in topics, queues, writers or quotas.
 package operations
@@ -61,6 +62,7 @@ const (
 	inflated Kind = "inflated"
 	changed  Kind = "changed"
 	refused  Kind = "refused"
+	misled   Kind = "misled"
 	unwarned Kind = "unwarned"
 	needless Kind = "needless warning"
 )
@@ -121,6 +123,9 @@ func Run(s Sequence) (result Result) {
 		w.followSettings()
 		w.runRound()
 	}
+	if len(s.Slips) > 0 {
+		w.runIncident(s.Seed, s.Slips)
+	}
 	return result
 }
 
@@ -133,8 +138,10 @@ func fail(kind Kind, topic, format string, args ...any) {
 const patience = 30 * time.Second
 
 // eventually repeats try until it succeeds.
-func eventually(topic string, try func() error) {
-	deadline := time.Now().Add(patience)
+func eventually(topic string, try func() error) { within(patience, topic, try) }
+
+func within(limit time.Duration, topic string, try func() error) {
+	deadline := time.Now().Add(limit)
 	for err := try(); err != nil; err = try() {
 		if time.Now().After(deadline) {
 			fail(stuck, topic, "%v", err)

@@ -20,7 +20,7 @@ var (
 	first     = flag.Uint64("first", 0, "the first seed")
 	sequences = flag.Int("sequences", 0, "the number of seeds; 0 means a few")
 	siteCount = flag.Int("sites", 1, "2 gives the cluster a standby")
-	without   = flag.String("without", "", "leave out these actions and writers, to look past a known fault")
+	without   = flag.String("without", "", "leave out these actions, slips and writers, to look past a known fault")
 	tight     = flag.String("quotas", "", "set these tight quotas, or none, in place of the drawn ones")
 	noShrink  = flag.Bool("no-shrink", false, "report a failed sequence as it was drawn")
 	logDir    = flag.String("logs", "", "write the log of each failed sequence to this `folder`")
@@ -79,6 +79,7 @@ func withQuotas(t *testing.T, s Sequence) Sequence {
 
 func leaveOut(s Sequence, names []string) Sequence {
 	s.Steps = slices.DeleteFunc(s.Steps, func(step Step) bool { return slices.Contains(names, step.action.name) })
+	s.Slips = slices.DeleteFunc(s.Slips, func(slip Slip) bool { return slices.Contains(names, slip.name) })
 	s.Writers = slices.DeleteFunc(s.Writers, func(name string) bool { return slices.Contains(names, name) })
 	return s
 }
@@ -90,6 +91,9 @@ func (s *search) run(t *testing.T, drawn Sequence) {
 		drawn, result = Shrink(drawn, result, func(smaller Sequence) Result { return runInBubble(t, smaller) })
 	}
 	if result.Failure == nil {
+		if testing.Verbose() {
+			t.Log(strings.Join(result.Commands, "\n"))
+		}
 		return
 	}
 	t.Errorf("%v\nThe application writes: %s. The operator has run:\n  %s\nTo repeat it: make operations SITES=%d FIRST=%d SEQUENCES=1 QUOTAS=%s",

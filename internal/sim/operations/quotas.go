@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strings"
+	"time"
 )
 
 // quota is a tight limit that lasts for a whole sequence. The mirror copies it to the standby.
@@ -17,11 +18,21 @@ type quota struct {
 var quotas = []quota{
 	{"command-reads", "--client-id ottla consumer_byte_rate=100"},
 	{"command-writes", "--client-id ottla producer_byte_rate=100"},
-	{"mirror-reads", "--client-id ottla-mirror consumer_byte_rate=2000"},
+	{mirrorReads, "--client-id ottla-mirror consumer_byte_rate=2000"},
 	{"bank-writes", "--user bank producer_byte_rate=300"},
 	{"shop-writes", "--user shop producer_byte_rate=1000"},
 	{"shop-reads", "--user shop consumer_byte_rate=300"},
 	{reversalReads, ""},
+}
+
+const mirrorReads = "mirror-reads"
+
+// mirrorPatience is how long the mirror may take to catch up.
+func (w *world) mirrorPatience() time.Duration {
+	if slices.Contains(w.quotas, mirrorReads) {
+		return 4 * patience
+	}
+	return patience
 }
 
 // reversalReads lasts only while a reversal saves records. One batch then costs more than the timeout of

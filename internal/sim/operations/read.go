@@ -33,6 +33,8 @@ type topicReader struct {
 	name    string
 	records []*kgo.Record
 	extent
+	// onlyStable ends at an open transaction, which a mirror that is behind may have.
+	onlyStable bool
 }
 
 func (r *topicReader) read(t kmsg.MetadataResponseTopic) error {
@@ -61,7 +63,7 @@ func (r *topicReader) readPartition(leader *kgo.Broker, partition int32) error {
 		switch {
 		case got.Err != nil:
 			return got.Err
-		case after >= fetched.HighWatermark:
+		case after >= fetched.HighWatermark, r.onlyStable && after >= fetched.LastStableOffset:
 			r.offsets += fetched.HighWatermark - first
 			r.written += fetched.HighWatermark
 			return nil

@@ -17,6 +17,8 @@ type Sequence struct {
 	// Quotas names the tight quotas.
 	Quotas []string
 	Steps  []Step
+	// Slips begin an incident after the steps. They need two sites.
+	Slips []Slip
 }
 
 // Step is one action. Its choices do not depend on the steps before it, so that these can be removed.
@@ -79,7 +81,24 @@ func Draw(seed uint64, twoSites bool) Sequence {
 		}
 	}
 	s.Quotas = drawQuotas(r) // a new draw comes last, so that a seed keeps its steps
+	if twoSites {
+		s.drawMistakes(r)
+	}
 	return s
+}
+
+// drawMistakes adds false alarms and slips. It mostly drops the last steps, so that the incident meets a mirror in any state.
+func (s *Sequence) drawMistakes(r *rand.Rand) {
+	const lastSteps, maxFalseAlarms = 3, 2
+	if r.IntN(5) < 3 {
+		s.Steps = s.Steps[:len(s.Steps)-lastSteps]
+	}
+	for range maxFalseAlarms {
+		if r.IntN(5) == 0 {
+			s.Steps = slices.Insert(s.Steps, r.IntN(drawnSteps), Step{action: actionNamed("false-alarm"), seed: r.Uint64()})
+		}
+	}
+	s.Slips = drawSlips(r)
 }
 
 func drawAction(r *rand.Rand, twoSites bool) action {
@@ -90,7 +109,7 @@ func drawAction(r *rand.Rand, twoSites bool) action {
 	return pick(r, weighted)
 }
 
-// Shrink removes steps, writers and quotas from a failed sequence, while run gives the same failure.
+// Shrink removes steps, slips, writers and quotas from a failed sequence, while run gives the same failure.
 func Shrink(s Sequence, result Result, run func(Sequence) Result) (Sequence, Result) {
 	fails := func(smaller Sequence) bool {
 		next := run(smaller)
@@ -100,13 +119,20 @@ func Shrink(s Sequence, result Result, run func(Sequence) Result) (Sequence, Res
 		s, result = smaller, next
 		return true
 	}
-	shrink.List(s.Steps, func(steps []Step) bool { return fails(Sequence{s.Seed, s.TwoSites, s.Writers, s.Quotas, steps}) })
+	shrink.List(s.Steps, func(steps []Step) bool {
+		return fails(Sequence{s.Seed, s.TwoSites, s.Writers, s.Quotas, steps, s.Slips})
+	})
 	for i := range s.Steps { // many steps are only needed for the round that follows them
 		steps := slices.Clone(s.Steps)
 		steps[i].action = idle
-		fails(Sequence{s.Seed, s.TwoSites, s.Writers, s.Quotas, steps})
+		fails(Sequence{s.Seed, s.TwoSites, s.Writers, s.Quotas, steps, s.Slips})
 	}
-	shrink.List(s.Writers, func(names []string) bool { return fails(Sequence{s.Seed, s.TwoSites, names, s.Quotas, s.Steps}) })
-	shrink.List(s.Quotas, func(names []string) bool { return fails(Sequence{s.Seed, s.TwoSites, s.Writers, names, s.Steps}) })
+	shrink.List(s.Slips, func(left []Slip) bool { return fails(Sequence{s.Seed, s.TwoSites, s.Writers, s.Quotas, s.Steps, left}) })
+	shrink.List(s.Writers, func(names []string) bool {
+		return fails(Sequence{s.Seed, s.TwoSites, names, s.Quotas, s.Steps, s.Slips})
+	})
+	shrink.List(s.Quotas, func(names []string) bool {
+		return fails(Sequence{s.Seed, s.TwoSites, s.Writers, names, s.Steps, s.Slips})
+	})
 	return s, result
 }

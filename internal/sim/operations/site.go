@@ -73,6 +73,8 @@ func (s *site) addMachine() *machine {
 	return m
 }
 
+func (s *site) runs() bool { return s.machines[0].node != nil }
+
 // newest returns the machine that has the replicas.
 func (s *site) newest() *machine { return s.machines[len(s.machines)-1] }
 

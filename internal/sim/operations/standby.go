@@ -65,12 +65,7 @@ func (w *world) at(s *site, do func()) {
 
 // mirror runs a command of mirrors on the standby. It must succeed.
 func (w *world) mirror(command, flags string) (out output) {
-	profile := w.standby.profile()
-	if strings.Contains(flags, "--from") {
-		for _, property := range login {
-			profile = append(profile, "--from-property", property)
-		}
-	}
+	profile := append(w.standby.profile(), sourceLogin(flags)...)
 	line := strings.TrimSpace(fmt.Sprintf("mirror %s %s %s", command, mirrorName, flags))
 	w.at(w.standby.site, func() { out = w.execute(line, profile) })
 	if out.code != 0 {
@@ -100,7 +95,7 @@ func (w *world) catchUp() *model {
 	present, since := w.model.clone(), time.Now()
 	cl := b.connect(admin, sites.MirrorOptions()...)
 	defer cl.Close()
-	eventually("", func() error {
+	within(w.mirrorPatience(), "", func() error {
 		status, err := sites.DescribeMirror(context.Background(), cl, mirrorName)
 		if err != nil {
 			return err
@@ -222,4 +217,10 @@ func (w *world) notePauses(delayTopics []string) {
 }
 
 // isSaved reports whether a topic has records that were cut off.
-func isSaved(topic string) bool { return strings.Contains(topic, link.SavedInfix) }
+func isSaved(topic string) bool { return link.IsSaved(topic) }
+
+// originalOf returns the topic whose records a saved topic has. Other names stay as they are.
+func originalOf(topic string) string {
+	name, _, _ := strings.Cut(strings.TrimPrefix(topic, "_saved."), link.SavedInfix)
+	return name
+}

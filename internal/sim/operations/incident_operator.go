@@ -1,0 +1,135 @@
+package operations
+
+import (
+	"encoding/json"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"ottla/internal/client/sites"
+	"ottla/internal/mirror/advice"
+	"ottla/internal/mirror/link"
+)
+
+const (
+	// In a turn the client writes, turnTime passes, and the operator asks for the status and follows it.
+	maxTurns, turnTime = 40, 4 * time.Second
+	// Only the commands of the first turns are interrupted.
+	interruptedTurns = 10
+)
+
+// followStatus returns when the status says that nothing is left to do.
+func (in *incident) followStatus() {
+	var last advice.Step
+	mendAt := in.random.IntN(12)
+	for turn := range maxTurns {
+		taken := in.runClient()
+		if turn == mendAt {
+			in.mend()
+		}
+		time.Sleep(turnTime)
+		s, status := in.askStatus(in.random)
+		if s == nil {
+			last = advice.Step{Why: "No site has a status."}
+			continue
+		}
+		if next := status.Next; next.Code != last.Code || next.Do != last.Do {
+			in.journal.command("# the status of %s says %s: %s", s.bootstrap(), next.Code, next.Why)
+		}
+		switch last = status.Next.Step; {
+		case last.Code == advice.None && turn >= mendAt:
+			return
+		case last.Code == advice.None: // it may not have noticed a fault yet
+			mendAt = turn + 1
+		case last.Code == advice.Failover && status.Sync.Sites.Contact != link.Answers && in.otherThan(s).runs():
+			in.mend() // the source has not failed for its clients
+		case last.Code == advice.StopClients:
+			in.stopClients(s, last)
+		case last.Code == advice.Repair:
+			in.repair(s, status)
+		case len(status.Next.Lines) > 0:
+			in.runAdvised(status.Next, turn < interruptedTurns)
+			in.checkStillWritable(taken, last)
+		}
+	}
+	fail(stuck, "", "after %d turns the status says %s: %s %s", maxTurns, last.Code, last.Do, last.Why)
+}
+
+// askStatus returns the first site that has one, or nil.
+func (in *incident) askStatus(r *rand.Rand) (*site, *sites.Advised) {
+	first := pick(r, in.sites())
+	for _, s := range []*site{first, in.otherThan(first)} {
+		if !s.runs() {
+			continue
+		}
+		var printed struct{ Mirrors []sites.Advised }
+		in.journal.logf("the status of %s", s.bootstrap())
+		out := in.invoke("mirror status "+mirrorName, s.profile(), interruption{})
+		if json.Unmarshal([]byte(out.stdout), &printed) == nil && len(printed.Mirrors) == 1 {
+			return s, &printed.Mirrors[0]
+		}
+	}
+	return nil, nil
+}
+
+// runAdvised adds only the logins to the commands.
+func (in *incident) runAdvised(next sites.NextStep, mayInterrupt bool) {
+	for _, line := range next.Lines {
+		var stop interruption
+		if mayInterrupt {
+			stop = drawInterruption(in.random)
+		}
+		in.journal.command("%s", line)
+		if in.invoke(strings.TrimPrefix(line, "ottla "), append(loginFlags("-X"), sourceLogin(line)...), stop).code != 0 {
+			break
+		}
+	}
+	if next.Code != advice.Failover { // a reversal must save what that leaves behind
+		for _, topic := range next.Loses {
+			in.acceptLoss(topic)
+		}
+	}
+}
+
+// runOn runs a command of the operator's own, which may fail.
+func (in *incident) runOn(s *site, line string, stop interruption) {
+	if s.runs() {
+		in.journal.command("ottla %s -b %s", strings.TrimSpace(line), s.bootstrap())
+		in.invoke(line, append(s.profile(), sourceLogin(line)...), stop)
+	}
+}
+
+func (in *incident) mend() {
+	in.journal.command("# both sites run, and the link between them works")
+	in.site.network.HealAll()
+	in.site.network.SetLatency(nil)
+	for _, s := range in.sites() {
+		s.start()
+	}
+}
+
+// stopClients leaves the client where it is if the step gives the choice. The other site has none that still runs.
+func (in *incident) stopClients(asked *site, step advice.Step) {
+	if asked == in.site || !strings.HasPrefix(step.Do, "Move") {
+		return
+	}
+	if in.stayed {
+		fail(misled, "", "the client has never left its site, and is told to: %s", step.Why)
+	}
+	in.moveClient()
+}
+
+// repair removes the causes that a step names.
+func (in *incident) repair(s *site, status *sites.Advised) {
+	words := strings.Fields(strings.ReplaceAll(status.Next.Why, ":", " "))
+	for _, name := range in.topicNames() {
+		switch {
+		case !slices.Contains(words, name):
+		case strings.Contains(status.Next.Do, "delete it here"):
+			in.deleteOn(s, name)
+		case strings.Contains(status.Next.Why, "quota"):
+			in.runOn(s, "topic config "+name+" --delete "+storageQuota, interruption{})
+		}
+	}
+}
