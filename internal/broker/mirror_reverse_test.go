@@ -134,9 +134,10 @@ func TestReversalGivesNobodyNewRights(t *testing.T) {
 		a.changeACLs(commands.CreateACLs, revoked, later, byPrefix, reading("User:eve", acl.Allow, "*"), reading("User:eve", acl.Deny, "t"))
 		b.command(mirrors.Command{Action: mirrors.Create, Settings: &mirrors.Settings{From: a.addrs(), ACLs: true}})
 		b.awaitCurrent()
+		b.command(mirrors.Command{Action: mirrors.Pause})
+		a.write("t", "secret")
 		b.promote(mirrors.Command{Action: mirrors.Failover})
 		b.changeACLs(commands.DeleteACLs, revoked)
-		a.write("t", "secret")
 		r := a.reversal(b)
 		r.Wait = time.Second
 		if out, err := r.Run(t.Context()); err != nil || out.Done || len(out.Obstacles) != 1 || !strings.Contains(out.Obstacles[0], "User:bob") {

@@ -192,7 +192,9 @@ func TestPromotionWaitsForClientsAndLosesNothing(t *testing.T) {
 		mirror.write("t", "here")
 		source.write("t", "late")
 		mirror.awaitProblem("the source has 1 offsets beyond the promotion")
-		mirror.awaitProblem("'-p 0 -o 2'")
+		if from := mirror.status().Sync.LateFrom["t"][0]; from != 2 {
+			t.Errorf("the late records begin at offset %d", from)
+		}
 		mirror.awaitValues("t", "a", "b", "here")
 		if r, _ := mirror.try(mirrors.Command{Action: mirrors.Delete}); r.Done {
 			t.Error("a mirror with topics was deleted")

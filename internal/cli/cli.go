@@ -160,6 +160,9 @@ func (a *App) Execute(ctx context.Context, args []string) int {
 		err = usage(err)
 	}
 	a.report(cmd, suggest(cmd, err))
+	if advised, ok := errors.AsType[*advisedError](err); ok {
+		a.Notef("\n%s", advised.advice)
+	}
 	switch {
 	case isUsage(err):
 		return ExitUsage

@@ -48,7 +48,7 @@ func (l *link) withMirrors(ctx context.Context, name string, run func(*kgo.Clien
 
 // withAdvice is withMirrors for a command whose refusal names the next step.
 func (l *link) withAdvice(ctx context.Context, name string, run func(*kgo.Client) error) error {
-	return l.withMirrors(ctx, name, func(cl *kgo.Client) error { return l.app.withNextStep(ctx, run(cl), name, l) })
+	return l.withMirrors(ctx, name, func(cl *kgo.Client) error { return l.app.withNextStep(ctx, run(cl), name, "", l) })
 }
 
 // commandMirror sends a command, and prints its result after a first line.

@@ -25,18 +25,24 @@ func (l *link) address() sites.Address {
 	p, _ := l.settings() // the command has connected with them
 	servers, _ := l.bootstrap(p)
 	at := sites.Address{Servers: servers, Profile: l.profile, File: l.file}
-	if all, err := l.app.loadProfiles(); err == nil && !l.second {
-		at.Profile = cmp.Or(l.profile, l.app.Getenv(ProfileEnv), all.Current)
+	if all, err := l.app.loadProfiles(); err == nil && !l.second && l.profile == "" {
+		if current := cmp.Or(l.app.Getenv(ProfileEnv), all.Current); l.file == "" || namesOneOf(all.Profiles[current], servers) {
+			at.Profile = current
+		}
 	}
 	return at
+}
+
+func namesOneOf(profile client.Properties, servers []string) bool {
+	named := strings.Split(profile["bootstrap.servers"], ",")
+	return slices.ContainsFunc(named, func(server string) bool { return slices.Contains(servers, strings.TrimSpace(server)) })
 }
 
 // addressOf takes a profile that names one of some servers, or else this link's login.
 func (l *link) addressOf(servers []string) sites.Address {
 	if all, err := l.app.loadProfiles(); err == nil {
 		for _, name := range slices.Sorted(maps.Keys(all.Profiles)) {
-			named := strings.Split(all.Profiles[name]["bootstrap.servers"], ",")
-			if slices.ContainsFunc(named, func(server string) bool { return slices.Contains(servers, strings.TrimSpace(server)) }) {
+			if namesOneOf(all.Profiles[name], servers) {
 				return sites.Address{Servers: servers, Profile: name}
 			}
 		}
@@ -46,8 +52,17 @@ func (l *link) addressOf(servers []string) sites.Address {
 	return at
 }
 
+// advisedError has lines that are printed after the error.
+type advisedError struct {
+	error
+	advice string
+}
+
+func (e *advisedError) Unwrap() error { return e.error }
+
 // withNextStep adds the advice of a mirror to the refusal of a command. It asks the first link that has the mirror.
-func (a *App) withNextStep(ctx context.Context, refusal error, name string, links ...*link) error {
+// own is the step that the command takes, if it has only one.
+func (a *App) withNextStep(ctx context.Context, refusal error, name string, own advice.Code, links ...*link) error {
 	if refusal == nil {
 		return nil
 	}
@@ -58,15 +73,13 @@ func (a *App) withNextStep(ctx context.Context, refusal error, name string, link
 			continue
 		case s.Next.Code == advice.None || s.Summary == nil:
 			return refusal
-		}
-		var text strings.Builder
-		fmt.Fprintf(&text, "'ottla mirror status %s -b %s' says:\n", name, strings.Join(l.address().Servers, ","))
-		l.writeNextStep(&text, s)
-		if errors.Is(refusal, errItems) { // the obstacles are printed
-			a.Notef("\n%s", strings.TrimSpace(text.String()))
+		case s.Next.Code == own && errors.Is(refusal, errItems): // it was the right command, and its obstacles have their remedies
 			return refusal
 		}
-		return fmt.Errorf("%w. %s", refusal, strings.Join(strings.Fields(text.String()), " "))
+		var text strings.Builder
+		fmt.Fprintf(&text, "'%s' says:\n", s.Line(advice.Command{Name: "mirror status", Args: []string{name}}))
+		l.writeNextStep(&text, s)
+		return &advisedError{refusal, strings.TrimSpace(text.String())}
 	}
 	return refusal
 }
@@ -102,7 +115,10 @@ func (l *link) writeSites(w io.Writer, s *sites.Advised) {
 
 // writeNextStep ends with the commands and what they lose.
 func (l *link) writeNextStep(w io.Writer, s *sites.Advised) {
-	fmt.Fprintln(w, printable(strings.TrimSpace(s.Next.Why+" "+s.Next.Otherwise)))
+	fmt.Fprintln(w, printable(s.Next.Why))
+	if s.Next.Otherwise != "" {
+		fmt.Fprintln(w, printable(s.Next.Otherwise))
+	}
 	fmt.Fprintln(w, "Next step:", s.Next.Do)
 	lines := s.Next.Lines
 	if move := advice.Move(&s.Status); move != nil {
@@ -114,6 +130,9 @@ func (l *link) writeNextStep(w io.Writer, s *sites.Advised) {
 	}
 	if s.Next.Cost != "" {
 		fmt.Fprintln(w, "Cost:", printable(s.Next.Cost))
+	}
+	if file := l.addressOf(s.From).File; file != "" && slices.ContainsFunc(append(advice.Move(&s.Status), s.Next.Commands...), func(c advice.Command) bool { return c.OnSource || c.From }) {
+		fmt.Fprintf(w, "If %s needs another login than %s, put its file behind its address in the command.\n", s.From[0], printable(file))
 	}
 	if len(lines) > 0 && slices.ContainsFunc(l.properties, client.IsSecurityProperty) {
 		fmt.Fprintln(w, "Add your login to the command, with -X, and for --from with --from-property.")

@@ -12,6 +12,7 @@ import (
 
 	"ottla/internal/client/display"
 	"ottla/internal/client/sites"
+	"ottla/internal/mirror/advice"
 	mirror "ottla/internal/mirror/link"
 )
 
@@ -133,7 +134,7 @@ func (a *App) mirrorReverse(l *link) *cobra.Command {
 			return l.withMirrors(cmd.Context(), r.Name, func(old *kgo.Client) error {
 				return from.withMirrors(cmd.Context(), r.Name, func(other *kgo.Client) error {
 					r.Old, r.New, r.ConnectNew = old, other, from.connect
-					return a.withNextStep(cmd.Context(), a.reverseMirror(cmd.Context(), r), r.Name, from, l)
+					return a.withNextStep(cmd.Context(), a.reverseMirror(cmd.Context(), r), r.Name, advice.Reverse, from, l)
 				})
 			})
 		},

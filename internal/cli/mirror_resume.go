@@ -21,7 +21,8 @@ func (a *App) mirrorResume(l *link) *cobra.Command {
 		Long: "Go on copying after a pause, or after a planned promotion that has not ended.\n\n" +
 			"After a failover or a promotion, the command makes the topics read-only again, and they follow the source from where they\n" +
 			"stopped. It refuses if they have taken records, unless you give --save-records. A topic that was promoted on its own\n" +
-			"needs --topic. If it was deleted here, it is copied anew.",
+			"needs --topic. If it was deleted here, it is copied anew.\n\n" +
+			"With both flags, a topic that cannot go on as a copy is saved whole, and copied anew.",
 		Args:    checkTopicFlag,
 		Example: example("ottla mirror resume old\nottla mirror resume old --topic clicks --accept-loss"),
 		RunE: func(cmd *cobra.Command, args []string) error {

@@ -157,6 +157,11 @@ func (a *App) verifyMirror(ctx context.Context, cl *kgo.Client, name string, top
 			faults = append(faults, fmt.Sprintf("topic %s, partition %d: %s", v.Topic, v.Partition, cmp.Or(v.Difference, "it is not compared: "+v.Error)))
 		}
 	}
+	for _, t := range status.Topics {
+		if t.State == mirror.Promoted && slices.Contains(topics, t.Name) {
+			notices[t.Name] = "it is compared only up to its promotion. Since then neither site copies the other: see 'ottla mirror status'"
+		}
+	}
 	err = a.Print(map[string]any{"partitions": all}, func(w io.Writer) {
 		fmt.Fprintf(w, "%d of %s equal the source's, with %d records and markers compared.\n", len(all)-len(faults), counted(len(all), "partition"), records)
 		writeLines(w, "Problems", faults)

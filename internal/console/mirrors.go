@@ -85,6 +85,7 @@ func (c *call) addAdvice(facts []fact, s *sites.Advised) {
 	c.addLines("Command", s.Next.Lines...)
 	if s.Next.Cost != "" {
 		c.addLines("Cost", s.Next.Cost)
+		c.addLines("Notice", "THIS-CLUSTER stands for this cluster's address. 'ottla mirror status' prints the command with your addresses and profiles.")
 	}
 	if s.Summary != nil {
 		c.addLines("No standby", mirror.Lines("topic", s.Summary.NoStandby)...)

@@ -243,6 +243,9 @@ var (
 	MirrorSourceWritten = Define(OfNode, "mirror_source_written",
 		"The source has records that promoted topics lack.",
 		mirrorRemedy)
+	MirrorBothWritable = Define(OfNode, "mirror_both_writable",
+		"The source runs again after a failover, and neither site follows the other.",
+		mirrorRemedy)
 	MirrorCutOld = Define(OfNode, "mirror_cut_old",
 		"The newest consistent cut is older than a minute, and a consistent failover would go back that far. The check of the whole cluster fails.",
 		mirrorRemedy)

@@ -66,10 +66,10 @@ func (m *mirror) cutAge(ctx context.Context, v view, cut *link.ConsistentCut) st
 // leftOut names the topics that do not go back to a cut.
 func (v view) leftOut(cut *link.ConsistentCut) map[string]string {
 	texts := map[string]string{}
-	for _, name := range v.names {
+	for _, name := range slices.Concat(v.names, cut.Recreated) {
 		switch {
 		case slices.Contains(cut.Recreated, name):
-			texts[name] = "the cut lacks it, because it was deleted and created again in the source. The new topic's records are missing, " +
+			texts[name] = "the cut lacks it, because it was deleted and created again in the source, or each site has created its own. The source's records are missing, " +
 				"and groups that have written them do not write them again"
 		case v.phase(name) == link.Promoted && v.OpenedCutMs == 0:
 			texts[name] = "it is open already, and does not go back to the cut. Applications may repeat or skip its records"

@@ -175,11 +175,11 @@ func (k *cutKeeper) ask(ctx context.Context, v view) error {
 	return nil
 }
 
-// leaveOutRecreated drops the topics that will not arrive without an operator, because this cluster has an earlier
+// leaveOutRecreated drops the topics that will not arrive without an operator, because this cluster has another
 // topic of their name. The positions of groups in them do not fit the records here.
 func (p *pendingCut) leaveOutRecreated(v view) {
 	for _, topic := range slices.Sorted(maps.Keys(p.Topics)) {
-		if v.topic(topic) == nil || !v.notes[topic].recreated(p.Topics[topic].SourceID) {
+		if v.img.TopicByName(topic) == nil || v.topic(topic) != nil && !v.notes[topic].recreated(p.Topics[topic].SourceID) {
 			continue
 		}
 		p.Recreated = append(p.Recreated, topic)
@@ -198,6 +198,9 @@ func (s *source) askForCut(ctx context.Context, of *link.Settings) (*link.Consis
 	meta, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}).RequestWith(ctx, s)
 	if err != nil || len(meta.Brokers) == 0 {
 		return nil, s.unreachable(cmp.Or(err, errors.New("it names no broker")))
+	}
+	if _, err := s.checkCluster(meta); err != nil {
+		return nil, err
 	}
 	// All mirrors ask the same broker, which lets them take turns.
 	first := slices.MinFunc(meta.Brokers, func(a, b kmsg.MetadataResponseBroker) int { return cmp.Compare(a.NodeID, b.NodeID) })

@@ -82,8 +82,9 @@ type note struct {
 	// Diverged has the first difference of each partition that must not go on.
 	Diverged map[int32]string `json:"diverged,omitempty"`
 	Cuts     []link.Cut       `json:"cuts,omitempty"`
-	// Undone has the cuts of a promotion while it is being taken back.
-	Undone []link.Cut `json:"undone,omitempty"`
+	// Undone has the cuts of a promotion while it is being taken back. With Replaced they are 0, and the topic is to be deleted.
+	Undone   []link.Cut `json:"undone,omitempty"`
+	Replaced bool       `json:"replaced,omitempty"`
 	// Partial is set if a failover has made the cuts.
 	Partial bool `json:"partial,omitempty"`
 	// Groups has the last usable positions in this topic. It is set with the cuts.

@@ -115,7 +115,7 @@ func (m *mirror) nextStep(v view, t *link.Topic, n note) (_ controller.MirrorTop
 			n.Promotion = &link.Promotion{Ms: m.host.Now().UnixMilli()}
 			n.Promotion.Configs, _, _ = toFollow(m.effective(v.img, set)) // this cluster's own values are valid
 		}
-		n.ID, n.Undone, n.Former = metadata.FormatUUID(change.ID), nil, ""
+		n.ID, n.Undone, n.Replaced, n.Former = metadata.FormatUUID(change.ID), nil, false, ""
 	}
 	change.Notes = n.as(t.Name)
 	return change, change.Promote || t.State != config.Ending

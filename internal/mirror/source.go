@@ -153,11 +153,8 @@ func (s *source) metadata(ctx context.Context, names []string) (cluster string, 
 	if err != nil {
 		return "", nil, s.unreachable(err)
 	}
-	if resp.ClusterID != nil {
-		cluster = *resp.ClusterID
-	}
-	if s.id != "" && cluster != s.id {
-		return "", nil, fmt.Errorf("%w: its id is %.80s, not %s. Nothing is copied from it", errOtherCluster, cluster, s.id)
+	if cluster, err = s.checkCluster(resp); err != nil {
+		return "", nil, err
 	}
 	topics := map[string]*kmsg.MetadataResponseTopic{}
 	for i, t := range resp.Topics {
@@ -166,6 +163,17 @@ func (s *source) metadata(ctx context.Context, names []string) (cluster string, 
 		}
 	}
 	return cluster, topics, nil
+}
+
+// checkCluster returns the id of the cluster that has answered.
+func (s *source) checkCluster(resp *kmsg.MetadataResponse) (cluster string, _ error) {
+	if resp.ClusterID != nil {
+		cluster = *resp.ClusterID
+	}
+	if s.id != "" && cluster != s.id {
+		return "", fmt.Errorf("%w: its id is %.80s, not %s. Nothing is copied from it", errOtherCluster, cluster, s.id)
+	}
+	return cluster, nil
 }
 
 func sourceID(t *kmsg.MetadataResponseTopic) string {

@@ -224,6 +224,9 @@ func (w *warner) addSync(s *link.Status, lasting bool) {
 	if len(s.Sync.Problems) > 0 && lasting {
 		w.add(health.MirrorSyncFailing, fmt.Sprintf("the mirror %s does not follow all topics, groups or ACLs", s.Name), s.Sync.Problems[0])
 	}
+	if s.BothWritable() {
+		w.add(health.MirrorBothWritable, fmt.Sprintf("both sites of the mirror %s are writable, and neither has a standby", s.Name), "")
+	}
 	if late := s.Sync.Late; len(late) > 0 {
 		w.add(health.MirrorSourceWritten, fmt.Sprintf("the source of the mirror %s has records that promoted topics lack", s.Name),
 			s.Sync.LateLines()[0], slices.Sorted(maps.Keys(late))...)

@@ -7,6 +7,7 @@ package mirror
 //  3. link.Truncate cuts them off, together with the promotion's markers.
 //  4. link.FollowAgain lets the topics go on.
 //
+// A topic that cannot go on as a copy is saved whole and deleted instead, if the command names it.
 // A failover opens the topics again after each step.
 
 import (
@@ -66,9 +67,14 @@ func (m *mirror) planUndo(ctx context.Context, v view, src *source, c *link.Comm
 	}
 	obstacles, notices := map[string]string{}, map[string]string{}
 	r.Topics, change.Notes = v.undoing(), map[string]string{}
-	for _, name := range chosen(v, c, link.Promoted) {
+	status := m.gather(ctx, v, chosen(v, c, config.Mirroring), false)
+	for _, name := range chosen(v, c, link.Promoted, config.Mirroring) {
 		const stays = "it stays writable here, because the source has no topic that it can follow"
 		switch why := logs.unpaired(v, name); {
+		case len(c.Topics) > 0 && c.SaveRecords && (why == link.Different || why == "" && needsNewCopy(status.Topic(name))):
+			r.Topics, change.Topics = append(r.Topics, name), append(change.Topics, m.holdAgain(v, name, true))
+			r.Replaced = append(r.Replaced, name)
+		case !v.notes[name].promoted():
 		case len(c.Topics) == 0 && !v.Promoted: // it was promoted on its own
 		case v.img.TopicByName(name) == nil:
 			if maps.Copy(change.Notes, (&note{Own: v.notes[name].Own}).as(name)); why == link.OnlyInSource {
@@ -81,14 +87,15 @@ func (m *mirror) planUndo(ctx context.Context, v view, src *source, c *link.Comm
 		case here.Own[name] > 0 && !c.SaveRecords:
 			obstacles[name] = fmt.Sprintf("it has taken %d offsets here that the source lacks", here.Own[name])
 		default:
-			r.Topics, change.Topics = append(r.Topics, name), append(change.Topics, m.holdAgain(v, name))
+			r.Topics, change.Topics = append(r.Topics, name), append(change.Topics, m.holdAgain(v, name, false))
 		}
 	}
 	r.Own, r.Obstacles, r.Notices = here.Own, link.Lines("topic", obstacles), link.Lines("topic", notices)
-	if v.OpenedCutMs != 0 && len(here.Saved) > 0 {
-		r.Notices = append(r.Notices, "the records that the failover has saved return to their topics, so do not process them from the saved topics")
-	}
 	return change, nil
+}
+
+func needsNewCopy(t *link.Topic) bool {
+	return t != nil && slices.ContainsFunc(t.Partitions, func(p link.Partition) bool { return p.Stop == link.Differs || p.Stop == link.MissedTombstones })
 }
 
 // checkFollowable refuses a source that does not answer, or that has begun to follow this cluster.
@@ -107,10 +114,12 @@ func (m *mirror) checkFollowable(ctx context.Context, v view, src *source) (*sou
 }
 
 // holdAgain takes back what nextStep has done to a topic and its note.
-func (m *mirror) holdAgain(v view, name string) controller.MirrorTopic {
+func (m *mirror) holdAgain(v view, name string, replaced bool) controller.MirrorTopic {
 	here, n := v.img.TopicByName(name), *v.notes[name]
 	n.Undone = make([]link.Cut, here.NumPartitions())
-	copy(n.Undone, n.Cuts)
+	if n.Replaced = replaced; !replaced {
+		copy(n.Undone, n.Cuts)
+	}
 	n.ID, n.Cuts, n.CompleteMs = "", nil, max(cmp.Or(n.CompleteMs, n.SinceMs), n.CurrentMs)
 	if v.OpenedCutMs != 0 {
 		n.CompleteMs, n.CurrentMs = min(n.CompleteMs, v.OpenedCutMs), min(n.CurrentMs, v.OpenedCutMs)
@@ -134,14 +143,18 @@ func (m *mirror) planUndoneTails(ctx context.Context, v view, src *source, r *li
 	if err != nil {
 		return src.unreachable(err)
 	}
-	status, groups, waiting := m.gather(ctx, v, topics, false), link.Groups{}, map[string]string{}
+	status, groups, waiting, trimmed := m.gather(ctx, v, topics, false), link.Groups{}, map[string]string{}, map[string]string{}
 	r.Truncations = map[string]link.Truncation{}
 	for _, name := range topics {
 		groups.Add(v.notes[name].Groups)
 		if r.Truncations[name], err = undoneTail(v, status, name, starts[name]); err != nil {
 			waiting[name] = err.Error()
+		} else if t := r.Truncations[name]; !t.Anew && !t.Delete &&
+			slices.ContainsFunc(status.Topic(name).Partitions, func(p link.Partition) bool { return p.Start > starts[name][p.Partition].Offset }) {
+			trimmed[name] = "it has deleted old records that the source still has, and they are not copied again"
 		}
 	}
+	r.Notices = append(r.Notices, link.Lines("topic", trimmed)...)
 	if r.Obstacles = link.Lines("topic", waiting); len(r.Obstacles) == 0 {
 		result := m.commitGroups(ctx, v, groups, topics, status)
 		r.Obstacles, r.Notices = link.Lines("group", result.problems), append(r.Notices, link.Lines("group", result.own)...)
@@ -151,13 +164,13 @@ func (m *mirror) planUndoneTails(ctx context.Context, v view, src *source, r *li
 }
 
 func undoneTail(v view, status *link.Status, name string, starts map[int32]kadm.ListedOffset) (link.Truncation, error) {
-	t := link.Truncation{Cuts: v.notes[name].Undone, SaveBefore: map[int32]int64{}}
+	t := link.Truncation{Cuts: v.notes[name].Undone, Delete: v.notes[name].Replaced, SaveBefore: map[int32]int64{}}
 	for i, cut := range t.Cuts {
 		p, start := partitionOf(status, name, int32(i)), starts[int32(i)]
 		switch {
 		case p == nil || start.Err != nil:
 			return t, fmt.Errorf("partition %d has no leader on one of the sites", i)
-		case slices.ContainsFunc(p.Open, func(open link.Transaction) bool { return open.FirstOffset >= cut.Offset }):
+		case v.notes[name].Promotion != nil && slices.ContainsFunc(p.Open, func(open link.Transaction) bool { return open.FirstOffset >= cut.Offset }):
 			return t, errors.New("a client has a transaction open here: wait for its timeout")
 		case v.notes[name].delays():
 			t.Anew = t.Anew || p.Start > start.Offset // it has deleted records that are pending in the source
@@ -174,7 +187,7 @@ func undoneTail(v view, status *link.Status, name string, starts map[int32]kadm.
 
 // followAgain is step 4. With a new SinceMs the source's offsets replace what groups have committed here.
 func (m *mirror) followAgain(ctx context.Context, v view, c *link.Command, r *link.Result) error {
-	if r.Topics = v.undoing(); !slices.Equal(r.Topics, c.Topics) {
+	if r.Topics = slices.DeleteFunc(v.undoing(), func(name string) bool { return v.notes[name].Replaced }); !slices.Equal(r.Topics, c.Topics) {
 		return errors.New("the mirror has changed meanwhile: repeat the command")
 	}
 	whole := v.Link

@@ -125,8 +125,8 @@ func (v view) roles() uint64 {
 type growth map[string]topicGrowth
 
 type topicGrowth struct {
-	offsets       int64
-	since, grewAt time.Duration
+	offsets, gained int64
+	since, grewAt   time.Duration
 }
 
 // observe takes the next reading, and forgets the topics that it lacks.
@@ -138,7 +138,7 @@ func (g *growth) observe(offsets map[string]int64, now time.Duration) {
 		case !known || n < t.offsets:
 			t = topicGrowth{since: now}
 		case n > t.offsets:
-			t.grewAt = now
+			t.grewAt, t.gained = now, t.gained+n-t.offsets
 		}
 		t.offsets = n
 		next[name] = t

@@ -32,7 +32,7 @@ func (w *watcher) askHere(ctx context.Context, v view) link.Site {
 		}
 		w.opened.observe(offsets, w.host.Elapsed())
 	}
-	site.Producers, site.Written = firstNames(w.opened.after(w.host.Elapsed()-producerQuiet)), len(site.Own) > 0
+	site.Producers, site.Written = firstNames(w.opened.after(w.host.Elapsed()-producerQuiet)), site.OwnOffsets()
 	return site
 }
 

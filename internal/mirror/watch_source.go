@@ -48,7 +48,10 @@ func (w *watcher) askSource(ctx context.Context, v view, sites *link.Sites) {
 	}
 	if sites.Contact = contactOf(err); err == nil {
 		w.last.answeredAt, sites.Unpaired = w.host.Elapsed(), logs.allUnpaired(v)
-		w.noteEnds(v, logs, sites)
+		copied, left := w.countOffsets(v, logs, &sites.Source)
+		if logs.incomplete == nil {
+			logs.incomplete = w.findProducers(ctx, v, src, logs, copied, left, sites)
+		}
 		err = cmp.Or(logs.incomplete, readConsumers(ctx, v, src, &sites.Source), w.readBack(ctx, v, src, logs, sites))
 	}
 	if err != nil {
@@ -70,10 +73,9 @@ func contactOf(err error) link.Contact {
 	return link.Silent
 }
 
-// noteEnds finds the source's producers, and the records that it has beyond a promotion. No fence keeps those out.
-func (w *watcher) noteEnds(v view, logs *sourceLogs, sites *link.Sites) {
-	site, now := &sites.Source, w.host.Elapsed()
-	copied, left := map[string]int64{}, map[string]int64{}
+// countOffsets returns those of the source's topics that are copied, and those beyond a promotion. No fence keeps them out.
+func (w *watcher) countOffsets(v view, logs *sourceLogs, site *link.Site) (copied, left map[string]int64) {
+	copied, left = map[string]int64{}, map[string]int64{}
 	site.Own, site.Saved = map[string]int64{}, map[string]int64{}
 	late, lateFrom := map[string]int64{}, map[string]map[int32]int64{}
 	for name := range logs.ends {
@@ -95,7 +97,7 @@ func (w *watcher) noteEnds(v view, logs *sourceLogs, sites *link.Sites) {
 		}
 	}
 	for _, name := range v.names { // the source delivers delayed records without any client
-		if target, delays := v.img.Config(metadata.ResourceTopic, name, config.DelayTarget); delays {
+		if target, delays := v.img.Config(metadata.ResourceTopic, name, config.DelayTarget); delays && late[name] > 0 {
 			delete(left, name)
 			delete(left, target)
 		}
@@ -103,12 +105,54 @@ func (w *watcher) noteEnds(v view, logs *sourceLogs, sites *link.Sites) {
 	if logs.incomplete == nil || len(late) > 0 {
 		w.last.late, w.last.lateFrom = late, lateFrom
 	}
-	if logs.incomplete == nil {
-		w.copied.observe(copied, now)
-		w.left.observe(left, now)
+	return copied, left
+}
+
+// findProducers compares with the last round. For a topic that it has not watched yet, it asks for a record from after the promotion.
+func (w *watcher) findProducers(ctx context.Context, v view, src *source, logs *sourceLogs, copied, left map[string]int64, sites *link.Sites) error {
+	var unwatched []string
+	var promotedMs int64
+	for _, name := range v.in(link.Promoted) {
+		if _, watched := w.left[name]; !watched && left[name] > 0 && v.notes[name].Promotion != nil {
+			unwatched, promotedMs = append(unwatched, name), max(promotedMs, v.notes[name].Promotion.Ms)
+		}
 	}
-	site.Producers = firstNames(append(w.copied.after(now-producerQuiet), w.left.after(now-producerQuiet)...))
-	site.Written, sites.Outdated = len(w.left.after(0)) > 0, w.left.tooNew(now)
+	written, err := src.writtenAfter(ctx, promotedMs, unwatched, logs.ends)
+	if err != nil {
+		return err
+	}
+	now := w.host.Elapsed()
+	w.copied.observe(copied, now)
+	w.left.observe(left, now)
+	for name, gained := range written {
+		w.left[name] = topicGrowth{offsets: left[name], gained: min(gained, left[name]), since: now, grewAt: now}
+	}
+	sites.Source.Producers = firstNames(append(w.copied.after(now-producerQuiet), w.left.after(now-producerQuiet)...))
+	for _, t := range w.left {
+		sites.Source.Written += t.gained
+	}
+	sites.Outdated = w.left.tooNew(now)
+	return nil
+}
+
+// writtenAfter counts, by topic, the offsets from the first record with a later timestamp on.
+func (s *source) writtenAfter(ctx context.Context, ms int64, topics []string, ends kadm.ListedOffsets) (map[string]int64, error) {
+	written := map[string]int64{}
+	if len(topics) == 0 { // which would mean all
+		return written, nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	found, err := kadm.NewClient(s.Client).ListOffsetsAfterMilli(ctx, ms+1, topics...)
+	if err != nil {
+		return nil, s.unreachable(err)
+	}
+	found.Each(func(o kadm.ListedOffset) {
+		if o.Err == nil && o.Timestamp > ms {
+			written[o.Topic] += max(1, ends[o.Topic][o.Partition].Offset-o.Offset)
+		}
+	})
+	return written, nil
 }
 
 // beyond counts the offsets of a topic after its promotion, or all of them. from has the first of each partition.

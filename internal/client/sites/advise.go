@@ -63,6 +63,9 @@ func Advise(status link.Status, here, source Address) *Advised {
 	for _, c := range a.Next.Commands {
 		a.Next.Lines = append(a.Next.Lines, a.Line(c))
 	}
+	for _, c := range a.Next.Instead {
+		a.Next.Otherwise += " " + a.Line(c)
+	}
 	return a
 }
 

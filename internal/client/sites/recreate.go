@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/client"
@@ -112,21 +113,21 @@ func (r *Reversal) replace(ctx context.Context, t *tail, hold link.Command) erro
 	}
 	ctx = context.WithoutCancel(ctx)
 	if t.own == nil {
-		return r.delete(ctx, t.Topic)
+		return deleteTopic(ctx, r.Old, t.Topic)
 	}
 	kept := *t.own
 	kept.Names, kept.IfNotExists = []string{settingsTopic(t.Topic)}, true
 	if err := r.create(ctx, kept); err != nil {
 		return fmt.Errorf("its settings are not saved in %s: %w", kept.Names[0], err)
 	}
-	if err := r.delete(ctx, t.Topic); err != nil {
+	if err := deleteTopic(ctx, r.Old, t.Topic); err != nil {
 		return err
 	}
 	return r.recreate(ctx, t, hold)
 }
 
-func (r *Reversal) delete(ctx context.Context, topic string) error {
-	problems, err := client.DeleteTopics(ctx, r.Old, []string{topic}, false)
+func deleteTopic(ctx context.Context, cl *kgo.Client, topic string) error {
+	problems, err := client.DeleteTopics(ctx, cl, []string{topic}, false)
 	if p := problems[topic]; p != nil {
 		return fmt.Errorf("%s is not deleted: %s", topic, p)
 	}
@@ -141,7 +142,7 @@ func (r *Reversal) recreate(ctx context.Context, t *tail, hold link.Command) err
 	if err := fetch.Retry(ctx, r.Timeout, func() error { return r.holdEmpty(ctx, t, hold) }); err != nil {
 		return err
 	}
-	return r.delete(ctx, settingsTopic(t.Topic))
+	return deleteTopic(ctx, r.Old, settingsTopic(t.Topic))
 }
 
 // holdEmpty fails with an UnavailableError until the brokers know the new topic.

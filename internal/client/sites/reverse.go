@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/client"
+	"ottla/internal/client/display"
 	"ottla/internal/config"
 	"ottla/internal/fetch"
 	"ottla/internal/mirror/advice"
@@ -190,6 +191,11 @@ func (r *Reversal) changeSides(ctx context.Context, forward *link.Status, begun 
 	}
 	if out.Topics, out.Obstacles = client.List(hold.Topics), held.Obstacles; len(out.Obstacles) > 0 {
 		return nil
+	}
+	if r.Login != nil && len(r.Login.Settings) > 0 {
+		create := slices.Concat([]string{"mirror", "create", r.Name}, hold.Settings.Flags(), []string{"--from-config", "LOGIN.properties"})
+		out.Notices = append(out.Notices, "the brokers here store the login for --from, as text unless they have ottla.config.encryption.keys. "+
+			"To replace it by one with fewer rights, run this on this cluster afterwards: "+display.ShellLine(create))
 	}
 	if promote.DryRun = r.DryRun; !r.DryRun {
 		if err := r.finishRecreations(ctx, hold); err != nil {

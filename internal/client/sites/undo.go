@@ -31,7 +31,7 @@ func (u *Undo) Applies(ctx context.Context) bool {
 	switch {
 	case err != nil || status == nil: // a plain resume names the error, and needs no right to describe
 		return false
-	case slices.ContainsFunc(status.Topics, func(t link.Topic) bool { return t.Undoing }):
+	case slices.ContainsFunc(status.Topics, func(t link.Topic) bool { return t.Undoing }), u.SaveRecords && len(u.Topics) > 0:
 		return true
 	case len(u.Topics) == 0:
 		return status.State() == string(link.Promoted)
@@ -55,6 +55,10 @@ func (u *Undo) Run(ctx context.Context, warn func(client.Warnings)) (*Reversed, 
 	}
 	maps.DeleteFunc(r.Own, func(name string, _ int64) bool { return !slices.Contains(r.Topics, name) })
 	warn(client.TopicCounts(r.Own).Warnings(client.Warning{Code: client.RecordsDeleted}, "%s will lose about %s that only this cluster has: they are saved in a new topic"))
+	for _, name := range r.Replaced {
+		w := client.Warning{Code: client.RecordsDeleted, Topic: name, Unknown: true}
+		warn(client.Warnings{w.Saying("%s is deleted here and copied anew: its records are saved in a new topic", name)})
+	}
 	if u.DryRun {
 		return out, nil
 	}
@@ -66,7 +70,7 @@ func (u *Undo) Run(ctx context.Context, warn func(client.Warnings)) (*Reversed, 
 		}
 	}
 	if err := u.follow(ctx, out); err != nil {
-		return nil, fmt.Errorf("%w. This cluster takes no records now", err)
+		return nil, fmt.Errorf("%w. The topics take no records now", err)
 	}
 	return out, nil
 }
@@ -81,9 +85,15 @@ func (u *Undo) follow(ctx context.Context, out *Reversed) error {
 		}
 		own[name] = records
 	}
+	maps.DeleteFunc(tails, func(_ string, t link.Truncation) bool { return t.Delete })
 	saved, err := x.plan(ctx, own)
 	if err == nil {
 		err = x.cutOff(ctx, u.Name, saved, tails)
+	}
+	for _, name := range slices.Sorted(maps.Keys(own)) {
+		if _, stays := tails[name]; err == nil && !stays {
+			err = deleteTopic(ctx, u.Client, name)
+		}
 	}
 	if err == nil {
 		_, err = CommandMirror(ctx, u.Client, link.Command{Action: link.FollowAgain, Name: u.Name, Topics: slices.Sorted(maps.Keys(tails))})

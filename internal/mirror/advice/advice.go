@@ -43,8 +43,9 @@ type Step struct {
 	// Cost says what the commands lose. Loses has the topics that then lack records which no saved topic has.
 	Cost  string   `json:"cost,omitempty"`
 	Loses []string `json:"loses,omitempty"`
-	// Otherwise is for an operator who knows more than the sites do.
+	// Otherwise is for an operator who knows more than the sites do. If Instead is set, that command ends its sentence.
 	Otherwise string    `json:"otherwise,omitempty"`
+	Instead   []Command `json:"-"`
 	Commands  []Command `json:"-"`
 }
 

@@ -70,8 +70,9 @@ var facts = []map[string]func(s state){{
 	"tail": func(s state) {
 		s.sites.Source.Own, s.Sync.Late, s.Sync.LateFrom = own(10), own(10), map[string]map[int32]int64{"orders": {2: 7}}
 	},
-	"wrote-there":   func(s state) { s.sites.Source = link.Site{Own: own(10), Written: true} },
-	"writers-there": func(s state) { s.sites.Source = link.Site{Own: own(10), Written: true, Producers: []string{"orders"}} },
+	"wrote-there":   func(s state) { s.sites.Source = link.Site{Own: own(10), Written: 10} },
+	"writers-there": func(s state) { s.sites.Source = link.Site{Own: own(10), Written: 10, Producers: []string{"orders"}} },
+	"stray":         func(s state) { s.sites.Source = link.Site{Own: own(5000), Written: 1, Producers: []string{"orders"}} },
 	"readers-there": func(s state) { s.sites.Source.Consumers = []string{"billing"} },
 	"held-there":    func(s state) { s.sites.Back = &link.Back{Newer: true} },
 	"reopened":      func(s state) { s.sites.Back = &link.Back{Newer: true, Promoted: true} },
@@ -111,10 +112,13 @@ func brief(step Step) string {
 
 func TestNext(t *testing.T) {
 	for want, states := range map[string][]string{
-		"none":         {"", "cut", "foreign", "readers-here readers-there", "topic-promoted", "topic-failed writers-here", "promoted foreign"},
-		"wait":         {"no-cut", "just-silent", "opening", "opening silent", "failed-over silent", "failed-over outdated", "failed-over leaderless"},
-		"repair":       {"refuses", "failed-over refuses", "blocked", "clash", "topic-promoted was-used recreated"},
-		"stop_clients": {"failed-over writers-here writers-there", "failed-over was-used readers-there", "failed-over readers-here readers-there"},
+		"none":   {"", "cut", "foreign", "readers-here readers-there", "topic-promoted", "topic-failed writers-here", "promoted foreign"},
+		"wait":   {"no-cut", "just-silent", "opening", "opening silent", "failed-over silent", "failed-over outdated", "failed-over leaderless"},
+		"repair": {"refuses", "failed-over refuses", "blocked", "clash", "topic-promoted was-used recreated"},
+		"stop_clients": {
+			"failed-over writers-here writers-there", "failed-over was-used readers-there", "failed-over readers-here readers-there",
+			"failed-over was-used stray", "failed-over probe stray", "topic-failed was-used tail",
+		},
 
 		"failover: mirror failover m --consistent --execute": {"cut silent", "paused cut silent", "cut rebuilt"},
 		"failover: mirror failover m --execute": {
@@ -137,8 +141,8 @@ func TestNext(t *testing.T) {
 		"delete_mirror: mirror delete m --execute there":            {"reopened", "failed-over reopened"},
 		"keep_topics: mirror failover m --topic orders --execute":   {"deleted-there"},
 		"accept_loss: mirror resume m --topic orders --accept-loss": {"missed"},
-		"copy_anew: topic delete orders":                            {"recreated", "diverged", "tombstones", "topic-failed recreated"},
-		"copy_late: copy orders orders -p 2 -o 7 there":             {"promoted foreign writers-here tail"},
+		"copy_anew: mirror resume m --topic orders --save-records":  {"recreated", "diverged", "tombstones", "topic-failed recreated"},
+		"copy_late: copy orders orders -p 2 -o 7 there":             {"promoted foreign writers-here tail", "topic-promoted was-used tail"},
 	} {
 		for _, names := range states {
 			if got := brief(Next(stateOf(t, names).Status)); got != want {
@@ -179,7 +183,7 @@ func TestAllStates(t *testing.T) {
 			"no reversal closes a site with clients":             step.Code == Reverse && begins && (source.Active() || ReversalObstacle(s.Status) != ""),
 			"no undo cuts off the site that has done the work":   step.Code == Undo && begins && (len(here.Producers) > 0 || here.OwnOffsets() > source.OwnOffsets()),
 			"no failover begins beside a source that runs":       step.Code == Failover && !s.Promoted && (s.sites.Contact == link.Answers || s.sites.Contact == link.Refuses),
-			"no topic with records of its own is deleted":        step.Code == CopyAnew && (len(here.Own) > 0 || len(step.Loses) == 0 || here.Unknown != ""),
+			"no topic with records of its own is closed":         step.Code == CopyAnew && (len(here.Own) > 0 || here.Unknown != ""),
 			"no old value is copied over a newer one":            s.Topics[0].Compacted && strings.Contains(brief(step), "copy orders orders"),
 			"all is well only with a source that is followed":    step.Code == None && !s.sites.Foreign && (s.State() != "mirroring" || s.sites.Contact != link.Answers),
 			"a topic that is not copied is named in the summary": s.Topics[0].Condition() != "mirroring" && Summarize(s.Status).NoStandby["orders"] == "",

@@ -3,6 +3,7 @@ package advice
 // This file has the steps of a standby whose source answers.
 
 import (
+	"maps"
 	"slices"
 
 	"ottla/internal/config"
@@ -31,7 +32,7 @@ func (s state) following() Step {
 		return Step{
 			Code: KeepTopics, Do: "Take the topics that the source has deleted out of the mirror.", Why: "The source has deleted " + list(topics) + ", or hides that from the mirror's login.",
 			Commands: s.mirror("failover", append(topicFlag(topics), "--execute")...), Cost: "It loses nothing. The topics stay here, and become writable.",
-			Otherwise: "If they were deleted on purpose, delete them here too with 'ottla topic delete'.",
+			Otherwise: "If they were deleted on purpose, delete them here too:", Instead: []Command{{Name: "topic delete", Args: topics}},
 		}
 	}
 	if topics := s.stopped(link.MissedRecords); len(topics) > 0 {
@@ -61,7 +62,7 @@ func (s state) stopped(by link.Stop) []string {
 // needlesslyOpen is stayedInSource for a topic that was opened alone.
 func (s state) needlesslyOpen(t *link.Topic) bool {
 	here, source := s.sites.Here.Own[t.Name], s.sites.Source.Own[t.Name]
-	return s.is(link.Promoted, "")(t) && !slices.Contains(s.sites.Here.Producers, t.Name) && (source > here || here == 0 && t.FailedOver)
+	return s.is(link.Promoted, "")(t) && !slices.Contains(s.sites.Here.Producers, t.Name) && (onlyTested(here, source) || here == 0 && t.FailedOver)
 }
 
 func (s state) resume() Step {
@@ -74,32 +75,49 @@ func (s state) resume() Step {
 	return step
 }
 
-// copyAnew takes one topic at a time, because it deletes records.
+// copyAnew takes one topic at a time, because its saved records need as much disk space again.
 func (s state) copyAnew(topic string) Step {
 	if s.sites.Here.Unknown != "" {
 		return wait("It is not known what this cluster has: %s. If that lasts, see 'ottla cluster health'.", s.sites.Here.Unknown)
 	}
-	why := "The topic " + topic + " here is no longer a copy of the source's, so the source's topic has no standby."
 	if t := s.Topic(topic); t == nil || s.sites.Here.Own[topic] > 0 {
 		return Step{
-			Code: Repair, Do: "Leave the topic out with 'ottla mirror create --replace --exclude', or delete it here if nobody needs its records.",
-			Why: "Each site has a topic " + topic + " of its own, so the source's topic has no standby.",
+			Code: Repair, Do: "Delete the topic here if nobody needs its records, or leave it out of the mirror.",
+			Why:       "Each site has a topic " + topic + " of its own, so the source's topic has no standby.",
+			Otherwise: "This leaves it out:", Instead: s.mirror("create", append(s.Flags(), "--exclude", topic, "--replace")...),
 		}
 	}
 	return Step{
-		Code: CopyAnew, Do: "Delete the topic here, so that the mirror copies it anew.", Why: why,
-		Commands: []Command{{Name: "topic delete", Args: []string{topic}}}, Loses: []string{topic},
-		Cost:      "It deletes all records of " + topic + " here, also those that the source no longer has.",
-		Otherwise: "If the source has lost records by accident, this may be their only copy. First save them in a new topic with 'ottla copy'.",
+		Code: CopyAnew, Do: "Save the topic's records, and let the mirror copy it anew.",
+		Why: "The topic " + topic + " here is no longer a copy of the source's, so the source's topic has no standby. " +
+			"If the source has lost records that the application needs, consider a failover instead.",
+		Commands:  s.mirror("resume", "--topic", topic, "--save-records"),
+		Cost:      "All committed records of " + topic + " here move to a saved topic, which keeps their disk space until you delete it.",
+		Otherwise: "If nobody needs the records here, it is enough to delete the topic:", Instead: []Command{{Name: "topic delete", Args: []string{topic}}},
 	}
+}
+
+func (s state) failoverPlan() []Command {
+	commands := s.failover().Commands
+	commands[0].Flags = slices.DeleteFunc(commands[0].Flags, func(flag string) bool { return flag == "--execute" })
+	return commands
 }
 
 // copying is for a mirror that needs no command.
 func (s state) copying() Step {
-	if problems := s.Problems(); len(problems) > 0 {
+	movedOnPurpose := len(s.where(func(t *link.Topic) bool { return t.FailedOver && s.Sync.Late[t.Name] > 0 })) == 0
+	if problems := s.Problems(); len(problems) > 0 && len(problems) == len(s.Sync.LateLines()) {
+		if movedOnPurpose {
+			return s.copyAllLate()
+		}
+		step := s.stopClients()
+		step.Do = "Decide which site keeps the clients of the promoted topics, and stop those on the other site."
+		step.Instead = s.undo(slices.Sorted(maps.Keys(s.Sync.Late))).Commands
+		return step
+	} else if len(problems) > 0 {
 		return Step{
 			Code: Repair, Do: "Remove the cause of the first problem.", Why: "The source answers, but the mirror has a problem: " + problems[0] + ".",
-			Otherwise: "If the source has failed for its clients, 'ottla mirror failover' shows what a failover would lose.",
+			Otherwise: "If the source has failed for its clients, see the plan of a failover:", Instead: s.failoverPlan(),
 		}
 	}
 	behind := s.withPartition(func(p link.Partition) bool { return !p.Matches || p.Problem != "" || p.LagSeconds > behindAfter })
@@ -111,7 +129,7 @@ func (s state) copying() Step {
 	}
 	step := Step{Code: None, Do: "Nothing needs you.", Why: "This cluster follows the source."}
 	if s.sites.Foreign {
-		step.Otherwise = "To move the clients here, stop them and run 'ottla mirror promote'."
+		step.Otherwise, step.Instead = "To move the clients here, stop them and see the plan of:", s.mirror("promote")
 	}
 	return step
 }

@@ -14,8 +14,10 @@ func (s state) withoutSource() Step {
 	switch isOpen := s.Promoted && len(readOnly) == 0; {
 	case s.sites.Contact == link.Refuses:
 		return Step{
-			Code: Repair, Do: "Repair the mirror's login: repeat 'ottla mirror create' with the right --from-config.",
-			Why: "The source runs, so a failover is not needed, but " + cause + ".",
+			Code: Repair, Do: "Repair the mirror's login, or the source's certificate.",
+			Why:       "A cluster runs at the source's address, but " + cause + ". Fail over only if that cluster has lost its data.",
+			Otherwise: "To give the mirror a new login and keep its settings, put the login into a file and run:",
+			Instead:   s.mirror("create", append(s.Flags(), "--from-config", "LOGIN.properties")...),
 		}
 	case isOpen && s.sites.Contact == link.OtherCluster:
 		return Step{
@@ -27,7 +29,7 @@ func (s state) withoutSource() Step {
 		return Step{
 			Code: Wait, Do: "Let the clients use this cluster, and ask for the status again when the source is back.",
 			Why:       "This cluster is writable and has no standby, because " + cause + ".",
-			Otherwise: "If the source is gone for good, delete the mirror with 'ottla mirror delete'.",
+			Otherwise: "If the source is gone for good, delete the mirror:", Instead: s.mirror("delete"),
 		}
 	case s.sites.SilentSeconds < failedAfter || len(s.withPartition(func(p link.Partition) bool { return p.Matches })) > 0:
 		return wait("The source has not answered the last request.")
@@ -42,7 +44,10 @@ func (s state) withoutSource() Step {
 // failover opens all topics, at the consistent cut if it can.
 func (s state) failover() Step {
 	step := Step{Code: Failover, Loses: s.where(isReadOnly)}
-	const saved = " A reversal saves those records when the source is back."
+	var saved string
+	if !s.sites.Foreign && s.sites.Contact != link.OtherCluster {
+		saved = " A reversal saves those records when the source is back."
+	}
 	if s.Sync.CutAt != nil && s.sites.CutUnusable == "" && len(s.in(config.Held)) == 0 {
 		step.Commands = s.mirror("failover", "--consistent", "--execute")
 		step.Cost = fmt.Sprintf("The topics will lack what the source got after the consistent cut, which is %s old.%s", link.Age(s.Sync.CutAgeSeconds), saved)
@@ -61,9 +66,7 @@ func (s state) failover() Step {
 	if missing > 0 {
 		step.Cost += fmt.Sprintf(" (at least %d offsets)", missing)
 	}
-	if step.Cost += ", and groups repeat their last records."; !s.sites.Foreign {
-		step.Cost += saved
-	}
+	step.Cost += ", and groups repeat their last records." + saved
 	if s.Consistent {
 		step.Cost += " No consistent cut can be opened, so applications with transactions may repeat output."
 	}

@@ -56,23 +56,27 @@ func (s state) promoted() Step {
 	case s.sites.Foreign:
 		return s.leaveForeign()
 	}
-	step := Step{
+	return Step{
 		Code: Reverse, Do: "Let the old source follow this cluster.", Commands: s.reverse(true), Cost: savingCost("the old source", source.Own),
-		Why: "Both sites are writable, and no client uses the old source.",
+		Why: "Both sites are writable, and no client uses the old source now.", Otherwise: toStay, Instead: s.undo(nil).Commands,
 	}
-	if !here.Active() && len(here.Own) == 0 {
-		step.Otherwise = "If the clients are to stay in the source, 'ottla mirror resume' lets this cluster follow it again."
-	}
-	return step
 }
 
-// stayedInSource tells whether the promotion was needless. The site with more records of its own never gives way by this advice.
+const toStay = "If the clients are to stay in the source instead, undo the promotion:"
+
+// onlyTested tells whether the offsets that this cluster has taken are as few as an operator's tests, and fewer than the source's.
+func onlyTested(here, source int64) bool {
+	const tests = 100
+	return here <= tests && here < source
+}
+
+// stayedInSource tells whether the promotion was needless.
 func (s state) stayedInSource() bool {
 	here, source := &s.sites.Here, &s.sites.Source
 	switch {
 	case len(here.Own) > 0:
-		return !here.Active() && (source.Active() || source.Written) && source.OwnOffsets() > here.OwnOffsets()
-	case source.Written:
+		return !here.Active() && onlyTested(here.OwnOffsets(), source.Written)
+	case source.Written > 0:
 		return true
 	case here.Active():
 		return false
@@ -90,9 +94,9 @@ func ReversalObstacle(status *link.Status) string {
 	switch here, source := &s.sites.Here, &s.sites.Source; {
 	case s.sites.Outdated:
 		return "the other side has not seen yet which site has the clients"
-	case source.Active() && !here.Active(), len(source.Producers) > 0 && source.OwnOffsets() > here.OwnOffsets():
+	case source.Active() && !here.Active(), len(source.Producers) > 0 && source.Written > here.OwnOffsets():
 		return "the clients still use this cluster (" + Clients(source) + "), and a reversal makes it read-only"
-	case source.Written && s.stayedInSource():
+	case source.Written > 0 && s.stayedInSource():
 		return "clients have gone on writing to this cluster since the failover, and a reversal makes it read-only"
 	case source.Unknown != "" && !here.Active() && len(here.Own) == 0:
 		return "no client has used the other side, which cannot see whether this cluster has clients: " + source.Unknown
@@ -131,11 +135,14 @@ func (s state) stopClients() Step {
 	here, source := &s.sites.Here, &s.sites.Source
 	step := Step{
 		Code: StopClients, Do: "Move the remaining clients of the source to this cluster, and ask for the status again.",
-		Why: fmt.Sprintf("Clients have used both sites, and neither site copies the other. This cluster has %d offsets of its own, and the source %d.",
-			here.OwnOffsets(), source.OwnOffsets()),
-		Otherwise: "If the clients are to stay in the source, 'ottla mirror resume --save-records' lets this cluster follow it again.",
+		Why: fmt.Sprintf("Clients have used both sites, and neither site copies the other. Since the promotion this cluster has taken %d offsets, and the source %d.",
+			here.OwnOffsets(), source.Written),
+		Otherwise: toStay, Instead: s.undo(nil).Commands,
 	}
-	if source.OwnOffsets() > here.OwnOffsets() {
+	switch {
+	case source.Written > here.OwnOffsets() && !here.Active():
+		step.Do = "Decide which site keeps the clients. Either undo the promotion, or move the clients here and ask for the status again."
+	case source.Written >= here.OwnOffsets():
 		step.Do = "Stop all clients of the site that is to be the standby, and ask for the status again after 30 seconds."
 	}
 	return step
@@ -157,11 +164,15 @@ func (s state) leaveForeign() Step {
 	if len(s.Sync.Late) == 0 {
 		return Step{
 			Code: None, Do: "Nothing needs you.", Why: "This cluster has taken over, and the source has got no record since.",
-			Otherwise: "When no forgotten producer can write to the source any more, delete the mirror with 'ottla mirror delete'.",
+			Otherwise: "When no forgotten producer can write to the source any more, delete the mirror:", Instead: s.mirror("delete"),
 		}
 	}
+	return s.copyAllLate()
+}
+
+func (s state) copyAllLate() Step {
 	step := Step{
-		Code: CopyLate, Do: "Copy the source's last records once, and then delete the mirror: this advice stays until then.",
+		Code: CopyLate, Do: "Stop the source's producers of the promoted topics, and copy their last records. Do that only once: this advice stays until you delete the mirror.",
 		Why:  "The source has got records of " + list(slices.Sorted(maps.Keys(s.Sync.Late))) + " that this cluster lacks.",
 		Cost: "It loses nothing, but the records arrive after newer ones. Records of a compacted or unknown topic go to a saved topic, so that they replace no newer value.",
 	}

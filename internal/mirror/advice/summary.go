@@ -103,6 +103,8 @@ func (s state) noStandby() map[string]string {
 			texts[t.Name] = "it is promoted, and neither site copies the other"
 		case t.Condition() != string(config.Mirroring):
 			texts[t.Name] = "its copy is " + t.Condition()
+		case slices.ContainsFunc(t.Partitions, func(p link.Partition) bool { return p.Matches && p.SourceStart >= 0 && p.Start > p.SourceStart }):
+			texts[t.Name] = "its copy lacks the source's oldest records. If it should have them, delete it here, and it is copied anew"
 		}
 	}
 	for name, why := range s.sites.Unpaired {

@@ -97,8 +97,9 @@ type Result struct {
 	// Done tells whether the command has acted.
 	Done bool `json:"done"`
 
-	// Own is the Site.Own that Undo has found here.
-	Own map[string]int64 `json:"own_offsets,omitempty"`
+	// Own is the Site.Own that Undo has found here. Replaced are the topics that it saves whole.
+	Own      map[string]int64 `json:"own_offsets,omitempty"`
+	Replaced []string         `json:"replaced,omitempty"`
 
 	Verified *Verified `json:"verified,omitempty"`
 	// Positions is the answer to FirstPositions.

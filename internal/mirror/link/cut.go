@@ -13,7 +13,7 @@ type ConsistentCut struct {
 	AtMs   int64               `json:"at_ms,omitempty"`
 	Topics map[string]CutTopic `json:"topics"`
 	Groups Groups              `json:"groups"`
-	// Recreated are the topics that the mirror has left out, because it has an earlier topic of their name.
+	// Recreated are the topics that the mirror has left out, because its cluster has another topic of their name.
 	Recreated []string `json:"recreated,omitempty"`
 	// SharesMs is when the mirror had last read all share groups, or 0. Their positions are that old.
 	SharesMs int64 `json:"shares_ms,omitempty"`

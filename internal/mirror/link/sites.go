@@ -50,8 +50,8 @@ type Site struct {
 	Consumers []string `json:"consumers,omitempty"`
 	// Own counts, by promoted topic, the offsets that only this site has.
 	Own map[string]int64 `json:"own_offsets,omitempty"`
-	// Written is set once the coordinator has seen a promoted topic grow on this site.
-	Written bool `json:"written,omitempty"`
+	// Written counts the offsets that topics have got since their promotion. In the source, Own also has earlier ones that were not copied.
+	Written int64 `json:"written,omitempty"`
 	// Saved counts the records of each topic for which IsSaved is true.
 	Saved map[string]int64 `json:"saved_topics,omitempty"`
 }

@@ -221,7 +221,18 @@ func (s *Status) Problems() []string {
 	if s.Sync == nil {
 		return Lines("topic", stopped)
 	}
-	return slices.Concat(Lines("topic", stopped), s.Sync.Problems, s.Sync.LateLines())
+	problems := slices.Concat(Lines("topic", stopped), s.Sync.Problems, s.Sync.LateLines())
+	if s.BothWritable() {
+		problems = append(problems, "both sites are writable since the failover, and neither has a standby")
+	}
+	return problems
+}
+
+// BothWritable tells whether the source runs beside a standby that has failed over. A planned move needs no way back.
+func (s *Status) BothWritable() bool {
+	seen := s.Sites()
+	return s.Promoted && seen != nil && seen.Contact == Answers && !seen.Foreign && seen.Back == nil &&
+		slices.ContainsFunc(s.Topics, func(t Topic) bool { return t.FailedOver && t.State == Promoted })
 }
 
 // LateLines has Late in words.

@@ -30,6 +30,8 @@ type Truncation struct {
 
 	// The others are for the command that saves the records. SourceID is set if they are copies of that topic's.
 	SourceID string `json:"source_id,omitempty"`
+	// Delete is set for a topic that is deleted instead, so that the mirror creates it again.
+	Delete bool `json:"delete,omitempty"`
 	// SaveBefore has the source's log starts, where a new copy would lack the first records here.
 	SaveBefore map[int32]int64 `json:"save_before,omitempty"`
 }

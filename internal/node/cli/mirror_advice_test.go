@@ -15,11 +15,11 @@ func TestNeedlessFailoverIsUndone(t *testing.T) {
 	b.want("mirror failover m --execute", "without --consistent", "the source still answer", succeeds)
 	b.want("mirror failover m --consistent --execute", "cannot go back to a cut", "exit 1$")
 
-	b.await("mirror status m", "ottla mirror resume m -b "+b.node.Addr()+" Cost: It loses nothing")
+	b.await("mirror status m", "ottla mirror resume m -b "+b.node.Addr()+" Cost: It loses nothing", "both sites are writable", "exit 1$")
 	a.want("produce orders < 3\n4\n", succeeds)
 	a.want("mirror reverse m --execute --wait 1ms --from "+b.node.Addr(), "give --active-clients", "ottla mirror resume m", "exit 1$")
 	a.want("mirror reverse m --active-clients --from "+b.node.Addr(), succeeds)
-	b.await("cluster health", "Let this cluster follow the source again", "!ottla copy")
+	b.await("cluster health", "Let this cluster follow the source again", "mirror_both_writable", "!ottla copy")
 	b.want("/console/mirror?name=m", "ottla mirror resume m")
 
 	b.want("produce orders < probe\n", succeeds)
@@ -29,6 +29,27 @@ func TestNeedlessFailoverIsUndone(t *testing.T) {
 	b.await("consume orders -o beginning -e", "^1 2 3 4 exit 0$")
 	b.want("consume -o beginning -e "+saved, "^probe exit 0$")
 	b.await("mirror status m", "ottla topic delete "+saved, "Next step: Nothing needs you", succeeds)
+}
+
+func TestRecreatedTopicIsSavedBeforeItsNewCopy(t *testing.T) {
+	t.Parallel()
+	a, b := startSite(t, nil), startSite(t, nil)
+	a.want("topic create orders", succeeds)
+	a.want("produce orders < old\n", succeeds)
+	create := "mirror create m --from " + a.node.Addr()
+	b.want(create+" --topic o*,p* --exclude x --group g --quotas --principal User:a=>User:b -c retention.ms=30d -r 1 --rate 1MiB --memory 2MiB --no-schemas", succeeds)
+	flags := regexp.MustCompile(`other settings: (.*)\. Repeat`).FindStringSubmatch(b.want(create, "other settings", "exit 1$"))
+	b.want("mirror create m "+flags[1], succeeds)
+	b.await("consume orders -o beginning -e", "^old exit 0$")
+
+	a.want("topic delete orders", succeeds)
+	a.want("topic create orders", succeeds)
+	a.want("produce orders < new\n", succeeds)
+	const step = "mirror resume m --topic orders --save-records"
+	b.await("mirror status m", step)
+	b.want("consume -o beginning -e "+regexp.MustCompile(`_saved\S+`).FindString(b.want(step, "records_deleted", succeeds)), "^old exit 0$")
+	b.await("consume orders -o beginning -e", "^new exit 0$")
+	b.want(step, "no topics", succeeds)
 }
 
 func TestPlansNameWhatReturns(t *testing.T) {

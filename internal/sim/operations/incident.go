@@ -17,6 +17,7 @@ import (
 type incident struct {
 	*world
 	random *rand.Rand
+	began  time.Time
 	// quiet is set if the client writes nothing, so that the status cannot see where it is.
 	quiet bool
 	// stayed is set while the client writes to the site that was the only writable one.
@@ -25,6 +26,8 @@ type incident struct {
 	owed inventory
 	// deleted has the topics of which the operator has deleted records on one site.
 	deleted map[string]bool
+	// noStandby has the topics that the last status has named so.
+	noStandby map[string]string
 	// before has the settings of both sites at the start.
 	before []settings
 }
@@ -37,7 +40,7 @@ const numberedKey = "number"
 
 func (w *world) runIncident(seed uint64, steps []Slip) {
 	w.journal.command("# the incident begins, and the client uses %s", w.site.bootstrap())
-	in := &incident{world: w, random: rand.New(rand.NewPCG(seed, 4)), deleted: maps.Clone(w.standby.outdated)}
+	in := &incident{world: w, began: time.Now(), random: rand.New(rand.NewPCG(seed, 4)), deleted: maps.Clone(w.standby.outdated)}
 	in.quiet = in.random.IntN(5) == 0
 	in.stayed = w.standby.follows() && !in.quiet
 	for _, s := range w.sites() {

@@ -107,14 +107,16 @@ func (in *incident) checkRoles() *site {
 	return open[0]
 }
 
-// checkOwed also demands that the standby gets all that the writable site has.
+// checkOwed also demands that the standby gets all that the writable site has. It may lack old records
+// that the operator has trimmed there, if the status says so.
 func (in *incident) checkOwed(writable *site) {
 	here := in.readSite(writable)
 	var there holdings
 	within(in.mirrorPatience(), "", func() error {
 		there = in.readSite(in.otherThan(writable))
 		for _, it := range here.live.sorted() {
-			if !there.live.has(it) && !in.mayGo(it, here.live[it]) {
+			trimmed := in.deleted[it.topic] && in.noStandby[it.topic] != "" && here.live[it].Before(in.began)
+			if !there.live.has(it) && !trimmed && !in.mayGo(it, here.live[it]) {
 				return fmt.Errorf("the standby does not get %s of %s", it.label, it.topic)
 			}
 		}

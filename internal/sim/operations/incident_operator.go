@@ -39,6 +39,7 @@ func (in *incident) followStatus() {
 		}
 		switch last = status.Next.Step; {
 		case last.Code == advice.None && turn >= mendAt:
+			in.noStandby = status.Summary.NoStandby
 			return
 		case last.Code == advice.None: // it may not have noticed a fault yet
 			mendAt = turn + 1
@@ -126,7 +127,7 @@ func (in *incident) repair(s *site, status *sites.Advised) {
 	for _, name := range in.topicNames() {
 		switch {
 		case !slices.Contains(words, name):
-		case strings.Contains(status.Next.Do, "delete it here"):
+		case strings.Contains(status.Next.Do, "Delete the topic here"):
 			in.deleteOn(s, name)
 		case strings.Contains(status.Next.Why, "quota"):
 			in.runOn(s, "topic config "+name+" --delete "+storageQuota, interruption{})

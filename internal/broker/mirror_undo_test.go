@@ -1,0 +1,113 @@
+package broker
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	commands "ottla/internal/client"
+	"ottla/internal/client/sites"
+	"ottla/internal/health"
+	mirrors "ottla/internal/mirror/link"
+)
+
+func (s *site) undo(saveRecords bool) *sites.Reversed {
+	s.Helper()
+	u := &sites.Undo{Command: mirrors.Command{Name: "m", SaveRecords: saveRecords}, Client: s.admin, Connect: s.newClient, Wait: time.Minute, Timeout: 10 * time.Second}
+	out, err := u.Run(s.Context(), func(commands.Warnings) {})
+	if err != nil || !out.Done {
+		s.Fatalf("undo: %v, %+v", err, out)
+	}
+	return out
+}
+
+func (s *site) copiedBytes() (sum int64) {
+	for _, id := range s.ids {
+		copied, _ := s.nodes[id].mirrors.Copied("m")
+		sum += copied
+	}
+	return sum
+}
+
+func TestUndoTakesBackTheAbortOfAFailover(t *testing.T) {
+	withSites(t, 3, func(t *testing.T, a, b *site) {
+		a.write("t", "before")
+		x := a.producer()
+		x.timeout = 10 * time.Minute
+		x.initialize()
+		x.ok(x.produce("t", "open"))
+		b.followCuts(a, 0)
+		b.awaitCut()
+		b.openCut()
+		b.commit(3, 0)
+		x.ok(x.end(true))
+		a.write("t", "after")
+		a.commit(1, 0)
+		if saved := b.undo(false).Saved; len(saved) > 0 {
+			t.Errorf("saved: %+v", saved[0])
+		}
+		b.awaitCopy(a, "t")
+		b.awaitCommitted(1)
+		if copied, size := b.copiedBytes(), len(a.bytesOf("t")); copied != int64(size) {
+			t.Errorf("%d bytes were copied for a log of %d", copied, size)
+		}
+		b.awaitCut()
+		a.kill(a.ids...)
+		b.restartAll()
+		b.openCut()
+		b.awaitValues("t", "before", "open", "after")
+	})
+}
+
+func TestFailoverDuringAnUndoKeepsTheFirstCut(t *testing.T) {
+	withSites(t, 1, func(t *testing.T, a, b *site) {
+		a.write("t", "both")
+		b.follow(a.addrs()...)
+		b.awaitCopy(a, "t")
+		b.promote(mirrors.Command{Action: mirrors.Failover})
+		a.write("t", "of a")
+		b.write("t", "of b")
+		b.command(mirrors.Command{Action: mirrors.Undo, SaveRecords: true})
+		if p := b.promote(mirrors.Command{Action: mirrors.Failover}); p.Promoted[0].Cuts[0].Offset != 1 {
+			t.Fatalf("the cuts are %+v", p.Promoted[0].Cuts)
+		}
+		b.awaitValues(b.undo(true).Saved[0].As, "of b")
+		b.awaitValues("t", "both", "of a")
+	})
+}
+
+func TestNoCutComesFromAnotherCluster(t *testing.T) {
+	withSites(t, 1, func(t *testing.T, a, b *site) {
+		b.followCuts(a, 0)
+		b.awaitCut()
+		a.kill(a.ids...)
+		lost := time.Now()
+		newSite(t, b, a.ids)
+		b.await("the refusal", func() bool { return strings.Contains(b.status().Sync.CutHeldBy, "another cluster answers") })
+		if at := b.status().Sync.CutAt; at.After(lost) {
+			t.Errorf("the source was lost at %v, and the cut is from %v", lost, at)
+		}
+	})
+}
+
+func TestOldCutFailsHealth(t *testing.T) {
+	withSites(t, 1, func(t *testing.T, a, b *site) {
+		fails := func(node int32) bool {
+			r, _ := commands.CheckHealth(t.Context(), b.admin, node)
+			return slices.ContainsFunc(r.Problems, func(f health.Finding) bool {
+				return f.Code == health.MirrorCutOld && strings.Contains(f.Detail, "topic t")
+			})
+		}
+		b.followCuts(a, 0)
+		b.awaitCut()
+		b.command(mirrors.Command{Action: mirrors.Pause, Topics: []string{"t"}})
+		a.write("t", "missing")
+		b.await("a problem", func() bool { return fails(health.AnyNode) })
+		if fails(b.ids[0]) {
+			t.Error("the old cut forbids the restart of a node")
+		}
+		b.command(mirrors.Command{Action: mirrors.Resume})
+		b.await("no problem", func() bool { return !fails(health.AnyNode) })
+	})
+}
