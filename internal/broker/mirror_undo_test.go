@@ -9,6 +9,7 @@ import (
 	commands "ottla/internal/client"
 	"ottla/internal/client/sites"
 	"ottla/internal/health"
+	"ottla/internal/mirror/advice"
 	mirrors "ottla/internal/mirror/link"
 )
 
@@ -74,6 +75,36 @@ func TestFailoverDuringAnUndoKeepsTheFirstCut(t *testing.T) {
 		}
 		b.awaitValues(b.undo(true).Saved[0].As, "of b")
 		b.awaitValues("t", "both", "of a")
+	})
+}
+
+func (s *site) awaitStep(code advice.Code, onSource bool) {
+	s.Helper()
+	s.await("the step "+string(code), func() bool {
+		step := advice.Next(s.status())
+		return step.Code == code && step.Commands[0].OnSource == onSource
+	})
+}
+
+func TestBothSitesAgreeOnAnAbandonedReversal(t *testing.T) {
+	withSites(t, 1, func(t *testing.T, a, b *site) {
+		a.write("t", "both")
+		b.follow(a.addrs()...)
+		b.awaitCopy(a, "t")
+		b.promote(mirrors.Command{Action: mirrors.Failover})
+		a.command(mirrors.Command{Action: mirrors.Hold, Topics: []string{"t"}, Settings: &mirrors.Settings{From: b.addrs()}, Home: true, Reversals: 1})
+		a.awaitStep(advice.Reverse, false)
+		b.awaitStep(advice.Reverse, true)
+		if _, err := b.try(mirrors.Command{Action: mirrors.Undo}); err == nil {
+			t.Error("an undo leaves no site writable")
+		}
+		a.promote(mirrors.Command{Action: mirrors.Failover})
+		a.awaitStep(advice.DeleteMirror, false)
+		b.awaitStep(advice.DeleteMirror, true)
+		a.command(mirrors.Command{Action: mirrors.Delete})
+		b.awaitStep(advice.Undo, false)
+		b.undo(false)
+		b.awaitCurrent()
 	})
 }
 

@@ -148,13 +148,13 @@ func (g *growth) observe(offsets map[string]int64, now time.Duration) {
 
 // after returns the topics that have grown after a time, sorted.
 func (g *growth) after(at time.Duration) []string {
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(*g)), func(name string) bool { return (*g)[name].grewAt <= max(at, 0) })
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(*g)), func(name string) bool { return (*g)[name].gained == 0 || (*g)[name].grewAt <= at })
 }
 
 // tooNew tells whether the readings are too close to show a producer.
 func (g *growth) tooNew(now time.Duration) bool {
 	for _, t := range *g {
-		if t.grewAt > 0 || now-t.since >= quiet {
+		if t.gained > 0 || now-t.since >= quiet {
 			return false
 		}
 	}

@@ -63,6 +63,8 @@ const (
 	failedAfter = 10.0
 	// behindAfter is the lag, in seconds, from which a standby is not current.
 	behindAfter = 60.0
+	// maxTestRecords is the most that a step cuts off from a standby. More are taken for the work of clients.
+	maxTestRecords = 100
 
 	losesNothing = "It loses nothing."
 )

@@ -3,7 +3,6 @@ package advice
 // This file has the steps of a standby whose source answers.
 
 import (
-	"maps"
 	"slices"
 
 	"ottla/internal/config"
@@ -62,7 +61,7 @@ func (s state) stopped(by link.Stop) []string {
 // needlesslyOpen is stayedInSource for a topic that was opened alone.
 func (s state) needlesslyOpen(t *link.Topic) bool {
 	here, source := s.sites.Here.Own[t.Name], s.sites.Source.Own[t.Name]
-	return s.is(link.Promoted, "")(t) && !slices.Contains(s.sites.Here.Producers, t.Name) && (onlyTested(here, source) || here == 0 && t.FailedOver)
+	return s.is(link.Promoted, "")(t) && !slices.Contains(s.sites.Here.Producers, t.Name) && (onlyTested(here, source) || t.FailedOver && here <= maxTestRecords)
 }
 
 func (s state) resume() Step {
@@ -103,17 +102,17 @@ func (s state) failoverPlan() []Command {
 	return commands
 }
 
-// copying is for a mirror that needs no command.
+// copying is for a mirror whose topics can go on.
 func (s state) copying() Step {
-	movedOnPurpose := len(s.where(func(t *link.Topic) bool { return t.FailedOver && s.Sync.Late[t.Name] > 0 })) == 0
-	if problems := s.Problems(); len(problems) > 0 && len(problems) == len(s.Sync.LateLines()) {
-		if movedOnPurpose {
-			return s.copyAllLate()
+	if topics := s.where(func(t *link.Topic) bool { return t.FailedOver && s.is(link.Promoted, "")(t) }); len(topics) > 0 && !s.sites.Foreign {
+		return Step{
+			Code: StopClients, Do: "Let all clients use the source again, and ask for the status after 30 seconds.",
+			Why:       "Both sites take records for " + list(topics) + ", while the other topics are writable only in the source.",
+			Otherwise: "If this step stays, clients have written more than a test here. To save their records and cut them off:", Instead: s.undo(topics).Commands,
 		}
-		step := s.stopClients()
-		step.Do = "Decide which site keeps the clients of the promoted topics, and stop those on the other site."
-		step.Instead = s.undo(slices.Sorted(maps.Keys(s.Sync.Late))).Commands
-		return step
+	}
+	if problems := s.Problems(); len(problems) > 0 && len(problems) == len(s.Sync.LateLines()) {
+		return s.copyAllLate()
 	} else if len(problems) > 0 {
 		return Step{
 			Code: Repair, Do: "Remove the cause of the first problem.", Why: "The source answers, but the mirror has a problem: " + problems[0] + ".",

@@ -65,10 +65,7 @@ func (s state) promoted() Step {
 const toStay = "If the clients are to stay in the source instead, undo the promotion:"
 
 // onlyTested tells whether the offsets that this cluster has taken are as few as an operator's tests, and fewer than the source's.
-func onlyTested(here, source int64) bool {
-	const tests = 100
-	return here <= tests && here < source
-}
+func onlyTested(here, source int64) bool { return here <= maxTestRecords && here < source }
 
 // stayedInSource tells whether the promotion was needless.
 func (s state) stayedInSource() bool {
@@ -173,8 +170,9 @@ func (s state) leaveForeign() Step {
 func (s state) copyAllLate() Step {
 	step := Step{
 		Code: CopyLate, Do: "Stop the source's producers of the promoted topics, and copy their last records. Do that only once: this advice stays until you delete the mirror.",
-		Why:  "The source has got records of " + list(slices.Sorted(maps.Keys(s.Sync.Late))) + " that this cluster lacks.",
-		Cost: "It loses nothing, but the records arrive after newer ones. Records of a compacted or unknown topic go to a saved topic, so that they replace no newer value.",
+		Why: "The source has got records of " + list(slices.Sorted(maps.Keys(s.Sync.Late))) + " that this cluster lacks.",
+		Cost: "It loses nothing, but the records arrive after newer ones. Records of a compacted or unknown topic go to a saved topic, so that they replace no newer value. " +
+			"If ACLs protect the original, give the saved topic the same ones first.",
 	}
 	for _, name := range slices.Sorted(maps.Keys(s.Sync.LateFrom)) {
 		step.Commands = append(step.Commands, s.copyLate(name)...)

@@ -52,6 +52,26 @@ func TestRecreatedTopicIsSavedBeforeItsNewCopy(t *testing.T) {
 	b.want(step, "no topics", succeeds)
 }
 
+func TestLateRecordsReplaceNoNewerValue(t *testing.T) {
+	t.Parallel()
+	a, b := startSite(t, nil), startSite(t, nil)
+	a.want("topic create orders stock", succeeds)
+	a.want("topic create users -c cleanup.policy=compact", succeeds)
+	b.want("mirror create m --from "+a.node.Addr(), succeeds)
+	b.want("mirror promote m --topic orders,users --execute", succeeds)
+	for _, topic := range []string{"orders", "users"} {
+		b.want("produce -K: "+topic+" < ann:new\n", succeeds)
+		a.want("produce -K: "+topic+" < ann:late\n", succeeds)
+	}
+	status, shell := b.await("mirror status m", "ottla copy orders", "ottla copy users"), &site{T: t}
+	for _, line := range regexp.MustCompile(`(?m)^  ottla (.*)`).FindAllStringSubmatch(status, -1) {
+		shell.want(line[1], succeeds)
+	}
+	b.want("consume orders -o beginning -e", "^new late exit 0$")
+	b.want("consume users -o beginning -e", "^new exit 0$")
+	b.want("consume _saved.users.unmirrored-late -o beginning -e", "^late exit 0$")
+}
+
 func TestPlansNameWhatReturns(t *testing.T) {
 	t.Parallel()
 	a, b := startSite(t, nil), startSite(t, nil)

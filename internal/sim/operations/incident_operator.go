@@ -112,7 +112,8 @@ func (in *incident) mend() {
 
 // stopClients leaves the client where it is if the step gives the choice. The other site has none that still runs.
 func (in *incident) stopClients(asked *site, step advice.Step) {
-	if asked == in.site || !strings.HasPrefix(step.Do, "Move") {
+	toHere, toSource := strings.HasPrefix(step.Do, "Move"), strings.Contains(step.Do, "use the source again")
+	if moves := toHere && asked != in.site || toSource && asked == in.site; !moves {
 		return
 	}
 	if in.stayed {
