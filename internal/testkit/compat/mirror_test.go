@@ -1,5 +1,13 @@
 package compat
 
+import (
+	"maps"
+	"regexp"
+)
+
+// whileSlow matches the fields of a status that appear only while a site is slow to answer.
+var whileSlow = regexp.MustCompile(`^ottla mirror status .*\.(consistent_cut_held_by|outdated|unknown) `)
+
 // mirror takes a topic to a second node by a failover, and brings it back.
 func (r *recorder) mirror(metrics entries) {
 	var addrs, registries []string
@@ -27,5 +35,7 @@ func (r *recorder) mirror(metrics entries) {
 	r.line("mirror failover m --consistent")
 	r.line("mirror failover m --execute")
 	r.must("c | produce orders" + there)
+	r.must("d,e | produce orders") // or the reversal stops, because only the source has clients
 	r.line("mirror reverse m --execute --from " + addrs[1] + there)
+	maps.DeleteFunc(r.fields, func(field string, _ bool) bool { return whileSlow.MatchString(field) })
 }
