@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"ottla/internal/iosched"
+	"ottla/internal/storage/logfile"
 )
 
 // visit makes those records of the logs durable in their segments that only the journal has. It is
@@ -63,7 +64,14 @@ func (d *dir) syncGroup(logs []*Log, r iosched.Request) {
 // sharesCommits tells whether small logs are synced together. A flush waits for the whole group,
 // so that pays only where the logs are many, or where one commit writes as much as a group.
 func (d *dir) sharesCommits() bool {
-	return d.journal.commitBytes() >= flushWidth*maxEntryBytes || d.buffer != nil && d.buffer.on.Load()
+	if d.buffer != nil && d.buffer.on.Load() {
+		return true
+	}
+	j := d.journal
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	logs := max(len(j.logs), j.latest.logs) // a checkpoint ends in the way that it began
+	return j.costlyCommits.Load() && logs*logfile.JournalBlock >= flushWidth*maxEntryBytes
 }
 
 // syncAtOnce is for a disk on which no acknowledgement waits.
