@@ -17,6 +17,7 @@ import (
 //     Otherwise, if one allows, it is yes. Those of the caller's groups count as its own.
 //  4. AllowIfNoACL decides for a resource without any binding, for any principal.
 //  5. If nothing has decided, a group or transactional id of Ottla's commands counts as the name behind its prefix.
+//  6. To read or delete a saved topic, the caller also needs that right to its original. So a revocation covers both.
 //
 // A decision takes no lock and allocates nothing. A nil Authorizer allows
 // everything. Any goroutine may call the methods. The fields must not change
@@ -141,6 +142,9 @@ func (a *Authorizer) decide(c *Caller, op Operation, t ResourceType, name string
 		return Verdict{Rule: "NotLoaded"}
 	}
 	v := a.decideByACLs(&x[t], c, op, name)
+	if original, isSaved := SavedFrom(name); isSaved && v.Allowed && t == Topic && (op == Read || op == Delete) {
+		return a.decideByACLs(&x[t], c, op, original)
+	}
 	if v.Allowed || v.ACL != nil || t != Group && t != TransactionalID {
 		return v
 	}

@@ -117,7 +117,7 @@ func (s *Settings) SelectsTopic(name string) bool {
 		return false
 	case name == config.SchemasTopic:
 		return !s.NoSchemas
-	case config.IsInternal(name), strings.HasPrefix(name, savedPrefix) && IsSaved(name):
+	case config.IsInternal(name), strings.HasPrefix(name, acl.SavedPrefix) && IsSaved(name):
 		return false
 	case strings.HasPrefix(name, "_"):
 		return slices.ContainsFunc(s.Topics, func(text string) bool { return text[0] == '_' && pattern.MatchName(text, name) })

@@ -3,17 +3,16 @@ package link
 import (
 	"fmt"
 	"strings"
+
+	"ottla/internal/acl"
 )
 
 // SavedInfix is part of the names of the topics and subjects that have what only one side had.
-const SavedInfix = ".unmirrored-"
+const SavedInfix = acl.SavedInfix
 
-// savedPrefix keeps a saved topic from subscriptions such as ^orders.*, and from mirrors.
-const savedPrefix = "_saved."
-
-// SavedName names the topic that gets records of another.
+// SavedName names the topic that gets records of another. Its prefix keeps it from subscriptions such as ^orders.*.
 func SavedName(topic, id string) string {
-	return fmt.Sprintf("%s%.200s%s%s", savedPrefix, topic, SavedInfix, id)
+	return fmt.Sprintf("%s%.200s%s%s", acl.SavedPrefix, topic, SavedInfix, id)
 }
 
 // IsSaved tells whether a name is such a one. Nothing deletes those unasked.

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"ottla/internal/acl"
 	"ottla/internal/client/sites"
 	"ottla/internal/config"
 	"ottla/internal/mirror/link"
@@ -221,6 +222,6 @@ func isSaved(topic string) bool { return link.IsSaved(topic) }
 
 // originalOf returns the topic whose records a saved topic has. Other names stay as they are.
 func originalOf(topic string) string {
-	name, _, _ := strings.Cut(strings.TrimPrefix(topic, "_saved."), link.SavedInfix)
+	name, _ := acl.SavedFrom(topic)
 	return name
 }
