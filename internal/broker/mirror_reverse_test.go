@@ -14,8 +14,10 @@ import (
 	"ottla/internal/protocol"
 )
 
+// reversal does not ask where the clients are. Tests write to the old side after a failover in place of records
+// that were not copied in time, and the new side takes that for a producer if it looks between two writes.
 func (s *site) reversal(to *site) *sites.Reversal {
-	return &sites.Reversal{Name: "m", Old: s.admin, New: to.admin, ConnectOld: s.newClient, ConnectNew: to.newClient, From: to.addrs(), Wait: 2 * time.Minute, Timeout: 10 * time.Second}
+	return &sites.Reversal{Name: "m", Old: s.admin, New: to.admin, ConnectOld: s.newClient, ConnectNew: to.newClient, From: to.addrs(), ActiveClients: true, Wait: 2 * time.Minute, Timeout: 10 * time.Second}
 }
 
 func (s *site) reverse(to *site) *sites.Reversed {

@@ -61,8 +61,8 @@ func TestReversalKeepsTheOriginalsOfAnIncompleteCopy(t *testing.T) {
 				r.ConnectOld = func(ctx context.Context, opts ...kgo.Opt) (*kgo.Client, error) {
 					return a.newClient(ctx, append(opts, kgo.WithHooks(fault))...)
 				}
-				if _, err := r.Run(t.Context()); !strings.Contains(fmt.Sprint(err), "only 1 of 2 records") {
-					t.Fatalf("the reversal ends with %v", err)
+				if out, err := r.Run(t.Context()); !strings.Contains(fmt.Sprint(err), "only 1 of 2 records") {
+					t.Fatalf("the reversal ends with %v: %+v", err, out)
 				}
 				a.awaitValues("t", "first", "second")
 				a.awaitValues(a.reverse(b).Saved[0].As, "first", "first", "second")
