@@ -38,6 +38,8 @@ type MeasuredMove struct {
 	placement.Move
 	Bytes  int64 `json:"bytes"`
 	Copied int64 `json:"copied_bytes"`
+	// Unknown means that no old replica has told its size, or that the broker of a new one has not answered.
+	Unknown bool `json:"-"`
 }
 
 // MeasureMoves asks the brokers for sizes. They only inform, so a broker that does not
@@ -60,7 +62,9 @@ func MeasureMoves(ctx context.Context, cl *kgo.Client, moves []placement.Move, t
 			whole = max(whole, size(move, id))
 		}
 		measured[i].Move = move
+		measured[i].Unknown = !slices.ContainsFunc(move.From, func(id int32) bool { return len(dirs[id]) > 0 })
 		for _, id := range move.Added() {
+			measured[i].Unknown = measured[i].Unknown || len(dirs[id]) == 0
 			measured[i].Bytes += whole
 			measured[i].Copied += min(whole, size(move, id))
 		}

@@ -92,6 +92,19 @@ func DescribeTopics(ctx context.Context, cl *kgo.Client, names []string) ([]Topi
 	return all, nil
 }
 
+// DescribePartitions is DescribeTopics without the configs and what follows from them. It needs only Describe.
+func DescribePartitions(ctx context.Context, cl *kgo.Client, names []string) (all []Topic, _ error) {
+	topics, err := kadm.NewClient(cl).ListTopicsWithInternal(ctx, names...)
+	if err != nil {
+		return nil, err
+	}
+	starts, ends, err := boundsOfLed(ctx, cl, topics)
+	for _, t := range topics.Sorted() {
+		all = append(all, describeTopic(t, starts, ends, nil))
+	}
+	return all, err
+}
+
 // describeMore fetches offsets and configs. A partition without a leader has no
 // offsets, which is not an error here.
 func describeMore(ctx context.Context, cl *kgo.Client, topics kadm.TopicDetails, names []string) (starts, ends listedOffsets, set map[string]map[string]string, err error) {

@@ -8,7 +8,14 @@ import (
 
 // Bucket prints the totals of tiering and backup in one line.
 func Bucket(b *health.Bucket) string {
-	text := fmt.Sprintf("%s on the leaders' disks, %s in the bucket, upload lag %s", Size(b.LocalBytes), Size(b.StoredBytes()), UploadLag(b.BucketUse))
+	stored, lag := Size(b.StoredBytes()), UploadLag(b.BucketUse)
+	if b.Unknown > 0 && b.StoredBytes() == 0 {
+		stored = "an unknown size"
+	}
+	if b.Unknown > 0 && b.LagBytes == 0 {
+		lag = "not known"
+	}
+	text := fmt.Sprintf("%s on the leaders' disks, %s in the bucket, upload lag %s", Size(b.LocalBytes), stored, lag)
 	if b.Unknown > 0 {
 		text += fmt.Sprintf(", unknown for %d of the partitions", b.Unknown)
 	}

@@ -1,0 +1,14 @@
+package display
+
+import (
+	"strings"
+	"testing"
+
+	"ottla/internal/health"
+)
+
+func TestUnknownUseOfTheBucketIsNotZero(t *testing.T) {
+	if text := Bucket(&health.Bucket{BucketUse: health.BucketUse{LocalBytes: 7, Unknown: 1}}); strings.Contains(text, "0 B") {
+		t.Error(text)
+	}
+}
