@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/config"
 	"ottla/internal/fetch"
 	"ottla/internal/health"
 )
@@ -20,12 +21,16 @@ import (
 // broker refuses or cannot give is left out. A sum of lags with such a part is UnknownLag.
 // No lag counts the records below a log start.
 type Summary struct {
-	Brokers, Partitions, UnderReplicated, Offline int
-	Bytes, Lag                                    int64
-	Topics                                        map[string]*TopicSummary
-	Groups                                        map[string]*GroupSummary
-	Bucket                                        *health.Bucket
-	Findings                                      []health.Finding // of the brokers
+	Brokers                              map[int32]*KnownBroker
+	Partitions, UnderReplicated, Offline int
+	Bytes, Lag                           int64
+	Topics                               map[string]*TopicSummary
+	Groups                               map[string]*GroupSummary
+	Bucket                               *health.Bucket
+	Findings                             []health.Finding // of the brokers
+	// LacksSizes means that Bytes lacks some replicas. With LacksGroups, Groups may lack some.
+	// With LacksOffsets, the lags and the groups of any topic may be too low.
+	LacksSizes, LacksGroups, LacksOffsets bool
 }
 
 // TopicSummary is a topic in a Summary. Bytes counts all replicas, Lag all groups.
@@ -34,6 +39,10 @@ type TopicSummary struct {
 	Bytes, Lag       int64
 	Ends             []int64 // by partition; -1: not known
 	starts           []int64
+	// These count partitions. Silent means that the leader does not answer, SilentFollower that another in-sync replica does not.
+	UnderReplicated, Offline, Silent, SilentFollower int
+	// Unsized counts the replicas that Bytes lacks.
+	Unsized int
 }
 
 // GroupSummary is a group in a Summary.
@@ -55,11 +64,17 @@ func Summarize(ctx context.Context, cl *kgo.Client) (*Summary, error) {
 	requests.Go(func() { committed, shares = s.askGroups(ctx, cl) })
 	err := s.askTopics(ctx, cl)
 	requests.Wait()
-	s.addSizes(dirs)
+	withLogs := s.addSizes(dirs)
+	s.LacksGroups = s.LacksGroups || s.mayLackCoordinator(withLogs)
+	s.LacksOffsets = s.LacksGroups
 	s.renewPassedEnds(ctx, cl, committed)
 	for _, shard := range shares {
 		if shard.Err == nil {
 			s.addShareLags(shard.Resp.(*kmsg.DescribeShareGroupOffsetsResponse))
+		} else if req, ok := shard.Req.(*kmsg.DescribeShareGroupOffsetsRequest); ok {
+			for _, g := range req.Groups {
+				s.lackOffsetsOf(g.GroupID)
+			}
 		}
 	}
 	s.addLags(committed)
@@ -73,7 +88,6 @@ func (s *Summary) askTopics(ctx context.Context, cl *kgo.Client) error {
 	if err != nil {
 		return err
 	}
-	s.Brokers = len(metadata.Brokers)
 	led := map[int32][]Partition{}
 	for _, t := range metadata.Topics {
 		if t.Topic != nil && len(t.Partitions) > 0 {
@@ -81,6 +95,7 @@ func (s *Summary) askTopics(ctx context.Context, cl *kgo.Client) error {
 		}
 	}
 	var leaders sync.WaitGroup
+	leaders.Go(func() { s.Brokers = knownBrokers(ctx, cl, metadata) })
 	leaders.Go(func() {
 		answers := statusRequest{}.ask(ctx, cl, BrokerIDs(metadata))
 		sum := answers.Sum()
@@ -90,19 +105,40 @@ func (s *Summary) askTopics(ctx context.Context, cl *kgo.Client) error {
 		leaders.Go(func() { s.askOffsets(ctx, cl.Broker(int(leader)), partitions) })
 	}
 	leaders.Wait()
+	for _, t := range metadata.Topics {
+		for _, p := range t.Partitions {
+			s.countSilent(Deref(t.Topic), p)
+		}
+	}
 	return nil
+}
+
+// countSilent finds what the metadata does not show until a broker is fenced.
+func (s *Summary) countSilent(topic string, p kmsg.MetadataResponseTopicPartition) {
+	silent := func(id int32) bool { return s.Brokers[id] != nil && s.Brokers[id].State != BrokerOnline }
+	switch t := s.Topics[topic]; {
+	case t == nil, p.Leader < 0:
+	case silent(p.Leader):
+		t.Silent++
+	case slices.ContainsFunc(p.ISR, silent):
+		t.SilentFollower++
+	}
 }
 
 // addTopic counts a topic, and adds each partition to the list of its leader.
 func (s *Summary) addTopic(name string, partitions []kmsg.MetadataResponseTopicPartition, led map[int32][]Partition) {
-	s.Topics[name] = &TopicSummary{Replicas: len(partitions[0].Replicas), Ends: slices.Repeat([]int64{-1}, len(partitions)), starts: make([]int64, len(partitions))}
+	t := &TopicSummary{Replicas: len(partitions[0].Replicas), Ends: slices.Repeat([]int64{-1}, len(partitions)), starts: make([]int64, len(partitions))}
+	s.Topics[name] = t
 	s.Partitions += len(partitions)
 	for _, p := range partitions {
+		t.Unsized += len(p.Replicas)
 		if len(p.ISR) < len(p.Replicas) {
 			s.UnderReplicated++
+			t.UnderReplicated++
 		}
 		if p.Leader < 0 {
 			s.Offline++
+			t.Offline++
 			continue
 		}
 		led[p.Leader] = append(led[p.Leader], Partition{Topic: name, Number: p.Partition})
@@ -138,9 +174,12 @@ func (s *Summary) retained(topic string, partition int32, lag int64) int64 {
 func (s *Summary) askGroups(ctx context.Context, cl *kgo.Client) (_ kadm.FetchOffsetsResponses, shares []kgo.ResponseShard) {
 	for _, shard := range cl.RequestSharded(ctx, kmsg.NewPtrListGroupsRequest()) {
 		if shard.Err != nil {
+			s.LacksGroups = true
 			continue
 		}
-		for _, g := range shard.Resp.(*kmsg.ListGroupsResponse).Groups {
+		listed := shard.Resp.(*kmsg.ListGroupsResponse)
+		s.LacksGroups = s.LacksGroups || listed.ErrorCode != 0
+		for _, g := range listed.Groups {
 			s.Groups[g.Group] = &GroupSummary{Type: strings.ToLower(g.GroupType), State: g.GroupState, TopicLags: map[string]int64{}}
 		}
 	}
@@ -163,9 +202,14 @@ func (s *Summary) askGroups(ctx context.Context, cl *kgo.Client) (_ kadm.FetchOf
 func (s *Summary) addShareLags(resp *kmsg.DescribeShareGroupOffsetsResponse) {
 	for _, described := range resp.Groups {
 		g := s.Groups[described.GroupID]
+		if described.ErrorCode != 0 {
+			s.lackOffsetsOf(described.GroupID)
+		}
 		for _, t := range described.Topics {
 			for _, p := range t.Partitions {
-				if g != nil && p.ErrorCode == 0 && (p.Lag >= 0 || p.StartOffset >= 0) {
+				if p.ErrorCode != 0 {
+					s.lackOffsetsOf(described.GroupID)
+				} else if g != nil && (p.Lag >= 0 || p.StartOffset >= 0) {
 					g.TopicLags[t.Topic] = sumOfLags(g.TopicLags[t.Topic], s.retained(t.Topic, p.Partition, max(p.Lag, UnknownLag)))
 				}
 			}
@@ -173,21 +217,53 @@ func (s *Summary) addShareLags(resp *kmsg.DescribeShareGroupOffsetsResponse) {
 	}
 }
 
-func (s *Summary) addSizes(brokers []kgo.ResponseShard) {
+func (s *Summary) lackOffsetsOf(group string) {
+	if g := s.Groups[group]; g != nil {
+		g.Lag, s.LacksOffsets = UnknownLag, true
+	}
+}
+
+// mayLackCoordinator is needed because ListGroups leaves out the groups without a coordinator, and reports no error.
+func (s *Summary) mayLackCoordinator(withLogs map[string]bool) bool {
+	if t := s.Topics[config.OffsetsTopic]; t != nil {
+		return t.Offline > 0
+	}
+	hidden := len(withLogs) == 0 || withLogs[config.OffsetsTopic] // otherwise it does not exist
+	for _, b := range s.Brokers {
+		if hidden && b.State == BrokerOffline {
+			return true
+		}
+	}
+	return false
+}
+
+// addSizes returns the topics of which a broker has told a size, also those that the caller may not describe.
+func (s *Summary) addSizes(brokers []kgo.ResponseShard) map[string]bool {
+	withLogs := map[string]bool{}
 	for _, shard := range brokers {
-		if shard.Err != nil {
+		resp, _ := shard.Resp.(*kmsg.DescribeLogDirsResponse)
+		if shard.Err != nil || len(resp.Dirs) == 0 {
+			s.LacksSizes = true
 			continue
 		}
-		for _, dir := range shard.Resp.(*kmsg.DescribeLogDirsResponse).Dirs {
+		for _, dir := range resp.Dirs {
 			for _, t := range dir.Topics {
+				withLogs[t.Topic] = true
 				topic := cmp.Or(s.Topics[t.Topic], &TopicSummary{})
 				for _, p := range t.Partitions {
 					topic.Bytes += p.Size
 					s.Bytes += p.Size
+					if !p.IsFuture {
+						topic.Unsized--
+					}
 				}
 			}
 		}
 	}
+	for _, t := range s.Topics {
+		s.LacksSizes = s.LacksSizes || t.Unsized > 0
+	}
+	return withLogs
 }
 
 // renewPassedEnds asks again for the ends that a group seems to have passed. Mostly its offset is only newer.
@@ -213,6 +289,9 @@ func (s *Summary) renewPassedEnds(ctx context.Context, cl *kgo.Client, committed
 
 func (s *Summary) addLags(committed kadm.FetchOffsetsResponses) {
 	for name, g := range s.Groups {
+		if committed[name].Err != nil || committed[name].Fetched.Error() != nil {
+			s.lackOffsetsOf(name)
+		}
 		committed[name].Fetched.Each(func(o kadm.OffsetResponse) {
 			if end := s.end(o.Topic, o.Partition); end != nil && o.Err == nil && o.At >= 0 {
 				g.TopicLags[o.Topic] = sumOfLags(g.TopicLags[o.Topic], s.retained(o.Topic, o.Partition, lagBetween(o.At, *end)))
@@ -222,7 +301,7 @@ func (s *Summary) addLags(committed kadm.FetchOffsetsResponses) {
 			t := cmp.Or(s.Topics[topic], &TopicSummary{})
 			t.Groups++
 			t.Lag, g.Lag = sumOfLags(t.Lag, lag), sumOfLags(g.Lag, lag)
+			s.Lag = sumOfLags(s.Lag, lag)
 		}
-		s.Lag = sumOfLags(s.Lag, g.Lag)
 	}
 }

@@ -5,10 +5,14 @@ import "net/url"
 func (v *visit) access() {
 	v.offer("create-acl", "create-user", "set-quota")
 	v.searchBy(rowFilter)
-	v.addPanel("ACLs", hint("acl list"), (*call).showACLs)
-	v.addPanel("What may a user do?", "", (*call).explainAccess)
-	v.addPanel("SCRAM users", hint("user list"), (*call).showUsers)
-	v.addPanel("Quotas", hint("quota list"), (*call).showQuotas)
+	if v.may(describeCluster) {
+		v.addPanel("ACLs", hint("acl list"), (*call).showACLs)
+		v.addPanel("What may a user do?", "", (*call).explainAccess)
+		v.addPanel("SCRAM users", hint("user list"), (*call).showUsers)
+	}
+	if v.may(readClusterConfigs) {
+		v.addPanel("Quotas", hint("quota list"), (*call).showQuotas)
+	}
 }
 
 // edit shows the form of an action on a page of its own. fill gives its values.

@@ -57,15 +57,19 @@ func (c *call) showACLs() error {
 	t := newTableData("PRINCIPAL", "PERMISSION", "OPERATION", "TYPE", "RESOURCE", "HOST", "")
 	for _, b := range bindings {
 		id := aclID(b)
-		if b.Pattern == acl.Prefixed {
-			b.Name += "*"
-		}
-		t.add(textCell(b.Principal), stateCell(b.Permission.String()), textCell(b.Operation.String()), textCell(b.Type.String()), textCell(b.Name), textCell(b.Host),
-			c.controlsCell(link{Text: "Change", URL: Path + "acl?id=" + id}, "delete-acl", url.Values{"name": {visible(b.Principal)}, "id": {id}}))
+		controls := controlsCell(link{Text: "Change", URL: Path + "acl?id=" + id}, "delete-acl", url.Values{"name": {visible(b.Principal)}, "id": {id}})
+		t.add(append(aclCells(b), controls)...)
 	}
 	c.addTable(t)
 	c.panel.Warnings = client.IneffectiveACLs(c.ctx, c.kafka, bindings).Lines()
 	return nil
+}
+
+func aclCells(b acl.Binding) []cell {
+	if b.Pattern == acl.Prefixed {
+		b.Name += "*"
+	}
+	return []cell{textCell(b.Principal), stateCell(b.Permission.String()), textCell(b.Operation.String()), textCell(b.Type.String()), textCell(b.Name), textCell(b.Host)}
 }
 
 func (v *visit) editACL() {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"ottla/internal/acl"
 	"ottla/internal/client"
 )
 
@@ -19,6 +20,7 @@ type action struct {
 	// next is the path of the page to go on with.
 	next   string
 	risk   risk
+	need   need
 	fields []field
 }
 
@@ -45,12 +47,12 @@ var (
 
 // actions lists everything that the console can change.
 var actions = map[string]action{
-	"create-topic": {"Create a topic", (*call).createTopic, "topic create", "topic", guarded, []field{
+	"create-topic": {"Create a topic", (*call).createTopic, "topic create", "topic", guarded, need{{acl.Create, anyTopic}, {acl.Create, theCluster}}, []field{
 		named("Name"), {Name: "partitions", Label: "Partitions", Hint: "default"}, {Name: "replication-factor", Label: "Replicas", Hint: "default"},
 		{Name: "config", Label: "Configs, one a line", Hint: "cleanup.policy=compact", Type: textarea},
 	}},
 	// With this delimiter the command too takes a value of several lines as one record.
-	"produce": {"Produce", (*call).produce, `produce --delimiter=\0`, "topic", harmless, []field{
+	"produce": {"Produce", (*call).produce, `produce --delimiter=\0`, "topic", harmless, need{{acl.Write, theTopic}}, []field{
 		named("Topic"), {Name: "key", Label: "Key", Hint: "null"},
 		{Name: "value", Label: "Value", Type: textarea, Required: true, use: asInput},
 		{Name: "key-schema", Label: "Schema of the key", Hint: "none, latest or an id", use: asSchema},
@@ -58,58 +60,55 @@ var actions = map[string]action{
 		{Name: "partition", Label: "Partition", Hint: "by key"},
 		{Name: "header", Label: "Headers, one a line", Hint: "name=value", Type: textarea},
 	}},
-	"replay": {"Replay", (*call).replay, "copy", "topic", previewed, replayFields},
-	"add-partitions": {"Add partitions", (*call).addPartitions, "topic add-partitions", "topic/partitions", guarded, []field{
+	"replay": {"Replay", (*call).replay, "copy", "topic", previewed, need{{acl.Write, anyTopic}}, replayFields},
+	"add-partitions": {"Add partitions", (*call).addPartitions, "topic add-partitions", "topic/partitions", guarded, need{{acl.Alter, theTopic}}, []field{
 		named("Topic"), {Name: "count", Label: "Partitions", Hint: "12 or +3", Required: true, use: asArgument},
 	}},
 	// A config can delete records: retention.ms=1.
-	"alter-topic": {"Change a config", (*call).alterTopic, "topic config", "topic/config", guarded, []field{
+	"alter-topic": {"Change a config", (*call).alterTopic, "topic config", "topic/config", guarded, configureTopic, []field{
 		named("Topic"), {Name: "set", Label: "Set", Hint: "retention.ms=7 days"}, {Name: "delete", Label: "Reset to its default", Hint: "segment.bytes"},
 	}},
-	"set-config":   {"Change the config", (*call).setConfig, "", "topic/config", guarded, configFields},
-	"reset-config": {"Reset the config", (*call).resetConfig, "", "topic/config", guarded, configFields[:2]},
-	"delete-records": {"Delete records", (*call).deleteRecords, "topic trim", "topic/partitions", previewed, []field{
+	"set-config":   {"Change the config", (*call).setConfig, "", "topic/config", guarded, configureTopic, configFields},
+	"reset-config": {"Reset the config", (*call).resetConfig, "", "topic/config", guarded, configureTopic, configFields[:2]},
+	"delete-records": {"Delete records", (*call).deleteRecords, "topic trim", "topic/partitions", previewed, need{{acl.Delete, theTopic}}, []field{
 		named("Topic"), {Name: "before", Label: "Before", Hint: "42, @-7d, end", Required: true}, partitionsField,
 	}},
-	"delete-topic": {"Delete the topic", (*call).deleteTopic, "topic delete", "topics", guarded, []field{named("Topic")}},
-	"reset-offsets": {"Reset offsets", (*call).resetOffsets, "group reset-offsets", "group", previewed, []field{
+	"delete-topic": {"Delete the topic", (*call).deleteTopic, "topic delete", "topics", guarded, need{{acl.Delete, theTopic}, {acl.Delete, theCluster}}, []field{named("Topic")}},
+	"reset-offsets": {"Reset offsets", (*call).resetOffsets, "group reset-offsets", "group", previewed, need{{acl.Read, theGroup}}, []field{
 		named("Group"), {Name: "topic", Label: "Topic", Hint: "orders or orders:0,3", Required: true},
 		{Name: "goal", Label: "Goal", Choices: []string{"to-earliest", "to-latest", "to-offset", "shift-by", "to-datetime", "by-duration"}, use: asChoice},
 		{Name: "to", Label: "Its value, if it has one", Hint: "42, -100, 2026-01-31, 1h", use: asNothing},
 	}},
-	"redrive":         {"Redrive all", (*call).redriveAll, "group redrive", "group/letters", previewed, redriveFields},
-	"redrive-letters": {"Redrive letters", (*call).redriveChosen, "group redrive", "group/letters", previewed, redriveChosenFields},
-	"delete-group":    {"Delete the group", (*call).deleteGroup, "group delete", "groups", guarded, []field{named("Group")}},
-	"create-schema":   {"Register a schema", withRegistry((*call).createSchema), "schema create", "subject", harmless, schemaFields},
-	"check-schema":    {"Check compatibility", withRegistry((*call).checkSchema), "schema check", "subject", harmless, schemaFields},
-	"set-compatibility": {"Set compatibility", withRegistry((*call).setCompatibility), "schema config", "subject", harmless, []field{
+	"redrive":         {"Redrive all", (*call).redriveAll, "group redrive", "group/letters", previewed, useTransactions, redriveFields},
+	"redrive-letters": {"Redrive letters", (*call).redriveChosen, "group redrive", "group/letters", previewed, useTransactions, redriveChosenFields},
+	"delete-group":    {"Delete the group", (*call).deleteGroup, "group delete", "groups", guarded, need{{acl.Delete, theGroup}}, []field{named("Group")}},
+	"create-schema":   {"Register a schema", withRegistry((*call).createSchema), "schema create", "subject", harmless, need{{acl.Write, theSubject}}, schemaFields},
+	"check-schema":    {"Check compatibility", withRegistry((*call).checkSchema), "schema check", "subject", harmless, need{{acl.Describe, theSubject}}, schemaFields},
+	"set-compatibility": {"Set compatibility", withRegistry((*call).setCompatibility), "schema config", "subject", harmless, manageSubject, []field{
 		named("Subject"),
 		{Name: "compatibility", Label: "Level", Choices: []string{"backward", "backward_transitive", "forward", "forward_transitive", "full", "full_transitive", "none"}},
 	}},
-	"delete-subject":    {"Delete", withRegistry((*call).deleteSubject), "schema delete", "schemas", destructive, []field{named("Subject"), {Name: "version", Label: "Version", Hint: "all"}}},
-	"abort-transaction": {"Abort the transaction", (*call).abortTransaction, "txn abort", "transaction", guarded, []field{named("Transactional id")}},
-	"abort-hanging": {"Abort a hanging transaction", (*call).abortHanging, "txn abort", "transactions", guarded, []field{
+	"delete-subject":    {"Delete", withRegistry((*call).deleteSubject), "schema delete", "schemas", destructive, manageSubject, []field{named("Subject"), {Name: "version", Label: "Version", Hint: "all"}}},
+	"abort-transaction": {"Abort the transaction", (*call).abortTransaction, "txn abort", "transaction", guarded, need{{acl.Write, theTxn}}, []field{named("Transactional id")}},
+	"abort-hanging": {"Abort a hanging transaction", (*call).abortHanging, "txn abort", "transactions", guarded, need{{acl.Alter, theCluster}, {acl.ClusterAction, theCluster}}, []field{
 		{Name: "topic", Label: "Topic", Required: true}, {Name: "partition", Label: "Partition", Required: true},
 		{Name: "first-offset", Label: "First offset", Required: true},
 	}},
-	"create-acl":   {"Create an ACL", (*call).createACL, "", "access", guarded, aclFields},
-	"change-acl":   {"Change the ACL", (*call).changeACL, "", "access", guarded, append(slices.Clone(aclFields), idField)},
-	"delete-acl":   {"Delete the ACL", (*call).deleteACL, "", "access", guarded, []field{{Name: "name", Label: "Principal", Type: hidden, Required: true}, idField}},
-	"create-user":  {"Create a user", (*call).createUser, setUser, "access", harmless, userFields},
-	"set-password": {"Change the password", (*call).setPassword, setUser, "access", destructive, ofRow(userFields)},
-	"delete-user":  {"Delete the user", (*call).deleteUser, "user delete", "access", guarded, ofRow(userFields[:1])},
-	"set-quota":    {"Set a quota", (*call).setQuota, "", "access", harmless, quotaFields},
-	"change-quota": {"Change the quota", (*call).changeQuota, "", "access", harmless, []field{idField, quotaValue}},
-	"delete-quota": {"Delete the quota", (*call).deleteQuota, "", "access", harmless, []field{idField}},
+	"create-acl":   {"Create an ACL", (*call).createACL, "", "access", guarded, alterCluster, aclFields},
+	"change-acl":   {"Change the ACL", (*call).changeACL, "", "access", guarded, alterCluster, append(slices.Clone(aclFields), idField)},
+	"delete-acl":   {"Delete the ACL", (*call).deleteACL, "", "access", guarded, alterCluster, []field{{Name: "name", Label: "Principal", Type: hidden, Required: true}, idField}},
+	"create-user":  {"Create a user", (*call).createUser, setUser, "access", harmless, alterCluster, userFields},
+	"set-password": {"Change the password", (*call).setPassword, setUser, "access", destructive, alterCluster, ofRow(userFields)},
+	"delete-user":  {"Delete the user", (*call).deleteUser, "user delete", "access", guarded, alterCluster, ofRow(userFields[:1])},
+	"set-quota":    {"Set a quota", (*call).setQuota, "", "access", harmless, configureCluster, quotaFields},
+	"change-quota": {"Change the quota", (*call).changeQuota, "", "access", harmless, configureCluster, []field{idField, quotaValue}},
+	"delete-quota": {"Delete the quota", (*call).deleteQuota, "", "access", harmless, configureCluster, []field{idField}},
 }
 
 var errReadOnly = errors.New("this console is read-only")
 
 // offer adds the forms of actions to a page.
 func (v *visit) offer(names ...string) {
-	if v.ReadOnly {
-		return
-	}
 	for _, name := range names {
 		f := actions[name].form(name)
 		if v.name != "" {

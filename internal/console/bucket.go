@@ -8,14 +8,12 @@ import (
 	"ottla/internal/health"
 )
 
-func bucketStats(b *health.Bucket) (stats []stat) {
-	if b.Configured {
-		use := b.BucketUse
-		use.RemoteBytes = b.StoredBytes()
-		remote, _ := remoteCells(use, true)
+// bucketStats takes whether some leaders have not answered.
+func bucketStats(b *health.Bucket, partial bool) (stats []stat) {
+	if partial = partial || b.Unknown > 0; b.Configured {
 		stats = []stat{
-			{"In the bucket", remote.Text, Path + "topics?sort=-REMOTE", false},
-			{"To upload", display.Size(b.LagBytes), Path + "topics?sort=-UPLOAD-LAG", false},
+			{"In the bucket", sizeCell(b.StoredBytes()).atLeastIf(partial).Text, Path + "topics?sort=-REMOTE", false},
+			{"To upload", sizeCell(b.LagBytes).atLeastIf(partial).Text, Path + "topics?sort=-UPLOAD-LAG", false},
 		}
 	}
 	if b.Backup != nil {
@@ -57,7 +55,7 @@ func remoteCells(use health.BucketUse, tiered bool) (remote, lag cell) {
 	case !tiered:
 		return emptyCell, emptyCell
 	case use.Unknown > 0:
-		return textCell("unknown"), textCell("unknown")
+		return unknownCell, unknownCell
 	}
 	return sizeCell(use.RemoteBytes), cell{Text: display.UploadLag(use), value: float64(use.LagBytes)}
 }

@@ -79,7 +79,12 @@ func (c *call) addText(format string, args ...any) {
 	c.panel.Blocks = append(c.panel.Blocks, block{Text: strings.Trim(fmt.Sprintf(format, args...), "\n")})
 }
 
-func (c *call) addTable(d *tableData) { c.panel.Blocks = append(c.panel.Blocks, c.table(d)) }
+// addTable does not say "None." after a failure.
+func (c *call) addTable(d *tableData) {
+	if len(d.rows) > 0 || len(c.failures) == 0 {
+		c.panel.Blocks = append(c.panel.Blocks, c.table(d))
+	}
+}
 
 // addFacts leaves out those without a value.
 func (c *call) addFacts(facts []fact) {

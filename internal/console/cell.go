@@ -26,7 +26,30 @@ type cell struct {
 // choice is a checkbox of the form with this Ref.
 type choice struct{ Form, Name, Value string }
 
-var emptyCell = cell{Text: "-", Class: "faint", value: math.Inf(-1)}
+// An emptyCell says that there is no value. An unknownCell says that there is one, which the cluster has not told.
+var (
+	emptyCell   = cell{Text: "-", Class: "faint", value: math.Inf(-1)}
+	unknownCell = cell{Text: "unknown", value: math.Inf(-1)}
+)
+
+func (c cell) isEmpty() bool {
+	return c.Text == emptyCell.Text && c.Class == emptyCell.Class && c.Form == nil
+}
+
+// atLeastIf marks a sum that lacks some of its parts.
+func (c cell) atLeastIf(partial bool) cell {
+	if partial {
+		c.Text = "at least " + c.Text
+	}
+	return c.unknownIf(partial && c.value <= 0)
+}
+
+func (c cell) unknownIf(unknown bool) cell {
+	if unknown {
+		return unknownCell
+	}
+	return c
+}
 
 func textCell(text string) cell { return styledCell(text, "") }
 
@@ -47,12 +70,11 @@ func linkCell(path, name string) cell {
 }
 
 // controlsCell changes and deletes a row. Its column has no name.
-func (v *visit) controlsCell(change link, deletion string, row url.Values) cell {
-	if v.ReadOnly {
-		return cell{}
-	}
-	return cell{Text: change.Text, URL: change.URL, Button: v.rowForm(deletion, "Delete", row)}
+func controlsCell(change link, deletion string, row url.Values) cell {
+	return cell{Text: change.Text, URL: change.URL, Button: rowForm(deletion, "Delete", row)}
 }
+
+func (c cell) isControl() bool { return c.Button != nil && c.URL != "" }
 
 func numberCell[N int | int16 | int32 | int64](n N) cell {
 	c := cell{Text: count(int64(n)), value: float64(n)}
@@ -77,10 +99,11 @@ func offsetCell(offset int64) cell {
 }
 
 func brokerCell(id int32) cell {
-	c := numberCell(id)
-	if id >= 0 {
-		c.URL = about("broker", c.Text)
+	if id < 0 {
+		return styledCell("none", "state bad")
 	}
+	c := numberCell(id)
+	c.URL = about("broker", c.Text)
 	return c
 }
 
@@ -100,12 +123,7 @@ func ageCell(seconds *float64) cell {
 	return cell{Text: display.Age(seconds), value: *seconds}
 }
 
-func lagCell(lag int64) cell {
-	if lag == client.UnknownLag {
-		return textCell("unknown")
-	}
-	return numberCell(lag)
-}
+func lagCell(lag int64) cell { return numberCell(lag).unknownIf(lag == client.UnknownLag) }
 
 func stateCell(state string) cell { return styledCell(state, "state "+stateClass(state)) }
 
@@ -114,9 +132,9 @@ func stateClass(state string) string {
 	switch strings.ToLower(state) {
 	case "stable", "completecommit", "leader", "follower", "active", "online", "allow", "healthy", "ok":
 		return "good"
-	case "preparingrebalance", "completingrebalance", "assigning", "reconciling", "notready", "ongoing", "preparecommit", "prepareabort", "warning", "behind":
+	case "preparingrebalance", "completingrebalance", "assigning", "reconciling", "notready", "ongoing", "preparecommit", "prepareabort", "under-replicated", "follower silent", "warning", "behind":
 		return "busy"
-	case "dead", "fenced", "offline", "deny", "not healthy", "problem", "down":
+	case "dead", "fenced", "offline", "deny", "not healthy", "problem", "down", "not answering":
 		return "bad"
 	}
 	return ""

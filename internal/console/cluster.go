@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -17,6 +18,9 @@ import (
 func (v *visit) brokers() {
 	v.live()
 	v.addPanel("Brokers", hint("cluster info"), (*call).showBrokers)
+	if !v.may(describeCluster) {
+		return
+	}
 	v.addPanel("Reassignments", hint("cluster reassign"), (*call).showMoves)
 	v.addPanel("Balancing", hint("cluster health"), (*call).showBalance)
 	v.addPanel("Log dirs", hint("cluster log-dirs"), (*call).showLogDirs)
@@ -30,7 +34,26 @@ func (v *visit) broker() {
 	v.addPanel("", hint("config broker --all --doc", v.name), (*call).showBrokerConfigs)
 }
 
+// showBrokers begins with the table, which needs no quorum.
 func (c *call) showBrokers() error {
+	brokers, err := client.ListKnownBrokers(c.ctx, c.kafka)
+	if err != nil {
+		return err
+	}
+	t := newTableData("#BROKER", "STATE", "ADDRESS", "RACK")
+	for _, id := range slices.Sorted(maps.Keys(brokers)) {
+		b, number := brokers[id], numberCell(id)
+		if b.State == client.BrokerOnline { // only the broker itself tells its configs
+			number = brokerCell(id)
+		}
+		t.add(number, stateCell(string(b.State)).unknownIf(b.State == client.BrokerSilent && c.incomplete()),
+			textCell(net.JoinHostPort(b.Host, count(int(b.Port)))).unknownIf(b.Host == ""), textCell(display.Optional(b.Rack)))
+	}
+	c.addTable(t)
+	return c.showClusterFacts()
+}
+
+func (c *call) showClusterFacts() error {
 	info, err := client.DescribeCluster(c.ctx, c.kafka)
 	if err != nil {
 		return err
@@ -39,15 +62,14 @@ func (c *call) showBrokers() error {
 	for _, name := range slices.Sorted(maps.Keys(info.Features)) {
 		features = append(features, fmt.Sprintf("%s=%d", name, info.Features[name]))
 	}
+	controller := brokerCell(info.Controller)
+	if info.Quorum == nil && info.Features["metadata.version"] > 0 { // with KRaft, Metadata names any broker
+		controller = emptyCell
+	}
 	c.addFacts([]fact{
-		{"CLUSTER", textCell(info.ClusterID)}, {"CONTROLLER", brokerCell(info.Controller)}, {"TOPICS", numberCell(info.Topics)},
+		{"CLUSTER", textCell(info.ClusterID)}, {"CONTROLLER", controller}, {"TOPICS", numberCell(info.Topics)},
 		{"PARTITIONS", numberCell(info.Partitions)}, {"FEATURES", styledCell(strings.Join(features, " · "), "faint")},
 	})
-	t := newTableData("#BROKER", "ADDRESS", "RACK")
-	for _, b := range info.Brokers {
-		t.add(brokerCell(b.ID), textCell(net.JoinHostPort(b.Host, count(int(b.Port)))), textCell(display.Optional(b.Rack)))
-	}
-	c.addTable(t)
 	return nil
 }
 
@@ -72,7 +94,8 @@ func (c *call) showMoves() error {
 	for _, m := range client.MeasureMoves(c.ctx, c.kafka, moves, requestTimeout) {
 		progress := numberCell(m.Percent())
 		progress.Text += "%"
-		t.add(linkCell("topic", m.Topic), numberCell(m.Index), idsCell(m.From), idsCell(m.Replicas), sizeCell(m.Copied), sizeCell(m.Bytes), progress)
+		t.add(linkCell("topic", m.Topic), numberCell(m.Index), idsCell(m.From), idsCell(m.Replicas),
+			sizeCell(m.Copied).atLeastIf(m.Unknown), sizeCell(m.Bytes).unknownIf(m.Unknown && m.Bytes == 0), progress.atLeastIf(m.Unknown))
 	}
 	c.addTable(t)
 	return nil
@@ -83,11 +106,15 @@ func (c *call) showLogDirs() error {
 	c.addFailures(failures)
 	t := newTableData("#BROKER", "PATH", "#REPLICAS", "#SIZE", "#DISK-FREE", "#DISK-TOTAL")
 	for _, d := range dirs {
-		t.add(brokerCell(d.Broker), textCell(d.Path), numberCell(d.Replicas), sizeCell(d.Bytes), sizeCell(d.DiskFree), sizeCell(d.DiskTotal))
+		t.add(brokerCell(d.Broker), textCell(d.Path), numberCell(d.Replicas).unknownIf(d.Error != nil), sizeCell(d.Bytes).unknownIf(d.Error != nil),
+			sizeCell(d.DiskFree), sizeCell(d.DiskTotal))
 	}
 	c.addTable(t)
 	return nil
 }
+
+// maxSilence is many times the pause between two fetches of a node that runs.
+const maxSilence = 5 * time.Second
 
 func (c *call) showQuorum() error {
 	q, err := client.DescribeQuorum(c.ctx, c.kafka)
@@ -103,10 +130,16 @@ func (c *call) showQuorum() error {
 		} else if r.ID == q.Leader {
 			role = "leader"
 		}
-		if ago, ok := q.SinceFetch(r); ok {
+		ago, ok := q.SinceFetch(r)
+		if ok {
 			heard = ago.String() + " ago"
 		}
-		t.add(numberCell(r.ID), stateCell(role), numberCell(r.Offset), numberCell(r.Lag), textCell(heard), textCell(r.DirectoryID), textCell(strings.Join(r.Listeners, ",")))
+		state := stateCell(role)
+		if r.ID != q.Leader && (!ok || ago > maxSilence) {
+			state = styledCell(role+", silent", "state bad")
+		}
+		t.add(numberCell(r.ID), state, numberCell(r.Offset).unknownIf(r.Offset < 0), numberCell(r.Lag).unknownIf(r.Offset < 0),
+			textCell(heard), textCell(r.DirectoryID), textCell(strings.Join(r.Listeners, ",")))
 	}
 	c.addTable(t)
 	return nil

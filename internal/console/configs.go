@@ -44,13 +44,13 @@ func (c *call) configRow(config client.Config, ofTopic bool) []cell {
 	}
 	row := url.Values{"name": {c.name}, "config": {config.Name}}
 	if ofTopic && !config.ReadOnly && !config.Sensitive {
-		value.Form = c.editor("set-config", config.Name, client.FormatConfigValue(config.Name, display.Optional(config.Value)), row)
+		value.Form = editor("set-config", config.Name, client.FormatConfigValue(config.Name, display.Optional(config.Value)), row)
 	}
 	switch config.Source {
 	case "default":
 		source.Class = "faint"
 	case "topic":
-		source.Button = c.rowForm("reset-config", "Reset", row)
+		source.Button = rowForm("reset-config", "Reset", row)
 	}
 	if name, fallback, ok := strings.Cut(config.Fallback, "="); ok {
 		doc = "Default: " + name + "=" + client.FormatConfigValue(name, fallback) + ". " + doc

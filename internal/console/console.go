@@ -8,7 +8,8 @@
 // second implementation of every right, and would not work with Apache Kafka.
 //
 // Start reading at pages (pages.go) and actions (actions.go). snapshot.go has the
-// metrics of all topics and groups, message_pages.go the browser of records.
+// metrics of all topics and groups, message_pages.go the browser of records. rights.go
+// and prune.go leave out what a user has no right to use.
 package console
 
 import (
@@ -66,9 +67,11 @@ type User struct {
 	Token string
 }
 
-// Node has what Kafka's protocol cannot ask for. Each method returns an error if
+// Node has what Kafka's protocol cannot ask for. A method returns an error if
 // the user may not see the result.
 type Node interface {
+	// May tells whether the user has a right, without an entry in the audit log.
+	May(User, acl.Operation, Resource) bool
 	// History returns the node's load in the last hour, oldest first.
 	History(User) ([]Sample, error)
 	// Clients returns the open connections.
@@ -175,6 +178,8 @@ type visit struct {
 	// name is the topic, group, broker or subject that the request is about.
 	name string
 	page page
+	// operations has the answers of operationsOn.
+	operations map[Resource]acl.Operations
 	// eventMu guards w after startEvents.
 	eventMu sync.Mutex
 }
@@ -199,7 +204,7 @@ func (c *console) visit(serve func(*visit)) http.Handler {
 func (v *visit) show(section string, fill func(*visit)) {
 	ctx, cancel := context.WithTimeout(v.ctx, pageTimeout)
 	defer cancel()
-	v.ctx = ctx
+	v.ctx, v.operations = ctx, map[Resource]acl.Operations{}
 	v.page = page{Title: section, Sections: sections(section), Principal: v.shownAs, RenewIn: v.renewIn, ReadOnly: v.ReadOnly, status: http.StatusOK}
 	began := time.Now()
 	if v.Incomplete != nil {
@@ -207,10 +212,18 @@ func (v *visit) show(section string, fill func(*visit)) {
 			v.add("", err)
 		}
 	}
-	fill(v)
+	if n := needOf(v.r.URL.Path); n.named() || v.may(n) { // the cluster refuses a topic or a group itself, and audits that
+		fill(v)
+	} else {
+		v.sayMissing("This page", n)
+	}
+	v.prune()
 	v.page.Pause = pauseAfter(time.Since(began)-v.page.waited, minPause)
 	v.page.send(v.w, v.r)
 }
+
+// incomplete reports whether this console cannot ask some brokers, although they may run.
+func (c *console) incomplete() bool { return c.Incomplete != nil && c.Incomplete() != nil }
 
 // pauseAfter returns how long to wait before work is repeated: a hundred times what it
 // took. So a viewer takes about 1 % of a processor, also in a large cluster.

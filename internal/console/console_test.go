@@ -135,7 +135,7 @@ func TestRatesAndLagHistory(t *testing.T) {
 	first, second := take(10, 5, 100, -1), take(15, 8, 150, 9000, 7)
 	first.follow(nil)
 	second.follow(first)
-	if rate, lags := second.rates["t"], second.groupLags["g"]; rate != 10 || !slices.Equal(lags, []lagPoint{{10, 5}, {15, 8}}) {
+	if rate, lags := second.rates["t"], second.groupLags["g"]; rate.Text != "at least 10" || !slices.Equal(lags, []lagPoint{{10, 5}, {15, 8}}) {
 		t.Errorf("rate %v, lags %v", rate, lags)
 	}
 }
@@ -163,6 +163,9 @@ func TestThroughputHasTheUnitsOfAllSizes(t *testing.T) {
 	plots := v.loadPlots()
 	if p := plots[0]; p.Latest != "in 1.5 MiB · out 1000 B" || !strings.Contains(p.Data, `"unit":"bytes"`) {
 		t.Errorf("throughput: %+v", p)
+	}
+	if p := plots[2]; !strings.Contains(p.Data, "[null],[null]") {
+		t.Errorf("a latency without a request: %+v", p)
 	}
 	if p := plots[1]; p.Latest != "in 2K" {
 		t.Errorf("records: %+v", p)

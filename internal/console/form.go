@@ -57,11 +57,8 @@ func (f *form) with(values url.Values) *form {
 	return f
 }
 
-// rowForm is a button that runs an action on a row of a table; nil in a read-only console.
-func (v *visit) rowForm(action, button string, row url.Values) *form {
-	if v.ReadOnly {
-		return nil
-	}
+// rowForm is a button that runs an action on a row of a table.
+func rowForm(action, button string, row url.Values) *form {
 	f := &form{URL: Path + "do/" + action, Method: http.MethodPost, Button: button}
 	for _, name := range slices.Sorted(maps.Keys(row)) {
 		f.Fields = append(f.Fields, field{Name: name, Type: hidden, Value: row.Get(name)})
@@ -70,11 +67,9 @@ func (v *visit) rowForm(action, button string, row url.Values) *form {
 }
 
 // editor is a rowForm that changes a value in place.
-func (v *visit) editor(action, label, value string, row url.Values) *form {
-	f := v.rowForm(action, "Save", row)
-	if f != nil {
-		f.Fields = append(f.Fields, field{Name: "shown", Type: hidden, Value: value}, field{Name: "value", Label: label, Value: value})
-	}
+func editor(action, label, value string, row url.Values) *form {
+	f := rowForm(action, "Save", row)
+	f.Fields = append(f.Fields, field{Name: "shown", Type: hidden, Value: value}, field{Name: "value", Label: label, Value: value})
 	return f
 }
 

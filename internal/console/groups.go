@@ -19,7 +19,7 @@ func groupTable(s *snapshot, lagOf func(*client.GroupSummary) (int64, bool)) *ta
 		g := s.Groups[name]
 		if lag, listed := lagOf(g); listed {
 			shown := emptyCell
-			if len(g.TopicLags) > 0 {
+			if len(g.TopicLags) > 0 || lag == client.UnknownLag {
 				shown = lagCell(lag)
 			}
 			table.add(linkCell("group", name), textCell(g.Type), stateCell(g.State), shown)
@@ -28,10 +28,17 @@ func groupTable(s *snapshot, lagOf func(*client.GroupSummary) (int64, bool)) *ta
 	return table
 }
 
+func missingGroups(possible bool) []string {
+	if !possible {
+		return nil
+	}
+	return []string{"This list may lack some groups, because a broker is down or has not told of them."}
+}
+
 func (v *visit) groups() {
 	v.searchBy(rowFilter)
 	v.withSnapshot(func(s *snapshot) {
-		v.add("", nil, v.table(groupTable(s, func(g *client.GroupSummary) (int64, bool) { return g.Lag, true })))
+		v.add("", nil, v.table(groupTable(s, func(g *client.GroupSummary) (int64, bool) { return g.Lag, true }))).Warnings = missingGroups(s.LacksGroups)
 	})
 }
 
@@ -40,7 +47,7 @@ func (v *visit) group() {
 	v.offer("reset-offsets", "delete-group")
 	v.withSnapshot(func(s *snapshot) {
 		if g := s.Groups[v.name]; g != nil && len(g.TopicLags) > 0 {
-			v.add("", nil).Plots = []plot{lagPlot(s.groupLags[v.name])}
+			v.add("", nil).Plots = []plot{lagPlot(s.groupLags[v.name], lagCell(g.Lag))}
 		}
 	})
 	v.addPanel("Lag", hint("group lag", v.name), (*call).showLag)
@@ -56,11 +63,11 @@ func (c *call) showLag() error {
 	if g.Type == client.ShareGroup {
 		c.shareTabs()
 	}
-	age := ageCell(&g.LagSeconds)
-	if g.BeyondEnd > 0 || g.UnknownAge > 0 {
-		age = ageCell(nil)
+	total, age := lagCell(g.RetainedLag).atLeastIf(g.Unknown > 0), ageCell(&g.LagSeconds).atLeastIf(g.Unknown+g.BeyondEnd+g.UnknownAge > 0)
+	if g.Uncommitted == len(g.Partitions) {
+		total, age = emptyCell, emptyCell
 	}
-	c.addFacts([]fact{{"TYPE", textCell(g.Type)}, {"STATE", stateCell(g.State)}, {"LAG", lagCell(g.RetainedLag)}, {"AGE", age}})
+	c.addFacts([]fact{{"TYPE", textCell(g.Type)}, {"STATE", stateCell(g.State)}, {"LAG", total}, {"AGE", age}})
 	if g.BeyondEnd > 0 {
 		c.addText("partitions with an offset beyond the end: %d (the group would skip their next records; reset its offsets)", g.BeyondEnd)
 	}
@@ -79,13 +86,13 @@ func (c *call) showLag() error {
 	}
 	t := newTableData("TOPIC", "#PARTITION", "#COMMITTED", "#END", "#LAG", "#AGE", "MEMBER", "CLIENT", "HOST")
 	for _, p := range g.Partitions {
-		committed, lag := optionalCell(p.Committed), optionalCell(p.RetainedLag)
+		committed, lag := optionalCell(p.Committed), optionalCell(p.RetainedLag).unknownIf(p.Committed != nil && p.RetainedLag == nil)
 		if p.RetainedLag != nil && *p.RetainedLag > 0 { // to the record at which the group stands
 			lag.URL = (&message{topic: p.Topic, Partition: p.Partition}).recordURL("topic", count(*p.Committed))
 			committed.URL = lag.URL
 		}
-		t.add(linkCell("topic", p.Topic), numberCell(p.Partition), committed, optionalCell(p.End), lag,
-			ageCell(p.LagSeconds), textCell(p.Member), textCell(p.ClientID), textCell(p.Host))
+		t.add(linkCell("topic", p.Topic), numberCell(p.Partition), committed, optionalCell(p.End).unknownIf(p.End == nil), lag,
+			ageCell(p.LagSeconds).unknownIf(p.Committed != nil && p.LagSeconds == nil), textCell(p.Member), textCell(p.ClientID), textCell(p.Host))
 	}
 	c.addTable(t)
 	return nil

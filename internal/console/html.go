@@ -48,7 +48,9 @@ func (p *page) menu() g.Node {
 		h.A(h.Class("brand"), h.Href(Path), h.Img(h.Src(staticURL("icon.svg")), h.Alt("")), g.Text("Ottla")),
 		h.Nav(h.Aria("label", "Sections"), g.Map(p.Sections, link.html)),
 		g.If(p.ReadOnly, tag("read-only")),
-		g.If(p.Principal != "", h.Form(h.Method("post"), h.Action(Path+"logout"), shown(p.Principal), h.Button(h.Class("plain"), g.Text("Log out")))),
+		g.If(p.Principal != "", h.Form(h.Method("post"), h.Action(Path+"logout"),
+			h.A(h.Href(rightsLink.URL), h.Title(visible(p.Principal)), shown(p.Principal)), h.Button(h.Class("plain"), g.Text("Log out")),
+		)),
 	)
 }
 
@@ -75,7 +77,7 @@ func (p *panel) html() g.Node {
 	return g.Group{
 		g.If(p.Stats != nil, h.Div(h.Class("stats"), g.Map(p.Stats, stat.html))),
 		g.If(p.Plots != nil, h.Div(h.Class("plots"), g.Map(p.Plots, plot.html))),
-		g.If(p.Error+p.Command != "" || p.Blocks != nil || p.Messages != nil || p.Form != nil, h.Section(
+		g.If(p.Error+p.Command != "" || p.Warnings != nil || p.Blocks != nil || p.Messages != nil || p.Form != nil, h.Section(
 			g.If(p.Title != "", h.H2(shown(p.Title))),
 			g.If(p.Error != "", h.P(h.Class("error"), h.Role("alert"), shown(p.Error))),
 			g.Map(p.Warnings, func(text string) g.Node { return h.P(h.Class("warning"), h.Role("alert"), shown(text)) }),
@@ -134,7 +136,7 @@ func (t *table) row(row []cell) g.Node {
 		if c.Form != nil {
 			content = c.Form.html()
 		}
-		named := t.stacks() && (c.Text != emptyCell.Text || c.Class != emptyCell.Class)
+		named := t.stacks() && !c.isEmpty()
 		cells[i] = h.Td(classIf(c.Numeric, "number"), g.If(named, h.Data("name", t.Names[i])), content, g.If(c.Number != "", h.Small(shown(c.Number))), c.Button.html())
 	}
 	return h.Tr(cells)
@@ -146,7 +148,7 @@ func (c cell) content() g.Node {
 	case c.Choice != nil:
 		return h.Input(h.Type("checkbox"), g.Attr("form", c.Choice.Form), h.Name(c.Choice.Name), h.Value(c.Choice.Value), h.Aria("label", c.Choice.Name+" "+c.Choice.Value))
 	case c.URL != "":
-		return h.A(h.Href(c.URL), shown(c.Text))
+		return h.A(h.Href(c.URL), classIf(c.Class != "", c.Class), shown(c.Text))
 	case c.Class != "":
 		return h.Span(h.Class(c.Class), shown(c.Text))
 	}

@@ -72,7 +72,7 @@ func (c *call) showLetters() error {
 		var state cell
 		if letters.Done(id) {
 			state = styledCell("done", "state good")
-		} else if !c.ReadOnly {
+		} else {
 			state.Choice, waiting = &choice{Form: chosenForm, Name: "letter", Value: id.String()}, true
 		}
 		t.add(append([]cell{state}, letterCells(id, m)...)...)

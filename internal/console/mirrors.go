@@ -6,7 +6,6 @@ import (
 	"slices"
 	"strings"
 
-	"ottla/internal/client"
 	"ottla/internal/client/display"
 	"ottla/internal/client/sites"
 	"ottla/internal/config"
@@ -110,14 +109,8 @@ func mirrorLagCells(topics ...mirror.Topic) (records, seconds cell) {
 	}
 	lag, age := (&mirror.Topic{Partitions: partitions}).Lag()
 	records, seconds = numberCell(lag), cell{Text: fmt.Sprintf("%.1f", age), value: age}
-	if slices.ContainsFunc(partitions, func(p mirror.Partition) bool { return !p.Matches }) {
-		if records.Text = "at least " + records.Text; lag == 0 {
-			records = lagCell(client.UnknownLag)
-		}
-	}
-	if slices.ContainsFunc(partitions, func(p mirror.Partition) bool { return p.Leader < 0 }) {
-		seconds = lagCell(client.UnknownLag)
-	}
+	records = records.atLeastIf(slices.ContainsFunc(partitions, func(p mirror.Partition) bool { return !p.Matches }))
+	seconds = seconds.unknownIf(slices.ContainsFunc(partitions, func(p mirror.Partition) bool { return p.Leader < 0 }))
 	return records, seconds
 }
 

@@ -22,6 +22,8 @@ func (v *visit) node() {
 		return slices.CompareFunc(x, y, func(a, b cell) int { return strings.Compare(a.Text, b.Text) })
 	})
 	v.add("Connections", err, v.table(t))
-	log, err := v.Node.Log(v.user)
-	v.add("Log", err, block{Text: log}).Syntax = "log"
+	if v.may(alterCluster) {
+		log, err := v.Node.Log(v.user)
+		v.add("Log", err, block{Text: log}).Syntax = "log"
+	}
 }

@@ -2,34 +2,68 @@ package console
 
 import (
 	"errors"
+	"math"
 	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/internal/client"
-	"ottla/internal/client/display"
 	"ottla/internal/health"
 )
 
+const onlyVisible = "These figures count only the topics and groups that you may see."
+
 func (v *visit) overview() {
-	v.addPanel("", hint("cluster health"), (*call).showHealth)
+	v.warnOfUnknownGroups()
+	operator := v.may(describeCluster)
+	if operator {
+		v.addPanel("", hint("cluster health"), (*call).showHealth)
+	}
 	v.withSnapshot(func(s *snapshot) {
 		p := v.add("", nil)
-		p.Stats = []stat{
-			{"Brokers", count(s.Brokers), Path + "cluster", false},
-			{"Topics", count(len(s.Topics)), Path + "topics", false},
-			{"Partitions", count(s.Partitions), Path + "topics?sort=-PARTITIONS", false},
-			{"Under-replicated", count(s.UnderReplicated), Path + "cluster", s.UnderReplicated > 0},
-			{"Without a leader", count(s.Offline), Path + "cluster", s.Offline > 0},
-			{"On disk", display.Size(s.Bytes), Path + "topics?sort=-SIZE", false},
-			{"Groups", count(len(s.Groups)), Path + "groups", false},
-			{"Records of lag", lagCell(s.Lag).Text, Path + "groups?sort=-LAG", false},
+		p.Stats = v.stats(s)
+		if operator {
+			p.Plots = v.loadPlots()
 		}
-		p.Stats = append(p.Stats, bucketStats(s.Bucket)...)
-		p.Plots = append(v.loadPlots(), lagPlot(s.lags))
+		if len(s.Groups) > 0 {
+			p.Plots = append(p.Plots, lagPlot(s.lags, lagCell(s.Lag).atLeastIf(s.LacksOffsets)))
+		}
 	})
-	v.addPanel("Metadata quorum", hint("quorum describe"), (*call).showQuorum)
+	if operator {
+		v.addPanel("Metadata quorum", hint("quorum describe"), (*call).showQuorum)
+	} else {
+		v.add("", nil, block{Text: onlyVisible}).Links = []link{rightsLink}
+	}
+}
+
+func (v *visit) stats(s *snapshot) []stat {
+	online, stale := 0, false
+	for _, b := range s.Brokers {
+		if b.State == client.BrokerOnline {
+			online++
+		}
+		stale = stale || b.State == client.BrokerSilent // the metadata does not show its failure yet
+	}
+	brokers := stat{"Brokers", count(online), Path + "cluster", online < len(s.Brokers)}
+	if brokers.Alarm {
+		brokers.Value += " of " + count(len(s.Brokers))
+	}
+	stats := []stat{
+		brokers,
+		{"Topics", count(len(s.Topics)), Path + "topics", false},
+		{"Partitions", count(s.Partitions), Path + "topics?sort=-PARTITIONS", false},
+		{"Under-replicated", numberCell(s.UnderReplicated).atLeastIf(stale).Text, Path + "topics?state=" + underReplicated, s.UnderReplicated > 0},
+		{"Without a leader", numberCell(s.Offline).atLeastIf(stale).Text, Path + "topics?state=" + offline, s.Offline > 0},
+	}
+	if v.may(describeCluster) {
+		stats = append(stats, stat{"On disk", sizeCell(s.Bytes).atLeastIf(s.LacksSizes).Text, Path + "topics?sort=-SIZE", false})
+	}
+	stats = append(stats,
+		stat{"Groups", numberCell(len(s.Groups)).atLeastIf(s.LacksGroups).Text, Path + "groups", false},
+		stat{"Records of lag", lagCell(s.Lag).atLeastIf(s.LacksOffsets).Text, Path + "groups?sort=-LAG", false},
+	)
+	return append(stats, bucketStats(s.Bucket, stale || s.Offline > 0)...)
 }
 
 func (c *call) showHealth() error {
@@ -42,7 +76,7 @@ func (c *call) showHealth() error {
 	switch {
 	case denied:
 		say("Unknown", "To see the health you need Describe and DescribeConfigs on the cluster, and DescribeConfigs on your topics.")
-	case (err != nil || onlyUnanswered(report.Problems)) && c.Incomplete != nil && c.Incomplete() != nil:
+	case (err != nil || onlyUnanswered(report.Problems)) && c.incomplete():
 		say("Unknown", "This console cannot ask all brokers. The command below can.")
 	case err != nil:
 		report = health.Unknown(err)
@@ -96,10 +130,18 @@ func (v *visit) loadPlots() []plot {
 			return s.At, []float64{s.RecordsIn}
 		}),
 		newPlot("Produce latency of this node, ms", plainUnit, []string{"p50", "p99"}, history, func(s Sample) (time.Time, []float64) {
-			return s.At, []float64{s.ProduceP50.Seconds() * 1e3, s.ProduceP99.Seconds() * 1e3}
+			return s.At, []float64{latencyMs(s.ProduceP50), latencyMs(s.ProduceP99)}
 		}),
 		newPlot("Flush latency of this node, ms", plainUnit, []string{"p50", "p99"}, history, func(s Sample) (time.Time, []float64) {
-			return s.At, []float64{s.FlushP50.Seconds() * 1e3, s.FlushP99.Seconds() * 1e3}
+			return s.At, []float64{latencyMs(s.FlushP50), latencyMs(s.FlushP99)}
 		}),
 	}
+}
+
+// latencyMs is NaN for a sample in which nothing was measured.
+func latencyMs(d time.Duration) float64 {
+	if d == 0 {
+		return math.NaN()
+	}
+	return d.Seconds() * 1e3
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"math"
 	"net/http"
 	"net/url"
 	"strconv"
@@ -174,21 +175,25 @@ func (u unit) format(x float64) string {
 }
 
 // newPlot draws one line for each name. read returns the time of a point and its
-// value on each line.
+// value on each line. NaN leaves a gap.
 func newPlot[T any](title string, u unit, names []string, points []T, read func(T) (time.Time, []float64)) plot {
-	columns := make([][]float64, 1+len(names))
+	columns := make([][]any, 1+len(names))
 	var latest []string
 	for _, point := range points {
 		at, values := read(point)
 		columns[0] = append(columns[0], float64(at.Unix()))
 		latest = latest[:0]
 		for i, value := range values {
+			if math.IsNaN(value) {
+				columns[1+i] = append(columns[1+i], nil)
+				continue
+			}
 			columns[1+i] = append(columns[1+i], value)
 			latest = append(latest, names[i]+" "+u.format(value))
 		}
 	}
 	data, _ := json.Marshal(map[string]any{"names": names, "unit": u, "columns": columns}) // the numbers are finite
-	return plot{title, cmp.Or(strings.Join(latest, " · "), "no data yet"), string(data)}
+	return plot{title, cmp.Or(strings.Join(latest, " · "), "no recent data"), string(data)}
 }
 
 // brief writes a large number with a metric prefix, as the axes of a plot do.

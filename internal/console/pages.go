@@ -2,37 +2,42 @@ package console
 
 import (
 	"net/http"
+	"slices"
 	"strconv"
 	"strings"
+
+	"ottla/internal/acl"
 )
 
 // pages lists all pages. The first one of each section is in the menu.
 var pages = []struct {
 	path, section string
 	fill          func(*visit)
+	need          need
 }{
-	{"{$}", "Overview", (*visit).overview},
-	{"topics", "Topics", (*visit).topics},
-	{"topic", "Topics", (*visit).topicMessages},
-	{"topic/key", "Topics", (*visit).topicKey},
-	{"topic/partitions", "Topics", (*visit).topicPartitions},
-	{"topic/config", "Topics", (*visit).topicConfig},
-	{"topic/clients", "Topics", (*visit).topicClients},
-	{"groups", "Groups", (*visit).groups},
-	{"group", "Groups", (*visit).group},
-	{"group/letters", "Groups", (*visit).groupLetters},
-	{"schemas", "Schemas", (*visit).schemas},
-	{"subject", "Schemas", (*visit).subject},
-	{"transactions", "Transactions", (*visit).transactions},
-	{"transaction", "Transactions", (*visit).transaction},
-	{"cluster", "Cluster", (*visit).brokers},
-	{"broker", "Cluster", (*visit).broker},
-	{"access", "Access", (*visit).access},
-	{"acl", "Access", (*visit).editACL},
-	{"user", "Access", (*visit).editUser},
-	{"node", "Node", (*visit).node},
-	{"mirrors", "Mirrors", (*visit).mirrors},
-	{"mirror", "Mirrors", (*visit).mirror},
+	{"{$}", "Overview", (*visit).overview, nil},
+	{"topics", "Topics", (*visit).topics, nil},
+	{"topic", "Topics", (*visit).topicMessages, nil},
+	{"topic/key", "Topics", (*visit).topicKey, readTopic},
+	{"topic/partitions", "Topics", (*visit).topicPartitions, nil},
+	{"topic/config", "Topics", (*visit).topicConfig, readTopicConfigs},
+	{"topic/clients", "Topics", (*visit).topicClients, nil},
+	{"groups", "Groups", (*visit).groups, need{{acl.Describe, anyGroup}, {acl.Describe, theCluster}}},
+	{"group", "Groups", (*visit).group, nil},
+	{"group/letters", "Groups", (*visit).groupLetters, need{{acl.DescribeConfigs, theGroup}}},
+	{"schemas", "Schemas", (*visit).schemas, need{{acl.Describe, anyTopic}}},
+	{"subject", "Schemas", (*visit).subject, nil},
+	{"transactions", "Transactions", (*visit).transactions, need{{acl.Describe, anyTxn}, {acl.Describe, theCluster}}},
+	{"transaction", "Transactions", (*visit).transaction, nil},
+	{"cluster", "Cluster", (*visit).brokers, nil},
+	{"broker", "Cluster", (*visit).broker, readClusterConfigs},
+	{"access", "Access", (*visit).access, slices.Concat(describeCluster, readClusterConfigs)},
+	{"acl", "Access", (*visit).editACL, alterCluster},
+	{"user", "Access", (*visit).editUser, alterCluster},
+	{"node", "Node", (*visit).node, describeCluster},
+	{"mirrors", "Mirrors", (*visit).mirrors, describeCluster},
+	{"mirror", "Mirrors", (*visit).mirror, describeCluster},
+	{"me", "Your rights", (*visit).me, nil},
 }
 
 // sections returns the menu.

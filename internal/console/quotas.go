@@ -51,8 +51,8 @@ func (c *call) showQuotas() error {
 	for _, q := range quotas {
 		name, row := q.Quota.Quota, url.Values{"id": {quotaID(q)}}
 		value := cell{Text: client.FormatQuota(name, q.Value), value: q.Value}
-		value.Form = c.editor("change-quota", name, value.Text, row)
-		t.add(textCell(name), textCell(q.User), textCell(q.ClientID), textCell(q.IP), value, c.controlsCell(link{}, "delete-quota", row))
+		value.Form = editor("change-quota", name, value.Text, row)
+		t.add(textCell(name), textCell(q.User), textCell(q.ClientID), textCell(q.IP), value, controlsCell(link{}, "delete-quota", row))
 	}
 	c.addTable(t)
 	return nil

@@ -16,9 +16,9 @@ import (
 // snapshot before. It does not change once it is taken.
 type snapshot struct {
 	*client.Summary
-	at, until time.Time          // it is shown again until then
-	rates     map[string]float64 // records per second, of the topics in both snapshots
-	lags      []lagPoint         // of all groups
+	at, until time.Time       // it is shown again until then
+	rates     map[string]cell // records per second, of the topics in both snapshots
+	lags      []lagPoint      // of all groups
 	groupLags map[string][]lagPoint
 }
 
@@ -60,6 +60,9 @@ func (v *visit) snapshot() (*snapshot, error) {
 	if s.Summary, err = client.Summarize(v.ctx, cl); err != nil {
 		return nil, err
 	}
+	if v.incomplete() {
+		s.trustMetadata()
+	}
 	s.until = s.at.Add(pauseAfter(time.Since(s.at), snapshotLife))
 	s.follow(last)
 	v.snapshots.put(v.user, s)
@@ -100,10 +103,22 @@ func (all *snapshots) invalidate() {
 	all.change = time.Now()
 }
 
+// trustMetadata is for a console that cannot ask all brokers. Their silence is no outage.
+func (s *snapshot) trustMetadata() {
+	for _, b := range s.Brokers {
+		if b.State == client.BrokerSilent {
+			b.State = client.BrokerOnline
+		}
+	}
+	for _, t := range s.Topics {
+		t.Silent, t.SilentFollower = 0, 0
+	}
+}
+
 // follow computes what needs two snapshots. last is nil for the first.
 func (s *snapshot) follow(last *snapshot) {
 	last = cmp.Or(last, &snapshot{Summary: &client.Summary{}})
-	s.rates, s.groupLags = map[string]float64{}, map[string][]lagPoint{}
+	s.rates, s.groupLags = map[string]cell{}, map[string][]lagPoint{}
 	for name, t := range s.Topics {
 		before := last.Topics[name]
 		if before == nil || !s.at.After(last.at) {
@@ -115,9 +130,12 @@ func (s *snapshot) follow(last *snapshot) {
 				records += max(0, t.Ends[i]-before.Ends[i])
 			}
 		}
-		s.rates[name] = float64(records) / s.at.Sub(last.at).Seconds()
+		rate := float64(records) / s.at.Sub(last.at).Seconds()
+		s.rates[name] = cell{Text: decimal(rate), value: rate}.atLeastIf(slices.Contains(t.Ends, -1) || slices.Contains(before.Ends, -1))
 	}
-	s.lags = s.extend(last.lags, s.Lag, historyPoints)
+	if s.lags = last.lags; s.Lag > 0 || !s.LacksOffsets {
+		s.lags = s.extend(last.lags, s.Lag, historyPoints)
+	}
 	for name, g := range s.Groups {
 		s.groupLags[name] = s.extend(last.groupLags[name], g.Lag, min(historyPoints, maxLagPoints/len(s.Groups)))
 	}
@@ -132,8 +150,11 @@ func (s *snapshot) extend(history []lagPoint, lag int64, keep int) []lagPoint {
 	return slices.Concat(history[max(0, len(history)-keep):], []lagPoint{{s.at.Unix(), lag}})
 }
 
-func lagPlot(history []lagPoint) plot {
-	return newPlot("Lag, records", plainUnit, []string{"lag"}, history, func(p lagPoint) (time.Time, []float64) {
+// lagPlot takes the present lag too, because the history lacks an unknown one.
+func lagPlot(history []lagPoint, now cell) plot {
+	drawn := newPlot("Lag, records", plainUnit, []string{"lag"}, history, func(p lagPoint) (time.Time, []float64) {
 		return time.Unix(p.unix, 0), []float64{float64(p.lag)}
 	})
+	drawn.Latest = "lag " + now.Text
+	return drawn
 }

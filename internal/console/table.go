@@ -35,6 +35,19 @@ func (d *tableData) add(row ...cell) {
 	d.rows = append(d.rows, row)
 }
 
+// dropEmptyColumns looks at all rows, so that a table keeps its columns from page to page.
+func (d *tableData) dropEmptyColumns() {
+	for i := len(d.heads) - 1; i > 0; i-- {
+		if slices.ContainsFunc(d.rows, func(row []cell) bool { return !row[i].isEmpty() }) {
+			continue
+		}
+		d.heads, d.numeric = slices.Delete(d.heads, i, i+1), slices.Delete(d.numeric, i, i+1)
+		for j, row := range d.rows {
+			d.rows[j] = slices.Delete(row, i, i+1)
+		}
+	}
+}
+
 // table is the part of a tableData that the parameters q, sort and from
 // select.
 type table struct {
@@ -54,6 +67,9 @@ const (
 )
 
 func (v *visit) table(d *tableData) block {
+	if v.r.Method == http.MethodGet { // in the preview of an action, an empty column is news
+		d.dropEmptyColumns()
+	}
 	order := v.r.Form.Get("sort")
 	t := &table{Names: d.heads}
 	for i, name := range d.heads {
@@ -114,8 +130,7 @@ func (d *tableData) selected(text, order string) [][]cell {
 	text = strings.ToLower(text)
 	rows := slices.DeleteFunc(slices.Clone(d.rows), func(row []cell) bool {
 		return !slices.ContainsFunc(row, func(c cell) bool {
-			isControl := c.Button != nil && c.URL != ""
-			return !isControl && strings.Contains(strings.ToLower(c.Text), text) || strings.Contains(c.Number, text)
+			return !c.isControl() && strings.Contains(strings.ToLower(c.Text), text) || strings.Contains(c.Number, text)
 		})
 	})
 	name, descending := strings.CutPrefix(order, "-")

@@ -25,8 +25,7 @@ func (v *visit) topicSummary() (facts []fact, mirrored bool) {
 	if err != nil {
 		return nil, false
 	}
-	unknown := styledCell("unknown", "faint")
-	records, size, policy := unknown, unknown, unknown
+	records, size, policy := unknownCell, unknownCell, unknownCell
 	if t.Offsets == 0 {
 		records = textCell("none")
 	} else if t.Offsets > 0 {

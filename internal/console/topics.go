@@ -2,47 +2,12 @@ package console
 
 import (
 	"cmp"
-	"maps"
-	"slices"
 	"strings"
 
+	"ottla/internal/acl"
 	"ottla/internal/client"
 	"ottla/internal/client/display"
 )
-
-func (v *visit) topics() {
-	v.offer("create-topic")
-	v.searchBy(rowFilter)
-	v.withSnapshot(func(s *snapshot) {
-		columns := []string{"TOPIC", "#PARTITIONS", "#REPLICAS", "#SIZE", "#RECORDS/S", "#GROUPS", "#LAG"}
-		if s.Bucket.Configured {
-			columns = append(columns, "#REMOTE", "#UPLOAD-LAG")
-		}
-		table := newTableData(columns...)
-		for _, name := range slices.SortedFunc(maps.Keys(s.Topics), internalLast) {
-			t, rate := s.Topics[name], emptyCell
-			if r, known := s.rates[name]; known {
-				rate = cell{Text: decimal(r), value: r}
-			}
-			use, tiered := s.Bucket.Topics[name]
-			remote, lag := remoteCells(use, tiered)
-			row := []cell{linkCell("topic", name), numberCell(len(t.Ends)), numberCell(t.Replicas), sizeCell(t.Bytes), rate, numberCell(t.Groups), lagCell(t.Lag), remote, lag}
-			table.add(row[:len(columns)]...)
-		}
-		v.add("", nil, v.table(table))
-	})
-}
-
-// internalLast sorts names. Those that begin with an underscore come last.
-func internalLast(a, b string) int {
-	switch x, y := strings.HasPrefix(a, "_"), strings.HasPrefix(b, "_"); {
-	case x == y:
-		return strings.Compare(a, b)
-	case x:
-		return 1
-	}
-	return -1
-}
 
 // topicTabs begins a page about a topic. A mirrored one takes no records and no partitions, and cannot be trimmed.
 func (v *visit) topicTabs() (mirrored bool) {
@@ -55,13 +20,17 @@ func (v *visit) topicTabs() (mirrored bool) {
 }
 
 func (v *visit) topicMessages() {
-	if mirrored := v.topicTabs(); !mirrored && !v.ReadOnly {
+	if mirrored := v.topicTabs(); !mirrored && !v.useless(actions["produce"].form("produce")) {
 		if v.offer("produce"); v.cluster.Registry != nil {
 			v.fillFromSchemas(v.page.Actions[0])
 		}
 	}
-	if v.offer("replay"); !v.ReadOnly {
+	if v.may(readTopic) {
+		v.offer("replay")
 		v.fillFromSearch(v.page.Actions[len(v.page.Actions)-1])
+	} else if v.may(need{{acl.Describe, theTopic}}) { // the list of topics has led here
+		v.sayMissing("Reading the messages", readTopic)
+		return
 	}
 	v.messages()
 }
@@ -88,13 +57,19 @@ func (v *visit) topicClients() {
 		v.add("Groups", nil, v.table(groupTable(s, func(g *client.GroupSummary) (int64, bool) {
 			lag, reads := g.TopicLags[v.name]
 			return lag, reads
-		})))
+		}))).Warnings = missingGroups(s.LacksOffsets)
 	})
-	v.addPanel("Producers", hint("topic producers", v.name), (*call).showProducers)
+	if v.may(readTopic) {
+		v.addPanel("Producers", hint("topic producers", v.name), (*call).showProducers)
+	}
 }
 
 func (c *call) showPartitions() error {
-	topics, err := client.DescribeTopics(c.ctx, c.kafka, []string{c.name})
+	describe := client.DescribePartitions
+	if c.may(readTopicConfigs) {
+		describe = client.DescribeTopics
+	}
+	topics, err := describe(c.ctx, c.kafka, []string{c.name})
 	for _, topic := range topics {
 		if !c.checkTopic(topic.Name, topic.Error) {
 			continue
@@ -106,10 +81,10 @@ func (c *call) showPartitions() error {
 			{"ID", textCell(topic.ID)},
 			{"CONFIGS", textCell(strings.Join(display.Configs(topic.Configs), "\n"))},
 		})
-		t := newTableData("#PARTITION", "#LEADER", "#EPOCH", "REPLICAS", "ISR", "OFFLINE", "#START", "#END", "ERROR")
+		t := newTableData("#PARTITION", "STATE", "#LEADER", "#EPOCH", "REPLICAS", "ISR", "OFFLINE", "#START", "#END", "ERROR")
 		for _, p := range topic.Partitions {
-			t.add(numberCell(p.Partition), brokerCell(p.Leader), numberCell(p.LeaderEpoch), idsCell(p.Replicas), idsCell(p.ISR), idsCell(p.Offline),
-				offsetCell(p.StartOffset), offsetCell(p.EndOffset), textCell(cmp.Or(p.Error, &client.Problem{}).Code))
+			t.add(numberCell(p.Partition), partitionStateCell(p), brokerCell(p.Leader), numberCell(p.LeaderEpoch), idsCell(p.Replicas), idsCell(p.ISR), idsCell(p.Offline),
+				numberCell(p.StartOffset).unknownIf(p.StartOffset < 0), numberCell(p.EndOffset).unknownIf(p.EndOffset < 0), textCell(cmp.Or(p.Error, &client.Problem{}).Code))
 		}
 		c.addTable(t)
 		if topic.Bucket != nil {
@@ -122,9 +97,19 @@ func (c *call) showPartitions() error {
 	return err
 }
 
+func partitionStateCell(p client.PartitionDetail) cell {
+	switch {
+	case p.Leader < 0:
+		return stateCell(offline)
+	case len(p.ISR) < len(p.Replicas):
+		return stateCell(underReplicated)
+	}
+	return emptyCell
+}
+
 func (c *call) showProducers() error {
 	producers, failures, err := client.ListProducers(c.ctx, c.kafka, c.name)
-	if err != nil {
+	if err != nil && len(producers) == 0 {
 		return err
 	}
 	c.addFailures(failures)
@@ -133,5 +118,5 @@ func (c *call) showProducers() error {
 		t.add(numberCell(p.Partition), numberCell(p.ID), numberCell(p.Epoch), numberCell(p.LastSequence), textCell(display.Time(&p.LastWrite)), offsetCell(p.TxnOffset))
 	}
 	c.addTable(t)
-	return nil
+	return err
 }

@@ -3,7 +3,9 @@ package console
 import (
 	"cmp"
 	"errors"
+	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"ottla/internal/client"
@@ -25,7 +27,15 @@ func (v *visit) transaction() {
 }
 
 func (c *call) showHangingTxns() error {
-	all, err := client.ListHangingTxns(c.ctx, c.kafka, nil)
+	topics, others, err := client.ReadableTopics(c.ctx, c.kafka)
+	if len(others) > 0 {
+		slices.Sort(others)
+		c.addText("These topics were not searched, because they are offline or you may not read them: %s", cut(strings.Join(others, ", "), maxCell))
+	}
+	var all []client.OpenTxn
+	if len(topics) > 0 {
+		all, err = client.ListHangingTxns(c.ctx, c.kafka, topics)
+	}
 	if err != nil {
 		return err
 	}

@@ -38,7 +38,7 @@ func (c *call) showUsers() error {
 			continue
 		}
 		t.add(textCell(u.Name), textCell(u.Mechanism), numberCell(u.Iterations),
-			c.controlsCell(link{Text: "Change", URL: about("user", u.Name)}, "delete-user", url.Values{"name": {u.Name}}))
+			controlsCell(link{Text: "Change", URL: about("user", u.Name)}, "delete-user", url.Values{"name": {u.Name}}))
 	}
 	c.addTable(t)
 	return nil

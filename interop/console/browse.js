@@ -7,7 +7,7 @@ const [executablePath, base, form, user, password] = process.argv.slice(2);
 const pages = [
   '', 'topics', 'topic?name=orders', 'topic/key?name=orders&key=customer-7', 'topic/partitions?name=orders', 'topic/config?name=orders', 'topic/clients?name=orders',
   'groups', 'group?name=billing', 'schemas', 'subject?name=orders-value', 'transactions', 'transaction?name=checkout',
-  'cluster', 'broker?name=1', 'access', 'node',
+  'cluster', 'broker?name=1', 'access', 'node', 'me',
 ];
 const looks = [[1280, 'light'], [390, 'dark'], [3840, 'dark'], [390, 'light']].slice(0, form === 'long' ? 4 : 1);
 

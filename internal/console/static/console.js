@@ -22,7 +22,9 @@ function drawPlots() {
   const color = (name) => getComputedStyle(document.body).getPropertyValue(name);
   const axis = { stroke: color('--faint'), grid: { stroke: color('--line'), width: 1 }, ticks: { show: false } };
   const short = new Intl.NumberFormat('en', { notation: 'compact', maximumSignificantDigits: 3 });
-  const line = (label, stroke) => ({ label, stroke, width: 2, fill: `${stroke}1c`, points: { size: 4, fill: stroke } });
+  // A value between two gaps has no line, so it needs its point.
+  const filter = ({ data }, series, all) => (all ? null : data[series].flatMap((y, i, ys) => (y != null && ys[i - 1] == null && ys[i + 1] == null ? [i] : [])));
+  const line = (label, stroke) => ({ label, stroke, width: 2, fill: `${stroke}1c`, points: { size: 4, fill: stroke, filter } });
   charts.splice(0).forEach((chart) => chart.destroy());
   for (const place of document.querySelectorAll('[data-plot]')) {
     const { names, unit, columns } = JSON.parse(place.dataset.plot);

@@ -24,6 +24,7 @@ import (
 	"ottla/internal/iosched"
 	"ottla/internal/logs"
 	"ottla/internal/node"
+	"ottla/internal/schemaregistry"
 	"ottla/internal/security"
 	"ottla/internal/sso"
 )
@@ -109,6 +110,18 @@ func (v *nodeView) require(u console.User, op acl.Operation) error {
 		return fmt.Errorf("%s needs the right %v on the cluster", callerOf(u).Principal, op)
 	}
 	return nil
+}
+
+// May implements console.Node.
+func (v *nodeView) May(u console.User, op acl.Operation, r console.Resource) bool {
+	authorizer := v.node.Security().Authorizer
+	switch {
+	case r.Name == "":
+		return authorizer.ProbeAny(callerOf(u), op, r.Type)
+	case r.Subject:
+		r.Name = schemaregistry.TopicOf(r.Name)
+	}
+	return authorizer.Probe(callerOf(u), op, r.Type, r.Name)
 }
 
 // History implements console.Node.

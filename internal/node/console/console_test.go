@@ -330,7 +330,7 @@ func TestConsoleFollowsACLs(t *testing.T) {
 	b.expect("GET topics", 200)
 	setPassword("bob")
 	b.await("GET topics", 401)
-	b.expect("POST login user=bob&secret=new&next=//evil.invalid/", 200, "Metadata quorum")
+	b.expect("POST login user=bob&secret=new&next=//evil.invalid/", 200, "Overview · Ottla")
 	b.expect("POST login user=bob&secret=new&next=/console/topic?name=orders", 200, "1 shown")
 
 	base, _ := url.Parse(b.base)

@@ -134,7 +134,7 @@ func TestGroupPagesShowMembers(t *testing.T) {
 		join.Group, join.MemberID, join.RebalanceTimeoutMillis = "new", "member-1", 60_000
 		join.SubscribedTopicNames, join.Topics = []string{"t"}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 		_, err := join.RequestWith(t.Context(), client)
-		_, missing := b.try("GET group?name=new", 200, "consumer", "member-1 - till /127.0.0.1", "t:0-1")
+		_, missing := b.try("GET group?name=new", 200, "consumer", "member-1 till /127.0.0.1", "t:0-1")
 		return cmp.Or(err, missing)
 	})
 	b.await("GET groups", 200, "new consumer Stable", "old classic Stable")
