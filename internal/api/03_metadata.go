@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"encoding/json"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -71,7 +72,22 @@ func (h *Handler) metadata(ctx context.Context, r *Request, req *kmsg.MetadataRe
 		resp.Brokers = slices.DeleteFunc(resp.Brokers, func(b kmsg.MetadataResponseBroker) bool { return b.NodeID == h.Static.NodeID })
 		resp.ControllerID = resp.Brokers[0].NodeID
 	}
-	return resp, nil
+	return resp, h.addIdentity(r, req, resp)
+}
+
+func (h *Handler) addIdentity(r *Request, req *kmsg.MetadataRequest, resp *kmsg.MetadataResponse) error {
+	if h.Identify == nil || req.Topics == nil || len(req.Topics) > 0 { // the usual requests need not be encoded again
+		return nil
+	}
+	if _, asked := r.privateTag(req, protocol.IdentityTag); !asked {
+		return nil
+	}
+	text, err := json.Marshal(h.Identify(r.caller()))
+	if err != nil {
+		return err
+	}
+	resp.UnknownTags.Set(protocol.IdentityTag, text)
+	return r.Meter.Charge(len(text))
 }
 
 // deniedTopics removes from a request the topics that the sender may not describe,

@@ -33,7 +33,7 @@ func (h *Handler) createDelegationToken(ctx context.Context, r *Request, req *km
 func (h *Handler) createToken(ctx context.Context, r *Request, req *kmsg.CreateDelegationTokenRequest, owner string) (*controller.Token, error) {
 	switch {
 	// A token would outlive what the identity provider decides about a person.
-	case !r.mayUseTokens(), strings.HasPrefix(owner, security.PersonPrefix):
+	case !r.mayUseTokens(), strings.HasPrefix(owner, acl.PersonPrefix):
 		return nil, protocol.DelegationTokenRequestNotAllowed
 	// The token of a user with a password has no groups, and would shed the denials of this login.
 	case owner == r.Principal && r.Session.Groups != "" && security.Passwords(h.Controller.Image(), strings.TrimPrefix(owner, "User:")) > 0:

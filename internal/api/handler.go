@@ -100,6 +100,8 @@ type Handler struct {
 	Followers *replication.Followers
 	// Authorizer decides the rights of principals; nil allows everything.
 	Authorizer *acl.Authorizer
+	// Identify answers protocol.IdentityTag; it may be nil.
+	Identify func(acl.Caller) *acl.Identity
 	// CheckSecurity tries the key stores of an altered configuration; it may be nil.
 	CheckSecurity func(*config.Broker) error
 	// AskBroker sends a request to another broker; it may be nil.

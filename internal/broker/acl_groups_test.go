@@ -67,6 +67,22 @@ func TestGroupsOfATokenDecide(t *testing.T) {
 	}, config.GroupsClaim+"=groups", "inter.broker.listener.name=SSL")
 }
 
+func TestHealthNamesTheACLOfAPersonThatWouldMiss(t *testing.T) {
+	t.Parallel()
+	withSecurity(t, func(t *testing.T, s *secured) {
+		sso := []string{config.SSOIssuer + "=https://id.test", config.SSOClientID + "=console"}
+		s.own[1] = append(s.own[1], sso...)
+		s.own[4] = []string{"process.roles=broker", "listeners=PLAINTEXT://:9092,SSL://:9094,SASL_SSL://:9095"}
+		s.start(1, 4)
+		s.login(1, "admin").createACLs(right("User:sso/ann", acl.Deny, acl.All, acl.Topic, "pay"))
+		s.awaitFinding(4, "it has no "+config.SSOIssuer)
+		s.stop(4)
+		s.own[4] = append(append(s.own[4], sso...), config.SSONameClaim+"=sub")
+		s.start(4)
+		s.awaitFinding(1, "broker 4 has another "+config.SSONameClaim)
+	}, "inter.broker.listener.name=SSL")
+}
+
 func TestGroupsAreOffWithoutAClaim(t *testing.T) {
 	t.Parallel()
 	withSecurity(t, func(t *testing.T, s *secured) {

@@ -17,7 +17,7 @@ func (n *Node) initControllerHandler() {
 	n.handler = api.Handler{
 		Static: n.static, Config: n.config.Load, Now: n.env.Now, Log: n.env.Log, LogLevel: n.env.LogLevel,
 		Controller: n.controller, Cluster: n.link, Transport: n.transport, Services: n.router,
-		Authorizer: n.security.Authorizer, CheckSecurity: n.security.Check, Quotas: n.quotas,
+		Authorizer: n.security.Authorizer, Identify: n.security.Identify, CheckSecurity: n.security.Check, Quotas: n.quotas,
 		AskBroker: n.brokers.Request, Clock: n.tellClock, WorkDir: n.env.WorkDir,
 		Telemetry: telemetry.New(n.static.TelemetryMaxBytes, n.codecs, n.env.Elapsed, n.env.random("telemetry")),
 	}

@@ -139,6 +139,7 @@ func (n *Node) registration() *kmsg.BrokerRegistrationRequest {
 		req.Features = append(req.Features, kmsg.BrokerRegistrationRequestFeature{Name: controller.FeatureBalance})
 		req.Features = append(req.Features, kmsg.BrokerRegistrationRequestFeature{Name: controller.FeatureDelay})
 		req.Features = append(req.Features, controller.ACLsFeature(n.static.Security.GroupsClaim))
+		req.Features = append(req.Features, controller.PeopleFeature(n.security.SSO.People())...)
 		req.Features = append(req.Features, kmsg.BrokerRegistrationRequestFeature{Name: controller.FeatureMirror, MaxSupportedVersion: controller.MirrorVersionTruncation})
 	}
 	if n.bucket != nil {

@@ -145,7 +145,8 @@ func (n *Node) rightsWarnings(img *metadata.Image) []health.Finding {
 	if a := n.security.Authorizer; a == nil || !a.Loaded() {
 		return nil
 	}
-	return append(n.controller.ACLWarnings(), runas.Findings(img, n.security.Authorizer)...)
+	ofPeople := n.security.PeopleFindings(img, controller.BrokerWithOtherPeople(img, n.security.SSO.People()))
+	return slices.Concat(n.controller.ACLWarnings(), ofPeople, runas.Findings(img, n.security.Authorizer))
 }
 
 // reloadSecurity gives the node's altered configs to the listeners.

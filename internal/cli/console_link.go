@@ -58,6 +58,11 @@ func (c ConsoleLink) Own(ctx context.Context) (client.Cluster, error) {
 	return client.Cluster{Options: cl.Opts(), Registry: registry}, err
 }
 
+// TryToken is an sso.TryFunc.
+func (c ConsoleLink) TryToken(ctx context.Context, token string) (*client.Identity, error) {
+	return c.link.tryToken(ctx, token)
+}
+
 // OfPeople returns the cluster with the rights of any access token. The command has no
 // login then, so it cannot ask the cluster anything.
 func (c ConsoleLink) OfPeople(ctx context.Context, settings *security.SSO) (func(token string) client.Cluster, error) {

@@ -58,7 +58,7 @@ func (a *App) runDoctor(ctx context.Context, l *link) error {
 	if err != nil {
 		return err
 	}
-	d := &examination{timeout: min(l.timeout, 5*time.Second), seen: map[string]bool{}}
+	d := &examination{timeout: min(l.timeout, 5*time.Second), seen: map[string]bool{}, isPerson: usesSSO(p)}
 	if d.security, err = l.security(); err != nil {
 		return err
 	}
@@ -101,6 +101,7 @@ func (a *App) runDoctor(ctx context.Context, l *link) error {
 type examination struct {
 	timeout  time.Duration
 	security *security.Client
+	isPerson bool
 	findings []finding
 	// seen has the addresses that were checked: true if Kafka answered and the login worked.
 	seen map[string]bool
@@ -272,6 +273,7 @@ func (d *examination) cluster(ctx context.Context, l *link) {
 		return
 	}
 	d.ok("cluster "+id, "%d brokers", len(resp.Brokers))
+	d.identity(ctx, cl)
 	for _, b := range resp.Brokers {
 		d.broker(ctx, b)
 	}

@@ -5,9 +5,12 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
+	"fmt"
 	"net"
 	"strings"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/client"
 	"ottla/internal/protocol"
@@ -96,8 +99,36 @@ func (d *examination) loginAdvice(ctx context.Context, err error) string {
 	case d.security.SASL.Name() != security.OAuthBearer:
 		return "check user name and password; a SCRAM user needs a password for this very mechanism"
 	}
-	if issued, expires := d.security.TokenValidity(ctx); time.Until(issued) > 10*time.Second || !expires.IsZero() && time.Until(expires) < 0 {
+	return tokenAdvice(d.security.BearerToken(ctx), err)
+}
+
+// tokenAdvice also serves brokers that give no reason.
+func tokenAdvice(token string, err error) string {
+	claims := security.UnverifiedClaims(token)
+	switch issued, expires := security.Validity(token); {
+	case token == "":
+		return "check that the identity provider answers, and the client's id and secret"
+	case claims == nil:
+		return "the token is opaque, and brokers need a JWT. Ask the provider for an audience, or let the cluster take the ID token of ottla login: see docs/single-sign-on.md#which-token-the-cluster-gets"
+	case time.Until(issued) > 10*time.Second || !expires.IsZero() && time.Until(expires) < 0:
 		return "the token is valid from " + issued.Format(time.RFC3339) + " until " + expires.Format(time.RFC3339) + ": get a new one, or correct the clocks"
+	case errors.As(err, new(security.TokenRefusal)):
+		return "correct that at the identity provider or in the nodes' settings, and get a new token"
 	}
-	return "check the token's audience and issuer, and the node's clock; the node's log has the reason"
+	return fmt.Sprintf("check the token's audience %.200q and issuer %.200q, and the node's clock; the node's log has the reason", fmt.Sprint(claims["aud"]), fmt.Sprint(claims["iss"]))
+}
+
+// identity shows what the cluster has made of a token.
+func (d *examination) identity(ctx context.Context, cl *kgo.Client) {
+	if d.security.SASL == nil || d.security.SASL.Name() != security.OAuthBearer {
+		return
+	}
+	who, _ := client.WhoAmI(ctx, cl) // the other checks report a broker that fails
+	if who == nil {
+		return
+	}
+	d.ok("login", "principal %s, groups: %s", who.Principal, groupsText(who))
+	for _, doubt := range doubtsOf(who, d.isPerson) {
+		d.bad("login", doubt, "ACLs may not treat it as intended")
+	}
 }

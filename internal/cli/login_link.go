@@ -5,6 +5,7 @@ import (
 	"net/http"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"ottla/internal/client"
@@ -42,6 +43,20 @@ func (l *link) personsToken(p client.Properties) (tokenFunc, error) {
 		return nil, err
 	}
 	return f.token, nil
+}
+
+// tryToken is an sso.TryFunc.
+func (l *link) tryToken(ctx context.Context, token string) (*client.Identity, error) {
+	trial := *l
+	trial.token = func(context.Context) (string, error) { return token, nil }
+	cl, _, err := trial.newClient(kgo.RequestRetries(2))
+	if err != nil {
+		return nil, err
+	}
+	defer cl.Close()
+	ctx, cancel := context.WithTimeout(ctx, l.timeout)
+	defer cancel()
+	return client.WhoAmI(ctx, cl)
 }
 
 // registryToken gives a person's token to a registry that has no login of its own,

@@ -61,7 +61,7 @@ func (l *link) tokenFile(p client.Properties) (*tokenFile, error) {
 	return &tokenFile{app: l.app, profile: name, path: l.app.tokensPath(name), settings: settings, provider: sso.NewProvider(settings)}, nil
 }
 
-// token returns an access token. It gets a new one after half of the lifetime. If the
+// token returns the bearer token. It gets a new one after half of the lifetime. If the
 // provider does not answer, it uses the old one while that is valid.
 func (f *tokenFile) token(ctx context.Context) (string, error) {
 	tokens, err := f.load()
@@ -74,7 +74,7 @@ func (f *tokenFile) token(ctx context.Context) (string, error) {
 	if err != nil {
 		return "", noTokenError{err}
 	}
-	return tokens.Access, nil
+	return tokens.Bearer(), nil
 }
 
 // renew reads the file again, because another command may have used its refresh token.
@@ -88,6 +88,8 @@ func (f *tokenFile) renew(ctx context.Context) (sso.Tokens, error) {
 	}
 	tokens, err := f.provider.Refresh(ctx, old)
 	switch {
+	case err == nil && time.Now().After(tokens.Expires):
+		return old, cmp.Or(f.save(tokens), f.needsLogin(errors.New("the cluster needs an ID token, which the identity provider does not renew")))
 	case err == nil:
 		return tokens, f.save(tokens)
 	case errors.Is(err, sso.ErrEnded):

@@ -26,7 +26,7 @@ var securitySynonyms = map[string]string{
 // clientSecurityKeys are the security settings that a broker does not have.
 var clientSecurityKeys = []string{
 	"sasl.mechanism", "sasl.username", "sasl.password", "sasl.oauthbearer.method", "ssl.key.location", "ssl.certificate.location",
-	"sasl.kerberos.keytab", "sasl.kerberos.principal",
+	"sasl.kerberos.keytab", "sasl.kerberos.principal", config.SSOLoginRedirect,
 }
 
 // IsSecurityProperty reports whether a setting is one of TLS or SASL.

@@ -59,6 +59,13 @@ var securityKeys = []Key{
 	key(SSONameClaim, String, "email",
 		"Claim that has a person's name. People must not be able to choose its value. An email address must be verified.",
 		used),
+	key(SSOGroupsSources, List, "",
+		"Where the provider always lists a person's groups: access_token, id_token or userinfo. A person for whom the claim is missing "+
+			"there is in no group. Otherwise a missing claim means unknown groups, and the denials of all groups apply.",
+		used),
+	key(SSOParameters, String, null,
+		"Further parameters of the authorization request, written as in a URL: audience=kafka&prompt=consent.",
+		used),
 	key(SSOTrustStore, String, null,
 		"PEM file with the authorities of the provider's certificate. Not set: those of the system.",
 		used),

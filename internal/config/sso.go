@@ -14,6 +14,11 @@ const (
 	SSOTrustStore   = "ottla.sso.truststore.location"
 	SSOConsoleURL   = "ottla.sso.console.url"
 	SSOCookieKeys   = "ottla.sso.cookie.keys"
+
+	SSOGroupsSources = "ottla.sso.groups.sources"
+	SSOParameters    = "ottla.sso.authorization.parameters"
+	// SSOLoginRedirect is only a client setting.
+	SSOLoginRedirect = "ottla.sso.login.redirect.uri"
 )
 
 // httpHosts includes the name under which a proxy offers the console.

@@ -7,7 +7,7 @@ import (
 	"net/url"
 	"time"
 
-	"ottla/internal/security"
+	"ottla/internal/acl"
 	"ottla/internal/sso"
 )
 
@@ -41,7 +41,7 @@ func (c *console) identifyPerson(w http.ResponseWriter, r *http.Request) (visito
 		ended: func() bool { return c.people.LoggedOut(s) },
 	}
 	if c.SSO.GroupsOf != nil { // otherwise only the cluster knows the principal
-		who.user.Principal = security.PersonPrefix + s.Name
+		who.user.Principal = acl.PersonPrefix + s.Name
 		who.shownAs = who.user.Principal
 	}
 	return who, nil

@@ -24,10 +24,12 @@ const FeatureACLs = "ottla.acls"
 func ACLsFeature(claim string) kmsg.BrokerRegistrationRequestFeature {
 	f := kmsg.BrokerRegistrationRequestFeature{Name: FeatureACLs}
 	if claim != "" {
-		f.MaxSupportedVersion = int16(crc32.ChecksumIEEE([]byte(claim))%math.MaxInt16) + 1
+		f.MaxSupportedVersion = hashVersion(claim)
 	}
 	return f
 }
+
+func hashVersion(text string) int16 { return int16(crc32.ChecksumIEEE([]byte(text))%math.MaxInt16) + 1 }
 
 func (v *view) claimOf(b *metadata.Broker) int16 {
 	if b.ID == v.nodeID { // a single node registers no features

@@ -222,6 +222,9 @@ var (
 	ACLGroupsDiffer = Define(OfNode, "acl_groups_differ",
 		"There are ACLs for groups, and a node runs a release without them, or reads another claim or none.",
 		"Give all nodes the same release and `ottla.oauthbearer.groups.claim.name`.")
+	ACLMissesPerson = Define(OfNode, "acl_misses_person",
+		"There are ACLs for `User:sso/NAME`, but a broker has no single sign-on, or names people in another way. A denial does not hold there.",
+		"Give all brokers the same keys `ottla.sso.*`, also on a standby.")
 	MirrorBlocked = Define(OfNode, "mirror_blocked",
 		"Partitions of a mirror are not copied.",
 		mirrorRemedy)

@@ -6,10 +6,8 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"strings"
 
 	"ottla/internal/acl"
-	"ottla/internal/config"
 	"ottla/internal/mirror/link"
 )
 
@@ -65,8 +63,8 @@ type aclPlan struct {
 	marked aclSet
 	// own and adopted are those of state. run changes them.
 	own, adopted aclSet
-	// ignoresGroups is that of Options.
-	ignoresGroups bool
+	logins       Logins
+	sourcePeople *acl.People
 
 	create, remove aclSet
 	// obstacles and narrowed are by ACL. unsafe is set if a denial is among the obstacles, and more if another change must follow.
@@ -111,15 +109,16 @@ func (p *aclPlan) followAdopted() {
 func (p *aclPlan) wanted() aclSet {
 	wanted := aclSet{}
 	for b := range p.source {
+		if why, unsafe := p.logins.misses(b, p.sourcePeople); unsafe && p.scope.concerns(b) {
+			p.obstacles[label(b)], p.unsafe = why, true
+		} else if why != "" && p.scope.concerns(b) {
+			p.narrowed[label(b)] = why
+		}
 		switch fault := p.scope.fault(b); {
 		case p.adopted[b], fault != "" && !p.scope.concerns(b):
 		case fault != "":
 			p.obstacles[label(b)] = fault + ". Replace it in the source, or leave out --acls and create the ACLs here"
 			p.unsafe = p.unsafe || b.Permission != acl.Allow
-		case p.ignoresGroups && b.Permission == acl.Deny && strings.HasPrefix(b.Principal, acl.GroupType) && p.scope.concerns(b):
-			p.obstacles[label(b)] = "tokens have no groups here, so it would deny nothing. Give these brokers " + config.GroupsClaim
-			p.unsafe = true
-			maps.Copy(wanted, setOf(p.scope.translate(b)))
 		case p.scope.opensTransactions(b):
 			p.narrowed[label(b)] = "this cluster's ACLs of transactional ids stand in its place"
 			if !p.hasLocalTransactions(b.Principal) {
@@ -132,7 +131,7 @@ func (p *aclPlan) wanted() aclSet {
 			}
 		default:
 			translated := p.scope.translate(b)
-			if _, wide := b.Prefix(); wide && !slices.Contains(translated, b) {
+			if _, wide := b.Prefix(); wide && !slices.Contains(translated, b) && p.narrowed[label(b)] == "" {
 				p.narrowed[label(b)] = "here it covers only what the mirror copies, and nothing that is created after the promotion under other names"
 			}
 			maps.Copy(wanted, setOf(translated))

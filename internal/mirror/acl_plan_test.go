@@ -93,13 +93,30 @@ func TestWideACLStaysUntilAllThatReplaceItExist(t *testing.T) {
 }
 
 func TestNoRightIsCopiedBesideADenialThatDeniesNothing(t *testing.T) {
-	right, denial := acls("+topic:a").sorted()[0], acls("-topic:a").sorted()[0]
-	denial.Principal = "Group:interns"
-	for _, ignores := range []bool{false, true} {
+	byEmail := &acl.People{NameClaim: "email", OtherClients: []string{"cli"}}
+	tokens := func(people *acl.People) Logins { return Logins{TakesTokens: true, ReadsGroups: true, People: people} }
+	for i, c := range []struct {
+		denied         string
+		here           Logins
+		source         *acl.People
+		stops, notices bool
+	}{
+		{"Group:interns", Logins{}, nil, false, false},
+		{"Group:interns", Logins{TakesTokens: true}, nil, true, false},
+		{"Group:interns", tokens(nil), nil, false, false},
+		{"Group:interns", tokens(nil), byEmail, false, true},
+		{"User:sso/ann", tokens(byEmail), byEmail, false, false},
+		{"User:sso/ann", tokens(nil), nil, true, false},
+		{"User:sso/ann", tokens(&acl.People{NameClaim: "email"}), byEmail, true, false},
+		{"User:sso/ann", Logins{People: &acl.People{NameClaim: "sub"}}, byEmail, true, false},
+		{"User:sso/ann", Logins{}, byEmail, false, true},
+	} {
+		right, denial := acls("+topic:a").sorted()[0], acls("-topic:a").sorted()[0]
+		denial.Principal = c.denied
 		p := &aclPlan{scope: scopeOf(view{state: new(state)}, []string{"a"}, nil), here: aclSet{}, own: aclSet{}, adopted: aclSet{}}
-		p.source, p.ignoresGroups = aclSet{right: true, denial: true}, ignores
-		if p.apply(func() {}); !p.here[denial] || p.here[right] == ignores || p.unsafe != ignores {
-			t.Errorf("groups ignored %v: %v, %v", ignores, p.here.sorted(), p.obstacles)
+		p.source, p.logins, p.sourcePeople = aclSet{right: true, denial: true}, c.here, c.source
+		if p.apply(func() {}); !p.here[denial] || p.here[right] == c.stops || p.unsafe != c.stops || len(p.narrowed) > 0 != c.notices {
+			t.Errorf("case %d: %v, %v, %v", i, p.here.sorted(), p.obstacles, p.narrowed)
 		}
 	}
 }

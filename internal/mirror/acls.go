@@ -61,7 +61,10 @@ func (s *Service) newACLPlan(ctx context.Context, v view, src *source, added []c
 		names = append(names, t.Name)
 	}
 	p = localACLPlan(v, newACLScope(v, names, nil))
-	p.ignoresGroups = s.options.IgnoresGroups
+	p.logins = s.options.Logins
+	if p.sourcePeople, err = src.people(ctx); err != nil {
+		return p, 0, err
+	}
 	if p.source, left, err = readACLs(ctx, v, src); err == nil && v.inheritsACLs() {
 		var reversed bool
 		reversed, err = src.wasMirrored(ctx, append(v.in(readOnly...), v.in(link.Promoted)...))

@@ -58,10 +58,9 @@ type Options struct {
 	// Network reaches the source. It has no files.
 	Network security.Env
 	// AWS says whether a login may use the broker's identity. FS has only that purpose.
-	AWS config.MirrorAWS
-	FS  vfs.FS
-	// IgnoresGroups is set if users log in with tokens, and no claim gives them groups.
-	IgnoresGroups bool
+	AWS    config.MirrorAWS
+	FS     vfs.FS
+	Logins Logins
 	// Published waits until this node has acted on the metadata up to an offset, or until ctx ends.
 	Published func(ctx context.Context, offset int64)
 	// These are MirrorOffsets and MirrorShareGroup of group.Coordinator, and share.Coordinator.Mirror.

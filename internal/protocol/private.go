@@ -82,6 +82,9 @@ const CutTag = 10_083
 // DelaysTag is BucketTag for only the delay topics whose configs the sender may describe. It needs no right on the cluster.
 const DelaysTag = 10_084
 
+// IdentityTag is a tagged field of Metadata. A request has it empty. The response then has the sender's acl.Identity as JSON.
+const IdentityTag = 10_085
+
 // WriterTag is a tagged field of a Produce request from another broker: the service.Writer.
 const WriterTag = 10_090
 

@@ -176,10 +176,28 @@ func Offered(ctx context.Context, nc net.Conn) ([]string, error) {
 	return resp.SupportedMechanisms, nil
 }
 
+// CommandID is the client id to which a node explains a refused token.
+const CommandID = "ottla"
+
+// TokenRefusal is that explanation.
+type TokenRefusal string
+
+func (r TokenRefusal) Error() string { return string(r) }
+
+func (c *Client) refusal(message *string) error {
+	err := protocol.Errorf(protocol.SaslAuthenticationFailed, "the credentials for %s are refused", c.SASL.Name())
+	if message != nil {
+		if reason, found := strings.CutPrefix(*message, InvalidToken+" "); found {
+			return fmt.Errorf("%w: %w", err, TokenRefusal(reason))
+		}
+	}
+	return err
+}
+
 // Login runs the SASL exchange and returns the lifetime of the session, 0 if it has
 // none. A refusal by the server is a *protocol.Error.
 func (c *Client) Login(ctx context.Context, nc net.Conn, addr string) (time.Duration, error) {
-	conn := interbroker.New(nc, "ottla")
+	conn := interbroker.New(nc, CommandID)
 	session, message, err := c.SASL.Authenticate(ctx, addr)
 	if err != nil {
 		return 0, err
@@ -197,8 +215,8 @@ func (c *Client) Login(ctx context.Context, nc net.Conn, addr string) (time.Dura
 		if err != nil {
 			return 0, err
 		}
-		if resp.ErrorCode != 0 || string(resp.SASLAuthBytes) == InvalidToken {
-			return 0, protocol.Errorf(protocol.SaslAuthenticationFailed, "the credentials for %s are refused", c.SASL.Name())
+		if resp.ErrorCode != 0 {
+			return 0, c.refusal(resp.ErrorMessage)
 		}
 		if message = nil; !done { // GSSAPI is done before its last message
 			done, message, err = session.Challenge(resp.SASLAuthBytes)

@@ -118,13 +118,13 @@ func (t *tokenSource) fetch(ctx context.Context, now time.Time) error {
 		return errors.New("the answer has no access_token")
 	}
 	t.token = answer.Token
-	_, t.expires = validity(t.token)
+	_, t.expires = Validity(t.token)
 	return nil
 }
 
-// validity returns the claims iat and exp of a token without verifying it. They are
+// Validity returns the claims iat and exp of a token without verifying it. They are
 // zero if it has none.
-func validity(token string) (issued, expires time.Time) {
+func Validity(token string) (issued, expires time.Time) {
 	var claims jwt.Claims
 	if parsed, err := jwt.ParseSigned(token, signatures); err == nil {
 		_ = parsed.UnsafeClaimsWithoutVerification(&claims) // they stay empty
@@ -132,13 +132,13 @@ func validity(token string) (issued, expires time.Time) {
 	return claims.IssuedAt.Time(), claims.Expiry.Time()
 }
 
-// TokenValidity returns when the client's bearer token was issued and when it
-// expires. Both are zero if it has no such token.
-func (c *Client) TokenValidity(ctx context.Context) (issued, expires time.Time) {
+// BearerToken returns the token with which the client logs in, or "".
+func (c *Client) BearerToken(ctx context.Context) string {
 	if c.SASL == nil || c.SASL.Name() != OAuthBearer {
-		return issued, expires
+		return ""
 	}
 	_, message, _ := c.SASL.Authenticate(ctx, "") // no message, no token
 	_, token, _ := parseBearer(string(message))
-	return validity(token)
+	token, _, _ = strings.Cut(token, tokenSeparator)
+	return token
 }

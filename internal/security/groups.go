@@ -11,8 +11,8 @@ import (
 // maxGroupBytes limits the names of a user's groups. They go with each forwarded request.
 const maxGroupBytes = 16 << 10
 
-// GroupsOf reads the groups from the claims of a verified token.
-func (n *Node) GroupsOf(claims map[string]any) (acl.Groups, error) {
+// groupsIn reads the groups from verified claims.
+func (n *Node) groupsIn(claims map[string]any) (acl.Groups, error) {
 	name := n.static.Security.GroupsClaim
 	if name == "" {
 		return n.unreadGroups(), nil
@@ -31,10 +31,9 @@ func (n *Node) GroupsOf(claims map[string]any) (acl.Groups, error) {
 	return groups, nil
 }
 
-// IgnoresGroups reports whether users log in with tokens, whose groups this node does not read.
-func (n *Node) IgnoresGroups() bool {
-	takesTokens := func(l *Listener) bool { return !l.config.Controller && l.state.Load().bearer != nil }
-	return n.static.Security.GroupsClaim == "" && (n.SSO != nil || slices.ContainsFunc(n.listeners, takesTokens))
+// TakesTokens reports whether clients can log in with bearer tokens.
+func (n *Node) TakesTokens() bool {
+	return slices.ContainsFunc(n.listeners, func(l *Listener) bool { return !l.config.Controller && l.state.Load().bearer != nil })
 }
 
 // SetClusterUsesGroups tells whether some broker has a claim. It reports a change, after which Publish must run.

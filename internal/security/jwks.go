@@ -145,7 +145,7 @@ func parseKey(raw []byte) (key jose.JSONWebKey, err error) {
 type endpoint struct {
 	env       Env
 	url, file string
-	transport *http.Transport
+	transport http.RoundTripper
 }
 
 // The limits of a request to an identity provider.
@@ -175,8 +175,7 @@ func newEndpoint(key string, s Settings, options map[string]string, env Env, rea
 	if err != nil {
 		return nil, fmt.Errorf("sasl.jaas.config: %w", err)
 	}
-	transport := &http.Transport{DialContext: env.Dial, TLSClientConfig: trust, DisableKeepAlives: true, TLSHandshakeTimeout: fetchTimeout}
-	return &endpoint{env: env, url: s(key), transport: transport}, nil
+	return &endpoint{env: env, url: s(key), transport: newProxyTransport(env, trust)}, nil
 }
 
 // checkRedirect lets a request for keys move to https, or within a host that was reached

@@ -1,6 +1,7 @@
 package security
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,7 +11,7 @@ import (
 	"github.com/go-jose/go-jose/v4"
 	"github.com/go-jose/go-jose/v4/jwt"
 
-	"ottla/internal/acl"
+	"ottla/internal/config"
 )
 
 // verifier checks the signed tokens of an identity provider (KIP-768).
@@ -22,8 +23,7 @@ type verifier struct {
 	anyAudience bool   // counts only without audiences
 	anyIssuer   bool   // no issuer is meant, so it is no cause for a warning
 	subject     string // name of the claim
-	groups      func(claims map[string]any) (acl.Groups, error)
-	sso         *SSO // may be nil
+	node        *Node
 	skew        time.Duration
 	now         func() time.Time
 }
@@ -60,51 +60,90 @@ func (l *Listener) newVerifier(s Settings, options map[string]string, read readF
 		anyIssuer: s.enabled("sasl.oauthbearer.allow.unverified.issuer"),
 		issuer:    s("sasl.oauthbearer.expected.issuer"), audiences: s.list("sasl.oauthbearer.expected.audience"),
 		subject: s("sasl.oauthbearer.sub.claim.name"), skew: s.duration("sasl.oauthbearer.clock.skew.seconds", time.Second), now: l.node.env.Now,
-		groups: l.node.GroupsOf, sso: l.node.SSO,
+		node: l.node,
 	}, nil
 }
 
-func (v *verifier) verify(ctx context.Context, text string) (Identity, error) {
-	token, err := jwt.ParseSigned(text, signatures)
-	if err != nil { // its text could quote the token
-		return Identity{}, errors.New("the token is not a JWT that is signed with RSA, ECDSA or EdDSA")
-	}
-	header := token.Headers[0]
-	var claims jwt.Claims
-	var all map[string]any
-	if v.keys.try(ctx, func(key jose.JSONWebKey) bool {
-		fits := (header.KeyID == "" || header.KeyID == key.KeyID) && (key.Algorithm == "" || key.Algorithm == header.Algorithm)
-		return fits && token.Claims(key.Key, &claims, &all) == nil
-	}) {
-		return v.identity(&claims, all)
-	}
-	return Identity{}, fmt.Errorf("no key of the identity provider verifies the token (kid %.100q)", header.KeyID)
+// signedToken is a JWT with a valid signature.
+type signedToken struct {
+	jwt.Claims
+	all             Claims
+	text, mediaType string
 }
 
-func (v *verifier) identity(claims *jwt.Claims, all map[string]any) (Identity, error) {
-	name, _ := all[v.subject].(string)
-	if strings.TrimSpace(name) == "" || claims.Expiry == nil || claims.IssuedAt == nil {
-		return Identity{}, fmt.Errorf("the token needs the claims exp, iat and %s", v.subject)
+func (v *verifier) parse(ctx context.Context, text string) (*signedToken, error) {
+	token, err := jwt.ParseSigned(text, signatures)
+	if err != nil { // its text could quote the token
+		return nil, errors.New("the token is opaque, or not a JWT that is signed with RSA, ECDSA or EdDSA")
 	}
-	if len(v.audiences) == 0 && all["aud"] != nil && !v.anyAudience {
-		return Identity{}, fmt.Errorf("the token of %.100q is for the audience %.100q, but sasl.oauthbearer.expected.audience is not set", name, strings.Join(claims.Audience, ","))
+	header, t := token.Headers[0], &signedToken{text: text}
+	t.mediaType, _ = header.ExtraHeaders[jose.HeaderType].(string)
+	if v.keys.try(ctx, func(key jose.JSONWebKey) bool {
+		fits := (header.KeyID == "" || header.KeyID == key.KeyID) && (key.Algorithm == "" || key.Algorithm == header.Algorithm)
+		return fits && token.Claims(key.Key, &t.Claims, &t.all) == nil
+	}) {
+		return t, nil
 	}
-	now, end := v.now(), claims.Expiry.Time()
-	if err := claims.ValidateWithLeeway(jwt.Expected{Issuer: v.issuer, AnyAudience: v.audiences, Time: now}, v.skew); err != nil {
-		return Identity{}, fmt.Errorf("the token of %.100q: %w", name, err)
+	if v.keys.keys.Load() == nil {
+		return nil, errors.New("the node cannot load the keys of sasl.oauthbearer.jwks.endpoint.url; its log says why")
 	}
-	if !end.After(now) { // valid only because of the skew
+	return nil, fmt.Errorf("no key of the identity provider verifies the token (kid %.100q): it may be meant for the provider's own API, or come from another provider", header.KeyID)
+}
+
+// verify takes one token, or those of JoinTokens. Its sender may read the error, which quotes no setting's value.
+func (v *verifier) verify(ctx context.Context, text string) (who Identity, _ error) {
+	text, access, _ := strings.Cut(text, tokenSeparator)
+	token, err := v.parse(ctx, text)
+	if err != nil {
+		return who, err
+	}
+	name, _ := token.all[v.subject].(string)
+	isPerson := v.node.SSO.clientOf(token.all) != ""
+	if strings.TrimSpace(name) == "" && !isPerson || token.Expiry == nil || token.IssuedAt == nil {
+		return who, fmt.Errorf("the token needs the claims exp, iat and %s", v.subject)
+	}
+	switch err = v.check(token); {
+	case err != nil:
+	case isPerson:
+		who, err = v.identifyPerson(ctx, token, access)
+	case access != "":
+		err = errors.New("its client is not in " + config.SSOOtherClients)
+	default:
+		who.Principal = userType + name
+		who.Groups, err = v.node.groupsIn(token.all)
+		err = cmp.Or(err, v.node.SSO.checkNoPerson(who.Principal))
+	}
+	if err != nil {
+		return Identity{}, fmt.Errorf("the token of %.100q: %w", cmp.Or(name, token.Subject), err)
+	}
+	end := token.Expiry.Time()
+	if !end.After(v.now()) { // valid only because of the skew
 		end = end.Add(v.skew)
 	}
-	groups, err := v.groups(all)
-	if err != nil {
-		return Identity{}, fmt.Errorf("the token of %.100q: %w", name, err)
+	if who.Expires.IsZero() || end.Before(who.Expires) {
+		who.Expires = end
 	}
-	principal, err := v.sso.principalOf(name, all)
-	if err != nil {
-		return Identity{}, fmt.Errorf("the token of %.100q: %w", name, err)
+	return who, nil
+}
+
+// check compares audience, issuer and times.
+func (v *verifier) check(t *signedToken) error {
+	const expected = "sasl.oauthbearer.expected."
+	audience, now := strings.Join(t.Audience, ","), v.now()
+	if len(v.audiences) == 0 && t.all["aud"] != nil && !v.anyAudience {
+		return fmt.Errorf("it is for the audience %.100q, but %saudience is not set", audience, expected)
 	}
-	return Identity{Principal: principal, Groups: groups, Expires: end}, nil
+	switch err := t.ValidateWithLeeway(jwt.Expected{Issuer: v.issuer, AnyAudience: v.audiences, Time: now}, v.skew); {
+	case err == nil:
+		return nil
+	case errors.Is(err, jwt.ErrInvalidIssuer):
+		return fmt.Errorf("its issuer %.200q is not the node's %sissuer", t.Issuer, expected)
+	case errors.Is(err, jwt.ErrInvalidAudience):
+		return fmt.Errorf("its audience %.200q is not in the node's %saudience", audience, expected)
+	case errors.Is(err, jwt.ErrExpired):
+		return fmt.Errorf("it has expired, %v ago by the node's clock", now.Sub(t.Expiry.Time()).Round(time.Second))
+	}
+	return fmt.Errorf("it is not valid yet by the node's clock, which shows %s", now.UTC().Format(time.RFC3339))
 }
 
 // begin returns the Exchange of OAUTHBEARER (RFC 7628). A bad token is answered
@@ -130,7 +169,7 @@ func (v *verifier) begin() Exchange {
 	}
 }
 
-// InvalidToken is all that a client learns about a refused token.
+// InvalidToken is what Kafka answers to a refused token.
 const InvalidToken = `{"status":"invalid_token"}`
 
 // Pending is the error of an Exchange that has failed, but that sends its answer

@@ -126,7 +126,7 @@ func FuzzBearer(f *testing.F) {
 	f.Add(valid)
 	f.Add(strings.Replace(valid, "alice", "admin", 1))
 	f.Fuzz(func(t *testing.T, message string) {
-		_, who, err := (&verifier{keys: keys, subject: "sub", now: now, groups: (&Node{static: new(config.Broker)}).GroupsOf}).begin()(t.Context(), []byte(message))
+		_, who, err := (&verifier{keys: keys, subject: "sub", now: now, node: &Node{static: new(config.Broker)}}).begin()(t.Context(), []byte(message))
 		if who == nil && message == valid || who != nil && (who.Principal != "User:alice" || strings.HasPrefix(message, "n,a=admin")) {
 			t.Errorf("%+v, %v", who, err)
 		}

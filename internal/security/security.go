@@ -10,7 +10,7 @@
 //	GSSAPI   kerberos.go kerberos_names.go
 //	configs  settings.go secrets.go
 //	HTTP     http.go
-//	people   sso.go sso_people.go
+//	people   sso.go sso_people.go sso_bearer.go sso_userinfo.go sso_findings.go groups.go proxy.go
 //	clients  client.go client_oauth.go
 package security
 

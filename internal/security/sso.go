@@ -1,6 +1,7 @@
 package security
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net"
@@ -9,16 +10,21 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"ottla/internal/config"
 )
 
-// SSO has the checked settings of single sign-on. Package sso talks to the provider.
+// SSO has the checked settings of single sign-on. Package sso gets tokens from the provider.
 type SSO struct {
 	Issuer, ClientID string
 	ClientSecret     config.Secret
 	Scopes           []string
+	// Parameters are added to the authorization request.
+	Parameters url.Values
+	// LoginRedirect, if set, is where a command waits for the browser.
+	LoginRedirect string
 	// Origin has scheme and host of the console as browsers know it; nil if only commands log in.
 	Origin *url.URL
 	// PathPrefix is what a proxy puts before /console/, such as /kafka. It may be empty.
@@ -28,9 +34,13 @@ type SSO struct {
 	HTTP *http.Client
 	Now  func() time.Time
 
-	clients   []string // whose tokens are those of people
-	nameClaim string
-	allowHTTP bool
+	otherClients []string
+	nameClaim    string
+	groupsIn     struct{ access, id, userinfo bool }
+	allowHTTP    bool
+
+	known    atomic.Pointer[discovered]
+	userinfo userinfoCache
 }
 
 const minCookieKey = 32 // characters
@@ -48,7 +58,7 @@ func NewSSO(s Settings, env Env) (*SSO, error) {
 	o := &SSO{
 		Issuer: s(config.SSOIssuer), ClientID: s(config.SSOClientID), ClientSecret: config.Secret(s(config.SSOClientSecret)),
 		Scopes: strings.Fields(strings.ReplaceAll(s(config.SSOScopes), ",", " ")), Now: env.Now,
-		clients:   append(s.list(config.SSOOtherClients), s(config.SSOClientID)),
+		otherClients: s.list(config.SSOOtherClients), LoginRedirect: s(config.SSOLoginRedirect),
 		nameClaim: s(config.SSONameClaim), allowHTTP: s.enabled("ottla.oauthbearer.allow.http"),
 	}
 	if o.ClientID == "" || o.nameClaim == "" {
@@ -64,9 +74,41 @@ func NewSSO(s Settings, env Env) (*SSO, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", config.SSOTrustStore, err)
 	}
-	transport := &http.Transport{DialContext: env.Dial, TLSClientConfig: trust, DisableKeepAlives: true, TLSHandshakeTimeout: fetchTimeout}
-	o.HTTP = &http.Client{Transport: providerTransport{o, transport}, CheckRedirect: checkRedirect, Timeout: fetchTimeout}
-	return o, o.readConsole(s)
+	o.HTTP = &http.Client{Transport: providerTransport{o, newProxyTransport(env, trust)}, CheckRedirect: checkRedirect, Timeout: fetchTimeout}
+	o.userinfo.calls = make(chan struct{}, maxUserinfoCalls)
+	return o, cmp.Or(o.readParameters(s), o.readGroupsSources(s), o.readConsole(s))
+}
+
+// ownParameters are those on which the checks of a login rely.
+var ownParameters = []string{
+	"client_id", "client_secret", "redirect_uri", "response_type", "response_mode", "scope", "state", "nonce", "code_challenge", "code_challenge_method",
+}
+
+func (o *SSO) readParameters(s Settings) (err error) {
+	text := s(config.SSOParameters)
+	if o.Parameters, err = url.ParseQuery(text); err != nil || strings.Count(text, "=") != len(o.Parameters) {
+		return fmt.Errorf("%s must be written as in a URL, with each name once: audience=kafka&prompt=consent", config.SSOParameters)
+	}
+	if i := slices.IndexFunc(ownParameters, o.Parameters.Has); i >= 0 {
+		return fmt.Errorf("%s: remove %s, which Ottla sets itself", config.SSOParameters, ownParameters[i])
+	}
+	return nil
+}
+
+func (o *SSO) readGroupsSources(s Settings) error {
+	for _, source := range s.list(config.SSOGroupsSources) {
+		switch source {
+		case "access_token":
+			o.groupsIn.access = true
+		case "id_token":
+			o.groupsIn.id = true
+		case "userinfo":
+			o.groupsIn.userinfo = true
+		default:
+			return fmt.Errorf("%s: %.40q is not access_token, id_token or userinfo", config.SSOGroupsSources, source)
+		}
+	}
+	return nil
 }
 
 func (o *SSO) readConsole(s Settings) error {

@@ -2,28 +2,65 @@ package security
 
 import (
 	"context"
+	"errors"
 	"fmt"
-	"slices"
+	"maps"
 	"strings"
 	"unicode"
 
+	"ottla/internal/acl"
 	"ottla/internal/config"
 )
 
-// PersonPrefix begins the principal of whoever has used single sign-on. A node that
-// has it gives such a principal to no other login.
-//
-// Rejected: refusing the names of known users. A user can be created later, and no
-// list has all certificates.
-const PersonPrefix = userType + "sso/"
+// Claims are those of a token, or of the userinfo endpoint.
+type Claims = map[string]any
+
+// Person is what a login has shown of a person. Each way in makes one, and gets the name from
+// SSO.NameOf and the groups from Node.GroupsOf. A claim is taken from the ID token, else from the
+// access token, else from the userinfo endpoint.
+type Person struct {
+	// ID and Access are the verified claims of those tokens. Each may be nil.
+	ID, Access Claims
+	// AccessToken asks the userinfo endpoint. The answer must be about Subject, if that is set.
+	AccessToken, Subject string
+	// Unanswered is set when that has failed.
+	Unanswered bool
+
+	// mayBeID means that the sender may have put an ID token in the place of Access.
+	mayBeID bool
+}
+
+// merged lets later claims replace earlier ones. A verification counts only for its own address.
+func merged(sources ...Claims) Claims {
+	all := Claims{}
+	for _, claims := range sources {
+		if email, ok := claims["email"].(string); ok && all["email"] != nil && all["email"] != email {
+			delete(all, "email_verified")
+		}
+		maps.Copy(all, claims)
+	}
+	return all
+}
 
 const maxPersonName = 320 // bytes, as an email address
 
-// NameOf reads a person's name from the claims of a verified token.
-func (o *SSO) NameOf(claims map[string]any) (string, error) {
+// NameOf returns what follows acl.PersonPrefix in the principal of a person.
+func (o *SSO) NameOf(ctx context.Context, p *Person) (string, error) {
+	name, lacking := o.nameIn(merged(p.Access, p.ID))
+	if lacking == nil {
+		return name, nil
+	}
+	info, err := o.userinfoOf(ctx, p)
+	if err != nil {
+		return "", fmt.Errorf("%w (%w)", lacking, err)
+	}
+	return o.nameIn(merged(info, p.Access, p.ID))
+}
+
+func (o *SSO) nameIn(claims Claims) (string, error) {
 	name, _ := findClaim(claims, o.nameClaim).(string)
 	if name == "" {
-		return "", fmt.Errorf("the token has no claim %s: let the identity provider send it, or change %s", o.nameClaim, config.SSONameClaim)
+		return "", fmt.Errorf("the identity provider has sent no claim %s: let it send one, or change %s", o.nameClaim, config.SSONameClaim)
 	}
 	invisible := func(r rune) bool { return !unicode.IsPrint(r) }
 	if len(name) > maxPersonName || strings.TrimSpace(name) != name || strings.ContainsFunc(name, invisible) {
@@ -38,33 +75,31 @@ func (o *SSO) NameOf(claims map[string]any) (string, error) {
 	return name, nil
 }
 
-// principalOf returns whom a verified bearer token stands for. A person has the same
-// principal as in the console. o may be nil.
-func (o *SSO) principalOf(subject string, claims map[string]any) (string, error) {
-	if o == nil || !slices.ContainsFunc(clientsOf(claims), func(id string) bool { return slices.Contains(o.clients, id) }) {
-		return userType + subject, o.checkNoPerson(userType + subject)
+// GroupsOf returns unknown groups if the provider does not say in which groups a person is.
+func (n *Node) GroupsOf(ctx context.Context, p *Person) (acl.Groups, error) {
+	name, claims, in := n.static.Security.GroupsClaim, merged(p.Access, p.ID), n.SSO.groupsIn
+	stated := func(claims Claims) bool { return findClaim(claims, name) != nil || leftOut(claims, name) }
+	// The sender chooses its tokens. So their silence counts only if they would have listed a group.
+	wouldList := in.id && p.ID != nil || in.access && p.Access != nil && (!p.mayBeID || in.id)
+	if name == "" || stated(claims) || wouldList {
+		return n.groupsIn(claims)
 	}
-	if claims["iss"] != o.Issuer {
-		return "", fmt.Errorf("it was given to a client of single sign-on, but not by %s", config.SSOIssuer)
+	info, err := n.SSO.userinfoOf(ctx, p)
+	if err == nil && (stated(info) || in.userinfo) {
+		return n.groupsIn(info)
 	}
-	name, err := o.NameOf(claims)
-	return PersonPrefix + name, err
-}
-
-// clientsOf returns to whom a token was given. Providers differ in the claim, and an
-// ID token may have only its audience.
-func clientsOf(claims map[string]any) []string {
-	for _, name := range []string{"azp", "client_id", "cid", "appid", "aud"} {
-		if ids, _ := texts(claims[name]); ids != nil {
-			return ids
-		}
+	if err == nil {
+		err = errors.New("the userinfo endpoint lacks it too")
 	}
-	return nil
+	n.env.Log.Warn("a person's groups are unknown, so the denials of all groups apply", "sub", claims["sub"],
+		"reason", fmt.Sprintf("the tokens lack the claim %s, and %v", name, err),
+		"remedy", "let the provider send the claim; if it leaves the claim out for people without a group, set "+config.SSOGroupsSources)
+	return acl.UnknownGroups, nil
 }
 
 // checkNoPerson refuses a person's principal for another kind of login. o may be nil.
 func (o *SSO) checkNoPerson(principal string) error {
-	if o != nil && strings.HasPrefix(principal, PersonPrefix) {
+	if o != nil && strings.HasPrefix(principal, acl.PersonPrefix) {
 		return fmt.Errorf("%.100q is reserved for the people of single sign-on", principal)
 	}
 	return nil

@@ -101,17 +101,20 @@ func (c *conn) continueLogin(r *api.Request) error {
 		return c.refuseLogin(err, nil)
 	}
 	if err != nil {
-		return c.refuseLogin(err, &kmsg.SASLAuthenticateResponse{ErrorCode: int16(protocol.SaslAuthenticationFailed), ErrorMessage: new(c.login.excuse(err))})
+		return c.refuseLogin(err, &kmsg.SASLAuthenticateResponse{ErrorCode: int16(protocol.SaslAuthenticationFailed), ErrorMessage: new(c.login.excuse(err, r.Header.ClientID))})
 	}
 	return c.reply(api.Respond(r, &kmsg.SASLAuthenticateResponse{ErrorMessage: new(string), SASLAuthBytes: answer, SessionLifetimeMillis: lifetime.Milliseconds()}))
 }
 
-// excuse is what the client is told about an error, in Kafka's words.
-func (l *login) excuse(err error) string {
+// excuse is what the client is told about an error, in Kafka's words. Ottla's commands also get the
+// reason for a refused token. That is no secret, but other programs compare the text.
+func (l *login) excuse(err error, clientID string) string {
 	var public *protocol.Error
 	switch {
 	case errors.As(err, &public):
 		return public.Message
+	case l.failure != nil && clientID == security.CommandID:
+		return security.InvalidToken + " " + err.Error()
 	case l.failure != nil:
 		return security.InvalidToken
 	case l.mechanism == security.Plain:

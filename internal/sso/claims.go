@@ -4,11 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"maps"
 	"time"
 
 	"github.com/coreos/go-oidc/v3/oidc"
 	"golang.org/x/oauth2"
+
+	"ottla/internal/security"
 )
 
 func idTokenOf(tokens *oauth2.Token) string {
@@ -16,32 +17,41 @@ func idTokenOf(tokens *oauth2.Token) string {
 	return text
 }
 
-// verify checks the ID token in a provider's answer, and returns all claims about the person.
-func (p *Provider) verify(ctx context.Context, d *discovery, tokens *oauth2.Token) (*oidc.IDToken, map[string]any, error) {
-	if idTokenOf(tokens) == "" {
-		return nil, nil, errors.New("the identity provider has sent no ID token")
+// verify checks a provider's answer for a session. That to a refresh may lack the ID token (OpenID Connect Core, 12.2).
+func (p *Provider) verify(ctx context.Context, d *discovery, c Session, tokens *oauth2.Token) (*security.Person, error) {
+	person := &security.Person{AccessToken: tokens.AccessToken, Subject: c.Subject}
+	// Groups may be only in the access token, and their denials must hold. It may be opaque.
+	if claims := security.UnverifiedClaims(tokens.AccessToken); p.settings.Issued(claims) {
+		onlySignature := &oidc.Config{SkipClientIDCheck: true, SkipExpiryCheck: true, SkipIssuerCheck: true}
+		if _, err := d.oidc.Verifier(onlySignature).Verify(ctx, tokens.AccessToken); err == nil {
+			person.Access = claims
+		}
+	}
+	if idTokenOf(tokens) == "" && c.Renewals > 0 && c.Form == AccessToken {
+		return person, nil
+	} else if idTokenOf(tokens) == "" {
+		return nil, errNoIDToken
 	}
 	id, err := d.oidc.Verifier(&oidc.Config{ClientID: p.settings.ClientID, Now: p.settings.Now}).Verify(ctx, idTokenOf(tokens))
 	if err != nil {
-		return nil, nil, fmt.Errorf("the ID token is not valid: %.300s", err.Error())
+		return nil, fmt.Errorf("the ID token is not valid: %.300s", err.Error())
 	}
-	var own map[string]any
-	if err := id.Claims(&own); err != nil {
-		return nil, nil, err
+	if err := id.Claims(&person.ID); err != nil {
+		return nil, err
 	}
-	if party, ok := own["azp"]; ok && party != p.settings.ClientID {
-		return nil, nil, errors.New("the ID token was given to another client")
+	switch party, named := person.ID["azp"]; {
+	case named && party != p.settings.ClientID:
+		return nil, errors.New("the ID token was given to another client")
+	case c.Renewals == 0 && id.Nonce != c.ID:
+		return nil, errors.New("the ID token has the nonce of another login")
+	case c.Renewals > 0 && id.Subject != c.Subject:
+		return nil, errors.New("the ID token is that of another person")
 	}
-	// Groups may be only in the access token, and their denials must hold. It may be opaque.
-	all := map[string]any{}
-	if access, err := d.oidc.Verifier(&oidc.Config{SkipClientIDCheck: true, SkipExpiryCheck: true}).Verify(ctx, tokens.AccessToken); err == nil {
-		if err := access.Claims(&all); err != nil {
-			return nil, nil, err
-		}
-	}
-	maps.Copy(all, own)
-	return id, all, nil
+	person.Subject = id.Subject
+	return person, nil
 }
+
+var errNoIDToken = errors.New("the identity provider has sent no ID token")
 
 // lifeOf returns how long an access token may be used: limit, unless the provider says less.
 func lifeOf(tokens *oauth2.Token, limit time.Duration) time.Duration {

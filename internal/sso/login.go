@@ -4,7 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -41,7 +40,7 @@ func (s *Sessions) Begin(w http.ResponseWriter, r *http.Request, next string) (a
 		return "", err
 	}
 	err = s.provider.call(r.Context(), func(_ context.Context, d *discovery) error {
-		address = d.client.AuthCodeURL(state, s.returnAddress(), oidc.Nonce(a.Nonce), oauth2.S256ChallengeOption(a.Verifier))
+		address = d.client.AuthCodeURL(state, s.provider.authorization(s.returnAddress(), oidc.Nonce(a.Nonce), oauth2.S256ChallengeOption(a.Verifier))...)
 		_, err := s.Settings.ParseURL(address)
 		return err
 	})
@@ -83,11 +82,8 @@ func (s *Sessions) Finish(w http.ResponseWriter, r *http.Request) (next string, 
 }
 
 func (s *Sessions) redeem(r *http.Request, a attempt) (opened Session, err error) {
-	switch q := r.URL.Query(); {
-	case q.Has("iss") && q.Get("iss") != s.Settings.Issuer: // RFC 9207
-		return opened, fmt.Errorf("the answer comes from another issuer, %.100q", q.Get("iss"))
-	case q.Has("error"):
-		return opened, refused(q.Get("error"), q.Get("error_description"))
+	if err := s.provider.checkAnswer(r.URL.Query()); err != nil {
+		return opened, err
 	}
 	err = s.provider.call(r.Context(), func(ctx context.Context, d *discovery) error {
 		tokens, err := d.client.Exchange(ctx, r.URL.Query().Get("code"), s.returnAddress(), oauth2.VerifierOption(a.Verifier))

@@ -32,7 +32,7 @@ func (s *Sessions) Logout(w http.ResponseWriter, r *http.Request) (address strin
 	c, n.result = n.newest(c, s.Settings.Now()), Session{}
 	err = s.provider.call(context.WithoutCancel(r.Context()), func(ctx context.Context, d *discovery) error {
 		hint, err := s.revoke(ctx, d, c.Refresh)
-		address = s.endSessionURL(d, hint)
+		address = s.endSessionURL(d, hint, c.Cognito)
 		return err
 	})
 	return address, s.logged(err)
@@ -55,7 +55,7 @@ func (s *Sessions) revoke(ctx context.Context, d *discovery, refresh string) (id
 	return idToken, nil
 }
 
-func (s *Sessions) endSessionURL(d *discovery, hint string) string {
+func (s *Sessions) endSessionURL(d *discovery, hint string, cognito bool) string {
 	u, err := s.Settings.ParseURL(d.EndSession)
 	if err != nil {
 		return "" // the provider has none
@@ -63,6 +63,9 @@ func (s *Sessions) endSessionURL(d *discovery, hint string) string {
 	q := u.Query()
 	q.Set("client_id", s.Settings.ClientID)
 	q.Set("post_logout_redirect_uri", s.URL(s.home))
+	if cognito { // it knows only its own name for the parameter
+		q.Set("logout_uri", s.URL(s.home))
+	}
 	if hint != "" && len(hint) <= maxHintBytes {
 		q.Set("id_token_hint", hint)
 	}

@@ -1,8 +1,8 @@
 // Package sso logs people in at an OpenID Connect provider: a browser by the code flow
-// with PKCE, a command by the device flow. Package security has the settings, and says
+// with PKCE, a command by the device flow or the code flow. Package security has the settings, and says
 // which principal a person gets.
 //
-// Start reading at Sessions (sessions.go), then login.go. device.go is for commands.
+// Start reading at Sessions (sessions.go), then login.go. command_login.go and tokens.go are for commands.
 package sso
 
 import (
@@ -13,8 +13,6 @@ import (
 	"net/url"
 	"slices"
 	"strings"
-	"sync/atomic"
-	"time"
 
 	"github.com/coreos/go-oidc/v3/oidc"
 	"golang.org/x/oauth2"
@@ -26,7 +24,6 @@ import (
 // it may be down at the start. Any goroutine may use it.
 type Provider struct {
 	settings *security.SSO
-	known    atomic.Pointer[discovery]
 	calls    chan struct{}
 }
 
@@ -36,17 +33,12 @@ type discovery struct {
 	EndSession  string   `json:"end_session_endpoint"`
 	AuthMethods []string `json:"token_endpoint_auth_methods_supported"`
 
-	at     time.Time
 	oidc   *oidc.Provider
 	client oauth2.Config
 }
 
-const (
-	// discoveryLife is also how long a withdrawn key stays valid.
-	discoveryLife = time.Hour
-	// maxCalls leaves room on the HTTP listener while a provider does not answer.
-	maxCalls = 12
-)
+// maxCalls leaves room on the HTTP listener while a provider does not answer.
+const maxCalls = 12
 
 // ErrEnded means that the provider no longer accepts a login.
 var ErrEnded = errors.New("the identity provider has ended the login")
@@ -67,7 +59,7 @@ func (p *Provider) call(ctx context.Context, run func(context.Context, *discover
 	ctx = oidc.ClientContext(ctx, p.settings.HTTP)
 	d, err := p.discover(ctx)
 	if err != nil {
-		return fmt.Errorf("cannot read the settings of the identity provider %s: %.300s", p.settings.Issuer, err.Error())
+		return err
 	}
 	err = run(ctx, d)
 	switch refusal, ok := errors.AsType[*oauth2.RetrieveError](err); {
@@ -88,14 +80,11 @@ func refused(code, description string) error {
 
 func (p *Provider) discover(ctx context.Context) (*discovery, error) {
 	s := p.settings
-	if d := p.known.Load(); d != nil && s.Now().Sub(d.at).Abs() < discoveryLife {
-		return d, nil
-	}
-	found, err := oidc.NewProvider(ctx, s.Issuer)
+	found, err := s.Discover(ctx)
 	if err != nil {
 		return nil, err
 	}
-	d := &discovery{at: s.Now(), oidc: found}
+	d := &discovery{oidc: found}
 	if err := found.Claims(d); err != nil {
 		return nil, err
 	}
@@ -105,8 +94,26 @@ func (p *Provider) discover(ctx context.Context) (*discovery, error) {
 	if s.ClientSecret != "" && (d.AuthMethods == nil || slices.Contains(d.AuthMethods, "client_secret_basic")) {
 		d.client.Endpoint.AuthStyle = oauth2.AuthStyleInHeader
 	}
-	p.known.Store(d)
 	return d, nil
+}
+
+// authorization returns the parameters of an authorization request, with those of the settings.
+func (p *Provider) authorization(own ...oauth2.AuthCodeOption) []oauth2.AuthCodeOption {
+	for name := range p.settings.Parameters {
+		own = append(own, oauth2.SetAuthURLParam(name, p.settings.Parameters.Get(name)))
+	}
+	return own
+}
+
+// checkAnswer takes the parameters with which a browser returns from the provider.
+func (p *Provider) checkAnswer(q url.Values) error {
+	switch {
+	case q.Has("iss") && q.Get("iss") != p.settings.Issuer: // RFC 9207
+		return fmt.Errorf("the answer comes from another issuer, %.100q", q.Get("iss"))
+	case q.Has("error"):
+		return refused(q.Get("error"), q.Get("error_description"))
+	}
+	return nil
 }
 
 // refresh does not end with its caller: the answer may have the only valid refresh token.

@@ -40,9 +40,10 @@ type Sessions struct {
 type Options struct {
 	// Settings must have an Origin.
 	Settings *security.SSO
-	// GroupsOf reads the groups from verified claims. If it is nil, a session has the
-	// access token instead, from which a cluster reads them.
-	GroupsOf func(claims map[string]any) (acl.Groups, error)
+	// GroupsOf is that of a node. If it is nil, a session has a token instead, from which
+	// a cluster reads the groups. Try then finds the token that the cluster takes.
+	GroupsOf func(context.Context, *security.Person) (acl.Groups, error)
+	Try      TryFunc
 	Log      *slog.Logger
 }
 
@@ -51,7 +52,11 @@ type Session struct {
 	// ID is the nonce of the login.
 	ID, Subject, Name string
 	Groups            acl.Groups
-	Access, Refresh   string
+	// Access is the bearer token for the cluster, in the form Form.
+	Access, Refresh string
+	Form            Form `json:",omitempty"`
+	// Cognito needs another request for a logout.
+	Cognito bool `json:",omitempty"`
 	// Renewals counts them.
 	Renewals        int
 	Issued, Expires time.Time
@@ -131,31 +136,50 @@ func (s *Sessions) current(w http.ResponseWriter, r *http.Request, due func(Sess
 
 // withTokens returns a session with what a provider's answer says.
 func (s *Sessions) withTokens(ctx context.Context, d *discovery, c Session, tokens *oauth2.Token) (Session, error) {
-	id, claims, err := s.provider.verify(ctx, d, tokens)
-	switch {
-	case err != nil:
-		return Session{}, err
-	case c.Renewals == 0 && id.Nonce != c.ID:
-		return Session{}, errors.New("the ID token has the nonce of another login")
-	case c.Renewals > 0 && id.Subject != c.Subject:
-		return Session{}, errors.New("the ID token is that of another person")
+	person, err := s.provider.verify(ctx, d, c, tokens)
+	if err == nil && person.ID != nil {
+		c.Cognito = person.ID["cognito:username"] != nil || person.ID["cognito:groups"] != nil
+		c.Name, err = s.Settings.NameOf(ctx, person)
 	}
-	if c.Name, err = s.Settings.NameOf(claims); err != nil {
-		return Session{}, err
+	if err == nil {
+		err = s.setRights(ctx, &c, person, tokens)
 	}
-	if s.GroupsOf == nil {
-		c.Access = tokens.AccessToken
-	} else if c.Groups, err = s.GroupsOf(claims); err != nil {
+	if err != nil {
 		return Session{}, err
 	}
 	life := lifeOf(tokens, maxTokenLife)
 	if c.Refresh = ""; d.Revocation != "" && tokens.RefreshToken != "" {
 		c.Refresh, life = tokens.RefreshToken, min(life, maxRenewableLife)
 	}
-	c.Subject, c.Issued = id.Subject, s.Settings.Now()
-	c.Expires = c.Issued.Add(min(life, id.Expiry.Sub(c.Issued), c.Ends.Sub(c.Issued)))
+	if person.Unanswered {
+		life = min(life, security.UnansweredLife)
+	}
+	c.Subject, c.Issued = person.Subject, s.Settings.Now()
+	if _, end := security.Validity(idTokenOf(tokens)); !end.IsZero() {
+		life = min(life, end.Sub(c.Issued))
+	}
+	c.Expires = c.Issued.Add(min(life, c.Ends.Sub(c.Issued)))
 	c.sealed, err = s.cookies.seal(sessionCookie, c)
 	return c, err
+}
+
+// setRights gives a session its groups, or its token for the cluster.
+func (s *Sessions) setRights(ctx context.Context, c *Session, person *security.Person, tokens *oauth2.Token) (err error) {
+	if s.GroupsOf != nil {
+		known := !c.Groups.Incomplete()
+		if c.Groups, err = s.GroupsOf(ctx, person); known && c.Groups.Incomplete() && person.ID == nil {
+			return errNoIDToken // only a new login brings the groups
+		}
+		return err
+	}
+	if c.Renewals == 0 {
+		// The pages explain a cluster that is down.
+		if c.Form, _, err = Choose(ctx, idTokenOf(tokens), tokens.AccessToken, s.Try); errors.Is(err, ErrRefused) {
+			return err
+		}
+	}
+	c.Access = c.Form.of(idTokenOf(tokens), tokens.AccessToken)
+	return nil
 }
 
 func (s *Sessions) logged(err error) error {

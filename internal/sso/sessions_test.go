@@ -53,16 +53,16 @@ func (s *site) check(err error) {
 
 func (s *site) node(set ...string) *Sessions {
 	values := map[string]string{config.SSOIssuer: s.server.URL, config.SSOClientID: "console", config.SSOConsoleURL: origin, config.SSOCookieKeys: key}
+	values[config.GroupsClaim] = "groups"
 	if set != nil {
 		values[set[0]] = set[1]
 	}
-	settings, err := security.NewSSO(security.SettingsOf(values), security.Env{Dial: new(net.Dialer).DialContext, Now: s.idp.Now})
+	cfg, err := config.Load(config.Sources{Flags: values})
 	s.check(err)
-	groupsOf := func(claims map[string]any) (acl.Groups, error) {
-		text, _ := claims["groups"].(string)
-		return acl.NewGroups(strings.Fields(text)...), nil
-	}
-	return NewSessions(Options{Settings: settings, GroupsOf: groupsOf, Log: slog.New(slog.DiscardHandler)}, "/", "/back")
+	log := slog.New(slog.DiscardHandler)
+	n, err := security.New(cfg, security.Env{Dial: new(net.Dialer).DialContext, Now: s.idp.Now, Log: log})
+	s.check(err)
+	return NewSessions(Options{Settings: n.SSO, GroupsOf: n.GroupsOf, Log: log}, "/", "/back")
 }
 
 // request has the browser's cookies, and headers that must not count.
@@ -117,7 +117,7 @@ func (s *site) login() { s.check(s.finish(s.begin(nil))) }
 func (s *site) wait(d time.Duration) { s.idp.With(func(s *state) { s.Ahead += d }) }
 
 func (s *site) setGroups(names string) {
-	s.idp.With(func(s *state) { s.Claims = map[string]any{"groups": names} })
+	s.idp.With(func(s *state) { s.Claims = map[string]any{"groups": append([]string{}, strings.Fields(names)...)} })
 }
 
 func (s *site) expect(node *Sessions, r *http.Request, want error) Session {
@@ -169,7 +169,7 @@ func TestWrongLoginsAreRefused(t *testing.T) {
 		"party":                 {claim("azp", "other"), "another client"},
 		"expired":               {claim("exp", 1), "expired"},
 		"unverified email":      {claim("email_verified", false), "not verified"},
-		"too many groups":       {claim("groups", randomGroups(1000)), "too large"},
+		"too many groups":       {claim("groups", strings.Fields(randomGroups(1000))), "only the groups that ACLs name"},
 		"return address": {func(s *site) url.Values {
 			s.idp.With(func(s *state) { s.ReturnAddress = "https://other.test/back" })
 			return s.begin(func(q url.Values) { q.Set("redirect_uri", "https://other.test/back") })
@@ -323,4 +323,50 @@ func TestAttemptsOfTabsAreKeptWithinALimit(t *testing.T) {
 		t.Errorf("%d bytes of cookies", size)
 	}
 	s.check(errors.Join(s.finish(first), s.finish(second)))
+}
+
+func TestCookiesHaveALimit(t *testing.T) {
+	if _, err := newSite(t).node().cookies.seal(sessionCookie, randomGroups(1000)); !errors.Is(err, errTooLarge) {
+		t.Error(err)
+	}
+}
+
+func TestUserinfoServesLoginsAndRefreshesWithoutIDToken(t *testing.T) {
+	s := newSite(t)
+	s.idp.With(func(s *state) {
+		s.Opaque, s.NoRefreshedID, s.IDClaims = true, true, map[string]any{"email": nil, "email_verified": nil}
+	})
+	s.login()
+	if c := s.current(nil); c.Groups != acl.UnknownGroups {
+		t.Errorf("without the claim the groups are %q", c.Groups)
+	}
+	for _, group := range []string{"red", "blue"} {
+		s.idp.With(func(s *state) { s.Userinfo = map[string]any{"groups": group} })
+		s.wait(securitytest.TokenLife)
+		if c := s.current(nil); c.Name != "ann@example.com" || c.Groups != acl.NewGroups(group) {
+			t.Errorf("%s is in %q, want %s", c.Name, c.Groups, group)
+		}
+	}
+	s.idp.With(func(s *state) { s.Userinfo["sub"] = "bob" })
+	s.wait(securitytest.TokenLife)
+	s.current(ErrExpired)
+}
+
+func TestAuthorizationRequestHasTheFurtherParameters(t *testing.T) {
+	s := newSite(t)
+	address, err := s.node(config.SSOParameters, "audience=https://kafka.test&prompt=consent").Begin(httptest.NewRecorder(), s.request(nil), "")
+	if !strings.Contains(address, "audience=https%3A%2F%2Fkafka.test&") || !strings.Contains(address, "&prompt=consent") {
+		t.Error(address, err)
+	}
+}
+
+func TestOnlyCognitoGetsItsOwnLogout(t *testing.T) {
+	for claim, want := range map[string]bool{"cognito:username": true, "username": false} {
+		s := newSite(t)
+		s.idp.With(func(s *state) { s.IDClaims = map[string]any{claim: "ann"} })
+		s.login()
+		if address, err := send(s, s.request(nil), s.node().Logout); strings.Contains(address, "&logout_uri="+url.QueryEscape(origin)) != want {
+			t.Error(address, err)
+		}
+	}
 }

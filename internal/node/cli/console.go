@@ -48,7 +48,7 @@ Ottla serves its own console on ottla.http.listener.`,
 		log := slog.New(logs.New(slog.NewTextHandler(app.Err, nil), func() time.Duration { return time.Since(began) }))
 		settings, err := link.SSO()
 		if settings != nil {
-			err = f.connectPeople(cmd.Context(), link, &sso.Options{Settings: settings, Log: log})
+			err = f.connectPeople(cmd.Context(), link, &sso.Options{Settings: settings, Try: link.TryToken, Log: log})
 		} else if err == nil {
 			err = f.connectOwn(cmd.Context(), link)
 		}

@@ -2,6 +2,7 @@ package cli
 
 import (
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -80,6 +81,43 @@ func TestLoginRenewalAndLogout(t *testing.T) {
 	if expect("profile delete work", 0, "deleted"); stored().Refresh != "" {
 		t.Error("the tokens outlive their profile")
 	}
+}
+
+func TestLoginIsTriedAtTheCluster(t *testing.T) {
+	t.Parallel()
+	idp := securitytest.NewOpenID("")
+	idp.With(func(s *securitytest.OpenIDState) { s.Opaque = true })
+	provider := httptest.NewServer(idp)
+	defer provider.Close()
+	connect := func(audience string) func(line string, patterns ...string) {
+		s := startSite(t, map[string]string{
+			"listeners": "SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms": "OAUTHBEARER", "sasl.oauthbearer.jwks.endpoint.url": provider.URL + "/keys",
+			"sasl.oauthbearer.expected.audience": audience, "ottla.sso.issuer": provider.URL, "ottla.sso.client.id": "cli",
+			"ottla.oauthbearer.groups.claim.name": "groups", "authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+		})
+		streams := cli.Streams{
+			Env:       []string{cli.ConfigEnv + "=" + filepath.Join(t.TempDir(), "profiles.yaml")},
+			WriteFile: func(name string, content []byte) error { return os.WriteFile(name, content, 0o600) },
+		}
+		call(t, streams, strings.Fields("profile create work"+ssoFlags+provider.URL+s.flags)...)
+		return func(line string, patterns ...string) {
+			t.Helper()
+			code, out, errs := call(t, streams, strings.Fields(line+" --timeout 1m")...)
+			if text := fmt.Sprint(out, errs, "exit ", code); lacking(text, patterns) != "" {
+				t.Errorf("%s: want %q in:\n%s", line, patterns, text)
+			}
+		}
+	}
+	want := connect("kafka")
+	want("login", "access token: the token is opaque", `ID token: .*audience "cli" is not`, "exit 1")
+	want("doctor", "refused: the token is opaque", "exit 1")
+
+	want = connect("cli")
+	want("login", "principal: User:sso/ann@example.com", "groups: unknown", "denials of all groups", succeeds)
+	want("doctor", "Your groups are unknown", "exit 1")
+	idp.With(func(s *securitytest.OpenIDState) { s.Userinfo = map[string]any{"groups": "red"} })
+	want("login", "groups: red", "!unknown", succeeds)
+	want("doctor", "groups: red", succeeds)
 }
 
 func TestConsoleWithSSOTakesNoLoginOfItsOwn(t *testing.T) {

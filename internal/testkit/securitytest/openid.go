@@ -19,22 +19,28 @@ type OpenID struct {
 
 	mu     sync.Mutex
 	state  OpenIDState
-	grants map[string]url.Values // the request that began a login, by code or refresh token
+	grants map[string]url.Values // the request that began a login, by code or token
 }
 
 // OpenIDState is what a test can change and read.
 type OpenIDState struct {
 	// Person is the subject. The email address is that at example.com.
 	Person string
-	// ReturnAddress is the only redirect_uri that is accepted.
+	// ReturnAddress is the only redirect_uri that is accepted, unless it is empty.
 	ReturnAddress string
 	// Claims replace those of both tokens, and IDClaims then those of the ID token. nil removes one.
 	Claims, IDClaims map[string]any
+	// Userinfo replaces the claims of the userinfo endpoint, which are sub, email and email_verified.
+	Userinfo map[string]any
+	// Opaque concerns access tokens. With NoRefreshedID only a login brings an ID token.
+	Opaque, NoRefreshedID, NoDeviceFlow bool
+	// Request has the parameters of the last authorization request.
+	Request url.Values
 	// Ahead is added to the clock.
 	Ahead        time.Duration
 	NoRevocation bool
-	// Refreshes counts the requests with a refresh token.
-	Refreshes int
+	// Refreshes counts the requests with a refresh token, and UserinfoCalls those at that endpoint.
+	Refreshes, UserinfoCalls int
 }
 
 // TokenLife is how long the tokens of OpenID are valid.
@@ -67,15 +73,17 @@ func (p *OpenID) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		p.Provider.ServeHTTP(w, r)
 	case path == "/.well-known/openid-configuration":
 		sendJSON(w, http.StatusOK, p.discovery(issuer))
-	case path == "/authorize" && r.FormValue("redirect_uri") == p.state.ReturnAddress:
+	case path == "/authorize" && (r.FormValue("redirect_uri") == p.state.ReturnAddress || p.state.ReturnAddress == ""):
 		back := url.Values{"code": {p.begin(r.Form)}, "state": r.Form["state"], "iss": {issuer}}
-		http.Redirect(w, r, p.state.ReturnAddress+"?"+back.Encode(), http.StatusFound)
+		http.Redirect(w, r, r.FormValue("redirect_uri")+"?"+back.Encode(), http.StatusFound)
 	case path == "/device" && r.FormValue("client_id") != "":
 		sendJSON(w, http.StatusOK, map[string]any{
 			"device_code": p.begin(r.Form), "user_code": "ABCD", "verification_uri": issuer + "/confirm", "interval": 1, "expires_in": 600,
 		})
 	case path == "/token":
 		p.serveTokens(w, r, issuer)
+	case path == "/userinfo":
+		p.serveUserinfo(w, r)
 	case path == "/revoke":
 		delete(p.grants, r.FormValue("token"))
 	default:
@@ -86,8 +94,11 @@ func (p *OpenID) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (p *OpenID) discovery(issuer string) map[string]any {
 	all := map[string]any{
 		"issuer": issuer, "jwks_uri": issuer + "/keys", "id_token_signing_alg_values_supported": []string{"ES256"},
-		"authorization_endpoint": issuer + "/authorize", "device_authorization_endpoint": issuer + "/device",
+		"authorization_endpoint": issuer + "/authorize", "userinfo_endpoint": issuer + "/userinfo",
 		"token_endpoint": issuer + "/token", "end_session_endpoint": issuer + "/logout",
+	}
+	if !p.state.NoDeviceFlow {
+		all["device_authorization_endpoint"] = issuer + "/device"
 	}
 	if !p.state.NoRevocation {
 		all["revocation_endpoint"] = issuer + "/revoke"
@@ -97,6 +108,7 @@ func (p *OpenID) discovery(issuer string) map[string]any {
 
 func (p *OpenID) begin(login url.Values) (code string) {
 	login.Set("person", p.state.Person)
+	p.state.Request = login
 	return p.grant(login)
 }
 
@@ -127,11 +139,34 @@ func (p *OpenID) serveTokens(w http.ResponseWriter, r *http.Request, issuer stri
 	}
 	maps.Copy(claims, p.state.Claims)
 	access := p.Token(person, claims)
+	if p.state.Opaque {
+		access = rand.Text()
+	}
+	p.grants["Bearer "+access] = login
 	claims["aud"], claims["nonce"] = login.Get("client_id"), login.Get("nonce")
 	maps.Copy(claims, p.state.IDClaims)
-	sendJSON(w, http.StatusOK, map[string]any{
-		"access_token": access, "id_token": p.Token(person, claims), "refresh_token": p.grant(login), "token_type": "Bearer", "expires_in": TokenLife.Seconds(),
-	})
+	answer := map[string]any{"access_token": access, "refresh_token": p.grant(login), "token_type": "Bearer", "expires_in": TokenLife.Seconds()}
+	if !p.state.NoRefreshedID || !r.Form.Has("refresh_token") {
+		answer["id_token"] = p.Token(person, claims)
+	}
+	sendJSON(w, http.StatusOK, answer)
+}
+
+// Accept lets the userinfo endpoint take an access token as that of a person.
+func (p *OpenID) Accept(token, person string) {
+	p.With(func(*OpenIDState) { p.grants["Bearer "+token] = url.Values{"person": {person}} })
+}
+
+func (p *OpenID) serveUserinfo(w http.ResponseWriter, r *http.Request) {
+	p.state.UserinfoCalls++
+	person := p.grants[r.Header.Get("Authorization")].Get("person")
+	if person == "" {
+		sendJSON(w, http.StatusUnauthorized, map[string]any{"error": "invalid_token"})
+		return
+	}
+	claims := map[string]any{"sub": person, "email": person + "@example.com", "email_verified": true}
+	maps.Copy(claims, p.state.Userinfo)
+	sendJSON(w, http.StatusOK, claims)
 }
 
 func sendJSON(w http.ResponseWriter, status int, value map[string]any) {
