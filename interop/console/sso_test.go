@@ -18,9 +18,34 @@ import (
 	"ottla/interop/target"
 )
 
-// TestSingleSignOn has Keycloak, three nodes behind a proxy, and `ottla console` behind
-// another. sso.js is the people who use them.
+// TestSingleSignOn has the settings that release 0.5.0 documents for Keycloak.
 func TestSingleSignOn(t *testing.T) {
+	signOn(t, "sso.js", func(addr, nodes, alone string) provider {
+		target.StartKeycloak(t, strings.NewReplacer("$NODES", nodes, "$ALONE", alone), addr, "--hostname=http://"+addr)
+		return provider{issuer: "http://" + addr + "/realms/company", keys: "/protocol/openid-connect/certs", audience: "kafka"}
+	})
+}
+
+// TestSingleSignOnByTheStandard has oidc-provider, whose access tokens are opaque, and whose claims are only at userinfo.
+func TestSingleSignOnByTheStandard(t *testing.T) {
+	signOn(t, "sso_standard.js", func(addr, nodes, alone string) provider {
+		issuer := "http://" + addr
+		target.Serve(t, issuer+"/jwks", target.Program(t, "node"), "provider.mjs", target.Installed(t, "browser", "node_modules"), issuer, nodes, alone)
+		return provider{issuer: issuer, keys: "/jwks", audience: "ottla-cli,ottla-console", settings: []string{
+			"ottla.sso.scopes=openid,profile,email,offline_access", "ottla.sso.authorization.parameters=prompt=consent",
+		}, profile: " -X ottla.sso.login.redirect.uri=http://127.0.0.1:0/callback"}
+	})
+}
+
+type provider struct {
+	issuer, keys, audience string
+	// settings are for nodes and commands, and profile has further flags for commands.
+	settings []string
+	profile  string
+}
+
+// signOn has three nodes behind a proxy, and `ottla console` behind another. people is the script that uses them.
+func signOn(t *testing.T, people string, start func(addr, nodes, alone string) provider) {
 	if !target.Long() || target.LoginMechanism() != "" {
 		t.Skip("needs OTTLA_TEST=long, and has its own logins")
 	}
@@ -30,13 +55,9 @@ func TestSingleSignOn(t *testing.T) {
 		t.Fatal(err)
 	}
 	nodes, alone := newProxy(t), newProxy(t)
-	provider := freeAddr(t)
-	keycloak := "http://" + provider
-	target.StartKeycloak(t, strings.NewReplacer("$NODES", nodes.url, "$ALONE", alone.url), provider, "--hostname="+keycloak)
-	issuer := keycloak + "/realms/company"
-	client := []string{
-		"ottla.sso.issuer=" + issuer, "ottla.sso.client.id=ottla-console", "ottla.sso.client.secret=secret", "ottla.sso.cookie.keys=" + strings.Repeat("k", 32),
-	}
+	idp := start(freeAddr(t), nodes.url, alone.url)
+	common := slices.Concat(idp.settings, []string{"ottla.sso.issuer=" + idp.issuer})
+	client := slices.Concat(common, []string{"ottla.sso.client.id=ottla-console", "ottla.sso.client.secret=secret", "ottla.sso.cookie.keys=" + strings.Repeat("k", 32)})
 	sasl := []string{freeAddr(t), freeAddr(t), freeAddr(t)}
 	cluster := target.StartCluster(t, 3, target.Options{
 		HTTP: true, NodeListeners: [][]string{{"SASL_PLAINTEXT://" + sasl[0]}, {"SASL_PLAINTEXT://" + sasl[1]}, {"SASL_PLAINTEXT://" + sasl[2]}},
@@ -44,8 +65,9 @@ func TestSingleSignOn(t *testing.T) {
 			"ottla.sso.console.url=" + nodes.url, "ottla.sso.other.client.ids=ottla-cli", "ottla.oauthbearer.groups.claim.name=groups",
 			"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer", "super.users=User:ANONYMOUS;User:ann@example.com",
 			"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT,CONTROLLER:PLAINTEXT",
-			"sasl.enabled.mechanisms=OAUTHBEARER", "sasl.oauthbearer.jwks.endpoint.url=" + issuer + "/protocol/openid-connect/certs",
-			"sasl.oauthbearer.expected.issuer=" + issuer, "sasl.oauthbearer.expected.audience=kafka", "num.partitions=3",
+			"sasl.enabled.mechanisms=OAUTHBEARER", "sasl.oauthbearer.jwks.endpoint.url=" + idp.issuer + idp.keys,
+			"sasl.oauthbearer.expected.issuer=" + idp.issuer, "sasl.oauthbearer.expected.audience=" + idp.audience,
+			"num.partitions=3", "ottla.http.services=console,registry,rest",
 		}),
 	})
 	nodes.start(cluster[0].HTTP, cluster[1].HTTP, cluster[2].HTTP)
@@ -61,25 +83,27 @@ func TestSingleSignOn(t *testing.T) {
 	}
 	for _, line := range []string{
 		"acl allow Group:red --operation all --topic red-*", "acl allow Group:blue --operation all --topic blue-*",
-		"acl deny sso/ann@example.com --operation all --topic red-salaries", "topic create red-orders red-salaries blue-orders",
+		"acl deny sso/ann@example.com --operation all --topic red-salaries",
+		"acl allow * --operation all --topic blue-plans", "acl deny Group:red --operation all --topic blue-plans",
+		"topic create red-orders red-salaries blue-orders blue-plans",
 	} {
 		run(binary, strings.Fields(line+" --timeout 1m -b "+cluster[0].Addr)...)
 	}
 	link := " -b " + sasl[0] + " -X security.protocol=SASL_PLAINTEXT -X sasl.mechanism=OAUTHBEARER -X schema.registry.url=" + cluster[0].HTTP
-	run(binary, strings.Fields("profile create work -X ottla.sso.client.id=ottla-cli -X ottla.sso.issuer="+issuer+link)...)
+	run(binary, strings.Fields("profile create work -X ottla.sso.client.id=ottla-cli -X "+strings.Join(common, " -X ")+idp.profile+link)...)
 
 	addr := freeAddr(t)
 	line := "console --listen " + addr + link + " -X ottla.sso.console.url=" + alone.url + " -X " + strings.Join(client, " -X ")
 	target.Serve(t, "http://"+addr+"/livez", append([]string{binary}, strings.Fields(line)...)...)
 	alone.start("http://" + addr)
 
-	run(script, "sso.js", chromium, binary, keycloak, nodes.url, alone.url)
+	run(script, people, chromium, binary, idp.issuer, nodes.url, alone.url)
 }
 
 // proxy ends TLS and gives each request to the next server, under that server's host name.
 type proxy struct {
 	server *httptest.Server
-	// url is on another site than Keycloak, which matters for cookies.
+	// url is on another site than the provider, which matters for cookies.
 	url string
 }
 
