@@ -75,7 +75,9 @@ ottla.sso.truststore.location=/etc/ottla/sso/ca.crt
 {{- if ($sso.login).clientId }}
 ottla.sso.other.client.ids={{ $sso.login.clientId }}
 sasl.oauthbearer.jwks.endpoint.url={{ $sso.login.jwksUrl }}
+{{- if not (hasKey .Values.config "sasl.oauthbearer.expected.issuer") }}
 sasl.oauthbearer.expected.issuer={{ $sso.issuer }}
+{{- end }}
 sasl.oauthbearer.expected.audience={{ $sso.login.audience }}
 {{- if $sso.caSecret }}
 {{- range ternary (list "client") (list "client" "external") (empty .Values.external.type) }}
