@@ -7,7 +7,6 @@ import (
 	"encoding/json"
 	"io"
 	"math"
-	"math/big"
 	"slices"
 	"strconv"
 	"strings"
@@ -133,9 +132,9 @@ func appendFloat(dst []byte, f float64, bits int) []byte {
 }
 
 func appendDecimal(dst []byte, v column.Value, scale int) []byte {
-	n := new(big.Int).SetBytes(v.Bytes)
+	n := v.Big()
 	if v.Negative() {
-		n.Sub(new(big.Int).Lsh(big.NewInt(1), uint(8*len(v.Bytes))), n)
+		n.Neg(n)
 		dst = append(dst, '-')
 	}
 	digits := n.String()

@@ -142,11 +142,17 @@ func (w *ParquetWriter) scalar(f *column.Field, v *column.Value) parquet.Value {
 	case column.Decimal:
 		return w.decimal(f.Precision, v)
 	case column.String, column.JSON, column.Binary:
-		start := len(w.bytes)
-		w.bytes = append(w.bytes, v.Bytes...)
-		return parquet.ByteArrayValue(w.bytes[start:])
+		return parquet.ByteArrayValue(w.keep(v.Bytes))
+	case column.UUID:
+		return parquet.FixedLenByteArrayValue(w.keep(v.Bytes))
 	}
 	return parquet.Int64Value(v.Int)
+}
+
+// keep returns a copy that is valid until the batch is written.
+func (w *ParquetWriter) keep(data []byte) []byte {
+	w.bytes = append(w.bytes, data...)
+	return w.bytes[len(w.bytes)-len(data):]
 }
 
 func (w *ParquetWriter) decimal(precision int, v *column.Value) parquet.Value {

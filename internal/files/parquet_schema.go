@@ -63,6 +63,10 @@ func parquetNode(f *column.Field) parquet.Node {
 		return parquet.Date()
 	case column.Timestamp, column.TimestampTZ:
 		return parquet.TimestampAdjusted(parquet.Microsecond, f.Kind == column.TimestampTZ)
+	case column.Time:
+		return parquet.TimeAdjusted(parquet.Microsecond, false)
+	case column.UUID:
+		return parquet.UUID()
 	case column.Binary:
 		return parquet.Leaf(parquet.ByteArrayType)
 	}

@@ -29,6 +29,9 @@ const (
 	String
 	JSON // a String that is valid JSON
 	Binary
+	// Only the owner of a table can add these two.
+	UUID // 16 bytes
+	Time // microseconds since midnight
 	Struct
 	List
 	Map
@@ -36,7 +39,7 @@ const (
 
 var kindNames = [...]string{
 	"other", "boolean", "int", "long", "float", "double", "decimal", "date", "timestamp", "timestamptz",
-	"string", "json", "binary", "struct", "list", "map",
+	"string", "json", "binary", "uuid", "time", "struct", "list", "map",
 }
 
 func (k Kind) String() string { return kindNames[k] }
@@ -62,6 +65,8 @@ type Field struct {
 	Identities []string
 	// ID is Iceberg's field id; 0 until a table has the field.
 	ID int
+	// Owned means that the owner of a table has made the column.
+	Owned bool
 	// MadeOf names the fields of the schema that this one stands for, such as the year of a date.
 	MadeOf []string
 }

@@ -3,6 +3,7 @@ package column
 import (
 	"fmt"
 	"math"
+	"math/big"
 	"time"
 )
 
@@ -60,6 +61,22 @@ func (v Value) Unscaled() (n int64) {
 	return n
 }
 
+// Big is the unscaled number of a Decimal.
+func (v Value) Big() *big.Int {
+	n := new(big.Int).SetBytes(v.Bytes)
+	if v.Negative() {
+		n.Sub(n, new(big.Int).Lsh(big.NewInt(1), uint(8*len(v.Bytes))))
+	}
+	return n
+}
+
+// BigValue returns the Decimal with an unscaled number.
+func BigValue(n *big.Int) Value {
+	size := n.BitLen()/8 + 1
+	modulus := new(big.Int).Lsh(big.NewInt(1), uint(8*size))
+	return BytesValue(new(big.Int).Mod(n, modulus).FillBytes(make([]byte, size)))
+}
+
 // Negative reports the sign of a Decimal.
 func (v Value) Negative() bool { return len(v.Bytes) > 0 && v.Bytes[0] >= 0x80 }
 
@@ -70,7 +87,8 @@ const (
 	slabValues = 4096
 )
 
-var errTooLarge = fmt.Errorf("the row has more than %d values", maxValues)
+// ErrTooLarge is the error of Arena.Charge.
+var ErrTooLarge = fmt.Errorf("the row has more than %d values", maxValues)
 
 // Arena allocates and counts the values of one row at a time.
 type Arena struct {
@@ -87,7 +105,7 @@ func (a *Arena) Reset() {
 // Charge counts the values that a list or map is about to get, and fails if the row has too many.
 func (a *Arena) Charge(items, valuesEach int) error {
 	if a.charged += items * valuesEach; a.charged > maxValues {
-		return errTooLarge
+		return ErrTooLarge
 	}
 	return nil
 }
