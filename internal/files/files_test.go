@@ -105,6 +105,25 @@ func TestOddRecordsAreRows(t *testing.T) {
 		`"_kafka_text":"text","_kafka_raw":null,"_kafka_error":null`, `"_kafka_raw":"AAAAAAk=","_kafka_error":null`)
 }
 
+func TestOneValueEmptiesNoRow(t *testing.T) {
+	var r tabletest.Registry
+	r.Add(t, "order", format.JSON, `{"type":"object","properties":{"id":{"type":"integer"},"customer":{"type":"string"}},"required":["id"]}`)
+	r.Avro(t, `l={"type":"array","items":"string"}`, `m={"type":"map","values":"int"}`, "id=int")
+	protobuf := r.Add(t, "t-value", format.Protobuf, `syntax="proto3"; import "google/type/date.proto"; message M { google.type.Date d = 1; int32 id = 2; }`)
+	for _, c := range []struct{ value, columns, also string }{
+		{`{"id":2,"customer":null}`, `{"id":2,"customer":null,`, "does not fit schema 1: the value must be string"},
+		{`{"id":"x","customer":"a"}`, `{"id":null,"customer":"a",`, `"_kafka_json":{"id":"x"},"_kafka_text":null,"_kafka_raw":"eyJ`},
+		{`{"customer":"a"}`, `{"id":null,"customer":"a",`, "lacks the required property id"},
+		{`[1]`, `"_kafka_text":"[1]"`, "must be object"},
+		{string(format.Prefix(2)) + "\x04\x02\xff\x02a\x00" + "\x04\x02\xff\x02\x02k\x04\x00" + "\x0e", `{"l":[null,"a"],"m":{"k":2},"id":7,`, "l: the string is not UTF-8"},
+		{string(protobuf(`{"d":{"month":5},"id":7}`)), `{"d":null,"id":7,`, "d: 0000-05-00 is not a whole date"},
+	} {
+		file := write(t, JSONLines, rows.Options{Registry: r.Client, JSONSchema: 1}, records([]byte(c.value)))
+		wantLines(t, file, c.columns)
+		wantLines(t, file, c.also)
+	}
+}
+
 func TestLimitsOfColumns(t *testing.T) {
 	var r tabletest.Registry
 	wide := func(prefix string, n int) []byte {

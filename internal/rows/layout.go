@@ -27,6 +27,10 @@ type Layout struct {
 	err     error // why all its records are bad
 }
 
+func (l *Layout) refusal(cause error) error {
+	return fmt.Errorf("the value does not fit schema %s: %w", l.ID, cause)
+}
+
 // LayoutName identifies a Layout.
 type LayoutName struct {
 	ID      format.SchemaID

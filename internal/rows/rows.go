@@ -35,6 +35,9 @@ type Options struct {
 	// one of Subjects. So a stray record adds no columns.
 	OwnSubjects bool
 	Subjects    []string
+	// Connect applies the logical types of Kafka Connect and Debezium, and the schemas that
+	// JsonConverter puts into values.
+	Connect bool
 	// Mask may be nil.
 	Mask *Mask
 }
@@ -146,7 +149,10 @@ func (d *Decoder) setFields(row Row, r *kgo.Record, payload []byte) error {
 	}
 	read, err := layout.columns.Read(&d.arena, payload)
 	if err != nil {
-		return fmt.Errorf("the value does not fit schema %s: %w", layout.ID, err)
+		return layout.refusal(err)
+	}
+	if read.Invalid != nil {
+		read.Misfit = layout.refusal(read.Invalid)
 	}
 	copy(row.values[kafkaColumns:], read.Values)
 	if read.Rest != nil {

@@ -18,6 +18,7 @@ import (
 type avroRow struct {
 	avroDecoder
 	*column.Arena
+	misfits misfits
 }
 
 type avroRead func(*avroRow) (column.Value, error)
@@ -31,8 +32,9 @@ func (s *avroSchema) columns(e *expansion, _ []byte) (Columns, error) {
 		if s.raw() {
 			payload = appendAvroBytes(nil, payload)
 		}
-		v, err := read(&avroRow{avroDecoder{rest: payload}, a})
-		return Row{Values: topValues(a, root, v)}, err
+		r := &avroRow{avroDecoder: avroDecoder{rest: payload}, Arena: a}
+		v, err := read(r)
+		return Row{Values: topValues(a, root, v), Misfit: r.misfits.first}, err
 	}}, nil
 }
 
@@ -157,8 +159,8 @@ func avroRecordColumn(e *expansion, t *avroType) (*column.Field, avroRead) {
 	return column.Of(column.Struct, fields...), func(r *avroRow) (_ column.Value, err error) {
 		items := r.Values(len(reads))
 		for i, read := range reads {
-			if items[i], err = read(r); err != nil {
-				return column.Value{}, fmt.Errorf("%s: %w", t.fields[i].name, err)
+			if items[i], err = r.misfits.member(t.fields[i].name, func() (column.Value, error) { return read(r) }); err != nil {
+				return column.Value{}, err
 			}
 		}
 		return column.ItemsValue(items), nil
@@ -227,7 +229,7 @@ func (r *avroRow) items(leaves int, parts ...avroRead) (items []column.Value, _ 
 			items = r.Values(count * len(parts))[:0]
 		}
 		for i := range count * len(parts) {
-			v, err := parts[i%len(parts)](r)
+			v, err := r.misfits.tolerate(parts[i%len(parts)](r))
 			if err != nil {
 				return nil, err
 			}
@@ -237,11 +239,14 @@ func (r *avroRow) items(leaves int, parts ...avroRead) (items []column.Value, _ 
 	return items, nil
 }
 
-// withUniqueKeys keeps the last value of each key, as Java does. A repeated key would
+// withUniqueKeys keeps the last value of each key, as Java does. A repeated or null key would
 // make readers refuse the whole file.
 func withUniqueKeys(items []column.Value) []column.Value {
 	unique, places := items[:0], map[string]int{}
 	for entry := range slices.Chunk(items, 2) {
+		if !entry[0].Valid {
+			continue
+		}
 		if i, seen := places[string(entry[0].Bytes)]; seen {
 			unique[i+1] = entry[1]
 			continue

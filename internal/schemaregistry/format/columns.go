@@ -1,6 +1,7 @@
 package format
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -23,8 +24,10 @@ type Row struct {
 	Values []column.Value
 	// Rest is the JSON that no column has taken, or nil.
 	Rest []byte
-	// Misfit names a valid value that is in Rest because its column cannot hold it.
+	// Misfit names the first value that is null because its column cannot hold it.
 	Misfit error
+	// Invalid says why JSON does not fit its schema.
+	Invalid error
 	// Partial means that the payload has fields of Protobuf that no column has taken.
 	Partial bool
 }
@@ -84,6 +87,31 @@ func topValues(a *column.Arena, root *column.Field, v column.Value) []column.Val
 		return a.Values(len(root.Fields))
 	}
 	return v.Items
+}
+
+// misfits keeps one value from emptying its row.
+type misfits struct{ first error }
+
+// tolerate turns the error of a value into a null, unless the row is beyond a limit.
+func (m *misfits) tolerate(v column.Value, err error) (column.Value, error) {
+	if err == nil || errors.Is(err, column.ErrTooLarge) || errors.Is(err, errTooComplex) {
+		return v, err
+	}
+	m.first = cmp.Or(m.first, err)
+	return column.Value{}, nil
+}
+
+// member is tolerate for the member of a Struct, whose name it adds to errors.
+func (m *misfits) member(name string, read func() (column.Value, error)) (column.Value, error) {
+	none := m.first == nil
+	v, err := m.tolerate(read())
+	if err != nil {
+		return v, fmt.Errorf("%s: %w", name, err)
+	}
+	if none && m.first != nil {
+		m.first = fmt.Errorf("%s: %w", name, m.first)
+	}
+	return v, nil
 }
 
 var errNotUTF8 = errors.New("the string is not UTF-8")

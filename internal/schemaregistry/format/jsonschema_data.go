@@ -10,23 +10,18 @@ import (
 )
 
 func (s *jsonSchema) Validate(payload []byte) error {
-	_, err := s.parseValid(payload)
-	return err
-}
-
-func (s *jsonSchema) parseValid(payload []byte) (any, error) {
 	value, err := parseJSON(payload)
 	if err != nil {
-		return nil, err
+		return err
 	}
 	b := budgetFor(payload)
 	switch m := (validator{budget: &b}).check(s.root, value, nil); {
 	case b.exhausted():
-		return nil, errTooComplex
+		return errTooComplex
 	case m != nil:
-		return nil, m
+		return m
 	}
-	return value, nil
+	return nil
 }
 
 // mismatch is the first rule that a value breaks.

@@ -9,6 +9,17 @@ import (
 // Encode only warns of a misspelt property if the schema allows any other: it is valid,
 // and it is stored.
 func (s *jsonSchema) Encode(dst []byte, how Encoding, text []byte) ([]byte, error) {
+	if d := scanJSON(text); d != nil {
+		defer d.release()
+		if valid, suspect := s.accepts(d, budgetFor(text)); valid && !suspect {
+			return d.appendWithoutSpace(dst), nil
+		}
+	}
+	return s.encodeTree(dst, how, text)
+}
+
+// encodeTree is slower, and can say what is wrong.
+func (s *jsonSchema) encodeTree(dst []byte, how Encoding, text []byte) ([]byte, error) {
 	value, err := parseJSON(text)
 	if err != nil {
 		return nil, err

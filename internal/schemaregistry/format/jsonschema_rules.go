@@ -63,6 +63,9 @@ type keywords struct {
 	patternProperties    []patternRule
 	additionalProperties *rule
 	propertyNames        *rule
+
+	inOrder    []*rule // the rules of names
+	tokenTypes typeSet // the result of typesForTokens
 }
 
 // span is a range of counts, both ends included.
@@ -136,7 +139,7 @@ var anything = plainRule("#", allTypes)
 
 func plainRule(path string, types typeSet) *rule {
 	all := span{0, math.MaxInt32}
-	return &rule{path: path, keywords: &keywords{types: types, length: all, itemCount: all, propertyCount: all}}
+	return &rule{path: path, keywords: &keywords{types: types, length: all, itemCount: all, propertyCount: all, tokenTypes: allTypes}}
 }
 
 func (c *jsonCompiler) rule(at place) *rule {
@@ -368,10 +371,12 @@ func (s subschema) plain() []*rule {
 	}
 	s.each("properties", func(name string, at place) {
 		k.names, k.properties[name] = append(k.names, name), s.c.rule(at)
+		k.inOrder = append(k.inOrder, k.properties[name])
 	})
 	s.each("patternProperties", func(text string, at place) {
 		k.patternProperties = append(k.patternProperties, patternRule{s.regex(text), s.c.rule(at)})
 	})
+	k.tokenTypes = k.typesForTokens()
 	return []*rule{{path: s.at.path, keywords: k}}
 }
 

@@ -19,6 +19,7 @@ type protoRow struct {
 	schema  *protoSchema
 	names   budget // of all its JSON text
 	partial bool
+	misfits misfits
 }
 
 type protoRead func(*protoRow, protoreflect.Value) (column.Value, error)
@@ -38,7 +39,7 @@ func (s *protoSchema) columns(e *expansion, payload []byte) (_ Columns, err erro
 		}
 		r := &protoRow{Arena: a, schema: s, names: budget{steps: maxDecodedBytes}}
 		v, err := read(r, protoreflect.ValueOfMessage(m.ProtoReflect()))
-		return Row{Values: topValues(a, root, v), Partial: r.partial}, err
+		return Row{Values: topValues(a, root, v), Misfit: r.misfits.first, Partial: r.partial}, err
 	}}, nil
 }
 
@@ -68,8 +69,9 @@ func protoMessageColumn(e *expansion, m protoreflect.MessageDescriptor) (*column
 			if oneof := member.ContainingOneof(); oneof != nil && !message.Has(member) {
 				continue // a default does not choose a branch
 			}
-			if items[i], err = reads[i](r, message.Get(member)); err != nil {
-				return column.Value{}, fmt.Errorf("%s: %w", member.Name(), err)
+			read := func() (column.Value, error) { return reads[i](r, message.Get(member)) }
+			if items[i], err = r.misfits.member(fields[i].Name, read); err != nil {
+				return column.Value{}, err
 			}
 		}
 		return column.ItemsValue(items), nil
@@ -124,7 +126,7 @@ func protoFieldColumn(e *expansion, f protoreflect.FieldDescriptor) (*column.Fie
 		}
 		items := r.Values(list.Len())
 		for i := 0; i < len(items) && err == nil; i++ {
-			items[i], err = read(r, list.Get(i))
+			items[i], err = r.misfits.tolerate(read(r, list.Get(i)))
 		}
 		return column.ItemsValue(items), err
 	}
@@ -142,7 +144,7 @@ func protoMapColumn(e *expansion, f protoreflect.FieldDescriptor) (*column.Field
 		var entries [][]column.Value
 		for k, item := range v.Map().Range {
 			first, keyErr := readKey(r, k.Value())
-			second, valueErr := readValue(r, item)
+			second, valueErr := r.misfits.tolerate(readValue(r, item))
 			if err := cmp.Or(keyErr, valueErr); err != nil {
 				return column.Value{}, err
 			}
