@@ -27,6 +27,8 @@ func widens(from, to column.Kind) bool {
 // fits reports whether target can hold the values of source, if need be after a merge.
 func fits(target, source *column.Field) bool {
 	switch {
+	case conversionTo(target, source) != nil:
+		return true
 	case target.Kind != source.Kind:
 		return widens(target.Kind, source.Kind) || widens(source.Kind, target.Kind)
 	case target.Kind == column.List:
@@ -37,75 +39,67 @@ func fits(target, source *column.Field) bool {
 	return target.Scale == source.Scale
 }
 
-// The ways in which a member finds its column, the best first.
-var matchers = []func(target, source *column.Field) bool{
-	func(target, source *column.Field) bool {
-		return slices.Contains(target.Identities, source.Identities[0])
-	},
-	func(target, source *column.Field) bool {
-		return slices.ContainsFunc(source.Identities[1:], func(alias string) bool { return slices.Contains(target.Identities, alias) })
-	},
-	// The catalog or the table's owner has made this column.
-	func(target, source *column.Field) bool { return target.Identities == nil && target.Name == source.Name },
-}
-
-// match returns for each field of source its place in target, or -1.
-func match(target, source *column.Field) []int {
-	if source.Kind != column.Struct {
-		return []int{0, 1}[:len(source.Fields)]
-	}
-	places, taken := slices.Repeat([]int{-1}, len(source.Fields)), make([]bool, len(target.Fields))
-	for _, same := range matchers {
-		for i, s := range source.Fields {
-			for j := 0; j < len(target.Fields) && places[i] < 0; j++ {
-				if t := target.Fields[j]; !taken[j] && same(t, s) && fits(t, s) {
-					places[i], taken[j] = j, true
-				}
-			}
-		}
-	}
-	return places
-}
-
 // merge widens and extends target, which fits source. It drops and renames nothing.
-func merge(target, source *column.Field) (changed bool) {
+func merge(target, source *column.Field, schema int32) (changed bool) {
+	if conversionTo(target, source) != nil {
+		return false
+	}
+	if source.Kind == column.Struct {
+		return mergeMembers(target, source, schema)
+	}
 	if widens(target.Kind, source.Kind) || target.Precision < source.Precision {
 		target.Kind, target.Precision, changed = source.Kind, source.Precision, true
 	}
-	if len(source.Identities) > 0 && !slices.Contains(target.Identities, source.Identities[0]) {
-		target.Identities, changed = append(target.Identities, source.Identities[0]), true
+	for i, inner := range source.Fields {
+		changed = merge(target.Fields[i], inner, schema) || changed
 	}
+	return changed
+}
+
+func mergeMembers(target, source *column.Field, schema int32) (changed bool) {
+	h, namings := historyOf(target), namingsOfFields(source, schema)
 	var added []*column.Field
-	for i, place := range match(target, source) {
+	for i, place := range match(target, source, schema) {
+		var f *column.Field
 		if place < 0 {
-			added = append(added, source.Fields[i].Clone())
-		} else if merge(target.Fields[place], source.Fields[i]) {
-			changed = true
+			f = withoutMembers(source.Fields[i])
+			added = append(added, f)
+		} else {
+			f = target.Fields[place]
 		}
+		if f.Identities == nil {
+			f.Identities, changed = []string{h.firstIdentity(namings[i])}, true
+		} else if !h.knows(place, namings[i]) {
+			f.Identities, changed = append(f.Identities, namings[i].identity()), true
+		}
+		changed = merge(f, source.Fields[i], schema) || changed
 	}
 	for _, f := range added {
 		addMember(target, f)
 	}
-	return changed || len(added) > 0
+	return changed
 }
 
-// addMember gives f and all below it free names. It goes before the columns _kafka_*.
+// withoutMembers returns a new column for a field. A merge then fills its Structs.
+func withoutMembers(f *column.Field) *column.Field {
+	c := *f
+	c.Identities, c.Fields = nil, nil
+	if f.Kind != column.Struct {
+		for _, inner := range f.Fields {
+			c.Fields = append(c.Fields, withoutMembers(inner))
+		}
+	}
+	return &c
+}
+
+// addMember gives f a free name. It goes before the columns _kafka_*.
 func addMember(parent, f *column.Field) {
 	f.Name = freeName(parent, f.Name)
-	renameMembers(f)
 	place := slices.IndexFunc(parent.Fields, isKafkaColumn)
 	if place < 0 || isKafkaColumn(f) {
 		place = len(parent.Fields)
 	}
 	parent.Fields = slices.Insert(parent.Fields, place, f)
-}
-
-func renameMembers(f *column.Field) {
-	inner := f.Fields
-	f.Fields = nil
-	for _, member := range inner {
-		addMember(f, member)
-	}
 }
 
 // freeName ignores case, as SQL does. A dot would read as a path.

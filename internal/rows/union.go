@@ -1,6 +1,7 @@
 package rows
 
 import (
+	"cmp"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -14,6 +15,8 @@ type Union struct {
 	Root     *column.Field
 	bindings map[*Layout]*binding // nil for a layout that would bring too many columns
 	arena    column.Arena
+	// unfit is the first column that could not hold its value of the current row.
+	unfit *column.Field
 }
 
 // NewUnion returns the Union with the columns of root.
@@ -28,11 +31,11 @@ func (u *Union) With(l *Layout) *Union {
 		clear(u.bindings)
 	}
 	root := u.Root.Clone()
-	switch changed := merge(root, l.root); {
+	switch changed := merge(root, l.root, l.ID.ID); {
 	case !changed:
-		u.bindings[l] = bind(u.Root, l.root)
+		u.bindings[l] = bind(u.Root, l.root, l.ID.ID)
 	case root.Leaves() > max(column.MaxColumns, u.Root.Leaves()) && len(l.columns.Fields) > 0:
-		if kafka := u.Root.Clone(); merge(kafka, KafkaColumns()) { // its bad rows need these
+		if kafka := u.Root.Clone(); merge(kafka, KafkaColumns(), 0) { // its bad rows need these
 			return NewUnion(kafka).With(l)
 		}
 		u.bindings[l] = nil
@@ -46,11 +49,20 @@ func (u *Union) With(l *Layout) *Union {
 // u must be the result of With for the row's layout. A row beyond the limits turns bad.
 func (u *Union) Arrange(d *Decoder, r *kgo.Record, row *Row) []column.Value {
 	u.arena.Reset()
+	u.unfit = nil
 	v := column.ItemsValue(row.values)
 	var err error
 	if b := u.bindings[row.Layout]; b == nil {
 		err = fmt.Errorf("with schema %s there would be %w", row.Layout.ID, column.ErrTooMany)
-	} else if err = b.arrange(&u.arena, &v); err == nil {
+	} else {
+		err = u.arrange(b, &v)
+	}
+	if err == nil && u.unfit != nil && !row.Bad() {
+		row.values[rawColumn] = column.Value{Valid: r.Value != nil, Bytes: r.Value}
+		row.values[errorColumn] = errorValue(fmt.Errorf("column %s of type %s cannot hold its value", u.unfit.Name, u.unfit.Type()))
+		return u.Arrange(d, r, row)
+	}
+	if err == nil {
 		return v.Items
 	}
 	if row.Layout == d.plain { // only its headers can be too many
@@ -62,18 +74,20 @@ func (u *Union) Arrange(d *Decoder, r *kgo.Record, row *Row) []column.Value {
 
 // binding says where the fields of a layout are among the columns.
 type binding struct {
-	target *column.Field
-	leaves int
-	places []int
-	inner  []*binding
+	target  *column.Field
+	leaves  int
+	places  []int
+	inner   []*binding
+	convert conversion // may be nil
 	// same means that the values are in order as they are.
 	same bool
 }
 
-func bind(target, source *column.Field) *binding {
-	b := &binding{target: target, leaves: target.Leaves(), places: match(target, source), same: len(target.Fields) == len(source.Fields)}
+func bind(target, source *column.Field, schema int32) *binding {
+	b := &binding{target: target, leaves: target.Leaves(), places: match(target, source, schema), convert: conversionTo(target, source)}
+	b.same = b.convert == nil && len(target.Fields) == len(source.Fields)
 	for i, place := range b.places {
-		inner := bind(target.Fields[place], source.Fields[i])
+		inner := bind(target.Fields[place], source.Fields[i], schema)
 		b.inner = append(b.inner, inner)
 		b.same = b.same && inner.same && place == i
 	}
@@ -81,23 +95,32 @@ func bind(target, source *column.Field) *binding {
 }
 
 // arrange gives v new items, and leaves the old ones as they are.
-func (b *binding) arrange(a *column.Arena, v *column.Value) error {
+func (u *Union) arrange(b *binding, v *column.Value) error {
 	if b.same || !v.Valid {
+		return nil
+	}
+	if b.convert != nil {
+		if *v = b.convert(*v); !v.Valid {
+			u.unfit = cmp.Or(u.unfit, b.target)
+		}
 		return nil
 	}
 	from, width := v.Items, len(b.target.Fields)
 	entries := len(from) / len(b.places)
 	if b.target.Kind != column.Struct {
-		if err := a.Charge(entries, b.leaves); err != nil {
+		if err := u.arena.Charge(entries, b.leaves); err != nil {
 			return err
 		}
 	}
-	v.Items = a.Values(entries * width)
+	v.Items = u.arena.Values(entries * width)
 	for entry := range entries {
 		for i, place := range b.places {
 			item := &v.Items[entry*width+place]
 			*item = from[entry*len(b.places)+i]
-			if err := b.inner[i].arrange(a, item); err != nil {
+			if b.inner[i].same {
+				continue
+			}
+			if err := u.arrange(b.inner[i], item); err != nil {
 				return err
 			}
 		}
