@@ -37,7 +37,7 @@ func (a *App) tableDescribe(l *link, c *catalogLink) *cobra.Command {
 			}
 			defer cl.Close()
 			dest := tables.Destination{
-				Cluster: tables.Cluster{Client: cl, Timeout: l.timeout}, Catalog: catalog, Table: name, Storage: &iceberg.Storage{Open: c.openStore},
+				Cluster: tables.Cluster{Client: cl, Timeout: l.timeout}, Catalog: catalog, Table: name, Storage: c.storage(catalog, name),
 			}
 			d, err := tables.Describe(cmd.Context(), dest, time.Now())
 			if err != nil {
@@ -62,6 +62,8 @@ func printTable(w io.Writer, d *tables.Description) {
 	}
 	line("bad records", "%d", d.Bad)
 	line("snapshots", "%d", d.Snapshots)
+	line("metadata", "%s", display.Size(int64(d.MetadataBytes)))
+	line("expiry", "%s", map[bool]string{true: "by the writer", false: "left to the owner or the catalog"}[d.Expires])
 	line("last commit", "%s", cmp.Or(display.Time(d.LastCommit), "expired"))
 	line("missing", "%d offsets", d.Missing)
 	for _, g := range d.Gaps {

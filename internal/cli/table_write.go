@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"net/http"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -37,6 +38,7 @@ type tableWriteFlags struct {
 	catalog  *catalogLink
 	table    string
 	subjects []string
+	expire   bool
 	write    tables.Options
 }
 
@@ -53,11 +55,18 @@ func (a *App) tableWrite(l *link, catalog *catalogLink) *cobra.Command {
 		Example: example(`
 ottla table write orders --catalog http://localhost:8181 --table kafka.orders
 ottla table write orders --catalog https://catalog.example --table kafka.orders -c bucket.properties --until-end`),
-		RunE: func(cmd *cobra.Command, args []string) error { return f.run(cmd.Context(), args[0]) },
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if cmd.Flags().Changed("expire-snapshots") {
+				f.write.ExpireSnapshots = &f.expire
+			}
+			return f.run(cmd.Context(), args[0])
+		},
 	}
 	flags := cmd.Flags()
 	f.rowFlags = l.rowFlags(flags)
 	flags.StringVar(&f.table, "table", "", "`NAMESPACE.TABLE` to write")
+	flags.StringVar(&f.write.Location, "location", "", "`URL` of a new table's files, such as s3://lake/orders (default: the catalog chooses)")
+	flags.BoolVar(&f.expire, "expire-snapshots", false, "expire old snapshots, or with =false do not; the table remembers it (default: on in a table that this command creates)")
 	flags.StringArrayVar(&f.subjects, "subject", nil, "also take the schemas of this `subject`, beside those of the topic (repeatable)")
 	flags.StringVar(&f.write.GroupPrefix, "group-prefix", "ottla-table-", "start of the name of the writers' consumer group, which the table's name and id follow")
 	flags.Var(Duration(&f.write.Interval, time.Minute), "commit", "time between commits")
@@ -93,8 +102,8 @@ func (f *tableWriteFlags) writeOptions(ctx context.Context, topic string) (o tab
 		return o, err
 	}
 	o.Rows.OwnSubjects, o.Rows.Subjects = true, f.subjects
-	o.Storage = &iceberg.Storage{Open: f.catalog.openStore}
 	o.Catalog, err = f.catalog.open(ctx)
+	o.Storage = f.catalog.storage(o.Catalog, o.Table)
 	return o, err
 }
 
@@ -110,6 +119,9 @@ func (f *tableWriteFlags) run(ctx context.Context, topic string) error {
 	}
 	defer o.Client.Close()
 	r, err := tables.Write(ctx, o)
+	if iceberg.HasStatus(err, http.StatusUnauthorized, iceberg.StatusTokenExpired) {
+		return fmt.Errorf("%w: the login is no longer valid; the writer can renew a token only with $%s", err, catalogCredentialEnv)
+	}
 	if err != nil {
 		return err
 	}

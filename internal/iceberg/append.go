@@ -9,60 +9,93 @@ import (
 	"github.com/google/uuid"
 )
 
-// Append is a snapshot whose files are stored, and which is not committed yet. The caller
-// may add to its summary.
+// Append is a snapshot that is not committed yet. The caller may add to its summary and
+// Properties, and then calls WriteList and Commit.
 type Append struct {
 	Snapshot
-	table   *Table
-	storage *Storage
+	// Properties are set in the table by the same commit.
+	Properties map[string]string
+
+	table                 *Table
+	storage               *Storage
+	list                  []manifest
+	requirements, updates []object // of SetColumns
 }
 
-// Append stores the manifests of a snapshot that adds some files, or none.
-func (t *Table) Append(ctx context.Context, s *Storage, spec Spec, files []DataFile, now time.Time) (*Append, error) {
+// Append stores the manifests of a snapshot that adds some files of the current partition spec, or none.
+func (t *Table) Append(ctx context.Context, s *Storage, files []DataFile, now time.Time) (a *Append, err error) {
 	random, parent := uuid.New(), t.Current()
-	a := &Append{table: t, storage: s, Snapshot: Snapshot{
-		ID:           int64(binary.BigEndian.Uint64(random[8:]) >> 1),
+	id := int64(binary.BigEndian.Uint64(random[8:]) >> 1)
+	a = &Append{table: t, storage: s, Properties: map[string]string{}, Snapshot: Snapshot{
+		ID:           id,
 		Sequence:     t.LastSequence + 1,
 		TimestampMs:  max(now.UnixMilli(), t.LastUpdatedMs), // a catalog refuses a clock that is behind
-		ManifestList: t.newLocation("metadata", "-snap.avro"),
+		ManifestList: t.newLocation("metadata", listSuffix(id)),
 		Summary:      summary(parent, files),
 		SchemaID:     t.SchemaID,
 	}}
 	if parent != nil {
 		a.Parent = parent.ID
 	}
-	list, err := s.readList(ctx, parent)
-	if err == nil && len(files) > 0 {
-		list, err = a.extend(ctx, list, spec, files)
-	}
-	if err != nil {
+	if a.list, err = s.readList(ctx, parent); err != nil {
 		return nil, err
 	}
-	return a, a.writeList(ctx, list)
+	if err := a.rewriteOldManifests(ctx); err != nil || len(files) == 0 {
+		return a, err
+	}
+	return a, a.extend(ctx, files)
 }
 
-// extend adds a manifest of the files to a list, and merges older ones.
-func (a *Append) extend(ctx context.Context, list []manifest, spec Spec, files []DataFile) ([]manifest, error) {
-	small, list := planMerge(list, spec)
+// extend adds a manifest of the files to the list, and merges older ones.
+func (a *Append) extend(ctx context.Context, files []DataFile) error {
+	p, err := a.table.Partitioner()
+	if err != nil {
+		return err
+	}
+	small, list := planMerge(a.list, p.spec)
 	if small != nil {
-		merged, err := a.writeManifest(ctx, spec, func(add func(entry) error) (err error) {
-			for i := 0; i < len(small) && err == nil; i++ {
-				err = a.copyEntries(ctx, small[i], add)
-			}
-			return err
-		})
+		merged, err := a.merge(ctx, p, small...)
 		if err != nil {
-			return nil, err
+			return err
 		}
 		list = append(list, merged)
 	}
-	added, err := a.writeManifest(ctx, spec, func(add func(entry) error) (err error) {
+	added, err := a.writeManifest(ctx, p, func(add func(entry) error) (err error) {
 		for i := 0; i < len(files) && err == nil; i++ {
 			err = add(entry{Status: statusAdded, Snapshot: &a.ID, File: files[i]})
 		}
 		return err
 	})
-	return append(list, added), err
+	a.list = append(list, added)
+	return err
+}
+
+func (a *Append) merge(ctx context.Context, p *Partitioner, manifests ...manifest) (manifest, error) {
+	return a.writeManifest(ctx, p, func(add func(entry) error) (err error) {
+		for i := 0; i < len(manifests) && err == nil; i++ {
+			err = a.copyEntries(ctx, manifests[i], add)
+		}
+		return err
+	})
+}
+
+// rewriteOldManifests replaces some with oldPrefix, whose partitions iceberg-rust reads as null.
+func (a *Append) rewriteOldManifests(ctx context.Context) error {
+	budget := int64(2 * fullManifestBytes)
+	for i, m := range a.list {
+		if !m.hasPrefix(oldPrefix) || budget <= 0 {
+			continue
+		}
+		p, err := a.table.partitioner(int(m.number("partition_spec_id")))
+		if err != nil { // the owner has dropped the column of this spec
+			continue
+		}
+		if a.list[i], err = a.merge(ctx, p, m); err != nil {
+			return err
+		}
+		budget -= m.number("manifest_length")
+	}
+	return nil
 }
 
 func summary(parent *Snapshot, files []DataFile) map[string]string {
@@ -85,15 +118,12 @@ func summary(parent *Snapshot, files []DataFile) map[string]string {
 
 // Commit makes the snapshot the current one and sets properties, both or neither, if its
 // parent is still current. After an error it may have happened, or happen later.
-func (a *Append) Commit(ctx context.Context, properties map[string]string) error {
-	unchanged := object{"type": "assert-ref-snapshot-id", "ref": mainBranch, "snapshot-id": nil}
-	if a.Parent != 0 {
-		unchanged["snapshot-id"] = a.Parent
-	}
+func (a *Append) Commit(ctx context.Context) error {
 	ref := object{"action": "set-snapshot-ref", "ref-name": mainBranch, "type": "branch"}
 	for name, value := range a.table.Refs[mainBranch] {
 		ref[name] = value
 	}
 	ref["snapshot-id"] = a.ID
-	return a.table.commit(ctx, unchanged, properties, object{"action": "add-snapshot", "snapshot": a.Snapshot}, ref)
+	updates := []object{{"action": "add-snapshot", "snapshot": a.Snapshot}, ref, {"action": "set-properties", "updates": a.Properties}}
+	return a.table.commit(ctx, append(a.requirements, assertRef(mainBranch, a.Parent)), append(updates, a.updates...))
 }

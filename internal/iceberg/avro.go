@@ -35,15 +35,32 @@ func (s *Storage) putAvro(ctx context.Context, location, schema string, metadata
 	return size, s.Put(ctx, location, bytes.NewReader(file.Bytes()), size)
 }
 
-// readAvro visits the records of an Avro file.
-func readAvro[T any](ctx context.Context, s *Storage, location string, visit func(T) error) error {
+func (s *Storage) openAvro(ctx context.Context, location string, opts ...ocf.ReaderOpt) (*ocf.Reader, error) {
 	data, err := s.get(ctx, location)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	r, err := ocf.NewReader(bytes.NewReader(data))
+	r, err := ocf.NewReader(bytes.NewReader(data), opts...)
 	if err != nil {
-		return fmt.Errorf("%s: %w", location, err)
+		return nil, fmt.Errorf("%s: %w", location, err)
+	}
+	return r, nil
+}
+
+// withoutLogicalTypes leaves the values of a partition as toAvro has made them.
+func withoutLogicalTypes() ocf.ReaderOpt {
+	var types []avro.SchemaOpt
+	for _, name := range []string{"date", "time-micros", "timestamp-micros", "decimal", "uuid"} {
+		types = append(types, avro.CustomType{LogicalType: name, Decode: func(v any, _ *avro.SchemaNode) (any, error) { return v, nil }})
+	}
+	return ocf.WithSchemaOpts(types...)
+}
+
+// readAvro visits the records of an Avro file.
+func readAvro[T any](ctx context.Context, s *Storage, location string, visit func(T) error, opts ...ocf.ReaderOpt) error {
+	r, err := s.openAvro(ctx, location, opts...)
+	if err != nil {
+		return err
 	}
 	defer func() { _ = r.Close() }()
 	for {

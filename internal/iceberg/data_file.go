@@ -1,8 +1,6 @@
 package iceberg
 
 import (
-	"encoding/binary"
-	"math"
 	"unicode/utf8"
 
 	"ottla/internal/schemaregistry/column"
@@ -10,18 +8,16 @@ import (
 
 // DataFile is a Parquet file as a manifest lists it.
 type DataFile struct {
-	Content   int32  `avro:"content"`
-	Location  string `avro:"file_path"`
-	Format    string `avro:"file_format"`
-	Partition struct {
-		Day *int32 `avro:"day"`
-	} `avro:"partition"`
-	Rows   int64             `avro:"record_count"`
-	Bytes  int64             `avro:"file_size_in_bytes"`
-	Values []byField[int64]  `avro:"value_counts"`
-	Nulls  []byField[int64]  `avro:"null_value_counts"`
-	Lower  []byField[[]byte] `avro:"lower_bounds"`
-	Upper  []byField[[]byte] `avro:"upper_bounds"`
+	Content   int32             `avro:"content"`
+	Location  string            `avro:"file_path"`
+	Format    string            `avro:"file_format"`
+	Partition Partition         `avro:"partition"`
+	Rows      int64             `avro:"record_count"`
+	Bytes     int64             `avro:"file_size_in_bytes"`
+	Values    []byField[int64]  `avro:"value_counts"`
+	Nulls     []byField[int64]  `avro:"null_value_counts"`
+	Lower     []byField[[]byte] `avro:"lower_bounds"`
+	Upper     []byField[[]byte] `avro:"upper_bounds"`
 }
 
 type byField[T any] struct {
@@ -29,12 +25,9 @@ type byField[T any] struct {
 	Value T   `avro:"value"`
 }
 
-// NewDataFile describes a file whose rows all have one day, which may be null.
-func NewDataFile(location string, day column.Value, rows, bytes int64, stats []column.Stats) DataFile {
-	f := DataFile{Location: location, Format: "PARQUET", Rows: rows, Bytes: bytes}
-	if day.Valid {
-		f.Partition.Day = new(int32(day.Int))
-	}
+// NewDataFile describes a file whose rows are all in one partition.
+func NewDataFile(location string, partition Partition, rows, bytes int64, stats []column.Stats) DataFile {
+	f := DataFile{Location: location, Format: "PARQUET", Partition: partition, Rows: rows, Bytes: bytes}
 	for _, s := range stats {
 		id := s.Field.ID
 		f.Values = append(f.Values, byField[int64]{id, rows})
@@ -53,31 +46,13 @@ func bounds(s column.Stats) (lower, upper []byte) {
 	if !s.Min.Valid {
 		return nil, nil
 	}
-	switch s.Field.Kind {
-	case column.Boolean:
-		return littleEndian(s.Min.Int, 1), littleEndian(s.Max.Int, 1)
-	case column.Int, column.Date:
-		return littleEndian(s.Min.Int, 4), littleEndian(s.Max.Int, 4)
-	case column.Long, column.Timestamp, column.TimestampTZ:
-		return littleEndian(s.Min.Int, 8), littleEndian(s.Max.Int, 8)
-	case column.Decimal:
-		return shortest(s.Min.Bytes), shortest(s.Max.Bytes)
+	switch kind := s.Field.Kind; kind {
+	case column.Boolean, column.Int, column.Long, column.Decimal, column.Date, column.Time, column.Timestamp, column.TimestampTZ:
+		return appendValue(nil, kind, s.Min), appendValue(nil, kind, s.Max)
 	case column.String:
 		return []byte(string(prefix(s.Min.Bytes))), upperText(s.Max.Bytes)
 	}
 	return nil, nil
-}
-
-func littleEndian(n int64, size int) []byte {
-	return binary.LittleEndian.AppendUint64(nil, uint64(n))[:size]
-}
-
-// shortest drops the bytes of a two's complement that only repeat its sign.
-func shortest(n []byte) []byte {
-	for len(n) > 1 && (n[0] == 0 && n[1] <= math.MaxInt8 || n[0] == math.MaxUint8 && n[1] > math.MaxInt8) {
-		n = n[1:]
-	}
-	return n
 }
 
 // boundRunes is Iceberg's default for the length of a string's bounds.

@@ -33,14 +33,29 @@ func must(t *testing.T, err error) {
 	}
 }
 
+var byDay = iceberg.Definition{Columns: column.Of(column.Struct, column.Of(column.TimestampTZ).Named("at")), Timestamp: "at"}
+
+func connect(t *testing.T, serve http.HandlerFunc) *iceberg.Catalog {
+	c, err := iceberg.Connect(t.Context(), &http.Client{Transport: tabletest.Direct(serve)}, "http://catalog", "")
+	must(t, err)
+	return c
+}
+
+func commit(t *testing.T, table *iceberg.Table, bucket *objstore.Mem, files ...iceberg.DataFile) {
+	t.Helper()
+	a, err := table.Append(t.Context(), tabletest.Storage(bucket), files, time.Now())
+	must(t, err)
+	must(t, a.WriteList(t.Context()))
+	must(t, a.Commit(t.Context()))
+}
+
 // newTable creates a table in memory. The function loads it.
 func newTable(t *testing.T) (*tabletest.Catalog, func() *iceberg.Table) {
 	server, name := tabletest.NewCatalog("s3://lake/t"), iceberg.Name{"kafka", "t"}
-	c, err := iceberg.Connect(t.Context(), &http.Client{Transport: tabletest.Direct(server.ServeHTTP)}, "http://catalog", "")
-	must(t, err)
-	must(t, c.Create(t.Context(), name, column.Of(column.Struct, column.Of(column.TimestampTZ).Named("at")), "at"))
+	c := connect(t, server.ServeHTTP)
+	must(t, c.Create(t.Context(), name, byDay))
 	return server, func() *iceberg.Table {
-		table, err := c.Load(t.Context(), name, iceberg.RefSnapshots)
+		table, err := c.Load(t.Context(), name, iceberg.AllSnapshots)
 		must(t, err)
 		return table
 	}
@@ -48,15 +63,13 @@ func newTable(t *testing.T) (*tabletest.Catalog, func() *iceberg.Table) {
 
 // appendFiles commits files one by one. Rows and day of each are its sequence number.
 func appendFiles(t *testing.T, load func() *iceberg.Table, bucket *objstore.Mem, n int) {
-	storage := &iceberg.Storage{Open: func(string) (objstore.Store, error) { return bucket, nil }}
 	for range n {
 		table := load()
 		sequence := column.IntValue(table.LastSequence + 1)
 		stats := []column.Stats{{Field: &column.Field{ID: 1, Kind: column.Long}, Min: sequence, Max: sequence}}
-		file := iceberg.NewDataFile(table.NewDataLocation(), sequence, sequence.Int, 1, stats)
-		a, err := table.Append(t.Context(), storage, table.Specs[0], []iceberg.DataFile{file}, time.Now())
-		must(t, err)
-		must(t, a.Commit(t.Context(), nil))
+		file := iceberg.NewDataFile(table.NewDataLocation(), iceberg.Partition{"at_day": int32(sequence.Int)}, sequence.Int, 1, stats)
+		bucket.Set(strings.TrimPrefix(file.Location, "s3://lake/"), []byte("rows"))
+		commit(t, table, bucket, file)
 	}
 }
 
@@ -90,7 +103,7 @@ func TestAvroFilesAreDeflated(t *testing.T) {
 	_, load := newTable(t)
 	bucket := objstore.NewMem()
 	appendFiles(t, load, bucket, 1)
-	for _, o := range bucket.Objects("") {
+	for _, o := range bucket.Objects("t/metadata/") {
 		if data, _ := bucket.Bytes(o.Key); !bytes.Contains(data, []byte("avro.codec\x0edeflate")) {
 			t.Errorf("PyIceberg would refuse %s", o.Key)
 		}
@@ -122,7 +135,7 @@ func TestManifestsOfOtherEnginesStay(t *testing.T) {
 
 func TestSetColumnsKeepsTheOwners(t *testing.T) {
 	server, load := newTable(t)
-	const owners = `{"doc":"why","id":7,"name":"ids","required":false,"type":{"type":"list","element-id":8,"element":"uuid","element-required":false}}`
+	const owners = `{"doc":"why","id":7,"name":"ids","required":false,"type":{"type":"list","element-id":8,"element":"fixed[3]","element-required":false}}`
 	set := func(field string) {
 		server.Change(func(t *iceberg.Table) {
 			t.SchemaID, t.Schemas = 0, []json.RawMessage{[]byte(`{"type":"struct","fields":[` + field + `]}`)}
@@ -132,7 +145,10 @@ func TestSetColumnsKeepsTheOwners(t *testing.T) {
 	root, err := load().Columns()
 	must(t, err)
 	root.Fields = append(root.Fields, column.MapOf(column.Of(column.Int), &column.Field{Kind: column.Decimal, Precision: 9, Scale: 2}).Named("m"))
-	must(t, load().SetColumns(t.Context(), root))
+	a, err := load().Append(t.Context(), nil, nil, time.Now())
+	must(t, err)
+	must(t, a.SetColumns(root))
+	must(t, a.Commit(t.Context()))
 	again, err := load().Columns()
 	must(t, err)
 	if schema := string(load().Schemas[1]); !strings.Contains(schema, owners) || again.Type() != root.Type() || !slices.Equal(again.Fields[1].Identities, []string{"name:m"}) {
@@ -208,6 +224,6 @@ func TestLogins(t *testing.T) {
 		}))
 		c, err := iceberg.Connect(t.Context(), client, "http://catalog/", "arn:a/b")
 		must(t, err)
-		must(t, c.Create(t.Context(), iceberg.Name{"a", "b", "t"}, column.Of(column.Struct, column.Of(column.TimestampTZ).Named("at")), "at"))
+		must(t, c.Create(t.Context(), iceberg.Name{"a", "b", "t"}, byDay))
 	}
 }

@@ -6,8 +6,10 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
+	"fmt"
 	"io"
 	"net/http"
+	"sync"
 	"time"
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
@@ -40,14 +42,65 @@ func (l Login) Client(base http.RoundTripper) *http.Client {
 	client := plain
 	switch {
 	case l.Token != "":
-		client.Transport = &oauth2.Transport{Base: base, Source: oauth2.StaticTokenSource(&oauth2.Token{AccessToken: l.Token})}
+		client.Transport = &bearerTransport{base: base, token: &oauth2.Token{AccessToken: l.Token}}
 	case l.OAuth != nil:
-		ctx := context.WithValue(context.Background(), oauth2.HTTPClient, &plain)
-		client.Transport = &oauth2.Transport{Base: base, Source: l.OAuth.TokenSource(ctx)}
+		client.Transport = &bearerTransport{base: base, fetch: func(ctx context.Context) (*oauth2.Token, error) {
+			return l.OAuth.Token(context.WithValue(ctx, oauth2.HTTPClient, &plain))
+		}}
 	case l.SigV4 != nil:
 		client.Transport = signingTransport{l.SigV4, base}
 	}
 	return &client
+}
+
+// StatusTokenExpired is what some catalogs answer in place of 401.
+const StatusTokenExpired = 419
+
+// ErrNoToken means that the OAuth server has failed or refused.
+var ErrNoToken = errors.New("the OAuth server gives no token")
+
+// bearerTransport repeats a request once with a new token if the catalog refuses the old one,
+// which it may do long before the expiry. A refused request has had no effect.
+type bearerTransport struct {
+	base  http.RoundTripper
+	fetch func(context.Context) (*oauth2.Token, error) // nil for a fixed token
+
+	mu    sync.Mutex
+	token *oauth2.Token
+}
+
+func (b *bearerTransport) RoundTrip(req *http.Request) (*http.Response, error) {
+	if req.Header.Get("Authorization") != "" { // the token of a table
+		return b.base.RoundTrip(req)
+	}
+	resp, err := b.send(req, false)
+	if err != nil || b.fetch == nil || resp.StatusCode != http.StatusUnauthorized && resp.StatusCode != StatusTokenExpired {
+		return resp, err
+	}
+	_ = resp.Body.Close()
+	return b.send(req, true)
+}
+
+func (b *bearerTransport) send(req *http.Request, renew bool) (*http.Response, error) {
+	token, err := b.validToken(req.Context(), renew)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrNoToken, err)
+	}
+	req = req.Clone(req.Context())
+	if req.Body, err = req.GetBody(); err != nil {
+		return nil, err
+	}
+	token.SetAuthHeader(req)
+	return b.base.RoundTrip(req)
+}
+
+func (b *bearerTransport) validToken(ctx context.Context, renew bool) (_ *oauth2.Token, err error) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if renew || !b.token.Valid() {
+		b.token, err = b.fetch(ctx)
+	}
+	return b.token, err
 }
 
 type signingTransport struct {

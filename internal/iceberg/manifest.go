@@ -5,9 +5,11 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"slices"
+	"math"
 
 	"github.com/twmb/avro/ocf"
+
+	"ottla/internal/schemaregistry/column"
 )
 
 // entry is a record of a manifest. Those of added files inherit their sequence numbers.
@@ -25,11 +27,7 @@ const (
 	statusDeleted  = 2
 )
 
-func entrySchema(spec Spec) string {
-	partition := ""
-	if len(spec.Fields) > 0 {
-		partition = fmt.Sprintf(`{"name":"day","field-id":%d,"default":null,"type":["null",{"type":"int","logicalType":"date"}]}`, spec.Fields[0].ID)
-	}
+func entrySchema(p *Partitioner) string {
 	return `{"type":"record","name":"manifest_entry","fields":[
 		{"name":"status","field-id":0,"type":"int"},
 		{"name":"snapshot_id","field-id":1,"default":null,"type":["null","long"]},
@@ -39,7 +37,7 @@ func entrySchema(spec Spec) string {
 			{"name":"content","field-id":134,"type":"int"},
 			{"name":"file_path","field-id":100,"type":"string"},
 			{"name":"file_format","field-id":101,"type":"string"},
-			{"name":"partition","field-id":102,"type":{"type":"record","name":"r102","fields":[` + partition + `]}},
+			{"name":"partition","field-id":102,"type":{"type":"record","name":"r102","fields":[` + p.avroFields() + `]}},
 			{"name":"record_count","field-id":103,"type":"long"},
 			{"name":"file_size_in_bytes","field-id":104,"type":"long"},` +
 		mapField("value_counts", 109, 119, "long") + "," +
@@ -59,49 +57,83 @@ func mapField(name string, id, keyID int, values string) string {
 type manifestTotals struct {
 	files, rows [2]int64 // by status
 	minSequence int64
-	days        []int32 // the first and the last
-	nullDay     bool
+	partitions  []fieldSummary
 }
 
-func (t *manifestTotals) add(e entry) {
+func (t *manifestTotals) add(e entry, partition []column.Value) {
 	t.files[e.Status]++
 	t.rows[e.Status] += e.File.Rows
 	if e.Sequence != nil {
 		t.minSequence = min(t.minSequence, *e.Sequence)
 	}
-	if day := e.File.Partition.Day; day != nil {
-		t.days = append(t.days, *day)
-		t.days = append(t.days[:0], slices.Min(t.days), slices.Max(t.days))
-	} else {
-		t.nullDay = true
+	for i, v := range partition {
+		t.partitions[i].add(v)
 	}
 }
 
-func (t *manifestTotals) partitions(spec Spec) []any {
-	summary := object{"contains_null": t.nullDay, "contains_nan": false}
-	if t.days != nil {
-		summary["lower_bound"], summary["upper_bound"] = littleEndian(int64(t.days[0]), 4), littleEndian(int64(t.days[1]), 4)
+// fieldSummary is the range of a partition field in a manifest.
+type fieldSummary struct {
+	kind         column.Kind
+	null, nan    bool
+	lower, upper column.Value
+}
+
+func (s *fieldSummary) add(v column.Value) {
+	switch {
+	case !v.Valid:
+		s.null = true
+	case isFloating(s.kind) && math.IsNaN(v.Float()):
+		s.nan = true
+	case !s.lower.Valid:
+		s.lower, s.upper = v, v
+	case compareValues(s.kind, v, s.lower) < 0:
+		s.lower = v
+	case compareValues(s.kind, v, s.upper) > 0:
+		s.upper = v
 	}
-	return slices.Repeat([]any{summary}, len(spec.Fields))
+}
+
+// summaries returns nil for a partition by UUID. Java orders those as signed numbers, and a wrong bound hides rows.
+func (t *manifestTotals) summaries() any {
+	all := []any{}
+	for _, s := range t.partitions {
+		if s.kind == column.UUID {
+			return nil
+		}
+		summary := object{"contains_null": s.null, "contains_nan": s.nan}
+		if s.lower.Valid { // the bound of an empty string is not nil
+			summary["lower_bound"], summary["upper_bound"] = appendValue([]byte{}, s.kind, s.lower), appendValue([]byte{}, s.kind, s.upper)
+		}
+		all = append(all, summary)
+	}
+	return all
 }
 
 // writeManifest stores the entries that fill adds.
-func (a *Append) writeManifest(ctx context.Context, spec Spec, fill func(add func(entry) error) error) (manifest, error) {
-	fields, err := json.Marshal(spec.Fields)
+func (a *Append) writeManifest(ctx context.Context, p *Partitioner, fill func(add func(entry) error) error) (manifest, error) {
+	fields, err := json.Marshal(p.spec.Fields)
 	if err != nil {
 		return nil, err
 	}
 	schema, _ := a.table.schema()
-	metadata := object{"content": "data", "schema": string(schema), "schema-id": a.SchemaID, "partition-spec": string(fields), "partition-spec-id": spec.ID}
+	metadata := object{"content": "data", "schema": string(schema), "schema-id": a.SchemaID, "partition-spec": string(fields), "partition-spec-id": p.spec.ID}
 	location, totals := a.table.newLocation("metadata", "-m0.avro"), manifestTotals{minSequence: a.Sequence}
-	size, err := a.storage.putAvro(ctx, location, entrySchema(spec), metadata, func(w *ocf.Writer) error {
+	for _, f := range p.fields {
+		totals.partitions = append(totals.partitions, fieldSummary{kind: f.result.Kind})
+	}
+	size, err := a.storage.putAvro(ctx, location, entrySchema(p), metadata, func(w *ocf.Writer) error {
 		return fill(func(e entry) error {
-			totals.add(e)
+			partition, values, err := p.convert(e.File.Partition)
+			if err != nil {
+				return err
+			}
+			e.File.Partition = partition
+			totals.add(e, values)
 			return w.Encode(&e)
 		})
 	})
 	return manifest{
-		"manifest_path": location, "manifest_length": size, "partition_spec_id": int64(spec.ID), "partitions": totals.partitions(spec),
+		"manifest_path": location, "manifest_length": size, "partition_spec_id": int64(p.spec.ID), "partitions": totals.summaries(),
 		"added_snapshot_id": a.ID, "sequence_number": a.Sequence, "min_sequence_number": totals.minSequence,
 		"added_files_count": totals.files[statusAdded], "added_rows_count": totals.rows[statusAdded],
 		"existing_files_count": totals.files[statusExisting], "existing_rows_count": totals.rows[statusExisting],
@@ -117,7 +149,7 @@ func (a *Append) copyEntries(ctx context.Context, m manifest, add func(entry) er
 		missing--
 		e.Status, e.Sequence, e.FileSequence = statusExisting, cmp.Or(e.Sequence, &sequence), cmp.Or(e.FileSequence, &sequence)
 		return add(e)
-	})
+	}, withoutLogicalTypes())
 	if err == nil && missing != 0 {
 		return fmt.Errorf("%s does not have the %d files that its list says", m.location(), m.liveFiles())
 	}

@@ -41,6 +41,10 @@ func (m manifest) location() string {
 	return location
 }
 
+func (m manifest) hasPrefix(prefix string) bool {
+	return strings.HasPrefix(path.Base(m.location()), prefix)
+}
+
 func (m manifest) number(name string) int64 {
 	if n, ok := m[name].(int32); ok {
 		return int64(n)
@@ -69,10 +73,23 @@ func (s *Storage) readList(ctx context.Context, snapshot *Snapshot) (list []mani
 	return list, err
 }
 
-func (a *Append) writeList(ctx context.Context, list []manifest) error {
+// ListHeader returns a value in the header of a snapshot's manifest list, or "".
+func (s *Storage) ListHeader(ctx context.Context, snapshot *Snapshot, name string) (string, error) {
+	r, err := s.openAvro(ctx, snapshot.ManifestList)
+	if err != nil {
+		return "", err
+	}
+	return string(r.Metadata()[name]), r.Close()
+}
+
+// WriteList stores the manifest list, before Commit. Its header also gets the Properties, for ListHeader.
+func (a *Append) WriteList(ctx context.Context) error {
 	metadata := object{"snapshot-id": a.ID, "sequence-number": a.Sequence}
+	for name, value := range a.Properties {
+		metadata[name] = value
+	}
 	_, err := a.storage.putAvro(ctx, a.ManifestList, listSchema, metadata, func(w *ocf.Writer) error {
-		for _, m := range list {
+		for _, m := range a.list {
 			if err := w.Encode(map[string]any(m)); err != nil {
 				return err
 			}
@@ -94,8 +111,7 @@ const (
 func planMerge(list []manifest, spec Spec) (merged, kept []manifest) {
 	byDigits := map[int][]manifest{}
 	for _, m := range list {
-		own := strings.HasPrefix(path.Base(m.location()), ownPrefix)
-		if !own || m.number("partition_spec_id") != int64(spec.ID) || m.number("manifest_length") >= fullManifestBytes {
+		if !m.hasPrefix(ownPrefix) || m.number("partition_spec_id") != int64(spec.ID) || m.number("manifest_length") >= fullManifestBytes {
 			continue
 		}
 		digits := len(strconv.FormatInt(m.liveFiles(), 10))

@@ -4,11 +4,60 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"io"
+	"strconv"
 )
 
 // ListedFile is a data file in the manifest of any engine.
 type ListedFile map[string]any
+
+// listedEntry is an entry in the manifest of any engine.
+type listedEntry map[string]any
+
+func (e listedEntry) deleted() bool { return e["status"] == int32(statusDeleted) }
+
+func (e listedEntry) file() ListedFile {
+	file, _ := e["data_file"].(map[string]any)
+	return file
+}
+
+// readEntries fails for a manifest that was cut between two blocks.
+func (s *Storage) readEntries(ctx context.Context, m manifest, visit func(listedEntry) error) error {
+	missing := m.liveFiles()
+	err := readAvro(ctx, s, m.location(), func(e map[string]any) error {
+		if !listedEntry(e).deleted() {
+			missing--
+		}
+		return visit(e)
+	})
+	if err == nil && missing > 0 {
+		return fmt.Errorf("%s does not have the %d files that its list says", m.location(), m.liveFiles())
+	}
+	return err
+}
+
+// BuildsOn reports whether the files of a snapshot prove where it comes from: its list names
+// a parent, or its manifests have a file that was added with a sequence number.
+func (s *Storage) BuildsOn(ctx context.Context, snapshot *Snapshot, parent, sequence int64) (proven bool, _ error) {
+	named, err := s.ListHeader(ctx, snapshot, "parent-snapshot-id")
+	if err != nil || named == strconv.FormatInt(parent, 10) {
+		return err == nil, err
+	}
+	list, err := s.readList(ctx, snapshot)
+	for i := 0; i < len(list) && err == nil && !proven; i++ {
+		switch added := list[i].number("sequence_number"); {
+		case added == sequence:
+			proven = true
+		case added > sequence:
+			err = s.readEntries(ctx, list[i], func(e listedEntry) error {
+				proven = proven || e["sequence_number"] == sequence
+				return nil
+			})
+		}
+	}
+	return proven, err
+}
 
 // EachParquetFile visits those of a snapshot. It applies no delete files.
 func (s *Storage) EachParquetFile(ctx context.Context, snapshot *Snapshot, visit func(ListedFile) error) error {
@@ -17,12 +66,11 @@ func (s *Storage) EachParquetFile(ctx context.Context, snapshot *Snapshot, visit
 		if list[i].number("content") != 0 {
 			continue
 		}
-		err = readAvro(ctx, s, list[i].location(), func(e map[string]any) error {
-			file, _ := e["data_file"].(map[string]any)
-			if e["status"] == int32(statusDeleted) || file["file_format"] != "PARQUET" {
+		err = s.readEntries(ctx, list[i], func(e listedEntry) error {
+			if e.deleted() || e.file()["file_format"] != "PARQUET" {
 				return nil
 			}
-			return visit(file)
+			return visit(e.file())
 		})
 	}
 	return err

@@ -2,7 +2,6 @@ package iceberg
 
 import (
 	"cmp"
-	"context"
 	"encoding/json"
 	"fmt"
 	"reflect"
@@ -12,8 +11,17 @@ import (
 	"ottla/internal/schemaregistry/column"
 )
 
-// identitiesProperty has the identities of the columns by field id. So the owner may rename them.
-const identitiesProperty = "ottla.columns"
+const (
+	// identitiesProperty has the identities of the columns by field id. So the owner may rename them.
+	identitiesProperty = "ottla.columns"
+	// ownerMark follows the identities of a column that the writer has not added.
+	ownerMark = "owner"
+)
+
+// SameColumns reports whether two versions of a table have the same Columns and Partitioner.
+func (t *Table) SameColumns(other *Table) bool {
+	return t.SchemaID == other.SchemaID && t.SpecID == other.SpecID && t.Properties[identitiesProperty] == other.Properties[identitiesProperty]
+}
 
 // schema returns the JSON of the current schema, and an unused schema id.
 func (t *Table) schema() (current json.RawMessage, unused int) {
@@ -41,12 +49,26 @@ func (t *Table) decodeSchema() (*column.Field, *schemaCodec) {
 		c.err = fmt.Errorf("%w: restore its property %s: %w", ErrUnsupported, identitiesProperty, err)
 	}
 	text, _ := t.schema()
-	return c.decode(memberJSON{Type: text}), c
+	root := c.decode(memberJSON{Type: text})
+	markOwned(root)
+	return root, c
 }
 
-// SetColumns commits a result of Columns that was extended or widened. The ids of the
-// new columns are known only when the table is loaded again.
-func (t *Table) SetColumns(ctx context.Context, root *column.Field) error {
+func markOwned(parent *column.Field) {
+	for _, f := range parent.Fields {
+		f.Owned = parent.Owned
+		if parent.Kind == column.Struct {
+			f.Owned = f.Identities == nil || slices.Contains(f.Identities, ownerMark)
+			f.Identities = slices.DeleteFunc(f.Identities, func(identity string) bool { return identity == ownerMark })
+		}
+		markOwned(f)
+	}
+}
+
+// SetColumns adds to the commit a result of Columns that was extended or widened. No requirement
+// can guard a property, so only the snapshot keeps two writers from giving one column to different fields.
+func (a *Append) SetColumns(root *column.Field) error {
+	t := a.table
 	before, c := t.decodeSchema()
 	root, lastID := root.Clone(), t.LastColumnID
 	assignIDs(root, &lastID)
@@ -56,16 +78,16 @@ func (t *Table) SetColumns(ctx context.Context, root *column.Field) error {
 	if err = cmp.Or(c.err, err); err != nil {
 		return err
 	}
-	var updates []object
 	if schema := c.encodeStruct(root); !reflect.DeepEqual(schema, c.encodeStruct(before)) {
 		_, schema["schema-id"] = t.schema()
-		updates = []object{
+		a.updates = []object{
 			{"action": "add-schema", "schema": schema, "last-column-id": lastID},
 			{"action": "set-current-schema", "schema-id": -1},
 		}
 	}
-	unassigned := object{"type": "assert-last-assigned-field-id", "last-assigned-field-id": t.LastColumnID}
-	return t.commit(ctx, unassigned, map[string]string{identitiesProperty: string(text)}, updates...)
+	a.requirements = []object{{"type": "assert-last-assigned-field-id", "last-assigned-field-id": t.LastColumnID}}
+	a.Properties[identitiesProperty] = string(text)
+	return nil
 }
 
 func assignIDs(parent *column.Field, last *int) {
@@ -82,6 +104,9 @@ func collectIdentities(parent *column.Field, into map[int][]string) {
 	for _, f := range parent.Fields {
 		if f.Identities != nil {
 			into[f.ID] = f.Identities
+			if f.Owned {
+				into[f.ID] = append(f.Identities, ownerMark)
+			}
 		}
 		collectIdentities(f, into)
 	}

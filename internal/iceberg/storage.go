@@ -6,17 +6,36 @@ import (
 	"fmt"
 	"io"
 	"strings"
+	"time"
 
 	"ottla/internal/objstore"
 )
 
 const maxManifestBytes = 64 << 20
 
-// Storage reaches the files of tables by their locations. It deletes nothing.
+// Storage reaches the files of tables by their locations. It is not safe for concurrent use.
 type Storage struct {
-	// Open returns the store for a value of ottla.bucket.url. It is called once for each.
-	Open   func(url string) (objstore.Store, error)
-	stores map[string]objstore.Store
+	// Open returns the store for a value of ottla.bucket.url. The credentials are empty for a folder, and without a Vendor.
+	Open func(url string, vended Credentials) (objstore.Store, error)
+	// Vendor is nil if Open has credentials of its own.
+	Vendor *Vendor
+	stores map[access]objstore.Store
+}
+
+// access is the arguments of Open.
+type access struct {
+	url    string
+	vended Credentials
+}
+
+// Close closes the connections. The next call opens new ones.
+func (s *Storage) Close() {
+	for _, store := range s.stores {
+		if bucket, ok := store.(*objstore.Bucket); ok {
+			bucket.Close()
+		}
+	}
+	clear(s.stores)
 }
 
 // splitLocation returns the URL of a store, and a key in it.
@@ -40,37 +59,88 @@ func splitLocation(location string) (url, key string, _ error) {
 	return "file://" + strings.ReplaceAll(folder, "%", "%25"), strings.Join(names[len(names)-2:], "/"), nil
 }
 
-func (s *Storage) locate(location string) (_ objstore.Store, key string, _ error) {
-	url, key, err := splitLocation(location)
-	if store := s.stores[url]; store != nil || err != nil {
-		return store, key, err
+func (s *Storage) locate(ctx context.Context, location string) (a access, key string, err error) {
+	if a.url, key, err = splitLocation(location); err != nil || s.Vendor == nil || strings.HasPrefix(a.url, "file:") {
+		return a, key, err
 	}
-	store, err := s.Open(url)
-	if err != nil {
-		return nil, "", fmt.Errorf("%w: its files are in %s: %w", ErrUnsupported, url, err)
+	if s.Vendor.due() {
+		s.Close()
+		if err := s.Vendor.renew(ctx); err != nil {
+			return a, key, err
+		}
 	}
-	if s.stores == nil {
-		s.stores = map[string]objstore.Store{}
+	if a.vended, err = s.Vendor.credentials(location); err != nil {
+		return a, key, a.unusable(err)
 	}
-	s.stores[url] = store
-	return store, key, nil
+	return a, key, nil
+}
+
+func (a access) unusable(reason error) error {
+	return fmt.Errorf("%w: its files are in %s: %w", ErrUnsupported, a.url, reason)
+}
+
+// use makes requests to a store. After a failure, the next ones have new credentials: the old ones may be revoked.
+func (s *Storage) use(a access, requests func(objstore.Store) error) (err error) {
+	store := s.stores[a]
+	if store == nil {
+		if store, err = s.Open(a.url, a.vended); err != nil {
+			return a.unusable(err)
+		}
+		if s.stores == nil {
+			s.stores = map[access]objstore.Store{}
+		}
+		s.stores[a] = store
+	}
+	if err = requests(store); err == nil || a.vended == (Credentials{}) || errors.Is(err, objstore.ErrNotFound) {
+		return err
+	}
+	s.Vendor.renewAt = time.Time{}
+	return fmt.Errorf("with the credentials that the catalog has vended: %w", err)
 }
 
 // Put stores a file.
 func (s *Storage) Put(ctx context.Context, location string, body io.ReaderAt, size int64) error {
-	store, key, err := s.locate(location)
+	a, key, err := s.locate(ctx, location)
 	if err != nil {
 		return err
 	}
-	return store.Put(ctx, key, body, size)
+	return s.use(a, func(store objstore.Store) error { return store.Put(ctx, key, body, size) })
 }
 
-func (s *Storage) getRange(ctx context.Context, location string, pos, length int64) (io.ReadCloser, error) {
-	store, key, err := s.locate(location)
+func (s *Storage) deleteAll(ctx context.Context, locations []string) error {
+	byStore := map[access][]string{}
+	for _, location := range locations {
+		a, key, err := s.locate(ctx, location)
+		if err != nil {
+			return err
+		}
+		byStore[a] = append(byStore[a], key)
+	}
+	for a, keys := range byStore {
+		each := func(yield func(string, error) bool) {
+			for _, key := range keys {
+				if !yield(key, nil) {
+					return
+				}
+			}
+		}
+		if err := s.use(a, func(store objstore.Store) error { return objstore.DeleteAll(ctx, store, each) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (s *Storage) getRange(ctx context.Context, location string, pos, length int64) (body io.ReadCloser, _ error) {
+	a, key, err := s.locate(ctx, location)
 	if err != nil {
 		return nil, err
 	}
-	return store.Get(ctx, key, pos, length)
+	err = s.use(a, func(store objstore.Store) (err error) {
+		body, err = store.Get(ctx, key, pos, length)
+		return err
+	})
+	return body, err
 }
 
 func (s *Storage) get(ctx context.Context, location string) ([]byte, error) {

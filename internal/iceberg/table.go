@@ -6,6 +6,8 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -31,11 +33,13 @@ type Table struct {
 	Properties    map[string]string `json:"properties"`
 	SnapshotID    int64             `json:"current-snapshot-id"`
 	Snapshots     []*Snapshot       `json:"snapshots"`
-	// Refs are the branches and tags, with their owner's rules for expiry.
-	Refs map[string]map[string]json.RawMessage `json:"refs"`
+	Refs          map[string]Ref    `json:"refs"`
+	// Bytes is the size of the catalog's answer.
+	Bytes int `json:"-"`
 
 	catalog *Catalog
 	name    Name
+	token   string // the catalog may give one for the commits to this table
 }
 
 // Snapshot is a version of a table's rows.
@@ -68,25 +72,16 @@ func (s *Snapshot) Total(name string) int64 {
 	return n
 }
 
-// Spec is a way to partition a table.
-type Spec struct {
-	ID     int              `json:"spec-id"`
-	Fields []PartitionField `json:"fields"`
+// own reports whether Append has made the snapshot. Another engine may reuse a list, so its name has the id.
+func (s *Snapshot) own() bool {
+	name := path.Base(s.ManifestList)
+	return strings.HasPrefix(name, ownPrefix) && strings.HasSuffix(name, listSuffix(s.ID)) ||
+		strings.HasPrefix(name, oldPrefix) && s.Summary["operation"] == "append"
 }
 
-// PartitionField is a part of a Spec.
-type PartitionField struct {
-	Source    int    `json:"source-id"`
-	ID        int    `json:"field-id"`
-	Name      string `json:"name"`
-	Transform string `json:"transform"`
-}
+func listSuffix(id int64) string { return fmt.Sprintf("-%x-snap.avro", id) }
 
-const (
-	dayTransform     = "day"
-	firstPartitionID = 1000
-	mainBranch       = "main"
-)
+const mainBranch = "main"
 
 func (t *Table) check() error {
 	switch {
@@ -122,40 +117,47 @@ func (t *Table) Ancestors(yield func(*Snapshot) bool) {
 	}
 }
 
-// DaySpec returns a spec for files that each have one day of a column: the table's
-// default, or else the newest that fits. Its owner may have chosen another since.
-func (t *Table) DaySpec(columnID int) (Spec, error) {
-	fitting := slices.DeleteFunc(slices.Clone(t.Specs), func(s Spec) bool {
-		return slices.ContainsFunc(s.Fields, func(f PartitionField) bool { return f.Source != columnID || f.Transform != dayTransform })
-	})
-	for i, s := range fitting {
-		if s.ID == t.SpecID || i == len(fitting)-1 {
-			return s, nil
-		}
-	}
-	return Spec{}, fmt.Errorf("%w: partition it by the day of the record's timestamp, or not at all", ErrUnsupported)
+const (
+	// ownPrefix begins the name of each file that this package writes.
+	ownPrefix = "ottla_"
+	// oldPrefix is that of release 0.5.0. It merges the manifests with this prefix, and takes
+	// their partition field for oldPartitionName. So it must not take ours for its own.
+	oldPrefix        = "ottla-"
+	oldPartitionName = "day"
+)
+
+// folder returns the location of "data" or "metadata", with a slash at its end.
+func (t *Table) folder(name string) string {
+	dir := cmp.Or(t.Properties["write."+name+".path"], strings.TrimSuffix(t.Location, "/")+"/"+name)
+	return strings.TrimSuffix(dir, "/") + "/"
 }
 
-// ownPrefix begins the name of each file that this package writes.
-const ownPrefix = "ottla-"
-
-// newLocation names a file in the folder "data" or "metadata".
-func (t *Table) newLocation(folder, extension string) string {
-	dir := cmp.Or(t.Properties["write."+folder+".path"], strings.TrimSuffix(t.Location, "/")+"/"+folder)
-	return strings.TrimSuffix(dir, "/") + "/" + ownPrefix + uuid.NewString() + extension
+func (t *Table) newLocation(folder, suffix string) string {
+	return t.folder(folder) + ownPrefix + uuid.NewString() + suffix
 }
 
 // NewDataLocation returns an unused name for a Parquet file.
 func (t *Table) NewDataLocation() string { return t.newLocation("data", ".parquet") }
 
+// assertRef requires that a branch or tag is at a snapshot, or for 0 that it does not exist.
+func assertRef(name string, id int64) object {
+	requirement := object{"type": "assert-ref-snapshot-id", "ref": name, "snapshot-id": nil}
+	if id != 0 {
+		requirement["snapshot-id"] = id
+	}
+	return requirement
+}
+
 // commit also requires that table and schema are the same.
-func (t *Table) commit(ctx context.Context, requirement object, properties map[string]string, updates ...object) error {
-	return t.catalog.call(ctx, t.name.path(), object{
-		"requirements": []object{
-			{"type": "assert-table-uuid", "uuid": t.UUID},
-			{"type": "assert-current-schema-id", "current-schema-id": t.SchemaID},
-			requirement,
-		},
-		"updates": append(updates, object{"action": "set-properties", "updates": properties}),
-	}, nil)
+func (t *Table) commit(ctx context.Context, requirements, updates []object) error {
+	same := []object{
+		{"type": "assert-table-uuid", "uuid": t.UUID},
+		{"type": "assert-current-schema-id", "current-schema-id": t.SchemaID},
+	}
+	header := http.Header{}
+	if t.token != "" {
+		header.Set("Authorization", "Bearer "+t.token)
+	}
+	_, err := t.catalog.send(ctx, t.catalog.tablePath(t.name), header, object{"requirements": append(same, requirements...), "updates": updates}, nil)
+	return err
 }

@@ -12,6 +12,7 @@ import (
 
 	"ottla/internal/iceberg"
 	"ottla/internal/rows"
+	"ottla/internal/schemaregistry/column"
 )
 
 const (
@@ -25,13 +26,13 @@ const (
 	recordBytes     = 200
 )
 
-// batch is the files of one commit. Each has the records of one day. Only a few are open.
-// The records of other days wait, and are then written day by day. Otherwise scattered
-// timestamps would make a file of each record.
+// batch is the files of one commit. Each has the records of one partition of the table, such as a day.
+// Only a few are open. The other records wait, and are then written partition by partition. Otherwise
+// scattered timestamps would make a file of each record.
 type batch struct {
 	begun        time.Time
-	open         []*dayFile // the one that was last used is last
-	waiting      map[int64][]*kgo.Record
+	open         []*openFile // the one that was last used is last
+	waiting      map[string][]*kgo.Record
 	waitingBytes int
 	uploaded     []iceberg.DataFile
 	rows, bad    int64
@@ -41,7 +42,7 @@ type batch struct {
 	err error
 }
 
-func newBatch(now time.Time) *batch { return &batch{begun: now, waiting: map[int64][]*kgo.Record{}} }
+func newBatch(now time.Time) *batch { return &batch{begun: now, waiting: map[string][]*kgo.Record{}} }
 
 func (b *batch) full() bool {
 	var size int64
@@ -60,10 +61,10 @@ func (b *batch) discard() {
 	}
 }
 
-// use returns the open file of a day, or nil.
-func (b *batch) use(day int64) *dayFile {
+// use returns the open file of a partition, or nil.
+func (b *batch) use(key string) *openFile {
 	for i, f := range b.open {
-		if f.day == day {
+		if f.key == key {
 			b.open = append(slices.Delete(b.open, i, i+1), f)
 			return f
 		}
@@ -72,7 +73,7 @@ func (b *batch) use(day int64) *dayFile {
 }
 
 // hold copies a record, which would otherwise keep its whole fetch in memory.
-func (b *batch) hold(day int64, r *kgo.Record) {
+func (b *batch) hold(key string, r *kgo.Record) {
 	own := *r
 	own.Key, own.Value, own.Headers = slices.Clone(r.Key), slices.Clone(r.Value), slices.Clone(r.Headers)
 	b.waitingBytes += recordBytes + len(r.Key) + len(r.Value)
@@ -80,7 +81,7 @@ func (b *batch) hold(day int64, r *kgo.Record) {
 		own.Headers[i].Value = slices.Clone(h.Value)
 		b.waitingBytes += recordBytes + len(h.Key) + len(h.Value)
 	}
-	b.waiting[day] = append(b.waiting[day], &own)
+	b.waiting[key] = append(b.waiting[key], &own)
 }
 
 // add puts a record into the batch. If only the registry fails, the batch stays whole.
@@ -89,47 +90,67 @@ func (s *session) add(ctx context.Context, r *kgo.Record) error {
 	if err != nil {
 		return fmt.Errorf("partition %d, offset %d: %w", r.Partition, r.Offset, err)
 	}
-	b, day := s.batch, dayOf(row)
-	if len(b.open) < maxOpenFiles || b.use(day) != nil {
-		b.err = s.writeRow(ctx, r, row)
-	} else if b.hold(day, r); b.waitingBytes >= maxWaitingBytes || len(b.waiting) >= maxBatchFiles {
-		b.err = s.writeWaiting(ctx)
+	s.batch.err = s.writeOrHold(ctx, r, row)
+	return s.batch.err
+}
+
+func (s *session) writeOrHold(ctx context.Context, r *kgo.Record, row rows.Row) error {
+	values, err := s.arrange(ctx, r, &row)
+	if err != nil {
+		return err
 	}
-	return b.err
+	b, key := s.batch, s.partitioner.Key(values)
+	if len(b.open) < maxOpenFiles || b.use(key) != nil {
+		return s.writeRow(ctx, key, row, values)
+	}
+	if b.hold(key, r); b.waitingBytes >= maxWaitingBytes || len(b.waiting) >= maxBatchFiles {
+		return s.writeWaiting(ctx)
+	}
+	return nil
 }
 
 func (s *session) writeWaiting(ctx context.Context) error {
 	b := s.batch
-	for _, day := range slices.Sorted(maps.Keys(b.waiting)) {
-		for _, r := range b.waiting[day] {
+	for _, key := range slices.Sorted(maps.Keys(b.waiting)) {
+		for _, r := range b.waiting[key] {
 			row, err := s.decoder.Decode(ctx, r)
 			if err != nil {
 				return err
 			}
-			if err := s.writeRow(ctx, r, row); err != nil {
+			values, err := s.arrange(ctx, r, &row)
+			if err != nil {
+				return err
+			}
+			// The columns, and so the key, may have changed while the record waited.
+			if err := s.writeRow(ctx, s.partitioner.Key(values), row, values); err != nil {
 				return err
 			}
 		}
-		delete(b.waiting, day)
+		delete(b.waiting, key)
 	}
 	b.waitingBytes = 0
 	return nil
 }
 
-func (s *session) writeRow(ctx context.Context, r *kgo.Record, row rows.Row) error {
-	if s.union.With(row.Layout) != s.union {
+// arrange returns the values of a row in the order of the table's columns, which it extends if need be.
+func (s *session) arrange(ctx context.Context, r *kgo.Record, row *rows.Row) ([]column.Value, error) {
+	if layout := row.Layout; s.union.With(layout) != s.union {
 		if err := s.closeFiles(ctx, 0); err != nil {
-			return err
+			return nil, err
 		}
-		if err := s.retry(ctx, func() error { return s.extend(ctx, row.Layout) }); err != nil {
-			return err
+		if err := s.retry(ctx, func() error { return s.extend(ctx, layout) }); err != nil {
+			return nil, err
 		}
 	}
-	f, err := s.fileOf(ctx, dayOf(row))
+	return s.union.Arrange(s.decoder, r, row), nil
+}
+
+func (s *session) writeRow(ctx context.Context, key string, row rows.Row, values []column.Value) error {
+	f, err := s.fileOf(ctx, key, values)
 	if err != nil {
 		return err
 	}
-	b, values := s.batch, s.union.Arrange(s.decoder, r, &row)
+	b := s.batch
 	b.rows++
 	f.rows++
 	if row.Bad() {
@@ -140,14 +161,14 @@ func (s *session) writeRow(ctx context.Context, r *kgo.Record, row rows.Row) err
 	return f.parquet.Write(values)
 }
 
-func (s *session) fileOf(ctx context.Context, day int64) (*dayFile, error) {
-	if f := s.batch.use(day); f != nil {
+func (s *session) fileOf(ctx context.Context, key string, values []column.Value) (*openFile, error) {
+	if f := s.batch.use(key); f != nil {
 		return f, nil
 	}
 	if err := s.closeFiles(ctx, maxOpenFiles-1); err != nil {
 		return nil, err
 	}
-	f, err := newDayFile(day, s.union.Root)
+	f, err := newOpenFile(key, s.partitioner.Partition(values), s.union.Root)
 	if err == nil {
 		s.batch.open = append(s.batch.open, f)
 	}
@@ -171,7 +192,7 @@ func (s *session) closeFiles(ctx context.Context, keep int) error {
 	return nil
 }
 
-func (s *session) upload(ctx context.Context, f *dayFile, listed iceberg.DataFile) error {
+func (s *session) upload(ctx context.Context, f *openFile, listed iceberg.DataFile) error {
 	err := s.Storage.Put(ctx, listed.Location, f.temp, listed.Bytes)
 	if err != nil {
 		if _, dropped := s.load(ctx); iceberg.HasStatus(dropped, http.StatusNotFound) { // with its folder

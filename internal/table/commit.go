@@ -8,10 +8,9 @@ import (
 
 	"ottla/internal/client/display"
 	"ottla/internal/iceberg"
-	"ottla/internal/rows"
 )
 
-var errMoved = errors.New("the table's offsets have changed meanwhile, so the records are read again")
+var errMoved = errors.New("the table's offsets, history or partition spec have changed meanwhile, so the records are read again")
 
 // commit adds the batch to the table. It checks table and topic even without records.
 func (s *session) commit(ctx context.Context) error {
@@ -39,17 +38,32 @@ func (s *session) commit(ctx context.Context) error {
 		s.commitGroup(ctx)
 		s.report()
 	}
-	if v.SchemaID != s.table.SchemaID {
+	if !v.SameColumns(s.table.Table) {
 		return s.adopt(v)
 	}
 	return nil
 }
 
-func (s *session) commitTo(ctx context.Context, v version) (err error) {
+// checkVersion returns errMoved unless the batch's files suit a newer version of the table.
+func (s *session) checkVersion(ctx context.Context, v version) error {
+	switch {
+	case v.UUID != s.table.UUID || v.state.origin != s.table.state.origin:
+	case v.SpecID != s.table.SpecID && len(s.batch.uploaded) > 0:
+	case v.LastColumnID < s.table.LastColumnID: // Nessie has taken the schema back, and will use its field ids again
+	default:
+		if err := v.checkHistory(ctx, s.Storage); !isFinal(err) { // else the next session decides
+			return err
+		}
+	}
+	return errMoved
+}
+
+func (s *session) commitTo(ctx context.Context, v version) error {
+	if err := s.checkVersion(ctx, v); err != nil {
+		return err
+	}
 	b := s.batch
 	switch has := v.state.Positions.of(s.partitions); {
-	case v.UUID != s.table.UUID || v.state.origin != s.table.state.origin || v.checkHistory() != nil:
-		return errMoved
 	case maps.Equal(has, s.end) && b.uncertain: // the reply was lost
 		return nil
 	case !maps.Equal(has, s.start):
@@ -57,15 +71,9 @@ func (s *session) commitTo(ctx context.Context, v version) (err error) {
 	case maps.Equal(has, s.end) && !v.foreign():
 		return nil
 	}
-	var spec iceberg.Spec
-	if len(b.uploaded) > 0 {
-		if spec, err = v.DaySpec(rows.FieldIDsOf(s.union.Root).Timestamp); err != nil {
-			return err
-		}
-	}
 	maps.Copy(v.state.Positions, s.end)
 	v.state.Bad += b.bad
-	err = s.commitState(ctx, v, spec, b.uploaded, b.begun)
+	err := s.commitState(ctx, v, change{files: b.uploaded, begun: b.begun})
 	b.uncertain = b.uncertain || !iceberg.HasStatus(err, http.StatusConflict)
 	return err
 }

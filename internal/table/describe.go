@@ -13,20 +13,22 @@ import (
 
 // Description is a table beside its topic. A total is -1 if another engine has not kept it.
 type Description struct {
-	Table      string      `json:"table"`
-	Location   string      `json:"location"`
-	Topic      string      `json:"topic"`
-	Group      string      `json:"group"`
-	Rows       int64       `json:"rows"` // in data files: delete files are not subtracted
-	Bad        int64       `json:"bad_records"`
-	Files      int64       `json:"files"`
-	Bytes      int64       `json:"bytes"`
-	Snapshots  int         `json:"snapshots"`
-	LastCommit *time.Time  `json:"last_commit"` // nil once it has expired
-	Columns    []Column    `json:"columns"`
-	Partitions []Partition `json:"partitions"`
-	Gaps       []Gap       `json:"gaps"`
-	Missing    int64       `json:"missing_offsets"`
+	Table         string      `json:"table"`
+	Location      string      `json:"location"`
+	Topic         string      `json:"topic"`
+	Group         string      `json:"group"`
+	Rows          int64       `json:"rows"` // in data files: delete files are not subtracted
+	Bad           int64       `json:"bad_records"`
+	Files         int64       `json:"files"`
+	Bytes         int64       `json:"bytes"`
+	Snapshots     int         `json:"snapshots"`
+	MetadataBytes int         `json:"metadata_bytes"`
+	Expires       bool        `json:"expires_snapshots"` // the writer does
+	LastCommit    *time.Time  `json:"last_commit"`       // nil if it is unknown
+	Columns       []Column    `json:"columns"`
+	Partitions    []Partition `json:"partitions"`
+	Gaps          []Gap       `json:"gaps"`
+	Missing       int64       `json:"missing_offsets"`
 	// Problems stop a writer. Notes are for the table's owner.
 	Problems []string `json:"problems"`
 	Notes    []string `json:"notes"`
@@ -60,12 +62,17 @@ func Describe(ctx context.Context, dest Destination, now time.Time) (*Descriptio
 		Table: dest.Table.String(), Location: v.Location, Topic: s.Topic, Group: s.Group, Snapshots: len(v.Snapshots),
 		Rows: current.Total(iceberg.TotalRecords), Files: current.Total(iceberg.TotalFiles), Bytes: current.Total(iceberg.TotalBytes),
 		Bad: s.Bad, Gaps: append([]Gap{}, s.Gaps...), Missing: s.Missing, Problems: []string{}, Notes: maintenance(v.Table, now),
+		MetadataBytes: v.Bytes, Expires: v.expires() && v.MayExpire(), LastCommit: v.lastCommit(),
 	}
-	if last := v.Snapshot(s.Snapshot); last != nil {
-		d.LastCommit = new(time.UnixMilli(last.TimestampMs).UTC())
-	}
+	d.noteMetadata()
 	root, err := v.Columns()
+	if err == nil {
+		_, err = v.Partitioner()
+	}
 	d.addProblem(err)
+	if note := unfilledNote(root); note != "" {
+		d.Notes = append(d.Notes, note)
+	}
 	for _, f := range root.Fields {
 		d.Columns = append(d.Columns, Column{f.Name, f.Type()})
 	}
@@ -86,7 +93,7 @@ func (d *Description) addProblem(err error) {
 
 // compare adds the partitions, unless their lag would mean nothing.
 func (d *Description) compare(ctx context.Context, dest Destination, v version, now time.Time) error {
-	if err := v.checkHistory(); err != nil {
+	if err := v.checkHistory(ctx, dest.Storage); err != nil {
 		return err
 	}
 	t, err := dest.lookUp(ctx, d.Topic)
@@ -109,6 +116,20 @@ func (d *Description) compare(ctx context.Context, dest Destination, v version, 
 	_, err = dest.noteOpenTransactions(ctx, d.Topic, note)
 	d.addProblem(err)
 	return nil
+}
+
+// largeMetadataBytes leaves the owner three days at a commit each minute. Users of AWS report refusals from 5 MB on.
+const largeMetadataBytes = 2_000_000
+
+func (d *Description) noteMetadata() {
+	if d.MetadataBytes < largeMetadataBytes {
+		return
+	}
+	remedy := "start the writer with --expire-snapshots, or run expire_snapshots"
+	if d.Expires {
+		remedy = "commit less often, lower the table's history.expire.* properties, or look for failures to expire in the writer's log"
+	}
+	d.Notes = append(d.Notes, fmt.Sprintf("the table's metadata has %.1f MB, and some catalogs refuse commits from 5 MB on: %s", float64(d.MetadataBytes)/1e6, remedy))
 }
 
 // maintenance names the work that the table's owner seems not to do.

@@ -1,6 +1,13 @@
 package table
 
-import "ottla/internal/iceberg"
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+
+	"ottla/internal/iceberg"
+)
 
 var (
 	errRolledBack = stopf("the table was rolled back, so its offsets do not say which rows it has: --accept-rollback writes the missing ones again")
@@ -13,7 +20,21 @@ var (
 func (v version) foreign() bool { return v.SnapshotID != v.state.Snapshot }
 
 // checkHistory returns an error unless the current snapshot descends from that of the state.
-func (v version) checkHistory() error {
+// Where the catalog shows too few snapshots, the manifests may still prove that.
+func (v version) checkHistory(ctx context.Context, storage *iceberg.Storage) error {
+	if err := v.checkSnapshots(); !errors.Is(err, errUnproven) {
+		return err
+	}
+	switch proven, err := storage.BuildsOn(ctx, v.Current(), v.state.Snapshot, cmp.Or(v.state.Appended, v.state.Sequence)); {
+	case err != nil:
+		return fmt.Errorf("checking whether the table was rolled back: %w", err)
+	case !proven:
+		return errUnproven
+	}
+	return nil
+}
+
+func (v version) checkSnapshots() error {
 	var oldest *iceberg.Snapshot
 	for s := range v.Ancestors {
 		switch {
@@ -27,6 +48,7 @@ func (v version) checkHistory() error {
 	kept := v.Snapshot(v.state.Snapshot) != nil
 	switch {
 	case v.state.Snapshot == 0:
+	case oldest != nil && v.Versioned(): // a rollback would have taken the state back too
 	case oldest == nil || kept && oldest.Parent == 0:
 		return errRolledBack
 	case oldest.Parent == v.state.Snapshot:
@@ -37,11 +59,21 @@ func (v version) checkHistory() error {
 }
 
 // stateOfRows returns the state that belongs to the current snapshot.
-func (v version) stateOfRows() (state, error) {
+func (v version) stateOfRows(ctx context.Context, storage *iceberg.Storage) (_ state, err error) {
 	for s := range v.Ancestors {
-		if text := s.Summary[stateKey]; text != "" {
-			return parseState(text)
+		text := s.Summary[stateKey]
+		if text == "" {
+			continue
 		}
+		if text == stateInList {
+			if text, err = storage.ListHeader(ctx, s, stateKey); err != nil {
+				return state{}, err
+			}
+		}
+		if text == "" {
+			return state{}, stopf("the table was rolled back, and %s has lost its offsets: undo the rollback, or write to a new table", s.ManifestList)
+		}
+		return parseState(text)
 	}
 	if v.Current().Total(iceberg.TotalRecords) == 0 {
 		return parseState("")

@@ -48,8 +48,8 @@ func (c Cluster) noteTombstones(ctx context.Context, t topic, v version, now tim
 		configs[config.Key] = config.MaybeValue()
 	}
 	keptMs, err := strconv.ParseInt(configs["delete.retention.ms"], 10, 64)
-	last := v.Snapshot(v.state.Snapshot)
-	if err == nil && strings.Contains(configs["cleanup.policy"], "compact") && (last == nil || now.UnixMilli()-last.TimestampMs >= keptMs) {
+	last := v.lastCommit()
+	if err == nil && strings.Contains(configs["cleanup.policy"], "compact") && (last == nil || now.UnixMilli()-last.UnixMilli() >= keptMs) {
 		note(missedTombstones)
 	}
 }

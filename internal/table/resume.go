@@ -22,7 +22,7 @@ func (w *writer) resume(ctx context.Context, partitions []int32) (*session, erro
 		return nil, err
 	}
 	moved := v.state.origin != t.origin()
-	changed := moved || v.foreign()
+	changed := moved || v.foreign() || w.expires(v) != v.expires()
 	if err := w.chooseState(ctx, &v, t); err != nil {
 		return nil, err
 	}
@@ -49,8 +49,10 @@ func (w *writer) resume(ctx context.Context, partitions []int32) (*session, erro
 	if err := s.adopt(v); err != nil {
 		return nil, err
 	}
+	w.expiry.observe(w.expires(v), v.LastSequence)
+	w.expire(ctx) // first, since the catalog may refuse any commit that adds to the metadata
 	if changed || len(gaps) > 0 {
-		err = w.commitState(ctx, v, iceberg.Spec{}, nil, w.Now())
+		err = w.commitState(ctx, v, change{})
 	}
 	return s, err
 }
@@ -72,11 +74,12 @@ func (w *writer) accepts(err error) bool { return w.AcceptUnverified && errors.I
 
 // chooseState replaces the state of a table that is new, was rolled back, or continues in a copy of its topic.
 func (w *writer) chooseState(ctx context.Context, v *version, t topic) error {
-	switch err := v.checkHistory(); {
+	switch err := v.checkHistory(ctx, w.Storage); {
 	case errors.Is(err, errRolledBack) && w.AcceptRollback:
-		if v.state, err = v.stateOfRows(); err != nil {
+		if v.state, err = v.stateOfRows(ctx, w.Storage); err != nil {
 			return err
 		}
+		v.state.Appended = 0 // the abandoned snapshots have those rows too
 		w.Notef("ottla: the table was rolled back, and its missing rows are written again")
 	case errors.Is(err, errUnproven) && w.AcceptDeletions:
 		w.Notef("ottla: the table goes on without the rows that were removed from it")
@@ -92,43 +95,12 @@ func (w *writer) chooseState(ctx context.Context, v *version, t topic) error {
 	if v.Current().Total(iceberg.TotalRecords) != 0 {
 		return stopf("table %s has rows but no offsets, so records could be repeated: write to a new or empty table", w.Table)
 	}
+	if !w.expires(*v) && v.MayExpire() {
+		w.Notef("ottla: the writer does not expire the snapshots of this table: use --expire-snapshots, unless the catalog or another job does that")
+	}
 	v.state.Topic, v.state.origin = t.name, t.origin()
 	for number, b := range t.bounds {
 		v.state.Positions[number] = position{Offset: b.Start, Epoch: -1}
 	}
 	return nil
-}
-
-// adopt takes the columns of a version for the next files.
-func (s *session) adopt(v version) error {
-	root, err := v.Columns()
-	s.table, s.union = v, rows.NewUnion(root)
-	return err
-}
-
-// extend commits the columns of a layout before any file has them. So all writers use the
-// field ids that the catalog has accepted.
-func (s *session) extend(ctx context.Context, layout *rows.Layout) error {
-	for committed := false; ; committed = true {
-		v, err := s.load(ctx)
-		if err != nil {
-			return err
-		}
-		if v.UUID != s.table.UUID {
-			return errMoved
-		}
-		if err := s.adopt(v); err != nil {
-			return err
-		}
-		wider := s.union.With(layout)
-		if wider == s.union {
-			return nil
-		}
-		if committed {
-			return errors.New("the table lacks the columns that were just committed")
-		}
-		if err := v.SetColumns(ctx, wider.Root); err != nil {
-			return err
-		}
-	}
 }

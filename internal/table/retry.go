@@ -30,7 +30,7 @@ func isFinal(err error) bool {
 			refusal.Code == kerr.SaslAuthenticationFailed.Code
 	}
 	return errors.As(err, new(*stopError)) || errors.Is(err, iceberg.ErrUnsupported) || errors.Is(err, fetch.ErrOvertaken) ||
-		iceberg.HasStatus(err, http.StatusBadRequest, http.StatusUnauthorized, http.StatusForbidden, http.StatusNotFound)
+		iceberg.HasStatus(err, http.StatusBadRequest, http.StatusUnauthorized, iceberg.StatusTokenExpired, http.StatusForbidden, http.StatusNotFound)
 }
 
 const (

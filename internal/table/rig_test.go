@@ -97,7 +97,7 @@ func (r *rig) through(serve http.HandlerFunc) Options {
 	return Options{
 		Destination: Destination{
 			Cluster: Cluster{r.client, time.Minute}, Catalog: catalog, Table: iceberg.Name{"kafka", "t"},
-			Storage: &iceberg.Storage{Open: func(string) (objstore.Store, error) { return r.bucket, nil }},
+			Storage: tabletest.Storage(r.bucket),
 		},
 		Topic: "t", GroupPrefix: "g",
 		Rows:     rows.Options{Registry: r.registry.Client, OwnSubjects: true},
@@ -220,9 +220,10 @@ func (r *rig) fieldID(name string) int {
 
 // foreignCommit adds a snapshot as another engine does.
 func (r *rig) foreignCommit() {
-	snapshot, err := r.version().Append(r.Context(), r.options().Storage, iceberg.Spec{}, nil, time.Now())
+	snapshot, err := r.version().Append(r.Context(), r.options().Storage, nil, time.Now())
 	r.must(err)
-	r.must(snapshot.Commit(r.Context(), nil))
+	r.must(snapshot.WriteList(r.Context()))
+	r.must(snapshot.Commit(r.Context()))
 }
 
 func (r *rig) expireSnapshots() {

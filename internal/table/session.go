@@ -10,6 +10,7 @@ import (
 	"ottla/internal/client"
 	"ottla/internal/fetch"
 	"ottla/internal/files"
+	"ottla/internal/iceberg"
 	"ottla/internal/rows"
 )
 
@@ -17,10 +18,11 @@ import (
 type session struct {
 	*writer
 	partitions []int32
-	// table is the version whose columns union has.
-	table   version
-	union   *rows.Union
-	decoder *rows.Decoder
+	// table is the version whose columns union and partitioner have.
+	table       version
+	union       *rows.Union
+	partitioner *iceberg.Partitioner
+	decoder     *rows.Decoder
 	// start is what the table has, and end what it has with the batch.
 	start, end positions
 	batch      *batch
@@ -45,6 +47,7 @@ func (s *session) run(ctx, reading context.Context) error {
 		}
 		s.backoff = backoff{}
 		s.decoder.ForgetFailures()
+		s.expire(ctx)
 	}
 	return nil
 }

@@ -6,17 +6,23 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
+	"strconv"
 	"time"
 
 	"ottla/internal/iceberg"
 	"ottla/internal/rows"
+	"ottla/internal/schemaregistry/column"
 )
 
 const (
-	// stateKey has the state in the table's properties, and in the summary of each of our
-	// snapshots. Summaries expire, and a rollback keeps the properties, so both are needed.
+	// stateKey has the state in the table's properties, and in the header of each of our manifest
+	// lists. Snapshots expire, and a rollback keeps the properties, so both are needed.
 	stateKey = "ottla.state"
+	// stateInList is the value of stateKey in a summary, where release 0.5.0 has the whole state. It is
+	// no JSON. So after a rollback that release stops, and does not go back to an older snapshot's offsets.
+	stateInList = "list"
 	// maxGaps is the number of gaps that the state lists.
 	maxGaps = 100
 )
@@ -33,10 +39,14 @@ type state struct {
 	// These options of rows stay for a writer that is started without them.
 	JSONSchema int32    `json:"json_schema,omitempty"`
 	Subjects   []string `json:"subjects,omitempty"`
+	Connect    bool     `json:"connect_types,omitempty"`
 	// The snapshot that was committed with this state.
 	Snapshot int64 `json:"snapshot,string"`
 	Sequence int64 `json:"sequence"`
 	Rows     int64 `json:"rows"`
+	TimeMs   int64 `json:"time_ms,omitempty"`
+	// Appended is the sequence number of the last snapshot that has added rows; 0 if it is unknown.
+	Appended int64 `json:"appended,omitempty"`
 }
 
 // origin identifies a topic. A restored cluster has the topic ids of the first.
@@ -92,13 +102,14 @@ func (s *state) skip(g Gap) {
 // complete adds the options of earlier writers.
 func (s *state) complete(o rows.Options) rows.Options {
 	o.JSONSchema = cmp.Or(o.JSONSchema, s.JSONSchema)
+	o.Connect = o.Connect || s.Connect
 	o.Subjects = slices.Compact(slices.Sorted(slices.Values(slices.Concat(o.Subjects, s.Subjects))))
 	return o
 }
 
 func parseState(text string) (s state, _ error) {
 	if err := json.Unmarshal([]byte(cmp.Or(text, "{}")), &s); err != nil {
-		return s, stopf("the table's property %s is malformed: copy it from the summary of the newest snapshot that has it (%w)", stateKey, err)
+		return s, stopf("the table's property %s is malformed: copy it from the header of the newest manifest list that has it (%w)", stateKey, err)
 	}
 	if s.Positions == nil {
 		s.Positions = positions{}
@@ -110,6 +121,18 @@ func parseState(text string) (s state, _ error) {
 type version struct {
 	*iceberg.Table
 	state state
+}
+
+// lastCommit is nil if neither the state nor a snapshot has its time.
+func (v version) lastCommit() *time.Time {
+	ms := v.state.TimeMs
+	if last := v.Snapshot(v.state.Snapshot); last != nil {
+		ms = last.TimestampMs
+	}
+	if ms == 0 {
+		return nil
+	}
+	return new(time.UnixMilli(ms).UTC())
 }
 
 // load gets the whole history only if another engine has changed the table.
@@ -129,23 +152,57 @@ const maxFileAge = time.Hour
 
 var errTooOld = errors.New("the files were not committed within an hour, and are written again")
 
-// commitState commits v.state and some files, which were begun at a time, as one snapshot.
-func (w *writer) commitState(ctx context.Context, v version, spec iceberg.Spec, files []iceberg.DataFile, begun time.Time) error {
-	snapshot, err := v.Append(ctx, w.Storage, spec, files, w.Now())
+// change is what a commit brings beside the state. Each part is optional.
+type change struct {
+	files   []iceberg.DataFile
+	begun   time.Time // the files
+	columns *column.Field
+}
+
+// commitState commits v.state and a change as one snapshot.
+func (w *writer) commitState(ctx context.Context, v version, c change) error {
+	begun := cmp.Or(c.begun, w.Now())
+	snapshot, err := v.Append(ctx, w.Storage, c.files, w.Now())
 	if err != nil {
 		return err
 	}
-	v.state.Group, v.state.Snapshot, v.state.Sequence = w.group, snapshot.ID, snapshot.Sequence
-	v.state.Rows = snapshot.Total(iceberg.TotalRecords)
-	options := v.state.complete(w.Rows)
-	v.state.JSONSchema, v.state.Subjects = options.JSONSchema, options.Subjects
-	text, err := json.Marshal(v.state)
-	if err != nil {
+	if len(c.files) > 0 {
+		v.state.Appended = snapshot.Sequence
+	}
+	if err := w.attachState(ctx, snapshot, v.state); err != nil {
 		return err
 	}
-	snapshot.Summary[stateKey] = string(text)
+	if c.columns != nil {
+		if err := snapshot.SetColumns(c.columns); err != nil {
+			return err
+		}
+	}
+	if w.ExpireSnapshots != nil {
+		snapshot.Properties[expiryKey] = strconv.FormatBool(*w.ExpireSnapshots)
+	}
 	if w.Now().Round(0).Sub(begun) > maxFileAge { // only the wall clock runs while a machine is suspended
 		return errTooOld
 	}
-	return snapshot.Commit(ctx, map[string]string{stateKey: string(text)})
+	switch err = snapshot.Commit(ctx); {
+	case err == nil:
+		w.expiry.observe(w.expires(v), snapshot.Sequence)
+		w.ExpireSnapshots = nil // the table has it now, and its owner may change it
+	case iceberg.HasStatus(err, http.StatusBadRequest, http.StatusRequestEntityTooLarge):
+		err = stopf("%w; 'ottla table describe' shows whether the table's metadata has grown too large", err)
+	}
+	return err
+}
+
+// attachState completes a state for a snapshot, and stores the manifest list with it.
+func (w *writer) attachState(ctx context.Context, snapshot *iceberg.Append, s state) error {
+	s.Group, s.Snapshot, s.Sequence = w.group, snapshot.ID, snapshot.Sequence
+	s.Rows, s.TimeMs = snapshot.Total(iceberg.TotalRecords), snapshot.TimestampMs
+	options := s.complete(w.Rows)
+	s.JSONSchema, s.Subjects, s.Connect = options.JSONSchema, options.Subjects, options.Connect
+	text, err := json.Marshal(s)
+	if err != nil {
+		return err
+	}
+	snapshot.Summary[stateKey], snapshot.Properties[stateKey] = stateInList, string(text)
+	return snapshot.WriteList(ctx)
 }

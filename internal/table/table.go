@@ -6,6 +6,7 @@
 //  3. Load the table again. If an offset of these partitions has moved, return to 1.
 //  4. Send one request that asserts that snapshot, adds the next one, and sets the offsets.
 //  5. After a conflict or an unknown outcome, return to 3. Delete nothing.
+//  6. Now and then, expire old snapshots.
 //
 // A consumer group spreads the partitions over processes, but safety does not depend on
 // it. The rejected alternative is a coordinator that commits for all, which must be fenced.
@@ -19,6 +20,8 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -49,6 +52,10 @@ type Options struct {
 	// GroupPrefix is followed by the table's name and id, so no application or other table has the group.
 	GroupPrefix string
 	Rows        rows.Options
+	// Location is that of a new table. It may be empty.
+	Location string
+	// ExpireSnapshots is stored in the table. If it is nil, the table decides, and a new one has true.
+	ExpireSnapshots *bool
 	// Interval is the time between commits.
 	Interval time.Duration
 	// UntilEnd writes all partitions up to their current ends, without joining the group.
@@ -78,6 +85,7 @@ type writer struct {
 	movable     bool    // the ends of UntilEnd follow compaction, as in fetch.Range
 	member      *member // nil with UntilEnd
 	backoff     backoff
+	expiry      expiry
 	result      Result
 	connections connections
 }
@@ -145,14 +153,28 @@ func (w *writer) run(ctx, reading context.Context) (err error) {
 func (w *writer) create(ctx context.Context) error {
 	v, err := w.load(ctx)
 	if iceberg.HasStatus(err, http.StatusNotFound) {
-		if err = w.Catalog.Create(ctx, w.Table, rows.KafkaColumns(), rows.TimestampName); err == nil {
+		err = w.Catalog.Create(ctx, w.Table, iceberg.Definition{
+			Columns: rows.KafkaColumns(), Timestamp: rows.TimestampName, Location: w.Location,
+			Properties: map[string]string{expiryKey: strconv.FormatBool(w.ExpireSnapshots == nil || *w.ExpireSnapshots)},
+		})
+		if iceberg.HasStatus(err, http.StatusBadRequest) && w.Location == "" {
+			return fmt.Errorf("%w; if the catalog needs a location, give one with --location", err)
+		}
+		if err == nil {
 			v, err = w.load(ctx)
 		}
 	}
-	if err == nil {
-		w.group = fmt.Sprintf("%s%s-%.8s", w.GroupPrefix, w.Table, v.UUID)
+	if err != nil {
+		return err
 	}
-	return err
+	if w.Location != "" && strings.TrimSuffix(w.Location, "/") != strings.TrimSuffix(v.Location, "/") {
+		w.Notef("ottla: --location is only for a new table, and this one is at %q", v.Location)
+	}
+	if w.ExpireSnapshots != nil && *w.ExpireSnapshots && !v.MayExpire() {
+		w.Notef("ottla: no snapshot expires, since the table has gc.enabled=false or is in Nessie")
+	}
+	w.group = fmt.Sprintf("%s%s-%.8s", w.GroupPrefix, w.Table, v.UUID)
+	return nil
 }
 
 func (w *writer) load(ctx context.Context) (version, error) {

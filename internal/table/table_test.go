@@ -125,7 +125,7 @@ func TestNoFileInvitesAGuess(t *testing.T) {
 	r.produceJSON(0, "1")
 	r.write(r.options())
 	// Readers that bypass the catalog take a metadata.json or version-hint.text for the truth.
-	harmless := regexp.MustCompile(`^t/(data|metadata)/ottla-[-0-9a-f]{36}(\.parquet|-m0\.avro|-snap\.avro)$`)
+	harmless := regexp.MustCompile(`^t/(data|metadata)/ottla_[-0-9a-f]+(\.parquet|-m0\.avro|-snap\.avro)$`)
 	for _, o := range r.bucket.Objects("") {
 		if !harmless.MatchString(o.Key) {
 			t.Errorf("the writer has stored %s", o.Key)
@@ -283,7 +283,7 @@ func TestScatteredTimestampsMakeAFileADay(t *testing.T) {
 	r.write(r.options())
 	counts := map[any]int64{}
 	for _, f := range r.files() {
-		counts[f["partition"].(map[string]any)["day"]] = f["record_count"].(int64)
+		counts[f["partition"].(map[string]any)["_kafka_timestamp_day"]] = f["record_count"].(int64)
 	}
 	if d := r.describe(); d.Files != days+1 || d.Rows != int64(len(all)) || counts[nil] != 1 || counts[noon.Add(-12*time.Hour)] != 10 {
 		t.Errorf("%d files with %v", d.Files, counts)

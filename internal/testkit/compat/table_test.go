@@ -122,7 +122,11 @@ func (l *lake) load(dir string) {
 func (l *lake) rowsInManifests() (rows int64) {
 	l.catalog.Change(func(table *iceberg.Table) {
 		for _, entry := range tabletest.Entries(l.t, l.bucket, table.Current()) {
-			rows += entry["data_file"].(map[string]any)["record_count"].(int64)
+			file := entry["data_file"].(map[string]any)
+			rows += file["record_count"].(int64)
+			if partition := file["partition"].(map[string]any); partition[table.Specs[0].Fields[0].Name] == nil {
+				l.t.Errorf("iceberg-rust would read the partition %v as null", partition)
+			}
 		}
 	})
 	return rows

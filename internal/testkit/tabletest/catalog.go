@@ -1,11 +1,13 @@
 package tabletest
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"maps"
 	"net/http"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -17,7 +19,8 @@ import (
 type Catalog struct {
 	mu        sync.Mutex
 	namespace bool
-	table     iceberg.Table // without a UUID until it is created
+	table     iceberg.Table     // without a UUID until it is created
+	encoded   []encodedSnapshot // of the first of table.Snapshots
 }
 
 // NewCatalog returns a catalog whose table will be at a location.
@@ -30,21 +33,44 @@ func (c *Catalog) Change(change func(*iceberg.Table)) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	change(&c.table)
+	c.encoded = nil
+	c.moveMain(c.table.SnapshotID)
+}
+
+// Ref returns a "branch" or "tag".
+func Ref(kind string, snapshot int64) iceberg.Ref {
+	return iceberg.Ref{"type": strconv.AppendQuote(nil, kind), "snapshot-id": strconv.AppendInt(nil, snapshot, 10)}
+}
+
+func (c *Catalog) moveMain(snapshot int64) {
+	t := &c.table
+	if t.SnapshotID = snapshot; t.Refs == nil {
+		t.Refs = map[string]iceberg.Ref{}
+	}
+	if snapshot > 0 {
+		t.Refs["main"] = Ref("branch", snapshot)
+	}
+}
+
+func (c *Catalog) snapshotOf(ref string) int64 {
+	id, _ := strconv.ParseInt(string(c.table.Refs[ref]["snapshot-id"]), 10, 64) // 0 without the ref
+	return id
 }
 
 // request is the body of a creation or a commit.
 type request struct {
 	Schema       json.RawMessage
 	Spec         iceberg.Spec `json:"partition-spec"`
+	Properties   map[string]string
 	Requirements []requirement
 	Updates      []update
 }
 
 type requirement struct {
-	Type, UUID string
-	Snapshot   int64 `json:"snapshot-id"`
-	Schema     int   `json:"current-schema-id"`
-	LastColumn int   `json:"last-assigned-field-id"`
+	Type, UUID, Ref string
+	Snapshot        int64 `json:"snapshot-id"`
+	Schema          int   `json:"current-schema-id"`
+	LastColumn      int   `json:"last-assigned-field-id"`
 }
 
 type update struct {
@@ -52,7 +78,8 @@ type update struct {
 	Schema     json.RawMessage
 	LastColumn int `json:"last-column-id"`
 	Snapshot   *iceberg.Snapshot
-	SnapshotID int64 `json:"snapshot-id"`
+	SnapshotID int64   `json:"snapshot-id"`
+	Removed    []int64 `json:"snapshot-ids"`
 	Updates    map[string]string
 }
 
@@ -69,6 +96,7 @@ func (c *Catalog) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		c.namespace = true
 	case strings.HasSuffix(path, "/tables") && c.namespace:
 		status = c.create(body)
+	case !strings.Contains(path, "/tables") && c.namespace:
 	case c.table.UUID == "":
 		status = http.StatusNotFound
 	default:
@@ -78,11 +106,31 @@ func (c *Catalog) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 		w.WriteHeader(status)
 		return
 	}
-	table := c.table
-	if req.URL.Query().Get("snapshots") == "refs" && table.Current() != nil {
-		table.Snapshots = []*iceberg.Snapshot{table.Current()}
+	_, _ = w.Write(c.metadata(req.URL.Query().Get("snapshots") == "refs")) // the client notices
+}
+
+// encodedSnapshot saves a test of many commits most of its time.
+type encodedSnapshot struct {
+	id             int64
+	text, logEntry []byte
+}
+
+func (c *Catalog) metadata(onlyCurrent bool) []byte {
+	for _, s := range c.table.Snapshots[len(c.encoded):] {
+		text, _ := json.Marshal(s) // it was JSON before
+		c.encoded = append(c.encoded, encodedSnapshot{s.ID, text, fmt.Appendf(nil, `{"snapshot-id":%d,"timestamp-ms":%d}`, s.ID, s.TimestampMs)})
 	}
-	reply(w, status, map[string]any{"metadata": table})
+	var snapshots, log [][]byte
+	for _, s := range c.encoded {
+		if log = append(log, s.logEntry); !onlyCurrent || s.id == c.table.SnapshotID {
+			snapshots = append(snapshots, s.text)
+		}
+	}
+	table, comma := c.table, []byte(",")
+	table.Snapshots = nil
+	text, _ := json.Marshal(map[string]any{"metadata": table})
+	before, after, _ := bytes.Cut(text, []byte(`"snapshots":null`))
+	return slices.Concat(before, []byte(`"snapshots":[`), bytes.Join(snapshots, comma), []byte(`],"snapshot-log":[`), bytes.Join(log, comma), []byte("]"), after)
 }
 
 // create gives the fields other ids, as real catalogs do.
@@ -97,6 +145,7 @@ func (c *Catalog) create(r request) (status int) {
 		t.LastColumnID = max(t.LastColumnID, id+shift)
 		return fmt.Append(nil, label, id+shift)
 	})
+	maps.Copy(t.Properties, r.Properties)
 	r.Spec.Fields[0].Source += shift
 	t.UUID, t.Schemas, t.Specs = "table-1", []json.RawMessage{schema}, []iceberg.Spec{r.Spec}
 	return http.StatusOK
@@ -107,7 +156,7 @@ func (c *Catalog) commit(r request) (status int) {
 	for _, q := range r.Requirements {
 		holds := map[string]bool{
 			"assert-table-uuid":             q.UUID == t.UUID,
-			"assert-ref-snapshot-id":        q.Snapshot == max(t.SnapshotID, 0),
+			"assert-ref-snapshot-id":        q.Snapshot == c.snapshotOf(q.Ref),
 			"assert-current-schema-id":      q.Schema == t.SchemaID,
 			"assert-last-assigned-field-id": q.LastColumn == t.LastColumnID,
 		}
@@ -124,7 +173,10 @@ func (c *Catalog) commit(r request) (status int) {
 		case "add-snapshot":
 			t.Snapshots, t.LastSequence = append(t.Snapshots, u.Snapshot), u.Snapshot.Sequence
 		case "set-snapshot-ref":
-			t.SnapshotID = u.SnapshotID
+			c.moveMain(u.SnapshotID)
+		case "remove-snapshots":
+			t.Snapshots = slices.DeleteFunc(t.Snapshots, func(s *iceberg.Snapshot) bool { return slices.Contains(u.Removed, s.ID) })
+			c.encoded = slices.DeleteFunc(c.encoded, func(s encodedSnapshot) bool { return slices.Contains(u.Removed, s.id) })
 		case "set-properties":
 			maps.Copy(t.Properties, u.Updates)
 		}

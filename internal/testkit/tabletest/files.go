@@ -13,6 +13,11 @@ import (
 	"ottla/internal/objstore"
 )
 
+// Storage has all its files in one store.
+func Storage(store objstore.Store) *iceberg.Storage {
+	return &iceberg.Storage{Open: func(string, iceberg.Credentials) (objstore.Store, error) { return store, nil }}
+}
+
 // File returns the object at s3://BUCKET/KEY.
 func File(t testing.TB, bucket *objstore.Mem, location string) []byte {
 	t.Helper()
