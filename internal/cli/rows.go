@@ -15,18 +15,21 @@ import (
 // rowFlags say how records become the rows of a file or table.
 type rowFlags struct {
 	*registryLink
-	jsonSubject string
-	raw         bool
+	jsonSubject  string
+	raw          bool
+	connectTypes bool
 }
 
 func (l *link) rowFlags(flags *pflag.FlagSet) *rowFlags {
 	f := &rowFlags{registryLink: l.registryFlag(flags)}
 	flags.StringVar(&f.jsonSubject, "json-subject", "", "give JSON without a schema id the columns of the JSON schema in this `subject`[@version]")
 	flags.BoolVar(&f.raw, "raw", false, "use no schema registry: values are JSON, text or bytes, and none is bad")
+	flags.BoolVar(&f.connectTypes, "connect-types", false, "turn the types of Debezium and Kafka Connect into dates, timestamps and decimals, and use the schema in a value of JsonConverter")
 	return f
 }
 
 func (f *rowFlags) options(ctx context.Context) (o rows.Options, err error) {
+	o.Connect = f.connectTypes
 	switch {
 	case f.raw && f.jsonSubject != "":
 		return o, usagef("--json-subject needs the registry, and --raw uses none: give only one")

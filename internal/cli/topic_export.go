@@ -16,6 +16,7 @@ import (
 	"ottla/internal/client/display"
 	"ottla/internal/files"
 	"ottla/internal/rows"
+	"ottla/internal/schemaregistry/column"
 )
 
 // topicExportFlags are the flags of topic export.
@@ -26,6 +27,7 @@ type topicExportFlags struct {
 	offsets      []string
 	partitions   []int32
 	force, quiet bool
+	infer        bool
 }
 
 // exportedTopic is the result of topic export.
@@ -34,6 +36,7 @@ type exportedTopic struct {
 	File           string          `json:"file"`
 	Rows           int64           `json:"rows"`
 	Bad            int64           `json:"bad_records"`
+	Untyped        int64           `json:"untyped_records"`
 	FilterFailures int64           `json:"filter_failures"`
 	Bytes          int64           `json:"bytes"`
 	Next           map[int32]int64 `json:"next_offsets"`
@@ -50,6 +53,8 @@ func (a *App) topicExport(l *link) *cobra.Command {
 		Args: usageArgs(cobra.ExactArgs(2)),
 		Example: example(`
 ottla topic export orders orders.parquet
+# plain JSON, without a schema
+ottla topic export clicks clicks.parquet --infer-types
 ottla topic export orders large.csv -o @-24h --filter 'record.value.total > 100'`),
 		ValidArgsFunction: a.completeTopics(func() *link { return l }, 1),
 		RunE:              func(cmd *cobra.Command, args []string) error { return f.run(cmd, args[0], args[1]) },
@@ -60,6 +65,7 @@ ottla topic export orders large.csv -o @-24h --filter 'record.value.total > 100'
 	flags.StringVar(&f.fileType, "type", "", "parquet, csv or jsonl (default: the extension of FILE)")
 	flags.StringArrayVarP(&f.offsets, "offset", "o", nil, "where to begin and to end (see above; default: all)")
 	flags.Int32SliceVarP(&f.partitions, "partition", "p", nil, "only these partitions")
+	flags.BoolVar(&f.infer, "infer-types", false, "work out typed columns for JSON without a schema; the records are read twice")
 	flags.BoolVar(&f.force, "force", false, "replace FILE if it exists")
 	flags.BoolVarP(&f.quiet, "quiet", "q", false, "no progress and no summary")
 	return cmd
@@ -70,6 +76,9 @@ func (f *topicExportFlags) run(cmd *cobra.Command, topic, name string) error {
 	fileType, err := files.ParseType(cmp.Or(f.fileType, strings.TrimPrefix(filepath.Ext(name), ".")))
 	if err != nil {
 		return usagef("the type %w: give FILE such an extension, or use --type", err)
+	}
+	if f.infer && f.jsonSubject != "" {
+		return usagef("--infer-types and --json-subject both choose the columns of plain JSON: give only one")
 	}
 	options, err := f.options(cmd.Context())
 	if err != nil {
@@ -133,6 +142,17 @@ func (f *topicExportFlags) write(ctx context.Context, topic string, export files
 		f.filter.failures = 0
 		return file, file.rewind()
 	}
+	if f.infer {
+		columns, err := export.Infer(ctx)
+		if err != nil {
+			return 0, err
+		}
+		bar.erase()
+		f.filter.failures = 0
+		if names := jsonColumnNames("", columns); len(names) > 0 {
+			f.app.Notef("ottla: columns of JSON text, since no type fits all their values: %.500s", display.Printable(strings.Join(names, ", ")))
+		}
+	}
 	if err := export.Run(ctx); err != nil {
 		return 0, err
 	}
@@ -142,13 +162,37 @@ func (f *topicExportFlags) write(ctx context.Context, topic string, export files
 	return file.complete()
 }
 
+func jsonColumnNames(prefix string, fields []*column.Field) (names []string) {
+	for _, f := range fields {
+		if f.Kind == column.JSON {
+			names = append(names, prefix+f.Name)
+		}
+		names = append(names, jsonColumnNames(prefix+f.Name+".", f.Fields)...)
+	}
+	return names
+}
+
+func (f *topicExportFlags) noteUntyped(w *files.Writer) {
+	remedy := "--infer-types gives them typed columns"
+	switch {
+	case w.Untyped == 0 || f.quiet:
+		return
+	case f.infer:
+		remedy = "--infer-types needs objects with properties, of at most 2 MiB"
+	case w.Envelopes:
+		remedy = "--connect-types gives them the columns of the schema that they contain"
+	}
+	f.app.Notef("ottla: rows whose JSON is only in the text column _kafka_json: %d; %s", w.Untyped, remedy)
+}
+
 func (f *topicExportFlags) print(r exportedTopic, export files.Export) error {
 	r.Rows, r.Bad, r.FilterFailures = export.Writer.Rows, export.Writer.Bad, f.filter.failures
-	r.Next = map[int32]int64{}
+	r.Untyped, r.Next = export.Writer.Untyped, map[int32]int64{}
 	for p, offsets := range export.Ranges {
 		r.Next[p.Number] = offsets.Until
 	}
 	f.filter.report(f.app)
+	f.noteUntyped(export.Writer)
 	if n := export.Writer.Marked(); n > 0 {
 		f.app.Notef("ottla: cells with an added apostrophe, since a spreadsheet would run them: %d; Parquet and JSON lines keep text exact", n)
 	}

@@ -83,6 +83,19 @@ func TestTopicExport(t *testing.T) {
 			t.Errorf("%s says:\n%sand writes:\n%s", c.flags, said, file)
 		}
 	}
+	ottla(0, `{"schema":{"type":"int32","name":"io.debezium.time.Date"},"payload":1}`+"\n{\"n\":1,\"m\":1}\n{\"n\":2.5,\"m\":true}\n[]\n{", "produce", "plain")
+	for _, c := range []struct{ flags, says, writes string }{
+		{"", "_kafka_json: 4; --connect-types", `"_kafka_partition"`},
+		{"--connect-types", "_kafka_json: 3; --infer-types gives", "\n1970-01-02,0,0,"},
+		{"--connect-types --infer-types", "all their values: m\n", "\n,1.0,\"1\",0,1,"},
+		{"--infer-types --raw -o 1", "_kafka_json: 1; --infer-types needs", `,"{",,` + "\n"},
+	} {
+		said := ottla(0, "", append([]string{"topic", "export", "plain", name, "--force"}, strings.Fields(c.flags)...)...)
+		if file, _ := os.ReadFile(name); !strings.Contains(said, c.says) || !strings.Contains(string(file), c.writes) {
+			t.Errorf("%s says:\n%sand writes:\n%s", c.flags, said, file)
+		}
+	}
+	ottla(ExitUsage, "", "topic", "export", "plain", name, "--force", "--infer-types", "--json-subject", "s")
 	ottla(ExitFailed, "", "topic", "export", "t", name, "--force", "--filter", "record.value.typo > 1")
 	ottla(ExitUsage, "", "topic", "export", "t", name)
 	ottla(ExitUsage, "", "topic", "export", "t", name+".xlsx")

@@ -14,6 +14,7 @@ import (
 
 	"ottla/internal/client"
 	"ottla/internal/fetch"
+	"ottla/internal/schemaregistry/column"
 )
 
 // NewReader returns a client that reads committed records and markers in little memory, and
@@ -49,10 +50,7 @@ const maxReadings = 4
 // Run writes and closes the Writer. After an error the file is incomplete.
 func (e Export) Run(ctx context.Context) error {
 	for range maxReadings {
-		ranges := map[client.Partition]*fetch.Range{}
-		for p, r := range e.Ranges {
-			ranges[p] = new(*r)
-		}
+		ranges := e.copyRanges()
 		outgrown, err := e.write(ctx, ranges)
 		if err != nil {
 			return err
@@ -70,6 +68,24 @@ func (e Export) Run(ctx context.Context) error {
 		e.Writer.Reset(out)
 	}
 	return errors.New("each reading has found records with new columns: repeat the export, or give an offset or a time as the end")
+}
+
+// Infer reads the ranges once before Run, and gives JSON without a schema typed columns. It returns them.
+func (e Export) Infer(ctx context.Context) ([]*column.Field, error) {
+	return e.Writer.decoder.Infer(func(add func(*kgo.Record)) error {
+		return e.read(ctx, e.copyRanges(), func(_ context.Context, r *kgo.Record) error {
+			add(r)
+			return nil
+		})
+	})
+}
+
+func (e Export) copyRanges() map[client.Partition]*fetch.Range {
+	ranges := map[client.Partition]*fetch.Range{}
+	for p, r := range e.Ranges {
+		ranges[p] = new(*r)
+	}
+	return ranges
 }
 
 // write only plans the columns after a record that has outgrown them.

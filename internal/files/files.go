@@ -8,14 +8,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"maps"
-	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/rows"
 	"ottla/internal/schemaregistry/column"
+	"ottla/internal/schemaregistry/format"
 )
 
 // Type is a kind of file, and its extension.
@@ -56,18 +55,21 @@ type Writer struct {
 	Rows, Bad int64
 	// FirstBad has place and error of the first bad row.
 	FirstBad string
+	// Untyped counts the rows of JSON without a schema. Envelopes means that the first contains a Connect schema.
+	Untyped   int64
+	Envelopes bool
 
 	out     io.Writer
 	typ     Type
 	decoder *rows.Decoder
-	layouts map[rows.LayoutName]*rows.Layout
+	layouts layouts
 	union   *rows.Union
 	file    rowWriter // nil until the columns are fixed
 }
 
 // NewWriter returns a Writer. The options of the decoder have the registry and the mask.
 func NewWriter(out io.Writer, t Type, d *rows.Decoder) *Writer {
-	return &Writer{out: out, typ: t, decoder: d, layouts: map[rows.LayoutName]*rows.Layout{}}
+	return &Writer{out: out, typ: t, decoder: d, layouts: layouts{}}
 }
 
 // Marked counts the cells of a CSV file whose text has got an apostrophe.
@@ -89,14 +91,8 @@ func (w *Writer) decode(ctx context.Context, r *kgo.Record) (rows.Row, error) {
 	if err != nil {
 		return row, err
 	}
-	w.layouts[row.Layout.LayoutName] = row.Layout
-	if len(w.layouts) > maxLayouts {
-		return row, fmt.Errorf("the records have more than %d schemas: choose a smaller range", maxLayouts)
-	}
-	return row, nil
+	return row, w.layouts.add(layoutUse{row.Layout, r.Timestamp.UnixMilli(), r.Partition, r.Offset})
 }
-
-const maxLayouts = 10 * rows.MaxLayouts
 
 // Write adds the row of a record. A bad record is no error.
 func (w *Writer) Write(ctx context.Context, r *kgo.Record) error {
@@ -115,22 +111,20 @@ func (w *Writer) Write(ctx context.Context, r *kgo.Record) error {
 			w.FirstBad = fmt.Sprintf("partition %d, offset %d: %s", r.Partition, r.Offset, row.Problem())
 		}
 	}
+	if row.Untyped() {
+		if w.Untyped++; w.Untyped == 1 {
+			_, _, w.Envelopes = format.SplitEnvelope(r.Value)
+		}
+	}
 	return w.file.Write(values)
 }
 
-// begin merges the schemas by age, so that names do not depend on which partition came first.
+// begin fixes the columns.
 func (w *Writer) begin() {
 	if w.file != nil {
 		return
 	}
-	names := slices.SortedFunc(maps.Keys(w.layouts), rows.LayoutName.Compare)
-	w.union = rows.NewUnion(rows.KafkaColumns())
-	for before := (*rows.Union)(nil); before != w.union; { // a later alias can change where an earlier field goes
-		before = w.union
-		for _, name := range names {
-			w.union = w.union.With(w.layouts[name])
-		}
-	}
+	w.union = w.layouts.union()
 	switch w.typ {
 	case Parquet:
 		w.file = NewParquetWriter(w.out, w.union.Root)

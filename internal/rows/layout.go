@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/zeebo/xxh3"
 
 	"ottla/internal/schemaregistry/column"
 	"ottla/internal/schemaregistry/format"
@@ -27,17 +28,39 @@ type Layout struct {
 	err     error // why all its records are bad
 }
 
+func (d *Decoder) newLayout(name LayoutName, columns format.Columns, err error) *Layout {
+	l := &Layout{LayoutName: name, root: KafkaColumns(), columns: columns, err: err}
+	for _, f := range l.columns.Fields {
+		l.root.Fields = append(l.root.Fields, d.options.Mask.field(f, true))
+	}
+	return l
+}
+
 func (l *Layout) refusal(cause error) error {
-	return fmt.Errorf("the value does not fit schema %s: %w", l.ID, cause)
+	return fmt.Errorf("the value does not fit %s: %w", l.LayoutName, cause)
 }
 
 // LayoutName identifies a Layout.
 type LayoutName struct {
 	ID      format.SchemaID
 	Message string
+	// Envelope is the hash of a schema that is in the value.
+	Envelope xxh3.Uint128
+	// Inferred means JSON without a schema.
+	Inferred bool
 }
 
-// Compare puts older schemas first.
+func (n LayoutName) String() string {
+	switch {
+	case n.Inferred:
+		return "the inferred types"
+	case n.Envelope != xxh3.Uint128{}:
+		return "the value's own schema"
+	}
+	return "schema " + n.ID.String()
+}
+
+// Compare puts older schemas first. Those of no registry are equal.
 func (n LayoutName) Compare(o LayoutName) int {
 	return cmp.Or(cmp.Compare(n.ID.ID, o.ID.ID), slices.Compare(n.ID.GUID[:], o.ID.GUID[:]), cmp.Compare(n.Message, o.Message))
 }
@@ -83,6 +106,12 @@ func outage(ctx context.Context, err error) error {
 func (d *Decoder) layoutOf(ctx context.Context, r *kgo.Record) (_ *Layout, payload []byte, _ error) {
 	id, payload, ok := serde.SplitValue(r)
 	if !ok {
+		if l, payload := d.envelopeLayout(r.Value); l != nil {
+			return l, payload, nil
+		}
+		if d.inferred != nil && format.Inferable(r.Value) {
+			return d.inferred, r.Value, nil
+		}
 		id, payload, ok = format.SchemaID{ID: d.options.JSONSchema}, r.Value, d.options.JSONSchema != 0
 	}
 	if !ok || r.Value == nil || d.options.Registry == nil {
@@ -98,15 +127,12 @@ func (d *Decoder) layoutOf(ctx context.Context, r *kgo.Record) (_ *Layout, paylo
 	}
 	l := s.layouts[name.Message]
 	if l == nil {
-		l = &Layout{LayoutName: name, root: KafkaColumns()}
-		l.columns, l.err = d.columnsOf(s, name, r.Topic, payload)
+		columns, err := d.columnsOf(s, name, r.Topic, payload)
+		l = d.newLayout(name, columns, err)
 		if err := d.checkRejection(ctx, r.Topic, l.err); err != nil {
 			s.rejects = true
 			d.ForgetFailures()
 			return nil, nil, err
-		}
-		for _, f := range l.columns.Fields {
-			l.root.Fields = append(l.root.Fields, d.options.Mask.field(f, true))
 		}
 		s.layouts[name.Message], s.rejects = l, s.rejects || l.err != nil
 	}
@@ -150,7 +176,11 @@ func (d *Decoder) columnsOf(s *schema, name LayoutName, topic string, payload []
 	if d.options.OwnSubjects && !chosen && !slices.ContainsFunc(s.subjects, isOwn) {
 		return format.Columns{}, fmt.Errorf("schema %s belongs to %.200s, %w", name.ID, strings.Join(s.subjects, ", "), errForeign)
 	}
-	columns, err := format.ColumnsOf(s.parsed, payload)
+	columnsOf := format.ColumnsOf
+	if d.options.Connect {
+		columnsOf = format.ConnectColumnsOf
+	}
+	columns, err := columnsOf(s.parsed, payload)
 	if err != nil {
 		return format.Columns{}, fmt.Errorf("schema %s: %w", name.ID, err)
 	}

@@ -63,14 +63,19 @@ func (r Row) Day() column.Value {
 	return column.Value{}
 }
 
+// Untyped reports whether the value is JSON that is only text, because it has no schema.
+func (r Row) Untyped() bool { return r.values[jsonColumn].Valid && len(r.Layout.columns.Fields) == 0 }
+
 // Decoder makes rows of the records of one topic. It is not safe for concurrent use.
 type Decoder struct {
-	options  Options
-	registry *sr.Client
-	codec    *serde.Codec
-	schemas  map[format.SchemaID]*schema
-	plain    *Layout
-	arena    column.Arena
+	options   Options
+	registry  *sr.Client
+	codec     *serde.Codec
+	schemas   map[format.SchemaID]*schema
+	envelopes map[LayoutName]*Layout
+	plain     *Layout
+	inferred  *Layout // may be nil
+	arena     column.Arena
 	// foreignKeys has the ids for which isForeignKey holds.
 	foreignKeys map[format.SchemaID]bool
 }
@@ -78,7 +83,7 @@ type Decoder struct {
 // NewDecoder returns a Decoder.
 func NewDecoder(o Options) *Decoder {
 	return &Decoder{
-		options: o, plain: &Layout{root: KafkaColumns()},
+		options: o, plain: &Layout{root: KafkaColumns()}, envelopes: map[LayoutName]*Layout{},
 		schemas: map[format.SchemaID]*schema{}, foreignKeys: map[format.SchemaID]bool{},
 	}
 }
@@ -100,7 +105,12 @@ func (d *Decoder) Decode(ctx context.Context, r *kgo.Record) (Row, error) {
 	if layout.ID.ID != 0 {
 		row.values[schemaIDColumn] = column.IntValue(int64(layout.ID.ID))
 	}
-	if err := d.setValue(row, r, payload); err != nil {
+	err = d.setValue(row, r, payload)
+	if err != nil && layout.Inferred { // the value has only looked like an object
+		row.Layout, row.values = d.plain, row.values[:kafkaColumns]
+		err = d.setValue(row, r, payload)
+	}
+	if err != nil {
 		return d.reject(row, r, err), nil
 	}
 	d.options.Mask.apply(row)

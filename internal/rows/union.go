@@ -53,7 +53,7 @@ func (u *Union) Arrange(d *Decoder, r *kgo.Record, row *Row) []column.Value {
 	v := column.ItemsValue(row.values)
 	var err error
 	if b := u.bindings[row.Layout]; b == nil {
-		err = fmt.Errorf("with schema %s there would be %w", row.Layout.ID, column.ErrTooMany)
+		err = fmt.Errorf("with %s there would be %w", row.Layout.LayoutName, column.ErrTooMany)
 	} else {
 		err = u.arrange(b, &v)
 	}

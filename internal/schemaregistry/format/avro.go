@@ -38,6 +38,7 @@ type avroType struct {
 	scale      int64       // of a decimal
 	element    *avroType   // of an array or map
 	branches   []*avroType // of a union
+	connect    connectType
 }
 
 type avroField struct {

@@ -38,7 +38,8 @@ func (s *avroSchema) columns(e *expansion, _ []byte) (Columns, error) {
 	}}, nil
 }
 
-func avroColumn(e *expansion, t *avroType) (*column.Field, avroRead) {
+func avroColumn(e *expansion, t *avroType) (f *column.Field, _ avroRead) {
+	defer func() { e.connect.note(f, t.connect) }()
 	switch {
 	case t.kind == "union":
 		return avroUnionColumn(e, t)

@@ -174,6 +174,7 @@ func (p *avroParser) definedName(in *object, space string) string {
 func (p *avroParser) definition(in *object, space string) (*avroType, any) {
 	t, out := &avroType{kind: in.text("type")}, newObject()
 	out.set("type", t.kind)
+	t.connect = newConnectType(in.text("connect.name"), "", in.values["connect.parameters"])
 	switch t.kind {
 	case "":
 		return p.fail(`"type" must be a string in %s`, jsonText(in, asWritten))

@@ -35,11 +35,14 @@ type Row struct {
 // ColumnsOf maps a schema to columns. They serve all payloads with the same Schema.Name as this one.
 func ColumnsOf(s Schema, payload []byte) (Columns, error) {
 	var e expansion
-	c, err := s.columns(&e, payload)
+	return e.finish(s.columns(&e, payload))
+}
+
+func (e *expansion) finish(c Columns, err error) (Columns, error) {
 	if e.exhausted() || column.Of(column.Struct, c.Fields...).Leaves() > column.MaxColumns {
 		return Columns{}, column.ErrTooMany
 	}
-	return c, err
+	return e.connect.apply(c), err
 }
 
 const (
@@ -49,9 +52,10 @@ const (
 
 // expansion bounds the tree that a graph of types becomes.
 type expansion struct {
-	path   []any
-	nested int
-	fields int
+	path    []any
+	nested  int
+	fields  int
+	connect connectTypes
 }
 
 func (e *expansion) exhausted() bool { return e.nested > maxNestedTypes || e.fields > 2*maxNestedTypes }
@@ -121,6 +125,18 @@ func textColumn(text []byte) (column.Value, error) {
 		return column.Value{}, errNotUTF8
 	}
 	return column.BytesValue(text), nil
+}
+
+// decimalValue puts a number into a Decimal or a String. It never rounds.
+func decimalValue(f *column.Field, number scaled) (column.Value, error) {
+	if f.Kind == column.String {
+		return column.TextValue(number.String()), nil
+	}
+	stored, exact := number.rescale(int64(f.Scale))
+	if !exact {
+		return column.Value{}, fmt.Errorf("the decimal has more than %d digits after the point", f.Scale)
+	}
+	return decimalColumn(stored.bytes(0), int64(f.Precision))
 }
 
 // decimalColumn checks that an unscaled number has at most precision digits.

@@ -13,6 +13,11 @@ func (s *jsonSchema) columns(e *expansion, _ []byte) (Columns, error) {
 	if b.exhausted() {
 		return Columns{}, errTooComplex
 	}
+	for _, t := range e.connect {
+		if t.name == connectDecimal { // the converter declares a number, and by default writes base64
+			return jsonColumns(root, nil), nil
+		}
+	}
 	return jsonColumns(root, s.validateDocument), nil
 }
 
@@ -27,6 +32,7 @@ func (s *jsonSchema) validateDocument(d *document, payload []byte) error {
 type jsonType struct {
 	types      typeSet
 	format     string
+	connect    connectType
 	names      []string
 	properties map[string][]*rule
 	items      []*rule
@@ -52,6 +58,8 @@ func (t *jsonType) add(b *budget, r *rule) {
 	defer b.leave()
 	if r.source != nil {
 		t.format = cmp.Or(t.format, r.source.text("format"))
+		own := newConnectType(r.source.text("title"), r.source.text("connect.type"), r.source.values["connect.parameters"])
+		t.connect = connectType{cmp.Or(own.name, t.connect.name), cmp.Or(own.literal, t.connect.literal), cmp.Or(own.parameters, t.connect.parameters)}
 	}
 	switch r.op {
 	case opPlain:
@@ -95,8 +103,16 @@ func (t *jsonType) addKeywords(b *budget, r *rule) {
 
 func jsonColumn(e *expansion, b *budget, rules []*rule) *column.Field {
 	t := newJSONType(b, rules...)
+	f := t.field(e, b)
+	e.connect.note(f, t.connect)
+	return f
+}
+
+func (t *jsonType) field(e *expansion, b *budget) *column.Field {
 	isObject := t.types == typeObject || t.types == allTypes&^typeNull // schemas often have properties without a type
 	switch {
+	case e.connect != nil && t.connect.name == connectDecimal:
+		return column.Of(column.JSON)
 	case t.types == typeBoolean:
 		return column.Of(column.Boolean)
 	case t.types == typeInteger:

@@ -115,6 +115,7 @@ func protoFieldColumn(e *expansion, f protoreflect.FieldDescriptor) (*column.Fie
 		return protoMapColumn(e, f)
 	}
 	element, read := protoValueColumn(e, f)
+	e.connect.note(element, protoConnectType(f))
 	if !f.IsList() {
 		return element, read
 	}

@@ -3,7 +3,6 @@ package format
 import (
 	"encoding/json"
 	"fmt"
-	"strconv"
 	"strings"
 	"time"
 
@@ -94,11 +93,7 @@ func readDecimal(f *column.Field, v protoreflect.Value) (column.Value, error) {
 	if !ok {
 		return column.Value{}, errBadDecimal
 	}
-	stored, exact := number.rescale(int64(f.Scale))
-	if !exact {
-		return column.Value{}, fmt.Errorf("the decimal has more than %d digits after the point", f.Scale)
-	}
-	return decimalColumn(stored.bytes(0), int64(f.Precision))
+	return decimalValue(f, number)
 }
 
 // declaredDecimal returns the column of a decimal whose option confluent.field_meta has
@@ -107,21 +102,32 @@ func declaredDecimal(f protoreflect.FieldDescriptor) *column.Field {
 	if f.Message() == nil || f.Message().FullName() != confluentDecimal {
 		return nil
 	}
-	const fieldMeta, params, key, value = 1088, 2, 1, 2
-	options, _ := proto.Marshal(f.Options()) // without them the column is text
-	declared := map[string]int{"precision": column.MaxPrecision, "scale": -1}
-	for _, meta := range wireFields(options, fieldMeta) {
-		for _, entry := range wireFields([]byte(meta), params) {
-			if n, err := strconv.Atoi(strings.Join(wireFields([]byte(entry), value), "")); err == nil {
-				declared[strings.Join(wireFields([]byte(entry), key), "")] = n
-			}
-		}
+	declared := protoConnectType(f)
+	precision, ok := declared.parameter("precision")
+	if !ok {
+		precision = column.MaxPrecision
 	}
-	precision, scale := declared["precision"], declared["scale"]
-	if scale < 0 || precision < max(scale, 1) || precision > column.MaxPrecision {
+	scale, ok := declared.parameter("scale")
+	if !ok || scale < 0 || precision < max(scale, 1) || precision > column.MaxPrecision {
 		return nil
 	}
 	return &column.Field{Kind: column.Decimal, Precision: precision, Scale: scale, MadeOf: protoFieldNames(f.Message())}
+}
+
+// protoConnectType has the params of the option confluent.field_meta.
+func protoConnectType(f protoreflect.FieldDescriptor) connectType {
+	const fieldMeta, params, key, value = 1088, 2, 1, 2
+	options, _ := proto.Marshal(f.Options()) // without them the column keeps its type
+	declared := newObject()
+	for _, meta := range wireFields(options, fieldMeta) {
+		for _, entry := range wireFields([]byte(meta), params) {
+			declared.set(strings.Join(wireFields([]byte(entry), key), ""), strings.Join(wireFields([]byte(entry), value), ""))
+		}
+	}
+	if m := f.Message(); m != nil && m.Name() == "VariableScaleDecimal" { // a file has only one package
+		return connectType{name: variableScaleDecimal}
+	}
+	return connectType{name: declared.text("connect.name"), parameters: declared}
 }
 
 // wireFields returns the strings or messages with a number in an encoded message.
