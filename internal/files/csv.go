@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"strconv"
 	"strings"
+	"sync/atomic"
 
 	"ottla/internal/schemaregistry/column"
 )
@@ -17,11 +18,11 @@ type csvWriter struct {
 	out  *bufio.Writer
 	root *column.Field
 	// marked counts the cells that have got an apostrophe.
-	marked int64
+	marked *atomic.Int64
 }
 
 func newCSVWriter(out io.Writer, root *column.Field) *csvWriter {
-	w := &csvWriter{out: bufio.NewWriterSize(out, bufferBytes), root: root}
+	w := &csvWriter{out: bufio.NewWriterSize(out, bufferBytes), root: root, marked: new(atomic.Int64)}
 	_ = w.writeLine(appendHeads(nil, "", root)) // the buffer keeps its error
 	return w
 }
@@ -37,7 +38,13 @@ func (w *csvWriter) writeLine(cells []byte) error {
 	return err
 }
 
-func (w *csvWriter) Close() error { return w.out.Flush() }
+func (w *csvWriter) Close() error { return w.flush() }
+
+func (w *csvWriter) flush() error { return w.out.Flush() }
+
+func (w *csvWriter) fork(awaitTurn func() error) rowWriter {
+	return &csvWriter{bufio.NewWriterSize(inTurn{w.out, awaitTurn}, forkBytes), w.root, w.marked}
+}
 
 func appendHeads(dst []byte, prefix string, parent *column.Field) []byte {
 	for _, f := range parent.Fields {
@@ -65,7 +72,7 @@ func (w *csvWriter) appendCells(dst []byte, f *column.Field, v column.Value) []b
 	case f.Kind == column.String:
 		text := string(v.Bytes)
 		if hasFormula(text) {
-			w.marked++
+			w.marked.Add(1)
 		}
 		dst = appendText(dst, text)
 	case f.Kind == column.JSON || f.Nested():

@@ -73,7 +73,7 @@ func (e Export) Run(ctx context.Context) error {
 // Infer reads the ranges once before Run, and gives JSON without a schema typed columns. It returns them.
 func (e Export) Infer(ctx context.Context) ([]*column.Field, error) {
 	return e.Writer.decoder.Infer(func(add func(*kgo.Record)) error {
-		return e.read(ctx, e.copyRanges(), func(_ context.Context, r *kgo.Record) error {
+		return e.read(ctx, e.copyRanges(), func(r *kgo.Record) error {
 			add(r)
 			return nil
 		})
@@ -90,20 +90,13 @@ func (e Export) copyRanges() map[client.Partition]*fetch.Range {
 
 // write only plans the columns after a record that has outgrown them.
 func (e Export) write(ctx context.Context, ranges map[client.Partition]*fetch.Range) (outgrown bool, _ error) {
-	err := e.read(ctx, ranges, func(ctx context.Context, r *kgo.Record) error {
-		if outgrown {
-			return e.Writer.Plan(ctx, r)
-		}
-		err := e.Writer.Write(ctx, r)
-		if outgrown = errors.Is(err, ErrNewColumns); outgrown {
-			return nil
-		}
-		return err
-	})
-	return outgrown, err
+	p := parallelWriter{to: e.Writer}
+	readErr := e.read(ctx, ranges, func(r *kgo.Record) error { return p.add(ctx, r) })
+	outgrown, err := p.finish(ctx)
+	return outgrown, cmp.Or(readErr, err)
 }
 
-func (e Export) read(ctx context.Context, ranges map[client.Partition]*fetch.Range, each func(context.Context, *kgo.Record) error) error {
+func (e Export) read(ctx context.Context, ranges map[client.Partition]*fetch.Range, each func(*kgo.Record) error) error {
 	cl, err := NewReader(e.Cluster)
 	if err != nil {
 		return err
@@ -118,7 +111,7 @@ func (e Export) read(ctx context.Context, ranges map[client.Partition]*fetch.Ran
 			if matches, err := e.Match(ctx, r); !matches || err != nil {
 				return err
 			}
-			return each(ctx, r)
+			return each(r)
 		},
 		Flush: func() error {
 			e.Progress(e.countOffsets(ranges, left))

@@ -4,6 +4,7 @@
 package files
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -42,15 +43,18 @@ func ParseType(name string) (Type, error) {
 type rowWriter interface {
 	Write(row []column.Value) error
 	Close() error
+	// fork returns a writer to the same file for another goroutine. That one buffers
+	// forkBytes, and calls awaitTurn before it touches the file.
+	fork(awaitTurn func() error) rowWriter
+	// flush hands the buffered rows to the file.
+	flush() error
 }
 
 // ErrNewColumns means that a record was not written, because it has columns that the file lacks.
 var ErrNewColumns = errors.New("a record has columns that the file lacks")
 
-// Writer writes records as one file. The first Write fixes its columns: those of that
-// record, and of all that Plan has seen. So either Plan all records and then Write them,
-// or Write until ErrNewColumns, Plan the rest, and Reset.
-type Writer struct {
+// Counts sum up the rows of a file.
+type Counts struct {
 	// Rows counts the rows, and Bad those with an error.
 	Rows, Bad int64
 	// FirstBad has place and error of the first bad row.
@@ -58,6 +62,23 @@ type Writer struct {
 	// Untyped counts the rows of JSON without a schema. Envelopes means that the first contains a Connect schema.
 	Untyped   int64
 	Envelopes bool
+}
+
+func (c *Counts) add(later Counts) {
+	if c.Untyped == 0 {
+		c.Envelopes = later.Envelopes
+	}
+	c.FirstBad = cmp.Or(c.FirstBad, later.FirstBad)
+	c.Rows += later.Rows
+	c.Bad += later.Bad
+	c.Untyped += later.Untyped
+}
+
+// Writer writes records as one file. The first Write fixes its columns: those of that
+// record, and of all that Plan has seen. So either Plan all records and then Write them,
+// or Write until ErrNewColumns, Plan the rest, and Reset.
+type Writer struct {
+	Counts
 
 	out     io.Writer
 	typ     Type
@@ -75,7 +96,7 @@ func NewWriter(out io.Writer, t Type, d *rows.Decoder) *Writer {
 // Marked counts the cells of a CSV file whose text has got an apostrophe.
 func (w *Writer) Marked() int64 {
 	if csv, ok := w.file.(*csvWriter); ok {
-		return csv.marked
+		return csv.marked.Load()
 	}
 	return 0
 }

@@ -39,7 +39,12 @@ func records(values ...[]byte) (all []*kgo.Record) {
 func write(t *testing.T, typ Type, o rows.Options, all []*kgo.Record) string {
 	t.Helper()
 	var file strings.Builder
-	w := NewWriter(&file, typ, rows.NewDecoder(o))
+	writeAll(t, NewWriter(&file, typ, rows.NewDecoder(o)), all)
+	return file.String()
+}
+
+func writeAll(t *testing.T, w *Writer, all []*kgo.Record) {
+	t.Helper()
 	for _, r := range all {
 		must(t, w.Plan(t.Context(), r))
 	}
@@ -47,7 +52,6 @@ func write(t *testing.T, typ Type, o rows.Options, all []*kgo.Record) string {
 		must(t, w.Write(t.Context(), r))
 	}
 	must(t, w.Close())
-	return file.String()
 }
 
 // wantLines checks that each line of JSON contains its text.

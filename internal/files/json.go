@@ -35,7 +35,13 @@ func (w *jsonWriter) Write(row []column.Value) error {
 	return err
 }
 
-func (w *jsonWriter) Close() error { return w.out.Flush() }
+func (w *jsonWriter) Close() error { return w.flush() }
+
+func (w *jsonWriter) flush() error { return w.out.Flush() }
+
+func (w *jsonWriter) fork(awaitTurn func() error) rowWriter {
+	return &jsonWriter{bufio.NewWriterSize(inTurn{w.out, awaitTurn}, forkBytes), w.root}
+}
 
 func appendJSON(dst []byte, f *column.Field, v column.Value) []byte {
 	if !v.Valid {

@@ -1,12 +1,15 @@
 package files
 
 import (
+	"cmp"
 	"io"
 	"sync"
+	"sync/atomic"
 
 	"github.com/klauspost/compress/zstd"
 	"github.com/parquet-go/parquet-go"
 	parquetzstd "github.com/parquet-go/parquet-go/compress/zstd"
+	"golang.org/x/sync/errgroup"
 
 	"ottla/internal/schemaregistry/column"
 )
@@ -26,13 +29,19 @@ const (
 
 // ParquetWriter writes rows with fixed columns as a Parquet file.
 type ParquetWriter struct {
-	file *parquet.GenericWriter[any]
-	root *parquetColumn
+	*parquetFile
+	awaitTurn  func() error // of a fork
+	batchLimit int
+	root       *parquetColumn
 	// The batch: the values of each leaf, and the bytes that they point to.
 	leaves []*parquetColumn
 	bytes  []byte
 	values int
+}
 
+// parquetFile is what a ParquetWriter shares with its forks.
+type parquetFile struct {
+	file       *parquet.GenericWriter[any]
 	groupStart int64 // in the file
 	groupInput int
 }
@@ -49,7 +58,7 @@ type parquetColumn struct {
 
 // NewParquetWriter returns a writer for the members of root. Their ids are stored unless they are 0.
 func NewParquetWriter(out io.Writer, root *column.Field) *ParquetWriter {
-	w := &ParquetWriter{}
+	w := &ParquetWriter{parquetFile: &parquetFile{}, batchLimit: batchBytes}
 	w.root = w.addColumn(root, 0, 0)
 	w.file = parquet.NewGenericWriter[any](out,
 		parquet.NewSchema("table", parquetGroup(root)),
@@ -61,6 +70,12 @@ func NewParquetWriter(out io.Writer, root *column.Field) *ParquetWriter {
 		parquet.DataPageVersion(1),
 	)
 	return w
+}
+
+func (w *ParquetWriter) fork(awaitTurn func() error) rowWriter {
+	fork := &ParquetWriter{parquetFile: w.parquetFile, awaitTurn: awaitTurn, batchLimit: forkBytes}
+	fork.root = fork.addColumn(w.root.Field, 0, 0)
+	return fork
 }
 
 func (w *ParquetWriter) addColumn(f *column.Field, definition, repetition int) *parquetColumn {
@@ -87,10 +102,21 @@ func (w *ParquetWriter) Write(row []column.Value) error {
 	for i, c := range w.root.inner {
 		w.add(c, &row[i], 0)
 	}
-	if w.batchSize() < batchBytes {
+	if w.batchSize() < w.batchLimit {
 		return nil
 	}
-	if err := w.writeBatch(); err != nil {
+	return w.flush()
+}
+
+func (w *ParquetWriter) flush() error {
+	cores := 1
+	if w.awaitTurn != nil {
+		if err := w.awaitTurn(); err != nil {
+			return err
+		}
+		cores = workers()
+	}
+	if err := w.writeBatch(cores); err != nil {
 		return err
 	}
 	if w.Size()-w.groupStart < rowGroupBytes && w.groupInput < maxRowGroupInput {
@@ -173,19 +199,30 @@ func (w *ParquetWriter) decimal(precision int, v *column.Value) parquet.Value {
 	return parquet.FixedLenByteArrayValue(w.bytes[start:])
 }
 
-func (w *ParquetWriter) writeBatch() error {
+// writeBatch spreads the columns over some cores, since the library compresses their pages here.
+func (w *ParquetWriter) writeBatch(cores int) error {
 	if w.values == 0 {
 		return nil
 	}
-	for i, out := range w.file.ColumnWriters() {
+	var taken atomic.Int64
+	var others errgroup.Group
+	for range cores - 1 {
+		others.Go(func() error { return w.writeLeaves(&taken) })
+	}
+	err := cmp.Or(w.writeLeaves(&taken), others.Wait())
+	w.groupInput += w.batchSize()
+	w.bytes, w.values = w.bytes[:0], 0
+	return err
+}
+
+func (w *ParquetWriter) writeLeaves(taken *atomic.Int64) error {
+	for i := taken.Add(1) - 1; i < int64(len(w.leaves)); i = taken.Add(1) - 1 {
 		leaf := w.leaves[i]
-		if _, err := out.WriteRowValues(leaf.batch); err != nil {
+		if _, err := w.file.ColumnWriters()[i].WriteRowValues(leaf.batch); err != nil {
 			return err
 		}
 		leaf.batch = leaf.batch[:0]
 	}
-	w.groupInput += w.batchSize()
-	w.bytes, w.values = w.bytes[:0], 0
 	return nil
 }
 
@@ -194,7 +231,7 @@ func (w *ParquetWriter) Size() int64 { return w.file.Size() }
 
 // Close writes the footer.
 func (w *ParquetWriter) Close() error {
-	if err := w.writeBatch(); err != nil {
+	if err := w.writeBatch(1); err != nil {
 		return err
 	}
 	return w.file.Close()
@@ -206,7 +243,7 @@ type pageCodec struct{ parquetzstd.Codec }
 var pageEncoder = sync.OnceValues(func() (*zstd.Encoder, error) {
 	return zstd.NewWriter(nil,
 		zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithAllLitEntropyCompression(true),
-		zstd.WithEncoderConcurrency(1), zstd.WithWindowSize(256<<10), zstd.WithZeroFrames(true))
+		zstd.WithEncoderConcurrency(workers()), zstd.WithWindowSize(256<<10), zstd.WithZeroFrames(true))
 })
 
 func (*pageCodec) Encode(dst, src []byte) ([]byte, error) {

@@ -8,8 +8,10 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/sr"
 	"github.com/zeebo/xxh3"
 
 	"ottla/internal/schemaregistry/column"
@@ -74,15 +76,29 @@ type schema struct {
 	rejects  bool // a layout has an error
 }
 
+// connection is opened by the first of some Decoders that needs the registry.
+type connection struct {
+	mu       sync.Mutex
+	registry *sr.Client
+	codec    *serde.Codec
+}
+
 // Codec returns the codec of the typed form; nil without a registry.
 func (d *Decoder) Codec(ctx context.Context) (*serde.Codec, error) {
-	if d.codec == nil && d.options.Registry != nil {
+	if d.codec != nil || d.options.Registry == nil {
+		return d.codec, nil
+	}
+	c := d.shared
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.codec == nil {
 		registry, err := d.options.Registry(ctx)
 		if err != nil {
 			return nil, fmt.Errorf("%w: %w", serde.ErrRegistry, err)
 		}
-		d.registry, d.codec = registry, serde.NewStrict(registry)
+		c.registry, c.codec = registry, serde.NewStrict(registry)
 	}
+	d.registry, d.codec = c.registry, c.codec
 	return d.codec, nil
 }
 

@@ -69,6 +69,7 @@ func (r Row) Untyped() bool { return r.values[jsonColumn].Valid && len(r.Layout.
 // Decoder makes rows of the records of one topic. It is not safe for concurrent use.
 type Decoder struct {
 	options   Options
+	shared    *connection
 	registry  *sr.Client
 	codec     *serde.Codec
 	schemas   map[format.SchemaID]*schema
@@ -83,9 +84,16 @@ type Decoder struct {
 // NewDecoder returns a Decoder.
 func NewDecoder(o Options) *Decoder {
 	return &Decoder{
-		options: o, plain: &Layout{root: KafkaColumns()}, envelopes: map[LayoutName]*Layout{},
+		options: o, shared: &connection{}, plain: &Layout{root: KafkaColumns()}, envelopes: map[LayoutName]*Layout{},
 		schemas: map[format.SchemaID]*schema{}, foreignKeys: map[format.SchemaID]bool{},
 	}
+}
+
+// Fork returns a Decoder for another goroutine. The two share their connection to the registry.
+func (d *Decoder) Fork() *Decoder {
+	fork := NewDecoder(d.options)
+	fork.shared, fork.inferred = d.shared, d.inferred
+	return fork
 }
 
 // Decode returns the row of a record. It fails only if the registry does, with
