@@ -17,9 +17,6 @@ import (
 // maxInputRecord is the maximum size in bytes of an input record for produce.
 const maxInputRecord = 100 << 20
 
-// recordReader returns the records to produce one at a time, then io.EOF.
-type recordReader interface{ next() (*kgo.Record, error) }
-
 // inputOptions describes the input format.
 type inputOptions struct {
 	delimiter    string // "" for lines of text
@@ -74,6 +71,7 @@ func newInput(from io.Reader, o inputOptions) (*input, error) {
 	return in, nil
 }
 
+// next returns the records one at a time, then io.EOF.
 func (in *input) next() (*kgo.Record, error) {
 	r, err := in.read()
 	if err == nil {

@@ -214,7 +214,7 @@ func (a *App) runProduce(ctx context.Context, f *produceFlags, topic string) err
 		a.Notef("0 records written to %s", topic)
 		return err
 	}
-	in, err := f.encoding.wrap(ctx, source, topic)
+	encoder, err := f.encoding.encoder(ctx, topic)
 	if err != nil {
 		return notStarted(err)
 	}
@@ -239,7 +239,7 @@ func (a *App) runProduce(ctx context.Context, f *produceFlags, topic string) err
 	}
 	t.timed.Topic = t.topic
 	warnOfRetention := f.link.watchRetention(ctx, cl, &t.timed, "raise the retention, or write old records with --now")
-	readErr := t.send(ctx, cl, readAhead(ctx, in, source), f)
+	readErr := t.send(ctx, cl, encoder.start(ctx, readAhead(ctx, source)), f)
 	err = errors.Join(readErr, f.flush(ctx, cl))
 	if f.txnID != "" {
 		err = t.endTransaction(ctx, cl, f, err)
@@ -327,7 +327,7 @@ func (t *tally) send(ctx context.Context, cl *kgo.Client, read <-chan readRecord
 	return nil
 }
 
-// readRecord is what a recordReader returned.
+// readRecord is what input.next returned.
 type readRecord struct {
 	record *kgo.Record
 	err    error
@@ -336,12 +336,12 @@ type readRecord struct {
 
 // readAhead reads records in a separate goroutine, because a read from standard input
 // cannot be interrupted. After an interrupt the goroutine stays blocked until the
-// process exits. in is source, or a later stage of it.
-func readAhead(ctx context.Context, in recordReader, source *input) <-chan readRecord {
+// process exits.
+func readAhead(ctx context.Context, source *input) <-chan readRecord {
 	read := make(chan readRecord, 256)
 	go func() {
 		for {
-			record, err := in.next()
+			record, err := source.next()
 			select {
 			case read <- readRecord{record, err, source.line}:
 			case <-ctx.Done():

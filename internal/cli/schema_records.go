@@ -45,67 +45,26 @@ func newCodec(registry *sr.Client, typed bool) *serde.Codec {
 	return serde.New(registry)
 }
 
-// wrap returns a reader that encodes the records of in.
-func (e *encoding) wrap(ctx context.Context, in recordReader, topic string) (recordReader, error) {
+// encoder returns nil if the flags name no schema.
+func (e *encoding) encoder(ctx context.Context, topic string) (*recordEncoder, error) {
 	if e.key.text == "" && e.value.text == "" {
 		if e.typed {
 			return nil, errors.New("--typed needs --schema or --key-schema")
 		}
-		return in, nil
+		return nil, nil
 	}
 	registry, err := e.link.open(ctx)
 	if err != nil {
 		return nil, err
 	}
 	err = errors.Join(e.key.resolve(ctx, registry, topic+"-key"), e.value.resolve(ctx, registry, topic+"-value"))
-	return &encodingReader{encoding: e, ctx: ctx, in: in, codec: newCodec(registry, e.typed)}, err
+	return &recordEncoder{key: e.key, value: e.value, codec: newCodec(registry, e.typed), notef: e.link.app.Notef}, err
 }
 
 func (c *schemaChoice) resolve(ctx context.Context, registry *sr.Client, own string) error {
 	id, err := client.ResolveSchemaID(ctx, registry, c.text, own)
 	c.id = id
 	return err
-}
-
-type encodingReader struct {
-	*encoding
-	ctx      context.Context
-	in       recordReader
-	codec    *serde.Codec
-	count    int
-	warnings int
-}
-
-func (e *encodingReader) next() (*kgo.Record, error) {
-	r, err := e.in.next()
-	if err != nil {
-		return nil, err
-	}
-	e.count++
-	if r.Key, err = e.encode(e.key, r.Key); err != nil {
-		return nil, fmt.Errorf("key of record %d: %w", e.count, err)
-	}
-	if r.Value, err = e.encode(e.value, r.Value); err != nil {
-		return nil, fmt.Errorf("value of record %d: %w", e.count, err)
-	}
-	return r, nil
-}
-
-func (e *encodingReader) encode(c schemaChoice, data []byte) ([]byte, error) {
-	if c.id == 0 || data == nil {
-		return data, nil
-	}
-	return e.codec.Encode(e.ctx, c.id, c.message, data, e.warn)
-}
-
-const maxSchemaWarnings = 10
-
-func (e *encodingReader) warn(text string) {
-	if e.warnings++; e.warnings <= maxSchemaWarnings {
-		e.link.app.Notef("ottla: warning: record %d: %s", e.count, text)
-	} else if e.warnings == maxSchemaWarnings+1 {
-		e.link.app.Notef("ottla: further warnings about fields are not shown")
-	}
 }
 
 const decodeGrammar = `Keys and values that have a schema in the schema registry are printed as JSON; --raw
