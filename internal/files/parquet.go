@@ -52,8 +52,9 @@ type parquetColumn struct {
 	inner []*parquetColumn
 	// definition is the level of a value that is not null, and repetition that of the innermost list around it.
 	definition, repetition int
-	first, end             int // its leaves
-	batch                  []parquet.Value
+	first, end             int          // its leaves
+	physical               parquet.Kind // of a leaf
+	batch                  []cell
 }
 
 // NewParquetWriter returns a writer for the members of root. Their ids are stored unless they are 0.
@@ -91,6 +92,7 @@ func (w *ParquetWriter) addColumn(f *column.Field, definition, repetition int) *
 		}
 	}
 	if !f.Nested() && f.Kind != column.Other {
+		c.physical = parquetNode(f).Type().Kind()
 		w.leaves = append(w.leaves, c)
 	}
 	c.end = len(w.leaves)
@@ -129,76 +131,6 @@ func (w *ParquetWriter) flush() error {
 
 func (w *ParquetWriter) batchSize() int { return len(w.bytes) + valueBytes*w.values }
 
-func (w *ParquetWriter) add(c *parquetColumn, v *column.Value, repetition int) {
-	switch {
-	case !v.Valid:
-		w.addNulls(c, repetition, c.definition-1)
-	case !c.Nested():
-		c.batch = append(c.batch, w.scalar(c.Field, v).Level(repetition, c.definition, c.first))
-		w.values++
-	case len(v.Items) == 0:
-		w.addNulls(c, repetition, c.definition)
-	default:
-		for items := v.Items; len(items) > 0; items = items[len(c.inner):] {
-			for i, inner := range c.inner {
-				w.add(inner, &items[i], repetition)
-			}
-			repetition = c.repetition + 1
-		}
-	}
-}
-
-func (w *ParquetWriter) addNulls(c *parquetColumn, repetition, definition int) {
-	for _, leaf := range w.leaves[c.first:c.end] {
-		leaf.batch = append(leaf.batch, parquet.NullValue().Level(repetition, definition, leaf.first))
-		w.values++
-	}
-}
-
-func (w *ParquetWriter) scalar(f *column.Field, v *column.Value) parquet.Value {
-	switch f.Kind {
-	case column.Boolean:
-		return parquet.BooleanValue(v.Int != 0)
-	case column.Int, column.Date:
-		return parquet.Int32Value(int32(v.Int))
-	case column.Float:
-		return parquet.FloatValue(float32(v.Float()))
-	case column.Double:
-		return parquet.DoubleValue(v.Float())
-	case column.Decimal:
-		return w.decimal(f.Precision, v)
-	case column.String, column.JSON, column.Binary:
-		return parquet.ByteArrayValue(w.keep(v.Bytes))
-	case column.UUID:
-		return parquet.FixedLenByteArrayValue(w.keep(v.Bytes))
-	}
-	return parquet.Int64Value(v.Int)
-}
-
-// keep returns a copy that is valid until the batch is written.
-func (w *ParquetWriter) keep(data []byte) []byte {
-	w.bytes = append(w.bytes, data...)
-	return w.bytes[len(w.bytes)-len(data):]
-}
-
-func (w *ParquetWriter) decimal(precision int, v *column.Value) parquet.Value {
-	switch {
-	case precision <= int32Digits:
-		return parquet.Int32Value(int32(v.Unscaled()))
-	case precision <= int64Digits:
-		return parquet.Int64Value(v.Unscaled())
-	}
-	start, size, sign := len(w.bytes), decimalBytes(precision), byte(0)
-	if v.Negative() {
-		sign = 0xff
-	}
-	for range size - len(v.Bytes) {
-		w.bytes = append(w.bytes, sign)
-	}
-	w.bytes = append(w.bytes, v.Bytes[max(len(v.Bytes)-size, 0):]...)
-	return parquet.FixedLenByteArrayValue(w.bytes[start:])
-}
-
 // writeBatch spreads the columns over some cores, since the library compresses their pages here.
 func (w *ParquetWriter) writeBatch(cores int) error {
 	if w.values == 0 {
@@ -213,17 +145,6 @@ func (w *ParquetWriter) writeBatch(cores int) error {
 	w.groupInput += w.batchSize()
 	w.bytes, w.values = w.bytes[:0], 0
 	return err
-}
-
-func (w *ParquetWriter) writeLeaves(taken *atomic.Int64) error {
-	for i := taken.Add(1) - 1; i < int64(len(w.leaves)); i = taken.Add(1) - 1 {
-		leaf := w.leaves[i]
-		if _, err := w.file.ColumnWriters()[i].WriteRowValues(leaf.batch); err != nil {
-			return err
-		}
-		leaf.batch = leaf.batch[:0]
-	}
-	return nil
 }
 
 // Size estimates the size of the file so far.
@@ -243,7 +164,8 @@ type pageCodec struct{ parquetzstd.Codec }
 var pageEncoder = sync.OnceValues(func() (*zstd.Encoder, error) {
 	return zstd.NewWriter(nil,
 		zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithAllLitEntropyCompression(true),
-		zstd.WithEncoderConcurrency(workers()), zstd.WithWindowSize(256<<10), zstd.WithZeroFrames(true))
+		zstd.WithEncoderConcurrency(workers()), zstd.WithWindowSize(256<<10), zstd.WithZeroFrames(true),
+		zstd.WithEncoderCRC(false)) // a page has its own
 })
 
 func (*pageCodec) Encode(dst, src []byte) ([]byte, error) {

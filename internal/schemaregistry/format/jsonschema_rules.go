@@ -19,6 +19,7 @@ type rule struct {
 	*keywords          // of opPlain
 	property   string  // of opDependent
 	hasDefault bool
+	scalars    typeSet // the result of scalarsThatFit
 	source     *object // of a whole subschema, for its annotations
 	// Of opAll: the rules for what no part has evaluated; nil if there are none.
 	unevaluatedProperties, unevaluatedItems *rule
@@ -179,6 +180,7 @@ func (c *jsonCompiler) rule(at place) *rule {
 	if at.draft >= 2019 {
 		r.unevaluatedProperties, r.unevaluatedItems = s.optional("unevaluatedProperties"), s.optional("unevaluatedItems")
 	}
+	r.scalars = r.scalarsThatFit()
 	return r
 }
 

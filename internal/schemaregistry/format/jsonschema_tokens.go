@@ -43,9 +43,22 @@ func (k *keywords) typesForTokens() typeSet {
 	return types
 }
 
+// scalarsThatFit returns the types of which a subschema allows each value. Most say no more than that.
+func (r *rule) scalarsThatFit() typeSet {
+	if len(r.parts) != 1 || r.parts[0].op != opPlain {
+		return 0
+	}
+	return r.parts[0].types & r.parts[0].tokenTypes &^ (typeObject | typeArray)
+}
+
 func (v *tokenValidator) fits(r *rule, value int) (fits bool) {
-	if r == nil || !v.enter() {
-		return r == nil
+	switch t := &v.tokens[value]; {
+	case r == nil:
+		return true
+	case r.scalars&t.kind != 0 && v.depth < maxDepth:
+		return v.spend(2 + int(t.end-t.start)) // a step for the rule, and one for its part
+	case !v.enter():
+		return false
 	}
 	switch {
 	case r.op == opPlain && r.tokenTypes&v.tokens[value].kind != 0:
