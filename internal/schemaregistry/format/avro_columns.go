@@ -160,7 +160,11 @@ func avroRecordColumn(e *expansion, t *avroType) (*column.Field, avroRead) {
 	return column.Of(column.Struct, fields...), func(r *avroRow) (_ column.Value, err error) {
 		items := r.Values(len(reads))
 		for i, read := range reads {
-			if items[i], err = r.misfits.member(t.fields[i].name, func() (column.Value, error) { return read(r) }); err != nil {
+			err = r.misfits.member(t.fields[i].name, &items[i], func() (err error) {
+				items[i], err = read(r)
+				return err
+			})
+			if err != nil {
 				return column.Value{}, err
 			}
 		}

@@ -9,23 +9,30 @@ import (
 	"strings"
 )
 
-func (s *avroSchema) Encode(dst []byte, how Encoding, value []byte) ([]byte, error) {
-	tree, err := parseInput(value)
+func (s *avroSchema) Encode(dst []byte, how Encoding, text []byte) (_ []byte, err error) {
+	payload, ok := s.encodeTokens(how, text)
+	if !ok {
+		if payload, err = s.encodeTree(how, text); err != nil {
+			return nil, err
+		}
+	}
+	if s.raw() {
+		_, n := binary.Varint(payload)
+		payload = payload[n:]
+	}
+	return append(dst, payload...), nil
+}
+
+func (s *avroSchema) encodeTree(how Encoding, text []byte) ([]byte, error) {
+	tree, err := parseInput(text)
 	if err != nil {
 		return nil, err
 	}
-	w := newAvroWriter(how)
-	w.steps = min(w.steps, 200_000+200*len(value)) // defaults can double with each level
-	switch err := w.write(s.root, tree, nil); {
-	case w.exhausted():
+	w := newAvroWriterFor(how, text)
+	if err = w.write(s.root, tree, nil); w.exhausted() {
 		return nil, errTooComplex
-	case err != nil:
-		return nil, err
-	case s.raw():
-		_, n := binary.Varint(w.out)
-		w.out = w.out[n:]
 	}
-	return append(dst, w.out...), nil
+	return w.out, err
 }
 
 // avroWriter converts JSON to Avro's binary encoding. Rejected: the library's
@@ -43,6 +50,13 @@ const logicalSteps = 32
 
 func newAvroWriter(how Encoding) *avroWriter {
 	return &avroWriter{budget: budget{steps: 5 * maxSteps}, Encoding: how}
+}
+
+func newAvroWriterFor(how Encoding, text []byte) *avroWriter {
+	w := newAvroWriter(how)
+	w.steps = min(w.steps, 200_000+200*len(text)) // defaults can double with each level
+	w.out = make([]byte, 0, len(text))
+	return w
 }
 
 func (w *avroWriter) long(n int) { w.out = binary.AppendVarint(w.out, int64(n)) }
@@ -191,10 +205,8 @@ func (w *avroWriter) namedBranch(t *avroType, value any) int {
 // branch that was probably meant, for the error, or -1. It looks at one level of the
 // value only: trying each branch in depth doubles the work with each level.
 func (w *avroWriter) bareBranch(t *avroType, value any) int {
-	if len(t.branches) == 2 && value != nil {
-		if null := slices.IndexFunc(t.branches, func(b *avroType) bool { return b.kind == "null" }); null >= 0 {
-			return 1 - null
-		}
+	if i := t.optionalBranch(); i >= 0 && value != nil {
+		return i
 	}
 	best, least := -1, otherType
 	for i := 0; i < len(t.branches) && least > 0 && !w.exhausted(); i++ {

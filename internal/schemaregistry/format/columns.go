@@ -105,17 +105,18 @@ func (m *misfits) tolerate(v column.Value, err error) (column.Value, error) {
 	return column.Value{}, nil
 }
 
-// member is tolerate for the member of a Struct, whose name it adds to errors.
-func (m *misfits) member(name string, read func() (column.Value, error)) (column.Value, error) {
+// member is tolerate for the member of a Struct, which read sets. It adds the name to errors.
+func (m *misfits) member(name string, v *column.Value, read func() error) error {
 	none := m.first == nil
-	v, err := m.tolerate(read())
-	if err != nil {
-		return v, fmt.Errorf("%s: %w", name, err)
+	if err := read(); err != nil {
+		if *v, err = m.tolerate(*v, err); err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
 	}
 	if none && m.first != nil {
 		m.first = fmt.Errorf("%s: %w", name, m.first)
 	}
-	return v, nil
+	return nil
 }
 
 var errNotUTF8 = errors.New("the string is not UTF-8")

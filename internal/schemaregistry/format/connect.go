@@ -73,7 +73,10 @@ func (types connectTypes) convertedField(f *column.Field) (*column.Field, nested
 	return &to, func(m *misfits, v column.Value) (_ column.Value, err error) {
 		for i := 0; i < len(v.Items) && err == nil; i++ {
 			if place := i % len(converts); converts[place] != nil && v.Items[i].Valid {
-				v.Items[i], err = m.member(f.Fields[place].Name, func() (column.Value, error) { return converts[place](m, v.Items[i]) })
+				err = m.member(f.Fields[place].Name, &v.Items[i], func() (err error) {
+					v.Items[i], err = converts[place](m, v.Items[i])
+					return err
+				})
 			}
 		}
 		return v, err

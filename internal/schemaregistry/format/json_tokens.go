@@ -130,6 +130,29 @@ func (d *document) items(array int) iter.Seq2[int, int] {
 	}
 }
 
+// memberSearch finds members by name. It goes on where it has found the last one, so names
+// in the object's order take one step each.
+type memberSearch struct {
+	*document
+	object, next int
+}
+
+func (d *document) search(object int) memberSearch { return memberSearch{d, object, object + 1} }
+
+func (s *memberSearch) find(name string, b *budget) (value int, found bool) {
+	for range s.tokens[s.object].size {
+		own := s.content(s.next)
+		value = s.next + 1
+		if s.next = int(s.tokens[value].next); s.next == int(s.tokens[s.object].next) {
+			s.next = s.object + 1
+		}
+		if found = string(own) == name; !b.spend(1+len(own)/64) || found {
+			break
+		}
+	}
+	return value, found
+}
+
 // repeatsName compares hashes in a small table. Only large objects need a map.
 func (d *document) repeatsName(object int) bool {
 	var table [256]int32 // the tokens of the names

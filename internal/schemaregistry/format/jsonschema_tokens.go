@@ -146,19 +146,11 @@ func (v *tokenValidator) object(r *rule, object int) bool {
 	return true
 }
 
-// hasAll goes on searching where it has found the name before.
 func (v *tokenValidator) hasAll(object int, names []string) bool {
-	member := object + 1
+	search := v.search(object)
 	for _, name := range names {
-		for tries, found := v.tokens[object].size, false; !found; tries-- {
-			if !v.spend(1+len(name)/64) || tries == 0 {
-				return false
-			}
-			own := v.content(member)
-			found = v.spend(len(own)/64) && string(own) == name
-			if member = int(v.tokens[member+1].next); member == int(v.tokens[object].next) {
-				member = object + 1
-			}
+		if _, found := search.find(name, &v.budget); !v.spend(len(name)/64) || !found {
+			return false
 		}
 	}
 	return true

@@ -69,8 +69,11 @@ func protoMessageColumn(e *expansion, m protoreflect.MessageDescriptor) (*column
 			if oneof := member.ContainingOneof(); oneof != nil && !message.Has(member) {
 				continue // a default does not choose a branch
 			}
-			read := func() (column.Value, error) { return reads[i](r, message.Get(member)) }
-			if items[i], err = r.misfits.member(fields[i].Name, read); err != nil {
+			err = r.misfits.member(fields[i].Name, &items[i], func() (err error) {
+				items[i], err = reads[i](r, message.Get(member))
+				return err
+			})
+			if err != nil {
 				return column.Value{}, err
 			}
 		}
