@@ -90,8 +90,13 @@ func (e Export) copyRanges() map[client.Partition]*fetch.Range {
 
 // write only plans the columns after a record that has outgrown them.
 func (e Export) write(ctx context.Context, ranges map[client.Partition]*fetch.Range) (outgrown bool, _ error) {
+	ctx, stop := context.WithCancel(ctx)
+	defer stop()
 	p := parallelWriter{to: e.Writer}
 	readErr := e.read(ctx, ranges, func(r *kgo.Record) error { return p.add(ctx, r) })
+	if readErr != nil {
+		stop() // a worker may be waiting for the registry
+	}
 	outgrown, err := p.finish(ctx)
 	return outgrown, cmp.Or(readErr, err)
 }
