@@ -13,7 +13,6 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"time"
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -54,14 +53,6 @@ func (r Row) Bad() bool { return r.values[errorColumn].Valid }
 
 // Problem is the error of a bad row.
 func (r Row) Problem() string { return string(r.values[errorColumn].Bytes) }
-
-// Day is the date of the record's timestamp, or null.
-func (r Row) Day() column.Value {
-	if t := r.values[timestampColumn]; t.Valid {
-		return column.DateValue(time.UnixMicro(t.Int))
-	}
-	return column.Value{}
-}
 
 // Untyped reports whether the value is JSON that is only text, because it has no schema.
 func (r Row) Untyped() bool { return r.values[jsonColumn].Valid && len(r.Layout.columns.Fields) == 0 }
