@@ -1,8 +1,10 @@
 package iceberg
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
+	"net/http"
 	"strconv"
 	"time"
 
@@ -125,5 +127,14 @@ func (a *Append) Commit(ctx context.Context) error {
 	}
 	ref["snapshot-id"] = a.ID
 	updates := []object{{"action": "add-snapshot", "snapshot": a.Snapshot}, ref, {"action": "set-properties", "updates": a.Properties}}
-	return a.table.commit(ctx, append(a.requirements, assertRef(mainBranch, a.Parent)), append(updates, a.updates...))
+	err := a.table.commit(ctx, append(a.requirements, assertRef(mainBranch, a.Parent)), append(updates, a.updates...))
+	if !HasStatus(err, http.StatusBadRequest) {
+		return err
+	}
+	// No requirement covers the sequence number, which a commit to another branch may have taken.
+	newer, loadErr := a.table.catalog.Load(ctx, a.table.name, RefSnapshots)
+	if loadErr == nil && newer.LastSequence >= a.Sequence {
+		return &StatusError{http.StatusConflict, "another commit has taken the sequence number"}
+	}
+	return cmp.Or(loadErr, err)
 }

@@ -79,7 +79,7 @@ func TestCreateGivesParentsAndLocation(t *testing.T) {
 // vending returns a function that stores a file, and tells with which credentials.
 func vending(t *testing.T, now *time.Time, answer func() string) func(context.Context, string) string {
 	c := connect(t, func(w http.ResponseWriter, req *http.Request) {
-		if req.Header.Get("X-Iceberg-Access-Delegation") == "vended-credentials" {
+		if req.Header.Get("X-Iceberg-Access-Delegation") != "" {
 			io.WriteString(w, answer())
 		} else {
 			io.WriteString(w, `{"defaults":{"client.region":"r"}}`)
@@ -111,6 +111,7 @@ func TestVendedCredentialsAreChosen(t *testing.T) {
 		{"no request", "/lake/t/data/f", "<>"},
 		{`{"config":{"adls.sas-token.a.dfs.core.windows.net":"sig"}}`, "abfss://c@a.dfs.core.windows.net/f", "<sig>"},
 		{`{"config":{"s3.remote-signing-enabled":"true"}}`, "s3://lake/f", "only remote signing"},
+		{`{"remote-signing-config":{}}`, "s3://lake/f", "only remote signing"},
 		{`{}`, "s3://lake/f", "gives no credentials"},
 	} {
 		if got := vending(t, new(time.Now()), func() string { return c.answer })(t.Context(), c.location); !strings.Contains(got, c.want) {

@@ -25,6 +25,8 @@ type Credentials struct {
 // maxGrantAge is below the 15 minutes that AWS grants at least. Not every catalog names an expiry.
 const maxGrantAge = 5 * time.Minute
 
+const signingEnabled = "s3.remote-signing-enabled"
+
 // Vendor gets the credentials for the files of a table from its catalog.
 type Vendor struct {
 	Catalog *Catalog
@@ -47,11 +49,22 @@ type grant struct {
 
 func (v *Vendor) due() bool { return !v.Now().Round(0).Before(v.renewAt) }
 
-// renew has a request of its own, since a catalog may call a token service for each one that asks for credentials.
+// ask has a request of its own, since a catalog may call a token service for each one that asks for access.
+func (v *Vendor) ask(ctx context.Context, mechanism string) (g grant, err error) {
+	_, err = v.Catalog.send(ctx, v.Catalog.loadPath(v.Table, RefSnapshots), http.Header{"X-Iceberg-Access-Delegation": {mechanism}}, nil, &g)
+	return g, err
+}
+
+// offersSigning only serves an error message. Nessie does not mention signing unless it is asked for that.
+func (v *Vendor) offersSigning(ctx context.Context) bool {
+	g, err := v.ask(ctx, "remote-signing")
+	return err == nil && (g.Config[signingEnabled] == "true" || g.Signing != nil)
+}
+
 func (v *Vendor) renew(ctx context.Context) error {
-	var g grant
-	now, header := v.Now(), http.Header{"X-Iceberg-Access-Delegation": {"vended-credentials"}}
-	if _, err := v.Catalog.send(ctx, v.Catalog.loadPath(v.Table, RefSnapshots), header, nil, &g); err != nil {
+	now := v.Now()
+	g, err := v.ask(ctx, "vended-credentials")
+	if err != nil {
 		return fmt.Errorf("asking the catalog for credentials in place of ottla.bucket.access.key and the like: %w", err)
 	}
 	age := usableFor(g.Config, now)
@@ -95,7 +108,7 @@ func (v *Vendor) configFor(location string) map[string]string {
 
 const ownCredentials = "let it vend credentials for S3 or Azure, or give the bucket's own with the keys ottla.bucket.*, such as ottla.bucket.access.key"
 
-func (v *Vendor) credentials(location string) (Credentials, error) {
+func (v *Vendor) credentials(ctx context.Context, location string) (Credentials, error) {
 	config := v.configFor(location)
 	_, rest, _ := strings.Cut(location, "://")
 	host, _, _ := strings.Cut(rest, "/")
@@ -111,7 +124,7 @@ func (v *Vendor) credentials(location string) (Credentials, error) {
 			PathStyle:  config["s3.path-style-access"] == "true",
 			Encryption: config["s3.sse.type"], KMSKey: config["s3.sse.key"],
 		}, nil
-	case config["s3.remote-signing-enabled"] == "true" || v.grant.Signing != nil:
+	case config[signingEnabled] == "true" || v.offersSigning(ctx):
 		return Credentials{}, errors.New("the catalog offers only remote signing, which Ottla does not support: " + ownCredentials)
 	}
 	return Credentials{}, errors.New("the catalog gives no credentials for them: " + ownCredentials)

@@ -69,7 +69,7 @@ func (s *Storage) locate(ctx context.Context, location string) (a access, key st
 			return a, key, err
 		}
 	}
-	if a.vended, err = s.Vendor.credentials(location); err != nil {
+	if a.vended, err = s.Vendor.credentials(ctx, location); err != nil {
 		return a, key, a.unusable(err)
 	}
 	return a, key, nil

@@ -80,3 +80,13 @@ func TestTableRemembersWhetherToExpire(t *testing.T) {
 		t.Error(notes)
 	}
 }
+
+func TestCommitToAnotherBranchIsAConflict(t *testing.T) {
+	r := newRig(t)
+	r.produceJSON(0, "1")
+	r.write(r.intercept(withRows, func(func()) bool {
+		r.catalog.Change(func(t *iceberg.Table) { t.LastSequence++ })
+		return true
+	}))
+	r.has("_kafka_json", "1")
+}

@@ -21,6 +21,7 @@ type Catalog struct {
 	namespace bool
 	table     iceberg.Table     // without a UUID until it is created
 	encoded   []encodedSnapshot // of the first of table.Snapshots
+	answer    []byte            // reused
 }
 
 // NewCatalog returns a catalog whose table will be at a location.
@@ -120,17 +121,21 @@ func (c *Catalog) metadata(onlyCurrent bool) []byte {
 		text, _ := json.Marshal(s) // it was JSON before
 		c.encoded = append(c.encoded, encodedSnapshot{s.ID, text, fmt.Appendf(nil, `{"snapshot-id":%d,"timestamp-ms":%d}`, s.ID, s.TimestampMs)})
 	}
-	var snapshots, log [][]byte
-	for _, s := range c.encoded {
-		if log = append(log, s.logEntry); !onlyCurrent || s.id == c.table.SnapshotID {
-			snapshots = append(snapshots, s.text)
-		}
-	}
-	table, comma := c.table, []byte(",")
+	table := c.table
 	table.Snapshots = nil
 	text, _ := json.Marshal(map[string]any{"metadata": table})
 	before, after, _ := bytes.Cut(text, []byte(`"snapshots":null`))
-	return slices.Concat(before, []byte(`"snapshots":[`), bytes.Join(snapshots, comma), []byte(`],"snapshot-log":[`), bytes.Join(log, comma), []byte("]"), after)
+	c.answer = fmt.Appendf(c.answer[:0], `%s"snapshots":[`, before)
+	for _, s := range c.encoded {
+		if !onlyCurrent || s.id == table.SnapshotID {
+			c.answer = append(append(c.answer, s.text...), ',')
+		}
+	}
+	c.answer = append(bytes.TrimRight(c.answer, ","), `],"snapshot-log":[`...)
+	for _, s := range c.encoded {
+		c.answer = append(append(c.answer, s.logEntry...), ',')
+	}
+	return fmt.Appendf(bytes.TrimRight(c.answer, ","), "]%s", after)
 }
 
 // create gives the fields other ids, as real catalogs do.
@@ -171,6 +176,9 @@ func (c *Catalog) commit(r request) (status int) {
 		case "set-current-schema":
 			t.SchemaID = len(t.Schemas) - 1
 		case "add-snapshot":
+			if u.Snapshot.Sequence <= t.LastSequence {
+				return http.StatusBadRequest
+			}
 			t.Snapshots, t.LastSequence = append(t.Snapshots, u.Snapshot), u.Snapshot.Sequence
 		case "set-snapshot-ref":
 			c.moveMain(u.SnapshotID)
