@@ -20,13 +20,17 @@ func (s *session) commit(ctx context.Context) error {
 	if err := s.closeFiles(ctx, 0); err != nil {
 		return err
 	}
-	if err := s.retry(ctx, func() error { return s.verifyBatch(ctx) }); err != nil {
-		return err
-	}
 	var v version
+	verified := false
 	err := s.retry(ctx, func() (err error) {
 		if v, err = s.load(ctx); err != nil {
 			return err
+		}
+		if !verified {
+			if err := s.verifyBatch(ctx, v); err != nil {
+				return err
+			}
+			verified = true
 		}
 		return s.commitTo(ctx, v)
 	})

@@ -2,6 +2,7 @@ package table
 
 import (
 	"context"
+	"fmt"
 	"io"
 	"maps"
 	"math/rand/v2"
@@ -23,7 +24,11 @@ import (
 type meter struct {
 	objstore.Store
 	requests, stored atomic.Int64
-	inCatalog        time.Duration
+	total, inCatalog time.Duration
+}
+
+func (m *meter) String() string {
+	return fmt.Sprintf("%d requests, %d bytes stored, %d ms with %d in the catalog", m.requests.Load(), m.stored.Load(), m.total.Milliseconds(), m.inCatalog.Milliseconds())
 }
 
 func (m *meter) Put(ctx context.Context, key string, body io.ReaderAt, size int64) error {
@@ -74,7 +79,7 @@ func newMonth(t *testing.T) *month {
 
 // commit adds a record of each partition. It leaves out only the requests to the cluster.
 func (m *month) commit() {
-	s, ctx := m.s, m.Context()
+	s, ctx, start := m.s, m.Context(), time.Now()
 	m.now = m.now.Add(time.Minute)
 	s.batch, s.start = newBatch(m.now), maps.Clone(s.end)
 	for _, number := range s.partitions {
@@ -83,51 +88,51 @@ func (m *month) commit() {
 		s.advance(r)
 	}
 	m.must(s.closeFiles(ctx, 0))
-	_, err := s.load(ctx) // as verifyBatch does
-	m.must(err)
 	v, err := s.load(ctx)
 	m.must(err)
 	m.must(s.commitTo(ctx, v))
 	s.expire(ctx)
+	m.meter.total += time.Since(start)
 }
 
-// measure returns the averages of some commits.
-func (m *month) measure(commits int64) (requests, stored float64) {
+// compareWithNew commits to this table and a new one in turn, so that the machine has the same load for both.
+func (m *month) compareWithNew() {
+	fresh := newMonth(m.T)
 	m.meter = meter{Store: m.bucket}
-	start := time.Now()
-	for range commits {
+	for range expiryStep {
 		m.commit()
+		fresh.commit()
 	}
-	each, inCatalog := time.Since(start)/time.Duration(commits), m.meter.inCatalog/time.Duration(commits)
-	requests, stored = float64(m.meter.requests.Load())/float64(commits), float64(m.meter.stored.Load())/float64(commits)
-	v := m.version()
-	m.Logf("up to commit %d: %.1f requests, %.0f bytes stored, %v with %v in the catalog; %d snapshots in %d bytes",
-		v.LastSequence, requests, stored, each, inCatalog, len(v.Snapshots), v.Bytes)
-	return requests, stored
+	first, last := &fresh.meter, &m.meter
+	m.Logf("%d commits at first: %v; now: %v", expiryStep, first, last)
+	if last.requests.Load() > 2*first.requests.Load() || last.stored.Load() > 2*first.stored.Load() {
+		m.Error("a commit takes more than twice the work of the first ones")
+	}
 }
 
 func TestMonthOfCommits(t *testing.T) {
-	m, commits, maxBytes := newMonth(t), int64(43_200), 1_200_000
+	m, commits, comparisons, maxBytes := newMonth(t), 43_200, 5, 1_200_000
 	if form := os.Getenv("OTTLA_TEST"); form != "long" && form != "full" {
 		t.Parallel()
-		commits, maxBytes = 3*expiryStep, 110_000
+		commits, comparisons, maxBytes = 2*expiryStep, 1, 110_000
 		m.catalog.Change(func(t *iceberg.Table) { t.Properties["history.expire.max-snapshot-age-ms"] = "1800000" })
 	}
-	m.measure(commits - expiryStep)
-	// A new table is measured beside the old one, so that the machine has the same load.
-	firstRequests, firstStored := newMonth(t).measure(expiryStep)
-	if requests, stored := m.measure(expiryStep); requests > 2*firstRequests || stored > 2*firstStored {
-		t.Error("a commit takes more than twice the work of the first ones")
+	for range commits - comparisons*expiryStep {
+		m.commit()
+	}
+	for range comparisons {
+		m.compareWithNew()
 	}
 	v := m.version()
-	if others := len(m.bucket.Objects("")) - int(commits); v.Bytes > maxBytes || others > 3*len(v.Snapshots) {
+	t.Logf("%d snapshots in %d bytes", len(v.Snapshots), v.Bytes)
+	if others := len(m.bucket.Objects("")) - commits; v.Bytes > maxBytes || others > 3*len(v.Snapshots) {
 		t.Errorf("%d bytes of metadata, and %d lists and manifests", v.Bytes, others)
 	}
 	files := m.files()
 	for _, f := range files {
 		tabletest.File(t, m.bucket, f["file_path"].(string))
 	}
-	if len(files) != int(commits) {
+	if len(files) != commits {
 		t.Errorf("%d files", len(files))
 	}
 }

@@ -49,11 +49,7 @@ func (s *session) verifyPoll(ctx context.Context, fetches kgo.Fetches) error {
 }
 
 // verifyBatch checks that the batch continues the table, and commits the checkpoints for it.
-func (s *session) verifyBatch(ctx context.Context) error {
-	v, err := s.load(ctx)
-	if err != nil {
-		return err
-	}
+func (s *session) verifyBatch(ctx context.Context, v version) error {
 	if !maps.Equal(v.state.Positions.of(s.partitions), s.start) { // a checkpoint would cover offsets that were not verified
 		return errMoved
 	}
