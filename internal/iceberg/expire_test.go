@@ -105,6 +105,20 @@ func TestExpirySparesWhatIsUsed(t *testing.T) {
 	}
 }
 
+// The file is removed twice, and only the abandoned removal expires.
+func TestExpirySparesTheFilesOfAParent(t *testing.T) {
+	l := newLake(t, 1)
+	parent := l.load().Current()
+	for range 2 {
+		l.server.Change(func(t *iceberg.Table) { t.SnapshotID = parent.ID })
+		l.remove(l.dataFiles(parent)...)
+	}
+	must(t, l.expire(l.load()))
+	if snapshots, orphans := len(l.load().Snapshots), l.orphans(); snapshots != 2 || orphans != 0 {
+		t.Errorf("%d snapshots and %d orphans", snapshots, orphans)
+	}
+}
+
 func TestExpiryInDoubtDeletesNothing(t *testing.T) {
 	tag := func(place int) func(*iceberg.Table) {
 		return func(t *iceberg.Table) { t.Refs["t"] = tabletest.Ref("tag", t.Snapshots[place].ID) }

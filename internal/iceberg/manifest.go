@@ -93,13 +93,9 @@ func (s *fieldSummary) add(v column.Value) {
 	}
 }
 
-// summaries returns nil for a partition by UUID. Java orders those as signed numbers, and a wrong bound hides rows.
-func (t *manifestTotals) summaries() any {
+func (t *manifestTotals) summaries() []any {
 	all := []any{}
 	for _, s := range t.partitions {
-		if s.kind == column.UUID {
-			return nil
-		}
 		summary := object{"contains_null": s.null, "contains_nan": s.nan}
 		if s.lower.Valid { // the bound of an empty string is not nil
 			summary["lower_bound"], summary["upper_bound"] = appendValue([]byte{}, s.kind, s.lower), appendValue([]byte{}, s.kind, s.upper)

@@ -70,7 +70,7 @@ func (t *Table) partitioner(specID int) (*Partitioner, error) {
 			bound.transform, bound.result = parseTransform(f.Transform, source)
 		}
 		if bound.transform == nil {
-			return nil, fmt.Errorf("%w: the transform %q is unknown for the column of its partition field %q: drop that field from the partition spec",
+			return nil, fmt.Errorf("%w: the transform %q is not supported for the column of its partition field %q: drop that field from the partition spec",
 				ErrUnsupported, f.Transform, f.Name)
 		}
 		p.fields = append(p.fields, bound)

@@ -28,7 +28,6 @@ func TestPartitionsSurviveAMerge(t *testing.T) {
 		{"timestamptz", "timestamptz", n(0), n(1), "1970-01-01 00:00:00 +0000 UTC 0000000000000000 0100000000000000"},
 		{"string", "string", text("a"), text(""), "a  61"},
 		{"binary", "binary", text(""), text("a"), "[]  61"},
-		{"uuid", "uuid", text("aaaaaaaaaaaaaaab"), text("bbbbbbbbbbbbbbbb"), fmt.Sprint([]byte("aaaaaaaaaaaaaaab"))},
 	} {
 		t.Run(c.narrow, func(t *testing.T) {
 			server, load := newTable(t)

@@ -17,12 +17,13 @@ import (
 // The table specification defines each under "Partition Transforms".
 type transform func(column.Value) column.Value
 
-// parseTransform also returns the type of the results. The transform is nil if it is unknown for the source.
+// parseTransform also returns the type of the results. The transform is nil if it is not supported for the source.
 func parseTransform(text string, source *column.Field) (transform, *column.Field) {
 	name, parameter, _ := strings.Cut(strings.TrimSuffix(strings.ToLower(text), "]"), "[")
 	n, _ := strconv.ParseInt(parameter, 10, 32) // 0 without one
 	switch kind := source.Kind; {
 	case kind == column.Other || source.Nested():
+	case name == "identity" && kind == column.UUID: // PyIceberg skips such partitions, and iceberg-rust fails on them
 	case name == "identity":
 		return func(v column.Value) column.Value { return v }, source
 	case name == voidTransform:

@@ -60,8 +60,8 @@ func TestTransforms(t *testing.T) {
 			t.Errorf("%+v: got %v", c, apply(c.in))
 		}
 	}
-	for _, name := range []string{"zorder", "bucket[0]", "truncate", "hour"} {
-		if apply, _ := parseTransform(name, column.Of(column.Long)); apply != nil {
+	for _, name := range []string{"zorder", "bucket[0]", "truncate", "hour", "identity"} {
+		if apply, _ := parseTransform(name, column.Of(column.UUID)); apply != nil {
 			t.Errorf("%s is accepted", name)
 		}
 	}

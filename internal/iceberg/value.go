@@ -92,7 +92,7 @@ func toAvro(f *column.Field, v column.Value) any {
 		return v.Float()
 	case column.String:
 		return string(v.Bytes)
-	case column.Binary, column.UUID:
+	case column.Binary:
 		return append([]byte{}, v.Bytes...)
 	case column.Decimal:
 		digits, sign := shortest(v.Bytes), []byte{0}

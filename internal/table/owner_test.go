@@ -94,7 +94,7 @@ func TestWriterFollowsThePartitionSpec(t *testing.T) {
 		t.Error(got)
 	}
 	r.partitionBy("zorder")
-	r.stops(`"zorder" is unknown`)
+	r.stops(`"zorder" is not supported`)
 }
 
 func TestReusedNameGetsAColumnOfItsOwn(t *testing.T) {
