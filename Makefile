@@ -199,7 +199,7 @@ bench-cloud: ## compare with Apache Kafka on modelled cloud volumes (as root on 
 	cd bench && $(GO) run . -cloud $(BENCH)
 
 .PHONY: bench-tables
-bench-tables: ## compare memory and CPU of `ottla table write` with Connect's Iceberg sink (5 minutes)
+bench-tables: ## compare memory and CPU of `topic export` with DuckDB, and of `table write` with Connect's Iceberg sink (5 minutes)
 	OTTLA_TEST=long scripts/peers.sh
 	cd interop && OTTLA_TEST=long OTTLA_BENCH=tables $(GO) test -count=1 -run TestBench -timeout 20m ./tables -v
 

@@ -6,6 +6,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"os/exec"
 	"strings"
 	"testing"
 	"time"
@@ -26,20 +27,28 @@ func (s site) produceWide(topic string, records int) {
 	cl := s.producer(topic)
 	failure := kgo.AbortingFirstErrPromise(cl)
 	for n := range records {
-		var value []byte
-		for i := range 10 {
-			value = fmt.Appendf(value, `,"n%d":%d,"x%[1]d":%[2]d.5,"s%[1]d":"%[3]s"`, i, n*i, rand.Text())
-		}
-		value[0] = '{'
-		cl.Produce(s.Context(), kgo.SliceRecord(append(value, '}')), failure.Promise())
+		cl.Produce(s.Context(), kgo.SliceRecord(wideValue(n)), failure.Promise())
 	}
 	s.must(failure.Err())
 }
 
-// measure runs a command to its end. The peak that wait4 reports would include this process.
+func wideValue(n int) (value []byte) {
+	for i := range 10 {
+		value = fmt.Appendf(value, `,"n%d":%d,"x%[1]d":%[2]d.5,"s%[1]d":"%[3]s"`, i, n*i, rand.Text())
+	}
+	value[0] = '{'
+	return append(value, '}')
+}
+
+// measure runs a command of ottla that writes rows.
 func (s site) measure(line string, rows int) (peakMB, cpuSeconds float64) {
+	return s.measureCommand(s.command(s.ottlaArgs(line)...), fmt.Sprintf("wrote %d rows", rows))
+}
+
+// measureCommand runs a command to its end. The peak that wait4 reports would include this process.
+func (s site) measureCommand(cmd *exec.Cmd, says string) (peakMB, cpuSeconds float64) {
 	var out target.Output
-	cmd, done := s.command(s.ottlaArgs(line)...), make(chan error)
+	done := make(chan error)
 	cmd.Stdout, cmd.Stderr = &out, &out
 	s.must(cmd.Start())
 	go func() { done <- cmd.Wait() }()
@@ -49,8 +58,8 @@ func (s site) measure(line string, rows int) (peakMB, cpuSeconds float64) {
 			now, _ := target.ResidentMB(cmd.Process.Pid, "VmHWM")
 			peakMB = max(peakMB, now)
 		case err := <-done:
-			if said := out.Tail(20); err != nil || !strings.Contains(said, fmt.Sprintf("wrote %d rows", rows)) || strings.Contains(said, "_kafka_error") {
-				s.Fatalf("%s: %v\n%s", line, err, said)
+			if said := out.Tail(20); err != nil || !strings.Contains(said, says) || strings.Contains(said, "_kafka_error") {
+				s.Fatalf("%s: %v\n%s", cmd, err, said)
 			}
 			return peakMB, (cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()).Seconds()
 		}
@@ -63,7 +72,7 @@ func TestMemoryAtTenTimesTheRecords(t *testing.T) {
 	s.produceWide("few", few)
 	s.produceWide("many", 10*few)
 	for _, line := range []string{
-		"topic export TOPIC TOPIC.parquet",
+		"topic export TOPIC TOPIC.parquet --infer-types",
 		"table write TOPIC --table kafka.TOPIC --json-subject wide --until-end --catalog " + s.startCatalog(),
 	} {
 		small, _ := s.measure(strings.ReplaceAll(line, "TOPIC", "few"), few)
@@ -73,6 +82,31 @@ func TestMemoryAtTenTimesTheRecords(t *testing.T) {
 			t.Error("the memory grows with the records")
 		}
 	}
+}
+
+// TestBenchExport has an export and DuckDB each turn the same JSON into a Parquet file of 30 typed columns.
+func TestBenchExport(t *testing.T) {
+	if os.Getenv("OTTLA_BENCH") != "tables" {
+		t.Skip("runs with OTTLA_BENCH=tables")
+	}
+	const records = 300_000
+	s := newSite(t)
+	s.produceWide("orders", records)
+	lines := s.ottla("consume orders -e")
+	s.save("orders.jsonl", lines)
+	report := func(name string, cmd *exec.Cmd) {
+		start := time.Now()
+		peakMB, seconds := s.measureCommand(cmd, fmt.Sprint(records))
+		t.Logf("%-34s %4.0f MB, %4.1f s of CPU, %4.1f s in all", name, peakMB, seconds, time.Since(start).Seconds())
+	}
+	for _, flag := range []string{"--json-subject wide", "--infer-types"} {
+		report("topic export "+flag, s.command(s.ottlaArgs("topic export orders orders.parquet --force "+flag)...))
+	}
+	const query = "copy (from read_json('orders.jsonl')) to 'duckdb.parquet' (compression zstd)"
+	report("DuckDB", s.command(target.Installed(s, "tables", "bin", "python"), "-c", `import duckdb; print(duckdb.execute("`+query+`").fetchone())`))
+	produce := s.command(s.ottlaArgs("produce orders --schema wide")...)
+	produce.Stdin = strings.NewReader(lines)
+	report("produce --schema", produce)
 }
 
 // TestBench has the writer and Connect's sink each turn one topic into a table of 30 typed columns.
