@@ -21,7 +21,8 @@
 # The long and full forms and the argument "conformance" add Apache Kafka's own tests.
 # The argument "rabbitmq" adds Debian's RabbitMQ, for a benchmark.
 # The long and full forms add nginx, HAProxy, Keycloak, Apache Iceberg, and Apache Kafka 2.8 as the source of a mirror.
-# They also add the readers of files and tables: Spark, PyIceberg, pyarrow and DuckDB.
+# They also add the readers of files and tables: Spark, PyIceberg, iceberg-rust, pyarrow and DuckDB,
+# and the catalogs Nessie and Unity Catalog.
 # The full form adds Flink, Debezium and PostgreSQL.
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -161,6 +162,8 @@ if system java default-jdk-headless && system javac default-jdk-headless && syst
       part example-junit examples/junit/pom.xml install_java
       part keycloak interop/console/keycloak/pom.xml install_keycloak
       part spark interop/tables/spark/pom.xml install_java
+      part nessie interop/tables/nessie/pom.xml install_java
+      part unity interop/tables/unity/pom.xml install_java
       part kafka-2.8 interop/mirror/kafka-2.8/pom.xml install_java
       ;;
   esac
@@ -195,7 +198,10 @@ if conda=$(command -v micromamba || command -v mamba || command -v conda); then
   [ "${OTTLA_TEST:-}" != full ] || part postgresql interop/txn/debezium/postgresql.txt install_conda
   part minio internal/testkit/s3test/minio.txt install_conda
   case "${OTTLA_TEST:-}" in
-    long | full) part garage internal/testkit/s3test/garage.txt install_conda ;;
+    long | full)
+      part garage internal/testkit/s3test/garage.txt install_conda
+      part nessie-java interop/tables/nessie/java.txt install_conda # Nessie fails on Java 17
+      ;;
   esac
 else
   missing+=("MinIO and Garage (they need micromamba, mamba or conda)")

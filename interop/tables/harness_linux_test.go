@@ -104,6 +104,14 @@ func (s site) ottla(line string) string {
 	return s.run("", s.ottlaArgs(line)...)
 }
 
+// fails runs a command of ottla, which must fail with a text.
+func (s site) fails(line, text string) {
+	s.Helper()
+	if out, err := s.command(s.ottlaArgs(line)...).CombinedOutput(); err == nil || !strings.Contains(string(out), text) {
+		s.Errorf("got %v, want %q in %s", err, text, out)
+	}
+}
+
 func (s site) python(script string, args ...string) string {
 	s.Helper()
 	target.Installed(s, "tables", ".stamp")

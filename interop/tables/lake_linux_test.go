@@ -45,6 +45,10 @@ func newLake(s site) lake {
 // The catalog knows only folders, so the proxy moves the namespace "minio" to the bucket.
 func (l lake) proxy(post func(send func()) (answer bool)) string {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, req *http.Request) {
+		if strings.Contains(req.URL.Path, "\x1f") { // Spark tries TABLE.snapshots as a nested name first, which this catalog refuses
+			http.Error(w, `{"error":{"message":"no table","type":"NoSuchTableException","code":404}}`, http.StatusNotFound)
+			return
+		}
 		body, _ := io.ReadAll(req.Body)
 		status := http.StatusBadGateway
 		send := func() {

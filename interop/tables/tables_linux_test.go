@@ -32,6 +32,9 @@ func TestTables(t *testing.T) {
 	}
 	part("types", checkTypes)
 	part("maintenance", checkMaintenance)
+	part("owner", checkOwnersTable)
+	part("expiry", checkExpiry)
+	part("newest rows", checkNewestRows)
 	part("faults from Ottla", func(l lake) { checkFaults(l, "minio.first") })
 	part("faults from Kafka", func(l lake) {
 		l.addr = l.startKafka()
@@ -148,7 +151,7 @@ func (o *orders) catchUp(flags string) {
 	o.ottla(writeLine(o.topic, o.table, o.catalog) + " --until-end " + flags)
 }
 
-// verify has both readers scan all rows, and some that the bounds of files must not hide.
+// verify has the readers scan all rows, and some that the bounds of files must not hide.
 func (o *orders) verify() {
 	o.Helper()
 	var filters, wants []string
@@ -169,10 +172,14 @@ func (o *orders) verify() {
 			bad = int64(o.bad)
 		}
 		want := fmt.Sprint(count+bad, count, sum)
-		o.equal("Spark, "+filter, o.spark("select count(*), count(distinct id), sum(id) from "+o.table+" where "+filter), want)
+		if o.statements != nil {
+			o.equal("Spark, "+filter, o.spark("select count(*), count(distinct id), sum(id) from "+o.table+" where "+filter), want)
+		} else { // iceberg-rust does not take the paths of the example's catalog, which have no scheme
+			filters, wants = append(filters, "rust:"+filter), append(wants, want)
+		}
 		filters, wants = append(filters, filter), append(wants, want)
 	}
-	o.equal(fmt.Sprintf("PyIceberg, %q", filters), o.pyIceberg(o.table, filters...), strings.Join(wants, "\n"))
+	o.equal(fmt.Sprintf("PyIceberg and iceberg-rust, %q", filters), o.pyIceberg(o.table, filters...), strings.Join(wants, "\n"))
 }
 
 // compareWithRows takes the last records out of the state. describe must then find rows in the table's files.
@@ -212,10 +219,7 @@ func checkMaintenance(l lake) {
 	earlier := strings.Fields(l.spark("call system.ancestors_of('folder.kept')"))[0]
 	write(1)
 	l.spark("call system.rollback_to_snapshot('folder.kept', " + earlier + ")")
-	out, err := l.command(l.ottlaArgs(writeLine(o.topic, o.table, l.catalog) + " --until-end")...).CombinedOutput()
-	if err == nil || !strings.Contains(string(out), "rolled back") {
-		l.Errorf("after a rollback: %v, %s", err, out)
-	}
+	l.fails(writeLine(o.topic, o.table, l.catalog)+" --until-end", "rolled back")
 	o.catchUp("--accept-rollback")
 	o.verify()
 }
