@@ -93,7 +93,7 @@ var atTheEdge = []string{
 }
 
 // edgeFiles are single files of other packages with the same exception.
-var edgeFiles = []string{"internal/broker/env.go", "internal/security/random.go", "internal/sso/login.go", "internal/node/container/user_linux.go"}
+var edgeFiles = []string{"internal/broker/env.go", "internal/security/random.go", "internal/sso/login.go", "internal/sso/command_login.go", "internal/node/container/user_linux.go"}
 
 // outside forbids opening files, sockets and random sources, and reading the
 // wall clock, in the packages of a node.
