@@ -42,10 +42,13 @@ func (l layouts) union() *rows.Union {
 		return cmp.Or(a.layout.Compare(b.layout.LayoutName), a.compare(b))
 	})
 	union := rows.NewUnion(rows.KafkaColumns())
-	for before := (*rows.Union)(nil); before != union; { // a later alias can change where an earlier field goes
-		before = union
+	for range len(byAge) + 2 { // a later alias can change where an earlier field goes
+		before := union
 		for _, use := range byAge {
 			union = union.With(use.layout)
+		}
+		if union == before {
+			break
 		}
 	}
 	return union

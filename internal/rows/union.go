@@ -123,6 +123,10 @@ func (u *Union) arrange(b *binding, v *column.Value) error {
 			if err := u.arrange(b.inner[i], item); err != nil {
 				return err
 			}
+			if b.target.Kind == column.Map && place == 0 && !item.Valid { // a key cannot be null
+				*v = column.Value{}
+				return nil
+			}
 		}
 	}
 	return nil
