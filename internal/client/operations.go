@@ -2,6 +2,7 @@ package client
 
 import (
 	"context"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -36,6 +37,37 @@ func PossibleOperations(ctx context.Context, cl *kgo.Client, t acl.ResourceType,
 		told |= 1 << acl.Delete
 	}
 	return told
+}
+
+// maxJudgedACLs is below the number at which a broker shortens the list of a caller's ACLs.
+const maxJudgedACLs = 500
+
+// GeneralOperations finds what the caller may do with the cluster, and with at least one resource
+// of each other type. In doubt it includes an operation.
+func GeneralOperations(ctx context.Context, cl *kgo.Client) func(acl.ResourceType) acl.Operations {
+	onCluster := PossibleOperations(ctx, cl, acl.Cluster, acl.ClusterName)
+	var own *acl.Authorizer // nil allows everything
+	if who, _ := WhoAmI(ctx, cl); who != nil && !who.Unrestricted && !who.SuperUser && !who.AllowIfNoACL && len(who.ACLs) <= maxJudgedACLs {
+		for i := range who.ACLs {
+			who.ACLs[i].Principal, who.ACLs[i].Host = acl.Everyone, acl.Wildcard
+		}
+		own = new(acl.Authorizer)
+		own.Load(slices.Values(who.ACLs))
+	}
+	return func(t acl.ResourceType) (possible acl.Operations) {
+		if t == acl.Cluster && onCluster != 0 {
+			return onCluster
+		}
+		for op := acl.Read; op <= acl.TwoPhaseCommit; op++ {
+			if own.ProbeAny(acl.Caller{Principal: acl.Everyone}, op, t) {
+				possible |= 1 << op
+			}
+		}
+		if t == acl.Cluster { // with these the cluster would have told
+			possible &^= 1<<acl.Describe | 1<<acl.Alter | 1<<acl.Delete
+		}
+		return possible
+	}
 }
 
 // groupOperations tries the request of each type of group.

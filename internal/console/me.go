@@ -57,7 +57,7 @@ func (v *visit) addOwnACLs(who *client.Identity) {
 // showOwnLogin shows what is known without the answer of a broker.
 func (c *call) showOwnLogin() {
 	var rights []string
-	operations := c.operationsOn(theCluster.Resource)
+	operations := client.PossibleOperations(c.ctx, c.kafka, acl.Cluster, acl.ClusterName)
 	for op := acl.Read; op <= acl.TwoPhaseCommit; op++ {
 		if operations&acl.Supported(acl.Cluster)&(1<<op) != 0 {
 			rights = append(rights, op.String())
@@ -65,7 +65,7 @@ func (c *call) showOwnLogin() {
 	}
 	c.addFacts([]fact{
 		{"NAME", textCell(c.shownAs).unknownIf(c.shownAs == "")}, {"GROUPS", textCell(strings.Join(slices.Collect(c.user.Groups.Names()), ", "))},
-		{"RIGHTS ON THE CLUSTER", textCell(cmp.Or(strings.Join(rights, ", "), "none")).unknownIf(operations == client.AnyOperation)},
+		{"RIGHTS ON THE CLUSTER", textCell(strings.Join(rights, ", ")).unknownIf(operations == client.AnyOperation || operations == 0)},
 	})
 	c.addText("The broker does not tell a client its name and its ACLs. An administrator can look them up with 'ottla acl list'.")
 }

@@ -84,7 +84,7 @@ func (v *visit) may(n need) bool {
 
 // operationsOn asks the cluster once in a visit. The registry of a console that runs alone may have any rules.
 func (v *visit) operationsOn(r Resource) acl.Operations {
-	if r.Name == "" || r.Subject {
+	if r.Subject {
 		return client.AnyOperation
 	}
 	if known, ok := v.operations[r]; ok {
@@ -97,7 +97,14 @@ func (v *visit) operationsOn(r Resource) acl.Operations {
 		return client.AnyOperation
 	}
 	defer cl.Close()
-	v.operations[r] = client.PossibleOperations(ctx, cl, r.Type, r.Name)
+	if r.Name != "" && r.Type != acl.Cluster {
+		v.operations[r] = client.PossibleOperations(ctx, cl, r.Type, r.Name)
+		return v.operations[r]
+	}
+	general := client.GeneralOperations(ctx, cl)
+	for _, s := range []scope{theCluster, anyTopic, anyGroup, anyTxn} {
+		v.operations[s.Resource] = general(s.Type)
+	}
 	return v.operations[r]
 }
 

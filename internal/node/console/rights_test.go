@@ -63,6 +63,14 @@ func TestPagesFitAMemberOfATeam(t *testing.T) {
 		b.expect("GET mirrors", 200, "needs the right DESCRIBE on the cluster")
 		b.expect("POST do/produce name=read&value=1", 422, "AUTHORIZATION_FAILED")
 	}
+
+	// The authorized operations do not tell this right without Describe.
+	_, err := client.CreateACLs(t.Context(), b.client(kgo.SASL(scram.Auth{User: "root", Pass: "p"}.AsSha256Mechanism())), []acl.Binding{{
+		Principal: "User:bob", Host: acl.Wildcard, Permission: acl.Allow, Pattern: acl.Literal, Operation: acl.DescribeConfigs, Type: acl.Cluster, Name: acl.ClusterName,
+	}})
+	b.check(err)
+	alone.await("GET access", 200, "Quotas")
+	alone.expect("GET access", 200, "!SCRAM users", "!Set a quota")
 }
 
 func TestPersonIsToldOfUnknownGroups(t *testing.T) {
