@@ -31,6 +31,8 @@ type Identity struct {
 	// would reveal a name that the caller may not see, and all beyond maxOwnACLs.
 	ACLs       []Binding `json:"acls,omitempty"`
 	HiddenACLs int       `json:"hidden_acls,omitempty"`
+	// GroupsClaim is the claim from which the broker reads groups.
+	GroupsClaim string `json:"groups_claim,omitempty"`
 	// People is nil if the broker has no single sign-on.
 	People *People `json:"people,omitempty"`
 }
@@ -72,11 +74,13 @@ func (x *index) applyingTo(c *Caller) (all []*Binding) {
 	return all
 }
 
-// People are the settings that decide which principal a person gets.
+// People are the settings that decide which principal and groups a person gets.
 type People struct {
+	Issuer    string `json:"issuer"`
 	NameClaim string `json:"name_claim"`
-	// OtherClients is sorted.
-	OtherClients []string `json:"other_clients"`
+	// Both lists are sorted.
+	GroupsSources []string `json:"groups_sources"`
+	OtherClients  []string `json:"other_clients"`
 }
 
 // WhyNotAs says why a person could get another principal here than in a mirror's source, or
@@ -88,11 +92,11 @@ func (p *People) WhyNotAs(source *People, takesTokens bool) string {
 	case source == nil:
 		return ""
 	case p.NameClaim != source.NameClaim:
-		return fmt.Sprintf("ottla.sso.name.claim is %.100q here and %.100q in the source", p.NameClaim, source.NameClaim)
+		return fmt.Sprintf("ottla.sso.name.claim is %.100s here and %.100s in the source", p.NameClaim, source.NameClaim)
 	}
 	for _, id := range source.OtherClients {
 		if takesTokens && !slices.Contains(p.OtherClients, id) {
-			return fmt.Sprintf("ottla.sso.other.client.ids lacks %.100q here", id)
+			return fmt.Sprintf("ottla.sso.other.client.ids lacks %.100s here", id)
 		}
 	}
 	return ""

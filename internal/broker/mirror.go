@@ -15,7 +15,7 @@ func (n *Node) openMirrors() service.Service {
 	n.mirrors = mirror.Open(n.host, mirror.Options{
 		Network: security.Env{Dial: n.env.Dial, DNS: n.env.DNS, Now: n.env.Now},
 		AWS:     n.static.MirrorAWS(), FS: n.env.FS,
-		Logins:    mirror.Logins{TakesTokens: n.security.TakesTokens(), ReadsGroups: n.static.Security.GroupsClaim != "", People: n.security.SSO.People()},
+		Logins:    mirror.Logins{TakesTokens: n.security.TakesTokens(), GroupsClaim: n.static.Security.GroupsClaim, People: n.security.SSO.People()},
 		Published: n.publisher.await, CommitOffsets: n.groups.MirrorOffsets,
 		OpenShareGroup: n.groups.MirrorShareGroup, SetShareStates: n.shares.Coordinator.Mirror, ListGroups: n.listGroups,
 		Rewind: n.rewinds.Planned, HoldCommits: n.transactions.HoldCommits, AllOffsets: n.groups.AllOffsets,

@@ -49,6 +49,25 @@ func TestCopiedRightsStayWithinTheCopiedTopics(t *testing.T) {
 	}, withACLs...)
 }
 
+func TestFailoverNamesTheDenialOfAPersonThatWouldMiss(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		sso := func(claim string) []string {
+			return append([]string{"ottla.sso.issuer=https://id.test", "ottla.sso.client.id=console", "ottla.sso.name.claim=" + claim}, withACLs...)
+		}
+		source := newSite(t, nil, []int32{11}, sso("email")...)
+		source.place("t", 11)
+		mirror := newSite(t, source, []int32{1}, sso("sub")...)
+		mirror.followWithACLs(source)
+		source.changeACLs(commands.CreateACLs, reading("User:sso/ann", acl.Deny, "t"))
+		const cause = "sub here and email in the source"
+		mirror.awaitProblem(cause)
+		source.stop(11)
+		mirror.restartAll()
+		mirror.awaitPlan(mirrors.Failover, cause)
+	})
+}
+
 func TestDrillChangesNoWideACLAtHome(t *testing.T) {
 	withSites(t, 1, func(t *testing.T, a, b *site) {
 		wide, narrow := reading("User:ann", acl.Allow, "*"), reading("User:ann", acl.Allow, "t")

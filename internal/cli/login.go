@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"slices"
 	"strings"
 	"time"
@@ -16,7 +15,6 @@ import (
 	"ottla/internal/acl"
 	"ottla/internal/client"
 	"ottla/internal/config"
-	"ottla/internal/security"
 	"ottla/internal/sso"
 )
 
@@ -46,7 +44,7 @@ ottla login --profile work`),
 	})
 }
 
-// logIn stores refused tokens too, so that doctor can try them and logout can revoke them.
+// logIn stores refused tokens too, so that doctor can try them. They work once the cause is gone.
 func (l *link) logIn(ctx context.Context, f *tokenFile) error {
 	a := l.app
 	tokens, err := f.provider.Login(ctx, func(address, code string) {
@@ -60,30 +58,22 @@ func (l *link) logIn(ctx context.Context, f *tokenFile) error {
 		return err
 	}
 	form, who, failure := sso.Choose(ctx, tokens.ID, tokens.Access, l.tryToken)
-	untried := failure != nil && isUnreachable(failure)
-	if old, _ := f.load(); untried { // without an older login it is the access token
-		form = old.Form
+	untried := failure != nil && !errors.Is(failure, sso.ErrRefused)
+	if old, _ := f.load(); failure != nil {
+		form = cmp.Or(old.Form, form) // it has worked before
 	}
 	if err := f.locked(ctx, func() error { return f.save(f.provider.InForm(tokens, form)) }); err != nil {
 		return err
 	}
-	switch {
-	case untried:
-		a.Notef("ottla: the login could not be tried, because the cluster does not answer: %s. If commands are refused later, log in again", client.Explain(failure))
-	case errors.Is(failure, sso.ErrRefused):
+	if untried {
+		a.Notef("ottla: the login could not be tried at the cluster: %s. Log in again when ottla doctor reaches the cluster", client.Explain(failure))
+	} else if failure != nil {
 		return fmt.Errorf("%w. See docs/single-sign-on.md#which-token-the-cluster-gets", failure)
-	case failure != nil:
-		return fmt.Errorf("the login does not work at the cluster: %w (ottla doctor says what to change)", security.Explain(failure))
 	}
 	if tokens.Refresh == "" {
 		a.Notef("ottla: this login ends with its first token: add offline_access to %s, or see your provider in docs/identity-providers.md", config.SSOScopes)
 	}
 	return a.printLogin(f.profile, who, !untried)
-}
-
-func isUnreachable(err error) bool {
-	op, ok := errors.AsType[*net.OpError](err)
-	return ok && op.Op == "dial" || errors.Is(err, context.DeadlineExceeded)
 }
 
 // printLogin takes nil for a cluster that does not tell who has logged in.

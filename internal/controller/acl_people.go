@@ -18,7 +18,8 @@ func PeopleFeature(people *acl.People) []kmsg.BrokerRegistrationRequestFeature {
 	if people == nil {
 		return nil
 	}
-	return []kmsg.BrokerRegistrationRequestFeature{{Name: FeaturePeople, MaxSupportedVersion: hashVersion(fmt.Sprintf("%q %q", people.NameClaim, people.OtherClients))}}
+	settings := fmt.Sprintf("%q %q %q", people.NameClaim, people.OtherClients, people.GroupsSources)
+	return []kmsg.BrokerRegistrationRequestFeature{{Name: FeaturePeople, MaxSupportedVersion: hashVersion(settings)}}
 }
 
 // BrokerWithOtherPeople returns a broker whose single sign-on names people in another way, or nil.

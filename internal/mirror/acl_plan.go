@@ -64,7 +64,7 @@ type aclPlan struct {
 	// own and adopted are those of state. run changes them.
 	own, adopted aclSet
 	logins       Logins
-	sourcePeople *acl.People
+	inSource     acl.Identity
 
 	create, remove aclSet
 	// obstacles and narrowed are by ACL. unsafe is set if a denial is among the obstacles, and more if another change must follow.
@@ -109,7 +109,7 @@ func (p *aclPlan) followAdopted() {
 func (p *aclPlan) wanted() aclSet {
 	wanted := aclSet{}
 	for b := range p.source {
-		if why, unsafe := p.logins.misses(b, p.sourcePeople); unsafe && p.scope.concerns(b) {
+		if why, unsafe := p.logins.misses(b, &p.inSource); unsafe && p.scope.concerns(b) {
 			p.obstacles[label(b)], p.unsafe = why, true
 		} else if why != "" && p.scope.concerns(b) {
 			p.narrowed[label(b)] = why

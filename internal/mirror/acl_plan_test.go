@@ -94,7 +94,9 @@ func TestWideACLStaysUntilAllThatReplaceItExist(t *testing.T) {
 
 func TestNoRightIsCopiedBesideADenialThatDeniesNothing(t *testing.T) {
 	byEmail := &acl.People{NameClaim: "email", OtherClients: []string{"cli"}}
-	tokens := func(people *acl.People) Logins { return Logins{TakesTokens: true, ReadsGroups: true, People: people} }
+	tokens := func(people *acl.People) Logins {
+		return Logins{TakesTokens: true, GroupsClaim: "groups", People: people}
+	}
 	for i, c := range []struct {
 		denied         string
 		here           Logins
@@ -105,6 +107,9 @@ func TestNoRightIsCopiedBesideADenialThatDeniesNothing(t *testing.T) {
 		{"Group:interns", Logins{TakesTokens: true}, nil, true, false},
 		{"Group:interns", tokens(nil), nil, false, false},
 		{"Group:interns", tokens(nil), byEmail, false, true},
+		{"Group:interns", Logins{GroupsClaim: "roles", People: byEmail}, byEmail, true, false},
+		{"Group:interns", Logins{GroupsClaim: "roles", People: &acl.People{Issuer: "other"}}, byEmail, false, true},
+		{"Group:interns", tokens(&acl.People{GroupsSources: []string{"id_token"}}), byEmail, true, false},
 		{"User:sso/ann", tokens(byEmail), byEmail, false, false},
 		{"User:sso/ann", tokens(nil), nil, true, false},
 		{"User:sso/ann", tokens(&acl.People{NameClaim: "email"}), byEmail, true, false},
@@ -114,7 +119,7 @@ func TestNoRightIsCopiedBesideADenialThatDeniesNothing(t *testing.T) {
 		right, denial := acls("+topic:a").sorted()[0], acls("-topic:a").sorted()[0]
 		denial.Principal = c.denied
 		p := &aclPlan{scope: scopeOf(view{state: new(state)}, []string{"a"}, nil), here: aclSet{}, own: aclSet{}, adopted: aclSet{}}
-		p.source, p.logins, p.sourcePeople = aclSet{right: true, denial: true}, c.here, c.source
+		p.source, p.logins, p.inSource = aclSet{right: true, denial: true}, c.here, acl.Identity{GroupsClaim: "groups", People: c.source}
 		if p.apply(func() {}); !p.here[denial] || p.here[right] == c.stops || p.unsafe != c.stops || len(p.narrowed) > 0 != c.notices {
 			t.Errorf("case %d: %v, %v, %v", i, p.here.sorted(), p.obstacles, p.narrowed)
 		}

@@ -62,7 +62,7 @@ func (s *Service) newACLPlan(ctx context.Context, v view, src *source, added []c
 	}
 	p = localACLPlan(v, newACLScope(v, names, nil))
 	p.logins = s.options.Logins
-	if p.sourcePeople, err = src.people(ctx); err != nil {
+	if p.inSource, err = src.identity(ctx); err != nil {
 		return p, 0, err
 	}
 	if p.source, left, err = readACLs(ctx, v, src); err == nil && v.inheritsACLs() {

@@ -19,6 +19,8 @@ type siteDifferences struct {
 	GroupConfigs section `json:"group_configs,omitzero"`
 	Quotas       section `json:"quotas,omitzero"`
 	Users        section `json:"users,omitzero"`
+	// ACLs names those that are not followed, or that do not hold here. Only the syncer sets it.
+	ACLs section `json:"acls,omitzero"`
 	// RetentionPaused is what the source has last told of config.RetentionPaused.
 	RetentionPaused bool `json:"retention_paused,omitempty"`
 }
@@ -31,7 +33,7 @@ type section struct {
 }
 
 func (d *siteDifferences) lines() []string {
-	return slices.Concat(d.GroupConfigs.Lines, d.Quotas.Lines, d.Users.Lines)
+	return slices.Concat(d.GroupConfigs.Lines, d.Quotas.Lines, d.Users.Lines, d.ACLs.Lines)
 }
 
 func (d *siteDifferences) kept() values {

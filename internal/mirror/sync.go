@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -40,7 +41,9 @@ type syncer struct {
 	// These are the results of the last slow round.
 	slowProblems, slowNotices []string
 	siteProblems              []string
-	allRedrives               bool
+	// acls is siteDifferences.ACLs. It is nil until the source has told its ACLs.
+	acls        *section
+	allRedrives bool
 
 	snapshots snapshots
 	seen      seenStarts
@@ -113,7 +116,13 @@ func (s *syncer) followSource(ctx context.Context, v view, src *source) error {
 	}
 	if s.rounds++; slow {
 		s.slowProblems, s.slowNotices = link.Lines("topic", sv.problems), link.Lines("topic", sv.notices)
-		if err := s.followACLs(ctx, src); err != nil {
+		switch err = s.followACLs(ctx, src); {
+		case err == nil:
+			s.acls = new(section)
+		case errors.Is(err, errACLs):
+			s.acls = &section{Lines: []string{err.Error()}}
+		}
+		if err != nil {
 			s.slowProblems = append(s.slowProblems, err.Error())
 		}
 	} else {
@@ -183,6 +192,7 @@ func (s *syncer) followSite(ctx context.Context, src *source, groups *sourceGrou
 		s.allRedrives = groups.hasAllRedrives(ctx, src)
 		d, s.siteProblems = s.compareSites(ctx, v, src, groups, true)
 	}
+	d.ACLs = *cmp.Or(s.acls, &v.differences.ACLs)
 	if v, err = s.load(); err == nil && encode(d) != encode(v.differences) {
 		if _, err := s.change(ctx, v, controller.MirrorChange{Notes: map[string]string{differencesNote: encode(d)}}); err != nil {
 			s.host.Log.Debug("what differs from the source of a mirror is stored later", "mirror", s.name, "error", err)

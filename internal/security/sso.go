@@ -34,10 +34,10 @@ type SSO struct {
 	HTTP *http.Client
 	Now  func() time.Time
 
-	otherClients []string
-	nameClaim    string
-	groupsIn     struct{ access, id, userinfo bool }
-	allowHTTP    bool
+	otherClients  []string
+	nameClaim     string
+	groupsSources []string
+	allowHTTP     bool
 
 	known    atomic.Pointer[discovered]
 	userinfo userinfoCache
@@ -95,16 +95,15 @@ func (o *SSO) readParameters(s Settings) (err error) {
 	return nil
 }
 
+// The values of ottla.sso.groups.sources.
+const inAccessToken, inIDToken, inUserinfo = "access_token", "id_token", "userinfo"
+
+func (o *SSO) listsGroups(source string) bool { return slices.Contains(o.groupsSources, source) }
+
 func (o *SSO) readGroupsSources(s Settings) error {
-	for _, source := range s.list(config.SSOGroupsSources) {
-		switch source {
-		case "access_token":
-			o.groupsIn.access = true
-		case "id_token":
-			o.groupsIn.id = true
-		case "userinfo":
-			o.groupsIn.userinfo = true
-		default:
+	o.groupsSources = slices.Compact(slices.Sorted(slices.Values(s.list(config.SSOGroupsSources))))
+	for _, source := range o.groupsSources {
+		if source != inAccessToken && source != inIDToken && source != inUserinfo {
 			return fmt.Errorf("%s: %.40q is not access_token, id_token or userinfo", config.SSOGroupsSources, source)
 		}
 	}

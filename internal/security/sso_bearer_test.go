@@ -144,6 +144,9 @@ func TestMissingGroupsAreUnknown(t *testing.T) {
 		"userinfo fails":         {set: sources + "userinfo", access: Claims{}, noUserinfo: true, want: ann + unknown},
 		"ID token withheld":      {set: sources + "id_token", access: Claims{}, want: ann + unknown},
 		"access token withheld":  {set: sources + "access_token", id: named, onlyID: true, want: ann + unknown},
+		"one of both withheld":   {set: sources + "access_token,id_token", id: named, onlyID: true, want: ann + unknown},
+		"one of both replaced":   {set: sources + "access_token,id_token", id: named, want: ann + unknown},
+		"none by both":           {set: sources + "access_token,id_token", id: named, access: Claims{}, want: ann},
 		"ID token is sent twice": {set: sources + "access_token", id: named, access: Claims{"aud": "cli"}, want: ann + unknown},
 	})
 }

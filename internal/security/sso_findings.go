@@ -3,6 +3,7 @@ package security
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"ottla/internal/acl"
 	"ottla/internal/config"
@@ -15,22 +16,24 @@ func (o *SSO) People() *acl.People {
 	if o == nil {
 		return nil
 	}
-	return &acl.People{NameClaim: o.nameClaim, OtherClients: slices.Sorted(slices.Values(o.otherClients))}
+	return &acl.People{Issuer: o.Issuer, NameClaim: o.nameClaim, GroupsSources: o.groupsSources, OtherClients: slices.Sorted(slices.Values(o.otherClients))}
 }
 
 // Identify tells a caller whom this node takes it for.
 func (n *Node) Identify(c acl.Caller) *acl.Identity {
 	who := n.Authorizer.Identify(c)
-	if who.People = n.SSO.People(); !c.Groups.Incomplete() {
+	who.GroupsClaim, who.People = n.static.Security.GroupsClaim, n.SSO.People()
+	if !c.Groups.Incomplete() {
 		return who
 	}
 	cause := "this broker lacks " + config.GroupsClaim
-	if claim := n.static.Security.GroupsClaim; claim != "" {
-		cause = fmt.Sprintf("the identity provider has not listed them in the claim %q", claim)
+	if who.GroupsClaim != "" {
+		cause = fmt.Sprintf("the identity provider has not listed them in the claim %q", who.GroupsClaim)
 	}
 	who.GroupsUnknown = "Your groups are unknown, because " + cause + ". So the denials of all groups apply to you."
-	if (acl.Binding{Principal: c.Principal}).ForPerson() {
-		who.GroupsUnknown += " The log of the nodes has the details. If you are in no group, ask the operator to set " + config.SSOGroupsSources + "."
+	if n.SSO != nil && strings.HasPrefix(c.Principal, acl.PersonPrefix) {
+		who.GroupsUnknown += " You may be in no group or in too many, or your login may lack one of the scopes " + strings.Join(n.SSO.Scopes, ",") +
+			". The operator finds the details in the log of the nodes."
 	}
 	return who
 }
@@ -41,11 +44,12 @@ func (n *Node) PeopleFindings(img *metadata.Image, otherBroker *metadata.Broker)
 	if n.SSO != nil && otherBroker == nil {
 		return nil
 	} else if n.SSO != nil {
-		why = fmt.Sprintf("broker %d has another %s or %s", otherBroker.ID, config.SSONameClaim, config.SSOOtherClients)
+		why = fmt.Sprintf("broker %d has another %s, %s or %s", otherBroker.ID, config.SSONameClaim, config.SSOOtherClients, config.SSOGroupsSources)
 	}
 	count, example := 0, ""
 	for record := range img.ACLs() {
-		if b := Binding(record); b.ForPerson() {
+		b := Binding(record)
+		if _, forGroup := b.Group(); b.ForPerson() || forGroup && b.Permission == acl.Deny && n.SSO != nil {
 			count, example = count+1, max(example, fmt.Sprintf("%.300s", b)) // a denial sorts last
 		}
 	}
@@ -54,7 +58,7 @@ func (n *Node) PeopleFindings(img *metadata.Image, otherBroker *metadata.Broker)
 	}
 	return []health.Finding{{
 		Code: health.ACLMissesPerson, Node: new(n.static.NodeID),
-		Message: fmt.Sprintf("%d of the ACLs name people whom node %d may know by another name, because %s", count, n.static.NodeID, why),
+		Message: fmt.Sprintf("%d of the ACLs may miss people on node %d, because %s", count, n.static.NodeID, why),
 		Detail:  example, Remedy: "give all brokers the same keys ottla.sso.*",
 	}}
 }

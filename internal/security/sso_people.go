@@ -26,7 +26,7 @@ type Person struct {
 	// Unanswered is set when that has failed.
 	Unanswered bool
 
-	// mayBeID means that the sender may have put an ID token in the place of Access.
+	// mayBeID means that the sender has shown no signed access token: Access is nil, or could be an ID token.
 	mayBeID bool
 }
 
@@ -77,24 +77,43 @@ func (o *SSO) nameIn(claims Claims) (string, error) {
 
 // GroupsOf returns unknown groups if the provider does not say in which groups a person is.
 func (n *Node) GroupsOf(ctx context.Context, p *Person) (acl.Groups, error) {
-	name, claims, in := n.static.Security.GroupsClaim, merged(p.Access, p.ID), n.SSO.groupsIn
+	name := n.static.Security.GroupsClaim
+	if name == "" {
+		return n.unreadGroups(), nil
+	}
+	warn := func(reason string) {
+		n.env.Log.Warn("a person's groups are unknown, so the denials of all groups apply", "sub", merged(p.Access, p.ID)["sub"], "reason", reason)
+	}
+	claims, err := n.claimsOfGroups(ctx, p, name)
+	if err != nil {
+		warn(fmt.Sprintf("the tokens lack the claim %s, and %v: see docs/single-sign-on.md#groups", name, err))
+		return acl.UnknownGroups, nil
+	}
+	if leftOut(claims, name) {
+		warn("the provider has left them out, as Entra does above 200: let it send only the groups that are assigned to the application")
+	}
+	return n.groupsIn(claims)
+}
+
+// claimsOfGroups returns claims that list a person's groups, or whose silence means that there are none.
+func (n *Node) claimsOfGroups(ctx context.Context, p *Person, name string) (Claims, error) {
+	o, claims := n.SSO, merged(p.Access, p.ID)
 	stated := func(claims Claims) bool { return findClaim(claims, name) != nil || leftOut(claims, name) }
-	// The sender chooses its tokens. So their silence counts only if they would have listed a group.
-	wouldList := in.id && p.ID != nil || in.access && p.Access != nil && (!p.mayBeID || in.id)
-	if name == "" || stated(claims) || wouldList {
-		return n.groupsIn(claims)
+	idWouldList, accessWouldList := o.listsGroups(inIDToken) && p.ID != nil, o.listsGroups(inAccessToken) && p.Access != nil
+	if stated(claims) && (idWouldList && !stated(p.ID) || accessWouldList && !stated(p.Access)) {
+		n.env.Log.Warn(config.SSOGroupsSources+" names a token that lacks the groups, so a person may pass the denials of groups with it",
+			"client", o.clientOf(claims), "remedy", "let the provider put the groups into both tokens, or name only the one that has them")
 	}
-	info, err := n.SSO.userinfoOf(ctx, p)
-	if err == nil && (stated(info) || in.userinfo) {
-		return n.groupsIn(info)
+	// The sender chooses its tokens, and must not gain by keeping one back.
+	keptBack := o.listsGroups(inAccessToken) && p.mayBeID
+	if stated(claims) || (idWouldList || accessWouldList) && !keptBack {
+		return claims, nil
 	}
-	if err == nil {
+	info, err := o.userinfoOf(ctx, p)
+	if err == nil && !stated(info) && !o.listsGroups(inUserinfo) {
 		err = errors.New("the userinfo endpoint lacks it too")
 	}
-	n.env.Log.Warn("a person's groups are unknown, so the denials of all groups apply", "sub", claims["sub"],
-		"reason", fmt.Sprintf("the tokens lack the claim %s, and %v", name, err),
-		"remedy", "let the provider send the claim; if it leaves the claim out for people without a group, set "+config.SSOGroupsSources)
-	return acl.UnknownGroups, nil
+	return info, err
 }
 
 // checkNoPerson refuses a person's principal for another kind of login. o may be nil.

@@ -39,7 +39,7 @@ type TryFunc func(ctx context.Context, bearer string) (*acl.Identity, error)
 var ErrRefused = errors.New("the cluster refuses the login")
 
 // Choose finds the first form that the cluster takes, and prefers one that gives it the groups.
-// An error other than ErrRefused means that the cluster could not be asked.
+// An error other than ErrRefused means that the cluster could not be asked. With an error, the form is a guess.
 func Choose(ctx context.Context, id, access string, try TryFunc) (Form, *acl.Identity, error) {
 	first, ofAccess := try(ctx, access)
 	if ofAccess != nil && !isRefusal(ofAccess) || ofAccess == nil && (first == nil || first.GroupsUnknown == "" || id == "") {
@@ -59,7 +59,11 @@ func Choose(ctx context.Context, id, access string, try TryFunc) (Form, *acl.Ide
 	if who, err := try(ctx, id); !isRefusal(err) && (who == nil || who.People == nil) {
 		return IDToken, who, err
 	}
-	return AccessToken, nil, fmt.Errorf("%w. The access token: %s. The ID token: %s", ErrRefused, reasonOf(ofAccess), reasonOf(ofBoth))
+	likely := AccessToken
+	if security.UnverifiedClaims(access) == nil {
+		likely = BothTokens
+	}
+	return likely, nil, fmt.Errorf("%w. The access token: %s. The ID token: %s", ErrRefused, reasonOf(ofAccess), reasonOf(ofBoth))
 }
 
 func isRefusal(err error) bool { return errors.Is(err, kerr.SaslAuthenticationFailed) }

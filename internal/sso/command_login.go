@@ -45,7 +45,7 @@ func (p *Provider) deviceFlow(ctx context.Context, client *oauth2.Config, ask fu
 	}
 	device, err := client.DeviceAuth(ctx, options...)
 	if refusal, ok := errors.AsType[*oauth2.RetrieveError](err); ok && refusal.ErrorCode != "" {
-		return nil, fmt.Errorf("%w. If this client may not use the device flow, set %s=%s",
+		return nil, fmt.Errorf("%w. Check ottla.sso.client.id, ottla.sso.client.secret and ottla.sso.scopes. If this client may not use the device flow, set %s=%s",
 			refused(refusal.ErrorCode, refusal.ErrorDescription), config.SSOLoginRedirect, defaultRedirect)
 	} else if err != nil {
 		return nil, err

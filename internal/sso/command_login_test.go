@@ -60,8 +60,8 @@ func TestChooseTakesTheFirstTokenThatBringsTheGroups(t *testing.T) {
 		{accepted{"a": partial}, AccessToken, nil},
 		{accepted{"i~a": partial}, BothTokens, nil},
 		{accepted{"i": nil}, IDToken, nil},
-		{accepted{"i": whole}, AccessToken, ErrRefused},
-		{nil, AccessToken, ErrRefused},
+		{accepted{"i": whole}, BothTokens, ErrRefused},
+		{nil, BothTokens, ErrRefused},
 	} {
 		form, _, err := Choose(t.Context(), "i", "a", func(_ context.Context, bearer string) (*acl.Identity, error) {
 			if who, ok := c.accepted[bearer]; ok {

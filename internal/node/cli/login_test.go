@@ -110,7 +110,7 @@ func TestLoginIsTriedAtTheCluster(t *testing.T) {
 	}
 	want := connect("kafka")
 	want("login", "access token: the token is opaque", `ID token: .*audience "cli" is not`, "exit 1")
-	want("doctor", "refused: the token is opaque", "exit 1")
+	want("doctor", `refused: .*audience "cli" is not`, "exit 1")
 
 	want = connect("cli")
 	want("login", "principal: User:sso/ann@example.com", "groups: unknown", "denials of all groups", succeeds)
