@@ -196,6 +196,9 @@ func (f *topicExportFlags) print(r exportedTopic, export files.Export) error {
 	if n := export.Writer.Marked(); n > 0 {
 		f.app.Notef("ottla: cells with an added apostrophe, since a spreadsheet would run them: %d; Parquet and JSON lines keep text exact", n)
 	}
+	if far := strings.Join(export.Writer.FarTimes(), ", "); far != "" {
+		f.app.Notef("ottla: columns with a time outside the years 1 to 9999, which pandas may refuse: %s; read the file without them", display.Printable(far))
+	}
 	if r.Bad > 0 {
 		f.app.Notef("ottla: rows with a _kafka_error: %d; the first is at %s", r.Bad, display.Printable(export.Writer.FirstBad))
 	}

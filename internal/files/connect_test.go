@@ -44,6 +44,7 @@ func TestTimesOfDebezium(t *testing.T) {
 		{"MicroTimestamp", "9223372036825200000", "null"},
 		{"ZonedTimestamp", `"2018-06-20T17:13:16.9+02:00"`, `"2018-06-20T15:13:16.900000Z"`},
 		{"ZonedTimestamp", `"infinity"`, "null"},
+		{"ZonedTimestamp", `"1890-01-01T00:53:28+00:53:28"`, `"1890-01-01T00:00:00.000000Z"`},
 		{"IsoDate", `"2018-06-20Z"`, `"2018-06-20"`},
 		{"IsoTimestamp", `"2018-06-20T15:13:16Z"`, `"2018-06-20T15:13:16.000000"`},
 		{"MicroDuration", "5", "5"},
@@ -91,6 +92,8 @@ func TestDecimalsOfConnect(t *testing.T) {
 			"fields":[{"name":"scale","type":"int"},{"name":"value","type":"bytes"}]}`)(`{"v":{"scale":1,"value":"d"}}`), `"10.0"`},
 		{r.Add(t, "t-value", format.Protobuf, `syntax="proto3";
 			message M { VariableScaleDecimal v = 1; message VariableScaleDecimal { int32 scale = 1; bytes value = 2; } }`)(`{"v":{"value":"ZA=="}}`), `"100"`},
+		{envelope(`"type":"struct","name":"io.debezium.data.VariableScaleDecimal",
+			"fields":[{"field":"scale","type":"int32"},{"field":"value","type":"bytes"}]`, `{"scale":-2,"value":"/w=="}`), `"-100"`},
 		{declared(`"scale":"2","connect.decimal.precision":"65"`, `"ZA=="`), `"1.00"`},
 		{declared(`"scale":"2","connect.decimal.precision":"2"`, `"ZA=="`), "null"},
 		{declared(`"scale":"2"`, `1.234`), "null"},

@@ -101,6 +101,20 @@ func (w *Writer) Marked() int64 {
 	return 0
 }
 
+// FarTimes names the columns of a closed Parquet file that have a time outside the years 1 to 9999.
+func (w *Writer) FarTimes() (paths []string) {
+	file, ok := w.file.(*ParquetWriter)
+	if !ok {
+		return nil
+	}
+	for _, leaf := range file.leaves {
+		if s := file.leafStats(leaf); s.Min.Far(leaf.Kind) || s.Max.Far(leaf.Kind) {
+			paths = append(paths, w.union.Root.PathTo(leaf.Field))
+		}
+	}
+	return paths
+}
+
 // Plan notes the columns of a record.
 func (w *Writer) Plan(ctx context.Context, r *kgo.Record) error {
 	_, err := w.decode(ctx, r)

@@ -2,6 +2,7 @@ package files
 
 import (
 	"bytes"
+	"encoding/binary"
 	"encoding/csv"
 	"encoding/json"
 	"errors"
@@ -286,5 +287,19 @@ func BenchmarkParquetOfJSONSchema(b *testing.B) {
 		if err := w.Write(b.Context(), record); err != nil {
 			b.Fatal(err)
 		}
+	}
+}
+
+func TestColumnsWithFarTimesAreNamed(t *testing.T) {
+	var r tabletest.Registry
+	const date, millis = `{"type":"int","logicalType":"date"}`, `{"type":"long","logicalType":"timestamp-millis"}`
+	r.Avro(t, "near="+date, "far="+date, `times={"type":"array","items":`+millis+`}`)
+	value := format.Prefix(1)
+	for _, n := range []int64{2932896, 2932897, 2, -1e15, 5, 0} { // the array has its length, two items and an end
+		value = binary.AppendVarint(value, n)
+	}
+	w := NewWriter(io.Discard, Parquet, rows.NewDecoder(rows.Options{Registry: r.Client}))
+	if writeAll(t, w, records(value)); fmt.Sprint(w.FarTimes()) != "[far times.element]" || w.Bad != 0 {
+		t.Error(w.FarTimes(), w.FirstBad)
 	}
 }

@@ -22,7 +22,7 @@ func conversionTo(target, source *column.Field) conversion {
 	case from == column.TimestampTZ && to == column.Timestamp, from == column.String && to == column.Binary:
 		return func(v column.Value) column.Value { return v }
 	case from == column.String:
-		return textConversions[to]
+		return textConversion(to)
 	case from == column.Date && to == column.Timestamp:
 		return midnight
 	case integer && to == column.String:
@@ -35,28 +35,17 @@ func conversionTo(target, source *column.Field) conversion {
 	return nil
 }
 
-var textConversions = map[column.Kind]conversion{
-	column.UUID: func(v column.Value) column.Value {
-		id, err := uuid.ParseBytes(v.Bytes)
-		return column.Value{Valid: err == nil, Bytes: id[:]}
-	},
-	column.Date:        timeConversion(column.DateValue, time.DateOnly),
-	column.Time:        timeConversion(func(t time.Time) column.Value { return microsValue(t.AddDate(1970, 0, 0)) }, time.TimeOnly),
-	column.Timestamp:   timeConversion(microsValue, time.RFC3339, "2006-01-02T15:04:05", time.DateTime),
-	column.TimestampTZ: timeConversion(microsValue, time.RFC3339),
-}
-
-func microsValue(t time.Time) column.Value { return column.IntValue(t.UnixMicro()) }
-
-func timeConversion(value func(time.Time) column.Value, layouts ...string) conversion {
-	return func(v column.Value) column.Value {
-		for _, layout := range layouts {
-			if t, err := time.Parse(layout, string(v.Bytes)); err == nil {
-				return value(t)
-			}
+func textConversion(to column.Kind) conversion {
+	switch to {
+	case column.UUID:
+		return func(v column.Value) column.Value {
+			id, err := uuid.ParseBytes(v.Bytes)
+			return column.Value{Valid: err == nil, Bytes: id[:]}
 		}
-		return column.Value{}
+	case column.Date, column.Time, column.Timestamp, column.TimestampTZ:
+		return func(v column.Value) column.Value { return column.ParseTime(to, string(v.Bytes)) }
 	}
+	return nil
 }
 
 func midnight(date column.Value) column.Value {

@@ -33,7 +33,7 @@ func fits(target, source *column.Field) bool {
 		return widens(target.Kind, source.Kind) || widens(source.Kind, target.Kind)
 	case target.Kind == column.List:
 		return fits(target.Fields[0], source.Fields[0])
-	case target.Kind == column.Map:
+	case target.Kind == column.Map: // a converted key could be null, or equal to another
 		return target.Fields[0].Type() == source.Fields[0].Type() && fits(target.Fields[1], source.Fields[1])
 	}
 	return target.Scale == source.Scale

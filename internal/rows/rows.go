@@ -54,6 +54,12 @@ func (r Row) Bad() bool { return r.values[errorColumn].Valid }
 // Problem is the error of a bad row.
 func (r Row) Problem() string { return string(r.values[errorColumn].Bytes) }
 
+// SetProblem makes the row of a record bad. The row keeps its fields.
+func (r Row) SetProblem(record *kgo.Record, problem error) {
+	r.values[rawColumn] = column.Value{Valid: record.Value != nil, Bytes: record.Value}
+	r.values[errorColumn] = errorValue(problem)
+}
+
 // Untyped reports whether the value is JSON that is only text, because it has no schema.
 func (r Row) Untyped() bool { return r.values[jsonColumn].Valid && len(r.Layout.columns.Fields) == 0 }
 

@@ -58,8 +58,7 @@ func (u *Union) Arrange(d *Decoder, r *kgo.Record, row *Row) []column.Value {
 		err = u.arrange(b, &v)
 	}
 	if err == nil && u.unfit != nil && !row.Bad() {
-		row.values[rawColumn] = column.Value{Valid: r.Value != nil, Bytes: r.Value}
-		row.values[errorColumn] = errorValue(fmt.Errorf("column %s of type %s cannot hold its value", u.unfit.Name, u.unfit.Type()))
+		row.SetProblem(r, fmt.Errorf("column %s of type %s cannot hold its value", u.Root.PathTo(u.unfit), u.unfit.Type()))
 		return u.Arrange(d, r, row)
 	}
 	if err == nil {
@@ -122,10 +121,6 @@ func (u *Union) arrange(b *binding, v *column.Value) error {
 			}
 			if err := u.arrange(b.inner[i], item); err != nil {
 				return err
-			}
-			if b.target.Kind == column.Map && place == 0 && !item.Valid { // a key cannot be null
-				*v = column.Value{}
-				return nil
 			}
 		}
 	}

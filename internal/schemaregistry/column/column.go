@@ -109,6 +109,19 @@ func (f *Field) Leaves() (n int) {
 	return n
 }
 
+// PathTo returns the names from f down to a field in it, such as days.element, or "".
+func (f *Field) PathTo(wanted *Field) string {
+	for _, inner := range f.Fields {
+		if inner == wanted {
+			return inner.Name
+		}
+		if rest := inner.PathTo(wanted); rest != "" {
+			return inner.Name + "." + rest
+		}
+	}
+	return ""
+}
+
 // Clone returns a deep copy.
 func (f *Field) Clone() *Field {
 	c := *f

@@ -79,20 +79,11 @@ func (t connectTime) parse(v column.Value) (column.Value, error) {
 	if t.kind != column.TimestampTZ {
 		text = strings.TrimSuffix(text, "Z")
 	}
-	n, fits := parseTime(t.kind, text)
-	if !fits || !inYears(t.kind, n) {
+	parsed := column.ParseTime(t.kind, text)
+	if !parsed.Valid || parsed.Far(t.kind) {
 		return v, fmt.Errorf("%.100q is no %s", v.Bytes, t.kind)
 	}
-	return column.IntValue(n), nil
-}
-
-// inYears reports whether a date or timestamp is in the years 1 to 9999.
-func inYears(kind column.Kind, n int64) bool {
-	const day = int64(24 * time.Hour / time.Microsecond)
-	if kind == column.Date {
-		return firstMicros/day <= n && n <= lastMicros/day
-	}
-	return firstMicros <= n && n <= lastMicros
+	return parsed, nil
 }
 
 func (t connectTime) count(v column.Value) (column.Value, error) {
@@ -205,6 +196,7 @@ func variableDecimal(from *column.Field) (*column.Field, conversion) {
 		if err != nil || !ok || !v.Items[scale].Valid {
 			return v, errBadDecimal
 		}
+		number, _ = number.rescale(max(number.scale, 0)) // a larger scale is exact
 		return column.TextValue(number.String()), nil
 	}
 }

@@ -154,7 +154,7 @@ func fractionKind(number []byte) column.Kind {
 func textKind(text []byte, likely column.Kind) column.Kind {
 	if len(text) >= len(time.DateOnly) && text[4] == '-' {
 		for _, kind := range []column.Kind{likely, column.TimestampTZ, column.Date, column.Timestamp} {
-			if n, fits := parseTime(kind, string(text)); fits && inYears(kind, n) {
+			if n, fits := parseTime(kind, string(text)); fits && !column.IntValue(n).Far(kind) {
 				return kind
 			}
 		}
