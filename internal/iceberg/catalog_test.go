@@ -19,7 +19,7 @@ import (
 )
 
 func TestRefusedTokenIsRenewedOnce(t *testing.T) {
-	for _, status := range []int{http.StatusUnauthorized, iceberg.StatusTokenExpired} {
+	for _, status := range []int{http.StatusUnauthorized, http.StatusForbidden, iceberg.StatusTokenExpired} {
 		issued, valid := 0, 1
 		server, login := tabletest.NewCatalog("s3://lake/t"), iceberg.Login{OAuth: &clientcredentials.Config{TokenURL: "http://catalog/tokens"}}
 		c, err := iceberg.Connect(t.Context(), login.Client(tabletest.Direct(func(w http.ResponseWriter, req *http.Request) {

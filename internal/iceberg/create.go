@@ -3,6 +3,7 @@ package iceberg
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"net/http"
@@ -45,6 +46,9 @@ func (d Definition) request(name Name) object {
 	return request
 }
 
+// ErrNamespace means that Create has failed before it came to the table.
+var ErrNamespace = errors.New("cannot create the namespace")
+
 // Create creates a table, and its namespace if need be.
 func (c *Catalog) Create(ctx context.Context, name Name, d Definition) error {
 	if d.Location != "" {
@@ -56,9 +60,10 @@ func (c *Catalog) Create(ctx context.Context, name Name, d Definition) error {
 	err := create()
 	// Catalogs differ in their status for a missing namespace, and none says in its config that it needs a location.
 	if HasStatus(err, http.StatusNotFound, http.StatusConflict, http.StatusBadRequest) {
-		if err = c.ensureNamespace(ctx, name.namespace()); err == nil {
-			err = create()
+		if err := c.ensureNamespace(ctx, name.namespace()); err != nil {
+			return fmt.Errorf("%w of table %s: %w", ErrNamespace, name, err)
 		}
+		err = create()
 	}
 	if HasStatus(err, http.StatusBadRequest) && d.Location == "" {
 		if folder, _ := c.namespaceLocation(ctx, name.namespace()); folder != "" { // else the refusal says more

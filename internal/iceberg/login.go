@@ -74,11 +74,15 @@ func (b *bearerTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 		return b.base.RoundTrip(req)
 	}
 	resp, err := b.send(req, false)
-	if err != nil || b.fetch == nil || resp.StatusCode != http.StatusUnauthorized && resp.StatusCode != StatusTokenExpired {
+	if err != nil || b.fetch == nil || !refusesToken(resp.StatusCode) {
 		return resp, err
 	}
 	_ = resp.Body.Close()
 	return b.send(req, true)
+}
+
+func refusesToken(status int) bool {
+	return status == http.StatusUnauthorized || status == http.StatusForbidden || status == StatusTokenExpired
 }
 
 func (b *bearerTransport) send(req *http.Request, renew bool) (*http.Response, error) {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/twmb/avro/ocf"
 )
@@ -79,14 +80,31 @@ func (s *Storage) ListHeader(ctx context.Context, snapshot *Snapshot, name strin
 	if err != nil {
 		return "", err
 	}
-	return string(r.Metadata()[name]), r.Close()
+	header := r.Metadata()
+	var value []byte
+	for part := range len(header) {
+		value = append(value, header[partName(name, part)]...)
+	}
+	return string(value), r.Close()
+}
+
+// headerRunes keeps each part of a value within 1 MiB, the limit of the Avro library.
+const headerRunes = (1 << 20) / utf8.UTFMax
+
+func partName(name string, part int) string {
+	if part == 0 {
+		return name
+	}
+	return name + "." + strconv.Itoa(part)
 }
 
 // WriteList stores the manifest list, before Commit. Its header also gets the Properties, for ListHeader.
 func (a *Append) WriteList(ctx context.Context) error {
 	metadata := object{"snapshot-id": a.ID, "sequence-number": a.Sequence}
 	for name, value := range a.Properties {
-		metadata[name] = value
+		for part, runes := range slices.Collect(slices.Chunk([]rune(value), headerRunes)) { // readers decode each part as text
+			metadata[partName(name, part)] = string(runes)
+		}
 	}
 	_, err := a.storage.putAvro(ctx, a.ManifestList, listSchema, metadata, func(w *ocf.Writer) error {
 		for _, m := range a.list {

@@ -1,6 +1,7 @@
 package iceberg
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"slices"
@@ -110,14 +111,34 @@ func avroName(name string) string {
 	return escaped.String()
 }
 
-func (f *boundField) valueOf(row []column.Value) column.Value {
-	v := column.ItemsValue(row)
+// cell returns nil for null.
+func (f *boundField) cell(row []column.Value) (v *column.Value) {
 	for _, place := range f.path {
-		if v = v.Items[place]; !v.Valid {
-			return column.Value{}
+		if v = &row[place]; !v.Valid {
+			return nil
+		}
+		row = v.Items
+	}
+	return v
+}
+
+func (f *boundField) valueOf(row []column.Value) column.Value {
+	if v := f.cell(row); v != nil {
+		return f.transform(*v)
+	}
+	return column.Value{}
+}
+
+// ClearUnfit sets the cells to null that have no partition, since filters would miss their row. The error names the first.
+func (p *Partitioner) ClearUnfit(row []column.Value) (err error) {
+	for i, f := range p.fields {
+		field := p.spec.Fields[i]
+		if v := f.cell(row); v != nil && !f.transform(*v).Valid && !strings.EqualFold(field.Transform, voidTransform) {
+			*v = column.Value{}
+			err = cmp.Or(err, fmt.Errorf("the partition field %s of type %s cannot hold %s of its column's value", field.Name, f.result.Type(), field.Transform))
 		}
 	}
-	return f.transform(v)
+	return err
 }
 
 // Key is equal for the rows of one partition.

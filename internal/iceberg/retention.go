@@ -18,6 +18,8 @@ const (
 	defaultMaxSnapshots = 1500
 	// defaultMinAge lets queries and compactions finish, however often writers commit.
 	defaultMinAge = time.Hour
+	// maxPathToOwn lets the snapshots of a branch expire to which only other engines commit.
+	maxPathToOwn = 100
 )
 
 // Ref is a branch or tag, with its owner's rules for expiry.
@@ -115,10 +117,26 @@ func (t *Table) expired(now time.Time) ([]*Snapshot, error) {
 	if err != nil {
 		return nil, err
 	}
-	expired := slices.DeleteFunc(slices.Clone(t.Snapshots), func(s *Snapshot) bool {
-		stays, inBranch := kept[s.ID]
-		return stays || !inBranch && age(s) <= r.maxAgeMs
-	})
+	needed := map[int64]bool{}
+	for _, s := range t.Snapshots {
+		if stays, inBranch := kept[s.ID]; stays || !inBranch && age(s) <= r.maxAgeMs {
+			for _, id := range pathToOwn(s, byID) {
+				needed[id] = true
+			}
+		}
+	}
+	expired := slices.DeleteFunc(slices.Clone(t.Snapshots), func(s *Snapshot) bool { return needed[s.ID] })
 	slices.SortFunc(expired, func(a, b *Snapshot) int { return cmp.Compare(a.Sequence, b.Sequence) })
 	return expired, nil
+}
+
+// pathToOwn returns a snapshot and its ancestors up to the nearest of ours, whose ListHeader is
+// needed after a rollback. Without such an ancestor it returns only the snapshot.
+func pathToOwn(s *Snapshot, byID map[int64]*Snapshot) (ids []int64) {
+	for ; s != nil && len(ids) <= maxPathToOwn; s = byID[s.Parent] {
+		if ids = append(ids, s.ID); s.own() {
+			return ids
+		}
+	}
+	return ids[:1]
 }

@@ -78,7 +78,12 @@ func (s *Storage) EachParquetFile(ctx context.Context, snapshot *Snapshot, visit
 
 // MayHave reports whether the bounds of an int, long or timestamp column admit a value.
 func (f ListedFile) MayHave(id int, value int64) bool {
-	return f.bound("lower_bounds", id, value) <= value && value <= f.bound("upper_bounds", id, value)
+	return f.bound("lower_bounds", id, value) <= value && f.MayReach(id, value)
+}
+
+// MayReach reports whether they admit that value or a higher one.
+func (f ListedFile) MayReach(id int, value int64) bool {
+	return value <= f.bound("upper_bounds", id, value)
 }
 
 func (f ListedFile) bound(side string, id int, unknown int64) int64 {

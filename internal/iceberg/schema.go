@@ -12,15 +12,15 @@ import (
 )
 
 const (
-	// identitiesProperty has the identities of the columns by field id. So the owner may rename them.
-	identitiesProperty = "ottla.columns"
+	// IdentitiesProperty has the identities of the columns by field id. So the owner may rename them.
+	IdentitiesProperty = "ottla.columns"
 	// ownerMark follows the identities of a column that the writer has not added.
 	ownerMark = "owner"
 )
 
 // SameColumns reports whether two versions of a table have the same Columns and Partitioner.
 func (t *Table) SameColumns(other *Table) bool {
-	return t.SchemaID == other.SchemaID && t.SpecID == other.SpecID && t.Properties[identitiesProperty] == other.Properties[identitiesProperty]
+	return t.SchemaID == other.SchemaID && t.SpecID == other.SpecID && t.Properties[IdentitiesProperty] == other.Properties[IdentitiesProperty]
 }
 
 // schema returns the JSON of the current schema, and an unused schema id.
@@ -45,11 +45,15 @@ func (t *Table) Columns() (*column.Field, error) {
 
 func (t *Table) decodeSchema() (*column.Field, *schemaCodec) {
 	c := &schemaCodec{members: map[int]memberJSON{}}
-	if err := json.Unmarshal([]byte(cmp.Or(t.Properties[identitiesProperty], "{}")), &c.identities); err != nil {
-		c.err = fmt.Errorf("%w: restore its property %s: %w", ErrUnsupported, identitiesProperty, err)
+	if err := json.Unmarshal([]byte(cmp.Or(t.Properties[IdentitiesProperty], "{}")), &c.identities); err != nil {
+		c.err = fmt.Errorf("%w: restore its property %s: %w", ErrUnsupported, IdentitiesProperty, err)
 	}
 	text, _ := t.schema()
 	root := c.decode(memberJSON{Type: text})
+	if c.required != nil {
+		c.err = fmt.Errorf("%w: column %q is required, but a bad record has no value for it: make it optional", ErrUnsupported,
+			cmp.Or(root.PathTo(c.required), c.required.Name))
+	}
 	markOwned(root)
 	return root, c
 }
@@ -86,7 +90,7 @@ func (a *Append) SetColumns(root *column.Field) error {
 		}
 	}
 	a.requirements = []object{{"type": "assert-last-assigned-field-id", "last-assigned-field-id": t.LastColumnID}}
-	a.Properties[identitiesProperty] = string(text)
+	a.Properties[IdentitiesProperty] = string(text)
 	return nil
 }
 
@@ -135,6 +139,7 @@ type nestedJSON struct {
 type schemaCodec struct {
 	identities map[int][]string
 	members    map[int]memberJSON
+	required   *column.Field // one of those that are
 	err        error
 }
 
@@ -142,7 +147,7 @@ func (c *schemaCodec) decode(m memberJSON) *column.Field {
 	c.members[m.ID] = m
 	f := &column.Field{ID: m.ID, Name: m.Name, Identities: c.identities[m.ID]}
 	if m.Required {
-		c.err = fmt.Errorf("%w: column %q is required, but a bad record has no value for it: make it optional", ErrUnsupported, m.Name)
+		c.required = f
 	}
 	var primitive string
 	if json.Unmarshal(m.Type, &primitive) == nil {

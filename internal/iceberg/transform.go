@@ -13,7 +13,7 @@ import (
 	"ottla/internal/schemaregistry/column"
 )
 
-// transform makes a partition's value of a column's value that is not null.
+// transform makes a partition's value of a column's value that is not null. The result is null if its type cannot hold it.
 // The table specification defines each under "Partition Transforms".
 type transform func(column.Value) column.Value
 
@@ -31,7 +31,7 @@ func parseTransform(text string, source *column.Field) (transform, *column.Field
 	case name == "bucket" && n > 0:
 		return func(v column.Value) column.Value { return column.IntValue(int64(hash(kind, v)&math.MaxInt32) % n) }, column.Of(column.Int)
 	case name == "truncate" && n > 0:
-		return truncation(kind, n), source
+		return truncation(source, n), source
 	case kind == column.Date:
 		return timeTransform(name, column.Value.Date)
 	case kind == column.Timestamp || kind == column.TimestampTZ:
@@ -54,17 +54,35 @@ func timeTransform(name string, timeOf func(column.Value) time.Time) (transform,
 	default:
 		return nil, nil
 	}
-	return func(v column.Value) column.Value { return column.IntValue(count(timeOf(v))) }, column.Of(column.Int)
+	return func(v column.Value) column.Value { return integer(column.Int, count(timeOf(v))) }, column.Of(column.Int)
 }
 
-func truncation(kind column.Kind, width int64) transform {
-	switch kind {
+// integer is null if n is beyond its kind.
+func integer(kind column.Kind, n int64) column.Value {
+	if kind == column.Int && int64(int32(n)) != n {
+		return column.Value{}
+	}
+	return column.IntValue(n)
+}
+
+func truncation(source *column.Field, width int64) transform {
+	switch source.Kind {
 	case column.Int, column.Long:
-		return func(v column.Value) column.Value { return column.IntValue(v.Int - (v.Int%width+width)%width) }
+		return func(v column.Value) column.Value {
+			n := v.Int - (v.Int%width+width)%width
+			if n > v.Int { // an overflow
+				return column.Value{}
+			}
+			return integer(source.Kind, n)
+		}
 	case column.Decimal:
+		limit := new(big.Int).Exp(big.NewInt(10), big.NewInt(int64(source.Precision)), nil)
 		return func(v column.Value) column.Value {
 			n := v.Big()
-			return column.BigValue(n.Sub(n, new(big.Int).Mod(n, big.NewInt(width))))
+			if n.Sub(n, new(big.Int).Mod(n, big.NewInt(width))).CmpAbs(limit) >= 0 {
+				return column.Value{}
+			}
+			return column.BigValue(n)
 		}
 	case column.Binary:
 		return func(v column.Value) column.Value { return column.BytesValue(v.Bytes[:min(len(v.Bytes), int(width))]) }

@@ -47,6 +47,7 @@ func TestTransforms(t *testing.T) {
 		{"day", column.Timestamp, n(-1), n(-1)},
 		{"hour", column.Timestamp, n(-1), n(-1)},
 		{"hour", column.Timestamp, n(7200e6), n(2)},
+		{"hour", column.Timestamp, n(9e18), column.Value{}},
 		{"month", column.Date, n(365 + 31), n(13)},
 		{"bucket[10]", column.Decimal, decimal(1420), n(9)},
 		{"truncate[10]", column.Int, n(-1), n(-10)},
@@ -56,7 +57,7 @@ func TestTransforms(t *testing.T) {
 		{"truncate[2]", column.Binary, text("äöü"), text("ä")},
 		{"void", column.Long, n(1), column.Value{}},
 	} {
-		if apply, _ := parseTransform(c.name, column.Of(c.kind)); !reflect.DeepEqual(apply(c.in), c.want) {
+		if apply, _ := parseTransform(c.name, &column.Field{Kind: c.kind, Precision: 4}); !reflect.DeepEqual(apply(c.in), c.want) {
 			t.Errorf("%+v: got %v", c, apply(c.in))
 		}
 	}

@@ -36,6 +36,7 @@ type batch struct {
 	waitingBytes int
 	uploaded     []iceberg.DataFile
 	rows, bad    int64
+	last         rowID
 	firstProblem string
 	uncertain    bool // a commit has failed that may have been made
 	// err means that the files may lack a record that was added.
@@ -90,6 +91,7 @@ func (s *session) add(ctx context.Context, r *kgo.Record) error {
 	if err != nil {
 		return fmt.Errorf("partition %d, offset %d: %w", r.Partition, r.Offset, err)
 	}
+	s.batch.last = rowID{r.Partition, r.Offset}
 	s.batch.err = s.writeOrHold(ctx, r, row)
 	return s.batch.err
 }
@@ -134,15 +136,20 @@ func (s *session) writeWaiting(ctx context.Context) error {
 
 // arrange returns the values of a row in the order of the table's columns, which it extends if need be.
 func (s *session) arrange(ctx context.Context, r *kgo.Record, row *rows.Row) ([]column.Value, error) {
-	if layout := row.Layout; s.union.With(layout) != s.union {
+	if s.union.With(row.Layout) != s.union {
 		if err := s.closeFiles(ctx, 0); err != nil {
 			return nil, err
 		}
-		if err := s.retry(ctx, func() error { return s.extend(ctx, layout) }); err != nil {
+		if err := s.retry(ctx, func() error { return s.extend(ctx, *row) }); err != nil {
 			return nil, err
 		}
 	}
-	return s.union.Arrange(s.decoder, r, row), nil
+	values := s.union.Arrange(s.decoder, r, row)
+	if problem := s.partitioner.ClearUnfit(values); problem != nil && !row.Bad() {
+		row.SetProblem(r, problem)
+		return s.arrange(ctx, r, row)
+	}
+	return values, nil
 }
 
 func (s *session) writeRow(ctx context.Context, key string, row rows.Row, values []column.Value) error {

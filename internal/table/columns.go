@@ -3,6 +3,7 @@ package table
 import (
 	"context"
 	"errors"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -22,9 +23,9 @@ func (s *session) adopt(v version) error {
 	return err
 }
 
-// extend commits the columns of a layout before any file has them. So all writers use the
+// extend commits the columns of a row before any file has them. So all writers use the
 // field ids that the catalog has accepted.
-func (s *session) extend(ctx context.Context, layout *rows.Layout) error {
+func (s *session) extend(ctx context.Context, row rows.Row) error {
 	for committed := false; ; committed = true {
 		v, err := s.load(ctx)
 		if err != nil {
@@ -36,25 +37,28 @@ func (s *session) extend(ctx context.Context, layout *rows.Layout) error {
 		if err := s.adopt(v); err != nil {
 			return err
 		}
-		wider := s.union.With(layout)
+		wider := s.union.With(row.Layout)
 		if wider == s.union {
 			return nil
 		}
 		if committed {
 			return errors.New("the table lacks the columns that were just committed")
 		}
-		s.noteColumns(wider.Root) // first, since the answer may be lost
+		s.noteColumns(wider.Root, row) // first, since the answer may be lost
 		if err := s.commitState(ctx, v, change{columns: wider.Root}); err != nil {
 			return err
 		}
 	}
 }
 
-func (s *session) noteColumns(root *column.Field) {
+func (s *session) noteColumns(root *column.Field, row rows.Row) {
 	if added := findColumns(root, "", func(f *column.Field) bool { return f.ID == 0 }); added != nil {
 		s.Notef("adding the columns %s", display.Printable(strings.Join(added, ", ")))
 	}
 	if note := unfilledNote(root); note != "" {
+		if row.Untyped() {
+			note += "; JSON without a schema has fields only with --json-subject, or with --connect-types if it is from Kafka Connect"
+		}
 		s.Notef("ottla: %s", display.Printable(note))
 	}
 }
@@ -68,11 +72,14 @@ func unfilledNote(root *column.Field) string {
 	return "the writer leaves these columns null, since no field of the records so far goes to them: " + strings.Join(unfilled, ", ")
 }
 
+// jsonAsString finds the type that Iceberg lacks, but no member with that name.
+var jsonAsString = regexp.MustCompile(`json([,>]|$)`)
+
 // findColumns returns path and type of the outermost members that match.
 func findColumns(parent *column.Field, path string, matches func(*column.Field) bool) (found []string) {
 	for _, f := range parent.Fields {
 		if parent.Kind == column.Struct && matches(f) {
-			found = append(found, path+f.Name+" ("+f.Type()+")")
+			found = append(found, path+f.Name+" ("+jsonAsString.ReplaceAllString(f.Type(), "string$1")+")")
 		} else {
 			found = append(found, findColumns(f, path+f.Name+".", matches)...)
 		}

@@ -51,7 +51,7 @@ func (s *session) commit(ctx context.Context) error {
 // checkVersion returns errMoved unless the batch's files suit a newer version of the table.
 func (s *session) checkVersion(ctx context.Context, v version) error {
 	switch {
-	case v.UUID != s.table.UUID || v.state.origin != s.table.state.origin:
+	case v.state.origin != s.table.state.origin:
 	case v.SpecID != s.table.SpecID && len(s.batch.uploaded) > 0:
 	case v.LastColumnID < s.table.LastColumnID: // Nessie has taken the schema back, and will use its field ids again
 	default:
@@ -77,7 +77,7 @@ func (s *session) commitTo(ctx context.Context, v version) error {
 	}
 	maps.Copy(v.state.Positions, s.end)
 	v.state.Bad += b.bad
-	err := s.commitState(ctx, v, change{files: b.uploaded, begun: b.begun})
+	err := s.commitState(ctx, v, change{files: b.uploaded, last: b.last, begun: b.begun})
 	b.uncertain = b.uncertain || !iceberg.HasStatus(err, http.StatusConflict)
 	return err
 }

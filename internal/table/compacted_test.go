@@ -1,6 +1,7 @@
 package table
 
 import (
+	"fmt"
 	"strings"
 	"sync"
 	"testing"
@@ -107,6 +108,16 @@ func TestUnreadableConfigsAreNamed(t *testing.T) {
 	r.produceJSON(0, "1")
 	r.write(r.options())
 	r.produceJSON(0, "2")
+	o, said := r.options(), ""
+	o.Notef = func(format string, args ...any) { said += fmt.Sprintf(format, args...) }
+	w := r.writer(o)
+	for range 2 {
+		_, err := w.resume(t.Context(), []int32{0})
+		r.must(err)
+	}
+	if strings.Count(said, "DescribeConfigs") != 1 {
+		t.Errorf("two sessions say %q", said)
+	}
 	if notes := r.describe().Notes; len(notes) != 1 || !strings.Contains(notes[0], "DescribeConfigs") {
 		t.Fatal(notes)
 	}

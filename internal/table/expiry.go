@@ -3,7 +3,6 @@ package table
 import (
 	"context"
 	"net/http"
-	"strings"
 
 	"ottla/internal/client"
 	"ottla/internal/iceberg"
@@ -27,7 +26,7 @@ type expiry struct {
 
 func (e *expiry) observe(enabled bool, sequence int64) { e.enabled, e.sequence = enabled, sequence }
 
-func (v version) expires() bool { return strings.EqualFold(v.Properties[expiryKey], "true") }
+func (v version) expires() bool { return v.enabled(expiryKey) }
 
 func (w *writer) expires(v version) bool {
 	if w.ExpireSnapshots != nil {

@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 
 	"ottla/internal/iceberg"
 )
@@ -13,19 +15,34 @@ var (
 	errRolledBack = stopf("the table was rolled back, so its offsets do not say which rows it has: --accept-rollback writes the missing ones again")
 	errUnproven   = stopf("the table may have been rolled back, and the snapshots that would tell have expired: " +
 		"if it lacks only rows that were deleted on purpose, --accept-deletions continues; else write to a new table")
+	errOutdated = stopf("the table's property %s is missing or outdated: --accept-rollback restores it from the current snapshot", stateKey)
+	errCopied   = stopf("the table's properties seem to be copied from another table, whose offsets and field ids differ: "+
+		"remove the properties %s and %s", stateKey, iceberg.IdentitiesProperty)
 )
 
 // foreign reports whether another engine has made the current snapshot. A writer then commits
 // even without records, while the history still proves that this was no rollback.
 func (v version) foreign() bool { return v.SnapshotID != v.state.Snapshot }
 
+// copied reports whether the table has a writer's properties, but no sign that a writer has committed to it.
+// The group tells the table's UUID also in a state of release 0.5.0.
+func (v version) copied() bool {
+	if v.state.Topic == "" && v.Properties[iceberg.IdentitiesProperty] == "" || strings.HasSuffix(v.state.Group, v.groupSuffix()) {
+		return false
+	}
+	return !slices.ContainsFunc(v.Snapshots, func(s *iceberg.Snapshot) bool { return s.Summary[stateKey] != "" })
+}
+
 // checkHistory returns an error unless the current snapshot descends from that of the state.
-// Where the catalog shows too few snapshots, the manifests may still prove that.
+// Where the catalog shows too few snapshots, the files may still prove that.
 func (v version) checkHistory(ctx context.Context, storage *iceberg.Storage) error {
+	if v.copied() {
+		return errCopied
+	}
 	if err := v.checkSnapshots(); !errors.Is(err, errUnproven) {
 		return err
 	}
-	switch proven, err := storage.BuildsOn(ctx, v.Current(), v.state.Snapshot, cmp.Or(v.state.Appended, v.state.Sequence)); {
+	switch proven, err := v.provenByFiles(ctx, storage); {
 	case err != nil:
 		return fmt.Errorf("checking whether the table was rolled back: %w", err)
 	case !proven:
@@ -34,12 +51,33 @@ func (v version) checkHistory(ctx context.Context, storage *iceberg.Storage) err
 	return nil
 }
 
+// provenByFiles accepts a compaction, which leaves none of the writer's files, by the number of rows and
+// by the last row. Each rollback that loses rows loses that one.
+func (v version) provenByFiles(ctx context.Context, storage *iceberg.Storage) (bool, error) {
+	compacted := v.Snapshot(v.state.Snapshot) == nil && v.Current().Total(iceberg.TotalRecords) == v.state.Rows
+	if compacted && v.state.LastRow == nil {
+		return true, nil
+	}
+	proven, err := storage.BuildsOn(ctx, v.Current(), v.state.Snapshot, cmp.Or(v.state.Appended, v.state.Sequence))
+	if err != nil || proven || !compacted {
+		return proven, err
+	}
+	last := v.state.LastRow
+	found, err := v.findRow(ctx, storage, positions{last.Partition: {Offset: last.Offset}})
+	if errors.Is(err, errNoOffsets) {
+		return true, nil
+	}
+	return found != nil, err
+}
+
 func (v version) checkSnapshots() error {
 	var oldest *iceberg.Snapshot
 	for s := range v.Ancestors {
 		switch {
 		case s.ID == v.state.Snapshot:
 			return nil
+		case s.Sequence > v.state.Sequence && s.Summary[stateKey] != "":
+			return errOutdated
 		case s.Sequence < v.state.Sequence || s.Summary[stateKey] != "":
 			return errRolledBack
 		}
@@ -52,7 +90,7 @@ func (v version) checkSnapshots() error {
 	case oldest == nil || kept && oldest.Parent == 0:
 		return errRolledBack
 	case oldest.Parent == v.state.Snapshot:
-	case kept || v.Current().Total(iceberg.TotalRecords) != v.state.Rows:
+	default:
 		return errUnproven
 	}
 	return nil
@@ -79,4 +117,20 @@ func (v version) stateOfRows(ctx context.Context, storage *iceberg.Storage) (_ s
 		return parseState("")
 	}
 	return state{}, stopf("the table was rolled back, and the snapshots with its offsets have expired: undo the rollback, or write to a new table")
+}
+
+// checkNoLaterRows fails if another engine has put rows back that follow the result of stateOfRows.
+func (v version) checkNoLaterRows(ctx context.Context, storage *iceberg.Storage, partitions []int32) error {
+	if !v.foreign() || v.Current().Total(iceberg.TotalRecords) == 0 {
+		return nil
+	}
+	remedy := fmt.Sprintf("roll back to snapshot %d, or undo the rollback", v.state.Snapshot)
+	found, err := v.findRow(ctx, storage, v.state.Positions.of(partitions))
+	switch {
+	case errors.Is(err, errNoOffsets):
+		return stopf("another engine may have put rows back, and %w to tell: %s", err, remedy)
+	case found != nil:
+		return stopf("another engine has put rows back that would be repeated, such as offset %d of partition %d: %s", found.Offset, found.Partition, remedy)
+	}
+	return err
 }

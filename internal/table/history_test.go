@@ -1,11 +1,13 @@
 package table
 
 import (
+	"net/http"
 	"strings"
 	"testing"
 	"time"
 
 	"ottla/internal/iceberg"
+	"ottla/internal/testkit/tabletest"
 )
 
 // hiddenCommit is another engine's change of the rows, in a catalog that shows one snapshot without its parent.
@@ -89,4 +91,162 @@ func TestCommitToAnotherBranchIsAConflict(t *testing.T) {
 		return true
 	}))
 	r.has("_kafka_json", "1")
+}
+
+// rewrite is another engine's commit, after which the table has some files, newly added and without bounds.
+func (r *rig) rewrite(files ...map[string]any) {
+	var added []iceberg.DataFile
+	for _, f := range files {
+		partition := iceberg.Partition{"_kafka_timestamp_day": nil}
+		added = append(added, iceberg.NewDataFile(f["file_path"].(string), partition, f["record_count"].(int64), f["file_size_in_bytes"].(int64), nil))
+	}
+	empty := r.version()
+	empty.SnapshotID = -1
+	snapshot, err := empty.Append(r.Context(), r.options().Storage, added, time.Now())
+	r.must(err)
+	snapshot.Parent, snapshot.ManifestList = r.version().SnapshotID, snapshot.ManifestList+"-foreign"
+	r.must(snapshot.WriteList(r.Context()))
+	r.must(snapshot.Commit(r.Context()))
+}
+
+// writeTwice returns the first snapshot and both files. The second file has the lower offset.
+func (r *rig) writeTwice() (first int64, files []map[string]any) {
+	r.produceJSON(0, "1 2 3")
+	r.write(r.options())
+	first = r.version().SnapshotID
+	r.produceJSON(1, "4")
+	r.write(r.options())
+	return first, r.files()
+}
+
+func (r *rig) rollBack(snapshot int64) {
+	r.catalog.Change(func(t *iceberg.Table) { t.SnapshotID = snapshot })
+}
+
+func (r *rig) compactAndExpire() {
+	r.rewrite(r.files()...)
+	r.foreignCommit()
+	r.expireSnapshots()
+}
+
+func TestMaintenanceNeedsNoWriter(t *testing.T) {
+	r := newRig(t)
+	_, files := r.writeTwice()
+	r.compactAndExpire()
+	r.write(r.options())
+	r.rewrite(files[0]) // deletes the last row
+	r.write(r.options())
+	r.compactAndExpire()
+	r.produceJSON(0, "5")
+	r.write(r.options())
+	r.replaceInState("last_row", "unknown") // as in release 0.5.0
+	r.compactAndExpire()
+	r.write(r.options())
+	r.has("_kafka_json", "1 2 3 5")
+}
+
+func TestEqualRowCountHidesNoRollback(t *testing.T) {
+	r := newRig(t)
+	first, _ := r.writeTwice()
+	r.rollBack(first)
+	r.compactAndExpire()
+	r.catalog.Change(func(t *iceberg.Table) { t.Current().Summary[iceberg.TotalRecords] = "4" })
+	r.stops("may have been rolled back")
+}
+
+func TestRowsThatWerePutBackAreNotRepeated(t *testing.T) {
+	r := newRig(t)
+	first, files := r.writeTwice()
+	r.rollBack(first)
+	r.rewrite(files...)
+	o := r.options()
+	o.AcceptRollback = true
+	if _, err := Write(t.Context(), o); !isFinal(err) || !strings.Contains(err.Error(), "would be repeated") {
+		t.Fatal(err)
+	}
+	r.rewrite(files[0])
+	r.write(o)
+	r.has("_kafka_json", "1 2 3 4")
+}
+
+func TestExpiryKeepsTheOffsetsOfATag(t *testing.T) {
+	r := newRig(t)
+	_, files := r.writeTwice()
+	r.rewrite(files...)
+	r.rewrite(files...)
+	tagged, o := r.version().SnapshotID, r.options()
+	r.catalog.Change(func(t *iceberg.Table) { t.Refs["nightly"] = tabletest.Ref("tag", tagged) })
+	r.produceJSON(0, "5")
+	r.write(o)
+	o.AcceptRollback, o.Now = true, func() time.Time { return time.Now().AddDate(0, 1, 0) }
+	if r.write(o); len(r.version().Snapshots) != 4 {
+		t.Errorf("%d snapshots", len(r.version().Snapshots))
+	}
+	r.rollBack(tagged)
+	r.write(o)
+	r.has("_kafka_json", "1 2 3 4 5")
+}
+
+func TestCopiedPropertiesAreRefused(t *testing.T) {
+	r := newRig(t)
+	r.writeTwice()
+	r.createTable("n:int")
+	r.catalog.Change(func(t *iceberg.Table) { t.Snapshots, t.Refs, t.SnapshotID = nil, nil, -1 })
+	o := r.options()
+	o.AcceptRollback = true
+	for _, name := range []string{stateKey, "ottla.columns"} {
+		if _, err := Write(t.Context(), o); !isFinal(err) || !strings.Contains(err.Error(), "another table") {
+			t.Fatalf("with %s: %v", name, err)
+		}
+		r.catalog.Change(func(t *iceberg.Table) { delete(t.Properties, name) })
+	}
+	r.write(r.options())
+	r.has("_kafka_json", "1 2 3 4")
+}
+
+func TestOutdatedStateIsNoRollback(t *testing.T) {
+	r := newRig(t)
+	o := r.options()
+	r.write(o)
+	old := r.version().Properties[stateKey]
+	r.writeTwice()
+	r.catalog.Change(func(t *iceberg.Table) { t.Properties[stateKey] = old })
+	r.stops("missing or outdated")
+	o.AcceptRollback = true
+	r.write(o)
+	r.has("_kafka_json", "1 2 3 4")
+}
+
+func TestReplacedTableStopsTheWriter(t *testing.T) {
+	r := newRig(t)
+	w := r.writer(r.options())
+	r.createTable("n:int")
+	if err := w.write(t.Context(), t.Context(), []int32{0}); !isFinal(err) || !strings.Contains(err.Error(), "created again") {
+		t.Error(err)
+	}
+}
+
+func TestConnectTypesOutliveACommitOfRelease050(t *testing.T) {
+	r := newRig(t)
+	o := r.options()
+	o.Rows.Connect = true
+	r.write(o)
+	r.replaceInState("connect", "unknown") // that release drops what it does not know
+	r.produceJSON(0, `{"schema":{"type":"int8"},"payload":2}`)
+	r.write(r.options())
+	r.has("value", "2")
+}
+
+func TestRefusedNamespaceAsksForNoLocation(t *testing.T) {
+	r := newRig(t)
+	_, err := Write(t.Context(), r.through(func(w http.ResponseWriter, req *http.Request) {
+		if req.Method == http.MethodPost {
+			w.WriteHeader(http.StatusBadRequest)
+			return
+		}
+		r.catalog.ServeHTTP(w, req)
+	}))
+	if !isFinal(err) || strings.Contains(err.Error(), "--location") {
+		t.Error(err)
+	}
 }

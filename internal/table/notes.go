@@ -53,3 +53,11 @@ func (c Cluster) noteTombstones(ctx context.Context, t topic, v version, now tim
 		note(missedTombstones)
 	}
 }
+
+// noteOnce keeps each new session from repeating a note.
+func (w *writer) noteOnce(note string) {
+	if note != w.lastNote {
+		w.lastNote = note
+		w.Notef("ottla: %s", note)
+	}
+}

@@ -15,10 +15,13 @@ func (r *rig) createTable(columns string) {
 	var fields []string
 	for i, c := range strings.Fields(columns) {
 		name, typ, _ := strings.Cut(c, ":")
-		fields = append(fields, fmt.Sprintf(`{"id":%d,"name":%q,"type":%q}`, i+1, name, typ))
+		if !strings.HasPrefix(typ, "{") {
+			typ = `"` + typ + `"`
+		}
+		fields = append(fields, fmt.Sprintf(`{"id":%d,"name":%q,"type":%s}`, i+1, name, typ))
 	}
 	r.catalog.Change(func(t *iceberg.Table) {
-		t.UUID, t.LastColumnID, t.Specs = "owners", len(fields), []iceberg.Spec{{Fields: []iceberg.PartitionField{}}}
+		t.UUID, t.LastColumnID, t.Specs = "owners", 99, []iceberg.Spec{{Fields: []iceberg.PartitionField{}}}
 		t.Schemas = []json.RawMessage{[]byte(`{"type":"struct","fields":[` + strings.Join(fields, ",") + `]}`)}
 	})
 }
@@ -125,4 +128,50 @@ func TestTwoWritersCannotClaimOneColumn(t *testing.T) {
 	}))
 	r.has("id", "2")
 	r.has("ID__2", "1")
+}
+
+func TestWidenedColumnHasExactPartitions(t *testing.T) {
+	r := newRig(t)
+	r.createTable("v:float")
+	r.partitionBy("identity")
+	r.produce(0, r.registry.Avro(t, "v=double")(`{"v":0.1}`))
+	r.write(r.options())
+	if got := r.files()[0]["partition"].(map[string]any)["p0"]; got != 0.1 {
+		t.Error(got)
+	}
+}
+
+func TestValueWithoutAPartitionIsABadCell(t *testing.T) {
+	r := newRig(t)
+	r.createTable("l:long i:int d:decimal(2,1)")
+	r.partitionBy("truncate[10]", "truncate[10]", "truncate[50]")
+	encode := r.registry.Avro(t, "l=long", "i=int", "d=double")
+	r.produce(0, encode(`{"l":-9223372036854775808,"i":-2147483648,"d":-5}`), encode(`{"l":-9223372036854775800,"i":-2147483640,"d":-9.9}`))
+	if notes := r.notesOf(r.options()); !strings.Contains(notes, "_kafka_error: 2; the first: the partition field p0") {
+		t.Error(notes)
+	}
+	r.has("l", "-9223372036854775800")
+	r.has("i", "-2147483640")
+	r.has("d", "-50")
+}
+
+func TestMessagesHaveThePathOfAColumn(t *testing.T) {
+	r := newRig(t)
+	r.createTable(`days:{"type":"list","element-id":9,"element":"date","element-required":true}`)
+	if _, err := Write(t.Context(), r.options()); !strings.Contains(fmt.Sprint(err), `"days.element" is required`) {
+		t.Error(err)
+	}
+	r.createTable(`days:{"type":"list","element-id":9,"element":"date"}`)
+	r.produce(0, r.registry.Avro(t, `days={"type":"array","items":"string"}`)(`{"days":["soon"]}`))
+	r.write(r.options())
+	r.has("_kafka_error", "column days.element of type date cannot hold its value")
+}
+
+func TestPlainJSONInAnOwnersTableGetsAHint(t *testing.T) {
+	r := newRig(t)
+	r.createTable("a:long")
+	r.produceJSON(0, `{"a":1}`)
+	if notes := r.notesOf(r.options()); !strings.Contains(notes, "--json-subject") || !strings.Contains(notes, "_kafka_json (string)") {
+		t.Error(notes)
+	}
 }

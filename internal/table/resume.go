@@ -44,8 +44,8 @@ func (w *writer) resume(ctx context.Context, partitions []int32) (*session, erro
 	if w.movable { // an earlier session or another writer may have passed a gap
 		maps.Copy(w.first.bounds, t.bounds)
 	}
-	w.noteTombstones(ctx, t, v, w.Now(), func(note string) { w.Notef("ottla: %s", note) })
-	s := &session{writer: w, partitions: partitions, start: v.state.Positions.of(partitions), decoder: rows.NewDecoder(v.state.complete(w.Rows))}
+	w.noteTombstones(ctx, t, v, w.Now(), w.noteOnce)
+	s := &session{writer: w, partitions: partitions, start: v.state.Positions.of(partitions), decoder: rows.NewDecoder(v.rowOptions(w.Rows))}
 	if err := s.adopt(v); err != nil {
 		return nil, err
 	}
@@ -75,13 +75,17 @@ func (w *writer) accepts(err error) bool { return w.AcceptUnverified && errors.I
 // chooseState replaces the state of a table that is new, was rolled back, or continues in a copy of its topic.
 func (w *writer) chooseState(ctx context.Context, v *version, t topic) error {
 	switch err := v.checkHistory(ctx, w.Storage); {
-	case errors.Is(err, errRolledBack) && w.AcceptRollback:
+	case (errors.Is(err, errRolledBack) || errors.Is(err, errOutdated)) && w.AcceptRollback:
 		if v.state, err = v.stateOfRows(ctx, w.Storage); err != nil {
 			return err
 		}
+		if err := v.checkNoLaterRows(ctx, w.Storage, t.partitions()); err != nil {
+			return err
+		}
 		v.state.Appended = 0 // the abandoned snapshots have those rows too
-		w.Notef("ottla: the table was rolled back, and its missing rows are written again")
+		w.Notef("ottla: the table goes on from the offsets of its current snapshot, and its missing rows are written again")
 	case errors.Is(err, errUnproven) && w.AcceptDeletions:
+		v.state.LastRow = nil
 		w.Notef("ottla: the table goes on without the rows that were removed from it")
 	case err != nil:
 		return err

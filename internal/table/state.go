@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"ottla/internal/iceberg"
@@ -23,6 +24,8 @@ const (
 	// stateInList is the value of stateKey in a summary, where release 0.5.0 has the whole state. It is
 	// no JSON. So after a rollback that release stops, and does not go back to an older snapshot's offsets.
 	stateInList = "list"
+	// connectKey is the property that remembers rows.Options.Connect. Release 0.5.0 would drop it from the state.
+	connectKey = "ottla.connect-types"
 	// maxGaps is the number of gaps that the state lists.
 	maxGaps = 100
 )
@@ -39,7 +42,6 @@ type state struct {
 	// These options of rows stay for a writer that is started without them.
 	JSONSchema int32    `json:"json_schema,omitempty"`
 	Subjects   []string `json:"subjects,omitempty"`
-	Connect    bool     `json:"connect_types,omitempty"`
 	// The snapshot that was committed with this state.
 	Snapshot int64 `json:"snapshot,string"`
 	Sequence int64 `json:"sequence"`
@@ -47,6 +49,8 @@ type state struct {
 	TimeMs   int64 `json:"time_ms,omitempty"`
 	// Appended is the sequence number of the last snapshot that has added rows; 0 if it is unknown.
 	Appended int64 `json:"appended,omitempty"`
+	// LastRow is a row of that snapshot; nil if it is unknown, or if the owner may have deleted it.
+	LastRow *rowID `json:"last_row,omitempty"`
 }
 
 // origin identifies a topic. A restored cluster has the topic ids of the first.
@@ -102,7 +106,6 @@ func (s *state) skip(g Gap) {
 // complete adds the options of earlier writers.
 func (s *state) complete(o rows.Options) rows.Options {
 	o.JSONSchema = cmp.Or(o.JSONSchema, s.JSONSchema)
-	o.Connect = o.Connect || s.Connect
 	o.Subjects = slices.Compact(slices.Sorted(slices.Values(slices.Concat(o.Subjects, s.Subjects))))
 	return o
 }
@@ -121,6 +124,16 @@ func parseState(text string) (s state, _ error) {
 type version struct {
 	*iceberg.Table
 	state state
+}
+
+// rowOptions adds those that the table remembers.
+func (v version) rowOptions(o rows.Options) rows.Options {
+	o.Connect = o.Connect || v.enabled(connectKey)
+	return v.state.complete(o)
+}
+
+func (v version) enabled(property string) bool {
+	return strings.EqualFold(v.Properties[property], "true")
 }
 
 // lastCommit is nil if neither the state nor a snapshot has its time.
@@ -155,6 +168,7 @@ var errTooOld = errors.New("the files were not committed within an hour, and are
 // change is what a commit brings beside the state. Each part is optional.
 type change struct {
 	files   []iceberg.DataFile
+	last    rowID     // in the files
 	begun   time.Time // the files
 	columns *column.Field
 }
@@ -167,7 +181,9 @@ func (w *writer) commitState(ctx context.Context, v version, c change) error {
 		return err
 	}
 	if len(c.files) > 0 {
-		v.state.Appended = snapshot.Sequence
+		v.state.Appended, v.state.LastRow = snapshot.Sequence, &c.last
+	} else if snapshot.Total(iceberg.TotalRecords) < v.state.Rows {
+		v.state.LastRow = nil
 	}
 	if err := w.attachState(ctx, snapshot, v.state); err != nil {
 		return err
@@ -176,6 +192,9 @@ func (w *writer) commitState(ctx context.Context, v version, c change) error {
 		if err := snapshot.SetColumns(c.columns); err != nil {
 			return err
 		}
+	}
+	if w.Rows.Connect {
+		snapshot.Properties[connectKey] = "true"
 	}
 	if w.ExpireSnapshots != nil {
 		snapshot.Properties[expiryKey] = strconv.FormatBool(*w.ExpireSnapshots)
@@ -198,7 +217,7 @@ func (w *writer) attachState(ctx context.Context, snapshot *iceberg.Append, s st
 	s.Group, s.Snapshot, s.Sequence = w.group, snapshot.ID, snapshot.Sequence
 	s.Rows, s.TimeMs = snapshot.Total(iceberg.TotalRecords), snapshot.TimestampMs
 	options := s.complete(w.Rows)
-	s.JSONSchema, s.Subjects, s.Connect = options.JSONSchema, options.Subjects, options.Connect
+	s.JSONSchema, s.Subjects = options.JSONSchema, options.Subjects
 	text, err := json.Marshal(s)
 	if err != nil {
 		return err

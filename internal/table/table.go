@@ -80,12 +80,14 @@ type Result struct {
 
 type writer struct {
 	Options
+	uuid        string // of the table
 	group       string
 	first       topic   // at the start; with movable, its bounds are those of the newest session
 	movable     bool    // the ends of UntilEnd follow compaction, as in fetch.Range
 	member      *member // nil with UntilEnd
 	backoff     backoff
 	expiry      expiry
+	lastNote    string
 	result      Result
 	connections connections
 }
@@ -157,7 +159,7 @@ func (w *writer) create(ctx context.Context) error {
 			Columns: rows.KafkaColumns(), Timestamp: rows.TimestampName, Location: w.Location,
 			Properties: map[string]string{expiryKey: strconv.FormatBool(w.ExpireSnapshots == nil || *w.ExpireSnapshots)},
 		})
-		if iceberg.HasStatus(err, http.StatusBadRequest) && w.Location == "" {
+		if iceberg.HasStatus(err, http.StatusBadRequest) && w.Location == "" && !errors.Is(err, iceberg.ErrNamespace) {
 			return fmt.Errorf("%w; if the catalog needs a location, give one with --location", err)
 		}
 		if err == nil {
@@ -173,12 +175,18 @@ func (w *writer) create(ctx context.Context) error {
 	if w.ExpireSnapshots != nil && *w.ExpireSnapshots && !v.MayExpire() {
 		w.Notef("ottla: no snapshot expires, since the table has gc.enabled=false or is in Nessie")
 	}
-	w.group = fmt.Sprintf("%s%s-%.8s", w.GroupPrefix, w.Table, v.UUID)
+	w.uuid, w.group = v.UUID, w.GroupPrefix+w.Table.String()+v.groupSuffix()
 	return nil
 }
 
+func (v version) groupSuffix() string { return fmt.Sprintf("-%.8s", v.UUID) }
+
 func (w *writer) load(ctx context.Context) (version, error) {
-	return load(ctx, w.Catalog, w.Table, iceberg.RefSnapshots)
+	v, err := load(ctx, w.Catalog, w.Table, iceberg.RefSnapshots)
+	if err == nil && w.uuid != "" && v.UUID != w.uuid {
+		err = stopf("table %s was dropped and created again: to fill the new table, restart the writer with all flags that the old table remembered", w.Table)
+	}
+	return v, err
 }
 
 func (w *writer) writeToEnd(ctx, reading context.Context) (err error) {
