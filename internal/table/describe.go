@@ -2,6 +2,7 @@ package table
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -93,7 +94,9 @@ func (d *Description) addProblem(err error) {
 
 // compare adds the partitions, unless their lag would mean nothing.
 func (d *Description) compare(ctx context.Context, dest Destination, v version, now time.Time) error {
-	if err := v.checkHistory(ctx, dest.Storage); err != nil {
+	if err := v.checkHistory(ctx, dest.Storage); errors.Is(err, iceberg.ErrUnsupported) && v.seemsCompacted() { // a monitor may lack the bucket's settings
+		d.Notes = append(d.Notes, "only the number of rows shows that the table was not rolled back; the next writer checks the files too ("+client.Explain(err)+")")
+	} else if err != nil {
 		return err
 	}
 	t, err := dest.lookUp(ctx, d.Topic)

@@ -51,10 +51,14 @@ func (v version) checkHistory(ctx context.Context, storage *iceberg.Storage) err
 	return nil
 }
 
+func (v version) seemsCompacted() bool {
+	return v.Snapshot(v.state.Snapshot) == nil && v.Current().Total(iceberg.TotalRecords) == v.state.Rows
+}
+
 // provenByFiles accepts a compaction, which leaves none of the writer's files, by the number of rows and
 // by the last row. Each rollback that loses rows loses that one.
 func (v version) provenByFiles(ctx context.Context, storage *iceberg.Storage) (bool, error) {
-	compacted := v.Snapshot(v.state.Snapshot) == nil && v.Current().Total(iceberg.TotalRecords) == v.state.Rows
+	compacted := v.seemsCompacted()
 	if compacted && v.state.LastRow == nil {
 		return true, nil
 	}

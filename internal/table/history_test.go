@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ottla/internal/iceberg"
+	"ottla/internal/objstore"
 	"ottla/internal/testkit/tabletest"
 )
 
@@ -152,6 +153,17 @@ func TestEqualRowCountHidesNoRollback(t *testing.T) {
 	r.compactAndExpire()
 	r.catalog.Change(func(t *iceberg.Table) { t.Current().Summary[iceberg.TotalRecords] = "4" })
 	r.stops("may have been rolled back")
+}
+
+func TestDescribeNeedsNoBucketAfterACompaction(t *testing.T) {
+	r := newRig(t)
+	r.writeTwice()
+	r.compactAndExpire()
+	dest := r.options().Destination
+	dest.Storage = &iceberg.Storage{Open: func(string, iceberg.Credentials) (objstore.Store, error) { return nil, objstore.ErrNotFound }}
+	if d, err := Describe(t.Context(), dest, time.Now()); err != nil || len(d.Problems) > 0 || !strings.Contains(strings.Join(d.Notes, ""), "only the number") {
+		t.Errorf("%+v, %v", d, err)
+	}
 }
 
 func TestRowsThatWerePutBackAreNotRepeated(t *testing.T) {
