@@ -9,6 +9,7 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"strconv"
 	"time"
 
 	"github.com/coreos/go-oidc/v3/oidc"
@@ -122,7 +123,7 @@ func awaitBrowser(state string, answers chan<- url.Values) http.HandlerFunc {
 			http.Error(w, "This is not the login for which the command waits.", http.StatusBadRequest)
 			return
 		}
-		w.Header().Set("Content-Length", fmt.Sprint(len(page)))
+		w.Header().Set("Content-Length", strconv.Itoa(len(page)))
 		fmt.Fprint(w, page)
 		_ = http.NewResponseController(w).Flush() // the login does not depend on the page
 		select {
