@@ -141,6 +141,7 @@ func TestMissingGroupsAreUnknown(t *testing.T) {
 		"empty":                  {access: Claims{"groups": []string{}}, want: ann},
 		"at userinfo":            {access: Claims{}, userinfo: Claims{"groups": "red"}, want: ann + inRed},
 		"none by the token":      {set: sources + "access_token", access: Claims{}, noUserinfo: true, want: ann},
+		"wrong source":           {set: sources + "access_token", access: Claims{}, userinfo: Claims{"groups": "red"}, want: ann + inRed},
 		"left out":               {set: sources + "access_token", access: Claims{"hasgroups": true}, want: ann + unknown},
 		"none by the ID token":   {set: sources + "id_token", id: Claims{}, want: ann},
 		"none by userinfo":       {set: sources + "userinfo", access: Claims{}, want: ann},
@@ -181,6 +182,14 @@ func TestContradictedSourceOfGroupsIsIgnored(t *testing.T) {
 	}
 	if found := n.PeopleFindings(img, nil); len(found) != 1 || !strings.Contains(found[0].Message, "names access_token") {
 		t.Errorf("health has %+v", found)
+	}
+}
+
+func TestLoginThatNeedsNoUserinfoKeepsItsLife(t *testing.T) {
+	n, _, bearer := tokenCase{set: sources + "access_token", access: Claims{}, noUserinfo: true}.prepare(t)
+	login := n.Listener("SASL_PLAINTEXT").Begin(security.OAuthBearer)
+	if _, who, err := login(t.Context(), []byte("n,,\x01auth=Bearer "+bearer+"\x01\x01")); err != nil || time.Until(who.Expires) <= security.UnansweredLife {
+		t.Errorf("got %+v, %v", who, err)
 	}
 }
 

@@ -112,13 +112,19 @@ func (n *Node) claimsOfGroups(ctx context.Context, p *Person, name string) (Clai
 			n.env.Log.Warn(config.SSOGroupsSources+" names a token that lacks the groups, so this node ignores that entry", "token", source, "client", o.clientOf(claims))
 		}
 	}
-	// The sender chooses its tokens, and must not gain by keeping one back.
-	keptBack := o.listsGroups(inAccessToken) && p.mayBeID
-	if stated(claims) || wouldList && !keptBack {
+	if stated(claims) {
 		return claims, nil
 	}
+	// The sender chooses its tokens, and must not gain by keeping one back.
+	keptBack := o.listsGroups(inAccessToken) && p.mayBeID
+	// The setting may be wrong, so it decides only after userinfo has named no groups either.
 	info, err := o.userinfoOf(ctx, p)
-	if err == nil && !stated(info) && !o.listsGroups(inUserinfo) {
+	switch {
+	case stated(info):
+	case wouldList && !keptBack:
+		p.Unanswered = false // some endpoints, such as Entra's, refuse every token that is meant for the cluster
+		return claims, nil
+	case err == nil && !o.listsGroups(inUserinfo):
 		err = errors.New("the userinfo endpoint lacks it too")
 	}
 	return info, err
