@@ -69,7 +69,7 @@ func (b Binding) WhyNobody(groups bool) string {
 	kind, name, _ := strings.Cut(b.Principal, ":")
 	switch {
 	case kind != "User" && kind != "Group":
-		return "the principal of a login begins with User:, and that of a group with Group:"
+		return "the principal of a login begins with User:, and the principal of a group with Group:"
 	case kind == "Group" && !groups:
 		return "nobody has groups, because no broker has ottla.oauthbearer.groups.claim.name"
 	case name == "":

@@ -26,7 +26,7 @@ func TestRefusedStartSucceedsAsAdvised(t *testing.T) {
 		{advice: "set node.id=1", wrong: "node.id=2"},
 		{advice: "leave ottla.cluster.id out", wrong: "ottla.cluster.id=AAAAAAAAQACAAAAAAAAAAA"},
 		{advice: "set metadata.log.dir=/more", wrong: "metadata.log.dir=/data"},
-		{advice: "name those of one cluster only", wrong: "log.dirs=/data,/more,/other"},
+		{advice: "name only the log dirs of one cluster", wrong: "log.dirs=/data,/more,/other"},
 		{advice: "name only one of them", wrong: "log.dirs=/data,/more,/copy"},
 		{advice: "choose a folder on another disk", wrong: "ottla.bucket.url=file:///data/bucket"},
 		{advice: "put the file back", moved: "/data/meta.properties"},

@@ -359,7 +359,7 @@ func TestWithoutDemotionsHealthStillNamesTheBroker(t *testing.T) {
 		r.configure(kmsg.ConfigResourceTypeBroker, "", "ottla.demotion.enable", "false")
 		r.offerUntil(3, metadata.Sickness{Cause: metadata.SlowDisk})
 		r.awaitISR(1, 2, 3)
-		r.wantHealthNames(1, "broker 3 is far slower than those of the other brokers, or does not respond; it is not demoted")
+		r.wantHealthNames(1, "broker 3 is far slower than the other brokers' disks, or does not respond; it is not demoted")
 	})
 }
 

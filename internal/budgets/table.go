@@ -199,7 +199,7 @@ var table = [Count]Row{
 	},
 	ProducerIDs: {
 		Name: "producer_ids", Unit: "ids", Key: "ottla.producer.ids.max",
-		What:    "the producer ids of all partitions, except those of finished transactions",
+		What:    "the producer ids of all partitions, except the ids of finished transactions",
 		AtLimit: "the oldest are forgotten, so a retry of their producers can write a duplicate",
 		advice:  "let the applications keep their producers, lower producer.id.expiration.ms",
 	},

@@ -66,7 +66,7 @@ for a controller and for a node that does not finish its start.`,
 	}
 	b.node.Add(cmd.Flags())
 	cmd.Flags().StringVarP(&b.output, "output", "o", "", "`file` to write (default: ottla-bundle-TIME.zip)")
-	cmd.Flags().StringSliceVar(&b.urls, "http", nil, "`URL`,… of the nodes' HTTP listeners (default: those of the brokers and of -c)")
+	cmd.Flags().StringSliceVar(&b.urls, "http", nil, "`URL`,… of the nodes' HTTP listeners (default: the brokers' listeners, and the listener in -c)")
 	cmd.Flags().Var(Duration(&b.cpu, 5*time.Second), "cpu-profile", "`time` that the CPU profile covers; 0 for none")
 	return cmd
 }

@@ -45,7 +45,7 @@ func TestMessagesOfAPlainNode(t *testing.T) {
 	step("--version", 0, `^ottla \S+ \(Kafka`)
 	step("topic list NODE -X security.protocol=SSL", 1, "has no TLS: set security.protocol")
 	step("schema list --registry https://u:hush@HTTP", 1, "has no TLS")
-	step("schema list --registry PAGE", 1, "not that of a schema registry")
+	step("schema list --registry PAGE", 1, "does not come from a schema registry")
 
 	step("/* a */ // b\n\"int\" | schema create s --registry http://HTTP", 0, "has id 1")
 

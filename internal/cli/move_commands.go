@@ -231,8 +231,8 @@ func (a *App) clusterReassign(l *link) *cobra.Command {
 		Long: "Without arguments, list the partitions that are moving; --throttle changes their speed.\n" +
 			"--wait and --cancel end with the removal of the throttles of topics and of running brokers.\n" +
 			"Rates that are set for the whole cluster stay.\n\n" +
-			"Arguments or --file give partitions new replicas, the preferred leader first. The file is that of\n" +
-			"kafka-reassign-partitions, or a plan that was printed with --format json." + planGrammar,
+			"Arguments or --file give partitions new replicas, the preferred leader first. The file has the format of\n" +
+			"kafka-reassign-partitions, or is a plan that was printed with --format json." + planGrammar,
 		Args: cobra.ArbitraryArgs,
 		Example: example(`
 ottla cluster reassign

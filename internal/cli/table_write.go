@@ -67,7 +67,7 @@ ottla table write orders --catalog https://catalog.example --table kafka.orders 
 	flags.StringVar(&f.table, "table", "", "`NAMESPACE.TABLE` to write")
 	flags.StringVar(&f.write.Location, "location", "", "`URL` of a new table's files, such as s3://lake/orders (default: the catalog chooses)")
 	flags.BoolVar(&f.expire, "expire-snapshots", false, "expire old snapshots, or with =false do not; the table remembers it (default: on in a table that this command creates)")
-	flags.StringArrayVar(&f.subjects, "subject", nil, "also take the schemas of this `subject`, beside those of the topic (repeatable)")
+	flags.StringArrayVar(&f.subjects, "subject", nil, "also take the schemas of this `subject`, beside the topic's own schemas (repeatable)")
 	flags.StringVar(&f.write.GroupPrefix, "group-prefix", "ottla-table-", "start of the name of the writers' consumer group, which the table's name and id follow")
 	flags.Var(Duration(&f.write.Interval, time.Minute), "commit", "time between commits")
 	flags.BoolVar(&f.write.UntilEnd, "until-end", false, "write all partitions up to their current ends, and stop")

@@ -86,7 +86,7 @@ func explainRegistry(err error) string {
 		return explainStatus(refusal)
 	}
 	if strings.HasPrefix(err.Error(), "unable to decode ok response body") {
-		return "the answer is not that of a schema registry: check its URL"
+		return "the answer does not come from a schema registry: check its URL"
 	}
 	failed, ok := errors.AsType[*url.Error](err)
 	if !ok || failed.Op == "parse" || !strings.HasPrefix(err.Error(), "unable to "+strings.ToUpper(failed.Op)) {

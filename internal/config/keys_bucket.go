@@ -18,7 +18,7 @@ var bucketKeys = []Key{
 			"and for an endpoint that begins with the account; else path.",
 		oneOf("auto", "path", "host"), used),
 	key("ottla.bucket.ca.file", String, null,
-		"PEM file with the certificate authorities of the server, the token service and the proxy. Not set: those of the system.",
+		"PEM file with the certificate authorities of the server, the token service and the proxy. Not set: the system's authorities.",
 		used),
 	key("ottla.bucket.credentials", String, "static",
 		"The only source of credentials. static: ottla.bucket.access.key and ottla.bucket.secret.key. "+
@@ -43,7 +43,7 @@ var bucketKeys = []Key{
 		"URL of the token service (STS) for ottla.bucket.role.arn. Not set: Amazon's in the region of the bucket.",
 		used),
 	key("ottla.bucket.encryption", String, "default",
-		"The server-side encryption that each S3 upload and copy asks for. default: none is asked for, so that of the bucket applies.",
+		"The server-side encryption that each S3 upload and copy asks for. With default, Ottla asks for none, and the bucket's own setting applies.",
 		oneOf("default", "sse-s3", "sse-kms"), used),
 	key("ottla.bucket.encryption.kms.key.id", String, null,
 		"Id, alias or ARN of the KMS key for sse-kms. Not set: the server chooses; Amazon takes aws/s3.",

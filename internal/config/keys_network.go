@@ -7,7 +7,7 @@ var networkKeys = []Key{
 			"0 any free port. Without configuration Ottla binds only the loopback interface.",
 		kafka("PLAINTEXT://:9092"), nonEmptyList, perBroker, used),
 	key("advertised.listeners", List, null,
-		"Addresses to which clients and other nodes connect, by listener name. Not set: those of "+
+		"Addresses to which clients and other nodes connect, by listener name. Not set: the addresses in "+
 			"listeners. The users must be able to reach them, so 0.0.0.0 is refused.",
 		nonEmptyList, used),
 	key("listener.security.protocol.map", String, "SASL_SSL:SASL_SSL,PLAINTEXT:PLAINTEXT,SSL:SSL,SASL_PLAINTEXT:SASL_PLAINTEXT",

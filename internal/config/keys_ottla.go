@@ -108,7 +108,7 @@ var ottlaKeys = []Key{
 		"Number of partitions of the cluster above which /metrics has only sums, no series of single partitions.",
 		atLeast(0), used),
 	key("ottla.clock.skew.max.ms", Long, "60000",
-		"Milliseconds by which a node's clock may jump, or differ from those of the other nodes. Beyond that, nothing expires by it.",
+		"Milliseconds by which a node's clock may jump, or differ from the other nodes' clocks. A node whose clock exceeds this limit lets nothing expire.",
 		atLeast(10000), used),
 	key("ottla.demotion.enable", Boolean, "true",
 		"Whether a sick broker gives up its leaderships and leaves the in-sync replicas, where min.insync.replicas and at least two others remain, "+

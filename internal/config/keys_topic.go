@@ -128,7 +128,7 @@ var topicKeys = []Key{
 			"is only as safe as with page-cache. Only the controller sets and deletes it.",
 		extension, used, since("0.4.0")),
 	key(TopicBalance, Boolean, "true",
-		"Whether the controller may move the replicas and leaders of this topic. With false it does not even replace those of a gone broker.",
+		"Whether the controller may move the replicas and leaders of this topic. With false it does not even replace the replicas of a broker that is gone.",
 		extension, used, since("0.4.0")),
 	key(BalanceMoves, String, null,
 		"The partitions that the controller is moving, each with its new replicas, as partition:broker:broker. Only the controller sets and deletes it.",

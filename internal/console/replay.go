@@ -101,7 +101,7 @@ func (c *call) previewReplay(s *search, o client.CopyOptions) error {
 	if s.filter.failures > 0 {
 		c.warn("The expression has no answer for %d records, which are left out: %v", s.filter.failures, s.filter.failure)
 	}
-	c.addText("Records to write from %s to %s: %d (%s). Those of aborted and open transactions are left out.",
+	c.addText("Records to write from %s to %s: %d (%s). The records of aborted and open transactions are left out.",
 		o.Source, o.Target, result.Records, display.Size(result.Bytes))
 	c.panel.Messages = &messageList{Rows: first, Summary: fmt.Sprintf("%d of %d shown", len(first), result.Records)}
 	return nil

@@ -17,7 +17,7 @@ var sicknesses = map[metadata.Cause]struct {
 }{
 	metadata.SlowDisk: {
 		health.BrokerDiskSlow,
-		"the disk of broker %d is far slower than those of the other brokers, or does not respond",
+		"the disk of broker %d is far slower than the other brokers' disks, or does not respond",
 		"check the volume, its credits and the kernel's log, or replace the disk",
 	},
 	metadata.Unreachable: {

@@ -149,7 +149,7 @@ func CheckDirs(dirs []Dir, node int32, cluster, metadataDir string) error {
 		case cluster != "" && d.Meta.ClusterID != cluster:
 			return fmt.Errorf("log dir %s belongs to cluster %s by its meta.properties, ottla.cluster.id is %s: leave ottla.cluster.id out, or name another log dir", d.Path, d.Meta.ClusterID, cluster)
 		case known != nil && d.Meta.ClusterID != known.Meta.ClusterID:
-			return fmt.Errorf("log dirs %s and %s belong to different clusters by their meta.properties, %s and %s: name those of one cluster only", known.Path, d.Path, known.Meta.ClusterID, d.Meta.ClusterID)
+			return fmt.Errorf("log dirs %s and %s belong to different clusters by their meta.properties, %s and %s: name only the log dirs of one cluster", known.Path, d.Path, known.Meta.ClusterID, d.Meta.ClusterID)
 		}
 		for _, other := range dirs[:i] {
 			if other.Meta != nil && other.Meta.DirectoryID == d.Meta.DirectoryID && d.Meta.DirectoryID != (metadata.UUID{}) {

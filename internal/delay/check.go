@@ -89,7 +89,7 @@ func (c *check) skip(p *header.Place) error {
 		return errors.New("the record skips one of another topic, and must not be copied")
 	}
 	if !c.mayDelete() {
-		return errors.New("skipping a record needs the right to delete those of the topic")
+		return errors.New("skipping a record needs the right to delete the topic's records")
 	}
 	return nil
 }

@@ -158,7 +158,7 @@ func (m *Manifest) omitMirroredACLs(ctx context.Context, o Options, all []acl.Bi
 	}
 	mirrors, err := readMirrors(ctx, o)
 	if i := slices.IndexFunc(mirrors, func(s link.Status) bool { return s.ACLs && !s.Promoted }); i >= 0 {
-		m.notef("the ACLs of topics, groups and transactional ids are left out, because the mirror %s copies such ACLs: add those of this cluster's own", mirrors[i].Name)
+		m.notef("the ACLs of topics, groups and transactional ids are left out, because the mirror %s copies such ACLs: add the ACLs that only this cluster has", mirrors[i].Name)
 		all = slices.DeleteFunc(all, mayBeMirrored)
 	}
 	return all, err
@@ -182,7 +182,7 @@ func (m *Manifest) omitsQuotas(ctx context.Context, o Options) bool {
 	mirrors, _ := readMirrors(ctx, o) // without the right to see them, the export has what the cluster has
 	i := slices.IndexFunc(mirrors, func(s link.Status) bool { return s.Quotas && !s.Promoted })
 	if i >= 0 {
-		m.notef("the quotas are left out, because the mirror %s copies quotas: add those of this cluster's own", mirrors[i].Name)
+		m.notef("the quotas are left out, because the mirror %s copies quotas: add the quotas that only this cluster has", mirrors[i].Name)
 	}
 	return i >= 0
 }

@@ -324,8 +324,8 @@ func (s *scrape) topic(t *metrics.Topic, labels ...string) {
 		{"messagesin", "Records that were written.", &t.MessagesIn},
 		{"totalproducerequests", "Partitions that were asked to be written to.", &t.ProduceRequests},
 		{"totalfetchrequests", "Partitions that were asked to be read from.", &t.FetchRequests},
-		{"failedproducerequests", "Those of them that were refused.", &t.FailedProduce},
-		{"failedfetchrequests", "Those of them that were refused.", &t.FailedFetch},
+		{"failedproducerequests", "Writes to partitions that were refused.", &t.FailedProduce},
+		{"failedfetchrequests", "Reads from partitions that were refused.", &t.FailedFetch},
 	} {
 		s.counter("kafka_server_brokertopicmetrics_"+c.name+"_total", c.help, c.of.Load(), labels...)
 	}

@@ -45,7 +45,7 @@ func (p *Provider) verify(ctx context.Context, d *discovery, c Session, tokens *
 	case c.Renewals == 0 && id.Nonce != c.ID:
 		return nil, errors.New("the ID token has the nonce of another login")
 	case c.Renewals > 0 && id.Subject != c.Subject:
-		return nil, errors.New("the ID token is that of another person")
+		return nil, errors.New("the ID token belongs to another person")
 	}
 	person.Subject = id.Subject
 	return person, nil

@@ -210,7 +210,7 @@ func (c *SchemaCopy) compare(ctx context.Context, here, there []*storedVersion) 
 		case err != nil:
 			return err
 		case !same:
-			c.obstaclef("%s: its id %d belongs to another schema here, that of %s", v, v.ID, holder)
+			c.obstaclef("%s: its id %d belongs to another schema here, which %s uses", v, v.ID, holder)
 		case named != nil && named.ID != v.ID:
 			c.obstaclef("%s: it has the id %d here, and %d in the source", v, named.ID, v.ID)
 		case named == nil:
