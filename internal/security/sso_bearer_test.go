@@ -185,6 +185,22 @@ func TestContradictedSourceOfGroupsIsIgnored(t *testing.T) {
 	}
 }
 
+func TestUserinfoContradictsOnlyAFreshToken(t *testing.T) {
+	for age, want := range map[time.Duration]string{time.Second: ann + unknown, time.Minute: ann} {
+		now := time.Now()
+		n, idp, bearer := tokenCase{set: sources + "access_token", access: Claims{"iat": now.Add(-age).Unix()}, userinfo: Claims{"groups": "red"}}.prepare(t)
+		n.SSO.Now = func() time.Time { return now }
+		for _, want := range []string{ann + inRed, want} {
+			who, err := n.Login(t.Context(), netip.Addr{}, "", bearer)
+			if got := who.At(netip.Addr{}).Text(); got != want {
+				t.Errorf("at the age of %v: got %q, %v; want %q", age, got, err, want)
+			}
+			idp.With(func(s *securitytest.OpenIDState) { s.Userinfo = nil })
+			now = now.Add(time.Minute)
+		}
+	}
+}
+
 func TestLoginThatNeedsNoUserinfoKeepsItsLife(t *testing.T) {
 	n, _, bearer := tokenCase{set: sources + "access_token", access: Claims{}, noUserinfo: true}.prepare(t)
 	login := n.Listener("SASL_PLAINTEXT").Begin(security.OAuthBearer)

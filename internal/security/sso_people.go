@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"strings"
+	"time"
 	"unicode"
 
 	"ottla/internal/acl"
@@ -101,33 +102,38 @@ func (n *Node) GroupsOf(ctx context.Context, p *Person) (acl.Groups, error) {
 func (n *Node) claimsOfGroups(ctx context.Context, p *Person, name string) (Claims, error) {
 	o, claims := n.SSO, merged(p.Access, p.ID)
 	stated := func(claims Claims) bool { return findClaim(claims, name) != nil || leftOut(claims, name) }
-	wouldList := false
-	for source, token := range map[string]Claims{inIDToken: p.ID, inAccessToken: p.Access} {
-		if token == nil || !o.listsGroups(source) {
-			continue
-		}
-		wouldList = true
-		if HasGroups(claims, name) && !stated(token) {
+	// By ottla.sso.groups.sources, these tokens mean "no group". The setting may be wrong, so it decides last.
+	silent := map[string]Claims{inIDToken: p.ID, inAccessToken: p.Access}
+	maps.DeleteFunc(silent, func(source string, token Claims) bool { return token == nil || stated(token) || !o.listsGroups(source) })
+
+	found, err := claims, error(nil)
+	if !stated(claims) {
+		found, err = o.userinfoOf(ctx, p)
+	}
+	for source, token := range silent {
+		if HasGroups(claims, name) || HasGroups(found, name) && o.isFresh(token) {
 			o.wrongSources.Store(source, true)
 			n.env.Log.Warn(config.SSOGroupsSources+" names a token that lacks the groups, so this node ignores that entry", "token", source, "client", o.clientOf(claims))
 		}
 	}
-	if stated(claims) {
-		return claims, nil
-	}
 	// The sender chooses its tokens, and must not gain by keeping one back.
 	keptBack := o.listsGroups(inAccessToken) && p.mayBeID
-	// The setting may be wrong, so it decides only after userinfo has named no groups either.
-	info, err := o.userinfoOf(ctx, p)
 	switch {
-	case stated(info):
-	case wouldList && !keptBack:
+	case stated(found):
+	case len(silent) > 0 && !keptBack:
 		p.Unanswered = false // some endpoints, such as Entra's, refuse every token that is meant for the cluster
 		return claims, nil
 	case err == nil && !o.listsGroups(inUserinfo):
 		err = errors.New("the userinfo endpoint lacks it too")
 	}
-	return info, err
+	return found, err
+}
+
+// isFresh tells whether userinfo should agree with a token. An older token rightly lacks
+// the group that its person has joined since.
+func (o *SSO) isFresh(token Claims) bool {
+	issued, _ := token["iat"].(float64)
+	return o.Now().Sub(time.Unix(int64(issued), 0)).Abs() < 5*time.Second
 }
 
 // HasGroups tells whether some claims name at least one group.
