@@ -213,7 +213,7 @@ func (s *site) awaitCurrent() {
 func (s *site) promote(c mirrors.Command) *sites.Promotion {
 	s.Helper()
 	c.Name = "m"
-	p, err := sites.Promote(s.Context(), s.admin, c, 30*time.Second)
+	p, err := sites.Promote(s.Context(), s.admin, c, 30*time.Second, nil)
 	if err != nil || !p.Done {
 		s.Fatalf("%s: %v, %+v", c.Action, err, p)
 	}

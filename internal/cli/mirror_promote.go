@@ -76,7 +76,7 @@ func (a *App) promotion(l *link, c *mirror.Command, cmd *cobra.Command) *cobra.C
 				p, err = f.Run(cmd.Context())
 			} else {
 				a.Warn(sites.MirrorWarnings(cmd.Context(), cl, *c))
-				p, err = sites.PromoteAndReport(cmd.Context(), cl, *c, wait, a.noteWait(wait))
+				p, err = sites.Promote(cmd.Context(), cl, *c, wait, a.noteWait(wait))
 			}
 			if err != nil {
 				return err

@@ -135,7 +135,7 @@ func (m *mirror) command(c link.Command) (promoted []link.Topic) {
 	what := fmt.Sprintf("%s of %v, dry run %t", c.Action, c.Topics, c.DryRun)
 	m.logf("OPERATION %s", what)
 	m.insist(what, m.withClient(func(ctx context.Context, cl *kgo.Client) error {
-		p, err := sites.Promote(ctx, cl, c, 3*time.Second)
+		p, err := sites.Promote(ctx, cl, c, 3*time.Second, nil)
 		if err == nil {
 			promoted, err = p.Promoted, obstacle(p.Result)
 		}

@@ -44,7 +44,7 @@ func (f *ConsistentFailover) Run(ctx context.Context) (*Promotion, error) {
 	} else if err != nil {
 		return nil, err
 	}
-	p, err := Promote(ctx, f.Client, link.Command{Action: link.Failover, Name: f.Name, Consistent: true, DryRun: f.DryRun}, f.Wait)
+	p, err := Promote(ctx, f.Client, link.Command{Action: link.Failover, Name: f.Name, Consistent: true, DryRun: f.DryRun}, f.Wait, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -147,13 +147,8 @@ const (
 )
 
 // Promote carries out link.Promote or link.Failover. Unless it is a dry run, it waits for so long
-// for obstacles to pass and for the topics to open.
-func Promote(ctx context.Context, cl *kgo.Client, c link.Command, wait time.Duration) (*Promotion, error) {
-	return PromoteAndReport(ctx, cl, c, wait, func([]string) {})
-}
-
-// PromoteAndReport is Promote, and calls onWait once if it begins to wait for obstacles.
-func PromoteAndReport(ctx context.Context, cl *kgo.Client, c link.Command, wait time.Duration, onWait func(obstacles []string)) (*Promotion, error) {
+// for obstacles to pass and for the topics to open. onWait, if set, gets the obstacles for which it begins to wait.
+func Promote(ctx context.Context, cl *kgo.Client, c link.Command, wait time.Duration, onWait func(obstacles []string)) (*Promotion, error) {
 	waiting, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	for first := true; ; first = false {
@@ -161,7 +156,7 @@ func PromoteAndReport(ctx context.Context, cl *kgo.Client, c link.Command, wait 
 		if err != nil {
 			return nil, err
 		}
-		if first && !c.DryRun && len(r.Obstacles) > 0 {
+		if first && onWait != nil && !c.DryRun && len(r.Obstacles) > 0 {
 			onWait(r.Obstacles)
 		}
 		p := &Promotion{Result: r, Promoted: []link.Topic{}}

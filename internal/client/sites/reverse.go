@@ -203,7 +203,7 @@ func (r *Reversal) changeSides(ctx context.Context, forward *link.Status, begun 
 		if err := r.finishRecreations(ctx, hold); err != nil {
 			return fmt.Errorf("%w. %s", err, stillHeld)
 		}
-		promoted, err := PromoteAndReport(ctx, r.New, promote, r.Wait, func(obstacles []string) { r.reportWait(r.ofOtherSide(obstacles)) })
+		promoted, err := Promote(ctx, r.New, promote, r.Wait, func(obstacles []string) { r.reportWait(r.ofOtherSide(obstacles)) })
 		if err != nil {
 			return fmt.Errorf("%w. %s", err, stillHeld)
 		}
