@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -53,24 +54,25 @@ func (l *link) withAdvice(ctx context.Context, name string, run func(*kgo.Client
 
 // commandMirror sends a command, and prints its result after a first line.
 func (a *App) commandMirror(ctx context.Context, l *link, c mirror.Command, headline func(*mirror.Result) string) error {
-	return l.withAdvice(ctx, c.Name, func(cl *kgo.Client) error { return a.sendToMirror(ctx, cl, c, headline) })
+	return l.withAdvice(ctx, c.Name, func(cl *kgo.Client) error { return a.sendToMirror(ctx, l, cl, c, headline) })
 }
 
-func (a *App) sendToMirror(ctx context.Context, cl *kgo.Client, c mirror.Command, headline func(*mirror.Result) string) error {
+func (a *App) sendToMirror(ctx context.Context, l *link, cl *kgo.Client, c mirror.Command, headline func(*mirror.Result) string) error {
 	a.Warn(sites.MirrorWarnings(ctx, cl, c))
 	r, err := sites.CommandMirror(ctx, cl, c)
 	if err != nil {
 		return err
 	}
-	return a.printResult(r, r, func(w io.Writer) { fmt.Fprintln(w, headline(r)) })
+	return a.printResult(r, r, func(w io.Writer) { fmt.Fprintln(w, headline(r)) }, l)
 }
 
-// printResult fails if the result has obstacles.
-func (a *App) printResult(object any, r *mirror.Result, head func(io.Writer)) error {
+// printResult fails if the result has obstacles. The links are the sites that its lines are about.
+func (a *App) printResult(object any, r *mirror.Result, head func(io.Writer), links ...*link) error {
 	err := a.Print(object, func(w io.Writer) {
 		head(w)
 		writeLines(w, "Obstacles", r.Obstacles)
 		writeLines(w, "Notices", r.Notices)
+		writeSiteFlags(w, slices.Concat(r.Obstacles, r.Notices), links...)
 	})
 	if err == nil && len(r.Obstacles) > 0 {
 		return errItems

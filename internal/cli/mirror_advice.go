@@ -52,6 +52,19 @@ func (l *link) addressOf(servers []string) sites.Address {
 	return at
 }
 
+// writeSiteFlags follows lines that may name a command. A broker writes such a command without flags,
+// so it would go to the current profile, which may be the wrong site. The first link is this cluster.
+func writeSiteFlags(w io.Writer, lines []string, links ...*link) {
+	if !slices.ContainsFunc(lines, func(line string) bool { return strings.Contains(line, "ottla ") }) {
+		return
+	}
+	site := "this cluster"
+	for _, l := range links {
+		fmt.Fprintf(w, "To run a command on %s: %s\n", site, printable(l.address().Line("COMMAND")))
+		site = "the other site"
+	}
+}
+
 // advisedError has lines that are printed after the error.
 type advisedError struct {
 	error

@@ -88,7 +88,7 @@ func (a *App) promotion(l *link, c *mirror.Command, cmd *cobra.Command) *cobra.C
 				}
 				writeCuts(w, p.Promoted)
 				writeSaved(w, "These topics contain records from after the cut. Those records move to new topics:", p.Saved)
-			})
+			}, l)
 		})
 	}
 	topicFlag(cmd, &c.Topics)
@@ -155,7 +155,7 @@ If the command is interrupted, you can run it again.`,
 			return l.withMirrors(cmd.Context(), r.Name, func(old *kgo.Client) error {
 				return from.withMirrors(cmd.Context(), r.Name, func(other *kgo.Client) error {
 					r.Old, r.New, r.ConnectNew = old, other, from.connect
-					return a.withNextStep(cmd.Context(), a.reverseMirror(cmd.Context(), r), r.Name, advice.Reverse, from, l)
+					return a.withNextStep(cmd.Context(), a.reverseMirror(cmd.Context(), r, l, from), r.Name, advice.Reverse, from, l)
 				})
 			})
 		},
@@ -171,7 +171,7 @@ If the command is interrupted, you can run it again.`,
 	return cmd
 }
 
-func (a *App) reverseMirror(ctx context.Context, r *sites.Reversal) error {
+func (a *App) reverseMirror(ctx context.Context, r *sites.Reversal, l, from *link) error {
 	warnings, err := r.Warnings(ctx)
 	if err != nil {
 		return err
@@ -182,7 +182,7 @@ func (a *App) reverseMirror(ctx context.Context, r *sites.Reversal) error {
 	if err != nil {
 		return err
 	}
-	return a.printResult(result, result.Result, func(w io.Writer) { writeReversed(w, result, r.From[0]) })
+	return a.printResult(result, result.Result, func(w io.Writer) { writeReversed(w, result, r.From[0]) }, l, from)
 }
 
 func writeReversed(w io.Writer, r *sites.Reversed, source string) {

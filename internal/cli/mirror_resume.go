@@ -34,7 +34,7 @@ then moves all its records to a new topic, and the mirror copies it again from t
 		RunE: func(cmd *cobra.Command, args []string) error {
 			c.Name = args[0]
 			return l.withAdvice(cmd.Context(), c.Name, func(cl *kgo.Client) error {
-				return a.resumeMirror(cmd.Context(), &sites.Undo{Command: c, Client: cl, Connect: l.connect, Wait: promotionWait, Timeout: l.timeout})
+				return a.resumeMirror(cmd.Context(), l, &sites.Undo{Command: c, Client: cl, Connect: l.connect, Wait: promotionWait, Timeout: l.timeout})
 			})
 		},
 	}
@@ -45,11 +45,11 @@ then moves all its records to a new topic, and the mirror copies it again from t
 	return cmd
 }
 
-func (a *App) resumeMirror(ctx context.Context, u *sites.Undo) error {
+func (a *App) resumeMirror(ctx context.Context, l *link, u *sites.Undo) error {
 	if applies := u.Applies(ctx); !applies && u.DryRun {
 		return errors.New("there is no failover or promotion to undo, and --dry-run applies only to undoing one")
 	} else if !applies {
-		return a.sendToMirror(ctx, u.Client, u.Command, func(r *mirror.Result) string { return "Resumed " + counted(len(r.Topics), "topic") + "." })
+		return a.sendToMirror(ctx, l, u.Client, u.Command, func(r *mirror.Result) string { return "Resumed " + counted(len(r.Topics), "topic") + "." })
 	}
 	r, err := u.Run(ctx, a.Warn)
 	if err != nil {
@@ -62,5 +62,5 @@ func (a *App) resumeMirror(ctx context.Context, u *sites.Undo) error {
 			fmt.Fprintln(w, outcome(r.Result, "This cluster follows the source again for "+extent(r.Result)+". Clients must write to the source.", ""))
 		}
 		writeSaved(w, "These topics contain records that only this cluster has. Those records move to new topics:", r.Saved)
-	})
+	}, l)
 }

@@ -107,6 +107,7 @@ func (l *link) writeMirror(w io.Writer, s *sites.Advised, partitions bool) {
 	table.write(w)
 	writeLines(w, "Problems", s.Problems())
 	writeLines(w, "Notices", slices.Concat(passing[:min(len(passing), 5)], s.Sync.Notices))
+	writeSiteFlags(w, slices.Concat(s.Problems(), s.Sync.Notices), l)
 	if s.Summary != nil {
 		writeLines(w, "Not being copied to a second site", mirror.Lines("topic", s.Summary.NoStandby))
 		writeLines(w, "Saved records", s.SavedLines())

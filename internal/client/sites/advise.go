@@ -87,6 +87,11 @@ func (a *Advised) Line(c advice.Command) string {
 	return display.ShellLine(slices.Concat(strings.Fields(c.Name), c.Args, flags))
 }
 
+// Line returns a command for this site as a shell reads it.
+func (a Address) Line(command string) string {
+	return display.ShellLine(append([]string{command}, a.flags("-b", "--profile", "-F")...))
+}
+
 func (a Address) flags(servers, profile, file string) []string {
 	flags := []string{servers, strings.Join(a.Servers, ",")}
 	if a.Profile != "" {

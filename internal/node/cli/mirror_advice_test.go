@@ -38,7 +38,18 @@ func TestStatusNamesUsersThatTheStandbyLacks(t *testing.T) {
 	a.want("user set shop --generate", succeeds)
 	b.want("mirror create m --from "+a.node.Addr(), succeeds)
 	b.await("mirror status m", "Next step: Some users .*shop", succeeds)
+	b.want("mirror status m --format json", `"missing_users": \[ "shop" \]`)
 	b.want("group reset-offsets shpo -t orders --to-earliest", "group shpo has no offsets in these partitions")
+}
+
+func TestNoticesSayHowToReachEachSite(t *testing.T) {
+	t.Parallel()
+	a, b := startSite(t, smallCoordinators), startSite(t, smallCoordinators)
+	a.want("topic create orders", succeeds)
+	a.want("user set shop --generate", succeeds)
+	b.want("mirror create m --from "+a.node.Addr(), succeeds)
+	b.await("mirror failover m", "ottla user set.* on this cluster: ottla COMMAND -b "+b.node.Addr(), "!the other site: ottla")
+	a.await("mirror reverse m --from "+b.node.Addr(), "on this cluster: ottla COMMAND -b "+a.node.Addr(), "on the other site: ottla COMMAND -b "+b.node.Addr())
 }
 
 func TestRecreatedTopicIsSavedBeforeItsNewCopy(t *testing.T) {
