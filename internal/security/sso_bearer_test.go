@@ -191,9 +191,9 @@ func TestUserinfoContradictsOnlyAFreshToken(t *testing.T) {
 		n, idp, bearer := tokenCase{set: sources + "access_token", access: Claims{"iat": now.Add(-age).Unix()}, userinfo: Claims{"groups": "red"}}.prepare(t)
 		n.SSO.Now = func() time.Time { return now }
 		for _, want := range []string{ann + inRed, want} {
-			who, err := n.Login(t.Context(), netip.Addr{}, "", bearer)
-			if got := who.At(netip.Addr{}).Text(); got != want {
-				t.Errorf("at the age of %v: got %q, %v; want %q", age, got, err, want)
+			_, who, err := n.Listener("SASL_PLAINTEXT").Begin(security.OAuthBearer)(t.Context(), []byte("n,,\x01auth=Bearer "+bearer+"\x01\x01"))
+			if err != nil || who.At(netip.Addr{}).Text() != want {
+				t.Errorf("at the age of %v: got %+v, %v; want %q", age, who, err, want)
 			}
 			idp.With(func(s *securitytest.OpenIDState) { s.Userinfo = nil })
 			now = now.Add(time.Minute)
