@@ -46,9 +46,8 @@ func TestNoticesSayHowToReachEachSite(t *testing.T) {
 	t.Parallel()
 	a, b := startSite(t, smallCoordinators), startSite(t, smallCoordinators)
 	a.want("topic create orders", succeeds)
-	a.want("user set shop --generate", succeeds)
 	b.want("mirror create m --from "+a.node.Addr(), succeeds)
-	b.await("mirror failover m", "ottla user set.* on this cluster: ottla COMMAND -b "+b.node.Addr(), "!the other site: ottla")
+	b.await("mirror failover m", "'ottla config broker.* on this cluster: ottla COMMAND -b "+b.node.Addr(), "!the other site: ottla")
 	a.await("mirror reverse m --from "+b.node.Addr(), "on this cluster: ottla COMMAND -b "+a.node.Addr(), "on the other site: ottla COMMAND -b "+b.node.Addr())
 }
 
