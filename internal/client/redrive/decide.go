@@ -110,7 +110,8 @@ func (f *startFacts) doubt(group string) string {
 		return fmt.Sprintf("these letters were redriven before, but group %s has no progress for %s: "+
 			"it has expired or was deleted, alone or with its topic%s", ProgressGroup(group), where, hint)
 	case f.deletedIn != "":
-		return fmt.Sprintf("letter %s was deleted from %s, so nothing shows whether a redrive from there has copied it or passed over it", f.LetterID, f.deletedIn)
+		return fmt.Sprintf("letter %s was deleted from %s, so nothing shows whether a redrive from there has copied it or passed over it "+
+			"(to copy only that letter, give --from beginning --letter %[1]s)", f.LetterID, f.deletedIn)
 	case f.inherited:
 	case f.age >= f.remembered:
 		return fmt.Sprintf("%s has letters older than %s, so the progress of an earlier redrive may have expired",

@@ -209,7 +209,7 @@ func (r *run) startAt(ctx context.Context, p *fetch.Scan, start int64) error {
 	switch {
 	case letter == nil:
 	case r.From.Kind == client.Unset:
-		r.result.Doubt = fmt.Sprintf("a redrive from a restored copy of %s, or from its original, has copied or passed over letter %s",
+		r.result.Doubt = fmt.Sprintf("%s shares its letters with another topic through a restore, and a redrive from that topic has copied or passed over letter %s",
 			r.Topic, LetterID{letter.Partition, letter.Offset})
 	case start > letter.Offset:
 		own.merged(r.letters.inherited[p.Partition], start)
