@@ -225,6 +225,9 @@ var (
 	ACLMissesPerson = Define(OfNode, "acl_misses_person",
 		"A denial may miss a person. A broker lacks single sign-on or names people in another way, or `ottla.sso.groups.sources` names a token that lacks the groups.",
 		"Give all brokers the same, correct keys `ottla.sso.*`, also on a standby.")
+	GroupsUnconfirmed = Define(OfNode, "groups_unconfirmed",
+		"Since the node started, every login through one client of single sign-on has lacked the groups claim, and `ottla.sso.groups.sources` makes that mean no group. The denials of groups may miss people.",
+		"Let a member of a group log in at that node through that client. If the login shows no groups, let the provider send them.")
 	MirrorBlocked = Define(OfNode, "mirror_blocked",
 		"Partitions of a mirror are not copied.",
 		mirrorRemedy)

@@ -43,8 +43,11 @@ type SSO struct {
 
 	known    atomic.Pointer[discovered]
 	userinfo userinfoCache
-	// wrongSources is the set of groupsSources that lacked the groups while another token listed them.
+	// wrongSources is the set of groupsSources that lacked the groups while another source listed them.
 	wrongSources sync.Map
+	// listedGroups tells by configured client whether any login has had the claim. It is false
+	// if the node has only taken a missing claim for "no group".
+	listedGroups sync.Map
 }
 
 const minCookieKey = 32 // characters
@@ -101,16 +104,6 @@ func (o *SSO) readParameters(s Settings) (err error) {
 
 // The values of ottla.sso.groups.sources.
 const inAccessToken, inIDToken, inUserinfo = "access_token", "id_token", "userinfo"
-
-// listsGroups believes the setting until a login contradicts it.
-func (o *SSO) listsGroups(source string) bool {
-	return slices.Contains(o.groupsSources, source) && !o.isWrong(source)
-}
-
-func (o *SSO) isWrong(source string) bool {
-	_, wrong := o.wrongSources.Load(source)
-	return wrong
-}
 
 func (o *SSO) readGroupsSources(s Settings) error {
 	o.groupsSources = slices.Compact(slices.Sorted(slices.Values(s.list(config.SSOGroupsSources))))

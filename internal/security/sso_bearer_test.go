@@ -175,13 +175,40 @@ func TestContradictedSourceOfGroupsIsIgnored(t *testing.T) {
 			t.Errorf("got %q, %v; want %q", got, err, step[1])
 		}
 	}
+	if found := n.PeopleFindings(withDeniedGroup(t), nil); len(found) != 1 || !strings.Contains(found[0].Message, "names access_token") {
+		t.Errorf("health has %+v", found)
+	}
+}
+
+func withDeniedGroup(t *testing.T) *metadata.Image {
 	denial := &metadata.AccessControlEntryRecord{Principal: "Group:red", PermissionType: int8(acl.Deny)}
 	img, _, err := metadata.Empty().Apply([]metadata.Message{denial}, 0, 0)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if found := n.PeopleFindings(img, nil); len(found) != 1 || !strings.Contains(found[0].Message, "names access_token") {
-		t.Errorf("health has %+v", found)
+	return img
+}
+
+func TestClientThatNeverListsGroupsIsReported(t *testing.T) {
+	n, _, _ := tokenCase{set: sources + "access_token"}.prepare(t)
+	for i, step := range []struct {
+		token    Claims
+		reported bool
+	}{
+		{Claims{"azp": "cli"}, true},
+		{Claims{"azp": "console", "groups": "red"}, true},
+		{Claims{"azp": "cli", "groups": "red"}, false},
+		{Claims{"azp": "cli"}, false},
+	} {
+		if _, err := n.GroupsOf(t.Context(), &security.Person{Access: step.token, AccessToken: "refused"}); err != nil {
+			t.Fatal(err)
+		}
+		if found := n.PeopleFindings(withDeniedGroup(t), nil); strings.Contains(fmt.Sprint(found), "no login through cli has") != step.reported {
+			t.Errorf("after login %d health has %+v", i, found)
+		}
+		if found := n.PeopleFindings(metadata.Empty(), nil); found != nil {
+			t.Errorf("without a denial health has %+v", found)
+		}
 	}
 }
 

@@ -49,10 +49,10 @@ func (n *Node) PeopleFindings(img *metadata.Image, otherBroker *metadata.Broker)
 		why = fmt.Sprintf("broker %d has another %s, %s or %s", otherBroker.ID, config.SSONameClaim, config.SSOOtherClients, config.SSOGroupsSources)
 	case slices.ContainsFunc(n.SSO.groupsSources, n.SSO.isWrong):
 		wrong := n.SSO.groupsSources[slices.IndexFunc(n.SSO.groupsSources, n.SSO.isWrong)]
-		why = fmt.Sprintf("%s names %s, but a person's groups were missing there", config.SSOGroupsSources, wrong)
+		why = fmt.Sprintf("%s names %s, but a person's groups were missing there; people without the claim now get the denials of all groups", config.SSOGroupsSources, wrong)
 		remedy = "correct that setting, or let the provider put the groups into that token; then restart the brokers"
 	default:
-		return nil
+		return n.unconfirmedGroups(img)
 	}
 	count, example := 0, ""
 	for record := range img.ACLs() {
@@ -69,4 +69,24 @@ func (n *Node) PeopleFindings(img *metadata.Image, otherBroker *metadata.Broker)
 		Message: fmt.Sprintf("%d of the ACLs may miss people on node %d, because %s", count, n.static.NodeID, why),
 		Detail:  example, Remedy: remedy,
 	}}
+}
+
+// unconfirmedGroups is for a provider that sends a client no groups at all. Each member of a denied
+// group then looks like a person who is in no group, and no login contradicts that.
+func (n *Node) unconfirmedGroups(img *metadata.Image) []health.Finding {
+	clients := n.SSO.unconfirmedClients()
+	if clients == nil {
+		return nil
+	}
+	for record := range img.ACLs() {
+		b := Binding(record)
+		if _, forGroup := b.Group(); forGroup && b.Permission == acl.Deny {
+			return []health.Finding{{
+				Code: health.GroupsUnconfirmed, Node: new(n.static.NodeID),
+				Message: fmt.Sprintf("no login through %s has shown node %d any groups, so the denials of groups may miss people", strings.Join(clients, " or "), n.static.NodeID),
+				Remedy:  "let a member of a group log in through that client; if the login shows no groups, let the provider send them",
+			}}
+		}
+	}
+	return nil
 }
