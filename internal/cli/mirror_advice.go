@@ -53,15 +53,17 @@ func (l *link) addressOf(servers []string) sites.Address {
 }
 
 // writeSiteFlags follows lines that may name a command. A broker writes such a command without flags,
-// so it would go to the current profile, which may be the wrong site. The first link is this cluster.
+// so it would go to the current profile, which may be the wrong site.
 func writeSiteFlags(w io.Writer, lines []string, links ...*link) {
 	if !slices.ContainsFunc(lines, func(line string) bool { return strings.Contains(line, "ottla ") }) {
 		return
 	}
-	site := "this cluster"
 	for _, l := range links {
-		fmt.Fprintf(w, "To run a command on %s: %s\n", site, printable(l.address().Line("COMMAND")))
-		site = "the other site"
+		at, site := l.address(), "this cluster"
+		if l.second {
+			site = at.Servers[0]
+		}
+		fmt.Fprintln(w, printable("To run a command on "+site+": "+at.Line("COMMAND")))
 	}
 }
 
@@ -134,6 +136,9 @@ func (l *link) writeNextStep(w io.Writer, s *sites.Advised) {
 	}
 	fmt.Fprintln(w, "Next step:", s.Next.Do)
 	lines := s.Next.Lines
+	if len(lines) == 0 {
+		writeSiteFlags(w, []string{s.Next.Do}, l)
+	}
 	if move := advice.Move(&s.Status); move != nil {
 		fmt.Fprintln(w, "To move the clients here without a loss, stop them and see the plan of:")
 		lines = []string{s.Line(move[0])}

@@ -253,7 +253,7 @@ func (r *Reversal) checkClients(ctx context.Context, result *link.Result) error 
 func (r *Reversal) ofOtherSide(lines []string) []string {
 	lines = slices.Clone(lines)
 	for i, line := range lines {
-		lines[i] = fmt.Sprintf(`%s ("here" is %s, and "the source" is the site that becomes the standby)`, line, r.From[0])
+		lines[i] = fmt.Sprintf("for %s: %s (in this line, 'here' is %[1]s, and 'the source' is the site that becomes the standby)", r.From[0], line)
 	}
 	return lines
 }

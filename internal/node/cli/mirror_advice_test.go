@@ -37,7 +37,7 @@ func TestStatusNamesUsersThatTheStandbyLacks(t *testing.T) {
 	a.want("topic create orders", succeeds)
 	a.want("user set shop --generate", succeeds)
 	b.want("mirror create m --from "+a.node.Addr(), succeeds)
-	b.await("mirror status m", "Next step: Some users .*shop", succeeds)
+	b.await("mirror status m", "Next step: Some users .*shop.* ottla COMMAND -b "+b.node.Addr(), succeeds)
 	b.want("mirror status m --format json", `"missing_users": \[ "shop" \]`)
 	b.want("group reset-offsets shpo -t orders --to-earliest", "group shpo has no offsets in these partitions")
 }
@@ -47,8 +47,9 @@ func TestNoticesSayHowToReachEachSite(t *testing.T) {
 	a, b := startSite(t, smallCoordinators), startSite(t, smallCoordinators)
 	a.want("topic create orders", succeeds)
 	b.want("mirror create m --from "+a.node.Addr(), succeeds)
-	b.await("mirror failover m", "'ottla config broker.* on this cluster: ottla COMMAND -b "+b.node.Addr(), "!the other site: ottla")
-	a.await("mirror reverse m --from "+b.node.Addr(), "on this cluster: ottla COMMAND -b "+a.node.Addr(), "on the other site: ottla COMMAND -b "+b.node.Addr())
+	b.await("mirror failover m", "'ottla config broker.* on this cluster: ottla COMMAND -b "+b.node.Addr())
+	a.await("mirror reverse m --from "+b.node.Addr(), "on this cluster: ottla COMMAND -b "+a.node.Addr(), "on "+b.node.Addr()+": ottla COMMAND -b "+b.node.Addr(),
+		"for "+b.node.Addr()+": retention", `!\\"`)
 }
 
 func TestRecreatedTopicIsSavedBeforeItsNewCopy(t *testing.T) {
