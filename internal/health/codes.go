@@ -226,8 +226,8 @@ var (
 		"A denial may miss a person. A broker lacks single sign-on or names people in another way, or `ottla.sso.groups.sources` names a token that lacks the groups.",
 		"Give all brokers the same, correct keys `ottla.sso.*`, also on a standby.")
 	GroupsUnconfirmed = Define(OfNode, "groups_unconfirmed",
-		"Since the node started, every login through one client of single sign-on has lacked the groups claim, and `ottla.sso.groups.sources` makes that mean no group. The denials of groups may miss people.",
-		"Let a member of a group log in at that node through that client. If the login shows no groups, let the provider send them.")
+		"All recent logins with one client and one set of scopes lacked the groups claim. Because of `ottla.sso.groups.sources`, these people count as being in no group, so the denials of groups may miss them.",
+		"Let a member of a group log in at that node with the same client and scopes. If the login shows no groups, let the provider send them.")
 	MirrorBlocked = Define(OfNode, "mirror_blocked",
 		"Partitions of a mirror are not copied.",
 		mirrorRemedy)

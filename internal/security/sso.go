@@ -45,9 +45,7 @@ type SSO struct {
 	userinfo userinfoCache
 	// wrongSources is the set of groupsSources that lacked the groups while another source listed them.
 	wrongSources sync.Map
-	// listedGroups tells by configured client whether any login has had the claim. It is false
-	// if the node has only taken a missing claim for "no group".
-	listedGroups sync.Map
+	history      groupsHistory
 }
 
 const minCookieKey = 32 // characters

@@ -189,27 +189,40 @@ func withDeniedGroup(t *testing.T) *metadata.Image {
 	return img
 }
 
-func TestClientThatNeverListsGroupsIsReported(t *testing.T) {
+func TestLoginsThatNeverListGroupsAreReported(t *testing.T) {
 	n, _, _ := tokenCase{set: sources + "access_token"}.prepare(t)
-	for i, step := range []struct {
-		token    Claims
-		reported bool
-	}{
-		{Claims{"azp": "cli"}, true},
-		{Claims{"azp": "console", "groups": "red"}, true},
-		{Claims{"azp": "cli", "groups": "red"}, false},
-		{Claims{"azp": "cli"}, false},
-	} {
-		if _, err := n.GroupsOf(t.Context(), &security.Person{Access: step.token, AccessToken: "refused"}); err != nil {
+	now, img := time.Now(), withDeniedGroup(t)
+	n.SSO.Now = func() time.Time { return now }
+	login := func(token Claims, reported string) {
+		t.Helper()
+		if _, err := n.GroupsOf(t.Context(), &security.Person{Access: token, AccessToken: "refused"}); err != nil {
 			t.Fatal(err)
 		}
-		if found := n.PeopleFindings(withDeniedGroup(t), nil); strings.Contains(fmt.Sprint(found), "no login through cli has") != step.reported {
-			t.Errorf("after login %d health has %+v", i, found)
+		if found := n.PeopleFindings(img, nil); (found == nil) != (reported == "") || found != nil && !strings.Contains(found[0].Message, reported) {
+			t.Errorf("health has %+v, want %q", found, reported)
 		}
 		if found := n.PeopleFindings(metadata.Empty(), nil); found != nil {
 			t.Errorf("without a denial health has %+v", found)
 		}
 	}
+	login(Claims{"azp": "cli"}, "through cli has")
+	login(Claims{"azp": "console", "groups": "red"}, "through cli has")
+	login(Claims{"azp": "cli", "groups": "red"}, "")
+	login(Claims{"azp": "cli"}, "")
+
+	now = now.Add(2 * time.Hour) // the provider may have stopped sending groups
+	login(Claims{"azp": "cli"}, "through cli has")
+
+	now = now.Add(25 * time.Hour)
+	login(Claims{"azp": "cli", "scope": "email groups", "groups": "red"}, "")
+	login(Claims{"azp": "cli", "scp": []any{"groups", "email"}}, "")
+	login(Claims{"azp": "cli", "scope": "email"}, `scopes "email"`)
+
+	now = now.Add(25 * time.Hour)
+	for i := range 100 {
+		login(Claims{"azp": "cli", "scope": fmt.Sprint("scope", i), "groups": "red"}, "")
+	}
+	login(Claims{"azp": "cli", "scope": "email"}, "yet other scopes")
 }
 
 func TestUserinfoContradictsOnlyAFreshToken(t *testing.T) {

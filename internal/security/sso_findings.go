@@ -74,8 +74,8 @@ func (n *Node) PeopleFindings(img *metadata.Image, otherBroker *metadata.Broker)
 // unconfirmedGroups is for a provider that sends a client no groups at all. Each member of a denied
 // group then looks like a person who is in no group, and no login contradicts that.
 func (n *Node) unconfirmedGroups(img *metadata.Image) []health.Finding {
-	clients := n.SSO.unconfirmedClients()
-	if clients == nil {
+	kinds := n.SSO.history.unconfirmed(n.SSO.Now())
+	if kinds == nil {
 		return nil
 	}
 	for record := range img.ACLs() {
@@ -83,8 +83,8 @@ func (n *Node) unconfirmedGroups(img *metadata.Image) []health.Finding {
 		if _, forGroup := b.Group(); forGroup && b.Permission == acl.Deny {
 			return []health.Finding{{
 				Code: health.GroupsUnconfirmed, Node: new(n.static.NodeID),
-				Message: fmt.Sprintf("no login through %s has shown node %d any groups, so the denials of groups may miss people", strings.Join(clients, " or "), n.static.NodeID),
-				Remedy:  "let a member of a group log in through that client; if the login shows no groups, let the provider send them",
+				Message: fmt.Sprintf("no recent login through %s has shown node %d any groups, so the denials of groups may miss people", kinds[0], n.static.NodeID),
+				Remedy:  "let a member of a group log in the same way; if the login shows no groups, let the provider send them",
 			}}
 		}
 	}

@@ -57,7 +57,7 @@ func (n *Node) claimsOfGroups(ctx context.Context, p *Person, name string) (Clai
 	switch {
 	case stated(found):
 		if len(silent) == 0 {
-			o.listedGroups.Store(client, true)
+			o.history.add(loginKind(client, claims), true, o.Now())
 		}
 		return found, nil
 	case len(silent) > 0 && !keptBack:
@@ -67,7 +67,7 @@ func (n *Node) claimsOfGroups(ctx context.Context, p *Person, name string) (Clai
 	case !o.listsGroups(inUserinfo):
 		return nil, errors.New("the userinfo endpoint lacks it too")
 	}
-	o.listedGroups.LoadOrStore(client, false)
+	o.history.add(loginKind(client, claims), false, o.Now())
 	return claims, nil
 }
 
@@ -92,15 +92,4 @@ func (o *SSO) listsGroups(source string) bool {
 func (o *SSO) isWrong(source string) bool {
 	_, wrong := o.wrongSources.Load(source)
 	return wrong
-}
-
-// unconfirmedClients returns the clients for which the provider may not be set up to send groups.
-func (o *SSO) unconfirmedClients() (clients []string) {
-	for client, listed := range o.listedGroups.Range {
-		if listed == false {
-			clients = append(clients, fmt.Sprint(client))
-		}
-	}
-	slices.Sort(clients)
-	return clients
 }
