@@ -2,7 +2,6 @@ package broker
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -52,16 +51,14 @@ func (n *Node) openMonitoring(context.Context) error {
 		}
 		return fmt.Errorf("ottla.http.listener: %w", err)
 	}
-	if https := n.security.HTTPS(); https != nil {
-		l = tls.NewListener(l, https)
-	}
 	scrapes, err := monitoring.MetricsHandler(n.monitored.Load, n.env.Log)
 	if err != nil {
 		return errors.Join(err, l.Close())
 	}
 	n.monitoring = httpserver.Serve(l, httpserver.Options{
 		Ready: n.ready, Synced: n.synced, MayStop: n.stopReport, Require: n.requireOnCluster, Metrics: scrapes, Profiles: monitoring.ProfilesHandler(), Hosts: n.httpHosts(host), Log: n.env.Log,
-		Config: n.static.HTTP, Borrowed: &n.lentFiles, MemoryMax: n.static.Ottla.MemoryMax, Now: n.env.Now, LoginFailed: n.security.HTTPLoginFailed,
+		Config: n.static.HTTP, Borrowed: &n.lentFiles, MemoryMax: n.static.Ottla.MemoryMax, Now: n.env.Now,
+		TLS: n.security.HTTPS(), LoginFailed: n.security.HTTPLoginFailed,
 	})
 	return nil
 }

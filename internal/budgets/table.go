@@ -140,7 +140,7 @@ var table = [Count]Row{
 	Logins: {
 		Name: "logins", Unit: "connections", Key: memoryMax, share: new(config.MemoryLogins),
 		What:    "connections that have not logged in, 64 KiB each, divided among the secured listeners",
-		AtLimit: "the oldest of them is closed",
+		AtLimit: "new connections wait, and those whose clients are silent are closed",
 		advice:  "stop the client that connects without logging in",
 	},
 	WaitingRequests: {

@@ -30,7 +30,7 @@ const (
 func (h HTTP) MaxConnections(memory int64) int {
 	const connectionBytes = 64 << 10
 	possible := int64(cmp.Or(h.PossibleConnections, DefaultHTTPConnections))
-	fitting := min(possible, MemoryTLS.Of(memory)/connectionBytes)
+	fitting := min(possible, MemoryTLS.Of(memory)/2/connectionBytes)
 	return max(cmp.Or(int(h.Connections), int(fitting)), MinHTTPConnections)
 }
 

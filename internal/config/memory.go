@@ -55,13 +55,14 @@ var memoryShares = [MemoryShares]struct {
 	MemoryLargestResponse: {4, 64, 0, 64},
 	// 32 MiB hold 20,000 consumers of one partition.
 	MemoryWaitingRequests: {4, 32, 0, 32},
-	MemoryTLS:             {16, 8, 0, 0},
-	MemoryLogins:          {8, 0, 1024, 1024},
-	MemoryFetchSessions:   {8, 0, 0, 0},
-	MemoryGroups:          {20, 0, 0, 512},
-	MemoryGroupResponses:  {4, 0, 0, 64},
-	MemoryTransactions:    {8, 0, 0, 256},
-	MemoryShareSessions:   {8, 0, 0, 256},
+	// A quarter of 1 GiB holds 8,192 connections.
+	MemoryTLS:            {32, 16, 0, 0},
+	MemoryLogins:         {8, 0, 1024, 1024},
+	MemoryFetchSessions:  {8, 0, 0, 0},
+	MemoryGroups:         {20, 0, 0, 512},
+	MemoryGroupResponses: {4, 0, 0, 64},
+	MemoryTransactions:   {8, 0, 0, 256},
+	MemoryShareSessions:  {8, 0, 0, 256},
 	// States never expire. An eighth of 1 GiB holds a year of 100 abandoned groups a day, with 12 partitions each.
 	MemoryShareStates:   {16, 0, 0, 256},
 	MemoryScrape:        {4, 16, 0, 128},

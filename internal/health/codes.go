@@ -108,6 +108,9 @@ var (
 	AddressRefused = Define(OfNode, "address_refused",
 		"The node refuses connections from an address, because that address has reached its own limit.",
 		"Stop the client at that address that leaks connections, or raise the limit.")
+	LoginsDelayed = Define(OfNode, "logins_delayed",
+		"Clients have waited for seconds before the node began their TLS handshakes, and some may have given up. That is usual for a moment after a restart.",
+		"If it lasts, let the clients keep their connections, give the node more CPU, or use a certificate with an ECDSA key.")
 	ConnectionLimitIgnored = Define(OfNode, "connection_limit_ignored",
 		"The node ignores a connection limit.",
 		"Correct the limit with `ottla config broker`.")

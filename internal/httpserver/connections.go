@@ -10,7 +10,9 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ottla/internal/admission"
 	"ottla/internal/budgets"
+	"ottla/internal/xsync"
 )
 
 // connections limits the connections of the listener. At the limit the next ones wait in
@@ -18,7 +20,8 @@ import (
 //
 //   - From 7/8 of the limit, a connection ends after its response, and says so in it.
 //   - Requests other than probes never hold the last 1/16 of the connections.
-//   - A connection without such a request is evicted once its grace period is over.
+//   - A connection without such a request is evicted once its grace period is over. The time that
+//     its TLS handshake has waited for a processor does not count.
 type connections struct {
 	now     func() time.Time
 	freed   chan struct{} // wakes opened
@@ -32,18 +35,21 @@ type connections struct {
 	all      map[net.Conn]*connection
 	working  int
 	refusals int64
-	// stalled counts the evicted connections that were not idle, since the last pause of maxGrace.
-	stalled     int
-	lastStalled time.Time
+	grace    admission.Grace
 }
 
 type connection struct {
 	since         time.Time // of its last change
 	idle, working bool
+	// isNew is true until its first request has arrived. The other two fields are set only for so long.
+	isNew, exempt bool
+	belowTLS      *admission.Socket // nil without TLS
 }
 
-// maxGrace is the time in which a client of a full listener must send its request or read its response.
-const maxGrace = 3 * time.Second
+// waitedForClient is the time since the last change, without the time that the node has needed.
+func (own *connection) waitedForClient(now time.Time) time.Duration {
+	return now.Sub(own.since).Abs() - own.belowTLS.Delay()
+}
 
 // ownConnection is the context key of a request's *connection.
 type ownConnection struct{}
@@ -66,34 +72,32 @@ func (cs *connections) countBorrowed() { cs.borrowed.Store(int64(max(len(cs.all)
 
 // opened is http.Server's ConnContext. While it waits for room, the server accepts nothing.
 func (cs *connections) opened(ctx context.Context, c net.Conn) context.Context {
-	for wait := cs.makeRoom(); wait > 0 && cs.closing.Err() == nil; wait = cs.makeRoom() {
-		select {
-		case <-cs.freed:
-		case <-time.After(wait):
-		case <-cs.closing.Done():
+	for !cs.makeRoom() {
+		if !xsync.SleepOrWake(cs.closing, admission.Recheck, cs.freed) {
+			break
 		}
 	}
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	cs.all[c] = &connection{since: cs.now()}
+	cs.all[c] = &connection{since: cs.now(), isNew: true, exempt: cs.grace.Exempt(cs.limit), belowTLS: belowTLS(c)}
 	cs.countBorrowed()
 	return context.WithValue(ctx, ownConnection{}, cs.all[c])
 }
 
-// makeRoom returns 0 if another connection fits, and else when to try again.
-func (cs *connections) makeRoom() time.Duration {
+// makeRoom reports whether another connection fits.
+func (cs *connections) makeRoom() bool {
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
 	if len(cs.all) < cs.limit {
-		return 0
+		return true
 	}
 	now := cs.now()
-	c, own := cs.oldest()
-	if wait := cs.grace(now) - now.Sub(own.since).Abs(); wait > 0 {
-		return wait
+	c, waited := cs.quietest(now)
+	if waited < cs.grace.Length(now) {
+		return false
 	}
-	if !own.idle {
-		cs.stalled, cs.lastStalled = cs.stalled+1, now
+	if !cs.all[c].idle {
+		cs.grace.Closed(now, cs.limit-cs.working)
 		cs.refusals++ // its client may only be slow
 	}
 	delete(cs.all, c)
@@ -101,44 +105,47 @@ func (cs *connections) makeRoom() time.Duration {
 		c = secure.NetConn() // closing TLS writes, which can block
 	}
 	_ = c.Close() // the server notices
-	return 0
+	return true
 }
 
-// oldest returns the connection that has waited longest for its client. A full listener always has one.
-func (cs *connections) oldest() (c net.Conn, own *connection) {
-	for candidate, state := range cs.all {
-		if !state.working && (own == nil || state.since.Before(own.since)) {
-			c, own = candidate, state
+// quietest returns the connection that has waited longest for its client, of those that may be evicted.
+func (cs *connections) quietest(now time.Time) (c net.Conn, longest time.Duration) {
+	for candidate, own := range cs.all {
+		if waited := own.waitedForClient(now); !own.working && !own.exempt && waited > longest {
+			c, longest = candidate, waited
 		}
 	}
-	return c, own
-}
-
-// grace shrinks to 1/64 while stalled connections keep coming. Otherwise a backlog full of
-// them would delay a probe for minutes.
-func (cs *connections) grace(now time.Time) time.Duration {
-	if now.Sub(cs.lastStalled) >= maxGrace {
-		cs.stalled = 0
-	}
-	return maxGrace >> min(2*cs.stalled/(cs.limit-cs.working), 6)
+	return c, longest
 }
 
 // changed follows http.Server's ConnState.
 func (cs *connections) changed(c net.Conn, state http.ConnState) {
+	if state == http.StateNew {
+		return
+	}
+	if socket := belowTLS(c); socket != nil {
+		socket.EndHandshake()
+	}
 	cs.mu.Lock()
 	defer cs.mu.Unlock()
-	switch own := cs.all[c]; {
-	case own == nil: // evicted
-	case state == http.StateClosed:
+	own := cs.all[c]
+	if own == nil { // evicted
+		return
+	}
+	if own.exempt {
+		cs.grace.EndExemption()
+	}
+	if state == http.StateClosed {
 		delete(cs.all, c)
 		cs.countBorrowed()
-		select {
-		case cs.freed <- struct{}{}:
-		default:
-		}
-	default:
-		own.since, own.idle = cs.now(), state == http.StateIdle
+		xsync.Signal(cs.freed)
+		return
 	}
+	now := cs.now()
+	if own.isNew {
+		cs.grace.Passed(own.waitedForClient(now))
+	}
+	*own = connection{since: now, idle: state == http.StateIdle, working: own.working}
 }
 
 // limitKeepAlive ends connections in order while few are left. An eviction could meet the client's next request.

@@ -10,7 +10,6 @@ import (
 	"context"
 	"crypto/tls"
 	"errors"
-	"io"
 	"log/slog"
 	"net"
 	"net/http"
@@ -19,6 +18,7 @@ import (
 	"time"
 
 	"ottla/internal/acl"
+	"ottla/internal/admission"
 	"ottla/internal/budgets"
 	"ottla/internal/config"
 	"ottla/internal/health"
@@ -45,6 +45,7 @@ type Server struct {
 	addr          net.Addr
 	done          chan struct{}
 	stopAccepting context.CancelFunc
+	handshakes    *admission.Handshakes
 	services
 }
 
@@ -74,6 +75,8 @@ type Options struct {
 	Borrowed *atomic.Int64
 	// Now is required. Only its differences count.
 	Now func() time.Time
+	// TLS is nil for plain HTTP.
+	TLS *tls.Config
 	// LoginFailed is told of failed TLS handshakes. It is required with TLS.
 	LoginFailed func(peer netip.Addr, method string, err error)
 
@@ -99,6 +102,10 @@ const (
 func Serve(l net.Listener, o Options) *Server {
 	closing, cancel := context.WithCancel(context.Background())
 	s := &Server{addr: l.Addr(), done: make(chan struct{}), stopAccepting: cancel}
+	s.handshakes = admission.NewHandshakes(admission.NewProcessors(), o.Now)
+	if o.TLS != nil {
+		l = secureListener{l, o.TLS, s.handshakes}
+	}
 	o.services, o.conns = &s.services, newConnections(closing, o)
 	s.services.init(o.conns, cmp.Or(int(o.Config.Requests), defaultRequests))
 	s.http = &http.Server{
@@ -121,15 +128,8 @@ func Serve(l net.Listener, o Options) *Server {
 	return s
 }
 
-// reportHandshake reports why the handshake of a closed connection has failed. A peer that
-// just leaves, as the health check of a load balancer does, has tried no login.
-func (o *Options) reportHandshake(c *tls.Conn) {
-	err := c.Handshake() // repeats its result
-	broken, ok := errors.AsType[*net.OpError](err)
-	if left := errors.Is(err, io.EOF) || ok && (broken.Op == "read" || broken.Op == "write"); err != nil && !left {
-		o.LoginFailed(parseHop(c.RemoteAddr().String()), "TLS", err)
-	}
-}
+// Warnings returns the findings about the TLS handshakes of a node.
+func (s *Server) Warnings(node int32) []health.Finding { return s.handshakes.Warnings(node, "HTTP") }
 
 // Budgets is a budgets.Source.
 func (s *Server) Budgets(u *budgets.Uses) {

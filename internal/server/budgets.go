@@ -88,7 +88,7 @@ func (l *listener) loginsUse() budgets.Use {
 	waiting.mu.Lock()
 	defer waiting.mu.Unlock()
 	return budgets.Use{
-		Used: int64(waiting.conns.Len()), Limit: int64(most), Refusals: waiting.closed, SetBy: key,
+		Used: int64(waiting.count), Limit: int64(most), Refusals: waiting.closed, SetBy: key,
 		Users: l.server.each(1, func(c *conn) bool { return c.listener == l && c.loginBy.Load() != 0 }),
 	}
 }

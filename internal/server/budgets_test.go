@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"ottla/internal/admission"
 	"ottla/internal/api"
 	"ottla/internal/budgets"
 	"ottla/internal/health"
@@ -44,6 +45,7 @@ func TestBudgetOfLogins(t *testing.T) {
 		}
 		budgettest.Want(t, x.monitor(), budgets.Logins, health.StateWarning, busiest)
 		x.connectBusiest()
+		time.Sleep(admission.UsualGrace)
 		budgettest.Want(t, x.monitor(), budgets.Logins, health.StateProblem, busiest)
 		x.log.take()
 	})

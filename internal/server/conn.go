@@ -17,6 +17,7 @@ import (
 	"syscall"
 	"time"
 
+	"ottla/internal/admission"
 	"ottla/internal/api"
 	"ottla/internal/logs"
 	"ottla/internal/meter"
@@ -69,9 +70,10 @@ type conn struct {
 	// principal is who the client is; empty until it has logged in.
 	principal string
 	byToken   bool
-	login     *login       // nil without SASL
-	listed    place        // guarded by listener.unauthenticated
-	loginBy   atomic.Int64 // the round of watch by which a login must end; 0: none
+	login     *login            // nil without SASL
+	listed    place             // guarded by listener.unauthenticated
+	loginBy   atomic.Int64      // the loginRound by which a login must end; 0: none
+	belowTLS  *admission.Socket // nil without TLS
 	// fingerprint of the current request in server.expected; 0: none.
 	fingerprint uint32
 	meter       meter.Meter       // meter of the current response

@@ -2,6 +2,7 @@ package server
 
 import (
 	"cmp"
+	"container/list"
 	"errors"
 	"net"
 	"net/netip"
@@ -9,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ottla/internal/admission"
 	"ottla/internal/api"
 	"ottla/internal/config"
 	"ottla/internal/security"
@@ -27,6 +29,7 @@ type listener struct {
 	// security may be nil for PLAINTEXT.
 	security        *security.Listener
 	unauthenticated unauthenticatedConns
+	handshakes      *admission.Handshakes
 	// protected listeners do not wait because of max.connections: the brokers of
 	// the cluster connect to them (KIP-402).
 	protected bool
@@ -47,7 +50,8 @@ func (s *Server) listen(c config.Listener) (*listener, error) {
 	}
 	l := &listener{
 		Listener: opened, server: s, config: c, limits: s.limits[0], kind: api.OnBroker,
-		security: s.options.Security.Listener(c.Name),
+		security: s.options.Security.Listener(c.Name), handshakes: admission.NewHandshakes(s.processors, s.options.Now),
+		unauthenticated: unauthenticatedConns{freed: make(chan struct{}, 1), byOrigin: map[netip.Addr]*list.List{}},
 	}
 	if c.Controller {
 		l.limits, l.kind = s.limits[1], api.OnController

@@ -232,7 +232,7 @@ func TestTLSConnectionsHaveAShareOfMemory(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ca := securitytest.NewAuthority()
 		x := newSecureTest(t, "SSL", "ssl.keystore.key="+ca.KeyStore("node", 99, "node"), "ottla.memory.max=67108864")
-		x.options.Config.Network.MaxConnections = 1000
+		x.options.Config.Network.MaxConnections = 2000
 		settings, _ := security.NewClient(security.SettingsOf(map[string]string{"security.protocol": "SSL", "ssl.truststore.certificates": ca.TrustStore()}), security.Env{Now: time.Now})
 		var open []*client
 		connect := func() bool {
@@ -242,15 +242,15 @@ func TestTLSConnectionsHaveAShareOfMemory(t *testing.T) {
 			synctest.Wait()
 			return err == nil
 		}
-		for i := range 257 {
-			if connect() != (i < 256) {
+		for i := range 513 {
+			if connect() != (i < 512) {
 				t.Fatalf("connection %d", i)
 			}
-			if i == 255 {
-				budgettest.Want(t, x.monitor(), budgets.TLSConnections, health.StateWarning, "with 8.0 MiB")
+			if i == 511 {
+				budgettest.Want(t, x.monitor(), budgets.TLSConnections, health.StateWarning, "with 16.0 MiB")
 			}
 		}
-		budgettest.Want(t, x.monitor(), budgets.TLSConnections, health.StateProblem, "with 8.0 MiB")
+		budgettest.Want(t, x.monitor(), budgets.TLSConnections, health.StateProblem, "with 16.0 MiB")
 		if log := fmt.Sprint(x.log.take()); !strings.Contains(log, "raise ottla.memory.max") {
 			t.Error(log)
 		}

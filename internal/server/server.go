@@ -24,6 +24,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ottla/internal/admission"
 	"ottla/internal/api"
 	"ottla/internal/config"
 	"ottla/internal/metrics"
@@ -73,8 +74,8 @@ type Server struct {
 	leaving   *budget  // for staging buffers, which never wait, and large responses
 	expected  expected // expected sizes of responses
 	waiters   waiters  // requests that wait for other clients
-	// handshakes has a place for each TLS handshake that may compute at once.
-	handshakes chan struct{}
+	// processors are shared by the TLS handshakes of all listeners.
+	processors admission.Processors
 	// largeRequestSlots has a place for each large request that may compute at once (large_requests.go).
 	largeRequestSlots chan struct{}
 	// maxAnswer is the maximum memory of one response, in bytes.
@@ -112,7 +113,7 @@ func New(o Options) (*Server, error) {
 		leaving:           newBudget(config.MemoryResponses.Beside(budgetBytes(o.Config))),
 		maxAnswer:         config.MemoryLargestResponse.Of(o.Config.Ottla.MemoryMax),
 		metrics:           o.Metrics,
-		handshakes:        make(chan struct{}, halfOfProcessors()),
+		processors:        admission.NewProcessors(),
 		largeRequestSlots: make(chan struct{}, halfOfProcessors()),
 	}
 	s.waiters.most = config.MemoryWaitingRequests.Of(o.Config.Ottla.MemoryMax)

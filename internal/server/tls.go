@@ -4,8 +4,8 @@ import (
 	"crypto/tls"
 	"errors"
 	"io"
-	"net"
 
+	"ottla/internal/admission"
 	"ottla/internal/config"
 	"ottla/internal/security"
 	"ottla/internal/xsync"
@@ -58,14 +58,11 @@ func (t tlsConn) Write(b []byte) (int, error) {
 
 // socket is the connection below TLS.
 type socket struct {
-	net.Conn
+	*admission.Socket
 	conn *conn
 
-	// During the handshake the goroutine holds a place of Server.handshakes while it
-	// computes, and none while it waits for the client. So a flood of handshakes
-	// leaves processors for requests, and slow clients block nobody.
-	shaking, computing bool
-	received           int // bytes of the handshake
+	shaking  bool
+	received int // bytes of the handshake
 
 	mu        xsync.Mutex // a Read of tls.Conn may write, too
 	collected []byte      // nil: write at once
@@ -77,38 +74,21 @@ const maxHandshake = 32 << 10
 
 func (s *socket) Read(b []byte) (int, error) {
 	if !s.shaking {
-		return s.Conn.Read(b)
+		return s.Socket.Read(b)
 	}
-	s.rest()
 	if s.received == maxHandshake {
 		return 0, errors.New("the client's handshake has more than 32 KiB")
 	}
-	n, err := s.Conn.Read(b[:min(len(b), maxHandshake-s.received)])
-	if s.received += n; err != nil {
-		return n, err
-	}
-	select {
-	case s.conn.server.handshakes <- struct{}{}:
-		s.computing = true
-		return n, nil
-	case <-s.conn.ctx.Done():
-		return 0, net.ErrClosed
-	}
-}
-
-func (s *socket) rest() {
-	if s.computing {
-		s.computing = false
-		<-s.conn.server.handshakes
-	}
+	n, err := s.Socket.Read(b[:min(len(b), maxHandshake-s.received)])
+	s.received += n
+	return n, err
 }
 
 func (s *socket) Write(b []byte) (int, error) {
-	s.rest()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.collected == nil {
-		return s.Conn.Write(b)
+		return s.Socket.Write(b)
 	}
 	if len(s.collected)+len(b) > cap(s.collected) {
 		if err := s.flush(); err != nil {
@@ -130,7 +110,7 @@ func (s *socket) collect(buffer []byte) error {
 
 func (s *socket) flush() (err error) {
 	if len(s.collected) > 0 {
-		_, err = s.Conn.Write(s.collected)
+		_, err = s.Socket.Write(s.collected)
 		s.collected = s.collected[:0]
 	}
 	return err
@@ -147,12 +127,14 @@ func (c *conn) handshake() error {
 	if !ok {
 		return nil
 	}
-	defer t.socket.rest()
+	defer t.socket.EndHandshake() // after a panic
 	err := t.Handshake()
-	t.socket.rest()
+	t.socket.EndHandshake()
 	t.socket.shaking = false
 	var header tls.RecordHeaderError
 	switch {
+	case errors.Is(err, admission.ErrOverloaded):
+		return crowding(admission.ErrOverloaded.Error())
 	case err != nil && (t.socket.received == 0 || c.ctx.Err() != nil): // a health check, or the shutdown
 		return c.ended(err, false)
 	case errors.As(err, &header) && header.Conn != nil:

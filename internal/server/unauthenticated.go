@@ -10,8 +10,10 @@ import (
 	"sync"
 	"time"
 
+	"ottla/internal/admission"
 	"ottla/internal/config"
 	"ottla/internal/security"
+	"ottla/internal/xsync"
 )
 
 // How long a TLS handshake may take, a SASL login, and the wait until a refused
@@ -22,23 +24,33 @@ const (
 	lingerTimeout = time.Second
 )
 
-// unauthenticatedConns are the connections of a listener that have not logged in yet, oldest
-// first. If there are too many, a new one closes the oldest. If an address has a
-// quarter of the places, it closes the oldest of those. So a flood from one host does
-// not cut the logins of others.
+// unauthenticatedConns are the connections of a listener that have not logged in yet. If there are
+// too many, the listener accepts no more until one logs in, or has kept the node waiting for longer
+// than the grace period. If an address has a quarter of the places, only its connections are
+// closed. So a flood from one host does not cut the logins of others.
 //
-// Rejected: refusing the new one. Then connections that only wait would lock
-// everybody out, while a real client needs a few milliseconds.
+// Rejected: closing the oldest at once. After a restart that is the one whose handshake the node has
+// just computed, so next to nobody logs in. Also rejected: refusing the new one. Then silent
+// connections would lock everybody out.
 type unauthenticatedConns struct {
-	mu       sync.Mutex
+	freed chan struct{} // wakes add
+
+	mu    sync.Mutex
+	grace admission.Grace
+	count int
+	// conns has those that are not exempt from being closed, oldest first. byOrigin has the same by address.
 	conns    list.List
 	byOrigin map[netip.Addr]*list.List
 	flooding netip.Addr // the last address that has connected with a quarter of the places
 	closed   int64      // to make room
 }
 
-// place is where a connection is in both lists of unauthenticatedConns; zero if it is not.
-type place struct{ all, origin *list.Element }
+// place is what unauthenticatedConns knows of a connection; zero if it does not count the connection.
+type place struct {
+	since       time.Time
+	exempt      bool
+	all, origin *list.Element // nil if exempt
+}
 
 // maxUnauthenticated is a quarter of the connections, and one listener's part of the memory.
 // key is the config that sets it.
@@ -63,48 +75,96 @@ func (l *listener) maxUnauthenticated() (most int, key string) {
 	return int(n), key
 }
 
+// add waits for a place. Meanwhile further connections wait in the kernel's backlog.
 func (s *unauthenticatedConns) add(c *conn, limit int) {
+	for !s.tryAdd(c, limit) {
+		if !xsync.SleepOrWake(c.ctx, admission.Recheck, s.freed) {
+			return // the server is closing, and will not serve the connection
+		}
+	}
+}
+
+func (s *unauthenticatedConns) tryAdd(c *conn, limit int) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	origin := security.Origin(c.peer.Addr())
-	hasQuarter := func(a netip.Addr) bool { return s.byOrigin[a] != nil && s.byOrigin[a].Len() >= limit/4 }
-	if hasQuarter(origin) {
+	origin, now := security.Origin(c.peer.Addr()), c.server.options.Now()
+	if s.hasQuarter(origin, limit) {
 		s.flooding = origin
 	}
-	if s.conns.Len() >= limit {
-		oldest := s.conns.Front().Value.(*conn)
-		if hasQuarter(s.flooding) {
-			oldest = s.byOrigin[s.flooding].Front().Value.(*conn)
-		}
-		s.unlink(oldest)
-		s.closed++
-		oldest.kill(crowding("too many connections have not logged in"))
+	if s.count >= limit && !s.makeRoom(now, limit) {
+		return false
 	}
-	if s.byOrigin == nil {
-		s.byOrigin = map[netip.Addr]*list.List{}
+	s.count++
+	c.listed = place{since: now, exempt: s.grace.Exempt(limit)}
+	if c.listed.exempt {
+		return true
 	}
 	if s.byOrigin[origin] == nil {
 		s.byOrigin[origin] = list.New()
 	}
-	c.listed = place{s.conns.PushBack(c), s.byOrigin[origin].PushBack(c)}
+	c.listed.all, c.listed.origin = s.conns.PushBack(c), s.byOrigin[origin].PushBack(c)
+	return true
+}
+
+func (s *unauthenticatedConns) hasQuarter(origin netip.Addr, limit int) bool {
+	return s.byOrigin[origin] != nil && s.byOrigin[origin].Len() >= limit/4
+}
+
+// makeRoom closes the oldest connection whose grace period is over, and reports whether there was one.
+func (s *unauthenticatedConns) makeRoom(now time.Time, limit int) bool {
+	candidates, grace := &s.conns, s.grace.Length(now)
+	if s.hasQuarter(s.flooding, limit) {
+		candidates = s.byOrigin[s.flooding]
+	}
+	for e := candidates.Front(); e != nil; e = e.Next() {
+		c := e.Value.(*conn)
+		if now.Sub(c.listed.since).Abs() < grace {
+			break // the others are younger
+		}
+		if c.waitedForClient(now) >= grace {
+			s.unlink(c)
+			s.closed++
+			s.grace.Closed(now, limit)
+			c.kill(crowding("too many connections have not logged in"))
+			return true
+		}
+	}
+	return false
+}
+
+// waitedForClient is the age of a counted connection, without the time that the node has needed for it.
+func (c *conn) waitedForClient(now time.Time) time.Duration {
+	return now.Sub(c.listed.since).Abs() - c.belowTLS.Delay()
 }
 
 // remove may be called for any connection.
 func (s *unauthenticatedConns) remove(c *conn) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if c.listed != (place{}) {
-		s.unlink(c)
+	if c.listed == (place{}) {
+		return
 	}
+	if c.principal != "" {
+		s.grace.Passed(c.waitedForClient(c.server.options.Now()))
+	}
+	s.unlink(c)
+	xsync.Signal(s.freed)
 }
 
 func (s *unauthenticatedConns) unlink(c *conn) {
+	at := c.listed
+	c.listed = place{}
+	s.count--
+	if at.exempt {
+		s.grace.EndExemption()
+		return
+	}
 	origin := security.Origin(c.peer.Addr())
-	s.conns.Remove(c.listed.all)
-	if s.byOrigin[origin].Remove(c.listed.origin); s.byOrigin[origin].Len() == 0 {
+	s.conns.Remove(at.all)
+	s.byOrigin[origin].Remove(at.origin)
+	if s.byOrigin[origin].Len() == 0 {
 		delete(s.byOrigin, origin)
 	}
-	c.listed = place{}
 }
 
 // secure makes an accepted connection require what its listener requires. The
@@ -115,22 +175,30 @@ func (c *conn) secure() {
 		return
 	}
 	c.principal = ""
+	timeout := saslTimeout
 	if l.security.SASL() {
 		c.login = new(login)
-		c.allowForLogin(saslTimeout)
 	}
 	if settings := l.security.TLS(); settings != nil {
-		below := &socket{Conn: c.nc, conn: c, shaking: true}
+		c.belowTLS = l.handshakes.Wrap(c.nc)
+		below := &socket{Socket: c.belowTLS, conn: c, shaking: true}
 		c.nc, c.raw = tlsConn{tls.Server(below, settings), below}, nil
 		c.server.tlsConns.Add(1)
-		c.allowForLogin(tlsTimeout)
+		timeout = tlsTimeout
 	}
 	limit, _ := l.maxUnauthenticated()
 	l.unauthenticated.add(c, limit)
+	c.allowForLogin(timeout)
 }
 
+// allowForLogin sets the deadline of a login.
 func (c *conn) allowForLogin(d time.Duration) {
-	c.loginBy.Store(c.server.tick.Load() + c.server.timing.rounds(d))
+	c.loginBy.Store(c.loginRound(c.server.tick.Load()) + c.server.timing.rounds(d))
+}
+
+// loginRound converts a round of watch to the time of loginBy, which stands still while the handshake waits for a processor.
+func (c *conn) loginRound(round int64) int64 {
+	return round - int64(c.belowTLS.Delay()/c.server.timing.round)
 }
 
 func (c *conn) loggedIn(who security.Identity) {
@@ -165,7 +233,7 @@ func (c *conn) loginFailed(method string, err error) error {
 func (c *conn) hangUp(reason error) {
 	nc := c.nc
 	if t, ok := nc.(tlsConn); ok {
-		nc = t.socket.Conn
+		nc = c.belowTLS.Conn
 		_ = t.CloseWrite() // the connection ends in any case
 	}
 	var f *fault

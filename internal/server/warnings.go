@@ -10,7 +10,11 @@ const moreDescriptors = "raise the limit of open files (ulimit -n, LimitNOFILE) 
 
 // Warnings returns the findings about the connections of a node.
 func (s *Server) Warnings(node int32) []health.Finding {
-	return append(connectionWarnings(node, s.Usage()), refusalWarnings(node, s.Refusals())...)
+	all := append(connectionWarnings(node, s.Usage()), refusalWarnings(node, s.Refusals())...)
+	for _, l := range s.listeners {
+		all = append(all, l.handshakes.Warnings(node, l.config.Name)...)
+	}
+	return all
 }
 
 // connectionWarnings names the listeners on which new clients are not served.

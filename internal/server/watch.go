@@ -87,7 +87,7 @@ func (s *Server) watch() {
 // budget for responses.
 func (s *Server) overdue(c *conn, now int64, pressed, scarce bool) error {
 	t := &s.timing
-	if by := c.loginBy.Load(); by != 0 && now > by {
+	if by := c.loginBy.Load(); by != 0 && c.loginRound(now) > by {
 		return violation("the login took too long")
 	}
 	since := c.writing.Load()

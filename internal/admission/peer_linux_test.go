@@ -1,0 +1,59 @@
+package admission
+
+import (
+	"errors"
+	"net"
+	"testing"
+	"time"
+)
+
+func TestNoHandshakeBeginsForAClientThatLeaves(t *testing.T) {
+	l, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer l.Close()
+	now := time.Unix(1e9, 0)
+	h := NewHandshakes(make(Processors, 1), func() time.Time { return now })
+	begin := func(waited time.Duration, leaves bool) error {
+		client, err := net.Dial("tcp", l.Addr().String())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer client.Close()
+		server, err := l.Accept()
+		if err != nil {
+			t.Fatal(err)
+		}
+		s := h.Wrap(server)
+		defer s.Close()
+		defer s.EndHandshake()
+		s.delay = waited
+		client.Write([]byte("hello"))
+		if leaves {
+			client.Close()
+		}
+		for _, left := peerState(server); left != leaves; _, left = peerState(server) {
+		}
+		_, err = s.Read(make([]byte, 5))
+		return err
+	}
+	for i, step := range []struct {
+		pause, waited  time.Duration
+		leaves, begins bool
+	}{
+		{0, 0, true, false},
+		{0, time.Minute, false, true}, // a probe that left at once says nothing about the queue
+		{0, time.Minute, true, false},
+		{0, time.Minute, false, false},
+		{longWait, time.Minute, false, true},
+	} {
+		now = now.Add(step.pause)
+		if err := begin(step.waited, step.leaves); errors.Is(err, ErrOverloaded) == step.begins {
+			t.Errorf("step %d: %v", i, err)
+		}
+	}
+	if w := h.Warnings(1, "SSL"); len(w) != 1 || !w[0].RefusesWrites {
+		t.Errorf("%+v", w)
+	}
+}
