@@ -306,9 +306,13 @@ func (m *Manager) loadDir(ctx context.Context, d *dir) error {
 	if m.options.manual {
 		width = 1
 	}
+	var limiting xsync.Mutex
 	parallel(len(keys), max(1, width), func(i int) {
 		if ctx.Err() == nil && d.failed() == nil {
 			m.loadLog(d, keys[i])
+			limiting.Lock()
+			defer limiting.Unlock()
+			m.keepLimitsWhileLoading(d)
 		}
 	})
 	if err := ctx.Err(); err != nil {
@@ -329,6 +333,18 @@ func (m *Manager) loadDir(ctx context.Context, d *dir) error {
 	d.journal = newJournal(d, m.options.JournalBytes)
 	d.buffer = newBuffer(d, m.options.BufferBytes/int64(len(m.dirs)))
 	return m.anyOnline()
+}
+
+// keepLimitsWhileLoading is Log.keepLimits for a start. After a crash each log with records keeps its
+// file open until it is flushed, and has the producers that were forgotten since its last snapshot.
+// Only one goroutine of a dir may call it at a time.
+func (m *Manager) keepLimitsWhileLoading(d *dir) {
+	if m.env.files.OverMax() && d.failed() == nil {
+		d.flushLoaded(m.list(d))
+	}
+	if m.env.limit.exceeded() {
+		m.trimProducers()
+	}
 }
 
 func (m *Manager) anyOnline() error {

@@ -18,8 +18,8 @@ func (d *dir) restoreFolders() error {
 	if p == nil || p.foreign {
 		return nil
 	}
-	for _, key := range sortedKeys(p.batches) {
-		first := p.batches[key][0]
+	for _, key := range p.journal.Partitions() {
+		first := p.journal.First(key)
 		if first.Segment != 0 || first.Pos != 0 || first.TopicID == [16]byte{} || d.points[key] > 0 {
 			continue
 		}

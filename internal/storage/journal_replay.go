@@ -19,9 +19,12 @@ import (
 //  4. Sync the logs, and compare again.
 //  5. Remove the journal if it has nothing more. Otherwise keep it (journal_kept.go).
 //
-// The journal does not change before step 5, so after another crash all steps run again.
+// The journal does not change before step 5, so after another crash all steps run again. Each step
+// reads the batches of one partition at a time, so that the replay needs little memory.
 type replay struct {
-	batches, lacking batchesByPartition
+	journal *logfile.JournalIndex
+	// lacking has only partitions that lack a batch. Step 2 removes the runs that are not replayed.
+	lacking map[logfile.PartitionKey][]batchRun
 	// points are the recovery points that step 2 has replaced.
 	points map[logfile.PartitionKey]int64
 	// foreign is true if another program or release may have changed the logs since the journal
@@ -31,7 +34,35 @@ type replay struct {
 	keep string
 }
 
-type batchesByPartition = map[logfile.PartitionKey][]logfile.JournalBatch
+// batchRun is a range of a partition's batches in the journal, all of one segment.
+type batchRun struct {
+	from, to            int // indexes in the result of JournalIndex.Batches
+	segment, baseOffset int64
+}
+
+// runsOf returns the runs of some, which is a subsequence of all.
+func runsOf(some, all []logfile.JournalBatch) (runs []batchRun) {
+	for i, b := range all {
+		if len(some) == 0 || &some[0].Batch[0] != &b.Batch[0] {
+			continue
+		}
+		some = some[1:]
+		if last := len(runs) - 1; last >= 0 && runs[last].to == i && runs[last].segment == b.Segment {
+			runs[last].to++
+		} else {
+			runs = append(runs, batchRun{from: i, to: i + 1, segment: b.Segment, baseOffset: b.BaseOffset()})
+		}
+	}
+	return runs
+}
+
+// lackingOf picks the lacking batches from all batches of a partition.
+func (p *replay) lackingOf(key logfile.PartitionKey, all []logfile.JournalBatch) (lacking []logfile.JournalBatch) {
+	for _, run := range p.lacking[key] {
+		lacking = append(lacking, all[run.from:run.to]...)
+	}
+	return lacking
+}
 
 // readJournal does step 1. It runs before anything in the dir is changed.
 func (d *dir) readJournal() error {
@@ -49,18 +80,24 @@ func (d *dir) readJournal() error {
 	if !state.Exists {
 		return cmp.Or(d.unmarkJournal(), d.removeMarker(logfile.JournalFile)) // a crash may leave an empty file
 	}
-	entries, err := logfile.ReadJournal(d.env.fs, d.journalPath())
-	p := &replay{batches: logfile.JournalBatches(entries)}
+	index, err := logfile.IndexJournal(d.env.fs, d.journalPath())
+	p := &replay{journal: index, lacking: map[logfile.PartitionKey][]batchRun{}}
 	if corrupt, ok := errors.AsType[*logfile.CorruptError](err); ok {
 		p.keep = corrupt.Reason
 	} else if err != nil {
 		return err
 	}
-	if p.lacking, err = d.lacking(p.batches); err != nil {
-		return err
+	for _, key := range index.Partitions() {
+		all, lacking, err := d.compare(index, key)
+		if err != nil {
+			return err
+		}
+		if len(lacking) > 0 {
+			p.lacking[key] = runsOf(lacking, all)
+		}
 	}
 	// No release leaves its journal at a clean stop.
-	ignored := state.Clean || state.Lost || state.Needed && state.EarlierRelease || d.hasKafkaIndex(p.lacking)
+	ignored := state.Clean || state.Lost || state.Needed && state.EarlierRelease || d.hasKafkaIndex(sortedKeys(p.lacking))
 	p.foreign = ignored || state.EarlierRelease
 	d.replay = p
 	if !state.Lost && (!ignored || len(p.lacking) == 0) {
@@ -71,21 +108,16 @@ func (d *dir) readJournal() error {
 	return d.markRecordsLost()
 }
 
-// lacking returns those of the batches that are not in their segments.
-func (d *dir) lacking(batches batchesByPartition) (batchesByPartition, error) {
-	lacking := batchesByPartition{}
-	for _, key := range sortedKeys(batches) {
-		list, err := logfile.Lacking(d.env.fs, d.partitionPath(key), batches[key])
-		switch {
-		case err != nil && isFatal(err):
-			return nil, err
-		case err != nil:
-			lacking[key] = batches[key]
-		case len(list) > 0:
-			lacking[key] = list
-		}
+// compare returns the batches of a partition in the journal, and those of them that are not in their segments.
+func (d *dir) compare(journal *logfile.JournalIndex, key logfile.PartitionKey) (all, lacking []logfile.JournalBatch, err error) {
+	if all, err = journal.Batches(key); err != nil {
+		return nil, nil, err
 	}
-	return lacking, nil
+	lacking, err = logfile.Lacking(d.env.fs, d.partitionPath(key), all)
+	if err != nil && !isFatal(err) {
+		return all, all, nil
+	}
+	return all, lacking, err
 }
 
 func sortedKeys[V any](m map[logfile.PartitionKey]V) []logfile.PartitionKey {
@@ -96,8 +128,8 @@ func sortedKeys[V any](m map[logfile.PartitionKey]V) []logfile.PartitionKey {
 const kafkaIndexBytes = 10 << 20
 
 // hasKafkaIndex tells whether Kafka has opened one of the partitions, and was killed.
-func (d *dir) hasKafkaIndex(partitions batchesByPartition) bool {
-	return slices.ContainsFunc(sortedKeys(partitions), func(key logfile.PartitionKey) bool {
+func (d *dir) hasKafkaIndex(partitions []logfile.PartitionKey) bool {
+	return slices.ContainsFunc(partitions, func(key logfile.PartitionKey) bool {
 		folder, last := d.lastSegment(key)
 		return folder.Sizes[logfile.SegmentName(last, logfile.OffsetIndexSuffix)] == kafkaIndexBytes
 	})
@@ -116,10 +148,10 @@ func (d *dir) lastSegment(key logfile.PartitionKey) (_ logfile.Folder, base int6
 // replayable returns the lacking batches whose segment may take them. A roll syncs its segment,
 // so only the last one needs any, unless another program has begun the next. What compaction has
 // removed must not return.
-func (d *dir) replayable(key logfile.PartitionKey) []logfile.JournalBatch {
+func (d *dir) replayable(key logfile.PartitionKey) []batchRun {
 	folder, last := d.lastSegment(key)
-	return slices.DeleteFunc(slices.Clone(d.replay.lacking[key]), func(b logfile.JournalBatch) bool {
-		return b.Segment != last && (!d.replay.foreign || b.Segment < d.cleaned[key] || !slices.Contains(folder.Bases, b.Segment))
+	return slices.DeleteFunc(slices.Clone(d.replay.lacking[key]), func(run batchRun) bool {
+		return run.segment != last && (!d.replay.foreign || run.segment < d.cleaned[key] || !slices.Contains(folder.Bases, run.segment))
 	})
 }
 
@@ -134,12 +166,13 @@ func (d *dir) beginReplay() error {
 	points := maps.Clone(d.points)
 	for _, key := range sortedKeys(p.lacking) {
 		list := d.replayable(key)
-		if p.lacking[key] = list; len(list) == 0 {
+		p.lacking[key] = list
+		if len(list) == 0 {
 			continue
 		}
 		d.clean = false
-		if list[0].BaseOffset() < points[key] {
-			points[key] = list[0].BaseOffset()
+		if list[0].baseOffset < points[key] {
+			points[key] = list[0].baseOffset
 		}
 	}
 	if maps.Equal(points, d.points) {
@@ -164,7 +197,7 @@ func (d *dir) finishReplay() error {
 	for _, l := range d.manager.list(d) {
 		logs[l.key()] = l
 		damaged = damaged || slices.ContainsFunc(l.damage, func(x Damage) bool { return x.To > d.points[l.key()] })
-		if p.batches[l.key()] != nil {
+		if p.journal.Has(l.key()) {
 			d.flusher.add(l)
 		}
 	}
@@ -172,14 +205,10 @@ func (d *dir) finishReplay() error {
 	if err := d.failed(); err != nil {
 		return err
 	}
-	left, err := d.lacking(p.batches)
+	incomplete, err := d.checkReplay(p, logs)
 	if err != nil {
 		return err
 	}
-	if partitions, records := p.replayed(left); partitions > 0 {
-		d.env.log.Info("replayed the journal", "dir", d.path, "partitions", partitions, "records", records)
-	}
-	incomplete := p.incomplete(logs, left)
 	switch {
 	case len(incomplete) > 0:
 		p.keep = "it has records of partitions that are missing, damaged, or were changed by another program"
@@ -191,37 +220,43 @@ func (d *dir) finishReplay() error {
 	return d.keepJournal(p.keep, incomplete)
 }
 
-// replayed counts what was lacking and is not left.
-func (p *replay) replayed(left batchesByPartition) (partitions, records int) {
-	for key, lacking := range p.lacking {
-		still := map[int64]bool{}
-		for _, b := range left[key] {
-			still[b.BaseOffset()] = true
+// checkReplay compares the journal with the segments again, and logs what was replayed. It names the
+// partitions of which the journal may have the only copy of a record.
+func (d *dir) checkReplay(p *replay, logs map[logfile.PartitionKey]*Log) (incomplete []string, _ error) {
+	partitions, records := 0, 0
+	for _, key := range p.journal.Partitions() {
+		all, left, err := d.compare(p.journal, key)
+		if err != nil {
+			return nil, err
 		}
-		before := records
-		for _, b := range lacking {
-			if !still[b.BaseOffset()] {
-				records += int(b.Count())
-			}
+		if n := countReplayed(p.lackingOf(key, all), left); n > 0 {
+			partitions, records = partitions+1, records+n
 		}
-		if records > before {
-			partitions++
-		}
-	}
-	return partitions, records
-}
-
-// incomplete names the partitions of which the journal may have the only copy of a record.
-func (p *replay) incomplete(logs map[logfile.PartitionKey]*Log, left batchesByPartition) (names []string) {
-	for _, key := range sortedKeys(p.batches) {
 		l := logs[key]
 		// Otherwise the segment was synced, and then retention or compaction has removed the batch.
 		needed := func(b logfile.JournalBatch) bool {
 			return p.foreign || b.Segment >= l.active().base || len(l.damage) > 0
 		}
-		if l == nil || slices.ContainsFunc(left[key], needed) {
-			names = append(names, logfile.PartitionDirName(key.Topic, key.Partition))
+		if l == nil || slices.ContainsFunc(left, needed) {
+			incomplete = append(incomplete, logfile.PartitionDirName(key.Topic, key.Partition))
 		}
 	}
-	return names
+	if partitions > 0 {
+		d.env.log.Info("replayed the journal", "dir", d.path, "partitions", partitions, "records", records)
+	}
+	return incomplete, nil
+}
+
+// countReplayed counts the records that were lacking and are not left.
+func countReplayed(lacking, left []logfile.JournalBatch) (records int) {
+	still := map[int64]bool{}
+	for _, b := range left {
+		still[b.BaseOffset()] = true
+	}
+	for _, b := range lacking {
+		if !still[b.BaseOffset()] {
+			records += int(b.Count())
+		}
+	}
+	return records
 }

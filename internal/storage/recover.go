@@ -386,6 +386,13 @@ func (r *recovery) passTo(next, finished *segment) error {
 		return err
 	}
 	finished.spilled(0)
+	if finished.pinned != nil && r.log.env.files.OverMax() { // a log may have more segments than a node may open
+		if err := finished.pinned.Sync(); err != nil {
+			return err
+		}
+		finished.synced = finished.size
+		finished.unpin()
+	}
 	r.log.takeRollSnapshot(next.base)
 	next.resetIndexes(true)
 	return nil

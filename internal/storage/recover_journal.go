@@ -18,8 +18,12 @@ func (r *recovery) useJournal() error {
 	otherTopic := func(b logfile.JournalBatch) bool {
 		return b.TopicID != l.tp.TopicID && b.TopicID != [16]byte{} && l.tp.TopicID != [16]byte{}
 	}
-	r.journaled = slices.DeleteFunc(slices.Clone(p.batches[l.key()]), otherTopic)
-	r.lacking = slices.DeleteFunc(slices.Clone(p.lacking[l.key()]), otherTopic)
+	all, err := p.journal.Batches(l.key())
+	if err != nil {
+		return l.dir.fail(err) // the journal belongs to all logs of the dir
+	}
+	r.lacking = slices.DeleteFunc(p.lackingOf(l.key(), all), otherTopic)
+	r.journaled = slices.DeleteFunc(all, otherTopic)
 	r.flushed = max(r.flushed, p.points[l.key()])
 	return r.dropEmptyLast()
 }

@@ -85,18 +85,26 @@ func (b JournalBatch) End() int64 { return b.Pos + int64(len(b.Batch)) }
 func JournalBatches(entries []JournalEntry) map[PartitionKey][]JournalBatch {
 	batches := map[PartitionKey][]JournalBatch{}
 	for _, e := range entries {
-		for b, rest, err := record.Next(e.Batches); err == nil; b, rest, err = record.Next(rest) {
-			batches[e.PartitionKey] = append(batches[e.PartitionKey], JournalBatch{b, e.TopicID, e.Segment, e.Pos})
-			e.Pos += int64(len(b))
+		if list := e.appendBatches(batches[e.PartitionKey]); len(list) > 0 {
+			batches[e.PartitionKey] = list
 		}
 	}
 	return batches
 }
 
-// Adjacent returns the first batch, and those that follow it in its segment without a gap.
+func (e JournalEntry) appendBatches(list []JournalBatch) []JournalBatch {
+	for b, rest, err := record.Next(e.Batches); err == nil; b, rest, err = record.Next(rest) {
+		list = append(list, JournalBatch{b, e.TopicID, e.Segment, e.Pos})
+		e.Pos += int64(len(b))
+	}
+	return list
+}
+
+// Adjacent returns the first batch, and those that follow it in its segment without a gap. It ends
+// after about a MiB, which the caller can read or write at once.
 func Adjacent(batches []JournalBatch) []JournalBatch {
-	n := 1
-	for n < len(batches) && batches[n].Segment == batches[0].Segment && batches[n].Pos == batches[n-1].End() {
+	n, first := 1, batches[0]
+	for n < len(batches) && batches[n].Segment == first.Segment && batches[n].Pos == batches[n-1].End() && batches[n].Pos-first.Pos < 1<<20 {
 		n++
 	}
 	return batches[:n]
