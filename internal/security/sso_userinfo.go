@@ -55,7 +55,7 @@ type userinfoAnswer struct {
 
 const (
 	userinfoLife, failedUserinfoLife = time.Minute, 15 * time.Second
-	// userinfoTimeout leaves the login time to end before a client gives up.
+	// userinfoTimeout limits a call, and the wait before it. Both together end before a client gives up its login.
 	userinfoTimeout = 4 * time.Second
 
 	maxUserinfoCalls   = 8
@@ -110,14 +110,15 @@ func (o *SSO) userinfoOf(ctx context.Context, p *Person) (claims Claims, _ error
 }
 
 func (o *SSO) askUserinfo(ctx context.Context, token string) (text json.RawMessage, _ error) {
-	ctx, cancel := context.WithTimeout(ctx, userinfoTimeout)
-	defer cancel()
 	select {
 	case o.userinfo.calls <- struct{}{}:
 		defer func() { <-o.userinfo.calls }()
-	case <-ctx.Done():
+	case <-time.After(userinfoTimeout):
 		return nil, errors.New("too many requests wait for it")
 	}
+	// The call has its own time. Otherwise each call of a long queue would begin just before its deadline.
+	ctx, cancel := context.WithTimeout(ctx, userinfoTimeout)
+	defer cancel()
 	provider, err := o.Discover(ctx)
 	if err != nil {
 		return nil, err
