@@ -122,8 +122,8 @@ func (s *Service) Warnings() (all []health.Finding) {
 	}
 	add(&undecided, health.TransactionsUndecided, "broker %d cannot ask all transaction coordinators after an unclean election; the partitions take no transactions and no followers",
 		"bring back or replace the replicas of __transaction_state, so that all its partitions have a leader and take writes")
-	add(&s.shortened, health.UncleanElection, "broker %d leads partitions that may have lost records, and gives their offsets to new ones",
-		"set consumers outside groups, such as Flink and Spark, back to the ends in the broker's log")
+	add(&s.shortened, health.UncleanElection, "broker %d leads partitions that may have lost records, including parts of committed transactions",
+		"new records reuse the lost offsets, so set consumers outside groups, such as Flink and Spark, back to the ends in the broker's log")
 	add(&s.rewound, health.GroupsRewound, "broker %d has set groups back, because records that they had read are lost",
 		"check the consumers that ran meanwhile; the broker's log has the offsets")
 	add(&s.unchecked, health.GroupsNotRewound, "broker %d may have lost records, and could not check whether groups are beyond its logs",
