@@ -67,6 +67,9 @@ func (n *Node) findings() []health.Finding {
 	if n.static.BrokerRole {
 		all = slices.Concat(all, cfg.TopicFindings(storedTopicConfigs(img)), n.disputeWarnings(img, cfg), controller.RuleWarnings(img, cfg), n.rightsWarnings(img))
 	}
+	if n.replication != nil {
+		all = append(all, n.replication.Warnings()...)
+	}
 	if n.monitoring != nil {
 		all = append(all, n.monitoring.Warnings(id)...)
 	}

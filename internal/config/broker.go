@@ -249,6 +249,7 @@ type Own struct {
 	FlushMethod   FlushMethod   // ottla.flush.method
 	OpenFilesMax  int32         // ottla.open.files.max; 0: not known
 	ScrubInterval time.Duration // ottla.scrub.interval.ms; 0: never
+	AcceptLoss    bool          // ottla.repair.accept.loss
 	JournalBytes  int32         // ottla.journal.bytes, of each log dir; 0: none
 	JournalGrows  bool          // ottla.journal.bytes is not set
 	WriteBuffer   int64         // ottla.write.buffer.bytes, of all log dirs together; 0: none

@@ -46,6 +46,10 @@ var ottlaKeys = []Key{
 		"Milliseconds in which a broker reads and verifies all its records once, at an even pace. Damage is logged, and "+
 			"repaired from another replica. 0 turns this off.",
 		atLeast(0), used),
+	key("ottla.repair.accept.loss", Boolean, "false",
+		"Whether a leader gives up damaged or missing records that no replica in sync has, so that consumers can read past them. "+
+			"The broker reads all its records after its start, and logs the offsets that it gives up. Set this key for one start only.",
+		used),
 	key("ottla.memory.max", Long, "0",
 		"Soft limit of the memory of the process, in bytes. Files in the page cache do not count. "+
 			"0: GOMEMLIMIT or, on Linux, a quarter of the machine's memory or of the limit of its control "+

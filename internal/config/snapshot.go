@@ -117,6 +117,7 @@ func (b *Broker) fill(v *values) *Error {
 		Demotion:      v.bool("ottla.demotion.enable"),
 		OpenFilesMax:  v.int32("ottla.open.files.max"),
 		ScrubInterval: v.ms("ottla.scrub.interval.ms"),
+		AcceptLoss:    v.bool("ottla.repair.accept.loss"),
 		JournalBytes:  v.int32("ottla.journal.bytes"),
 		JournalGrows:  !v.isSet("ottla.journal.bytes"),
 		WriteBuffer:   v.int64("ottla.write.buffer.bytes"),

@@ -92,7 +92,10 @@ var (
 		"Stop the node, and repair what `ottla storage verify` names.")
 	RecordsDamaged = Define(OfNode, "records_damaged",
 		"Records are damaged or missing on a broker, and consumers stop at them.",
-		"Start the other replicas. If no replica stores the records, move the consumers past the damage, or use `ottla topic trim`.")
+		"Start the other replicas. If no replica stores the records, [give them up](replication.md#records-that-no-replica-has).")
+	AcceptingLoss = Define(OfNode, "accepting_loss",
+		"The broker runs with `ottla.repair.accept.loss`, so it gives up damaged records that no replica has. The finding counts them, and the broker's log has their offsets.",
+		"When the broker has read all its records and `records_damaged` has ended, restart it without that setting.")
 	PartitionsEmptied = Define(OfNode, "partitions_emptied",
 		"Folders of partitions were missing after a crash, so the partitions began empty.",
 		"Stop the node, and put the folders back.")
@@ -181,8 +184,9 @@ var (
 		"Dead letters cannot be written, so their share groups will stop.",
 		"Repair the dead-letter topic, or give the group another one.")
 	UncleanElection = Define(OfNode, "unclean_election",
-		"Within the last hour, the broker began to lead partitions that may have lost records. New records reuse the offsets of the lost records.",
-		"Check the consumers that keep their position outside a group. See [groups after a loss](replication.md#groups-after-a-loss-of-records).")
+		"Within the last hour, the broker began to lead partitions that may have lost records. New records reuse the offsets of the lost records. "+
+			"A committed transaction may have lost a part of its records.",
+		"Check the consumers that keep their position outside a group, and the latest transactions. See [groups after a loss](replication.md#groups-after-a-loss-of-records).")
 	GroupsRewound = Define(OfNode, "groups_rewound",
 		"Within the last hour, groups were set back to the end of a partition that had lost records.",
 		"Check the consumers that ran meanwhile. See [groups after a loss](replication.md#groups-after-a-loss-of-records).")

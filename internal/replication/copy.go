@@ -73,6 +73,7 @@ type retry struct{ at, pause time.Duration }
 // doubles, because each attempt may copy the whole log.
 func (s *Service) repairs(m *replica.Manager) {
 	failed := map[*storage.Log]retry{}
+	s.findAllDamage()
 	for xsync.Sleep(s.ctx, repairInterval) {
 		maps.DeleteFunc(failed, func(_ *storage.Log, r retry) bool { return s.o.Elapsed() > r.at+copyPause })
 		for _, p := range m.WithDamage() {
@@ -82,12 +83,12 @@ func (s *Service) repairs(m *replica.Manager) {
 				continue
 			}
 			c := copier{service: s, replicas: m, partition: p}
-			if c.borrow(offset, func([]byte) error { return nil }) != nil {
+			if err := c.probe(offset); err != nil && !c.mayGiveUp(err) {
 				continue // no copy until a replica has the records
 			}
 			if err := c.run(p.Log().DirID()); err == nil {
 				s.o.Metrics.Repairs.Add(1)
-				s.o.Log.Info("repaired a partition from another replica", "log", p.Log().Path(), "offset", offset)
+				c.logRepair(offset)
 			} else if s.ctx.Err() == nil {
 				pause := min(max(repairInterval, 2*failed[log].pause), copyPause)
 				failed[log] = retry{s.o.Elapsed() + pause, pause}
@@ -108,6 +109,8 @@ type copier struct {
 	// borrowsAll is set once a compacted log was unreadable. Each replica compacts by itself, so
 	// a mix of two could have a value without its tombstone.
 	borrowsAll bool
+	// givenUp has the ranges for which the copy has no records (accept_loss.go).
+	givenUp []offsetRange
 }
 
 func (c *copier) run(dir [16]byte) error {
@@ -144,6 +147,9 @@ func (c *copier) catchUp(f *storage.Future) error {
 			continue
 		}
 		goal := c.partition.HighWatermark()
+		if c.acceptsLoss() { // followers cannot fetch past damage, so it may hold back the high watermark
+			goal = c.partition.Log().EndOffset()
+		}
 		if c.borrowsAll && f.EndOffset() < goal && c.borrow(f.EndOffset(), f.Fill) == nil {
 			continue
 		}
@@ -167,7 +173,16 @@ func (c *copier) fill(f *storage.Future) error {
 		c.borrowsAll = true
 		return f.Restart()
 	}
-	return c.borrow(f.EndOffset(), f.Fill)
+	err := c.borrow(f.EndOffset(), f.Fill)
+	if err != nil && c.mayGiveUp(err) {
+		return c.giveUp(f)
+	}
+	return err
+}
+
+// probe returns the error of a borrow from offset, and takes nothing.
+func (c *copier) probe(offset int64) error {
+	return c.borrow(offset, func([]byte) error { return nil })
 }
 
 // delay counts copied bytes and returns how long the throttle wants to wait.
@@ -189,6 +204,9 @@ func (c *copier) borrow(offset int64, use func([]byte) error) error {
 		}
 		if err == nil {
 			return nil
+		}
+		if !errors.Is(err, protocol.CorruptMessage) && !errors.Is(err, protocol.OffsetOutOfRange) && !errors.Is(err, protocol.OffsetNotAvailable) {
+			err = fmt.Errorf("%w: %w", errMayHaveRecords, err)
 		}
 		errs = append(errs, fmt.Errorf("broker %d: %w", broker, err))
 	}

@@ -56,6 +56,7 @@ type Service struct {
 	stalled  atomic.Pointer[replica.Partition]
 	waits    atomic.Pointer[Waits]
 
+	loss          acceptedLoss
 	proposals     proposals
 	startSearches chan struct{} // has a token for each running evictedStart
 
@@ -78,6 +79,7 @@ func New(o Options) *Service {
 		o: o, fetchers: map[route]*fetcher{}, assigned: map[*replica.Partition]*cursor{},
 		throttle:      replica.NewThrottle(o.Elapsed, func() int64 { return o.Config().Replication.FollowerRate }),
 		startSearches: make(chan struct{}, maxStartSearches),
+		loss:          acceptedLoss{offsets: map[string]int64{}},
 		proposals:     proposals{wake: make(chan struct{}, 1)},
 	}
 	s.ctx, s.stop = context.WithCancel(context.Background())

@@ -201,6 +201,32 @@ func (f *Future) Fill(batches []byte) error {
 	return f.append(batches[:size])
 }
 
+// DamageEnd returns the offset after the damaged range at EndOffset. ok is false if the log knows of no such range.
+func (f *Future) DamageEnd() (end int64, ok bool) {
+	from := f.EndOffset()
+	f.source.mu.Lock()
+	defer f.source.mu.Unlock()
+	at, _ := f.source.damageAt(from)
+	if at == nil {
+		return 0, false
+	}
+	return min(at.To, from+math.MaxInt32/2), true // a batch and its segment count offsets in 31 bits
+}
+
+// GiveUp fills the offsets from EndOffset to end with a batch without records, as compaction leaves
+// it. Consumers read past such a batch, and no offset is used twice.
+func (f *Future) GiveUp(end int64) error {
+	from := f.EndOffset()
+	empty, err := record.NewBuilder(record.BuilderOptions{
+		BaseOffset: from, LastOffsetDelta: int32(end - from - 1), MaxTimestamp: record.NoTimestamp,
+		LeaderEpoch: max(f.source.EpochAt(from), f.copy.LatestEpoch(), 0),
+	}).Build()
+	if err != nil {
+		return err
+	}
+	return f.append(empty)
+}
+
 // Promote does steps 2 to 4 and returns the log that replaces the old one. Nobody may
 // append to the old log, truncate or delete it meanwhile. After an error the old log is
 // still in use, unless the error is ErrClosed.

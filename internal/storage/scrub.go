@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"context"
 	"errors"
 	"math"
 	"slices"
@@ -148,6 +149,13 @@ func (l *Log) nextBase(offset int64) int64 {
 		return l.segments[i].base
 	}
 	return math.MaxInt64
+}
+
+// Verify reads the whole log, so that FirstDamage knows of any damage in it. It ends early with ctx.
+func (l *Log) Verify(ctx context.Context) {
+	for from, end := l.LocalStartOffset(), l.EndOffset(); from < end && ctx.Err() == nil; {
+		from, _ = l.scrub(from, end, batchesBytes)
+	}
 }
 
 // Recheck verifies about so many bytes from an offset on, also those that this process

@@ -107,8 +107,8 @@ func (m *Manager) damageWarnings(node int32) []health.Finding {
 		Code:    health.RecordsDamaged,
 		Node:    &node,
 		Message: fmt.Sprintf("records are damaged or missing on broker %d, and consumers stop at them", node),
-		Remedy: "start the other replicas, which repair the damage; if no replica stores the records, move the consumers past the offsets " +
-			"that the node's log names, or delete all up to there with 'ottla topic trim'",
+		Remedy: "start the other replicas, which repair the damage. If no replica stores the records, " +
+			"start the node once with ottla.repair.accept.loss=true, which gives them up",
 	}
 	for _, l := range m.WithDamage() {
 		if offset, ok := l.FirstDamage(); ok {

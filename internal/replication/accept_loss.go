@@ -1,0 +1,118 @@
+package replication
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sort"
+	"sync"
+
+	"ottla/internal/health"
+	"ottla/internal/storage"
+)
+
+// acceptedLoss is what the repairs have done under ottla.repair.accept.loss. With that key, a leader
+// gives up the records that no replica in sync has. Followers with the same damage then repair their
+// logs from the leader as usual.
+type acceptedLoss struct {
+	mu sync.Mutex
+	// allRead is true when all logs have been searched for damage.
+	allRead bool
+	offsets map[string]int64 // by topic
+}
+
+// offsetRange has the offsets from one up to, but without, another.
+type offsetRange struct{ from, to int64 }
+
+// errMayHaveRecords marks the failure of a replica that has not said that it lacks the records.
+var errMayHaveRecords = errors.New("it may have the records")
+
+// findAllDamage reads all logs if loss is accepted. After a clean stop, damage is otherwise known
+// only when a consumer has stopped at it.
+func (s *Service) findAllDamage() {
+	if !s.o.Config().Ottla.AcceptLoss {
+		return
+	}
+	for log := range s.o.Storage.All() {
+		log.Verify(s.ctx)
+	}
+	s.loss.mu.Lock()
+	defer s.loss.mu.Unlock()
+	s.loss.allRead = true
+}
+
+func (c *copier) acceptsLoss() bool {
+	o := &c.service.o
+	return o.Config().Ottla.AcceptLoss && c.move == nil && c.partition.Leader() == o.NodeID
+}
+
+// mayGiveUp takes the error of a borrow.
+func (c *copier) mayGiveUp(err error) bool {
+	return c.acceptsLoss() && !errors.Is(err, errMayHaveRecords)
+}
+
+// giveUp gets the copy past the damage at its end, as far as no other replica has the records.
+func (c *copier) giveUp(f *storage.Future) error {
+	from := f.EndOffset()
+	to, known := f.DamageEnd()
+	if !known {
+		return errors.New("the extent of the damage is not known, so no records are given up; use 'ottla topic trim'")
+	}
+	var failure error
+	lacking := sort.Search(int(to-from-1), func(i int) bool {
+		err := c.probe(from + 1 + int64(i))
+		if errors.Is(err, errMayHaveRecords) {
+			failure = err
+		}
+		return err == nil || failure != nil
+	})
+	if failure != nil {
+		return failure
+	}
+	to = from + 1 + int64(lacking)
+	// The copy may have begun again since it gave up a range.
+	c.givenUp = append(slices.DeleteFunc(c.givenUp, func(r offsetRange) bool { return r.to > from }), offsetRange{from, to})
+	return f.GiveUp(to)
+}
+
+// logRepair reports a repair that has ended. offset is where the first damage was.
+func (c *copier) logRepair(offset int64) {
+	s, tp := c.service, c.partition.TopicPartition()
+	if len(c.givenUp) == 0 {
+		s.o.Log.Info("repaired a partition from another replica", "log", c.partition.Log().Path(), "offset", offset)
+		return
+	}
+	s.loss.mu.Lock()
+	defer s.loss.mu.Unlock()
+	for _, r := range c.givenUp {
+		s.o.Log.Error("gave up records that no replica has", "topic", tp.Topic, "partition", tp.Partition, "first offset", r.from, "last offset", r.to-1)
+		s.loss.offsets[tp.Topic] += r.to - r.from
+	}
+}
+
+// Warnings returns a finding for as long as the broker accepts loss.
+func (s *Service) Warnings() []health.Finding {
+	if !s.o.Config().Ottla.AcceptLoss {
+		return nil
+	}
+	s.loss.mu.Lock()
+	defer s.loss.mu.Unlock()
+	var offsets int64
+	for _, n := range s.loss.offsets {
+		offsets += n
+	}
+	w := health.Finding{
+		Code:    health.AcceptingLoss,
+		Node:    new(s.o.NodeID),
+		Message: fmt.Sprintf("broker %d gives up damaged records that no replica has", s.o.NodeID),
+		Topics:  slices.Sorted(maps.Keys(s.loss.offsets)),
+		Detail:  fmt.Sprintf("offsets given up since its start: %d, which its log lists", offsets),
+		Remedy:  "restart it without ottla.repair.accept.loss",
+	}
+	damaged, _ := s.o.Storage.Damaged()
+	if !s.loss.allRead || damaged > 0 {
+		w.Remedy = "wait until it has read all its records and repaired its logs, then " + w.Remedy
+	}
+	return []health.Finding{w}
+}
