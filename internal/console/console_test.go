@@ -78,6 +78,7 @@ func TestMasking(t *testing.T) {
 		"\x00\x00\x00\x00\x01\x084111":                 "***",
 		`{"payload":"{\"card\":\"4111\"}","n":"x"}`:    `{"n":"x","payload":"***"}`,
 		`["{\"c\\u0061rd\":4111}","card=4111"]`:        `["***","***"]`,
+		`{"card":4111,"n":NaN,"id":1}`:                 `{"card":"***","id":1,"n":"NaN"}`,
 		`{"method":"card"}`:                            `{"method":"card"}`,
 		"hello":                                        "hello",
 	} {

@@ -16,7 +16,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sr"
 
+	"ottla/internal/console/expression"
 	"ottla/internal/fetch"
+	"ottla/internal/schemaregistry/format"
 	"ottla/internal/schemaregistry/serde"
 )
 
@@ -86,21 +88,25 @@ var maskedDatum = datum{Format: "masked", Text: maskText}
 func (d datum) MarshalJSON() ([]byte, error) {
 	switch {
 	case d.isJSON:
-		return []byte(d.Text), nil
+		return d.strictJSON(), nil
 	case d.Format == hexFormat:
 		return json.Marshal(map[string]string{hexFormat: d.Text})
 	}
 	return json.Marshal(d.Text)
 }
 
-// tree returns the JSON with its numbers as json.Number; false for other data.
+// strictJSON has quotes around Python's NaN and Infinity, which Text shows as they were written.
+func (d datum) strictJSON() []byte {
+	strict, _ := format.StrictJSON([]byte(d.Text))
+	return strict
+}
+
+// tree returns the JSON as format.ParseTree does; false for other data.
 func (d datum) tree() (value any, ok bool) {
 	if !d.isJSON || len(d.Text) > maxParsed {
 		return nil, false
 	}
-	decoder := json.NewDecoder(strings.NewReader(d.Text))
-	decoder.UseNumber()
-	err := decoder.Decode(&value)
+	value, err := format.ParseTree([]byte(d.Text))
 	return value, err == nil
 }
 
@@ -247,7 +253,7 @@ func plain(data []byte) datum {
 		return datum{Format: nullFormat, Text: "null", isJSON: true}
 	case !utf8.Valid(data) || bytes.IndexByte(data, 0) >= 0:
 		return datum{Format: hexFormat, Text: hex.EncodeToString(data)}
-	case bytes.IndexAny(bytes.TrimSpace(data), "{[") == 0 && json.Valid(data):
+	case expression.IsDocument(data):
 		return datum{Format: "JSON", Text: string(data), isJSON: true}
 	}
 	return datum{Format: "text", Text: string(data)}

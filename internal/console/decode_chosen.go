@@ -13,6 +13,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/google/uuid"
+
+	"ottla/internal/schemaregistry/format"
 )
 
 const autoDecoder = "auto"
@@ -63,7 +65,7 @@ func decodeAs(name string, data []byte) (datum, error) {
 		if !utf8.Valid(data) {
 			return datum{}, errors.New("it is not UTF-8")
 		}
-		if name == "json" && !json.Valid(data) {
+		if _, ok := format.StrictJSON(data); name == "json" && !ok {
 			return datum{}, errors.New("it is not valid JSON")
 		}
 		return datum{Format: name, Text: string(data), isJSON: name == "json"}, nil

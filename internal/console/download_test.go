@@ -146,3 +146,22 @@ func TestCommandFindsWhatThePageFinds(t *testing.T) {
 		}
 	}
 }
+
+func TestNaNHidesNoOtherField(t *testing.T) {
+	r := &kgo.Record{Timestamp: time.Now(), Value: []byte(`{"distance": 7.5, "tip": NaN, "rate": [Infinity, -Infinity]}`)}
+	program, err := expression.Compile(`record.value.distance > 5 && record.value.tip != 1 && record.value.rate[0] > 1e300 && record.value.rate[1] < 0`)
+	if err != nil {
+		t.Fatal(err)
+	}
+	ofCommand, _ := expression.Variable(t.Context(), nil, r)
+	for _, record := range []map[string]any{ofCommand, new(decoder).message(t.Context(), r).variable()} {
+		if matches, err := program.Matches(t.Context(), record); !matches || err != nil {
+			t.Errorf("%v: %t, %v", record, matches, err)
+		}
+	}
+	line := downloadOf(t, Options{}, r)
+	back, err := readBack(line)
+	if err != nil || !bytes.Equal(back.Value, r.Value) || !bytes.Contains(line, []byte(`"value":{"distance":7.5,"tip":"NaN",`)) {
+		t.Errorf("%s: %v", line, err)
+	}
+}

@@ -89,7 +89,7 @@ func (k *shownKeys) matches(ctx context.Context, r *kgo.Record) (bool, error) {
 		k.masked++
 		return false, nil
 	case shown.isJSON:
-		return k.json.Equal([]byte(shown.Text)), nil
+		return shown.Text == k.text || k.json.Equal(shown.strictJSON()), nil
 	case shown.Format == hexFormat, shown.Format == "uuid":
 		return strings.EqualFold(shown.Text, k.text), nil
 	default:

@@ -129,6 +129,39 @@ func TestOneValueEmptiesNoRow(t *testing.T) {
 	}
 }
 
+func TestNaNEmptiesNoRow(t *testing.T) {
+	all := records(
+		[]byte(`{"n": 1, "s": "a", "x": 1.5, "any": 1}`),
+		[]byte(`{"n": NaN, "s": NaN, "x": -Infinity, "any": [Infinity]}`),
+		[]byte(`{"n": 2, "n": 3, "s": "NaN", "x": NaN, "any": "\"NaN"}`))
+	wantLines(t, write(t, JSONLines, rows.Options{}, all[1:2]), `"_kafka_json":{"n":"NaN","s":"NaN","x":"-Infinity","any":["Infinity"]},"_kafka_text":null`)
+
+	decoder := rows.NewDecoder(rows.Options{})
+	_, err := decoder.Infer(func(add func(*kgo.Record)) error {
+		for _, r := range all {
+			add(r)
+		}
+		return nil
+	})
+	must(t, err)
+	var file strings.Builder
+	writeAll(t, NewWriter(&file, JSONLines, decoder), all)
+	wantLines(t, file.String(), `"s":"a","x":1.5,"any":1,`, `{"n":"NaN","s":null,"x":"-Infinity","any":["Infinity"],`, `"s":"NaN","x":"NaN","any":"\"NaN",`)
+
+	var r tabletest.Registry
+	r.Add(t, "trip", format.JSON, `{"type":"object","properties":{"id":{"type":"integer"},"x":{"type":"number"},"age":{"type":"number","minimum":0}}}`)
+	for _, c := range []struct{ value, columns, also string }{
+		{`{"id":1,"x":NaN,"more":NaN}`, `{"id":1,"x":"NaN",`, `"_kafka_json":{"more":"NaN"},"_kafka_text":null,"_kafka_raw":null,"_kafka_error":null`},
+		{`{"id":NaN,"x":Infinity}`, `{"id":null,"x":"Infinity",`, `"_kafka_error":null`},
+		{`{"id":Infinity,"x":2.5}`, `{"id":null,"x":2.5,`, `is no long`},
+		{`{"id":1,"age":NaN}`, `{"id":1,`, `the value is NaN`},
+	} {
+		file := write(t, JSONLines, rows.Options{Registry: r.Client, JSONSchema: 1}, records([]byte(c.value)))
+		wantLines(t, file, c.columns)
+		wantLines(t, file, c.also)
+	}
+}
+
 func TestLimitsOfColumns(t *testing.T) {
 	var r tabletest.Registry
 	wide := func(prefix string, n int) []byte {

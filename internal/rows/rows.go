@@ -9,7 +9,6 @@ package rows
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"strings"
@@ -140,12 +139,15 @@ func errorValue(err error) column.Value {
 var errUntyped = errors.New("the value has no schema id and is not JSON")
 
 func (d *Decoder) setValue(row Row, r *kgo.Record, payload []byte) error {
-	switch {
-	case r.Value == nil:
-	case row.Layout != d.plain:
+	if r.Value == nil {
+		return nil
+	}
+	if row.Layout != d.plain {
 		return d.setFields(row, r, payload)
-	case json.Valid(r.Value) && utf8.Valid(r.Value):
-		row.values[jsonColumn] = column.BytesValue(r.Value)
+	}
+	switch strict, isJSON := format.StrictJSON(r.Value); {
+	case isJSON && utf8.Valid(strict):
+		row.values[jsonColumn] = column.BytesValue(strict)
 	case d.options.Registry != nil:
 		return errUntyped
 	default:

@@ -4,12 +4,12 @@ import (
 	"bytes"
 	"context"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/schemaregistry/format"
 	"ottla/internal/schemaregistry/serde"
 )
 
@@ -49,12 +49,24 @@ func decodedValue(d serde.Decoded) any {
 	if tree := d.Tree(); tree != nil {
 		return tree
 	}
-	return parseValid(d.JSON)
+	tree, _ := format.ParseTree(d.JSON) // it is valid
+	return tree
+}
+
+// IsDocument reports whether data is a JSON object or array, perhaps with Python's NaN or Infinity.
+func IsDocument(data []byte) bool {
+	if bytes.IndexAny(bytes.TrimSpace(data), "{[") != 0 {
+		return false
+	}
+	_, ok := format.StrictJSON(data)
+	return ok
 }
 
 func plainValue(data []byte) any {
-	if bytes.IndexAny(bytes.TrimSpace(data), "{[") == 0 && utf8.Valid(data) && json.Valid(data) {
-		return parseValid(data)
+	if IsDocument(data) && utf8.Valid(data) {
+		if tree, err := format.ParseTree(data); err == nil {
+			return tree
+		}
 	}
 	return plainText(data)
 }
@@ -67,11 +79,4 @@ func plainText(data []byte) string {
 		return hex.EncodeToString(data)
 	}
 	return string(data)
-}
-
-func parseValid(text []byte) (value any) {
-	decoder := json.NewDecoder(bytes.NewReader(text))
-	decoder.UseNumber()
-	_ = decoder.Decode(&value) // it is valid
-	return value
 }

@@ -14,7 +14,7 @@ func SplitEnvelope(value []byte) (schema, payload []byte, ok bool) {
 	if len(value) > 2*MaxPayloadBytes || !bytes.Contains(value, []byte(`"payload"`)) {
 		return nil, nil, false
 	}
-	d := scanJSON(value)
+	d := scanPythonJSON(value)
 	if d == nil {
 		return nil, nil, false
 	}

@@ -34,6 +34,8 @@ type shape struct {
 	kind column.Kind
 	// large means that a Double would round one of the integers.
 	large bool
+	// nan means that one of the values is NaN. It fits any type: only a Double keeps it, and elsewhere it is null.
+	nan bool
 	// position is the last place that the member has had in an object. Unlike the order of
 	// appearance, it does not depend on which partition is read first.
 	position int
@@ -60,6 +62,8 @@ func (in *Inference) Add(value []byte) {
 func (in *Inference) add(s *shape, d *document, value, depth int) {
 	switch kind := d.tokens[value].kind; {
 	case kind == typeNull || s.kind == column.JSON:
+	case d.isNaN(value):
+		s.nan = true
 	case kind == typeBoolean:
 		s.widen(column.Boolean)
 	case kind == typeInteger:
@@ -181,6 +185,8 @@ func (in *Inference) Columns() Columns {
 
 func (s *shape) field() *column.Field {
 	switch {
+	case s.nan && (s.kind == column.Other || s.kind == column.Long && !s.large):
+		return column.Of(column.Double)
 	case s.kind == column.Other:
 		return column.Of(column.String)
 	case s.kind == column.List:

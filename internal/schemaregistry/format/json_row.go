@@ -28,7 +28,7 @@ func jsonColumns(root *column.Field, validate func(d *document, payload []byte) 
 		var v column.Value
 		r := jsonRow{Arena: a, document: d}
 		if rest := r.read(indexed, 0, &v); rest != nil {
-			row.Rest, row.Misfit = appendJSON(nil, rest.value, asWritten), rest.misfit
+			row.Rest, row.Misfit = d.strict(appendJSON(nil, rest.value, asWritten)), rest.misfit
 		}
 		if r.err != nil || row.Invalid != nil && !v.Valid {
 			return Row{}, cmp.Or(row.Invalid, r.err)
@@ -85,6 +85,8 @@ func (rest *jsonRest) with(name []byte, place int, member *jsonRest) *jsonRest {
 func (r *jsonRow) read(f *jsonField, value int, v *column.Value) *jsonRest {
 	switch kind := r.tokens[value].kind; {
 	case kind == typeNull || r.err != nil:
+		return nil
+	case r.isNaN(value) && f.Kind != column.Double && f.Kind != column.JSON: // an empty cell of pandas
 		return nil
 	case f.Kind == column.Struct && kind == typeObject:
 		return r.readStruct(f, value, v)

@@ -51,7 +51,21 @@ func (d *document) scanValue(p, depth int) int {
 	case 'n':
 		return d.scanWord(p, typeNull, "null")
 	}
-	return d.scanNumber(p)
+	end := d.scanNumber(p)
+	if end == notJSON && d.python && depth > 0 && p != notJSON {
+		return d.scanNonFinite(p)
+	}
+	return end
+}
+
+// scanNonFinite replaces the token that scanNumber has left.
+func (d *document) scanNonFinite(p int) int {
+	word := nonFiniteAt(d.text[p:])
+	if word == "" {
+		return notJSON
+	}
+	d.tokens, d.nonFinite = d.tokens[:len(d.tokens)-1], true
+	return d.addToken(typeFraction, p, p+len(word), false)
 }
 
 func (d *document) scanWord(p int, kind typeSet, word string) int {

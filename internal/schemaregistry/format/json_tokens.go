@@ -19,6 +19,8 @@ type document struct {
 	tokens  []token
 	spaces  []int32 // the positions of white space between tokens
 	escaped bool    // some string has an escape
+	// python admits nonFiniteWords as numbers, and nonFinite tells that the text has one.
+	python, nonFinite bool
 }
 
 // token is a value, or the name before a member's value.
@@ -35,12 +37,17 @@ var documents = sync.Pool{New: func() any { return new(document) }}
 
 // scanJSON returns nil unless the text is valid JSON in UTF-8, within the limits, and without
 // a repeated name in an object. The caller releases the result.
-func scanJSON(text []byte) *document {
+func scanJSON(text []byte) *document { return scanDocument(text, false) }
+
+// scanPythonJSON is scanJSON that admits nonFiniteWords.
+func scanPythonJSON(text []byte) *document { return scanDocument(text, true) }
+
+func scanDocument(text []byte, python bool) *document {
 	if len(text) > maxDecodedBytes || !utf8.Valid(text) {
 		return nil
 	}
 	d := documents.Get().(*document)
-	*d = document{text: text, tokens: d.tokens[:0], spaces: d.spaces[:0]}
+	*d = document{text: text, python: python, tokens: d.tokens[:0], spaces: d.spaces[:0]}
 	if end := d.scanValue(d.skipSpace(0), 0); end == notJSON || d.skipSpace(end) < len(text) {
 		d.release()
 		return nil
@@ -48,19 +55,19 @@ func scanJSON(text []byte) *document {
 	return d
 }
 
-// parseDocument is scanJSON with errors. Of a repeated name it keeps the last value.
+// parseDocument is scanPythonJSON with errors. Of a repeated name it keeps the last value.
 func parseDocument(text []byte) (*document, error) {
-	if d := scanJSON(text); d != nil {
+	if d := scanPythonJSON(text); d != nil {
 		return d, nil
 	}
 	if !utf8.Valid(text) {
 		return nil, errNotUTF8
 	}
-	tree, err := parseJSON(text)
+	tree, err := parsePythonJSON(text)
 	if err != nil {
 		return nil, err
 	}
-	if d := scanJSON(appendJSON(nil, tree, asWritten)); d != nil {
+	if d := scanPythonJSON(appendJSON(nil, tree, asWritten)); d != nil {
 		return d, nil
 	}
 	return nil, errTooComplex
@@ -94,13 +101,23 @@ func (d *document) tree(i int) any {
 	return value
 }
 
-// compact is a value as appendJSON writes it.
+// compact is a value as appendJSON writes it, in strict JSON.
 func (d *document) compact(i int) []byte {
 	if len(d.spaces) > 0 || d.escaped {
-		return appendJSON(nil, d.tree(i), asWritten)
+		return d.strict(appendJSON(nil, d.tree(i), asWritten))
 	}
-	return d.raw(i)
+	return d.strict(d.raw(i))
 }
+
+// strict turns a part of the document into strict JSON.
+func (d *document) strict(part []byte) []byte {
+	if d.nonFinite {
+		return quoteNonFinite(part)
+	}
+	return part
+}
+
+func (d *document) isNaN(i int) bool { return d.nonFinite && string(d.raw(i)) == "NaN" }
 
 // appendWithoutSpace is compactJSON.
 func (d *document) appendWithoutSpace(dst []byte) []byte {

@@ -251,9 +251,23 @@ func (s *jsonSchema) Canonical() string  { return s.text }
 func (s *jsonSchema) Normalized() string { return s.normalized() }
 func (s *jsonSchema) Name([]byte) string { return s.title }
 
-func (s *jsonSchema) Decode(payload []byte) ([]byte, error) { return compactJSON(nil, payload) }
+func (s *jsonSchema) Decode(payload []byte) ([]byte, error) {
+	text, err := compactJSON(nil, payload)
+	if err != nil {
+		if strict, ok := StrictJSON(payload); ok {
+			return compactJSON(nil, strict)
+		}
+	}
+	return text, err
+}
 
 func (s *jsonSchema) DecodeTyped(payload []byte) (Typed, error) {
-	text, err := s.Decode(payload)
-	return Typed{JSON: text}, err
+	if text, err := compactJSON(nil, payload); err == nil {
+		return Typed{JSON: text}, nil
+	}
+	root, err := parsePythonJSON(payload)
+	if err != nil {
+		return Typed{}, err
+	}
+	return Typed{quoteNonFinite(appendJSON(nil, root, asWritten)), root}, nil
 }

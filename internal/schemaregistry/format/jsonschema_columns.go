@@ -22,6 +22,9 @@ func (s *jsonSchema) columns(e *expansion, _ []byte) (Columns, error) {
 }
 
 func (s *jsonSchema) validateDocument(d *document, payload []byte) error {
+	if d.nonFinite {
+		return s.validateTree(d.tree(0), payload)
+	}
 	if valid, _ := s.accepts(d, budgetFor(payload)); valid {
 		return nil
 	}

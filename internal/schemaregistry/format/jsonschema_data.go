@@ -14,6 +14,10 @@ func (s *jsonSchema) Validate(payload []byte) error {
 	if err != nil {
 		return err
 	}
+	return s.validateTree(value, payload)
+}
+
+func (s *jsonSchema) validateTree(value any, payload []byte) error {
 	b := budgetFor(payload)
 	switch m := (validator{budget: &b}).check(s.root, value, nil); {
 	case b.exhausted():
@@ -219,6 +223,8 @@ func (v validator) number(r *rule, text json.Number) *mismatch {
 		return nil
 	}
 	switch n := exactNumber(text); {
+	case isNonFinite(text):
+		return &mismatch{rule: r, what: "is " + string(text)}
 	case n == nil || !v.spend(bytesOf(n, r.minimum.limit, r.maximum.limit, r.multipleOf)/4):
 		return &mismatch{rule: r, what: "has too many digits"}
 	case r.types&typeFraction == 0 && !n.IsInt():

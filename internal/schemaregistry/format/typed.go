@@ -48,6 +48,7 @@ func (t *Typed) Hide(hidden func(field string) bool, replacement string) {
 	}
 	if t.root != nil {
 		*t = newTyped(hide(t.root))
+		t.JSON = quoteNonFinite(t.JSON)
 	}
 }
 
@@ -108,6 +109,10 @@ func exportTree(value any) any {
 			items[i] = exportTree(v[i])
 		}
 		return items
+	case json.Number:
+		if isNonFinite(v) {
+			return Double(v)
+		}
 	case Logical:
 		return Logical{v.Typed, exportTree(v.Standard), v.Instant}
 	case Unset:
