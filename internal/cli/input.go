@@ -65,7 +65,7 @@ func newInput(from io.Reader, o inputOptions) (*input, error) {
 		pieces := textfile.NewPieces(from, o.delimiter, maxInputRecord)
 		in.read = func() (*kgo.Record, error) { return in.split(pieces.Next()) }
 	default:
-		lines := textfile.NewLines(from, maxInputRecord)
+		lines := &checkedLines{lines: textfile.NewLines(from, maxInputRecord), warn: in.warn}
 		in.read = func() (*kgo.Record, error) { return in.split(in.nextLine(lines)) }
 	}
 	return in, nil
@@ -136,11 +136,12 @@ func (o *inputOptions) split(piece []byte, err error) (*kgo.Record, error) {
 }
 
 // nextLine skips blank lines, unless -Z asks for them as tombstones.
-func (in *input) nextLine(lines *textfile.Lines) ([]byte, error) {
+func (in *input) nextLine(lines *checkedLines) ([]byte, error) {
 	const keep = `-D '\n' keeps every byte`
 	for {
-		line, err := lines.Next()
-		switch in.line = lines.Number; {
+		next := lines.next()
+		line, err := next.text, next.err
+		switch in.line = next.number; {
 		case errors.Is(err, textfile.ErrEncoding):
 			return nil, fmt.Errorf("%w; if it is binary data, %s", err, keep)
 		case err != nil, len(line) == 0 && in.emptyIsNull && in.keyDelimiter == "":

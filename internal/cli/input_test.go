@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"regexp"
 	"strings"
 	"testing"
 	"testing/iotest"
@@ -98,9 +99,60 @@ func TestInputErrors(t *testing.T) {
 	}
 }
 
+func TestInputRefusesFilesWithoutLines(t *testing.T) {
+	for input, want := range map[string]string{
+		"PAR1\x15\x04\nmore":                "Parquet.*DuckDB",
+		"\x1f\x8b\x08\x00a\nb":              "gzip -dc",
+		"ORC\n\a\x12\x05":                   "ORC",
+		"ORC\x11\x00\x00\nb":                "ORC",
+		"[\n \n  1\n]":                      "several lines",
+		"BZh11AY&SYa\nb":                    "bzip2",
+		"PK\x03\x04a\n\nb":                  "Excel",
+		"[\n  {\n    \"id\": 1\n  }\n]\n":   "several lines.*DuckDB",
+		"\ufeff\r\n[\r\n\t{\"a\":NaN}\r\n]": "several lines.*DuckDB",
+		"[{\"id\":1},\n{\"id\":2}]":         "several lines.*DuckDB",
+		"[{\"id\":1}\n,{\"id\":2}]":         "several lines.*DuckDB",
+		"{\n  \"id\": -Infinity\n}\n":       "several lines.*jq -c",
+	} {
+		got, err := readInput(t, input, inputOptions{})
+		if len(got) > 0 || err == nil || !regexp.MustCompile(want).MatchString(err.Error()) {
+			t.Errorf("%q: %q, %v; want %s", input, got, err, want)
+		}
+		for _, o := range []inputOptions{{whole: true}, {delimiter: "\n"}, {delimiter: "|"}} {
+			if got, err := readInput(t, input, o); len(got) == 0 || err != nil {
+				t.Errorf("%q with %+v: %q, %v", input, o, got, err)
+			}
+		}
+	}
+}
+
+func TestInputKeepsLinesThatResembleFiles(t *testing.T) {
+	for _, input := range []string{
+		"PAR1,Paris\nPAR2,Paris", "BZh\nb", "ORC\nELF", "ORCA\nb", "\x1f\x8b\x08one", "\x1f\x8b\x08one\n\x1f\x8b\x08two", "a\n\x1f\x8b\x08\nb",
+		"[2030-01-31] start\n[2030-01-31] end", "[1]\n[2]", `[{"a":1}]`, "[", "{\n{\"a\":1}", "{\"a\":\n{\"a\":1}", "{\"a\":1\n{\"a\":2}", "a\n[\n  1\n]",
+	} {
+		got, err := readInput(t, input, inputOptions{})
+		if want := "~=" + strings.ReplaceAll(input, "\n", "|~="); err != nil || strings.Join(got, "|") != want {
+			t.Errorf("%q: %q, %v", input, got, err)
+		}
+	}
+}
+
+// A program that keeps its pipe open must not need a second line to get the first one sent.
+func TestInputDoesNotWaitAfterAWholeLine(t *testing.T) {
+	for _, line := range []string{"text", `{"a":NaN}`, `[{"a":1}]`, "[INFO] start"} {
+		from := strings.NewReader(line + "\nnext\n")
+		in, _ := newInput(iotest.OneByteReader(from), inputOptions{})
+		if _, err := in.next(); err != nil || from.Len() != len("next\n") {
+			t.Errorf("%s: %v, with %d bytes left", line, err, from.Len())
+		}
+	}
+}
+
 func TestInputWarnsOnce(t *testing.T) {
 	for input, want := range map[string]string{
 		"a,\n\n\n": "line 2: blank lines", "a,\nb\x00\n\x00": "UTF-16", "a\rb\r": "a CR without LF", "a;1\nb;2\n": "null key",
+		`[{"a":1},{"a":2}]`: "array is one record", "\x1f\x8b\x08,": "gzip",
 	} {
 		var notes []string
 		_, err := readInput(t, input, inputOptions{keyDelimiter: ",", notef: func(format string, args ...any) { notes = append(notes, fmt.Sprintf(format, args...)) }})
