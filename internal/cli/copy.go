@@ -30,6 +30,8 @@ type copyFlags struct {
 	byKey      bool
 	quiet      bool
 	dryRun     bool
+
+	partitioner string
 }
 
 func (a *App) copy() *cobra.Command {
@@ -64,6 +66,8 @@ ottla copy orders orders -o @-1h --follow --to-profile staging`),
 	flags.Int32SliceVarP(&f.partitions, "partition", "p", nil, "only these partitions of SOURCE")
 	flags.StringVarP(&f.codec, "compression", "z", "", "none, gzip, snappy, lz4 or zstd (default: as in SOURCE)")
 	flags.BoolVar(&f.byKey, "by-key", false, "choose partitions by key, even if TARGET has as many as SOURCE")
+	flags.StringVar(&f.partitioner, "partitioner", "", "like --by-key, but as this client does by default: java, librdkafka or sarama")
+	a.mustComplete(cmd, "partitioner", completeWords(client.Partitioners...))
 	flags.BoolVarP(&f.quiet, "quiet", "q", false, "no summary")
 	dryRunFlag(cmd, &f.dryRun)
 	a.mustComplete(cmd, "to-profile", a.completeProfiles)
@@ -139,7 +143,8 @@ func (a *App) runCopy(ctx context.Context, f *copyFlags, source, target string) 
 	result, err := client.Copy(ctx, f.from.connect, f.target().connect, client.CopyOptions{
 		Source: source, Target: target, Span: what, Follow: f.follow, Partitions: f.partitions, Count: f.count, Match: f.match(),
 		ByKey: f.byKey, Codec: codec, Timeout: f.from.timeout, Lost: a.noteDataLoss, Removed: a.noteError, Copied: written.Add, DryRun: f.dryRun,
-		Open: func(note string) { a.Notef("ottla: %s", note) },
+		Partitioner: f.partitioner,
+		Open:        func(note string) { a.Notef("ottla: %s", note) },
 		Writing: func(r *kgo.Record) {
 			checkReaders()
 			checkAge(r)

@@ -26,10 +26,11 @@ func (a *App) get() *cobra.Command {
 		Use:   "get TOPIC KEY",
 		Short: "Print the newest committed value of a key",
 		Long: "Print the newest committed value of a key. There is no index: each partition is read backward until it\n" +
-			"has the key, or to its start. In a partition the highest offset wins, between partitions the timestamp.\n\n" +
+			"has the key, or to its start. In a partition the highest offset wins, between partitions the timestamp.\n" +
+			"A tombstone deletes only within its partition, so a value in another partition is still printed.\n\n" +
 			"KEY is the key as consume prints it. A key with a schema is given as its JSON, whichever version of the\n" +
 			"schema it was written with. With --raw, or a KEY in hex or base64, only bytes are compared.\n\n" +
-			"The exit code is 3 if the key has no record, or its newest is a tombstone. It is 1 if the search could\n" +
+			"The exit code is 3 if the key has no record, or is deleted in each partition. It is 1 if the search could\n" +
 			"not be completed; --timeout is how long it may stand still.\n\n" + formatGrammar + "\n\n" + decodeGrammar,
 		Args:              usageArgs(cobra.ExactArgs(2)),
 		ValidArgsFunction: a.completeTopics(func() *link { return f.link }, 1),
@@ -46,7 +47,7 @@ ottla get accounts 000000000000002a --key-format hex`),
 	f.decoding.flags(f.link, flags)
 	flags.StringVar(&f.keyFormat, "key-format", "string", "KEY is a string, hex or base64")
 	flags.Int32SliceVarP(&f.partitions, "partition", "p", nil, "search only these partitions")
-	flags.StringVar(&f.partitioner, "partitioner", "", "search only the partition that this client chooses by default: java or librdkafka")
+	flags.StringVar(&f.partitioner, "partitioner", "", "search only the partition that this client chooses by default: java, librdkafka or sarama")
 	flags.StringVarP(&f.format, "output-format", "f", "", "print the record by this format (see above)")
 	flags.BoolVarP(&f.envelopes, "json", "J", false, "print the record as a JSON object with all its fields")
 	flags.StringVarP(&f.keyDelimiter, "key-delimiter", "K", "", "also print the key, with this after it")
@@ -95,13 +96,8 @@ func (a *App) runGet(ctx context.Context, f *getFlags, topic, text string) error
 	}
 	defer cl.Close()
 	found, err := client.Newest(ctx, cl, client.KeyQuery{Topic: topic, Key: key, Partitions: f.partitions, Partitioner: f.partitioner, Timeout: f.link.timeout})
-	switch {
-	case errors.Is(err, client.ErrKeyNotDecoded):
-		return fmt.Errorf("could not search: %w; --raw or --key-format hex compares bytes", err)
-	case isUsage(err):
-		return err
-	case err != nil:
-		return fmt.Errorf("could not search: %w", err)
+	if err != nil {
+		return searchFailure(err)
 	}
 	for _, note := range found.Notes() {
 		a.Notef("ottla: %s", note)
@@ -118,4 +114,14 @@ func (a *App) runGet(ctx context.Context, f *getFlags, topic, text string) error
 		return err
 	}
 	return r.flushOutput()
+}
+
+func searchFailure(err error) error {
+	switch {
+	case errors.Is(err, client.ErrKeyNotDecoded):
+		return fmt.Errorf("could not search: %w; --raw or --key-format hex compares bytes", err)
+	case isUsage(err):
+		return err
+	}
+	return fmt.Errorf("could not search: %w", err)
 }

@@ -42,7 +42,7 @@ func TestGet(t *testing.T) {
 	expect("get usres ann", 1, "could not search.*did you mean users")
 	expect("get users ann -p 3", 2, "no partition 3")
 	expect("get users ann -p 1 --partitioner java", 2, "not both")
-	expect("get users ann --partitioner rust", 2, "neither java nor librdkafka")
+	expect("get users ann --partitioner rust", 2, "none of java, librdkafka, sarama")
 	expect("get users xy --key-format hex", 2, "not hex")
 
 	const key = `{"type":"record","name":"K","fields":[{"name":"id","type":"long"}`
@@ -56,6 +56,45 @@ func TestGet(t *testing.T) {
 	expect(`get keyed {"id":9}`, 3, "not found")
 	expect(`get keyed {"id":7} --registry http://`+nobody, 1, "could not search.*--raw")
 	expect(`get keyed {"id":7} --raw`, 3, "not found")
+}
+
+func TestErasureReachesEachPartition(t *testing.T) {
+	t.Parallel()
+	expect := expecter(t)
+	expect("topic create users -p 6 -c cleanup.policy=compact -c max.compaction.lag.ms=86400000", 0, "")
+	expect("old | produce users -k ann --partitioner librdkafka", 0, "")
+	expect("get users ann -f %p", 0, "^3$")
+	expect("; | produce users -k ann -Z -q", 1, "went to partition 2, but partition 3 still has a value.* ottla topic erase-key users ann --execute$")
+	expect("get users ann", 0, "^old .*partition 2 has a tombstone for this key.*does not delete the value in partition 3")
+	expect("get users ann --partitioner java", 3, "only partition 2 of topic users was searched")
+	expect("new | produce users -k ann -p 0", 0, "")
+	expect("topic erase-key users ann", 0, "missing.*Nothing was written")
+	expect("get users ann", 0, "^new")
+	expect("topic erase-key users ann --execute --format json", 0, `"tombstones": 2, "dry_run": false`)
+	expect("get users ann", 3, "the key was deleted")
+	expect("topic erase-key users ann --execute --format json", 0, `"tombstones": 0`)
+	expect("topic erase-key users nan --execute", 3, "no record in topic users has this key")
+
+	expect("bob:1;bob: | produce users -K : -Z -q", 0, "^$")
+	expect("1 | produce users -k bob -p 0 --partitioner sarama", 2, "not both")
+	expect("1 | produce users -k bob --partitioner rust", 2, "none of java")
+	expect("topic create events -p 6", 0, "")
+	expect("old | produce events -k ann --partitioner librdkafka", 0, "")
+	expect("topic create wider -p 7", 0, "")
+	expect("copy events wider --partitioner librdkafka", 0, "")
+	expect("get wider ann --partitioner librdkafka", 0, "^old$")
+	expect("; | produce events -k ann -Z -q", 0, "^$")
+	expect("topic erase-key events ann --execute", 1, "not compacted")
+
+	// Each version of a schema gives the key other bytes, which compaction takes for another key.
+	const key = `{"type":"record","name":"K","fields":[{"name":"id","type":"long"}`
+	expect("topic create keyed -p 1 -c cleanup.policy=compact", 0, "")
+	for _, more := range []string{"]}", `,{"name":"zone","type":"int","default":0}]}`} {
+		expect(key+more+" | schema create keyed-key", 0, "")
+		expect(`{"id":7}=a;{"id":8}=b | produce keyed -K = --key-schema latest`, 0, "")
+	}
+	expect(`topic erase-key keyed {"id":7} --execute`, 0, "0 0 written 0 2 written .*no max.compaction.lag.ms")
+	expect(`get keyed {"id":8}`, 0, "^b$")
 }
 
 func TestRedrive(t *testing.T) {

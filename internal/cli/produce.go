@@ -34,6 +34,7 @@ type produceFlags struct {
 	input     inputOptions
 	encoding  encoding
 
+	partitioner  string
 	delimiterSet bool
 	// deliveryTimeout is 0 if the client applies it.
 	deliveryTimeout time.Duration
@@ -52,7 +53,12 @@ has acknowledged every record.
 
 By default, each line of text becomes one record. The command skips blank lines, removes a
 byte order mark and the CR of Windows line endings, and converts UTF-16 to UTF-8.
-To keep every byte instead, use -D, -f or --whole.
+It refuses files whose lines are not records, such as Parquet, gzip and indented JSON;
+docs/input.md shows how to write their rows. To keep every byte instead, use -D, -f or --whole.
+
+A key goes to the partition that Java's producer chooses. If other clients write the topic, name
+them with --partitioner. The exit code is 1 if a tombstone leaves a value of its key in another
+partition of a compacted topic. 'ottla topic erase-key' reaches all partitions.
 
 With -J, the command reads records as JSON. It understands the output of 'ottla consume'
 with -J or --format json, of 'kcat -J' and of 'rpk topic consume', and the console's downloads.
@@ -66,6 +72,8 @@ echo hello | ottla produce greetings
 printf 'k1:v1\nk2:v2\n' | ottla produce orders -K:
 # JSON, encoded with the latest schema of the subject orders-value
 echo '{"id": 7}' | ottla produce orders --schema latest
+# the partition that confluent-kafka and kcat choose for the key
+echo Ann | ottla produce users -k ann --partitioner librdkafka
 # a file as one value
 cat logo.png | ottla produce images -k logo --whole
 # copy a topic with keys, headers, timestamps and bytes as they are
@@ -88,6 +96,7 @@ ottla consume orders --format json -e --isolation read_committed | ottla produce
 	flags.StringArrayVarP(&f.headers, "header", "H", nil, "header `name=value` of every record (repeatable); without \"=\" the value is null")
 	flags.StringVarP(&f.codec, "compression", "z", "none", "none, gzip, snappy, lz4 or zstd")
 	flags.Int32VarP(&f.partition, "partition", "p", -1, "partition of every record (default: by key)")
+	flags.StringVar(&f.partitioner, "partitioner", "", "choose the partition of a key as this client does by default: java, librdkafka or sarama (default: java)")
 	flags.StringVar(&f.acks, "acks", "all", "replicas that must have a record: 0 (nobody), 1 (the leader) or all (-1)")
 	flags.Int64VarP(&f.count, "count", "c", 0, "stop after this many records")
 	flags.BoolVarP(&f.input.emptyIsNull, "null", "Z", false, "send empty keys and values as null; without -K, empty lines too")
@@ -98,6 +107,7 @@ ottla consume orders --format json -e --isolation read_committed | ottla produce
 	flags.StringVar(&f.txnID, "transactional-id", "", "write all records in one transaction of this `id`; a failure or an interrupt aborts it")
 	flags.Var(Duration(&f.txnTimeout, time.Minute), "transaction-timeout", "`time` after which the cluster aborts the transaction")
 	flags.BoolVarP(&f.quiet, "quiet", "q", false, "no summary on standard error, unless something fails")
+	a.mustComplete(cmd, "partitioner", completeWords(client.Partitioners...))
 	return cmd
 }
 
@@ -142,7 +152,10 @@ func (f *produceFlags) clientOptions() ([]kgo.Opt, error) {
 	if err != nil {
 		return nil, err
 	}
-	opts := client.ProduceOptions(f.partition)
+	opts, err := client.ProduceOptions(f.partition, f.partitioner)
+	if err != nil {
+		return nil, usage(err)
+	}
 	if f.txnID != "" {
 		opts = append(opts, kgo.TransactionalID(f.txnID), kgo.TransactionTimeout(f.txnTimeout))
 	}
@@ -246,6 +259,9 @@ func (a *App) runProduce(ctx context.Context, f *produceFlags, topic string) err
 	if f.txnID != "" {
 		err = t.endTransaction(ctx, cl, f, err)
 	}
+	if err == nil && f.partition < 0 {
+		err = t.checkTombstones(ctx, cl)
+	}
 	warnOfRetention()
 	f.warnOfIgnoredDelay(ctx, a, cl, t.topic)
 	return t.finish(err, f.quiet)
@@ -284,6 +300,8 @@ type tally struct {
 	first    error
 	finished bool // closing the client fails the rest, after the result is printed
 	parts    map[int32]*partitionTally
+
+	tombstones writtenTombstones
 }
 
 type partitionTally struct {
@@ -391,6 +409,7 @@ func (t *tally) done(number int64, line int, r *kgo.Record, err error) {
 		return
 	}
 	t.produced++
+	t.tombstones.add(r)
 	p := t.parts[r.Partition]
 	if p == nil {
 		p = &partitionTally{Partition: r.Partition, FirstOffset: r.Offset}

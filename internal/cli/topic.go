@@ -22,7 +22,8 @@ ottla topic create orders -p 6
 ottla topic describe orders`),
 	}
 	l := a.linkFlags(cmd.PersistentFlags())
-	cmd.AddCommand(a.topicList(l), a.topicCreate(l), a.topicDescribe(l), a.topicDelete(l), a.topicConfig(l), a.topicAddPartitions(l), a.topicTrim(l), a.topicProducers(l), a.topicAlter(l), a.topicExport(l))
+	cmd.AddCommand(a.topicList(l), a.topicCreate(l), a.topicDescribe(l), a.topicDelete(l), a.topicConfig(l), a.topicAddPartitions(l), a.topicTrim(l), a.topicEraseKey(l),
+		a.topicProducers(l), a.topicAlter(l), a.topicExport(l))
 	return cmd
 }
 

@@ -24,6 +24,7 @@ type CopyOptions struct {
 	Partitions     []int32                // empty: all
 	Count          int64                  // 0: no limit
 	ByKey          bool                   // choose partitions by key, even if their numbers could be kept
+	Partitioner    string                 // one of Partitioners, which implies ByKey; "": Java's
 	Codec          *kgo.CompressionCodec  // nil: that of the source
 	Timeout        time.Duration          // of the lookups and the last flush; see also fetch.Reader
 	Lost           func(*kgo.ErrDataLoss) // see fetch.Reader
@@ -136,7 +137,7 @@ func (c *copying) connect(ctx context.Context, plan map[Partition]*fetch.Range) 
 		r.Movable = r.Movable && (c.Source != c.Target || r.TopicID != topics[c.Target].ID)
 	}
 	there := len(topics[c.Target].Partitions)
-	c.exact = !c.ByKey && (len(c.Partitions) == 0 && there == len(plan) || len(c.Partitions) > 0 && there > int(slices.Max(c.Partitions)))
+	c.exact = !c.ByKey && c.Partitioner == "" && (len(c.Partitions) == 0 && there == len(plan) || len(c.Partitions) > 0 && there > int(slices.Max(c.Partitions)))
 	compression := kgo.WithCompressor(c.codec)
 	if c.Codec != nil {
 		compression = kgo.ProducerBatchCompression(*c.Codec)
@@ -144,6 +145,13 @@ func (c *copying) connect(ctx context.Context, plan map[Partition]*fetch.Range) 
 	opts := []kgo.Opt{kgo.ProducerBatchMaxBytes(MaxBatchBytes), compression, kgo.RecordRetries(CopyRetries), kgo.WithHooks(&c.pace)}
 	if c.exact {
 		opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	}
+	if c.Partitioner != "" {
+		byKey, err := partitionerOption(c.Partitioner)
+		if err != nil {
+			return nil, &InputError{err}
+		}
+		opts = append(opts, byKey)
 	}
 	return c.refusals.Connect(ctx, c.to, opts...)
 }

@@ -34,7 +34,7 @@ type KeyQuery struct {
 
 // KeyResult is the result of a complete search.
 type KeyResult struct {
-	// Record is nil if there is none. It may be a tombstone.
+	// Record is nil if there is none. It is a tombstone only if no searched partition has a value.
 	Record *kgo.Record
 	Broker int32 // from which it was read
 	// Others has the newest record of the key in each other partition, newest first.
@@ -43,6 +43,7 @@ type KeyResult struct {
 	Open bool
 
 	searched string
+	partial  bool // some partitions were not searched
 }
 
 // KeyPlace is where a record of a key is.
@@ -54,7 +55,7 @@ type KeyPlace struct {
 }
 
 var (
-	// ErrNoValue means that a key has no committed record, or that its newest is a tombstone.
+	// ErrNoValue means that a key has no committed record, or that its newest in each partition is a tombstone.
 	ErrNoValue = errors.New("not found")
 	// ErrSearchLimit means that KeyQuery.MaxBytes did not suffice.
 	ErrSearchLimit = errors.New("the search has reached its limit")
@@ -65,6 +66,9 @@ func (r *KeyResult) Absence() error {
 	switch {
 	case r.Record == nil:
 		return fmt.Errorf("%w: no committed record in %s has this key", ErrNoValue, r.searched)
+	case r.Record.Value == nil && r.partial:
+		return fmt.Errorf("%w: the newest record of the key is the tombstone at offset %d of partition %d, but only %s was searched",
+			ErrNoValue, r.Record.Offset, r.Record.Partition, r.searched)
 	case r.Record.Value == nil:
 		return fmt.Errorf("%w: the key was deleted by the tombstone at offset %d of partition %d", ErrNoValue, r.Record.Offset, r.Record.Partition)
 	}
@@ -75,6 +79,11 @@ func (r *KeyResult) Absence() error {
 func (r *KeyResult) Notes() (notes []string) {
 	const maxNoted = 10
 	for _, o := range r.Others[:min(len(r.Others), maxNoted)] {
+		if o.Tombstone && r.Record.Value != nil {
+			notes = append(notes, fmt.Sprintf("partition %d has a tombstone for this key, at offset %d (%s), which does not delete the value in partition %d; "+
+				"'ottla topic erase-key' deletes a key in all partitions", o.Partition, o.Offset, display.UnixMilli(o.Timestamp), r.Record.Partition))
+			continue
+		}
 		notes = append(notes, fmt.Sprintf("partition %d has this key too, at offset %d (%s); the timestamps have decided for partition %d",
 			o.Partition, o.Offset, display.UnixMilli(o.Timestamp), r.Record.Partition))
 	}
@@ -93,7 +102,8 @@ func (r *KeyResult) Notes() (notes []string) {
 //  2. It reads on from that offset to the high watermark, and follows the transactions there.
 //     So it sees what an open transaction hides from consumers, and a record for which
 //     compaction has removed an older one during step 1.
-//  3. In a partition the highest offset wins, between partitions the timestamp.
+//  3. In a partition the highest offset wins, between partitions the timestamp. A tombstone
+//     deletes only within its partition, so it never wins against a value in another.
 //
 // If a leader fails it begins again, because another replica may be compacted differently.
 //
@@ -144,6 +154,8 @@ type keySearch struct {
 	scans []*scan
 	found map[int32]*keyRecords // by partition
 	bytes int64
+	// partial means that the topic has more partitions than are searched.
+	partial bool
 }
 
 // keyRecords are the records of the key in one partition.
@@ -200,7 +212,7 @@ func (s *keySearch) open(ctx context.Context, cl *kgo.Client) error {
 	}
 	s.log.Log = &fetch.Log{Client: cl, Committed: true, Pinned: true, Timeout: s.Timeout}
 	scans, err := OpenLog(ctx, s.log.Log, t, s.Partitions)
-	s.found = map[int32]*keyRecords{}
+	s.found, s.partial = map[int32]*keyRecords{}, len(scans) < len(t.Partitions)
 	for _, p := range scans {
 		s.scans = append(s.scans, &scan{Scan: *p})
 		s.found[p.Partition] = &keyRecords{open: map[int64]*kgo.Record{}}
@@ -316,7 +328,7 @@ func (k *keyRecords) follow(r *kgo.Record, matches bool) {
 }
 
 func (s *keySearch) result() *KeyResult {
-	result := &KeyResult{Others: []KeyPlace{}, searched: "topic " + s.Topic}
+	result := &KeyResult{Others: []KeyPlace{}, searched: "topic " + s.Topic, partial: s.partial}
 	if len(s.Partitions) > 0 {
 		result.searched = fmt.Sprintf("partition %s of topic %s", display.IDs(s.Partitions), s.Topic)
 	}
@@ -332,8 +344,9 @@ func (s *keySearch) result() *KeyResult {
 	slices.SortFunc(all, func(a, b *kgo.Record) int {
 		return cmp.Or(b.Timestamp.Compare(a.Timestamp), cmp.Compare(a.Partition, b.Partition))
 	})
-	result.Record, result.Broker = all[0], s.log.Leaders[all[0].Partition]
-	for _, r := range all[1:] {
+	winner := max(0, slices.IndexFunc(all, func(r *kgo.Record) bool { return r.Value != nil }))
+	result.Record, result.Broker = all[winner], s.log.Leaders[all[winner].Partition]
+	for _, r := range slices.Delete(all, winner, winner+1) {
 		result.Others = append(result.Others, KeyPlace{r.Partition, r.Offset, r.Timestamp.UnixMilli(), r.Value == nil})
 	}
 	return result

@@ -6,7 +6,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"hash/crc32"
 	"reflect"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -131,24 +130,4 @@ func jsonTree(text []byte) (tree any) {
 	d.UseNumber()
 	_ = d.Decode(&tree) // the callers check that it is JSON
 	return tree
-}
-
-// Partitioners names the default partitioners of the clients. franz-go has Java's.
-var Partitioners = []string{"java", "librdkafka"}
-
-func partitionOf(partitioner string, key []byte, partitions int) (int32, error) {
-	switch {
-	case partitioner == "java":
-		return JavaPartition(List(key), partitions), nil
-	case partitioner != "librdkafka":
-		return 0, fmt.Errorf("the partitioner %.40q is neither java nor librdkafka", partitioner)
-	case len(key) == 0:
-		return 0, errors.New("librdkafka gives an empty key any partition: leave out the partitioner")
-	}
-	return int32(crc32.ChecksumIEEE(key) % uint32(partitions)), nil
-}
-
-// JavaPartition is the partition that Java's producer chooses for a key.
-func JavaPartition(key []byte, partitions int) int32 {
-	return int32(kgo.StickyKeyPartitioner(nil).ForTopic("").Partition(&kgo.Record{Key: key}, partitions))
 }

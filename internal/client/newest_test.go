@@ -69,13 +69,13 @@ func TestNewestWithBothPartitioners(t *testing.T) {
 		if len(found.Others) != 1 || found.Others[0].Partition == librdkafka || len(found.Notes()) != 1 {
 			r.Errorf("the other partitions: %+v", found.Others)
 		}
-		for _, partitioner := range client.Partitioners {
+		for _, partitioner := range []string{"java", "librdkafka"} {
 			q := query("123456789")
 			q.Partitioner = partitioner
 			r.wantValue(r.Kafka, q, partitioner)
 		}
 		r.Write(java, "t", 0, "123456789")
-		for key, want := range map[string]string{"123456789": absent, "only": "2", "": "empty", "gone": absent, "onl": absent} {
+		for key, want := range map[string]string{"123456789": "librdkafka", "only": "2", "": "empty", "gone": absent, "onl": absent} {
 			r.wantValue(r.Kafka, query(key), want)
 		}
 	})

@@ -31,8 +31,11 @@ func ParseHeaders(texts []string) (headers []kgo.RecordHeader) {
 }
 
 // ProduceOptions are the options of a client that writes a user's records to a
-// partition, or by key if it is negative.
-func ProduceOptions(partition int32) []kgo.Opt {
+// partition. If that is negative, one of Partitioners chooses by key; "" is Java's.
+func ProduceOptions(partition int32, partitioner string) ([]kgo.Opt, error) {
+	if partition >= 0 && partitioner != "" {
+		return nil, errors.New("give a partition or a partitioner, not both")
+	}
 	opts := []kgo.Opt{
 		kgo.AllowAutoTopicCreation(),
 		kgo.ProducerBatchMaxBytes(MaxBatchBytes),
@@ -41,9 +44,13 @@ func ProduceOptions(partition int32) []kgo.Opt {
 		kgo.RecordDeliveryTimeout(2 * time.Minute),
 	}
 	if partition >= 0 {
-		opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		return append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner())), nil
 	}
-	return opts
+	if partitioner == "" {
+		return opts, nil
+	}
+	byKey, err := partitionerOption(partitioner)
+	return append(opts, byKey), err
 }
 
 // EncodeTyped encodes JSON in the typed form with a schema, as ResolveSchemaID reads it.
@@ -75,10 +82,14 @@ func ExampleOf(ctx context.Context, registry *sr.Client, subject string) (exampl
 	return example, true, err
 }
 
-// Produce writes one record; by key if its partition is negative.
-func Produce(ctx context.Context, c Cluster, r kgo.Record) error {
+// Produce writes one record; by a partitioner if its partition is negative.
+func Produce(ctx context.Context, c Cluster, r kgo.Record, partitioner string) error {
+	opts, err := ProduceOptions(r.Partition, partitioner)
+	if err != nil {
+		return err
+	}
 	var refusals Refusals
-	cl, err := refusals.Connect(ctx, c.Connect, ProduceOptions(r.Partition)...)
+	cl, err := refusals.Connect(ctx, c.Connect, opts...)
 	if err != nil {
 		return err
 	}

@@ -58,6 +58,7 @@ var actions = map[string]action{
 		{Name: "key-schema", Label: "Schema of the key", Hint: "none, latest or an id", use: asSchema},
 		{Name: "schema", Label: "Schema of the value", Hint: "none, latest or an id", use: asSchema},
 		{Name: "partition", Label: "Partition", Hint: "by key"},
+		{Name: "partitioner", Label: "Partitioner, if not Java's", Choices: append([]string{""}, client.Partitioners...), optional: true},
 		{Name: "header", Label: "Headers, one a line", Hint: "name=value", Type: textarea},
 	}},
 	"replay": {"Replay", (*call).replay, "copy", "topic", previewed, need{{acl.Write, anyTopic}}, replayFields},

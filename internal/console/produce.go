@@ -52,7 +52,7 @@ func (c *call) produce() error {
 	if err := c.beginWrite(); err != nil {
 		return err
 	}
-	if err := client.Produce(ctx, c.cluster, r); err != nil {
+	if err := client.Produce(ctx, c.cluster, r, c.value("partitioner")); err != nil {
 		return err
 	}
 	c.addText("1 of 1 records written to %s", c.name)

@@ -23,7 +23,7 @@ func TestReplayThatRunsOutOfTimeIsNotDone(t *testing.T) {
 	defer timeUp()
 	cluster := client.Cluster{Options: []kgo.Opt{kgo.SeedBrokers(ottlatest.Start(t).Addr()), kgo.WithHooks(atFirstRecord(timeUp))}}
 	for _, topic := range []string{"from", "to"} {
-		if err := client.Produce(ctx, cluster, kgo.Record{Topic: topic}); err != nil {
+		if err := client.Produce(ctx, cluster, kgo.Record{Topic: topic}, ""); err != nil {
 			t.Fatal(err)
 		}
 	}

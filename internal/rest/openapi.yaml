@@ -65,8 +65,8 @@ paths:
       operationId: getValue
       summary: Find the newest committed record of a key
       description: >-
-        There is no index: partitions are read backward. Error 40420 means that the newest record is a tombstone, or that a
-        complete search has found none. 42220 means that max_bytes did not suffice, and 50320 that a partition could not be read.
+        There is no index: partitions are read backward. Error 40420 means that the newest record in each partition is a tombstone,
+        or that a complete search has found none. 42220 means that max_bytes did not suffice, and 50320 that a partition could not be read.
       parameters:
         - name: key
           in: query
@@ -79,7 +79,7 @@ paths:
         - name: partitioner
           in: query
           description: Searches only the partition that this client chooses by default. It needs the key_format string or binary, and excludes partition.
-          schema: {enum: [java, librdkafka]}
+          schema: {enum: [java, librdkafka, sarama]}
         - name: max_bytes
           in: query
           description: Of the keys, values and headers that are searched.

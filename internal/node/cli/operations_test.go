@@ -20,8 +20,9 @@ var undrawnCommands = map[string]string{
 	"its readers then go on as after group reset-offsets": "group delete, group delete-offsets",
 	"it mends a fault, and only the simulator has those": `bucket adopt, bucket check, bucket delete, bucket repair, cluster elect,
 		quorum recover, txn abort`,
-	"it moves replicas as broker drain does": "broker add, cluster balance, cluster reassign, topic alter",
-	"no application sees it":                 "client subscribe, client unsubscribe, cluster upgrade, quorum add, quorum remove, quorum unregister",
+	"it moves replicas as broker drain does":       "broker add, cluster balance, cluster reassign, topic alter",
+	"it writes tombstones as the application does": "topic erase-key",
+	"no application sees it":                       "client subscribe, client unsubscribe, cluster upgrade, quorum add, quorum remove, quorum unregister",
 }
 
 func TestEachChangingCommandIsDrawnOrExcused(t *testing.T) {

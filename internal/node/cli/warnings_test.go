@@ -53,6 +53,7 @@ var excusedCommands = map[string]string{
 		container kafka-metadata-quorum, container kafka-server-start, container kafka-storage, container kafka-topics`,
 	"it runs a server":                       "serve, dev, fixture, console, container run, container await-stop, container await-roll",
 	"it is an ordinary producer or consumer": "consume, bench consume, bench e2e, bench mixed, bench produce, bench share, bench txn, table write",
+	"it deletes only the key that it names":  "topic erase-key",
 	"it only adds":                           "schema create, mirror create, mirror schemas, bucket check, bucket repair",
 	"it touches no record, offset or right": `broker remove, quorum add, quorum remove, quorum unregister, cluster upgrade,
 		client subscribe, client unsubscribe, schema config, schema mode`,

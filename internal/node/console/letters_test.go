@@ -119,6 +119,9 @@ func TestKeyPage(t *testing.T) {
 	b.expect(key+"ann", 200, `"new"`, "0 @ 1", "ottla get t ann", "!4111")
 	b.expect(key+`{"a":2,"id":1}`, 200, "1 @ 0")
 	b.expect(key+"an", 200, "not found")
+	b.expect("POST do/create-topic name=wide&partitions=12", 200)
+	b.expect("POST do/produce name=wide&key=123456789&value=v&partitioner=librdkafka", 200, "--partitioner=librdkafka")
+	b.expect("GET topic/key?name=wide&key=123456789", 200, "2 @ 0") // by the check value of CRC-32
 	b.expect("GET topic/key?name=none&key=ann", 200, "could not search", "!not found")
 
 	b.expect(`POST do/produce name=t&key={"card":"4111"}&value=secret`, 200)

@@ -1,0 +1,116 @@
+package cli
+
+import (
+	"context"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/client"
+)
+
+func (a *App) topicEraseKey(l *link) *cobra.Command {
+	f := &getFlags{}
+	f.link = l
+	var execute bool
+	cmd := &cobra.Command{
+		Use:   "erase-key TOPIC KEY",
+		Short: "Write a tombstone to each partition that has a value of a key",
+		Long: "Write a tombstone to each partition of a compacted topic that has a value of a key. Compaction then erases\n" +
+			"the values. The command reads the whole topic, so it does not matter which client wrote the key, or how many\n" +
+			"partitions the topic had then. Without --execute the command only shows where the key is.\n\n" +
+			"Give KEY as to `ottla get`. The exit code is 3 if no record has the key.",
+		Args:              usageArgs(cobra.ExactArgs(2)),
+		ValidArgsFunction: a.completeTopics(func() *link { return l }, 1),
+		Example: example(`
+ottla topic erase-key users ann
+ottla topic erase-key users ann --execute`),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return a.runEraseKey(cmd.Context(), f, args[0], args[1], execute)
+		},
+	}
+	flags := cmd.Flags()
+	f.decoding.link = l.registryFlag(flags)
+	flags.BoolVar(&f.decoding.raw, "raw", false, "compare the bytes of keys, without the schema registry")
+	flags.StringVar(&f.keyFormat, "key-format", "string", "KEY is a string, hex or base64")
+	flags.BoolVar(&execute, "execute", false, "write the tombstones; without it, only show where the key is")
+	a.mustComplete(cmd, "key-format", completeWords("string", "hex", "base64"))
+	return cmd
+}
+
+func (a *App) runEraseKey(ctx context.Context, f *getFlags, topic, text string, execute bool) error {
+	key, err := f.key(ctx, text)
+	if err != nil {
+		return err
+	}
+	defer f.decoding.link.close()
+	cl, err := f.link.connect(ctx, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	if err := a.checkCompaction(topic, client.CompactionOf(ctx, cl, topic)); err != nil {
+		return err
+	}
+	keys, err := client.StoredKeys(ctx, cl, client.KeyQuery{Topic: topic, Key: key, Timeout: f.link.timeout})
+	if err != nil {
+		return searchFailure(err)
+	}
+	if len(keys) == 0 {
+		return fmt.Errorf("%w: no record in topic %s has this key", client.ErrNoValue, topic)
+	}
+	var tombstones []*kgo.Record
+	for _, k := range keys {
+		if !k.Deleted {
+			tombstones = append(tombstones, k.Tombstone(topic))
+		}
+	}
+	if execute {
+		writing, cancel := context.WithTimeout(ctx, f.link.timeout)
+		defer cancel()
+		if err := client.ProduceAll(writing, cl, tombstones); err != nil {
+			return fmt.Errorf("not all tombstones were written: %s. Run the command again to write the rest", client.Explain(err))
+		}
+	}
+	return a.printErasure(topic, keys, len(tombstones), execute)
+}
+
+// checkCompaction refuses a topic in which a tombstone would erase nothing.
+func (a *App) checkCompaction(topic string, c client.Compaction) error {
+	switch {
+	case !c.Known:
+		a.Notef("ottla: cannot read the configs of topic %s. A tombstone erases values only if the topic is compacted", topic)
+	case !c.Enabled:
+		return fmt.Errorf("topic %s is not compacted, so a tombstone would erase nothing. Its records go only by retention or 'ottla topic trim'", topic)
+	case !c.HasDeadline:
+		a.Notef("ottla: topic %s has no max.compaction.lag.ms, so compaction may keep the values indefinitely. Set it with 'ottla topic config'", topic)
+	}
+	return nil
+}
+
+func (a *App) printErasure(topic string, keys []client.StoredKey, tombstones int, execute bool) error {
+	result := struct {
+		Topic      string             `json:"topic"`
+		Found      []client.StoredKey `json:"found"`
+		Tombstones int                `json:"tombstones"`
+		DryRun     bool               `json:"dry_run"`
+	}{topic, keys, tombstones, !execute}
+	return a.Print(result, func(w io.Writer) {
+		table := newTable("#PARTITION", "#OFFSET", "TOMBSTONE")
+		for _, k := range keys {
+			state := "missing"
+			if k.Deleted {
+				state = "exists already"
+			} else if execute {
+				state = "written"
+			}
+			table.row(k.Partition, k.Offset, state)
+		}
+		table.write(w)
+		if !execute && tombstones > 0 {
+			fmt.Fprintln(w, "Nothing was written: --execute does it.")
+		}
+	})
+}
