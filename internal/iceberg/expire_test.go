@@ -80,8 +80,9 @@ func TestExpiryLeavesNoOrphans(t *testing.T) {
 	}
 }
 
-func TestExpirySparesWhatIsUsed(t *testing.T) {
-	for seed := range uint64(4) {
+func TestExpiryDeletesExactlyWhatIsUnused(t *testing.T) {
+	defer iceberg.DeleteInSmallSteps()()
+	for seed := range uint64(8) {
 		l, random := newLake(t, 8), rand.New(rand.NewPCG(seed, 0))
 		for range 50 {
 			table := l.load()
@@ -97,11 +98,33 @@ func TestExpirySparesWhatIsUsed(t *testing.T) {
 				l.server.Change(func(t *iceberg.Table) { t.SnapshotID = some })
 			case 3:
 				must(t, l.expire(table))
-				l.orphans()
+				if orphans := l.orphans(); orphans != 0 {
+					t.Fatalf("%d orphans with seed %d", orphans, seed)
+				}
 			default:
 				l.append(2)
 			}
 		}
+	}
+}
+
+func TestExpiryDeletesStatistics(t *testing.T) {
+	l := newLake(t, 5)
+	l.server.Change(func(t *iceberg.Table) {
+		describe := func(place int, name string) iceberg.Statistics {
+			l.bucket.Set("t/metadata/"+name, []byte("numbers"))
+			return iceberg.Statistics{Snapshot: t.Snapshots[place].ID, Location: "s3://lake/t/metadata/" + name}
+		}
+		t.Statistics = []iceberg.Statistics{describe(0, "old"), describe(1, "shared"), describe(4, "shared")}
+		t.PartitionStatistics = []iceberg.Statistics{describe(0, "old-partitions"), describe(4, "new-partitions")}
+	})
+	must(t, l.expire(l.load()))
+	table := l.load()
+	for _, file := range append(table.Statistics, table.PartitionStatistics...) {
+		tabletest.File(t, l.bucket, file.Location)
+	}
+	if len(table.Statistics) != 1 || len(table.PartitionStatistics) != 1 || l.orphans() != 2 {
+		t.Errorf("%d files for %v and %v", l.orphans(), table.Statistics, table.PartitionStatistics)
 	}
 }
 

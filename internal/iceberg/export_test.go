@@ -63,3 +63,10 @@ func (t *Table) Overwrite(ctx context.Context, s *Storage, removed ...string) er
 	a.list, a.ManifestList = []manifest{m}, m.location()+"-list.avro"
 	return errors.Join(err, a.WriteList(ctx), a.Commit(ctx))
 }
+
+// DeleteInSmallSteps lowers maxGarbage for a test that does not run in parallel.
+func DeleteInSmallSteps() (restore func()) {
+	before := maxGarbage
+	maxGarbage = 1
+	return func() { maxGarbage = before }
+}

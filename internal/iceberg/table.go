@@ -34,6 +34,10 @@ type Table struct {
 	SnapshotID    int64             `json:"current-snapshot-id"`
 	Snapshots     []*Snapshot       `json:"snapshots"`
 	Refs          map[string]Ref    `json:"refs"`
+	// Engines add the files of statistics, and the catalog keeps the log.
+	Statistics          []Statistics   `json:"statistics,omitempty"`
+	PartitionStatistics []Statistics   `json:"partition-statistics,omitempty"`
+	MetadataLog         []MetadataFile `json:"metadata-log,omitempty"`
 	// Bytes is the size of the catalog's answer.
 	Bytes int `json:"-"`
 
@@ -51,6 +55,12 @@ type Snapshot struct {
 	ManifestList string            `json:"manifest-list"`
 	Summary      map[string]string `json:"summary"`
 	SchemaID     int               `json:"schema-id"`
+}
+
+// Statistics is a file that describes a snapshot.
+type Statistics struct {
+	Snapshot int64  `json:"snapshot-id"`
+	Location string `json:"statistics-path"`
 }
 
 // The totals in the summary of a snapshot.

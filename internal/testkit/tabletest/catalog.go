@@ -84,6 +84,8 @@ type update struct {
 	Updates    map[string]string
 }
 
+func (u update) names(file iceberg.Statistics) bool { return file.Snapshot == u.SnapshotID }
+
 func (c *Catalog) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -182,7 +184,14 @@ func (c *Catalog) commit(r request) (status int) {
 			t.Snapshots, t.LastSequence = append(t.Snapshots, u.Snapshot), u.Snapshot.Sequence
 		case "set-snapshot-ref":
 			c.moveMain(u.SnapshotID)
+		case "remove-statistics":
+			t.Statistics = slices.DeleteFunc(t.Statistics, u.names)
+		case "remove-partition-statistics":
+			t.PartitionStatistics = slices.DeleteFunc(t.PartitionStatistics, u.names)
 		case "remove-snapshots":
+			if len(u.Removed) != 1 { // as in Iceberg's Java library up to 1.8
+				return http.StatusBadRequest
+			}
 			t.Snapshots = slices.DeleteFunc(t.Snapshots, func(s *iceberg.Snapshot) bool { return slices.Contains(u.Removed, s.ID) })
 			c.encoded = slices.DeleteFunc(c.encoded, func(s encodedSnapshot) bool { return slices.Contains(u.Removed, s.id) })
 		case "set-properties":
