@@ -37,13 +37,16 @@ type batch struct {
 	uploaded     []iceberg.DataFile
 	rows, bad    int64
 	last         rowID
+	first        map[int32]int64 // the offset of each partition's first row
 	firstProblem string
 	uncertain    bool // a commit has failed that may have been made
 	// err means that the files may lack a record that was added.
 	err error
 }
 
-func newBatch(now time.Time) *batch { return &batch{begun: now, waiting: map[string][]*kgo.Record{}} }
+func newBatch(now time.Time) *batch {
+	return &batch{first: map[int32]int64{}, begun: now, waiting: map[string][]*kgo.Record{}}
+}
 
 func (b *batch) full() bool {
 	var size int64
@@ -92,6 +95,9 @@ func (s *session) add(ctx context.Context, r *kgo.Record) error {
 		return fmt.Errorf("partition %d, offset %d: %w", r.Partition, r.Offset, err)
 	}
 	s.batch.last = rowID{r.Partition, r.Offset}
+	if _, has := s.batch.first[r.Partition]; !has {
+		s.batch.first[r.Partition] = r.Offset
+	}
 	s.batch.err = s.writeOrHold(ctx, r, row)
 	return s.batch.err
 }

@@ -77,7 +77,7 @@ func (s *session) commitTo(ctx context.Context, v version) error {
 	}
 	maps.Copy(v.state.Positions, s.end)
 	v.state.Bad += b.bad
-	err := s.commitState(ctx, v, change{files: b.uploaded, last: b.last, begun: b.begun})
+	err := s.commitState(ctx, v, change{files: b.uploaded, last: b.last, first: b.first, begun: b.begun})
 	b.uncertain = b.uncertain || !iceberg.HasStatus(err, http.StatusConflict)
 	return err
 }

@@ -15,6 +15,8 @@ var (
 	errRolledBack = stopf("the table was rolled back, so its offsets do not say which rows it has: --accept-rollback writes the missing ones again")
 	errUnproven   = stopf("the table may have been rolled back, and the snapshots that would tell have expired: " +
 		"if it lacks only rows that were deleted on purpose, --accept-deletions continues; else write to a new table")
+	// errNoParent holds unless the files disprove it: some catalogs clear the id of a parent that expires.
+	errNoParent = fmt.Errorf("%w", errRolledBack)
 	errOutdated = stopf("the table's property %s is missing or outdated: --accept-rollback restores it from the current snapshot", stateKey)
 	errCopied   = stopf("the table's properties seem to be copied from another table, whose offsets and field ids differ: "+
 		"remove the properties %s and %s", stateKey, iceberg.IdentitiesProperty)
@@ -39,14 +41,15 @@ func (v version) checkHistory(ctx context.Context, d Destination) error {
 	if v.copied() {
 		return errCopied
 	}
-	if err := v.checkSnapshots(); !errors.Is(err, errUnproven) {
-		return err
+	doubt := v.checkSnapshots()
+	if !errors.Is(doubt, errUnproven) && !errors.Is(doubt, errNoParent) {
+		return doubt
 	}
 	switch proven, err := v.provenByFiles(ctx, d); {
 	case err != nil:
 		return fmt.Errorf("checking whether the table was rolled back: %w", err)
 	case !proven:
-		return errUnproven
+		return doubt
 	}
 	return nil
 }
@@ -55,48 +58,61 @@ func (v version) seemsCompacted() bool {
 	return v.Snapshot(v.state.Snapshot) == nil && v.Current().Total(iceberg.TotalRecords) == v.state.Rows
 }
 
-// provenByFiles also accepts a compaction, which leaves none of the writer's files. The number of rows
-// alone does not prove one: the owner may roll back a commit of ten rows, and then insert ten others.
-// But each rollback that loses rows loses the rows that were written last.
+// provenByFiles tries the cheapest proof first. The rows come before the metadata log, which not every catalog has.
 func (v version) provenByFiles(ctx context.Context, d Destination) (bool, error) {
 	if v.seemsCompacted() && v.state.Rows == 0 {
 		return true, nil
 	}
 	proven, err := d.Storage.BuildsOn(ctx, v.Current(), v.state.Snapshot, cmp.Or(v.state.Appended, v.state.Sequence))
-	if err != nil || proven || !v.seemsCompacted() {
+	if err != nil || proven {
 		return proven, err
 	}
-	missing, err := d.lastRows(ctx, v.state)
+	proven, err = v.provenByRows(ctx, d)
+	if proven || err != nil && !errors.Is(err, errNoOffsets) {
+		return proven, err
+	}
+	return v.Descends(ctx, d.Storage, v.state.Snapshot, v.state.Sequence)
+}
+
+// provenByRows accepts deletions and compactions, which may leave none of the writer's files. Each
+// rollback that loses rows loses all rows of the last commit, so one of those is enough.
+func (v version) provenByRows(ctx context.Context, d Destination) (proven bool, _ error) {
+	if v.state.LastRow == nil {
+		return v.provenByTopic(ctx, d)
+	}
+	from := positions{v.state.LastRow.Partition: {Offset: v.state.LastRow.Offset}}
+	for number, offset := range v.state.AppendedFrom {
+		from[number] = position{Offset: offset}
+	}
+	err := v.findRows(ctx, d.Storage, from, func(rowID) {
+		proven = true
+		clear(from)
+	})
+	return proven, err
+}
+
+// provenByTopic is for a state of release 0.5.0, which names no row. The table must have the newest record
+// that is left in each partition. That may be older than the last commit, so the number of rows must agree too.
+func (v version) provenByTopic(ctx context.Context, d Destination) (bool, error) {
+	if !v.seemsCompacted() {
+		return false, nil
+	}
+	t, err := d.lookUp(ctx, v.state.Topic)
 	if err != nil {
 		return false, err
 	}
-	err = v.findRows(ctx, d.Storage, missing, func(row rowID) { delete(missing, row.Partition) })
-	if errors.Is(err, errNoOffsets) {
-		return false, nil
-	}
-	return len(missing) == 0, err
-}
-
-// lastRows asks the topic if the state does not name its last row, as in release 0.5.0.
-func (c Cluster) lastRows(ctx context.Context, s state) (positions, error) {
-	if s.LastRow != nil {
-		return positions{s.LastRow.Partition: {Offset: s.LastRow.Offset}}, nil
-	}
-	t, err := c.lookUp(ctx, s.Topic)
-	if err != nil {
-		return nil, err
-	}
-	last := positions{}
-	for number, p := range s.Positions {
-		r, err := c.newestBefore(ctx, t, number, min(p.Offset, t.bounds[number].End))
+	missing := positions{}
+	for number, p := range v.state.Positions {
+		r, err := d.newestBefore(ctx, t, number, min(p.Offset, t.bounds[number].End))
 		if err != nil {
-			return nil, err
+			return false, err
 		}
 		if r != nil {
-			last[number] = position{Offset: r.Offset}
+			missing[number] = position{Offset: r.Offset}
 		}
 	}
-	return last, nil
+	err = v.findRows(ctx, d.Storage, missing, func(row rowID) { delete(missing, row.Partition) })
+	return err == nil && len(missing) == 0, err
 }
 
 func (v version) checkSnapshots() error {
@@ -116,8 +132,10 @@ func (v version) checkSnapshots() error {
 	switch {
 	case v.state.Snapshot == 0:
 	case oldest != nil && v.Versioned(): // a rollback would have taken the state back too
-	case oldest == nil || kept && oldest.Parent == 0:
+	case oldest == nil:
 		return errRolledBack
+	case kept && oldest.Parent == 0:
+		return errNoParent
 	case oldest.Parent == v.state.Snapshot:
 	default:
 		return errUnproven

@@ -1,10 +1,15 @@
 package table
 
 import (
+	"encoding/json"
+	"fmt"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/iceberg"
 	"ottla/internal/objstore"
@@ -144,6 +149,76 @@ func TestMaintenanceNeedsNoWriter(t *testing.T) {
 	r.compactAndExpire()
 	r.write(r.options())
 	r.has("_kafka_json", "4 5")
+}
+
+func TestErasureStopsNoWriter(t *testing.T) {
+	for erased, want := range []string{"2 3", "1 3", "1 2"} { // the last commit has the rows 2 and 3
+		t.Run(want, func(t *testing.T) {
+			r := newRig(t)
+			r.produceJSON(0, "1")
+			r.write(r.options())
+			for _, day := range []int{2, 3} { // each gets a file
+				record := &kgo.Record{Value: fmt.Append(nil, day), Timestamp: noon.AddDate(0, 0, day)}
+				r.must(r.client.ProduceSync(t.Context(), record).FirstErr())
+			}
+			r.write(r.options())
+			files := r.files()
+			day := func(f map[string]any) string { return fmt.Sprint(f["partition"]) }
+			slices.SortFunc(files, func(a, b map[string]any) int { return strings.Compare(day(a), day(b)) })
+			r.rewrite(slices.Delete(files, erased, erased+1)...)
+			r.compactAndExpire()
+			r.write(r.options())
+			r.has("_kafka_json", want)
+		})
+	}
+}
+
+// logMetadata adds the table as it is now to the metadata log.
+func (r *rig) logMetadata() {
+	r.catalog.Change(func(t *iceberg.Table) {
+		text, err := json.Marshal(t)
+		r.must(err)
+		name := fmt.Sprintf("t/metadata/%d.json", len(t.MetadataLog))
+		r.bucket.Set(name, text)
+		t.MetadataLog = append(t.MetadataLog, iceberg.MetadataFile{Location: "s3://lake/" + name})
+	})
+}
+
+func TestMetadataLogTellsAnErasureFromARollback(t *testing.T) {
+	for _, rolledBack := range []bool{false, true} {
+		t.Run(fmt.Sprint(rolledBack), func(t *testing.T) {
+			r := newRig(t)
+			first, files := r.writeTwice()
+			if rolledBack {
+				r.rollBack(first)
+			}
+			for range 2 {
+				r.rewrite(files[0]) // without any row of the last commit
+				r.foreignCommit()
+				r.logMetadata()
+				r.expireSnapshots()
+			}
+			if rolledBack {
+				r.stops("may have been rolled back")
+				return
+			}
+			r.write(r.options())
+			r.has("_kafka_json", "1 2 3")
+		})
+	}
+}
+
+func TestClearedParentIsNoRollback(t *testing.T) {
+	r := newRig(t)
+	_, files := r.writeTwice()
+	tagged := r.version().Current()
+	r.compactAndExpire()
+	r.catalog.Change(func(t *iceberg.Table) { t.Current().Parent, t.Snapshots = 0, append(t.Snapshots, tagged) })
+	if problems := r.describe().Problems; len(problems) > 0 {
+		t.Fatal(problems)
+	}
+	r.rewrite(files[0])
+	r.stops("was rolled back")
 }
 
 func TestEqualRowCountHidesNoRollback(t *testing.T) {

@@ -51,6 +51,8 @@ type state struct {
 	Appended int64 `json:"appended,omitempty"`
 	// LastRow is a row of that snapshot; nil if it is unknown.
 	LastRow *rowID `json:"last_row,omitempty"`
+	// AppendedFrom has the offset of that snapshot's first row in each partition. Release 0.6.0 drops it, and knows only LastRow.
+	AppendedFrom map[int32]int64 `json:"appended_from,omitempty"`
 }
 
 // origin identifies a topic. A restored cluster has the topic ids of the first.
@@ -168,8 +170,9 @@ var errTooOld = errors.New("the files were not committed within an hour, and are
 // change is what a commit brings beside the state. Each part is optional.
 type change struct {
 	files   []iceberg.DataFile
-	last    rowID     // in the files
-	begun   time.Time // the files
+	last    rowID           // in the files
+	first   map[int32]int64 // the lowest offset of each partition in the files
+	begun   time.Time       // the files
 	columns *column.Field
 }
 
@@ -181,7 +184,7 @@ func (w *writer) commitState(ctx context.Context, v version, c change) error {
 		return err
 	}
 	if len(c.files) > 0 {
-		v.state.Appended, v.state.LastRow = snapshot.Sequence, &c.last
+		v.state.Appended, v.state.LastRow, v.state.AppendedFrom = snapshot.Sequence, &c.last, c.first
 	}
 	if err := w.attachState(ctx, snapshot, v.state); err != nil {
 		return err
