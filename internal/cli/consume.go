@@ -219,4 +219,5 @@ const offsetGrammar = `-o says where to begin. -o FROM:UNTIL reads a range, with
 TIME is a date (2026-01-31), a date and time (2026-01-31T12:00:00Z; UTC without a zone),
 now, a time before now (-90s, -1h30m, -7d), or a number since 1970: seconds with 10 digits,
 milliseconds with 13, microseconds with 16, nanoseconds with 19. UNTIL is determined when
-the command starts. Only the end of a compacted topic can move on, so that no key is missing.`
+the command starts. From beyond the end of a compacted topic, the command prints only keys
+that it has not read yet, because compaction may have removed their earlier records.`

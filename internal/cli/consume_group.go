@@ -36,9 +36,14 @@ type groupReading struct {
 	plans map[client.Partition]*fetch.Range
 	// bounds holds the readable ranges at the start of the command. It stays empty if the
 	// command reads without an end.
-	bounds    map[client.Partition]*fetch.Range
+	bounds map[client.Partition]*fetch.Range
+	// began holds the group's offsets at the start of the command.
+	began     kadm.OffsetResponses
 	given     bool // partitions were assigned at least once
 	idlePolls int  // in a row
+	// lag is the group's at the last call of limitWait, and progressed is when it last fell.
+	lag        int64
+	progressed time.Time
 }
 
 // idlePollsBeforeNote outlasts group.initial.rebalance.delay.ms and a heartbeat interval.
@@ -51,6 +56,19 @@ func (r *groupReading) noteIdle(stalled bool, what string) {
 	} else if r.idlePolls == idlePollsBeforeNote {
 		r.app.Notef("ottla: group %s: waiting for %s", r.flags.group, what)
 	}
+}
+
+// limitWait fails if a member has been idle for too long, and the other members have not reduced the lag either.
+func (r *groupReading) limitWait(lag int64, what string) error {
+	if lag < r.lag || r.idlePolls <= 1 || r.progressed.IsZero() {
+		r.progressed = time.Now()
+	}
+	r.lag = lag
+	if time.Since(r.progressed) < r.StallLimit() {
+		return nil
+	}
+	return fmt.Errorf("the result is incomplete: group %s has made no progress for %v, while the command waited for %s. "+
+		"See 'ottla group describe %s', or raise --timeout", r.flags.group, r.StallLimit(), what, r.flags.group)
 }
 
 // leaveLimit is the timeout for leaving the group after an interrupt.
@@ -107,10 +125,7 @@ func (f *consumeFlags) groupOptions(topics []string, what client.Span) ([]kgo.Op
 	if what.Until != (client.Position{}) && what.Until != client.AtEnd {
 		return nil, errors.New("-g cannot stop at an offset: other members may read what stands before it")
 	}
-	opts := []kgo.Opt{
-		kgo.KeepControlRecords(), kgo.FetchMaxWait(fetch.Wait),
-		kgo.ConsumerGroup(f.group), kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(),
-	}
+	opts := fetch.ReaderOptions(kgo.ConsumerGroup(f.group), kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll())
 	switch {
 	case what.From == client.AtStart, what.From.Kind == client.Stored:
 		opts = append(opts, kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
@@ -158,8 +173,13 @@ func (r *groupReading) findBounds(ctx context.Context, topics []string, what cli
 		return err
 	}
 	defer cl.Close()
-	r.bounds, err = r.flags.plan(ctx, cl, topics, what)
-	return err
+	if r.bounds, err = r.flags.plan(ctx, cl, topics, what); err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, r.flags.link.timeout)
+	defer cancel()
+	r.began, _ = kadm.NewClient(cl).FetchOffsets(ctx, r.flags.group) // without them, any offset counts as another member's progress
+	return nil
 }
 
 func (r *groupReading) assigned(_ context.Context, cl *kgo.Client, partitions map[string][]int32) {
@@ -186,6 +206,8 @@ func (r *groupReading) revoked(_ context.Context, _ *kgo.Client, partitions map[
 	}
 }
 
+const awaitedAssignment = "an assignment of partitions; other members may have them all"
+
 // run prints the records of the assigned partitions and commits them once they are
 // written.
 func (r *groupReading) run(ctx context.Context) error {
@@ -194,14 +216,14 @@ func (r *groupReading) run(ctx context.Context) error {
 		if interrupted(ctx) {
 			return nil
 		}
-		r.noteIdle(idle && len(r.plans) == 0, "an assignment of partitions; other members may have them all")
+		r.noteIdle(idle && len(r.plans) == 0, awaitedAssignment)
 		for topic, offsets := range r.Client.CommittedOffsets() {
 			for number, o := range offsets {
 				r.resume(client.Partition{Topic: topic, Number: number}, o.Offset)
 			}
 		}
 		if idle {
-			if err := r.dropEmpty(ctx); err != nil {
+			if done, err := r.checkIdle(ctx); done || err != nil {
 				return err
 			}
 		} else if err := r.errors(ctx, fetches); err != nil {
@@ -221,14 +243,15 @@ func (r *groupReading) run(ctx context.Context) error {
 // resume lets a range that has had no record yet begin at the group's offset, unless that was deleted before.
 func (r *groupReading) resume(p client.Partition, committed int64) {
 	if plan, bound := r.Left[p], r.bounds[p]; plan != nil && bound != nil && plan.Next == bound.Next && committed >= bound.Start {
-		plan.Next, plan.Inherited = committed, plan.Movable && committed > bound.Start
+		began, _ := r.began.Lookup(p.Topic, p.Number)
+		plan.Next, plan.Inherited = committed, plan.Movable && committed > max(bound.Next, began.At)
 	}
 }
 
 // printAll prints the fetched records, flushes the output, and then commits.
 // After an error it commits the records before the one that has failed.
 func (r *groupReading) printAll(ctx context.Context, fetches kgo.Fetches) (full bool, err error) {
-	full, err = r.Deliver(fetches)
+	full, err = r.Deliver(ctx, fetches)
 	if flushed := r.out.Flush(); flushed != nil {
 		return full, fmt.Errorf("printing records: %w", flushed)
 	}
@@ -236,7 +259,7 @@ func (r *groupReading) printAll(ctx context.Context, fetches kgo.Fetches) (full 
 	fetches.EachPartition(func(f kgo.FetchTopicPartition) {
 		plan := r.plans[client.Partition{Topic: f.Topic, Number: f.Partition}]
 		for i := len(f.Records) - 1; i >= 0 && plan != nil; i-- {
-			if f.Records[i].Offset < plan.Next {
+			if f.Records[i].Offset < plan.Resume() {
 				last = append(last, f.Records[i])
 				return
 			}
@@ -288,6 +311,35 @@ func (r *groupReading) errors(ctx context.Context, fetches kgo.Fetches) error {
 	return r.Check(ctx, fetches)
 }
 
+// checkIdle runs when a poll has brought nothing. done means that other members have read all that the command was to read.
+func (r *groupReading) checkIdle(ctx context.Context) (done bool, _ error) {
+	if r.given || r.bounds == nil {
+		return false, r.dropEmpty(ctx)
+	}
+	if r.idlePolls < idlePollsBeforeNote {
+		return false, nil
+	}
+	committed, err := kadm.NewClient(r.Client).FetchOffsets(ctx, r.flags.group)
+	if err != nil { // the next idle poll asks again
+		return false, r.limitWait(r.lag, "its coordinator")
+	}
+	var lag int64
+	for p, bound := range r.bounds {
+		o, found := committed.Lookup(p.Topic, p.Number)
+		if !found || o.At < 0 {
+			o.At = bound.Next
+		}
+		lag += max(bound.Until-max(bound.Start, o.At), 0)
+	}
+	if lag > 0 {
+		return false, r.limitWait(lag, awaitedAssignment)
+	}
+	for p, bound := range r.bounds { // they end at once, with a note if keys may be missing
+		r.Left[p] = new(*bound)
+	}
+	return true, r.dropConsumed(ctx, committed)
+}
+
 // dropEmpty stops reading partitions whose records before the bound were already
 // consumed by this group or do not exist.
 func (r *groupReading) dropEmpty(ctx context.Context) error {
@@ -300,13 +352,20 @@ func (r *groupReading) dropEmpty(ctx context.Context) error {
 	} else if err != nil {
 		return fmt.Errorf("group %s: %s", r.flags.group, client.NewProblem(err, ""))
 	}
-	for p, plan := range r.Left {
+	if err := r.dropConsumed(ctx, committed); err != nil {
+		return err
+	}
+	return r.CheckTails(ctx)
+}
+
+func (r *groupReading) dropConsumed(ctx context.Context, committed kadm.OffsetResponses) error {
+	for p := range r.Left {
 		if o, ok := committed.Lookup(p.Topic, p.Number); ok && o.Err == nil {
 			r.resume(p, o.At)
 		}
-		if plan.Until >= 0 && plan.Next >= plan.Until && !plan.Inherited {
-			r.Drop(p)
+		if _, err := r.DropEnded(ctx, p); err != nil {
+			return err
 		}
 	}
-	return r.CheckTails(ctx)
+	return nil
 }

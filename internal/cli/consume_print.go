@@ -31,7 +31,8 @@ type reading struct {
 func (a *App) newReading(ctx context.Context, f *consumeFlags, format formatter) *reading {
 	r := &reading{app: a, print: format, decode: f.decoder(ctx, format), out: bufio.NewWriterSize(a.Out, 64<<10)}
 	r.Reader = fetch.Reader{Left: map[client.Partition]*fetch.Range{}, Count: f.count, Each: r.one, Flush: r.flushOutput, Lost: a.noteDataLoss, Removed: a.noteError}
-	r.Timeout = f.link.timeout
+	r.Timeout, r.NewKeysOnly = f.link.timeout, true
+	r.Note = func(note string) { a.Notef("ottla: %s", note) }
 	r.Match = func(rec *kgo.Record) (bool, error) { return f.filter.matches(ctx, rec) }
 	return r
 }

@@ -1,6 +1,7 @@
 package cli
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -103,13 +104,15 @@ func (r *shareReading) wanted() int {
 	return int(min(sharePoll, r.Count-r.Done))
 }
 
+const awaitedLag = "its lag to reach 0; other members may hold records, or a transaction may be open"
+
 func (r *shareReading) run(ctx context.Context) error {
 	for r.wanted() > 0 && !interrupted(ctx) {
 		polling, cancel := context.WithTimeout(ctx, fetch.IdleTime)
 		fetches := r.Client.PollRecords(polling, r.wanted())
 		idle := polling.Err() != nil && fetches.NumRecords() == 0
 		cancel()
-		r.noteIdle(idle && r.flags.exitAtEnd, "its lag to reach 0; other members may hold records, or a transaction may be open")
+		r.noteIdle(idle && r.flags.exitAtEnd, awaitedLag)
 		if !idle {
 			r.noteRemoved(ctx, r.skipping(fetches))
 			if err := errors.Join(r.printAll(ctx, fetches), r.errors(ctx, fetches)); err != nil {
@@ -128,7 +131,7 @@ func (r *shareReading) run(ctx context.Context) error {
 // printAll prints records and acknowledges them. It releases them if they cannot
 // be printed.
 func (r *shareReading) printAll(ctx context.Context, fetches kgo.Fetches) error {
-	_, err := r.Deliver(fetches)
+	_, err := r.Deliver(ctx, fetches)
 	if err = errors.Join(err, r.out.Flush()); err != nil {
 		r.Client.MarkAcks(kgo.AckRelease)
 		return err
@@ -154,16 +157,20 @@ func (r *shareReading) acknowledged(_ *kgo.Client, results kgo.ShareAckResults) 
 	}
 }
 
-// caughtUp reports whether the group has no lag in any partition of the topics.
+// caughtUp reports whether the group has no lag in any partition of the topics. It fails if the wait for that is too long.
 func (r *shareReading) caughtUp(ctx context.Context) (bool, error) {
 	_, lags, err := client.GroupOffsets(ctx, r.Client, r.flags.group, true)
+	var total int64
+	for p := range r.Left {
+		total += max(lags[p], 0)
+	}
 	for p := range r.Left {
 		lag, known := lags[p]
 		if err == nil && (!known || lag < 0) { // a deleted topic never gets one
 			_, err = client.FindTopics(ctx, r.Client, []string{p.Topic}, false)
 		}
 		if !known || lag != 0 {
-			return false, err
+			return false, cmp.Or(err, r.limitWait(total, awaitedLag))
 		}
 	}
 	return true, err

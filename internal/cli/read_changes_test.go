@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"net"
 	"os"
 	"path/filepath"
 	"strings"
@@ -116,18 +117,19 @@ func TestAnExportNamesTheEndThatCompactionHasMoved(t *testing.T) {
 }
 
 // The first member passes the gap that the key a has left, so the second never sees it.
-func TestAMemberThatTakesOverBehindAGapMissesNoKey(t *testing.T) {
+func TestAMemberThatTakesOverSaysThatKeysMayBeMissing(t *testing.T) {
 	for name, c := range map[string]struct {
 		policy    string
 		committed int64
 		flags     string
 		want      string
+		noted     bool
 	}{
-		"before its end":     {"compact", 2, "", "c,a,roll,"},
-		"at its end":         {"compact", 3, "", "a,roll,"},
-		"with a slow fetch":  {"compact", 3, "-X fetch.min.bytes=1MB -X fetch.max.wait.ms=5000", "a,roll,"},
-		"with nothing left":  {"compact", 5, "", ""},
-		"without compaction": {"delete", 2, "", "c,"},
+		"before its end":     {"compact", 2, "", "c,", true},
+		"at its end":         {"compact", 3, "", "", true},
+		"with a slow fetch":  {"compact", 3, "-X fetch.min.bytes=1MB -X fetch.max.wait.ms=5000", "", true},
+		"with nothing left":  {"compact", 5, "", "", false},
+		"without compaction": {"delete", 2, "", "c,", false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			clienttest.OnNodes(t, 1, func(r *clienttest.Rig) {
@@ -146,10 +148,131 @@ func TestAMemberThatTakesOverBehindAGapMissesNoKey(t *testing.T) {
 					r.Check(nil, first.CommitRecords(r.Context(), &kgo.Record{Topic: "t", Offset: c.committed - 1}))
 					first.LeaveGroup()
 				})
-				if code, keys, notes := inBubble(r, "consume t -e -g g -f %k, "+c.flags, "", func() {}); code != 0 || keys != c.want {
+				code, keys, notes := inBubble(r, "consume t -e -g g -f %k, "+c.flags, "", func() {})
+				if code != 0 || keys != c.want || strings.Contains(notes, "may be missing") != c.noted {
 					r.Errorf("exit %d, %q, %q", code, keys, notes)
 				}
 			})
 		})
 	}
+}
+
+// compactNow writes some records, and lets compaction remove what they replace.
+func compactNow(r *clienttest.Rig, records ...string) {
+	r.Write(r.Kafka, "t", 0, records...)
+	clienttest.Elapse(2 * time.Second)
+	r.Write(r.Kafka, "t", 0, "roll=")
+	clienttest.Elapse(5 * time.Second)
+}
+
+func TestAPipeGetsNoKeyAgainFromBeyondTheEnd(t *testing.T) {
+	const before = "a1,b1,c1,e1,d1,roll,"
+	for name, c := range map[string]struct {
+		config     string
+		meanwhile  string
+		compacts   bool
+		want, note string
+	}{
+		"its own output":            {"segment.ms=3600000", "a=2 b=2 e=2", false, before, ""},
+		"a new key":                 {"segment.ms=3600000", "a=2 n=1 n=2", false, before + "n1,", "new keys are read"},
+		"a new key with a lag":      {"min.compaction.lag.ms=3600000", "a=2 n=1", false, before, ""},
+		"a topic no more compacted": {"cleanup.policy=delete", "a=2 n=1", false, before, ""},
+		"a compacted key":           {"segment.ms=1000", "e=2", true, "a1,b1,c1,d1,roll,e2,", "new keys are read"},
+		"a key that may be old":     {"segment.ms=1000", "a=2", true, "a1,b1,c1,e1,d1,roll,", "may be outdated"},
+	} {
+		for _, group := range []string{"", "-g g"} {
+			t.Run(name+" "+group, func(t *testing.T) {
+				clienttest.OnNodes(t, 1, func(r *clienttest.Rig) {
+					r.Create("t", 1, "cleanup.policy=compact", "segment.ms=1000", "min.cleanable.dirty.ratio=0")
+					compactNow(r, "a=1", "b=1", "c=1", "d=0", "e=1", "d=1")
+					key, value, _ := strings.Cut(c.config, "=")
+					r.Check(r.Admin.AlterTopicConfigs(r.Context(), []kadm.AlterConfig{{Name: key, Value: &value}}, "t"))
+					clienttest.Elapse(time.Second)
+					code, got, notes := inBubble(r, "consume t -e -f %k%s, -X fetch.max.bytes=1 "+group, "", func() {
+						if c.compacts {
+							compactNow(r, strings.Fields(c.meanwhile)...)
+						} else {
+							r.Write(r.Kafka, "t", 0, strings.Fields(c.meanwhile)...)
+						}
+					})
+					if code != 0 || got != c.want || !strings.Contains(notes, c.note) || c.note == "" && notes != "" {
+						r.Errorf("exit %d, %q, %q", code, got, notes)
+					}
+					if group == "" || c.compacts {
+						return
+					}
+					want := strings.NewReplacer("=", "", " ", ",").Replace(c.meanwhile) + ","
+					if _, got, notes := inBubble(r, "consume t -e -f %k%s, "+group, "", func() {}); got != want || notes != "" {
+						r.Errorf("the next run has %q, %q", got, notes)
+					}
+				})
+			})
+		}
+	}
+}
+
+// withoutFetches loses each Fetch request. The client writes a request in one piece.
+type withoutFetches struct{ net.Conn }
+
+func (c withoutFetches) Write(request []byte) (int, error) {
+	if len(request) > 6 && request[4] == 0 && request[5] == 1 {
+		return len(request), nil
+	}
+	return c.Conn.Write(request)
+}
+
+func TestAReadGivesUpALeaderThatAnswersAllButFetch(t *testing.T) {
+	for _, line := range []string{"consume t -e", "consume t -e -g g", "copy t to", "topic export t --raw " + filepath.Join(t.TempDir(), "t.jsonl")} {
+		t.Run(fmt.Sprintf("%.14s", line), func(t *testing.T) {
+			clienttest.OnNodes(t, 1, func(r *clienttest.Rig) {
+				r.Create("t", 1)
+				r.Create("to", 1)
+				r.Write(r.Kafka, "t", 0, "a=")
+				var out strings.Builder
+				app := New(Streams{Env: []string{BootstrapEnv + "=n1:9092"}, Out: &out, Err: &out})
+				app.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+					conn, err := r.Net.Host("outside").Dial(ctx, network, addr)
+					return withoutFetches{conn}, err
+				}
+				ctx, cancel := context.WithTimeout(r.Context(), 7*time.Minute)
+				defer cancel()
+				code := app.Execute(ctx, strings.Fields(line))
+				if said := out.String(); code != ExitFailed || strings.Count(said, "waiting up to 5m") != 1 || !strings.Contains(said, "t [0] could not be read for 5m") {
+					r.Errorf("exit %d, %q", code, said)
+				}
+			})
+		})
+	}
+}
+
+func TestAMemberWithoutPartitionsDoesNotWaitForever(t *testing.T) {
+	for commits, want := range map[bool]int{true: 0, false: ExitFailed} {
+		t.Run(fmt.Sprint(commits), func(t *testing.T) {
+			clienttest.OnNodes(t, 1, func(r *clienttest.Rig) {
+				r.Create("t", 1)
+				r.Write(r.Kafka, "t", 0, "a=")
+				first := r.NewClient(kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"), kgo.DisableAutoCommit())
+				if records := first.PollFetches(r.Context()).Records(); commits {
+					r.Check(nil, first.CommitRecords(r.Context(), records...))
+				}
+				code, _, notes := inBubble(r, "consume t -e -g g", "", func() {})
+				if code != want || strings.Contains(notes, "no progress for 5m") == commits {
+					r.Errorf("exit %d, %q", code, notes)
+				}
+			})
+		})
+	}
+}
+
+func TestAShareGroupThatKeepsItsLagEndsTheWait(t *testing.T) {
+	clienttest.OnNodes(t, 1, func(r *clienttest.Rig) {
+		r.Create("t", 1)
+		inBubble(r, "group config g --set share.auto.offset.reset=earliest --set share.isolation.level=read_committed", "", func() {})
+		open := r.NewClient(kgo.TransactionalID("x"), kgo.TransactionTimeout(15*time.Minute))
+		r.Check(nil, open.BeginTransaction())
+		r.Write(open, "t", 0, "a=")
+		if code, _, notes := inBubble(r, "consume t -e --share-group g", "", func() {}); code != ExitFailed || !strings.Contains(notes, "no progress for 5m") {
+			r.Errorf("exit %d, %q", code, notes)
+		}
+	})
 }

@@ -120,7 +120,7 @@ func (f *topicExportFlags) plan(cmd *cobra.Command, topic string, export *files.
 	return f.do(cmd, func(ctx context.Context, cl *kgo.Client) error {
 		selection := client.Selection{Topics: []string{topic}, Partitions: f.partitions, Span: span, Committed: true}
 		selection.Open = func(note string) { f.app.Notef("ottla: %s", note) }
-		export.Cluster = cl.Opts()
+		export.Cluster, export.Note = cl.Opts(), selection.Open
 		export.Ranges, err = client.PlanRead(ctx, cl, selection)
 		return err
 	})

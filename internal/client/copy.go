@@ -28,7 +28,7 @@ type CopyOptions struct {
 	Timeout        time.Duration          // of the lookups and the last flush; see also fetch.Reader
 	Lost           func(*kgo.ErrDataLoss) // see fetch.Reader
 	Removed        func(error)            // see fetch.Reader
-	Open           func(note string)      // see Selection
+	Open           func(note string)      // see Selection, and Note of fetch.Reader
 
 	// Ranges, unless it is empty, replaces Span. Nothing is copied of a partition that it lacks.
 	Ranges map[int32]fetch.Range
@@ -156,7 +156,7 @@ func (c *copying) run(ctx context.Context, reader, writer *kgo.Client, plan map[
 	for p, left := range plan {
 		c.result.Next[p.Number] = left.Next
 	}
-	r := &fetch.Reader{Client: reader, Left: maps.Clone(plan), Count: c.Count, Timeout: c.Timeout, Lost: c.Lost, Removed: c.Removed}
+	r := &fetch.Reader{Client: reader, Left: maps.Clone(plan), Count: c.Count, Timeout: c.Timeout, Lost: c.Lost, Removed: c.Removed, Note: c.Open}
 	limit := LimitBatches(ctx, writer, c.Target)
 	r.Each = func(from *kgo.Record, _ int32) error {
 		if err := limit(from); err != nil {

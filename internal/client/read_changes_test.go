@@ -101,15 +101,16 @@ func TestAUserWhoMayNotDescribeConfigsMissesNoKey(t *testing.T) {
 }
 
 // The check of the tails may come to a gap before a slow consumer does.
-func TestAGapAtTheTailMovesTheEnd(t *testing.T) {
+func TestAnAbortedTailDoesNotMoveTheEnd(t *testing.T) {
 	onNodes(t, 1, func(r *rig) {
-		r.Create("t", 1)
+		r.Create("t", 1, compactedAtOnce...)
+		r.Write(r.Kafka, "t", 0, "k=")
 		r.abort("t", "large="+strings.Repeat("x", 300_000)) // its marker does not fit into the same fetch
 		r.Write(r.Kafka, "t", 0, "k=")
-		left := &fetch.Range{Until: 1, Movable: true}
+		left := &fetch.Range{Next: 1, Until: 2, Movable: true}
 		reader := fetch.Reader{Client: r.NewClient(kgo.FetchIsolationLevel(kgo.ReadCommitted())), Left: map[client.Partition]*fetch.Range{{Topic: "t"}: left}}
-		if err := reader.CheckTails(r.Context()); err != nil || len(reader.Left) != 1 || left.Next != 1 || left.Until != 3 {
-			r.Errorf("%+v is left, %v", left, err)
+		if err := reader.CheckTails(r.Context()); err != nil || len(reader.Left) != 0 || left.Until != 2 {
+			r.Errorf("after an aborted record %+v is left, %v", left, err)
 		}
 	})
 }
@@ -127,16 +128,20 @@ func TestAReadThatCompactionKeepsOvertakingFails(t *testing.T) {
 }
 
 func TestAbortedRecordsDoNotMoveTheEnd(t *testing.T) {
-	onNodes(t, 1, func(r *rig) {
-		r.Create("t", 1)
-		r.Create("to", 1)
-		r.Write(r.Kafka, "t", 0, "a=", "b=", "c=")
-		r.abort("t", "aborted=")
-		keys, _, err := r.copyWhile(client.CopyOptions{Source: "t", Target: "to", Span: everything}, func(int) { r.Write(r.Kafka, "t", 0, "late=") })
-		if keys != "a b c" || err != nil {
-			r.Errorf("copied %q, %v", keys, err)
-		}
-	})
+	for _, policy := range []string{"delete", "compact"} {
+		t.Run(policy, func(t *testing.T) {
+			onNodes(t, 1, func(r *rig) {
+				r.Create("t", 1, "cleanup.policy="+policy)
+				r.Create("to", 1)
+				r.Write(r.Kafka, "t", 0, "a=", "b=", "c=")
+				r.abort("t", "aborted=")
+				keys, _, err := r.copyWhile(client.CopyOptions{Source: "t", Target: "to", Span: everything}, func(int) { r.Write(r.Kafka, "t", 0, "late=") })
+				if keys != "a b c" || err != nil {
+					r.Errorf("copied %q, %v", keys, err)
+				}
+			})
+		})
+	}
 }
 
 func TestAReadFailsIfAnUncleanElectionTakesItsRecords(t *testing.T) {

@@ -4,7 +4,9 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"math"
 	"regexp"
+	"strconv"
 	"strings"
 	"time"
 
@@ -40,15 +42,17 @@ func PlanRead(ctx context.Context, cl *kgo.Client, s Selection) (map[Partition]*
 // markMovable lets the ends of compacted topics move. A topic whose policy is unknown, for example to a user who
 // may only read it, counts as compacted: newer records do less harm than missing keys.
 func markMovable(ctx context.Context, cl *kgo.Client, plan map[Partition]*fetch.Range) {
-	const policy = "cleanup.policy"
+	const policy, lag = "cleanup.policy", "min.compaction.lag.ms"
 	topics := kadm.TopicsSet{}
 	for p := range plan {
 		topics.Add(p.Topic, p.Number)
 	}
-	configs, _ := configValues(ctx, cl, kmsg.ConfigResourceTypeTopic, topics.Topics(), policy)
+	configs, _ := configValues(ctx, cl, kmsg.ConfigResourceTypeTopic, topics.Topics(), policy, lag)
 	for p, r := range plan {
 		value, known := configs[p.Topic][policy]
 		r.Movable = !known || strings.Contains(value, "compact")
+		ms, _ := strconv.ParseInt(configs[p.Topic][lag], 10, 64) // 0 if it is unknown
+		r.CompactionLag = time.Duration(min(ms, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond
 	}
 }
 

@@ -1,8 +1,7 @@
 package fetch
 
 import (
-	"errors"
-	"fmt"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -21,37 +20,22 @@ type Range struct {
 	// Movable means that Until is only the end that a compacted partition had. Compaction may remove a key's record ahead of
 	// the reader, in favour of one beyond Until. So after a gap, Until moves to the end that the partition had at that fetch.
 	Movable bool
-	// Inherited means that another reader has brought a movable range to Next, and may have passed a gap. That counts as one.
+	// CompactionLag is the min.compaction.lag.ms of a movable range; 0 if it is unknown.
+	CompactionLag time.Duration
+	// Inherited means that another reader has brought a movable range to Next since it was planned. Only that reader
+	// knows the gaps and the keys before Next. So the end stays, and Reader.Note is told if keys may be missing.
 	Inherited bool
 
-	endAtGap Listed
-	moves    int
-	begun    bool // a record or marker was delivered
+	gaps    gaps
+	moves   int
+	repeats repeats
+	begun   bool // a record or marker was delivered
 }
 
-// maxMoves limits how often the end of a range moves. Once is usual, because the newest segment is never compacted.
-const maxMoves = 10
-
-// ErrOvertaken follows the name of a partition whose end has moved too often.
-var ErrOvertaken = errors.New("is compacted faster than it is read, so keys may be missing: raise the topic's min.compaction.lag.ms above the time of the read")
-
-// noteOffset takes the next offset that has a record, and the end of the partition in the same fetch.
-func (r *Range) noteOffset(offset int64, end Listed) {
-	if r.Inherited || r.Movable && r.Next < min(offset, r.Until) {
-		r.endAtGap, r.Inherited = end, false
+// Resume returns the offset at which a later read misses no record.
+func (r *Range) Resume() int64 {
+	if r.repeats.first != nil {
+		return *r.repeats.first
 	}
-}
-
-// endsBy tells whether the range has no offset from this one on. It first moves the end, if a gap demands that.
-func (r *Range) endsBy(p Partition, offset int64) (bool, error) {
-	if r.Until < 0 || offset < r.Until {
-		return false, nil
-	}
-	if r.endAtGap.Offset > r.Until {
-		if r.moves++; r.moves > maxMoves {
-			return false, fmt.Errorf("the result is incomplete: %s %w", p, ErrOvertaken)
-		}
-		r.Until, r.Epoch = r.endAtGap.Offset, r.endAtGap.KnownEpoch()
-	}
-	return offset >= r.Until, nil
+	return r.Next
 }

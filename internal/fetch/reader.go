@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -15,7 +16,7 @@ const IdleTime = 2 * Wait
 
 // ReaderOptions adds the options that the client of a Reader needs. A range may end with a marker.
 func ReaderOptions(more ...kgo.Opt) []kgo.Opt {
-	return append([]kgo.Opt{kgo.KeepControlRecords(), kgo.FetchMaxWait(Wait)}, more...)
+	return append([]kgo.Opt{kgo.KeepControlRecords(), kgo.FetchMaxWait(Wait), kgo.WithHooks(new(throttles))}, more...)
 }
 
 // Reader reads ranges of partitions. Run does all of it. A member of a group, which
@@ -27,6 +28,9 @@ type Reader struct {
 	Done   int64                // records delivered
 	// Timeout is how long ranges with an end may stay unreadable, if that is above five minutes.
 	Timeout time.Duration
+	// NewKeysOnly leaves out each record beyond the first end of a range whose key the read has had already.
+	// So a pipe that writes to the topic that it reads does not get its own output.
+	NewKeysOnly bool
 	// Each receives a record and the id of the broker that it came from.
 	Each func(r *kgo.Record, broker int32) error
 
@@ -34,6 +38,7 @@ type Reader struct {
 	Flush func() error           // called by Run after each fetch
 	Lost  func(*kgo.ErrDataLoss) // told of a truncated log that does not fail the read
 	Stop  func(Partition)        // stops fetching a partition, in place of removing it
+	Note  func(string)           // told of a long wait, of keys from beyond an end, and of keys that may be missing
 	// Match selects the records for Each and Count. context.Canceled ends the read before that record, without an error.
 	Match func(*kgo.Record) (bool, error)
 	// Control receives the markers.
@@ -45,7 +50,23 @@ type Reader struct {
 	incomplete bool // Removed was told of a range with an end
 	nextCheck  time.Time
 	checkPause time.Duration
-	stalled    time.Time // since when no leader has answered for what is left
+	stall      stall
+	keys       keySet   // with NewKeysOnly
+	noted      []string // the formats of noteOnce
+}
+
+func (r *Reader) notef(format string, args ...any) {
+	if r.Note != nil {
+		r.Note(fmt.Sprintf(format, args...))
+	}
+}
+
+// noteOnce names only the first of the partitions that a note is true of.
+func (r *Reader) noteOnce(format string, args ...any) {
+	if !slices.Contains(r.noted, format) {
+		r.noted = append(r.noted, format)
+		r.notef(format, args...)
+	}
 }
 
 var errIncomplete = errors.New("the result is incomplete: retention or a trim has deleted records before they were read")
@@ -96,7 +117,7 @@ func (r *Reader) step(ctx context.Context) (full bool, _ error) {
 	if err != nil {
 		return false, err
 	}
-	if full, err = r.Deliver(fetches); full || err != nil || r.Flush == nil {
+	if full, err = r.Deliver(ctx, fetches); full || err != nil || r.Flush == nil {
 		return full, err
 	}
 	return false, r.Flush()
@@ -160,34 +181,38 @@ func (r *Reader) checkErrors(fetches kgo.Fetches) (fatal error) {
 }
 
 // Deliver passes the fetched records to Each. full means that Count is reached, or Match was canceled.
-func (r *Reader) Deliver(fetches kgo.Fetches) (full bool, err error) {
+func (r *Reader) Deliver(ctx context.Context, fetches kgo.Fetches) (full bool, err error) {
 	fetches.EachPartition(func(f kgo.FetchTopicPartition) {
 		if p := (Partition{f.Topic, f.Partition}); r.Left[p] != nil && len(f.Records) > 0 && !full && err == nil {
-			r.stalled = time.Time{}
-			full, err = r.deliverPartition(p, f.FetchPartition)
+			r.stall = stall{}
+			full, err = r.deliverPartition(ctx, p, f.FetchPartition)
 		}
 	})
 	return full, err
 }
 
-func (r *Reader) deliverPartition(p Partition, f kgo.FetchPartition) (full bool, _ error) {
+func (r *Reader) deliverPartition(ctx context.Context, p Partition, f kgo.FetchPartition) (full bool, _ error) {
 	broker, epoch, _ := r.Client.PartitionLeader(p.Topic, p.Number) // -1 if it is unknown
 	plan, end := r.Left[p], Listed{Offset: f.HighWatermark, Epoch: epoch}
 	if r.committed() {
 		end.Offset = f.LastStableOffset
 	}
 	for _, rec := range f.Records {
-		plan.noteOffset(rec.Offset, end)
-		if dropped, err := r.dropAt(p, rec.Offset); dropped || err != nil { // compaction may have removed the last offsets
+		if dropped, err := r.skipTo(ctx, p, rec.Offset, end); dropped || err != nil { // compaction may have removed the last offsets
 			return false, err
 		}
 		if plan.isLater(rec) {
 			return false, plan.lostFrom(p, rec.Offset)
 		}
-		if full, err := r.deliver(rec, broker, plan); full || err != nil {
+		if plan.stopsBefore(rec) {
+			plan.Until, plan.gaps = rec.Offset, gaps{}
+			_, err := r.skipTo(ctx, p, rec.Offset, Listed{})
+			return false, err
+		}
+		if full, err := r.deliver(ctx, p, rec, broker); full || err != nil {
 			return full, err
 		}
-		if dropped, err := r.dropAt(p, plan.Next); dropped || err != nil {
+		if dropped, err := r.DropEnded(ctx, p); dropped || err != nil {
 			return false, err
 		}
 	}
@@ -196,8 +221,8 @@ func (r *Reader) deliverPartition(p Partition, f kgo.FetchPartition) (full bool,
 
 func (r *Reader) committed() bool { return r.Client.OptValue(kgo.FetchIsolationLevel).(int8) != 0 }
 
-func (r *Reader) deliver(rec *kgo.Record, broker int32, plan *Range) (full bool, err error) {
-	wanted := !rec.Attrs.IsControl()
+func (r *Reader) deliver(ctx context.Context, p Partition, rec *kgo.Record, broker int32) (full bool, err error) {
+	plan, wanted := r.Left[p], !rec.Attrs.IsControl() && !r.repeatsKey(ctx, p, rec)
 	if wanted && r.Match != nil {
 		if wanted, err = r.Match(rec); errors.Is(err, context.Canceled) {
 			return true, nil
@@ -220,17 +245,12 @@ func (r *Reader) deliver(rec *kgo.Record, broker int32, plan *Range) (full bool,
 	return r.Count > 0 && r.Done >= r.Count, nil
 }
 
-// dropAt stops reading a partition if its range ends by an offset.
-func (r *Reader) dropAt(p Partition, offset int64) (bool, error) {
-	ended, err := r.Left[p].endsBy(p, offset)
-	if ended {
-		r.Drop(p)
-	}
-	return ended, err
+// DropEnded stops reading a partition if nothing is left of its range.
+func (r *Reader) DropEnded(ctx context.Context, p Partition) (dropped bool, _ error) {
+	return r.skipTo(ctx, p, r.Left[p].Next, Listed{})
 }
 
-// Drop stops reading a partition.
-func (r *Reader) Drop(p Partition) {
+func (r *Reader) drop(p Partition) {
 	delete(r.Left, p)
 	if r.Stop != nil {
 		r.Stop(p)

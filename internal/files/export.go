@@ -33,8 +33,9 @@ type Export struct {
 	Cluster []kgo.Opt
 	// Ranges must have ends. Run sets them to the ends that the file has.
 	Ranges map[client.Partition]*fetch.Range
-	// Timeout is that of fetch.Reader.
+	// Timeout and Note are those of fetch.Reader.
 	Timeout time.Duration
+	Note    func(string)
 	Writer  *Writer
 	// Rewind empties the Writer's file for the next reading.
 	Rewind func() (io.Writer, error)
@@ -111,7 +112,7 @@ func (e Export) read(ctx context.Context, ranges map[client.Partition]*fetch.Ran
 	defer stop(nil)
 	left := maps.Clone(ranges)
 	reader := fetch.Reader{
-		Client: cl, Left: left, Timeout: e.Timeout,
+		Client: cl, Left: left, Timeout: e.Timeout, Note: e.Note,
 		Each: func(r *kgo.Record, _ int32) error {
 			if matches, err := e.Match(ctx, r); !matches || err != nil {
 				return err

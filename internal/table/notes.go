@@ -10,18 +10,19 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"ottla/internal/client"
+	"ottla/internal/fetch"
 )
 
-// noteOpenTransactions names the partitions whose records wait behind one. Its plan also tells whether the topic may be compacted.
-func (c Cluster) noteOpenTransactions(ctx context.Context, name string, note func(string)) (compacted bool, _ error) {
+// noteOpenTransactions names the partitions whose records wait behind one. It returns any range of its plan, which tells how the topic is compacted.
+func (c Cluster) noteOpenTransactions(ctx context.Context, name string, note func(string)) (planned fetch.Range, _ error) {
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	defer cancel()
 	all := client.Span{From: client.AtStart, Until: client.AtEnd}
 	plan, err := client.PlanRead(ctx, c.Client, client.Selection{Topics: []string{name}, Span: all, Committed: true, Open: note})
 	for _, r := range plan {
-		compacted = r.Movable
+		planned = *r
 	}
-	return compacted, err
+	return planned, err
 }
 
 const missedTombstones = "the topic is compacted, and the table's last commit is older than its delete.retention.ms: " +

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"maps"
 	"slices"
 
 	"ottla/internal/iceberg"
@@ -41,9 +40,7 @@ func (w *writer) resume(ctx context.Context, partitions []int32) (*session, erro
 		w.Notef("ottla: %s were deleted, and the table goes on without them", g)
 		v.state.skip(g)
 	}
-	if w.movable { // an earlier session or another writer may have passed a gap
-		maps.Copy(w.first.bounds, t.bounds)
-	}
+	w.followCompaction(t, v.state.Positions.of(partitions))
 	w.noteTombstones(ctx, t, v, w.Now(), w.noteOnce)
 	s := &session{writer: w, partitions: partitions, start: v.state.Positions.of(partitions), decoder: rows.NewDecoder(v.rowOptions(w.Rows))}
 	if err := s.adopt(v); err != nil {
@@ -55,6 +52,18 @@ func (w *writer) resume(ctx context.Context, partitions []int32) (*session, erro
 		err = w.commitState(ctx, v, change{})
 	}
 	return s, err
+}
+
+// followCompaction moves the end of each partition in which an earlier session or another writer may have passed a gap.
+func (w *writer) followCompaction(t topic, at positions) {
+	if w.began == nil {
+		w.began = at
+	}
+	for number, p := range at {
+		if w.planned.Movable && p.Offset > w.began[number].Offset {
+			w.first.bounds[number] = t.bounds[number]
+		}
+	}
 }
 
 // verifyState checks some partitions, and commits their checkpoints.

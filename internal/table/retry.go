@@ -29,7 +29,8 @@ func isFinal(err error) bool {
 		return refusal.Code == kerr.TopicAuthorizationFailed.Code || refusal.Code == kerr.GroupAuthorizationFailed.Code ||
 			refusal.Code == kerr.SaslAuthenticationFailed.Code
 	}
-	return errors.As(err, new(*stopError)) || errors.Is(err, iceberg.ErrUnsupported) || errors.Is(err, fetch.ErrOvertaken) ||
+	return errors.As(err, new(*stopError)) || errors.Is(err, iceberg.ErrUnsupported) ||
+		errors.Is(err, fetch.ErrOvertaken) || errors.As(err, new(*fetch.StalledError)) ||
 		iceberg.HasStatus(err, http.StatusBadRequest, http.StatusUnauthorized, iceberg.StatusTokenExpired, http.StatusForbidden, http.StatusNotFound)
 }
 

@@ -58,6 +58,7 @@ func (s *session) assign(ctx context.Context, cl *kgo.Client) {
 	s.reader = fetch.Reader{
 		Client: cl,
 		Left:   map[client.Partition]*fetch.Range{},
+		Note:   func(note string) { s.Notef("ottla: %s", note) },
 		Each: func(r *kgo.Record, _ int32) error {
 			if err := s.add(ctx, r); err != nil {
 				return err
@@ -80,7 +81,7 @@ func (s *session) assign(ctx context.Context, cl *kgo.Client) {
 				continue
 			}
 		}
-		ranges[number] = &fetch.Range{TopicID: s.first.id, Next: p.Offset, Until: until, Movable: s.movable}
+		ranges[number] = &fetch.Range{TopicID: s.first.id, Next: p.Offset, Until: until, Movable: s.planned.Movable, CompactionLag: s.planned.CompactionLag}
 		s.reader.Left[client.Partition{Topic: s.Topic, Number: number}] = ranges[number]
 		offsets[number] = kgo.NewOffset().At(p.Offset).WithEpoch(p.Epoch)
 	}
@@ -121,7 +122,7 @@ func (s *session) fill(reading context.Context) error {
 		if err := s.verifyPoll(reading, fetches); err != nil {
 			return err
 		}
-		if _, err := s.reader.Deliver(fetches); err != nil {
+		if _, err := s.reader.Deliver(reading, fetches); err != nil {
 			return err
 		}
 		if fetches.NumRecords() > 0 {

@@ -26,6 +26,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/fetch"
 	"ottla/internal/iceberg"
 	"ottla/internal/rows"
 	"ottla/internal/xsync"
@@ -82,9 +83,10 @@ type writer struct {
 	Options
 	uuid        string // of the table
 	group       string
-	first       topic   // at the start; with movable, its bounds are those of the newest session
-	movable     bool    // the ends of UntilEnd follow compaction, as in fetch.Range
-	member      *member // nil with UntilEnd
+	first       topic       // at the start; followCompaction moves its bounds
+	planned     fetch.Range // tells whether the ends of UntilEnd follow compaction
+	began       positions   // of the first session
+	member      *member     // nil with UntilEnd
 	backoff     backoff
 	expiry      expiry
 	lastNote    string
@@ -198,7 +200,7 @@ func (w *writer) load(ctx context.Context) (version, error) {
 }
 
 func (w *writer) writeToEnd(ctx, reading context.Context) (err error) {
-	if w.movable, err = w.noteOpenTransactions(reading, w.Topic, func(note string) { w.Notef("ottla: %s", note) }); err != nil {
+	if w.planned, err = w.noteOpenTransactions(reading, w.Topic, func(note string) { w.Notef("ottla: %s", note) }); err != nil {
 		return err
 	}
 	return w.write(ctx, reading, w.first.partitions())
