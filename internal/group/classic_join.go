@@ -37,6 +37,7 @@ type joinStep struct {
 // FENCED_INSTANCE_ID, MEMBER_ID_REQUIRED (rejoin with the id in the reply),
 // GROUP_MAX_SIZE_REACHED.
 func (m *Machine) JoinGroup(at coordinator.Moment, to coordinator.Ticket, c Client, req *kmsg.JoinGroupRequest) coordinator.Output {
+	m.heardFrom(req.Group)
 	j := joinStep{at: at, waiter: waiter{to, req.Version}, client: c, req: req, protocols: classicProtocols(req.Protocols)}
 	limits := m.config().Groups
 	if s := millis(req.SessionTimeoutMillis); s < limits.MinSessionTimeout || s > limits.MaxSessionTimeout {

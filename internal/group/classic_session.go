@@ -15,6 +15,7 @@ import (
 // Errors: UNKNOWN_MEMBER_ID, FENCED_INSTANCE_ID, ILLEGAL_GENERATION,
 // REBALANCE_IN_PROGRESS.
 func (m *Machine) Heartbeat(at coordinator.Moment, to coordinator.Ticket, req *kmsg.HeartbeatRequest) coordinator.Output {
+	m.heardFrom(req.Group)
 	resp := kmsg.NewPtrHeartbeatResponse()
 	resp.Version = req.Version
 	resp.ErrorCode = int16(protocol.CodeOf(m.heartbeat(at, req)))

@@ -777,3 +777,23 @@ func FuzzApplyClassic(f *testing.F) {
 		}
 	})
 }
+
+func TestLoadedMembersAreActiveOnlyAfterARequest(t *testing.T) {
+	e := newHarness(t, 1)
+	listed := func(onlyActive bool) (count int) {
+		req := kmsg.NewPtrListGroupsRequest()
+		if onlyActive {
+			req.UnknownTags.Set(protocol.ActiveTag, nil)
+		}
+		e.do(e.m.ListGroups(e.at(), e.ticket(func(r kmsg.Response) { count = len(r.(*kmsg.ListGroupsResponse).Groups) }), nil, req))
+		return count
+	}
+	a := e.peer()
+	e.stable(a)
+	same(t, "active groups", listed(true), 1)
+	e.reload()
+	same(t, "active groups after a load", listed(true), 0)
+	same(t, "all groups after a load", listed(false), 1)
+	a.beat()
+	same(t, "active groups after a heartbeat", listed(true), 1)
+}

@@ -35,6 +35,7 @@ func refuse(code protocol.Code, format string, args ...any) *refusal {
 // leaves. The request must have passed checkHeartbeat. found is nil on the first call.
 // If the response is an unresolved, the caller calls again with the matches in found.
 func (m *Machine) ConsumerGroupHeartbeat(at coordinator.Moment, to coordinator.Ticket, c Client, req *kmsg.ConsumerGroupHeartbeatRequest, found *matches) coordinator.Output {
+	m.heardFrom(req.Group)
 	out, resp, fail := m.consumerHeartbeat(at, c, req, found)
 	switch {
 	case fail == notMatched:

@@ -345,7 +345,7 @@ func (c *Coordinator) ListGroups(ctx context.Context, reqMeter *meter.Meter, req
 	led := c.runtime.Led()
 	begin := func(i int) *coordinator.Call[*Machine] {
 		return c.runtime.Begin(ctx, led[i], func(m *Machine, at coordinator.Moment, to coordinator.Ticket) coordinator.Output {
-			return m.ListGroups(at, to, reqMeter, req.StatesFilter, req.TypesFilter)
+			return m.ListGroups(at, to, reqMeter, req)
 		})
 	}
 	coordinator.AskEach(reqMeter, len(led), begin, func(_ int, answer *kmsg.ListGroupsResponse, err error) {

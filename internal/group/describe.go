@@ -63,11 +63,12 @@ func (g *classicGroup) describe() kmsg.DescribeGroupsResponseGroup {
 
 // ListGroups lists the partition's groups sorted by id, versions 0–5. Filters are
 // case-insensitive. An empty filter matches all groups.
-func (m *Machine) ListGroups(_ coordinator.Moment, to coordinator.Ticket, reqMeter *meter.Meter, states, types []string) coordinator.Output {
+func (m *Machine) ListGroups(_ coordinator.Moment, to coordinator.Ticket, reqMeter *meter.Meter, req *kmsg.ListGroupsRequest) coordinator.Output {
 	resp := kmsg.NewPtrListGroupsResponse()
+	_, onlyActive := protocol.Tag(&req.UnknownTags, protocol.ActiveTag)
 	for _, id := range m.sorted() {
 		g := m.groups[id]
-		if !anyOf(states, g.state()) || !anyOf(types, string(g.kind())) {
+		if !anyOf(req.StatesFilter, g.state()) || !anyOf(req.TypesFilter, string(g.kind())) || onlyActive && m.silent[id] {
 			continue
 		}
 		if reqMeter.Add(meter.Size[kmsg.ListGroupsResponseGroup]()+len(id)) != nil {

@@ -32,6 +32,8 @@ type Machine struct {
 	hashes topicHashes
 	// stateJobs are the running jobs of share groups, by group id. They are soft.
 	stateJobs map[string]*stateJob
+	// silent has the groups that were loaded with members, until a member sends a request. It is soft.
+	silent map[string]bool
 
 	mirrorVersions coordinator.MirrorVersions
 
@@ -100,7 +102,7 @@ func NewMachine(config func() *config.Broker, random *rand.Rand) *Machine {
 	kept := &ledger{}
 	return &Machine{
 		config: config, random: random, kept: kept, timers: timers{bytes: &kept.timers}, groups: map[string]group{}, stateJobs: map[string]*stateJob{},
-		offsets: map[string]*groupOffsets{}, transactions: map[int64]map[string]bool{},
+		offsets: map[string]*groupOffsets{}, transactions: map[int64]map[string]bool{}, silent: map[string]bool{},
 	}
 }
 
@@ -110,10 +112,16 @@ func (m *Machine) Loaded(at coordinator.Moment) coordinator.Output {
 	m.expireLater(at)
 	out := m.forgetTopics(at, nil)
 	for _, id := range m.sorted() {
+		if !m.groups[id].empty() {
+			m.silent[id] = true
+		}
 		out.Add(m.groups[id].loaded(at))
 	}
 	return out
 }
+
+// heardFrom notes that a member of a group is alive. The log also has members that died while no coordinator ran.
+func (m *Machine) heardFrom(group string) { delete(m.silent, group) }
 
 // TopicsChanged deletes the offsets of deleted topics and notifies the groups.
 func (m *Machine) TopicsChanged(at coordinator.Moment, topics []metadata.TopicDelta) coordinator.Output {

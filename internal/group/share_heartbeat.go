@@ -67,6 +67,7 @@ type shareHeartbeat struct {
 // shareGroupHeartbeat decides a heartbeat that passed checkShareHeartbeat. If job
 // is not nil the heartbeat may begin it instead; the response is nil then.
 func (m *Machine) shareGroupHeartbeat(at coordinator.Moment, c Client, req *kmsg.ShareGroupHeartbeatRequest, job *stateJob) ([]coordinator.Record, *kmsg.ShareGroupHeartbeatResponse) {
+	m.heardFrom(req.GroupID)
 	h := &shareHeartbeat{at: at, req: req, memberID: req.MemberID}
 	if fail := h.find(m); fail != nil {
 		return nil, refuseShare(fail)

@@ -41,6 +41,7 @@ func RefuseStreams(code protocol.Code, message *string) *StreamsReply {
 // StreamsGroupHeartbeat decides a heartbeat that passed checkStreamsHeartbeat. The
 // response is a *StreamsReply.
 func (m *Machine) StreamsGroupHeartbeat(at coordinator.Moment, to coordinator.Ticket, c Client, req *kmsg.StreamsGroupHeartbeatRequest) coordinator.Output {
+	m.heardFrom(req.Group)
 	h := &streamsBeat{Machine: m, at: at, req: req, client: c, running: streams.Reported(req), reply: newStreamsReply()}
 	steps := []func() *refusal{h.findGroup, h.findMember, h.findTopology, h.update, h.bump, h.assign, h.reconcile, h.answer}
 	if req.MemberEpoch < 0 {

@@ -85,6 +85,10 @@ const DelaysTag = 10_084
 // IdentityTag is a tagged field of Metadata. A request has it empty. The response then has the sender's acl.Identity as JSON.
 const IdentityTag = 10_085
 
+// ActiveTag is a tagged field of ListGroups. A request has it empty. The response then lacks the groups whose
+// members have sent nothing since their coordinator loaded them. Apache Kafka and releases before 0.7.0 list those too.
+const ActiveTag = 10_086
+
 // WriterTag is a tagged field of a Produce request from another broker: the service.Writer.
 const WriterTag = 10_090
 
