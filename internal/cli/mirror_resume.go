@@ -14,7 +14,7 @@ import (
 )
 
 func (a *App) mirrorResume(l *link) *cobra.Command {
-	c := mirror.Command{Action: mirror.Resume}
+	u := &sites.Undo{Command: mirror.Command{Action: mirror.Resume}}
 	cmd := &cobra.Command{
 		Use:   "resume NAME",
 		Short: "Continue copying after a pause, or undo a needless failover",
@@ -22,7 +22,8 @@ func (a *App) mirrorResume(l *link) *cobra.Command {
 
 After a failover or a promotion, the command makes the topics read-only again, and the mirror
 continues where it stopped. If producers have written to the topics here, the command refuses
-unless you give --save-records.
+unless you give --save-records. While clients still use the topics here, the command waits
+for them to stop, and then refuses unless you give --active-clients.
 
 If you promoted a single topic, name it with --topic. If you have since deleted that topic
 here, the mirror copies it again from the start.
@@ -32,16 +33,19 @@ then moves all its records to a new topic, and the mirror copies it again from t
 		Args:    checkTopicFlag,
 		Example: example("ottla mirror resume old\nottla mirror resume old --topic clicks --accept-loss"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			c.Name = args[0]
-			return l.withAdvice(cmd.Context(), c.Name, func(cl *kgo.Client) error {
-				return a.resumeMirror(cmd.Context(), l, &sites.Undo{Command: c, Client: cl, Connect: l.connect, Wait: promotionWait, Timeout: l.timeout})
+			u.Name, u.Connect, u.Timeout, u.OnWait = args[0], l.connect, l.timeout, a.noteWait(u.Wait)
+			return l.withAdvice(cmd.Context(), u.Name, func(cl *kgo.Client) error {
+				u.Client = cl
+				return a.resumeMirror(cmd.Context(), l, u)
 			})
 		},
 	}
-	topicFlag(cmd, &c.Topics)
-	cmd.Flags().BoolVar(&c.AcceptLoss, "accept-loss", false, "go on without the records that the source has removed before they were copied")
-	cmd.Flags().BoolVar(&c.SaveRecords, "save-records", false, "undo a failover although producers have written here; their records move to new topics")
-	cmd.Flags().BoolVar(&c.DryRun, "dry-run", false, "only show what undoing a failover would do")
+	topicFlag(cmd, &u.Topics)
+	cmd.Flags().BoolVar(&u.AcceptLoss, "accept-loss", false, "go on without the records that the source has removed before they were copied")
+	cmd.Flags().BoolVar(&u.SaveRecords, "save-records", false, "undo a failover although producers have written here; their records move to new topics")
+	cmd.Flags().BoolVar(&u.ActiveClients, "active-clients", false, "undo a failover although clients still use this cluster")
+	cmd.Flags().Var(Duration(&u.Wait, promotionWait), "wait", "how long undoing a failover waits for each obstacle to pass")
+	cmd.Flags().BoolVar(&u.DryRun, "dry-run", false, "only show what undoing a failover would do")
 	return cmd
 }
 

@@ -10,8 +10,11 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"ottla/internal/mirror/advice"
 	"ottla/internal/mirror/link"
+	"ottla/internal/protocol"
 	"ottla/internal/xsync"
 )
 
@@ -76,6 +79,9 @@ func (w *watcher) round(ctx context.Context, v view) {
 	w.last.askedAt, w.last.roles = w.host.Elapsed(), v.roles()
 	w.askSource(ctx, v, sites)
 	sites.Here = w.askHere(ctx, v)
+	if len(sites.Here.Own) > 0 && w.opened.tooNew(w.host.Elapsed()) {
+		sites.Outdated = true
+	}
 	if cut := w.keptCut().stored; cut != nil {
 		if _, err := truncationsOf(v, cut); err != nil {
 			sites.CutUnusable = err.Error()
@@ -166,9 +172,21 @@ func firstNames(names []string) []string {
 	return names[:min(len(names), link.MaxLines)]
 }
 
-// isClient tells whether a group has members, and may read the mirror's topics.
-func (v view) isClient(group, state string) bool {
-	_, followed := slices.BinarySearch(v.groups, group)
+// listActiveGroups returns a request that leaves out the dead members of a restarted site, if that site can tell them.
+func listActiveGroups() *kmsg.ListGroupsRequest {
+	req := kmsg.NewPtrListGroupsRequest()
+	req.UnknownTags.Set(protocol.ActiveTag, nil)
+	return req
+}
+
+// consumersAmong returns the groups that have members, and may read the mirror's topics.
+func (v view) consumersAmong(groups []kmsg.ListGroupsResponseGroup) (names []string) {
 	allTopics := len(v.Exclude) == 0 && (len(v.Topics) == 0 || slices.Contains(v.Topics, "*"))
-	return stateHasMembers(state) && (followed || allTopics && v.SelectsGroup(group))
+	for _, g := range groups {
+		_, followed := slices.BinarySearch(v.groups, g.Group)
+		if stateHasMembers(g.GroupState) && (followed || allTopics && v.SelectsGroup(g.Group)) {
+			names = append(names, g.Group)
+		}
+	}
+	return firstNames(names)
 }

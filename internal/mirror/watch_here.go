@@ -5,10 +5,9 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"ottla/internal/metadata"
 	"ottla/internal/mirror/link"
+	"ottla/internal/protocol"
 	"ottla/internal/replica"
 	"ottla/internal/schema"
 	"ottla/internal/service"
@@ -58,7 +57,7 @@ func (m *mirror) useHere(ctx context.Context, v view) link.Site {
 	site, missing := link.Site{Own: map[string]int64{}, Saved: map[string]int64{}}, v.count(v.in(link.Promoted))
 	for _, a := range answers {
 		if a.err != nil {
-			site.Unknown = fmt.Sprintf("broker %d does not answer, or runs a release before 0.6.0", a.broker)
+			site.Unknown = fmt.Sprintf("broker %d does not answer, is loading its groups, or runs a release before 0.6.0", a.broker)
 		}
 		addCounts(site.Own, a.use.Value.Own)
 		addCounts(site.Saved, a.use.Value.Saved)
@@ -91,12 +90,11 @@ func (s *Service) serveUse(ctx context.Context, request *service.JSON[string]) (
 			s.addUse(&u, t, v.notes[t.Name])
 		}
 	}
-	for _, g := range s.options.ListGroups(ctx, kmsg.NewPtrListGroupsRequest()).Groups {
-		if v.isClient(g.Group, g.GroupState) {
-			u.Consumers = append(u.Consumers, g.Group)
-		}
+	listed := s.options.ListGroups(ctx, listActiveGroups())
+	if listed.ErrorCode != 0 { // the groups that are still loading may have consumers
+		return nil, protocol.Code(listed.ErrorCode)
 	}
-	u.Consumers = firstNames(u.Consumers)
+	u.Consumers = v.consumersAmong(listed.Groups)
 	return &service.JSON[use]{Value: u}, nil
 }
 

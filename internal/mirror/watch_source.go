@@ -213,8 +213,15 @@ func (l *sourceLogs) unpaired(v view, name string) link.Unpaired {
 func readConsumers(ctx context.Context, v view, src *source, site *link.Site) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	listed, err := kadm.NewClient(src.Client).ListGroups(ctx)
-	site.Consumers = firstNames(slices.DeleteFunc(listed.Groups(), func(name string) bool { return !v.isClient(name, listed[name].State) }))
+	var groups []kmsg.ListGroupsResponseGroup
+	var err error
+	for _, shard := range src.RequestSharded(ctx, listActiveGroups()) {
+		err = cmp.Or(err, shard.Err)
+		if resp, ok := shard.Resp.(*kmsg.ListGroupsResponse); ok && shard.Err == nil {
+			groups, err = append(groups, resp.Groups...), cmp.Or(err, kerr.ErrorForCode(resp.ErrorCode))
+		}
+	}
+	site.Consumers = v.consumersAmong(groups)
 	if err != nil {
 		return src.unreachable(err)
 	}

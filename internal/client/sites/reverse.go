@@ -19,7 +19,6 @@ import (
 	"ottla/internal/mirror/advice"
 	"ottla/internal/mirror/link"
 	"ottla/internal/pattern"
-	"ottla/internal/xsync"
 )
 
 // Reversal makes the source of a mirror the mirror of the other side. Both must be Ottla.
@@ -226,24 +225,22 @@ func (r *Reversal) plan(ctx context.Context, forward *link.Status, begun bool, p
 	}
 	acls, err := r.checkACLs(ctx, forward)
 	result.Obstacles, result.Notices = append(r.ofOtherSide(result.Obstacles), acls...), r.ofOtherSide(result.Notices)
-	if err == nil && forward.Promoted && !begun && !r.ActiveClients {
+	opened := forward.Promoted || slices.ContainsFunc(forward.Topics, func(t link.Topic) bool { return t.State == link.Promoted })
+	if err == nil && opened && !begun && !r.ActiveClients {
 		err = r.checkClients(ctx, result)
 	}
 	return result, err
 }
 
-// clientsWait lets a request of the new side to a source that was down end, and two more follow.
-const clientsWait = 30 * time.Second
-
-// checkClients keeps the old side writable while it has the clients. Before a promotion, the obstacles of that do.
+// checkClients keeps the old side writable while it has the clients.
 func (r *Reversal) checkClients(ctx context.Context, result *link.Result) error {
-	all, err := RefreshMirrors(ctx, r.New, r.Name, clientsWait)
-	if err != nil || len(all) == 0 {
-		return cmp.Or(err, errors.New("the mirror was deleted meanwhile"))
+	status, err := seeClients(ctx, r.New, r.Name)
+	if err != nil {
+		return err
 	}
-	if why := advice.ReversalObstacle(&all[0]); why != "" {
-		result.Obstacles = append(result.Obstacles, why+". If you want that, give --active-clients")
-	} else if all[0].Sync.Sites == nil {
+	if why := advice.ReversalObstacle(status); why != "" {
+		result.Obstacles = append(result.Obstacles, why+clientsRemedy)
+	} else if status.Sites() == nil {
 		result.Notices = append(result.Notices, "the other side does not tell which site has the clients, as no release before 0.6.0 does")
 	}
 	return nil
@@ -262,21 +259,11 @@ const stillHeld = "The old source is read-only now"
 
 // patiently repeats a plan until it has no obstacles, for at most Wait.
 func (r *Reversal) patiently(ctx context.Context, out *Reversed, plan func() (*link.Result, error)) error {
-	waiting, cancel := context.WithTimeout(ctx, r.Wait)
-	defer cancel()
-	for first := true; ; first = false {
-		result, err := plan()
-		if err != nil {
-			return err
-		}
-		if first && !r.DryRun && len(result.Obstacles) > 0 {
-			r.reportWait(result.Obstacles)
-		}
-		if out.Obstacles = result.Obstacles; len(out.Obstacles) == 0 || r.DryRun || !xsync.Sleep(waiting, promotionRetry) {
-			out.Notices = append(out.Notices, result.Notices...)
-			return nil
-		}
+	result, err := awaitPlan(ctx, r.DryRun, r.Wait, r.OnWait, plan)
+	if err == nil {
+		out.Obstacles, out.Notices = result.Obstacles, append(out.Notices, result.Notices...)
 	}
+	return err
 }
 
 func (r *Reversal) reportWait(obstacles []string) {

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/client"
+	"ottla/internal/mirror/advice"
 	"ottla/internal/mirror/link"
 	"ottla/internal/xsync"
 )
@@ -21,8 +22,12 @@ type Undo struct {
 	// Client needs MirrorOptions. Connect makes further clients of the same cluster.
 	Client  *kgo.Client
 	Connect client.ConnectFunc
-	// Wait is how long the held topics may take to get ready, and Timeout how long a request.
+	// ActiveClients goes on although clients use the topics here.
+	ActiveClients bool
+	// Wait is how long the clients may take to stop, and the held topics to get ready. Timeout is how long a request may take.
 	Wait, Timeout time.Duration
+	// OnWait, if set, is called when the undo begins to wait for the clients.
+	OnWait func(obstacles []string)
 }
 
 // Applies tells whether the resume is an undo. Topics that were promoted on their own stay so, unless the command names them.
@@ -59,8 +64,8 @@ func (u *Undo) Run(ctx context.Context, warn func(client.Warnings)) (*Reversed, 
 		w := client.Warning{Code: client.RecordsDeleted, Topic: name, Unknown: true}
 		warn(client.Warnings{w.Saying("%s is deleted here and copied anew: its records are saved in a new topic", name)})
 	}
-	if u.DryRun {
-		return out, nil
+	if err := u.awaitClients(ctx, r); err != nil || u.DryRun || len(r.Obstacles) > 0 {
+		return out, err
 	}
 	waiting, cancel := context.WithTimeout(ctx, u.Wait)
 	defer cancel()
@@ -73,6 +78,45 @@ func (u *Undo) Run(ctx context.Context, warn func(client.Warnings)) (*Reversed, 
 		return nil, fmt.Errorf("%w. The topics take no records now", err)
 	}
 	return out, nil
+}
+
+// awaitClients adds an obstacle to the plan if clients go on using its topics.
+func (u *Undo) awaitClients(ctx context.Context, plan *link.Result) error {
+	if u.ActiveClients || len(plan.Topics) == 0 {
+		return nil
+	}
+	found, err := awaitPlan(ctx, u.DryRun, u.Wait, u.OnWait, func() (*link.Result, error) { return u.checkClients(ctx, *plan) })
+	if err == nil {
+		plan.Obstacles, plan.Notices = append(plan.Obstacles, found.Obstacles...), append(plan.Notices, found.Notices...)
+	}
+	return err
+}
+
+// checkClients leaves out the topics that an interrupted attempt has closed already.
+func (u *Undo) checkClients(ctx context.Context, plan link.Result) (*link.Result, error) {
+	status, err := seeClients(ctx, u.Client, u.Name)
+	if err != nil {
+		return nil, err
+	}
+	found := new(link.Result)
+	plan.Topics = slices.DeleteFunc(slices.Clone(plan.Topics), func(name string) bool {
+		t := status.Topic(name)
+		return t != nil && t.Undoing
+	})
+	if len(plan.Topics) == 0 {
+		return found, nil
+	}
+	if seen := status.Sites(); seen != nil {
+		seen.Here.Consumers = readersOf(ctx, u.Client, seen.Here.Consumers, plan.Topics)
+	}
+	switch why, tested := advice.UndoObstacle(status, &plan); {
+	case why == "":
+	case tested && u.DryRun:
+		found.Notices = []string{"this cluster has taken records in the last 30 seconds. The command first waits for its producers to stop, and refuses if they go on"}
+	default:
+		found.Obstacles = []string{why + clientsRemedy}
+	}
+	return found, nil
 }
 
 // follow is steps 2 to 4.

@@ -155,10 +155,43 @@ func TestNext(t *testing.T) {
 func TestReversalObstacle(t *testing.T) {
 	for names, stops := range map[string]bool{
 		"writers-there": true, "readers-there": true, "wrote-there": true, "probe writers-there": true, "readers-here writers-there": true, "silent": true,
-		"": false, "tail": false, "writers-here writers-there": false, "readers-here readers-there": false, "was-used silent": false,
+		"writers-here writers-there": true, "writers-here tail readers-there": true,
+		"": false, "tail": false, "readers-here readers-there": false, "was-used silent": false,
 	} {
 		if why := ReversalObstacle(stateOf(t, "failed-over "+names).Status); (why != "") != stops {
 			t.Errorf("%q: %q", names, why)
+		}
+	}
+}
+
+func TestReversalWaitsForTheProducersOfAPromotedTopic(t *testing.T) {
+	for names, stops := range map[string]bool{"topic-promoted writers-there": true, "topic-promoted readers-there": false, "writers-there": false} {
+		if why := ReversalObstacle(stateOf(t, names).Status); (why != "") != stops {
+			t.Errorf("%q: %q", names, why)
+		}
+	}
+}
+
+func TestUndoObstacle(t *testing.T) {
+	orders, stock := []string{"orders"}, []string{"stock"}
+	for _, c := range []struct {
+		facts string
+		plan  link.Result
+		stops bool
+	}{
+		{"writers-here", link.Result{Topics: orders}, true},
+		{"writers-here writers-there", link.Result{Topics: orders}, true},
+		{"writers-here", link.Result{Topics: stock}, false},
+		{"was-used", link.Result{Topics: orders}, false},
+		{"readers-here", link.Result{Topics: orders}, true},
+		{"readers-here writers-there", link.Result{Topics: orders}, false},
+		{"probe readers-here writers-there", link.Result{Topics: orders}, true},
+		{"readers-here writers-there", link.Result{Topics: orders, Replaced: orders}, true},
+		{"outdated", link.Result{Topics: orders}, true},
+		{"leaderless", link.Result{Topics: orders}, true},
+	} {
+		if why, _ := UndoObstacle(stateOf(t, "failed-over "+c.facts).Status, &c.plan); (why != "") != c.stops {
+			t.Errorf("%q, %q: %q", c.facts, c.plan.Topics, why)
 		}
 	}
 }
@@ -177,16 +210,19 @@ func TestAllStates(t *testing.T) {
 		s := stateOf(t, names)
 		step, here, source := Next(s.Status), &s.sites.Here, &s.sites.Source
 		begins := s.sites.Back == nil && len(s.in(config.Held)) == 0
+		offersUndo := strings.Contains(brief(Step{Commands: step.Instead}), "resume")
 		for rule, broken := range map[string]bool{
-			"a step has a reason, and its sentence no topic":     step.Why == "" || step.Do == "" || strings.Contains(step.Do, "orders"),
-			"each command has its cost":                          (len(step.Commands) > 0) != (step.Cost != ""),
-			"no reversal closes a site with clients":             step.Code == Reverse && begins && (source.Active() || ReversalObstacle(s.Status) != ""),
-			"no undo cuts off the site that has done the work":   step.Code == Undo && begins && (len(here.Producers) > 0 || here.OwnOffsets() > maxTestRecords),
-			"no failover begins beside a source that runs":       step.Code == Failover && !s.Promoted && (s.sites.Contact == link.Answers || s.sites.Contact == link.Refuses),
-			"no topic with records of its own is closed":         step.Code == CopyAnew && (len(here.Own) > 0 || here.Unknown != ""),
-			"no old value is copied over a newer one":            s.Topics[0].Compacted && strings.Contains(brief(step), "copy orders orders"),
-			"all is well only with a source that is followed":    step.Code == None && !s.sites.Foreign && (s.State() != "mirroring" || s.sites.Contact != link.Answers),
-			"a topic that is not copied is named in the summary": s.Topics[0].Condition() != "mirroring" && Summarize(s.Status).NoStandby["orders"] == "",
+			"no undo of a site with clients is advised or offered": s.Promoted && begins && (step.Code == Undo || offersUndo) && s.usedHere(),
+			"an offered undo has its cost":                         offersUndo && !strings.Contains(step.Otherwise, "read-only"),
+			"a step has a reason, and its sentence no topic":       step.Why == "" || step.Do == "" || strings.Contains(step.Do, "orders"),
+			"each command has its cost":                            (len(step.Commands) > 0) != (step.Cost != ""),
+			"no reversal closes a site with clients":               step.Code == Reverse && begins && (source.Active() || ReversalObstacle(s.Status) != ""),
+			"no undo cuts off the site that has done the work":     step.Code == Undo && begins && (len(here.Producers) > 0 || here.OwnOffsets() > maxTestRecords),
+			"no failover begins beside a source that runs":         step.Code == Failover && !s.Promoted && (s.sites.Contact == link.Answers || s.sites.Contact == link.Refuses),
+			"no topic with records of its own is closed":           step.Code == CopyAnew && (len(here.Own) > 0 || here.Unknown != ""),
+			"no old value is copied over a newer one":              s.Topics[0].Compacted && strings.Contains(brief(step), "copy orders orders"),
+			"all is well only with a source that is followed":      step.Code == None && !s.sites.Foreign && (s.State() != "mirroring" || s.sites.Contact != link.Answers),
+			"a topic that is not copied is named in the summary":   s.Topics[0].Condition() != "mirroring" && Summarize(s.Status).NoStandby["orders"] == "",
 		} {
 			if broken {
 				t.Fatalf("%q gives %q, but %s", names, brief(step), rule)

@@ -106,10 +106,12 @@ func (s state) failoverPlan() []Command {
 // copying is for a mirror whose topics can go on.
 func (s state) copying() Step {
 	if topics := s.where(func(t *link.Topic) bool { return t.FailedOver && s.is(link.Promoted, "")(t) }); len(topics) > 0 && !s.sites.Foreign {
+		undo := s.undo(topics)
 		return Step{
 			Code: StopClients, Do: "Let all clients use the source again, and ask for the status after 30 seconds.",
 			Why:       "Both sites take records for " + list(topics) + ", while the other topics are writable only in the source.",
-			Otherwise: "If this step stays, clients have written more than a test here. To move their records to separate topics:", Instead: s.undo(topics).Commands,
+			Otherwise: "If this step stays, clients have written more than a test here, and you can undo the failover. " + undo.Cost + " The command is:",
+			Instead:   undo.Commands,
 		}
 	}
 	if problems := s.Problems(); len(problems) > 0 && len(problems) == len(s.Sync.LateLines()) {

@@ -49,20 +49,30 @@ func (s state) promoted() Step {
 	switch left := s.where(isReadOnly); {
 	case len(left) > 0:
 		return s.partlyPromoted(left)
-	case s.stayedInSource():
+	case s.stayedInSource() && !s.usedHere():
 		return s.undo(nil)
-	case source.Active():
+	case s.stayedInSource(), source.Active():
 		return s.stopClients()
 	case s.sites.Foreign:
 		return s.leaveForeign()
 	}
-	return Step{
-		Code: Reverse, Do: "Let the old source follow this cluster.", Commands: s.reverse(true), Cost: savingCost("the old source", source.Own),
-		Why: "Both sites are writable, and no client uses the old source now.", Otherwise: toStay, Instead: s.undo(nil).Commands,
+	step := Step{
+		Code: Reverse, Do: "Let the old source follow this cluster.", Commands: s.reverse(true),
+		Why: "Both sites are writable, and no client uses the old source now.", Cost: savingCost("the old source", source.Own),
 	}
+	step.Otherwise, step.Instead = s.toStay()
+	return step
 }
 
-const toStay = "If the clients are to stay in the source instead, undo the promotion:"
+// toStay offers the undo as an alternative, with its cost. It names no command while that would close the site on its clients.
+func (s state) toStay() (otherwise string, instead []Command) {
+	const condition = "If the clients are to stay in the source instead, "
+	if s.usedHere() {
+		return condition + "stop the clients of this cluster, and ask for the status again after 30 seconds.", nil
+	}
+	undo := s.undo(nil)
+	return condition + "you can undo the promotion. " + undo.Cost + " The command is:", undo.Commands
+}
 
 // onlyTested tells whether the offsets that this cluster has taken are as few as an operator's tests, and fewer than the source's.
 func onlyTested(here, source int64) bool { return here <= maxTestRecords && here < source }
@@ -82,25 +92,6 @@ func (s state) stayedInSource() bool {
 	return source.Active() || (failedOver || len(source.Own) > 0) && len(s.unpaired(link.Different)) == 0
 }
 
-// ReversalObstacle says why the source of a promoted mirror must stay writable, or is empty.
-func ReversalObstacle(status *link.Status) string {
-	if status.Sites() == nil || !status.Promoted {
-		return ""
-	}
-	s := state{status, status.Sync.Sites}
-	switch here, source := &s.sites.Here, &s.sites.Source; {
-	case s.sites.Outdated:
-		return "the other side has not seen yet which site has the clients"
-	case source.Active() && !here.Active(), len(source.Producers) > 0 && source.Written > here.OwnOffsets():
-		return "the clients still use this cluster (" + Clients(source) + "), and a reversal makes it read-only"
-	case source.Written > 0 && s.stayedInSource():
-		return "clients have gone on writing to this cluster since the failover, and a reversal makes it read-only"
-	case source.Unknown != "" && !here.Active() && len(here.Own) == 0:
-		return "no client has used the other side, which cannot see whether this cluster has clients: " + source.Unknown
-	}
-	return ""
-}
-
 // undo is for some topics, or for the whole mirror.
 func (s state) undo(topics []string) Step {
 	step := Step{
@@ -108,10 +99,10 @@ func (s state) undo(topics []string) Step {
 		Otherwise: "If the clients are to move here, stop them in the source, start them here, and ask for the status again.",
 	}
 	var flags []string
-	own := maps.Clone(s.sites.Here.Own)
+	own := s.sites.Here.Own
 	if topics != nil {
 		flags, step.Why = topicFlag(topics), "Both sites take records for "+list(topics)+", and the clients have not moved here."
-		maps.DeleteFunc(own, func(name string, _ int64) bool { return !slices.Contains(topics, name) })
+		own = s.sites.Here.Only(topics).Own
 	}
 	if len(own) > 0 {
 		flags = append(flags, "--save-records")
@@ -120,12 +111,14 @@ func (s state) undo(topics []string) Step {
 	return step
 }
 
+// savingCost takes the site that is to follow the other, and the offsets that only it has.
 func savingCost(site string, own map[string]int64) string {
+	readOnly := " The topics become read-only in " + site + "."
 	if len(own) == 0 {
-		return losesNothing
+		return losesNothing + readOnly
 	}
 	return fmt.Sprintf("Only %s has %d offsets of %s. These records move to separate topics, which no application reads.",
-		site, (&link.Site{Own: own}).OwnOffsets(), list(slices.Sorted(maps.Keys(own))))
+		site, (&link.Site{Own: own}).OwnOffsets(), list(slices.Sorted(maps.Keys(own)))) + readOnly
 }
 
 func (s state) stopClients() Step {
@@ -134,8 +127,8 @@ func (s state) stopClients() Step {
 		Code: StopClients, Do: "Move the remaining clients of the source to this cluster, and ask for the status again.",
 		Why: fmt.Sprintf("Clients have used both sites, and neither site copies the other. Since the promotion this cluster has taken %d offsets, and the source %d.",
 			here.OwnOffsets(), source.Written),
-		Otherwise: toStay, Instead: s.undo(nil).Commands,
 	}
+	step.Otherwise, step.Instead = s.toStay()
 	switch {
 	case source.Written > here.OwnOffsets() && !here.Active():
 		step.Do = "Decide which site keeps the clients. Either undo the promotion, or move the clients here and ask for the status again."

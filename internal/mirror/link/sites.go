@@ -1,5 +1,10 @@
 package link
 
+import (
+	"maps"
+	"slices"
+)
+
 // Sites is what the coordinator of a mirror has last seen of both clusters. Package advice decides from it.
 type Sites struct {
 	Here   Site `json:"here"`
@@ -44,8 +49,8 @@ const (
 type Site struct {
 	// Unknown is why the other fields may be incomplete.
 	Unknown string `json:"unknown,omitempty"`
-	// Producers are topics that have got records in the last 30 seconds, and Consumers are groups with members.
-	// Each list has at most MaxLines names.
+	// Producers are topics that have got records in the last 30 seconds, and Consumers are groups with members
+	// (see protocol.ActiveTag). Each list has at most MaxLines names.
 	Producers []string `json:"producers,omitempty"`
 	Consumers []string `json:"consumers,omitempty"`
 	// Own counts, by promoted topic, the offsets that only this site has.
@@ -58,6 +63,18 @@ type Site struct {
 
 // Active tells whether clients use the site now.
 func (s *Site) Active() bool { return len(s.Producers)+len(s.Consumers) > 0 }
+
+// Only returns the site with the producers and the records of some topics.
+func (s *Site) Only(topics []string) *Site {
+	part := *s
+	isOther := func(name string) bool { return !slices.Contains(topics, name) }
+	part.Own = maps.Clone(s.Own)
+	maps.DeleteFunc(part.Own, func(name string, _ int64) bool { return isOther(name) })
+	if len(s.Producers) < MaxLines { // a full list may lack them
+		part.Producers = slices.DeleteFunc(slices.Clone(s.Producers), isOther)
+	}
+	return &part
+}
 
 // OwnOffsets is the sum of Own.
 func (s *Site) OwnOffsets() (sum int64) {
