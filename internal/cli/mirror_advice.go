@@ -1,12 +1,10 @@
 package cli
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
-	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -19,38 +17,6 @@ import (
 
 // refreshWait is how long a command waits for the brokers to ask both sites anew.
 const refreshWait = 4 * time.Second
-
-// address leaves out -X, which may have a password.
-func (l *link) address() sites.Address {
-	p, _ := l.settings() // the command has connected with them
-	servers, _ := l.bootstrap(p)
-	at := sites.Address{Servers: servers, Profile: l.profile, File: l.file}
-	if all, err := l.app.loadProfiles(); err == nil && !l.second && l.profile == "" {
-		if current := cmp.Or(l.app.Getenv(ProfileEnv), all.Current); l.file == "" || namesOneOf(all.Profiles[current], servers) {
-			at.Profile = current
-		}
-	}
-	return at
-}
-
-func namesOneOf(profile client.Properties, servers []string) bool {
-	named := strings.Split(profile["bootstrap.servers"], ",")
-	return slices.ContainsFunc(named, func(server string) bool { return slices.Contains(servers, strings.TrimSpace(server)) })
-}
-
-// addressOf takes a profile that names one of some servers, or else this link's login.
-func (l *link) addressOf(servers []string) sites.Address {
-	if all, err := l.app.loadProfiles(); err == nil {
-		for _, name := range slices.Sorted(maps.Keys(all.Profiles)) {
-			if namesOneOf(all.Profiles[name], servers) {
-				return sites.Address{Servers: servers, Profile: name}
-			}
-		}
-	}
-	at := l.address()
-	at.Servers = servers
-	return at
-}
 
 // writeSiteFlags follows lines that may name a command. A broker writes such a command without flags,
 // so it would go to the current profile, which may be the wrong site.
@@ -109,7 +75,7 @@ func (l *link) advised(ctx context.Context, name string) *sites.Advised {
 	}
 	defer cl.Close()
 	if all, _ := sites.RefreshMirrors(ctx, cl, name, refreshWait); len(all) == 1 {
-		return sites.Advise(all[0], l.address(), l.addressOf(all[0].From))
+		return l.advise(ctx, all[0])
 	}
 	return nil
 }
@@ -148,6 +114,9 @@ func (l *link) writeNextStep(w io.Writer, s *sites.Advised) {
 	}
 	if s.Next.Cost != "" {
 		fmt.Fprintln(w, "Cost:", printable(s.Next.Cost))
+	}
+	if slices.ContainsFunc(slices.Concat(lines, []string{s.Next.Otherwise}), func(line string) bool { return strings.Contains(line, missingProfile) }) {
+		fmt.Fprintf(w, "Replace %s with a profile that may alter that cluster. No profile for that host has this right.\n", missingProfile)
 	}
 	if file := l.addressOf(s.From).File; file != "" && slices.ContainsFunc(append(advice.Move(&s.Status), s.Next.Commands...), func(c advice.Command) bool { return c.OnSource || c.From }) {
 		fmt.Fprintf(w, "If %s needs a different login from %s, name that login's file after the address in the command.\n", s.From[0], printable(file))

@@ -35,7 +35,7 @@ func (a *App) mirrorStatus(l *link) *cobra.Command {
 				} else if len(args) == 1 && (len(all) == 0 || name == "") {
 					return errNoMirror(name)
 				}
-				return l.printMirrors(all, partitions)
+				return l.printMirrors(ctx, all, partitions)
 			})
 		},
 	}
@@ -47,10 +47,10 @@ func errNoMirror(name string) error {
 	return fmt.Errorf("there is no mirror %q in this cluster: see 'ottla mirror status', also on the other site", name)
 }
 
-func (l *link) printMirrors(all []mirror.Status, partitions bool) error {
+func (l *link) printMirrors(ctx context.Context, all []mirror.Status, partitions bool) error {
 	a, advised := l.app, []*sites.Advised{}
 	for _, s := range all {
-		advised = append(advised, sites.Advise(s, l.address(), l.addressOf(s.From)))
+		advised = append(advised, l.advise(ctx, s))
 	}
 	if len(all) == 0 {
 		a.Notef("This cluster has no mirror. If it has a standby, ask that site.")

@@ -1,8 +1,11 @@
 package cli
 
 import (
+	"fmt"
 	"regexp"
 	"testing"
+
+	"ottla/internal/cli"
 )
 
 func TestNeedlessFailoverIsUndone(t *testing.T) {
@@ -25,7 +28,8 @@ func TestNeedlessFailoverIsUndone(t *testing.T) {
 	b.want("produce orders < probe\n", succeeds)
 	b.want("mirror resume m", "it has taken 1 offsets", "exit 1$")
 	b.want("mirror resume m --save-records --dry-run", "records_deleted", "Nothing was changed", succeeds)
-	saved := regexp.MustCompile(`_saved\.orders\S+`).FindString(b.want("mirror resume m --save-records", succeeds))
+	b.want("mirror resume m --save-records --wait 1ms", "Obstacles: .*producers of orders.*give --active-clients", "exit 1$")
+	saved := regexp.MustCompile(`_saved\.orders\S+`).FindString(b.want("mirror resume m --save-records --active-clients", succeeds))
 	b.await("consume orders -o beginning -e", "^1 2 3 4 exit 0$")
 	b.want("consume -o beginning -e "+saved, "^probe exit 0$")
 	b.await("mirror status m", "ottla topic delete "+saved, "Next step: Nothing needs you", succeeds)
@@ -116,4 +120,31 @@ func TestPlansNameWhatReturns(t *testing.T) {
 	a.want("mirror reverse m --execute --from "+b.node.Addr(), "held: only this cluster has it.* it returns then", succeeds)
 	a.await("mirror status m", `_saved.orders\S+ here: 1 record. The other site's topic of this name begins with the same records`, "held: only this cluster has it")
 	b.await("mirror reverse m --from "+a.node.Addr(), "held: only the other side has it.* it returns", succeeds)
+}
+
+func TestAdviceNamesAProfileWithRights(t *testing.T) {
+	t.Parallel()
+	set := map[string]string{
+		"listeners": "SASL_PLAINTEXT://127.0.0.1:0", "sasl.enabled.mechanisms": "PLAIN", "super.users": "User:admin",
+		"authorizer.class.name": withAuthorizer["authorizer.class.name"], "ottla.http.insecure": "true",
+		"listener.name.sasl_plaintext.plain.sasl.jaas.config": `org.apache.kafka.common.security.plain.PlainLoginModule required user_admin="p" user_monitor="p";`,
+	}
+	a, b := startSite(t, set), startSite(t, set)
+	shell := &site{T: t}
+	useProfiles := func(names ...string) {
+		text := "profiles:\n"
+		for _, name := range names {
+			at, user := map[byte]*site{'a': a, 'b': b}[name[0]], name[2:]
+			text += fmt.Sprintf("  %s: {bootstrap.servers: %q, security.protocol: SASL_PLAINTEXT, sasl.mechanism: PLAIN, sasl.username: %s, sasl.password: p}\n", name, at.node.Addr(), user)
+		}
+		shell.env = []string{cli.ConfigEnv + "=" + shell.file("profiles.yaml", text)}
+	}
+	useProfiles("a0monitor", "a1admin", "b0monitor", "b1admin")
+	shell.want("acl allow monitor --operation describe --cluster --topic * --profile b1admin", succeeds)
+	shell.want("topic create orders --profile a1admin", succeeds)
+	shell.want("mirror create m --profile b1admin --from-profile a1admin", succeeds)
+	const status = "mirror status m --profile b0monitor"
+	shell.await(status, "ottla mirror reverse m .*--profile a1admin .*--from-profile b1admin")
+	useProfiles("a0monitor", "b0monitor", "b1admin")
+	shell.await(status, "ottla mirror reverse m .*--profile ADMIN-PROFILE .*--from-profile b1admin", "Replace ADMIN-PROFILE")
 }
