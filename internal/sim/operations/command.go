@@ -24,6 +24,9 @@ type output struct {
 	stdout, stderr string
 }
 
+// profilesFile exists only in an incident.
+const profilesFile = "profiles.yaml"
+
 var login = []string{"security.protocol=SASL_PLAINTEXT", "sasl.mechanism=PLAIN", "sasl.username=" + admin, "sasl.password=" + password}
 
 // profile is what a profile would give to each command.
@@ -83,7 +86,7 @@ func (w *world) invoke(line string, flags []string, stop interruption) output {
 	defer cancel()
 	var stdout, stderr bytes.Buffer
 	dial := stop.dialer(w.site.network.Host("operator"), cancel)
-	streams := cli.Streams{In: strings.NewReader(""), Out: &stdout, Err: &stderr, ReadFile: w.readFile, Dial: dial}
+	streams := cli.Streams{In: strings.NewReader(""), Out: &stdout, Err: &stderr, ReadFile: w.readFile, Dial: dial, Env: []string{cli.ConfigEnv + "=" + profilesFile}}
 	env := func(log *slog.Logger) broker.Env { return w.site.env(w.site.machines[0], log) }
 	code := nodecli.NewWithEnv(streams, env).Execute(ctx, slices.Concat(strings.Fields(line), flags, []string{"--format", "json"}))
 	out := output{code, stdout.String(), stderr.String()}

@@ -20,6 +20,9 @@ type incident struct {
 	began  time.Time
 	// quiet is set if the client writes nothing, so that the status cannot see where it is.
 	quiet bool
+	// consumes is set if the client also has a consumer. That is nil while it does not run.
+	consumes bool
+	consumer *consumer
 	// stayed is set while the client writes to the site that was the only writable one.
 	stayed bool
 	// owed has the records that must not be lost.
@@ -42,6 +45,9 @@ func (w *world) runIncident(seed uint64, steps []Slip) {
 	w.journal.command("# the incident begins, and the client uses %s", w.site.bootstrap())
 	in := &incident{world: w, began: time.Now(), random: rand.New(rand.NewPCG(seed, 4)), deleted: maps.Clone(w.standby.outdated)}
 	in.quiet = in.random.IntN(5) == 0
+	in.consumes = seed%2 == 0
+	defer in.stopConsumer()
+	in.writeProfiles()
 	in.stayed = w.standby.follows() && !in.quiet
 	for _, s := range w.sites() {
 		w.at(s, func() { in.before = append(in.before, w.readSettings()) })
@@ -66,6 +72,7 @@ func (in *incident) runClient() (taken []string) {
 			in.moveClient()
 		}
 	}
+	in.keepConsumer(taken)
 	return taken
 }
 

@@ -2,6 +2,7 @@ package operations
 
 import (
 	"encoding/json"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -34,6 +35,7 @@ func (in *incident) followStatus() {
 			last = advice.Step{Why: "No site has a status."}
 			continue
 		}
+		in.checkConsumers(s, status)
 		if next := status.Next; next.Code != last.Code || next.Do != last.Do {
 			in.journal.command("# the status of %s says %s: %s", s.bootstrap(), next.Code, next.Why)
 		}
@@ -57,6 +59,21 @@ func (in *incident) followStatus() {
 	fail(stuck, "", "after %d turns the status says %s: %s %s", maxTurns, last.Code, last.Do, last.Why)
 }
 
+// operator ends the name of a site's profile with all rights.
+const operator = "operator"
+
+// writeProfiles gives each site a profile with all rights, and one of a team, whose name comes first.
+func (in *incident) writeProfiles() {
+	text := "profiles:\n"
+	for _, s := range in.sites() {
+		for name, user := range map[string]string{operator: admin, teams[0]: teams[0]} {
+			text += fmt.Sprintf("  %s-%s: {bootstrap.servers: %q, security.protocol: SASL_PLAINTEXT, sasl.mechanism: PLAIN, sasl.username: %s, sasl.password: %s}\n",
+				s.prefix, name, s.bootstrap(), user, password)
+		}
+	}
+	in.files[profilesFile] = text
+}
+
 // askStatus returns the first site that has one, or nil.
 func (in *incident) askStatus(r *rand.Rand) (*site, *sites.Advised) {
 	first := pick(r, in.sites())
@@ -66,7 +83,7 @@ func (in *incident) askStatus(r *rand.Rand) (*site, *sites.Advised) {
 		}
 		var printed struct{ Mirrors []sites.Advised }
 		in.journal.logf("the status of %s", s.bootstrap())
-		out := in.invoke("mirror status "+mirrorName, s.profile(), interruption{})
+		out := in.invoke("mirror status "+mirrorName, []string{"--profile", s.prefix + "-" + operator}, interruption{})
 		if json.Unmarshal([]byte(out.stdout), &printed) == nil && len(printed.Mirrors) == 1 {
 			return s, &printed.Mirrors[0]
 		}
@@ -74,7 +91,7 @@ func (in *incident) askStatus(r *rand.Rand) (*site, *sites.Advised) {
 	return nil, nil
 }
 
-// runAdvised adds only the logins to the commands.
+// runAdvised runs the commands as they are printed.
 func (in *incident) runAdvised(next sites.NextStep, mayInterrupt bool) {
 	for _, line := range next.Lines {
 		var stop interruption
@@ -82,7 +99,7 @@ func (in *incident) runAdvised(next sites.NextStep, mayInterrupt bool) {
 			stop = drawInterruption(in.random)
 		}
 		in.journal.command("%s", line)
-		if in.invoke(strings.TrimPrefix(line, "ottla "), append(loginFlags("-X"), sourceLogin(line)...), stop).code != 0 {
+		if in.invoke(strings.TrimPrefix(line, "ottla "), nil, stop).code != 0 {
 			break
 		}
 	}

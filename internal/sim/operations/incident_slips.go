@@ -23,9 +23,14 @@ var slips = map[string]func(*incident, choice){
 	"needless-promote":  func(in *incident, c choice) { in.slip(c, "promote", "--execute"+shortWait) },
 	"needless-pause":    func(in *incident, c choice) { in.slip(c, "pause", pick(c.Rand, []string{"", "--topic " + c.topic})) },
 	"early-resume": func(in *incident, c choice) {
-		in.slip(c, "resume", pick(c.Rand, []string{"", "--save-records", "--topic " + c.topic}))
+		in.guarded(func() {
+			in.slip(c, "resume", pick(c.Rand, []string{"", "--save-records", "--topic " + c.topic})+shortWait)
+		})
 	},
-	"any-reverse":       func(in *incident, c choice) { in.reverseOn(pick(c.Rand, in.sites()), drawInterruption(c.Rand)) },
+	"any-reverse": func(in *incident, c choice) {
+		in.guarded(func() { in.reverseOn(pick(c.Rand, in.sites()), drawInterruption(c.Rand)) })
+	},
+	"wrong-undo":        (*incident).undoRealFailover,
 	"abandoned-reverse": (*incident).abandonReversal,
 	"probe":             (*incident).probe,
 	"delete":            (*incident).deleteOnOneSite,
@@ -50,6 +55,24 @@ func (in *incident) slip(c choice, verb, flags string) {
 	}
 }
 
+// guarded runs a slip that must not close the site on which the consumer runs.
+func (in *incident) guarded(slip func()) {
+	taken := in.runClient()
+	slip()
+	if in.consumer != nil && len(in.offer(in.site, clientTopics...)) == 0 {
+		fail(misled, "", "the client wrote %q and has a consumer, and a command has made its site read-only", taken)
+	}
+}
+
+// undoRealFailover takes the old site for the right one when it is back.
+func (in *incident) undoRealFailover(c choice) {
+	in.outage(c)
+	in.slip(c, "failover", "--execute")
+	in.runClient()
+	in.mend()
+	in.guarded(func() { in.runOn(in.site, "mirror resume "+mirrorName+" --save-records"+shortWait, interruption{}) })
+}
+
 func (in *incident) reverseOn(s *site, stop interruption) {
 	in.runOn(s, fmt.Sprintf("mirror reverse %s --execute --from %s%s", mirrorName, in.otherThan(s).bootstrap(), shortWait), stop)
 }
@@ -60,6 +83,7 @@ func (in *incident) abandonReversal(c choice) {
 	if s == nil {
 		return
 	}
+	in.stopConsumer()
 	time.Sleep(3 * time.Second) // no request is spent on waiting for the producers to stop
 	in.reverseOn(in.otherThan(s), interruption{requests: 20 + c.Int64N(40), kill: true})
 	if c.IntN(2) == 0 {
@@ -105,5 +129,6 @@ func (in *incident) outage(c choice) {
 	}
 	in.journal.command("# the nodes of %s stop", in.site.bootstrap())
 	in.site.stop()
+	in.stopConsumer()
 	in.stayed = false
 }

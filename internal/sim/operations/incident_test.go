@@ -11,7 +11,7 @@ import (
 func TestStatusLeadsToAWorkingStandby(t *testing.T) {
 	race.Skip(t)
 	t.Parallel()
-	for slip, command := range map[string]string{"probe": "ottla mirror resume standby --save-records", "outage": "ottla mirror reverse"} {
+	for slip, command := range map[string]string{"probe": "ottla mirror resume standby --save-records", "outage": "ottla mirror reverse", "wrong-undo": "ottla mirror reverse"} {
 		t.Run(slip, func(t *testing.T) {
 			t.Parallel()
 			result := runInBubble(t, Sequence{Seed: 4, TwoSites: true, Writers: []string{"payments"}, Slips: []Slip{{slip, 1}}})
