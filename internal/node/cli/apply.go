@@ -80,7 +80,7 @@ func (s *startManifest) read(streams cli.Streams, cfg *config.Broker) error {
 		return nil
 	}
 	s.streams, s.hasData = streams, hasData(cfg)
-	s.streams.ReadFile = rereadable(streams.ReadFile)
+	s.streams.ReadFile = rereadable(streams.ReadFile, s.follows)
 	if s.hasData {
 		s.brokers = 0
 		s.load(manifest.ParseValidFiles)
@@ -103,26 +103,6 @@ func hasData(cfg *config.Broker) bool {
 		_, err := os.Stat(filepath.Join(dir, logfile.MetaPropertiesFile))
 		return !errors.Is(err, fs.ErrNotExist)
 	})
-}
-
-// rereadable remembers the files that can be read only once: pipes, and those of root, which a
-// node in a container gives up.
-func rereadable(read func(string) ([]byte, error)) func(string) ([]byte, error) {
-	known := map[string][]byte{}
-	return func(name string) ([]byte, error) {
-		last, seen := known[name]
-		if info, err := os.Stat(name); seen && err == nil && !info.Mode().IsRegular() {
-			return last, nil
-		}
-		content, err := read(name)
-		if seen && errors.Is(err, fs.ErrPermission) {
-			return last, nil
-		}
-		if err == nil {
-			known[name] = content
-		}
-		return content, err
-	}
 }
 
 // apply makes one attempt, reports what is not in effect, and returns the first failure.

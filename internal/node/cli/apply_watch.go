@@ -32,7 +32,7 @@ func (s *startManifest) load(parser cli.ManifestParser) (changed bool) {
 	hash, streams := sha256.New(), s.streams
 	streams.ReadFile = func(name string) ([]byte, error) {
 		content, err := s.streams.ReadFile(name)
-		fmt.Fprintln(hash, name, sha256.Sum256(content))
+		fmt.Fprintln(hash, name, sha256.Sum256(content), err)
 		return content, err
 	}
 	if s.follows {
