@@ -81,3 +81,9 @@ func (b Binding) WhyNobody(groups bool) string {
 	}
 	return ""
 }
+
+// NamesNoTopic reports whether a binding is for topics, and has a character that no topic has in its name.
+func (b Binding) NamesNoTopic() bool {
+	const legal = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-"
+	return b.Type == Topic && b.Name != Wildcard && (b.Name == "" || strings.Trim(b.Name, legal) != "")
+}

@@ -60,6 +60,7 @@ decides a request.`,
 			}
 			return l.do(cmd, func(ctx context.Context, cl *kgo.Client) error {
 				a.warnOfIneffective(ctx, cl, bindings)
+				a.noteNoEffect(client.ACLNotes(ctx, cl, bindings)...)
 				return a.changeACLs(ctx, cl, bindings, client.CreateACLs)
 			})
 		},
@@ -110,6 +111,7 @@ func (a *App) aclDelete(l *link) *cobra.Command {
 				if err != nil {
 					return err
 				}
+				a.noteNoEffect(f.unmatched(principals, bindings)...)
 				a.Warn(client.Proposal{DeletedACLs: bindings}.Warnings(ctx, cl))
 				if dryRun || len(bindings) == 0 {
 					return a.printACLs(bindings)

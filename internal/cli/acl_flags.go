@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -141,6 +142,24 @@ func (f *aclFlags) find(ctx context.Context, cl *kgo.Client, principals []string
 				return (&acl.Filter{Type: r.Type, Name: &r.Name, Pattern: r.Pattern, Operation: acl.Any, Permission: acl.Any}).Matches(&b)
 			})
 	}), err
+}
+
+// unmatched names the principals and resources of a deletion for which find has found nothing.
+func (f *aclFlags) unmatched(principals []string, found []acl.Binding) (notes []string) {
+	if len(found) == 0 {
+		return []string{"no ACL matches exactly, so none is deleted. 'ottla acl list' also shows those that apply by a prefix or a wildcard"}
+	}
+	for _, name := range principals {
+		if !slices.ContainsFunc(found, func(b acl.Binding) bool { return b.Principal == client.PrincipalOf(name) }) {
+			notes = append(notes, "no ACL of "+client.PrincipalOf(name)+" matches exactly, so none of them is deleted")
+		}
+	}
+	for _, r := range f.resources() {
+		if !slices.ContainsFunc(found, func(b acl.Binding) bool { return b.Type == r.Type && b.Name == r.Name && b.Pattern == r.Pattern }) {
+			notes = append(notes, fmt.Sprintf("no ACL for %s %s (%s) matches exactly, so none of them is deleted", r.Type, r.Name, r.Pattern))
+		}
+	}
+	return notes
 }
 
 // excludes reports whether a flag has values and none of them matches.

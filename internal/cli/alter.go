@@ -125,9 +125,17 @@ func (a *App) alterConfigs(ctx context.Context, cl *kgo.Client, kind kmsg.Config
 	if err != nil {
 		return err
 	}
+	var own map[string][]string
+	if len(change.Delete) > 0 {
+		own = client.OwnConfigs(ctx, cl, kind, names)
+	}
 	altered, err := client.AlterConfigs(ctx, cl, kind, names, change)
 	if err != nil {
 		return err
+	}
+	a.noteUnset(what, altered, own, change.Delete)
+	if kind == kmsg.ConfigResourceTypeGroupConfig && len(change.Set) > 0 && !slices.ContainsFunc(altered, func(r client.AlteredResource) bool { return r.Error != nil }) {
+		a.noteNoEffect(client.MissingGroupNotes(ctx, cl, names)...)
 	}
 	if kind == kmsg.ConfigResourceTypeBroker {
 		a.noteMisspelt(change)
@@ -157,6 +165,18 @@ func (a *App) alterConfigs(ctx context.Context, cl *kgo.Client, kind kmsg.Config
 		return err
 	}
 	return failures.result()
+}
+
+// noteUnset names the deleted configs that a resource did not have. own is from before the change.
+func (a *App) noteUnset(what string, altered []client.AlteredResource, own map[string][]string, deleted []string) {
+	for _, r := range altered {
+		had, known := own[r.Name]
+		for _, name := range deleted {
+			if known && r.Error == nil && !slices.Contains(had, name) {
+				a.noteNoEffect(fmt.Sprintf("%s is not set for %s, so deleting it there changes nothing", name, resourceText(what, r.Name)))
+			}
+		}
+	}
 }
 
 // noteMisspelt warns, because a cluster stores any name for its brokers.

@@ -73,6 +73,11 @@ func (a *App) deleteOffsets(ctx context.Context, cl *kgo.Client, group string, t
 		if len(numbers) == 0 {
 			return fmt.Errorf("group %s has committed nothing for topic %s", group, topic)
 		}
+		for _, number := range numbers {
+			if _, has := committed[topic][number]; !has {
+				a.noteNoEffect(fmt.Sprintf("group %s has committed nothing for %s [%d], so no offset is deleted there", group, topic, number))
+			}
+		}
 		set.Add(topic, numbers...)
 	}
 	a.Warn(client.Proposal{DeletedOffsets: map[string]kadm.TopicsSet{group: set}}.Warnings(ctx, cl))

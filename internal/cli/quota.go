@@ -82,6 +82,13 @@ func (a *App) runQuota(cmd *cobra.Command, l *link, args []string, remove bool) 
 		entry.Ops, changed = append(entry.Ops, op), append(changed, client.NewQuota(entity, op.Key, op.Value))
 	}
 	return l.do(cmd, func(ctx context.Context, cl *kgo.Client) error {
+		if remove {
+			a.noteNoEffect(client.UnsetQuotaNotes(ctx, cl, entity, args)...)
+		} else if warnings := client.IneffectiveQuota(entity); warnings != nil {
+			a.Warn(warnings)
+		} else {
+			a.noteNoEffect(client.QuotaNotes(ctx, cl, entity)...)
+		}
 		results, err := kadm.NewClient(cl).AlterClientQuotas(ctx, []kadm.AlterClientQuotaEntry{entry})
 		failures := &items{app: a}
 		for _, r := range results {

@@ -93,6 +93,11 @@ func (a *App) subscribe(cmd *cobra.Command, l *link, name, done string, configs 
 		resource.Configs = append(resource.Configs, change)
 	}
 	return l.do(cmd, func(ctx context.Context, cl *kgo.Client) error {
+		if configs == nil {
+			if had, known := client.OwnConfigs(ctx, cl, resource.ResourceType, []string{name})[name]; known && len(had) == 0 {
+				a.noteNoEffect("there is no subscription " + name + ", so none is deleted")
+			}
+		}
 		resp, err := (&kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{resource}}).RequestWith(ctx, cl)
 		if err != nil {
 			return err

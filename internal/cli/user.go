@@ -49,6 +49,7 @@ No flag takes the password itself, because other users of a machine can see comm
 				if err := client.SetPassword(ctx, cl, args[0], password, iterations); err != nil {
 					return err
 				}
+				a.noteNoEffect(client.UserNotes(args[0])...)
 				result, text := map[string]string{"name": args[0]}, "set the password of "+args[0]
 				if generate {
 					result["password"], text = password, password

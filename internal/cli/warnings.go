@@ -25,6 +25,14 @@ func (a *App) Warn(warnings client.Warnings) {
 	a.warnings = a.warnings.Update(warnings)
 }
 
+// noteNoEffect says on standard error that a change does nothing, or may not do what it should.
+// The command's object and exit code stay as they are, because a script may repeat a change on purpose.
+func (a *App) noteNoEffect(notes ...string) {
+	for _, note := range notes {
+		a.Notef("ottla: %s", display.Printable(note))
+	}
+}
+
 // NoteTime says on standard error how the time of a plan was read, if it has one. A command calls it before it acts.
 func (a *App) NoteTime(t *timetext.Time) {
 	if t != nil {

@@ -29,6 +29,7 @@ const (
 	BackupDeleted         WarningCode = "backup_deleted"
 	DiskFilled            WarningCode = "disk_filled"
 	ACLMatchesNobody      WarningCode = "acl_matches_nobody"
+	QuotaMatchesNobody    WarningCode = "quota_matches_nobody"
 )
 
 // WarningCodes explains each code. The table in docs/warnings.md is generated from it.
@@ -59,5 +60,6 @@ var WarningCodes = []struct {
 	{SchemaDeleted, "Records that were written with the schema can no longer be decoded."},
 	{BackupDeleted, "Restore points, or records that were set aside in the bucket, are deleted."},
 	{ACLMatchesNobody, "The ACL names a principal or an address that no login can have, so it allows and denies nothing."},
+	{QuotaMatchesNobody, "The quota names a principal such as `User:shop`, a group or a pattern. A quota takes one plain name, so it does not limit those clients."},
 	{DiskFilled, "The moves may fill a disk, whose broker then refuses records. Either the disk would exceed `ottla.balance.disk.max.percent`, or the command could not read its free space."},
 }

@@ -189,6 +189,7 @@ func (c *call) replaceACLs(all, deleted, created []acl.Binding) error {
 	for _, w := range client.IneffectiveACLs(c.ctx, c.kafka, created) {
 		c.warn("%s", w)
 	}
+	c.panel.Warnings = append(c.panel.Warnings, client.ACLNotes(c.ctx, c.kafka, created)...)
 	c.warnOf(client.Proposal{CreatedACLs: created, DeletedACLs: deleted})
 	if c.mustConfirm() {
 		return nil

@@ -99,6 +99,9 @@ func (c *call) writeQuota(entity kadm.ClientQuotaEntity, name string) error {
 		return err
 	}
 	c.addText("%s is now %s", name, client.FormatQuota(name, value))
+	for _, note := range append(client.IneffectiveQuota(entity).Lines(), client.QuotaNotes(c.ctx, c.kafka, entity)...) {
+		c.addText("Warning: %s", note)
+	}
 	return nil
 }
 

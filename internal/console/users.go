@@ -89,6 +89,9 @@ func (c *call) writePassword(exists bool) error {
 		return err
 	}
 	c.addText("set the password of %s", c.name)
+	for _, note := range client.UserNotes(c.name) {
+		c.addText("Warning: %s", note)
+	}
 	return nil
 }
 

@@ -2,10 +2,8 @@ package manifest
 
 import (
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
-	"sync"
 
 	"ottla/internal/acl"
 	"ottla/internal/client"
@@ -97,8 +95,6 @@ func (p *Plan) futureValues(t Topic, now resource, name string) []string {
 	return defaults.With("", client.ConfigChange{Set: p.manifest.Cluster.Configs}).Values(name)
 }
 
-var topicName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[-._a-zA-Z0-9]+$`) })
-
 // operationsOn returns the operations that requests ask for on a type of resource.
 func operationsOn(t acl.ResourceType) acl.Operations {
 	switch t {
@@ -124,7 +120,7 @@ func (p *Plan) checkACLEffect(b acl.Binding, listed map[acl.Binding]bool) {
 	switch {
 	case b.Operation != acl.All && operationsOn(b.Type)&(1<<b.Operation) == 0:
 		reason = "this type of resource has no such operation"
-	case b.Type == acl.Topic && b.Name != acl.Wildcard && !topicName().MatchString(b.Name):
+	case b.NamesNoTopic():
 		reason = "no topic can have this name; only a * at the end is a pattern"
 	case nobody != "":
 		reason = nobody
@@ -165,11 +161,8 @@ func (p *Plan) checkUserEffect(u User) {
 }
 
 func (p *Plan) checkQuotaEffect(q Quota) {
-	isPattern := func(name *string) bool { return name != nil && strings.HasSuffix(*name, "*") }
-	switch _, name := q.entity(); {
-	case isPattern(q.User), isPattern(q.ClientID):
-		p.warnf("the quota of %s has no effect on other names: write %s for all", name, client.DefaultEntity)
-	case q.User != nil && strings.HasPrefix(*q.User, "User:"):
-		p.warnf("the quota of %s has no effect: write the name without User:", name)
+	entity, _ := q.entity()
+	for _, w := range client.IneffectiveQuota(entity) {
+		p.warnf("%s", w.Message)
 	}
 }

@@ -20,6 +20,7 @@ var warningCommands = map[client.WarningCode]string{
 	client.RecordsSkipped:        "group reset-offsets, group config",
 	client.RecordsRepeated:       "group reset-offsets, group redrive, delay start, topic trim, topic config, apply, restore",
 	client.ACLMatchesNobody:      "acl allow, acl deny",
+	client.QuotaMatchesNobody:    "quota set",
 	client.RecordsExposed:        "acl delete, topic config, apply, copy, group redrive, restore",
 	client.AbortedRecordsExposed: "group config, group redrive, cluster elect",
 	client.ValuesReverted:        "group redrive, delay start",
@@ -57,7 +58,7 @@ var excusedCommands = map[string]string{
 	"it touches no record, offset or right": `broker remove, quorum add, quorum remove, quorum unregister, cluster upgrade,
 		client subscribe, client unsubscribe, schema config, schema mode`,
 	"it grants only the access that it names":                        "user set, token create, token renew",
-	"a client that it limits waits or gets an error":                 "user delete, token expire, quota set, quota delete",
+	"a client that it limits waits or gets an error":                 "user delete, token expire, quota delete",
 	"the mirror stops at a gap until mirror resume accepts the loss": "mirror pause",
 }
 
