@@ -26,7 +26,7 @@ func IneffectiveQuota(entity kadm.ClientQuotaEntity) (all Warnings) {
 		var why string
 		switch name := Deref(part.Name); {
 		case strings.HasSuffix(name, "*"):
-			why = "has no effect on other names: for all, set the default quota, which is shown as " + DefaultEntity
+			why = fmt.Sprintf("has no effect on other names: for all, give --default-%s, or write %s in a file or a form", part.Type, DefaultEntity)
 		case part.Type != "user":
 			continue
 		case strings.HasPrefix(name, userType):

@@ -3,8 +3,10 @@ package client
 import (
 	"cmp"
 	"context"
+	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -45,7 +47,10 @@ func SetPassword(ctx context.Context, cl *kgo.Client, name, password string, ite
 func DeleteUser(ctx context.Context, cl *kgo.Client, name string) error {
 	admin := kadm.NewClient(cl)
 	users, err := admin.DescribeUserSCRAMs(ctx, name)
-	if err = cmp.Or(err, users.Error()); err != nil {
+	if err = cmp.Or(err, users.Error()); IsCode(err, kerr.ResourceNotFound) {
+		notes := append(mistypedUsers(ctx, cl, []string{name}), "no user "+name+" has a password in this cluster")
+		return fmt.Errorf("%s: %s", kerr.ResourceNotFound.Message, notes[0])
+	} else if err != nil {
 		return err
 	}
 	for _, c := range users[name].CredInfos {

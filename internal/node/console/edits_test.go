@@ -78,6 +78,7 @@ func TestAccessIsEdited(t *testing.T) {
 
 	b.expect("POST do/set-quota user=bob&client-id=<default>&quota=producer_byte_rate&value=1+MiB", 200, "quota set --default-client-id --user=bob producer_byte_rate=1048576")
 	b.expect("POST do/set-quota user=bob&quota=producer_byte_rate&value=1M", 422, `as in "10 MiB"`)
+	b.expect("POST do/set-quota user=User:ann&quota=request_percentage&value=5", 200, "write the name without User:")
 	b.expect("POST do/set-quota user=bob&quota=producer_byte_rate&value=500", 200)
 	quota := b.idIn("producer_byte_rate bob -")
 	b.expect("POST do/change-quota value=2+MB&id="+quota, 200, "quota set --user=bob producer_byte_rate=2000000")
