@@ -149,7 +149,7 @@ const debugConsumer = -2
 // supports an unknown one.
 func firstVersionOf(timestamp int64) int16 {
 	switch timestamp {
-	case replica.Latest, replica.Earliest:
+	case replica.Latest, replica.Earliest, protocol.CompactedUpTo:
 		return 1
 	case replica.MaxTimestamp:
 		return 7

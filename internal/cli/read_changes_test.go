@@ -173,12 +173,13 @@ func TestAPipeGetsNoKeyAgainFromBeyondTheEnd(t *testing.T) {
 		compacts   bool
 		want, note string
 	}{
-		"its own output":            {"segment.ms=3600000", "a=2 b=2 e=2", false, before, ""},
-		"a new key":                 {"segment.ms=3600000", "a=2 n=1 n=2", false, before + "n1,", "new keys are read"},
-		"a new key with a lag":      {"min.compaction.lag.ms=3600000", "a=2 n=1", false, before, ""},
-		"a topic no more compacted": {"cleanup.policy=delete", "a=2 n=1", false, before, ""},
-		"a compacted key":           {"segment.ms=1000", "e=2", true, "a1,b1,c1,d1,roll,e2,", "new keys are read"},
-		"a key that may be old":     {"segment.ms=1000", "a=2", true, "a1,b1,c1,e1,d1,roll,", "may be outdated"},
+		"its own output":              {"segment.ms=3600000", "a=2 b=2 e=2", false, before, ""},
+		"a new key":                   {"segment.ms=3600000", "a=2 n=1 n=2", false, before, ""},
+		"a new key that is compacted": {"segment.ms=1000", "n=1", true, before + "n1,", "new keys are read"},
+		"a new key with a lag":        {"min.compaction.lag.ms=3600000", "a=2 n=1", false, before, ""},
+		"a topic no more compacted":   {"cleanup.policy=delete", "a=2 n=1", false, before, ""},
+		"a compacted key":             {"segment.ms=1000", "e=2", true, "a1,b1,c1,d1,roll,e2,", "new keys are read"},
+		"a key that may be old":       {"segment.ms=1000", "a=2", true, "a1,b1,c1,e1,d1,roll,", "may be outdated"},
 	} {
 		for _, group := range []string{"", "-g g"} {
 			t.Run(name+" "+group, func(t *testing.T) {

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/protocol"
 )
 
 // maxMoves limits how often the end of a range moves. Once is usual, because the newest segment is never compacted.
@@ -64,6 +66,7 @@ func (r *Reader) moveEnd(ctx context.Context, p Partition) error {
 	passed := plan.gaps
 	plan.gaps = gaps{}
 	switch {
+	case (plan.Inherited || passed.until > 0) && r.compactedOnlyBeforeEnd(ctx, p):
 	case plan.Inherited:
 		if r.mayHaveGrown(ctx, p) {
 			r.noteOnce("keys may be missing, first in %s: another member has read a part of it, and compaction may have replaced records by later ones. "+
@@ -83,6 +86,19 @@ func (r *Reader) moveEnd(ctx context.Context, p Partition) error {
 		plan.Until, plan.Epoch = passed.end.Offset, passed.end.KnownEpoch()
 	}
 	return nil
+}
+
+// compactedOnlyBeforeEnd reports whether the leader knows that no record beyond the end of a range has replaced one in it. Then the
+// gaps are harmless. Each replica compacts by itself, so the answer counts only if this leader has sent all records.
+func (r *Reader) compactedOnlyBeforeEnd(ctx context.Context, p Partition) bool {
+	plan := r.Left[p]
+	if plan.Epoch == nil || r.Client.OptValue(kgo.Rack) != "" {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, askTime)
+	defer cancel()
+	found, _ := ListOffsets(ctx, r.Client, At(protocol.CompactedUpTo, p), false) // Apache Kafka does not tell
+	return found[p].Timestamp == protocol.CompactedUpTo && found[p].Epoch == *plan.Epoch && found[p].Offset <= plan.Until
 }
 
 func (r *Reader) mayHaveGrown(ctx context.Context, p Partition) bool {

@@ -89,6 +89,10 @@ const IdentityTag = 10_085
 // members have sent nothing since their coordinator loaded them. Apache Kafka and releases before 0.7.0 list those too.
 const ActiveTag = 10_086
 
+// CompactedUpTo is a timestamp of ListOffsets. It asks for the offset from which the leader's compaction has replaced no record by
+// a later one. The answer repeats the timestamp, since an old Apache Kafka would search for it. Other brokers refuse it.
+const CompactedUpTo = -10_087
+
 // WriterTag is a tagged field of a Produce request from another broker: the service.Writer.
 const WriterTag = 10_090
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"ottla/internal/protocol"
 	"ottla/internal/storage"
 )
 
@@ -83,6 +84,11 @@ func (p *Partition) listOffset(timestamp int64, i Isolation, currentLeaderEpoch 
 		return p.offsetAt(at.LogStart), nil
 	case EarliestLocal:
 		return p.offsetAt(p.Log().LocalStartOffset()), nil
+	case protocol.CompactedUpTo:
+		if upTo, known := p.Log().CompactedUpTo(); known {
+			return Offset{Offset: upTo, Timestamp: timestamp, LeaderEpoch: s.leaderEpoch}, nil
+		}
+		return noOffset, nil
 	case LatestTiered, EarliestPendingUpload:
 		if found := p.tieredOffset(timestamp, at.LogStart); found.Offset < at.Limit(i) {
 			return found, nil

@@ -55,6 +55,15 @@ func (l *Log) Cleaning() (upTo, passes int64) {
 	return max(l.reach.upTo, l.cleaned), l.reach.passes
 }
 
+// CompactedUpTo returns the offset from which no record has replaced an earlier one. That is not known before
+// this log's first pass, because the log may be the copy of a compacted one, nor if the bucket compacts it.
+func (l *Log) CompactedUpTo() (offset int64, known bool) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	offset = max(l.reach.upTo, l.cleaned)
+	return offset, offset > 0 && l.compactsLocally()
+}
+
 // beginPass returns false if a limit below end was set since the pass was planned.
 func (l *Log) beginPass(end int64) bool {
 	l.mu.Lock()
