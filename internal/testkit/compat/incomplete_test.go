@@ -4,9 +4,11 @@ import (
 	"bytes"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -92,6 +94,61 @@ func writeJournalV2(s *shell, _ *manifest) {
 	s.must("a,b | produce again")
 	losePower(s, node)
 	check(s.t, os.RemoveAll(filepath.Join(dir, "again-0")))
+}
+
+// bufferedPages is how many pages of 4 KiB a write buffer of eight holds before the node begins to empty it.
+const bufferedPages = 6
+
+// TestIncompleteBuffer opens folders of nodes that were killed with a full write buffer.
+func TestIncompleteBuffer(t *testing.T) {
+	t.Parallel()
+	eachFolder(t, "buffers", writeBuffer, func(s *shell, m manifest) {
+		for p := range bufferedPages {
+			segment, err := os.ReadFile(filepath.Join(s.dir, "1", fmt.Sprint("busy-", p), logfile.SegmentName(0, logfile.LogSuffix)))
+			if err != nil || bytes.Contains(segment, []byte("buffered")) {
+				s.t.Fatalf("the record of partition %d has left the buffer: %v", p, err)
+			}
+		}
+		startGolden(s, m, "")
+		checkTopics(s)
+		for p := range bufferedPages {
+			s.must(fmt.Sprint("later | produce busy -p ", p))
+			if got := s.must(fmt.Sprint("consume busy -o -2 -e -p ", p)); got != bufferedValue(p)+"\nlater\n" {
+				s.t.Errorf("partition %d ends with %.40q", p, got)
+			}
+		}
+		checkReplayed(s)
+	})
+}
+
+func bufferedValue(partition int) string {
+	return fmt.Sprint(partition, strings.Repeat("buffered", 200))
+}
+
+func writeBuffer(s *shell, _ *manifest) {
+	withReserve := strings.Replace(small, "reserve.bytes=0", "reserve.bytes=65536", 1) // the buffer needs one
+	dir := filepath.Join(s.dir, "data", "1")
+	node, ready := s.start("serve --data $DIR/data/1" + setFlags(withReserve+plain+" ottla.journal.bytes=262144 ottla.write.buffer.bytes=32768"))
+	s.connectTo(ready(), "")
+	storeTopics(s)
+	s.must(fmt.Sprint("topic create busy -p ", bufferedPages))
+	used := func(pages int) error {
+		_, metrics := s.request(http.MethodGet, "/metrics")
+		if !regexp.MustCompile(fmt.Sprintf(`used\S*"write_buffer"\S* %d\n`, pages<<12)).MatchString(metrics) {
+			return fmt.Errorf("the buffer does not have %d pages: %s", pages, regexp.MustCompile(`used.*write_buffer.*`).FindString(metrics))
+		}
+		return nil
+	}
+	check(s.t, eventually(func() error { // the buffer turns on after some flushes
+		s.must("early | produce busy -p 0")
+		return used(1)
+	}))
+	for p := range bufferedPages {
+		s.must(fmt.Sprint(bufferedValue(p), " | produce busy -p ", p))
+	}
+	check(s.t, used(bufferedPages))
+	endNodes(s, syscall.SIGKILL, node)
+	check(s.t, os.Remove(filepath.Join(dir, ".ottla_reserve"))) // it has only zeros, and a start makes it again
 }
 
 // TestIncompleteTiered opens folders whose oldest records are only in the bucket beside them.

@@ -13,8 +13,11 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+	"go.yaml.in/yaml/v3"
 
 	"ottla/internal/cli"
+	"ottla/internal/client"
+	"ottla/internal/health"
 	nodecli "ottla/internal/node/cli"
 )
 
@@ -101,12 +104,49 @@ func TestCommands(t *testing.T) {
 
 func TestConfigKeys(t *testing.T) {
 	var list struct {
-		Keys []struct{ Scope, Name, Type string }
+		Keys []struct{ Scope, Name, Type, Default string }
 	}
 	check(t, json.Unmarshal([]byte(newShell(t).must("config list --format json")), &list))
-	keys := entries{}
+	keys, defaults := entries{}, entries{}
 	for _, k := range list.Keys {
 		keys.addf("%s %s %s", k.Scope, k.Name, k.Type)
+		defaults.addf("%s %s %q", k.Scope, k.Name, k.Default)
 	}
 	checkList(t, "config.txt", keys)
+	checkList(t, "defaults.txt", defaults)
+}
+
+// Alerts and scripts match the codes of findings and warnings.
+func TestCodes(t *testing.T) {
+	codes := entries{}
+	for _, scope := range []health.Scope{health.OfCluster, health.OfNode, health.OfBucket, health.OfController, health.OfMigration} {
+		for _, d := range scope.Definitions() {
+			codes.addf("finding %s", d.Code)
+		}
+	}
+	for _, w := range client.WarningCodes {
+		codes.addf("warning %s", w.Code)
+	}
+	checkList(t, "codes.txt", codes)
+}
+
+func TestChartValues(t *testing.T) {
+	text, err := os.ReadFile(filepath.Join(root, "packaging", "helm", "ottla", "values.yaml"))
+	check(t, err)
+	var all any
+	check(t, yaml.Unmarshal(text, &all))
+	values := entries{}
+	values.addLeaves("", all)
+	checkList(t, "chart.txt", values)
+}
+
+// addLeaves adds the path and the value of each leaf of a YAML document.
+func (e entries) addLeaves(path string, value any) {
+	members, _ := value.(map[string]any)
+	if len(members) == 0 {
+		e.addf("%s %q", path, fmt.Sprint(value))
+	}
+	for name, member := range members {
+		e.addLeaves(path+"."+name, member)
+	}
 }

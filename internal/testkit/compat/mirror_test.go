@@ -3,10 +3,18 @@ package compat
 import (
 	"maps"
 	"regexp"
+	"strings"
 )
 
 // whileSlow matches the fields of a status that appear only while a site is slow to answer.
 var whileSlow = regexp.MustCompile(`^ottla mirror status .*\.(consistent_cut_held_by|outdated|unknown) `)
+
+// recordNextStep adds only the fields of the advice. The others depend on when the mirror has paused.
+func (r *recorder) recordNextStep() {
+	known := maps.Clone(r.fields)
+	r.line("mirror status m => mirror resume")
+	maps.DeleteFunc(r.fields, func(field string, _ bool) bool { return !known[field] && !strings.Contains(field, ".next.") })
+}
 
 // mirror takes a topic to a second node by a failover, and brings it back.
 func (r *recorder) mirror(metrics entries) {
@@ -29,6 +37,7 @@ func (r *recorder) mirror(metrics entries) {
 	r.line("mirror verify m")
 	r.scrape(metrics)
 	r.line("mirror pause m")
+	r.recordNextStep()
 	r.line("! mirror promote m")
 	r.line("! mirror delete m")
 	r.line("mirror resume m")
