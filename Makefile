@@ -34,10 +34,10 @@ DIST     := GOTOOLCHAIN=go$(shell cat .go-version) $(GO) run . -root ../.. -out 
 	-image=$(IMAGE) -debs '$(CURDIR)/.peers/debian' -apt-sources '$(abspath $(APT_SOURCES))'
 
 .DEFAULT_GOAL := help
-.PHONY: help vulncheck build serve test check test-long test-full quick unit slowest test-tools race race-all compat interop-short mutants-txn fuzz-short vet vet-ports lint tidy interop interop-nodes interop-login peers peers-short powerloss sim-short operations-short operations operations-sites sim sim-bucket sim-durabilities mutants chaos migration conformance conformance-short bench bench-kafka bench-cluster bench-tier bench-cloud bench-groups fuzz golden golden-data generate docs dist dist-check image-pins clean
+.PHONY: help vulncheck build serve test check test-long test-long-record test-long-steps cover sim-mirror test-full quick unit slowest test-tools race race-all compat interop-short mutants-txn fuzz-short vet vet-ports lint tidy interop interop-nodes interop-login peers peers-short powerloss sim-short operations-short operations operations-sites sim sim-bucket sim-durabilities mutants chaos migration conformance conformance-short bench bench-kafka bench-cluster bench-tier bench-cloud bench-groups fuzz golden golden-data generate docs dist dist-check image-pins clean
 
 help: ## list the tasks
-	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-14s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F ':.*## ' '/^[a-z-]+:.*## / {printf "  make %-16s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 # No profile-guided build: it takes minutes, and saves less CPU than the noise of the benchmarks.
 build: ## build ./ottla, static and stripped
@@ -52,8 +52,20 @@ test: unit ## test every package, real nodes included; needs only Go and install
 check: ## what else a change must pass: linters, race detector, simulator, peers; installs what it needs
 	@scripts/steps.sh peers-short lint race sim-short operations-short interop-short
 
-test-long: ## the searches and the heavy peers: fresh seeds, fuzzing, chaos, whole matrices, other platforms
-	@$(LONG) scripts/steps.sh peers vulncheck vet-ports unit race-all sim sim-bucket sim-durabilities operations operations-sites mutants-txn fuzz-short interop conformance-short test-tools
+# Each package of interop/ with tests is a step of its own, so that an interrupted run loses little.
+INTEROP_STEPS = $(addprefix interop-of-,top $(sort $(patsubst interop/%/,%,$(dir $(wildcard interop/*/*_test.go)))))
+LONG_STEPS = vulncheck vet-ports unit race-all sim sim-bucket sim-durabilities sim-mirror operations operations-sites mutants mutants-txn \
+	fuzz-short $(INTEROP_STEPS) conformance-short test-tools
+
+test-long: ## the searches and the heavy peers; skips the steps that this commit has passed; options: STEPS='sim mutants' SINCE=commit AGAIN=1
+	@$(LONG) scripts/peers.sh
+	@$(LONG) scripts/long.sh run $(or $(STEPS),$(LONG_STEPS))
+
+test-long-record: ## show on which commit each step of test-long has run; fails unless this commit has passed all; option: SINCE=commit
+	@scripts/long.sh show $(LONG_STEPS)
+
+test-long-steps:
+	@echo $(LONG_STEPS)
 
 test-full: ## the full form of the tests with peers: every client and matrix, long runs under faults
 	OTTLA_TEST=full scripts/peers.sh
@@ -72,6 +84,16 @@ race: ## the Go tests with the race detector; of a package with testdata/race.li
 # The inputs of the long form would show the detector nothing new.
 race-all: ## all Go tests with the race detector
 	OTTLA_TEST= $(RACE) $(RACE_PACKAGES)
+
+# A test of whole nodes counts for every package that it runs.
+cover: ## show the share of each package's statements that the Go tests run; option: PACKAGES='./internal/storage/...'
+	@rm -rf .times/cover && mkdir -p .times/cover
+	$(LESS_GC) $(GO) test -count=1 -vet=off -timeout 60m -coverpkg $$($(GO) list $(or $(PACKAGES),./...) | paste -sd, -) $(or $(PACKAGES),./...) \
+		-args -test.gocoverdir='$(CURDIR)/.times/cover' >.times/cover.log || { grep -v '^ok' .times/cover.log; exit 1; }
+	@$(GO) tool covdata textfmt -i .times/cover -o .times/cover.out
+	@awk -F '[: ]' 'NR > 1 {sub("/[^/]*$$", "", $$1); all[$$1] += $$3; run[$$1] += $$4 ? $$3 : 0} \
+		END {for (p in all) printf "%5.1f %%  %s\n", 100 * run[p] / all[p], p}' .times/cover.out | sort -k3
+	@echo "'go tool cover -html .times/cover.out' shows the lines."
 
 slowest: ## list the slowest tests of the last unit and race
 	@for times in .times/*.txt; do echo "== $$times"; sort -rn $$times | sed -n 1,30p; done
@@ -127,6 +149,9 @@ interop-short: peers-short ## one short pass with every client and with Apache K
 interop: peers ## all tests with other clients and Apache Kafka, and of kill -9, power loss, full disk, overload
 	$(INTEROP) ./...
 
+interop-of-%: peers
+	$(INTEROP) ./$(filter-out top,$*)
+
 test-tools: peers ## test the programs that measure Ottla and build its releases
 	cd bench && $(GO) test -count=1 ./...
 	cd tools/dist && $(GO) test -count=1 ./...
@@ -149,6 +174,9 @@ sim-bucket: ## simulate 30 fresh seeds with a bucket
 
 sim-durabilities: ## simulate 30 fresh seeds with transactions over both durabilities
 	$(SIM) -durabilities -no-lulls -seeds 30
+
+sim-mirror: ## simulate 30 fresh seeds with a mirror between two clusters
+	$(SIM) -mirror -seeds 30
 
 operations-short: ## run fixed sequences of an operator's actions against one application
 	$(OPERATIONS) -sequences 50
@@ -212,8 +240,8 @@ vulncheck: ## look for known vulnerabilities, in a pinned database or with DATAB
 fuzz: ## run every fuzz target for FUZZTIME (default 1m)
 	scripts/fuzz.sh $(or $(FUZZTIME),1m)
 
-fuzz-short: ## run the fuzz targets of the log and the wire for 5 s each
-	scripts/fuzz.sh 5s ./internal/storage/... ./internal/record ./internal/raft ./internal/protocol ./internal/server ./internal/kerberos
+fuzz-short: ## run every fuzz target for 5 s
+	scripts/fuzz.sh 5s
 
 golden: ## rewrite the golden files after an intended change, and list new public names; review the diff
 	$(GO) test -count=1 $$(grep -rl '"ottla/internal/testkit/golden"' --include='*_test.go' ./internal | xargs -n1 dirname | sort -u) ./internal/testkit/compat -args -rewrite
