@@ -38,18 +38,5 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
-      - uses: actions/setup-go@v6
-        with:
-          go-version-file: .go-version
-          cache-dependency-path: "**/go.sum"
-      - uses: mamba-org/setup-micromamba@v2 # for MinIO
-        with:
-          init-shell: none
-      - name: Prepare
-        run: |
-          # The checkout belongs to the runner's user.
-          git config --global --add safe.directory "$GITHUB_WORKSPACE"
-          # The image has Python, but not its venv module.
-          apt-get update -qq
-          apt-get install -y -qq --no-install-recommends python3-venv
+      - uses: ./.github/actions/prepare
       - run: make ${{ matrix.tasks }}
