@@ -34,7 +34,7 @@ func (c Caller) Text() string {
 	return strings.Join(parts, ";")
 }
 
-var errCallerText = errors.New("it must be a principal such as User:ann or Group:billing, which ;host=ADDRESS and ;group=NAME may follow")
+var errCallerText = errors.New("it must be a principal such as User:ann or Group:billing, optionally followed by ;host=ADDRESS and ;group=NAME")
 
 // ParseCaller is the reverse of Text. The principal Group:NAME is a member of that group.
 func ParseCaller(text string) (c Caller, err error) {

@@ -85,7 +85,7 @@ func (h *Handshakes) Warnings(node int32, listener string) []health.Finding {
 		Message: fmt.Sprintf("clients of node %d have to wait for their TLS handshakes on the listener %s", node, listener),
 		Detail: fmt.Sprintf("handshakes that waited for more than %[3]v in the last %[1]v: %[2]d; given up by their clients: %[4]d",
 			max(now.Sub(h.lateSince).Abs().Round(time.Second), time.Second), h.late, longWait, h.abandoned),
-		Remedy:        "if this lasts, let the clients keep their connections, give the node more CPU, or use a certificate with an ECDSA key",
+		Remedy:        "if this continues, let the clients keep their connections, give the node more CPU, or use a certificate with an ECDSA key",
 		RefusesWrites: h.abandoned > 0,
 	}}
 }

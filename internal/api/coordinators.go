@@ -74,7 +74,7 @@ func (h *Handler) CreateReplicated(ctx context.Context, t kmsg.CreateTopicsReque
 	case code == protocol.None || code == protocol.TopicAlreadyExists:
 		return nil
 	case code == protocol.InvalidReplicationFactor && shape.FactorSet:
-		err = protocol.Errorf(code, "%s waits for %d brokers: start them, or lower %s", t.Topic, t.ReplicationFactor, shape.FactorKey)
+		err = protocol.Errorf(code, "%s needs a replication factor of %d, and too few brokers are running. Start more, or lower %s", t.Topic, t.ReplicationFactor, shape.FactorKey)
 	case code == protocol.InvalidReplicationFactor: // no broker is unfenced yet
 		return protocol.Errorf(protocol.LeaderNotAvailable, "%s waits for a running broker", t.Topic)
 	}

@@ -48,7 +48,7 @@ func (l *leadership) suspect(ctx context.Context, objects []string) error {
 		key := object[max(0, strings.Index(object, "/"+extent.Data)+1, strings.Index(object, "/"+point.Packs)+1):]
 		_, _, isData := extent.ParsePath(key)
 		if _, isPack := point.SeriesOf(key); !isData && !isPack || len(key) > 128 || len(strings.Fields(key)) > 1 {
-			return fmt.Errorf("%q is no object of a cluster: copy its name from 'ottla bucket verify'", object)
+			return fmt.Errorf("%q is not an object of a cluster. Copy its name from 'ottla bucket verify'", object)
 		}
 		keys = append(keys, key)
 	}

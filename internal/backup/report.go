@@ -43,7 +43,7 @@ func (s *Service) report() (*health.Points, []health.Finding) {
 			Code:    health.PointsStale,
 			Message: fmt.Sprintf("the restore points have only an earlier state of %d of the partitions", len(latest.stale)),
 			Topics:  slices.Compact(slices.Clone(latest.stale)), Detail: fmt.Sprint(latest.cause),
-			Remedy: "bring these partitions back online; until then, a restore may contain incomplete transactions, and groups may be ahead of their records",
+			Remedy: "bring these partitions back online. Until then, a restore may contain incomplete transactions, and groups may be ahead of their records",
 		})
 	}
 	if result == nil {
@@ -78,8 +78,8 @@ func (l *leadership) checkWarnings(result *checked) []health.Finding {
 	if l.isOverdue(cmp.Or(result, &checked{at: l.began})) { // the first check has as much time as the others
 		return []health.Finding{{
 			Code:    health.BucketNotChecked,
-			Message: "the objects in the bucket cannot be checked in time", Detail: "no check has begun and ended within the last two intervals",
-			Remedy: "run 'ottla bucket check'; if the bucket works, raise ottla.bucket.check.interval.ms",
+			Message: "the objects in the bucket cannot be checked in time", Detail: "no check was completed within the last two intervals",
+			Remedy: "run 'ottla bucket check'. If the bucket works, raise ottla.bucket.check.interval.ms",
 		}}
 	}
 	return nil
@@ -106,14 +106,14 @@ func (l *leadership) pointWarnings(points *health.Points, result *checked) (warn
 		return nil
 	case result.fault != nil:
 		w := health.Finding{Code: health.NewestPointBroken, Message: "the newest restore point cannot be restored whole", Detail: result.fault.Error()}
-		if w.Remedy = "wait: the cluster uploads again what a replica still stores, and reports the rest as lost"; points.WholeKnown && result.whole != result.newest {
-			w.Remedy += "; to restore the newest whole point, use --at " + result.whole.UTC().Format(timeFormat)
+		if w.Remedy = "wait while the cluster uploads again what a replica still stores. It then reports the rest as lost"; points.WholeKnown && result.whole != result.newest {
+			w.Remedy += ". To restore the newest whole point, use --at " + result.whole.UTC().Format(timeFormat)
 		}
 		warnings = append(warnings, w)
 	case slices.ContainsFunc(result.series, func(s Series) bool { return s.Broken > 0 }):
 		warnings = append(warnings, health.Finding{
 			Code:    health.OlderPointsBroken,
-			Message: "some older restore points cannot be restored whole", Remedy: "'ottla bucket verify' names their faults, if they are still there; they expire as usual",
+			Message: "some older restore points cannot be restored whole", Remedy: "run 'ottla bucket verify' to see their faults. These points expire as usual",
 		})
 	}
 	if !controller.BackupEnabled(l.o.Image()) {
@@ -144,7 +144,7 @@ func listSeries(series []Series, latest *written) (listed []health.Series) {
 func (l *leadership) reportAsides(points *health.Points, result *checked) (warnings []health.Finding) {
 	add := func(name string, w health.Finding) {
 		if result != nil && slices.Contains(result.damagedAsides, name) {
-			w.Detail = "the bucket has lost objects of it, so it cannot be restored until they are put back"
+			w.Detail = "the bucket has lost some of its objects, so it cannot be restored until they are put back"
 		}
 		points.SetAside, warnings = append(points.SetAside, name), append(warnings, w)
 	}
@@ -168,7 +168,7 @@ func (l *leadership) reportAsides(points *health.Points, result *checked) (warni
 	if more := len(asides) - maxListed; more > 0 {
 		warnings = append(warnings, health.Finding{
 			Code:    health.HistorySetAside,
-			Message: fmt.Sprintf("%d more histories are set aside", more), Remedy: "'ottla bucket points' lists them",
+			Message: fmt.Sprintf("further histories that are set aside: %d", more), Remedy: "'ottla bucket points' lists them",
 		})
 	}
 	return warnings

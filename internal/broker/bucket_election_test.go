@@ -165,7 +165,7 @@ func TestPointWithLostRecordsIsSetAsideUntilItIsDeleted(t *testing.T) {
 		r.loseFolders(metadata.TierTopic)
 		name := wantKept()
 		putBack := r.lose(r.keys("/packs/" + name.Series.String())...)
-		r.awaitAdvice("the bucket has lost objects of it")
+		r.awaitAdvice("the bucket has lost some of its objects")
 		putBack()
 		r.deleteAside()
 		r.await("its end", func() bool { return len(r.keys(name.Series.String())) == 0 })

@@ -119,7 +119,7 @@ func TestDamageIsFoundBySamplesOrNamedByTheOperator(t *testing.T) {
 			bad := r.extents()[1]
 			key := r.objectOf(bad)
 			if r.flip(key); set != checkOften {
-				wantErrorWith(t, r.command(health.Repair, "typo"), "is no object")
+				wantErrorWith(t, r.command(health.Repair, "typo"), "is not an object")
 				r.world(1).must(r.command(health.Repair, key))
 			}
 			r.await("another extent", func() bool { return r.extents()[1].Name != bad.Name })

@@ -23,7 +23,7 @@ func TestFolderOfTheBucket(t *testing.T) {
 			t.Fatalf("%d entries, want the uploads and the cluster\n%s", entries, w.log)
 		}
 		w.must(w.mem.RemoveAll("/mnt/bucket"))
-		if entries := run(); entries != 0 || !strings.Contains(w.log.String(), "mount its file system") {
+		if entries := run(); entries != 0 || !strings.Contains(w.log.String(), "Mount its file system") {
 			t.Errorf("%d entries below the mount point\n%s", entries, w.log)
 		}
 	})

@@ -61,7 +61,7 @@ func (n *Node) warnOfNewDirs(dirs []datadir.Dir) {
 		case d.Err != nil:
 			n.env.Log.Warn("the log dir "+d.Path+" would be offline", "error", d.Err)
 		case d.Meta == nil:
-			n.env.Log.Warn("the log dir " + d.Path + " has nothing of a node, and would be a new one; check the path, and that its disk is mounted")
+			n.env.Log.Warn("the log dir " + d.Path + " holds no data of a node, so it would start empty. Check the path, and that its disk is mounted")
 		}
 	}
 }

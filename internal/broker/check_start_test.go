@@ -30,7 +30,7 @@ func TestCheckOfAStartAgreesWithTheStart(t *testing.T) {
 		"DIGEST-MD5":              {overSASL, "inter.broker.listener.name=SASL_PLAINTEXT", "sasl.enabled.mechanisms=DIGEST-MD5", "sasl.mechanism.inter.broker.protocol=DIGEST-MD5"},
 		"ottla.http.listener":     {"ottla.http.listener=no-port"},
 		"belongs to node 1":       {"node.id=2"},
-		"leave ottla.cluster.id ": {"ottla.cluster.id=AAAAAAAAAAAAAAAAAAAAAQ"},
+		"Leave ottla.cluster.id ": {"ottla.cluster.id=AAAAAAAAAAAAAAAAAAAAAQ"},
 	} {
 		bubble(t, func(_ *testing.T, w *world) {
 			w.copyIn(filepath.Join(kafkaDir, "stopped"))

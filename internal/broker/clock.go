@@ -76,7 +76,7 @@ func (c *clock) look() {
 	}
 	c.looked.Store(int64(now))
 	if pause >= pauseLeast {
-		c.log.Warn("the process stood still; sessions are prolonged", "for", pause.Round(time.Millisecond))
+		c.log.Warn("the process was paused, so the sessions are extended", "for", pause.Round(time.Millisecond))
 	}
 }
 

@@ -39,7 +39,7 @@ func TestClock(t *testing.T) {
 		if got := c.Elapsed(); got != 106*time.Second+lookInterval {
 			t.Errorf("%s: %v when it runs again", first, got)
 		}
-		if strings.Count(log.String(), "stood still") != 1 {
+		if strings.Count(log.String(), "the process was paused") != 1 {
 			t.Errorf("%s: %s", first, log)
 		}
 	}

@@ -62,7 +62,7 @@ func (n *Node) stalledDiskWarnings() []health.Finding {
 		Node:          new(n.static.NodeID),
 		Message:       fmt.Sprintf("the disk of node %d does not respond", n.static.NodeID),
 		Detail:        n.replication.StalledLog(),
-		Remedy:        "check the volume and the kernel's log; the node continues as soon as the disk responds",
+		Remedy:        "check the volume and the kernel's log. The node continues as soon as the disk responds",
 		RefusesWrites: true,
 	}}
 }

@@ -17,7 +17,7 @@ import (
 const (
 	freeSpace      = "free space on that disk or enlarge it"
 	freeInodes     = "delete files on that disk to free inodes, or enlarge it"
-	continues      = "; the node then continues by itself"
+	continues      = ". The node then continues by itself"
 	fullDiskRemedy = freeSpace + continues
 )
 

@@ -211,7 +211,7 @@ func TestPowerLossWhileAStaticVoterReturns(t *testing.T) {
 		leader.faults.Add(vfs.Rule{Op: vfs.OpSync, Path: kafkaFolder, Hook: func(vfs.Event) {
 			mu.Lock()
 			defer mu.Unlock()
-			if !strings.Contains(joiner.String(), "joins the quorum") {
+			if !strings.Contains(joiner.String(), "is joining the quorum") {
 				return
 			}
 			var left [3]*vfs.Mem

@@ -24,8 +24,8 @@ const (
 	// foundingTimeout leaves a broker the time to look for its quorum before it answers.
 	foundingTimeout = 5 * time.Second
 
-	foundingRemedy = "if this voter has lost its disk, put the disk back, or stop all nodes and run 'ottla quorum recover' on a broker, " +
-		"which has a copy of the metadata; for a new cluster, start all brokers on empty disks"
+	foundingRemedy = "if this voter has lost its disk, put the disk back. If you cannot, stop all nodes and run 'ottla quorum recover' on a broker, " +
+		"which has a copy of the metadata. To create a new cluster, start all brokers on empty disks"
 )
 
 // firstStart is what an empty node that has found no cluster answers at /readyz?safe.
@@ -55,7 +55,7 @@ func (n *Node) awaitEmptyPeers(ctx context.Context) error {
 		}
 		if now := n.env.Elapsed(); now-reported >= foundingReport {
 			reported = now
-			n.env.Log.Warn("the only voter has no metadata, and founds no cluster until all of "+config.BootstrapPeers+" are empty", "reason", err, "remedy", foundingRemedy)
+			n.env.Log.Warn("the only voter has no metadata, and creates a new cluster only when all nodes in "+config.BootstrapPeers+" are empty", "reason", err, "remedy", foundingRemedy)
 		}
 		if !xsync.Sleep(ctx, foundingPause) {
 			return fmt.Errorf("waiting for %s: %w", config.BootstrapPeers, errors.Join(context.Cause(ctx), err))

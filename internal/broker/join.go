@@ -37,7 +37,7 @@ func (n *Node) planJoin(ctx context.Context) error {
 	case m.NeverJoin:
 		n.joinFailed(fmt.Errorf("controller.quorum.auto.join.enable is false: run 'ottla quorum add %d', or take the node off the list of controllers", id))
 	default:
-		n.env.Log.Info("this controller is no voter yet and joins the quorum", "replaces_its_old_disk", replaced)
+		n.env.Log.Info("this controller is not a voter yet, and is joining the quorum", "replaces_its_old_disk", replaced)
 		n.joining.Store(new(errors.New("it is joining the quorum")))
 	}
 	return err

@@ -46,7 +46,7 @@ func (n *Node) openMonitoring(context.Context) error {
 	l, err := n.env.Listen("tcp", address)
 	if err != nil {
 		if !chosen {
-			n.env.Log.Warn("no metrics and health are served: the default address is in use; ottla.http.listener names another, or none", "address", address, "error", err)
+			n.env.Log.Warn("metrics and health are not served, because the default address is in use. Set ottla.http.listener to another address, or to none", "address", address, "error", err)
 			return nil
 		}
 		return fmt.Errorf("ottla.http.listener: %w", err)

@@ -322,7 +322,7 @@ func TestMonitoringDefault(t *testing.T) {
 	bubble(t, func(t *testing.T, w *world) {
 		w.listenAt("127.0.0.1:9644")
 		n := w.start("ottla.http.listener=")
-		if n.MonitoringAddr() != nil || strings.Count(w.log.String(), "no metrics and health are served") != 1 {
+		if n.MonitoringAddr() != nil || strings.Count(w.log.String(), "metrics and health are not served") != 1 {
 			t.Errorf("%v\n%s", n.MonitoringAddr(), w.log)
 		}
 		w.close(n)

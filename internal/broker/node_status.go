@@ -40,7 +40,7 @@ const controllerStatusTimeout = 1500 * time.Millisecond
 
 func (n *Node) tellStatus(context.Context, []byte) ([]byte, error) {
 	if n.monitored.Load() == nil {
-		return nil, protocol.Errorf(protocol.BrokerNotAvailable, "it is still starting, so first give it time")
+		return nil, protocol.Errorf(protocol.BrokerNotAvailable, "it is still starting. Wait until it is ready")
 	}
 	return json.Marshal(health.NodeStatus{Warnings: n.findings(), DecidesTransactions: true, FencesProducers: true})
 }

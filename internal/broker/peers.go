@@ -97,5 +97,6 @@ func (n *Node) CheckDialAs() error {
 	if len(ids) == 0 || n.security.Authorizer == nil {
 		return nil
 	}
-	return fmt.Errorf("the brokers %v run Apache Kafka, which cannot be asked in your name: their partitions, groups and transactions are missing here; run 'ottla console' with your login to see all", ids)
+	return fmt.Errorf("the partitions, groups and transactions of the brokers %v are missing here, "+
+		"because Apache Kafka cannot be asked on your behalf. To see them, run 'ottla console' with your login", ids)
 }

@@ -55,7 +55,7 @@ func TestFolderOfTheBucketIsMountedOrBegunAnew(t *testing.T) {
 				r.start(1)
 			}
 			r.send(1)
-			r.awaitAdvice("mount its file system, or correct the URL or ottla.bucket.url; to start a new, empty bucket there, create the folder /bucket/.uploads")
+			r.awaitAdvice("Mount its file system, or correct the URL or ottla.bucket.url. To start a new, empty bucket there, create the folder /bucket/.uploads")
 			if remedy == "mount" {
 				w.must(w.mem.Rename("/unmounted", "/bucket"))
 			} else {
@@ -106,7 +106,7 @@ func TestVerifyNamesTheFaultsOfOlderPoints(t *testing.T) {
 		r.send(3)
 		r.awaitWhole()
 		r.lose(r.keys("/packs/")...)
-		r.awaitAdvice("'ottla bucket verify' names their faults")
+		r.awaitAdvice("'ottla bucket verify' to see their faults")
 		if v := r.verify(); !strings.Contains(fmt.Sprint(v.Problems), "packs/") || v.Restorable == 0 || v.Restorable == v.Points {
 			t.Errorf("verified: %+v", v)
 		}
@@ -386,7 +386,7 @@ func TestHistoriesThatHealthOnlyCountsAreInTheBucket(t *testing.T) {
 			r.world(1).must(extent.WriteAside(t.Context(), r.root(), &h))
 		}
 		r.loseFolders(metadata.TierTopic) // the new catalog takes them
-		r.awaitAdvice("1 more histories are set aside: 'ottla bucket points' lists them")
+		r.awaitAdvice("further histories that are set aside: 1. 'ottla bucket points' lists them")
 		named := r.described().Points.SetAside
 		for _, key := range r.keys(extent.Asides) {
 			if _, name, _ := strings.Cut(key, extent.Asides); !slices.Contains(named, name) {

@@ -24,13 +24,13 @@ func TestRefusedStartSucceedsAsAdvised(t *testing.T) {
 	right := []string{"log.dirs=/data,/more", "metadata.log.dir=/more", "ottla.disk.reserve.bytes=0"}
 	for _, c := range []struct{ advice, wrong, moved string }{
 		{advice: "set node.id=1", wrong: "node.id=2"},
-		{advice: "leave ottla.cluster.id out", wrong: "ottla.cluster.id=AAAAAAAAQACAAAAAAAAAAA"},
+		{advice: "Leave ottla.cluster.id out", wrong: "ottla.cluster.id=AAAAAAAAQACAAAAAAAAAAA"},
 		{advice: "set metadata.log.dir=/more", wrong: "metadata.log.dir=/data"},
 		{advice: "name only the log dirs of one cluster", wrong: "log.dirs=/data,/more,/other"},
-		{advice: "name only one of them", wrong: "log.dirs=/data,/more,/copy"},
+		{advice: "Name only one of them", wrong: "log.dirs=/data,/more,/copy"},
 		{advice: "choose a folder on another disk", wrong: "ottla.bucket.url=file:///data/bucket"},
-		{advice: "put the file back", moved: "/data/meta.properties"},
-		{advice: "put the folder back", moved: "/more/__cluster_metadata-0"},
+		{advice: "Put the file back", moved: "/data/meta.properties"},
+		{advice: "Put the folder back", moved: "/more/__cluster_metadata-0"},
 	} {
 		bubble(t, func(t *testing.T, w *world) {
 			w.fill(right...)

@@ -18,8 +18,8 @@ func (n *Node) requireSecrets(img *metadata.Image) error {
 	}
 	return &config.Error{
 		Name: "ottla.config.encryption.keys",
-		Message: "ottla.config.encryption.keys lacks the key of the altered " + strings.Join(unreadable, ", ") +
-			": add it; if it is lost, start with ottla.config.encryption.skip.unreadable=true and alter those configs again",
+		Message: "the altered configs " + strings.Join(unreadable, ", ") + " cannot be decrypted. Add their key to ottla.config.encryption.keys. " +
+			"If the key is lost, start with ottla.config.encryption.skip.unreadable=true and alter those configs again",
 	}
 }
 
@@ -41,7 +41,7 @@ func (n *Node) warnOfSecrets(img *metadata.Image) {
 		warnings = append(warnings, w)
 	}
 	asText, unreadable := n.security.CheckSecrets(n.alteredForNode(img))
-	warn(health.SecretsNotEncrypted, asText, "has altered secrets that are text in the metadata log",
+	warn(health.SecretsNotEncrypted, asText, "has altered secrets that are stored unencrypted in the metadata log",
 		"set ottla.config.encryption.keys on all nodes, then change the secrets")
 	warn(health.SecretsUnreadable, unreadable, "cannot decrypt altered secrets, so they are not in force",
 		"give all nodes the same ottla.config.encryption.keys, then alter the configs again")

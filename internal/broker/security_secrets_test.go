@@ -19,7 +19,7 @@ const (
 	plainUsersKey = "listener.name.sasl_ssl.plain.sasl.jaas.config"
 	// bobForAlice removes a user of the static value, and adds one.
 	bobForAlice = "PlainLoginModule required user_admin=hush-admin user_bob=hush-bob;"
-	asText      = "are text in the metadata log"
+	asText      = "are stored unencrypted in the metadata log"
 )
 
 func encryptionKeys(names ...string) string {

@@ -20,12 +20,12 @@ func (n *Node) repairStale(cause error) error {
 	var repair func() error
 	switch {
 	case errors.Is(cause, raft.ErrOutdated):
-		n.env.Log.Warn("this node runs on an older copy of its data; its log dirs get new ids, so that it neither votes nor leads before it has caught up", "reason", cause)
+		n.env.Log.Warn("this node runs on an older copy of its data. Its log dirs get new ids, so that it neither votes nor leads before it has caught up", "reason", cause)
 		repair = n.renewDirectoryIDs
 	case !errors.Is(cause, raft.ErrSuperseded):
 		return cause
 	case n.static.ControllerRole:
-		return fmt.Errorf("%w, and old voters may not return: move %s out of the log dir; the node then keeps its partitions and joins as a new voter",
+		return fmt.Errorf("%w, and old voters may not return. Move %s out of the log dir. The node then keeps its partitions and joins as a new voter",
 			cause, filepath.Join(n.static.MetadataLogDir, raft.TopicPartition))
 	default:
 		repair = n.setMetadataAside

@@ -216,7 +216,7 @@ func TestRefusals(t *testing.T) {
 		{"a full folder without meta.properties", func(w *world) {
 			w.fill()
 			w.must(w.mem.Remove("/data/meta.properties"))
-		}, nil, []string{"/data", "__cluster_metadata-0", "meta.properties is missing", "put the file back"}},
+		}, nil, []string{"/data", "__cluster_metadata-0", "meta.properties is missing", "Put the file back"}},
 		{"one full dir of two without meta.properties", func(w *world) {
 			w.fill("log.dirs=/data,/more")
 			w.must(w.mem.Remove("/more/meta.properties"))

@@ -419,7 +419,7 @@ func TestFollowerWithAnotherStoreEvictsNothing(t *testing.T) {
 		r.world(2).bucket = objstore.NewMem()
 		r.restart(2)
 		r.send(20)
-		r.awaitAdvice("give all brokers the same ottla.bucket.url")
+		r.awaitAdvice("Give all brokers the same ottla.bucket.url")
 		if elapse(10 * time.Second); r.logOn(2).HasEvicted() {
 			t.Error("it evicted records that it cannot read")
 		}

@@ -37,7 +37,7 @@ func (n *Node) warnOfListener(key, setting string) {
 	names = strings.Fields(strings.ToLower(strings.Join(names, " ")))
 	if !slices.ContainsFunc(names, func(name string) bool { return strings.HasPrefix(key, name+".") }) {
 		slices.Sort(names)
-		n.env.Log.Warn(setting + " has no effect on this node, whose listeners in keys are " + strings.Join(slices.Compact(names), ", "))
+		n.env.Log.Warn(setting + " has no effect on this node. The name of a listener in a config key must be one of " + strings.Join(slices.Compact(names), ", "))
 	}
 }
 

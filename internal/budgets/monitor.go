@@ -148,7 +148,7 @@ func (s Status) finding(node int32) health.Finding {
 	f := health.Finding{
 		Code:    health.BudgetNearlyFull,
 		Node:    &node,
-		Message: fmt.Sprintf("node %d uses %s of its budget %s; at the limit %s", node, use, row.Name, row.AtLimit),
+		Message: fmt.Sprintf("node %d uses %s of its budget %s. At the limit, %s", node, use, row.Name, row.AtLimit),
 		Remedy:  row.advice,
 	}
 	if !row.capped {
@@ -159,7 +159,7 @@ func (s Status) finding(node int32) health.Finding {
 	}
 	if s.State == health.StateProblem {
 		f.Code, f.RefusesWrites = health.BudgetExhausted, true
-		f.Message = fmt.Sprintf("node %d refuses clients at the limit of its budget %s, which now has %s in use; %s", node, row.Name, use, row.AtLimit)
+		f.Message = fmt.Sprintf("node %d refuses clients at the limit of its budget %s, and now uses %s. At the limit, %s", node, row.Name, use, row.AtLimit)
 	}
 	return f
 }

@@ -105,7 +105,7 @@ var table = [Count]Row{
 		Name: "transactional_ids", Unit: Bytes, Key: memoryMax, share: new(config.MemoryTransactions),
 		What:    "transactional ids",
 		AtLimit: "new ids and large transactions are refused",
-		advice:  "let the producers use their ids again, lower transactional.id.expiration.ms and restart the node (old ids then go within an hour, by default)",
+		advice:  "let the producers reuse their ids, lower transactional.id.expiration.ms and restart the node (old ids then expire within an hour, by default)",
 	},
 	ShareStates: {
 		Name: "share_states", Unit: Bytes, Key: memoryMax, share: new(config.MemoryShareStates),
@@ -200,7 +200,7 @@ var table = [Count]Row{
 	ProducerIDs: {
 		Name: "producer_ids", Unit: "ids", Key: "ottla.producer.ids.max",
 		What:    "the producer ids of all partitions, except the ids of finished transactions",
-		AtLimit: "the oldest are forgotten, so a retry of their producers can write a duplicate",
+		AtLimit: "the oldest ids are forgotten, so a retry by their producers can write a duplicate",
 		advice:  "let the applications keep their producers, lower producer.id.expiration.ms",
 	},
 	FetchSessions: {

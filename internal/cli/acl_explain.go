@@ -68,7 +68,7 @@ func (f *aclFlags) questions(user acl.Caller) (all []acl.Decision, err error) {
 	}
 	for _, b := range f.resources() {
 		if _, wide := b.Prefix(); wide || b.Name == "" {
-			return nil, usagef("give the whole name of a resource, without *: the answer may differ for each")
+			return nil, usagef("give the whole name of a resource, without *, because the answer may differ for each name")
 		}
 		ops, err := f.operationsOn(b.Type)
 		if err != nil {

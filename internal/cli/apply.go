@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 	"github.com/twmb/franz-go/pkg/sr"
 
+	"ottla/internal/client"
 	"ottla/internal/manifest"
 	"ottla/internal/placement"
 	"ottla/internal/protocol"
@@ -135,7 +136,7 @@ func writeOutcome(w io.Writer, plan *manifest.Plan, err error) {
 	case done == 0 && err == nil:
 		fmt.Fprintln(w, "Nothing was changed. Add --execute to run this plan.")
 	default:
-		fmt.Fprintf(w, "Made %d of %d changes.\n", done, len(plan.Changes))
+		fmt.Fprintf(w, "Made %d of %s.\n", done, client.CountOf(len(plan.Changes), "change"))
 	}
 	if plan.Unlisted > 0 {
 		fmt.Fprintf(w, "Not in the file, and kept: %d in all (topics, ACLs, settings and so on). To see them as deletions, add --prune without --execute.\n", plan.Unlisted)

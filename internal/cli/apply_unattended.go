@@ -18,7 +18,7 @@ import (
 func (p *applier) applyUnattended(ctx context.Context, m *manifest.Manifest, o manifest.Options) error {
 	if m.Schemas != nil || m.Cluster.SchemaCompatibility != "" {
 		if _, err := o.Registry(); errors.Is(err, client.ErrNoRegistry) {
-			p.app.Notef("ottla: the schemas are left to the brokers, and 'ottla cluster health' names their mistakes: %v", err)
+			p.app.Notef("ottla: this command could not check the schemas: %v. The brokers will apply them, and 'ottla cluster health' will report any mistakes", err)
 			m.Schemas, m.Cluster.SchemaCompatibility = nil, ""
 		}
 	}

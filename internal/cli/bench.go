@@ -180,7 +180,7 @@ func (a *App) progress(quiet bool) func(bench.Progress) {
 	}
 	return func(p bench.Progress) {
 		seconds := p.Elapsed.Seconds()
-		a.Notef("%3.0f s  %d records, %.0f a second, %.1f MB/s", seconds, p.Records, float64(p.Records)/seconds, float64(p.Bytes)/1e6/seconds)
+		a.Notef("%3.0f s  %s, %.0f a second, %.1f MB/s", seconds, client.CountOf(p.Records, "record"), float64(p.Records)/seconds, float64(p.Bytes)/1e6/seconds)
 	}
 }
 
@@ -225,7 +225,7 @@ func (a *App) printBench(r *bench.Result, of string) error {
 		report.CommitMs = latenciesOf("commit", &r.Commit)
 	}
 	err := a.Print(report, func(w io.Writer) {
-		fmt.Fprintf(w, "%d records in %.2f s: %.0f a second, %.1f MB/s", r.Records, r.Elapsed.Seconds(), report.RecordsPerSecond, report.MBPerSecond)
+		fmt.Fprintf(w, "%s in %.2f s: %.0f a second, %.1f MB/s", client.CountOf(r.Records, "record"), r.Elapsed.Seconds(), report.RecordsPerSecond, report.MBPerSecond)
 		if r.Requests > 0 {
 			fmt.Fprintf(w, ", %.0f requests a second", report.RequestsPerSecond)
 		}

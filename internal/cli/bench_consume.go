@@ -32,7 +32,7 @@ ottla bench consume load --duration 0 --once
 ottla bench consume load --raw --readers 50`),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if f.readers < 1 || f.readers > maxConnections || f.maxBytes < 1 || f.partitionMaxBytes < 1 {
-				return usagef("--readers is 1 to %d, --max-bytes and --partition-max-bytes above 0", maxConnections)
+				return usagef("--readers must be from 1 to %d, and --max-bytes and --partition-max-bytes must be above 0", maxConnections)
 			}
 			return a.runBenchConsume(cmd.Context(), l, f, args[0])
 		},

@@ -34,7 +34,7 @@ ottla bench e2e ping --rate 1000 --acks all
 ottla bench e2e ping --rate 1000 --raw`),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if f.rate <= 0 || f.recordBytes < 8 || f.recordBytes > client.MaxBatchBytes || f.partitions < 1 {
-				return usagef("--rate must be above 0, --record-bytes 8 to %d, --partitions not below 1", client.MaxBatchBytes)
+				return usagef("--rate must be above 0, --record-bytes from 8 to %d, and --partitions at least 1", client.MaxBatchBytes)
 			}
 			if f.raw && f.acks == "0" {
 				return usagef("--raw reads answers, and there are none with --acks 0")

@@ -68,11 +68,11 @@ const (
 func (f *benchMixedFlags) load(topic string) (*bench.Mixed, error) {
 	switch {
 	case f.producers < 1 || f.producers > maxMixedClients || f.groups < 0 || f.groups > maxMixedClients:
-		return nil, usagef("--producers is 1 to %d, --groups 0 to %[1]d", maxMixedClients)
+		return nil, usagef("--producers must be from 1 to %d, and --groups from 0 to %[1]d", maxMixedClients)
 	case f.perBatch < 1 || f.perBatch > maxMixedRecords:
 		return nil, usagef("--records-per-batch %d: 1 to %d", f.perBatch, maxMixedRecords)
 	case f.rate < 0 || f.commitInterval < 0 || f.partitions < 1:
-		return nil, usagef("--rate and --commit-interval must not be negative, --partitions not below 1")
+		return nil, usagef("--rate and --commit-interval must not be negative, and --partitions must be at least 1")
 	case len(f.codecs) == 0:
 		return nil, usagef("--compression needs a codec, or none")
 	}

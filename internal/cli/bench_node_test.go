@@ -95,7 +95,7 @@ func TestBenchRawTransactions(t *testing.T) {
 	if code, out, errs = run(t, s, strings.Fields("consume t --isolation read_committed -n 160 --timeout 1m")...); code != 0 || strings.Count(out, "\n") != 160 {
 		t.Errorf("exit %d, %d records, %s", code, strings.Count(out, "\n"), errs)
 	}
-	if code, _, errs = run(t, s, strings.Fields("bench txn t --raw -p 7 --records-per-txn 7 --timeout 1m")...); code != 1 || !strings.Contains(errs, "1 of the partitions do not exist") {
+	if code, _, errs = run(t, s, strings.Fields("bench txn t --raw -p 7 --records-per-txn 7 --timeout 1m")...); code != 1 || !strings.Contains(errs, "do not exist or have no leader: 1") {
 		t.Errorf("a missing partition: exit %d, %s", code, errs)
 	}
 }
@@ -126,7 +126,7 @@ func TestBenchRefused(t *testing.T) {
 		{"bench produce small --record-bytes -1", 2, "--record-bytes"},
 		{"bench produce small --warmup -1s", 2, "negative"},
 		{"bench produce small --rate -1", 2, "negative"},
-		{"bench produce small -z rar", 2, "none of"},
+		{"bench produce small -z rar", 2, "not one of"},
 		{"bench consume small --readers 0", 2, "--readers"},
 		{"bench e2e small --rate 0", 2, "--rate"},
 		{"bench e2e small --raw --acks 0", 2, "no"},
@@ -136,7 +136,7 @@ func TestBenchRefused(t *testing.T) {
 		{"bench mixed small --groups -1", 2, "--groups"},
 		{"bench mixed small --records-per-batch 2001", 2, "1 to 2000"},
 		{"bench mixed small --rate -1", 2, "negative"},
-		{"bench mixed small -z lz4,rar", 2, "none of"},
+		{"bench mixed small -z lz4,rar", 2, "not one of"},
 		{"bench mixed small --compression=", 2, "needs a codec"},
 		{"bench", 2, "needs a command"},
 	} {

@@ -73,7 +73,7 @@ func (f *benchProduceFlags) check() error {
 	case f.recordBytes < 0 || f.recordBytes > client.MaxBatchBytes:
 		return usagef("--record-bytes %d: 0 to %d", f.recordBytes, client.MaxBatchBytes)
 	case f.rate < 0 || f.keys < 0 || f.linger < 0 || f.partitions < 1:
-		return usagef("--rate, --keys and --linger must not be negative, --partitions not below 1")
+		return usagef("--rate, --keys and --linger must not be negative, and --partitions must be at least 1")
 	case f.raw && f.acks == "0":
 		return usagef("--raw counts answers, and there are none with --acks 0")
 	case f.connections < 1 || f.connections > maxConnections:
@@ -81,7 +81,7 @@ func (f *benchProduceFlags) check() error {
 	case f.inFlight < 1 || f.inFlight > maxInFlight:
 		return usagef("--in-flight %d: 1 to %d", f.inFlight, maxInFlight)
 	case f.perRequest < 1 || f.perBatch < 1 || f.perRequest*f.perBatch*max(1, f.recordBytes) > maxRequestBytes:
-		return usagef("a request must have a batch and a record at least, and at most %d bytes", maxRequestBytes)
+		return usagef("a request must have at least one batch and one record, and at most %d bytes", maxRequestBytes)
 	}
 	return nil
 }

@@ -40,7 +40,7 @@ ottla bench share load --members 10
 ottla bench share load --members 16 --max-records 1`),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if f.members < 1 || f.members > maxConnections || f.maxRecords < 1 || f.maxBytes < 1 {
-				return usagef("--members is 1 to %d, --max-records and --max-bytes above 0", maxConnections)
+				return usagef("--members must be from 1 to %d, and --max-records and --max-bytes must be above 0", maxConnections)
 			}
 			return a.runBenchShare(cmd.Context(), l, f, args[0])
 		},

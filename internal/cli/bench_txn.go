@@ -37,7 +37,7 @@ transaction is due. A second row has the commit alone, from the last acknowledge
 		Example: example("ottla bench txn load --producers 50 --partitions 10 --records-per-txn 10"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if load := &f.load; f.producers < 1 || load.Partitions < 1 || load.Records < 1 || load.RecordBytes < 0 || load.RecordBytes > client.MaxBatchBytes {
-				return usagef("--producers, --partitions and --records-per-txn must be at least 1, --record-bytes 0 to %d", client.MaxBatchBytes)
+				return usagef("--producers, --partitions and --records-per-txn must be at least 1, and --record-bytes from 0 to %d", client.MaxBatchBytes)
 			}
 			f.load.Topic = args[0]
 			return a.runBenchTxn(cmd.Context(), l, f)

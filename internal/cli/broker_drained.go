@@ -44,7 +44,7 @@ func (a *App) brokerDrained(l *link) *cobra.Command {
 func (a *App) noteAbsent(c placement.Cluster, ids []int32) {
 	for _, id := range ids {
 		if !brokerIsOnline(c, id) && !brokerHasReplicas(c, id) {
-			a.Notef("No broker %d runs, and no partition names it. Unless it is stopped or removed, check the id.", id)
+			a.Notef("Broker %d is not running, and has no replicas. If you have not stopped or removed it, check the id.", id)
 		}
 	}
 }

@@ -53,7 +53,7 @@ func (a *App) clusterCerts() *cobra.Command {
 
 func (c *certsRun) run(nodes []string) error {
 	if len(nodes)+len(c.clients) == 0 || c.days < 1 || c.app.WriteFile == nil {
-		return usagef("name a host or a --client, for at least one day")
+		return usagef("give a host or a --client, and a validity of at least one day")
 	}
 	valid := regexp.MustCompile(`^\w[\w.@-]*$`)
 	taken := []string{"ca", "ca-key", nodeName}

@@ -12,6 +12,7 @@ import (
 	"ottla/internal/client"
 	"ottla/internal/client/display"
 	"ottla/internal/health"
+	"ottla/internal/timetext"
 	"ottla/internal/xsync"
 )
 
@@ -47,7 +48,7 @@ up in docs/findings.md.`,
 		Example: example("ottla cluster health\nottla cluster health --node 2 --wait"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if h.node < 0 && cmd.Flags().Changed("node") {
-				return usagef("--node %d is no node id", h.node)
+				return usagef("--node %d is not a node id", h.node)
 			}
 			h.wait = h.wait || cmd.Flags().Changed("wait-timeout")
 			report, err := h.run(cmd.Context())
@@ -76,7 +77,7 @@ func (h *healthCheck) run(ctx context.Context) (health.Report, error) {
 			return report, err
 		}
 		if time.Now().After(end) {
-			h.app.Notef("ottla: gave up after %v (--wait-timeout)", h.limit)
+			h.app.Notef("ottla: gave up after %s (--wait-timeout)", timetext.FormatDuration(h.limit))
 			return report, nil
 		}
 		notes.say("waiting: ", report.Err().Error())

@@ -42,7 +42,7 @@ func writeCluster(w io.Writer, c *client.ClusterInfo) {
 	if q := c.Quorum; q != nil {
 		fmt.Fprintf(w, "quorum      leader %d, epoch %d, voters %s, high watermark %d\n", q.Leader, q.LeaderEpoch, display.IDs(q.Voters), q.HighWatermark)
 	}
-	fmt.Fprintf(w, "topics      %d with %d partitions\n", c.Topics, c.Partitions)
+	fmt.Fprintf(w, "topics      %d with %s\n", c.Topics, client.CountOf(c.Partitions, "partition"))
 	for i, line := range display.Configs(levels) {
 		if i == 0 {
 			fmt.Fprintf(w, "features    %s\n", line)

@@ -114,7 +114,7 @@ func (a *App) runCopy(ctx context.Context, f *copyFlags, source, target string) 
 		return usagef("a topic cannot be copied to itself: use another topic or another cluster")
 	}
 	if what.From.Kind == client.Stored || f.follow && what.Until.Kind != client.Unset {
-		return usagef("-o: a copy begins at an offset or a time, and --follow has no end")
+		return usagef("-o must begin at an offset or a time, and must have no end if you give --follow")
 	}
 	defer f.schemas.close()
 	if err := f.filter.compileForStream(ctx, &f.schemas); err != nil {
@@ -133,7 +133,7 @@ func (a *App) runCopy(ctx context.Context, f *copyFlags, source, target string) 
 	}
 	defer cl.Close()
 	written := &client.Written{Topic: target}
-	finish := f.target().watchRetention(ctx, cl, written, "raise the retention, and copy again what is gone")
+	finish := f.target().watchRetention(ctx, cl, written, "raise the retention, and copy the deleted records again")
 	checkAge := written.CheckAges(ctx, cl, a.Warn)
 	checkReaders := sync.OnceFunc(func() {
 		if f.toServers == "" && f.toProfile == "" {

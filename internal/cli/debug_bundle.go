@@ -15,6 +15,9 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	"ottla/internal/client"
+	"ottla/internal/timetext"
 )
 
 func (a *App) debug() *cobra.Command {
@@ -76,12 +79,12 @@ func (b *bundle) run(ctx context.Context) error {
 	case b.app.WriteFile == nil:
 		return errors.New("files cannot be written")
 	case b.cpu != 0 && (b.cpu < time.Second || b.cpu > time.Minute):
-		return usagef("--cpu-profile is 0, or from 1s to 1m")
+		return usagef("--cpu-profile must be 0, or from 1s to 1m")
 	case slices.ContainsFunc(b.urls, func(text string) bool { return parseListenerURL(text) == nil }):
 		return usagef("--http takes URLs such as http://127.0.0.1:9644")
 	}
 	began := time.Now().UTC()
-	b.app.Notef("Collecting. Each answer may take %v, and the CPU profile takes %v.", b.timeout, b.cpu)
+	b.app.Notef("Collecting. Each answer may take %s, and the CPU profile takes %s.", timetext.FormatDuration(b.timeout), timetext.FormatDuration(b.cpu))
 	if err := b.collect(ctx); err != nil {
 		return err
 	}
@@ -104,7 +107,7 @@ func (b *bundle) run(ctx context.Context) error {
 		return err
 	}
 	return b.app.Print(manifest, func(w io.Writer) {
-		fmt.Fprintf(w, "wrote %s: %d files, %d not collected\n", manifest.File, len(b.files), len(b.missing))
+		fmt.Fprintf(w, "wrote %s: %s, %d not collected\n", manifest.File, client.CountOf(len(b.files), "file"), len(b.missing))
 	})
 }
 

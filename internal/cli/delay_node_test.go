@@ -37,7 +37,7 @@ func TestDelayCommands(t *testing.T) {
 	topics := "topics:\n  - {name: later, partitions: 2, configs: {ottla.delay.target: work}}\n  - {name: work, partitions: 2}\n"
 	want("apply --execute -f -", topics, 0, "")
 	want("apply --prune --execute -f -", topics, 0, "")
-	want("delay describe work", "", 1, "work is no delay topic")
+	want("delay describe work", "", 1, "work is not a delay topic")
 	want("delay describe latr", "", 1, "later")
 	want("delay start later", "", 1, "not paused")
 	want("produce later -H ottla-delay-ms=1m", "a\n", 1, "decimal digits")
@@ -51,7 +51,7 @@ func TestDelayCommands(t *testing.T) {
 
 	want("produce later -p 1", "early\n", 0, "")
 	want("consume work -o beginning -c 1", "", 0, `^early\n`)
-	want("produce work -p 1 -H ottla-delay-ms=5", "now\n", 0, "work is no delay topic")
+	want("produce work -p 1 -H ottla-delay-ms=5", "now\n", 0, "work is not a delay topic")
 
 	// As after a restore, the target has offset 2 without a checkpoint. Offset 3 had another record.
 	want("topic config later --set ottla.delay.paused=true", "", 0, "")

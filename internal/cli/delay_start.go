@@ -84,7 +84,7 @@ func (a *App) withDelayTopic(ctx context.Context, l *link, name string, run func
 func (a *App) startDelays(ctx context.Context, cl *kgo.Client, t *client.Topic, delivered *delaystart.Delivered, o delaystart.Options, execute bool) error {
 	a.Warn(delivered.Warnings)
 	if delivered.Unproven > 0 {
-		a.Notef("ottla: %d of the skipped records are known only by offset and content: a deleted topic of the same name may have delivered equal ones.", delivered.Unproven)
+		a.Notef("ottla: %s could be matched only by offset and content. A deleted topic of the same name may have delivered equal records.", client.CountOf(delivered.Unproven, "skipped record"))
 	}
 	if len(delivered.Doubts) > 0 && !o.AllowRepeats {
 		const remedy = "remove the cause, give up the records with 'ottla delay skip', or deliver them with --allow-repeats"
@@ -124,7 +124,7 @@ func (a *App) startDelays(ctx context.Context, cl *kgo.Client, t *client.Topic, 
 		if execute {
 			fmt.Fprintf(w, "%s delivers to %s.\n", t.Name, t.DelayTarget())
 		} else {
-			fmt.Fprintln(w, "All other pending records would be delivered when due, or at once if overdue. Nothing was changed: --execute does it.")
+			fmt.Fprintln(w, "All other pending records would be delivered when due, or at once if overdue. Nothing was changed. Add --execute to run this plan.")
 		}
 	})
 }
@@ -159,7 +159,7 @@ func (a *App) skipDelayed(ctx context.Context, cl *kgo.Client, t *client.Topic, 
 		return fmt.Errorf("%s has no offset %d in partition %d: see 'ottla topic describe %s'", t.Name, offset, partition, t.Name)
 	}
 	a.Warn(t.SkipWarnings(partition))
-	text := "would never be delivered. Nothing was changed: --execute does it"
+	text := "would never be delivered. Nothing was changed. Add --execute to skip it"
 	if execute {
 		if err := client.SkipDelayed(ctx, cl, t, map[int32][]int64{partition: {offset}}); err != nil {
 			return err

@@ -49,7 +49,7 @@ topics:
 		"config broker --set log.retention.ms=50d":             silent,
 
 		"config broker --set ottla.clock.confirm=1798000000000": "^would alter broker defaults .* takes seconds",
-		"config broker --set log.retention.seconds=2592000":     "is no key of a broker",
+		"config broker --set log.retention.seconds=2592000":     "is not a broker config",
 	} {
 		a.step(command+" --dry-run", "", 0, want)
 	}
@@ -64,7 +64,7 @@ topics:
 	a.step("copy own short -q", "", 0, `short will lose about 55 records \(55.0 KiB\): .* 7 days`)
 	a.step("copy own small -q", "", 0, "small will lose about 55 records .* retention.bytes")
 	a.step("copy own stamped -q", "", 0, "^$")
-	a.step("produce short -J -q", records, 0, "short will lose records that are written now.* short will lose about 50 records")
+	a.step("produce short -J -q", records, 0, "short will lose records that are being written now.* short will lose about 50 records")
 
 	a.step(execute, "cluster: {configs: {ottla.retention.paused: true}}", 0, "")
 	a.step("topic config own --set retention.ms=1d --dry-run", "", 0, "own will lose .* when ottla.retention.paused ends")

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/client"
 	"ottla/internal/security"
 )
 
@@ -135,7 +136,7 @@ func (d *examination) address(parent context.Context, subject, address, whose st
 	began := time.Now()
 	conn, err := (&net.Dialer{}).DialContext(ctx, "tcp", address)
 	if err != nil {
-		d.bad(subject, "check that the node runs, that it listens there, and that no firewall is between; or "+whose, "%s", dialReason(err))
+		d.bad(subject, "check that the node runs, that it listens there, and that no firewall blocks it. Otherwise, "+whose, "%s", dialReason(err))
 		return false
 	}
 	took := time.Since(began)
@@ -198,7 +199,7 @@ type notKafka struct {
 
 func (e *notKafka) Error() string {
 	if e.err != nil {
-		return "the connection is closed, or nothing comes: " + e.err.Error()
+		return "the connection was closed, or no answer came: " + e.err.Error()
 	}
 	return fmt.Sprintf("the answer begins with %q, which is not Kafka's", e.got)
 }
@@ -207,11 +208,11 @@ func (e *notKafka) Error() string {
 func (d *examination) protocol(ctx context.Context, subject, address string, err error) {
 	var other *notKafka
 	if !errors.As(err, &other) {
-		d.bad(subject, "look into the log of the node", "%s", err)
+		d.bad(subject, "look at the node's log", "%s", err)
 		return
 	}
 	if d.security.TLS != nil {
-		advice := "name the port of a Kafka listener; if it is one, the node's log says why it closed the connection"
+		advice := "name the port of a Kafka listener. If this is one, the node's log says why it closed the connection"
 		if isAlert(other.err) {
 			advice = tlsAdvice(other.err)
 		}
@@ -228,7 +229,7 @@ func (d *examination) protocol(ctx context.Context, subject, address string, err
 		d.bad(subject, "name Kafka's port, 9092 by default", "an HTTP server listens there")
 		return
 	}
-	d.bad(subject, "name the port of a Kafka listener for clients; a controller's listener answers nobody else", "%s", other)
+	d.bad(subject, "name the port of a Kafka listener for clients. A controller's listener does not answer clients", "%s", other)
 }
 
 // speaksHTTP reports whether an HTTP server listens at an address.
@@ -261,7 +262,7 @@ func (d *examination) cluster(ctx context.Context, l *link) {
 	defer cancel()
 	resp, err := metadataOf(ctx, cl)
 	if err != nil {
-		d.bad("cluster", "look into the log of the node", "its metadata cannot be had: %s", err)
+		d.bad("cluster", "look at the node's log", "its metadata could not be fetched: %s", err)
 		return
 	}
 	id := ""
@@ -269,10 +270,10 @@ func (d *examination) cluster(ctx context.Context, l *link) {
 		id = *resp.ClusterID
 	}
 	if len(resp.Brokers) == 0 {
-		d.bad("cluster "+id, "start the brokers; if they run, their logs say why they are fenced", "it lists no broker")
+		d.bad("cluster "+id, "start the brokers. If they are running, their logs say why they are fenced", "it lists no broker")
 		return
 	}
-	d.ok("cluster "+id, "%d brokers", len(resp.Brokers))
+	d.ok("cluster "+id, "%s", client.CountOf(len(resp.Brokers), "broker"))
 	d.identity(ctx, cl)
 	for _, b := range resp.Brokers {
 		d.broker(ctx, b)
@@ -305,7 +306,7 @@ func (d *examination) broker(ctx context.Context, b kmsg.MetadataResponseBroker)
 	for seen := range d.seen {
 		host, _, err := net.SplitHostPort(seen)
 		if ip := net.ParseIP(host); err == nil && !strings.EqualFold(host, "localhost") && (ip == nil || !ip.IsLoopback()) {
-			d.bad(subject, whose, "it advertises this machine's own loopback address, but was reached at %s: another node may be meant", seen)
+			d.bad(subject, whose, "it advertises this machine's own loopback address, but was reached at %s, so clients may connect to the wrong node", seen)
 			return
 		}
 	}

@@ -30,7 +30,7 @@ func (d *examination) handshake(ctx context.Context, subject, address string, co
 	state := secure.ConnectionState()
 	for _, c := range state.PeerCertificates {
 		if security.ExpiresSoon(c, time.Now()) {
-			d.bad(subject, "renew it; a node reloads its key store without a restart", "the certificate of %s expires on %s", c.Subject, c.NotAfter.Format(time.DateOnly))
+			d.bad(subject, "renew it. A node reloads its key store without a restart", "the certificate of %s expires on %s", c.Subject, c.NotAfter.Format(time.DateOnly))
 		}
 	}
 	d.ok(subject, "%s with %s", tls.VersionName(state.Version), state.PeerCertificates[0].Subject)
@@ -67,7 +67,7 @@ func (d *examination) login(ctx context.Context, subject, address string, conn n
 	if d.security.SASL == nil {
 		offered, err := security.Offered(ctx, conn)
 		if err != nil && ctx.Err() != nil { // a listener without SASL may close the connection, but it does not hang
-			d.bad(subject, "look into the log of the node", "it does not say in time whether it requires a login")
+			d.bad(subject, "look at the node's log", "it does not say in time whether it requires a login")
 			return false
 		}
 		if len(offered) > 0 {
@@ -95,9 +95,9 @@ func (d *examination) loginAdvice(ctx context.Context, err error) string {
 	case errors.As(err, new(security.TicketError)):
 		return "try the same principal with kinit and kvno"
 	case d.security.SASL.Name() == security.GSSAPI:
-		return "check the clocks, the node's keytab and sasl.kerberos.principal.to.local.rules; the node's log has the reason"
+		return "check the clocks, the node's keytab and sasl.kerberos.principal.to.local.rules. The node's log has the reason"
 	case d.security.SASL.Name() != security.OAuthBearer:
-		return "check user name and password; a SCRAM user needs a password for this very mechanism"
+		return "check the user name and password. A SCRAM user needs a password for this particular mechanism"
 	}
 	return tokenAdvice(d.security.BearerToken(ctx), err)
 }
@@ -115,7 +115,7 @@ func tokenAdvice(token string, err error) string {
 	case errors.As(err, new(security.TokenRefusal)):
 		return "correct that at the identity provider or in the nodes' settings, and get a new token"
 	}
-	return fmt.Sprintf("check the token's audience %.200q and issuer %.200q, and the node's clock; the node's log has the reason", fmt.Sprint(claims["aud"]), fmt.Sprint(claims["iss"]))
+	return fmt.Sprintf("check the token's audience %.200q and issuer %.200q, and the node's clock. The node's log has the reason", fmt.Sprint(claims["aud"]), fmt.Sprint(claims["iss"]))
 }
 
 // identity shows what the cluster has made of a token.
@@ -129,6 +129,6 @@ func (d *examination) identity(ctx context.Context, cl *kgo.Client) {
 	}
 	d.ok("login", "principal %s, groups: %s", who.Principal, groupsText(who))
 	for _, doubt := range doubtsOf(who, d.isPerson) {
-		d.bad("login", doubt, "ACLs may not treat it as intended")
+		d.bad("login", doubt, "ACLs may not apply to this login as you intend")
 	}
 }

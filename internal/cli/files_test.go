@@ -76,7 +76,7 @@ func TestMistakesInFiles(t *testing.T) {
 		{reassign, "f", entry + `"partiton":4}]}`, `f: line 2: entry 1 of partitions: unknown field "partiton"; did you mean partition?`},
 		{reassign, "f", entry + `"partition":null}]}`, "found null"},
 		{reassign, "f", entry + `"partition":0,"replicas":["1"]}]}`, "entry 1 of replicas"},
-		{reassign, "f", entry + `"partition":0,"replicas":[1],"log_dirs":["/a"]}]}`, "need kafka-reassign-partitions"},
+		{reassign, "f", entry + `"partition":0,"replicas":[1],"log_dirs":["/a"]}]}`, "use kafka-reassign-partitions"},
 		{reassign, "f", `{"version":1}`, "partitions is missing"},
 		{reassign, "f", `{"version":2}`, "only version 1"},
 		{reassign, "f", "{}\n{}", "line 2: more text"},
@@ -116,7 +116,7 @@ func TestProduceKeepsOldTimestamps(t *testing.T) {
 		t.Error(got)
 	}
 	got := ottla("produce t -J -q -p 0 -X delivery.timeout.ms=60000", old+"{}")
-	for _, want := range []string{"older than retention.ms", "1 of 1 records written", "reading records: line 2: no"} {
+	for _, want := range []string{"older than retention.ms", "1 of 1 record written", "reading records: line 2: no"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("%q lacks %q", got, want)
 		}

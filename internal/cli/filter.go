@@ -49,7 +49,7 @@ func (f *recordFilter) compileForStream(ctx context.Context, schemas *rowFlags) 
 		return err
 	}
 	f.unanswered = func(err error) error {
-		schemas.app.Notef("ottla: --filter has no answer at %v; such records are left out", err)
+		schemas.app.Notef("ottla: --filter could not be evaluated at %v. Such records are left out", err)
 		return nil
 	}
 	return f.compile(rows.NewDecoder(options).Codec)
@@ -90,6 +90,6 @@ func (f *recordFilter) matches(ctx context.Context, r *kgo.Record) (_ bool, err 
 // report names the records that were left out without an answer.
 func (f *recordFilter) report(a *App) {
 	if f.failures > 0 {
-		a.Notef("ottla: records left out because --filter has no answer for them: %d; the first is at %v", f.failures, f.failure)
+		a.Notef("ottla: records left out because --filter could not be evaluated for them: %d. The first is at %v", f.failures, f.failure)
 	}
 }

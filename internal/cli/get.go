@@ -119,7 +119,7 @@ func (a *App) runGet(ctx context.Context, f *getFlags, topic, text string) error
 func searchFailure(err error) error {
 	switch {
 	case errors.Is(err, client.ErrKeyNotDecoded):
-		return fmt.Errorf("could not search: %w; --raw or --key-format hex compares bytes", err)
+		return fmt.Errorf("could not search: %w. To compare bytes, give --raw or --key-format hex", err)
 	case isUsage(err):
 		return err
 	}

@@ -54,7 +54,7 @@ ottla group redrive workers --letter 0:12,0:15 --to jobs.retry --execute`),
 			f.Warn = a.Warn
 			result, err := redrive.Run(cmd.Context(), l.connect, f.Options)
 			if err != nil && interrupted(cmd.Context()) {
-				err = errors.New("interrupted: the same command goes on from here")
+				err = errors.New("interrupted. Run the same command again to continue from here")
 			}
 			if result == nil || err != nil && !f.Execute {
 				return err
@@ -125,13 +125,13 @@ func (a *App) printRedrive(r *redrive.Result, f *redriveFlags) error {
 	switch {
 	case r.Executed, !r.Changes():
 	case r.Doubt != "":
-		a.Notef("Nothing is changed yet, and --execute will stop: %s; %s.", r.Doubt, redrive.DoubtRemedy)
+		a.Notef("Nothing was changed, and --execute will stop: %s. To continue, %s.", r.Doubt, redrive.DoubtRemedy)
 	case r.Untrusted > 0 && !f.SkipUntrusted:
-		a.Notef("Nothing is changed yet. --execute stops at that letter; %s.", redrive.UntrustedRemedy)
+		a.Notef("Nothing was changed. --execute stops at that letter. %s.", redrive.UntrustedRemedy)
 	case r.Missing > 0 && !f.SkipMissing:
-		a.Notef("Nothing is changed yet. --execute stops at that letter, unless --skip-missing gives up such letters.")
+		a.Notef("Nothing was changed. --execute stops at that letter, unless --skip-missing gives up such letters.")
 	default:
-		a.Notef("Nothing is changed yet: --execute does it.")
+		a.Notef("Nothing was changed. Add --execute to run this plan.")
 	}
 	return err
 }

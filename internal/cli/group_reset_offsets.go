@@ -85,7 +85,7 @@ func (a *App) resetOffsets(ctx context.Context, cl *kgo.Client, f *resetFlags, r
 	}
 	a.NoteTime(r.Goal.Time)
 	if !slices.ContainsFunc(changes, func(c client.OffsetChange) bool { return c.Old != nil }) {
-		a.Notef("ottla: group %s has no offsets in these partitions yet: unless the group is new, check its name with 'ottla group list'", printable(r.Group))
+		a.Notef("ottla: group %s has no offsets in these partitions yet. Unless the group is new, check its name with 'ottla group list'", printable(r.Group))
 	}
 	a.Warn(r.Warnings(changes))
 	failures := &items{app: a}
@@ -114,7 +114,7 @@ func (a *App) resetOffsets(ctx context.Context, cl *kgo.Client, f *resetFlags, r
 		return err
 	}
 	if !f.execute && !f.export {
-		a.Notef("Nothing is changed yet: --execute does it.")
+		a.Notef("Nothing was changed. Add --execute to run this plan.")
 	}
 	return failures.result()
 }

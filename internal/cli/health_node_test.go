@@ -88,7 +88,7 @@ func TestHealthAndWaitsWithABrokerDown(t *testing.T) {
 	o := newOperator(t, cluster.Addrs()...)
 	o.want("topic create pair --replica-assignment 3:1 -c min.insync.replicas=2", "exit 0")
 	o.want("topic create _schemas --replica-assignment 3", "exit 0")
-	o.await("cluster health", `is healthy.* internal, .*\(_schemas\): run 'ottla topic alter .* exit 0`)
+	o.await("cluster health", `is healthy.* internal data \(_schemas\)\. Run 'ottla topic alter .* exit 0`)
 	o.want("cluster health --node 7", `no node 7 \[check_failed\] exit 1`)
 	o.want("quorum add 2", "voter already.* exit 0")
 	o.want("quorum remove 2", "exit 0")
@@ -107,10 +107,10 @@ func TestHealthAndWaitsWithABrokerDown(t *testing.T) {
 		"consume _schemas -g g":                   "waiting for a leader of _schemas [0]",
 		"consume none -g g":                       "waiting for the creation of topic none",
 		"consume pair -g g":                       "offsets.topic.replication.factor",
-		"quorum add 7":                            "waiting: node 7 is no observer",
+		"quorum add 7":                            "waiting: node 7 is not an observer",
 		"cluster reassign _schemas:0=1 --execute": "1 blocked, waiting for a leader of _schemas [0]",
 	})
-	o.await("cluster reassign --wait --timeout 150ms", "no move can go on without a leader.* exit 1")
+	o.await("cluster reassign --wait --timeout 150ms", "no move can continue without a leader.* exit 1")
 	o.await("cluster elect --unclean", "_schemas 0 none 1 .* Nothing was changed.* exit 0")
 	o.want("cluster elect --unclean --topic _schemas --execute", "_schemas 0 none 1 .* exit 0")
 	o.await("cluster elect --unclean", "No partition")

@@ -26,7 +26,7 @@ func TestCommandsKnowOfTopicsThatTheUserMayNotDescribe(t *testing.T) {
 		o.await(line+bob, "broker 1 has replicas of topics that you may not describe.* exit 1")
 	}
 	o.want("broker drained 2"+bob, "no replica is left.* exit 0")
-	o.await("cluster health"+bob, "warning: the warnings lack the topics .* exit 0")
+	o.await("cluster health"+bob, "warning: these warnings leave out the topics .* exit 0")
 	o.await("cluster health --node 1"+admin, "exit 0")
 }
 

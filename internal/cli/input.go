@@ -151,9 +151,9 @@ func (in *input) nextLine(lines *checkedLines) ([]byte, error) {
 			}
 			continue
 		case bytes.IndexByte(line, 0) >= 0:
-			in.warn(in.line, "NUL bytes are sent as they are; save UTF-16 as UTF-8, and for binary data "+keep)
+			in.warn(in.line, "NUL bytes are sent as they are. If the text is UTF-16, save it as UTF-8. For binary data, "+keep)
 		case bytes.IndexByte(line, '\r') >= 0:
-			in.warn(in.line, `a CR without LF does not end a record; -D '\r' splits there`)
+			in.warn(in.line, "a CR without LF does not end a record. To split records there, give -D '\\r'")
 		case in.key == nil && !bytes.Contains(line, []byte(in.keyDelimiter)):
 			in.warn(in.line, "a line without the delimiter of -K gets a null key")
 		}

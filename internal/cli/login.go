@@ -130,7 +130,7 @@ func (a *App) logout() *cobra.Command {
 			}
 			err := f.provider.Revoke(cmd.Context(), tokens)
 			if errors.Is(err, sso.ErrNoRevocation) {
-				a.Notef("ottla: %v: a copy of them works until you end your session there", err)
+				a.Notef("ottla: %v. A copy of the tokens keeps working until you end your session at the identity provider", err)
 			} else if err != nil {
 				return fmt.Errorf("the tokens are deleted but not revoked, so end your session at the identity provider: %w", err)
 			}

@@ -27,7 +27,7 @@ func (a *App) ssoOf(p client.Properties) (*security.SSO, error) {
 	}
 	const other = "sasl.oauthbearer.token.endpoint.url"
 	if p[other] != "" {
-		return nil, usagef("%s and %s are two logins: remove one", config.SSOIssuer, other)
+		return nil, usagef("%s and %s select different logins. Remove one of them", config.SSOIssuer, other)
 	}
 	settings, err := security.NewSSO(security.SettingsOf(p), a.securityEnv(a.ReadFile))
 	return settings, usage(err)

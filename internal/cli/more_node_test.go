@@ -108,10 +108,10 @@ cannot be copied to itself
 UNKNOWN_TOPIC_OR_PARTITION
 
 topic add-partitions three +2 --dry-run
-would give three 5 partitions, it has 3
+would give three 5 partitions instead of 3
 
 topic add-partitions three +2
-three has 5 partitions, it had 3
+three has 5 partitions instead of 3
 
 !! topic add-partitions three 4
 INVALID_PARTITIONS
@@ -123,13 +123,13 @@ topic trim orders --before -1
 TOPIC   PARTITION  START  BEFORE  OFFSETS
 orders          0      0       4        4
 orders          1      0       4        4
-Nothing was deleted: --execute does it.
+Nothing was deleted. Add --execute to run this plan.
 
 topic trim orders --before @1700000003000000 -p 0 --format json
 "read_as": "microseconds"
 
 !! topic trim orders --before 1700000003000 --execute
-looks like a time: write @TIME
+looks like a time. For a time, write @TIME
 
 !! topic trim orders --before @2200-01-01 --execute
 add your zone
@@ -199,7 +199,7 @@ func TestDoctor(t *testing.T) {
 		code    int
 		want    []string
 	}{
-		{sound.Addr(), 0, []string{"Kafka answers", "1 brokers"}},
+		{sound.Addr(), 0, []string{"Kafka answers", "1 broker\n"}},
 		{unreachable, 1, []string{"Kafka answers", "no-such-host.invalid has no address here", "advertised.listeners of broker 1"}},
 		{nobody, 1, []string{"connection refused", "check that the node runs"}},
 		{strings.TrimPrefix(web.URL, "http://"), 1, []string{"an HTTP server listens there"}},

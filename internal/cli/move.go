@@ -100,7 +100,7 @@ func explainInterrupted(err error) error {
 	if err == nil {
 		return nil
 	}
-	return fmt.Errorf("%w; moves and throttles stay until ottla cluster reassign --wait or --cancel", err)
+	return fmt.Errorf("%w. The moves and throttles stay in place until you run 'ottla cluster reassign' with --wait or --cancel", err)
 }
 
 // requireNoMoves waits for the moves that the controller starts when a broker joins, and
@@ -111,13 +111,13 @@ func (m *mover) requireNoMoves(ctx context.Context) error {
 		return err
 	}
 	if client.OnlyGrowth(ctx, m.client, moving) {
-		m.app.Notef("Waiting for the new replicas of %d partitions of internal topics.", len(moving))
+		m.app.Notef("Waiting for the new replicas of %s of internal topics.", client.CountOf(len(moving), "partition"))
 		return m.follow(ctx, moving)
 	}
 	if moving, err = client.ListMoves(ctx, m.client, m.timeout); err != nil || len(moving) == 0 { // growth may just have ended
 		return err
 	}
-	return fmt.Errorf("%d partitions are moving: run ottla cluster reassign with --wait or --cancel first", len(moving))
+	return fmt.Errorf("a move of %s is still running. First run 'ottla cluster reassign' with --wait or --cancel", client.CountOf(len(moving), "partition"))
 }
 
 func (m *mover) executePlan(ctx context.Context, moves []placement.Move) error {
@@ -128,7 +128,7 @@ func (m *mover) executePlan(ctx context.Context, moves []placement.Move) error {
 		return err
 	}
 	if m.noWait {
-		m.app.Notef("The moves have started. ottla cluster reassign --wait follows them and removes the throttle.")
+		m.app.Notef("The moves have started. Run 'ottla cluster reassign --wait' to follow them and remove the throttle.")
 		return nil
 	}
 	if err := m.follow(ctx, moves); err != nil {
@@ -190,7 +190,7 @@ func (m *mover) finish(ctx context.Context, moves []placement.Move) error {
 			return err
 		}
 	}
-	m.app.Notef("%d partitions have moved.", len(moves))
+	m.app.Notef("Moved %s.", client.CountOf(len(moves), "partition"))
 	return nil
 }
 
@@ -255,7 +255,7 @@ func (m *mover) printPlan(c placement.Cluster, moves []placement.Move, measured 
 		table.write(w)
 		fmt.Fprintln(w)
 		loadTable(c, moves).write(w)
-		fmt.Fprintf(w, "\n%d partitions change, %v to copy", len(moves), total)
+		fmt.Fprintf(w, "\n%s to change, %v to copy", client.CountOf(len(moves), "partition"), total)
 		if m.throttle > 0 {
 			fmt.Fprintf(w, ", about %v at %v/s", busiest.takes(m.throttle), m.throttle)
 		}

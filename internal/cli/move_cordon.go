@@ -57,7 +57,7 @@ func (m *mover) cordon(ctx context.Context, id int32) error {
 	case err != nil:
 		return err
 	default:
-		m.app.Notef("Broker %d is cordoned: it gets no new partitions until ottla broker add %d.", id, id)
+		m.app.Notef("Broker %d is cordoned: it gets no new partitions until you run 'ottla broker add %d'.", id, id)
 	}
 	return nil
 }

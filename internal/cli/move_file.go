@@ -37,7 +37,7 @@ func parseReassigned(v textfile.Value) (placement.Partition, error) {
 		_, err = parseArray(dirs, func(dir textfile.Value) ([]byte, error) {
 			name, err := dir.Text()
 			if err == nil && string(name) != "any" {
-				err = dir.Errorf(`log_dirs need kafka-reassign-partitions, unless they are "any"`)
+				err = dir.Errorf(`this command supports only "any" in log_dirs. To choose log dirs, use kafka-reassign-partitions`)
 			}
 			return name, err
 		})

@@ -74,7 +74,7 @@ func TestMovingPartitions(t *testing.T) {
 	ottla("cluster reassign t:0=2 --execute --no-wait --throttle 1", "have started.* exit 0")
 	settled("[2 1][1][1]4")
 	ottla("cluster reassign", `t 0 1 2 .* KiB \d\d?% exit 0`)
-	ottla("cluster health", "1 partition: being moved.* waiting for broker 2 .* exit 1")
+	ottla("cluster health", "1 partition has new replicas from a move.* waiting for broker 2 .* exit 1")
 	ottla("cluster balance", "are moving.* exit 1")
 	ottla("cluster reassign --cancel", "cancelled. exit 0")
 	settled("[1][1][1]0")

@@ -38,7 +38,7 @@ func (m *mover) manageOngoing(ctx context.Context, wait, cancel bool) error {
 		return err
 	}
 	if cancel {
-		m.app.Notef("%d moves are cancelled.", len(moves))
+		m.app.Notef("Cancelled %s.", client.CountOf(len(moves), "move"))
 		return nil
 	}
 	return m.finish(ctx, moves)
@@ -89,11 +89,11 @@ func (m *mover) follow(ctx context.Context, planned []placement.Move) error {
 		if len(awaited) > 0 {
 			text += fmt.Sprintf("; %d blocked, waiting for %s", len(awaited), awaited[0])
 		}
-		m.app.Notef("%d of %d partitions are moving: %s", len(moves), max(len(planned), len(moves)), text)
+		m.app.Notef("%d of %s still moving: %s", len(moves), client.CountOf(max(len(planned), len(moves)), "partition"), text)
 		if next = time.Now().Add(progressInterval); len(awaited) < len(moves) {
 			advanced = time.Now()
 		} else if time.Since(advanced) > blockedTimeouts*m.timeout {
-			stuck = fmt.Errorf("no move can go on without %s", awaited[0])
+			stuck = fmt.Errorf("no move can continue without %s", awaited[0])
 		}
 		return stuck != nil, err
 	})

@@ -77,7 +77,7 @@ func (m *mover) measureAllRoom(ctx context.Context, c placement.Cluster) placeme
 
 func (m *mover) warnBeyondLimit() {
 	w := client.Warning{Code: client.DiskFilled}
-	m.app.Warn(client.Warnings{w.Saying("the plan fills disks beyond %s, because the replicas fit nowhere else; 'ottla cluster log-dirs' shows how full the disks are", config.BalanceDiskPercent)})
+	m.app.Warn(client.Warnings{w.Saying("the plan fills disks beyond %s, because the replicas fit nowhere else. 'ottla cluster log-dirs' shows how full the disks are", config.BalanceDiskPercent)})
 }
 
 // copies counts the new replicas of each broker.

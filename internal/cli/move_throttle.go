@@ -125,7 +125,7 @@ func (b byteCount) String() string {
 func (b *byteCount) Set(text string) error {
 	n, err := parseSize(inCommonUnits(text))
 	if err != nil || n <= 0 {
-		return errors.New("must be a number of bytes from 1, such as 500KiB or 50MiB")
+		return errors.New("must be a size of at least 1 byte, such as 500KiB or 50MiB")
 	}
 	*b = byteCount(n)
 	return nil

@@ -34,7 +34,7 @@ func createPartial(target string, replace bool) (_ *partialFile, err error) {
 func (f *partialFile) checkTarget() (os.FileMode, error) {
 	switch info, err := os.Lstat(f.target); {
 	case f.target == "-" || err == nil && !info.Mode().IsRegular():
-		return 0, usagef("%s is no regular file: name one, since only a file can appear whole or not at all", f.target)
+		return 0, usagef("%s is not a regular file. Name a regular file, so that the output can appear complete or not at all", f.target)
 	case errors.Is(err, os.ErrNotExist):
 		return 0o666, nil
 	case err != nil:

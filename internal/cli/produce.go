@@ -142,7 +142,7 @@ func (f *produceFlags) check() ([]kgo.Opt, error) {
 	}
 	f.input.headers = client.ParseHeaders(f.headers)
 	if f.partition < -1 {
-		return nil, usagef("-p %d: a partition is a number from 0", f.partition)
+		return nil, usagef("-p %d: partitions are numbered from 0", f.partition)
 	}
 	return f.clientOptions()
 }
@@ -195,7 +195,7 @@ func parseCodec(name string) (kgo.CompressionCodec, error) {
 	case "zstd":
 		return kgo.ZstdCompression(), nil
 	}
-	return kgo.CompressionCodec{}, fmt.Errorf("compression %q is none of none, gzip, snappy, lz4, zstd", name)
+	return kgo.CompressionCodec{}, fmt.Errorf("compression %q is not one of none, gzip, snappy, lz4, zstd", name)
 }
 
 // parseAcks parses acks and reports whether the producer is idempotent. Idempotence
@@ -209,7 +209,7 @@ func parseAcks(text, idempotence string) (kgo.Acks, bool, error) {
 	case "all", "-1":
 		return kgo.AllISRAcks(), !strings.EqualFold(idempotence, "false"), nil
 	}
-	return kgo.Acks{}, false, fmt.Errorf("acks %q is none of 0, 1, all", text)
+	return kgo.Acks{}, false, fmt.Errorf("acks %q is not one of 0, 1, all", text)
 }
 
 func (a *App) runProduce(ctx context.Context, f *produceFlags, topic string) error {
@@ -250,7 +250,7 @@ func (a *App) runProduce(ctx context.Context, f *produceFlags, topic string) err
 		}
 	}
 	if a.InTTY && !f.quiet && !f.input.whole {
-		a.Notef("One record a line; end with Ctrl-D.")
+		a.Notef("Type one record per line, and end with Ctrl-D.")
 	}
 	t.timed.Topic = t.topic
 	warnOfRetention := f.link.watchRetention(ctx, cl, &t.timed, "raise the retention, or write old records with --now")
@@ -272,15 +272,15 @@ func (f *produceFlags) warnOfIgnoredDelay(ctx context.Context, a *App, cl *kgo.C
 	ctx, cancel := context.WithTimeout(ctx, f.link.timeout)
 	defer cancel()
 	if client.IgnoresDelay(ctx, cl, topic, f.input.headers) {
-		a.Notef("ottla: %s is no delay topic, so the records are neither delayed nor moved: see 'ottla delay describe'", topic)
+		a.Notef("ottla: %s is not a delay topic, so the records are neither delayed nor moved. See 'ottla delay describe'", topic)
 	}
 }
 
 // noteSizeRemedy is for a record that is too large, and for a user who may not ask for the limit of the topic.
 func (a *App) noteSizeRemedy(err error) {
 	if client.IsCode(err, kerr.MessageTooLarge) {
-		a.Notef("ottla: a batch must fit both the topic's max.message.bytes and -X max.request.size: " +
-			"raise them for a large record, or lower the second to the first if each record fits")
+		a.Notef("ottla: a batch must fit both the topic's max.message.bytes and -X max.request.size. " +
+			"For a large record, raise both. If each record fits, lower max.request.size to the topic's limit")
 	}
 }
 
@@ -425,11 +425,11 @@ func (t *tally) finish(err error, quiet bool) error {
 	defer t.mu.Unlock()
 	t.finished = true
 	if t.failed > t.reported {
-		t.app.Notef("ottla: and %d more records failed", t.failed-t.reported)
+		t.app.Notef("ottla: and %s failed", client.CountOf(t.failed-t.reported, "more record"))
 	}
 	t.app.noteSizeRemedy(t.first)
 	if !quiet || err != nil || t.failed > 0 {
-		t.app.Notef("%d of %d records written to %s", t.produced, t.sent, t.topic)
+		t.app.Notef("%d of %s written to %s", t.produced, client.CountOf(t.sent, "record"), t.topic)
 	}
 	if t.app.structured() {
 		result := struct {

@@ -55,7 +55,7 @@ listeners of an observer: give them with --listener.`,
 			voter, r := client.NewestReplica(q.Voters, id), client.NewestReplica(q.Observers, id)
 			switch {
 			case voter != nil && r != nil && r.DirectoryID != voter.DirectoryID && r.LastFetch > voter.LastFetch:
-				return notYet{fmt.Errorf("the old disk of node %d is still a voter: the node replaces it, or 'ottla quorum remove %[1]d' does", id)}
+				return notYet{fmt.Errorf("the old disk of node %d is still a voter. Wait until the node replaces it, or run 'ottla quorum remove %[1]d'", id)}
 			case voter != nil:
 				if ago, heard := q.SinceFetch(*voter); !heard || ago > quietWait {
 					return notYet{fmt.Errorf("node %d is a voter already, but it does not run", id)}
@@ -63,7 +63,7 @@ listeners of an observer: give them with --listener.`,
 				a.Notef("Node %d is a voter already.", id)
 				return nil
 			case r == nil:
-				return notYet{fmt.Errorf("node %d is no observer of the quorum: it must run and reach the controllers", id)}
+				return notYet{fmt.Errorf("node %d is not an observer of the quorum. Start it, and check that it reaches the controllers", id)}
 			}
 			if len(listeners) > 0 {
 				r.Listeners = listeners
@@ -88,7 +88,7 @@ func (a *App) quorumRemove(l *link) *cobra.Command {
 				return nil
 			}
 			if r == nil {
-				return fmt.Errorf("node %d is no voter", id)
+				return fmt.Errorf("node %d is not a voter", id)
 			}
 			err := client.RemoveVoter(ctx, cl, r)
 			if hasCode(err, kerr.VoterNotFound) && len(q.Voters) > 1 {

@@ -36,7 +36,7 @@ func TestBinaryRecordsAsJSON(t *testing.T) {
 	if strings.Count(lines, fields) != 3 {
 		t.Errorf("%q", lines)
 	}
-	ottla("produce t -J", strings.ToValidUTF8(lines, "\ufffd"), 0, "U+FFFD may stand for")
+	ottla("produce t -J", strings.ToValidUTF8(lines, "\ufffd"), 0, "U+FFFD may have replaced")
 }
 
 func TestFilterOfConsumeAndCopy(t *testing.T) {
@@ -52,9 +52,9 @@ func TestFilterOfConsumeAndCopy(t *testing.T) {
 		code      int
 		out, note string
 	}{
-		{"consume t -f %o -e" + odd, 0, "13", "no answer for them: 1;"},
+		{"consume t -f %o -e" + odd, 0, "13", "evaluated for them: 1."},
 		{"consume t -f %o -c 2" + odd, 0, "13", ""},
-		{"consume t -e --raw" + odd, 0, "", "no answer for them: 6;"},
+		{"consume t -e --raw" + odd, 0, "", "evaluated for them: 6."},
 		{"consume t -e --filter n", ExitUsage, "", "--filter"},
 		{"consume t --share-group s" + odd, ExitUsage, "", "deliveries"},
 		{"consume t -g g --filter record.value.m==1", ExitFailed, "", "not committed"},

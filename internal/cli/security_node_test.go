@@ -69,7 +69,7 @@ func TestSecurityCommands(t *testing.T) {
 	const network = " alice -o write -t orders --host 127.0.0.0/8 ADMIN"
 	step("acl deny"+network, 1, "UNSUPPORTED_VERSION.*ottla cluster upgrade")
 	step("cluster upgrade ADMIN", 0, "TO metadata.version 4.3-IV0 4.4-IV2 share.version 1 2 Nothing was changed")
-	step("cluster upgrade metadata --execute ADMIN", 2, "none of the features")
+	step("cluster upgrade metadata --execute ADMIN", 2, "not one of the features")
 	step("cluster upgrade metadata.version --execute ADMIN", 0, "4.3-IV0 4.4-IV2$")
 	step("cluster upgrade --execute ADMIN", 0, "TO share.version 1 2$")
 	step("cluster upgrade ADMIN", 0, "No feature")
@@ -99,7 +99,7 @@ func TestSecurityCommands(t *testing.T) {
 	step("doctor ALICE CERT", 1, "the listener has no SASL")
 	step("user delete alice ADMIN", 0, "deleted alice")
 	step("user delete alice ADMIN", 1, "RESOURCE_NOT_FOUND")
-	step("doctor ALICE", 1, "check user name and password")
+	step("doctor ALICE", 1, "check the user name and password")
 	step("profile create p ALICE", 0, "")
 	step("profile show p", 0, `sasl.password=\[hidden\]`)
 }

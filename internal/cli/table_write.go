@@ -11,6 +11,7 @@ import (
 
 	"ottla/internal/iceberg"
 	tables "ottla/internal/table"
+	"ottla/internal/timetext"
 )
 
 // icebergTable is the parent of the commands about Iceberg tables.
@@ -85,7 +86,7 @@ func (f *tableWriteFlags) writeOptions(ctx context.Context, topic string) (o tab
 		return o, usagef("--table: %w", err)
 	}
 	if o.Interval <= 0 || o.Interval > tables.MaxInterval {
-		return o, usagef("--commit must be above 0 and at most %v: older files could be removed as orphans", tables.MaxInterval)
+		return o, usagef("--commit must be above 0 and at most %s, because older files could be removed as orphans", timetext.FormatDuration(tables.MaxInterval))
 	}
 	settings, err := f.settings()
 	if err != nil {

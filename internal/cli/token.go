@@ -76,7 +76,7 @@ func (a *App) tokenCreate(l *link) *cobra.Command {
 			return l.do(cmd, func(ctx context.Context, cl *kgo.Client) error {
 				t, err := kadm.NewClient(cl).CreateDelegationToken(ctx, create)
 				if errors.Is(err, kerr.DelegationTokenRequestNotAllowed) {
-					a.Notef("ottla: a token needs a login, but not by another token or by single sign-on. A user who has a password must log in with that.")
+					a.Notef("ottla: to create a token, you must be logged in, but not with another token or by single sign-on. If your user has a password, log in with the password.")
 				}
 				if err != nil {
 					return err

@@ -50,9 +50,9 @@ func (a *App) addPartitions(ctx context.Context, cl *kgo.Client, topic string, n
 		switch {
 		case t.Error != nil:
 		case dryRun:
-			fmt.Fprintf(w, "would give %s %d partitions, it has %d\n", topic, t.After, t.Before)
+			fmt.Fprintf(w, "would give %s %d partitions instead of %d\n", topic, t.After, t.Before)
 		default:
-			fmt.Fprintf(w, "%s has %d partitions, it had %d\n", topic, t.After, t.Before)
+			fmt.Fprintf(w, "%s now has %d partitions instead of %d\n", topic, t.After, t.Before)
 		}
 	})
 	if err != nil {

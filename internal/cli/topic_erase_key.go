@@ -83,7 +83,7 @@ func (a *App) checkCompaction(topic string, c client.Compaction) error {
 	case !c.Known:
 		a.Notef("ottla: cannot read the configs of topic %s. A tombstone erases values only if the topic is compacted", topic)
 	case !c.Enabled:
-		return fmt.Errorf("topic %s is not compacted, so a tombstone would erase nothing. Its records go only by retention or 'ottla topic trim'", topic)
+		return fmt.Errorf("topic %s is not compacted, so a tombstone would erase nothing. Its records are deleted only by retention or 'ottla topic trim'", topic)
 	case !c.HasDeadline:
 		a.Notef("ottla: topic %s has no max.compaction.lag.ms, so compaction may keep the values indefinitely. Set it with 'ottla topic config'", topic)
 	}
@@ -110,7 +110,7 @@ func (a *App) printErasure(topic string, keys []client.StoredKey, tombstones int
 		}
 		table.write(w)
 		if !execute && tombstones > 0 {
-			fmt.Fprintln(w, "Nothing was written: --execute does it.")
+			fmt.Fprintln(w, "Nothing was written. Add --execute to run this plan.")
 		}
 	})
 }

@@ -78,7 +78,7 @@ func (a *App) trim(ctx context.Context, cl *kgo.Client, plan []client.TrimmedPar
 		}
 		table.write(w)
 		if !execute {
-			fmt.Fprintln(w, "Nothing was deleted: --execute does it.")
+			fmt.Fprintln(w, "Nothing was deleted. Add --execute to run this plan.")
 		}
 	})
 	if err != nil {

@@ -32,7 +32,7 @@ func TestTxnCommands(t *testing.T) {
 	want("topic create t h -p 1", "", 0, "")
 	want("produce t --transactional-id job --acks 1", "", 2, "idempot")
 	want("produce t --transactional-id job", "a\nb\n", 0, "2 of 2 records")
-	want("produce t --transactional-id job -J", `{"payload":"lost"}`+"\nnonsense\n", 1, `(?s)0 of 1 records.*the transaction is aborted`)
+	want("produce t --transactional-id job -J", `{"payload":"lost"}`+"\nnonsense\n", 1, `(?s)0 of 1 record.*the transaction is aborted`)
 
 	cl, err := kgo.NewClient(kgo.SeedBrokers(node.Addr()), kgo.ClientID("billing"), kgo.TransactionalID("job"), kgo.TransactionTimeout(10*time.Minute))
 	if err != nil {
@@ -47,7 +47,7 @@ func TestTxnCommands(t *testing.T) {
 	want("txn describe job nobody", "", 1, `(?s)job +Ongoing.*10m0s.*t:0\n.*nobody: TRANSACTIONAL_ID_NOT_FOUND`)
 	want("topic describe t --lso", "", 0, `\nt +0 +5 .* job +billing@127.0.0.1 +20.* false\n`)
 	want("consume t -e --isolation read_committed", "", 0, "^a\nb\nottla: partition 0 ends at offset 5, not 6: a transaction is open\n$")
-	want("txn abort -t t -p 0 --first-offset 5", "", 1, "does not hang")
+	want("txn abort -t t -p 0 --first-offset 5", "", 1, "is not hanging")
 	want("txn abort job -t t", "", 2, "give a transactional id")
 
 	// Without verification an old client can write outside any transaction.

@@ -151,7 +151,7 @@ func (a *Access) doubts(d acl.Decision) (all []string) {
 	}
 	forHost := func(b acl.Binding) bool { return b.Type == d.Type && b.Host != acl.Wildcard && b.Covers(d.Name) }
 	if !d.Host.IsValid() && slices.ContainsFunc(a.bindings, forHost) {
-		all = append(all, fmt.Sprintf("%s has ACLs for certain addresses, which count only if you give the user's", d.Name))
+		all = append(all, fmt.Sprintf("%s has ACLs for certain IP addresses, which were not checked. Give the user's address to include them", d.Name))
 	}
 	return all
 }

@@ -29,7 +29,7 @@ func TestExplainNamesWhatDecides(t *testing.T) {
 		{"ops", "interns", acl.Delete, "pay", true, "allowed " + all[2].String()},
 		{"ann", "staff", acl.Read, "pay", false, "denied no ACL allows it [the groups do not count"},
 		{"Group:staff", "", acl.Read, "pay", false, "denied"},
-		{"ann", "", acl.Read, "near", true, "denied no ACL allows it [near has ACLs for certain addresses"},
+		{"ann", "", acl.Read, "near", true, "denied no ACL allows it [near has ACLs for certain IP addresses"},
 	} {
 		access := newAccess(all, authorizerSettings{superUsers: []string{"User:admin"}, groups: c.claim, openKnown: true, superUsersKnown: true})
 		e := access.Explain(Member(c.user, strings.Fields(c.groups)), c.op, acl.Topic, c.topic)[0]

@@ -84,7 +84,7 @@ func MeasureRoom(ctx context.Context, cl *kgo.Client, c placement.Cluster, least
 	if len(unknown) == 0 {
 		return c, nil
 	}
-	return c, Warnings{Warning{Code: DiskFilled}.CannotTell(cause, "whether the plan fills a disk, without seeing the log dirs of %s", health.Nodes("broker", unknown))}
+	return c, Warnings{Warning{Code: DiskFilled}.CannotTell(cause, "whether the plan fills a disk, because the log dirs of %s cannot be read", health.Nodes("broker", unknown))}
 }
 
 // errNoSizes is the answer of Apache Kafka before 3.3.

@@ -132,6 +132,6 @@ func (s Selection) partitions(ctx context.Context, cl *kgo.Client) (led []Partit
 }
 
 func offlineError(partitions kadm.TopicsSet) error {
-	return fetch.MayPass(fmt.Errorf("no broker leads partition %.500s, so its records cannot be read: choose other partitions, or see 'ottla cluster health'",
+	return fetch.MayPass(fmt.Errorf("partition %.500s has no leader, so its records cannot be read. Choose other partitions, or see 'ottla cluster health'",
 		FormatPartitions(SortedPartitions(partitions))))
 }

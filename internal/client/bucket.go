@@ -62,7 +62,7 @@ func CommandBucket(ctx context.Context, cl *kgo.Client, command health.BucketCom
 	}
 	switch problem, found := protocol.Tag(&resp.UnknownTags, protocol.BucketTag); {
 	case !found:
-		return fmt.Errorf("broker %d did not take the command: it needs the right to alter the cluster, and this version of Ottla", t.Partitions[0].Leader)
+		return fmt.Errorf("broker %d did not accept the command. You need the right to alter the cluster, and the broker must run this version of Ottla", t.Partitions[0].Leader)
 	case len(problem) > 0:
 		return errors.New(string(problem))
 	}

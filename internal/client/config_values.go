@@ -98,8 +98,8 @@ func durationInWords(n int64, unit string) string {
 	return strings.Join(parts, " ")
 }
 
-// CountOf returns a text such as "2 records".
-func CountOf(n int64, word string) string {
+// CountOf returns a text such as "1 record" or "2 records".
+func CountOf[N int | int32 | int64](n N, word string) string {
 	if n != 1 {
 		word += "s"
 	}

@@ -30,7 +30,7 @@ func DescribeDelays(ctx context.Context, cl *kgo.Client, names []string) ([]Topi
 	}
 	for _, t := range all {
 		if t.Error == nil && t.DelayTarget() == "" {
-			return nil, fmt.Errorf("%s is no delay topic: it has no %s, or you may not describe its configs", t.Name, config.DelayTarget)
+			return nil, fmt.Errorf("%s is not a delay topic: it has no %s, or you may not describe its configs", t.Name, config.DelayTarget)
 		}
 	}
 	return all, err
@@ -68,7 +68,7 @@ func SkipDelayed(ctx context.Context, cl *kgo.Client, t *Topic, offsets map[int3
 				records = append(records, &kgo.Record{Topic: t.Name, Partition: partition, Headers: []kgo.RecordHeader{skip}})
 			}
 			if err := ProduceAll(ctx, cl, records); err != nil {
-				return fmt.Errorf("skipping records needs the rights to write to %s and %s, and to delete records of the first: %w", t.Name, t.DelayTarget(), err)
+				return fmt.Errorf("to skip records, you need the right to write to %s and %s, and to delete records of the first of these topics: %w", t.Name, t.DelayTarget(), err)
 			}
 		}
 	}

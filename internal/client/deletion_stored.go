@@ -85,7 +85,7 @@ func (logs storedLogs) partition(p Partition, leader int32) (s storedPartition, 
 	offset := func(list kadm.ListedOffsets) int64 {
 		o, found := list.Lookup(p.Topic, p.Number)
 		if !found || o.Err != nil || o.Offset < 0 {
-			err = cmp.Or(err, o.Err, logs.err, errors.New("its leader did not tell its offsets"))
+			err = cmp.Or(err, o.Err, logs.err, errors.New("its leader did not report its offsets"))
 		}
 		return o.Offset
 	}
@@ -104,7 +104,7 @@ func (t affectedTopic) deletion(find func(p Partition, leader int32) (storedPart
 	for _, number := range slices.Sorted(maps.Keys(t.leaders)) {
 		s, err := find(Partition{Topic: t.name, Number: number}, t.leaders[number])
 		if err == nil && t.maxBytes >= 0 && s.bytesOf(s.end-s.start) < 0 {
-			err = errors.New("its leader did not tell its size")
+			err = errors.New("its leader did not report its size")
 		}
 		if err != nil {
 			return unknownDeletion(t.name, fmt.Errorf("partition %d: %w", number, err))
@@ -134,7 +134,7 @@ func (t affectedTopic) oldestLost(s storedPartition) (lost int64, cause string) 
 		lost, cause = n, tooLarge(t.maxBytes)
 	}
 	if t.paused {
-		cause += ", and go when ottla.retention.paused ends"
+		cause += ", and will be deleted when ottla.retention.paused ends"
 	}
 	if n := s.localStart - s.start; t.leavesBucket && n > lost {
 		lost, cause = n, "they are only in remote storage"

@@ -82,7 +82,7 @@ func (w *Written) CheckAges(ctx context.Context, cl *kgo.Client, warn func(Warni
 		return cleanup(configs[w.Topic]).maxAge()
 	})
 	warnOnce := sync.OnceFunc(func() {
-		warn(Warnings{Warning{Code: RecordsDeleted, Topic: w.Topic}.Saying("%s will lose records that are written now: %s", w.Topic, tooOld(maxAge()))})
+		warn(Warnings{Warning{Code: RecordsDeleted, Topic: w.Topic}.Saying("%s will lose records that are being written now: %s", w.Topic, tooOld(maxAge()))})
 	})
 	return func(r *kgo.Record) {
 		if r.Timestamp.UnixMilli() >= 0 && maxAge() >= 0 && time.Since(r.Timestamp).Milliseconds() > maxAge() {

@@ -90,7 +90,7 @@ func (p *EnvelopeParser) Parse(v textfile.Value) (*kgo.Record, error) {
 	case p.MissingValue == "empty":
 		r.Value = []byte{}
 	case p.MissingValue != "null":
-		err = v.Errorf(`no "payload" or "value"; a tombstone needs "payload":null. For the output of rpk give --missing-value null or empty`)
+		err = v.Errorf(`the record has no "payload" or "value". For a tombstone, write "payload":null. For the output of rpk, give --missing-value null or empty`)
 	}
 	if err != nil {
 		return nil, err
@@ -104,7 +104,7 @@ func (p *EnvelopeParser) Parse(v textfile.Value) (*kgo.Record, error) {
 		return nil, err
 	}
 	if o.Field("transaction").IsSet() {
-		p.Warn(v.Line, "records of aborted or pending transactions are written as committed; jq 'select(.transaction == null)' leaves them out")
+		p.Warn(v.Line, "records of aborted or pending transactions are written as committed. To leave them out, pipe the input through jq 'select(.transaction == null)'")
 	}
 	if timestamp.IsSet() && !p.Now {
 		r.Timestamp, err = parseTimestamp(timestamp)
@@ -118,9 +118,9 @@ func explainEnvelope(v textfile.Value, err error) error {
 	var has struct{ Payload, Value json.RawMessage }
 	switch {
 	case !v.IsObject():
-		return fmt.Errorf("%w; -J reads one object after another, as jq '.[]' prints them of an array", err)
+		return fmt.Errorf("%w. -J reads a sequence of objects. To split an array into objects, pipe it through jq '.[]'", err)
 	case errors.As(err, &unknown) && unknown.Nearest == "" && json.Unmarshal(v.Raw, &has) == nil && has.Payload == nil && has.Value == nil:
-		return v.Errorf(`unknown field %.100q, and no "payload"; leave out -J to send each line as a value`, unknown.Name)
+		return v.Errorf(`the record has an unknown field %.100q, and no "payload". To send each line as a value, leave out -J`, unknown.Name)
 	}
 	return err
 }
@@ -246,7 +246,7 @@ func (p *EnvelopeParser) decoded(format envelopeFormat, shown, exact, decoder te
 	if decoder.Missing() || exact.Missing() || encodes {
 		return p.data(format, shown, exact, encodes)
 	}
-	p.Warn(exact.Line, "the original bytes in *_base64 are written, not what a decoder has made of them")
+	p.Warn(exact.Line, "the original bytes in *_base64 are written, instead of their decoded form")
 	return parseBase64(exact)
 }
 
@@ -264,7 +264,7 @@ func (p *EnvelopeParser) data(format envelopeFormat, shown, exact textfile.Value
 	case !exact.Missing():
 		return p.exactData(shown, exact)
 	case format == olderDownload && shown.IsSet() && !shown.IsString() && !encodes:
-		p.Warn(shown.Line, `an older download lacks the exact bytes: JSON is written without spaces or schema, and {"hex":…} as binary data`)
+		p.Warn(shown.Line, `this download is from an older release, and lacks the exact bytes. JSON is written without spaces or schema, and {"hex":…} as binary data`)
 	case format != download && shown.IsSet() && !shown.IsString():
 		return shown.Raw, nil
 	}
@@ -277,7 +277,7 @@ func (p *EnvelopeParser) exactData(shown, exact textfile.Value) ([]byte, error) 
 	switch {
 	case err != nil || shown.Missing():
 	case !json.Valid(data):
-		p.Warn(shown.Line, "the original bytes in *_base64 are written; to write edited JSON instead, give --schema or --key-schema")
+		p.Warn(shown.Line, "the original bytes in *_base64 are written. To write edited JSON instead, give --schema or --key-schema")
 	case !SameJSON(data, shown.Raw):
 		err = exact.Errorf("differs from the JSON beside it; remove one of the two")
 	}

@@ -119,7 +119,7 @@ func TestEnvelopesThatAreRefused(t *testing.T) {
 		{`[]`, "expected an object"},
 		{"\n{\"payload\":1\n", "line 2: the input ends"},
 		{"{\"payload\":1\n{}", "begins in line 1"},
-		{`{"key":"k"}`, "a tombstone needs"},
+		{`{"key":"k"}`, "For a tombstone, write"},
 		{`{"id":7}`, "leave out -J"},
 		{"{\n\"paylaod\":1}", `line 2: unknown field "paylaod"; did you mean payload?`},
 		{`{"payload":1,"payload":null}`, "given twice"},

@@ -92,7 +92,7 @@ func (p *EnvelopeParser) exactHeaders(shown, exact textfile.Value) ([]kgo.Record
 func (p *EnvelopeParser) text(v textfile.Value) ([]byte, error) {
 	text, err := v.Text()
 	if bytes.Contains(text, []byte(replacementCharacter)) && utf8.Valid(text) {
-		p.Warn(v.Line, "U+FFFD may stand for binary data that is lost; read with consume --format json, and keep its fields *_base64")
+		p.Warn(v.Line, "U+FFFD may have replaced binary data. Read the records again with consume --format json, and keep the *_base64 fields")
 	}
 	return text, err
 }

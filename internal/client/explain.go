@@ -44,7 +44,7 @@ func explainKafka(err error) string {
 		return fmt.Sprintf("the topic has no partition %d; it has 0 to %d", partition, partitions-1)
 	}
 	if large, ok := errors.AsType[*kgo.ErrDecompressTooLarge](err); ok {
-		return fmt.Sprintf("%s [%d]: the batch at offset %d is too large after decompression: read it with another client, or go on at offset %d", large.Topic, large.Partition, large.Offset, large.NextOffset)
+		return fmt.Sprintf("%s [%d]: the batch at offset %d is too large after decompression. Read it with another client, or continue at offset %d", large.Topic, large.Partition, large.Offset, large.NextOffset)
 	}
 	badSize := strings.HasPrefix(text, "invalid large response size") || strings.HasPrefix(text, "invalid negative response size")
 	switch {
@@ -95,7 +95,8 @@ func explainRegistry(err error) string {
 	at := registryAt(failed.URL)
 	switch untrusted, _ := errors.AsType[*tls.CertificateVerificationError](err); {
 	case untrusted != nil:
-		return fmt.Sprintf("%s has a certificate that is not accepted (%v): use a name in it, and give its authority as ssl.ca.location with a security.protocol of TLS, or as $SSL_CERT_FILE", at, untrusted.Err)
+		return fmt.Sprintf("%s has a certificate that is not accepted (%v). Use a host name that the certificate lists. "+
+			"To trust its authority, set $SSL_CERT_FILE, or set ssl.ca.location and a security.protocol with TLS", at, untrusted.Err)
 	case errors.Is(err, http.ErrSchemeMismatch):
 		return at + " has no TLS: start the node with ottla.http.tls=true, or give --registry a URL with http://"
 	case failed.Timeout():

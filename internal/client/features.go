@@ -38,7 +38,7 @@ func PlanUpgrades(ctx context.Context, cl *kgo.Client, names []string) ([]Upgrad
 	}
 	for _, name := range names {
 		if !slices.Contains(known, name) {
-			return nil, &InputError{fmt.Errorf("%q is none of the features %v", name, known)}
+			return nil, &InputError{fmt.Errorf("%q is not one of the features %v", name, known)}
 		}
 	}
 	return plan, nil

@@ -36,10 +36,10 @@ func RequireNoneHidden(ctx context.Context, cl *kgo.Client, brokers []int32) err
 	for _, id := range brokers {
 		switch has, err := listsLogs(ctx, cl.Broker(int(id))); {
 		case err != nil:
-			return fmt.Errorf("cannot tell whether broker %d has replicas of topics that you may not describe: %w; "+
-				"that needs Describe on the cluster, and under Apache Kafka or an earlier release a broker that runs", id, err)
+			return fmt.Errorf("cannot tell whether broker %d has replicas of topics that you may not describe: %w. "+
+				"You need Describe on the cluster. With Apache Kafka or an earlier release, the broker must also be running", id, err)
 		case has:
-			return fmt.Errorf("broker %d still has logs, of topics that you may not describe or of replicas that it has not deleted yet", id)
+			return fmt.Errorf("broker %d still has logs. They belong to topics that you may not describe, or to replicas that it has not deleted yet", id)
 		}
 	}
 	return nil

@@ -55,7 +55,7 @@ func OpenLog(ctx context.Context, log *fetch.Log, t kmsg.MetadataResponseTopic, 
 	}
 	for _, p := range t.Partitions {
 		if p.Leader < 0 {
-			return nil, fetch.MayPass(errors.New("waited in vain for " + missingLeader(Deref(t.Topic), p)))
+			return nil, fetch.MayPass(errors.New("gave up waiting for " + missingLeader(Deref(t.Topic), p)))
 		}
 	}
 	return log.Open(ctx, t)

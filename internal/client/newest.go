@@ -80,18 +80,18 @@ func (r *KeyResult) Notes() (notes []string) {
 	const maxNoted = 10
 	for _, o := range r.Others[:min(len(r.Others), maxNoted)] {
 		if o.Tombstone && r.Record.Value != nil {
-			notes = append(notes, fmt.Sprintf("partition %d has a tombstone for this key, at offset %d (%s), which does not delete the value in partition %d; "+
-				"'ottla topic erase-key' deletes a key in all partitions", o.Partition, o.Offset, display.UnixMilli(o.Timestamp), r.Record.Partition))
+			notes = append(notes, fmt.Sprintf("partition %d has a tombstone for this key, at offset %d (%s), which does not delete the value in partition %d. "+
+				"To delete a key in all partitions, run 'ottla topic erase-key'", o.Partition, o.Offset, display.UnixMilli(o.Timestamp), r.Record.Partition))
 			continue
 		}
-		notes = append(notes, fmt.Sprintf("partition %d has this key too, at offset %d (%s); the timestamps have decided for partition %d",
+		notes = append(notes, fmt.Sprintf("partition %d has this key too, at offset %d (%s). The record of partition %d is shown, because of its timestamp",
 			o.Partition, o.Offset, display.UnixMilli(o.Timestamp), r.Record.Partition))
 	}
 	if more := len(r.Others) - maxNoted; more > 0 {
-		notes = append(notes, fmt.Sprintf("so have %d more partitions", more))
+		notes = append(notes, "this key is also in "+CountOf(more, "more partition"))
 	}
 	if r.Open {
-		notes = append(notes, "an open transaction has written this key, which does not count yet")
+		notes = append(notes, "an open transaction has written this key. Its record is ignored until the transaction commits")
 	}
 	return notes
 }

@@ -155,7 +155,7 @@ func parseOffset(text string) (Position, error) {
 	digits := strings.TrimLeft(text, "+-")
 	n, err := strconv.ParseInt(digits, 10, 64)
 	if err != nil || len(text)-len(digits) > 1 {
-		return Position{}, errors.New("neither a word, nor N, -N, +N, @TIME, or two of them with a colon between")
+		return Position{}, errors.New("expected a word such as beginning or end, N, -N, +N, @TIME, or two of them joined by a colon")
 	}
 	switch text[0] {
 	case '-':

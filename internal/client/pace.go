@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/timetext"
 	"ottla/internal/xsync"
 )
 
@@ -50,14 +51,14 @@ func (p *Pace) Bytes() int64 { return firstPacedBytes << p.doublings }
 func (p *Pace) Do(ctx context.Context, bytes int64, transact func() error) error {
 	until := p.throttledUntil()
 	if left := time.Until(until); left > maxPacedWait {
-		return fmt.Errorf("a quota demands a pause of %v: %s", left.Round(time.Second), quotaRemedy)
+		return fmt.Errorf("a quota demands a pause of %s: %s", timetext.FormatDuration(left.Round(time.Second)), quotaRemedy)
 	} else if left > 0 && !xsync.Sleep(ctx, left) {
 		return ctx.Err()
 	}
 	err := transact()
 	switch throttled := p.throttledUntil().After(until); {
 	case throttled && err != nil:
-		return fmt.Errorf("%w; a quota has slowed this transaction: if it has timed out, %s", err, quotaRemedy)
+		return fmt.Errorf("%w. A quota has slowed this transaction. If it has timed out, %s", err, quotaRemedy)
 	case throttled:
 		p.doublings = max(p.doublings-1, 0)
 	case bytes > p.Bytes()/2:

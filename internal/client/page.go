@@ -129,7 +129,7 @@ func (p *pager[T]) read(ctx context.Context) (Page[T], error) {
 	return page, nil
 }
 
-var errNoProgress = errors.New("some partitions were not read in time: try again, or choose fewer partitions. A quota can slow the reading")
+var errNoProgress = errors.New("some partitions were not read in time, perhaps because of a quota. Try again, or choose fewer partitions")
 
 // compare is negative if a is nearer to the cursor than b.
 func (p *pager[T]) compare(a, b rank) int {

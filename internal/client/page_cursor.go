@@ -23,7 +23,7 @@ const (
 // maxCursor keeps a URL below the 8 KiB that proxies allow.
 const maxCursor = 6000
 
-var errCursor = &InputError{errors.New("the position is incomplete, or belongs to other partitions or to a deleted topic: begin again at the newest or oldest records")}
+var errCursor = &InputError{errors.New("the position is incomplete, or belongs to other partitions or to a deleted topic. Begin again at the newest or oldest records")}
 
 // formatCursor writes a checksum and the difference of each offset to the one before.
 func formatCursor(topicID [16]byte, offsets []int64) string {

@@ -23,7 +23,7 @@ func keyHasher(partitioner string) (kgo.PartitionerHasher, error) {
 	case "sarama":
 		return kgo.SaramaCompatHasher(fnv1a), nil
 	}
-	return nil, fmt.Errorf("the partitioner %.40q is none of %s", partitioner, strings.Join(Partitioners, ", "))
+	return nil, fmt.Errorf("the partitioner %.40q is not one of %s", partitioner, strings.Join(Partitioners, ", "))
 }
 
 func fnv1a(key []byte) uint32 {
@@ -50,7 +50,7 @@ func partitionOf(partitioner string, key []byte, partitions int) (int32, error) 
 		return 0, err
 	}
 	if partitioner == "librdkafka" && len(key) == 0 {
-		return 0, errors.New("librdkafka gives an empty key any partition: leave out the partitioner")
+		return 0, errors.New("librdkafka sends a record with an empty key to any partition. Leave out the partitioner")
 	}
 	return int32(hasher(key, partitions)), nil
 }

@@ -128,7 +128,7 @@ func (p Properties) Set(assignment string) error {
 		if hint := suggestProperty(name); hint != "" {
 			return fmt.Errorf("property %s is not known%s", name, hint)
 		}
-		return fmt.Errorf("property %s is not known; known are %s", name,
+		return fmt.Errorf("property %s is not known. The known properties are %s", name,
 			strings.Join(slices.Sorted(maps.Keys(known)), " "))
 	}
 	number, err := config.WithoutUnit(strings.Replace(name, ".size", ".bytes", 1), strings.TrimSpace(value))

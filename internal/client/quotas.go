@@ -97,7 +97,7 @@ func ParseQuota(name, text string) (float64, error) {
 	number, badUnit := ParseConfigValue(asConfig(name), strings.TrimSpace(text))
 	value, err := strconv.ParseFloat(number, 64)
 	if badUnit != nil || err != nil || math.IsNaN(value) || math.IsInf(value, 0) || value <= 0 {
-		return 0, fmt.Errorf(`%s: %q is not a number above 0; bytes may have a unit, as in "10 MiB". For no limit, delete the quota`, name, text)
+		return 0, fmt.Errorf(`%s: %q is not a number above 0. Bytes may have a unit, as in "10 MiB". For no limit, delete the quota`, name, text)
 	}
 	return value, nil
 }

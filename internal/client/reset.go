@@ -140,8 +140,8 @@ func (r *OffsetReset) current(ctx context.Context, cl *kgo.Client) (kadm.OffsetR
 	g := groups[0]
 	switch {
 	case len(g.Members) > 0:
-		return nil, fmt.Errorf("group %s is %s, with %d members: its offsets can be reset only when it is empty; stop its members first",
-			r.Group, g.State, len(g.Members))
+		return nil, fmt.Errorf("group %s is %s, with %s, and its offsets can be reset only when it is empty. Stop its members first",
+			r.Group, g.State, CountOf(len(g.Members), "member"))
 	case r.Share && g.Error != nil:
 		return kadm.OffsetResponses{}, nil
 	case r.Share && g.Type != ShareGroup:
@@ -168,7 +168,7 @@ func (r *OffsetReset) ends(ctx context.Context, cl *kgo.Client, committed map[Pa
 		}
 	}
 	if len(topics) == 0 {
-		return nil, fmt.Errorf("group %s has committed no offsets: say which --topic", r.Group)
+		return nil, fmt.Errorf("group %s has committed no offsets. Name a topic with --topic", r.Group)
 	}
 	return ListBounds(ctx, cl, Selection{Topics: slices.Sorted(maps.Keys(topics)), Span: Span{From: r.Goal.to}})
 }

@@ -42,7 +42,7 @@ func PlanTrim(ctx context.Context, cl *kgo.Client, names []string, only []int32,
 			continue
 		}
 		if before.Kind == Absolute && before.N > 2*b.End && timetext.MayBeTime(before.N, time.Now()) {
-			return nil, &InputError{fmt.Errorf("offset %d is far beyond the end of %s [%d], and looks like a time: write @TIME, or end to delete all records",
+			return nil, &InputError{fmt.Errorf("offset %d is far beyond the end of %s [%d], and looks like a time. For a time, write @TIME. To delete all records, write end",
 				before.N, p.Topic, p.Number)}
 		}
 		from, _ := what.resolve(*b)

@@ -33,8 +33,8 @@ type Txn struct {
 }
 
 // ErrTooManyTxns is the likely reason why a broker ends the connection of a list without a filter.
-var ErrTooManyTxns = errors.New("a broker has closed the connection, as it does if the list of transactional ids is too long: " +
-	"ask for fewer, as with --state Ongoing")
+var ErrTooManyTxns = errors.New("a broker has closed the connection, probably because the list of transactional ids is too long. " +
+	"Ask for fewer, for example with --state Ongoing")
 
 // ListTxns lists the transactional ids with these producer ids and states; nil is any.
 func ListTxns(ctx context.Context, cl *kgo.Client, producers []int64, states []string) ([]ListedTxn, error) {

@@ -175,7 +175,7 @@ func findHangingTxn(ctx context.Context, cl *kgo.Client, in Partition, firstOffs
 	}
 	t := open[i]
 	if !t.Hanging {
-		return at, fmt.Errorf("the transaction does not hang; abort all of it with: ottla txn abort %s", t.ID)
+		return at, fmt.Errorf("the transaction is not hanging. To abort the whole transaction, run: ottla txn abort %s", t.ID)
 	}
 	return t, nil
 }

@@ -63,7 +63,7 @@ func (n Needs) missingReplicas(ctx context.Context, cl *kgo.Client, t kmsg.Metad
 		case p.Leader < 0:
 			return missingLeader(name, p)
 		case len(p.ISR) < min(least[name], len(p.Replicas)):
-			return fmt.Sprintf("%d replicas of %s [%d] in sync (min.insync.replicas): broker %s is not", least[name], name, p.Partition, display.IDs(except(p.Replicas, p.ISR)))
+			return fmt.Sprintf("%s of %s [%d] in sync (min.insync.replicas): broker %s is not in sync", CountOf(least[name], "replica"), name, p.Partition, display.IDs(except(p.Replicas, p.ISR)))
 		}
 	}
 	return ""
@@ -113,7 +113,7 @@ func (n Needs) missingCoordinator(ctx context.Context, cl *kgo.Client, meta *kms
 		t, what := state.Topics[0], "the coordinator of "+c.of
 		unavailable := noCoordinator(ctx, cl.Broker(int(meta.Brokers[0].NodeID)), int8(kind), c.key)
 		if unavailable && t.ErrorCode == kerr.UnknownTopicOrPartition.Code {
-			return fmt.Sprintf("%s: %s does not exist yet, and needs as many brokers as %s.replication.factor (running: %d)", what, c.topic, c.prefix, len(meta.Brokers))
+			return fmt.Sprintf("%s: %s does not exist yet, and needs as many brokers as %s.replication.factor asks for (running: %d)", what, c.topic, c.prefix, len(meta.Brokers))
 		}
 		own := Needs{AcksAll: true, Partitions: []int32{coordinatorPartition(c.key, len(t.Partitions))}}
 		if lacks := own.missingReplicas(ctx, cl, t); lacks != "" {

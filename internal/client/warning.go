@@ -57,7 +57,7 @@ func (all Warnings) Lines() (lines []string) {
 		if records[code] > 0 {
 			rest.Message += ", with " + CountOf(records[code], "record")
 		}
-		lines = append(lines, rest.String()+": the command lists all with --format json")
+		lines = append(lines, rest.String()+". To list them all, run the command with --format json")
 	}
 	return lines
 }

@@ -122,7 +122,7 @@ func (t *Topic) pending(limits map[int32]int64) (sum int64, _ error) {
 		switch empty := p.EndOffset >= 0 && p.StartOffset == p.EndOffset; {
 		case empty, limits != nil && limits[p.Partition] == 0:
 		case p.Delay == nil || p.Delay.Loading:
-			return 0, errors.New("a leader has not counted them, or you may not describe the cluster")
+			return 0, errors.New("a leader has not counted the records yet, or you may not describe the cluster")
 		case limits != nil:
 			sum += min(p.Delay.Pending, limits[p.Partition])
 		default:

@@ -117,7 +117,7 @@ func groupConfigWarnings(ctx context.Context, cl *kgo.Client, group string, chan
 		case name == ShareIsolation && before == ReadCommitted && after != ReadCommitted:
 			all = append(all, w.Saying("group %s will get records of open and aborted transactions", group))
 		case name == shareLetters && before != "" && after == "":
-			all = append(all, w.Saying("records that fail in group %s will be dropped, without a letter in %s", group, before))
+			all = append(all, w.Saying("records that fail in group %s will be dropped, without a dead letter in %s", group, before))
 		case name == shareLimit:
 			all = append(all, limitWarnings(ctx, cl, w, before, after)...)
 		case name == shareTTL:

@@ -26,7 +26,7 @@ func (p Proposal) trimWarnings(delays []Topic) Warnings {
 	for i := range all {
 		for _, t := range delays {
 			if pending, _ := t.pending(nil); pending > 0 && t.DelayTarget() == all[i].Topic {
-				all[i].Message += fmt.Sprintf("; %s still has %s for it", t.Name, CountOf(pending, "pending record"))
+				all[i].Message += fmt.Sprintf(". %s still has %s for this topic", t.Name, CountOf(pending, "pending record"))
 			}
 		}
 	}
@@ -38,7 +38,7 @@ func (p Proposal) confirmationWarnings() (all Warnings) {
 	for _, name := range []string{config.ClockConfirm, config.RetentionConfirm} {
 		if _, set := p.Defaults.Set[name]; set {
 			w := Warning{Code: RecordsDeleted, Unknown: true}
-			all = append(all, w.Saying("with %s, nodes delete the records that a pause has kept: 'ottla cluster health' names the pauses", name))
+			all = append(all, w.Saying("with %s, the nodes delete the records that they have kept while retention was paused. 'ottla cluster health' lists the pauses", name))
 		}
 	}
 	return all
@@ -91,7 +91,7 @@ func storedRecords(ctx context.Context, cl *kgo.Client, topic string, only []int
 		}
 		start, end := listed(starts, p), listed(ends, p)
 		if start < 0 || end < 0 {
-			return 0, fmt.Errorf("no leader has told the offsets of partition %d", p.Partition)
+			return 0, fmt.Errorf("no leader has reported the offsets of partition %d", p.Partition)
 		}
 		records += end - start
 	}

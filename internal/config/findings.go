@@ -42,14 +42,13 @@ var plainName = regexp.MustCompile(`^[\w.-]+$`)
 func (b *Broker) remedy(c Ignored) string {
 	command := "ottla config broker"
 	if c.Waits() {
-		return "if that is a mistake, correct it and restart the node; otherwise it deletes an hour after its start, " +
-			"or after 'ottla config broker --set " + RetentionConfirm + "=$(date +%s)'"
+		return "if that is a mistake, correct it and restart the node. Otherwise the node begins to delete an hour after its start, or when you run 'ottla config broker --set " + RetentionConfirm + "=$(date +%s)'"
 	}
 	switch c.Source {
 	case sourcePeer:
 		return peerRemedy(c.Name)
 	case SourceDefault:
-		return "start the node with that setting; to give the data up, start each broker with the value of " + c.Name + " that you want"
+		return "start the node with that setting. To give the data up, start each broker with the value of " + c.Name + " that you want"
 	case SourceStaticBroker:
 		return "check the value and its unit, replace the line, and restart the node"
 	case SourceDynamicBroker:
@@ -59,10 +58,10 @@ func (b *Broker) remedy(c Ignored) string {
 		c.Name = "NAME"
 	}
 	if c.NeedsRestart() {
-		return fmt.Sprintf("put what was meant into the file of each broker and restart it, then run '%s --delete %s'", command, c.Name)
+		return fmt.Sprintf("put the intended value into the file of each broker and restart it, then run '%s --delete %s'", command, c.Name)
 	}
 	if c.Pauses() != "" { // removing it alone would let the next level delete
-		return fmt.Sprintf("first set what was meant with '%s --set'; if the warning stays, add '--delete %s'", command, c.Name)
+		return fmt.Sprintf("first set the intended value with '%s --set'. If the warning stays, add '--delete %s'", command, c.Name)
 	}
 	return fmt.Sprintf("correct it, or run '%s --delete %s'", command, c.Name)
 }

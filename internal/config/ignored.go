@@ -50,7 +50,7 @@ func WhyUnknown(name string) string {
 	if hint == "" && lookup(ScopeTopic, name) != nil {
 		hint = "it configures a topic"
 	}
-	return name + " is no key of a broker, so its value has no effect; " + cmp.Or(hint, "see 'ottla config list'")
+	return name + " is not a broker config, so its value has no effect; " + cmp.Or(hint, "see 'ottla config list'")
 }
 
 // validAlone returns the alterations of one level whose name, type and range are right.
@@ -136,7 +136,7 @@ func (b *Broker) misspeltIn(settings map[string]string, source Source) (found []
 			continue
 		}
 		if b.wouldKeepMore(key, value) {
-			found = append(found, Ignored{name, source, name + " is no key of a broker; is " + suggestion(key, value, source) + " meant?", key})
+			found = append(found, Ignored{name, source, name + " is not a broker config; did you mean " + suggestion(key, value, source) + "?", key})
 		}
 		if tried++; tried == maxMisspelt {
 			break

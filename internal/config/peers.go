@@ -141,5 +141,5 @@ func peerRemedy(name string) string {
 	if key := deletionOf(name).brokerKey; !isReadOnly(key) {
 		remedy += ", or run 'ottla config broker --set " + key + "=VALUE', first with --dry-run"
 	}
-	return remedy + "; if that broker is gone for good, drain it and run 'ottla broker remove'"
+	return remedy + ". If that broker is gone for good, drain it and run 'ottla broker remove'"
 }

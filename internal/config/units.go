@@ -34,7 +34,7 @@ func WithoutUnit(key, value string) (string, error) {
 	for _, part := range quantity.FindAllStringSubmatch(value, -1) {
 		factor, known := units[cmp.Or(unitWords[strings.TrimSuffix(strings.ToLower(part[2]), "s")], part[2])]
 		if !known {
-			return "", fmt.Errorf("%s=%s: the unit %s is none of %s", key, value, part[2], strings.Join(sortedNames(units), ", "))
+			return "", fmt.Errorf("%s=%s: the unit %s is not one of %s", key, value, part[2], strings.Join(sortedNames(units), ", "))
 		}
 		number, _ := new(big.Rat).SetString(part[1]) // the pattern admits only numbers
 		sum.Add(sum, number.Mul(number, big.NewRat(factor, units[own])))

@@ -61,7 +61,7 @@ func (c *call) typedQuestion() (q acl.Decision, err error) {
 	case q.Type == acl.Cluster:
 		q.Name = acl.ClusterName
 	case q.Name == "" || strings.HasSuffix(q.Name, "*"):
-		return q, errors.New("give the whole name of a resource, without *: the answer may differ for each")
+		return q, errors.New("give the whole name of a resource, without *, because the answer may differ for each name")
 	case q.Type == acl.User:
 		q.Name = client.PrincipalOf(q.Name)
 	}

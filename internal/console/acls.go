@@ -105,7 +105,8 @@ func (c *call) typedACL() (acl.Binding, error) {
 	case !acl.ValidHost(b.Host):
 		return b, fmt.Errorf("%q is not an IP address, or a network such as 10.0.0.0/8: a name would match no client", b.Host)
 	case strings.HasSuffix(b.Name, "*") && (b.Name != acl.Wildcard || b.Pattern == acl.Prefixed):
-		return b, errors.New("a * stands for all names only alone, with the pattern literal: for a prefix leave it out, and choose the pattern prefixed")
+		return b, errors.New(`* is not a wildcard within a name or a prefix. To match all names, enter only * and choose the pattern "literal". ` +
+			`To match a prefix, leave out the * and choose the pattern "prefixed"`)
 	case b.Type == acl.Cluster:
 		b.Name = cmp.Or(b.Name, acl.ClusterName)
 	case b.Type == acl.User && b.Name != acl.Wildcard && b.Name != "":

@@ -12,7 +12,7 @@ func (c *call) showBalance() error {
 		return err
 	}
 	if b == nil {
-		c.addText("No plan is known. A plan needs two brokers, Ottla's controllers, and an ottla.balance.mode other than off.")
+		c.addText("There is no plan. Balancing needs at least two brokers, controllers that run Ottla, and an ottla.balance.mode other than off.")
 		return nil
 	}
 	facts := []fact{
@@ -31,7 +31,7 @@ func (c *call) showBalance() error {
 	}
 	c.addTable(t)
 	if more := b.Planned - len(b.Moves); more > 0 {
-		c.addText("%d more moves follow these.", more)
+		c.addText("The plan has %s.", client.CountOf(more, "more move"))
 	}
 	return nil
 }

@@ -32,7 +32,7 @@ func parseDecoders(key, value string) (decoderNames, error) {
 		if *name == autoDecoder {
 			*name = ""
 		} else if *name != "" && !slices.Contains(decoders, *name) {
-			return decoderNames{}, fmt.Errorf("the decoder %q is none of %s", *name, strings.Join(decoders, ", "))
+			return decoderNames{}, fmt.Errorf("the decoder %q is not one of %s", *name, strings.Join(decoders, ", "))
 		}
 	}
 	return decoderNames{key, value}, nil

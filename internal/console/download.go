@@ -142,7 +142,7 @@ func (d *download) choose(cl *kgo.Client) error {
 		r.Epoch = planned[p].Epoch // so a later reading notices if other records have taken these offsets
 	}
 	if ctx.Err() != nil {
-		return errors.New("the search takes more than a minute: choose fewer offsets or partitions, or use ottla topic export, which has no limit")
+		return errors.New("the search takes more than a minute. Choose fewer offsets or partitions, or use 'ottla topic export', which has no limit")
 	}
 	if errors.Is(err, errDownloadFull) {
 		return nil

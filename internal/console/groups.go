@@ -32,7 +32,7 @@ func missingGroups(possible bool) []string {
 	if !possible {
 		return nil
 	}
-	return []string{"This list may lack some groups, because a broker is down or has not told of them."}
+	return []string{"This list may lack some groups, because a broker is down or has not answered."}
 }
 
 func (v *visit) groups() {

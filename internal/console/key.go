@@ -41,7 +41,7 @@ func (v *visit) topicKey() {
 	p.Warnings = found.Notes()
 	switch err := found.Absence(); {
 	case found.Record == nil && keys.masked > 0:
-		p.Warnings = append(p.Warnings, fmt.Sprintf("No key that may be shown is this one. Records whose keys are masked were not searched: %d.", keys.masked))
+		p.Warnings = append(p.Warnings, fmt.Sprintf("This key was not found among the keys that may be shown. Records that were not searched, because their keys are masked: %d.", keys.masked))
 	case found.Record == nil:
 		p.Blocks = []block{{Text: err.Error()}}
 	default:
@@ -63,7 +63,7 @@ func (v *visit) findKey(s *search, keys *shownKeys) (found *client.KeyResult, er
 	case err == nil:
 		return found, nil
 	case v.ctx.Err() != nil:
-		err = errors.New("the time for a page ran out: choose partitions, or use ottla get, which has no limit")
+		err = errors.New("the search took too long for a page. Choose partitions, or use 'ottla get', which has no limit")
 	}
 	return nil, fmt.Errorf("could not search: %w", err)
 }

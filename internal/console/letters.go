@@ -24,8 +24,8 @@ const chosenForm = "chosen"
 var (
 	redriveFields = []field{
 		named("Group"), {Name: "to", Label: "To topic", Hint: "where each record failed"},
-		{Name: "missing", Label: "At a letter whose record is gone", Choices: []string{"stop", "skip"}, use: asNothing},
-		{Name: "untrusted", Label: "At one that a producer may have invented", Choices: []string{"stop", "skip", "copy"}, use: asNothing, optional: true},
+		{Name: "missing", Label: "If a letter's record is gone", Choices: []string{"stop", "skip"}, use: asNothing},
+		{Name: "untrusted", Label: "If any producer may have written a letter", Choices: []string{"stop", "skip", "copy"}, use: asNothing, optional: true},
 		{Name: "from", Type: hidden}, carried("topic-id"),
 	}
 	redriveChosenFields = append(slices.Clone(redriveFields), field{Name: "letter", Label: "Letters", Hint: "0:12,0:15", Required: true})
@@ -55,7 +55,7 @@ func (c *call) showLetters() error {
 	if err != nil {
 		return err
 	}
-	stored := "none is stored: there was no redrive, or it has expired or was deleted"
+	stored := "none is stored: there was no redrive yet, or its progress has expired or was deleted"
 	if letters.HasProgress() {
 		stored = "in group " + redrive.ProgressGroup(c.name)
 	}
@@ -64,7 +64,7 @@ func (c *call) showLetters() error {
 		c.panel.Warnings = append(c.panel.Warnings, page.Offline.Error())
 	}
 	if page.Stopped {
-		c.addText("stopped after %v: the next page searches on", searchTime)
+		c.addText("stopped after %v: the next page continues the search", searchTime)
 	}
 	t, waiting := newTableData("", "LETTER", "TIME (UTC)", "CAUSE", "#DELIVERIES", "RECORD", "KEY", "VALUE"), false
 	for _, m := range slices.Backward(page.Rows) {
@@ -81,7 +81,7 @@ func (c *call) showLetters() error {
 	if waiting {
 		fields := slices.Clone(redriveFields)
 		fields[0].Type = hidden
-		c.panel.Form = &form{Ref: chosenForm, URL: Path + "do/redrive-letters", Method: http.MethodPost, Button: "Preview a redrive of the chosen", Fields: fields}
+		c.panel.Form = &form{Ref: chosenForm, URL: Path + "do/redrive-letters", Method: http.MethodPost, Button: "Preview a redrive of the chosen letters", Fields: fields}
 		c.panel.Form.with(url.Values{"name": {c.name}, "topic-id": {letters.TopicID}})
 	}
 	return nil
@@ -180,7 +180,7 @@ func (c *call) redrive(fields []field, letters []redrive.LetterID) error {
 	}
 	switch {
 	case err != nil && c.visit.ctx.Err() != nil:
-		return errors.New("the time for a page ran out: redrive again, which goes on from here, or use ottla group redrive, which has no limit")
+		return errors.New("the redrive took too long for a page. Redrive again to continue from here, or use 'ottla group redrive', which has no limit")
 	case err != nil || o.Execute:
 		return err
 	}
@@ -239,9 +239,9 @@ func (c *call) showRedrive(r *redrive.Result) {
 func (c *call) previewRedrive(r *redrive.Result, o redrive.Options) error {
 	switch {
 	case r.Untrusted > 0 && !o.SkipUntrusted:
-		return fmt.Errorf("%s; choose whether to skip or to copy such letters", r.FirstUntrusted)
+		return fmt.Errorf("%s. Choose whether to skip or to copy such letters", r.FirstUntrusted)
 	case r.Missing > 0 && !o.SkipMissing:
-		return fmt.Errorf("%s; choose skip to give up such letters", r.FirstMissing)
+		return fmt.Errorf("%s. Choose skip to give up such letters", r.FirstMissing)
 	case !r.Changes():
 		return errors.New("there is nothing to redrive")
 	case r.Missing > 0:

@@ -64,7 +64,7 @@ func (v *visit) messages() {
 	if s.newest && s.cursor == "" && page.HasOlder {
 		p.Footnote = fmt.Sprintf("A download has the newest %d records of each partition. For more, search from offset 0.", pageMessages)
 	} else if page.HasNewer {
-		p.Footnote = fmt.Sprintf("A download ends after %d records, and its name then says so. ottla topic export has no limit.", downloadMessages)
+		p.Footnote = fmt.Sprintf("A download ends after %d records, and its file name then says so. 'ottla topic export' has no limit.", downloadMessages)
 	}
 }
 
@@ -119,10 +119,10 @@ func (s *search) summary(page client.Page[*message], read int) string {
 		text += fmt.Sprintf("; %d of those read do not fit the decoder", s.decoder.misfits)
 	}
 	if s.filter.failures > 0 {
-		text += fmt.Sprintf("; the expression has no answer for %d: %v", s.filter.failures, s.filter.failure)
+		text += fmt.Sprintf("; the expression could not be evaluated for %d: %v", s.filter.failures, s.filter.failure)
 	}
 	if page.Stopped {
-		text += fmt.Sprintf("; stopped after %v: the next page searches on", searchTime)
+		text += fmt.Sprintf("; stopped after %v: the next page continues the search", searchTime)
 	}
 	if page.Start == "" && (page.HasOlder || page.HasNewer) {
 		text += "; to turn pages, choose fewer partitions"

@@ -99,7 +99,7 @@ func (v *visit) takeReaderSlot() (release func(), _ error) {
 	case v.readers <- struct{}{}:
 		return func() { <-v.readers }, nil
 	default:
-		return nil, fmt.Errorf("%d searches, downloads and live tails are running; try again later", maxReaders)
+		return nil, fmt.Errorf("%d searches, downloads and live tails are running, which is the limit. Try again later", maxReaders)
 	}
 }
 

@@ -7,7 +7,7 @@ import (
 
 func (v *visit) node() {
 	if v.Node == nil {
-		v.add("", nil, block{Text: "This console runs alone. The console of a node shows its budgets, its disks, its connections and its log here."})
+		v.add("", nil, block{Text: "This console runs outside a node. In the console of a node, this page shows the node's budgets, disks, connections and log."})
 		return
 	}
 	v.live()

@@ -55,6 +55,6 @@ func (c *call) produce() error {
 	if err := client.Produce(ctx, c.cluster, r, c.value("partitioner")); err != nil {
 		return err
 	}
-	c.addText("1 of 1 records written to %s", c.name)
+	c.addText("1 of 1 record written to %s", c.name)
 	return nil
 }

@@ -90,7 +90,7 @@ func (c *call) previewReplay(s *search, o client.CopyOptions) error {
 	result, err := client.Copy(c.visit.ctx, c.connectReader, c.cluster.Connect, o)
 	switch {
 	case c.visit.ctx.Err() != nil:
-		return errors.New("the time for a page ran out, and nothing was written: choose fewer offsets or partitions, or use ottla copy")
+		return errors.New("the replay took too long for a page, and nothing was written. Choose fewer offsets or partitions, or use 'ottla copy'")
 	case err != nil:
 		return err
 	case result.Records == 0:
@@ -99,7 +99,7 @@ func (c *call) previewReplay(s *search, o client.CopyOptions) error {
 	c.r.Form.Set(rangesField, formatRanges(ranges))
 	c.showWarnings(client.Proposal{Written: written, Copied: map[string]string{o.Source: o.Target}}.Warnings(c.visit.ctx, c.kafka))
 	if s.filter.failures > 0 {
-		c.warn("The expression has no answer for %d records, which are left out: %v", s.filter.failures, s.filter.failure)
+		c.warn("The replay leaves out %s for which the expression could not be evaluated: %v", client.CountOf(s.filter.failures, "record"), s.filter.failure)
 	}
 	c.addText("Records to write from %s to %s: %d (%s). The records of aborted and open transactions are left out.",
 		o.Source, o.Target, result.Records, display.Size(result.Bytes))
@@ -117,8 +117,8 @@ func (c *call) writeReplay(o client.CopyOptions) (err error) {
 	}
 	c.addText("%s", result)
 	if !result.Complete && c.visit.ctx.Err() != nil {
-		return errors.New("only a part was copied, because the time for a page ran out: " +
-			"replay each partition from its next offset, or use ottla copy, which has no limit")
+		return errors.New("only a part was copied, because the replay took too long for a page. " +
+			"Replay each partition from its next offset, or use 'ottla copy', which has no limit")
 	}
 	return err
 }
@@ -137,7 +137,7 @@ func parseRanges(text string) (map[int32]fetch.Range, error) {
 		var partition int32
 		var r fetch.Range
 		if _, err := fmt.Sscanf(word, rangeFormat, &partition, &r.Next, &r.Until); err != nil || r.Next < 0 || r.Until < r.Next {
-			return nil, fmt.Errorf("%q is no range of a preview: preview the replay again", word)
+			return nil, fmt.Errorf("%q is not a range from a preview. Preview the replay again", word)
 		}
 		ranges[partition] = r
 	}

@@ -194,7 +194,7 @@ func (c *console) showLogin(w http.ResponseWriter, r *http.Request, failure, nex
 	p := page{Title: "Log in", status: http.StatusUnauthorized}
 	if c.SSO != nil {
 		p.SSO = c.beginURL(next)
-		login.Note = "A login by password or token holds only on the node that takes it."
+		login.Note = "A login by password or token is valid only on the node where you log in."
 	}
 	if c.Login == nil {
 		login = nil

@@ -90,9 +90,9 @@ func (c *console) logoutPerson(w http.ResponseWriter, r *http.Request) bool {
 	if address == "" && err == nil {
 		return false
 	}
-	box := &panel{Blocks: []block{{Text: "This browser has left the console."}}, Links: []link{{Text: "Log out at the identity provider", URL: address}}}
+	box := &panel{Blocks: []block{{Text: "You are logged out of the console."}}, Links: []link{{Text: "Log out at the identity provider", URL: address}}}
 	if err != nil {
-		box.Error = "End your session at the identity provider too. It could not be told: " + err.Error()
+		box.Error = "The identity provider could not be told of the logout, so end your session there too. The error was: " + err.Error()
 	} else {
 		leaveFor(w, address)
 	}

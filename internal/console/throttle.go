@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/client"
 )
 
 // beginWrite comes before each action that writes records. It refuses a user whom a broker has
@@ -13,7 +15,7 @@ import (
 // Reads need no such step: above its quota a new connection gets no records.
 func (v *visit) beginWrite() error {
 	if seconds := v.writers.Await(v.ctx, v.user.Principal); seconds > 0 {
-		return fmt.Errorf("nothing was written, because you have exceeded a quota: try again in %d seconds", seconds)
+		return fmt.Errorf("nothing was written, because you have exceeded a quota. Try again in %s", client.CountOf(seconds, "second"))
 	}
 	v.cluster.Options = append(slices.Clone(v.cluster.Options), kgo.WithHooks(v))
 	return nil

@@ -46,7 +46,7 @@ func (c *call) addPartitions() error {
 		c.warn("This gives %s %d partitions. They cannot be removed again.", c.name, t.After)
 		c.warnOf(client.Proposal{Partitions: map[string]int{c.name: t.After}})
 	default:
-		c.addText("%s has %d partitions, it had %d", c.name, t.After, t.Before)
+		c.addText("%s now has %d partitions instead of %d", c.name, t.After, t.Before)
 	}
 	return err
 }

@@ -129,7 +129,7 @@ func (c *Controller) ACLWarnings() (warnings []health.Finding) {
 	if count > 0 {
 		warnings = append(warnings, health.Finding{
 			Code: health.ACLMatchesNobody, Message: fmt.Sprintf("%d of the ACLs can match nobody", count),
-			Detail: example, Remedy: "correct or delete these ACLs; 'ottla acl list' warns of each of them",
+			Detail: example, Remedy: "correct or delete these ACLs. 'ottla acl list' shows a warning for each of them",
 		})
 	}
 	if why := v.whyGroupsDiffer(); forGroups && why != "" {

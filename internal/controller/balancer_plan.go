@@ -266,7 +266,7 @@ func (b *Balancer) describe(r *round, s *survey, waiting string, running int) *h
 			more += ", " + health.CordonRemedy(s.cordoned)
 		}
 		warn(health.BalanceDrainBlocked, "balancing does not replace "+health.Nodes("broker", s.gone),
-			cmp.Or(b.obstacle(r, s), "no other broker has room for the replicas, or their partitions have no leader or opt out"),
+			cmp.Or(b.obstacle(r, s), "no other broker has room for the replicas, or their partitions have no leader or are excluded from balancing"),
 			"start the missing brokers, "+more+", or run "+health.DrainCommand(s.gone))
 	case advises && reasons[placement.LeaderTraffic] == len(plan):
 		if len(s.running) > smallCluster {
@@ -296,7 +296,7 @@ func (s *survey) leftUndone(r *round, relieving bool, waiting string) (warnings 
 		warnings = append(warnings, health.Finding{
 			Code:    health.BalanceCordoned,
 			Message: "a cordon keeps balancing from filling " + health.Nodes("broker", s.drained),
-			Remedy:  "stop and remove what you have drained, or " + health.CordonRemedy(s.drained),
+			Remedy:  "stop and remove the brokers that you have drained, or " + health.CordonRemedy(s.drained),
 		})
 	}
 	return warnings

@@ -193,7 +193,7 @@ func TestDelayTopicFitsItsTargetInAnyOrder(t *testing.T) {
 	}
 	restored := delay("d", 2, "t")
 	restored.Configs[config.RestoreFrom] = "point"
-	const split, narrow = "keys arrive in wrong ones", "some are refused"
+	const split, narrow = "keys arrive in the wrong partitions", "some records are refused"
 	base := newRuled(t)
 	for name, c := range map[string]struct {
 		change          func(r *ruled) string

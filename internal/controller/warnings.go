@@ -33,7 +33,7 @@ var sicknesses = map[metadata.Cause]struct {
 	metadata.StalledDisk: {
 		health.BrokerDiskStalled,
 		"the disk of broker %d does not respond",
-		"check the volume and the kernel's log; the broker continues when the disk does",
+		"check the volume and the kernel's log. The broker continues as soon as the disk responds",
 	},
 	metadata.StaleMetadata: {health.BrokerMetadataStale, "broker %d does not apply the metadata of the cluster", StaleRemedy},
 }
@@ -57,7 +57,7 @@ func sickWarning(broker int32, s metadata.Sickness, fenced bool) health.Finding 
 		w.Message += "; it is fenced"
 	case s.Demoted:
 		w.Message, w.Demoted = w.Message+"; it is demoted", &broker
-		w.Remedy += "; the broker returns by itself after a waiting time, or at once if you restart it"
+		w.Remedy += ". The broker returns by itself after a waiting time, or at once if you restart it"
 	default:
 		w.Message += "; it is not demoted, so it may slow down its partitions"
 	}

@@ -179,7 +179,7 @@ func (c *Check) quorum(f *raft.Folder) {
 	case errors.Is(f.Err, raft.ErrNotVoter):
 		c.refuse("set process.roles=broker, as under Kafka", "%w", f.Err)
 	case f.NotVoter != nil && (mustVote || c.Takeover && voter && !f.Static):
-		c.refuse("a voter needs the directory.id in meta.properties that the quorum has for it, any other node its process.roles and the addresses of the controllers", "%w", f.NotVoter)
+		c.refuse("for a voter, put the directory.id that the quorum knows into meta.properties. For any other node, give its process.roles and the addresses of the controllers", "%w", f.NotVoter)
 	case f.Err != nil:
 		c.unreadableMetadata(f.Err)
 	case c.Adopts && c.MetadataDir.Meta.DirectoryID == metadata.UUID{}:
@@ -198,8 +198,7 @@ func sameVoters(configured []config.Voter, ids []int32) bool {
 
 func (c *Check) unreadableMetadata(err error) {
 	folder := filepath.Join(c.MetadataDir.Path, raft.TopicPartition)
-	remedy := "if it is damaged and the other voters have a leader, move " + folder + " out of the log dir, and the node fetches it again; " +
-		"an only voter needs that folder from a backup, or 'ottla restore'"
+	remedy := "if it is damaged and the other voters have a leader, move " + folder + " out of the log dir, so that the node fetches it again. If this is the only voter, take that folder from a backup, or use 'ottla restore'"
 	c.refuse(remedy, "the metadata log cannot be opened: %w", err)
 }
 
@@ -225,7 +224,8 @@ func (c *Check) features(img *metadata.Image, served bool) {
 func (c *Check) logDirs(img *metadata.Image) {
 	for _, id := range cmp.Or(img.Broker(c.NodeID), &metadata.Broker{}).LogDirs {
 		if !slices.ContainsFunc(c.Dirs, func(d Dir) bool { return d.Meta != nil && d.Meta.DirectoryID == id }) {
-			c.refuseTakeover("name all log dirs; one whose meta.properties was lost needs that directory.id there; to give it up, start the program that ran last once without it",
+			c.refuseTakeover("name all log dirs. If one has lost its meta.properties, write that directory.id into a new one. "+
+				"To give the log dir up, start the program that ran last once without it",
 				"the node had another log dir, with the directory.id %s", metadata.FormatUUID(id))
 		}
 	}

@@ -29,7 +29,7 @@ func (c *Check) brokerOnly(ctx context.Context, self raft.ReplicaKey) (bool, err
 	case folder.Err != nil:
 		c.fetchMetadataAgain(folder.Err)
 	case votes && (c.Takeover || folder.Static):
-		c.refuse("set process.roles=broker,controller", "node %d is a voter of its metadata log, but no controller", c.NodeID)
+		c.refuse("set process.roles=broker,controller", "node %d is a voter in its metadata log, but is not configured as a controller", c.NodeID)
 	case folder.Started && (c.Takeover || c.Config == nil):
 		return true, c.brokerMetadata(ctx, inspect, served)
 	}

@@ -22,7 +22,7 @@ func (c *Check) tieredTopics(img *metadata.Image) {
 		return
 	}
 	for _, topic := range controller.TieredTopics(img) {
-		c.refuseTakeover("with Kafka, copy it to a topic without and delete it, or turn tiered storage off, which deletes the remote records",
+		c.refuseTakeover("with Kafka, copy it to a topic without tiered storage and delete it. Or turn tiered storage off, which deletes the remote records",
 			"topic %s has tiered storage of Kafka, whose remote segments Ottla cannot read", topic)
 	}
 }
@@ -33,7 +33,7 @@ func CheckNoneEvicted(logs *storage.Manager) error {
 		if l.HasEvicted() {
 			return Problem{
 				fmt.Errorf("the offsets %d to %d of %s are only in a bucket", l.StartOffset(), l.LocalStartOffset()-1, l.Path()),
-				"set ottla.bucket.url as before; it can be removed after each tiered topic is deleted or has remote.storage.enable=false",
+				"set ottla.bucket.url as before. You can remove the setting after each tiered topic is deleted or has remote.storage.enable=false",
 			}
 		}
 	}
@@ -79,7 +79,7 @@ func (c *Check) partition(folder, topic string, clean bool) error {
 		return err
 	case len(old) > 0:
 		c.refuseTakeover("with Kafka, copy the topic to a new one and delete it, or delete those records (kafka-delete-records) and wait until their segments are gone",
-			"%d segments have the message format of Kafka before 0.11 (magic 0 or 1), which Ottla does not serve; the last is %s", len(old), old[len(old)-1])
+			"segments have the message format of Kafka before 0.11 (magic 0 or 1), which Ottla does not serve (%d in all). The last is %s", len(old), old[len(old)-1])
 	case topic == group.Topic || topic == txn.Topic:
 		return c.readRecords(folder, topic, clean)
 	}

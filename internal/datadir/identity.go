@@ -145,15 +145,15 @@ func CheckDirs(dirs []Dir, node int32, cluster, metadataDir string) error {
 		case d.Meta == nil:
 			continue
 		case d.Meta.NodeID != node:
-			return fmt.Errorf("log dir %s belongs to node %d by its meta.properties, this is node %d: set node.id=%d, or name another log dir", d.Path, d.Meta.NodeID, node, d.Meta.NodeID)
+			return fmt.Errorf("log dir %s belongs to node %d by its meta.properties, but this is node %d. Set node.id=%d, or name another log dir", d.Path, d.Meta.NodeID, node, d.Meta.NodeID)
 		case cluster != "" && d.Meta.ClusterID != cluster:
-			return fmt.Errorf("log dir %s belongs to cluster %s by its meta.properties, ottla.cluster.id is %s: leave ottla.cluster.id out, or name another log dir", d.Path, d.Meta.ClusterID, cluster)
+			return fmt.Errorf("log dir %s belongs to cluster %s by its meta.properties, but ottla.cluster.id is %s. Leave ottla.cluster.id out, or name another log dir", d.Path, d.Meta.ClusterID, cluster)
 		case known != nil && d.Meta.ClusterID != known.Meta.ClusterID:
 			return fmt.Errorf("log dirs %s and %s belong to different clusters by their meta.properties, %s and %s: name only the log dirs of one cluster", known.Path, d.Path, known.Meta.ClusterID, d.Meta.ClusterID)
 		}
 		for _, other := range dirs[:i] {
 			if other.Meta != nil && other.Meta.DirectoryID == d.Meta.DirectoryID && d.Meta.DirectoryID != (metadata.UUID{}) {
-				return fmt.Errorf("log dirs %s and %s have the same directory.id %s in meta.properties: one is a copy of the other, name only one of them", other.Path, d.Path, metadata.FormatUUID(d.Meta.DirectoryID))
+				return fmt.Errorf("log dirs %s and %s have the same directory.id %s in meta.properties, so one is a copy of the other. Name only one of them", other.Path, d.Path, metadata.FormatUUID(d.Meta.DirectoryID))
 			}
 		}
 		known = d
@@ -172,10 +172,12 @@ func checkIdentified(dirs []Dir, known *Dir) error {
 		}
 		file := filepath.Join(d.Path, "meta.properties")
 		if known != nil {
-			return fmt.Errorf("log dir %s holds data (%s), but %s is missing, which says whose it is: put the file back, with version=1, node.id=%d, cluster.id=%s as in %s, and its own directory.id",
+			return fmt.Errorf("log dir %s holds data (%s), but %s is missing, so its owner is unknown. "+
+				"Put the file back, with version=1, node.id=%d, cluster.id=%s as in %s, and its own directory.id",
 				d.Path, d.Holds(), file, known.Meta.NodeID, known.Meta.ClusterID, known.Path)
 		}
-		return fmt.Errorf("log dir %s holds data (%s), but %s is missing, which says whose it is: put the file back, with version=1, node.id, cluster.id and directory.id as they were, or name an empty folder", d.Path, d.Holds(), file)
+		return fmt.Errorf("log dir %s holds data (%s), but %s is missing, so its owner is unknown. "+
+			"Put the file back, with version=1, node.id, cluster.id and directory.id as they were, or name an empty folder", d.Path, d.Holds(), file)
 	}
 	return nil
 }
@@ -203,7 +205,8 @@ func checkMetadataLog(dirs []Dir, metadataDir string) error {
 	case elsewhere != "":
 		return fmt.Errorf("the metadata log (%s) is not in the log dir %s, but in %s: set metadata.log.dir=%s", raft.TopicPartition, metadataDir, elsewhere, elsewhere)
 	case partitions != "":
-		return fmt.Errorf("%w: there is no %s, without which no topic is known, but there are partitions (%s): put the folder back, or set metadata.log.dir to where it is; only a node with other controllers fetches it again",
+		return fmt.Errorf("%w: there is no %s, so no topic is known, but there are partitions (%s). "+
+			"Put the folder back, or set metadata.log.dir to where it is. A node can fetch it again only from other controllers",
 			errNoMetadataLog, filepath.Join(metadataDir, raft.TopicPartition), partitions)
 	}
 	return nil

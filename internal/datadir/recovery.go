@@ -112,7 +112,8 @@ func readSurvivor(cfg *config.Broker, env Env) (s *raft.Survivor, clusterID stri
 func recoveryObstacles(ctx context.Context, cfg *config.Broker, env Env, s *raft.Survivor) []string {
 	obstacles := []string{}
 	if !cfg.ControllerRole {
-		obstacles = append(obstacles, "this node is no controller: add controller to its process.roles, give it a controller listener, and list it in controller.quorum.voters")
+		obstacles = append(obstacles, "this node is not a controller. Add controller to its process.roles, "+
+			"give it a controller listener, and list it in controller.quorum.voters")
 	}
 	addrs := slices.Clone(cfg.Controllers)
 	for _, v := range s.Voters {

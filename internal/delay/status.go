@@ -131,14 +131,14 @@ func (s *Service) Warnings() (warnings []health.Finding) {
 					"resume them with 'ottla delay start TOPIC', which shows a plan first")
 			case d.Blocked:
 				add(health.DelayBlocked, topic, broker+" does not deliver delayed records", where+d.State(),
-					"the records wait: remove the cause, or give up one of them with 'ottla delay skip'")
+					"remove the cause, or give up one of the waiting records with 'ottla delay skip'")
 			case d.LateSeconds >= lateAfter.Seconds():
 				add(health.DelayLate, topic, broker+" delivers delayed records late", fmt.Sprintf("%sby %.0f s", where, d.LateSeconds),
 					"see 'ottla delay describe'")
 			}
 			if d.Invalid > 0 {
 				add(health.DelayInvalidRecords, topic, broker+" has invalid records in delay topics, which it keeps and does not deliver", where+d.InvalidReason,
-					"send them again with valid headers; when no earlier record is pending, delete them with 'ottla topic trim'")
+					"send them again with valid headers. When no earlier record is pending, delete them with 'ottla topic trim'")
 			}
 		}
 	}
@@ -147,7 +147,7 @@ func (s *Service) Warnings() (warnings []health.Finding) {
 			Code:    health.DelayUnsupported,
 			Message: "delay topics are led by Apache Kafka or an earlier release, which deliver nothing",
 			Topics:  topics,
-			Remedy:  "run this release on all brokers; the records wait",
+			Remedy:  "run this release on all brokers. The records wait until then",
 		})
 	}
 	return warnings

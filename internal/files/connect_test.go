@@ -113,6 +113,6 @@ func TestEnvelopesChangeAndBreak(t *testing.T) {
 	for older, want := range []string{`"v":"a"`, `"v__2":"a"`} {
 		all[older].Timestamp, all[1-older].Timestamp = time.UnixMilli(1), time.UnixMilli(2)
 		wantLines(t, write(t, JSONLines, rows.Options{Connect: true}, all),
-			want, `"id":1`, "is no type of Kafka Connect", "a type is missing", `"_kafka_json":{"schema":null`, `"value":2`, `"_kafka_tombstone":true`)
+			want, `"id":1`, "is not a type of Kafka Connect", "a type is missing", `"_kafka_json":{"schema":null`, `"value":2`, `"_kafka_tombstone":true`)
 	}
 }

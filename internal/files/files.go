@@ -36,7 +36,7 @@ func ParseType(name string) (Type, error) {
 	case "ndjson":
 		return JSONLines, nil
 	}
-	return "", fmt.Errorf("%q is none of parquet, csv and jsonl", name)
+	return "", fmt.Errorf("%q is not one of parquet, csv and jsonl", name)
 }
 
 // rowWriter writes rows with fixed columns. It keeps no reference to a row.

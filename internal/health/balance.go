@@ -69,7 +69,7 @@ func (c *Cluster) checkGone(r *Report, cordoned []int32) {
 	case blocked:
 		r.Warnings = append(r.Warnings, Finding{
 			Code:    DrainCordoned,
-			Message: "a cordon keeps other brokers from taking the replicas of " + Nodes("broker", down),
+			Message: "cordoned brokers cannot take over the replicas of " + Nodes("broker", down),
 			Remedy:  "if a broker is gone for good, " + CordonRemedy(cordoned) + ", then run " + DrainCommand(down),
 		})
 	case len(down) > 0:

@@ -26,6 +26,7 @@ type Finding struct {
 // maxNames limits the topics in the text of a finding.
 const maxNames = 5
 
+// String states the finding in one sentence and its remedy in another, followed by the code.
 func (f Finding) String() string {
 	text := f.Message
 	if more := len(f.Topics) - maxNames; more > 0 {
@@ -37,9 +38,18 @@ func (f Finding) String() string {
 		text += ": " + f.Detail
 	}
 	if f.Remedy != "" {
-		text += ": " + f.Remedy
+		text = strings.TrimSuffix(text, ".") + ". " + capitalize(f.Remedy)
 	}
 	return text + " [" + f.Code.name + "]"
+}
+
+// capitalize begins a sentence with a capital letter, unless it begins with a command or a config key.
+func capitalize(sentence string) string {
+	word, _, _ := strings.Cut(sentence, " ")
+	if word == "" || word == "ottla" || strings.ContainsFunc(strings.TrimRight(word, ",:"), func(r rune) bool { return r < 'a' || r > 'z' }) {
+		return sentence
+	}
+	return strings.ToUpper(sentence[:1]) + sentence[1:]
 }
 
 // Same tells whether two findings have the same code, node and topics.

@@ -76,7 +76,7 @@ func TestPartitions(t *testing.T) {
 		want   string
 	}{
 		{Partition{Leader: 1, Replicas: all, ISR: all}, 2, 1, yes},
-		{Partition{Leader: 1, Replicas: all, ISR: ids{1, 2}}, 2, 1, `^\[1 partition: too few .* broker 3 \(t\)`},
+		{Partition{Leader: 1, Replicas: all, ISR: ids{1, 2}}, 2, 1, `^\[1 partition has too few .* broker 3 \(t\)`},
 		{Partition{Leader: 1, Replicas: all, ISR: ids{1, 2}}, 2, 3, "too few"},
 		{Partition{Leader: 1, Replicas: all, ISR: ids{1, 2}, Offline: ids{3}}, 2, 3, yes},
 		{Partition{Leader: 1, Replicas: all, ISR: ids{1, 2}}, 1, 1, yes},

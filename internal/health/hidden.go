@@ -58,7 +58,7 @@ func (c *Cluster) checkHidden(r *Report, node int32, h *Hidden) {
 		whole = whole && runs[id]
 	}
 	if whole {
-		r.Warnings = append(r.Warnings, Finding{Code: HiddenTopics, Message: "the warnings lack the topics that you may not describe", Remedy: seeAllTopics})
+		r.Warnings = append(r.Warnings, Finding{Code: HiddenTopics, Message: "these warnings leave out the topics that you may not describe", Remedy: seeAllTopics})
 	} else {
 		r.Problems = append(r.Problems, Finding{Code: HiddenOutOfSync, Message: "topics that you may not describe have replicas that are not in sync", Remedy: seeAllTopics})
 	}

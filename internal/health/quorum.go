@@ -98,7 +98,7 @@ func (c *Cluster) checkQuorum(r *Report, node int32) {
 	case votes || node == AnyNode:
 		r.Warnings = append(r.Warnings, Finding{
 			Code:    FewVoters,
-			Message: "the quorum has fewer than three voters, so it needs each of them and its disk", Remedy: "run three controllers",
+			Message: "the quorum has fewer than three voters, so it cannot afford to lose a voter or its disk", Remedy: "run three controllers",
 		})
 	}
 }

@@ -59,12 +59,13 @@ var conditions = [unaffected]struct {
 	blocks          bool
 	message, remedy string
 }{
-	leaderless:          {NoLeader, true, "no leader", "start their brokers with their data; if that is lost, see the plan of 'ottla cluster elect --unclean', then run 'ottla cluster elect --unclean --execute'"},
+	leaderless: {NoLeader, true, "no leader", "start their brokers with their data. " +
+		"If the data is lost, see the plan of 'ottla cluster elect --unclean', then run 'ottla cluster elect --unclean --execute'"},
 	outOfSync:           {ReplicasOutOfSync, true, "too few replicas in sync", ""},
-	moving:              {ReplicasMoving, true, "being moved, with new replicas that are not in sync yet", "'ottla cluster reassign' shows the progress"},
-	onlyReplica:         {SingleReplica, false, "one replica, which is offline during a stop and lost with its disk", "with three brokers, run " + addReplicas},
-	noSpareReplica:      {NoSpareReplica, false, "no more replicas than min.insync.replicas, so writes fail during a stop", "add replicas, or lower min.insync.replicas"},
-	fewInternalReplicas: {FewInternalReplicas, false, "internal, with fewer than three replicas", "run " + addReplicas},
+	moving:              {ReplicasMoving, true, "new replicas from a move that are not in sync yet", "'ottla cluster reassign' shows the progress"},
+	onlyReplica:         {SingleReplica, false, "only one replica, so stopping a broker takes data offline, and losing a disk loses data", "with three brokers, run " + addReplicas},
+	noSpareReplica:      {NoSpareReplica, false, "no more replicas than min.insync.replicas, so writes fail while a broker is stopped", "add replicas, or lower min.insync.replicas"},
+	fewInternalReplicas: {FewInternalReplicas, false, "fewer than three replicas of the cluster's internal data", "run " + addReplicas},
 }
 
 // tally sums up the partitions of one condition.
@@ -95,11 +96,11 @@ func (p *Partition) awaits(id int32, inSync []int32, runs bool) bool {
 }
 
 func (t *tally) report(r *Report, c condition) {
-	f := Finding{Code: conditions[c].code, Message: "1 partition", Topics: t.topics, Remedy: conditions[c].remedy}
+	f := Finding{Code: conditions[c].code, Message: "1 partition has ", Topics: t.topics, Remedy: conditions[c].remedy}
 	if t.partitions > 1 {
-		f.Message = fmt.Sprint(t.partitions, " partitions")
+		f.Message = fmt.Sprint(t.partitions, " partitions have ")
 	}
-	f.Message += ": " + conditions[c].message
+	f.Message += conditions[c].message
 	if !conditions[c].blocks {
 		r.Warnings = append(r.Warnings, f)
 		return

@@ -31,7 +31,7 @@ type Server struct {
 // Retriable is a refusal after which the client should simply try again.
 type Retriable struct{ error }
 
-var errMalformed = errors.New("the message is no token of Kerberos 5, or it is damaged")
+var errMalformed = errors.New("the message is not a Kerberos 5 token, or it is damaged")
 
 // Login is the server's side of one login.
 type Login struct {
@@ -129,8 +129,8 @@ func (s *Server) whyNot(keys keys, t *messages.Ticket) error {
 	}
 	own, cause := s.Keytab.Principal, keys.whyNot(t.EncPart)
 	if service := (Principal{t.SName.NameString, t.Realm}); !service.equalFold(own) {
-		return fmt.Errorf("the ticket is for %.100q, but this listener is %s; clients must connect by that host name, "+
-			"with that sasl.kerberos.service.name. If both names are of one account: %s", service, own, cause)
+		return fmt.Errorf("the ticket is for %.100q, but this listener is %s. Clients must connect by that host name, "+
+			"with that sasl.kerberos.service.name. If both names belong to one account: %s", service, own, cause)
 	}
 	return fmt.Errorf("%s in %s: %s", own, s.Keytab.File, cause)
 }

@@ -57,8 +57,8 @@ func Start(ctx context.Context, cfg *config.Broker, env broker.Env) (Node, error
 	n := Node{Node: node, Root: http.NotFoundHandler()}
 	if cfg.BrokerRole {
 		if needsTLS(cfg) && len(cfg.Ottla.HTTPServices) > 0 {
-			env.Log.Warn("the HTTP listener serves only metrics and health, because other machines can reach it without TLS; "+
-				"to add console and schema registry, set ottla.http.tls=true or ottla.http.insecure=true", "address", cfg.Ottla.HTTPListener)
+			env.Log.Warn("the HTTP listener serves only metrics and health, because other machines can reach it without TLS. "+
+				"To add the console and the schema registry, set ottla.http.tls=true or ottla.http.insecure=true", "address", cfg.Ottla.HTTPListener)
 		}
 		if n.registry = newRegistry(node, env, cfg.Ottla.RegistryReadOnly); Serves(cfg, Registry) {
 			n.Root = registryFront(node, n.registry)
@@ -79,7 +79,7 @@ func CheckStart(ctx context.Context, cfg *config.Broker, env broker.Env) error {
 func checkServices(services []string) error {
 	for _, service := range services {
 		if service != Console && service != Registry && service != REST {
-			return &config.Error{Name: "ottla.http.services", Message: "ottla.http.services names " + service + ": there are console, registry and rest"}
+			return &config.Error{Name: "ottla.http.services", Message: "ottla.http.services names the unknown service " + service + ". The services are console, registry and rest"}
 		}
 	}
 	return nil

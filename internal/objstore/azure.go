@@ -93,7 +93,7 @@ func (a *azure) Get(ctx context.Context, key string, pos, length int64) (io.Read
 }
 
 // errNoListing keeps the page of some other server from looking like an empty container.
-var errNoListing = errors.New("the answer is no listing of blobs: check ottla.bucket.endpoint")
+var errNoListing = errors.New("the answer is not a listing of blobs: check ottla.bucket.endpoint")
 
 func (a *azure) List(ctx context.Context, prefix string) iter.Seq2[Object, error] {
 	return func(yield func(Object, error) bool) {

@@ -69,7 +69,7 @@ func TestBadAnswersOfAzure(t *testing.T) {
 		{"does not answer as Azure", "does not answer as Azure", http.NotFound},
 		{"does not answer as Azure", "does not answer as Azure", func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, r.URL.String(), http.StatusFound) }},
 		{"overloaded", "overloaded", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusServiceUnavailable) }},
-		{"not the range", "no listing", func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "<html>0123</html>") }},
+		{"not the range", "not a listing", func(w http.ResponseWriter, _ *http.Request) { io.WriteString(w, "<html>0123</html>") }},
 		{"ottla.bucket.endpoint", "ottla.bucket.endpoint", func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }},
 		{"no answer", "no answer", func(w http.ResponseWriter, _ *http.Request) {
 			conn, _, _ := http.NewResponseController(w).Hijack()

@@ -96,7 +96,7 @@ func (f *folder) mounted() error {
 	if entries, err := f.fs.ReadDir(f.root); slices.ContainsFunc(entries, used) || vfs.IgnoreNotExist(err) != nil {
 		return err
 	}
-	return fmt.Errorf("the folder %s %w: mount its file system, or correct the URL or ottla.bucket.url; to start a new, empty bucket there, create the folder %s",
+	return fmt.Errorf("the folder %s %w. Mount its file system, or correct the URL or ottla.bucket.url. To start a new, empty bucket there, create the folder %s",
 		f.root, errUnmounted, uploads)
 }
 
@@ -107,7 +107,7 @@ func isHidden(e fs.DirEntry) bool { return e.Name()[0] == '.' || e.Name() == "lo
 func (f *folder) path(key string) (string, error) {
 	name, err := filepath.Localize(key)
 	if err != nil || strings.Contains("/"+key, "/.") {
-		return "", errors.New("the key is no path of plain names")
+		return "", errors.New("the key is not a path of plain names")
 	}
 	return filepath.Join(f.root, name), nil
 }

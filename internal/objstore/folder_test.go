@@ -56,7 +56,7 @@ func TestUnmountedFolder(t *testing.T) {
 			t.Errorf("the check: %v, %v", steps, unused)
 		}
 		for _, err := range everyCall(t.Context(), s) {
-			wantError(t, err, "mount its file system")
+			wantError(t, err, "Mount its file system")
 		}
 		if entries, _ := mem.ReadDir("/mnt"); len(entries) > 0 {
 			t.Errorf("the mount point has %s", entries[0].Name())
@@ -104,7 +104,7 @@ func TestKeysStayInTheFolder(t *testing.T) {
 	for _, key := range []string{"", ".", "../a", "a/../../b", "/a", "a//b", uploadsDir} {
 		_, err := get(t.Context(), s, key, 0, -1)
 		for _, err := range []error{err, put(t.Context(), s, key, "x"), s.Delete(t.Context(), key)} {
-			wantError(t, err, "no path of plain names")
+			wantError(t, err, "not a path of plain names")
 		}
 	}
 }

@@ -78,7 +78,7 @@ func (s *s3) refusal(op Op, r minio.ErrorResponse) error {
 	case !fromS3, says("API port"):
 		return fmt.Errorf("%s does not answer as an S3 server: check scheme, host and port of ottla.bucket.endpoint", s.cfg.Endpoint)
 	case r.Code == "AccessDenied" && op == OpPut:
-		return fmt.Errorf("%w: allow %s; if a policy demands encryption, ottla.bucket.encryption and its key must match it", errDenied, s.right(op))
+		return fmt.Errorf("%w: allow %s. If a policy demands encryption, ottla.bucket.encryption and its key must match it", errDenied, s.right(op))
 	case r.Code == "AccessDenied":
 		return fmt.Errorf("%w: allow %s", errDenied, s.right(op))
 	case r.Code == "InvalidObjectState":

@@ -49,11 +49,11 @@ func (t *Transport) AddVoter(ctx context.Context, key ReplicaKey, endpoints []me
 func (t *Transport) RemoveVoter(ctx context.Context, key ReplicaKey) error {
 	return t.node.Load().changeVoters(ctx, func(c *core, v *view) error {
 		if !v.votes(key) || len(v.voters.Voters) == 1 {
-			return protocol.Errorf(protocol.VoterNotFound, "%s is no voter, or it is the only one.", key)
+			return protocol.Errorf(protocol.VoterNotFound, "%s is not a voter, or it is the only one.", key)
 		}
 		v.voters.Voters = slices.DeleteFunc(v.voters.Voters, func(voter metadata.Voter) bool { return voter.VoterID == key.NodeID })
 		if left, live := len(v.voters.Voters), t.connected(v); live <= left/2 {
-			return protocol.Errorf(protocol.InvalidRequest, "Only %d of the %d remaining voters can be reached, which is no majority.", live, left)
+			return protocol.Errorf(protocol.InvalidRequest, "Only %d of the %d remaining voters can be reached, which is not a majority.", live, left)
 		}
 		delete(c.observers, key)
 		return nil

@@ -226,7 +226,7 @@ func (b Batch) setMaxTimestamp(kind TimestampType, timestampMs int64) {
 // *InvalidError of kind Corrupt.
 func (b Batch) CheckCRC() error {
 	if computed := b.computeCRC(); computed != b.CRC() {
-		return corrupt("the record batch is corrupt: its CRC-32C is %08x, that of its content %08x", b.CRC(), computed)
+		return corrupt("the record batch is corrupt: its stored CRC-32C is %08x, but its content gives %08x", b.CRC(), computed)
 	}
 	return nil
 }

@@ -105,7 +105,7 @@ func readQuoted[T int16 | uint16 | int32 | int64](d *jsontext.Decoder, number *T
 	}
 	n, err := strconv.ParseInt(string(unquote(text)), 10, 64)
 	if *number = T(n); err != nil || int64(*number) != n {
-		return fmt.Errorf("%.40s is no whole number in the range of %T", text, *number)
+		return fmt.Errorf("%.40s is not a whole number in the range of %T", text, *number)
 	}
 	return nil
 }

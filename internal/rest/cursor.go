@@ -196,7 +196,7 @@ func (cur *cursor) deliver(c *call, p client.Partition, a fetch.Answer, each fun
 	}
 	cur.next[p] = next // after markers and aborted records
 	if err != nil && d.refusal == nil {
-		return undecodable.errorf("the batch at offset %d of partition %d of topic %s cannot be read: %v; use a Kafka client, or go on at a later offset", next, p.Number, p.Topic, err)
+		return undecodable.errorf("the batch at offset %d of partition %d of topic %s cannot be read: %v. Use a Kafka client, or continue at a later offset", next, p.Number, p.Topic, err)
 	}
 	return d.refusal
 }

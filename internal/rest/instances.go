@@ -14,6 +14,7 @@ import (
 	"github.com/google/uuid"
 
 	"ottla/internal/acl"
+	"ottla/internal/timetext"
 )
 
 // instanceKey includes the principal: nobody else can find an instance or take its name.
@@ -152,8 +153,8 @@ func onInstance(serve func(*call, *instance) (any, error)) func(*call) (any, err
 		in := is.all[key]
 		is.mu.Unlock()
 		if in == nil || !is.acquireFor(c, in) {
-			return nil, instanceNotFound.errorf("you have no consumer instance %.255s in the group %.255s on this node: create it; "+
-				"an instance ends after %v without a request, and with its node, login or rights", key.name, key.group, is.idle)
+			return nil, instanceNotFound.errorf("you have no consumer instance %.255s in the group %.255s on this node. Create it. "+
+				"An instance ends after %s without a request, when its node stops, and when its login or rights end", key.name, key.group, timetext.FormatDuration(is.idle))
 		}
 		defer func() {
 			in.used = time.Now()

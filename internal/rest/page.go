@@ -50,7 +50,7 @@ func (p *page) add(before string, r *kgo.Record, after string) error {
 		return err
 	}
 	if err != nil {
-		return undecodable.errorf("the record at offset %d of partition %d of topic %s cannot be sent: %v; read it in another format, or skip it: %s",
+		return undecodable.errorf("the record at offset %d of partition %d of topic %s cannot be sent: %v. Read it in another format, or skip it: %s",
 			r.Offset, r.Partition, r.Topic, err, p.remedy(r))
 	}
 	if err := p.call.reserve(len(out) - len(p.out) + recordOverhead); err != nil {

@@ -65,7 +65,7 @@ func (c *call) readReceipts() (kind int8, receipts []receipt, _ error) {
 	for i, text := range body.Receipts {
 		r, ok := parseReceipt(text)
 		if !ok {
-			return 0, nil, invalid.errorf("receipts[%d]: %.80q is no receipt: send it as a receive has returned it", i, text)
+			return 0, nil, invalid.errorf("receipts[%d]: %.80q is not a receipt. Send the receipt exactly as you received it", i, text)
 		}
 		receipts = append(receipts, r)
 	}
@@ -180,7 +180,7 @@ func ackError(got kmsg.ShareAcknowledgeResponseTopicPartition) error {
 	switch got.ErrorCode {
 	case kerr.InvalidRecordState.Code, kerr.InvalidRequest.Code, kerr.UnknownTopicOrPartition.Code:
 		reason := cmp.Or(got.ErrorMessage, &kerr.TypedErrorForCode(got.ErrorCode).Message)
-		return lockLost.errorf("the receipt is used up or its lock is lost, and an unfinished record comes again; the leader says: %.300s", *reason)
+		return lockLost.errorf("the receipt was already used or its lock has expired, so an unfinished record will be delivered again. The leader says: %.300s", *reason)
 	}
 	return shareError(got.ErrorCode, got.ErrorMessage)
 }

@@ -119,6 +119,6 @@ func (b *batches) decode(batch record.Batch, from int64) ([]*kgo.Record, error) 
 }
 
 func (b *batches) undecodable(offset int64, cause error) error {
-	return undecodable.errorf("the batch with offset %d of partition %d of topic %s cannot be read: %v; use a share consumer, or reject the receipt",
+	return undecodable.errorf("the batch with offset %d of partition %d of topic %s cannot be read: %v. Use a share consumer, or reject the receipt",
 		offset, b.at.Number, b.at.Topic, cause)
 }

@@ -235,7 +235,7 @@ func (r *receiver) initialize(topic string) error {
 		r.joined = time.Now()
 		return nil
 	case codeOf(err) == notFound:
-		return illegalState.errorf("the group %.100q is no share group: give the queue another name", group)
+		return illegalState.errorf("the group %.100q is not a share group. Give the queue another name", group)
 	}
 	return fmt.Errorf("starting the share group %.100q: %w", group, err)
 }

@@ -326,7 +326,7 @@ func TestQueueRefusals(t *testing.T) {
 	u.expect(ack("accept", strings.Repeat("A", len(receipt))), 422)
 	_, admin := u.kafka()
 	u.check(admin.CommitOffsets(t.Context(), "classic", kadm.OffsetsList{{Topic: "t", LeaderEpoch: -1}}.Offsets()))
-	u.expect("POST /queues/classic/topics/t/receive", 409, "no share group")
+	u.expect("POST /queues/classic/topics/t/receive", 409, "not a share group")
 
 	old, _ := u.limited(rest.LimitsFor(0, 0), kgo.Dialer(func(ctx context.Context, network, addr string) (net.Conn, error) {
 		conn, err := new(net.Dialer).DialContext(ctx, network, addr)

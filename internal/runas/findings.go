@@ -27,12 +27,12 @@ func Findings(img *metadata.Image, a *acl.Authorizer) (found []health.Finding) {
 	if unknown != nil {
 		found = append(found, finding(health.RunAsUnknown, unknown,
 			"deliveries or dead letters are written without a check of anybody's rights",
-			"if they are meant, set "+config.RunAs+"=User:NAME on each topic and group"))
+			"if you want them, set "+config.RunAs+"=User:NAME on each topic and group"))
 	}
 	if denied != nil {
 		found = append(found, finding(health.RunAsDenied, denied,
 			"deliveries or dead letters wait, because their user may not write to the target",
-			"allow it, or name another user in "+config.RunAs+" of the topic or group"))
+			"give the user that right, or name another user in "+config.RunAs+" of the topic or group"))
 	}
 	return found
 }

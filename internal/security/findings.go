@@ -68,7 +68,7 @@ type fault struct {
 	message, detail, remedy string
 }
 
-const withoutRestart = "; the node reads the new file without a restart"
+const withoutRestart = ". The node reads the new file without a restart"
 
 // certificateFaults returns what is wrong with the certificates in force.
 func (l *Listener) certificateFaults() (faults []fault) {
@@ -105,7 +105,7 @@ func (l *Listener) faults() []fault {
 	if reason := l.refused.Load(); reason != nil {
 		faults = append(faults, fault{
 			health.SecuritySettingsRefused, "new security settings are refused", *reason,
-			"correct or undo the change; the old settings last only until the node restarts",
+			"correct or undo the change. The old settings last only until the node restarts",
 		})
 	}
 	return faults

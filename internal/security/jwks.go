@@ -136,7 +136,7 @@ func parseKey(raw []byte) (key jose.JSONWebKey, err error) {
 	case isRSA && public.N.BitLen() < minRSABits:
 		return key, fmt.Errorf("an RSA key needs %d bits", minRSABits)
 	case key.Algorithm != "" && !slices.Contains(signatures, jose.SignatureAlgorithm(key.Algorithm)):
-		return key, fmt.Errorf("alg %.20q is no algorithm for signatures", key.Algorithm)
+		return key, fmt.Errorf("alg %.20q is not an algorithm for signatures", key.Algorithm)
 	}
 	return key, nil
 }

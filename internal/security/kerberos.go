@@ -108,7 +108,7 @@ func withoutFileType(name string) string {
 func (k *krb5Login) ticketCache() (string, error) {
 	name := cmp.Or(k.options["ticketCache"], k.env.variable("KRB5CCNAME"), k.config.Default("default_ccache_name"), "/tmp/krb5cc_%{uid}")
 	if name = withoutFileType(name); regexp.MustCompile(`^[A-Z]{2,}:`).MatchString(name) {
-		return "", fmt.Errorf("the ticket cache %s is no file; set KRB5CCNAME=FILE:PATH and run kinit again, or name a keytab", name)
+		return "", fmt.Errorf("the ticket cache %s is not a file. Set KRB5CCNAME=FILE:PATH and run kinit again, or name a keytab", name)
 	}
 	uid := strconv.Itoa(os.Getuid())
 	return strings.NewReplacer("%{uid}", uid, "%{euid}", uid, "%{USERID}", uid, "%{TEMP}", "/tmp").Replace(name), nil

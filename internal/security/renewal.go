@@ -178,7 +178,7 @@ func (c *certificates) checkPeersTrust() error {
 		return nil
 	}
 	if err := c.ofNode().verify(c.trust.pool(), c.now); err != nil {
-		return fmt.Errorf("nodes with this trust store would refuse this certificate; if you are changing the authority, first add it to all trust stores: %w", err)
+		return fmt.Errorf("nodes with this trust store would refuse this certificate. If you are changing the authority, first add it to all trust stores: %w", err)
 	}
 	return nil
 }
@@ -194,8 +194,8 @@ func (c *certificates) checkKnownAuthority(old *certificates) error {
 			}
 		}
 		if err := ch.verify(c.trust.pool(), c.now); err != nil && ch.verify(nil, c.now) != nil {
-			return fmt.Errorf("the certificate comes from a new authority, which is neither in the trust store nor known to the system; "+
-				"add missing issuers to the file, or add the authority to the trust store: %w", err)
+			return fmt.Errorf("the certificate comes from a new authority, which is neither in the trust store nor known to the system. "+
+				"Add missing issuers to the file, or add the authority to the trust store: %w", err)
 		}
 		return nil
 	})

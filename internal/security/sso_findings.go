@@ -41,7 +41,7 @@ func (n *Node) Identify(c acl.Caller) *acl.Identity {
 // PeopleFindings names the ACLs that may miss people. otherBroker is a broker with other settings, or nil.
 func (n *Node) PeopleFindings(img *metadata.Image, otherBroker *metadata.Broker) []health.Finding {
 	var why string
-	remedy := "give all brokers the same keys ottla.sso.*"
+	remedy := "give all brokers the same ottla.sso.* settings"
 	switch {
 	case n.SSO == nil:
 		why = "it has no " + config.SSOIssuer
@@ -50,7 +50,7 @@ func (n *Node) PeopleFindings(img *metadata.Image, otherBroker *metadata.Broker)
 	case slices.ContainsFunc(n.SSO.groupsSources, n.SSO.isWrong):
 		wrong := n.SSO.groupsSources[slices.IndexFunc(n.SSO.groupsSources, n.SSO.isWrong)]
 		why = fmt.Sprintf("%s names %s, but a person's groups were missing there; people without the claim now get the denials of all groups", config.SSOGroupsSources, wrong)
-		remedy = "correct that setting, or let the provider put the groups into that token; then restart the brokers"
+		remedy = "correct that setting, or let the provider put the groups into that token. Then restart the brokers"
 	default:
 		return n.unconfirmedGroups(img)
 	}
@@ -84,7 +84,7 @@ func (n *Node) unconfirmedGroups(img *metadata.Image) []health.Finding {
 			return []health.Finding{{
 				Code: health.GroupsUnconfirmed, Node: new(n.static.NodeID),
 				Message: fmt.Sprintf("no recent login through %s has shown node %d any groups, so the denials of groups may miss people", kinds[0], n.static.NodeID),
-				Remedy:  "let a member of a group log in the same way; if the login shows no groups, let the provider send them",
+				Remedy:  "let a member of a group log in the same way. If the login shows no groups, let the provider send them",
 			}}
 		}
 	}

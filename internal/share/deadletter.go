@@ -99,7 +99,7 @@ func (m *Manager) Warnings() []health.Finding {
 	}
 	texts := slices.Sorted(maps.Values(causes))
 	if more := len(texts) - maxNamedGroups; more > 0 {
-		texts = append(texts[:maxNamedGroups], fmt.Sprintf("and %d more groups, which the log names", more))
+		texts = append(texts[:maxNamedGroups], fmt.Sprintf("further groups, which the log names: %d", more))
 	}
 	w.Detail = strings.Join(texts, "; ")
 	return []health.Finding{w}

@@ -107,7 +107,7 @@ func (s *Service) answerMarker(ctx context.Context) ([]byte, error) {
 func (s *Service) findMarker(ctx context.Context, name string) error {
 	body, err := s.Store().Get(ctx, name, 0, -1)
 	if errors.Is(err, objstore.ErrNotFound) {
-		return fmt.Errorf("%w: it lacks the object %s%s, so the broker uploads nothing; give all brokers the same ottla.bucket.url, and restart those that you change",
+		return fmt.Errorf("%w: it lacks the object %s%s, so the broker uploads nothing. Give all brokers the same ottla.bucket.url, and restart those that you change",
 			ErrOtherBucket, s.root(), name)
 	} else if err != nil {
 		return err

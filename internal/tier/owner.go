@@ -170,8 +170,8 @@ func (c *Catalog) checkOwners(ctx context.Context) error {
 var errShared = errors.New("nothing is deleted and no restore point is made")
 
 func (c *Catalog) foundOther(ctx context.Context, key string, sign *atomic.Pointer[error]) error {
-	err := fmt.Errorf("the cluster does not know of writing %s%s: it has started from older disks, or another cluster runs on a copy of them; %w; "+
-		"to get the newer records, stop this cluster and use 'ottla restore'; to go on with it, stop the other for good and run 'ottla bucket adopt --execute'",
+	err := fmt.Errorf("the cluster has no record of writing %s%s, so it has started from older disks, or another cluster runs on a copy of them; %w. "+
+		"To get the newer records, stop this cluster and use 'ottla restore'. To continue with this cluster, stop the other for good and run 'ottla bucket adopt --execute'",
 		c.service.root(), key, errShared)
 	if sign.Load() == nil {
 		// A deposed leader does not know what its successor has written, and cannot commit.

@@ -69,7 +69,7 @@ func (s symptoms) warnings(node int32) (warnings []health.Finding) {
 	}
 	losses := slices.Sorted(slices.Values(s.losses))
 	if more := len(losses) - maxProblems; more > 0 {
-		losses = append(losses[:maxProblems], fmt.Sprintf("%d more partitions have lost records", more))
+		losses = append(losses[:maxProblems], fmt.Sprintf("further partitions that have lost records: %d", more))
 	}
 	add(health.BucketRecordsLost, losses...)
 	late := slices.DeleteFunc(slices.Sorted(maps.Keys(s.lags)), func(topic string) bool { return s.lags[topic] <= longUploadLag })

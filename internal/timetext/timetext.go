@@ -129,7 +129,7 @@ func describeLength(seconds int64) string {
 	case seconds >= 2*year:
 		return fmt.Sprint(seconds/year, " years")
 	case seconds >= 2*day:
-		return fmt.Sprintf("%dd%dh", seconds/day, seconds%day/3600)
+		seconds -= seconds % 3600
 	}
-	return (time.Duration(seconds) * time.Second).String()
+	return FormatDuration(time.Duration(seconds) * time.Second)
 }

@@ -66,14 +66,22 @@ func TestParseRefuses(t *testing.T) {
 
 func TestTimeSaysHowItWasRead(t *testing.T) {
 	for text, want := range map[string]string{
-		"-90m":                   `"-90m" is 2026-01-31T10:30:00Z, 1h30m0s ago`,
-		"2026-01-31 20:00":       `"2026-01-31 20:00" is 2026-01-31T20:00:00Z (UTC, because it has no zone), 8h0m0s in the future`,
+		"-90m":                   `"-90m" is 2026-01-31T10:30:00Z, 1h30m ago`,
+		"2026-01-31 20:00":       `"2026-01-31 20:00" is 2026-01-31T20:00:00Z (UTC, because it has no zone), 8h in the future`,
 		"2026-01-21T09:00+01:00": `"2026-01-21T09:00+01:00" is 2026-01-21T08:00:00Z, 10d4h ago`,
-		"1769853600000000":       `"1769853600000000" is 2026-01-31T10:00:00Z (microseconds since 1970), 2h0m0s ago`,
+		"1769853600000000":       `"1769853600000000" is 2026-01-31T10:00:00Z (microseconds since 1970), 2h ago`,
 		"3600":                   `"3600" is 1970-01-01T00:00:03.6Z (milliseconds since 1970), 56 years ago`,
 	} {
 		if got, err := Parse(text, noon); err != nil || got.String() != want {
 			t.Errorf("%s, %v; want %s", got, err, want)
+		}
+	}
+}
+
+func TestFormatDurationWritesWhatAUserWouldType(t *testing.T) {
+	for _, text := range []string{"0s", "250ms", "59.5s", "1m", "1m30s", "1h", "1h5s", "1d", "10d4h"} {
+		if d, err := ParseDuration(text); err != nil || FormatDuration(d) != text {
+			t.Errorf("%s is written as %s, %v", text, FormatDuration(d), err)
 		}
 	}
 }

@@ -76,10 +76,10 @@ func checkGrowth(before, after *Topic) error {
 	switch {
 	case after.Partitions == before.Partitions:
 	case config.Internal(before.Name).Protected:
-		return protocol.Errorf(protocol.InvalidPartitions, "The internal topic %s must keep its %d partition(s).", before.Name, before.Partitions)
+		return protocol.Errorf(protocol.InvalidPartitions, "The number of partitions of the internal topic %s must stay %d.", before.Name, before.Partitions)
 	case before.Target() != "":
 		return protocol.Errorf(protocol.InvalidPartitions,
-			"The delay topic %s must keep its %d partition(s), or a cancel would miss its record. Create a second one with the same target.",
+			"The number of partitions of the delay topic %s must stay %d, or a cancel would miss its record. Create a second delay topic with the same target.",
 			before.Name, before.Partitions)
 	}
 	return nil
@@ -99,10 +99,10 @@ func checkPending(before, after *Topic) error {
 	case is == "" && missing != nil:
 		return invalidConfig("The delay topic %s could lose pending records.%s", name, remedies(missing))
 	case is == "" && !paused:
-		return invalidConfig("Without %s the pending records of %s would never be delivered. If that is meant, set %s=true first.",
+		return invalidConfig("Without %s the pending records of %s would never be delivered. If you want that, set %s=true first.",
 			config.DelayTarget, name, config.DelayPaused)
 	case was != "" && defaultDelay(after) < defaultDelay(before) && !paused:
-		return invalidConfig("A lower %s would deliver pending records of %s early. If that is meant, set %s=true first.",
+		return invalidConfig("A lower %s would deliver pending records of %s early. If you want that, set %s=true first.",
 			config.DelayDefault, name, config.DelayPaused)
 	}
 	return nil

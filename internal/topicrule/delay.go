@@ -51,18 +51,18 @@ func (c *Cluster) checkTarget(t *Topic, traits Traits) (found []Violation) {
 	case name == t.Name || target != nil && target.Target() != "":
 		add(AnyChange, "is a delay topic itself", "Name the topic that consumers read.")
 	case target == nil:
-		add(t.unlessCopy(Alteration), "does not exist, so no record is taken or delivered", fmt.Sprintf("Create it with %d partition(s).", t.Partitions))
+		add(t.unlessCopy(Alteration), "does not exist, so no record is accepted or delivered", fmt.Sprintf("Create it with a partition count of %d.", t.Partitions))
 	case target.Partitions < t.Partitions:
 		add(t.unlessCopy(AnyChange),
-			fmt.Sprintf("has only %d of its %d partitions. A record keeps its partition, so some are refused", target.Partitions, t.Partitions),
+			fmt.Sprintf("has only %d of the %d partitions that it needs. A record keeps its partition, so some records are refused", target.Partitions, t.Partitions),
 			"Give both the same number.")
 	case target.Partitions > t.Partitions:
 		add(t.unlessCopy(Creation),
-			fmt.Sprintf("has %d partitions, not %d. A record keeps its partition, so keys arrive in wrong ones", target.Partitions, t.Partitions),
+			fmt.Sprintf("has %d partitions, not %d. A record keeps its partition, so keys arrive in the wrong partitions", target.Partitions, t.Partitions),
 			fmt.Sprintf("Send to a new delay topic with %d partitions, and delete an old one when it has no pending records.", target.Partitions))
 	}
 	if target != nil && traits&Mirrored == 0 && c.TraitsOf(target)&Mirrored != 0 {
-		add(warned, "is mirrored, so it takes no delivery", "Promote it, or name another target.")
+		add(warned, "is mirrored, so nothing can be delivered to it", "Promote it, or name another target.")
 	}
 	return found
 }

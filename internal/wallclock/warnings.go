@@ -8,8 +8,7 @@ import (
 	"ottla/internal/health"
 )
 
-const clockRemedy = "correct the wrong clock; if it is right, run 'ottla config broker --set " + config.ClockConfirm +
-	"=$(date +%s)' on a machine whose time you have checked"
+const clockRemedy = "correct the wrong clock. If the clock is right, run 'ottla config broker --set " + config.ClockConfirm + "=$(date +%s)' on a machine whose time you have checked"
 
 // Warnings describes the clock of a node, which shows now.
 func (s Status) Warnings(node int32, now time.Time) []health.Finding {
@@ -26,7 +25,7 @@ func (s Status) Warnings(node int32, now time.Time) []health.Finding {
 		return []health.Finding{{
 			Code:    health.ClockGap,
 			Node:    &node,
-			Message: fmt.Sprintf("node %d was stopped for long or has a wrong clock, so that time counts for expiry only an hour after its start", node),
+			Message: fmt.Sprintf("node %d was stopped for a long time or has a wrong clock. That time counts for expiry only when the node has run for an hour", node),
 			Detail:  describeLead(s.StoppedMs) + " of the last run",
 			Remedy:  clockRemedy,
 		}}

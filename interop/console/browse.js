@@ -113,7 +113,7 @@ async function records(page) {
   await open(page, 'topic?name=orders', '[name=schema][value=latest]');
   await page.click('#produce summary');
   await page.click('#produce button');
-  await see(page, '1 of 1 records written');
+  await see(page, '1 of 1 record written');
   await see(page, '--schema=latest');
 }
 

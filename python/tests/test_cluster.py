@@ -21,7 +21,7 @@ def test_killed_nodes_come_back_with_their_records(ottla_cluster):
     before = ottla_cluster.nodes
     ottla_cluster.kill(1, 2, 3)
     assert not any(n.running or listens(n.address) for n in ottla_cluster.nodes)
-    with pytest.raises(ottla.OttlaError, match="start them together"):
+    with pytest.raises(ottla.OttlaError, match="Start them together"):
         ottla_cluster.start(1)
     ottla_cluster.start(1, 2, 3)
     assert ottla_cluster.nodes == before

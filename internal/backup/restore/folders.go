@@ -64,7 +64,7 @@ func (r *restorer) checkFolders() error {
 		return err
 	}
 	if resumes && begun.String() != r.Plan.String() {
-		return fmt.Errorf("%s has an unfinished restore of the point of %s: continue it without --at, --broker-ids, --only, --allow-loss and --plan, or empty the folder",
+		return fmt.Errorf("%s has an unfinished restore of the point of %s. Continue it without --at, --broker-ids, --only, --allow-loss and --plan, or empty the folder",
 			r.Config.MetadataLogDir, begun.Point.UTC().Format(timeFormat))
 	}
 	for _, f := range folders(r.Config) {

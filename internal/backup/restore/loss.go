@@ -60,8 +60,8 @@ func (r *restorer) skipLost(ctx context.Context) error {
 		}
 	}
 	if len(r.gaps) > 0 {
-		r.warnf("Consumers skip the lost offsets. A transaction that was open at such a gap is aborted, unless the bucket knows its end, and may be torn. " +
-			"In a compacted or internal topic, a lost key has its earlier value.")
+		r.warnf("Consumers skip the lost offsets. A transaction that was open at such a gap is aborted, unless the bucket knows its end, " +
+			"and may be only partly restored. In a compacted or internal topic, a lost key has its earlier value.")
 	}
 	return nil
 }

@@ -78,7 +78,7 @@ func (p Plan) check(cfg *config.Broker) error {
 	case len(p.Brokers) == 0 || p.Brokers[0] < 0:
 		return fmt.Errorf("%v are no ids of brokers", p.Brokers)
 	case slices.Contains(p.Brokers, cfg.NodeID) && !cfg.BrokerRole:
-		return fmt.Errorf("node %d is among the brokers %v, but not by its process.roles: begin again with other --broker-ids", cfg.NodeID, p.Brokers)
+		return fmt.Errorf("--broker-ids lists node %d among the brokers %v, but its process.roles does not make it a broker. Begin again with other --broker-ids", cfg.NodeID, p.Brokers)
 	case first && (!cfg.ControllerRole || p.SeparateDir != (folders(cfg)[0].number == separateDir)):
 		return fmt.Errorf("node %d has made the plan with other roles or folders: begin again", cfg.NodeID)
 	case cfg.Standalone() && (!first || len(cfg.Controllers) == 0 && !slices.Equal(p.Brokers, []int32{cfg.NodeID})):
@@ -145,7 +145,7 @@ func ParsePlan(text string) (p Plan, _ error) {
 		p.Brokers = append(p.Brokers, r.Varint())
 	}
 	if p.readChoices(&r); p.String() != text {
-		return Plan{}, fmt.Errorf("%q is no plan: copy all of it from the first node, and use the same version of Ottla", text)
+		return Plan{}, fmt.Errorf("%q is not a plan. Copy the whole plan from the first node, and use the same version of Ottla", text)
 	}
 	return p, nil
 }

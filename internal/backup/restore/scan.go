@@ -48,9 +48,9 @@ func (r *restorer) scanBucket(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	r.warnf("Without a point, only the uploaded records of tiered topics come back. Missing are newer records, other topics, " +
-		"the offsets of groups, ACLs, users, quotas, schemas and cluster-wide configs.")
-	r.warnf("Records that were trimmed or had expired may return. A transaction may be torn, because each partition ends where its uploads did.")
+	r.warnf("Without a restore point, only the uploaded records of tiered topics are restored. " +
+		"The new cluster lacks newer records, other topics, the offsets of groups, ACLs, users, quotas, schemas and cluster-wide configs.")
+	r.warnf("Records that were trimmed or had expired may return. A transaction may be only partly restored, because each partition ends where its uploads did.")
 	topics, err := r.findTopics(ctx)
 	if err != nil {
 		return err

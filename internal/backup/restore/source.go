@@ -45,7 +45,7 @@ func NameReadable(ctx context.Context, root objstore.Store, names []point.Name, 
 			}
 		}
 		if newest != (point.Name{}) {
-			return fmt.Errorf("%s; the newest point that can be read is %s: take it with --at %s", damage.Error(), newest, newest.UTC().Format(timeFormat))
+			return fmt.Errorf("%s. The newest point that can be read is %s. To restore it, give --at %s", damage.Error(), newest, newest.UTC().Format(timeFormat))
 		}
 	}
 	return fmt.Errorf("%s, and no other point can be read: put the object back, or restore the tiered topics with --without-points", damage.Error())

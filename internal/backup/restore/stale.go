@@ -22,7 +22,7 @@ func (s Stale) String() string {
 	if s.Time == nil {
 		return fmt.Sprintf("%s-%d was offline at this point, and no point has its records", s.Topic, s.Partition)
 	}
-	return fmt.Sprintf("%s-%d was offline at this point, and is as of %s", s.Topic, s.Partition, s.Time.Format(timeFormat))
+	return fmt.Sprintf("%s-%d was offline at this point, so it is restored as it was at %s", s.Topic, s.Partition, s.Time.Format(timeFormat))
 }
 
 // StaleOf returns the stale ones among the partitions of a point, and what they mean for a restore.
@@ -39,8 +39,8 @@ func StaleOf(p *point.Point) (stale []Stale, warnings []string) {
 	}
 	slices.SortStableFunc(stale, func(a, b Stale) int { return cmp.Compare(a.Topic, b.Topic) })
 	if len(stale) > 0 {
-		warnings = append(warnings, "The newer records of an offline partition are missing. Its open transactions are aborted, so transactions may be torn. "+
-			"Groups may be ahead of its records, and then reset their position or skip new ones.")
+		warnings = append(warnings, "The newer records of an offline partition are missing. Its open transactions are aborted, so transactions may be only partly restored. "+
+			"Groups may be ahead of its records, and then reset their position or skip new records.")
 	}
 	if slices.ContainsFunc(stale, func(s Stale) bool { return config.IsInternal(s.Topic) }) {
 		warnings = append(warnings, "An internal topic was offline: the offsets of groups, the transactions or the schemas in it are older than the records.")

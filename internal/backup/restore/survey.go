@@ -89,7 +89,7 @@ func (s *surveyor) checkListed(ctx context.Context) error {
 	}
 	first := s.faults[slices.Min(slices.Collect(maps.Keys(s.faults)))]
 	if len(s.faults) > 1 {
-		return fmt.Errorf("%w, and there are %d more faults", first, len(s.faults)-1)
+		return fmt.Errorf("%w (further faults: %d)", first, len(s.faults)-1)
 	}
 	return first
 }

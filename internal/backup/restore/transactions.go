@@ -83,6 +83,6 @@ func (r *restorer) forgetIDs(log *storage.Log) error {
 // doubtTransactions sets undecided.
 func (r *restorer) doubtTransactions() {
 	if r.undecided = slices.ContainsFunc(r.point.KeysOf(txn.Topic), r.incomplete); r.undecided {
-		r.warnf("%s is incomplete, so all open transactions in all partitions are aborted. One that was being committed may be torn.", txn.Topic)
+		r.warnf("%s is incomplete, so all open transactions in all partitions are aborted. One that was being committed may be only partly restored.", txn.Topic)
 	}
 }

@@ -30,7 +30,7 @@ func (v *verifier) verifyOthers(ctx context.Context, findGaps bool) error {
 			return err
 		}
 		if k, name, ok := extent.ParsePath(entry.Key); !ok {
-			v.problems[fmt.Sprintf("object %q is foreign: Ottla gives no such name", entry.Key)] = v.series
+			v.problems[fmt.Sprintf("object %q was not written by Ottla, which uses no such name", entry.Key)] = v.series
 		} else if _, known := v.verdicts[entry.Key]; !known {
 			others = append(others, &listed{object: object{k, extent.Ref{Name: name}}, size: entry.Size})
 		}

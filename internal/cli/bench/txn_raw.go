@@ -75,7 +75,7 @@ func (p *RawProducer) produce(ctx context.Context, records []*kgo.Record) error 
 		}, w})
 	}
 	if len(values) > 0 {
-		return fmt.Errorf("%d of the partitions do not exist or have no leader", len(values))
+		return fmt.Errorf("partitions that do not exist or have no leader: %d", len(values))
 	}
 	return exchange(requests, func(resp kmsg.Response) error { return produceFailure(resp.(*kmsg.ProduceResponse)) })
 }

@@ -57,14 +57,14 @@ func checkDelayUser(ctx context.Context, cl *kgo.Client, t *client.Topic, timeou
 	return fetch.RetryWithin(ctx, timeout, func(ctx context.Context) error {
 		r, err := client.ReadRunAs(ctx, cl, kmsg.ConfigResourceTypeTopic, t.Name)
 		if err == nil && r.DeniesWrite(t.DelayTarget()) {
-			return fmt.Errorf("%s stays paused, because its user %s may not write to %s: allow it, or name another user in %s",
+			return fmt.Errorf("%s stays paused, because its user %s may not write to %s. Give the user that right, or name another user in %s",
 				t.Name, r.User.Principal, t.DelayTarget(), config.RunAs)
 		}
 		return err
 	})
 }
 
-var errOtherStart = errors.New("another 'ottla delay start' has taken over, or a transaction has timed out: repeat the command if the topic stays paused")
+var errOtherStart = errors.New("another 'ottla delay start' has taken over, or a transaction has timed out. If the topic stays paused, repeat the command")
 
 // commitBatch does not stop at the end of ctx: an open transaction would hold up the target's readers.
 func commitBatch(ctx context.Context, writer *kgo.Client, batch []*kgo.Record) error {
@@ -97,7 +97,7 @@ func (d *Delivered) writeLost(ctx context.Context, cl *kgo.Client, t *client.Top
 			if errors.Is(err, errOtherStart) {
 				return err
 			} else if err != nil {
-				return fmt.Errorf("%s lacks the record at offset %d of %s [%d], and it is not delivered again ('ottla delay skip' gives it up): %w",
+				return fmt.Errorf("%s lacks the record at offset %d of %s [%d], and it cannot be delivered again: %w. To give the record up, run 'ottla delay skip'",
 					t.DelayTarget(), offsets[0], t.Name, partition, err)
 			}
 			offsets = offsets[len(batch):]

@@ -67,7 +67,7 @@ func FindDelivered(ctx context.Context, cl *kgo.Client, t *client.Topic, o Optio
 	}
 	self, target := topics.Of(t.Name, t.ID), cmp.Or(topics.ByName[t.DelayTarget()], topics.Of(t.DelayTarget(), ""))
 	if topics.IsMirrored(target.Name) {
-		return nil, fmt.Errorf("its target %s is still mirrored, and may get more of them from the source: promote that first", target.Name)
+		return nil, fmt.Errorf("its target %s is still mirrored, and may get more of these records from the source. Promote the target first", target.Name)
 	}
 	related, err := relatedProducers(ctx, cl, o.Timeout, self)
 	if err != nil {

@@ -58,7 +58,7 @@ func (s *search) findLost(ctx context.Context) error {
 		return nil
 	}
 	if target.Unread != nil {
-		return fmt.Errorf("the mirror may not have copied all deliveries to %s, and you need DescribeConfigs on it to find those: %w", target.Name, target.Unread)
+		return fmt.Errorf("the mirror may not have copied all deliveries to %s. To find the missing ones, you need DescribeConfigs on that topic: %w", target.Name, target.Unread)
 	}
 	if _, promoted := target.Former.LastPromotion(); !promoted {
 		return nil

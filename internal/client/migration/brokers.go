@@ -42,9 +42,9 @@ func (n Node) checkRelease(r *Report) {
 		r.obstacle(health.MigrationKafkaTooOld, "Kafka is older than 3.9", "upgrade it first")
 	case n.Release == oldestRelease:
 		r.warn(health.MigrationOldClients, "Kafka 3.9 serves clients older than 2.1, which Ottla and Kafka 4 do not",
-			"see that its metric DeprecatedRequestsPerSec is 0")
+			"check that Kafka's metric DeprecatedRequestsPerSec is 0")
 	case n.Release > metadata.MaxLevel:
-		r.warn(health.MigrationUntested, "Kafka is newer than 4.4, the newest that is tested", "")
+		r.warn(health.MigrationUntested, "Kafka is newer than 4.4, which is the newest version that Ottla is tested with", "")
 	}
 }
 
@@ -75,7 +75,7 @@ func (n Node) checkConfigs(r *Report) {
 	}
 	checkLogins(r, cfg)
 	if unused := cfg.Unused(); len(unused) > 0 {
-		r.warn(health.MigrationConfigUnused, "without effect in Ottla: "+strings.Join(unused, ", "), "")
+		r.warn(health.MigrationConfigUnused, "these settings have no effect in Ottla: "+strings.Join(unused, ", "), "")
 	}
 }
 

@@ -93,7 +93,7 @@ func (c *Cluster) checkWayBack(r *Report) {
 			remedy += ", or for Kafka 4.4 run 'ottla cluster upgrade share.version'"
 		}
 		if name == config.DelayTarget {
-			remedy = "let the pending records be delivered, and delete the topic; or set " + config.DelayPaused + "=true, and then delete the ottla.delay settings: the records stay"
+			remedy = "wait until the pending records are delivered, and delete the topic. To keep the records instead, set " + config.DelayPaused + "=true, and then delete the ottla.delay settings"
 		}
 		if name == config.MirrorName || name == config.MirrorState {
 			remedy = "promote the topics with 'ottla mirror promote NAME', and delete the mirror"
@@ -107,7 +107,7 @@ func (c *Cluster) checkWayBack(r *Report) {
 	}
 	if slices.Contains(topics, config.SchemasTopic) {
 		r.warn(health.MigrationRegistryEnds, "Apache Kafka has no schema registry",
-			"if clients use Ottla's, give them another one on the topic _schemas")
+			"if clients use Ottla's registry, run another one on the topic _schemas")
 	}
 }
 

@@ -52,7 +52,7 @@ func TestSteps(t *testing.T) {
 		t.Error(got)
 	}
 	c.Extensions, c.Topics["b"]["x"] = []string{"x"}, "1"
-	if got := fmt.Sprint(c.Check(Kafka).Obstacles); got != "[Apache Kafka does not have x (b): delete the setting [migration_extension_used]]" {
+	if got := fmt.Sprint(c.Check(Kafka).Obstacles); got != "[Apache Kafka does not have x (b). Delete the setting [migration_extension_used]]" {
 		t.Error(got)
 	}
 }

@@ -150,5 +150,5 @@ func whyLeft(left []*letter) error {
 	if first.outcome == letterBlocked {
 		return first.problem()
 	}
-	return fmt.Errorf("%w; mend the target, send the letter elsewhere with --letter %s --to TOPIC, or give up such letters with --skip-refused", first.problem(), first.id)
+	return fmt.Errorf("%w. Repair the target, send the letter elsewhere with --letter %s --to TOPIC, or give up such letters with --skip-refused", first.problem(), first.id)
 }

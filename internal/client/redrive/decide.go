@@ -46,7 +46,7 @@ func (f *letterFacts) decide(o *Options, from origin) (_ outcome, why error) {
 	case f.compactedAway:
 		return letterReplaced, nil
 	case f.absent != nil && !f.hasData:
-		return f.missing(o, fmt.Errorf("it has no key and value, and %w", f.absent))
+		return f.missing(o, fmt.Errorf("the letter has no key and value, and %w", f.absent))
 	case f.absent != nil && f.transaction == "open":
 		return f.missing(o, fmt.Errorf("its transaction may have been aborted, and %w", f.absent))
 	case f.noTarget != nil:
@@ -69,7 +69,7 @@ func (f *letterFacts) missing(o *Options, why error) (outcome, error) {
 	case !isMissing(why), o.Execute && f.mirrored:
 		return letterStops, why
 	case o.Execute && !o.SkipMissing:
-		return letterStops, fmt.Errorf("%w; --skip-missing gives up such letters", why)
+		return letterStops, fmt.Errorf("%w. To give up such letters, add --skip-missing", why)
 	}
 	return letterMissing, why
 }
@@ -107,18 +107,18 @@ func (f *startFacts) doubt(group string) string {
 	}
 	switch promotion, _ := f.topic.Former.LastPromotion(); {
 	case f.Offset < f.lostBelow:
-		return fmt.Sprintf("these letters were redriven before, but group %s has no progress for %s: "+
-			"it has expired or was deleted, alone or with its topic%s", ProgressGroup(group), where, hint)
+		return fmt.Sprintf("these letters were redriven before, but group %s has no progress for %s. "+
+			"The progress has expired, or it was deleted, perhaps together with its topic%s", ProgressGroup(group), where, hint)
 	case f.deletedIn != "":
-		return fmt.Sprintf("letter %s was deleted from %s, so nothing shows whether a redrive from there has copied it or passed over it "+
-			"(to copy only that letter, give --from beginning --letter %[1]s)", f.LetterID, f.deletedIn)
+		return fmt.Sprintf("letter %s was deleted from %s, so it is unknown whether a redrive from there has copied it or skipped it (to copy only that letter, "+
+			"give --from beginning --letter %[1]s)", f.LetterID, f.deletedIn)
 	case f.inherited:
 	case f.age >= f.remembered:
 		return fmt.Sprintf("%s has letters older than %s, so the progress of an earlier redrive may have expired",
 			where, client.FormatConfigValue(idExpirationKey, strconv.FormatInt(f.remembered.Milliseconds(), 10)))
 	case f.mirrored, !f.progressWasCopied() && (f.foreignOrigin || f.Offset < promotion.End(f.Partition)):
-		return fmt.Sprintf("the letters of %s seem to come from another cluster, and no progress of group %s has come with them: "+
-			"they were never redriven there, or the mirror did not copy that group%s", where, ProgressGroup(group), hint)
+		return fmt.Sprintf("the letters of %s seem to come from another cluster, but the progress of group %s has not come with them. "+
+			"Either they were never redriven there, or the mirror did not copy that group%s", where, ProgressGroup(group), hint)
 	}
 	return ""
 }

@@ -23,7 +23,7 @@ func (r *run) checkLoss(ctx context.Context) error {
 			return err
 		}
 		if done := r.letters.inherited[p.Partition]; first != nil && done != nil && first.Offset < done.next {
-			r.warn("the letters before %s count as done, because a redrive from the original of %s, or from a restored copy, has passed them: to copy them, reset group %s",
+			r.warn("the letters before %s count as done, because a redrive from the original of %s, or from a restored copy, has passed them. To copy them, reset group %s",
 				LetterID{p.Partition, done.next}, r.Topic, ProgressGroup(r.Group))
 		}
 	}

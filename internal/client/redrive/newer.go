@@ -57,8 +57,8 @@ func (r *run) markReplaced(ctx context.Context, letters []*letter) (all keyWatch
 }
 
 func errNewerUnknown(topic string, cause error) error {
-	return fmt.Errorf("the redrive must read the compacted topic %s to its end, so that no copy replaces a newer value "+
-		"(that waits for open transactions): %w", topic, cause)
+	return fmt.Errorf("the redrive could not read the compacted topic %s to its end: %w. "+
+		"It must do so, and wait for open transactions, so that no copy replaces a newer value", topic, cause)
 }
 
 func (w *keyWatch) search(ctx context.Context) error {
@@ -156,7 +156,7 @@ func (all keyWatches) check(ctx context.Context) error {
 		case err != nil:
 			return errNewerUnknown(w.topic, err)
 		case overtaken != nil:
-			return fmt.Errorf("letter %s: its key was written to %s meanwhile, so the last copies are aborted: run the command again", overtaken.id, w.topic)
+			return fmt.Errorf("letter %s: its key was written to %s meanwhile, so the last copies are aborted. Run the command again", overtaken.id, w.topic)
 		}
 	}
 	return nil

@@ -100,7 +100,7 @@ func (r *run) originalIn(ctx context.Context, topic string, letter *kgo.Record, 
 	case f == nil:
 		return nil, missingError(fmt.Sprintf("%s [%d] does not exist", topic, from.Number))
 	case r.topics.IsMirrored(topic) && !from.isIn(r.topics.ByName[topic]):
-		return nil, missingError(topic + " is mirrored, and knows the id of its source only after its promotion: promote it, or redrive in the source")
+		return nil, missingError(topic + " is mirrored, and knows the id of its source only after its promotion. Promote it, or redrive in the source")
 	case !from.isIn(r.topics.Of(topic, client.FormatID(f.Log.ID))):
 		return nil, missingError(fmt.Sprintf("the topic %s was created again, or restored without %s", topic, from))
 	}
@@ -116,8 +116,8 @@ func (r *run) originalIn(ctx context.Context, topic string, letter *kgo.Record, 
 	case !hasTimestampOf(letter, record):
 		return nil, missingError(fmt.Sprintf("%s was truncated, and another record has its offset", from))
 	case from.topicID == "" && record.Timestamp.Sub(letter.Timestamp) > r.ClockSkew && (!hasCopy(letter) || r.isCopy(record)):
-		return nil, missingError(fmt.Sprintf("the record at %s is %v newer than the letter: "+
-			"the topic was created again, or the producer's clock is ahead (--clock-skew allows that)", from, record.Timestamp.Sub(letter.Timestamp)))
+		return nil, missingError(fmt.Sprintf("the record at %s is %v newer than the letter. "+
+			"Either the topic was created again, or the producer's clock is ahead (--clock-skew allows that)", from, record.Timestamp.Sub(letter.Timestamp)))
 	}
 	return record, nil
 }
@@ -142,7 +142,7 @@ func (r *run) isAborted(ctx context.Context, original *kgo.Record, from origin) 
 	}
 	committed, err := f.At(ctx, original.Offset)
 	if err != nil {
-		return false, fmt.Errorf("the transaction of %s has not ended, or an earlier one there, or the partition cannot be read: %w", from, err)
+		return false, fmt.Errorf("the transaction of %s or an earlier one in that partition is still open, or the partition cannot be read: %w", from, err)
 	}
 	return committed == nil, nil
 }

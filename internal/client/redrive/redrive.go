@@ -175,7 +175,7 @@ func (r *run) begin(ctx context.Context) error {
 	r.letters = &DeadLetters{Group: r.Group, Topic: r.Topic, TopicID: client.FormatID(r.log.ID), topics: r.topics}
 	r.result = &Result{Group: r.Group, Topic: r.Topic, Executed: r.Execute, Routes: []*Route{}, Causes: []*Cause{}, Warnings: []string{}}
 	if r.TopicID != "" && r.TopicID != r.letters.TopicID {
-		return fmt.Errorf("the dead-letter topic is not the one in which the letters were chosen, or %s was created again: choose them again", r.Topic)
+		return fmt.Errorf("the dead-letter topic has changed since the letters were chosen, or %s was created again. Choose the letters again", r.Topic)
 	}
 	if last := len(r.Letters) - 1; last >= 0 && int(r.Letters[last].Partition) >= len(r.scans) {
 		return &client.InputError{Err: fmt.Errorf("topic %s has no partition %d", r.Topic, r.Letters[last].Partition)}

@@ -190,7 +190,7 @@ func TestRedriveOfChosenLetters(t *testing.T) {
 			r.letter("g", "t", 0, i, "x")
 			all = append(all, fmt.Sprint("0:", i))
 		}
-		r.redrive(redriveOf("g", all[1:]...), "cannot hold more chosen letters")
+		r.redrive(redriveOf("g", all[1:]...), "too many letters were chosen")
 		r.wantValues("t", "g1 g4 g0 g3 g5 h2")
 		r.redrive(redriveOf("g"), "34 copied")
 	}, "offset.metadata.max.bytes=64")
@@ -285,7 +285,7 @@ func TestRedriveNoticesLostProgress(t *testing.T) {
 		r.redrive(old, "1 left out")
 		r.Recreate("dlq", 1)
 		r.letter("g", "t", 0, 2, "c")
-		r.redrive(old, "choose them again")
+		r.redrive(old, "Choose the letters again")
 		o = redriveOf("g")
 		o.AllowAborted = true // the producer of the first redrives has outlived its transactional id
 		r.redrive(o, "1 copied")

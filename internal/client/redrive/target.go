@@ -33,7 +33,7 @@ func (r *run) openTarget(ctx context.Context, topic string) (*target, error) {
 		return to, nil
 	}
 	if topic == r.Topic {
-		return nil, &client.InputError{Err: fmt.Errorf("%s is the dead-letter topic itself: --to names the topic that group %s reads", topic, r.Group)}
+		return nil, &client.InputError{Err: fmt.Errorf("%s is the dead-letter topic itself. With --to, name the topic that group %s reads", topic, r.Group)}
 	}
 	if topic == r.noTarget.topic {
 		return nil, r.noTarget.why

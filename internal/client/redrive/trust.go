@@ -71,6 +71,6 @@ func (r *run) checkUser(target string) error {
 	if r.Target != "" || !r.trust.DeniesWrite(target) {
 		return nil
 	}
-	return fmt.Errorf("the letters of group %s belong to %s, who may not write to %s: if they shall go there anyway, give --to %[3]s",
+	return fmt.Errorf("the letters of group %s belong to %s, who may not write to %s. To copy them there anyway, give --to %[3]s",
 		r.Group, r.trust.User.Principal, target)
 }

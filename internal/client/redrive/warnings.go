@@ -69,7 +69,7 @@ func (r *run) reverted(route *Route) client.Warnings {
 			w.Topic, client.CountOf(w.Records, "letter"), to.Name)}
 	case route.revivals > 0:
 		w.Records, w.Unknown = route.revivals, true
-		return client.Warnings{w.Saying("%s gets %s whose key may have been changed or deleted since, by a record that retention or a trim has removed",
+		return client.Warnings{w.Saying("%s gets %s whose key may have been changed or deleted since. Retention or a trim has removed the records that would show it",
 			w.Topic, client.CountOf(w.Records, "letter"))}
 	}
 	return nil
@@ -89,7 +89,7 @@ func (r *run) leftOut() (all client.Warnings) {
 		add(r.result.Untrusted, false, "group %s gives up %s in %s that any producer may have written")
 	}
 	if r.SkipRefused {
-		add(r.result.Letters, true, "group %s gives up those of %s in %s that the target refuses")
+		add(r.result.Letters, true, "group %s gives up any of the %s in %s that the target refuses")
 	}
 	add(r.result.Aborted, false, "group %s does not get %s in %s again, whose transaction was aborted")
 	add(r.result.Replaced, false, "group %s does not get %s in %s again, whose key has a newer record in the compacted target")

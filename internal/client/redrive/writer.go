@@ -88,7 +88,7 @@ func (w *writer) explain(err error) error {
 	case client.IsCode(err, kerr.ProducerFenced, kerr.InvalidProducerEpoch, kerr.InvalidTxnState):
 		return fmt.Errorf("another redrive of this group has taken over, or a transaction has timed out (%w)", err)
 	case client.IsCode(err, kerr.OffsetMetadataTooLarge):
-		return errors.New("the progress cannot hold more chosen letters: redrive all letters, or raise offset.metadata.max.bytes")
+		return errors.New("too many letters were chosen to store the progress. Redrive all letters, or raise offset.metadata.max.bytes")
 	case errors.Is(err, context.DeadlineExceeded):
 		return errors.New("a transaction got no answer in time")
 	}

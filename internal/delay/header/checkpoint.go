@@ -49,7 +49,7 @@ func (c Checkpoint) String() string {
 }
 
 // ErrCheckpoint is the error for a value of Done that this release cannot read.
-var ErrCheckpoint = errors.New("it is no checkpoint of this release")
+var ErrCheckpoint = errors.New("it is not a checkpoint of this release")
 
 func parseCheckpoint(text string) (*Checkpoint, error) {
 	var c Checkpoint

@@ -40,7 +40,7 @@ func openBucket(app *cli.App, env func(*slog.Logger) broker.Env, f *serveFlags, 
 		return nil, nil, err
 	}
 	if cfg.Bucket.URL == "" {
-		return nil, nil, cli.Usagef("no bucket is named: give its URL, or a node's configuration with ottla.bucket.url by -c")
+		return nil, nil, cli.Usagef("no bucket is named. Give its URL, or give -c with a node's configuration that has ottla.bucket.url")
 	}
 	store, err = broker.OpenBucket(cfg, env(slog.New(slog.DiscardHandler)), bucketRetries)
 	if err != nil {

@@ -66,7 +66,7 @@ func TestBucketIsRepairedAdoptedAndDeleted(t *testing.T) {
 	o.want("bucket adopt --execute", 1, "nothing to adopt")
 	o.want("bucket delete --points --execute", 1, "backup is on")
 	o.want("bucket delete --set-aside typo --execute", 1, "no history")
-	o.want("bucket repair typo", 1, "is no object")
+	o.want("bucket repair typo", 1, "is not an object")
 	o.want("bucket repair", 0, "The check has begun")
 	o.awaitOutput("bucket repair --format json", reports("repair", true))
 

@@ -14,6 +14,7 @@ import (
 	"ottla/internal/backup/restore"
 	"ottla/internal/broker"
 	"ottla/internal/cli"
+	"ottla/internal/client"
 	"ottla/internal/client/display"
 	"ottla/internal/objstore"
 	"ottla/internal/tier/extent"
@@ -102,7 +103,7 @@ func findClusters(ctx context.Context, bucket objstore.Store, wanted string) ([]
 		clusters = append(clusters, c)
 	}
 	if wanted != "" && len(clusters) == 0 {
-		return nil, fmt.Errorf("the bucket has nothing of cluster %s: 'ottla bucket points' lists what it has", wanted)
+		return nil, fmt.Errorf("the bucket has no data of cluster %s. 'ottla bucket points' lists the clusters that it has", wanted)
 	}
 	return clusters, nil
 }
@@ -116,7 +117,7 @@ func (c storedCluster) String() string {
 	case 1:
 		return fmt.Sprintf("%s  1 point at %s", c.Name, pointTime(c.names[0].Time))
 	default:
-		return fmt.Sprintf("%s  %d points from %s to %s", c.Name, n, pointTime(c.names[0].Time), pointTime(c.names[n-1].Time))
+		return fmt.Sprintf("%s  %s from %s to %s", c.Name, client.CountOf(n, "point"), pointTime(c.names[0].Time), pointTime(c.names[n-1].Time))
 	}
 }
 
@@ -128,9 +129,9 @@ func (c storedCluster) until(atMs int64) ([]point.Name, error) {
 		}
 	}
 	if len(c.names) == 0 {
-		return nil, fmt.Errorf("cluster %s has no restore points: they need ottla.backup.enable=true; without --at its tiered topics are restored", c.Name)
+		return nil, fmt.Errorf("cluster %s has no restore points, which need ottla.backup.enable=true. To restore its tiered topics, leave out --at", c.Name)
 	}
-	return nil, fmt.Errorf("there is no point at or before %s: the oldest is of %s", pointTime(atMs), pointTime(c.names[0].Time))
+	return nil, fmt.Errorf("there is no point at or before %s. The oldest is from %s", pointTime(atMs), pointTime(c.names[0].Time))
 }
 
 // listedCluster is the result of bucketPoints for a cluster.

@@ -93,7 +93,7 @@ func (c verifiedCluster) write(w io.Writer) {
 		fmt.Fprintf(w, "  %s\n", problem)
 	}
 	if len(c.Problems) > 0 {
-		fmt.Fprintln(w, "  If the cluster runs, 'ottla bucket repair OBJECT…' lets it upload again what its disks have.")
+		fmt.Fprintln(w, "  If the cluster is running, 'ottla bucket repair OBJECT…' makes it upload again what its disks still have.")
 	}
 	switch newest, some := point.ParseName(c.Newest); {
 	case c.Restorable == c.Points:

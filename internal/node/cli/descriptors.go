@@ -58,7 +58,8 @@ func boundDescriptors(cfg *config.Broker, limit int64) error {
 	}
 	connections := (rest - files) / groups
 	if files < 1 || connections < 1 {
-		return fmt.Errorf("the process may open %d files: %d are for the node itself and ottla.http.connections.max, %d for segments (ottla.open.files.max), none is left for connections; allow more (ulimit -n)", limit, limit-rest, max(files, 0))
+		return fmt.Errorf("the process may open only %d files, which leaves none for connections. "+
+			"The node and ottla.http.connections.max need %d, and segments need %d (ottla.open.files.max). Raise the limit with ulimit -n", limit, limit-rest, max(files, 0))
 	}
 	spare := limit / keptShare / 2
 	extra := max(min(connections/extraShare, config.MaxExtraConnections, (spare+files/4)/groups), 1)

@@ -30,9 +30,9 @@ func TestBoundDescriptors(t *testing.T) {
 		"few connections wanted":   {1024, one, 0, 10, 297, 10, ""},
 		"many files wanted":        {1024, one, 800, most, 800, 64, ""},
 		"few files wanted":         {1024, one, 7, most, 6, 857, ""},
-		"files leave nothing":      {1024, one, 864, most, 0, 0, "864 for segments (ottla.open.files.max)"},
-		"too few for the node":     {100, one, 0, most, 0, 0, "131 are for the node itself"},
-		"too few for both, barely": {134, one, 0, most, 0, 0, "none is left for connections"},
+		"files leave nothing":      {1024, one, 864, most, 0, 0, "segments need 864 (ottla.open.files.max)"},
+		"too few for the node":     {100, one, 0, most, 0, 0, "ottla.http.connections.max need 131"},
+		"too few for both, barely": {134, one, 0, most, 0, 0, "leaves none for connections"},
 	} {
 		cfg := &config.Broker{Listeners: c.listeners, Ottla: config.Own{OpenFilesMax: c.files}, Network: config.Network{MaxConnections: c.connections}}
 		err := boundDescriptors(cfg, c.limit)

@@ -149,7 +149,7 @@ const fixtureStartTimeout = time.Minute
 func (c *fixtureCluster) start(ctx context.Context, nodes []*fixtureNode) error {
 	count := len(c.running()) + len(nodes)
 	if majority := len(c.nodes)/2 + 1; count < majority {
-		return fmt.Errorf("a node gets ready only if %d of the %d run: start them together", majority, len(c.nodes))
+		return fmt.Errorf("a node becomes ready only if %d of the %d nodes run. Start them together", majority, len(c.nodes))
 	}
 	ctx, cancel := context.WithTimeout(ctx, fixtureStartTimeout)
 	defer cancel()

@@ -128,7 +128,7 @@ func TestConsoleWithSSOTakesNoLoginOfItsOwn(t *testing.T) {
 		"security.protocol=SSL":                      "single sign-on needs",
 		"ottla.sso.issuer=":                          "single sign-on needs",
 		"ottla.sso.console.url=":                     "ottla.sso.console.url",
-		"sasl.oauthbearer.token.endpoint.url=file:t": "two logins",
+		"sasl.oauthbearer.token.endpoint.url=file:t": "select different logins",
 		"basic.auth.user.info=admin:secret":          "token of each person",
 		"schema.registry.url=http://registry.test":   "use https",
 	} {

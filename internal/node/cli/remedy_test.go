@@ -111,7 +111,7 @@ func TestTooFewReplicasAreRaisedAsAdvised(t *testing.T) {
 	o.want("consume single -g g -c 2", 0, "")
 	const alter = "'ottla topic alter TOPIC --replication-factor 3 --execute'"
 	for _, advice := range []string{
-		"(single): with three brokers, run " + alter, "(__consumer_offsets): run " + alter, "(lowered, raised): add replicas, or lower min.insync.replicas",
+		"(single). With three brokers, run " + alter, "(__consumer_offsets). Run " + alter, "(lowered, raised). Add replicas, or lower min.insync.replicas",
 	} {
 		o.awaitOutput("cluster health", with(advice))
 	}

@@ -132,8 +132,8 @@ func TestRestoreNamesTheNewestReadablePointAndStalePartitions(t *testing.T) {
 	file := filepath.Join(filepath.Dir(o.objects(p.Name.Key())[0]), filepath.Base(next.Key()))
 	o.check(os.WriteFile(file, (&point.Change{Name: next, Stale: map[extent.Key]int64{p.KeysOf("orders")[0]: 1000}}).Encode(), 0o644))
 	for _, command := range []string{"bucket points $URL", "bucket verify $URL", "restore $URL --data $DIR/new --dry-run"} {
-		o.want(command, 0, "orders-0 was offline at this point, and is as of 1970-01-01T00:00:01.000Z")
-		o.want(command, 0, "transactions may be torn")
+		o.want(command, 0, "orders-0 was offline at this point, so it is restored as it was at 1970-01-01T00:00:01.000Z")
+		o.want(command, 0, "transactions may be only partly restored")
 	}
 	if out := o.want("restore $URL --data $DIR/new --dry-run --only late", 0, ""); strings.Contains(out, "offline") {
 		t.Errorf("a topic that is left out is named: %s", out)
@@ -141,7 +141,7 @@ func TestRestoreNamesTheNewestReadablePointAndStalePartitions(t *testing.T) {
 
 	o.flip(file)
 	o.want("bucket points $URL", 0, "The newest point cannot be read")
-	o.want("restore $URL --data $DIR/new --allow-loss", 1, "take it with --at "+pointTime(p.Name.Time))
+	o.want("restore $URL --data $DIR/new --allow-loss", 1, "To restore it, give --at "+pointTime(p.Name.Time))
 	o.want("restore $URL --data $DIR/new --at "+pointTime(p.Name.Time), 0, "Restored")
 }
 
@@ -174,7 +174,7 @@ func TestRestoreWithoutPointsIntoAnotherBucket(t *testing.T) {
 	o.want("restore $URL --topic events --as copy", 1, "ottla restore URL --only events --data FOLDER")
 	o.node.stop()
 	o.want("restore $URL --data $DIR/new --at -1h", 1, "without --at")
-	o.want("restore $URL --only events --data $DIR/first", 0, "Missing are newer records")
+	o.want("restore $URL --only events --data $DIR/first", 0, "lacks newer records")
 	o.want("restore $URL --data $DIR/new", 2, "--cluster "+o.node.ClusterID)
 
 	o.check(os.WriteFile(filepath.Join(o.dir, "old.properties"), []byte(o.args("ottla.bucket.url=$URL")[0]), 0o644))

@@ -13,6 +13,7 @@ import (
 
 	"ottla/internal/backup/restore"
 	"ottla/internal/cli"
+	"ottla/internal/client"
 	"ottla/internal/client/display"
 	"ottla/internal/config"
 	"ottla/internal/objstore"
@@ -93,8 +94,8 @@ func runRestore(ctx context.Context, app *cli.App, o restore.Options) (*restore.
 	case err == nil && o.DryRun:
 		app.Warn(nodeRestoreWarnings(r))
 	case extent.IsDamage(err):
-		err = fmt.Errorf("%w; put it back and repeat the command, or begin again on empty folders of all nodes: with --only and the other topics, "+
-			"with --allow-loss to go past it, or with --at and a point that 'ottla bucket verify' finds whole", err)
+		err = fmt.Errorf("%w. Put it back and repeat the command. Otherwise, empty the folders of all nodes and begin again in one of three ways: "+
+			"with --only and the other topics, with --allow-loss to accept the loss, or with --at and a point that 'ottla bucket verify' finds whole", err)
 	case err != nil && stop != nil:
 		app.Notef("The restore is unfinished. The same command continues it.")
 	}
@@ -148,8 +149,8 @@ func (r restoredNode) write(w io.Writer, program string, o *restore.Options) {
 	} else {
 		fmt.Fprintf(w, "point       %s of %s\n", display.Time(&r.Time), r.Source)
 	}
-	fmt.Fprintf(w, "topics      %d, with %d partitions on the brokers %s\n", r.Topics, r.Partitions, display.IDs(r.Brokers))
-	fmt.Fprintf(w, "node %-6d %d replicas, %s in %s\n", r.NodeID, r.Replicas, display.Size(r.DiskBytes), strings.Join(o.Config.LogDirs, ", "))
+	fmt.Fprintf(w, "topics      %d, with %s on the brokers %s\n", r.Topics, client.CountOf(r.Partitions, "partition"), display.IDs(r.Brokers))
+	fmt.Fprintf(w, "node %-6d %s, %s in %s\n", r.NodeID, client.CountOf(r.Replicas, "replica"), display.Size(r.DiskBytes), strings.Join(o.Config.LogDirs, ", "))
 	if len(r.Tiered) > 0 {
 		fmt.Fprintf(w, "tiered      %s; this node copies %s in the bucket\n", someOf(r.Tiered), display.Size(r.BucketBytes))
 	}

@@ -72,9 +72,9 @@ func TestRestoreOfANode(t *testing.T) {
 
 	o.want("bucket points $URL --all", 0, early)
 	o.want("restore $URL --data $DIR/old", 1, "is not empty")
-	o.want("restore $URL --data $DIR/new --at 2001-01-01", 1, "the oldest is of")
+	o.want("restore $URL --data $DIR/new --at 2001-01-01", 1, "The oldest is from")
 	o.want("restore $URL --data $DIR/new --at=", 2, "is not a time")
-	o.want("restore $URL --data $DIR/new --plan AQID", 2, "is no plan")
+	o.want("restore $URL --data $DIR/new --plan AQID", 2, "is not a plan")
 	o.want("restore $URL --data $DIR/new --brokers 1,2", 2, "--broker-ids")
 	o.want("restore $URL --data $DIR/new --broker-ids 1,2", 2, "to run alone")
 	o.want("restore $URL --data $DIR/new --dry-run", 0, "Nothing was changed")

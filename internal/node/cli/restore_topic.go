@@ -80,7 +80,7 @@ func (f *restoreFlags) restoreTopic(ctx context.Context, app *cli.App, bucket ob
 		err = t.create(ctx, &r)
 	}
 	if err == nil && !f.dryRun {
-		app.Notef("The cluster restores %s, about %s. It goes on without this command; deleting the topic ends it.", t.name, display.Size(r.Bytes))
+		app.Notef("The cluster is restoring %s, about %s. The restore continues without this command. To cancel it, delete the topic.", t.name, display.Size(r.Bytes))
 		err = t.await(ctx)
 	}
 	if err != nil {
@@ -177,7 +177,7 @@ func (t *topicRestore) findPoint(ctx context.Context, c storedCluster) (name poi
 	case found || err != nil:
 		return name, err
 	case except != metadata.UUID{}:
-		return name, fmt.Errorf("no point has a deleted topic %s; for a copy of the present one, give --at", t.topic)
+		return name, fmt.Errorf("no restore point has a deleted topic %s. To restore a copy of the existing topic, give --at", t.topic)
 	}
 	return name, fmt.Errorf("no point from %s to %s has a topic %s", pointTime(names[0].Time), pointTime(names[len(names)-1].Time), t.topic)
 }
@@ -313,7 +313,7 @@ func (t *topicRestore) await(ctx context.Context) error {
 				return fmt.Errorf("the state of topic %s is unknown: %w", t.name, err)
 			}
 		case configs[config.RestoreProblem] != "":
-			return fmt.Errorf("%s; the cluster tries again until topic %s is restored or deleted", configs[config.RestoreProblem], t.name)
+			return fmt.Errorf("%s. The cluster tries again until topic %s is restored or deleted", configs[config.RestoreProblem], t.name)
 		case configs[config.RestoreFrom] == "":
 			return nil
 		default:
@@ -362,7 +362,7 @@ func (r restoredTopic) write(w io.Writer) {
 	fmt.Fprintf(w, "%s %s as of %s: partitions %d, replication factor %d, %s\n", verb, r.Topic, display.Time(&r.Time), r.Partitions, r.Replicas, display.Size(r.Bytes))
 	fmt.Fprintln(w, "Groups have no offsets in this topic. The topic's retention also applies to the restored records.")
 	if r.Paused {
-		fmt.Fprintln(w, "It is a delay topic, and paused. This resumes it without the records that were delivered since:")
+		fmt.Fprintln(w, "It is a delay topic, and is paused. This command resumes it, and skips the records that were delivered since:")
 		fmt.Fprintf(w, "  ottla delay start %s\n", r.startArgs)
 	}
 	writeWeakened(w, "", r.Stale, r.Warnings)

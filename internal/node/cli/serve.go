@@ -240,7 +240,7 @@ func newBanner(cfg *config.Broker, address, clusterID string) banner {
 func (b banner) write(w io.Writer, program string) {
 	kept := "an acknowledged record (acks=all) is on disk"
 	if !b.Durable {
-		kept = "in the page cache first: a power loss may take acknowledged records"
+		kept = "in the page cache first, so a power loss may lose acknowledged records"
 	}
 	if b.Temporary {
 		kept = "removed at exit; --data FOLDER keeps it"

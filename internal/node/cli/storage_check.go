@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ottla/internal/cli"
+	"ottla/internal/client"
 	"ottla/internal/config"
 	"ottla/internal/datadir"
 	"ottla/internal/group"
@@ -186,7 +187,7 @@ func (c *checker) contents(ctx context.Context) error {
 	case c.result.Clean:
 		c.note("the node needs its ottla.bucket.url, and Kafka refuses these log dirs", "older records of tiered topics are only in the bucket")
 	default:
-		c.note("Kafka refuses these log dirs; start and stop Ottla once, with its ottla.bucket.url if it has one", "records may be only in the journal, or only in the bucket")
+		c.note("Kafka refuses these log dirs. Start and stop Ottla once, with its ottla.bucket.url if it has one", "records may be only in the journal, or only in the bucket")
 	}
 	c.internalTopics(internal[group.Topic], internal[txn.Topic])
 	c.note("ottla.durability=page-cache is what Kafka does", "a record (acks=all) is acknowledged when it is on disk, unless ottla.durability says otherwise")
@@ -227,7 +228,7 @@ func (c *checker) identity() bool {
 		return false
 	}
 	if c.result.Node == nil {
-		c.note("", "nothing of a node is in there: 'ottla serve' makes a new cluster of it")
+		c.note("", "the log dirs hold no data of a node, so 'ottla serve' creates a new cluster in them")
 		c.result.Clean = true
 		return false
 	}
@@ -235,7 +236,7 @@ func (c *checker) identity() bool {
 		c.note("give 'ottla serve' Kafka's server.properties by -c, or --set node.id="+strconv.Itoa(int(node)), "the data belongs to node %d", node)
 	}
 	if !c.result.Clean {
-		c.note("", "the node was not stopped in order: the next start, Ottla's or Kafka's, recovers what it left")
+		c.note("", "the node was not stopped cleanly. The next start, of Ottla or of Kafka, recovers its logs")
 	}
 	return true
 }
@@ -249,10 +250,10 @@ func (c *checker) metadata(in *raft.Inspection) {
 	c.image = in.Image
 	c.result.Features[metadata.FeatureKRaftVersion] = in.KRaftVersion
 	if in.KRaftVersion == 0 {
-		c.note("", "the voters stand in controller.quorum.voters (kraft.version 0); they stay there, and Kafka needs the setting again")
+		c.note("", "the voters are listed in controller.quorum.voters (kraft.version 0). Keep that setting, because Kafka needs it again")
 	}
 	if in.Torn != nil {
-		c.note("", "the next start cuts the unsynced end of the metadata log: %v", in.Torn)
+		c.note("", "the next start truncates the unsynced end of the metadata log: %v", in.Torn)
 	}
 	if c.dirs[c.metadataDir].Path != c.dirs[0].Path {
 		c.note("set metadata.log.dir="+d.Path+", unless server.properties does, or name it first in log.dirs", "the metadata log is in %s", d.Path)
@@ -264,7 +265,7 @@ func (c *checker) features() {
 	level := c.image.MetadataVersion()
 	c.result.MetadataVersion = metadata.LevelName(level)
 	if level != 0 && level < metadata.DefaultLevel {
-		c.note("", "metadata.version is %s; it stays so, and Ottla writes what that version knows", metadata.LevelName(level))
+		c.note("", "metadata.version is %s and does not change, so Ottla writes only what that version supports", metadata.LevelName(level))
 	}
 }
 
@@ -272,7 +273,7 @@ func (c *checker) features() {
 func (c *checker) logDirs() {
 	for i := range c.dirs {
 		if d := &c.dirs[i]; d.Meta == nil {
-			c.note("check that its disk is mounted", "%s is empty; it becomes a new log dir", d.Path)
+			c.note("check that its disk is mounted", "%s is empty, and becomes a new log dir", d.Path)
 		}
 	}
 }
@@ -296,10 +297,10 @@ func (c *checker) partitions() {
 		}
 	}
 	if deleted > 0 {
-		c.note("", "%d folders of deleted partitions are removed after the start, as Kafka does", deleted)
+		c.note("", "after the start, the node removes %s of deleted partitions, as Kafka does", client.CountOf(deleted, "folder"))
 	}
 	if len(strays) > 0 {
-		c.note("look at them with 'ottla storage dump', and remove them when they are of no use", "%d folders belong to no topic and are not served (%s)", len(strays), strings.Join(strays[:min(len(strays), 3)], ", "))
+		c.note("look at them with 'ottla storage dump', and remove them if you do not need them", "the node does not serve %s of unknown topics (%s)", client.CountOf(len(strays), "folder"), strings.Join(strays[:min(len(strays), 3)], ", "))
 	}
 }
 
@@ -344,7 +345,7 @@ func (r *checked) print(w io.Writer) {
 		}
 	}
 	for _, d := range r.Dirs {
-		fmt.Fprintf(w, "  %s: %d partition folders", d.Path, d.Partitions)
+		fmt.Fprintf(w, "  %s: %s", d.Path, client.CountOf(d.Partitions, "partition folder"))
 		if d.MetadataLog {
 			fmt.Fprint(w, ", metadata log")
 		}
@@ -358,7 +359,7 @@ func (r *checked) print(w io.Writer) {
 				fmt.Fprintf(w, ", %s %d", name, r.Features[name])
 			}
 		}
-		fmt.Fprintf(w, "\n  %d topics, %d partitions, %d groups, %d open transactions\n", n.Topics, n.Partitions, n.Groups, n.OpenTransactions)
+		fmt.Fprintf(w, "\n  %s, %s, %s, %s\n", client.CountOf(n.Topics, "topic"), client.CountOf(n.Partitions, "partition"), client.CountOf(n.Groups, "group"), client.CountOf(n.OpenTransactions, "open transaction"))
 	}
 	for _, list := range []struct {
 		name  string

@@ -1,6 +1,10 @@
 package cli
 
-import "encoding/binary"
+import (
+	"encoding/binary"
+
+	"ottla/internal/client"
+)
 
 // internalTopics counts groups and open transactions. They are in the logs of
 // Kafka's internal topics.
@@ -13,7 +17,7 @@ func (c *checker) internalTopics(groups, transactions liveRecords) {
 	}
 	counts := c.result.Counts
 	if counts.OpenTransactions > 0 {
-		c.note("", "%d transactions are open: their producers can end them, or they are aborted at their timeout", counts.OpenTransactions)
+		c.note("", "the logs have %s. A transaction is aborted at its timeout, unless its producer ends it", client.CountOf(counts.OpenTransactions, "open transaction"))
 	}
 }
 

@@ -46,11 +46,11 @@ func TestStorageCheckOfKafkas(t *testing.T) {
 		{
 			"stopped", "4.3-IV0", 1, true,
 			checkCount{Topics: 4, Partitions: 5, Groups: 3, OpenTransactions: 1},
-			[]string{"2 ACLs are kept", "1 SCRAM", "1 transactions are open", "1 folders of deleted"},
+			[]string{"2 ACLs are kept", "1 SCRAM", "1 open transaction.", "1 folder of deleted"},
 		},
 		{
 			"killed", "3.3-IV3", 0, false, checkCount{Topics: 4, Partitions: 5, Groups: 3, OpenTransactions: 1},
-			[]string{"not stopped in order", "controller.quorum.voters", "metadata.version is 3.3-IV3", "1 transactions are open"},
+			[]string{"not stopped cleanly", "controller.quorum.voters", "metadata.version is 3.3-IV3", "1 open transaction."},
 		},
 	} {
 		dir := kafkas(t, c.kind)
@@ -100,7 +100,7 @@ func TestStorageCheckProblems(t *testing.T) {
 		change     func(*testing.T, string)
 		want       string
 	}{
-		{"no meta.properties", "stopped", remove("meta.properties"), "put the file back"},
+		{"no meta.properties", "stopped", remove("meta.properties"), "Put the file back"},
 		{"a damaged meta.properties", "stopped", write("meta.properties", "version=7\n"), "meta.properties"},
 		{"no metadata log", "stopped", remove("__cluster_metadata-0"), "metadata log is missing"},
 		{"a damaged snapshot", "stopped", write("__cluster_metadata-0/00000000000000000000-0000000000.checkpoint", "x"), "from a backup"},

@@ -65,7 +65,7 @@ func dump(app *cli.App, fsys vfs.FS, names []string, f *dumpFlags) error {
 		}
 	}
 	for _, journal := range neededJournals(fsys, names) {
-		app.Notef("ottla: the last records may be only in %s, because the node is running or has crashed; dump that file too, or start and stop the node", journal)
+		app.Notef("ottla: the last records may be only in %s, because the node is running or has crashed. Dump that file too, or start and stop the node", journal)
 	}
 	if failed {
 		return cli.ErrItems

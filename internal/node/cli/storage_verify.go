@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ottla/internal/cli"
+	"ottla/internal/client"
 	"ottla/internal/raft"
 	"ottla/internal/record"
 	"ottla/internal/storage/inspect"
@@ -95,7 +96,7 @@ func verify(app *cli.App, fsys vfs.FS, dirs []string, f *verifyFlags) error {
 				fmt.Fprintln(w, p.text)
 			}
 			if v.Error == "" {
-				fmt.Fprintf(w, "%s: %d problems\n", v.Dir, len(v.Problems))
+				fmt.Fprintf(w, "%s: %s\n", v.Dir, client.CountOf(len(v.Problems), "problem"))
 			}
 		}
 	})

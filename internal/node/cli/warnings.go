@@ -34,7 +34,7 @@ func nodeRestoreWarnings(r *restore.Report) client.Warnings {
 	}
 	for _, topic := range slices.Sorted(maps.Keys(lost)) {
 		w := client.Warning{Code: client.RecordsLost, Topic: topic, Records: lost[topic]}
-		all = append(all, w.Saying("%s lacks %d offsets, whose objects are damaged or missing", topic, lost[topic]))
+		all = append(all, w.Saying("%s lacks %s, whose objects are damaged or missing", topic, client.CountOf(lost[topic], "offset")))
 	}
 	for _, s := range r.Stale {
 		all = append(all, client.Warning{Code: client.RecordsLost, Topic: s.Topic, Unknown: true}.Saying("%s", s))
@@ -69,9 +69,9 @@ func (t *topicRestore) warnings(ctx context.Context, r restoredTopic, own, confi
 	}
 	ms, err := strconv.ParseInt(configs["retention.ms"], 10, 64)
 	if err == nil && ms >= 0 && ms < time.Since(r.Time).Milliseconds() && strings.Contains(configs["cleanup.policy"], "delete") {
-		add(client.RecordsDeleted, false, "%s will lose its records again: the point is older than its retention.ms; give --topic-config retention.ms=-1", t.name)
+		add(client.RecordsDeleted, false, "%s will lose its records again, because the point is older than its retention.ms. To keep them, give --topic-config retention.ms=-1", t.name)
 	} else if name := t.stricterConfig(); name != "" {
-		add(client.RecordsDeleted, true, "%s may lose restored records by the %s of --topic-config", t.name, name)
+		add(client.RecordsDeleted, true, "%s may lose restored records because of the %s in --topic-config", t.name, name)
 	}
 	if t.name != t.topic {
 		all = append(all, client.Proposal{Copied: map[string]string{t.topic: t.name}}.Warnings(ctx, t.client)...)
@@ -96,14 +96,14 @@ func recoveryWarnings(r *datadir.Recovery) client.Warnings {
 		return nil
 	}
 	w := client.Warning{Code: client.RecordsLost, Unknown: true}
-	all := client.Warnings{w.Saying("what the cluster did without this node after %s is lost", display.Time(&r.LastChange))}
+	all := client.Warnings{w.Saying("any changes that the cluster made without this node after %s are lost", display.Time(&r.LastChange))}
 	byTopic := map[string][]string{}
 	for _, partition := range slices.Concat(r.Absent, r.Behind) {
 		topic := partition[:max(0, strings.LastIndex(partition, "-"))]
 		byTopic[topic] = append(byTopic[topic], partition)
 	}
 	for _, w.Topic = range slices.Sorted(maps.Keys(byTopic)) {
-		all = append(all, w.Saying("no replica that was in sync is left of %s", someOf(byTopic[w.Topic])))
+		all = append(all, w.Saying("no in-sync replica is left for %s", someOf(byTopic[w.Topic])))
 	}
 	return all
 }

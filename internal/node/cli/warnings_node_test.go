@@ -99,7 +99,7 @@ func TestWarningsOfTopicRules(t *testing.T) {
 	s.warns("topic create late --dry-run")
 	s.warns("topic create late -c ottla.delay.target=full") // it is refused
 	s.warns("topic create late -p 2", broken)
-	s.await("cluster health", "keys arrive in wrong ones", "topic_rule_broken")
+	s.await("cluster health", "keys arrive in the wrong partitions", "topic_rule_broken")
 	s.warns("topic config later --set ottla.delay.target=empty")
 	s.await("cluster health", "!topic_rule_broken")
 	s.warns("topic config later --set ottla.delay.target=late --dry-run", broken)

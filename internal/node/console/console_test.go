@@ -232,7 +232,7 @@ func TestLiveTailsAreBounded(t *testing.T) {
 		events = bufio.NewScanner(resp.Body)
 		b.awaitEvent(events, "Live")
 	}
-	b.expect("GET tail?name=t", 200, "event: failure", "try again later")
+	b.expect("GET tail?name=t", 200, "event: failure", "Try again later")
 	b.expect("POST do/produce name=t&value=fresh", 200)
 	b.awaitEvent(events, "fresh")
 }

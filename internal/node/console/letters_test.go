@@ -42,7 +42,7 @@ func TestChosenLettersAreRedrivenOnce(t *testing.T) {
 	}
 	const chosen = "POST do/redrive-letters name=workers&missing=stop"
 	b.expect(chosen, 422, "Letters")
-	b.expect(chosen+"&letter=0:0&topic-id=old&confirm=workers", 422, "choose them again")
+	b.expect(chosen+"&letter=0:0&topic-id=old&confirm=workers", 422, "Choose the letters again")
 	b.expect(chosen+"&letter=0:0&to=dlq.jobs", 422, "the dead-letter topic itself")
 	preview := b.expect(chosen+"&letter=0:3&letter=0:0&topic-id="+id[0], 200, "Nothing is changed yet", "2 to copy", "--letter=0:3,0:0")
 	if !strings.Contains(preview, `name="letter" value="0:3,0:0"`) {
@@ -131,7 +131,7 @@ func TestKeyPage(t *testing.T) {
 		`{"card":"4111"}`, `{"card":"4112"}`, `{"card":"***"}`, "***", `{"card":"4111"}&key-decoder=text`,
 		"7b2263617264223a2234313131227d&key-decoder=hex", "00000000010834313131", "00000000010834313131&key-decoder=hex",
 	} {
-		b.expect(key+guess, 200, "keys are masked were not searched", "!secret", "!not found")
+		b.expect(key+guess, 200, "because their keys are masked", "!secret", "!not found")
 	}
 }
 

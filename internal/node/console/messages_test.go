@@ -134,7 +134,7 @@ func TestAbortedRecordsAreMarked(t *testing.T) {
 	b.expect("GET download?name=t&value=undone", 200, `"transaction":"aborted"`)
 	b.expect("GET download?name=t&format=csv", 200, "headers,transaction", "undone,[],aborted", "waiting,[],pending")
 	b.expect("GET download?name=t&table=jsonl", 200, "early", "kept", "!undone", "!waiting")
-	b.expect("GET download?name=t&table=xlsx", 400, "none of parquet")
+	b.expect("GET download?name=t&table=xlsx", 400, "not one of parquet")
 
 	resp, err := b.Get(b.base + "download?name=t&table=parquet")
 	b.check(err)

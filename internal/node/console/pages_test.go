@@ -117,7 +117,7 @@ func TestTransactionPages(t *testing.T) {
 	b.check(err)
 	b.expect("GET transactions", 200, "HANGING stuck 0 0 777", "job Ongoing", "!slow")
 	const abort = "POST do/abort-hanging partition=0&first-offset=0&topic="
-	b.expect(abort+"slow&confirm=slow", 422, "does not hang")
+	b.expect(abort+"slow&confirm=slow", 422, "is not hanging")
 	b.expect(abort+"stuck", 200, "Nothing is changed yet", "transaction_aborted")
 	b.expect(abort+"stuck&confirm=stuck", 200, "aborted the transaction of producer 777")
 	b.await("GET transactions", 200, "!stuck", "job Ongoing")

@@ -67,7 +67,7 @@ func envelopeLiteral(e *expansion, o *object) (*column.Field, error) {
 	keys, _ := o.values["keys"].(*object)
 	switch literal := o.text("type"); {
 	case envelopeKinds[literal] == column.Other:
-		return nil, fmt.Errorf("%.40q is no type of Kafka Connect", literal)
+		return nil, fmt.Errorf("%.40q is not a type of Kafka Connect", literal)
 	case o.text("name") == connectDecimal:
 		return column.Of(column.JSON), nil
 	case literal == "struct" && e.enter(o, len(o.list("fields"))):
