@@ -77,7 +77,7 @@ func (b Binding) WhyNobody(groups bool) string {
 	case name != Wildcard && strings.HasSuffix(name, "*"):
 		return "a principal is no pattern"
 	case !ValidHost(b.Host):
-		return "the host is no IP address and no network"
+		return "the host is neither an IP address nor a network"
 	}
 	return ""
 }

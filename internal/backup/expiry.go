@@ -10,10 +10,10 @@ import (
 	"time"
 
 	"ottla/internal/backup/point"
+	"ottla/internal/config"
 	"ottla/internal/controller"
 	"ottla/internal/objstore"
 	"ottla/internal/tier"
-	"ottla/internal/timetext"
 )
 
 // maxKept limits the number of series, and so the size of the index.
@@ -158,7 +158,7 @@ func (l *leadership) deletePoints(ctx context.Context, dryRun bool) error {
 		return nil
 	}
 	if err := l.expire(ctx, x.Next); errors.Is(err, tier.ErrTooEarly) {
-		return fmt.Errorf("%w: try again in %s", err, timetext.FormatDuration(4*l.o.Config.Remote.TaskInterval))
+		return fmt.Errorf("%w: try again in %s", err, config.FormatDuration(4*l.o.Config.Remote.TaskInterval))
 	} else if err != nil {
 		return err
 	}

@@ -41,7 +41,7 @@ func (f *aclFlags) add(flags *pflag.FlagSet) {
 func (f *aclFlags) checkEmpty() error {
 	for name, values := range map[string]int{"host": len(f.hosts), "operation": len(f.operations), "permission": len(f.permission)} {
 		if values == 0 && f.flags.Changed(name) {
-			return usagef("--%s is empty; give it a value, or leave it out", name)
+			return usagef("--%s is empty. Give it a value, or leave it out", name)
 		}
 	}
 	return nil
@@ -95,7 +95,7 @@ func (f *aclFlags) bindings(principals []string, permission acl.Permission) (all
 		hosts = []string{acl.Wildcard}
 	}
 	if slices.ContainsFunc(hosts, func(h string) bool { return !acl.ValidHost(h) }) {
-		return nil, usagef("--host takes IP addresses, or networks such as 10.0.0.0/8; a name would match no client")
+		return nil, usagef("--host takes IP addresses, or networks such as 10.0.0.0/8. A host name would match no client")
 	}
 	for _, b := range f.resources() {
 		ops, err := f.operationsOn(b.Type)

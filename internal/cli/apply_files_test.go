@@ -111,7 +111,7 @@ func TestPruningADenialWarns(t *testing.T) {
 	t.Parallel()
 	a := securedCluster(t)
 	a.step(execute, "acls: [{principal: eve, topic: shop.secret, deny: [read]}]", 0, "Made")
-	a.step("apply -f - --prune --prune-prefix shop.", "acls: []", 0, "may open")
+	a.step("apply -f - --prune --prune-prefix shop.", "acls: []", 0, "may give access")
 }
 
 func TestPruneByPrefix(t *testing.T) {

@@ -42,12 +42,12 @@ func TestExitCodes(t *testing.T) {
 	cases := []struct {
 		args string
 		code int
-		err  string // what standard error holds
+		says string // on standard error, or on standard output if the command succeeds
 	}{
-		{"version", 0, ""},
-		{"--help", 0, ""},
-		{"topic --help", 0, ""},
-		{"--help topic", 0, ""},
+		{"version", 0, "(Kafka " + KafkaVersion + " protocol"},
+		{"--help", 0, "Write and read records:"},
+		{"topic --help", 0, "ottla topic create orders"},
+		{"--help topic", 0, "Usage:"},
 		{"nonsense", 2, `unknown command "nonsense"`},
 		{"topic", 2, "needs a command"},
 		{"topic nonsense", 2, `unknown command "nonsense"`},
@@ -116,9 +116,13 @@ func TestExitCodes(t *testing.T) {
 		{"cluster info -b " + nobody, 1, "no Kafka at"},
 	}
 	for _, c := range cases {
-		code, _, errs := run(t, Streams{}, strings.Fields(c.args)...)
-		if code != c.code || !strings.Contains(errs, c.err) {
-			t.Errorf("%s: exit %d, %q; want %d and %q", c.args, code, errs, c.code, c.err)
+		code, out, errs := run(t, Streams{}, strings.Fields(c.args)...)
+		said := errs
+		if c.code == 0 {
+			said = out
+		}
+		if code != c.code || !strings.Contains(said, c.says) {
+			t.Errorf("%s: exit %d, %q; want %d and %q", c.args, code, said, c.code, c.says)
 		}
 		if code == 0 && errs != "" {
 			t.Errorf("%s: ok but %q on standard error", c.args, errs)

@@ -22,7 +22,6 @@ import (
 	"ottla/internal/client"
 	"ottla/internal/config"
 	"ottla/internal/security"
-	"ottla/internal/timetext"
 )
 
 // BootstrapEnv is the environment variable that names the cluster.
@@ -245,7 +244,7 @@ func (l *link) ping(ctx context.Context, cl *kgo.Client, servers []string) error
 	case errors.As(err, &op):
 		reason = op.Err.Error()
 	case errors.Is(err, context.DeadlineExceeded):
-		reason = fmt.Sprintf("no answer within %s", timetext.FormatDuration(l.timeout))
+		reason = fmt.Sprintf("no answer within %s", config.FormatDuration(l.timeout))
 	}
 	return fmt.Errorf("%w at %s: %s", ErrNoKafka, strings.Join(servers, ","), reason)
 }
@@ -261,7 +260,7 @@ func (l *link) do(cmd *cobra.Command, run func(ctx context.Context, cl *kgo.Clie
 	defer cancel()
 	err = run(ctx, cl)
 	if errors.Is(err, context.DeadlineExceeded) {
-		return fmt.Errorf("no answer within %s (ottla cluster health says what the cluster lacks)", timetext.FormatDuration(l.timeout))
+		return fmt.Errorf("no answer within %s (ottla cluster health says what the cluster lacks)", config.FormatDuration(l.timeout))
 	}
 	return err
 }

@@ -11,8 +11,8 @@ import (
 
 	"ottla/internal/client"
 	"ottla/internal/client/display"
+	"ottla/internal/config"
 	"ottla/internal/health"
-	"ottla/internal/timetext"
 	"ottla/internal/xsync"
 )
 
@@ -77,7 +77,7 @@ func (h *healthCheck) run(ctx context.Context) (health.Report, error) {
 			return report, err
 		}
 		if time.Now().After(end) {
-			h.app.Notef("ottla: gave up after %s (--wait-timeout)", timetext.FormatDuration(h.limit))
+			h.app.Notef("ottla: gave up after %s (--wait-timeout)", config.FormatDuration(h.limit))
 			return report, nil
 		}
 		notes.say("waiting: ", report.Err().Error())

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/client"
+	"ottla/internal/config"
 	"ottla/internal/fetch"
 )
 
@@ -67,8 +68,7 @@ func (r *groupReading) limitWait(lag int64, what string) error {
 	if time.Since(r.progressed) < r.StallLimit() {
 		return nil
 	}
-	return fmt.Errorf("the result is incomplete: group %s has made no progress for %v, while the command waited for %s. "+
-		"See 'ottla group describe %s', or raise --timeout", r.flags.group, r.StallLimit(), what, r.flags.group)
+	return fmt.Errorf("the result is incomplete: group %s has made no progress for %s, while the command waited for %s. See 'ottla group describe %s', or raise --timeout", r.flags.group, config.FormatDuration(r.StallLimit()), what, r.flags.group)
 }
 
 // leaveLimit is the timeout for leaving the group after an interrupt.
@@ -87,7 +87,7 @@ func (a *App) runGroup(ctx context.Context, f *consumeFlags, topics []string, wh
 	if f.filter.program != nil {
 		a.Notef("ottla: group %s also commits the records that --filter leaves out", f.group)
 		f.filter.unanswered = func(err error) error { // a misspelt field must not use up the group's records
-			return fmt.Errorf("--filter has no answer at %w; the record is not committed: test for its fields with has()", err)
+			return fmt.Errorf("--filter could not be evaluated at %w. The record is not committed. Test for its fields with has()", err)
 		}
 	}
 	r.reading = a.newReading(ctx, f, format)
@@ -120,10 +120,10 @@ func (f *consumeFlags) groupOptions(topics []string, what client.Span) ([]kgo.Op
 		return nil, err
 	}
 	if len(f.partitions) > 0 {
-		return nil, errors.New("-g and -p exclude each other: the group gives the partitions")
+		return nil, errors.New("-g and -p exclude each other, because the group assigns the partitions")
 	}
 	if what.Until != (client.Position{}) && what.Until != client.AtEnd {
-		return nil, errors.New("-g cannot stop at an offset: other members may read what stands before it")
+		return nil, errors.New("-g cannot stop at an offset, because other members may read the records before it")
 	}
 	opts := fetch.ReaderOptions(kgo.ConsumerGroup(f.group), kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll())
 	switch {
@@ -134,7 +134,7 @@ func (f *consumeFlags) groupOptions(topics []string, what client.Span) ([]kgo.Op
 	case what.From.Kind == client.ByTime:
 		opts = append(opts, kgo.ConsumeResetOffset(kgo.NewOffset().AfterMilli(what.From.N)))
 	default:
-		return nil, errors.New("-o of a group is beginning, end, stored or @TIME")
+		return nil, errors.New("with -g, -o must be beginning, end, stored or @TIME")
 	}
 	protocol, err := groupProtocol(flagOr(f.protocol, f.protocol != "", p["group.protocol"]))
 	if err != nil {
@@ -283,7 +283,7 @@ func (r *groupReading) commit(ctx context.Context, last []*kgo.Record) error {
 	case err == nil:
 		return nil
 	case slices.ContainsFunc(displaced, func(d error) bool { return errors.Is(err, d) }):
-		r.app.Notef("ottla: group %s: what was printed last is not committed and may come again: %s", r.flags.group, client.NewProblem(err, ""))
+		r.app.Notef("ottla: group %s: the records that were printed last are not committed, and may be delivered again: %s", r.flags.group, client.NewProblem(err, ""))
 		return nil
 	}
 	return fmt.Errorf("group %s: committing: %s", r.flags.group, client.NewProblem(err, ""))

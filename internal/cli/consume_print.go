@@ -40,7 +40,7 @@ func (a *App) newReading(ctx context.Context, f *consumeFlags, format formatter)
 func (a *App) noteError(err error) { a.Notef("ottla: %v", err) }
 
 func (a *App) noteDataLoss(lost *kgo.ErrDataLoss) {
-	a.Notef("ottla: %s [%d]: records up to offset %d were lost, going on at %d", lost.Topic, lost.Partition, lost.ConsumedTo, lost.ResetTo)
+	a.Notef("ottla: %s [%d]: records up to offset %d were lost, continuing at %d", lost.Topic, lost.Partition, lost.ConsumedTo, lost.ResetTo)
 }
 
 var errInterruptedRead = errors.New("the result is incomplete: the command was interrupted before the end")
@@ -98,7 +98,7 @@ func (r *reading) envelope(rec *kgo.Record, broker int32) []byte {
 	line := client.AppendEnvelope(r.buf[:0], rec, broker)
 	if !r.warned && !utf8.Valid(line) {
 		r.warned = true
-		r.app.Notef("ottla: %s [%d] offset %d is not UTF-8, so -J prints invalid JSON: produce -J reads it, but jq changes it; use --format json",
+		r.app.Notef("ottla: %s [%d] offset %d is not UTF-8, so -J prints invalid JSON, which produce -J can read but jq changes. Use --format json",
 			rec.Topic, rec.Partition, rec.Offset)
 	}
 	return line

@@ -45,7 +45,7 @@ func (f *consumeFlags) checkShare() error {
 	case len(f.offsets) > 0:
 		return usagef("-o does not move a share group: use 'ottla group reset-offsets %s --share'", f.shareGroup)
 	case f.filter.text != "":
-		return usagef("--filter would use up the deliveries of the records that it leaves out: search the topic without --share-group")
+		return usagef("--filter would use up the deliveries of the records that it leaves out. Search the topic without --share-group")
 	case f.isolation != "":
 		return usagef("the isolation level of a share group is its config share.isolation.level")
 	}
@@ -140,7 +140,7 @@ func (r *shareReading) printAll(ctx context.Context, fetches kgo.Fetches) error 
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), r.flags.link.timeout)
 	defer cancel()
 	if err = r.Client.FlushAcks(ctx); len(r.failed) > 0 {
-		r.app.Notef("ottla: group %s: what was printed last may come again: %s", r.flags.group, client.NewProblem(<-r.failed, ""))
+		r.app.Notef("ottla: group %s: the records that were printed last may be delivered again: %s", r.flags.group, client.NewProblem(<-r.failed, ""))
 	}
 	if err != nil {
 		return fmt.Errorf("group %s: acknowledging: %w", r.flags.group, err)

@@ -17,7 +17,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ottla/internal/client"
-	"ottla/internal/timetext"
+	"ottla/internal/config"
 )
 
 func (a *App) debug() *cobra.Command {
@@ -84,7 +84,7 @@ func (b *bundle) run(ctx context.Context) error {
 		return usagef("--http takes URLs such as http://127.0.0.1:9644")
 	}
 	began := time.Now().UTC()
-	b.app.Notef("Collecting. Each answer may take %s, and the CPU profile takes %s.", timetext.FormatDuration(b.timeout), timetext.FormatDuration(b.cpu))
+	b.app.Notef("Collecting. Each answer may take %s, and the CPU profile takes %s.", config.FormatDuration(b.timeout), config.FormatDuration(b.cpu))
 	if err := b.collect(ctx); err != nil {
 		return err
 	}

@@ -35,8 +35,8 @@ func TestDelayCommands(t *testing.T) {
 	}
 	want("delay describe", "", 0, "No topic has ottla.delay.target")
 	topics := "topics:\n  - {name: later, partitions: 2, configs: {ottla.delay.target: work}}\n  - {name: work, partitions: 2}\n"
-	want("apply --execute -f -", topics, 0, "")
-	want("apply --prune --execute -f -", topics, 0, "")
+	want("apply --execute -f -", topics, 0, "Made 2 of 2 changes")
+	want("apply --prune --execute -f -", topics, 0, "Nothing to change")
 	want("delay describe work", "", 1, "work is not a delay topic")
 	want("delay describe latr", "", 1, "later")
 	want("delay start later", "", 1, "not paused")

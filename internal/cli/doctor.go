@@ -292,7 +292,7 @@ func (d *examination) broker(ctx context.Context, b kmsg.MetadataResponseBroker)
 	whose := "set advertised.listeners of broker " + strconv.Itoa(int(b.NodeID)) + " to an address that clients here can reach"
 	switch works, seen := d.seen[address]; {
 	case works:
-		d.ok(subject, "is a bootstrap server")
+		d.ok(subject, "checked above, as a bootstrap server")
 		return
 	case seen:
 		d.bad(subject, "see the finding for that address above", "it cannot be used from here")

@@ -116,7 +116,7 @@ func TestProduceKeepsOldTimestamps(t *testing.T) {
 		t.Error(got)
 	}
 	got := ottla("produce t -J -q -p 0 -X delivery.timeout.ms=60000", old+"{}")
-	for _, want := range []string{"older than retention.ms", "1 of 1 record written", "reading records: line 2: no"} {
+	for _, want := range []string{"older than retention.ms", "1 of 1 record written", "reading records: line 2: the record has no"} {
 		if !strings.Contains(got, want) {
 			t.Errorf("%q lacks %q", got, want)
 		}

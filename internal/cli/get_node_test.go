@@ -42,7 +42,7 @@ func TestGet(t *testing.T) {
 	expect("get usres ann", 1, "could not search.*did you mean users")
 	expect("get users ann -p 3", 2, "no partition 3")
 	expect("get users ann -p 1 --partitioner java", 2, "not both")
-	expect("get users ann --partitioner rust", 2, "none of java, librdkafka, sarama")
+	expect("get users ann --partitioner rust", 2, "not one of java, librdkafka, sarama")
 	expect("get users xy --key-format hex", 2, "not hex")
 
 	const key = `{"type":"record","name":"K","fields":[{"name":"id","type":"long"}`
@@ -77,7 +77,7 @@ func TestErasureReachesEachPartition(t *testing.T) {
 
 	expect("bob:1;bob: | produce users -K : -Z -q", 0, "^$")
 	expect("1 | produce users -k bob -p 0 --partitioner sarama", 2, "not both")
-	expect("1 | produce users -k bob --partitioner rust", 2, "none of java")
+	expect("1 | produce users -k bob --partitioner rust", 2, "not one of java")
 	expect("topic create events -p 6", 0, "")
 	expect("old | produce events -k ann --partitioner librdkafka", 0, "")
 	expect("topic create wider -p 7", 0, "")
@@ -108,7 +108,7 @@ func TestRedrive(t *testing.T) {
 	expect("group redrive workers", 1, "has no dead-letter topic")
 	expect("group config workers --set errors.deadletterqueue.topic.name=dlq.jobs", 0, "")
 	expect("consume jobs --share-group workers -c 2 --ack reject", 0, "^a b$")
-	expect("consume dlq.jobs -c 2", 0, "")
+	expect("consume dlq.jobs -c 2 -f %o", 0, "^01$")
 
 	expect("group redrive wrokers --execute", 1, "did you mean workers")
 	expect("group redrive workers --to jbos --execute", 1, "did you mean jobs")
@@ -117,7 +117,7 @@ func TestRedrive(t *testing.T) {
 	expect("group redrive workers --letter= --execute", 2, "--letter is empty")
 	expect("group redrive workers --letter 1 --execute", 2, "not PARTITION:OFFSET")
 	expect("group redrive workers --from 5 --execute", 2, "beginning, end or @TIME")
-	expect("group redrive workers", 0, "2 to copy .* jobs jobs 2 audit .* 2 Offset rejected by client. .*share.isolation.level.* --execute does it")
+	expect("group redrive workers", 0, "2 to copy .* jobs jobs 2 audit .* 2 Offset rejected by client. .*share.isolation.level.* Add --execute")
 	expect("group describe ottla-redrive-workers", 1, "GROUP_ID_NOT_FOUND")
 	expect("group redrive workers --letter 0:1 --execute", 0, " 1 copied")
 	expect("group redrive workers --to jobs --execute --format json", 0, `"letters": 1, "done_earlier": 1,`)

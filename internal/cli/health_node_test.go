@@ -196,5 +196,5 @@ func TestMigrateCheck(t *testing.T) {
 	o.want("migrate check --to kafka", `next: Stop node 1. .* exit 0`)
 	o.want("topic create t -c confluent.value.schema.validation=true", "exit 0")
 	o.want("migrate check --to kafka", `obstacle: Apache Kafka does not have confluent.value.schema.validation \(t\).* exit 1`)
-	o.want("migrate check --to java", "exit 2")
+	o.want("migrate check --to java", "must be ottla or kafka.* exit 2")
 }

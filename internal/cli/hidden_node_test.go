@@ -33,7 +33,7 @@ func TestCommandsKnowOfTopicsThatTheUserMayNotDescribe(t *testing.T) {
 func TestUnknownKeysOfBrokersAreNamed(t *testing.T) {
 	t.Parallel()
 	o := newOperator(t, ottlatest.Start(t).Addr())
-	const mode = "ottla.balance.mod is no key of a broker.* is ottla.balance.mode meant"
+	const mode = "ottla.balance.mod is not a broker config.* is ottla.balance.mode meant"
 	o.want("config broker --set ottla.balance.mod=off", mode+".* exit 0")
 	o.await("cluster health", mode+".*--delete ottla.balance.mod'.* exit 0")
 	o.want("config broker --dry-run --set ottla.balance.enable=false", "it configures a topic exit 0")

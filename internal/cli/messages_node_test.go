@@ -52,7 +52,7 @@ func TestMessagesOfAPlainNode(t *testing.T) {
 	step("topic create t -p 3 -c retention.ms=7d NODE", 0, "")
 	step("topic config t --set segment.bytes=2MiB NODE", 0, "")
 	step("topic config t --overrides NODE", 0, "retention.ms 604800000 .* segment.bytes 2097152")
-	step("topic config t --set retention.ms=7months NODE", 2, "the unit months is none of")
+	step("topic config t --set retention.ms=7months NODE", 2, "the unit months is not one of")
 
 	step("a\nb | produce t -p 1 NODE", 0, "")
 	step("a | produce t -p 3 NODE", 1, "no partition 3; it has 0 to 2")

@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/client"
 	"ottla/internal/client/sites"
 	mirror "ottla/internal/mirror/link"
 )
@@ -100,14 +101,7 @@ func extent(r *mirror.Result) string {
 	if len(r.Topics) == 0 {
 		return "no topics"
 	}
-	return fmt.Sprintf("%s (%s) with %s", counted(len(r.Topics), "topic"), printable(names), counted(r.Partitions, "partition"))
-}
-
-func counted(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
+	return fmt.Sprintf("%s (%s) with %s", client.CountOf(len(r.Topics), "topic"), printable(names), client.CountOf(r.Partitions, "partition"))
 }
 
 func topicFlag(cmd *cobra.Command, topics *[]string) {

@@ -170,7 +170,7 @@ func pairs(flag, separator string, texts []string) (all map[string]string, _ err
 }
 
 func createdLine(r *mirror.Result, name string) string {
-	what := fmt.Sprintf("%s, and the offsets of %s", extent(r), counted(r.Groups, "group"))
+	what := fmt.Sprintf("%s, and the offsets of %s", extent(r), client.CountOf(r.Groups, "group"))
 	if r.Done {
 		return fmt.Sprintf("The mirror %s follows %s. See 'ottla mirror status %s'.", name, what, name)
 	}

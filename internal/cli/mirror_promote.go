@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/client"
 	"ottla/internal/client/display"
 	"ottla/internal/client/sites"
 	"ottla/internal/mirror/advice"
@@ -82,7 +83,7 @@ func (a *App) promotion(l *link, c *mirror.Command, cmd *cobra.Command) *cobra.C
 				return err
 			}
 			return a.printResult(p, p.Result, func(w io.Writer) {
-				fmt.Fprintln(w, outcome(p.Result, "Clients can write "+counted(len(p.Promoted), "promoted topic")+".", "The command would promote "+extent(p.Result)+"."))
+				fmt.Fprintln(w, outcome(p.Result, "Clients can write "+client.CountOf(len(p.Promoted), "promoted topic")+".", "The command would promote "+extent(p.Result)+"."))
 				if p.CutAt != nil {
 					fmt.Fprintf(w, "The topics and groups are as the source had them at %s.\n", display.Time(p.CutAt))
 				}
@@ -187,7 +188,7 @@ func (a *App) reverseMirror(ctx context.Context, r *sites.Reversal, l, from *lin
 
 func writeReversed(w io.Writer, r *sites.Reversed, source string) {
 	fmt.Fprintln(w, outcome(r.Result, "This cluster is now the standby of "+source+". Clients must write to "+source+".",
-		"This cluster would become the standby of "+source+", and "+counted(len(r.Topics), "topic")+" would be read-only here."))
+		"This cluster would become the standby of "+source+", and "+client.CountOf(len(r.Topics), "topic")+" would be read-only here."))
 	writeSaved(w, "These topics contain records that only this cluster has. Those records move to new topics:", r.Saved)
 }
 

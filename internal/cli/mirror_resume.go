@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/client"
 	"ottla/internal/client/sites"
 	mirror "ottla/internal/mirror/link"
 )
@@ -53,7 +54,7 @@ func (a *App) resumeMirror(ctx context.Context, l *link, u *sites.Undo) error {
 	if applies := u.Applies(ctx); !applies && u.DryRun {
 		return errors.New("there is no failover or promotion to undo, and --dry-run applies only to undoing one")
 	} else if !applies {
-		return a.sendToMirror(ctx, l, u.Client, u.Command, func(r *mirror.Result) string { return "Resumed " + counted(len(r.Topics), "topic") + "." })
+		return a.sendToMirror(ctx, l, u.Client, u.Command, func(r *mirror.Result) string { return "Resumed " + client.CountOf(len(r.Topics), "topic") + "." })
 	}
 	r, err := u.Run(ctx, a.Warn)
 	if err != nil {

@@ -45,7 +45,7 @@ func (a *App) mirrorSchemas(l *link) *cobra.Command {
 			return err
 		}
 		r := &mirror.Result{Done: c.Done, Obstacles: c.Obstacles, Notices: schemaCopyNotices(c)}
-		what := fmt.Sprintf("%d of the source's %s, %s and %s", c.Missing, counted(c.Versions, "version"), counted(c.Deleted, "soft deletion"), counted(len(c.Levels), "compatibility level"))
+		what := fmt.Sprintf("%d of the source's %s, %s and %s", c.Missing, client.CountOf(c.Versions, "version"), client.CountOf(c.Deleted, "soft deletion"), client.CountOf(len(c.Levels), "compatibility level"))
 		return a.printResult(c, r, func(w io.Writer) { fmt.Fprintln(w, outcome(r, "Copied "+what+".", "It would copy "+what+".")) })
 	})
 	return cmd
@@ -67,7 +67,8 @@ func (l *registryLink) openSource(ctx context.Context) (*sr.Client, error) {
 
 func schemaCopyNotices(c *sites.SchemaCopy) (notices []string) {
 	if len(c.Obstacles) > 0 {
-		notices = append(notices, "an id or a version of this cluster's own is free again after 'ottla schema delete', and once more with --permanent. Its records then cannot be decoded")
+		notices = append(notices, "to free an id or a version that this cluster uses, run 'ottla schema delete', and then again with --permanent. "+
+			"Records with that schema can then no longer be decoded")
 	}
 	for _, subject := range slices.Sorted(maps.Keys(c.Levels))[:min(len(c.Levels), mirror.MaxLines)] {
 		notices = append(notices, fmt.Sprintf("%s gets the compatibility level %s", cmp.Or(subject, "the registry"), c.Levels[subject]))

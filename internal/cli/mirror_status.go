@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/client"
 	"ottla/internal/client/display"
 	"ottla/internal/client/sites"
 	mirror "ottla/internal/mirror/link"
@@ -72,7 +73,7 @@ func (l *link) printMirrors(ctx context.Context, all []mirror.Status, partitions
 func (l *link) writeMirror(w io.Writer, s *sites.Advised, partitions bool) {
 	fmt.Fprintf(w, "mirror %s of %s (cluster %s): %s\n", s.Name, strings.Join(s.From, ","), printable(s.SourceID), s.State())
 	if s.Sync.GroupsAt != nil && !s.Promoted {
-		fmt.Fprintf(w, "the offsets of %s are as of %s\n", counted(s.Sync.Groups, "group"), display.Time(s.Sync.GroupsAt))
+		fmt.Fprintf(w, "the offsets of %s are as of %s\n", client.CountOf(s.Sync.Groups, "group"), display.Time(s.Sync.GroupsAt))
 	}
 	if s.Consistent && !s.Promoted {
 		fmt.Fprintln(w, "the newest consistent cut is", s.Sync.CutText())
@@ -164,7 +165,7 @@ func (a *App) verifyMirror(ctx context.Context, cl *kgo.Client, name string, top
 		}
 	}
 	err = a.Print(map[string]any{"partitions": all}, func(w io.Writer) {
-		fmt.Fprintf(w, "%d of %s equal the source's, with %d records and markers compared.\n", len(all)-len(faults), counted(len(all), "partition"), records)
+		fmt.Fprintf(w, "%d of %s equal the source's. Records and markers compared: %d.\n", len(all)-len(faults), client.CountOf(len(all), "partition"), records)
 		writeLines(w, "Problems", faults)
 		writeLines(w, "Notices", mirror.Lines("topic", notices))
 	})

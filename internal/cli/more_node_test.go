@@ -93,7 +93,7 @@ copy orders three --format yaml
 records: 10
 
 copy orders three -o 3 -p 0 -c 1
-copied 1 records
+copied 1 record (
 
 topic create one --partitions 1
 created one
@@ -111,7 +111,7 @@ topic add-partitions three +2 --dry-run
 would give three 5 partitions instead of 3
 
 topic add-partitions three +2
-three has 5 partitions instead of 3
+three now has 5 partitions instead of 3
 
 !! topic add-partitions three 4
 INVALID_PARTITIONS

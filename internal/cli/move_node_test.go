@@ -62,12 +62,12 @@ func TestMovingPartitions(t *testing.T) {
 	ottla("broker remove 1", "drain it first exit 1")
 	ottla("broker drained 2 1", "drain 1 --execute', and let it finish exit 1")
 	ottla("broker drained 2", "no replica is left exit 0")
-	ottla("broker drained 44", "No broker 44 runs.* exit 0")
-	ottla("broker drain 44", "No broker 44 runs.* exit 0")
+	ottla("broker drained 44", "Broker 44 is not running.* exit 0")
+	ottla("broker drain 44", "Broker 44 is not running.* exit 0")
 	ottla("broker remove 2", "stop it first exit 1")
 	ottla("topic alter t -r 4", "needs 4 brokers.* exit 1")
 	ottla("cluster reassign t:0=2,2", "distinct.* exit 1")
-	ottla("cluster reassign t=2", "exit 2")
+	ottla("cluster reassign t=2", "not of the form orders:0=1,2,3.* exit 2")
 	ottla("broker add 2 --throttle 60K", `t 0 1 2 10\S+ KiB .* 1 - 3 2 3 2 2 - 0 1 0 1 .* about 2s at 60.0 KiB/s. Nothing was changed`)
 
 	// At one byte a second the move does not end.

@@ -7,6 +7,8 @@ import (
 	"os"
 	"strings"
 	"time"
+
+	"ottla/internal/client"
 )
 
 // progressBar redraws one line on a terminal. Elsewhere it prints a line now and then.
@@ -36,7 +38,7 @@ func (b *progressBar) show(done, total int64) {
 		return
 	}
 	b.last = time.Now()
-	line := fmt.Sprintf("[%-*s] %3d%%  %d of %d offsets", cells, strings.Repeat("#", int(cells*done/total)), 100*done/total, done, total)
+	line := fmt.Sprintf("[%-*s] %3d%%  %d of %s", cells, strings.Repeat("#", int(cells*done/total)), 100*done/total, done, client.CountOf(total, "offset"))
 	if b.terminal {
 		b.width = len(line)
 		fmt.Fprint(b.out, line, "\r")

@@ -75,8 +75,8 @@ func TestAMemberIgnoresATrimBehindItsGroup(t *testing.T) {
 					clienttest.Elapse(100 * time.Millisecond) // the member has planned, and is joining
 					trim(r, 5)
 				})
-				if code, _, notes := inBubble(r, "consume t -e "+member+" g", "", func() {}); code != 0 || notes != "" {
-					r.Errorf("exit %d, %q", code, notes)
+				if code, printed, notes := inBubble(r, "consume t -e -f %o "+member+" g", "", func() {}); code != 0 || printed != "56789" || notes != "" {
+					r.Errorf("exit %d, offsets %q, %q", code, printed, notes)
 				}
 			})
 		})

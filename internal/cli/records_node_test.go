@@ -32,7 +32,7 @@ func TestBinaryRecordsAsJSON(t *testing.T) {
 			t.Error(doc)
 		}
 	}
-	lines := ottla("consume t -e -J", "", 0, "use --format json")
+	lines := ottla("consume t -e -J", "", 0, "Use --format json")
 	if strings.Count(lines, fields) != 3 {
 		t.Errorf("%q", lines)
 	}
@@ -69,7 +69,7 @@ func TestFilterOfConsumeAndCopy(t *testing.T) {
 			t.Errorf("%s prints %q, want %q", c.line, out, c.out)
 		}
 	}
-	if out := ottla("copy t u"+odd, "", 0, "has no answer at partition 0, offset 5"); !strings.Contains(out, "next offset 6") {
+	if out := ottla("copy t u"+odd, "", 0, "could not be evaluated at partition 0, offset 5"); !strings.Contains(out, "next offset 6") {
 		t.Error(out)
 	}
 }

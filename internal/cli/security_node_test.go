@@ -78,7 +78,7 @@ func TestSecurityCommands(t *testing.T) {
 	step("acl deny"+network, 0, "127.0.0.0/8")
 	step("produce orders ALICE", 1, "TOPIC_AUTHORIZATION_FAILED")
 	step("acl delete"+network, 0, "127.0.0.0/8")
-	step("bench produce orders --raw --records 10 --records-per-batch 1 --duration 0 ADMIN", 0, "")
+	step("bench produce orders --raw --records 10 --records-per-batch 1 --duration 0 ADMIN", 0, "10 records in")
 
 	token := step("token create --lifetime 1h ALICE", 0, "token of User:alice")
 	os.WriteFile(dir+"/token.properties", []byte(token), 0o600)

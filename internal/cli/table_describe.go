@@ -8,6 +8,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"ottla/internal/client"
 	"ottla/internal/client/display"
 	"ottla/internal/iceberg"
 	tables "ottla/internal/table"
@@ -58,14 +59,14 @@ func printTable(w io.Writer, d *tables.Description) {
 	line("table", "%s at %s", d.Table, d.Location)
 	line("topic", "%s, with group %s", d.Topic, d.Group)
 	if min(d.Rows, d.Files, d.Bytes) >= 0 {
-		line("rows", "%d in %d files of %s", d.Rows, d.Files, display.Size(d.Bytes))
+		line("rows", "%d in %s of %s", d.Rows, client.CountOf(d.Files, "file"), display.Size(d.Bytes))
 	}
 	line("bad records", "%d", d.Bad)
 	line("snapshots", "%d", d.Snapshots)
 	line("metadata", "%s", display.Size(int64(d.MetadataBytes)))
 	line("expiry", "%s", map[bool]string{true: "by the writer", false: "left to the owner or the catalog"}[d.Expires])
 	line("last commit", "%s", cmp.Or(display.Time(d.LastCommit), "expired"))
-	line("missing", "%d offsets", d.Missing)
+	line("missing", "%s", client.CountOf(d.Missing, "offset"))
 	for _, g := range d.Gaps {
 		line("gap", "%s", g)
 	}

@@ -9,9 +9,10 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"ottla/internal/client"
+	"ottla/internal/config"
 	"ottla/internal/iceberg"
 	tables "ottla/internal/table"
-	"ottla/internal/timetext"
 )
 
 // icebergTable is the parent of the commands about Iceberg tables.
@@ -86,7 +87,7 @@ func (f *tableWriteFlags) writeOptions(ctx context.Context, topic string) (o tab
 		return o, usagef("--table: %w", err)
 	}
 	if o.Interval <= 0 || o.Interval > tables.MaxInterval {
-		return o, usagef("--commit must be above 0 and at most %s, because older files could be removed as orphans", timetext.FormatDuration(tables.MaxInterval))
+		return o, usagef("--commit must be above 0 and at most %s, because older files could be removed as orphans", config.FormatDuration(tables.MaxInterval))
 	}
 	settings, err := f.settings()
 	if err != nil {
@@ -126,5 +127,7 @@ func (f *tableWriteFlags) run(ctx context.Context, topic string) error {
 	if err != nil {
 		return err
 	}
-	return f.app.Print(r, func(w io.Writer) { fmt.Fprintf(w, "wrote %d rows of %s to %s\n", r.Rows, r.Topic, r.Table) })
+	return f.app.Print(r, func(w io.Writer) {
+		fmt.Fprintf(w, "wrote %s of %s to %s\n", client.CountOf(r.Rows, "row"), r.Topic, r.Table)
+	})
 }

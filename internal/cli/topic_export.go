@@ -110,7 +110,7 @@ func (f *topicExportFlags) plan(cmd *cobra.Command, topic string, export *files.
 		return usage(err)
 	}
 	if span.From.Kind == client.Stored {
-		return usagef("-o: an export has no group: begin at an offset or a time")
+		return usagef("-o: an export must begin at an offset or a time, because it has no group")
 	}
 	span.Until = cmp.Or(span.Until, client.AtEnd)
 	if !f.quiet {
@@ -150,14 +150,14 @@ func (f *topicExportFlags) write(ctx context.Context, topic string, export files
 		bar.erase()
 		f.filter.failures = 0
 		if names := jsonColumnNames("", columns); len(names) > 0 {
-			f.app.Notef("ottla: columns of JSON text, since no type fits all their values: %.500s", display.Printable(strings.Join(names, ", ")))
+			f.app.Notef("ottla: these columns hold JSON text, because no type fits all their values: %.500s", display.Printable(strings.Join(names, ", ")))
 		}
 	}
 	if err := export.Run(ctx); err != nil {
 		return 0, err
 	}
 	if f.filter.failures > 0 && !f.filter.answered {
-		return 0, fmt.Errorf("--filter has no answer for any record; the first is at %w", f.filter.failure)
+		return 0, fmt.Errorf("--filter could not be evaluated for any record. The first is at %w", f.filter.failure)
 	}
 	return file.complete()
 }
@@ -194,17 +194,17 @@ func (f *topicExportFlags) print(r exportedTopic, export files.Export) error {
 	f.filter.report(f.app)
 	f.noteUntyped(export.Writer)
 	if n := export.Writer.Marked(); n > 0 {
-		f.app.Notef("ottla: cells with an added apostrophe, since a spreadsheet would run them: %d; Parquet and JSON lines keep text exact", n)
+		f.app.Notef("ottla: cells that got a leading apostrophe, so that a spreadsheet does not run them as formulas: %d. Parquet and JSON lines keep the exact text", n)
 	}
 	if far := strings.Join(export.Writer.FarTimes(), ", "); far != "" {
-		f.app.Notef("ottla: columns with a time outside the years 1 to 9999, which pandas may refuse: %s; read the file without them", display.Printable(far))
+		f.app.Notef("ottla: columns with a time outside the years 1 to 9999, which pandas may refuse: %s. Read the file without them", display.Printable(far))
 	}
 	if r.Bad > 0 {
 		f.app.Notef("ottla: rows with a _kafka_error: %d; the first is at %s", r.Bad, display.Printable(export.Writer.FirstBad))
 	}
 	return f.app.Print(r, func(w io.Writer) {
 		if !f.quiet {
-			fmt.Fprintf(w, "wrote %d rows of %s to %s (%s)\n", r.Rows, r.Topic, r.File, display.Size(r.Bytes))
+			fmt.Fprintf(w, "wrote %s of %s to %s (%s)\n", client.CountOf(r.Rows, "row"), r.Topic, r.File, display.Size(r.Bytes))
 		}
 	})
 }

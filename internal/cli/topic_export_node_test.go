@@ -67,9 +67,9 @@ func TestTopicExport(t *testing.T) {
 	}{
 		{"-X isolation.level=read_uncommitted", "a transaction is open", []string{`"n","s",`, "1,,0,0,", "2,,0,1,", `1,"new",0,2,`, `2,"new",0,3,`, ",,0,4,"}},
 		{"--force --filter record.value.n>1", "evaluated for them: 1.", []string{`"n","s",`, "2,,0,1,", `2,"new",0,3,`}},
-		{"--force -o 1:2", "wrote 1 rows", []string{`"n","_kafka_partition"`, "2,0,1,"}},
+		{"--force -o 1:2", "wrote 1 row of", []string{`"n","_kafka_partition"`, "2,0,1,"}},
 		{"--force -o 4 --type jsonl", "_kafka_error: 1;", []string{`{"_kafka_partition":0,"_kafka_offset":4`}},
-		{"--force -o 4", "would run them: 1;", []string{`"_kafka_partition"`, "0,4,"}},
+		{"--force -o 4", "run them as formulas: 1.", []string{`"_kafka_partition"`, "0,4,"}},
 		{"--force -o end", "wrote 0 rows", []string{`"_kafka_partition"`}},
 	} {
 		said := ottla(0, "", append([]string{"topic", "export", "t", name}, strings.Fields(c.flags)...)...)

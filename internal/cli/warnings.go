@@ -47,7 +47,7 @@ func dryRunFlag(cmd *cobra.Command, dryRun *bool) {
 
 func (a *App) printDryRun() error {
 	return a.Print(map[string]bool{"dry_run": true}, func(w io.Writer) {
-		fmt.Fprintln(w, "Nothing was changed. Leave out --dry-run to do it.")
+		fmt.Fprintln(w, "Nothing was changed. Leave out --dry-run to run this plan.")
 	})
 }
 

@@ -99,7 +99,7 @@ func durationInWords(n int64, unit string) string {
 }
 
 // CountOf returns a text such as "1 record" or "2 records".
-func CountOf[N int | int32 | int64](n N, word string) string {
+func CountOf[N int | int16 | int32 | int64](n N, word string) string {
 	if n != 1 {
 		word += "s"
 	}

@@ -250,7 +250,7 @@ func (c *copying) count(from *kgo.Record) {
 // String has a line with the totals, and one for each partition.
 func (r *CopyResult) String() string {
 	w := &strings.Builder{}
-	fmt.Fprintf(w, "copied %d records (%d bytes) of %s to %s in %.1f s", r.Records, r.Bytes, r.Source, r.Target, r.Seconds)
+	fmt.Fprintf(w, "copied %s (%s) of %s to %s in %.1f s", CountOf(r.Records, "record"), CountOf(r.Bytes, "byte"), r.Source, r.Target, r.Seconds)
 	if r.Seconds > 0 {
 		fmt.Fprintf(w, ", %.0f a second", float64(r.Records)/r.Seconds)
 	}

@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/timetext"
+	"ottla/internal/config"
 	"ottla/internal/xsync"
 )
 
@@ -51,7 +51,7 @@ func (p *Pace) Bytes() int64 { return firstPacedBytes << p.doublings }
 func (p *Pace) Do(ctx context.Context, bytes int64, transact func() error) error {
 	until := p.throttledUntil()
 	if left := time.Until(until); left > maxPacedWait {
-		return fmt.Errorf("a quota demands a pause of %s: %s", timetext.FormatDuration(left.Round(time.Second)), quotaRemedy)
+		return fmt.Errorf("a quota demands a pause of %s: %s", config.FormatDuration(left.Round(time.Second)), quotaRemedy)
 	} else if left > 0 && !xsync.Sleep(ctx, left) {
 		return ctx.Err()
 	}

@@ -26,7 +26,7 @@ func TestPaceFollowsTheThrottles(t *testing.T) {
 				got = append(got, err.Error())
 			}
 		}
-		const want = "16 KiB at 0s, 32 KiB at 0s, 64 KiB at 0s, 32 KiB at 1m0s, 64 KiB at 1m0s, a quota demands a pause of 1h0m0s"
+		const want = "16 KiB at 0s, 32 KiB at 0s, 64 KiB at 0s, 32 KiB at 1m0s, 64 KiB at 1m0s, a quota demands a pause of 1h:"
 		if !strings.HasPrefix(strings.Join(got, ", "), want) {
 			t.Error(got)
 		}

@@ -46,8 +46,8 @@ func uncleanWarnings(plan []Election, older []int32) (all Warnings) {
 		all = append(all, w.Saying("in %s of %s, an unclean election loses the acknowledged records that the new leader lacks, "+
 			"so committed transactions may lose a part and deleted keys may return", CountOf(elected[topic], "partition"), topic))
 		if w.Code = AbortedRecordsExposed; len(older) > 0 {
-			all = append(all, w.Saying("aborted records of %s may become committed, and a commit may lose records there, because node %d runs "+
-				"Apache Kafka or a release up to 0.5.0; upgrade all nodes first, if you can", topic, older[0]))
+			all = append(all, w.Saying("aborted records of %s may become committed, and a commit may lose records there, "+
+				"because node %d runs Apache Kafka or a release up to 0.5.0. Upgrade all nodes first, if you can", topic, older[0]))
 		}
 	}
 	return all

@@ -136,7 +136,7 @@ func (b *Broker) misspeltIn(settings map[string]string, source Source) (found []
 			continue
 		}
 		if b.wouldKeepMore(key, value) {
-			found = append(found, Ignored{name, source, name + " is not a broker config; did you mean " + suggestion(key, value, source) + "?", key})
+			found = append(found, Ignored{name, source, name + " is not a broker config; is " + suggestion(key, value, source) + " meant?", key})
 		}
 		if tried++; tried == maxMisspelt {
 			break

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 )
 
 var (
@@ -61,4 +62,25 @@ func unitsOf(key string) (units map[string]int64, own string) {
 		return sizeUnits, "B"
 	}
 	return nil, ""
+}
+
+// FormatDuration writes a duration as a user would type it, such as 1h, 1h30m or 10d4h.
+func FormatDuration(d time.Duration) string {
+	if d < time.Minute {
+		return d.String()
+	}
+	text := ""
+	for _, unit := range []struct {
+		name   string
+		length time.Duration
+	}{{"d", 24 * time.Hour}, {"h", time.Hour}, {"m", time.Minute}} {
+		if d >= unit.length {
+			text += fmt.Sprintf("%d%s", d/unit.length, unit.name)
+			d %= unit.length
+		}
+	}
+	if d > 0 {
+		text += d.String()
+	}
+	return text
 }

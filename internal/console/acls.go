@@ -103,7 +103,7 @@ func (c *call) typedACL() (acl.Binding, error) {
 	}
 	switch {
 	case !acl.ValidHost(b.Host):
-		return b, fmt.Errorf("%q is not an IP address, or a network such as 10.0.0.0/8: a name would match no client", b.Host)
+		return b, fmt.Errorf("%q is not an IP address, or a network such as 10.0.0.0/8. A host name would match no client", b.Host)
 	case strings.HasSuffix(b.Name, "*") && (b.Name != acl.Wildcard || b.Pattern == acl.Prefixed):
 		return b, errors.New(`* is not a wildcard within a name or a prefix. To match all names, enter only * and choose the pattern "literal". ` +
 			`To match a prefix, leave out the * and choose the pattern "prefixed"`)

@@ -41,7 +41,7 @@ func (v *visit) topicKey() {
 	p.Warnings = found.Notes()
 	switch err := found.Absence(); {
 	case found.Record == nil && keys.masked > 0:
-		p.Warnings = append(p.Warnings, fmt.Sprintf("This key was not found among the keys that may be shown. Records that were not searched, because their keys are masked: %d.", keys.masked))
+		p.Warnings = append(p.Warnings, fmt.Sprintf("None of the keys that may be shown matches this key. Records that were not searched, because their keys are masked: %d.", keys.masked))
 	case found.Record == nil:
 		p.Blocks = []block{{Text: err.Error()}}
 	default:

@@ -76,7 +76,7 @@ func (c *call) setQuota() error {
 		}
 	}
 	if entity == nil {
-		return errors.New("name a user, a client id or an IP address; " + client.DefaultEntity + " is each one without a quota of its own")
+		return errors.New("name a user, a client id or an IP address. " + client.DefaultEntity + " stands for all that have no quota of their own")
 	}
 	return c.writeQuota(entity, c.value("quota"))
 }

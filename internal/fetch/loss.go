@@ -14,8 +14,8 @@ import (
 func (r *Range) isLater(rec *kgo.Record) bool { return r.Epoch != nil && rec.LeaderEpoch > *r.Epoch }
 
 func (r *Range) lostFrom(p Partition, offset int64) error {
-	return fmt.Errorf("the result is incomplete: %s has lost the offsets %d to %d during the read, as by an unclean election: "+
-		"read it again for the records that it has now", p, offset, r.Until-1)
+	return fmt.Errorf("the result is incomplete: %s has lost the offsets %d to %d during the read, "+
+		"as by an unclean election. Read it again to get the records that it has now", p, offset, r.Until-1)
 }
 
 // askTime limits a question to the leaders that the read can do without.

@@ -36,7 +36,7 @@ var (
 		"Partitions are being moved, and their new replicas are not in sync yet.",
 		"Wait. `ottla cluster reassign` shows the progress.")
 	SingleReplica = Define(OfCluster, "single_replica",
-		"Partitions have one replica, which is lost with its disk.",
+		"Partitions have only one replica, so the loss of a disk loses their records.",
 		"Add replicas with `ottla topic alter`.")
 	NoSpareReplica = Define(OfCluster, "no_spare_replica",
 		"Partitions need all their replicas to reach `min.insync.replicas`, so writes fail while one broker is stopped.",

@@ -31,10 +31,10 @@ func TestHiddenReplicas(t *testing.T) {
 
 func TestReportNamesMovesAndCordons(t *testing.T) {
 	for want, p := range map[string]Partition{
-		"new replicas from a move that are not in sync yet, waiting for broker 3": {Replicas: []int32{1, 2, 3}, ISR: []int32{1, 2}, Adding: []int32{3}},
-		"too few replicas in sync, waiting for brokers 2, 3":                            {Replicas: []int32{1, 2, 3}, ISR: []int32{1}, Adding: []int32{3}},
-		"'ottla broker add 3 --execute', then run 'ottla broker drain 4 --execute'":     {Replicas: []int32{1, 2, 4}, ISR: []int32{1, 2}},
-		"other brokers can take the replicas of broker 4":                               {Replicas: []int32{1, 3, 4}, ISR: []int32{1, 3}},
+		"new replicas from a move that are not in sync yet, waiting for broker 3":   {Replicas: []int32{1, 2, 3}, ISR: []int32{1, 2}, Adding: []int32{3}},
+		"too few replicas in sync, waiting for brokers 2, 3":                        {Replicas: []int32{1, 2, 3}, ISR: []int32{1}, Adding: []int32{3}},
+		"'ottla broker add 3 --execute', then run 'ottla broker drain 4 --execute'": {Replicas: []int32{1, 2, 4}, ISR: []int32{1, 2}},
+		"other brokers can take the replicas of broker 4":                           {Replicas: []int32{1, 3, 4}, ISR: []int32{1, 3}},
 	} {
 		p.Leader = 1
 		c := Cluster{Brokers: []int32{1, 2, 3}, Answers: Answers{3: {Status: &NodeStatus{Cordoned: []int32{3}}}}, Topics: []Topic{{Name: "t", MinISR: 1, Partitions: []Partition{p}}}}

@@ -106,7 +106,7 @@ func (v *Vendor) configFor(location string) map[string]string {
 	return config
 }
 
-const ownCredentials = "let it vend credentials for S3 or Azure, or give the bucket's own with the keys ottla.bucket.*, such as ottla.bucket.access.key"
+const ownCredentials = "let the catalog vend credentials for S3 or Azure, or give the bucket's credentials with the ottla.bucket.* keys, such as ottla.bucket.access.key"
 
 func (v *Vendor) credentials(ctx context.Context, location string) (Credentials, error) {
 	config := v.configFor(location)

@@ -68,16 +68,22 @@ func (f writerFunc) Write(p []byte) (int, error) {
 func TestBrokerIsDown(t *testing.T) {
 	node := ottlatest.Start(t, ottlatest.Nodes(1))
 	server := " --bootstrap-server " + node.Addr()
-	node.Kill(1)
-	if code := call(t.Context(), io.Discard, "broker-api-versions"+server); code != cli.ExitFailed {
-		t.Errorf("the health check exits with %d", code)
+	if code := call(t.Context(), io.Discard, "topics --create --topic orders"+server); code != cli.ExitOK {
+		t.Fatalf("creating a topic exits with %d", code)
 	}
+	node.Kill(1)
+	var out strings.Builder
+	if code := call(t.Context(), &out, "broker-api-versions"+server); code != cli.ExitFailed || !strings.Contains(out.String(), "no Kafka at "+node.Addr()) {
+		t.Errorf("the health check exits with %d and %q", code, &out)
+	}
+	out.Reset()
 	restart := writerFunc(func(line string) {
+		out.WriteString(line)
 		if strings.Contains(line, "trying for") {
 			node.Restart(1)
 		}
 	})
-	if code := call(t.Context(), restart, "topics --list"+server); code != cli.ExitOK {
-		t.Errorf("kafka-topics did not wait for the broker: exit %d", code)
+	if code := call(t.Context(), restart, "topics --list"+server); code != cli.ExitOK || !strings.HasSuffix(out.String(), "\norders\n") {
+		t.Errorf("kafka-topics did not wait for the broker: exit %d, %q", code, &out)
 	}
 }

@@ -76,7 +76,7 @@ func (a *ACL) bind(b acl.Binding, permission acl.Permission, operations []string
 	b.Permission = permission
 	for _, name := range operations {
 		if b.Operation, err = kmsg.ParseACLOperation(name); err != nil {
-			return fmt.Errorf("%q is no operation such as all, read, write or describe-configs", name)
+			return fmt.Errorf("%q is not an operation such as all, read, write or describe-configs", name)
 		}
 		if err := b.Check(); err != nil {
 			return err
@@ -125,7 +125,7 @@ func (p *Plan) compareACLs(ctx context.Context) error {
 	}
 	unlisted = slices.DeleteFunc(unlisted, func(acl.Binding) bool { return !p.prunes() })
 	if p.options.Prune && len(deniedPrincipals(unlisted...)) > 0 {
-		p.warnf("deleting an ACL that denies may open its resource to those whom another ACL allows it")
+		p.warnf("deleting an ACL that denies may give access to principals that another ACL allows")
 	}
 	// A denial comes before and goes after the permissions that it limits.
 	slices.SortStableFunc(missing, func(a, b acl.Binding) int { return cmp.Compare(a.Permission, b.Permission) })
@@ -179,14 +179,14 @@ func deniedPrincipals(all ...acl.Binding) (principals []string) {
 // warnOfClosing is for a caller who has rights only by allow.everyone.if.no.acl.found.
 func (p *Plan) warnOfClosing(current, missing []acl.Binding) {
 	if len(missing) > aclsPerRequest && p.brokers().mayAllowEveryone() {
-		p.warnf("the new ACLs need several requests: a resource that has none yet may be closed to some of its users between them")
+		p.warnf("the new ACLs need several requests. Between these requests, a resource that had no ACL may be closed to some of its users")
 	}
 	onCluster := func(b acl.Binding) bool { return b.Type == acl.Cluster }
 	if p.options.Unattended || slices.ContainsFunc(current, onCluster) || !slices.ContainsFunc(missing, onCluster) {
 		return
 	}
 	if !p.brokers().isSuperUser("User:" + p.options.Self) {
-		p.warnf("the first ACL of the cluster closes it to all others but super users: see that you and the brokers keep your rights")
+		p.warnf("the first ACL of the cluster closes it to everyone else except super users. Check that you and the brokers keep your rights")
 	}
 }
 
@@ -232,7 +232,7 @@ func (p *Plan) refuseACLs(all []acl.Binding, reasonFor func(acl.Binding) string)
 func neverMatches(b acl.Binding) string {
 	switch {
 	case !acl.ValidHost(b.Host):
-		return "host takes an IP address, or a network such as 10.0.0.0/8; a name would match no client"
+		return "host takes an IP address, or a network such as 10.0.0.0/8. A host name would match no client"
 	case b.Type == acl.User && b.Name != acl.Wildcard && !strings.Contains(b.Name, ":"):
 		return "tokensOf takes a principal, such as User:" + b.Name
 	}

@@ -61,7 +61,7 @@ func TestMistakesInKafkaTopics(t *testing.T) {
 		a + "spec: {}\nspec: {}":                    "already defined",
 		a + "spec: &s {config: *s}":                 "contains itself",
 		a + "---\n" + a:                             "a: it is also in 1.yaml",
-		a + "---\ntopics: []":                       "line 5: this document is no Kubernetes resource",
+		a + "---\ntopics: []":                       "line 5: this document is not a Kubernetes resource",
 		a + "---\n[":                                "yaml: line 5",
 		a + "---\nkind: ConfigMap":                  `line 5: the kind "ConfigMap" is not read`,
 		strimzi:                                     "name is missing",

@@ -52,8 +52,8 @@ func (p *Plan) checkKept() error {
 				continue
 			}
 			if name, found := pattern.Misread(text, deleted); found {
-				return fmt.Errorf("keep.%ss: %q matches no %[1]s, so %[3]q would be deleted. It is neither read as a regular expression nor as a list: "+
-					"give one name for each entry, in which * stands for any text, or remove the entry", kind, text, name)
+				return fmt.Errorf("keep.%ss: %q matches no %[1]s, so %[3]q would be deleted. "+
+					"It is neither read as a regular expression nor as a list: give one name for each entry, in which * stands for any text, or remove the entry", kind, text, name)
 			}
 			p.warnf("keep.%ss: %q matches no %[1]s, so it keeps nothing", kind, text)
 		}

@@ -34,7 +34,7 @@ func TestMistakes(t *testing.T) {
 		"users: [{name: a, mechanisms: [PLAIN]}]":      "unknown mechanism",
 		"acls: [{principal: a, allow: [read]}]":        "exactly one of",
 		"acls: [{principal: a, topic: b}]":             "allow or deny",
-		"acls: [{principal: a, topic: b, deny: [rd]}]": `"rd" is no operation`,
+		"acls: [{principal: a, topic: b, deny: [rd]}]": `"rd" is not an operation`,
 		"quotas: [{limits: {}}]":                       "give user",
 		"quotas: [{user: a, limits: {x: NaN}}]":        "not a number above 0",
 		"schemas: [{subject: a, versions: [{}]}]":      "either file or schema",

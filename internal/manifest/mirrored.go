@@ -145,8 +145,9 @@ func (p *Plan) withoutMirroredACLs(unlisted []acl.Binding) ([]acl.Binding, error
 	}
 	before := len(unlisted)
 	if unlisted = slices.DeleteFunc(unlisted, mayBeMirrored); p.options.Prune {
-		p.warnf("%d ACLs of topics, groups and transactional ids are not pruned, because the mirror %s may have copied them: 'ottla acl delete' deletes one of this cluster's own",
-			before-len(unlisted), current[i].Name)
+		p.warnf("not pruning %s of topics, groups and transactional ids, which the mirror %s may have copied. "+
+			"To delete an ACL that only this cluster has, use 'ottla acl delete'",
+			client.CountOf(before-len(unlisted), "ACL"), current[i].Name)
 	}
 	return unlisted, nil
 }
@@ -172,7 +173,7 @@ func (p *Plan) leavesQuotas() bool {
 	current, _ := p.mirrors() // the owner of quotas may lack the right to see them
 	i := slices.IndexFunc(current, func(s link.Status) bool { return s.Quotas })
 	if i >= 0 {
-		p.warnf("quotas are not pruned, because the mirror %s may have copied them: 'ottla quota delete' deletes one of this cluster's own", current[i].Name)
+		p.warnf("quotas are not pruned, because the mirror %s may have copied them. To delete a quota that only this cluster has, use 'ottla quota delete'", current[i].Name)
 	}
 	return i >= 0
 }

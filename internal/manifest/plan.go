@@ -149,8 +149,8 @@ const (
 // NewPlan compares a manifest with the cluster, and lets the cluster validate each change.
 func NewPlan(ctx context.Context, m *Manifest, o Options) (*Plan, error) {
 	if o.Prune && m.unread != "" {
-		return nil, &client.InputError{Err: fmt.Errorf("nothing is pruned while files are not read: %s; rename them to NAME.yaml, "+
-			"name them with -f, or move them out of the folder", printable(m.unread))}
+		return nil, &client.InputError{Err: fmt.Errorf("nothing is pruned, because these files were not read: %s. "+
+			"Rename them to NAME.yaml, name them with -f, or move them out of the folder", printable(m.unread))}
 	}
 	if err := m.Keep.check(); err != nil {
 		return nil, &client.InputError{Err: err}
@@ -292,7 +292,7 @@ func (p *Plan) checkPrefixes() error {
 	for _, prefix := range p.options.PrunePrefixes {
 		within := func(name string) bool { return strings.HasPrefix(name, prefix) }
 		if listed := p.manifest.TopicNames(); len(listed) > 0 && !slices.ContainsFunc(listed, within) && slices.ContainsFunc(p.proposal.DeletedTopics, within) {
-			return fmt.Errorf("none of the listed topics begins with %s, so all that do would be deleted: check the files and the prefix, or use 'ottla topic delete'", printable(prefix))
+			return fmt.Errorf("none of the listed topics begins with %s, so all that do would be deleted. Check the files and the prefix, or use 'ottla topic delete'", printable(prefix))
 		}
 	}
 	return nil
@@ -408,7 +408,7 @@ func (p *Plan) confirm(ctx context.Context) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		case <-expired:
-			return fmt.Errorf("the changes were accepted, but a new plan would still %s: see whether something else changes it", rest.Changes[0])
+			return fmt.Errorf("the changes were accepted, but a new plan would still %s. Check whether something else changes it", rest.Changes[0])
 		}
 	}
 }

@@ -52,7 +52,7 @@ func (q *Quota) resolve(Sources) (string, error) {
 	_, name := q.entity()
 	switch {
 	case name == "":
-		return "", errors.New("give user, clientId or ip; " + client.DefaultEntity + " means all that have no quota of their own")
+		return "", errors.New("give user, clientId or ip. " + client.DefaultEntity + " stands for all that have no quota of their own")
 	case q.Limits == nil:
 		return name, errors.New("limits is missing")
 	}

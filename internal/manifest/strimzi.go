@@ -66,7 +66,7 @@ func parseKubeObjects(documents []*yaml.Node) (*Manifest, error) {
 	m := new(Manifest)
 	for _, n := range documents {
 		if !isKubeObject(n) {
-			return nil, fmt.Errorf("line %d: this document is no Kubernetes resource, unlike others in the file: give it a file of its own", n.Line)
+			return nil, fmt.Errorf("line %d: this document is not a Kubernetes resource, unlike others in the file. Give it a file of its own", n.Line)
 		}
 		var list kubeObject
 		if n.Decode(&list) != nil || list.Kind != "List" && list.Kind != "KafkaTopicList" {

@@ -171,7 +171,7 @@ func (p *Plan) durableReplicas(t Topic) (int16, error) {
 	}
 	switch wanted := int(t.ReplicationFactor); {
 	case wanted < min(usual, inSync) && p.options.Unattended:
-		p.skipf("topic %s gets the default of %d replicas, because %d is below %s", t.Name, usual, wanted, minISR)
+		p.skipf("topic %s gets the default of %s, because %d is below %s", t.Name, client.CountOf(usual, "replica"), wanted, minISR)
 		return int16(usual), nil
 	case wanted < usual:
 		p.warnf("topic %s gets a replication factor of %d, below the default of %d", t.Name, wanted, usual)
@@ -205,7 +205,7 @@ func (p *Plan) updateTopic(now, want Topic, configs resource, target targetChang
 	switch {
 	case want.Partitions == 0 || want.Partitions == now.Partitions:
 	case configs.mirror() != "":
-		p.warnf("topic %s keeps the %d partitions that it has in the source of the mirror %s", want.Name, now.Partitions, configs.mirror())
+		p.warnf("topic %s keeps the %s that it has in the source of the mirror %s", want.Name, client.CountOf(now.Partitions, "partition"), configs.mirror())
 	default:
 		p.changePartitions(c, now.Partitions, want.Partitions)
 	}
@@ -241,7 +241,7 @@ func (p *Plan) valueInForce(topic resource, name string) string {
 
 func (p *Plan) changeReplicas(c Change, from, to int16) {
 	if p.options.Unattended {
-		p.skipf("topic %s keeps %d replicas, because a start does not add or remove any", c.Name, from)
+		p.skipf("topic %s keeps %s, because a start does not add or remove any", c.Name, client.CountOf(from, "replica"))
 		return
 	}
 	when := growing

@@ -77,8 +77,8 @@ func (p *aclPlan) run() {
 	p.followAdopted()
 	wanted, limit := p.wanted(), aclsPerChange
 	if len(wanted) > maxOwnACLs {
-		p.obstacles["of the source"] = fmt.Sprintf("narrowed to the copied topics they are %d, and a mirror keeps at most %d. "+
-			"Select the topics by --topic 'PREFIX*', within which an ACL stays whole", len(wanted), maxOwnACLs)
+		p.obstacles["of the source"] = fmt.Sprintf("limited to the copied topics, they come to %d ACLs, but a mirror keeps at most %d. "+
+			"Select the topics with --topic 'PREFIX*', so that an ACL within that prefix stays one ACL", len(wanted), maxOwnACLs)
 	}
 	if p.unsafe || len(wanted) > maxOwnACLs {
 		limit = 0
@@ -120,7 +120,7 @@ func (p *aclPlan) wanted() aclSet {
 			p.obstacles[label(b)] = fault + ". Replace it in the source, or leave out --acls and create the ACLs here"
 			p.unsafe = p.unsafe || b.Permission != acl.Allow
 		case p.scope.opensTransactions(b):
-			p.narrowed[label(b)] = "this cluster's ACLs of transactional ids stand in its place"
+			p.narrowed[label(b)] = "this cluster's own ACLs for transactional ids apply instead"
 			if !p.hasLocalTransactions(b.Principal) {
 				delete(p.narrowed, label(b))
 				p.obstacles[label(b)] = "it would cover the transactional ids of other applications here. Allow this principal its own ids here with 'ottla acl allow'. " +

@@ -159,7 +159,7 @@ func (m *mirror) release(ctx context.Context, v view, c *link.Command, r *link.R
 // delete leaves the promoted topics and the ACLs.
 func (m *mirror) delete(ctx context.Context, v view, c *link.Command, r *link.Result) error {
 	if r.Topics = v.in(readOnly...); len(r.Topics) > 0 {
-		r.Obstacles = []string{fmt.Sprintf("%d topics are still mirrored, such as %s. Promote them first, or pause the mirror and delete them", len(r.Topics), r.Topics[0])}
+		r.Obstacles = []string{fmt.Sprintf("some topics are still mirrored (%d in all), such as %s. Promote them first, or pause the mirror and delete them", len(r.Topics), r.Topics[0])}
 	}
 	if status := m.gather(ctx, v, nil, false); status.Sync != nil {
 		r.Notices = status.Sync.LateLines()

@@ -48,7 +48,7 @@ var keepAll = map[string]string{
 // In place of a value that is unknown, nothing is deleted.
 func toFollow(effective map[string]string) (configs map[string]string, notices []string, _ error) {
 	if effective == nil {
-		return nil, nil, errors.New("the source does not tell the topic's configs")
+		return nil, nil, errors.New("the source does not report the topic's configs")
 	}
 	configs = map[string]string{}
 	for _, name := range followed {
@@ -56,7 +56,7 @@ func toFollow(effective map[string]string) (configs map[string]string, notices [
 		keeping, deletes := keepAll[name]
 		switch valid := config.ValidateTopicConfig(name, value) == nil; {
 		case !known && (name == "cleanup.policy" || name == "retention.ms"):
-			configs[name], notices = keeping, append(notices, fmt.Sprintf("the source does not tell its %s, so that is %q here", name, keeping))
+			configs[name], notices = keeping, append(notices, fmt.Sprintf("the source does not report its %s, so that is %q here", name, keeping))
 		case !known && deletes:
 			configs[name] = valueOf(nil, name)
 		case !known:

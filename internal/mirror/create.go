@@ -84,7 +84,8 @@ func (s *Service) takeSettings(v view, c *link.Command) error {
 	case c.Settings == nil:
 		return errNoMirror
 	case exists && c.Action != link.Check && !c.Replace && encode(c.Settings) != encode(v.Settings):
-		return fmt.Errorf("the mirror %s exists with other settings: %s. Repeat those to change only its login. With --replace it loses each one that you leave out",
+		return fmt.Errorf("the mirror %s exists with other settings: %s. To change only its login, repeat those settings. "+
+			"With --replace, the mirror loses each setting that you leave out",
 			v.name, strings.Join(v.Flags(), " "))
 	case c.Login == nil && v.login != "" && !slices.Equal(c.Settings.From, v.From):
 		return errors.New("--from has changed, and the stored login is not sent to a new address: give the login again with --from-config or --from-profile")

@@ -198,16 +198,16 @@ func lossOf(t *link.Topic) string {
 	for _, p := range t.Partitions {
 		open, leaderless = open+len(p.Open), leaderless || p.Leader < 0
 	}
-	parts := []string{"it is not known to have been complete at any time, and groups may have passed the inputs of what it lacks. " +
-		"Set those back with 'ottla group reset-offsets', or they skip that output"}
+	parts := []string{"it may never have been complete here, so groups may have passed the inputs of the records that it lacks. " +
+		"Set those groups back with 'ottla group reset-offsets', or they will not write that output again"}
 	if current := currentMs(t); current > 0 {
 		parts[0] = "records written to the source after " + time.UnixMilli(current).UTC().Format(time.RFC3339) + " may be missing"
 	}
 	if lag, _ := t.Lag(); lag > 0 {
-		parts = append(parts, fmt.Sprintf("at least %d offsets are missing", lag))
+		parts = append(parts, fmt.Sprintf("some offsets are missing (at least %d)", lag))
 	}
 	if open > 0 {
-		parts = append(parts, fmt.Sprintf("%d open transactions are aborted, and may be committed in other partitions", open))
+		parts = append(parts, fmt.Sprintf("open transactions are aborted (%d in all), and may be committed in other partitions", open))
 	}
 	if leaderless {
 		parts = append(parts, "its promotion waits for a partition without a leader")

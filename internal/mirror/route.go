@@ -181,7 +181,7 @@ func hasTransaction(batches []byte, producer int64) bool {
 
 func (r *route) abortBefore(offset int64, open []storage.ProducerState) error {
 	if _, end := r.p.Partition.Bounds(); end+int64(len(open)) > offset {
-		return stopf(link.Differs, "the source has deleted records, and too few offsets to abort the open transactions in their place")
+		return stopf(link.Differs, "the source has deleted records, and the gap has too few offsets for the markers that abort the open transactions")
 	}
 	return r.p.abort(open, false)
 }

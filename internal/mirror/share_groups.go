@@ -80,7 +80,7 @@ func (g *sourceGroups) addShare(answer *kmsg.DescribeShareGroupOffsetsResponseGr
 	if err != nil {
 		g.refused(name, err)
 	} else if repeated > 0 {
-		g.repeats[name] = fmt.Sprintf("up to %d jobs that it has finished are delivered again here, because the source tells only its start offsets. "+
+		g.repeats[name] = fmt.Sprintf("jobs that it has finished (up to %d) are delivered again here, because the source reports only its start offsets. "+
 			"Let it finish all jobs in the source first", repeated)
 	}
 }

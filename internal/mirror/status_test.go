@@ -17,7 +17,7 @@ func TestAnswerOfLeaderThatIsAhead(t *testing.T) {
 	if n, changed := progressOf(note{CurrentMs: 5}, topic); changed || n.CurrentMs != 5 {
 		t.Errorf("the note becomes %+v, want no change", n)
 	}
-	if got, want := lossOf(topic), "it is not known to have been complete at any time, and groups may have passed"; !strings.HasPrefix(got, want) {
+	if got, want := lossOf(topic), "it may never have been complete here, so groups may have passed"; !strings.HasPrefix(got, want) {
 		t.Errorf("the loss is %q, want %q", got, want)
 	}
 	if err := checkEnd(topic, 1, nil); err == nil {

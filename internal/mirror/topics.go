@@ -197,8 +197,8 @@ func checkNoConflict(v view, name string) error {
 	case name == config.SchemasTopic:
 		return errors.New("this cluster has schemas of its own, whose ids may clash with the source's. Delete its topic " + name + ", or leave them out with --no-schemas; a reversal takes --exclude " + name)
 	}
-	return errors.New("this cluster has a topic of that name already: leave it out with --exclude. " +
-		"Delete it here only if -b and --from are not exchanged, and none of its records is needed")
+	return errors.New("this cluster has a topic of that name already. Leave it out with --exclude. " +
+		"Before you delete it here instead, check that you have not swapped -b and --from, and that nobody needs its records")
 }
 
 // addSurvey adds the changes of topics. New ones come together with the source's ACLs, so that no denial is late.

@@ -85,7 +85,7 @@ func (m *mirror) planUndo(ctx context.Context, v view, src *source, c *link.Comm
 		case why != "":
 			notices[name] = stays
 		case here.Own[name] > 0 && !c.SaveRecords:
-			obstacles[name] = fmt.Sprintf("it has taken %d offsets here that the source lacks", here.Own[name])
+			obstacles[name] = fmt.Sprintf("it has taken offsets here that the source lacks (%d in all)", here.Own[name])
 		default:
 			r.Topics, change.Topics = append(r.Topics, name), append(change.Topics, m.holdAgain(v, name, false))
 		}
@@ -106,7 +106,7 @@ func (m *mirror) checkFollowable(ctx context.Context, v view, src *source) (*sou
 	}
 	var sites link.Sites
 	if err := cmp.Or(logs.incomplete, m.readBack(ctx, v, src, logs, &sites)); err != nil {
-		return nil, fmt.Errorf("the source does not tell its state: %w", err)
+		return nil, fmt.Errorf("the source does not report its state: %w", err)
 	} else if sites.Back != nil {
 		return nil, errors.New("a reversal has begun, and each site has a mirror of the other")
 	}

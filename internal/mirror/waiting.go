@@ -66,7 +66,7 @@ func readNeeds(ctx context.Context, v view, src *source) (map[string]need, error
 		for partition := range int32(len(topics[name].Partitions)) {
 			end, has := listed[name][partition]
 			if !has || end.Err != nil || end.Offset < 0 {
-				return nil, fmt.Errorf("the source does not tell the end of %s, partition %d", name, partition)
+				return nil, fmt.Errorf("the source does not report the end of %s, partition %d", name, partition)
 			}
 			n.ends = append(n.ends, end.Offset)
 		}
@@ -134,7 +134,7 @@ func (n *need) lacks(t *link.Topic, partition int, waited time.Duration) lack {
 	case t.State != config.Mirroring:
 		return lack{"it is " + string(t.State), true}
 	case p.End < end:
-		return lack{fmt.Sprintf("it lacks %d offsets that the source had then", end-p.End), p.Blocked}
+		return lack{fmt.Sprintf("it lacks offsets that the source had then (%d in all)", end-p.End), p.Blocked}
 	default:
 		hangs := waited > longestTransaction && p.LagSeconds < patience.Seconds()
 		return lack{fmt.Sprintf("it has a transaction open at offset %d. If that stays, see 'ottla txn hanging' with the source's address", p.StableEnd()), hangs || p.Blocked}

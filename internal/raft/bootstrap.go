@@ -114,7 +114,7 @@ func (t *Transport) reportFounding(founding bool) {
 }
 
 // ListenerHint is the remedy for a lone voter that others cannot reach, for messages.
-const ListenerHint = "a lone voter opens no controller port by itself: " +
+const ListenerHint = "a single node opens no controller port by default. To let others join, " +
 	"restart it with --set listeners=PLAINTEXT://HOST:9092,CONTROLLER://HOST:9093 instead of --listen"
 
 func (t *Transport) logWaiting(empty bool, missing error) {

@@ -14,8 +14,8 @@ import (
 
 var errLost = errors.New("its folder is missing")
 
-const lostRemedy = "put it back and restart, or start a broker with another replica; if the partition still has no leader, " +
-	"'ottla cluster elect --unclean --topic %s --execute' elects a replica that is left, or begins the partition empty"
+const lostRemedy = "put it back and restart, or start a broker with another replica. If the partition still has no leader, " +
+	"run 'ottla cluster elect --unclean --topic %s --execute', which elects a remaining replica or begins the partition empty"
 
 func (m *Manager) createLog(tp storage.TopicPartition, part *metadata.Partition, c *config.Topic) (*storage.Log, error) {
 	dir, _ := part.Directory(m.options.NodeID)

@@ -22,6 +22,6 @@ func (m *Manager) emptiedWarnings(node int32) []health.Finding {
 		Node:    &node,
 		Message: fmt.Sprintf("broker %d has begun partitions empty whose folders were missing after a crash", node),
 		Topics:  topics,
-		Remedy:  "unless these topics were just created again, stop the node and put the folders back; a restart ends this warning",
+		Remedy:  "unless these topics were just created again, stop the node and put the folders back. A restart ends this warning",
 	}}
 }

@@ -14,7 +14,7 @@ import (
 	"github.com/google/uuid"
 
 	"ottla/internal/acl"
-	"ottla/internal/timetext"
+	"ottla/internal/config"
 )
 
 // instanceKey includes the principal: nobody else can find an instance or take its name.
@@ -154,7 +154,7 @@ func onInstance(serve func(*call, *instance) (any, error)) func(*call) (any, err
 		is.mu.Unlock()
 		if in == nil || !is.acquireFor(c, in) {
 			return nil, instanceNotFound.errorf("you have no consumer instance %.255s in the group %.255s on this node. Create it. "+
-				"An instance ends after %s without a request, when its node stops, and when its login or rights end", key.name, key.group, timetext.FormatDuration(is.idle))
+				"An instance ends after %s without a request, when its node stops, and when its login or rights end", key.name, key.group, config.FormatDuration(is.idle))
 		}
 		defer func() {
 			in.used = time.Now()

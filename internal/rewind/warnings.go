@@ -125,10 +125,10 @@ func (s *Service) Warnings() (all []health.Finding) {
 	add(&s.shortened, health.UncleanElection, "broker %d leads partitions that may have lost records, including parts of committed transactions",
 		"new records reuse the lost offsets, so set consumers outside groups, such as Flink and Spark, back to the ends in the broker's log")
 	add(&s.rewound, health.GroupsRewound, "broker %d has set groups back, because records that they had read are lost",
-		"check the consumers that ran meanwhile; the broker's log has the offsets")
+		"check the consumers that ran meanwhile. The broker's log has the offsets")
 	add(&s.unchecked, health.GroupsNotRewound, "broker %d may have lost records, and could not check whether groups are beyond its logs",
 		"use 'ottla group reset-offsets' for the groups that had passed the ends in the broker's log")
 	add(&s.aborted, health.TransactionsAborted, "broker %d has aborted transactions that were open at an unclean election",
-		"start the fenced producers again; if the broker's log names offsets, check whether those records had been committed")
+		"start the fenced producers again. If the broker's log names offsets, check whether those records had been committed")
 	return all
 }

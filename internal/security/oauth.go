@@ -12,7 +12,6 @@ import (
 	"github.com/go-jose/go-jose/v4/jwt"
 
 	"ottla/internal/config"
-	"ottla/internal/timetext"
 )
 
 // verifier checks the signed tokens of an identity provider (KIP-768).
@@ -142,7 +141,7 @@ func (v *verifier) check(t *signedToken) error {
 	case errors.Is(err, jwt.ErrInvalidAudience):
 		return fmt.Errorf("its audience %.200q is not in the node's %saudience", audience, expected)
 	case errors.Is(err, jwt.ErrExpired):
-		return fmt.Errorf("it expired %s ago by the node's clock", timetext.FormatDuration(now.Sub(t.Expiry.Time()).Round(time.Second)))
+		return fmt.Errorf("it expired %s ago by the node's clock", config.FormatDuration(now.Sub(t.Expiry.Time()).Round(time.Second)))
 	}
 	return fmt.Errorf("it is not valid yet by the node's clock, which shows %s", now.UTC().Format(time.RFC3339))
 }

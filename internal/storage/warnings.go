@@ -34,7 +34,7 @@ func strayWarnings(node int32, paths []string) []health.Finding {
 		Node:    &node,
 		Message: fmt.Sprintf("broker %d keeps folders whose names end in -stray, %d in all", node, len(paths)),
 		Detail:  "the first is " + paths[0],
-		Remedy:  "these folders may contain the only copy of some records: check them with 'ottla storage dump' before you remove them; the node may run meanwhile",
+		Remedy:  "these folders may contain the only copy of some records. Check them with 'ottla storage dump' before you remove them. The node may run meanwhile",
 	}}
 }
 
@@ -61,7 +61,7 @@ func offlineDirWarnings(node int32, configured []string, online []Dir) (warnings
 				Node:    &node,
 				Message: fmt.Sprintf("a log dir of node %d is offline", node),
 				Detail:  path,
-				Remedy:  "the node's log names the cause; repair or replace the disk, or let the node's user write to the folder, and restart the node",
+				Remedy:  "read the cause in the node's log. Repair or replace the disk, or let the node's user write to the folder. Then restart the node",
 			})
 		}
 	}

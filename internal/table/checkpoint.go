@@ -70,7 +70,7 @@ func (c Cluster) checkpoints(ctx context.Context, t topic, groups []string) (map
 	return highest, nil
 }
 
-var errUnverified = errors.New("if the cluster was started from older disks, write to a new table; else --accept-unverified continues")
+var errUnverified = errors.New("if the cluster was started from older disks, write to a new table. Otherwise, continue with --accept-unverified")
 
 // verifyCheckpoints checks the positions that no record has proven.
 func (c Cluster) verifyCheckpoints(ctx context.Context, t topic, gone positions, groups []string) error {

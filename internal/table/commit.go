@@ -6,6 +6,7 @@ import (
 	"maps"
 	"net/http"
 
+	"ottla/internal/client"
 	"ottla/internal/client/display"
 	"ottla/internal/iceberg"
 )
@@ -87,7 +88,7 @@ func (s *session) report() {
 	s.result.Commits++
 	s.result.Rows += b.rows
 	s.result.Bad += b.bad
-	s.Notef("committed %d rows in %d files", b.rows, len(b.uploaded))
+	s.Notef("committed %s in %s", client.CountOf(b.rows, "row"), client.CountOf(len(b.uploaded), "file"))
 	if b.bad > 0 {
 		s.Notef("ottla: rows with a _kafka_error: %d; the first: %s", b.bad, display.Printable(b.firstProblem))
 	}

@@ -147,10 +147,10 @@ func maintenance(t *iceberg.Table, now time.Time) []string {
 		}
 	}
 	if old >= many {
-		notes = append(notes, fmt.Sprintf("%d snapshots are older than a week, and slow each commit: run expire_snapshots and remove_orphan_files", old))
+		notes = append(notes, fmt.Sprintf("the table has %s older than a week, which slows each commit. Run expire_snapshots and remove_orphan_files", client.CountOf(old, "snapshot")))
 	}
 	if files := t.Current().Total(iceberg.TotalFiles); files >= many && !merged && t.Current().Total(iceberg.TotalBytes)/files < smallBytes {
-		notes = append(notes, fmt.Sprintf("nobody merges the %d small files, which slow each query: run rewrite_data_files", files))
+		notes = append(notes, fmt.Sprintf("queries are slowed by %s. Run rewrite_data_files to merge them", client.CountOf(files, "small file")))
 	}
 	return notes
 }

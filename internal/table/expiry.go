@@ -48,7 +48,7 @@ func (w *writer) expire(ctx context.Context) {
 			count, err = v.Expire(ctx, w.Storage, w.Now())
 		}
 		if count > 0 {
-			w.Notef("expired %d snapshots", count)
+			w.Notef("expired %s", client.CountOf(count, "snapshot"))
 		}
 		if iceberg.HasStatus(err, http.StatusConflict) {
 			continue

@@ -12,9 +12,9 @@ import (
 )
 
 var (
-	errRolledBack = stopf("the table was rolled back, so its offsets do not say which rows it has: --accept-rollback writes the missing ones again")
-	errUnproven   = stopf("the table may have been rolled back, and the snapshots that would tell have expired: " +
-		"if it lacks only rows that were deleted on purpose, --accept-deletions continues; else write to a new table")
+	errRolledBack = stopf("the table was rolled back, so its offsets do not say which rows it has. To write the missing rows again, give --accept-rollback")
+	errUnproven   = stopf("the table may have been rolled back, and the snapshots that would show it have expired. " +
+		"If it lacks only rows that were deleted on purpose, continue with --accept-deletions. Otherwise, write to a new table")
 	// errNoParent holds unless the files disprove it: some catalogs clear the id of a parent that expires.
 	errNoParent = fmt.Errorf("%w", errRolledBack)
 	errOutdated = stopf("the table's property %s is missing or outdated: --accept-rollback restores it from the current snapshot", stateKey)

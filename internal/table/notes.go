@@ -25,8 +25,8 @@ func (c Cluster) noteOpenTransactions(ctx context.Context, name string, note fun
 	return planned, err
 }
 
-const missedTombstones = "the topic is compacted, and the table's last commit is older than its delete.retention.ms: " +
-	"if no writer ran meanwhile, the table may lack tombstones. A new table would not have their keys"
+const missedTombstones = "the topic is compacted, and the table's last commit is older than its delete.retention.ms. " +
+	"If no writer ran meanwhile, the table may lack tombstones. A new table would not have their keys"
 
 const unknownTombstones = "the topic's configs cannot be read, so tombstones that compaction has removed would be missed unnoticed: " +
 	"allow DescribeConfigs on the topic"

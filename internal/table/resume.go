@@ -37,7 +37,7 @@ func (w *writer) resume(ctx context.Context, partitions []int32) (*session, erro
 		return nil, gapError(gaps)
 	}
 	for _, g := range gaps {
-		w.Notef("ottla: %s were deleted, and the table goes on without them", g)
+		w.Notef("ottla: %s were deleted, and the table continues without them", g)
 		v.state.skip(g)
 	}
 	w.followCompaction(t, v.state.Positions.of(partitions))
@@ -72,7 +72,7 @@ func (w *writer) verifyState(ctx context.Context, t topic, s state, partitions [
 	groups := slices.Compact([]string{cmp.Or(s.Group, w.group), w.group}) // the prefix may have changed
 	switch err := w.verify(ctx, t, s, at, groups); {
 	case w.accepts(err):
-		w.Notef("ottla: the table goes on without proof that its offsets still mean the same records")
+		w.Notef("ottla: the table continues without proof that its offsets still mean the same records")
 	case err != nil:
 		return err
 	}
@@ -92,9 +92,9 @@ func (w *writer) chooseState(ctx context.Context, v *version, t topic) error {
 			return err
 		}
 		v.state.Appended = 0 // the abandoned snapshots have those rows too
-		w.Notef("ottla: the table goes on from the offsets of its current snapshot, and its missing rows are written again")
+		w.Notef("ottla: the table continues from the offsets of its current snapshot, and its missing rows are written again")
 	case errors.Is(err, errUnproven) && w.AcceptDeletions:
-		w.Notef("ottla: the table goes on without the rows that were removed from it")
+		w.Notef("ottla: the table continues without the rows that were removed from it")
 	case err != nil:
 		return err
 	}

@@ -85,7 +85,7 @@ func (c Cluster) verifyOffsets(ctx context.Context, t topic, s state, at positio
 		return stopf("the table has the records of topic %s: write %s to a table of its own", s.Topic, t.name)
 	case s.origin != t.origin():
 		return stopf("topic %s was created again or is in another cluster: the table was written from topic id %s in cluster %s. "+
-			"--accept-copy moves the table to a mirror or a restored topic; else write to a new table", t.name, s.TopicID, s.ClusterID)
+			"If the topic is a mirror or a restored copy, give --accept-copy. Otherwise, write to a new table", t.name, s.TopicID, s.ClusterID)
 	}
 	var epochs kadm.OffsetForLeaderEpochRequest
 	for number, p := range at {
@@ -121,8 +121,8 @@ func (c Cluster) verifyEpochs(ctx context.Context, topic string, epochs kadm.Off
 }
 
 func truncated(partition int32, p position) error {
-	return stopf("partition %d no longer has the record that was read at offset %d: after a restore or an unclean election "+
-		"its offsets mean other records: write to a new table", partition, p.Offset-1)
+	return stopf("partition %d no longer has the record that was read at offset %d. "+
+		"After a restore or an unclean election, its offsets refer to other records. Write to a new table", partition, p.Offset-1)
 }
 
 // gaps returns what is gone between some verified positions and the starts of their logs.
@@ -140,5 +140,5 @@ func gapError(gaps []Gap) error {
 	for _, g := range gaps {
 		texts = append(texts, g.String())
 	}
-	return stopf("%.1000s were deleted before the table had them: --accept-gap records that and continues", strings.Join(texts, ", "))
+	return stopf("%.1000s were deleted before the table had them. To record the gap and continue, give --accept-gap", strings.Join(texts, ", "))
 }

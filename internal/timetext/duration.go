@@ -21,27 +21,6 @@ func ParseDuration(text string) (time.Duration, error) {
 	return 0, fmt.Errorf(`%.60q is not a duration such as 90s, 1h30m or "7 days"`, text)
 }
 
-// FormatDuration writes a duration as a user would type it, such as 1h, 1h30m or 10d4h. ParseDuration reads it back.
-func FormatDuration(d time.Duration) string {
-	if d < time.Minute {
-		return d.String()
-	}
-	text := ""
-	for _, unit := range []struct {
-		name   string
-		length time.Duration
-	}{{"d", 24 * time.Hour}, {"h", time.Hour}, {"m", time.Minute}} {
-		if d >= unit.length {
-			text += fmt.Sprintf("%d%s", d/unit.length, unit.name)
-			d %= unit.length
-		}
-	}
-	if d > 0 {
-		text += d.String()
-	}
-	return text
-}
-
 // readWithDays is time.ParseDuration, which may follow a number of days.
 func readWithDays(text string) (time.Duration, bool) {
 	days, rest, ok := strings.Cut(text, "d")

@@ -32,7 +32,7 @@ func readNumber(whole, fraction string) (time.Time, Form, error) {
 		return time.Unix(0, n), Nanoseconds, nil
 	}
 	return time.Time{}, "", fmt.Errorf("%.60s is not a plausible time in any unit. "+
-		"Counted from 1970, seconds have 10 digits, milliseconds 13, microseconds 16 and nanoseconds 19", strings.TrimSuffix(whole+"."+fraction, "."))
+		"As a time since 1970, seconds have 10 digits, milliseconds 13, microseconds 16 and nanoseconds 19", strings.TrimSuffix(whole+"."+fraction, "."))
 }
 
 // isCompactDate tells whether digits are a date of this century without its separators, such as 20260131.

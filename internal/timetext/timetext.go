@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"ottla/internal/config"
 )
 
 // Form says how a text was read.
@@ -131,5 +133,5 @@ func describeLength(seconds int64) string {
 	case seconds >= 2*day:
 		seconds -= seconds % 3600
 	}
-	return FormatDuration(time.Duration(seconds) * time.Second)
+	return config.FormatDuration(time.Duration(seconds) * time.Second)
 }

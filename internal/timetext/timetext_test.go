@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"ottla/internal/config"
 )
 
 var noon = time.Date(2026, 1, 31, 12, 0, 0, 0, time.UTC)
@@ -80,8 +82,8 @@ func TestTimeSaysHowItWasRead(t *testing.T) {
 
 func TestFormatDurationWritesWhatAUserWouldType(t *testing.T) {
 	for _, text := range []string{"0s", "250ms", "59.5s", "1m", "1m30s", "1h", "1h5s", "1d", "10d4h"} {
-		if d, err := ParseDuration(text); err != nil || FormatDuration(d) != text {
-			t.Errorf("%s is written as %s, %v", text, FormatDuration(d), err)
+		if d, err := ParseDuration(text); err != nil || config.FormatDuration(d) != text {
+			t.Errorf("%s is written as %s, %v", text, config.FormatDuration(d), err)
 		}
 	}
 }

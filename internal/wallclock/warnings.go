@@ -77,5 +77,5 @@ func describeLead(ms int64) string {
 	if ms >= 2*day {
 		return fmt.Sprintf("it is %.1f days %s", float64(ms)/day, direction)
 	}
-	return fmt.Sprintf("it is %v %s", (time.Duration(ms) * time.Millisecond).Round(time.Second), direction)
+	return fmt.Sprintf("it is %s %s", config.FormatDuration((time.Duration(ms) * time.Millisecond).Round(time.Second)), direction)
 }

@@ -410,7 +410,7 @@ func (m *mixed) checkConsole() {
 	}
 	password := securitytest.Password(SuperUser)
 	login := url.Values{"user": {SuperUser}, "secret": {password}, "next": {"/console/groups"}}
-	want("the brokers [1] run Apache Kafka", http.MethodPost, m.ottla.HTTP+"/console/login", "application/x-www-form-urlencoded", login.Encode())
+	want("of the brokers [1] are missing here", http.MethodPost, m.ottla.HTTP+"/console/login", "application/x-www-form-urlencoded", login.Encode())
 	want("cannot be asked in the name of User:"+SuperUser, http.MethodGet, m.ottla.HTTP+"/console/broker?name=1", "", "")
 
 	schemas := topicOn("_schemas", []int32{m.java.ID})

@@ -26,7 +26,7 @@ func Bucket(b *health.Bucket) string {
 	if b.Backup != nil && b.Points != nil {
 		text += "; last whole point: " + WholePoint(b.Points)
 		if age := b.Points.CheckAgeSeconds; age != nil {
-			text += ", checked " + Age(age) + " ago"
+			text += ", checked " + ago(*age)
 		}
 	}
 	return text
@@ -45,7 +45,7 @@ func LastPoint(b *health.Backup) string {
 	if !b.Known {
 		return "not known"
 	}
-	return Age(&b.AgeSeconds) + " ago"
+	return ago(b.AgeSeconds)
 }
 
 // WholePoint prints the age of the newest point that is known to restore.
@@ -56,5 +56,5 @@ func WholePoint(p *health.Points) string {
 	if !p.WholeKnown {
 		return "none yet"
 	}
-	return Age(&p.WholeAgeSeconds) + " ago"
+	return ago(p.WholeAgeSeconds)
 }

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"ottla/internal/config"
 )
 
 // sizeUnits are the units of Size. Each is 1024 times the one before.
@@ -35,6 +37,14 @@ func Age(seconds *float64) string {
 		return d.Truncate(100 * time.Millisecond).String()
 	}
 	return d.Truncate(time.Second).String()
+}
+
+// ago formats the seconds since an event, such as "1h5m ago".
+func ago(seconds float64) string {
+	if seconds < 60 {
+		return Age(&seconds) + " ago"
+	}
+	return config.FormatDuration(time.Duration(seconds)*time.Second) + " ago"
 }
 
 // Time formats a time in UTC with milliseconds. It is empty for nil.

@@ -73,7 +73,7 @@ func TestObstacles(t *testing.T) {
 		settings string
 		change   func(*Cluster)
 	}{
-		`^\[broker 1: authorizer.class.name .* broker 2: listener.name.b.principal.builder.class .*has NTLM:`: {
+		`^\[broker 1: authorizer.class.name .* broker 2: listener.name.b.principal.builder.class .*has NTLM\.`: {
 			settings: "authorizer.class.name=x.Ranger listener.name.b.principal.builder.class=x.Y listener.name.b.sasl.enabled.mechanisms=PLAIN,GSSAPI,NTLM",
 		},
 		`listener C has NTLM`:       {settings: "listener.security.protocol.map=B:SSL,C:SASL_SSL sasl.mechanism.controller.protocol=NTLM"},

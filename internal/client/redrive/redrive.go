@@ -189,7 +189,7 @@ func (r *run) begin(ctx context.Context) error {
 	}
 	r.producer, r.copies = r.writer.producer, r.findCopies()
 	if r.result.Doubt != "" {
-		return fmt.Errorf("%s; %s", r.result.Doubt, DoubtRemedy)
+		return fmt.Errorf("%s. To continue, %s", r.result.Doubt, DoubtRemedy)
 	}
 	err = r.writer.transact(ctx, 0, func(ctx context.Context) error { return r.writer.addOffsets(ctx, r.offsets()) })
 	if err == nil {

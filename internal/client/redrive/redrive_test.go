@@ -218,7 +218,7 @@ func TestRedriveFetchesOriginals(t *testing.T) {
 		r.letter("g", "t", 0, 0, "after")
 		r.Await("retention", func() bool { return len(r.Committed("t")) == 0 })
 		for range 2 {
-			r.redrive(o, "letter 0:3: it has no key and value, and offset 1 of t [0] is gone; --skip-missing")
+			r.redrive(o, "letter 0:3: the letter has no key and value, and offset 1 of t [0] is gone. To give up such letters, add --skip-missing")
 			r.wantValues("to", "c a before")
 		}
 		skip := o

@@ -77,7 +77,7 @@ func TestRedriveLeavesAbortedRecords(t *testing.T) {
 		r.Check(nil, producer.BeginTransaction())
 		r.Write(producer, "t", 0, "k=open")
 		r.copyLetter("t", 6, "k=open", "__dlq.errors.transaction=open")
-		r.redrive(redriveOf("g"), "letter 0:4: the transaction of offset 6 of t [0] has not ended")
+		r.redrive(redriveOf("g"), "letter 0:4: the transaction of offset 6 of t [0] or an earlier one in that partition is still open")
 		r.Check(nil, producer.EndTransaction(r.Context(), kgo.TryAbort))
 		r.redrive(redriveOf("g"), "0 copied, 1 left out")
 

@@ -38,7 +38,7 @@ func (r *Reversal) checkACLs(ctx context.Context, forward *link.Status) ([]strin
 		there := b
 		there.Principal = cmp.Or(forward.Principals[b.Principal], b.Principal)
 		if link.CopiesACLs(b.Type) && !isCopied(there, rights[rightOf(there)], forward.Topics) && !link.IsSaved(b.Name) {
-			alone["'"+b.String()+"'"] = "only this cluster has it. If it was revoked on the other side, delete it here with 'ottla acl delete'; otherwise create it there"
+			alone["'"+b.String()+"'"] = "only this cluster has it. If it was revoked on the other side, delete it here with 'ottla acl delete'. Otherwise create it there"
 		}
 	}
 	return link.Lines("ACL", alone), nil

@@ -116,11 +116,11 @@ func commandMirrorAt(ctx context.Context, cl *kgo.Client, broker int32, c link.C
 	req.UnknownTags.Set(protocol.MirrorTag, text)
 	resp, err := req.RequestWith(ctx, cl.Broker(int(broker)))
 	if err != nil {
-		return nil, fmt.Errorf("broker %d has not answered, and may have acted; repeat the command: %w", broker, err)
+		return nil, fmt.Errorf("broker %d has not answered, and may have acted: %w. Repeat the command", broker, err)
 	}
 	var r link.Result
 	if text, found := protocol.Tag(&resp.UnknownTags, protocol.MirrorTag); !found {
-		return nil, fmt.Errorf("broker %d did not take the command: it needs the right to alter the cluster, and this release of Ottla", broker)
+		return nil, fmt.Errorf("broker %d did not accept the command. You need the right to alter the cluster, and the broker must run this release of Ottla", broker)
 	} else if err := json.Unmarshal(text, &r); err != nil {
 		return nil, err
 	}
@@ -176,7 +176,7 @@ func (p *Promotion) await(ctx, waiting context.Context, cl *kgo.Client, c *link.
 	for {
 		status, err := DescribeMirror(ctx, cl, c.Name)
 		if err != nil || status == nil {
-			return fmt.Errorf("the promotion has begun, and its state is not known; repeat the command: %w", cmp.Or(err, errors.New("the mirror is gone")))
+			return fmt.Errorf("the promotion has begun, but its state is not known: %w. Repeat the command", cmp.Or(err, errors.New("the mirror is gone")))
 		}
 		var left *link.Topic
 		p.Promoted = p.Promoted[:0]
@@ -195,7 +195,7 @@ func (p *Promotion) await(ctx, waiting context.Context, cl *kgo.Client, c *link.
 			return nil
 		case !xsync.Sleep(waiting, promotionPoll):
 			problem, _ := left.Problem()
-			p.Obstacles = []string{fmt.Sprintf("topic %s: it is still %s, and the cluster goes on by itself: %s", left.Name, left.State, cmp.Or(problem, "its replicas have not confirmed its end: see 'ottla cluster health'"))}
+			p.Obstacles = []string{fmt.Sprintf("topic %s: it is still %s, and the cluster continues by itself: %s", left.Name, left.State, cmp.Or(problem, "its replicas have not confirmed its end: see 'ottla cluster health'"))}
 			return nil
 		}
 	}

@@ -69,7 +69,7 @@ func (r *Reversal) planRecreation(ctx context.Context, t *tail, s *sides) error 
 	trial := *t.own
 	trial.Names, trial.DryRun, trial.IfNotExists = []string{t.Topic, t.As}, true, true // settings are checked only under a free name
 	if err := cmp.Or(r.checkDelete(ctx, t.Topic), r.create(ctx, trial)); err != nil {
-		return fmt.Errorf("topic %s can be neither truncated by Ottla 0.4.0 nor created again; upgrade this cluster, or leave it out with --exclude: %w", t.Topic, err)
+		return fmt.Errorf("topic %s cannot be truncated by Ottla 0.4.0, and cannot be created again: %w. Upgrade this cluster, or leave the topic out with --exclude", t.Topic, err)
 	}
 	return nil
 }

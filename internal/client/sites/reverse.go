@@ -162,7 +162,7 @@ func (r *Reversal) mirrors(ctx context.Context) (back, forward *link.Status, _ e
 			"If this one was emptied or restored, delete that mirror after its failover, and run 'ottla mirror create' here. "+
 			"Restored topics must be deleted first: save what the other side lacks with 'ottla copy'", r.Name, forward.SourceID, ids[0])
 	case back != nil && back.SourceID != ids[1]:
-		return nil, nil, fmt.Errorf("this cluster has a mirror %s of another cluster than that at --from", r.Name)
+		return nil, nil, fmt.Errorf("this cluster has a mirror %s that copies a different cluster from the one at --from", r.Name)
 	case forward != nil && back != nil && back.Promoted:
 		return nil, nil, fmt.Errorf("this cluster has a mirror %s that is promoted", r.Name)
 	case forward == nil && back == nil:
@@ -241,7 +241,7 @@ func (r *Reversal) checkClients(ctx context.Context, result *link.Result) error 
 	if why := advice.ReversalObstacle(status); why != "" {
 		result.Obstacles = append(result.Obstacles, why+clientsRemedy)
 	} else if status.Sites() == nil {
-		result.Notices = append(result.Notices, "the other side does not tell which site has the clients, as no release before 0.6.0 does")
+		result.Notices = append(result.Notices, "the other side does not report which site has the clients, which needs release 0.6.0 or later")
 	}
 	return nil
 }

@@ -119,7 +119,7 @@ func (x saver) copy(ctx context.Context, s *SavedTopic, committed bool, wanted f
 	return fetch.Retry(ctx, x.timeout, func() error { // the high watermark of a new leader may be behind
 		after, err := x.written(ctx, s.As)
 		if err == nil && after-before < count {
-			err = fmt.Errorf("%s has gained only %d of %d records", s.As, after-before, count)
+			err = fmt.Errorf("%s has gained only %d of %s", s.As, after-before, client.CountOf(count, "record"))
 		}
 		return fetch.MayPass(err)
 	})

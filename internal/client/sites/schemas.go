@@ -180,7 +180,7 @@ func CopySchemas(ctx context.Context, from, to *sr.Client, dryRun bool) (*Schema
 		return c, err
 	}
 	if err := c.execute(ctx); err != nil {
-		return nil, fmt.Errorf("not all is copied; the command can be repeated: %w", err)
+		return nil, fmt.Errorf("not all schemas were copied: %w. You can repeat the command", err)
 	}
 	c.Done = c.obstacles == 0
 	return c, nil

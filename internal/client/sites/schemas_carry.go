@@ -47,7 +47,7 @@ func (r *Reversal) carrySchemas(ctx context.Context, tails []*tail, out *Reverse
 	}
 	defer writer.Close()
 	if err := client.ProduceAll(ctx, writer, lacking); err != nil {
-		return fmt.Errorf("the other side does not take the schemas that only this cluster has; its login needs Write on %s: %w", config.SchemasTopic, err)
+		return fmt.Errorf("the other side does not accept the schemas that only this cluster has: %w. Its login needs Write on %s", err, config.SchemasTopic)
 	}
 	return nil
 }

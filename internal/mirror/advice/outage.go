@@ -64,7 +64,7 @@ func (s state) failover() Step {
 	}
 	step.Commands, step.Cost = s.mirror("failover", "--execute"), "The topics will lack the records that were not copied"
 	if missing > 0 {
-		step.Cost += fmt.Sprintf(" (at least %d offsets)", missing)
+		step.Cost += fmt.Sprintf(" (missing offsets: at least %d)", missing)
 	}
 	step.Cost += ", and groups repeat their last records." + saved
 	if s.Consistent {

@@ -117,15 +117,15 @@ func savingCost(site string, own map[string]int64) string {
 	if len(own) == 0 {
 		return losesNothing + readOnly
 	}
-	return fmt.Sprintf("Only %s has %d offsets of %s. These records move to separate topics, which no application reads.",
-		site, (&link.Site{Own: own}).OwnOffsets(), list(slices.Sorted(maps.Keys(own)))) + readOnly
+	return fmt.Sprintf("Only %s has some records of %s (offsets: %d). These records move to separate topics, which no application reads.",
+		site, list(slices.Sorted(maps.Keys(own))), (&link.Site{Own: own}).OwnOffsets()) + readOnly
 }
 
 func (s state) stopClients() Step {
 	here, source := &s.sites.Here, &s.sites.Source
 	step := Step{
 		Code: StopClients, Do: "Move the remaining clients of the source to this cluster, and ask for the status again.",
-		Why: fmt.Sprintf("Clients have used both sites, and neither site copies the other. Since the promotion this cluster has taken %d offsets, and the source %d.",
+		Why: fmt.Sprintf("Clients have used both sites, and neither site copies the other. Offsets written since the promotion: %d in this cluster, and %d in the source.",
 			here.OwnOffsets(), source.Written),
 	}
 	step.Otherwise, step.Instead = s.toStay()

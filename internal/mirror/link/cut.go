@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math"
 	"time"
+
+	"ottla/internal/config"
 )
 
 // ConsistentCut is a state of the source in which each transaction is whole or open, and no group
@@ -68,10 +70,10 @@ func (s *Sync) CutText() string {
 	return Age(s.CutAgeSeconds) + " old"
 }
 
-// Age returns seconds as a text such as "1.5 s" or "26h3m0s".
+// Age returns seconds as a text such as "1.5 s" or "1d2h3m".
 func Age(seconds float64) string {
 	if seconds < 120 {
 		return fmt.Sprintf("%.1f s", seconds)
 	}
-	return (time.Duration(seconds) * time.Second).String()
+	return config.FormatDuration(time.Duration(seconds) * time.Second)
 }

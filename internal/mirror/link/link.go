@@ -60,7 +60,7 @@ var validName = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9._-]{0,63}$`)
 // CheckName refuses what cannot be the name of a mirror.
 func CheckName(name string) error {
 	if !validName.MatchString(name) {
-		return fmt.Errorf("%.80q is no name of a mirror: use up to 64 letters, digits, '.', '_' and '-'", name)
+		return fmt.Errorf("%.80q is not a valid name for a mirror. Use up to 64 letters, digits, '.', '_' and '-'", name)
 	}
 	return nil
 }

@@ -241,7 +241,7 @@ func (s *Status) BothWritable() bool {
 func (s *Sync) LateLines() []string {
 	texts := map[string]string{}
 	for topic, offsets := range s.Late {
-		texts[topic] = fmt.Sprintf("the source has %d offsets beyond the promotion", offsets)
+		texts[topic] = fmt.Sprintf("the source has offsets beyond the promotion (%d in all)", offsets)
 	}
 	return Lines("topic", texts)
 }

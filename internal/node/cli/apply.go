@@ -176,7 +176,7 @@ func (s *startManifest) report(n node.Node, log *slog.Logger, problems []string)
 			Node:    &id,
 			Message: fmt.Sprintf("on node %d, a part of the file of --apply is not in effect", id),
 			Detail:  problem,
-			Remedy:  "correct the file if it is wrong; 'ottla apply -f FILE' shows what is left to do, and --execute does it",
+			Remedy:  "correct the file if it is wrong. 'ottla apply -f FILE' shows what is left to do, and applies it if you add --execute",
 		})
 	}
 	if len(s.held) > 0 {

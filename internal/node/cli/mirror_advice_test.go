@@ -26,7 +26,7 @@ func TestNeedlessFailoverIsUndone(t *testing.T) {
 	b.want("/console/mirror?name=m", "ottla mirror resume m")
 
 	b.want("produce orders < probe\n", succeeds)
-	b.want("mirror resume m", "it has taken 1 offsets", "exit 1$")
+	b.want("mirror resume m", `it has taken offsets here that the source lacks \(1 in all\)`, "exit 1$")
 	b.want("mirror resume m --save-records --dry-run", "records_deleted", "Nothing was changed", succeeds)
 	b.want("mirror resume m --save-records --wait 1ms", "Obstacles: .*producers of orders.*give --active-clients", "exit 1$")
 	saved := regexp.MustCompile(`_saved\.orders\S+`).FindString(b.want("mirror resume m --save-records --active-clients", succeeds))
@@ -63,7 +63,7 @@ func TestRecreatedTopicIsSavedBeforeItsNewCopy(t *testing.T) {
 	a.want("produce orders < old\n", succeeds)
 	create := "mirror create m --from " + a.node.Addr()
 	b.want(create+" --topic o*,p* --exclude x --group g --quotas --principal User:a=>User:b -c retention.ms=30d -r 1 --rate 1MiB --memory 2MiB --no-schemas", succeeds)
-	flags := regexp.MustCompile(`other settings: (.*)\. Repeat`).FindStringSubmatch(b.want(create, "other settings", "exit 1$"))
+	flags := regexp.MustCompile(`other settings: (.*)\. To change`).FindStringSubmatch(b.want(create, "other settings", "exit 1$"))
 	b.want("mirror create m "+flags[1], succeeds)
 	b.await("consume orders -o beginning -e", "^old exit 0$")
 

@@ -47,7 +47,7 @@ func TestApplyMirror(t *testing.T) {
 
 	to.want(pruneInput+"{topics: [{name: own}], schemas: [], mirrors: []}", "mirror m is not in the file, and stays", unchanged)
 	listed := "topics: [{name: own}, {name: orders, partitions: 5, configs: {segment.bytes: 2 MiB}}]"
-	to.want(pruneInput+listed, "keeps the 1 partitions", "update topic orders segment.bytes: [^:]* -> 2 MiB Made 1 of 1")
+	to.want(pruneInput+listed, "keeps the 1 partition that", "update topic orders segment.bytes: [^:]* -> 2 MiB Made 1 of 1")
 	to.want("topic config orders --overrides", "retention.ms -1")
 
 	exported := to.export()
@@ -83,7 +83,7 @@ func TestApplyLeavesMirroredACLs(t *testing.T) {
 	to.want(applyInput+"{acls: [{principal: bob, cluster: true, allow: [describe]}], mirrors: [{name: m, acls: true, from: ["+from.node.Addr()+"]}]}", succeeds)
 	to.await("acl list", "User:ann")
 	to.want("export", "ACLs of topics, groups and transactional ids are left out", "User:bob", "!User:ann")
-	to.want(pruneInput+"acls: []", "1 ACLs .* are not pruned", "delete acl .*User:bob.* Made 1 of 1", succeeds)
+	to.want(pruneInput+"acls: []", "not pruning 1 ACL of", "delete acl .*User:bob.* Made 1 of 1", succeeds)
 	to.want("acl list", "User:ann", "!User:bob")
 }
 

@@ -51,7 +51,7 @@ func TestMirrorIsWatched(t *testing.T) {
 	to.want("topic create both", succeeds)
 	from.want("topic create both", succeeds)
 	to.await("/metrics", `late_offsets\{mirror="m"\} 1`, `mirror_problems\{mirror="m"\} 1`, "!"+orders)
-	to.want("/console/mirror?name=m", `state bad">needs attention`, "1 offsets beyond the promotion", "topic both: this cluster has a topic of that name")
+	to.want("/console/mirror?name=m", `state bad">needs attention`, `offsets beyond the promotion \(1 in all\)`, "topic both: this cluster has a topic of that name")
 }
 
 // TestMirroredNamesStayText has the console name a group of the source, which has also run here.

@@ -108,7 +108,7 @@ func TestTooFewReplicasAreRaisedAsAdvised(t *testing.T) {
 	o.want("topic create raised -r 2 -c min.insync.replicas=2", 0, "")
 	o.want("topic create lowered -r 2 -c min.insync.replicas=2", 0, "")
 	o.want("produce single", 0, "")
-	o.want("consume single -g g -c 2", 0, "")
+	o.want("consume single -g g -c 2", 0, "a\nb\n")
 	const alter = "'ottla topic alter TOPIC --replication-factor 3 --execute'"
 	for _, advice := range []string{
 		"(single). With three brokers, run " + alter, "(__consumer_offsets). Run " + alter, "(lowered, raised). Add replicas, or lower min.insync.replicas",

@@ -86,7 +86,7 @@ func TestRestorePastAMissingObject(t *testing.T) {
 	o.check(os.Remove(o.objects(p.Name.Series.PackKey(p.Partitions[p.KeysOf("logs")[0]].Pieces[0].Pack))[0]))
 	o.want("restore $URL --topic logs --as copy --at now --dry-run", 1, "--only logs --allow-loss")
 	o.want("restore $URL --topic logs --as copy --at "+early, 0, "restored copy")
-	o.want("restore $URL --topic orders --as other --at now --dry-run", 0, "")
+	o.want("restore $URL --topic orders --as other --at now --dry-run", 0, "would restore other")
 	o.want("restore $URL --topic logs --allow-loss", 2, "is for a new cluster")
 	o.node.stop()
 
@@ -94,7 +94,7 @@ func TestRestorePastAMissingObject(t *testing.T) {
 	for _, part := range []string{"is missing (needed for the offsets 0 to", "--only", "--allow-loss", "'ottla bucket verify'"} {
 		o.want(from+" --data $DIR/new --dry-run", 1, part)
 	}
-	o.want(from+" --data $DIR/new --dry-run --at "+early, 0, "")
+	o.want(from+" --data $DIR/new --dry-run --at "+early, 0, "Leave out --dry-run to restore")
 	o.want(from+" --data $DIR/new --only order", 1, "did you mean orders?")
 	o.want(from+" --data $DIR/new --only=", 2, "needs the names")
 	o.want(from+" --data $DIR/new --only orders,late", 0, "Restored")
@@ -105,7 +105,7 @@ func TestRestorePastAMissingObject(t *testing.T) {
 		t.Fatalf("lost: %+v", r.Lost)
 	}
 	o.want("restore $URL --data $DIR/again --plan "+r.Plan, 0, "lost        logs-0")
-	o.want("storage verify $DIR/lossy", 0, "")
+	o.want("storage verify $DIR/lossy", 0, ": 0 problems")
 
 	o.serve("new")
 	o.want("consume orders -e", 0, "a\nb\n")
@@ -173,7 +173,7 @@ func TestRestoreWithoutPointsIntoAnotherBucket(t *testing.T) {
 	o.serveTiered()
 	o.want("restore $URL --topic events --as copy", 1, "ottla restore URL --only events --data FOLDER")
 	o.node.stop()
-	o.want("restore $URL --data $DIR/new --at -1h", 1, "without --at")
+	o.want("restore $URL --data $DIR/new --at -1h", 1, "leave out --at")
 	o.want("restore $URL --only events --data $DIR/first", 0, "lacks newer records")
 	o.want("restore $URL --data $DIR/new", 2, "--cluster "+o.node.ClusterID)
 
@@ -186,7 +186,7 @@ func TestRestoreWithoutPointsIntoAnotherBucket(t *testing.T) {
 	o.check(os.RemoveAll(filepath.Join(o.dir, "bucket")))
 	o.node = startServe(t, o.args("--set ottla.bucket.url=$URL-2 --set ottla.disk.reserve.bytes=0 --data $DIR/new")...)
 	o.want("consume events -p 0 -e", 0, "a\nb\n")
-	o.want("produce events -p 1", 0, "")
+	o.want("produce events -p 1", 0, "2 of 2 records written to events")
 	o.want("topic config events --overrides", 0, "54321")
 }
 

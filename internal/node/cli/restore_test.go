@@ -104,7 +104,7 @@ func TestRestoreOfANode(t *testing.T) {
 		t.Fatal(err)
 	}
 	o.want("restore $URL --data $DIR/new --set delegation.token.secret.key=hush", 0, "secret.key=... --set ")
-	o.want("storage verify $DIR/new", 0, "")
+	o.want("storage verify $DIR/new", 0, ": 0 problems")
 	o.serve("new")
 	if got := o.want("consume orders -e", 0, ""); got != "a\nb\n" {
 		t.Errorf("the early point has %q", got)

@@ -18,6 +18,7 @@ import (
 	"ottla/internal/backup/point"
 	"ottla/internal/backup/restore"
 	"ottla/internal/cli"
+	"ottla/internal/client"
 	"ottla/internal/client/display"
 	"ottla/internal/config"
 	"ottla/internal/former"
@@ -346,7 +347,7 @@ func (t *topicRestore) progress(ctx context.Context) string {
 			done += max(0, min(p.Offset, ranges[p.Partition].End)-ranges[p.Partition].Start)
 		}
 	}
-	return fmt.Sprintf("%d of %d offsets (%d%%)", done, total, 100*done/max(total, 1))
+	return fmt.Sprintf("%d of %s (%d%%)", done, client.CountOf(total, "offset"), 100*done/max(total, 1))
 }
 
 func (r restoredTopic) write(w io.Writer) {

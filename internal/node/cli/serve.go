@@ -238,7 +238,7 @@ func newBanner(cfg *config.Broker, address, clusterID string) banner {
 }
 
 func (b banner) write(w io.Writer, program string) {
-	kept := "an acknowledged record (acks=all) is on disk"
+	kept := "with acks=all, a record is on disk before it is acknowledged"
 	if !b.Durable {
 		kept = "in the page cache first, so a power loss may lose acknowledged records"
 	}

@@ -75,7 +75,7 @@ func TestBanner(t *testing.T) {
 	b.write(&out, "ottla")
 	want := `Ottla 1.2.3, serving the protocol of Apache Kafka 4.4.0
   node       1 (broker, controller) of cluster 5L6g3nShT-eMCtK--X86sw
-  data       /data (an acknowledged record (acks=all) is on disk)
+  data       /data (with acks=all, a record is on disk before it is acknowledged)
   bootstrap  127.0.0.1:9092
 Try, in another terminal:
   echo hello | kcat -b 127.0.0.1:9092 -P -t greetings

@@ -330,7 +330,7 @@ func (c *checker) configs() {
 // notServed reports metadata that Ottla keeps and does not use.
 func (c *checker) notServed() {
 	for _, ignored := range datadir.IgnoredIn(c.image) {
-		c.note(ignored.Effect, "%d %s are kept", ignored.Count, ignored.What)
+		c.note(ignored.Effect, "the metadata keeps %s", client.CountOf(ignored.Count, strings.TrimSuffix(ignored.What, "s")))
 		c.result.Ignored[ignored.Name] = ignored.Count
 	}
 }

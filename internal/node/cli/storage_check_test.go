@@ -46,7 +46,7 @@ func TestStorageCheckOfKafkas(t *testing.T) {
 		{
 			"stopped", "4.3-IV0", 1, true,
 			checkCount{Topics: 4, Partitions: 5, Groups: 3, OpenTransactions: 1},
-			[]string{"2 ACLs are kept", "1 SCRAM", "1 open transaction.", "1 folder of deleted"},
+			[]string{"keeps 2 ACLs", "1 SCRAM", "1 open transaction.", "1 folder of deleted"},
 		},
 		{
 			"killed", "3.3-IV3", 0, false, checkCount{Topics: 4, Partitions: 5, Groups: 3, OpenTransactions: 1},
@@ -126,7 +126,7 @@ func TestStorageCheckProblems(t *testing.T) {
 // A missing or locked folder is an error, because it says nothing about the
 // data. An empty folder can be served.
 func TestStorageCheckCalls(t *testing.T) {
-	if code, _, errs := call(t, cli.Streams{}, "storage", "check"); code != cli.ExitUsage {
+	if code, _, errs := call(t, cli.Streams{}, "storage", "check"); code != cli.ExitUsage || !strings.Contains(errs, "requires at least 1 arg") {
 		t.Errorf("without a dir: exit %d, %q", code, errs)
 	}
 	if code, out, errs := call(t, cli.Streams{}, "storage", "check", "/nothing/here"); code != cli.ExitFailed || out != "" || !strings.Contains(errs, "/nothing/here") {

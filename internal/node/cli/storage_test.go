@@ -162,17 +162,18 @@ func TestStorageUsage(t *testing.T) {
 	for _, c := range []struct {
 		args string
 		code int
+		says string
 	}{
-		{"storage verify", cli.ExitUsage},
-		{"storage dump", cli.ExitUsage},
-		{"storage verify x --limit 0", cli.ExitUsage},
-		{"storage dump something.txt", cli.ExitUsage},
-		{"storage dump " + missing + "/00000000000000000000.log", cli.ExitFailed},
-		{"storage verify " + missing, cli.ExitFailed},
-		{"storage", cli.ExitOK},
+		{"storage verify", cli.ExitUsage, "requires at least 1 arg"},
+		{"storage dump", cli.ExitUsage, "requires at least 1 arg"},
+		{"storage verify x --limit 0", cli.ExitUsage, "--limit 0: must be at least 1"},
+		{"storage dump something.txt", cli.ExitUsage, "unknown kind of file: something.txt"},
+		{"storage dump " + missing + "/00000000000000000000.log", cli.ExitFailed, "00000000000000000000.log: no such file"},
+		{"storage verify " + missing, cli.ExitFailed, "nothing-0: no such file"},
+		{"storage", cli.ExitOK, "Inspect the log dirs"},
 	} {
-		if code, _, errs := call(t, cli.Streams{}, strings.Fields(c.args)...); code != c.code {
-			t.Errorf("%s: exit %d, %q", c.args, code, errs)
+		if code, out, errs := call(t, cli.Streams{}, strings.Fields(c.args)...); code != c.code || !strings.Contains(out+errs, c.says) {
+			t.Errorf("%s: exit %d, %q; want %d and %q", c.args, code, out+errs, c.code, c.says)
 		}
 	}
 }

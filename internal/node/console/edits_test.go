@@ -43,7 +43,7 @@ func (b *browser) editACLs() {
 	b.expect("POST do/create-acl"+read+"&resource=a&pattern=prefixed", 200, "Done", "ottla acl allow --operation=read '--topic=a*' '--host=*' User:bob")
 	b.expect("POST do/create-acl"+read+"&resource=a&pattern=literal", 200, "Done")
 	b.expect("POST do/create-acl"+read+"&resource=a&pattern=literal&host=192.0.2.1", 200, "Done")
-	b.expect("POST do/create-acl"+read+"&resource=a*&pattern=literal", 422, "choose the pattern prefixed")
+	b.expect("POST do/create-acl"+read+"&resource=a*&pattern=literal", 422, `choose the pattern "prefixed"`)
 	b.expect("POST do/create-acl"+read+"&resource=a&pattern=literal&host=example.com", 422, "not an IP address")
 	remove := "POST do/delete-acl name=User:bob&id=" + b.idIn("TOPIC a *")
 	b.expect(remove, 200, "Nothing is changed yet", "!lock")

@@ -62,7 +62,7 @@ func TestChosenLettersAreRedrivenOnce(t *testing.T) {
 	b.await(list, 200, "done 0:4", "done 0:2")
 
 	b.await("POST do/delete-group name=ottla-redrive-workers&confirm=ottla-redrive-workers", 200)
-	b.expect(confirm, 422, "expired or was deleted")
+	b.expect(confirm, 422, "expired, or it was deleted")
 	if page := b.expect(chosen+"&letter=0:0", 200, "may be copied a second time"); !strings.Contains(page, `name="from" value="beginning"`) {
 		t.Error("the warning cannot be confirmed")
 	}

@@ -72,7 +72,7 @@ func TestPagesOfRecords(t *testing.T) {
 	}
 	b.expect("POST do/delete-records name=t&before=end&confirm=t", 200)
 	b.expect(second, 200, "0 shown", "!OUT_OF_RANGE")
-	b.expect("GET topic?name=t&before=AAAAAAAA", 200, "begin again", "Newest")
+	b.expect("GET topic?name=t&before=AAAAAAAA", 200, "Begin again", "Newest")
 }
 
 func TestChosenDecoders(t *testing.T) {
@@ -92,7 +92,7 @@ func TestChosenDecoders(t *testing.T) {
 	b.expect("GET "+linksTo(page, "Only this record")[1], 200, "1 shown", "258 YWJj")
 	b.expect("GET download"+query+"&where=record.key==258", 200, `"key":258,"value":"YWJj"`, "!ann")
 	b.expect("GET download"+query+"&format=csv", 200, "key_decoder,value_decoder", "258,YWJj,[],integer,base64", `"does not fit integer`)
-	b.expect("GET download?name=t&key-decoder=int", 400, "none of auto")
+	b.expect("GET download?name=t&key-decoder=int", 400, "not one of auto")
 }
 
 func TestProduceFormHasExamples(t *testing.T) {

@@ -20,8 +20,8 @@ func (v *verifier) journal(dir string, only *logfile.PartitionKey) error {
 		return err
 	}
 	for _, name := range state.Kept {
-		const message = "a start has kept this journal, because partitions may lack its records; " +
-			"print them with `ottla storage dump --print-data-log`, then move the file out of the log dir"
+		const message = "a start has kept this journal, because partitions may lack its records. " +
+			"Print them with `ottla storage dump --print-data-log`, then move the file out of the log dir"
 		if err := v.reportJournal(name, message); err != nil {
 			return err
 		}

@@ -14,8 +14,8 @@ import (
 )
 
 // ErrJournalMissing means that a log dir needs its journal and does not have it.
-var ErrJournalMissing = fmt.Errorf("the journal is missing, and may have the only copy of acknowledged records: "+
-	"copy %s and the other hidden files from the original dir; if it is lost, rename %s to %s to start without these records",
+var ErrJournalMissing = fmt.Errorf("the journal is missing, and may have the only copy of acknowledged records. "+
+	"Copy %s and the other hidden files from the original dir. If it is lost, rename %s to %s to start without these records",
 	JournalFile, JournalNeededFile, RecordsLostFile)
 
 // JournalNeededKey has a line in the .ottla_flushed of each release that maintains
