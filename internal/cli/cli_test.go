@@ -42,12 +42,12 @@ func TestExitCodes(t *testing.T) {
 	cases := []struct {
 		args string
 		code int
-		err  string // what standard error holds
+		says string // on standard error, or on standard output if the command succeeds
 	}{
-		{"version", 0, ""},
-		{"--help", 0, ""},
-		{"topic --help", 0, ""},
-		{"--help topic", 0, ""},
+		{"version", 0, "(Kafka " + KafkaVersion + " protocol"},
+		{"--help", 0, "Write and read records:"},
+		{"topic --help", 0, "ottla topic create orders"},
+		{"--help topic", 0, "Usage:"},
 		{"nonsense", 2, `unknown command "nonsense"`},
 		{"topic", 2, "needs a command"},
 		{"topic nonsense", 2, `unknown command "nonsense"`},
@@ -70,15 +70,15 @@ func TestExitCodes(t *testing.T) {
 		{"topic list --format xml", 2, "must be text, json or yaml"},
 		{"topic list -b " + nobody, 1, "no Kafka at " + nobody + ": "},
 		{"produce", 2, "accepts 1 arg"},
-		{"produce t -z rar", 2, "none of none, gzip"},
-		{"produce t --acks 7", 2, "none of 0, 1, all"},
+		{"produce t -z rar", 2, "not one of none, gzip"},
+		{"produce t --acks 7", 2, "not one of 0, 1, all"},
 		{"produce t -J -f %s", 2, "exclude each other"},
 		{"produce t -D \\x", 2, "two hex digits"},
 		{"produce t --whole -K :", 2, "--whole excludes"},
 		{"produce t -J --missing-value nil", 2, "must be error, null or empty"},
 		{"produce t -q --brokers " + nobody, 1, "0 records written to t\nottla: no Kafka at " + nobody},
 		{"topic list --brokers " + nobody, 1, "no Kafka at " + nobody},
-		{"produce t -p -2", 2, "a partition is a number from 0"},
+		{"produce t -p -2", 2, "partitions are numbered from 0"},
 		{"produce t -b " + nobody, 1, "no Kafka at"},
 		{"consume", 2, "requires at least 1 arg"},
 		{"consume t -o nonsense", 2, `offset "nonsense"`},
@@ -116,9 +116,13 @@ func TestExitCodes(t *testing.T) {
 		{"cluster info -b " + nobody, 1, "no Kafka at"},
 	}
 	for _, c := range cases {
-		code, _, errs := run(t, Streams{}, strings.Fields(c.args)...)
-		if code != c.code || !strings.Contains(errs, c.err) {
-			t.Errorf("%s: exit %d, %q; want %d and %q", c.args, code, errs, c.code, c.err)
+		code, out, errs := run(t, Streams{}, strings.Fields(c.args)...)
+		said := errs
+		if c.code == 0 {
+			said = out
+		}
+		if code != c.code || !strings.Contains(said, c.says) {
+			t.Errorf("%s: exit %d, %q; want %d and %q", c.args, code, said, c.code, c.says)
 		}
 		if code == 0 && errs != "" {
 			t.Errorf("%s: ok but %q on standard error", c.args, errs)

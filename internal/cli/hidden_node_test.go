@@ -26,14 +26,14 @@ func TestCommandsKnowOfTopicsThatTheUserMayNotDescribe(t *testing.T) {
 		o.await(line+bob, "broker 1 has replicas of topics that you may not describe.* exit 1")
 	}
 	o.want("broker drained 2"+bob, "no replica is left.* exit 0")
-	o.await("cluster health"+bob, "warning: the warnings lack the topics .* exit 0")
+	o.await("cluster health"+bob, "warning: these warnings leave out the topics .* exit 0")
 	o.await("cluster health --node 1"+admin, "exit 0")
 }
 
 func TestUnknownKeysOfBrokersAreNamed(t *testing.T) {
 	t.Parallel()
 	o := newOperator(t, ottlatest.Start(t).Addr())
-	const mode = "ottla.balance.mod is no key of a broker.* is ottla.balance.mode meant"
+	const mode = "ottla.balance.mod is not a broker config.* is ottla.balance.mode meant"
 	o.want("config broker --set ottla.balance.mod=off", mode+".* exit 0")
 	o.await("cluster health", mode+".*--delete ottla.balance.mod'.* exit 0")
 	o.want("config broker --dry-run --set ottla.balance.enable=false", "it configures a topic exit 0")

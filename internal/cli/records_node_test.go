@@ -32,11 +32,11 @@ func TestBinaryRecordsAsJSON(t *testing.T) {
 			t.Error(doc)
 		}
 	}
-	lines := ottla("consume t -e -J", "", 0, "use --format json")
+	lines := ottla("consume t -e -J", "", 0, "Use --format json")
 	if strings.Count(lines, fields) != 3 {
 		t.Errorf("%q", lines)
 	}
-	ottla("produce t -J", strings.ToValidUTF8(lines, "\ufffd"), 0, "U+FFFD may stand for")
+	ottla("produce t -J", strings.ToValidUTF8(lines, "\ufffd"), 0, "U+FFFD may have replaced")
 }
 
 func TestFilterOfConsumeAndCopy(t *testing.T) {
@@ -52,9 +52,9 @@ func TestFilterOfConsumeAndCopy(t *testing.T) {
 		code      int
 		out, note string
 	}{
-		{"consume t -f %o -e" + odd, 0, "13", "no answer for them: 1;"},
+		{"consume t -f %o -e" + odd, 0, "13", "evaluated for them: 1."},
 		{"consume t -f %o -c 2" + odd, 0, "13", ""},
-		{"consume t -e --raw" + odd, 0, "", "no answer for them: 6;"},
+		{"consume t -e --raw" + odd, 0, "", "evaluated for them: 6."},
 		{"consume t -e --filter n", ExitUsage, "", "--filter"},
 		{"consume t --share-group s" + odd, ExitUsage, "", "deliveries"},
 		{"consume t -g g --filter record.value.m==1", ExitFailed, "", "not committed"},
@@ -69,7 +69,7 @@ func TestFilterOfConsumeAndCopy(t *testing.T) {
 			t.Errorf("%s prints %q, want %q", c.line, out, c.out)
 		}
 	}
-	if out := ottla("copy t u"+odd, "", 0, "has no answer at partition 0, offset 5"); !strings.Contains(out, "next offset 6") {
+	if out := ottla("copy t u"+odd, "", 0, "could not be evaluated at partition 0, offset 5"); !strings.Contains(out, "next offset 6") {
 		t.Error(out)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"time"
 )
 
 var (
@@ -34,7 +35,7 @@ func WithoutUnit(key, value string) (string, error) {
 	for _, part := range quantity.FindAllStringSubmatch(value, -1) {
 		factor, known := units[cmp.Or(unitWords[strings.TrimSuffix(strings.ToLower(part[2]), "s")], part[2])]
 		if !known {
-			return "", fmt.Errorf("%s=%s: the unit %s is none of %s", key, value, part[2], strings.Join(sortedNames(units), ", "))
+			return "", fmt.Errorf("%s=%s: the unit %s is not one of %s", key, value, part[2], strings.Join(sortedNames(units), ", "))
 		}
 		number, _ := new(big.Rat).SetString(part[1]) // the pattern admits only numbers
 		sum.Add(sum, number.Mul(number, big.NewRat(factor, units[own])))
@@ -61,4 +62,25 @@ func unitsOf(key string) (units map[string]int64, own string) {
 		return sizeUnits, "B"
 	}
 	return nil, ""
+}
+
+// FormatDuration writes a duration as a user would type it, such as 1h, 1h30m or 10d4h.
+func FormatDuration(d time.Duration) string {
+	if d < time.Minute {
+		return d.String()
+	}
+	text := ""
+	for _, unit := range []struct {
+		name   string
+		length time.Duration
+	}{{"d", 24 * time.Hour}, {"h", time.Hour}, {"m", time.Minute}} {
+		if d >= unit.length {
+			text += fmt.Sprintf("%d%s", d/unit.length, unit.name)
+			d %= unit.length
+		}
+	}
+	if d > 0 {
+		text += d.String()
+	}
+	return text
 }

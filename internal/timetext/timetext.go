@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"ottla/internal/config"
 )
 
 // Form says how a text was read.
@@ -129,7 +131,7 @@ func describeLength(seconds int64) string {
 	case seconds >= 2*year:
 		return fmt.Sprint(seconds/year, " years")
 	case seconds >= 2*day:
-		return fmt.Sprintf("%dd%dh", seconds/day, seconds%day/3600)
+		seconds -= seconds % 3600
 	}
-	return (time.Duration(seconds) * time.Second).String()
+	return config.FormatDuration(time.Duration(seconds) * time.Second)
 }

@@ -52,7 +52,7 @@ func TestSteps(t *testing.T) {
 		t.Error(got)
 	}
 	c.Extensions, c.Topics["b"]["x"] = []string{"x"}, "1"
-	if got := fmt.Sprint(c.Check(Kafka).Obstacles); got != "[Apache Kafka does not have x (b): delete the setting [migration_extension_used]]" {
+	if got := fmt.Sprint(c.Check(Kafka).Obstacles); got != "[Apache Kafka does not have x (b). Delete the setting [migration_extension_used]]" {
 		t.Error(got)
 	}
 }
@@ -73,7 +73,7 @@ func TestObstacles(t *testing.T) {
 		settings string
 		change   func(*Cluster)
 	}{
-		`^\[broker 1: authorizer.class.name .* broker 2: listener.name.b.principal.builder.class .*has NTLM:`: {
+		`^\[broker 1: authorizer.class.name .* broker 2: listener.name.b.principal.builder.class .*has NTLM\.`: {
 			settings: "authorizer.class.name=x.Ranger listener.name.b.principal.builder.class=x.Y listener.name.b.sasl.enabled.mechanisms=PLAIN,GSSAPI,NTLM",
 		},
 		`listener C has NTLM`:       {settings: "listener.security.protocol.map=B:SSL,C:SASL_SSL sasl.mechanism.controller.protocol=NTLM"},
