@@ -23,7 +23,8 @@ func (q *queue[T]) pop() {
 	var zero T
 	q.ring[q.first] = zero
 	q.first = (q.first + 1) % len(q.ring)
-	if q.count--; q.count == 0 && len(q.ring) > ringKept {
+	q.count--
+	if q.count == 0 && len(q.ring) > ringKept {
 		q.ring, q.first = nil, 0
 	}
 }

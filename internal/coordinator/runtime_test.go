@@ -465,7 +465,8 @@ func TestTickAfterTheQueue(t *testing.T) {
 		late := 0
 		var another Step[*toy]
 		another = func(_ *toy, _ Moment, to Ticket) Output {
-			if late++; late < 100 {
+			late++
+			if late < 100 {
 				begin(another)
 			}
 			return write(to, "request")

@@ -89,7 +89,8 @@ type news struct {
 // add stores the next image and reports whether topics changed.
 func (n *news) add(img *metadata.Image, topics []metadata.TopicDelta) bool {
 	n.image = img
-	if n.tooMany = n.tooMany || len(n.topics)+len(topics) > maxDeltas; n.tooMany {
+	n.tooMany = n.tooMany || len(n.topics)+len(topics) > maxDeltas
+	if n.tooMany {
 		n.topics = nil
 	} else {
 		n.topics = append(n.topics, topics...)
@@ -148,7 +149,8 @@ func (s *shard[M]) dequeue() *Call[M] {
 		return nil
 	}
 	c := *first
-	if s.calls.pop(); s.calls.count > 0 {
+	s.calls.pop()
+	if s.calls.count > 0 {
 		xsync.Signal(s.called)
 	}
 	return c

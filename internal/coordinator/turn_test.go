@@ -20,7 +20,8 @@ func TestIdleShardServesInTheCaller(t *testing.T) {
 			stack = debug.Stack()
 			return write(to, "a")
 		})
-		if w.must(err); !bytes.Contains(stack, []byte("(*world).do")) {
+		w.must(err)
+		if !bytes.Contains(stack, []byte("(*world).do")) {
 			t.Errorf("the step ran in\n%s", stack)
 		}
 	})

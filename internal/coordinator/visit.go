@@ -18,7 +18,8 @@ func (r *Runtime[M]) Visit(ctx context.Context, f func(M)) {
 			done() // what f has seen need not be committed
 			return Answer(to, nil)
 		}).Wait()
-		if done(); ctx.Err() != nil {
+		done()
+		if ctx.Err() != nil {
 			return
 		}
 	}

@@ -287,7 +287,8 @@ func (l *diskLog) Append(b record.Batch, _ storage.TxnCheck) (int64, error) {
 	}
 	if len(l.disk.failures) > 0 {
 		err := l.disk.failures[0]
-		if l.disk.failures = l.disk.failures[1:]; err != nil {
+		l.disk.failures = l.disk.failures[1:]
+		if err != nil {
 			return 0, err
 		}
 	}

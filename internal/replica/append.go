@@ -148,7 +148,8 @@ func (p *Partition) beginWrite() {
 // held.
 func (p *Partition) endWrite() {
 	p.appended++
-	if p.appending--; p.appending == 0 && p.idle != nil {
+	p.appending--
+	if p.appending == 0 && p.idle != nil {
 		close(p.idle)
 		p.idle = nil
 	}

@@ -274,7 +274,8 @@ func (m *Manager) reconfigure(img *metadata.Image, changed []metadata.ConfigReso
 			configs[p.tp.Topic] = c
 		}
 		wasDurable := p.durable.Load()
-		if p.configure(c); !wasDurable {
+		p.configure(c)
+		if !wasDurable {
 			m.noteUnflushed(p)
 			p.flushed(0) // a flush may have ended while the log was durable and p was not yet
 		}

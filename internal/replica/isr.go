@@ -80,7 +80,8 @@ func (p *Partition) propose(add []Member, remove []int32) {
 // fetch again before it can return. Called with mu held.
 func (p *Partition) setState(next *state) {
 	decided := next.partitionEpoch != p.state.partitionEpoch
-	if p.state = next; decided {
+	p.state = next
+	if decided {
 		p.proposal = nil
 	}
 	if next.leader != p.node {
@@ -121,7 +122,8 @@ func (p *Partition) isrChanged() {
 	if p.state.underMinISR() {
 		failed = p.acks.takeAll()
 	}
-	if p.expand(); p.leading && p.options.image().MayLackMarkers(p.state.source) {
+	p.expand()
+	if p.leading && p.options.image().MayLackMarkers(p.state.source) {
 		p.endIdleRecovery() // commits wait for it
 	}
 	p.mu.Unlock()
@@ -193,7 +195,8 @@ func (p *Partition) leaveIfFull(err error) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.handedOver = p.handedOver && p.leading; p.handedOver { // as a follower it sees that another has space
+	p.handedOver = p.handedOver && p.leading
+	if p.handedOver { // as a follower it sees that another has space
 		return
 	}
 	if p.proposal == nil && len(p.state.isr) > max(1, p.state.minISR()) && slices.Contains(p.state.isr, p.node) {
@@ -229,7 +232,8 @@ func (p *Partition) allowHandOver(now time.Duration, end int64) {
 // visit the idle partitions, too.
 func (p *Partition) Check(now, lagMax time.Duration) (stalled time.Duration, removed []int32) {
 	p.mu.Lock()
-	if p.active = false; p.closed != nil {
+	p.active = false
+	if p.closed != nil {
 		p.mu.Unlock()
 		return 0, nil
 	}

@@ -157,7 +157,8 @@ func TestCreateAndDelete(t *testing.T) {
 	if _, err := n.manager.Partition("a", 1); !errors.Is(err, ErrUnknownTopicOrPartition) {
 		t.Errorf("after the deletion: %v", err)
 	}
-	if <-done; !errors.Is(pending.Err(i), ErrUnknownTopicOrPartition) {
+	<-done
+	if !errors.Is(pending.Err(i), ErrUnknownTopicOrPartition) {
 		t.Errorf("the waiting request: %v", pending.Err(i))
 	}
 	if _, err := p.Append(batch(t, 1), AppendOptions{}); !errors.Is(err, ErrUnknownTopicOrPartition) {
@@ -193,7 +194,8 @@ func TestRestart(t *testing.T) {
 	p := n.mustServe("a", 0)
 	pending := NewPending()
 	i := pending.Add(p, mustAppend(t, p, 4))
-	if <-pending.Start(time.Hour); pending.Err(i) != nil {
+	<-pending.Start(time.Hour)
+	if pending.Err(i) != nil {
 		t.Fatal(pending.Err(i))
 	}
 	n.stop()
@@ -220,7 +222,8 @@ func TestAcksSurvivePowerLoss(t *testing.T) {
 			pending := NewPending()
 			for id := range int32(3) {
 				a := mustAppend(t, n.mustServe("a", id), 1+round%4)
-				if acked[id] = a.LastOffset + 1; pending.Add(n.mustServe("a", id), a) != int(id) {
+				acked[id] = a.LastOffset + 1
+				if pending.Add(n.mustServe("a", id), a) != int(id) {
 					t.Fatal("indexes are out of order")
 				}
 			}
@@ -461,7 +464,8 @@ func dirFailure(t *testing.T) {
 	fault.Add(vfs.Rule{Op: vfs.OpSync | vfs.OpSyncFS, Path: broken.Log().Path(), Err: syscall.EIO})
 	pending := NewPending()
 	i := pending.Add(broken, mustAppend(t, broken, 1))
-	if <-pending.Start(time.Hour); !errors.Is(pending.Err(i), storage.ErrStorage) {
+	<-pending.Start(time.Hour)
+	if !errors.Is(pending.Err(i), storage.ErrStorage) {
 		t.Errorf("the waiting request: %v", pending.Err(i))
 	}
 	synctest.Wait() // the partitions of the dir fail one after the other

@@ -54,7 +54,8 @@ func (w writer) refusal() error {
 // AppendMirrored is AppendRestored for a mirrored topic.
 func (p *Partition) AppendMirrored(leaderEpoch int32, batches []byte, records int64) error {
 	err := p.appendAtOwnOffsets(leaderEpoch, batches, byMirror)
-	if p.countAppend(len(batches), records, err == nil); err != nil {
+	p.countAppend(len(batches), records, err == nil)
+	if err != nil {
 		p.leaveIfFull(err)
 	}
 	return err

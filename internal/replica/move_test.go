@@ -39,7 +39,8 @@ func TestPromoteHoldsAppends(t *testing.T) {
 		if err := n.Replicas.Promote(p, f, nil); err != nil {
 			t.Fatal(err)
 		}
-		if synctest.Wait(); p.HighWatermark() != 2 || p.Log().EndOffset() != 2 {
+		synctest.Wait()
+		if p.HighWatermark() != 2 || p.Log().EndOffset() != 2 {
 			t.Errorf("high watermark %d, log end %d", p.HighWatermark(), p.Log().EndOffset())
 		}
 	})

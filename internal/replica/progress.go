@@ -33,7 +33,8 @@ func (p *Partition) Progress(now time.Duration, note func(follower Fetcher, move
 	for i := range p.followers {
 		r := &p.followers[i]
 		moved, awaited := r.offset != r.checked, r.inSync && p.hw.Load() < end
-		if r.checked = r.offset; moved || r.offset < end && (awaited || p.leftBehind(r.id)) {
+		r.checked = r.offset
+		if moved || r.offset < end && (awaited || p.leftBehind(r.id)) {
 			note(Fetcher{r.id, r.connection}, moved)
 		}
 	}

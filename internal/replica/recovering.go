@@ -106,7 +106,8 @@ func (p *Partition) EndTransaction(leaderEpoch int32, open storage.ProducerState
 	if err = p.checkLeading(leaderEpoch); err == nil {
 		p.beginWrite()
 	}
-	if p.mu.Unlock(); err != nil {
+	p.mu.Unlock()
+	if err != nil {
 		return err
 	}
 	appended, err := p.Log().AppendAsLeader(marker, storage.AppendOptions{LeaderEpoch: leaderEpoch, Origin: record.Coordinator, Txn: storage.TxnCheck{Ending: true}})

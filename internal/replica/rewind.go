@@ -145,7 +145,8 @@ func (p *Partition) proposeRecovered() {
 	if p.recovery != (recovery{}) {
 		return
 	}
-	if p.expand(); p.proposal == nil {
+	p.expand()
+	if p.proposal == nil {
 		p.propose(nil, nil)
 	}
 }

@@ -58,7 +58,8 @@ func TestOldCopyOutlastsAnOutdatedAnswerAndIsUsedAgain(t *testing.T) {
 
 func TestOldCopyIsDeletedWithItsTopic(t *testing.T) {
 	n, _ := withOldCopy(t, 5)
-	if n.mustCommit(&metadata.RemoveTopicRecord{TopicID: topicA}); n.storage.Log("a", 0) != nil || len(n.storage.Strays()) > 0 {
+	n.mustCommit(&metadata.RemoveTopicRecord{TopicID: topicA})
+	if n.storage.Log("a", 0) != nil || len(n.storage.Strays()) > 0 {
 		t.Error("it stays")
 	}
 }

@@ -54,12 +54,14 @@ func (p *Partition) readEvicted(r *Read, o ReadOptions) (err error) {
 		return errNoBucket
 	}
 	for err = storage.ErrEvicted; errors.Is(err, storage.ErrEvicted); {
-		if r.Evicted = true; o.EvictedBytes >= tier.FetchBytes() {
+		r.Evicted = true
+		if o.EvictedBytes >= tier.FetchBytes() {
 			return nil
 		}
 		var next int64
 		r.Records, r.Aborted, next, err = tier.Read(p, o, limit)
-		if r.Downloading = errors.Is(err, ErrDownloading); r.Downloading {
+		r.Downloading = errors.Is(err, ErrDownloading)
+		if r.Downloading {
 			return nil
 		}
 		if err != nil || r.Records.Len() > 0 || next <= o.Offset {

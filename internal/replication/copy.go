@@ -160,7 +160,8 @@ func (c *copier) catchUp(f *storage.Future) error {
 			}
 			continue
 		}
-		if c.delay(n); err != nil || n == 0 || n <= nearBytes && f.EndOffset() >= goal {
+		c.delay(n)
+		if err != nil || n == 0 || n <= nearBytes && f.EndOffset() >= goal {
 			return err
 		}
 	}

@@ -19,7 +19,8 @@ type failures struct {
 }
 
 func (fs *failures) add(tp storage.TopicPartition, err error) {
-	if fs.count++; fs.count == 1 {
+	fs.count++
+	if fs.count == 1 {
 		fs.first, fs.err = tp, err
 	}
 }

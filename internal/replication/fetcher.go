@@ -202,7 +202,8 @@ func (f *fetcher) take(c *cursor, p *protocol.FetchedPartition) error {
 	if err != nil {
 		return err
 	}
-	if c.pause = 0; len(p.Records) > 0 {
+	c.pause = 0
+	if len(p.Records) > 0 {
 		f.move(c)
 	}
 	return nil
@@ -215,7 +216,8 @@ func (f *fetcher) appended(c *cursor, bytes int, behind bool) {
 		f.service.throttle.Add(bytes)
 	}
 	if behind {
-		if f.backlog += bytes; !c.held {
+		f.backlog += bytes
+		if !c.held {
 			c.held, f.held = true, append(f.held, c)
 		}
 		return
@@ -232,7 +234,8 @@ func (f *fetcher) consumersRead() bool { return f.service.o.Config().Replication
 
 // flush does steps 4 to 6.
 func (f *fetcher) flush() {
-	if f.sharing = max(0, f.sharing-1); len(f.urgent) > 0 {
+	f.sharing = max(0, f.sharing-1)
+	if len(f.urgent) > 0 {
 		f.sharing = sharedRequests
 	}
 	behind := make([]*storage.Log, len(f.held))
@@ -249,7 +252,8 @@ func (f *fetcher) flush() {
 			return false
 		}
 		c.held = false
-		if f.move(c); !f.consumersRead() {
+		f.move(c)
+		if !f.consumersRead() {
 			c.Log.UncacheAll()
 		}
 		return true

@@ -130,7 +130,8 @@ func (x *fixture) wantFetch(want string) {
 			words = append(words, fmt.Sprintf("%d@%d/%d%s", p.Partition, p.FetchOffset, p.LastFetchedEpoch, held))
 		}
 	}
-	if slices.Sort(words[1:]); strings.Join(words, " ") != want || req.ReplicaState.Epoch != 7 {
+	slices.Sort(words[1:])
+	if strings.Join(words, " ") != want || req.ReplicaState.Epoch != 7 {
 		x.Fatalf("fetch %v of %+v, want %s", words, req.ReplicaState, want)
 	}
 }

@@ -24,7 +24,8 @@ func (s *FollowerSession) Fetch(ctx context.Context, req *protocol.FetchRequest)
 	s.continued = req.SessionEpoch > protocol.SessionInitial
 	s.loader.finish()
 	s.collect(false)
-	if s.part = 0; s.slowFrom > 0 && s.shared.Elapsed() >= s.slowFrom {
+	s.part = 0
+	if s.slowFrom > 0 && s.shared.Elapsed() >= s.slowFrom {
 		s.part = max(s.maxBytes/max(len(s.queue), 1), minPart)
 	}
 	full := max(int(req.MinBytes), s.fullBytes())
@@ -68,7 +69,8 @@ func (s *FollowerSession) collect(read bool) {
 	s.changed = s.waiter.AppendChanged(s.changed[:0])
 	for _, slot := range s.changed {
 		if f := s.slots[slot]; f != nil {
-			if s.enqueue(f); read {
+			s.enqueue(f)
+			if read {
 				s.read(f)
 			}
 		}
@@ -85,7 +87,8 @@ func (s *FollowerSession) read(f *Followed) {
 			Isolation: replica.LogEnd, CurrentLeaderEpoch: f.at.LeaderEpoch, LastFetchedEpoch: f.at.LastEpoch,
 		}
 		behind := f.at.Offset < f.partition.HighWatermark()
-		if f.needsLoad = false; behind && s.sharing > 0 {
+		f.needsLoad = false
+		if behind && s.sharing > 0 {
 			s.share(f, &o)
 		} else if !behind && 0 < s.part && s.part <= o.MaxBytes {
 			o.MaxBytes, o.MinOne = s.part, true
@@ -119,7 +122,8 @@ func (s *FollowerSession) read(f *Followed) {
 // share limits the read of a backlog, as step 6 says. A new session has lost what was loaded.
 func (s *FollowerSession) share(f *Followed, o *replica.ReadOptions) {
 	o.MaxBytes = min(o.MaxBytes, max(0, s.backlogLeft))
-	if f.needsLoad = s.continued && !f.held() && !f.isLoaded(); f.needsLoad {
+	f.needsLoad = s.continued && !f.held() && !f.isLoaded()
+	if f.needsLoad {
 		o.MaxBytes, o.MinOne = 0, false
 	}
 }
@@ -130,7 +134,8 @@ func (s *FollowerSession) count(f *Followed) {
 	if f.Err != nil || f.Read.Diverging != nil {
 		return
 	}
-	if f.counted = true; !f.held() {
+	f.counted = true
+	if !f.held() {
 		f.Err = f.partition.ReplicaFetched(s.from, f.at)
 	}
 	s.urgent = s.urgent || f.Err != nil

@@ -187,7 +187,8 @@ func (s *FollowerSession) open(req *protocol.FetchRequest) error {
 // has ended. Kafka's leaders keep such a partition, so its followers may do neither.
 func (s *FollowerSession) knowsDropped(req *protocol.FetchRequest) bool {
 	dropped := s.dropped
-	if s.dropped = nil; dropped == nil {
+	s.dropped = nil
+	if dropped == nil {
 		return true
 	}
 	for _, t := range req.Forgotten {
@@ -205,7 +206,8 @@ func (s *FollowerSession) knowsDropped(req *protocol.FetchRequest) bool {
 
 // drop ends a partition with the current response.
 func (s *FollowerSession) drop(f *Followed) {
-	if s.remove(f); s.dropped == nil {
+	s.remove(f)
+	if s.dropped == nil {
 		s.dropped = map[key]bool{}
 	}
 	if len(s.dropped) < maxReused {
@@ -325,7 +327,8 @@ func (s *FollowerSession) Release() {
 	s.queue = append(s.queue, served...)
 	clear(all[len(s.queue):])
 	clear(served)
-	if s.slowFrom = 0; s.bytes >= s.fullBytes() && s.shared.Elapsed != nil {
+	s.slowFrom = 0
+	if s.bytes >= s.fullBytes() && s.shared.Elapsed != nil {
 		s.slowFrom = s.shared.Elapsed() + slowResponse
 	}
 	s.served, s.bytes, s.urgent = served, 0, false

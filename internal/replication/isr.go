@@ -57,7 +57,8 @@ func (q *proposals) take() (taken []*replica.Partition) {
 		waiting := q.byTopic[topic]
 		n := min(len(waiting), maxProposals-len(taken))
 		taken, q.topics = append(taken, waiting[:n]...), q.topics[1:]
-		if delete(q.byTopic, topic); n < len(waiting) {
+		delete(q.byTopic, topic)
+		if n < len(waiting) {
 			q.topics, q.byTopic[topic] = append(q.topics, topic), waiting[n:]
 		}
 	}

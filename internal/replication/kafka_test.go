@@ -46,7 +46,8 @@ func TestKafkaDoesNotWaitWithoutPartitions(t *testing.T) {
 		refused.ErrorCode = int16(protocol.UnknownLeaderEpoch)
 		x.reply("next -0", refused)
 		for range 5 {
-			if x.send(x.frame(&kmsg.FetchResponse{Version: protocol.FollowerFetchVersion})); len(x.readFetch().Topics) > 0 {
+			x.send(x.frame(&kmsg.FetchResponse{Version: protocol.FollowerFetchVersion}))
+			if len(x.readFetch().Topics) > 0 {
 				return
 			}
 		}
@@ -66,7 +67,8 @@ func TestKafkaKeepsTheEpochOfAnUnchangedISR(t *testing.T) {
 		_, err := p.Append(x.batch(0, 0, nil), replica.AppendOptions{Acks: replica.AcksAll})
 		x.must(err)
 		x.decided <- protocol.None
-		if x.wantProposal(); p.HighWatermark() != 1 {
+		x.wantProposal()
+		if p.HighWatermark() != 1 {
 			x.Error("the high watermark waits for the refused replica")
 		}
 	})
@@ -80,7 +82,8 @@ func TestKafkaLetsNoReplicaLeave(t *testing.T) {
 		if _, err := p.Append(x.batch(0, 0, nil), replica.AppendOptions{Acks: replica.AcksAll}); err == nil {
 			x.Fatal("the disk is not full")
 		}
-		if x.wantProposal(); p.Proposal() != nil {
+		x.wantProposal()
+		if p.Proposal() != nil {
 			x.Error("the proposal blocks all later ones")
 		}
 	})
@@ -95,7 +98,8 @@ func TestKafkasFollowerLearnsOfADroppedPartition(t *testing.T) {
 		x.must(s.Fetch(x.Context(), &req))
 		s.Release()
 		err := s.Fetch(x.Context(), &protocol.FetchRequest{ReplicaID: 2, SessionID: s.ID(), SessionEpoch: 1})
-		if s.Release(); !errors.Is(err, protocol.FetchSessionIDNotFound) {
+		s.Release()
+		if !errors.Is(err, protocol.FetchSessionIDNotFound) {
 			x.Errorf("the session goes on without the partition: %v", err)
 		}
 	})

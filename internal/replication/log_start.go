@@ -21,7 +21,8 @@ func (f *fetcher) restartAt(leader kmsg.Requestor, timestamp int64, cursors []*c
 	for _, c := range cursors {
 		tp := c.Partition.TopicPartition()
 		req := kmsg.NewPtrListOffsetsRequest()
-		if req.Version, req.ReplicaID = 7, f.service.o.NodeID; timestamp == replica.EarliestLocal {
+		req.Version, req.ReplicaID = 7, f.service.o.NodeID
+		if timestamp == replica.EarliestLocal {
 			req.Version = 8
 		}
 		req.Topics = []kmsg.ListOffsetsRequestTopic{{Topic: tp.Topic, Partitions: []kmsg.ListOffsetsRequestTopicPartition{
@@ -86,7 +87,8 @@ func (f *fetcher) startEvicted(c *cursor) bool {
 		f.suspend(c, start.pause)
 		return false
 	}
-	if c.start = nil; start.err == nil {
+	c.start = nil
+	if start.err == nil {
 		start.err = c.StartEvicted(start.state)
 	}
 	if start.err != nil {

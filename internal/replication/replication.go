@@ -124,7 +124,8 @@ func (s *Service) RoleChanged(p *replica.Partition) {
 	}
 	f := old.fetcher
 	f.notify(change{cursor: old, ended: true})
-	if f.partitions--; f.partitions == 0 {
+	f.partitions--
+	if f.partitions == 0 {
 		f.stop()
 		delete(s.fetchers, f.route)
 	}

@@ -43,7 +43,8 @@ func TestFetchOffsetIsFlushedFromTheHighWatermarkOn(t *testing.T) {
 			fetch   string
 			flushed int64
 		}{{"next 0@1/5", 0}, {"next 0@2/5", 0}, {"next 0@3/5", 3}, {"next 0@4/5", 4}} {
-			if x.reply(step.fetch, x.records(0, int64(offset), 5, 3)); log.FlushedOffset() != step.flushed {
+			x.reply(step.fetch, x.records(0, int64(offset), 5, 3))
+			if log.FlushedOffset() != step.flushed {
 				x.Errorf("%s with %d flushed", step.fetch, log.FlushedOffset())
 			}
 		}
@@ -68,7 +69,8 @@ func TestFetcherGoesOnWhileABacklogIsFlushed(t *testing.T) {
 		}
 		x.Faults.Add(vfs.Rule{Op: vfs.OpSyncFS, Delay: time.Second})
 		x.reply("next 0@0/-1:held", x.backlog(0, 0))
-		if wantFlushed(0, 0); x.maxWait != 1 {
+		wantFlushed(0, 0)
+		if x.maxWait != 1 {
 			x.Errorf("the leader may keep the request for %d ms", x.maxWait)
 		}
 		x.pass(1500 * time.Millisecond)
@@ -93,7 +95,8 @@ func TestFetcherOfPartitionsInSyncNeverWaitsForABacklog(t *testing.T) {
 		x.follow()
 		x.reply("next 0@1/5", x.records(0, 0, 5, 0))
 		x.Faults.Add(vfs.Rule{Op: vfs.OpSyncFS, Delay: time.Second})
-		if x.reply("next 1@0/-1:held", x.backlog(1, 0)); x.maxWait != int32(heldWait.Milliseconds()) {
+		x.reply("next 1@0/-1:held", x.backlog(1, 0))
+		if x.maxWait != int32(heldWait.Milliseconds()) {
 			x.Errorf("the leader may keep the request for %d ms", x.maxWait)
 		}
 		x.pass(5 * time.Second)
@@ -180,11 +183,13 @@ func TestFollowerWritesWhileTheResponseArrives(t *testing.T) {
 		log := x.follow().Log()
 		x.reply("next 0@3/5 1@3/5", x.large(0, 0), x.large(1, 0))
 		x.send(x.response(x.large(0, 3))[:250_000])
-		if synctest.Wait(); log.EndOffset() != 5 {
+		synctest.Wait()
+		if log.EndOffset() != 5 {
 			x.Errorf("the log ends at %d, want two more batches", log.EndOffset())
 		}
 		x.must(x.conn.Close())
-		if x.wantFetch("new 0@5/5 1@3/5"); log.FlushedOffset() != 5 {
+		x.wantFetch("new 0@5/5 1@3/5")
+		if log.FlushedOffset() != 5 {
 			x.Errorf("offset 5 is acknowledged, but only %d is flushed", log.FlushedOffset())
 		}
 	})
@@ -222,7 +227,8 @@ func TestLateResponseIsDropped(t *testing.T) {
 		x.reply("next -0", x.records(0, 0, 5, 1))
 		x.reply("next 0@0/-1") // in one request Kafka would forget it last
 		x.elect(0, 1, 7, 1)
-		if x.reply("next -0", x.records(0, 0, 6, 1)); p.Log().EndOffset() != 0 {
+		x.reply("next -0", x.records(0, 0, 6, 1))
+		if p.Log().EndOffset() != 0 {
 			x.Error("a leader took the record")
 		}
 	})
@@ -256,7 +262,8 @@ func TestFollowerSavesManyLogStartsTogether(t *testing.T) {
 			}
 		}
 		x.pass(saveStartsInterval)
-		if x.reply("next 0@10/5"); log.SavedStartOffset() != moves {
+		x.reply("next 0@10/5")
+		if log.SavedStartOffset() != moves {
 			x.Errorf("the saved start is %d", log.SavedStartOffset())
 		}
 	})
@@ -273,7 +280,8 @@ func TestNewFollowersShareOneFlush(t *testing.T) {
 		}
 		const syncs = vfs.OpSync | vfs.OpSyncFS | vfs.OpSyncDir
 		before := x.Faults.Count(syncs)
-		if x.reply("next 1@1/5 2@1/5 3@1/5"); x.Faults.Count(syncs)-before != 1 {
+		x.reply("next 1@1/5 2@1/5 3@1/5")
+		if x.Faults.Count(syncs)-before != 1 {
 			x.Errorf("three positions took %d syncs", x.Faults.Count(syncs)-before)
 		}
 	})

@@ -29,7 +29,8 @@ func (f *fetcher) saveStarts(now time.Duration) {
 		if err == nil {
 			err = c.Log.SaveStartOffset() // the disk is full, or the dir has gone offline
 		}
-		if c.unsaved = err != nil; !c.unsaved {
+		c.unsaved = err != nil
+		if !c.unsaved {
 			f.move(c)
 		}
 		return !c.unsaved

@@ -87,7 +87,8 @@ func TestLeavingADeadLeaderDoesNotConnect(t *testing.T) {
 		x.must(x.conn.Close())
 		synctest.Wait()
 		x.elect(0, 1, 1, 1)
-		if synctest.Wait(); len(x.conns) > 0 {
+		synctest.Wait()
+		if len(x.conns) > 0 {
 			x.Error("the pause after a failed connection has ended early")
 		}
 	})

@@ -53,7 +53,8 @@ func (f *fetcher) notify(c change) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	// The partitions that leave a dead leader must not each cause another attempt to connect.
-	if f.changes = append(f.changes, c); !c.ended {
+	f.changes = append(f.changes, c)
+	if !c.ended {
 		xsync.Signal(f.wake)
 	}
 }
@@ -138,7 +139,8 @@ func (f *fetcher) resumeDue(now time.Duration) {
 	}
 	f.resume = math.MaxInt64
 	f.paused = slices.DeleteFunc(f.paused, func(c *cursor) bool {
-		if c.paused = now < c.resume; c.paused {
+		c.paused = now < c.resume
+		if c.paused {
 			f.resume = min(f.resume, c.resume)
 		} else {
 			f.move(c)
@@ -173,7 +175,8 @@ func (f *fetcher) prepare() {
 		}
 		due := !c.paused && !f.ended(c)
 		// Kafka forgets after it has added, so a forgotten partition returns one request later.
-		if c.moved = due && f.forgotten[c.key]; due && !c.moved {
+		c.moved = due && f.forgotten[c.key]
+		if due && !c.moved {
 			if !c.inSession {
 				added++
 			}
@@ -217,7 +220,8 @@ func (f *fetcher) name(c *cursor, maxBytes int32) {
 	if c.start != nil && !f.startEvicted(c) {
 		return
 	}
-	if c.throttled = c.Throttled(); c.throttled && c.Lag() > 0 {
+	c.throttled = c.Throttled()
+	if c.throttled && c.Lag() > 0 {
 		if delay := f.service.throttle.Delay(); delay > 0 {
 			f.suspend(c, delay)
 			return

@@ -36,7 +36,8 @@ func (f *fetcher) truncate() {
 		return nil
 	})
 	for _, t := range f.truncations {
-		if f.move(t.cursor); t.err != nil {
+		f.move(t.cursor)
+		if t.err != nil {
 			f.fail(t.cursor, t.err)
 		}
 	}

@@ -79,7 +79,8 @@ func TestCatchingUpDelaysNoRound(t *testing.T) {
 		go func() { FlushBehind(logs, 1000, WaitForFlush); close(flushed) }()
 		<-syncing
 		r.append(behind, "new")
-		if FlushFetched([]*Log{r.log(behind)}); r.log(behind).FlushedOffset() != 2 || isDone(flushed) {
+		FlushFetched([]*Log{r.log(behind)})
+		if r.log(behind).FlushedOffset() != 2 || isDone(flushed) {
 			t.Errorf("paced %v: flushed up to %d; the follower has gone on: %v", paced, r.log(behind).FlushedOffset(), isDone(flushed))
 		}
 		close(release)

@@ -520,7 +520,8 @@ func BenchmarkAppendBesideClean(b *testing.B) {
 		for cleaning := true; cleaning; {
 			select {
 			case err := <-done:
-				if cleaning = false; err != nil {
+				cleaning = false
+				if err != nil {
 					b.Fatal(err)
 				}
 			case <-tick.C:

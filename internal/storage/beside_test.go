@@ -120,7 +120,8 @@ func TestReshapingExcludes(t *testing.T) {
 			seen := 0
 			l := c.Log
 			c.fs.Add(vfs.Rule{Op: vfs.OpRename | vfs.OpRemove | vfs.OpTruncate, Path: "t-0", Hook: func(e vfs.Event) {
-				if seen++; free(&l.reshaping) {
+				seen++
+				if free(&l.reshaping) {
 					t.Errorf("%v of %s without the lock", e.Op, e.Path)
 				}
 			}})
@@ -155,7 +156,8 @@ func TestCrashOfRetentionBesideCheckpoint(t *testing.T) {
 	removed := 0
 	o.fs.Add(vfs.Rule{Op: vfs.OpSync, Path: "*" + logfile.SnapshotSuffix, Count: 1, Hook: func(vfs.Event) {
 		n, err := o.m.CheckRetention()
-		if removed += n; err != nil {
+		removed += n
+		if err != nil {
 			t.Error(err)
 		}
 		for n := range 24 {

@@ -111,7 +111,8 @@ func (b *buffer) run() {
 
 // maintain is called by one goroutine at a time.
 func (b *buffer) maintain() {
-	if b.adapt(); b.on.Load() && 8*b.pages.Load() > startEighths*b.maxPages {
+	b.adapt()
+	if b.on.Load() && 8*b.pages.Load() > startEighths*b.maxPages {
 		b.writeLargest()
 	}
 }
@@ -170,7 +171,8 @@ func (l *Log) drainActive() {
 	defer l.write.Unlock()
 	l.mu.Lock()
 	h, usable := l.active().pinned, l.usable() == nil
-	if l.mu.Unlock(); !usable {
+	l.mu.Unlock()
+	if !usable {
 		return
 	}
 	if err := drain(h); err != nil { // bytes that wait keep the file open
@@ -204,7 +206,8 @@ func (b *buffer) largest(pages int64) (logs []*Log) {
 	for _, l := range b.dir.manager.list(b.dir) {
 		l.mu.Lock()
 		from, to := waitingIn(l.active().pinned)
-		if l.mu.Unlock(); from < to {
+		l.mu.Unlock()
+		if from < to {
 			all = append(all, sizedLog{l, (to-1)/pageBytes - from/pageBytes + 1})
 		}
 	}

@@ -106,7 +106,8 @@ func (f *bufferedFile) pieces(pos int64, yield func([]byte) bool) {
 	for pos < f.to {
 		piece := f.pageFrom(pos)
 		piece = piece[:min(int64(len(piece)), f.to-pos)]
-		if pos += int64(len(piece)); !yield(piece) {
+		pos += int64(len(piece))
+		if !yield(piece) {
 			return
 		}
 	}
@@ -149,7 +150,8 @@ func drain(h vfs.File) error {
 	f.mu.Lock()
 	b, from, to := f.buffer, f.from, f.to
 	f.pieces(from, func(piece []byte) bool { pieces = append(pieces, piece); return true })
-	if f.mu.Unlock(); from == to {
+	f.mu.Unlock()
+	if from == to {
 		return nil
 	}
 	_, err := f.File.Writev(pieces, from)
@@ -171,14 +173,16 @@ func (f *bufferedFile) free(below int64) {
 	if below < f.to {
 		n = int(below/pageBytes - f.from/pageBytes)
 	}
-	if f.from = min(below, f.to); n == 0 {
+	f.from = min(below, f.to)
+	if n == 0 {
 		return
 	}
 	for _, p := range f.pages[:n] {
 		pages.Put(p)
 	}
 	f.pages = slices.Clone(f.pages[n:]) // an idle file keeps no list
-	if f.buffer.give(n); len(f.pages) == 0 {
+	f.buffer.give(n)
+	if len(f.pages) == 0 {
 		f.buffer.files.Add(-1)
 	}
 }

@@ -41,7 +41,8 @@ func newBufferRig(t *testing.T, logs int, pages int64, change ...func(*Options))
 	j := newJournalRig(t, logs, append(change, withBuffer(pages))...)
 	r := bufferRig{j, j.m.dirs[0].buffer}
 	r.m.AllowBuffer(true)
-	if r.buffer.maintain(); !r.buffer.on.Load() {
+	r.buffer.maintain()
+	if !r.buffer.on.Load() {
 		t.Fatal("the buffer is off")
 	}
 	r.segmentWrites.Store(0)
@@ -139,7 +140,8 @@ func TestSmallAppendsReachTheirSegmentsAtTheCheckpoint(t *testing.T) {
 		r.afterCrash(0).want(1, "first", "a", "b")
 
 		r.must(r.m.dirs[0].journal.checkpoint())
-		if r.wantPages(0); r.segmentWrites.Load() != 3 {
+		r.wantPages(0)
+		if r.segmentWrites.Load() != 3 {
 			t.Errorf("%d writes for three logs", r.segmentWrites.Load())
 		}
 		r.afterCrash(0).want(2, "first", "a", "b")
@@ -181,12 +183,14 @@ func TestKafkaRefusesTheFolderWhileTheBufferIsOn(t *testing.T) {
 			if !isMarked(t, killed) {
 				t.Error("no mark after a kill")
 			}
-			if openJournalRig(t, killed).want(0, "first", "a"); isMarked(t, killed) {
+			openJournalRig(t, killed).want(0, "first", "a")
+			if isMarked(t, killed) {
 				t.Error("the mark outlasts the replay")
 			}
 			turnOff(r)
 			reserve := must(r.mem.Stat("/data/" + logfile.ReserveFile))(t)
-			if r.wantPages(0); isMarked(t, r.mem) || r.segmentWrites.Load() != 1 || reserve.Size() != bufferReserve {
+			r.wantPages(0)
+			if isMarked(t, r.mem) || r.segmentWrites.Load() != 1 || reserve.Size() != bufferReserve {
 				t.Errorf("marked %t, %d writes, a reserve of %d bytes", isMarked(t, r.mem), r.segmentWrites.Load(), reserve.Size())
 			}
 		})
@@ -203,7 +207,8 @@ func TestBufferStaysOff(t *testing.T) {
 		r.m.AllowBuffer(name != "beside a node of Kafka")
 		r.round("a")
 		b := r.m.dirs[0].buffer
-		if b.maintain(); b.on.Load() || isMarked(t, r.mem) {
+		b.maintain()
+		if b.on.Load() || isMarked(t, r.mem) {
 			t.Errorf("it is on %s", name)
 		}
 	}
@@ -218,11 +223,13 @@ func TestFullBufferWritesTheLargestLogsFirst(t *testing.T) {
 	source := func(u *budgets.Uses) { u[budgets.WriteBuffer].Used, u[budgets.WriteBuffer].Limit = r.m.Buffered() }
 	budgettest.Want(t, budgettest.Monitor(source), budgets.WriteBuffer, health.StateOK, "")
 	r.acksAll(4, strings.Repeat("x", 3*pageBytes))
-	if r.wantPages(14); r.segmentWrites.Load() != 1 {
+	r.wantPages(14)
+	if r.segmentWrites.Load() != 1 {
 		t.Errorf("%d writes for a record without room", r.segmentWrites.Load())
 	}
 	r.buffer.maintain()
-	if r.wantPages(8); r.segmentWrites.Load() != 2 {
+	r.wantPages(8)
+	if r.segmentWrites.Load() != 2 {
 		t.Errorf("%d writes", r.segmentWrites.Load())
 	}
 }

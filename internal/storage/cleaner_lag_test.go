@@ -80,7 +80,8 @@ func TestMaxLagHoldsOnAQuietLog(t *testing.T) {
 			c.wantSecret(false)
 			segments := len(c.Log.segments)
 			c.clock.ms += 10 * testLagMs
-			if c.clean(0); len(c.Log.segments) != segments {
+			c.clean(0)
+			if len(c.Log.segments) != segments {
 				t.Errorf("%d segments became %d without a write", segments, len(c.Log.segments))
 			}
 			c.close()

@@ -91,7 +91,8 @@ func (m *keyMap) find(high, low uint64) int {
 		if s.next == 0 || s.high == high && s.low == low {
 			return at
 		}
-		if at++; at == len(m.slots) {
+		at++
+		if at == len(m.slots) {
 			at = 0
 		}
 	}

@@ -744,7 +744,8 @@ func TestThrottle(t *testing.T) {
 	}
 	x.pause = func(d time.Duration, changed <-chan struct{}) bool {
 		x.setRate(1 << 40)
-		if paused = d; d > 0 && !isDone(changed) {
+		paused = d
+		if d > 0 && !isDone(changed) {
 			t.Error("another rate does not end a pause for the one before")
 		}
 		return true

@@ -187,7 +187,8 @@ func (l *Log) learnDamage(s *segment, bad *logfile.CorruptError, generation uint
 	case !isDamage(scan.Err):
 		return false, l.readFailed(scan.Err)
 	}
-	if d.Pos = scan.Pos; scan.Err != nil && previous.Pos < d.Pos && wrongCRC(h, previous.Pos, size, *buf) {
+	d.Pos = scan.Pos
+	if scan.Err != nil && previous.Pos < d.Pos && wrongCRC(h, previous.Pos, size, *buf) {
 		d = previous // its length may have led the scan astray
 	}
 	find := resync{h: h, size: size, from: d.From, below: next, epoch: logfile.NoEpoch, fits: s.fits, buf: *buf}

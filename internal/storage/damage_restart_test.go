@@ -81,7 +81,8 @@ func TestLengthReachesIntoNewBatches(t *testing.T) {
 	slice := must(o.Read(51, o.EndOffset(), 1<<20, true))(t)
 	defer slice.Release()
 	got := make([]byte, slice.Len())
-	if _, _ = slice.ReadAt(got, 0); !bytes.Equal(got, batches[51]) {
+	_, _ = slice.ReadAt(got, 0)
+	if !bytes.Equal(got, batches[51]) {
 		t.Errorf("%d bytes are served, %d are sound", len(got), size)
 	}
 }

@@ -220,7 +220,8 @@ func (d *dir) write(name string, onDisk *map[logfile.PartitionKey]int64, offset 
 		return d.writeFailed(err)
 	}
 	d.mu.Lock()
-	if *onDisk = offsets; name == logfile.RecoveryPointsFile {
+	*onDisk = offsets
+	if name == logfile.RecoveryPointsFile {
 		d.pointsHash = 0
 	}
 	d.mu.Unlock()

@@ -18,7 +18,8 @@ func (m *Manager) measureDirs() {
 	sizes := make([]uint64, len(m.dirs))
 	for i, d := range m.dirs {
 		u, err := m.env.fs.Usage(d.path)
-		if sizes[i] = u.Total; err != nil || u.Total == 0 {
+		sizes[i] = u.Total
+		if err != nil || u.Total == 0 {
 			return
 		}
 	}

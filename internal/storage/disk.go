@@ -196,7 +196,8 @@ func (l *Log) writeBackUpTo(r iosched.Request, s *segment, to int64) {
 
 // syncInSteps is syncFiles as background work. An error takes the dir offline.
 func (l *Log) syncInSteps(r iosched.Request) {
-	if r.Bytes = l.unwrittenBytes(); r.Bytes >= 2*iosched.MinStep { // less is not worth a further operation
+	r.Bytes = l.unwrittenBytes()
+	if r.Bytes >= 2*iosched.MinStep { // less is not worth a further operation
 		l.writeBack(r)
 		r.Bytes = l.unwrittenBytes()
 	}

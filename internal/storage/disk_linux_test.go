@@ -43,7 +43,8 @@ func TestOnlyUncachedReadsAreScheduled(t *testing.T) {
 	}
 	file := must(o.active().file.Acquire())(t)
 	defer o.active().file.Release()
-	if vfs.Uncache(file, 0, 0); vfs.Cached(file, 0, 1) == 1 {
+	vfs.Uncache(file, 0, 0)
+	if vfs.Cached(file, 0, 1) == 1 {
 		t.Skip("this file system keeps its pages")
 	}
 	for kind, from := range map[iosched.Kind]int64{iosched.Read: 0, iosched.Upload: 30} {

@@ -148,7 +148,8 @@ func (l *Log) BytesFrom(offset int64) (bytes int64, segments int) {
 	}
 	rest := l.segments[floor(l.segments, offset):]
 	for _, s := range rest {
-		if bytes += s.size; s.size > 0 {
+		bytes += s.size
+		if s.size > 0 {
 			segments++
 		}
 	}

@@ -35,7 +35,8 @@ func (w *world) evict(p *model) {
 		}
 	}
 	w.doing = fmt.Sprintf("evict %d below %d", p.tp.Partition, to)
-	if w.must(l.Evict(to, stillHolds)); l.LocalStartOffset() != to {
+	w.must(l.Evict(to, stillHolds))
+	if l.LocalStartOffset() != to {
 		w.fatal("the local start is %d", l.LocalStartOffset())
 	}
 }
@@ -264,7 +265,8 @@ func TestCatalogIsDurableInPageCacheMode(t *testing.T) {
 	for _, l := range []*Log{o.Log, catalog} {
 		must(l.AppendAsLeader(batch(t, 1, record.BuilderOptions{}, "v"), AppendOptions{}))(t)
 	}
-	if o.m.dirs[0].flusher.round(); o.FlushedOffset() != 0 || catalog.FlushedOffset() != 1 {
+	o.m.dirs[0].flusher.round()
+	if o.FlushedOffset() != 0 || catalog.FlushedOffset() != 1 {
 		t.Errorf("flushed: %d of a topic, %d of the catalog", o.FlushedOffset(), catalog.FlushedOffset())
 	}
 }

@@ -40,7 +40,8 @@ func TestFirstRecord(t *testing.T) {
 				t.Fatalf("from %d: %+v %t %v", from, got, found, err)
 			}
 			if found {
-				if want.Timestamp = timestamps[want.Offset]; got != want {
+				want.Timestamp = timestamps[want.Offset]
+				if got != want {
 					t.Fatalf("from %d: %+v, want %+v", from, got, want)
 				}
 			}

@@ -107,7 +107,8 @@ func readState(t testing.TB, o Options, mem *vfs.Mem, id [16]byte) (s state) {
 		}
 		s.add(&oneLog{t: t, Log: l, m: m})
 	}
-	if s.id = m.dirs[0].id; s.id != id && id != [16]byte{} {
+	s.id = m.dirs[0].id
+	if s.id != id && id != [16]byte{} {
 		s.told = append(s.told, errors.New("the voters and the broker's registration know the dir by another id"))
 	}
 	return s

@@ -157,7 +157,8 @@ func (t *flushTimer) begin(now time.Time) timedFlush {
 func (t *flushTimer) tick() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.sampling = len(t.running) > 0; t.sampling {
+	t.sampling = len(t.running) > 0
+	if t.sampling {
 		t.sample(t.now())
 		time.AfterFunc(sampleInterval, t.tick)
 	}
@@ -167,7 +168,8 @@ func (t *flushTimer) tick() {
 func (t *flushTimer) sample(now time.Time) (work int64) {
 	work, unseen := t.work(), max(now.Sub(t.sampled), 0)
 	units := time.Duration((work - t.done) / workUnit)
-	if t.sampled = now; units != 0 { // negative if the counter has wrapped around
+	t.sampled = now
+	if units != 0 { // negative if the counter has wrapped around
 		t.done = work
 	}
 	if units <= 0 {
@@ -189,7 +191,8 @@ func (t *flushTimer) sample(now time.Time) (work int64) {
 // part returns the age of the current part of a flush, and what it counts as. The caller holds mu.
 func (t *flushTimer) part(f *runningFlush, now time.Time) (spent, latency time.Duration) {
 	spent = max(now.Sub(f.since), 0)
-	if latency = spent; !t.seesDevice() && spent < BusyLimit {
+	latency = spent
+	if !t.seesDevice() && spent < BusyLimit {
 		latency /= time.Duration(1 + (t.work()-f.work)/workUnit)
 	}
 	return spent, min(latency, f.latency(now).Typical)

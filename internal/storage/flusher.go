@@ -335,7 +335,8 @@ func (f *flusher) flushEach(logs []*Log) {
 
 func (f *flusher) flushTogether(kind iosched.Kind, logs []*Log, syncer vfs.Syncer) {
 	f.dir.count(kind, logs)
-	if f.dir.syncTogether(logs, syncer); f.dir.failed() != nil {
+	f.dir.syncTogether(logs, syncer)
+	if f.dir.failed() != nil {
 		return
 	}
 	for _, l := range logs {

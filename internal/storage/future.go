@@ -89,7 +89,8 @@ func (f *Future) Copy(upTo int64) (int, error) {
 	}
 	slice, _, err := f.source.readChecked(iosched.Replication, f.EndOffset(), upTo, batchesBytes, true, checkAll)
 	defer slice.Release()
-	if f.buf = slices.Grow(f.buf[:0], slice.Len())[:slice.Len()]; len(f.buf) > 0 {
+	f.buf = slices.Grow(f.buf[:0], slice.Len())[:slice.Len()]
+	if len(f.buf) > 0 {
 		_, err = slice.ReadAt(f.buf, 0)
 	}
 	switch {
@@ -152,7 +153,8 @@ func (f *Future) append(batches []byte) error {
 	}
 	f.copy.SetHighWatermark(f.source.HighWatermark())
 	f.copy.writeBack(iosched.Request{Kind: iosched.Replication})
-	if f.unflushed += len(batches); f.unflushed < flushAhead {
+	f.unflushed += len(batches)
+	if f.unflushed < flushAhead {
 		return nil
 	}
 	f.unflushed = 0
@@ -174,7 +176,8 @@ func (f *Future) readBack(from int64, batches []byte) error {
 			size, from, batches = size+len(b), b.NextOffset(), rest
 		}
 		err = sum.Verify(f.copy.path, &slice)
-		if slice.Release(); err != nil || size == 0 {
+		slice.Release()
+		if err != nil || size == 0 {
 			return err
 		}
 	}
@@ -358,7 +361,8 @@ func (d *dir) promote(path string, key logfile.PartitionKey) error {
 // Close removes the copy, unless it has replaced the log.
 func (f *Future) Close() error {
 	defer f.source.copying.Store(false)
-	if f.copy.retire(logfile.ErrClosed); f.promoting {
+	f.copy.retire(logfile.ErrClosed)
+	if f.promoting {
 		return nil
 	}
 	return f.dir.discardFuture(f.copy.path, f.source.TP())

@@ -59,7 +59,8 @@ func TestFutureSurvivesEveryCrash(t *testing.T) {
 		}
 		o.AssignEpoch(4, 8)
 		o.everyCrash(func() error { return o.replace(dir, nil) }, check)
-		if check(o.Log, "at the end"); o.Path() != path || o.m.Log("t", 0) != o.Log || o.LatestEpoch() != 4 || o.HighWatermark() != 8 {
+		check(o.Log, "at the end")
+		if o.Path() != path || o.m.Log("t", 0) != o.Log || o.LatestEpoch() != 4 || o.HighWatermark() != 8 {
 			t.Errorf("the log is in %s, with epoch %d and high watermark %d", o.Path(), o.LatestEpoch(), o.HighWatermark())
 		}
 		o.reopen()

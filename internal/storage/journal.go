@@ -101,7 +101,8 @@ func (j *journal) write(frame []byte, start int64, version logfile.JournalVersio
 	}
 	position, _ := j.place(len(frame))
 	frame = j.id.SealFrame(frame, position, start)
-	if j.end = position + int64(len(frame)); version == logfile.JournalV2 {
+	j.end = position + int64(len(frame))
+	if version == logfile.JournalV2 {
 		j.endOfV2 = j.end
 	}
 	began := j.dir.env.now()
@@ -119,7 +120,8 @@ func (j *journal) writeAt(blocks []byte, offset int64) error {
 		err = j.file.Sync()
 	}
 	j.dir.disk.Count(iosched.Journal, 1, int64(len(blocks)))
-	if j.noSpace = vfs.IsNoSpace(err); err != nil && !j.noSpace {
+	j.noSpace = vfs.IsNoSpace(err)
+	if err != nil && !j.noSpace {
 		return j.dir.fail(err)
 	}
 	return err

@@ -53,7 +53,8 @@ func (j *journal) checkpointHeld() error {
 	if needless {
 		return j.dir.failed()
 	}
-	for j.beginCheckpoint(); ; {
+	j.beginCheckpoint()
+	for {
 		if more, err := j.step(); !more {
 			return err
 		}
@@ -120,7 +121,8 @@ func (j *journal) visitNext() (more bool, err error) {
 
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if c.pending = c.pending[n:]; len(c.pending) == 0 {
+	c.pending = c.pending[n:]
+	if len(c.pending) == 0 {
 		c.pending = nil // it would keep deleted logs in memory
 	}
 	return len(c.pending) > 0, err
@@ -177,7 +179,8 @@ func (j *journal) moveStart(position int64) error {
 	if err := j.write(j.buf[:logfile.FrameHeaderLen], position, logfile.JournalV1); err != nil {
 		return err
 	}
-	if j.start.Store(position); j.endOfV2 > position {
+	j.start.Store(position)
+	if j.endOfV2 > position {
 		return nil
 	}
 	return j.setVersion(logfile.JournalV1)

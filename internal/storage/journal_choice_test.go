@@ -27,7 +27,8 @@ func TestRoundChoosesJournalOrSyncs(t *testing.T) {
 			for p, kib := range c.kib {
 				r.append(p, strings.Repeat("x", kib<<10))
 			}
-			if r.round(); r.log(0).needsJournal() != c.journal {
+			r.round()
+			if r.log(0).needsJournal() != c.journal {
 				t.Errorf("in the journal: %v", !c.journal)
 			}
 			after := r.powerLoss()
@@ -47,7 +48,8 @@ func TestBypassIsReportedWhileTheDiskIsBusy(t *testing.T) {
 		if step.busy {
 			r.fs.Add(vfs.Rule{Op: vfs.OpSync, Count: 1, Hook: func(vfs.Event) { r.m.dirs[0].flushSoon(r.log(0)) }})
 		}
-		if r.round(strings.Repeat("x", step.kib<<10)); r.m.Disks()[0].JournalBypassed != step.bypassed {
+		r.round(strings.Repeat("x", step.kib<<10))
+		if r.m.Disks()[0].JournalBypassed != step.bypassed {
 			t.Errorf("after round %d the journal is bypassed: %v", i, !step.bypassed)
 		}
 	}
@@ -64,7 +66,8 @@ func TestOnlyFilesThatGrowMakeCommitsCostly(t *testing.T) {
 	if got := j.commitBytes(); got != logfile.JournalBlock {
 		t.Errorf("%d bytes with one log outside the buffer", got)
 	}
-	if r.round("acks=1"); j.commitBytes() != 3*logfile.JournalBlock {
+	r.round("acks=1")
+	if j.commitBytes() != 3*logfile.JournalBlock {
 		t.Errorf("%d bytes with an empty buffer", j.commitBytes())
 	}
 }
@@ -76,7 +79,8 @@ func TestBypassSyncsAllLogsAtOnce(t *testing.T) {
 	}
 	r.round(strings.Repeat("x", 50<<10)) // the segments now have all entries
 	before := r.fs.Count(vfs.OpSyncFS)
-	if r.round(strings.Repeat("x", 50<<10)); r.fs.Count(vfs.OpSyncFS) != before+1 {
+	r.round(strings.Repeat("x", 50<<10))
+	if r.fs.Count(vfs.OpSyncFS) != before+1 {
 		t.Error("the earlier entries of its own logs have cost the round a sync for each")
 	}
 	r.powerLoss().want(0, r.values(0)...)

@@ -32,7 +32,8 @@ func (j *journal) noteEntry(l *Log, position int64) {
 	if !e.needed() {
 		e.from = position
 	}
-	if e.end, j.entriesEnd = j.end, j.end; !e.listed {
+	e.end, j.entriesEnd = j.end, j.end
+	if !e.listed {
 		e.listed, j.logs = true, append(j.logs, l)
 		j.listed.Add(1)
 	}
@@ -53,7 +54,8 @@ func (j *journal) neededFrom() int64 {
 	first := j.end
 	j.logs = slices.DeleteFunc(j.logs, func(l *Log) bool {
 		e := &l.entries
-		if e.listed = e.needed(); e.listed {
+		e.listed = e.needed()
+		if e.listed {
 			first = min(first, e.from)
 		}
 		return !e.listed

@@ -106,7 +106,8 @@ func (d *dir) writeEmptyJournal(flag int, id logfile.JournalID, bytes int64) (vf
 	if err == nil {
 		err = d.writeZeros(f, logfile.JournalBlock, bytes, maxUrgency) // the rounds are slow until then
 	}
-	if id.PutHeader(header, logfile.JournalV1, bytes); err == nil {
+	id.PutHeader(header, logfile.JournalV1, bytes)
+	if err == nil {
 		_, err = f.WriteAt(header, 0)
 	}
 	if err == nil {

@@ -63,7 +63,8 @@ func (j *journal) syncIfIdle() error {
 	used, marked := j.used, j.marked
 	j.used = false
 	j.mu.Unlock()
-	if j.idleChecks++; used || j.dir.flusher.busy() {
+	j.idleChecks++
+	if used || j.dir.flusher.busy() {
 		j.idleChecks = 0
 		return nil
 	}

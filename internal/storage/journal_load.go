@@ -71,7 +71,8 @@ func (j *journal) grow() {
 	}
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	if j.fileBytes.Store(to); !j.noSpace {
+	j.fileBytes.Store(to)
+	if !j.noSpace {
 		_ = j.writeHeader(j.version) // the dir is offline, or the next checkpoint removes the file
 	}
 }

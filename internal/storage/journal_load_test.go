@@ -28,7 +28,8 @@ func (r *journalRig) journal() *journal { return r.m.dirs[0].journal }
 func (r *journalRig) until(done func() bool, step func()) {
 	r.t.Helper()
 	for steps := 0; !done(); steps++ {
-		if step(); steps == 1000 {
+		step()
+		if steps == 1000 {
 			r.t.Fatal("no end after 1,000 steps")
 		}
 	}
@@ -76,7 +77,8 @@ func TestJournalCrashesWhileItGrows(t *testing.T) {
 		r.cutPowerAlways(2, &flushed)
 		j.maxBytes = 3 * minJournalBytes / 2
 		for i := range 20 {
-			if round(fmt.Sprint(i, strings.Repeat("x", 3000))); i%2 == 0 {
+			round(fmt.Sprint(i, strings.Repeat("x", 3000)))
+			if i%2 == 0 {
 				j.maintain()
 			}
 		}
@@ -129,7 +131,8 @@ func TestJournalThatCannotGrow(t *testing.T) {
 	r.round(strings.Repeat("y", 5000))
 	r.fs.Add(vfs.Rule{Op: vfs.OpWrite, Path: logfile.JournalFile, Count: 1, Err: syscall.ENOSPC})
 	r.journal().maintain()
-	if r.round("a"); r.journal().mustGrow() || !r.m.AllOnline() || r.m.Disks()[0].JournalBytes != minJournalBytes {
+	r.round("a")
+	if r.journal().mustGrow() || !r.m.AllOnline() || r.m.Disks()[0].JournalBytes != minJournalBytes {
 		t.Errorf("online: %v, %+v", r.m.AllOnline(), r.m.Disks())
 	}
 	r.powerLoss().want(1, r.values(1)...)
@@ -156,7 +159,8 @@ func TestRoundWaitsForACheckpointThatIsNearlyDone(t *testing.T) {
 		synctest.Wait()
 		r.powerLoss().want(logs-1, flushed...)
 		close(release)
-		if <-done; r.m.Disks()[0].JournalBypassed || !r.log(0).needsJournal() {
+		<-done
+		if r.m.Disks()[0].JournalBypassed || !r.log(0).needsJournal() {
 			t.Error("the round has left the journal")
 		}
 		r.powerLoss().want(logs-1, flushed...)
@@ -203,7 +207,8 @@ func TestSyncfsOnlyWhereNobodyWaits(t *testing.T) {
 	if syncfs(r, rollAll(syncfsLogs)) > 0 {
 		t.Error("a round has waited for all that is in the journal")
 	}
-	if r.must(r.m.Checkpoint()); syncfs(r, rollAll(20)) != 1 {
+	r.must(r.m.Checkpoint())
+	if syncfs(r, rollAll(20)) != 1 {
 		t.Error("a round of all dirty logs got a sync for each")
 	}
 	r.powerLoss().want(19, r.values(19)...)
@@ -214,7 +219,8 @@ func TestRoundWithSyncfsWritesNothingTwice(t *testing.T) {
 	for p := range syncfsLogs {
 		r.append(p, strings.Repeat("x", maxEntryBytes))
 	}
-	if r.round("small"); r.m.Disks()[0].Kinds[iosched.Journal].Bytes > 0 {
+	r.round("small")
+	if r.m.Disks()[0].Kinds[iosched.Journal].Bytes > 0 {
 		t.Error("the round has written a frame")
 	}
 	r.powerLoss().want(syncfsLogs, "first", "small")

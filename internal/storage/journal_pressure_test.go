@@ -79,7 +79,8 @@ func TestNewJournalIsUsedWhileItGrows(t *testing.T) {
 	for p := range crowd {
 		r.create(p)
 	}
-	if r.round("a"); r.m.Disks()[0].JournalBytes != createBytes {
+	r.round("a")
+	if r.m.Disks()[0].JournalBytes != createBytes {
 		t.Errorf("the round has waited for %d bytes", r.m.Disks()[0].JournalBytes)
 	}
 	r.until(func() bool { return r.m.Disks()[0].JournalBytes == createBytes+growBytes }, r.journal().maintain)
@@ -114,7 +115,8 @@ func TestCheckpointLeavesNewEntriesToTheNext(t *testing.T) {
 		r.m.dirs[0].flusher.round()
 	}})
 	before := r.fs.Count(vfs.OpSyncFS)
-	if r.must(r.journal().checkpoint()); r.fs.Count(vfs.OpSyncFS) > before || !r.log(0).needsJournal() {
+	r.must(r.journal().checkpoint())
+	if r.fs.Count(vfs.OpSyncFS) > before || !r.log(0).needsJournal() {
 		t.Error("acknowledgements have waited for a syncfs")
 	}
 	r.powerLoss().want(0, "first", "a", "b")
@@ -146,7 +148,8 @@ func TestLeadersLeaveASlowDiskToFollowers(t *testing.T) {
 		f := r.m.dirs[0].flusher
 		limitAfter := func(took time.Duration, fetched bool) int64 {
 			r.fs.Add(vfs.Rule{Op: vfs.OpSync, Count: 1, Hook: func(vfs.Event) { time.Sleep(took) }})
-			if r.append(0, "a"); fetched {
+			r.append(0, "a")
+			if fetched {
 				synctest.Wait()
 				FlushFetched([]*Log{r.log(0)})
 			}
@@ -172,7 +175,8 @@ func TestRoundsUseTheJournalWhileAnIdleDirIsSynced(t *testing.T) {
 		r.append(0, "burst")
 		r.m.dirs[0].flusher.round()
 	}})
-	if r.m.checkJournals(); !r.log(0).needsJournal() {
+	r.m.checkJournals()
+	if !r.log(0).needsJournal() {
 		t.Error("the round has synced its segment")
 	}
 	disk := r.lost()
@@ -244,7 +248,8 @@ func TestRecoveryPointsMoveWithPausesBetweenLogs(t *testing.T) {
 			begun = append(begun, time.Now())
 			time.Sleep(each)
 		}})
-		if r.must(r.m.dirs[0].checkpointDue(r.m.pauser())); len(begun) != 2 || begun[1].Sub(begun[0]) != idleParts*each {
+		r.must(r.m.dirs[0].checkpointDue(r.m.pauser()))
+		if len(begun) != 2 || begun[1].Sub(begun[0]) != idleParts*each {
 			t.Errorf("visits of %v began at %v", each, begun)
 		}
 	})
@@ -290,7 +295,8 @@ func TestTruncationsShareTheWritesOfTheirDir(t *testing.T) {
 		return !slices.ContainsFunc(r.m.all(), func(l *Log) bool { return l.FlushedOffset() > 1 })
 	})
 	d.writing.Unlock()
-	if truncations.Wait(); frames.Load() != 2 || checkpoints.Load() != 1 { // the header, and one frame
+	truncations.Wait()
+	if frames.Load() != 2 || checkpoints.Load() != 1 { // the header, and one frame
 		t.Errorf("%d writes of the journal, %d of checkpoints", frames.Load(), checkpoints.Load())
 	}
 	r.powerLoss().want(crowd-1, "first")
@@ -378,7 +384,8 @@ func TestPacedCheckpointLeavesFewFilesUnsynced(t *testing.T) {
 	epochs := "*" + logfile.LeaderEpochsFile + "*"
 	r.fs.Add(vfs.Rule{Op: vfs.OpWrite, Path: epochs, Hook: func(vfs.Event) { unsynced++; most = max(most, unsynced) }})
 	r.fs.Add(vfs.Rule{Op: vfs.OpSync, Path: epochs, Hook: func(vfs.Event) { unsynced-- }})
-	if r.must(r.m.Checkpoint()); most != 1 || r.m.dirs[0].pointOnDisk(r.log(crowd-1)) != 2 {
+	r.must(r.m.Checkpoint())
+	if most != 1 || r.m.dirs[0].pointOnDisk(r.log(crowd-1)) != 2 {
 		t.Errorf("the files of %d logs were unsynced at once", most)
 	}
 }
@@ -402,7 +409,8 @@ func TestBypassedJournalDoesNotGrow(t *testing.T) {
 	r := newJournalRig(t, 2, mayGrowTo(1<<20))
 	r.until(r.journal().mustGrow, func() { r.round(strings.Repeat("x", 5000)) })
 	r.journal().bypassed.Store(true)
-	if r.journal().maintain(); r.m.Disks()[0].JournalBytes != minJournalBytes {
+	r.journal().maintain()
+	if r.m.Disks()[0].JournalBytes != minJournalBytes {
 		t.Errorf("it has %d bytes", r.m.Disks()[0].JournalBytes)
 	}
 }

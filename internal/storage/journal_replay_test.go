@@ -101,7 +101,8 @@ func TestReplayAfterPowerLossAndAnotherProgram(t *testing.T) {
 		for how, end := range ends {
 			t.Run(name+" and "+how, func(t *testing.T) {
 				r := newJournalRig(t, 2)
-				if r.round("older"); c.skips {
+				r.round("older")
+				if c.skips {
 					r.must(r.m.dirs[0].writeFlushed())
 				}
 				r.round("newer")
@@ -139,7 +140,8 @@ func TestCompleteReplayKeepsNothing(t *testing.T) {
 	r := newJournalRig(t, 2)
 	r.round("a", "b")
 	complete := func(back *journalRig) {
-		if back.want(0, "first", "a", "b"); len(back.journals()) > 0 || back.m.RecordsLost() {
+		back.want(0, "first", "a", "b")
+		if len(back.journals()) > 0 || back.m.RecordsLost() {
 			t.Fatalf("left %v; a loss is noted: %v", back.journals(), back.m.RecordsLost())
 		}
 	}
@@ -191,7 +193,8 @@ func TestKeptJournalsStayUntilTheyAreRemoved(t *testing.T) {
 		t.Fatalf("kept %v; a loss is noted: %v; verify found %s", kept, r.m.RecordsLost(), r.problems(r.mem))
 	}
 	r.must(r.mem.Remove(kept[0]))
-	if r.m.checkJournals(); !slices.Equal(r.m.KeptJournals(), kept[1:]) {
+	r.m.checkJournals()
+	if !slices.Equal(r.m.KeptJournals(), kept[1:]) {
 		t.Errorf("after a removal the list is %v", r.m.KeptJournals())
 	}
 }

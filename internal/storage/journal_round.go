@@ -186,7 +186,8 @@ func (j *journal) writeJobs(jobs []journalJob, now time.Time) int {
 			jobs[i].journaled()
 		}
 	}
-	if j.planGrowth(now); j.stepDue() || j.mustGrow() {
+	j.planGrowth(now)
+	if j.stepDue() || j.mustGrow() {
 		xsync.Signal(j.wake)
 	}
 	if err != nil {

@@ -168,7 +168,8 @@ func TestJournalIsMadeForLoadOnly(t *testing.T) {
 	r.create(0)
 	j := r.m.dirs[0].journal
 	for i := 1; i <= 4; i++ {
-		if r.round("a"); (len(j.wake) == 1) != (i == 4) {
+		r.round("a")
+		if (len(j.wake) == 1) != (i == 4) {
 			t.Fatalf("after %d rounds %d requests for the file", i, len(j.wake))
 		}
 	}
@@ -190,7 +191,8 @@ func TestJournalCrashesAroundTheRing(t *testing.T) {
 	for i := range race.Less(90, 36) {
 		value := fmt.Sprint(i, strings.Repeat("x", i*2311%race.Less(9000, 5000)))
 		r.round(value)
-		if flushed = append(flushed, value); i%30 < 15 {
+		flushed = append(flushed, value)
+		if i%30 < 15 {
 			j.maintain()
 		}
 	}
@@ -275,7 +277,8 @@ func TestJournalAndFailedSyncs(t *testing.T) {
 		r := newJournalRig(t, 1)
 		r.fs.Add(vfs.Rule{Op: vfs.OpSync, Path: logfile.JournalFile, Count: 1, Err: syscall.EIO})
 		r.append(0, "a")
-		if r.m.dirs[0].flusher.round(); r.log(0).FlushedOffset() != 1 || r.m.AllOnline() {
+		r.m.dirs[0].flusher.round()
+		if r.log(0).FlushedOffset() != 1 || r.m.AllOnline() {
 			t.Errorf("flushed up to %d, online: %v", r.log(0).FlushedOffset(), r.m.AllOnline())
 		}
 	})
@@ -310,7 +313,8 @@ func TestJournalTakesNoChangedPages(t *testing.T) {
 	r.append(0, "a")
 	flipByte(t, r.mem, r.log(0).active().file.Path(), r.log(0).Size()-2)
 	r.fs.Add(vfs.Rule{Op: vfs.OpSync, Path: "*.log", Err: syscall.EIO})
-	if r.m.dirs[0].flusher.round(); r.log(0).FlushedOffset() != 1 {
+	r.m.dirs[0].flusher.round()
+	if r.log(0).FlushedOffset() != 1 {
 		t.Error("a batch counts as flushed whose page the kernel has lost")
 	}
 }
@@ -367,7 +371,8 @@ func TestJournalBesideEverything(t *testing.T) {
 				l := r.log(p)
 				for i := range 60 {
 					r.append(p, fmt.Sprint(i))
-					if FlushFetched([]*Log{l}); l.FlushedOffset() != l.EndOffset() {
+					FlushFetched([]*Log{l})
+					if l.FlushedOffset() != l.EndOffset() {
 						t.Errorf("flushed %d of %d", l.FlushedOffset(), l.EndOffset())
 					}
 					if i%25 == p {
@@ -408,7 +413,8 @@ func TestJournaledFilesCanBeClosed(t *testing.T) {
 	r.round("a")
 	r.m.dirs[0].flusher.all = true // as at the limit of open files
 	r.round()
-	if r.m.env.files.CloseIdle(); r.m.env.files.OpenCount() > 0 {
+	r.m.env.files.CloseIdle()
+	if r.m.env.files.OpenCount() > 0 {
 		t.Errorf("%d files stay open", r.m.env.files.OpenCount())
 	}
 }

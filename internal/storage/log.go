@@ -236,13 +236,15 @@ func (l *Log) UpdateConfig(c config.Topic) {
 	journaled := l.journaled()
 	l.setConfig(c)
 	l.configured = true
-	if l.mu.Unlock(); journaled && !l.journaled() && l.dir.buffer != nil {
+	l.mu.Unlock()
+	if journaled && !l.journaled() && l.dir.buffer != nil {
 		l.drainActive() // its records now count before their flush
 	}
 }
 
 func (l *Log) setConfig(c config.Topic) {
-	if l.config.Store(l.env.configs.Share(c)); c.Remote.Enable {
+	l.config.Store(l.env.configs.Share(c))
+	if c.Remote.Enable {
 		l.dir.space.watched.Store(true)
 	}
 }

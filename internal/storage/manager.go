@@ -129,7 +129,8 @@ func (m *Manager) start() {
 		return
 	}
 	for _, d := range m.dirs {
-		if d.flusher.start(); d.buffer != nil {
+		d.flusher.start()
+		if d.buffer != nil {
 			m.tasks.Go(d.buffer.run)
 		}
 	}
@@ -446,7 +447,8 @@ func (m *Manager) CheckRetention() (int, error) {
 		}
 		for _, l := range m.list(d) {
 			n, err := l.DeleteBelowStart()
-			if removed += n; err != nil && !errors.Is(err, logfile.ErrClosed) {
+			removed += n
+			if err != nil && !errors.Is(err, logfile.ErrClosed) {
 				failed = err
 			}
 		}

@@ -167,7 +167,8 @@ func TestSeveralDirs(t *testing.T) {
 	fault.Add(vfs.Rule{Path: "/disk/c", Err: syscall.EIO}) // at the start
 	m = openManager(t, o)
 	f := DirFailure{}
-	if m.start(); true { // manual does not
+	m.start()
+	if true { // manual does not
 		for _, offline := range m.offline {
 			f = offline
 		}
@@ -275,11 +276,13 @@ func TestCreateAndDelete(t *testing.T) {
 		return len(slices.DeleteFunc(names(t, o.mem, "/data"), func(n string) bool { return !strings.HasSuffix(n, logfile.DeleteDirSuffix) }))
 	}
 	o.time.ms += 59_999
-	if o.m.EmptyTrash(); trash() != 1 {
+	o.m.EmptyTrash()
+	if trash() != 1 {
 		t.Fatal(trash())
 	}
 	o.time.ms++
-	if o.m.EmptyTrash(); trash() != 0 {
+	o.m.EmptyTrash()
+	if trash() != 0 {
 		t.Fatal(trash())
 	}
 	o.o.FS = o.fs
@@ -291,7 +294,8 @@ func TestCreateAndDelete(t *testing.T) {
 	if o.m.Log("t", 0) != nil || trash() != 1 {
 		t.Fatal(trash())
 	}
-	if o.m.EmptyTrash(); trash() != 0 {
+	o.m.EmptyTrash()
+	if trash() != 0 {
 		t.Fatal(trash())
 	}
 	o.close()

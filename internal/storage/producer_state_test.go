@@ -83,7 +83,8 @@ func (o *oneLog) kill() {
 	o.t.Helper()
 	o.m.abandon()
 	o.m = openManager(o.t, o.o)
-	if o.Log = o.m.Log("t", 0); o.Log == nil {
+	o.Log = o.m.Log("t", 0)
+	if o.Log == nil {
 		o.t.Fatalf("not opened: %v", o.m.Broken())
 	}
 }

@@ -114,7 +114,8 @@ func (l *Log) load(point int64, on lines) error {
 	if r.haveEpochs, err = l.loadEpochs(); err != nil {
 		return err
 	}
-	if r.epochsOnFile = slices.Clone(l.epochs.Entries); len(r.epochsOnFile) > 0 {
+	r.epochsOnFile = slices.Clone(l.epochs.Entries)
+	if len(r.epochsOnFile) > 0 {
 		r.mergeEvictedEpochs()
 	}
 	if err := r.finishRetention(); err != nil {
@@ -467,7 +468,8 @@ func (r *recovery) scanSegment(s *segment, pos int64) (torn bool, err error) {
 		if err := r.walk(s, &scan); err != nil {
 			return false, err
 		}
-		if pos = scan.Pos; scan.Err == nil {
+		pos = scan.Pos
+		if scan.Err == nil {
 			pos = s.size
 		}
 		n, err := r.fitting(s, lacking, pos)
@@ -577,10 +579,12 @@ func (r *recovery) noteBatch(s *segment, scan *logfile.Scanner) error {
 		}
 		l.applyProducer(s, b, marker{end: end, timestamp: timestamp})
 	}
-	if l.end = b.NextOffset(); l.end > r.bound {
+	l.end = b.NextOffset()
+	if l.end > r.bound {
 		r.unflushedPos = min(r.unflushedPos, scan.Pos)
 	}
-	if l.snapshots.appended += scan.Size; l.end > r.point {
+	l.snapshots.appended += scan.Size
+	if l.end > r.point {
 		l.unsaved += scan.Size
 	}
 	return l.noteScanned(s, scan)

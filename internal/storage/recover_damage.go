@@ -19,10 +19,12 @@ func (l *Log) keepsDamage() bool { return l.dir.flusher != nil }
 func (r *recovery) setBound() {
 	l := r.log
 	if r.point == afterCleanStop {
-		if r.known = r.closedAt; r.known == 0 {
+		r.known = r.closedAt
+		if r.known == 0 {
 			r.known = r.snapshotAt()
 		}
-		if r.bound = r.known; r.bound <= 0 {
+		r.bound = r.known
+		if r.bound <= 0 {
 			r.bound = afterCleanStop
 		}
 		return

@@ -45,7 +45,8 @@ func (l *Log) loadRemovals(folder logfile.Folder) error {
 			r.saved = savedRemovals{below: math.MaxInt64}
 		}
 	}
-	if r.below = r.saved.below; l.cleaned > r.saved.cleaned {
+	r.below = r.saved.below
+	if l.cleaned > r.saved.cleaned {
 		r.below = max(r.below, l.cleaned)
 	}
 	r.below = min(r.below, l.end)

@@ -82,12 +82,14 @@ func TestRemovalsWithoutAUsableFile(t *testing.T) {
 func TestRemovalsAwaitAFollowerWhileItFetches(t *testing.T) {
 	c, at := withExpiredTombstone(t), CatchUp{Replica: 2, Offset: 1}
 	c.BeginCatchUp(at)
-	if c.clean(1); !hasTombstone(t, c.Log) || c.MissedRemoval(at) {
+	c.clean(1)
+	if !hasTombstone(t, c.Log) || c.MissedRemoval(at) {
 		t.Fatalf("while it fetches:\n%s", c.content())
 	}
 	c.clock.ms += catchUpPatienceMs
 	c.makeDue()
-	if c.clean(1); hasTombstone(t, c.Log) || !c.MissedRemoval(at) {
+	c.clean(1)
+	if hasTombstone(t, c.Log) || !c.MissedRemoval(at) {
 		t.Fatalf("when it is gone:\n%s", c.content())
 	}
 }
@@ -95,7 +97,8 @@ func TestRemovalsAwaitAFollowerWhileItFetches(t *testing.T) {
 func TestRemovalsAwaitAFollowerThatBeginsDuringThePass(t *testing.T) {
 	c := withExpiredTombstone(t)
 	c.fs.Add(vfs.Rule{Op: vfs.OpChange, Count: 1, Path: logfile.CleanedSuffix, Hook: func(vfs.Event) { c.BeginCatchUp(CatchUp{Replica: 2, Empty: true}) }})
-	if c.clean(0); !hasTombstone(t, c.Log) {
+	c.clean(0)
+	if !hasTombstone(t, c.Log) {
 		t.Fatal(c.content())
 	}
 	c.clean(1)
@@ -107,7 +110,8 @@ func TestRemovalsTrustACopyOnlyUnderOneLeader(t *testing.T) {
 	c.BeginCatchUp(CatchUp{Replica: 2, Empty: true})
 	for ledSince, want := range []bool{false, true} {
 		at := CatchUp{Replica: 2, LedSince: int32(ledSince), Offset: 1}
-		if c.BeginCatchUp(at); c.MissedRemoval(at) != want {
+		c.BeginCatchUp(at)
+		if c.MissedRemoval(at) != want {
 			t.Errorf("%+v has missed one: %v", at, !want)
 		}
 	}

@@ -134,7 +134,8 @@ func (r *reserve) lend(bytes int64) bool {
 	if r.file == nil {
 		return false
 	}
-	if r.lent = r.file.Allocate(r.bytes+bytes) == nil; !r.lent {
+	r.lent = r.file.Allocate(r.bytes+bytes) == nil
+	if !r.lent {
 		_ = r.file.Truncate(r.bytes) // a larger file does no harm
 	}
 	return r.lent
@@ -144,7 +145,8 @@ func (r *reserve) lend(bytes int64) bool {
 func (r *reserve) endLoan() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.lent = false; r.file != nil {
+	r.lent = false
+	if r.file != nil {
 		_ = r.file.Truncate(r.bytes) // a larger file does no harm
 	}
 }

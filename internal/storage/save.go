@@ -49,7 +49,8 @@ func (l *Log) save(closing bool) (saved, error) {
 		return s, nil
 	}
 	l.mu.Lock()
-	if s.end, s.bytes = l.end, l.unsaved; closing {
+	s.end, s.bytes = l.end, l.unsaved
+	if closing {
 		l.active().finish()
 	}
 	l.mu.Unlock()

@@ -77,14 +77,16 @@ func (s *scrubber) step() {
 		return
 	}
 	s.spend(s.dir.manager.list(s.dir))
-	if s.steps++; s.steps >= scrubSaves {
+	s.steps++
+	if s.steps >= scrubSaves {
 		s.steps = 0
 		_ = s.dir.write(logfile.ScrubFile, &s.dir.scrubbed, noLine, s.at) // the next save tries again
 	}
 }
 
 func (s *scrubber) dirSize() float64 {
-	if s.sizeSteps--; s.sizeSteps < 0 {
+	s.sizeSteps--
+	if s.sizeSteps < 0 {
 		logs := s.dir.manager.list(s.dir)
 		s.size, s.sizeSteps = 0, len(logs)/sizesPerStep
 		for _, l := range logs {

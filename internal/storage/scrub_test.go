@@ -29,7 +29,8 @@ func TestFlippedHeadersAreFound(t *testing.T) {
 				o, want := flipped()
 				var last error
 				for b, err := range o.Batches(0, 60) {
-					if last = err; err == nil && !bytes.Equal(b, want[0]) {
+					last = err
+					if err == nil && !bytes.Equal(b, want[0]) {
 						t.Errorf("%s: Batches gave %v", what, b)
 					}
 					want = want[1:]
@@ -87,7 +88,8 @@ func TestScrubberKeepsItsPaceAndItsPlace(t *testing.T) {
 	s := newScrubber(o.dir, 1.0/8)
 	step := func(want string) {
 		t.Helper()
-		if s.step(); fmt.Sprint(s.at.Topic, s.at.Offset) != want {
+		s.step()
+		if fmt.Sprint(s.at.Topic, s.at.Offset) != want {
 			t.Fatalf("at %v, want %s", s.at, want)
 		}
 	}

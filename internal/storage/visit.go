@@ -77,7 +77,8 @@ func (d *dir) sharesCommits() bool {
 // syncAtOnce is for a disk on which no acknowledgement waits.
 func (d *dir) syncAtOnce(logs []*Log) {
 	f := d.flusher
-	if d.count(iosched.Checkpoint, logs); len(logs) == 0 || !f.bulk(len(logs)) {
+	d.count(iosched.Checkpoint, logs)
+	if len(logs) == 0 || !f.bulk(len(logs)) {
 		parallel(len(logs), f.width(), func(i int) { _ = logs[i].syncFiles() }) // the dir is offline
 		return
 	}

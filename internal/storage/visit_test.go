@@ -44,7 +44,8 @@ func TestCheckpointSkipsALogThatHasHadAVisit(t *testing.T) {
 	j.beginCheckpoint()
 	r.must(r.m.dirs[0].checkpointLog(r.log(0)))
 	r.round("b")
-	if must(j.step())(t); !r.log(0).needsJournal() || r.log(1).needsJournal() {
+	must(j.step())(t)
+	if !r.log(0).needsJournal() || r.log(1).needsJournal() {
 		t.Error("the checkpoint has not visited just the other log")
 	}
 	r.powerLoss().want(0, "first", "a", "b")
@@ -131,7 +132,8 @@ func TestEachLogGetsItsTurn(t *testing.T) {
 	}
 	r.round("c")
 	c.ms += 60_000
-	if r.must(d.checkpointDue(noPause)); slices.ContainsFunc(r.m.all(), func(l *Log) bool { return d.pointOnDisk(l) < l.EndOffset() }) {
+	r.must(d.checkpointDue(noPause))
+	if slices.ContainsFunc(r.m.all(), func(l *Log) bool { return d.pointOnDisk(l) < l.EndOffset() }) {
 		t.Error("an idle disk has not moved all points")
 	}
 }

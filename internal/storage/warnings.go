@@ -116,7 +116,8 @@ func (m *Manager) damageWarnings(node int32) []health.Finding {
 			w.Topics, w.Detail = append(w.Topics, tp.Topic), max(w.Detail, fmt.Sprintf("%s-%d from offset %d", tp.Topic, tp.Partition, offset))
 		}
 	}
-	if w.Topics = slices.Compact(slices.Sorted(slices.Values(w.Topics))); len(w.Topics) == 0 {
+	w.Topics = slices.Compact(slices.Sorted(slices.Values(w.Topics)))
+	if len(w.Topics) == 0 {
 		return nil
 	}
 	return []health.Finding{w}
@@ -143,7 +144,8 @@ func (m *Manager) noCleanerWarnings(node int32) []health.Finding {
 			w.Topics = append(w.Topics, l.TP().Topic)
 		}
 	}
-	if w.Topics = slices.Compact(slices.Sorted(slices.Values(w.Topics))); len(w.Topics) == 0 {
+	w.Topics = slices.Compact(slices.Sorted(slices.Values(w.Topics)))
+	if len(w.Topics) == 0 {
 		return nil
 	}
 	return []health.Finding{w}

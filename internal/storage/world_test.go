@@ -102,7 +102,8 @@ func newWorld(t testing.TB, seed uint64, durability config.Durability) *world {
 	if seed%8 < 3 || seed%8 == 4 { // from one page to more than a segment
 		w.o.ReserveBytes, w.o.BufferBytes = 2*vfs.BlockSize, pageBytes<<(seed/2%5)
 	}
-	if w.compacted = seed%3 == 2; w.compacted {
+	w.compacted = seed%3 == 2
+	if w.compacted {
 		w.o.Default.Compact, w.o.Default.Delete = true, seed%4 >= 2
 		w.o.Default.MinCleanableRatio, w.o.Default.DeleteRetentionMs, w.o.Default.MaxCompactionLagMs = 0.2, 600, 2000
 		w.o.Default.MinCompactionLagMs = int64(seed % 5 * 40)
@@ -374,7 +375,8 @@ func (w *world) append(p *model) {
 	if a.BaseOffset != p.end || a.LastOffset != p.pending[0].LastOffset() || a.Duplicate {
 		w.fatal("appended at %+v, expected %d", a, p.end)
 	}
-	if p.appended(); !acksAll {
+	p.appended()
+	if !acksAll {
 		p.written = p.end
 	}
 }
@@ -419,7 +421,8 @@ func (w *world) flush() {
 			}
 		}
 		d.flusher.round()
-		if maintainJournal(d); d.buffer != nil {
+		maintainJournal(d)
+		if d.buffer != nil {
 			d.buffer.maintain()
 		}
 		if w.rng.IntN(2) == 0 { // as every second

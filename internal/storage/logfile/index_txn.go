@@ -61,7 +61,8 @@ func (x *TxnIndex) Before(offset int64) (n int, sound bool, err error) {
 	err = x.Entries(func(i int, b []byte) error {
 		t := DecodeAbortedTxn(b)
 		sound = sound && t.First >= 0 && t.First < t.Last && t.Last > last
-		if last = t.Last; sound && t.Last < offset {
+		last = t.Last
+		if sound && t.Last < offset {
 			n = i + 1
 		}
 		return nil
