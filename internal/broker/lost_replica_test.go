@@ -143,7 +143,7 @@ func TestEligibleReplicaCopiesItsMissingFolder(t *testing.T) {
 	t.Parallel()
 	copiesItsMissingFolder(t, func(c *cluster) { c.stop(1) })
 	copiesItsMissingFolder(t, func(c *cluster) {
-		c.world(1).must(c.nodes[1].storage.Checkpoint())
+		c.world(1).must(c.nodes[1].storage.MoveRecoveryPoints())
 		elapse(time.Minute) // the journal is empty then
 		c.kill(1)
 	})
@@ -172,7 +172,7 @@ func TestFolderIsMissingAfterACrash(t *testing.T) {
 	withFirstBroker(t, func(t *testing.T, c *cluster) {
 		writeAndCheckpoint := func() {
 			c.connect(1).mustProduce("t", 0, "old")
-			c.world(1).must(c.nodes[1].storage.Checkpoint())
+			c.world(1).must(c.nodes[1].storage.MoveRecoveryPoints())
 		}
 		c.place("t", 1)
 		writeAndCheckpoint()

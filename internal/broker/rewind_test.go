@@ -155,7 +155,7 @@ func TestGroupsReadAPartitionThatBeganEmpty(t *testing.T) {
 		c.place("t", 1)
 		c.writeSoon("lost", "lost")
 		c.commitAt("g", 2)
-		c.world(1).must(c.nodes[1].storage.Checkpoint())
+		c.world(1).must(c.nodes[1].storage.MoveRecoveryPoints())
 		c.kill(1)
 		c.withoutFolder(1)
 		c.start(1)

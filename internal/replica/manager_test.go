@@ -509,7 +509,7 @@ func TestRetry(t *testing.T) {
 		p := n.mustServe("a", 0)
 		mustAppend(t, p, 1)
 		mustFlush(t, p)
-		if err := n.storage.Checkpoint(); err != nil {
+		if err := n.storage.MoveRecoveryPoints(); err != nil {
 			t.Fatal(err)
 		}
 		n.mustCommit(&metadata.RemoveTopicRecord{TopicID: topicA})

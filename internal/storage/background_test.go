@@ -41,7 +41,7 @@ func TestGatheredBytesAreWrittenBackInSteps(t *testing.T) {
 		if l.syncedOffset() != synced {
 			t.Errorf("mode %d: a write-back counts as a sync", mode)
 		}
-		r.must(r.m.Checkpoint())
+		r.must(r.m.MoveRecoveryPoints())
 		if mode == config.Fsync {
 			r.powerLoss().want(0, r.values(0)...)
 		}

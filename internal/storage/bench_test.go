@@ -410,7 +410,7 @@ func BenchmarkOpen(b *testing.B) {
 		}
 	}
 	m.dirs[0].flusher.round()
-	if err := m.Checkpoint(); err != nil {
+	if err := m.MoveRecoveryPoints(); err != nil {
 		b.Fatal(err)
 	}
 	m.abandon()

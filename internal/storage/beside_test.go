@@ -170,7 +170,7 @@ func TestCrashOfRetentionBesideCheckpoint(t *testing.T) {
 			m.abandon()
 		}
 	}})
-	if err := o.m.Checkpoint(); err != nil {
+	if err := o.m.MoveRecoveryPoints(); err != nil {
 		t.Fatal(err)
 	}
 	if removed != 1 {
@@ -191,7 +191,7 @@ func TestCrashOfRestartBesideCheckpoint(t *testing.T) {
 			t.Error(err)
 		}
 	}})
-	if err := o.m.Checkpoint(); err != nil {
+	if err := o.m.MoveRecoveryPoints(); err != nil {
 		t.Fatal(err)
 	}
 	o.kill()
@@ -201,7 +201,7 @@ func TestCrashOfRestartBesideCheckpoint(t *testing.T) {
 	if _, err := o.AppendAsLeader(batch(t, 1, record.BuilderOptions{}, "x"), AppendOptions{LeaderEpoch: 6}); err != nil {
 		t.Fatal(err)
 	}
-	if err := o.m.Checkpoint(); err != nil {
+	if err := o.m.MoveRecoveryPoints(); err != nil {
 		t.Fatal(err)
 	}
 	o.kill()
@@ -227,7 +227,7 @@ func TestEpochsOutliveTruncation(t *testing.T) {
 		}
 	}})
 	for range 2 {
-		if err := o.m.Checkpoint(); err != nil {
+		if err := o.m.MoveRecoveryPoints(); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -187,7 +187,7 @@ func (b *buffer) writeLargest() {
 	for len(logs) > 0 && !d.reserve.gone.Load() && !d.flusher.ending.Load() { // else turnOff is due
 		urgency := b.urgency()
 		n := min(d.journal.groupSize(urgency), len(logs))
-		if d.visit(logs[:n], urgency) != nil {
+		if d.syncJournaled(logs[:n], urgency) != nil {
 			return
 		}
 		logs = logs[n:]

@@ -27,7 +27,7 @@ func filled(t *testing.T) *cleanTest {
 		c.roll()
 	}
 	c.settled()
-	c.check(c.m.Checkpoint())
+	c.check(c.m.MoveRecoveryPoints())
 	return c
 }
 

@@ -125,8 +125,8 @@ func (l *Log) oldEnough(segments []*segment, limit, latestMs int64, bounded bool
 // snapshot. It returns 0 if there is none.
 func (l *Log) recoverable(limit int64) int64 {
 	d := l.dir
-	d.checkpoints.Lock() // no save may be between taking the snapshots and making them durable
-	defer d.checkpoints.Unlock()
+	d.movingPoints.Lock() // no save may be between taking the snapshots and making them durable
+	defer d.movingPoints.Unlock()
 	l.write.Lock()
 	defer l.write.Unlock()
 	d.mu.Lock()
@@ -174,7 +174,7 @@ func (c *Cleaner) bounded(t cleanable) (cleanable, error) {
 	l := t.log
 	safe := l.recoverable(t.end)
 	if safe < t.end {
-		if err := l.dir.checkpointLog(l); err != nil {
+		if err := l.dir.moveRecoveryPoint(l); err != nil {
 			return t, err
 		}
 		safe = l.recoverable(t.end)

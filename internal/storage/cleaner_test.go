@@ -695,7 +695,7 @@ func TestCleanFull(t *testing.T) {
 		c.put(record.BuilderOptions{}, kv("a", "2"))
 		c.roll()
 		c.settled()
-		c.check(c.m.Checkpoint())
+		c.check(c.m.MoveRecoveryPoints())
 		before := c.content()
 		c.fs.Add(vfs.Rule{Op: op, Err: syscall.ENOSPC})
 		if n, err := c.m.Clean(); n != 0 || !IsNoSpace(err) {

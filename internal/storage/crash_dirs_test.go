@@ -83,7 +83,7 @@ func (j *twoDirs) run() (failed bool) {
 			j.allowed(n, err)
 		}
 		if i%5 == 4 {
-			j.allowed(0, j.m.Checkpoint())
+			j.allowed(0, j.m.MoveRecoveryPoints())
 		}
 	}
 	sound := j.logs[1]

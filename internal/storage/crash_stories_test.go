@@ -57,7 +57,7 @@ func aborting(t *testing.T) *oneLog {
 			t.Fatal(err)
 		}
 	}
-	if err := o.m.Checkpoint(); err != nil {
+	if err := o.m.MoveRecoveryPoints(); err != nil {
 		t.Fatal(err)
 	}
 	return o
@@ -204,7 +204,7 @@ func TestCrashBelowStart(t *testing.T) {
 		}
 	}
 	o.SetHighWatermark(37)
-	if err := errors.Join(o.Flush(), o.IncrementStartOffset(35), o.m.Checkpoint(), o.m.eachDir((*dir).writeStarts)); err != nil {
+	if err := errors.Join(o.Flush(), o.IncrementStartOffset(35), o.m.MoveRecoveryPoints(), o.m.eachDir((*dir).writeStarts)); err != nil {
 		t.Fatal(err)
 	}
 	o.everyCrash(func() error { return o.TruncateTo(37) }, func(l *Log, what string) {
@@ -229,14 +229,14 @@ func TestCrashAfterCheckpoint(t *testing.T) {
 	}
 	o.write(1, record.BuilderOptions{})
 	o.write(1, record.BuilderOptions{})
-	if err := o.m.Checkpoint(); err != nil { // which makes the names of epochs and indexes durable
+	if err := o.m.MoveRecoveryPoints(); err != nil { // which makes the names of epochs and indexes durable
 		t.Fatal(err)
 	}
 	for len(o.bases()) == 1 { // without that producer
 		o.write(1, record.BuilderOptions{})
 	}
 	o.SetHighWatermark(o.FlushedOffset())
-	if err := errors.Join(o.m.Checkpoint(), o.IncrementStartOffset(o.bases()[1])); err != nil {
+	if err := errors.Join(o.m.MoveRecoveryPoints(), o.IncrementStartOffset(o.bases()[1])); err != nil {
 		t.Fatal(err)
 	}
 	o.everyCrash(func() error { _, err := o.m.CheckRetention(); return err }, func(l *Log, what string) {

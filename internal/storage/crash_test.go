@@ -131,7 +131,7 @@ func (c *crashes) beside() {
 	defer func() { c.nested, c.doing = false, "clean" }()
 	p := c.pick()
 	l, d := c.log(p), c.m.dirs[0]
-	if !free(&d.checkpoints, &d.writing) {
+	if !free(&d.movingPoints, &d.writing) {
 		return // within a checkpoint
 	}
 	if !free(&l.write, &l.flushing) {
@@ -151,7 +151,7 @@ func (c *crashes) beside() {
 		c.append(p)
 	case n < 10:
 		c.doing = "checkpoint"
-		c.must(c.m.Checkpoint())
+		c.must(c.m.MoveRecoveryPoints())
 	case n < 11:
 		c.truncate(p)
 	case c.rng.IntN(2) == 0:

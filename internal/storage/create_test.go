@@ -42,7 +42,7 @@ func TestCreateTouchesNothing(t *testing.T) {
 	for _, durability := range []config.Durability{config.Fsync, config.PageCache} {
 		o := newLogTest(t, func(o *Options) { o.Durability = durability })
 		o.write(1, record.BuilderOptions{})
-		if err := errors.Join(o.Flush(), o.m.Checkpoint(), o.m.eachDir((*dir).writeHighWatermarks)); err != nil {
+		if err := errors.Join(o.Flush(), o.m.MoveRecoveryPoints(), o.m.eachDir((*dir).writeHighWatermarks)); err != nil {
 			t.Fatal(err)
 		}
 		var logs []*Log
@@ -65,7 +65,7 @@ func TestCreateTouchesNothing(t *testing.T) {
 			}},
 			{"checkpoints", func() error {
 				_, err := o.m.CheckRetention()
-				return errors.Join(err, o.m.Checkpoint(), o.m.eachDir((*dir).writeHighWatermarks), o.m.eachDir((*dir).writeStarts))
+				return errors.Join(err, o.m.MoveRecoveryPoints(), o.m.eachDir((*dir).writeHighWatermarks), o.m.eachDir((*dir).writeStarts))
 			}},
 			{"delete", func() error { return o.m.Delete("u", 0, 1, 2, 3, 4) }},
 		} {

@@ -73,7 +73,7 @@ type dir struct {
 	// checkpoints is held while logs are saved. It is taken before
 	// Log.write. writing is held while one of the files is written. It is taken
 	// after the locks of a log, and after lowering, which lowerRecoveryPoint holds.
-	checkpoints, lowering, writing xsync.Mutex
+	movingPoints, lowering, writing xsync.Mutex
 
 	mu      sync.Mutex
 	failure *StorageError
@@ -507,9 +507,9 @@ func (d *dir) stop(logs []*Log, brokerEpoch int64) error {
 	if err := d.failed(); err != nil {
 		return err
 	}
-	err := d.checkpoint(true)
+	err := d.moveRecoveryPoints(true)
 	if IsNoSpace(err) {
-		err = d.checkpoint(true) // the reserve has made space
+		err = d.moveRecoveryPoints(true) // the reserve has made space
 	}
 	if err != nil {
 		return err

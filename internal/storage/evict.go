@@ -55,7 +55,7 @@ func (l *Log) Evict(to int64, still func() bool) error {
 	if all, _ := l.BytesFrom(l.SegmentBase(l.LocalStartOffset())); l.Size()-all < flushAhead {
 		return nil
 	}
-	if err := l.dir.checkpointLog(l); err != nil {
+	if err := l.dir.moveRecoveryPoint(l); err != nil {
 		return err
 	}
 	_, err := l.DeleteBelowStart()

@@ -278,7 +278,7 @@ func TestReadCommittedDuringAnEviction(t *testing.T) {
 	err := o.mark(1, 0, false, 0)
 	o.write(1, record.BuilderOptions{})
 	o.SetHighWatermark(3)
-	if err := errors.Join(err, o.Flush(), o.m.Checkpoint()); err != nil {
+	if err := errors.Join(err, o.Flush(), o.m.MoveRecoveryPoints()); err != nil {
 		t.Fatal(err)
 	}
 	o.fs.Add(vfs.Rule{Op: vfs.OpRead, Path: "*.log", Count: 1, Hook: func(vfs.Event) { o.Evict(2, stillHolds) }})

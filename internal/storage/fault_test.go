@@ -128,7 +128,7 @@ func (f *faultRun) life(m *Manager) {
 		case 3:
 			f.check(l.Flush())
 		case 5:
-			f.check(m.Checkpoint())
+			f.check(m.MoveRecoveryPoints())
 		case 7:
 			l.SetHighWatermark(l.FlushedOffset())
 			if f.check(l.IncrementStartOffset(l.HighWatermark() / 2)) {
@@ -346,7 +346,7 @@ func slowLife(o *oneLog) {
 			o.t.Error(err)
 		}
 	}
-	err := errors.Join(o.Flush(), o.TruncateTo(27), o.m.Checkpoint())
+	err := errors.Join(o.Flush(), o.TruncateTo(27), o.m.MoveRecoveryPoints())
 	o.SetHighWatermark(20)
 	_, retention := o.m.CheckRetention()
 	if err = errors.Join(err, retention, o.IncrementStartOffset(15), o.Flush()); err != nil {

@@ -27,7 +27,7 @@ func full(t testing.TB, clean bool) (*vfs.Mem, Options) {
 	for i := range 48 {
 		if i == 40 && !clean {
 			o.m.dirs[0].flusher.round()
-			if err := o.m.Checkpoint(); err != nil {
+			if err := o.m.MoveRecoveryPoints(); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -328,7 +328,7 @@ func TestFlushBesideAFailedCheckpoint(t *testing.T) {
 	o.fs.Add(vfs.Rule{Op: vfs.OpSyncFS, Count: 1, Err: syscall.EIO})
 	o.write(1, record.BuilderOptions{})
 	late.failed = o.dir.flusher.round
-	if err := o.m.Checkpoint(); !errors.Is(err, ErrStorage) || late.failed != nil || o.FlushedOffset() != 1 {
+	if err := o.m.MoveRecoveryPoints(); !errors.Is(err, ErrStorage) || late.failed != nil || o.FlushedOffset() != 1 {
 		t.Errorf("%v, flushed up to %d", err, o.FlushedOffset())
 	}
 }
@@ -383,7 +383,7 @@ func TestReallyFullDisk(t *testing.T) {
 			appended++
 		case IsNoSpace(err) && errors.Is(err, ErrStorage):
 			failed++
-			if err := o.m.Checkpoint(); err != nil && !IsNoSpace(err) {
+			if err := o.m.MoveRecoveryPoints(); err != nil && !IsNoSpace(err) {
 				t.Fatal(err)
 			}
 		default:

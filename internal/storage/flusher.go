@@ -37,9 +37,9 @@ type flusher struct {
 	method config.FlushMethod
 	// syncer is for rounds, the others for background work; nil if not supported. The kernel
 	// reports a failure once per descriptor, so a shared one would tell only one of them.
-	syncer, saveSyncer, visitSyncer, behindSyncer vfs.Syncer
+	syncer, saveSyncer, journaledSyncer, behindSyncer vfs.Syncer
 	// visiting is held while visitSyncer is in use.
-	visiting xsync.Mutex
+	syncingJournaled xsync.Mutex
 	// started is false for the rounds of the open, ending true from the beginning of the close.
 	started, ending atomic.Bool
 	// cachedBytes were appended in page-cache mode since the dir's last checkpoint.
@@ -99,7 +99,7 @@ func newFlusher(d *dir, method config.FlushMethod) (*flusher, error) {
 }
 
 func (f *flusher) syncers() []*vfs.Syncer {
-	return []*vfs.Syncer{&f.syncer, &f.saveSyncer, &f.visitSyncer, &f.behindSyncer}
+	return []*vfs.Syncer{&f.syncer, &f.saveSyncer, &f.journaledSyncer, &f.behindSyncer}
 }
 
 // add queues a log for the next round.

@@ -158,7 +158,7 @@ func (f *Future) append(batches []byte) error {
 		return nil
 	}
 	f.unflushed = 0
-	_, err := f.copy.Checkpoint() // so that Promote has little to write
+	_, err := f.copy.MoveRecoveryPoint() // so that Promote has little to write
 	return errors.Join(err, f.copy.Flush())
 }
 

@@ -21,7 +21,7 @@ func inTwoDirs(t *testing.T) (*oneLog, []record.Batch) {
 		must(o.from(7, 0, 2*i, 2))(t)
 	}
 	o.SetHighWatermark(8)
-	if err := errors.Join(o.Flush(), o.IncrementStartOffset(3), o.m.dirs[0].writeStarts(), o.m.Checkpoint()); err != nil {
+	if err := errors.Join(o.Flush(), o.IncrementStartOffset(3), o.m.dirs[0].writeStarts(), o.m.MoveRecoveryPoints()); err != nil {
 		t.Fatal(err)
 	}
 	return o, must(o.readAll(3, 1<<20))(t)

@@ -93,7 +93,7 @@ func TestSnapshotsAreSmall(t *testing.T) {
 		if err := o.Flush(); err != nil {
 			t.Fatal(err)
 		}
-		if err := o.m.Checkpoint(); err != nil {
+		if err := o.m.MoveRecoveryPoints(); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -92,7 +92,7 @@ func (j *journal) beginCheckpoint() {
 // step visits the next logs of the checkpoint and frees their frames. It tells whether the
 // checkpoint has more. The caller holds maintaining.
 func (j *journal) step() (more bool, err error) {
-	if more, err = j.visitNext(); err != nil {
+	if more, err = j.syncNext(); err != nil {
 		return false, err
 	}
 	least := j.size / freedParts
@@ -105,9 +105,9 @@ func (j *journal) step() (more bool, err error) {
 	return more && j.file != nil, nil
 }
 
-// visitNext visits the next group of logs, or all if the disk needs no pace. It skips a log that
+// syncNext visits the next group of logs, or all if the disk needs no pace. It skips a log that
 // has had a visit since the checkpoint began. The caller holds maintaining.
-func (j *journal) visitNext() (more bool, err error) {
+func (j *journal) syncNext() (more bool, err error) {
 	j.mu.Lock()
 	c, urgency := &j.latest, min(max(j.lag()-latePercent, 1), maxUrgency)
 	n := len(c.pending)
@@ -117,7 +117,7 @@ func (j *journal) visitNext() (more bool, err error) {
 	logs := slices.DeleteFunc(slices.Clone(c.pending[:n]), func(l *Log) bool { return l.entries.from >= c.from })
 	j.mu.Unlock()
 
-	err = j.dir.visit(logs, urgency)
+	err = j.dir.syncJournaled(logs, urgency)
 
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -146,8 +146,8 @@ func (j *journal) commitBytes() int64 {
 	return min(grown*logfile.JournalBlock, growBytes)
 }
 
-// freeVisited frees the frames of the logs that were visited outside a checkpoint. j may be nil.
-func (j *journal) freeVisited() error {
+// freeSynced frees the frames of the logs that were visited outside a checkpoint. j may be nil.
+func (j *journal) freeSynced() error {
 	if j == nil {
 		return nil
 	}

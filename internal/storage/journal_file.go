@@ -124,9 +124,9 @@ func (d *dir) writeEmptyJournal(flag int, id logfile.JournalID, bytes int64) (vf
 func (j *journal) remove() error {
 	_ = j.closeFile() // it ends the rounds; all that counts is durable
 	j.beginCheckpoint()
-	more, err := j.visitNext()
+	more, err := j.syncNext()
 	for more && err == nil {
-		more, err = j.visitNext()
+		more, err = j.syncNext()
 	}
 	if err == nil {
 		err = j.dir.removeJournal()

@@ -186,10 +186,10 @@ func TestSyncfsOnlyWhereNobodyWaits(t *testing.T) {
 		return r.fs.Count(vfs.OpSyncFS) - before
 	}
 	r := newJournalRig(t, 20, func(o *Options) { o.JournalBytes = 16 << 20 })
-	if syncfs(r, func() { r.must(r.m.Checkpoint()) }) == 0 {
+	if syncfs(r, func() { r.must(r.m.MoveRecoveryPoints()) }) == 0 {
 		t.Error("an idle disk got a sync for each file")
 	}
-	if syncfs(r.pace(), func() { r.must(r.m.Checkpoint()) }) > 0 {
+	if syncfs(r.pace(), func() { r.must(r.m.MoveRecoveryPoints()) }) > 0 {
 		t.Error("a checkpoint was not paced")
 	}
 	rollAll := func(n int) func() {
@@ -207,7 +207,7 @@ func TestSyncfsOnlyWhereNobodyWaits(t *testing.T) {
 	if syncfs(r, rollAll(syncfsLogs)) > 0 {
 		t.Error("a round has waited for all that is in the journal")
 	}
-	r.must(r.m.Checkpoint())
+	r.must(r.m.MoveRecoveryPoints())
 	if syncfs(r, rollAll(20)) != 1 {
 		t.Error("a round of all dirty logs got a sync for each")
 	}

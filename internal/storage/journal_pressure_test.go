@@ -248,7 +248,7 @@ func TestRecoveryPointsMoveWithPausesBetweenLogs(t *testing.T) {
 			begun = append(begun, time.Now())
 			time.Sleep(each)
 		}})
-		r.must(r.m.dirs[0].checkpointDue(r.m.pauser()))
+		r.must(r.m.dirs[0].moveDueRecoveryPoints(r.m.pauser()))
 		if len(begun) != 2 || begun[1].Sub(begun[0]) != idleParts*each {
 			t.Errorf("visits of %v began at %v", each, begun)
 		}
@@ -358,7 +358,7 @@ func TestNewLogsBeginInTheJournal(t *testing.T) {
 	}
 	r.fs.Add(vfs.Rule{Op: vfs.OpChange, Hook: crash})
 	r.must(r.m.dirs[0].writeFlushed())
-	r.must(r.m.Checkpoint())
+	r.must(r.m.MoveRecoveryPoints())
 	crash(vfs.Event{})
 }
 
@@ -384,7 +384,7 @@ func TestPacedCheckpointLeavesFewFilesUnsynced(t *testing.T) {
 	epochs := "*" + logfile.LeaderEpochsFile + "*"
 	r.fs.Add(vfs.Rule{Op: vfs.OpWrite, Path: epochs, Hook: func(vfs.Event) { unsynced++; most = max(most, unsynced) }})
 	r.fs.Add(vfs.Rule{Op: vfs.OpSync, Path: epochs, Hook: func(vfs.Event) { unsynced-- }})
-	r.must(r.m.Checkpoint())
+	r.must(r.m.MoveRecoveryPoints())
 	if most != 1 || r.m.dirs[0].pointOnDisk(r.log(crowd-1)) != 2 {
 		t.Errorf("the files of %d logs were unsynced at once", most)
 	}

@@ -83,7 +83,7 @@ func TestReplayAfterPowerLossAndAnotherProgram(t *testing.T) {
 	all := []string{"first", "older", "newer"}
 	ends := map[string]func(*journalRig){
 		"stopped": func(r *journalRig) { r.must(r.m.Close(7)) },
-		"killed":  func(r *journalRig) { r.must(r.m.Checkpoint()); r.asEarlierRelease() },
+		"killed":  func(r *journalRig) { r.must(r.m.MoveRecoveryPoints()); r.asEarlierRelease() },
 	}
 	for name, c := range map[string]struct {
 		// skips is true for a release that reads .ottla_flushed, and goes on after "older".

@@ -264,9 +264,9 @@ func TestJournalAfterAnotherProgram(t *testing.T) {
 func TestRecoveryPointNeedsNoJournal(t *testing.T) {
 	r := newJournalRig(t, 1)
 	r.round("a")
-	r.must(r.m.Checkpoint())
+	r.must(r.m.MoveRecoveryPoints())
 	r.round("b")
-	if point, err := r.log(0).Checkpoint(); err != nil || point != 2 {
+	if point, err := r.log(0).MoveRecoveryPoint(); err != nil || point != 2 {
 		t.Errorf("the recovery point is %d, want 2: %v", point, err)
 	}
 	r.withoutJournal(r.lost(), func(other *journalRig) { other.want(0, "first", "a") })
@@ -287,7 +287,7 @@ func TestJournalAndFailedSyncs(t *testing.T) {
 		r.round(value)
 		r.must(r.m.dirs[0].writeFlushed())
 		r.fs.Add(vfs.Rule{Op: vfs.OpSync, Path: "*.log", Count: 1, Err: syscall.EIO})
-		if r.m.Checkpoint() == nil || r.m.Close(-1) == nil {
+		if r.m.MoveRecoveryPoints() == nil || r.m.Close(-1) == nil {
 			t.Fatal("the failure was not reported")
 		}
 		r.powerLoss().want(0, "first", value)
@@ -376,7 +376,7 @@ func TestJournalBesideEverything(t *testing.T) {
 						t.Errorf("flushed %d of %d", l.FlushedOffset(), l.EndOffset())
 					}
 					if i%25 == p {
-						r.must(errors.Join(l.TruncateTo(l.EndOffset()-1), r.m.Checkpoint()))
+						r.must(errors.Join(l.TruncateTo(l.EndOffset()-1), r.m.MoveRecoveryPoints()))
 					}
 				}
 			})
@@ -423,7 +423,7 @@ func TestJournaledFilesCanBeClosed(t *testing.T) {
 func TestTruncationAtTheLimitOfFiles(t *testing.T) {
 	r := newJournalRig(t, 1, func(o *Options) { o.OpenFilesMax, o.OpenFilesLimit = 1, 2 })
 	r.round(slices.Repeat([]string{"a"}, 30)...)
-	r.must(errors.Join(r.m.Checkpoint(), r.m.Checkpoint())) // the index is now only in its file
+	r.must(errors.Join(r.m.MoveRecoveryPoints(), r.m.MoveRecoveryPoints())) // the index is now only in its file
 	for _, name := range []string{"/a", "/b"} {
 		_, err := r.m.env.files.File(name).Create()
 		r.must(err)

@@ -136,7 +136,7 @@ func (m *Manager) start() {
 	}
 	m.every(o.Logs.RetentionCheckInterval, func() { _, _ = m.CheckRetention() })
 	if o.Logs.RecoveryCheckpointInterval > 0 {
-		m.tasks.Go(func() { m.checkpointEvery(o.Logs.RecoveryCheckpointInterval) })
+		m.tasks.Go(func() { m.moveRecoveryPointsEvery(o.Logs.RecoveryCheckpointInterval) })
 		m.tasks.Go(func() { m.afterFlushes(m.env.flushed[0], recentInterval, (*dir).writeRecent) })
 		m.tasks.Go(func() { m.afterFlushes(m.env.flushed[1], flushedInterval, (*dir).writeFlushed) })
 	}
@@ -408,8 +408,8 @@ func (m *Manager) chooseDir(id [16]byte) (*dir, error) {
 
 // Checkpoint writes the recovery points of all logs and the data that a recovery needs.
 // The error is that of the last dir that failed.
-func (m *Manager) Checkpoint() error {
-	return m.eachDir(func(d *dir) error { return d.checkpoint(false) })
+func (m *Manager) MoveRecoveryPoints() error {
+	return m.eachDir(func(d *dir) error { return d.moveRecoveryPoints(false) })
 }
 
 // eachDir calls do for the online dirs and returns the last error.

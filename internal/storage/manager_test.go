@@ -238,7 +238,7 @@ func TestCreateAndDelete(t *testing.T) {
 		o.write(1, record.BuilderOptions{})
 	}
 	o.SetHighWatermark(10)
-	if err := errors.Join(o.IncrementStartOffset(7), o.Flush(), o.m.Checkpoint(), o.m.dirs[0].writeStarts(), o.m.dirs[0].writeHighWatermarks()); err != nil {
+	if err := errors.Join(o.IncrementStartOffset(7), o.Flush(), o.m.MoveRecoveryPoints(), o.m.dirs[0].writeStarts(), o.m.dirs[0].writeHighWatermarks()); err != nil {
 		t.Fatal(err)
 	}
 	old := o.Log
@@ -518,7 +518,7 @@ func TestReadersOfTooManyFiles(t *testing.T) {
 		t.Errorf("an append to a file that is not open: %v", err)
 	}
 	must(all[0].AppendAsLeader(one(), AppendOptions{}))(t)
-	must(0, errors.Join(all[0].Flush(), o.m.Checkpoint()))(t)
+	must(0, errors.Join(all[0].Flush(), o.m.MoveRecoveryPoints()))(t)
 	held[0].Release()
 	must(all[limit].AppendAsLeader(one(), AppendOptions{}))(t)
 	for i := range held[1:] {

@@ -159,7 +159,7 @@ func TestRestartOfLog(t *testing.T) {
 			o.write(1, record.BuilderOptions{Producer: &record.ProducerInfo{ID: o.EndOffset()}})
 		}
 		o.SetHighWatermark(o.EndOffset())
-		if err := errors.Join(o.IncrementStartOffset(o.EndOffset()-1), o.Flush(), o.m.Checkpoint(), o.m.dirs[0].writeStarts()); err != nil {
+		if err := errors.Join(o.IncrementStartOffset(o.EndOffset()-1), o.Flush(), o.m.MoveRecoveryPoints(), o.m.dirs[0].writeStarts()); err != nil {
 			t.Fatal(err)
 		}
 		if err := o.TruncateFullyAndStartAt(to); err != nil {
@@ -208,7 +208,7 @@ func TestStaleSnapshot(t *testing.T) {
 	for i := range int32(5) {
 		from(2, i, 1)
 	}
-	if err := errors.Join(o.Flush(), o.m.Checkpoint()); err != nil {
+	if err := errors.Join(o.Flush(), o.m.MoveRecoveryPoints()); err != nil {
 		t.Fatal(err)
 	}
 	o.o.FS = o.mem.CrashClone(vfs.CrashOptions{})

@@ -75,7 +75,7 @@ type Options struct {
 	TopicConfig func(topic string) (config.Topic, bool)
 
 	// Logs has the intervals and the recovery threads. An interval of 0 leaves
-	// that work to the caller (see Manager.Checkpoint, CheckRetention …).
+	// that work to the caller (see Manager.MoveRecoveryPoints, CheckRetention …).
 	Logs config.Logs
 	// HighWatermarkInterval is replica.high.watermark.checkpoint.interval.ms.
 	HighWatermarkInterval time.Duration

@@ -71,7 +71,7 @@ func damaged(t *testing.T) (*oneLog, []record.Batch) {
 			t.Fatal(err)
 		}
 		if i == 50 {
-			if err := errors.Join(o.Flush(), o.m.Checkpoint()); err != nil {
+			if err := errors.Join(o.Flush(), o.m.MoveRecoveryPoints()); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -226,7 +226,7 @@ func TestRecoveryCuts(t *testing.T) {
 // torn. What is bad is told and kept, for the other batches' sake.
 func TestRecoveryKeepsWhatWasFlushed(t *testing.T) {
 	o, batches := damaged(t)
-	if err := o.m.Checkpoint(); err != nil { // now up to 60
+	if err := o.m.MoveRecoveryPoints(); err != nil { // now up to 60
 		t.Fatal(err)
 	}
 	o.down(false)
@@ -506,7 +506,7 @@ func TestCleanStopReadsLittle(t *testing.T) {
 			t.Fatal(err)
 		}
 		if i%500 == 499 {
-			if err := errors.Join(o.Flush(), o.m.Checkpoint()); err != nil {
+			if err := errors.Join(o.Flush(), o.m.MoveRecoveryPoints()); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -568,7 +568,7 @@ func TestPointsOfOthers(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if err := errors.Join(o.Flush(), other.Flush(), o.m.Checkpoint()); err != nil {
+		if err := errors.Join(o.Flush(), other.Flush(), o.m.MoveRecoveryPoints()); err != nil {
 			t.Fatal(err)
 		}
 		o.down(clean)

@@ -18,12 +18,12 @@ const (
 	maxUnsavedBytes = 1 << 30
 )
 
-// checkpointEvery moves recovery points at an interval until Close. It works for at most one of
+// moveRecoveryPointsEvery moves recovery points at an interval until Close. It works for at most one of
 // idleParts of the time, so on a slow disk the interval grows.
-func (m *Manager) checkpointEvery(interval time.Duration) {
+func (m *Manager) moveRecoveryPointsEvery(interval time.Duration) {
 	for wait := interval; m.sleep(wait, nil); {
 		began, pause := m.env.now(), m.pauser()
-		_ = m.eachDir(func(d *dir) error { return d.checkpointDue(pause) }) // the dir is offline, or the next call retries
+		_ = m.eachDir(func(d *dir) error { return d.moveDueRecoveryPoints(pause) }) // the dir is offline, or the next call retries
 		pause()
 		wait = interval - m.env.now().Sub(began).Abs()
 	}
@@ -43,17 +43,17 @@ func (m *Manager) pauser() func() {
 
 func noPause() {}
 
-// checkpointDue moves the recovery points that are due, or all if no acknowledgement waits for the disk.
-func (d *dir) checkpointDue(pause func()) error {
+// moveDueRecoveryPoints moves the recovery points that are due, or all if no acknowledgement waits for the disk.
+func (d *dir) moveDueRecoveryPoints(pause func()) error {
 	logs := d.manager.list(d)
 	if d.disk.Pacing() {
 		logs = dueLogs(logs, pointsPerTurn, maxUnsavedBytes)
 	}
-	if err := d.checkpointLogs(logs, false, pause); err != nil {
+	if err := d.moveRecoveryPointsOf(logs, false, pause); err != nil {
 		return err
 	}
 	d.flusher.cachedBytes.Store(0)
-	return d.journal.freeVisited()
+	return d.journal.freeSynced()
 }
 
 // dueLogs selects so many logs that have waited longest, and then those with the most unsaved bytes,
@@ -85,12 +85,12 @@ func dueLogs(logs []*Log, turns int, maxBytes int64) (due []*Log) {
 // checkpoint moves the recovery points of all logs of the dir. With closing it is the last
 // checkpoint. It then leaves the logs in the state of Kafka's clean stop and also writes the
 // other checkpoints.
-func (d *dir) checkpoint(closing bool) error {
+func (d *dir) moveRecoveryPoints(closing bool) error {
 	if err := d.journal.checkpoint(); err != nil {
 		return err
 	}
 	d.flusher.cachedBytes.Store(0)
-	if err := d.checkpointLogs(d.manager.list(d), closing, noPause); err != nil || !closing {
+	if err := d.moveRecoveryPointsOf(d.manager.list(d), closing, noPause); err != nil || !closing {
 		return err
 	}
 	if err := d.writeStarts(); err != nil {
@@ -102,19 +102,21 @@ func (d *dir) checkpoint(closing bool) error {
 	return d.writeHighWatermarks()
 }
 
-// checkpointLog moves the recovery point of one log, whose compaction or eviction waits for that.
-func (d *dir) checkpointLog(l *Log) error { return d.checkpointLogs([]*Log{l}, false, noPause) }
+// moveRecoveryPoint moves the recovery point of one log, whose compaction or eviction waits for that.
+func (d *dir) moveRecoveryPoint(l *Log) error {
+	return d.moveRecoveryPointsOf([]*Log{l}, false, noPause)
+}
 
-// checkpointLogs writes the data that a recovery of the logs needs, makes it durable, and then
+// moveRecoveryPointsOf writes the data that a recovery of the logs needs, makes it durable, and then
 // writes their recovery points. It calls pause between its steps, and holds no lock then.
-func (d *dir) checkpointLogs(logs []*Log, closing bool, pause func()) error {
+func (d *dir) moveRecoveryPointsOf(logs []*Log, closing bool, pause func()) error {
 	for len(logs) > 0 {
 		n := len(logs)
 		if d.flusher.paces() {
 			// That leaves most operations to others, and the kernel no heap of files to write at once.
 			n = 1
 		}
-		if err := d.movePoints(logs[:n], closing); err != nil {
+		if err := d.movePointsInMemory(logs[:n], closing); err != nil {
 			return err
 		}
 		if logs = logs[n:]; len(logs) > 0 {
@@ -127,10 +129,10 @@ func (d *dir) checkpointLogs(logs []*Log, closing bool, pause func()) error {
 	return d.writeFlushed() // it contains a hash of the points
 }
 
-// movePoints moves the recovery points of logs in memory.
-func (d *dir) movePoints(logs []*Log, closing bool) error {
-	d.checkpoints.Lock()
-	defer d.checkpoints.Unlock()
+// movePointsInMemory moves the recovery points of logs in memory.
+func (d *dir) movePointsInMemory(logs []*Log, closing bool) error {
+	d.movingPoints.Lock()
+	defer d.movingPoints.Unlock()
 	saves, err := d.saveLogs(logs, closing)
 	for i := range saves {
 		if err != nil {
@@ -164,7 +166,7 @@ func (d *dir) saveLogs(logs []*Log, closing bool) ([]saved, error) {
 		return saves, failed
 	}
 	// After the saves, so that the recovery points reach their snapshots.
-	if err := d.visit(logs, 1); err != nil {
+	if err := d.syncJournaled(logs, 1); err != nil {
 		return saves, err
 	}
 	if err := d.syncSaves(saves, (*saved).contents, (*saved).sync); err != nil {

@@ -94,7 +94,7 @@ func TestReserve(t *testing.T) {
 	if n != end {
 		t.Fatalf("%d of %d records can be read", n, end)
 	}
-	if err := o.m.Checkpoint(); err != nil {
+	if err := o.m.MoveRecoveryPoints(); err != nil {
 		t.Fatal("checkpoint on a full disk:", err)
 	}
 	if _, err := o.m.Create(TopicPartition{Topic: "new"}, o.o.Default, [16]byte{}); !IsNoSpace(err) {

@@ -216,7 +216,7 @@ func TestStandaloneLog(t *testing.T) {
 	if err := l.Flush(); err != nil || l.FlushedOffset() != 10 {
 		t.Fatal(err)
 	}
-	point := must(l.Checkpoint())(t)
+	point := must(l.MoveRecoveryPoint())(t)
 	if point != 10 || l.DirID() != [16]byte{} || l.Path() != o.Path {
 		t.Fatal(point, l.DirID(), l.Path())
 	}

@@ -224,9 +224,9 @@ func (s *saved) finish() {
 // the offset below which everything is durable. It is for the owner of a log outside
 // a Manager, who passes the result to OpenLog. A Manager does this for its logs. Two
 // calls must not overlap.
-func (l *Log) Checkpoint() (point int64, err error) { return l.checkpoint(false) }
+func (l *Log) MoveRecoveryPoint() (point int64, err error) { return l.moveRecoveryPoint(false) }
 
-func (l *Log) checkpoint(closing bool) (int64, error) {
+func (l *Log) moveRecoveryPoint(closing bool) (int64, error) {
 	s, err := l.save(closing)
 	if err != nil {
 		return 0, err
@@ -246,7 +246,7 @@ func (l *Log) checkpoint(closing bool) (int64, error) {
 func (l *Log) Close() error {
 	err := l.Flush()
 	if err == nil {
-		_, err = l.checkpoint(true)
+		_, err = l.moveRecoveryPoint(true)
 	}
 	l.retire(logfile.ErrClosed)
 	if isClosed(err) {

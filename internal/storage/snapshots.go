@@ -51,7 +51,7 @@ func (l *Log) takeSnapshot(offset int64) {
 		_ = l.env.fs.Remove(l.snapshotPath(offset)) // a partial snapshot is useless
 		return
 	}
-	l.dropCheckpointSnapshots()
+	l.dropLooseSnapshots()
 	l.snapshots.offsets = append(l.snapshots.offsets, offset)
 	l.snapshots.unsynced = append(l.snapshots.unsynced, offset)
 	if !l.isBase(offset) {
@@ -84,10 +84,10 @@ func (l *Log) findLoose() {
 	l.snapshots.loose = slices.DeleteFunc(slices.Clone(l.snapshots.offsets), l.isBase)
 }
 
-// dropCheckpointSnapshots removes the snapshots that are not at a segment base,
+// dropLooseSnapshots removes the snapshots that are not at a segment base,
 // because a newer one replaces them. It keeps the latest one at or below the synced
 // offset. Recovery uses that one until the synced offset reaches the new one.
-func (l *Log) dropCheckpointSnapshots() {
+func (l *Log) dropLooseSnapshots() {
 	if len(l.snapshots.loose) == 0 {
 		return
 	}

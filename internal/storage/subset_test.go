@@ -21,7 +21,7 @@ func commitOne(t *testing.T, l *Log) {
 // becomeIdle writes the checkpoints, after which no log may count as changed.
 func (o *oneLog) becomeIdle() {
 	o.t.Helper()
-	must(0, errors.Join(o.m.Checkpoint(), o.dir.refreshHighWatermarks()))(o.t)
+	must(0, errors.Join(o.m.MoveRecoveryPoints(), o.dir.refreshHighWatermarks()))(o.t)
 	if n := len(o.dir.subset(changedLogs)); n > 0 {
 		o.t.Fatalf("%d logs count as changed after the checkpoints", n)
 	}
@@ -101,7 +101,7 @@ func TestIdleLogGivesUpItsBuffers(t *testing.T) {
 		commitOne(t, o.Log)
 	}
 	for _, kept := range []bool{true, false} {
-		must(0, o.m.Checkpoint())(t)
+		must(0, o.m.MoveRecoveryPoints())(t)
 		if tail, ring := cap(o.active().offsets.Tail), cap(o.recent.ring); tail > 0 != kept || ring > 0 != kept {
 			t.Errorf("buffers of %d and %d, want them kept: %t", tail, ring, kept)
 		}

@@ -34,7 +34,7 @@ func TestTruncateBesideCheckpoint(t *testing.T) {
 			runtime.Gosched() // it has to wait
 		}
 	}})
-	must(0, o.m.Checkpoint())(t)
+	must(0, o.m.MoveRecoveryPoints())(t)
 	must(0, <-truncated)(t)
 	if point := o.pointOnDisk(); point > 30 {
 		t.Fatalf("the recovery point on disk is %d, the log ends at 30", point)
@@ -50,7 +50,7 @@ func TestTruncateBesideSave(t *testing.T) {
 		o.write(3, record.BuilderOptions{})
 	}
 	must(0, o.Flush())(t)
-	must(0, o.m.Checkpoint())(t)
+	must(0, o.m.MoveRecoveryPoints())(t)
 	o.write(3, record.BuilderOptions{})
 	must(0, o.Flush())(t)
 	s := must(o.save(false))(t)

@@ -438,15 +438,15 @@ func (w *world) checkpoint(p *model) {
 	w.doing = "checkpoint"
 	switch l := w.log(p); w.time.ms % 4 {
 	case 0:
-		w.must(w.m.Checkpoint())
+		w.must(w.m.MoveRecoveryPoints())
 	case 1:
-		w.must(l.dir.checkpointDue(noPause))
+		w.must(l.dir.moveDueRecoveryPoints(noPause))
 	case 2:
-		w.must(l.dir.checkpointLog(l))
-		w.must(l.dir.journal.freeVisited())
+		w.must(l.dir.moveRecoveryPoint(l))
+		w.must(l.dir.journal.freeSynced())
 	default:
-		w.must(l.dir.visit([]*Log{l}, 1))
-		w.must(l.dir.journal.freeVisited())
+		w.must(l.dir.syncJournaled([]*Log{l}, 1))
+		w.must(l.dir.journal.freeSynced())
 	}
 }
 

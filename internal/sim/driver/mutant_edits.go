@@ -106,7 +106,7 @@ var mutantEdits = []edit{
 	{file: "storage/buffer_file.go", find: `return f.afterDrain(f.File.Sync)`, with: `if mutant.Is("sync-skips-buffer") { return f.File.Sync() }; @`},
 	{file: "storage/flush.go", find: `for _, s := range jobs[i].segments {`, with: `@ if mutant.Is("syncfs-skips-buffer") { break }`},
 	{file: "storage/buffer_file.go", find: `f.free(to)`, with: `@; if mutant.Is("buffer-frees-later-bytes") { f.free(math.MaxInt64) }`},
-	{file: "storage/visit.go", find: `j.noteSynced(logs, position)`, with: `if mutant.Is("visit-covers-later-entries") { position = j.position() }; @`},
+	{file: "storage/sync_journaled.go", find: `j.noteSynced(logs, position)`, with: `if mutant.Is("visit-covers-later-entries") { position = j.position() }; @`},
 
 	// Maintenance.
 	{file: "broker/join.go", find: `case !n.static.Metadata.NeverJoin`, with: `@ && !mutant.Is("voter-does-not-rejoin")`},

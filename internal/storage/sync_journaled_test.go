@@ -37,12 +37,12 @@ func TestCheckpointKeepsPaceWithTheRounds(t *testing.T) {
 	}
 }
 
-func TestCheckpointSkipsALogThatHasHadAVisit(t *testing.T) {
+func TestCheckpointSkipsALogThatWasSyncedMeanwhile(t *testing.T) {
 	r := newJournalRig(t, 2, withJournalOf(1<<20)).pace()
 	j := r.journal()
 	r.round("a")
 	j.beginCheckpoint()
-	r.must(r.m.dirs[0].checkpointLog(r.log(0)))
+	r.must(r.m.dirs[0].moveRecoveryPoint(r.log(0)))
 	r.round("b")
 	must(j.step())(t)
 	if !r.log(0).needsJournal() || r.log(1).needsJournal() {
@@ -56,7 +56,7 @@ func TestCheckpointEndsEntriesThatNoLogNeeds(t *testing.T) {
 	r := newJournalRig(t, 1, withJournalOf(1<<20))
 	j := r.journal()
 	r.round("a")
-	r.must(r.m.dirs[0].visit([]*Log{r.log(0)}, 1))
+	r.must(r.m.dirs[0].syncJournaled([]*Log{r.log(0)}, 1))
 	r.must(j.free(j.size))
 	r.must(j.checkpoint())
 	if entries := must(logfile.ReadJournal(r.lost(), journalPath))(t); len(entries) > 0 {
@@ -64,7 +64,7 @@ func TestCheckpointEndsEntriesThatNoLogNeeds(t *testing.T) {
 	}
 }
 
-func TestOneVisitMovesTheRecoveryPointToItsSnapshot(t *testing.T) {
+func TestOneMoveTakesTheRecoveryPointToItsSnapshot(t *testing.T) {
 	r := newJournalRig(t, 1, withJournalOf(4<<20))
 	l := r.log(0)
 	c := l.Config()
@@ -73,7 +73,7 @@ func TestOneVisitMovesTheRecoveryPointToItsSnapshot(t *testing.T) {
 	for l.snapshots.appended < snapshotEvery {
 		r.round(strings.Repeat("x", maxEntryBytes/2))
 	}
-	r.must(l.dir.checkpointDue(noPause))
+	r.must(l.dir.moveDueRecoveryPoints(noPause))
 	if point := l.dir.pointOnDisk(l); point != l.EndOffset() || !l.hasSnapshot(point) || l.unsaved > 0 {
 		t.Errorf("the point is %d of %d, the snapshots are %v", point, l.EndOffset(), l.snapshots.offsets)
 	}
@@ -114,11 +114,11 @@ func TestEachLogGetsItsTurn(t *testing.T) {
 	c := &clock{startMs}
 	r := newJournalRig(t, logs, withJournalOf(1<<20), func(o *Options) { o.Now, o.OpenFilesMax = c.now, 4*logs })
 	d := r.m.dirs[0]
-	r.must(r.m.Checkpoint())
+	r.must(r.m.MoveRecoveryPoints())
 	moved := func(value string) (n int) {
 		c.ms += 60_000
 		r.pace().round(value)
-		r.must(d.checkpointDue(noPause))
+		r.must(d.moveDueRecoveryPoints(noPause))
 		for p := range logs {
 			if d.pointOnDisk(r.log(p)) > 1 {
 				n++
@@ -132,7 +132,7 @@ func TestEachLogGetsItsTurn(t *testing.T) {
 	}
 	r.round("c")
 	c.ms += 60_000
-	r.must(d.checkpointDue(noPause))
+	r.must(d.moveDueRecoveryPoints(noPause))
 	if slices.ContainsFunc(r.m.all(), func(l *Log) bool { return d.pointOnDisk(l) < l.EndOffset() }) {
 		t.Error("an idle disk has not moved all points")
 	}

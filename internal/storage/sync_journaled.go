@@ -14,7 +14,7 @@ import (
 //
 // It notifies no owner: a log with further bytes is about to get a round, which does. An error
 // has taken the dir offline.
-func (d *dir) visit(logs []*Log, urgency int64) error {
+func (d *dir) syncJournaled(logs []*Log, urgency int64) error {
 	j := d.journal
 	if j == nil {
 		return d.failed()
@@ -82,9 +82,9 @@ func (d *dir) syncAtOnce(logs []*Log) {
 		parallel(len(logs), f.width(), func(i int) { _ = logs[i].syncFiles() }) // the dir is offline
 		return
 	}
-	f.visiting.Lock()
-	defer f.visiting.Unlock()
-	d.syncTogether(logs, f.visitSyncer)
+	f.syncingJournaled.Lock()
+	defer f.syncingJournaled.Unlock()
+	d.syncTogether(logs, f.journaledSyncer)
 }
 
 // needsJournal tells whether the log has records that are durable only in the journal.
