@@ -30,7 +30,7 @@ func (b bufferedFS) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File,
 	if err != nil || !strings.HasSuffix(name, logfile.LogSuffix) {
 		return f, err
 	}
-	return &bufferedFile{File: f}, nil
+	return &bufferedFile{file: f}, nil
 }
 
 // bufferedFile is an open segment whose last bytes may wait in the buffer. ReadAt sees those bytes,
@@ -40,7 +40,8 @@ func (b bufferedFS) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File,
 // A segment stays open while it has unsynced bytes. So Close drops only those of a log that is
 // deleted or has failed.
 type bufferedFile struct {
-	vfs.File
+	// file is not embedded, so that a new method of vfs.File cannot bypass the buffer unnoticed.
+	file    vfs.File
 	writing xsync.Mutex // held while the waiting bytes are written
 
 	mu     sync.Mutex
@@ -117,7 +118,7 @@ func (f *bufferedFile) ReadAt(p []byte, off int64) (int, error) {
 	f.mu.Lock()
 	if f.from == f.to || off+int64(len(p)) <= f.from {
 		f.mu.Unlock()
-		return f.File.ReadAt(p, off)
+		return f.file.ReadAt(p, off)
 	}
 	inFile := int(max(f.from-off, 0))
 	n := inFile
@@ -127,7 +128,7 @@ func (f *bufferedFile) ReadAt(p []byte, off int64) (int, error) {
 	})
 	f.mu.Unlock()
 	if inFile > 0 {
-		if got, err := f.File.ReadAt(p[:inFile], off); got < inFile {
+		if got, err := f.file.ReadAt(p[:inFile], off); got < inFile {
 			return got, err
 		}
 	}
@@ -154,10 +155,10 @@ func drain(h vfs.File) error {
 	if from == to {
 		return nil
 	}
-	_, err := f.File.Writev(pieces, from)
+	_, err := f.file.Writev(pieces, from)
 	if vfs.IsNoSpace(err) {
 		b.dir.releaseReserve()
-		_, err = f.File.Writev(pieces, from)
+		_, err = f.file.Writev(pieces, from)
 	}
 	if err == nil {
 		f.free(to)
@@ -191,36 +192,36 @@ func (f *bufferedFile) WriteAt(p []byte, off int64) (int, error) {
 	if err := drain(f); err != nil {
 		return 0, err
 	}
-	return f.File.WriteAt(p, off)
+	return f.file.WriteAt(p, off)
 }
 
 func (f *bufferedFile) Writev(bufs [][]byte, off int64) (int, error) {
 	if err := drain(f); err != nil {
 		return 0, err
 	}
-	return f.File.Writev(bufs, off)
+	return f.file.Writev(bufs, off)
 }
 
 func (f *bufferedFile) Size() (int64, error) {
 	if from, to := waitingIn(f); from < to {
 		return to, nil
 	}
-	return f.File.Size()
+	return f.file.Size()
 }
 
 func (f *bufferedFile) Truncate(size int64) error {
-	return f.afterDrain(func() error { return f.File.Truncate(size) })
+	return f.afterDrain(func() error { return f.file.Truncate(size) })
 }
 
 func (f *bufferedFile) Allocate(size int64) error {
-	return f.afterDrain(func() error { return f.File.Allocate(size) })
+	return f.afterDrain(func() error { return f.file.Allocate(size) })
 }
 
 func (f *bufferedFile) WriteBack(off, n int64) error {
-	return f.afterDrain(func() error { return f.File.WriteBack(off, n) })
+	return f.afterDrain(func() error { return f.file.WriteBack(off, n) })
 }
 
-func (f *bufferedFile) Sync() error { return f.afterDrain(f.File.Sync) }
+func (f *bufferedFile) Sync() error { return f.afterDrain(f.file.Sync) }
 
 func (f *bufferedFile) afterDrain(do func() error) error {
 	if err := drain(f); err != nil {
@@ -231,5 +232,10 @@ func (f *bufferedFile) afterDrain(do func() error) error {
 
 func (f *bufferedFile) Close() error {
 	f.free(math.MaxInt64)
-	return f.File.Close()
+	return f.file.Close()
 }
+
+// Fd returns the descriptor of the file, which lacks the bytes from waitsFrom on.
+func (f *bufferedFile) Fd() (uintptr, bool) { return f.file.Fd() }
+
+func (f *bufferedFile) Name() string { return f.file.Name() }
