@@ -95,7 +95,9 @@ func (j *journal) step() (more bool, err error) {
 	if more, err = j.syncNext(); err != nil {
 		return false, err
 	}
+	j.mu.Lock()
 	least := j.size / freedParts
+	j.mu.Unlock()
 	if !more {
 		least = 0
 	}

@@ -241,10 +241,13 @@ func (l *Log) dropFirst(n int) {
 // keepSnapshots makes the producer snapshots of coveredUpTo durable. The caller
 // holds Log.reshaping.
 func (l *Log) keepSnapshots(gone []*segment, begin int64) error {
+	l.mu.Lock()
+	upTo := max(begin, l.point)
+	l.mu.Unlock()
 	l.write.Lock()
 	var unsynced []int64
 	for _, offset := range l.snapshots.unsynced {
-		if offset > gone[0].base && offset <= max(begin, l.point) {
+		if offset > gone[0].base && offset <= upTo {
 			unsynced = append(unsynced, offset)
 		}
 	}
