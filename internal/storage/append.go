@@ -556,7 +556,7 @@ func (l *Log) appendedSome(c *config.Topic, bytes int64) error {
 		return nil
 	}
 	l.mu.Lock()
-	unflushed, marker := l.end-l.flushed, l.markerUnflushed()
+	unflushed, marker := l.end-l.flushState.flushed, l.markerUnflushed()
 	l.mu.Unlock()
 	if unflushed >= c.FlushMessages {
 		return l.Flush()

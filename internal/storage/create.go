@@ -48,7 +48,7 @@ func (l *Log) create() error {
 	}
 	l.segments, l.snapshots = l.env.unmade.segments, &l.env.unmade.snapshots
 	l.unmade, l.configured = true, true
-	l.notified = logfile.NoOffset
+	l.flushState.notified = logfile.NoOffset
 	return nil
 }
 
@@ -88,7 +88,7 @@ func (l *Log) putOnDisk() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.unmade, l.segments, l.snapshots = false, []*segment{s}, new(snapshots)
-	l.newFolder, l.newFiles = true, newFiles
+	l.flushState.newFolder, l.flushState.newFiles = true, newFiles
 	l.names++
 	l.touched, l.epochs.Changed = true, true
 	return nil

@@ -67,7 +67,7 @@ func (d *dir) writeFlushed() error {
 }
 
 func flushedOffset(l *Log) (int64, bool) {
-	return l.flushed, l.flushed > l.dir.pointOnDisk(l) && l.givenUp == 0
+	return l.flushState.flushed, l.flushState.flushed > l.dir.pointOnDisk(l) && l.givenUp == 0
 }
 
 // writeRecent writes the same content to .ottla_flushed.recent every recentInterval. It
@@ -313,7 +313,7 @@ func (d *dir) lowerRecoveryPoint(l *Log, offset int64) error {
 	l.mu.Lock()
 	l.generation++
 	l.point, l.start, l.cleaned = min(l.point, offset), min(l.start, offset), min(l.cleaned, offset)
-	l.flushed, l.synced, l.reach.upTo = min(l.flushed, offset), min(l.synced, offset), min(l.reach.upTo, offset)
+	l.flushState.flushed, l.flushState.synced, l.reach.upTo = min(l.flushState.flushed, offset), min(l.flushState.synced, offset), min(l.reach.upTo, offset)
 	l.mu.Unlock()
 	d.lowering.Lock() // so one write serves all logs that are truncated meanwhile
 	defer d.lowering.Unlock()

@@ -27,26 +27,21 @@ import (
 // Then its logs are closed. Writes are not retried, because the kernel may have lost
 // data. Only a restart, which checks the data on disk, brings the dir back.
 type dir struct {
-	env  *env
-	path string
-	id   [16]byte
+	env     *env
+	path    string
+	id      [16]byte
+	lock    io.Closer
+	manager *Manager
 	// flusher is nil for a log outside a Manager, whose owner flushes.
 	flusher    *flusher
 	background *background
 	flushes    flushTimer
 	// disk is nil for the metadata log, whose I/O never waits.
 	disk *iosched.Scheduler
-	// journal is nil unless the flusher may use one. replay is nil once the logs are loaded.
+	// journal is nil while the logs are loaded, and if ottla.journal.bytes is 0.
 	journal *journal
-	replay  *replay
-	// buffer is nil without a journal or a budget.
+	// buffer is nil without a journal, and if ottla.write.buffer.bytes leaves the dir no page.
 	buffer *buffer
-	// recordsLost is true if the open has found or made logfile.RecordsLostFile.
-	recordsLost bool
-	// hadEvicted is true if the open has found the mark of evictions.
-	hadEvicted bool
-	lock       io.Closer
-	manager    *Manager
 	// reserve is nil for a log outside a Manager.
 	reserve *reserve
 	trash   trash
@@ -54,44 +49,61 @@ type dir struct {
 	subsets [numSubsets]members
 	// deleting counts the logs whose first segments are being removed.
 	deleting atomic.Int32
+	// tell is called once, under mu, when the dir fails. It must not wait.
+	tell func(error)
+
+	// The following fields change only while the Manager is opened.
+
+	// replay is the journal that a crash has left. It is nil once the logs are loaded.
+	replay *replay
+	// recordsLost is true if logfile.RecordsLostFile was found or made at open.
+	recordsLost bool
+	// hadEvicted is true if meta.properties had the mark of incomplete segments at open.
+	hadEvicted bool
 	// futures are the names of the …-future folders that were found at open.
 	futures []string
-	// retired has the partitions with a …-delete or …-stray folder, until findMissing.
+	// retired has the partitions with a …-delete or …-stray folder. findMissing uses and clears it.
 	retired map[logfile.PartitionKey]bool
-	// missing has the partitions of Manager.Missing; guarded by its lock.
-	missing map[logfile.PartitionKey]Absence
-	// logs is the number of the Manager's logs in the dir; guarded by its lock.
-	logs int
-	// share is the size of its disk as a part of the largest one; 0 if a size is not known.
+	// share is the size of the dir's disk divided by the size of the largest disk; 0 if a size is not known.
 	share float64
-	// strays are the paths of the …-stray folders; guarded by mu.
-	strays []string
-	// clean is true if the last stop was clean; cleanEpoch is its broker epoch.
-	clean      bool
+	// clean is true if the last stop was clean.
+	clean bool
+	// cleanEpoch is the broker epoch of that stop, or -1.
 	cleanEpoch int64
 
-	// checkpoints is held while logs are saved. It is taken before
-	// Log.write. writing is held while one of the files is written. It is taken
-	// after the locks of a log, and after lowering, which lowerRecoveryPoint holds.
-	movingPoints, lowering, writing xsync.Mutex
+	// The following fields are guarded by Manager.mu.
 
-	mu      sync.Mutex
+	// missing has the partitions whose folder was missing at open; see Manager.Missing.
+	missing map[logfile.PartitionKey]Absence
+	// logs is the number of the Manager's logs in the dir.
+	logs int
+
+	// movingPoints is held while recovery points are moved in memory.
+	movingPoints xsync.Mutex
+	// lowering is held while a truncation rewrites the checkpoint files; see lowerRecoveryPoint.
+	lowering xsync.Mutex
+	// writing is held while a checkpoint file is written. It guards the next three fields.
+	writing xsync.Mutex
+	// recent is the content of .ottla_flushed.recent.
+	recent map[logfile.PartitionKey]int64
+	// recentThere is true if that file may exist.
+	recentThere bool
+	// arriving has the log starts of the copies that are about to become logs of this dir; see Future.
+	arriving []logfile.OffsetLine
+
+	// mu guards the remaining fields.
+	mu sync.Mutex
+	// failure is the error that took the dir offline, or nil.
 	failure *StorageError
-	// keptJournals are paths, see keepJournal.
+	// strays are the paths of the …-stray folders.
+	strays []string
+	// keptJournals are the paths of the journals that could not be replayed; see keepJournal.
 	keptJournals []string
-	// These are the contents of the checkpoints on disk.
+	// These maps are the contents of the checkpoint files on disk. A map is replaced, never changed.
+	// Except for flushed, that happens only while writing is held too.
 	points, starts, highWatermarks, cleaned, flushed, moves, scrubbed, missingOnDisk map[logfile.PartitionKey]int64
 	// pointsHash is the hash of points, 0 until it is computed.
 	pointsHash int64
-	// recent is the content of .ottla_flushed.recent, if it exists. Guarded by
-	// writing.
-	recent      map[logfile.PartitionKey]int64
-	recentThere bool
-	// arriving are the log starts of the copies that are being promoted. Guarded by
-	// writing.
-	arriving []logfile.OffsetLine
-	// tell is called once, in a separate goroutine, when the dir fails.
-	tell func(error)
 }
 
 // failed returns the error that took the dir offline, nil while it is online.
@@ -449,7 +461,7 @@ func (m *Manager) loadLog(d *dir, key logfile.PartitionKey) {
 // only in the page cache, and it must not count before the flush.
 func (d *dir) flushLoaded(logs []*Log) {
 	for _, l := range logs {
-		if l.flushed < l.end || l.names != l.namesSynced || l.newFolder || l.active().pinned != nil {
+		if l.flushState.flushed < l.end || l.names != l.flushState.namesSynced || l.flushState.newFolder || l.active().pinned != nil {
 			d.flusher.add(l)
 		}
 	}

@@ -20,11 +20,11 @@ import (
 func (l *Log) UnflushedMarker() (flushed int64, has bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.flushed, l.markerUnflushed()
+	return l.flushState.flushed, l.markerUnflushed()
 }
 
 // markerUnflushed is called with mu held.
-func (l *Log) markerUnflushed() bool { return l.flushed < min(l.markerEnd, l.end) }
+func (l *Log) markerUnflushed() bool { return l.flushState.flushed < min(l.markerEnd, l.end) }
 
 // needsFlush tells whether the end of the log counts only when it is flushed.
 func (l *Log) needsFlush() bool {
@@ -73,7 +73,7 @@ func (l *Log) rewriteRecovered() error {
 	defer l.write.Unlock()
 	l.mu.Lock()
 	s := l.active()
-	from, needed := max(0, s.synced, s.size-maxRewriteBytes), l.usable() == nil && l.flushed < l.ownFrom && s.synced < s.size
+	from, needed := max(0, s.synced, s.size-maxRewriteBytes), l.usable() == nil && l.flushState.flushed < l.ownFrom && s.synced < s.size
 	l.mu.Unlock()
 	if !needed {
 		return nil

@@ -68,7 +68,7 @@ func (l *Log) raiseLocalStart(to int64, still func() bool) error {
 	defer l.reshaping.Unlock()
 	l.mu.Lock()
 	err, e := l.usable(), l.evictedBelow(to)
-	allowed := l.localStart() < to && to <= min(l.hw, l.flushed, l.producers.FirstUnstable())
+	allowed := l.localStart() < to && to <= min(l.hw, l.flushState.flushed, l.producers.FirstUnstable())
 	l.mu.Unlock()
 	if err != nil || !allowed || !still() {
 		return err

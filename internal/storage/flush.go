@@ -29,13 +29,13 @@ type flushSegment struct {
 func (l *Log) dirty() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.synced < l.end
+	return l.flushState.synced < l.end
 }
 
 func (l *Log) syncedOffset() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.synced
+	return l.flushState.synced
 }
 
 // Flush makes all records durable that were appended before the call, and notifies
@@ -112,7 +112,7 @@ func (l *Log) capture() (flushJob, error) {
 	}
 	job := flushJob{
 		log: l, generation: l.generation, end: l.end, names: l.names, path: l.path,
-		syncNames: l.names != l.namesSynced, files: l.newFiles, newFolder: l.newFolder,
+		syncNames: l.names != l.flushState.namesSynced, files: l.flushState.newFiles, newFolder: l.flushState.newFolder,
 	}
 	for _, s := range l.segments {
 		if s.synced == s.size {
@@ -173,23 +173,23 @@ func (l *Log) settle(j flushJob, err error) {
 		s.segment.unpinSynced()
 	}
 	l.namedUpTo(j)
-	l.synced = max(l.synced, j.end)
+	l.flushState.synced = max(l.flushState.synced, j.end)
 	l.flushedUpTo(j.end)
 }
 
 // flushedUpTo records that the offsets below end are durable. The caller holds mu.
 func (l *Log) flushedUpTo(end int64) {
-	l.flushed = max(l.flushed, end)
+	l.flushState.flushed = max(l.flushState.flushed, end)
 	l.join(changedLogs)
-	l.flushedMs = l.env.nowMs()
+	l.flushState.flushedMs = l.env.nowMs()
 	l.env.noteFlush()
 }
 
 // namedUpTo records that the captured names are durable. The caller holds mu.
 func (l *Log) namedUpTo(j flushJob) {
-	l.namesSynced = max(l.namesSynced, j.names)
+	l.flushState.namesSynced = max(l.flushState.namesSynced, j.names)
 	if j.newFolder {
-		l.newFiles, l.newFolder = nil, false
+		l.flushState.newFiles, l.flushState.newFolder = nil, false
 	}
 }
 
@@ -202,9 +202,9 @@ func (j *flushJob) release() {
 // reportFlushed calls the owner's function if the flushed offset has moved.
 func (l *Log) reportFlushed() {
 	l.mu.Lock()
-	f, offset := l.notify, l.flushed
-	moved := offset != l.notified
-	l.notified = offset
+	f, offset := l.flushState.notify, l.flushState.flushed
+	moved := offset != l.flushState.notified
+	l.flushState.notified = offset
 	l.mu.Unlock()
 	if f != nil && moved {
 		f(offset)

@@ -35,31 +35,52 @@ import (
 type flusher struct {
 	dir    *dir
 	method config.FlushMethod
-	// syncer is for rounds, the others for background work; nil if not supported. The kernel
-	// reports a failure once per descriptor, so a shared one would tell only one of them.
-	syncer, saveSyncer, journaledSyncer, behindSyncer vfs.Syncer
-	// visiting is held while visitSyncer is in use.
+	// syncer calls syncfs for the rounds. It is nil if syncfs is not used, and so are the next three.
+	// The kernel reports a failure once for each descriptor, so each kind of work has its own.
+	syncer vfs.Syncer
+	// saveSyncer syncs indexes and snapshots when recovery points move, under dir.movingPoints.
+	saveSyncer vfs.Syncer
+	// journaledSyncer is for dir.syncJournaled.
+	journaledSyncer vfs.Syncer
+	// behindSyncer syncs the logs of followers that catch up, in the goroutine of background.
+	behindSyncer vfs.Syncer
+	// syncingJournaled is held while journaledSyncer is in use.
 	syncingJournaled xsync.Mutex
-	// started is false for the rounds of the open, ending true from the beginning of the close.
-	started, ending atomic.Bool
-	// cachedBytes were appended in page-cache mode since the dir's last checkpoint.
+	// started is false during the rounds that the open of the Manager runs itself.
+	started atomic.Bool
+	// ending is true once the Manager has begun to close.
+	ending atomic.Bool
+	// cachedBytes counts the bytes appended in page-cache mode since the dir last moved its recovery points.
 	cachedBytes atomic.Int64
 	// serial flushes one log at a time, for tests that count I/Os.
 	serial bool
 
-	mu    sync.Mutex
+	// mu guards the fields up to ended, and Log.queued.
+	mu sync.Mutex
+	// queue has the logs of the next round.
 	queue []*Log
-	spare []*Log // the queue of the previous round, for reuse
-	// bytes were appended since the current round began, taken before that.
-	bytes, taken, limit int64
-	// fetchers is the number of calls of FlushFetched that wait. At sharedAt one has last waited long.
+	// spare is the queue of the previous round, for reuse.
+	spare []*Log
+	// bytes is the size of the appends that wait for the next round. Fetchers do not add to it.
+	bytes int64
+	// taken is the size of the appends that the running round flushes, counted in the same way.
+	taken int64
+	// limit is the sum of bytes and taken above which an append waits for its round.
+	limit int64
+	// fetchers is the number of calls of FlushFetched that wait for a round.
 	fetchers int
+	// sharedAt is the last time at which a fetcher was waiting at the end of a long round.
 	sharedAt time.Time
-	// all requests a round of every dirty log. begun and done count rounds.
-	all         bool
-	begun, done int64
-	settled     sync.Cond // a round ended
-	ended       bool
+	// all asks the next round to sync every dirty log, queued or not.
+	all bool
+	// begun counts the rounds that have begun.
+	begun int64
+	// done counts the rounds that have ended.
+	done int64
+	// settled is signaled when a round ends.
+	settled sync.Cond
+	// ended is true once the flusher stops. Nobody waits for a round from then on.
+	ended bool
 
 	wake    chan struct{}
 	stop    chan struct{}

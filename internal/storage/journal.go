@@ -29,53 +29,82 @@ import (
 // Rejected: preallocated segments. They save a tenth of the CPU at most, the journal half.
 type journal struct {
 	dir *dir
-	// firstBytes is the size of a new file.
+	// firstBytes is the size to which a new file grows in any case.
 	firstBytes int64
-	// costlyCommits is that of vfs.Usage.
-	costlyCommits atomic.Bool
-	// rounds counts those that could not use the file. It and jobs belong to the flusher.
-	rounds int64
-	jobs   []journalJob
-	// bypassed is true from a round that bypasses the journal until one uses it, or the flusher has a pause.
-	bypassed atomic.Bool
-	// listed is len(logs).
-	listed atomic.Int64
-	// leaving are the logs that wait for a frame, see leaveJournal.
-	leaving atomic.Pointer[leavingLog]
-	// These are for readers that cannot wait for mu. unsynced is the bytes of the needed frames.
-	fileBytes, percentUsed, unsynced atomic.Int64
 	// wake asks for a call of maintain.
 	wake chan struct{}
 
-	// maintaining is held during a step of a checkpoint and while the file is made or removed. It is
-	// taken after Log.flushing and before Log.syncing.
-	maintaining xsync.QueuedMutex
-	idleChecks  int // in a row; guarded by maintaining
+	// The following fields may be read without a lock, so their readers do not wait for a write.
 
-	mu   xsync.Mutex // held during a write
-	file vfs.File    // nil while there is none; changed under both locks
+	// costlyCommits is true if the sync of a grown file also writes to all other grown files; see vfs.Usage.
+	costlyCommits atomic.Bool
+	// bypassed becomes true when a round syncs segments because that costs less than the journal.
+	// It becomes false when a round prefers the journal again, or the flusher's queue is empty.
+	bypassed atomic.Bool
+	// listed is len(logs).
+	listed atomic.Int64
+	// leaving lists the logs that wait for a frame that ends their entries; see leaveJournal.
+	leaving atomic.Pointer[leavingLog]
+	// fileBytes is the size of the file, or 0 without one.
+	fileBytes atomic.Int64
+	// unsynced is the size of the frames that are still needed.
+	unsynced atomic.Int64
+	// percentUsed is unsynced as a percentage of the ring.
+	percentUsed atomic.Int64
+	// start is the position of the first frame that is still needed. It changes under maintaining and mu.
+	start atomic.Int64
+
+	// The following fields belong to the goroutine of the flusher.
+
+	// rounds counts the rounds that could not use the file. A round of many logs counts several times.
+	rounds int64
+	// jobs is memory that each round reuses.
+	jobs []journalJob
+
+	// maintaining is held during a step of a checkpoint, and while the file is made, enlarged or removed.
+	maintaining xsync.QueuedMutex
+	// idleChecks counts the consecutive calls of syncIfIdle that found the dir idle. It is guarded by maintaining.
+	idleChecks int
+
+	// mu is held while a frame or the header is written.
+	mu xsync.Mutex
+
+	// The following fields change only while both maintaining and mu are held. Either lock is enough to read them.
+
+	// file is nil while there is no file.
+	file vfs.File
 	id   logfile.JournalID
-	buf  []byte
-	// version is that of the header. The frames from endOfV2 on need only version 1.
-	version logfile.JournalVersion
-	endOfV2 int64
-	// The ring has size bytes. The frames from start to end are needed. Both positions
-	// only grow, also from one file to the next. The position origin is at the ring's beginning.
-	size, origin int64
-	start        atomic.Int64
-	end          int64
-	// The ring should grow to wanted bytes. The file may grow to maxBytes.
-	wanted, maxBytes int64
-	// logs may need their entries. entriesEnd is the position after the last entry of any log.
-	logs       []*Log
-	entriesEnd int64
-	// latest is the checkpoint that runs, or the last one; changed under both locks.
+	// latest is the checkpoint that runs, or else the last one.
 	latest checkpoint
-	// marked is true while rounds may use the file; changed under both locks. used is true if one
-	// has done so since the last syncIfIdle.
-	marked, used bool
-	// noSpace is set if the disk is full and the file system copies on write. The next
-	// checkpoint removes the file.
+	// marked is true while rounds may use the file. logfile.JournalNeededFile exists then.
+	marked bool
+
+	// The remaining fields are guarded by mu alone.
+
+	// buf is the memory in which each frame is built.
+	buf []byte
+	// version is the version in the file's header.
+	version logfile.JournalVersion
+	// endOfV2 is the position after the last frame that needs version 2.
+	endOfV2 int64
+	// size is the number of bytes of the ring.
+	size int64
+	// end is the position after the last frame. A position counts all bytes that the journal has
+	// passed. So it only grows, also from one file to the next.
+	end int64
+	// origin is a position that falls on the first byte of the ring.
+	origin int64
+	// wanted is the size to which the ring should grow.
+	wanted int64
+	// maxBytes is the size to which the file may grow.
+	maxBytes int64
+	// logs lists the logs whose entries may still be needed.
+	logs []*Log
+	// entriesEnd is the position after the last entry of any log.
+	entriesEnd int64
+	// used is true if a round has used the file since the last call of syncIfIdle.
+	used bool
+	// noSpace is set if the disk is full and the file system copies on write. The next checkpoint removes the file.
 	noSpace bool
 }
 

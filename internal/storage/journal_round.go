@@ -75,7 +75,7 @@ func (j *journal) writeFrames(jobs []journalJob) []journalJob {
 // reportIfFlushed tells whether the log has nothing to flush, and then notifies its owner.
 func (l *Log) reportIfFlushed() bool {
 	l.mu.Lock()
-	flushed := l.durableUpToActive() && l.flushed == l.end
+	flushed := l.durableUpToActive() && l.flushState.flushed == l.end
 	l.mu.Unlock()
 	if flushed {
 		l.reportFlushed()
@@ -97,7 +97,7 @@ func (l *Log) beginJournalJob() (journalJob, bool) {
 	if l.durableUpToActive() && bytes > 0 && bytes <= maxEntryBytes {
 		if file := s.file.TryAcquire(); file != nil {
 			entry := logfile.JournalEntry{PartitionKey: l.key(), TopicID: l.tp.TopicID, Segment: s.base, Pos: from}
-			return journalJob{l, s, file, entry, int(bytes), l.end, l.newFolder}, true
+			return journalJob{l, s, file, entry, int(bytes), l.end, l.flushState.newFolder}, true
 		}
 	}
 	l.flushing.Unlock()
@@ -115,14 +115,14 @@ func (l *Log) entryBytes() (bytes int64, suits bool) {
 // durableUpToActive tells whether entries for the active segment are all that a replay needs.
 // The caller holds mu.
 func (l *Log) durableUpToActive() bool {
-	return l.closed == nil && (l.names == l.namesSynced && l.synced >= l.active().base || l.isNew())
+	return l.closed == nil && (l.names == l.flushState.namesSynced && l.flushState.synced >= l.active().base || l.isNew())
 }
 
 // isNew tells whether the log has records, and nothing of it was ever synced. Its first entry then
 // begins the log, and the replay can make the folder (dir.restoreFolders). The caller holds mu.
 func (l *Log) isNew() bool {
 	s := l.active()
-	return l.newFolder && l.tp.TopicID != [16]byte{} && s.base == 0 && s.synced == 0 && s.size > 0
+	return l.flushState.newFolder && l.tp.TopicID != [16]byte{} && s.base == 0 && s.synced == 0 && s.size > 0
 }
 
 // makeRoom returns when the journal can take the first jobs, or has failed to. It does the

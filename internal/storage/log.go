@@ -15,130 +15,166 @@ import (
 // Log is the log of one partition on this node. All methods may be called by
 // several goroutines.
 //
-// Five locks, taken in this order:
-//
-//   - reshaping is held while existing segments are replaced, removed or
-//     truncated, or the folder is renamed: by the swap of a compaction,
-//     retention, truncations and deletion. It is held during whole sequences of
-//     renames and directory syncs. Appends do not take it, because an append
-//     changes only the last segment in the list (a roll).
-//   - write is held while the log is changed: by appends, rolls, truncations and
-//     deletions. It is held during writes to the file. It is not held during a
-//     flush, except that of a finished segment. Compaction and retention hold it
-//     while they change the list of segments, without I/O.
-//   - flushing is held while bytes are made durable. Truncations also take it, so
-//     that a file does not shrink during a flush.
-//   - syncing is held while files are synced. A checkpoint of the journal and a
-//     write-back take only this one. The kernel would report a failure to just one of two syncs.
-//   - mu guards the fields in memory and is held for a few instructions. Readers
-//     take only mu, so a slow write or flush does not block them.
-//
-// Fields are changed under write and mu together. So a holder of write may read
-// them without mu.
+// Its fields are grouped by the locks that guard them. Holding write does not keep the
+// whole log still: the high watermark, the recovery point and flushState change under mu alone.
+// The package comment has the order of all locks.
 type Log struct {
-	env  *env
-	dir  *dir
-	tp   TopicPartition
-	path string // path of the folder
-
+	env *env
+	dir *dir
+	// tp never changes, except that AssignTopicID sets a missing TopicID under write and mu.
+	tp TopicPartition
+	// path is the folder of the partition. It never changes.
+	path   string
 	config atomic.Pointer[config.Topic]
-	// floor is what SetFloor has set.
+	// floor is the offset down to which a mirror may truncate the log; see Floor.
 	floor atomic.Int64
-	// keepFrom is what KeepFrom has set.
+	// keepFrom is the offset from which retention keeps a mirrored log; see RetentionLimit.
 	keepFrom atomic.Int64
 	// copying is true while the log has a Future.
 	copying atomic.Bool
 	// flushTimed is true while a timer runs for flush.ms.
 	flushTimed atomic.Bool
 
+	// reshaping is held while existing segments are replaced, removed or truncated, or the folder is
+	// renamed: by compaction, retention, eviction, truncation and deletion. It is held during whole
+	// sequences of renames and directory syncs. Appends do not take it, because they change only the
+	// last segment, or add one.
 	reshaping xsync.Mutex
-	write     xsync.Mutex
-	flushing  xsync.Mutex
-	syncing   xsync.Mutex
-	mu        sync.Mutex
+	// write is held while the content of the log changes: by appends, rolls, truncations and
+	// deletions. It is held during writes to the files. The flusher does not take it, but a roll or a
+	// truncation holds it during its own syncs. Compaction and retention hold it briefly to change the
+	// list of segments.
+	write xsync.Mutex
+	// flushing keeps a truncation or a deletion from overlapping a call of Flush, or the writing of the
+	// log's entry to the journal. A syncfs and dir.syncJournaled do not take it. They rely on
+	// generation instead: settle ignores a sync that began before a truncation.
+	flushing xsync.Mutex
+	// syncing is held by syncFiles and by each write-back. The kernel reports a failed write only once for
+	// each descriptor, so one of two concurrent syncs would wrongly succeed. A syncfs has a descriptor of
+	// its own and does not take this lock. Nor does the sync with which a truncation ends.
+	syncing xsync.Mutex
+	// mu guards memory only, and is held briefly. Reads take no other lock of the log, so a slow
+	// write or flush does not block them.
+	mu sync.Mutex
+
+	// The following fields change only while both write and mu are held. Either lock is enough to read them.
 
 	// segments is sorted by base and never empty. The slice is replaced, never
 	// changed in place.
 	segments []*segment
-	// start ≤ hw ≤ end (P1). Records below start may still be on disk.
-	start, end, hw int64
+	// start is the log start offset. Records below it may still be on disk.
+	start int64
+	// end is the offset that the next record gets.
+	end int64
 	// evictedTo is the local start in .ottla_tier, 0 without that file. It is at most hw.
 	evictedTo int64
-	// givenUp is the start offset after a crash while the whole log is being
-	// removed, otherwise 0.
+	// givenUp is 0, except while TruncateFullyAndStartAt removes the whole log. It is then an
+	// offset above all records, which the checkpoint file gets in place of start.
 	givenUp int64
-	// flushed is the offset below which everything is durable. Below synced it is
-	// so without the journal.
-	flushed, synced int64
-	// markerEnd is the offset after the last marker of a transaction. A truncation leaves it.
+	// markerEnd is the offset after the last marker of a transaction. A truncation does not lower it.
 	markerEnd int64
-	entries   journalEntries
-	// point is the recovery point. The last save has made the indexes below it durable.
-	point int64
-	// unsaved is the bytes that were appended after the last save, at savedMs.
-	unsaved, savedMs int64
-	// generation counts truncations. A flush that began before a truncation does
-	// not cover the bytes written after it.
+	// cleaned is the offset below which the log is compacted, logfile.NoOffset if it never was.
+	cleaned int64
+	// generation grows with each truncation. Work that began in an earlier generation, such as
+	// a flush, does not apply to the bytes that are in the log now.
 	generation uint64
-	// emptied counts those that left no batch.
+	// emptied counts the truncations that left no batch.
 	emptied uint64
-	// names counts the new names in the folder; namesSynced is its value at the
-	// last sync of the folder. The first flush of a new folder also makes its own
-	// name durable, and logfile.NewFileCache in it (partition.metadata).
-	names, namesSynced uint64
-	newFolder          bool
-	newFiles           []string
-
-	epochs    logfile.EpochCache
-	producers logfile.Producers
-	// truncations counts how often a truncation replaced producers.
+	// truncations counts how often a truncation has replaced the state of the producers.
 	truncations int64
-	counted     producerCount // its part of env.limit
-	snapshots   *snapshots
-	recent      recent
+	// names grows whenever the folder gets or loses a file in a way that the next flush must make durable.
+	names uint64
+	// counted is the number of producer ids that the log has added to env.limit.
+	counted producerCount
+	// recent has the positions of the last batches.
+	recent recent
+	// snapshots lists the producer snapshots. The lists that it points to are guarded by write alone.
+	snapshots *snapshots
+	// epochs has the leader epochs. As an exception, saved.rename sets epochs.Changed without write.
+	epochs logfile.EpochCache
+	// producers has the state of the producers, with two exceptions to the rule for locks. Replicated
+	// and FirstUnstable always need mu. NoteFirst and First always need write.
+	producers logfile.Producers
+	// closed is the error that calls get once the log is closed, and nil before.
+	closed error
+	// touched is true if the log may differ from the state in which a clean close left its folder.
+	touched bool
+	// unmade is true until the log has a folder; see create.go.
+	unmade bool
+
+	// The following fields are guarded by write alone.
+
+	// halfMade is true if a failed attempt to make the folder may have left a part of it.
+	halfMade bool
 	// appendTime is the last assigned LogAppendTime. It never decreases.
 	appendTime int64
-	// flushedMs is the end time of the last flush, for flush.ms.
-	flushedMs int64
-	// touched is true if the log was appended to or truncated after the folder
-	// was in the state of a clean close.
-	touched bool
 
-	// cleaned is the offset below which the log is compacted, logfile.NoOffset if it was
-	// never compacted. cleaning is true during a pass. uncleanable is the reason
-	// why the log is not compacted any more. configured is true if config is the
-	// topic's own.
-	cleaned     int64
-	cleaning    bool
-	uncleanable error
-	configured  bool
-	reach       cleanerReach
-	removals    removals
+	// The following fields are guarded by mu alone. A holder of write must take mu to read them.
 
-	// unmade is true while nothing of the log is on disk, see create.go. With
-	// halfMade, a failed attempt has left a part.
-	unmade, halfMade bool
-	// listed is true if Manager.list has the log. Guarded by the Manager's lock.
-	listed bool
-	// left is true for the subsets that have removed the log.
-	left [numSubsets]bool
-
-	// compacted is true if a recovery found traces of compaction.
-	compacted bool
+	flushState flushState
+	// hw is the high watermark: start ≤ hw ≤ end (P1).
+	hw int64
+	// point is the recovery point in memory. The indexes below it are durable.
+	point int64
+	// unsaved is the number of bytes that were appended since the recovery point last moved.
+	unsaved int64
+	// savedMs is the time at which the recovery point last moved.
+	savedMs int64
+	// reach has the limits and the progress of compaction.
+	reach cleanerReach
+	// removals tells how far compaction has removed tombstones and markers.
+	removals removals
 	// damage lists the ranges that cannot be served, by offset.
 	damage []Damage
-	// unreadable is an offset at which the disk gave the scrubber an error, or nil.
-	// Reads still try it.
+	// unreadable is an offset at which the disk gave the scrubber an error, or nil. Reads still try it.
 	unreadable *int64
+	// uncleanable is the error that excludes the log from compaction until the next start, or nil.
+	uncleanable error
+	// cleaning is true during a pass of the cleaner.
+	cleaning bool
+	// configured is true if config is the topic's own, and not the broker's default.
+	configured bool
+	// left is true for each subset that the log must join again after a change; see subset.
+	left [numSubsets]bool
+
+	// The following fields are set when the log is opened, and do not change afterwards.
+
+	// compacted is true if the recovery found traces of compaction.
+	compacted bool
 	// ownFrom is the log end at open. This process wrote the batches above it.
 	ownFrom int64
 
-	notify   func(int64)
-	notified int64 // the last offset passed to notify
-	closed   error
-	queued   bool // in the flusher's queue; guarded by its lock
-	// inBackground has a bit for each list of the dir's background; guarded by its lock.
+	// The following fields are guarded by the locks of other types.
+
+	// entries is the place of the log's entries in the journal. It is guarded by journal.mu.
+	entries journalEntries
+	// listed is true if Manager.list returns the log. It is guarded by Manager.mu.
+	listed bool
+	// queued is true while the log is in the flusher's queue. It is guarded by flusher.mu.
+	queued bool
+	// inBackground has a bit for each list of background that has the log. It is guarded by background.mu.
 	inBackground uint8
+}
+
+// flushState tells how much of a log is durable. Every access needs Log.mu, because flushes change
+// it without Log.write.
+type flushState struct {
+	// flushed is the offset below which all records are durable, in their segments or in the journal.
+	flushed int64
+	// synced is the offset below which all records are durable in their segments. It is at most flushed.
+	synced int64
+	// flushedMs is the time at which the last flush ended, for flush.ms.
+	flushedMs int64
+	// namesSynced is the value of Log.names that the last sync of the folder has made durable.
+	namesSynced uint64
+	// newFolder is true while the folder's own name may not be durable.
+	newFolder bool
+	// newFiles lists the small files of a new folder whose content is not durable yet (partition.metadata).
+	newFiles []string
+	// notify is the function that NotifyFlushed has set, or nil.
+	notify func(int64)
+	// notified is the last offset that reportFlushed has reported.
+	notified int64
 }
 
 // TP returns the topic, topic id and partition.
@@ -177,7 +213,7 @@ func (l *Log) EndOffset() int64 {
 func (l *Log) FlushedOffset() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.flushed
+	return l.flushState.flushed
 }
 
 // HighWatermark returns the last value set, or the value of the checkpoint at
@@ -339,7 +375,7 @@ func (l *Log) ExpireProducers() {
 func (l *Log) NotifyFlushed(f func(offset int64)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.notify = f
+	l.flushState.notify = f
 }
 
 // usable returns nil while the log may be changed. The caller holds write or mu.

@@ -481,7 +481,7 @@ func (m *Manager) FlushOverdue() {
 	now := m.env.nowMs()
 	for _, l := range m.list(nil) {
 		l.mu.Lock()
-		overdue := l.flushed < l.end && now-l.flushedMs >= l.config.Load().FlushMs
+		overdue := l.flushState.flushed < l.end && now-l.flushState.flushedMs >= l.config.Load().FlushMs
 		l.mu.Unlock()
 		if overdue {
 			l.dir.flushSoon(l)

@@ -58,7 +58,7 @@ func (l *Log) makeFolder() (existed bool, err error) {
 	if err := l.env.fs.MkdirAll(l.path, 0o755); err != nil {
 		return false, err
 	}
-	l.newFolder = true
+	l.flushState.newFolder = true
 	l.names++
 	return false, l.writeTopicID()
 }
@@ -70,7 +70,7 @@ func (l *Log) writeTopicID() error {
 	if err := writeFile(l.env.fs, filepath.Join(l.path, logfile.PartitionMetadataFile), logfile.EncodePartitionMetadata(l.tp.TopicID)); err != nil {
 		return err
 	}
-	l.newFiles = []string{logfile.PartitionMetadataFile}
+	l.flushState.newFiles = []string{logfile.PartitionMetadataFile}
 	return nil
 }
 

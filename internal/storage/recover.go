@@ -632,8 +632,8 @@ func (r *recovery) finish() error {
 	r.dropStraySnapshots()
 	l.hw = l.localStart()
 	l.touched = !clean || l.epochs.Changed || r.rebuilt || !l.active().leftClean()
-	l.flushed = min(r.point, l.end)
-	l.point, l.synced = l.flushed, l.flushed
+	l.flushState.flushed = min(r.point, l.end)
+	l.point, l.flushState.synced = l.flushState.flushed, l.flushState.flushed
 	l.forgetDamage(l.localStart(), math.MaxInt64)
 	l.compacted = r.compacted
 	if r.point != afterCleanStop || r.folder.Changed {
@@ -642,12 +642,12 @@ func (r *recovery) finish() error {
 		l.names++
 	}
 	if r.point == 0 {
-		l.newFolder = true
+		l.flushState.newFolder = true
 		if _, ok := r.folder.Sizes[logfile.PartitionMetadataFile]; ok {
-			l.newFiles = []string{logfile.PartitionMetadataFile}
+			l.flushState.newFiles = []string{logfile.PartitionMetadataFile}
 		}
 	}
-	l.notified = logfile.NoOffset
+	l.flushState.notified = logfile.NoOffset
 	return nil
 }
 

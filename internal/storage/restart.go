@@ -175,7 +175,7 @@ func (l *Log) startEmptyAt(e Evicted) error {
 
 // inherit sets the state of an empty log. The caller holds write and mu.
 func (l *Log) inherit(e Evicted) {
-	l.start, l.evictedTo, l.hw, l.flushed, l.synced = e.LogStart, 0, e.LocalStart, e.LocalStart, e.LocalStart
+	l.start, l.evictedTo, l.hw, l.flushState.flushed, l.flushState.synced = e.LogStart, 0, e.LocalStart, e.LocalStart, e.LocalStart
 	if e.LogStart < e.LocalStart {
 		l.evictedTo = e.LocalStart
 	}

@@ -162,7 +162,7 @@ func (l *Log) secure(old *segment, c *config.Topic) error {
 	// Recovery knows only the node's mode, and replays the journal only into the last segment.
 	if l.durable() || l.env.durable || c.Compact || l.needsJournal() {
 		l.mu.Lock()
-		dirty := old.size > old.synced || l.names != l.namesSynced // a truncation syncs no name
+		dirty := old.size > old.synced || l.names != l.flushState.namesSynced // a truncation syncs no name
 		l.mu.Unlock()
 		if dirty {
 			l.dir.count(iosched.Roll, []*Log{l})

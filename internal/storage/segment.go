@@ -11,64 +11,80 @@ import (
 	"ottla/internal/vfs"
 )
 
-// segment is a part of the log in one file, with its indexes. Its name is a lower
-// bound of its offsets. Only the last segment of a log is appended to.
+// segment is a part of the log in one file, with its indexes. Its name is a
+// lower bound of its offsets. Only the last segment of a log is appended to.
 //
-// Log.mu guards the fields that change. They are changed only under Log.write.
+// Its fields are grouped by the locks that guard them. The fields that tell what is durable
+// change without Log.write.
 type segment struct {
-	base    int64
-	file    *logfile.File
+	// The following fields do not change once the segment is in a log.
+
+	base int64
+	file *logfile.File
+	// jitterMs is subtracted from segment.ms, so that partitions do not all roll at once.
+	jitterMs int64
+
+	// The following fields change only while both Log.write and Log.mu are held. Either lock is
+	// enough to read them. logfile.Index names the fields of an index that always need Log.write.
+
 	offsets logfile.OffsetIndex
 	times   logfile.TimeIndex
 	txns    logfile.TxnIndex
-
+	// size is the number of bytes of its batches, including those that wait in the buffer.
 	size int64
-	// synced is the number of bytes known to be durable in the file. pinned keeps the file open
-	// while synced is less than size.
-	synced int64
-	pinned vfs.File
-	// journaled is the end of its last entry in the journal.
-	journaled int64
-	// writtenBack is the position up to which Log.writeBack has sent the bytes to the disk.
-	// It only saves work, so a truncation leaves it. Guarded by Log.mu alone.
-	writtenBack int64
-	// uncached is the position up to which Log.Uncache has dropped the bytes.
-	uncached int64
-	// writing is true while an append uses pinned. Guarded by Log.mu.
-	writing bool
 	// lastIndexed is the position of the batch of the last index entry.
 	lastIndexed int64
-	// max is the largest timestamp and the last offset of the first batch with it.
-	// For a segment that was loaded without a scan it is the last entry of the time
-	// index, which is read on first use.
-	max      logfile.TimeEntry
-	maxKnown bool
-	// first is the largest timestamp of the first batch, from which segment.ms
-	// counts. It is noFirst without a batch, and unknownFirst until it is read.
-	first     int64
+	// first is the largest timestamp of the first batch, from which segment.ms counts.
+	// It is noFirst without a batch, and unknownFirst until it is read.
+	first int64
+	// createdMs is the time at which this process created, opened or emptied the segment.
 	createdMs int64
-	// begunMs is when this process appended the first batch, or 0.
+	// begunMs is the time at which this process appended the first batch, or 0.
 	begunMs int64
-	// foreign is the number of bytes that another process wrote. They are verified
-	// before they are sent; checks has the verified ones. See checks.
-	foreign  int64
-	checks   *checks
-	jitterMs int64
-	// holes are the known damaged bytes, in order. A scan skips them. gapSeen is
-	// true if the gap after the segment was checked.
-	holes   atomic.Pointer[[]logfile.Span]
-	gapSeen atomic.Bool
-	// foreignTxns are the aborted transactions that another process indexed.
+	// foreign is the number of bytes at the beginning that another process wrote, and that no
+	// recovery has scanned. They are verified before they are sent; see checks.
+	foreign int64
+	// writing is true while an append uses pinned, so that no flush closes the file.
+	writing bool
+	// sealed is true if the segment takes no more appends; see Slice.
+	sealed bool
+
+	// The following fields are guarded by Log.mu alone. A holder of Log.write must take Log.mu to read them.
+
+	// maxKnown is false until max is set.
+	maxKnown bool
+	// max is the largest timestamp and the last offset of the first batch with it. For a
+	// segment that was loaded without a scan it is the last entry of the time index,
+	// which is read on first use.
+	max logfile.TimeEntry
+	// synced is the number of bytes that are known to be durable in the file.
+	synced int64
+	// pinned keeps the file open while synced is less than size.
+	pinned vfs.File
+	// journaled is the position up to which the bytes were copied to the journal.
+	journaled int64
+	// writtenBack is the position up to which Log.writeBack has sent the bytes to the disk.
+	// It only saves work, so a truncation does not lower it.
+	writtenBack int64
+	// uncached is the position up to which Log.Uncache has dropped the bytes from the page cache.
+	uncached int64
+	// sent is the end of the bytes that were given to sendfile.
+	sent int64
+	// checks has the bytes that reads have verified or found damaged. It is nil before the first result.
+	checks *checks
+	// foreignTxns tells whether the entries that another process wrote to txns were verified.
 	foreignTxns foreignTxns
 
-	// The following keep a Slice from yielding the batches that replace its own.
-	// cut is the last truncation. It is stored under sending, which sendfile holds shared.
-	cut     atomic.Pointer[truncation]
+	// The following fields may be read without a lock.
+
+	// holes are the known damaged bytes, in order. A scan skips them.
+	holes atomic.Pointer[[]logfile.Span]
+	// gapSeen is true once a read has checked the gap of offsets after the segment.
+	gapSeen atomic.Bool
+	// cut is the last truncation. It keeps a Slice from returning the batches that have replaced its own.
+	cut atomic.Pointer[truncation]
+	// sending is held shared during sendfile, and exclusively while cut is stored.
 	sending sync.RWMutex
-	// sent is the end of the bytes that were given to sendfile. Guarded by Log.mu alone.
-	sent int64
-	// sealed is true if the segment takes no more appends. Guarded by Log.write.
-	sealed bool
 }
 
 const (

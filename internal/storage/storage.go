@@ -1,18 +1,81 @@
-// Package storage keeps partitions on disk, byte for byte as Apache Kafka 4
-// does: Kafka's own tools and brokers read what is written here.
+// Package storage keeps partitions on disk, byte for byte as Apache Kafka 4 does, so Kafka's own
+// tools and brokers can read them.
 //
-// A Manager owns the log dirs of a node. In each of them a partition is a
-// folder topic-N, and a Log is what serves one: an ordered list of segments
-// (20-digit base offset, .log), each with a sparse offset index, time index and,
-// once a transaction was aborted, a transaction index; beside them producer
-// snapshots, the leader epoch checkpoint and partition.metadata. Package logfile
-// has their formats.
+// A Manager owns the log dirs of a node. In a log dir, each partition has a folder topic-N, which
+// a Log serves. A Log is an ordered list of segments. Each segment has a sparse offset index, a
+// time index and, once a transaction was aborted, a transaction index. The folder also has producer
+// snapshots, the leader epoch checkpoint and partition.metadata. Package logfile has the formats.
 //
-// Start reading at Log (log.go), then follow a batch: append.go checks it and
-// gives it its offset, segment.go writes it, flusher.go makes it durable,
-// read.go finds it again, recover.go is what a crash leaves to do, retention.go
-// lets it go, cleaner.go keeps the last record of each key. Manager (manager.go)
-// and dirs.go are the folders around that, create.go says when a partition gets
-// its own, reserve.go keeps a node going on a
-// full disk, and package inspect checks all of it on a stopped node.
+// Each log dir has three parts that Kafka lacks. The flusher makes the appends to all its logs
+// durable in rounds. The journal lets a round do that with one write. The buffer keeps small
+// appends in memory while many logs are busy.
+//
+// Start reading at Log (log.go), then follow a batch. append.go checks it, gives it its offset and
+// writes it. flusher.go makes it durable, and read.go finds it again. recover.go opens its log after
+// a crash. retention.go deletes it, and cleaner.go compacts it. manager.go and dirs.go manage the
+// log dirs, create.go says when a partition gets its folder, and reserve.go keeps a node running on
+// a full disk. Package inspect checks the files of a stopped node.
+//
+// # The stages of a record
+//
+// Four offsets of a Log tell how far a record has come:
+//
+//	               point            synced           flushed            end
+//	---- stage 4 ----|---- stage 3 ----|---- stage 2 ----|---- stage 1 ---|
+//	   below the         synced in         flushed to         appended
+//	recovery point      its segment       the journal
+//
+// The stages are:
+//
+//  1. Appended: the record is below Log.end. The goroutine of the producer's connection, or a
+//     follower's fetcher, has written it to the page cache or put it into the buffer. In the page
+//     cache it survives a kill of the process, and in the buffer it does not. A power loss may take it
+//     from either. So a record waits in the buffer only if nobody is answered before it is flushed.
+//  2. Flushed: the record is below flushState.flushed. The goroutine of the flusher has copied it to
+//     the journal, and synced the journal. It survives a kill and a power loss, but its segment may
+//     lack it until the next start replays the journal. In a durable log, it may now count for the
+//     high watermark.
+//  3. Synced: the record is below flushState.synced. Its segment was synced, so it survives without
+//     the journal. After stage 2, dir.syncJournaled does that, in one of the goroutines that
+//     checkpoint the journal, free the buffer or move recovery points. A record skips stage 2 if
+//     its segment is synced first: by a round that does not use the journal, by the dir's
+//     background goroutine, or by the goroutine that rolls the segment or calls Log.Flush.
+//  4. Below the recovery point: the record is below Log.point. The goroutine of
+//     Manager.moveRecoveryPointsEvery has made its index entries and its leader epoch durable too.
+//     Compaction, eviction and a clean stop do the same when they need it. Once the checkpoint file
+//     has that offset, a start after a crash trusts the indexes below it. It scans only the batches
+//     after the newest producer snapshot that is not above the recovery point.
+//
+// The word checkpoint has two meanings. A checkpoint of the journal takes records from stage 2 to
+// stage 3, and frees their space in the journal (journal_checkpoint.go). A checkpoint file lists an
+// offset for each log of a dir, as in Kafka (dir_checkpoint.go).
+//
+// # The order of locks
+//
+// A goroutine that holds a lock may wait only for locks on later lines. Locks on one line are never
+// held together. The comments on the fields say what each lock guards.
+//
+//	dir.movingPoints, producerLimit.trimming
+//	Log.reshaping
+//	Log.write, incompleteMark.mu
+//	Log.flushing
+//	journal.maintaining, dir.lowering
+//	Log.syncing, flusher.syncingJournaled, journal.mu, dir.writing, segment.sending
+//	bufferedFile.writing, logfile.File.opening
+//	reserve.mu
+//
+// Those may be held during I/O. The following locks guard only memory, although releasing a file
+// under Log.mu may close a descriptor:
+//
+//	members.mu, flushTimer.mu
+//	Manager.mu, flusher.mu, background.mu
+//	Log.mu, Cleaner.mu
+//	dir.mu, bufferedFile.mu, logfile.FileCache.mu, env.mu, trash.mu, throttle.mu, counter.mu, SlowDisk.mu
+//
+// There are two special cases. A round of the flusher holds Log.flushing of many logs at once. It
+// takes them with TryLock, so it never waits for one while it holds another. And Manager.Create may
+// close a new log under Manager.mu, which is safe because no other goroutine knows that log.
+//
+// A goroutine that owns a log or a segment needs no lock for its fields. It owns a log until the
+// open of that log returns, and a new segment until the segment is in Log.segments.
 package storage

@@ -45,7 +45,7 @@ func (l *Log) belongs(s subset) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	hw, listed := d.highWatermarks[l.key()]
-	return l.flushed > d.points[l.key()] || !listed || l.hw != hw
+	return l.flushState.flushed > d.points[l.key()] || !listed || l.hw != hw
 }
 
 // joinAll does step 1. The caller holds mu.

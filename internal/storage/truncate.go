@@ -136,10 +136,10 @@ func (l *Log) shorten(segments []*segment, end int64) {
 	}
 	l.replaceSegments(segments)
 	l.end, l.removals.below = end, min(l.removals.below, end)
-	l.hw, l.flushed, l.synced = min(l.hw, end), min(l.flushed, end), min(l.synced, end)
+	l.hw, l.flushState.flushed, l.flushState.synced = min(l.hw, end), min(l.flushState.flushed, end), min(l.flushState.synced, end)
 	l.join(changedLogs)
 	l.start = min(l.start, end)
-	l.notified = logfile.NoOffset // the same offset now means other records
+	l.flushState.notified = logfile.NoOffset // the same offset now means other records
 	l.epochs.TruncateEnd(end)
 	l.recent.reset()
 	l.forgetDamage(l.start, end)

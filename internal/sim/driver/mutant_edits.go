@@ -57,7 +57,7 @@ var mutantEdits = []edit{
 	{file: "raft/snapshot.go", find: `if err := fsys.Rename(temp, id.file(folder)); err != nil`, with: `@ || mutant.Is("snapshot-folder-not-synced")`},
 	{file: "raft/worker.go", find: `if task.term >= 0`, with: `@ && !mutant.Is("vote-not-durable")`},
 	{file: "replica/rewind.go", find: `p.mayLackMarkers(was, m)`, with: `@ && !mutant.Is("durabilities-open-not-decided")`},
-	{file: "storage/durability.go", find: `l.flushed < min(l.markerEnd, l.end)`, with: `@ && !mutant.Is("durabilities-marker-not-flushed")`},
+	{file: "storage/durability.go", find: `l.flushState.flushed < min(l.markerEnd, l.end)`, with: `@ && !mutant.Is("durabilities-marker-not-flushed")`},
 	{file: "replica/apply.go", find: `errs = append(errs, m.deleteReplayed(img)...)`, with: `if !mutant.Is("stray-data-served") { @ }`},
 	{file: "replica/apply.go", find: `if log.TP().TopicID == tp.TopicID`, with: `@ || mutant.Is("stray-data-served")`},
 	{file: "replica/follower.go", find: `if !f.begun {`, with: `@ if mutant.Is("truncates-to-high-watermark") { end = log.HighWatermark() }`},
@@ -77,7 +77,7 @@ var mutantEdits = []edit{
 	{file: "replica/follower_state.go", find: `return r.inSync || r.proposed`, with: `@ && !mutant.Is("maximal-isr-forgotten")`},
 	{file: "storage/cleaner.go", find: `if !txns.data(b)`, with: `@ || mutant.Is("aborted-record-replaces-key")`},
 	{file: "storage/flush.go", find: `if err != nil || j.generation != l.generation`, with: `@ && !mutant.Is("flush-outlives-truncation")`},
-	{file: "storage/flush.go", find: `l.flushed = max(l.flushed, end)`, with: `@; if mutant.Is("flush-counts-later-writes") { l.flushed = l.end }`},
+	{file: "storage/flush.go", find: `l.flushState.flushed = max(l.flushState.flushed, end)`, with: `@; if mutant.Is("flush-counts-later-writes") { l.flushState.flushed = l.end }`},
 	{file: "storage/logfile/producer_snapshot.go", find: `decodeEarlierBatches(b, list)`, with: `if !mutant.Is("snapshot-keeps-one-batch") { @ }`},
 	{file: "storage/logfile/producer_state.go", find: `if p.Epoch != b.ProducerEpoch()`, with: `@ || mutant.Is("retry-not-recognized")`},
 	{
