@@ -27,8 +27,8 @@ type Shard[M Machine] struct {
 // reportRetry is the pause of Report when the shard's queue is full.
 const reportRetry = 10 * time.Millisecond
 
-// Report tells the machine the result of an action, and returns when the step is queued or done. The step
-// gets NoTicket. It never reaches the machine of a later epoch (KAFKA-16352). If its append fails,
+// Report tells the machine the result of an action, and returns when the step is queued or done. The
+// step gets NoTicket. It never runs on the machine of a later epoch (KAFKA-16352). If its append fails,
 // nobody is told: a machine that must try again sets a timer.
 func (s Shard[M]) Report(ctx context.Context, step Step[M]) {
 	call := &Call[M]{ctx: ctx, step: step, report: true, done: make(chan struct{})}
@@ -49,7 +49,7 @@ type heldAction struct {
 func (s *shard[M]) act(ctx context.Context) {
 	for a := s.actions.front(); a != nil && a.offset <= s.log.HighWatermark(); a = s.actions.front() {
 		if s.log.Err() != nil {
-			return // the high watermark may be that of another leader's records
+			return // the high watermark may now cover the records of another leader
 		}
 		action := a.action
 		s.actions.pop()

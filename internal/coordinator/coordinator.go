@@ -2,9 +2,9 @@
 // loads the machine, passes it one request at a time, appends its records, and
 // releases the replies once those are committed.
 //
-// A Machine is pure: it has no clock, locks or I/O. The Runtime drives it, with one
-// goroutine for each partition that this node leads. Groups use such a machine on
-// __consumer_offsets. Transactions and share groups have their own.
+// A Machine has no clock, locks or I/O. The Runtime drives it, with one goroutine for each partition
+// that this node leads. Groups use such a machine on __consumer_offsets. Transactions and share groups
+// have their own.
 //
 // Start reading at Machine, then Runtime.
 package coordinator
@@ -125,7 +125,8 @@ type Transaction struct {
 	Epoch      int16
 	// Check is what the log verifies before it appends.
 	Check storage.TxnCheck
-	// End, if set, is written instead of records. Machine.EndTransaction folds it.
+	// End, if set, is the marker that is written instead of records. Machine.EndTransaction then
+	// applies it.
 	End *record.EndTxnMarker
 }
 

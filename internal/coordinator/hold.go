@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// Hold pauses the loaded shards until ctx ends, which must be soon. It returns when their running
-// steps are over. Requests wait meanwhile, and actions that have started go on.
+// Hold keeps the loaded shards from running steps until ctx ends, which must be soon. It returns when
+// the steps that were running have ended. Requests wait meanwhile, and actions that have started go on.
 func (r *Runtime[M]) Hold(ctx context.Context) {
 	for _, partition := range slices.Sorted(slices.Values(r.Led())) {
 		if s := r.shard(partition); s != nil && s.active() {

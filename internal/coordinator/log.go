@@ -19,8 +19,9 @@ type Log interface {
 	Batches() iter.Seq2[record.Batch, error]
 	// EndOffset is the offset of the next record.
 	EndOffset() int64
-	// Append writes a batch at the end, if this node still leads in the epoch. Changed need not
-	// report a HighWatermark that rises meanwhile, so the caller must look at it afterwards.
+	// Append writes a batch at the end, if this node still leads in the epoch. If the high watermark
+	// rises during the call, Changed may get no token. So the caller must read HighWatermark
+	// afterwards.
 	Append(batch record.Batch, check storage.TxnCheck) (baseOffset int64, err error)
 	// HighWatermark is the offset below which all records are committed.
 	HighWatermark() int64
@@ -48,7 +49,7 @@ func Replicas(m *replica.Manager, topic string) func(partition, epoch int32) (Lo
 		if err := p.Leads(epoch); err != nil {
 			return nil, err
 		}
-		if p.Inherits() { // its leader has yet to write markers; Runtime.Retry opens it afterwards
+		if p.Inherits() { // the new leader has yet to end the open transactions; Runtime.Retry opens the log afterwards
 			return nil, ErrNotCoordinator
 		}
 		l := &replicaLog{partition: p, epoch: epoch, waiter: replica.NewWaiter()}
@@ -93,8 +94,8 @@ func (l *replicaLog) Append(batch record.Batch, check storage.TxnCheck) (int64, 
 	return appended.BaseOffset, nil
 }
 
-// HighWatermark stops with the epoch. After it, the same offsets may be committed
-// with the records of another leader.
+// HighWatermark no longer rises once the epoch is over. The same offsets may then be committed with the
+// records of another leader.
 func (l *replicaLog) HighWatermark() int64 {
 	if hw := l.partition.HighWatermark(); hw > l.committed && l.partition.Leads(l.epoch) == nil {
 		l.committed = hw

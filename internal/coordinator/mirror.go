@@ -1,15 +1,17 @@
 package coordinator
 
-// Bounds are those within which a mirror keeps the position of a group. A group without a position gets Low.
+// Bounds is the range within which a mirror keeps the position of a group. A group without a position
+// gets Low.
 type Bounds struct{ Low, High int64 }
 
 // Clamp returns the nearest offset within the bounds.
 func (b Bounds) Clamp(offset int64) int64 { return min(max(offset, b.Low), b.High) }
 
-// MirrorVersions has the highest version of each mirror that a machine has seen. It is soft.
+// MirrorVersions has the highest version of each mirror that a machine has seen. It is soft state.
 type MirrorVersions map[string]int64
 
-// Admit refuses the request of an earlier version. So one that comes late does not undo a promotion's.
+// Admit notes the version of a mirror's request, and returns false if a later version was seen. So a
+// request that arrives late does not undo the positions that a promotion has set.
 func (v *MirrorVersions) Admit(mirror string, version int64) bool {
 	if version < (*v)[mirror] {
 		return false

@@ -52,14 +52,15 @@ type Options[M Machine] struct {
 	// stops while the process is paused, so it may lag the timers of package time.
 	Now     func() time.Time
 	Elapsed func() time.Duration
-	// Expiry is storage.Options.Expiry.
+	// Expiry returns the time by which things may expire; see storage.Options.Expiry.
 	Expiry func() (nowMs int64, configsKnown bool)
 	// Timeout bounds how long a reply waits for the high watermark.
 	Timeout func() time.Duration
-	// Size estimates a response's size in bytes, or returns 0 if it is small. MaxParked
-	// limits the total size of a shard's replies that wait for the high watermark. Above
-	// it, the shard serves no requests. If they are nil, nothing is counted.
-	Size      func(any) int64
+	// Size estimates a response's size in bytes, or returns 0 if it is small. If it is nil, nothing is
+	// counted.
+	Size func(any) int64
+	// MaxParked limits the total size of a shard's replies that wait for the high watermark. Above it,
+	// the shard serves no requests. If it is nil, there is no limit.
 	MaxParked func() int64
 	// Compression is the codec for new batches. Codecs compresses them and decompresses
 	// existing ones.

@@ -44,15 +44,16 @@ type shard[M Machine] struct {
 	calls   queue[*Call[M]]
 	news    news
 
-	// idle hands an action to one of the idlers, the goroutines that wait in work.
-	idle   chan Action
+	// idle hands an action to a goroutine that waits in work.
+	idle chan Action
+	// idlers counts those goroutines.
 	idlers atomic.Int32
 
-	// reported is set while news is pending.
-	reported atomic.Bool
+	// hasNews is true while news has an image that the machine has not seen.
+	hasNews atomic.Bool
 
-	// turn has a token while the shard's goroutine waits for work. Whoever takes it owns the
-	// fields below (turn.go).
+	// turn has a token while the shard's goroutine waits for work. Whoever takes the token owns the
+	// fields below, until it puts the token back (turn.go).
 	turn    chan struct{}
 	ctx     context.Context // of the actions
 	image   *metadata.Image // the machine has seen all changes up to it
@@ -69,11 +70,14 @@ type shard[M Machine] struct {
 	actions queue[heldAction]
 	size    atomic.Int64 // bytes of parked responses; any goroutine may read it
 	timer   *time.Timer
-	armed   time.Duration // the timer's deadline; valid while set
-	set     bool
-	// Deadlines up to due have expired. ahead counts the queued requests to serve before
-	// handling them.
-	due   time.Duration
+	// timerDeadline is the time at which the timer fires, if timerSet is true.
+	timerDeadline time.Duration
+	// timerSet is true while the timer runs.
+	timerSet bool
+	// due is the time at which tick last noticed an expired deadline. Deadlines up to it count as
+	// expired.
+	due time.Duration
+	// ahead is the number of queued requests to serve before those deadlines are handled.
 	ahead int
 }
 
@@ -169,7 +173,7 @@ func (s *shard[M]) follow(img *metadata.Image, topics []metadata.TopicDelta) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	changed := s.news.add(img, topics)
-	s.reported.Store(true)
+	s.hasNews.Store(true)
 	if changed {
 		xsync.Signal(s.topics)
 	}
@@ -179,7 +183,7 @@ func (s *shard[M]) follow(img *metadata.Image, topics []metadata.TopicDelta) {
 func (s *shard[M]) takeNews() (n news, some bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	n, some = s.news, s.reported.Swap(false)
+	n, some = s.news, s.hasNews.Swap(false)
 	s.news = news{}
 	return n, some
 }
@@ -279,7 +283,7 @@ func (s *shard[M]) ready() <-chan struct{} {
 // now returns the Moment for the next step. It first delivers pending topic changes,
 // so that a recreated topic's old state is gone before any step uses the topic.
 func (s *shard[M]) now() Moment {
-	if s.reported.Load() {
+	if s.hasNews.Load() {
 		if n, some := s.takeNews(); some {
 			s.image = n.image
 			if n.tooMany || len(n.topics) > 0 {
@@ -323,13 +327,13 @@ func (s *shard[M]) arm() {
 	}
 	switch {
 	case !some:
-		if s.set {
+		if s.timerSet {
 			s.timer.Stop()
-			s.set = false
+			s.timerSet = false
 		}
-	case !s.set || next < s.armed: // a timer that is too early costs one turn
+	case !s.timerSet || next < s.timerDeadline: // a timer that fires too early only costs one pass of the loop
 		s.timer.Reset(max(next-s.runtime.options.Elapsed(), 0))
-		s.armed, s.set = next, true
+		s.timerDeadline, s.timerSet = next, true
 	}
 }
 
@@ -367,7 +371,8 @@ func (s *shard[M]) sweep() {
 	s.sweepAt = max(minSweep, 2*len(s.waiting))
 }
 
-// carryOut runs the three steps described at Output.
+// carryOut appends and applies the records of an output. It then queues the replies and the actions
+// until the records are committed. If the append fails, the callers get the error.
 func (s *shard[M]) carryOut(out Output) {
 	if err := s.write(out); err != nil {
 		if len(out.Replies) == 0 {
@@ -391,7 +396,7 @@ func (s *shard[M]) carryOut(out Output) {
 	}
 }
 
-// park queues a reply to wait for the high watermark. unpark completes the oldest one.
+// park queues a reply until the high watermark reaches its offset.
 func (s *shard[M]) park(p parked[M]) {
 	if size := s.runtime.options.Size; size != nil && p.response != nil {
 		p.size = size(p.response)
@@ -400,6 +405,7 @@ func (s *shard[M]) park(p parked[M]) {
 	s.parked.push(p)
 }
 
+// unpark completes the oldest parked reply.
 func (s *shard[M]) unpark(response any, err error) {
 	p := s.parked.front()
 	s.size.Add(-p.size)
@@ -421,7 +427,7 @@ func (s *shard[M]) release() {
 	}
 	hw := s.log.HighWatermark()
 	if s.parked.front().offset <= hw && s.log.Err() != nil {
-		hw = -1 // it may be that of another leader's records
+		hw = -1 // the high watermark may now cover the records of another leader
 	}
 	for p := s.parked.front(); p != nil && p.offset <= hw; p = s.parked.front() {
 		s.unpark(p.response, nil)
@@ -537,7 +543,7 @@ func (s *shard[M]) apply(r Record, o Origin) {
 	}
 }
 
-// load is step 2 of Runtime.
+// load applies the whole log to a new machine, and then lets the shard accept requests.
 func (s *shard[M]) load() error {
 	err := s.replay()
 	<-s.runtime.loads

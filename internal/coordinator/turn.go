@@ -30,7 +30,7 @@ func (s *shard[M]) loop() error {
 			}
 		case <-fired:
 			<-s.turn
-			s.set = false
+			s.timerSet = false
 		case <-s.topics:
 			<-s.turn
 			s.now()
@@ -44,18 +44,20 @@ func (s *shard[M]) loop() error {
 // serveNext serves the oldest queued request, if there is one.
 func (s *shard[M]) serveNext() {
 	if s.ready() == nil {
-		xsync.Signal(s.called) // a caller has filled the memory since the loop looked
+		xsync.Signal(s.called) // a step in a caller's goroutine has exceeded MaxParked; keep the token for later
 	} else if c := s.dequeue(); c != nil {
 		s.ahead = max(0, s.ahead-1)
 		s.serve(c)
 	}
 }
 
-// settle does what is due after any event, and ends a turn.
+// settle does what may be due after any event: it handles a deadline, starts actions, sends replies and
+// sets the timer.
 func (s *shard[M]) settle() {
 	s.tick()
-	// Go runs the goroutine that was woken last before all others. That should be the one with
-	// a reply, or a commit would wait for its own markers and for those of other transactions.
+	// Go first runs the goroutine that was woken last. So the replies are sent after the actions are
+	// started. Otherwise a commit would wait for its own markers, and for the markers of other
+	// transactions.
 	s.act(s.ctx)
 	s.release()
 	s.arm()
@@ -70,7 +72,7 @@ func (s *shard[M]) serveHere(c *Call[M]) bool {
 		return false
 	}
 	defer s.giveBack()
-	if s.size.Load() > 0 || !s.vacant() { // the loop must see when parked memory is freed
+	if s.size.Load() > 0 || !s.vacant() { // only the loop may free parked replies, because it must then resume the queue
 		return false
 	}
 	s.serve(c)
@@ -85,8 +87,8 @@ func (s *shard[M]) vacant() bool {
 	return s.calls.count == 0 && !s.stopped
 }
 
-// giveBack returns the turn that a caller took. A panic of the step ends the process, as it does
-// in the shard's goroutine. The caller might recover, but the machine may be half changed.
+// giveBack returns the turn that a caller took. A panic of the step ends the process, as it does in the
+// shard's goroutine. Otherwise the caller might recover from it, and leave the machine half changed.
 func (s *shard[M]) giveBack() {
 	if v := recover(); v != nil {
 		go panic(fmt.Sprintf("%v\n%s", v, debug.Stack()))

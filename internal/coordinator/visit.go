@@ -8,14 +8,14 @@ import (
 // visitTimeout is how long Visit waits for one shard.
 const visitTimeout = 100 * time.Millisecond
 
-// Visit shows f the machines of this node, one at a time, until ctx ends. It leaves out those that
-// are loading or stalled. f must not change them.
+// Visit calls f with each machine of this node, one at a time, until ctx ends. It leaves out machines
+// that are loading or stalled. f must not change them.
 func (r *Runtime[M]) Visit(ctx context.Context, f func(M)) {
 	for _, partition := range r.Led() {
 		visit, done := context.WithTimeout(ctx, visitTimeout)
 		_, _ = r.Begin(visit, partition, func(m M, _ Moment, to Ticket) Output {
 			f(m)
-			done() // what f has seen need not be committed
+			done() // do not wait for a commit of what f has seen
 			return Answer(to, nil)
 		}).Wait()
 		done()

@@ -8,13 +8,14 @@ import (
 	"ottla/internal/storage"
 )
 
-// Aborts follows the aborted transactions along a read.
+// Aborts tells which batches of a read belong to aborted transactions, as the reader passes them in
+// order.
 type Aborts struct {
 	ahead []storage.AbortedTxn // ascending by first offset
 	open  map[int64]bool       // by producer id
 }
 
-// NewAborts takes Read.Aborted, and sorts it.
+// NewAborts returns the Aborts for the list in Read.Aborted. It sorts the list.
 func NewAborts(txns []storage.AbortedTxn) Aborts {
 	if len(txns) == 0 {
 		return Aborts{}
@@ -23,8 +24,8 @@ func NewAborts(txns []storage.AbortedTxn) Aborts {
 	return Aborts{txns, map[int64]bool{}}
 }
 
-// Covers reports whether the next batch has records of an aborted transaction. It must
-// see the markers too.
+// Covers reports whether b has records of an aborted transaction. The caller must pass every batch of
+// the read in order, including the markers.
 func (a *Aborts) Covers(b record.Batch) bool {
 	for ; len(a.ahead) > 0 && a.ahead[0].FirstOffset <= b.LastOffset(); a.ahead = a.ahead[1:] {
 		a.open[a.ahead[0].ProducerID] = true

@@ -4,9 +4,9 @@ import (
 	"sync"
 )
 
-// activeList has the partitions that need calls of Check. A partition enters it with a
-// write, a new state, a proposal, or a fetch that Check must follow up. It leaves when
-// Check finds it idle. So idle partitions cost no time.
+// activeList has the partitions that need calls of Check. A partition enters it with a write, a new
+// state, a proposal, or a fetch after which Check has work to do. It leaves when Check finds it idle.
+// So idle partitions cost no time.
 type activeList struct {
 	mu         sync.Mutex // taken after a partition's lock
 	partitions []*Partition
@@ -26,7 +26,8 @@ func (p *Partition) Replicated() bool {
 	return len(p.state.replicas) > 1
 }
 
-// watchDisk is activate for any partition that writes or flushes.
+// watchDisk requests the next call of Check, which looks for a stalled disk. Unlike activate, it also
+// does so for a partition without other replicas. Called with mu held.
 func (p *Partition) watchDisk() {
 	if p.active {
 		return

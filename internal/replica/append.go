@@ -29,14 +29,14 @@ type AppendOptions struct {
 // headers. It returns when they are written. For AcksAll the caller must then
 // wait for LastOffset+1 with a Pending, also if the batch was a duplicate.
 //
-// Errors: ErrNotLeader, ErrNotEnoughReplicas (nothing is written), those of a
-// closed partition, and those of storage.Log.AppendAsLeader.
+// Errors: ErrNotLeader, ErrNotEnoughReplicas (nothing is written), the reason why the partition is
+// closed, and the errors of storage.Log.AppendAsLeader.
 func (p *Partition) Append(records []byte, o AppendOptions) (storage.Appended, error) {
 	return p.AppendInEpoch(NoEpoch, records, o)
 }
 
-// AppendInEpoch is Append for a coordinator, whose state covers only what was
-// written before its leader epoch. In another epoch it writes nothing.
+// AppendInEpoch is like Append, but writes nothing unless this node leads in leaderEpoch. A coordinator
+// needs that, because its state covers only what was written before that epoch and by itself.
 // Additional errors: ErrFencedLeaderEpoch, ErrUnknownLeaderEpoch.
 func (p *Partition) AppendInEpoch(leaderEpoch int32, records []byte, o AppendOptions) (storage.Appended, error) {
 	epoch, err := p.beginAppend(leaderEpoch, o.Acks, writerOf(records, o))
@@ -58,10 +58,10 @@ func (p *Partition) AppendInEpoch(leaderEpoch int32, records []byte, o AppendOpt
 	return appended, err
 }
 
-// SchemaValidation is what the topic checks against the schema registry.
+// SchemaValidation returns what the topic's config requires to be checked against the schema registry.
 func (p *Partition) SchemaValidation() config.SchemaValidation { return p.Log().SchemaValidation() }
 
-// TakesDeadLetters tells whether the topic consents to them.
+// TakesDeadLetters tells whether the topic's config allows share groups to write dead letters to it.
 func (p *Partition) TakesDeadLetters() bool { return p.Log().Config().DeadLetters }
 
 // Size is the size of the log on this node's disk, in bytes.
@@ -138,7 +138,8 @@ func (p *Partition) endAppend(appended storage.Appended, written bool) {
 	}
 }
 
-// beginWrite begins a change of the log. Called with mu held.
+// beginWrite counts a change of the log as in flight, so that a change of leadership waits for it.
+// Called with mu held.
 func (p *Partition) beginWrite() {
 	p.appending++
 	p.watchDisk()

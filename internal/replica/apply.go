@@ -37,14 +37,14 @@ func (m *Manager) Apply(img *metadata.Image, delta *metadata.Delta) error {
 		errs = append(errs, m.deleteReplayed(img)...)
 	}
 	for _, d := range delta.Topics {
-		errs = append(errs, m.leave(d)...)
+		errs = append(errs, m.deleteDeparted(d)...)
 		if d.New == nil && img.TopicByName(d.Old.Name) == nil {
 			m.options.Metrics.ForgetTopic(d.Old.Name)
 		}
 	}
 	for _, d := range delta.Topics {
 		if d.New != nil {
-			errs = append(errs, m.enter(img, d)...)
+			errs = append(errs, m.applyPartitions(img, d)...)
 		}
 	}
 	if m.begun {
@@ -87,21 +87,21 @@ func (m *Manager) Retry() (tried []metadata.TopicDelta, err error) {
 	for _, k := range waiting {
 		if t := img.TopicByName(k.topic); t != nil {
 			d := metadata.TopicDelta{New: t, Partitions: []int32{k.partition}}
-			tried, errs = append(tried, d), append(errs, m.enter(img, d)...)
+			tried, errs = append(tried, d), append(errs, m.applyPartitions(img, d)...)
 		}
 	}
 	return tried, errors.Join(errs...)
 }
 
-// leave does step 1 for one topic.
-func (m *Manager) leave(d metadata.TopicDelta) (errs []error) {
+// deleteDeparted deletes the partitions of a topic that were deleted, or have moved to other nodes.
+func (m *Manager) deleteDeparted(d metadata.TopicDelta) (errs []error) {
 	if d.Old == nil {
 		return nil
 	}
 	var gone []int32
 	for _, id := range d.Partitions {
 		was := d.Old.Partition(id)
-		if was == nil || d.New != nil && !slices.Contains(was.Replicas, m.options.NodeID) { // a topic takes its old copies along
+		if was == nil || d.New != nil && !slices.Contains(was.Replicas, m.options.NodeID) { // a deleted topic also loses its old copies on this node
 			continue
 		}
 		if d.New != nil {
@@ -139,8 +139,9 @@ func (m *Manager) end(t *metadata.Topic, partition int32) bool {
 	return log != nil && log.TP().TopicID == t.ID
 }
 
-// enter does steps 2 and 3 for one topic.
-func (m *Manager) enter(img *metadata.Image, d metadata.TopicDelta) (errs []error) {
+// applyPartitions opens or creates the logs of a topic's changed partitions on this node, and passes the new
+// state to them.
+func (m *Manager) applyPartitions(img *metadata.Image, d metadata.TopicDelta) (errs []error) {
 	c, err := m.topicConfig(img, d.New.Name)
 	if err != nil {
 		errs = append(errs, err)
@@ -217,11 +218,10 @@ func (m *Manager) obtain(t *metadata.Topic, part *metadata.Partition, c *config.
 	return p, p.err()
 }
 
-// openLog returns the log that was found at start, or creates a new one. A
-// folder without a topic id belongs to the topic of its name, as in Kafka. Storage
-// has set it aside if its records may be those of another topic. A log of another
-// topic id with the same name was left by a crash between commit and delete: names
-// are unique, so the other topic no longer exists. It is set aside, not deleted (M13).
+// openLog returns the log that was found at start, or creates a new one. A folder without a topic id
+// belongs to the topic of its name, as in Kafka. Storage has set it aside if its records may belong to
+// another topic. A log of another topic id with the same name was left by a crash between commit and
+// delete: names are unique, so the other topic no longer exists. It is set aside, not deleted (M13).
 func (m *Manager) openLog(tp storage.TopicPartition, part *metadata.Partition, c *config.Topic) (*storage.Log, error) {
 	if log := m.options.Storage.Log(tp.Topic, tp.Partition); log != nil {
 		if log.TP().TopicID == [16]byte{} {
@@ -261,7 +261,7 @@ func (m *Manager) affected(img *metadata.Image, changed []metadata.ConfigResourc
 	return affected
 }
 
-// reconfigure does step 4.
+// reconfigure passes changed configs to the partitions and their logs.
 func (m *Manager) reconfigure(img *metadata.Image, changed []metadata.ConfigResource) (errs []error) {
 	configs := map[string]*config.Topic{}
 	for _, p := range m.affected(img, changed) {

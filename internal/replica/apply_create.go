@@ -21,7 +21,8 @@ func (m *Manager) createLog(tp storage.TopicPartition, part *metadata.Partition,
 	dir, _ := part.Directory(m.options.NodeID)
 	absence := m.options.Storage.Missing(tp.Topic, tp.Partition)
 	electedEmpty := dir == metadata.DirUnassigned && part.Recovering && m.electable(part)
-	// A false alarm costs little while another replica can lead, and an empty leader would cost all.
+	// In doubt, the folder counts as missing if another replica can lead. A false alarm then costs
+	// little, while an empty leader would lose all records.
 	missing := absence == storage.SurelyMissing || absence == storage.MaybeMissing && len(part.ISR)+len(part.ELR) > 1
 	switch {
 	case electedEmpty && !m.options.Storage.AllOnline():
@@ -49,15 +50,16 @@ func (m *Manager) createLog(tp storage.TopicPartition, part *metadata.Partition,
 	return m.options.Storage.Create(tp, *c, dir)
 }
 
-// electable tells whether the controller counts on the records of this node's replica.
+// electable tells whether the controller may elect this node's replica, because it believes that the
+// replica has the committed records.
 func (m *Manager) electable(part *metadata.Partition) bool {
 	id := m.options.NodeID
 	return slices.Contains(part.ISR, id) || slices.Contains(part.ELR, id) || part.Leader == metadata.NoLeader && slices.Contains(part.LastKnownELR, id)
 }
 
-// needed tells whether a replica that has lost its log must stay offline. If the controller
-// elected it, the others would truncate their logs to its empty one. An only replica stays
-// offline unless its topic accepts a loss.
+// needed tells whether a replica that has lost its log must stay offline. If the controller elected it,
+// the others would truncate their logs to its empty one. If it is the partition's only replica, it
+// stays offline unless the topic allows unclean elections.
 func (m *Manager) needed(part *metadata.Partition, c *config.Topic) bool {
 	if len(part.Replicas) == 1 {
 		return !c.UncleanLeader
@@ -65,14 +67,16 @@ func (m *Manager) needed(part *metadata.Partition, c *config.Topic) bool {
 	return m.electable(part)
 }
 
-// replaced tells whether a replica must begin again in another log dir: its disk was replaced,
-// or the dir of an only replica just has a new id. While a dir is offline, the log may still be there.
+// replaced tells whether a replica must begin again in another log dir. That is so if its disk was
+// replaced, or if it is the only replica and its dir just has a new id. It is never so while a dir is
+// offline, because the log may still be there.
 func (m *Manager) replaced(dir metadata.UUID, part *metadata.Partition, c *config.Topic) bool {
 	renamed := len(part.Replicas) == 1 && slices.Contains(m.options.FormerDirs, dir)
 	return (renamed || !m.needed(part, c)) && m.gone(dir)
 }
 
-// gone tells whether a log dir is none of this node's, online or offline.
+// gone tells whether this node surely has no log dir with an id. It returns false while any dir is
+// offline.
 func (m *Manager) gone(dir metadata.UUID) bool {
 	store := m.options.Storage
 	return store.AllOnline() && !slices.ContainsFunc(store.Dirs(), func(d storage.Dir) bool { return d.ID == dir })
@@ -86,7 +90,7 @@ func (m *Manager) Lost(topic string, partition int32) bool {
 	return errors.Is(m.failed[key{topic, partition}], errLost)
 }
 
-// lossUnreported tells whether only this node knows that a replica is Lost.
+// lossUnreported tells whether a replica is Lost, and the metadata does not say so yet.
 func (m *Manager) lossUnreported(topic string, partition int32) bool {
 	if !m.Lost(topic, partition) {
 		return false

@@ -11,9 +11,10 @@ var errNotWhole = fmt.Errorf("%w: the follower must copy the log anew, but may h
 
 // ReadForFollower is Read for the fetch of a follower at a position.
 //
-// A follower that has missed a tombstone or a marker which compaction has removed since is told
-// that its log diverges at offset 0. Kafka and all releases then copy the log anew. While this
-// log is damaged or recovering, such a follower gets an error and keeps what it has.
+// If compaction has removed a tombstone or a marker that the follower never fetched, the follower is
+// told that its log diverges at offset 0. A follower of Kafka, or of any release of Ottla, then copies
+// the log anew. While this log is damaged or recovering, such a follower gets an error and keeps what
+// it has.
 func (p *Partition) ReadForFollower(id int32, at Position, o ReadOptions) (Read, error) {
 	log := p.Log()
 	c, behind := p.catchUp(id, at)
@@ -42,8 +43,9 @@ func (p *Partition) copyAnew(id int32, at Position, own Progress) (Read, error) 
 	return Read{Progress: own, Diverging: &EpochEnd{LeaderEpoch: max(0, at.LastEpoch)}}, nil
 }
 
-// catchUp returns false for a replica that may be elected. It has all committed records, and only
-// those are compacted.
+// catchUp describes the fetch of a follower that is catching up. It returns false for a replica that
+// may be elected. Such a replica has all committed records, and only those are compacted, so it has
+// missed no removal.
 func (p *Partition) catchUp(id int32, at Position) (storage.CatchUp, bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -55,8 +57,9 @@ func (p *Partition) catchUp(id int32, at Position) (storage.CatchUp, bool) {
 	return storage.CatchUp{Replica: id, LedSince: p.state.ledSince, Offset: at.Offset, Empty: at.Offset <= max(0, at.LogStart)}, true
 }
 
-// whole tells whether the log can replace that of another replica. It ends a recovery that has
-// nothing left to do: otherwise only a follower that joins would, and all may wait here.
+// whole tells whether the log may replace the log of another replica: it has no known damage, and the
+// partition is not recovering. It also ends a recovery that has nothing left to do. Otherwise only a
+// follower that joins the ISR would end it, and all followers may be waiting for this answer.
 func (p *Partition) whole() bool {
 	_, damaged := p.Log().FirstDamage()
 	p.mu.Lock()

@@ -5,7 +5,8 @@ import (
 	"ottla/internal/storage"
 )
 
-// Delay returns the configs in force that make the topic a delay topic. Every Produce asks.
+// Delay returns the configs that make the topic a delay topic. It is cheap, because every Produce calls
+// it.
 func (p *Partition) Delay() config.Delay { return p.Log().Delay() }
 
 // MaxMessageBytes is the topic's limit for a batch.

@@ -24,7 +24,8 @@ func (m *Manager) Replayed(_ *metadata.Image, delta *metadata.Delta) {
 	}
 }
 
-// topicsOnDisk returns the first value of Manager.deleted.
+// topicsOnDisk returns the ids of the topics that have a log on this node, each with the value false;
+// see Manager.deleted.
 func topicsOnDisk(store *storage.Manager) map[metadata.UUID]bool {
 	topics := map[metadata.UUID]bool{}
 	for log := range store.All() {

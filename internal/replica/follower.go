@@ -9,17 +9,18 @@ import (
 	"ottla/internal/storage"
 )
 
-// Follower is the right to copy one leader's log in one leader epoch. When the
-// epoch ends, its methods change nothing and return ErrFencedLeaderEpoch. So a late
-// response never reaches the log. One goroutine at a time may change the log.
+// Follower writes what a fetcher gets from one leader in one leader epoch to the log. When the epoch
+// ends, its methods change nothing and return ErrFencedLeaderEpoch. So a late response never reaches
+// the log. One goroutine at a time may change the log.
 type Follower struct {
 	Partition     *Partition
 	Leader, Epoch int32
 	// Log is the partition's log. A new log gets a new Follower.
 	Log *storage.Log
 
+	// begun begun is true after the first call of Position.
 	begun bool
-	// matched is set by the first response without divergence.
+	// matched is true once the leader has sent a response without a divergence.
 	matched bool
 	// committed is the leader's high watermark in the last response.
 	committed int64
@@ -34,7 +35,7 @@ func (p *Partition) Follower() *Follower {
 	return p.follower
 }
 
-// follow begins to follow the leader of the state. Called with mu held.
+// follow makes this replica a follower of the current leader. Called with mu held.
 func (p *Partition) follow() {
 	p.follower = &Follower{Partition: p, Leader: p.state.leader, Epoch: p.state.leaderEpoch, Log: p.Log()}
 }
@@ -60,7 +61,8 @@ func (f *Follower) Throttled() bool {
 // after the last response.
 func (f *Follower) Lag() int64 { return f.lag.Load() }
 
-// write runs change while the epoch cannot end.
+// write runs change, unless this Follower's epoch has ended. A change of leadership waits until change
+// returns.
 func (f *Follower) write(change func(*storage.Log) error) error {
 	p := f.Partition
 	p.mu.Lock()
@@ -83,8 +85,8 @@ func (f *Follower) write(change func(*storage.Log) error) error {
 	return err
 }
 
-// Position returns where the next fetch begins. It first flushes what must be
-// durable and is not, because the leader counts the offset.
+// Position returns where the next fetch begins. The leader counts that offset as stored, so Position
+// first flushes the records that must be durable.
 //
 // An offset below the leader's high watermark need not be durable. The high watermark
 // never falls within an epoch, so such an offset commits nothing, and does not admit the
@@ -113,10 +115,9 @@ func (f *Follower) MustFlush() bool {
 	return end >= f.committed && f.Partition.awaitsFlush(f.Log, end)
 }
 
-// Append takes a response without divergence: the batches from Position on, if
-// any, and the leader's offsets. After batches the caller must call
-// storage.FlushFetched or storage.FlushBehind.
-// The errors are those of storage.Log.AppendFetched.
+// Append applies a response without a divergence: it appends the batches from Position on, if any, and
+// follows the leader's high watermark and log start. After batches the caller must call
+// storage.FlushFetched or storage.FlushBehind. It returns the errors of storage.Log.AppendFetched.
 func (f *Follower) Append(batches []byte, highWatermark, logStart int64) error {
 	return f.write(func(log *storage.Log) error {
 		// A leader has forgotten the epochs below its log start, so it finds no divergence there.
@@ -126,7 +127,7 @@ func (f *Follower) Append(batches []byte, highWatermark, logStart int64) error {
 			}
 		}
 		f.matched = true
-		// The offsets count also after a failed append: on a full disk a new log
+		// The leader's offsets are applied even after a failed append, because on a full disk a new log
 		// start frees space.
 		err := log.InheritRemovals(batches, highWatermark)
 		if err == nil {
@@ -144,9 +145,9 @@ func (f *Follower) Append(batches []byte, highWatermark, logStart int64) error {
 	})
 }
 
-// Truncate takes the leader's answer that the logs diverge. It cuts the log where
-// the epoch ends first, here or on the leader (KIP-101, KIP-279). The next fetch
-// may diverge again, in an earlier epoch.
+// Truncate handles the leader's answer that the logs diverge. It truncates the log to the end of the
+// epoch, here or on the leader, whichever is lower (KIP-101, KIP-279). The next fetch may diverge
+// again, in an earlier epoch.
 func (f *Follower) Truncate(leader EpochEnd) error {
 	p := f.Partition
 	return f.write(func(log *storage.Log) error {
@@ -166,8 +167,8 @@ func (f *Follower) Truncate(leader EpochEnd) error {
 	})
 }
 
-// Restart takes the leader's answer that Position is out of range. The log begins
-// again at the leader's log start, if it has no record from there on.
+// Restart handles the leader's answer that Position is out of range. The log begins again at the
+// leader's log start, if it has no record from there on.
 func (f *Follower) Restart(logStart int64) error {
 	return f.write(func(log *storage.Log) error {
 		if end := log.EndOffset(); logStart < 0 || end == logStart || end > logStart && log.StartOffset() < end {

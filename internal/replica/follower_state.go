@@ -9,22 +9,31 @@ import (
 // followerState is what the leader knows of another replica in its leader epoch.
 type followerState struct {
 	id int32
-	// inSync: it is in the committed ISR. proposed: the controller may have added
-	// it. Together they are the maximal ISR (KIP-497).
-	inSync, proposed bool
+	// inSync is true if the replica is in the committed ISR.
+	inSync bool
+	// proposed is true if the controller may have added the replica to the ISR. The replicas with
+	// inSync or proposed are the maximal ISR (KIP-497).
+	proposed bool
 	// awaited is the number of calls of Check for which the high watermark still
 	// waits for this replica outside the ISR.
 	awaited int8
 	// connection is Position.Connection of its last fetch.
 	connection uint32
-	// brokerEpoch, offset and logStart are from its last fetch; -1 before it.
-	brokerEpoch, offset, logStart int64
-	// leaderEnd is the leader's log end at that fetch, outside the ISR only.
+	// brokerEpoch is the follower's broker epoch in its last fetch, or -1 before the first.
+	brokerEpoch int64
+	// offset is its log end in that fetch, or -1.
+	offset int64
+	// logStart is its log start in that fetch, or -1.
+	logStart int64
+	// leaderEnd is the leader's log end at that fetch. It is kept only while the replica is outside the
+	// ISR.
 	leaderEnd int64
-	// goal was the leader's log end at the time goalSet; -1: Check has set none.
-	goal    int64
+	// goal is the offset that the follower must reach within replica.lag.time.max.ms, or -1. Check sets
+	// it to the leader's log end.
+	goal int64
+	// goalSet is the time at which Check set goal.
 	goalSet time.Duration
-	// checked is offset at the last call of Progress.
+	// checked is the value of offset at the last call of Progress.
 	checked int64
 }
 
@@ -51,9 +60,9 @@ type Position struct {
 	// Offset is its log end. If it has reached the high watermark, the records
 	// below are as durable as the cluster's mode requires.
 	Offset int64
-	// LogStart is durable in every mode.
+	// LogStart is its log start on disk, which is durable in every mode.
 	LogStart int64
-	// Connection is the leader's number for the one that has told it, from 1.
+	// Connection identifies the connection of the fetch. The leader numbers its connections from 1.
 	Connection uint32
 }
 
@@ -65,9 +74,9 @@ type Member struct {
 	Epoch int64
 }
 
-// ReplicaFetched counts the position of a follower. Read must have found no
-// divergence at it in the same leader epoch (R7). The last position counts, not
-// the highest: a follower may have lost its disk.
+// ReplicaFetched records the position of a follower, which may advance the high watermark. Read must
+// have found no divergence at it in the same leader epoch (R7). The last position counts, not the
+// highest: a follower may have lost its disk.
 func (p *Partition) ReplicaFetched(from Member, at Position) error {
 	p.mu.Lock()
 	r, err := p.fetcher(from, at.LeaderEpoch)
@@ -96,7 +105,8 @@ func (p *Partition) ReplicaFetched(from Member, at Position) error {
 	return nil
 }
 
-// fetcher checks the sender of a fetch. Called with mu held.
+// fetcher returns the state of the follower that sent a fetch, or an error if this node must refuse the
+// fetch. Called with mu held.
 func (p *Partition) fetcher(from Member, leaderEpoch int32) (*followerState, error) {
 	if p.closed != nil {
 		return nil, p.closed

@@ -22,15 +22,16 @@ type Leadership struct {
 
 // Hook tells a service of the partitions that this node leads. It costs no goroutine.
 type Hook struct {
-	// Context is the parent of those of the leaderships.
+	// Context is the parent of each Leadership.Context.
 	Context context.Context
-	// Selects is asked again when the configs of the topic change, or the brokers.
+	// Selects tells whether the hook wants the partitions of a topic. It is asked again when the
+	// topic's configs or the brokers change.
 	Selects func(img *metadata.Image, topic string) bool
 	// Begin is called once for each leadership, before the services get that metadata. It must not wait.
 	Begin func(*Leadership)
 }
 
-// AddHook is called before the first Apply.
+// AddHook registers a hook. It must be called before the first Apply.
 func (m *Manager) AddHook(h Hook) { m.hooks = append(m.hooks, &h) }
 
 // runHooks begins and ends the leaderships of a partition. The caller holds applying.
@@ -42,7 +43,8 @@ func (m *Manager) runHooks(img *metadata.Image, p *Partition) {
 	}
 }
 
-// followSelection returns the leadership that begins, if one does.
+// followSelection begins or ends a hook's leadership of the partition, to match selected. It returns
+// the leadership if one begins.
 func (p *Partition) followSelection(h *Hook, selected bool) *Leadership {
 	p.mu.Lock()
 	defer p.mu.Unlock()

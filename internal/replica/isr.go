@@ -37,7 +37,9 @@ func (p *Partition) Proposal() *Proposal {
 	return p.proposal
 }
 
-// Withdraw does step 4 after INELIGIBLE_REPLICA.
+// Withdraw replaces a proposal that the controller has refused with INELIGIBLE_REPLICA by a proposal of
+// the unchanged ISR. That ends the partition epoch, so a late copy of the refused request cannot
+// succeed.
 func (p *Partition) Withdraw(refused *Proposal) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -46,8 +48,8 @@ func (p *Partition) Withdraw(refused *Proposal) {
 	}
 }
 
-// Forget drops a proposal that will bring no new partition epoch. Kafka's controller makes
-// none for an unchanged ISR, and lets no replica remove itself.
+// Forget drops a proposal that will bring no new partition epoch. Kafka's controller does not raise the
+// partition epoch for an unchanged ISR, and lets no replica remove itself.
 func (p *Partition) Forget(ended *Proposal) {
 	p.mu.Lock()
 	if p.proposal == ended {
@@ -61,7 +63,7 @@ func (p *Partition) Forget(ended *Proposal) {
 	p.advance()
 }
 
-// propose proposes the ISR with and without some replicas. Called with mu held.
+// propose proposes the current ISR plus add and minus remove. Called with mu held.
 func (p *Partition) propose(add []Member, remove []int32) {
 	var isr []Member
 	for _, id := range p.state.isr {
@@ -76,8 +78,8 @@ func (p *Partition) propose(add []Member, remove []int32) {
 	}
 }
 
-// setState takes a state from the metadata. A follower that left the ISR must
-// fetch again before it can return. Called with mu held.
+// setState replaces the state with a newer one from the metadata, and updates the list of followers. A
+// follower that left the ISR must fetch again before it can return. Called with mu held.
 func (p *Partition) setState(next *state) {
 	decided := next.partitionEpoch != p.state.partitionEpoch
 	p.state = next
@@ -114,7 +116,8 @@ func (p *Partition) setState(next *state) {
 	p.followers = followers
 }
 
-// isrChanged does what follows from a new state.
+// isrChanged acts on a new state. It advances the high watermark, fails the waiting produce requests if
+// the ISR is too small, and proposes the followers that have caught up.
 func (p *Partition) isrChanged() {
 	p.advance()
 	p.mu.Lock()
@@ -124,7 +127,7 @@ func (p *Partition) isrChanged() {
 	}
 	p.expand()
 	if p.leading && p.options.image().MayLackMarkers(p.state.source) {
-		p.endIdleRecovery() // commits wait for it
+		p.endIdleRecovery() // transactions cannot commit until the recovery has ended
 	}
 	p.mu.Unlock()
 	complete(failed, ErrNotEnoughReplicasAfterAppend)
@@ -153,8 +156,8 @@ func (p *Partition) approach(r *followerState, moved bool) {
 	p.expand()
 }
 
-// eligible tells whether the registration that fetched may join the ISR. A demoted one
-// waits until the partition needs it.
+// eligible tells whether a follower may join the ISR. Its broker must be active, with the same broker
+// epoch as in its fetch. A demoted broker waits until the partition needs it.
 func (p *Partition) eligible(r *followerState) bool {
 	img := p.options.image()
 	b := img.Broker(r.id)
@@ -162,9 +165,9 @@ func (p *Partition) eligible(r *followerState) bool {
 	return img.ReplicaActive(p.state.source, r.id) && b.Epoch == r.brokerEpoch && (!b.Sickness().Demoted || needed)
 }
 
-// expand proposes the followers that have caught up (R9). One with a lower log start would
-// serve deleted records after a failover. During a rewind none joins: it could lead without one.
-// Called with mu held.
+// expand proposes the followers that have caught up (R9). It leaves out a follower with a lower log
+// start, which would serve deleted records after a failover. During a rewind no follower joins, because
+// it could then be elected and skip the rewind. Called with mu held.
 func (p *Partition) expand() {
 	if !p.leading || p.rewinding || p.undecided || p.proposal != nil {
 		return
@@ -176,7 +179,7 @@ func (p *Partition) expand() {
 		switch {
 		case r.inSync || !caughtUp || !p.eligible(r):
 		case r.logStart < p.Log().SavedStartOffset():
-			p.wakeLocked(LogEnd) // retention tells no idle follower
+			p.wakeLocked(LogEnd) // tells it the log start, because retention wakes no idle follower
 		default:
 			r.proposed, r.awaited = true, 0
 			add = append(add, Member{ID: r.id, Epoch: r.brokerEpoch})
@@ -196,7 +199,7 @@ func (p *Partition) leaveIfFull(err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.handedOver = p.handedOver && p.leading
-	if p.handedOver { // as a follower it sees that another has space
+	if p.handedOver { // a follower may leave again, because its leader evidently has space
 		return
 	}
 	if p.proposal == nil && len(p.state.isr) > max(1, p.state.minISR()) && slices.Contains(p.state.isr, p.node) {
@@ -205,14 +208,16 @@ func (p *Partition) leaveIfFull(err error) {
 	}
 }
 
-// A full leader that is elected again, with nothing written meanwhile, stays for a while: all
-// disks are full. That of a tiered topic needs the time for an upload.
+// If a leader hands over because its disk is full, and is elected again with nothing written meanwhile,
+// all disks are full. It then stays the leader for a pause. The pause of a tiered topic is longer,
+// because an upload must free the space.
 const (
 	handOverPause       = 10 * time.Second
 	tieredHandOverPause = 2 * time.Minute
 )
 
-// allowHandOver ends that pause. Called with mu held.
+// allowHandOver lets a full leader hand over again, once the pause is over or the log has changed.
+// Called with mu held.
 func (p *Partition) allowHandOver(now time.Duration, end int64) {
 	pause := handOverPause
 	if p.state.config.Remote.Enable {
@@ -223,10 +228,10 @@ func (p *Partition) allowHandOver(now time.Duration, end int64) {
 	}
 }
 
-// Check is called about twice a second with a monotonic time, while Manager.TakeActive
-// returns the partition. A leader proposes to remove the followers that have not reached,
-// within lagMax, the log end of an earlier call, and returns them. stalled is how long a
-// write or flush of the log has made no progress, as far as no work of its disk explains that.
+// Check is called about twice a second with a monotonic time, while Manager.TakeActive returns the
+// partition. A leader proposes to remove the followers that have not reached, within lagMax, the log
+// end that an earlier call saw, and returns them. stalled is how long a write or flush of the log has
+// made no progress, not counting the time in which its disk did other work.
 //
 // Rejected: a timestamp with each fetch, as in Kafka. Each fetch would have to
 // visit the idle partitions, too.
@@ -280,7 +285,7 @@ func (p *Partition) checkFollowers(now, lagMax time.Duration, end int64) (laggin
 	return lagging
 }
 
-// stalls is what one call of Check leaves for the next.
+// stalls has the measurements that Check continues from one call to the next.
 type stalls struct{ writes, flushes, handOver stall }
 
 // stall measures how long work has been in progress without a result.

@@ -28,7 +28,7 @@ func (p *Partition) apply(m *metadata.Partition, c *config.Topic) {
 		p.isrChanged()
 		return
 	}
-	// resign unlocks.
+	// resign releases mu.
 	p.resign(ErrNotLeader, lead)
 	p.truncate()
 	if lead {
@@ -45,7 +45,7 @@ func (p *Partition) apply(m *metadata.Partition, c *config.Topic) {
 	p.setState(next)
 	var late []*ackWait
 	if !lead {
-		late = p.acks.takeAll() // added while resign waited
+		late = p.acks.takeAll() // these began to wait while resign waited for the appends
 	}
 	switch {
 	case p.closed != nil:
@@ -63,9 +63,8 @@ func (p *Partition) apply(m *metadata.Partition, c *config.Topic) {
 	p.options.roleChanged(p)
 }
 
-// lead admits appends. It reads the counting offset from the log again, because
-// a flush reported before a truncation does not apply to the current log.
-// Called with mu held.
+// lead admits appends. It sets counting from the log again, because a flush reported before a
+// truncation does not apply to the current log. Called with mu held.
 func (p *Partition) lead() {
 	p.leading = true
 	p.counting = p.Log().EndOffset()

@@ -5,7 +5,8 @@ import (
 	"ottla/internal/protocol"
 )
 
-// noteIncomplete keeps the list of the partitions whose election needs the end of this log.
+// noteIncomplete updates the list of the partitions that have no replica known to be complete. The
+// controller needs their log ends to elect a leader; see LogEnds.
 func (m *Manager) noteIncomplete(p *Partition, now *metadata.Partition) {
 	k := key{p.tp.Topic, p.tp.Partition}
 	m.mu.Lock()

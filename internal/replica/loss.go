@@ -7,19 +7,23 @@ import (
 	"ottla/internal/metadata"
 )
 
-// Loss is what a new leader may lack. Only the last leader knows whether that is anything: its
-// first fetch tells where its log ends.
+// Loss stands for the records that a new leader may lack after an unclean election. Only the last
+// leader knows whether any are lacking: its first fetch tells where its log ends.
 type Loss struct {
-	// lastLeader is NoLeader if its log proves nothing, or has been compared. Partition.mu guards it.
+	// lastLeader is the broker whose first fetch is awaited. It is NoLeader if that broker's log proves
+	// nothing, or has been compared. Partition.mu guards it.
 	lastLeader int32
-	dir        metadata.UUID
-	disproved  atomic.Bool
+	// dir is the log dir that had the last leader's log.
+	dir metadata.UUID
+	// disproved is true once the last leader's log has shown that nothing was lost.
+	disproved atomic.Bool
 }
 
 // Disproved tells that the election has lost nothing. l may be nil.
 func (l *Loss) Disproved() bool { return l != nil && l.disproved.Load() }
 
-// newLoss trusts only a last leader that had all committed records on its disk.
+// newLoss returns the Loss of an election from state was to state m. It awaits the last leader only if
+// that leader had all committed records on its disk.
 func (p *Partition) newLoss(was, m *metadata.Partition) *Loss {
 	l := &Loss{lastLeader: metadata.NoLeader}
 	if was == nil || was.Recovering || len(m.LastKnownELR) != 1 || !p.durable.Load() {
@@ -32,8 +36,8 @@ func (p *Partition) newLoss(was, m *metadata.Partition) *Loss {
 	return l
 }
 
-// Loss returns the offset at which a leader epoch began, and what the log may lack from there.
-// The latter is nil after a clean election, and when the epoch is over.
+// Loss returns the offset at which a leader epoch began, and the Loss of its election. The Loss is nil
+// after a clean election, and when the epoch is over.
 func (p *Partition) Loss(leaderEpoch int32) (end int64, _ *Loss) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -50,7 +54,8 @@ func (p *Partition) AwaitsLastLeader() bool {
 	return p.loss != nil && p.loss.lastLeader != metadata.NoLeader
 }
 
-// compareWithLastLeader takes the position of a follower. It is called with mu held.
+// compareWithLastLeader disproves the loss if the follower is the last leader, and its log ends where
+// this leader's epoch began. Called with mu held.
 func (p *Partition) compareWithLastLeader(id int32, at Position) {
 	l := p.loss
 	if l == nil || l.lastLeader != id || p.checkLeading(at.LeaderEpoch) != nil {

@@ -38,7 +38,8 @@ type Options struct {
 	// TopicConfig computes a topic's config from its overrides. It is
 	// config.Broker.Topic of the broker's current config.
 	TopicConfig func(overrides map[string]string) (config.Topic, error)
-	// Pause changes that config by where the topic's replicas are. It may be nil.
+	// Pause may pause deletions in that config, depending on where the topic's replicas are. It may be
+	// nil.
 	Pause func(t *metadata.Topic, overrides map[string]string, c *config.Topic)
 	// Metrics counts written and read data; nil: no counting.
 	Metrics *metrics.Metrics
@@ -50,9 +51,9 @@ type Options struct {
 
 	// tier is nil without a bucket.
 	tier Tier
-	// rewind is nil without UseRewind.
+	// rewind is the function that UseRewind has set, or nil.
 	rewind func(*Partition, int32)
-	// Set by NewManager.
+	// NewManager sets the following fields.
 	image  func() *metadata.Image
 	active *activeList
 }
@@ -84,7 +85,8 @@ type Manager struct {
 	applying xsync.Mutex
 	// begun is true after the first Apply.
 	begun bool
-	// unflushed are the partitions of noteUnflushed.
+	// unflushed lists the partitions that have become durable and need a flush. It is guarded by
+	// applying.
 	unflushed []*Partition
 	moved     chan struct{}
 
@@ -95,19 +97,21 @@ type Manager struct {
 	// failed holds the partitions of this node whose log could not be opened or
 	// created, with the error.
 	failed map[key]error
-	// incomplete has the leader epochs of the partitions of LogEnds.
+	// incomplete has the partitions that LogEnds reports, each with its leader epoch.
 	incomplete map[key]int32
-	// held are the topics of Hold, sorted. emptied are those of Emptied.
-	held, emptied []string
+	// held lists the topics whose retention and compaction Hold has paused, sorted.
+	held []string
+	// emptied lists the topics with a replica that began empty although it may have had records.
+	emptied []string
 	// offline holds the failed log dirs, by id. A dir may fail between the
 	// creation of a partition's log and the registration of the partition.
 	offline map[[16]byte]storage.DirFailure
-	// deleted has the ids of the topics on disk until the first Apply: true for those
-	// that Replayed has seen deleted.
+	// deleted has the ids of the topics on disk, until the first Apply. The value is true if Replayed
+	// has seen the topic's deletion.
 	deleted map[metadata.UUID]bool
 	// strays are the logs that the first Apply did not place on this node.
 	strays []*storage.Log
-	// elected is closed and replaced by announce.
+	// elected is the channel of Elected. announce closes and replaces it.
 	elected chan struct{}
 }
 

@@ -16,7 +16,7 @@ var ErrMirrored = protocol.Errorf(protocol.PolicyViolation,
 
 var errNotMirrored = fmt.Errorf("%w: the topic is no longer mirrored", ErrNotLeader)
 
-// writer is who appends on a leader.
+// writer is the kind of caller that appends on a leader.
 type writer int8
 
 const (
@@ -51,7 +51,8 @@ func (w writer) refusal() error {
 	return ErrMirrored
 }
 
-// AppendMirrored is AppendRestored for a mirrored topic.
+// AppendMirrored appends whole batches at their own offsets to a mirrored topic, like AppendRestored.
+// records is their number of records, for the metrics.
 func (p *Partition) AppendMirrored(leaderEpoch int32, batches []byte, records int64) error {
 	err := p.appendAtOwnOffsets(leaderEpoch, batches, byMirror)
 	p.countAppend(len(batches), records, err == nil)
@@ -62,7 +63,8 @@ func (p *Partition) AppendMirrored(leaderEpoch int32, batches []byte, records in
 }
 
 // AllEndAt tells whether each follower that could be elected has fetched from this leader at an offset.
-// Before that it may have records of an earlier leader beyond it, which its election would commit.
+// Until then, a follower may have records of an earlier leader beyond that offset, and its election
+// would commit them.
 func (p *Partition) AllEndAt(offset int64) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -71,7 +73,7 @@ func (p *Partition) AllEndAt(offset int64) bool {
 	})
 }
 
-// MirrorPhase returns the phase by which appends are admitted now.
+// MirrorPhase returns the mirror phase in the partition's current config, which decides who may append.
 func (p *Partition) MirrorPhase() config.MirrorPhase {
 	p.mu.Lock()
 	defer p.mu.Unlock()

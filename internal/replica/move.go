@@ -28,10 +28,10 @@ func (p *Partition) Move() *Move { return p.move.Load() }
 // replaced or cancelled before.
 func (m *Move) End() bool { return m.Partition.move.CompareAndSwap(m, nil) }
 
-// MoveTo requests that a partition moves to the log dir with an id. It replaces an
-// earlier request. The partition's own dir cancels one. SaveMoves must follow.
+// MoveTo requests that a partition moves to the log dir with an id. It replaces an earlier request.
+// Passing the partition's own dir cancels the request. The caller must then call SaveMoves.
 func (m *Manager) MoveTo(p *Partition, dir [16]byte) {
-	m.applying.Lock() // not during a Promote
+	m.applying.Lock() // waits for a running Promote
 	defer m.applying.Unlock()
 	m.moveTo(p, dir)
 }
@@ -97,7 +97,7 @@ func (m *Manager) Promote(p *Partition, f *storage.Future, move *Move) error {
 	}
 	p.mu.Lock()
 	follower := p.follower
-	p.follower, p.held = nil, make(chan struct{})
+	p.follower, p.promoting = nil, make(chan struct{})
 	idle := p.whenIdle()
 	p.mu.Unlock()
 	if idle != nil {
@@ -116,8 +116,8 @@ func (m *Manager) Promote(p *Partition, f *storage.Future, move *Move) error {
 	if follower != nil && p.closed == nil {
 		p.follow()
 	}
-	close(p.held)
-	p.held = nil
+	close(p.promoting)
+	p.promoting = nil
 	p.mu.Unlock()
 	p.flushed(0)
 	p.wake(ReadUncommitted)
@@ -128,9 +128,9 @@ func (m *Manager) Promote(p *Partition, f *storage.Future, move *Move) error {
 // awaitPromotion waits while the log is replaced. It is called and returns with mu
 // held.
 func (p *Partition) awaitPromotion() {
-	for held := p.held; held != nil; held = p.held {
+	for done := p.promoting; done != nil; done = p.promoting {
 		p.mu.Unlock()
-		<-held
+		<-done
 		p.mu.Lock()
 	}
 }

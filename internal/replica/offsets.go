@@ -169,7 +169,8 @@ func (p *Partition) DeleteRecords(offset int64) (lowWatermark int64, err error) 
 	return p.Log().StartOffset(), nil
 }
 
-// incrementStart keeps the log from being replaced by a copy that has saved the old start.
+// incrementStart raises the log start. It counts as a write, so that Promote does not replace the log
+// meanwhile by a copy that has saved the old start.
 func (p *Partition) incrementStart(offset int64) error {
 	p.mu.Lock()
 	p.awaitPromotion()
@@ -182,9 +183,9 @@ func (p *Partition) incrementStart(offset int64) error {
 	return err
 }
 
-// LowWatermark returns the lowest durable log start of the leader and of the followers
-// that are live or may be elected, -1 while one of them is unknown. It first saves that of
-// the leader, see storage.Log.SaveStartOffset.
+// LowWatermark returns the lowest durable log start of the leader and of the followers that are live or
+// may be elected, -1 while one of them is unknown. It first makes the leader's log start durable; see
+// storage.Log.SaveStartOffset.
 func (p *Partition) LowWatermark() (int64, error) {
 	if _, err := p.checkLeader(NoEpoch); err != nil {
 		return -1, err
@@ -194,7 +195,7 @@ func (p *Partition) LowWatermark() (int64, error) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !p.leading { // since the check; it has no followers now
+	if !p.leading { // the leadership has ended since the check, and the followers with it
 		return -1, p.notLeader()
 	}
 	low := p.Log().SavedStartOffset()

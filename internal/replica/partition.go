@@ -16,9 +16,10 @@ import (
 //
 // How a record becomes visible to readers, on the leader:
 //
-//  1. Append writes at the log end. With page-cache durability that is this
-//     replica's counting offset. With fsync durability the counting offset
-//     advances in the flusher's next round. So it does behind the marker of a transaction.
+//  1. Append writes at the log end. A replica's counting offset is the offset up to which it counts as
+//     having the records. With page-cache durability, that is the log end. With fsync durability, it
+//     advances in the flusher's next round. The marker of a transaction waits for that round in both
+//     modes.
 //  2. advance sets the high watermark to the lowest counting offset of the ISR (isr.go),
 //     unless the ISR is below min.insync.replicas (P16). It never moves it back
 //     (P10).
@@ -34,14 +35,15 @@ type Partition struct {
 	tp      storage.TopicPartition
 	node    int32
 	options *Options
-	// durable: the counting offset of a replica is what it flushed, not what it
-	// wrote. It is written under mu.
+	// durable is true if records count only once they are flushed. It is written under mu.
 	durable atomic.Bool
 	// log is replaced only by Manager.Promote.
 	log  atomic.Pointer[storage.Log]
 	move atomic.Pointer[Move]
-	// topic and all are the counters of the topic, and of all topics.
-	topic, all *metrics.Topic
+	// topic has the counters of this topic.
+	topic *metrics.Topic
+	// all has the counters of all topics together.
+	all *metrics.Topic
 
 	// hw is the high watermark. It is written under mu and read without it.
 	hw atomic.Int64
@@ -53,10 +55,12 @@ type Partition struct {
 	// leading is true while appends are admitted; false while the leadership
 	// changes.
 	leading bool
-	// leaderships are those of the hooks, while leading is true.
+	// leaderships has an element for each hook that selects the partition, while leading is true.
 	leaderships []*Leadership
-	// recovering is true while a leader waits for its Tier, skipping during SkipTo.
-	recovering, skipping bool
+	// recovering is true while a new leader compares its log with the bucket; see EndRecovery.
+	recovering bool
+	// skipping is true during SkipTo.
+	skipping bool
 	recovery
 	// loss is nil unless this node leads, and may lack records.
 	loss *Loss
@@ -76,18 +80,20 @@ type Partition struct {
 	proposal *Proposal
 	// follower may write the log; nil unless another node leads.
 	follower *Follower
-	// appended counts the appends that have ended. With stalls it
-	// shows a stalled disk.
+	// appended counts the appends that have ended. Check compares it between calls to find a stalled
+	// disk.
 	appended int64
 	stalls   *stalls // nil while the partition is idle
-	// handedOver is set after a full leader left the ISR, at the log end handedOverAt.
-	handedOver   bool
+	// handedOver is true after this leader has proposed to leave the ISR because its disk is full.
+	handedOver bool
+	// handedOverAt is the log end at that time.
 	handedOverAt int64
-	// appending counts the appends in flight; idle is closed when it falls to 0.
+	// appending counts the changes of the log that are in flight.
 	appending int
-	idle      chan struct{}
-	// held is not nil while appends wait for a new log.
-	held chan struct{}
+	// idle is closed when appending falls to 0. It is nil unless somebody waits for that.
+	idle chan struct{}
+	// promoting is closed when Promote has replaced the log. Appends wait for it. It is nil at other times.
+	promoting chan struct{}
 
 	acks    ackQueue
 	watches []*watch
@@ -98,14 +104,13 @@ type Partition struct {
 type state struct {
 	leader                      int32
 	leaderEpoch, partitionEpoch int32
-	// ledSince is the first leader epoch since which this node has led without
-	// another leader in between.
+	// ledSince is the leader epoch since which this node has led without another leader in between.
 	ledSince int32
 	// epochStart is the log end when this node began to lead in leaderEpoch.
 	epochStart    int64
 	replicas, isr []int32
 	config        *config.Topic
-	// source is the partition in the metadata, nil before the first.
+	// source is the partition in the metadata, nil in noState.
 	source *metadata.Partition
 }
 
@@ -198,7 +203,7 @@ func (p *Partition) checkLeader(epoch int32) (*state, error) {
 	return p.state, nil
 }
 
-// checkReplica is checkLeader for a request that a follower answers, too.
+// checkReplica is like checkLeader, for a request that a follower may answer too.
 func (p *Partition) checkReplica(epoch int32) (*state, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

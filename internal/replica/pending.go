@@ -33,7 +33,8 @@ type Pending struct {
 	done  chan struct{}
 	timer *time.Timer
 
-	// Most requests have one partition. It needs no further allocation.
+	// first and array hold the first wait, so that a request with one partition needs no further
+	// allocation.
 	first ackWait
 	array [1]*ackWait
 }

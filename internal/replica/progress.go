@@ -5,17 +5,20 @@ import (
 	"time"
 )
 
-// Fetcher is one connection of a follower. Connection is 0 before its first fetch of a partition.
+// Fetcher identifies one connection of a follower. Connection is 0 until the follower has fetched the
+// partition.
 type Fetcher struct {
 	Broker     int32
 	Connection uint32
 }
 
-// Progress is called before each Check. It returns how long a write has made no progress, and the
-// part of that which no work of its disk explains. A leader calls note for each follower that has
-// moved since the last call, or that it waits for.
+// Progress is called before each Check. write is how long a write to the log has made no progress.
+// stall is the part of that time in which the disk did no other work either.
 //
-// Outside the ISR only a sick follower counts, as a sign that it still is. Others may be throttled.
+// On a leader, it calls note for each follower whose offset has moved since the last call, and for each
+// follower that the high watermark waits for. It also calls note for a demoted follower that is behind,
+// because that shows whether the broker is still sick. Other followers outside the ISR may just be
+// throttled.
 func (p *Partition) Progress(now time.Duration, note func(follower Fetcher, moved bool)) (write, stall time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -69,12 +69,14 @@ type Read struct {
 	// Diverging is set, and Records empty, if the reader's log diverges from
 	// this one below Offset. The reader must truncate to Diverging.
 	Diverging *EpochEnd
-	// Behind means that SkipEmpty has found more batches after Records, which only another
-	// read returns.
+	// Behind is true if SkipEmpty has ended Records early. More batches follow, so the caller should
+	// not wait.
 	Behind bool
-	// Evicted means that the offset is only in the bucket. The caller must not wait while it
-	// holds such Records. With Downloading there are none yet, and a Waiter learns of them.
-	Evicted, Downloading bool
+	// Evicted is true if the offset is only in the bucket. The caller must not wait while it holds such
+	// Records.
+	Evicted bool
+	// Downloading is true if those records have not arrived yet. A Waiter learns when they have.
+	Downloading bool
 }
 
 // Read returns a region of the log from o.Offset, without copying.

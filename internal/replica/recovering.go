@@ -10,8 +10,9 @@ import (
 	"ottla/internal/storage"
 )
 
-// errRecovering refuses clients and followers of a leader whose log may end below the records in
-// the bucket. A write would give the partition a second history. They all repeat such a request.
+// errRecovering refuses clients and followers of a leader whose log may end below the records in the
+// bucket. A write would reuse offsets that the bucket has for other records. Clients and followers
+// retry after this error.
 var errRecovering = fmt.Errorf("%w: the new leader compares its log with the bucket", ErrNotLeader)
 
 // mayLackRecords tells whether a new leader was elected uncleanly, or may have lost or given up its log.
@@ -19,7 +20,8 @@ func (p *Partition) mayLackRecords(m *metadata.Partition) bool {
 	return p.options.tier != nil && (m.Recovering || m.LeaderEpoch > 0 && p.Log().EndOffset() == 0 || p.emptiedByTruncation())
 }
 
-// waitsForTier is called with mu held.
+// waitsForTier tells whether the leader must still compare its log with the bucket. Called with mu
+// held.
 func (p *Partition) waitsForTier() bool { return p.recovering && p.state.config.Remote.Enable }
 
 // Recovering tells whether this node leads, and serves nobody before EndRecovery.
@@ -41,8 +43,9 @@ func (p *Partition) EndRecovery(leaderEpoch int32) {
 // ErrWritten is the error of SkipTo after a write in the leader epoch.
 var ErrWritten = errors.New("the leader has taken records")
 
-// SkipTo lets the log of a leader continue behind records that only the bucket has, and with
-// further batches from there, which may be nil. All count as committed. The caller must then call EndRecovery.
+// SkipTo makes the leader's log begin again after the records that only the bucket has. It then appends
+// the batches of further, which may be nil. All these records count as committed. The caller must then
+// call EndRecovery.
 func (p *Partition) SkipTo(leaderEpoch int32, e storage.Evicted, further iter.Seq2[record.Batch, error]) error {
 	if err := p.beginSkip(leaderEpoch); err != nil {
 		return err

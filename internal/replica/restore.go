@@ -7,7 +7,7 @@ import (
 	"ottla/internal/storage"
 )
 
-// errRestoring refuses clients while a topic is being restored. They all repeat such a request.
+// errRestoring refuses clients while a topic is being restored. Clients retry after this error.
 var errRestoring = fmt.Errorf("%w: the topic is being restored", ErrNotLeader)
 
 // AppendRestored appends whole batches at their own offsets to a topic that is being restored. It

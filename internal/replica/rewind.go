@@ -8,25 +8,30 @@ import (
 	"ottla/internal/metadata"
 )
 
-// errRewinding refuses writers until package rewind has done its work. They all repeat such a request.
+// errRewinding refuses writers until package rewind has done its work. Writers retry after this error.
 var errRewinding = fmt.Errorf("%w: the new leader may lack records, and first checks groups and transactions", ErrNotLeader)
 
-// UseRewind is called before the first Apply. begin learns of each leader epoch that may lack
-// records, and must not wait.
+// UseRewind sets the function that is called when this node begins a leader epoch in which it may lack
+// records. begin must not wait. UseRewind must be called before the first Apply.
 func (m *Manager) UseRewind(begin func(p *Partition, leaderEpoch int32)) { m.options.rewind = begin }
 
-// recovery is what a new leader does before it is an ordinary one.
+// recovery lists what a leader that may lack records must still do after its election. It is zero for
+// an ordinary leader.
 type recovery struct {
-	// rewinding lasts until EndRewind, and undecided until Decided.
-	rewinding, undecided bool
-	// inherits lasts until Decided. Transactions were open in the log at the election.
+	// rewinding is true until the groups' offsets beyond the log end are set back; see EndRewind.
+	rewinding bool
+	// undecided is true until the transactions that may include the partition are settled; see Decided.
+	undecided bool
+	// inherits is true if transactions were open in the log at the election. Decided clears it.
 	inherits bool
-	// behind lasts until EndRewind. The log may lack markers, or what its coordinator has answered.
+	// behind is true if the log may lack markers, or records of a coordinator that has already answered
+	// for them. EndRewind clears it.
 	behind bool
 }
 
-// planRecovery is for a new leader. It rewinds if it may give offsets that groups have passed to
-// other records. A mirror or a restore brings the same records again. It is called without mu.
+// planRecovery decides what a new leader must do first. It must rewind the groups if it may give new
+// records offsets that groups have already passed. A mirrored or restored topic needs no rewind,
+// because it gets the same records again. It is called without mu.
 func (p *Partition) planRecovery(was, m *metadata.Partition, c *config.Topic) (r recovery, loss *Loss) {
 	lost := m.Recovering || p.emptied && p.Log().EndOffset() == 0
 	if !lost || p.options.rewind == nil || c.Mirror != "" || c.Restoring {
@@ -54,11 +59,11 @@ func (p *Partition) mayLackMarkers(was, m *metadata.Partition) bool {
 	case p.options.image().MayLackMarkers(m):
 		return true
 	case p.options.SetBack != nil && p.options.SetBack():
-		return true // the controller takes it for the last leader, but its disk is an older copy
+		return true // the controller believes that this node has the last leader's log, but its disk is an older copy
 	case was == nil || was.Recovering:
 		return false
 	case !p.durable.Load() || config.IsInternal(p.tp.Topic):
-		return false // the longest log may lead, which lacks none
+		return false // the controller may have elected the longest log, which lacks no marker
 	}
 	// A controller of Kafka or of a release up to 0.4.0 forgets the last leader at the election.
 	return was.Leader != p.node && !slices.Contains(was.LastKnownELR, p.node)
@@ -71,7 +76,8 @@ func (p *Partition) Behind() bool {
 	return p.leading && p.behind
 }
 
-// Undecided tells whether this node leads in an epoch, and refuses transactional producers before Decided.
+// Undecided tells whether this node leads in an epoch, and still refuses transactional producers
+// because Decided was not called.
 func (p *Partition) Undecided(leaderEpoch int32) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -100,7 +106,8 @@ func (p *Partition) Decided(leaderEpoch int32) error {
 	return nil
 }
 
-// TakesProducers is Leads, and also fails while a new leader refuses transactional producers.
+// TakesProducers returns nil if this node leads and accepts transactional producers. A new leader
+// refuses them during its recovery.
 func (p *Partition) TakesProducers() error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -139,8 +146,9 @@ func (p *Partition) EndRewind(leaderEpoch int32) {
 	}
 }
 
-// proposeRecovered ends the recovery in the metadata, as any change of the ISR does (KIP-704). Until
-// that, the next leader epoch begins with a recovery again. It is called with mu held.
+// proposeRecovered ends the recovery in the metadata, as any change of the ISR does (KIP-704). It does
+// nothing while a part of the recovery is left. Until the metadata has the change, each new leader
+// epoch begins with a recovery again. It is called with mu held.
 func (p *Partition) proposeRecovered() {
 	if p.recovery != (recovery{}) {
 		return
@@ -151,7 +159,8 @@ func (p *Partition) proposeRecovered() {
 	}
 }
 
-// endIdleRecovery ends a recovery that has nothing to do, such as that of a mirror. It is called with mu held.
+// endIdleRecovery ends a recovery that has nothing to do, as in a mirrored topic. It is called with mu
+// held.
 func (p *Partition) endIdleRecovery() {
 	if p.leading && p.state.source.Recovering && p.recovery == (recovery{}) && !p.waitsForTier() && p.proposal == nil {
 		p.propose(nil, nil)

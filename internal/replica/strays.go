@@ -27,11 +27,11 @@ func (c OldCopy) Whole() bool {
 	return p.Leader != metadata.NoLeader && !p.Recovering && len(p.ISR) == len(p.Replicas)
 }
 
-// Committed returns the end of the records that the partition must still have, and the epoch of the last.
-// A leader that is killed leaves further ones that nobody has acknowledged.
+// Committed returns the end of the records that the partition must still have, and the epoch of the
+// last of them. The log of a killed leader may have further records, which nobody has acknowledged.
 func (c OldCopy) Committed() EpochEnd {
 	end := c.Log.HighWatermark()
-	if end <= c.Log.LocalStartOffset() { // it may not have been saved yet
+	if end <= c.Log.LocalStartOffset() { // the high watermark may not have been saved
 		end = c.Log.EndOffset()
 	}
 	return EpochEnd{LeaderEpoch: c.Log.EpochAt(end - 1), EndOffset: end}
@@ -83,15 +83,16 @@ func (m *Manager) isOpen(log *storage.Log) bool {
 	return m.options.Storage.Log(log.TP().Topic, log.TP().Partition) == log
 }
 
-// OldCopies returns the copies that are left. Only a start adds any.
+// OldCopies returns the old copies that are not settled yet. Only the start of a node finds new ones.
 func (m *Manager) OldCopies() []OldCopy {
 	copies, _ := m.unplaced()
 	return copies
 }
 
-// SettleOldCopy does step 3. leaders is where the epoch of Committed ends in the leader's log.
-// It does nothing if the partition has changed since OldCopies.
-func (m *Manager) SettleOldCopy(c OldCopy, leaders EpochEnd) error {
+// SettleOldCopy deletes an old copy if the leader has its committed records, and otherwise renames its
+// folder to …-stray. onLeader is where the epoch of Committed ends in the leader's log. It does nothing
+// if the partition has changed since OldCopies.
+func (m *Manager) SettleOldCopy(c OldCopy, onLeader EpochEnd) error {
 	m.applying.Lock()
 	defer m.applying.Unlock()
 	now := partitionOf(m.image.Load(), c.Log)
@@ -99,7 +100,7 @@ func (m *Manager) SettleOldCopy(c OldCopy, leaders EpochEnd) error {
 		return nil
 	}
 	tp, own := c.Log.TP(), c.Committed()
-	if c.Log.Size() > 0 && (leaders.LeaderEpoch != own.LeaderEpoch || leaders.EndOffset < own.EndOffset) {
+	if c.Log.Size() > 0 && (onLeader.LeaderEpoch != own.LeaderEpoch || onLeader.EndOffset < own.EndOffset) {
 		m.options.Log.Warn("setting aside an old copy with records that its partition may have lost", "topic", tp.Topic, "partition", tp.Partition, "path", c.Log.Path())
 		return m.options.Storage.Quarantine(tp.Topic, tp.Partition)
 	}

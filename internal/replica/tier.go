@@ -10,20 +10,21 @@ import (
 
 // Tier reads the records of partitions from the bucket (package tier).
 type Tier interface {
-	// Read returns whole batches from o.Offset and below upTo, and never blocks. After
-	// ErrDownloading it calls p.Downloaded when another try is worthwhile. Damage is a
-	// *logfile.CorruptError. Without records and error, and with next above o.Offset, the read
-	// goes on at next: compaction has left nothing before.
+	// Read returns whole batches from o.Offset and below upTo, and never blocks. After ErrDownloading
+	// it calls p.Downloaded when another try is worthwhile. Damage is a *logfile.CorruptError. If it
+	// returns neither records nor an error, and next is above o.Offset, compaction has left nothing
+	// before next. The caller then reads again from there.
 	Read(p *Partition, o ReadOptions, upTo int64) (records storage.Slice, aborted []storage.AbortedTxn, next int64, err error)
 	// OffsetForTimestamp searches [from, upTo) until ctx ends. timestamp may be MaxTimestamp.
 	OffsetForTimestamp(ctx context.Context, p *Partition, timestamp, from, upTo int64) (storage.TimestampOffset, bool, error)
-	// End returns the offset after the last one in the bucket; at most the log start for none.
+	// End returns the offset after the last record in the bucket. If the bucket has none, end is at
+	// most the log start.
 	End(p *Partition) (end int64, known bool)
-	// FetchBytes is the number of bytes from Read at which a response takes no more. A
-	// response must not wait while it holds any, because they pin the cache.
+	// FetchBytes limits the bytes from Read in one response. A response must not wait while it holds
+	// any, because they pin the cache.
 	FetchBytes() int
-	// StartAt returns the state for a follower at the first possible offset from from on, or
-	// at End for math.MaxInt64. It blocks.
+	// StartAt returns the state with which a follower begins its log, at the first possible offset that
+	// is not below from. If from is math.MaxInt64, the log begins at End. It blocks.
 	StartAt(ctx context.Context, p *Partition, from int64) (storage.Evicted, error)
 }
 
@@ -115,7 +116,7 @@ func (p *Partition) mayBeEvicted(offset int64) bool {
 // SearchOffset is ListOffset that also searches the evicted records, until ctx ends.
 func (p *Partition) SearchOffset(ctx context.Context, timestamp int64, i Isolation, currentLeaderEpoch int32) (Offset, error) {
 	return p.listOffset(timestamp, i, currentLeaderEpoch, func(timestamp int64) (storage.TimestampOffset, bool, error) {
-		// The disk comes first: what leaves it meanwhile is then found in the bucket.
+		// Search the disk first. Records that are evicted meanwhile are then found in the bucket.
 		local, isLocal, localErr := p.searchDisk(timestamp)
 		if !p.Log().HasEvicted() {
 			return local, isLocal, localErr
@@ -126,7 +127,7 @@ func (p *Partition) SearchOffset(ctx context.Context, timestamp int64, i Isolati
 		search := func(timestamp int64) (storage.TimestampOffset, bool, error) {
 			return p.options.tier.OffsetForTimestamp(ctx, p, timestamp, p.Log().StartOffset(), p.Log().LocalStartOffset())
 		}
-		if timestamp == MaxTimestamp && isLocal { // usually the head alone shows that nothing is later
+		if timestamp == MaxTimestamp && isLocal { // usually the bucket has no later record, which is cheap to find out
 			if _, later, err := search(local.Timestamp); !later {
 				return local, true, err
 			}
@@ -171,7 +172,8 @@ func (f *Follower) FindStart(ctx context.Context, from int64) (storage.Evicted, 
 	return p.options.tier.StartAt(ctx, p, from)
 }
 
-// StartEvicted takes the result of FindStart, after the leader has evicted Position.
+// StartEvicted begins the log again with the result of FindStart. It is for a follower whose Position
+// the leader has evicted.
 func (f *Follower) StartEvicted(e storage.Evicted) error {
 	return f.write(func(log *storage.Log) error {
 		if end := log.EndOffset(); e.LocalStart <= end {

@@ -27,8 +27,9 @@ type Waiter struct {
 	// C gets a token when Changed is not empty.
 	C chan struct{}
 
-	// While Lazy is set, a new high watermark appears in Changed without a token. A follower's
-	// session can wait for the next records. A coordinator looks after its own append.
+	// While Lazy is set, a new high watermark appears in Changed, but C gets no token. A follower's
+	// session sets it, because it can send the high watermark with the next records. A coordinator sets
+	// it during its own append, after which it reads the high watermark anyway.
 	Lazy atomic.Bool
 
 	watches []*watch

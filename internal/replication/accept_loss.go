@@ -12,20 +12,21 @@ import (
 	"ottla/internal/storage"
 )
 
-// acceptedLoss is what the repairs have done under ottla.repair.accept.loss. With that key, a leader
-// gives up the records that no replica in sync has. Followers with the same damage then repair their
-// logs from the leader as usual.
+// acceptedLoss records which offsets the repairs have given up under ottla.repair.accept.loss. With
+// that key, a leader gives up the records that no replica in sync has. Followers with the same damage
+// then repair their logs from the leader as usual.
 type acceptedLoss struct {
 	mu sync.Mutex
 	// allRead is true when all logs have been searched for damage.
 	allRead bool
-	offsets map[string]int64 // by topic
+	offsets map[string]int64 // the number of offsets given up, by topic
 }
 
-// offsetRange has the offsets from one up to, but without, another.
+// offsetRange is the range [from, to) of offsets.
 type offsetRange struct{ from, to int64 }
 
-// errMayHaveRecords marks the failure of a replica that has not said that it lacks the records.
+// errMayHaveRecords marks a fetch that failed without the other replica saying that it lacks the
+// records.
 var errMayHaveRecords = errors.New("it may have the records")
 
 // findAllDamage reads all logs if loss is accepted. After a clean stop, damage is otherwise known
@@ -47,12 +48,13 @@ func (c *copier) acceptsLoss() bool {
 	return o.Config().Ottla.AcceptLoss && c.move == nil && c.partition.Leader() == o.NodeID
 }
 
-// mayGiveUp takes the error of a borrow.
+// mayGiveUp tells whether records may be given up after borrow has failed with err.
 func (c *copier) mayGiveUp(err error) bool {
 	return c.acceptsLoss() && !errors.Is(err, errMayHaveRecords)
 }
 
-// giveUp gets the copy past the damage at its end, as far as no other replica has the records.
+// giveUp fills the damaged range at the end of the copy with an empty batch, up to the first offset
+// that another replica has.
 func (c *copier) giveUp(f *storage.Future) error {
 	from := f.EndOffset()
 	to, known := f.DamageEnd()

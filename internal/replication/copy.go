@@ -20,7 +20,8 @@ const (
 	repairInterval = 5 * time.Second
 	// copyPause is the longest time before a copy that failed is tried again.
 	copyPause = 10 * time.Minute
-	// nearBytes is how little a step must copy before the appends are held.
+	// nearBytes ends the catching up: once a step copies no more than this, appends are stopped for the
+	// rest.
 	nearBytes = 256 << 10
 	// borrowBytes is what one fetch takes from another replica.
 	borrowBytes = 1 << 20
@@ -43,7 +44,7 @@ func (s *Service) moves(m *replica.Manager) {
 			case s.ctx.Err() != nil:
 				return
 			case errors.Is(err, storage.ErrExists):
-				pause = checkInterval // a repair is about to give way
+				pause = checkInterval // a repair is copying the log, and will stop because of the move
 			case !move.End():
 			case errors.Is(err, logfile.ErrClosed): // the replica was removed
 			case err != nil:
@@ -51,7 +52,7 @@ func (s *Service) moves(m *replica.Manager) {
 			default:
 				s.o.Log.Info("moved a partition to another log dir", "log", p.Log().Path())
 			}
-			_ = m.SaveMoves() // storage logs it; a stale entry only repeats a move
+			_ = m.SaveMoves() // storage logs the error; a stale entry only repeats a move
 			s.assignDir(p, p.Log().DirID())
 		}
 	}
@@ -84,7 +85,7 @@ func (s *Service) repairs(m *replica.Manager) {
 			}
 			c := copier{service: s, replicas: m, partition: p}
 			if err := c.probe(offset); err != nil && !c.mayGiveUp(err) {
-				continue // no copy until a replica has the records
+				continue // copying is useless until a replica has the records
 			}
 			if err := c.run(p.Log().DirID()); err == nil {
 				s.o.Metrics.Repairs.Add(1)
@@ -106,8 +107,9 @@ type copier struct {
 	// move and throttle are nil for a repair.
 	move     *replica.Move
 	throttle *replica.Throttle
-	// borrowsAll is set once a compacted log was unreadable. Each replica compacts by itself, so
-	// a mix of two could have a value without its tombstone.
+	// borrowsAll is true once a compacted log was unreadable. The copy then takes all records from
+	// another replica. Each replica compacts by itself, so a mix of two logs could have a value without
+	// its tombstone.
 	borrowsAll bool
 	// givenUp has the ranges for which the copy has no records (accept_loss.go).
 	givenUp []offsetRange
@@ -168,7 +170,8 @@ func (c *copier) catchUp(f *storage.Future) error {
 	return c.service.ctx.Err()
 }
 
-// fill gets past what the log cannot read.
+// fill continues the copy where the log is unreadable: with the batches of another replica, or by
+// giving up the records. A compacted log is copied again from its start instead.
 func (c *copier) fill(f *storage.Future) error {
 	if f.Compacted() && !c.borrowsAll {
 		c.borrowsAll = true
@@ -181,7 +184,7 @@ func (c *copier) fill(f *storage.Future) error {
 	return err
 }
 
-// probe returns the error of a borrow from offset, and takes nothing.
+// probe returns nil if another replica in sync can serve an offset, and otherwise the error of borrow.
 func (c *copier) probe(offset int64) error {
 	return c.borrow(offset, func([]byte) error { return nil })
 }
@@ -194,8 +197,8 @@ func (c *copier) delay(bytes int) time.Duration {
 	return c.throttle.Add(bytes)
 }
 
-// borrow passes committed batches from offset on to use. It asks the other replicas in
-// the ISR until use takes the answer of one.
+// borrow fetches committed batches from offset on from another replica in the ISR, and passes them to
+// use. It tries one replica after the other until use returns nil.
 func (c *copier) borrow(offset int64, use func([]byte) error) error {
 	errs := []error{fmt.Errorf("no other replica in sync has offset %d", offset)}
 	for _, broker := range c.partition.Others() {

@@ -14,8 +14,8 @@ const failureLogInterval = 5 * time.Second
 type failures struct {
 	count int
 	first storage.TopicPartition
-	err   error         // of the first
-	due   time.Duration // of the next line
+	err   error         // the error of first
+	due   time.Duration // the earliest time for the next line
 }
 
 func (fs *failures) add(tp storage.TopicPartition, err error) {

@@ -21,63 +21,80 @@ import (
 //  2. Wait until the response begins.
 //  3. Append to each log while the rest of the response arrives (protocol.FetchReader).
 //     The batches stay in the connection's buffer. Truncations follow step 6 (truncate.go).
-//  4. Flush these logs in one round. Those that were behind the high watermark are flushed
-//     in the background: they catch up with disk and network at work together. Drop from
+//  4. Flush these logs in one round. Logs that were behind the high watermark are flushed in the
+//     background instead, so that disk and network work at the same time while they catch up. Drop from
 //     the page cache what nobody will read.
-//  5. Such a log may now have reached the high watermark, so its end must not be told
-//     before it is durable. If the backlog filled half of the response, hold the partition:
-//     ask for 0 bytes at its old position until it is flushed. Otherwise there is little
+//  5. A log that was behind may now have reached the high watermark, so the leader must not learn its
+//     end before that end is durable. If such logs filled more than half of the response, hold the
+//     partition: ask for 0 bytes at its old position until it is flushed. Otherwise there is little
 //     else to fetch, so wait for its flush.
-//  6. While partitions that are in sync get records, producers wait for the next request. So
-//     never wait in step 5. Also hold a partition while the disk is far behind.
+//  6. While partitions that are in sync get records, producers wait for the next request. So in that
+//     time, always hold a partition instead of waiting for its flush. Also hold it while the background
+//     flushes are far behind.
 //
-// A request thereby acknowledges only durable records. What the leader gets
-// meanwhile shares the next round. A partition that fails leaves the session for a
-// pause, and the others go on.
+// So a request never lets the high watermark pass records that must be durable and are not. The records
+// that the leader gets during a round all come with the next one. A partition that fails leaves the
+// session for a pause, and the others go on.
 //
 // Rejected: the next fetch during every flush. It needs a second offset in the
 // request, and makes the rounds smaller, which costs CPU. Also rejected: taking a held
 // partition out of the session. The leader would take that for a corrupt batch.
 // Waiting for larger fetches saves CPU but delays single records; replica.fetch.min.bytes offers it.
 type fetcher struct {
-	service    *Service
-	route      route
-	stop       context.CancelFunc
-	partitions int               // guarded by service.mu
-	received   interbroker.Reads // for Service.TakeSenders
+	service *Service
+	route   route
+	stop    context.CancelFunc
+	// partitions is the number of partitions assigned to the fetcher. It is guarded by service.mu.
+	partitions int
+	// received counts the bytes from the leader, for Service.TakeSenders.
+	received interbroker.Reads
 
+	// mu mu guards changes, which the goroutine applies before its next request.
 	mu      sync.Mutex
 	changes []change
 	wake    chan struct{}
 
-	// The rest belongs to the goroutine.
-	cursors   map[key]*cursor
-	moved     []*cursor // to be named in the next request
-	held      []*cursor // see step 5
-	paused    []*cursor
-	unsaved   []*cursor // see saveStarts
-	nextSave  time.Duration
-	forgotten map[key]bool  // by the next request
-	resume    time.Duration // when the first pause ends
-	pause     time.Duration // after the last failure of the connection
-	failures  failures
-	request   protocol.FetchRequest
-	fetched   protocol.FetchReader
-	sharing   int // the number of further requests with step 6
-	// Of this round: the logs that the leader waits for, and the bytes that the others got.
-	urgent      []*storage.Log
-	backlog     int
+	// The remaining fields belong to the goroutine.
+	cursors map[key]*cursor
+	// moved lists the partitions that the next request must name.
+	moved []*cursor
+	// held lists the partitions that were behind, and whose new position must wait for a background
+	// flush.
+	held []*cursor
+	// paused lists the partitions that have left the session for a time.
+	paused []*cursor
+	// unsaved lists the partitions whose log start must be saved; see saveStarts.
+	unsaved []*cursor
+	// nextSave is the earliest time for the next save.
+	nextSave time.Duration
+	// forgotten has the partitions that the next request removes from the session.
+	forgotten map[key]bool
+	// resume is the time at which the first pause of a partition ends.
+	resume time.Duration
+	// pause is the wait after the last failure of the connection.
+	pause    time.Duration
+	failures failures
+	request  protocol.FetchRequest
+	fetched  protocol.FetchReader
+	// sharing is above 0 while partitions that are in sync get records, so that the fetcher must not
+	// wait for a background flush. Each response without such records lowers it by one.
+	sharing int
+	// urgent lists the logs of this round whose flush the leader waits for.
+	urgent []*storage.Log
+	// backlog is the number of bytes that the other logs have got in this round.
+	backlog int
+	// truncations lists the truncations that the responses of this round have asked for.
 	truncations []*truncation
 }
 
 var fetchAPI = interbroker.API{Key: 1, Version: protocol.FollowerFetchVersion, Flexible: true}
 
-// firstPause follows a first failure. Mostly the leader has not seen its election
-// yet, which takes no longer.
+// firstPause is the pause after a first failure. The usual cause is a leader that has not learned of
+// its election yet, which takes about this long.
 const firstPause = 2 * time.Millisecond
 
-// longer doubles a pause, up to replica.fetch.backoff.ms. lasting is true once, when
-// it reaches that limit.
+// longer doubles a pause, up to replica.fetch.backoff.ms. lasting is true only in the call that reaches
+// that limit, so a lasting failure is logged once.
 func (f *fetcher) longer(pause time.Duration) (next time.Duration, lasting bool) {
 	limit := max(firstPause, f.service.o.Config().Replication.FetchBackoff)
 	next = min(max(firstPause, 2*pause), limit)
@@ -85,7 +102,7 @@ func (f *fetcher) longer(pause time.Duration) (next time.Duration, lasting bool)
 }
 
 func (f *fetcher) run(ctx context.Context) {
-	<-f.wake // its first partition
+	<-f.wake // waits for the first partition
 	for {
 		err := f.connection(ctx)
 		var lasting bool
@@ -130,7 +147,8 @@ func (f *fetcher) connection(ctx context.Context) error {
 	}
 }
 
-// round does steps 2 to 5.
+// round sends the prepared request, appends the records of the response, and flushes them. It then
+// truncates or restarts the logs for which the leader has asked that.
 func (f *fetcher) round(conn *interbroker.Conn) error {
 	session, err := fetch(context.Background(), conn, &f.request, &f.fetched)
 	if err != nil {
@@ -178,7 +196,8 @@ func fetch(ctx context.Context, conn *interbroker.Conn, req *protocol.FetchReque
 	return head.SessionID, err
 }
 
-// take applies the leader's answer to a partition, or a part of it.
+// take applies the leader's answer for one partition. A large answer arrives in several parts, each
+// with its own call.
 func (f *fetcher) take(c *cursor, p *protocol.FetchedPartition) error {
 	switch {
 	case p.Error == protocol.OffsetOutOfRange:
@@ -209,7 +228,8 @@ func (f *fetcher) take(c *cursor, p *protocol.FetchedPartition) error {
 	return nil
 }
 
-// appended counts bytes that a log has got, and prepares step 4.
+// appended counts bytes that a log has got, and notes the log for flush: as held if it was behind the
+// high watermark, and otherwise as urgent.
 func (f *fetcher) appended(c *cursor, bytes int, behind bool) {
 	f.service.o.Metrics.BytesIn.Add(int64(bytes))
 	if c.throttled {
@@ -222,7 +242,7 @@ func (f *fetcher) appended(c *cursor, bytes int, behind bool) {
 		}
 		return
 	}
-	if last := len(f.urgent) - 1; last < 0 || f.urgent[last] != c.Log { // its parts are consecutive
+	if last := len(f.urgent) - 1; last < 0 || f.urgent[last] != c.Log { // the parts of one partition are consecutive
 		f.urgent = append(f.urgent, c.Log)
 	}
 	if !f.consumersRead() {
@@ -232,7 +252,8 @@ func (f *fetcher) appended(c *cursor, bytes int, behind bool) {
 
 func (f *fetcher) consumersRead() bool { return f.service.o.Config().Replication.RackAware }
 
-// flush does steps 4 to 6.
+// flush flushes the urgent logs and waits for that. It requests a background flush of the held logs,
+// and releases those whose new position may be sent.
 func (f *fetcher) flush() {
 	f.sharing = max(0, f.sharing-1)
 	if len(f.urgent) > 0 {
@@ -260,7 +281,9 @@ func (f *fetcher) flush() {
 	})
 }
 
-// waitFor tells what the fetcher can wait for after a backlog.
+// waitFor chooses how long the fetcher waits for the background flush. It does not wait while producers
+// wait for its next request. It waits for the whole flush if a held partition needs that, and there is
+// little else to fetch.
 func (f *fetcher) waitFor() storage.Wait {
 	busy := f.backlog > int(f.service.o.Config().Replication.FetchResponseMaxBytes)/2
 	switch {

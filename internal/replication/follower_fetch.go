@@ -10,8 +10,9 @@ import (
 	"ottla/internal/replica"
 )
 
-// Fetch takes a request and waits until there is something to answer: Visited has it.
-// An error ends the session. Release must follow in either case; the next Fetch waits for it.
+// Fetch applies a request to the session, and waits until there is something to answer. Visited then
+// returns the results. An error ends the session. The caller must call Release in either case, and the
+// next Fetch waits for that.
 func (s *FollowerSession) Fetch(ctx context.Context, req *protocol.FetchRequest) error {
 	s.busy.Lock() // until Release
 	if err := errors.Join(ctx.Err(), s.open(req)); err != nil {
@@ -42,10 +43,11 @@ func (s *FollowerSession) Fetch(ctx context.Context, req *protocol.FetchRequest)
 	return nil
 }
 
-// fullBytes leaves out the last eighth of a response, which is not worth a search among thousands of partitions.
+// fullBytes returns the size at which a response counts as full. Filling the last eighth is not worth a
+// search among thousands of partitions.
 func (s *FollowerSession) fullBytes() int { return max(1, s.maxBytes-s.maxBytes/8) }
 
-// producedSince returns the bytes since its last call.
+// producedSince returns the bytes that producers have written to this node since its last call.
 func (s *FollowerSession) producedSince() int {
 	before := s.produced
 	if s.shared.Produced != nil {
@@ -64,7 +66,7 @@ func (s *FollowerSession) Visited() []*Followed { return s.queue }
 // session has. Buffers of that size are not worth keeping.
 func (s *FollowerSession) MostlyErrors() bool { return len(s.queue) > max(maxReused, len(s.index)) }
 
-// collect queues the partitions that changed on the leader, and may read them.
+// collect queues the partitions that have changed on the leader. If read is true, it also reads them.
 func (s *FollowerSession) collect(read bool) {
 	s.changed = s.waiter.AppendChanged(s.changed[:0])
 	for _, slot := range s.changed {
@@ -99,7 +101,7 @@ func (s *FollowerSession) read(f *Followed) {
 				o.MaxBytes, o.MinOne, s.maxWait = 0, false, min(s.maxWait, delay)
 			}
 		}
-		if f.held() { // its position is an old one
+		if f.held() { // the follower has already gone beyond this position
 			*f.Read, f.Err = f.partition.Read(o)
 		} else {
 			*f.Read, f.Err = f.partition.ReadForFollower(s.from.ID, f.at, o)
@@ -119,7 +121,10 @@ func (s *FollowerSession) read(f *Followed) {
 		!s.waiter.Lazy.Load() && f.Read.HighWatermark != f.toldHighWatermark
 }
 
-// share limits the read of a backlog, as step 6 says. A new session has lost what was loaded.
+// share limits the read of a partition that is catching up, while producers wait for the response. The
+// read gets no more than backlogLeft, and nothing before the loader has cached its records. The first
+// request of a session does not wait for the loader, because a new session does not know what was
+// loaded.
 func (s *FollowerSession) share(f *Followed, o *replica.ReadOptions) {
 	o.MaxBytes = min(o.MaxBytes, max(0, s.backlogLeft))
 	f.needsLoad = s.continued && !f.held() && !f.isLoaded()
@@ -128,8 +133,8 @@ func (s *FollowerSession) share(f *Followed, o *replica.ReadOptions) {
 	}
 }
 
-// count tells the partition where the follower is. Only the arrival of a request
-// proves that, not a later read.
+// count reports the follower's position to the partition. It is called only when a request arrives,
+// because only that proves where the follower is. A later read during the wait proves nothing.
 func (s *FollowerSession) count(f *Followed) {
 	if f.Err != nil || f.Read.Diverging != nil {
 		return

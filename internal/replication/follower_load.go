@@ -2,8 +2,9 @@ package replication
 
 import "ottla/internal/replica"
 
-// loader reads backlogs into the page cache beside the requests of a session. Within a request,
-// the read would wait for the disk's scheduler, and producers with it.
+// loader reads the records for partitions that are catching up into the page cache, in a goroutine of
+// its own. Within a request, that read would wait for the disk's scheduler, and the producers that wait
+// for the response would wait too.
 type loader struct {
 	// done gets the finished loads. It is nil while none run.
 	done chan []load
@@ -19,7 +20,7 @@ type load struct {
 // One run of a loader ends after maxLoads partitions or loadBytes.
 const maxLoads, loadBytes = 256, 2 << 20
 
-// isLoaded tells whether the records at the follower's position were just read.
+// isLoaded tells whether the loader has read the records at the follower's position.
 func (f *Followed) isLoaded() bool { return f.loadedAt == f.at.Offset }
 
 // finish marks the partitions of a run that has ended.

@@ -47,22 +47,23 @@ func (fs *Followers) Partitions() int64 { return fs.partitions.Load() }
 // partitions that changed:
 //
 //  1. One Waiter watches all partitions for the life of the session.
-//  2. A fetch visits the queue: the partitions that the request names, those that
-//     the Waiter reports, and those that the last response left unfinished. Once the
-//     response is full, it passes over the unfinished ones that have not changed.
+//  2. A fetch visits the queue: the partitions that the request names, those that the Waiter reports,
+//     and those that the last response left unfinished. Once the response is full, it skips the
+//     unfinished ones that have not changed.
 //  3. Records, an error or a new log start end the wait. A new high watermark goes
 //     with the next response, unless consumers read from followers.
 //  4. A partition leaves the session with an error or a divergence. The follower
 //     names it again.
 //  5. A follower asks for 0 bytes of a partition while it flushes the last records. It gets
 //     none, not even a first batch, and its old position does not count again.
-//  6. While partitions that are in sync get records, those that catch up get only a part of a
-//     response, because producers wait for all of it. That is sharedBytes and twice what was
-//     produced since the last request, so they do catch up. They get only records that the
-//     loader has read before (follower_load.go).
-//  7. A follower that needs slowResponse for a full response gets an equal part of each partition
-//     that is in sync. A request of a producer waits for all its partitions, so it would
-//     otherwise wait until the follower has all later requests of most of them, too.
+//  6. While partitions that are in sync get records, those that catch up get only a part of a response,
+//     because producers wait for all of it. That part is sharedBytes plus twice what was produced since
+//     the last request, so they still catch up. They get only records that the loader has already
+//     cached (follower_load.go).
+//  7. If a follower takes slowResponse or longer to process a full response, the next response is
+//     divided equally among the partitions that are in sync. A produce request waits for all its
+//     partitions. Without that division, it would wait for its last partition while the follower
+//     fetched much newer records of the others.
 //
 // A follower cannot add a partition while its fetch waits. So an election on this
 // node ends the wait, and the next waits are short. Rejected: a new connection
@@ -74,42 +75,62 @@ type FollowerSession struct {
 
 	from       replica.Member
 	connection uint32
-	id, epoch  int32 // id 0: no session
-	index      map[key]*Followed
-	slots      []*Followed // by their index in the waiter
-	free       []int       // slots that are nil
-	queue      []*Followed
-	dropped    map[key]bool // ended by the last response
-	waiter     *replica.Waiter
-	elected    <-chan struct{}
-	maxWait    time.Duration // limits the next wait
-	timer      *time.Timer
-	sharing    int   // the number of further requests with step 6
-	produced   int64 // Followers.Produced at the last request
-	loader     loader
-	slowFrom   time.Duration // when step 7 begins; 0 unless the last response was full
+	// id is the session id, or 0 without a session.
+	id int32
+	// epoch is the session epoch that the next request must have.
+	epoch int32
+	index map[key]*Followed
+	slots []*Followed // by their index in the waiter
+	free  []int       // slots that are nil
+	queue []*Followed
+	// dropped has the partitions that left the session with the last response.
+	dropped map[key]bool
+	waiter  *replica.Waiter
+	elected <-chan struct{}
+	maxWait time.Duration // limits the next wait
+	timer   *time.Timer
+	// sharing is above 0 while partitions that are in sync get records, so that the others get only a
+	// part of a response. Each request without such records lowers it by one.
+	sharing  int
+	produced int64 // Followers.Produced at the last request
+	loader   loader
+	// slowFrom is the time from which the next request shows that the follower is slow. It is 0 unless
+	// the last response was full.
+	slowFrom time.Duration
 
-	// The current request.
-	maxBytes, bytes int
-	backlogLeft     int // of step 6
-	part            int // of step 7; 0: no limit
-	urgent          bool
-	continued       bool // it has not begun the session
+	// maxBytes is the limit for the records of the current response. This field and the next five
+	// describe the current request.
+	maxBytes int
+	// bytes is the size of the records that were read for it.
+	bytes int
+	// backlogLeft is the number of bytes that partitions which are catching up may still get, while
+	// sharing is above 0.
+	backlogLeft int
+	// part limits the bytes of each partition that is in sync, for a slow follower. 0 means no limit.
+	part int
+	// urgent is true if the response must be sent without waiting for more records.
+	urgent bool
+	// continued is true unless the request has begun the session.
+	continued bool
 
-	changed []int // reused
+	// changed, served and spare are memory that each request reuses.
+	changed []int
 	served  []*Followed
 	spare   []*replica.Read
 }
 
-// minWait limits the first wait after an election. Each wait that ends
-// without news allows half as much again.
+// minWait limits the first wait after an election. After each wait that ends without news, the next one
+// may be half as long again.
 const minWait = time.Millisecond
 
-// sharedBytes take 4 ms on a small cloud volume. Step 6 lasts for sharedRequests after the last
-// records of a partition that is in sync.
+// sharedBytes is the least that partitions which are catching up get of a response while producers
+// wait. A small cloud volume writes that much in 4 ms. The limit applies for sharedRequests requests
+// after the last records of a partition that is in sync.
 const sharedBytes, sharedRequests = 512 << 10, 256
 
-// minPart is worth a sync on the follower. The parts end in incomplete batches, so a quick follower gets none.
+// A follower is slow if it takes slowResponse for a full response. It then gets at least minPart of
+// each partition, because less is not worth a sync. A quick follower does not get such parts, because
+// each ends with an incomplete batch that must be sent again.
 const minPart, slowResponse = 64 << 10, 250 * time.Millisecond
 
 // Followed is a partition of a follower's session.
@@ -122,10 +143,11 @@ type Followed struct {
 	maxBytes  int
 	sent      int   // bytes of records in the last response
 	loadedAt  int64 // the offset of the loader's last read
-	needsLoad bool  // the last read has waited for the loader
+	needsLoad bool  // the last read was left empty, to wait for the loader
 
 	toldHighWatermark, toldLogStart int64
-	counted                         bool // since its last change and its last read
+	// counted is true if the partition has got the position since it last changed and was last read.
+	counted bool
 
 	// Read and Err are the result for the current request. Read is nil outside the queue.
 	Read *replica.Read
@@ -135,7 +157,8 @@ type Followed struct {
 // ends tells whether the partition leaves the session with this response.
 func (f *Followed) ends() bool { return f.Err != nil || f.Read.Diverging != nil }
 
-// held tells whether step 5 applies.
+// held tells whether the follower has asked for 0 bytes, because it is still flushing the partition's
+// last records.
 func (f *Followed) held() bool { return f.maxBytes == 0 }
 
 // TopicID is the id of the partition's topic.
@@ -144,8 +167,8 @@ func (f *Followed) TopicID() metadata.UUID { return f.key.topic }
 // Index is the number of the partition.
 func (f *Followed) Index() int32 { return f.key.partition }
 
-// TakeNews tells whether the response must have the partition. From then on the
-// follower counts as told.
+// TakeNews tells whether the response must include the partition. It assumes that the caller then sends
+// the high watermark and the log start.
 func (f *Followed) TakeNews() bool {
 	news := f.ends() || f.Read.Records.Len() > 0 || f.Read.HighWatermark != f.toldHighWatermark || f.Read.LogStart != f.toldLogStart
 	f.toldHighWatermark, f.toldLogStart = f.Read.HighWatermark, f.Read.LogStart
@@ -183,8 +206,9 @@ func (s *FollowerSession) open(req *protocol.FetchRequest) error {
 	return nil
 }
 
-// knowsDropped tells whether a request names or forgets each partition that the last response
-// has ended. Kafka's leaders keep such a partition, so its followers may do neither.
+// knowsDropped tells whether a request names or forgets each partition that left the session with the
+// last response. Kafka's leaders keep such a partition in the session, so Kafka's followers may do
+// neither. They then need a new session.
 func (s *FollowerSession) knowsDropped(req *protocol.FetchRequest) bool {
 	dropped := s.dropped
 	s.dropped = nil
@@ -204,7 +228,8 @@ func (s *FollowerSession) knowsDropped(req *protocol.FetchRequest) bool {
 	return len(dropped) == 0
 }
 
-// drop ends a partition with the current response.
+// drop removes a partition from the session, because the current response has an error or a divergence
+// for it.
 func (s *FollowerSession) drop(f *Followed) {
 	s.remove(f)
 	if s.dropped == nil {
@@ -295,8 +320,8 @@ func (s *FollowerSession) enqueue(f *Followed) {
 	s.queue = append(s.queue, f)
 }
 
-// dequeued takes the Read of a partition that has left the queue. It would be most of the
-// memory of an idle one.
+// dequeued takes the Read from a partition that has left the queue, and keeps it for reuse. It would
+// otherwise be most of the memory of an idle partition.
 func (s *FollowerSession) dequeued(f *Followed) {
 	if len(s.spare) < maxReused {
 		*f.Read = replica.Read{}

@@ -20,8 +20,9 @@ const (
 	proposalTimeout = 5 * time.Second
 )
 
-// proposals is the queue of partitions whose proposal must be sent. Topics take turns:
-// a change of the metadata costs each node a visit to all partitions of the topics in it.
+// proposals is the queue of partitions whose proposal must be sent. A request takes the proposals topic
+// by topic. Each node looks at all partitions of each topic in a change of the metadata, so a change
+// should have few topics.
 type proposals struct {
 	mu      sync.Mutex
 	topics  [][16]byte
@@ -129,7 +130,8 @@ func (s *Service) leavesUnderKafka(proposal *replica.Proposal) bool {
 	return s.o.KafkaLeads != nil && s.o.KafkaLeads() && !slices.ContainsFunc(proposal.ISR, func(m replica.Member) bool { return m.ID == s.o.NodeID })
 }
 
-// settle acts on an answer that no change of the metadata will follow.
+// settle handles those answers of the controller after which the metadata will not change, so that the
+// proposal would stay open for ever.
 func settle(p *replica.Partition, proposal *replica.Proposal, code protocol.Code, partitionEpoch int32) {
 	switch {
 	case code == protocol.IneligibleReplica:

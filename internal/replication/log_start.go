@@ -13,9 +13,9 @@ import (
 	"ottla/internal/storage"
 )
 
-// restartAt begins logs again, after it has asked the leader for an offset: for the log start
-// after OFFSET_OUT_OF_RANGE, with which Kafka does not send it, and for the local start after
-// OFFSET_MOVED_TO_TIERED_STORAGE.
+// restartAt asks the leader for an offset of each partition, and begins the logs again there. After
+// OFFSET_OUT_OF_RANGE it asks for the log start, which Kafka does not send with that error. After
+// OFFSET_MOVED_TO_TIERED_STORAGE it asks for the local start.
 func (f *fetcher) restartAt(leader kmsg.Requestor, timestamp int64, cursors []*cursor) error {
 	defer f.truncate()
 	for _, c := range cursors {
@@ -50,7 +50,7 @@ func (f *fetcher) restartAt(leader kmsg.Requestor, timestamp int64, cursors []*c
 // evictedStart is the search in the bucket for the state with which a log begins again. It has
 // its own goroutine, and the partition pauses, so that the others do not wait for the bucket.
 type evictedStart struct {
-	pause time.Duration // between two looks at done
+	pause time.Duration // the wait before done is checked again
 	done  atomic.Bool
 	state storage.Evicted
 	err   error

@@ -9,14 +9,16 @@ import (
 // DeleteRecords from retention, which moves the starts of many logs one after the other.
 const saveStartsInterval = 250 * time.Millisecond
 
-// saveStartSoon notes a log start for which the leader may wait.
+// saveStartSoon notes that a log start has changed and must be saved. A DeleteRecords on the leader may
+// be waiting for that.
 func (f *fetcher) saveStartSoon(c *cursor) {
 	if !c.unsaved {
 		c.unsaved, f.unsaved = true, append(f.unsaved, c)
 	}
 }
 
-// saveStarts makes the noted log starts durable with one write, and has the next request tell them.
+// saveStarts makes the noted log starts durable with one write, so that the next request can report
+// them.
 func (f *fetcher) saveStarts(now time.Duration) {
 	if now < f.nextSave {
 		return
@@ -27,7 +29,7 @@ func (f *fetcher) saveStarts(now time.Duration) {
 			return true
 		}
 		if err == nil {
-			err = c.Log.SaveStartOffset() // the disk is full, or the dir has gone offline
+			err = c.Log.SaveStartOffset() // after an error, the disk is full or the dir is offline
 		}
 		c.unsaved = err != nil
 		if !c.unsaved {

@@ -29,15 +29,29 @@ type cursor struct {
 	fetcher *fetcher
 
 	// The rest belongs to the fetcher's goroutine.
-	inSession           bool // the leader has its position
-	moved, held, paused bool // it is in that list
-	unsaved             bool // likewise
-	throttled           bool
-	told                replica.Position
-	toldHeld            bool
-	pause               time.Duration // after the last failure
-	resume              time.Duration
-	start               *evictedStart // nil unless the leader has evicted its position
+	// inSession is true while the leader's session has the partition.
+	inSession bool
+	// moved is true while the cursor is in fetcher.moved.
+	moved bool
+	// held is true while it is in fetcher.held.
+	held bool
+	// paused is true while it is in fetcher.paused.
+	paused bool
+	// unsaved is true while it is in fetcher.unsaved.
+	unsaved bool
+	// throttled is true if its records count for follower.replication.throttled.rate.
+	throttled bool
+	// told is the position in the last request that named the partition.
+	told replica.Position
+	// toldHeld is true if that request asked for 0 bytes.
+	toldHeld bool
+	// pause is the wait after the partition's last failure.
+	pause time.Duration
+	// resume is the time at which the partition returns to the session.
+	resume time.Duration
+	// start is the search for a new log start in the bucket. It is nil unless the leader has evicted
+	// the position.
+	start *evictedStart
 }
 
 func newCursor(f *replica.Follower) *cursor { return &cursor{Follower: f, key: keyOf(f.Partition)} }
@@ -52,7 +66,8 @@ type change struct {
 func (f *fetcher) notify(c change) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	// The partitions that leave a dead leader must not each cause another attempt to connect.
+	// Only a new partition wakes the fetcher. Otherwise each partition that leaves a dead leader would
+	// cause another attempt to connect.
 	f.changes = append(f.changes, c)
 	if !c.ended {
 		xsync.Signal(f.wake)
@@ -89,7 +104,8 @@ func (f *fetcher) newSession() {
 	}
 }
 
-// continueSession begins the request after a response.
+// continueSession resets the request after a response with a session id. If the leader has made no
+// session, the next request names all partitions.
 func (f *fetcher) continueSession(id int32) {
 	epoch := f.request.SessionEpoch%math.MaxInt32 + 1
 	f.request.Reset()
@@ -174,7 +190,8 @@ func (f *fetcher) prepare() {
 			return false
 		}
 		due := !c.paused && !f.ended(c)
-		// Kafka forgets after it has added, so a forgotten partition returns one request later.
+		// Kafka removes the forgotten partitions of a request after it has added the named ones. So a
+		// partition that this request forgets must wait for the next.
 		c.moved = due && f.forgotten[c.key]
 		if due && !c.moved {
 			if !c.inSession {
@@ -192,7 +209,7 @@ func (f *fetcher) prepare() {
 	if len(f.unsaved) > 0 {
 		wait = min(wait, f.nextSave-o.Elapsed()+time.Millisecond)
 	}
-	switch { // the leader may have nothing else
+	switch { // do not let the leader wait while the fetcher has more to tell
 	case len(f.moved) > 0 || len(f.held) > 0 && f.sharing == 0:
 		wait = 0
 	case len(f.held) > 0:
@@ -237,7 +254,7 @@ func (f *fetcher) name(c *cursor, maxBytes int32) {
 }
 
 func (f *fetcher) tell(c *cursor, at replica.Position, maxBytes int32) {
-	if at.LogStart < c.told.LogStart { // the log has begun again with the whole batch of its start
+	if at.LogStart < c.told.LogStart { // the log has begun again at the base of the batch that contains its start
 		f.saveStartSoon(c)
 	}
 	c.inSession, c.told, c.toldHeld = true, at, maxBytes == 0

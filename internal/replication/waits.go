@@ -12,12 +12,14 @@ import (
 // Waits is what the last check has found this broker waiting for.
 type Waits struct {
 	// Write is the longest time for which a write to a log has made no progress.
-	// Stall leaves out the time in which its disk got other work done.
-	Write, Stall time.Duration
-	Followers    []protocol.FollowerWait
+	Write time.Duration
+	// Stall is like Write, but leaves out the time in which the disk got other work done.
+	Stall     time.Duration
+	Followers []protocol.FollowerWait
 }
 
-// Waits may be called by any goroutine. The caller must not change the result.
+// Waits returns the result of the last check. Any goroutine may call it. The caller must not change the
+// result.
 func (s *Service) Waits() Waits {
 	if w := s.waits.Load(); w != nil {
 		return *w
@@ -25,16 +27,18 @@ func (s *Service) Waits() Waits {
 	return Waits{}
 }
 
-// senderBytes is more than the empty responses between two heartbeats.
+// senderBytes is the number of bytes from which a leader counts as sending. The empty responses between
+// two heartbeats are smaller.
 const senderBytes = 32 << 10
 
-// TakeSenders returns the leaders from which many bytes have arrived since the last call.
-// A leader sees progress only in the next request, and on a saturated link a response takes seconds.
-// While the disk works, a leader also counts if its fetcher does not wait for the network.
+// TakeSenders returns the leaders from which many bytes have arrived since the last call. That shows
+// progress which the leader cannot see: it learns of progress only from the next request, and on a
+// saturated link a response takes seconds. If diskWorks is true, a leader also counts while its fetcher
+// is busy with something other than the network.
 func (s *Service) TakeSenders(diskWorks bool) (leaders []int32) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	stalled := map[int32]bool{} // one connection must not speak for another
+	stalled := map[int32]bool{} // one silent connection excludes a leader, whatever the others receive
 	for r, f := range s.fetchers {
 		if bytes := f.received.Bytes.Swap(0); bytes >= senderBytes || diskWorks && f.received.Unattended.Load() {
 			leaders = append(leaders, r.leader)
@@ -47,14 +51,16 @@ func (s *Service) TakeSenders(diskWorks bool) (leaders []int32) {
 	return slices.Compact(leaders)
 }
 
-// silence has, for each connection of a follower with records to fetch, the check since which it has
-// taken none. A lost packet stalls only its own connection.
+// silence has the connections of followers that have records to fetch. For each, it has the time of the
+// check since which the connection has fetched none. Connections count separately, because a lost
+// packet stalls only its own.
 //
-// Rejected: a time for each partition. Under overload one may wait long for its turn in a response.
+// Rejected: a time for each partition. Under overload, a partition may wait long for its turn in a
+// response.
 type silence map[replica.Fetcher]time.Duration
 
-// observe takes the partitions of a check, and returns the state for the next one.
-// grace is the time for which a healthy follower may leave records unfetched.
+// observe looks at the partitions of one check, and returns the state for the next check and the
+// current waits. grace is the time for which a healthy follower may leave records unfetched.
 func (before silence) observe(partitions []*replica.Partition, now, grace time.Duration) (next silence, w Waits) {
 	if len(partitions) == 0 {
 		return nil, w
@@ -73,7 +79,7 @@ func (before silence) observe(partitions []*replica.Partition, now, grace time.D
 	}
 	waits := map[int32]time.Duration{}
 	for f := range next {
-		if f.Connection == 0 && movers[f.Broker] { // it may be any of them
+		if f.Connection == 0 && movers[f.Broker] { // a partition that was never fetched may belong to any connection of the broker
 			next[f] = now
 		}
 		waits[f.Broker] = max(waits[f.Broker], now-next[f]-grace)
@@ -84,7 +90,8 @@ func (before silence) observe(partitions []*replica.Partition, now, grace time.D
 	return next, w
 }
 
-// fetchGrace assumes that followers have the settings of this broker.
+// fetchGrace returns how long a healthy follower may leave records unfetched. It assumes that followers
+// have the settings of this broker.
 func (s *Service) fetchGrace() time.Duration {
 	c := s.o.Config().Replication
 	grace := max(0, c.FetchBackoff-time.Second)

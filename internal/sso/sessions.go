@@ -56,8 +56,7 @@ type Session struct {
 	Access, Refresh string
 	Form            Form `json:",omitempty"`
 	// Cognito needs another request for a logout.
-	Cognito bool `json:",omitempty"`
-	// Renewals counts them.
+	Cognito         bool `json:",omitempty"`
 	Renewals        int
 	Issued, Expires time.Time
 	// Ends is when no renewal helps.

@@ -46,8 +46,8 @@ func (l *Log) ReadCommitted(from, upTo int64, maxBytes int, minOne bool) (Slice,
 // regionBound returns an upper limit of the offsets of a region:
 //
 //  1. If only the plan limits the region, the limit is the end of the plan.
-//  2. Otherwise it is the offset of the first index entry at or after the region's
-//     end, which belongs to a later batch.
+//  2. Otherwise the limit is the offset of the first index entry at or after the region's end, which
+//     belongs to a later batch.
 //  3. The entry is verified with the header of that batch. An entry that is too low
 //     would hide an aborted transaction. If the index is wrong, or the log was
 //     truncated or compacted meanwhile, the limit of step 1 is used.
@@ -148,9 +148,9 @@ func (l *Log) abortedTxns(from, upTo int64) ([]logfile.AbortedTxn, error) {
 //
 //  1. The producers' state at the segment's base, from its snapshot, is advanced over
 //     the segment's batches. This rebuilds the entries, like recovery.
-//  2. If they are equal to those of the file, the file is valid.
+//  2. If they are equal to the entries in the file, the file is valid.
 //  3. Otherwise the scan is repeated with CRC checks. If a batch is bad, the reader
-//     gets a CorruptError. If all batches are valid, the rebuilt entries replace those
+//     gets a CorruptError. If all batches are valid, the rebuilt entries replace the ones
 //     of the file, and this is logged.
 //  4. In a compacted segment the rebuilt entries may differ, because first batches are
 //     removed. The remaining records are still skipped correctly. Then step 3 logs
@@ -163,12 +163,15 @@ func (l *Log) abortedTxns(from, upTo int64) ([]logfile.AbortedTxn, error) {
 // whether the transaction has an earlier batch, or whether an open transaction
 // determined the last stable offset.
 type foreignTxns struct {
-	// count is the number of entries; their markers are below end.
+	// count is the number of entries that another process wrote.
 	count int
-	end   int64
+	// end is an offset above the markers of those entries.
+	end int64
+	// known is true once the entries are verified.
 	known bool
-	// wrong means that the file is wrong and instead has the valid entries.
-	wrong   bool
+	// wrong is true if those entries differ from what the batches say.
+	wrong bool
+	// instead has the rebuilt entries, which replace them in that case.
 	instead []logfile.AbortedTxn
 }
 
@@ -177,7 +180,8 @@ func (f *foreignTxns) cut(n int, end int64) {
 	*f = foreignTxns{count: min(n, f.count), end: min(f.end, end)}
 }
 
-// txnPlan is the state of a segment's transactions that needs no I/O.
+// txnPlan is a copy of what a search in a segment's transaction index needs from memory. It is made
+// under Log.mu, so that the search can read the disk without a lock.
 type txnPlan struct {
 	s                *segment
 	inFile           int
@@ -210,7 +214,7 @@ func (p *txnPlan) entries(visit func(i int, t logfile.AbortedTxn)) error {
 // eachAborted visits the verified aborted transactions of a segment.
 func (l *Log) eachAborted(p *txnPlan, visit func(logfile.AbortedTxn)) error {
 	if p.foreign.count > 0 && !p.foreign.known {
-		if err := l.prove(p); err != nil {
+		if err := l.verifyForeignTxns(p); err != nil {
 			return l.readFailed(err)
 		}
 		l.mu.Lock()
@@ -233,8 +237,9 @@ func (l *Log) eachAborted(p *txnPlan, visit func(logfile.AbortedTxn)) error {
 	return nil
 }
 
-// prove does steps 1 to 4 of foreignTxns.
-func (l *Log) prove(p *txnPlan) error {
+// verifyForeignTxns verifies the entries that another process wrote to a transaction index, by rebuilding them from
+// the batches. It notes the result in p.foreign; see foreignTxns.
+func (l *Log) verifyForeignTxns(p *txnPlan) error {
 	var inFile []logfile.AbortedTxn
 	if err := p.entries(func(i int, t logfile.AbortedTxn) {
 		if i < p.foreign.count {
@@ -279,8 +284,8 @@ func (l *Log) knownBad(s *segment) error {
 	return nil
 }
 
-// producersAt returns the state of the producers at the base of a segment. Before the
-// first segment there is none.
+// producersAt returns the state of the producers at the base of a segment. It returns false if there is
+// no valid snapshot, except for the first segment of a log, which begins without producers.
 func (l *Log) producersAt(p *txnPlan) ([]logfile.Producer, bool) {
 	data, err := vfs.ReadFile(l.env.fs, l.snapshotPath(p.s.base))
 	if err != nil {

@@ -37,14 +37,14 @@ type Appended struct {
 	// LogStart is the log's start offset.
 	LogStart int64
 	// Duplicate means that nothing was appended, because the batch was appended
-	// before. The offsets are those of the first append (T3).
+	// before. The offsets are from the first append (T3).
 	Duplicate bool
 }
 
 // batchList is a list of batches to append.
 type batchList struct {
 	batches []record.Batch
-	markers []marker // of the control batches among them
+	markers []marker // one for each marker among the batches
 	bufs    [][]byte
 	bytes   int64
 	rules   record.Rules
@@ -54,7 +54,7 @@ type batchList struct {
 	producers []logfile.Producer
 }
 
-// marker is the end of a transaction in batch number of a list.
+// marker is a batch of a batchList that ends a transaction. number is its index in the list.
 type marker struct {
 	number    int
 	end       *record.EndTxnMarker
@@ -93,8 +93,8 @@ func (p *batchList) marker(number int) marker {
 	return marker{}
 }
 
-// maxFlushWaits is the maximum number of times that an append waits for a flush that
-// closes files: other appends may take their places first.
+// maxFlushWaits limits how often an append that cannot open its file waits for a flush to close others.
+// One wait may not be enough, because other appends may take the free places first.
 const maxFlushWaits = 100
 
 // AppendAsLeader appends the batches of a producer or a coordinator.
@@ -191,7 +191,8 @@ func rules(c *config.Topic, origin record.Origin, nowMs int64) record.Rules {
 	}
 }
 
-// appendLeader does steps 2 to 5 of AppendAsLeader.
+// appendLeader takes the write lock, checks the producers, gives the validated batches their offsets,
+// and writes them.
 func (l *Log) appendLeader(list *batchList, c *config.Topic, o AppendOptions, logAppendTime int64) (Appended, error) {
 	l.write.Lock()
 	defer l.write.Unlock()

@@ -8,27 +8,38 @@ import (
 	"ottla/internal/xsync"
 )
 
-// background writes the bytes of a dir that no acknowledgement waits for, at the pace of the
-// disk's scheduler. In a round of the flusher they would delay all logs.
+// background writes those bytes of a dir that no acknowledgement waits for, at the pace of the disk's
+// scheduler. In a round of the flusher, they would delay all logs. It has one goroutine, and two kinds
+// of work.
 //
-//   - The logs of followers that catch up are flushed. Many with little to flush join the rounds
-//     of the flusher instead, a step at a time: a frame of the journal costs less than their syncs.
-//   - A log whose appends gather in the page cache is written back after each writeBackBytes.
-//     These are logs in the journal, and those in page-cache mode. So a later sync, such
-//     as that of a roll, is short, and the kernel has nothing to write at once.
+// It flushes the logs of followers that catch up. If these are many and have little to flush, it passes
+// them to the flusher in small groups, because one frame of the journal costs less than their syncs.
+//
+// It also writes back a log each time that writeBackBytes have gathered in the page cache. That happens
+// to logs that use the journal, and to logs in page-cache mode. So a later sync, such as a roll's, is
+// short, and the kernel never has much to write at once.
 type background struct {
 	dir  *dir
 	wake chan struct{}
 
+	// mu mu guards the remaining fields, and Log.inBackground.
 	mu sync.Mutex
-	// Log.inBackground tells whether a log is in these lists.
-	behind, gathered []*Log
-	// bytes were appended to the logs of behind, taken to those of the current round.
-	bytes, taken int64
-	// begun and done count the rounds.
-	begun, done int64
-	settled     sync.Cond // taken has shrunk
-	ended       bool
+	// behind lists the logs of followers that the next round flushes.
+	behind []*Log
+	// gathered lists the logs that the next round writes back.
+	gathered []*Log
+	// bytes is the size of the appends to the logs in behind.
+	bytes int64
+	// taken is the size of the appends that the running round has yet to flush.
+	taken int64
+	// begun counts the rounds that have begun.
+	begun int64
+	// done counts the rounds that have ended.
+	done int64
+	// settled is signaled when taken shrinks, and when the work ends.
+	settled sync.Cond
+	// ended is true once the dir closes.
+	ended bool
 }
 
 // The bits of Log.inBackground.
@@ -42,14 +53,16 @@ const (
 	// behindMax limits the unflushed bytes of followers that catch up. With more, thousands of
 	// partitions catch up a little sooner, but a flush may wait for all of it.
 	behindMax = 32 << 20
-	// pacedBehindMax applies beside acknowledgements. It leaves room for callers with NoWait.
+	// pacedBehindMax replaces behindMax while acknowledgements wait for the disk, for callers that can
+	// wait. The difference leaves room for callers with NoWait.
 	pacedBehindMax = 8 << 20
 )
 
 // Wait says when FlushBehind returns.
 type Wait int
 
-// WaitForSpace waits while the disk is far behind. NoWait does so only if it is much further behind.
+// NoWait waits only if more than behindMax bytes are unflushed. WaitForSpace waits above pacedBehindMax
+// already, if acknowledgements need the disk. WaitForFlush also waits until the logs are flushed.
 const (
 	NoWait Wait = iota
 	WaitForSpace
@@ -62,9 +75,9 @@ func newBackground(d *dir) *background {
 	return b
 }
 
-// FlushBehind flushes logs of one dir of a Manager that have got bytes for which no
-// acknowledgement waits. The next ones can arrive while the disk writes these. It tells
-// whether the disk is far behind.
+// FlushBehind requests a background flush of logs that have just got so many bytes, for which no
+// acknowledgement waits. The logs must be in one dir of a Manager. The caller can fetch more while the
+// disk writes. crowded is true if more than pacedBehindMax bytes are unflushed.
 func FlushBehind(logs []*Log, bytes int, wait Wait) (crowded bool) {
 	if logs = durableOf(logs); len(logs) == 0 {
 		return false
@@ -85,8 +98,9 @@ func FlushBehind(logs []*Log, bytes int, wait Wait) (crowded bool) {
 	return b.bytes+b.taken > pacedBehindMax
 }
 
-// writeBackSoon queues a log whose active segment has grown between two sizes. A node in
-// page-cache mode leaves that to the kernel, unless it has a durable topic that is in use.
+// writeBackSoon queues a log for a write-back if its active segment has passed a multiple of
+// writeBackBytes, by growing from before to after. A node in page-cache mode leaves that to the kernel,
+// unless it has a durable topic that is in use.
 func (d *dir) writeBackSoon(l *Log, before, after int64) {
 	if b := d.background; b != nil && before/writeBackBytes != after/writeBackBytes && (d.env.durable || d.disk.Pacing()) {
 		b.mu.Lock()
@@ -95,7 +109,7 @@ func (d *dir) writeBackSoon(l *Log, before, after int64) {
 	}
 }
 
-// add is called with mu held.
+// add puts a log into a list unless it is there, and requests a round. The caller holds mu.
 func (b *background) add(list *[]*Log, bit uint8, l *Log) {
 	if l.inBackground&bit == 0 {
 		l.inBackground |= bit
@@ -126,8 +140,8 @@ func (b *background) round() {
 	b.settled.Broadcast()
 }
 
-// flush flushes the logs of followers. Each makes room for share bytes, so that a fetcher
-// does not wait for all of them: it also serves partitions that are in sync.
+// flush flushes the logs of followers. After each sync it subtracts share from taken. So a fetcher,
+// which also serves partitions that are in sync, does not wait until all logs are flushed.
 func (b *background) flush(logs []*Log, share int64) {
 	d := b.dir
 	if logs = b.flushSmall(slices.DeleteFunc(logs, (*Log).reportIfFlushed)); len(logs) == 0 {
@@ -151,8 +165,9 @@ func (b *background) flush(logs []*Log, share int64) {
 	})
 }
 
-// flushSmall flushes the logs that suit the journal, and returns the others. It returns a few
-// logs as they are: a round may sync those, which acknowledgements would wait for.
+// flushSmall lets the flusher write the logs with few new bytes to the journal, and returns the other
+// logs. If there are only a few logs, it returns them all: the flusher might sync them instead, and
+// acknowledgements would wait for that.
 func (b *background) flushSmall(logs []*Log) (others []*Log) {
 	if len(logs) < manyLogs || b.dir.journal == nil || b.dir.flusher.serial {
 		return logs

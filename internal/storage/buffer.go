@@ -13,44 +13,51 @@ import (
 // buffer keeps the small appends of a busy dir in memory. Otherwise the kernel holds a dirty file for
 // each log, and writes them all every 30 seconds. The journal's next write then waits behind them.
 //
-//  1. An append waits here only if nobody is answered before its flush. The journal makes it durable,
-//     and takes it from here, as readers do (bufferedFile). So kill -9 loses no acknowledged record.
-//  2. Any sync of the segment writes the bytes, usually that of a checkpoint of the journal.
-//  3. When the buffer gets full before that, the logs with the most bytes get their visit early.
-//     An append that finds no room goes to its segment.
+//  1. An append waits here only if nobody is answered before its flush. The flusher copies it from here
+//     to the journal, and readers find it here too (bufferedFile). So kill -9 loses no acknowledged
+//     record.
+//  2. The next sync of the segment writes the bytes. Usually a checkpoint of the journal does that
+//     sync.
+//  3. When the buffer gets full before that, the logs with the most waiting bytes are synced early. An
+//     append that finds no room goes to its segment.
 //
 // The buffer is on only while many logs use the journal, and while two things protect it:
 //
-//   - The reserve has grown by its size, so its bytes fit on a full disk.
+//   - The reserve has grown by the size of the buffer, so the waiting bytes fit on a full disk.
 //   - meta.properties has the mark that Kafka refuses, because the segments are incomplete after a kill.
 //
 // Rejected: reading the waiting bytes from the journal's file. That file bypasses the page cache, and
 // a log's bytes are spread over many frames.
 type buffer struct {
 	dir *dir
-	// maxPages is the dir's part of the budget.
+	// maxPages is the dir's part of ottla.write.buffer.bytes, in pages.
 	maxPages int64
-	// pages are in use, by so many files.
-	pages, files atomic.Int64
-	// on changes only in adapt.
+	// pages is the number of pages in use.
+	pages atomic.Int64
+	// files is the number of files that have waiting bytes.
+	files atomic.Int64
+	// on is true while appends may wait in the buffer. Only turnOn and turnOff change it.
 	on   atomic.Bool
 	wake chan struct{}
-	// noSpace logs the first failure to turn it on.
+	// noSpace makes sure that a lack of space for the buffer is logged only once.
 	noSpace sync.Once
 }
 
 const (
 	// bufferInterval is the time between two decisions whether the buffer is on.
 	bufferInterval = time.Second
-	// bufferLogs is the number of logs from which it is: the kernel writes fewer files in a moment.
-	// A small buffer needs one log for each bufferBytesPerLog.
-	bufferLogs, bufferBytesPerLog = 128, 1 << 20
-	// Step 3 begins when startEighths of the buffer are used. It goes below that by one of
-	// freedParts, so that it never has much to do at once.
+	// bufferLogs is the number of logs in the journal at which the buffer turns on. With fewer dirty
+	// files, the kernel's write-back takes only a moment.
+	bufferLogs = 128
+	// bufferBytesPerLog lowers that number for a small buffer, to one log for each so many bytes.
+	bufferBytesPerLog = 1 << 20
+	// The largest logs are synced early once more than startEighths eighths of the buffer are used.
+	// That frees only the excess and 1/freedParts of the buffer, so there is never much to write at
+	// once.
 	startEighths = 6
 )
 
-// newBuffer returns nil if the dir has none.
+// newBuffer returns nil if the dir has no journal, or if bytes is less than a page.
 func newBuffer(d *dir, bytes int64) *buffer {
 	if bytes < pageBytes || d.journal == nil {
 		return nil
@@ -71,8 +78,8 @@ func (m *Manager) Buffered() (used, limit int64) {
 	return used, limit
 }
 
-// hold does step 1 for batches at the end of a segment, and tells whether it could. The caller
-// holds the log's write. b may be nil.
+// hold puts batches into the buffer instead of writing them at pos, the end of their segment. It
+// returns false if the caller must write them. The caller holds Log.write. b may be nil.
 func (b *buffer) hold(l *Log, h vfs.File, pos int64, batches []record.Batch) bool {
 	f, ok := h.(*bufferedFile)
 	if !ok || b == nil || !b.on.Load() || !l.journaled() {
@@ -109,7 +116,8 @@ func (b *buffer) run() {
 	}
 }
 
-// maintain is called by one goroutine at a time.
+// maintain turns the buffer on or off, and frees pages if it is nearly full. One goroutine at a time
+// may call it.
 func (b *buffer) maintain() {
 	b.adapt()
 	if b.on.Load() && 8*b.pages.Load() > startEighths*b.maxPages {
@@ -129,7 +137,8 @@ func (b *buffer) adapt() {
 	}
 }
 
-// turnOn leaves the buffer off if the disk has no space to spare.
+// turnOn enlarges the reserve, marks the dirs as incomplete, and lets appends use the buffer. It leaves
+// the buffer off if the disk has no space to spare.
 func (b *buffer) turnOn() {
 	d, bytes := b.dir, b.maxPages*pageBytes
 	if d.spareBytes(bytes) < bytes || !d.reserve.lend(bytes) {
@@ -146,8 +155,8 @@ func (b *buffer) turnOn() {
 	b.on.Store(true)
 }
 
-// turnOff writes all that waits to the page cache at once, before others take the space of a
-// released reserve. b may be nil.
+// turnOff writes all waiting bytes to the page cache. It does so at once, before other writers use up
+// the space of a released reserve. b may be nil.
 func (b *buffer) turnOff() {
 	if b == nil || !b.on.Swap(false) {
 		return
@@ -156,7 +165,7 @@ func (b *buffer) turnOff() {
 		l.drainActive()
 	}
 	b.unprotect()
-	b.dir.manager.settleMark() // it stays while a dir is offline
+	b.dir.manager.settleMark() // the mark stays while a dir is offline
 }
 
 func (b *buffer) unprotect() {
@@ -175,16 +184,17 @@ func (l *Log) drainActive() {
 	if !usable {
 		return
 	}
-	if err := drain(h); err != nil { // bytes that wait keep the file open
+	if err := drain(h); err != nil { // h is open if any bytes wait, because they are not synced
 		_ = l.dir.fail(err)
 	}
 }
 
-// writeLargest does step 3. An error takes the dir offline.
+// writeLargest syncs the logs with the most waiting bytes, until the buffer has room again. An error
+// takes the dir offline.
 func (b *buffer) writeLargest() {
 	d := b.dir
 	logs := b.largest(b.pages.Load() - b.maxPages*startEighths/8 + b.maxPages/freedParts)
-	for len(logs) > 0 && !d.reserve.gone.Load() && !d.flusher.ending.Load() { // else turnOff is due
+	for len(logs) > 0 && !d.reserve.gone.Load() && !d.flusher.ending.Load() { // otherwise turnOff will write everything
 		urgency := b.urgency()
 		n := min(d.journal.groupSize(urgency), len(logs))
 		if d.syncJournaled(logs[:n], urgency) != nil {
@@ -194,13 +204,13 @@ func (b *buffer) writeLargest() {
 	}
 }
 
-// urgency rises from 1 at the beginning of step 3 to maxUrgency when the buffer is full.
+// urgency rises from 1, when startEighths of the buffer are used, to maxUrgency when it is full.
 func (b *buffer) urgency() int64 {
 	over := 8*b.pages.Load() - startEighths*b.maxPages
 	return min(max(over*maxUrgency/((8-startEighths)*b.maxPages), 1), maxUrgency)
 }
 
-// largest returns the fewest logs that have so many pages.
+// largest returns the fewest logs that together have at least so many pages in the buffer.
 func (b *buffer) largest(pages int64) (logs []*Log) {
 	var all []sizedLog
 	for _, l := range b.dir.manager.list(b.dir) {

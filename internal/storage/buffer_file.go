@@ -33,22 +33,26 @@ func (b bufferedFS) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File,
 	return &bufferedFile{file: f}, nil
 }
 
-// bufferedFile is an open segment whose last bytes may wait in the buffer. ReadAt sees those bytes,
-// and each method that changes or syncs the file writes them first. Only code that uses the
-// descriptor must ask waitsFrom.
+// bufferedFile is an open segment whose last bytes may wait in the buffer. ReadAt sees those bytes, and
+// each method that changes or syncs the file writes them first. Code that uses the descriptor bypasses
+// the buffer, so it must ask waitsFrom where the file's own bytes end.
 //
-// A segment stays open while it has unsynced bytes. So Close drops only those of a log that is
+// A segment stays open while it has unsynced bytes. So Close drops waiting bytes only for a log that is
 // deleted or has failed.
 type bufferedFile struct {
 	// file is not embedded, so that a new method of vfs.File cannot bypass the buffer unnoticed.
 	file    vfs.File
 	writing xsync.Mutex // held while the waiting bytes are written
 
+	// mu mu guards the remaining fields.
 	mu     sync.Mutex
 	buffer *buffer
-	// The bytes from from to to wait. The first page has the block of from.
-	from, to int64
-	pages    []*page
+	// from is the position of the first waiting byte.
+	from int64
+	// to is the position after the last waiting byte. It equals from if none waits.
+	to int64
+	// pages hold the waiting bytes. The first page is for the block that contains from.
+	pages []*page
 }
 
 // waitsFrom returns the position of the first byte that is only in the buffer, or math.MaxInt64.
@@ -166,7 +170,7 @@ func drain(h vfs.File) error {
 	return err
 }
 
-// free gives up the waiting bytes below a position.
+// free releases the waiting bytes below a position, and returns their pages to the buffer.
 func (f *bufferedFile) free(below int64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -115,8 +115,8 @@ func (c *checks) cut(size int64) {
 	}
 }
 
-// noted returns the checks of the segment and allocates them on first use. The
-// caller holds Log.mu or owns the segment.
+// noted returns the checks of the segment, which it allocates on first use. The caller holds Log.mu or
+// owns the segment.
 func (s *segment) noted() *checks {
 	if s.checks == nil {
 		s.checks = new(checks)
@@ -245,8 +245,9 @@ func (l *Log) checkSpan(p *readPlan, h vfs.File, gap logfile.Span) (reached int6
 	return reached, l.corruptAt(p.segment, w.last+1, scan.Pos, scan.Err.Error())
 }
 
-// wrongEpoch compares a batch that this process wrote with the leader epochs in memory.
-// Those of other batches come from a file without a checksum, which may be the wrong one.
+// wrongEpoch compares the leader epoch of a batch that this process wrote with the epochs in memory. It
+// skips older batches: their epochs in memory come from a file without a checksum, so the file may be
+// wrong instead of the batch.
 func (l *Log) wrongEpoch(p *readPlan, scan *logfile.Scanner) (why string) {
 	if p.checking != checkAll {
 		return ""
@@ -289,8 +290,7 @@ type order struct {
 	previous, previousOffset int64
 }
 
-// beyond returns the reason why a header cannot be that of a batch of the segment,
-// or "".
+// beyond returns the reason why a header cannot belong to a batch of the segment, or "".
 func (o *order) beyond(b record.Batch) (why string) {
 	switch {
 	case b.LastOffset() >= o.below:

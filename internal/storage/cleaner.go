@@ -65,12 +65,14 @@ type cleanPass struct {
 	out    []byte // for writing
 	big    []byte // for a batch larger than buf
 	nowMs  int64
-	// The sizes in bytes before and after.
-	before, after int64
+	// before is the size of the old segments in bytes.
+	before int64
+	// after is the size of the new segments in bytes.
+	after int64
 }
 
-// clean does steps 2 to 6. The returned pass has the offset up to which the log is now
-// compacted.
+// clean runs one pass: it maps the keys, rewrites each group of segments, and saves the end of the
+// pass. The returned pass has the offset up to which the log is now compacted.
 func (c *Cleaner) clean(t cleanable) (*cleanPass, error) {
 	l := t.log
 	now, _ := c.currentSettings()
@@ -78,7 +80,7 @@ func (c *Cleaner) clean(t cleanable) (*cleanPass, error) {
 		Cleaner: c, cleanable: t, config: l.Config(), nowMs: l.env.nowMs(),
 		keys: newKeyMap(now.keyBytes, now.load), buf: make([]byte, now.readBytes), out: make([]byte, 0, now.readBytes),
 	}
-	if err := p.note(); err != nil {
+	if err := p.mapKeys(); err != nil {
 		return p, err
 	}
 	txns := newCleanedTxns(l.env.codecs)
@@ -96,8 +98,9 @@ func (c *Cleaner) clean(t cleanable) (*cleanPass, error) {
 	return p, l.cleanedTo(p.keys.latest+1, p.generation)
 }
 
-// note does step 2.
-func (p *cleanPass) note() error {
+// mapKeys reads the uncompacted part of the log, and stores the last offset of each key until the map is
+// full.
+func (p *cleanPass) mapKeys() error {
 	l := p.log
 	aborted, err := l.AbortedBetween(p.dirty, p.end)
 	if err != nil {
@@ -106,7 +109,7 @@ func (p *cleanPass) note() error {
 	txns := newCleanedTxns(l.env.codecs)
 	txns.add(aborted)
 	for i := floor(p.segments, p.dirty); i < len(p.segments); i++ {
-		full, err := p.noteSegment(p.segments[i], txns)
+		full, err := p.mapKeysOf(p.segments[i], txns)
 		if err != nil || full {
 			return err
 		}
@@ -123,9 +126,9 @@ func (p *cleanPass) next(i int) int64 {
 	return p.end
 }
 
-// noteSegment adds the keys of a segment to the map, beginning at the first uncompacted
+// mapKeysOf adds the keys of a segment to the map, beginning at the first uncompacted
 // offset. It returns true if the map is full.
-func (p *cleanPass) noteSegment(s *segment, txns *cleanedTxns) (full bool, err error) {
+func (p *cleanPass) mapKeysOf(s *segment, txns *cleanedTxns) (full bool, err error) {
 	pos := int64(0)
 	if s.base < p.dirty {
 		if pos, err = p.log.indexedPos(s, p.dirty); err != nil {
@@ -256,8 +259,9 @@ func (l *Log) cleaningAllowed(generation uint64) error {
 	return nil
 }
 
-// groups does step 3. The bytes of a group fit into a segment, its index entries into the
-// indexes, and its offsets into the 31 bits of an index entry.
+// groups divides the segments of the pass into groups that each become one segment. The bytes of a
+// group fit into a segment, its index entries into the indexes, and its offsets into the 31 bits of an
+// index entry.
 func (p *cleanPass) groups() [][]*segment {
 	var groups [][]*segment
 	var bytes, offsets, times int64
@@ -282,7 +286,7 @@ func (p *cleanPass) groups() [][]*segment {
 	return groups
 }
 
-// cleanGroup does steps 4 and 5.
+// cleanGroup copies the remaining batches of a group to new segments, and replaces the group with them.
 func (p *cleanPass) cleanGroup(group []*segment, filter *cleanFilter) error {
 	p.published = false
 	w := &cleanWriter{cleanPass: p, base: group[0].base}

@@ -14,22 +14,21 @@ import (
 //  2. A record is removed if the map has a later one with its key, or if it has no
 //     key (a compacted topic now refuses such records). Above the last offset of the
 //     map all records are kept.
-//  3. If a tombstone is the last record of its key, the first pass that keeps it sets
-//     its delete horizon to now plus delete.retention.ms. The first pass after the
-//     horizon removes it. A slow reader has this time to read the deletion (P13). The
-//     same applies to a marker without a transaction. Attribute bit 6 means that the
-//     base timestamp is the horizon. Both stay while a follower that catches up awaits them.
-//  4. A batch that keeps all records and needs no horizon is copied unchanged.
-//     Otherwise it is rebuilt with its codec, offsets, sequence, epochs and
-//     attributes. Its largest timestamp is that of the remaining records.
+//  3. If a tombstone is the last record of its key, the first pass that keeps it sets its delete
+//     horizon to now plus delete.retention.ms. The first pass after the horizon removes it. A slow
+//     reader has this time to read the deletion (P13). The same applies to a marker without a
+//     transaction. Attribute bit 6 means that the base timestamp is the horizon. Tombstones and markers
+//     also stay until each follower that is catching up has fetched them.
+//  4. A batch that keeps all records and needs no horizon is copied unchanged. Otherwise it is rebuilt
+//     with its codec, offsets, sequence, epochs and attributes. Its largest timestamp is computed from
+//     the remaining records.
 //  5. A batch without records is removed. Exceptions: the last batch of a producer
 //     with a state in the log, because it carries epoch and sequence, and the last
 //     batch of a segment. So a segment still ends where the next one begins, and a
 //     gap between two segments always means a loss, never compaction.
-//  6. The first batch of each leader epoch above 0 stays, if necessary without records and
-//     producer. A replica that copies the log learns the epochs from its batches. With a
-//     wrong one, it would later cut committed records off a follower, or miss that the
-//     follower diverges.
+//  6. The first batch of each leader epoch above 0 stays, if necessary without records and producer. A
+//     replica that copies the log learns the epochs from its batches. With a wrong epoch, it would
+//     later cut committed records off a follower, or miss that the follower diverges.
 //
 // Kafka also sets a horizon for tombstones after the map's last offset; these may be
 // removed in the same pass as the records that they delete. And Kafka keeps only the
@@ -39,13 +38,16 @@ type cleanFilter struct {
 	txns      *cleanedTxns
 	codecs    *record.Codecs
 	nowMs     int64 // for new horizons
-	expiryMs  int64 // the horizons up to it have passed
+	expiryMs  int64 // horizons up to this time have passed
 	retainMs  int64 // delete.retention.ms
 	producers map[int64]lastOfProducer
 	builder   *record.Builder
 	epoch     int32 // the highest leader epoch so far
-	// Tombstones and markers stay from awaitedFrom on. removedBelow is the offset after the last removed one.
-	awaitedFrom, removedBelow int64
+	// awaitedFrom is the offset from which tombstones and markers must stay, because a follower has yet
+	// to fetch them.
+	awaitedFrom int64
+	// removedBelow is the offset after the last tombstone or marker that was removed.
+	removedBelow int64
 }
 
 // lastOfProducer is the state of a producer's last batch: its last offset, -1 if there is
@@ -119,7 +121,8 @@ func (f *cleanFilter) rewrite(b record.Batch, horizon *int64) (out record.Batch,
 	return out, left, tombstones, err
 }
 
-// keep does step 2 and the removal of step 3.
+// keep tells whether a record stays. It does not if it has no key, if a later record has its key, or if
+// it is a tombstone whose horizon has passed.
 func (f *cleanFilter) keep(b record.Batch, r *record.Record) bool {
 	switch {
 	case b.IsControl() || r.Offset > f.keys.latest:
@@ -140,7 +143,9 @@ func (f *cleanFilter) remove(offset int64) bool {
 	return true
 }
 
-// empty does steps 5 and 6. begins is true if b is the first batch of a leader epoch.
+// empty returns what replaces a batch that has lost all records: a batch without records, or nil if the
+// log does not need one. begins is true for the first batch of a leader epoch, and ends for the last
+// batch of a segment.
 func (f *cleanFilter) empty(b record.Batch, begins, ends bool) (record.Batch, error) {
 	o := f.options(b)
 	switch {

@@ -6,8 +6,8 @@ import (
 	"time"
 )
 
-// This file keeps the promise of max.compaction.lag.ms. It goes by the clock of timestamps, also
-// while that is in doubt: an early pass removes nothing that the configs keep.
+// This file enforces max.compaction.lag.ms. It uses the wall clock even while that clock is in doubt,
+// because an early pass removes nothing that the configs keep.
 
 // maxRollWait is the longest time for which a new segment stays open although its timestamps are
 // overdue. Without a wait, a producer of old timestamps would cause a pass in each round.
@@ -20,8 +20,9 @@ func (m *Manager) rollOverdue() (failed error) {
 	return failed
 }
 
-// rollOverdue lets a pass reach the records that are overdue. A pass ends at a segment base with a
-// producer snapshot, and a quiet log makes neither.
+// rollOverdue rolls the log and takes a producer snapshot if records have waited longer than
+// max.compaction.lag.ms. A pass can end only at a segment base with a snapshot, and a log without
+// appends would never get one.
 func (l *Log) rollOverdue() error {
 	c := l.config.Load()
 	if !c.Compact || c.CompactionPaused || c.MaxCompactionLagMs == math.MaxInt64 {
@@ -38,7 +39,7 @@ func (l *Log) rollOverdue() error {
 		return nil
 	}
 	l.mu.Lock()
-	l.touched = true // the next checkpoint makes the snapshot durable
+	l.touched = true // the next move of the recovery point makes the snapshot durable
 	l.mu.Unlock()
 	if l.active().size > 0 {
 		if _, err := l.roll(l.end, c); err != nil {
@@ -52,11 +53,12 @@ func (l *Log) rollOverdue() error {
 // lag returns for how many ms the first batch of a segment has waited. The caller holds write.
 func (l *Log) lag(s *segment, nowMs int64) int64 { return max(l.age(s, nowMs), nowMs-s.arrivedMs()) }
 
-// arrivedMs is a time at which a segment had its first batch. The lag counts from it at the latest,
-// or a timestamp in the future would hold up the records behind it.
+// arrivedMs returns a time by which the segment had its first batch. The lag counts from that time at
+// the latest. Otherwise a timestamp in the future would delay the compaction of the records after it.
 func (s *segment) arrivedMs() int64 { return max(s.createdMs, s.begunMs) }
 
-// firstBeyondSnapshots returns the first segment that no pass can cover. The caller holds write.
+// firstBeyondSnapshots returns the last segment with a producer snapshot at its base, or else the first
+// segment. No pass can cover it or a later one. The caller holds write.
 func (l *Log) firstBeyondSnapshots() *segment {
 	i := len(l.segments) - 1
 	for i > 0 && !l.hasSnapshot(l.segments[i].base) {
@@ -65,7 +67,7 @@ func (l *Log) firstBeyondSnapshots() *segment {
 	return l.segments[i]
 }
 
-// overdue tells whether one of the segments begins before max.compaction.lag.ms.
+// overdue tells whether the first batch of one of the segments is older than max.compaction.lag.ms.
 func (l *Log) overdue(segments []*segment, maxLagMs int64) bool {
 	if maxLagMs == math.MaxInt64 {
 		return false

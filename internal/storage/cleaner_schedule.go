@@ -11,14 +11,17 @@ import (
 type cleanable struct {
 	log        *Log
 	generation uint64
-	// dirty is the first uncompacted offset. end is the end of the pass, the base of
-	// a segment.
-	dirty, end int64
+	// dirty is the first uncompacted offset.
+	dirty int64
+	// end is the end of the pass, which is the base of a segment.
+	end int64
 	// segments has the segments below end.
 	segments []*segment
-	// clean is the number of bytes below dirty, dirtyBytes that from dirty to end.
-	clean, dirtyBytes int64
-	// overdue is true if max.compaction.lag.ms has passed for one of them.
+	// clean is the number of bytes below dirty.
+	clean int64
+	// dirtyBytes is the number of bytes from dirty to end.
+	dirtyBytes int64
+	// overdue is true if max.compaction.lag.ms has passed for an uncompacted segment.
 	overdue bool
 	// published is true if the new segments of the current group are in the log.
 	published bool
@@ -125,7 +128,7 @@ func (l *Log) oldEnough(segments []*segment, limit, latestMs int64, bounded bool
 // snapshot. It returns 0 if there is none.
 func (l *Log) recoverable(limit int64) int64 {
 	d := l.dir
-	d.movingPoints.Lock() // no save may be between taking the snapshots and making them durable
+	d.movingPoints.Lock() // waits until the snapshots that are being saved are durable
 	defer d.movingPoints.Unlock()
 	l.write.Lock()
 	defer l.write.Unlock()
@@ -169,7 +172,8 @@ func (c *Cleaner) pick(skip map[*Log]bool) (best cleanable, ok bool) {
 	return best, ok
 }
 
-// bounded limits a pass to the recoverable offset, after a checkpoint if necessary.
+// bounded shortens a pass to the offset from which a recovery can restore the producers. If that is
+// below the end of the pass, it first moves the log's recovery point.
 func (c *Cleaner) bounded(t cleanable) (cleanable, error) {
 	l := t.log
 	safe := l.recoverable(t.end)
@@ -211,9 +215,9 @@ func (c *Cleaner) once(skip map[*Log]bool) (passed, more bool, err error) {
 	return true, true, nil
 }
 
-// cleaningFailed handles the error of a pass, or of its planning, that began at a
-// generation. The log may have changed, so that the result is invalid, or it was closed.
-// The disk may be full, or the dir offline. Otherwise the log itself is the cause.
+// cleaningFailed handles the error of a pass, or of its planning, that began at a generation. It
+// ignores the error if the log was truncated or closed meanwhile. It returns the error if the disk is
+// full or the dir is offline. Otherwise the log itself is the cause, and is excluded from compaction.
 func (l *Log) cleaningFailed(err error, generation uint64) error {
 	l.mu.Lock()
 	truncated := l.generation != generation
@@ -272,12 +276,11 @@ func (l *Log) forgetCleaned() error {
 	return l.dir.writeCleaned()
 }
 
-// Clean compacts all due logs, one after the other, regardless of log.cleaner.enable, and
-// returns the number of passes. The error joins those of logs that could not be
-// compacted.
+// Clean compacts all due logs, one after the other, regardless of log.cleaner.enable, and returns the
+// number of passes. The error joins the errors of the logs that could not be compacted.
 func (m *Manager) Clean() (passes int, err error) { return m.cleaner.all(nil) }
 
-// all is Clean. When quit is closed it ends after the current pass.
+// all compacts the logs that are due, like Clean. When quit is closed, it ends after the current pass.
 func (c *Cleaner) all(quit <-chan struct{}) (passes int, err error) {
 	err = c.manager.rollOverdue()
 	skip := make(map[*Log]bool)

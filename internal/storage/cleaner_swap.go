@@ -63,7 +63,8 @@ func (p *cleanPass) swap(group, fresh []*segment, removedBelow int64) error {
 	return p.takeNames(fresh)
 }
 
-// takeNames does steps 4 and 5.
+// takeNames durably renames the .swap files of the new segments to their final names: first the
+// batches, then the indexes.
 func (p *cleanPass) takeNames(fresh []*segment) error {
 	l := p.log
 	l.dropCleanedSnapshots(p.end)
@@ -101,7 +102,8 @@ func (p *cleanPass) current(group []*segment) error {
 	return nil
 }
 
-// publish does step 2. The caller holds Log.reshaping.
+// publish replaces a group with its new segments in the log's list, so that readers use them. The
+// caller holds Log.reshaping.
 func (p *cleanPass) publish(group, fresh []*segment, removedBelow int64) {
 	l := p.log
 	l.write.Lock()

@@ -10,12 +10,13 @@ import (
 
 // cleanerSettings are the settings log.cleaner.* for a pass.
 type cleanerSettings struct {
-	// keyBytes and readBytes are the memory of each pass; load is the load factor of
-	// the map.
-	keyBytes  int64
+	// keyBytes is the memory for the map of keys of one pass.
+	keyBytes int64
+	// readBytes is the size of each I/O buffer of a pass.
 	readBytes int
-	load      float64
-	backoff   time.Duration
+	// load is the load factor of the map.
+	load    float64
+	backoff time.Duration
 }
 
 // Kafka's defaults, for options that are not set.

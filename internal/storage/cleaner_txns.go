@@ -15,9 +15,9 @@ type cleanedTxns struct {
 	codecs *record.Codecs
 	// ahead has aborted transactions that begin later, by first offset.
 	ahead []logfile.AbortedTxn
-	// aborted has the current aborted transactions, by producer. committed has the
-	// producers with a batch of another transaction.
-	aborted   map[int64]*abortedBatches
+	// aborted has the aborted transactions that have begun and not ended, by producer.
+	aborted map[int64]*abortedBatches
+	// committed has the producers with a batch in a running transaction that is not aborted.
 	committed map[int64]bool
 }
 

@@ -19,13 +19,13 @@ type cleanWriter struct {
 	base     int64 // base of the next segment
 	segments []*segment
 	held     []*logfile.File
-	// handle is the file of the last segment. written is the number of bytes in it;
-	// the rest up to its size is in cleanPass.out.
-	handle  vfs.File
+	// handle is the file of the last segment.
+	handle vfs.File
+	// written is the number of bytes in that file. The rest of the segment is in cleanPass.out.
 	written int64
-	// writtenBack of them have been sent to the disk.
+	// writtenBack is the number of those bytes that were sent to the disk.
 	writtenBack int64
-	// sum is of the batches of the last segment.
+	// sum is the checksum of the batches of the last segment.
 	sum vfs.Checksum
 }
 
@@ -251,8 +251,8 @@ func (p *cleanPass) discardUnfinished(fresh []*segment) {
 	}
 }
 
-// removeUnfinished removes the files of new segments. It removes files first that a start
-// would treat as finished: while a .cleaned file exists, a start uses none.
+// removeUnfinished removes the files of new segments. It removes the .swap files before the .cleaned
+// files. A start would use the .swap files if a crash left them without any .cleaned file.
 func (p *cleanPass) removeUnfinished(fresh []*segment) error {
 	var errs []error
 	for _, swapped := range []bool{true, false} {

@@ -30,13 +30,14 @@ func (l *Log) NewCompaction(o *config.Logs, dirty int64) *Compaction {
 	return c
 }
 
-// BeginNotes takes the aborted transactions that overlap the next batches of Note.
+// BeginNotes must precede calls of Note. aborted lists the aborted transactions that overlap their
+// batches.
 func (c *Compaction) BeginNotes(aborted []logfile.AbortedTxn) {
 	c.noted = newCleanedTxns(c.filter.codecs)
 	c.noted.add(aborted)
 }
 
-// Note takes the keys of a batch. If the map is full, the pass ends there.
+// Note adds the keys of a batch to the map. If the map is full, the pass ends there.
 func (c *Compaction) Note(b record.Batch) (full bool, err error) {
 	return noteKeys(c.filter.keys, c.noted, b, c.dirty)
 }
@@ -47,11 +48,13 @@ func (c *Compaction) Noted(end int64) { c.filter.keys.latest = end - 1 }
 // End returns the offset up to which the pass compacts.
 func (c *Compaction) End() int64 { return c.filter.keys.latest + 1 }
 
-// BeginFilter takes the aborted transactions that overlap the next batches of Filter.
+// BeginFilter must precede calls of Filter. aborted lists the aborted transactions that overlap their
+// batches.
 func (c *Compaction) BeginFilter(aborted []logfile.AbortedTxn) { c.filter.txns.add(aborted) }
 
-// Filter returns what remains of a batch, valid until the next call, or nil. A last batch always
-// remains. aborted is the transaction of what remains, if readers must still know it.
+// Filter returns what remains of a batch, valid until the next call, or nil. If last is true, at least
+// an empty batch remains. aborted is the aborted transaction that out belongs to, if readers must still
+// skip it.
 func (c *Compaction) Filter(b record.Batch, last bool) (out record.Batch, aborted *logfile.AbortedTxn, err error) {
 	out, aborted, err = c.filter.batch(b, last)
 	if x := c.filter.txns.aborted[b.ProducerID()]; x != nil && out != nil && out.IsTransactional() && !out.IsControl() {

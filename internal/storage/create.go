@@ -34,7 +34,8 @@ import (
 // goroutine. It is the same work at an unexpected time, and a stop would have to wait
 // for it.
 
-// create does step 1.
+// create sets up an empty log in memory, after it has checked that the dir accepts records and has no
+// folder with the log's name.
 func (l *Log) create() error {
 	d := l.dir
 	if err := errors.Join(d.failed(), d.takesRecordsOf(l.tp.Topic)); err != nil {
@@ -68,8 +69,8 @@ func (l *Log) nameIsFree() error {
 	return fmt.Errorf("%w: the folder %s", ErrExists, l.path)
 }
 
-// putOnDisk does step 2. If an attempt fails on a full disk, the next one replaces the
-// files that it left. The caller holds write.
+// putOnDisk makes the folder and the first segment of a log that has none yet. If an attempt fails on a
+// full disk, the next one replaces the files that it left. The caller holds write.
 func (l *Log) putOnDisk() error {
 	if !l.unmade {
 		return nil
@@ -139,7 +140,7 @@ func (m *Manager) retireFolders(topic string, partitions []int32, suffix string)
 	if len(logs) == 0 {
 		return nil
 	}
-	// Several at once share the frames with which they leave the journal.
+	// Logs that are retired at the same time share the frames that end their entries in the journal.
 	items, failures := make([]trashItem, len(logs)), make([]error, len(logs))
 	parallel(len(logs), logs[0].dir.flusher.width(), func(i int) { items[i], failures[i] = logs[i].retireFolder(suffix) })
 	var errs []error

@@ -20,10 +20,12 @@ type Damage struct {
 	// From and To are the missing offsets, To excluded. They are equal if no
 	// offset is missing.
 	From, To int64
-	// Pos and End are the range of invalid bytes in the file, End excluded. They
-	// are equal if no byte of the missing records is left.
-	Pos, End int64
-	Reason   string
+	// Pos is the position of the first invalid byte in the file.
+	Pos int64
+	// End is the position after the last invalid byte. It equals Pos if no byte of the missing records
+	// is left.
+	End    int64
+	Reason string
 }
 
 // maxDamage limits the number of damaged ranges of a log. The last range is
@@ -170,7 +172,7 @@ func (l *Log) learnDamage(s *segment, bad *logfile.CorruptError, generation uint
 	defer l.env.scan.Put(buf)
 	d := Damage{File: bad.File, Segment: s.base, From: s.base, To: next, Pos: bad.Pos, End: size, Reason: bad.Reason}
 	scan := s.scanner(h, 0, size, *buf)
-	previous := d // the damage if it begins a batch earlier
+	previous := d // the range to report if the damage begins one batch earlier
 	for scan.Next() && scan.Pos < bad.Pos {
 		previous.From, previous.Pos, d.From = d.From, scan.Pos, scan.Header.NextOffset()
 	}

@@ -34,7 +34,7 @@ func (d *dir) writeHighWatermarks() error {
 	return d.write(logfile.HighWatermarksFile, &d.highWatermarks, func(l *Log) (int64, bool) { return l.hw, true })
 }
 
-// refreshHighWatermarks is writeHighWatermarks, unless the dir is idle.
+// refreshHighWatermarks calls writeHighWatermarks, unless no log of the dir has changed.
 func (d *dir) refreshHighWatermarks() error {
 	if len(d.subset(changedLogs)) == 0 {
 		return nil
@@ -121,11 +121,12 @@ func (d *dir) dropRecent() error {
 }
 
 const (
-	// flushedInterval is the maximum age of .ottla_flushed, recentInterval that of
-	// .ottla_flushed.recent in a dir with at most recentLogs logs.
+	// flushedInterval is the maximum age of .ottla_flushed.
 	flushedInterval = time.Second
-	recentInterval  = 100 * time.Millisecond
-	recentLogs      = 1000
+	// recentInterval is the maximum age of .ottla_flushed.recent.
+	recentInterval = 100 * time.Millisecond
+	// recentLogs is the number of logs above which a dir does not write .ottla_flushed.recent.
+	recentLogs = 1000
 )
 
 // pointsLine returns the line with the hash of the recovery points on disk.
@@ -228,7 +229,7 @@ func (d *dir) write(name string, onDisk *map[logfile.PartitionKey]int64, offset 
 	return nil
 }
 
-// noLine is the offset of a checkpoint that does not list the logs.
+// noLine gives no log a line. It is the argument of write for a file whose lines the caller passes.
 func noLine(*Log) (int64, bool) { return 0, false }
 
 // checkpointLines iterates over more, and then over the lines of the other logs.
@@ -304,16 +305,17 @@ func (d *dir) written(key logfile.PartitionKey) lines {
 	return lines{d.points[key], d.starts[key], d.highWatermarks[key], d.cleaned[key], max(d.flushed[key], d.recent[key])}
 }
 
-// lowerRecoveryPoint rewrites the checkpoints if they have values of a log above
-// offset, to which the log will be truncated. The caller holds the log's write and
-// flushing. The values in memory are lowered before those on disk. So a checkpoint that
-// starts meanwhile has the new values, and a running save does not raise them again,
-// because its generation is outdated.
+// lowerRecoveryPoint rewrites the checkpoints if they have values of a log above offset, to which the
+// log will be truncated. The caller holds the log's write and flushing.
+//
+// The values in memory are lowered before those on disk. So a checkpoint that starts meanwhile has the
+// new values, and a running save does not raise them again, because its generation is outdated.
 func (d *dir) lowerRecoveryPoint(l *Log, offset int64) error {
 	l.mu.Lock()
 	l.generation++
 	l.point, l.start, l.cleaned = min(l.point, offset), min(l.start, offset), min(l.cleaned, offset)
-	l.flushState.flushed, l.flushState.synced, l.reach.upTo = min(l.flushState.flushed, offset), min(l.flushState.synced, offset), min(l.reach.upTo, offset)
+	l.flushState.flushed, l.flushState.synced = min(l.flushState.flushed, offset), min(l.flushState.synced, offset)
+	l.reach.upTo = min(l.reach.upTo, offset)
 	l.mu.Unlock()
 	d.lowering.Lock() // so one write serves all logs that are truncated meanwhile
 	defer d.lowering.Unlock()

@@ -10,7 +10,7 @@ import (
 	"ottla/internal/vfs"
 )
 
-// measureDirs gives each of several dirs its share, unless the size of one is not known.
+// measureDirs sets dir.share, if there are several dirs and the sizes of all their disks are known.
 func (m *Manager) measureDirs() {
 	if len(m.dirs) < 2 {
 		return

@@ -347,9 +347,9 @@ func (m *Manager) loadDir(ctx context.Context, d *dir) error {
 	return m.anyOnline()
 }
 
-// keepLimitsWhileLoading is Log.keepLimits for a start. After a crash each log with records keeps its
-// file open until it is flushed, and has the producers that were forgotten since its last snapshot.
-// Only one goroutine of a dir may call it at a time.
+// keepLimitsWhileLoading enforces the limits on open files and on producers during a start. After a
+// crash, each log with records keeps its file open until it is flushed. It also has again the producers
+// that were forgotten since its last snapshot. Only one goroutine of a dir may call it at a time.
 func (m *Manager) keepLimitsWhileLoading(d *dir) {
 	if m.env.files.OverMax() && d.failed() == nil {
 		d.flushLoaded(m.list(d))

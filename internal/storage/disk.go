@@ -59,9 +59,9 @@ func (m *Manager) Disks() []Disk {
 // idleReadAhead keeps a disk without flushes busy while a response is sent.
 const idleReadAhead = 4 << 20
 
-// load brings the bytes [from, to) of a file of size bytes into the page cache, and returns how
-// many it has read. Cached bytes do not wait for the scheduler. It reads whole steps, which is the
-// read-ahead of small fetches.
+// load brings the bytes [from, to) of a file of size bytes into the page cache, and returns how many it
+// has read. Cached bytes do not wait for the scheduler. It reads whole steps, so a small fetch also
+// loads what follows it.
 func (d *dir) load(kind iosched.Kind, h vfs.File, from, to, size int64) (loaded int64) {
 	if d.disk == nil {
 		return 0
@@ -114,7 +114,8 @@ func (d *dir) inSteps(r iosched.Request, from, to int64, do func(off, n int64) e
 	return nil
 }
 
-// unwritten returns the position from which the disk lacks the segment. The caller holds Log.mu.
+// unwritten returns the position of the first byte that may not have reached the disk. The caller holds
+// Log.mu.
 func (s *segment) unwritten() int64 { return max(s.synced, min(s.writtenBack, s.size)) }
 
 // unwrittenBytes returns what a sync of the log would write.
@@ -134,15 +135,16 @@ func unwrittenBytes(logs []*Log) (bytes int64) {
 	return bytes
 }
 
-// count records that logs are about to be synced without the scheduler.
+// count tells the scheduler that logs are about to be synced without waiting for it.
 func (d *dir) count(kind iosched.Kind, logs []*Log) {
 	if len(logs) > 0 {
 		d.disk.Count(kind, len(logs), unwrittenBytes(logs))
 	}
 }
 
-// writeBack sends the unsynced bytes of the log to the disk in steps, all but less than one.
-// A sync would queue them at once. Nothing becomes durable. An error takes the dir offline.
+// writeBack sends the unsynced bytes of the log to the disk in steps, and leaves a rest that is smaller
+// than a step. A sync would queue all bytes at once. Nothing becomes durable. An error takes the dir
+// offline.
 func (l *Log) writeBack(r iosched.Request) {
 	l.mu.Lock()
 	segments := l.segments
@@ -162,7 +164,7 @@ func (l *Log) writeBackSegment(r iosched.Request, s *segment) {
 	}
 }
 
-// writeBackActive is writeBack for all of the active segment.
+// writeBackActive sends all unsynced bytes of the active segment to the disk, even less than a step.
 func (l *Log) writeBackActive(r iosched.Request) {
 	l.mu.Lock()
 	s := l.active()
@@ -173,15 +175,16 @@ func (l *Log) writeBackActive(r iosched.Request) {
 
 func (l *Log) writeBackUpTo(r iosched.Request, s *segment, to int64) {
 	l.mu.Lock()
-	from := min(s.unwritten(), waitsFrom(s.pinned)) // a truncation leaves writtenBack
+	from := min(s.unwritten(), waitsFrom(s.pinned)) // writtenBack may be too high after a truncation
 	l.mu.Unlock()
-	h := s.file.TryAcquire() // closed: synced or removed
+	h := s.file.TryAcquire() // if it is closed, it was synced or removed
 	if h == nil {
 		return
 	}
 	defer s.file.Release()
 	_ = l.dir.inSteps(r, from, to, func(off, n int64) error {
-		// It may get the error that a sync must learn of.
+		// The kernel may report a failed write here instead of in a concurrent sync. That sync must
+		// find the dir offline.
 		l.syncing.Lock()
 		defer l.syncing.Unlock()
 		if err := h.WriteBack(off, n); err != nil {
@@ -194,7 +197,8 @@ func (l *Log) writeBackUpTo(r iosched.Request, s *segment, to int64) {
 	})
 }
 
-// syncInSteps is syncFiles as background work. An error takes the dir offline.
+// syncInSteps syncs the log as background work: it writes most bytes back in steps, and lets the rest
+// wait for the disk's scheduler. An error takes the dir offline.
 func (l *Log) syncInSteps(r iosched.Request) {
 	r.Bytes = l.unwrittenBytes()
 	if r.Bytes >= 2*iosched.MinStep { // less is not worth a further operation

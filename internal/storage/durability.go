@@ -11,19 +11,21 @@ import (
 //   - On a node with fsync, every log flushes a segment before it begins the next one.
 //   - On a node with page-cache, MakeDurable does later what recovery does for a durable log.
 
-// UnflushedMarker tells whether the marker of a transaction is not on disk yet, and returns
-// FlushedOffset. A marker is flushed in every mode, and must not count before (T16). If a power
-// loss took it and left the records, the producer's next marker would decide them.
+// UnflushedMarker returns the flushed offset, and tells whether the marker of a transaction lies above
+// it.
 //
-// Rejected: finding the lost markers afterwards. A coordinator knows only the last transaction
-// of an id, and those of older clients share an epoch.
+// A marker is flushed in every mode, and must not count before that (T16). If a power loss took the
+// marker and left the records, the producer's next marker would commit or abort them.
+//
+// Rejected: finding the lost markers afterwards. A coordinator knows only the last transaction of an
+// id, and the transactions of older clients share an epoch.
 func (l *Log) UnflushedMarker() (flushed int64, has bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.flushState.flushed, l.markerUnflushed()
 }
 
-// markerUnflushed is called with mu held.
+// markerUnflushed tells whether the last marker is above the flushed offset. The caller holds mu.
 func (l *Log) markerUnflushed() bool { return l.flushState.flushed < min(l.markerEnd, l.end) }
 
 // needsFlush tells whether the end of the log counts only when it is flushed.
@@ -48,12 +50,12 @@ func durableOf(logs []*Log) (durable []*Log) {
 	return durable
 }
 
-// journaled tells whether flushes of the log may use the journal. So a node with page-cache has
-// none until a topic asks for fsync.
+// journaled tells whether flushes of the log may use the journal. Only a topic with fsync durability
+// may. So a node in page-cache mode has no journal until a topic asks for fsync.
 func (l *Log) journaled() bool { return l.config.Load().Durable(l.env.durable) }
 
-// MakeDurable flushes what logs of a Manager have got before their config became durable, with one
-// round for each dir. A dir that fails goes offline.
+// MakeDurable flushes the records that logs of a Manager got before their config became durable. It
+// uses one round for each dir. A dir that fails goes offline.
 func MakeDurable(logs []*Log) {
 	for _, l := range logs {
 		if err := l.rewriteRecovered(); err != nil && !vfs.IsNoSpace(err) {
@@ -67,7 +69,8 @@ func MakeDurable(logs []*Log) {
 	}
 }
 
-// rewriteRecovered is recovery.rewriteUnflushed for a log that was not durable at that time.
+// rewriteRecovered writes the unsynced bytes that an earlier process left again, for a log that became
+// durable after its recovery. See recovery.rewriteUnflushed for the reason.
 func (l *Log) rewriteRecovered() error {
 	l.write.Lock()
 	defer l.write.Unlock()

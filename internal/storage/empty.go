@@ -9,12 +9,12 @@ import (
 // maxSkipped limits the empty batches that one call of SkipEmpty passes.
 const maxSkipped = 10_000
 
-// SkipEmpty narrows the range of a consumer's Read. Compaction leaves batches without
-// records (see cleanFilter). kafka-go and Platformatic do not get past a response of only
-// those, and kafka-go panics at two in a row. So:
+// SkipEmpty narrows the range of a consumer's Read. Compaction leaves batches without records (see
+// cleanFilter). kafka-go and Platformatic stop at a response that has only such batches, and kafka-go
+// panics at two in a row. So:
 //
-//  1. The range begins after the batches that have no record from there on. The last one
-//     below upTo stays, so that a consumer reaches the end.
+//  1. The range begins after the batches that have no record from there on. The last batch below upTo
+//     stays, so that a consumer reaches the end.
 //  2. It ends with its leader epoch, because the next epoch may begin with an empty batch.
 //
 // behind is true if the Read will end before upTo, in an older epoch or segment. Waiting
@@ -46,8 +46,8 @@ func (l *Log) wasCleaned() bool {
 // surroundings are the ends of the leader epoch and of the segment of an offset.
 type surroundings struct {
 	epochEnd, segmentEnd int64
-	// old is false in the active segment after the start of the last epoch, where most
-	// consumers read.
+	// old is true for an offset below the active segment, or not above the start of the last epoch.
+	// Most consumers read where it is false.
 	old bool
 }
 

@@ -46,7 +46,8 @@ type env struct {
 
 	mu  sync.Mutex
 	rng *rand.Rand
-	// flushed has a token for each task of Manager.afterFlushes after any log was flushed.
+	// flushed wakes the two tasks of Manager.afterFlushes. Each channel gets a token when any log is
+	// flushed.
 	flushed [2]chan struct{}
 }
 
@@ -128,8 +129,9 @@ func (e *env) noteFlush() {
 	}
 }
 
-// These pools belong to the process. The runtime keeps a pool, and what contains it, for two
-// collections. With one for each Manager, a test that opens thousands would fill the memory.
+// These pools belong to the process, not to a Manager. The runtime keeps a pool alive for two garbage
+// collections, together with the struct that contains it. A test that opens thousands of Managers would
+// fill the memory.
 var (
 	searchBuffers = bufferPool(logfile.SearchBytes)
 	scanBuffers   = bufferPool(logfile.ScanBytes)

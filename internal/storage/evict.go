@@ -31,8 +31,8 @@ func (l *Log) HasEvicted() bool {
 
 func (l *Log) hasEvicted() bool { return l.start < l.evictedTo }
 
-// Evict raises the local start to a batch boundary, and removes the segments below. It does
-// nothing above the last stable offset, or unless still holds, which is called while no
+// Evict raises the local start to a batch boundary, and removes the segments below. It does nothing if
+// the offset is above the last stable offset, or if still returns false. It calls still while no
 // truncation can run. Appends continue meanwhile. Each step is durable before the next:
 //
 //  1. The log is flushed, so that it never ends below its local start.
@@ -51,7 +51,8 @@ func (l *Log) Evict(to int64, still func() bool) error {
 	if _, err := l.DeleteBelowStart(); err != nil || l.dir.manager == nil {
 		return err
 	}
-	// Segments may wait for a producer snapshot. Small ones are left to the periodic tasks.
+	// Some segments may remain, because their removal needs a durable producer snapshot. Moving the
+	// recovery point makes one. If they are small, that is left to the periodic tasks.
 	if all, _ := l.BytesFrom(l.SegmentBase(l.LocalStartOffset())); l.Size()-all < flushAhead {
 		return nil
 	}
@@ -62,7 +63,7 @@ func (l *Log) Evict(to int64, still func() bool) error {
 	return err
 }
 
-// raiseLocalStart does steps 2 and 3.
+// raiseLocalStart marks the dirs as incomplete, and makes the new local start durable in .ottla_tier.
 func (l *Log) raiseLocalStart(to int64, still func() bool) error {
 	l.reshaping.Lock()
 	defer l.reshaping.Unlock()
@@ -129,8 +130,8 @@ func (l *Log) settleEvicted() {
 	l.evictedTo = 0
 }
 
-// SegmentBase returns the base of the segment that has an offset. That of the largest offset is
-// the end of the closed segments.
+// SegmentBase returns the base of the segment that has an offset. For math.MaxInt64 that is the base of
+// the active segment, where the closed segments end.
 func (l *Log) SegmentBase(offset int64) int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -53,7 +53,8 @@ func (l *Log) flush(tell bool) error {
 	return err
 }
 
-// syncFiles is Flush for a caller that keeps truncations away, and notifies nobody.
+// syncFiles makes the log's segments and their names durable, and notifies nobody. Without flushing, a
+// truncation may overlap it, and then the sync does not count (see settle).
 func (l *Log) syncFiles() error {
 	l.syncing.Lock()
 	defer l.syncing.Unlock()
@@ -68,7 +69,8 @@ func (l *Log) syncFiles() error {
 	return err
 }
 
-// syncTogether is syncFiles for many logs with one syncfs. An error takes the dir offline.
+// syncTogether makes many logs durable with one syncfs, and notifies nobody. It takes neither flushing
+// nor syncing. An error takes the dir offline.
 func (d *dir) syncTogether(logs []*Log, syncer vfs.Syncer) {
 	jobs := make([]flushJob, 0, len(logs))
 	for _, l := range logs {
@@ -128,8 +130,7 @@ func (l *Log) capture() (flushJob, error) {
 	return job, nil
 }
 
-// run makes everything durable: content before names, older segments before newer
-// ones.
+// run makes everything durable: the content before the names, older segments before newer ones.
 func (j *flushJob) run() error {
 	for _, s := range j.segments {
 		if err := s.file.Sync(); err != nil {

@@ -11,11 +11,12 @@ import (
 
 // FlushLatency describes the flushes of some time. Its durations are zero if there were none.
 type FlushLatency struct {
-	// Typical is what a moment of waiting belongs to on average, so one slow flush among many
-	// quick ones counts by its time. A large flush counts as several of flushUnit bytes.
+	// Typical is the mean latency, with each flush weighted by its duration. So one slow flush among
+	// many quick ones is not averaged away. The latency of a large flush is divided by its number of
+	// flushUnit bytes.
 	Typical time.Duration
-	// PerUnit is Typical where a flush also counts as one for each unit of work that the disk has
-	// done meanwhile. A queue makes it no longer, so it tells a sick disk from a busy one.
+	// PerUnit is like Typical, but divides a flush by the units of work that the disk has done
+	// meanwhile. Waiting in a long queue does not raise it, so it tells a sick disk from a busy one.
 	PerUnit time.Duration
 	Longest time.Duration
 	// Worked is true if a disk has done a unit of work in that time, with or without a flush.
@@ -23,27 +24,32 @@ type FlushLatency struct {
 }
 
 const (
-	// flushUnit keeps a busy disk from looking slow: 100 ms for each are 40 MiB/s.
+	// flushUnit is the number of bytes that count as one flush, so that a busy disk does not look slow.
+	// A disk that needs 100 ms for them writes 40 MiB/s.
 	flushUnit = 4 << 20
-	// A unit of work is workUnit bytes, or ten operations, or a mix: 100 ms for each are
-	// 10 MiB or 100 operations a second.
-	workUnit      = 1 << 20
+	// workUnit is one unit of a disk's work, in bytes.
+	workUnit = 1 << 20
+	// operationWork is what one operation counts in bytes, so ten operations are also a unit.
 	operationWork = workUnit/10 + 1
-	slowUnit      = 100 * time.Millisecond
+	// slowUnit is the time for a unit at which a disk is slow. That is 10 MiB or 100 operations a
+	// second.
+	slowUnit = 100 * time.Millisecond
 	// writeBackLimit is half of the time between the kernel's write-backs. A disk that needs longer for one is too slow.
 	writeBackLimit = 15 * time.Second
 	// sampleInterval is well below the latency of a sick disk.
 	sampleInterval = 25 * time.Millisecond
 )
 
-// BusyLimit is the longest wait that the work of a disk explains. One file may hang while others go on.
+// BusyLimit is the longest wait that other work of a disk can excuse. Beyond it, the wait counts in
+// full, because one file may hang while others go on.
 const BusyLimit = 30 * time.Second
 
 // flushTimer measures the flushes of a dir, those in progress too, against the work of its disk.
 //
 //  1. While a flush runs, the device's counter is read at each sampleInterval. It includes what no
 //     call of the node shows: the progress of a syncfs, and what the kernel writes back by itself.
-//  2. Each unit of work ends a part of the running flushes. PerUnit is the mean of those parts.
+//  2. Each unit of work splits the running flushes into a finished part and a new one. PerUnit is the
+//     mean duration of those parts.
 //  3. Without such a counter, there is only what the node has asked of the disk. A flush is then
 //     divided by the units that were asked for while it ran.
 //  4. The kernel may also write back what the node has left dirty. So without a counter, slow
@@ -53,34 +59,46 @@ const BusyLimit = 30 * time.Second
 // operation, but takes a hundred at once, would look like a healthy one with a queue.
 type flushTimer struct {
 	appended atomic.Int64 // bytes since the last flush began
-	// counter is nil for a log outside a Manager. now is set if it is that of the device.
+	// counter returns the work of the disk. It is nil for a log outside a Manager.
 	counter vfs.WorkCounter
-	now     func() time.Time
-	// dirtyWork is for step 4, and nil without it.
+	// now is the clock for samples. It is set only if counter reads the device's own counter.
+	now func() time.Time
+	// dirtyWork estimates the work of writing back what the node has left dirty. It is nil if counter
+	// reads the device.
 	dirtyWork func() int64
 
 	mu      sync.Mutex
 	running []runningFlush
-	// Since take.
-	typical, perUnit weightedMean
-	longest          time.Duration
-	// untold and appended together are the bytes since takeAppended.
-	untold int64
-	// The work of the disk was done at the last sample that found a unit, and told at the last take.
-	done, told          int64
-	sampled, progressed time.Time
-	sampling            bool
-	// busyUntil ends step 4. It is zero while flushes are quick.
+	// typical collects FlushLatency.Typical since the last take.
+	typical weightedMean
+	// perUnit collects FlushLatency.PerUnit since the last take.
+	perUnit weightedMean
+	// longest is the longest flush since the last take.
+	longest time.Duration
+	// notTaken plus appended is the number of bytes appended since the last takeAppended.
+	notTaken int64
+	// workAtSample is the disk's work at the last sample that found a new unit.
+	workAtSample int64
+	// workAtTake is the disk's work at the last take.
+	workAtTake int64
+	// sampled is the time of the last sample.
+	sampled time.Time
+	// progressed is the time of the last sample that found a new unit.
+	progressed time.Time
+	// sampling is true while the timer for tick runs.
+	sampling bool
+	// busyUntil is the time until which a write-back of the kernel may explain slow flushes. It is zero
+	// while flushes are quick.
 	busyUntil time.Time
 }
 
 type timedFlush struct {
 	began time.Time
 	bytes int64
-	work  int64 // for step 3
+	work  int64 // the work at its beginning, if the device has no counter
 }
 
-// runningFlush is a flush whose current part has lasted since a time.
+// runningFlush is a flush in progress. Its current part began at since.
 type runningFlush struct {
 	timedFlush
 	since time.Time
@@ -124,7 +142,7 @@ func (d *dir) watchDisk(diskWork func(dir string) vfs.WorkCounter) {
 	}
 	d.flushes.dirtyWork = func() int64 {
 		logs, bytes := d.flusher.leftDirty()
-		return 2*logs*operationWork + bytes // its records and its size
+		return 2*logs*operationWork + bytes // two operations for each log: its records and its size
 	}
 }
 
@@ -142,7 +160,7 @@ func (t *flushTimer) begin(now time.Time) timedFlush {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	f := timedFlush{began: now, bytes: t.appended.Swap(0)}
-	t.untold += f.bytes
+	t.notTaken += f.bytes
 	if !t.seesDevice() {
 		f.work = t.work()
 	} else if !t.sampling {
@@ -153,7 +171,7 @@ func (t *flushTimer) begin(now time.Time) timedFlush {
 	return f
 }
 
-// tick does step 1.
+// tick samples the device's counter, and sets its timer again while a flush runs.
 func (t *flushTimer) tick() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -164,13 +182,14 @@ func (t *flushTimer) tick() {
 	}
 }
 
-// sample does step 2. The caller holds mu.
+// sample reads the counter. If the disk has done a unit of work, it ends the current part of each
+// running flush. The caller holds mu.
 func (t *flushTimer) sample(now time.Time) (work int64) {
 	work, unseen := t.work(), max(now.Sub(t.sampled), 0)
-	units := time.Duration((work - t.done) / workUnit)
+	units := time.Duration((work - t.workAtSample) / workUnit)
 	t.sampled = now
 	if units != 0 { // negative if the counter has wrapped around
-		t.done = work
+		t.workAtSample = work
 	}
 	if units <= 0 {
 		return work
@@ -188,7 +207,8 @@ func (t *flushTimer) sample(now time.Time) (work int64) {
 	return work
 }
 
-// part returns the age of the current part of a flush, and what it counts as. The caller holds mu.
+// part returns how long the current part of a flush has lasted, and the latency that it counts as. The
+// caller holds mu.
 func (t *flushTimer) part(f *runningFlush, now time.Time) (spent, latency time.Duration) {
 	spent = max(now.Sub(f.since), 0)
 	latency = spent
@@ -213,8 +233,8 @@ func (t *flushTimer) take(now time.Time) FlushLatency {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	work := t.sample(now)
-	l := FlushLatency{Typical: t.typical.take(), PerUnit: t.perUnit.take(), Longest: t.longest, Worked: work-t.told >= workUnit}
-	t.longest, t.told = 0, work
+	l := FlushLatency{Typical: t.typical.take(), PerUnit: t.perUnit.take(), Longest: t.longest, Worked: work-t.workAtTake >= workUnit}
+	t.longest, t.workAtTake = 0, work
 	for i := range t.running {
 		running := t.running[i].latency(now)
 		_, running.PerUnit = t.part(&t.running[i], now)
@@ -226,7 +246,8 @@ func (t *flushTimer) take(now time.Time) FlushLatency {
 	return l
 }
 
-// mayWriteBack does step 4. The caller holds mu.
+// mayWriteBack tells whether slow flushes may be waiting for a write-back of the kernel, which the
+// timer cannot see without the device's counter. The caller holds mu.
 func (t *flushTimer) mayWriteBack(l FlushLatency, now time.Time) bool {
 	switch {
 	case t.dirtyWork == nil || l.Longest == 0:
@@ -253,7 +274,7 @@ func (t *flushTimer) takeAppended() (bytes int64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	appended := t.appended.Load()
-	bytes, t.untold = t.untold+appended, -appended
+	bytes, t.notTaken = t.notTaken+appended, -appended
 	return bytes
 }
 
@@ -261,15 +282,16 @@ func (l FlushLatency) max(m FlushLatency) FlushLatency {
 	return FlushLatency{max(l.Typical, m.Typical), max(l.PerUnit, m.PerUnit), max(l.Longest, m.Longest), l.Worked || m.Worked}
 }
 
-// timeFlush measures a flush that no round of the flusher has.
+// timeFlush measures a flush outside the rounds of the flusher.
 func (d *dir) timeFlush(flush func()) {
 	timed := d.flushes.begin(d.env.now())
 	flush()
 	d.flushes.end(timed, d.env.now())
 }
 
-// Stalled takes the time for which a write or flush of the log has waited. It returns the part
-// since the disk has last done a unit of work, and all of it from BusyLimit on. It waits for no disk.
+// Stalled returns how much of the wait of a write or flush counts as a stall. That is the time since
+// the disk last did a unit of work, or the whole wait once it reaches BusyLimit. It does not wait for
+// the disk.
 func (l *Log) Stalled(waited time.Duration) time.Duration {
 	if waited == 0 || waited >= BusyLimit {
 		return waited

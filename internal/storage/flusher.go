@@ -20,18 +20,20 @@ import (
 //
 //  1. Take the queue and capture the state of each log: end offset, dirty segments,
 //     generation.
-//  2. Write small appends to the journal. Sync the other logs: a few by fdatasync, several
-//     at once; many by one syncfs, which is one commit of the file system (ottla.flush.method),
-//     unless that would write much else.
-//  3. Record for each log what is durable now, unless it was truncated meanwhile.
-//     Notify its owner without holding a lock.
+//  2. Write small appends to the journal. Sync the other logs: a few by fdatasync, several at once;
+//     many by one syncfs (ottla.flush.method). That is one commit of the file system. It is avoided if
+//     it would also write much that no acknowledgement waits for.
+//  3. Record for each log what is durable now, unless it was truncated meanwhile. Notify its owner
+//     without holding a lock of that log.
 //  4. Wake appenders that were faster than the disk. Unflushed data is at most
 //     the limit of flusher_limit.go, plus one batch per appender.
 //
-// Rejected: one flusher per log. It needs as many commits as there are logs.
-// Also rejected: a delay to collect more appends. It slows down a single producer,
-// and with many producers a round collects enough without it. Fetchers that run the round
-// themselves, and waking it only after a connection's last buffered request, raise no rate.
+// Rejected: one flusher per log. It needs as many commits as there are logs. Also rejected: a delay to
+// collect more appends. It slows down a single producer, and with many producers a round collects
+// enough without it.
+//
+// Two more changes were tried and raised no rate: letting fetchers run the round themselves, and waking
+// the flusher only after a connection's last buffered request.
 type flusher struct {
 	dir    *dir
 	method config.FlushMethod
@@ -139,8 +141,8 @@ func (f *flusher) enqueue(l *Log) {
 	}
 }
 
-// flushDirty waits for a round that flushes every dirty log of the dir, also those that
-// requested no flush, because each keeps a file open. The caller holds no lock.
+// flushDirty waits for a round that flushes every dirty log of the dir, also those that requested no
+// flush, because each of them keeps a file open. The caller holds no lock.
 func (f *flusher) flushDirty() {
 	if f.serial {
 		return // the caller itself does the rounds
@@ -151,9 +153,9 @@ func (f *flusher) flushDirty() {
 	f.awaitRound()
 }
 
-// FlushFetched flushes logs of one dir of a Manager in one round, if the durability
-// mode requires it. FlushedOffset then shows the result. Rejected: a request for a
-// flush with each append. The first log would get a round of its own.
+// FlushFetched flushes logs of one dir of a Manager in one round, and waits for it. It skips logs whose
+// records count without a flush. FlushedOffset then shows the result. Rejected: a request for a flush
+// with each append. The first log would get a round of its own.
 func FlushFetched(logs []*Log) {
 	if logs = durableOf(logs); len(logs) == 0 {
 		return
@@ -239,7 +241,7 @@ func (f *flusher) round() {
 		timed = f.dir.flushes.begin(start)
 	}
 	rest := logs
-	if !all { // a file stays open until it is synced
+	if !all { // a round of all logs must sync them, or their files would stay open
 		rest = f.dir.journal.flush(logs)
 	}
 	began := f.dir.env.now()
@@ -270,15 +272,16 @@ func (f *flusher) round() {
 	f.settled.Broadcast()
 }
 
-// report tells the scheduler of a write or sync that began at a time. The whole round would also
-// count the time for copying, which grows on a busy CPU.
+// report tells the scheduler how long a write or sync took that began at a time. Reporting the whole
+// round would include the time for copying, which grows on a busy CPU.
 func (f *flusher) report(began time.Time) {
 	if f.started.Load() {
 		f.dir.disk.Flushed(f.dir.env.now().Sub(began))
 	}
 }
 
-// take begins a round.
+// take begins a round, and returns its logs. If flushDirty has asked for it, all is true and the logs
+// include every dirty one.
 func (f *flusher) take() (logs []*Log, all bool) {
 	f.mu.Lock()
 	f.begun++
@@ -305,7 +308,7 @@ func (f *flusher) take() (logs []*Log, all bool) {
 	return logs, all
 }
 
-// bulk tells whether n logs are flushed with syncfs.
+// bulk tells whether the flush method allows a syncfs for n logs.
 func (f *flusher) bulk(n int) bool {
 	return f.syncer != nil && (f.method == config.FlushSyncfs || n >= syncfsLogs)
 }
@@ -318,29 +321,33 @@ func (f *flusher) width() int {
 	return flushWidth
 }
 
-// paces tells whether background work must leave the disk to the rounds. Otherwise it may use syncfs.
+// paces tells whether background work must proceed in small steps, so that rounds do not wait for the
+// disk. If it returns false, that work may use syncfs.
 func (f *flusher) paces() bool {
 	return f.method != config.FlushSyncfs && !f.ending.Load() && f.dir.disk.Pacing()
 }
 
-// usesSyncfs tells how a round syncs the logs.
+// usesSyncfs tells whether a round syncs the logs with one syncfs, instead of one fdatasync each.
 func (f *flusher) usesSyncfs(logs []*Log) bool {
 	return len(logs) > 0 && f.bulk(len(logs)) && (!f.paces() || f.mostOfTheDirty(logs))
 }
 
-// mostOfTheDirty tells whether a syncfs would write little more than the logs.
-// Each log in the journal costs an operation, however little it has.
+// mostOfTheDirty tells whether the logs make up most of the dir's dirty data, so that a syncfs would
+// write little else. Each log with entries in the journal adds an operation to that syncfs, however few
+// bytes it has.
 func (f *flusher) mostOfTheDirty(logs []*Log) bool {
 	journaled, bytes := f.leftDirty()
 	if j := f.dir.journal; j != nil && j.bypassed.Load() && 4*int64(len(logs)) >= journaled {
-		// A few such rounds sync all its logs, although it keeps their entries until a checkpoint.
+		// While rounds bypass the journal, a few of them sync all logs that it lists. Those logs are
+		// then clean, although the journal keeps their entries until a checkpoint.
 		journaled, bytes = 0, bytes-j.unsynced.Load()
 	}
 	return bytes+journaled*iosched.OperationCost <= 2*unwrittenBytes(logs)+int64(len(logs))*maxEntryBytes
 }
 
-// leftDirty returns the number of logs in the journal, and the bytes that no round will write: those
-// in the journal, those that followers catch up on, and those in page-cache mode. It waits for no disk.
+// leftDirty returns the number of logs with entries in the journal, and the dirty bytes that no round
+// will write. These bytes are flushed only to the journal, or belong to followers that catch up, or to
+// logs in page-cache mode. It does not wait for the disk.
 func (f *flusher) leftDirty() (journaled, bytes int64) {
 	bytes = f.dir.background.unflushed() + f.cachedBytes.Load()
 	if j := f.dir.journal; j != nil {

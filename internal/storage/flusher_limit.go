@@ -10,14 +10,19 @@ const (
 	// unflushedMax limits the unflushed bytes that producers append to a dir. Otherwise those with
 	// acks=1 could fill the memory while the disk does not respond.
 	unflushedMax = 64 << 20
-	// unflushedShared applies after followers have waited for a longRound. They get one response for
-	// each round. With more, leaders run far ahead, and no request is complete on its followers.
+	// unflushedShared is the lower limit that applies after a fetcher has waited for a long round. A
+	// fetcher gets only one response for each round. With a higher limit, the partitions that this node
+	// leads would take most of the disk, and the partitions that it follows would hold up their
+	// producers.
 	//
-	// Rejected: a limit of the bytes that followers lack. One dead follower would stop all topics.
-	// Also rejected: less. Each log would have too little for a sync, and the journal halves the rate.
+	// Rejected: a limit on the bytes that followers lack. One dead follower would stop all topics. Also
+	// rejected: a still lower limit. Each log would have too little for a sync, so rounds would use the
+	// journal, which halves the rate.
 	unflushedShared = 16 << 20
-	longRound       = 500 * time.Millisecond
-	// sharedTime spans the short rounds between the long ones.
+	// longRound is the duration above which a round counts as long.
+	longRound = 500 * time.Millisecond
+	// sharedTime is how long unflushedShared applies after a long round. It outlasts the short rounds
+	// between two long ones.
 	sharedTime = 5 * time.Second
 )
 
@@ -40,7 +45,8 @@ func (f *flusher) appended(l *Log, bytes int64) {
 	}
 }
 
-// adaptLimit takes a round that is about to end. The caller holds mu.
+// adaptLimit chooses the limit on unflushed bytes, at the end of a round that began at a time. The
+// caller holds mu.
 func (f *flusher) adaptLimit(began, now time.Time) {
 	switch {
 	case f.fetchers > 0 && now.Sub(began) > longRound:

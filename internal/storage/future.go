@@ -32,12 +32,17 @@ import (
 type Future struct {
 	source, copy *Log
 	dir          *dir
-	generation   uint64 // of the source, when the copy was last compared with it
-	emptied      uint64 // likewise
-	holesBelow   int64  // see endOfHoles; of the batches of Fill
-	unflushed    int
-	buf          []byte
-	promoting    bool // step 3 has begun
+	// generation is the source's generation when the copy was last compared with it.
+	generation uint64
+	// emptied is the source's Log.emptied at that time.
+	emptied uint64
+	// holesBelow is an offset above all records that compaction had removed from the batches of Fill.
+	holesBelow int64
+	// unflushed is the number of bytes copied since the last flush.
+	unflushed int
+	buf       []byte
+	// promoting is true once the old folder may have been renamed. The copy must not be removed then.
+	promoting bool
 }
 
 // ErrUnreadable means that Future.Copy cannot read the next batches.
@@ -113,7 +118,7 @@ func (f *Future) align() error {
 	l.mu.Lock()
 	start := l.localStart()
 	truncated := l.generation != f.generation && end > start && l.epochs.At(end-1) != epoch
-	recopied := l.emptied != f.emptied && end > start // the same epochs, but perhaps fewer records
+	recopied := l.emptied != f.emptied && end > start // the source was emptied: it has the same epochs, but perhaps fewer records
 	again := truncated || recopied || end < start || end > l.end
 	f.generation, f.emptied = l.generation, l.emptied
 	l.mu.Unlock()
@@ -184,9 +189,9 @@ func (f *Future) readBack(from int64, batches []byte) error {
 	return nil
 }
 
-// Fill appends committed batches of another replica, from EndOffset on. It takes only
-// those that the log must have had: below its high watermark, or in the same leader
-// epoch (R13). If there is none, the error is ErrUnreadable.
+// Fill appends committed batches of another replica, from EndOffset on. It takes only batches that the
+// log must have had: they are below its high watermark, or have the same leader epoch there (R13). If
+// there is no such batch, the error is ErrUnreadable.
 func (f *Future) Fill(batches []byte) error {
 	l, size := f.source, 0
 	for b, rest, err := record.Next(batches); err == nil; b, rest, err = record.Next(rest) {
@@ -230,8 +235,8 @@ func (f *Future) GiveUp(end int64) error {
 	return f.append(empty)
 }
 
-// Promote does steps 2 to 4 and returns the log that replaces the old one. Nobody may
-// append to the old log, truncate or delete it meanwhile. After an error the old log is
+// Promote copies the remaining batches, replaces the old folder with the copy, and returns the new log.
+// Nobody may append to the old log, truncate or delete it meanwhile. After an error the old log is
 // still in use, unless the error is ErrClosed.
 func (f *Future) Promote() (*Log, error) {
 	defer f.listStart(false)
@@ -259,7 +264,8 @@ func (f *Future) Promote() (*Log, error) {
 	return l, nil
 }
 
-// complete does step 2.
+// complete copies the remaining batches and the state that they do not show, closes the copy durably,
+// and marks it as complete.
 func (f *Future) complete() (err error) {
 	l := f.source
 	for n := 1; n > 0; {
@@ -272,7 +278,8 @@ func (f *Future) complete() (err error) {
 	}
 	l.mu.Lock()
 	for id, p := range l.producers.ByID {
-		// Its batches were deleted. A later transaction that the copy lacks comes from damage.
+		// The copy lacks a producer whose batches were deleted. But if its open transaction begins
+		// within the log, the batches are missing because of damage, and the producer is left out.
 		if f.copy.producers.ByID[id] == nil && p.TxnFirst < l.localStart() {
 			f.copy.producers.Load(*p)
 		}
@@ -304,8 +311,8 @@ func (f *Future) complete() (err error) {
 	return vfs.WriteFileAtomic(l.env.fs, filepath.Join(f.copy.path, logfile.CompleteFile), fmt.Appendln(nil, l.tp.Topic, l.tp.Partition), 0o644)
 }
 
-// listStart adds the log start to the checkpoint of the new dir while the dir does not
-// have the log. Otherwise deleted records would return after a crash.
+// listStart adds the log's start offset to the new dir's checkpoint file, or removes it again. That
+// covers the time until the dir has the log. Otherwise deleted records would return after a crash.
 func (f *Future) listStart(listed bool) {
 	d, line := f.dir, logfile.OffsetLine{PartitionKey: f.source.key(), Offset: f.source.StartOffset()}
 	d.writing.Lock()
@@ -316,7 +323,7 @@ func (f *Future) listStart(listed bool) {
 	}
 }
 
-// swap does steps 3 and 4.
+// swap renames the old folder to …-delete, gives the copy the partition's name, and opens it.
 func (f *Future) swap() (*Log, error) {
 	old := f.source
 	item, err := old.retireFolder(logfile.DeleteDirSuffix)

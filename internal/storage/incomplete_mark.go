@@ -9,12 +9,14 @@ import (
 	"ottla/internal/xsync"
 )
 
-// incompleteMark is the state of logfile.MetaProperties.Incomplete in the dirs of a node. Evicted
-// segments and the buffer need it.
+// incompleteMark tracks whether the dirs of a node have the mark logfile.MetaProperties.Incomplete,
+// which other programs refuse. The dirs need it while segments are evicted, and while the buffer is on.
 type incompleteMark struct {
-	mu xsync.Mutex // held during I/O; taken after Log.reshaping and before Log.mu
-	// some is true if a dir may have the mark, all if each online one has it.
-	some, all bool
+	mu xsync.Mutex // held during I/O
+	// some is true if any dir may have the mark.
+	some bool
+	// all is true if each online dir has the mark.
+	all bool
 	// holders counts the calls of holdMark without releaseMark.
 	holders int
 }
@@ -101,7 +103,8 @@ func (m *Manager) setMark(on bool) error {
 	return nil
 }
 
-// settleMarkAtClose does not wait for the periodic checkpoint of the log starts.
+// settleMarkAtClose saves the log starts, and then removes the mark if no log needs it. An evicted log
+// needs the mark until its start on disk has passed the evicted records.
 func (m *Manager) settleMarkAtClose() {
 	m.mark.mu.Lock()
 	marked := m.mark.some

@@ -14,7 +14,7 @@ import (
 // segment writes its data and its new size, for each file. The journal's file is written
 // in full beforehand and then used as a ring, so a write changes no metadata.
 //
-//  1. Appends go to their segments as without a journal, or wait in the buffer (buffer.go).
+//  1. Appends are written to their segments as usual, or wait in the buffer (buffer.go).
 //  2. A round of the flusher copies the new bytes of its logs into one frame and writes it
 //     (journal_round.go). They now count as flushed.
 //  3. A checkpoint syncs the segments, and writes frames that make the earlier ones obsolete. It
@@ -26,7 +26,8 @@ import (
 // A round syncs its segments instead if that costs less (journal_choice.go). Otherwise it waits
 // for room in the ring. journal_load.go adapts the ring to the load.
 //
-// Rejected: preallocated segments. They save a tenth of the CPU at most, the journal half.
+// Rejected: preallocated segments. They save at most a tenth of the CPU time, while the journal saves
+// half.
 type journal struct {
 	dir *dir
 	// firstBytes is the size to which a new file grows in any case.
@@ -119,11 +120,12 @@ func (j *journal) place(n int) (position int64, free bool) {
 	if left := j.size - j.offset(position); left < length {
 		position += left
 	}
-	// One block stays free for the frame of a checkpoint.
+	// One block stays free, for the frame with which a checkpoint moves the start.
 	return position, position+length < j.start.Load()+j.size
 }
 
-// write makes a frame of a version durable. The caller holds mu.
+// write makes a frame durable. The frame declares that all frames below start are obsolete. version is
+// the lowest version that can replay it. The caller holds mu.
 func (j *journal) write(frame []byte, start int64, version logfile.JournalVersion) error {
 	if err := j.setVersion(max(version, j.version)); err != nil {
 		return err
@@ -165,7 +167,8 @@ func (j *journal) maintain() {
 	}
 }
 
-// ready makes the file and its marker, and tells whether both exist. The caller holds maintaining.
+// ready makes the file and its marker if they are missing, and tells whether rounds may use the
+// journal. The caller holds maintaining.
 func (j *journal) ready() bool {
 	if j.file == nil {
 		j.create()
@@ -182,16 +185,16 @@ func (j *journal) maintainRing(full bool) (more bool) {
 	j.mu.Lock()
 	j.extend()
 	due, wraps := full || j.stepDue(), j.wraps()
-	small := j.mustGrow() && !j.noSpace && !j.bypassed.Load() // the disk has no bandwidth for zeros
+	small := j.mustGrow() && !j.noSpace && !j.bypassed.Load() // while rounds bypass the journal, the disk has no time for zeros
 	j.mu.Unlock()
 	switch {
-	case small && (!due || !wraps): // first: a ring that is too small is always due
+	case small && (!due || !wraps): // grow first, because a ring that is too small always needs a checkpoint
 		j.grow()
 	case due:
 		if len(j.latest.pending) == 0 {
 			j.beginCheckpoint()
 		}
-		_, err := j.step() // the dir is offline
+		_, err := j.step() // an error has taken the dir offline
 		more = err == nil && j.listed.Load() > 0
 	}
 	if small || due && len(j.latest.pending) > 0 {

@@ -8,31 +8,37 @@ import (
 	"ottla/internal/storage/logfile"
 )
 
-// A checkpoint does step 3 of the journal. It begins each time that the rounds have filled one of
-// ringParts, and visits the logs that have entries then, those with the oldest first.
+// A checkpoint syncs the segments of the logs that have entries in the journal, so that the ring can
+// reuse their space. It begins each time that the rounds have filled a third of the ring (ringParts).
+// It takes the logs that have entries at that time, beginning with the oldest entry.
 //
-// Beside acknowledgements it keeps pace with the rounds: it has visited half of its logs when they
-// have filled half of the next part. So the disk has the same small load in every second. Each
-// group of logs frees the frames that only they needed.
+// While acknowledgements wait for the disk, it keeps pace with the rounds: it has synced half of its
+// logs when the rounds have filled half of the next third. So the disk has the same small load in every
+// second. After each group of logs, it frees the frames that no other log needs.
 //
-// Rejected: visiting as fast as the disk's scheduler allows. That takes all operations and much CPU
-// for seconds.
+// Rejected: syncing as fast as the disk's scheduler allows. That takes all of the disk's operations and
+// much CPU for seconds.
 type checkpoint struct {
-	// from is the journal's position at the beginning.
-	from    int64
-	began   time.Time
-	logs    int
+	// from is the journal's end when the checkpoint began.
+	from int64
+	// began is the time at which it began.
+	began time.Time
+	// logs is the number of logs that it began with.
+	logs int
+	// pending lists the logs that it has yet to sync.
 	pending []*Log
 }
 
 const (
-	// maxUrgency is that of work which stops the rounds if it falls further behind.
+	// maxUrgency is the highest urgency. Work has it if the rounds would stop when it falls further
+	// behind.
 	maxUrgency = flushWidth
 	// A checkpoint is late if it lags by more than latePercent of its logs.
 	latePercent = 10
-	// From fullPercent of the ring on it keeps no pace.
+	// When fullPercent of the ring are used, a checkpoint goes on without waiting for the rounds.
 	fullPercent = 75
-	// A frame moves the start as soon as that frees one of freedParts of the ring.
+	// A running checkpoint writes a frame that moves the start once this frees 1/freedParts of the
+	// ring.
 	freedParts = 32
 )
 
@@ -61,7 +67,7 @@ func (j *journal) checkpointHeld() error {
 	}
 }
 
-// needsCheckpoint is called with mu held.
+// needsCheckpoint tells whether a new checkpoint is due. The caller holds mu.
 func (j *journal) needsCheckpoint() bool {
 	return j.noSpace || j.end-j.latest.from >= j.size/ringParts
 }
@@ -80,7 +86,8 @@ func (j *journal) lag() int64 {
 	return (j.end-c.from)*100*ringParts/j.size - int64((c.logs-len(c.pending))*100/c.logs)
 }
 
-// beginCheckpoint replaces one that runs. The caller holds maintaining.
+// beginCheckpoint begins a checkpoint of all listed logs, in place of any that is running. The caller
+// holds maintaining.
 func (j *journal) beginCheckpoint() {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -89,8 +96,8 @@ func (j *journal) beginCheckpoint() {
 	j.latest = checkpoint{from: j.end, began: j.dir.env.now(), logs: len(logs), pending: logs}
 }
 
-// step visits the next logs of the checkpoint and frees their frames. It tells whether the
-// checkpoint has more. The caller holds maintaining.
+// step syncs the next logs of the checkpoint and frees their frames. It tells whether the checkpoint
+// has more logs. The caller holds maintaining.
 func (j *journal) step() (more bool, err error) {
 	if more, err = j.syncNext(); err != nil {
 		return false, err
@@ -107,8 +114,8 @@ func (j *journal) step() (more bool, err error) {
 	return more && j.file != nil, nil
 }
 
-// syncNext visits the next group of logs, or all if the disk needs no pace. It skips a log that
-// has had a visit since the checkpoint began. The caller holds maintaining.
+// syncNext syncs the next group of logs, or all of them if no acknowledgement waits for the disk. It
+// skips a log that was synced since the checkpoint began. The caller holds maintaining.
 func (j *journal) syncNext() (more bool, err error) {
 	j.mu.Lock()
 	c, urgency := &j.latest, min(max(j.lag()-latePercent, 1), maxUrgency)
@@ -135,8 +142,9 @@ func (j *journal) groupSize(urgency int64) int {
 	return int(max(flushWidth*(1+urgency/4), j.commitBytes()/maxEntryBytes))
 }
 
-// commitBytes estimates what the sync of a grown file writes beside it: a block for each other file
-// that has grown. A file whose appends wait in the buffer has not.
+// commitBytes estimates the extra bytes that the sync of a grown file writes on a file system with
+// costly commits: one block for each other file that has grown. A file whose appends wait in the buffer
+// has not grown.
 func (j *journal) commitBytes() int64 {
 	if !j.costlyCommits.Load() {
 		return 0
@@ -148,7 +156,7 @@ func (j *journal) commitBytes() int64 {
 	return min(grown*logfile.JournalBlock, growBytes)
 }
 
-// freeSynced frees the frames of the logs that were visited outside a checkpoint. j may be nil.
+// freeSynced frees the frames of the logs that were synced outside a checkpoint. j may be nil.
 func (j *journal) freeSynced() error {
 	if j == nil {
 		return nil
@@ -161,7 +169,7 @@ func (j *journal) freeSynced() error {
 	return j.free(0)
 }
 
-// free makes the frames obsolete that no log needs, if they have more than so many bytes. The caller
+// free makes the frames obsolete that no log needs, if they are larger than bytes together. The caller
 // holds maintaining.
 func (j *journal) free(bytes int64) (err error) {
 	j.mu.Lock()

@@ -4,9 +4,11 @@ import "slices"
 
 // journalEntries is the place of a log's entries in the journal. Guarded by journal.mu.
 type journalEntries struct {
-	// The segments have the records of all entries below from. end is the position after the last
-	// entry. It changes only while Log.flushing is held, too.
-	from, end int64
+	// from is a position below which the log needs no entry, because its segments have those records.
+	from int64
+	// end is the position after the log's last entry. It changes only while Log.flushing is held too,
+	// so that lock is enough to read it.
+	end int64
 	// listed is true if journal.logs has the log.
 	listed bool
 }

@@ -12,16 +12,18 @@ import (
 )
 
 const (
-	// journalBytesPerRound delays the making of the file until the rounds without it have cost
-	// about as much. So a node with few writes has none, and a start does not wait for it.
+	// journalBytesPerRound delays the making of the file, by one round for each so many bytes of it.
+	// The rounds without the file have then cost about as much as making it. So a node with few writes
+	// has no file, and a start does not wait for one.
 	journalBytesPerRound = 256 << 10
 	// minJournalBytes leaves room for a few frames.
 	minJournalBytes = 16 * logfile.JournalBlock
-	// syncsPerRound is the number of logs from which a round without the file counts as several.
+	// syncsPerRound weighs the rounds without the file: a round counts once for each so many logs.
 	syncsPerRound = 4
-	// createBytes is the part of a new file that rounds may wait for. It then grows to its first size.
+	// createBytes is the size with which a file is made, because rounds may wait for that. It then
+	// grows to firstBytes.
 	createBytes = 8 << 20
-	// ringFrames of the largest frames fill that part. A larger round has several.
+	// ringFrames limits a frame to createBytes/ringFrames. A larger round writes several frames.
 	ringFrames = 4
 )
 
@@ -52,7 +54,7 @@ func (j *journal) create() {
 	if bytes < minJournalBytes {
 		return
 	}
-	usage, _ := d.env.fs.Usage(d.path) // it has just worked
+	usage, _ := d.env.fs.Usage(d.path) // the same call has just succeeded in spareBytes
 	j.costlyCommits.Store(usage.CostlyCommits)
 	id := logfile.JournalID(d.env.newID())
 	wanted := bytes - logfile.JournalBlock
@@ -75,8 +77,8 @@ func (j *journal) create() {
 	j.fileBytes.Store(bytes)
 }
 
-// setVersion rewrites the header. The file has version 2 only while a needed frame does, so that
-// an earlier release can mostly replay it. The caller holds mu.
+// setVersion rewrites the header. The file has version 2 only while it has a needed frame of that
+// version, so that an earlier release can replay it most of the time. The caller holds mu.
 func (j *journal) setVersion(version logfile.JournalVersion) error {
 	if version == j.version {
 		return nil
@@ -84,7 +86,7 @@ func (j *journal) setVersion(version logfile.JournalVersion) error {
 	return j.writeHeader(version)
 }
 
-// writeHeader is called with mu held.
+// writeHeader durably writes the header, with a version and the file's size. The caller holds mu.
 func (j *journal) writeHeader(version logfile.JournalVersion) error {
 	header := vfs.AlignedBuffer(logfile.JournalBlock)
 	j.id.PutHeader(header, version, j.fileBytes.Load())
@@ -102,7 +104,7 @@ func (d *dir) writeEmptyJournal(flag int, id logfile.JournalID, bytes int64) (vf
 	}
 	header := vfs.AlignedBuffer(logfile.JournalBlock)
 	id.PutHeader(header, logfile.JournalV1, 0)
-	_, err = f.WriteAt(header, 0) // alone: a disk with larger blocks must refuse now, not the first frame
+	_, err = f.WriteAt(header, 0) // a write of one block, so that a disk with larger blocks refuses now and not at the first frame
 	if err == nil {
 		err = d.writeZeros(f, logfile.JournalBlock, bytes, maxUrgency) // the rounds are slow until then
 	}
@@ -122,7 +124,7 @@ func (d *dir) writeEmptyJournal(flag int, id logfile.JournalID, bytes int64) (vf
 // remove syncs the logs that have entries, and then removes the file durably. The caller
 // holds maintaining.
 func (j *journal) remove() error {
-	_ = j.closeFile() // it ends the rounds; all that counts is durable
+	_ = j.closeFile() // rounds stop using the file; its frames are durable, so an error loses nothing
 	j.beginCheckpoint()
 	more, err := j.syncNext()
 	for more && err == nil {

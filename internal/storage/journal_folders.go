@@ -9,10 +9,10 @@ import (
 	"ottla/internal/vfs"
 )
 
-// restoreFolders makes what a power loss has taken of the logs that begin in the journal: the
-// folder, the topic id and the empty segment. The flush at the end of the replay makes them durable.
-//
-// A log with a recovery point was synced, so somebody has removed its folder.
+// restoreFolders makes the folder, the topic id and the empty segment of each log whose first records
+// are in the journal, because a power loss may have taken them. The flush at the end of the replay
+// makes them durable. It skips a log with a recovery point: that log was synced, so if its folder is
+// missing, somebody has removed it.
 func (d *dir) restoreFolders() error {
 	p := d.replay
 	if p == nil || p.foreign {

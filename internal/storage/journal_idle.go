@@ -14,14 +14,16 @@ import (
 const (
 	// journalIdleInterval is the time without a frame after which a dir is idle.
 	journalIdleInterval = 3 * time.Second
-	// roundsPerMarker delays the marker until the rounds without it have cost about as much.
+	// roundsPerMarker is the number of rounds that sync their logs before an idle journal is used
+	// again. They have then cost about as much as making the marker.
 	roundsPerMarker = 4
 )
 
-// mark lets the rounds use the file. The caller holds maintaining.
+// mark creates logfile.JournalNeededFile, and then lets the rounds use the journal. The caller holds
+// maintaining.
 func (j *journal) mark() {
 	d := j.dir
-	if d.failed() != nil || d.writeFlushed() != nil { // it may still be that of an earlier release
+	if d.failed() != nil || d.writeFlushed() != nil { // the file may be from an earlier release, and lack logfile.JournalNeededKey
 		return
 	}
 	if err := d.createMarker(logfile.JournalNeededFile); err != nil {
@@ -42,7 +44,8 @@ func (j *journal) inUse() bool {
 
 func (d *dir) unmarkJournal() error { return d.removeMarker(logfile.JournalNeededFile) }
 
-// endRounds keeps the rounds from the file, unless one has used it since the last idle check.
+// endRounds stops the rounds from using the file, unless one has used it since the last idle check. It
+// tells whether they are stopped.
 func (j *journal) endRounds() bool {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -50,9 +53,9 @@ func (j *journal) endRounds() bool {
 	return !j.marked
 }
 
-// syncIfIdle makes the segments complete if no round has used the journal since the last call,
-// and none runs or waits. Rounds may use it until that is done. After a long time it removes
-// a file that has grown. j may be nil.
+// syncIfIdle syncs the segments and removes the marker, if no round has used the journal since the last
+// call, and no round runs or waits. Rounds may use the journal during the syncs, and the marker then
+// stays. After a long idle time it also removes a file that has grown. j may be nil.
 func (j *journal) syncIfIdle() error {
 	if j == nil {
 		return nil
@@ -85,7 +88,7 @@ func (j *journal) syncIfIdle() error {
 
 // checkJournals runs every journalIdleInterval.
 func (m *Manager) checkJournals() {
-	_ = m.eachDir(func(d *dir) error { // the dir is offline
+	_ = m.eachDir(func(d *dir) error { // an error has taken the dir offline
 		d.refreshKeptJournals()
 		return errors.Join(d.journal.dropIfDeleted(), d.journal.syncIfIdle())
 	})

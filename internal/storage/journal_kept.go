@@ -11,7 +11,7 @@ import (
 	"ottla/internal/vfs"
 )
 
-// keepJournal gives the journal a name under which only an operator removes it.
+// keepJournal renames a journal that could not be replayed in full. Only an operator removes it then.
 func (d *dir) keepJournal(why string, incomplete []string) error {
 	name, err := d.keptJournalName()
 	if err != nil {
@@ -22,7 +22,8 @@ func (d *dir) keepJournal(why string, incomplete []string) error {
 	if err := d.markRecordsLost(); err != nil {
 		return err
 	}
-	// Without the journal, only this tells a recovery that the batches after damage are no torn tail.
+	// Once the journal is renamed, only the flushed offsets tell a recovery that the batches after
+	// damage are not a torn tail.
 	if err := d.writeFlushed(); err != nil {
 		return err
 	}
@@ -57,7 +58,8 @@ func (m *Manager) KeptJournals() (paths []string) {
 	return paths
 }
 
-// refreshKeptJournals is the only writer of the list after the open.
+// refreshKeptJournals drops the files that an operator has removed from keptJournals. It is the only
+// writer of that list after the open, so it reads the list without mu.
 func (d *dir) refreshKeptJournals() {
 	kept := slices.DeleteFunc(slices.Clone(d.keptJournals), func(name string) bool {
 		_, err := d.env.fs.Stat(name)
@@ -73,8 +75,8 @@ func (d *dir) markRecordsLost() error {
 	return d.createMarker(logfile.RecordsLostFile)
 }
 
-// RecordsLost tells whether, at the open, a journal was given up or kept, so that the logs may
-// lack flushed records (R11). Each later open tells the same, until LossReported.
+// RecordsLost tells whether the logs may lack flushed records, because the open found a journal that
+// was given up or had to be kept (R11). Later opens give the same answer until LossReported is called.
 func (m *Manager) RecordsLost() bool {
 	return slices.ContainsFunc(m.dirs, func(d *dir) bool { return d.recordsLost })
 }

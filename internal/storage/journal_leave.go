@@ -32,7 +32,8 @@ func (l *Log) leaveJournal() error {
 	return nil
 }
 
-// endEntries tells whether it has made the entries of a partition obsolete.
+// endEntries writes an entry that makes the earlier entries of a partition obsolete, together with
+// those for other logs that are waiting. It returns false if the journal could not take the frame.
 func (j *journal) endEntries(key logfile.PartitionKey) bool {
 	own := &leavingLog{key: key}
 	for own.next = j.leaving.Load(); !j.leaving.CompareAndSwap(own.next, own); {
@@ -48,7 +49,8 @@ func (j *journal) endEntries(key logfile.PartitionKey) bool {
 	return own.ended
 }
 
-// writeEnds tells whether it has written a frame for the list. The caller holds mu.
+// writeEnds writes one frame that ends the entries of all logs in a list, and tells whether it could.
+// The caller holds mu.
 func (j *journal) writeEnds(first *leavingLog) bool {
 	if !j.marked || j.noSpace || j.dir.failed() != nil {
 		return false

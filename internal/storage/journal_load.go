@@ -9,17 +9,20 @@ import (
 	"ottla/internal/vfs"
 )
 
-// A checkpoint costs an operation for each log, however little it has. So the ring grows
-// until a checkpoint finds about bytesPerLog for each, or until checkpoints are rare.
+// A checkpoint costs one operation for each log, however few bytes the log has. So the ring grows until
+// a checkpoint finds about bytesPerLog in each log, or until checkpoints are rare.
 const (
 	bytesPerLog = 256 << 10
-	// A checkpoint begins each time that the rounds have filled one of ringParts.
+	// A checkpoint begins each time that the rounds have filled 1/ringParts of the ring.
 	ringParts = 3
-	// growTime is how rare checkpoints should be. With up to half of bytesPerLog they should
-	// be rarer on a slow disk: one flush after the other, they should take one of idleParts of the time.
-	// With more, the kernel would find too much to write back at once.
-	growTime, idleParts = 8 * time.Second, 4
-	// Growth need only stay ahead of the rounds. It becomes urgent when urgentPercent are used.
+	// growTime is the time between two checkpoints at which they are rare enough.
+	growTime = 8 * time.Second
+	// idleParts limits background syncs to 1/idleParts of the time. On a slow disk, the ring grows
+	// until a checkpoint keeps to that. It grows so only up to half of bytesPerLog for each log,
+	// because the kernel would otherwise find too much to write back at once.
+	idleParts = 4
+	// The ring need only grow faster than the rounds fill it. Growth becomes urgent when urgentPercent
+	// of the ring are used.
 	urgentPercent = 60
 	// growBytes is what one call of maintain adds. A round may wait for it.
 	growBytes  = 4 << 20
@@ -42,7 +45,7 @@ func (j *journal) planGrowth(now time.Time) {
 	}
 }
 
-// mustGrow is called with mu held.
+// mustGrow tells whether the file is smaller than the ring should be. The caller holds mu.
 func (j *journal) mustGrow() bool { return j.wanted > j.fileBytes.Load()-logfile.JournalBlock }
 
 // grow appends zeros to the file. The caller holds maintaining.
@@ -57,7 +60,7 @@ func (j *journal) grow() {
 		return
 	}
 	var err error
-	if j.commitBytes() > iosched.MaxStep { // each step would cost more than it adds
+	if j.commitBytes() > iosched.MaxStep { // write all at once, because each sync writes more than a step would add
 		err = d.disk.Do(iosched.Request{Kind: iosched.Checkpoint, Bytes: to - from}, func() error { return syncZeros(j.file, from, to-from) })
 	} else {
 		err = d.writeZeros(j.file, from, to, min(max(3*(j.percentUsed.Load()-urgentPercent), 1), maxUrgency))
@@ -77,7 +80,7 @@ func (j *journal) grow() {
 	}
 }
 
-// stopGrowing lasts as long as the file.
+// stopGrowing keeps the file at its size, until a new file replaces it.
 func (j *journal) stopGrowing() {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -94,7 +97,8 @@ func (j *journal) extend() {
 	}
 }
 
-// writeZeros writes every block: after fallocate the first write to each would still change metadata.
+// writeZeros fills a range of a file with zeros, in steps. fallocate would not do, because the first
+// write to each allocated block would still change metadata.
 func (d *dir) writeZeros(f vfs.File, from, to, urgency int64) error {
 	r := iosched.Request{Kind: iosched.Checkpoint, Urgency: urgency}
 	return d.inSteps(r, from, to, func(off, n int64) error { return syncZeros(f, off, n) })

@@ -23,9 +23,10 @@ import (
 // reads the batches of one partition at a time, so that the replay needs little memory.
 type replay struct {
 	journal *logfile.JournalIndex
-	// lacking has only partitions that lack a batch. Step 2 removes the runs that are not replayed.
+	// lacking has the batches that the segments lack, by partition. beginReplay removes those that will
+	// not be replayed.
 	lacking map[logfile.PartitionKey][]batchRun
-	// points are the recovery points that step 2 has replaced.
+	// points are the recovery points from before beginReplay lowered them.
 	points map[logfile.PartitionKey]int64
 	// foreign is true if another program or release may have changed the logs since the journal
 	// was written. Then an entry may contradict its segment.
@@ -64,7 +65,8 @@ func (p *replay) lackingOf(key logfile.PartitionKey, all []logfile.JournalBatch)
 	return lacking
 }
 
-// readJournal does step 1. It runs before anything in the dir is changed.
+// readJournal reads the journal that a crash has left, and finds the batches that the segments lack. It
+// runs before anything in the dir is changed.
 func (d *dir) readJournal() error {
 	state, err := logfile.ReadJournalState(d.env.fs, d.path)
 	if err != nil {
@@ -108,7 +110,7 @@ func (d *dir) readJournal() error {
 	return d.markRecordsLost()
 }
 
-// compare returns the batches of a partition in the journal, and those of them that are not in their segments.
+// compare returns the batches of a partition in the journal, and the ones that their segments lack.
 func (d *dir) compare(journal *logfile.JournalIndex, key logfile.PartitionKey) (all, lacking []logfile.JournalBatch, err error) {
 	if all, err = journal.Batches(key); err != nil {
 		return nil, nil, err
@@ -145,9 +147,9 @@ func (d *dir) lastSegment(key logfile.PartitionKey) (_ logfile.Folder, base int6
 	return folder, slices.Max(folder.Bases)
 }
 
-// replayable returns the lacking batches whose segment may take them. A roll syncs its segment,
-// so only the last one needs any, unless another program has begun the next. What compaction has
-// removed must not return.
+// replayable returns the lacking batches whose segment may take them. A roll syncs its segment, so only
+// the last segment can lack batches, unless another program has rolled the log. Even then a compacted
+// segment takes none, because removed records must not return.
 func (d *dir) replayable(key logfile.PartitionKey) []batchRun {
 	folder, last := d.lastSegment(key)
 	return slices.DeleteFunc(slices.Clone(d.replay.lacking[key]), func(run batchRun) bool {
@@ -155,8 +157,9 @@ func (d *dir) replayable(key logfile.PartitionKey) []batchRun {
 	})
 }
 
-// beginReplay does step 2. The lower points are durable first, because indexes and snapshots
-// above them do not know the replayed batches.
+// beginReplay lowers the recovery points to the first batches that will be replayed. It makes them
+// durable before any batch is written, because the indexes and snapshots above them do not know those
+// batches.
 func (d *dir) beginReplay() error {
 	p := d.replay
 	if p == nil {
@@ -186,7 +189,8 @@ func (d *dir) beginReplay() error {
 	return vfs.WriteFileAtomic(d.env.fs, filepath.Join(d.path, logfile.RecoveryPointsFile), logfile.EncodeOffsets(lines), 0o644)
 }
 
-// finishReplay does steps 4 and 5.
+// finishReplay syncs the replayed logs. It then removes the journal, or keeps it if it may have records
+// that the logs still lack.
 func (d *dir) finishReplay() error {
 	p := d.replay
 	if p == nil {
@@ -233,7 +237,8 @@ func (d *dir) checkReplay(p *replay, logs map[logfile.PartitionKey]*Log) (incomp
 			partitions, records = partitions+1, records+n
 		}
 		l := logs[key]
-		// Otherwise the segment was synced, and then retention or compaction has removed the batch.
+		// A batch of an earlier segment is normally not needed: that segment was synced, so retention
+		// or compaction has removed the batch.
 		needed := func(b logfile.JournalBatch) bool {
 			return p.foreign || b.Segment >= l.active().base || len(l.damage) > 0
 		}

@@ -10,7 +10,8 @@ import (
 	"ottla/internal/xsync"
 )
 
-// journalJob is the unflushed end of a log. It holds Log.flushing and keeps the file open.
+// journalJob describes the unflushed end of a log, for an entry of the journal. Until finish, it holds
+// Log.flushing and keeps the file open.
 type journalJob struct {
 	log     *Log
 	segment *segment
@@ -22,8 +23,9 @@ type journalJob struct {
 	newFolder bool
 }
 
-// flush makes those logs durable that suit the journal, and notifies their owners. It moves
-// the others to the beginning of logs and returns them. j may be nil.
+// flush writes the logs that suit the journal to it, and notifies their owners. It returns the logs
+// that the round must still sync, in the memory of logs. It writes none if syncs cost less. j may be
+// nil.
 func (j *journal) flush(logs []*Log) (others []*Log) {
 	if j == nil {
 		return logs
@@ -39,7 +41,7 @@ func (j *journal) flush(logs []*Log) (others []*Log) {
 		}
 	}
 	rest := jobs
-	if !j.bypasses(jobs, others) && !j.dir.flusher.usesSyncfs(others) { // a syncfs writes the jobs, too
+	if !j.bypasses(jobs, others) && !j.dir.flusher.usesSyncfs(others) { // a syncfs of the others would write the jobs too
 		rest = j.writeFrames(jobs)
 	}
 	for i := range rest {
@@ -83,8 +85,8 @@ func (l *Log) reportIfFlushed() bool {
 	return flushed
 }
 
-// beginJournalJob returns false unless a few new bytes of the active segment are all that
-// the log has to flush.
+// beginJournalJob locks a log for an entry of the journal. It returns false if the log has more to
+// flush than at most maxEntryBytes at the end of its active segment, or if its flushing is taken.
 func (l *Log) beginJournalJob() (journalJob, bool) {
 	if !l.journaled() || !l.flushing.TryLock() {
 		return journalJob{}, false
@@ -104,7 +106,8 @@ func (l *Log) beginJournalJob() (journalJob, bool) {
 	return journalJob{}, false
 }
 
-// entryBytes returns the size of the log's next entry, and whether it may have one.
+// entryBytes returns the unflushed bytes of the active segment, and whether the state of the log allows
+// an entry for them. The caller compares them with maxEntryBytes.
 func (l *Log) entryBytes() (bytes int64, suits bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -112,8 +115,8 @@ func (l *Log) entryBytes() (bytes int64, suits bool) {
 	return s.size - max(s.synced, s.journaled), l.journaled() && l.durableUpToActive()
 }
 
-// durableUpToActive tells whether entries for the active segment are all that a replay needs.
-// The caller holds mu.
+// durableUpToActive tells whether everything but the end of the active segment is durable, or can be
+// made again by a replay. Only then is an entry of the journal enough for a flush. The caller holds mu.
 func (l *Log) durableUpToActive() bool {
 	return l.closed == nil && (l.names == l.flushState.namesSynced && l.flushState.synced >= l.active().base || l.isNew())
 }
@@ -196,8 +199,8 @@ func (j *journal) writeJobs(jobs []journalJob, now time.Time) int {
 	return len(jobs)
 }
 
-// missed counts a round of so many logs that could not use the file, and asks for it in time.
-// The caller holds mu.
+// missed counts a round of so many logs that could not use the file. After enough such rounds, it asks
+// maintain for the file and its marker. The caller holds mu.
 func (j *journal) missed(logs int) {
 	j.rounds += int64(max(1, logs/syncsPerRound))
 	if j.rounds*journalBytesPerRound >= j.firstBytes || j.file != nil && j.rounds >= roundsPerMarker {
@@ -219,9 +222,9 @@ func fitting(jobs []journalJob, limit int) (_ []journalJob, size int) {
 	return jobs, size
 }
 
-// appendTo reads the bytes from the buffer or the page cache. They are
-// checked, because the kernel may drop a page that it could not write. A sync of the
-// segment then reports the error.
+// appendTo adds the job's entry to a frame, and returns false if the bytes cannot be read or are
+// damaged. It reads them from the buffer or the page cache. It checks their CRC, because the kernel may
+// drop a page that it could not write. A sync of the segment then reports the error.
 func (job *journalJob) appendTo(frame []byte) ([]byte, bool) {
 	frame = job.entry.AppendHeader(frame, job.bytes)
 	rest := frame[len(frame) : len(frame)+job.bytes]
@@ -235,8 +238,8 @@ func (job *journalJob) appendTo(frame []byte) ([]byte, bool) {
 	return frame[:len(frame)+job.bytes], err == nil
 }
 
-// journaled is called with journal.mu held: a checkpoint that finds the log in its list must
-// also find that it needs the journal.
+// journaled records that the segment's bytes are in the journal. The caller holds journal.mu, so a
+// checkpoint that finds the log in its list also finds that the log needs a sync.
 func (job *journalJob) journaled() {
 	job.log.mu.Lock()
 	defer job.log.mu.Unlock()

@@ -56,7 +56,7 @@ func isIndex(suffix string) bool {
 // survive. So the folder is synced between steps that depend on each other:
 //
 //  1. Remove .deleted files, and .swap files that must not be used.
-//  2. Remove .cleaned files, which caused this.
+//  2. Remove .cleaned files. They are what marks those .swap files as unusable.
 //  3. Remove the files that .swap files replace.
 //  4. Rename the .log.swap files.
 //  5. Rename the indexes.
@@ -209,10 +209,10 @@ func (l *Log) openSegments(f logfile.Folder, base int64) error {
 	return nil
 }
 
-// checkIndexFiles durably rebuilds the indexes of a segment if one of them is missing or
-// obviously wrong: a crash must not leave a part of an index that looks complete. The
-// scan rebuilds those of the segments from number from on. Their files are created with
-// their first entries, or when the segment is finished.
+// checkIndexFiles durably rebuilds the indexes of a segment if one of them is missing or obviously
+// wrong: a crash must not leave a part of an index that looks complete. It leaves the segments from
+// r.from on to the scan. Their index files are created with their first entries, or when the segment is
+// finished.
 func (r *recovery) checkIndexFiles(number int, s *segment) error {
 	l := r.log
 	offsets, haveOffsets := r.folder.Sizes[logfile.SegmentName(s.base, logfile.OffsetIndexSuffix)]

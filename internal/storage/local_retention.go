@@ -7,8 +7,9 @@ import (
 	"ottla/internal/config"
 )
 
-// Evictable returns the offset below which local.retention.* or a nearly full disk wants the
-// closed segments gone. It is at most LocalStartOffset if there are none.
+// Evictable returns the offset below which the closed segments should leave the disk, because of
+// local.retention.* or because the disk is nearly full. It is at most LocalStartOffset if no segment
+// should.
 func (l *Log) Evictable() int64 {
 	c := l.config.Load()
 	if !c.Remote.Enable {
@@ -20,8 +21,9 @@ func (l *Log) Evictable() int64 {
 	return l.pastDamagedSegment(l.SegmentBase(l.pastLocalRetention(c)))
 }
 
-// pastDamagedSegment returns the end of the segment at base if that is closed and damaged, else
-// base. Its age may be unknown, and the replicas that could repair it may have evicted it.
+// pastDamagedSegment returns the end of the segment at base if that segment is closed and damaged, and
+// otherwise base. Such a segment should be evicted, because its age may be unknown, and the replicas
+// that could repair it may have evicted it already.
 func (l *Log) pastDamagedSegment(base int64) int64 {
 	if damage, ok := l.FirstDamage(); ok && l.SegmentBase(damage) == base {
 		return l.SegmentBase(l.surroundings(base).segmentEnd)
@@ -32,8 +34,8 @@ func (l *Log) pastDamagedSegment(base int64) int64 {
 // DiskNearlyFull tells whether a tiered log should give up its closed segments soon.
 func (l *Log) DiskNearlyFull() bool { return l.config.Load().Remote.Enable && l.dir.nearlyFull() }
 
-// pastLocalRetention returns the base of the first segment that local retention keeps, or the
-// largest offset if it does not even keep the active one.
+// pastLocalRetention returns the base of the first segment that local retention keeps, or math.MaxInt64
+// if it does not even keep the active one.
 func (l *Log) pastLocalRetention(c *config.Topic) int64 {
 	now, excess := l.env.nowMs(), l.Size()-c.Remote.LocalRetentionBytes
 	l.mu.Lock()
@@ -82,7 +84,7 @@ const (
 	lowSpaceCheckMs = 500
 )
 
-// lowSpace is the last look at the free space of a dir.
+// lowSpace caches whether a dir is nearly out of space.
 type lowSpace struct {
 	// watched is true once the dir has had a tiered log.
 	watched   atomic.Bool

@@ -274,7 +274,7 @@ func (l *Log) UpdateConfig(c config.Topic) {
 	l.configured = true
 	l.mu.Unlock()
 	if journaled && !l.journaled() && l.dir.buffer != nil {
-		l.drainActive() // its records now count before their flush
+		l.drainActive() // the log's records now count without a flush, so none may wait in the buffer
 	}
 }
 
@@ -324,7 +324,7 @@ func (l *Log) AssignEpoch(epoch int32, start int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.epochs.Assign(epoch, start)
-	l.removals.below = min(l.removals.below, l.end) // an unclean election may end a copy
+	l.removals.below = min(l.removals.below, l.end) // an unclean election may choose a follower that was still catching up
 	l.touched = l.touched || l.epochs.Changed
 }
 
@@ -369,9 +369,10 @@ func (l *Log) ExpireProducers() {
 	l.countProducers()
 }
 
-// NotifyFlushed sets the function that gets the flushed offset after each flush
-// that advanced it. The flusher or the caller of Flush calls it without a lock of
-// the log. The offsets ascend between truncations.
+// NotifyFlushed sets the function that gets the flushed offset after each flush that advanced it. The
+// flusher or the caller of Flush calls it, and so does the dir's background goroutine. They hold no
+// lock of this log, but may hold flushing of other logs, so f must not wait for a log's I/O. The
+// offsets ascend between truncations.
 func (l *Log) NotifyFlushed(f func(offset int64)) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -391,7 +392,7 @@ func (l *Log) durable() bool {
 	return l.config.Load().Durable(l.env.durable) || config.Internal(l.tp.Topic).Flushed
 }
 
-// active returns the segment for appends.
+// active returns the segment for appends. The caller holds write or mu.
 func (l *Log) active() *segment { return l.segments[len(l.segments)-1] }
 
 // floor returns the number of the last segment whose base is at or below offset,

@@ -21,7 +21,7 @@ func (l *Log) SavedStartOffset() int64 {
 	return min(saved, l.start)
 }
 
-// SaveStartOffset makes the log start durable. It saves those of all logs of the dir with one
+// SaveStartOffset makes the log start durable. It saves the starts of all logs of the dir with one
 // file, so move all starts before the first call.
 func (l *Log) SaveStartOffset() error {
 	if l.StartOffset() <= l.SavedStartOffset() {
@@ -33,11 +33,12 @@ func (l *Log) SaveStartOffset() error {
 	return l.dir.writeStarts()
 }
 
-// startNeedsLine tells whether the segments do not show the log start. The caller holds mu.
+// startNeedsLine tells whether the log start must be in the checkpoint file, because it is not simply
+// the base of the first segment. The caller holds mu.
 func (l *Log) startNeedsLine() bool { return l.start > l.segments[0].base || l.evictedTo > 0 }
 
-// brokenStarts returns the lines of the logs that could not be opened, for the time after their
-// repair. The caller holds writing.
+// brokenStarts returns the saved starts of the logs that could not be opened. They stay in the
+// checkpoint file, because the logs need them after a repair. The caller holds writing.
 func (d *dir) brokenStarts() (lines []logfile.OffsetLine) {
 	d.manager.mu.Lock()
 	broken := sortedKeys(d.manager.broken)

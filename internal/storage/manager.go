@@ -25,15 +25,15 @@ type Manager struct {
 	cleaner *Cleaner
 	dirs    []*dir // dirs that were online at open
 	offline []DirFailure
-	// interrupted does not change after open.
+	// interrupted lists the moves that the last stop has interrupted. It does not change after open.
 	interrupted []Move
 	mark        incompleteMark
-	// bufferAllowed is what AllowBuffer has set.
+	// bufferAllowed is true if appends may wait in the buffer; see AllowBuffer.
 	bufferAllowed atomic.Bool
 
 	mu     sync.Mutex
 	logs   map[logfile.PartitionKey]*Log
-	twins  []*Log // further logs with a name of logs, until SettleTwins
+	twins  []*Log // logs of partitions that another dir has too, until SettleTwins
 	sorted []*Log // the result of list; nil after a change
 	broken map[logfile.PartitionKey]error
 	// reserved has the partitions that are being created.
@@ -172,8 +172,8 @@ func (m *Manager) Reconfigure(logs config.Logs, producers config.Producers) {
 // trashInterval is the precision of file.delete.delay.ms.
 const trashInterval = time.Second
 
-// every calls do at an interval until Close. On an error do has taken the dir offline,
-// or the next call retries.
+// every calls do at an interval until Close. do handles its own errors: it takes the dir offline, or
+// tries again in the next call.
 func (m *Manager) every(interval time.Duration, do func()) {
 	if interval <= 0 {
 		return
@@ -192,8 +192,8 @@ func (m *Manager) every(interval time.Duration, do func()) {
 	})
 }
 
-// afterFlushes calls write at an interval until Close. While no log is flushed, it does
-// so ten times less often: an idle node should neither wake nor visit all logs for nothing.
+// afterFlushes calls write at an interval until Close. While no log is flushed, it does so ten times
+// less often: an idle node should not wake up often to look at unchanged logs.
 func (m *Manager) afterFlushes(flushed <-chan struct{}, interval time.Duration, write func(*dir) error) {
 	for m.sleep(interval, nil) {
 		if m.eachDir(write) == nil { // otherwise a dir has gone offline, or the next call retries
@@ -314,7 +314,7 @@ func (m *Manager) all() []*Log {
 	return slices.AppendSeq(slices.Clone(m.twins), maps.Values(m.logs))
 }
 
-// has is false for a log that was deleted or replaced.
+// has tells whether the Manager still has a log. It does not once the log is deleted or replaced.
 func (m *Manager) has(l *Log) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -406,8 +406,8 @@ func (m *Manager) chooseDir(id [16]byte) (*dir, error) {
 	return best, nil
 }
 
-// Checkpoint writes the recovery points of all logs and the data that a recovery needs.
-// The error is that of the last dir that failed.
+// MoveRecoveryPoints makes the data that a recovery needs durable for all logs, and then writes their
+// recovery points. If several dirs fail, it returns the last error.
 func (m *Manager) MoveRecoveryPoints() error {
 	return m.eachDir(func(d *dir) error { return d.moveRecoveryPoints(false) })
 }
@@ -421,7 +421,7 @@ func (m *Manager) eachDir(do func(*dir) error) error {
 		}
 		if err := do(d); err != nil {
 			failed = err
-			if !IsNoSpace(err) || !d.reserve.gone.Load() { // releaseReserve has said it
+			if !IsNoSpace(err) || !d.reserve.gone.Load() { // otherwise releaseReserve has logged it
 				m.env.log.Error("a checkpoint of a log dir failed", "dir", d.path, "err", err)
 			}
 		}

@@ -9,7 +9,8 @@ import (
 	"ottla/internal/storage/logfile"
 )
 
-// A partition without records has no folder, so only the checkpoints tell that one was removed.
+// A partition without records has no folder. So a missing folder is a loss only if the checkpoint files
+// list records of the partition.
 
 // Absence says whether the folder of a partition with records was missing at the open.
 type Absence int
@@ -17,9 +18,10 @@ type Absence int
 const (
 	// NotMissing is also the answer for a partition that never had records here.
 	NotMissing Absence = iota
-	// MaybeMissing follows a crash, after which the checkpoints may still list a deleted topic of that name.
+	// MaybeMissing means that the folder was missing after a crash. The checkpoint files may then still
+	// list a deleted topic of that name.
 	MaybeMissing
-	// SurelyMissing follows a clean stop.
+	// SurelyMissing means that the folder was missing after a clean stop.
 	SurelyMissing
 )
 
@@ -57,7 +59,8 @@ func (d *dir) findMissing(folders []logfile.PartitionKey) {
 	_ = d.writeMissing() // on a full disk this process still knows
 }
 
-// writeMissing saves what the next checkpoint would forget.
+// writeMissing saves the partitions that are SurelyMissing, because the next checkpoint files will no
+// longer list them.
 func (d *dir) writeMissing() error {
 	var lines []logfile.OffsetLine
 	d.manager.mu.Lock()
@@ -73,8 +76,8 @@ func (d *dir) writeMissing() error {
 	return d.write(logfile.MissingFile, &d.missingOnDisk, noLine, lines...)
 }
 
-// Missing tells whether a partition without a log had records in some dir. Each later open
-// tells SurelyMissing again, until ForgetMissing.
+// Missing tells whether a partition without a log had records in some dir. Later opens repeat the
+// answer SurelyMissing until ForgetMissing is called.
 func (m *Manager) Missing(topic string, partition int32) (absence Absence) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

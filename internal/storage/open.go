@@ -12,9 +12,8 @@ import (
 	"ottla/internal/vfs"
 )
 
-// OpenLog opens or creates one log outside a Manager and flushes the recovered data.
-// Such a log has no flusher: its owner calls Flush, Checkpoint, DeleteBelowStart and
-// Close.
+// OpenLog opens or creates one log outside a Manager and flushes the recovered data. Such a log has no
+// flusher: its owner calls Flush, MoveRecoveryPoint, DeleteBelowStart and Close.
 func OpenLog(o LogOptions) (*Log, error) {
 	e := newEnv(&env{fs: o.FS, now: o.Now, log: o.Log, codecs: o.Codecs, durable: true}, 0, 0, o.Seed)
 	d := &dir{env: e, path: filepath.Dir(o.Path)}

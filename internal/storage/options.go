@@ -29,8 +29,8 @@ type Options struct {
 	Now  func() time.Time // wall clock for timestamps
 	// DiskWork returns the counter of the disk with a dir, or nil if that has none. It may be nil.
 	DiskWork func(dir string) vfs.WorkCounter
-	// Expiry returns the time by which things may expire, in ms; 0 lets nothing expire. Unless the
-	// configs are known, nothing is deleted by them. If it is nil, Now counts.
+	// Expiry returns the time by which things may expire, in ms; 0 lets nothing expire. While
+	// configsKnown is false, neither retention nor compaction runs. If Expiry is nil, Now is used.
 	Expiry func() (nowMs int64, configsKnown bool)
 	Log    *slog.Logger
 	Codecs *record.Codecs
@@ -52,8 +52,8 @@ type Options struct {
 	JournalBytes, JournalMaxBytes int64
 	// BufferBytes is ottla.write.buffer.bytes, of all dirs together; 0: none. See also Manager.AllowBuffer.
 	BufferBytes int64
-	// OpenFilesMax is the number of segment files that stay open. More are open only
-	// while they are read or dirty. 0: DefaultOpenFiles.
+	// OpenFilesMax is the number of segment files that stay open. Further files are open only while
+	// they are being read, or have unsynced bytes. 0: DefaultOpenFiles.
 	OpenFilesMax int
 	// OpenFilesLimit is the number of open files above which appends and reads get
 	// ErrStorage, which is retriable; 0: no limit.
@@ -89,9 +89,10 @@ type Options struct {
 	// reads, fails with ErrStorage. Close waits for OnDirFailure to return.
 	OnDirFailure func(DirFailure)
 
-	// manual starts no goroutine and does everything sequentially, for tests that
-	// crash at a certain I/O. logfile.ScanBytes makes their buffers small.
-	manual    bool
+	// manual starts no goroutine and does everything sequentially, for tests that crash at a certain
+	// I/O.
+	manual bool
+	// scanBytes replaces logfile.ScanBytes, so that tests can use small buffers.
 	scanBytes int
 }
 
@@ -102,8 +103,8 @@ type DirFailure struct {
 	Err  error
 }
 
-// LogOptions are the options of one log outside a Manager: the metadata log, whose owner
-// does flushes, checkpoints and deletions.
+// LogOptions are the options of one log outside a Manager: the metadata log, whose owner flushes it,
+// moves its recovery point and deletes its segments.
 type LogOptions struct {
 	FS     vfs.FS
 	Path   string // the folder, created if it is missing
@@ -116,7 +117,7 @@ type LogOptions struct {
 	// Start is the log start offset stored by the owner, 0 for none. An empty log
 	// begins there.
 	Start int64
-	// RecoveryPoint is the last result of Checkpoint. Recovery begins there. 0 is
-	// always valid, and is required after a truncation below the point.
+	// RecoveryPoint is the last result of MoveRecoveryPoint. Recovery begins there. 0 is always valid,
+	// and is required after a truncation below the point.
 	RecoveryPoint int64
 }

@@ -9,8 +9,8 @@ import (
 	"ottla/internal/health"
 )
 
-// pauses has the findings that stop a deletion on the disks, each with the logs that it covers.
-// The topics of a finding narrow that down.
+// pauses lists the findings that stop retention or compaction. The function of each tells which configs
+// it affects. If a finding names topics, it affects only those.
 var pauses = map[health.Code]func(*config.Topic) bool{
 	health.ControllerUnreachable: deletesByAge,
 	health.ClocksDisagree:        deletesByAge,
@@ -44,9 +44,9 @@ func IsPause(f health.Finding, node int32) bool {
 	return pauses[f.Code] != nil && (f.Node == nil || *f.Node == node)
 }
 
-// PauseWarnings fails health for each dir that the pauses among findings are about to fill: less
-// than a fifth of its disk is free, and less than the paused logs have. So a small topic on a disk
-// that others have filled is no problem.
+// PauseWarnings returns a finding for each dir that is about to fill up because deletion is paused.
+// That is the case if less than a fifth of its disk is free, and the paused logs are larger than the
+// free space. So a small paused topic is no problem on a disk that other topics have filled.
 func (m *Manager) PauseWarnings(node int32, findings []health.Finding) (warnings []health.Finding) {
 	findings = slices.DeleteFunc(slices.Clone(findings), func(f health.Finding) bool { return !IsPause(f, node) })
 	for _, d := range m.dirs {

@@ -14,9 +14,9 @@ import (
 // (ottla.producer.ids.max). Any client can write with an invented id, and
 // producer.id.expiration.ms is a day.
 //
-// Above the limit the ids of finished transactions go first, in all logs. They have no batch
-// left to retry, and Flink leaves one for each checkpoint. So only the others are at risk, and
-// only when they fill the limit by themselves.
+// Above the limit the ids of finished transactions go first, in all logs. They have no batch left to
+// retry, and Flink leaves one for each checkpoint. So an unfinished id is removed only if such ids fill
+// the limit by themselves.
 //
 // The logs with the most ids remove those that wrote least recently, by
 // offset, because timestamps are set by the producer. Ids with an open transaction are
@@ -26,9 +26,10 @@ import (
 type producerLimit struct {
 	max   int64
 	known atomic.Int64
-	// unfinished is the part of known that is at risk.
+	// unfinished counts the known ids whose producer may still retry a batch.
 	unfinished atomic.Int64
-	// above is the number of ids above which a log removes some.
+	// above is the number of ids above which the next append removes some. It exceeds max while open
+	// transactions keep too many ids.
 	above    atomic.Int64
 	trimming sync.Mutex
 }

@@ -6,7 +6,8 @@ func (m *Manager) ProducerIDs() (unfinished, limit int64) {
 	return m.env.limit.unfinished.Load(), m.env.limit.max
 }
 
-// ProducerIDsByTopic calls add with that number of each log. It leaves out a log that is busy.
+// ProducerIDsByTopic calls add for each log, with the number of its unfinished producer ids. It leaves
+// out a log that is busy.
 func (m *Manager) ProducerIDsByTopic(add func(topic string, ids int)) {
 	for _, l := range m.list(nil) {
 		if l.mu.TryLock() {

@@ -26,12 +26,13 @@ import (
 // batch ends the region. A read that begins with it, or in a damaged range (see
 // Damage), returns a *CorruptError (P5). The records after it can be read.
 //
-// The region is in the page cache. What was not has waited for the disk's scheduler.
+// The region is in the page cache. Bytes that were not cached are loaded first, when the disk's
+// scheduler admits it.
 func (l *Log) Read(from, upTo int64, maxBytes int, minOne bool) (Slice, error) {
 	return l.ReadFor(iosched.Read, from, upTo, maxBytes, minOne)
 }
 
-// ReadFor is Read for a kind of work.
+// ReadFor is like Read, but tells the disk's scheduler which kind of work it is.
 func (l *Log) ReadFor(kind iosched.Kind, from, upTo int64, maxBytes int, minOne bool) (Slice, error) {
 	slice, _, err := l.readChecked(kind, from, upTo, maxBytes, minOne, checkForeign)
 	return slice, err
@@ -41,7 +42,7 @@ func (l *Log) ReadFor(kind iosched.Kind, from, upTo int64, maxBytes int, minOne 
 type checking bool
 
 const (
-	checkForeign checking = false // those that this process has neither written nor verified
+	checkForeign checking = false // only those that this process has neither written nor verified
 	checkAll     checking = true
 )
 
@@ -99,18 +100,20 @@ type readPlan struct {
 // below returns the upper limit of the offsets in the segment, excluded.
 func (p *readPlan) below() int64 { return min(p.next, p.end) }
 
-// target is an offset to find in a segment: the first batch whose last offset is at
+// target is an offset to find in a segment. The search yields the first batch whose last offset is at
 // or above it.
 type target struct {
 	offset int64
-	// exact: the batch is at pos and has size bytes.
-	exact     bool
-	pos, size int64
-	// Otherwise the batch is at or after pos, the position of the index entry for
-	// the offset indexed. The entry may be among the first inFile entries of the
-	// file.
+	// exact is true once the batch is found.
+	exact bool
+	// pos is the position of the batch if exact is true. Otherwise the batch is at or after it.
+	pos int64
+	// size is the size of the batch if exact is true.
+	size int64
+	// indexed is the offset of the index entry that has given pos, until exact is true.
 	indexed int64
-	inFile  int
+	// inFile is the number of entries of the index file that may have a closer one, or 0.
+	inFile int
 }
 
 // planRead finds the segment and the index entries in memory.

@@ -6,8 +6,8 @@ import "sort"
 // followers at the end, and the high watermark just below it, are found
 // without reading a header.
 type recent struct {
-	// next is the number of batches noted since reset; the last kept ones are
-	// in the ring at their number modulo recentBatches.
+	// next is the number of batches added since the last reset. Batch number n is in ring at n modulo
+	// recentBatches, until a later one replaces it.
 	next int
 	ring []recentBatch
 }
@@ -32,9 +32,8 @@ func (r *recent) add(lastOffset, pos, size int64) {
 	r.next++
 }
 
-// find returns the first batch whose last offset is at or above offset, if it
-// is remembered and the batch before it as well: else an earlier batch could
-// be meant.
+// find returns the first batch whose last offset is at or above offset. It succeeds only if the ring
+// also has the batch before that one, because otherwise an earlier batch could be the right one.
 func (r *recent) find(offset int64) (pos, size int64, ok bool) {
 	first := max(0, r.next-recentBatches)
 	i := first + sort.Search(r.next-first, func(i int) bool { return r.ring[(first+i)%recentBatches].last >= offset })

@@ -73,7 +73,7 @@ type recovery struct {
 	point        int64 // everything below is durable
 	start        int64 // start offset in the checkpoint, or the local start
 	evicted      Evicted
-	snapshot     int64 // P
+	snapshot     int64 // offset of the producer snapshot in use: P
 	epoch        int32 // epoch of the last batch
 	haveEpochs   bool
 	epochsOnFile []logfile.EpochEntry
@@ -86,12 +86,14 @@ type recovery struct {
 	compacted    bool  // a batch shows traces of compaction
 	flushed      int64 // offset in .ottla_flushed, 0 if unknown
 	closedAt     int64 // log end at the clean stop, 0 if unknown
-	bound        int64 // see step 4
-	known        int64 // the log end was at least this offset
-	unflushedPos int64 // of the first batch in the scanned segment that may not be synced
+	bound        int64 // invalid bytes below it are damage, and above it a torn tail
+	known        int64 // the log is known to have reached this offset
+	unflushedPos int64 // position of the first batch in the scanned segment that may not be synced
 	seal         bool  // the last segment must not be appended to
-	// journaled are the log's batches in the journal, lacking those to be replayed.
-	journaled, lacking []logfile.JournalBatch
+	// journaled has the log's batches in the journal.
+	journaled []logfile.JournalBatch
+	// lacking has those among them that must be replayed.
+	lacking []logfile.JournalBatch
 }
 
 // load opens the existing folder of the log. on has the log's lines of the
@@ -174,8 +176,8 @@ func (r *recovery) finishRetention() error {
 	return nil
 }
 
-// run does steps 1 to 4. It repeats them with an older snapshot if the log ends
-// before the newest one.
+// run loads a snapshot and scans the batches after it. It repeats that with an older snapshot if the
+// log ends before the newest one.
 func (r *recovery) run() error {
 	l := r.log
 	limit := max(r.point, l.segments[0].base)
@@ -207,13 +209,14 @@ func (r *recovery) run() error {
 	}
 }
 
-// begin does steps 1 and 2.
+// begin loads the newest usable snapshot up to limit, and finds the position where the scan begins.
 func (r *recovery) begin(limit int64) error {
 	l := r.log
 	for {
 		r.loadProducers(limit)
 		r.from = floor(l.segments, r.snapshot)
-		// The roll may have come after the checkpoint, so the previous segment may be unfinished.
+		// The roll may have come after the recovery point last moved, so the previous segment may be
+		// unfinished.
 		rolled := r.from > 0 && l.segments[r.from].base >= r.point
 		if rolled {
 			r.from--
@@ -349,7 +352,7 @@ func (r *recovery) batchAt(s *segment, pos int64, found func(record.Batch) bool)
 	return false, scan.Err
 }
 
-// scan does steps 3 to 5.
+// scan checks all batches from the position that begin has found, and decides where the log ends.
 func (r *recovery) scan() error {
 	l := r.log
 	l.end = l.segments[r.from].base
@@ -497,8 +500,7 @@ func (r *recovery) scanSegment(s *segment, pos int64) (torn bool, err error) {
 	}
 }
 
-// walk processes the batches up to the first invalid one, whose error is then in
-// scan.err.
+// walk processes the batches up to the first invalid one, whose error is then in scan.Err.
 func (r *recovery) walk(s *segment, scan *logfile.Scanner) error {
 	for scan.Next() {
 		if bad := r.checkBatch(s, scan); bad != nil {
@@ -664,9 +666,9 @@ func (r *recovery) dropStraySnapshots() {
 	l.findLoose()
 }
 
-// restartAt empties a log whose end is below its start. A power loss has removed
-// records beyond the offset of DeleteRecords, so the rest must not be read. A wrong
-// checkpoint looks the same, so the segments are moved aside, except in a full truncation.
+// restartAt empties a log whose end is below its start. A power loss has removed records beyond the
+// offset of DeleteRecords, so the remaining records count as deleted. A wrong checkpoint file looks the
+// same, so the segments are moved aside, except in a full truncation.
 func (r *recovery) restartAt(start int64) error {
 	l := r.log
 	l.env.log.Warn("the log ends below its start offset: beginning anew", "log", l.path, "end", l.end, "start", start)

@@ -53,8 +53,8 @@ func (r *recovery) below(s *segment) int64 {
 }
 
 // checkJump returns logfile.ErrBadHeader for a batch whose base offset is too high. The CRC does not
-// cover it, and compaction leaves such gaps too. But here the next batch, or the end at
-// a clean stop, is exactly where it would be without the gap.
+// cover it, and compaction leaves such gaps too. So the offset counts as wrong only if the next batch,
+// or the end at a clean stop, has exactly the offset that it would have without the gap.
 func (r *recovery) checkJump(s *segment, scan *logfile.Scanner) error {
 	l, b := r.log, scan.Header
 	if b.BaseOffset() <= max(l.end, s.base) || r.fromPos > 0 && scan.Pos == r.fromPos {
@@ -101,7 +101,7 @@ func (r *recovery) passDamage(s *segment, scan *logfile.Scanner) (next int64, cu
 	l.addDamage(s, d)
 	for _, e := range r.epochsOnFile {
 		if e.Start >= d.From && e.Start < min(d.To, r.point) {
-			l.epochs.AssignNewer(e.Epoch, e.Start) // no batch may be left that tells it
+			l.epochs.AssignNewer(e.Epoch, e.Start) // the damage may cover all batches of this epoch
 		}
 	}
 	l.end = d.To
@@ -246,7 +246,7 @@ func (r *recovery) cutAt(s *segment, scan *logfile.Scanner) error {
 func (r *recovery) missEnd() {
 	l := r.log
 	if !l.keepsDamage() || l.end >= r.known || r.point == afterCleanStop && l.end == r.snapshotAt() {
-		return // a clean stop takes a snapshot at the end: the recovery point is wrong
+		return // a clean stop takes a snapshot at the end, so if one is there, only the recovery point is wrong
 	}
 	s := l.active()
 	l.addDamage(s, Damage{File: l.logFile(s), Segment: s.base, From: l.end, To: r.known, Pos: s.size, End: s.size,
@@ -263,9 +263,9 @@ func (r *recovery) snapshotAt() int64 {
 	return logfile.NoOffset
 }
 
-// missStart adds what is missing at the beginning of a log that was closed cleanly.
-// The first leader epoch must begin at the log start; retention ensures that. It
-// also finds empty segments before the scan.
+// missStart adds the offsets that are missing at the beginning of a cleanly closed log as damage. It
+// finds them by the first leader epoch, which retention keeps at the log start. It also checks for gaps
+// after empty segments, which the scan has not covered.
 func (r *recovery) missStart() error {
 	l := r.log
 	if !l.keepsDamage() || r.point != afterCleanStop {

@@ -31,9 +31,9 @@ func (l *Log) loadEpochs() (bool, error) {
 	return true, nil
 }
 
-// readEarlierEpochs finds the leader epochs below the scan in the batches if the
-// checkpoint does not have them: because it is invalid, or because it was written
-// after the log start moved, but the start was not.
+// readEarlierEpochs finds the leader epochs below the scan in the batches if the checkpoint does not
+// have them: because it is invalid, or because the log start had moved when it was written, and a crash
+// has undone that move.
 func (r *recovery) readEarlierEpochs() error {
 	l := r.log
 	start := max(r.start, l.segments[0].base)

@@ -9,7 +9,7 @@ import (
 	"ottla/internal/vfs"
 )
 
-// useJournal takes the log's part of a replay.
+// useJournal takes the log's batches from the journal that is being replayed, if there is one.
 func (r *recovery) useJournal() error {
 	l, p := r.log, r.log.dir.replay
 	if p == nil {
@@ -28,8 +28,9 @@ func (r *recovery) useJournal() error {
 	return r.dropEmptyLast()
 }
 
-// dropEmptyLast removes a last segment without records whose offsets the journal has for the
-// segment before it. A release without a journal begins one after the records that it misses.
+// dropEmptyLast removes an empty last segment if the journal has batches of the segment before it that
+// reach its base. A release without a journal starts such a segment, after the records that it finds
+// missing.
 func (r *recovery) dropEmptyLast() error {
 	l, n := r.log, len(r.log.segments)
 	if len(r.lacking) == 0 || n < 2 {
@@ -50,8 +51,9 @@ func inSegment(batches []logfile.JournalBatch, s *segment) []logfile.JournalBatc
 	return slices.DeleteFunc(slices.Clone(batches), func(b logfile.JournalBatch) bool { return b.Segment != s.base })
 }
 
-// noteJournaled prepares the scan of a segment. A batch in the journal may not be synced. If the
-// segment has it too, all before it were flushed.
+// noteJournaled prepares the scan of a segment. It marks the batches in the journal as possibly
+// unsynced. It also raises bound to the newest of them that the segment has, because all records before
+// a batch in the journal were flushed.
 func (r *recovery) noteJournaled(s *segment) {
 	batches := inSegment(r.journaled, s)
 	if len(batches) == 0 || s != r.log.active() {

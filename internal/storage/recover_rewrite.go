@@ -5,9 +5,9 @@ import (
 	"ottla/internal/vfs"
 )
 
-// maxRewriteBytes limits what rewriteUnflushed writes. A failed fsync ends all
-// appends, so the bytes that it lost are at the end of the segment: those in the
-// largest journal, and the unflushed ones.
+// maxRewriteBytes limits what rewriteUnflushed writes. A failed fsync ends all appends, so the bytes
+// that it lost are at the end of the segment: at most as many as the largest journal holds, plus the
+// unflushed ones.
 const maxRewriteBytes = config.MaxJournalBytes + unflushedMax
 
 // rewriteUnflushed writes the scanned batches of s again that are not known to be

@@ -12,14 +12,15 @@ import (
 // Moving the recovery point of a log syncs several files, so a dir cannot do that for thousands
 // of logs each minute. It moves enough of them to limit what a start after a crash has to read.
 const (
-	// pointsPerTurn logs get their turn in each interval, however little they have.
+	// pointsPerTurn is the number of logs whose recovery point moves in each interval, however few new
+	// bytes they have.
 	pointsPerTurn = 128
 	// maxUnsavedBytes is how much all other logs together may keep above their recovery points.
 	maxUnsavedBytes = 1 << 30
 )
 
-// moveRecoveryPointsEvery moves recovery points at an interval until Close. It works for at most one of
-// idleParts of the time, so on a slow disk the interval grows.
+// moveRecoveryPointsEvery moves recovery points at an interval until Close. It works for at most
+// 1/idleParts of the time, so on a slow disk the interval grows.
 func (m *Manager) moveRecoveryPointsEvery(interval time.Duration) {
 	for wait := interval; m.sleep(wait, nil); {
 		began, pause := m.env.now(), m.pauser()
@@ -56,9 +57,10 @@ func (d *dir) moveDueRecoveryPoints(pause func()) error {
 	return d.journal.freeSynced()
 }
 
-// dueLogs selects so many logs that have waited longest, and then those with the most unsaved bytes,
-// until the rest have at most maxBytes. A log without such bytes is always due: it has little or
-// nothing to write. So is one whose retention waits for a snapshot.
+// dueLogs selects the logs whose recovery points should move. It takes the turns logs that have waited
+// longest. It adds the logs with the most unsaved bytes, until the rest have at most maxBytes together.
+// A log without unsaved bytes is always due, because it has little or nothing to write. A log whose
+// retention waits for a snapshot is always due too.
 func dueLogs(logs []*Log, turns int, maxBytes int64) (due []*Log) {
 	var waiting []sizedLog
 	savedMs := map[*Log]int64{}
@@ -82,9 +84,9 @@ func dueLogs(logs []*Log, turns int, maxBytes int64) (due []*Log) {
 	return append(due, largestLogs(waiting[turns:], excess)...)
 }
 
-// checkpoint moves the recovery points of all logs of the dir. With closing it is the last
-// checkpoint. It then leaves the logs in the state of Kafka's clean stop and also writes the
-// other checkpoints.
+// moveRecoveryPoints checkpoints the journal, and moves the recovery points of all logs of the dir.
+// With closing, it leaves the logs in the state of Kafka's clean stop, and also writes the other
+// checkpoint files.
 func (d *dir) moveRecoveryPoints(closing bool) error {
 	if err := d.journal.checkpoint(); err != nil {
 		return err
@@ -113,7 +115,8 @@ func (d *dir) moveRecoveryPointsOf(logs []*Log, closing bool, pause func()) erro
 	for len(logs) > 0 {
 		n := len(logs)
 		if d.flusher.paces() {
-			// That leaves most operations to others, and the kernel no heap of files to write at once.
+			// One log at a time leaves most of the disk's operations to others, and never gives the
+			// kernel many files to write at once.
 			n = 1
 		}
 		if err := d.movePointsInMemory(logs[:n], closing); err != nil {
@@ -129,7 +132,8 @@ func (d *dir) moveRecoveryPointsOf(logs []*Log, closing bool, pause func()) erro
 	return d.writeFlushed() // it contains a hash of the points
 }
 
-// movePointsInMemory moves the recovery points of logs in memory.
+// movePointsInMemory makes the data that a recovery of the logs needs durable, and raises Log.point. It
+// does not write the checkpoint file.
 func (d *dir) movePointsInMemory(logs []*Log, closing bool) error {
 	d.movingPoints.Lock()
 	defer d.movingPoints.Unlock()
@@ -165,7 +169,8 @@ func (d *dir) saveLogs(logs []*Log, closing bool) ([]saved, error) {
 	if failed != nil {
 		return saves, failed
 	}
-	// After the saves, so that the recovery points reach their snapshots.
+	// The records are synced after the saves, so that the new recovery points are not below the new
+	// snapshots.
 	if err := d.syncJournaled(logs, 1); err != nil {
 		return saves, err
 	}
@@ -180,8 +185,8 @@ func (d *dir) saveLogs(logs []*Log, closing bool) ([]saved, error) {
 	return saves, d.syncSaves(saves, (*saved).folders, (*saved).syncNames)
 }
 
-// syncSaves makes the count files of each save durable: by calling each for every save,
-// or with one syncfs for all.
+// syncSaves makes the files of the saves durable, by calling each for every save or with one syncfs for
+// all. count returns the number of files of a save.
 func (d *dir) syncSaves(saves []saved, count func(*saved) int, each func(*saved) error) error {
 	total := 0
 	for i := range saves {

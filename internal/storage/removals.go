@@ -10,17 +10,19 @@ import (
 	"ottla/internal/vfs"
 )
 
-// removals is what a log knows of the tombstones and markers that compaction has removed. A replica
-// that ends before one of them would keep for ever what it has cancelled. Log.mu guards it.
+// removals is what a log knows about the tombstones and markers that compaction has removed. A follower
+// whose log ends before one of them would never fetch it, and so would keep the deleted or aborted
+// records for ever. Log.mu guards it.
 //
-//  1. A pass saves the offset after the last one that it removes, before its swap.
-//  2. A follower that gets batches with holes cannot tell what was there. It saves the leader's
-//     high watermark. So the offset is passed on without the help of the leader, which may be Kafka.
-//  3. If another program has compacted the log, the cleaner's checkpoint counts.
+// The log learns of removals in three ways. A pass saves the offset after the last one that it removes,
+// before it swaps its segments. A follower that gets batches with gaps cannot tell what was there, so
+// it saves the leader's high watermark. That needs no help from the leader, which may be Kafka. And if
+// another program has compacted the log, the offset in the cleaner's checkpoint file is used.
 //
-// Rejected: the cleaner's checkpoint alone. A busy log passes it during each restart of a follower.
+// Rejected: using only the cleaner's checkpoint file. In a busy log, that offset passes a follower
+// during each of its restarts.
 type removals struct {
-	// below is an offset above all of them.
+	// below is an offset above all removed tombstones and markers.
 	below int64
 	// saved is the content of logfile.RemovalsFile.
 	saved savedRemovals
@@ -28,10 +30,12 @@ type removals struct {
 	followers []catchingUp
 }
 
-// savedRemovals is valid while the cleaner's checkpoint is at most cleaned.
+// savedRemovals has removals.below, and the end of the compaction that it covers. If the cleaner's
+// checkpoint file is beyond that end, another program has compacted the log since.
 type savedRemovals struct{ below, cleaned int64 }
 
-// loadRemovals reads the file and does step 3, after the recovery.
+// loadRemovals sets removals.below after the recovery: from its file, or from the cleaner's checkpoint
+// file if another program has compacted the log.
 func (l *Log) loadRemovals(folder logfile.Folder) error {
 	r := &l.removals
 	if _, ok := folder.Sizes[logfile.RemovalsFile]; ok {
@@ -65,7 +69,8 @@ func (l *Log) writeRemovals(s savedRemovals) error {
 	return vfs.WriteFileAtomic(l.env.fs, filepath.Join(l.path, logfile.RemovalsFile), fmt.Appendln(nil, s.below, s.cleaned), 0o644)
 }
 
-// saveRemovals must precede removed. The caller holds reshaping.
+// saveRemovals durably records a removal below an offset. It must be called before removals.removed.
+// The caller holds reshaping.
 func (l *Log) saveRemovals(below int64) error {
 	s, changed := l.removalsToSave(below)
 	if !changed {
@@ -88,7 +93,8 @@ func (r *removals) removed(below int64) {
 	}
 }
 
-// InheritRemovals does step 2. It must precede AppendFetched of the batches.
+// InheritRemovals records that the leader may have removed tombstones or markers below its high
+// watermark, if the batches have gaps. A follower must call it before AppendFetched of those batches.
 func (l *Log) InheritRemovals(batches []byte, highWatermark int64) error {
 	l.mu.Lock()
 	end, known := l.end, l.removals.below
@@ -119,7 +125,8 @@ func (l *Log) ensureFolder() error {
 	return l.putOnDisk()
 }
 
-// endOfHoles returns an offset above all from next on that have no record in the batches, or 0.
+// endOfHoles returns the offset after the last gap in batches that should begin at next, or 0 without a
+// gap. For a batch that lacks records, that is the end of the batch.
 func endOfHoles(batches []byte, next int64) (end int64) {
 	for len(batches) >= record.HeaderLen {
 		b, rest, err := record.Next(batches)

@@ -8,7 +8,7 @@ import (
 // CatchUp is a fetch of a follower outside the ISR.
 type CatchUp struct {
 	Replica int32
-	// LedSince is the leader epoch since which this log has been the leader's.
+	// LedSince is the leader epoch since which this node has led the partition without interruption.
 	LedSince int32
 	Offset   int64
 	// Empty means that the follower has no records.
@@ -21,7 +21,8 @@ type CatchUp struct {
 type catchingUp struct {
 	CatchUp
 	fetchedMs int64
-	// missedBelow is removals.below, without the removals from before it was last empty.
+	// missedBelow is like removals.below, but leaves out what was removed before the follower last had
+	// an empty log. Those removals cannot affect any of its records.
 	missedBelow int64
 }
 
@@ -32,7 +33,8 @@ func (r *removals) follower(replica int32) int {
 	return slices.IndexFunc(r.followers, func(f catchingUp) bool { return f.Replica == replica })
 }
 
-// BeginCatchUp must precede the read for a fetch.
+// BeginCatchUp notes the position of a follower, so that compaction keeps the tombstones and markers
+// from there on. It must be called before the read for the fetch.
 func (l *Log) BeginCatchUp(c CatchUp) {
 	nowMs := l.env.nowMs()
 	l.mu.Lock()

@@ -41,13 +41,13 @@ type reserve struct {
 	fs    vfs.FS // does not draw on the reserve
 	path  string
 	bytes int64 // 0 disables the reserve
-	// limitsInodes is true if the file system can run out of them.
+	// limitsInodes is true if the file system has a limited number of inodes.
 	limitsInodes bool
 
 	mu   xsync.Mutex // held during I/O
 	file vfs.File    // guarded by mu
-	lent bool        // from lend to endLoan; guarded by mu
-	// gone is written under mu.
+	lent bool        // true while the file is larger by the buffer's size; guarded by mu
+	// gone is true while the reserve is released. It is written under mu.
 	gone atomic.Bool
 }
 
@@ -141,7 +141,7 @@ func (r *reserve) lend(bytes int64) bool {
 	return r.lent
 }
 
-// endLoan is called when the buffer is empty.
+// endLoan shrinks the file to its own size again. The buffer must be empty.
 func (r *reserve) endLoan() {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -192,7 +192,8 @@ func (d *dir) takesRecords() error {
 	return nil
 }
 
-// takesRecordsOf is takesRecords for one topic.
+// takesRecordsOf is like takesRecords, but lets the internal topics that may use the reserve write to a
+// full disk.
 func (d *dir) takesRecordsOf(topic string) error {
 	if err := d.takesRecords(); !vfs.IsNoSpace(err) || !config.Internal(topic).UsesReserve {
 		return err
@@ -285,7 +286,7 @@ func (d *dir) isFull() bool {
 		return d.reserve != nil && d.reserve.gone.Load()
 	}
 	u, err := d.reserve.fs.Usage(d.path)
-	return err == nil && u.Free == 0 // what cannot be asked shows as offline
+	return err == nil && u.Free == 0 // an error is not reported as a full disk
 }
 
 // anyFull resumes writes to the dirs that have space again. It reports whether any dir

@@ -91,7 +91,7 @@ func (l *Log) restart(e Evicted) error {
 
 func (l *Log) restartPath() string { return filepath.Join(l.path, logfile.RestartFile) }
 
-// endRestart is step 5.
+// endRestart durably removes .ottla_restart.
 func (l *Log) endRestart() error {
 	err := vfs.IgnoreNotExist(l.env.fs.Remove(l.restartPath()))
 	if err == nil {
@@ -103,8 +103,8 @@ func (l *Log) endRestart() error {
 	return nil
 }
 
-// finishRestart completes a TruncateFullyAndStartAt that a crash has interrupted. A log with
-// records stays: the crash was before step 2, or Kafka has used the folder since. It is called
+// finishRestart completes a TruncateFullyAndStartAt that a crash has interrupted. A log with records
+// stays: the crash came before the log was given up, or Kafka has used the folder since. It is called
 // when all logs of the dir are loaded, because it writes their checkpoints.
 func (l *Log) finishRestart() error {
 	text, err := vfs.ReadFile(l.env.fs, l.restartPath())
@@ -130,7 +130,7 @@ func (l *Log) finishRestart() error {
 	return l.TruncateFullyAndStartAt(int64(offset))
 }
 
-// startEmptyAt is step 3.
+// startEmptyAt removes all segments and snapshots, and durably begins an empty log at e.LocalStart.
 func (l *Log) startEmptyAt(e Evicted) error {
 	offset := e.LocalStart
 	err := l.lowerRecoveryPoint(offset)
@@ -192,7 +192,8 @@ func (l *Log) inherit(e Evicted) {
 	l.countProducers()
 }
 
-// saveInherited makes durable what no batch of the new log will show.
+// saveInherited makes the producers and the evicted range durable, because no batch of the new log
+// shows them.
 func (l *Log) saveInherited(e Evicted) error {
 	if len(e.Producers) > 0 {
 		if err := vfs.WriteFileAtomic(l.env.fs, l.snapshotPath(e.LocalStart), logfile.EncodeSnapshot(e.Producers), 0o644); err != nil {

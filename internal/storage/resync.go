@@ -77,9 +77,9 @@ func (x *resync) after(pos int64) (int64, record.Batch, error) {
 	return x.search(pos, crc)
 }
 
-// misplaced tells whether the batch at pos should begin at the offset want, but does
-// not. The CRC does not cover the base offset, and the damaged batch that gave want
-// proves nothing alone. So the next batch must also be where want puts it.
+// misplaced tells whether the batch at pos should begin at the offset want, but does not. The CRC does
+// not cover the base offset. want comes from a damaged batch, so it proves nothing alone. The batch
+// after this one must also have the offset that follows from want.
 func (x *resync) misplaced(b record.Batch, pos, want int64) (bool, error) {
 	if b.BaseOffset() == want {
 		return false, nil
@@ -99,7 +99,7 @@ func baseOffsetAt(h vfs.File, pos, size, atEnd int64) (int64, error) {
 	return int64(binary.BigEndian.Uint64(field[:])), err
 }
 
-// search does step 2 after pos.
+// search tries each position after pos, and returns the first that has a valid batch.
 func (x *resync) search(pos int64, crc []byte) (int64, record.Batch, error) {
 	budget := checksFactor*(x.size-pos) + int64(len(crc))
 	for at := pos + 1; at+record.HeaderLen <= x.size; {
@@ -131,7 +131,7 @@ func (x *resync) search(pos int64, crc []byte) (int64, record.Batch, error) {
 	return 0, nil, nil
 }
 
-// plausible tells whether a header can be that of a batch at pos.
+// plausible tells whether a header could belong to a valid batch at pos.
 func (x *resync) plausible(b record.Batch, pos int64) bool {
 	size := int64(b.Length()) + record.OverheadLen
 	base, delta := b.BaseOffset(), b.LastOffsetDelta()

@@ -76,7 +76,8 @@ func (l *Log) retireSegments() (bool, error) {
 	return l.start > before, nil
 }
 
-// KeepFrom sets the RetentionLimit of a mirrored topic. It is 0 until then, so followers go by their leader's start.
+// KeepFrom sets the RetentionLimit of a mirrored topic. The limit is 0 until then. It stays 0 on a
+// follower, which deletes only up to its leader's log start.
 func (l *Log) KeepFrom(offset int64) { l.keepFrom.Store(offset) }
 
 // RetentionLimit is the offset from which on retention deletes nothing.

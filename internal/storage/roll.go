@@ -9,9 +9,9 @@ import (
 	"ottla/internal/storage/logfile"
 )
 
-// flushAhead is the number of bytes of a compacted topic after which page-cache mode
-// requests a flush. Appends do not wait for this flush. They wait only for the rest
-// of the segment when it is rolled.
+// flushAhead is the number of appended bytes after which a compacted log in page-cache mode requests a
+// flush. Appends do not wait for that flush. It shortens the sync at the next roll, for which they do
+// wait.
 const flushAhead = 8 << 20
 
 // segmentFor returns the segment for the batches, and rolls if necessary. The caller holds
@@ -30,7 +30,7 @@ func (l *Log) segmentFor(part []record.Batch, c *config.Topic) (*segment, error)
 	}
 	base := l.end
 	if last-base > logfile.MaxRelativeOffset {
-		base = part[0].BaseOffset() // the offsets jump: no segment could begin at the end
+		base = part[0].BaseOffset() // the offsets jump too far for a segment that begins at the log end
 	}
 	return l.roll(base, c)
 }
@@ -83,7 +83,8 @@ func (l *Log) setFirst(s *segment, first int64) {
 	s.first = first
 }
 
-// firstOnDisk reads that timestamp. If it cannot be read, the clock is used.
+// firstOnDisk reads the largest timestamp of the first batch. It returns noFirst if that fails, so that
+// the clock is used.
 func (s *segment) firstOnDisk() int64 {
 	first := noFirst
 	if h, err := s.file.Acquire(); err == nil {
@@ -126,7 +127,7 @@ func (s *segment) firstOnDisk() int64 {
 // The caller holds write.
 func (l *Log) roll(base int64, c *config.Topic) (*segment, error) {
 	old := l.active()
-	if err := l.secure(old, c); err != nil {
+	if err := l.syncBeforeRoll(old, c); err != nil {
 		return nil, err
 	}
 	s, err := l.createSegment(base, c)
@@ -153,13 +154,15 @@ func (l *Log) roll(base int64, c *config.Topic) (*segment, error) {
 	}
 	l.finishIndexes(old)
 	l.takeRollSnapshot(base)
-	l.dir.flushSoon(l) // also reports what step 1 made durable
+	l.dir.flushSoon(l) // also reports what syncBeforeRoll has made durable
 	return s, nil
 }
 
-// secure does step 1 of roll.
-func (l *Log) secure(old *segment, c *config.Topic) error {
-	// Recovery knows only the node's mode, and replays the journal only into the last segment.
+// syncBeforeRoll makes the active segment durable before a roll. In page-cache mode, it mostly syncs only the
+// segment's name.
+func (l *Log) syncBeforeRoll(old *segment, c *config.Topic) error {
+	// A recovery assumes the node's durability mode, and replays the journal only into the last
+	// segment. Both need this segment to be synced.
 	if l.durable() || l.env.durable || c.Compact || l.needsJournal() {
 		l.mu.Lock()
 		dirty := old.size > old.synced || l.names != l.flushState.namesSynced // a truncation syncs no name
@@ -186,8 +189,8 @@ func (l *Log) secure(old *segment, c *config.Topic) error {
 	return nil
 }
 
-// finishIndexes writes the rest of the indexes of a finished segment. If the disk is
-// full they stay in memory, and the next checkpoint retries.
+// finishIndexes writes the rest of the indexes of a finished segment. If the disk is full they stay in
+// memory, and the next move of the recovery point tries again.
 func (l *Log) finishIndexes(s *segment) {
 	if !l.spill(s) {
 		return

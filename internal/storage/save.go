@@ -19,7 +19,7 @@ type saved struct {
 	generation uint64
 	point      int64 // the new recovery point, once all is durable
 	end        int64 // the point may rise to it, if the records below it are synced meanwhile
-	bytes      int64 // Log.unsaved
+	bytes      int64 // Log.unsaved at the time of the save
 	indexes    []*logfile.Index
 	snapshots  []int64
 	names      []string
@@ -220,10 +220,9 @@ func (s *saved) finish() {
 	}
 }
 
-// Checkpoint writes the data that a recovery needs and returns the recovery point:
-// the offset below which everything is durable. It is for the owner of a log outside
-// a Manager, who passes the result to OpenLog. A Manager does this for its logs. Two
-// calls must not overlap.
+// MoveRecoveryPoint writes the data that a recovery needs, and returns the recovery point: the offset
+// below which everything is durable. It is for the owner of a log outside a Manager, who passes the
+// result to OpenLog. A Manager does this for its own logs. Two calls must not overlap.
 func (l *Log) MoveRecoveryPoint() (point int64, err error) { return l.moveRecoveryPoint(false) }
 
 func (l *Log) moveRecoveryPoint(closing bool) (int64, error) {

@@ -14,10 +14,9 @@ import (
 // scrubber reads the committed records of a log dir once in ottla.scrub.interval.ms.
 // So damage of records that nobody reads is found while other replicas still have them.
 //
-//  1. Each step earns its share of the dir's bytes as credit, and verifies that many.
-//     The load on the disk is even.
-//  2. The logs take turns by name. A turn ends at the high watermark of its beginning,
-//     so a log that grows fast cannot keep the scrubber.
+//  1. Each step verifies the same fraction of the dir's bytes, so the load on the disk is even.
+//  2. The logs take turns by name. A turn ends at the high watermark of its beginning, so a log that
+//     grows fast cannot keep the scrubber from the others.
 //  3. Damage is recorded as by any read, where a repair finds it (Log.FirstDamage).
 //     The turn goes on with the next segment.
 //  4. The position is saved now and then, so restarts do not starve the last logs.
@@ -25,12 +24,16 @@ import (
 // Rejected: a fixed rate. It reads a small dir needlessly often, and a large one too
 // seldom.
 type scrubber struct {
-	dir    *dir
-	share  float64 // of the dir's bytes, per step
-	credit float64 // bytes
-	steps  int
-	// size is the bytes of the dir. It is used for sizeSteps more steps.
-	size      float64
+	dir *dir
+	// share is the fraction of the dir's bytes that one step verifies.
+	share float64
+	// credit is the number of bytes that the scrubber may verify now.
+	credit float64
+	// steps counts the steps since the position was saved.
+	steps int
+	// size is the number of bytes in the dir's logs.
+	size float64
+	// sizeSteps is the number of steps until size is measured again.
 	sizeSteps int
 
 	at   logfile.OffsetLine // the next offset to verify
@@ -142,8 +145,8 @@ func (l *Log) scrub(from, upTo int64, maxBytes int) (next int64, bytes int) {
 	return l.nextBase(from), 0
 }
 
-// nextBase returns the base of the segment after that of an offset, the largest offset
-// if there is none.
+// nextBase returns the base of the first segment that begins above an offset, or math.MaxInt64 if there
+// is none.
 func (l *Log) nextBase(offset int64) int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -32,7 +32,7 @@ type Slice struct {
 	log        *Log
 	generation uint64 // of the log when it was read
 
-	memory *memory // replaces all but length
+	memory *memory // not nil for a MemorySlice, which uses only this and length
 }
 
 type memory struct {
@@ -82,9 +82,9 @@ func (s *Slice) Memory() []byte {
 	return s.memory.b
 }
 
-// File returns the open file and the position of the region's first byte, for
-// sendfile. The file may be used only between Pin and Unpin. The Slice must not be empty.
-// A MemorySlice has no file, and must not be pinned. Nor has a region with bytes in the buffer.
+// File returns the open file and the position of the region's first byte, for sendfile. The file may be
+// used only between Pin and Unpin. The Slice must not be empty. It returns nil for a MemorySlice, which
+// must not be pinned, and for a region with bytes in the write buffer.
 func (s *Slice) File() (vfs.File, int64) {
 	if s.memory != nil || waitsFrom(s.handle) < s.end() {
 		return nil, 0
@@ -119,15 +119,15 @@ func (s *Slice) Release() {
 	*s = Slice{}
 }
 
-// truncation is the size to which a segment was cut, and the generation of the log since.
+// truncation has the size to which a segment was cut, and the generation that the log has had since.
 type truncation struct {
 	size       int64
 	generation uint64
 	previous   uint64 // the generation of the truncation before
 }
 
-// truncated tells whether bytes of the region may have been removed. Only the last
-// truncation is known, so after several it assumes that.
+// truncated tells whether bytes of the region may have been removed. Only the last truncation is known,
+// so after several truncations it returns true.
 func (s *Slice) truncated() bool {
 	cut := s.segment.cut.Load()
 	return cut != nil && cut.generation > s.generation && (cut.size < s.end() || cut.previous > s.generation)
@@ -145,7 +145,8 @@ func (l *Log) announceCut(s *segment) {
 	s.sending.Unlock()
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	// The peer's socket outlives the process that sent. A log outside a Manager is only copied.
+	// Bytes that an earlier process sent may still be in a socket. A log outside a Manager never uses
+	// sendfile.
 	sentEarlier := l.end < l.ownFrom && l.dir.flusher != nil
 	s.sealed = s.size > 0 && (s.sent > s.size || sentEarlier)
 }

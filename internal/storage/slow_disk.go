@@ -8,22 +8,28 @@ import (
 	"ottla/internal/health"
 )
 
-// SlowDisk finds a disk that is slow by any standard. The controller only compares, so it misses
-// that of a single node, of a broker that alone has the load, and those of all brokers at once.
+// SlowDisk detects a disk that is slow in absolute terms. The controller only compares brokers. So it
+// misses the slow disk of a single node, or of the only broker with load, and it misses disks that are
+// all slow at once.
 type SlowDisk struct {
 	mu sync.Mutex
-	// since and last are the first and the latest of a series of slow flushes.
-	since, last time.Duration
+	// since is the time of the first flush in a series of slow flushes.
+	since time.Duration
+	// last is the time of the latest flush in that series.
+	last time.Duration
 }
 
 const (
-	// verySlowFlush for each 4 MiB is 8 MiB/s, which is less than a busy volume takes.
+	// verySlowFlush is the latency for 4 MiB from which a flush is slow. That is 8 MiB/s, and even a
+	// busy volume writes more.
 	verySlowFlush = 500 * time.Millisecond
-	// A series counts when it spans slowSeries, and ends after slowPause without a slow flush.
-	slowSeries, slowPause = 5 * time.Second, 10 * time.Second
+	// slowSeries is how long a series of slow flushes must last before it is reported.
+	slowSeries = 5 * time.Second
+	// slowPause is the time without a slow flush that ends a series.
+	slowPause = 10 * time.Second
 )
 
-// Observe takes the time of a recent flush.
+// Observe records the latency of a recent flush. now is a monotonic time.
 func (d *SlowDisk) Observe(flush, now time.Duration) {
 	if flush < verySlowFlush {
 		return

@@ -10,23 +10,22 @@ import (
 	"ottla/internal/vfs"
 )
 
-// snapshots lists a partition's producer snapshots by ascending offset. The log keeps
-// the snapshots taken at segment bases during rolls. It also keeps a newer one from
-// the last checkpoint or clean close, so that recovery reads little of the active
-// segment.
+// snapshots lists a partition's producer snapshots by ascending offset. The log keeps the snapshots
+// taken at segment bases during rolls. It also keeps a newer one from the last move of the recovery
+// point or the last clean close, so that recovery reads little of the active segment.
 //
 // A roll takes a snapshot only if the bytes appended since the last one are at least
 // the new snapshot's size. The snapshots together are therefore never larger than the
 // log, for any segment size and number of producers. The extra bytes that recovery
 // replays are at most the size of the snapshot. Kafka takes one per segment.
 //
-// Changes require Log.write.
+// All fields except wanted are guarded by Log.write.
 type snapshots struct {
 	offsets []int64
-	// loose are those of offsets that were not the base of a segment when they
-	// were made, or when segments were merged.
+	// loose lists the snapshots that are not at the base of a segment. It may also list some where a
+	// segment has begun since.
 	loose []int64
-	// wanted tells that retention waits for one, see Log.coveredUpTo.
+	// wanted is true while retention waits for a new snapshot; see Log.coveredUpTo.
 	wanted atomic.Bool
 	// unsynced lists the snapshots that no save or retention has made durable yet. A
 	// snapshot torn by a crash fails its CRC, and the previous one is used.
@@ -78,8 +77,8 @@ func (l *Log) hasSnapshot(offset int64) bool {
 // isBase tells whether a segment begins at an offset. The caller holds write.
 func (l *Log) isBase(offset int64) bool { return l.segments[floor(l.segments, offset)].base == offset }
 
-// findLoose lists the snapshots that are not at the base of a segment, after
-// segments went. The caller holds write.
+// findLoose lists the snapshots that are not at the base of a segment, after compaction has merged
+// segments. The caller holds write.
 func (l *Log) findLoose() {
 	l.snapshots.loose = slices.DeleteFunc(slices.Clone(l.snapshots.offsets), l.isBase)
 }

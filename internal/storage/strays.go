@@ -9,9 +9,10 @@ import (
 	"ottla/internal/storage/logfile"
 )
 
-// nameless tells whether a power loss took the topic id of a loaded log, and left records.
-// They may be of an earlier topic with this name (P14). None of them was flushed, because
-// a flush includes the id. A log that was flushed has lost its id in another way.
+// nameless tells whether a loaded log has records, but lost its topic id in a power loss. The records
+// may belong to an earlier topic with this name (P14). None of them was flushed, because a flush
+// includes the id. If the log was ever flushed, it has lost its id in another way, and nameless returns
+// false.
 func (l *Log) nameless(on lines) bool {
 	return l.tp.TopicID == [16]byte{} && l.end > l.start && !l.dir.clean && on.point == 0 && on.flushed == 0
 }

@@ -5,12 +5,12 @@ import (
 	"sync"
 )
 
-// A subset is those logs of a dir that a frequent task must visit, so that idle logs cost it
+// A subset lists those logs of a dir that a frequent task must look at, so that idle logs cost the task
 // nothing.
 //
-//  1. A log joins all subsets when it is in the Manager and has files.
-//  2. Listing a subset removes the logs that do not belong to it.
-//  3. A change after which a log may belong to it again must call Log.join.
+// A log joins all subsets once it is in the Manager and has files. Listing a subset removes the logs
+// that do not belong to it. So each change after which a log may belong to a subset again must call
+// Log.join.
 type subset uint8
 
 const (
@@ -28,7 +28,7 @@ const (
 type members struct {
 	joined []*Log // since the last listing; guarded by dir.mu
 
-	mu   sync.Mutex // memory only; taken before Manager.mu and Log.mu
+	mu   sync.Mutex // guards logs
 	logs []*Log     // sorted
 }
 
@@ -48,7 +48,7 @@ func (l *Log) belongs(s subset) bool {
 	return l.flushState.flushed > d.points[l.key()] || !listed || l.hw != hw
 }
 
-// joinAll does step 1. The caller holds mu.
+// joinAll adds a log that has got files to all subsets. The caller holds mu.
 func (l *Log) joinAll() {
 	for s := range numSubsets {
 		l.left[s] = true
@@ -56,7 +56,8 @@ func (l *Log) joinAll() {
 	}
 }
 
-// join does step 3. Before step 1 it does nothing. The caller holds mu or owns the log.
+// join adds the log to a subset again, if a listing has removed it. Before joinAll it does nothing. The
+// caller holds mu or owns the log.
 func (l *Log) join(s subset) {
 	if !l.left[s] {
 		return
@@ -68,7 +69,8 @@ func (l *Log) join(s subset) {
 	set.joined = append(set.joined, l)
 }
 
-// subset does step 2, and returns the remaining logs, sorted. The caller must not change the list.
+// subset removes the logs that no longer belong to a subset, and returns the others, sorted. The caller
+// must not change the list.
 func (d *dir) subset(s subset) []*Log {
 	set := &d.subsets[s]
 	set.mu.Lock()

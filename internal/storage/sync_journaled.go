@@ -8,12 +8,13 @@ import (
 	"ottla/internal/storage/logfile"
 )
 
-// visit makes those records of the logs durable in their segments that only the journal has. It is
-// the one way in which background work writes them: for the journal's checkpoint, for a full
-// buffer, and for a recovery point. Each of these counts for the others.
+// syncJournaled syncs each of the logs that has records which are durable only in the journal. It
+// then notes that the logs no longer need their entries. All background work does that here: the
+// journal's checkpoint, a full buffer, and the move of a recovery point. So none of them repeats a sync
+// that another has done.
 //
-// It notifies no owner: a log with further bytes is about to get a round, which does. An error
-// has taken the dir offline.
+// It notifies no owner. If the sync covers unflushed bytes too, their log is about to get a round,
+// which notifies the owner. An error has taken the dir offline.
 func (d *dir) syncJournaled(logs []*Log, urgency int64) error {
 	j := d.journal
 	if j == nil {
@@ -34,9 +35,9 @@ func (d *dir) syncJournaled(logs []*Log, urgency int64) error {
 	return nil
 }
 
-// syncGroup writes each log at the pace of the disk's scheduler. It then syncs the small ones
-// together, so that they share a commit of the file system, which costs more than their writes.
-// A large log would get new bytes while it waits for the others.
+// syncGroup writes each log at the pace of the disk's scheduler. It then syncs the small ones together,
+// so that they share a commit of the file system, which costs more than their writes. It syncs a large
+// log at once, because that log would get new bytes while it waited for the others.
 func (d *dir) syncGroup(logs []*Log, r iosched.Request) {
 	width := len(logs)
 	if d.flusher.serial {
@@ -56,13 +57,14 @@ func (d *dir) syncGroup(logs []*Log, r iosched.Request) {
 	}
 	r.Bytes = unwrittenBytes(small)
 	_ = d.disk.Do(r, func() error {
-		parallel(len(small), width, func(i int) { _ = small[i].syncFiles() }) // the dir is offline
+		parallel(len(small), width, func(i int) { _ = small[i].syncFiles() }) // an error takes the dir offline
 		return nil
 	})
 }
 
-// sharesCommits tells whether small logs are synced together. A flush waits for the whole group,
-// so that pays only where the logs are many, or where one commit writes as much as a group.
+// sharesCommits tells whether small logs are synced together. A flush waits for the whole group, so
+// this is worthwhile only if there are many logs, or if one commit of the file system writes as much as
+// a group.
 func (d *dir) sharesCommits() bool {
 	if d.buffer != nil && d.buffer.on.Load() {
 		return true
@@ -70,16 +72,16 @@ func (d *dir) sharesCommits() bool {
 	j := d.journal
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	logs := max(len(j.logs), j.latest.logs) // a checkpoint ends in the way that it began
+	logs := max(len(j.logs), j.latest.logs) // the list shrinks during a checkpoint, which should not change its method
 	return j.costlyCommits.Load() && logs*logfile.JournalBlock >= flushWidth*maxEntryBytes
 }
 
-// syncAtOnce is for a disk on which no acknowledgement waits.
+// syncAtOnce syncs logs without the scheduler, for a disk on which no acknowledgement waits.
 func (d *dir) syncAtOnce(logs []*Log) {
 	f := d.flusher
 	d.count(iosched.Checkpoint, logs)
 	if len(logs) == 0 || !f.bulk(len(logs)) {
-		parallel(len(logs), f.width(), func(i int) { _ = logs[i].syncFiles() }) // the dir is offline
+		parallel(len(logs), f.width(), func(i int) { _ = logs[i].syncFiles() }) // an error takes the dir offline
 		return
 	}
 	f.syncingJournaled.Lock()
@@ -94,7 +96,7 @@ func (l *Log) needsJournal() bool {
 	return slices.ContainsFunc(l.segments, func(s *segment) bool { return s.journaled > s.synced })
 }
 
-// sizedLog is a log with the amount of work that its visit would do.
+// sizedLog is a log with a measure of how much a sync of it would write.
 type sizedLog struct {
 	log  *Log
 	size int64

@@ -34,7 +34,7 @@ func (l *Log) CreateTemp() (*TempFile, error) {
 	if err != nil {
 		return nil, err
 	}
-	_ = l.env.fs.Remove(path) // otherwise the next call or start does
+	_ = l.env.fs.Remove(path) // if this fails, the next call or the next start removes it
 	return &TempFile{scheduledFile{File: f, dir: l.dir, kind: iosched.Read}}, nil
 }
 

@@ -242,7 +242,8 @@ func (l *Log) timeEntryMatches(s *segment, e logfile.TimeEntry, h vfs.File, end 
 	return scan.Header.BaseOffset() <= e.Offset && scan.Header.MaxTimestamp() == e.Timestamp, nil
 }
 
-// findTimestamp is steps 2 to 4 of OffsetForTimestamp.
+// findTimestamp searches one segment for the first record at or after start whose timestamp is at least
+// timestampMs.
 func (l *Log) findTimestamp(s *segment, timestampMs, start int64) (TimestampOffset, bool, error) {
 	h, err := s.file.Acquire()
 	if err != nil {

@@ -35,14 +35,15 @@ func (l *Log) TruncateTo(offset int64) error {
 	if err := l.truncate(offset); err != nil || !l.active().sealed {
 		return err
 	}
-	// At once, because a restart forgets the seal. On a full disk the next append retries.
+	// Roll at once, because a restart would forget that the segment is sealed. On a full disk the next
+	// append tries again.
 	if _, err := l.roll(l.end, l.config.Load()); !IsTransient(err) {
 		return err
 	}
 	return nil
 }
 
-// truncate does steps 1 to 5.
+// truncate shortens the log durably and reloads its producers. The caller holds reshaping and write.
 func (l *Log) truncate(offset int64) error {
 	l.flushing.Lock()
 	defer l.flushing.Unlock()
@@ -128,7 +129,7 @@ func (l *Log) dropEmptyEpoch() {
 	l.touched = l.touched || l.epochs.Changed
 }
 
-// shorten publishes the state after a truncation to end.
+// shorten publishes the state after a truncation to end. The caller holds write and mu.
 func (l *Log) shorten(segments []*segment, end int64) {
 	l.generation++
 	if end <= segments[0].base {
@@ -176,7 +177,7 @@ func (l *Log) findCut(s *segment, offset int64) (pos, end int64, err error) {
 	if scan.Err != nil {
 		return 0, 0, l.scanFailed(s, &scan)
 	}
-	return min(pos, s.size), end, nil // and so is damage at the end
+	return min(pos, s.size), end, nil // damage at the end of the segment is also removed
 }
 
 // dropSegments removes segments that are no longer in the list, the last one first.

@@ -32,8 +32,9 @@ type TxnCheck struct {
 	truncations int64
 }
 
-// Guard is step 1 of TxnCheck for a batch of producer p. open tells that the producer has a
-// transaction open in that epoch, so that the coordinator need not be asked.
+// Guard notes the end of the log, so that the append of a batch of producer p can detect a marker that
+// came in between. open is true if the producer has a transaction open in that epoch, so that the
+// coordinator need not be asked.
 func (l *Log) Guard(p record.ProducerInfo, v2 bool) (check TxnCheck, open bool) {
 	l.write.Lock()
 	defer l.write.Unlock()
@@ -46,9 +47,10 @@ func (l *Log) Guard(p record.ProducerInfo, v2 bool) (check TxnCheck, open bool) 
 	return check, t != nil && !t.Doubted && state.Epoch == p.Epoch
 }
 
-// Doubt is Guard for the marker of a transaction that seems to hang. The check refuses the marker
-// with ErrInvalidTxnState if the producer writes first. From now on each batch of the transaction
-// must be verified. open is false if the transaction has ended or changed its epoch.
+// Doubt returns the check for a marker that aborts a transaction which seems to hang. The check refuses
+// the marker with ErrInvalidTxnState if the producer writes first. From now on the coordinator must
+// verify each batch of the transaction. open is false if the transaction has ended or changed its
+// epoch.
 func (l *Log) Doubt(seen ProducerState) (check TxnCheck, open bool) {
 	l.changeOpen(seen.ProducerID, func(p *logfile.Producer, t *logfile.OpenTxn) {
 		if open = t.First == seen.TxnFirstOffset && p.Epoch == seen.Epoch; open {
@@ -75,7 +77,7 @@ func (l *Log) Client(producerID int64) string {
 	return ""
 }
 
-// changeOpen calls change under both locks if the producer has an open transaction.
+// changeOpen calls change under write and mu if the producer has an open transaction.
 func (l *Log) changeOpen(producerID int64, change func(*logfile.Producer, *logfile.OpenTxn)) {
 	l.write.Lock()
 	defer l.write.Unlock()
@@ -87,7 +89,8 @@ func (l *Log) changeOpen(producerID int64, change func(*logfile.Producer, *logfi
 	}
 }
 
-// checkTxn is step 3 of TxnCheck. p is nil for an unknown producer. The caller holds write.
+// checkTxn refuses a batch or a marker if the producer's transaction has changed since Guard or Doubt.
+// It also refuses a late copy of a marker. p is nil for an unknown producer. The caller holds write.
 func (l *Log) checkTxn(p *logfile.Producer, b record.Batch, c TxnCheck) error {
 	switch {
 	case b.IsControl() && c.guarded:

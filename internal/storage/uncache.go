@@ -14,19 +14,19 @@ const (
 	uncacheStep = 2 << 20
 )
 
-// Uncache drops older durable bytes of the active segment from the page cache. A
-// follower calls it after its appends. Nobody reads its copy, so with three replicas two
-// thirds of the cache would be wasted. The next appends reuse the pages, which also
-// costs less CPU than others.
+// Uncache drops older durable bytes of the active segment from the page cache. A follower calls it
+// after its appends. Nobody reads its copy, so with three replicas two thirds of the cache would be
+// wasted. The next appends reuse the pages, which also costs less CPU than allocating others.
 //
 // A compacted log stays cached, because the cleaner and coordinators read it.
 func (l *Log) Uncache() { l.uncache(keptCached, uncacheStep) }
 
-// UncacheAll is Uncache up to the last page, for a follower outside the ISR. While it catches
-// up on thousands of partitions, their kept ends would fill the whole cache.
+// UncacheAll is like Uncache, but keeps no durable page. It is for a follower outside the ISR. While it
+// catches up on thousands of partitions, the ends that Uncache keeps would fill the whole cache.
 func (l *Log) UncacheAll() { l.uncache(0, int64(os.Getpagesize())) }
 
-// uncache keeps that many durable bytes, and ends at a multiple of step.
+// uncache drops the durable bytes of the active segment from the cache, except for the last kept bytes.
+// The dropped range ends at a multiple of step.
 func (l *Log) uncache(kept, step int64) {
 	l.mu.Lock()
 	if l.usable() != nil || l.unmade || l.config.Load().Compact {

@@ -13,7 +13,8 @@ import (
 	"ottla/internal/vfs"
 )
 
-// journal reports a journal that is missing, was kept, or has the only copy of records: of one partition, or with nil of any.
+// journal reports a journal that is missing, was kept, or has the only copy of some records. If only is
+// not nil, just the records of that partition count.
 func (v *verifier) journal(dir string, only *logfile.PartitionKey) error {
 	state, err := logfile.ReadJournalState(v.FS, dir)
 	if err != nil {
@@ -49,7 +50,7 @@ func (v *verifier) flushed(dir string, logs map[logfile.PartitionKey]extent) err
 	if v.clean {
 		return nil
 	}
-	// A recovery, too, does without the files that a crash has torn.
+	// Like a recovery, this ignores files that a crash has torn.
 	points, _ := logfile.ReadOffsets(v.FS, filepath.Join(dir, logfile.RecoveryPointsFile))
 	read := func(name string) map[logfile.PartitionKey]int64 {
 		if offsets, err := logfile.ReadOffsets(v.FS, filepath.Join(dir, name)); err == nil && offsets[logfile.PointsKey] == logfile.HashPoints(points) {

@@ -151,7 +151,8 @@ func (v *verifier) dir(path string) error {
 	return v.checkpoints(path, logs)
 }
 
-// alone verifies a partition folder, and that the log dir around it knows of no further records.
+// alone verifies a single partition folder. It also checks that the journal and the flushed offsets of
+// the log dir around it show no further records.
 func (v *verifier) alone(path string, key logfile.PartitionKey) error {
 	found, err := v.partition(path, false)
 	if err != nil || key.Topic == logfile.MetadataTopic {
@@ -312,10 +313,10 @@ type partitionCheck struct {
 	// state may then be incomplete.
 	compacted bool
 	gaps      []logfile.Span // of offsets, between segments
-	// left holds the producers whose open transaction still has records in the log.
-	// abortMarkers maps the offsets of the current segment's ABORT markers to the
-	// transactions they end.
-	left         map[int64]bool
+	// left has the producers whose open transaction still has records in the log.
+	left map[int64]bool
+	// abortMarkers maps the offsets of the current segment's ABORT markers to the transactions that
+	// they end.
 	abortMarkers map[int64]endedTxn
 }
 
@@ -364,8 +365,8 @@ func (v *verifier) partition(path string, clean bool) (extent, error) {
 	return reach, p.snapshot(p.end)
 }
 
-// missing reports segments that are not there: between others, or, after a clean
-// stop, before the first one. Of a compacted log that cannot be told.
+// missing reports segments that are not there: between others, or, after a clean stop, before the first
+// one. It skips a compacted log, in which gaps are normal.
 func (p *partitionCheck) missing() error {
 	evicted, err := logfile.ReadEvicted(p.FS, p.path)
 	if err != nil {

@@ -16,7 +16,7 @@ import (
 //
 //	0                  version
 //	2                  number of lines
-//	orders 0 1500      topic, partition, offset: in those of a log dir
+//	orders 0 1500      topic, partition, offset: in a checkpoint of a log dir
 //	orders 1 1497
 //
 // In leader-epoch-checkpoint a line has a leader epoch and its start offset.

@@ -25,8 +25,9 @@ import (
 //     always open files. They need few at a time, so they do not reach the limit of
 //     the process.
 type FileCache struct {
-	// Lent counts descriptors that others use for now, fewer than limit-max. Idle files make
-	// room for them. It may be replaced before the first use.
+	// Lent counts the descriptors that other parts of the node have borrowed, always fewer than limit
+	// minus max. Idle files are closed to make room for them. The pointer may be replaced before the
+	// first use.
 	Lent *atomic.Int64
 
 	fs    vfs.FS
@@ -119,7 +120,7 @@ func (f *File) Open(flag int) (vfs.File, error) {
 		return nil, ErrClosed
 	}
 	f.handle, f.refs = h, 1
-	victims := c.evict(1) // first: OverMax takes no lock
+	victims := c.evict(1) // before open grows, because OverMax reads it without the lock
 	c.open.Add(1)
 	c.mu.Unlock()
 	closeAll(victims)
@@ -208,7 +209,7 @@ func (f *File) Rename(path string) error {
 	return nil
 }
 
-// SetPath is Rename for a file that does not exist on disk.
+// SetPath changes the path in memory only, for a file that does not exist on disk.
 func (f *File) SetPath(path string) {
 	f.files.mu.Lock()
 	defer f.files.mu.Unlock()
@@ -231,7 +232,7 @@ func (c *FileCache) AtLimit() bool {
 	return c.limit > 0 && c.open.Load()+c.Lent.Load() >= int64(c.limit)
 }
 
-// evict removes idle files from the ring until so many more fit below max. The caller holds
+// evict removes idle files from the ring until there is room below max for more files. The caller holds
 // mu, and closes the returned files after it has released mu.
 func (c *FileCache) evict(more int64) []vfs.File {
 	if c.max == 0 {

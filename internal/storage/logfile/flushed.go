@@ -5,8 +5,8 @@ import (
 	"hash/fnv"
 )
 
-// PointsKey is the key of the line with HashPoints in FlushedFile and RecentFlushedFile. Such a file
-// counts only beside the recovery points with that hash. The key is not a valid topic name.
+// PointsKey is the key of the line with HashPoints in FlushedFile and RecentFlushedFile. Such a file is
+// valid only while the recovery points on disk have that hash. The key is not a valid topic name.
 var PointsKey = PartitionKey{Topic: "/recovery-points"}
 
 // HashPoints returns a hash of recovery points that is not negative.

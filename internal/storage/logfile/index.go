@@ -25,8 +25,9 @@ import (
 // After the written entries the file may contain old ones, from before a truncation or a
 // restart: FileSize is then larger, and the next Spill truncates the file.
 //
-// Count, Written and Tail are guarded by Log.mu and changed only under Log.write. The file
-// is read without a lock.
+// Count, Written and Tail change only while both Log.write and Log.mu are held, so either lock is
+// enough to read them. FileSize, Exists, Unsynced and NameUnsynced always need Log.write. The file is
+// read without a lock.
 type Index struct {
 	File     *File
 	Width    int
@@ -36,14 +37,15 @@ type Index struct {
 	FileSize int64
 	// Exists is true if the file exists. It is created on first use.
 	Exists bool
-	// Unsynced is true if the file changed since it was last made durable; NameUnsynced
-	// if its name is not durable yet.
-	Unsynced, NameUnsynced bool
+	// Unsynced is true if the file has changed since it was last made durable.
+	Unsynced bool
+	// NameUnsynced is true if the file's name is not durable yet.
+	NameUnsynced bool
 }
 
-// The entries of the tail: SpillEntries new entries are written together (with an entry
-// every 4 KiB this is each 4 MiB of log). Mostly a save comes first, which also syncs them.
-// KeepEntries stay in memory for readers near the end.
+// New entries are written when there are SpillEntries of them. With an entry for each 4 KiB, that is
+// after 4 MiB of log. Usually the recovery point moves before that, which writes and syncs them. The
+// last KeepEntries stay in memory, for readers near the end.
 const (
 	SpillEntries = 1024
 	KeepEntries  = 256
@@ -77,7 +79,7 @@ const PageEntries = 64
 // searchFile returns the number of the first of n entries in the file for which before is
 // false. It copies the previous entry, if there is one, to previous.
 func (x *Index) searchFile(n int, previous []byte, before func(entry []byte) bool) (int, error) {
-	h, err := x.File.Acquire() // also at the limit: a truncation cannot be retried halfway
+	h, err := x.File.Acquire() // not AcquireWithinLimit, because a truncation cannot be retried halfway
 	if err != nil {
 		return 0, err
 	}

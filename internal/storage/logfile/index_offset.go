@@ -45,9 +45,9 @@ func (x *OffsetIndex) upTo(offset int64) func([]byte) bool {
 	return func(b []byte) bool { return x.Decode(b).Offset <= offset }
 }
 
-// FloorInTail returns the last entry at or below offset if the tail has it; inFile is then
-// 0. Otherwise it is among the first inFile entries of the file. If there is no such
-// entry, it returns the beginning of the segment. Called under Log.mu.
+// FloorInTail returns the last entry at or below offset if the tail has it; inFile is then 0. Otherwise
+// it is among the first inFile entries of the file. If there is no such entry, it returns the beginning
+// of the segment. The caller holds Log.mu or Log.write.
 func (x *OffsetIndex) FloorInTail(offset int64) (e OffsetEntry, inFile int) {
 	start := x.TailStart()
 	i := x.searchTail(x.upTo(offset))

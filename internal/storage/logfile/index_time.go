@@ -19,8 +19,9 @@ import (
 type TimeIndex struct {
 	Index
 	Base int64
-	Last TimeEntry // the last entry; valid when LastKnown
-	// LastKnown is true if Last was read or written; guarded by Log.mu.
+	// Last is the last entry, if LastKnown is true. It has the same locks as Count.
+	Last TimeEntry
+	// LastKnown is true once Last was read or written.
 	LastKnown bool
 }
 

@@ -20,9 +20,9 @@ type AbortedTxn struct {
 	ProducerID, First, Last, LastStable int64
 }
 
-// StoredAs reports whether an undamaged index may have stored for t, which was built from the
-// batches. end is the end of the segment. Kafka's follower notes all transactions that begin in
-// a fetch response before it ends any. So its last stable offset may lie beyond the marker.
+// StoredAs reports whether stored is a valid index entry for t, a transaction that was rebuilt from the
+// batches. end is the end of the segment. Kafka's follower notes all transactions that begin in a fetch
+// response before it ends any. So its last stable offset may lie beyond the marker.
 func (t AbortedTxn) StoredAs(stored AbortedTxn, end int64) bool {
 	if t.Last < t.LastStable && t.LastStable < stored.LastStable && stored.LastStable < end {
 		stored.LastStable = t.LastStable

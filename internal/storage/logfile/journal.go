@@ -35,8 +35,8 @@ const (
 // ErrJournalVersion means that a later release wrote the journal.
 var ErrJournalVersion = errors.New("the journal has an unknown version; start and stop the release that wrote it")
 
-// JournalID is random and begins each frame. So the records in a partly overwritten frame
-// cannot pass for a frame.
+// JournalID is random and begins each frame. So the records in a partly overwritten frame cannot be
+// mistaken for a frame.
 type JournalID [16]byte
 
 // JournalEntry is a copy of whole batches of a segment. One without batches makes the earlier
@@ -49,8 +49,9 @@ type JournalEntry struct {
 	Batches      []byte
 }
 
-// PutHeader writes the header to a block of zeros. The file must durably have at least fileBytes.
-// Two headers of a file differ only in their first sector, so one can replace the other in place.
+// PutHeader writes the header to a block of zeros. The file must already have a durable size of at
+// least fileBytes. Two headers of a file differ only in their first sector, so one can replace the
+// other in place.
 func (id JournalID) PutHeader(block []byte, version JournalVersion, fileBytes int64) {
 	binary.BigEndian.PutUint16(block[4:], uint16(version))
 	copy(block[6:], id[:])

@@ -47,7 +47,7 @@ func IndexJournal(fsys vfs.FS, name string) (*JournalIndex, error) {
 	})
 }
 
-// Partitions returns those with entries, in order.
+// Partitions returns the partitions that have entries, sorted.
 func (x *JournalIndex) Partitions() []PartitionKey {
 	return slices.SortedFunc(maps.Keys(x.places), PartitionKey.Compare)
 }
@@ -82,7 +82,8 @@ func (x *JournalIndex) Batches(key PartitionKey) (batches []JournalBatch, _ erro
 	return batches, nil
 }
 
-// ReadJournal returns all entries that are not obsolete, the oldest first. Its errors are those of IndexJournal.
+// ReadJournal returns all entries that are not obsolete, the oldest first. It returns the same errors
+// as IndexJournal.
 func ReadJournal(fsys vfs.FS, name string) (entries []JournalEntry, _ error) {
 	err := walkJournal(fsys, name, func(e JournalEntry, _ entryPlace) {
 		e.Batches = bytes.Clone(e.Batches)
@@ -116,7 +117,7 @@ type journalReader struct {
 	frame []byte // the last one that was read
 }
 
-// journalFrame is a frame with a right CRC.
+// journalFrame is a frame with a valid CRC.
 type journalFrame struct {
 	position, start int64
 	pos, size       int64 // in the file

@@ -18,16 +18,20 @@ var ErrJournalMissing = fmt.Errorf("the journal is missing, and may have the onl
 	"copy %s and the other hidden files from the original dir; if it is lost, rename %s to %s to start without these records",
 	JournalFile, JournalNeededFile, RecordsLostFile)
 
-// JournalNeededKey has a line in the .ottla_flushed of each release that maintains
-// JournalNeededFile. Earlier releases drop the line. It is not a valid topic name.
+// JournalNeededKey has a line in .ottla_flushed if the release that wrote the file knows
+// JournalNeededFile. Earlier releases drop the line. The key is not a valid topic name.
 var JournalNeededKey = PartitionKey{Topic: "/journal-needed"}
 
 // JournalState is what the files of a log dir tell about its journal.
 type JournalState struct {
 	// Exists is true if there is a journal that is not an empty file.
 	Exists bool
-	// Needed, Lost and Clean tell whether JournalNeededFile, RecordsLostFile and CleanShutdownFile exist.
-	Needed, Lost, Clean bool
+	// Needed is true if JournalNeededFile exists.
+	Needed bool
+	// Lost is true if RecordsLostFile exists.
+	Lost bool
+	// Clean is true if CleanShutdownFile exists.
+	Clean bool
 	// EarlierRelease is true if the last release that ran does not know JournalNeededFile.
 	EarlierRelease bool
 	// Kept are the paths of the journals that recoveries have set aside.

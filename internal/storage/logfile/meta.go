@@ -28,7 +28,7 @@ type MetaProperties struct {
 	// FormerDirectoryID is ottla.former.directory.id, zero unless the dir got a new id. Kafka ignores it.
 	FormerDirectoryID [16]byte
 	// Incomplete is version=1001: the segments may lack records that are only in the bucket or in the
-	// journal. Programs that would take those for lost refuse this version.
+	// journal. Programs that would treat those records as lost refuse this version.
 	Incomplete bool
 }
 

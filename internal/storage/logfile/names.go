@@ -106,8 +106,8 @@ func ParsePartitionDir(name string) (topic string, partition int32, ok bool) {
 	return name[:dash], int32(n), true
 }
 
-// IsPartitionDir tells whether a folder of a log dir is that of a partition: in use,
-// deleted, a stray, or a replica that is moved to another log dir.
+// IsPartitionDir tells whether a folder of a log dir belongs to a partition: in use, deleted, a stray,
+// or a replica that is moved to another log dir.
 func IsPartitionDir(name string) bool {
 	if _, _, ok := ParsePartitionDir(name); ok {
 		return true

@@ -21,10 +21,10 @@ import (
 //	34  coordinator epoch         int32  of the last marker, -1: none
 //	38  first offset of open txn  int64  -1: none
 //
-// An entry has only the last batch of a producer, but five may be in flight. Without the
-// others, a retry after a restart or a truncation is out of order, and the client sends its
-// records again as new ones. So the earlier batches follow the entries, where Kafka ignores
-// them. Those of one producer are ordered from the newest to the oldest:
+// An entry has only the last batch of a producer, but five may be in flight. Without the others, a
+// retry after a restart or a truncation is out of order, and the client sends its records again as new
+// ones. So the earlier batches follow the entries, where Kafka ignores them. The batches of one
+// producer are ordered from the newest to the oldest:
 //
 //	 0  number of the entry  int32
 //	 4  last sequence        int32

@@ -38,7 +38,7 @@ type Producer struct {
 	TxnFirst         int64 // first offset of the open transaction, NoOffset if none
 	CoordinatorEpoch int32
 	Seen             int64 // offset of the last batch or marker
-	Ended            int64 // offset after the last marker that voids a guard (TxnCheck)
+	Ended            int64 // offset after the last marker that invalidates a storage.TxnCheck
 	Epoch            int16
 	NumBatches       int8
 	Batches          [batchesKept]BatchMeta // the oldest first
@@ -106,7 +106,7 @@ func (p *Producer) Duplicate(b record.Batch) (BatchMeta, bool) {
 // OpenTxn is a transaction without a marker yet.
 type OpenTxn struct {
 	First, ProducerID int64
-	// Only the leader knows the rest.
+	// The following fields are set only on the leader.
 	Client  string // see Log.NoteClient
 	Doubted bool   // see Log.Doubt
 }
@@ -125,9 +125,9 @@ type CompletedTxn struct {
 // been deleted.
 type Producers struct {
 	ByID map[int64]*Producer
-	// Open has the open transactions, sorted by first offset. done has the ended
-	// ones whose marker is at or above the high watermark, sorted by marker.
+	// Open has the open transactions, sorted by first offset.
 	Open []OpenTxn
+	// done has the ended transactions whose marker is at or above the high watermark, sorted by marker.
 	done []CompletedTxn
 	// firsts has the first batches of unknown producers that were not appended yet.
 	firsts []FirstBatch

@@ -33,7 +33,7 @@ type Scanner struct {
 	Buf  []byte
 	at   int64 // file position of buf[0]
 	n    int   // valid bytes in buf
-	// Holes are passed over, see Log.addDamage.
+	// Holes are ranges of known damage, which the scan skips.
 	Holes []Span
 
 	// The current batch. Header is a view of its first record.HeaderLen bytes.
