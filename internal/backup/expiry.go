@@ -32,9 +32,10 @@ type expiry struct {
 	counted time.Duration
 	// checked is the last result of step 1 that has had its step 2.
 	checked int64
-	// swept is the Oldest of the last step 5, which is due again at again.
-	swept int64
-	again time.Duration
+	// sweptBelow is the series below which the last sweep has deleted all points and packs.
+	sweptBelow int64
+	// nextSweep is the Elapsed at which that sweep is repeated, for delayed uploads.
+	nextSweep time.Duration
 }
 
 // due is step 1. It returns the lowest series that stays.
@@ -101,9 +102,9 @@ func (l *leadership) expire(ctx context.Context, oldest int64) error {
 // sweep is step 5.
 func (e *expiry) sweep(ctx context.Context, oldest int64) error {
 	if e.released.Swap(false) {
-		e.again = 0
+		e.nextSweep = 0
 	}
-	if oldest == 0 || oldest == e.swept && e.o.Elapsed() < e.again {
+	if oldest == 0 || oldest == e.sweptBelow && e.o.Elapsed() < e.nextSweep {
 		return nil
 	}
 	kept, err := readKept(ctx, e.catalog)
@@ -116,7 +117,7 @@ func (e *expiry) sweep(ctx context.Context, oldest int64) error {
 			return err
 		}
 	}
-	e.swept, e.again = oldest, e.o.Elapsed()+e.o.Config.Bucket.SweepInterval
+	e.sweptBelow, e.nextSweep = oldest, e.o.Elapsed()+e.o.Config.Bucket.SweepInterval
 	return nil
 }
 
