@@ -179,10 +179,10 @@ func TestRunningConsumerWithoutEpochsJoinsAgain(t *testing.T) {
 		for name := range want {
 			members[name] = conn.member(name)
 		}
-		cut := map[int32]coordinator.Cut{0: {TopicID: topic.ID, End: 2}}
-		cuts := &coordinator.Cuts{Topics: map[string]map[int32]coordinator.Cut{"t": cut}, UntilMs: time.Now().UnixMilli()}
+		target := map[int32]coordinator.RewindTarget{0: {TopicID: topic.ID, End: 2}}
+		targets := &coordinator.RewindTargets{Topics: map[string]map[int32]coordinator.RewindTarget{"t": target}, UntilMs: time.Now().UnixMilli()}
 		rewind := func() {
-			if _, err := c.nodes[1].groups.Rewind(t.Context(), 0, cuts); err != nil {
+			if _, err := c.nodes[1].groups.Rewind(t.Context(), 0, targets); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -255,8 +255,8 @@ func TestLateRewindChangesNothing(t *testing.T) {
 			epoch         int32
 			untilMs, want int64
 		}{{epoch - 1, now, 5}, {epoch, now - time.Minute.Milliseconds(), 5}, {epoch, now, 2}} {
-			cuts := map[int32]coordinator.Cut{0: {TopicID: topic.ID, LeaderEpoch: row.epoch, End: 2}}
-			if _, err := c.nodes[1].groups.Rewind(t.Context(), 0, &coordinator.Cuts{Topics: map[string]map[int32]coordinator.Cut{"t": cuts}, UntilMs: row.untilMs}); err != nil {
+			targets := map[int32]coordinator.RewindTarget{0: {TopicID: topic.ID, LeaderEpoch: row.epoch, End: 2}}
+			if _, err := c.nodes[1].groups.Rewind(t.Context(), 0, &coordinator.RewindTargets{Topics: map[string]map[int32]coordinator.RewindTarget{"t": targets}, UntilMs: row.untilMs}); err != nil {
 				t.Fatal(err)
 			}
 			c.wantCommitted("g", "t", row.want)

@@ -63,7 +63,7 @@ type classicGroup struct {
 	// joiner replaces the member with the same instance id when the record of this step is
 	// applied.
 	joiner *classicMember
-	// restartedUntil identifies the last cuts that have removed the members (rewind.go).
+	// restartedUntil identifies the last rewind targets that have removed the members (rewind.go).
 	restartedUntil int64
 }
 

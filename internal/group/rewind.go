@@ -10,11 +10,11 @@ import (
 	"ottla/internal/protocol"
 )
 
-// Rewind sets the offsets of a shard back that are beyond cuts, and returns them. While an open
+// Rewind sets the offsets of a shard back that are beyond targets, and returns them. While an open
 // transaction has such an offset, it also returns UNSTABLE_OFFSET_COMMIT, and must be repeated.
-func (c *Coordinator) Rewind(ctx context.Context, shard int32, cuts *coordinator.Cuts) ([]coordinator.Rewound, error) {
+func (c *Coordinator) Rewind(ctx context.Context, shard int32, targets *coordinator.RewindTargets) ([]coordinator.Rewound, error) {
 	r, err := coordinator.Await[*rewinding](c.runtime.Begin(ctx, shard, func(m *Machine, at coordinator.Moment, to coordinator.Ticket) coordinator.Output {
-		return m.rewind(at, to, cuts)
+		return m.rewind(at, to, targets)
 	}))
 	switch {
 	case err != nil:
@@ -31,16 +31,16 @@ type rewinding struct {
 	unstable bool
 }
 
-func (m *Machine) rewind(at coordinator.Moment, to coordinator.Ticket, cuts *coordinator.Cuts) coordinator.Output {
+func (m *Machine) rewind(at coordinator.Moment, to coordinator.Ticket, targets *coordinator.RewindTargets) coordinator.Output {
 	r := &rewinding{}
 	var unaware []string
 	for group, o := range m.offsets {
-		if g, ok := m.groups[group].(*classicGroup); ok && g.missesLoss(at.Image, cuts, o.committed) {
+		if g, ok := m.groups[group].(*classicGroup); ok && g.missesLoss(at.Image, targets, o.committed) {
 			unaware = append(unaware, group)
 		}
-		r.rewound = append(r.rewound, beyondCuts(at.Image, cuts, group, o.committed)...)
+		r.rewound = append(r.rewound, beyondTargets(at.Image, targets, group, o.committed)...)
 		for _, topics := range o.pending {
-			for _, x := range beyondCuts(at.Image, cuts, group, topics) { // a later commit makes it void
+			for _, x := range beyondTargets(at.Image, targets, group, topics) { // a later commit makes it void
 				r.unstable = r.unstable || topics[x.Topic][x.Partition].at >= o.committed[x.Topic][x.Partition].at
 			}
 		}
@@ -50,7 +50,7 @@ func (m *Machine) rewind(at coordinator.Moment, to coordinator.Ticket, cuts *coo
 	})
 	out := coordinator.Answer(to, r)
 	for _, id := range slices.Sorted(slices.Values(unaware)) {
-		m.groups[id].(*classicGroup).restart(at, &out, cuts)
+		m.groups[id].(*classicGroup).restart(at, &out, targets)
 	}
 	for _, x := range r.rewound {
 		c := m.offsets[x.Group].committed[x.Topic][x.Partition]
@@ -61,18 +61,18 @@ func (m *Machine) rewind(at coordinator.Moment, to coordinator.Ticket, cuts *coo
 	return out
 }
 
-// missesLoss tells whether members read a partition of cuts, and commit no leader epochs. They may
-// not notice the loss, and their position may be beyond the cut although their last commit is not.
-func (g *classicGroup) missesLoss(img *metadata.Image, cuts *coordinator.Cuts, committed map[string]partitions) bool {
-	if g.restartedUntil == cuts.UntilMs { // the leader repeats its request
+// missesLoss tells whether members read a partition of targets, and commit no leader epochs. They may
+// not notice the loss, and their position may be beyond the target although their last commit is not.
+func (g *classicGroup) missesLoss(img *metadata.Image, targets *coordinator.RewindTargets, committed map[string]partitions) bool {
+	if g.restartedUntil == targets.UntilMs { // the leader repeats its request
 		return false
 	}
 	for topic, ps := range committed {
-		if cuts.Topics[topic] == nil || !g.subscribed(topic) {
+		if targets.Topics[topic] == nil || !g.subscribed(topic) {
 			continue
 		}
 		for partition, c := range ps {
-			if _, ok := cuts.Of(img.TopicByName(topic), partition); ok && c.leaderEpoch < 0 && c.timestamp <= cuts.UntilMs {
+			if _, ok := targets.Of(img.TopicByName(topic), partition); ok && c.leaderEpoch < 0 && c.timestamp <= targets.UntilMs {
 				return true
 			}
 		}
@@ -82,23 +82,23 @@ func (g *classicGroup) missesLoss(img *metadata.Image, cuts *coordinator.Cuts, c
 
 // restart removes all members, so that they cannot commit, and read from the committed offsets
 // when they have joined again.
-func (g *classicGroup) restart(at coordinator.Moment, out *coordinator.Output, cuts *coordinator.Cuts) {
-	g.restartedUntil = cuts.UntilMs
+func (g *classicGroup) restart(at coordinator.Moment, out *coordinator.Output, targets *coordinator.RewindTargets) {
+	g.restartedUntil = targets.UntilMs
 	g.removeAll(out, func(*classicMember) bool { return true })
 	g.rebalance(at, out)
 }
 
-// beyondCuts leaves out what may be an offset of new records, for a request that comes late.
-func beyondCuts(img *metadata.Image, cuts *coordinator.Cuts, group string, topics map[string]partitions) (found []coordinator.Rewound) {
+// beyondTargets leaves out what may be an offset of new records, for a request that comes late.
+func beyondTargets(img *metadata.Image, targets *coordinator.RewindTargets, group string, topics map[string]partitions) (found []coordinator.Rewound) {
 	for topic, ps := range topics {
-		if cuts.Topics[topic] == nil {
+		if targets.Topics[topic] == nil {
 			continue
 		}
 		now := img.TopicByName(topic)
 		for partition, c := range ps {
-			cut, ok := cuts.Of(now, partition)
-			if ok && c.offset > cut.End && c.leaderEpoch < cut.LeaderEpoch && c.timestamp <= cuts.UntilMs && !goneTopic(now, c.topic, false) {
-				found = append(found, coordinator.Rewound{Group: group, Topic: topic, Partition: partition, From: c.offset, To: cut.End})
+			target, ok := targets.Of(now, partition)
+			if ok && c.offset > target.End && c.leaderEpoch < target.LeaderEpoch && c.timestamp <= targets.UntilMs && !goneTopic(now, c.topic, false) {
+				found = append(found, coordinator.Rewound{Group: group, Topic: topic, Partition: partition, From: c.offset, To: target.End})
 			}
 		}
 	}

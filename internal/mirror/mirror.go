@@ -69,7 +69,7 @@ type Options struct {
 	// ListGroups lists those that this broker coordinates.
 	ListGroups func(context.Context, *kmsg.ListGroupsRequest) *kmsg.ListGroupsResponse
 	// Rewind is rewind.Service.Planned.
-	Rewind func(context.Context, map[string]map[int32]coordinator.Cut) error
+	Rewind func(context.Context, map[string]map[int32]coordinator.RewindTarget) error
 	// These are txn.Coordinator.HoldCommits, group.Coordinator.AllOffsets and backup.NewestImage.
 	HoldCommits func(ctx context.Context, shards []int32) (check func() error, _ error)
 	AllOffsets  func(ctx context.Context, shards []int32) ([]group.StoredOffset, error)

@@ -61,7 +61,7 @@ func (m *mirror) truncateLogs(ctx context.Context, v view, all map[string]link.T
 		change, waiting := planTruncations(v, m.gather(ctx, v, topics, false), all)
 		switch {
 		case waiting == "":
-			return m.options.Rewind(ctx, v.cutsOf(all))
+			return m.options.Rewind(ctx, v.rewindTargets(all))
 		case ctx.Err() != nil:
 			return fmt.Errorf("%s is not truncated yet: see 'ottla cluster health', and repeat the command", waiting)
 		}
@@ -113,13 +113,13 @@ func (v view) hasTruncated(before view, step controller.MirrorTopic) bool {
 	return v.img.Truncation(step.ID, partition) != before.img.Truncation(step.ID, partition)
 }
 
-func (v view) cutsOf(all map[string]link.Truncation) map[string]map[int32]coordinator.Cut {
-	cuts := map[string]map[int32]coordinator.Cut{}
+func (v view) rewindTargets(all map[string]link.Truncation) map[string]map[int32]coordinator.RewindTarget {
+	targets := map[string]map[int32]coordinator.RewindTarget{}
 	for name, t := range all {
-		cuts[name] = map[int32]coordinator.Cut{}
+		targets[name] = map[int32]coordinator.RewindTarget{}
 		for p := range v.topic(name).Partitions() {
-			cuts[name][p.ID] = coordinator.Cut{TopicID: v.topic(name).ID, LeaderEpoch: p.LeaderEpoch, End: t.Cuts[p.ID].Offset}
+			targets[name][p.ID] = coordinator.RewindTarget{TopicID: v.topic(name).ID, LeaderEpoch: p.LeaderEpoch, End: t.Cuts[p.ID].Offset}
 		}
 	}
-	return cuts
+	return targets
 }

@@ -23,16 +23,17 @@ const kindRewind service.Kind = 8
 type request struct {
 	Topic  string
 	Shards []int32
-	Cuts   *coordinator.Cuts
-	// Planned means that an operator has asked for the cuts, so health does not warn of them.
+	// Targets keeps the name that released brokers send and expect.
+	Targets *coordinator.RewindTargets `json:"Cuts"`
+	// Planned means that an operator has asked for the targets, so health does not warn of them.
 	Planned bool `json:",omitempty"`
 }
 
 // Planned sets groups back for logs that were truncated on purpose, and take no records yet.
-func (s *Service) Planned(ctx context.Context, topics map[string]map[int32]coordinator.Cut) error {
+func (s *Service) Planned(ctx context.Context, topics map[string]map[int32]coordinator.RewindTarget) error {
 	for some := range chunksOf(topics) {
-		cuts := &coordinator.Cuts{Topics: some, UntilMs: s.host.Now().Add(maxWait).UnixMilli()}
-		for err := s.tellAll(ctx, cuts, true); err != nil; err = s.tellAll(ctx, cuts, true) {
+		targets := &coordinator.RewindTargets{Topics: some, UntilMs: s.host.Now().Add(maxWait).UnixMilli()}
+		for err := s.tellAll(ctx, targets, true); err != nil; err = s.tellAll(ctx, targets, true) {
 			if !xsync.Sleep(ctx, longestPause) {
 				return fmt.Errorf("the groups are not set back: %w", err)
 			}
@@ -41,20 +42,20 @@ func (s *Service) Planned(ctx context.Context, topics map[string]map[int32]coord
 	return nil
 }
 
-// chunksOf yields parts with at most maxCuts each.
-func chunksOf(topics map[string]map[int32]coordinator.Cut) iter.Seq[map[string]map[int32]coordinator.Cut] {
-	return func(yield func(map[string]map[int32]coordinator.Cut) bool) {
-		some, n := map[string]map[int32]coordinator.Cut{}, 0
+// chunksOf yields parts with at most maxTargets each.
+func chunksOf(topics map[string]map[int32]coordinator.RewindTarget) iter.Seq[map[string]map[int32]coordinator.RewindTarget] {
+	return func(yield func(map[string]map[int32]coordinator.RewindTarget) bool) {
+		some, n := map[string]map[int32]coordinator.RewindTarget{}, 0
 		for _, topic := range slices.Sorted(maps.Keys(topics)) {
 			for _, partition := range slices.Sorted(maps.Keys(topics[topic])) {
-				if n == maxCuts {
+				if n == maxTargets {
 					if !yield(some) {
 						return
 					}
-					some, n = map[string]map[int32]coordinator.Cut{}, 0
+					some, n = map[string]map[int32]coordinator.RewindTarget{}, 0
 				}
 				if some[topic] == nil {
-					some[topic] = map[int32]coordinator.Cut{}
+					some[topic] = map[int32]coordinator.RewindTarget{}
 				}
 				some[topic][partition], n = topics[topic][partition], n+1
 			}
@@ -64,15 +65,15 @@ func chunksOf(topics map[string]map[int32]coordinator.Cut) iter.Seq[map[string]m
 }
 
 // tellAll makes one attempt at each shard of the cluster.
-func (s *Service) tellAll(ctx context.Context, cuts *coordinator.Cuts, planned bool) error {
-	if len(cuts.Topics) == 0 {
+func (s *Service) tellAll(ctx context.Context, targets *coordinator.RewindTargets, planned bool) error {
+	if len(targets.Topics) == 0 {
 		return nil
 	}
 	var calls []func() error
 	for _, topic := range slices.Sorted(maps.Keys(s.shards)) {
 		shards := byLeader(s.host.Image().TopicByName(topic))
 		for _, broker := range slices.Sorted(maps.Keys(shards)) {
-			calls = append(calls, func() error { return s.tell(ctx, broker, request{topic, shards[broker], cuts, planned}) })
+			calls = append(calls, func() error { return s.tell(ctx, broker, request{topic, shards[broker], targets, planned}) })
 		}
 	}
 	return together(len(calls), func(i int) error { return calls[i]() })
@@ -104,7 +105,7 @@ func (s *Service) tell(ctx context.Context, broker int32, r request) error {
 func (s *Service) answer(ctx context.Context, message *service.JSON[request]) (schema.Value, error) {
 	r := &message.Value
 	t := s.host.Image().TopicByName(r.Topic)
-	if t == nil || s.shards[r.Topic] == nil || r.Cuts == nil || len(r.Shards) > t.NumPartitions() {
+	if t == nil || s.shards[r.Topic] == nil || r.Targets == nil || len(r.Shards) > t.NumPartitions() {
 		return nil, protocol.InvalidRequest
 	}
 	return &service.JSON[struct{}]{}, together(len(r.Shards), func(i int) error { return s.rewindShard(ctx, r, r.Shards[i]) })
@@ -113,7 +114,7 @@ func (s *Service) answer(ctx context.Context, message *service.JSON[request]) (s
 // rewindShard flushes what it has changed. With page-cache, a second power loss could otherwise
 // keep the new records, and bring the old positions back.
 func (s *Service) rewindShard(ctx context.Context, r *request, shard int32) error {
-	rewound, err := s.shards[r.Topic](ctx, shard, r.Cuts)
+	rewound, err := s.shards[r.Topic](ctx, shard, r.Targets)
 	if len(rewound) == 0 {
 		return err
 	}

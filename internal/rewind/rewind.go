@@ -40,13 +40,13 @@ const (
 	longestPause = 250 * time.Millisecond
 	// longestDecidePause is longer, because each attempt writes a record to each coordinator that answers.
 	longestDecidePause = 2 * time.Second
-	// maxCuts keeps a request below the frame limit.
-	maxCuts = 5000
+	// maxTargets keeps a request below the frame limit.
+	maxTargets = 5000
 )
 
 // Shard sets back the positions in one partition of an internal topic. It may return some
 // together with an error.
-type Shard func(ctx context.Context, shard int32, cuts *coordinator.Cuts) ([]coordinator.Rewound, error)
+type Shard func(ctx context.Context, shard int32, targets *coordinator.RewindTargets) ([]coordinator.Rewound, error)
 
 // Decide ends open transactions, and returns the topics in which it has aborted any. With patient
 // it aborts none while the last leader may yet show that nothing is lost.
@@ -129,7 +129,7 @@ func (s *Service) afterTier(waiting []leader) {
 			ready = append(ready, l)
 			return true
 		})
-		for some := range slices.Chunk(ready, maxCuts) {
+		for some := range slices.Chunk(ready, maxTargets) {
 			s.tasks.Go(func() { s.rewind(some) })
 			s.tasks.Go(func() { s.decideAll(some) })
 		}
@@ -163,14 +163,14 @@ func (s *Service) rewind(all []leader) {
 func (s *Service) rewindGroups(ctx context.Context, leaders []leader) {
 	until := s.host.Now().Add(maxWait).UnixMilli()
 	for pause := firstPause; ; pause = min(2*pause, longestPause) {
-		cuts := cutsOf(leaders, until)
-		err := s.tellAll(ctx, cuts, false)
+		targets := targetsOf(leaders, until)
+		err := s.tellAll(ctx, targets, false)
 		if err == nil {
 			return
 		}
 		if !xsync.Sleep(ctx, pause) {
 			if s.ctx.Err() == nil {
-				s.noteUnchecked(cuts, err)
+				s.noteUnchecked(targets, err)
 			}
 			return
 		}
@@ -194,19 +194,19 @@ func (s *Service) decideAll(all []leader) {
 
 func decided(l leader) bool { return !l.Partition.Undecided(l.Epoch) }
 
-// cutsOf leaves out the partitions whose leader epoch is over.
-func cutsOf(leaders []leader, untilMs int64) *coordinator.Cuts {
-	cuts := &coordinator.Cuts{Topics: map[string]map[int32]coordinator.Cut{}, UntilMs: untilMs}
+// targetsOf leaves out the partitions whose leader epoch is over.
+func targetsOf(leaders []leader, untilMs int64) *coordinator.RewindTargets {
+	targets := &coordinator.RewindTargets{Topics: map[string]map[int32]coordinator.RewindTarget{}, UntilMs: untilMs}
 	for _, l := range leaders {
 		end, err := l.Partition.EndIn(l.Epoch)
 		if err != nil {
 			continue
 		}
 		tp := l.Partition.TopicPartition()
-		if cuts.Topics[tp.Topic] == nil {
-			cuts.Topics[tp.Topic] = map[int32]coordinator.Cut{}
+		if targets.Topics[tp.Topic] == nil {
+			targets.Topics[tp.Topic] = map[int32]coordinator.RewindTarget{}
 		}
-		cuts.Topics[tp.Topic][tp.Partition] = coordinator.Cut{TopicID: tp.TopicID, LeaderEpoch: l.Epoch, End: end}
+		targets.Topics[tp.Topic][tp.Partition] = coordinator.RewindTarget{TopicID: tp.TopicID, LeaderEpoch: l.Epoch, End: end}
 	}
-	return cuts
+	return targets
 }

@@ -80,8 +80,8 @@ func (s *Service) noteOverdue(leaders []leader) {
 	s.overdue = slices.DeleteFunc(append(s.overdue, leaders...), decided)
 }
 
-func (s *Service) noteUnchecked(cuts *coordinator.Cuts, reason error) {
-	topics := slices.Sorted(maps.Keys(cuts.Topics))
+func (s *Service) noteUnchecked(targets *coordinator.RewindTargets, reason error) {
+	topics := slices.Sorted(maps.Keys(targets.Topics))
 	s.host.Log.Warn("partitions take records although their groups could not be checked", "topics", topics, "error", reason)
 	s.noteTopics(&s.unchecked, topics, reason.Error())
 }

@@ -9,10 +9,10 @@ import (
 	"ottla/internal/share/state"
 )
 
-// Rewind makes the share partitions of a shard forget the offsets beyond cuts, and returns them.
-func (c *Coordinator) Rewind(ctx context.Context, shard int32, cuts *coordinator.Cuts) ([]coordinator.Rewound, error) {
+// Rewind makes the share partitions of a shard forget the offsets beyond targets, and returns them.
+func (c *Coordinator) Rewind(ctx context.Context, shard int32, targets *coordinator.RewindTargets) ([]coordinator.Rewound, error) {
 	rewound, err := coordinator.Await[[]coordinator.Rewound](c.runtime.Begin(ctx, shard, func(m *machine, at coordinator.Moment, to coordinator.Ticket) coordinator.Output {
-		return m.rewind(at, to, cuts)
+		return m.rewind(at, to, targets)
 	}))
 	if err != nil {
 		return nil, c.options.Code(err)
@@ -22,22 +22,22 @@ func (c *Coordinator) Rewind(ctx context.Context, shard int32, cuts *coordinator
 
 // rewind writes snapshots, because an update takes nothing back. It leaves the states that the new
 // leader has read: they may be about new records.
-func (m *machine) rewind(at coordinator.Moment, to coordinator.Ticket, cuts *coordinator.Cuts) coordinator.Output {
+func (m *machine) rewind(at coordinator.Moment, to coordinator.Ticket, targets *coordinator.RewindTargets) coordinator.Output {
 	var rewound []coordinator.Rewound
 	var records []coordinator.Record
 	for _, key := range m.keys(func(k state.Key, s *stored) bool {
-		cut, ok := cuts.Of(at.Image.TopicByID(k.TopicID), k.Partition)
-		return ok && s.LeaderEpoch < cut.LeaderEpoch && s.end() > cut.End
+		target, ok := targets.Of(at.Image.TopicByID(k.TopicID), k.Partition)
+		return ok && s.LeaderEpoch < target.LeaderEpoch && s.end() > target.End
 	}) {
 		s, topic := m.states[key], at.Image.TopicByID(key.TopicID)
-		cut, _ := cuts.Of(topic, key.Partition)
+		target, _ := targets.Of(topic, key.Partition)
 		// A mirror would take a state with a newer time for the group's own.
-		next := stored{State: s.below(cut.End), snapshotEpoch: s.snapshotEpoch + 1, created: s.created}
+		next := stored{State: s.below(target.End), snapshotEpoch: s.snapshotEpoch + 1, created: s.created}
 		if s.LeaderEpoch != state.Unset { // otherwise it is a mirror's, and no leader has read it
-			next.LeaderEpoch = cut.LeaderEpoch // fences a late write of the old leader
+			next.LeaderEpoch = target.LeaderEpoch // fences a late write of the old leader
 		}
 		records = append(records, snapshotRecord(key, next, at.Wall))
-		rewound = append(rewound, coordinator.Rewound{Group: key.Group, Topic: topic.Name, Partition: key.Partition, From: s.end(), To: cut.End})
+		rewound = append(rewound, coordinator.Rewound{Group: key.Group, Topic: topic.Name, Partition: key.Partition, From: s.end(), To: target.End})
 	}
 	out := coordinator.Answer(to, rewound)
 	out.Records, out.Split = records, true

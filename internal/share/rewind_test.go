@@ -25,9 +25,9 @@ func TestMirrorReplacesARewoundState(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cuts := &coordinator.Cuts{Topics: map[string]map[int32]coordinator.Cut{"t": {0: {TopicID: someTopic, LeaderEpoch: 1, End: 4}}}}
+	targets := &coordinator.RewindTargets{Topics: map[string]map[int32]coordinator.RewindTarget{"t": {0: {TopicID: someTopic, LeaderEpoch: 1, End: 4}}}}
 	var ticket coordinator.Ticket
-	s.write(s.m.rewind(s.at, ticket, cuts).Records)
+	s.write(s.m.rewind(s.at, ticket, targets).Records)
 
 	key := state.NewKey("g", someTopic, 0)
 	if got := s.m.states[key].StartOffset; got != 4 {
