@@ -18,7 +18,7 @@ type Follower struct {
 	// Log is the partition's log. A new log gets a new Follower.
 	Log *storage.Log
 
-	// begun begun is true after the first call of Position.
+	// begun is true after the first call of Position.
 	begun bool
 	// matched is true once the leader has sent a response without a divergence.
 	matched bool

@@ -49,7 +49,7 @@ type fetcher struct {
 	// received counts the bytes from the leader, for Service.TakeSenders.
 	received interbroker.Reads
 
-	// mu mu guards changes, which the goroutine applies before its next request.
+	// mu guards changes, which the goroutine applies before its next request.
 	mu      sync.Mutex
 	changes []change
 	wake    chan struct{}

@@ -22,7 +22,7 @@ type background struct {
 	dir  *dir
 	wake chan struct{}
 
-	// mu mu guards the remaining fields, and Log.inBackground.
+	// mu guards the remaining fields, and Log.inBackground.
 	mu sync.Mutex
 	// behind lists the logs of followers that the next round flushes.
 	behind []*Log

@@ -44,7 +44,7 @@ type bufferedFile struct {
 	file    vfs.File
 	writing xsync.Mutex // held while the waiting bytes are written
 
-	// mu mu guards the remaining fields.
+	// mu guards the remaining fields.
 	mu     sync.Mutex
 	buffer *buffer
 	// from is the position of the first waiting byte.

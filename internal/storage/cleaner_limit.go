@@ -9,7 +9,7 @@ import (
 // cleanerReach lets a reader copy a compacted log without mixing the states before and after a
 // pass. Log.mu guards it.
 type cleanerReach struct {
-	// limits limits has an offset for each LimitCleaning that was not released.
+	// limits has an offset for each LimitCleaning that was not released.
 	limits []int64
 	// upTo is the highest end of a pass that has begun.
 	// passes counts the passes that have finished since the log was opened.

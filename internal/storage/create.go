@@ -24,7 +24,7 @@ import (
 //     it writes. So a record is never in a folder without its topic id (P14). The
 //     flush that makes the record durable also makes their names durable, or writes an
 //     entry to the journal from which a replay makes them again.
-//  3. Until then a flush or a checkpoint has nothing to do, and no checkpoint contains
+//  3. Until then there is nothing to flush or save, and no checkpoint file contains
 //     the partition. Deleting it removes only files that a failed attempt on a full
 //     disk left. After a crash it is created again from the metadata.
 //

@@ -308,7 +308,7 @@ func (d *dir) written(key logfile.PartitionKey) lines {
 // lowerRecoveryPoint rewrites the checkpoints if they have values of a log above offset, to which the
 // log will be truncated. The caller holds the log's write and flushing.
 //
-// The values in memory are lowered before those on disk. So a checkpoint that starts meanwhile has the
+// The values in memory are lowered before those on disk. So a file that is written meanwhile has the
 // new values, and a running save does not raise them again, because its generation is outdated.
 func (d *dir) lowerRecoveryPoint(l *Log, offset int64) error {
 	l.mu.Lock()

@@ -272,7 +272,7 @@ func (f *flusher) round() {
 	f.settled.Broadcast()
 }
 
-// report tells the scheduler how long a write or sync took that began at a time. Reporting the whole
+// report tells the scheduler the time since a write or sync began. Reporting the whole
 // round would include the time for copying, which grows on a busy CPU.
 func (f *flusher) report(began time.Time) {
 	if f.started.Load() {

@@ -45,7 +45,7 @@ func (f *flusher) appended(l *Log, bytes int64) {
 	}
 }
 
-// adaptLimit chooses the limit on unflushed bytes, at the end of a round that began at a time. The
+// adaptLimit chooses the limit on unflushed bytes, at the end of a round, by its duration. The
 // caller holds mu.
 func (f *flusher) adaptLimit(began, now time.Time) {
 	switch {

@@ -21,7 +21,7 @@ import (
 //     If more than max files are used, an append requests a flush of all of them and
 //     waits for it (flusher.flushDirty).
 //  3. At the limit, appends and reads get ErrTooManyFiles, a retriable error,
-//     because their number is not limited. Flushes, checkpoints, compaction and searches in indexes may
+//     because their number is not limited. Flushes, moves of recovery points, compaction and searches in indexes may
 //     always open files. They need few at a time, so they do not reach the limit of
 //     the process.
 type FileCache struct {
