@@ -14,12 +14,13 @@ const failureLogInterval = 5 * time.Second
 type failures struct {
 	count int
 	first storage.TopicPartition
-	err   error         // of the first
-	due   time.Duration // of the next line
+	err   error         // the error of first
+	due   time.Duration // the earliest time for the next line
 }
 
 func (fs *failures) add(tp storage.TopicPartition, err error) {
-	if fs.count++; fs.count == 1 {
+	fs.count++
+	if fs.count == 1 {
 		fs.first, fs.err = tp, err
 	}
 }

@@ -410,7 +410,7 @@ func BenchmarkOpen(b *testing.B) {
 		}
 	}
 	m.dirs[0].flusher.round()
-	if err := m.Checkpoint(); err != nil {
+	if err := m.MoveRecoveryPoints(); err != nil {
 		b.Fatal(err)
 	}
 	m.abandon()
@@ -520,7 +520,8 @@ func BenchmarkAppendBesideClean(b *testing.B) {
 		for cleaning := true; cleaning; {
 			select {
 			case err := <-done:
-				if cleaning = false; err != nil {
+				cleaning = false
+				if err != nil {
 					b.Fatal(err)
 				}
 			case <-tick.C:

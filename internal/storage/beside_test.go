@@ -120,7 +120,8 @@ func TestReshapingExcludes(t *testing.T) {
 			seen := 0
 			l := c.Log
 			c.fs.Add(vfs.Rule{Op: vfs.OpRename | vfs.OpRemove | vfs.OpTruncate, Path: "t-0", Hook: func(e vfs.Event) {
-				if seen++; free(&l.reshaping) {
+				seen++
+				if free(&l.reshaping) {
 					t.Errorf("%v of %s without the lock", e.Op, e.Path)
 				}
 			}})
@@ -155,7 +156,8 @@ func TestCrashOfRetentionBesideCheckpoint(t *testing.T) {
 	removed := 0
 	o.fs.Add(vfs.Rule{Op: vfs.OpSync, Path: "*" + logfile.SnapshotSuffix, Count: 1, Hook: func(vfs.Event) {
 		n, err := o.m.CheckRetention()
-		if removed += n; err != nil {
+		removed += n
+		if err != nil {
 			t.Error(err)
 		}
 		for n := range 24 {
@@ -168,7 +170,7 @@ func TestCrashOfRetentionBesideCheckpoint(t *testing.T) {
 			m.abandon()
 		}
 	}})
-	if err := o.m.Checkpoint(); err != nil {
+	if err := o.m.MoveRecoveryPoints(); err != nil {
 		t.Fatal(err)
 	}
 	if removed != 1 {
@@ -189,7 +191,7 @@ func TestCrashOfRestartBesideCheckpoint(t *testing.T) {
 			t.Error(err)
 		}
 	}})
-	if err := o.m.Checkpoint(); err != nil {
+	if err := o.m.MoveRecoveryPoints(); err != nil {
 		t.Fatal(err)
 	}
 	o.kill()
@@ -199,7 +201,7 @@ func TestCrashOfRestartBesideCheckpoint(t *testing.T) {
 	if _, err := o.AppendAsLeader(batch(t, 1, record.BuilderOptions{}, "x"), AppendOptions{LeaderEpoch: 6}); err != nil {
 		t.Fatal(err)
 	}
-	if err := o.m.Checkpoint(); err != nil {
+	if err := o.m.MoveRecoveryPoints(); err != nil {
 		t.Fatal(err)
 	}
 	o.kill()
@@ -225,7 +227,7 @@ func TestEpochsOutliveTruncation(t *testing.T) {
 		}
 	}})
 	for range 2 {
-		if err := o.m.Checkpoint(); err != nil {
+		if err := o.m.MoveRecoveryPoints(); err != nil {
 			t.Fatal(err)
 		}
 	}

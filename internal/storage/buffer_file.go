@@ -30,24 +30,29 @@ func (b bufferedFS) OpenFile(name string, flag int, perm fs.FileMode) (vfs.File,
 	if err != nil || !strings.HasSuffix(name, logfile.LogSuffix) {
 		return f, err
 	}
-	return &bufferedFile{File: f}, nil
+	return &bufferedFile{file: f}, nil
 }
 
-// bufferedFile is an open segment whose last bytes may wait in the buffer. ReadAt sees those bytes,
-// and each method that changes or syncs the file writes them first. Only code that uses the
-// descriptor must ask waitsFrom.
+// bufferedFile is an open segment whose last bytes may wait in the buffer. ReadAt sees those bytes, and
+// each method that changes or syncs the file writes them first. Code that uses the descriptor bypasses
+// the buffer, so it must ask waitsFrom where the file's own bytes end.
 //
-// A segment stays open while it has unsynced bytes. So Close drops only those of a log that is
+// A segment stays open while it has unsynced bytes. So Close drops waiting bytes only for a log that is
 // deleted or has failed.
 type bufferedFile struct {
-	vfs.File
+	// file is not embedded, so that a new method of vfs.File cannot bypass the buffer unnoticed.
+	file    vfs.File
 	writing xsync.Mutex // held while the waiting bytes are written
 
+	// mu guards the remaining fields.
 	mu     sync.Mutex
 	buffer *buffer
-	// The bytes from from to to wait. The first page has the block of from.
-	from, to int64
-	pages    []*page
+	// from is the position of the first waiting byte.
+	from int64
+	// to is the position after the last waiting byte. It equals from if none waits.
+	to int64
+	// pages hold the waiting bytes. The first page is for the block that contains from.
+	pages []*page
 }
 
 // waitsFrom returns the position of the first byte that is only in the buffer, or math.MaxInt64.
@@ -106,7 +111,8 @@ func (f *bufferedFile) pieces(pos int64, yield func([]byte) bool) {
 	for pos < f.to {
 		piece := f.pageFrom(pos)
 		piece = piece[:min(int64(len(piece)), f.to-pos)]
-		if pos += int64(len(piece)); !yield(piece) {
+		pos += int64(len(piece))
+		if !yield(piece) {
 			return
 		}
 	}
@@ -116,7 +122,7 @@ func (f *bufferedFile) ReadAt(p []byte, off int64) (int, error) {
 	f.mu.Lock()
 	if f.from == f.to || off+int64(len(p)) <= f.from {
 		f.mu.Unlock()
-		return f.File.ReadAt(p, off)
+		return f.file.ReadAt(p, off)
 	}
 	inFile := int(max(f.from-off, 0))
 	n := inFile
@@ -126,7 +132,7 @@ func (f *bufferedFile) ReadAt(p []byte, off int64) (int, error) {
 	})
 	f.mu.Unlock()
 	if inFile > 0 {
-		if got, err := f.File.ReadAt(p[:inFile], off); got < inFile {
+		if got, err := f.file.ReadAt(p[:inFile], off); got < inFile {
 			return got, err
 		}
 	}
@@ -149,13 +155,14 @@ func drain(h vfs.File) error {
 	f.mu.Lock()
 	b, from, to := f.buffer, f.from, f.to
 	f.pieces(from, func(piece []byte) bool { pieces = append(pieces, piece); return true })
-	if f.mu.Unlock(); from == to {
+	f.mu.Unlock()
+	if from == to {
 		return nil
 	}
-	_, err := f.File.Writev(pieces, from)
+	_, err := f.file.Writev(pieces, from)
 	if vfs.IsNoSpace(err) {
 		b.dir.releaseReserve()
-		_, err = f.File.Writev(pieces, from)
+		_, err = f.file.Writev(pieces, from)
 	}
 	if err == nil {
 		f.free(to)
@@ -163,7 +170,7 @@ func drain(h vfs.File) error {
 	return err
 }
 
-// free gives up the waiting bytes below a position.
+// free releases the waiting bytes below a position, and returns their pages to the buffer.
 func (f *bufferedFile) free(below int64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -171,14 +178,16 @@ func (f *bufferedFile) free(below int64) {
 	if below < f.to {
 		n = int(below/pageBytes - f.from/pageBytes)
 	}
-	if f.from = min(below, f.to); n == 0 {
+	f.from = min(below, f.to)
+	if n == 0 {
 		return
 	}
 	for _, p := range f.pages[:n] {
 		pages.Put(p)
 	}
 	f.pages = slices.Clone(f.pages[n:]) // an idle file keeps no list
-	if f.buffer.give(n); len(f.pages) == 0 {
+	f.buffer.give(n)
+	if len(f.pages) == 0 {
 		f.buffer.files.Add(-1)
 	}
 }
@@ -187,36 +196,36 @@ func (f *bufferedFile) WriteAt(p []byte, off int64) (int, error) {
 	if err := drain(f); err != nil {
 		return 0, err
 	}
-	return f.File.WriteAt(p, off)
+	return f.file.WriteAt(p, off)
 }
 
 func (f *bufferedFile) Writev(bufs [][]byte, off int64) (int, error) {
 	if err := drain(f); err != nil {
 		return 0, err
 	}
-	return f.File.Writev(bufs, off)
+	return f.file.Writev(bufs, off)
 }
 
 func (f *bufferedFile) Size() (int64, error) {
 	if from, to := waitingIn(f); from < to {
 		return to, nil
 	}
-	return f.File.Size()
+	return f.file.Size()
 }
 
 func (f *bufferedFile) Truncate(size int64) error {
-	return f.afterDrain(func() error { return f.File.Truncate(size) })
+	return f.afterDrain(func() error { return f.file.Truncate(size) })
 }
 
 func (f *bufferedFile) Allocate(size int64) error {
-	return f.afterDrain(func() error { return f.File.Allocate(size) })
+	return f.afterDrain(func() error { return f.file.Allocate(size) })
 }
 
 func (f *bufferedFile) WriteBack(off, n int64) error {
-	return f.afterDrain(func() error { return f.File.WriteBack(off, n) })
+	return f.afterDrain(func() error { return f.file.WriteBack(off, n) })
 }
 
-func (f *bufferedFile) Sync() error { return f.afterDrain(f.File.Sync) }
+func (f *bufferedFile) Sync() error { return f.afterDrain(f.file.Sync) }
 
 func (f *bufferedFile) afterDrain(do func() error) error {
 	if err := drain(f); err != nil {
@@ -227,5 +236,10 @@ func (f *bufferedFile) afterDrain(do func() error) error {
 
 func (f *bufferedFile) Close() error {
 	f.free(math.MaxInt64)
-	return f.File.Close()
+	return f.file.Close()
 }
+
+// Fd returns the descriptor of the file, which lacks the bytes from waitsFrom on.
+func (f *bufferedFile) Fd() (uintptr, bool) { return f.file.Fd() }
+
+func (f *bufferedFile) Name() string { return f.file.Name() }

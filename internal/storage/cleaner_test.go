@@ -695,7 +695,7 @@ func TestCleanFull(t *testing.T) {
 		c.put(record.BuilderOptions{}, kv("a", "2"))
 		c.roll()
 		c.settled()
-		c.check(c.m.Checkpoint())
+		c.check(c.m.MoveRecoveryPoints())
 		before := c.content()
 		c.fs.Add(vfs.Rule{Op: op, Err: syscall.ENOSPC})
 		if n, err := c.m.Clean(); n != 0 || !IsNoSpace(err) {
@@ -744,7 +744,8 @@ func TestThrottle(t *testing.T) {
 	}
 	x.pause = func(d time.Duration, changed <-chan struct{}) bool {
 		x.setRate(1 << 40)
-		if paused = d; d > 0 && !isDone(changed) {
+		paused = d
+		if d > 0 && !isDone(changed) {
 			t.Error("another rate does not end a pause for the one before")
 		}
 		return true

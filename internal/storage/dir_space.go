@@ -10,7 +10,7 @@ import (
 	"ottla/internal/vfs"
 )
 
-// measureDirs gives each of several dirs its share, unless the size of one is not known.
+// measureDirs sets dir.share, if there are several dirs and the sizes of all their disks are known.
 func (m *Manager) measureDirs() {
 	if len(m.dirs) < 2 {
 		return
@@ -18,7 +18,8 @@ func (m *Manager) measureDirs() {
 	sizes := make([]uint64, len(m.dirs))
 	for i, d := range m.dirs {
 		u, err := m.env.fs.Usage(d.path)
-		if sizes[i] = u.Total; err != nil || u.Total == 0 {
+		sizes[i] = u.Total
+		if err != nil || u.Total == 0 {
 			return
 		}
 	}

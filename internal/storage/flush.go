@@ -29,13 +29,13 @@ type flushSegment struct {
 func (l *Log) dirty() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.synced < l.end
+	return l.flushState.synced < l.end
 }
 
 func (l *Log) syncedOffset() int64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.synced
+	return l.flushState.synced
 }
 
 // Flush makes all records durable that were appended before the call, and notifies
@@ -53,7 +53,8 @@ func (l *Log) flush(tell bool) error {
 	return err
 }
 
-// syncFiles is Flush for a caller that keeps truncations away, and notifies nobody.
+// syncFiles makes the log's segments and their names durable, and notifies nobody. Without flushing, a
+// truncation may overlap it, and then the sync does not count (see settle).
 func (l *Log) syncFiles() error {
 	l.syncing.Lock()
 	defer l.syncing.Unlock()
@@ -68,7 +69,8 @@ func (l *Log) syncFiles() error {
 	return err
 }
 
-// syncTogether is syncFiles for many logs with one syncfs. An error takes the dir offline.
+// syncTogether makes many logs durable with one syncfs, and notifies nobody. It takes neither flushing
+// nor syncing. An error takes the dir offline.
 func (d *dir) syncTogether(logs []*Log, syncer vfs.Syncer) {
 	jobs := make([]flushJob, 0, len(logs))
 	for _, l := range logs {
@@ -112,7 +114,7 @@ func (l *Log) capture() (flushJob, error) {
 	}
 	job := flushJob{
 		log: l, generation: l.generation, end: l.end, names: l.names, path: l.path,
-		syncNames: l.names != l.namesSynced, files: l.newFiles, newFolder: l.newFolder,
+		syncNames: l.names != l.flushState.namesSynced, files: l.flushState.newFiles, newFolder: l.flushState.newFolder,
 	}
 	for _, s := range l.segments {
 		if s.synced == s.size {
@@ -128,8 +130,7 @@ func (l *Log) capture() (flushJob, error) {
 	return job, nil
 }
 
-// run makes everything durable: content before names, older segments before newer
-// ones.
+// run makes everything durable: the content before the names, older segments before newer ones.
 func (j *flushJob) run() error {
 	for _, s := range j.segments {
 		if err := s.file.Sync(); err != nil {
@@ -173,23 +174,23 @@ func (l *Log) settle(j flushJob, err error) {
 		s.segment.unpinSynced()
 	}
 	l.namedUpTo(j)
-	l.synced = max(l.synced, j.end)
+	l.flushState.synced = max(l.flushState.synced, j.end)
 	l.flushedUpTo(j.end)
 }
 
 // flushedUpTo records that the offsets below end are durable. The caller holds mu.
 func (l *Log) flushedUpTo(end int64) {
-	l.flushed = max(l.flushed, end)
+	l.flushState.flushed = max(l.flushState.flushed, end)
 	l.join(changedLogs)
-	l.flushedMs = l.env.nowMs()
+	l.flushState.flushedMs = l.env.nowMs()
 	l.env.noteFlush()
 }
 
 // namedUpTo records that the captured names are durable. The caller holds mu.
 func (l *Log) namedUpTo(j flushJob) {
-	l.namesSynced = max(l.namesSynced, j.names)
+	l.flushState.namesSynced = max(l.flushState.namesSynced, j.names)
 	if j.newFolder {
-		l.newFiles, l.newFolder = nil, false
+		l.flushState.newFiles, l.flushState.newFolder = nil, false
 	}
 }
 
@@ -202,9 +203,9 @@ func (j *flushJob) release() {
 // reportFlushed calls the owner's function if the flushed offset has moved.
 func (l *Log) reportFlushed() {
 	l.mu.Lock()
-	f, offset := l.notify, l.flushed
-	moved := offset != l.notified
-	l.notified = offset
+	f, offset := l.flushState.notify, l.flushState.flushed
+	moved := offset != l.flushState.notified
+	l.flushState.notified = offset
 	l.mu.Unlock()
 	if f != nil && moved {
 		f(offset)

@@ -20,46 +20,69 @@ import (
 //
 //  1. Take the queue and capture the state of each log: end offset, dirty segments,
 //     generation.
-//  2. Write small appends to the journal. Sync the other logs: a few by fdatasync, several
-//     at once; many by one syncfs, which is one commit of the file system (ottla.flush.method),
-//     unless that would write much else.
-//  3. Record for each log what is durable now, unless it was truncated meanwhile.
-//     Notify its owner without holding a lock.
+//  2. Write small appends to the journal. Sync the other logs: a few by fdatasync, several at once;
+//     many by one syncfs (ottla.flush.method). That is one commit of the file system. It is avoided if
+//     it would also write much that no acknowledgement waits for.
+//  3. Record for each log what is durable now, unless it was truncated meanwhile. Notify its owner
+//     without holding a lock of that log.
 //  4. Wake appenders that were faster than the disk. Unflushed data is at most
 //     the limit of flusher_limit.go, plus one batch per appender.
 //
-// Rejected: one flusher per log. It needs as many commits as there are logs.
-// Also rejected: a delay to collect more appends. It slows down a single producer,
-// and with many producers a round collects enough without it. Fetchers that run the round
-// themselves, and waking it only after a connection's last buffered request, raise no rate.
+// Rejected: one flusher per log. It needs as many commits as there are logs. Also rejected: a delay to
+// collect more appends. It slows down a single producer, and with many producers a round collects
+// enough without it.
+//
+// Two more changes were tried and raised no rate: letting fetchers run the round themselves, and waking
+// the flusher only after a connection's last buffered request.
 type flusher struct {
 	dir    *dir
 	method config.FlushMethod
-	// syncer is for rounds, the others for background work; nil if not supported. The kernel
-	// reports a failure once per descriptor, so a shared one would tell only one of them.
-	syncer, saveSyncer, visitSyncer, behindSyncer vfs.Syncer
-	// visiting is held while visitSyncer is in use.
-	visiting xsync.Mutex
-	// started is false for the rounds of the open, ending true from the beginning of the close.
-	started, ending atomic.Bool
-	// cachedBytes were appended in page-cache mode since the dir's last checkpoint.
+	// syncer calls syncfs for the rounds. It is nil if syncfs is not used, and so are the next three.
+	// The kernel reports a failure once for each descriptor, so each kind of work has its own.
+	syncer vfs.Syncer
+	// saveSyncer syncs indexes and snapshots when recovery points move, under dir.movingPoints.
+	saveSyncer vfs.Syncer
+	// journaledSyncer is for dir.syncJournaled.
+	journaledSyncer vfs.Syncer
+	// behindSyncer syncs the logs of followers that catch up, in the goroutine of background.
+	behindSyncer vfs.Syncer
+	// syncingJournaled is held while journaledSyncer is in use.
+	syncingJournaled xsync.Mutex
+	// started is false during the rounds that the open of the Manager runs itself.
+	started atomic.Bool
+	// ending is true once the Manager has begun to close.
+	ending atomic.Bool
+	// cachedBytes counts the bytes appended in page-cache mode since the dir last moved its recovery points.
 	cachedBytes atomic.Int64
 	// serial flushes one log at a time, for tests that count I/Os.
 	serial bool
 
-	mu    sync.Mutex
+	// mu guards the fields up to ended, and Log.queued.
+	mu sync.Mutex
+	// queue has the logs of the next round.
 	queue []*Log
-	spare []*Log // the queue of the previous round, for reuse
-	// bytes were appended since the current round began, taken before that.
-	bytes, taken, limit int64
-	// fetchers is the number of calls of FlushFetched that wait. At sharedAt one has last waited long.
+	// spare is the queue of the previous round, for reuse.
+	spare []*Log
+	// bytes is the size of the appends that wait for the next round. Fetchers do not add to it.
+	bytes int64
+	// taken is the size of the appends that the running round flushes, counted in the same way.
+	taken int64
+	// limit is the sum of bytes and taken above which an append waits for its round.
+	limit int64
+	// fetchers is the number of calls of FlushFetched that wait for a round.
 	fetchers int
+	// sharedAt is the last time at which a fetcher was waiting at the end of a long round.
 	sharedAt time.Time
-	// all requests a round of every dirty log. begun and done count rounds.
-	all         bool
-	begun, done int64
-	settled     sync.Cond // a round ended
-	ended       bool
+	// all asks the next round to sync every dirty log, queued or not.
+	all bool
+	// begun counts the rounds that have begun.
+	begun int64
+	// done counts the rounds that have ended.
+	done int64
+	// settled is signaled when a round ends.
+	settled sync.Cond
+	// ended is true once the flusher stops. Nobody waits for a round from then on.
+	ended bool
 
 	wake    chan struct{}
 	stop    chan struct{}
@@ -99,7 +122,7 @@ func newFlusher(d *dir, method config.FlushMethod) (*flusher, error) {
 }
 
 func (f *flusher) syncers() []*vfs.Syncer {
-	return []*vfs.Syncer{&f.syncer, &f.saveSyncer, &f.visitSyncer, &f.behindSyncer}
+	return []*vfs.Syncer{&f.syncer, &f.saveSyncer, &f.journaledSyncer, &f.behindSyncer}
 }
 
 // add queues a log for the next round.
@@ -118,8 +141,8 @@ func (f *flusher) enqueue(l *Log) {
 	}
 }
 
-// flushDirty waits for a round that flushes every dirty log of the dir, also those that
-// requested no flush, because each keeps a file open. The caller holds no lock.
+// flushDirty waits for a round that flushes every dirty log of the dir, also those that requested no
+// flush, because each of them keeps a file open. The caller holds no lock.
 func (f *flusher) flushDirty() {
 	if f.serial {
 		return // the caller itself does the rounds
@@ -130,9 +153,9 @@ func (f *flusher) flushDirty() {
 	f.awaitRound()
 }
 
-// FlushFetched flushes logs of one dir of a Manager in one round, if the durability
-// mode requires it. FlushedOffset then shows the result. Rejected: a request for a
-// flush with each append. The first log would get a round of its own.
+// FlushFetched flushes logs of one dir of a Manager in one round, and waits for it. It skips logs whose
+// records count without a flush. FlushedOffset then shows the result. Rejected: a request for a flush
+// with each append. The first log would get a round of its own.
 func FlushFetched(logs []*Log) {
 	if logs = durableOf(logs); len(logs) == 0 {
 		return
@@ -218,7 +241,7 @@ func (f *flusher) round() {
 		timed = f.dir.flushes.begin(start)
 	}
 	rest := logs
-	if !all { // a file stays open until it is synced
+	if !all { // a round of all logs must sync them, or their files would stay open
 		rest = f.dir.journal.flush(logs)
 	}
 	began := f.dir.env.now()
@@ -249,15 +272,16 @@ func (f *flusher) round() {
 	f.settled.Broadcast()
 }
 
-// report tells the scheduler of a write or sync that began at a time. The whole round would also
-// count the time for copying, which grows on a busy CPU.
+// report tells the scheduler the time since a write or sync began. Reporting the whole
+// round would include the time for copying, which grows on a busy CPU.
 func (f *flusher) report(began time.Time) {
 	if f.started.Load() {
 		f.dir.disk.Flushed(f.dir.env.now().Sub(began))
 	}
 }
 
-// take begins a round.
+// take begins a round, and returns its logs. If flushDirty has asked for it, all is true and the logs
+// include every dirty one.
 func (f *flusher) take() (logs []*Log, all bool) {
 	f.mu.Lock()
 	f.begun++
@@ -284,7 +308,7 @@ func (f *flusher) take() (logs []*Log, all bool) {
 	return logs, all
 }
 
-// bulk tells whether n logs are flushed with syncfs.
+// bulk tells whether the flush method allows a syncfs for n logs.
 func (f *flusher) bulk(n int) bool {
 	return f.syncer != nil && (f.method == config.FlushSyncfs || n >= syncfsLogs)
 }
@@ -297,29 +321,33 @@ func (f *flusher) width() int {
 	return flushWidth
 }
 
-// paces tells whether background work must leave the disk to the rounds. Otherwise it may use syncfs.
+// paces tells whether background work must proceed in small steps, so that rounds do not wait for the
+// disk. If it returns false, that work may use syncfs.
 func (f *flusher) paces() bool {
 	return f.method != config.FlushSyncfs && !f.ending.Load() && f.dir.disk.Pacing()
 }
 
-// usesSyncfs tells how a round syncs the logs.
+// usesSyncfs tells whether a round syncs the logs with one syncfs, instead of one fdatasync each.
 func (f *flusher) usesSyncfs(logs []*Log) bool {
 	return len(logs) > 0 && f.bulk(len(logs)) && (!f.paces() || f.mostOfTheDirty(logs))
 }
 
-// mostOfTheDirty tells whether a syncfs would write little more than the logs.
-// Each log in the journal costs an operation, however little it has.
+// mostOfTheDirty tells whether the logs make up most of the dir's dirty data, so that a syncfs would
+// write little else. Each log with entries in the journal adds an operation to that syncfs, however few
+// bytes it has.
 func (f *flusher) mostOfTheDirty(logs []*Log) bool {
 	journaled, bytes := f.leftDirty()
 	if j := f.dir.journal; j != nil && j.bypassed.Load() && 4*int64(len(logs)) >= journaled {
-		// A few such rounds sync all its logs, although it keeps their entries until a checkpoint.
+		// While rounds bypass the journal, a few of them sync all logs that it lists. Those logs are
+		// then clean, although the journal keeps their entries until a checkpoint.
 		journaled, bytes = 0, bytes-j.unsynced.Load()
 	}
 	return bytes+journaled*iosched.OperationCost <= 2*unwrittenBytes(logs)+int64(len(logs))*maxEntryBytes
 }
 
-// leftDirty returns the number of logs in the journal, and the bytes that no round will write: those
-// in the journal, those that followers catch up on, and those in page-cache mode. It waits for no disk.
+// leftDirty returns the number of logs with entries in the journal, and the dirty bytes that no round
+// will write. These bytes are flushed only to the journal, or belong to followers that catch up, or to
+// logs in page-cache mode. It does not wait for the disk.
 func (f *flusher) leftDirty() (journaled, bytes int64) {
 	bytes = f.dir.background.unflushed() + f.cachedBytes.Load()
 	if j := f.dir.journal; j != nil {
@@ -335,7 +363,8 @@ func (f *flusher) flushEach(logs []*Log) {
 
 func (f *flusher) flushTogether(kind iosched.Kind, logs []*Log, syncer vfs.Syncer) {
 	f.dir.count(kind, logs)
-	if f.dir.syncTogether(logs, syncer); f.dir.failed() != nil {
+	f.dir.syncTogether(logs, syncer)
+	if f.dir.failed() != nil {
 		return
 	}
 	for _, l := range logs {

@@ -21,7 +21,7 @@ func inTwoDirs(t *testing.T) (*oneLog, []record.Batch) {
 		must(o.from(7, 0, 2*i, 2))(t)
 	}
 	o.SetHighWatermark(8)
-	if err := errors.Join(o.Flush(), o.IncrementStartOffset(3), o.m.dirs[0].writeStarts(), o.m.Checkpoint()); err != nil {
+	if err := errors.Join(o.Flush(), o.IncrementStartOffset(3), o.m.dirs[0].writeStarts(), o.m.MoveRecoveryPoints()); err != nil {
 		t.Fatal(err)
 	}
 	return o, must(o.readAll(3, 1<<20))(t)
@@ -59,7 +59,8 @@ func TestFutureSurvivesEveryCrash(t *testing.T) {
 		}
 		o.AssignEpoch(4, 8)
 		o.everyCrash(func() error { return o.replace(dir, nil) }, check)
-		if check(o.Log, "at the end"); o.Path() != path || o.m.Log("t", 0) != o.Log || o.LatestEpoch() != 4 || o.HighWatermark() != 8 {
+		check(o.Log, "at the end")
+		if o.Path() != path || o.m.Log("t", 0) != o.Log || o.LatestEpoch() != 4 || o.HighWatermark() != 8 {
 			t.Errorf("the log is in %s, with epoch %d and high watermark %d", o.Path(), o.LatestEpoch(), o.HighWatermark())
 		}
 		o.reopen()

@@ -14,7 +14,7 @@ import (
 // segment writes its data and its new size, for each file. The journal's file is written
 // in full beforehand and then used as a ring, so a write changes no metadata.
 //
-//  1. Appends go to their segments as without a journal, or wait in the buffer (buffer.go).
+//  1. Appends are written to their segments as usual, or wait in the buffer (buffer.go).
 //  2. A round of the flusher copies the new bytes of its logs into one frame and writes it
 //     (journal_round.go). They now count as flushed.
 //  3. A checkpoint syncs the segments, and writes frames that make the earlier ones obsolete. It
@@ -26,56 +26,86 @@ import (
 // A round syncs its segments instead if that costs less (journal_choice.go). Otherwise it waits
 // for room in the ring. journal_load.go adapts the ring to the load.
 //
-// Rejected: preallocated segments. They save a tenth of the CPU at most, the journal half.
+// Rejected: preallocated segments. They save at most a tenth of the CPU time, while the journal saves
+// half.
 type journal struct {
 	dir *dir
-	// firstBytes is the size of a new file.
+	// firstBytes is the size to which a new file grows in any case.
 	firstBytes int64
-	// costlyCommits is that of vfs.Usage.
-	costlyCommits atomic.Bool
-	// rounds counts those that could not use the file. It and jobs belong to the flusher.
-	rounds int64
-	jobs   []journalJob
-	// bypassed is true from a round that bypasses the journal until one uses it, or the flusher has a pause.
-	bypassed atomic.Bool
-	// listed is len(logs).
-	listed atomic.Int64
-	// leaving are the logs that wait for a frame, see leaveJournal.
-	leaving atomic.Pointer[leavingLog]
-	// These are for readers that cannot wait for mu. unsynced is the bytes of the needed frames.
-	fileBytes, percentUsed, unsynced atomic.Int64
 	// wake asks for a call of maintain.
 	wake chan struct{}
 
-	// maintaining is held during a step of a checkpoint and while the file is made or removed. It is
-	// taken after Log.flushing and before Log.syncing.
-	maintaining xsync.QueuedMutex
-	idleChecks  int // in a row; guarded by maintaining
+	// The following fields may be read without a lock, so their readers do not wait for a write.
 
-	mu   xsync.Mutex // held during a write
-	file vfs.File    // nil while there is none; changed under both locks
+	// costlyCommits is true if the sync of a grown file also writes to all other grown files; see vfs.Usage.
+	costlyCommits atomic.Bool
+	// bypassed becomes true when a round syncs segments because that costs less than the journal.
+	// It becomes false when a round prefers the journal again, or the flusher's queue is empty.
+	bypassed atomic.Bool
+	// listed is len(logs).
+	listed atomic.Int64
+	// leaving lists the logs that wait for a frame that ends their entries; see leaveJournal.
+	leaving atomic.Pointer[leavingLog]
+	// fileBytes is the size of the file, or 0 without one.
+	fileBytes atomic.Int64
+	// unsynced is the size of the frames that are still needed.
+	unsynced atomic.Int64
+	// percentUsed is unsynced as a percentage of the ring.
+	percentUsed atomic.Int64
+	// start is the position of the first frame that is still needed. It changes under maintaining and mu.
+	start atomic.Int64
+
+	// The following fields belong to the goroutine of the flusher.
+
+	// rounds counts the rounds that could not use the file. A round of many logs counts several times.
+	rounds int64
+	// jobs is memory that each round reuses.
+	jobs []journalJob
+
+	// maintaining is held during a step of a checkpoint, and while the file is made, enlarged or removed.
+	maintaining xsync.QueuedMutex
+	// idleChecks counts the consecutive calls of syncIfIdle that found the dir idle. It is guarded by maintaining.
+	idleChecks int
+
+	// mu is held while a frame or the header is written.
+	mu xsync.Mutex
+
+	// The following fields change only while both maintaining and mu are held. Either lock is enough to read them.
+
+	// file is nil while there is no file.
+	file vfs.File
 	id   logfile.JournalID
-	buf  []byte
-	// version is that of the header. The frames from endOfV2 on need only version 1.
-	version logfile.JournalVersion
-	endOfV2 int64
-	// The ring has size bytes. The frames from start to end are needed. Both positions
-	// only grow, also from one file to the next. The position origin is at the ring's beginning.
-	size, origin int64
-	start        atomic.Int64
-	end          int64
-	// The ring should grow to wanted bytes. The file may grow to maxBytes.
-	wanted, maxBytes int64
-	// logs may need their entries. entriesEnd is the position after the last entry of any log.
-	logs       []*Log
-	entriesEnd int64
-	// latest is the checkpoint that runs, or the last one; changed under both locks.
+	// latest is the checkpoint that runs, or else the last one.
 	latest checkpoint
-	// marked is true while rounds may use the file; changed under both locks. used is true if one
-	// has done so since the last syncIfIdle.
-	marked, used bool
-	// noSpace is set if the disk is full and the file system copies on write. The next
-	// checkpoint removes the file.
+	// marked is true while rounds may use the file. logfile.JournalNeededFile exists then.
+	marked bool
+
+	// The remaining fields are guarded by mu alone.
+
+	// buf is the memory in which each frame is built.
+	buf []byte
+	// version is the version in the file's header.
+	version logfile.JournalVersion
+	// endOfV2 is the position after the last frame that needs version 2.
+	endOfV2 int64
+	// size is the number of bytes of the ring.
+	size int64
+	// end is the position after the last frame. A position counts all bytes that the journal has
+	// passed. So it only grows, also from one file to the next.
+	end int64
+	// origin is a position that falls on the first byte of the ring.
+	origin int64
+	// wanted is the size to which the ring should grow.
+	wanted int64
+	// maxBytes is the size to which the file may grow.
+	maxBytes int64
+	// logs lists the logs whose entries may still be needed.
+	logs []*Log
+	// entriesEnd is the position after the last entry of any log.
+	entriesEnd int64
+	// used is true if a round has used the file since the last call of syncIfIdle.
+	used bool
+	// noSpace is set if the disk is full and the file system copies on write. The next checkpoint removes the file.
 	noSpace bool
 }
 
@@ -90,18 +120,20 @@ func (j *journal) place(n int) (position int64, free bool) {
 	if left := j.size - j.offset(position); left < length {
 		position += left
 	}
-	// One block stays free for the frame of a checkpoint.
+	// One block stays free, for the frame with which a checkpoint moves the start.
 	return position, position+length < j.start.Load()+j.size
 }
 
-// write makes a frame of a version durable. The caller holds mu.
+// write makes a frame durable. The frame declares that all frames below start are obsolete. version is
+// the lowest version that can replay it. The caller holds mu.
 func (j *journal) write(frame []byte, start int64, version logfile.JournalVersion) error {
 	if err := j.setVersion(max(version, j.version)); err != nil {
 		return err
 	}
 	position, _ := j.place(len(frame))
 	frame = j.id.SealFrame(frame, position, start)
-	if j.end = position + int64(len(frame)); version == logfile.JournalV2 {
+	j.end = position + int64(len(frame))
+	if version == logfile.JournalV2 {
 		j.endOfV2 = j.end
 	}
 	began := j.dir.env.now()
@@ -119,7 +151,8 @@ func (j *journal) writeAt(blocks []byte, offset int64) error {
 		err = j.file.Sync()
 	}
 	j.dir.disk.Count(iosched.Journal, 1, int64(len(blocks)))
-	if j.noSpace = vfs.IsNoSpace(err); err != nil && !j.noSpace {
+	j.noSpace = vfs.IsNoSpace(err)
+	if err != nil && !j.noSpace {
 		return j.dir.fail(err)
 	}
 	return err
@@ -134,7 +167,8 @@ func (j *journal) maintain() {
 	}
 }
 
-// ready makes the file and its marker, and tells whether both exist. The caller holds maintaining.
+// ready makes the file and its marker if they are missing, and tells whether rounds may use the
+// journal. The caller holds maintaining.
 func (j *journal) ready() bool {
 	if j.file == nil {
 		j.create()
@@ -151,16 +185,16 @@ func (j *journal) maintainRing(full bool) (more bool) {
 	j.mu.Lock()
 	j.extend()
 	due, wraps := full || j.stepDue(), j.wraps()
-	small := j.mustGrow() && !j.noSpace && !j.bypassed.Load() // the disk has no bandwidth for zeros
+	small := j.mustGrow() && !j.noSpace && !j.bypassed.Load() // while rounds bypass the journal, the disk has no time for zeros
 	j.mu.Unlock()
 	switch {
-	case small && (!due || !wraps): // first: a ring that is too small is always due
+	case small && (!due || !wraps): // grow first, because a ring that is too small always needs a checkpoint
 		j.grow()
 	case due:
 		if len(j.latest.pending) == 0 {
 			j.beginCheckpoint()
 		}
-		_, err := j.step() // the dir is offline
+		_, err := j.step() // an error has taken the dir offline
 		more = err == nil && j.listed.Load() > 0
 	}
 	if small || due && len(j.latest.pending) > 0 {

@@ -4,9 +4,11 @@ import "slices"
 
 // journalEntries is the place of a log's entries in the journal. Guarded by journal.mu.
 type journalEntries struct {
-	// The segments have the records of all entries below from. end is the position after the last
-	// entry. It changes only while Log.flushing is held, too.
-	from, end int64
+	// from is a position below which the log needs no entry, because its segments have those records.
+	from int64
+	// end is the position after the log's last entry. It changes only while Log.flushing is held too,
+	// so that lock is enough to read it.
+	end int64
 	// listed is true if journal.logs has the log.
 	listed bool
 }
@@ -32,7 +34,8 @@ func (j *journal) noteEntry(l *Log, position int64) {
 	if !e.needed() {
 		e.from = position
 	}
-	if e.end, j.entriesEnd = j.end, j.end; !e.listed {
+	e.end, j.entriesEnd = j.end, j.end
+	if !e.listed {
 		e.listed, j.logs = true, append(j.logs, l)
 		j.listed.Add(1)
 	}
@@ -53,7 +56,8 @@ func (j *journal) neededFrom() int64 {
 	first := j.end
 	j.logs = slices.DeleteFunc(j.logs, func(l *Log) bool {
 		e := &l.entries
-		if e.listed = e.needed(); e.listed {
+		e.listed = e.needed()
+		if e.listed {
 			first = min(first, e.from)
 		}
 		return !e.listed

@@ -167,7 +167,8 @@ func TestSeveralDirs(t *testing.T) {
 	fault.Add(vfs.Rule{Path: "/disk/c", Err: syscall.EIO}) // at the start
 	m = openManager(t, o)
 	f := DirFailure{}
-	if m.start(); true { // manual does not
+	m.start()
+	if true { // manual does not
 		for _, offline := range m.offline {
 			f = offline
 		}
@@ -237,7 +238,7 @@ func TestCreateAndDelete(t *testing.T) {
 		o.write(1, record.BuilderOptions{})
 	}
 	o.SetHighWatermark(10)
-	if err := errors.Join(o.IncrementStartOffset(7), o.Flush(), o.m.Checkpoint(), o.m.dirs[0].writeStarts(), o.m.dirs[0].writeHighWatermarks()); err != nil {
+	if err := errors.Join(o.IncrementStartOffset(7), o.Flush(), o.m.MoveRecoveryPoints(), o.m.dirs[0].writeStarts(), o.m.dirs[0].writeHighWatermarks()); err != nil {
 		t.Fatal(err)
 	}
 	old := o.Log
@@ -275,11 +276,13 @@ func TestCreateAndDelete(t *testing.T) {
 		return len(slices.DeleteFunc(names(t, o.mem, "/data"), func(n string) bool { return !strings.HasSuffix(n, logfile.DeleteDirSuffix) }))
 	}
 	o.time.ms += 59_999
-	if o.m.EmptyTrash(); trash() != 1 {
+	o.m.EmptyTrash()
+	if trash() != 1 {
 		t.Fatal(trash())
 	}
 	o.time.ms++
-	if o.m.EmptyTrash(); trash() != 0 {
+	o.m.EmptyTrash()
+	if trash() != 0 {
 		t.Fatal(trash())
 	}
 	o.o.FS = o.fs
@@ -291,7 +294,8 @@ func TestCreateAndDelete(t *testing.T) {
 	if o.m.Log("t", 0) != nil || trash() != 1 {
 		t.Fatal(trash())
 	}
-	if o.m.EmptyTrash(); trash() != 0 {
+	o.m.EmptyTrash()
+	if trash() != 0 {
 		t.Fatal(trash())
 	}
 	o.close()
@@ -514,7 +518,7 @@ func TestReadersOfTooManyFiles(t *testing.T) {
 		t.Errorf("an append to a file that is not open: %v", err)
 	}
 	must(all[0].AppendAsLeader(one(), AppendOptions{}))(t)
-	must(0, errors.Join(all[0].Flush(), o.m.Checkpoint()))(t)
+	must(0, errors.Join(all[0].Flush(), o.m.MoveRecoveryPoints()))(t)
 	held[0].Release()
 	must(all[limit].AppendAsLeader(one(), AppendOptions{}))(t)
 	for i := range held[1:] {

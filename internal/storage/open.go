@@ -12,9 +12,8 @@ import (
 	"ottla/internal/vfs"
 )
 
-// OpenLog opens or creates one log outside a Manager and flushes the recovered data.
-// Such a log has no flusher: its owner calls Flush, Checkpoint, DeleteBelowStart and
-// Close.
+// OpenLog opens or creates one log outside a Manager and flushes the recovered data. Such a log has no
+// flusher: its owner calls Flush, MoveRecoveryPoint, DeleteBelowStart and Close.
 func OpenLog(o LogOptions) (*Log, error) {
 	e := newEnv(&env{fs: o.FS, now: o.Now, log: o.Log, codecs: o.Codecs, durable: true}, 0, 0, o.Seed)
 	d := &dir{env: e, path: filepath.Dir(o.Path)}
@@ -58,7 +57,7 @@ func (l *Log) makeFolder() (existed bool, err error) {
 	if err := l.env.fs.MkdirAll(l.path, 0o755); err != nil {
 		return false, err
 	}
-	l.newFolder = true
+	l.flushState.newFolder = true
 	l.names++
 	return false, l.writeTopicID()
 }
@@ -70,7 +69,7 @@ func (l *Log) writeTopicID() error {
 	if err := writeFile(l.env.fs, filepath.Join(l.path, logfile.PartitionMetadataFile), logfile.EncodePartitionMetadata(l.tp.TopicID)); err != nil {
 		return err
 	}
-	l.newFiles = []string{logfile.PartitionMetadataFile}
+	l.flushState.newFiles = []string{logfile.PartitionMetadataFile}
 	return nil
 }
 

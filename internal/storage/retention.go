@@ -76,7 +76,8 @@ func (l *Log) retireSegments() (bool, error) {
 	return l.start > before, nil
 }
 
-// KeepFrom sets the RetentionLimit of a mirrored topic. It is 0 until then, so followers go by their leader's start.
+// KeepFrom sets the RetentionLimit of a mirrored topic. The limit is 0 until then. It stays 0 on a
+// follower, which deletes only up to its leader's log start.
 func (l *Log) KeepFrom(offset int64) { l.keepFrom.Store(offset) }
 
 // RetentionLimit is the offset from which on retention deletes nothing.
@@ -241,10 +242,13 @@ func (l *Log) dropFirst(n int) {
 // keepSnapshots makes the producer snapshots of coveredUpTo durable. The caller
 // holds Log.reshaping.
 func (l *Log) keepSnapshots(gone []*segment, begin int64) error {
+	l.mu.Lock()
+	upTo := max(begin, l.point)
+	l.mu.Unlock()
 	l.write.Lock()
 	var unsynced []int64
 	for _, offset := range l.snapshots.unsynced {
-		if offset > gone[0].base && offset <= max(begin, l.point) {
+		if offset > gone[0].base && offset <= upTo {
 			unsynced = append(unsynced, offset)
 		}
 	}

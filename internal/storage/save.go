@@ -19,7 +19,7 @@ type saved struct {
 	generation uint64
 	point      int64 // the new recovery point, once all is durable
 	end        int64 // the point may rise to it, if the records below it are synced meanwhile
-	bytes      int64 // Log.unsaved
+	bytes      int64 // Log.unsaved at the time of the save
 	indexes    []*logfile.Index
 	snapshots  []int64
 	names      []string
@@ -49,7 +49,8 @@ func (l *Log) save(closing bool) (saved, error) {
 		return s, nil
 	}
 	l.mu.Lock()
-	if s.end, s.bytes = l.end, l.unsaved; closing {
+	s.end, s.bytes = l.end, l.unsaved
+	if closing {
 		l.active().finish()
 	}
 	l.mu.Unlock()
@@ -219,13 +220,12 @@ func (s *saved) finish() {
 	}
 }
 
-// Checkpoint writes the data that a recovery needs and returns the recovery point:
-// the offset below which everything is durable. It is for the owner of a log outside
-// a Manager, who passes the result to OpenLog. A Manager does this for its logs. Two
-// calls must not overlap.
-func (l *Log) Checkpoint() (point int64, err error) { return l.checkpoint(false) }
+// MoveRecoveryPoint writes the data that a recovery needs, and returns the recovery point: the offset
+// below which everything is durable. It is for the owner of a log outside a Manager, who passes the
+// result to OpenLog. A Manager does this for its own logs. Two calls must not overlap.
+func (l *Log) MoveRecoveryPoint() (point int64, err error) { return l.moveRecoveryPoint(false) }
 
-func (l *Log) checkpoint(closing bool) (int64, error) {
+func (l *Log) moveRecoveryPoint(closing bool) (int64, error) {
 	s, err := l.save(closing)
 	if err != nil {
 		return 0, err
@@ -245,7 +245,7 @@ func (l *Log) checkpoint(closing bool) (int64, error) {
 func (l *Log) Close() error {
 	err := l.Flush()
 	if err == nil {
-		_, err = l.checkpoint(true)
+		_, err = l.moveRecoveryPoint(true)
 	}
 	l.retire(logfile.ErrClosed)
 	if isClosed(err) {

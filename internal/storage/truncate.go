@@ -35,14 +35,15 @@ func (l *Log) TruncateTo(offset int64) error {
 	if err := l.truncate(offset); err != nil || !l.active().sealed {
 		return err
 	}
-	// At once, because a restart forgets the seal. On a full disk the next append retries.
+	// Roll at once, because a restart would forget that the segment is sealed. On a full disk the next
+	// append tries again.
 	if _, err := l.roll(l.end, l.config.Load()); !IsTransient(err) {
 		return err
 	}
 	return nil
 }
 
-// truncate does steps 1 to 5.
+// truncate shortens the log durably and reloads its producers. The caller holds reshaping and write.
 func (l *Log) truncate(offset int64) error {
 	l.flushing.Lock()
 	defer l.flushing.Unlock()
@@ -128,7 +129,7 @@ func (l *Log) dropEmptyEpoch() {
 	l.touched = l.touched || l.epochs.Changed
 }
 
-// shorten publishes the state after a truncation to end.
+// shorten publishes the state after a truncation to end. The caller holds write and mu.
 func (l *Log) shorten(segments []*segment, end int64) {
 	l.generation++
 	if end <= segments[0].base {
@@ -136,10 +137,10 @@ func (l *Log) shorten(segments []*segment, end int64) {
 	}
 	l.replaceSegments(segments)
 	l.end, l.removals.below = end, min(l.removals.below, end)
-	l.hw, l.flushed, l.synced = min(l.hw, end), min(l.flushed, end), min(l.synced, end)
+	l.hw, l.flushState.flushed, l.flushState.synced = min(l.hw, end), min(l.flushState.flushed, end), min(l.flushState.synced, end)
 	l.join(changedLogs)
 	l.start = min(l.start, end)
-	l.notified = logfile.NoOffset // the same offset now means other records
+	l.flushState.notified = logfile.NoOffset // the same offset now means other records
 	l.epochs.TruncateEnd(end)
 	l.recent.reset()
 	l.forgetDamage(l.start, end)
@@ -176,7 +177,7 @@ func (l *Log) findCut(s *segment, offset int64) (pos, end int64, err error) {
 	if scan.Err != nil {
 		return 0, 0, l.scanFailed(s, &scan)
 	}
-	return min(pos, s.size), end, nil // and so is damage at the end
+	return min(pos, s.size), end, nil // damage at the end of the segment is also removed
 }
 
 // dropSegments removes segments that are no longer in the list, the last one first.
