@@ -26,7 +26,7 @@ import (
 	"ottla/internal/group"
 	"ottla/internal/httpserver"
 	"ottla/internal/interbroker"
-	"ottla/internal/logs"
+	"ottla/internal/logging"
 	"ottla/internal/metadata"
 	"ottla/internal/metrics"
 	"ottla/internal/mirror"
@@ -51,7 +51,7 @@ type Node struct {
 	member
 
 	env         Env
-	logs        *logs.Handler                 // the handler of env.Log
+	logs        *logging.Handler              // the handler of env.Log
 	static      *config.Broker                // startup configuration
 	config      atomic.Pointer[config.Broker] // includes dynamic changes
 	clusterID   string

@@ -17,7 +17,7 @@ import (
 	"ottla/internal/budgets"
 	"ottla/internal/config"
 	"ottla/internal/datadir"
-	"ottla/internal/logs"
+	"ottla/internal/logging"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/quota"
@@ -56,7 +56,7 @@ func Start(ctx context.Context, cfg *config.Broker, env Env) (*Node, error) {
 
 // newNode returns a node that has opened nothing. Its clock runs until shutdown.
 func newNode(cfg *config.Broker, env Env) *Node {
-	bounded := logs.New(env.Log.Handler(), env.Elapsed)
+	bounded := logging.New(env.Log.Handler(), env.Elapsed)
 	env.Log = slog.New(bounded)
 	n := &Node{
 		env: env, logs: bounded, static: cfg, codecs: record.NewCodecs(), epoch: -1, previousEpoch: -1,

@@ -8,7 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/console/expression"
-	"ottla/internal/rows"
+	"ottla/internal/export/rows"
 	"ottla/internal/schemaregistry/serde"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sr"
 
 	"ottla/internal/client"
-	"ottla/internal/rows"
+	"ottla/internal/export/rows"
 )
 
 // rowFlags say how records become the rows of a file or table.

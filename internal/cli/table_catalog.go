@@ -17,7 +17,7 @@ import (
 	"golang.org/x/oauth2/clientcredentials"
 
 	"ottla/internal/config"
-	"ottla/internal/iceberg"
+	"ottla/internal/export/iceberg"
 	"ottla/internal/objstore"
 	"ottla/internal/vfs"
 )

@@ -10,8 +10,8 @@ import (
 
 	"ottla/internal/client"
 	"ottla/internal/client/display"
-	"ottla/internal/iceberg"
-	tables "ottla/internal/table"
+	"ottla/internal/export/iceberg"
+	tables "ottla/internal/export/table"
 )
 
 func (a *App) tableDescribe(l *link, c *catalogLink) *cobra.Command {

@@ -11,8 +11,8 @@ import (
 
 	"ottla/internal/client"
 	"ottla/internal/config"
-	"ottla/internal/iceberg"
-	tables "ottla/internal/table"
+	"ottla/internal/export/iceberg"
+	tables "ottla/internal/export/table"
 )
 
 // icebergTable is the parent of the commands about Iceberg tables.

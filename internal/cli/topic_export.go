@@ -14,8 +14,8 @@ import (
 
 	"ottla/internal/client"
 	"ottla/internal/client/display"
-	"ottla/internal/files"
-	"ottla/internal/rows"
+	"ottla/internal/export/files"
+	"ottla/internal/export/rows"
 	"ottla/internal/schemaregistry/column"
 )
 

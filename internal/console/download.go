@@ -13,8 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/client"
+	"ottla/internal/export/files"
 	"ottla/internal/fetch"
-	"ottla/internal/files"
 )
 
 const (

@@ -11,8 +11,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/export/files"
 	"ottla/internal/fetch"
-	"ottla/internal/files"
 )
 
 // csvFile has each record as the page shows it, with the whole value in one column.

@@ -9,7 +9,7 @@ import (
 	"slices"
 
 	"ottla/internal/client"
-	"ottla/internal/files"
+	"ottla/internal/export/files"
 )
 
 // needsLength reports whether only a Content-Length can show that a download was cut. HTTP/1.0,

@@ -7,9 +7,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sr"
 
+	"ottla/internal/export/files"
+	"ottla/internal/export/rows"
 	"ottla/internal/fetch"
-	"ottla/internal/files"
-	"ottla/internal/rows"
 )
 
 // tableFile is the file of ottla topic export: committed records, with a column for each field.

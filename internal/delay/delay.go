@@ -21,7 +21,7 @@ import (
 	"ottla/internal/service"
 )
 
-//go:generate go run ../schema/gen
+//go:generate go run ../recordschema/gen
 
 // Options are what the Service needs besides its host.
 type Options struct {

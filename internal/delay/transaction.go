@@ -12,9 +12,9 @@ import (
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
 	"ottla/internal/record"
+	"ottla/internal/recordschema"
 	"ottla/internal/replica"
 	"ottla/internal/runas"
-	"ottla/internal/schema"
 	"ottla/internal/service"
 	"ottla/internal/xsync"
 )
@@ -177,12 +177,12 @@ func (s *Service) call(ctx context.Context, c service.Call) error {
 	return s.host.Call(ctx, c)
 }
 
-func (s *Service) serveTransaction(ctx context.Context, t *Transaction) (schema.Value, error) {
+func (s *Service) serveTransaction(ctx context.Context, t *Transaction) (recordschema.Value, error) {
 	return t, s.options.Transact(ctx, t)
 }
 
 // serveDelivery needs no verification: the partition was added before, and every end but a commit raises the epoch.
-func (s *Service) serveDelivery(ctx context.Context, d *Delivery) (schema.Value, error) {
+func (s *Service) serveDelivery(ctx context.Context, d *Delivery) (recordschema.Value, error) {
 	t := s.host.Image().TopicByID(d.TargetID)
 	if t == nil {
 		return nil, protocol.UnknownTopicID

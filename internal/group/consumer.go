@@ -10,7 +10,7 @@ import (
 	"ottla/internal/group/assignor"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
-	"ottla/internal/schema"
+	"ottla/internal/recordschema"
 )
 
 // consumerGroup is a KIP-848 group. The broker computes the assignment, and each
@@ -88,7 +88,7 @@ type consumerGroup struct {
 }
 
 type partitionID struct {
-	topic     schema.UUID
+	topic     recordschema.UUID
 	partition int32
 }
 

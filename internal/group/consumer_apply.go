@@ -5,12 +5,12 @@ import (
 
 	"ottla/internal/coordinator"
 	"ottla/internal/group/assignor"
-	"ottla/internal/schema"
+	"ottla/internal/recordschema"
 )
 
 // fold parses a consumer group record into key and value and returns its group. id
 // points to the key's group id. A nil group means there is nothing to apply.
-func (m *Machine) fold(r coordinator.Record, key recordKey, id *string, value schema.Value) (g *consumerGroup, tombstone bool, err error) {
+func (m *Machine) fold(r coordinator.Record, key recordKey, id *string, value recordschema.Value) (g *consumerGroup, tombstone bool, err error) {
 	return foldInto(m, newConsumerGroup, r, key, id, value)
 }
 

@@ -14,7 +14,7 @@ import (
 	"ottla/internal/group/assignor"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
-	"ottla/internal/schema"
+	"ottla/internal/recordschema"
 )
 
 // refusal is an error with a message for the client. It wraps a protocol.Code.
@@ -500,7 +500,7 @@ func (h *heartbeat) reconcile() *refusal {
 	g := h.group
 	next := (&reconciliation{
 		member: h.member, targetEpoch: h.targetEpoch, target: h.target, owned: h.req.Topics, changed: h.changed,
-		held:       func(topic schema.UUID, p int32) bool { return g.held[partitionID{topic, p}] > 0 },
+		held:       func(topic recordschema.UUID, p int32) bool { return g.held[partitionID{topic, p}] > 0 },
 		subscribes: h.subscribes,
 	}).next()
 	if next == nil {
@@ -518,7 +518,7 @@ func (h *heartbeat) reconcile() *refusal {
 }
 
 // subscribes reports whether the topic exists and the member subscribes to it.
-func (h *heartbeat) subscribes(topic schema.UUID) bool {
+func (h *heartbeat) subscribes(topic recordschema.UUID) bool {
 	t := h.at.Image.TopicByID(topic)
 	if t == nil {
 		return false

@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/coordinator"
-	"ottla/internal/schema"
+	"ottla/internal/recordschema"
 )
 
 // memberState is a member's reconciliation state, numbered as in Kafka's records.
@@ -189,10 +189,10 @@ func normalize(lists []CurrentTopicPartitions, memberEpoch int32) []CurrentTopic
 	return out
 }
 
-func compareIDs(x, y schema.UUID) int { return slices.Compare(x[:], y[:]) }
+func compareIDs(x, y recordschema.UUID) int { return slices.Compare(x[:], y[:]) }
 
 // assignedSince returns the member epoch at which a partition in lists was assigned.
-func assignedSince(lists []CurrentTopicPartitions, topic schema.UUID, partition int32) (epoch int32, ok bool) {
+func assignedSince(lists []CurrentTopicPartitions, topic recordschema.UUID, partition int32) (epoch int32, ok bool) {
 	for i := range lists {
 		if lists[i].TopicID != topic {
 			continue

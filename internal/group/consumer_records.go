@@ -2,7 +2,7 @@ package group
 
 import (
 	"ottla/internal/coordinator"
-	"ottla/internal/schema"
+	"ottla/internal/recordschema"
 )
 
 // recordVersion is the value version of all consumer group records.
@@ -15,22 +15,22 @@ type recordKey interface {
 }
 
 // newRecord writes a record of a consumer group; a nil value is a tombstone.
-func newRecord(key recordKey, value schema.Value) coordinator.Record {
+func newRecord(key recordKey, value recordschema.Value) coordinator.Record {
 	r := coordinator.Record{Key: key.Append(nil)}
 	if value != nil {
-		r.Value = schema.AppendVersioned(nil, value, recordVersion)
+		r.Value = recordschema.AppendVersioned(nil, value, recordVersion)
 	}
 	return r
 }
 
 // parseRecord parses a record's key and value and reports whether it is a tombstone. A
-// tombstone leaves value unchanged. Errors wrap schema.ErrMalformed.
-func parseRecord(r coordinator.Record, key recordKey, value schema.Value) (tombstone bool, err error) {
+// tombstone leaves value unchanged. Errors wrap recordschema.ErrMalformed.
+func parseRecord(r coordinator.Record, key recordKey, value recordschema.Value) (tombstone bool, err error) {
 	if err := key.Parse(r.Key); err != nil {
 		return false, err
 	}
 	if r.Value == nil {
 		return true, nil
 	}
-	return false, schema.ParseVersioned(r.Value, value)
+	return false, recordschema.ParseVersioned(r.Value, value)
 }

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"ottla/internal/schema"
+	"ottla/internal/recordschema"
 	"ottla/internal/testkit/schematest"
 )
 
@@ -25,14 +25,14 @@ var (
 		func() recordKey { return &ConsumerGroupCurrentMemberAssignmentKey{} },
 		func() recordKey { return &ConsumerGroupRegularExpressionKey{} },
 	}
-	recordValues = []func() schema.Value{
-		func() schema.Value { return &ConsumerGroupMetadataValue{} },
-		func() schema.Value { return &ConsumerGroupPartitionMetadataValue{} },
-		func() schema.Value { return NewConsumerGroupMemberMetadataValue() },
-		func() schema.Value { return &ConsumerGroupTargetAssignmentMetadataValue{} },
-		func() schema.Value { return &ConsumerGroupTargetAssignmentMemberValue{} },
-		func() schema.Value { return &ConsumerGroupCurrentMemberAssignmentValue{} },
-		func() schema.Value { return &ConsumerGroupRegularExpressionValue{} },
+	recordValues = []func() recordschema.Value{
+		func() recordschema.Value { return &ConsumerGroupMetadataValue{} },
+		func() recordschema.Value { return &ConsumerGroupPartitionMetadataValue{} },
+		func() recordschema.Value { return NewConsumerGroupMemberMetadataValue() },
+		func() recordschema.Value { return &ConsumerGroupTargetAssignmentMetadataValue{} },
+		func() recordschema.Value { return &ConsumerGroupTargetAssignmentMemberValue{} },
+		func() recordschema.Value { return &ConsumerGroupCurrentMemberAssignmentValue{} },
+		func() recordschema.Value { return &ConsumerGroupRegularExpressionValue{} },
 	}
 )
 
@@ -85,8 +85,8 @@ func TestKafkaRecords(t *testing.T) {
 		}
 		for _, fresh := range recordValues {
 			if v := fresh(); !g.key && typeName(v) == g.name {
-				err = schema.ParseVersioned(g.raw, v)
-				got, again = v, schema.AppendVersioned(nil, v, recordVersion)
+				err = recordschema.ParseVersioned(g.raw, v)
+				got, again = v, recordschema.AppendVersioned(nil, v, recordVersion)
 			}
 		}
 		if got == nil || err != nil {
@@ -122,20 +122,20 @@ func TestRecordRoundTrip(t *testing.T) {
 		for _, fresh := range recordValues {
 			v, back := fresh(), fresh()
 			schematest.Fill(r, reflect.ValueOf(v).Elem())
-			raw := schema.AppendVersioned(nil, v, recordVersion)
-			if err := schema.ParseVersioned(raw, back); err != nil {
+			raw := recordschema.AppendVersioned(nil, v, recordVersion)
+			if err := recordschema.ParseVersioned(raw, back); err != nil {
 				t.Fatalf("%T %x: %v", v, raw, err)
 			}
-			if again := schema.AppendVersioned(nil, back, recordVersion); !bytes.Equal(again, raw) {
+			if again := recordschema.AppendVersioned(nil, back, recordVersion); !bytes.Equal(again, raw) {
 				t.Fatalf("%T\nwritten %x\nagain   %x", v, raw, again)
 			}
 			for n := range raw {
-				if err := schema.ParseVersioned(raw[:n], fresh()); !errors.Is(err, schema.ErrMalformed) {
+				if err := recordschema.ParseVersioned(raw[:n], fresh()); !errors.Is(err, recordschema.ErrMalformed) {
 					t.Fatalf("%T cut at %d of %d: %v", v, n, len(raw), err)
 				}
 			}
 			raw[1] = 1
-			if err := schema.ParseVersioned(raw, fresh()); !errors.Is(err, schema.ErrMalformed) {
+			if err := recordschema.ParseVersioned(raw, fresh()); !errors.Is(err, recordschema.ErrMalformed) {
 				t.Fatalf("%T version 1: %v", v, err)
 			}
 		}
@@ -147,7 +147,7 @@ func TestRecordRoundTrip(t *testing.T) {
 				t.Fatalf("%T %x: %v", k, raw, err)
 			}
 			for _, broken := range [][]byte{raw[:len(raw)-1], append(raw[:len(raw):len(raw)], 0), append([]byte{0, 99}, raw[2:]...)} {
-				if err := fresh().Parse(broken); !errors.Is(err, schema.ErrMalformed) {
+				if err := fresh().Parse(broken); !errors.Is(err, recordschema.ErrMalformed) {
 					t.Fatalf("%T %x: %v", k, broken, err)
 				}
 			}
@@ -170,15 +170,15 @@ func FuzzRecord(f *testing.F) {
 		}
 		for _, fresh := range recordValues {
 			v, back := fresh(), fresh()
-			if err := schema.ParseVersioned(raw, v); err != nil {
-				if !errors.Is(err, schema.ErrMalformed) {
+			if err := recordschema.ParseVersioned(raw, v); err != nil {
+				if !errors.Is(err, recordschema.ErrMalformed) {
 					t.Fatal(err)
 				}
 				continue
 			}
 			// Normal form: a tagged field may have been written with its default.
-			again := schema.AppendVersioned(nil, v, recordVersion)
-			if err := schema.ParseVersioned(again, back); err != nil || !bytes.Equal(schema.AppendVersioned(nil, back, recordVersion), again) {
+			again := recordschema.AppendVersioned(nil, v, recordVersion)
+			if err := recordschema.ParseVersioned(again, back); err != nil || !bytes.Equal(recordschema.AppendVersioned(nil, back, recordVersion), again) {
 				t.Fatalf("%T %x is written as %x: %v", v, raw, again, err)
 			}
 		}

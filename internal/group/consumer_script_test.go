@@ -10,7 +10,7 @@ import (
 
 	"ottla/internal/coordinator"
 	"ottla/internal/protocol"
-	"ottla/internal/schema"
+	"ottla/internal/recordschema"
 	"ottla/internal/testkit/golden"
 )
 
@@ -217,7 +217,7 @@ func formatConsumerRecord(t testing.TB, r coordinator.Record) string {
 		consumerGroupTargetAssignmentMember: &ConsumerGroupTargetAssignmentMemberKey{}, consumerGroupCurrentMemberAssignment: &ConsumerGroupCurrentMemberAssignmentKey{},
 		consumerGroupRegularExpression: &ConsumerGroupRegularExpressionKey{},
 	}
-	values := map[recordType]schema.Value{
+	values := map[recordType]recordschema.Value{
 		consumerGroupMetadata: &ConsumerGroupMetadataValue{}, consumerGroupPartitionMetadata: &ConsumerGroupPartitionMetadataValue{},
 		consumerGroupMemberMetadata: NewConsumerGroupMemberMetadataValue(), consumerGroupTargetAssignmentMeta: &ConsumerGroupTargetAssignmentMetadataValue{},
 		consumerGroupTargetAssignmentMember: &ConsumerGroupTargetAssignmentMemberValue{}, consumerGroupCurrentMemberAssignment: &ConsumerGroupCurrentMemberAssignmentValue{},

@@ -11,7 +11,7 @@ import (
 	"ottla/internal/metadata"
 	"ottla/internal/meter"
 	"ottla/internal/protocol"
-	"ottla/internal/schema"
+	"ottla/internal/recordschema"
 )
 
 // This file has the rules of all groups whose members have epochs.
@@ -39,7 +39,7 @@ func groupOf[G group](m *Machine, id string, kind Kind) (G, *refusal) {
 // A record replaces a group of another kind: compaction may have removed that
 // group's tombstones while the log was read (KAFKA-21117). A tombstone leaves a
 // group of another kind alone (KAFKA-19661).
-func foldInto[G group](m *Machine, create func(*Machine, string) G, r coordinator.Record, key recordKey, id *string, value schema.Value) (g G, tombstone bool, err error) {
+func foldInto[G group](m *Machine, create func(*Machine, string) G, r coordinator.Record, key recordKey, id *string, value recordschema.Value) (g G, tombstone bool, err error) {
 	if tombstone, err = parseRecord(r, key, value); err != nil {
 		return g, tombstone, err
 	}

@@ -17,7 +17,7 @@ import (
 	"ottla/internal/metadata"
 )
 
-//go:generate go run ../schema/gen
+//go:generate go run ../recordschema/gen
 
 // Kind is the protocol of a group, as ListGroups names it.
 type Kind string

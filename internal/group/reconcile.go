@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/group/assignor"
-	"ottla/internal/schema"
+	"ottla/internal/recordschema"
 )
 
 // reconciliation moves a member one step toward its target:
@@ -29,9 +29,9 @@ type reconciliation struct {
 	// owned holds the partitions that the member reports, or nil if it omits the field.
 	owned []kmsg.ConsumerGroupHeartbeatRequestTopic
 	// held reports whether any member owns or must still revoke a partition.
-	held func(topic schema.UUID, partition int32) bool
+	held func(topic recordschema.UUID, partition int32) bool
 	// subscribes reports whether the member subscribes to a topic.
-	subscribes func(topic schema.UUID) bool
+	subscribes func(topic recordschema.UUID) bool
 	// changed is set if this heartbeat changed the subscription.
 	changed bool
 }
@@ -200,7 +200,7 @@ func union(x, y []CurrentTopicPartitions) []CurrentTopicPartitions {
 	if len(y) == 0 {
 		return x
 	}
-	byTopic := map[schema.UUID]CurrentTopicPartitions{}
+	byTopic := map[recordschema.UUID]CurrentTopicPartitions{}
 	for _, lists := range [][]CurrentTopicPartitions{x, y} {
 		for _, tp := range lists {
 			merged := byTopic[tp.TopicID]

@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"ottla/internal/coordinator"
-	"ottla/internal/schema"
+	"ottla/internal/recordschema"
 )
 
 // The types of the records of share groups.
@@ -19,7 +19,7 @@ const (
 
 // foldShare reads a record as foldInto does, and calls apply with its group.
 // value stays zero for a tombstone.
-func (m *Machine) foldShare(r coordinator.Record, key recordKey, id *string, value schema.Value, apply func(g *shareGroup, tombstone bool)) error {
+func (m *Machine) foldShare(r coordinator.Record, key recordKey, id *string, value recordschema.Value, apply func(g *shareGroup, tombstone bool)) error {
 	g, tombstone, err := foldInto(m, newShareGroup, r, key, id, value)
 	if g != nil {
 		g.checked = nil

@@ -8,7 +8,7 @@ import (
 
 	"ottla/internal/coordinator"
 	"ottla/internal/group/streams"
-	"ottla/internal/schema"
+	"ottla/internal/recordschema"
 )
 
 // The types of the records of streams groups. Compaction leaves them in any
@@ -27,7 +27,7 @@ const keptTask = 256
 
 // decodedSize estimates the memory of a record that consists of short lists and
 // names.
-func decodedSize(v schema.Value) int { return 16 * len(v.AppendTo(nil, recordVersion)) }
+func decodedSize(v recordschema.Value) int { return 16 * len(v.AppendTo(nil, recordVersion)) }
 
 func (m *Machine) applyStreamsGroup(r coordinator.Record, _ coordinator.Origin) error {
 	var key streams.MetadataKey

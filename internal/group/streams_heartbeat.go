@@ -14,7 +14,7 @@ import (
 	"ottla/internal/coordinator"
 	"ottla/internal/group/streams"
 	"ottla/internal/protocol"
-	"ottla/internal/schema"
+	"ottla/internal/recordschema"
 )
 
 // StreamsReply is the response to a StreamsGroupHeartbeat, and the internal topics
@@ -79,7 +79,7 @@ type streamsBeat struct {
 	reply              *StreamsReply
 }
 
-func (h *streamsBeat) write(key recordKey, value schema.Value) {
+func (h *streamsBeat) write(key recordKey, value recordschema.Value) {
 	h.records = append(h.records, newRecord(key, value))
 }
 
@@ -90,7 +90,7 @@ func (h *streamsBeat) tell(status *streams.Status) {
 	}
 }
 
-func sameRecord(x, y schema.Value) bool {
+func sameRecord(x, y recordschema.Value) bool {
 	return bytes.Equal(x.AppendTo(nil, recordVersion), y.AppendTo(nil, recordVersion))
 }
 

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"ottla/internal/schema"
+	"ottla/internal/recordschema"
 	"ottla/internal/testkit/leaks"
 	"ottla/internal/testkit/schematest"
 )
@@ -41,7 +41,7 @@ func FuzzParseValue(f *testing.F) {
 		}
 		// In the version of the input: an unknown tag of one version is a field
 		// of another.
-		header := schema.NewReader(raw)
+		header := recordschema.NewReader(raw)
 		header.Uvarint()
 		header.Uvarint()
 		version := int16(header.Uvarint())

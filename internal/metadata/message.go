@@ -17,23 +17,23 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kbin"
 
-	"ottla/internal/schema"
+	"ottla/internal/recordschema"
 )
 
-//go:generate go run ../schema/gen
+//go:generate go run ../recordschema/gen
 
 // These types come from package schema, which has the encodings.
 type (
 	// UUID is the id of a topic, a log dir, an incarnation or an ACL. The zero
 	// UUID stands for none.
-	UUID = schema.UUID
+	UUID = recordschema.UUID
 	// Tag is a tagged field that this program does not know.
-	Tag = schema.Tag
+	Tag = recordschema.Tag
 )
 
 // ErrMalformed is wrapped by every error about bytes that are not a valid
 // record.
-var ErrMalformed = schema.ErrMalformed
+var ErrMalformed = recordschema.ErrMalformed
 
 // FormatUUID formats an id like Kafka: base64 for URLs, without padding.
 func FormatUUID(id UUID) string { return base64.RawURLEncoding.EncodeToString(id[:]) }
@@ -83,7 +83,7 @@ func AppendValueAt(dst []byte, m Message, level int16) []byte {
 // ParseValue parses the value of a record of the metadata log. Errors, also
 // those for an unknown api key or version, wrap ErrMalformed.
 func ParseValue(value []byte) (Message, error) {
-	r := schema.NewReader(value)
+	r := recordschema.NewReader(value)
 	frame, key, version := r.Uvarint(), r.Uvarint(), r.Uvarint()
 	if err := r.Err(); err != nil {
 		return nil, err

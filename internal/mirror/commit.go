@@ -15,7 +15,7 @@ import (
 	"ottla/internal/coordinator"
 	"ottla/internal/group"
 	"ottla/internal/mirror/link"
-	"ottla/internal/schema"
+	"ottla/internal/recordschema"
 	"ottla/internal/service"
 	"ottla/internal/xsync"
 )
@@ -190,7 +190,7 @@ func (m *mirror) askCoordinator(ctx context.Context, kind service.Kind, offsets 
 	return answer.Value, err
 }
 
-func (s *Service) serveOffsets(ctx context.Context, request *service.JSON[group.MirroredOffsets]) (schema.Value, error) {
+func (s *Service) serveOffsets(ctx context.Context, request *service.JSON[group.MirroredOffsets]) (recordschema.Value, error) {
 	own, err := s.options.CommitOffsets(ctx, &request.Value)
 	return &service.JSON[[]string]{Value: own}, err
 }

@@ -20,8 +20,8 @@ import (
 	"ottla/internal/mirror/link"
 	"ottla/internal/protocol"
 	"ottla/internal/record"
+	"ottla/internal/recordschema"
 	"ottla/internal/replica"
-	"ottla/internal/schema"
 	"ottla/internal/service"
 	"ottla/internal/xsync"
 )
@@ -62,7 +62,7 @@ type storedCut struct {
 	Value  []byte
 }
 
-func (s *Service) serveStoreCut(ctx context.Context, request *service.JSON[storedCut]) (schema.Value, error) {
+func (s *Service) serveStoreCut(ctx context.Context, request *service.JSON[storedCut]) (recordschema.Value, error) {
 	p, err := s.host.Replicas.Partition(config.MirrorTopic, 0)
 	if err != nil {
 		return nil, err
@@ -83,7 +83,7 @@ type cutQuery struct {
 }
 
 // serveReadCut runs on the leader, because a follower may not know yet that the last cut is committed.
-func (s *Service) serveReadCut(ctx context.Context, request *service.JSON[cutQuery]) (schema.Value, error) {
+func (s *Service) serveReadCut(ctx context.Context, request *service.JSON[cutQuery]) (recordschema.Value, error) {
 	p, err := s.host.Replicas.Partition(config.MirrorTopic, 0)
 	if err != nil {
 		return nil, err

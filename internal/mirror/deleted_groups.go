@@ -14,7 +14,7 @@ import (
 	"ottla/internal/metadata"
 	"ottla/internal/mirror/link"
 	"ottla/internal/protocol"
-	"ottla/internal/schema"
+	"ottla/internal/recordschema"
 	"ottla/internal/service"
 )
 
@@ -50,7 +50,7 @@ func (m *mirror) deletedGroups(ctx context.Context, v view, g *sourceGroups) (de
 }
 
 // serveGroupsHere answers with those of some groups, which are sorted, that this broker coordinates.
-func (s *Service) serveGroupsHere(ctx context.Context, request *service.JSON[[]string]) (schema.Value, error) {
+func (s *Service) serveGroupsHere(ctx context.Context, request *service.JSON[[]string]) (recordschema.Value, error) {
 	listed, answer := s.options.ListGroups(ctx, kmsg.NewPtrListGroupsRequest()), new(service.JSON[[]string])
 	if listed.ErrorCode != 0 {
 		return nil, protocol.Code(listed.ErrorCode)

@@ -17,8 +17,8 @@ import (
 	"ottla/internal/group"
 	"ottla/internal/metadata"
 	"ottla/internal/mirror/link"
+	"ottla/internal/recordschema"
 	"ottla/internal/replica"
-	"ottla/internal/schema"
 	"ottla/internal/service"
 	"ottla/internal/xsync"
 )
@@ -258,7 +258,7 @@ func (c *cutting) result(selectsGroup func(string) bool) (*link.ConsistentCut, e
 	return cut, nil
 }
 
-func (s *Service) serveCut(ctx context.Context, request *service.JSON[cutRequest]) (_ schema.Value, err error) {
+func (s *Service) serveCut(ctx context.Context, request *service.JSON[cutRequest]) (_ recordschema.Value, err error) {
 	var answer cutAnswer
 	switch r := &request.Value; r.Step {
 	case stepHold:

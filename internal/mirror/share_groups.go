@@ -19,7 +19,7 @@ import (
 	"ottla/internal/metadata"
 	"ottla/internal/mirror/link"
 	"ottla/internal/protocol"
-	"ottla/internal/schema"
+	"ottla/internal/recordschema"
 	"ottla/internal/service"
 	"ottla/internal/share"
 	sharestate "ottla/internal/share/state"
@@ -156,12 +156,12 @@ func (m *mirror) moveShareGroup(ctx context.Context, v view, name string, moves 
 	return slices.Compact(slices.Sorted(slices.Values(own))), nil
 }
 
-func (s *Service) serveShareGroup(ctx context.Context, request *service.JSON[group.MirroredOffsets]) (schema.Value, error) {
+func (s *Service) serveShareGroup(ctx context.Context, request *service.JSON[group.MirroredOffsets]) (recordschema.Value, error) {
 	own, err := s.options.OpenShareGroup(ctx, &request.Value)
 	return &service.JSON[[]string]{Value: own}, err
 }
 
-func (s *Service) serveShareStates(ctx context.Context, request *service.JSON[share.MirroredStates]) (schema.Value, error) {
+func (s *Service) serveShareStates(ctx context.Context, request *service.JSON[share.MirroredStates]) (recordschema.Value, error) {
 	own, err := s.options.SetShareStates(ctx, &request.Value)
 	return &service.JSON[[]sharestate.Key]{Value: own}, err
 }

@@ -23,8 +23,8 @@ import (
 	"ottla/internal/config"
 	"ottla/internal/metadata"
 	"ottla/internal/mirror/link"
+	"ottla/internal/recordschema"
 	"ottla/internal/replica"
-	"ottla/internal/schema"
 	"ottla/internal/service"
 	"ottla/internal/xsync"
 )
@@ -157,7 +157,7 @@ func (m *mirror) raiseStarts(ctx context.Context, requests []startRequest) error
 	})
 }
 
-func (s *Service) serveStart(ctx context.Context, request *service.JSON[startRequest]) (schema.Value, error) {
+func (s *Service) serveStart(ctx context.Context, request *service.JSON[startRequest]) (recordschema.Value, error) {
 	r := request.Value
 	p, err := s.host.Replicas.Partition(r.Topic, r.Partition)
 	if err != nil {

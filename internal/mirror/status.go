@@ -13,7 +13,7 @@ import (
 	"ottla/internal/metadata"
 	"ottla/internal/mirror/advice"
 	"ottla/internal/mirror/link"
-	"ottla/internal/schema"
+	"ottla/internal/recordschema"
 	"ottla/internal/service"
 )
 
@@ -85,7 +85,7 @@ type statusRequest struct {
 	Fence  bool
 }
 
-func (s *Service) serveStatus(_ context.Context, request *service.JSON[statusRequest]) (schema.Value, error) {
+func (s *Service) serveStatus(_ context.Context, request *service.JSON[statusRequest]) (recordschema.Value, error) {
 	m := s.mirror(request.Value.Mirror)
 	if m == nil {
 		return nil, errNoMirror

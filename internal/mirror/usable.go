@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"ottla/internal/mirror/link"
-	"ottla/internal/schema"
+	"ottla/internal/recordschema"
 	"ottla/internal/service"
 )
 
@@ -66,7 +66,7 @@ type groupsOfMirror struct {
 }
 
 // serveUnusable answers with the groups that have other positions than the usable ones.
-func (s *Service) serveUnusable(_ context.Context, request *service.JSON[groupsOfMirror]) (schema.Value, error) {
+func (s *Service) serveUnusable(_ context.Context, request *service.JSON[groupsOfMirror]) (recordschema.Value, error) {
 	m := s.mirror(request.Value.Mirror)
 	if m == nil {
 		return nil, errNoMirror

@@ -8,8 +8,8 @@ import (
 	"ottla/internal/metadata"
 	"ottla/internal/mirror/link"
 	"ottla/internal/protocol"
+	"ottla/internal/recordschema"
 	"ottla/internal/replica"
-	"ottla/internal/schema"
 	"ottla/internal/service"
 	"ottla/internal/xsync"
 )
@@ -75,7 +75,7 @@ func addCounts(sums, counts map[string]int64) {
 	}
 }
 
-func (s *Service) serveUse(ctx context.Context, request *service.JSON[string]) (schema.Value, error) {
+func (s *Service) serveUse(ctx context.Context, request *service.JSON[string]) (recordschema.Value, error) {
 	m := s.mirror(request.Value)
 	if m == nil {
 		return nil, errNoMirror

@@ -12,7 +12,7 @@ import (
 	"ottla/internal/coordinator"
 	"ottla/internal/metadata"
 	"ottla/internal/protocol"
-	"ottla/internal/schema"
+	"ottla/internal/recordschema"
 	"ottla/internal/service"
 	"ottla/internal/xsync"
 )
@@ -102,7 +102,7 @@ func (s *Service) tell(ctx context.Context, broker int32, r request) error {
 }
 
 // answer is step 3.
-func (s *Service) answer(ctx context.Context, message *service.JSON[request]) (schema.Value, error) {
+func (s *Service) answer(ctx context.Context, message *service.JSON[request]) (recordschema.Value, error) {
 	r := &message.Value
 	t := s.host.Image().TopicByName(r.Topic)
 	if t == nil || s.shards[r.Topic] == nil || r.Targets == nil || len(r.Shards) > t.NumPartitions() {

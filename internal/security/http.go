@@ -11,7 +11,7 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"ottla/internal/logs"
+	"ottla/internal/logging"
 )
 
 // httpListener is the name of the HTTP listener in keys: listener.name.http.ssl.….
@@ -81,7 +81,7 @@ func (n *Node) Login(ctx context.Context, peer netip.Addr, user, secret string) 
 func (n *Node) HTTPLoginFailed(peer netip.Addr, method string, err error) {
 	n.FailedHTTPLogins().Add(1)
 	n.env.Log.Warn("a login over HTTP was refused", "listener", httpListener, "peer", peer.Unmap().String(),
-		"reason", logs.Reason{Kind: method, Text: method + " authentication failed: " + Explain(err).Error()})
+		"reason", logging.Reason{Kind: method, Text: method + " authentication failed: " + Explain(err).Error()})
 }
 
 // FailedHTTPLogins returns the counter of HTTPLoginFailed. With ottla.http.tls it is that of a Listener.

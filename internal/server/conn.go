@@ -19,7 +19,7 @@ import (
 
 	"ottla/internal/admission"
 	"ottla/internal/api"
-	"ottla/internal/logs"
+	"ottla/internal/logging"
 	"ottla/internal/meter"
 	"ottla/internal/protocol"
 )
@@ -469,7 +469,7 @@ func (c *conn) report(reason error) {
 	if !log.Enabled(c.server.ctx, level) {
 		return
 	}
-	why := logs.Reason{Text: reason.Error()}
+	why := logging.Reason{Text: reason.Error()}
 	if f != nil {
 		why.Kind = f.kind
 	}
@@ -481,7 +481,7 @@ func (c *conn) report(reason error) {
 		attrs = append(attrs, "api", f.api)
 	}
 	if f != nil && f.stack != nil {
-		attrs = append(attrs, "stack", logs.Trace(f.stack))
+		attrs = append(attrs, "stack", logging.Trace(f.stack))
 	}
 	log.Log(context.WithoutCancel(c.server.ctx), level, "connection closed", attrs...)
 }

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 
 	"ottla/internal/protocol"
-	"ottla/internal/schema"
+	"ottla/internal/recordschema"
 )
 
 // Kind numbers a request whose messages come from schema/gen. Nodes of different releases
@@ -37,11 +37,11 @@ func cutKind(body []byte) (Kind, []byte) {
 // Serve registers the handler of a kind of request.
 func Serve[Q any, P interface {
 	*Q
-	schema.Value
-}](r *Router, kind Kind, handle func(context.Context, P) (schema.Value, error)) {
+	recordschema.Value
+}](r *Router, kind Kind, handle func(context.Context, P) (recordschema.Value, error)) {
 	r.Handle(kind.route(), func(ctx context.Context, body []byte) ([]byte, error) {
 		request, header := P(new(Q)), kbin.Reader{Src: body}
-		if err := schema.ParseVersioned(body, request); err != nil {
+		if err := recordschema.ParseVersioned(body, request); err != nil {
 			return nil, protocol.Errorf(protocol.InvalidRequest, "node %d cannot read the request %d: give all nodes the same release: %v", r.NodeID, kind, err)
 		}
 		response, err := handle(ctx, request)
@@ -59,7 +59,7 @@ type Call struct {
 	Kind      Kind
 	Version   int16
 	// Response is filled in.
-	Request, Response schema.Value
+	Request, Response recordschema.Value
 }
 
 // Call is AskLeader for a request that Serve answers.
@@ -73,7 +73,7 @@ func (r *Router) Call(ctx context.Context, c Call) error {
 
 // CallBroker is Call for a given broker. It ignores the partition.
 func (r *Router) CallBroker(ctx context.Context, broker int32, c Call) error {
-	answer, err := r.Ask(ctx, broker, c.Kind.route(), schema.AppendVersioned(c.Kind.Prefix(), c.Request, c.Version))
+	answer, err := r.Ask(ctx, broker, c.Kind.route(), recordschema.AppendVersioned(c.Kind.Prefix(), c.Request, c.Version))
 	if err != nil {
 		return err
 	}
@@ -83,11 +83,11 @@ func (r *Router) CallBroker(ctx context.Context, broker int32, c Call) error {
 // JSON is a message that is too rare and too nested for a schema of its own. New fields must be optional.
 type JSON[T any] struct{ Value T }
 
-// AppendTo implements schema.Value.
+// AppendTo implements recordschema.Value.
 func (j *JSON[T]) AppendTo(dst []byte, _ int16) []byte {
 	text, _ := json.Marshal(&j.Value) // the receiver refuses an empty text
 	return append(dst, text...)
 }
 
-// Parse implements schema.Value.
+// Parse implements recordschema.Value.
 func (j *JSON[T]) Parse(src []byte, _ int16) error { return json.Unmarshal(src, &j.Value) }

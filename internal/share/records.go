@@ -4,7 +4,7 @@ import (
 	"bytes"
 
 	"ottla/internal/coordinator"
-	"ottla/internal/schema"
+	"ottla/internal/recordschema"
 	"ottla/internal/share/inflight"
 	"ottla/internal/share/state"
 )
@@ -15,7 +15,7 @@ func tombstone(k state.Key) coordinator.Record {
 
 func snapshotRecord(k state.Key, s stored, now int64) coordinator.Record {
 	r := tombstone(k)
-	r.Value = schema.AppendVersioned(nil, &SnapshotValue{
+	r.Value = recordschema.AppendVersioned(nil, &SnapshotValue{
 		SnapshotEpoch: s.snapshotEpoch, StateEpoch: s.StateEpoch, LeaderEpoch: s.LeaderEpoch, StartOffset: s.StartOffset,
 		DeliveryCompleteCount: s.Complete, CreateTimestamp: s.created, WriteTimestamp: now, StateBatches: toRecord(s.Batches),
 	}, 0)
@@ -26,7 +26,7 @@ func updateRecord(k state.Key, snapshotEpoch int32, s state.State) coordinator.R
 	const usual = 64 // bytes of a key, or of a value with one batch
 	return coordinator.Record{
 		Key: (&UpdateKey{k.Group, k.TopicID, k.Partition}).Append(make([]byte, 0, usual)),
-		Value: schema.AppendVersioned(make([]byte, 0, usual), &UpdateValue{
+		Value: recordschema.AppendVersioned(make([]byte, 0, usual), &UpdateValue{
 			SnapshotEpoch: snapshotEpoch, LeaderEpoch: s.LeaderEpoch, StartOffset: s.StartOffset,
 			DeliveryCompleteCount: s.Complete, StateBatches: toRecord(s.Batches),
 		}, 0),
@@ -68,7 +68,7 @@ func (m *machine) Apply(r coordinator.Record, o coordinator.Origin) error {
 		return nil
 	}
 	v := NewSnapshotValue()
-	if err := schema.ParseVersioned(r.Value, v); err != nil {
+	if err := recordschema.ParseVersioned(r.Value, v); err != nil {
 		return err
 	}
 	s := &stored{snapshotEpoch: v.SnapshotEpoch, offset: o.Offset, created: v.CreateTimestamp, written: v.WriteTimestamp, State: state.State{
@@ -88,7 +88,7 @@ func (m *machine) applyUpdate(r coordinator.Record) error {
 		return err
 	}
 	v := NewUpdateValue()
-	if err := schema.ParseVersioned(r.Value, v); err != nil {
+	if err := recordschema.ParseVersioned(r.Value, v); err != nil {
 		return err
 	}
 	key := state.NewKey(k.GroupID, k.TopicID, k.Partition)

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"ottla/internal/coordinator"
-	"ottla/internal/schema"
+	"ottla/internal/recordschema"
 	"ottla/internal/service"
 	"ottla/internal/share/inflight"
 	"ottla/internal/share/state"
@@ -63,7 +63,7 @@ func (c *Coordinator) remind(ctx context.Context, keys remind) {
 }
 
 // serveResume opens a share partition like a session, until its state is read. It then stays open while its letters wait.
-func (m *Manager) serveResume(ctx context.Context, request *service.JSON[state.Key]) (schema.Value, error) {
+func (m *Manager) serveResume(ctx context.Context, request *service.JSON[state.Key]) (recordschema.Value, error) {
 	p, err := m.partition(request.Value, true)
 	if err != nil {
 		return nil, err

@@ -23,7 +23,7 @@ import (
 	"ottla/internal/service"
 )
 
-//go:generate go run ../schema/gen
+//go:generate go run ../recordschema/gen
 
 // Topic is the internal topic of the share coordinator.
 const Topic = config.ShareTopic

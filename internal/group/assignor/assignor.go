@@ -7,7 +7,7 @@
 // has the share group assignor.
 package assignor
 
-import "ottla/internal/schema"
+import "ottla/internal/recordschema"
 
 // Group is the input of an assignor.
 type Group struct {
@@ -19,7 +19,7 @@ type Group struct {
 
 // Topic is a subscribed topic.
 type Topic struct {
-	ID schema.UUID
+	ID recordschema.UUID
 	// Partitions is the partition count, at least 1.
 	Partitions int32
 }
@@ -39,7 +39,7 @@ type Member struct {
 
 // TopicPartitions are partitions of a topic.
 type TopicPartitions struct {
-	TopicID schema.UUID
+	TopicID recordschema.UUID
 	// Partitions are ascending.
 	Partitions []int32
 }
@@ -96,7 +96,7 @@ func newBoard(g *Group) *board {
 
 // keepOwned gives each member its previous partitions that are still valid for it.
 func (b *board) keepOwned() {
-	index := make(map[schema.UUID]int, len(b.group.Topics))
+	index := make(map[recordschema.UUID]int, len(b.group.Topics))
 	for i, t := range b.group.Topics {
 		index[t.ID] = i
 	}
@@ -145,7 +145,7 @@ func (b *board) result() [][]TopicPartitions {
 }
 
 // appendPartition adds a partition to the last topic of a list, or to a new one.
-func appendPartition(list []TopicPartitions, topic schema.UUID, partition int32) []TopicPartitions {
+func appendPartition(list []TopicPartitions, topic recordschema.UUID, partition int32) []TopicPartitions {
 	if n := len(list); n == 0 || list[n-1].TopicID != topic {
 		list = append(list, TopicPartitions{TopicID: topic})
 	}

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"testing"
 
-	"ottla/internal/schema"
+	"ottla/internal/recordschema"
 )
 
 // randomGroup draws a group of up to members members and topics topics; those
@@ -15,7 +15,7 @@ import (
 func randomGroup(r *rand.Rand, members, topics int, homogeneous bool) *Group {
 	g := &Group{}
 	for t := range topics {
-		g.Topics = append(g.Topics, Topic{ID: schema.UUID{15: byte(t + 1)}, Partitions: 1 + r.Int32N(9)})
+		g.Topics = append(g.Topics, Topic{ID: recordschema.UUID{15: byte(t + 1)}, Partitions: 1 + r.Int32N(9)})
 	}
 	for m := range members {
 		member := Member{ID: fmt.Sprintf("m%02d", m)}
@@ -86,7 +86,7 @@ func change(r *rand.Rand, g *Group, got [][]TopicPartitions, homogeneous bool) *
 // subscribers has one owner, a subscriber (G1), and lists ascend.
 func check(t *testing.T, g *Group, got [][]TopicPartitions) (loads []int) {
 	t.Helper()
-	owned := map[schema.UUID]map[int32]bool{}
+	owned := map[recordschema.UUID]map[int32]bool{}
 	loads = make([]int, len(g.Members))
 	for m, lists := range got {
 		for i, tp := range lists {
@@ -236,7 +236,7 @@ func TestUniformHeterogeneous(t *testing.T) {
 // TestUniformMovesLittle: a member that comes takes its share and nothing else
 // moves; one that goes leaves its share and nothing else moves.
 func TestUniformMovesLittle(t *testing.T) {
-	g := &Group{Topics: []Topic{{schema.UUID{1}, 6}, {schema.UUID{2}, 6}}}
+	g := &Group{Topics: []Topic{{recordschema.UUID{1}, 6}, {recordschema.UUID{2}, 6}}}
 	for m := range 3 {
 		g.Members = append(g.Members, Member{ID: fmt.Sprint(m), Topics: []int{0, 1}})
 	}
@@ -290,7 +290,7 @@ func TestRange(t *testing.T) {
 // partitions are cut alike, static members first and by instance id.
 func TestRangeJoins(t *testing.T) {
 	g := &Group{
-		Topics: []Topic{{schema.UUID{1}, 3}, {schema.UUID{2}, 3}},
+		Topics: []Topic{{recordschema.UUID{1}, 3}, {recordschema.UUID{2}, 3}},
 		Members: []Member{
 			{ID: "a", Topics: []int{0, 1}},
 			{ID: "b", Topics: []int{0, 1}, InstanceID: ptr("i2")},
@@ -298,9 +298,9 @@ func TestRangeJoins(t *testing.T) {
 		},
 	}
 	want := [][]TopicPartitions{
-		{{schema.UUID{1}, []int32{2}}, {schema.UUID{2}, []int32{2}}},
-		{{schema.UUID{1}, []int32{1}}, {schema.UUID{2}, []int32{1}}},
-		{{schema.UUID{1}, []int32{0}}, {schema.UUID{2}, []int32{0}}},
+		{{recordschema.UUID{1}, []int32{2}}, {recordschema.UUID{2}, []int32{2}}},
+		{{recordschema.UUID{1}, []int32{1}}, {recordschema.UUID{2}, []int32{1}}},
+		{{recordschema.UUID{1}, []int32{0}}, {recordschema.UUID{2}, []int32{0}}},
 	}
 	if got := Range(g); !reflect.DeepEqual(got, want) {
 		t.Errorf("got %v, want %v", got, want)
@@ -327,7 +327,7 @@ func BenchmarkAssign(b *testing.B) {
 		for _, mixed := range []bool{false, true} {
 			g := &Group{}
 			for t := range size.topics {
-				g.Topics = append(g.Topics, Topic{ID: schema.UUID{14: byte(t >> 8), 15: byte(t)}, Partitions: 10})
+				g.Topics = append(g.Topics, Topic{ID: recordschema.UUID{14: byte(t >> 8), 15: byte(t)}, Partitions: 10})
 			}
 			for m := range size.members {
 				member := Member{ID: fmt.Sprintf("%04d", m)}

@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"slices"
 
-	"ottla/internal/schema"
+	"ottla/internal/recordschema"
 )
 
 // SimpleName is the name of the assignor of share groups.
@@ -22,7 +22,7 @@ const SimpleName = "simple"
 // Rejected: all partitions for all members. Each member would keep a session on
 // every broker, and the assignment of a large group would not fit a record batch.
 func Simple(g *Group) [][]TopicPartitions {
-	readers := make(map[schema.UUID][][]int, len(g.Topics))
+	readers := make(map[recordschema.UUID][][]int, len(g.Topics))
 	for _, p := range pools(g) {
 		for _, t := range p.topics {
 			readers[t.ID] = p.readers[t.ID]
@@ -45,9 +45,9 @@ func Simple(g *Group) [][]TopicPartitions {
 type pool struct {
 	topics     []Topic
 	partitions int
-	members    []int                   // indexes of Group.Members
-	load       []int                   // partitions of each of members
-	readers    map[schema.UUID][][]int // of each partition: indexes of Group.Members
+	members    []int                         // indexes of Group.Members
+	load       []int                         // partitions of each of members
+	readers    map[recordschema.UUID][][]int // of each partition: indexes of Group.Members
 }
 
 func pools(g *Group) map[string]*pool {
@@ -59,7 +59,7 @@ func pools(g *Group) map[string]*pool {
 		}
 		p, t := all[string(key)], g.Topics[i]
 		if p == nil {
-			p = &pool{members: members, load: make([]int, len(members)), readers: map[schema.UUID][][]int{}}
+			p = &pool{members: members, load: make([]int, len(members)), readers: map[recordschema.UUID][][]int{}}
 			all[string(key)] = p
 		}
 		p.topics, p.partitions = append(p.topics, t), p.partitions+int(t.Partitions)

@@ -4,7 +4,7 @@ import (
 	"encoding/hex"
 	"testing"
 
-	"ottla/internal/schema"
+	"ottla/internal/recordschema"
 )
 
 // TestKafkaRecords writes and reads the bytes that the classes of Apache Kafka 4.3.1
@@ -12,7 +12,7 @@ import (
 func TestKafkaRecords(t *testing.T) {
 	active := Tasks{{"0", 1}: {Active, 2}}
 	for _, c := range []struct {
-		value schema.Value
+		value recordschema.Value
 		kafka string
 	}{
 		{&MetadataValue{Epoch: 2, MetadataHash: 3, LastAssignmentConfigs: []KeyValue{{Key: "k", Value: "v"}}}, "00000002000000000000000302000400000000010602026b027600"},

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-//go:generate go run ../../schema/gen
+//go:generate go run ../../recordschema/gen
 
 // Task is one partition of all input topics of a subtopology.
 type Task struct {

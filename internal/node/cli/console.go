@@ -16,7 +16,7 @@ import (
 	"ottla/internal/client"
 	"ottla/internal/console"
 	"ottla/internal/httpserver"
-	"ottla/internal/logs"
+	"ottla/internal/logging"
 	"ottla/internal/monitoring"
 	"ottla/internal/node"
 	nodeconsole "ottla/internal/node/console"
@@ -45,7 +45,7 @@ Ottla serves its own console on ottla.http.listener.`,
 	link := app.ConsoleFlags(cmd)
 	cmd.RunE = func(cmd *cobra.Command, _ []string) error {
 		began := time.Now()
-		log := slog.New(logs.New(slog.NewTextHandler(app.Err, nil), func() time.Duration { return time.Since(began) }))
+		log := slog.New(logging.New(slog.NewTextHandler(app.Err, nil), func() time.Duration { return time.Since(began) }))
 		settings, err := link.SSO()
 		if settings != nil {
 			err = f.connectPeople(cmd.Context(), link, &sso.Options{Settings: settings, Try: link.TryToken, Log: log})

@@ -22,7 +22,7 @@ import (
 	"ottla/internal/config"
 	"ottla/internal/console"
 	"ottla/internal/iosched"
-	"ottla/internal/logs"
+	"ottla/internal/logging"
 	"ottla/internal/node"
 	"ottla/internal/schemaregistry"
 	"ottla/internal/security"
@@ -38,7 +38,7 @@ func Start(ctx context.Context, cfg *config.Broker, env broker.Env) (node.Node, 
 	n, err := node.Start(ctx, cfg, env)
 	if err == nil && served && n.MonitoringAddr() != nil {
 		view := &nodeView{node: n, version: cmp.Or(env.Version, "devel"), log: log, history: &history{metrics: n.Metrics(), now: env.Now}}
-		view.mount(slog.New(logs.New(env.Log.Handler(), env.Elapsed))) // anybody can make a login fail
+		view.mount(slog.New(logging.New(env.Log.Handler(), env.Elapsed))) // anybody can make a login fail
 	}
 	return n, err
 }

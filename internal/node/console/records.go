@@ -10,7 +10,7 @@ import (
 	"ottla/internal/group"
 	"ottla/internal/group/streams"
 	"ottla/internal/metadata"
-	"ottla/internal/schema"
+	"ottla/internal/recordschema"
 	"ottla/internal/share"
 )
 
@@ -45,8 +45,8 @@ func parse(into any, data []byte) any {
 			fields["Type"] = name // several types have the same fields
 			return fields
 		}
-	case schema.Value:
-		if schema.ParseVersioned(data, into) == nil {
+	case recordschema.Value:
+		if recordschema.ParseVersioned(data, into) == nil {
 			_, fields := metadata.Tree(into)
 			return fields
 		}

@@ -11,7 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/schema"
+	"ottla/internal/recordschema"
 	"ottla/internal/share"
 )
 
@@ -33,8 +33,8 @@ func TestEveryGroupRecordHasItsTypes(t *testing.T) {
 }
 
 func TestInternalRecords(t *testing.T) {
-	key := (&share.UpdateKey{GroupID: "g", TopicID: schema.UUID{15: 1}}).Append(nil)
-	value := schema.AppendVersioned(nil, &share.UpdateValue{StartOffset: 7}, 0)
+	key := (&share.UpdateKey{GroupID: "g", TopicID: recordschema.UUID{15: 1}}).Append(nil)
+	value := recordschema.AppendVersioned(nil, &share.UpdateValue{StartOffset: 7}, 0)
 	for want, r := range map[string]*kgo.Record{
 		`"TopicID":"AAAAAAAAAAAAAAAAAAAAAQ"`: {Topic: "__share_group_state", Key: key},
 		`"StartOffset":7`:                    {Topic: "__share_group_state", Key: key, Value: value},

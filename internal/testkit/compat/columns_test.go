@@ -12,8 +12,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/files"
-	"ottla/internal/rows"
+	"ottla/internal/export/files"
+	"ottla/internal/export/rows"
 	"ottla/internal/schemaregistry/format"
 	"ottla/internal/testkit/tabletest"
 )

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"ottla/internal/iceberg"
+	"ottla/internal/export/iceberg"
 	"ottla/internal/objstore"
 	"ottla/internal/testkit/tabletest"
 )

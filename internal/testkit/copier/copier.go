@@ -16,13 +16,13 @@ import (
 	"ottla/internal/health"
 	"ottla/internal/metadata"
 	"ottla/internal/record"
+	"ottla/internal/recordschema"
 	"ottla/internal/replica"
-	"ottla/internal/schema"
 	"ottla/internal/service"
 	"ottla/internal/xsync"
 )
 
-//go:generate go run ../../schema/gen
+//go:generate go run ../../recordschema/gen
 
 // The topics.
 const (
@@ -62,7 +62,7 @@ func Open(host service.Host) *Service {
 		Timeout:     func() time.Duration { return timeout },
 		Compression: func() record.Compression { return record.None },
 	})
-	service.Serve(host.Router, advance, func(ctx context.Context, p *Position) (schema.Value, error) {
+	service.Serve(host.Router, advance, func(ctx context.Context, p *Position) (recordschema.Value, error) {
 		return coordinator.Await[*Position](s.Begin(ctx, 0, func(m *machine, _ coordinator.Moment, to coordinator.Ticket) coordinator.Output {
 			return m.advance(to, *p)
 		}))

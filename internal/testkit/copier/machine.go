@@ -5,7 +5,7 @@ import (
 
 	"ottla/internal/coordinator"
 	"ottla/internal/metadata"
-	"ottla/internal/schema"
+	"ottla/internal/recordschema"
 )
 
 // machine has the offset of each partition.
@@ -23,13 +23,13 @@ func (m *machine) advance(to coordinator.Ticket, p Position) coordinator.Output 
 		return coordinator.Answer(to, &p)
 	}
 	out := coordinator.Answer(to, &p)
-	out.Records = []coordinator.Record{{Key: key.Append(nil), Value: schema.AppendVersioned(nil, &p, 0)}}
+	out.Records = []coordinator.Record{{Key: key.Append(nil), Value: recordschema.AppendVersioned(nil, &p, 0)}}
 	return out
 }
 
 func (m *machine) Apply(r coordinator.Record, _ coordinator.Origin) error {
 	var p Position
-	if err := schema.ParseVersioned(r.Value, &p); err != nil {
+	if err := recordschema.ParseVersioned(r.Value, &p); err != nil {
 		return err
 	}
 	m.offsets[keyOf(&p)] = p.Offset

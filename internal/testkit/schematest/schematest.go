@@ -11,7 +11,7 @@ import (
 	"strings"
 	"unicode"
 
-	"ottla/internal/schema"
+	"ottla/internal/recordschema"
 )
 
 // Fill sets every field of v to a random value. Tagged and nullable fields are
@@ -23,7 +23,7 @@ func Fill(r *rand.Rand, v reflect.Value) {
 			if v.Type().Field(i).Name != "UnknownTags" {
 				Fill(r, v.Field(i))
 			} else if r.IntN(3) == 0 {
-				v.Field(i).Set(reflect.ValueOf([]schema.Tag{{Number: 100 + uint32(r.IntN(9)), Value: []byte{1, 2, 3}}, {Number: 5000, Value: nil}}))
+				v.Field(i).Set(reflect.ValueOf([]recordschema.Tag{{Number: 100 + uint32(r.IntN(9)), Value: []byte{1, 2, 3}}, {Number: 5000, Value: nil}}))
 			}
 		}
 	case reflect.Pointer:
@@ -68,7 +68,7 @@ type Java struct {
 
 // String formats a value like the toString of Kafka's class.
 func (j Java) String(v reflect.Value) string {
-	if id, ok := v.Interface().(schema.UUID); ok {
+	if id, ok := v.Interface().(recordschema.UUID); ok {
 		return base64.RawURLEncoding.EncodeToString(id[:])
 	}
 	switch v.Kind() {

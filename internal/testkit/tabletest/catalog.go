@@ -12,7 +12,7 @@ import (
 	"strings"
 	"sync"
 
-	"ottla/internal/iceberg"
+	"ottla/internal/export/iceberg"
 )
 
 // Catalog is a REST catalog with room for one table.

@@ -9,7 +9,7 @@ import (
 
 	"github.com/twmb/avro/ocf"
 
-	"ottla/internal/iceberg"
+	"ottla/internal/export/iceberg"
 	"ottla/internal/objstore"
 )
 

@@ -85,9 +85,9 @@ var allowed = map[string][]string{
 // broker fills Env, command line, console, rest and table are clients. The packages of the last
 // three lines are not part of a node.
 var atTheEdge = []string{
-	"internal/vfs", "internal/fetch", "internal/client", "internal/cli", "internal/cli/bench", "internal/node/cli", "internal/console", "internal/rest", "internal/table",
+	"internal/vfs", "internal/fetch", "internal/client", "internal/cli", "internal/cli/bench", "internal/node/cli", "internal/console", "internal/rest", "internal/export/table",
 	"internal/client/redrive", "internal/client/delaystart", "internal/client/sites",
-	"internal/testkit/tidy", "internal/testkit/golden", "internal/testkit/securitytest", "internal/testkit/replicatest", "internal/schema/gen",
+	"internal/testkit/tidy", "internal/testkit/golden", "internal/testkit/securitytest", "internal/testkit/replicatest", "internal/recordschema/gen",
 	"internal/testkit/kerberostest", "internal/testkit/memnet", "internal/testkit/s3test", "internal/testkit/workload", "internal/testkit/clienttest",
 	"internal/testkit/progress", "internal/sim", "internal/sim/worker", "internal/sim/driver", "internal/sim/operations",
 }

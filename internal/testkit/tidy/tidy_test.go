@@ -73,7 +73,7 @@ func TestRulesFindViolations(t *testing.T) {
 		{"coded findings", "a/a.go", "package a\nvar _ = []health.Finding{{Message: m}}", 1},
 		{"coded findings", "a/a.go", "package a\nvar _ = []health.Finding{{Code: c}, f}", 0},
 		{"coded findings", "a/a.go", "package a\nvar _ = health.Define(s, n, m, r)", 1},
-		{"one reader", "internal/table/a.go", "package a\nvar _ = kmsg.NewPtrFetchRequest()", 1},
+		{"one reader", "internal/export/table/a.go", "package a\nvar _ = kmsg.NewPtrFetchRequest()", 1},
 		{"one reader", "internal/client/a.go", "package a\nvar _ = kmsg.FetchRequest{}", 1},
 		{"one reader", "internal/fetch/a.go", "package a\nvar _ = kmsg.FetchRequest{}", 0},
 		{"checked writes", "a/a.go", "package a\nvar _, _ = p.Append(b, replica.AppendOptions{})", 1},
